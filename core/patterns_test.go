@@ -66,7 +66,7 @@ func TestSanctionForPatternNeedsLevel(t *testing.T) {
 	t.Parallel()
 	c, n := startFirstRelease(t)
 	res, err := c.operator(n).ModerateRoom(t.Context(), &rpc.Moderate{Room: "live*", Action: "ban", User: "eve"})
-	if err != nil || protocol.Code(res.GetResult().GetCode()) != protocol.Unsupported || !strings.Contains(res.GetMessage(), "needs cluster level 2") {
+	if err != nil || protocol.Code(res.GetResult().GetCode()) != protocol.Unsupported || !strings.Contains(res.GetMessage(), "needs level 2") {
 		t.Errorf("%v, %v", res, err)
 	}
 }

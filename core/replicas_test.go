@@ -118,7 +118,7 @@ func TestReplicaThatDiffersStopsServing(t *testing.T) {
 func TestReplicasAreNotComparedBelowLevel3(t *testing.T) {
 	t.Parallel()
 	c, _ := startFirstRelease(t)
-	if out, err := c.compare(); err == nil || !strings.Contains(err.Error(), "from level 3 on") {
+	if out, err := c.compare(); err == nil || !strings.Contains(err.Error(), "needs level 3") {
 		t.Errorf("%s, %v", out, err)
 	}
 }

@@ -29,7 +29,7 @@ func (o operatorService) DropAnnouncement(ctx context.Context, req *rpc.RemoveAn
 
 // changeAnnouncements checks the level first, because older replicas would stop at the command.
 func (s *Server) changeAnnouncements(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.ControlResult, error) {
-	if err := control.AnnouncementsAllowed(s.shards.Control().Level()); err != nil {
+	if err := rpc.FeatureAnnouncements.Require(s.shards.Control().Level()); err != nil {
 		return call.Refusal(err.Code, err.Message), nil
 	}
 	return s.change(ctx, cmd)

@@ -143,7 +143,7 @@ func writeBackup(h backup.Header, parts []backupPart, to io.Writer) error {
 
 // Confirm checks the level first, because older replicas would stop at the command.
 func (b backupService) Confirm(ctx context.Context, req *rpc.BackupStored) (*rpc.ControlResult, error) {
-	if err := control.BackupRecordsAllowed(b.s.shards.Control().Level()); err != nil {
+	if err := rpc.FeatureBackupRecords.Require(b.s.shards.Control().Level()); err != nil {
 		return call.Refusal(err.Code, err.Message), nil
 	}
 	return b.s.change(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_BackupStored{BackupStored: req}})

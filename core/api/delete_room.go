@@ -46,8 +46,8 @@ func (d roomDeleter) run(ctx context.Context) (*rpc.RoomDeletion, *protocol.Erro
 	if err := d.req.Check(); err != nil {
 		return nil, err
 	}
-	if control := d.s.shards.Control(); !control.Allows(rpc.LevelDeleteRoom) {
-		return nil, protocol.Errorf(protocol.Unsupported, "%s", tooEarly("deleting a room", rpc.LevelDeleteRoom, control.Level()))
+	if err := rpc.FeatureDeleteRoom.Require(d.s.shards.Control().Level()); err != nil {
+		return nil, err
 	}
 	done, err := d.deleteInShard(ctx, d.req.GetRoom())
 	if err != nil {

@@ -53,7 +53,7 @@ func (o operatorService) DropUser(ctx context.Context, req *rpc.DisconnectUser) 
 }
 
 func (s *Server) disconnect(ctx context.Context, req *rpc.DisconnectUser, audit bool) (*rpc.ControlResult, error) {
-	if err := control.DisconnectAllowed(s.shards.Control().Level()); err != nil {
+	if err := rpc.FeatureDisconnect.Require(s.shards.Control().Level()); err != nil {
 		return call.Refusal(err.Code, err.Message), nil
 	}
 	d := proto.CloneOf(req)

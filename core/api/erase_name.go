@@ -38,7 +38,7 @@ func (s *Server) eraseName(ctx context.Context, erase *rpc.EraseName) (note stri
 			case !known || level >= rpc.LevelEraseName:
 				calls.Go(func() { refusals[i] = s.eraseNameIn(ctx, &rpc.EraseNameRequest{Shard: id, Erase: erase}) })
 			case hooked:
-				note = "events for webhooks may still have the user's name: " + tooEarly("erasing it", rpc.LevelEraseName, level)
+				note = "events for webhooks may still have the user's name: " + rpc.FeatureEraseName.Refusal().Message
 			}
 		}
 		calls.Wait()

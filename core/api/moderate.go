@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"fmt"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -75,7 +74,7 @@ func (s *Server) moderate(ctx context.Context, m *rpc.Moderate) *rpc.ModerateRes
 
 func (s *Server) callLeader(ctx context.Context, m *rpc.Moderate) *rpc.ModerateResponse {
 	deadline := m.GetDeadlineMs() // by the time of day
-	minLevel, feature := requiredLevel(m)
+	feature := featureOf(m)
 	for {
 		changed, state := s.directory.Changes(), s.shards.State()
 		id, ok := rpc.ShardOf(state, m.GetRoom())
@@ -85,8 +84,10 @@ func (s *Server) callLeader(ctx context.Context, m *rpc.Moderate) *rpc.ModerateR
 		if own := s.shards.Serving(id); own != nil {
 			changed = own.LeaderChanges()
 		}
-		if level, known := s.directory.Level(id); known && level < minLevel {
-			return moderated(&rpc.Result{Code: uint32(protocol.Unsupported)}, tooEarly(feature, minLevel, level))
+		if level, known := s.directory.Level(id); known {
+			if err := feature.Require(level); err != nil {
+				return moderated(&rpc.Result{Code: uint32(err.Code)}, err.Message)
+			}
 		}
 		if now, _ := s.directory.Time(id); deadline != 0 && now != 0 {
 			m.DeadlineMs = deadline + now - s.cfg.Clock.Day().UnixMilli()
@@ -108,28 +109,20 @@ func (s *Server) callLeader(ctx context.Context, m *rpc.Moderate) *rpc.ModerateR
 	}
 }
 
-// requiredLevel returns the level that a shard needs for a command, and the command's name for
-// the error text. It returns 0 if there is nothing to check.
-func requiredLevel(m *rpc.Moderate) (level uint32, feature string) {
-	a, _ := rpc.ActionOf(m.GetAction())
+// featureOf returns the newest feature that a command uses.
+func featureOf(m *rpc.Moderate) rpc.Feature {
+	action, _ := rpc.ActionOf(m.GetAction())
 	switch {
 	case m.GetLocks() != nil:
-		return rpc.LevelModeration, "locking settings"
+		return rpc.FeatureLocks
 	case rpc.ChangesDuration(m):
-		return rpc.LevelDuration, "duration_ms"
-	case rpc.Purges(m) && a.Level <= rpc.LevelPurge:
-		return rpc.LevelPurge, "a purge"
-	case a.Level <= 1, a.Name == rpc.ActionNote: // nobody repeats a note, so stale knowledge of the level must not drop it
-		return 0, ""
-	case a.Name == rpc.ActionDeleteRoom:
-		return a.Level, "deleting a room"
+		return rpc.FeatureDuration
+	case rpc.Purges(m) && action.Level <= rpc.LevelPurge:
+		return rpc.FeaturePurge
+	case action.Name == rpc.ActionNote: // nobody repeats a note, so stale knowledge of the level must not drop it
+		return rpc.Feature{}
 	}
-	return a.Level, a.Name
-}
-
-// tooEarly returns the text for a command that needs a higher level of the cluster.
-func tooEarly(what string, needs, level uint32) string {
-	return fmt.Sprintf("%s needs cluster level %d, and this cluster is at level %d: upgrade all core nodes first; barrage core level shows who is missing", what, needs, level)
+	return rpc.ActionFeature(action.Name)
 }
 
 func moderated(res *rpc.Result, message string) *rpc.ModerateResponse {

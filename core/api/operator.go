@@ -140,7 +140,7 @@ func (o operatorService) DropWebhook(ctx context.Context, req *rpc.RemoveWebhook
 // changeWebhooks is change for commands about webhooks. Replicas of the first release would stop at them, so it first
 // checks the level. If this node's replica has reached the level, the leader has too.
 func (s *Server) changeWebhooks(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.ControlResult, error) {
-	if err := control.WebhookAllowed(s.shards.Control().Level(), cmd.GetPutWebhook().GetWebhook()); err != nil {
+	if err := rpc.WebhookFeature(cmd.GetPutWebhook().GetWebhook()).Require(s.shards.Control().Level()); err != nil {
 		return call.Refusal(err.Code, err.Message), nil
 	}
 	return s.change(ctx, cmd)

@@ -11,8 +11,8 @@ import (
 
 // moderatePattern gives or lifts a sanction for all rooms of a pattern, through control.
 func (s *Server) moderatePattern(ctx context.Context, m *rpc.Moderate) (*rpc.ModerateResponse, error) {
-	if level := s.shards.State().GetLevel(); level < rpc.LevelPattern { // older control nodes would stop
-		return moderated(&rpc.Result{Code: uint32(protocol.Unsupported)}, tooEarly("a sanction for a pattern of rooms", rpc.LevelPattern, rpc.AsLevel(level))), nil
+	if err := rpc.FeaturePatternSanctions.Require(s.shards.State().GetLevel()); err != nil {
+		return moderated(&rpc.Result{Code: uint32(err.Code)}, err.Message), nil
 	}
 	if now := s.cfg.Clock.Day().UnixMilli(); m.DeadlineMs != 0 && now > m.DeadlineMs {
 		return moderated(&rpc.Result{Code: uint32(protocol.Expired)}, explainRefusal(&rpc.Result{Code: uint32(protocol.Expired)}, m)), nil

@@ -43,9 +43,8 @@ func (o operatorService) SetPolicies(ctx context.Context, req *rpc.PutPolicies) 
 
 // GetPolicyVersions lists the versions of the policies, or returns one with its policies.
 func (o operatorService) GetPolicyVersions(ctx context.Context, req *rpc.PolicyVersionsRequest) (*rpc.PolicyVersions, error) {
-	if level := o.s.newestState(ctx).GetLevel(); level < rpc.LevelPolicyVersions {
-		return &rpc.PolicyVersions{Result: call.Refusal(protocol.Forbidden, fmt.Sprintf(
-			"earlier policies are kept from level %d on, and the cluster uses level %d: see barrage core level", rpc.LevelPolicyVersions, level))}, nil
+	if err := rpc.FeaturePolicyVersions.Require(o.s.newestState(ctx).GetLevel()); err != nil {
+		return &rpc.PolicyVersions{Result: call.Refusal(err.Code, err.Message)}, nil
 	}
 	var all []*rpc.PolicyVersion
 	o.s.shards.ViewControl(func(c *control.Control) { all = control.PolicyVersions(c) })

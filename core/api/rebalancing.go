@@ -52,7 +52,7 @@ func withQuota(m *rpc.AttachResponse, table *headroom.Table, e *rpc.Edge) *rpc.A
 
 // SetRebalancing pauses or resumes rebalancing. It checks the level first, because older replicas would stop at the command.
 func (o operatorService) SetRebalancing(ctx context.Context, req *rpc.PauseRebalancing) (*rpc.ControlResult, error) {
-	if err := control.RebalancingAllowed(o.s.shards.Control().Level()); err != nil {
+	if err := rpc.FeatureRebalancing.Require(o.s.shards.Control().Level()); err != nil {
 		return call.Refusal(err.Code, err.Message), nil
 	}
 	return o.s.change(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_PauseRebalancing{PauseRebalancing: proto.CloneOf(req)}})

@@ -74,7 +74,7 @@ func (o operatorService) SetLayoutPaused(ctx context.Context, req *rpc.PauseLayo
 
 // changeLayout is change for the commands at which older replicas would stop.
 func (s *Server) changeLayout(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.ControlResult, error) {
-	if err := control.PlacementsAllowed(s.shards.Control().Level()); err != nil {
+	if err := rpc.FeaturePlacements.Require(s.shards.Control().Level()); err != nil {
 		return call.Refusal(err.Code, err.Message), nil
 	}
 	return s.changeAndCatchUp(ctx, cmd)

@@ -40,8 +40,11 @@ func (o operatorService) ReadReview(ctx context.Context, req *rpc.RoomRequest) (
 
 func (s *Server) readReview(ctx context.Context, req *rpc.RoomRequest, reader rpc.Rank) (*rpc.ReviewResponse, error) {
 	shard, refusal := s.shardToRead(ctx, req)
-	if refusal == nil && !shard.Allows(rpc.LevelSettings) { // an empty page would hide the messages that wait in the feed
-		refusal = &rpc.Refusal{Code: uint32(protocol.Unsupported), Message: tooEarly("the review queue", rpc.LevelSettings, shard.Level())}
+	if refusal == nil {
+		// An empty page would hide the messages that wait in the feed.
+		if err := rpc.FeatureSettings.Require(shard.Level()); err != nil {
+			refusal = &rpc.Refusal{Code: uint32(err.Code), Message: err.Message}
+		}
 	}
 	res := &rpc.ReviewResponse{Refusal: refusal}
 	if refusal != nil {

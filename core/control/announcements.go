@@ -20,20 +20,11 @@ const (
 	maxEventName     = 128     // in bytes
 )
 
-// AnnouncementsAllowed returns the error for a cluster whose level does not allow announced events, or nil.
-func AnnouncementsAllowed(level uint32) *protocol.Error {
-	if level >= rpc.LevelAnnouncements {
-		return nil
-	}
-	return protocol.Errorf(protocol.Forbidden,
-		"announced events need level %d of the cluster, which uses level %d: upgrade all core nodes, then see barrage core level", rpc.LevelAnnouncements, level)
-}
-
 func announcementKey(name string) []byte { return append([]byte{keyAnnouncement}, name...) }
 
 // announce adds an event, or replaces the one of that name.
 func (c *Control) announce(actor string, in *rpc.Announce) *protocol.Error {
-	if err := AnnouncementsAllowed(c.Level()); err != nil {
+	if err := rpc.FeatureAnnouncements.Require(c.Level()); err != nil {
 		return err
 	}
 	old, exists := c.announcements[in.GetName()]
@@ -65,7 +56,7 @@ func (c *Control) addAnnouncement(a *rpc.Announcement) {
 }
 
 func (c *Control) removeAnnouncement(actor, name string) *protocol.Error {
-	if err := AnnouncementsAllowed(c.Level()); err != nil {
+	if err := rpc.FeatureAnnouncements.Require(c.Level()); err != nil {
 		return err
 	}
 	if c.announcements[name] == nil {

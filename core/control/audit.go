@@ -41,8 +41,8 @@ func (c *Control) recordModeration(actor string, m *rpc.Moderate, detail string)
 
 // recordRead does not mark the state as changed, because that would send it to all edges.
 func (c *Control) recordRead(actor string, in *rpc.StaffRead) *protocol.Error {
-	if c.Level() < rpc.LevelModeration {
-		return protocol.Errorf(protocol.Unsupported, "reads are recorded from level %d on", rpc.LevelModeration)
+	if err := rpc.FeatureStaffReads.Require(c.Level()); err != nil {
+		return err
 	}
 	detail := "room " + in.GetRoom()
 	if c.day.Of(c.time)-in.GetTimeMs() >= lateReadMS {

@@ -18,16 +18,8 @@ type Backups struct{ All, Settings int64 }
 // Backups returns when the last good backups were stored.
 func (c *Control) Backups() Backups { return c.backups }
 
-// BackupRecordsAllowed returns the error for a cluster whose level does not allow records of backups and erasures, or nil.
-func BackupRecordsAllowed(level uint32) *protocol.Error {
-	if level >= rpc.LevelBackups {
-		return nil
-	}
-	return protocol.Errorf(protocol.Forbidden, "that needs level %d of the cluster, which uses level %d: see barrage core level", rpc.LevelBackups, level)
-}
-
 func (c *Control) noteBackup(actor string, in *rpc.BackupStored) *protocol.Error {
-	if err := BackupRecordsAllowed(c.Level()); err != nil {
+	if err := rpc.FeatureBackupRecords.Require(c.Level()); err != nil {
 		return err
 	}
 	c.backups.Settings = c.day.Of(c.time)
@@ -52,7 +44,7 @@ func erasureKey(number uint64) []byte {
 }
 
 func (c *Control) noteErasure(actor string, in *rpc.Erasure) *protocol.Error {
-	if err := BackupRecordsAllowed(c.Level()); err != nil {
+	if err := rpc.FeatureBackupRecords.Require(c.Level()); err != nil {
 		return err
 	}
 	if in.GetUser() == "" || len(in.User) > protocol.MaxUser || len(in.Rooms) > rpc.MaxPattern {

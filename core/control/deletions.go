@@ -19,8 +19,8 @@ func deletionKey(number uint64) []byte {
 }
 
 func (l *deletionLog) add(c *Control, d *rpc.RoomDeletion) *protocol.Error {
-	if c.Level() < rpc.LevelDeleteRoom {
-		return protocol.Errorf(protocol.Unsupported, "deleting a room needs level %d of the cluster, which uses level %d: see barrage core level", rpc.LevelDeleteRoom, c.Level())
+	if err := rpc.FeatureDeleteRoom.Require(c.Level()); err != nil {
+		return err
 	}
 	if d.GetRoom() == "" || max(len(d.Room), len(d.Feed.GetRoom())) > protocol.MaxRoomName || d.Feed.GetFeed() != nil {
 		return protocol.Errorf(protocol.BadArgument, "a deletion needs a room name of at most %d bytes", protocol.MaxRoomName)

@@ -84,7 +84,7 @@ func (d *disconnects) unindex(e *rpc.Disconnect) {
 // disconnectUser adds a disconnect. Only those by operators go into the audit log: applications may disconnect
 // thousands of users a day, and their records would push out those of operators.
 func (c *Control) disconnectUser(actor string, in *rpc.DisconnectUser) *protocol.Error {
-	if err := DisconnectAllowed(c.Level()); err != nil {
+	if err := rpc.FeatureDisconnect.Require(c.Level()); err != nil {
 		return err
 	}
 	if protocol.CheckUser(in.GetUser()) != nil {
@@ -177,16 +177,6 @@ func (c *Control) Disconnects(version uint64, limit int) []*rpc.Disconnect {
 
 // LastDisconnect returns the version of the newest entry, even if it has expired.
 func (c *Control) LastDisconnect() uint64 { return c.disconnects.last }
-
-// DisconnectAllowed returns the error for a cluster whose level does not allow DisconnectUser, or nil. Core nodes
-// check it before they write the command into the log, because an older replica would stop there.
-func DisconnectAllowed(level uint32) *protocol.Error {
-	if level >= rpc.LevelDisconnect {
-		return nil
-	}
-	return protocol.Errorf(protocol.Unavailable,
-		"disconnecting a user needs level %d of the cluster, which uses level %d: upgrade all core nodes, then see barrage core level", rpc.LevelDisconnect, level)
-}
 
 func disconnectKey(user string) []byte { return append([]byte{keyUser}, user...) }
 

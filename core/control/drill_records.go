@@ -22,10 +22,10 @@ func DrillRecords(c *Control) []*rpc.DrillRecord { return slices.Clone(c.drills)
 
 // CheckDrillReport returns why a report must not enter the log, or nil.
 func CheckDrillReport(level uint32, r *rpc.DrillReport) *protocol.Error {
-	switch {
-	case level < rpc.LevelDrillRecords:
-		return protocol.Errorf(protocol.Forbidden, "drills are kept from level %d on, and the cluster uses level %d: see barrage core level", rpc.LevelDrillRecords, level)
-	case r.GetVerdict() == "" || proto.Size(r) > rpc.MaxDrillReport:
+	if err := rpc.FeatureDrillRecords.Require(level); err != nil {
+		return err
+	}
+	if r.GetVerdict() == "" || proto.Size(r) > rpc.MaxDrillReport {
 		return protocol.Errorf(protocol.BadArgument, "the report of a drill needs a verdict, and must have at most %d bytes", rpc.MaxDrillReport)
 	}
 	return nil

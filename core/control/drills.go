@@ -82,10 +82,14 @@ func (c *Control) putLinkDrill(actor string, d *rpc.Drill) *protocol.Error {
 			return protocol.Errorf(protocol.NotFound, "unknown region %.80q", region)
 		}
 	}
+
+	// Older releases refuse it too, because they do not know the part.
+	if err := rpc.FeatureLinkDrills.Require(c.Level()); err != nil {
+		return err
+	}
+
 	delay := ms(int64(d.DelayMs))
 	switch {
-	case c.Level() < rpc.LevelLinkDrills: // older releases refuse it too, because they do not know the part
-		return protocol.Errorf(protocol.Forbidden, "the drill %s needs level %d, and the cluster uses level %d: see barrage core level", d.Part, rpc.LevelLinkDrills, c.Level())
 	case d.Name == d.Other:
 		return protocol.Errorf(protocol.BadArgument, "name two different regions")
 	case (delay > 0) != (d.Part == rpc.PartSlow) || delay > rpc.MaxDrillDelay:

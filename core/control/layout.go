@@ -82,7 +82,7 @@ func except[T comparable](list []T, x T) []T {
 }
 
 func (c *Control) requestSplit(actor string, in *rpc.SplitShard) *protocol.Error {
-	if err := PlacementsAllowed(c.Level()); err != nil {
+	if err := rpc.FeaturePlacements.Require(c.Level()); err != nil {
 		return err
 	}
 	c.build()
@@ -112,7 +112,7 @@ func (c *Control) requestSplit(actor string, in *rpc.SplitShard) *protocol.Error
 var errTooManyShards = protocol.Errorf(protocol.Overloaded, "the cluster has %d shards, which is the limit", maxShards)
 
 func (c *Control) pauseLayout(actor string, paused bool) *protocol.Error {
-	if err := PlacementsAllowed(c.Level()); err != nil || paused == c.layout.GetPaused() {
+	if err := rpc.FeaturePlacements.Require(c.Level()); err != nil || paused == c.layout.GetPaused() {
 		return err
 	}
 	c.changeDesiredLayout(func(l *rpc.Layout) {

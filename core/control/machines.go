@@ -19,16 +19,8 @@ const MaxMachines = 1000
 // A removal is remembered until all certificates have expired.
 type machines struct{ *Control }
 
-// MachinesAllowed returns an error if a level has no records of machines.
-func MachinesAllowed(level uint32) *protocol.Error {
-	if level < rpc.LevelMachines {
-		return protocol.Errorf(protocol.Unsupported, "joining with a token needs level %d of the cluster, which uses level %d: see barrage core level", rpc.LevelMachines, level)
-	}
-	return nil
-}
-
 func (c machines) change(actor string, in *rpc.ChangeMachine) *protocol.Error {
-	if err := MachinesAllowed(c.Level()); err != nil {
+	if err := rpc.FeatureMachines.Require(c.Level()); err != nil {
 		return err
 	}
 	switch op := in.GetOp().(type) {

@@ -22,19 +22,10 @@ const (
 
 var placementName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
-// PlacementsAllowed returns the error for a cluster whose level cannot change placements, or nil.
-func PlacementsAllowed(level uint32) *protocol.Error {
-	if level >= rpc.LevelPlacements {
-		return nil
-	}
-	return protocol.Errorf(protocol.Forbidden,
-		"placements can be changed from level %d on, and the cluster uses level %d: see barrage core level", rpc.LevelPlacements, level)
-}
-
 // ChangedPlacement returns a placement as a change would leave it, or nil if the change removes it. It does not check
 // that there are enough nodes, because that may change at any time.
 func ChangedPlacement(state *rpc.ControlState, in *rpc.ChangePlacement) (*rpc.Placement, *protocol.Error) {
-	if err := PlacementsAllowed(rpc.AsLevel(state.GetLevel())); err != nil {
+	if err := rpc.FeaturePlacements.Require(rpc.AsLevel(state.GetLevel())); err != nil {
 		return nil, err
 	}
 	old := rpc.FindPlacement(state, in.GetName())

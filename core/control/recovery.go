@@ -10,17 +10,22 @@ import (
 
 // CheckRecovery returns an error if the shard cannot be recovered in this state.
 func CheckRecovery(state *rpc.ControlState, shard uint32) *protocol.Error {
-	switch planned := state.GetLayout().GetPlanned().GetCut(); {
+	switch {
 	case shard == 0:
 		return protocol.Errorf(protocol.BadArgument, "the control shard cannot be recovered alone: follow the runbook lost-majority")
 	case rpc.Successor(state, shard) != shard:
 		return protocol.Errorf(protocol.NotFound, "shard %d has already been recovered, as shard %d", shard, rpc.Successor(state, shard))
 	case rpc.PlacementOf(state, shard) == nil:
 		return protocol.Errorf(protocol.NotFound, "there is no room shard %d; barrage core status lists the shards", shard)
-	case state.GetLevel() < rpc.LevelRecovery:
-		return protocol.Errorf(protocol.Forbidden, "recovering a shard needs level %d, and the cluster uses level %d: see barrage core level, or restore the whole cluster",
-			rpc.LevelRecovery, state.GetLevel())
-	case planned != nil && planned.GetFrom() != shard: // reshards are published in order
+	}
+
+	if err := rpc.FeatureRecovery.Require(state.GetLevel()); err != nil {
+		return err
+	}
+
+	// Reshards are published in order.
+	planned := state.GetLayout().GetPlanned().GetCut()
+	if planned != nil && planned.GetFrom() != shard {
 		return protocol.Errorf(protocol.Forbidden, "shard %d is being split: wait, or run barrage placement pause; if that shard is lost too, recover it first", planned.GetFrom())
 	}
 	return nil

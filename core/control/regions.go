@@ -90,18 +90,9 @@ func (c *Control) storeRegion(next *rpc.Region) *protocol.Error {
 	return nil
 }
 
-// RebalancingAllowed returns the error for a cluster whose level has no rebalancing, or nil.
-func RebalancingAllowed(level uint32) *protocol.Error {
-	if level >= rpc.LevelRebalancing {
-		return nil
-	}
-	return protocol.Errorf(protocol.Forbidden,
-		"rebalancing begins at level %d of the cluster, which uses level %d: see barrage core level; to keep it off from the start, set rebalance: false on the edges", rpc.LevelRebalancing, level)
-}
-
 // pauseRebalancing pauses or resumes rebalancing in a region.
 func (c *Control) pauseRebalancing(actor string, in *rpc.PauseRebalancing) *protocol.Error {
-	if err := RebalancingAllowed(c.Level()); err != nil {
+	if err := rpc.FeatureRebalancing.Require(c.Level()); err != nil {
 		return err
 	}
 	if tooLong(in.GetReason()) {

@@ -22,7 +22,7 @@ func findWebhook(hooks []*rpc.Webhook, name string) (int, bool) {
 
 // putWebhook adds a webhook, or replaces the one of that name.
 func (c *Control) putWebhook(actor string, w *rpc.Webhook) *protocol.Error {
-	if err := WebhookAllowed(c.Level(), w); err != nil {
+	if err := rpc.WebhookFeature(w).Require(c.Level()); err != nil {
 		return err
 	}
 	if err := rpc.CheckWebhook(w); err != nil {
@@ -47,7 +47,7 @@ func (c *Control) putWebhook(actor string, w *rpc.Webhook) *protocol.Error {
 }
 
 func (c *Control) removeWebhook(actor, name string) *protocol.Error {
-	if err := WebhookAllowed(c.Level(), nil); err != nil {
+	if err := rpc.FeatureWebhooks.Require(c.Level()); err != nil {
 		return err
 	}
 	i, ok := findWebhook(c.hooks.Webhooks, name)
@@ -88,22 +88,6 @@ func (c *Control) setWebhooks(hooks []*rpc.Webhook, changes []*rpc.RegionChange)
 		c.hooks.RegionShard = c.regionShard()
 	}
 	c.putMessage([]byte{keyWebhooks}, c.hooks)
-}
-
-// WebhookAllowed returns the error for a cluster whose level does not allow a webhook, or nil. w is nil for a removal.
-// Core nodes check it before they write a command into the log, because an older replica would stop there.
-func WebhookAllowed(level uint32, w *rpc.Webhook) *protocol.Error {
-	if level >= w.Level() {
-		return nil
-	}
-	what := "webhooks"
-	if kind := w.EventOfSettings(); kind != "" {
-		what = "webhooks for the event " + kind
-	} else if w.Level() > rpc.LevelWebhooks {
-		what = "webhooks with headers or a body limit"
-	}
-	return protocol.Errorf(protocol.Forbidden,
-		"%s need level %d of the cluster, which uses level %d: upgrade all core nodes, then see barrage core level", what, w.Level(), level)
 }
 
 // describeWebhook returns the text for the audit log. It leaves out the path of the URL, which may contain a secret.

@@ -118,7 +118,7 @@ func TestWebhooksNeedTheirLevel(t *testing.T) {
 	for _, c := range []*rpc.ControlCommand{putWebhook(webhook("chat")), removeWebhook("chat")} {
 		before := r.store.Clone()
 		e := r.must(t, 1000, c)
-		if codes(e) != "forbidden" || !strings.Contains(e.Results[0].Message, "need level 2 of the cluster, which uses level 1") || !before.Same(&r.store) {
+		if codes(e) != "forbidden" || !strings.Contains(e.Results[0].Message, "needs level 2 of the cluster, which uses level 1") || !before.Same(&r.store) {
 			t.Errorf("%v: %v", c, e.Results)
 		}
 	}
@@ -161,7 +161,7 @@ func TestWebhookIsPausedAndHasHeadersFromLevel3(t *testing.T) {
 
 func TestRefusalOfWebhookNamesEventThatNeedsLevel3(t *testing.T) {
 	w := &rpc.Webhook{Events: []string{rpc.EventMessageHeld, rpc.EventMessageDenied}}
-	if err := control.WebhookAllowed(2, w); err == nil || !strings.Contains(err.Message, "the event message.denied need level 3") {
+	if err := rpc.WebhookFeature(w).Require(2); err == nil || !strings.Contains(err.Message, "the event message.denied needs level 3") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -122,12 +122,11 @@ func evaluate(self *rpc.Node, members []*rpc.Node, others []*rpc.NodeStatus, sha
 
 // BeginChecksum has the replicas of a shard that this node leads calculate their checksums. shard may be nil.
 func BeginChecksum(ctx context.Context, shard *replica.Shard) *rpc.BeginChecksumResponse {
-	switch {
-	case shard == nil:
+	if shard == nil {
 		return &rpc.BeginChecksumResponse{Code: uint32(protocol.NotFound), Message: "there is no shard with this number"}
-	case !shard.Allows(rpc.LevelChecksums):
-		return &rpc.BeginChecksumResponse{Code: uint32(protocol.Forbidden), Message: fmt.Sprintf(
-			"replicas can be compared from level %d on, and the cluster uses level %d: see barrage core level", rpc.LevelChecksums, shard.Level())}
+	}
+	if err := rpc.FeatureChecksums.Require(shard.Level()); err != nil {
+		return &rpc.BeginChecksumResponse{Code: uint32(err.Code), Message: err.Message}
 	}
 	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
 	defer cancel()

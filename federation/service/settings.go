@@ -58,7 +58,7 @@ func Configure(ctx context.Context, core rpc.OperatorClient, room string, change
 		return nil, err
 	}
 	if len(change.Locked.Value) > 0 && len(res.GetSettings().GetSettings().GetLocked()) == 0 { // an older core node ignores them
-		return nil, protocol.Errorf(protocol.Unsupported, "the settings were saved, but not locked, because that needs level %d of the cluster: upgrade all core nodes, then see barrage core level", rpc.LevelModeration)
+		return nil, protocol.Errorf(protocol.Unsupported, "the settings were saved, but not locked, because %s", rpc.FeatureLocks.Refusal().Message)
 	}
 	return roomjson.SettingsOf(res.GetSettings().Whole(res.GetSlowModeMs())), nil
 }
@@ -72,8 +72,8 @@ func checkDurationLevel(ctx context.Context, core rpc.OperatorClient, m *rpc.Mod
 	if err != nil {
 		return err
 	}
-	if st.GetState().GetLevel() < rpc.LevelDuration {
-		return protocol.Errorf(protocol.Unsupported, "duration_ms needs level %d of the cluster: upgrade all core nodes and edges, then see barrage core level", rpc.LevelDuration)
+	if err := rpc.FeatureDuration.Require(st.GetState().GetLevel()); err != nil {
+		return err
 	}
 	return nil
 }
@@ -100,7 +100,7 @@ func ReadReview(ctx context.Context, core rpc.OperatorClient, room, state, curso
 func readFailure(refusal *rpc.Refusal, err error) error {
 	switch {
 	case status.Code(err) == codes.Unimplemented:
-		return protocol.Errorf(protocol.Unsupported, "settings and review queues need level %d of the cluster: upgrade all core nodes, then see barrage core level", rpc.LevelSettings)
+		return rpc.FeatureSettings.Refusal()
 	case refusal != nil:
 		return refusal.Err()
 	}

@@ -61,13 +61,8 @@ func (s *Service) Put(ctx context.Context, name string, c Change) (*service.Webh
 		return nil, err
 	}
 	// A core node of the previous release would not refuse it.
-	if w.Level() > max(level, rpc.LevelWebhooks) {
-		what := "headers and max_body_bytes need"
-		if kind := w.EventOfSettings(); kind != "" {
-			what = "the event " + kind + " needs"
-		}
-		return nil, protocol.Errorf(protocol.Forbidden, "%s level %d of the cluster, which uses level %d: "+
-			"upgrade all core nodes, then see barrage core level", what, w.Level(), level)
+	if err := rpc.WebhookFeature(w).Require(level); err != nil && w.Level() > rpc.LevelWebhooks {
+		return nil, err
 	}
 	pair := s.keys.pair(name, before.GetKey())
 	if c.PublicKey != "" && c.PublicKey != pair.PublicText() || c.Secret != "" && c.Secret != pair.SecretText() {

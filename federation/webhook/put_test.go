@@ -80,7 +80,7 @@ func TestSettingsOfAnOlderCluster(t *testing.T) {
 		t.Errorf("an event of level 3: %v", err)
 	}
 	c.Headers = headers("X-Key", "1")
-	if _, err := s.Put(t.Context(), "shop", c); err == nil || !strings.Contains(err.Error(), "need level 3") {
+	if _, err := s.Put(t.Context(), "shop", c); err == nil || !strings.Contains(err.Error(), "needs level 3") {
 		t.Errorf("headers: %v", err)
 	}
 }

@@ -61,7 +61,7 @@ func (d *drill) store(ctx context.Context, account *soak.Report, outcome error) 
 	var err error
 	switch {
 	case d.record.id == 0:
-		err = fmt.Errorf("that needs level %d of the cluster; see barrage core level", rpc.LevelDrillRecords)
+		err = errors.New(rpc.FeatureDrillRecords.Refusal().Message)
 	case outcome != nil && !errors.Is(outcome, ErrMissed):
 		err = outcome
 	default:

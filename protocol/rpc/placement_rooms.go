@@ -31,11 +31,10 @@ func PlacementPatterns(state *ControlState) (all []*Policy) {
 // PlacementRoomsAllowed returns the error for a change with room patterns that the cluster's level would
 // ignore, or nil.
 func PlacementRoomsAllowed(level uint32, change *ChangePlacement) *protocol.Error {
-	if change.GetRooms() == nil || level >= LevelPlacementRooms {
+	if change.GetRooms() == nil {
 		return nil
 	}
-	return protocol.Errorf(protocol.Forbidden, "room patterns of placements need level %d, and the cluster uses level %d: see barrage core level, or name the placement in the rooms' policy",
-		LevelPlacementRooms, AsLevel(level))
+	return FeaturePlacementRooms.Require(level)
 }
 
 // CanMatchRoom reports whether a pattern matches some valid room name.

@@ -187,8 +187,8 @@ func PoliciesAllowed(level uint32, policies []*Policy) *protocol.Error {
 		}
 		for _, p := range policies {
 			if m := p.ProtoReflect(); m.Has(r.field(m)) {
-				return protocol.Errorf(protocol.Forbidden, "policy of pattern %.80q: %s needs level %d of the cluster, which uses level %d: upgrade all core nodes and edges, then see barrage core level",
-					p.Pattern, r.name, r.level, level)
+				name := fmt.Sprintf("policy of pattern %.80q: %s", p.Pattern, r.name)
+				return Feature{name: name, level: r.level, code: protocol.Forbidden}.Require(level)
 			}
 		}
 	}
