@@ -136,6 +136,7 @@ func (b *backlog) removeSegment(key segmentKey) {
 // scan them in order, which is the worst case for LRU.
 func (b *backlog) evict(limit int) {
 	b.removePages(func(*page) bool { return b.pageSize > limit })
+
 	for key := range b.segments {
 		if b.segmentSize <= limit {
 			break
@@ -147,11 +148,13 @@ func (b *backlog) evict(limit int) {
 // expire removes what was cached before a time, and reports whether the backlog is unused now.
 func (b *backlog) expire(before time.Time) (unused bool) {
 	b.removePages(func(p *page) bool { return p.read.Before(before) })
+
 	for key, s := range b.segments {
 		if s.made.Before(before) {
 			b.removeSegment(key)
 		}
 	}
+
 	return len(b.pages)+len(b.segments)+len(b.reads) == 0 && b.checked.Before(before)
 }
 
@@ -160,17 +163,21 @@ func (b *backlog) apply(list []removal) {
 	if len(list) == 0 {
 		return
 	}
+
 	b.version++
 	for _, read := range b.reads {
 		read.removals = append(read.removals, list...)
 	}
+
 	for _, p := range b.pages {
 		size := p.bytes
 		p.apply(list)
 		b.account(p.bytes-size, 0)
 	}
+
 	for key := range b.segments {
-		if slices.ContainsFunc(list, func(x removal) bool { return x.purge.user != "" || key.after < x.seq && x.seq <= key.to }) {
+		affects := func(r removal) bool { return r.purge.user != "" || key.after < r.seq && r.seq <= key.to }
+		if slices.ContainsFunc(list, affects) {
 			b.removeSegment(key)
 		}
 	}

@@ -40,28 +40,38 @@ func (r *Room) locate(cursor uint64) (*tail, *wire.Gap, *pageRead) {
 	if r.tail.covers(cursor) {
 		return &r.tail, nil, nil
 	}
+
 	b := r.ensureBacklog()
-	if trimmed := cursor+1 < r.first; trimmed || r.hub.tooFar(cursor, r.flushed) {
+	trimmed := cursor+1 < r.first
+	if trimmed || r.hub.tooFar(cursor, r.flushed) {
+		// The gap depends on where history begins, so ask core unless it has just told us.
 		if r.hub.now().Sub(b.checked) > backlogTTL {
 			return nil, nil, r.startRead(probeKey, cursor, cursor, cursor+1)
 		}
+
 		gap := &wire.Gap{Room: r.name, First: cursor + 1, Last: r.tail.base, Reason: "slow", Epoch: protocol.FormatEpoch(r.epoch)}
 		if trimmed {
-			gap.Last, gap.Reason = r.first-1, "trimmed"
+			gap.Last = r.first - 1
+			gap.Reason = "trimmed"
 		}
 		return nil, gap, nil
 	}
+
 	if p := b.pageAfter(cursor); p != nil {
 		return &p.tail, nil, nil
 	}
+
+	// Read the whole page around the cursor, so that other members can use it, but skip what is cached.
 	end := nextBoundary(cursor, pageSpan)
 	after := max(end-pageSpan, max(r.first, 1)-1)
 	for p := b.pageAfter(after); p != nil; p = b.pageAfter(after) {
 		after = p.head
 	}
+
 	if b.checked.IsZero() || r.count <= 1 { // perhaps nobody else needs the earlier messages
 		after = cursor
 	}
+
 	return nil, nil, r.startRead(end, after, cursor, min(end, r.tail.head))
 }
 
@@ -82,26 +92,35 @@ func (r *Room) startRead(key, after, cursor, to uint64) *pageRead {
 // run reads the page, caches it, and lets those who have waited continue. It returns after their
 // turn, so the read window also bounds the pinned pages.
 func (p *pageRead) run(ctx context.Context) {
-	r, b, h := p.room, p.backlog, p.room.hub
-	got, first, err := p.fetch(ctx, p.after)
-	if err == nil && p.after < p.cursor && first <= p.cursor+1 && (got == nil || got.head <= p.cursor) {
-		got, first, err = p.fetch(ctx, p.cursor) // the earlier messages have expired, or fill a page
+	r := p.room
+	b := p.backlog
+	h := r.hub
+
+	fetched, first, err := p.fetch(ctx, p.after)
+	cursorInHistory := first <= p.cursor+1
+	missesCursor := fetched == nil || fetched.head <= p.cursor
+	if err == nil && p.after < p.cursor && cursorInHistory && missesCursor {
+		fetched, first, err = p.fetch(ctx, p.cursor) // the earlier messages have expired, or fill a page
 	}
+
 	r.mu.Lock()
 	delete(b.reads, p.key)
 	if err == nil && r.backlog == b && !r.closed {
-		r.first, b.checked = max(r.first, first), h.now()
-		if got != nil {
-			got.apply(p.removals)
-			b.addPage(got)
+		r.first = max(r.first, first)
+		b.checked = h.now()
+		if fetched != nil {
+			fetched.apply(p.removals)
+			b.addPage(fetched)
 			b.evict(r.backlogLimit())
 		}
 	}
 	r.mu.Unlock()
+
 	if err != nil {
 		p.failed(err)
 		return
 	}
+
 	for _, m := range p.joins {
 		h.work.putLow(task{do: func() {
 			if !m.hasResponse() {
@@ -112,23 +131,27 @@ func (p *pageRead) run(ctx context.Context) {
 	for _, m := range p.members {
 		h.work.putLow(task{member: m})
 	}
-	if got == nil {
+
+	if fetched == nil {
 		return
 	}
+
+	// This task is queued behind those of the waiters, so it runs after their turns have begun.
 	served := make(chan struct{})
 	h.work.putLow(task{do: func() { close(served) }})
 	select {
 	case <-served:
 	case <-ctx.Done():
 	}
+
 	r.mu.Lock()
-	got.pinned = false
+	fetched.pinned = false
 	r.mu.Unlock()
 }
 
 // fetch reads the page after a seq, and the oldest seq in history. The page is nil if history
 // begins later.
-func (p *pageRead) fetch(ctx context.Context, after uint64) (got *page, first uint64, err error) {
+func (p *pageRead) fetch(ctx context.Context, after uint64) (fetched *page, first uint64, err error) {
 	h := p.room.hub
 	resp, err := h.page(ctx, p.room.name, p.epoch, after, uint32(p.to-after))
 	switch code := protocol.Code(resp.GetCode()); {
@@ -141,11 +164,13 @@ func (p *pageRead) fetch(ctx context.Context, after uint64) (got *page, first ui
 	case code != protocol.OK || resp.GetHead() < p.known:
 		return nil, 0, errReplicaBehind
 	}
-	got = &page{tail: tail{base: after, head: after}, read: h.now(), pinned: true}
-	if added, _, err := got.add(resp.GetStart(), int(resp.GetCount()), resp.GetRecords()); added == 0 {
+
+	fetched = &page{tail: tail{base: after, head: after}, read: h.now(), pinned: true}
+	added, _, err := fetched.add(resp.GetStart(), int(resp.GetCount()), resp.GetRecords())
+	if added == 0 {
 		return nil, 0, cmp.Or(err, errReplicaBehind)
 	}
-	return got, resp.GetFirst(), nil
+	return fetched, resp.GetFirst(), nil
 }
 
 // failed responds to the joins that have waited, and lets the members try again later.
@@ -155,14 +180,20 @@ func (p *pageRead) failed(err error) {
 	for _, m := range p.members {
 		h.retry(m)
 	}
+
 	for _, m := range p.joins {
 		r.mu.Lock()
-		reply, epoch := r.reply(), r.epoch
+		reply := r.reply()
+		epoch := r.epoch
 		r.mu.Unlock()
-		if !errors.Is(err, errReplicaBehind) || epoch != p.epoch || m.Join.NoHistory { // its limit depends on the page
+
+		// Without the page, we cannot tell how far back a user who may not read history can resume.
+		canCatchUpLater := errors.Is(err, errReplicaBehind) && epoch == p.epoch && !m.Join.NoHistory
+		if !canCatchUpLater {
 			h.fail(m, refusal(err))
 			continue
 		}
+
 		reply.Recovered = true // the member catches up when the replica has
 		h.admit(m, epoch, m.Join.Since, "history", reply, nil)
 	}

@@ -18,11 +18,14 @@ func (m *Member) resume() {
 	r.mu.Lock()
 	current := m.isCurrent()
 	r.mu.Unlock()
+
 	if current {
-		m.state, m.delayed = live, false
+		m.state = live
+		m.delayed = false
 		m.sendMissedPushes()
 		return
 	}
+
 	m.state = catchingUp
 	r.hub.work.putLow(task{member: m})
 }
@@ -37,11 +40,13 @@ func (m *Member) catchUp() {
 	if m.awaitsRefresh() { // the tail may have dropped messages that flushes buffer for it
 		m.owner.RefreshRights(m)
 	}
+
 	m.group.mu.Lock()
 	defer m.group.mu.Unlock()
 	if m.state != catchingUp {
 		return
 	}
+
 	m.sendMissedPushes() // a slow member may never become current
 	for i := range segmentsPerTurn {
 		if !m.advance(m.delayed && i == 0) {
@@ -58,9 +63,12 @@ func (m *Member) advance(observeAge bool) bool {
 	r.mu.Lock()
 	if m.isCurrent() {
 		r.mu.Unlock()
-		m.state, m.delayed = live, false
+		m.state = live
+		m.delayed = false
 		return false
 	}
+
+	// The room was re-created, so the member starts again at its beginning.
 	if epoch := r.epoch; m.epoch != epoch {
 		r.mu.Unlock()
 		if !m.sendGap(&wire.Gap{Room: r.name, First: m.cursor + 1, Reason: "epoch", Epoch: protocol.FormatEpoch(epoch)}) {
@@ -69,6 +77,7 @@ func (m *Member) advance(observeAge bool) bool {
 		m.epoch, m.cursor = epoch, 0
 		return true
 	}
+
 	src, gap, read := r.locate(m.cursor)
 	switch {
 	case read != nil:
@@ -79,29 +88,40 @@ func (m *Member) advance(observeAge bool) bool {
 		r.mu.Unlock()
 		return m.skip(gap)
 	}
+
 	if observeAge && r.tail.count > 0 { // pages have no arrival times, so compare two of core's timestamps
 		r.hub.observeAge(max(0, r.tail.timeOf(r.tail.head).Sub(src.timeOf(m.cursor+1))))
 	}
-	b, key := r.ensureBacklog(), m.nextSegment(src)
+
+	// Another member may have needed the same segment already.
+	b := r.ensureBacklog()
+	key := m.nextSegment(src)
 	if s := b.segments[key]; s != nil && !m.view().seesAny(s.shadows) {
 		r.mu.Unlock()
 		return m.sendSegment(s)
 	}
+
 	limit := segmentBytes
 	if key.sampled {
 		limit = pageBytes
 	}
 	records, last := src.read(key.after, key.to, limit)
-	shadows, version := src.shadows(key.after, last), b.version
+	shadows := src.shadows(key.after, last)
+	version := b.version
 	r.mu.Unlock()
 
 	s := m.encodeSegment(key, records, shadows, last)
+
+	// The room was unlocked during encoding, so a retraction may have made the segment stale.
 	r.mu.Lock()
-	if s != nil && r.count > 1 && r.backlog == b && b.version == version && !m.view().seesAny(s.shadows) {
+	upToDate := r.backlog == b && b.version == version
+	shareable := s != nil && r.count > 1 && !m.view().seesAny(s.shadows)
+	if upToDate && shareable {
 		b.addSegment(key, s)
 		b.evict(r.backlogLimit())
 	}
 	r.mu.Unlock()
+
 	return m.sendSegment(s)
 }
 
@@ -115,10 +135,13 @@ func (m *Member) nextSegment(src *tail) segmentKey {
 	if t == everything {
 		return key
 	}
+
 	to := min(nextBoundary(m.cursor, pageSpan), flushed, src.head)
-	allowed := 1 + t.rate()*src.timeOf(to).Sub(src.timeOf(m.cursor+1)).Abs().Seconds()
+	elapsed := src.timeOf(to).Sub(src.timeOf(m.cursor + 1)).Abs()
+	allowed := 1 + t.rate()*elapsed.Seconds()
 	if float64(to-m.cursor) > allowed+t.rate() { // a sampler allows the same burst
-		key.to, key.sampled = to, true
+		key.to = to
+		key.sampled = true
 		key.keep = int(max(0, min(allowed, t.rate()-float64(flushed-to))))
 	}
 	return key
@@ -129,20 +152,26 @@ func (m *Member) nextSegment(src *tail) segmentKey {
 func (m *Member) encodeSegment(key segmentKey, records []byte, shadows []shadow, last uint64) *segment {
 	s := &segment{last: last, shadows: shadows, made: m.room.hub.now()}
 	records = m.view().open(records, shadows)
+
 	if key.sampled {
 		sample, err := protocol.SampleRecords(records, key.keep, segmentBytes)
 		if err != nil {
 			return nil
 		}
-		records, s.last, s.omitted = sample.Records, sample.Last, omitted{sample.Merged, sample.Dropped}
+		records = sample.Records
+		s.last = sample.Last
+		s.omitted = omitted{sample.Merged, sample.Dropped}
 	}
+
 	encoded, err := encodeBatch(m.format, m.room.name, m.epoch, records, s.omitted)
 	if err != nil {
 		return nil
 	}
+
 	if key.deflate {
 		encoded = bytes.Clone(transport.Deflate(encoded)) // without the spare capacity
 	}
+
 	s.encoded = encoded
 	return s
 }
@@ -156,9 +185,11 @@ func (m *Member) sendSegment(s *segment) bool {
 		h.retry(m)
 		return false
 	}
+
 	if !m.send(s.encoded) {
 		return false
 	}
+
 	h.met.deliveries.Add(float64(s.last - m.cursor - s.omitted.count()))
 	h.met.omitted.Add(float64(s.omitted.count()))
 	m.cursor = s.last
@@ -169,8 +200,13 @@ func (m *Member) sendSegment(s *segment) bool {
 // whether the member can continue. Caller holds group.mu.
 func (m *Member) skip(gap *wire.Gap) bool {
 	last := gap.GetLast()
-	for _, x := range m.retractionsIn(m.epoch, m.cursor, last) {
-		if !m.skipTo(x.seq-1, gap) || !m.sendSegment(m.encodeSegment(segmentKey{}, x.record, nil, x.seq)) {
+	for _, retraction := range m.retractionsIn(m.epoch, m.cursor, last) {
+		if !m.skipTo(retraction.seq-1, gap) {
+			return false
+		}
+
+		encoded := m.encodeSegment(segmentKey{}, retraction.record, nil, retraction.seq)
+		if !m.sendSegment(encoded) {
 			return false
 		}
 	}

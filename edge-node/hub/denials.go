@@ -11,10 +11,12 @@ func (r *Room) pushDenials(list []*rpc.Denial) {
 	if len(list) == 0 {
 		return
 	}
+
 	byUser := map[string][]*wire.Denied{}
 	for _, d := range list {
 		byUser[d.GetUser()] = append(byUser[d.GetUser()], d.GetNotice())
 	}
+
 	r.hub.work.put(task{do: func() {
 		for _, m := range r.matching(func(m *Member) bool { return byUser[m.user] != nil }) {
 			for _, notice := range byUser[m.user] {

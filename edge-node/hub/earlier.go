@@ -12,7 +12,7 @@ import (
 // join requests older ones, up to protocol.MaxRecent, they are read once and put in front of the
 // tail. All joins that come meanwhile wait for the same read.
 
-// earlier is the state of that. Room.mu guards it.
+// earlier tracks the extension of a tail with older messages. Room.mu guards it.
 type earlier struct {
 	base    uint64    // of the tail, until it is trimmed: then it has no space for older messages
 	waiters []*Member // not empty while a read is queued or under way
@@ -23,11 +23,14 @@ type earlier struct {
 func (r *Room) Subscription() *rpc.Subscribe {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	req := &rpc.Subscribe{Room: r.name, Sanctions: r.moderation.Load().Digest()}
 	if r.live {
 		req.Epoch, req.After = r.epoch, r.tail.head
 		return req
 	}
+
+	// The first subscription asks for enough messages to answer every waiting join.
 	for _, m := range r.waiters {
 		req.Recent = max(req.Recent, m.Join.Recent)
 		if m.Join.Resume && (req.Resume == nil || m.Join.Since < req.Resume.GetAfter()) {
@@ -40,14 +43,18 @@ func (r *Room) Subscription() *rpc.Subscribe {
 // wantedBase returns where the tail should begin for a join. Caller holds mu.
 func (r *Room) wantedBase(m *Member) uint64 {
 	req := &m.Join
-	after := r.flushed - min(r.flushed, uint64(req.Recent))
 	if req.Resume && (req.Epoch == 0 || req.Epoch == r.epoch) {
 		return r.tail.base // the backlog serves it
 	}
-	if r.tail.base != r.earlier.base && (!r.earlier.shrunk || r.hub.shortOfMemory()) {
-		return r.tail.base
+
+	wasTrimmed := r.tail.base != r.earlier.base
+	if wasTrimmed && (!r.earlier.shrunk || r.hub.shortOfMemory()) {
+		return r.tail.base // it has no space for older messages
 	}
-	return min(max(after, max(r.first, 1)-1), r.tail.base)
+
+	requestedBase := r.flushed - min(r.flushed, uint64(req.Recent))
+	historyBase := max(r.first, 1) - 1
+	return min(max(requestedBase, historyBase), r.tail.base)
 }
 
 // awaitEarlier reports whether a join needs older messages than the tail has. Then it is
@@ -59,9 +66,11 @@ func (h *Hub) awaitEarlier(m *Member) bool {
 		r.mu.Unlock()
 		return false
 	}
+
 	r.earlier.waiters = append(r.earlier.waiters, m)
 	first := len(r.earlier.waiters) == 1
 	r.mu.Unlock()
+
 	h.await(m)
 	if first {
 		h.reads.put(job{room: r})
@@ -73,12 +82,15 @@ func (h *Hub) awaitEarlier(m *Member) bool {
 // cannot be queried, they get what the tail has.
 func (h *Hub) readEarlier(ctx context.Context, r *Room) {
 	r.mu.Lock()
-	epoch, base, served := r.epoch, r.tail.base, len(r.earlier.waiters)
+	epoch := r.epoch
+	base := r.tail.base
+	served := len(r.earlier.waiters)
 	from := base
 	for _, m := range r.earlier.waiters {
 		from = min(from, r.wantedBase(m))
 	}
 	r.mu.Unlock()
+
 	older, first := h.readTail(ctx, r.name, epoch, from, base)
 
 	r.mu.Lock()
@@ -87,19 +99,24 @@ func (h *Hub) readEarlier(ctx context.Context, r *Room) {
 		if older != nil && older.head == r.tail.base {
 			size := r.tail.bytes
 			r.tail.prepend(older)
+
 			r.earlier.shrunk = h.shortOfMemory()
 			r.earlier.base = r.tail.base
 			if older.base > max(from, max(first, 1)-1) {
 				r.earlier.base-- // readTail has trimmed it
 			}
+
 			r.tail.trim(r.tailLimit(size), h.cfg.TailMessages, min(base, r.flushedToAll()))
 			h.tails.Add(int64(r.tail.bytes - size))
 		}
 	}
+
 	waiters := r.earlier.waiters
 	r.earlier.waiters = nil
 	r.mu.Unlock()
-	h.respondToJoins(slices.DeleteFunc(waiters[served:], (*Member).hasResponse)) // they may want more
+
+	// Joins that arrived during the read may want even older messages, so they start over.
+	h.respondToJoins(slices.DeleteFunc(waiters[served:], (*Member).hasResponse))
 	for _, m := range slices.DeleteFunc(waiters[:served], (*Member).hasResponse) {
 		h.respondFromTail(m)
 	}
@@ -118,12 +135,15 @@ func (h *Hub) readTail(ctx context.Context, room string, epoch, after, to uint64
 			h.met.dropped.WithLabelValues("recent").Inc()
 			return nil, first
 		}
+
 		if code := protocol.Code(page.GetCode()); code == protocol.Trimmed && page.GetFirst() > t.head+1 {
 			first = page.GetFirst()
 			t.reset(min(first-1, to))
 			continue
 		}
-		if added, _, _ := t.add(page.GetStart(), int(page.GetCount()), page.GetRecords()); added == 0 { // this replica is behind, or the epoch has ended
+
+		added, _, _ := t.add(page.GetStart(), int(page.GetCount()), page.GetRecords())
+		if added == 0 { // this replica is behind, or the epoch has ended
 			h.met.dropped.WithLabelValues("recent").Inc()
 			return nil, first
 		}
@@ -136,6 +156,9 @@ func (h *Hub) readTail(ctx context.Context, room string, epoch, after, to uint64
 // that t has, so they are applied to it.
 func (t *tail) prepend(older *tail) {
 	older.apply(t.removals())
-	t.base, t.chunks = older.base, append(older.chunks, t.chunks...)
-	t.bytes, t.count = t.bytes+older.bytes, t.count+older.count
+
+	t.base = older.base
+	t.chunks = append(older.chunks, t.chunks...)
+	t.bytes += older.bytes
+	t.count += older.count
 }

@@ -49,12 +49,14 @@ func (f *flush) encodedFor(m *Member) []byte {
 	if key.private && !v.moderates {
 		key.user = v.user
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	encoded, made := f.variants[key]
-	if made {
+	encoded, cached := f.variants[key]
+	if cached {
 		return encoded
 	}
+
 	encoded = f.byFormat[m.format]
 	if key.private || encoded == nil {
 		encoded, _ = encodeBatch(m.format, f.room.name, f.epoch, v.open(f.records, f.shadows), f.omitted)
@@ -62,6 +64,7 @@ func (f *flush) encodedFor(m *Member) []byte {
 	if key.deflate {
 		encoded = transport.Deflate(encoded)
 	}
+
 	if f.variants == nil {
 		f.variants = make(map[variant][]byte)
 	}
@@ -79,6 +82,7 @@ type pairing struct {
 func (f *flush) withPush(batch []byte, p *push, format transport.Format) []byte {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	key := pairing{&batch[0], p}
 	if f.pairings == nil {
 		f.pairings = make(map[pairing][]byte)

@@ -25,6 +25,7 @@ func (r *Room) schedule(now time.Time) {
 		r.queueFlush()
 		return
 	}
+
 	r.hub.met.window.Observe(window.Seconds())
 	r.flushing = true
 	if r.timer == nil {
@@ -79,35 +80,44 @@ func (r *Room) flush() {
 	now := r.hub.now()
 	r.mu.Lock()
 	f := &flush{room: r, epoch: r.epoch, from: r.flushed, groups: r.groups}
-	var records []byte
 	if len(f.groups) == 0 {
-		r.flushed, r.flushing, r.sweep = r.tail.head, false, false
+		r.flushed = r.tail.head
+		r.flushing = false
+		r.sweep = false
 		r.finishCarriedPush()
 		r.mu.Unlock()
 		return
 	}
+
 	head := r.flushable()
-	records, f.to = r.tail.read(f.from, head, maxBatch)
+	f.records, f.to = r.tail.read(f.from, head, maxBatch)
 	if f.to == f.from && !r.sweep {
 		r.flushing = false
 		r.finishCarriedPush()
 		r.mu.Unlock()
 		return
 	}
-	f.records, f.shadows, f.arrivedAt = records, r.tail.shadows(f.from, f.to), r.tail.arrival(f.from+1, now)
+
+	f.shadows = r.tail.shadows(f.from, f.to)
+	f.arrivedAt = r.tail.arrival(f.from+1, now)
 	for format, n := range r.formats {
 		f.deflate[format] = n >= deflateMembers
 	}
+
 	r.sample(f, head, now)
 	f.head = f.to
 	if f.samples != nil { // members that get every message must not hold the samples back
 		f.head = head
 	}
-	r.flushed, r.lastFlush, r.sweep = f.head, now, false
+
+	r.flushed = f.head
+	r.lastFlush = now
+	r.sweep = false
 	if len(r.traced) > 0 {
 		f.delivery = r.deliver(f, now)
 	}
-	f.truncated, f.overtakes = f.head < head, r.refreshing != nil && r.refreshing.head < head
+	f.truncated = f.head < head
+	f.overtakes = r.refreshing != nil && r.refreshing.head < head
 	formats := r.formats
 	r.mu.Unlock()
 
@@ -116,7 +126,7 @@ func (r *Room) flush() {
 			if n == 0 {
 				continue
 			}
-			encoded, err := encodeBatch(transport.Format(format), r.name, f.epoch, records, omitted{})
+			encoded, err := encodeBatch(transport.Format(format), r.name, f.epoch, f.records, omitted{})
 			if err != nil { // catchUp serves each member of this format instead
 				r.hub.log.Error("could not encode records", "error", err)
 				continue
@@ -124,6 +134,7 @@ func (r *Room) flush() {
 			f.byFormat[format] = encoded
 		}
 	}
+
 	r.hub.met.flushes.Inc()
 	f.work(0)
 }
@@ -144,26 +155,29 @@ func (f *flush) work(i int) {
 
 // send writes the batch to the members of one group. For a member with the expected
 // cursor it neither allocates nor wakes a goroutine.
-func (f *flush) send(s *memberGroup) {
+func (f *flush) send(group *memberGroup) {
 	h := f.room.hub
 	clock := h.clock.Load()
-	writes, size, busy := 0, 0, 0
+	var writes, size, busy int
 	var covered, leftOut uint64
 	arrivedAt := int64(math.MaxInt64)
-	s.mu.Lock()
+
+	group.mu.Lock()
 	var totals *push
 	if len(f.groups) > 1 {
-		totals = f.room.duePush(s, &f.room.pushes[reactionsPush])
+		totals = f.room.duePush(group, &f.room.pushes[reactionsPush])
 	}
-	for _, m := range s.members {
+
+	for _, m := range group.members {
 		if m.state != live {
 			continue
 		}
-		b := f
+
+		batch := f
 		if f.samples != nil {
-			b = f.samples.batches[m.requested.under(f.samples.policy)]
+			batch = f.samples.batches[m.requested.under(f.samples.policy)]
 		}
-		if b == nil { // the first member of its tier has just joined
+		if batch == nil { // the first member of its tier has just joined
 			m.resume()
 			continue
 		}
@@ -171,33 +185,41 @@ func (f *flush) send(s *memberGroup) {
 			m.resume()
 			continue
 		}
-		if m.cursor != b.from || m.epoch != f.epoch || b.from == b.to {
-			if m.epoch != f.epoch || m.cursor < b.head {
-				m.delayed = b == f
+
+		// A member that is not at the start of the batch cannot use it. If it is behind, it catches up.
+		if m.cursor != batch.from || m.epoch != f.epoch || batch.from == batch.to {
+			if m.epoch != f.epoch || m.cursor < batch.head {
+				m.delayed = batch == f
 				m.resume()
 			}
 			continue
 		}
-		encoded := b.encodedFor(m)
+
+		encoded := batch.encodedFor(m)
 		if encoded == nil { // the first member with this format joined while the batch was encoded
 			m.resume()
 			continue
 		}
+
+		// The totals of reactions travel in the same write.
 		var carried stale
 		if totals != nil && m.watches {
-			encoded, carried = f.withPush(encoded, totals, m.format), staleReactions
+			encoded = f.withPush(encoded, totals, m.format)
+			carried = staleReactions
 		}
-		switch err := m.conn.Send(encoded); {
+
+		err := m.conn.Send(encoded)
+		switch {
 		case err == nil:
-			m.cursor = b.to
+			m.cursor = batch.to
 			m.stale &^= carried
-			covered += b.to - b.from
-			leftOut += b.omitted.count()
+			covered += batch.to - batch.from
+			leftOut += batch.omitted.count()
 			m.sent.Store(clock)
 			writes++
 			size += len(encoded)
-			arrivedAt = min(arrivedAt, b.arrivedAt)
-			if b.to < b.head {
+			arrivedAt = min(arrivedAt, batch.arrivedAt)
+			if batch.to < batch.head {
 				m.delayed = true
 				m.resume()
 			}
@@ -209,10 +231,13 @@ func (f *flush) send(s *memberGroup) {
 			m.state = lagging // the connection is closed, and its owner will leave the room
 		}
 	}
+
+	// Members that got no batch still need the totals.
 	if totals != nil {
-		totals.send(h, s)
+		totals.send(h, group)
 	}
-	s.mu.Unlock()
+	group.mu.Unlock()
+
 	if writes > 0 {
 		h.observeAge(time.Duration(max(0, steady.Nano(h.now())-arrivedAt)))
 	}
@@ -231,10 +256,12 @@ func (r *Room) flushDone(truncated bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	defer r.finishCarriedPush()
+
 	r.flushing = false
 	if r.closed {
 		return
 	}
+
 	if r.sweep || truncated {
 		r.queueFlush()
 	} else if r.flushed < r.tail.head {

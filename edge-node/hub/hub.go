@@ -113,19 +113,28 @@ type Hub struct {
 func New(cfg Config, core Core, log *slog.Logger, reg prometheus.Registerer) (*Hub, error) {
 	cfg = cfg.withDefaults()
 	cfg.Workers = cmp.Or(cfg.Workers, runtime.GOMAXPROCS(0))
+
 	ctx, cancel := context.WithCancel(context.Background())
 	h := &Hub{
-		cfg: cfg, core: core, log: log, cancel: cancel,
+		cfg:    cfg,
+		core:   core,
+		log:    log,
+		cancel: cancel,
 		window: readWindow{near: cfg.Readers, freed: make(chan struct{}, 1)},
-		rooms:  make(map[string]*Room), late: make(map[*Room]struct{}), guard: sync.OnceValue(spam.NewGuard),
+		rooms:  make(map[string]*Room),
+		late:   make(map[*Room]struct{}),
+		guard:  sync.OnceValue(spam.NewGuard),
 	}
-	h.work, h.reads = newQueue[task](&h.clock), newQueue[job](&h.clock)
+	h.work = newQueue[task](&h.clock)
+	h.reads = newQueue[job](&h.clock)
+
 	met, err := newMetrics(reg, h)
 	if err != nil {
 		cancel()
 		return nil, fmt.Errorf("register hub metrics: %w", err)
 	}
 	h.met = met
+
 	h.clock.Store(steady.Nano(time.Now()))
 	for range cfg.Workers {
 		h.done.Go(h.runWorker)
@@ -135,19 +144,24 @@ func New(cfg Config, core Core, log *slog.Logger, reg prometheus.Registerer) (*H
 	return h, nil
 }
 
-// A worker that has had no pause for yieldAfter lets the link to core and admitted work have a round every yieldEvery.
-const yieldAfter, yieldEvery = 50 * time.Millisecond, 5 * time.Millisecond
+// A worker that has been busy for yieldAfter yields the CPU every yieldEvery, so that the link to
+// core and admitted work can run.
+const (
+	yieldAfter = 50 * time.Millisecond
+	yieldEvery = 5 * time.Millisecond
+)
 
 func (h *Hub) runWorker() {
 	var ended, yieldAt time.Time
 	h.work.run(func(t task) {
 		switch now := time.Now(); {
-		case now.Sub(ended) > yieldEvery/10:
+		case now.Sub(ended) > yieldEvery/10: // the worker was idle
 			yieldAt = now.Add(yieldAfter)
 		case now.After(yieldAt):
 			h.cfg.Overload.Yield()
 			yieldAt = time.Now().Add(yieldEvery)
 		}
+
 		t.run()
 		ended = time.Now()
 	})
@@ -160,6 +174,7 @@ func (h *Hub) Close() {
 	h.work.close()
 	h.reads.close()
 	h.done.Wait()
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, r := range h.rooms {
@@ -205,7 +220,8 @@ func (t task) run() {
 	case t.flush != nil:
 		t.flush.work(t.group)
 	case t.joins != nil:
-		h, n := t.joins[0].room.hub, min(len(t.joins), joinsPerTask)
+		h := t.joins[0].room.hub
+		n := min(len(t.joins), joinsPerTask)
 		h.respondToJoins(t.joins[n:])
 		for _, m := range t.joins[:n] {
 			h.respond(m)
@@ -230,6 +246,7 @@ const (
 func (h *Hub) runTimers(ctx context.Context) {
 	tick := time.NewTicker(clockEvery)
 	defer tick.Stop()
+
 	var retried, swept time.Time
 	for {
 		select {
@@ -263,6 +280,7 @@ func (h *Hub) pushLate(now time.Time) {
 	late := h.late
 	h.late = make(map[*Room]struct{})
 	h.lateMu.Unlock()
+
 	for r := range late {
 		r.pushPresence(now)
 	}
@@ -279,6 +297,7 @@ func (h *Hub) sweep(now time.Time) {
 			h.respondFromTail(m)
 		}
 	}
+
 	h.mu.Lock()
 	for name, r := range h.rooms {
 		if r.refs == 0 && now.Sub(r.empty) >= h.cfg.Linger {
@@ -287,6 +306,7 @@ func (h *Hub) sweep(now time.Time) {
 			h.core.Unsubscribe(name)
 			continue
 		}
+
 		r.mu.Lock()
 		r.reclaim(now)
 		if len(r.waiters) > 0 && now.Sub(r.since) >= h.cfg.JoinTimeout {
@@ -296,6 +316,7 @@ func (h *Hub) sweep(now time.Time) {
 		r.mu.Unlock()
 	}
 	h.mu.Unlock()
+
 	for _, m := range overdue {
 		h.fail(m, errNoCore)
 	}
@@ -305,10 +326,12 @@ func (h *Hub) sweep(now time.Time) {
 func (r *Room) close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.closed = true
 	r.hub.tails.Add(-int64(r.tail.bytes))
 	r.tail.reset(0)
 	r.dropBacklog()
+
 	if r.reactions.timer != nil {
 		r.reactions.timer.Stop()
 	}

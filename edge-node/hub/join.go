@@ -13,19 +13,22 @@ const maxJoined = maxBatch
 // Join adds a member to a room. The hub calls the owner's Joined or JoinFailed, during
 // the call or later.
 func (h *Hub) Join(m *Member, name string) {
-	user, display, profile := m.owner.Identity(name)
+	user, displayName, profile := m.owner.Identity(name)
+
 	h.mu.Lock()
 	r := h.rooms[name]
-	begin := r == nil
-	if begin {
+	isNewRoom := r == nil
+	if isNewRoom {
 		r = &Room{name: name, hub: h}
 		h.rooms[name] = r
 	}
 	r.refs++
-	m.room, m.user = r, user
+	m.room = r
+	m.user = user
 	h.mu.Unlock()
 
-	h.core.Enter(name, user, display, profile)
+	h.core.Enter(name, user, displayName, profile)
+
 	r.mu.Lock()
 	waits := !r.joinable()
 	if waits {
@@ -35,7 +38,8 @@ func (h *Hub) Join(m *Member, name string) {
 		r.waiters = append(r.waiters, m)
 	}
 	r.mu.Unlock()
-	if begin { // now, so that the subscription requests the messages that m wants
+
+	if isNewRoom { // now, so that the subscription requests the messages that m wants
 		h.core.Subscribe(name, r)
 	}
 	if !waits {
@@ -53,10 +57,12 @@ func (h *Hub) respondToJoins(waiters []*Member) {
 
 // respond completes a join of a room whose feed has started, now or later.
 func (h *Hub) respond(m *Member) {
-	if rank := rights.NamedRank(m.user, nil, m.room.Settings().Values()); rank > m.Join.Rank { // the owner could not know that before the feed started
+	// The room's settings may appoint the user. The owner could not know them before the feed started.
+	if rank := rights.NamedRank(m.user, nil, m.room.Settings().Values()); rank > m.Join.Rank {
 		m.Join.Rank = rank
 		m.rank.Store(uint32(m.Join.Rank))
 	}
+
 	if !h.awaitEarlier(m) {
 		h.respondFromTail(m)
 	}
@@ -65,28 +71,38 @@ func (h *Hub) respond(m *Member) {
 // respondFromTail responds to a join from the room's tail or backlog. Joins that need more history,
 // or that are ahead of this edge, wait for a read from core.
 func (h *Hub) respondFromTail(m *Member) {
-	r, req := m.room, &m.Join
+	r := m.room
+	req := &m.Join
+
 	r.mu.Lock()
 	reply := r.reply()
 	var records []byte
-	how, source := "head", &r.tail
-	var after, start uint64
+	var after, start uint64 // the records are the messages in (after, start]
+	resultLabel := "head"
+	source := &r.tail
+
 	switch {
 	case !req.Resume, req.Epoch != 0 && req.Epoch != r.epoch:
-		after = max(r.tail.base, min(r.expired(), r.flushed), r.flushed-min(r.flushed, uint64(req.Recent)))
+		// There is no position to resume from, so the member gets the recent messages.
+		requestedBase := r.flushed - min(r.flushed, uint64(req.Recent))
+		after = max(r.tail.base, min(r.expired(), r.flushed), requestedBase)
 		records, start = r.tail.read(after, r.flushed, maxJoined)
 		if start < r.flushed { // not all of them fit: send the newest ones
 			after, records, start = r.newest(after)
 		}
+
 		reply.Head = r.flushed
 		if req.Resume {
-			how = "epoch"
+			resultLabel = "epoch"
 			reply.Gap = &wire.Gap{Room: r.name, First: req.Since + 1, Reason: "epoch", Epoch: reply.Epoch}
 		}
+
 	case req.Since > r.tail.head:
+		// The client is ahead of this edge. Only core knows whether its position exists.
 		r.mu.Unlock()
 		h.readFor(job{member: m})
 		return
+
 	default:
 		src, gap, read := r.locate(req.Since)
 		if read != nil {
@@ -95,26 +111,34 @@ func (h *Hub) respondFromTail(m *Member) {
 			h.await(m)
 			return
 		}
+
 		if gap := r.withheldGap(m, src, gap); gap != nil {
 			epoch := r.epoch
 			r.mu.Unlock()
 			h.admitAfterGap(m, epoch, reply, gap)
 			return
 		}
-		how, reply.Recovered = "tail", true
+
+		resultLabel = "tail"
 		if src != source {
-			how, source = "history", src
+			resultLabel = "history"
+			source = src
 		}
+		reply.Recovered = true
 		after, start = req.Since, req.Since
+
 		// A reply is neither shared nor compressed, and cannot report omitted messages. So all but
 		// a short, complete backlog follows in batches.
 		if m.tier() == everything && r.flushed <= after+segmentSpan {
 			records, start = src.read(after, r.flushed, segmentBytes)
 		}
 	}
-	epoch, shadows := r.epoch, source.shadows(after, start)
+
+	epoch := r.epoch
+	shadows := source.shadows(after, start)
 	r.mu.Unlock()
-	h.admit(m, epoch, start, how, reply, m.view().open(records, shadows))
+
+	h.admit(m, epoch, start, resultLabel, reply, m.view().open(records, shadows))
 }
 
 // admitAfterGap admits a member that cannot get the messages after its position.
@@ -122,18 +146,21 @@ func (h *Hub) admitAfterGap(m *Member, epoch uint64, reply *wire.Joined, gap *wi
 	if list := m.retractionsIn(epoch, m.Join.Since, gap.GetLast()); len(list) > 0 { // catchUp sends the rest
 		gap.Last = list[0].seq - 1
 	}
+
 	if gap.GetLast() == m.Join.Since {
 		reply.Recovered = true
 	} else {
 		reply.Gap = gap
 		h.met.gaps.WithLabelValues(gap.GetReason()).Inc()
 	}
+
 	h.admit(m, epoch, gap.GetLast(), "history", reply, nil)
 }
 
 // newest returns the newest records after seq after that fit into a reply. They are the
 // records (from, last]. Caller holds mu.
 func (r *Room) newest(after uint64) (from uint64, records []byte, last uint64) {
+	// Halve the range until it fits.
 	for after < r.flushed {
 		after += (r.flushed - after + 1) / 2
 		if records, last := r.tail.read(after, r.flushed, maxJoined); last == r.flushed {
@@ -152,7 +179,7 @@ func (r *Room) reply() *wire.Joined {
 }
 
 // admit adds m to the room with its cursor at start, and passes the reply to its owner.
-func (h *Hub) admit(m *Member, epoch, start uint64, how string, reply *wire.Joined, records []byte) {
+func (h *Hub) admit(m *Member, epoch, start uint64, resultLabel string, reply *wire.Joined, records []byte) {
 	r := m.room
 	if err := barred(m); err != nil {
 		h.fail(m, err)
@@ -161,19 +188,24 @@ func (h *Hub) admit(m *Member, epoch, start uint64, how string, reply *wire.Join
 	if m.responded.Swap(true) {
 		return
 	}
-	m.epoch, m.cursor, m.state = epoch, start, joining
+
+	m.epoch = epoch
+	m.cursor = start
+	m.state = joining
+
 	r.mu.Lock()
 	r.formats[m.format]++
 	r.count++
 	r.requestedTiers[m.requested]++
-	s := r.takeSeat()
+	group := r.takeSeat()
 	if r.presence && r.count == 1 {
 		h.later(r)
 	}
 	r.mu.Unlock()
-	s.add(m)
+
+	group.add(m)
 	r.markMissedPushes(m, reply)
-	h.met.joins.WithLabelValues(how).Inc()
+	h.met.joins.WithLabelValues(resultLabel).Inc()
 	m.owner.Joined(m, reply, records)
 }
 
@@ -183,6 +215,7 @@ func (r *Room) markMissedPushes(m *Member, reply *wire.Joined) {
 	r.mu.Lock()
 	members := r.members
 	r.mu.Unlock()
+
 	m.group.mu.Lock()
 	defer m.group.mu.Unlock()
 	if members != reply.GetMembers() {
@@ -208,6 +241,7 @@ func (h *Hub) Leave(m *Member) {
 	if !m.group.remove(m) {
 		return
 	}
+
 	r := m.room
 	r.mu.Lock()
 	r.freeSeat(m.group)
@@ -218,12 +252,14 @@ func (h *Hub) Leave(m *Member) {
 		r.sampling.restart()
 	}
 	r.mu.Unlock()
+
 	h.release(m)
 }
 
 // release undoes the counting that Join did.
 func (h *Hub) release(m *Member) {
 	h.core.Exit(m.room.name, m.user)
+
 	h.mu.Lock()
 	m.room.refs--
 	if m.room.refs == 0 {

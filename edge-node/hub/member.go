@@ -127,29 +127,31 @@ const groupSize = 128
 // takeSeat returns a group that is not full, and counts one more member in it. Caller
 // holds mu.
 func (r *Room) takeSeat() *memberGroup {
-	for _, s := range slices.Backward(r.groups) {
-		if s.seats < groupSize {
-			s.seats++
-			return s
+	for _, group := range slices.Backward(r.groups) {
+		if group.seats < groupSize {
+			group.seats++
+			return group
 		}
 	}
-	s := &memberGroup{seats: 1}
-	r.groups = append(slices.Clip(r.groups), s) // flushes keep the old list
-	return s
+
+	group := &memberGroup{seats: 1}
+	r.groups = append(slices.Clip(r.groups), group) // flushes keep the old list
+	return group
 }
 
 // freeSeat undoes takeSeat, and removes the group if it is empty. Caller holds mu.
-func (r *Room) freeSeat(s *memberGroup) {
-	s.seats--
-	if s.seats == 0 {
-		i := slices.Index(r.groups, s)
+func (r *Room) freeSeat(group *memberGroup) {
+	group.seats--
+	if group.seats == 0 {
+		i := slices.Index(r.groups, group)
 		r.groups = slices.Concat(r.groups[:i], r.groups[i+1:]) // flushes keep the old list
 	}
 }
 
 func (s *memberGroup) add(m *Member) {
 	s.mu.Lock()
-	m.group, m.index = s, len(s.members)
+	m.group = s
+	m.index = len(s.members)
 	s.members = append(s.members, m)
 	s.mu.Unlock()
 }
@@ -162,6 +164,8 @@ func (s *memberGroup) remove(m *Member) bool {
 		return false
 	}
 	m.state = left
+
+	// The last member takes the free place.
 	end := len(s.members) - 1
 	s.members[m.index] = s.members[end]
 	s.members[m.index].index = m.index
@@ -183,9 +187,10 @@ func (m *Member) Activate() {
 // Writable continues with a member whose connection was busy. The owner may call it only
 // after Joined.
 func (m *Member) Writable() {
-	s := m.group
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	group := m.group
+	group.mu.Lock()
+	defer group.mu.Unlock()
+
 	switch m.state {
 	case lagging:
 		m.resume()
@@ -208,26 +213,27 @@ func (m *Member) sendMissedPushes() {
 	r := m.room
 	for m.stale != 0 {
 		var frame wire.ServerFrame
-		which := stalePresence
+		covered := stalePresence
 		switch {
 		case m.stale&staleRights != 0:
-			which = staleRights | staleState
+			covered = staleRights | staleState
 			frame.Body = &wire.ServerFrame_Room{Room: m.stateWithRights()}
 		case m.stale&staleState != 0:
-			which = staleState
+			covered = staleState
 			frame.Body = &wire.ServerFrame_Room{Room: r.State()}
 		case m.stale&staleReactions != 0:
-			which = staleReactions
+			covered = staleReactions
 			frame.Body = &wire.ServerFrame_Reactions{Reactions: r.pushedReactions()}
 		default:
 			r.mu.Lock()
 			frame.Body = &wire.ServerFrame_Presence{Presence: &wire.Presence{Room: r.name, Members: r.members}}
 			r.mu.Unlock()
 		}
+
 		if m.conn.Send(encodeFrame(m.format, &frame)) != nil {
 			return // if the connection is busy, Writable continues later
 		}
-		m.stale &^= which
+		m.stale &^= covered
 	}
 }
 
@@ -235,14 +241,16 @@ func (m *Member) sendMissedPushes() {
 // lagging until Writable is called. Caller holds group.mu.
 func (m *Member) send(encoded []byte) bool {
 	h := m.room.hub
-	switch err := m.conn.Send(encoded); {
+	err := m.conn.Send(encoded)
+	switch {
 	case err == nil:
 		h.met.writes.Inc()
 		h.met.bytes.Add(float64(len(encoded)))
 		m.sent.Store(h.clock.Load())
 		return true
 	case errors.Is(err, transport.ErrBusy):
-		m.state, m.delayed = lagging, false
+		m.state = lagging
+		m.delayed = false
 	default:
 		m.state = lagging // the connection is closed, and the owner will leave the room
 	}

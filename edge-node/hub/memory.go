@@ -39,12 +39,16 @@ func (r *Room) tailLimit(size int) int {
 // are too far behind, it also drops unflushed messages. Samplers keep what they need of those,
 // and other members catch up from history. Caller holds mu.
 func (r *Room) trimTail(size int) {
-	h, t := r.hub, &r.tail
+	h := r.hub
+	t := &r.tail
+
 	limit := r.tailLimit(size)
 	if limit < min(t.bytes, h.cfg.TailBytes) {
 		r.earlier.shrunk = true
 	}
 	t.trim(limit, h.cfg.TailMessages, r.flushedToAll())
+
+	// If the tail is still too large, unflushed messages fill it.
 	if t.bytes > h.cfg.TailBytes && t.bytes > r.backlogLimit() {
 		base := t.baseWithin(r.backlogLimit() / 2)
 		r.sampling.condense(t, base)
@@ -53,9 +57,11 @@ func (r *Room) trimTail(size int) {
 			h.cfg.Overload.Shed(overload.Chat, overload.Stale, int(base-r.flushed))
 			r.flushed = base
 		}
+
 		r.sweep = true
 		r.queueFlush()
 	}
+
 	h.tails.Add(int64(t.bytes - size))
 }
 
@@ -63,7 +69,8 @@ func (r *Room) trimTail(size int) {
 func (t *tail) baseWithin(limit int) uint64 {
 	base, size := t.base, t.bytes
 	for i := 0; i < len(t.chunks)-1 && size > limit; i++ {
-		base, size = t.chunks[i].last(), size-t.chunks[i].size()
+		base = t.chunks[i].last()
+		size -= t.chunks[i].size()
 	}
 	return base
 }
@@ -74,9 +81,11 @@ func (r *Room) reclaim(now time.Time) {
 	if r.hub.shortOfMemory() {
 		ttl = sweepEvery
 	}
+
 	size := r.tail.bytes
 	r.dropExpired(now)
 	r.trimTail(size)
+
 	if r.backlog != nil && r.backlog.expire(now.Add(-ttl)) {
 		r.dropBacklog()
 	}

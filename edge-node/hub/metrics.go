@@ -33,6 +33,7 @@ func newMetrics(reg prometheus.Registerer, h *Hub) (*metrics, error) {
 	vec := func(name, help, label string) *prometheus.CounterVec {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_edge_" + name, Help: help}, []string{label})
 	}
+
 	m := &metrics{
 		deliveries: counter("deliveries_total", "Messages sent to members."),
 		omitted:    counter("omitted_total", "Messages that were left out of samples, counted for each member."),
@@ -54,6 +55,7 @@ func newMetrics(reg prometheus.Registerer, h *Hub) (*metrics, error) {
 		joins:     vec("joins_total", "Joins, by how they were answered: head, tail, history, ahead, epoch, failed.", "result"),
 		sanctions: vec("sanctions_total", "Members that were notified of a sanction or its end, by action.", "action"),
 	}
+
 	// Prometheus does not count the first value of a series as an increase.
 	for _, action := range []string{protocol.Mute, protocol.Unmute, protocol.Ban, protocol.Unban} {
 		m.sanctions.WithLabelValues(action)
@@ -67,9 +69,11 @@ func newMetrics(reg prometheus.Registerer, h *Hub) (*metrics, error) {
 	for _, result := range []string{"head", "tail", "history", "ahead", "epoch", "failed"} {
 		m.joins.WithLabelValues(result)
 	}
+
 	if reg == nil {
 		return m, nil
 	}
+
 	all := []prometheus.Collector{
 		m.deliveries, m.omitted, m.writes, m.bytes, m.flushes, m.window, m.age, m.lagged, m.feedGaps, m.reads, m.gaps, m.dropped, m.joins, m.sanctions,
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "barrage_edge_tail_bytes", Help: "Bytes of all room tails, and of the caches for catching up."}, func() float64 { return float64(h.tails.Load()) }),

@@ -20,6 +20,7 @@ func (r *Room) Sanction(action, user string, rank rpc.Rank) *rpc.Sanction {
 	if s := r.hub.sanctions.Load().InForce(r.name, user, action, own); appliesTo(s, rank) {
 		return s
 	}
+
 	if action != protocol.Ban {
 		return nil
 	}
@@ -56,22 +57,24 @@ const minSanctionWait = 250 * time.Millisecond
 // Refusal returns the error for a user under a sanction. It depends on the sanction's
 // action.
 func Refusal(room string, s *rpc.Sanction) *protocol.Error {
-	var wait time.Duration
-	code, what := protocol.Muted, "you are muted in this room"
+	code, message := protocol.Muted, "you are muted in this room"
 	switch s.GetAction() {
 	case protocol.Ban:
-		code, what = protocol.Banned, "you are banned from this room"
+		code, message = protocol.Banned, "you are banned from this room"
 	case rpc.ActionOut:
-		code, what = protocol.Banned, "the application has kicked you from this room"
+		code, message = protocol.Banned, "the application has kicked you from this room"
 	}
+
+	var wait time.Duration
 	if s.GetUntilMs() != 0 {
-		what += " until " + time.UnixMilli(s.GetUntilMs()).UTC().Format(time.RFC3339)
+		message += " until " + time.UnixMilli(s.GetUntilMs()).UTC().Format(time.RFC3339)
 		wait = max(time.Until(time.UnixMilli(s.GetUntilMs())), minSanctionWait)
 	}
 	if s.GetReason() != "" {
-		what += ": " + s.GetReason()
+		message += ": " + s.GetReason()
 	}
-	return &protocol.Error{Code: code, Message: what, RetryAfter: wait.Milliseconds(), Sanction: WireSanction(room, s)}
+
+	return &protocol.Error{Code: code, Message: message, RetryAfter: wait.Milliseconds(), Sanction: WireSanction(room, s)}
 }
 
 // barred returns the error for a banned member that wants to join, or nil.
@@ -96,14 +99,15 @@ func (r *Room) matching(match func(*Member) bool) (list []*Member) {
 	r.mu.Lock()
 	groups := r.groups
 	r.mu.Unlock()
-	for _, s := range groups {
-		s.mu.Lock()
-		for _, m := range s.members {
+
+	for _, group := range groups {
+		group.mu.Lock()
+		for _, m := range group.members {
 			if match(m) {
 				list = append(list, m)
 			}
 		}
-		s.mu.Unlock()
+		group.mu.Unlock()
 	}
 	return list
 }

@@ -29,13 +29,16 @@ func (r *Room) takeModeration(whole *rpc.Moderation, page *rpc.ModerationChanges
 		if page.GetMore() {
 			return true
 		}
+
 		var ok bool
-		if current, ok = r.moderation.Load().Apply(f.pages); !ok {
+		current, ok = r.moderation.Load().Apply(f.pages)
+		if !ok {
 			f.pages = nil
 			return false
 		}
 	}
-	*f = (moderationFeed{known: true})
+
+	*f = moderationFeed{known: true}
 	if current.Len() == 0 && current.SlowModeMs() == 0 {
 		current = nil
 	}
@@ -55,8 +58,9 @@ type changes map[string][]change
 // add notes that the sanction in force was replaced, if its user would see a difference.
 // Either may be nil.
 func (c changes) add(old, current *rpc.Sanction) {
+	sameTerms := old.GetUntilMs() == current.GetUntilMs() && old.GetReason() == current.GetReason() && old.GetRank() == current.GetRank()
 	switch {
-	case current != nil && (old == nil || old.GetUntilMs() != current.GetUntilMs() || old.GetReason() != current.GetReason() || old.GetRank() != current.GetRank()):
+	case current != nil && (old == nil || !sameTerms):
 		c[current.GetUser()] = append(c[current.GetUser()], change{current, current.GetAction()})
 	case current == nil && old != nil:
 		c[old.GetUser()] = append(c[old.GetUser()], change{old, "un" + old.GetAction()})
@@ -65,23 +69,27 @@ func (c changes) add(old, current *rpc.Sanction) {
 
 // changesSince returns the changes of the room's own sanctions since an earlier state.
 func (r *Room) changesSince(old *rpc.ModerationState) changes {
-	current, patterns, byUser := r.moderation.Load(), r.hub.sanctions.Load(), changes{}
-	for before, now := range current.Since(old, nil) {
-		s := cmp.Or(now, before)
-		byUser.add(patterns.InForce(r.name, s.GetUser(), s.GetAction(), old), patterns.InForce(r.name, s.GetUser(), s.GetAction(), current))
+	current := r.moderation.Load()
+	patterns := r.hub.sanctions.Load()
+
+	byUser := changes{}
+	for before, after := range current.Since(old, nil) {
+		changed := cmp.Or(after, before)
+		user, action := changed.GetUser(), changed.GetAction()
+		byUser.add(patterns.InForce(r.name, user, action, old), patterns.InForce(r.name, user, action, current))
 	}
 	return byUser
 }
 
-// moderated follows takeModeration. old is the state from before, and members reports whether
-// the room could have any then. fits is the result of takeModeration.
-func (r *Room) moderated(old *rpc.ModerationState, members, fits bool) {
+// moderated notifies the members after takeModeration, whose result is fits. old is the previous
+// state. mayHaveMembers is false for the room's first state, because joins wait for that.
+func (r *Room) moderated(old *rpc.ModerationState, mayHaveMembers, fits bool) {
 	switch {
 	case !fits:
 		r.hub.met.dropped.WithLabelValues("sanctions").Inc()
 		r.hub.log.Warn("the changes of a room's sanctions do not fit those on this edge; subscribing again")
 		r.hub.core.Resubscribe(r.name)
-	case members:
+	case mayHaveMembers:
 		r.notify(r.changesSince(old))
 	}
 }
@@ -91,11 +99,13 @@ func (r *Room) notify(byUser changes) {
 	if len(byUser) == 0 {
 		return
 	}
+
 	r.requestRefresh(func(f *refresh) {
 		for user, list := range byUser {
 			f.users[user] = append(f.users[user], list...)
 		}
 	})
+
 	if feed := r.hub.Room(protocol.FeedRoom(r.name)); feed != nil { // a ban applies there too
 		feed.refreshUsers(slices.Collect(maps.Keys(byUser)))
 	}

@@ -14,10 +14,12 @@ func (h *Hub) SetSanctions(current *rpc.PatternSanctions) {
 	if old.GetVersion() == current.GetVersion() {
 		return
 	}
+
 	given, ended := rpc.DiffPatternSanctions(old, current)
 	changed := slices.Concat(given, ended)
 	for _, r := range h.allRooms() {
-		own, byUser := r.moderation.Load(), changes{}
+		own := r.moderation.Load()
+		byUser := changes{}
 		for _, s := range changed {
 			if protocol.MatchPattern(s.GetRooms(), r.name) {
 				byUser.add(old.InForce(r.name, s.GetUser(), s.GetAction(), own), current.InForce(r.name, s.GetUser(), s.GetAction(), own))

@@ -22,7 +22,9 @@ type PolicyTable struct {
 // NewPolicyTable fills in the defaults of all policies.
 func NewPolicyTable(p *rpc.Policies) *PolicyTable {
 	t := &PolicyTable{policies: p.GetPolicies(), fallback: rpc.EffectivePolicy(nil), version: p.GetVersion()}
-	t.byPattern, t.spam = make(map[string]*rpc.Policy), make(map[string]*spam.Rules)
+	t.byPattern = make(map[string]*rpc.Policy)
+	t.spam = make(map[string]*spam.Rules)
+
 	for _, policy := range t.policies {
 		t.effective = append(t.effective, rpc.EffectivePolicy(policy))
 		t.byPattern[policy.GetPattern()] = policy
@@ -48,6 +50,7 @@ func (t *PolicyTable) Of(room string) *rpc.Policy {
 // other changes.
 func (h *Hub) SetPolicies(p *rpc.Policies) {
 	h.policies.Store(NewPolicyTable(p))
+
 	rooms := h.allRooms()
 	before := make(map[*Room]*rpc.Policy, len(rooms))
 	for _, r := range rooms {
@@ -58,6 +61,7 @@ func (h *Hub) SetPolicies(p *rpc.Policies) {
 		}
 		r.mu.Unlock()
 	}
+
 	// The members are notified after all rooms have their new policy, because the right
 	// to read a moderation feed depends on the policy of another room.
 	for r, old := range before {
@@ -88,10 +92,17 @@ func (r *Room) choosePolicy(fromFeed *rpc.Policy) (before *rpc.Policy) {
 	if current != nil {
 		r.policy.Store(current)
 	}
-	current, old := r.policy.Load(), r.state.Load()
+
+	// Every new state is pushed to all members, so keep the old one if nothing has changed.
+	current = r.policy.Load()
+	oldState := r.state.Load()
 	settings := r.publicSettings()
-	if old == nil || old.GetSurvive() != r.survive || old.GetSlowModeMs() != current.GetSlowModeMs() || old.GetMessageBytes() != current.GetMessageBytes() ||
-		!proto.Equal(old.GetSettings(), settings) {
+	unchanged := oldState != nil &&
+		oldState.GetSurvive() == r.survive &&
+		oldState.GetSlowModeMs() == current.GetSlowModeMs() &&
+		oldState.GetMessageBytes() == current.GetMessageBytes() &&
+		proto.Equal(oldState.GetSettings(), settings)
+	if !unchanged {
 		r.state.Store(&wire.RoomState{Room: r.name, Survive: r.survive, SlowModeMs: current.GetSlowModeMs(), MessageBytes: current.GetMessageBytes(), Settings: settings})
 	}
 	return before
@@ -102,9 +113,12 @@ func (r *Room) announcePolicy(before *rpc.Policy) {
 	if current := r.policy.Load(); current != before {
 		r.refreshAfterPolicy(before, current)
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if state := r.State(); r.announced.Swap(state) != state {
+	state := r.State()
+	announced := r.announced.Swap(state)
+	if announced != state {
 		r.push(&wire.ServerFrame{Body: &wire.ServerFrame_Room{Room: state}}, statePush)
 	}
 }

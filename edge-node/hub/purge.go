@@ -21,6 +21,7 @@ func (t *tail) purge(p purge) {
 	if p.user == protocol.PurgeAll {
 		t.deleted = max(t.deleted, p.by-1)
 	}
+
 	for i := range t.chunks {
 		c := &t.chunks[i]
 		if c.first >= p.by {
@@ -39,6 +40,7 @@ func (c *chunk) purge(p purge) {
 			s.record = purged(nil, s.record)
 		}
 	}
+
 	var out []byte // a new buffer, because the old one belongs to core's block; nil: nothing has changed
 	lo := uint32(0)
 	for i, hi := range c.ends {
@@ -51,11 +53,13 @@ func (c *chunk) purge(p purge) {
 		} else if out != nil {
 			out = append(out, record...)
 		}
+
 		lo = hi
 		if out != nil {
 			c.ends[i] = uint32(len(out))
 		}
 	}
+
 	if out != nil {
 		c.records = out
 	}
@@ -77,12 +81,12 @@ type removal struct {
 // appendRemovals appends the removals among checked records.
 func appendRemovals(list []removal, records []byte) []removal {
 	_ = protocol.ForEachMarkedRecord(records, func(seq uint64, mark protocol.RecordMark, _ []byte) bool {
-		x := removal{purge: purge{mark.Purge, seq}}
+		removed := removal{purge: purge{mark.Purge, seq}}
 		if mark.Retracts != seq {
-			x.seq = mark.Retracts
+			removed.seq = mark.Retracts
 		}
-		if x.seq != 0 || mark.Purge != "" {
-			list = append(list, x)
+		if removed.seq != 0 || mark.Purge != "" {
+			list = append(list, removed)
 		}
 		return true
 	})
@@ -105,14 +109,15 @@ func withRemovals(records []byte, list []removal) (out []byte) {
 	if len(list) == 0 {
 		return records
 	}
+
 	_ = protocol.ForEachRecord(records, func(seq uint64, _ int64, record []byte) bool {
 		sender := string(protocol.RecordSender(record))
-		for _, x := range list {
+		for _, removed := range list {
 			switch {
 			case sender == "": // a placeholder stays
-			case x.seq == seq:
+			case removed.seq == seq:
 				record, _ = protocol.AppendTombstone(nil, record)
-			case x.purge.covers(seq, sender):
+			case removed.purge.covers(seq, sender):
 				record = purged(nil, record)
 			}
 		}
@@ -124,10 +129,10 @@ func withRemovals(records []byte, list []removal) (out []byte) {
 
 // apply replaces the removed messages by their tombstones.
 func (t *tail) apply(list []removal) {
-	for _, x := range list {
-		t.retract(x.seq)
-		if x.purge.user != "" {
-			t.purge(x.purge)
+	for _, removed := range list {
+		t.retract(removed.seq)
+		if removed.purge.user != "" {
+			t.purge(removed.purge)
 		}
 	}
 }

@@ -72,12 +72,14 @@ func (r *Room) startPushRound(s *pushState) {
 		s.latest = nil
 		return
 	}
+
 	// A round costs a crowd as much as a flush. So while flushes follow each other, they carry
 	// the totals of reactions in the same writes.
 	s.carried = s.latest.kind == reactionsPush && r.flushing && len(r.groups) > 1
 	if s.carried {
 		return
 	}
+
 	round := &pushRound{room: r, state: s, version: s.version, groups: r.groups}
 	round.queue(0)
 }
@@ -98,15 +100,18 @@ func (p *pushRound) work(i int) {
 	if i+1 < len(p.groups) {
 		p.queue(i + 1)
 	}
-	s := p.groups[i]
-	s.mu.Lock()
-	if latest := p.room.duePush(s, p.state); latest != nil {
-		latest.send(p.room.hub, s)
+
+	group := p.groups[i]
+	group.mu.Lock()
+	if latest := p.room.duePush(group, p.state); latest != nil {
+		latest.send(p.room.hub, group)
 	}
-	s.mu.Unlock()
+	group.mu.Unlock()
+
 	if int(p.done.Add(1)) < len(p.groups) {
 		return
 	}
+
 	r := p.room
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -114,24 +119,28 @@ func (p *pushRound) work(i int) {
 		p.state.latest = nil
 		return
 	}
+
+	// Newer pushes arrived during the round. Only the latest one gets a round of its own.
 	r.hub.cfg.Overload.Shed(overload.Chat, overload.Stale, int(p.state.version-p.version-1))
 	r.startPushRound(p.state)
 }
 
 // duePush returns the latest push if a group has not had it, and marks the members that need it.
 // Caller holds s.mu.
-func (r *Room) duePush(s *memberGroup, of *pushState) *push {
+func (r *Room) duePush(group *memberGroup, pushes *pushState) *push {
 	r.mu.Lock()
-	p := of.latest
+	p := pushes.latest
 	r.mu.Unlock()
-	if p == nil || s.pushed[p.kind] == p.version {
+
+	if p == nil || group.pushed[p.kind] == p.version {
 		return nil
 	}
 	if state := p.frame.GetRoom(); state != nil && state != r.State() { // the newer state is about to be pushed
 		return nil
 	}
-	s.pushed[p.kind] = p.version
-	for _, m := range s.members {
+
+	group.pushed[p.kind] = p.version
+	for _, m := range group.members {
 		if p.kind != reactionsPush || m.watches {
 			m.stale |= p.kind.stale()
 		}
@@ -140,17 +149,20 @@ func (r *Room) duePush(s *memberGroup, of *pushState) *push {
 }
 
 // send writes the push to the members of a group that still need it. Caller holds s.mu.
-func (p *push) send(h *Hub, s *memberGroup) {
-	clock, what := h.clock.Load(), p.kind.stale()
+func (p *push) send(h *Hub, group *memberGroup) {
+	clock := h.clock.Load()
+	staleBit := p.kind.stale()
 	writes := 0
-	for _, m := range s.members {
-		if m.stale&what == 0 || m.state == joining {
+	for _, m := range group.members {
+		if m.stale&staleBit == 0 || m.state == joining {
 			continue
 		}
-		switch err := m.conn.Send(p.encoded(m.format)); {
+
+		err := m.conn.Send(p.encoded(m.format))
+		switch {
 		case err == nil:
 			m.sent.Store(clock)
-			m.stale &^= what
+			m.stale &^= staleBit
 			writes++
 		case errors.Is(err, transport.ErrBusy):
 			h.met.dropped.WithLabelValues("push_busy").Inc()
@@ -171,17 +183,22 @@ const (
 // recent. In a room without members the change waits for Hub.admit.
 func (r *Room) pushPresence(now time.Time) {
 	r.mu.Lock()
-	every := presenceEvery * time.Duration(max(1, r.count/presenceRoom))
-	running := r.pushes[presencePush].latest != nil // replacing that push would lose its names
-	if !r.presence || r.count == 0 || running || now.Sub(r.lastPresence) < every {
-		if r.presence && r.count > 0 {
-			r.hub.later(r)
-		}
-		r.mu.Unlock()
+	defer r.mu.Unlock()
+	if !r.presence || r.count == 0 {
 		return
 	}
+
+	interval := presenceEvery * time.Duration(max(1, r.count/presenceRoom))
+	running := r.pushes[presencePush].latest != nil // replacing that push would lose its names
+	if running || now.Sub(r.lastPresence) < interval {
+		r.hub.later(r)
+		return
+	}
+
 	push := &wire.Presence{Room: r.name, Members: r.members, Joined: r.joined, Left: r.gone}
-	r.presence, r.joined, r.gone, r.lastPresence = false, nil, nil, now
+	r.presence = false
+	r.joined, r.gone = nil, nil
+	r.lastPresence = now
 	r.push(&wire.ServerFrame{Body: &wire.ServerFrame_Presence{Presence: push}}, presencePush)
-	r.mu.Unlock()
+
 }

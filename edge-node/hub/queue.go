@@ -50,6 +50,7 @@ func (q *queue[T]) run(f func(T)) {
 			q.mu.Unlock()
 			return
 		}
+
 		contended := !q.normal.empty() && !q.low.empty()
 		from := &q.normal
 		if from.empty() || contended && credit > 0 {
@@ -57,12 +58,16 @@ func (q *queue[T]) run(f func(T)) {
 		}
 		item := from.pop()
 		q.mu.Unlock()
+
 		if !contended {
 			f(item)
 			continue
 		}
+
+		// While both kinds wait, normal items earn credit, and items of low priority spend it.
 		began := time.Now()
 		f(item)
+
 		// The limits allow for a coarse clock, and for a goroutine that was descheduled.
 		took := min(max(time.Since(began), time.Microsecond), 5*time.Millisecond)
 		if from == &q.low {
@@ -104,11 +109,13 @@ const idleCapacity = 1024
 func (f *fifo[T]) empty() bool { return f.head == len(f.entries) }
 
 func (f *fifo[T]) push(item T, now int64) {
+	// Reuse the front of the slice once more than half of it has been consumed.
 	if f.head > 64 && f.head*2 > len(f.entries) {
 		n := copy(f.entries, f.entries[f.head:])
 		clear(f.entries[n:])
 		f.entries, f.head = f.entries[:n], 0
 	}
+
 	f.entries = append(f.entries, entry[T]{item, now})
 }
 
@@ -116,6 +123,7 @@ func (f *fifo[T]) pop() T {
 	item := f.entries[f.head].item
 	f.entries[f.head] = entry[T]{}
 	f.head++
+
 	if f.empty() {
 		f.entries, f.head = f.entries[:0], 0
 		if cap(f.entries) > idleCapacity {

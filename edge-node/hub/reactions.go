@@ -49,21 +49,24 @@ func (r *Room) currentReactions() *wire.Reactions {
 // scheduleReactions is called when totals, kinds or the epoch may have changed. Caller holds
 // mu.
 func (r *Room) scheduleReactions() {
-	if x := &r.reactions; x.pushed != nil && x.timer == nil {
-		x.timer = time.AfterFunc(time.Until(x.lastPush.Add(protocol.ReactionInterval)), r.pushReactions)
+	if state := &r.reactions; state.pushed != nil && state.timer == nil {
+		state.timer = time.AfterFunc(time.Until(state.lastPush.Add(protocol.ReactionInterval)), r.pushReactions)
 	}
 }
 
 // pushReactions pushes the totals if they have changed.
 func (r *Room) pushReactions() {
 	r.mu.Lock()
-	x, current := &r.reactions, r.currentReactions()
-	x.timer = nil
-	if r.closed || proto.Equal(current, x.pushed) {
+	state := &r.reactions
+	current := r.currentReactions()
+	state.timer = nil
+	if r.closed || proto.Equal(current, state.pushed) {
 		r.mu.Unlock()
 		return
 	}
-	x.pushed, x.lastPush = current, r.hub.now()
+
+	state.pushed = current
+	state.lastPush = r.hub.now()
 	r.push(&wire.ServerFrame{Body: &wire.ServerFrame_Reactions{Reactions: current}}, reactionsPush)
 	r.mu.Unlock()
 }

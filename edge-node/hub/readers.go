@@ -42,16 +42,18 @@ func (h *Hub) await(m *Member) {
 func (h *Hub) overdue(now time.Time) (list []*Member) {
 	h.lateMu.Lock()
 	defer h.lateMu.Unlock()
+
 	kept := h.fetching[:0]
-	for _, a := range h.fetching {
+	for _, waiting := range h.fetching {
 		switch {
-		case a.member.responded.Load():
-		case h.failing.Load() && now.Sub(a.since) >= h.cfg.JoinTimeout:
-			list = append(list, a.member)
+		case waiting.member.responded.Load():
+		case h.failing.Load() && now.Sub(waiting.since) >= h.cfg.JoinTimeout:
+			list = append(list, waiting.member)
 		default:
-			kept = append(kept, a)
+			kept = append(kept, waiting)
 		}
 	}
+
 	clear(h.fetching[len(kept):])
 	h.fetching = shrink.Slice(kept)
 	return list
@@ -69,6 +71,7 @@ func (h *Hub) readAgain() {
 	again := h.again
 	h.again = nil
 	h.lateMu.Unlock()
+
 	for _, m := range again {
 		h.work.putLow(task{member: m})
 	}
@@ -95,6 +98,7 @@ func (h *Hub) page(ctx context.Context, room string, epoch, seq uint64, limit ui
 		return nil, err
 	}
 	h.window.succeeded(began)
+
 	switch code := protocol.Code(page.GetCode()); code {
 	case protocol.OK:
 		records, _, count, err := protocol.SplitAtSize(page.GetRecords(), pageBytes)
@@ -113,7 +117,9 @@ func (h *Hub) page(ctx context.Context, room string, epoch, seq uint64, limit ui
 // joinAhead responds to a join whose seq is newer than the messages that this edge has
 // received.
 func (h *Hub) joinAhead(ctx context.Context, m *Member) {
-	r, req := m.room, &m.Join
+	r := m.room
+	req := &m.Join
+
 	head, err := h.core.Head(ctx, r.name)
 	h.failing.Store(err != nil)
 	if err == nil && head.GetCode() != 0 {
@@ -123,9 +129,12 @@ func (h *Hub) joinAhead(ctx context.Context, m *Member) {
 		h.fail(m, refusal(err))
 		return
 	}
+
 	r.mu.Lock()
-	reply, epoch := r.reply(), r.epoch
+	reply := r.reply()
+	epoch := r.epoch
 	r.mu.Unlock()
+
 	switch {
 	case head.GetEpoch() != epoch:
 		h.fail(m, errRecreated)
@@ -135,7 +144,8 @@ func (h *Hub) joinAhead(ctx context.Context, m *Member) {
 			First: head.GetFirst(), Head: head.GetHead(), Epoch: protocol.FormatEpoch(epoch),
 		})
 	default:
-		reply.Head, reply.Recovered = head.GetHead(), true
+		reply.Head = head.GetHead()
+		reply.Recovered = true
 		h.admit(m, epoch, req.Since, "ahead", reply, nil)
 	}
 }

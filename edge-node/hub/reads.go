@@ -34,7 +34,8 @@ type readWindow struct {
 func (w *readWindow) enter(ctx context.Context) bool {
 	for {
 		w.mu.Lock()
-		free := w.running < w.near*min(max(int(w.shortest/nearRead), 1), maxReadFactor)
+		distanceFactor := min(max(int(w.shortest/nearRead), 1), maxReadFactor)
+		free := w.running < w.near*distanceFactor
 		if free {
 			w.running++
 		}
@@ -42,6 +43,7 @@ func (w *readWindow) enter(ctx context.Context) bool {
 		if free {
 			return true
 		}
+
 		select {
 		case <-w.freed:
 		case <-ctx.Done():
@@ -54,6 +56,7 @@ func (w *readWindow) leave() {
 	w.mu.Lock()
 	w.running--
 	w.mu.Unlock()
+
 	select {
 	case w.freed <- struct{}{}:
 	default:
@@ -65,7 +68,9 @@ func (w *readWindow) succeeded(began time.Time) {
 	now := time.Now()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	stale := now.Sub(w.measured) > distanceLasts && w.running <= w.near // with more, the read may have waited for them
+
+	// Replace an old measurement only while few reads run. Otherwise this one may have waited for them.
+	stale := now.Sub(w.measured) > distanceLasts && w.running <= w.near
 	if took := now.Sub(began); stale || took < w.shortest {
 		w.shortest, w.measured = took, now
 	}

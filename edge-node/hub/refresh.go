@@ -25,10 +25,12 @@ func (r *Room) requestRefresh(add func(*refresh)) {
 	if r.count == 0 { // Owner.Joined checks the rights of later members
 		return
 	}
+
 	if r.nextRefresh == nil {
 		r.nextRefresh = &refresh{room: r, head: r.tail.head, users: changes{}}
 	}
 	add(r.nextRefresh)
+
 	if r.refreshing == nil {
 		r.startRefresh()
 	}
@@ -54,7 +56,8 @@ func (r *Room) refreshUsers(users []string) {
 // startRefresh queues the next refresh, if there is one. Caller holds mu.
 func (r *Room) startRefresh() {
 	f := r.nextRefresh
-	r.refreshing, r.nextRefresh = f, nil
+	r.refreshing = f
+	r.nextRefresh = nil
 	if f != nil {
 		r.hub.work.put(task{do: func() {
 			f.work(r.matching(func(m *Member) bool { return f.checks(m) || f.informs(m) }))
@@ -62,6 +65,7 @@ func (r *Room) startRefresh() {
 	}
 }
 
+// checks reports whether the refresh checks the member's rights.
 func (f *refresh) checks(m *Member) bool {
 	_, named := f.users[m.user]
 	return named || f.everybody
@@ -75,17 +79,20 @@ func (m *Member) awaitsRefresh() bool {
 	return r.refreshing != nil && r.refreshing.checks(m) || r.nextRefresh != nil && r.nextRefresh.checks(m)
 }
 
+// informs reports whether the refresh sends the member the state of the review queue.
 func (f *refresh) informs(m *Member) bool { return f.review && m.Rank() >= rpc.Rank_MODERATOR }
 
 // work handles some of the members, and queues the rest.
 func (f *refresh) work(members []*Member) {
-	r, n := f.room, min(len(members), rightsPerTask)
+	r := f.room
+	n := min(len(members), rightsPerTask)
 	for _, m := range members[:n] {
 		for _, c := range f.users[m.user] {
 			if appliesTo(c.sanction, m.Rank()) && c.sanction.GetAction() != rpc.ActionOut {
 				r.hub.met.sanctions.WithLabelValues(c.action).Inc()
 			}
 		}
+
 		if f.checks(m) {
 			m.owner.RefreshRights(m)
 		}
@@ -95,10 +102,13 @@ func (f *refresh) work(members []*Member) {
 			m.group.mu.Unlock()
 		}
 	}
+
 	if n < len(members) {
 		r.hub.work.put(task{do: func() { f.work(members[n:]) }})
 		return
 	}
+
+	// The refresh is complete, so the messages that waited for it may be flushed.
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.startRefresh()

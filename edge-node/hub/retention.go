@@ -28,8 +28,11 @@ func (r *Room) expired() uint64 { return min(max(r.first, 1)-1, r.tail.head) }
 
 // dropExpired frees the chunks that have left the history. Caller holds mu, and accounts for the tail's size.
 func (r *Room) dropExpired(now time.Time) {
-	t, last, before := &r.tail, min(r.expired(), r.flushedToAll()), steady.Nano(now.Add(-deliveryGrace))
-	for len(t.chunks) > 0 && t.chunks[0].last() <= last && t.chunks[0].arrivedAt <= before {
+	t := &r.tail
+	last := min(r.expired(), r.flushedToAll())
+	cutoff := steady.Nano(now.Add(-deliveryGrace))
+
+	for len(t.chunks) > 0 && t.chunks[0].last() <= last && t.chunks[0].arrivedAt <= cutoff {
 		t.trim(0, 0, t.chunks[0].last())
 	}
 }
@@ -37,12 +40,18 @@ func (r *Room) dropExpired(now time.Time) {
 // withheldGap returns the messages that a resuming member must not get, or else gap. src and gap are the results of
 // locate. Caller holds mu.
 func (r *Room) withheldGap(m *Member, src *tail, gap *wire.Gap) *wire.Gap {
-	req, last := &m.Join, r.expired()
-	if recent := r.flushed - min(r.flushed, protocol.MaxRecent); req.NoHistory && m.Rank() == rpc.Rank_MEMBER && req.Since < recent {
+	req := &m.Join
+	last := r.expired()
+
+	// A user who may not read history gets only the recent messages, unless it resumes after a short absence.
+	restricted := req.NoHistory && m.Rank() == rpc.Rank_MEMBER
+	recent := r.flushed - min(r.flushed, protocol.MaxRecent)
+	if restricted && req.Since < recent {
 		if req.Epoch == 0 || src == nil || r.age(src, req.Since+1) > resumeWindow {
 			last = max(last, recent)
 		}
 	}
+
 	if last <= max(req.Since, gap.GetLast()) {
 		return gap
 	}
@@ -53,7 +62,8 @@ func (r *Room) withheldGap(m *Member, src *tail, gap *wire.Gap) *wire.Gap {
 func (r *Room) age(src *tail, seq uint64) time.Duration {
 	now := r.hub.now()
 	if t := &r.tail; t.count > 0 {
-		now = t.timeOf(t.head).Add(time.Duration(steady.Nano(now) - t.arrival(t.head, now)))
+		sinceHeadArrived := time.Duration(steady.Nano(now) - t.arrival(t.head, now))
+		now = t.timeOf(t.head).Add(sinceHeadArrived)
 	}
 	return now.Sub(src.timeOf(seq))
 }

@@ -54,11 +54,13 @@ func (r Rights) Wire(room string) (role string, rights *wire.Rights) {
 	case r.Rank >= rpc.Rank_MODERATOR:
 		rights.Role = protocol.RoleModerator
 	}
+
 	for i, name := range abilityNames {
 		if r.Can&(1<<i) != 0 {
 			rights.Can = append(rights.Can, name)
 		}
 	}
+
 	if r.Mute == nil {
 		return rights.GetRole(), rights
 	}
@@ -85,9 +87,11 @@ func (m *Member) InitRights(rights Rights) {
 func (m *Member) SetRights(next Rights) {
 	m.group.mu.Lock()
 	defer m.group.mu.Unlock()
+
 	prev := m.rights
 	m.rights = next
 	m.rank.Store(uint32(next.Rank))
+
 	if prev.Rank == next.Rank && prev.Can == next.Can && prev.SameMute(next) {
 		return
 	}
@@ -132,11 +136,15 @@ func (h *Hub) RefreshRights() {
 // refreshAfterPolicy refreshes the rights that may differ between two policies.
 func (r *Room) refreshAfterPolicy(prev, next *rpc.Policy) {
 	reacts := func(p *rpc.Policy) bool { return len(rpc.ReactionKinds(p)) > 0 }
-	if prev.GetRole() != next.GetRole() || !slices.Equal(prev.GetVerbs(), next.GetVerbs()) ||
-		reacts(prev) != reacts(next) || prev.GetRetractOwn() != next.GetRetractOwn() {
+	affectsEverybody := prev.GetRole() != next.GetRole() ||
+		!slices.Equal(prev.GetVerbs(), next.GetVerbs()) ||
+		reacts(prev) != reacts(next) ||
+		prev.GetRetractOwn() != next.GetRetractOwn()
+	if affectsEverybody {
 		r.refreshEverybody()
 		return
 	}
+
 	if slices.Equal(prev.GetOwners(), next.GetOwners()) && slices.Equal(prev.GetModerators(), next.GetModerators()) {
 		return
 	}

@@ -98,38 +98,49 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 		r.mu.Unlock()
 		return
 	}
-	begin := !r.live
+
+	isFirst := !r.live
 	// If the feed starts after the tail's head, the messages in between are only in history.
-	if begin || r.epoch != s.GetEpoch() || s.GetStart() > r.tail.head {
-		r.epoch, r.first = s.GetEpoch(), 0
+	if isFirst || r.epoch != s.GetEpoch() || s.GetStart() > r.tail.head {
+		r.epoch = s.GetEpoch()
+		r.first = 0
 		r.restartTail(s.GetStart())
 		// The blocks up to the head follow immediately. Joins wait for them, so that the tail
 		// can respond to requests for recent messages and resumes.
 		r.joinHead = s.GetHead()
 	}
-	r.live, r.dropped = true, false
-	if !begin && r.members != s.GetMembers() { // changed while the feed was disconnected; no update follows
+
+	r.live = true
+	r.dropped = false
+	if !isFirst && r.members != s.GetMembers() { // changed while the feed was disconnected; no update follows
 		r.presence = true
 	}
 	r.retainFrom(s.GetFirst())
-	r.members, r.unnamed, r.survive = s.GetMembers(), s.GetCountsOnly(), s.GetSurvive()
+	r.members = s.GetMembers()
+	r.unnamed = s.GetCountsOnly()
+	r.survive = s.GetSurvive()
 	r.reactions.totals = s.GetReactions()
-	old, known := r.moderation.Load(), r.moderationFeed.known
+
+	oldModeration := r.moderation.Load()
+	moderationWasKnown := r.moderationFeed.known
 	r.moderationFeed.pages = nil
 	fits := r.takeModeration(s.GetModeration(), s.GetModerationChanges())
-	settings := r.settings.Swap(NewSettings(s.GetSettings())) // whatever their version: core may have been restored
-	before := r.choosePolicy(s.GetPolicy())
+
+	oldSettings := r.settings.Swap(NewSettings(s.GetSettings())) // whatever their version: core may have been restored
+	oldPolicy := r.choosePolicy(s.GetPolicy())
 	r.scheduleReactions()
+
 	waiters := r.ready()
 	if r.sweep && r.count > 0 {
 		r.queueFlush()
 	}
 	r.mu.Unlock()
-	r.announceSettings(settings)
-	r.announcePolicy(before)
+
+	r.announceSettings(oldSettings)
+	r.announcePolicy(oldPolicy)
 	r.setReview(s.GetReview())
 	r.reportCrowded()
-	r.moderated(old, known, fits)
+	r.moderated(oldModeration, moderationWasKnown, fits)
 	r.hub.respondToJoins(waiters)
 	r.pushPresence(r.hub.now())
 }
@@ -141,7 +152,8 @@ func (r *Room) restartTail(start uint64) {
 	r.dropBacklog()
 	r.earlier.base = start
 	r.sampling.restart()
-	r.flushed, r.sweep = start, true
+	r.flushed = start
+	r.sweep = true
 }
 
 // joinable reports whether the room knows enough to respond to joins. Caller holds mu.
@@ -164,12 +176,14 @@ func (r *Room) Block(b *rpc.Block) {
 		r.reject("crc")
 		return
 	}
+
 	now := r.hub.now()
 	r.mu.Lock()
 	if r.closed || !r.live || b.GetEpoch() != r.epoch {
 		r.mu.Unlock()
 		return // it belongs to a subscription that has been replaced
 	}
+
 	size := r.tail.bytes
 	added, ok, err := r.tail.add(b.GetFirst(), int(b.GetCount()), b.GetRecords())
 	if !ok {
@@ -181,6 +195,7 @@ func (r *Room) Block(b *rpc.Block) {
 		}
 		return
 	}
+
 	r.retainFrom(b.GetRetainedFrom())
 	if r.count == 0 && !r.flushing {
 		r.flushed = r.tail.head
@@ -188,24 +203,31 @@ func (r *Room) Block(b *rpc.Block) {
 	if len(b.GetTraces()) > 0 {
 		r.follow(b.GetTraces(), now)
 	}
+
+	// Retractions in the block also apply to the copies that samplers and the backlog keep.
 	if r.sampling != nil {
 		r.sampling.remember(r.epoch, r.tail.head-uint64(added), b.GetRecords())
 	}
 	r.sampling.removeBuffered(b.GetRecords())
-	if added > 0 {
-		r.tail.chunks[len(r.tail.chunks)-1].arrivedAt = steady.Nano(now)
-	}
+
 	if r.backlog != nil {
 		r.backlog.apply(appendRemovals(nil, b.GetRecords()))
 	}
+
+	if added > 0 {
+		r.tail.chunks[len(r.tail.chunks)-1].arrivedAt = steady.Nano(now)
+	}
+
 	r.trimTail(size)
 	r.rate.add(added, now)
+
 	waiters := r.ready()
 	if r.flushed < r.tail.head && !r.flushing {
 		r.schedule(now)
 	}
 	r.countRepeats(b.GetRecords(), max(r.joinHead, r.tail.head-uint64(added)), now)
 	r.mu.Unlock()
+
 	r.hub.respondToJoins(waiters)
 }
 
@@ -224,10 +246,12 @@ func (r *Room) Gap(g *rpc.FeedGap) {
 		r.mu.Unlock()
 		return
 	}
+
 	r.restartTail(g.GetLast())
 	waiters := r.ready()
 	r.queueFlush()
 	r.mu.Unlock()
+
 	r.hub.met.feedGaps.Inc()
 	r.hub.respondToJoins(waiters)
 }
@@ -237,12 +261,14 @@ func (r *Room) Gap(g *rpc.FeedGap) {
 // then waits for the room.
 func (r *Room) Gone(g *rpc.RoomGone) {
 	r.mu.Lock()
-	again := !r.closed && r.live && !r.dropped && g.GetEpoch() == r.epoch
-	if again {
-		r.members, r.dropped = 0, true
+	resubscribe := !r.closed && r.live && !r.dropped && g.GetEpoch() == r.epoch
+	if resubscribe {
+		r.members = 0
+		r.dropped = true
 	}
 	r.mu.Unlock()
-	if again {
+
+	if resubscribe {
 		r.hub.core.Resubscribe(r.name)
 	}
 }
@@ -254,36 +280,44 @@ func (r *Room) Update(u *rpc.RoomUpdate) {
 		r.mu.Unlock()
 		return
 	}
+
 	r.unnamed = u.GetCountsOnly()
 	r.retainFrom(u.GetRetainedFrom())
 	if u.GetMembers() != r.members || len(u.GetJoined())+len(u.GetLeft()) > 0 {
-		r.members, r.presence = u.GetMembers(), true
+		r.members = u.GetMembers()
+		r.presence = true
 		r.joined = addMembers(withoutUsers(r.joined, u.GetLeft()), u.GetJoined())
 		r.gone = addMembers(withoutUsers(r.gone, u.GetJoined()), u.GetLeft())
 	}
+
 	if totals := u.GetReactions(); len(totals) > 0 {
 		r.reactions.totals = totals
 	}
 	if s := u.GetSurvive(); s != "" {
 		r.survive = s
 	}
-	old, known, fits := r.moderation.Load(), r.moderationFeed.known, true
+
+	oldModeration := r.moderation.Load()
+	moderationWasKnown := r.moderationFeed.known
+	fits := true
 	if u.GetModeration() != nil || u.GetModerationChanges() != nil {
 		fits = r.takeModeration(u.GetModeration(), u.GetModerationChanges())
 	}
 	waiters := r.ready()
-	settings := r.takeSettings(u.GetSettings())
-	before := r.choosePolicy(u.GetPolicy())
+
+	oldSettings := r.takeSettings(u.GetSettings())
+	oldPolicy := r.choosePolicy(u.GetPolicy())
 	r.scheduleReactions()
 	r.mu.Unlock()
-	r.announceSettings(settings)
+
+	r.announceSettings(oldSettings)
 	r.pushDenials(u.GetDenials())
 	if review := u.GetReview(); review != nil {
 		r.setReview(review)
 	}
-	r.announcePolicy(before)
+	r.announcePolicy(oldPolicy)
 	r.reportCrowded()
-	r.moderated(old, known, fits)
+	r.moderated(oldModeration, moderationWasKnown, fits)
 	r.hub.respondToJoins(waiters)
 	r.pushPresence(r.hub.now())
 }
@@ -293,7 +327,8 @@ func (r *Room) Update(u *rpc.RoomUpdate) {
 const maxPresenceNames = 100
 
 func addMembers(list []*wire.Member, users []*rpc.UserPresence) []*wire.Member {
-	for _, u := range users[:min(len(users), max(0, maxPresenceNames-len(list)))] {
+	space := max(0, maxPresenceNames-len(list))
+	for _, u := range users[:min(len(users), space)] {
 		list = append(list, &wire.Member{User: u.GetUser(), Name: u.GetName(), Sessions: u.GetSessions(), Profile: rpc.DecodeProfile(u.GetProfile())})
 	}
 	return list
@@ -312,10 +347,11 @@ func withoutUsers(list []*wire.Member, users []*rpc.UserPresence) []*wire.Member
 func (r *Room) reportCrowded() {
 	limit := uint64(r.policy.Load().GetRosterLimit())
 	r.mu.Lock()
-	members, unnamed := r.members, r.unnamed
+	crowded := r.unnamed || r.members > limit
 	r.mu.Unlock()
+
 	if limit > 0 {
-		r.hub.core.Crowded(r.name, unnamed || members > limit)
+		r.hub.core.Crowded(r.name, crowded)
 	}
 }
 

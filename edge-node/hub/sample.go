@@ -79,37 +79,48 @@ func (r *Room) sample(f *flush, head uint64, now time.Time) {
 	policy := r.policyTier()
 	wait := time.Duration(math.MaxInt64)
 	for t := everything + 1; t < byPolicy; t++ {
-		if r.requestedTiers[t] == 0 && (t != policy || r.requestedTiers[byPolicy] == 0) {
+		hasMembers := r.requestedTiers[t] != 0 || t == policy && r.requestedTiers[byPolicy] != 0
+		if !hasMembers {
 			if r.sampling != nil {
 				r.sampling.samplers[t] = nil
 			}
 			continue
 		}
+
 		if r.sampling == nil {
 			r.sampling = &sampling{}
 		}
 		if f.samples == nil {
-			f.samples, f.lazy = &samples{policy: policy, batches: [byPolicy]*flush{everything: f}}, true
+			f.samples = &samples{policy: policy, batches: [byPolicy]*flush{everything: f}}
+			f.lazy = true
 		}
+
 		s := r.sampling.samplers[t]
 		if s == nil {
 			s = &sampler{cursor: f.from, tokens: t.rate(), filled: now, nextTurn: now}
 			r.sampling.samplers[t] = s
 		}
-		b := &flush{room: r, epoch: f.epoch, from: s.cursor, lazy: true, deflate: f.deflate}
+
+		batch := &flush{room: r, epoch: f.epoch, from: s.cursor, lazy: true, deflate: f.deflate}
 		sample := s.next(&r.tail, head, t.rate(), now)
-		b.records, b.to, b.omitted = sample.Records, s.cursor, omitted{sample.Merged, sample.Dropped}
-		b.shadows = r.tail.shadows(b.from, b.to)
-		b.head, b.arrivedAt = b.to, r.tail.arrival(b.from+1, now)
-		if b.omitted.count() > 0 { // only the last record can be a placeholder
-			b.shadows = r.tail.shadows(b.to-1, b.to)
-			b.arrivedAt = r.tail.arrival(b.to+1-uint64(max(sample.Ordinary, 1)), now)
+		batch.records = sample.Records
+		batch.to = s.cursor
+		batch.omitted = omitted{sample.Merged, sample.Dropped}
+		batch.shadows = r.tail.shadows(batch.from, batch.to)
+		batch.head = batch.to
+		batch.arrivedAt = r.tail.arrival(batch.from+1, now)
+		if batch.omitted.count() > 0 { // only the last record can be a placeholder
+			batch.shadows = r.tail.shadows(batch.to-1, batch.to)
+			batch.arrivedAt = r.tail.arrival(batch.to+1-uint64(max(sample.Ordinary, 1)), now)
 		}
-		f.samples.batches[t] = b
+		f.samples.batches[t] = batch
+
 		if s.cursor < head {
 			wait = min(wait, s.nextTurn.Sub(now))
 		}
 	}
+
+	// A sampler that holds messages back needs another flush, even if no more arrive.
 	switch {
 	case wait == math.MaxInt64:
 	case r.sampling.timer == nil:
@@ -122,7 +133,9 @@ func (r *Room) sample(f *flush, head uint64, now time.Time) {
 // next returns the tier's share of the messages up to seq to, and moves the cursor. While the
 // tokens suffice, nothing is left out and nothing waits.
 func (s *sampler) next(t *tail, to uint64, rate float64, now time.Time) (sample protocol.Sample) {
-	s.tokens, s.filled = min(rate, s.tokens+rate*now.Sub(s.filled).Seconds()), now
+	s.tokens = min(rate, s.tokens+rate*now.Sub(s.filled).Seconds())
+	s.filled = now
+
 	switch {
 	case s.cursor == to:
 		return sample
@@ -138,7 +151,10 @@ func (s *sampler) next(t *tail, to uint64, rate float64, now time.Time) (sample 
 			s.buffered = nil
 		}
 	}
-	s.cursor, s.tokens, s.nextTurn = sample.Last, max(0, s.tokens-float64(sample.Ordinary)), now
+
+	s.cursor = sample.Last
+	s.tokens = max(0, s.tokens-float64(sample.Ordinary))
+	s.nextTurn = now
 	if s.cursor == to { // otherwise the batch is full, and the rest follows immediately
 		s.nextTurn = now.Add(sampleEvery)
 	}
@@ -152,13 +168,14 @@ func (s *sampler) take(t *tail, to uint64, keep, size int) protocol.Sample {
 	if len(s.buffered) > 0 {
 		records = slices.Concat(s.buffered, records)
 	}
+
 	sample, _ := protocol.SampleRecords(records, keep, size)
 	_, _, kept, _ := protocol.SplitAtSize(sample.Records, math.MaxInt)
 	sample.Dropped = sample.Last - s.cursor - uint64(kept) - sample.Merged // with those that condense has dropped
 	return sample
 }
 
-// maxBuffered bounds sampler.held, in bytes.
+// maxBuffered bounds sampler.buffered, in bytes.
 const maxBuffered = 2 * maxBatch
 
 // condense lets the samplers save what they need before the tail drops its messages up to base. If
@@ -167,14 +184,17 @@ func (s *sampling) condense(t *tail, base uint64) {
 	if s == nil {
 		return
 	}
-	for _, x := range s.samplers {
-		if x == nil || x.cursor >= base {
+
+	for _, sampler := range s.samplers {
+		if sampler == nil || sampler.cursor >= base {
 			continue
 		}
-		sample := x.take(t, base, 0, maxBuffered)
-		x.buffered = sample.Records
+
+		sample := sampler.take(t, base, 0, maxBuffered)
+		sampler.buffered = sample.Records
 		if sample.Last < base {
-			x.cursor, x.buffered = base, nil
+			sampler.cursor = base
+			sampler.buffered = nil
 		}
 	}
 }
@@ -184,9 +204,9 @@ func (s *sampling) removeBuffered(records []byte) {
 	if s == nil {
 		return
 	}
-	for _, x := range s.samplers {
-		if x != nil && len(x.buffered) > 0 {
-			x.buffered = withRemovals(x.buffered, appendRemovals(nil, records))
+	for _, sampler := range s.samplers {
+		if sampler != nil && len(sampler.buffered) > 0 {
+			sampler.buffered = withRemovals(sampler.buffered, appendRemovals(nil, records))
 		}
 	}
 }

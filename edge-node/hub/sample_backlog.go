@@ -40,9 +40,10 @@ func (m *Member) retractionsIn(epoch, after, to uint64) (list []retraction) {
 	if r.sampling == nil || m.tier() == everything {
 		return nil
 	}
-	for _, x := range r.sampling.retractions {
-		if x.epoch == epoch && x.seq > after && x.seq <= to {
-			list = append(list, x)
+
+	for _, remembered := range r.sampling.retractions {
+		if remembered.epoch == epoch && remembered.seq > after && remembered.seq <= to {
+			list = append(list, remembered)
 		}
 	}
 	return list

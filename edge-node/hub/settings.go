@@ -56,10 +56,13 @@ func (t *PolicyTable) Spam(policy *rpc.Policy, s *Settings) *spam.Rules {
 	if s.Digest() == 0 {
 		return t.spam[pattern]
 	}
+
 	c := s.compiled.Load()
 	if c == nil || c.policies != t.version || c.pattern != pattern {
-		own, base := s.Values(), t.byPattern[pattern] // policy itself may be of another version
-		c = &compiledRules{t.version, pattern, spam.Compile(base.GetSpam(), own.GetSpam(), base.GetRaid(), own.GetRaid(), own.GetWords())}
+		own := s.Values()
+		base := t.byPattern[pattern] // policy itself may be of another version
+		rules := spam.Compile(base.GetSpam(), own.GetSpam(), base.GetRaid(), own.GetRaid(), own.GetWords())
+		c = &compiledRules{policies: t.version, pattern: pattern, rules: rules}
 		s.compiled.Store(c)
 	}
 	return c.rules
@@ -79,11 +82,13 @@ func (r *Room) LearnSettings(stored *rpc.RoomSettings) bool {
 		r.mu.Unlock()
 		return false
 	}
-	old := r.takeSettings(stored)
-	before := r.choosePolicy(nil)
+
+	oldSettings := r.takeSettings(stored)
+	oldPolicy := r.choosePolicy(nil)
 	r.mu.Unlock()
-	r.announceSettings(old)
-	r.announcePolicy(before)
+
+	r.announceSettings(oldSettings)
+	r.announcePolicy(oldPolicy)
 	return true
 }
 
@@ -94,6 +99,7 @@ func (r *Room) takeSettings(stored *rpc.RoomSettings) (old *Settings) {
 	if stored == nil || stored.Version() != 0 && stored.Version() <= old.fromCore().Version() {
 		return old
 	}
+
 	current := NewSettings(stored)
 	if current.Digest() == old.Digest() && old != nil {
 		current.compiled.Store(old.compiled.Load())
@@ -104,7 +110,8 @@ func (r *Room) takeSettings(stored *rpc.RoomSettings) (old *Settings) {
 
 // publicSettings returns what members see of the settings and the room's own slow mode, or nil.
 func (r *Room) publicSettings() *wire.Settings {
-	stored, slow := r.settings.Load().fromCore(), r.moderation.Load().SlowModeMs()
+	stored := r.settings.Load().fromCore()
+	slow := r.moderation.Load().SlowModeMs()
 	if stored.Empty() && slow == 0 {
 		return nil
 	}
@@ -117,17 +124,20 @@ func (r *Room) announceSettings(old *Settings) {
 	if current.Digest() == old.Digest() {
 		return
 	}
-	a, b := old.Values(), current.Values()
-	appointed := slices.DeleteFunc(slices.Concat(a.GetModerators(), b.GetModerators()), func(user string) bool {
+
+	prev, next := old.Values(), current.Values()
+	changedModerators := slices.DeleteFunc(slices.Concat(prev.GetModerators(), next.GetModerators()), func(user string) bool {
 		return old.Appoints(user) == current.Appoints(user)
 	})
-	if a.GetWriters() != b.GetWriters() || !slices.Equal(a.GetTags(), b.GetTags()) || !slices.Equal(a.GetWords(), b.GetWords()) {
+
+	if prev.GetWriters() != next.GetWriters() || !slices.Equal(prev.GetTags(), next.GetTags()) || !slices.Equal(prev.GetWords(), next.GetWords()) {
 		r.refreshEverybody() // words also mask names
 	} else {
-		r.refreshUsers(appointed)
+		r.refreshUsers(changedModerators)
 	}
+
 	if feed := r.hub.Room(protocol.FeedRoom(r.name)); feed != nil {
-		feed.refreshUsers(appointed)
+		feed.refreshUsers(changedModerators)
 	}
 }
 
@@ -136,14 +146,16 @@ func (r *Room) setReview(current *wire.ReviewState) {
 	if current.GetVersion() == 0 {
 		current = nil
 	}
-	if r.review.Swap(current).GetVersion() == current.GetVersion() {
+
+	previous := r.review.Swap(current)
+	if previous.GetVersion() == current.GetVersion() {
 		return
 	}
 	r.requestRefresh(func(f *refresh) { f.review = true })
 }
 
-// countRepeats shows the guard the messages after a seq. So repeats count over all edges, although each
-// evaluates alone. Caller holds mu, so that no member can get a message, and repeat it, before it is counted.
+// countRepeats passes the messages after a seq to the spam guard, so that it also counts repeats that were sent
+// through other edges. Caller holds mu, so that no member can get a message, and repeat it, before it is counted.
 func (r *Room) countRepeats(records []byte, after uint64, now time.Time) {
 	table := r.hub.policies.Load()
 	if table == nil {
@@ -153,6 +165,7 @@ func (r *Room) countRepeats(records []byte, after uint64, now time.Time) {
 	if !rules.CountsRepeats() {
 		return
 	}
+
 	_ = protocol.ForEachMarkedRecord(records, func(seq uint64, mark protocol.RecordMark, record []byte) bool { // the tail has checked them
 		if seq > after && mark.Retracts == 0 && !mark.Moderator {
 			_, text := protocol.RecordBody(record)

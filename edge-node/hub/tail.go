@@ -71,18 +71,22 @@ func (t *tail) add(first uint64, count int, records []byte) (added int, ok bool,
 	if first > t.head+1 {
 		return 0, false, nil
 	}
+
+	// Check that the records are consecutive, and collect the marks of the new ones.
 	ends := make([]uint32, 0, count)
-	at, next := 0, first
+	parsedBytes := 0
+	nextSeq := first
 	var shadows []shadow
 	var retracted []uint64
 	var purged []purge
 	err = protocol.ForEachMarkedRecord(records, func(seq uint64, mark protocol.RecordMark, record []byte) bool {
-		if seq != next {
+		if seq != nextSeq {
 			return false
 		}
-		next++
-		at += len(record)
-		ends = append(ends, uint32(at))
+		nextSeq++
+		parsedBytes += len(record)
+		ends = append(ends, uint32(parsedBytes))
+
 		if seq > t.head && mark.Shadow {
 			shadows = append(shadows, shadow{seq, string(protocol.RecordSender(record)), bytes.Clone(record)})
 		}
@@ -94,19 +98,24 @@ func (t *tail) add(first uint64, count int, records []byte) (added int, ok bool,
 		}
 		return true
 	})
-	if err != nil || len(ends) != count || at != len(records) {
+	if err != nil || len(ends) != count || parsedBytes != len(records) {
 		return 0, false, protocol.Errorf(protocol.Corrupt, "the block that starts at %d does not have %d consecutive records", first, count)
 	}
-	if next-1 <= t.head {
+
+	// Skip the overlap. If the head is 12 and the block has 10 to 15, only 13 to 15 are added.
+	if nextSeq-1 <= t.head {
 		return 0, true, nil
 	}
 	if skip := t.head + 1 - first; skip > 0 {
 		offset := ends[skip-1]
-		records, ends, first = records[offset:], ends[skip:], t.head+1
+		records = records[offset:]
+		ends = ends[skip:]
+		first = t.head + 1
 		for i := range ends {
 			ends[i] -= offset
 		}
 	}
+
 	c := chunk{first: first, ends: ends, records: records}
 	if err := c.withhold(shadows); err != nil {
 		return 0, false, err
@@ -115,6 +124,7 @@ func (t *tail) add(first uint64, count int, records []byte) (added int, ok bool,
 	t.bytes += c.size()
 	t.count += len(ends)
 	t.head = c.last()
+
 	for _, seq := range retracted {
 		t.retract(seq)
 	}
@@ -129,6 +139,7 @@ func (c *chunk) withhold(shadows []shadow) (err error) {
 	if len(shadows) == 0 {
 		return nil
 	}
+
 	c.shadows = shadows
 	out := make([]byte, 0, len(c.records))
 	lo := uint32(0)
@@ -141,8 +152,10 @@ func (c *chunk) withhold(shadows []shadow) (err error) {
 		} else {
 			out = append(out, c.records[lo:hi]...)
 		}
-		lo, c.ends[i] = hi, uint32(len(out))
+		lo = hi
+		c.ends[i] = uint32(len(out))
 	}
+
 	c.records = out
 	return nil
 }
@@ -155,8 +168,12 @@ func (c *chunk) replace(seq uint64, record []byte) {
 	if i > 0 {
 		lo = int(c.ends[i-1])
 	}
+
 	out := make([]byte, 0, len(c.records)-(hi-lo)+len(record))
-	out = append(append(append(out, c.records[:lo]...), record...), c.records[hi:]...)
+	out = append(out, c.records[:lo]...)
+	out = append(out, record...)
+	out = append(out, c.records[hi:]...)
+
 	for j := i; j < len(c.ends); j++ {
 		c.ends[j] += uint32(len(record)) - uint32(hi-lo)
 	}
@@ -170,6 +187,7 @@ func (t *tail) retract(seq uint64) {
 	if seq <= t.base || seq > t.head {
 		return
 	}
+
 	c := &t.chunks[t.find(seq)]
 	size := c.size()
 	record := c.part(seq-1, seq)
@@ -177,10 +195,12 @@ func (t *tail) retract(seq uint64) {
 	if shadowed >= 0 {
 		record = c.shadows[shadowed].record
 	}
+
 	tombstone, err := protocol.AppendTombstone(nil, record)
 	if err != nil {
 		return // cannot happen: the record was checked when it arrived
 	}
+
 	if shadowed >= 0 {
 		c.shadows[shadowed].record = tombstone
 	} else {
@@ -226,23 +246,28 @@ func (t *tail) read(after, to uint64, limit int) (records []byte, last uint64) {
 	if to > t.head {
 		to = t.head
 	}
-	unseen := 0
+
+	shadowTotal := 0
 	for i := t.find(after + 1); i < len(t.chunks) && after < to; i++ {
 		c := &t.chunks[i]
-		part, more := c.part(after, to), shadowBytes(c.shadows, after, to)
-		if len(records)+unseen+len(part)+more <= limit {
+		part := c.part(after, to)
+		shadowSize := shadowBytes(c.shadows, after, to)
+		if len(records)+shadowTotal+len(part)+shadowSize <= limit {
 			records = append(records, part...)
-			unseen += more
+			shadowTotal += shadowSize
 			after = min(c.last(), to)
 			continue
 		}
-		for after < to && after < c.last() { // add single records from this chunk
-			one, more := c.part(after, after+1), shadowBytes(c.shadows, after, after+1)
-			if len(records) > 0 && len(records)+unseen+len(one)+more > limit {
+
+		// The chunk does not fit as a whole, so add its records one by one.
+		for after < to && after < c.last() {
+			record := c.part(after, after+1)
+			shadowSize := shadowBytes(c.shadows, after, after+1)
+			if len(records) > 0 && len(records)+shadowTotal+len(record)+shadowSize > limit {
 				break
 			}
-			records = append(records, one...)
-			unseen += more
+			records = append(records, record...)
+			shadowTotal += shadowSize
 			after++
 		}
 		break

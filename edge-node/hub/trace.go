@@ -16,8 +16,8 @@ const maxTraced = 64
 // A traced message has arrived at this edge, but was not sent to the members yet.
 type traced struct {
 	epoch, seq uint64
-	of         trace.Context
-	came       time.Time
+	parent     trace.Context
+	arrivedAt  time.Time
 }
 
 // A delivery counts the results of a flush, for the spans of the traced messages in it.
@@ -34,9 +34,10 @@ func (r *Room) follow(list []*rpc.TracedMessage, now time.Time) {
 	if r.hub.cfg.Trace == nil || r.count == 0 {
 		return
 	}
+
 	for _, m := range list {
-		if of, ok := trace.Read(m.GetContext()); ok && m.GetSeq() > r.flushed && len(r.traced) < maxTraced {
-			r.traced = append(r.traced, traced{r.epoch, m.GetSeq(), of, now})
+		if parent, ok := trace.Read(m.GetContext()); ok && m.GetSeq() > r.flushed && len(r.traced) < maxTraced {
+			r.traced = append(r.traced, traced{r.epoch, m.GetSeq(), parent, now})
 		}
 	}
 }
@@ -65,9 +66,10 @@ func (d *delivery) end(r *Room) {
 	if d == nil {
 		return
 	}
+
 	now := r.hub.now()
 	for _, m := range d.messages {
-		span := trace.About(m.of, trace.SpanDeliver, r.policy.Load().GetPattern(), m.came)
+		span := trace.About(m.parent, trace.SpanDeliver, r.policy.Load().GetPattern(), m.arrivedAt)
 		span.Room, span.Seq = r.name, m.seq
 		span.Event(trace.EventFlushed, d.began)
 		span.Set(trace.AttrDelivered, d.sent.Load())

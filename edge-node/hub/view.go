@@ -54,6 +54,7 @@ func (v viewer) open(records []byte, shadows []shadow) []byte {
 	if !v.seesAny(shadows) {
 		return records
 	}
+
 	var out []byte
 	_ = protocol.ForEachRecord(records, func(seq uint64, _ int64, record []byte) bool {
 		for len(shadows) > 0 && shadows[0].seq < seq {
@@ -76,6 +77,7 @@ func VisibleTo(records []byte, user string, moderates bool) ([]byte, error) {
 	if moderates {
 		return records, nil
 	}
+
 	v := viewer{user: user}
 	var out []byte
 	var failed error
@@ -85,7 +87,8 @@ func VisibleTo(records []byte, user string, moderates bool) ([]byte, error) {
 		switch {
 		case mark.Shadow:
 			if !changed {
-				out, changed = append(make([]byte, 0, len(records)), records[:at]...), true
+				out = append(make([]byte, 0, len(records)), records[:at]...)
+				changed = true
 			}
 			out, failed = v.append(out, record)
 		case changed:
@@ -94,6 +97,7 @@ func VisibleTo(records []byte, user string, moderates bool) ([]byte, error) {
 		at += len(record)
 		return failed == nil
 	})
+
 	switch {
 	case err != nil:
 		return nil, err

@@ -40,6 +40,7 @@ func (p *rateMeter) add(n int, now time.Time) {
 	} else {
 		p.rate = 0
 	}
+
 	p.at = now
 	p.rate += float64(n) / rateTime.Seconds()
 }
@@ -54,8 +55,10 @@ func (p *rateMeter) window(members int, mode string) time.Duration {
 	case mode == "short" || members <= smallRoom:
 		return short
 	}
+
 	crowd := share(maxWindow, float64(members-smallRoom)*(p.rate-crowdRate)/fullLoad)
-	return max(short, min(crowd, share(time.Second, fullBatch/p.rate)))
+	timeToFillBatch := share(time.Second, fullBatch/p.rate)
+	return max(short, min(crowd, timeToFillBatch))
 }
 
 // share returns a part of whole. The part is clamped to the range from 0 to 1.
