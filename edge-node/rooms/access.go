@@ -42,13 +42,16 @@ func (s *Service) access(c Caller, name string) (access, *protocol.Error) {
 	return s.accessByValidName(c, name)
 }
 
+// accessByValidName is access for a name that has been validated.
 func (s *Service) accessByValidName(c Caller, name string) (access, *protocol.Error) {
+	// Rights in a moderation feed are those in its room. A feed's name contains the room's name only if that is short.
 	room := name
-	if of, short := protocol.FeedOf(name); short {
-		room = of
+	if feedOwner, short := protocol.FeedOf(name); short {
+		room = feedOwner
 	} else if protocol.IsFeed(name) {
 		room = c.RoomOfFeed(name)
 	}
+
 	if room == "" {
 		return access{}, protocol.Errorf(protocol.Forbidden, "join the room first: the moderation feed of a room with such a long name is only for connections that have joined the room")
 	}
@@ -62,7 +65,10 @@ func (s *Service) newAccess(claims *auth.Claims, name, room string, local *hub.R
 		a.room.Policy = s.policies.table().Of(room)
 		return a
 	}
-	a.local, a.room.Policy = local, local.Policy()
+
+	// This edge follows the room, so its feed has brought the policy and the settings.
+	a.local = local
+	a.room.Policy = local.Policy()
 	a.useSettings(local.Settings())
 	return a
 }
@@ -70,7 +76,9 @@ func (s *Service) newAccess(claims *auth.Claims, name, room string, local *hub.R
 // useSettings supplies the room's settings, unless they are known.
 func (a *access) useSettings(settings *hub.Settings) {
 	if !a.loaded {
-		a.settings, a.room.Settings, a.loaded = settings, settings.Values(), true
+		a.settings = settings
+		a.room.Settings = settings.Values()
+		a.loaded = true
 	}
 }
 
@@ -84,9 +92,9 @@ func (a *access) useSanctions() {
 
 // refreshed returns the access with the current claims, policy and settings.
 func (a *access) refreshed(c Caller) *access {
-	now := a.svc.newAccess(c.Claims(), a.name, a.room.Name, a.svc.hub.Room(a.room.Name))
-	now.useSettings(a.settings)
-	return &now
+	current := a.svc.newAccess(c.Claims(), a.name, a.room.Name, a.svc.hub.Room(a.room.Name))
+	current.useSettings(a.settings)
+	return &current
 }
 
 // bestCase returns the access that the user has if unknown settings appoint it as a moderator.
@@ -107,15 +115,19 @@ func (a *access) load(ctx context.Context, fresh bool) *protocol.Error {
 	if !a.needsSettings() {
 		return nil
 	}
-	s, from := a.svc, overload.Source{Class: overload.Chat, Room: a.room.Name}
-	if !s.overload.Reserve(&s.reading, from, 1) {
+
+	s := a.svc
+	slot := overload.Source{Class: overload.Chat, Room: a.room.Name}
+	if !s.overload.Reserve(&s.reading, slot, 1) {
 		return tooManyPages()
 	}
-	defer s.reading.Remove(from, 1)
+	defer s.reading.Remove(slot, 1)
+
 	res, err := s.core.ReadSettings(ctx, &rpc.RoomRequest{Room: a.room.Name, Stale: !fresh})
 	if refusal := readRefusal(a.name, res.GetRefusal(), err); refusal != nil {
 		return refusal
 	}
+
 	a.useSettings(hub.NewSettings(res.GetSettings()))
 	return nil
 }
@@ -134,18 +146,18 @@ func callerOf(c *auth.Claims) rights.Caller {
 	return rights.Caller{User: c.User, Grants: c.Rooms, Tags: c.Tags, Prefix: c.Prefix, Service: c.Service}
 }
 
-// check is decide with the error for the user.
+// check returns the decision about an action and, if it is refused, the error for the user.
 func (a *access) check(action rights.Action, t rights.Target) (rights.Decision, *protocol.Error) {
-	d := a.decide(action, t)
+	decision := a.decide(action, t)
 	switch {
-	case d.Allowed():
-		return d, a.checkConfinable(action)
-	case d.Message == "":
-		return d, hub.Refusal(a.name, d.Sanction)
-	case d.Sanction != nil:
-		return d, &protocol.Error{Code: d.Code, Message: d.Message, Sanction: hub.WireSanction(a.name, d.Sanction)}
+	case decision.Allowed():
+		return decision, a.checkConfinable(action)
+	case decision.Message == "": // the sanction explains the refusal
+		return decision, hub.Refusal(a.name, decision.Sanction)
+	case decision.Sanction != nil:
+		return decision, &protocol.Error{Code: decision.Code, Message: decision.Message, Sanction: hub.WireSanction(a.name, decision.Sanction)}
 	}
-	return d, &protocol.Error{Code: d.Code, Message: d.Message}
+	return decision, &protocol.Error{Code: decision.Code, Message: decision.Message}
 }
 
 // require returns why an action without a target is not allowed, or nil.
@@ -164,8 +176,10 @@ func (a *access) checkConfinable(action rights.Action) *protocol.Error {
 	if len(a.name) <= maxConfinedName || a.room.Feed || !creates {
 		return nil
 	}
+
 	state := a.svc.core.State()
-	if len(rpc.FindPlacement(state, rpc.WantedPlacement(rpc.PlacementPolicies(state), a.name)).GetRegions()) == 0 {
+	placement := rpc.FindPlacement(state, rpc.WantedPlacement(rpc.PlacementPolicies(state), a.name))
+	if len(placement.GetRegions()) == 0 {
 		return nil
 	}
 	return protocol.Errorf(protocol.BadRoom, "this room must be stored in certain regions, so its name may have at most %d bytes; use a shorter name", maxConfinedName)

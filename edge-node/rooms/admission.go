@@ -16,14 +16,15 @@ type gate struct {
 	admission.Query
 }
 
-// gates returns what the admission check must allow before a caller reads or writes in a room: to
-// connect, which a request has not done, and to join. Without a room it is only the first.
+// gates returns the two questions that the admission check must allow before a caller uses a room. The
+// first is "connect", for requests only: a connection has passed it already. The second is "join", if there is a room.
 // Services are not checked, because they are the application itself. Neither are moderation feeds.
 func (s *Service) gates(c Caller, room string, policy *rpc.Policy) (g [2]gate) {
 	claims := c.Claims()
 	if claims.Service {
 		return g
 	}
+
 	if _, isRequest := c.(request); isRequest {
 		g[0] = gate{s.admission.ConnectPolicy(), admission.Query{User: claims.User, Name: claims.Name, Tags: claims.Tags}}
 	}

@@ -53,14 +53,17 @@ func (b Backend) History(ctx context.Context, claims *auth.Claims, h *wire.Histo
 	if err != nil {
 		return nil, err
 	}
-	page, records := result.Reply, result.Records
+
+	page := result.Reply
+	records := result.Records
 	for len(records) > 0 {
 		_, body, rest, ok := protocol.NextRecord(records)
 		m := &wire.Message{}
 		if !ok || proto.Unmarshal(body, m) != nil {
 			return nil, DamagedPage()
 		}
-		page.Messages, records = append(page.Messages, m), rest
+		page.Messages = append(page.Messages, m)
+		records = rest
 	}
 	return page, nil
 }
@@ -86,17 +89,20 @@ func (b Backend) TakeOut(ctx context.Context, claims *auth.Claims, room, user, r
 	if err != nil {
 		return nil, err
 	}
+
 	command := &Command{access: a, caller: request{claims}, in: &wire.Moderate{
 		Room: room, Action: protocol.Ban, User: user, DurationMs: uint64(outFor.Milliseconds()), Reason: reason,
 	}}
 	if err := command.prepare(rights.Kick); err != nil {
 		return nil, err
 	}
+
 	defer b.svc.admission.Invalidate(user, room)
 	if command.m.GetRank() == uint32(rpc.Rank_BACK_END) {
 		command.m.Action = rpc.ActionOut
 		return command.Run(ctx)
 	}
+
 	// Below rpc.LevelBackEnd it is a short ban. That would replace a longer one, which has taken
 	// the user out already.
 	rank := rights.NamedRank(user, a.room.Policy, nil)
@@ -111,6 +117,7 @@ func (b Backend) TakeOut(ctx context.Context, claims *auth.Claims, room, user, r
 	default:
 		return nil, pageError(code, &rpc.HistoryPage{Epoch: page.GetEpoch()})
 	}
+
 	return command.Run(ctx)
 }
 
@@ -151,6 +158,7 @@ func (b Backend) Disconnect(ctx context.Context, claims *auth.Claims, d *Disconn
 	if err := b.svc.rates.allowService(claims, overload.Moderation); err != nil {
 		return err
 	}
+
 	res, err := b.svc.core.Disconnect(ctx, &rpc.DisconnectUser{
 		User: d.User, Reason: d.Reason, Revoke: d.Revoke, BeforeMs: d.BeforeMS, LeewayMs: uint32(b.svc.leeway.Milliseconds()),
 	})
@@ -160,6 +168,7 @@ func (b Backend) Disconnect(ctx context.Context, claims *auth.Claims, d *Disconn
 	if err := controlError(res); err != nil {
 		return err
 	}
+
 	b.svc.log.Info("user disconnected from all edges", "user", d.User, "revoked", d.Revoke, "by", claims.User)
 	return nil
 }

@@ -21,6 +21,8 @@ func (s *Service) begin(ctx context.Context, c Caller, action rights.Action, nam
 	if err != nil {
 		return nil, err
 	}
+
+	// Refuse as much as possible before asking core for the room's settings.
 	if err := a.bestCase().require(action); err != nil {
 		return nil, err
 	}
@@ -28,16 +30,21 @@ func (s *Service) begin(ctx context.Context, c Caller, action rights.Action, nam
 	if err := s.rates.allowCall(c, slot.Class); err != nil {
 		return nil, err
 	}
+
+	// If only an appointment as moderator can allow the action, the newest settings are needed.
 	if err := a.load(ctx, !a.may(action)); err != nil {
 		return nil, err
 	}
 	if err := a.require(action); err != nil {
 		return nil, err
 	}
+
 	if err := s.reserve(ctx, c, slot); err != nil {
 		return nil, err
 	}
 	started := &call{a, slot}
+
+	// Core does not apply a room's bans to its moderation feed.
 	if a.room.Feed {
 		if err := a.fetchBan(ctx); err != nil {
 			started.end()

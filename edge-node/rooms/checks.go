@@ -28,6 +28,7 @@ func (j *queuedPublish) checkAdmission() (waits bool) {
 	svc := j.from.svc
 	ctx, cancel := context.WithCancel(j.trace.Into(svc.ctx))
 	j.cancel = cancel
+
 	waits = svc.start(func() {
 		defer cancel()
 		refusal := svc.awaitAdmission(ctx, j.from.caller, j.out.Room)
@@ -42,28 +43,34 @@ func (j *queuedPublish) checkAdmission() (waits bool) {
 
 // callHook sends the message to the moderation hook, unless that cannot be queried now.
 func (j *queuedPublish) callHook() (waits bool) {
-	svc, m := j.from.svc, &j.message
+	svc := j.from.svc
 	if svc.hook == nil {
 		j.onHookResponse(rules.HookResponse{}, backend.Failed)
 		return false
 	}
+
 	ctx, cancel := context.WithCancel(j.trace.Into(svc.ctx))
 	j.cancel = cancel
-	if svc.hook.Check(ctx, j.class, &rpc.CheckRequest{
+
+	m := &j.message
+	req := &rpc.CheckRequest{
 		Room: j.out.Room, User: m.User, Name: m.Name, Key: string(m.Key), Kind: string(m.Kind), Text: string(m.Text), Data: m.Data,
 		Verdict: j.verdict.Action.String(), Region: svc.region, Role: j.role, Tags: j.tags(), BackEnd: j.backEnd,
-	}, func(a rules.HookResponse, outcome backend.Outcome) {
+	}
+	started := svc.hook.Check(ctx, j.class, req, func(response rules.HookResponse, outcome backend.Outcome) {
 		defer cancel()
-		j.resume(func() { j.onHookResponse(a, outcome) })
-	}) {
+		j.resume(func() { j.onHookResponse(response, outcome) })
+	})
+	if started {
 		return true
 	}
+
 	cancel()
 	j.onHookResponse(rules.HookResponse{}, backend.Overloaded)
 	return false
 }
 
-// tags returns those of the author's token. A back end's own say nothing about the user for whom it speaks.
+// tags returns the tags of the author's token. It returns nil if a back end speaks for the author.
 func (j *queuedPublish) tags() []string {
 	if claims := j.from.caller.Claims(); claims.User == j.message.User {
 		return claims.Tags
@@ -73,13 +80,14 @@ func (j *queuedPublish) tags() []string {
 
 // onHookResponse applies the hook's response. The policy decides only if the hook has failed, not if this
 // edge is overloaded.
-func (j *queuedPublish) onHookResponse(a rules.HookResponse, outcome backend.Outcome) {
+func (j *queuedPublish) onHookResponse(response rules.HookResponse, outcome backend.Outcome) {
 	if outcome == backend.Overloaded && !j.verdict.Report {
 		j.err = overloaded("too many messages are waiting for the moderation hook; send the message again", 500)
 		return
 	}
-	ok := outcome == backend.Responded && j.verdict.apply(a, int(j.policy.GetMessageBytes()))
-	if !ok && j.policy.GetHook() == hookClosed && !j.verdict.Report {
+
+	applied := outcome == backend.Responded && j.verdict.apply(response, int(j.policy.GetMessageBytes()))
+	if !applied && j.policy.GetHook() == hookClosed && !j.verdict.Report {
 		j.err = j.from.svc.unchecked()
 	}
 }

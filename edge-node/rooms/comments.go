@@ -22,6 +22,7 @@ func placeComment(d *draft, p *protocol.Publish, imported bool) (refusal, _ *pro
 		}
 		return nil, nil
 	}
+
 	if err := protocol.CheckDanmaku(p.Danmaku); err != nil {
 		return nil, AsError(err)
 	}
@@ -34,6 +35,7 @@ func placeComment(d *draft, p *protocol.Publish, imported bool) (refusal, _ *pro
 		return nil, protocol.Errorf(protocol.TooLarge, "the comment has %d bytes; the limit is %d", len(p.Text), protocol.MaxComment)
 	}
 	d.message.Danmaku = protocol.AppendDanmaku(nil, p.Danmaku)
+
 	if !track {
 		return notATrack(), nil
 	}
@@ -60,9 +62,11 @@ func (b Backend) MayImport(claims *auth.Claims, room string) *protocol.Error {
 	return nil
 }
 
-// importKey returns the message key of an imported comment.
+// importKey returns the message key of an imported comment, such as "at:1500:c42" for the id c42 at 1.5 s.
 func importKey(d *wire.Danmaku) []byte {
-	return append(append(strconv.AppendUint([]byte("at:"), uint64(d.GetAtMs()), 10), ':'), d.GetId()...)
+	key := strconv.AppendUint([]byte("at:"), uint64(d.GetAtMs()), 10)
+	key = append(key, ':')
+	return append(key, d.GetId()...)
 }
 
 // Import is Post for comments that were written elsewhere. Each needs As, Text and a Danmaku with an id.
@@ -76,13 +80,16 @@ func (b Backend) Import(ctx context.Context, claims *auth.Claims, room string, c
 	if err := b.svc.rates.allowService(claims, overload.Bulk); err != nil {
 		return nil, err
 	}
+
 	for i := range comments {
 		p := &comments[i]
 		if p.As == "" || p.Danmaku.GetId() == "" {
 			return nil, protocol.Errorf(protocol.BadArgument, "comment %d needs a user and an id", i)
 		}
-		p.Room, p.imported = room, true
+		p.Room = room
+		p.imported = true
 		p.Key = importKey(p.Danmaku)
 	}
+
 	return b.Post(ctx, claims, comments), nil
 }

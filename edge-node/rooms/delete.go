@@ -25,6 +25,7 @@ func (b Backend) DeleteRoom(ctx context.Context, claims *auth.Claims, room, reas
 	if err := b.svc.rates.allowService(claims, overload.Moderation); err != nil {
 		return nil, err
 	}
+
 	res, err := b.svc.core.DeleteRoom(ctx, req)
 	if err != nil {
 		return nil, protocol.Errorf(protocol.Timeout, "core did not respond, so the room may or may not be deleted; repeat the request")
@@ -32,6 +33,7 @@ func (b Backend) DeleteRoom(ctx context.Context, claims *auth.Claims, room, reas
 	if err := controlError(res); err != nil {
 		return nil, err
 	}
+
 	b.svc.met.moderated.WithLabelValues(rpc.ActionDeleteRoom).Inc()
 	return res, nil
 }

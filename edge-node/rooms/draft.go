@@ -55,6 +55,7 @@ func (s *Sender) admit(p *protocol.Publish, as author) (d draft, err *protocol.E
 	if d.room, err = s.Room(p.Room); err != nil {
 		return d, err
 	}
+
 	a, err := s.svc.accessByValidName(s.to, d.room)
 	if err != nil {
 		return d, err
@@ -64,20 +65,29 @@ func (s *Sender) admit(p *protocol.Publish, as author) (d draft, err *protocol.E
 		a.useSettings(s.svc.settings.lastKnown(d.room))
 	}
 	a.useSanctions()
-	claims, action := a.claims, rights.Publish
+
+	claims := a.claims
+	action := rights.Publish
 	if as.user != "" {
 		action = rights.Speak
 	}
 	reserved := slices.ContainsFunc(a.room.Policy.GetReservedKinds(), func(kind string) bool { return kind == string(p.Kind) })
-	may, denied := a.check(action, rights.Target{User: as.user, Reserved: reserved})
-	if may.Foreign {
+	decision, denied := a.check(action, rights.Target{User: as.user, Reserved: reserved})
+	if decision.Foreign {
 		return d, denied
 	}
-	d.policy, d.settings, d.role, d.rateKey, d.backEnd, d.profile = a.room.Policy, a.settings, role(may.Role), s.rateKey, claims.Service, claims.Profile
+
+	d.policy = a.room.Policy
+	d.settings = a.settings
+	d.role = role(decision.Role)
+	d.rateKey = s.rateKey
+	d.backEnd = claims.Service
+	d.profile = claims.Profile
 	d.application = s.svc.application(claims)
+
 	m := &d.message
 	*m = upstream.Message{
-		User: claims.User, Name: claims.Name, Key: p.Key, Kind: p.Kind, Text: p.Text, Data: p.Data, Rank: uint32(may.Rank), Reserved: reserved,
+		User: claims.User, Name: claims.Name, Key: p.Key, Kind: p.Kind, Text: p.Text, Data: p.Data, Rank: uint32(decision.Rank), Reserved: reserved,
 		Service: claims.Service && s.svc.reached(rpc.LevelSlowMode), Settings: d.settings.Digest(),
 		UserIsService: claims.Service && as.user == "" && s.svc.reached(rpc.LevelModeration),
 	}
@@ -89,6 +99,8 @@ func (s *Sender) admit(p *protocol.Publish, as author) (d draft, err *protocol.E
 	if (d.backEnd || len(d.profile) > 0) && s.svc.reached(rpc.LevelSettings) {
 		m.Facts = protocol.AppendFacts(nil, d.backEnd, d.profile)
 	}
+
+	// A malformed message cannot have been stored, so it fails at once. Missing rights are reported first.
 	if err := checkFields(p); err != nil {
 		return d, cmp.Or(denied, err)
 	}
@@ -96,9 +108,13 @@ func (s *Sender) admit(p *protocol.Publish, as author) (d draft, err *protocol.E
 	if err != nil {
 		return d, cmp.Or(denied, err)
 	}
+
+	// Rights and policies change, so a message that they refuse may be the retry of a stored one.
+	// Its refusal waits for the look-up of its key.
 	d.refusal = denied
 	d.class = classOf(&d, as)
-	size, limit := len(p.Text)+len(p.Data), int(d.policy.GetMessageBytes())
+	size := len(p.Text) + len(p.Data)
+	limit := int(d.policy.GetMessageBytes())
 	switch {
 	case denied != nil:
 	case misplaced != nil:
@@ -106,6 +122,8 @@ func (s *Sender) admit(p *protocol.Publish, as author) (d draft, err *protocol.E
 	case size > limit:
 		d.refusal = protocol.Errorf(protocol.TooLarge, "the message has %d bytes, but this room accepts at most %d", size, limit)
 	}
+
+	// No policy allows this size, so there is nothing to look up.
 	if size > protocol.MaxMessage {
 		return d, d.refusal
 	}
@@ -149,7 +167,8 @@ func checkFields(p *protocol.Publish) *protocol.Error {
 // limitRate counts a message, also one that will be refused. An application's server speaks for
 // many users, so the limits of a single user do not apply to it.
 func (s *Sender) limitRate(d *draft, now time.Time) *protocol.Error {
-	claims, key := s.to.Claims(), d.rateKey
+	claims := s.to.Claims()
+	key := d.rateKey
 	switch {
 	case claims.Service && d.message.Reserved:
 		return s.svc.rates.allowService(claims, overload.Site)

@@ -44,12 +44,13 @@ func (r *posts) findEarlier(ctx context.Context) {
 			rooms[p.Room] = append(rooms[p.Room], p)
 		}
 	}
+
 	var searches sync.WaitGroup
-	turn := make(chan struct{}, maxSearches)
+	slots := make(chan struct{}, maxSearches)
 	for room, list := range rooms {
-		turn <- struct{}{}
+		slots <- struct{}{}
 		searches.Go(func() {
-			defer func() { <-turn }()
+			defer func() { <-slots }()
 			r.findIn(ctx, room, list)
 		})
 	}
@@ -72,6 +73,7 @@ func (r *posts) findIn(ctx context.Context, room string, list []*post) {
 	for _, p := range list {
 		req.Keys = append(req.Keys, &rpc.SoughtKey{User: p.message.User, Key: string(p.Key), SinceMs: p.Made.Add(-clockSlack).UnixMilli()})
 	}
+
 	found, err := findKeys(ctx, r.sender.svc.core, req)
 	code := protocol.Code(found.GetCode())
 	switch {
@@ -88,18 +90,19 @@ func (r *posts) findIn(ctx context.Context, room string, list []*post) {
 		}
 		return
 	}
+
 	for i, p := range list {
-		k := found.GetKeys()[i]
+		stored := found.GetKeys()[i]
 		switch {
-		case k.GetLost():
+		case stored.GetLost():
 			p.tooLate()
-		case k.GetSeq() == 0:
-		case k.GetBody() != bodyHash(&p.message):
-			p.decided = &Outcome{Err: publishError(protocol.KeyConflict, &rpc.Result{Seq: k.GetSeq()})}
+		case stored.GetSeq() == 0: // it was not published before, so it is sent now
+		case stored.GetBody() != bodyHash(&p.message):
+			p.decided = &Outcome{Err: publishError(protocol.KeyConflict, &rpc.Result{Seq: stored.GetSeq()})}
 		default:
 			p.decided = &Outcome{
-				Seq: k.GetSeq(), TimeMS: k.GetTimeMs(), Epoch: found.GetEpoch(), Survive: r.sender.svc.survive(room), Duplicate: true, Masked: k.GetMasked(),
-				Shadow: k.GetShadow() && r.claims.Service,
+				Seq: stored.GetSeq(), TimeMS: stored.GetTimeMs(), Epoch: found.GetEpoch(), Survive: r.sender.svc.survive(room), Duplicate: true, Masked: stored.GetMasked(),
+				Shadow: stored.GetShadow() && r.claims.Service,
 			}
 		}
 	}
@@ -116,6 +119,7 @@ func findKeys(ctx context.Context, core *upstream.Client, req *rpc.FindKeysReque
 		if err == nil && settled || status.Code(err) == codes.Unimplemented {
 			return found, err
 		}
+
 		select {
 		case <-ctx.Done():
 			return found, err
@@ -128,8 +132,8 @@ func findKeys(ctx context.Context, core *upstream.Client, req *rpc.FindKeysReque
 // has a message within the retention age, so a message younger than that was never published.
 func (r *posts) missing(list []*post) {
 	for _, p := range list {
-		keeps := time.Duration(p.policy.GetRetainAgeMs()) * time.Millisecond
-		if r.now.Sub(p.Made)+clockSlack > keeps {
+		retention := time.Duration(p.policy.GetRetainAgeMs()) * time.Millisecond
+		if r.now.Sub(p.Made)+clockSlack > retention {
 			p.tooLate()
 		}
 	}

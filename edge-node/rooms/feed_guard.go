@@ -58,6 +58,7 @@ func (g *FeedGuard) run(ctx context.Context, c Caller, reader FeedReader) {
 	if refusal != nil {
 		return
 	}
+
 	tick := time.NewTicker(banCheckEvery)
 	defer tick.Stop()
 	for {
@@ -69,7 +70,9 @@ func (g *FeedGuard) run(ctx context.Context, c Caller, reader FeedReader) {
 		if !reader.Present() {
 			return
 		}
-		switch refusal := g.check(ctx, c.Claims()); {
+
+		refusal := g.check(ctx, c.Claims())
+		switch {
 		case refusal == nil:
 		case refusal.Code == protocol.Banned:
 			reader.Expel(refusal)
@@ -86,11 +89,13 @@ func (g *FeedGuard) access(claims *auth.Claims) access {
 func (g *FeedGuard) check(ctx context.Context, claims *auth.Claims) *protocol.Error {
 	ctx, cancel := context.WithTimeout(ctx, banCheckFor)
 	defer cancel()
+
 	a := g.access(claims)
 	if err := a.load(ctx, true); err != nil {
 		return err
 	}
 	g.settings.Store(a.settings)
+
 	if err := a.require(rights.Join); err != nil {
 		return err
 	}

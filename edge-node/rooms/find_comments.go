@@ -45,13 +45,17 @@ func (b Backend) FindComments(ctx context.Context, room string, keys []CommentKe
 	ctx, cancel := context.WithTimeout(ctx, findCommentsTimeout)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
-	results, asked := make(commentResults, len(keys)), map[CommentKey]bool{}
+
+	// Send one look-up for each distinct key. An invalid key cannot be in the track.
+	results := make(commentResults, len(keys))
+	asked := map[CommentKey]bool{}
 	for i, k := range keys {
 		place := &wire.Danmaku{AtMs: k.AtMS, Id: k.ID}
 		if asked[k] || protocol.CheckUser(k.User) != nil || protocol.CheckDanmaku(place) != nil {
 			continue
 		}
 		asked[k] = true
+
 		m := &upstream.Message{
 			User: k.User, Key: importKey(place), Danmaku: protocol.AppendDanmaku(nil, place),
 			Verdict: rpc.VerdictRefused, Settings: b.svc.settings.lastKnown(room).Digest(), Service: true,
@@ -60,6 +64,7 @@ func (b Backend) FindComments(ctx context.Context, room string, keys []CommentKe
 			return nil, err
 		}
 	}
+
 	found := map[CommentKey]uint64{}
 	for range len(asked) {
 		select {
@@ -92,28 +97,42 @@ type StoredText struct {
 func (b Backend) CommentTexts(ctx context.Context, room string, seqs []uint64) (map[uint64]StoredText, *protocol.Error) {
 	ctx, cancel := context.WithTimeout(ctx, findCommentsTimeout)
 	defer cancel()
+
 	hook := hasHook(b.svc.policies.of(room))
 	texts := map[uint64]StoredText{}
-	for seqs = slices.Compact(slices.Sorted(slices.Values(seqs))); len(seqs) > 0; {
-		near, _ := slices.BinarySearch(seqs, seqs[0]+protocol.MaxHistory)
+	seqs = slices.Compact(slices.Sorted(slices.Values(seqs)))
+	for len(seqs) > 0 {
 		if !b.svc.overload.AdmitRequest(ctx, overload.Bulk, pageCost) {
 			return nil, tooManyPages()
 		}
-		page, err := b.svc.core.ReadHistory(ctx, &rpc.HistoryRequest{Room: room, From: seqs[0], Limit: uint32(seqs[near-1] - seqs[0] + 1), MaxBytes: pageBytes})
+
+		// One page covers all the wanted seqs that are close to the first one.
+		near, _ := slices.BinarySearch(seqs, seqs[0]+protocol.MaxHistory)
+		limit := uint32(seqs[near-1] - seqs[0] + 1)
+		page, err := b.svc.core.ReadHistory(ctx, &rpc.HistoryRequest{Room: room, From: seqs[0], Limit: limit, MaxBytes: pageBytes})
 		if err != nil || page.GetCount() == 0 || page.GetStart() != seqs[0] {
 			return nil, cannotLookUp()
 		}
-		for seq, records := page.GetStart(), page.GetRecords(); len(records) > 0 && len(seqs) > 0; seq++ {
+
+		records := page.GetRecords()
+		for seq := page.GetStart(); len(records) > 0 && len(seqs) > 0; seq++ {
 			_, body, rest, ok := protocol.NextRecord(records)
-			m := &wire.Message{}
-			if !ok || seq == seqs[0] && proto.Unmarshal(body, m) != nil {
+			if !ok {
 				return nil, DamagedPage()
 			}
-			if seq == seqs[0] {
-				text := m.GetText()
-				texts[seq], seqs = StoredText{text, text != "" && !strings.Contains(text, "*") && !hook}, seqs[1:]
-			}
 			records = rest
+			if seq != seqs[0] {
+				continue
+			}
+
+			m := &wire.Message{}
+			if proto.Unmarshal(body, m) != nil {
+				return nil, DamagedPage()
+			}
+			text := m.GetText()
+			mayBeMasked := hook || strings.Contains(text, "*")
+			texts[seq] = StoredText{Text: text, Original: text != "" && !mayBeMasked}
+			seqs = seqs[1:]
 		}
 	}
 	return texts, nil

@@ -18,7 +18,10 @@ import (
 // stop is the last step of a queuedPublish. It refuses a message that is blocked or held, and writes it to the room's
 // moderation feed. A held one enters the review queue first, and waits until both have stored it.
 func (j *queuedPublish) stop() (waits bool) {
-	svc, room, m := j.from.svc, j.out.Room, &j.message
+	svc := j.from.svc
+	room := j.out.Room
+	m := &j.message
+
 	switch {
 	case j.verdict.Action < filter.Hold:
 		return false
@@ -28,6 +31,7 @@ func (j *queuedPublish) stop() (waits bool) {
 		svc.strike(j.application, room, m, &j.verdict)
 		return false
 	}
+
 	text, shadow := j.verdict.onApproval(m.Text)
 	if !svc.reached(rpc.LevelModeration) {
 		if shadow { // an approval would make it public
@@ -36,15 +40,18 @@ func (j *queuedPublish) stop() (waits bool) {
 		}
 		text = m.Text // core could not match a masked text with its author's retry
 	}
-	h := &heldPublish{queuedPublish: j}
+
+	held := &heldPublish{queuedPublish: j}
 	if !svc.reached(rpc.LevelSettings) {
-		j.err = h.tellFeed()
+		j.err = held.tellFeed()
 		return j.err == nil
 	}
+
+	// Core does not apply slow mode to held messages, so this edge does.
 	if !m.Service {
-		h.tooSoon = svc.rates.allowSlow(rateKey(m.User, protocol.FeedRoom(room)), room, m, j.policy, time.Now())
+		held.tooSoon = svc.rates.allowSlow(rateKey(m.User, protocol.FeedRoom(room)), room, m, j.policy, time.Now())
 	}
-	j.err = svc.core.Moderate(h.command(text, shadow), h.queued)
+	j.err = svc.core.Moderate(held.command(text, shadow), held.queued)
 	return j.err == nil
 }
 
@@ -58,7 +65,8 @@ type heldPublish struct {
 
 // command returns the hold. Its item has the message in the form that an approval publishes.
 func (j *heldPublish) command(text []byte, shadow bool) *rpc.Moderate {
-	m, v := &j.message, &j.verdict
+	m := &j.message
+	v := &j.verdict
 	held := &rpc.Held{Key: string(m.Key), LookUp: j.tooSoon != nil, Item: &wire.ReviewItem{
 		Message: &wire.Message{
 			Sender: m.User, Name: cmp.Or(v.name, m.Name), Kind: string(m.Kind), Text: validText(string(text)), Data: m.Data, Shadow: shadow,
@@ -66,9 +74,11 @@ func (j *heldPublish) command(text []byte, shadow bool) *rpc.Moderate {
 		},
 		Rule: v.Set, Match: validText(v.Match), Categories: v.Categories, Reason: validText(v.reason),
 	}}
+
 	if v.name != "" || !bytes.Equal(text, m.Text) {
 		held.Origin = bodyHash(m)
 	}
+
 	return &rpc.Moderate{
 		Room: j.out.Room, Actor: m.User, Rank: m.Rank, ActorIsService: m.UserIsService, Action: rpc.ActionHold, DeadlineMs: j.out.Deadline.UnixMilli(), Held: held,
 	}
@@ -79,10 +89,16 @@ func (j *heldPublish) queued(r *rpc.Result) {
 	defer j.from.guard()
 	j.from.mu.Lock()
 	defer j.from.mu.Unlock()
-	svc, code, item := j.from.svc, protocol.Code(r.GetCode()), r.GetItem()
-	if code == protocol.QueueFull { // a message that waits may still be approved
+
+	svc := j.from.svc
+	code := protocol.Code(r.GetCode())
+	item := r.GetItem()
+
+	// Only a message that the queue rejects counts as a strike. One that waits may still be approved.
+	if code == protocol.QueueFull {
 		svc.strike(j.application, j.out.Room, &j.message, &j.verdict)
 	}
+
 	switch {
 	case r.GetSanction() != nil:
 		j.err = hub.Refusal(j.out.Room, r.GetSanction())
@@ -97,20 +113,23 @@ func (j *heldPublish) queued(r *rpc.Result) {
 		}
 	case item.GetState() == protocol.StateDenied:
 		j.err = protocol.Errorf(protocol.Blocked, "a moderator has denied the message")
-	default: // also if the sender has gone meanwhile
+	default: // it waits for a moderator; the feed is told even if the sender has gone meanwhile
 		j.item = item
 		j.err = j.tellFeed()
 		if j.err == nil {
 			return
 		}
 	}
+
 	if !j.gone && j.proceed() {
 		j.release()
 	}
 }
 
+// tellFeed publishes the held message in the room's moderation feed. OnResult gets the outcome.
 func (j *heldPublish) tellFeed() *protocol.Error {
-	svc, room := j.from.svc, j.out.Room
+	svc := j.from.svc
+	room := j.out.Room
 	publish := upstream.Publish{Room: protocol.FeedRoom(room), Deadline: j.out.Deadline, Owner: j, Class: overload.Chat}
 	return svc.core.Publish(publish, svc.moderationFeed.item(room, &j.message, &j.verdict, j.item.GetId()))
 }
@@ -122,6 +141,7 @@ func (j *heldPublish) OnResult(_ *upstream.Publish, r *rpc.Result) {
 	if j.backEnd { // an author must not learn which word has matched
 		err.Item = j.item
 	}
+
 	switch {
 	case code == protocol.OK || code == protocol.KeyConflict: // a conflict means that it was stored earlier, under other rules
 		j.from.svc.met.items.WithLabelValues(protocol.KindHeld).Inc()
@@ -133,6 +153,7 @@ func (j *heldPublish) OnResult(_ *upstream.Publish, r *rpc.Result) {
 			err = j.verdict.blocked()
 		}
 	}
+
 	j.resume(func() { j.err = err })
 }
 

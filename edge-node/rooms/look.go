@@ -12,12 +12,15 @@ import (
 // LookAtRooms returns the heads and the numbers of members of rooms, in the order of names.
 // A room that the user may not look at has a code.
 func (b Backend) LookAtRooms(ctx context.Context, claims *auth.Claims, names []string) ([]*rpc.RoomGlance, *protocol.Error) {
-	s, caller, slot := b.svc, request{claims}, slotFor("", true)
+	s := b.svc
+	caller := request{claims}
+	slot := slotFor("", true)
 	if err := s.rates.allowCall(caller, slot.Class); err != nil {
 		return nil, err
 	}
+
 	list := make([]*rpc.RoomGlance, len(names))
-	var at []int // indexes in list of the rooms to fetch from core
+	var indexes []int // indexes in list of the rooms to fetch from core
 	var accesses []access
 	req := &rpc.LookAtRoomsRequest{User: claims.User}
 	for i, name := range names {
@@ -26,19 +29,25 @@ func (b Backend) LookAtRooms(ctx context.Context, claims *auth.Claims, names []s
 			list[i] = &rpc.RoomGlance{Code: uint32(err.Code)}
 			continue
 		}
-		req.Rooms, at, accesses = append(req.Rooms, name), append(at, i), append(accesses, a)
+		req.Rooms = append(req.Rooms, name)
+		indexes = append(indexes, i)
+		accesses = append(accesses, a)
 	}
+
 	if err := s.reserve(ctx, caller, slot); err != nil {
 		return nil, err
 	}
 	defer s.reading.Remove(slot, 1)
-	if len(at) == 0 {
+	if len(indexes) == 0 {
 		return list, nil
 	}
+
 	res, failed := s.core.LookAtRooms(ctx, req)
-	if failed != nil || len(res.GetRooms()) != len(at) {
+	if failed != nil || len(res.GetRooms()) != len(indexes) {
 		return nil, AsError(failed)
 	}
+
+	// Core has reported the user's appointments and bans, so the rights can be decided now.
 	for i, room := range res.GetRooms() {
 		a := &accesses[i]
 		if room.GetAppointed() {
@@ -48,7 +57,7 @@ func (b Backend) LookAtRooms(ctx context.Context, claims *auth.Claims, names []s
 		if err := a.require(rights.Members); err != nil {
 			room = &rpc.RoomGlance{Code: uint32(err.Code)}
 		}
-		list[at[i]] = room
+		list[indexes[i]] = room
 	}
 	return list, nil
 }
@@ -64,6 +73,7 @@ func (b Backend) mayLookAt(ctx context.Context, caller request, name string) (ac
 		call.end()
 		return call.access, nil
 	}
+
 	a, err := b.svc.access(caller, name)
 	if err != nil {
 		return a, err

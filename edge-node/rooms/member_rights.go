@@ -22,13 +22,18 @@ func (s *Service) MayJoin(c Caller, name string) (Entry, *protocol.Error) {
 	if err != nil {
 		return Entry{}, err
 	}
-	e := Entry{Policy: a.room.Policy}
+
+	entry := Entry{Policy: a.room.Policy}
 	if a.room.Feed {
-		a, e.Feed = *a.bestCase(), &FeedGuard{svc: s, room: a.room.Name}
+		// The guard loads the room's settings, and checks again.
+		a = *a.bestCase()
+		entry.Feed = &FeedGuard{svc: s, room: a.room.Name}
 	}
-	d, err := a.check(rights.Join, rights.Target{})
-	e.Rank, e.History = d.Rank, a.may(rights.History)
-	return e, err
+
+	decision, err := a.check(rights.Join, rights.Target{})
+	entry.Rank = decision.Rank
+	entry.History = a.may(rights.History)
+	return entry, err
 }
 
 // abilities names the action behind each ability.
@@ -50,21 +55,26 @@ func (s *Service) RightsIn(claims *auth.Claims, r *hub.Room, feed *FeedGuard) (h
 	if feed != nil {
 		a = feed.access(claims)
 		a.useSettings(feed.settings.Load())
-		if ban := r.Sanction(protocol.Ban, claims.User, a.standing().Immunity); ban != nil { // an operator's, from the feed itself
+
+		// An operator may have banned the user from the feed itself.
+		if ban := r.Sanction(protocol.Ban, claims.User, a.standing().Immunity); ban != nil {
 			return hub.Rights{}, hub.Refusal(r.Name(), ban)
 		}
 	}
+
 	a.useSanctions()
-	d, err := a.check(rights.Join, rights.Target{})
+	decision, err := a.check(rights.Join, rights.Target{})
 	if err != nil {
 		return hub.Rights{}, err
 	}
-	out := hub.Rights{Rank: d.Rank, Mute: d.Mute}
-	for _, x := range abilities {
-		if a.may(x.action) {
-			out.Can |= x.ability
+
+	out := hub.Rights{Rank: decision.Rank, Mute: decision.Mute}
+	for _, candidate := range abilities {
+		if a.may(candidate.action) {
+			out.Can |= candidate.ability
 		}
 	}
+
 	if len(rpc.ReactionKinds(a.room.Policy)) == 0 || !s.reached(rpc.LevelReactions) {
 		out.Can &^= hub.CanReact
 	}

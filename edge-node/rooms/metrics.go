@@ -48,6 +48,7 @@ func newMetrics(reg prometheus.Registerer, waiting *atomic.Int64) (*metrics, err
 			Name: "barrage_filter_feed_dropped_total", Help: "Items that did not reach moderation feeds, by reason.",
 		}, []string{"reason"}),
 	}
+
 	// Prometheus does not count the first value of a series as an increase.
 	m.itemsDropped.WithLabelValues("flood")
 	for _, name := range append(action.Names(rpc.Action.FromClient), rpc.ActionOut, rpc.ActionConfigure, rpc.ActionRetractOwn) {
@@ -69,9 +70,11 @@ func newMetrics(reg prometheus.Registerer, waiting *atomic.Int64) (*metrics, err
 		}
 	}
 	m.overloaded = m.refused.WithLabelValues(protocol.Overloaded.Name())
+
 	if reg == nil {
 		return m, nil
 	}
+
 	for _, c := range []prometheus.Collector{
 		m.published, m.reactions, m.panics, m.publishing, m.refused, m.moderated, m.spam, m.items, m.itemsDropped,
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{

@@ -41,9 +41,12 @@ func (c *Command) Waits() bool { return c.m == nil || rpc.NeedsLeader(c.m.GetAct
 
 // Run carries out the command, and waits for the outcome.
 func (c *Command) Run(ctx context.Context) (*wire.Moderated, *protocol.Error) {
-	if err := c.svc.rates.allowCall(c.caller, slotFor(c.name, c.m.GetRank() != uint32(rpc.Rank_MEMBER)).Class); err != nil {
+	slot := slotFor(c.name, c.m.GetRank() != uint32(rpc.Rank_MEMBER))
+	if err := c.svc.rates.allowCall(c.caller, slot.Class); err != nil {
 		return nil, err
 	}
+
+	// Moderate could not check the command without the room's settings.
 	if c.m == nil {
 		if err := c.load(ctx, true); err != nil {
 			return nil, err
@@ -52,6 +55,7 @@ func (c *Command) Run(ctx context.Context) (*wire.Moderated, *protocol.Error) {
 			return nil, err
 		}
 	}
+
 	if c.Waits() {
 		return c.runAtLeader(ctx)
 	}
@@ -63,7 +67,9 @@ func (c *Command) Run(ctx context.Context) (*wire.Moderated, *protocol.Error) {
 
 // prepare checks the rights and the arguments of the command, and converts it for core.
 func (c *Command) prepare(needs rights.Action) *protocol.Error {
-	s, in := c.svc, c.in
+	s := c.svc
+	in := c.in
+
 	if in.GetAction() == protocol.Retract && !c.may(needs) && c.may(rights.RetractOwn) {
 		needs = rights.RetractOwn
 	}
@@ -73,30 +79,47 @@ func (c *Command) prepare(needs rights.Action) *protocol.Error {
 	if err := cmp.Or(s.checkModerate(c.claims, in), c.checkPrefix(needs)); err != nil {
 		return err
 	}
-	target, present := rights.Target{User: in.GetUser()}, false
+
+	// The rank in the target's token is known only if the target is in the room on this edge.
+	target := rights.Target{User: in.GetUser()}
+	present := false
 	if c.local != nil && target.User != "" {
 		target.Rank, present = c.local.RankOf(target.User)
 	}
 	if _, err := c.check(needs, target); err != nil {
 		return err
 	}
+
 	m := c.newModerate(in.GetAction())
 	m.TargetChecked = present && s.reached(rpc.LevelModeration)
-	if bans := needs == rights.Sanction || needs == rights.Kick; bans && !s.reached(rpc.LevelBackEnd) { // a back end has an owner's rank then
-		if why := rights.CheckRank(rights.Sanction, rpc.Rank(m.Rank), max(target.Rank, rights.NamedRank(target.User, c.room.Policy, nil))); why != "" {
+
+	// Below rpc.LevelBackEnd, a back end acts with an owner's rank, which must suffice too.
+	sanctions := needs == rights.Sanction || needs == rights.Kick
+	if sanctions && !s.reached(rpc.LevelBackEnd) {
+		targetRank := max(target.Rank, rights.NamedRank(target.User, c.room.Policy, nil))
+		if why := rights.CheckRank(rights.Sanction, rpc.Rank(m.Rank), targetRank); why != "" {
 			return protocol.Errorf(protocol.Forbidden, "%s", why)
 		}
 	}
-	m.Name, m.User, m.Seq, m.Item = c.shownName(c.claims.Name), in.GetUser(), in.GetSeq(), in.GetItem()
-	m.DurationMs, m.Purge, m.Reason = in.GetDurationMs(), in.GetPurge(), s.rules.MaskName(c.name, c.room.Policy, in.GetReason())
+
+	m.Name = c.shownName(c.claims.Name)
+	m.User = in.GetUser()
+	m.Seq = in.GetSeq()
+	m.Item = in.GetItem()
+	m.DurationMs = in.GetDurationMs()
+	m.Purge = in.GetPurge()
+	m.Reason = s.rules.MaskName(c.name, c.room.Policy, in.GetReason())
+
 	switch {
 	case needs == rights.Report: // only moderators see its reason
-		m.Reason, m.ReadOnly = in.GetReason(), !c.may(rights.Publish) && !c.may(rights.Moderate) && !c.claims.Service
+		m.Reason = in.GetReason()
+		m.ReadOnly = !c.may(rights.Publish) && !c.may(rights.Moderate) && !c.claims.Service
 	case needs == rights.RetractOwn && m.Reason != "":
 		return protocol.Errorf(protocol.BadArgument, "only moderators can give a reason for a retraction; leave it out")
 	case needs == rights.RetractOwn:
 		m.Action = rpc.ActionRetractOwn
 	}
+
 	c.m = m
 	return nil
 }
@@ -141,11 +164,11 @@ func (s *Service) checkModerate(claims *auth.Claims, m *wire.Moderate) *protocol
 		return tooEarly(a.Name)
 	}
 	if a.Lifts != "" && claims.Reaches(m.GetUser()) { // the refusal would tell of another application's user
-		switch x := s.core.State().GetSanctions().Covering(m.GetRoom(), m.GetUser(), a.Lifts); {
-		case x.GetRank() == uint32(rpc.Rank_BACK_END):
-			return protocol.Errorf(protocol.Forbidden, "the application has given this %s, for all rooms of %s; it can only be lifted for all of them", a.Lifts, x.GetRooms())
-		case x != nil:
-			return protocol.Errorf(protocol.Forbidden, "an operator has given this %s, for all rooms of %s; ask the operator to lift it", a.Lifts, x.GetRooms())
+		switch covering := s.core.State().GetSanctions().Covering(m.GetRoom(), m.GetUser(), a.Lifts); {
+		case covering.GetRank() == uint32(rpc.Rank_BACK_END):
+			return protocol.Errorf(protocol.Forbidden, "the application has given this %s, for all rooms of %s; it can only be lifted for all of them", a.Lifts, covering.GetRooms())
+		case covering != nil:
+			return protocol.Errorf(protocol.Forbidden, "an operator has given this %s, for all rooms of %s; ask the operator to lift it", a.Lifts, covering.GetRooms())
 		}
 	}
 	return nil
@@ -154,21 +177,26 @@ func (s *Service) checkModerate(claims *auth.Claims, m *wire.Moderate) *protocol
 // Send sends the command to core. If it returns nil, done is called once with the outcome, and
 // must not block.
 func (c *Command) Send(done func(*wire.Moderated, *protocol.Error)) *protocol.Error {
-	s, m := c.svc, c.m
+	s := c.svc
+	m := c.m
 	deadline := time.Now().Add(s.limits.PublishTimeout)
+
 	onResult := func(r *rpc.Result) {
 		if protocol.Code(r.GetCode()) != protocol.OK {
 			done(nil, c.refusal(r))
 			return
 		}
+
 		s.met.moderated.WithLabelValues(m.GetAction()).Inc()
 		reply := &wire.Moderated{Room: m.GetRoom(), Action: m.GetAction(), Seq: r.GetSeq()}
-		banned := m.GetAction() == rpc.ActionOut && r.GetDuplicate() // for longer than it is taken out
-		if m.GetDurationMs() != 0 && m.GetAction() != protocol.Slow && c.held == nil && !banned {
+		hasLongerBan := m.GetAction() == rpc.ActionOut && r.GetDuplicate()
+		hasEnd := m.GetDurationMs() != 0 && m.GetAction() != protocol.Slow && c.held == nil
+		if hasEnd && !hasLongerBan {
 			reply.UntilMs = r.GetTimeMs() + int64(m.GetDurationMs())
 		}
 		done(reply, nil)
 	}
+
 	if c.held != nil {
 		return s.core.Publish(upstream.Publish{Room: m.GetRoom(), Deadline: deadline, Owner: &approvedPublish{onResult}, Class: overload.Moderation}, c.held)
 	}
@@ -183,6 +211,7 @@ func (c *Command) purgeFeed(r *rpc.Result, done func(*rpc.Result)) {
 		done(r)
 		return
 	}
+
 	purge.DeadlineMs = time.Now().Add(c.svc.limits.PublishTimeout).UnixMilli()
 	onResult := func(feed *rpc.Result) { done(rpc.PurgeResult(r, feed)) }
 	if err := c.svc.core.Moderate(purge, onResult); err != nil {
@@ -196,10 +225,12 @@ func (c *Command) await(ctx context.Context) (*wire.Moderated, *protocol.Error) 
 		reply *wire.Moderated
 		err   *protocol.Error
 	}
+
 	response := make(chan outcome, 1)
 	if err := c.Send(func(reply *wire.Moderated, err *protocol.Error) { response <- outcome{reply, err} }); err != nil {
 		return nil, err
 	}
+
 	select {
 	case o := <-response:
 		return o.reply, o.err
@@ -218,6 +249,7 @@ func (c *Command) refusal(r *rpc.Result) *protocol.Error {
 	if c.held == nil || code == protocol.Timeout || code == protocol.Unavailable {
 		return moderateError(code, r)
 	}
+
 	err := publishError(code, r) // the error that the author would get
 	if code == protocol.Muted || code == protocol.Banned {
 		err.Message = fmt.Sprintf("the message's author is %s in this room; lift that first", code)

@@ -65,7 +65,8 @@ type moderationFeed struct {
 // it. It reports the action that was taken or, if there was none, what rules in report mode
 // would have done. queued is the id of a held message in the review queue, or 0.
 func (f *moderationFeed) item(room string, m *upstream.Message, v *verdict, queued uint64) *upstream.Message {
-	kind, finding := "", &v.Finding
+	var kind string
+	finding := &v.Finding
 	switch v.Action {
 	case filter.Flag:
 		kind = kindFlagged
@@ -79,23 +80,27 @@ func (f *moderationFeed) item(room string, m *upstream.Message, v *verdict, queu
 		if v.Reported.Action == filter.Pass {
 			return nil
 		}
-		kind, finding = kindReported, &v.Reported
+		kind = kindReported
+		finding = &v.Reported
 	}
+
 	if kind == kindBlocked || kind == kindReported {
 		if ok, _ := f.rates.Allow(room, time.Now()); !ok {
 			f.met.itemsDropped.WithLabelValues("flood").Inc()
 			return nil
 		}
 	}
-	n := &moderationItem{
+
+	details := &moderationItem{
 		Room: room, Key: string(m.Key), Kind: string(m.Kind), Action: finding.Action.String(), Severity: finding.Severity,
 		Categories: finding.Categories, Set: finding.Set, Rules: finding.Rules, Reason: v.reason, Data: m.Data,
 		Rule: v.rule(), Match: finding.Match, Item: queued,
 	}
-	text, data := n.fit(string(m.Text), f.size(room))
+	text, data := details.fit(string(m.Text), f.size(room))
+
 	// The item has the message's key, so that a retry by the sender does not add a second
 	// item.
-	return &upstream.Message{User: m.User, Name: m.Name, Key: []byte(n.Key), Kind: []byte(kind), Text: []byte(text), Data: data, Facts: m.Facts}
+	return &upstream.Message{User: m.User, Name: m.Name, Key: []byte(details.Key), Kind: []byte(kind), Text: []byte(text), Data: data, Facts: m.Facts}
 }
 
 // size returns the largest message that a room's moderation feed accepts, in bytes.
@@ -106,23 +111,29 @@ func (f *moderationFeed) size(room string) int {
 // fit shortens the item to the size of one message. It drops the data first, because
 // people cannot read it, then the reason, and then truncates the text.
 func (n *moderationItem) fit(text string, limit int) (_ string, data []byte) {
+	// encode updates data, and returns the number of bytes above the limit.
 	encode := func() int {
 		data, _ = json.Marshal(n) // strings and numbers always encode
 		return len(text) + len(data) - limit
 	}
-	over := encode()
-	if over > 0 && len(n.Data) > 0 {
-		n.Data, n.Truncated = nil, true
-		over = encode()
-	}
-	if over > 0 && len(text)-over < minText && n.Reason != "" {
-		n.Reason, n.Truncated = "", true
-		over = encode()
-	}
-	if over > 0 {
+
+	excess := encode()
+	if excess > 0 && len(n.Data) > 0 {
+		n.Data = nil
 		n.Truncated = true
-		over = encode()
-		text = rules.TruncateText(text, max(len(text)-over, min(minText, len(text))))
+		excess = encode()
+	}
+
+	if excess > 0 && len(text)-excess < minText && n.Reason != "" {
+		n.Reason = ""
+		n.Truncated = true
+		excess = encode()
+	}
+
+	if excess > 0 {
+		n.Truncated = true
+		excess = encode()
+		text = rules.TruncateText(text, max(len(text)-excess, min(minText, len(text))))
 	}
 	return text, data
 }
@@ -132,6 +143,7 @@ func (f *moderationFeed) report(room string, item *upstream.Message) {
 	if item == nil {
 		return
 	}
+
 	out := upstream.Publish{
 		Room: protocol.FeedRoom(room), Deadline: time.Now().Add(f.timeout), Owner: f, Class: overload.Chat,
 	}

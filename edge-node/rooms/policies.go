@@ -38,6 +38,7 @@ func (p *policies) of(room string) *rpc.Policy {
 func (p *policies) table() *hub.PolicyTable {
 	state := p.core.State()
 	cluster, version := state.GetCluster(), state.GetPolicies().GetVersion()
+
 	last := p.last.Load()
 	if last == nil || last.cluster != cluster || last.version != version {
 		last = &policyVersion{cluster, version, hub.NewPolicyTable(state.GetPolicies())}

@@ -57,17 +57,19 @@ var settingsWaits = [...]time.Duration{time.Millisecond, 20 * time.Millisecond, 
 func (b Backend) Post(ctx context.Context, claims *auth.Claims, list []Post) []Outcome {
 	outcomes := b.post(ctx, claims, list)
 	for _, wait := range settingsWaits {
-		again, at := refusedForSettings(list, outcomes)
-		if len(again) == 0 {
+		retries, indexes := refusedForSettings(list, outcomes)
+		if len(retries) == 0 {
 			break
 		}
+
 		select {
 		case <-ctx.Done():
 			return outcomes
 		case <-time.After(wait):
 		}
-		for i, o := range b.post(ctx, claims, again) {
-			outcomes[at[i]] = o
+
+		for i, o := range b.post(ctx, claims, retries) {
+			outcomes[indexes[i]] = o
 		}
 	}
 	return outcomes
@@ -75,27 +77,37 @@ func (b Backend) Post(ctx context.Context, claims *auth.Claims, list []Post) []O
 
 // refusedForSettings returns the messages that were evaluated by outdated settings, and those behind them,
 // with their indexes.
-func refusedForSettings(list []Post, outcomes []Outcome) (again []Post, at []int) {
+func refusedForSettings(list []Post, outcomes []Outcome) (retries []Post, indexes []int) {
 	rooms := map[string]bool{}
 	for i, o := range outcomes {
-		if o.Err != nil && (o.Err.Code == protocol.SettingsChanged || o.Err.Code == protocol.OutOfOrder && rooms[list[i].Room]) {
+		if o.Err == nil {
+			continue
+		}
+
+		behindRefused := o.Err.Code == protocol.OutOfOrder && rooms[list[i].Room]
+		if o.Err.Code == protocol.SettingsChanged || behindRefused {
 			rooms[list[i].Room] = true
-			again, at = append(again, list[i]), append(at, i)
+			retries = append(retries, list[i])
+			indexes = append(indexes, i)
 		}
 	}
-	return again, at
+	return retries, indexes
 }
 
+// post makes one attempt to publish the messages.
 func (b Backend) post(ctx context.Context, claims *auth.Claims, list []Post) []Outcome {
 	r := &posts{request: request{claims: claims}, now: time.Now(), done: make(chan struct{}), list: make([]post, len(list)), open: 1}
 	r.sender = Sender{svc: b.svc, to: r, caller: r.request, request: true, maxWaiting: maxWaitingPosts}
+
 	for i := range list {
 		p := &r.list[i]
 		p.Post = &list[i]
 		fields := p.fields(i)
 		fields.Room = []byte(p.Room)
+
 		var err *protocol.Error
-		if p.draft, err = r.sender.admit(&fields, author{p.As, p.Name, p.Profile, p.imported}); err == nil && !p.imported {
+		p.draft, err = r.sender.admit(&fields, author{user: p.As, name: p.Name, profile: p.Profile, imported: p.imported})
+		if err == nil && !p.imported {
 			p.newKey = p.NewKey
 			err = r.sender.limitRate(&p.draft, r.now)
 		}
@@ -103,7 +115,9 @@ func (b Backend) post(ctx context.Context, claims *auth.Claims, list []Post) []O
 			p.decided = &Outcome{Err: err}
 		}
 	}
+
 	r.findEarlier(ctx)
+
 	for i := range r.list { // in order, because a temporary refusal blocks only later messages
 		p := &r.list[i]
 		fields := p.fields(i)
@@ -113,9 +127,12 @@ func (b Backend) post(ctx context.Context, claims *auth.Claims, list []Post) []O
 			r.settle(p, Outcome{Err: err})
 		}
 	}
+
+	// All messages are sent. Remove the initial count, which kept done open until now.
 	r.sender.mu.Lock()
 	r.countResponse()
 	r.sender.mu.Unlock()
+
 	select {
 	case <-r.done:
 	case <-b.svc.ctx.Done():
@@ -131,6 +148,7 @@ func (p *Post) fields(index int) protocol.Publish {
 func (r *posts) outcomes() []Outcome {
 	r.sender.mu.Lock()
 	defer r.sender.mu.Unlock()
+
 	out := make([]Outcome, len(r.list))
 	for i := range r.list {
 		out[i] = r.list[i].outcome
@@ -153,7 +171,8 @@ func (r *posts) settle(p *post, o Outcome) {
 
 // store stores an outcome. Caller holds sender.mu.
 func (r *posts) store(p *post, o Outcome) {
-	p.outcome, p.settled = o, true
+	p.outcome = o
+	p.settled = true
 	if o.Err != nil && o.Err.Code.Temporary() {
 		if r.stuck == nil {
 			r.stuck = make(map[string]bool)

@@ -76,7 +76,7 @@ type Sender struct {
 	mu      sync.Mutex
 	queued  []*checkQueue // of those rooms in which messages wait
 	waiting int           // bytes in queued
-	// unanswered counts the publishes in lanes by Overtakes. No later one may have a higher value.
+	// pending counts the publishes in lanes by their Overtakes. No later one may have a higher value.
 	pending [rpc.PriorityReserved + 1]int
 }
 
@@ -85,7 +85,7 @@ func (s *Service) NewSender(p Publisher) *Sender {
 	return &Sender{svc: s, to: p, caller: p, maxWaiting: maxWaiting, class: overload.Chat}
 }
 
-// Class returns that of the last message, as a guess for the next one.
+// Class returns the class of the last message, as a guess for the next one.
 func (s *Sender) Class() overload.Class { return s.class }
 
 // Timeout returns the time after which a message must not be stored any more.
@@ -101,7 +101,8 @@ func (s *Sender) Room(name []byte) (string, *protocol.Error) {
 		if _, err := protocol.CanonicalRoom(room); err != nil {
 			return "", AsError(err)
 		}
-		s.room, s.rateKey = room, rateKey(s.to.Claims().User, room)
+		s.room = room
+		s.rateKey = rateKey(s.to.Claims().User, room)
 	}
 	return s.room, nil
 }
@@ -118,13 +119,17 @@ func (s *Sender) Publish(p *protocol.Publish, waited time.Duration) *protocol.Er
 		s.class = overload.Chat // a flood above its rate has no priority
 		return err
 	}
-	s.class, d.waited = d.class, waited
+
+	s.class = d.class
+	d.waited = waited
 	return s.send(p, &d, now)
 }
 
 // send applies the filter rules to a message, and forwards it. The message arrived at now.
 func (s *Sender) send(p *protocol.Publish, d *draft, now time.Time) *protocol.Error {
-	svc, claims := s.svc, s.to.Claims()
+	svc := s.svc
+	claims := s.to.Claims()
+
 	var tooSoon *protocol.Error // from rpc.LevelSlowMode on, this only predicts core's response
 	if d.refusal == nil && !claims.Service {
 		tooSoon = svc.rates.allowSlow(d.rateKey, d.room, &d.message, d.policy, now)
@@ -132,34 +137,40 @@ func (s *Sender) send(p *protocol.Publish, d *draft, now time.Time) *protocol.Er
 			d.refusal = tooSoon
 		}
 	}
-	known := true // false: the admission check has to be queried
+
+	admissionKnown := true // false: the admission check has to be queried
 	if d.refusal == nil {
-		d.refusal, known = svc.knownAdmission(s.caller, d.room, d.policy)
+		d.refusal, admissionKnown = svc.knownAdmission(s.caller, d.room, d.policy)
 	}
+
 	var v verdict
 	if d.refusal == nil {
 		v = svc.evaluate(d, tooSoon != nil, now)
 	}
+
 	out := upstream.Publish{Room: d.room, Deadline: now.Add(s.Timeout(p) - d.waited), Owner: s, ID: p.ID, Order: p.Order, Taken: now, Class: d.class}
 	if tooSoon != nil {
-		out.Class = overload.Bulk
+		out.Class = overload.Bulk // core will probably refuse it
 	}
 	if p.Order != 0 || s.request {
 		out.Line = s
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.to.Expect(d.room, p.Order); err != nil {
 		return err
 	}
-	var chosen bool
-	d.trace, chosen = svc.tracer.choose(claims, d.room, p.Traceparent, now)
-	if chosen {
+
+	var traced bool
+	d.trace, traced = svc.tracer.choose(claims, d.room, p.Traceparent, now)
+	if traced {
 		out.Trace = beginTrace(d.trace, &out, d.policy)
 		out.Trace.Set(trace.AttrSize, len(p.Text)+len(p.Data))
 		d.trace = out.Trace.Context
 	}
-	if err := s.forward(&out, d, &v, !known); err != nil {
+
+	if err := s.forward(&out, d, &v, !admissionKnown); err != nil {
 		svc.tracer.end(&out, nil, err.Code, time.Since(now))
 		return err
 	}
@@ -172,13 +183,18 @@ func (s *Sender) sendToCore(out *upstream.Publish, m *upstream.Message, v *verdi
 	if out.Trace != nil {
 		traceChecked(out.Trace, v, time.Now())
 	}
+
 	m.Rules = v.Rules
 	if v.name != "" {
-		m.Origin, m.Name, out.Sent = bodyHash(m), v.name, string(m.Text)
+		// Core recognises a retry by the hash of the original, so take it before the name is masked.
+		m.Origin = bodyHash(m)
+		m.Name = v.name
+		out.Sent = string(m.Text)
 	}
 	if v.Action == filter.Pass && v.Reported.Action == filter.Pass {
 		return s.push(out, m)
 	}
+
 	item := s.svc.moderationFeed.item(out.Room, m, v, 0) // made before the text is masked
 	switch v.Action {
 	case filter.Flag:
@@ -187,11 +203,14 @@ func (s *Sender) sendToCore(out *upstream.Publish, m *upstream.Message, v *verdi
 		m.Verdict = rpc.VerdictMask
 		m.Origin = cmp.Or(m.Origin, bodyHash(m))
 		m.Text = v.masked(m.Text)
-		out.Masked, out.Rule = string(m.Text), v.rule()
+		out.Masked = string(m.Text)
+		out.Rule = v.rule()
 	case filter.Shadow:
-		m.Verdict, out.Shadow = rpc.VerdictShadow, true
+		m.Verdict = rpc.VerdictShadow
+		out.Shadow = true
 	case filter.Pass, filter.Hold, filter.Block: // a passed message is unchanged; held and blocked ones are not sent from here
 	}
+
 	if item != nil {
 		out.Owner = &reportedPublish{Sender: s, room: out.Room, item: item}
 	}
@@ -200,10 +219,13 @@ func (s *Sender) sendToCore(out *upstream.Publish, m *upstream.Message, v *verdi
 
 // push queues a message for its shard. Caller holds mu.
 func (s *Sender) push(out *upstream.Publish, m *upstream.Message) *protocol.Error {
+	// A message may overtake blocked ones of a lower priority, but never this sender's own earlier messages.
 	priority := rpc.PriorityOf(rpc.Rank(m.Rank), m.Reserved)
-	for out.Overtakes < priority && s.pending[out.Overtakes] == 0 && out.Class != overload.Bulk && s.svc.reached(rpc.LevelOverload) {
+	mayOvertake := out.Class != overload.Bulk && s.svc.reached(rpc.LevelOverload)
+	for mayOvertake && out.Overtakes < priority && s.pending[out.Overtakes] == 0 {
 		out.Overtakes++
 	}
+
 	err := s.svc.core.Publish(*out, m)
 	if err == nil {
 		s.pending[out.Overtakes]++
@@ -216,6 +238,7 @@ func (s *Sender) OnResult(p *upstream.Publish, r *rpc.Result) {
 	defer s.guard()
 	s.svc.noteSlowMode(p.Room, r.GetSlowModeMs())
 	s.svc.settings.learn(p.Room, r.GetSettings())
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.pending[p.Overtakes]--
@@ -234,9 +257,13 @@ func (s *Sender) acknowledgeLocked(p *upstream.Publish, r *rpc.Result) {
 	svc := s.svc
 	svc.met.published.Inc()
 	took := time.Since(p.Taken)
-	trace.Observe(svc.met.publishing, took.Seconds(), svc.tracer.end(p, r, protocol.OK, took))
+	traceID := svc.tracer.end(p, r, protocol.OK, took)
+	trace.Observe(svc.met.publishing, took.Seconds(), traceID)
+
 	o := Outcome{Seq: r.GetSeq(), TimeMS: r.GetTimeMs(), Epoch: r.GetEpoch(), Survive: svc.survive(p.Room), Duplicate: r.GetDuplicate(), Masked: p.Masked, Rule: p.Rule}
-	o.Shadow = (r.GetShadow() || p.Shadow && !o.Duplicate) && s.to.Claims().Service
+	shadowed := r.GetShadow() || p.Shadow && !o.Duplicate
+	o.Shadow = shadowed && s.to.Claims().Service
+
 	if o.Duplicate && svc.reached(rpc.LevelLookUp) { // the rules may have changed since the first copy
 		if !r.GetMasked() {
 			o.Masked, o.Rule = "", ""
@@ -244,6 +271,7 @@ func (s *Sender) acknowledgeLocked(p *upstream.Publish, r *rpc.Result) {
 			return
 		}
 	}
+
 	s.to.Settled(p.ID, p.Room, p.Order, o)
 }
 
@@ -254,6 +282,7 @@ func (s *Sender) refuseLocked(p *upstream.Publish, err *protocol.Error) {
 		// "expired" means that the message may have been stored long ago.
 		err = &protocol.Error{Code: protocol.Unavailable, Message: "the message could not be stored in time; send it again", RetryAfter: 1000}
 	}
+
 	s.svc.CountRefusal(err)
 	s.svc.tracer.end(p, nil, err.Code, time.Since(p.Taken))
 	s.to.Settled(p.ID, p.Room, p.Order, Outcome{Err: err})
@@ -273,9 +302,9 @@ func (s *Sender) Flush() {
 func (s *Sender) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, l := range s.queued {
-		for _, j := range l.publishes {
-			j.remove()
+	for _, queue := range s.queued {
+		for _, publish := range queue.publishes {
+			publish.remove()
 		}
 	}
 	s.queued = nil

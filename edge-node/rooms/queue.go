@@ -78,30 +78,35 @@ const (
 // forward sends a publish to core, or adds it to the room's check queue. It copies the message
 // if it has to keep it. Caller holds mu.
 func (s *Sender) forward(out *upstream.Publish, d *draft, v *verdict, needsAdmission bool) *protocol.Error {
-	l := s.queueOf(out.Room)
-	if l == nil && d.refusal == nil && !needsAdmission && !hasHook(d.policy) && v.Action < filter.Hold {
+	queue := s.queueOf(out.Room)
+	needsChecks := d.refusal != nil || needsAdmission || hasHook(d.policy) || v.Action >= filter.Hold
+	if queue == nil && !needsChecks {
 		return s.sendToCore(out, &d.message, v)
 	}
-	j := s.newQueued(out, d, v)
-	if err := j.reserve(); err != nil {
+
+	publish := s.newQueued(out, d, v)
+	if err := publish.reserve(); err != nil {
 		return err
 	}
 	if !needsAdmission {
-		j.next = stepHook
+		publish.next = stepHook
 	}
-	j.ready = j.proceed()
+	publish.ready = publish.proceed()
+
 	switch {
-	case j.ready && j.err != nil:
-		j.remove()
-		return j.err
-	case j.ready && l == nil:
-		defer j.remove()
-		return s.sendToCore(&j.out, &j.message, &j.verdict)
-	case l == nil:
-		l = &checkQueue{room: out.Room}
-		s.queued = append(s.queued, l)
+	case publish.ready && publish.err != nil:
+		publish.remove()
+		return publish.err
+	case publish.ready && queue == nil:
+		defer publish.remove()
+		return s.sendToCore(&publish.out, &publish.message, &publish.verdict)
+	case queue == nil:
+		queue = &checkQueue{room: out.Room}
+		s.queued = append(s.queued, queue)
 	}
-	j.queue, l.publishes = l, append(l.publishes, j)
+
+	publish.queue = queue
+	queue.publishes = append(queue.publishes, publish)
 	return nil
 }
 
@@ -111,20 +116,39 @@ func (j *queuedPublish) reserve() *protocol.Error {
 	if s.waiting+j.size > s.maxWaiting || !s.svc.overload.Reserve(&s.svc.waitingBytes, j.source, j.size) {
 		return overloaded("too many messages are being checked; wait for their answers", 200)
 	}
+
 	s.waiting += j.size
 	s.svc.waitingPublishes.Add(1)
 	return nil
 }
 
 func (s *Sender) newQueued(out *upstream.Publish, d *draft, v *verdict) *queuedPublish {
-	j := &queuedPublish{from: s, policy: d.policy, final: d.newKey && !d.roleUnknown, trace: d.trace, out: *out, message: d.message, verdict: *v, err: d.refusal}
-	j.role, j.backEnd, j.profile, j.application = string(d.role), d.backEnd, d.profile, d.application
-	j.class, j.source = d.class, overload.Source{Class: out.Class, Room: out.Room}
+	j := &queuedPublish{
+		from:        s,
+		policy:      d.policy,
+		role:        string(d.role),
+		backEnd:     d.backEnd,
+		profile:     d.profile,
+		class:       d.class,
+		source:      overload.Source{Class: out.Class, Room: out.Room},
+		final:       d.newKey && !d.roleUnknown,
+		trace:       d.trace,
+		out:         *out,
+		message:     d.message,
+		application: d.application,
+		verdict:     *v,
+		err:         d.refusal,
+	}
 	if !j.passes() { // a wave of spam must leave room for the others
 		j.source.Class = overload.Bulk
 	}
+
+	// The caller may reuse its buffers while the publish waits.
 	m := &j.message
-	m.Key, m.Kind, m.Text, m.Data = slices.Clone(m.Key), slices.Clone(m.Kind), slices.Clone(m.Text), slices.Clone(m.Data)
+	m.Key = slices.Clone(m.Key)
+	m.Kind = slices.Clone(m.Kind)
+	m.Text = slices.Clone(m.Text)
+	m.Data = slices.Clone(m.Data)
 	j.size = queuedOverhead + len(m.Key) + len(m.Kind) + len(m.Text) + len(m.Data) + len(m.Facts) + len(m.Danmaku)
 	return j
 }
@@ -133,17 +157,25 @@ func (s *Sender) newQueued(out *upstream.Publish, d *draft, v *verdict) *queuedP
 // resume. Caller holds the sender's mu, so no response can arrive before the publish is in its queue.
 func (j *queuedPublish) proceed() (decided bool) {
 	for waits := false; !waits; {
-		at := j.next
+		current := j.next
 		j.next++
-		switch at {
+
+		switch current {
 		case stepAdmission:
 			waits = j.checkAdmission()
 		case stepHook:
-			waits = j.err == nil && j.verdict.Action <= filter.Hold && hasHook(j.policy) && j.callHook()
+			if j.err == nil && j.verdict.Action <= filter.Hold && hasHook(j.policy) {
+				waits = j.callHook()
+			}
 		case stepLookUp:
-			waits = !j.passes() && (j.err == nil || j.err.Code != protocol.Overloaded) && j.lookUp()
+			shed := j.err != nil && j.err.Code == protocol.Overloaded
+			if !j.passes() && !shed {
+				waits = j.lookUp()
+			}
 		case stepFeed:
-			waits = j.err == nil && j.stop()
+			if j.err == nil {
+				waits = j.stop()
+			}
 		case stepNone:
 			return true
 		}
@@ -159,6 +191,7 @@ func (j *queuedPublish) resume(onResult func()) {
 	if j.gone {
 		return
 	}
+
 	onResult()
 	if j.proceed() {
 		j.release()
@@ -174,26 +207,29 @@ func (j *queuedPublish) release() {
 	// A draining edge must not seem idle while a publish moves from the queue to its lane.
 	j.from.svc.waitingPublishes.Add(1)
 	defer j.from.svc.waitingPublishes.Add(-1)
+
 	j.ready = true
-	l := j.queue
-	for len(l.publishes) > 0 && l.publishes[0].ready {
-		first := l.publishes[0]
+	queue := j.queue
+	for len(queue.publishes) > 0 && queue.publishes[0].ready {
+		first := queue.publishes[0]
 		first.remove()
-		l.publishes = l.publishes[1:]
+		queue.publishes = queue.publishes[1:]
 		if first.stored != nil {
 			j.from.acknowledgeLocked(&first.out, first.stored)
 			continue
 		}
+
 		err := first.err
 		if err == nil {
-			if err = j.from.sendToCore(&first.out, &first.message, &first.verdict); err == nil {
-				continue // core will respond to this one
-			}
+			err = j.from.sendToCore(&first.out, &first.message, &first.verdict)
 		}
-		j.from.refuseLocked(&first.out, err)
+		if err != nil {
+			j.from.refuseLocked(&first.out, err)
+		}
 	}
-	if len(l.publishes) == 0 {
-		j.from.removeQueue(l)
+
+	if len(queue.publishes) == 0 {
+		j.from.removeQueue(queue)
 	}
 	j.from.to.Flush()
 }
@@ -202,28 +238,29 @@ func (j *queuedPublish) release() {
 // temporarily. Core does the same, so the publisher sends all of them again, in order.
 // Caller holds mu.
 func (s *Sender) refuseQueue(room string) {
-	l := s.queueOf(room)
-	if l == nil {
+	queue := s.queueOf(room)
+	if queue == nil {
 		return
 	}
-	publishes := l.publishes
-	l.publishes = nil
-	s.removeQueue(l)
+
+	publishes := queue.publishes
+	queue.publishes = nil
+	s.removeQueue(queue)
 	for _, j := range publishes {
 		j.remove()
 		s.refuseLocked(&j.out, publishError(protocol.OutOfOrder, nil))
 	}
 }
 
-func (s *Sender) removeQueue(l *checkQueue) {
-	s.queued = slices.DeleteFunc(s.queued, func(other *checkQueue) bool { return other == l })
+func (s *Sender) removeQueue(queue *checkQueue) {
+	s.queued = slices.DeleteFunc(s.queued, func(other *checkQueue) bool { return other == queue })
 }
 
 // queueOf returns the check queue of a room, or nil if no publish waits there. Caller holds mu.
 func (s *Sender) queueOf(room string) *checkQueue {
-	for _, l := range s.queued {
-		if l.room == room {
-			return l
+	for _, queue := range s.queued {
+		if queue.room == room {
+			return queue
 		}
 	}
 	return nil
@@ -236,6 +273,7 @@ func (j *queuedPublish) remove() {
 	if j.cancel != nil {
 		j.cancel()
 	}
+
 	j.from.waiting -= j.size
 	j.from.svc.waitingPublishes.Add(-1)
 	j.from.svc.waitingBytes.Remove(j.source, j.size)

@@ -49,6 +49,7 @@ func (s *Service) Sweep(now time.Time) {
 	r.mu.Lock()
 	tables := slices.Collect(maps.Values(r.tables))
 	r.mu.Unlock()
+
 	for _, t := range append(tables, r.pages, r.services, r.reactions, s.moderationFeed.rates) {
 		t.Sweep(now)
 	}
@@ -61,6 +62,7 @@ func (r *rates) allowService(claims *auth.Claims, class overload.Class) *protoco
 	if class < overload.Chat {
 		key = rateKey(key, class.String())
 	}
+
 	if ok, wait := r.services.Allow(key, time.Now()); !ok {
 		return rateLimited("too many calls from this service; slow down, or ask the operator to raise limits.service_rate", wait)
 	}
@@ -86,6 +88,7 @@ func rateLimited(message string, wait time.Duration) *protocol.Error {
 func (r *rates) table(key rate) *limit.Table {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	t := r.tables[key]
 	if t == nil {
 		if len(r.tables) >= maxUserTables {
@@ -129,9 +132,11 @@ type slowRooms struct {
 	set map[string]uint32
 }
 
+// note stores a room's slow mode; 0 removes it.
 func (l *slowRooms) note(room string, ms uint32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	switch _, known := l.set[room]; {
 	case ms == 0:
 		delete(l.set, room)
@@ -152,6 +157,7 @@ func (l *slowRooms) of(room string, policy *rpc.Policy) uint32 {
 	if !l.some.Load() {
 		return policy.GetSlowModeMs()
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return cmp.Or(l.set[room], policy.GetSlowModeMs())

@@ -20,7 +20,7 @@ const (
 // React counts n reactions, without waiting for core. The caller must be a member of the room:
 // core sees no users in a sum, and the edge knows sanctions only of rooms with members.
 //
-// If the admission check has to be queried first, React returns later, which counts the reactions.
+// If the admission check has to be queried first, React returns a function that does so and then counts them.
 func (s *Service) React(c Caller, room, kind string, n uint32) (later Read[struct{}], _ *protocol.Error) {
 	a, err := s.accessByValidName(c, room)
 	if err == nil {
@@ -29,6 +29,7 @@ func (s *Service) React(c Caller, room, kind string, n uint32) (later Read[struc
 	if err != nil {
 		return nil, err
 	}
+
 	count := func(refusal *protocol.Error) *protocol.Error {
 		if refusal != nil {
 			return refusal
@@ -39,6 +40,7 @@ func (s *Service) React(c Caller, room, kind string, n uint32) (later Read[struc
 		s.met.reactions.Add(float64(n))
 		return nil
 	}
+
 	if refusal, known := s.knownAdmission(c, room, a.room.Policy); known {
 		return nil, count(refusal)
 	}

@@ -29,6 +29,7 @@ func (s *Service) History(ctx context.Context, c Caller, h *wire.History) (Page,
 		return Page{}, err
 	}
 	defer call.end()
+
 	req, err := historyRequest(h, call.claims.User, call.standing().Immunity)
 	if err != nil {
 		return Page{}, err
@@ -43,6 +44,7 @@ func (s *Service) Members(ctx context.Context, c Caller, m *wire.Members) (*wire
 		return nil, err
 	}
 	defer call.end()
+
 	req, err := membersRequest(m, call.claims.User, call.standing().Immunity)
 	if err != nil {
 		return nil, err
@@ -73,6 +75,7 @@ func historyRequest(h *wire.History, user string, rank rpc.Rank) (*rpc.HistoryRe
 	case req.Earlier >= req.Limit:
 		return nil, protocol.Errorf(protocol.BadArgument, "earlier must be less than limit, which is %d", req.Limit)
 	}
+
 	if h.GetEpoch() != "" {
 		epoch, err := protocol.ParseEpoch(h.GetEpoch())
 		if err != nil {
@@ -102,6 +105,7 @@ func (s *Service) readHistory(ctx context.Context, c Caller, call *call, req *rp
 	if !s.overload.AdmitRequest(ctx, overload.Bulk, pageCost) {
 		return Page{}, tooManyPages()
 	}
+
 	page, err := s.core.ReadHistory(ctx, req)
 	if err != nil {
 		return Page{}, AsError(err)
@@ -115,14 +119,17 @@ func (s *Service) readHistory(ctx context.Context, c Caller, call *call, req *rp
 	if req.GetTimeMs() != 0 && page.GetTimeSeq() == 0 {
 		return Page{}, protocol.Errorf(protocol.Unsupported, "history can be read by time once the core nodes are upgraded; until then, use from")
 	}
-	may, denied := call.refreshed(c).check(rights.History, rights.Target{})
+
+	decision, denied := call.refreshed(c).check(rights.History, rights.Target{})
 	if denied != nil {
 		return Page{}, denied
 	}
-	records, err := hub.VisibleTo(page.GetRecords(), req.GetUser(), may.Moderates())
+
+	records, err := hub.VisibleTo(page.GetRecords(), req.GetUser(), decision.Moderates())
 	if err != nil {
 		return Page{}, DamagedPage()
 	}
+
 	return Page{&wire.Messages{
 		Room: req.GetRoom(), Epoch: protocol.FormatEpoch(page.GetEpoch()), First: page.GetFirst(), Head: page.GetHead(), More: page.GetMore(),
 		TimeSeq: page.GetTimeSeq(),
@@ -134,6 +141,7 @@ func (s *Service) readMembers(ctx context.Context, c Caller, call *call, req *rp
 	if !s.overload.AdmitRequest(ctx, overload.Bulk, pageCost) {
 		return nil, tooManyPages()
 	}
+
 	page, err := s.core.ListMembers(ctx, req)
 	if err != nil {
 		return nil, AsError(err)
@@ -144,9 +152,11 @@ func (s *Service) readMembers(ctx context.Context, c Caller, call *call, req *rp
 	if code := protocol.Code(page.GetCode()); code != protocol.OK {
 		return nil, pageError(code, &rpc.HistoryPage{Epoch: page.GetEpoch()})
 	}
+
 	if denied := call.refreshed(c).require(rights.Members); denied != nil {
 		return nil, denied
 	}
+
 	reply := &wire.MembersPage{Room: req.GetRoom(), Cursor: page.GetCursor(), Total: page.GetTotal(), CountsOnly: page.GetCountsOnly()}
 	for _, u := range page.GetUsers() {
 		reply.Members = append(reply.Members, &wire.Member{User: u.GetUser(), Name: u.GetName(), Sessions: u.GetSessions(), Profile: rpc.DecodeProfile(u.GetProfile())})

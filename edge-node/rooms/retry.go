@@ -20,9 +20,11 @@ import (
 func (j *queuedPublish) lookUp() (waits bool) {
 	svc := j.from.svc
 	certain := j.final && j.message.Settings == 0 && j.verdict.Action != filter.Hold // unknown settings may block a held message
-	if certain || svc.core.State() != nil && !svc.reached(rpc.LevelLookUp) {
+	unsupported := svc.core.State() != nil && !svc.reached(rpc.LevelLookUp)
+	if certain || unsupported {
 		return false
 	}
+
 	out := upstream.Publish{Room: j.out.Room, Deadline: j.out.Deadline, Taken: j.out.Taken, Owner: keyLookUp{j}, Class: overload.Bulk}
 	if err := svc.core.Publish(out, lookUpOf(&j.message)); err != nil {
 		j.err = err
@@ -46,7 +48,8 @@ func (j keyLookUp) OnResult(p *upstream.Publish, r *rpc.Result) {
 		switch code := protocol.Code(r.GetCode()); code {
 		case protocol.NotFound: // the refusal stands
 		case protocol.OK:
-			j.stored, j.next = r, stepNone
+			j.stored = r
+			j.next = stepNone
 		case protocol.KeyConflict, protocol.SettingsChanged:
 			j.err = publishError(code, r)
 		default:
@@ -68,8 +71,13 @@ func bodyHash(m *upstream.Message) uint64 {
 // message is stored in any case, so if the text cannot be read, the outcome keeps the one that
 // today's rules have made. It returns false if the service is closed.
 func (s *Sender) settleMasked(p *upstream.Publish, o Outcome) bool {
-	svc, id, room, order, sent := s.svc, p.ID, p.Room, p.Order, p.Sent
+	svc := s.svc
+	id := p.ID
+	room := p.Room
+	order := p.Order
+	sent := p.Sent
 	req := &rpc.FindKeysRequest{Room: room, Keys: []*rpc.SoughtKey{{Seq: o.Seq}}}
+
 	svc.waitingPublishes.Add(1)
 	started := svc.start(func() {
 		defer svc.waitingPublishes.Add(-1)
@@ -78,6 +86,7 @@ func (s *Sender) settleMasked(p *upstream.Publish, o Outcome) bool {
 		if o.Masked == sent { // only the display name was masked
 			o.Masked = ""
 		}
+
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.to.Settled(id, room, order, o)
@@ -93,12 +102,14 @@ func (s *Sender) settleMasked(p *upstream.Publish, o Outcome) bool {
 func (s *Service) readMasked(ctx context.Context, req *rpc.FindKeysRequest) string {
 	ctx, cancel := context.WithTimeout(ctx, searchFor)
 	defer cancel()
+
 	select {
 	case s.searching <- struct{}{}:
 		defer func() { <-s.searching }()
 	case <-ctx.Done():
 		return ""
 	}
+
 	found, _ := findKeys(ctx, s.core, req) // without a response, it has no keys
 	if len(found.GetKeys()) != 1 {
 		return ""

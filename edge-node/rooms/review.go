@@ -24,8 +24,12 @@ func (s *Service) Review(ctx context.Context, c Caller, in *wire.Review) (*wire.
 		return nil, err
 	}
 	defer call.end()
+
 	req := call.request()
-	req.State, req.Cursor, req.Limit = in.GetState(), in.GetCursor(), in.GetLimit()
+	req.State = in.GetState()
+	req.Cursor = in.GetCursor()
+	req.Limit = in.GetLimit()
+
 	res, failed := s.core.ReadReview(ctx, req)
 	return res.GetPage(), readRefusal(req.GetRoom(), res.GetRefusal(), failed)
 }
@@ -37,21 +41,26 @@ func (s *Service) Sanctions(ctx context.Context, c Caller, in *wire.Sanctions) (
 		return nil, err
 	}
 	defer call.end()
+
 	if in.GetLimit() > protocol.MaxSanctionsPage {
 		return nil, protocol.Errorf(protocol.BadArgument, "limit must be at most %d", protocol.MaxSanctionsPage)
 	}
+
 	req := call.request()
-	req.Cursor, req.Limit, req.Prefix = in.GetCursor(), cmp.Or(in.GetLimit(), protocol.MaxSanctionsPage), call.claims.Prefix
+	req.Cursor = in.GetCursor()
+	req.Limit = cmp.Or(in.GetLimit(), protocol.MaxSanctionsPage)
+	req.Prefix = call.claims.Prefix
 	res, failed := s.core.ReadSanctions(ctx, req)
 	if err := readRefusal(req.GetRoom(), res.GetRefusal(), failed); err != nil {
 		return nil, err
 	}
+
 	page := &wire.SanctionsPage{Room: req.GetRoom(), Cursor: res.GetPage().GetCursor()}
-	for _, x := range res.GetPage().GetSanctions() {
-		rank := rpc.Rank(x.GetRank())
-		shown := &wire.UserSanction{User: x.GetUser(), Action: x.GetAction(), UntilMs: x.GetUntilMs(), Reason: x.GetReason(), Role: rights.RoleOf(rank)}
+	for _, sanction := range res.GetPage().GetSanctions() {
+		rank := rpc.Rank(sanction.GetRank())
+		shown := &wire.UserSanction{User: sanction.GetUser(), Action: sanction.GetAction(), UntilMs: sanction.GetUntilMs(), Reason: sanction.GetReason(), Role: rights.RoleOf(rank)}
 		if rank != rpc.Rank_OPERATOR {
-			shown.By = x.GetActor()
+			shown.By = sanction.GetActor()
 		}
 		page.Sanctions = append(page.Sanctions, shown)
 	}
@@ -103,33 +112,40 @@ func (s *Service) callLeader(ctx context.Context, m *rpc.Moderate) (*rpc.Result,
 
 // runAtLeader carries out a command of rpc.NeedsLeader.
 func (c *Command) runAtLeader(ctx context.Context) (*wire.Moderated, *protocol.Error) {
-	s, m := c.svc, c.m
+	s := c.svc
+	m := c.m
+
 	slot := slotFor(m.GetRoom(), m.GetRank() != uint32(rpc.Rank_MEMBER))
 	if err := s.reserve(ctx, c.caller, slot); err != nil {
 		return nil, err
 	}
 	defer s.reading.Remove(slot, 1)
+
 	decides := m.GetAction() == protocol.Approve || m.GetAction() == protocol.Deny
 	if decides && m.GetItem() == 0 {
 		if err := s.findHeld(ctx, m); err != nil {
 			return nil, err
 		}
 	}
+
 	if held := m.GetHeld(); held != nil && m.GetAction() == protocol.Approve && !s.reached(rpc.LevelSettings) {
 		// There is no queue yet. The message's key keeps a second approval from publishing it, while core remembers it.
-		x := held.GetItem().GetMessage()
+		msg := held.GetItem().GetMessage()
 		c.held = &upstream.Message{
-			User: x.GetSender(), Name: x.GetName(), Key: []byte(held.GetKey()), Kind: []byte(x.GetKind()), Text: []byte(x.GetText()), Data: x.GetData(),
+			User: msg.GetSender(), Name: msg.GetName(), Key: []byte(held.GetKey()), Kind: []byte(msg.GetKind()), Text: []byte(msg.GetText()), Data: msg.GetData(),
 		}
 		return c.await(ctx)
 	}
+
 	res, err := s.callLeader(ctx, m)
 	if err != nil {
 		return nil, err
 	}
+
 	reply := &wire.Moderated{Room: m.GetRoom(), Action: m.GetAction(), Seq: res.GetSeq()}
 	if decides {
-		reply.Seq, reply.Item = res.GetItem().GetMessage().GetSeq(), res.GetItem()
+		reply.Seq = res.GetItem().GetMessage().GetSeq()
+		reply.Item = res.GetItem()
 	} else if m.GetAction() == rpc.ActionRetractOwn {
 		reply.Action = protocol.Retract
 	}
@@ -139,20 +155,22 @@ func (c *Command) runAtLeader(ctx context.Context) (*wire.Moderated, *protocol.E
 // findHeld completes a decision that names a message of the moderation feed: with the id of its item or, if it was held
 // before the cluster had review queues, with the message.
 func (s *Service) findHeld(ctx context.Context, m *rpc.Moderate) *protocol.Error {
-	held, about, err := s.readHeld(ctx, m)
+	held, details, err := s.readHeld(ctx, m)
 	if err != nil {
 		return err
 	}
-	m.Item = about.Item
+
+	m.Item = details.Item
 	if m.GetItem() != 0 {
 		return nil
 	}
-	if about.Truncated && m.GetAction() == protocol.Approve {
+
+	if details.Truncated && m.GetAction() == protocol.Approve {
 		return protocol.Errorf(protocol.BadArgument, "message %d of %s was too large to be stored completely; ask its sender to send it again", m.GetSeq(), protocol.FeedRoom(m.GetRoom()))
 	}
-	m.Held = &rpc.Held{Key: about.Key, Item: &wire.ReviewItem{
-		Message: &wire.Message{Sender: held.GetSender(), Name: held.GetName(), Kind: about.Kind, Text: held.GetText(), Data: about.Data},
-		Rule:    about.Set, Match: about.Match, Categories: about.Categories, Reason: about.Reason,
+	m.Held = &rpc.Held{Key: details.Key, Item: &wire.ReviewItem{
+		Message: &wire.Message{Sender: held.GetSender(), Name: held.GetName(), Kind: details.Kind, Text: held.GetText(), Data: details.Data},
+		Rule:    details.Set, Match: details.Match, Categories: details.Categories, Reason: details.Reason,
 	}}
 	return nil
 }
@@ -176,19 +194,23 @@ func (s *Service) readHeld(ctx context.Context, approval *rpc.Moderate) (*wire.M
 	} else if code != protocol.OK {
 		return nil, nil, pageError(code, page)
 	}
-	_, b, _, ok := protocol.NextRecord(page.GetRecords())
-	held, about := &wire.Message{}, &moderationItem{}
-	if !ok || proto.Unmarshal(b, held) != nil || held.GetSeq() != seq {
+
+	_, body, _, ok := protocol.NextRecord(page.GetRecords())
+	held := &wire.Message{}
+	if !ok || proto.Unmarshal(body, held) != nil || held.GetSeq() != seq {
 		return nil, nil, DamagedPage()
 	}
+
 	if held.GetKind() != protocol.KindHeld {
 		return nil, nil, protocol.Errorf(protocol.BadArgument, "message %d of %s was not held", seq, moderationFeed)
 	}
-	if err := json.Unmarshal(held.GetData(), about); err != nil || protocol.CheckKey(about.Key) != nil || protocol.CheckKind(about.Kind) != nil {
+
+	details := &moderationItem{}
+	if err := json.Unmarshal(held.GetData(), details); err != nil || protocol.CheckKey(details.Key) != nil || protocol.CheckKind(details.Kind) != nil {
 		return nil, nil, protocol.Errorf(protocol.BadArgument, "the data that %s has about message %d cannot be read", moderationFeed, seq)
 	}
-	if about.Room != room {
+	if details.Room != room {
 		return nil, nil, protocol.Errorf(protocol.BadArgument, "message %d of %s was sent to another room", seq, moderationFeed)
 	}
-	return held, about, nil
+	return held, details, nil
 }

@@ -80,15 +80,30 @@ type Service struct {
 func New(limits Limits, o Options) (*Service, error) {
 	limits = limits.withDefaults()
 	s := &Service{
-		limits: limits, core: o.Core, hub: o.Hub, rules: o.Rules, hook: o.Hook, admission: o.Admission, region: o.Region, leeway: o.Leeway, log: o.Log,
-		policies: &policies{core: o.Core, hub: o.Hub}, rates: newRates(limits),
-		overload: o.Overload, reading: overload.Shares{Limit: limits.Reads}, waitingBytes: overload.Shares{Limit: maxWaitingEdge},
-		searching: make(chan struct{}, maxSearches), settings: &roomSettings{hub: o.Hub},
+		limits:    limits,
+		core:      o.Core,
+		hub:       o.Hub,
+		rules:     o.Rules,
+		hook:      o.Hook,
+		admission: o.Admission,
+		overload:  o.Overload,
+		region:    o.Region,
+		leeway:    o.Leeway,
+		log:       o.Log,
+
+		policies:     &policies{core: o.Core, hub: o.Hub},
+		settings:     &roomSettings{hub: o.Hub},
+		rates:        newRates(limits),
+		reading:      overload.Shares{Limit: limits.Reads},
+		searching:    make(chan struct{}, maxSearches),
+		waitingBytes: overload.Shares{Limit: maxWaitingEdge},
 	}
+
 	var err error
 	if s.met, err = newMetrics(o.Registry, &s.waitingPublishes); err != nil {
 		return nil, fmt.Errorf("register room metrics: %w", err)
 	}
+
 	s.tracer = &tracer{spans: o.Trace, policies: s.policies, log: o.Log}
 	s.moderationFeed = &moderationFeed{
 		core: o.Core, policies: s.policies, met: s.met, timeout: limits.PublishTimeout, rates: limit.NewTable(itemRate, itemBurst, maxRateKeys),

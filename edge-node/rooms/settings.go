@@ -46,8 +46,11 @@ func (s *roomSettings) learn(room string, stored *rpc.RoomSettings) {
 	if r := s.hub.Room(room); r != nil && r.LearnSettings(stored) {
 		return
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
+	// Make space by evicting random rooms.
 	delete(s.remembered, room)
 	for other := range s.remembered {
 		if len(s.remembered) < maxRemembered {
@@ -55,6 +58,7 @@ func (s *roomSettings) learn(room string, stored *rpc.RoomSettings) {
 		}
 		delete(s.remembered, other)
 	}
+
 	if stored.GetDigest() != 0 {
 		if s.remembered == nil {
 			s.remembered = make(map[string]*hub.Settings)
@@ -69,11 +73,13 @@ func (s *Service) Configure(ctx context.Context, c Caller, in *wire.Configure) (
 	if in.GetSet() == nil && len(in.GetClear()) == 0 {
 		return s.readSettings(ctx, c, in)
 	}
+
 	call, err := s.begin(ctx, c, rights.Moderate, in.GetRoom())
 	if err != nil {
 		return nil, err
 	}
 	defer call.end()
+
 	if err := protocol.CheckConfigure(in); err != nil {
 		return nil, AsError(err)
 	}
@@ -82,6 +88,7 @@ func (s *Service) Configure(ctx context.Context, c Caller, in *wire.Configure) (
 			return nil, err
 		}
 	}
+
 	m := call.newModerate(rpc.ActionConfigure)
 	m.Configure = in
 	if rpc.ChangesDuration(m) && !s.reached(rpc.LevelDuration) && s.core.State() != nil { // an older core node would not refuse it
@@ -91,7 +98,9 @@ func (s *Service) Configure(ctx context.Context, c Caller, in *wire.Configure) (
 	if err != nil {
 		return nil, err
 	}
-	if !slices.Contains(protocol.ChangedSettings(in), "slow_mode_ms") { // only the feed brings that, and members get one push
+
+	// A new slow mode arrives only through the feed. Wait for that, so that members get a single push.
+	if !slices.Contains(protocol.ChangedSettings(in), "slow_mode_ms") {
 		s.settings.learn(call.name, res.GetSettings())
 	}
 	return &wire.Configured{Room: call.name, Settings: res.GetSettings().Whole(res.GetSlowModeMs())}, nil
@@ -104,10 +113,12 @@ func (s *Service) readSettings(ctx context.Context, c Caller, in *wire.Configure
 		return nil, err
 	}
 	defer call.end()
+
 	res, failed := s.core.ReadSettings(ctx, call.request())
 	if err := readRefusal(call.name, res.GetRefusal(), failed); err != nil {
 		return nil, err
 	}
+
 	settings := res.GetSettings().Whole(res.GetSlowModeMs())
 	call.room.Settings = settings // these may be newer
 	if !call.standing().Moderates() {

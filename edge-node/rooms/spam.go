@@ -28,23 +28,29 @@ var spamAdvice = map[string]string{
 // evaluate applies the word lists, the room's own words and the spam rules to a message, and masks its sender's name.
 // Moderators pass all but the lists. A back end passes the spam rules, but the text that it sends may be a user's.
 func (s *Service) evaluate(d *draft, tooSoon bool, now time.Time) (v verdict) {
-	m, own := &d.message, s.policies.table().Spam(d.policy, d.settings)
+	m := &d.message
+	roomRules := s.policies.table().Spam(d.policy, d.settings)
+
 	v.Outcome = s.rules.Evaluate(d.room, d.policy, m.Text)
-	if name := s.maskName(d.room, d.policy, own, m.Name); name != m.Name {
+	if name := s.maskName(d.room, d.policy, roomRules, m.Name); name != m.Name {
 		v.name = name
 	}
-	if own == nil || d.role.moderates() && !d.backEnd {
+
+	if roomRules == nil || d.role.moderates() && !d.backEnd {
 		return v
 	}
-	v.hit = own.Words(m.Text)
-	v.spam = own
+
+	v.hit = roomRules.Words(m.Text)
+	v.spam = roomRules
 	if v.hit.Action == filter.Pass && !d.backEnd {
 		message := spam.Message{Room: d.room, User: m.User, Key: m.Key, Text: m.Text, TooSoon: tooSoon}
-		v.hit = s.hub.Guard().Check(own, message, now)
+		v.hit = s.hub.Guard().Check(roomRules, message, now)
+		// An approval lifts only the hold, so find out what the other rules would do.
 		if v.hit.Action == filter.Hold {
-			v.otherHit = new(s.hub.Guard().Check(own.WithoutHolds(), message, now))
+			v.otherHit = new(s.hub.Guard().Check(roomRules.WithoutHolds(), message, now))
 		}
 	}
+
 	if v.hit.Action > filter.Pass {
 		s.met.spam.WithLabelValues(v.hit.Rule).Inc()
 	}
@@ -62,35 +68,40 @@ func (s *Service) coreAppliesSlowMode(d *draft) bool {
 	return s.reached(rpc.LevelSlowMode)
 }
 
-func (s *Service) maskName(room string, policy *rpc.Policy, own *spam.Rules, name string) string {
+func (s *Service) maskName(room string, policy *rpc.Policy, roomRules *spam.Rules, name string) string {
 	name = s.rules.MaskName(room, policy, name)
-	if own != nil && name != "" && own.Words([]byte(name)).Action != filter.Pass {
-		name = string(own.MaskWords([]byte(name)))
+	if roomRules != nil && name != "" && roomRules.Words([]byte(name)).Action != filter.Pass {
+		name = string(roomRules.MaskWords([]byte(name)))
 	}
 	return name
 }
 
 // strike counts a stopped message against its sender, and mutes a sender who has had too many.
 func (s *Service) strike(application, room string, m *upstream.Message, v *verdict) {
-	if v.spam == nil || m.Service || v.hit.Excused && v.Set == v.hit.Rule { // a word list or the hook gives no excuse
+	excused := v.hit.Excused && v.Set == v.hit.Rule // not if a word list or the hook has stopped the message
+	if v.spam == nil || m.Service || excused {
 		return
 	}
+
 	now := time.Now()
 	mute := s.hub.Guard().Strike(v.spam, spam.Message{Room: room, User: m.User, Key: m.Key, Text: m.Text}, now)
 	if mute == 0 {
 		return
 	}
+
 	done := func(r *rpc.Result) {
 		if code := protocol.Code(r.GetCode()); code == protocol.OK {
 			s.met.spam.WithLabelValues(protocol.RuleHits).Inc()
-		} else if code != protocol.Forbidden { // the user has a mute from above
+		} else if code != protocol.Forbidden { // Forbidden means that a higher rank has muted the user already
 			s.log.Warn("cannot mute a user for the spam rule hits", "room", room, "user", m.User, "reason", code)
 		}
 	}
-	if err := s.core.Moderate(&rpc.Moderate{
+
+	command := &rpc.Moderate{
 		Room: room, Actor: rpc.SpamActor, Rank: uint32(rpc.Rank_MODERATOR), Action: protocol.Mute, User: m.User, Application: application,
 		DurationMs: uint64(mute.Milliseconds()), Reason: "too many of your messages were stopped", DeadlineMs: now.Add(s.limits.PublishTimeout).UnixMilli(),
-	}, done); err != nil {
+	}
+	if err := s.core.Moderate(command, done); err != nil {
 		done(&rpc.Result{Code: uint32(err.Code)})
 	}
 }

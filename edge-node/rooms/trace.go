@@ -60,19 +60,24 @@ func (t *tracer) end(p *upstream.Publish, r *rpc.Result, code protocol.Code, too
 		span = beginTrace(trace.Context{}, p, t.policies.table().Of(p.Room))
 		span.Set(trace.AttrSlow, true)
 	}
+
 	span.Seq = r.GetSeq()
-	level, outcome := slog.LevelDebug, "ok"
 	if r.GetDuplicate() {
 		span.Set(trace.AttrDuplicate, true)
 	}
+
+	outcome := "ok"
 	if code != protocol.OK {
 		outcome = code.Name()
 		span.Set(trace.AttrError, outcome)
 		span.Fail(outcome)
 	}
+
+	level := slog.LevelDebug
 	if code != protocol.OK || took >= trace.SlowAfter {
 		level = slog.LevelInfo
 	}
+
 	span.End(p.Taken.Add(took))
 	t.spans.Record(span)
 	t.log.Log(context.Background(), level, "traced message finished", "trace_id", span.ID(), "outcome", outcome, "seq", span.Seq, "took", took)

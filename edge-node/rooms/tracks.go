@@ -18,6 +18,7 @@ func (b Backend) Track(room string) (public bool, _ *protocol.Error) {
 	if b.svc.core.State() == nil {
 		return false, AsError(nil)
 	}
+
 	policy := b.svc.policies.table().Of(room)
 	if !rpc.IsTrack(policy, room) {
 		return false, protocol.Errorf(protocol.BadArgument, "this room is not a track; check its name, or set track to on or public in its policy")
@@ -28,6 +29,7 @@ func (b Backend) Track(room string) (public bool, _ *protocol.Error) {
 // MayReadTrack returns why a user cannot read a track's comments, or nil. It counts as a page of history, and asks core
 // for a ban.
 func (b Backend) MayReadTrack(ctx context.Context, claims *auth.Claims, room string) *protocol.Error {
+	// The range is empty, so only the checks have an effect.
 	_, err := b.readTrackAs(ctx, claims, &rpc.TrackRequest{Room: room, FromMs: 1, ToMs: 1})
 	return err
 }
@@ -47,6 +49,7 @@ func (b Backend) readTrackAs(ctx context.Context, claims *auth.Claims, req *rpc.
 		return nil, err
 	}
 	defer call.end()
+
 	req.User, req.Rank = claims.User, uint32(call.standing().Immunity)
 	return b.ReadTrack(ctx, req)
 }

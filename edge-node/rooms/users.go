@@ -33,6 +33,7 @@ func (b Backend) UserIn(claims *auth.Claims, user, pattern string) (UserScope, *
 		}
 		pattern = own[0]
 	}
+
 	if err := mayManageUser(claims, user, pattern); err != nil {
 		return UserScope{}, err
 	}
@@ -49,6 +50,7 @@ func managedPatterns(claims *auth.Claims) (patterns []string) {
 			patterns = append(patterns, g.Pattern)
 		}
 	}
+
 	if all := claims.Prefix + "*"; len(patterns) == 0 || claims.May(token.Manage, all) {
 		return []string{all}
 	}
@@ -71,6 +73,7 @@ func (u UserScope) Sanction(ctx context.Context, action string, durationMS uint6
 	if !rpc.IsPattern(u.Rooms) {
 		return 0, protocol.Errorf(protocol.BadArgument, "rooms must be a pattern with *; for one room, use its moderation operation")
 	}
+
 	res, err := u.svc.callLeader(ctx, &rpc.Moderate{
 		Room: u.Rooms, Action: action, User: u.User, DurationMs: durationMS, Reason: reason,
 		Actor: u.claims.User, Rank: uint32(rpc.Rank_BACK_END), Application: u.svc.application(u.claims),
@@ -81,7 +84,8 @@ func (u UserScope) Sanction(ctx context.Context, action string, durationMS uint6
 // Erase removes what the user has written, and returns the rooms that had any of it. If next is not empty, the erasure
 // must be continued with that cursor.
 func (u UserScope) Erase(ctx context.Context, reason, cursor string) (rooms []string, next string, _ *protocol.Error) {
-	for began := time.Now(); ; {
+	began := time.Now()
+	for {
 		res, err := u.svc.core.EraseUser(ctx, &rpc.EraseUserRequest{
 			User: u.User, Rooms: u.Rooms, Reason: reason, Cursor: cursor, Actor: u.claims.User, Application: u.svc.application(u.claims),
 		})
@@ -91,7 +95,9 @@ func (u UserScope) Erase(ctx context.Context, reason, cursor string) (rooms []st
 		if err := controlError(res); err != nil {
 			return nil, "", err
 		}
-		rooms, cursor = append(rooms, res.GetRooms()...), res.GetCursor()
+
+		rooms = append(rooms, res.GetRooms()...)
+		cursor = res.GetCursor()
 		if cursor == "" || time.Since(began) > eraseFor {
 			return rooms, cursor, nil
 		}

@@ -54,6 +54,7 @@ func (v *verdict) onApproval(text []byte) (_ []byte, shadow bool) {
 	if listed == filter.Shadow || hit.Action == filter.Shadow || v.hook == filter.Shadow {
 		return text, true
 	}
+
 	if v.hook == filter.Mask && len(v.text) > 0 {
 		masked, _ = v.AppendMaskedExcept(nil, v.text, filter.Hold)
 	}
@@ -66,27 +67,30 @@ func (v *verdict) onApproval(text []byte) (_ []byte, shadow bool) {
 // apply applies the hook's response if it is stricter than the rules' verdict. It returns
 // false if the response cannot be applied: it asks to mask, but has no text or one longer
 // than limit bytes.
-func (v *verdict) apply(a rules.HookResponse, limit int) bool {
-	own := &v.Finding
+func (v *verdict) apply(response rules.HookResponse, limit int) bool {
+	finding := &v.Finding
 	if v.Report {
-		own = &v.Reported
+		finding = &v.Reported
 	}
-	if a.Action == filter.Mask && (len(a.Text) > limit || len(a.Text) == 0 && own.Action < filter.Mask) {
+
+	lacksText := len(response.Text) == 0 && finding.Action < filter.Mask
+	if response.Action == filter.Mask && (len(response.Text) > limit || lacksText) {
 		return false
 	}
-	if a.Action == filter.Pass {
+	if response.Action == filter.Pass {
 		return true
 	}
+
 	if !v.Report {
-		v.hook = a.Action
+		v.hook = response.Action
 	}
-	if a.Action == filter.Mask {
-		v.text = a.Text
+	if response.Action == filter.Mask {
+		v.text = response.Text
 	}
-	if a.Action > own.Action {
-		*own = rules.Finding{Action: a.Action, Set: rules.HookSet, Categories: a.Categories}
+	if response.Action > finding.Action {
+		*finding = rules.Finding{Action: response.Action, Set: rules.HookSet, Categories: response.Categories}
 	}
-	v.reason = a.Reason
+	v.reason = response.Reason
 	return true
 }
 
