@@ -32,7 +32,7 @@ const (
 var errBacklog = &protocol.Error{Code: protocol.Overloaded, Message: "this edge is overloaded; send more slowly", RetryAfter: 500}
 
 // workOf returns the class and the cost of a command. The class of a moderator's command is lowered
-// later if the user is none.
+// later if the user is not a moderator.
 func workOf(f *wire.ClientFrame) (class overload.Class, cost time.Duration, room string) {
 	switch c := f.GetCommand().(type) {
 	case *wire.ClientFrame_Connect, *wire.ClientFrame_Join:
@@ -69,19 +69,24 @@ func (s *Session) awaitTurn(from overload.Source, cost, timeout time.Duration, n
 // awaitPublish waits for the turn of a publish. It returns an error if the publish has waited too long.
 func (p *publisher) awaitPublish(m *protocol.Publish, room string, now int64) *protocol.Error {
 	limit := min(max(p.sender.Timeout(m)/2, minBacklog), maxBacklog)
-	class, bytes := p.sender.Class(), byteCost*time.Duration(len(m.Text)+len(m.Data))
+	class := p.sender.Class()
+	sizeCost := byteCost * time.Duration(len(m.Text)+len(m.Data))
+
 	if left := limit - p.backlog.age(); left > 0 {
 		p.backlog.rejected = 0
-		now = p.awaitTurn(overload.Source{Class: class, Room: room}, publishCost+bytes, left, now)
+		now = p.awaitTurn(overload.Source{Class: class, Room: room}, publishCost+sizeCost, left, now)
 		if p.backlog.age() < limit {
 			return nil
 		}
 	}
-	if cost := p.backlog.rejectionTurn(bytes); cost > 0 { // as bulk work, rejections cannot use up the CPU
+
+	// The publish is rejected. That waits for a turn too, as bulk work, so that rejections cannot use up the CPU.
+	if cost := p.backlog.rejectionTurn(sizeCost); cost > 0 {
 		p.setThrottled(true)
 		p.awaitTurn(overload.Source{Class: overload.Bulk, Room: room}, cost, 0, now)
 		p.setThrottled(false)
 	}
+
 	p.flow.Use(rejectionCost)
 	p.srv.Overload.Shed(class, overload.CPU, 1)
 	p.backlog.reject(p.srv.cfg.Outstanding)
@@ -103,8 +108,9 @@ func (s *Session) drains() uint32 {
 	return transport.Drains(conn)
 }
 
-// A backlog bounds how long backpressure has kept a connection's current frame waiting. Only the waits
-// since the last but one advance of transport.Drains count. The bound is up to twice the true time.
+// A backlog estimates how long backpressure has kept a connection's current frame waiting. It adds up the
+// waits in the current and the previous period, and a period ends when transport.Drains advances. The
+// estimate is an upper bound, and up to twice the true time.
 type backlog struct {
 	drains         uint32
 	earlier, later time.Duration // the waits before and after the last advance
@@ -117,11 +123,14 @@ func (b *backlog) next(drains uint32, now int64) {
 	switch idle := time.Duration(now-b.resumed) > maxBacklog/8; {
 	case drains == b.drains:
 	case drains == b.drains+1 && !idle:
-		b.earlier, b.later = b.later, 0
+		b.earlier = b.later
+		b.later = 0
 	default:
 		*b = backlog{}
 	}
-	b.drains, b.resumed = drains, now
+
+	b.drains = drains
+	b.resumed = now
 }
 
 func (b *backlog) add(waited time.Duration, now int64) {
@@ -133,12 +142,12 @@ func (b *backlog) age() time.Duration { return b.earlier + b.later }
 
 // rejectionTurn returns the cost of the turn that the next rejection waits for; 0: none. Two turns cover all small
 // publishes of a backlog. If it took longer, what the client sends in their place would become stale too.
-func (b *backlog) rejectionTurn(bytes time.Duration) time.Duration {
+func (b *backlog) rejectionTurn(sizeCost time.Duration) time.Duration {
 	switch {
 	case b.rejected == shortBacklog:
 		return longBacklog * rejectionCost
-	case b.rejected == 0 || bytes > publishCost:
-		return shortBacklog*rejectionCost + bytes/4
+	case b.rejected == 0 || sizeCost > publishCost:
+		return shortBacklog*rejectionCost + sizeCost/4
 	}
 	return 0
 }
@@ -148,6 +157,7 @@ func (b *backlog) rejectionTurn(bytes time.Duration) time.Duration {
 func (b *backlog) reject(outstanding int) {
 	b.rejected++
 	if b.rejected >= outstanding {
-		b.earlier, b.later, b.rejected = 0, 0, 0
+		b.earlier, b.later = 0, 0
+		b.rejected = 0
 	}
 }

@@ -16,6 +16,7 @@ func (s *Session) command(f *wire.ClientFrame) {
 		s.connect(id, c.Connect)
 		return
 	}
+
 	_, ack := f.GetCommand().(*wire.ClientFrame_HeartbeatAck)
 	if ack {
 		s.withBeat(func() { s.beat.Acked(f.GetHeartbeatAck(), s.srv.now()) })
@@ -23,6 +24,7 @@ func (s *Session) command(f *wire.ClientFrame) {
 	if !s.acceptsCommands() || ack || !s.readsReplies(id) {
 		return
 	}
+
 	switch c := f.GetCommand().(type) {
 	case *wire.ClientFrame_Refresh:
 		s.refresh(id, c.Refresh)

@@ -37,18 +37,21 @@ func (s *Server) disconnect(news *rpc.Disconnects) {
 	if len(fresh) == 0 {
 		return
 	}
-	for _, c := range s.wheel.all() {
-		who := c.Claims()
-		if who == nil || fresh[who.User] == nil {
+
+	for _, session := range s.wheel.all() {
+		claims := session.Claims()
+		if claims == nil || fresh[claims.User] == nil {
 			continue
 		}
-		d := fresh[who.User]
-		late := news.GetTimeMs()-d.GetMadeMs() > rpc.DisconnectFor.Milliseconds()
-		if late && !s.Revoked.Refuses(who) {
+
+		request := fresh[claims.User]
+		late := news.GetTimeMs()-request.GetMadeMs() > rpc.DisconnectFor.Milliseconds()
+		if late && !s.Revoked.Refuses(claims) {
 			continue
 		}
-		reason := cmp.Or(d.GetReason(), "the application has ended this connection; connect with a new token")
-		c.end(protocol.Errorf(protocol.CloseTokenExpired, "%s", reason))
+
+		reason := cmp.Or(request.GetReason(), "the application has ended this connection; connect with a new token")
+		session.end(protocol.Errorf(protocol.CloseTokenExpired, "%s", reason))
 	}
 }
 

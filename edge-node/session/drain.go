@@ -24,6 +24,7 @@ func (s *Server) Drain(ctx context.Context, window time.Duration) {
 	s.draining.Store(true)
 	all := s.wheel.all()
 	s.Log.Info("draining", "sessions", s.Count(), "window", window)
+
 	s.requestMoves(ctx, all, window)
 	until(ctx, responseGrace, func() bool { return s.Rooms.Idle() || s.Count() == 0 })
 	s.endAll(ctx, errStopping())
@@ -44,7 +45,8 @@ func (s *Server) endAll(ctx context.Context, err *protocol.Error) {
 // requestMoves asks all the clients to move, spread evenly over the window.
 func (s *Server) requestMoves(ctx context.Context, all []*Session, window time.Duration) {
 	steps := max(1, int(window/drainStep))
-	each := (len(all) + steps - 1) / steps
+	perStep := (len(all) + steps - 1) / steps
+
 	tick := time.NewTicker(drainStep)
 	defer tick.Stop()
 	began := time.Now()
@@ -52,12 +54,14 @@ func (s *Server) requestMoves(ctx context.Context, all []*Session, window time.D
 		if s.Count() == 0 {
 			return
 		}
+
 		// An overloaded edge misses ticks, so the clock says how many are due.
-		due := min(each*(1+int(time.Since(began)/drainStep)), len(all))
+		due := min(perStep*(1+int(time.Since(began)/drainStep)), len(all))
 		for _, c := range all[asked:due] {
 			c.move() //nolint:contextcheck // what the session still reads must outlive the drain
 		}
 		asked = due
+
 		select {
 		case <-ctx.Done():
 			return
@@ -104,21 +108,26 @@ const forever = time.Duration(math.MaxInt64)
 func (s *Server) watchRegion() {
 	tick := time.NewTicker(drainStep)
 	defer tick.Stop()
-	for left := false; ; {
+
+	redirecting := false
+	for {
 		select {
 		case <-s.ctx.Done():
 			return
 		case <-tick.C:
 		}
-		if s.Router.RedirectsClients() != left {
-			left = !left
-			s.Log.Info("this region's state has changed", "region", s.Region, "left", left, "sessions", s.Count())
-			s.Core.SetRedirecting(left)
+
+		if s.Router.RedirectsClients() != redirecting {
+			redirecting = !redirecting
+			s.Log.Info("this region's state has changed", "region", s.Region, "left", redirecting, "sessions", s.Count())
+			s.Core.SetRedirecting(redirecting)
 		}
-		if left && s.Count() > 0 && !s.draining.Load() {
+
+		if redirecting && s.Count() > 0 && !s.draining.Load() {
 			s.drainRegion()
 			s.Core.SetRedirecting(s.Router.RedirectsClients()) // core learns that this region is empty, which operators wait for
 		}
+
 		if s.Router.DrainLimited() && !s.draining.Load() {
 			s.moveQuota()
 		}
@@ -136,12 +145,16 @@ func (s *Server) moveQuota() {
 	if n == 0 {
 		return
 	}
+
 	release := s.Router.HoldDrain()
 	defer release()
+
 	all := s.wheel.all()
 	rand.Shuffle(len(all), func(a, b int) { all[a], all[b] = all[b], all[a] }) // some clients ignore every request
 	all = all[:min(n, len(all))]
 	s.Log.Info("the other regions have no room for all clients; asking some to move", "sessions", s.Count(), "moving", len(all))
+
+	// Stop asking as soon as the drain changes, or no region has room.
 	ended := func() bool { return !s.Router.DrainLimited() || s.draining.Load() }
 	ctx, cancel := context.WithCancel(s.ctx)
 	defer cancel()
@@ -149,6 +162,7 @@ func (s *Server) moveQuota() {
 		defer cancel()
 		until(ctx, forever, func() bool { return ended() || len(s.Core.DrainQuota().GetTargets()) == 0 })
 	})
+
 	s.requestMoves(ctx, all, s.RegionDrain)
 	until(s.ctx, reportDelay, ended)
 }
@@ -157,12 +171,13 @@ func (s *Server) moveQuota() {
 // it closes the remaining connections. It ends early when the region is returned to
 // service, the other regions run out of room, or the edge stops.
 func (s *Server) drainRegion() {
-	ctx, back := context.WithCancel(s.ctx)
-	defer back()
+	ctx, cancel := context.WithCancel(s.ctx)
+	defer cancel()
 	s.done.Go(func() {
-		defer back()
+		defer cancel()
 		until(ctx, forever, func() bool { return !s.Router.RedirectsClients() || s.draining.Load() })
 	})
+
 	s.requestMoves(ctx, s.wheel.all(), s.RegionDrain)
 	until(ctx, moveGrace, func() bool { return s.Count() == 0 })
 	until(ctx, responseGrace, func() bool { return s.Rooms.Idle() || s.Count() == 0 })

@@ -13,8 +13,8 @@ const (
 	// The memory of an idle connection with TLS, and with QUIC, in bytes.
 	idleBytes    = 16 << 10
 	idleUDPBytes = 64 << 10
-	// A connection that holds less than lightBytes more is probably not the cause of a shortage. One
-	// call of Evict closes at most 1/lightDivisor of all connections for so little.
+	// A connection that buffers less than lightBytes is probably not the cause of a shortage. One
+	// call of Evict closes such connections only until it has closed 1/lightDivisor of all.
 	lightBytes   = 8 << 10
 	lightDivisor = 20
 )
@@ -49,12 +49,16 @@ func (s *Server) Evict(bytes int64) (closed int) {
 		}
 	}
 	slices.SortFunc(holders, func(a, b holder) int { return cmp.Compare(b.bytes, a.bytes) })
+
 	for _, h := range holders {
-		if bytes <= 0 || h.bytes < lightBytes && closed > len(holders)/lightDivisor {
+		spared := h.bytes < lightBytes && closed > len(holders)/lightDivisor
+		if bytes <= 0 || spared {
 			break
 		}
+
 		h.end(errNoMemory())
 		closed++
+
 		idle := idleBytes
 		if h.udp {
 			idle = idleUDPBytes
@@ -69,6 +73,7 @@ func (s *Session) bufferedBytes() (buffered int, open bool) {
 	if holder, ok := (*beatOwner)(s).Transport().(transport.Holder); ok {
 		buffered = holder.Held()
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return buffered + cap(s.out), s.phase < closing

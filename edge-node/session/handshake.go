@@ -27,8 +27,9 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 		s.end(protocol.Errorf(protocol.CloseVersion, "protocol version %d is not supported; use version %d", c.GetVersion(), version))
 		return
 	}
-	last := parseResume(c.GetResume())
-	claims, err := s.authenticate(c.GetToken(), last.user)
+
+	lastResume := parseResume(c.GetResume())
+	claims, err := s.authenticate(c.GetToken(), lastResume.user)
 	if err != nil {
 		s.end(err)
 		return
@@ -37,7 +38,10 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 		s.end(err)
 		return
 	}
-	evicted, ok := s.srv.users.enter(claims.User, s, time.Now().Add(-s.srv.cfg.Heartbeat-responseTime))
+
+	// At the user's limit, this connection may replace one that has missed a heartbeat.
+	silentSince := time.Now().Add(-s.srv.cfg.Heartbeat - responseTime)
+	evicted, ok := s.srv.users.enter(claims.User, s, silentSince)
 	if !ok {
 		s.end(protocol.Errorf(protocol.CloseUserConnections, "this user has too many connections on this edge; close one first"))
 		return
@@ -45,9 +49,10 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 	if evicted != nil {
 		evicted.end(protocol.Errorf(protocol.CloseHeartbeat, "this connection did not respond, and its user has opened a new one at the connection limit"))
 	}
+
 	var random [9]byte
 	_, _ = rand.Read(random[:]) // never fails
-	name := hex.EncodeToString(random[:])
+	sessionID := hex.EncodeToString(random[:])
 
 	s.mu.Lock()
 	if s.phase != handshaking { // closed in the meantime, by a drain for example
@@ -55,37 +60,50 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 		s.srv.users.leave(claims.User, s)
 		return
 	}
-	s.phase, s.claims, s.id = connected, claims, name
+	s.phase = connected
+	s.claims = claims
+	s.id = sessionID
 	s.mu.Unlock()
+
 	s.srv.met.connects.Inc()
 	if !claims.Expires.IsZero() {
 		s.srv.wheel.add(s, claims.Expires.Add(s.srv.cfg.ExpiryGrace))
 	}
-	mark, next := s.srv.onConnect(last)
-	next.session = name
+
+	mark, nextResume := s.srv.onConnect(lastResume)
+	nextResume.session = sessionID
 	if _, ok := s.srv.Verifier.(GuestVerifier); ok {
-		next.user = claims.User
+		nextResume.user = claims.User
 	}
-	beat, redirectTo := s.beginHeartbeat(c, claims.User, last.session), s.spareEdge(mark)
+
+	beat := s.beginHeartbeat(c, claims.User, lastResume.session)
+
+	// A busy edge asks the client to move, but only after the reply.
+	redirectTo := s.spareEdge(mark)
 	if redirectTo != nil {
 		mark = rebalance.RedirectedAt(s.srv.seconds())
-		next.moves, next.moved = mark.Moves, s.srv.Core.ControlTime()/1000
+		nextResume.moves = mark.Moves
+		nextResume.moved = s.srv.Core.ControlTime() / 1000
 		defer s.redirect(redirectTo)
 	}
+
 	cfg := &s.srv.cfg
 	s.reply(&wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Connected{Connected: &wire.Connected{
-		Session: name, User: claims.User, Name: claims.Name, Region: s.srv.Region, Edge: s.srv.Edge,
+		Session: sessionID, User: claims.User, Name: claims.Name, Region: s.srv.Region, Edge: s.srv.Edge,
 		Limits: &wire.Limits{
 			FrameBytes: protocol.MaxClientFrame, MessageBytes: protocol.MaxMessage, Rooms: uint32(cfg.Rooms),
 			Outstanding: uint32(cfg.Outstanding), History: protocol.MaxHistory, KeyWindowMs: uint32(protocol.KeyWindow.Milliseconds()),
 			FrameRate: uint32(cfg.FrameRate), FrameBurst: uint32(cfg.FrameBurst),
 		},
 		Heartbeat: beat,
-		ExpiresMs: expiresMS(claims), Endpoints: s.srv.Router.FailoverEndpoints(s.udp), Resume: next.String(), TimeMs: time.Now().UnixMilli(),
+		ExpiresMs: expiresMS(claims), Endpoints: s.srv.Router.FailoverEndpoints(s.udp), Resume: nextResume.String(), TimeMs: time.Now().UnixMilli(),
 	}}})
+
 	s.mu.Lock()
-	s.greeted, s.mark = true, mark
+	s.greeted = true
+	s.mark = mark
 	s.mu.Unlock()
+
 	s.endIfRevoked(claims)
 }
 
@@ -94,12 +112,14 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 func (s *Session) authenticate(token, previousUser string) (*auth.Claims, *protocol.Error) {
 	ctx, cancel := context.WithTimeout(s.srv.ctx, s.srv.cfg.AuthTimeout)
 	defer cancel()
+
 	verify := s.srv.Verifier.Verify
 	if verifier, ok := s.srv.Verifier.(GuestVerifier); ok {
 		verify = func(ctx context.Context, token string) (*auth.Claims, error) {
 			return verifier.VerifyOrAdmitGuest(ctx, token, previousUser)
 		}
 	}
+
 	claims, err := verify(ctx, token)
 	if err == nil {
 		if revoked := s.srv.Revoked.Check(claims); revoked != nil {
@@ -107,6 +127,7 @@ func (s *Session) authenticate(token, previousUser string) (*auth.Claims, *proto
 		}
 		return claims, nil
 	}
+
 	e, ok := errors.AsType[*protocol.Error](err)
 	if !ok {
 		e = protocol.Errorf(protocol.CloseUnauthenticated, "the token could not be verified")
@@ -121,16 +142,18 @@ func (s *Session) refresh(id uint64, c *wire.Refresh) {
 		s.refuse(id, auth.Reply(err))
 		return
 	}
+
 	s.mu.Lock()
-	same := s.claims.User == claims.User && s.claims.Prefix == claims.Prefix
-	if same {
+	sameUser := s.claims.User == claims.User && s.claims.Prefix == claims.Prefix
+	if sameUser {
 		s.claims = claims
 	}
 	s.mu.Unlock()
-	if !same {
+	if !sameUser {
 		s.refuse(id, protocol.Errorf(protocol.TokenInvalid, "the new token is for another user, or its issuer has another prefix; connect again instead"))
 		return
 	}
+
 	if !claims.Expires.IsZero() {
 		s.srv.wheel.add(s, claims.Expires.Add(s.srv.cfg.ExpiryGrace))
 	}

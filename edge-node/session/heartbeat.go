@@ -18,14 +18,16 @@ func (s *Session) beginHeartbeat(c *wire.Connect, user, resumes string) *wire.He
 			old.abandon(user, hello.GetLost() != nil)
 		}
 	}
-	who := monitor.Client{User: user, Source: user, Resumes: resumes}
+
+	client := monitor.Client{User: user, Source: user, Resumes: resumes}
 	if _, ok := s.srv.Verifier.(GuestVerifier); ok && s.address != "" {
-		who.Source = s.address // one client can be any number of guests
+		client.Source = s.address // one client can be any number of guests
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if adapts {
-		s.beat.Begin(c, who, s.srv.Count(), s.srv.now())
+		s.beat.Begin(c, client, s.srv.Count(), s.srv.now())
 	}
 	return s.beat.Policy(s.srv.now())
 }
@@ -39,6 +41,7 @@ func (s *Session) abandon(user string, lost bool) {
 	if !lost {
 		return
 	}
+
 	s.beat.Close(s.srv.now())
 	s.endLocked(protocol.Errorf(protocol.CloseHeartbeat, "the client has lost this connection and continues on another one"))
 }
@@ -57,6 +60,7 @@ func (s *Session) changeHeartbeat(id uint64, change func(now time.Time)) {
 	if s.phase != connected {
 		return
 	}
+
 	now := s.srv.now()
 	change(now)
 	s.pushLocked(&wire.ServerFrame{Id: id, Body: &wire.ServerFrame_HeartbeatPolicy{HeartbeatPolicy: s.beat.Policy(now)}})

@@ -15,11 +15,12 @@ var errBackedUp = &protocol.Error{Code: protocol.Overloaded, Message: "earlier r
 // join starts to join a room. The hub calls Joined or JoinFailed.
 func (s *Session) join(id uint64, j *wire.Join) {
 	room := j.GetRoom()
-	may, err := s.srv.Rooms.MayJoin(s, room)
+	entry, err := s.srv.Rooms.MayJoin(s, room)
 	if err != nil {
 		s.refuse(id, err)
 		return
 	}
+
 	if s.backedUp() {
 		s.refuse(id, errBackedUp)
 		return
@@ -28,7 +29,8 @@ func (s *Session) join(id uint64, j *wire.Join) {
 		s.refuse(id, &protocol.Error{Code: protocol.RateLimited, Message: "too many joins; slow down", RetryAfter: 200})
 		return
 	}
-	req := hub.JoinRequest{ID: id, Since: j.GetSince(), Resume: j.Since != nil, Recent: j.GetRecent(), Rank: may.Rank, NoHistory: !may.History}
+
+	req := hub.JoinRequest{ID: id, Since: j.GetSince(), Resume: j.Since != nil, Recent: j.GetRecent(), Rank: entry.Rank, NoHistory: !entry.History}
 	if req.Recent > protocol.MaxRecent {
 		s.refuse(id, protocol.Errorf(protocol.BadArgument, "recent must be at most %d; read more with history", protocol.MaxRecent))
 		return
@@ -45,10 +47,13 @@ func (s *Session) join(id uint64, j *wire.Join) {
 		}
 		req.Epoch = epoch
 	}
+
 	m := hub.NewMember(s, s.conn, &s.beat.Sent, req)
 	if s.srv.samples(j) {
 		m.AcceptSamples(j.GetDeliverRate())
 	}
+
+	// Reserve the room before any wait, so that a second join of it is refused.
 	s.mu.Lock()
 	if s.phase != connected {
 		s.mu.Unlock()
@@ -59,24 +64,26 @@ func (s *Session) join(id uint64, j *wire.Join) {
 	} else if len(s.rooms) >= s.srv.cfg.Rooms {
 		err = protocol.Errorf(protocol.TooManyRooms, "a connection may be in %d rooms; leave one first", s.srv.cfg.Rooms)
 	} else {
-		s.rooms = append(s.rooms, joinedRoom{room: room, feed: may.Feed, member: m})
+		s.rooms = append(s.rooms, joinedRoom{room: room, feed: entry.Feed, member: m})
 	}
 	s.mu.Unlock()
 	if err != nil {
 		s.refuse(id, err)
 		return
 	}
-	if may.Feed != nil { // its readers are the room's own moderators, so there is no admission check
-		may.Feed.Start(s, feedReader{s, m, room})
+
+	if entry.Feed != nil { // its readers are the room's own moderators, so there is no admission check
+		entry.Feed.Start(s, feedReader{s, m, room})
 		return
 	}
-	s.enter(m, room, may.Policy)
+	s.enter(m, room, entry.Policy)
 }
 
 // samples reports whether a join may get samples. A moderation feed is always complete. So is
 // every room below rpc.LevelSamples, because moderators' messages have no mark there.
 func (s *Server) samples(j *wire.Join) bool {
-	return (j.GetSamples() || j.GetDeliverRate() != 0) && !protocol.IsFeed(j.GetRoom()) && s.Core.State().GetLevel() >= rpc.LevelSamples
+	requested := j.GetSamples() || j.GetDeliverRate() != 0
+	return requested && !protocol.IsFeed(j.GetRoom()) && s.Core.State().GetLevel() >= rpc.LevelSamples
 }
 
 // enter joins a room in the hub, after the application's back end has admitted the user
@@ -156,11 +163,13 @@ func (s *Session) Joined(m *hub.Member, reply *wire.Joined, records []byte) {
 	defer s.guard()
 	s.rights.Lock()
 	defer s.rights.Unlock()
+
 	seat, ok := s.seatOf(m)
 	if !ok {
 		s.srv.Hub.Leave(m) // the client has disconnected in the meantime
 		return
 	}
+
 	rights, err := s.srv.Rooms.RightsIn(s.Claims(), m.Room(), seat.feed)
 	if err == nil && rights.Rank != m.Join.Rank { // the records were chosen for the earlier rank
 		err = &protocol.Error{Code: protocol.Unavailable, Message: "your role in the room has changed meanwhile; join again", RetryAfter: 100}
@@ -173,6 +182,7 @@ func (s *Session) Joined(m *hub.Member, reply *wire.Joined, records []byte) {
 		s.JoinFailed(m, err)
 		return
 	}
+
 	m.InitRights(rights)
 	reply.Role, reply.Rights = rights.Wire(seat.room)
 	if rights.Rank >= rpc.Rank_MODERATOR {
@@ -181,7 +191,9 @@ func (s *Session) Joined(m *hub.Member, reply *wire.Joined, records []byte) {
 	if m.Room().Settings().Digest() != 0 { // its words may not have been known when the join began
 		s.showIn(seat.room)
 	}
-	if !s.admitted(m, reply, records) {
+
+	stillJoined := s.admitted(m, reply, records)
+	if !stillJoined {
 		s.srv.Hub.Leave(m) // the client has disconnected or left in the meantime
 	}
 }
@@ -190,16 +202,19 @@ func (s *Session) Joined(m *hub.Member, reply *wire.Joined, records []byte) {
 func (s *Session) admitted(m *hub.Member, reply *wire.Joined, records []byte) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	i := s.memberIndex(m)
 	if s.phase != connected || i < 0 {
 		return false
 	}
+
 	out, err := protocol.AppendJoined(nil, s.format.Encoding(), m.Join.ID, reply, records)
 	if err != nil {
 		// The tail's records were checked when they arrived, so memory must be corrupt.
 		s.endLocked(protocol.Errorf(protocol.CloseInternal, "the room's messages cannot be encoded; connect again"))
 		return false
 	}
+
 	s.pushLarge(out)
 	s.rooms[i].joined = true
 	s.beat.Wake(s.srv.now().Add(s.srv.cfg.Heartbeat)) // the room may need a shorter interval
@@ -229,9 +244,11 @@ func (s *Session) leave(id uint64, l *wire.Leave) {
 		s.refuse(id, protocol.Errorf(protocol.NotJoined, "this connection is not in the room"))
 		return
 	}
+
 	m := s.rooms[i].member
 	s.removeRoom(i)
 	s.mu.Unlock()
+
 	s.srv.Hub.Leave(m)
 	s.reply(&wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Left{Left: &wire.Left{Room: l.GetRoom()}}})
 }

@@ -40,6 +40,7 @@ func newMetrics(reg prometheus.Registerer, count *atomic.Int64) (*metrics, error
 		}, []string{"state"}),
 	}
 	m.setRebalancing(rpc.EdgeLoad_OFF)
+
 	// Prometheus does not count the first value of a series as an increase.
 	m.closed.WithLabelValues("client")
 	for _, code := range protocol.Codes() {
@@ -47,9 +48,11 @@ func newMetrics(reg prometheus.Registerer, count *atomic.Int64) (*metrics, error
 			m.closed.WithLabelValues(code.Name())
 		}
 	}
+
 	if reg == nil {
 		return m, nil
 	}
+
 	for _, c := range []prometheus.Collector{
 		m.sessions, m.connects, m.moved, m.outbox, m.paused, m.closed, m.rebalanced, m.share, m.rebalancing,
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "barrage_edge_connections", Help: "Connections of all transports."}, func() float64 { return float64(count.Load()) }),

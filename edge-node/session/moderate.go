@@ -40,16 +40,22 @@ func callInOrder[T any](s *Session, id uint64, call rooms.Read[T], frame func(T)
 		s.refuse(id, err)
 		return
 	}
-	p, done := s.publishing(), make(chan struct{})
+
+	// The calls form a chain: each waits until the previous one has closed its channel.
+	p := s.publishing()
+	done := make(chan struct{})
 	earlier := p.lastCall
 	p.lastCall = done
+
 	s.srv.done.Go(func() {
 		defer s.guard()
 		defer close(done)
 		defer s.countResponse()
+
 		if earlier != nil {
 			<-earlier
 		}
+
 		ctx, cancel := context.WithTimeout(s.srv.ctx, readTimeout)
 		defer cancel()
 		if result, err := call(ctx); err != nil {
@@ -65,6 +71,7 @@ func (s *Session) sendCommand(id uint64, command *rooms.Command) {
 		s.refuse(id, err)
 		return
 	}
+
 	onResult := func(reply *wire.Moderated, err *protocol.Error) {
 		defer s.guard()
 		s.countResponse()

@@ -48,15 +48,20 @@ func (s *Session) flush() {
 	if len(s.out) == 0 {
 		return
 	}
+
 	encoded := s.out
 	if s.format != transport.Stream {
 		encoded = s.format.AppendImage(make([]byte, 0, len(s.out)+transport.ImageOverhead), s.out)
 	}
+
 	began := steady.Nano(s.srv.now())
-	switch err := s.conn.Send(encoded); {
+	err := s.conn.Send(encoded)
+	switch {
 	case err == nil:
-		s.out, s.large = nil, 0 // the connection now owns the buffer
+		s.out = nil // the connection now owns the buffer
+		s.large = 0
 		s.beat.Flushed(began, steady.Nano(s.srv.now()))
+
 		admit := s.admit
 		s.admit = nil
 		for _, m := range admit {

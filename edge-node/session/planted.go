@@ -111,12 +111,15 @@ func (c faultyConn) Send(b []byte) error {
 		}
 		return err
 	}
+
 	var err error
 	switch c.format {
 	case transport.WSText:
 		err = transport.TextFrames(b, edit)
 	case transport.WSBinary:
-		b = b[2+map[byte]int{126: 2, 127: 8}[b[1]]:] // without the header of the WebSocket frame
+		// Skip the WebSocket header: two bytes, and an extended length if the second one is 126 or 127.
+		extendedLength := map[byte]int{126: 2, 127: 8}[b[1]]
+		b = b[2+extendedLength:]
 		fallthrough
 	default:
 		for len(b) > 0 && err == nil {
@@ -126,6 +129,7 @@ func (c faultyConn) Send(b []byte) error {
 			}
 		}
 	}
+
 	if err != nil {
 		return err
 	}

@@ -45,6 +45,7 @@ func (s *Session) publish(m *protocol.Publish, now int64) {
 	if err == nil {
 		return
 	}
+
 	p.reject(m.ID, err, now)
 	if err == upstream.ErrLaneFull {
 		s.conn.Hold(fullLaneBackoff)
@@ -52,18 +53,22 @@ func (s *Session) publish(m *protocol.Publish, now int64) {
 	}
 }
 
+// submit waits for the turn of a publish, checks its order number, and passes it to the sender.
 func (p *publisher) submit(m *protocol.Publish, now int64) *protocol.Error {
+	// A publish with a bad room name waits for its turn too.
 	room, err := p.sender.Room(m.Room)
 	rejection := p.awaitPublish(m, room, now)
 	if err != nil {
 		return err
 	}
+
 	// A message that is out of order must not count against a rate limit.
 	if m.Order != 0 {
 		if err := p.checkOrder(room, m.Order); err != nil {
 			return err
 		}
 	}
+
 	if rejection == nil {
 		rejection = p.sender.Publish(m, p.backlog.age())
 	}
@@ -84,14 +89,15 @@ func (p *publisher) skipUnreadable(m *wire.Publish, err *protocol.Error) *protoc
 
 // skip counts a publish that this edge refuses with err, so that the client can continue with the
 // next order number. It returns the error for the client.
-func (p *publisher) skip(room string, n uint64, err *protocol.Error) *protocol.Error {
+func (p *publisher) skip(room string, number uint64, err *protocol.Error) *protocol.Error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if late := p.checkOrderLocked(room, n); late != nil { // core may have refused an earlier one meanwhile
+	if late := p.checkOrderLocked(room, number); late != nil { // core may have refused an earlier one meanwhile
 		return late
 	}
+
 	o := p.order(room)
-	o.next, o.skip = n, 0
+	o.next, o.skip = number, 0
 	if !err.Code.Temporary() {
 		o.skip = 1
 	}
@@ -99,17 +105,18 @@ func (p *publisher) skip(room string, n uint64, err *protocol.Error) *protocol.E
 }
 
 // checkOrder refuses a publish whose order number is not the next one of its room.
-func (p *publisher) checkOrder(room string, n uint64) *protocol.Error {
+func (p *publisher) checkOrder(room string, number uint64) *protocol.Error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.checkOrderLocked(room, n)
+	return p.checkOrderLocked(room, number)
 }
 
 // checkOrderLocked is the variant of checkOrder for callers that hold mu.
-func (p *publisher) checkOrderLocked(room string, n uint64) *protocol.Error {
-	if n == 0 {
+func (p *publisher) checkOrderLocked(room string, number uint64) *protocol.Error {
+	if number == 0 {
 		return nil
 	}
+
 	o := p.order(room)
 	if o == nil {
 		if len(p.orders) >= p.srv.cfg.Rooms {
@@ -118,8 +125,9 @@ func (p *publisher) checkOrderLocked(room string, n uint64) *protocol.Error {
 		p.orders = append(p.orders, order{room: room, next: 1})
 		o = &p.orders[len(p.orders)-1]
 	}
-	if n < o.next || n > o.next+o.skip {
-		return protocol.Errorf(protocol.OutOfOrder, "expected order %d, got %d", o.next, n)
+
+	if number < o.next || number > o.next+o.skip {
+		return protocol.Errorf(protocol.OutOfOrder, "expected order %d, got %d", o.next, number)
 	}
 	return nil
 }
@@ -136,10 +144,10 @@ func (p *publisher) order(room string) *order {
 }
 
 // Expect implements rooms.Publisher.
-func (p *publisher) Expect(room string, n uint64) *protocol.Error {
+func (p *publisher) Expect(room string, number uint64) *protocol.Error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if err := p.checkOrderLocked(room, n); err != nil {
+	if err := p.checkOrderLocked(room, number); err != nil {
 		return err
 	}
 	if p.open >= int32(p.srv.cfg.Outstanding) {
@@ -149,40 +157,45 @@ func (p *publisher) Expect(room string, n uint64) *protocol.Error {
 }
 
 // Sent implements rooms.Publisher.
-func (p *publisher) Sent(room string, n uint64) {
+func (p *publisher) Sent(room string, number uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.open++
-	if o := p.order(room); o != nil && n != 0 {
-		o.next, o.skip = n+1, 0
+	if o := p.order(room); o != nil && number != 0 {
+		o.next, o.skip = number+1, 0
 	}
 }
 
 // Settled implements rooms.Publisher. The reply waits for Flush, which sends several together.
-func (p *publisher) Settled(id uint64, room string, n uint64, result rooms.Outcome) {
+func (p *publisher) Settled(id uint64, room string, number uint64, result rooms.Outcome) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	p.open--
 	if p.phase != connected {
 		return
 	}
+
 	if err := result.Err; err != nil {
 		// After a temporary refusal the refused number is expected again. After a permanent
 		// refusal of the newest publish the client may use its number again, or the next one.
 		switch o := p.order(room); {
-		case o == nil || n == 0 || n >= o.next:
+		case o == nil || number == 0 || number >= o.next: // unordered, or an earlier refusal has already reset next
 		case err.Code.Temporary():
-			o.next, o.skip = n, 0
-		case n+1 == o.next && o.skip == 0:
-			o.next, o.skip = n, 1
+			o.next, o.skip = number, 0
+		case number+1 == o.next && o.skip == 0:
+			o.next, o.skip = number, 1
 		}
 		p.out = protocol.AppendError(p.out, p.format.Encoding(), id, err)
 		return
 	}
+
 	verdict := ""
 	if result.Masked != "" {
 		verdict = protocol.VerdictMask
 	}
+
+	// AppendPublished has no field for the rule, so this case needs the general encoder.
 	if result.Rule != "" {
 		p.out = protocol.AppendServer(p.out, p.format.Encoding(), &wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Published{Published: &wire.Published{
 			Room: room, Seq: result.Seq, TimeMs: result.TimeMS, Survive: result.Survive, Epoch: protocol.FormatEpoch(result.Epoch), Duplicate: result.Duplicate,

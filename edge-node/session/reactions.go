@@ -12,6 +12,7 @@ func (s *Session) react(id uint64, r *wire.React) {
 		s.refuse(id, err)
 		return
 	}
+
 	reply := func(struct{}) {
 		s.reply(&wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Reacted{Reacted: &wire.Reacted{}}})
 	}

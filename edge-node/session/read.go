@@ -30,10 +30,12 @@ func (s *Session) queuePage(f *wire.ClientFrame) {
 	q := s.pages
 	fits := q.bytes < maxPageQueue
 	if fits {
-		q.waiting, q.bytes = append(q.waiting, f), q.bytes+pageCost(f)
+		q.waiting = append(q.waiting, f)
+		q.bytes += pageCost(f)
 		s.startPages()
 	}
 	s.mu.Unlock()
+
 	if !fits {
 		s.refuse(f.GetId(), &protocol.Error{Code: protocol.Overloaded, Message: "too many requests for pages are unanswered; wait for their answers", RetryAfter: 500})
 	}
@@ -45,13 +47,17 @@ func (s *Session) startPages() {
 	if q == nil || s.phase != connected || len(s.out) > 0 {
 		return
 	}
+
 	for len(q.waiting) > 0 && q.reading < pagesAtOnce {
 		f := q.waiting[0]
-		q.waiting, q.bytes = q.waiting[1:], q.bytes-pageCost(f)
+		q.waiting = q.waiting[1:]
+		q.bytes -= pageCost(f)
 		q.reading++
+
 		s.srv.done.Go(func() {
 			defer s.guard()
 			page := s.readPage(f)
+
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			q.reading--
@@ -61,6 +67,7 @@ func (s *Session) startPages() {
 			}
 		})
 	}
+
 	if q.reading == 0 {
 		s.pages = nil
 	}
@@ -70,7 +77,11 @@ func (s *Session) startPages() {
 func (s *Session) readPage(f *wire.ClientFrame) []byte {
 	ctx, cancel := context.WithTimeout(s.srv.ctx, readTimeout)
 	defer cancel()
-	enc, svc, reply := s.format.Encoding(), s.srv.Rooms, &wire.ServerFrame{Id: f.GetId()}
+
+	enc := s.format.Encoding()
+	svc := s.srv.Rooms
+	reply := &wire.ServerFrame{Id: f.GetId()}
+
 	var err *protocol.Error
 	switch c := f.GetCommand().(type) {
 	case *wire.ClientFrame_Members:
@@ -87,13 +98,18 @@ func (s *Session) readPage(f *wire.ClientFrame) []byte {
 		reply.Body = body
 	default:
 		var page rooms.Page
-		if page, err = svc.History(ctx, s, f.GetHistory()); err == nil {
-			if encoded, damage := protocol.AppendMessages(nil, enc, f.GetId(), page.Reply, page.Records); damage == nil {
-				return encoded
-			}
-			err = rooms.DamagedPage()
+		page, err = svc.History(ctx, s, f.GetHistory())
+		if err != nil {
+			break
 		}
+
+		encoded, encodeErr := protocol.AppendMessages(nil, enc, f.GetId(), page.Reply, page.Records)
+		if encodeErr == nil {
+			return encoded
+		}
+		err = rooms.DamagedPage()
 	}
+
 	if err != nil {
 		svc.CountRefusal(err)
 		return protocol.AppendError(nil, enc, f.GetId(), err)
@@ -108,6 +124,7 @@ func goRead[T any](s *Session, id uint64, read rooms.Read[T], err *protocol.Erro
 		s.refuse(id, err)
 		return
 	}
+
 	s.srv.done.Go(func() {
 		defer s.guard()
 		ctx, cancel := context.WithTimeout(s.srv.ctx, readTimeout)

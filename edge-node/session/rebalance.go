@@ -42,16 +42,21 @@ func (s *Server) plan(f func(*rebalance.Planner)) {
 func (s *Server) watchShare() {
 	tick := time.NewTicker(rebalance.StepEvery)
 	defer tick.Stop()
-	for old := rpc.EdgeLoad_OFF; ; {
+
+	previousState := rpc.EdgeLoad_OFF
+	for {
 		select {
 		case <-s.ctx.Done():
 			return
 		case <-tick.C:
 		}
-		share, served := s.Core.Share(), s.Core.Service().Problem == nil
+
+		share := s.Core.Share()
+		served := s.Core.Service().Problem == nil
 		if !served || s.draining.Load() {
 			share = nil
 		}
+
 		load := &rpc.EdgeLoad{}
 		if s.Rebalance {
 			load = s.rebalance(share)
@@ -67,12 +72,14 @@ func (s *Server) watchShare() {
 		load.Capacity = uint32(max(s.cfg.MaxConnections, 0))
 		load.Busy = s.Overload.Busy() && s.Core.State().GetLevel() >= rpc.LevelOverload
 		s.Core.ReportLoad(load)
+
 		s.met.share.Set(float64(share.GetFair()))
-		if load.State != old {
+		if load.State != previousState {
 			s.met.setRebalancing(load.State)
-			s.logRebalancing(old, load.State, share)
-			old = load.State
+			s.logRebalancing(previousState, load.State, share)
+			previousState = load.State
 		}
+
 		s.endLingering()
 	}
 }
@@ -97,37 +104,47 @@ func (s *Server) rebalance(share *rpc.Share) (load *rpc.EdgeLoad) {
 	var wanted bool
 	s.plan(func(p *rebalance.Planner) { wanted = p.WantsClients(in.Now) })
 	in.Movable = wanted && len(s.choose(1, in.Now, s.Router.Targets(share.GetTargets()))) > 0
-	var n int
-	s.plan(func(p *rebalance.Planner) { n, load = p.Step(in), p.Load() })
-	if n == 0 {
+
+	var moves int
+	s.plan(func(p *rebalance.Planner) {
+		moves = p.Step(in)
+		load = p.Load()
+	})
+	if moves == 0 {
 		return load
 	}
+
 	targets := s.Router.Targets(share.GetTargets())
-	for i, c := range s.choose(n, in.Now, targets) {
+	for i, session := range s.choose(moves, in.Now, targets) {
 		s.plan(func(p *rebalance.Planner) { p.Requested(in.Now) })
 		s.met.rebalanced.Inc()
-		c.mu.Lock()
-		c.mark = rebalance.RequestedAt(in.Now)
-		c.mu.Unlock()
-		ways := targets[c.conn.Info().Transport]
-		c.sendReconnect("rebalancing", 0, rebalance.StepEvery, ways[i%len(ways)])
+
+		session.mu.Lock()
+		session.mark = rebalance.RequestedAt(in.Now)
+		session.mu.Unlock()
+
+		edges := targets[session.conn.Info().Transport]
+		session.sendReconnect("rebalancing", 0, rebalance.StepEvery, edges[i%len(edges)])
 	}
 	return load
 }
 
-// choose returns up to n sessions to ask.
+// choose returns up to n sessions that should be asked to move.
 func (s *Server) choose(n int, now rebalance.Time, targets routing.Targets) []*Session {
 	var chooser rebalance.Chooser
 	s.plan(func(p *rebalance.Planner) { chooser = p.Chooser(now) })
+
 	all := s.wheel.all()
 	return rebalance.Choose(chooser, n, func(yield func(*Session, rebalance.Client) bool) {
-		for i := range all { // in random order, because neighbours in the wheel are often alike
+		// Shuffle while iterating, because neighbours in the wheel are often alike.
+		for i := range all {
 			j := i + rand.N(len(all)-i)
 			c := all[j]
 			all[j] = all[i]
 			if len(targets[c.conn.Info().Transport]) == 0 {
 				continue
 			}
+
 			c.mu.Lock()
 			client := rebalance.Client{Mark: c.mark, Published: rebalance.Time(c.published.Load())}
 			movable := c.phase == connected && c.greeted && !c.beat.IsProbe()
@@ -145,19 +162,25 @@ func (s *Server) onConnect(last resume) (mark rebalance.Mark, next resume) {
 	if last.session == "" {
 		return mark, next
 	}
-	now, control := s.seconds(), s.Core.ControlTime()/1000
-	if last.moves > 0 && last.moved >= control-rebalance.Cooldown {
-		mark = rebalance.Mark{At: now - rebalance.Time(max(control-last.moved, 0)), Moves: last.moves}
+
+	// A resume travels between edges, so it uses control's time. A mark uses this edge's clock.
+	now := s.seconds()
+	controlNow := s.Core.ControlTime() / 1000
+	if last.moves > 0 && last.moved >= controlNow-rebalance.Cooldown {
+		mark = rebalance.Mark{At: now - rebalance.Time(max(controlNow-last.moved, 0)), Moves: last.moves}
 	}
+
 	s.plan(func(p *rebalance.Planner) { mark = p.Arrived(now, mark, last.edge != next.edge) })
 	if mark.At != 0 {
-		next.moves, next.moved = mark.Moves, control-int64(now-mark.At)
+		next.moves = mark.Moves
+		next.moved = controlNow - int64(now-mark.At)
 	}
 	return mark, next
 }
 
 // followed notes that a client has left because it was asked. Call it before the session leaves its rooms.
 func (s *Server) followed(mark rebalance.Mark, claims *auth.Claims, seats []joinedRoom) {
+	// An extra Enter keeps the user in the member list until endLingering.
 	var stays []lingerer
 	for _, seat := range seats {
 		if seat.joined && seat.member.Room().Policy().GetPresenceEvents() {
@@ -165,6 +188,7 @@ func (s *Server) followed(mark rebalance.Mark, claims *auth.Claims, seats []join
 			stays = append(stays, lingerer{seat.room, claims.User})
 		}
 	}
+
 	s.balance.mu.Lock()
 	defer s.balance.mu.Unlock()
 	if mark == rebalance.RequestedAt(mark.At) {
@@ -173,6 +197,7 @@ func (s *Server) followed(mark rebalance.Mark, claims *auth.Claims, seats []join
 	s.balance.lingering[0] = append(s.balance.lingering[0], stays...)
 }
 
+// endLingering advances one step, and removes the users who have lingered for lingerFor steps.
 func (s *Server) endLingering() {
 	b := &s.balance
 	b.mu.Lock()
@@ -180,6 +205,7 @@ func (s *Server) endLingering() {
 	copy(b.lingering[1:], b.lingering[:])
 	b.lingering[0] = nil
 	b.mu.Unlock()
+
 	for _, l := range due {
 		s.Core.Exit(l.room, l.user)
 	}

@@ -14,13 +14,14 @@ func (s *Session) spareEdge(mark rebalance.Mark) []string {
 	if !s.srv.Overload.Busy() || mark.Moves > 0 {
 		return nil
 	}
-	ways := s.srv.Router.Targets(s.srv.Core.Share().GetSpare())[s.conn.Info().Transport]
+
+	edges := s.srv.Router.Targets(s.srv.Core.Share().GetSpare())[s.conn.Info().Transport]
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(ways) == 0 || s.beat.IsProbe() {
+	if len(edges) == 0 || s.beat.IsProbe() {
 		return nil
 	}
-	return ways[rand.N(len(ways))]
+	return edges[rand.N(len(edges))]
 }
 
 // redirect asks a client that has just connected to move.

@@ -23,20 +23,26 @@ type rejections struct {
 // reject replies to a publish that arrived at now, and was not sent on. A single one is written at once.
 func (p *publisher) reject(id uint64, err *protocol.Error, now int64) {
 	p.srv.Rooms.CountRefusal(err)
+
 	r := &p.rejections
 	single := time.Duration(now-r.last) > rejectionWindow
 	r.last = now
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.phase >= closing {
 		return
 	}
-	if len(p.out) >= rejectionBytes/16 { // a long run needs one allocation for each write
+
+	// In a long run of rejections, grow the buffer to its full size at once.
+	if len(p.out) >= rejectionBytes/16 {
 		p.out = slices.Grow(p.out, max(rejectionBytes-len(p.out), 0))
 	}
 	p.out = protocol.AppendError(p.out, p.format.Encoding(), id, err)
+
+	nearlyFull := len(p.out) >= min(rejectionBytes*15/16, p.srv.cfg.Outbox)
 	switch {
-	case single || len(p.out) >= min(rejectionBytes*15/16, p.srv.cfg.Outbox):
+	case single || nearlyFull:
 		p.flush()
 	case !r.deferred:
 		r.deferred = true

@@ -19,6 +19,7 @@ type resume struct {
 
 const resumeNumbers = "%x.%x.%x"
 
+// parseResume parses a text such as "9f2c41d07be3a65810.5e1a77c3.1.6b36ec80/ann". The numbers are hexadecimal.
 func parseResume(text string) (r resume) {
 	text, r.user, _ = strings.Cut(text, "/")
 	r.session, text, _ = strings.Cut(text, ".")

@@ -19,9 +19,11 @@ func (s *Server) watchPolicies() {
 	var cluster string
 	var version uint64
 	var level uint32
+
 	for {
 		state := s.Core.State()
-		if state != nil && (state.GetCluster() != cluster || state.GetPolicies().GetVersion() != version || cluster == "") {
+		policiesChanged := cluster == "" || state.GetCluster() != cluster || state.GetPolicies().GetVersion() != version
+		if state != nil && policiesChanged {
 			cluster, version = state.GetCluster(), state.GetPolicies().GetVersion()
 			s.Hub.SetPolicies(state.GetPolicies())
 		}
@@ -32,6 +34,7 @@ func (s *Server) watchPolicies() {
 			level = state.GetLevel()
 			s.Hub.RefreshRights()
 		}
+
 		select {
 		case <-s.ctx.Done():
 			return
@@ -54,9 +57,11 @@ func (s *Session) RefreshRights(m *hub.Member) {
 func (s *Session) refreshAllRights() {
 	s.rights.Lock()
 	defer s.rights.Unlock()
+
 	s.mu.Lock()
 	seats := slices.Clone(s.rooms)
 	s.mu.Unlock()
+
 	for _, seat := range seats {
 		s.updateRights(seat)
 	}
@@ -68,6 +73,7 @@ func (s *Session) updateRights(seat joinedRoom) {
 	if !seat.joined {
 		return // Joined checks them
 	}
+
 	m := seat.member
 	current, err := s.srv.Rooms.RightsIn(s.Claims(), m.Room(), seat.feed)
 	switch {
@@ -83,6 +89,7 @@ func (s *Session) updateRights(seat joinedRoom) {
 	default:
 		s.pushSanction(&wire.Sanction{Room: seat.room, Action: protocol.Unmute})
 	}
+
 	m.SetRights(current)
 	s.showIn(seat.room)
 }
@@ -96,6 +103,7 @@ func (s *Session) expel(m *hub.Member, ban *wire.Sanction) {
 		s.removeRoom(i)
 	}
 	s.mu.Unlock()
+
 	if i >= 0 {
 		s.srv.Admission.Invalidate(s.Claims().User, ban.GetRoom())
 		s.srv.Hub.Leave(m)

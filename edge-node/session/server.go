@@ -103,15 +103,18 @@ func New(cfg Config, o Options) (_ *Server, err error) {
 	if s.met, err = newMetrics(o.Registry, &s.count); err != nil {
 		return nil, fmt.Errorf("register session metrics: %w", err)
 	}
+
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	now := time.Now()
 	s.wheel.init(now)
+
 	s.done.Go(s.runWheel)
 	s.done.Go(s.watchRegion)
 	s.done.Go(s.watchPolicies)
 	s.done.Go(s.watchCore)
 	s.done.Go(s.watchDisconnects)
 	s.done.Go(s.watchShare)
+
 	if o.Outage != nil {
 		o.Outage.After(s.restored)
 	}
@@ -138,8 +141,9 @@ func (s *Server) Count() int {
 func (s *Server) Accept(conn transport.Conn) transport.Handler {
 	info := conn.Info()
 	udp := info.Kind().UDP
-	var err *protocol.Error
 	address := countedAddress(info.Remote)
+
+	var err *protocol.Error
 	switch {
 	case s.draining.Load():
 		err = errStopping()
@@ -158,14 +162,18 @@ func (s *Server) Accept(conn transport.Conn) transport.Handler {
 		conn.CloseWith(s.CloseFrame(info.Format, udp, err), err.Code)
 		return nil
 	}
+
 	s.count.Add(1)
 	s.met.sessions.WithLabelValues(info.Transport).Inc()
-	c := &Session{srv: s, conn: outageConn{conn, s.Outage}, format: info.Format, address: address, udp: udp}
+
+	session := &Session{srv: s, conn: outageConn{conn, s.Outage}, format: info.Format, address: address, udp: udp}
 	now := steady.Nano(s.now())
-	c.beat.Init(s.Heartbeats, (*beatOwner)(c), udp, now)
-	c.budget, c.budgetAt = int32(s.cfg.FrameBurst), now
-	handler := intercept(c)
-	s.wheel.add(c, steady.Time(now).Add(s.cfg.Heartbeat))
+	session.beat.Init(s.Heartbeats, (*beatOwner)(session), udp, now)
+	session.budget = int32(s.cfg.FrameBurst)
+	session.budgetAt = now
+
+	handler := intercept(session)
+	s.wheel.add(session, steady.Time(now).Add(s.cfg.Heartbeat))
 	return handler
 }
 

@@ -83,21 +83,28 @@ func (s *Session) OnFrame(frame []byte) {
 	if s.srv.Outage.Active() {
 		return
 	}
+
 	now := steady.Nano(s.srv.now())
 	if s.beat.Heard(now) {
 		s.withBeat(func() { s.beat.SilenceEnded(now) })
 	}
+
 	s.spend(now)
 	if s.publisher != nil {
 		s.publisher.backlog.next(s.drains(), now)
 	}
+
+	// Publishes are the most frequent frames, so they have decoders that need no reflection.
 	var p protocol.Publish
-	if enc := s.format.Encoding(); enc == protocol.Proto && p.Decode(frame) || enc == protocol.JSON && p.DecodeJSON(frame) {
+	enc := s.format.Encoding()
+	isPublish := enc == protocol.Proto && p.Decode(frame) || enc == protocol.JSON && p.DecodeJSON(frame)
+	if isPublish {
 		if s.acceptsCommands() && s.readsReplies(p.ID) {
 			s.publish(&p, now)
 		}
 		return
 	}
+
 	f, err := protocol.DecodeClient(s.format.Encoding(), frame)
 	s.awaitCommand(f, len(frame), now)
 	if err != nil {
@@ -119,6 +126,7 @@ func (s *Session) spend(now int64) {
 		s.budget = int32(min(float64(s.budget)+gained, float64(s.srv.cfg.FrameBurst)))
 		s.budgetAt = now
 	}
+
 	s.budget--
 	if debt := -int(s.budget); debt > s.srv.cfg.FrameRate/pauseEvery {
 		s.srv.met.paused.Inc()
@@ -136,11 +144,13 @@ func (s *Session) afford(n int32) bool {
 	return true
 }
 
+// malformed handles a frame that cannot be decoded. f has the fields that could be read, and may be nil.
 func (s *Session) malformed(f *wire.ClientFrame, err error) {
 	e, ok := errors.AsType[*protocol.Error](err)
 	if !ok {
 		e = protocol.Errorf(protocol.Malformed, "the frame cannot be read")
 	}
+
 	if f.GetId() != 0 && s.is(connected) { // only this command is refused
 		if p := f.GetPublish(); p != nil {
 			e = s.publishing().skipUnreadable(p, e)
@@ -148,6 +158,7 @@ func (s *Session) malformed(f *wire.ClientFrame, err error) {
 		s.refuse(f.GetId(), e)
 		return
 	}
+
 	s.end(&protocol.Error{Code: protocol.CloseMalformed, Message: e.Message})
 }
 
@@ -156,10 +167,12 @@ func (s *Session) OnWritable() {
 	defer s.guard()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.flush()
 	if len(s.out) > 0 || s.phase != connected {
 		return
 	}
+
 	// The first room with a backlog may fill the connection again, so it must not always be the same.
 	first := rand.IntN(max(len(s.rooms), 1))
 	for i := range s.rooms {
@@ -173,6 +186,7 @@ func (s *Session) OnWritable() {
 func (s *Session) OnClose(err error) {
 	defer s.guard()
 	closed, hasCode := errors.AsType[*protocol.Error](err)
+
 	s.mu.Lock()
 	if s.claims != nil {
 		end := monitor.Closed
@@ -181,11 +195,18 @@ func (s *Session) OnClose(err error) {
 		}
 		s.beat.Ended(end, s.claims.User, s.id, s.srv.now())
 	}
+
 	s.phase = ended
-	claims, seats, mark := s.claims, s.rooms, s.mark
-	s.out, s.admit, s.rooms, s.pages = nil, nil, nil, nil
+	claims := s.claims
+	seats := s.rooms
+	mark := s.mark
+	s.out = nil
+	s.admit = nil
+	s.rooms = nil
+	s.pages = nil
 	s.beat.Close(s.srv.now())
 	s.mu.Unlock()
+
 	if s.publisher != nil {
 		s.publisher.sender.Close()
 	}
@@ -196,14 +217,17 @@ func (s *Session) OnClose(err error) {
 	}
 	s.srv.met.closed.WithLabelValues(reason).Inc()
 	s.srv.met.sessions.WithLabelValues(s.conn.Info().Transport).Dec()
+
 	if mark.MovePending(s.srv.seconds()) {
 		s.srv.followed(mark, claims, seats)
 	}
 	for _, seat := range seats {
+		// A room that is still being joined is left when the hub responds.
 		if seat.joined {
 			s.srv.Hub.Leave(seat.member)
-		} // a room that is still being joined is left when the hub responds
+		}
 	}
+
 	if claims != nil {
 		s.srv.users.leave(claims.User, s)
 	}
@@ -245,6 +269,7 @@ func (s *Session) endLocked(err *protocol.Error) {
 		return
 	}
 	s.phase = closing
+
 	encoded := s.srv.CloseFrame(s.format, s.udp, err)
 	if len(s.out) > 0 { // send the waiting replies first
 		encoded = append(s.format.AppendImage(nil, s.out), encoded...)
@@ -260,26 +285,30 @@ func (s *Session) visit(now time.Time) (next time.Time) {
 	cfg := &s.srv.cfg
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.phase == ended {
 		return time.Time{}
 	}
 	if s.phase != connected { // the transport limits how long these phases last
 		return now.Add(cfg.Heartbeat)
 	}
+
 	if s.throttled {
 		s.beat.Heard(steady.Nano(now))
 	}
 	if s.claims.Expires.IsZero() {
 		return s.beat.Visit(now)
 	}
-	last := s.claims.Expires.Add(cfg.ExpiryGrace)
-	if now.After(last) {
+
+	graceEnd := s.claims.Expires.Add(cfg.ExpiryGrace)
+	if now.After(graceEnd) {
 		s.endLocked(protocol.Errorf(protocol.CloseTokenExpired, "the token has expired; connect with a new one"))
 		return now.Add(cfg.Heartbeat)
 	}
+
 	next = s.beat.Visit(now)
-	if last.Before(next) {
-		return last
+	if graceEnd.Before(next) {
+		return graceEnd
 	}
 	return next
 }

@@ -44,6 +44,7 @@ const (
 func (s *Server) watchCore() {
 	tick := time.NewTicker(lostEvery)
 	defer tick.Stop()
+
 	var schedule moveSchedule
 	for {
 		select {
@@ -51,23 +52,35 @@ func (s *Server) watchCore() {
 			return
 		case <-tick.C:
 		}
-		core, now := s.Core.Service(), time.Now()
+
+		core := s.Core.Service()
+		now := time.Now()
 		if core.Problem == nil {
 			schedule = moveSchedule{}
 		}
-		if core.Everywhere || !core.Useless && core.Lost < lostAfter || now.Before(schedule.nextScan) || len(s.Router.OtherEndpoints(true)) == 0 {
+
+		stranded := core.Useless || core.Lost >= lostAfter
+		if !stranded || now.Before(schedule.nextScan) {
 			continue
 		}
+
+		// Moving helps only if there is another edge that core may serve.
+		if core.Everywhere || len(s.Router.OtherEndpoints(true)) == 0 {
+			continue
+		}
+
 		sessions := slices.DeleteFunc(s.wheel.all(), func(c *Session) bool { return !c.is(connected) })
 		due, everybody := schedule.scan(sessions, core.Lost, now)
 		if everybody {
 			s.Log.Warn("core does not serve this edge; asking its clients to move", "sessions", len(due), "reason", core.Problem)
 		}
-		overTCP, balanced := len(s.Router.OtherEndpoints(false)) > 0, s.Router.Balanced()
+
+		hasTCPTarget := len(s.Router.OtherEndpoints(false)) > 0
+		balanced := s.Router.Balanced()
 		for _, c := range due {
 			if c.udp && balanced {
 				c.requestReconnect("unavailable", lostWaitMin, lostWaitMax)
-			} else if c.udp || overTCP {
+			} else if c.udp || hasTCPTarget {
 				c.requestReconnect("unavailable", 0, strandedWait)
 			}
 		}
@@ -89,17 +102,23 @@ func (m *moveSchedule) scan(sessions []*Session, lost time.Duration, now time.Ti
 		m.backoff = max(2*m.backoff, repeatRequestAfter)
 		m.nextRound = now.Add(m.backoff)
 	}
+
+	// The map is rebuilt, so that it forgets the sessions that have ended.
 	askAt := make(map[*Session]time.Time, len(sessions))
 	for _, c := range sessions {
 		at, known := m.askAt[c]
 		if !known {
 			at = now.Add(min(max(lost/4, minArrivalDelay), maxArrivalDelay))
 		}
-		if everybody || !at.IsZero() && !now.Before(at) && len(due) < arrivalsPerScan {
-			due, at = append(due, c), time.Time{}
+
+		timeHasCome := !at.IsZero() && !now.Before(at)
+		if everybody || timeHasCome && len(due) < arrivalsPerScan {
+			due = append(due, c)
+			at = time.Time{}
 		}
 		askAt[c] = at
 	}
+
 	m.askAt = askAt
 	return due, everybody
 }

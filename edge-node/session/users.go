@@ -28,10 +28,11 @@ func newUsers(limit int) *users { return &users{limit: limit, of: make(map[strin
 // been silent for longest, if its HeardUntil is earlier than the argument before. The
 // caller must end that connection. If there is no such connection, ok is false and the
 // new connection is not added.
-func (u *users) enter(user string, s *Session, before time.Time) (gone *Session, ok bool) {
+func (u *users) enter(user string, s *Session, before time.Time) (evicted *Session, ok bool) {
 	if u.limit <= 0 {
 		return nil, true
 	}
+
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	list := u.of[user]
@@ -39,18 +40,20 @@ func (u *users) enter(user string, s *Session, before time.Time) (gone *Session,
 		u.of[user] = append(list, s)
 		return nil, true
 	}
-	at := 0
+
+	quietest := 0
 	for i, other := range list {
-		if other.beat.HeardUntil() < list[at].beat.HeardUntil() {
-			at = i
+		if other.beat.HeardUntil() < list[quietest].beat.HeardUntil() {
+			quietest = i
 		}
 	}
-	gone = list[at]
-	if gone.beat.HeardUntil() >= steady.Nano(before) {
+
+	evicted = list[quietest]
+	if evicted.beat.HeardUntil() >= steady.Nano(before) {
 		return nil, false
 	}
-	list[at] = s
-	return gone, true
+	list[quietest] = s
+	return evicted, true
 }
 
 // leave removes a connection, unless enter has replaced it already.
@@ -58,6 +61,7 @@ func (u *users) leave(user string, s *Session) {
 	if u.limit <= 0 {
 		return
 	}
+
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	list := u.of[user]
@@ -76,6 +80,7 @@ func (u *users) sessionOf(user, id string) *Session {
 	u.mu.Lock()
 	list := slices.Clone(u.of[user])
 	u.mu.Unlock()
+
 	for _, other := range list {
 		if id != "" && other.name() == id {
 			return other

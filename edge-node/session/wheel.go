@@ -32,11 +32,13 @@ func (w *wheel) init(now time.Time) { w.at = steady.Nano(now) / int64(wheelTick)
 func (w *wheel) add(s *Session, due time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	slot := steady.Nano(due)/int64(wheelTick) + 1
 	slot = min(max(slot, w.at+1), w.at+wheelSlots-1)
 	if s.due > w.at && s.due <= slot {
 		return
 	}
+
 	s.due = slot
 	w.slots[slot%wheelSlots] = append(w.slots[slot%wheelSlots], s)
 }
@@ -46,6 +48,7 @@ func (w *wheel) add(s *Session, due time.Time) {
 func (w *wheel) due(now time.Time) []*Session {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	var due []*Session
 	for tick := steady.Nano(now) / int64(wheelTick); w.at < tick; {
 		w.at++
@@ -63,6 +66,7 @@ func (w *wheel) due(now time.Time) []*Session {
 func (w *wheel) all() []*Session {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	var all []*Session
 	for i, slot := range w.slots {
 		for _, s := range slot {
@@ -91,6 +95,7 @@ func (s *Server) runWheel() {
 					c.withBeat(func() { c.beat.Wake(now.Add(rand.N(s.cfg.Heartbeat))) })
 				}
 			}
+
 			for _, c := range s.wheel.due(now) {
 				if next := c.visit(now); !next.IsZero() {
 					s.wheel.add(c, next)
