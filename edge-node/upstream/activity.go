@@ -16,7 +16,10 @@ func (c *Client) ReportActivity(ctx context.Context, figures *rpc.EdgeActivity) 
 		return unavailable()
 	}
 	defer l.conn.release()
-	figures.Incarnation, figures.Name, figures.Region = c.cfg.Incarnation, c.cfg.Edge, c.cfg.Region
+
+	figures.Incarnation = c.cfg.Incarnation
+	figures.Name = c.cfg.Edge
+	figures.Region = c.cfg.Region
 	figures.Version = version
 	_, err := rpc.NewActivityClient(l.conn).Report(ctx, figures)
 	return err
@@ -29,6 +32,7 @@ func (c *Client) ReportProblems(ctx context.Context, problems []*rpc.Problem) er
 		return unavailable()
 	}
 	defer l.conn.release()
+
 	_, err := rpc.NewActivityClient(l.conn).ReportProblems(ctx, &rpc.ProblemReport{Source: "edge " + c.cfg.Edge, Region: c.cfg.Region, Problems: problems})
 	return err
 }

@@ -19,12 +19,13 @@ const minResetWait = 10 * time.Millisecond
 func (c *Client) sendLanes(ctx context.Context, l *link, stream grpc.BidiStreamingClient[rpc.AttachRequest, rpc.AttachResponse]) error {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
+
 	var proposals []*rpc.Proposal
 	hello := l.hello // nil during the interval after a hello
-	var backoff <-chan time.Time
+	var helloAllowed <-chan time.Time
 	for {
-		var next time.Time
-		proposals, next = c.takeProposals(proposals[:0])
+		var nextDue time.Time
+		proposals, nextDue = c.takeProposals(proposals[:0])
 		for _, p := range proposals {
 			if err := stream.Send(&rpc.AttachRequest{Frame: &rpc.AttachRequest_Proposal{Proposal: p}}); err != nil {
 				return fmt.Errorf("send to core: %w", err)
@@ -34,43 +35,50 @@ func (c *Client) sendLanes(ctx context.Context, l *link, stream grpc.BidiStreami
 		if len(proposals) > 0 {
 			continue
 		}
+
+		// Nothing is ready. Sleep until a proposal is due, or until something changes.
 		wait := time.Hour
-		if !next.IsZero() {
-			wait = max(time.Until(next), 0)
+		if !nextDue.IsZero() {
+			wait = max(time.Until(nextDue), 0)
 		}
 		timer.Reset(wait)
+
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-c.wake:
 		case <-timer.C:
-		case <-backoff:
+		case <-helloAllowed:
 			hello = l.hello
 		case <-hello:
 			if err := stream.Send(c.edge()); err != nil {
 				return fmt.Errorf("send to core: %w", err)
 			}
-			hello, backoff = nil, time.After(helloInterval)
+			// Further requests during the interval are combined into one hello.
+			hello = nil
+			helloAllowed = time.After(helloInterval)
 		}
 	}
 }
 
 // takeProposals collects the proposals that can be sent now. It also returns when the
 // next one will be ready; zero: when something changes.
-func (c *Client) takeProposals(to []*rpc.Proposal) ([]*rpc.Proposal, time.Time) {
+func (c *Client) takeProposals(proposals []*rpc.Proposal) ([]*rpc.Proposal, time.Time) {
 	now := time.Now()
 	var next time.Time
-	sooner := func(t time.Time) {
+	wakeBy := func(t time.Time) {
 		if !t.IsZero() && (next.IsZero() || t.Before(next)) {
 			next = t
 		}
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, ln := range c.lanes {
+		// A lane that was reset starts its next generation when its backoff has passed.
 		if !ln.open && !ln.resumeAt.IsZero() {
 			if now.Before(ln.resumeAt) {
-				sooner(ln.resumeAt)
+				wakeBy(ln.resumeAt)
 				continue
 			}
 			ln.restart(c.lease(), now)
@@ -78,15 +86,16 @@ func (c *Client) takeProposals(to []*rpc.Proposal) ([]*rpc.Proposal, time.Time) 
 				notify(c.expiry)
 			}
 		}
-		before := ln.sent
-		p, at := ln.take(now)
+
+		sentBefore := ln.sent
+		p, due := ln.take(now)
 		if p != nil {
-			to = append(to, p)
-			c.met.commands.Add(float64(ln.sent - before))
+			proposals = append(proposals, p)
+			c.met.commands.Add(float64(ln.sent - sentBefore))
 		}
-		sooner(at)
+		wakeBy(due)
 	}
-	return to, next
+	return proposals, next
 }
 
 // receiveLanes reads an attach stream. It never waits for a client.
@@ -97,11 +106,13 @@ func (c *Client) receiveLanes(ctx context.Context, l *link) error {
 		if err != nil {
 			return fmt.Errorf("receive from core: %w", err)
 		}
+
 		l.hears()
 		c.control.set(m.GetControlTimeMs(), time.Now())
 		if m.GetFrame() == nil || m.GetShare() != nil { // a beat
 			c.load.setQuota(m.GetDrainQuota())
 		}
+
 		switch f := m.GetFrame().(type) {
 		case *rpc.AttachResponse_Health:
 			l.hearsHealth(f.Health, time.Now())
@@ -129,49 +140,63 @@ func (c *Client) handle(l *link, m *rpc.AttachResponse) (err error) {
 	case *rpc.AttachResponse_Disconnects:
 		c.disconnects.add(f.Disconnects)
 	case *rpc.AttachResponse_Welcome:
-		if err = c.receiveState(l, f.Welcome.GetState()); err == nil {
+		err = c.receiveState(l, f.Welcome.GetState())
+		if err == nil {
 			c.welcome.Store(f.Welcome)
 		}
 	}
 	return err
 }
 
+// results applies core's results to their lane, and delivers the responses to their owners.
 func (c *Client) results(r *rpc.ProposalResults) {
 	c.delivering.Lock()
 	defer c.delivering.Unlock()
+
 	c.mu.Lock()
 	l := c.lanes[r.GetShard()]
 	if l == nil {
 		c.mu.Unlock()
 		return
 	}
-	responses, fresh := l.results(r, time.Now())
-	more, blocked, presence := len(l.queue) > l.sent, len(l.blocked) > 0, l.morePresence
-	unsure := l.lease.mayHaveExpired(c.cfg.TTL)
+
+	responses, laneWasUnknown := l.results(r, time.Now())
+	hasUnsent := len(l.queue) > l.sent
+	hasBlocked := len(l.blocked) > 0
+	presencePending := l.morePresence
+	leaseInDoubt := l.lease.mayHaveExpired(c.cfg.TTL)
 	c.mu.Unlock()
-	if more {
+
+	if hasUnsent {
 		c.signal()
 	}
-	if fresh {
+
+	// If the lease has expired, core has dropped our members, so we must resend them.
+	if laneWasUnknown {
 		c.markShardRooms(r.GetShard(), func(rr *roomRoster) { rr.full = true })
-	} else if unsure {
+	} else if leaseInDoubt {
 		c.markShardRooms(r.GetShard(), (*roomRoster).restate)
 	}
-	for _, a := range responses {
-		if code := protocol.Code(a.result.GetCode()); code != protocol.OK {
+
+	for _, resp := range responses {
+		if code := protocol.Code(resp.result.GetCode()); code != protocol.OK {
 			c.met.refused.WithLabelValues(code.Name()).Inc()
 		}
 	}
 	pass(responses)
-	if blocked { // before clients get their replies, so that their next publishes find no block
+
+	// Unblock rooms before the clients get their replies, so that their next publishes are accepted.
+	if hasBlocked {
 		c.mu.Lock()
 		l.release()
 		c.mu.Unlock()
 		c.signal()
 	}
+
 	flush(responses)
 	c.responsesDelivered(l)
-	if presence {
+
+	if presencePending {
 		c.queuePresence()
 	}
 }
@@ -180,10 +205,11 @@ func (c *Client) results(r *rpc.ProposalResults) {
 // their responses.
 func (c *Client) responsesDelivered(l *lane) {
 	c.mu.Lock()
-	more := len(l.blocked) > 0
+	hadBlocked := len(l.blocked) > 0
 	l.responsesDelivered()
 	c.mu.Unlock()
-	if more {
+
+	if hadBlocked {
 		c.signal()
 	}
 }
@@ -200,6 +226,7 @@ func (c *Client) reset(r *rpc.LaneReset) {
 		}
 	}
 	c.mu.Unlock()
+
 	c.met.resets.WithLabelValues(protocol.Code(r.GetCode()).Name()).Inc()
 	c.signal()
 }
@@ -213,6 +240,7 @@ func (c *Client) runTimers(ctx context.Context) {
 	defer renew.Stop()
 	react := time.NewTicker(protocol.ReactionInterval)
 	defer react.Stop()
+
 	var gathered <-chan time.Time // nil: no new room waits
 	for {
 		select {
@@ -255,25 +283,31 @@ func (c *Client) expire() {
 	now := time.Now()
 	var responses []response
 	var lanes []*lane
+
 	c.delivering.Lock()
 	defer c.delivering.Unlock()
+
 	c.mu.Lock()
 	for _, l := range c.lanes {
-		if a := l.expire(now, c.cfg.Hold); len(a) > 0 {
-			responses = append(responses, a...)
+		expired := l.expire(now, c.cfg.Hold)
+		if len(expired) > 0 {
+			responses = append(responses, expired...)
 			lanes = append(lanes, l)
 		}
 	}
 	c.mu.Unlock()
-	for _, a := range responses {
-		c.met.refused.WithLabelValues(protocol.Code(a.result.GetCode()).Name()).Inc()
+
+	for _, resp := range responses {
+		c.met.refused.WithLabelValues(protocol.Code(resp.result.GetCode()).Name()).Inc()
 	}
 	deliver(responses)
+
 	for _, l := range lanes {
 		c.responsesDelivered(l)
 	}
 }
 
+// renewLeases queues a lease on each open lane.
 func (c *Client) renewLeases() {
 	c.mu.Lock()
 	for _, l := range c.lanes {
@@ -282,6 +316,7 @@ func (c *Client) renewLeases() {
 		}
 	}
 	c.mu.Unlock()
+
 	c.signal()
 	c.sendHello()
 }

@@ -62,11 +62,13 @@ func (c *Client) connect(target string) (*conn, error) {
 		cc, err := c.dial(target)
 		return &conn{ClientConn: cc, users: 1}, err
 	}
+
 	c.conns.mu.Lock()
 	defer c.conns.mu.Unlock()
 	if kept := c.conns.kept[target]; kept != nil && kept.acquire() {
 		return kept, nil
 	}
+
 	cc, err := c.dial(target)
 	if err != nil {
 		return nil, err
@@ -94,6 +96,7 @@ func (c *Client) dial(target string) (*grpc.ClientConn, error) {
 		grpc.WithInitialConnWindowSize(4 * rpcWindow),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(8 << 20)),
 	}
+
 	if mesh.Target(target) {
 		creds, err := mesh.Credentials(c.cfg.Credentials)
 		if err != nil {
@@ -102,6 +105,7 @@ func (c *Client) dial(target string) (*grpc.ClientConn, error) {
 		opts = append(opts, grpc.WithTransportCredentials(creds))
 		return grpc.NewClient(target, append(opts, grpc.WithContextDialer(c.cfg.Dial))...)
 	}
+
 	opts = append(opts, grpc.WithTransportCredentials(c.cfg.Credentials), grpc.WithDisableServiceConfig(),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
 			return c.addresses.Dial(c.cfg.Dial)(ctx, target)

@@ -33,6 +33,7 @@ func (c *Client) Disconnects(ctx context.Context) []*rpc.Disconnects {
 		return nil
 	case <-c.disconnects.wake:
 	}
+
 	c.disconnects.mu.Lock()
 	defer c.disconnects.mu.Unlock()
 	news := c.disconnects.waiting

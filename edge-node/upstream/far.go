@@ -40,36 +40,43 @@ func (c *Client) beginRead(room string, track bool) (end func(responded bool), _
 	if room == "" || !c.spread() {
 		return func(bool) {}, nil
 	}
+
 	shard, _ := c.shard(room)
-	queue, timeout := readQueue{shard, track}, shardReadTimeout
+	queue := readQueue{shard, track}
+	timeout := shardReadTimeout
 	if track {
 		timeout = readTimeout
 	}
+
 	r := &c.reads
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if r.by == nil {
 		r.by = map[readQueue]*waitingReads{}
 	}
-	w := r.by[queue]
-	if w == nil {
-		w = &waitingReads{}
-		r.by[queue] = w
+	waiting := r.by[queue]
+	if waiting == nil {
+		waiting = &waitingReads{}
+		r.by[queue] = waiting
 	}
-	if w.since.IsZero() {
-		w.since = time.Now()
-	} else if w.running > 0 && time.Since(w.since) >= timeout {
+
+	// A silent shard gets one read at a time, which finds out when it is back.
+	if waiting.since.IsZero() {
+		waiting.since = time.Now()
+	} else if waiting.running > 0 && time.Since(waiting.since) >= timeout {
 		return nil, unavailable()
 	}
-	w.running++
+	waiting.running++
+
 	return func(responded bool) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		w.running--
-		if responded && w.running == 0 {
-			w.since = time.Time{}
+		waiting.running--
+		if responded && waiting.running == 0 {
+			waiting.since = time.Time{}
 		} else if responded {
-			w.since = time.Now()
+			waiting.since = time.Now()
 		}
 	}, nil
 }

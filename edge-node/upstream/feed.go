@@ -87,13 +87,15 @@ func (f *feeds) queue(room string) {
 func (f *feeds) stop() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.unsent, f.open = nil, false
+	f.unsent = nil
+	f.open = false
 }
 
 // restart subscribes to every room again, because a new link has no subscriptions.
 func (f *feeds) restart() {
 	f.mu.Lock()
-	f.unsent, f.open = slices.AppendSeq(f.unsent[:0], maps.Keys(f.subs)), true
+	f.unsent = slices.AppendSeq(f.unsent[:0], maps.Keys(f.subs))
+	f.open = true
 	f.mu.Unlock()
 	notify(f.wake)
 }
@@ -102,9 +104,11 @@ func (f *feeds) restart() {
 func (f *feeds) send(ctx context.Context, stream grpc.BidiStreamingClient[rpc.FeedRequest, rpc.FeedResponse], state *atomic.Pointer[rpc.ControlState]) error {
 	var unsent []string
 	for {
+		// Swap the two buffers, so that the lock is not held while sending.
 		f.mu.Lock()
 		unsent, f.unsent = f.unsent, shrink.Buffer(unsent)
 		f.mu.Unlock()
+
 		for _, room := range unsent {
 			if err := stream.Send(f.request(room, state.Load())); err != nil {
 				return fmt.Errorf("send subscription to core: %w", err)
@@ -113,6 +117,7 @@ func (f *feeds) send(ctx context.Context, stream grpc.BidiStreamingClient[rpc.Fe
 		if len(unsent) > 0 {
 			continue
 		}
+
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -121,6 +126,7 @@ func (f *feeds) send(ctx context.Context, stream grpc.BidiStreamingClient[rpc.Fe
 	}
 }
 
+// request returns a room's subscription, or its end if the room has no feed any more.
 func (f *feeds) request(room string, state *rpc.ControlState) *rpc.FeedRequest {
 	f.mu.Lock()
 	feed := f.subs[room]
@@ -128,6 +134,7 @@ func (f *feeds) request(room string, state *rpc.ControlState) *rpc.FeedRequest {
 	if feed == nil {
 		return &rpc.FeedRequest{Frame: &rpc.FeedRequest_Unsubscribe{Unsubscribe: &rpc.Unsubscribe{Room: room}}}
 	}
+
 	sub := feed.Subscription()
 	_, sub.Cut, _ = rpc.RouteOf(state, room)
 	return &rpc.FeedRequest{Frame: &rpc.FeedRequest_Subscribe{Subscribe: sub}}
@@ -135,13 +142,15 @@ func (f *feeds) request(room string, state *rpc.ControlState) *rpc.FeedRequest {
 
 // receive passes the events of a feed stream to the feeds.
 func (f *feeds) receive(stream grpc.BidiStreamingClient[rpc.FeedRequest, rpc.FeedResponse]) error {
-	of := func(room string) Feed {
+	feedOf := func(room string) Feed {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		return f.subs[room]
 	}
+
 	var frames []*rpc.FeedResponse
 	for {
+		// A message is either a single frame or a pack of frames.
 		if len(frames) == 0 {
 			m, err := stream.Recv()
 			if err != nil {
@@ -152,27 +161,28 @@ func (f *feeds) receive(stream grpc.BidiStreamingClient[rpc.FeedRequest, rpc.Fee
 				frames = append(frames, m)
 			}
 		}
+
 		m := frames[0]
 		frames = frames[1:]
 		switch r := m.GetFrame().(type) {
 		case *rpc.FeedResponse_Subscribed:
-			if feed := of(r.Subscribed.GetRoom()); feed != nil {
+			if feed := feedOf(r.Subscribed.GetRoom()); feed != nil {
 				feed.Subscribed(r.Subscribed)
 			}
 		case *rpc.FeedResponse_Block:
-			if feed := of(r.Block.GetRoom()); feed != nil {
+			if feed := feedOf(r.Block.GetRoom()); feed != nil {
 				feed.Block(r.Block)
 			}
 		case *rpc.FeedResponse_Gap:
-			if feed := of(r.Gap.GetRoom()); feed != nil {
+			if feed := feedOf(r.Gap.GetRoom()); feed != nil {
 				feed.Gap(r.Gap)
 			}
 		case *rpc.FeedResponse_Update:
-			if feed := of(r.Update.GetRoom()); feed != nil {
+			if feed := feedOf(r.Update.GetRoom()); feed != nil {
 				feed.Update(r.Update)
 			}
 		case *rpc.FeedResponse_Gone:
-			if feed := of(r.Gone.GetRoom()); feed != nil {
+			if feed := feedOf(r.Gone.GetRoom()); feed != nil {
 				feed.Gone(r.Gone)
 			}
 		}

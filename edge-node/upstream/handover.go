@@ -23,29 +23,32 @@ func (c *Client) replaceLink(clientCtx, linkCtx context.Context, l *link) (*link
 	defer age.Stop()
 	home := time.NewTicker(homeEvery)
 	defer home.Stop()
-	var logged time.Time
+
+	var loggedAt time.Time
 	for {
 		maxProblems := 0
 		target := l.node
 		if first := c.nodes()[0]; mesh.Target(first) {
 			target = first // l.node may be one of the plain addresses after it
 		}
+
 		select {
 		case <-linkCtx.Done():
 			return nil, linkCtx.Err()
 		case <-l.leave:
-			if next := c.findBetter(clientCtx, linkCtx, l, &logged); next != nil {
+			if next := c.findBetter(clientCtx, linkCtx, l, &loggedAt); next != nil {
 				return next, errReplaced
 			}
 			continue
 		case <-age.C:
-			maxProblems = len(l.reported())
+			maxProblems = len(l.reported()) // the next node must be no worse than this one
 		case <-home.C:
 			if l.welcome.GetRegion() == c.cfg.Region || !c.homeReachable(linkCtx) {
 				continue
 			}
 			target = c.nodes()[0]
 		}
+
 		next, err := c.find(clientCtx, linkCtx, &search{nodes: []string{target}, maxProblems: maxProblems, headStart: headStart})
 		if err == nil {
 			return next, errReplaced
@@ -53,6 +56,7 @@ func (c *Client) replaceLink(clientCtx, linkCtx context.Context, l *link) (*link
 		if linkCtx.Err() != nil {
 			return nil, err
 		}
+
 		c.log.Warn("could not open a new connection to core; keeping the old one", "node", target, "error", err)
 		if c.cfg.Age > 0 {
 			age.Reset(min(handoverRetry, c.age()))
@@ -61,13 +65,14 @@ func (c *Client) replaceLink(clientCtx, linkCtx context.Context, l *link) (*link
 }
 
 // findBetter returns a link to a node with fewer problems than l's. If there is none, it
-// returns nil after a backoff. logged is when that was last written to the log.
-func (c *Client) findBetter(clientCtx, linkCtx context.Context, l *link, logged *time.Time) *link {
+// returns nil after a backoff. loggedAt is when that was last written to the log.
+func (c *Client) findBetter(clientCtx, linkCtx context.Context, l *link, loggedAt *time.Time) *link {
 	now := time.Now()
 	v := c.evaluate(l, now)
 	if v.leave == nil {
 		return nil
 	}
+
 	others := slices.DeleteFunc(c.nodes(), func(node string) bool { return node == l.node && !mesh.Target(node) })
 	next, err := c.find(clientCtx, linkCtx, &search{nodes: c.trouble.order(others, now), maxProblems: v.problems - 1, headStart: headStart})
 	if next != nil {
@@ -76,8 +81,9 @@ func (c *Client) findBetter(clientCtx, linkCtx context.Context, l *link, logged 
 		c.log.Warn("leaving a core node for a better one", "from", l.welcome.GetNode(), "to", next.welcome.GetNode(), "reason", v.leave)
 		return next
 	}
-	if linkCtx.Err() == nil && time.Since(*logged) > logEvery {
-		*logged = time.Now()
+
+	if linkCtx.Err() == nil && time.Since(*loggedAt) > logEvery {
+		*loggedAt = time.Now()
 		c.log.Warn("no better core node can be reached; staying", "reason", v.leave, "error", err)
 	}
 	sleep(linkCtx, searchEvery+rand.N(searchEvery/2))
@@ -101,11 +107,13 @@ func (c *Client) homeReachable(ctx context.Context) bool {
 	if mesh.Target(first) {
 		return true
 	}
+
 	for _, n := range c.state.Load().GetNodes() {
 		if n.GetAddress() == first && n.GetRegion() != c.cfg.Region {
 			return false // the first node is in another region
 		}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	conn, err := c.addresses.Dial(c.cfg.Dial)(ctx, first)

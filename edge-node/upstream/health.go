@@ -83,17 +83,20 @@ func (c *Client) evaluate(l *link, now time.Time) verdict {
 			}
 		}
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for shard, ln := range c.lanes {
 		if !ln.pending(l.inbox.handledUntil(now), responseTimeout) {
 			continue
 		}
+
 		err := fmt.Errorf("shard %d has not answered through core node %s for %v", shard, l.welcome.GetNode(), responseTimeout)
 		i := slices.IndexFunc(reported, func(p problem) bool { return p.shard == shard })
 		if v.unhealthy == nil && (i < 0 || !reported[i].limited) {
 			v.unhealthy = err
 		}
+
 		if now.Sub(l.welcomed) < responseTimeout { // the lane has waited on an earlier link
 			continue
 		}
@@ -111,14 +114,14 @@ func (c *Client) evaluate(l *link, now time.Time) verdict {
 type trouble struct {
 	mu        sync.Mutex           // guards the fields below
 	unhealthy error                // of the newest verdict
-	since     time.Time            // if useless: the first such verdict in a row, on any link
+	since     time.Time            // if unhealthy: the first such verdict in a row, on any link
 	noBetter  map[string]time.Time // by id: when a node was last found unable to serve
 	left      map[string]time.Time // by address: when the edge left or lost a node
 	unserved  time.Duration        // for how long the last link had been of no use when it ended
 	foreign   error                // the newest refusal because of another cluster, since the last link
 }
 
-// recordVerdict stores why the verdict on a node says that it is useless; nil: it is not.
+// recordVerdict stores why a node does not serve this edge's clients; nil if it does.
 func (t *trouble) recordVerdict(node string, unhealthy error, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -162,6 +165,7 @@ func (t *trouble) leave(address string, now time.Time) {
 	remember(&t.left, address, now, avoidLasts)
 }
 
+// remember stores the time for a key, and removes the entries that are older than lasts.
 func remember(times *map[string]time.Time, key string, now time.Time, lasts time.Duration) {
 	if *times == nil {
 		*times = map[string]time.Time{}
@@ -202,9 +206,12 @@ type Service struct {
 
 // Service returns how well core serves this edge now.
 func (c *Client) Service() Service {
-	now, state, t := time.Now(), c.state.Load(), &c.trouble
+	now := time.Now()
+	state := c.state.Load()
+	t := &c.trouble
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if c.link.Load() == nil {
 		s := Service{Problem: errNoCore}
 		if t.foreign != nil {
@@ -215,20 +222,22 @@ func (c *Client) Service() Service {
 		}
 		return s
 	}
+
 	if t.unhealthy == nil || now.Sub(t.since) < uselessAfter {
 		return Service{}
 	}
-	nodes, bad := 0, 0
+
+	nodes, unhealthyNodes := 0, 0
 	for _, n := range state.GetNodes() {
 		if !n.GetRemoved() {
 			nodes++
 			if now.Sub(t.noBetter[n.GetId()]) < noBetterLasts {
-				bad++
+				unhealthyNodes++
 			}
 		}
 	}
 	return Service{
 		Problem: fmt.Errorf("%w; no better core node can be reached", t.unhealthy),
-		Lost:    now.Sub(t.since), Useless: true, Everywhere: 2*bad > nodes,
+		Lost:    now.Sub(t.since), Useless: true, Everywhere: 2*unhealthyNodes > nodes,
 	}
 }

@@ -73,6 +73,7 @@ func (o *op) waitsFor(key string) bool {
 	if o.kind != opPublish || !strings.HasPrefix(key, o.room) {
 		return false
 	}
+
 	for p := o.publish.Overtakes; p <= rpc.PriorityReserved; p++ {
 		if key == rpc.HoldKey(o.room, p) {
 			return true
@@ -157,8 +158,9 @@ func newLane(shard uint32, now time.Time) *lane {
 
 // push appends a command. Commands of clients may be refused.
 func (l *lane) push(o *op) *protocol.Error {
-	switch blocked := l.blockedBy(o); {
-	case !o.owned():
+	blocked := l.blockedBy(o)
+	switch {
+	case !o.owned(): // the edge's own commands are always accepted
 	case o.kind == opPublish && l.dropping:
 		return unavailable()
 	case slices.ContainsFunc(blocked, func(key string) bool { return l.reconfigured[key] }):
@@ -168,6 +170,7 @@ func (l *lane) push(o *op) *protocol.Error {
 	case !l.shares.TryAdd(o.share()):
 		return ErrLaneFull
 	}
+
 	l.enqueue(o)
 	return nil
 }
@@ -193,6 +196,7 @@ func (l *lane) enqueue(o *op) {
 func (l *lane) restart(lease []byte, now time.Time) {
 	l.late = append(l.late, l.giveUp(now, 0)...)
 	l.late = append(l.late, l.giveUpBlocked()...)
+
 	kept := make([]*op, 1, len(l.queue)+1)
 	kept[0] = &op{kind: opLease, data: lease}
 	for _, o := range l.queue {
@@ -203,17 +207,24 @@ func (l *lane) restart(lease []byte, now time.Time) {
 		kept = append(kept, o)
 	}
 	l.queue = kept
+
 	l.generation++
-	l.base, l.sent = 1, 0
+	l.base = 1
+	l.sent = 0
 	l.inFlight = l.inFlight[:0]
-	l.lastSend, l.progress = time.Time{}, now
-	l.open, l.resumeAt, l.stalled = true, time.Time{}, time.Time{}
+	l.lastSend = time.Time{}
+	l.progress = now
+
+	l.open = true
+	l.resumeAt = time.Time{}
+	l.stalled = time.Time{}
 }
 
 // stop ends the generation, because the stream broke or core sent LaneReset.
 func (l *lane) stop(resumeAt, now time.Time) {
 	if l.open {
-		l.open, l.stalled = false, now
+		l.open = false
+		l.stalled = now
 	}
 	l.resumeAt = resumeAt
 }
@@ -225,6 +236,8 @@ func (l *lane) take(now time.Time) (*rpc.Proposal, time.Time) {
 	if !l.open || waiting == 0 {
 		return nil, time.Time{}
 	}
+
+	// Take as many commands as fit, but at least one.
 	size, n := 0, 0
 	for _, o := range l.queue[l.sent:] {
 		if n > 0 && size+len(o.data) > maxProposalBytes || n == maxProposalCommands {
@@ -233,10 +246,13 @@ func (l *lane) take(now time.Time) (*rpc.Proposal, time.Time) {
 		size += len(o.data)
 		n++
 	}
+
+	// While core is busy with earlier proposals, a small one waits for more commands.
 	full := n < waiting || size >= maxProposalBytes/2
 	if due := l.lastSend.Add(fillTime); !full && len(l.inFlight) >= eagerProposals && now.Before(due) {
 		return nil, due
 	}
+
 	p := &rpc.Proposal{
 		Shard: l.shard, Generation: l.generation, First: l.base + uint64(l.sent),
 		Commands: make([]byte, 0, size+n*commandHead), ShardTime: l.time.known(),
@@ -249,11 +265,13 @@ func (l *lane) take(now time.Time) (*rpc.Proposal, time.Time) {
 			l.lease.sent(now, p.GetFirst() == 1 && i == 0)
 		}
 		o.tried = true
+
 		p.Commands = rpc.AppendCommand(p.Commands, o.data)
 		if due := o.due(); !due.IsZero() {
 			rpc.SetDeadline(p.Commands[len(p.Commands)-len(o.data):], l.time.at(due, now))
 		}
 	}
+
 	if l.sent == 0 {
 		l.progress = now
 	}
@@ -271,21 +289,26 @@ func (l *lane) take(now time.Time) (*rpc.Proposal, time.Time) {
 // continue at base, are ignored: core sends them again or resets the lane.
 func (l *lane) results(r *rpc.ProposalResults, now time.Time) (responses []response, fresh bool) {
 	l.time.observe(r, now)
-	if !l.open || r.GetGeneration() != l.generation || r.GetFirst() != l.base || len(r.GetResults()) > l.sent {
+	continuesLane := l.open && r.GetGeneration() == l.generation && r.GetFirst() == l.base
+	if !continuesLane || len(r.GetResults()) > l.sent {
 		return nil, false
 	}
+
 	n := len(r.GetResults())
 	done := l.queue[:n]
 	l.base += uint64(n)
 	l.sent -= n
 	l.queue = l.queue[n:]
-	l.progress, l.waiting = now, now
+
+	l.progress = now
+	l.waiting = now
 	if l.sent == 0 {
 		l.waiting = time.Time{}
 	}
 	for len(l.inFlight) > 0 && l.inFlight[0] < l.base {
 		l.inFlight = l.inFlight[1:]
 	}
+
 	for i, res := range r.GetResults() {
 		o := done[i]
 		done[i] = nil
@@ -310,6 +333,7 @@ func (l *lane) results(r *rpc.ProposalResults, now time.Time) (responses []respo
 			l.onResponse(o, res, done[i+1:])
 		}
 	}
+
 	l.undelivered += len(responses)
 	return responses, fresh
 }
@@ -318,30 +342,36 @@ func (l *lane) results(r *rpc.ProposalResults, now time.Time) (responses []respo
 // in the same message, after this one.
 func (l *lane) onResponse(o *op, res *rpc.Result, rest []*op) {
 	code := protocol.Code(res.GetCode())
-	if behind := l.unblock(o); !blocks(code) || behind && code == protocol.OutOfOrder {
+	wasBlocked := l.unblock(o)
+	if !blocks(code) || wasBlocked && code == protocol.OutOfOrder {
 		return
 	}
-	key, left := rpc.HoldKey(o.room, o.publish.Overtakes), 0
+
+	key := rpc.HoldKey(o.room, o.publish.Overtakes)
 	if code == protocol.SlowMode {
 		key = rpc.UserInRoom(o.room, o.user)
 	}
 	if _, blocked := l.blocked[key]; blocked {
 		return
 	}
+
+	// Core will also refuse the publishes behind this one. The block lasts until all of them are answered.
+	awaitedRefusals := 0
 	for _, ops := range [][]*op{rest, l.queue} {
 		for _, later := range ops {
 			if later.waitsFor(key) {
-				left++
+				awaitedRefusals++
 			}
 		}
 	}
+
 	if l.blocked == nil {
 		l.blocked = make(map[string]int)
 	}
 	if l.reconfigured == nil {
 		l.reconfigured = make(map[string]bool)
 	}
-	l.blocked[key] = left
+	l.blocked[key] = awaitedRefusals
 	if code == protocol.SettingsChanged {
 		l.reconfigured[key] = true
 	}
@@ -352,6 +382,7 @@ func (l *lane) blockedBy(o *op) (keys []string) {
 	if len(l.blocked) == 0 || o.kind != opPublish {
 		return nil
 	}
+
 	// While one room is blocked, every publish comes here. These look-ups do not allocate.
 	for p := o.publish.Overtakes; p <= rpc.PriorityReserved; p++ {
 		if _, blocked := l.blocked[rpc.HoldKey(o.room, p)]; blocked {
@@ -366,15 +397,16 @@ func (l *lane) blockedBy(o *op) (keys []string) {
 
 // responsesDelivered is called after the owners have received all responses so far.
 func (l *lane) responsesDelivered() {
-	l.dropping, l.undelivered = len(l.late) > 0, 0
+	l.dropping = len(l.late) > 0
+	l.undelivered = 0
 	l.release()
 }
 
 // release lets the rooms whose refusals have all arrived accept publishes again: a Release
 // command is queued for each. The owners must have received these refusals.
 func (l *lane) release() {
-	for room, left := range l.blocked {
-		if left > 0 {
+	for room, awaitedRefusals := range l.blocked {
+		if awaitedRefusals > 0 {
 			continue
 		}
 		delete(l.blocked, room)
@@ -395,15 +427,18 @@ func (l *lane) expire(now time.Time, bufferTimeout time.Duration) []response {
 	if !l.open {
 		grace = 0 // no response can arrive
 	}
+
 	responses := append(l.late, l.giveUp(now, grace)...)
 	l.late = nil
+
+	// Only commands that this generation has not sent can be removed. The others have ordinals.
 	kept := l.queue[l.sent:l.sent]
 	for _, o := range l.queue[l.sent:] {
 		switch {
 		case o.ownerNotified:
 			l.drop(o)
 			continue
-		case !o.owned() || o.tried:
+		case !o.owned() || o.tried: // kept; giveUp handles those that an earlier generation has sent
 		case o.expired(now):
 			responses = append(responses, o.response(&rpc.Result{Code: uint32(protocol.Expired)}))
 			l.drop(o)
@@ -416,6 +451,7 @@ func (l *lane) expire(now time.Time, bufferTimeout time.Duration) []response {
 		}
 		kept = append(kept, o)
 	}
+
 	clear(l.queue[l.sent+len(kept):])
 	l.queue = l.queue[:l.sent+len(kept)]
 	l.undelivered += len(responses)

@@ -30,26 +30,28 @@ type sequence struct {
 // Commands that have an ordinal stay in the queue, because core's response may still
 // arrive. It is ignored then.
 func (l *lane) giveUp(now time.Time, grace time.Duration) (responses []response) {
-	var lost map[sequence]bool
+	var broken map[sequence]bool
 	for _, o := range l.queue {
 		if !o.owned() {
 			continue
 		}
-		in := sequence{o.publish.Line, o.room}
+
+		key := sequence{o.publish.Line, o.room}
 		code := protocol.Timeout
 		switch {
 		case o.tried && o.expired(now.Add(-grace)):
 			if o.publish.Line != nil {
-				if lost == nil {
-					lost = make(map[sequence]bool)
+				if broken == nil {
+					broken = make(map[sequence]bool)
 				}
-				lost[in] = true
+				broken[key] = true
 			}
-		case !lost[in]:
+		case !broken[key]:
 			continue
 		case !o.tried:
 			code = protocol.OutOfOrder
 		}
+
 		o.ownerNotified = true
 		l.dropping = l.dropping || o.kind == opPublish
 		responses = append(responses, o.response(&rpc.Result{Code: uint32(code), RetryAfterMs: timeoutWait}))
@@ -64,11 +66,14 @@ func (l *lane) giveUpBlocked() (responses []response) {
 		if !o.owned() || len(l.blockedBy(o)) == 0 {
 			continue
 		}
+
 		code := protocol.OutOfOrder
 		if o.tried { // an earlier generation may have stored it
 			code = protocol.Timeout
 		}
-		o.ownerNotified, l.dropping = true, true
+
+		o.ownerNotified = true
+		l.dropping = true
 		responses = append(responses, o.response(&rpc.Result{Code: uint32(code), RetryAfterMs: timeoutWait}))
 	}
 	return responses

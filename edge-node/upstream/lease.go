@@ -30,7 +30,9 @@ func (l *laneLease) confirmed(now time.Time) {
 	if !l.pending.IsZero() {
 		l.renewed = l.pending
 	}
-	l.opening, l.pending = 0, time.Time{}
+
+	l.opening = 0
+	l.pending = time.Time{}
 }
 
 // mayHaveExpired reports, once, that a response was lost during an outage that could outlast the lease. Short outages

@@ -83,35 +83,41 @@ func (c *Client) sendHello() {
 // broken, its node is tried last: if the machine has no power, the attempt takes long.
 func (c *Client) run(ctx context.Context) {
 	backoff := minBackoff
-	var logged time.Time
+	var loggedAt time.Time
 	for ctx.Err() == nil {
 		l, err := c.findAny(ctx)
-		up, address := l != nil, ""
+		wasConnected := l != nil
+		var address string
 		for l != nil {
 			address = l.node
 			l, err = c.serve(ctx, l)
 		}
-		if up {
+
+		if wasConnected {
 			c.end()
 			c.trouble.leave(address, time.Now())
-			backoff, logged = minBackoff, time.Time{}
+			backoff = minBackoff
+			loggedAt = time.Time{}
 		}
 		if ctx.Err() != nil {
 			return
 		}
+
 		c.met.reconnects.Inc()
 		if ofOtherCluster(err) {
 			err = fmt.Errorf("core is not the cluster that this edge has served; check the addresses, or restart the edge if the cluster was created again on purpose: %w", err)
 			c.trouble.setForeign(err)
 		}
-		if time.Since(logged) > logEvery {
-			logged = time.Now()
+
+		if time.Since(loggedAt) > logEvery {
+			loggedAt = time.Now()
 			level := slog.LevelWarn
 			if ofOtherCluster(err) {
 				level = slog.LevelError
 			}
 			c.log.Log(ctx, level, "no connection to core; retrying", "error", err)
 		}
+
 		sleep(ctx, backoff/2+rand.N(backoff))
 		backoff = min(2*backoff, maxBackoff)
 	}
@@ -125,9 +131,11 @@ func (c *Client) nodes() []string {
 	if slices.ContainsFunc(nodes, mesh.Target) {
 		return nodes
 	}
+
 	for _, own := range []bool{true, false} {
 		for _, n := range c.state.Load().GetNodes() {
-			if n.GetRemoved() || (n.GetRegion() == c.cfg.Region) != own || slices.Contains(nodes, n.GetAddress()) {
+			inOwnRegion := n.GetRegion() == c.cfg.Region
+			if n.GetRemoved() || inOwnRegion != own || slices.Contains(nodes, n.GetAddress()) {
 				continue
 			}
 			nodes = append(nodes, n.GetAddress())
@@ -141,16 +149,18 @@ func (c *Client) nodes() []string {
 func (c *Client) open(clientCtx context.Context, node string, conn *conn, maxProblems int) (*link, error) {
 	// The streams must stay open for a moment after clientCtx has ended, to say good-bye.
 	ctx, cancel := context.WithCancel(context.WithoutCancel(clientCtx))
-	abort := context.AfterFunc(clientCtx, cancel)
-	late := time.AfterFunc(connectTimeout, cancel)
+	detach := context.AfterFunc(clientCtx, cancel)
+	timeout := time.AfterFunc(connectTimeout, cancel)
+
 	l := &link{node: node, conn: conn, core: rpc.NewCoreClient(conn), cancel: cancel, hello: make(chan struct{}, 1), leave: make(chan struct{}, 1), since: time.Now()}
 	err := c.openStreams(ctx, l, maxProblems)
-	if !late.Stop() {
+	if !timeout.Stop() {
 		err = errors.Join(fmt.Errorf("no welcome within %v", connectTimeout), err)
 	}
-	if !abort() {
+	if !detach() {
 		err = clientCtx.Err()
 	}
+
 	if err != nil {
 		cancel()
 		conn.release()
@@ -170,12 +180,15 @@ func (c *Client) openStreams(ctx context.Context, l *link, maxProblems int) (err
 	if err := l.feed.Send(&rpc.FeedRequest{Frame: &rpc.FeedRequest_Hello{Hello: feedHello}}); err != nil {
 		return fmt.Errorf("feed: %w", err)
 	}
-	if mesh.Target(l.node) { // the attach stream may reach another node than this stream
+
+	// In a mesh, the attach stream may reach another node, so its welcome says nothing about the feed.
+	if mesh.Target(l.node) {
 		if head, err := l.feed.Header(); head == nil {
 			_, ended := l.feed.Recv()
 			return fmt.Errorf("feed: %w", errors.Join(err, ended))
 		}
 	}
+
 	if err := c.attach(ctx, l, maxProblems); err != nil {
 		_ = l.feed.CloseSend()
 		_, _ = l.feed.Recv() // ends the stream cleanly: see endedCleanly
@@ -189,6 +202,7 @@ func (c *Client) attach(ctx context.Context, l *link, maxProblems int) (err erro
 	if l.attach, err = l.core.Attach(ctx); err != nil {
 		return err
 	}
+
 	hello := c.edge()
 	hello.StateChanges = true
 	if maxProblems != anyProblems {
@@ -197,6 +211,7 @@ func (c *Client) attach(ctx context.Context, l *link, maxProblems int) (err erro
 	if err := l.attach.Send(hello); err != nil && !errors.Is(err, io.EOF) { // after EOF, Recv returns the reason
 		return err
 	}
+
 	first, err := l.attach.Recv()
 	if err != nil {
 		if id := l.attach.Trailer().Get(rpc.UnhealthyKey); len(id) > 0 {
@@ -205,6 +220,7 @@ func (c *Client) attach(ctx context.Context, l *link, maxProblems int) (err erro
 		}
 		return err
 	}
+
 	l.welcome = first.GetWelcome()
 	if l.welcome == nil {
 		return errors.New("the first answer is not a welcome")
@@ -212,11 +228,13 @@ func (c *Client) attach(ctx context.Context, l *link, maxProblems int) (err erro
 	if err := c.accept(l.welcome.GetState()); err != nil {
 		return err
 	}
+
 	if q := first.GetDrainQuota(); q != nil { // a node that has just started has none yet
 		c.load.setQuota(q)
 	}
 	l.hears()
-	l.state, l.welcomed = l.welcome.GetState(), time.Now()
+	l.state = l.welcome.GetState()
+	l.welcomed = time.Now()
 	l.hearsHealth(l.welcome.GetHealth(), l.welcomed)
 	return nil
 }
@@ -227,23 +245,25 @@ func (c *Client) serve(clientCtx context.Context, l *link) (next *link, err erro
 	l.inbox.frames = make(chan received, inboxFrames)
 	c.begin(l)
 	c.feeds.restart()
+
 	g, linkCtx := errgroup.WithContext(clientCtx)
-	parted := make(chan struct{}, 2)            // gets a value for each stream that has ended
+	streamEnded := make(chan struct{}, 2)       // gets a value for each stream that has ended
 	stop := context.AfterFunc(linkCtx, func() { // ends the streams when the first goroutine fails
 		defer l.cancel()
 		if !endedCleanly(clientCtx, linkCtx) {
 			return
 		}
-		late := time.After(goodbyeTime)
-		for range cap(parted) {
+		timeout := time.After(goodbyeTime)
+		for range cap(streamEnded) {
 			select {
-			case <-parted:
-			case <-late:
+			case <-streamEnded:
+			case <-timeout:
 				return
 			}
 		}
 	})
 	defer stop()
+
 	g.Go(func() error {
 		err := c.sendLanes(linkCtx, l, l.attach)
 		switch {
@@ -254,21 +274,25 @@ func (c *Client) serve(clientCtx context.Context, l *link) (next *link, err erro
 		}
 		return err
 	})
+
 	g.Go(func() error {
-		defer func() { parted <- struct{}{} }()
+		defer func() { streamEnded <- struct{}{} }()
 		return c.receiveLanes(linkCtx, l)
 	})
 	g.Go(func() error { return l.inbox.run(func(m *rpc.AttachResponse) error { return c.handle(l, m) }) })
+
 	g.Go(func() error { return errors.Join(c.feeds.send(linkCtx, l.feed, &c.state), l.feed.CloseSend()) })
 	g.Go(func() error {
-		defer func() { parted <- struct{}{} }()
+		defer func() { streamEnded <- struct{}{} }()
 		return c.feeds.receive(l.feed)
 	})
+
 	g.Go(func() error { return c.watch(linkCtx, l) })
 	g.Go(func() (err error) {
 		next, err = c.replaceLink(clientCtx, linkCtx, l)
 		return err
 	})
+
 	err = g.Wait()
 	return next, err
 }
@@ -288,24 +312,28 @@ func (c *Client) begin(l *link) {
 	c.control.welcome(l)
 	c.welcome.Store(l.welcome)
 	c.learn(l.welcome.GetState())
+
 	now := time.Now()
 	c.trouble.setForeign(nil)
 	if c.unreachable() { // what was evaluated before says nothing about now
 		c.trouble.recordVerdict("", nil, now)
 	}
+
 	c.mu.Lock()
-	before := c.link.Swap(l)
+	previousLink := c.link.Swap(l)
 	for shard, ln := range c.lanes {
 		ln.time.welcome(shard, l)
 		ln.restart(c.lease(), now)
 	}
 	c.mu.Unlock()
+
 	c.watchers.wake() // ControlTime is known from here on
 	c.expire()        // responds to the commands that restart gave up
-	if before != nil {
-		before.conn.release()
+	if previousLink != nil {
+		previousLink.conn.release()
 		c.met.handovers.Inc()
 	}
+
 	c.log.Info("connected to core", "node", l.welcome.GetNode(), "region", l.welcome.GetRegion(), "address", l.node)
 	c.met.connected.Set(1)
 	c.signal()
@@ -316,6 +344,7 @@ func (c *Client) begin(l *link) {
 func (c *Client) end() {
 	now := time.Now()
 	c.trouble.ended(c.link.Load().silence(now), now)
+
 	c.mu.Lock()
 	c.down.Store(steady.Nano(now)) // set before link is nil, because readers check link first
 	l := c.link.Swap(nil)
@@ -323,6 +352,7 @@ func (c *Client) end() {
 		ln.stop(time.Time{}, now)
 	}
 	c.mu.Unlock()
+
 	c.feeds.stop()
 	l.conn.release()
 	c.met.connected.Set(0)
@@ -343,6 +373,7 @@ func (c *Client) watch(ctx context.Context, l *link) error {
 	check := time.NewTicker(watchEvery)
 	defer check.Stop()
 	defer c.met.unhealthy.Set(0)
+
 	limit := missedBeats * time.Duration(l.welcome.GetBeatMs()) * time.Millisecond
 	for {
 		select {
@@ -353,6 +384,7 @@ func (c *Client) watch(ctx context.Context, l *link) error {
 			if limit > 0 && l.silence(now) > limit {
 				return fmt.Errorf("core node %s has sent nothing for %v", l.node, limit)
 			}
+
 			v := c.evaluate(l, now)
 			c.trouble.recordVerdict(l.welcome.GetNode(), v.unhealthy, now)
 			if v.problems == 0 && v.unhealthy == nil && now.Sub(l.welcomed) >= problemLimit {
@@ -363,6 +395,7 @@ func (c *Client) watch(ctx context.Context, l *link) error {
 			} else {
 				c.met.unhealthy.Set(0)
 			}
+
 			if v.leave != nil {
 				notify(l.leave)
 			}

@@ -65,6 +65,7 @@ func (c *Client) ReportLoad(own *rpc.EdgeLoad) {
 	if c.State().GetLevel() < rpc.LevelRebalancing {
 		own = nil
 	}
+
 	l := &c.load
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -72,10 +73,18 @@ func (c *Client) ReportLoad(own *rpc.EdgeLoad) {
 	if l.sent == nil { // the first hello will have it
 		return
 	}
-	sent, prev, current := l.sent.GetLoad(), int(l.sent.GetSessions()), c.cfg.Sessions()
-	changed := own.GetLeft() != sent.GetLeft() || own.GetArrived() != sent.GetArrived() || max(current-prev, prev-current) > prev/20
-	first := own != nil && sent == nil
-	if first || own.GetState() != sent.GetState() || own.GetBusy() != sent.GetBusy() || own != nil && changed && time.Since(l.sentAt) > loadAge {
+
+	sent := l.sent.GetLoad()
+	isFirst := own != nil && sent == nil
+	urgent := isFirst || own.GetState() != sent.GetState() || own.GetBusy() != sent.GetBusy()
+
+	// The numbers are outdated if clients have moved, or the sessions differ by more than 5%.
+	sentSessions := int(l.sent.GetSessions())
+	growth := c.cfg.Sessions() - sentSessions
+	clientsMoved := own.GetLeft() != sent.GetLeft() || own.GetArrived() != sent.GetArrived()
+	outdated := own != nil && (clientsMoved || max(growth, -growth) > sentSessions/20)
+
+	if urgent || outdated && time.Since(l.sentAt) > loadAge {
 		c.sendHello()
 	}
 }
@@ -84,6 +93,9 @@ func (c *Client) ReportLoad(own *rpc.EdgeLoad) {
 func (l *load) addTo(hello *rpc.Edge) *rpc.Edge {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	hello.Load, l.sent, l.sentAt = l.own, hello, time.Now()
+
+	hello.Load = l.own
+	l.sent = hello
+	l.sentAt = time.Now()
 	return hello
 }

@@ -30,6 +30,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 		refused:    prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_edge_lane_refused_total", Help: "Publishes that core refused or the lane gave up, by reason."}, []string{"reason"}),
 		resets:     prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_edge_lane_resets_total", Help: "Lanes that core reset, by reason."}, []string{"reason"}),
 	}
+
 	// Prometheus does not count the first value of a series as an increase.
 	for _, code := range protocol.Codes() {
 		if code.Temporary() || code == protocol.Expired {
@@ -42,9 +43,11 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	} {
 		m.resets.WithLabelValues(code.Name())
 	}
+
 	if reg == nil {
 		return m, nil
 	}
+
 	for _, c := range []prometheus.Collector{m.connected, m.unhealthy, m.reconnects, m.handovers, m.left, m.proposals, m.commands, m.refused, m.resets} {
 		if err := reg.Register(c); err != nil {
 			return nil, err

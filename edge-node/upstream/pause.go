@@ -41,22 +41,28 @@ func (s *standstills) running(at time.Time) time.Duration {
 	now := steady.Nano(at)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	ran := s.ran.Load()
 	defer s.ran.Store(max(ran, now)) // last, because deadline reads it first
 	gap := now - ran
 	if ran == 0 || gap < int64(minStandstill) {
 		return 0
 	}
+
 	kept := s.recent[:0]
 	for _, p := range s.recent {
 		if p.until > ran { // its backlog was not read yet
 			kept = append(kept, standstill{p.from, p.until + gap})
 		}
 	}
+
+	// If the list is full, the new pause is merged with the previous one.
 	next := standstill{ran, now + int64(backlogTime)}
 	if last := len(kept) - 1; last+1 == maxStandstills {
-		next.from, kept = kept[last].from, kept[:last]
+		next.from = kept[last].from
+		kept = kept[:last]
 	}
+
 	s.recent = append(kept, next)
 	s.until.Store(next.until)
 	return time.Duration(gap)
@@ -68,6 +74,7 @@ func (s *standstills) waited(read time.Time) time.Duration {
 	if at >= s.until.Load() {
 		return 0
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range s.recent {
@@ -95,9 +102,11 @@ func (c *Client) deadline(read, deadline time.Time) (time.Time, *protocol.Error)
 	if read.IsZero() {
 		read = time.Now()
 	}
+
 	if steady.Nano(read)-c.standstills.ran.Load() >= int64(minStandstill) {
 		c.running(read) // this goroutine has woken before runTimers
 	}
+
 	waited := c.standstills.waited(read)
 	if waited > 0 && waited > deadline.Sub(read)/2 {
 		return deadline, &protocol.Error{Code: protocol.Unavailable, Message: "this edge was paused, so the command may be too old; send it again", RetryAfter: 1000}

@@ -69,7 +69,11 @@ type userRoster struct {
 // show sets what others see of a user, and reports whether it has changed.
 func (u *userRoster) show(name string, profile []byte) bool {
 	changed := u.name != name || !bytes.Equal(u.profile, profile)
-	u.name, u.profile, u.renamed = name, profile, u.renamed || changed && u.stated > 0
+	u.name = name
+	u.profile = profile
+	if changed && u.stated > 0 {
+		u.renamed = true
+	}
 	return changed
 }
 
@@ -86,13 +90,16 @@ func (c *Client) Enter(room, user, name string, profile []byte) {
 	r.mu.Lock()
 	shard, known := c.shard(room)
 	rr := r.rooms[room]
-	first, alone := rr == nil, false
-	if first {
+	isNewRoom := rr == nil
+	sendNow := false
+	if isNewRoom {
 		rr = &roomRoster{name: room, users: make(map[string]*userRoster), changed: make(map[string]*userRoster), unsent: true}
-		alone = time.Since(r.newest) > timerEvery
-		r.unsent, r.newest = r.unsent+1, time.Now()
+		sendNow = time.Since(r.newest) > timerEvery
+		r.unsent++
+		r.newest = time.Now()
 		r.rooms[room] = rr
 	}
+
 	rr.sessions++
 	u := rr.users[user]
 	if u == nil {
@@ -102,14 +109,16 @@ func (c *Client) Enter(room, user, name string, profile []byte) {
 	u.show(name, profile)
 	u.sessions++
 	rr.changed[user] = u
+
 	if known {
 		r.mark(shard, rr)
 	}
 	r.mu.Unlock()
-	if alone {
+
+	if sendNow {
 		c.queuePresence()
 	}
-	if first {
+	if isNewRoom {
 		r.hurryUnsent()
 	}
 }
@@ -119,11 +128,18 @@ func (c *Client) Rename(room, user, name string, profile []byte) {
 	r := &c.roster
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	shard, known := c.shard(room)
 	rr := r.rooms[room]
-	if rr == nil || rr.users[user] == nil || !rr.users[user].show(name, profile) {
+	if rr == nil || rr.users[user] == nil {
 		return
 	}
+
+	changed := rr.users[user].show(name, profile)
+	if !changed {
+		return
+	}
+
 	rr.changed[user] = rr.users[user]
 	if known {
 		r.mark(shard, rr)
@@ -144,6 +160,7 @@ func (c *Client) Exit(room, user string) {
 	r := &c.roster
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	shard, known := c.shard(room)
 	rr := r.rooms[room]
 	if rr == nil {
@@ -153,8 +170,10 @@ func (c *Client) Exit(room, user string) {
 	if u == nil || u.sessions == 0 {
 		return
 	}
+
 	u.sessions--
 	rr.sessions--
+
 	// What core has never heard of is dropped at once, so nothing piles up while core is away.
 	rr.changed[user] = u
 	if u.sessions == 0 && u.stated == 0 {
@@ -184,7 +203,8 @@ func (rr *roomRoster) settle(name string, u *userRoster) {
 func (rr *roomRoster) restate() {
 	rr.again = true
 	for name, u := range rr.users {
-		u.renamed, rr.changed[name] = u.stated > 0, u
+		u.renamed = u.stated > 0
+		rr.changed[name] = u
 	}
 }
 
@@ -194,11 +214,13 @@ func (c *Client) Crowded(room string, crowded bool) {
 	r := &c.roster
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	shard, known := c.shard(room)
 	rr := r.rooms[room]
 	if rr == nil || rr.countsOnly == crowded {
 		return
 	}
+
 	rr.countsOnly = crowded
 	rr.full = rr.full || !crowded
 	if rr.full && known {
@@ -250,12 +272,15 @@ func (c *Client) queuePresence() {
 	if c.link.Load() == nil {
 		return
 	}
+
 	r := &c.roster
 	r.mu.Lock()
 	shards := slices.Collect(maps.Keys(r.dirty))
 	r.mu.Unlock()
+
 	for _, shard := range shards {
-		for c.queueStatement(shard) {
+		for more := true; more; {
+			more = c.queueStatement(shard)
 		}
 	}
 }
@@ -268,14 +293,17 @@ func (c *Client) queueStatement(shard uint32) bool {
 	defer r.mu.Unlock()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if r.dirty[shard] == nil { // the routes have changed meanwhile
 		return false
 	}
+
 	l := c.lane(shard, time.Now())
 	l.morePresence = l.presence >= maxPresenceBytes
 	if l.morePresence || !l.open {
 		return false
 	}
+
 	if statement := r.statement(shard, r.dirty[shard]); len(statement) > 0 {
 		_ = l.push(&op{kind: opPresence, data: encodePresence(statement)}) // only clients' commands are refused
 		c.signal()
@@ -292,10 +320,12 @@ func (r *roster) statement(shard uint32, rooms map[string]*roomRoster) []*rpc.Ro
 		if len(out) == maxPresenceRooms || users >= maxPresenceUsers {
 			return out
 		}
+
 		if rr.unsent {
 			rr.unsent = false
 			r.unsent--
 		}
+
 		p, all := rr.state(maxPresenceUsers - users)
 		if p != nil {
 			out = append(out, p)
@@ -308,6 +338,7 @@ func (r *roster) statement(shard uint32, rooms map[string]*roomRoster) []*rpc.Ro
 			}
 		}
 	}
+
 	delete(r.dirty, shard)
 	return out
 }
@@ -323,24 +354,30 @@ func (rr *roomRoster) state(limit int) (p *rpc.RoomPresence, all bool) {
 			rr.changed[name] = u
 		}
 	}
+
 	changed := rr.full || rr.again || rr.sessions != rr.stated
 	if rr.countsOnly {
 		for name, u := range rr.changed {
 			rr.settle(name, u)
 		}
 	}
+
 	for name, u := range rr.changed {
 		if len(p.Users) == limit {
 			break
 		}
 		if u.sessions != u.stated || u.renamed {
 			p.Users = append(p.Users, &rpc.UserPresence{User: name, Name: u.name, Sessions: u.sessions, Profile: u.profile})
-			u.stated, u.renamed = u.sessions, false
+			u.stated = u.sessions
+			u.renamed = false
 			changed = true
 		}
 		rr.settle(name, u)
 	}
-	rr.full, rr.again, rr.stated = false, false, rr.sessions
+
+	rr.full = false
+	rr.again = false
+	rr.stated = rr.sessions
 	if !changed {
 		return nil, len(rr.changed) == 0
 	}

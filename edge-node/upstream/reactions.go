@@ -24,6 +24,7 @@ func (c *Client) React(room, kind string, n uint32) *protocol.Error {
 	now := time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	shard, ok := c.shard(room)
 	if !ok {
 		return unavailable()
@@ -33,9 +34,11 @@ func (c *Client) React(room, kind string, n uint32) *protocol.Error {
 
 func (r *laneReactions) add(room, kind string, n uint32) *protocol.Error {
 	counts := r.rooms[room]
-	if counts == nil && len(r.rooms) >= maxReactionRooms || len(counts) >= rpc.MaxReactionCounts {
+	tooManyRooms := counts == nil && len(r.rooms) >= maxReactionRooms
+	if tooManyRooms || len(counts) >= rpc.MaxReactionCounts {
 		return &protocol.Error{Code: protocol.Overloaded, Message: "too many reactions are waiting for core; try again", RetryAfter: protocol.ReactionInterval.Milliseconds()}
 	}
+
 	if r.rooms == nil {
 		r.rooms = make(map[string][]*rpc.ReactionCount)
 	}
@@ -61,6 +64,7 @@ func (l *lane) queueReactions() bool {
 	if !l.open || r.queued > 0 {
 		return false
 	}
+
 	for room, counts := range r.rooms {
 		l.add(r.command(room, counts))
 	}

@@ -27,24 +27,26 @@ func (c *Client) reading() *link {
 
 // request calls a method of the current core node, with a timeout. what describes the request
 // in errors.
-func request[Q, A any](ctx context.Context, c *Client, what string, method func(rpc.CoreClient, context.Context, *Q, ...grpc.CallOption) (*A, error), question *Q) (*A, error) {
+func request[Req, Resp any](ctx context.Context, c *Client, what string, method func(rpc.CoreClient, context.Context, *Req, ...grpc.CallOption) (*Resp, error), req *Req) (*Resp, error) {
 	l := c.reading()
 	if l == nil {
 		return nil, unavailable()
 	}
 	defer l.conn.release()
+
 	room := ""
-	if q, ok := any(question).(interface{ GetRoom() string }); ok {
+	if q, ok := any(req).(interface{ GetRoom() string }); ok {
 		room = q.GetRoom()
 	}
-	_, track := any(question).(*rpc.TrackRequest)
+	_, track := any(req).(*rpc.TrackRequest)
 	end, err := c.beginRead(room, track)
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	response, err := method(l.core, ctx, question)
+	response, err := method(l.core, ctx, req)
 	end(err == nil)
 	if err != nil {
 		return nil, fmt.Errorf("request %s from core node %s: %w", what, l.node, err)
@@ -60,10 +62,12 @@ func (c *Client) ReadHistory(ctx context.Context, req *rpc.HistoryRequest) (*rpc
 		return nil, unavailable()
 	}
 	defer l.conn.release()
+
 	end, err := c.beginRead(req.GetRoom(), false)
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	page, err := l.core.ReadHistory(ctx, req)
@@ -71,6 +75,7 @@ func (c *Client) ReadHistory(ctx context.Context, req *rpc.HistoryRequest) (*rpc
 	if err != nil {
 		return nil, fmt.Errorf("read history from core node %s: %w", l.node, err)
 	}
+
 	if protocol.CRC(page.GetRecords()) != page.GetCrc() {
 		return nil, protocol.Errorf(protocol.Corrupt, "the history that core node %s sent is damaged; try again", l.node)
 	}

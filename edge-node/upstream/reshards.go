@@ -11,8 +11,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// reroute stores a state that has other routes than old, and deals everything that waits to the lanes that now own its
-// rooms. It holds all locks meanwhile, so no command overtakes those, and none is routed by the old routes.
+// reroute stores a state that has other routes than old, and moves the waiting commands to the lanes that now own their
+// rooms. It holds all locks meanwhile, so no new command overtakes them, and none is routed by the old routes.
 func (c *Client) reroute(old, state *rpc.ControlState) {
 	c.delivering.Lock()
 	defer c.delivering.Unlock()
@@ -20,6 +20,7 @@ func (c *Client) reroute(old, state *rpc.ControlState) {
 	defer c.roster.mu.Unlock()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.state.Store(state)
 	now := time.Now()
 	if reshards, ok := newReshards(old, state); ok {
@@ -29,13 +30,17 @@ func (c *Client) reroute(old, state *rpc.ControlState) {
 	} else {
 		c.dealAgain(state, now)
 	}
+
+	// Unsent changes of members are indexed by shard, so the index must be rebuilt.
 	r := &c.roster
 	clear(r.dirty)
 	for name, rr := range r.rooms {
-		if shard, ok := rpc.ShardOf(state, name); ok && (rr.again || rr.full || rr.unsent || rr.sessions != rr.stated || len(rr.changed) > 0) {
+		hasChanges := rr.again || rr.full || rr.unsent || rr.sessions != rr.stated || len(rr.changed) > 0
+		if shard, ok := rpc.ShardOf(state, name); ok && hasChanges {
 			r.mark(shard, rr)
 		}
 	}
+
 	notify(c.expiry)
 	c.signal()
 }
@@ -44,11 +49,18 @@ func (c *Client) reroute(old, state *rpc.ControlState) {
 // continue those of old, which happens when a cluster is restored from older data, or a shard is recovered.
 func newReshards(old, state *rpc.ControlState) (reshards []*rpc.Cut, ok bool) {
 	prev, next := old.GetRoutes().GetCuts(), state.GetRoutes().GetCuts()
-	if len(next) < len(prev) || !slices.Equal(rpc.FirstShards(old), rpc.FirstShards(state)) || slices.ContainsFunc(next[len(prev):], (*rpc.Cut).GetRecovery) {
+	if len(next) < len(prev) || !slices.Equal(rpc.FirstShards(old), rpc.FirstShards(state)) {
 		return nil, false
 	}
+
+	added := next[len(prev):]
+	if slices.ContainsFunc(added, (*rpc.Cut).GetRecovery) {
+		return nil, false
+	}
+
 	same := func(a, b *rpc.Cut) bool { return proto.Equal(a, b) }
-	return next[len(prev):], old.GetCluster() == state.GetCluster() || slices.EqualFunc(prev, next[:len(prev)], same)
+	continues := old.GetCluster() == state.GetCluster() || slices.EqualFunc(prev, next[:len(prev)], same)
+	return added, continues
 }
 
 // follow carries out one reshard. Caller holds the locks of reroute.
@@ -57,6 +69,7 @@ func (c *Client) follow(reshard *rpc.Cut, now time.Time) {
 	if from == nil {
 		return // the shard knows nothing of this edge
 	}
+
 	from.restart(c.lease(), now) // the reshard has ended its generation
 	if reshard.GetSplit() {
 		// The new shard has inherited this edge's members, so it needs a lane even if nothing is to be sent.
@@ -66,6 +79,7 @@ func (c *Client) follow(reshard *rpc.Cut, now time.Time) {
 		from.deal(child, reshard.Moves, true)
 		return
 	}
+
 	from.deal(c.lane(reshard.GetTo(), now), reshard.Moves, false)
 	for name, rr := range c.roster.rooms {
 		if shard, _ := c.shard(name); shard != reshard.GetFrom() && reshard.Moves(name) {
@@ -81,13 +95,19 @@ func (c *Client) dealAgain(state *rpc.ControlState, now time.Time) {
 		from.restart(c.lease(), now)
 		for _, shard := range shards {
 			if shard != from.shard {
-				from.deal(c.lane(shard, now), func(room string) bool { to, _ := rpc.ShardOf(state, room); return to == shard }, false)
+				movesToShard := func(room string) bool {
+					owner, _ := rpc.ShardOf(state, room)
+					return owner == shard
+				}
+				from.deal(c.lane(shard, now), movesToShard, false)
 			}
 		}
+
 		if !slices.Contains(shards, from.shard) {
 			delete(c.lanes, from.shard)
 		}
 	}
+
 	for _, rr := range c.roster.rooms {
 		rr.full = true
 	}
@@ -96,7 +116,9 @@ func (c *Client) dealAgain(state *rpc.ControlState, now time.Time) {
 // child returns the lane to a shard that was split off l's. That shard has a copy of what l's knew about this edge.
 func (l *lane) child(shard uint32, now time.Time) *lane {
 	child := newLane(shard, now)
-	child.generation, child.time, child.reactions.cumulative = l.generation, l.time, l.reactions.cumulative
+	child.generation = l.generation
+	child.time = l.time
+	child.reactions.cumulative = l.reactions.cumulative
 	child.lease = l.lease
 	return child
 }
@@ -106,7 +128,10 @@ func (l *lane) child(shard uint32, now time.Time) *lane {
 // these.
 func (l *lane) deal(to *lane, moves func(room string) bool, inherited bool) {
 	queue := l.queue
-	l.queue, l.presence, l.reactions.queued = nil, 0, 0
+	l.queue = nil
+	l.presence = 0
+	l.reactions.queued = 0
+
 	for _, o := range queue {
 		l.shares.Remove(o.share())
 		switch {
@@ -120,16 +145,20 @@ func (l *lane) deal(to *lane, moves func(room string) bool, inherited bool) {
 			to.add(o)
 		}
 	}
+
 	moveKeys(l.reactions.rooms, &to.reactions.rooms, moves)
 	moveKeys(l.blocked, &to.blocked, moves)
 	moveKeys(l.reconfigured, &to.reconfigured, moves)
-	l.late = slices.DeleteFunc(l.late, func(a response) bool {
-		if !moves(a.room) {
+
+	l.late = slices.DeleteFunc(l.late, func(resp response) bool {
+		if !moves(resp.room) {
 			return false
 		}
-		to.late, to.dropping = append(to.late, a), true
+		to.late = append(to.late, resp)
+		to.dropping = true
 		return true
 	})
+
 	l.dropping = len(l.late) > 0
 	if !to.dropping {
 		to.release()
@@ -146,6 +175,7 @@ func dealPresence(o *op, from, to *lane, moves func(room string) bool) {
 		}
 		parts[l] = append(parts[l], p)
 	}
+
 	for l, rooms := range parts {
 		l.add(&op{kind: opPresence, data: encodePresence(rooms)})
 	}

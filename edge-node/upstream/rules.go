@@ -45,14 +45,17 @@ func (c *Client) FetchFilter(ctx context.Context, digest []byte, size int) ([]by
 		return nil, unavailable()
 	}
 	defer l.conn.release()
+
 	data, err := fetchFilter(ctx, l.core, digest, size)
 	if err == nil {
 		return data, nil
 	}
-	first := fmt.Errorf("fetch filter rules from core node %s: %w", l.node, err)
+
+	firstErr := fmt.Errorf("fetch filter rules from core node %s: %w", l.node, err)
 	if !mayBeElsewhere(err) {
-		return nil, first
+		return nil, firstErr
 	}
+
 	for _, address := range c.nodes() {
 		if address == l.node {
 			continue
@@ -61,7 +64,7 @@ func (c *Client) FetchFilter(ctx context.Context, digest []byte, size int) ([]by
 			return data, nil
 		}
 	}
-	return nil, first
+	return nil, firstErr
 }
 
 // mayBeElsewhere reports whether another node may have the bundle.
@@ -86,6 +89,7 @@ func fetchFilter(ctx context.Context, core rpc.CoreClient, digest []byte, size i
 	if err != nil {
 		return nil, err
 	}
+
 	var data []byte
 	for {
 		chunk, err := stream.Recv()
@@ -100,6 +104,7 @@ func fetchFilter(ctx context.Context, core rpc.CoreClient, digest []byte, size i
 		}
 		data = append(data, chunk.GetData()...)
 	}
+
 	if sum := sha256.Sum256(data); !bytes.Equal(sum[:], digest) {
 		return nil, fmt.Errorf("%w: wrong checksum", errDamaged)
 	}

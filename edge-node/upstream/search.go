@@ -42,48 +42,54 @@ func (c *Client) find(clientCtx, dialCtx context.Context, s *search) (*link, err
 		conn *conn
 		err  error
 	}
+
 	dialCtx, cancel := context.WithCancel(dialCtx)
 	var dialing sync.WaitGroup
 	defer dialing.Wait()
 	defer cancel()
+
 	results := make(chan dialed)
-	next := time.NewTimer(0)
-	defer next.Stop()
+	dialNext := time.NewTimer(0)
+	defer dialNext.Stop()
+
 	var errs []error
 	for started := 0; len(errs) < len(s.nodes); {
 		select {
 		case <-dialCtx.Done():
 			return nil, dialCtx.Err()
-		case <-next.C:
+		case <-dialNext.C:
 			if started == len(s.nodes) {
 				continue
 			}
-			d := dialed{node: s.nodes[started]}
+
+			attempt := dialed{node: s.nodes[started]}
 			started++
-			next.Reset(s.headStart)
+			dialNext.Reset(s.headStart)
 			dialing.Go(func() {
-				d.conn, d.err = c.reach(dialCtx, d.node)
+				attempt.conn, attempt.err = c.reach(dialCtx, attempt.node)
 				select {
-				case results <- d:
+				case results <- attempt:
 				case <-dialCtx.Done():
-					if d.err == nil {
-						d.conn.release()
+					if attempt.err == nil {
+						attempt.conn.release()
 					}
 				}
 			})
-		case d := <-results:
-			if d.err == nil {
+
+		case attempt := <-results:
+			if attempt.err == nil {
 				var l *link
-				l, d.err = c.open(clientCtx, d.node, d.conn, s.maxProblems)
-				if d.err == nil {
+				l, attempt.err = c.open(clientCtx, attempt.node, attempt.conn, s.maxProblems)
+				if attempt.err == nil {
 					return l, nil
 				}
 			}
-			if errors.As(d.err, new(unhealthyError)) {
-				s.unhealthy = append(s.unhealthy, d.node)
+
+			if errors.As(attempt.err, new(unhealthyError)) {
+				s.unhealthy = append(s.unhealthy, attempt.node)
 			}
-			errs = append(errs, d.err)
-			next.Reset(0)
+			errs = append(errs, attempt.err)
+			dialNext.Reset(0)
 		}
 	}
 	return nil, errors.Join(errs...)
@@ -98,6 +104,7 @@ func (c *Client) reach(ctx context.Context, node string) (*conn, error) {
 	if mesh.Target(node) { // its state says nothing about the node that the next call reaches
 		return conn, nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	for state := conn.GetState(); state == connectivity.Idle || state == connectivity.Connecting; state = conn.GetState() {
@@ -116,6 +123,7 @@ func (c *Client) findAny(ctx context.Context) (*link, error) {
 	if c.state.Load() == nil {
 		s.headStart = connectTimeout // no client waits yet, and the first node is the nearest
 	}
+
 	l, err := c.find(ctx, ctx, &s)
 	if err != nil && len(s.unhealthy) > 0 {
 		return c.find(ctx, ctx, &search{nodes: s.unhealthy, maxProblems: anyProblems, headStart: headStart})

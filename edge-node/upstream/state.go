@@ -43,17 +43,25 @@ func (c *Client) accept(state *rpc.ControlState) error {
 
 // learn stores a control state, unless it is older than the current one.
 func (c *Client) learn(state *rpc.ControlState) {
-	old := c.state.Load()
-	same := old.GetCluster() == state.GetCluster()
-	switch {
-	case state == nil, old != nil && same && (old.GetVersion() > state.GetVersion() || rpc.NewestReshard(old) > rpc.NewestReshard(state)):
+	if state == nil {
 		return
-	case len(rpc.FirstShards(old)) == 0, same && rpc.NewestReshard(old) == rpc.NewestReshard(state):
+	}
+
+	old := c.state.Load()
+	sameCluster := old.GetCluster() == state.GetCluster()
+	isOlder := old.GetVersion() > state.GetVersion() || rpc.NewestReshard(old) > rpc.NewestReshard(state)
+	sameRoutes := sameCluster && rpc.NewestReshard(old) == rpc.NewestReshard(state)
+
+	switch {
+	case old != nil && sameCluster && isOlder:
+		return
+	case len(rpc.FirstShards(old)) == 0, sameRoutes:
 		c.state.Store(state)
 	case len(rpc.FirstShards(state)) == 0: // of a node that has no cluster yet
 		return
 	default:
 		c.reroute(old, state)
 	}
+
 	c.watchers.wake()
 }

@@ -41,7 +41,12 @@ func (t *shardTime) at(when, now time.Time) int64 {
 // shortest time gives the best estimate. Older estimates are reduced by the possible
 // drift, because this edge's clock may be the faster one.
 func (t *shardTime) hear(ms int64, now time.Time) {
-	if ms != 0 && (t.ms == 0 || ms > t.at(now, now)-now.Sub(t.heard).Milliseconds()/maxDrift) {
+	if ms == 0 {
+		return
+	}
+
+	drift := now.Sub(t.heard).Milliseconds() / maxDrift
+	if !t.known() || ms > t.at(now, now)-drift {
 		t.ms, t.heard = ms, now
 	}
 }

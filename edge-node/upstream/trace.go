@@ -30,6 +30,7 @@ func (c *Client) KeepSpans(ctx context.Context, spans *rpc.Spans) error {
 		return unavailable()
 	}
 	defer l.conn.release()
+
 	_, err := l.core.KeepSpans(ctx, spans)
 	if status.Code(err) == codes.Unimplemented {
 		return fmt.Errorf("%w: core node %s has a version that does not store traces", trace.ErrRefused, l.node)

@@ -182,6 +182,7 @@ func Start(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Client, er
 	if err != nil {
 		return nil, fmt.Errorf("register upstream metrics: %w", err)
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &Client{
 		cfg: cfg, log: log, met: met, cancel: cancel,
@@ -192,6 +193,7 @@ func Start(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Client, er
 	c.feeds.init()
 	c.down.Store(steady.Nano(time.Now()))
 	c.running(time.Now())
+
 	c.done.Go(func() { c.run(ctx) })
 	c.done.Go(func() { c.runTimers(ctx) })
 	c.done.Go(func() { c.runExpiry(ctx) })
@@ -208,6 +210,7 @@ func (c *Client) Close() {
 	c.cancel()
 	c.done.Wait()
 	c.conns.close()
+
 	c.mu.Lock()
 	var responses []response
 	for _, l := range c.lanes {
@@ -222,9 +225,12 @@ func (c *Client) Close() {
 			}
 			responses = append(responses, o.response(&rpc.Result{Code: uint32(code), RetryAfterMs: 1000}))
 		}
-		l.queue, l.sent, l.late = nil, 0, nil
+		l.queue = nil
+		l.sent = 0
+		l.late = nil
 	}
 	c.mu.Unlock()
+
 	deliver(responses)
 }
 
@@ -245,6 +251,7 @@ func (c *Client) Connected() bool { return c.link.Load() != nil }
 func (c *Client) Pending() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	n := 0
 	for _, l := range c.lanes {
 		n += len(l.reactions.rooms) + l.reactions.queued + len(l.late) + l.undelivered
@@ -276,6 +283,7 @@ func (c *Client) Publish(p Publish, m *Message) *protocol.Error {
 	if c.unreachable() {
 		return unavailable()
 	}
+
 	var err *protocol.Error
 	if p.Deadline, err = c.deadline(p.Taken, p.Deadline); err != nil {
 		return err
@@ -290,17 +298,24 @@ func (c *Client) Moderate(m *rpc.Moderate, done func(*rpc.Result)) *protocol.Err
 	if c.unreachable() {
 		return unavailable()
 	}
+
 	o := &op{kind: opModerate, room: m.GetRoom(), data: encodeModerate(m), done: done, class: overload.Moderation}
 	if rpc.Rank(m.GetRank()) == rpc.Rank_MEMBER { // a report, or a held message
 		o.class = overload.Chat
 	}
-	if at := m.GetDeadlineMs(); at != 0 { // the deadline is in this machine's time of day; now has a steady clock too
+
+	// The deadline is in this machine's wall-clock time. Convert it to the monotonic clock.
+	if deadlineMS := m.GetDeadlineMs(); deadlineMS != 0 {
 		now := time.Now()
+		remaining := time.Duration(deadlineMS-now.UnixMilli()) * time.Millisecond
+
 		var err *protocol.Error
-		if o.deadline, err = c.deadline(now, now.Add(time.Duration(at-now.UnixMilli())*time.Millisecond)); err != nil {
+		o.deadline, err = c.deadline(now, now.Add(remaining))
+		if err != nil {
 			return err
 		}
 	}
+
 	return c.push(o)
 }
 
@@ -319,19 +334,25 @@ func (c *Client) push(o *op) *protocol.Error {
 		c.mu.Unlock()
 		return unavailable()
 	}
+
 	l := c.lane(shard, now)
-	if !l.open && now.Sub(l.stalled) >= c.cfg.Hold || l.pending(now, silenceLimit) && c.spread() {
+	laneDown := !l.open && now.Sub(l.stalled) >= c.cfg.Hold
+	shardSilent := l.pending(now, silenceLimit) && c.spread()
+	if laneDown || shardSilent {
 		c.mu.Unlock()
 		return unavailable()
 	}
+
 	err := l.push(o)
 	c.mu.Unlock()
+
 	if err == ErrLaneFull {
 		c.cfg.Overload.Shed(o.class, overload.Queue, 1)
 	}
 	if err != nil {
 		return err
 	}
+
 	c.signal()
 	return nil
 }
@@ -387,19 +408,19 @@ func deliver(responses []response) {
 }
 
 func pass(responses []response) {
-	for _, a := range responses {
-		if a.done != nil {
-			a.done(a.result)
+	for _, resp := range responses {
+		if resp.done != nil {
+			resp.done(resp.result)
 			continue
 		}
-		a.publish.Owner.OnResult(a.publish, a.result)
+		resp.publish.Owner.OnResult(resp.publish, resp.result)
 	}
 }
 
 func flush(responses []response) {
-	for _, a := range responses {
-		if a.done == nil {
-			a.publish.Owner.Flush()
+	for _, resp := range responses {
+		if resp.done == nil {
+			resp.publish.Owner.Flush()
 		}
 	}
 }
