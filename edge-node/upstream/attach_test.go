@@ -32,7 +32,7 @@ func TestHelloIntervalDelaysOnlyNextHello(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := &Client{cfg: Config{}.withDefaults(), met: met, lanes: map[uint32]*lane{}, wake: make(chan struct{}, 1)}
+		c := newClient(Config{}.withDefaults(), nil, met)
 		l, stream := &link{hello: make(chan struct{}, 1)}, &countingAttach{}
 		c.link.Store(l)
 		go func() { _ = c.sendLanes(t.Context(), l, stream) }()
@@ -45,10 +45,10 @@ func TestHelloIntervalDelaysOnlyNextHello(t *testing.T) {
 		}
 		c.sendHello()
 		sent(1, 0)
-		c.mu.Lock()
-		c.lane(1, time.Now()) // begins with its lease
-		c.mu.Unlock()
-		c.signal()
+		c.lanes.mu.Lock()
+		c.lanes.lane(1, time.Now()) // begins with its lease
+		c.lanes.mu.Unlock()
+		c.lanes.signal()
 		c.sendHello()
 		sent(1, 1)
 		time.Sleep(helloInterval)
@@ -64,13 +64,14 @@ func TestCommandIsPendingUntilOwnerIsNotified(t *testing.T) {
 		t.Fatal(err)
 	}
 	l := opened(t)
-	c := &Client{cfg: Config{}.withDefaults(), met: met, lanes: map[uint32]*lane{1: l}}
+	c := newClient(Config{}.withDefaults(), nil, met)
+	c.lanes.byShard[1] = l
 	for name, response := range map[string]func(){
 		"by core": func() {
 			p, _ := l.take(t0)
-			c.results(&rpc.ProposalResults{Shard: 1, Generation: 1, First: p.GetFirst(), Results: make([]*rpc.Result, len(unpack(p)))})
+			c.lanes.results(&rpc.ProposalResults{Shard: 1, Generation: 1, First: p.GetFirst(), Results: make([]*rpc.Result, len(unpack(p)))})
 		},
-		"by its deadline": c.expire,
+		"by its deadline": c.lanes.expire,
 	} {
 		during := 0
 		_ = l.push(&op{kind: opModerate, deadline: t0, done: func(*rpc.Result) { during = c.Pending() }})

@@ -43,7 +43,7 @@ func (c *Client) Disconnects(ctx context.Context) []*rpc.Disconnects {
 
 // Disconnect asks core to end a user's connections to all edges.
 func (c *Client) Disconnect(ctx context.Context, req *rpc.DisconnectUser) (*rpc.ControlResult, error) {
-	res, err := request(ctx, c, "the disconnection of a user", rpc.CoreClient.Disconnect, req)
+	res, err := request(ctx, &c.reader, "the disconnection of a user", rpc.CoreClient.Disconnect, req)
 	if status.Code(err) == codes.Unimplemented {
 		return &rpc.ControlResult{Code: uint32(protocol.Unavailable), Message: "this edge's core node runs an older version, which cannot disconnect users: upgrade all core nodes first"}, nil
 	}

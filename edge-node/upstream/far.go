@@ -12,12 +12,6 @@ import (
 // shardReadTimeout is how long a shard may leave all reads unanswered before only one at a time is sent to it.
 const shardReadTimeout = time.Second
 
-// spread reports whether the shards may stand on different nodes.
-func (c *Client) spread() bool {
-	state := c.state.Load()
-	return len(state.GetPlacements()) > 1 || state.GetRoutes() != nil
-}
-
 // shardReads counts the reads that wait for each shard.
 type shardReads struct {
 	mu sync.Mutex // guards the field below
@@ -36,29 +30,29 @@ type waitingReads struct {
 }
 
 // beginRead admits a read of a room. The caller calls end with the outcome, unless there is an error.
-func (c *Client) beginRead(room string, track bool) (end func(responded bool), _ error) {
-	if room == "" || !c.spread() {
+func (r *reader) beginRead(room string, track bool) (end func(responded bool), _ error) {
+	if room == "" || !r.core.spread() {
 		return func(bool) {}, nil
 	}
 
-	shard, _ := c.shard(room)
+	shard, _ := r.core.shard(room)
 	queue := readQueue{shard, track}
 	timeout := shardReadTimeout
 	if track {
 		timeout = readTimeout
 	}
 
-	r := &c.reads
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	reads := &r.reads
+	reads.mu.Lock()
+	defer reads.mu.Unlock()
 
-	if r.by == nil {
-		r.by = map[readQueue]*waitingReads{}
+	if reads.by == nil {
+		reads.by = map[readQueue]*waitingReads{}
 	}
-	waiting := r.by[queue]
+	waiting := reads.by[queue]
 	if waiting == nil {
 		waiting = &waitingReads{}
-		r.by[queue] = waiting
+		reads.by[queue] = waiting
 	}
 
 	// A silent shard gets one read at a time, which finds out when it is back.
@@ -70,8 +64,8 @@ func (c *Client) beginRead(room string, track bool) (end func(responded bool), _
 	waiting.running++
 
 	return func(responded bool) {
-		r.mu.Lock()
-		defer r.mu.Unlock()
+		reads.mu.Lock()
+		defer reads.mu.Unlock()
 		waiting.running--
 		if responded && waiting.running == 0 {
 			waiting.since = time.Time{}

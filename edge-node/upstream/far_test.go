@@ -10,9 +10,9 @@ import (
 
 // ReactionsQueued returns the number of sums of reactions that are commands of a lane.
 func ReactionsQueued(c *Client) (n int) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, l := range c.lanes {
+	c.lanes.mu.Lock()
+	defer c.lanes.mu.Unlock()
+	for _, l := range c.lanes.byShard {
 		n += l.reactions.queued
 	}
 	return n
@@ -20,7 +20,7 @@ func ReactionsQueued(c *Client) (n int) {
 
 func TestSilentShardBlocksOnlyItsRooms(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &Client{cfg: Config{}.withDefaults(), lanes: map[uint32]*lane{}}
+		c := newClient(Config{}.withDefaults(), nil, nil)
 		c.link.Store(&link{})
 		c.learn(&rpc.ControlState{Routes: &rpc.Routes{First: []uint32{1}, Cuts: []*rpc.Cut{{Id: 1, From: 1, To: 2, Rules: []*rpc.CutRule{{Pattern: "far", Moves: true}}}}}})
 		publish := func(room string) bool { return c.Publish(Publish{Room: room}, &Message{}) == nil }
@@ -35,9 +35,9 @@ func TestSilentShardBlocksOnlyItsRooms(t *testing.T) {
 		if !publish("far") || !read("far") {
 			t.Fatal("a shard is refused before it was silent")
 		}
-		c.lanes[2].take(time.Now())
+		c.lanes.byShard[2].take(time.Now())
 		time.Sleep(silenceLimit)
-		if c.stuck(time.Now()) || publish("far") || read("far") || !publish("near") || !read("near") {
+		if c.lanes.stuck(time.Now()) || publish("far") || read("far") || !publish("near") || !read("near") {
 			t.Error("the link must stay, and only the silent shard's rooms be refused")
 		}
 		end(true)

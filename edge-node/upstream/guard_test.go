@@ -52,7 +52,7 @@ func (f *faultyCore) Recv() (*rpc.FilterChunk, error) {
 }
 
 func TestDamagedHistoryIsRefused(t *testing.T) {
-	c := &Client{}
+	c := newClient(Config{}, nil, nil)
 	c.link.Store(&link{core: &faultyCore{}, conn: &conn{users: 1}})
 
 	_, err := c.ReadHistory(t.Context(), &rpc.HistoryRequest{Room: "lobby"})
@@ -133,7 +133,9 @@ func TestInboxHandlesNothingAfterAnError(t *testing.T) {
 // Unavailable promises that a message is not stored. That is unknown once it was sent.
 func TestCloseReportsWhichOutcomesAreUnknown(t *testing.T) {
 	l := opened(t)
-	c := &Client{cancel: func() {}, lanes: map[uint32]*lane{1: l}}
+	c := newClient(Config{}, nil, nil)
+	c.cancel = func() {}
+	c.lanes.byShard[1] = l
 	results := make(outcome, 2)
 	l.add(&op{kind: opPublish, publish: Publish{Owner: results}})
 	l.take(t0)
@@ -165,9 +167,9 @@ func TestCommandsFromBeforeAPauseAreRefused(t *testing.T) {
 }
 
 func TestCommandsWithoutARouteAreRefused(t *testing.T) {
-	c := &Client{cfg: Config{}.withDefaults(), lanes: map[uint32]*lane{}}
+	c := newClient(Config{}.withDefaults(), nil, nil)
 
-	if c.push(&op{kind: opPublish, room: "lobby"}) == nil {
+	if c.lanes.push(&op{kind: opPublish, room: "lobby"}) == nil {
 		t.Error("a publish was accepted")
 	}
 	if c.React("lobby", "like", 1) == nil {
@@ -200,18 +202,19 @@ func TestWaitingPublishesFollowUnrelatedRoutes(t *testing.T) {
 	withShard := func(cluster string, shard uint32) *rpc.ControlState {
 		return &rpc.ControlState{Cluster: cluster, Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{shard}}}}
 	}
-	c := &Client{lanes: map[uint32]*lane{1: opened(t)}}
+	c := newClient(Config{}, nil, nil)
+	c.lanes.byShard[1] = opened(t)
 	c.learn(withShard("old", 1))
-	mustPush(t, c.lanes[1], "lobby", "a")
-	mustPush(t, c.lanes[1], "lobby", "b")
+	mustPush(t, c.lanes.byShard[1], "lobby", "a")
+	mustPush(t, c.lanes.byShard[1], "lobby", "b")
 
 	c.learn(withShard("restored", 7))
 
-	if got := slices.Collect(maps.Keys(c.lanes)); !slices.Equal(got, []uint32{7}) {
+	if got := slices.Collect(maps.Keys(c.lanes.byShard)); !slices.Equal(got, []uint32{7}) {
 		t.Fatalf("there are lanes to the shards %v, want only 7", got)
 	}
-	c.lanes[7].restart([]byte("lease"), t0)
-	want(t, sends(c.lanes[7], t0), "1/1: lease a b")
+	c.lanes.byShard[7].restart([]byte("lease"), t0)
+	want(t, sends(c.lanes.byShard[7], t0), "1/1: lease a b")
 }
 
 // Otherwise the next publish would overtake the retry of a refused one.
@@ -291,22 +294,23 @@ func TestReshardMovesOnlyItsRooms(t *testing.T) {
 }
 
 func TestUnknownShardsAreIgnored(t *testing.T) {
-	c := &Client{lanes: map[uint32]*lane{}}
+	c := newClient(Config{}, nil, nil)
 
-	c.results(&rpc.ProposalResults{Shard: 9})
-	c.follow(&rpc.Cut{From: 9, To: 10, Split: true}, t0)
+	c.lanes.results(&rpc.ProposalResults{Shard: 9})
+	c.lanes.follow(&rpc.Cut{From: 9, To: 10, Split: true}, t0)
 
-	if len(c.lanes) > 0 {
-		t.Errorf("got the lanes %v, want none", c.lanes)
+	if len(c.lanes.byShard) > 0 {
+		t.Errorf("got the lanes %v, want none", c.lanes.byShard)
 	}
 }
 
 // Without that, the shard drops this edge's members.
 func TestLeasesAreRenewed(t *testing.T) {
 	l := opened(t)
-	c := &Client{lanes: map[uint32]*lane{1: l}}
+	c := newClient(Config{}, nil, nil)
+	c.lanes.byShard[1] = l
 
-	c.renewLeases()
+	c.lanes.renewLeases()
 
 	if len(l.queue) != 2 {
 		t.Errorf("the lane has %d commands, want the first lease and its renewal", len(l.queue))
@@ -364,15 +368,15 @@ func TestMembersAreSentToTheRoomsNewShard(t *testing.T) {
 	withReshards := func(reshards ...*rpc.Cut) *rpc.ControlState {
 		return &rpc.ControlState{Cluster: "ours", Routes: &rpc.Routes{First: []uint32{1}, Cuts: reshards}}
 	}
-	c := &Client{lanes: map[uint32]*lane{1: opened(t)}}
-	c.roster.init()
+	c := newClient(Config{}, nil, nil)
+	c.lanes.byShard[1] = opened(t)
 	c.learn(withReshards())
 	c.Enter("lobby", "ann", "", nil)
-	c.queueStatement(1)
+	c.lanes.queueStatement(1)
 
 	c.learn(withReshards(&rpc.Cut{Id: 1, From: 1, To: 2, Rules: []*rpc.CutRule{{Pattern: "*", Moves: true}}}))
 
-	if got := c.roster.statement(2, c.roster.dirty[2]); len(got) != 1 {
+	if got := c.lanes.roster.statement(2, c.lanes.roster.dirty[2]); len(got) != 1 {
 		t.Errorf("shard 2 is sent %v, want the members of the lobby", got)
 	}
 }

@@ -84,13 +84,7 @@ func (c *Client) evaluate(l *link, now time.Time) verdict {
 		}
 	}
 
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for shard, ln := range c.lanes {
-		if !ln.pending(l.inbox.handledUntil(now), responseTimeout) {
-			continue
-		}
-
+	for _, shard := range c.lanes.silentShards(l.inbox.handledUntil(now)) {
 		err := fmt.Errorf("shard %d has not answered through core node %s for %v", shard, l.welcome.GetNode(), responseTimeout)
 		i := slices.IndexFunc(reported, func(p problem) bool { return p.shard == shard })
 		if v.unhealthy == nil && (i < 0 || !reported[i].limited) {

@@ -319,16 +319,10 @@ func (c *Client) begin(l *link) {
 		c.trouble.recordVerdict("", nil, now)
 	}
 
-	c.mu.Lock()
-	previousLink := c.link.Swap(l)
-	for shard, ln := range c.lanes {
-		ln.time.welcome(shard, l)
-		ln.restart(c.lease(), now)
-	}
-	c.mu.Unlock()
+	previousLink := c.lanes.useLink(l, now)
 
 	c.watchers.wake() // ControlTime is known from here on
-	c.expire()        // responds to the commands that restart gave up
+	c.lanes.expire()  // responds to the commands that restart gave up
 	if previousLink != nil {
 		previousLink.conn.release()
 		c.met.handovers.Inc()
@@ -336,8 +330,8 @@ func (c *Client) begin(l *link) {
 
 	c.log.Info("connected to core", "node", l.welcome.GetNode(), "region", l.welcome.GetRegion(), "address", l.node)
 	c.met.connected.Set(1)
-	c.signal()
-	c.markAllRooms()
+	c.lanes.signal()
+	c.lanes.markAllRooms()
 }
 
 // end stops every lane after the last link has ended.
@@ -345,13 +339,8 @@ func (c *Client) end() {
 	now := time.Now()
 	c.trouble.ended(c.link.Load().silence(now), now)
 
-	c.mu.Lock()
 	c.down.Store(steady.Nano(now)) // set before link is nil, because readers check link first
-	l := c.link.Swap(nil)
-	for _, ln := range c.lanes {
-		ln.stop(time.Time{}, now)
-	}
-	c.mu.Unlock()
+	l := c.lanes.dropLink(now)
 
 	c.feeds.stop()
 	l.conn.release()
@@ -399,30 +388,11 @@ func (c *Client) watch(ctx context.Context, l *link) error {
 			if v.leave != nil {
 				notify(l.leave)
 			}
-			if c.stuck(l.inbox.handledUntil(now)) {
+			if c.lanes.stuck(l.inbox.handledUntil(now)) {
 				return fmt.Errorf("core node %s has left commands unanswered for %v", l.node, silenceLimit)
 			}
 		}
 	}
-}
-
-// stuck reports whether the link should end because a lane gets no response. With several placements the cause may be a
-// far region that is partitioned. Then only that lane restarts, which also frees what it uses of the node's budget for
-// this edge.
-func (c *Client) stuck(now time.Time) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, ln := range c.lanes {
-		if !ln.stuck(now, silenceLimit) {
-			continue
-		}
-		if !c.spread() {
-			return true
-		}
-		ln.stop(now, now)
-		c.signal()
-	}
-	return false
 }
 
 func sleep(ctx context.Context, d time.Duration) {

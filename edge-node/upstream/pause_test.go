@@ -12,7 +12,7 @@ import (
 
 // In these tests the edge runs only during run. Other sleeps are pauses of the process.
 func pausable() (c *Client, run func(time.Duration)) {
-	c = &Client{cfg: Config{Hold: time.Hour}.withDefaults(), log: slog.New(slog.DiscardHandler), lanes: map[uint32]*lane{}}
+	c = newClient(Config{Hold: time.Hour}.withDefaults(), slog.New(slog.DiscardHandler), nil)
 	c.link.Store(&link{})
 	c.state.Store(&rpc.ControlState{Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1}}}})
 	c.running(time.Now())
@@ -34,7 +34,7 @@ func timeLeft(t *testing.T, c *Client, timeout time.Duration) time.Duration {
 		}
 		return 0
 	}
-	queue := c.lanes[1].queue
+	queue := c.lanes.byShard[1].queue
 	return queue[len(queue)-1].due().Sub(now)
 }
 

@@ -83,12 +83,12 @@ func (r *roster) init() {
 	r.dirty = make(map[uint32]map[string]*roomRoster)
 }
 
-// Enter adds a session of a user to a room. The first member of a room is sent to core
+// enter adds a session of a user to a room. The first member of a room is sent to core
 // immediately, or after gatherRooms if other rooms are new too. Later members are collected.
-func (c *Client) Enter(room, user, name string, profile []byte) {
-	r := &c.roster
+func (s *laneSet) enter(room, user, name string, profile []byte) {
+	r := &s.roster
 	r.mu.Lock()
-	shard, known := c.shard(room)
+	shard, known := s.core.shard(room)
 	rr := r.rooms[room]
 	isNewRoom := rr == nil
 	sendNow := false
@@ -116,20 +116,20 @@ func (c *Client) Enter(room, user, name string, profile []byte) {
 	r.mu.Unlock()
 
 	if sendNow {
-		c.queuePresence()
+		s.queuePresence()
 	}
 	if isNewRoom {
 		r.hurryUnsent()
 	}
 }
 
-// Rename changes the display name and the profile of a user who is in a room.
-func (c *Client) Rename(room, user, name string, profile []byte) {
-	r := &c.roster
+// rename changes the display name and the profile of a user who is in a room.
+func (s *laneSet) rename(room, user, name string, profile []byte) {
+	r := &s.roster
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	shard, known := c.shard(room)
+	shard, known := s.core.shard(room)
 	rr := r.rooms[room]
 	if rr == nil || rr.users[user] == nil {
 		return
@@ -155,13 +155,13 @@ func (r *roster) hurryUnsent() {
 	}
 }
 
-// Exit undoes one Enter.
-func (c *Client) Exit(room, user string) {
-	r := &c.roster
+// exit undoes one enter.
+func (s *laneSet) exit(room, user string) {
+	r := &s.roster
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	shard, known := c.shard(room)
+	shard, known := s.core.shard(room)
 	rr := r.rooms[room]
 	if rr == nil {
 		return
@@ -208,14 +208,14 @@ func (rr *roomRoster) restate() {
 	}
 }
 
-// Crowded sets whether core keeps only counts of a room. Meanwhile names are not sent, and
+// setCrowded sets whether core keeps only counts of a room. Meanwhile names are not sent, and
 // afterwards all of them are, because core has dropped them.
-func (c *Client) Crowded(room string, crowded bool) {
-	r := &c.roster
+func (s *laneSet) setCrowded(room string, crowded bool) {
+	r := &s.roster
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	shard, known := c.shard(room)
+	shard, known := s.core.shard(room)
 	rr := r.rooms[room]
 	if rr == nil || rr.countsOnly == crowded {
 		return
@@ -240,65 +240,65 @@ func (r *roster) mark(shard uint32, rr *roomRoster) {
 
 // markAllRooms marks every room, because their shards may have been unknown when they
 // changed.
-func (c *Client) markAllRooms() {
-	r := &c.roster
+func (s *laneSet) markAllRooms() {
+	r := &s.roster
 	r.mu.Lock()
 	for name, rr := range r.rooms {
-		if shard, ok := c.shard(name); ok {
+		if shard, ok := s.core.shard(name); ok {
 			r.mark(shard, rr)
 		}
 	}
 	r.mu.Unlock()
-	c.queuePresence()
+	s.queuePresence()
 }
 
 // markShardRooms calls resend for each room of a shard that may not know this edge, and queues the result.
-func (c *Client) markShardRooms(shard uint32, resend func(*roomRoster)) {
-	r := &c.roster
+func (s *laneSet) markShardRooms(shard uint32, resend func(*roomRoster)) {
+	r := &s.roster
 	r.mu.Lock()
 	for name, rr := range r.rooms {
-		if s, ok := c.shard(name); ok && s == shard {
+		if owner, ok := s.core.shard(name); ok && owner == shard {
 			resend(rr)
 			r.mark(shard, rr)
 		}
 	}
 	r.mu.Unlock()
-	c.queuePresence()
+	s.queuePresence()
 }
 
 // queuePresence queues presence commands for all changes. It skips lanes that are not open
 // or have maxPresenceBytes: a later command will include the changes.
-func (c *Client) queuePresence() {
-	if c.link.Load() == nil {
+func (s *laneSet) queuePresence() {
+	if s.core.link.Load() == nil {
 		return
 	}
 
-	r := &c.roster
+	r := &s.roster
 	r.mu.Lock()
 	shards := slices.Collect(maps.Keys(r.dirty))
 	r.mu.Unlock()
 
 	for _, shard := range shards {
 		for more := true; more; {
-			more = c.queueStatement(shard)
+			more = s.queueStatement(shard)
 		}
 	}
 }
 
 // queueStatement queues one presence command, and reports whether another one should follow.
 // It holds the locks only for that one, so that joins and publishes continue.
-func (c *Client) queueStatement(shard uint32) bool {
-	r := &c.roster
+func (s *laneSet) queueStatement(shard uint32) bool {
+	r := &s.roster
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 
 	if r.dirty[shard] == nil { // the routes have changed meanwhile
 		return false
 	}
 
-	l := c.lane(shard, time.Now())
+	l := s.lane(shard, time.Now())
 	l.morePresence = l.presence >= maxPresenceBytes
 	if l.morePresence || !l.open {
 		return false
@@ -306,7 +306,7 @@ func (c *Client) queueStatement(shard uint32) bool {
 
 	if statement := r.statement(shard, r.dirty[shard]); len(statement) > 0 {
 		_ = l.push(&op{kind: opPresence, data: encodePresence(statement)}) // only clients' commands are refused
-		c.signal()
+		s.signal()
 	}
 	return len(r.dirty[shard]) > 0
 }

@@ -118,8 +118,7 @@ func TestFreshLaneGetsFullState(t *testing.T) {
 // Joins wait for these commands.
 func TestNewRoomsAreSentSoonAndTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &Client{cfg: Config{TTL: time.Hour, Hold: time.Hour}, lanes: map[uint32]*lane{}}
-		c.roster.init()
+		c := newClient(Config{TTL: time.Hour, Hold: time.Hour}, nil, nil)
 		c.link.Store(&link{})
 		c.state.Store(&rpc.ControlState{Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1}}}})
 		go c.runTimers(t.Context())
@@ -127,9 +126,9 @@ func TestNewRoomsAreSentSoonAndTogether(t *testing.T) {
 		respond := func(when string, want int) {
 			t.Helper()
 			synctest.Wait()
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			l := c.lane(1, time.Now())
+			c.lanes.mu.Lock()
+			defer c.lanes.mu.Unlock()
+			l := c.lanes.lane(1, time.Now())
 			l.presence = 0
 			if got := len(l.queue) - 1; got != want { // the first is the lease
 				t.Errorf("%s: %d presence commands, want %d", when, got, want)
@@ -151,31 +150,28 @@ func TestNewRoomsAreSentSoonAndTogether(t *testing.T) {
 }
 
 func TestPresenceIsBoundedAndContinuesWithTheResponses(t *testing.T) {
-	c := &Client{cfg: Config{TTL: time.Hour, Hold: time.Hour}, lanes: map[uint32]*lane{}}
-	c.roster.init()
+	c := newClient(Config{TTL: time.Hour, Hold: time.Hour}, nil, nil)
 	c.state.Store(&rpc.ControlState{Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1}}}})
 	for i := range 30_000 {
 		c.Enter(fmt.Sprintf("room-%040d", i), "ann", "", nil)
 	}
 	c.link.Store(&link{})
-	c.queuePresence()
-	l := c.lanes[1]
+	c.lanes.queuePresence()
+	l := c.lanes.byShard[1]
 	if l.presence < maxPresenceBytes || l.presence > maxPresenceBytes+maxProposalBytes {
 		t.Fatalf("%d bytes are queued", l.presence)
 	}
 	for len(l.queue) > 0 {
 		p, _ := l.take(time.Now())
-		c.results(&rpc.ProposalResults{Shard: 1, Generation: p.GetGeneration(), First: p.GetFirst(), Results: make([]*rpc.Result, l.sent)})
+		c.lanes.results(&rpc.ProposalResults{Shard: 1, Generation: p.GetGeneration(), First: p.GetFirst(), Results: make([]*rpc.Result, l.sent)})
 	}
-	if left := len(c.roster.dirty[1]); left > 0 || l.presence != 0 {
+	if left := len(c.lanes.roster.dirty[1]); left > 0 || l.presence != 0 {
 		t.Errorf("%d rooms were not sent, %d bytes are counted", left, l.presence)
 	}
 }
 
 func TestPresenceIsBoundedWithoutCore(t *testing.T) {
-	c := &Client{}
-	c.roster.init()
-	c.feeds.init()
+	c := newClient(Config{}, nil, nil)
 	c.state.Store(&rpc.ControlState{Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1}}}})
 	c.Enter("lobby", "host", "", nil)
 	for i := range 100 {
@@ -187,7 +183,7 @@ func TestPresenceIsBoundedWithoutCore(t *testing.T) {
 		c.Exit("lobby", name)
 		c.Unsubscribe(name)
 	}
-	r, lobby := &c.roster, c.roster.rooms["lobby"]
+	r, lobby := &c.lanes.roster, c.lanes.roster.rooms["lobby"]
 	if got := []int{len(r.rooms), len(r.dirty[1]), r.unsent, len(lobby.users), len(lobby.changed), len(c.feeds.unsent)}; !slices.Equal(got, []int{1, 1, 1, 1, 1, 0}) {
 		t.Errorf("the sizes are %v", got)
 	}
@@ -207,24 +203,23 @@ func TestMembersAreResentAfterLostLeaseResponse(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := &Client{cfg: Config{TTL: ttl, Hold: time.Hour}, lanes: map[uint32]*lane{}}
-				c.roster.init()
+				c := newClient(Config{TTL: ttl, Hold: time.Hour}, nil, nil)
 				c.link.Store(&link{})
 				c.state.Store(&rpc.ControlState{Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1}}}})
 				c.Enter("lobby", "ann", "", nil)
-				l := c.lanes[1]
+				l := c.lanes.byShard[1]
 				respond := func() {
 					p, _ := l.take(time.Now())
-					c.results(&rpc.ProposalResults{Shard: 1, Generation: p.GetGeneration(), First: p.GetFirst(), Results: make([]*rpc.Result, l.sent)})
+					c.lanes.results(&rpc.ProposalResults{Shard: 1, Generation: p.GetGeneration(), First: p.GetFirst(), Results: make([]*rpc.Result, l.sent)})
 				}
 				respond()
 
 				time.Sleep(tt.outage)
 				if tt.lost {
-					l.restart(c.lease(), time.Now())
+					l.restart(c.lanes.lease(), time.Now())
 					l.take(time.Now())
 				}
-				l.restart(c.lease(), time.Now())
+				l.restart(c.lanes.lease(), time.Now())
 				respond()
 
 				got := ""

@@ -18,18 +18,18 @@ type laneReactions struct {
 	queued     int                             // commands in the lane
 }
 
-// React counts n reactions in a room. They reach core with the room's next sum. While core
+// react counts n reactions in a room. They reach core with the room's next sum. While core
 // cannot be reached, the sum grows and waits.
-func (c *Client) React(room, kind string, n uint32) *protocol.Error {
+func (s *laneSet) react(room, kind string, n uint32) *protocol.Error {
 	now := time.Now()
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 
-	shard, ok := c.shard(room)
+	shard, ok := s.core.shard(room)
 	if !ok {
 		return unavailable()
 	}
-	return c.lane(shard, now).reactions.add(room, kind, n)
+	return s.lane(shard, now).reactions.add(room, kind, n)
 }
 
 func (r *laneReactions) add(room, kind string, n uint32) *protocol.Error {
@@ -46,12 +46,12 @@ func (r *laneReactions) add(room, kind string, n uint32) *protocol.Error {
 	return nil
 }
 
-func (c *Client) sendReactions() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, l := range c.lanes {
+func (s *laneSet) sendReactions() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, l := range s.byShard {
 		if l.queueReactions() {
-			c.signal()
+			s.signal()
 		}
 	}
 }

@@ -13,26 +13,26 @@ import (
 
 // reroute stores a state that has other routes than old, and moves the waiting commands to the lanes that now own their
 // rooms. It holds all locks meanwhile, so no new command overtakes them, and none is routed by the old routes.
-func (c *Client) reroute(old, state *rpc.ControlState) {
-	c.delivering.Lock()
-	defer c.delivering.Unlock()
-	c.roster.mu.Lock()
-	defer c.roster.mu.Unlock()
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (s *laneSet) reroute(old, state *rpc.ControlState) {
+	s.delivering.Lock()
+	defer s.delivering.Unlock()
+	s.roster.mu.Lock()
+	defer s.roster.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 
-	c.state.Store(state)
+	s.core.state.Store(state)
 	now := time.Now()
 	if reshards, ok := newReshards(old, state); ok {
 		for _, reshard := range reshards {
-			c.follow(reshard, now)
+			s.follow(reshard, now)
 		}
 	} else {
-		c.dealAgain(state, now)
+		s.dealAgain(state, now)
 	}
 
 	// Unsent changes of members are indexed by shard, so the index must be rebuilt.
-	r := &c.roster
+	r := &s.roster
 	clear(r.dirty)
 	for name, rr := range r.rooms {
 		hasChanges := rr.again || rr.full || rr.unsent || rr.sessions != rr.stated || len(rr.changed) > 0
@@ -41,8 +41,8 @@ func (c *Client) reroute(old, state *rpc.ControlState) {
 		}
 	}
 
-	notify(c.expiry)
-	c.signal()
+	notify(s.expiry)
+	s.signal()
 }
 
 // newReshards returns the reshards that state has in addition to old. ok is false if its routes do not
@@ -64,51 +64,51 @@ func newReshards(old, state *rpc.ControlState) (reshards []*rpc.Cut, ok bool) {
 }
 
 // follow carries out one reshard. Caller holds the locks of reroute.
-func (c *Client) follow(reshard *rpc.Cut, now time.Time) {
-	from := c.lanes[reshard.GetFrom()]
+func (s *laneSet) follow(reshard *rpc.Cut, now time.Time) {
+	from := s.byShard[reshard.GetFrom()]
 	if from == nil {
 		return // the shard knows nothing of this edge
 	}
 
-	from.restart(c.lease(), now) // the reshard has ended its generation
+	from.restart(s.lease(), now) // the reshard has ended its generation
 	if reshard.GetSplit() {
 		// The new shard has inherited this edge's members, so it needs a lane even if nothing is to be sent.
 		child := from.child(reshard.GetTo(), now)
-		c.lanes[child.shard] = child
-		child.restart(c.lease(), now)
+		s.byShard[child.shard] = child
+		child.restart(s.lease(), now)
 		from.deal(child, reshard.Moves, true)
 		return
 	}
 
-	from.deal(c.lane(reshard.GetTo(), now), reshard.Moves, false)
-	for name, rr := range c.roster.rooms {
-		if shard, _ := c.shard(name); shard != reshard.GetFrom() && reshard.Moves(name) {
+	from.deal(s.lane(reshard.GetTo(), now), reshard.Moves, false)
+	for name, rr := range s.roster.rooms {
+		if shard, _ := s.core.shard(name); shard != reshard.GetFrom() && reshard.Moves(name) {
 			rr.restate() // the shard had nothing of the room, perhaps because this edge's lease had expired
 		}
 	}
 }
 
 // dealAgain follows routes that have nothing to do with the earlier ones. Caller holds the locks of reroute.
-func (c *Client) dealAgain(state *rpc.ControlState, now time.Time) {
+func (s *laneSet) dealAgain(state *rpc.ControlState, now time.Time) {
 	shards := rpc.RoomShards(state)
-	for _, from := range slices.Collect(maps.Values(c.lanes)) {
-		from.restart(c.lease(), now)
+	for _, from := range slices.Collect(maps.Values(s.byShard)) {
+		from.restart(s.lease(), now)
 		for _, shard := range shards {
 			if shard != from.shard {
 				movesToShard := func(room string) bool {
 					owner, _ := rpc.ShardOf(state, room)
 					return owner == shard
 				}
-				from.deal(c.lane(shard, now), movesToShard, false)
+				from.deal(s.lane(shard, now), movesToShard, false)
 			}
 		}
 
 		if !slices.Contains(shards, from.shard) {
-			delete(c.lanes, from.shard)
+			delete(s.byShard, from.shard)
 		}
 	}
 
-	for _, rr := range c.roster.rooms {
+	for _, rr := range s.roster.rooms {
 		rr.full = true
 	}
 }

@@ -60,7 +60,7 @@ func (c *Client) learn(state *rpc.ControlState) {
 	case len(rpc.FirstShards(state)) == 0: // of a node that has no cluster yet
 		return
 	default:
-		c.reroute(old, state)
+		c.lanes.reroute(old, state)
 	}
 
 	c.watchers.wake()

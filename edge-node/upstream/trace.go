@@ -24,8 +24,8 @@ func (o *op) traced(ordinal uint64, now time.Time) *rpc.Trace {
 }
 
 // KeepSpans sends spans to the core node, which stores them for operators.
-func (c *Client) KeepSpans(ctx context.Context, spans *rpc.Spans) error {
-	l := c.reading()
+func (r *reader) KeepSpans(ctx context.Context, spans *rpc.Spans) error {
+	l := r.reading()
 	if l == nil {
 		return unavailable()
 	}

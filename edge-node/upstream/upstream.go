@@ -130,16 +130,18 @@ type Owner interface {
 	Flush()
 }
 
-// A Client is the edge's connection to core.
+// A Client is the edge's connection to core. It keeps a link open, on which its parts work: lanes
+// sends commands, feeds receives messages, and reader makes requests. The zero value has never reached core.
 type Client struct {
+	coreView
+	reader
+
 	cfg Config
 	log *slog.Logger
 	met *metrics
 
 	cluster     clusterid.Pin // the first cluster that this edge has reached
-	state       atomic.Pointer[rpc.ControlState]
-	link        atomic.Pointer[link] // nil: not connected
-	down        atomic.Int64         // steady.Nano: when the connection was lost
+	down        atomic.Int64  // steady.Nano: when the connection was lost
 	draining    atomic.Bool
 	redirecting atomic.Bool // clients are being sent to other regions
 	welcome     atomic.Pointer[rpc.Welcome]
@@ -150,19 +152,8 @@ type Client struct {
 	load        load
 	trouble     trouble
 	standstills standstills
-	reads       shardReads
 
-	mu    sync.Mutex // guards the lanes
-	lanes map[uint32]*lane
-	wake  chan struct{} // has a value when a lane may have something to send
-
-	expiry chan struct{} // has a value when a lane may have responses that expire must deliver
-
-	// delivering is held while responses are delivered to their owners: from taking them
-	// off a lane until the lane may continue. It is taken before roster.mu, and that before mu.
-	delivering sync.Mutex
-
-	roster    roster
+	lanes     laneSet
 	feeds     feeds
 	conns     conns
 	addresses dialer.AddressCache // last known IP addresses of core nodes
@@ -184,23 +175,33 @@ func Start(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Client, er
 	}
 
 	ctx, cancel := context.WithCancel(context.Background())
-	c := &Client{
-		cfg: cfg, log: log, met: met, cancel: cancel,
-		lanes: make(map[uint32]*lane), wake: make(chan struct{}, 1), expiry: make(chan struct{}, 1),
-		conns: conns{kept: make(map[string]*conn)}, disconnects: disconnects{wake: make(chan struct{}, 1)},
-	}
-	c.roster.init()
-	c.feeds.init()
+	c := newClient(cfg, log, met)
+	c.cancel = cancel
 	c.down.Store(steady.Nano(time.Now()))
 	c.running(time.Now())
 
 	c.done.Go(func() { c.run(ctx) })
 	c.done.Go(func() { c.runTimers(ctx) })
-	c.done.Go(func() { c.runExpiry(ctx) })
+	c.done.Go(func() { c.lanes.runExpiry(ctx) })
 	if cfg.Lookup != nil {
 		c.done.Go(func() { c.resolveNames(ctx) })
 	}
 	return c, nil
+}
+
+// newClient wires a client's parts together. It starts no goroutine.
+func newClient(cfg Config, log *slog.Logger, met *metrics) *Client {
+	c := &Client{
+		cfg:         cfg,
+		log:         log,
+		met:         met,
+		conns:       conns{kept: make(map[string]*conn)},
+		disconnects: disconnects{wake: make(chan struct{}, 1)},
+	}
+	c.reader.core = &c.coreView
+	c.lanes.init(&c.cfg, met, &c.coreView)
+	c.feeds.init()
+	return c
 }
 
 // Close ends the connection, and waits for everything that the client has started.
@@ -211,27 +212,7 @@ func (c *Client) Close() {
 	c.done.Wait()
 	c.conns.close()
 
-	c.mu.Lock()
-	var responses []response
-	for _, l := range c.lanes {
-		responses = append(responses, l.late...)
-		for _, o := range l.queue {
-			if !o.owned() {
-				continue
-			}
-			code := protocol.Unavailable
-			if o.tried {
-				code = protocol.Timeout
-			}
-			responses = append(responses, o.response(&rpc.Result{Code: uint32(code), RetryAfterMs: 1000}))
-		}
-		l.queue = nil
-		l.sent = 0
-		l.late = nil
-	}
-	c.mu.Unlock()
-
-	deliver(responses)
+	c.lanes.close()
 }
 
 // Incarnation identifies this process to the shards.
@@ -245,24 +226,6 @@ func (c *Client) Survive() string { return c.welcome.Load().GetSurvive() }
 
 // Connected reports whether this edge is connected to a core node.
 func (c *Client) Connected() bool { return c.link.Load() != nil }
-
-// Pending returns the number of publishes, moderators' commands and sums of reactions
-// without a response. A response counts only after its owner has received it.
-func (c *Client) Pending() int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	n := 0
-	for _, l := range c.lanes {
-		n += len(l.reactions.rooms) + l.reactions.queued + len(l.late) + l.undelivered
-		for _, o := range l.queue {
-			if o.owned() {
-				n++
-			}
-		}
-	}
-	return n
-}
 
 // Drain reports to core that this edge is draining.
 func (c *Client) Drain() {
@@ -288,7 +251,7 @@ func (c *Client) Publish(p Publish, m *Message) *protocol.Error {
 	if p.Deadline, err = c.deadline(p.Taken, p.Deadline); err != nil {
 		return err
 	}
-	return c.push(&op{kind: opPublish, class: p.Class, room: p.Room, user: m.User, data: encodePublish(&p, m), publish: p})
+	return c.lanes.push(&op{kind: opPublish, class: p.Class, room: p.Room, user: m.User, data: encodePublish(&p, m), publish: p})
 }
 
 // Moderate sends a moderator's command on the lane of its room, after earlier publishes
@@ -316,8 +279,33 @@ func (c *Client) Moderate(m *rpc.Moderate, done func(*rpc.Result)) *protocol.Err
 		}
 	}
 
-	return c.push(o)
+	return c.lanes.push(o)
 }
+
+// React counts n reactions in a room. It does not wait for core.
+func (c *Client) React(room, kind string, n uint32) *protocol.Error {
+	return c.lanes.react(room, kind, n)
+}
+
+// Pending returns the number of publishes, moderators' commands and sums of reactions
+// without a response. A response counts only after its owner has received it.
+func (c *Client) Pending() int { return c.lanes.pending() }
+
+// Enter adds a session of a user to a room's members.
+func (c *Client) Enter(room, user, name string, profile []byte) {
+	c.lanes.enter(room, user, name, profile)
+}
+
+// Rename changes the display name and the profile of a user who is in a room.
+func (c *Client) Rename(room, user, name string, profile []byte) {
+	c.lanes.rename(room, user, name, profile)
+}
+
+// Exit undoes one Enter.
+func (c *Client) Exit(room, user string) { c.lanes.exit(room, user) }
+
+// Crowded sets whether core keeps only the number of a room's members, and not their names.
+func (c *Client) Crowded(room string, crowded bool) { c.lanes.setCrowded(room, crowded) }
 
 // unreachable reports whether core has been unreachable for longer than commands wait for
 // it.
@@ -325,102 +313,14 @@ func (c *Client) unreachable() bool {
 	return c.link.Load() == nil && time.Since(steady.Time(c.down.Load())) >= c.cfg.Hold
 }
 
-// push appends a client's command to the lane of its room.
-func (c *Client) push(o *op) *protocol.Error {
-	now := time.Now()
-	c.mu.Lock()
-	shard, ok := c.shard(o.room)
-	if !ok {
-		c.mu.Unlock()
-		return unavailable()
-	}
-
-	l := c.lane(shard, now)
-	laneDown := !l.open && now.Sub(l.stalled) >= c.cfg.Hold
-	shardSilent := l.pending(now, silenceLimit) && c.spread()
-	if laneDown || shardSilent {
-		c.mu.Unlock()
-		return unavailable()
-	}
-
-	err := l.push(o)
-	c.mu.Unlock()
-
-	if err == ErrLaneFull {
-		c.cfg.Overload.Shed(o.class, overload.Queue, 1)
-	}
-	if err != nil {
-		return err
-	}
-
-	c.signal()
-	return nil
-}
-
 func unavailable() *protocol.Error {
 	return &protocol.Error{Code: protocol.Unavailable, Message: "core cannot be reached at the moment; try again", RetryAfter: 1000}
 }
-
-// shard returns the shard of a room; false until core has been reached once. The result stays valid while the caller
-// has mu or roster.mu.
-func (c *Client) shard(room string) (uint32, bool) {
-	state := c.state.Load()
-	if state == nil {
-		return 0, false
-	}
-	return rpc.ShardOf(state, room)
-}
-
-// lane returns the lane to a shard. If it creates one while there is a link, the lane
-// starts immediately. Caller holds mu.
-func (c *Client) lane(shard uint32, now time.Time) *lane {
-	l := c.lanes[shard]
-	if l == nil {
-		l = newLane(shard, now)
-		l.time.welcome(shard, c.link.Load())
-		c.lanes[shard] = l
-		if c.link.Load() != nil {
-			l.restart(c.lease(), now)
-		}
-	}
-	return l
-}
-
-func (c *Client) lease() []byte {
-	return encodeLease(c.cfg.Edge, c.cfg.Region, uint32(c.cfg.TTL.Milliseconds()), rpc.NewestReshard(c.state.Load()))
-}
-
-// signal wakes the goroutine that sends proposals.
-func (c *Client) signal() { notify(c.wake) }
 
 // notify puts a value into a channel of capacity 1, unless it has one already.
 func notify(wake chan<- struct{}) {
 	select {
 	case wake <- struct{}{}:
 	default:
-	}
-}
-
-// deliver passes the responses to their owners, then calls Flush for each.
-func deliver(responses []response) {
-	pass(responses)
-	flush(responses)
-}
-
-func pass(responses []response) {
-	for _, resp := range responses {
-		if resp.done != nil {
-			resp.done(resp.result)
-			continue
-		}
-		resp.publish.Owner.OnResult(resp.publish, resp.result)
-	}
-}
-
-func flush(responses []response) {
-	for _, resp := range responses {
-		if resp.done == nil {
-			resp.publish.Owner.Flush()
-		}
 	}
 }
