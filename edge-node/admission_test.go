@@ -107,8 +107,14 @@ func TestRefusedUserNeitherReadsNorWrites(t *testing.T) {
 	for n, key := range []string{"first", "second", "third"} {
 		last = ann.send(ordered("lobby", key, "hello", uint64(n+1)))
 	}
-	if f := ann.reply(last); f.GetPublished().GetSeq() != 3 || ann.call(reading("lobby")).GetMessages() == nil || questions.Load() != 2 {
-		t.Errorf("without a join: %v, after %d questions", f, questions.Load())
+	if got := ann.reply(last).GetPublished().GetSeq(); got != 3 {
+		t.Errorf("seq without a join: got %v, want 3", got)
+	}
+	if got := ann.call(reading("lobby")); got.GetMessages() == nil {
+		t.Errorf("got %v, want a page", got)
+	}
+	if got := questions.Load(); got != 2 {
+		t.Errorf("questions: got %v, want 2", got)
 	}
 
 	eve := as("eve")

@@ -118,8 +118,17 @@ func TestBackEndPublishes(t *testing.T) {
 	const text = `5 < 6 & "<b>" 😀`
 	body, _ := json.Marshal(map[string]any{"text": text, "kind": "gift", "data": []byte{0, 255}, "key": "k1"})
 	first := b.post("/v1/rooms/lobby/messages", string(body))
-	if first.status != 200 || first.body["seq"] != 1.0 || first.body["epoch"] == "" || first.body["key"] != nil {
-		t.Fatalf("published: %v", first)
+	if got := first.status; got != 200 {
+		t.Fatalf("status: got %v, want 200", got)
+	}
+	if got := first.body["seq"]; got != 1.0 {
+		t.Fatalf("seq: got %v, want 1.0", got)
+	}
+	if first.body["epoch"] == "" {
+		t.Fatalf("got %v, want an epoch", first.body)
+	}
+	if got := first.body["key"]; got != nil {
+		t.Fatalf("key: got %v, want nil", got)
 	}
 	if again := b.post("/v1/rooms/lobby/messages", string(body)); again.body["duplicate"] != true || again.body["seq"] != 1.0 {
 		t.Errorf("repeated: %v", again)
@@ -136,8 +145,23 @@ func TestBackEndPublishes(t *testing.T) {
 		t.Fatalf("history: %v", page)
 	}
 	one, two := list[0].(map[string]any), list[1].(map[string]any)
-	if one["text"] != text || one["kind"] != "gift" || one["data"] != "AP8=" || one["sender"] != "shop" || two["sender"] != "bob" || two["name"] != "Bob" {
-		t.Errorf("history: %v", list)
+	if got, want := one["text"], text; got != want {
+		t.Errorf("text: got %v, want %v", got, want)
+	}
+	if got, want := one["kind"], "gift"; got != want {
+		t.Errorf("kind: got %q, want %q", got, want)
+	}
+	if got, want := one["data"], "AP8="; got != want {
+		t.Errorf("data: got %q, want %q", got, want)
+	}
+	if got, want := one["sender"], "shop"; got != want {
+		t.Errorf("first sender: got %q, want %q", got, want)
+	}
+	if got, want := two["sender"], "bob"; got != want {
+		t.Errorf("second sender: got %q, want %q", got, want)
+	}
+	if got, want := two["name"], "Bob"; got != want {
+		t.Errorf("name: got %q, want %q", got, want)
 	}
 	await.True(t, "core has the member", func() bool { n, _ := core.Members("lobby"); return n == 1 })
 	if members := b.call(http.MethodGet, "/v1/rooms/lobby/members", ""); members.body["total"] != 1.0 || members.body["members"].([]any)[0].(map[string]any)["user"] != "ann" {

@@ -38,8 +38,15 @@ func TestMessagesReachMembersOfEveryFormat(t *testing.T) {
 	}
 	for i := range 5 {
 		f := members[i%len(members)].call(publish("lobby", fmt.Sprint("k", i), fmt.Sprint("hello ", i)))
-		if p := f.GetPublished(); p.GetSeq() != uint64(i+1) || p.GetSurvive() != "zone" || p.GetEpoch() == "" {
-			t.Fatalf("publish %d: %v", i, f)
+		p := f.GetPublished()
+		if got, want := p.GetSeq(), uint64(i+1); got != want {
+			t.Fatalf("seq: got %v, want %v", got, want)
+		}
+		if got, want := p.GetSurvive(), "zone"; got != want {
+			t.Fatalf("survive: got %q, want %q", got, want)
+		}
+		if p.GetEpoch() == "" {
+			t.Fatalf("got %v, want an epoch", f)
 		}
 	}
 	for _, c := range members {
@@ -55,8 +62,14 @@ func TestRetryUnderItsKeyIsTheSameMessage(t *testing.T) {
 	c := enter(t, startEdge(t, core), "tcp", "ann")
 	first := c.call(publish("lobby", "k", "once")).GetPublished()
 	again := c.call(publish("lobby", "k", "once")).GetPublished()
-	if first.GetSeq() != again.GetSeq() || !again.GetDuplicate() || len(core.Texts("lobby")) != 1 {
-		t.Fatalf("first %v, again %v, log %v", first, again, core.Texts("lobby"))
+	if got, want := again.GetSeq(), first.GetSeq(); got != want {
+		t.Fatalf("seq of the retry: got %v, want %v", got, want)
+	}
+	if !again.GetDuplicate() {
+		t.Fatalf("got %v, want a duplicate", again)
+	}
+	if got := len(core.Texts("lobby")); got != 1 {
+		t.Fatalf("stored messages: got %v, want 1", got)
 	}
 }
 
@@ -71,8 +84,14 @@ func TestResumeFromTheTailDoesNotQueryCore(t *testing.T) {
 
 	c := enter(t, e, "ws-json", "back")
 	j := c.join("lobby", since(epoch, 7))
-	if !j.GetRecovered() || j.GetGap() != nil || j.GetHead() != 20 {
-		t.Fatalf("joined %v", j)
+	if !j.GetRecovered() {
+		t.Fatalf("got %v, want a recovered join", j)
+	}
+	if got := j.GetGap(); got != nil {
+		t.Fatalf("gap: got %v, want nil", got)
+	}
+	if got := j.GetHead(); got != 20 {
+		t.Fatalf("head: got %v, want 20", got)
 	}
 	c.expect("lobby", 8, 20)
 	if r, h := core.Reads(); r != reads || h != heads {
@@ -102,8 +121,17 @@ func TestResumeBeyondRetentionNamesTheGap(t *testing.T) {
 	epoch := enter(t, e, "tcp", "first").join("lobby").GetEpoch()
 	c := enter(t, e, "ws-json", "back")
 	j := c.join("lobby", since(epoch, 10))
-	if g := j.GetGap(); j.GetRecovered() || g.GetFirst() != 11 || g.GetLast() != 499 || g.GetReason() != "trimmed" {
-		t.Fatalf("joined %v", j)
+	if j.GetRecovered() {
+		t.Fatalf("got %v, want a join that is not recovered", j)
+	}
+	if got := j.GetGap().GetFirst(); got != 11 {
+		t.Fatalf("start of the gap: got %v, want 11", got)
+	}
+	if got := j.GetGap().GetLast(); got != 499 {
+		t.Fatalf("end of the gap: got %v, want 499", got)
+	}
+	if got, want := j.GetGap().GetReason(), "trimmed"; got != want {
+		t.Fatalf("reason: got %q, want %q", got, want)
 	}
 	c.expect("lobby", 500, 1000)
 }
@@ -114,8 +142,17 @@ func TestResumeOfAnotherEpochIsReported(t *testing.T) {
 	e := startEdge(t, core)
 	c := enter(t, e, "tcp", "back")
 	j := c.join("lobby", since("zz", 40), func(j *wire.Join) { j.Recent = 1 })
-	if j.GetRecovered() || j.GetGap().GetReason() != "epoch" || j.GetHead() != 2 || len(j.GetMessages()) != 1 {
-		t.Fatalf("joined %v", j)
+	if j.GetRecovered() {
+		t.Fatalf("got %v, want a join that is not recovered", j)
+	}
+	if got, want := j.GetGap().GetReason(), "epoch"; got != want {
+		t.Fatalf("reason: got %q, want %q", got, want)
+	}
+	if got := j.GetHead(); got != 2 {
+		t.Fatalf("head: got %v, want 2", got)
+	}
+	if got := len(j.GetMessages()); got != 1 {
+		t.Fatalf("messages: got %v, want 1", got)
 	}
 }
 
@@ -222,8 +259,17 @@ func TestTooFarBehindIsAGap(t *testing.T) {
 	epoch := enter(t, e, "tcp", "first").join("lobby").GetEpoch()
 	c := enter(t, e, "tcp", "back")
 	j := c.join("lobby", since(epoch, 10))
-	if g := j.GetGap(); j.GetRecovered() || g.GetReason() != "slow" || g.GetFirst() != 11 || g.GetLast() != 2000 {
-		t.Fatalf("joined %v", j)
+	if j.GetRecovered() {
+		t.Fatalf("got %v, want a join that is not recovered", j)
+	}
+	if got := j.GetGap().GetFirst(); got != 11 {
+		t.Fatalf("start of the gap: got %v, want 11", got)
+	}
+	if got := j.GetGap().GetLast(); got != 2000 {
+		t.Fatalf("end of the gap: got %v, want 2000", got)
+	}
+	if got, want := j.GetGap().GetReason(), "slow"; got != want {
+		t.Fatalf("reason: got %q, want %q", got, want)
 	}
 	core.Append("lobby", texts(3)...)
 	c.expect("lobby", 2001, 2003)

@@ -94,11 +94,27 @@ func TestVerdictsOfTheFilter(t *testing.T) {
 			if f := say("k2", "what a holdword"); code(f) != protocol.Held || f.GetError().GetTemporary() {
 				t.Errorf("held: %v", f)
 			}
-			if p := say("k3", "what a maskword, 你好").GetPublished(); p.GetVerdict() != "mask" || p.GetText() != "what a ********, 你好" || p.GetSeq() != 1 {
-				t.Errorf("masked: %v", p)
+			masked := say("k3", "what a maskword, 你好").GetPublished()
+			if got, want := masked.GetVerdict(), "mask"; got != want {
+				t.Errorf("verdict: got %q, want %q", got, want)
 			}
-			if p := say("k4", "what a shadowword").GetPublished(); p.GetVerdict() != "" || p.GetText() != "" || p.GetSeq() != 2 {
-				t.Errorf("shadowed: %v; the sender must not be able to see that", p)
+			if got, want := masked.GetText(), "what a ********, 你好"; got != want {
+				t.Errorf("text: got %q, want %q", got, want)
+			}
+			if got := masked.GetSeq(); got != 1 {
+				t.Errorf("seq: got %v, want 1", got)
+			}
+
+			// The sender must not be able to tell that its message is shadowed.
+			shadowed := say("k4", "what a shadowword").GetPublished()
+			if got, want := shadowed.GetVerdict(), ""; got != want {
+				t.Errorf("verdict: got %q, want %q", got, want)
+			}
+			if got, want := shadowed.GetText(), ""; got != want {
+				t.Errorf("text: got %q, want %q", got, want)
+			}
+			if got := shadowed.GetSeq(); got != 2 {
+				t.Errorf("seq: got %v, want 2", got)
 			}
 			if p := say("k5", "what a flagword").GetPublished(); p.GetVerdict() != "" || p.GetSeq() != 3 {
 				t.Errorf("flagged: %v", p)

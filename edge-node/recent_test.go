@@ -29,8 +29,14 @@ func TestRecentWithoutCore(t *testing.T) {
 
 	for room, have := range map[string]int{"first": 20, "later": 20, "never": 0} {
 		for _, j := range []*wire.Joined{late.join(room, withRecent(20)), greedy.join(room, withRecent(protocol.MaxRecent))} {
-			if len(j.GetMessages()) != have || j.GetFirst() != 1 || j.GetHead() != 50 {
-				t.Errorf("want %d of the messages 1 to 50: %v", have, j)
+			if got, want := len(j.GetMessages()), have; got != want {
+				t.Errorf("messages: got %v, want %v", got, want)
+			}
+			if got := j.GetFirst(); got != 1 {
+				t.Errorf("first: got %v, want 1", got)
+			}
+			if got := j.GetHead(); got != 50 {
+				t.Errorf("head: got %v, want 50", got)
 			}
 		}
 	}

@@ -92,8 +92,14 @@ func TestLookUpsCountAgainstTheRate(t *testing.T) {
 				lookUps++
 			}
 		}
-		if took := time.Since(began); lookUps == 0 || took < time.Duration(lookUps-1)*time.Second || core.Publishes() != lookUps {
-			t.Errorf("%d answers %v and %d commands in the log, within %v", lookUps, refusal, core.Publishes(), took)
+		if lookUps == 0 {
+			t.Errorf("got no answer %v, want at least one", refusal)
+		}
+		if took := time.Since(began); took < time.Duration(lookUps-1)*time.Second {
+			t.Errorf("got %d look-ups in %v, want at most one a second", lookUps, took)
+		}
+		if got, want := core.Publishes(), lookUps; got != want {
+			t.Errorf("commands in the log: got %v, want %v", got, want)
 		}
 	}
 }

@@ -17,8 +17,15 @@ func TestResumeAheadOfThisReplicaWaitsForIt(t *testing.T) {
 	core.Lag(true)
 	core.Append("lobby", "four", "five")
 	c := enter(t, e, "ws-json", "moved") // has received message 5 in another region
-	if j := c.join("lobby", since(epoch, 5)); !j.GetRecovered() || j.GetHead() != 5 || len(j.GetMessages()) != 0 {
-		t.Fatalf("joined %v", j)
+	joined := c.join("lobby", since(epoch, 5))
+	if !joined.GetRecovered() {
+		t.Fatalf("got %v, want a recovered join", joined)
+	}
+	if got := joined.GetHead(); got != 5 {
+		t.Fatalf("head: got %v, want 5", got)
+	}
+	if got := len(joined.GetMessages()); got != 0 {
+		t.Fatalf("messages: got %v, want 0", got)
 	}
 	core.Append("lobby", "six")
 	core.Lag(false)
@@ -37,8 +44,14 @@ func TestHistoryLostDuringOutageIsGap(t *testing.T) {
 	core.Trim("lobby", 90)
 	serveCore(t, core)
 	g := c.wait("gap", func(f *wire.ServerFrame) bool { return f.GetGap() != nil }).GetGap()
-	if g.GetFirst() != 4 || g.GetLast() != 89 || g.GetReason() != "trimmed" {
-		t.Errorf("gap %v", g)
+	if got := g.GetFirst(); got != 4 {
+		t.Errorf("start of the gap: got %v, want 4", got)
+	}
+	if got := g.GetLast(); got != 89 {
+		t.Errorf("end of the gap: got %v, want 89", got)
+	}
+	if got, want := g.GetReason(), "trimmed"; got != want {
+		t.Errorf("reason: got %q, want %q", got, want)
 	}
 	await.True(t, "the remaining messages arrive", func() bool { seqs, _, _ := c.log("lobby"); return seqs[len(seqs)-1] == 100 })
 	if seqs, _, _ := c.log("lobby"); len(seqs) != 3+11 || seqs[3] != 90 {
@@ -92,8 +105,17 @@ func TestHistoryAndMembersPages(t *testing.T) {
 	}
 	began := time.Now()
 	m := history(&wire.History{From: 11, Limit: 5, Epoch: epoch}).GetMessages()
-	if len(m.GetMessages()) != 5 || m.GetMessages()[0].GetSeq() != 11 || !m.GetMore() || m.GetHead() != 30 {
-		t.Errorf("page %v", m)
+	if got := len(m.GetMessages()); got != 5 {
+		t.Fatalf("messages: got %v, want 5", got)
+	}
+	if got := m.GetMessages()[0].GetSeq(); got != 11 {
+		t.Fatalf("first seq: got %v, want 11", got)
+	}
+	if !m.GetMore() {
+		t.Fatalf("got %v, want more to follow", m)
+	}
+	if got := m.GetHead(); got != 30 {
+		t.Fatalf("head: got %v, want 30", got)
 	}
 	refused(t, history(&wire.History{From: 1, Epoch: "zz"}), protocol.EpochChanged)
 	core.Trim("lobby", 20)
@@ -104,8 +126,14 @@ func TestHistoryAndMembersPages(t *testing.T) {
 	}
 	await.True(t, "core has the member", func() bool { n, _ := core.Members("lobby"); return n == 1 })
 	members := c.call(listing("lobby")).GetMembers()
-	if members.GetTotal() != 1 || members.GetMembers()[0].GetUser() != "ann" || members.GetMembers()[0].GetName() != "ann" {
-		t.Errorf("members %v", members)
+	if got := members.GetTotal(); got != 1 {
+		t.Fatalf("total: got %v, want 1", got)
+	}
+	if got, want := members.GetMembers()[0].GetUser(), "ann"; got != want {
+		t.Fatalf("user: got %q, want %q", got, want)
+	}
+	if got, want := members.GetMembers()[0].GetName(), "ann"; got != want {
+		t.Fatalf("name: got %q, want %q", got, want)
 	}
 	refused(t, overRate(began, func(int) *wire.ServerFrame { return history(&wire.History{From: 20}) }), protocol.RateLimited)
 }

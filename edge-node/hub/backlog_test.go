@@ -13,13 +13,13 @@ import (
 
 // fill starts the arena's room, and appends n messages.
 func (a *arena) fill(n int) {
-	a.join("first", -1, JoinRequest{})
+	a.join("first", allMessages, JoinRequest{})
 	a.roar(n, 5000)
 	time.Sleep(maxWindow)
 }
 
 func (a *arena) resume(user string, since uint64) *spectator {
-	return a.join(user, -1, JoinRequest{Resume: true, Since: since})
+	return a.join(user, allMessages, JoinRequest{Resume: true, Since: since})
 }
 
 func (a *arena) locked(f func()) {
@@ -64,11 +64,11 @@ func TestBacklogEvictsRemovedMessages(t *testing.T) {
 				inArena(t, 0, func(t *testing.T, a *arena) {
 					a.fill(600)
 					if cached {
-						a.resume("ann", seq-10).has(60, 560, seq)
+						a.resume("ann", seq-10).wantCountBetween(60, 560, seq)
 					}
 					removal := a.say(mark, "")
 					bob := a.resume("bob", seq-10)
-					bob.has(1, 561, removal)
+					bob.wantCountBetween(1, 561, removal)
 					if bob.got[seq].GetText() != "" {
 						t.Errorf("after %+v, cached %v: %v", mark, cached, bob.got[seq])
 					}
@@ -88,7 +88,7 @@ func TestBacklogKeepsShadowMessagesPrivate(t *testing.T) {
 			if user == "mod" {
 				req.Rank = rpc.Rank_MODERATOR
 			}
-			if got := a.join(user, -1, req).got[secret]; (got.GetText() == "secret") != (user != "ann") {
+			if got := a.join(user, allMessages, req).got[secret]; (got.GetText() == "secret") != (user != "ann") {
 				t.Errorf("%s got %v", user, got)
 			}
 		}
@@ -98,10 +98,10 @@ func TestBacklogKeepsShadowMessagesPrivate(t *testing.T) {
 func TestBacklogFollowsExpiryAndEpochs(t *testing.T) {
 	inArena(t, 0, func(t *testing.T, a *arena) {
 		a.fill(500)
-		a.resume("ann", 0).has(500, 500)
+		a.resume("ann", 0).wantCountBetween(500, 500)
 		a.locked(func() { a.expired = 100 })
 		time.Sleep(backlogTTL + sweepEvery)
-		a.resume("bob", 0).has(400, 400)
+		a.resume("bob", 0).wantCountBetween(400, 400)
 
 		for _, m := range a.hub.Room("arena").matching(func(*Member) bool { return true }) {
 			a.hub.Leave(m)
@@ -119,7 +119,7 @@ func TestBacklogFollowsExpiryAndEpochs(t *testing.T) {
 func TestCatchUpOutlastsCoreAndStaysBounded(t *testing.T) {
 	inArena(t, 0, func(t *testing.T, a *arena) {
 		a.fill(0)
-		slow := a.join("slow", -1, JoinRequest{})
+		slow := a.join("slow", allMessages, JoinRequest{})
 		slow.busy.Store(true)
 		for range 400 {
 			a.say(protocol.RecordMark{}, strings.Repeat("x", 20_000))
@@ -131,7 +131,7 @@ func TestCatchUpOutlastsCoreAndStaysBounded(t *testing.T) {
 		time.Sleep(time.Second)
 		a.locked(func() { a.down = false })
 		time.Sleep(retryEvery)
-		slow.has(400, 400)
+		slow.wantCountBetween(400, 400)
 		if size, limit := int(a.hub.tails.Load()), (1+2*burstFactor)*a.hub.cfg.TailBytes; size > limit {
 			t.Errorf("%d bytes, want at most %d", size, limit)
 		}
@@ -145,7 +145,7 @@ func TestCatchUpOutlastsCoreAndStaysBounded(t *testing.T) {
 		if size := int(a.hub.tails.Load() - others); size > a.hub.cfg.TailBytes/2 {
 			t.Errorf("%d bytes although memory is short", size)
 		}
-		a.resume("back", 300).has(100, 100)
+		a.resume("back", 300).wantCountBetween(100, 100)
 	})
 }
 

@@ -41,7 +41,7 @@ func TestUnusableFeedIsRequestedAgain(t *testing.T) {
 		inArena(t, 0, func(t *testing.T, a *arena) {
 			core := &resubscriber{}
 			a.Core = core
-			room := a.join("ann", 0, JoinRequest{}).member.Room()
+			room := a.join("ann", policyRate, JoinRequest{}).member.Room()
 
 			tc.send(a.feed)
 			synctest.Wait()

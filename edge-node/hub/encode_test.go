@@ -55,8 +55,18 @@ func TestBatchIsCompressedOnceIfWorthwhile(t *testing.T) {
 			v.post("room", test.text)
 			synctest.Wait()
 			got, compressed := content(last)
-			if want, unrequested := content(plain); unrequested || got != want || compressed != test.compressed || len(copies) != 1 {
-				t.Errorf("%d members, %d bytes: %d copies, compressed %v and %v: %q, want %q", test.members, len(test.text), len(copies), compressed, unrequested, got, want)
+			want, unrequested := content(plain)
+			if unrequested {
+				t.Errorf("%d members: a batch was compressed without a request", test.members)
+			}
+			if got != want {
+				t.Errorf("%d members: got %q, want %q", test.members, got, want)
+			}
+			if compressed != test.compressed {
+				t.Errorf("%d members, %d bytes: compressed is %v, want %v", test.members, len(test.text), compressed, test.compressed)
+			}
+			if got := len(copies); got != 1 {
+				t.Errorf("copies: got %v, want 1", got)
 			}
 		})
 	}

@@ -11,10 +11,10 @@ func TestGroupsStayWithinTheirSizeAndAreFilledAgain(t *testing.T) {
 		const groups = 4
 		var members []*Member
 		for i := range groups * groupSize {
-			members = append(members, a.join(fmt.Sprint("u", i), -1, JoinRequest{}).member)
+			members = append(members, a.join(fmt.Sprint("u", i), allMessages, JoinRequest{}).member)
 		}
 		a.hub.Leave(members[0])
-		room := a.join("late", -1, JoinRequest{}).member.Room()
+		room := a.join("late", allMessages, JoinRequest{}).member.Room()
 		if len(room.groups) != groups {
 			t.Errorf("%d groups; want %d", len(room.groups), groups)
 		}

@@ -25,7 +25,7 @@ func TestRecentMessagesReturnAfterAShortage(t *testing.T) {
 		time.Sleep(5 * sweepEvery)
 		a.hub.tails.Add(-a.hub.cfg.TotalTailBytes)
 		for range 3 {
-			a.join("late", -1, JoinRequest{Recent: 100})
+			a.join("late", allMessages, JoinRequest{Recent: 100})
 		}
 		r := a.hub.Room("arena")
 		r.mu.Lock()
@@ -39,14 +39,14 @@ func TestRecentMessagesReturnAfterAShortage(t *testing.T) {
 func TestSamplersEvictRemovedMessages(t *testing.T) {
 	for _, mark := range []protocol.RecordMark{{Retracts: 2}, {Retracts: 1, Purge: "eve"}} {
 		inArena(t, 5, func(t *testing.T, a *arena) {
-			ann := a.join("ann", 0, JoinRequest{})
+			ann := a.join("ann", policyRate, JoinRequest{})
 			a.roar(1, 1)
 			release := a.stall()
 			paid := a.say(protocol.RecordMark{Reserved: true}, "insult")
 			a.flood()
 			removal := a.say(mark, "")
 			release()
-			ann.has(2, 1003, removal)
+			ann.wantCountBetween(2, 1003, removal)
 			if ann.got[paid].GetText() != "" {
 				t.Errorf("after %+v: %v", mark, ann.got[paid])
 			}
@@ -67,14 +67,14 @@ func (slowOwner) RefreshRights(*Member) { time.Sleep(time.Second) }
 func TestBanPrecedesCatchUp(t *testing.T) {
 	inArena(t, 0, func(t *testing.T, a *arena) {
 		a.hub.done.Go(a.hub.runWorker) // one waits for the slowOwner
-		slow, troll := a.join("slow", -1, JoinRequest{}), a.join("troll", -1, JoinRequest{})
+		slow, troll := a.join("slow", allMessages, JoinRequest{}), a.join("troll", allMessages, JoinRequest{})
 		slow.member.owner, troll.member.owner = slowOwner{slow}, bannedSpectator{troll}
 		r := a.hub.Room("arena")
 		r.refreshUsers([]string{"slow"})
 		r.refreshUsers([]string{"troll"})
 		a.flood()
 		time.Sleep(3 * time.Second)
-		slow.has(1000, 1000)
+		slow.wantCountBetween(1000, 1000)
 		if len(troll.got) > 0 {
 			t.Errorf("%d messages after the ban", len(troll.got))
 		}
@@ -103,7 +103,7 @@ func TestCrowdSharesReadsDuringShortage(t *testing.T) {
 func TestBanPrecedesSamples(t *testing.T) {
 	inArena(t, 5, func(t *testing.T, a *arena) {
 		a.hub.done.Go(a.hub.runWorker) // one waits for the slowOwner
-		slow, troll := a.join("slow", 0, JoinRequest{}), a.join("troll", 0, JoinRequest{})
+		slow, troll := a.join("slow", policyRate, JoinRequest{}), a.join("troll", policyRate, JoinRequest{})
 		slow.member.owner, troll.member.owner = slowOwner{slow}, bannedSpectator{troll}
 		a.roar(1, 1)
 		r := a.hub.Room("arena")
@@ -112,7 +112,7 @@ func TestBanPrecedesSamples(t *testing.T) {
 		paid := a.say(protocol.RecordMark{Reserved: true}, "after the ban")
 		a.flood()
 		time.Sleep(3 * time.Second)
-		slow.has(2, 1002, paid)
+		slow.wantCountBetween(2, 1002, paid)
 		if troll.at >= paid {
 			t.Errorf("the banned member got messages up to %d, want none from %d", troll.at, paid)
 		}

@@ -29,7 +29,7 @@ func (a *arena) stall() (release func()) {
 
 func TestSamplesSkipToTheHead(t *testing.T) {
 	inArena(t, 5, func(t *testing.T, a *arena) {
-		ann, complete := a.join("ann", 0, JoinRequest{}), a.join("complete", -1, JoinRequest{})
+		ann, complete := a.join("ann", policyRate, JoinRequest{}), a.join("complete", allMessages, JoinRequest{})
 		a.roar(1, 1)
 		release := a.stall()
 		var essential []uint64
@@ -51,8 +51,8 @@ func TestSamplesSkipToTheHead(t *testing.T) {
 		if written := a.hub.Delay(); waiting < 2*time.Second || written < time.Second {
 			t.Errorf("the delay was %v during the stall, and %v after it", waiting, written)
 		}
-		ann.has(9, 9, essential...)
-		complete.has(1504, 1504)
+		ann.wantCountBetween(9, 9, essential...)
+		complete.wantCountBetween(1504, 1504)
 		time.Sleep(time.Second)
 		if delay := a.hub.Delay(); delay != 0 {
 			t.Errorf("an idle hub has a delay of %v", delay)

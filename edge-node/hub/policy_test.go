@@ -10,7 +10,7 @@ import (
 
 func TestMemberEndsWithNewestState(t *testing.T) {
 	inArena(t, 0, func(t *testing.T, a *arena) {
-		ann := a.join("ann", -1, JoinRequest{})
+		ann := a.join("ann", allMessages, JoinRequest{})
 		room := ann.member.Room()
 		old := room.State()
 		a.feed.Update(&rpc.RoomUpdate{Epoch: 1, Survive: "region"})

@@ -111,7 +111,13 @@ type spectator struct {
 	state  *wire.RoomState
 }
 
-// join adds a member that has chosen a rate. With 0 it has the policy's, with -1 no samples.
+// Special rates for arena.join.
+const (
+	allMessages = -1
+	policyRate  = 0
+)
+
+// join adds a member that has chosen a rate.
 func (a *arena) join(user string, rate int, req JoinRequest) *spectator {
 	s := &spectator{arena: a, user: user, at: req.Since, got: map[uint64]*wire.Message{}}
 	s.member = NewMember(s, s, new(atomic.Int64), req)
@@ -173,8 +179,8 @@ func (s *spectator) Send(image []byte) error {
 	return nil
 }
 
-// has checks that the member reaches the head, with least to most messages that include seqs.
-func (s *spectator) has(minimum, maximum int, seqs ...uint64) {
+// wantCountBetween checks that the member reaches the head, with least to most messages that include seqs.
+func (s *spectator) wantCountBetween(minimum, maximum int, seqs ...uint64) {
 	t := s.arena.t
 	t.Helper()
 	time.Sleep(sampleEvery + maxWindow)
@@ -193,46 +199,52 @@ func (s *spectator) has(minimum, maximum int, seqs ...uint64) {
 
 func TestMembersShareTheSampleOfTheirRate(t *testing.T) {
 	inArena(t, 20, func(t *testing.T, a *arena) {
-		ann, bob := a.join("ann", 0, JoinRequest{}), a.join("bob", 20, JoinRequest{})
-		eve, old := a.join("eve", 5, JoinRequest{}), a.join("old", -1, JoinRequest{})
+		ann, bob := a.join("ann", policyRate, JoinRequest{}), a.join("bob", 20, JoinRequest{})
+		eve, old := a.join("eve", 5, JoinRequest{}), a.join("old", allMessages, JoinRequest{})
 		next := a.join("next", 5, JoinRequest{}) // shares the rate of the shadow message's sender
 		var essential []uint64
 		for _, mark := range []protocol.RecordMark{{Moderator: true}, {Retracts: 1}, {Retracts: 2, Purge: "troll"}} {
 			a.roar(2500, 5000)
 			essential = append(essential, a.say(mark, "listen"))
 		}
-		late := a.join("late", 0, JoinRequest{})
+		late := a.join("late", policyRate, JoinRequest{})
 		a.roar(2500, 5000)
 		secret := a.say(protocol.RecordMark{Shadow: true}, "secret")
-		ann.has(55, 70, essential...)
-		eve.has(14, 21, essential...)
-		late.has(10, 20)
-		old.has(10_004, 10_004)
+		ann.wantCountBetween(55, 70, essential...)
+		eve.wantCountBetween(14, 21, essential...)
+		late.wantCountBetween(10, 20)
+		old.wantCountBetween(10_004, 10_004)
 		if !slices.Equal(ann.images, bob.images) || len(ann.images) > 32 {
 			t.Errorf("%d and %d batches, which should be few and the same", len(ann.images), len(bob.images))
 		}
-		if next.got[secret].GetGone() != protocol.GoneWithheld || old.got[secret].GetText() != "" || eve.got[secret].GetText() != "secret" {
-			t.Errorf("a shadow message: %v and %v, and for its sender %v", next.got[secret], old.got[secret], eve.got[secret])
+		if got, want := next.got[secret].GetGone(), protocol.GoneWithheld; got != want {
+			t.Errorf("placeholder: got %v, want %v", got, want)
+		}
+		if got, want := old.got[secret].GetText(), ""; got != want {
+			t.Errorf("text for another member: got %q, want %q", got, want)
+		}
+		if got, want := eve.got[secret].GetText(), "secret"; got != want {
+			t.Errorf("text for the sender: got %q, want %q", got, want)
 		}
 	})
 }
 
 func TestRoomBelowItsRateLosesNothing(t *testing.T) {
 	inArena(t, 20, func(t *testing.T, a *arena) {
-		ann := a.join("ann", 0, JoinRequest{})
+		ann := a.join("ann", policyRate, JoinRequest{})
 		a.roar(400, 20)
-		ann.has(400, 400)
+		ann.wantCountBetween(400, 400)
 		if len(ann.images) != 400 {
 			t.Errorf("%d batches: messages have waited", len(ann.images))
 		}
-		a.join("back", 0, JoinRequest{Resume: true}).has(400, 400)
+		a.join("back", policyRate, JoinRequest{Resume: true}).wantCountBetween(400, 400)
 	})
 }
 
 func TestMembersBehindGetSamplesWithEveryRetraction(t *testing.T) {
 	for _, missed := range []int{100, 1000, 5000} { // from the tail, from history, with gaps
 		inArena(t, 10, func(_ *testing.T, a *arena) {
-			slow := a.join("slow", 0, JoinRequest{})
+			slow := a.join("slow", policyRate, JoinRequest{})
 			a.roar(1, 1)
 			slow.busy.Store(true)
 			var retractions []uint64
@@ -240,30 +252,30 @@ func TestMembersBehindGetSamplesWithEveryRetraction(t *testing.T) {
 				retractions = append(retractions, a.say(protocol.RecordMark{Retracts: 1}, ""))
 				a.roar(missed, 5000)
 			}
-			a.join("back", 0, JoinRequest{Resume: true, Since: 1}).has(3, 25, retractions...)
-			a.join("further", 0, JoinRequest{Resume: true, Since: 5}).has(2, 25, retractions[1])
+			a.join("back", policyRate, JoinRequest{Resume: true, Since: 1}).wantCountBetween(3, 25, retractions...)
+			a.join("further", policyRate, JoinRequest{Resume: true, Since: 5}).wantCountBetween(2, 25, retractions[1])
 			slow.busy.Store(false)
 			slow.member.Writable()
-			slow.has(3, 25, retractions...)
+			slow.wantCountBetween(3, 25, retractions...)
 		})
 	}
 }
 
 func TestLargeSampleIsSplit(t *testing.T) {
 	inArena(t, 5, func(_ *testing.T, a *arena) {
-		ann := a.join("ann", 0, JoinRequest{})
+		ann := a.join("ann", policyRate, JoinRequest{})
 		var all []uint64
 		for range 40 {
 			a.roar(10, 5000)
 			all = append(all, a.say(protocol.RecordMark{Moderator: true}, strings.Repeat("x", 30_000)))
 		}
-		ann.has(40, 50, all...)
+		ann.wantCountBetween(40, 50, all...)
 	})
 }
 
 func TestSamplesFollowThePolicyAndTheFeed(t *testing.T) {
 	inArena(t, 0, func(_ *testing.T, a *arena) {
-		ann := a.join("ann", 0, JoinRequest{})
+		ann := a.join("ann", policyRate, JoinRequest{})
 		for _, rate := range []uint32{50, 0, 5} {
 			a.policy(rate)
 			a.roar(1000, 1000)
@@ -273,6 +285,6 @@ func TestSamplesFollowThePolicyAndTheFeed(t *testing.T) {
 		a.mu.Unlock()
 		a.feed.Gap(&rpc.FeedGap{Epoch: 1, Last: 3001})
 		a.roar(100, 1000)
-		ann.has(1000, 1600)
+		ann.wantCountBetween(1000, 1600)
 	})
 }

@@ -61,8 +61,14 @@ func TestTailReadsWhatItCovers(t *testing.T) {
 				back := min(rapid.Uint64Range(0, 5).Draw(t, "overlap"), tl.head)
 				head := tl.head
 				added, ok, err := tl.add(head+1-back, n, mixed(t, head+1-back, n))
-				if !ok || err != nil || added != max(0, n-int(back)) || tl.head != head+uint64(added) {
-					t.Fatalf("added %d, %v, %v; head %d from %d", added, ok, err, tl.head, head)
+				if !ok || err != nil {
+					t.Fatalf("add returned %v and %v, want success", ok, err)
+				}
+				if got, want := added, max(0, n-int(back)); got != want {
+					t.Fatalf("added: got %v, want %v", got, want)
+				}
+				if got, want := tl.head, head+uint64(added); got != want {
+					t.Fatalf("head: got %v, want %v", got, want)
 				}
 			},
 			"hole": func(t *rapid.T) {
@@ -99,8 +105,14 @@ func TestTailReadsWhatItCovers(t *testing.T) {
 					size += tl.chunks[i].size()
 					count += len(tl.chunks[i].ends)
 				}
-				if size != tl.bytes || count != tl.count || count != int(tl.head-tl.base) {
-					t.Fatalf("%d bytes and %d records of (%d, %d], counted %d and %d", tl.bytes, tl.count, tl.base, tl.head, size, count)
+				if got, want := tl.bytes, size; got != want {
+					t.Fatalf("bytes: got %v, want %v", got, want)
+				}
+				if got, want := tl.count, count; got != want {
+					t.Fatalf("records: got %v, want %v", got, want)
+				}
+				if got, want := int(tl.head-tl.base), count; got != want {
+					t.Fatalf("seqs from base to head: got %v, want %v", got, want)
 				}
 			},
 		})

@@ -67,8 +67,11 @@ func TestCrowdsGetSeveralMessagesInOneWrite(t *testing.T) {
 			}
 			time.Sleep(maxWindow)
 			synctest.Wait()
-			if n := v.writes.Load() / int64(test.members); n < test.minimum || n > test.maximum || m.cursor != uint64(seconds*test.rate) {
-				t.Errorf("%+v: %d writes, up to message %d", test, n, m.cursor)
+			if n := v.writes.Load() / int64(test.members); n < test.minimum || n > test.maximum {
+				t.Errorf("%+v: got %d writes, want %d to %d", test, n, test.minimum, test.maximum)
+			}
+			if got, want := m.cursor, uint64(seconds*test.rate); got != want {
+				t.Errorf("cursor: got %v, want %v", got, want)
 			}
 		})
 	}

@@ -37,8 +37,17 @@ func TestSilentShardBlocksOnlyItsRooms(t *testing.T) {
 		}
 		c.lanes.byShard[2].take(time.Now())
 		time.Sleep(silenceLimit)
-		if c.lanes.stuck(time.Now()) || publish("far") || read("far") || !publish("near") || !read("near") {
-			t.Error("the link must stay, and only the silent shard's rooms be refused")
+		if c.lanes.stuck(time.Now()) {
+			t.Error("the link counts as stuck, want it to stay")
+		}
+		for _, room := range []string{"far", "near"} {
+			want := room == "near"
+			if got := publish(room); got != want {
+				t.Errorf("publish to %s accepted: got %v, want %v", room, got, want)
+			}
+			if got := read(room); got != want {
+				t.Errorf("read of %s accepted: got %v, want %v", room, got, want)
+			}
 		}
 		end(true)
 		if !read("far") {

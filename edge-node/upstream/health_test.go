@@ -146,8 +146,14 @@ func TestEdgeLeavesNodesThatOnlyResetItsLanes(t *testing.T) {
 		f.core["b"].Headless(true)
 		done := f.publish()
 		f.isAt(2*responseTimeout+time.Second, "c")
-		if len(done) == 0 || (<-done).GetCode() != 0 || f.Service().Problem != nil {
-			t.Errorf("the message was not acknowledged, or the edge has the problem %v", f.Service().Problem)
+		if len(done) == 0 {
+			t.Fatal("the message got no response")
+		}
+		if got := (<-done).GetCode(); got != 0 {
+			t.Fatalf("code: got %v, want 0", got)
+		}
+		if got := f.Service().Problem; got != nil {
+			t.Fatalf("problem: got %v, want nil", got)
 		}
 		f.isAt(time.Minute, "c")
 	})
@@ -167,8 +173,15 @@ func TestEdgeStaysAndReportsIfAllNodesAreUnhealthy(t *testing.T) {
 				}
 				for _, wait := range []time.Duration{4 * time.Second, time.Minute} {
 					f.isAt(wait, "a")
-					if s := f.Service(); !s.Useless || s.Everywhere != everywhere || !strings.Contains(s.Problem.Error(), "shard 1") {
-						t.Fatalf("got %+v", s)
+					service := f.Service()
+					if !service.Useless {
+						t.Fatalf("got %+v, want a useless node", service)
+					}
+					if got, want := service.Everywhere, everywhere; got != want {
+						t.Fatalf("everywhere: got %v, want %v", got, want)
+					}
+					if !strings.Contains(service.Problem.Error(), "shard 1") {
+						t.Fatalf("got %q, want a problem with shard 1", service.Problem)
 					}
 					if testutil.ToFloat64(f.met.unhealthy) != 1 {
 						t.Error("the metric does not show it")

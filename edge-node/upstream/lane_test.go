@@ -309,9 +309,10 @@ func TestModerationGoesWithThePublishes(t *testing.T) {
 	deliver(responses)
 	moderate("ban", t0.Add(10*time.Millisecond))
 	moderate("slow", time.Time{})
-	if len(responses) != 2 || len(got) != 1 || got[0] != protocol.Forbidden {
-		t.Fatalf("answers %v, results %v", responses, got)
+	if got := len(responses); got != 2 {
+		t.Fatalf("responses: got %v, want 2", got)
 	}
+	want(t, fmt.Sprint(got), fmt.Sprint([]protocol.Code{protocol.Forbidden}))
 	l.stop(time.Time{}, t0)
 	deliver(l.expire(t0.Add(20*time.Millisecond), time.Second))
 	deliver(l.expire(t0.Add(2*time.Second), time.Second))
@@ -362,8 +363,14 @@ func TestPriorityOvertakesOnlyOrdinaryBlocks(t *testing.T) {
 	mustPush(t, l, "r", "b")
 	sends(l, t0)
 	responses(l, 1, protocol.OK, protocol.RateLimited)
-	if push(l, "r", "c") == nil || paid("p") != nil || paid("q") != nil {
-		t.Fatal("a held room must reject chat, and accept paid messages")
+	if push(l, "r", "c") == nil {
+		t.Fatal("a held room accepted chat")
+	}
+	if got := paid("p"); got != nil {
+		t.Fatalf("error of the first paid message: got %v, want nil", got)
+	}
+	if got := paid("q"); got != nil {
+		t.Fatalf("error of the second paid message: got %v, want nil", got)
 	}
 	sends(l, t0)
 	responses(l, 3, protocol.OutOfOrder, protocol.RateLimited)
