@@ -16,8 +16,14 @@ func TestLogStartsAtRandomIndex(t *testing.T) {
 		c, a := one(t, nil)
 		c.put(1, "x")
 		first, err := a.Shard(1).logs.FirstIndex()
-		if err != nil || first <= minStart || first > maxStart || starts[first] {
-			t.Fatalf("the log begins at %d, %v; others began at %v", first, err, starts)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if first <= minStart || first > maxStart {
+			t.Fatalf("the log begins at %d, want above %d and up to %d", first, uint64(minStart), uint64(maxStart))
+		}
+		if starts[first] {
+			t.Fatalf("the log begins at %d, as that of an earlier cluster did", first)
 		}
 		starts[first] = true
 		b := c.must(c.open("b", "", nil))
@@ -29,8 +35,13 @@ func TestLogStartsAtRandomIndex(t *testing.T) {
 		a, b = c.must(c.restart(a, a.tune)), c.must(c.restart(b, nil))
 		c.put(1, "z")
 		c.equal(1)
-		if got := a.Shard(1).AppliedIndex(); got < first || got > first+100 || b.Shard(1).AppliedIndex() != got {
-			t.Errorf("after a restart the log continues at %d, but it began at %d", got, first)
+
+		applied := a.Shard(1).AppliedIndex()
+		if applied < first || applied > first+100 {
+			t.Errorf("after a restart the log continues at %d, but it began at %d", applied, first)
+		}
+		if got := b.Shard(1).AppliedIndex(); got != applied {
+			t.Errorf("b has applied up to %d, want %d", got, applied)
 		}
 	}
 }

@@ -44,8 +44,14 @@ func TestReplicaIsDeletedAndComesBack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s.AppliedIndex() != 0 || len(s.Peers()) != 0 || s.raft.CurrentTerm() < term {
-		t.Fatalf("it came back at %d in term %d with members %v; want it empty, in term %d", s.AppliedIndex(), s.raft.CurrentTerm(), s.Peers(), term)
+	if got := s.AppliedIndex(); got != 0 {
+		t.Fatalf("it came back at index %d, want 0", got)
+	}
+	if got := s.Peers(); len(got) != 0 {
+		t.Fatalf("it came back with the members %v, want none", got)
+	}
+	if got := s.raft.CurrentTerm(); got < term {
+		t.Fatalf("it came back in term %d, want at least %d", got, term)
 	}
 	if s.mayElect([]byte("stale"), election.LogEnd{Term: term + 1, Index: 1}) {
 		t.Error("the empty replica would vote for a peer that has missed its removal")
@@ -54,8 +60,11 @@ func TestReplicaIsDeletedAndComesBack(t *testing.T) {
 	c.put(1, "after")
 	c.equal(1)
 	eventually(t, "it to vote again", func() bool { return s.Abstains() == "" })
-	if ids, err := StoredShards(m.cfg.Dir); err != nil || !slices.Equal(ids, []uint32{1}) || s.raft.State() == raft.Shutdown {
-		t.Errorf("stored shards: %v, %v", ids, err)
+	if ids, err := StoredShards(m.cfg.Dir); err != nil || !slices.Equal(ids, []uint32{1}) {
+		t.Errorf("stored shards: got %v, %v; want [1]", ids, err)
+	}
+	if s.raft.State() == raft.Shutdown {
+		t.Error("the replica has stopped")
 	}
 }
 

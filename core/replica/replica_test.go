@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"testing"
 
@@ -199,8 +200,11 @@ func TestMembership(t *testing.T) {
 	c.put(1, "by d")
 	c.addPeer(Peer{ID: leader.cfg.Node, Address: leader.cfg.Address})
 	st := d.Shard(1).Status()
-	if len(st.Voters) != 3 || len(st.Nonvoters) != 1 || st.Nonvoters[0] != leader.cfg.Node {
-		t.Fatalf("after demotion: voters %v, others %v", st.Voters, st.Nonvoters)
+	if len(st.Voters) != 3 {
+		t.Fatalf("after demotion: got the voters %v, want 3", st.Voters)
+	}
+	if want := []string{leader.cfg.Node}; !slices.Equal(st.Nonvoters, want) {
+		t.Fatalf("after demotion: got the learners %v, want %v", st.Nonvoters, want)
 	}
 	if err := d.Shard(1).RemovePeer(ctx, leader.cfg.Node); err != nil {
 		t.Fatal(err)

@@ -63,7 +63,7 @@ func TestReadersGetNothingThatWaitsToBeTrimmed(t *testing.T) {
 				c.wait(pastKeyWindow)
 				low := rpc.EffectivePolicy(high)
 				lower(low)
-				c.must(c.now, section(0, 0, 0, policies(2, low)))
+				c.must(c.now, fromLeader(policies(2, low)))
 				c.send(presence(&rpc.RoomPresence{Room: "a", Sessions: 1}))
 			})
 			if n := blocks(got); n < 200 {
@@ -76,7 +76,7 @@ func TestReadersGetNothingThatWaitsToBeTrimmed(t *testing.T) {
 			})
 			step("a publish", func(c *chat) { c.fill("a", 1, 30) })
 			step("a higher retention", func(c *chat) {
-				c.must(c.now, section(0, 0, 0, policies(3, high)))
+				c.must(c.now, fromLeader(policies(3, high)))
 				c.fill("a", 1, 30)
 			})
 			step("a second later", func(c *chat) { c.wait(1000) })

@@ -14,7 +14,7 @@ import (
 func TestSettingsBackupKeepsModeration(t *testing.T) {
 	s := newSite(t)
 	patterns := &rpc.PatternSanctions{Version: 2, Sanctions: []*rpc.Sanction{{User: "troll", Action: protocol.Ban, Rooms: "*"}}}
-	s.must(s.now, section(0, 0, 0, policies(3, bigRate()), encode(&rpc.Command{Op: &rpc.Command_PatternSanctions{PatternSanctions: patterns}})))
+	s.must(s.now, fromLeader(policies(3, bigRate()), encode(&rpc.Command{Op: &rpc.Command_PatternSanctions{PatternSanctions: patterns}})))
 	s.say(protocol.OK, "ann", "welcome", 0)
 	s.configure(protocol.OK, rpc.Rank_MODERATOR, &wire.Configure{Set: &wire.Settings{SlowModeMs: 5000, Pinned: &wire.Message{Seq: 1}, Words: []string{"coins"}}})
 	s.do(protocol.OK, "mia", rpc.Rank_MODERATOR, &rpc.Moderate{Action: protocol.Ban, User: "eve"})
@@ -38,7 +38,7 @@ func TestSettingsBackupKeepsModeration(t *testing.T) {
 	}
 	digest := s.say(protocol.SettingsChanged, "eve", "hi", 0).Settings.Digest
 	s.say(protocol.Banned, "eve", "hi", digest)
-	s.must(s.now, section(0, 0, 0, eraseName("ann", "*")))
+	s.must(s.now, fromLeader(eraseName("ann", "*")))
 	if s.stores("welcome") { // needs the index of pins
 		t.Error("the pinned message of an erased user is still stored")
 	}

@@ -37,13 +37,13 @@ func BenchmarkApply(b *testing.B) {
 			s := newReplica()
 			now := int64(1)
 			if c.webhook != nil {
-				hooks := section(0, 0, 0, raiseLevel(rpc.LevelWebhooks), webhooks(1, c.webhook))
+				hooks := fromLeader(raiseLevel(rpc.LevelWebhooks), webhooks(1, c.webhook))
 				if _, err := s.Apply(0, room.AppendEntry(nil, now, hooks), discard{}); err != nil {
 					b.Fatal(err)
 				}
 			}
-			table := section(0, 0, 0, policies(1, bigRate()))
-			open := section(7, 1, 1, lease("e", 600_000))
+			table := fromLeader(policies(1, bigRate()))
+			open := fromEdge(laneAt{edge: 7, generation: 1, first: 1}, lease("e", 600_000))
 			if _, err := s.Apply(1, room.AppendEntry(nil, now, append(table, open...)), discard{}); err != nil {
 				b.Fatal(err)
 			}

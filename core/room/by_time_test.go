@@ -13,7 +13,7 @@ import (
 func TestHistoryByTimeMatchesAList(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := newChat(rapid.Uint32Range(1, rpc.Level).Draw(t, "level"))
-		c.must(c.now, section(0, 0, 0, policies(2, &rpc.Policy{Pattern: "*", RetainMessages: rapid.Uint32Range(0, 30).Draw(t, "retained")})))
+		c.must(c.now, fromLeader(policies(2, &rpc.Policy{Pattern: "*", RetainMessages: rapid.Uint32Range(0, 30).Draw(t, "retained")})))
 		times := []int64{0} // by seq
 		for range rapid.IntRange(1, 20).Draw(t, "blocks") {
 			c.now += rapid.SampledFrom([]int64{-1, 0, 5, pastKeyWindow}).Draw(t, "passes")
@@ -61,7 +61,7 @@ func TestSearchByTimeSurvivesTrimming(t *testing.T) {
 	c.wait(pastKeyWindow)
 	before := info(t, c.replica, "a")
 	for version, want := range []string{"7:u:text 8:u:text 9:u:text 10:u:text", ""} {
-		c.must(c.now, section(0, 0, 0, policies(uint64(version)+2, &rpc.Policy{Pattern: "*", RetainMessages: 5})))
+		c.must(c.now, fromLeader(policies(uint64(version)+2, &rpc.Policy{Pattern: "*", RetainMessages: 5})))
 		c.fill("a", 1, 1+10*version)
 		if page, _, err := msglog.HistoryAt(&c.store, before.View, msglog.TimeQuery{TimeMS: 1}); err != nil || describeRecords(page.Records) != want {
 			t.Errorf("%s, %v; want %s", describeRecords(page.Records), err, want)

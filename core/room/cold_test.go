@@ -41,13 +41,13 @@ type chat struct {
 func newChat(level uint32) *chat {
 	c, p := &chat{replica: newReplica(), now: 1}, bigRate()
 	p.RetainMessages, p.RetainBytes, p.RetainAgeMs = rpc.MaxRetainMessages, rpc.MaxRetainBytes, uint64(rpc.MaxRetainAge.Milliseconds())
-	c.must(c.now, section(0, 0, 0, raiseLevel(level), policies(1, p)))
+	c.must(c.now, fromLeader(raiseLevel(level), policies(1, p)))
 	return c
 }
 
 func (c *chat) send(commands ...[]byte) []*rpc.Result {
 	c.now++
-	return c.must(c.now, section(1, c.index+1, 1, append([][]byte{lease("e", 5000)}, commands...)...)).Sections[0].Results[1:]
+	return c.must(c.now, fromEdge(laneAt{edge: 1, generation: c.index + 1, first: 1}, append([][]byte{lease("e", 5000)}, commands...)...)).Sections[0].Results[1:]
 }
 
 // fill appends blocks to a room.
@@ -70,7 +70,7 @@ func (c *chat) wait(ms int64) {
 		} else {
 			c.now = end
 		}
-		c.must(c.now, section(0, 0, 0, tick()))
+		c.must(c.now, fromLeader(tick()))
 	}
 }
 
@@ -148,8 +148,8 @@ func TestOldRecordsAreConvertedOnlyAfterTheLevelRises(t *testing.T) {
 		if err := restarted.Load(&restarted.store); err != nil {
 			t.Fatal(err)
 		}
-		c.must(c.now, section(0, 0, 0, command))
-		restarted.must(c.now, section(0, 0, 0, command))
+		c.must(c.now, fromLeader(command))
+		restarted.must(c.now, fromLeader(command))
 		if key := c.store.Diff(&restarted.store); key != nil {
 			t.Fatalf("after a restart, the store differs at %q", key)
 		}
@@ -186,7 +186,7 @@ func TestOnlyTrimmingReadsColdBlocks(t *testing.T) {
 func TestFullRoomReadsEachOldBlockAboutOnce(t *testing.T) {
 	for pause, most := range map[int64]int{10_000: 2, pastKeyWindow: 4} {
 		c := newChat(rpc.LevelColdHistory)
-		c.must(c.now, section(0, 0, 0, policies(2, &rpc.Policy{Pattern: "*", RetainMessages: 100})))
+		c.must(c.now, fromLeader(policies(2, &rpc.Policy{Pattern: "*", RetainMessages: 100})))
 		c.fill("a", 100, 1)
 		c.wait(pastKeyWindow)
 		key := machinetest.Keys(&c.store, 'b')[99]
@@ -214,7 +214,7 @@ func TestFullRoomTrimsWithoutReads(t *testing.T) {
 			if err := c.Load(store); err != nil {
 				t.Fatal(err)
 			}
-			c.must(c.now, section(0, 0, 0, policies(2, &rpc.Policy{Pattern: "*", RetainMessages: 50})))
+			c.must(c.now, fromLeader(policies(2, &rpc.Policy{Pattern: "*", RetainMessages: 50})))
 			for i := range 200 {
 				if i == 50 {
 					store.scans = 0
@@ -264,7 +264,7 @@ func TestDamageOfColdHistoryIsFound(t *testing.T) {
 					}
 				}
 				expired := c.now + rpc.MaxRetainAge.Milliseconds()
-				if _, err := c.apply(expired, section(0, 0, 0, tick())); !errors.Is(err, room.ErrCorrupt) {
+				if _, err := c.apply(expired, fromLeader(tick())); !errors.Is(err, room.ErrCorrupt) {
 					t.Errorf("%q, lost %t, was trimmed: %v", key, lost, err)
 				}
 			}

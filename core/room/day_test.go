@@ -21,7 +21,7 @@ func TestTimestampsUseTimeOfDay(t *testing.T) {
 	)
 	r := newReplica()
 	mute := &rpc.Moderate{Room: "a", Actor: "m", Rank: 1, Action: "mute", User: "v", DurationMs: uint64(10 * minute)}
-	before := r.must(tomorrow, section(1, 1, 1, lease("e", 60_000), publish("a", "u", "k1", "one")))
+	before := r.must(tomorrow, fromEdge(laneAt{edge: 1, generation: 1, first: 1}, lease("e", 60_000), publish("a", "u", "k1", "one")))
 	if got := before.Sections[0].Results[1].TimeMs; got != tomorrow {
 		t.Fatalf("an entry without a time of day has the time %s", time.UnixMilli(got).UTC())
 	}
@@ -29,11 +29,12 @@ func TestTimestampsUseTimeOfDay(t *testing.T) {
 		t.Errorf("its message has another time: %v", err)
 	}
 
-	after := r.must(tomorrow+1, day(today), section(1, 1, 3, publish("a", "u", "k2", "two"), moderate(mute), publish("a", "u", "k1", "one")))
+	after := r.must(tomorrow+1, day(today), fromEdge(laneAt{edge: 1, generation: 1, first: 3}, publish("a", "u", "k2", "two"), moderate(mute), publish("a", "u", "k1", "one")))
 	results := after.Sections[0].Results
-	if results[0].TimeMs != today || results[1].TimeMs != today || results[2].TimeMs != tomorrow || !results[2].Duplicate {
-		t.Errorf("the answers and their messages have different times: %v", results)
-	}
+	checkEqual(t, "time of the new message", results[0].TimeMs, today)
+	checkEqual(t, "time of the mute", results[1].TimeMs, today)
+	checkEqual(t, "time of the retried message", results[2].TimeMs, tomorrow)
+	checkEqual(t, "the retry is a duplicate", results[2].Duplicate, true)
 	if got := protocol.RecordTime(after.Blocks[0].Records); got != today {
 		t.Errorf("the message has the time %s", time.UnixMilli(got).UTC())
 	}
@@ -59,7 +60,7 @@ func TestTimestampsUseTimeOfDay(t *testing.T) {
 		speak := func(after int64, key string) *rpc.Result {
 			t.Helper()
 			at := tomorrow + 1 + after
-			e := r.must(at, day(today+after-60*minute), section(1, uint64(2+after), 1, lease("e", 600_000), publish("a", "v", key, "may I?")))
+			e := r.must(at, day(today+after-60*minute), fromEdge(laneAt{edge: 1, generation: uint64(2 + after), first: 1}, lease("e", 600_000), publish("a", "v", key, "may I?")))
 			return e.Sections[0].Results[1]
 		}
 		if got := speak(10*minute-1, "k3"); protocol.Code(got.Code) != protocol.Muted || got.RetryAfterMs != 1 {

@@ -110,12 +110,12 @@ func TestRejectedDeletionChangesNothing(t *testing.T) {
 
 func TestRestoreDeletesOnlyOlderContent(t *testing.T) {
 	s := &site{replica: newReplica(), t: t, now: 1000}
-	s.must(s.now, section(0, 0, 0, raiseLevel(rpc.LevelDeleteRoom-1)))
+	s.must(s.now, fromLeader(raiseLevel(rpc.LevelDeleteRoom-1)))
 	s.setPolicy(&rpc.Policy{Track: rpc.TrackOn})
 	s.fillTrack("old")
 	s.do(protocol.BadArgument, "op", rpc.Rank_OPERATOR, &rpc.Moderate{Action: rpc.ActionDeleteRoom})
 	before, _ := s.restoreWith()
-	s.must(s.now, section(0, 0, 0, raiseLevel(rpc.LevelDeleteRoom)))
+	s.must(s.now, fromLeader(raiseLevel(rpc.LevelDeleteRoom)))
 	record := s.deleteRoom()
 	recreated, _ := s.restoreWith()
 	recreated.wait(3 * dayMS)

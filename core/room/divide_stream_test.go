@@ -2,6 +2,7 @@ package room_test
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -28,14 +29,14 @@ func TestRestoreDividesEventsAndReviewItems(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		g := &generator{t: t, lanes: map[uint64]*laneModel{}, dense: rapid.Bool().Draw(t, "dense")}
 		before := newReplica()
-		before.must(0, section(0, 0, 0, raiseLevel(rpc.Level), webhooks(1, &rpc.Webhook{Name: "a", Events: rpc.EventTypes()})))
+		before.must(0, fromLeader(raiseLevel(rpc.Level), webhooks(1, &rpc.Webhook{Name: "a", Events: rpc.EventTypes()})))
 		for n := range uint64(rapid.IntRange(1, 30).Draw(t, "entries")) {
 			e, err := before.applyEntry(g.entry())
 			if err != nil {
 				t.Fatal(err)
 			}
 			g.learn(e)
-			before.must(g.time, section(9, n+1, 1, leaseAfter(0), decoration(g, before, n+1)))
+			before.must(g.time, fromEdge(laneAt{edge: 9, generation: n + 1, first: 1}, leaseAfter(0), decoration(g, before, n+1)))
 		}
 		whole, err := restoredSide(before, reshardOf(7, true).Cut, 1, 5000) // this reshard moves nothing
 		if err != nil {
@@ -74,18 +75,27 @@ func TestDividedBackupKeepsOldEventIDsAndGivesNewOnesItsOwn(t *testing.T) {
 	for _, by := range []int64{5000, -5000} {
 		s := newReplica()
 		s.index = 1 << 20
-		s.must(0, section(0, 0, 0, raiseLevel(rpc.Level), webhooks(1, &rpc.Webhook{Name: "w", Events: []string{rpc.EventMessagePublished}})))
-		s.must(0, section(1, 1, 1, leaseAfter(0), publish("live", "ann", "k", "old")))
+		s.must(0, fromLeader(raiseLevel(rpc.Level), webhooks(1, &rpc.Webhook{Name: "w", Events: []string{rpc.EventMessagePublished}})))
+		s.must(0, fromEdge(laneAt{edge: 1, generation: 1, first: 1}, leaseAfter(0), publish("live", "ann", "k", "old")))
 		old, _ := s.follow("w", room.QueueOf("live"))
+
 		child, err := restoredSide(s, reshardOf(1, true, "*").Cut, 2, by)
 		if err != nil {
 			t.Fatal(err)
 		}
-		child.must(0, section(2, 1, 1, leaseAfter(1), publish("live", "ann", "k2", "new"), publish(quiet, "ann", "k", "new")))
+		child.must(0, fromEdge(laneAt{edge: 2, generation: 1, first: 1}, leaseAfter(1), publish("live", "ann", "k2", "new"), publish(quiet, "ann", "k", "new")))
+
 		live, _ := child.follow("w", room.QueueOf("live"))
 		other, _ := child.follow("w", room.QueueOf(quiet))
-		if len(old) != 1 || len(live) != 2 || len(other) != 1 || live[0].Id != old[0].Id || !strings.HasPrefix(live[1].Id, "2-") || !strings.HasPrefix(other[0].Id, "2-") {
-			t.Errorf("shifted by %d, the events are %v and %v; before the restore %v", by, live, other, old)
+		gotCounts := [3]int{len(old), len(live), len(other)}
+		if want := [3]int{1, 2, 1}; gotCounts != want {
+			t.Fatalf("shifted by %d: got %v events before the restore, in live and in quiet; want %v", by, gotCounts, want)
+		}
+
+		checkEqual(t, fmt.Sprintf("shifted by %d, id of the inherited event", by), live[0].Id, old[0].Id)
+		for _, id := range []string{live[1].Id, other[0].Id} {
+			shard, _, _ := strings.Cut(id, "-")
+			checkEqual(t, fmt.Sprintf("shifted by %d, shard in the new id %s", by, id), shard, "2")
 		}
 	}
 }

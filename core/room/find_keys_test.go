@@ -17,18 +17,19 @@ func TestKeysAreFoundInTheHistory(t *testing.T) {
 	const minute, day = 60_000, 24 * 60 * 60_000
 	begin := int64(10 * day)
 	r := newReplica()
-	r.must(begin, section(0, 0, 1, policies(1, &rpc.Policy{Pattern: "*", RetainMessages: 4})))
-	r.must(begin, section(1, 1, 1, lease("e", 1<<30), publish("b", "u", "only", "text")))
+	r.must(begin, fromLeader(policies(1, &rpc.Policy{Pattern: "*", RetainMessages: 4})))
+	r.must(begin, fromEdge(laneAt{edge: 1, generation: 1, first: 1}, lease("e", 1<<30), publish("b", "u", "only", "text")))
 	for i := range int64(4) {
-		r.must(begin+i*minute, section(1, 1, uint64(3+2*i),
+		r.must(begin+i*minute, fromEdge(laneAt{edge: 1, generation: 1, first: uint64(3 + 2*i)},
 			publish("a", "u", fmt.Sprint("k", 2*i+1), "text"), publish("a", "u", fmt.Sprint("k", 2*i+2), "text")))
 	}
-	r.must(begin+10*minute, section(0, 0, 1, tick())) // sweeps what is neither history nor remembered as a key
+	r.must(begin+10*minute, fromLeader(tick())) // sweeps what is neither history nor remembered as a key
 	full, _ := r.Info("a")
 	young, _ := r.Info("b")
-	if full.First != 5 || full.Head != 8 || young.Head != 1 {
-		t.Fatalf("the histories are %d to %d and %d to %d; want 5 to 8 and 1 to 1", full.First, full.Head, young.First, young.Head)
-	}
+	checkEqual(t, "first seq of the full room", full.First, 5)
+	checkEqual(t, "head of the full room", full.Head, 8)
+	checkEqual(t, "head of the young room", young.Head, 1)
+
 	body := protocol.BodyHash(protocol.AppendBody(nil, "u", "", "", "text", nil))
 	for _, c := range []struct {
 		name string
@@ -60,21 +61,20 @@ func TestKeysAreFoundInTheHistory(t *testing.T) {
 func TestSearchForKeysIsBounded(t *testing.T) {
 	r := newReplica()
 	const now = 1 << 40
-	r.must(now, section(0, 0, 1, policies(1, &rpc.Policy{Pattern: "*", RetainMessages: 1e6, RetainBytes: 1 << 30, MessageBytes: protocol.MaxMessage, PublishBurst: 1e5})))
-	r.must(now, section(1, 1, 1, lease("e", 1<<30)))
+	r.must(now, fromLeader(policies(1, &rpc.Policy{Pattern: "*", RetainMessages: 1e6, RetainBytes: 1 << 30, MessageBytes: protocol.MaxMessage, PublishBurst: 1e5})))
+	r.must(now, fromEdge(laneAt{edge: 1, generation: 1, first: 1}, lease("e", 1<<30)))
 	text := strings.Repeat("x", protocol.MaxMessage)
 	blocks := msglog.MaxSearched/protocol.MaxMessage + 2
 	for i := range blocks {
-		r.must(now+int64(i), section(1, 1, uint64(2+i), publish("a", "u", fmt.Sprint(i), text)))
+		r.must(now+int64(i), fromEdge(laneAt{edge: 1, generation: 1, first: uint64(2 + i)}, publish("a", "u", fmt.Sprint(i), text)))
 	}
 	info, _ := r.Info("a")
 	found, err := msglog.FindKeys(&r.store, info.View, []msglog.SoughtKey{{User: "u", Key: "0", SinceMS: now - 1}, {User: "u", Key: fmt.Sprint(blocks - 1), SinceMS: now - 1}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !found[0].Lost || found[0].Seq != 0 || found[1].Seq != uint64(blocks) {
-		t.Errorf("found %+v; want the first message to be out of reach, and the last one found", found)
-	}
+	checkEqual(t, "the first message, which is out of reach", found[0], msglog.FoundKey{Lost: true})
+	checkEqual(t, "seq of the last message", found[1].Seq, uint64(blocks))
 }
 
 // TestFindKeysInQuietRoom: yesterday's message is trimmed, and the job was made after it.
@@ -94,19 +94,21 @@ func TestFindKeysInQuietRoom(t *testing.T) {
 	} {
 		r := newReplica()
 		if c.level > 1 {
-			r.must(old, section(0, 0, 0, raiseLevel(c.level)))
+			r.must(old, fromLeader(raiseLevel(c.level)))
 		}
-		r.must(old, section(0, 0, 0, policies(1, &rpc.Policy{Pattern: "*", IdleMs: 48 * hourMS})))
+		r.must(old, fromLeader(policies(1, &rpc.Policy{Pattern: "*", IdleMs: 48 * hourMS})))
 		r.sayAt(old, "a", "text")
-		r.must(now, section(0, 0, 0, tick()))
+		r.must(now, fromLeader(tick()))
 		if c.newer {
 			r.sayAt(now, "a", "text")
 		}
 		r.reload(t)
 		info, _ := r.Info("a")
 		found, err := msglog.FindKeys(&r.store, info.View, []msglog.SoughtKey{{User: "u", Key: "job", SinceMS: c.since}})
-		if err != nil || info.First != 2 || found[0] != (msglog.FoundKey{Lost: c.lost}) {
-			t.Errorf("%s: the history begins at %d; found %+v, %v; want Lost to be %v", c.name, info.First, found, err, c.lost)
+		if err != nil {
+			t.Fatalf("%s: %v", c.name, err)
 		}
+		checkEqual(t, c.name+": first seq", info.First, 2)
+		checkEqual(t, c.name, found[0], msglog.FoundKey{Lost: c.lost})
 	}
 }

@@ -14,14 +14,14 @@ import (
 // or a reader for both formats.
 func TestFormatOnDisk(t *testing.T) {
 	entry := room.AppendEntry(nil, 1000, append(
-		section(0, 0, 0, policies(1, &rpc.Policy{Pattern: "*", PublishRate: 1, PublishBurst: 2})),
-		section(7, 1, 1, lease("edge", 5000), publish("a", "u", "k1", "one"), publish("a", "u", "k2", "two"), publish("a", "u", "k3", "held"),
+		fromLeader(policies(1, &rpc.Policy{Pattern: "*", PublishRate: 1, PublishBurst: 2})),
+		fromEdge(laneAt{edge: 7, generation: 1, first: 1}, lease("edge", 5000), publish("a", "u", "k1", "one"), publish("a", "u", "k2", "two"), publish("a", "u", "k3", "held"),
 			presence(&rpc.RoomPresence{Room: "b", Sessions: 2, Users: []*rpc.UserPresence{{User: "u", Name: "U", Sessions: 2}}}))...))
 	r := newReplica()
 	if _, err := r.applyEntry(entry); err != nil {
 		t.Fatal(err)
 	}
-	moderation := room.AppendEntry(nil, 1001, section(7, 1, 6,
+	moderation := room.AppendEntry(nil, 1001, fromEdge(laneAt{edge: 7, generation: 1, first: 6},
 		moderate(&rpc.Moderate{Room: "a", Actor: "m", Name: "M", Rank: 1, Action: "retract", Seq: 1, Reason: "rude"}),
 		moderate(&rpc.Moderate{Room: "a", Actor: "m", Rank: 1, Action: "mute", User: "u", DurationMs: 5000, Reason: "rude"}),
 		moderate(&rpc.Moderate{Room: "a", Actor: "m", Rank: 1, Action: "ban", User: "u"}),
@@ -36,12 +36,12 @@ func TestFormatOnDisk(t *testing.T) {
 func TestFormatOfWebhooks(t *testing.T) {
 	r := newReplica()
 	entries := [][]byte{
-		room.AppendEntry(nil, 1000, section(0, 0, 0, raiseLevel(2), webhooks(1, &rpc.Webhook{Name: "w", Url: "https://w", Events: eventsOfLevel2}))),
-		room.AppendEntry(nil, 1001, section(7, 1, 1, lease("edge", 5000), publish("a", "u", "k1", "one"),
+		room.AppendEntry(nil, 1000, fromLeader(raiseLevel(2), webhooks(1, &rpc.Webhook{Name: "w", Url: "https://w", Events: eventsOfLevel2}))),
+		room.AppendEntry(nil, 1001, fromEdge(laneAt{edge: 7, generation: 1, first: 1}, lease("edge", 5000), publish("a", "u", "k1", "one"),
 			presence(&rpc.RoomPresence{Room: "a", Sessions: 1, Users: []*rpc.UserPresence{{User: "u", Name: "U", Sessions: 1}}}),
 			moderate(&rpc.Moderate{Room: "a", Actor: "m", Rank: 1, Action: "mute", User: "u", DurationMs: 5000, Reason: "rude"}))),
-		room.AppendEntry(nil, 1002, append(section(7, 1, 5, presence(&rpc.RoomPresence{Room: "a"})),
-			section(0, 0, 0, delivered(&rpc.EventsCursor{Webhook: "w", Queue: room.QueueOf("a"), Cursor: 1}))...)),
+		room.AppendEntry(nil, 1002, append(fromEdge(laneAt{edge: 7, generation: 1, first: 5}, presence(&rpc.RoomPresence{Room: "a"})),
+			fromLeader(delivered(&rpc.EventsCursor{Webhook: "w", Queue: room.QueueOf("a"), Cursor: 1}))...)),
 	}
 	for _, entry := range entries {
 		if _, err := r.applyEntry(entry); err != nil {
@@ -55,8 +55,8 @@ func TestFormatOfWebhooks(t *testing.T) {
 func TestFormatOfExtents(t *testing.T) {
 	r := newReplica()
 	entry := room.AppendEntry(nil, 1000, append(
-		section(0, 0, 0, raiseLevel(3), policies(1, &rpc.Policy{Pattern: "*", RetainMessages: 1})),
-		section(7, 1, 1, lease("edge", 5000), publish("a", "u", "k1", "one"), publish("a", "u", "k2", "two"))...))
+		fromLeader(raiseLevel(3), policies(1, &rpc.Policy{Pattern: "*", RetainMessages: 1})),
+		fromEdge(laneAt{edge: 7, generation: 1, first: 1}, lease("edge", 5000), publish("a", "u", "k1", "one"), publish("a", "u", "k2", "two"))...))
 	if _, err := r.applyEntry(entry); err != nil {
 		t.Fatal(err)
 	}

@@ -32,14 +32,14 @@ func seeds() [][]byte {
 // prepared returns a replica with a lane, rooms, a member and moderations.
 func prepared() *replica {
 	r := newReplica()
-	r.must(1000, section(0, 0, 0, raiseLevel(2), webhooks(1, &rpc.Webhook{Name: "all", Events: eventsOfLevel2})))
-	r.must(1000, section(1, 1, 1, lease("e", 5000), publish("a", "u", "k", "hi"),
+	r.must(1000, fromLeader(raiseLevel(2), webhooks(1, &rpc.Webhook{Name: "all", Events: eventsOfLevel2})))
+	r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 1}, lease("e", 5000), publish("a", "u", "k", "hi"),
 		presence(&rpc.RoomPresence{Room: "a", Sessions: 1, Users: []*rpc.UserPresence{{User: "u", Sessions: 1}}})))
-	r.must(1000, section(0, 0, 0,
+	r.must(1000, fromEdge(laneAt{edge: 0, generation: 0, first: 0},
 		moderate(&rpc.Moderate{Room: "c", Actor: "m", Rank: 1, Action: "mute", User: "v", DurationMs: 900}),
 		moderate(&rpc.Moderate{Room: "c", Actor: "m", Rank: 1, Action: "ban", User: "v"}),
 		moderate(&rpc.Moderate{Room: "c", Actor: "m", Rank: 1, Action: "slow", DurationMs: 900})))
-	r.must(1000, section(1, 1, 4, publish("d", "u", "k", "hi"), moderate(&rpc.Moderate{Room: "d", Actor: "m", Rank: 1, Action: "retract", Seq: 1})))
+	r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 4}, publish("d", "u", "k", "hi"), moderate(&rpc.Moderate{Room: "d", Actor: "m", Rank: 1, Action: "retract", Seq: 1})))
 	return r
 }
 
@@ -67,8 +67,8 @@ func tryEntry(t *testing.T, r *replica, entry []byte) *room.Effects {
 
 func FuzzApplyEntry(f *testing.F) {
 	for _, c := range seeds() {
-		f.Add(room.AppendEntry(nil, 2000, section(1, 1, 6, c)))
-		f.Add(room.AppendEntry(nil, -5, section(0, 0, 0, c)))
+		f.Add(room.AppendEntry(nil, 2000, fromEdge(laneAt{edge: 1, generation: 1, first: 6}, c)))
+		f.Add(room.AppendEntry(nil, -5, fromLeader(c)))
 	}
 	f.Add([]byte{})
 	f.Add([]byte{2, 0, 0, 0, 0})
@@ -77,7 +77,7 @@ func FuzzApplyEntry(f *testing.F) {
 
 func FuzzApplySections(f *testing.F) {
 	for _, c := range seeds() {
-		f.Add(int64(2000), section(1, 1, 6, c))
+		f.Add(int64(2000), fromEdge(laneAt{edge: 1, generation: 1, first: 6}, c))
 	}
 	f.Add(int64(1)<<62, []byte{0x12, 0x01, 0xff})
 	f.Fuzz(func(t *testing.T, timeMS int64, sections []byte) {
@@ -93,7 +93,7 @@ func FuzzApplyCommand(f *testing.F) {
 	f.Fuzz(func(t *testing.T, edge uint64, command []byte) {
 		edge %= 2
 		r := prepared()
-		effects := tryEntry(t, r, room.AppendEntry(nil, 2000, section(edge, 1, 6, command)))
+		effects := tryEntry(t, r, room.AppendEntry(nil, 2000, fromEdge(laneAt{edge: edge, generation: 1, first: 6}, command)))
 		num, _, _ := protowire.ConsumeTag(command)
 		leaders := num >= 19 && num <= 21 // edges may not send these, but every replica applies them
 		if (effects != nil) != room.Known(command) && (effects == nil || !leaders) {

@@ -14,8 +14,8 @@ import (
 // These records have a valid checksum, as after a bug in the code that wrote them.
 func TestMalformedRecordsAreNotLoaded(t *testing.T) {
 	r := followed()
-	r.must(1000, section(0, 0, 0, policies(1, &rpc.Policy{Pattern: "*"})))
-	r.must(1000, section(1, 1, 2,
+	r.must(1000, fromLeader(policies(1, &rpc.Policy{Pattern: "*"})))
+	r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 2},
 		publish("a", "ann", "key", "text"),
 		presence(&rpc.RoomPresence{Room: "a", Sessions: 1, Users: []*rpc.UserPresence{{User: "ann", Sessions: 1}}}),
 		moderate(&rpc.Moderate{Room: "a", Actor: "bob", Rank: uint32(rpc.Rank_MODERATOR), Action: protocol.Ban, User: "eve"}),

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"testing"
 
 	"google.golang.org/protobuf/proto"
 
@@ -117,8 +118,22 @@ func day(dayMS int64) []byte {
 	return b
 }
 
-func section(edge, generation, first uint64, commands ...[]byte) []byte {
-	return room.AppendSection(nil, edge, generation, first, rpc.PackCommands(commands...))
+// A laneAt says where a section belongs in an edge's lane. first is the ordinal of its first command.
+type laneAt struct{ edge, generation, first uint64 }
+
+// fromEdge encodes a section with commands of an edge.
+func fromEdge(at laneAt, commands ...[]byte) []byte {
+	return room.AppendSection(nil, at.edge, at.generation, at.first, rpc.PackCommands(commands...))
+}
+
+// fromLeader encodes a section with commands of the shard's leader, which has no lane.
+func fromLeader(commands ...[]byte) []byte { return fromEdge(laneAt{}, commands...) }
+
+func checkEqual[T comparable](t *testing.T, what string, got, want T) {
+	t.Helper()
+	if got != want {
+		t.Errorf("%s: got %+v, want %+v", what, got, want)
+	}
 }
 
 // describe returns the complete effects as text.

@@ -19,9 +19,9 @@ func (r *replica) blockKeys() [][]byte { return machinetest.Keys(&r.store, 'b') 
 // threeBlocks returns a room with messages 1 to 6, two in each block.
 func threeBlocks() (*replica, room.Info) {
 	r := newReplica()
-	r.must(1000, section(1, 1, 1, lease("e", 5000)))
+	r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 1}, lease("e", 5000)))
 	for i := range uint64(3) {
-		r.must(1000, section(1, 1, 2+2*i,
+		r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 2 + 2*i},
 			publish("a", "u", fmt.Sprint(2*i), "one"), publish("a", "u", fmt.Sprint(2*i+1), "two")))
 	}
 	info, _ := r.Info("a")
@@ -63,20 +63,23 @@ func TestHistoryReportsConcurrentRemoval(t *testing.T) {
 	}
 
 	r, info = threeBlocks()
-	r.must(1000, section(0, 0, 0, policies(1, &rpc.Policy{Pattern: "*", RetainMessages: 3, IdleMs: 1})))
-	r.must(125_000, section(1, 2, 1, lease("e", 5000), publish("a", "u", "new", "x")))
+	r.must(1000, fromLeader(policies(1, &rpc.Policy{Pattern: "*", RetainMessages: 3, IdleMs: 1})))
+	r.must(125_000, fromEdge(laneAt{edge: 1, generation: 2, first: 1}, lease("e", 5000), publish("a", "u", "new", "x")))
 	for _, reverse := range []bool{false, true} {
 		_, err := msglog.History(&r.store, info.View, 1, 0, 0, reverse)
-		if err == nil || err.Code != protocol.Trimmed || err.First != 5 || err.Head != 7 {
-			t.Errorf("reverse=%t: message 1 was trimmed: %+v, want trimmed with first 5 and head 7", reverse, err)
+		if err == nil {
+			t.Fatalf("reverse=%t: got no error for a trimmed message", reverse)
 		}
+		checkEqual(t, fmt.Sprintf("reverse=%t: code", reverse), err.Code, protocol.Trimmed)
+		checkEqual(t, fmt.Sprintf("reverse=%t: first", reverse), err.First, 5)
+		checkEqual(t, fmt.Sprintf("reverse=%t: head", reverse), err.Head, 7)
 	}
 
-	r.must(90_000_000, section(0, 0, 0, tick()))
+	r.must(90_000_000, fromLeader(tick()))
 	if _, err := msglog.History(&r.store, info.View, 1, 0, 0, false); err.Code != protocol.NotFound {
 		t.Errorf("the room was dropped: %v, want not_found", err)
 	}
-	r.must(90_000_000, section(1, 3, 1, lease("e", 5000), publish("a", "u", "k", "x")))
+	r.must(90_000_000, fromEdge(laneAt{edge: 1, generation: 3, first: 1}, lease("e", 5000), publish("a", "u", "k", "x")))
 	if _, err := msglog.History(&r.store, info.View, 6, 0, 0, false); err.Code != protocol.EpochChanged {
 		t.Errorf("the room was re-created: %v, want epoch_changed", err)
 	}
@@ -87,22 +90,32 @@ func TestHistoryEndsWithItsInfo(t *testing.T) {
 	r, info := threeBlocks()
 	info.Head = 3
 	page, err := msglog.History(&r.store, info.View, 0, 0, 0, false)
-	if err != nil || page.Start != 1 || page.Count != 3 || page.More {
-		t.Errorf("History = %+v, %v; want messages 1 to 3", page, err)
+	if err != nil {
+		t.Fatal(err)
 	}
+	checkEqual(t, "start", page.Start, 1)
+	checkEqual(t, "count", page.Count, 3)
+	checkEqual(t, "more", page.More, false)
 }
 
 func TestHistoryPageFitsIntoAFrame(t *testing.T) {
 	r := newReplica()
-	r.must(1000, section(0, 0, 0, policies(1, bigMessages())), section(1, 1, 1, lease("e", 5000)))
+	r.must(1000, fromLeader(policies(1, bigMessages())), fromEdge(laneAt{edge: 1, generation: 1, first: 1}, lease("e", 5000)))
 	for i := range uint64(60) {
-		r.must(1000, section(1, 1, 2+i, publish("a", "u", fmt.Sprint(i), strings.Repeat("x", 30<<10))))
+		r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 2 + i}, publish("a", "u", fmt.Sprint(i), strings.Repeat("x", 30<<10))))
 	}
 	info, _ := r.Info("a")
 	for _, reverse := range []bool{false, true} {
 		page, err := msglog.History(&r.store, info.View, 0, 1<<30, 1<<30, reverse)
-		if err != nil || len(page.Records) > protocol.MaxServerFrame || page.Count < 30 || !page.More {
-			t.Errorf("reverse=%t: page of %d records, %d bytes, more=%t, %v", reverse, page.Count, len(page.Records), page.More, err)
+		if err != nil {
+			t.Fatalf("reverse=%t: %v", reverse, err)
 		}
+		if len(page.Records) > protocol.MaxServerFrame {
+			t.Errorf("reverse=%t: got %d bytes, want at most %d", reverse, len(page.Records), protocol.MaxServerFrame)
+		}
+		if page.Count < 30 {
+			t.Errorf("reverse=%t: got %d records, want at least 30", reverse, page.Count)
+		}
+		checkEqual(t, fmt.Sprintf("reverse=%t: more", reverse), page.More, true)
 	}
 }

@@ -2,6 +2,7 @@ package room_test
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"testing"
 
@@ -17,34 +18,45 @@ func raiseLevel(level uint32) []byte {
 
 func TestLeaderRaisesTheLevel(t *testing.T) {
 	r := newReplica()
-	r.must(1000, section(1, 1, 1, lease("e", 5000)))
+	r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 1}, lease("e", 5000)))
 	if r.Level() != 1 {
 		t.Fatalf("a new shard is at level %d", r.Level())
 	}
 	if room.Known(raiseLevel(2)) {
 		t.Error("an edge's command that stops replicas of the first release is accepted")
 	}
-	if e := r.must(1000, section(1, 1, 2, raiseLevel(2))); protocol.Code(e.Sections[0].Results[0].Code) != protocol.BadCommand || r.Level() != 1 {
-		t.Errorf("an edge's command has raised the level: %v, level %d", e.Sections[0].Results, r.Level())
-	}
+
+	effects := r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 2}, raiseLevel(2)))
+	checkEqual(t, "result of an edge's command", protocol.Code(effects.Sections[0].Results[0].Code), protocol.BadCommand)
+	checkEqual(t, "level after an edge's command", r.Level(), 1)
+
 	for _, level := range []uint32{2, 2, 1} { // a new leader may repeat the command
-		if e := r.must(1000, section(0, 0, 1, raiseLevel(level))); e.Sections[0].Results[0].Code != 0 || r.Level() != 2 {
-			t.Errorf("the leader raises the level to %d: %v, level %d", level, e.Sections[0].Results, r.Level())
-		}
+		effects = r.must(1000, fromLeader(raiseLevel(level)))
+		checkEqual(t, fmt.Sprint("result of a raise to ", level), protocol.Code(effects.Sections[0].Results[0].Code), protocol.OK)
+		checkEqual(t, fmt.Sprint("level after a raise to ", level), r.Level(), 2)
 	}
+
 	loaded := room.New(1)
-	if err := loaded.Load(&r.store); err != nil || loaded.Level() != 2 || loaded.Time() != r.Time() {
-		t.Errorf("loaded: %v, level %d, time %d", err, loaded.Level(), loaded.Time())
+	if err := loaded.Load(&r.store); err != nil {
+		t.Fatal(err)
 	}
+	checkEqual(t, "loaded level", loaded.Level(), 2)
+	checkEqual(t, "loaded time", loaded.Time(), r.Time())
 }
 
 func TestUnknownLevelStopsReplica(t *testing.T) {
 	r := newReplica()
-	r.must(1000, section(0, 0, 1, raiseLevel(2)))
+	r.must(1000, fromLeader(raiseLevel(2)))
 	before := r.store.Clone()
-	if _, err := r.apply(1000, section(0, 0, 1, tick(), raiseLevel(rpc.Level+1))); !errors.Is(err, machine.ErrNewer) || !before.Same(&r.store) {
-		t.Errorf("Apply returned %v", err)
+
+	_, err := r.apply(1000, fromLeader(tick(), raiseLevel(rpc.Level+1)))
+	if !errors.Is(err, machine.ErrNewer) {
+		t.Errorf("Apply returned %v, want %v", err, machine.ErrNewer)
 	}
+	if key := before.Diff(&r.store); key != nil {
+		t.Errorf("the refused entry has changed the key %q", key)
+	}
+
 	key := []byte{'m', byte(rpc.Level + 1)}
 	r.store.Set(key, machine.EndValue(key, machine.BeginValue(nil)))
 	if err := room.New(1).Load(&r.store); !errors.Is(err, machine.ErrNewer) {
@@ -70,7 +82,7 @@ func TestLevelIsReadFirst(t *testing.T) {
 // Release 0.4.0 reads the clock and then the level. It calls any other form of them corrupt.
 func TestClockAndLevelKeepTheirForm(t *testing.T) {
 	r := newReplica()
-	r.must(1000, section(0, 0, 1, raiseLevel(rpc.Level)))
+	r.must(1000, fromLeader(raiseLevel(rpc.Level)))
 
 	got := map[string]string{}
 	err := machine.Each(&r.store, 'm', 'n', func(key, value []byte) error {

@@ -25,7 +25,7 @@ func TestPublishRejectsMarkInBody(t *testing.T) {
 			Room: "a", User: "u", Key: fmt.Sprint(i), Body: []byte(body),
 		}}}))
 	}
-	e := r.must(1000, section(1, 1, 1, commands...))
+	e := r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 1}, commands...))
 	if n := len(e.Sections[0].Results); n != len(commands) {
 		t.Fatalf("%d results for %d commands", n, len(commands))
 	}
@@ -43,13 +43,13 @@ func TestPublishRejectsMarkInBody(t *testing.T) {
 // records exist.
 func TestHistoryNeverServesRetractedText(t *testing.T) {
 	r := newReplica()
-	r.must(1000, section(0, 0, 0, policies(1, &rpc.Policy{Pattern: "*", RetainMessages: 2})))
-	r.must(1000, section(1, 1, 1, lease("e", 600_000), publish("a", "u", "k1", "secret"), publish("a", "u", "k2", "two")))
+	r.must(1000, fromLeader(policies(1, &rpc.Policy{Pattern: "*", RetainMessages: 2})))
+	r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 1}, lease("e", 600_000), publish("a", "u", "k1", "secret"), publish("a", "u", "k2", "two")))
 	before, _ := r.Info("a")
-	r.must(1000, section(1, 1, 4, moderate(&rpc.Moderate{Room: "a", Actor: "m", Rank: 1, Action: "retract", Seq: 1})))
+	r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 4}, moderate(&rpc.Moderate{Room: "a", Actor: "m", Rank: 1, Action: "retract", Seq: 1})))
 	for i := range 4 {
 		now := int64(1000 + i*70_000)
-		r.must(now, section(1, 1, uint64(5+i), publish("a", "u", fmt.Sprint("later", i), "x")))
+		r.must(now, fromEdge(laneAt{edge: 1, generation: 1, first: uint64(5 + i)}, publish("a", "u", fmt.Sprint("later", i), "x")))
 		for _, reverse := range []bool{false, true} {
 			page, err := msglog.History(&r.store, before.View, 1, 0, 0, reverse)
 			if strings.Contains(string(page.Records), "secret") {
@@ -115,7 +115,7 @@ func TestReturnedModerationNeverChanges(t *testing.T) {
 	var copies []proto.Message
 	act := func(m *rpc.Moderate) {
 		m.Room, m.Actor, m.Rank = "a", "m", 1
-		r.must(1000, section(0, 0, 0, moderate(m)))
+		r.must(1000, fromLeader(moderate(m)))
 		returned = append(returned, r.Moderation("a"))
 		copies = append(copies, proto.Clone(r.Moderation("a").Whole()))
 	}
@@ -137,12 +137,12 @@ func TestReturnedModerationNeverChanges(t *testing.T) {
 // without new fields must keep its old fingerprint.
 func TestPoliciesOfModerationReachTheirRooms(t *testing.T) {
 	r := newReplica()
-	r.must(1000, section(1, 1, 1, lease("e", 600_000), publish("a", "u", "k", "x")))
+	r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 1}, lease("e", 600_000), publish("a", "u", "k", "x")))
 	version := uint64(0)
 	reported := func(p *rpc.Policy) bool {
 		version++
 		p.Pattern = "*"
-		e := r.must(1000, section(0, 0, 0, policies(version, p)), section(1, 1, 2+version, publish("a", "u", fmt.Sprint(version), "x")))
+		e := r.must(1000, fromLeader(policies(version, p)), fromEdge(laneAt{edge: 1, generation: 1, first: 2 + version}, publish("a", "u", fmt.Sprint(version), "x")))
 		return len(e.Updates) == 1 && e.Updates[0].Policy != nil
 	}
 	for i, p := range []*rpc.Policy{
@@ -169,7 +169,7 @@ func TestPoliciesOfModerationReachTheirRooms(t *testing.T) {
 func TestSanctionLimitDependsOnLevel(t *testing.T) {
 	r := newReplica()
 	ban := func(i int) protocol.Code {
-		e := r.must(1000, section(0, 0, 0, moderate(&rpc.Moderate{Room: "a", Actor: "m", Rank: 1, Action: "ban", User: fmt.Sprint("u", i)})))
+		e := r.must(1000, fromLeader(moderate(&rpc.Moderate{Room: "a", Actor: "m", Rank: 1, Action: "ban", User: fmt.Sprint("u", i)})))
 		return protocol.Code(e.Sections[0].Results[0].Code)
 	}
 	for i := range 4096 {
@@ -178,7 +178,7 @@ func TestSanctionLimitDependsOnLevel(t *testing.T) {
 	if code := ban(4096); code != protocol.Overloaded {
 		t.Errorf("below the level: %s", code)
 	}
-	r.must(1000, section(0, 0, 0, raiseLevel(rpc.LevelManySanctions)))
+	r.must(1000, fromLeader(raiseLevel(rpc.LevelManySanctions)))
 	if code := ban(4096); code != protocol.OK || r.Moderation("a").Len() != 4097 {
 		t.Errorf("at the level: %s", code)
 	}

@@ -85,7 +85,7 @@ func (g *longLog) next() []byte {
 		}
 		commands = append(commands, publish(name, user, fmt.Sprint(g.entries, "-", i), strings.Repeat("x", rapid.IntRange(1, 90).Draw(t, "size"))))
 	}
-	return room.AppendEntry(nil, g.time, append(section(0, 0, 0, leader), section(1, g.entries, 1, commands...)...))
+	return room.AppendEntry(nil, g.time, append(fromLeader(leader), fromEdge(laneAt{edge: 1, generation: g.entries, first: 1}, commands...)...))
 }
 
 // TestColdHistoryIsTheSameAtEveryLevel compares a replica at level 2 with one whose level rises at some time, which
@@ -115,7 +115,7 @@ func TestColdHistoryIsTheSameAtEveryLevel(t *testing.T) {
 			}
 			model.check(t, lazy, want)
 		}
-		raise := func(level uint32) []byte { return room.AppendEntry(nil, g.time, section(0, 0, 0, raiseLevel(level))) }
+		raise := func(level uint32) []byte { return room.AppendEntry(nil, g.time, fromLeader(raiseLevel(level))) }
 		apply(raise(2), raise(2))
 		const entries = 200
 		rises := rapid.IntRange(0, entries).Draw(t, "the level rises")

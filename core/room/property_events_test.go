@@ -60,10 +60,10 @@ func TestChangesOfWebhooksSurviveARestart(t *testing.T) {
 			}
 			g.learn(e)
 		}
-		apply(room.AppendEntry(nil, 0, section(0, 0, 0, raiseLevel(rpc.LevelWebhookPause))))
+		apply(room.AppendEntry(nil, 0, fromLeader(raiseLevel(rpc.LevelWebhookPause))))
 		for range rapid.IntRange(5, 30).Draw(t, "entries") {
 			apply(g.entry())
-			apply(room.AppendEntry(nil, g.time, section(0, 0, 0, g.webhooks())))
+			apply(room.AppendEntry(nil, g.time, fromLeader(g.webhooks())))
 		}
 	})
 }
@@ -75,7 +75,7 @@ func TestEventsTellWhatHappened(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		g := &generator{t: t, lanes: map[uint64]*laneModel{}, hooked: true}
 		r := newReplica()
-		r.must(0, section(0, 0, 0, raiseLevel(2), webhooks(1, &rpc.Webhook{Name: "all", Events: eventsOfLevel2})))
+		r.must(0, fromLeader(raiseLevel(2), webhooks(1, &rpc.Webhook{Name: "all", Events: eventsOfLevel2})))
 		m := &eventModel{
 			r: r, seen: map[string]string{}, messages: map[string][]string{}, got: map[string][]string{}, shadowed: map[place]bool{},
 			inside: map[string]int64{}, reported: map[string]bool{}, vague: map[string]bool{},
@@ -105,13 +105,13 @@ func TestEventsTellWhatHappened(t *testing.T) {
 			}
 			if rapid.IntRange(0, 5).Draw(t, "acknowledge") == 0 {
 				q := uint32(rapid.IntRange(0, rpc.EventQueues-1).Draw(t, "queue"))
-				apply(room.AppendEntry(nil, g.time, section(0, 0, 0, delivered(&rpc.EventsCursor{Webhook: "all", Queue: q, Cursor: m.at[q]}))))
+				apply(room.AppendEntry(nil, g.time, fromLeader(delivered(&rpc.EventsCursor{Webhook: "all", Queue: q, Cursor: m.at[q]}))))
 			}
 			apply(g.entry())
 		}
 		for range 3 { // after some quiet time, everything is reported
 			g.time += 4000
-			apply(room.AppendEntry(nil, g.time, section(0, 0, 0, tick())))
+			apply(room.AppendEntry(nil, g.time, fromLeader(tick())))
 		}
 		if err := m.compare(); err != nil {
 			t.Fatal(err)

@@ -32,12 +32,12 @@ func TestRandomLogs(t *testing.T) {
 		o := newObserver()
 		o.level = rapid.SampledFrom([]uint32{3, 2, 3, 1}).Draw(t, "level")
 		if o.level > 1 {
-			a.must(0, section(0, 0, 0, raiseLevel(o.level)))
-			b.must(0, section(0, 0, 0, raiseLevel(o.level)))
+			a.must(0, fromLeader(raiseLevel(o.level)))
+			b.must(0, fromLeader(raiseLevel(o.level)))
 		}
 		for _, name := range roomNames[rapid.IntRange(0, 2).Draw(t, "rooms without slow mode"):2] {
 			o.slow[name] = 5000
-			slow := section(0, 0, 0, moderate(&rpc.Moderate{Room: name, Actor: "op", Rank: 3, Action: "slow", DurationMs: 5000}))
+			slow := fromLeader(moderate(&rpc.Moderate{Room: name, Actor: "op", Rank: 3, Action: "slow", DurationMs: 5000}))
 			a.must(0, slow)
 			b.must(0, slow)
 		}
@@ -105,7 +105,7 @@ func TestDeferredWrites(t *testing.T) {
 		for _, r := range []*replica{eager, lazy} {
 			r.SetLimits(4, 3, 40, 12)
 			r.SetEventLimit(2000)
-			r.must(0, section(0, 0, 0, raiseLevel(rpc.Level)))
+			r.must(0, fromLeader(raiseLevel(rpc.Level)))
 		}
 		every := rapid.IntRange(2, 30).Draw(t, "entries between writes")
 		for n := 1; n <= 60; n++ {
@@ -185,7 +185,7 @@ func (g *generator) entry() []byte {
 		if edge == 0 {
 			c, s := g.leaderCommand()
 			g.sent = append(g.sent, []sentCommand{s})
-			sections = append(sections, section(0, 0, 0, c)...)
+			sections = append(sections, fromLeader(c)...)
 			continue
 		}
 		l := g.lanes[edge]
@@ -212,7 +212,7 @@ func (g *generator) entry() []byte {
 			c, s := g.command()
 			commands, sent = append(commands, c), append(sent, s)
 		}
-		sections = append(sections, section(edge, generation, first, commands...)...)
+		sections = append(sections, fromEdge(laneAt{edge: edge, generation: generation, first: first}, commands...)...)
 		g.sent = append(g.sent, sent)
 	}
 	return room.AppendEntry(nil, g.time, append(g.day(), sections...))

@@ -28,7 +28,7 @@ func TestRaidModeIncludesSlowMode(t *testing.T) {
 
 func TestRaidSlowModeWaitsForItsLevel(t *testing.T) {
 	s := &site{replica: newReplica(), t: t, now: 1000}
-	s.must(s.now, section(0, 0, 0, raiseLevel(rpc.LevelRaidSlowMode-1)))
+	s.must(s.now, fromLeader(raiseLevel(rpc.LevelRaidSlowMode-1)))
 	digest := s.configure(protocol.OK, rpc.Rank_MODERATOR, &wire.Configure{Set: &wire.Settings{Raid: true}}).Settings.Digest
 	s.say(protocol.OK, "eve", "one", digest)
 	s.say(protocol.OK, "eve", "two", digest)

@@ -19,8 +19,8 @@ func followed() *replica {
 	r := newReplica()
 	policy := bigRate()
 	policy.MessageBytes = protocol.MaxMessage
-	r.must(1000, section(0, 0, 0, raiseLevel(2), webhooks(1, &rpc.Webhook{Name: "w", Events: eventsOfLevel2}), policies(1, policy)))
-	r.must(1000, section(1, 1, 1, lease("e", 5000)))
+	r.must(1000, fromLeader(raiseLevel(2), webhooks(1, &rpc.Webhook{Name: "w", Events: eventsOfLevel2}), policies(1, policy)))
+	r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 1}, lease("e", 5000)))
 	return r
 }
 
@@ -39,8 +39,8 @@ func TestBatchesHaveALimit(t *testing.T) {
 		for i := range c.messages {
 			commands = append(commands, publish("a", "u", fmt.Sprint(i), strings.Repeat("x", c.size)))
 		}
-		first := r.must(1000, section(1, 1, 2, commands...)).Blocks[0]
-		r.must(1000, section(1, 1, uint64(2+c.messages), publish("a", "u", "last", "x")))
+		first := r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 2}, commands...)).Blocks[0]
+		r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: uint64(2 + c.messages)}, publish("a", "u", "last", "x")))
 		w, after := r.Webhook("w", room.QueueOf("a"))
 		batches, passed, err := outbox.Events(&r.store, 1, w, room.QueueOf("a"), after, outbox.Retention{})
 		if err != nil || passed > after+2 {
@@ -70,7 +70,7 @@ func TestBatchesHaveALimit(t *testing.T) {
 func TestDamagedEventIsNotSkipped(t *testing.T) {
 	r := followed()
 	for i := range 3 {
-		r.must(1000, section(1, 1, uint64(2+i), publish("a", "u", fmt.Sprint(i), "hi")))
+		r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: uint64(2 + i)}, publish("a", "u", fmt.Sprint(i), "hi")))
 	}
 	keys := r.blockKeys()
 	value, _, _ := r.store.Get(keys[1])
@@ -93,7 +93,7 @@ func TestEventsOfARoomAreReadInOneScan(t *testing.T) {
 	scans := func(blocks int) int {
 		r, queue := followed(), room.QueueOf("a")
 		for i := range blocks {
-			r.must(1000, section(1, 1, uint64(2+i), publish("a", "u", fmt.Sprint(i), "x")))
+			r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: uint64(2 + i)}, publish("a", "u", fmt.Sprint(i), "x")))
 		}
 		w, after := r.Webhook("w", queue)
 		store := &countingReader{Reader: &r.store}
@@ -111,13 +111,13 @@ func TestEventsOfARoomAreReadInOneScan(t *testing.T) {
 func TestRecentEventsLeaveMemoryWithARetraction(t *testing.T) {
 	r, queue := followed(), room.QueueOf("a")
 	w, after := r.Webhook("w", queue)
-	r.must(1000, section(1, 1, 2, publish("a", "u", "1", "secret")))
+	r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 2}, publish("a", "u", "1", "secret")))
 	tail := r.EventTail(queue, after)
 	if batches, passed, err := tail.Events(w, outbox.Retention{}); !tail.InMemory || err != nil || passed != after+1 || batches[0].Events[0].Seq != 1 {
 		t.Fatal(tail.InMemory, batches, passed, err)
 	}
-	r.must(1000, section(1, 1, 3, moderate(&rpc.Moderate{Room: "a", Actor: "m", Rank: 1, Action: "retract", Seq: 1})))
-	r.must(1000, section(1, 1, 4, publish("a", "u", "2", "x")))
+	r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 3}, moderate(&rpc.Moderate{Room: "a", Actor: "m", Rank: 1, Action: "retract", Seq: 1})))
+	r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 4}, publish("a", "u", "2", "x")))
 	for read, want := range []bool{false, false, true, true} {
 		if got := r.EventTail(queue, after+uint64(read)).InMemory; got != want {
 			t.Errorf("after %d records: in memory %t", read, got)

@@ -14,16 +14,16 @@ import (
 // and no new event gets an id that the old cluster could still have used.
 func TestEventsMoveWithTheirRooms(t *testing.T) {
 	r := newReplica()
-	r.must(1000, section(0, 0, 0, raiseLevel(2), webhooks(1, &rpc.Webhook{Name: "w", Events: eventsOfLevel2})))
-	r.must(1000, section(1, 1, 1, lease("e", 5000), publish("a", "u", "k", "hi"), moderate(&rpc.Moderate{Room: "b", Actor: "m", Rank: 1, Action: "ban", User: "v"}),
+	r.must(1000, fromLeader(raiseLevel(2), webhooks(1, &rpc.Webhook{Name: "w", Events: eventsOfLevel2})))
+	r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 1}, lease("e", 5000), publish("a", "u", "k", "hi"), moderate(&rpc.Moderate{Room: "b", Actor: "m", Rank: 1, Action: "ban", User: "v"}),
 		presence(&rpc.RoomPresence{Room: "a", Sessions: 1, Users: []*rpc.UserPresence{{User: "u", Sessions: 1}}})))
-	r.must(1000, section(1, 1, 5, presence(&rpc.RoomPresence{Room: "a"})))
+	r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 5}, presence(&rpc.RoomPresence{Room: "a"})))
 	moved := restored(t, r, 5000)
 	want := strings.ReplaceAll(r.events("w"), "@2", "@5002")
 	if got := moved.events("w"); got != want || strings.Count(got, "\n") != 4 {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
-	moved.must(5000, section(0, 0, 0, tick()))
+	moved.must(5000, fromLeader(tick()))
 	if got := moved.events("w"); !strings.Contains(got, "-5002-1 room.vacated") {
 		t.Errorf("the room was vacated before the move, but the events are\n%s", got)
 	}

@@ -22,7 +22,7 @@ func TestChangesOfRegionsBecomeEventsOnce(t *testing.T) {
 			for _, n := range numbers {
 				table.RegionChanges = append(table.RegionChanges, &rpc.RegionChange{Number: n, Region: fmt.Sprint("r", n)})
 			}
-			r.must(1000, section(0, 0, 0, raiseLevel(2), encode(&rpc.Command{Op: &rpc.Command_Webhooks{Webhooks: table}})))
+			r.must(1000, fromLeader(raiseLevel(2), encode(&rpc.Command{Op: &rpc.Command_Webhooks{Webhooks: table}})))
 			r.reload(t)
 		}
 		events, err := r.follow("w", room.QueueOf(""))

@@ -16,14 +16,14 @@ import (
 // siteAt returns a site with a level and policies, and without webhooks, which would keep its blocks.
 func siteAt(t *testing.T, level uint32, table ...*rpc.Policy) *site {
 	s := &site{replica: newReplica(), t: t, now: 1000}
-	s.must(s.now, section(0, 0, 0, raiseLevel(level), policies(1, table...)))
+	s.must(s.now, fromLeader(raiseLevel(level), policies(1, table...)))
 	return s
 }
 
 // fromEdge applies commands of an edge in one entry.
 func (s *site) fromEdge(commands ...[]byte) *room.Effects {
 	s.generation++
-	return s.must(s.now, section(1, s.generation, 1, append([][]byte{lease("e", 1000)}, commands...)...))
+	return s.must(s.now, fromEdge(laneAt{edge: 1, generation: s.generation, first: 1}, append([][]byte{lease("e", 1000)}, commands...)...))
 }
 
 func publishWithRank(user, key string, rank rpc.Rank, service bool) []byte {
@@ -130,11 +130,11 @@ func TestAuthorIsFoundBeforeItsBlockIsStored(t *testing.T) {
 	retract := moderate(&rpc.Moderate{Room: "live", Actor: "mia", Rank: 1, Action: protocol.Retract, Seq: 2})
 	var got []protocol.Code
 	for i, sec := range [][]byte{
-		section(0, 0, 0, raiseLevel(rpc.Level)),
-		section(1, 1, 1, lease("e", 1000), publish("live", "ann", "a", "hi")),
-		section(1, 1, 3, publishWithRank("olga", "a", rpc.Rank_OWNER, false), retract),
-		section(1, 1, 5, publish("live", "ann", "b", "hi")),
-		section(1, 1, 6, retract),
+		fromLeader(raiseLevel(rpc.Level)),
+		fromEdge(laneAt{edge: 1, generation: 1, first: 1}, lease("e", 1000), publish("live", "ann", "a", "hi")),
+		fromEdge(laneAt{edge: 1, generation: 1, first: 3}, publishWithRank("olga", "a", rpc.Rank_OWNER, false), retract),
+		fromEdge(laneAt{edge: 1, generation: 1, first: 5}, publish("live", "ann", "b", "hi")),
+		fromEdge(laneAt{edge: 1, generation: 1, first: 6}, retract),
 	} {
 		e, err := shard.ApplyDeferred(uint64(i+1), room.AppendEntry(nil, 1000, sec), store)
 		if err != nil {
@@ -160,7 +160,7 @@ func TestMutedModeratorSendsNoText(t *testing.T) {
 func TestOnlyTheAuditLogNamesStaff(t *testing.T) {
 	const staff = "sam@example.com"
 	s := newSite(t)
-	s.must(s.now, section(0, 0, 0, policies(1, &rpc.Policy{Pattern: "*", HideModerators: true})))
+	s.must(s.now, fromLeader(policies(1, &rpc.Policy{Pattern: "*", HideModerators: true})))
 	s.say(protocol.OK, "eve", "one", 0)
 	s.say(protocol.OK, "eve", "two", 0)
 	s.do(protocol.OK, "olga", rpc.Rank_OWNER, &rpc.Moderate{Action: protocol.Retract, Seq: 2, Name: "Olga"})
@@ -272,9 +272,9 @@ func TestFeedFollowsTheRetentionOfItsRoom(t *testing.T) {
 		s.fromEdge(publish(name, "eve", "k", "flagged"))
 	}
 	wantFirst(1, 1, 1)
-	s.must(s.now, section(0, 0, 0, raiseLevel(rpc.Level)))
+	s.must(s.now, fromLeader(raiseLevel(rpc.Level)))
 	wantFirst(2, 1, 1)
-	s.must(s.now, section(0, 0, 0, policies(2, &rpc.Policy{Pattern: "live", RetainAgeMs: 3000})))
+	s.must(s.now, fromLeader(policies(2, &rpc.Policy{Pattern: "live", RetainAgeMs: 3000})))
 	wantFirst(2, 1, 2)
 }
 
@@ -284,7 +284,7 @@ func TestEffectsSayWhereHistoryBegins(t *testing.T) {
 	if e.Blocks[0].RetainedFrom != 1 || e.Blocks[1].RetainedFrom != 2 || len(e.Updates) != 0 {
 		t.Errorf("after a publish: %+v", e)
 	}
-	e = s.must(s.now+5000, section(0, 0, 0, tick()))
+	e = s.must(s.now+5000, fromLeader(tick()))
 	if len(e.Updates) != 1 || e.Updates[0].RetainedFrom != 3 {
 		t.Errorf("after the retention: %+v", e)
 	}

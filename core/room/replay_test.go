@@ -24,13 +24,13 @@ func hookedWith(keepBytes, replayMS uint64) *replica {
 	r, policy := newReplica(), bigRate()
 	policy.RetainMessages = 1
 	w := &rpc.Webhook{Name: "w", Events: []string{rpc.EventMessagePublished}, KeepBytes: keepBytes, ReplayMs: replayMS}
-	r.must(1000, section(0, 0, 0, raiseLevel(2), webhooks(1, w), policies(1, policy)))
+	r.must(1000, fromLeader(raiseLevel(2), webhooks(1, w), policies(1, policy)))
 	return r
 }
 
 // sayAt publishes a message.
 func (r *replica) sayAt(now int64, name, text string) *room.Effects {
-	return r.must(now, section(1, r.index, 1, lease("e", 5000), publish(name, "u", fmt.Sprint(r.index), text)))
+	return r.must(now, fromEdge(laneAt{edge: 1, generation: r.index, first: 1}, lease("e", 5000), publish(name, "u", fmt.Sprint(r.index), text)))
 }
 
 // receipt returns the entry's section which says that the webhook w has received a room's queue.
@@ -42,7 +42,7 @@ func (r *replica) receipt(t *testing.T, name string) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return section(0, 0, 0, delivered(&rpc.EventsCursor{Webhook: "w", Queue: queue, Cursor: passed, Replays: r.Replays("w")}))
+	return fromLeader(delivered(&rpc.EventsCursor{Webhook: "w", Queue: queue, Cursor: passed, Replays: r.Replays("w")}))
 }
 
 func (r *replica) reload(t *testing.T) {
@@ -80,14 +80,14 @@ func TestReplayBringsTheSameEvents(t *testing.T) {
 			t.Fatalf("%s: before the replay: %s", c.name, got)
 		}
 		r.reload(t)
-		res := r.must(c.now, section(0, 0, 0, replayLast("w", c.last))).Sections[0].Results[0]
+		res := r.must(c.now, fromLeader(replayLast("w", c.last))).Sections[0].Results[0]
 		r.reload(t)
-		r.must(c.now, receipt, section(0, 0, 0, replayLast("w", 1))) // neither a late cursor nor a shorter replay undoes it
+		r.must(c.now, receipt, fromLeader(replayLast("w", 1))) // neither a late cursor nor a shorter replay undoes it
 		if got, want := r.events("w"), strings.Join(events[c.from:], ""); got != want || res.TimeMs != c.since || (res.Seq == 1) != c.complete {
 			t.Errorf("%s: %v\ngot  %s\nwant %s", c.name, res, got, want)
 		}
 	}
-	if res := r.must(0, section(0, 0, 0, replayLast("other", 1))).Sections[0].Results[0]; protocol.Code(res.Code) != protocol.NotFound {
+	if res := r.must(0, fromLeader(replayLast("other", 1))).Sections[0].Results[0]; protocol.Code(res.Code) != protocol.NotFound {
 		t.Errorf("an unknown webhook: %v", res)
 	}
 	if room.Known(replayLast("w", 1)) {
@@ -107,7 +107,7 @@ func TestDeliveredEventsDoNotDisplaceOthers(t *testing.T) {
 	if got := r.events("w"); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	if res := r.must(4000, section(0, 0, 0, replayLast("w", 1500))).Sections[0].Results[0]; res.Seq == 1 {
+	if res := r.must(4000, fromLeader(replayLast("w", 1500))).Sections[0].Results[0]; res.Seq == 1 {
 		t.Errorf("more than the limit was kept: %v", res)
 	}
 }
@@ -119,7 +119,7 @@ func TestReplayAtTheLimitLeavesSpaceForNewEvents(t *testing.T) {
 		r.sayAt(2000+i, "a", "delivered")
 		r.must(2000+i, r.receipt(t, "a"))
 	}
-	r.must(3000, section(0, 0, 0, replayLast("w", hourMS)))
+	r.must(3000, fromLeader(replayLast("w", hourMS)))
 	for range 10 {
 		if lost := r.sayAt(3000, "a", "new").EventsOverflowed; lost > 0 {
 			t.Fatalf("a new message has displaced %d replayed events", lost)
@@ -167,7 +167,7 @@ func TestWebhookDownForAnHour(t *testing.T) {
 
 func TestErasureFindsPinnedBlocks(t *testing.T) {
 	r := hookedWith(0, hourMS)
-	r.must(2000, section(2, 1, 1, lease("e", 5000), publish("a", "eve", "k", "private")))
+	r.must(2000, fromEdge(laneAt{edge: 2, generation: 1, first: 1}, lease("e", 5000), publish("a", "eve", "k", "private")))
 	r.sayAt(600_000, "a", "this one pushes it out of the history")
 	info, _ := r.Info("a")
 	if info.First != 2 || !strings.Contains(r.events("w"), "private") {
@@ -183,10 +183,10 @@ func TestReplayIsIncompleteBeforeAWiderFilter(t *testing.T) {
 	r.sayAt(10_000, "a", "early")
 	want := r.events("w")
 	r.must(11_000, r.receipt(t, "a"))
-	r.must(20_000, section(0, 0, 0, raiseLevel(3), webhooks(2, &rpc.Webhook{Name: "w", Events: []string{rpc.EventMessagePublished}, ReplayMs: hourMS})))
-	r.must(30_000, section(0, 0, 0, webhooks(3, &rpc.Webhook{Name: "w", Events: eventsOfLevel2, ReplayMs: hourMS})))
+	r.must(20_000, fromLeader(raiseLevel(3), webhooks(2, &rpc.Webhook{Name: "w", Events: []string{rpc.EventMessagePublished}, ReplayMs: hourMS})))
+	r.must(30_000, fromLeader(webhooks(3, &rpc.Webhook{Name: "w", Events: eventsOfLevel2, ReplayMs: hourMS})))
 	r.reload(t)
-	res := r.must(40_000, section(0, 0, 0, replayLast("w", 35_000))).Sections[0].Results[0]
+	res := r.must(40_000, fromLeader(replayLast("w", 35_000))).Sections[0].Results[0]
 	if got := r.events("w"); got != want || res.TimeMs != 30_000 || res.Seq == 1 {
 		t.Errorf("%v\ngot  %s\nwant %s", res, got, want)
 	}

@@ -32,7 +32,7 @@ func leaseAfter(reshard uint64) []byte {
 
 func (s *site) lead(want protocol.Code, commands ...[]byte) *rpc.Result {
 	s.t.Helper()
-	return s.result(want, s.must(s.now, section(0, 0, 0, commands...)))
+	return s.result(want, s.must(s.now, fromLeader(commands...)))
 }
 
 func TestReshardDecisionIsFinal(t *testing.T) {
@@ -64,7 +64,7 @@ func TestReshardDecisionIsFinal(t *testing.T) {
 		t.Error("an edge may send a cut")
 	}
 	old := withLobby(2)
-	s.result(protocol.BadCommand, old.must(1000, section(0, 0, 0, reshardCommand(reshardOf(1, false, "x")))))
+	s.result(protocol.BadCommand, old.must(1000, fromLeader(reshardCommand(reshardOf(1, false, "x")))))
 }
 
 func TestReshardMovesOnlyUnusedNames(t *testing.T) {
@@ -99,18 +99,18 @@ func TestReshardMovesOnlyUnusedNames(t *testing.T) {
 
 func TestReshardFencesStaleRoutes(t *testing.T) {
 	s := &site{replica: withLobby(rpc.Level), t: t, now: 1000}
-	if e := s.must(s.now, section(0, 0, 0, reshardCommand(reshardOf(5, false, "x")))); e.Reshard.GetCut().GetId() != 5 {
+	if e := s.must(s.now, fromLeader(reshardCommand(reshardOf(5, false, "x")))); e.Reshard.GetCut().GetId() != 5 {
 		t.Fatalf("the effects have the reshard %v", e.Reshard)
 	}
 	s.restart()
 	hi := publish("lobby", "u", "k", "hi")
-	for i, stale := range [][]byte{section(1, 1, 3, hi), section(1, 1, 0, hi), section(1, 2, 1, leaseAfter(4), hi), section(2, 1, 1, leaseAfter(0), hi), section(1, 3, 1, leaseAfter(4))} {
+	for i, stale := range [][]byte{fromEdge(laneAt{edge: 1, generation: 1, first: 3}, hi), fromEdge(laneAt{edge: 1, generation: 1, first: 0}, hi), fromEdge(laneAt{edge: 1, generation: 2, first: 1}, leaseAfter(4), hi), fromEdge(laneAt{edge: 2, generation: 1, first: 1}, leaseAfter(0), hi), fromEdge(laneAt{edge: 1, generation: 3, first: 1}, leaseAfter(4))} {
 		s.now += 10_000 // twice the lease
 		if got := s.must(s.now, stale).Sections[0].Reset; got != protocol.Fenced {
 			t.Errorf("section %d: %s", i, got)
 		}
 	}
-	s.result(protocol.OK, s.must(s.now, section(1, 4, 1, leaseAfter(5), hi)))
+	s.result(protocol.OK, s.must(s.now, fromEdge(laneAt{edge: 1, generation: 4, first: 1}, leaseAfter(5), hi)))
 	if info, _ := s.Info("lobby"); info.Members != 1 || info.Head != 1 {
 		t.Errorf("the room has %d members and %d messages", info.Members, info.Head)
 	}

@@ -139,7 +139,7 @@ func TestReportsOfOneMessageAreOneItem(t *testing.T) {
 	if got := s.events("w"); strings.Count(got, rpc.EventMessageReported) != 3 || strings.Count(got, rpc.EventMessageDenied) != 2 {
 		t.Errorf("events:\n%s", got)
 	}
-	s.must(s.now, section(0, 0, 0, eraseName("ann", "*")))
+	s.must(s.now, fromLeader(eraseName("ann", "*")))
 	if s.stores("said by ann") {
 		t.Error("the reason of an erased reporter is still stored")
 	}
@@ -169,10 +169,10 @@ func TestQueuesAndSettingsDoNotDependOnEntriesOrRestarts(t *testing.T) {
 			}
 			commands := rapid.SliceOfN(rapid.Custom(reviewCommand), 1, 12).Draw(rt, "commands")
 			packed.SetReviewLimits(3, 2)
-			for i, res := range packed.must(packed.now, section(0, 0, 0, commands...)).Sections[0].Results {
+			for i, res := range packed.must(packed.now, fromLeader(commands...)).Sections[0].Results {
 				single.restart()
 				single.SetReviewLimits(3, 2)
-				if got := single.must(single.now, section(0, 0, 0, commands[i])).Sections[0].Results[0]; got.Code != res.Code {
+				if got := single.must(single.now, fromLeader(commands[i])).Sections[0].Results[0]; got.Code != res.Code {
 					rt.Fatalf("command %d: %s alone, %s with the others", i, protocol.Code(got.Code), protocol.Code(res.Code))
 				}
 			}

@@ -31,7 +31,7 @@ type site struct {
 
 func newSite(t *testing.T) *site {
 	s := &site{replica: newReplica(), t: t, now: 1000}
-	s.must(s.now, section(0, 0, 0, raiseLevel(rpc.Level), webhooks(1, &rpc.Webhook{Name: "w", Events: rpc.EventTypes()})))
+	s.must(s.now, fromLeader(raiseLevel(rpc.Level), webhooks(1, &rpc.Webhook{Name: "w", Events: rpc.EventTypes()})))
 	return s
 }
 
@@ -50,7 +50,7 @@ func (s *site) wait(ms int64) {
 		if s.Due() != 0 && s.Due() < end {
 			s.now = max(s.Due(), s.Time()+1)
 		}
-		s.must(s.now, section(0, 0, 0, tick()))
+		s.must(s.now, fromLeader(tick()))
 	}
 }
 
@@ -68,7 +68,7 @@ func (s *site) say(want protocol.Code, user, text string, settings uint64) *rpc.
 	s.t.Helper()
 	s.generation++
 	m := &rpc.PublishContent{User: user, Key: []byte("k" + strconv.FormatUint(s.generation, 10)), Text: []byte(text), Settings: settings}
-	return s.result(want, s.must(s.now, section(1, s.generation, 1, lease("e", 1000), rpc.EncodePublish("live", 0, m))))
+	return s.result(want, s.must(s.now, fromEdge(laneAt{edge: 1, generation: s.generation, first: 1}, lease("e", 1000), rpc.EncodePublish("live", 0, m))))
 }
 
 // do applies a moderation of the room live as the leader would: with a copy of the message that it names.
@@ -78,7 +78,7 @@ func (s *site) do(want protocol.Code, actor string, rank rpc.Rank, m *rpc.Modera
 	if seq := max(m.Seq, m.GetConfigure().GetSet().GetPinned().GetSeq()); seq != 0 && m.Message == nil {
 		m.Message, m.Epoch = s.message(seq)
 	}
-	return s.result(want, s.must(s.now, section(0, 0, 0, moderate(m))))
+	return s.result(want, s.must(s.now, fromLeader(moderate(m))))
 }
 
 func (s *site) message(seq uint64) (_ *wire.Message, epoch uint64) {
@@ -178,9 +178,9 @@ func TestConfigureIsAtomic(t *testing.T) {
 
 	s.SetSettingsLimit(1)
 	other := &rpc.Moderate{Room: "other", Actor: "mia", Rank: 1, Action: rpc.ActionConfigure, Configure: &wire.Configure{Set: &wire.Settings{Raid: true}}}
-	s.result(protocol.Overloaded, s.must(s.now, section(0, 0, 0, moderate(other))))
+	s.result(protocol.Overloaded, s.must(s.now, fromLeader(moderate(other))))
 	s.configure(protocol.OK, rpc.Rank_MODERATOR, &wire.Configure{Clear: []string{"raid", "data"}})
-	s.result(protocol.OK, s.must(s.now, section(0, 0, 0, moderate(other))))
+	s.result(protocol.OK, s.must(s.now, fromLeader(moderate(other))))
 }
 
 func TestPinGoesWithItsMessage(t *testing.T) {
@@ -209,7 +209,7 @@ func TestPinGoesWithItsMessage(t *testing.T) {
 		},
 		"erasure after the room has gone": func(s *site) {
 			s.wait(3 * dayMS)
-			s.must(s.now, section(0, 0, 0, eraseName("ann", "li*")))
+			s.must(s.now, fromLeader(eraseName("ann", "li*")))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -217,7 +217,7 @@ func TestPinGoesWithItsMessage(t *testing.T) {
 			s.say(protocol.OK, "ann", "my address", 0)
 			s.pin(1)
 			s.do(protocol.Forbidden, "bob", rpc.Rank_MEMBER, &rpc.Moderate{Action: rpc.ActionRetractOwn, Seq: 1})
-			s.must(s.now, section(0, 0, 0, eraseName("ann", "other*"), eraseName("bob", "*")))
+			s.must(s.now, fromLeader(eraseName("ann", "other*"), eraseName("bob", "*")))
 			if s.settings().GetPinned() == nil {
 				t.Fatal("the pin has gone too early")
 			}
@@ -244,7 +244,7 @@ func TestProfileIsVisibleUntilErased(t *testing.T) {
 	s := newSite(t)
 	profile, _ := proto.Marshal(&wire.Profile{Avatar: "/ann.png"})
 	users := []*rpc.UserPresence{{User: "ann", Sessions: 1, Profile: profile}, {User: "bob", Sessions: 1}}
-	s.must(s.now, section(1, 1, 1, lease("e", 60_000), presence(&rpc.RoomPresence{Room: "live", Sessions: 2, Users: users})))
+	s.must(s.now, fromEdge(laneAt{edge: 1, generation: 1, first: 1}, lease("e", 60_000), presence(&rpc.RoomPresence{Room: "live", Sessions: 2, Users: users})))
 	s.restart()
 	if got, _, _, _, _ := s.Members("live", "", 0); len(got) != 2 || !bytes.Equal(got[0].Profile, profile) || len(got[1].Profile) > 0 {
 		t.Errorf("members: %v", got)
@@ -254,13 +254,13 @@ func TestProfileIsVisibleUntilErased(t *testing.T) {
 		if got := strings.Count(fmt.Sprint(events), "/ann.png"); err != nil || got != want {
 			t.Errorf("%d events have the profile, want %d; error %v", got, want, err)
 		}
-		s.must(s.now, section(0, 0, 0, eraseName("ann", "*")))
+		s.must(s.now, fromLeader(eraseName("ann", "*")))
 	}
 }
 
 func TestLevel2KnowsNoSettingsAndNoQueue(t *testing.T) {
 	s := &site{replica: newReplica(), t: t, now: 1000}
-	s.must(s.now, section(0, 0, 0, raiseLevel(2)))
+	s.must(s.now, fromLeader(raiseLevel(2)))
 	s.configure(protocol.BadArgument, rpc.Rank_OWNER, &wire.Configure{Set: &wire.Settings{Raid: true}})
 	s.hold(protocol.Forbidden, "eve", "k", "text")
 	s.say(protocol.BadCommand, "ann", "judged by settings", 1)
@@ -274,7 +274,7 @@ func TestLevel2KnowsNoSettingsAndNoQueue(t *testing.T) {
 // BenchmarkSettings gives each of b.N names settings of its own, and reports what the shard then keeps in memory.
 func BenchmarkSettings(b *testing.B) {
 	r := newReplica()
-	r.must(1000, section(0, 0, 0, raiseLevel(rpc.Level)))
+	r.must(1000, fromLeader(raiseLevel(rpc.Level)))
 	c := &wire.Configure{Set: &wire.Settings{Writers: "tags", Tags: []string{"sub"}, Moderators: []string{"mia", "max"}, Data: make([]byte, 100)}}
 	heap := func() float64 {
 		var m runtime.MemStats
@@ -286,7 +286,7 @@ func BenchmarkSettings(b *testing.B) {
 	for b.Loop() {
 		n++
 		m := &rpc.Moderate{Room: "live:" + strconv.Itoa(n), Actor: "shop", Rank: uint32(rpc.Rank_BACK_END), Action: rpc.ActionConfigure, Configure: c}
-		effects, err := r.Apply(uint64(n+1), room.AppendEntry(nil, 1000, section(0, 0, 0, moderate(m))), nowhere{})
+		effects, err := r.Apply(uint64(n+1), room.AppendEntry(nil, 1000, fromLeader(moderate(m))), nowhere{})
 		if err != nil || effects.(*room.Effects).Sections[0].Results[0].Code != 0 && n <= settings.MaxNames {
 			b.Fatal(effects, err)
 		}

@@ -16,12 +16,12 @@ func bigMessages() *rpc.Policy {
 }
 
 func TestEntriesOfAnotherSchemaStopTheReplica(t *testing.T) {
-	sound := room.AppendEntry(nil, 1000, section(1, 1, 1, lease("e", 5000)))
+	sound := room.AppendEntry(nil, 1000, fromEdge(laneAt{edge: 1, generation: 1, first: 1}, lease("e", 5000)))
 	newer := slices.Clone(sound)
 	newer[0]++
 	damaged := slices.Clone(sound)
 	damaged[len(damaged)-1] ^= 1
-	unknown := section(1, 1, 1, lease("e", 5000), []byte{0xa2, 0x06, 0x00})
+	unknown := fromEdge(laneAt{edge: 1, generation: 1, first: 1}, lease("e", 5000), []byte{0xa2, 0x06, 0x00})
 	for _, c := range []struct {
 		name  string
 		entry []byte
@@ -46,9 +46,9 @@ func TestEntriesOfAnotherSchemaStopTheReplica(t *testing.T) {
 
 func TestSeqStaysExactInJSON(t *testing.T) {
 	r := newReplica()
-	r.must(1000, section(1, 1, 1, lease("e", 5000), presence(&rpc.RoomPresence{Room: "a", Sessions: 1})))
+	r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 1}, lease("e", 5000), presence(&rpc.RoomPresence{Room: "a", Sessions: 1})))
 	r.SetHead("a", protocol.MaxSeq-1)
-	e := r.must(1000, section(1, 1, 3, publish("a", "u", "1", "x"), publish("a", "u", "2", "x")))
+	e := r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 3}, publish("a", "u", "1", "x"), publish("a", "u", "2", "x")))
 	first, second := e.Sections[0].Results[0], e.Sections[0].Results[1]
 	if first.Seq != protocol.MaxSeq || protocol.Code(second.Code) != protocol.Overloaded {
 		t.Errorf("results %v, %v; want the last seq, then a refusal", first, second)
@@ -57,21 +57,21 @@ func TestSeqStaysExactInJSON(t *testing.T) {
 
 func TestTimeNeverGoesBack(t *testing.T) {
 	r := newReplica()
-	r.must(5000, section(0, 0, 0, tick()))
-	if e := r.must(4000, section(0, 0, 0, tick())); e.Time != 5000 || r.Time() != 5000 {
+	r.must(5000, fromLeader(tick()))
+	if e := r.must(4000, fromLeader(tick())); e.Time != 5000 || r.Time() != 5000 {
 		t.Errorf("time %d after an entry from the past, want 5000", e.Time)
 	}
 }
 
 func TestListPagesThroughManyRooms(t *testing.T) {
 	r := newReplica()
-	r.must(1000, section(1, 1, 1, lease("e", 600_000)))
+	r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 1}, lease("e", 600_000)))
 	const rooms = 3000 // several runs of the name index
 	var want []string
 	for i := range uint64(rooms) {
 		name := fmt.Sprintf("room-%04d", i*7919%rooms)
 		want = append(want, name)
-		r.must(1000, section(1, 1, 2+i, presence(&rpc.RoomPresence{Room: name, Sessions: 1})))
+		r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 2 + i}, presence(&rpc.RoomPresence{Room: name, Sessions: 1})))
 	}
 	slices.Sort(want)
 	var got []string
@@ -94,7 +94,7 @@ func TestListPagesThroughManyRooms(t *testing.T) {
 	due := r.Due()
 	for steps := 0; r.Len() > 0; steps++ {
 		before := r.Len()
-		e := r.must(r.Due(), section(0, 0, 0, tick()))
+		e := r.must(r.Due(), fromLeader(tick()))
 		if before-r.Len() != len(e.Gone) || len(e.Gone) > 64 {
 			t.Fatalf("%d of %d rooms were dropped, but the effects name %d", before-r.Len(), before, len(e.Gone))
 		}
@@ -117,18 +117,18 @@ func TestListPagesThroughManyRooms(t *testing.T) {
 // Old blocks are deleted in portions, so that an entry that finds many of them does not take long.
 func TestDeletionIsSpreadOverEntries(t *testing.T) {
 	r := newReplica()
-	r.must(1000, section(0, 0, 0, policies(1, &rpc.Policy{Pattern: "*", RetainMessages: 1, PublishRate: 100_000, PublishBurst: 100_000})),
-		section(1, 1, 1, lease("e", 600_000)))
+	r.must(1000, fromLeader(policies(1, &rpc.Policy{Pattern: "*", RetainMessages: 1, PublishRate: 100_000, PublishBurst: 100_000})),
+		fromEdge(laneAt{edge: 1, generation: 1, first: 1}, lease("e", 600_000)))
 	const blocks = 3000
 	for i := range uint64(blocks) {
-		r.must(1000, section(1, 1, 2+i, publish("a", "u", fmt.Sprint(i), "x")))
+		r.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 2 + i}, publish("a", "u", fmt.Sprint(i), "x")))
 	}
 	if n := len(r.blockKeys()); n != blocks {
 		t.Fatalf("%d blocks; the message keys still need all %d", n, blocks)
 	}
 	for steps := 0; len(r.blockKeys()) > 1; steps++ {
 		before := len(r.blockKeys())
-		r.must(r.Due(), section(0, 0, 0, tick()))
+		r.must(r.Due(), fromLeader(tick()))
 		if n := before - len(r.blockKeys()); n > 1100 {
 			t.Fatalf("one entry deleted %d blocks", n)
 		}
@@ -154,13 +154,18 @@ func TestUpdatesNameABoundedNumberOfUsers(t *testing.T) {
 	for i := range 400 {
 		st.Users = append(st.Users, &rpc.UserPresence{User: fmt.Sprintf("u%03d", i), Sessions: 1})
 	}
-	e := r.must(1000, section(0, 0, 0, policies(1, &rpc.Policy{Pattern: "*", PresenceEvents: true})),
-		section(1, 1, 1, lease("e", 5000), presence(st)))
-	if len(e.Updates) != 1 || len(e.Updates[0].Joined) != room.MaxPresenceEvents || e.Updates[0].Members != 400 {
-		t.Fatalf("%d updates; want one of 400 members that names %d", len(e.Updates), room.MaxPresenceEvents)
+	e := r.must(1000, fromLeader(policies(1, &rpc.Policy{Pattern: "*", PresenceEvents: true})),
+		fromEdge(laneAt{edge: 1, generation: 1, first: 1}, lease("e", 5000), presence(st)))
+	if len(e.Updates) != 1 {
+		t.Fatalf("got %d updates, want 1", len(e.Updates))
 	}
-	e = r.must(9000, section(0, 0, 0, tick()))
-	if len(e.Updates) != 1 || len(e.Updates[0].Left) != room.MaxPresenceEvents || e.Updates[0].Members != 0 {
-		t.Fatalf("%d updates after the edge was lost; want one of 0 members that names %d", len(e.Updates), room.MaxPresenceEvents)
+	checkEqual(t, "users named as joined", len(e.Updates[0].Joined), room.MaxPresenceEvents)
+	checkEqual(t, "members", e.Updates[0].Members, 400)
+
+	e = r.must(9000, fromLeader(tick()))
+	if len(e.Updates) != 1 {
+		t.Fatalf("got %d updates after the edge was lost, want 1", len(e.Updates))
 	}
+	checkEqual(t, "users named as left", len(e.Updates[0].Left), room.MaxPresenceEvents)
+	checkEqual(t, "members after the edge was lost", e.Updates[0].Members, 0)
 }

@@ -85,22 +85,22 @@ func TestSplitChangesNothingForARoom(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		g := &generator{t: t, lanes: map[uint64]*laneModel{}, dense: rapid.Bool().Draw(t, "dense")}
 		whole := newReplica()
-		whole.must(0, section(0, 0, 0, raiseLevel(rpc.Level), webhooks(1, &rpc.Webhook{Name: "a", Events: rpc.EventTypes()})))
+		whole.must(0, fromLeader(raiseLevel(rpc.Level), webhooks(1, &rpc.Webhook{Name: "a", Events: rpc.EventTypes()})))
 		for n := range uint64(rapid.IntRange(1, 30).Draw(t, "entries before")) {
 			e, err := whole.applyEntry(g.entry())
 			if err != nil {
 				t.Fatal(err)
 			}
 			g.learn(e)
-			whole.must(g.time, section(9, n+1, 1, leaseAfter(0), decoration(g, whole, n+1)))
+			whole.must(g.time, fromEdge(laneAt{edge: 9, generation: n + 1, first: 1}, leaseAfter(0), decoration(g, whole, n+1)))
 		}
 		cmd := reshardOf(7, true, rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "c", "*"}), 1, 2).Draw(t, "patterns")...)
 		unsplit := &replica{Shard: room.New(1), store: *whole.store.Clone(), index: whole.index}
 		if err := unsplit.Load(&unsplit.store); err != nil {
 			t.Fatal(err)
 		}
-		unsplit.must(g.time, section(0, 0, 0, reshardCommand(reshardOf(7, false))))
-		whole.must(g.time, section(0, 0, 0, reshardCommand(cmd)))
+		unsplit.must(g.time, fromLeader(reshardCommand(reshardOf(7, false))))
+		whole.must(g.time, fromLeader(reshardCommand(cmd)))
 		parent, child, err := divided(whole)
 		if err != nil {
 			t.Fatal(err)
@@ -131,7 +131,7 @@ func TestSplitChangesNothingForARoom(t *testing.T) {
 			if rapid.IntRange(0, 5).Draw(t, "a repeated reaction") == 0 {
 				c, sent = reactIn("a", 1), sentCommand{}
 			}
-			sec := section(rapid.SampledFrom([]uint64{1, 2, 9}).Draw(t, "edge"), 1000+n, 1, leaseAfter(7), c)
+			sec := fromEdge(laneAt{edge: rapid.SampledFrom([]uint64{1, 2, 9}).Draw(t, "edge"), generation: 1000 + n, first: 1}, leaseAfter(7), c)
 			results := map[*replica]*rpc.Result{}
 			for _, r := range []*replica{unsplit, parent, child} {
 				results[r] = r.must(g.time, sec).Sections[0].Results[1]
@@ -199,12 +199,12 @@ func TestEventsKeepTheirIDsThroughSplitsAndARestore(t *testing.T) {
 	for id := range uint32(2) {
 		cmd := reshardOf(uint64(id+1), true, "live")
 		cmd.Cut.From, cmd.Cut.To = id+1, id+2
-		r.must(s.now, section(0, 0, 0, reshardCommand(cmd)))
+		r.must(s.now, fromLeader(reshardCommand(cmd)))
 		var err error
 		if _, r, err = divided(r); err != nil {
 			t.Fatal(err)
 		}
-		r.must(s.now, section(1, uint64(10+id), 1, leaseAfter(2), publish("live", "ann", fmt.Sprint(id), "more")))
+		r.must(s.now, fromEdge(laneAt{edge: 1, generation: uint64(10 + id), first: 1}, leaseAfter(2), publish("live", "ann", fmt.Sprint(id), "more")))
 		want = append(want, fmt.Sprintf("%d-%d-%d-0", id+1, room.QueueOf("live"), id+1))
 	}
 	again := restored(t, r, 5000)

@@ -17,7 +17,7 @@ func traced(edge, generation, first uint64, traces []*rpc.Trace, commands ...[]b
 func TestTracesReachReadersAndChangeNothing(t *testing.T) {
 	commands := [][]byte{lease("e", 5000), publish("a", "u", "1", "x"), publish("b", "u", "1", "x"), publish("a", "u", "2", "y"), publish("a", "u", "1", "x")}
 	plain, with := newReplica(), newReplica()
-	plain.must(1000, section(1, 1, 1, commands...))
+	plain.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 1}, commands...))
 	e := with.must(1000, traced(1, 1, 1, []*rpc.Trace{
 		{Ordinal: 1, Context: []byte("lease")},
 		{Ordinal: 3, Context: []byte("b1")},
@@ -38,7 +38,7 @@ func TestTracesReachReadersAndChangeNothing(t *testing.T) {
 	if !with.store.Same(&plain.store) {
 		t.Error("the stored state differs")
 	}
-	if e := with.must(1000, section(1, 1, 6, publish("a", "u", "3", "z"))); len(e.Blocks[0].Traces) != 0 {
+	if e := with.must(1000, fromEdge(laneAt{edge: 1, generation: 1, first: 6}, publish("a", "u", "3", "z"))); len(e.Blocks[0].Traces) != 0 {
 		t.Error("the next block has traces of the previous one")
 	}
 }

@@ -102,7 +102,7 @@ func TestCommentsBeyondAnUnknownEndDisplaceFew(t *testing.T) {
 
 func TestDurationNeedsItsLevel(t *testing.T) {
 	s := &site{replica: newReplica(), t: t, now: 1000}
-	s.must(s.now, section(0, 0, 0, raiseLevel(rpc.LevelDuration-1)))
+	s.must(s.now, fromLeader(raiseLevel(rpc.LevelDuration-1)))
 	s.configure(protocol.BadArgument, rpc.Rank_MODERATOR, &wire.Configure{Set: &wire.Settings{DurationMs: 1}})
 }
 

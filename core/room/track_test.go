@@ -40,14 +40,14 @@ func newTrack(t *testing.T, p *rpc.Policy) *site {
 
 func (s *site) setPolicy(p *rpc.Policy) {
 	p.Pattern = cmp.Or(p.Pattern, "*")
-	s.must(s.now, section(0, 0, 0, policies(s.index, p)))
+	s.must(s.now, fromLeader(policies(s.index, p)))
 }
 
 // send applies commands of the edge in one entry, and returns the result of the last one.
 func (s *site) send(want protocol.Code, commands ...[]byte) *rpc.Result {
 	s.t.Helper()
 	s.generation++
-	return s.result(want, s.must(s.now, section(1, s.generation, 1, append([][]byte{lease("e", 1000)}, commands...)...)))
+	return s.result(want, s.must(s.now, fromEdge(laneAt{edge: 1, generation: s.generation, first: 1}, append([][]byte{lease("e", 1000)}, commands...)...)))
 }
 
 func (s *site) comment(want protocol.Code, user, text string, d *wire.Danmaku) *rpc.Result {
@@ -237,7 +237,7 @@ func TestApprovedCommentKeepsItsPosition(t *testing.T) {
 
 func TestPositionsNeedTheirLevel(t *testing.T) {
 	s := &site{replica: newReplica(), t: t, now: 1000}
-	s.must(s.now, section(0, 0, 0, raiseLevel(rpc.LevelTracks-1)))
+	s.must(s.now, fromLeader(raiseLevel(rpc.LevelTracks-1)))
 	s.comment(protocol.BadCommand, "ann", "hi", &wire.Danmaku{})
 }
 
@@ -280,7 +280,7 @@ func (g *trackLog) next() []byte {
 		}
 		commands = append(commands, comment("live", user, fmt.Sprint(g.entries, "-", i), fmt.Sprintf("<text %d-%d>", g.entries, i), d, verdict))
 	}
-	return room.AppendEntry(nil, g.time, append(section(0, 0, 0, leader), section(1, uint64(g.entries), 1, commands...)...))
+	return room.AppendEntry(nil, g.time, append(fromLeader(leader), fromEdge(laneAt{edge: 1, generation: uint64(g.entries), first: 1}, commands...)...))
 }
 
 // TestRandomTracks compares a replica that stores everything at once with one that stores as late as it may, and both
@@ -307,7 +307,7 @@ func TestRandomTracks(t *testing.T) {
 				writes.commit(lazy)
 			}
 		}
-		apply(room.AppendEntry(nil, 0, section(0, 0, 0, raiseLevel(rpc.Level))))
+		apply(room.AppendEntry(nil, 0, fromLeader(raiseLevel(rpc.Level))))
 		for n := range 120 {
 			apply(g.next())
 			if info, ok := eager.Info("live"); ok && n%3 == 0 {
@@ -329,7 +329,7 @@ func TestRandomTracks(t *testing.T) {
 			eager.compareTrack(rt)
 		}
 		for end := g.time + 3*hourMS; eager.Due() != 0 && eager.Due() < end; {
-			apply(room.AppendEntry(nil, max(eager.Due(), eager.Time()+1), section(0, 0, 0, tick())))
+			apply(room.AppendEntry(nil, max(eager.Due(), eager.Time()+1), fromLeader(tick())))
 		}
 		for _, m := range eager.compareTrack(rt) {
 			if text := texts[m.Seq]; text != "" && eager.stores(text) != (m.Gone == "") {
@@ -398,7 +398,7 @@ func BenchmarkIdleTracks(b *testing.B) {
 				runtime.ReadMemStats(&m)
 				return float64(m.HeapAlloc)
 			}
-			apply(section(0, 0, 0, raiseLevel(rpc.Level), policies(1, &rpc.Policy{Pattern: "*", Track: rpc.TrackOn, IdleMs: uint64(dayMS)})))
+			apply(fromLeader(raiseLevel(rpc.Level), policies(1, &rpc.Policy{Pattern: "*", Track: rpc.TrackOn, IdleMs: uint64(dayMS)})))
 			before := heap()
 			for b.Loop() {
 				video := "video:" + strconv.FormatUint(s.index, 10)
@@ -406,10 +406,10 @@ func BenchmarkIdleTracks(b *testing.B) {
 				for i := range comments {
 					commands = append(commands, comment(video, "ann", strconv.Itoa(i), "a comment", &wire.Danmaku{AtMs: uint32(i)}, 0))
 				}
-				apply(section(1, s.index, 1, commands...))
+				apply(fromEdge(laneAt{edge: 1, generation: s.index, first: 1}, commands...))
 			}
 			for s.now += hourMS; s.Due() != 0 && s.Due() <= s.now; {
-				apply(section(0, 0, 0, tick()))
+				apply(fromLeader(tick()))
 			}
 			if comments > 0 && s.Due() != 0 || s.Len() != b.N {
 				b.Fatalf("%d rooms; something is due at %d", s.Len(), s.Due())

@@ -239,11 +239,11 @@ func (p *player) section(line string) []byte {
 		commands = append(commands, p.command(c))
 	}
 	if head[0] == "leader" {
-		return section(0, 0, 0, commands...)
+		return fromLeader(commands...)
 	}
 	edge, _ := strconv.ParseUint(head[1], 10, 64)
 	a := parseArgs(head[2:])
-	return section(edge, a.number("gen"), a.number("first"), commands...)
+	return fromEdge(laneAt{edge: edge, generation: a.number("gen"), first: a.number("first")}, commands...)
 }
 
 func (p *player) command(text string) []byte {

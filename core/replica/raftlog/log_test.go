@@ -89,8 +89,14 @@ func TestOverlappingWriteFailureHaltsRaft(t *testing.T) {
 	opts.Halt = func() { halted = true }
 	g := openWithEntries(t, opts, 1) // returns while the write is blocked
 	disk <- syscall.EIO
-	if err := g.Await(1); !errors.Is(err, syscall.EIO) || !halted || len(fatal) != 1 {
-		t.Errorf("Await: %v; halted: %v; %d fatal errors", err, halted, len(fatal))
+	if err := g.Await(1); !errors.Is(err, syscall.EIO) {
+		t.Errorf("Await returned %v, want %v", err, syscall.EIO)
+	}
+	if !halted {
+		t.Error("Raft was not halted")
+	}
+	if len(fatal) != 1 {
+		t.Errorf("got %d fatal errors, want 1", len(fatal))
 	}
 }
 

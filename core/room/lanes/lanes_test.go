@@ -40,7 +40,13 @@ func TestExpireLeavesRoomsInOrder(t *testing.T) {
 	tx.Time = table.Due()
 	left := ""
 	table.Expire(func(_ *Lane, room string) { left += room })
-	if tx.Time != 6001 || left != "ab" || store.Len() != 0 {
-		t.Errorf("at %d: left %q, %d keys remain", tx.Time, left, store.Len())
+	if tx.Time != 6001 {
+		t.Errorf("the lease expires at %d, want 6001", tx.Time)
+	}
+	if left != "ab" {
+		t.Errorf("the edge has left the rooms %q, want a and then b", left)
+	}
+	if store.Len() != 0 {
+		t.Errorf("%d keys remain, want 0", store.Len())
 	}
 }

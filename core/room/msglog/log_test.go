@@ -40,8 +40,17 @@ func TestHistoryHidesTrimmedAndRetracted(t *testing.T) {
 	l.Retract(&rpc.Moderate{Actor: "bob"}, 2)
 	endEntry()
 	page, err := History(l.tx.Store, l.View(p), 0, 0, 0, false)
-	if err != nil || page.Start != 2 || bytes.Contains(page.Records, []byte("two")) || !bytes.Contains(page.Records, []byte("three")) {
-		t.Errorf("page from %d: %q, error %v", page.Start, page.Records, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if page.Start != 2 {
+		t.Errorf("the page starts at %d, want 2", page.Start)
+	}
+	if bytes.Contains(page.Records, []byte("two")) {
+		t.Errorf("the page has the retracted text: %q", page.Records)
+	}
+	if !bytes.Contains(page.Records, []byte("three")) {
+		t.Errorf("the page lacks the third message: %q", page.Records)
 	}
 	if known, _ := l.Lookup(l.set.HashKey([]byte("ann"), []byte("one"))); known.Seq != 1 {
 		t.Error("the key was trimmed with its message")

@@ -23,8 +23,16 @@ func TestChangesIgnoreMoveBetweenEdges(t *testing.T) {
 	r.EndEntry(s, 10)
 	r.Leave(s, 1)
 	r.Set(s, 2, sessionsOf("ann"))
-	if c := r.EndEntry(s, 10); c.Before != 2 || len(c.Joined) != 0 || !slices.Equal(c.Left, []Member{{ID: "bob"}}) {
-		t.Errorf("changes %+v, want only that bob has left", c)
+
+	changes := r.EndEntry(s, 10)
+	if changes.Before != 2 {
+		t.Errorf("got %d sessions before the entry, want 2", changes.Before)
+	}
+	if len(changes.Joined) != 0 {
+		t.Errorf("joined: got %+v, want nobody", changes.Joined)
+	}
+	if want := []Member{{ID: "bob"}}; !slices.Equal(changes.Left, want) {
+		t.Errorf("left: got %+v, want %+v", changes.Left, want)
 	}
 }
 
@@ -32,7 +40,17 @@ func TestRosterDropsNamesAtLimit(t *testing.T) {
 	tx, store := txntest.New()
 	r, s := &Roster{}, Scope{Tx: tx}
 	r.Set(s, 1, sessionsOf("a", "b", "c"))
-	if c := r.EndEntry(s, 2); !c.NamesDropped || r.Complete() || r.Members() != 3 || store.Len() != 1 {
-		t.Errorf("changes %+v, %d members, %d keys; want only a count of 3", c, r.Members(), store.Len())
+
+	if changes := r.EndEntry(s, 2); !changes.NamesDropped {
+		t.Error("the names were not dropped")
+	}
+	if r.Complete() {
+		t.Error("the roster claims to be complete")
+	}
+	if r.Members() != 3 {
+		t.Errorf("got %d members, want 3", r.Members())
+	}
+	if store.Len() != 1 {
+		t.Errorf("got %d stored keys, want only the edge's count", store.Len())
 	}
 }
