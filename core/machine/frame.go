@@ -87,6 +87,7 @@ func sum(key, content []byte) uint32 {
 }
 
 // PrefixEnd returns the first key after all keys with a prefix. The prefix must have a byte other than 0xff.
+// For example, both "ab" and "ab\xff" give "ac".
 func PrefixEnd(prefix []byte) []byte {
 	hi := append([]byte(nil), prefix...)
 	for i := len(hi) - 1; ; i-- {

@@ -113,12 +113,12 @@ type Store interface {
 
 // Each visits the KVs with lo <= key < hi in order, up to the first error.
 func Each(r Reader, lo, hi byte, visit func(key, value []byte) error) error {
-	var bad error
+	var visitErr error
 	err := r.Scan([]byte{lo}, []byte{hi}, false, func(key, value []byte) bool {
-		bad = visit(key, value)
-		return bad == nil
+		visitErr = visit(key, value)
+		return visitErr == nil
 	})
-	return cmp.Or(err, bad)
+	return cmp.Or(err, visitErr)
 }
 
 // All is Each for the whole key space. Every key begins with a letter.

@@ -58,22 +58,28 @@ func (l *Log) Add(r *rpc.AuditRecord, owner Owner, level uint32, limit int) (evi
 		r.Pool, r.Source = owner.Pool, owner.Source
 	}
 	l.Load(r)
-	p, share := l.pools[r.Pool], max(limit/shares, 1)
-	aboveShare := len(p.sources[r.Source]) > share
-	if aboveShare && p.large != nil {
-		p.large[r.Source] = true
+
+	ownPool := l.pools[r.Pool]
+	share := max(limit/shares, 1)
+	aboveShare := len(ownPool.sources[r.Source]) > share
+	if aboveShare && ownPool.large != nil {
+		ownPool.large[r.Source] = true
 	}
-	full := p
-	if len(p.all) <= limit {
+
+	// If the record's own pool has space, all applications together may still exceed their limit.
+	fullPool := ownPool
+	if len(ownPool.all) <= limit {
 		if l.ofApplications <= applicationPools*limit {
 			return nil
 		}
-		full = l.largestApplication()
+		fullPool = l.largestApplication()
 	}
-	if full == p && aboveShare {
-		evicted = p.sources[r.Source][0]
+
+	// A source that exceeds its share evicts its own records, so that it cannot displace those of others.
+	if fullPool == ownPool && aboveShare {
+		evicted = ownPool.sources[r.Source][0]
 	} else {
-		evicted = full.victim(share)
+		evicted = fullPool.victim(share)
 	}
 	l.remove(evicted)
 	return evicted
@@ -84,6 +90,7 @@ func (l *Log) Load(r *rpc.AuditRecord) bool {
 	if r.Index <= l.lastIndex() {
 		return false
 	}
+
 	if l.pools == nil {
 		l.pools = map[string]*pool{}
 	}
@@ -92,7 +99,10 @@ func (l *Log) Load(r *rpc.AuditRecord) bool {
 		p = &pool{sources: map[string]records{}}
 		l.pools[r.Pool] = p
 	}
-	l.all, p.all, p.sources[r.Source] = append(l.all, r), append(p.all, r), append(p.sources[r.Source], r)
+
+	l.all = append(l.all, r)
+	p.all = append(p.all, r)
+	p.sources[r.Source] = append(p.sources[r.Source], r)
 	if isApplication(r.Pool) {
 		l.ofApplications++
 	}
@@ -138,7 +148,10 @@ func (l *Log) largestApplication() *pool {
 
 func (l *Log) remove(r *rpc.AuditRecord) {
 	p := l.pools[r.Pool]
-	l.all, p.all, p.sources[r.Source] = l.all.without(r), p.all.without(r), p.sources[r.Source].without(r)
+	l.all = l.all.without(r)
+	p.all = p.all.without(r)
+	p.sources[r.Source] = p.sources[r.Source].without(r)
+
 	if len(p.sources[r.Source]) == 0 {
 		delete(p.sources, r.Source)
 	}
@@ -154,20 +167,22 @@ func (l *Log) remove(r *rpc.AuditRecord) {
 func (p *pool) victim(share int) *rpc.AuditRecord {
 	if p.large == nil {
 		p.large = map[string]bool{}
-		for name, own := range p.sources {
-			if len(own) > share {
+		for name, ofSource := range p.sources {
+			if len(ofSource) > share {
 				p.large[name] = true
 			}
 		}
 	}
+
 	var largest records
 	for name := range p.large {
-		if own := p.sources[name]; len(own) <= share {
+		if ofSource := p.sources[name]; len(ofSource) <= share {
 			delete(p.large, name)
-		} else if own.larger(largest) {
-			largest = own
+		} else if ofSource.larger(largest) {
+			largest = ofSource
 		}
 	}
+
 	if largest == nil {
 		return p.all[0]
 	}

@@ -30,6 +30,7 @@ func Store(t *testing.T, open func(t testing.TB) KeySpace) {
 			b.Set(key, value)
 			key[0], value[0] = 'x', 'x'
 		})
+
 		for range 2 {
 			got, ok, err := s.Get([]byte("key"))
 			if err != nil || !ok || string(got) != "value" {
@@ -38,6 +39,7 @@ func Store(t *testing.T, open func(t testing.TB) KeySpace) {
 			got[0] = 'x'
 		}
 	})
+
 	t.Run("an empty value is not a missing one", func(t *testing.T) {
 		s := open(t)
 		update(t, s, func(b machine.Batch) { b.Set([]byte("a"), nil) })
@@ -48,6 +50,7 @@ func Store(t *testing.T, open func(t testing.TB) KeySpace) {
 			t.Error("a key that was never set was found")
 		}
 	})
+
 	t.Run("writes of a batch take effect in their order", func(t *testing.T) {
 		s := open(t)
 		update(t, s, func(b machine.Batch) {
@@ -61,6 +64,7 @@ func Store(t *testing.T, open func(t testing.TB) KeySpace) {
 			t.Errorf("the key space has %q, want a=2", got)
 		}
 	})
+
 	t.Run("it behaves as a sorted map", func(t *testing.T) {
 		rapid.Check(t, func(r *rapid.T) { checkModel(r, open(t)) })
 	})
@@ -70,6 +74,7 @@ func Store(t *testing.T, open func(t testing.TB) KeySpace) {
 func checkModel(t *rapid.T, s KeySpace) {
 	model := make(map[string]string)
 	key := rapid.SliceOfN(rapid.SampledFrom([]byte{0, 1, 'a', 0xfe}), 1, 3)
+
 	for range rapid.IntRange(1, 6).Draw(t, "batches") {
 		err := s.Update(func(b machine.Batch) {
 			for range rapid.IntRange(0, 8).Draw(t, "writes") {
@@ -95,6 +100,7 @@ func checkModel(t *rapid.T, s KeySpace) {
 		if err != nil {
 			t.Fatalf("update: %v", err)
 		}
+
 		lo, hi := key.Draw(t, "lo"), key.Draw(t, "hi")
 		reverse := rapid.Bool().Draw(t, "reverse")
 		want := ""
@@ -107,6 +113,7 @@ func checkModel(t *rapid.T, s KeySpace) {
 				want += fmt.Sprintf("%s=%s ", k, model[k])
 			}
 		}
+
 		if got := list(t, s, lo, hi, reverse); got != want {
 			t.Fatalf("Scan(%q, %q, %t) = %q, want %q", lo, hi, reverse, got, want)
 		}

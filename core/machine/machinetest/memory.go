@@ -95,6 +95,7 @@ func (m *Memory) Diff(other *Memory) []byte {
 		case i == len(other.kvs):
 			return m.kvs[i].key
 		}
+
 		a, b := m.kvs[i], other.kvs[i]
 		if c := bytes.Compare(a.key, b.key); c != 0 || !bytes.Equal(a.value, b.value) {
 			if c > 0 {
