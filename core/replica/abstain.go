@@ -64,6 +64,7 @@ func (s *Shard) endAbstention() {
 	if s.abstention.isSet() {
 		s.abstention.upTo.Store(s.raft.LastIndex())
 	}
+
 	cleared, err := s.abstention.clear()
 	if err != nil {
 		s.node.fatal(err)
@@ -99,18 +100,18 @@ func reachesEnd(req *raft.AppendEntriesRequest) bool {
 
 // watchRefill passes Raft's response on, and ends the abstention if it is a success.
 func (s *Shard) watchRefill(to chan<- raft.RPCResponse) chan<- raft.RPCResponse {
-	response := make(chan raft.RPCResponse, 1)
+	responses := make(chan raft.RPCResponse, 1)
 	s.run(func(ctx context.Context) {
 		select {
-		case a := <-response:
-			if resp, ok := a.Response.(*raft.AppendEntriesResponse); ok && resp.Success {
+		case response := <-responses:
+			if resp, ok := response.Response.(*raft.AppendEntriesResponse); ok && resp.Success {
 				s.endAbstention()
 			}
-			to <- a // it has room for one response
+			to <- response // it has room for one response
 		case <-ctx.Done():
 		}
 	})
-	return response
+	return responses
 }
 
 // RequestPreVote is sent even by a replica that abstains, because it tells the others where its log ends.

@@ -30,21 +30,29 @@ func firstPosition() store.Position {
 // it had installed a snapshot. Nodes that join later receive this state as a snapshot. If the process crashes in
 // between, the shard still has no members, and bootstrap runs again.
 func (s *Shard) bootstrap(peers []Peer) error {
-	has, err := raft.HasExistingState(s.logs, s.logs, s.snaps)
-	if err != nil || has {
+	hasState, err := raft.HasExistingState(s.logs, s.logs, s.snaps)
+	if err != nil || hasState {
 		return err
 	}
-	at, err := s.node.store.Position(s.id)
+
+	position, err := s.node.store.Position(s.id)
 	if err != nil {
 		return err
 	}
-	if at.Index == 0 {
-		at = firstPosition()
-		if err := s.node.store.SwitchTo(s.id, at); err != nil {
+	if position.Index == 0 {
+		position = firstPosition()
+		if err := s.node.store.SwitchTo(s.id, position); err != nil {
 			return err
 		}
 	}
-	meta := raft.SnapshotMeta{Version: raft.SnapshotVersionMax, ID: "first", Index: at.Index, Term: at.Term, ConfigurationIndex: at.Index}
+
+	meta := raft.SnapshotMeta{
+		Version:            raft.SnapshotVersionMax,
+		ID:                 "first",
+		Index:              position.Index,
+		Term:               position.Term,
+		ConfigurationIndex: position.Index,
+	}
 	for _, p := range peers {
 		meta.Configuration.Servers = append(meta.Configuration.Servers, p.server())
 	}

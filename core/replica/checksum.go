@@ -54,13 +54,16 @@ func (s *Shard) calculateChecksum(at store.Position) error {
 	if err := s.storeUpTo(at); err != nil {
 		return err
 	}
+
 	snap := s.node.store.Snapshot()
 	s.wanted.Store(at.Index)
+
 	started := s.run(func(ctx context.Context) {
 		wanted := func() bool { return ctx.Err() == nil && s.wanted.Load() == at.Index }
 		hash := sha256.New()
 		_, err := store.WriteStream(writerWhile{wanted, hash}, store.StreamHeader{Shard: s.id}, snap.Reader(s.space(at.Generation)))
 		err = errors.Join(err, snap.Close())
+
 		switch {
 		case !wanted():
 		case err != nil:

@@ -36,10 +36,14 @@ type pendingChild struct {
 func (n *Node) expectChild(id uint32) (bool, error) {
 	n.children.mu.Lock()
 	defer n.children.mu.Unlock()
+
 	stored, err := n.store.Has(id)
-	if _, missing := os.Stat(shardDir(n.cfg.Dir, id)); err != nil || stored || missing == nil || wasDeleted(n.cfg.Dir, id) {
+	_, statErr := os.Stat(shardDir(n.cfg.Dir, id))
+	hasDir := statErr == nil
+	if err != nil || stored || hasDir || wasDeleted(n.cfg.Dir, id) {
 		return false, err
 	}
+
 	if n.children.byID == nil {
 		n.children.byID = map[uint32]*pendingChild{}
 	}
@@ -47,7 +51,7 @@ func (n *Node) expectChild(id uint32) (bool, error) {
 	return true, nil
 }
 
-// abandonChild deletes what was written for a shard that was not born.
+// abandonChild deletes what was written for a shard whose creation was not completed.
 func (n *Node) abandonChild(id uint32) error {
 	n.children.mu.Lock()
 	defer n.children.mu.Unlock()
@@ -84,22 +88,27 @@ func (s *Shard) inheritClock(parent *Shard, term uint64) {
 // bootstrapChild gives a shard that a split has made its first members, as if it had installed a snapshot. child is nil
 // if the split was before a restart.
 func (s *Shard) bootstrapChild(child *pendingChild) error {
-	stored, born, err := s.node.store.Origin(s.id)
-	if err != nil || !born {
+	origin, hasOrigin, err := s.node.store.Origin(s.id)
+	if err != nil || !hasOrigin {
 		return err
 	}
 	cmd := &rpc.CutShard{}
-	if proto.Unmarshal(stored, cmd) != nil {
+	if proto.Unmarshal(origin, cmd) != nil {
 		return fmt.Errorf("first members: %w", ErrCorrupt)
 	}
-	if at, err := s.node.store.Position(s.id); err != nil || at.Index != cmd.GetFirstIndex() {
+
+	// The first members apply only while the shard is still at its first index.
+	if position, err := s.node.store.Position(s.id); err != nil || position.Index != cmd.GetFirstIndex() {
 		return err
 	}
+
+	// An earlier replica of the child on this node may have confirmed entries, which this one lacks.
 	if s.snaps.index() == 0 && (child == nil || child.repeated) {
 		if err := s.abstention.set("this node may have repeated the split that made it"); err != nil {
 			return err
 		}
 	}
+
 	var peers []Peer
 	for _, m := range cmd.GetMembers() {
 		peers = append(peers, Peer{ID: m.GetId(), Address: m.GetAddress(), Voter: m.GetVoter()})
@@ -109,7 +118,8 @@ func (s *Shard) bootstrapChild(child *pendingChild) error {
 
 // afterSplit is called by the apply goroutine, without view.
 func (s *Shard) afterSplit(id uint32) {
-	n, leads := s.node, s.IsLeader()
+	n := s.node
+	leads := s.IsLeader()
 	n.run(func(context.Context) {
 		if wasDeleted(n.cfg.Dir, id) {
 			return
@@ -123,6 +133,7 @@ func (s *Shard) afterSplit(id uint32) {
 			child.run(child.campaign)
 		}
 	})
+
 	if report := n.cfg.Restored; report != nil {
 		report(s.id)
 	}
@@ -133,10 +144,15 @@ func (s *Shard) afterSplit(id uint32) {
 func (s *Shard) campaign(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
 	defer cancel()
-	term, peers := s.raft.CurrentTerm(), s.Peers()
+
+	term := s.raft.CurrentTerm()
+	peers := s.Peers()
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(s.node.cfg.Node), Addr: []byte(s.node.cfg.Address)}
 	request := &raft.RequestPreVoteRequest{RPCHeader: header, Term: term + 1, LastLogIndex: s.LastIndex(), LastLogTerm: 1}
-	voters, granted := 0, make(chan struct{}, len(peers))
+
+	// Ask all voters in parallel, and wait for a quorum of them.
+	voters := 0
+	granted := make(chan struct{}, len(peers))
 	for _, p := range peers {
 		if !p.Voter {
 			continue
@@ -148,6 +164,7 @@ func (s *Shard) campaign(ctx context.Context) {
 			}
 		})
 	}
+
 	for range voters/2 + 1 {
 		select {
 		case <-granted:
@@ -155,6 +172,7 @@ func (s *Shard) campaign(ctx context.Context) {
 			return
 		}
 	}
+
 	if s.raft.CurrentTerm() > max(term, 1) {
 		return // another voter was faster
 	}

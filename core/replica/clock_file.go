@@ -16,8 +16,8 @@ import (
 // next process knows how long the node was down. After a reboot, it can only estimate that from the time of day.
 const clockFile = "CLOCK"
 
-// counted is the content of clockFile. The maps have the fields of savedClock, by shard. Up to 0.4.0, it has only Zeros.
-type counted struct {
+// storedClocks is the content of clockFile. The maps have the fields of savedClock, by shard. Up to 0.4.0, it has only Zeros.
+type storedClocks struct {
 	Boot   string            `json:"boot"` // see Clock
 	Zeros  map[uint32]int64  `json:"zeros"`
 	Terms  map[uint32]uint64 `json:"terms"`
@@ -43,7 +43,7 @@ func (n *Node) readClocks() map[uint32]savedClock {
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	var file counted
+	var file storedClocks
 	if err == nil {
 		err = json.Unmarshal(content, &file)
 	}
@@ -68,7 +68,7 @@ func (n *Node) readClocks() map[uint32]savedClock {
 }
 
 func (n *Node) writeClocks(clocks map[uint32]savedClock) error {
-	file := counted{Boot: n.cfg.Clock.Boot, Zeros: map[uint32]int64{}, Terms: map[uint32]uint64{}, Behind: map[uint32]int64{}}
+	file := storedClocks{Boot: n.cfg.Clock.Boot, Zeros: map[uint32]int64{}, Terms: map[uint32]uint64{}, Behind: map[uint32]int64{}}
 	for shard, saved := range clocks {
 		file.Terms[shard] = saved.term
 		file.Behind[shard] = saved.behindMS

@@ -26,10 +26,13 @@ func (s *Shard) notifyCommit() {
 	if f.Error() != nil {
 		return // shutting down
 	}
+
 	for _, peer := range f.Configuration().Servers {
 		if peer.ID == raft.ServerID(s.node.cfg.Node) {
 			continue
 		}
+
+		// Each follower has at most one goroutine. If that is running, it is told to send again.
 		s.notifier.mu.Lock()
 		_, busy := s.notifier.busy[peer.ID]
 		s.notifier.busy[peer.ID] = busy
@@ -44,17 +47,20 @@ func (s *Shard) notifyCommit() {
 func (s *Shard) notifyPeer(ctx context.Context, peer raft.Server) {
 	backoff := notifyBackoff
 	for again := true; again; {
-		took, err := s.sendCommitIndex(peer)
+		accepted, err := s.sendCommitIndex(peer)
+
 		s.notifier.mu.Lock()
-		newer := s.notifier.busy[peer.ID]
-		again = err == nil && (newer || !took && backoff < commitTimeout/2)
+		hasNewerCommit := s.notifier.busy[peer.ID]
+		worthRetrying := !accepted && backoff < commitTimeout/2
+		again = err == nil && (hasNewerCommit || worthRetrying)
 		if again {
 			s.notifier.busy[peer.ID] = false
 		} else {
 			delete(s.notifier.busy, peer.ID)
 		}
 		s.notifier.mu.Unlock()
-		if again && !took { // the entry has not arrived there yet
+
+		if again && !accepted { // the entry has not arrived there yet
 			select {
 			case <-ctx.Done():
 			case <-time.After(backoff):
@@ -64,20 +70,24 @@ func (s *Shard) notifyPeer(ctx context.Context, peer raft.Server) {
 	}
 }
 
-// sendCommitIndex sends the index of the last entry that this node has applied. took reports whether the follower has
+// sendCommitIndex sends the index of the last entry that this node has applied. accepted reports whether the follower has
 // that entry, and so knows now that it is committed.
-func (s *Shard) sendCommitIndex(peer raft.Server) (took bool, err error) {
+func (s *Shard) sendCommitIndex(peer raft.Server) (accepted bool, err error) {
 	s.view.RLock()
-	at := s.position
+	position := s.position
 	s.view.RUnlock()
-	if at.Term != s.raft.CurrentTerm() || !s.elected.Load() {
+	if position.Term != s.raft.CurrentTerm() || !s.elected.Load() {
 		return false, ErrNotLeader
 	}
+
 	s.metrics.notified.Inc()
 	var response raft.AppendEntriesResponse
 	err = s.trans.NetworkTransport.AppendEntries(peer.ID, peer.Address, &raft.AppendEntriesRequest{
-		RPCHeader: s.header(),
-		Term:      at.Term, PrevLogEntry: at.Index, PrevLogTerm: at.Term, LeaderCommitIndex: at.Index,
+		RPCHeader:         s.header(),
+		Term:              position.Term,
+		PrevLogEntry:      position.Index,
+		PrevLogTerm:       position.Term,
+		LeaderCommitIndex: position.Index,
 	}, &response)
 	return response.Success, err
 }
@@ -85,7 +95,8 @@ func (s *Shard) sendCommitIndex(peer raft.Server) (took bool, err error) {
 // header begins the requests that this package sends in Raft's name.
 func (s *Shard) header() raft.RPCHeader {
 	return raft.RPCHeader{
-		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(s.node.cfg.Node),
-		Addr: s.trans.EncodePeer(raft.ServerID(s.node.cfg.Node), raft.ServerAddress(s.node.cfg.Address)),
+		ProtocolVersion: raft.ProtocolVersionMax,
+		ID:              []byte(s.node.cfg.Node),
+		Addr:            s.trans.EncodePeer(raft.ServerID(s.node.cfg.Node), raft.ServerAddress(s.node.cfg.Address)),
 	}
 }

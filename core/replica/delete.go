@@ -28,10 +28,13 @@ func wasDeleted(dir string, id uint32) bool {
 func (n *Node) DeleteShard(id uint32) error {
 	n.changing.Lock()
 	defer n.changing.Unlock()
+
 	s, err := n.stopShard(id)
 	if s == nil {
 		return err
 	}
+
+	// The file comes first, so that the next start can complete the deletion after a crash.
 	if err := durable.Write(deletedFile(n.cfg.Dir, id), 0o600, fmt.Appendln(nil, s.raft.CurrentTerm())); err != nil {
 		return err
 	}
@@ -54,8 +57,10 @@ func (n *Node) stopShard(id uint32) (*Shard, error) {
 	if !open || n.ctx.Err() != nil {
 		return nil, n.ctx.Err()
 	}
+
 	s := all[i]
 	n.shards.Store(new(slices.Delete(slices.Clone(all), i, i+1)))
+
 	n.mu.Lock()
 	s.cancel()
 	n.mu.Unlock()
@@ -64,9 +69,12 @@ func (n *Node) stopShard(id uint32) (*Shard, error) {
 		return nil, err
 	}
 	s.running.Wait()
+
 	s.view.Lock()
-	s.broken, s.unstored.err = ErrClosed, ErrClosed
+	s.broken = ErrClosed
+	s.unstored.err = ErrClosed
 	s.view.Unlock()
+
 	n.metrics.remove(id)
 	return s, nil
 }
@@ -75,8 +83,10 @@ func (n *Node) stopShard(id uint32) (*Shard, error) {
 func (n *Node) finishDeletions() (ids []uint32, _ error) {
 	entries, err := os.ReadDir(n.cfg.Dir)
 	for _, e := range entries {
+		// The name of such a file is, for example, "shard-3.deleted".
 		number, ok := strings.CutSuffix(strings.TrimPrefix(e.Name(), "shard-"), deletedSuffix)
-		if id, bad := strconv.ParseUint(number, 10, 16); ok && bad == nil && err == nil {
+		id, parseErr := strconv.ParseUint(number, 10, 16)
+		if ok && parseErr == nil && err == nil {
 			ids = append(ids, uint32(id))
 			_, _, err = n.finishDeletion(uint32(id))
 		}
@@ -86,7 +96,8 @@ func (n *Node) finishDeletions() (ids []uint32, _ error) {
 
 // finishDeletion removes what is left of a replica, if it was deleted. The directory goes last.
 func (n *Node) finishDeletion(id uint32) (lastTerm uint64, deleted bool, _ error) {
-	path, dir := deletedFile(n.cfg.Dir, id), shardDir(n.cfg.Dir, id)
+	path := deletedFile(n.cfg.Dir, id)
+	dir := shardDir(n.cfg.Dir, id)
 	text, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return 0, false, nil
@@ -96,9 +107,11 @@ func (n *Node) finishDeletion(id uint32) (lastTerm uint64, deleted bool, _ error
 	if lastTerm, err = strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64); err != nil {
 		return 0, false, fmt.Errorf("%s: %w", path, ErrCorrupt)
 	}
+
 	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
 		return lastTerm, true, nil
 	}
+
 	err = n.watched(func() error {
 		return errors.Join(
 			n.discardShard(id),

@@ -108,8 +108,8 @@ func (d *diskGuard) layBallast() error {
 }
 
 func (d *diskGuard) statfs() (free, total uint64, err error) {
-	if request := d.node.cfg.Disk.Measure; request != nil {
-		free, total = request()
+	if measure := d.node.cfg.Disk.Measure; measure != nil {
+		free, total = measure()
 		return free, total, nil
 	}
 	return diskspace.Measure(d.node.cfg.Dir)
@@ -122,10 +122,12 @@ func (d *diskGuard) measure() (stop bool) {
 		d.node.log.Warn("could not read the free disk space", "error", err)
 		return false
 	}
+
 	d.free.Store(free)
 	d.total.Store(total)
 	d.node.metrics.diskFree.Set(float64(free))
 	d.node.metrics.diskTotal.Set(float64(total))
+
 	refuse := free < d.node.cfg.Disk.reserve(total)
 	if refuse != d.refuse.Load() {
 		if refuse {
@@ -136,10 +138,11 @@ func (d *diskGuard) measure() (stop bool) {
 		}
 		d.refuse.Store(refuse)
 	}
+
 	return free < d.node.cfg.Disk.floor(total)
 }
 
-// check is called by Node.watch.
+// check is called by Node.watchDisk.
 func (d *diskGuard) check() {
 	if why := d.checkDir(); why != nil {
 		d.node.fatal(why)
@@ -172,11 +175,11 @@ func (d *diskGuard) check() {
 // unmounted. Open files can still be written then, but the data is lost.
 func (d *diskGuard) checkDir() error {
 	dir := d.node.cfg.Dir
-	now, err := os.Stat(dir)
+	current, err := os.Stat(dir)
 	switch {
 	case os.IsNotExist(err):
 		return fmt.Errorf("the data directory %s is gone: mount its volume again, or remove this node with barrage core remove", dir)
-	case err == nil && d.opened != nil && !os.SameFile(d.opened, now):
+	case err == nil && d.opened != nil && !os.SameFile(d.opened, current):
 		return fmt.Errorf("the data directory %s has been replaced since this node was started: mount its volume again", dir)
 	}
 	return nil // other errors do not mean that the directory is gone

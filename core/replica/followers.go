@@ -42,16 +42,18 @@ func hasID(id string) func(election.Member) bool {
 // awaitFollowers waits until done returns true. It returns ErrNotLeader when this node no longer leads in the term.
 func (s *Shard) awaitFollowers(ctx context.Context, term uint64, done func() bool) error {
 	for {
-		changed, moved := s.followers.Changes(), s.LeaderChanges()
+		followerChanged := s.followers.Changes()
+		leaderChanged := s.LeaderChanges()
 		if s.raft.State() != raft.Leader || s.raft.CurrentTerm() != term {
 			return ErrNotLeader
 		}
 		if done() {
 			return nil
 		}
+
 		select {
-		case <-changed:
-		case <-moved:
+		case <-followerChanged:
+		case <-leaderChanged:
 		case <-s.halted:
 			return ErrNotLeader
 		case <-ctx.Done():
@@ -63,17 +65,23 @@ func (s *Shard) awaitFollowers(ctx context.Context, term uint64, done func() boo
 // awaitCaughtUp returns a member that wanted accepts, that responds now, and that has all entries that were committed
 // before the call. If there is none soon, it returns ErrNotCaughtUp.
 func (s *Shard) awaitCaughtUp(ctx context.Context, wanted func(election.Member) bool) (found Peer, err error) {
-	term, committed, began := s.raft.CurrentTerm(), s.raft.CommitIndex(), time.Now()
-	soon, cancel := context.WithTimeout(ctx, 2*s.node.unit())
+	term := s.raft.CurrentTerm()
+	committed := s.raft.CommitIndex()
+	began := time.Now()
+
+	waitCtx, cancel := context.WithTimeout(ctx, 2*s.node.unit())
 	defer cancel()
 	defer s.trans.HurryHeartbeats()()
-	err = s.awaitFollowers(soon, term, func() bool {
+
+	err = s.awaitFollowers(waitCtx, term, func() bool {
 		return slices.ContainsFunc(s.group(term).Members, func(m election.Member) bool {
 			found = peerOf(m)
 			return wanted(m) && m.CaughtUp(committed, began)
 		})
 	})
-	if err != nil && soon.Err() != nil && ctx.Err() == nil {
+
+	// Only this function's own timeout means that the member is too slow.
+	if err != nil && waitCtx.Err() != nil && ctx.Err() == nil {
 		err = ErrNotCaughtUp
 	}
 	return found, err

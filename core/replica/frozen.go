@@ -47,17 +47,18 @@ func (f *Frozen) Verify() error {
 // Scan implements machine.Reader.
 func (f *Frozen) Scan(lo, hi []byte, reverse bool, visit func(key, value []byte) bool) error {
 	var stopped error
-	kvs, since := 0, time.Now()
+	visited := 0
+	burstStart := time.Now()
 	err := f.Reader.Scan(lo, hi, reverse, func(key, value []byte) bool {
-		kvs++
-		if kvs%scanCheck == 0 && time.Since(since) > scanBurst {
+		visited++
+		if visited%scanCheck == 0 && time.Since(burstStart) > scanBurst {
 			f.shard.node.cfg.announceWork()
 			select {
 			case <-f.stop:
 				stopped = context.Canceled
 				return false
-			case <-time.After(min(scanPause*time.Since(since), maxScanPause)):
-				since = time.Now()
+			case <-time.After(min(scanPause*time.Since(burstStart), maxScanPause)):
+				burstStart = time.Now()
 			}
 		}
 		return visit(key, value)

@@ -48,38 +48,43 @@ func (f fsm) ApplyBatch(logs []*raft.Log) []any {
 }
 
 func (s *Shard) applyBatch(logs []*raft.Log) []any {
-	out := make([]any, len(logs))
+	responses := make([]any, len(logs))
 	start := time.Now()
+
 	s.view.Lock()
-	done, err := s.applyLocked(logs, out)
+	appliedEntries, err := s.applyLocked(logs, responses)
 	splits := s.splits
 	s.splits = nil
 	if rooms, ok := s.machine.(interface{ Len() int }); ok {
 		s.metrics.rooms.Set(float64(rooms.Len()))
 	}
 	s.view.Unlock()
+
 	if err != nil {
 		// Nothing of this batch was stored, so every entry of it has failed. The machine may be ahead of the store
 		// now, so nothing is applied any more.
-		for i := range out {
-			out[i] = failed{err}
+		for i := range responses {
+			responses[i] = failed{err}
 		}
 		s.node.fatal(err)
-		return out
+		return responses
 	}
+
 	if err := s.logs.SetApplied(s.AppliedIndex()); err != nil {
 		s.node.fatal(fmt.Errorf("shard %d: %w", s.id, err))
 	}
 	s.metrics.apply.Observe(time.Since(start).Seconds())
+
+	// The callbacks run after view is released, so that they can read the new state.
 	if report := s.node.cfg.Applied; report != nil {
-		for _, a := range done {
-			report(s.id, a.index, a.effects)
+		for _, result := range appliedEntries {
+			report(s.id, result.index, result.effects)
 		}
 	}
 	for _, child := range splits {
 		s.afterSplit(child)
 	}
-	return out
+	return responses
 }
 
 // An applyError stops a replica at an entry. The other replicas will probably stop there too.
@@ -95,45 +100,53 @@ func (e *applyError) Error() string {
 
 func (e *applyError) Unwrap() error { return e.err }
 
-func (s *Shard) applyLocked(logs []*raft.Log, out []any) (done []applied, err error) {
+// applyLocked applies entries, and puts the effects of logs[i] into responses[i]. view is held to write.
+func (s *Shard) applyLocked(logs []*raft.Log, responses []any) (appliedEntries []applied, err error) {
 	if s.broken != nil {
 		return nil, s.broken
 	}
 	defer func() {
 		if err != nil {
-			s.broken, s.unstored.err = err, err // the writes may end within an entry
+			// The writes may end within an entry.
+			s.broken = err
+			s.unstored.err = err
 		}
 	}()
+
 	before := s.position
 	pos := before
 	var timeTerm uint64 // of the last entry that has a time
-	for i, l := range logs {
-		if l.Index <= pos.Index {
+	for i, entry := range logs {
+		if entry.Index <= pos.Index {
 			s.metrics.skipped.Inc()
 			continue // already in the state: replayed after a restart, or newer than the snapshot's mark
 		}
-		if err := raftlog.Verify(l); err != nil {
+		if err := raftlog.Verify(entry); err != nil {
 			return nil, fmt.Errorf("shard %d: %w", s.id, err)
 		}
-		pos.Index, pos.Term = l.Index, l.Term
+
+		pos.Index, pos.Term = entry.Index, entry.Term
 		switch {
-		case l.Type != raft.LogCommand:
-		case string(l.Data) == checksumEntry:
+		case entry.Type != raft.LogCommand:
+		case string(entry.Data) == checksumEntry:
 			if err := s.calculateChecksum(pos); err != nil {
 				return nil, err
 			}
 		default:
 			lastReshard := s.lastReshard()
-			effects, err := s.apply(l.Index, l.Data)
+			effects, err := s.apply(entry.Index, entry.Data)
 			if err != nil {
-				return nil, &applyError{s.id, l.Index, err}
+				return nil, &applyError{s.id, entry.Index, err}
 			}
 			if err := s.splitIfDecided(lastReshard, &pos); err != nil {
 				return nil, err
 			}
-			timeTerm = l.Term
-			out[i] = effects
-			done = append(done, applied{l.Index, effects})
+
+			timeTerm = entry.Term
+			responses[i] = effects
+			appliedEntries = append(appliedEntries, applied{entry.Index, effects})
+
+			// The next entry may read from the store what this one has written.
 			if m, ok := s.machine.(machine.Deferring); ok && m.Urgent() {
 				if err := s.storeUpTo(pos); err != nil {
 					return nil, err
@@ -141,13 +154,14 @@ func (s *Shard) applyLocked(logs []*raft.Log, out []any) (done []applied, err er
 			}
 		}
 	}
+
 	if pos == before {
 		return nil, nil
 	}
 	s.unstored.entries = true
 	s.setPosition(pos)
 	s.noteTime(timeTerm)
-	return done, s.storeIfFull()
+	return appliedEntries, s.storeIfFull()
 }
 
 // Snapshot is cheap because Persist only has to make the store durable.
@@ -193,6 +207,7 @@ func (ownSnapshot) Release() {}
 // is removed at the next start.
 func (f fsm) Restore(src io.ReadCloser) error {
 	defer src.Close()
+
 	err := f.setRestoring(true)
 	if err == nil {
 		err = f.restore(src)
@@ -206,6 +221,7 @@ func (f fsm) Restore(src io.ReadCloser) error {
 		}
 		return err
 	}
+
 	if report := f.node.cfg.Restored; report != nil {
 		report(f.id)
 	}
@@ -213,18 +229,19 @@ func (f fsm) Restore(src io.ReadCloser) error {
 }
 
 func (s *Shard) restore(src io.Reader) error {
-	h, err := store.ReadStreamHeader(src)
+	header, err := store.ReadStreamHeader(src)
 	if err != nil {
 		return err
 	}
-	if h.Shard != s.id {
-		return fmt.Errorf("the snapshot is of shard %d, not %d: %w", h.Shard, s.id, ErrCorrupt)
+	if header.Shard != s.id {
+		return fmt.Errorf("the snapshot is of shard %d, not %d: %w", header.Shard, s.id, ErrCorrupt)
 	}
+
 	if err := s.storeApplied(); err != nil {
 		return err
 	}
 	old := s.position
-	if old.Index >= h.Applied {
+	if old.Index >= header.Applied {
 		// The process has crashed after it switched the state and before it marked it. So Raft installs a snapshot
 		// that the state already contains.
 		if err := s.stopped(); err != nil {
@@ -235,7 +252,9 @@ func (s *Shard) restore(src io.Reader) error {
 		}
 		return s.snaps.installed()
 	}
-	next := store.Position{Generation: old.Generation + 1, Index: h.Applied, Term: h.Term, Restored: h.Applied}
+
+	next := store.Position{Generation: old.Generation + 1, Index: header.Applied, Term: header.Term, Restored: header.Applied}
+
 	// A failed restore may have left KVs there.
 	if err := s.node.store.DeleteRange(s.space(next.Generation).Range()); err != nil {
 		return err
@@ -243,6 +262,7 @@ func (s *Shard) restore(src io.Reader) error {
 	if err := s.loadGeneration(src, next.Generation); err != nil {
 		return errors.Join(err, s.node.store.Purge(s.id, old.Generation))
 	}
+
 	if err := s.verify(s.node.store.Reader(s.space(next.Generation))); err != nil {
 		return errors.Join(fmt.Errorf("verify snapshot: %w", err), s.node.store.Purge(s.id, old.Generation))
 	}
@@ -255,14 +275,17 @@ func (s *Shard) restore(src io.Reader) error {
 	if s.broken != nil {
 		return s.broken
 	}
+
+	// If the machine cannot load the new generation, it returns to the old one.
 	if err := s.machine.Load(s.node.store.Reader(s.space(next.Generation))); err != nil {
 		err = fmt.Errorf("load snapshot: %w", err)
-		if back := s.machine.Load(s.node.store.Reader(s.space(old.Generation))); back != nil {
-			s.broken = errors.Join(err, back)
+		if rollbackErr := s.machine.Load(s.node.store.Reader(s.space(old.Generation))); rollbackErr != nil {
+			s.broken = errors.Join(err, rollbackErr)
 			s.node.fatal(s.broken)
 		}
 		return err
 	}
+
 	if err := s.switchTo(next); err != nil {
 		s.broken = err
 		s.node.fatal(fmt.Errorf("shard %d: install snapshot: %w", s.id, err))
@@ -281,24 +304,29 @@ func (s *Shard) switchTo(next store.Position) error {
 	if err := s.node.cfg.hooks.at("switched"); err != nil {
 		return err
 	}
+
 	if err := s.snaps.installed(); err != nil {
 		return err
 	}
 	if err := s.node.cfg.hooks.at("marked"); err != nil {
 		return err
 	}
+
 	return s.node.store.Purge(s.id, next.Generation)
 }
 
+// loadGeneration writes the KVs of a snapshot stream to a generation, in batches of about maxBatchBytes.
 func (s *Shard) loadGeneration(src io.Reader, generation uint32) error {
 	b := s.node.store.NewBatch()
 	w := b.Writer(s.space(generation))
 	defer func() { _ = b.Close() }() // an abandoned batch has no resources to release
+
 	err := store.ReadStream(src, func(key, value []byte) error {
 		w.Set(key, value)
 		if b.Err() != nil || b.Len() < maxBatchBytes {
 			return b.Err()
 		}
+
 		if !s.node.disk.admitsCopy(s) {
 			return fmt.Errorf("load snapshot: %w", ErrDiskFull)
 		}

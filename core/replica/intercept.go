@@ -21,24 +21,28 @@ func (s *Shard) intercept(ctx context.Context, to chan<- raft.RPC) {
 		case <-ctx.Done():
 			return
 		}
+
 		switch req := call.Command.(type) {
 		case *raft.RequestPreVoteRequest:
 			if !s.mayElect(req.ID, election.LogEnd{Term: req.LastLogTerm, Index: req.LastLogIndex}) {
 				call.Respond(&raft.RequestPreVoteResponse{RPCHeader: header, Term: s.raft.CurrentTerm()}, nil)
 				continue
 			}
+
 		case *raft.RequestVoteRequest:
 			if !s.mayElect(req.ID, election.LogEnd{Term: req.LastLogTerm, Index: req.LastLogIndex}) {
 				call.Respond(&raft.RequestVoteResponse{RPCHeader: header, Term: s.raft.CurrentTerm()}, nil)
 				continue
 			}
 			call.RespChan = s.attachReading(call.RespChan)
+
 		case *raft.AppendEntriesRequest:
 			if s.abstention.isSet() && reachesEnd(req) {
 				call.RespChan = s.watchRefill(call.RespChan)
 			}
 			s.observeEntries(req.Entries)
 			s.skipTruncated(req)
+
 		case *raft.InstallSnapshotRequest:
 			// Raft would erase the whole log, with the newer entries that this replica has confirmed.
 			if s.hasSnapshot(ctx, to, req) {
@@ -50,6 +54,7 @@ func (s *Shard) intercept(ctx context.Context, to chan<- raft.RPC) {
 				return
 			}
 		}
+
 		select {
 		case to <- call:
 		case <-ctx.Done():
@@ -64,20 +69,26 @@ func (s *Shard) hasSnapshot(ctx context.Context, to chan<- raft.RPC, req *raft.I
 	if req.LastLogIndex == 0 {
 		return false
 	}
+
 	// The first probe may wait behind another snapshot, which skipTruncated sees only the second time.
 	for range 2 {
 		probe := &raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term, PrevLogEntry: req.LastLogIndex, PrevLogTerm: req.LastLogTerm}
 		s.skipTruncated(probe)
-		response := make(chan raft.RPCResponse, 1)
+		responses := make(chan raft.RPCResponse, 1)
 		select {
-		case to <- raft.RPC{Command: probe, RespChan: response}:
+		case to <- raft.RPC{Command: probe, RespChan: responses}:
 		case <-ctx.Done():
 			return false
 		}
+
 		select {
-		case a := <-response:
-			if resp, ok := a.Response.(*raft.AppendEntriesResponse); !ok || resp.Success || resp.LastLog < req.LastLogIndex {
-				return ok && resp.Success
+		case response := <-responses:
+			result, ok := response.Response.(*raft.AppendEntriesResponse)
+			if !ok {
+				return false
+			}
+			if result.Success || result.LastLog < req.LastLogIndex {
+				return result.Success
 			}
 		case <-ctx.Done():
 			return false
@@ -94,9 +105,11 @@ func (s *Shard) skipTruncated(req *raft.AppendEntriesRequest) {
 		return
 	}
 	first, err := s.logs.FirstIndex()
-	if err != nil || first > 0 && first <= req.PrevLogEntry {
+	previousIsInLog := first > 0 && first <= req.PrevLogEntry
+	if err != nil || previousIsInLog {
 		return
 	}
+
 	snapshots, err := s.snaps.List()
 	if err != nil || len(snapshots) == 0 {
 		return
@@ -105,13 +118,23 @@ func (s *Shard) skipTruncated(req *raft.AppendEntriesRequest) {
 	if first > 0 {
 		truncated = min(truncated, first-1)
 	}
-	skipped, rest := raftlog.EntryID{Term: req.PrevLogTerm, Index: req.PrevLogEntry}, req.Entries
+
+	skipped := raftlog.EntryID{Term: req.PrevLogTerm, Index: req.PrevLogEntry}
+	rest := req.Entries
 	for len(rest) > 0 && rest[0].Index <= truncated {
-		skipped, rest = raftlog.EntryID{Term: rest[0].Term, Index: rest[0].Index}, rest[1:]
+		skipped = raftlog.EntryID{Term: rest[0].Term, Index: rest[0].Index}
+		rest = rest[1:]
 	}
-	if skipped.Index == 0 || skipped.Index > truncated || skipped.Term > snapshots[0].Term { // a later term belongs to another history
+
+	inSnapshot := skipped.Index > 0 && skipped.Index <= truncated
+	ofOtherHistory := skipped.Term > snapshots[0].Term
+	if !inSnapshot || ofOtherHistory {
 		return
 	}
+
+	// Without a previous entry, Raft has nothing to compare.
 	req.LeaderCommitIndex = min(req.LeaderCommitIndex, skipped.Index+uint64(len(rest)))
-	req.PrevLogEntry, req.PrevLogTerm, req.Entries = 0, 0, rest
+	req.PrevLogEntry = 0
+	req.PrevLogTerm = 0
+	req.Entries = rest
 }

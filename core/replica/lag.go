@@ -12,7 +12,7 @@ const maxLagSamples = 256
 type lag struct {
 	mu      sync.Mutex // guards the fields below
 	waiting []lagSample
-	once    bool // whether the replica has reached a position of its leader since it started, or had no leader
+	once    bool // whether the replica has reached a position of its leader since it started, or since it last had no leader
 }
 
 type lagSample struct {
@@ -24,6 +24,7 @@ type lagSample struct {
 func (l *lag) observe(index, applied uint64, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if n := len(l.waiting); n == 0 || n < maxLagSamples && index > l.waiting[n-1].index {
 		l.waiting = append(l.waiting, lagSample{index, now})
 	}
@@ -41,7 +42,8 @@ func (l *lag) lostLeader() {
 // drop is called with mu held.
 func (l *lag) drop(applied uint64) {
 	for len(l.waiting) > 0 && l.waiting[0].index <= applied {
-		l.waiting, l.once = l.waiting[1:], true
+		l.waiting = l.waiting[1:]
+		l.once = true
 	}
 }
 
@@ -50,6 +52,7 @@ func (l *lag) drop(applied uint64) {
 func (l *lag) at(applied uint64, now time.Time) (d time.Duration, starting bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	l.drop(applied)
 	if len(l.waiting) == 0 {
 		return 0, false

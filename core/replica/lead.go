@@ -30,8 +30,8 @@ type leadership struct {
 
 // Leader returns the shard's leader, as far as this node knows.
 func (s *Shard) Leader() (id, address string, ok bool) {
-	a, i := s.raft.LeaderWithID()
-	return string(i), string(a), i != ""
+	leaderAddress, leaderID := s.raft.LeaderWithID()
+	return string(leaderID), string(leaderAddress), leaderID != ""
 }
 
 // IsLeader reports whether this node leads the shard and accepts proposals.
@@ -106,6 +106,7 @@ func (s *Shard) updateMetrics() {
 			}
 		}
 	}
+
 	s.metrics.known.Set(known)
 	s.metrics.unreachable.Set(unreachable)
 }
@@ -146,6 +147,7 @@ func (s *Shard) startTerm(term uint64) {
 		})
 		return
 	}
+
 	s.proposer.lead([]section{{bytes: s.codec.Term(s.node.cfg.Node), done: func(_ int, _ any, err error) {
 		switch {
 		case err == nil:
@@ -169,10 +171,12 @@ func (s *Shard) tick() {
 		s.startTerm(s.raft.CurrentTerm())
 		return
 	}
+
 	due := s.due.Load()
-	silent, idle := s.proposer.idle()
-	stale := silent > s.node.cfg.SilentFor
-	if s.codec.Tick != nil && idle && (stale || due != 0 && due <= s.clock.now()) {
+	silence, idle := s.proposer.idle()
+	stale := silence > s.node.cfg.SilentFor
+	machineIsDue := due != 0 && due <= s.clock.now()
+	if s.codec.Tick != nil && idle && (stale || machineIsDue) {
 		s.Submit(s.codec.Tick(), func(int, any, error) {})
 	}
 }
@@ -201,14 +205,16 @@ func (s *Shard) checkStuck(ctx context.Context) {
 	if since == 0 {
 		return
 	}
+
 	timeout := 2 * s.node.cfg.Heartbeat
 	if !s.group(s.Term()).QuorumWithoutSelf() {
 		timeout = stuckAlone
 	}
-	if d := time.Since(steady.Time(since)); d > timeout {
-		s.node.fatal(fmt.Errorf("shard %d: a leadership transfer has been stuck for %s, because of a bug in hashicorp/raft: restart this node", s.id, d.Round(time.Millisecond)))
+	if stuckFor := time.Since(steady.Time(since)); stuckFor > timeout {
+		s.node.fatal(fmt.Errorf("shard %d: a leadership transfer has been stuck for %s, because of a bug in hashicorp/raft: restart this node", s.id, stuckFor.Round(time.Millisecond)))
 		return
 	}
+
 	s.transferSeen(s.proposeEmpty(ctx))
 }
 
@@ -232,12 +238,15 @@ func (s *Shard) Verify(ctx context.Context) error {
 	if !s.leading.Load() {
 		return ErrNotLeader
 	}
+
 	defer s.trans.HurryHeartbeats()()
-	term, began := s.raft.CurrentTerm(), time.Now()
+	term := s.raft.CurrentTerm()
+	began := time.Now()
 	err := s.await(ctx, s.raft.VerifyLeader())
 	if err == nil && slices.ContainsFunc(s.Peers(), func(p Peer) bool { return !p.Voter }) {
 		err = s.awaitQuorum(ctx, term, began) // Raft counts the responses of learners too
 	}
+
 	if err == nil || ctx.Err() != nil {
 		return err
 	}

@@ -11,19 +11,24 @@ func (s *Shard) placeLeader(ctx context.Context) {
 	if s.node.cfg.LeaderPriority == nil {
 		return
 	}
+
 	check := time.NewTicker(settleBeats * s.node.cfg.Heartbeat)
 	defer check.Stop()
-	wait, next := 0, 0 // checks to skip: a failed transfer stops proposals for a while
+
+	// A failed transfer stops proposals for a while, so back off after each one.
+	checksToSkip := 0
+	backoff := 0
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-check.C:
 		}
-		if wait > 0 {
-			wait--
+		if checksToSkip > 0 {
+			checksToSkip--
 			continue
 		}
+
 		// The new leader must persist a vote for each shard within one election timeout, so transfer one shard at a
 		// time.
 		select {
@@ -32,11 +37,11 @@ func (s *Shard) placeLeader(ctx context.Context) {
 		case s.node.settling <- struct{}{}:
 		}
 		if s.transferToPreferred(ctx) {
-			next = 0
+			backoff = 0
 		} else {
-			next = min(2*next+1, settleWaits)
+			backoff = min(2*backoff+1, settleWaits)
 		}
-		wait = next
+		checksToSkip = backoff
 		<-s.node.settling
 	}
 }
@@ -50,6 +55,7 @@ func (s *Shard) transferToPreferred(ctx context.Context) bool {
 	if !ok {
 		return true
 	}
+
 	if err := s.Transfer(ctx, to.ID); err != nil {
 		s.log.Warn("could not transfer leadership to the preferred node", "shard", s.id, "wanted", to.ID, "error", err)
 		return false
@@ -63,7 +69,7 @@ func (s *Shard) transferToPreferred(ctx context.Context) bool {
 func (s *Shard) successor() (Peer, bool) {
 	for _, m := range s.group(s.Term()).Successors(s.priority) {
 		peer := peerOf(m)
-		if has, err := s.sendCommitIndex(peer.server()); has && err == nil {
+		if caughtUp, err := s.sendCommitIndex(peer.server()); caughtUp && err == nil {
 			return peer, true
 		}
 	}

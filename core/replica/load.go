@@ -20,21 +20,31 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	dir := shardDir(n.cfg.Dir, id)
 	walDir := filepath.Join(dir, "log")
 	if err := makeDir(n.cfg.Dir, walDir); err != nil {
 		return nil, err
 	}
+
 	s := &Shard{
-		id: id, node: n, log: n.log, codec: n.cfg.Codec(id),
-		metrics: n.metrics.shard(id), notify: make(chan bool, 16), halted: make(chan struct{}),
+		id:      id,
+		node:    n,
+		log:     n.log,
+		codec:   n.cfg.Codec(id),
+		metrics: n.metrics.shard(id),
+		notify:  make(chan bool, 16),
+		halted:  make(chan struct{}),
 	}
-	born := n.takePendingChild(id)
-	if born != nil {
-		s.machine = born.machine
+
+	// A split in this process has already loaded the machine of its child.
+	child := n.takePendingChild(id)
+	if child != nil {
+		s.machine = child.machine
 	} else {
 		s.machine = n.cfg.Machine(id)
 	}
+
 	s.ctx, s.cancel = context.WithCancel(n.ctx)
 	s.clock.clock = n.cfg.Clock
 	s.clock.changed = n.clockChanged
@@ -42,6 +52,7 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 	if s.codec.Frame == nil {
 		return nil, fmt.Errorf("shard %d has no codec", id)
 	}
+
 	s.abstention.ends = map[string]election.LogEnd{}
 	if err := errors.Join(s.abstention.open(filepath.Join(dir, abstainFile)), s.differs.open(filepath.Join(dir, differsFile))); err != nil {
 		return nil, err
@@ -49,6 +60,7 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 	if err := s.wiped.open(filepath.Join(dir, wipedFile)); err != nil {
 		return nil, err
 	}
+
 	if s.logs, err = raftlog.Open(s.logOptions(walDir)); err != nil {
 		return nil, err
 	}
@@ -57,6 +69,7 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 			err = errors.Join(err, s.logs.Abort())
 		}
 	}()
+
 	if s.snaps, err = openSnapshots(filepath.Join(dir, "snapshots"), s); err != nil {
 		return nil, err
 	}
@@ -65,21 +78,25 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 			return nil, fmt.Errorf("shard %d: %w", id, err)
 		}
 	}
+
 	if err := s.logs.CheckProgress(s.snaps.index()); err != nil {
 		return nil, fmt.Errorf("shard %d: %w", id, err)
 	}
+
+	// Only the shards of a new cluster and the children of splits begin with members. All others wait for a leader.
 	if len(n.cfg.Bootstrap) > 0 && slices.Contains(n.cfg.Shards, id) && !deleted {
 		if err := s.bootstrap(n.cfg.Bootstrap); err != nil {
 			return nil, fmt.Errorf("bootstrap shard %d: %w", id, store.WrapCorruption(err))
 		}
 	}
-	if err := s.bootstrapChild(born); err != nil {
+	if err := s.bootstrapChild(child); err != nil {
 		return nil, fmt.Errorf("shard %d: %w", id, store.WrapCorruption(err))
 	}
 	if plantedSecondGroup && !slices.Contains(n.cfg.Shards, id) {
 		_ = s.bootstrap([]Peer{{ID: n.cfg.Node, Address: n.cfg.Address, Voter: true}})
 	}
-	if err := s.loadState(born); err != nil {
+
+	if err := s.loadState(child); err != nil {
 		return nil, store.WrapCorruption(err)
 	}
 	return s, nil
@@ -92,16 +109,18 @@ func (s *Shard) replay(upTo uint64) error {
 	if err != nil {
 		return err
 	}
+
 	for i := max(s.position.Index, s.snaps.index()) + 1; i <= min(upTo, last); i++ {
-		l := &raft.Log{}
-		if err := s.logs.GetLog(i, l); err != nil {
+		entry := &raft.Log{}
+		if err := s.logs.GetLog(i, entry); err != nil {
 			return fmt.Errorf("shard %d: replay entry %d: %w", s.id, i, err)
 		}
-		if l.Type != raft.LogCommand && l.Type != raft.LogConfiguration {
+		if entry.Type != raft.LogCommand && entry.Type != raft.LogConfiguration {
 			continue // as Raft does
 		}
+
 		s.view.Lock()
-		_, err := s.applyLocked([]*raft.Log{l}, make([]any, 1))
+		_, err := s.applyLocked([]*raft.Log{entry}, make([]any, 1))
 		s.view.Unlock()
 		if err != nil {
 			return err
@@ -113,12 +132,12 @@ func (s *Shard) replay(upTo uint64) error {
 // loadState checks the log, the snapshot mark and the state against each other, and loads the state. After a crash,
 // one of them may be behind the others, within the bounds that follow from the order of writes. Beyond these bounds,
 // data was lost or damaged.
-func (s *Shard) loadState(born *pendingChild) error {
+func (s *Shard) loadState(child *pendingChild) error {
 	pos, err := s.node.store.Position(s.id)
 	if err != nil {
 		return err
 	}
-	floor, err := s.node.store.TruncatableIndex(s.id)
+	truncatable, err := s.node.store.TruncatableIndex(s.id)
 	if err != nil {
 		return err
 	}
@@ -131,13 +150,15 @@ func (s *Shard) loadState(born *pendingChild) error {
 		return err
 	}
 	mark := s.snaps.index()
+
 	switch {
-	case mark > floor:
-		return fmt.Errorf("shard %d: the state store ends at %d, the log was truncated up to %d: %w", s.id, max(pos.Index, floor), mark, ErrCorrupt)
+	case mark > truncatable:
+		return fmt.Errorf("shard %d: the state store ends at %d, the log was truncated up to %d: %w", s.id, max(pos.Index, truncatable), mark, ErrCorrupt)
 	case pos.Index > last && pos.Index > pos.Restored && pos.Index > mark && !s.node.cfg.salvage:
 		// Entries are durable in the log before they are applied.
 		return fmt.Errorf("shard %d: the log ends at %d, but %d was applied: %w", s.id, last, pos.Index, ErrCorrupt)
 	}
+
 	if last > 0 && mark > last {
 		// The process has crashed after it marked a peer's snapshot and before it cleared the log.
 		if err := s.logs.DeleteRange(first, last); err != nil {
@@ -145,15 +166,19 @@ func (s *Shard) loadState(born *pendingChild) error {
 		}
 		last = 0
 	}
+
+	// An interrupted snapshot or split may have left other generations.
 	if err := s.node.store.Purge(s.id, pos.Generation); err != nil {
 		return err
 	}
-	if born != nil {
-		s.inheritClock(born.parent, pos.Term)
+
+	if child != nil {
+		s.inheritClock(child.parent, pos.Term)
 	} else if err := s.machine.Load(s.node.store.Reader(s.space(pos.Generation))); err != nil {
 		return fmt.Errorf("load state of shard %d: %w", s.id, err)
 	}
 	s.setPosition(pos)
+
 	s.noteTime(pos.Term)
 	if err := s.readTime(last); err != nil {
 		return err
@@ -169,13 +194,14 @@ func (s *Shard) readTime(last uint64) error {
 	if err != nil || last == 0 || s.codec.Time == nil {
 		return err
 	}
-	for i, n := last, 0; i >= first && n < timeEntries; i, n = i-1, n+1 {
-		var l raft.Log
-		if err := s.logs.GetLog(i, &l); err != nil {
+
+	for i, searched := last, 0; i >= first && searched < timeEntries; i, searched = i-1, searched+1 {
+		var entry raft.Log
+		if err := s.logs.GetLog(i, &entry); err != nil {
 			return fmt.Errorf("shard %d: read the time of entry %d: %w", s.id, i, err)
 		}
-		if ms := s.timeOf(&l); ms != 0 {
-			s.clock.observe(l.Term, ms)
+		if ms := s.timeOf(&entry); ms != 0 {
+			s.clock.observe(entry.Term, ms)
 			return nil
 		}
 	}

@@ -51,19 +51,25 @@ func (t *logDedup) again(msg string) bool {
 var _ hclog.Logger = hcLog{}
 
 func (l hcLog) Log(level hclog.Level, msg string, args ...any) {
-	to := slog.LevelDebug
+	slogLevel := slog.LevelDebug
 	switch level {
 	case hclog.Warn:
-		to = slog.LevelInfo
+		slogLevel = slog.LevelInfo
 	case hclog.Error:
-		to = slog.LevelWarn
+		slogLevel = slog.LevelWarn
 	case hclog.NoLevel, hclog.Trace, hclog.Debug, hclog.Info, hclog.Off:
 	}
-	if slices.Contains(routine, msg) || slices.ContainsFunc(args, closedOnPurpose) || to > slog.LevelDebug && l.dedup.again(msg) {
-		to = slog.LevelDebug
+
+	harmless := slices.Contains(routine, msg) || slices.ContainsFunc(args, closedOnPurpose)
+	if harmless {
+		slogLevel = slog.LevelDebug
 	}
-	if l.log.Enabled(context.Background(), to) {
-		l.log.Log(context.Background(), to, msg, append(args, l.args...)...) //nolint:sloglint // the attributes are from Raft
+	if slogLevel > slog.LevelDebug && l.dedup.again(msg) {
+		slogLevel = slog.LevelDebug
+	}
+
+	if l.log.Enabled(context.Background(), slogLevel) {
+		l.log.Log(context.Background(), slogLevel, msg, append(args, l.args...)...) //nolint:sloglint // the attributes are from Raft
 	}
 }
 

@@ -24,6 +24,7 @@ func (s *Shard) Peers() []Peer {
 	if f.Error() != nil {
 		return nil
 	}
+
 	servers := f.Configuration().Servers
 	peers := make([]Peer, 0, len(servers))
 	for _, v := range servers {
@@ -44,18 +45,23 @@ func (s *Shard) hasPeers() bool {
 func (s *Shard) AddPeer(ctx context.Context, p Peer) error {
 	id, address := raft.ServerID(p.ID), raft.ServerAddress(p.Address)
 	peers := s.Peers()
-	votes := slices.ContainsFunc(peers, func(have Peer) bool { return have.ID == p.ID && have.Voter })
-	if votes && !p.Voter { // AddNonvoter would not remove the vote
+	alreadyVotes := slices.ContainsFunc(peers, func(member Peer) bool { return member.ID == p.ID && member.Voter })
+
+	if alreadyVotes && !p.Voter { // AddNonvoter would not remove the vote
 		if err := s.change(ctx, s.raft.DemoteVoter(id, 0, rpcTimeout)); err != nil {
 			return err
 		}
 	}
-	if !slices.Contains(peers, Peer{ID: p.ID, Address: p.Address}) { // a voter only gets the address
+
+	// For a member that votes, AddNonvoter only changes the address.
+	asLearner := Peer{ID: p.ID, Address: p.Address}
+	if !slices.Contains(peers, asLearner) {
 		if err := s.change(ctx, s.raft.AddNonvoter(id, address, 0, rpcTimeout)); err != nil {
 			return err
 		}
 	}
-	if votes || !p.Voter {
+
+	if alreadyVotes || !p.Voter {
 		return nil
 	}
 	if _, err := s.awaitCaughtUp(ctx, hasID(p.ID)); err != nil {
@@ -91,16 +97,18 @@ func (s *Shard) Transfer(ctx context.Context, id string) error {
 	if !s.transfers.TryLock() {
 		return ErrBusy
 	}
-	to, err := s.transferTarget(ctx, id)
+
+	target, err := s.transferTarget(ctx, id)
 	if err != nil {
 		s.transfers.Unlock()
 		return fmt.Errorf("transfer shard %d to %s: %w", s.id, cmp.Or(id, "another voter"), err)
 	}
-	f := s.raft.LeadershipTransferToServer(to.server().ID, to.server().Address)
+	future := s.raft.LeadershipTransferToServer(target.server().ID, target.server().Address)
+
 	// transfers is unlocked when Raft has finished, even if the caller has stopped waiting.
 	done := make(chan error, 1)
 	started := s.run(func(lifetime context.Context) {
-		err := s.await(lifetime, f)
+		err := s.await(lifetime, future)
 		if s.elected.Load() { // the transfer failed, so check whether Raft accepts entries again
 			s.transferSeen(s.proposeEmpty(lifetime))
 		}
@@ -111,10 +119,11 @@ func (s *Shard) Transfer(ctx context.Context, id string) error {
 		s.transfers.Unlock()
 		return ErrClosed
 	}
+
 	select {
 	case err := <-done:
 		if err != nil {
-			return fmt.Errorf("transfer shard %d to %s: %w", s.id, to.ID, err)
+			return fmt.Errorf("transfer shard %d to %s: %w", s.id, target.ID, err)
 		}
 		return nil
 	case <-ctx.Done():
@@ -150,5 +159,6 @@ func (s *Shard) AwaitCaughtUp(ctx context.Context, id string) (err error) {
 // Preferred returns the one of some voters that should lead. Among equals, it differs from shard to shard.
 func (s *Shard) Preferred(voters []Peer) Peer {
 	first := int(s.id) % len(voters)
-	return slices.MaxFunc(slices.Concat(voters[first:], voters[:first]), func(a, b Peer) int { return cmp.Compare(s.priority(a.ID), s.priority(b.ID)) })
+	rotated := slices.Concat(voters[first:], voters[:first])
+	return slices.MaxFunc(rotated, func(a, b Peer) int { return cmp.Compare(s.priority(a.ID), s.priority(b.ID)) })
 }

@@ -47,6 +47,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 			Buckets: prometheus.ExponentialBuckets(0.0001, 2, 16), // 0.1 ms to 3.3 s
 		}, []string{"shard"})
 	}
+
 	m := &metrics{
 		entries:       count("entries_total", "Log entries proposed by this node.", "shard"),
 		sections:      count("sections_total", "Sections proposed by this node.", "shard"),
@@ -70,7 +71,9 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 		diskFree:      prometheus.NewGauge(prometheus.GaugeOpts(opts("disk_free_bytes", "Free bytes in the data directory's file system."))),
 		diskTotal:     prometheus.NewGauge(prometheus.GaugeOpts(opts("disk_total_bytes", "Size of the data directory's file system, in bytes."))),
 	}
-	for vec, values := range map[*prometheus.CounterVec][]string{ // a counter that appears with its first increase hides it
+
+	// Start each series at 0. If it appeared only with its first increase, a query would not see that increase.
+	for vec, values := range map[*prometheus.CounterVec][]string{
 		m.refused:       {"not_leader", "unknown", "overloaded", "too_large", "disk_full", "closed"},
 		m.snapshotBytes: {"sent", "received"},
 		m.conns:         {"no_header", "unknown_shard", "other_node", "too_many", "request_too_large", "stalled"},
@@ -79,6 +82,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 			vec.WithLabelValues(v)
 		}
 	}
+
 	if reg == nil {
 		return m, nil
 	}
@@ -94,15 +98,26 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 }
 
 func (m *metrics) shard(id uint32) *shardMetrics {
-	l := strconv.FormatUint(uint64(id), 10)
+	label := strconv.FormatUint(uint64(id), 10)
 	return &shardMetrics{
-		entries: m.entries.WithLabelValues(l), sections: m.sections.WithLabelValues(l), bytes: m.bytes.WithLabelValues(l),
-		skipped: m.skipped.WithLabelValues(l), notified: m.notified.WithLabelValues(l),
-		commit: m.commit.WithLabelValues(l), apply: m.apply.WithLabelValues(l), fsync: m.fsync.WithLabelValues(l),
-		leader: m.leader.WithLabelValues(l), known: m.known.WithLabelValues(l),
-		unreachable: m.unreachable.WithLabelValues(l), pending: m.pending.WithLabelValues(l),
-		refused: m.refused, snapshotBytes: m.snapshotBytes, rooms: m.rooms.WithLabelValues(l),
-		lag: m.lag.WithLabelValues(l), problem: m.problem.MustCurryWith(prometheus.Labels{"shard": l}), overruns: m.overruns.WithLabelValues(l),
+		entries:       m.entries.WithLabelValues(label),
+		sections:      m.sections.WithLabelValues(label),
+		bytes:         m.bytes.WithLabelValues(label),
+		skipped:       m.skipped.WithLabelValues(label),
+		notified:      m.notified.WithLabelValues(label),
+		commit:        m.commit.WithLabelValues(label),
+		apply:         m.apply.WithLabelValues(label),
+		fsync:         m.fsync.WithLabelValues(label),
+		leader:        m.leader.WithLabelValues(label),
+		known:         m.known.WithLabelValues(label),
+		unreachable:   m.unreachable.WithLabelValues(label),
+		pending:       m.pending.WithLabelValues(label),
+		refused:       m.refused,
+		snapshotBytes: m.snapshotBytes,
+		rooms:         m.rooms.WithLabelValues(label),
+		lag:           m.lag.WithLabelValues(label),
+		problem:       m.problem.MustCurryWith(prometheus.Labels{"shard": label}),
+		overruns:      m.overruns.WithLabelValues(label),
 	}
 }
 
@@ -121,9 +136,10 @@ func (n *Node) ReportLeaders(known map[uint32]bool) {
 			n.metrics.known.DeleteLabelValues(strconv.Itoa(int(id)))
 		}
 	}
-	for id, led := range known {
+
+	for id, hasLeader := range known {
 		value := 0.0
-		if led {
+		if hasLeader {
 			value = 1
 		}
 		if n.Shard(id) == nil {

@@ -71,11 +71,14 @@ func Open(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, err
 			err = errors.Join(err, n.Close())
 		}
 	}()
+
 	if err := n.discardOrphans(); err != nil {
 		return nil, err
 	}
-	for open := -1; open < len(n.Shards()); { // a replica may meet a split while it replays its log
-		open = len(n.Shards())
+
+	// A replica may meet a split while it replays its log. So repeat this until no further shard appears.
+	for openBefore := -1; openBefore < len(n.Shards()); {
+		openBefore = len(n.Shards())
 		ids, err := n.stored()
 		if err != nil {
 			return nil, err
@@ -86,6 +89,7 @@ func Open(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, err
 			}
 		}
 	}
+
 	n.run(n.watchWrites)
 	n.run(n.watchDisk)
 	n.run(n.persistClocks)
@@ -99,7 +103,14 @@ func openDir(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, 
 	if err := cfg.defaults(); err != nil {
 		return nil, err
 	}
-	n := &Node{cfg: cfg, log: log, dead: make(chan struct{}), settling: make(chan struct{}, 1), clockChanged: make(chan struct{}, 1)}
+
+	n := &Node{
+		cfg:          cfg,
+		log:          log,
+		dead:         make(chan struct{}),
+		settling:     make(chan struct{}, 1),
+		clockChanged: make(chan struct{}, 1),
+	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.shards.Store(&[]*Shard{})
 	defer func() {
@@ -107,14 +118,22 @@ func openDir(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, 
 			err = errors.Join(err, n.Close())
 		}
 	}()
+
 	if n.metrics, err = newMetrics(reg); err != nil {
 		return nil, err
 	}
 	n.network = raftnet.New(n.ctx, raftnet.Config{
-		Node: cfg.Node, Address: cfg.Address, Heartbeat: cfg.Heartbeat, Dial: cfg.Dial, Go: n.run,
-		MaxRequest: cfg.hooks.requestBound(), MaxStall: cfg.hooks.requestStall(), MaxInFlight: farInFlight,
-		Refused: func(reason string) { n.metrics.conns.WithLabelValues(reason).Inc() },
+		Node:        cfg.Node,
+		Address:     cfg.Address,
+		Heartbeat:   cfg.Heartbeat,
+		Dial:        cfg.Dial,
+		Go:          n.run,
+		MaxRequest:  cfg.hooks.requestBound(),
+		MaxStall:    cfg.hooks.requestStall(),
+		MaxInFlight: farInFlight,
+		Refused:     func(reason string) { n.metrics.conns.WithLabelValues(reason).Inc() },
 	})
+
 	cfg.Dir = filepath.Clean(cfg.Dir)
 	n.cfg.Dir = cfg.Dir
 	if err := makeDir(filepath.Dir(cfg.Dir), cfg.Dir); err != nil {
@@ -126,19 +145,31 @@ func openDir(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, 
 	if err := n.checkOwner(); err != nil {
 		return nil, err
 	}
+
 	if err := n.leftovers.open(filepath.Join(cfg.Dir, leftoversFile)); err != nil {
 		return nil, err
 	}
 	n.disk = newDiskGuard(n)
+
 	opts := store.Options{
-		Dir: filepath.Join(cfg.Dir, "state"), CacheBytes: cfg.CacheBytes, MemTableBytes: cfg.memTableBytes,
-		Salvage: cfg.salvage, Log: log, Fatal: n.fatal, OnWork: cfg.announceWork,
+		Dir:           filepath.Join(cfg.Dir, "state"),
+		CacheBytes:    cfg.CacheBytes,
+		MemTableBytes: cfg.memTableBytes,
+		Salvage:       cfg.salvage,
+		Log:           log,
+		Fatal:         n.fatal,
+		OnWork:        cfg.announceWork,
 	}
 	var opened *store.Store
-	if err := n.watched(func() (err error) { opened, err = store.Open(opts); return err }); err != nil {
+	err = n.watched(func() (err error) {
+		opened, err = store.Open(opts)
+		return err
+	})
+	if err != nil {
 		return nil, err
 	}
 	n.store = opened
+
 	n.savedClocks = n.readClocks()
 	return n, nil
 }
@@ -164,9 +195,11 @@ func (n *Node) Close() error {
 	n.closed = true
 	n.mu.Unlock()
 	n.cancel()
+
 	n.changing.Lock() // from now on, the list of replicas stays as it is
 	errs := make([]error, len(n.Shards()))
 	n.changing.Unlock()
+
 	var stopping sync.WaitGroup
 	for i, s := range n.Shards() {
 		stopping.Go(func() { errs[i] = s.shutdown() })
@@ -176,6 +209,7 @@ func (n *Node) Close() error {
 	if errors.Is(err, errAbandoned) {
 		return err
 	}
+
 	n.running.Wait()
 	if n.store != nil {
 		err = errors.Join(err, n.closeStore())
@@ -191,6 +225,7 @@ func (n *Node) fatal(err error) {
 	if n.cfg.salvage && errors.Is(err, ErrCorrupt) {
 		return // the read fails too, and other shards may be intact
 	}
+
 	n.mu.Lock()
 	first := n.why == nil
 	if first {
@@ -200,6 +235,7 @@ func (n *Node) fatal(err error) {
 	if !first {
 		return
 	}
+
 	close(n.dead)
 	n.log.Error("fatal error; stopping this replica", "error", err)
 	n.cfg.Fatal(err)
@@ -216,6 +252,7 @@ func (n *Node) watched(f func() error) error {
 	if err := n.fatalErr(); err != nil {
 		return err
 	}
+
 	done := make(chan error, 1)
 	go func() { done <- f() }()
 	select {
@@ -265,6 +302,7 @@ func (n *Node) checkOwner() error {
 	if err != nil {
 		return err
 	}
+
 	if id := strings.TrimSpace(string(b)); id != n.cfg.Node {
 		return fmt.Errorf("data directory %s belongs to node %q, not %q: %w", n.cfg.Dir, id, n.cfg.Node, ErrOtherNode)
 	}
@@ -286,16 +324,18 @@ func (n *Node) SetClusterID(id string) error {
 	if id == "" || strings.ContainsAny(id, " \n") {
 		return fmt.Errorf("invalid cluster id %q", id)
 	}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	have, err := n.ClusterID()
+
+	storedID, err := n.ClusterID()
 	switch {
 	case err != nil:
 		return err
-	case have == id:
+	case storedID == id:
 		return nil
-	case have != "":
-		return fmt.Errorf("%s belongs to cluster %q, not %q: %w", n.cfg.Dir, have, id, ErrOtherCluster)
+	case storedID != "":
+		return fmt.Errorf("%s belongs to cluster %q, not %q: %w", n.cfg.Dir, storedID, id, ErrOtherCluster)
 	}
 	return durable.Write(filepath.Join(n.cfg.Dir, clusterFile), 0o600, []byte(id+"\n"))
 }
@@ -325,12 +365,12 @@ func (n *Node) watchWrites(ctx context.Context) {
 			return
 		case now := <-tick.C:
 			for _, s := range n.Shards() {
-				d := writes.check(s.id, s.logs.Hung(now))
-				if hook := n.cfg.hooks.hung; hook != nil && d > 0 {
-					d += hook()
+				hungFor := writes.check(s.id, s.logs.Hung(now))
+				if hook := n.cfg.hooks.hung; hook != nil && hungFor > 0 {
+					hungFor += hook()
 				}
-				if d > n.cfg.WriteTimeout {
-					n.fatal(fmt.Errorf("shard %d: a write to the log has been hanging for %s: check the disk", s.id, d.Round(time.Millisecond)))
+				if hungFor > n.cfg.WriteTimeout {
+					n.fatal(fmt.Errorf("shard %d: a write to the log has been hanging for %s: check the disk", s.id, hungFor.Round(time.Millisecond)))
 				}
 				s.reportProblem(now)
 			}
@@ -374,6 +414,7 @@ func (n *Node) closeStore() error {
 		}
 		done <- n.store.Close()
 	})
+
 	timeout := time.NewTimer(flushTimeout)
 	defer timeout.Stop()
 	select {
@@ -383,6 +424,8 @@ func (n *Node) closeStore() error {
 		return fmt.Errorf("state store: %w: writing it to disk takes longer than %s: check the disk", errAbandoned, flushTimeout)
 	case <-n.dead:
 	}
+
+	// After a fatal error, the store gets only a moment more.
 	select {
 	case err := <-done:
 		return err

@@ -39,13 +39,18 @@ func OpenCopy(cfg Config, scratch string, log *slog.Logger) (o *Offline, err err
 	if err != nil {
 		return nil, err
 	}
-	if err = copyData(cfg.Dir, scratch); err == nil {
-		cfg.Dir, cfg.salvage, cfg.Address = scratch, true, "unknown"
+
+	err = copyData(cfg.Dir, scratch)
+	if err == nil {
+		cfg.Dir = scratch
+		cfg.salvage = true
+		cfg.Address = "unknown"
 		o, err = openOffline(cfg, log)
 	}
 	if err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
+
 	o.source = lock
 	return o, nil
 }
@@ -59,7 +64,8 @@ func Create(cfg Config, log *slog.Logger) (*Offline, error) {
 func openOffline(cfg Config, log *slog.Logger) (*Offline, error) {
 	cfg.Fatal = func(error) {} // see watched
 	cfg.Dial = func(context.Context, string) (net.Conn, error) { return nil, errors.ErrUnsupported }
-	cfg.CacheBytes, cfg.memTableBytes = 2*offlineMemTableBytes, offlineMemTableBytes
+	cfg.CacheBytes = 2 * offlineMemTableBytes
+	cfg.memTableBytes = offlineMemTableBytes
 	n, err := openDir(cfg, log, nil)
 	return &Offline{node: n}, err
 }
@@ -86,9 +92,9 @@ type Replayed struct {
 // It stops before an entry that cannot be applied, unless a newer version could apply it.
 func (o *Offline) Replay(id uint32) (*Replayed, error) {
 	r, err := o.replay(id, math.MaxUint64)
-	if bad, ok := errors.AsType[*applyError](err); ok && errors.Is(err, machine.ErrCorrupt) {
-		r, err = o.replay(id, bad.index-1) // again, because the machine has applied a part of that entry
-		r.Stopped = fmt.Sprintf("entry %d cannot be applied (%v)", bad.index, bad.err)
+	if applyErr, ok := errors.AsType[*applyError](err); ok && errors.Is(err, machine.ErrCorrupt) {
+		r, err = o.replay(id, applyErr.index-1) // again, because the machine has applied a part of that entry
+		r.Stopped = fmt.Sprintf("entry %d cannot be applied (%v)", applyErr.index, applyErr.err)
 	}
 	return r, err
 }
@@ -100,11 +106,16 @@ func (o *Offline) replay(id uint32, upTo uint64) (*Replayed, error) {
 		if err != nil {
 			return err
 		}
-		if r.Address, err = s.lastAddress(); err == nil {
+
+		r.Address, err = s.lastAddress()
+		if err == nil {
 			err = s.replay(upTo)
 		}
 		if err == nil {
-			r.Reader, r.Index, r.Term, r.Differs = viewReader{s}.open(), s.position.Index, s.position.Term, s.differs.isSet()
+			r.Reader = viewReader{s}.open()
+			r.Index = s.position.Index
+			r.Term = s.position.Term
+			r.Differs = s.differs.isSet()
 			err = s.verify(r)
 		}
 		return errors.Join(err, s.logs.Close())
@@ -136,7 +147,8 @@ func (o *Offline) NewShard(id uint32) (*Draft, error) {
 }
 
 func (n *Node) newDraft(id uint32, at store.Position) *Draft {
-	b, space := n.store.NewBatch(), store.Space{Shard: id, Generation: at.Generation}
+	b := n.store.NewBatch()
+	space := store.Space{Shard: id, Generation: at.Generation}
 	return &Draft{Reader: n.store.Reader(space), Batch: b.Writer(space), writes: b, node: n, Index: at.Index}
 }
 
@@ -183,6 +195,7 @@ func copyData(from, to string) error {
 	if err != nil {
 		return err
 	}
+
 	return fs.WalkDir(os.DirFS(from), ".", func(name string, d fs.DirEntry, err error) error {
 		source, target := filepath.Join(from, name), filepath.Join(to, name)
 		switch {
@@ -198,6 +211,7 @@ func copyData(from, to string) error {
 		case filepath.Ext(name) == ".sst":
 			return os.Symlink(source, target)
 		}
+
 		b, err := os.ReadFile(source) // a file of the log has a few MiB
 		if err != nil {
 			return err
@@ -212,19 +226,22 @@ func (s *Shard) lastAddress() (address string, err error) {
 	if err != nil {
 		return "", err
 	}
+
+	// Begin with the members of the snapshot. Each later configuration in the log replaces them.
 	var members raft.Configuration
 	if marks, _ := s.snaps.List(); len(marks) > 0 {
 		members = marks[0].Configuration
 	}
 	for i := s.snaps.index() + 1; i <= last; i++ {
-		l := &raft.Log{}
-		if err := s.logs.GetLog(i, l); err != nil {
+		entry := &raft.Log{}
+		if err := s.logs.GetLog(i, entry); err != nil {
 			return "", err
 		}
-		if l.Type == raft.LogConfiguration {
-			members = raft.DecodeConfiguration(l.Data)
+		if entry.Type == raft.LogConfiguration {
+			members = raft.DecodeConfiguration(entry.Data)
 		}
 	}
+
 	for _, m := range members.Servers {
 		if string(m.ID) == s.node.cfg.Node {
 			return string(m.Address), nil

@@ -20,13 +20,13 @@ var (
 // changes only when the reason does.
 func (s *Shard) Problem() error {
 	now := time.Now()
-	_, _, led := s.Leader()
+	_, _, hasLeader := s.Leader()
 	switch {
 	case s.raft.State() == raft.Shutdown:
 		return ErrStopped
 	case s.differs.isSet():
 		return ErrDiffers
-	case !led:
+	case !hasLeader:
 		return ErrNoLeader
 	case s.slowDisk(now):
 		return ErrSlowDisk
@@ -41,18 +41,25 @@ func (s *Shard) behind(now time.Time) bool {
 	return starting || lag > behindAfter || !s.CaughtUp()
 }
 
-// reportProblem sets the metrics, and logs the problems that nothing else does. Node.watch calls it.
+// reportProblem sets the metrics, and logs the problems that nothing else does. Node.watchWrites calls it.
 func (s *Shard) reportProblem(now time.Time) {
 	lag, _ := s.lag.at(s.AppliedIndex(), now)
 	s.metrics.lag.Set(lag.Seconds())
 	s.checkAddress(s.group(s.Term()))
+
 	problem := s.Problem()
 	if errors.Is(problem, ErrNoLeader) {
 		s.lag.lostLeader()
 	}
+
 	for reason, holds := range map[string]bool{
-		"stopped": errors.Is(problem, ErrStopped), "no_leader": errors.Is(problem, ErrNoLeader), "slow_disk": s.slowDisk(now),
-		"behind": s.behind(now), "no_vote": s.abstention.isSet(), "differs": s.differs.isSet() || s.Disputed(), "disk_full": s.NearlyFull(),
+		"stopped":   errors.Is(problem, ErrStopped),
+		"no_leader": errors.Is(problem, ErrNoLeader),
+		"slow_disk": s.slowDisk(now),
+		"behind":    s.behind(now),
+		"no_vote":   s.abstention.isSet(),
+		"differs":   s.differs.isSet() || s.Disputed(),
+		"disk_full": s.NearlyFull(),
 	} {
 		value := 0.0
 		if holds {
@@ -60,6 +67,8 @@ func (s *Shard) reportProblem(now time.Time) {
 		}
 		s.metrics.problem.WithLabelValues(reason).Set(value)
 	}
+
+	// Log only when the state changes.
 	slow := errors.Is(problem, ErrSlowDisk) || lag > behindAfter
 	switch {
 	case slow && !s.reportedSlow:

@@ -130,6 +130,7 @@ func (p *proposer) submit(sec section) error {
 	if p.shard.node.disk.stopped.Load() {
 		return ErrDiskFull
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
@@ -140,6 +141,7 @@ func (p *proposer) submit(sec section) error {
 	case p.bytes+len(sec.bytes) > maxPending:
 		return ErrOverloaded
 	}
+
 	p.enqueue(sec)
 	return nil
 }
@@ -151,7 +153,9 @@ func (p *proposer) enqueue(sec section) {
 	} else if p.inFlight > 0 {
 		p.pacer.overlap()
 	}
-	p.queue, p.arrived = append(p.queue, sec), time.Now()
+
+	p.queue = append(p.queue, sec)
+	p.arrived = time.Now()
 	p.grow(len(sec.bytes))
 	p.wakeIfReady()
 }
@@ -172,12 +176,14 @@ func (p *proposer) due() time.Duration {
 	case p.inFlight > 0:
 		return max(0, batchDelayFar-time.Since(p.last))
 	}
+
 	var wait time.Duration
 	if p.paced() {
 		wait = max(wait, paceEvery-time.Since(p.last))
 	}
 	if p.busy {
-		wait = max(wait, min(max(p.avgCommit/2, gatherMin), gatherMax)+p.contention()-time.Since(p.ended))
+		gatherFor := min(max(p.avgCommit/2, gatherMin), gatherMax) + p.contention()
+		wait = max(wait, gatherFor-time.Since(p.ended))
 	}
 	return wait
 }
@@ -210,6 +216,7 @@ func (p *proposer) paced() bool {
 func (p *proposer) committed(took time.Duration) {
 	p.ended = time.Now()
 	p.avgCommit += (took - p.avgCommit) / 8
+
 	// bestCommit grows slowly, so that it follows when the voters move further away.
 	p.bestCommit += p.bestCommit / 256
 	if took < p.bestCommit || p.bestCommit == 0 {
@@ -271,6 +278,7 @@ func (p *proposer) lead(first []section) {
 	if p.closed {
 		return
 	}
+
 	p.leading = true
 	p.queue = append(first, p.queue...)
 	for _, s := range first {
@@ -288,6 +296,7 @@ func (p *proposer) follow(why error) {
 	p.delayed.end()
 	p.grow(-p.bytes)
 	p.mu.Unlock()
+
 	for _, sec := range queue {
 		p.shard.refuse(why, sec.done)
 	}
@@ -310,6 +319,7 @@ func (p *proposer) wait() { p.done.Wait() }
 func (p *proposer) next() ([]section, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	for !p.ready() {
 		if p.closed {
 			return nil, false
@@ -322,25 +332,30 @@ func (p *proposer) next() ([]section, bool) {
 			p.wake.Wait()
 		}
 	}
+
 	p.notifyAt = time.Time{} // this entry notifies them
 	if p.timer.Stop() {
 		p.timerAt = time.Time{}
 	}
-	n, size := 0, 0
-	for n < len(p.queue) && size < entryBytes {
-		size += len(p.queue[n].bytes)
-		n++
+
+	// Take sections until the entry is full. The last one may exceed entryBytes.
+	count, size := 0, 0
+	for count < len(p.queue) && size < entryBytes {
+		size += len(p.queue[count].bytes)
+		count++
 	}
-	take := p.queue[:n:n]
-	p.queue = p.queue[n:]
+	batch := p.queue[:count:count]
+	p.queue = p.queue[count:]
 	p.delayed.end()
 	p.grow(-size)
+
 	p.inFlight++
 	p.shard.node.inFlight.Add(1)
 	p.last = time.Now()
-	p.busy, p.large = size >= busyBytes, size >= paceBytes
-	p.pacer.proposed(n, p.last.Sub(p.arrived))
-	return take, true
+	p.busy = size >= busyBytes
+	p.large = size >= paceBytes
+	p.pacer.proposed(count, p.last.Sub(p.arrived))
+	return batch, true
 }
 
 // propose is the goroutine that proposes entries.
@@ -349,51 +364,59 @@ func (p *proposer) propose() {
 	s := p.shard
 	var sections []byte
 	for {
-		take, ok := p.next()
+		batch, ok := p.next()
 		if !ok {
 			return
 		}
-		if len(take) == 0 {
+		if len(batch) == 0 {
 			s.notifyCommit()
 			continue
 		}
+
 		sections = sections[:0]
 		if s.codec.Day != nil && s.Allows(rpc.LevelDay) {
 			sections = s.codec.Day(sections, s.clock.clock.Day().UnixMilli())
 		}
-		for _, sec := range take {
+		for _, sec := range batch {
 			sections = append(sections, sec.bytes...)
 		}
 		payload := s.codec.Frame(make([]byte, 0, len(sections)+64), s.clock.now(), sections)
+
 		s.metrics.entries.Inc()
-		s.metrics.sections.Add(float64(len(take)))
+		s.metrics.sections.Add(float64(len(batch)))
 		s.metrics.bytes.Add(float64(len(payload)))
+
 		began := time.Now()
 		future := s.raft.Apply(payload, 0)
 		plantEarlyAck(&future, payload)
-		p.flight <- proposal{future: future, sections: take, began: began}
+		p.flight <- proposal{future: future, sections: batch, began: began}
 	}
 }
 
 // finish is the goroutine that calls done for the sections of finished entries.
 func (p *proposer) finish() {
 	s := p.shard
-	for pr := range p.flight {
-		err := outcome(pr.future)
+	for entry := range p.flight {
+		err := outcome(entry.future)
 		s.transferSeen(err)
-		took := time.Since(pr.began)
-		id := pr.trace()
+
+		took := time.Since(entry.began)
+		traceID := entry.trace()
 		if err == nil {
-			trace.Observe(s.metrics.commit, took.Seconds(), id)
+			trace.Observe(s.metrics.commit, took.Seconds(), traceID)
 		}
-		peers := s.hasPeers()
+
+		hasPeers := s.hasPeers()
 		p.mu.Lock()
 		p.inFlight--
-		p.countOthers(int(s.node.inFlight.Add(-1))-p.inFlight, pr.began)
+		p.countOthers(int(s.node.inFlight.Add(-1))-p.inFlight, entry.began)
 		if err == nil { // an immediate error says nothing about the distance to the other nodes
 			p.committed(took)
 		}
-		if err == nil && peers && p.quiet() {
+
+		// No further entry will tell the followers of this commit, so schedule a notification. If another entry is
+		// likely to come soon, wait for it first.
+		if err == nil && hasPeers && p.quiet() {
 			p.notifyAt = time.Now()
 			if p.paced() {
 				p.notifyAt = p.last.Add(paceEvery + paceSlack)
@@ -403,11 +426,12 @@ func (p *proposer) finish() {
 		}
 		p.wakeIfReady()
 		p.mu.Unlock()
+
 		var effects any
 		if err == nil {
-			effects = pr.future.Response()
+			effects = entry.future.Response()
 		}
-		for i, sec := range pr.sections {
+		for i, sec := range entry.sections {
 			if err != nil {
 				s.metrics.refused.WithLabelValues(reason(err)).Inc()
 			}
@@ -424,7 +448,7 @@ func outcome(f raft.ApplyFuture) error {
 	err := f.Error()
 	switch {
 	case err == nil:
-		if _, bad := f.Response().(failed); bad {
+		if _, applyFailed := f.Response().(failed); applyFailed {
 			return ErrUnknown // committed, but this replica could not apply it
 		}
 		return nil

@@ -25,13 +25,17 @@ func (p *proposer) urgent() bool { return len(p.queue) > p.delayed.sections }
 func (p *proposer) delay(wait time.Duration) {
 	now := time.Now()
 	until := now.Add(wait - now.Sub(p.made)%wait)
+
 	w := &p.delayed
 	w.sections++
 	if w.sections > 1 && !until.Before(w.until) {
+		// The timer already fires early enough.
 		return
 	}
+
 	w.stop()
-	w.until, w.timer = until, time.AfterFunc(until.Sub(now), func() {
+	w.until = until
+	w.timer = time.AfterFunc(until.Sub(now), func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		w.sections = 0

@@ -23,6 +23,7 @@ func (n *Node) reclaimWhenFull(ctx context.Context) {
 			return
 		case <-time.After(interval):
 		}
+
 		began := time.Now()
 		if n.disk.refusing() && !n.disk.stopped.Load() {
 			if err := n.reclaim(ctx); err != nil && ctx.Err() == nil {
@@ -37,17 +38,23 @@ func (n *Node) reclaim(ctx context.Context) error {
 	if !n.disk.fitsFlush() {
 		return ErrDiskFull
 	}
+
 	for _, s := range n.Shards() {
-		// Raft would keep its trailing entries, which can be most of a small disk.
-		if s.AppliedIndex() == 0 || s.Snapshot(ctx) != nil { // it fails during a change of members
+		if s.AppliedIndex() == 0 {
 			continue
 		}
+		if err := s.Snapshot(ctx); err != nil {
+			continue // it fails during a change of members
+		}
+
+		// Raft would keep its trailing entries, which can be most of a small disk.
 		if end := s.snaps.index(); !s.followerNeeds(end) {
 			if err := s.logs.DeleteUpTo(end - 1); err != nil && s.ctx.Err() == nil {
 				return err
 			}
 		}
 	}
+
 	return n.scrub(ctx)
 }
 

@@ -198,11 +198,13 @@ func (c *Config) defaults() error {
 			return fmt.Errorf("shard %d is above the highest possible number, %d", s, maxShard-1)
 		}
 	}
+
 	c.Clock = c.Clock.OrSystem()
 	setDefault(&c.Heartbeat, defaultHeartbeat)
 	if c.Heartbeat < minHeartbeat {
 		return fmt.Errorf("heartbeat %s is below the minimum of %s: every short delay of the disk would cause an election", c.Heartbeat, minHeartbeat)
 	}
+
 	setDefault(&c.WriteTimeout, defaultWriteTimeout)
 	setDefault(&c.SnapshotEntries, defaultSnapshotEntries)
 	setDefault(&c.TrailingEntries, defaultTrailingEntries)
@@ -213,6 +215,7 @@ func (c *Config) defaults() error {
 	setDefault(&c.LogBytes, defaultLogBytes)
 	setDefault(&c.LogAge, defaultLogAge)
 	setDefault(&c.CacheBytes, defaultCacheBytes)
+
 	setDefault(&c.Disk.RefuseFraction, diskspace.ReserveFraction)
 	setDefault(&c.Disk.RefuseBytes, diskspace.ReserveBytes)
 	setDefault(&c.Disk.StopFraction, diskspace.FloorFraction)

@@ -18,7 +18,8 @@ func retainFrom(files []raftlog.File, need uint64, budget int64, age time.Durati
 	for _, f := range files {
 		needed := need < from && f.Age < maxLogAge
 		budget -= f.Bytes
-		if budget < 0 || f.Age >= age && !needed {
+		expired := f.Age >= age && !needed
+		if budget < 0 || expired {
 			break
 		}
 		from = f.First
@@ -32,25 +33,30 @@ func (s *Shard) truncatable(lo, hi uint64) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	need, who := s.oldestNeeded(lo)
-	hi = min(hi, retainFrom(files, need, s.logBudget(), s.node.cfg.LogAge)-1)
-	if max(need, lo) <= hi {
+
+	neededIndex, followerID := s.oldestNeeded(lo)
+	hi = min(hi, retainFrom(files, neededIndex, s.logBudget(), s.node.cfg.LogAge)-1)
+	if max(neededIndex, lo) <= hi {
 		s.metrics.overruns.Inc()
-		s.log.Warn("the log has reached its limit, so a follower will need a snapshot; if that repeats, raise storage.log_bytes", "shard", s.id, "follower", who)
+		s.log.Warn("the log has reached its limit, so a follower will need a snapshot; if that repeats, raise storage.log_bytes", "shard", s.id, "follower", followerID)
 	}
 	return hi, nil
 }
 
 // oldestNeeded returns the lowest index from first on that a follower of this leader needs.
-func (s *Shard) oldestNeeded(first uint64) (need uint64, who string) {
-	need = math.MaxUint64
+func (s *Shard) oldestNeeded(first uint64) (neededIndex uint64, followerID string) {
+	neededIndex = math.MaxUint64
 	for _, p := range s.Peers() {
 		f := s.followers.Get(s.raft.CurrentTerm(), p.ID)
-		if from := max(f.Match, f.PendingSnapshot); from > 0 && from+1 >= first && from < need { // Raft reads the entry before the next one too
-			need, who = from, p.ID
+
+		// Raft also reads the entry before the next one that it sends.
+		from := max(f.Match, f.PendingSnapshot)
+		canUseLog := from > 0 && from+1 >= first
+		if canUseLog && from < neededIndex {
+			neededIndex, followerID = from, p.ID
 		}
 	}
-	return need, who
+	return neededIndex, followerID
 }
 
 // logBudget returns this shard's part of Config.LogBytes. The control shard writes too little to count.

@@ -17,6 +17,7 @@ func (n *Node) scrubDaily(ctx context.Context) {
 			return
 		case <-time.After(wait):
 		}
+
 		wait = scrubEvery
 		if err := n.scrub(ctx); err != nil && ctx.Err() == nil {
 			n.log.Warn("could not remove deleted records from the disk; retrying later", "error", err)
@@ -44,6 +45,7 @@ func (n *Node) compact(ctx context.Context, r store.Range) (skipped error) {
 	if err := n.watched(n.store.Flush); err != nil {
 		return err
 	}
+
 	steps, err := n.store.CompactionSteps(r)
 	if err != nil {
 		return err

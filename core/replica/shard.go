@@ -79,6 +79,7 @@ func openShard(n *Node, id uint32) (*Shard, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := s.abstainIfEmpty(); err != nil {
 		return nil, errors.Join(err, s.logs.Close())
 	}
@@ -86,6 +87,7 @@ func openShard(n *Node, id uint32) (*Shard, error) {
 		return nil, errors.Join(err, s.logs.Close())
 	}
 	s.splits = nil // Open finds them in the store
+
 	s.proposer = newProposer(s)
 	s.notifier.busy = map[raft.ServerID]bool{}
 	if err := s.startRaft(); err != nil {
@@ -117,7 +119,12 @@ func (s *Shard) startRaft() (err error) {
 	logger := hcLog{log: n.log, args: []any{"shard", s.id}, dedup: &logDedup{at: map[string]time.Time{}}}
 	s.inbound = make(chan raft.RPC)
 	s.trans = n.network.NewTransport(raftnet.Options{
-		Shard: s.id, Logger: logger, Followers: &s.followers, Halted: s.halted, Far: s.proposer.far, AwaitLog: s.logs.Await,
+		Shard:     s.id,
+		Logger:    logger,
+		Followers: &s.followers,
+		Halted:    s.halted,
+		Far:       s.proposer.far,
+		AwaitLog:  s.logs.Await,
 	})
 	defer func() {
 		if r := recover(); r != nil { // Raft panics if it cannot read a log record
@@ -130,10 +137,12 @@ func (s *Shard) startRaft() (err error) {
 			s.closeTransport()
 		}
 	}()
+
 	cache, err := raft.NewLogCache(logCache, s.logs)
 	if err != nil {
 		return err
 	}
+
 	cfg := raft.DefaultConfig()
 	cfg.LocalID = raft.ServerID(n.cfg.Node)
 	cfg.HeartbeatTimeout = n.cfg.Heartbeat
@@ -151,6 +160,7 @@ func (s *Shard) startRaft() (err error) {
 	cfg.NoLegacyTelemetry = true
 	cfg.NotifyCh = s.notify
 	cfg.Logger = logger
+
 	trans := shardTransport{
 		Transport: s.trans,
 		shard:     s,
@@ -159,6 +169,7 @@ func (s *Shard) startRaft() (err error) {
 	if s.raft, err = raft.NewRaft(cfg, fsm{s}, cache, s.logs, s.snaps, trans); err != nil {
 		return err
 	}
+
 	s.trans.SetMembers(func() []raft.Server { return s.raft.GetConfiguration().Configuration().Servers })
 	s.halt = sync.OnceValue(func() raft.Future {
 		close(s.halted)
@@ -183,13 +194,18 @@ var errAbandoned = errors.New("not stopped")
 // stopped.
 func (s *Shard) leave(why error) (responded <-chan struct{}) {
 	s.proposer.stop(why)
+
 	ended := make(chan struct{})
-	go func() { s.proposer.wait(); close(ended) }()
+	go func() {
+		s.proposer.wait()
+		close(ended)
+	}()
 	select {
 	case <-ended:
 	case <-s.node.dead:
 	case <-time.After(outcomeTimeout):
 	}
+
 	s.halt()
 	return ended
 }
@@ -198,6 +214,7 @@ func (s *Shard) leave(why error) (responded <-chan struct{}) {
 func (s *Shard) shutdown() error {
 	responded := s.leave(ErrClosed)
 	s.closeTransport()
+
 	done := make(chan error, 1)
 	go func() {
 		err := s.halt().Error()
@@ -207,6 +224,7 @@ func (s *Shard) shutdown() error {
 		_ = s.logs.AwaitAll() // a failure has been reported as fatal
 		done <- err
 	}()
+
 	var err error
 	select {
 	case err = <-done:
@@ -218,6 +236,7 @@ func (s *Shard) shutdown() error {
 			return fmt.Errorf("shard %d: %w: %w", s.id, errAbandoned, s.node.fatalErr())
 		}
 	}
+
 	select {
 	case <-responded:
 	case <-time.After(closeTimeout):
@@ -277,41 +296,51 @@ func (s *Shard) Snapshot(ctx context.Context) error {
 
 // Status describes the replica, for operators.
 func (s *Shard) Status() *rpc.ShardStatus {
-	id, _, _ := s.Leader()
-	st := &rpc.ShardStatus{
-		Shard: s.id, Leader: id, Term: s.raft.CurrentTerm(), LastIndex: s.raft.LastIndex(),
-		CommitIndex: max(s.raft.CommitIndex(), s.AppliedIndex()), AppliedIndex: s.AppliedIndex(), SnapshotIndex: s.snaps.index(),
-		Bytes: s.bytes(), Level: s.Level(), Abstains: s.abstention.isSet(),
+	leader, _, _ := s.Leader()
+	status := &rpc.ShardStatus{
+		Shard:         s.id,
+		Leader:        leader,
+		Term:          s.raft.CurrentTerm(),
+		LastIndex:     s.raft.LastIndex(),
+		CommitIndex:   max(s.raft.CommitIndex(), s.AppliedIndex()),
+		AppliedIndex:  s.AppliedIndex(),
+		SnapshotIndex: s.snaps.index(),
+		Bytes:         s.bytes(),
+		Level:         s.Level(),
+		Abstains:      s.abstention.isSet(),
 	}
-	lag, _ := s.lag.at(st.AppliedIndex, time.Now())
-	st.LagMs = uint64(lag.Milliseconds())
+
+	lag, _ := s.lag.at(status.AppliedIndex, time.Now())
+	status.LagMs = uint64(lag.Milliseconds())
 	if err := s.Problem(); err != nil {
-		st.Problem = err.Error()
+		status.Problem = err.Error()
 	}
 	if sum := s.Checksum(); sum.Index != 0 {
-		st.ChecksumIndex, st.Checksum = sum.Index, sum.Sum[:]
+		status.ChecksumIndex, status.Checksum = sum.Index, sum.Sum[:]
 	}
+
 	for _, p := range s.Peers() {
 		if p.Voter {
-			st.Voters = append(st.Voters, p.ID)
+			status.Voters = append(status.Voters, p.ID)
 		} else {
-			st.Nonvoters = append(st.Nonvoters, p.ID)
+			status.Nonvoters = append(status.Nonvoters, p.ID)
 		}
 	}
+
 	switch s.raft.State() {
 	case raft.Leader:
-		st.State = "leader"
+		status.State = "leader"
 	case raft.Candidate:
-		st.State = "candidate"
+		status.State = "candidate"
 	case raft.Follower:
-		st.State = "learner"
-		if slices.Contains(st.Voters, s.node.cfg.Node) {
-			st.State = "follower"
+		status.State = "learner"
+		if slices.Contains(status.Voters, s.node.cfg.Node) {
+			status.State = "follower"
 		}
 	case raft.Shutdown:
-		st.State = "stopped"
+		status.State = "stopped"
 	}
-	return st
+	return status
 }
 
 // bytes returns roughly how much space the log and the state need on the disk.
@@ -325,6 +354,7 @@ func (s *Shard) bytes() uint64 {
 		}
 		return nil // a file that was removed meanwhile does not matter here
 	})
+
 	if n, err := s.node.store.DiskUsage(store.ShardRange(s.id)); err == nil {
 		total += n
 	}

@@ -37,6 +37,7 @@ func (s *Shard) logOptions(dir string) raftlog.Options {
 			}
 		},
 	}
+
 	if n.cfg.salvage {
 		opts.Suspect = func(why string) error {
 			s.log.Warn("the end of the log is left out", "shard", s.id, "reason", why)

@@ -32,15 +32,20 @@ func (t shardTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 		beat.Leader = t.shard.encodeHeartbeat(args.Term, id) //nolint:staticcheck // see shardTransport
 		return t.Transport.AppendEntries(id, target, &beat, resp)
 	}
+
 	// After each failure Raft backs off longer, up to 10 s, even if the follower has returned meanwhile.
 	if err := t.shard.awaitReturn(t.shard.ctx, args.Term, string(id)); err != nil {
 		return err
 	}
+
 	// Raft limits only the number of entries. Over a slow link, a full request would time out again and again.
 	limit := max(t.shard.followers.Get(args.Term, string(id)).MaxRequest, minRequest)
-	shortened, began := shorten(args, limit), time.Now()
+	shortened := shorten(args, limit)
+	began := time.Now()
 	err := t.Transport.AppendEntries(id, target, args, resp)
-	switch took := time.Since(began); {
+
+	took := time.Since(began)
+	switch {
 	case err != nil || took > rpcTimeout/2:
 		limit /= 4
 	case shortened && resp.Success && took < rpcTimeout/8:
@@ -56,7 +61,8 @@ func shorten(req *raft.AppendEntriesRequest, limit int) bool {
 	for i, l := range req.Entries {
 		limit -= len(l.Data)
 		if limit < 0 && i > 0 {
-			req.Entries, req.LeaderCommitIndex = req.Entries[:i], min(req.LeaderCommitIndex, l.Index-1)
+			req.Entries = req.Entries[:i]
+			req.LeaderCommitIndex = min(req.LeaderCommitIndex, l.Index-1)
 			req.Leader = nil //nolint:staticcheck // see reachesEnd
 			return true
 		}
@@ -68,17 +74,18 @@ func (t shardTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	t.Transport.SetHeartbeatHandler(func(call raft.RPC) {
 		t.shard.beating.RLock()
 		defer t.shard.beating.RUnlock()
-		response := make(chan raft.RPCResponse, 1)
-		handle(raft.RPC{Command: call.Command, RespChan: response})
+
+		responses := make(chan raft.RPCResponse, 1)
+		handle(raft.RPC{Command: call.Command, RespChan: responses})
 		select {
-		case a := <-response:
-			if resp, ok := a.Response.(*raft.AppendEntriesResponse); ok && resp.Success {
+		case response := <-responses:
+			if resp, ok := response.Response.(*raft.AppendEntriesResponse); ok && resp.Success {
 				now := time.Now()
 				beat := call.Command.(*raft.AppendEntriesRequest)
 				t.shard.observeHeartbeat(beat.Term, beat.Leader, now) //nolint:staticcheck // see shardTransport
 				resp.NoRetryBackoff = t.shard.unfitToLead(now)
 			}
-			call.RespChan <- a
+			call.RespChan <- response
 		default: // Raft has stopped, and does not respond
 		}
 	})
@@ -91,10 +98,12 @@ func (t shardTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddr
 	if slices.ContainsFunc(t.shard.Peers(), func(p Peer) bool { return p.Address == string(target) && p.ID != string(id) }) {
 		return fmt.Errorf("%s was replaced by another node at %s", id, target)
 	}
+
 	t.shard.followers.Update(args.Term, id, func(f *raftnet.Follower) { f.PendingSnapshot = args.LastLogIndex })
 	if first, err := t.shard.logs.FirstIndex(); err == nil && (first == 0 || args.LastLogIndex < first) {
 		t.shard.logs.SetPreceding(raftlog.EntryID{Term: args.LastLogTerm, Index: args.LastLogIndex})
 	}
+
 	err := t.Transport.InstallSnapshot(id, target, args, resp, data)
 	t.shard.followers.Update(args.Term, id, func(f *raftnet.Follower) {
 		f.PendingSnapshot = 0

@@ -31,6 +31,7 @@ func (s *Shard) run(f func(ctx context.Context)) bool {
 	if n.closed || s.ctx.Err() != nil {
 		return false
 	}
+
 	s.running.Add(1)
 	n.running.Go(func() {
 		defer s.running.Done()
@@ -63,6 +64,7 @@ func (n *Node) roomShards() int { return max(len(n.Shards())-1, 1) }
 func (n *Node) OpenShard(id uint32) (*Shard, error) {
 	n.changing.Lock()
 	defer n.changing.Unlock()
+
 	all := n.Shards()
 	i, open := findShard(all, id)
 	switch {
@@ -75,6 +77,7 @@ func (n *Node) OpenShard(id uint32) (*Shard, error) {
 	case n.disk.stopped.Load():
 		return nil, ErrStopped
 	}
+
 	s, err := openShard(n, id)
 	if err != nil {
 		return nil, err
@@ -82,6 +85,7 @@ func (n *Node) OpenShard(id uint32) (*Shard, error) {
 	s.reportProblem(time.Now())
 	s.proposer.start()
 	n.shards.Store(new(slices.Insert(slices.Clone(all), i, s)))
+
 	s.run(s.lead)
 	s.run(s.placeLeader)
 	s.run(s.verifyInBackground)
@@ -98,7 +102,8 @@ func StoredShards(dir string) (ids []uint32, _ error) {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
 		number, ok := strings.CutPrefix(e.Name(), "shard-")
-		if id, err := strconv.ParseUint(number, 10, 16); ok && err == nil && !wasDeleted(dir, uint32(id)) {
+		id, parseErr := strconv.ParseUint(number, 10, 16)
+		if ok && parseErr == nil && !wasDeleted(dir, uint32(id)) {
 			ids = append(ids, uint32(id))
 		}
 	}
@@ -120,6 +125,7 @@ func (n *Node) stored() ([]uint32, error) {
 		return nil, err
 	}
 	ids = append(ids, inStore...)
+
 	deleted, err := n.finishDeletions()
 	ids = slices.DeleteFunc(append(ids, n.cfg.Shards...), func(id uint32) bool { return slices.Contains(deleted, id) })
 	slices.Sort(ids)

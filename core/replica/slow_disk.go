@@ -21,7 +21,8 @@ type writeTimes struct {
 func (w *writeTimes) add(took time.Duration, now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.latest, w.ended = [...]time.Duration{took, w.latest[0], w.latest[1]}, now
+	w.latest = [...]time.Duration{took, w.latest[0], w.latest[1]}
+	w.ended = now
 }
 
 // slow reports whether one write takes twice the unit of time, or each of the latest three has taken 0.4 of it.

@@ -51,6 +51,7 @@ func openSnapshots(dir string, shard *Shard) (*snapshots, error) {
 		return nil, err
 	}
 	s := &snapshots{shard: shard, dir: dir}
+
 	names, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
@@ -62,6 +63,7 @@ func openSnapshots(dir string, shard *Shard) (*snapshots, error) {
 			}
 		}
 	}
+
 	b, err := os.ReadFile(filepath.Join(dir, markFile))
 	if errors.Is(err, os.ErrNotExist) {
 		return s, nil
@@ -90,6 +92,7 @@ func parseMark(b []byte) (*raft.SnapshotMeta, error) {
 	if len(b) < 5 || binary.BigEndian.Uint32(b[1:]) != crc32.Checksum(b[5:], integrity.Castagnoli) {
 		return nil, fmt.Errorf("snapshot mark: %w", ErrCorrupt)
 	}
+
 	var meta raft.SnapshotMeta
 	if err := json.Unmarshal(b[5:], &meta); err != nil {
 		return nil, fmt.Errorf("snapshot mark: %w: %w", ErrCorrupt, err)
@@ -107,6 +110,7 @@ func (s *snapshots) setMark(meta raft.SnapshotMeta) error {
 	if err := durable.Write(filepath.Join(s.dir, markFile), 0o600, b); err != nil {
 		return fmt.Errorf("write snapshot mark: %w", err)
 	}
+
 	s.mu.Lock()
 	s.mark = &meta
 	s.mu.Unlock()
@@ -146,6 +150,7 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	s.mu.Lock()
 	mark, received := s.mark, s.received
 	s.mu.Unlock()
+
 	switch {
 	case received != nil && received.meta.ID == id:
 		f, err := os.Open(received.path)
@@ -163,32 +168,40 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 // stream opens the current state. Raft sends the size before the bytes, so the bytes are counted first: two passes
 // over one consistent view.
 func (s *snapshots) stream(mark raft.SnapshotMeta) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	sh := s.shard
-	if err := sh.storeApplied(); err != nil {
+	shard := s.shard
+	if err := shard.storeApplied(); err != nil {
 		return nil, nil, err
 	}
-	snap := sh.node.store.Snapshot()
-	pos, err := snap.Position(sh.id)
-	state := snap.Reader(sh.space(pos.Generation))
-	h := store.StreamHeader{Shard: sh.id, Marker: mark.Index, Applied: max(pos.Index, mark.Index), Term: max(pos.Term, mark.Term)}
+
+	snap := shard.node.store.Snapshot()
+	pos, err := snap.Position(shard.id)
+	state := snap.Reader(shard.space(pos.Generation))
+	header := store.StreamHeader{Shard: shard.id, Marker: mark.Index, Applied: max(pos.Index, mark.Index), Term: max(pos.Term, mark.Term)}
+
 	if err == nil {
-		err = sh.verifyBeforeSending(state)
+		err = shard.verifyBeforeSending(state)
 	}
 	if err == nil {
-		mark.Size, err = store.WriteStream(io.Discard, h, state)
+		mark.Size, err = store.WriteStream(io.Discard, header, state)
 	}
 	if err != nil {
-		return nil, nil, errors.Join(fmt.Errorf("snapshot of shard %d: %w", sh.id, err), snap.Close())
+		return nil, nil, errors.Join(fmt.Errorf("snapshot of shard %d: %w", shard.id, err), snap.Close())
 	}
-	sh.metrics.snapshotBytes.WithLabelValues("sent").Add(float64(mark.Size))
+	shard.metrics.snapshotBytes.WithLabelValues("sent").Add(float64(mark.Size))
+
 	pr, pw := io.Pipe()
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_, err := store.WriteStream(pw, h, state)
+		_, err := store.WriteStream(pw, header, state)
 		pw.CloseWithError(err)
 	}()
-	return &mark, &streamCloser{pr, func() error { <-done; return snap.Close() }}, nil
+
+	release := func() error {
+		<-done
+		return snap.Close()
+	}
+	return &mark, &streamCloser{pr, release}, nil
 }
 
 type streamCloser struct {
@@ -218,14 +231,17 @@ func (k *sink) Write(p []byte) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		k.f, k.checked = f, -spaceCheckEvery
+		k.f = f
+		k.checked = -spaceCheckEvery
 	}
+
 	if k.meta.Size-k.checked >= spaceCheckEvery {
 		k.checked = k.meta.Size
 		if !k.s.shard.node.disk.admitsCopy(k.s.shard) {
 			return 0, fmt.Errorf("receive snapshot: %w", ErrDiskFull)
 		}
 	}
+
 	n, err := k.f.Write(p)
 	k.meta.Size += int64(n)
 	return n, err
@@ -239,6 +255,7 @@ func (k *sink) Close() error {
 	if k.own {
 		return k.s.setMark(k.meta)
 	}
+
 	if k.f == nil {
 		return fmt.Errorf("empty snapshot: %w", ErrCorrupt)
 	}
@@ -246,6 +263,7 @@ func (k *sink) Close() error {
 		return errors.Join(err, os.Remove(k.f.Name()))
 	}
 	k.s.shard.metrics.snapshotBytes.WithLabelValues("received").Add(float64(k.meta.Size))
+
 	k.s.mu.Lock()
 	old := k.s.received
 	k.s.received = &receivedSnapshot{meta: k.meta, path: k.f.Name()}
@@ -275,6 +293,7 @@ func (s *snapshots) installed() error {
 	if r == nil {
 		return nil
 	}
+
 	r.meta.ID = strings.TrimPrefix(r.meta.ID, receivedPrefix)
 	if err := s.setMark(r.meta); err != nil {
 		return err

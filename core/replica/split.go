@@ -31,35 +31,42 @@ func (s *Shard) splitIfDecided(before uint64, at *store.Position) error {
 	if !ok || m.LastReshard() == before || !m.Decision().GetCut().GetSplit() {
 		return nil
 	}
-	began, cmd := time.Now(), m.Decision()
+
+	began := time.Now()
+	cmd := m.Decision()
 	at.Generation++
 	if err := s.node.watched(func() error { return s.split(m, cmd, *at) }); err != nil {
 		return fmt.Errorf("shard %d: split off shard %d: %w", s.id, cmd.GetCut().GetTo(), err)
 	}
+
 	s.splits = append(s.splits, cmd.GetCut().GetTo())
 	s.log.Info("split the shard", "shard", s.id, "child", cmd.GetCut().GetTo(), "pause", time.Since(began))
 	return nil
 }
 
 func (s *Shard) split(m machine.Splitting, cmd *rpc.CutShard, next store.Position) error {
-	u, n, id := &s.unstored, s.node, cmd.GetCut().GetTo()
+	u := &s.unstored
+	n := s.node
+	childID := cmd.GetCut().GetTo()
 	u.mu.Lock()
 	defer u.mu.Unlock()
+
 	if err := s.divide(m, cmd.GetCut()); err != nil {
 		return err
 	}
 	if err := n.cfg.hooks.at("split: divided"); err != nil {
 		return err
 	}
-	c := u.copy
+
+	divided := u.copy
 	var child machine.Machine
-	if c.writesChild {
-		child = n.cfg.Machine(id)
+	if divided.writesChild {
+		child = n.cfg.Machine(childID)
 	}
 	if err := n.store.StartFlush(); err != nil { // so that the switch has little to write
 		return err
 	}
-	if err := m.LoadDivided(n.store.Reader(c.parentSpace), child, n.store.Reader(c.childSpace)); err != nil {
+	if err := m.LoadDivided(n.store.Reader(divided.parentSpace), child, n.store.Reader(divided.childSpace)); err != nil {
 		return err
 	}
 	if err := n.cfg.hooks.at("split: loaded"); err != nil {
@@ -67,20 +74,21 @@ func (s *Shard) split(m machine.Splitting, cmd *rpc.CutShard, next store.Positio
 	}
 
 	u.copy = nil // from here on, the copy may be the valid state
-	c.batch.SwitchTo(s.id, next)
-	if c.writesChild {
+	divided.batch.SwitchTo(s.id, next)
+	if divided.writesChild {
 		members, err := proto.Marshal(cmd)
-		c.batch.SetErr(err)
-		c.batch.SwitchTo(id, store.Position{Generation: childGeneration, Index: cmd.GetFirstIndex(), Term: 1, Restored: cmd.GetFirstIndex()})
-		c.batch.SetOrigin(id, members)
+		divided.batch.SetErr(err)
+		divided.batch.SwitchTo(childID, store.Position{Generation: childGeneration, Index: cmd.GetFirstIndex(), Term: 1, Restored: cmd.GetFirstIndex()})
+		divided.batch.SetOrigin(childID, members)
 	}
-	if err := errors.Join(c.batch.Commit(), n.store.Flush()); err != nil {
+	if err := errors.Join(divided.batch.Commit(), n.store.Flush()); err != nil {
 		return err
 	}
+
 	s.setPosition(next)
 	s.noteTime(next.Term)
-	if c.writesChild {
-		n.addChild(id, &pendingChild{machine: child, parent: s, repeated: s.abstention.covers(next.Index)})
+	if divided.writesChild {
+		n.addChild(childID, &pendingChild{machine: child, parent: s, repeated: s.abstention.covers(next.Index)})
 	}
 	if err := n.cfg.hooks.at("split: switched"); err != nil {
 		return err
@@ -94,6 +102,8 @@ func (s *Shard) divide(m machine.Splitting, reshard *rpc.Cut) error {
 	if u.err != nil {
 		return u.err
 	}
+
+	// Start again if there is no usable early copy.
 	if !u.copy.isOf(reshard) || u.copy.batch.Err() != nil {
 		if err := s.dropCopy(); err != nil {
 			return err
@@ -102,30 +112,35 @@ func (s *Shard) divide(m machine.Splitting, reshard *rpc.Cut) error {
 			return err
 		}
 	}
-	c := u.copy
-	for !c.complete {
+
+	divided := u.copy
+	for !divided.complete {
 		if s.node.disk.stopped.Load() {
 			return fmt.Errorf("%w: free space for a second copy of the shard, then restart this node", ErrDiskFull)
 		}
-		if err := c.step(); err != nil {
+		if err := divided.step(); err != nil {
 			return err
 		}
 	}
+
+	// The writes that are not stored yet, including those of the split's entry, go only to the copy.
 	w := s.unstoredWrites()
 	if d, ok := s.machine.(machine.Deferring); ok {
 		d.WriteDeferred(w)
 	}
-	if err := errors.Join(u.batch.Err(), c.repeat(u.batch)); err != nil {
+	if err := errors.Join(u.batch.Err(), divided.repeat(u.batch)); err != nil {
 		return err
 	}
 	u.batch.Reset()
-	u.writer, u.entries = nil, false
-	child := c.child
-	if !c.writesChild {
-		child = s.node.store.NewBatch().Writer(c.childSpace) // never committed
+	u.writer = nil
+	u.entries = false
+
+	child := divided.child
+	if !divided.writesChild {
+		child = s.node.store.NewBatch().Writer(divided.childSpace) // never committed
 	}
-	if err := m.FinishSplit(s.node.store.Reader(c.parentSpace), c.parent, child); err != nil {
+	if err := m.FinishSplit(s.node.store.Reader(divided.parentSpace), divided.parent, child); err != nil {
 		return err
 	}
-	return c.batch.Commit()
+	return divided.batch.Commit()
 }

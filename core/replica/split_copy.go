@@ -52,13 +52,17 @@ type splitCopy struct {
 func (s *Shard) PrepareSplit(reshard *rpc.Cut) (*rpc.StepResult, error) {
 	s.view.RLock()
 	defer s.view.RUnlock()
+
 	m, ok := s.machine.(machine.Splitting)
+	childID := reshard.GetTo()
+	validChild := childID != s.id && childID != 0 && childID < maxShard
 	switch {
-	case !ok || reshard.GetFrom() != s.id || reshard.GetTo() == s.id || reshard.GetTo() == 0 || reshard.GetTo() >= maxShard:
+	case !ok || reshard.GetFrom() != s.id || !validChild:
 		return nil, fmt.Errorf("shard %d cannot be split from shard %d", reshard.GetTo(), s.id)
 	case m.Decision().GetCut().GetId() >= reshard.GetId():
 		return &rpc.StepResult{}, nil
 	}
+
 	if err := s.storeLocked(); err != nil {
 		return nil, err
 	}
@@ -68,32 +72,40 @@ func (s *Shard) PrepareSplit(reshard *rpc.Cut) (*rpc.StepResult, error) {
 	if u.restoring || s.position.Index == 0 {
 		return &rpc.StepResult{Waiting: "receiving the shard"}, nil
 	}
+
 	size, err := s.node.store.DiskUsage(s.space(s.position.Generation).Range())
 	if err != nil {
 		return nil, err
 	}
+
 	if !u.copy.isOf(reshard) {
 		if err := s.dropCopy(); err != nil {
 			return nil, err
 		}
+
 		// The copy is compressed only when the store merges it.
 		if lacks := s.node.disk.lacks(2 * size); lacks > 0 {
 			why := fmt.Sprintf("the disk needs %d MiB more free space for a second copy of shard %d; free some space, or enlarge the disk", lacks>>20+1, s.id)
 			return &rpc.StepResult{Waiting: why, Blocked: true}, nil
 		}
+
 		if err := s.beginCopy(m, reshard); err != nil {
 			return nil, err
 		}
-		if c := u.copy; !s.run(func(ctx context.Context) { s.copyEarly(ctx, c) }) {
+		earlyCopy := u.copy
+		started := s.run(func(ctx context.Context) { s.copyEarly(ctx, earlyCopy) })
+		if !started {
 			return nil, errors.Join(ErrClosed, s.dropCopy())
 		}
 	}
+
 	u.copy.requested = time.Now()
 	if u.copy.flushed {
 		return &rpc.StepResult{}, nil
 	}
 	copied, err := s.node.store.DiskUsage(u.copy.source.Before(u.copy.next))
-	return &rpc.StepResult{Waiting: fmt.Sprintf("copying, %d %%", min(copied*100/(size+1), 90)/10*10)}, err
+	percent := min(copied*100/(size+1), 90) / 10 * 10 // an estimate, in steps of ten
+	return &rpc.StepResult{Waiting: fmt.Sprintf("copying, %d %%", percent)}, err
 }
 
 // isOf reports whether there is a copy, and it is for a reshard.
@@ -112,14 +124,20 @@ func (s *Shard) beginCopy(m machine.Splitting, reshard *rpc.Cut) error {
 	if err != nil {
 		return err
 	}
+
 	generation := s.position.Generation
 	c := &splitCopy{
-		shard: s, machine: m, reshard: reshard, writesChild: writesChild, batch: s.node.store.NewBatch(),
+		shard:       s,
+		machine:     m,
+		reshard:     reshard,
+		writesChild: writesChild,
+		batch:       s.node.store.NewBatch(),
 		source:      s.space(generation),
 		parentSpace: s.space(generation + 1),
 		childSpace:  store.Space{Shard: reshard.GetTo(), Generation: childGeneration},
 	}
-	c.parent, c.child = c.batch.Writer(c.parentSpace), c.batch.Writer(c.childSpace)
+	c.parent = c.batch.Writer(c.parentSpace)
+	c.child = c.batch.Writer(c.childSpace)
 	s.unstored.copy = c
 	return s.node.store.Purge(s.id, generation) // a failed restore may have left KVs
 }
@@ -130,6 +148,7 @@ func (s *Shard) dropCopy() error {
 	if c == nil {
 		return nil
 	}
+
 	s.unstored.copy = nil
 	err := s.node.store.DeleteRange(c.parentSpace.Range())
 	if c.writesChild {
@@ -148,7 +167,8 @@ func (s *Shard) setRestoring(on bool) error {
 
 // copyEarly is the goroutine that makes a copy, and drops it if no split has taken it in time.
 func (s *Shard) copyEarly(ctx context.Context, c *splitCopy) {
-	delay, err := time.Duration(0), error(nil)
+	var delay time.Duration
+	var err error
 	for wanted := true; wanted && err == nil; {
 		select {
 		case <-ctx.Done():
@@ -157,6 +177,7 @@ func (s *Shard) copyEarly(ctx context.Context, c *splitCopy) {
 			delay, wanted, err = s.continueCopy(c)
 		}
 	}
+
 	s.unstored.mu.Lock()
 	defer s.unstored.mu.Unlock()
 	if s.unstored.copy == c {
@@ -173,9 +194,11 @@ func (s *Shard) continueCopy(c *splitCopy) (delay time.Duration, wanted bool, er
 	s.view.RLock()
 	decided := c.machine.Decision().GetCut().GetId() >= c.reshard.GetId()
 	s.view.RUnlock()
+
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	switch began := time.Now(); {
+	began := time.Now()
+	switch {
 	case u.copy != c || decided || began.Sub(c.requested) > copyLasts:
 		return 0, false, nil
 	case s.node.disk.refusing():
@@ -185,6 +208,7 @@ func (s *Shard) continueCopy(c *splitCopy) (delay time.Duration, wanted bool, er
 		err = c.step()
 		return min(copyPause*time.Since(began), maxCopyPause), true, err
 	case !c.flushed:
+		// The shard must be able to store entries during the flush.
 		u.mu.Unlock()
 		err = s.node.watched(s.node.store.Flush)
 		u.mu.Lock()
@@ -199,7 +223,8 @@ func (c *splitCopy) step() error {
 	c.complete = true
 	err := c.shard.node.store.Reader(c.source).Scan(from, nil, false, func(key, value []byte) bool {
 		if c.batch.Len() >= copyChunk {
-			c.next, c.complete = bytes.Clone(key), false
+			c.next = bytes.Clone(key)
+			c.complete = false
 		} else {
 			c.set(key, value)
 		}

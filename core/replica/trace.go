@@ -24,7 +24,8 @@ func (s *Shard) SubmitTraced(t *Traced, bytes []byte, done Done) {
 func (p *proposal) trace() (id string) {
 	for i := range p.sections {
 		if t := p.sections[i].traced; t != nil {
-			t.Proposed, t.Index = p.began, p.future.Index()
+			t.Proposed = p.began
+			t.Index = p.future.Index()
 			id = t.ID
 		}
 	}

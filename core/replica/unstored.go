@@ -56,6 +56,7 @@ func (s *Shard) storeIfFull() error {
 	if m, ok := s.machine.(machine.Deferring); ok {
 		size += m.DeferredBytes()
 	}
+
 	if size < s.maxUnstored() {
 		return nil
 	}
@@ -84,23 +85,30 @@ func (s *Shard) storeLocked() error {
 	if u.err != nil || !u.entries {
 		return u.err
 	}
+
 	w := s.unstoredWrites()
 	if m, ok := s.machine.(machine.Deferring); ok {
 		m.WriteDeferred(w)
 	}
 	u.batch.SetPosition(s.id, s.position)
+
 	if u.batch.Err() == nil && u.copy != nil {
-		if err := u.copy.repeat(u.batch); err != nil { // first, because a commit may take the content of a large batch
+		// This must precede the commit, which may take away the content of a large batch.
+		if err := u.copy.repeat(u.batch); err != nil {
 			s.log.Warn("could not keep the copy for a split up to date", "shard", s.id, "error", err)
 			u.batch.SetErr(s.dropCopy())
 		}
 	}
+
 	if err := u.batch.Commit(); err != nil {
 		u.err = fmt.Errorf("shard %d: write state: %w", s.id, err)
 		s.node.fatal(u.err)
 		return u.err
 	}
-	u.writer, u.entries = nil, false // the next entry may belong to another generation
+
+	// The next entry may belong to another generation.
+	u.writer = nil
+	u.entries = false
 	return nil
 }
 

@@ -21,7 +21,8 @@ func (s *Shard) verify(r machine.Reader) error {
 // Every other read checks what it gets, so nothing damaged is served meanwhile.
 func (s *Shard) verifyInBackground(ctx context.Context) {
 	state := s.Freeze(ctx)
-	if err := errors.Join(state.Verify(), state.Close()); ctx.Err() == nil {
+	err := errors.Join(state.Verify(), state.Close())
+	if ctx.Err() == nil {
 		s.noteVerified(err)
 	}
 }

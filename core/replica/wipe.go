@@ -30,12 +30,17 @@ const (
 func (s *Shard) Wipe(ctx context.Context) error {
 	for {
 		s.view.RLock()
-		reshard, index := s.lastReshard(), s.position.Index
+		reshard := s.lastReshard()
+		index := s.position.Index
 		s.view.RUnlock()
+
 		id := strconv.FormatUint(reshard, 10)
-		if done := s.wiped.why.Load(); reshard == 0 || done != nil && *done == id {
+		wipedID := s.wiped.why.Load()
+		alreadyWiped := wipedID != nil && *wipedID == id
+		if reshard == 0 || alreadyWiped {
 			return nil
 		}
+
 		err := s.wiping.await(ctx, s.run, func(ctx context.Context) error {
 			if err := s.wipeLog(ctx, index); err != nil {
 				return err
@@ -57,17 +62,26 @@ func (s *Shard) wipeLog(ctx context.Context, index uint64) error {
 	return s.wiping.poll(ctx, "truncating the log", func() (bool, error) {
 		end, err := s.logs.LastIndex()
 		files, errList := s.logs.Files(time.Now())
-		if err = errors.Join(err, errList); err != nil || len(files) == 0 || files[len(files)-1].First > index {
+		if err = errors.Join(err, errList); err != nil {
 			return true, err
+		}
+
+		// The oldest file is the last one in the list.
+		if len(files) == 0 || files[len(files)-1].First > index {
+			return true, nil
 		}
 		if end == 0 { // an empty log has one file; the others are about to be deleted
 			return len(files) == 1, nil
 		}
+
+		// Find the end of the file that contains the index.
 		for _, f := range files {
 			if f.First > index {
 				end = min(end, f.First-1)
 			}
 		}
+
+		// The entries up to there must be applied, sent to the followers, and covered by a snapshot.
 		if s.raft.AppliedIndex() < end || s.followerNeeds(end) {
 			return false, nil
 		}
@@ -91,6 +105,7 @@ func (s *Shard) wipeState(ctx context.Context) error {
 	if err := s.storeApplied(); err != nil {
 		return err
 	}
+
 	s.view.RLock()
 	old := store.Between(s.space(0), s.space(s.position.Generation))
 	s.view.RUnlock()
@@ -112,6 +127,8 @@ func (n *Node) Scrub(ctx context.Context) error {
 				})
 				return unused, err
 			})
+
+			// If more was discarded meanwhile, the flag stays set for another round.
 			n.children.mu.Lock()
 			defer n.children.mu.Unlock()
 			if err == nil && n.leftovers.why.Load() == before {
@@ -155,6 +172,7 @@ func (n *Node) discardOrphans() error {
 func (n *Node) eachUnused(visit func(store.Range) error) error {
 	n.changing.Lock()
 	defer n.changing.Unlock()
+
 	used, err := n.stored()
 	if err != nil {
 		return err
@@ -165,6 +183,7 @@ func (n *Node) eachUnused(visit func(store.Range) error) error {
 		used = append(used, id)
 	}
 	slices.Sort(used)
+
 	from := uint32(0)
 	for _, id := range append(used, maxShard) {
 		if from < id && err == nil {
@@ -177,18 +196,19 @@ func (n *Node) eachUnused(visit func(store.Range) error) error {
 
 // wipe removes from the disk what has been deleted in some ranges. ranges returns them. It should delete them once more:
 // the store rewrites a table of its lowest level only if something newer overlaps it.
-func (n *Node) wipe(ctx context.Context, c *job, ranges func() ([]store.Range, error)) error {
+func (n *Node) wipe(ctx context.Context, j *job, ranges func() ([]store.Range, error)) error {
 	readersClosed, err := n.store.WatchSnapshots()
 	if err != nil {
 		return err
 	}
-	err = c.poll(ctx, "waiting for a backup or another long read to end", func() (bool, error) {
+	err = j.poll(ctx, "waiting for a backup or another long read to end", func() (bool, error) {
 		return readersClosed(), nil
 	})
 	if err != nil {
 		return err
 	}
-	c.setStatus("rewriting the store's files")
+
+	j.setStatus("rewriting the store's files")
 	all, err := ranges()
 	for _, r := range all {
 		if err == nil {
@@ -198,11 +218,12 @@ func (n *Node) wipe(ctx context.Context, c *job, ranges func() ([]store.Range, e
 	if err != nil {
 		return err
 	}
+
 	deleted, err := n.store.WatchObsoleteTables()
 	if err != nil {
 		return err
 	}
-	return c.poll(ctx, "deleting the store's old files", deleted)
+	return j.poll(ctx, "deleting the store's old files", deleted)
 }
 
 // A job is work that takes longer than its callers wait. One runs at a time.
@@ -214,49 +235,55 @@ type job struct {
 }
 
 // await starts work unless the job is running, and waits a moment for its end.
-func (c *job) await(ctx context.Context, run func(func(context.Context)) bool, work func(context.Context) error) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.running == nil && c.err == nil {
+func (j *job) await(ctx context.Context, run func(func(context.Context)) bool, work func(context.Context) error) error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+
+	if j.running == nil && j.err == nil {
 		done := make(chan struct{})
 		started := run(func(ctx context.Context) {
 			err := work(ctx)
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			c.running, c.err = nil, err
+			j.mu.Lock()
+			defer j.mu.Unlock()
+			j.running = nil
+			j.err = err
 			close(done)
 		})
 		if !started {
 			return ErrClosed
 		}
-		c.running, c.status = done, "removing old data from the disk"
+		j.running = done
+		j.status = "removing old data from the disk"
 	}
-	if done := c.running; done != nil {
-		c.mu.Unlock()
+
+	if done := j.running; done != nil {
+		j.mu.Unlock()
 		select {
 		case <-done:
 		case <-ctx.Done():
 		case <-time.After(jobWait):
 		}
-		c.mu.Lock()
-		if c.running != nil {
-			return errors.New(c.status)
+		j.mu.Lock()
+		if j.running != nil {
+			return errors.New(j.status)
 		}
 	}
-	err := c.err
-	c.err = nil
+
+	err := j.err
+	j.err = nil
 	return err
 }
 
-func (c *job) setStatus(status string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.status = status
+func (j *job) setStatus(status string) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.status = status
 }
 
 // poll repeats a step until it is done or fails.
-func (c *job) poll(ctx context.Context, status string, step func() (done bool, err error)) error {
-	for c.setStatus(status); ; {
+func (j *job) poll(ctx context.Context, status string, step func() (done bool, err error)) error {
+	j.setStatus(status)
+	for {
 		if done, err := step(); done || err != nil {
 			return err
 		}

@@ -32,10 +32,11 @@ func checksum(l *raft.Log) uint32 {
 
 // Verify checks the checksum of a record.
 func Verify(l *raft.Log) error {
-	switch e := l.Extensions; {
-	case len(e) > 0 && e[0] > checksumSchema:
+	stored := l.Extensions
+	switch {
+	case len(stored) > 0 && stored[0] > checksumSchema:
 		return fmt.Errorf("log record %d: %w", l.Index, integrity.ErrNewerSchema)
-	case len(e) != checksumLen || e[0] != checksumSchema || binary.BigEndian.Uint32(e[1:]) != checksum(l):
+	case len(stored) != checksumLen || stored[0] != checksumSchema || binary.BigEndian.Uint32(stored[1:]) != checksum(l):
 		return fmt.Errorf("log record %d: %w", l.Index, integrity.ErrCorrupt)
 	}
 	return nil

@@ -74,6 +74,7 @@ func (g *Log) StoreLogs(logs []*raft.Log) error {
 	if err := g.AwaitAll(); err != nil {
 		return err
 	}
+
 	created := false
 	for _, l := range logs {
 		created = len(l.Extensions) == 0
@@ -83,6 +84,7 @@ func (g *Log) StoreLogs(logs []*raft.Log) error {
 			return g.write("write log", &g.storing, func() error { return fmt.Errorf("from the leader: %w", err) })
 		}
 	}
+
 	if created && g.mayOverlap(logs) {
 		g.overlap(logs)
 		return nil
@@ -99,11 +101,13 @@ func (g *Log) store(logs []*raft.Log) error {
 				return err
 			}
 		}
+
 		err := g.wal.StoreLogs(logs)
 		g.opts.AfterWrite(logs, start, err)
 		if err != nil {
 			return err
 		}
+
 		last := logs[len(logs)-1]
 		return g.progress.stored(EntryID{last.Term, last.Index})
 	})
@@ -113,14 +117,18 @@ func (g *Log) GetLog(index uint64, l *raft.Log) error {
 	if err := g.Await(index); err != nil {
 		return err
 	}
+
 	// raft-wal still returns truncated records if they are in its last segment.
 	if first, err := g.FirstIndex(); err == nil && index < first {
-		if p := g.preceding.Load(); p != nil && p.Index == index && index+1 == first && index > 1 {
-			*l = raft.Log{Index: index, Term: p.Term, Type: raft.LogNoop} // Raft reads only the term, and never sends it
+		preceding := g.preceding.Load()
+		justBeforeLog := index+1 == first && index > 1
+		if justBeforeLog && preceding != nil && preceding.Index == index {
+			*l = raft.Log{Index: index, Term: preceding.Term, Type: raft.LogNoop} // Raft reads only the term, and never sends it
 			return nil
 		}
 		return raft.ErrLogNotFound
 	}
+
 	err := g.wal.GetLog(index, l)
 	if errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, wal.ErrClosed) {
 		return err
@@ -131,7 +139,11 @@ func (g *Log) GetLog(index uint64, l *raft.Log) error {
 	if err == nil {
 		return nil
 	}
-	if _, system := errors.AsType[syscall.Errno](err); !system && !errors.Is(err, integrity.ErrNewerSchema) && !errors.Is(err, integrity.ErrCorrupt) {
+
+	// Every failure without another known cause means that the record is damaged.
+	_, fromSystem := errors.AsType[syscall.Errno](err)
+	causeKnown := fromSystem || errors.Is(err, integrity.ErrNewerSchema) || errors.Is(err, integrity.ErrCorrupt)
+	if !causeKnown {
 		err = fmt.Errorf("log record %d: %w: %w", index, err, integrity.ErrCorrupt)
 	}
 	err = fmt.Errorf("shard %d: %w", g.opts.Shard, err)
@@ -148,11 +160,14 @@ func (g *Log) DeleteRange(lo, hi uint64) error {
 		first, errFirst := g.FirstIndex()
 		last, err := g.LastIndex()
 		err = errors.Join(err, errFirst)
+
 		switch {
 		case err != nil:
 		case hi < last:
+			// The start of the log is removed, and retention may keep a part of it.
 			hi, err = g.opts.Truncatable(lo, hi)
 		default:
+			// The end of the log is removed, or all of it.
 			if lo > first {
 				err = g.opts.CheckOverwrite(lo)
 			}
@@ -160,6 +175,7 @@ func (g *Log) DeleteRange(lo, hi uint64) error {
 				err = g.progress.beforeTruncate()
 			}
 		}
+
 		if err != nil || hi < lo {
 			return err
 		}
@@ -194,6 +210,7 @@ func (g *Log) DeleteUpTo(index uint64) error {
 	} else if err != nil {
 		return err
 	}
+
 	g.preceding.Store(&EntryID{l.Term, l.Index})
 	return g.write("truncate log", &g.writing, func() error { return g.wal.DeleteRange(0, index) })
 }

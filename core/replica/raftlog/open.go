@@ -56,11 +56,13 @@ func Open(opts Options) (_ *Log, err error) {
 			err = errors.Join(err, progress.f.Close())
 		}
 	}()
+
 	if suspicion != "" && !opts.Salvage {
 		if err := opts.Suspect(suspicion); err != nil {
 			return nil, err
 		}
 	}
+
 	g := &Log{opts: opts, progress: progress, copied: suspicion != "" || opts.Salvage}
 	tail := tailCheck{synced: progress.get().Synced.Index, salvage: opts.Salvage, beforeTruncate: opts.Suspect}
 	g.wal, err = openWAL(opts.Dir, opts.SegmentBytes, opts.SegmentAge, &g.sealing, tail, opts.Logger)
@@ -77,10 +79,12 @@ func openWAL(dir string, segment int, age time.Duration, sealing *atomic.Bool, t
 		if r := recover(); r != nil { // bbolt, which has the list of files, panics at a damaged page
 			err = fmt.Errorf("%v", r)
 		}
-		if _, system := errors.AsType[syscall.Errno](err); err != nil && !system && !errors.Is(err, integrity.ErrCorrupt) {
+		_, fromSystem := errors.AsType[syscall.Errno](err)
+		if err != nil && !fromSystem && !errors.Is(err, integrity.ErrCorrupt) {
 			err = fmt.Errorf("open log %s: %w: %w", dir, err, integrity.ErrCorrupt)
 		}
 	}()
+
 	return wal.Open(dir, wal.WithSegmentSize(segment), wal.WithLogger(log), wal.WithSegmentFiler(newLogFiles(dir, age, sealing, tail)))
 }
 
@@ -89,29 +93,32 @@ func (g *Log) CheckProgress(snapshotIndex uint64) error {
 	if g.copied { // the files of a copy are from different moments
 		return nil
 	}
-	old := g.progress.get()
+
+	recorded := g.progress.get()
 	term, err := g.GetUint64([]byte(keyCurrentTerm))
 	if err != nil {
 		return fmt.Errorf("read the term: %w: %w", err, integrity.ErrCorrupt)
 	}
-	if term < old.Term {
-		return fmt.Errorf("the stored term is %d, but this node was in term %d: %w", term, old.Term, integrity.ErrCorrupt)
+	if term < recorded.Term {
+		return fmt.Errorf("the stored term is %d, but this node was in term %d: %w", term, recorded.Term, integrity.ErrCorrupt)
 	}
+
 	last, err := g.LastIndex()
-	if err != nil || max(last, snapshotIndex) >= old.Synced.Index {
+	if err != nil || max(last, snapshotIndex) >= recorded.Synced.Index {
 		return err
 	}
+
 	// An older release may have replaced the end of the log meanwhile, for a leader of a later term.
-	var l raft.Log
+	var lastEntry raft.Log
 	if last > 0 {
-		if err := g.GetLog(last, &l); err != nil {
+		if err := g.GetLog(last, &lastEntry); err != nil {
 			return err
 		}
 	}
-	if l.Term > old.Synced.Term {
+	if lastEntry.Term > recorded.Synced.Term {
 		return nil
 	}
-	return fmt.Errorf("the log ends at %d, but entry %d was on the disk: %w", last, old.Synced.Index, integrity.ErrCorrupt)
+	return fmt.Errorf("the log ends at %d, but entry %d was on the disk: %w", last, recorded.Synced.Index, integrity.ErrCorrupt)
 }
 
 // Close closes the log and the file of its progress.

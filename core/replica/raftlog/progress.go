@@ -51,6 +51,7 @@ func openProgress(path string) (_ *progress, suspicion string, err error) {
 	if err != nil {
 		return nil, "", err
 	}
+
 	p := &progress{f: f}
 	size := binary.Size(p.now)
 	b, err := io.ReadAll(io.LimitReader(f, int64(size+4)))
@@ -58,9 +59,12 @@ func openProgress(path string) (_ *progress, suspicion string, err error) {
 	if err := errors.Join(err, idErr); err != nil {
 		return nil, "", errors.Join(err, f.Close())
 	}
+
 	switch {
-	case len(b) == 0:
-	case len(b) != size+4 || b[0] != progressSchema || binary.BigEndian.Uint32(b[size:]) != crc32.Checksum(b[:size], integrity.Castagnoli):
+	case len(b) == 0: // the file is new
+	case len(b) != size+4,
+		b[0] != progressSchema,
+		binary.BigEndian.Uint32(b[size:]) != crc32.Checksum(b[:size], integrity.Castagnoli):
 		suspicion = path + " cannot be read"
 	default:
 		_, _ = binary.Decode(b, binary.BigEndian, &p.now) // b is long enough
@@ -68,7 +72,9 @@ func openProgress(path string) (_ *progress, suspicion string, err error) {
 			suspicion = "the data directory is a copy, which may be older than what this node has confirmed"
 		}
 	}
-	p.now.Schema, p.now.File = progressSchema, id
+
+	p.now.Schema = progressSchema
+	p.now.File = id
 	return p, suspicion, nil
 }
 
@@ -116,6 +122,7 @@ func (p *progress) write() error {
 		b = binary.BigEndian.AppendUint64(b, v)
 	}
 	p.buf = binary.BigEndian.AppendUint32(b, crc32.Checksum(b, integrity.Castagnoli))
+
 	_, err := p.f.WriteAt(p.buf, 0)
 	return err
 }

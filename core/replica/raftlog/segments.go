@@ -49,6 +49,7 @@ func (s logFiles) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, erro
 	if err := s.tail.run(filepath.Join(s.dir, segment.FileName(info)), info.BaseIndex); err != nil {
 		return nil, err
 	}
+
 	w, err := s.Filer.RecoverTail(info)
 	if err != nil {
 		return nil, err
@@ -61,7 +62,9 @@ func (s logFiles) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, erro
 			return nil, err
 		}
 	}
-	return agingSegment{w, time.Now().Add(s.age - max(time.Since(info.CreateTime), 0)), s.sealing}, nil
+
+	fileAge := max(time.Since(info.CreateTime), 0)
+	return agingSegment{w, time.Now().Add(s.age - fileAge), s.sealing}, nil
 }
 
 // unseal replaces a file by one with the same entries that accepts more.
@@ -71,23 +74,26 @@ func (s logFiles) unseal(info types.SegmentInfo) error {
 	if err != nil {
 		return err
 	}
-	aside := s.dir + ".new"
-	if err := errors.Join(os.RemoveAll(aside), os.Mkdir(aside, 0o700)); err != nil {
+
+	// Write the new file in another directory and then rename it, so that a crash leaves a complete file.
+	tempDir := s.dir + ".new"
+	if err := errors.Join(os.RemoveAll(tempDir), os.Mkdir(tempDir, 0o700)); err != nil {
 		return err
 	}
 	info.SizeLimit = math.MaxInt32
-	w, err := segment.NewFiler(aside, growingFiles{fs.New()}).Create(info)
+	w, err := segment.NewFiler(tempDir, growingFiles{fs.New()}).Create(info)
 	if err != nil {
 		return err
 	}
 	if err := errors.Join(w.Append(entries), w.Close()); err != nil {
 		return err
 	}
+
 	name := segment.FileName(info)
-	if err := os.Rename(filepath.Join(aside, name), filepath.Join(s.dir, name)); err != nil {
+	if err := os.Rename(filepath.Join(tempDir, name), filepath.Join(s.dir, name)); err != nil {
 		return err
 	}
-	return errors.Join(durable.SyncDir(s.dir), os.Remove(aside))
+	return errors.Join(durable.SyncDir(s.dir), os.Remove(tempDir))
 }
 
 // entries reads all of the last file.
@@ -97,6 +103,7 @@ func (s logFiles) entries(info types.SegmentInfo) (entries []types.LogEntry, err
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, w.Close()) }()
+
 	for i := info.BaseIndex; i <= w.LastIndex(); i++ {
 		b, err := w.GetLog(i)
 		if err != nil {
@@ -145,8 +152,9 @@ func (g *Log) Files(now time.Time) (files []File, err error) {
 	entries, err := os.ReadDir(g.opts.Dir)
 	for _, e := range slices.Backward(entries) {
 		number, _, _ := strings.Cut(e.Name(), "-")
-		first, notLog := strconv.ParseUint(number, 10, 64)
-		if info, gone := e.Info(); notLog == nil && gone == nil {
+		first, parseErr := strconv.ParseUint(number, 10, 64)
+		info, statErr := e.Info()
+		if parseErr == nil && statErr == nil {
 			// A time in the future counts as old, so that a wrong clock does not keep erased text.
 			files = append(files, File{first, info.Size(), now.Sub(info.ModTime()).Abs()})
 		}

@@ -33,39 +33,48 @@ type tailCheck struct {
 // run checks a file whose first entry has the index base, and removes a torn end. A torn end looks the same as damage
 // in the last write, so the removed entries may have been confirmed to a leader.
 func (c tailCheck) run(path string, base uint64) error {
-	b, err := os.ReadFile(path)
+	content, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
-	end, next := 0, base
+
+	// Skip the complete writes.
+	validEnd := 0
+	nextIndex := base
 	for {
-		after, entries, ok := readWrite(b, end)
+		after, entries, ok := readWrite(content, validEnd)
 		if !ok {
 			break
 		}
-		end, next = after, next+entries
+		validEnd = after
+		nextIndex += entries
 	}
-	rest := len(bytes.TrimRight(b[end:], "\x00"))
-	if rest == 0 {
+
+	// The file is preallocated, so zeros at its end are normal.
+	unreadableBytes := len(bytes.TrimRight(content[validEnd:], "\x00"))
+	if unreadableBytes == 0 {
 		return nil
 	}
-	why := fmt.Sprintf("%s cannot be read from entry %d on", path, next)
+
+	// Only a write that was never synced can be torn. Anything else is damage.
+	why := fmt.Sprintf("%s cannot be read from entry %d on", path, nextIndex)
 	switch {
 	case c.salvage:
-	case c.synced >= next:
+	case c.synced >= nextIndex:
 		return fmt.Errorf("%s, but entry %d was on the disk: %w", why, c.synced, integrity.ErrCorrupt)
-	case hasLaterWrite(b[:min(len(b), end+rest+frameHeaderLen)], end):
+	case hasLaterWrite(content[:min(len(content), validEnd+unreadableBytes+frameHeaderLen)], validEnd):
 		return fmt.Errorf("%s, but later entries are complete: %w", why, integrity.ErrCorrupt)
 	}
 	if err := c.beforeTruncate(why); err != nil {
 		return err
 	}
+
 	// raft-wal would leave the bytes, and the next start would find them behind newer entries.
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteAt(make([]byte, rest), int64(end))
+	_, err = f.WriteAt(make([]byte, unreadableBytes), int64(validEnd))
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
@@ -82,7 +91,9 @@ func readWrite(b []byte, from int) (end int, entries uint64, ok bool) {
 		default:
 			return 0, 0, false
 		}
-		at += frameHeaderLen + (int(value)+frameHeaderLen-1)&^(frameHeaderLen-1)
+
+		paddedLen := (int(value) + frameHeaderLen - 1) &^ (frameHeaderLen - 1)
+		at += frameHeaderLen + paddedLen
 	}
 	return 0, 0, false
 }

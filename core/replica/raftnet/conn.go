@@ -41,8 +41,12 @@ var _ raft.StreamLayer = (*streamLayer)(nil)
 
 func newStreamLayer(n *Network, shard uint32) *streamLayer {
 	return &streamLayer{
-		network: n, shard: shard, accepted: make(chan net.Conn), done: make(chan struct{}),
-		conns: map[*raftConn]struct{}{}, dialing: map[string]int{},
+		network:  n,
+		shard:    shard,
+		accepted: make(chan net.Conn),
+		done:     make(chan struct{}),
+		conns:    map[*raftConn]struct{}{},
+		dialing:  map[string]int{},
 	}
 }
 
@@ -75,19 +79,22 @@ func (c *raftConn) Read(p []byte) (int, error) {
 		}
 		return n, err
 	}
+
 	if c.budget <= 0 {
 		c.layer.network.cfg.Refused("request_too_large")
 		return 0, errRequestTooLarge
 	}
+
 	// Raft reads a snapshot on its main goroutine, so a peer that stops in the middle of one must not block the
 	// shard.
-	var until time.Time
+	var deadline time.Time
 	if !c.fresh {
-		until = time.Now().Add(c.layer.network.cfg.MaxStall)
+		deadline = time.Now().Add(c.layer.network.cfg.MaxStall)
 	}
-	if err := c.Conn.SetReadDeadline(until); err != nil {
+	if err := c.Conn.SetReadDeadline(deadline); err != nil {
 		return 0, err
 	}
+
 	n, err := c.r.Read(p)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		c.layer.network.cfg.Refused("stalled")
@@ -103,7 +110,9 @@ func (c *raftConn) Read(p []byte) (int, error) {
 }
 
 func (c *raftConn) Write(p []byte) (int, error) {
-	c.budget, c.fresh = c.layer.network.cfg.MaxRequest, true
+	// A response ends its request, so the next one gets a new budget.
+	c.budget = c.layer.network.cfg.MaxRequest
+	c.fresh = true
 	return c.Conn.Write(p)
 }
 
@@ -145,6 +154,8 @@ func (l *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (n
 	if err != nil {
 		return nil, err
 	}
+
+	// While this node dials, the peer does not count as responding.
 	l.mu.Lock()
 	l.dialing[string(address)]++
 	l.mu.Unlock()
@@ -156,6 +167,7 @@ func (l *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (n
 			delete(l.dialing, string(address))
 		}
 	}()
+
 	ctx, cancel := context.WithTimeout(l.network.ctx, timeout)
 	defer cancel()
 	conn, err := l.network.cfg.Dial(ctx, string(address))
@@ -166,6 +178,7 @@ func (l *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (n
 	if err := l.track(c); err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
+
 	if err := conn.SetWriteDeadline(time.Now().Add(timeout)); err == nil {
 		_, err = conn.Write(encodeHeader(uint64(l.shard), id))
 		if err != nil {
@@ -199,6 +212,7 @@ func (l *streamLayer) responds(address string) bool {
 	if l.dialing[address] > 0 {
 		return false
 	}
+
 	since := steady.Nano(time.Now().Add(-l.network.cfg.Heartbeat))
 	for c := range l.conns {
 		if c.to == address && c.lastResponse.Load() > since {
@@ -229,6 +243,7 @@ func (l *streamLayer) Close() error {
 	close(l.done)
 	conns := slices.Collect(maps.Keys(l.conns))
 	l.mu.Unlock()
+
 	for _, c := range conns {
 		_ = c.Close() // the peer notices it even if Close fails
 	}

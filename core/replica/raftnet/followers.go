@@ -30,15 +30,19 @@ type Follower struct {
 func (f *Followers) Update(term uint64, id raft.ServerID, update func(*Follower)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if term < f.term {
 		return
 	}
 	if term > f.term || f.byID == nil {
-		f.term, f.byID = term, map[string]Follower{}
+		f.term = term
+		f.byID = map[string]Follower{}
 	}
-	one := f.byID[string(id)]
-	update(&one)
-	f.byID[string(id)] = one
+
+	follower := f.byID[string(id)]
+	update(&follower)
+	f.byID[string(id)] = follower
+
 	if f.changed != nil {
 		close(f.changed)
 		f.changed = nil
@@ -47,21 +51,24 @@ func (f *Followers) Update(term uint64, id raft.ServerID, update func(*Follower)
 
 // record notes the outcome of a request.
 func (f *Followers) record(id raft.ServerID, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse, sent time.Time, err error) {
-	f.Update(req.Term, id, func(one *Follower) {
-		beat := IsHeartbeat(req)
-		if beat {
-			one.Heartbeats++
-			one.Unreachable, one.Unfit = err != nil, err == nil && reportsUnfit(resp)
+	f.Update(req.Term, id, func(follower *Follower) {
+		isHeartbeat := IsHeartbeat(req)
+		if isHeartbeat {
+			follower.Heartbeats++
+			follower.Unreachable = err != nil
+			follower.Unfit = err == nil && reportsUnfit(resp)
 		}
+
 		switch {
 		case err != nil:
 		case resp.Success:
-			one.Match = max(one.Match, req.PrevLogEntry+uint64(len(req.Entries)))
-			if sent.After(one.Confirmed) {
-				one.Confirmed = sent
+			follower.Match = max(follower.Match, req.PrevLogEntry+uint64(len(req.Entries)))
+			if sent.After(follower.Confirmed) {
+				follower.Confirmed = sent
 			}
-		case !beat:
-			one.Match = min(one.Match, resp.LastLog)
+		case !isHeartbeat:
+			// The follower has refused the request, so its log may be shorter than it was.
+			follower.Match = min(follower.Match, resp.LastLog)
 		}
 	})
 }

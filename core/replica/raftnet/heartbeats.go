@@ -26,7 +26,13 @@ type beats struct {
 }
 
 func newBeats(origin time.Time, timeout time.Duration, halted <-chan struct{}) *beats {
-	return &beats{origin: origin, every: timeout / beatsPerTimeout, halted: halted, sent: map[raft.ServerID]time.Duration{}, hurried: make(chan struct{})}
+	return &beats{
+		origin:  origin,
+		every:   timeout / beatsPerTimeout,
+		halted:  halted,
+		sent:    map[raft.ServerID]time.Duration{},
+		hurried: make(chan struct{}),
+	}
 }
 
 // IsHeartbeat is the test by which Raft's transport recognises a heartbeat.
@@ -37,13 +43,16 @@ func IsHeartbeat(req *raft.AppendEntriesRequest) bool {
 // wait returns when the next heartbeat to a follower is due: at the first multiple of every after the previous one.
 func (b *beats) wait(follower raft.ServerID) {
 	b.mu.Lock()
-	due, hurried := b.sent[follower].Truncate(b.every)+b.every, b.hurried
+	due := b.sent[follower].Truncate(b.every) + b.every
+	hurried := b.hurried
 	b.mu.Unlock()
+
 	select {
 	case <-time.After(due - time.Since(b.origin)):
 	case <-hurried:
 	case <-b.halted:
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.sent) >= maxConns { // most of them are no longer members

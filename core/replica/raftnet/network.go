@@ -71,46 +71,51 @@ func (n *Network) Accept(conn net.Conn, lookup func(shard uint32) *Transport) er
 	}
 	// Closing the node must not wait for a peer that sends nothing. This comes second, or the deadline above could
 	// replace the one that interrupts the read.
-	stop := context.AfterFunc(n.ctx, func() { _ = conn.SetReadDeadline(time.Unix(1, 0)) })
-	defer stop()
+	stopInterrupting := context.AfterFunc(n.ctx, func() { _ = conn.SetReadDeadline(time.Unix(1, 0)) })
+	defer stopInterrupting()
+
+	// The header for shard 3 of the node "core-a" is "\x03\x06core-a". See streamLayer.
 	r := bufio.NewReaderSize(conn, 512)
-	id, err := binary.ReadUvarint(r)
+	shardID, err := binary.ReadUvarint(r)
 	if err != nil {
 		n.cfg.Refused("no_header")
 		return fmt.Errorf("read shard: %w", err)
 	}
-	t := lookup(uint32(id))
-	if id > math.MaxUint32 || t == nil {
+	transport := lookup(uint32(shardID))
+	if shardID > math.MaxUint32 || transport == nil {
 		n.cfg.Refused("unknown_shard")
-		return fmt.Errorf("unknown shard %d", id)
+		return fmt.Errorf("unknown shard %d", shardID)
 	}
+
 	size, err := binary.ReadUvarint(r)
 	if err != nil || size > maxID {
 		n.cfg.Refused("no_header")
 		return fmt.Errorf("read the intended node's id (%d bytes): %w", size, err)
 	}
-	wanted := make([]byte, size)
-	if _, err := io.ReadFull(r, wanted); err != nil {
+	intendedNode := make([]byte, size)
+	if _, err := io.ReadFull(r, intendedNode); err != nil {
 		n.cfg.Refused("no_header")
 		return fmt.Errorf("read the intended node's id: %w", err)
 	}
-	if string(wanted) != n.cfg.Node {
+	if string(intendedNode) != n.cfg.Node {
 		n.cfg.Refused("other_node")
-		return fmt.Errorf("%s wants to connect to %q, but this node is %s", conn.RemoteAddr(), wanted, n.cfg.Node)
+		return fmt.Errorf("%s wants to connect to %q, but this node is %s", conn.RemoteAddr(), intendedNode, n.cfg.Node)
 	}
-	if !stop() || conn.SetReadDeadline(time.Time{}) != nil {
+
+	if !stopInterrupting() || conn.SetReadDeadline(time.Time{}) != nil {
 		return ErrClosed
 	}
-	c := &raftConn{Conn: conn, r: r, layer: t.layer, in: true, budget: n.cfg.MaxRequest, fresh: true}
-	if err := t.layer.track(c); err != nil {
+
+	c := &raftConn{Conn: conn, r: r, layer: transport.layer, in: true, budget: n.cfg.MaxRequest, fresh: true}
+	if err := transport.layer.track(c); err != nil {
 		n.cfg.Refused("too_many")
 		return err
 	}
 	select {
-	case t.layer.accepted <- c:
+	case transport.layer.accepted <- c:
 		return nil
-	case <-t.layer.done:
-		t.layer.untrack(c)
+	case <-transport.layer.done:
+		transport.layer.untrack(c)
 		return ErrClosed
 	}
 }

@@ -12,13 +12,17 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 	if err != nil {
 		return nil, err // Raft compares the error, so do not wrap it
 	}
+
 	p := &pipeline{
-		AppendPipeline: inner, far: t.opts.Far, responses: make(chan raft.AppendFuture),
+		AppendPipeline: inner,
+		far:            t.opts.Far,
+		responses:      make(chan raft.AppendFuture),
 		awaitLocalWrite: func(response raft.AppendFuture) error {
 			t.opts.Followers.record(id, response.Request(), response.Response(), response.Start(), nil)
 			return t.awaitLocalWrite(id, target, response.Request())
 		},
-		responded: make(chan struct{}, 1), closed: make(chan struct{}),
+		responded: make(chan struct{}, 1),
+		closed:    make(chan struct{}),
 	}
 	go p.forward()
 	return p, nil
@@ -70,10 +74,12 @@ func (p *pipeline) forward() {
 			case p.responded <- struct{}{}:
 			default: // AppendEntries has not read the previous signal yet
 			}
+
 			if response.Response().Success && p.awaitLocalWrite(response) != nil {
 				_ = p.Close() // Raft continues without it
 				return
 			}
+
 			select {
 			case <-p.closed:
 				return

@@ -45,12 +45,19 @@ type Options struct {
 func (n *Network) NewTransport(opts Options) *Transport {
 	layer := newStreamLayer(n, opts.Shard)
 	inner := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: layer, MaxPool: idleConns, MaxRPCsInFlight: n.cfg.MaxInFlight, Timeout: RPCTimeout,
-		Logger: opts.Logger, MsgpackUseNewTimeFormat: true,
+		Stream:                  layer,
+		MaxPool:                 idleConns,
+		MaxRPCsInFlight:         n.cfg.MaxInFlight,
+		Timeout:                 RPCTimeout,
+		Logger:                  opts.Logger,
+		MsgpackUseNewTimeFormat: true,
 	})
 	return &Transport{
-		NetworkTransport: inner, network: n, layer: layer, opts: opts,
-		beats: newBeats(n.started, n.cfg.Heartbeat, opts.Halted),
+		NetworkTransport: inner,
+		network:          n,
+		layer:            layer,
+		opts:             opts,
+		beats:            newBeats(n.started, n.cfg.Heartbeat, opts.Halted),
 	}
 }
 
@@ -85,10 +92,16 @@ func (t *Transport) awaitLocalWrite(id raft.ServerID, target raft.ServerAddress,
 	if len(req.Entries) == 0 {
 		return nil
 	}
+
 	began := time.Now()
-	if err := t.opts.AwaitLog(req.Entries[len(req.Entries)-1].Index); err != nil || time.Since(began) < t.beats.every {
+	lastIndex := req.Entries[len(req.Entries)-1].Index
+	if err := t.opts.AwaitLog(lastIndex); err != nil {
 		return err
 	}
+	if time.Since(began) < t.beats.every {
+		return nil
+	}
+
 	// Raft takes every response as proof that this node still leads. After a long wait, the follower must confirm that.
 	var response raft.AppendEntriesResponse
 	err := t.NetworkTransport.AppendEntries(id, target, &raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term}, &response)

@@ -71,16 +71,18 @@ func (b *Batch) SetOrigin(shard uint32, record []byte) {
 
 // Replay passes the uncommitted writes of one space to dst, in order.
 func (b *Batch) Replay(space Space, dst machine.Batch) error {
-	r, under := b.b.Reader(), space.prefix()
+	r := b.b.Reader()
+	spacePrefix := space.prefix()
 	for {
 		kind, key, value, more, err := r.Next()
 		if !more {
 			return err
 		}
-		key, inSpace := bytes.CutPrefix(key, under)
+		key, inSpace := bytes.CutPrefix(key, spacePrefix)
 		if !inSpace {
 			continue
 		}
+
 		switch kind {
 		case pebble.InternalKeyKindSet:
 			dst.Set(key, value)

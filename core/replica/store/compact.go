@@ -32,6 +32,7 @@ func (s *Store) CompactionSteps(r Range) (steps []Range, _ error) {
 	if err != nil {
 		return nil, err
 	}
+
 	from := r.lo
 	for _, file := range levels[len(levels)-1] {
 		if key := file.Smallest.UserKey; bytes.Compare(r.lo, key) < 0 && bytes.Compare(key, r.hi) < 0 {
@@ -49,16 +50,20 @@ func (s *Store) CompactionInputs(r Range) (Range, uint64, error) {
 	if err != nil {
 		return r, 0, err
 	}
+
 	var inputs uint64
 	for _, tables := range levels {
-		for before := -1; len(tables) != before; { // the tables of the top level overlap each other
+		// The tables of the top level overlap each other, so repeat this until the range has stopped growing.
+		for before := -1; len(tables) != before; {
 			before = len(tables)
 			tables = slices.DeleteFunc(tables, func(t pebble.SSTableInfo) bool {
 				lo, hi := t.Smallest.UserKey, t.Largest.UserKey
 				if bytes.Compare(lo, r.hi) > 0 || bytes.Compare(hi, r.lo) < 0 {
 					return false
 				}
-				r = Range{slices.MinFunc([][]byte{lo, r.lo}, bytes.Compare), slices.MaxFunc([][]byte{hi, r.hi}, bytes.Compare)}
+
+				r.lo = slices.MinFunc([][]byte{lo, r.lo}, bytes.Compare)
+				r.hi = slices.MaxFunc([][]byte{hi, r.hi}, bytes.Compare)
 				inputs += t.Size
 				return true
 			})
@@ -72,10 +77,12 @@ func (s *Store) LiveDataFits(r Range, budget uint64) bool {
 	if s.db.Metrics().Snapshots.Count > 0 { // a reader keeps deleted data alive
 		return false
 	}
+
 	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: r.lo, UpperBound: append(slices.Clip(r.hi), 0)})
 	if err != nil {
 		return false
 	}
+
 	var live uint64
 	for ok := it.First(); ok && live < budget; ok = it.Next() {
 		live += uint64(len(it.Key()) + len(it.Value()))
@@ -90,10 +97,10 @@ func (s *Store) WatchSnapshots() (closed func() bool, _ error) {
 	if err := errors.Join(b.Delete(metaKey(MaxShard, 0), nil), b.Commit(pebble.NoSync)); err != nil {
 		return nil, err
 	}
-	now := b.SeqNum()
+	currentSeq := b.SeqNum()
 	return func() bool {
 		open := s.db.Metrics().Snapshots
-		return open.Count == 0 || open.EarliestSeqNum > now
+		return open.Count == 0 || open.EarliestSeqNum > currentSeq
 	}, nil
 }
 
@@ -104,15 +111,17 @@ func (s *Store) WatchObsoleteTables() (deleted func() (bool, error), _ error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return func() (bool, error) {
 		levels, err := s.db.SSTables()
 		live := map[string]bool{}
 		for _, table := range slices.Concat(levels...) {
 			live[fmt.Sprintf("%s.sst", table.BackingSSTNum)] = true
 		}
+
 		replaced = slices.DeleteFunc(replaced, func(path string) bool {
-			_, gone := os.Stat(path)
-			return live[filepath.Base(path)] || gone != nil
+			_, statErr := os.Stat(path)
+			return live[filepath.Base(path)] || statErr != nil
 		})
 		return len(replaced) == 0, err
 	}, nil

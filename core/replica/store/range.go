@@ -58,7 +58,8 @@ func (s *Store) DeleteRange(r Range) error {
 
 // Purge deletes all generations of a shard except keep.
 func (s *Store) Purge(shard, keep uint32) error {
-	older, newer := Range{prefix(shard, 0), prefix(shard, keep)}, Range{prefix(shard, keep+1), prefix(shard+1, 0)}
+	older := Range{prefix(shard, 0), prefix(shard, keep)}
+	newer := Range{prefix(shard, keep+1), prefix(shard+1, 0)}
 	for _, r := range []Range{older, newer} {
 		isEmpty, err := s.Empty(r)
 		if err == nil && !isEmpty {

@@ -43,14 +43,17 @@ func (r reader) Get(key []byte) ([]byte, bool, error) { return get(r.r, r.key(ke
 func (r reader) Scan(lo, hi []byte, reverse bool, visit func(key, value []byte) bool) (err error) {
 	upper := r.key(hi)
 	if hi == nil { // nil means to the end of the key space
+		// That is the prefix of the shard's next generation.
 		upper = binary.BigEndian.AppendUint32(nil, binary.BigEndian.Uint32(r.prefix[2:])+1)
 		upper = append(append([]byte(nil), r.prefix[:2]...), upper...)
 	}
+
 	it, err := r.r.NewIter(&pebble.IterOptions{LowerBound: r.key(lo), UpperBound: upper})
 	if err != nil {
 		return err
 	}
 	defer func() { err = WrapCorruption(cmp.Or(err, it.Close())) }()
+
 	first, next := it.First, it.Next
 	if reverse {
 		first, next = it.Last, it.Prev

@@ -73,7 +73,8 @@ type Store struct {
 
 // Open opens or creates a store.
 func Open(cfg Options) (*Store, error) {
-	log, fatal := cfg.Log, cfg.Fatal
+	log := cfg.Log
+	fatal := cfg.Fatal
 	memTable := cmp.Or(cfg.MemTableBytes, memTableBytes)
 	opts := &pebble.Options{
 		CacheSize:                   cfg.CacheBytes + int64(memTable), // Pebble charges memtables to the cache
@@ -96,14 +97,19 @@ func Open(cfg Options) (*Store, error) {
 			DiskSlow: func(i pebble.DiskSlowInfo) { log.Warn("slow disk", "path", i.Path, "duration", i.Duration) },
 		},
 	}
+
 	if cfg.Salvage { // a compaction would fail at damage again and again
-		opts.DisableAutomaticCompactions, opts.DisableTableStats, opts.L0StopWritesThreshold = true, true, math.MaxInt32
+		opts.DisableAutomaticCompactions = true
+		opts.DisableTableStats = true
+		opts.L0StopWritesThreshold = math.MaxInt32
 	}
+
 	// The top level is soon read and written again, so compression is not worth it. A level without its own setting
 	// inherits it from the level above.
 	opts.Levels[0].Compression = func() *sstable.CompressionProfile { return sstable.NoCompression }
 	opts.Levels[1].Compression = func() *sstable.CompressionProfile { return sstable.SnappyCompression }
 	opts.Experimental.TombstoneDenseCompactionThreshold = storeTombstoneShare
+
 	db, err := pebble.Open(cfg.Dir, opts)
 	if err != nil {
 		return nil, WrapCorruption(fmt.Errorf("open state store: %w", err))

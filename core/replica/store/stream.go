@@ -67,10 +67,11 @@ func parseStreamHeader(b []byte) (h StreamHeader, err error) {
 	if schema := b[len(streamMagic)]; schema > streamSchema {
 		return h, fmt.Errorf("the snapshot has schema %d, this version supports up to %d: %w; upgrade this node", schema, streamSchema, integrity.ErrNewerSchema)
 	}
-	sum := headerLen - 4
-	if binary.BigEndian.Uint32(b[sum:]) != crc32.Checksum(b[:sum], integrity.Castagnoli) {
+	checksumAt := headerLen - 4
+	if binary.BigEndian.Uint32(b[checksumAt:]) != crc32.Checksum(b[:checksumAt], integrity.Castagnoli) {
 		return h, fmt.Errorf("snapshot header: %w", integrity.ErrCorrupt)
 	}
+
 	b = b[len(streamMagic)+1:]
 	h.Shard = binary.BigEndian.Uint32(b)
 	h.Marker = binary.BigEndian.Uint64(b[4:])
@@ -85,7 +86,9 @@ func WriteStream(w io.Writer, h StreamHeader, r machine.Reader) (n int64, err er
 	if _, err := out.Write(h.append(nil)); err != nil {
 		return out.n, err
 	}
+
 	var kvs, bytes uint64
+	// The first 8 bytes are for the chunk's length and checksum.
 	chunk := make([]byte, 8, snapshotChunk+4096)
 	flush := func() error {
 		if len(chunk) == 8 {
@@ -98,22 +101,24 @@ func WriteStream(w io.Writer, h StreamHeader, r machine.Reader) (n int64, err er
 		chunk = chunk[:8]
 		return err
 	}
-	var failed error
+
+	var writeErr error
 	err = r.Scan(nil, nil, false, func(key, value []byte) bool {
 		chunk = append(binary.AppendUvarint(chunk, uint64(len(key))), key...)
 		chunk = append(binary.AppendUvarint(chunk, uint64(len(value))), value...)
 		kvs++
 		if len(chunk) >= snapshotChunk {
-			failed = flush()
+			writeErr = flush()
 		}
-		return failed == nil
+		return writeErr == nil
 	})
-	if err = errors.Join(err, failed); err != nil {
+	if err = errors.Join(err, writeErr); err != nil {
 		return out.n, err
 	}
 	if err := flush(); err != nil {
 		return out.n, err
 	}
+
 	end := binary.BigEndian.AppendUint32(nil, 0)
 	end = binary.BigEndian.AppendUint64(end, kvs)
 	end = binary.BigEndian.AppendUint64(end, bytes)
@@ -128,38 +133,41 @@ func ReadStream(src io.Reader, set func(key, value []byte) error) error {
 	r := bufio.NewReaderSize(src, 64<<10)
 	var kvs, bytes uint64
 	var chunk []byte
+
 	for {
 		var head [8]byte
 		if _, err := io.ReadFull(r, head[:4]); err != nil {
 			return readError(err)
 		}
-		n := binary.BigEndian.Uint32(head[:])
-		if n == 0 {
+		chunkLen := binary.BigEndian.Uint32(head[:])
+		if chunkLen == 0 {
 			break
 		}
-		if n > maxSnapshotChunk {
-			return fmt.Errorf("snapshot chunk of %d bytes: %w", n, integrity.ErrCorrupt)
+		if chunkLen > maxSnapshotChunk {
+			return fmt.Errorf("snapshot chunk of %d bytes: %w", chunkLen, integrity.ErrCorrupt)
 		}
 		if _, err := io.ReadFull(r, head[4:]); err != nil {
 			return readError(err)
 		}
-		if uint32(cap(chunk)) < n {
-			chunk = make([]byte, n)
+
+		if uint32(cap(chunk)) < chunkLen {
+			chunk = make([]byte, chunkLen)
 		}
-		chunk = chunk[:n]
+		chunk = chunk[:chunkLen]
 		if _, err := io.ReadFull(r, chunk); err != nil {
 			return readError(err)
 		}
 		if crc32.Checksum(chunk, integrity.Castagnoli) != binary.BigEndian.Uint32(head[4:]) {
 			return fmt.Errorf("snapshot chunk: %w", integrity.ErrCorrupt)
 		}
-		bytes += uint64(n)
+
+		bytes += uint64(chunkLen)
 		for rest := chunk; len(rest) > 0; kvs++ {
 			var key, value []byte
-			var ok1, ok2 bool
-			key, rest, ok1 = parseBytes(rest)
-			value, rest, ok2 = parseBytes(rest)
-			if !ok1 || !ok2 {
+			var hasKey, hasValue bool
+			key, rest, hasKey = parseBytes(rest)
+			value, rest, hasValue = parseBytes(rest)
+			if !hasKey || !hasValue {
 				return fmt.Errorf("snapshot pair: %w", integrity.ErrCorrupt)
 			}
 			if err := set(key, value); err != nil {
@@ -167,12 +175,14 @@ func ReadStream(src io.Reader, set func(key, value []byte) error) error {
 			}
 		}
 	}
+
 	var end [endLen]byte
 	if _, err := io.ReadFull(r, end[:]); err != nil {
 		return readError(err)
 	}
-	if crc32.Checksum(end[:16], integrity.Castagnoli) != binary.BigEndian.Uint32(end[16:]) ||
-		binary.BigEndian.Uint64(end[:]) != kvs || binary.BigEndian.Uint64(end[8:]) != bytes {
+	intact := crc32.Checksum(end[:16], integrity.Castagnoli) == binary.BigEndian.Uint32(end[16:])
+	totalsMatch := binary.BigEndian.Uint64(end[:]) == kvs && binary.BigEndian.Uint64(end[8:]) == bytes
+	if !intact || !totalsMatch {
 		return fmt.Errorf("snapshot end: %w", integrity.ErrCorrupt)
 	}
 	if _, err := r.ReadByte(); !errors.Is(err, io.EOF) {
