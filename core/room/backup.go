@@ -41,12 +41,15 @@ func (c *Counts) Add(key, value []byte) error {
 	if err != nil {
 		return err
 	}
+
 	if history.has(key) {
+		// The key's kind and epoch are left out.
 		c.History += keyspace.Hash(key[min(1+8, len(key)):], content)
 	}
 	if setting.has(key) {
 		c.Settings += keyspace.Hash(key, content)
 	}
+
 	switch key[0] {
 	case keyspace.Clock:
 		var tx txn.Tx
@@ -60,7 +63,8 @@ func (c *Counts) Add(key, value []byte) error {
 	case keyspace.Reshard:
 		var rs resharder
 		if rs.load(nil, content) {
-			c.LastReshard, c.Decided = rs.last, rs.decided
+			c.LastReshard = rs.last
+			c.Decided = rs.decided
 		}
 	case keyspace.Room:
 		l, err := msglog.Open(key, value)
@@ -69,8 +73,8 @@ func (c *Counts) Add(key, value []byte) error {
 		}
 		c.Rooms++
 		c.Messages += l.Head() + 1 - l.First()
-		_, epoch := binary.Uvarint(content)
-		c.History += keyspace.Hash(key, content[epoch:])
+		_, epochLen := binary.Uvarint(content)
+		c.History += keyspace.Hash(key, content[epochLen:])
 	case keyspace.Sanction:
 		c.Sanctions++
 	case keyspace.Audit:

@@ -41,6 +41,7 @@ func raiseLevel(tx *txn.Tx, body []byte) (raised bool, _ protocol.Code) {
 	if in.Level <= tx.Level {
 		return false, protocol.OK
 	}
+
 	if tx.Level > 1 {
 		tx.Batch.Delete(levelKey(tx.Level))
 	}

@@ -57,8 +57,16 @@ const (
 // damaged command counts as known: it gets BadCommand.
 func Known(cmd []byte) bool {
 	c, err := parseCommand(cmd)
-	// Only the leader writes these, when all replicas are ready.
-	return err == nil && c.op != opRaiseLevel && c.op != opWebhooks && c.op != opEventsDelivered && c.op != opReplayEvents && c.op != opPatterns && c.op != opEraseName && c.op != opReshard
+	if err != nil {
+		return false
+	}
+
+	switch c.op {
+	case opRaiseLevel, opWebhooks, opEventsDelivered, opReplayEvents, opPatterns, opEraseName, opReshard:
+		return false // only the leader writes these, when all replicas are ready
+	default:
+		return true
+	}
 }
 
 // IsLease reports whether an encoded rpc.Command is a lease.
@@ -80,21 +88,22 @@ func LevelOf(cmd []byte) uint32 {
 func parseCommand(cmd []byte) (command, error) {
 	var c command
 	for fields := 0; len(cmd) > 0; fields++ {
-		num, kind, n := protowire.ConsumeTag(cmd)
-		if n < 0 {
+		num, kind, tagLen := protowire.ConsumeTag(cmd)
+		if tagLen < 0 {
 			return command{}, nil
 		}
-		m := protowire.ConsumeFieldValue(num, kind, cmd[n:])
-		if m < 0 {
+		valueLen := protowire.ConsumeFieldValue(num, kind, cmd[tagLen:])
+		if valueLen < 0 {
 			return command{}, nil
 		}
+
 		switch num {
 		case opLease, opPublish, opPresence, opRelease, opModerate, opReact, opTick, opTerm, opPolicies, opRaiseLevel, opWebhooks, opEventsDelivered, opReplayEvents, opPatterns, opEraseName, opReshard:
 			if fields > 0 || kind != protowire.BytesType {
 				return command{}, nil
 			}
 			c.op = num
-			c.body, _ = protowire.ConsumeBytes(cmd[n:])
+			c.body, _ = protowire.ConsumeBytes(cmd[tagLen:])
 			if num == opRaiseLevel {
 				if err := checkRaise(c.body); err != nil {
 					return command{}, err
@@ -103,25 +112,35 @@ func parseCommand(cmd []byte) (command, error) {
 		default:
 			return command{}, fmt.Errorf("command %d: %w", num, ErrNewer)
 		}
-		cmd = cmd[n+m:]
+		cmd = cmd[tagLen+valueLen:]
 	}
 	return c, nil
 }
 
 // decodeEntry verifies the entry's checksum and finds all commands. So an entry that cannot be applied is refused
 // before any part of it is applied. dayMS is 0 if the entry has no time of day.
+//
+// The content is an rpc.Entry, with these field numbers:
+//
+//	1: the shard's time
+//	2: a section, repeated
+//	3: the time of day
 func (d *decoder) decodeEntry(payload []byte) (timeMS, dayMS int64, err error) {
-	d.sections, d.commands = d.sections[:0], d.commands[:0]
+	d.sections = d.sections[:0]
+	d.commands = d.commands[:0]
+
 	b, err := machine.OpenEntry(payload)
 	if err != nil {
 		return 0, 0, err
 	}
+
 	for len(b) > 0 {
 		num, kind, n := protowire.ConsumeTag(b)
 		if n < 0 {
 			return 0, 0, fmt.Errorf("entry field: %w", ErrCorrupt)
 		}
 		b = b[n:]
+
 		switch {
 		case num == 1 && kind == protowire.VarintType:
 			var v uint64
@@ -150,6 +169,9 @@ func (d *decoder) decodeEntry(payload []byte) (timeMS, dayMS int64, err error) {
 	return timeMS, dayMS, nil
 }
 
+// decodeSection appends an rpc.Section to d.sections. A malformed one is marked as bad, and is no error. For example:
+//
+//	1: edge 7, 2: generation 1, 3: first ordinal 1, 4: a lease, 4: a publish, 5: the trace of that publish
 func (d *decoder) decodeSection(b []byte) error {
 	var sec section
 	start := len(d.commands)
@@ -160,6 +182,7 @@ func (d *decoder) decodeSection(b []byte) error {
 			break
 		}
 		b = b[n:]
+
 		switch {
 		case num == 1 && kind == protowire.Fixed64Type:
 			sec.edge, n = protowire.ConsumeFixed64(b)
@@ -194,7 +217,8 @@ func (d *decoder) decodeSection(b []byte) error {
 		}
 		b = b[n:]
 	}
-	// If this append has moved s.commands to a larger array, the earlier sections still use the old one.
+
+	// If an append has moved d.commands to a larger array, the earlier sections still use the old one.
 	sec.commands = d.commands[start:len(d.commands):len(d.commands)]
 	if sec.bad {
 		sec = section{bad: true}

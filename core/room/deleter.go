@@ -36,9 +36,11 @@ func (h *deleter) deleteRoom(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	case h.tx.Expired(m.DeadlineMs):
 		return protocol.Expired
 	}
-	done := &rpc.RoomDeletion{Room: m.Room, TimeMs: h.tx.Day(), ShardTimeMs: h.tx.Time, Found: h.exists(m.Room)}
-	done.KeepsLocks = m.Rank != uint32(rpc.Rank_OPERATOR) || m.Repeats.GetKeepsLocks()
-	history := false
+
+	deletion := &rpc.RoomDeletion{Room: m.Room, TimeMs: h.tx.Day(), ShardTimeMs: h.tx.Time, Found: h.exists(m.Room)}
+	deletion.KeepsLocks = m.Rank != uint32(rpc.Rank_OPERATOR) || m.Repeats.GetKeepsLocks()
+
+	hadHistory := false
 	if r := h.rooms.get(m.Room); r != nil && !r.log.Emptied() {
 		first := max(r.log.View(nil).First, r.log.Cleared()+1)
 		switch {
@@ -46,22 +48,27 @@ func (h *deleter) deleteRoom(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 			if code := checkSpace(r, res); code != protocol.OK {
 				return code
 			}
-			history, done.Messages = true, r.log.Head()+1-first
+			hadHistory = true
+			deletion.Messages = r.log.Head() + 1 - first
 			h.rooms.touch(r)
 			r.log.Clear(h.notice(m, r), r.policy.Policy)
 			h.outbox.Purged(&r.log)
 		case m.Seq > first: // an earlier restore has missed the deletion, and the room was used since
-			history, done.Messages = true, m.Seq-first
+			hadHistory = true
+			deletion.Messages = m.Seq - first
 			h.rooms.touch(r)
 			r.log.TrimBefore(m.Seq)
 		}
 	}
-	configured := h.clearSettings(m, done.KeepsLocks)
-	queue := h.reviews.Clear(m)
-	res.Deletion, res.Duplicate = done, !history && !configured && !queue
+
+	hadSettings := h.clearSettings(m, deletion.KeepsLocks)
+	hadQueue := h.reviews.Clear(m)
+	res.Deletion = deletion
+	res.Duplicate = !hadHistory && !hadSettings && !hadQueue
+
 	// The deletion of an unknown name is audited too, because a restore applies it to older data.
-	if (!res.Duplicate || !done.Found) && !protocol.IsFeed(m.Room) {
-		text := fmt.Sprintf("room %s, history of %d", m.Room, done.Messages) + audit.RankAndReason(m)
+	if (!res.Duplicate || !deletion.Found) && !protocol.IsFeed(m.Room) {
+		text := fmt.Sprintf("room %s, history of %d", m.Room, deletion.Messages) + audit.RankAndReason(m)
 		h.audit.Add(m, text)
 	}
 	return protocol.OK
@@ -69,16 +76,20 @@ func (h *deleter) deleteRoom(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 
 // clearSettings reports whether there were any. A back end cannot lift an operator's restrictions this way.
 func (h *deleter) clearSettings(m *rpc.Moderate, keepLocks bool) bool {
-	old, kept := h.settings.Get(m.Room), &wire.Settings{}
+	old := h.settings.Get(m.Room)
+	kept := &wire.Settings{}
 	before := old.Whole(h.sanctions.State(m.Room).SlowModeMs())
 	if keepLocks {
 		kept = settings.Locked(before)
 	}
+
 	changed := settings.Diff(before, kept)
 	changedAt := int64(old.Version()) // versions follow the shard's time
-	if len(changed) == 0 || m.Repeats != nil && !m.Repeats.Covers(changedAt, h.tx.Clock.Of(changedAt)) {
+	changedSinceDeletion := m.Repeats != nil && !m.Repeats.Covers(changedAt, h.tx.Clock.Of(changedAt))
+	if len(changed) == 0 || changedSinceDeletion {
 		return false
 	}
+
 	h.sanctions.SetSlowMode(m.Room, kept.SlowModeMs)
 	kept.SlowModeMs = 0
 	h.settings.Set(m.Room, old, &rpc.RoomSettings{Settings: kept}, h.tx.Actor(m), changed)
@@ -96,6 +107,7 @@ func (h *deleter) eraseUser(body []byte, lastReshard uint64) protocol.Code {
 	if in.Cut < lastReshard {
 		return protocol.Fenced
 	}
+
 	h.settings.UnpinAll(in.User, in.Rooms)
 	h.reviews.PurgeAll(in.User, in.Rooms)
 	return h.outbox.EraseName(in)
@@ -104,8 +116,12 @@ func (h *deleter) eraseUser(body []byte, lastReshard uint64) protocol.Code {
 // hasCopiesBefore reports whether a pin or a review queue has a text of an erased user from before the erasure.
 func (h *deleter) hasCopiesBefore(e *rpc.Erasure) (found bool) {
 	note := func(name string, timeMS int64) {
-		found = found || protocol.MatchPattern(e.Rooms, name) && (e.TimeMs == 0 || timeMS <= e.TimeMs)
+		beforeErasure := e.TimeMs == 0 || timeMS <= e.TimeMs
+		if beforeErasure && protocol.MatchPattern(e.Rooms, name) {
+			found = true
+		}
 	}
+
 	for _, name := range h.settings.PinsOf(e.User) {
 		note(string(name), h.settings.Get(string(name)).GetSettings().GetPinned().GetTimeMs())
 	}

@@ -14,29 +14,34 @@ func (s *Shard) applySection(sec *section, effects *Effects) SectionResult {
 		out.Reset = protocol.BadCommand
 		return out
 	}
-	var l *lanes.Lane
-	fresh := false
+
+	// A section without an edge is the leader's own, and needs no lane.
+	var lane *lanes.Lane
+	isNewLane := false
 	if sec.edge != 0 {
-		l, fresh, out.Reset = s.lanes.Accept(sec.header(), s.resharder.last)
+		lane, isNewLane, out.Reset = s.lanes.Accept(sec.header(), s.resharder.last)
 		if out.Reset != protocol.OK {
 			return out
 		}
 	}
+
 	results := make([]rpc.Result, len(sec.commands))
 	out.Results = make([]*rpc.Result, len(sec.commands))
 	for i, c := range sec.commands {
 		res := &results[i]
 		out.Results[i] = res
-		if l == nil {
+		if lane == nil {
 			res.Code = uint32(s.leaderCommand(c, res))
 			continue
 		}
-		res.Code = uint32(s.laneCommand(l, c, res, effects))
+		res.Code = uint32(s.laneCommand(lane, c, res, effects))
 		if len(sec.traces) > 0 {
 			s.publisher.addTrace(sec, i, res)
 		}
 	}
-	if fresh {
+
+	// The result of the lease tells the edge that the shard did not know its lane.
+	if isNewLane {
 		results[0].Seq = 1
 	}
 	return out

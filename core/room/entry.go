@@ -30,10 +30,13 @@ func AppendEntry(dst []byte, timeMS int64, sections []byte) []byte {
 // AppendSection appends one rpc.Section with its field tag in rpc.Entry, so that concatenated sections make an entry.
 // commands have the format of rpc.Proposal.
 func AppendSection(dst []byte, edge, generation, first uint64, commands []byte) []byte {
+	// Each of the three fields has a tag of one byte.
 	size := 1 + 8 + 1 + protowire.SizeVarint(generation) + 1 + protowire.SizeVarint(first) + len(commands)
 	dst = slices.Grow(dst, size+1+protowire.SizeVarint(uint64(size)))
+
 	dst = protowire.AppendTag(dst, 2, protowire.BytesType)
 	dst = protowire.AppendVarint(dst, uint64(size))
+
 	dst = protowire.AppendTag(dst, 1, protowire.Fixed64Type)
 	dst = protowire.AppendFixed64(dst, edge)
 	dst = protowire.AppendTag(dst, 2, protowire.VarintType)

@@ -49,6 +49,7 @@ func (l loader) run(store machine.Reader) error {
 			return fmt.Errorf("load shard %d: %w", s.tx.Shard, err)
 		}
 	}
+
 	s.logs.EndLoad(s.rooms.allLogs)
 	s.outbox.EndLoad()
 	s.sanctions.EndLoad(func(name string, state *rpc.ModerationState) {
@@ -205,7 +206,8 @@ func (l loader) reactions(k, v []byte) (ok bool) {
 func (l loader) digest(k, v []byte) bool {
 	digest, ok := l.s.settings.Load(k, v)
 	if r := l.s.rooms.get(string(k)); r != nil {
-		r.configured, r.digest = true, digest
+		r.configured = true
+		r.digest = digest
 	}
 	return ok
 }

@@ -26,22 +26,25 @@ func (m *membership) setPresence(l *lanes.Lane, body []byte) protocol.Code {
 	if proto.Unmarshal(body, p) != nil || !presence.Valid(p) {
 		return protocol.BadCommand
 	}
-	missing := make(map[string]struct{})
-	for _, st := range p.Rooms {
-		if st.Sessions > 0 && m.rooms.get(st.Room) == nil {
-			missing[st.Room] = struct{}{}
+
+	// Check the limit on rooms before anything is changed.
+	newRooms := make(map[string]struct{})
+	for _, reported := range p.Rooms {
+		if reported.Sessions > 0 && m.rooms.get(reported.Room) == nil {
+			newRooms[reported.Room] = struct{}{}
 		}
 	}
-	if !m.rooms.hasSpace(len(missing)) {
+	if !m.rooms.hasSpace(len(newRooms)) {
 		return protocol.Overloaded
 	}
-	for _, st := range p.Rooms {
-		r := m.rooms.get(st.Room)
-		if r == nil && st.Sessions > 0 {
-			r = m.rooms.create(st.Room)
+
+	for _, reported := range p.Rooms {
+		r := m.rooms.get(reported.Room)
+		if r == nil && reported.Sessions > 0 {
+			r = m.rooms.create(reported.Room)
 		}
 		if r != nil {
-			m.set(l, r, st)
+			m.set(l, r, reported)
 		}
 	}
 	return protocol.OK
@@ -50,16 +53,18 @@ func (m *membership) setPresence(l *lanes.Lane, body []byte) protocol.Code {
 // leaseExpired removes the sessions of an edge from a room.
 func (m *membership) leaseExpired(l *lanes.Lane, name string) { m.set(l, m.rooms.get(name), nil) }
 
-func (m *membership) set(l *lanes.Lane, r *room, st *rpc.RoomPresence) {
+// set replaces an edge's sessions in a room. reported may be nil, which removes them.
+func (m *membership) set(l *lanes.Lane, r *room, reported *rpc.RoomPresence) {
 	m.rooms.touch(r)
 	r.log.Active = m.tx.Time
+
 	scope := presence.Scope{Tx: m.tx, Path: r.log.Path(), KeepNames: m.outbox.Active()}
-	if st.GetSessions() == 0 {
+	if reported.GetSessions() == 0 {
 		r.roster.Leave(scope, l.Edge())
 		l.Leave(r.log.Name())
 		return
 	}
-	r.roster.Set(scope, l.Edge(), st)
+	r.roster.Set(scope, l.Edge(), reported)
 	l.Join(r.log.Name())
 }
 
@@ -70,10 +75,12 @@ func (m *membership) react(l *lanes.Lane, body []byte, res *rpc.Result, effects 
 		return protocol.BadCommand
 	}
 	effects.ReactCommands++
+
 	res.Duplicate = !m.reactions.Advance(l.Edge(), in.Cumulative)
 	if res.Duplicate {
 		return protocol.OK
 	}
+
 	r := m.rooms.get(in.Room)
 	if r == nil {
 		return protocol.NotFound

@@ -63,22 +63,31 @@ func newModerator(base moderation, pb *publisher, events *outbox.Outbox) *modera
 // routes must know lastReshard. A repeated command is harmless: a mute starts again, and everything else has no further effect.
 func (mod *moderator) apply(body []byte, maxRank rpc.Rank, lastReshard uint64, res *rpc.Result) protocol.Code {
 	m := &rpc.Moderate{}
-	if proto.Unmarshal(body, m) != nil || !keyspace.ValidName(m.Room, protocol.MaxRoomName) || !keyspace.ValidName(m.Actor, protocol.MaxUser) ||
-		len(m.Name) > protocol.MaxName || !mod.mayUse(maxRank, m.Rank) {
+	if proto.Unmarshal(body, m) != nil {
+		return protocol.BadCommand
+	}
+	validNames := keyspace.ValidName(m.Room, protocol.MaxRoomName) &&
+		keyspace.ValidName(m.Actor, protocol.MaxUser) &&
+		len(m.Name) <= protocol.MaxName
+	if !validNames || !mod.mayUse(maxRank, m.Rank) {
 		return protocol.BadCommand
 	}
 	if m.Cut < lastReshard {
 		return protocol.Fenced
 	}
+
 	if r := mod.rooms.get(m.Room); r != nil {
 		res.Epoch = r.log.Epoch()
 	}
+
 	row, _ := rpc.ActionOf(m.Action)
 	act, known := mod.actions[m.Action]
 	known = known && mod.tx.Level >= row.Level
 	if m.Rank == uint32(rpc.Rank_MEMBER) && (!known || !row.Members) {
 		return protocol.Forbidden
 	}
+
+	// ExpireDue is bounded, so this room may still have sanctions that have ended.
 	mod.sanctions.Expire(m.Room)
 	res.Sanction = mod.banOfActor(m)
 	switch {
@@ -89,6 +98,7 @@ func (mod *moderator) apply(body []byte, maxRank rpc.Rank, lastReshard uint64, r
 	case !act.ownDeadline && mod.tx.Expired(m.DeadlineMs):
 		return protocol.Expired
 	}
+
 	code := mod.checkTargets(m, res)
 	if code == protocol.OK {
 		code = mod.checkMute(m, res)
@@ -107,25 +117,31 @@ func (mod *moderator) banOfActor(m *rpc.Moderate) *rpc.Sanction {
 	if m.Rank > uint32(rpc.Rank_OWNER) || mod.tx.Level < rpc.LevelBackEnd {
 		return nil
 	}
-	if x := mod.sanctions.OfActor(m); sanction.Refusal(x) == protocol.Banned {
-		return x
+	if strongest := mod.sanctions.OfActor(m); sanction.Refusal(strongest) == protocol.Banned {
+		return strongest
 	}
 	return nil
 }
 
 // mayUse reports whether a caller may act with a rank. The leader also passes on commands of back ends.
 func (mod *moderator) mayUse(maxRank rpc.Rank, rank uint32) bool {
-	return rank == uint32(maxRank) || rank <= uint32(rpc.Rank_OWNER) || rank == uint32(rpc.Rank_BACK_END) && mod.tx.Level >= rpc.LevelSettings
+	forBackEnd := rank == uint32(rpc.Rank_BACK_END) && mod.tx.Level >= rpc.LevelSettings
+	return rank == uint32(maxRank) || rank <= uint32(rpc.Rank_OWNER) || forBackEnd
 }
 
 // roomOfCopy returns the room of the message that the leader has read for a command. It returns nil unless that message
 // is still in the room, and visible to all.
 func (mod *moderation) roomOfCopy(m *rpc.Moderate) *room {
-	r, copied := mod.rooms.get(m.Room), m.Message
+	r := mod.rooms.get(m.Room)
+	copied := m.Message
 	switch {
-	case r == nil || copied == nil || r.log.Epoch() != m.Epoch || copied.Seq < r.log.Cleared(),
-		copied.Gone != "" || copied.Shadow || copied.Retracts != 0,
-		r.log.RetractedBy(copied.Seq) != 0 || r.log.PurgedBy(copied.Sender) > copied.Seq:
+	case r == nil || copied == nil:
+		return nil
+	case r.log.Epoch() != m.Epoch || copied.Seq < r.log.Cleared(): // the room was re-created or deleted
+		return nil
+	case copied.Gone != "" || copied.Shadow || copied.Retracts != 0: // it was no visible message when it was read
+		return nil
+	case r.log.RetractedBy(copied.Seq) != 0 || r.log.PurgedBy(copied.Sender) > copied.Seq: // it was removed since
 		return nil
 	}
 	return r

@@ -32,9 +32,11 @@ func (n *names) insert(r *room) {
 		n.runs = [][]*room{{r}}
 		return
 	}
+
 	i := n.run(r.log.Name())
 	at, _ := slices.BinarySearchFunc(n.runs[i], r.log.Name(), byName)
 	n.runs[i] = slices.Insert(n.runs[i], at, r)
+
 	if len(n.runs[i]) > maxRun {
 		left, right := n.runs[i][:maxRun/2], n.runs[i][maxRun/2:]
 		n.runs[i] = slices.Clone(left)

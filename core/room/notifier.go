@@ -19,8 +19,10 @@ func (n *notifier) ModerationChanged(name string, state *rpc.ModerationState, sl
 	if r == nil {
 		return
 	}
+
 	n.rooms.touch(r)
-	r.moderation, r.changed.moderation = state, state
+	r.moderation = state
+	r.changed.moderation = state
 	r.changed.policy = r.changed.policy || slowModeChanged
 	if state.Len() == 0 && state.SlowModeMs() == 0 {
 		r.moderation = nil
@@ -34,7 +36,9 @@ func (n *notifier) SanctionChanged(name string, x *rpc.Sanction, given bool, act
 func (n *notifier) SettingsChanged(name string, next *rpc.RoomSettings, actor string, fields []string) {
 	if r := n.rooms.get(name); r != nil {
 		n.rooms.touch(r)
-		r.configured, r.digest, r.changed.settings = !next.Empty(), next.Digest, next
+		r.configured = !next.Empty()
+		r.digest = next.Digest
+		r.changed.settings = next
 	}
 	n.outbox.AddSettings(name, n.epochOf(name), next.Whole(0).Version, actor, fields)
 }
@@ -42,21 +46,26 @@ func (n *notifier) SettingsChanged(name string, next *rpc.RoomSettings, actor st
 func (n *notifier) QueueChanged(name string, state *wire.ReviewState) {
 	if r := n.rooms.get(name); r != nil {
 		n.rooms.touch(r)
-		r.reviewed, r.changed.review = state.Version != 0, state
+		r.reviewed = state.Version != 0
+		r.changed.review = state
 	}
 }
 
 func (n *notifier) ItemChanged(name string, e review.Event) {
 	n.outbox.AddItem(name, n.epochOf(name), e)
+
+	// The author of a held message is told if it was denied.
 	r := n.rooms.get(name)
 	if r == nil || e.Type != rpc.EventMessageDenied || e.Item.Source != protocol.SourceHeld {
 		return
 	}
+
 	n.rooms.touch(r)
 	if r.changed.denials == nil {
 		r.changed.denials = new([]*rpc.Denial)
 	}
-	*r.changed.denials = append(*r.changed.denials, &rpc.Denial{User: e.Item.Message.Sender, Notice: &wire.Denied{Room: name, Key: e.Key, Reason: e.Reason}})
+	notice := &wire.Denied{Room: name, Key: e.Key, Reason: e.Reason}
+	*r.changed.denials = append(*r.changed.denials, &rpc.Denial{User: e.Item.Message.Sender, Notice: notice})
 }
 
 func (n *notifier) epochOf(name string) uint64 {

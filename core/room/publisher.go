@@ -62,8 +62,14 @@ func (pb *publisher) apply(l *lanes.Lane, body []byte, res *rpc.Result) protocol
 // rpc.Publish.
 func (pb *publisher) publishAs(name, key string, origin uint64, m *wire.Message, res *rpc.Result) protocol.Code {
 	p := &rpc.PublishView{
-		Room: []byte(name), User: []byte(m.GetSender()), Key: []byte(key), Service: true, Facts: rpc.FactsOf(m), Reserved: m.GetReserved(), Origin: origin,
-		Body: protocol.AppendDanmaku(protocol.AppendBody(nil, m.GetSender(), m.GetName(), m.GetKind(), m.GetText(), m.GetData()), m.GetDanmaku()),
+		Room:     []byte(name),
+		User:     []byte(m.GetSender()),
+		Key:      []byte(key),
+		Service:  true,
+		Facts:    rpc.FactsOf(m),
+		Reserved: m.GetReserved(),
+		Origin:   origin,
+		Body:     protocol.AppendDanmaku(protocol.AppendBody(nil, m.GetSender(), m.GetName(), m.GetKind(), m.GetText(), m.GetData()), m.GetDanmaku()),
 	}
 	if m.GetShadow() && pb.tx.Level >= rpc.LevelModeration {
 		p.Verdict = rpc.VerdictShadow
@@ -74,11 +80,14 @@ func (pb *publisher) publishAs(name, key string, origin uint64, m *wire.Message,
 // publish first checks whether the message is already stored. Then it returns that outcome, even if the publish would be
 // refused now.
 func (pb *publisher) publish(l *lanes.Lane, p *rpc.PublishView, res *rpc.Result) protocol.Code {
-	place, placed := protocol.PlaceOf(p.Body)
+	place, hasPosition := protocol.PlaceOf(p.Body)
 	imported := len(place.ID) > 0
-	if !pb.valid(p) || placed && pb.tx.Level < rpc.LevelTracks || imported && p.Overtakes > 0 {
+	positionUnsupported := hasPosition && pb.tx.Level < rpc.LevelTracks
+	importOvertakes := imported && p.Overtakes > 0
+	if !pb.valid(p) || positionUnsupported || importOvertakes {
 		return protocol.BadCommand
 	}
+
 	key := pb.logs.HashKey(p.User, p.Key)
 	storedHash := protocol.BodyHash(p.Body)
 	sentHash := cmp.Or(p.Origin, storedHash) // differs if the filter has masked the text
@@ -89,16 +98,22 @@ func (pb *publisher) publish(l *lanes.Lane, p *rpc.PublishView, res *rpc.Result)
 	r := pb.last
 	if r != nil {
 		pb.rooms.touch(r)
-		res.Epoch, res.SlowModeMs = r.log.Epoch(), r.moderation.SlowModeMs()
+		res.Epoch = r.log.Epoch()
+		res.SlowModeMs = r.moderation.SlowModeMs()
+
+		// The track's index recognises an imported comment even after its key has expired.
 		if imported {
-			switch seq, wait := pb.tracks.FindImported(&r.log, key, place, p.User); {
+			seq, wait := pb.tracks.FindImported(&r.log, key, place, p.User)
+			switch {
 			case wait > 0:
 				return pb.retryLater(l, p, protocol.KeysFull, wait, res)
 			case seq != 0:
-				res.Seq, res.Duplicate = seq, true
+				res.Seq = seq
+				res.Duplicate = true
 				return protocol.OK
 			}
 		}
+
 		if known, ok := r.log.Lookup(key); ok {
 			if p.Service { // a user must not learn that its message is a shadow message
 				_, mark := r.log.Describe(known.Seq)
@@ -108,10 +123,11 @@ func (pb *publisher) publish(l *lanes.Lane, p *rpc.PublishView, res *rpc.Result)
 		}
 	}
 
-	cooldown, code := pb.admit(l, r, p, placed, res)
+	cooldown, code := pb.admit(l, r, p, hasPosition, res)
 	if code != protocol.OK {
 		return code
 	}
+
 	if r == nil {
 		if !pb.rooms.hasSpace(1) {
 			return pb.retryLater(l, p, protocol.Overloaded, noSpaceWait, res)
@@ -120,16 +136,19 @@ func (pb *publisher) publish(l *lanes.Lane, p *rpc.PublishView, res *rpc.Result)
 		pb.rooms.touch(r)
 		res.Epoch = r.log.Epoch()
 	}
+
 	if r.log.OverQuota(r.policy.Policy, len(p.Body)) {
 		return protocol.RoomFull
 	}
-	if code, wait := pb.reserve(r, imported, priorityOf(l, p, pb.tx.Level)); code != protocol.OK {
+	code, wait := pb.reserve(r, imported, priorityOf(l, p, pb.tx.Level))
+	if code != protocol.OK {
 		return pb.retryLater(l, p, code, max(wait, 1), res)
 	}
 
-	res.Seq, res.TimeMs = pb.append(r, p, key, sentHash), pb.tx.Day()
+	res.Seq = pb.append(r, p, key, sentHash)
+	res.TimeMs = pb.tx.Day()
 	r.authors.Observe(pb.tx, p)
-	if placed {
+	if hasPosition {
 		pb.tracks.Add(&r.log, p)
 	}
 	if storedHash != sentHash {
@@ -142,17 +161,19 @@ func (pb *publisher) publish(l *lanes.Lane, p *rpc.PublishView, res *rpc.Result)
 }
 
 func resultOfRetry(known msglog.Known, sentHash uint64, res *rpc.Result) protocol.Code {
-	res.Seq, res.TimeMs = known.Seq, known.TimeMS
+	res.Seq = known.Seq
+	res.TimeMs = known.TimeMS
 	if known.BodyHash != sentHash {
 		return protocol.KeyConflict
 	}
-	res.Duplicate, res.Masked = true, known.Masked
+	res.Duplicate = true
+	res.Masked = known.Masked
 	return protocol.OK
 }
 
 // admit checks the rules that also apply if the room does not exist yet; r is nil then. It returns the cooldown that the
 // message will begin, in ms.
-func (pb *publisher) admit(l *lanes.Lane, r *room, p *rpc.PublishView, placed bool, res *rpc.Result) (cooldown int64, _ protocol.Code) {
+func (pb *publisher) admit(l *lanes.Lane, r *room, p *rpc.PublishView, hasPosition bool, res *rpc.Result) (cooldown int64, _ protocol.Code) {
 	rules, state, digest := pb.rulesOf(r, p)
 	switch {
 	case digest != p.Settings && !l.IsLeader(): // the edge has checked the message against other settings
@@ -163,16 +184,24 @@ func (pb *publisher) admit(l *lanes.Lane, r *room, p *rpc.PublishView, placed bo
 	case pb.tx.Expired(p.DeadlineMS):
 		return 0, protocol.Expired
 	}
+
 	res.SlowModeMs = state.SlowModeMs()
 	if pb.inRaid(r, p, digest) {
 		res.SlowModeMs = rpc.SlowModeOf(rules.Policy, res.SlowModeMs, true)
 	}
-	if x, left := pb.sanctions.Find(state, p); x != nil {
-		res.RetryAfterMs, res.Sanction = uint64(left), x
-		return 0, sanction.Refusal(x)
+
+	if imposed, left := pb.sanctions.Find(state, p); imposed != nil {
+		res.RetryAfterMs = uint64(left)
+		res.Sanction = imposed
+		return 0, sanction.Refusal(imposed)
 	}
-	switch over := len(p.Body) - int(rules.MessageBytes) - bodyOverhead; {
-	case over > 0 && (!placed || over > protocol.MaxDanmaku):
+
+	maxBody := int(rules.MessageBytes) + bodyOverhead
+	if hasPosition {
+		maxBody += protocol.MaxDanmaku
+	}
+	switch {
+	case len(p.Body) > maxBody:
 		return 0, protocol.TooLarge
 	case l.RoomSuspended(p):
 		return 0, protocol.OutOfOrder
@@ -181,6 +210,7 @@ func (pb *publisher) admit(l *lanes.Lane, r *room, p *rpc.PublishView, placed bo
 	case l.UserSuspended(p):
 		return 0, protocol.OutOfOrder
 	}
+
 	cooldown = int64(cmp.Or(res.SlowModeMs, rules.SlowModeMs))
 	if cooldown == 0 || !pb.cooldowns.Applies(p) {
 		return 0, protocol.OK
@@ -216,6 +246,7 @@ func (pb *publisher) reserve(r *room, imported bool, priority rpc.Priority) (cod
 	case imported:
 		return protocol.OK, 0
 	}
+
 	wait = r.log.Rate.Take(r.policy.Policy, pb.tx.Time, priority)
 	if wait > 0 {
 		return protocol.RateLimited, wait
@@ -232,7 +263,8 @@ func (pb *publisher) retryLater(l *lanes.Lane, p *rpc.PublishView, code protocol
 
 func (pb *publisher) append(r *room, p *rpc.PublishView, key msglog.KeyHash, sentHash uint64) (seq uint64) {
 	var mark *protocol.RecordMark
-	switch moderator := p.Rank >= uint64(rpc.Rank_MODERATOR) && pb.tx.Level >= rpc.LevelSamples; {
+	moderator := p.Rank >= uint64(rpc.Rank_MODERATOR) && pb.tx.Level >= rpc.LevelSamples
+	switch {
 	case p.Verdict == rpc.VerdictShadow:
 		mark = &shadowMark
 	case p.Reserved:
@@ -240,6 +272,7 @@ func (pb *publisher) append(r *room, p *rpc.PublishView, key msglog.KeyHash, sen
 	case moderator:
 		mark = &moderatorMark
 	}
+
 	body := p.Body
 	if len(p.Facts) > 0 {
 		pb.scratch = append(append(pb.scratch[:0], p.Facts...), body...)
@@ -250,20 +283,30 @@ func (pb *publisher) append(r *room, p *rpc.PublishView, key msglog.KeyHash, sen
 
 // valid returns false for a publish that no edge sends.
 func (pb *publisher) valid(p *rpc.PublishView) bool {
-	if p.Verdict == rpc.VerdictRefused && pb.tx.Level < rpc.LevelLookUp || p.Service && pb.tx.Level < rpc.LevelSlowMode {
+	// A publish must not use a feature above the shard's level.
+	level := pb.tx.Level
+	usesSettings := len(p.Facts) > 0 || p.Settings != 0 || p.Reserved
+	switch {
+	case p.Verdict == rpc.VerdictRefused && level < rpc.LevelLookUp,
+		p.Service && level < rpc.LevelSlowMode,
+		p.Verdict == rpc.VerdictNoSpace && level < rpc.LevelDiskFull,
+		p.UserIsService && level < rpc.LevelModeration,
+		p.Overtakes > 0 && level < rpc.LevelOverload,
+		usesSettings && level < rpc.LevelSettings:
 		return false
 	}
-	if p.Verdict == rpc.VerdictNoSpace && pb.tx.Level < rpc.LevelDiskFull || p.UserIsService && pb.tx.Level < rpc.LevelModeration {
+
+	if p.Overtakes > uint64(rpc.PriorityReserved) || p.Rank > uint64(rpc.Rank_OWNER) || p.Verdict > rpc.VerdictNoSpace {
 		return false
 	}
-	if p.Overtakes > 0 && pb.tx.Level < rpc.LevelOverload || p.Overtakes > uint64(rpc.PriorityReserved) {
+	if len(p.Facts) > 0 && !protocol.ValidFacts(p.Facts) {
 		return false
 	}
-	if (len(p.Facts) > 0 || p.Settings != 0 || p.Reserved) && pb.tx.Level < rpc.LevelSettings || len(p.Facts) > 0 && !protocol.ValidFacts(p.Facts) {
-		return false
-	}
-	return keyspace.ValidName(p.Room, protocol.MaxRoomName) && keyspace.ValidName(p.User, protocol.MaxUser) && keyspace.ValidName(p.Key, protocol.MaxKey) &&
-		p.Rank <= uint64(rpc.Rank_OWNER) && p.Verdict <= rpc.VerdictNoSpace && protocol.PlainBody(p.Body)
+
+	return keyspace.ValidName(p.Room, protocol.MaxRoomName) &&
+		keyspace.ValidName(p.User, protocol.MaxUser) &&
+		keyspace.ValidName(p.Key, protocol.MaxKey) &&
+		protocol.PlainBody(p.Body)
 }
 
 func priorityOf(l *lanes.Lane, p *rpc.PublishView, level uint32) rpc.Priority {

@@ -16,6 +16,7 @@ func (pb *publisher) inRaid(r *room, p *rpc.PublishView, digest uint64) bool {
 	if r != nil && r.raid.digest == digest {
 		return r.raid.on
 	}
+
 	on := pb.settings.Get(string(p.Room)).GetSettings().GetRaid()
 	if r != nil {
 		r.raid = raidCache{digest, on}

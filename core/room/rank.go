@@ -8,11 +8,13 @@ import (
 
 // checkTargets compares the actor's rank with those of the user and the author that a command names.
 func (mod *moderation) checkTargets(m *rpc.Moderate, res *rpc.Result) protocol.Code {
-	a := rights.ActionOf(m.Action)
-	if a != rights.Remove && a != rights.Sanction || !mod.comparesRanks(m) {
+	right := rights.ActionOf(m.Action)
+	hasTarget := right == rights.Remove || right == rights.Sanction
+	if !hasTarget || !mod.comparesRanks(m) {
 		return protocol.OK
 	}
-	if code := mod.checkRank(m, a, m.User, res); code != protocol.OK || m.Seq == 0 {
+
+	if code := mod.checkRank(m, right, m.User, res); code != protocol.OK || m.Seq == 0 {
 		return code
 	}
 	return mod.checkRank(m, rights.Remove, mod.authorOf(m.Room, m.Seq), res)
@@ -24,15 +26,18 @@ func (mod *moderation) comparesRanks(m *rpc.Moderate) bool {
 }
 
 // checkRank returns Forbidden if the shard knows that a user is out of the actor's reach.
-func (mod *moderation) checkRank(m *rpc.Moderate, a rights.Action, user string, res *rpc.Result) protocol.Code {
+func (mod *moderation) checkRank(m *rpc.Moderate, right rights.Action, user string, res *rpc.Result) protocol.Code {
 	if !mod.comparesRanks(m) || user == "" || user == m.Actor {
 		return protocol.OK
 	}
+
 	rank := rights.NamedRank(user, mod.rooms.policies.Match(m.Room).Policy, mod.settings.Get(m.Room).Settings)
-	if r := mod.rooms.get(m.Room); r != nil && !(m.TargetChecked && a == rights.Sanction) {
+	alreadyChecked := m.TargetChecked && right == rights.Sanction
+	if r := mod.rooms.get(m.Room); r != nil && !alreadyChecked {
 		rank = max(rank, r.authors.Of(user))
 	}
-	res.Detail = rights.CheckRank(a, rpc.Rank(m.Rank), rank)
+
+	res.Detail = rights.CheckRank(right, rpc.Rank(m.Rank), rank)
 	if res.Detail != "" {
 		return protocol.Forbidden
 	}
@@ -41,10 +46,12 @@ func (mod *moderation) checkRank(m *rpc.Moderate, a rights.Action, user string, 
 
 // authorOf returns the author of a message, by the log, the pin or a report. It returns "" if none of them has it.
 func (mod *moderation) authorOf(name string, seq uint64) string {
-	r, x := mod.rooms.get(name), mod.settings.Get(name)
-	if pin := x.Settings.Pinned; pin.GetSeq() == seq && (r == nil || r.log.Created == x.PinnedIn) {
+	r := mod.rooms.get(name)
+	stored := mod.settings.Get(name)
+	if pin := stored.Settings.Pinned; pin.GetSeq() == seq && (r == nil || r.log.Created == stored.PinnedIn) {
 		return pin.GetSender()
 	}
+
 	if r == nil {
 		return ""
 	}
@@ -57,10 +64,12 @@ func (mod *moderation) authorOf(name string, seq uint64) string {
 // checkMute keeps a muted moderator from sending text to the room's members by other means than a message.
 func (mod *moderation) checkMute(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	set := m.Configure.GetSet()
-	sendsText := m.Reason != "" && m.Action != protocol.Report || len(set.GetData()) > 0 || set.GetPinned() != nil
+	showsReason := m.Reason != "" && m.Action != protocol.Report
+	sendsText := showsReason || len(set.GetData()) > 0 || set.GetPinned() != nil
 	if !sendsText || !mod.comparesRanks(m) || m.Rank > uint32(rpc.Rank_OWNER) {
 		return protocol.OK
 	}
+
 	res.Sanction = mod.sanctions.OfActor(m)
 	if res.Sanction == nil {
 		return protocol.OK
@@ -75,8 +84,11 @@ func (mod *moderation) notice(m *rpc.Moderate, r *room) *rpc.Moderate {
 	if mod.tx.Level < rpc.LevelModeration {
 		return shown
 	}
+
 	if rank := rpc.Rank(m.Rank); r.policy.HideModerators && (rank == rpc.Rank_MODERATOR || rank == rpc.Rank_OWNER) {
-		shown.Actor, shown.Name = protocol.RoleModerator, "" // a room has one owner, so that role would be a name
+		// A room has one owner, so that role would be a name.
+		shown.Actor = protocol.RoleModerator
+		shown.Name = ""
 	}
 	return shown
 }

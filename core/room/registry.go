@@ -161,34 +161,50 @@ func (g *registry) wake(match func(*msglog.Log) bool) {
 
 // endEntry maintains the touched rooms, drops the idle ones, and reports the changes.
 func (g *registry) endEntry(e *Effects) {
-	now, budget := g.tx.Time, g.logs.NewBudget()
+	now := g.tx.Time
+	budget := g.logs.NewBudget()
 	for _, r := range g.touched {
-		retention, first := g.policies.WithRetention(r.log.Name(), r.policy.Policy), r.log.First()
+		retention := g.policies.WithRetention(r.log.Name(), r.policy.Policy)
+		firstBefore := r.log.First()
 		r.log.Maintain(retention, &budget)
+
+		// Readers learn where the history begins from the new block, or else from an update.
 		block := r.log.ClosedBlock(e.Blocks)
 		if block != nil {
 			block.RetainedFrom = r.log.RetainedFrom()
 		} else {
-			r.changed.trimmed = r.log.First() != first
+			r.changed.trimmed = r.log.First() != firstBefore
 		}
-		members := r.roster.EndEntry(presence.Scope{Tx: g.tx, Path: r.log.Path()}, int(r.policy.RosterLimit))
+
+		rosterChanges := r.roster.EndEntry(presence.Scope{Tx: g.tx, Path: r.log.Path()}, int(r.policy.RosterLimit))
 		r.log.CountsOnly = r.roster.CountsOnly()
+
 		if g.outbox.Active() || r.events.Pending() {
 			g.outbox.AddRoom(&r.events, outbox.Change{
-				Log: &r.log, Block: block, Members: r.roster.Members(), Roster: members, Moderated: r.changed.moderation != nil, Due: now >= r.log.Due,
+				Log:       &r.log,
+				Block:     block,
+				Members:   r.roster.Members(),
+				Roster:    rosterChanges,
+				Moderated: r.changed.moderation != nil,
+				Due:       now >= r.log.Due,
 			})
 		}
+
 		if now > r.idleUntil() {
 			g.drop(r)
 			e.Gone = append(e.Gone, Gone{Room: r.log.Name(), Epoch: r.log.Epoch()})
 			continue
 		}
+
 		g.schedule(r, r.nextDue(now, retention))
 		r.log.EndEntry()
-		if r.changed != (roomChanges{}) || members != nil && members.Visible {
-			e.Updates = append(e.Updates, r.update(members))
+
+		rosterChanged := rosterChanges != nil && rosterChanges.Visible
+		if r.changed != (roomChanges{}) || rosterChanged {
+			e.Updates = append(e.Updates, r.update(rosterChanges))
 		}
-		r.touched, r.changed = false, roomChanges{}
+		r.touched = false
+		r.changed = roomChanges{}
 	}
 	g.touched = shrink.Buffer(g.touched)
 }

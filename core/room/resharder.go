@@ -60,29 +60,39 @@ func (rs *resharder) decide(body []byte, res *rpc.Result) protocol.Code {
 	if rs.tx.Level < rpc.LevelPlacements || proto.Unmarshal(body, in) != nil || in.GetCut().GetId() == 0 || in.Cut.From != rs.tx.Shard {
 		return protocol.BadCommand
 	}
-	switch reshard := in.Cut; {
+
+	reshard := in.Cut
+	switch {
 	case reshard.Id <= rs.decided.GetCut().GetId():
+		// It is a repetition, or outdated. The stored decision stands.
 		res.Cut = rs.decided
 		return protocol.OK
 	case rs.carriedOut != nil:
-		return protocol.Overloaded // one in each entry
+		return protocol.Overloaded // an entry carries out at most one
 	case in.Cancel:
+		// Only the decision is stored.
 	case reshard.To == rs.tx.Shard, reshard.Split && !rs.validChild(in):
 		return protocol.BadCommand
 	case !reshard.Split && rs.movesState(reshard):
+		// Names with state can move only in a split, so nothing is decided.
 		return protocol.OK
 	default:
-		rs.last, rs.carriedOut = reshard.Id, in
+		rs.last = reshard.Id
+		rs.carriedOut = in
 		rs.lanes.EndGenerations()
 	}
-	rs.decided, res.Cut = in, in
+
+	rs.decided = in
+	res.Cut = in
 	storeReshard(rs.tx.Batch, rs.last, body)
 	return protocol.OK
 }
 
 // validChild reports whether a command describes a new shard that can run. Its epochs must be above the inherited ones.
 func (rs *resharder) validChild(in *rpc.CutShard) bool {
-	return in.Cut.To != 0 && in.Cut.To < math.MaxUint16 && in.FirstIndex > rs.tx.Index && slices.ContainsFunc(in.Members, (*rpc.ShardMember).GetVoter)
+	validID := in.Cut.To != 0 && in.Cut.To < math.MaxUint16
+	hasVoter := slices.ContainsFunc(in.Members, (*rpc.ShardMember).GetVoter)
+	return validID && hasVoter && in.FirstIndex > rs.tx.Index
 }
 
 // movesState reports whether the shard has anything for a name that a reshard moves. The empty name stands for what
@@ -98,6 +108,7 @@ func storeReshard(b machine.Batch, last uint64, decided []byte) {
 
 func (rs *resharder) load(_, v []byte) bool {
 	f := keyspace.Fields{Rest: v}
-	rs.last, rs.decided = f.Uvarint(), &rpc.CutShard{}
+	rs.last = f.Uvarint()
+	rs.decided = &rpc.CutShard{}
 	return !f.Bad && proto.Unmarshal(f.Rest, rs.decided) == nil
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // noteClock keeps the clock of a source. Newer settings come last, and they know of outages that the history does not.
-func (x *Restore) noteClock(key, value []byte) error {
+func (rs *Restore) noteClock(key, value []byte) error {
 	if key[0] != keyspace.Clock {
 		return nil
 	}
@@ -19,14 +19,14 @@ func (x *Restore) noteClock(key, value []byte) error {
 	if err != nil {
 		return err
 	}
-	return loadClock(&x.clock, key[1:], content)
+	return loadClock(&rs.clock, key[1:], content)
 }
 
 // resume moves the stored time forward. The shard's first entry then removes what has expired.
-func (x *Restore) resume() error {
+func (rs *Restore) resume() error {
 	// That entry comes before control's tables, so an outdated retention would delete too much.
-	if x.Policies.GetVersion() > x.shard.policies.Version() {
-		result, err := x.apply(0, &rpc.Command{Op: &rpc.Command_Policies{Policies: x.Policies}})
+	if rs.Policies.GetVersion() > rs.shard.policies.Version() {
+		result, err := rs.apply(0, &rpc.Command{Op: &rpc.Command_Policies{Policies: rs.Policies}})
 		if err != nil {
 			return err
 		}
@@ -35,11 +35,11 @@ func (x *Restore) resume() error {
 		}
 	}
 
-	resumeAt := x.clock.Clock.LogTime(x.ResumeMS)
-	if resumeAt <= x.shard.Time() {
+	resumeAt := rs.clock.Clock.LogTime(rs.ResumeMS)
+	if resumeAt <= rs.shard.Time() {
 		return nil
 	}
-	x.shard.tx.Time = resumeAt
-	storeClock(x.shard.tx, x.Store)
-	return x.Store.Commit()
+	rs.shard.tx.Time = resumeAt
+	storeClock(rs.shard.tx, rs.Store)
+	return rs.Store.Commit()
 }

@@ -65,9 +65,11 @@ func (h *restrictor) banAndPurge(m *rpc.Moderate, res *rpc.Result) protocol.Code
 			return code
 		}
 	}
+
 	if code := h.impose(m, res); code != protocol.OK {
 		return code
 	}
+
 	if r == nil {
 		h.retractor.purgeCopies(m)
 		return protocol.OK
@@ -93,6 +95,7 @@ func (h *restrictor) slow(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	if h.tx.Level < rpc.LevelModeration || protocol.IsFeed(m.Room) {
 		return h.slowWithoutLocks(m)
 	}
+
 	m.Configure = &wire.Configure{Set: &wire.Settings{SlowModeMs: uint32(m.DurationMs)}, Clear: []string{"slow_mode_ms"}}
 	change, code := h.change(m, 0, res)
 	if len(change.Fields) > 0 {
@@ -108,6 +111,7 @@ func (h *restrictor) slowWithoutLocks(m *rpc.Moderate) protocol.Code {
 	if !h.sanctions.SetSlowMode(m.Room, uint32(m.DurationMs)) {
 		return protocol.Overloaded
 	}
+
 	if h.tx.Level >= rpc.LevelSettings { // it is one of the settings
 		old := h.settings.Get(m.Room)
 		h.settings.Set(m.Room, old, proto.CloneOf(old), m.Actor, []string{"slow_mode_ms"})
@@ -118,9 +122,13 @@ func (h *restrictor) slowWithoutLocks(m *rpc.Moderate) protocol.Code {
 
 // configure changes the settings of a name: all that the command names, or none.
 func (h *restrictor) configure(m *rpc.Moderate, res *rpc.Result) protocol.Code {
-	if m.Configure == nil || protocol.CheckConfigure(m.Configure) != nil || rpc.ChangesDuration(m) && h.tx.Level < rpc.LevelDuration || protocol.IsFeed(m.Room) {
+	if m.Configure == nil || protocol.CheckConfigure(m.Configure) != nil || protocol.IsFeed(m.Room) {
 		return protocol.BadArgument
 	}
+	if rpc.ChangesDuration(m) && h.tx.Level < rpc.LevelDuration {
+		return protocol.BadArgument
+	}
+
 	var created int64
 	if m.Configure.GetSet().GetPinned() != nil {
 		r := h.roomOfCopy(m)
@@ -129,9 +137,12 @@ func (h *restrictor) configure(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 		}
 		created = r.log.Created
 	}
+
 	change, code := h.change(m, created, res)
-	res.Settings, res.SlowModeMs = h.settings.Get(m.Room), h.sanctions.State(m.Room).SlowModeMs()
-	// Applications change data all the time, for example for a poll.
+	res.Settings = h.settings.Get(m.Room)
+	res.SlowModeMs = h.sanctions.State(m.Room).SlowModeMs()
+
+	// Applications change data all the time, for example for a poll. That is not audited.
 	routine := h.tx.Level >= rpc.LevelModeration && m.Rank != uint32(rpc.Rank_OPERATOR) && slices.Equal(change.Fields, []string{"data"})
 	if len(change.Fields) > 0 && !routine {
 		h.audit.Add(m, fmt.Sprintf("room %s, %s, as %s", m.Room, change, audit.RankName(m.Rank)))
@@ -147,6 +158,7 @@ func (h *restrictor) change(m *rpc.Moderate, created int64, res *rpc.Result) (se
 	if len(change.Fields) == 0 {
 		return change, code
 	}
+
 	if !h.sanctions.SetSlowMode(m.Room, change.SlowModeMS) {
 		return settings.Change{}, protocol.Overloaded
 	}

@@ -23,6 +23,7 @@ func (h *retractor) retract(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	if r == nil {
 		return protocol.NotFound
 	}
+
 	if by := r.log.RetractedBy(m.Seq); by != 0 {
 		return alreadyRetracted(r, by, res)
 	}
@@ -39,6 +40,7 @@ func (h *retractor) retract(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	if code := checkSpace(r, res); code != protocol.OK {
 		return code
 	}
+
 	h.rooms.touch(r)
 	res.Seq = r.log.Retract(h.notice(m, r), m.Seq)
 	if m.Action != rpc.ActionRetractOwn { // members could flood the audit log
@@ -50,15 +52,21 @@ func (h *retractor) retract(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 
 // retractOwn retracts a message for its author.
 func (h *retractor) retractOwn(m *rpc.Moderate, res *rpc.Result) protocol.Code {
-	switch r := h.rooms.get(m.Room); {
-	case h.retractPin(r, m):
+	r := h.rooms.get(m.Room)
+	if h.retractPin(r, m) {
 		return protocol.OK
+	}
+
+	switch {
 	case r != nil && m.Seq < r.log.Retractable():
 		return protocol.Trimmed
 	case r != nil && m.Seq < r.log.First():
-		if author := h.authorOf(m.Room, m.Seq); author == "" {
+		// The message has left the history, so the shard looks for its author itself.
+		author := h.authorOf(m.Room, m.Seq)
+		if author == "" {
 			return protocol.Trimmed
-		} else if author != m.Actor {
+		}
+		if author != m.Actor {
 			return protocol.Forbidden
 		}
 	case r == nil || r.log.Epoch() != m.Epoch:
@@ -66,6 +74,7 @@ func (h *retractor) retractOwn(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	case m.Message.GetSender() != m.Actor || m.Message.GetSeq() != m.Seq:
 		return protocol.Forbidden
 	}
+
 	m.Name, m.Reason = "", "" // everybody would get them, and the filter has not seen them
 	return h.retract(m, res)
 }
@@ -76,9 +85,12 @@ func (h *retractor) retractPin(r *room, m *rpc.Moderate) (removed bool) {
 	if r != nil && m.Seq >= r.log.Retractable() {
 		return false
 	}
+
 	own := m.Action == rpc.ActionRetractOwn
 	h.settings.Unpin(m.Room, func(pin *wire.Message, createdIn int64) bool {
-		removed = pin.Seq == m.Seq && (r == nil || createdIn == r.log.Created) && (!own || pin.Sender == m.Actor)
+		sameMessage := pin.Seq == m.Seq && (r == nil || createdIn == r.log.Created)
+		allowed := !own || pin.Sender == m.Actor
+		removed = sameMessage && allowed
 		return removed
 	})
 	if removed && !own {
@@ -94,18 +106,31 @@ func (h *retractor) purge(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 		h.purgeCopies(m)
 		return protocol.NotFound
 	}
-	if by := max(r.log.PurgedBy(m.User), r.log.Cleared()); by != 0 && by == r.log.Head() { // nothing was written since, but something may be held
+
+	// If nothing was written since the last purge, only the copies are left: a message may have been held meanwhile.
+	lastPurge := max(r.log.PurgedBy(m.User), r.log.Cleared())
+	if lastPurge != 0 && lastPurge == r.log.Head() {
 		h.purgeCopies(m)
-		return alreadyRetracted(r, by, res)
+		return alreadyRetracted(r, lastPurge, res)
 	}
+
 	if code := checkSpace(r, res); code != protocol.OK {
 		return code
 	}
 	h.rooms.touch(r)
 	res.Seq = r.log.Purge(h.notice(m, r))
 	h.outbox.Purged(&r.log)
+
 	if !m.FollowsRoom || h.tx.Level < rpc.LevelModeration {
-		h.audit.AddModeration(&rpc.Moderate{Room: m.Room, Actor: m.Actor, Rank: m.Rank, Action: protocol.Purge, User: m.User, Reason: m.Reason, Application: m.Application})
+		h.audit.AddModeration(&rpc.Moderate{
+			Room:        m.Room,
+			Actor:       m.Actor,
+			Rank:        m.Rank,
+			Action:      protocol.Purge,
+			User:        m.User,
+			Reason:      m.Reason,
+			Application: m.Application,
+		})
 	}
 	h.purgeCopies(m)
 	return protocol.OK
@@ -126,7 +151,8 @@ func (h *retractor) purgeCopies(m *rpc.Moderate) {
 	h.settings.Unpin(m.Room, func(pin *wire.Message, _ int64) bool { return pin.Sender == m.User })
 	h.reviews.Purge(m)
 	if h.tx.Level >= rpc.LevelModeration && !m.Erasure {
-		h.reviews.Withdraw(m.Room, m.User, func(author string) bool { // nobody may silence reports about themselves or their superiors
+		// Nobody may silence reports about themselves or their superiors.
+		h.reviews.Withdraw(m.Room, m.User, func(author string) bool {
 			return author == m.Actor || h.checkRank(m, rights.Remove, author, &rpc.Result{}) != protocol.OK
 		})
 	}
@@ -135,6 +161,7 @@ func (h *retractor) purgeCopies(m *rpc.Moderate) {
 // alreadyRetracted returns the result of the earlier retraction, which has the seq by.
 func alreadyRetracted(r *room, by uint64, res *rpc.Result) protocol.Code {
 	res.TimeMs, _ = r.log.Retraction(by)
-	res.Seq, res.Duplicate = by, true
+	res.Seq = by
+	res.Duplicate = true
 	return protocol.OK
 }

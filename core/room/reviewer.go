@@ -39,10 +39,13 @@ func (h *reviewer) hold(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	if h.tx.Level < rpc.LevelModeration {
 		m.Held.Origin = 0 // as earlier releases, which ignore it
 	}
+
 	if item := h.reviews.FindHeld(m); item != nil {
-		res.Item, res.Duplicate = item, true
+		res.Item = item
+		res.Duplicate = true
 		return protocol.OK
 	}
+
 	res.Sanction = h.sanctions.OfActor(m)
 	if res.Sanction != nil {
 		return sanction.Refusal(res.Sanction)
@@ -59,11 +62,14 @@ func (h *reviewer) decide(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	if code != protocol.OK {
 		return code
 	}
+
 	state := protocol.StateApproved
 	if m.Action == protocol.Deny {
 		state = protocol.StateDenied
 	}
-	res.Item, res.Seq = review.ItemFor(old, rpc.Rank(m.Rank)), old.Item.Message.Seq
+
+	res.Item = review.ItemFor(old, rpc.Rank(m.Rank))
+	res.Seq = old.Item.Message.Seq
 	if old.Item.State != protocol.StateWaiting {
 		res.Duplicate = old.Item.State == state
 		if res.Duplicate {
@@ -71,8 +77,11 @@ func (h *reviewer) decide(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 		}
 		return protocol.Decided
 	}
+
+	// The room changes first. If that is refused, the item keeps waiting.
 	next := proto.CloneOf(old)
-	switch held := old.Item.Source == protocol.SourceHeld; {
+	held := old.Item.Source == protocol.SourceHeld
+	switch {
 	case held && state == protocol.StateApproved:
 		code = h.publishHeld(m.Room, next, res)
 		if code != protocol.OK {
@@ -84,8 +93,11 @@ func (h *reviewer) decide(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 			return code
 		}
 	}
+
 	h.reviews.Decide(m, old, next, state)
-	res.Item, res.Duplicate = review.ItemFor(next, rpc.Rank(m.Rank)), false
+	res.Item = review.ItemFor(next, rpc.Rank(m.Rank))
+	res.Duplicate = false
+
 	text := fmt.Sprintf("room %s, item %d, user %s", m.Room, next.Item.Id, next.Item.Message.Sender) + audit.RankAndReason(m)
 	h.audit.Add(m, text)
 	return protocol.OK
@@ -93,30 +105,35 @@ func (h *reviewer) decide(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 
 // publishHeld appends an approved message, and notes its place in the item. It has its author's key, so the author's
 // retry finds it.
-func (h *reviewer) publishHeld(name string, x *rpc.StoredReview, res *rpc.Result) protocol.Code {
-	m := x.Item.Message
-	code := h.publisher.publishAs(name, x.Key, x.Origin, m, res)
+func (h *reviewer) publishHeld(name string, stored *rpc.StoredReview, res *rpc.Result) protocol.Code {
+	m := stored.Item.Message
+	code := h.publisher.publishAs(name, stored.Key, stored.Origin, m, res)
 	if code == protocol.KeyConflict { // the author has used the key for another message since
-		code = h.publisher.publishAs(name, "item "+strconv.FormatUint(x.Item.Id, 10), x.Origin, m, res)
+		code = h.publisher.publishAs(name, "item "+strconv.FormatUint(stored.Item.Id, 10), stored.Origin, m, res)
 	}
-	m.Seq, m.TimeMs = res.Seq, res.TimeMs
+	m.Seq = res.Seq
+	m.TimeMs = res.TimeMs
 	return code
 }
 
 // retractReported retracts the message of a report, if its room still exists.
-func (h *reviewer) retractReported(m *rpc.Moderate, x *rpc.StoredReview, res *rpc.Result) protocol.Code {
-	if code := h.checkRank(m, rights.Remove, x.Item.Message.Sender, res); code != protocol.OK {
+func (h *reviewer) retractReported(m *rpc.Moderate, stored *rpc.StoredReview, res *rpc.Result) protocol.Code {
+	if code := h.checkRank(m, rights.Remove, stored.Item.Message.Sender, res); code != protocol.OK {
 		return code
 	}
-	seq := x.Item.Message.Seq
-	if r := h.rooms.get(m.Room); r != nil && r.log.Created == x.ReportedIn && seq >= r.log.Retractable() && r.log.RetractedBy(seq) == 0 {
+
+	seq := stored.Item.Message.Seq
+	r := h.rooms.get(m.Room)
+	sameRoom := r != nil && r.log.Created == stored.ReportedIn
+	if sameRoom && seq >= r.log.Retractable() && r.log.RetractedBy(seq) == 0 {
 		if code := checkSpace(r, res); code != protocol.OK {
 			return code
 		}
 		h.rooms.touch(r)
 		r.log.Retract(h.notice(m, r), seq)
 	}
-	h.settings.Unpin(m.Room, func(pin *wire.Message, createdIn int64) bool { return pin.Seq == seq && createdIn == x.ReportedIn })
+
+	h.settings.Unpin(m.Room, func(pin *wire.Message, createdIn int64) bool { return pin.Seq == seq && createdIn == stored.ReportedIn })
 	return protocol.OK
 }
 

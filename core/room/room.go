@@ -46,6 +46,7 @@ type roomChanges struct {
 	trimmed           bool // the history begins later, and no block says so
 }
 
+// Before orders the rooms in registry.timers.
 func (r *room) Before(other *room) bool {
 	return r.log.Due < other.log.Due || r.log.Due == other.log.Due && r.log.Name() < other.log.Name()
 }
@@ -55,9 +56,11 @@ func (r *room) resolvePolicy(t *policy.Table) bool {
 	if r.policy != nil && r.log.PolicyVersion == t.Version() {
 		return false
 	}
+
 	before := r.log.PolicyFingerprint
 	r.policy = t.Match(r.log.Name())
-	r.log.PolicyVersion, r.log.PolicyFingerprint = t.Version(), r.policy.Fingerprint
+	r.log.PolicyVersion = t.Version()
+	r.log.PolicyFingerprint = r.policy.Fingerprint
 	return before != r.policy.Fingerprint
 }
 
@@ -84,23 +87,36 @@ func (r *room) info(t *policy.Table) Info {
 	if effective == nil || r.log.PolicyVersion != t.Version() {
 		effective = t.Match(r.log.Name())
 	}
+
 	p := t.WithRetention(r.log.Name(), effective.Policy)
 	if p.Keep == "" && rpc.KeepsForever(p, r.log.Name(), r.log.Kept()) {
 		p = proto.CloneOf(p)
 		p.Keep = rpc.KeepForever
 	}
+
 	return Info{
-		View: r.log.View(r.withSlowMode(p)), Members: r.roster.Members(), CountsOnly: r.roster.CountsOnly(),
-		Moderation: r.moderation, Reactions: r.reactions, Configured: r.configured, Reviewed: r.reviewed,
+		View:       r.log.View(r.withSlowMode(p)),
+		Members:    r.roster.Members(),
+		CountsOnly: r.roster.CountsOnly(),
+		Moderation: r.moderation,
+		Reactions:  r.reactions,
+		Configured: r.configured,
+		Reviewed:   r.reviewed,
 	}
 }
 
 // update returns the changes by the current entry. members may be nil.
 func (r *room) update(members *presence.Changes) Update {
 	u := Update{
-		Room: r.log.Name(), Epoch: r.log.Epoch(), Members: r.roster.Members(), CountsOnly: r.roster.CountsOnly(),
-		Moderation: r.changed.moderation, Settings: r.changed.settings, Review: r.changed.review,
+		Room:       r.log.Name(),
+		Epoch:      r.log.Epoch(),
+		Members:    r.roster.Members(),
+		CountsOnly: r.roster.CountsOnly(),
+		Moderation: r.changed.moderation,
+		Settings:   r.changed.settings,
+		Review:     r.changed.review,
 	}
+
 	if r.changed.trimmed {
 		u.RetainedFrom = r.log.RetainedFrom()
 	}
@@ -113,6 +129,7 @@ func (r *room) update(members *presence.Changes) Update {
 	if r.changed.policy {
 		u.Policy = r.withSlowMode(r.policy.Policy)
 	}
+
 	if members == nil || !r.policy.PresenceEvents {
 		return u
 	}

@@ -78,14 +78,27 @@ func (s *Shard) reset(shard uint32, store machine.Reader) {
 	s.reviews = review.New(tx, s.policies, notify)
 	byName := nameState{sanctions: s.sanctions, settings: s.settings, reviews: s.reviews}
 	s.rooms = &registry{
-		tx: tx, nameState: byName, policies: s.policies, logs: s.logs, outbox: s.outbox, reactions: s.reactions,
-		limit: MaxRooms, byName: make(map[string]*room),
+		tx:        tx,
+		nameState: byName,
+		policies:  s.policies,
+		logs:      s.logs,
+		outbox:    s.outbox,
+		reactions: s.reactions,
+		limit:     MaxRooms,
+		byName:    make(map[string]*room),
 	}
 	notify.rooms = s.rooms
 
 	s.publisher = &publisher{
-		tx: tx, rooms: s.rooms, policies: s.policies, lanes: s.lanes, logs: s.logs, tracks: track.NewIndex(tx),
-		sanctions: s.sanctions, cooldowns: s.cooldowns, settings: s.settings,
+		tx:        tx,
+		rooms:     s.rooms,
+		policies:  s.policies,
+		lanes:     s.lanes,
+		logs:      s.logs,
+		tracks:    track.NewIndex(tx),
+		sanctions: s.sanctions,
+		cooldowns: s.cooldowns,
+		settings:  s.settings,
 	}
 	s.membership = &membership{tx: tx, rooms: s.rooms, outbox: s.outbox, reactions: s.reactions}
 	s.moderator = newModerator(moderation{tx: tx, nameState: byName, rooms: s.rooms, audit: s.audit}, s.publisher, s.outbox)
@@ -110,7 +123,9 @@ func (s *Shard) ApplyDeferred(index uint64, payload []byte, b machine.Batch) (an
 	if err != nil {
 		return nil, fmt.Errorf("shard %d, entry %d: %w", tx.Shard, index, err)
 	}
-	tx.Index, tx.Batch = index, b
+
+	tx.Index = index
+	tx.Batch = b
 	tx.Time = max(tx.Time, min(timeMS, txn.MaxTime))
 	tx.Clock.Update(tx.Time, dayMS)
 
@@ -120,6 +135,7 @@ func (s *Shard) ApplyDeferred(index uint64, payload []byte, b machine.Batch) (an
 		effects.Sections[i] = s.applySection(&s.decoder.sections[i], effects)
 	}
 	s.endEntry(effects)
+
 	if err := tx.Err(); err != nil {
 		return nil, fmt.Errorf("shard %d, entry %d: read history: %w", tx.Shard, index, err)
 	}
@@ -144,9 +160,14 @@ func (s *Shard) endEntry(e *Effects) {
 	e.Blocks = s.logs.CloseBlocks()
 	s.rooms.endEntry(e)
 	s.logs.EndEntry()
+
 	events := s.outbox.EndEntry()
-	e.Events, e.EventsExpired, e.EventsOverflowed, e.Erased = events.Queues, events.Expired, events.Overflowed, events.Erased
+	e.Events = events.Queues
+	e.EventsExpired = events.Expired
+	e.EventsOverflowed = events.Overflowed
+	e.Erased = events.Erased
 	e.Reshard = s.resharder.endEntry()
+
 	s.publisher.endEntry()
 	clear(s.decoder.commands) // their slices refer to the payload
 	s.tx.End()

@@ -46,6 +46,7 @@ func (s *Shard) LoadDivided(parent machine.Reader, child machine.Machine, ofChil
 			kept = append(kept, r)
 		}
 	}
+
 	if c, ok := child.(*Shard); ok {
 		err := loader{s: c, split: true, inherited: moved}.run(ofChild)
 		if err != nil {
@@ -60,6 +61,7 @@ func (s *Shard) LoadDivided(parent machine.Reader, child machine.Machine, ofChil
 func DivideStream(split *rpc.Cut, shard uint32, source func(visit func(key, value []byte) error) error, visit func(key, value []byte) error) error {
 	isChild := shard != split.GetFrom()
 	parts := []streamSplit{&review.StreamSplit{}, &outbox.StreamSplit{Parent: split.GetFrom(), IsChild: isChild}}
+
 	err := source(func(key, value []byte) error {
 		kept, child, err := divide(split, key, value)
 		if isChild {
@@ -68,17 +70,20 @@ func DivideStream(split *rpc.Cut, shard uint32, source func(visit func(key, valu
 		if err != nil || kept == nil {
 			return err
 		}
+
 		content, err := machine.OpenValue(key, kept)
 		if err != nil {
 			return err
 		}
 		for _, part := range parts {
-			if later, err := part.Add(key, content); later || err != nil {
+			replacedLater, err := part.Add(key, content)
+			if replacedLater || err != nil {
 				return err
 			}
 		}
 		return visit(key, kept)
 	})
+
 	for _, part := range parts {
 		key, content := part.Finish()
 		if err == nil && key != nil {

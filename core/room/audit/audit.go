@@ -46,6 +46,7 @@ func (l *Log) add(owner auditlog.Owner, actor, action, text string) {
 	if len(text) > maxDetail {
 		text = strings.ToValidUTF8(text[:maxDetail], "") + "…"
 	}
+
 	r := &rpc.AuditRecord{TimeMs: l.tx.Day(), Actor: actor, Action: action, Detail: text, Shard: l.tx.Shard}
 	evicted := l.records.Add(r, owner, l.tx.Level, l.Limit)
 	l.tx.Put(key(r.Index), keyspace.Encode(r))

@@ -45,7 +45,10 @@ func (r *Ranks) Observe(tx *txn.Tx, p *rpc.PublishView) {
 	case p.Service: // relayed or approved, so the rank is not that of the author's token
 		return
 	}
-	switch i := index(*r, p.User); {
+
+	// Only ranks from owner upward are stored. An author whose rank has fallen below that is removed.
+	i := index(*r, p.User)
+	switch {
 	case i < 0 && rank >= rpc.Rank_OWNER && len(*r) < Max:
 		*r = append(*r, author{string(p.User), rank})
 	case i < 0 || (*r)[i].rank == rank:
@@ -72,6 +75,7 @@ func (r Ranks) store(tx *txn.Tx, room string) {
 		tx.Batch.Delete(key)
 		return
 	}
+
 	var content []byte
 	for _, a := range r {
 		content = binary.AppendUvarint(keyspace.AppendText(content, a.user), uint64(a.rank))

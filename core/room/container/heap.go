@@ -70,7 +70,8 @@ func (h heapItems[T]) Less(i, j int) bool { return h[i].Before(h[j]) }
 
 func (h heapItems[T]) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
-	h[i].handle().position, h[j].handle().position = i+1, j+1
+	h[i].handle().position = i + 1
+	h[j].handle().position = j + 1
 }
 
 func (h *heapItems[T]) Push(x any) {

@@ -33,6 +33,7 @@ func (q *Queue[T]) Pop(n int) {
 		if cap(q.items) > 4*rest {
 			into = make([]T, 0, 2*rest)
 		}
-		q.items, q.head = append(into, q.items[q.head:]...), 0
+		q.items = append(into, q.items[q.head:]...)
+		q.head = 0
 	}
 }

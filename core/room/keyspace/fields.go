@@ -13,7 +13,8 @@ type Fields struct {
 func (f *Fields) Uvarint() uint64 {
 	v, n := binary.Uvarint(f.Rest)
 	if n <= 0 {
-		f.Bad, f.Rest = true, nil
+		f.Bad = true
+		f.Rest = nil
 		return 0
 	}
 	f.Rest = f.Rest[n:]
@@ -31,7 +32,8 @@ func (f *Fields) Optional() uint64 {
 // Fixed64 reads a little-endian number.
 func (f *Fields) Fixed64() uint64 {
 	if len(f.Rest) < 8 {
-		f.Bad, f.Rest = true, nil
+		f.Bad = true
+		f.Rest = nil
 		return 0
 	}
 	v := binary.LittleEndian.Uint64(f.Rest)
@@ -43,7 +45,8 @@ func (f *Fields) Fixed64() uint64 {
 func (f *Fields) Text() string {
 	n := f.Uvarint()
 	if n > uint64(len(f.Rest)) {
-		f.Bad, f.Rest = true, nil
+		f.Bad = true
+		f.Rest = nil
 		return ""
 	}
 	v := string(f.Rest[:n])

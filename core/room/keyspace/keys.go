@@ -12,12 +12,13 @@ func RoomPath(epoch uint64, name string) string {
 }
 
 // ParsePath parses the room key at the start of k.
+// The key of the room "live" is its epoch in 8 bytes, then "\x04live".
 func ParsePath(k []byte) (epoch uint64, name, rest []byte, ok bool) {
 	if len(k) < 9 || len(k) < 9+int(k[8]) {
 		return 0, nil, nil, false
 	}
-	n := 9 + int(k[8])
-	return binary.BigEndian.Uint64(k), k[9:n], k[n:], true
+	nameEnd := 9 + int(k[8])
+	return binary.BigEndian.Uint64(k), k[9:nameEnd], k[nameEnd:], true
 }
 
 // NameKey returns the prefix of the keys of one kind that belong to a room's name or to a user.

@@ -87,15 +87,18 @@ type Section struct {
 // Accept decides whether a section of a lane may be applied, and creates or renews the lane. fresh reports whether
 // the lane is new.
 func (t *Table) Accept(sec Section, lastReshard uint64) (l *Lane, fresh bool, reset protocol.Code) {
-	lease, starts := sec.Lease, sec.Lease != nil
+	lease := sec.Lease
+	startsGeneration := sec.Lease != nil
 	l = t.byEdge[sec.Edge]
+
 	switch {
-	case starts && lease.Cut < lastReshard:
+	case startsGeneration && lease.Cut < lastReshard:
+		// The edge's routes are from before the last reshard, so its rooms may have moved.
 		if l != nil && l.next == ended {
 			t.extend(l) // the edge is alive, and waits for the route
 		}
 		return nil, false, protocol.Fenced
-	case l == nil && !starts:
+	case l == nil && !startsGeneration:
 		return nil, false, protocol.LaneUnknown
 	case l == nil && len(t.byEdge) >= t.LaneLimit, sec.Commands > t.SuspendLimit:
 		return nil, false, protocol.Overloaded
@@ -105,18 +108,22 @@ func (t *Table) Accept(sec Section, lastReshard uint64) (l *Lane, fresh bool, re
 		fresh = true
 	case sec.Generation < l.generation:
 		return nil, false, protocol.Fenced
-	case sec.Generation > l.generation && !starts:
+	case sec.Generation > l.generation && !startsGeneration:
 		return nil, false, protocol.Fenced
 	case sec.Generation == l.generation && (sec.First != l.next || l.next == ended):
+		// The section repeats or skips commands, or a reshard has ended its generation.
 		return nil, false, protocol.Fenced
 	case sec.Generation == l.generation && len(l.suspended)+sec.Commands > t.SuspendLimit:
 		return nil, false, protocol.Overloaded
 	}
+
 	if fresh || sec.Generation > l.generation {
-		l.generation, l.next = sec.Generation, 1
+		l.generation = sec.Generation
+		l.next = 1
 		t.releaseAll(l)
 		l.renew(lease)
 	}
+
 	l.next += uint64(sec.Commands)
 	t.extend(l)
 	return l, fresh, protocol.OK

@@ -28,7 +28,8 @@ func DecodeLease(body []byte) *rpc.Lease {
 }
 
 func (l *Lane) renew(lease *rpc.Lease) {
-	l.name, l.region = lease.Edge, lease.Region
+	l.name = lease.Edge
+	l.region = lease.Region
 	l.ttl = min(max(int64(lease.TtlMs), minTTL), maxTTL)
 }
 
@@ -39,6 +40,7 @@ func (t *Table) extend(l *Lane) {
 		l.until = max(l.until, t.tx.Time+reshardTTL)
 	}
 	t.nextLeaseEnd = min(t.nextLeaseEnd, l.until)
+
 	if !l.dirty {
 		l.dirty = true
 		t.dirty = append(t.dirty, l)
@@ -59,6 +61,7 @@ func (t *Table) Expire(leave func(l *Lane, room string)) {
 	if t.tx.Time <= t.nextLeaseEnd {
 		return
 	}
+
 	t.nextLeaseEnd = txn.Never
 	for _, edge := range slices.Sorted(maps.Keys(t.byEdge)) {
 		l := t.byEdge[edge]
@@ -66,6 +69,7 @@ func (t *Table) Expire(leave func(l *Lane, room string)) {
 			t.nextLeaseEnd = min(t.nextLeaseEnd, l.until)
 			continue
 		}
+
 		for _, room := range slices.Sorted(maps.Keys(l.rooms)) {
 			leave(l, room)
 		}
@@ -96,7 +100,8 @@ func (t *Table) Renew(l *Lane, body []byte) protocol.Code {
 // RevokeAll makes all leases expire with the next entry.
 func (t *Table) RevokeAll() {
 	for _, l := range t.byEdge {
-		l.until, t.nextLeaseEnd = 0, 0
+		l.until = 0
+		t.nextLeaseEnd = 0
 	}
 }
 

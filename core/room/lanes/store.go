@@ -28,10 +28,12 @@ func (t *Table) WriteDeferred(b machine.Batch) {
 func (t *Table) storeLane(b machine.Batch, l *Lane) {
 	k := append(t.tx.Key[:0], keyspace.Lane)
 	k = binary.BigEndian.AppendUint64(k, l.edge)
+
 	v := keyspace.AppendText(keyspace.AppendText(machine.BeginValue(t.tx.Value), l.name), l.region)
 	for _, n := range []uint64{uint64(l.ttl), uint64(l.until), l.generation, l.next} {
 		v = binary.AppendUvarint(v, n)
 	}
+
 	b.Set(k, machine.EndValue(k, v))
 	t.tx.Key, t.tx.Value = k, v
 	l.dirty = false
@@ -42,10 +44,16 @@ func (t *Table) Load(k, v []byte) bool {
 	if len(k) != 8 {
 		return false
 	}
+
 	f := keyspace.Fields{Rest: v}
 	l := &Lane{edge: binary.BigEndian.Uint64(k), rooms: make(map[string]struct{})}
-	l.name, l.region = f.Text(), f.Text()
-	l.ttl, l.until, l.generation, l.next = int64(f.Uvarint()), int64(f.Uvarint()), f.Uvarint(), f.Uvarint()
+	l.name = f.Text()
+	l.region = f.Text()
+	l.ttl = int64(f.Uvarint())
+	l.until = int64(f.Uvarint())
+	l.generation = f.Uvarint()
+	l.next = f.Uvarint()
+
 	t.byEdge[l.edge] = l
 	t.nextLeaseEnd = min(t.nextLeaseEnd, l.until)
 	return !f.Bad
@@ -60,6 +68,7 @@ func (t *Table) LoadSuspended(k, _ []byte) bool {
 	if l == nil {
 		return false
 	}
+
 	if l.suspended == nil {
 		l.suspended = make(map[string]struct{})
 	}
@@ -70,7 +79,8 @@ func (t *Table) LoadSuspended(k, _ []byte) bool {
 // CheckInvariants is for tests. present reports whether a room has sessions on an edge.
 func (t *Table) CheckInvariants(present func(room string, edge uint64) bool) error {
 	for _, l := range t.byEdge {
-		if l.edge == 0 || l.next < 2 && l.next != ended || l.until < t.nextLeaseEnd || len(l.suspended) > t.SuspendLimit || l.dirty {
+		validOrdinal := l.next >= 2 || l.next == ended
+		if l.edge == 0 || !validOrdinal || l.until < t.nextLeaseEnd || len(l.suspended) > t.SuspendLimit || l.dirty {
 			return fmt.Errorf("lane %d: %+v", l.edge, l)
 		}
 		for room := range l.rooms {

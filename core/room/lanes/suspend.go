@@ -15,6 +15,7 @@ func (t *Table) Suspend(l *Lane, room string) {
 	if l.IsLeader() {
 		return
 	}
+
 	if l.suspended == nil {
 		l.suspended = make(map[string]struct{})
 	}
@@ -25,11 +26,12 @@ func (t *Table) Suspend(l *Lane, room string) {
 	t.tx.Put(append(keyspace.EdgeKey(keyspace.Suspended, l.edge), room...), nil)
 }
 
-// RoomSuspended reports whether a publish may follow one of its publisher that was rejected temporarily.
+// RoomSuspended reports whether a publish must wait, because an earlier one to its room was rejected temporarily.
 func (l *Lane) RoomSuspended(p *rpc.PublishView) bool {
 	if len(l.suspended) == 0 {
 		return false
 	}
+
 	for priority := rpc.Priority(p.Overtakes); priority <= rpc.PriorityReserved; priority++ {
 		if _, suspended := l.suspended[rpc.HoldKey(string(p.Room), priority)]; suspended {
 			return true
@@ -61,6 +63,7 @@ func (t *Table) Release(l *Lane, body []byte) protocol.Code {
 	if proto.Unmarshal(body, in) != nil {
 		return protocol.BadCommand
 	}
+
 	for _, room := range in.Rooms {
 		if _, ok := l.suspended[room]; ok {
 			delete(l.suspended, room)

@@ -40,19 +40,21 @@ func (l *Log) Append(h KeyHash, bodyHash uint64, mark *protocol.RecordMark, body
 	if l.entry.block == nil {
 		l.beginBlock()
 	}
+
 	day := l.tx.Day()
 	l.head++
-	m := l.entry.block
-	m.count++
-	before := len(m.records)
+	builder := l.entry.block
+	builder.count++
+
+	before := len(builder.records)
 	if mark == nil {
-		m.records = protocol.AppendRecord(m.records, l.head, day, body)
+		builder.records = protocol.AppendRecord(builder.records, l.head, day, body)
 	} else {
-		m.records = protocol.AppendMarkedRecord(m.records, l.head, day, *mark, body)
+		builder.records = protocol.AppendMarkedRecord(builder.records, l.head, day, *mark, body)
 	}
-	size := len(m.records) - before
-	m.head = append(m.head, h[:]...)
-	m.head = binary.LittleEndian.AppendUint64(m.head, bodyHash)
+	size := len(builder.records) - before
+	builder.head = append(builder.head, h[:]...)
+	builder.head = binary.LittleEndian.AppendUint64(builder.head, bodyHash)
 
 	l.sizes.Push(uint32(size))
 	l.bytes += uint64(size)
@@ -63,40 +65,51 @@ func (l *Log) Append(h KeyHash, bodyHash uint64, mark *protocol.RecordMark, body
 
 // beginBlock starts a block for the room.
 func (l *Log) beginBlock() {
-	var m *blockBuilder
+	var builder *blockBuilder
 	if n := len(l.set.spare); n > 0 {
-		m, l.set.spare = l.set.spare[n-1], l.set.spare[:n-1]
-		l.set.spareBytes -= m.size()
+		builder = l.set.spare[n-1]
+		l.set.spare = l.set.spare[:n-1]
+		l.set.spareBytes -= builder.size()
 	} else {
-		m = &blockBuilder{}
+		builder = &blockBuilder{}
 	}
-	m.first = l.head + 1
-	l.entry.block = m
+
+	builder.first = l.head + 1
+	l.entry.block = builder
 	l.entry.position = int32(len(l.set.appended))
 	l.set.appended = append(l.set.appended, l)
 }
 
 // closeBlock stores the room's current block.
 func (l *Log) closeBlock() Block {
-	m := l.entry.block
-	b := blockInfo{m.first, l.tx.Time, l.tx.Day(), m.count, l.entry.retractions != nil}
+	builder := l.entry.block
+	b := blockInfo{first: builder.first, time: l.tx.Time, day: l.tx.Day(), count: builder.count, retracts: l.entry.retractions != nil}
 	from := len(l.set.deferred.values)
 	v := b.appendStart(machine.AppendValue(l.set.deferred.values))
-	l.set.deferred.values = append(append(v, m.head...), m.records...)
-	l.set.deferred.setBlock(l, m.first, from)
+	l.set.deferred.values = append(append(v, builder.head...), builder.records...)
+	l.set.deferred.setBlock(l, builder.first, from)
 
 	l.blocks.Push(b)
 	l.addBlock(b, l.first)
 	l.set.window += b.memory()
+
 	closed := Block{
-		Room: l.name, Epoch: l.epoch, First: m.first, Count: m.count,
-		Records: bytes.Clone(m.records), CRC: protocol.CRC(m.records), Traces: m.traces,
+		Room:    l.name,
+		Epoch:   l.epoch,
+		First:   builder.first,
+		Count:   builder.count,
+		Records: bytes.Clone(builder.records),
+		CRC:     protocol.CRC(builder.records),
+		Traces:  builder.traces,
 	}
-	l.entry.count, l.entry.bytes = m.count, uint32(len(m.records))
-	if l.set.spareBytes+m.size() <= maxSpareBytes {
-		l.set.spareBytes += m.size()
-		*m = blockBuilder{head: m.head[:0], records: m.records[:0]}
-		l.set.spare = append(l.set.spare, m)
+	l.entry.count = builder.count
+	l.entry.bytes = uint32(len(builder.records))
+
+	// Keep the builder's memory for a later block.
+	if l.set.spareBytes+builder.size() <= maxSpareBytes {
+		l.set.spareBytes += builder.size()
+		*builder = blockBuilder{head: builder.head[:0], records: builder.records[:0]}
+		l.set.spare = append(l.set.spare, builder)
 	}
 	l.entry.block = nil
 	return closed

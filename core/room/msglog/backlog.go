@@ -60,24 +60,35 @@ func skipBacklog(r machine.Reader, view View, lowest uint64) (View, *protocol.Er
 	if b == (backlog{}) {
 		return view, nil
 	}
+
+	// Skip the messages that are too old.
 	view.backlog = backlog{}
 	first, err := search(r, withStoredFirst(r, view), func(found blockInfo) bool { return found.time >= b.time })
 	view.First = first
 	if err != nil || b.bytes == 0 {
 		return view, err
 	}
-	space, next := int64(view.Bytes-b.bytes), view.Head
+
+	// Go back from the newest message until the retained bytes are used up.
+	bytesLeft := int64(view.Bytes - b.bytes)
+	next := view.Head
 	var sizes []int64
 	err = scan(r, view, 0, view.Head, true, func(found block) (bool, *protocol.Error) {
-		sizes = sizes[:0]
-		if found.last() != next || found.eachRecord(func(_ uint64, _ protocol.RecordMark, record []byte) {
-			sizes = append(sizes, int64(len(record)))
-		}) != nil {
+		if found.last() != next {
 			return false, view.Damaged(next)
 		}
+
+		sizes = sizes[:0]
+		recordErr := found.eachRecord(func(_ uint64, _ protocol.RecordMark, record []byte) {
+			sizes = append(sizes, int64(len(record)))
+		})
+		if recordErr != nil {
+			return false, view.Damaged(next)
+		}
+
 		for ; next >= found.first; next-- {
-			space -= sizes[next-found.first]
-			if space < 0 {
+			bytesLeft -= sizes[next-found.first]
+			if bytesLeft < 0 {
 				view.First = max(view.First, next+1)
 				return false, nil
 			}

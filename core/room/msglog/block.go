@@ -41,7 +41,8 @@ type sizedBlock struct {
 
 // describe sets s from a stored block, and reuses its sizes.
 func (s *sizedBlock) describe(b block) error {
-	s.blockInfo, s.sizes = b.blockInfo, s.sizes[:0]
+	s.blockInfo = b.blockInfo
+	s.sizes = s.sizes[:0]
 	return b.eachRecord(func(_ uint64, mark protocol.RecordMark, record []byte) {
 		s.sizes = append(s.sizes, uint32(len(record)))
 		s.retracts = s.retracts || mark.Retracts != 0
@@ -72,17 +73,19 @@ func parseBlock(v []byte) (block, bool) {
 	if len(v) < blockHead {
 		return block{}, false
 	}
+
 	b := block{blockInfo: blockInfo{
 		first: binary.LittleEndian.Uint64(v),
 		time:  int64(binary.LittleEndian.Uint64(v[8:])),
 		count: binary.LittleEndian.Uint32(v[16:]),
 	}}
+
 	v = v[blockHead:]
-	n := uint64(b.count) * blockRecord
-	if b.count == 0 || n > uint64(len(v)) {
+	hashBytes := uint64(b.count) * blockRecord
+	if b.count == 0 || hashBytes > uint64(len(v)) {
 		return block{}, false
 	}
-	b.head, b.records = v[:n], v[n:]
+	b.head, b.records = v[:hashBytes], v[hashBytes:]
 	b.day = protocol.RecordTime(b.records)
 	return b, true
 }

@@ -22,9 +22,12 @@ func HistoryAt(r machine.Reader, view View, q TimeQuery) (page Page, seq uint64,
 	if view, err = skipBacklog(r, withStoredFirst(r, view), 0); err != nil {
 		return Page{}, 0, err
 	}
-	if seq, err = search(r, view, func(b blockInfo) bool { return b.day >= int64(min(q.TimeMS, txn.MaxTime)) }); err != nil {
+
+	lateEnough := func(b blockInfo) bool { return b.day >= int64(min(q.TimeMS, txn.MaxTime)) }
+	if seq, err = search(r, view, lateEnough); err != nil {
 		return Page{}, 0, err
 	}
+
 	switch {
 	case !q.Reverse:
 		page, err = History(r, view, seq-min(uint64(q.Earlier), seq-view.First), q.Limit, q.MaxBytes, false)
@@ -40,8 +43,8 @@ func HistoryAt(r machine.Reader, view View, q TimeQuery) (page Page, seq uint64,
 func withStoredFirst(r machine.Reader, view View) View {
 	key := append([]byte{keyspace.Room}, view.Room...)
 	if value, ok, _ := r.Get(key); ok { // the next read reports any error
-		if now, err := Open(key, value); err == nil && now.epoch == view.Epoch {
-			view.First = min(max(view.First, now.first), view.Head+1)
+		if stored, err := Open(key, value); err == nil && stored.epoch == view.Epoch {
+			view.First = min(max(view.First, stored.first), view.Head+1)
 		}
 	}
 	return view
@@ -58,6 +61,7 @@ func search(r machine.Reader, view View, lateEnough func(blockInfo) bool) (uint6
 			found = b.blockInfo
 			return false, nil
 		})
+
 		switch {
 		case err != nil:
 			return 0, err

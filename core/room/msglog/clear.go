@@ -10,11 +10,17 @@ import (
 func (l *Log) Clear(m *rpc.Moderate, p *rpc.Policy) {
 	seq := l.appendPurge(m, protocol.RecordMark{Retracts: l.head + 1, Purge: protocol.PurgeAll})
 
-	l.deleted, l.first, l.backlog = seq, seq, backlog{}
+	// The history now consists of the notice alone.
+	l.deleted = seq
+	l.first = seq
+	l.backlog = backlog{}
 	l.bytes = uint64(*l.sizes.At(l.sizes.Len() - 1))
 	l.front, l.frontTime = 0, 0 // closeBlock sets them
 	l.trimmedDay = l.tx.Day()
-	l.kept, l.freed = false, 0 // as for a new room, only the policy decides
+
+	// As for a new room, only the policy decides.
+	l.kept = false
+	l.freed = 0
 	l.ApplyPolicy(p)
 }
 
@@ -28,4 +34,7 @@ func (l *Log) expires() bool { return !l.kept || l.Emptied() }
 func (l *Log) Cleared() uint64 { return l.deleted }
 
 // TrimBefore removes the messages before a seq from the history, without a notice.
-func (l *Log) TrimBefore(seq uint64) { l.backlog.first, l.freed = seq, 0 }
+func (l *Log) TrimBefore(seq uint64) {
+	l.backlog.first = seq
+	l.freed = 0
+}

@@ -31,13 +31,14 @@ type readAhead struct {
 // blockFrom returns the stored block that begins with first. Its sizes are valid until the next call. If it cannot be
 // read, the entry fails, and the block is empty.
 func (l *Log) blockFrom(first uint64) sizedBlock {
-	hot := l.head + 1 - uint64(l.sizes.Len())
-	if first >= hot {
+	firstInMemory := l.head + 1 - uint64(l.sizes.Len())
+	if first >= firstInMemory {
 		b := l.blockOf(first)
-		return sizedBlock{*b, l.sizes.Items()[first-hot:][:b.count]}
+		return sizedBlock{*b, l.sizes.Items()[first-firstInMemory:][:b.count]}
 	}
+
 	b := &l.set.found
-	if !l.cooled.find(first, b) && !l.readAheadFrom(first, hot-1).find(first, b) {
+	if !l.cooled.find(first, b) && !l.readAheadFrom(first, firstInMemory-1).find(first, b) {
 		l.tx.Fail(missingBlock(l.name, first))
 		return sizedBlock{blockInfo: blockInfo{first: first}}
 	}
@@ -48,28 +49,33 @@ func (l *Log) blockFrom(first uint64) sizedBlock {
 func (l *Log) readAheadFrom(first, last uint64) *outline {
 	limit := aheadBlocks
 	if l.ahead == nil {
-		l.ahead, limit = &readAhead{}, firstBlocks
+		l.ahead = &readAhead{}
+		limit = firstBlocks
 	}
-	a := l.ahead
+
+	ahead := l.ahead
 	switch {
-	case a.front.has(first):
-		return a.front
-	case a.oldest.has(first):
-		return a.oldest
+	case ahead.front.has(first):
+		return ahead.front
+	case ahead.oldest.has(first):
+		return ahead.oldest
 	case first < l.front || l.front == 0:
-		a.oldest = l.readOutline(first, last, limit)
-		return a.oldest
+		ahead.oldest = l.readOutline(first, last, limit)
+		return ahead.oldest
 	}
-	if a.front.has(l.oldest) { // sweep follows soon
-		a.oldest = a.front
+
+	if ahead.front.has(l.oldest) { // sweep follows soon
+		ahead.oldest = ahead.front
 	}
-	a.front = l.readOutline(first, last, limit)
-	return a.front
+	ahead.front = l.readOutline(first, last, limit)
+	return ahead.front
 }
 
 // readOutline reads the first ones of the blocks that begin in lo … hi.
 func (l *Log) readOutline(lo, hi uint64, limit int) (o *outline) {
-	next, size, found := lo, 0, &l.set.found
+	next := lo
+	size := 0
+	found := &l.set.found
 	l.tx.Fail(scanBlocks(l.tx.Store, l.path, lo, hi, false, func(b block) (bool, error) {
 		if b.first != next {
 			return false, missingBlock(l.name, next)
@@ -77,11 +83,15 @@ func (l *Log) readOutline(lo, hi uint64, limit int) (o *outline) {
 		if err := found.describe(b); err != nil {
 			return false, err
 		}
+
 		if o == nil {
 			o = newOutline(b.blockInfo)
 		}
 		o.add(*found)
-		next, size, limit = b.last()+1, size+len(b.records), limit-1
+
+		next = b.last() + 1
+		size += len(b.records)
+		limit--
 		return limit > 0 && size < aheadBytes, nil
 	}))
 	return o
@@ -89,7 +99,9 @@ func (l *Log) readOutline(lo, hi uint64, limit int) (o *outline) {
 
 // nearLimit reports whether a room trims its history, or soon will. Other rooms need no outline.
 func (l *Log) nearLimit(p *rpc.Policy) bool {
-	return l.expires() && (l.first > 1 || 2*l.head > uint64(p.RetainMessages) || 2*l.bytes > p.RetainBytes)
+	hasTrimmed := l.first > 1
+	halfFull := 2*l.head > uint64(p.RetainMessages) || 2*l.bytes > p.RetainBytes
+	return l.expires() && (hasTrimmed || halfFull)
 }
 
 // outlineCooled adds a block that leaves the key window to the room's outline, if it is still stored and the limits
@@ -107,6 +119,7 @@ func (l *Log) outlineCooled(b sizedBlock) {
 	case o.end.seq != b.first:
 		return
 	}
+
 	l.cooled.add(b)
 	l.set.outlines += l.cooled.memory() - before
 }
@@ -116,8 +129,10 @@ func (l *Log) dropOutlines(before uint64) {
 	l.set.outlines -= l.cooled.memory()
 	l.cooled = l.cooled.from(before, &l.set.found)
 	l.set.outlines += l.cooled.memory()
+
 	if a := l.ahead; a != nil {
-		a.front, a.oldest = a.front.from(before, &l.set.found), a.oldest.from(before, &l.set.found)
+		a.front = a.front.from(before, &l.set.found)
+		a.oldest = a.oldest.from(before, &l.set.found)
 	}
 }
 

@@ -52,16 +52,22 @@ func (d *deferred) drop(l *Log) {
 	if changed.first != 0 {
 		return
 	}
+
+	// Move the last room into the free position.
 	last := len(d.rooms) - 1
 	*changed = d.rooms[last]
-	changed.log.deferred, d.rooms[last] = l.deferred, deferredRoom{}
-	d.rooms, l.deferred = shrink.Slice(d.rooms[:last]), 0
+	changed.log.deferred = l.deferred
+	d.rooms[last] = deferredRoom{}
+	d.rooms = shrink.Slice(d.rooms[:last])
+	l.deferred = 0
 }
 
 // setBlock notes the block that begins with seq. Its value, still without the checksum, is values[from:].
 func (d *deferred) setBlock(l *Log, seq uint64, from int) {
 	d.blocks = append(d.blocks, deferredBlock{seq: seq, from: int32(from), to: int32(len(d.values))})
-	at, list := int32(len(d.blocks)), d.markDirty(l)
+
+	at := int32(len(d.blocks))
+	list := d.markDirty(l)
 	if list.last == 0 {
 		list.first = at
 	} else {
@@ -77,6 +83,7 @@ func (d *deferred) find(l *Log, seq uint64) (key, value []byte) {
 	if l.deferred == 0 {
 		return nil, nil
 	}
+
 	var found *deferredBlock
 	for at := d.rooms[l.deferred-1].first; at != 0; at = d.blocks[at-1].next {
 		if b := &d.blocks[at-1]; b.from < b.to && b.seq <= seq {
@@ -86,6 +93,7 @@ func (d *deferred) find(l *Log, seq uint64) (key, value []byte) {
 	if found == nil {
 		return nil, nil
 	}
+
 	key = blockKey(l.path, found.seq)
 	return key, machine.EndValue(key, slices.Clone(d.values[found.from:found.to]))
 }
@@ -103,6 +111,7 @@ func (s *Set) WriteDeferred(b machine.Batch) {
 	for _, changed := range d.rooms {
 		s.storeBlocks(b, changed)
 	}
+
 	slices.SortFunc(d.rooms, func(x, y deferredRoom) int { return strings.Compare(x.log.name, y.log.name) })
 	for _, changed := range d.rooms {
 		changed.log.deferred = 0
@@ -110,23 +119,29 @@ func (s *Set) WriteDeferred(b machine.Batch) {
 			changed.log.storeRecord(b)
 		}
 	}
+
 	d.written = s.tx.Time
 	clear(d.rooms)
-	d.rooms, d.blocks, d.values = d.rooms[:0], d.blocks[:0], d.values[:0]
+	d.rooms = d.rooms[:0]
+	d.blocks = d.blocks[:0]
+	d.values = d.values[:0]
 }
 
 // storeBlocks writes a room's new blocks, and then deletes the swept ones. The order matters: a block may have been
 // added and swept since the last write.
 func (s *Set) storeBlocks(b machine.Batch, changed deferredRoom) {
 	d := &s.deferred
+	// All keys differ only in the seq at their end, which the loops overwrite.
 	s.tx.Key = binary.BigEndian.AppendUint64(append(append(s.tx.Key[:0], keyspace.Block), changed.log.path...), 0)
 	seq := s.tx.Key[len(s.tx.Key)-8:]
+
 	for at := changed.first; at != 0; at = d.blocks[at-1].next {
 		if block := &d.blocks[at-1]; block.from < block.to {
 			binary.BigEndian.PutUint64(seq, block.seq)
 			b.Set(s.tx.Key, machine.EndValue(s.tx.Key, d.values[block.from:block.to]))
 		}
 	}
+
 	for at := changed.first; at != 0; at = d.blocks[at-1].next {
 		if block := &d.blocks[at-1]; block.from == block.to {
 			binary.BigEndian.PutUint64(seq, block.seq)

@@ -47,24 +47,32 @@ func (l *Log) planErasing(from, to uint64) {
 // wait adds messages to the next pass.
 func (e *erasing) wait(from, to uint64, now int64) {
 	p := &e.waiting
-	*p = pass{min(cmp.Or(p.from, from), from), max(p.to, to), cmp.Or(p.at, now+eraseAfterMS)}
+	p.from = min(cmp.Or(p.from, from), from)
+	p.to = max(p.to, to)
+	p.at = cmp.Or(p.at, now+eraseAfterMS)
 }
 
 // eraseTexts continues a room's pass, and returns the rest of the budget. The blocks before the seq cold are in the store.
 func (l *Log) eraseTexts(cold uint64, budget int) int {
 	e := l.erasure
-	// Replicas differ in whether the store shows the retractions of this entry already.
-	if e == nil || e.due() > l.tx.Time || budget <= 0 || l.entry.retractions != nil || l.mustTrim() {
+	if e == nil || e.due() > l.tx.Time || budget <= 0 || l.mustTrim() {
 		return budget
 	}
+	// Replicas differ in whether the store shows the retractions of this entry already.
+	if l.entry.retractions != nil {
+		return budget
+	}
+
 	if e.running.at == 0 {
-		e.running, e.waiting = e.waiting, pass{}
+		e.running = e.waiting
+		e.waiting = pass{}
 	}
 	p := &e.running
 	p.from = max(p.from, l.oldest)
 	if l.oldest != 0 && p.from <= p.to && p.from < cold {
 		p.from, budget = l.rewriteBlocks(p.from, min(p.to, cold-1), budget)
 	}
+
 	switch {
 	case l.oldest == 0 || p.from > p.to:
 		*p = pass{}
@@ -85,29 +93,36 @@ func (l *Log) eraseTexts(cold uint64, budget int) int {
 func (l *Log) rewriteBlocks(from, to uint64, budget int) (uint64, int) {
 	view := View{Room: l.name, Epoch: l.epoch}
 	wanted := from
-	from, refusal := blockAt(l.tx.Store, view, wanted)
-	rules, unreadable := readPurged(l.tx.Store, view, l.path)
-	refusal = cmp.Or(refusal, unreadable)
-	if refusal != nil {
-		l.tx.Fail(refusal)
+	from, readErr := blockAt(l.tx.Store, view, wanted)
+	rules, purgedErr := readPurged(l.tx.Store, view, l.path)
+	readErr = cmp.Or(readErr, purgedErr)
+	if readErr != nil {
+		l.tx.Fail(readErr)
 		return from, 0
 	}
+
 	var blocks []block
 	next := from
 	l.tx.Fail(scanBlocks(l.tx.Store, l.path, from, to, false, func(b block) (bool, error) {
 		if b.first != next {
 			return false, missingBlock(l.name, next)
 		}
-		b.head, b.records = bytes.Clone(b.head), bytes.Clone(b.records)
-		blocks, next, budget = append(blocks, b), b.last()+1, budget-len(b.head)-len(b.records)-trimOverhead
+
+		// The store's slices are valid only during this call.
+		b.head = bytes.Clone(b.head)
+		b.records = bytes.Clone(b.records)
+		blocks = append(blocks, b)
+		next = b.last() + 1
+		budget -= len(b.head) + len(b.records) + trimOverhead
 		return budget > 0, nil
 	}))
 	if next <= wanted { // if its block is missing, blockAt has found the one before
 		l.tx.Fail(missingBlock(l.name, wanted))
 	}
-	retracted, refusal := readTombstones(l.tx.Store, view, l.path, &Page{Start: from, Count: uint32(next - from)})
-	if refusal != nil {
-		l.tx.Fail(refusal)
+
+	retracted, readErr := readTombstones(l.tx.Store, view, l.path, &Page{Start: from, Count: uint32(next - from)})
+	if readErr != nil {
+		l.tx.Fail(readErr)
 	}
 	for _, b := range blocks {
 		l.rewriteBlock(b, retracted, rules)
@@ -124,21 +139,29 @@ func (l *Log) rewriteBlock(b block, retracted map[uint64]bool, rules purged) {
 			records = append(records, record...)
 			return
 		}
+
 		before := len(records)
 		var err error
 		records, err = protocol.AppendErased(records, record, !purged)
 		l.tx.Fail(err)
+
 		if seq >= l.first {
 			l.bytes = l.bytes - uint64(len(record)) + uint64(len(records)-before)
-			if _, hash := b.hashes(uint32(seq - b.first)); hash != 0 && !bytes.Equal(record, records[before:]) { // erased for the first time
+			_, bodyHash := b.hashes(uint32(seq - b.first))
+			newlyErased := bodyHash != 0 && !bytes.Equal(record, records[before:])
+			if newlyErased {
 				l.freeQuota(purged)
 			}
 		}
-		clear(b.head[int(seq-b.first)*blockRecord:][len(KeyHash{}):blockRecord]) // a guess could be checked against the body's hash
+
+		// The hash of the body goes too, because a guess of the text could be checked against it.
+		hashes := b.head[int(seq-b.first)*blockRecord:]
+		clear(hashes[len(KeyHash{}):blockRecord])
 	}))
 	if l.tx.Err() != nil || bytes.Equal(records, b.records) {
 		return
 	}
+
 	v := b.appendStart(machine.BeginValue(nil))
 	key := blockKey(l.path, b.first)
 	l.tx.Batch.Set(key, machine.EndValue(key, append(append(v, b.head...), records...)))
@@ -158,5 +181,8 @@ func (e *erasing) encode(dst []byte) []byte {
 }
 
 func decodeErasing(f *keyspace.Fields) *erasing {
-	return &erasing{pass{f.Uvarint(), f.Uvarint(), int64(f.Uvarint())}, pass{f.Uvarint(), f.Uvarint(), int64(f.Uvarint())}}
+	return &erasing{
+		running: pass{from: f.Uvarint(), to: f.Uvarint(), at: int64(f.Uvarint())},
+		waiting: pass{from: f.Uvarint(), to: f.Uvarint(), at: int64(f.Uvarint())},
+	}
 }

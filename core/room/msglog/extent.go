@@ -44,7 +44,13 @@ func (e *extent) encode(dst []byte) []byte {
 }
 
 func decodeExtent(f *keyspace.Fields) extent {
-	return extent{oldest: f.Uvarint(), oldestLast: f.Uvarint(), front: f.Uvarint(), frontTime: int64(f.Uvarint()), bytes: f.Uvarint()}
+	return extent{
+		oldest:     f.Uvarint(),
+		oldestLast: f.Uvarint(),
+		front:      f.Uvarint(),
+		frontTime:  int64(f.Uvarint()),
+		bytes:      f.Uvarint(),
+	}
 }
 
 // extentFits reports whether the extent agrees with the room's other numbers.
@@ -52,8 +58,14 @@ func (l *Log) extentFits() bool {
 	if l.oldest == 0 {
 		return l.extent == extent{} && l.first > l.head && l.keys.first > l.head
 	}
-	if l.first > l.head && (l.front != 0 || l.bytes != 0) || l.first <= l.head && (l.front < l.oldest || l.front > l.first) {
+
+	frontFits := l.oldest <= l.front && l.front <= l.first
+	if l.first > l.head { // the history is empty
+		frontFits = l.front == 0 && l.bytes == 0
+	}
+	if !frontFits {
 		return false
 	}
+
 	return l.oldest <= l.keys.first && l.oldest <= l.oldestLast && l.oldestLast <= l.head
 }

@@ -34,6 +34,7 @@ func FindKeys(r machine.Reader, view View, sought []SoughtKey) ([]FoundKey, *pro
 	if len(sought) == 1 && sought[0].Seq != 0 {
 		return findSeq(r, view, sought[0].Seq)
 	}
+
 	found := make([]FoundKey, len(sought))
 	wanted := make(map[KeyHash][]int, len(sought))
 	since := int64(txn.MaxTime)
@@ -43,7 +44,10 @@ func FindKeys(r machine.Reader, view View, sought []SoughtKey) ([]FoundKey, *pro
 		wanted[h] = append(wanted[h], i)
 		since = min(since, k.SinceMS)
 	}
-	oldest, searched, more := view.ActiveMS, 0, true // oldest: when the oldest message that was searched was published
+
+	coveredSince := view.ActiveMS // the search has seen all messages from this time of day on
+	searchedBytes := 0
+	withinLimits := true
 	err := scan(r, view, 0, view.Head, true, func(b block) (bool, *protocol.Error) {
 		for i := range b.count {
 			h, _ := b.hashes(i)
@@ -52,22 +56,27 @@ func FindKeys(r machine.Reader, view View, sought []SoughtKey) ([]FoundKey, *pro
 			}
 			delete(wanted, h)
 		}
-		oldest = b.day
-		searched += len(b.head) + len(b.records)
-		more = b.day >= since && searched < MaxSearched
-		return more && len(wanted) > 0, nil
+
+		coveredSince = b.day
+		searchedBytes += len(b.head) + len(b.records)
+		withinLimits = b.day >= since && searchedBytes < MaxSearched
+		return withinLimits && len(wanted) > 0, nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	if more && view.First == 1 { // Nothing was trimmed. But an earlier room of this name may have had the message, if it was dropped since.
-		oldest = view.CreatedMS - int64(view.Policy.GetRetainAgeMs())
+
+	if withinLimits && view.First == 1 {
+		// Nothing was trimmed. But an earlier room of this name may have had the message, if it was dropped since.
+		coveredSince = view.CreatedMS - int64(view.Policy.GetRetainAgeMs())
 	}
-	if more && view.TrimmedMS != 0 { // The room may have been silent between the last trimmed message and the oldest one.
-		oldest = min(oldest, view.TrimmedMS+1)
+	if withinLimits && view.TrimmedMS != 0 {
+		// The room may have been silent between the last trimmed message and the oldest one.
+		coveredSince = min(coveredSince, view.TrimmedMS+1)
 	}
+
 	for i, k := range sought {
-		found[i].Lost = found[i].Seq == 0 && oldest > k.SinceMS
+		found[i].Lost = found[i].Seq == 0 && coveredSince > k.SinceMS
 	}
 	return found, nil
 }
@@ -88,10 +97,12 @@ func findSeq(r machine.Reader, view View, seq uint64) ([]FoundKey, *protocol.Err
 func (b *block) found(i uint32) FoundKey {
 	_, body := b.hashes(i)
 	f := FoundKey{Seq: b.first + uint64(i), TimeMS: b.day, Body: body}
+
 	var record, message []byte
 	for n, rest := uint32(0), b.records; n <= i; n++ {
 		record, message, rest, _ = protocol.NextRecord(rest)
 	}
+
 	mark, _ := protocol.RecordMarkOf(message)
 	f.Shadow = mark.Shadow
 	if text, masked := maskedText(record, body); masked {

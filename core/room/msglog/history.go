@@ -38,6 +38,8 @@ func History(r machine.Reader, view View, from uint64, limit, maxBytes int, reve
 	if maxBytes <= 0 || maxBytes > maxPageBytes {
 		maxBytes = maxPageBytes
 	}
+
+	// Messages that wait to be trimmed must not be returned. They matter only down to the lowest seq of the page.
 	lowest := from
 	if reverse {
 		lowest = cmp.Or(from, view.Head)
@@ -47,6 +49,7 @@ func History(r machine.Reader, view View, from uint64, limit, maxBytes int, reve
 	if err != nil {
 		return Page{}, err
 	}
+
 	empty := view.First > view.Head
 	switch {
 	case from == 0 && reverse:
@@ -64,6 +67,7 @@ func History(r machine.Reader, view View, from uint64, limit, maxBytes int, reve
 	if empty || from > view.Head {
 		return Page{Start: view.Head + 1, First: view.First, CRC: protocol.CRC(nil)}, nil
 	}
+
 	read := readForward
 	if reverse {
 		read = readBackward
@@ -75,13 +79,17 @@ func History(r machine.Reader, view View, from uint64, limit, maxBytes int, reve
 	if err != nil {
 		return Page{}, err
 	}
-	page.First, page.CRC = view.First, protocol.CRC(page.Records)
+
+	page.First = view.First
+	page.CRC = protocol.CRC(page.Records)
 	return page, nil
 }
 
 func outside(code protocol.Code, view View, message string, from uint64) *protocol.Error {
 	err := protocol.Errorf(code, message, from)
-	err.First, err.Head, err.Epoch = view.First, view.Head, protocol.FormatEpoch(view.Epoch)
+	err.First = view.First
+	err.Head = view.Head
+	err.Epoch = protocol.FormatEpoch(view.Epoch)
 	return err
 }
 
@@ -121,6 +129,7 @@ func readFromBlock(r machine.Reader, view View, start, from uint64, limit, maxBy
 		if page.Count == 0 && b.first > from {
 			return false, nil
 		}
+
 		seq := b.first
 		for run := b.records; len(run) > 0; seq++ {
 			record, _, rest, ok := protocol.NextRecord(run)
@@ -131,7 +140,9 @@ func readFromBlock(r machine.Reader, view View, start, from uint64, limit, maxBy
 			if seq < from {
 				continue
 			}
-			if seq > view.Head || int(page.Count) == limit || page.Count > 0 && len(page.Records)+len(record) > maxBytes {
+
+			pageFull := int(page.Count) == limit || page.Count > 0 && len(page.Records)+len(record) > maxBytes
+			if seq > view.Head || pageFull {
 				return false, nil
 			}
 			page.Records = append(page.Records, record...)
@@ -143,6 +154,7 @@ func readFromBlock(r machine.Reader, view View, start, from uint64, limit, maxBy
 	if err != nil {
 		return Page{}, err
 	}
+
 	if page.Count == 0 {
 		return Page{}, missing(r, view, from)
 	}
@@ -154,11 +166,14 @@ func readFromBlock(r machine.Reader, view View, start, from uint64, limit, maxBy
 func readBackward(r machine.Reader, view View, from uint64, limit, maxBytes int) (Page, *protocol.Error) {
 	var runs [][]byte // newest first, each ascending
 	var page Page
-	size, next := 0, from // next: the next seq to read
+	size := 0
+	next := from // the next seq to read
 	err := scan(r, view, 0, from, true, func(b block) (bool, *protocol.Error) {
 		if b.last() < next {
 			return false, missing(r, view, next)
 		}
+
+		// Records can only be parsed forward. So split the block first, and then take them from its end.
 		var records [][]byte
 		seq := b.first
 		for run := b.records; len(run) > 0 && seq <= next; seq++ {
@@ -166,13 +181,16 @@ func readBackward(r machine.Reader, view View, from uint64, limit, maxBytes int)
 			if !ok {
 				return false, view.Damaged(seq)
 			}
-			records, run = append(records, record), rest
+			records = append(records, record)
+			run = rest
 		}
+
 		more := true
-		keep := len(records)
-		for ; keep > 0; keep-- {
-			record := records[keep-1]
-			if next < view.First || int(page.Count) == limit || page.Count > 0 && size+len(record) > maxBytes {
+		firstTaken := len(records)
+		for ; firstTaken > 0; firstTaken-- {
+			record := records[firstTaken-1]
+			pageFull := int(page.Count) == limit || page.Count > 0 && size+len(record) > maxBytes
+			if next < view.First || pageFull {
 				more = false
 				break
 			}
@@ -180,7 +198,7 @@ func readBackward(r machine.Reader, view View, from uint64, limit, maxBytes int)
 			page.Count++
 			next--
 		}
-		runs = append(runs, slices.Concat(records[keep:]...))
+		runs = append(runs, slices.Concat(records[firstTaken:]...))
 		return more, nil
 	})
 	if err != nil {
@@ -189,6 +207,7 @@ func readBackward(r machine.Reader, view View, from uint64, limit, maxBytes int)
 	if page.Count == 0 {
 		return Page{}, missing(r, view, from)
 	}
+
 	slices.Reverse(runs)
 	page.Records = slices.Concat(runs...)
 	page.Start = next + 1
@@ -206,16 +225,17 @@ func missing(r machine.Reader, view View, seq uint64) *protocol.Error {
 	case !ok:
 		return protocol.Errorf(protocol.NotFound, "the room was idle and has been removed")
 	}
-	now, err := Open(k, value)
+
+	stored, err := Open(k, value)
 	if err != nil {
 		return view.Damaged(seq)
 	}
 	switch {
-	case now.epoch != view.Epoch:
-		return outside(protocol.EpochChanged, View{First: now.first, Head: now.head, Epoch: now.epoch},
+	case stored.epoch != view.Epoch:
+		return outside(protocol.EpochChanged, View{First: stored.first, Head: stored.head, Epoch: stored.epoch},
 			"the room has been re-created since message %d", seq)
-	case now.first > seq:
-		return outside(protocol.Trimmed, View{First: now.first, Head: now.head, Epoch: now.epoch},
+	case stored.first > seq:
+		return outside(protocol.Trimmed, View{First: stored.first, Head: stored.head, Epoch: stored.epoch},
 			"message %d is no longer in the room's history", seq)
 	}
 	return view.Damaged(seq)
@@ -233,16 +253,18 @@ func blockAt(r machine.Reader, view View, seq uint64) (uint64, *protocol.Error) 
 
 // scan verifies and visits the blocks that begin in lo … hi.
 func scan(r machine.Reader, view View, lo, hi uint64, reverse bool, visit func(block) (bool, *protocol.Error)) *protocol.Error {
-	var bad *protocol.Error
+	var visitErr *protocol.Error
 	err := scanBlocks(r, keyspace.RoomPath(view.Epoch, view.Room), lo, hi, reverse, func(b block) (more bool, _ error) {
-		more, bad = visit(b)
+		more, visitErr = visit(b)
+		// Follow the position, so that an error can name the message.
 		if reverse {
 			hi = b.first - 1
 		} else {
 			lo = b.last() + 1
 		}
-		return more && bad == nil, nil
+		return more && visitErr == nil, nil
 	})
+
 	switch {
 	case errors.Is(err, machine.ErrCorrupt) && reverse:
 		return view.Damaged(hi)
@@ -251,5 +273,5 @@ func scan(r machine.Reader, view View, lo, hi uint64, reverse bool, visit func(b
 	case err != nil:
 		return protocol.Errorf(protocol.Unavailable, "read history: %v", err)
 	}
-	return bad
+	return visitErr
 }

@@ -53,6 +53,7 @@ func EachMessage(r machine.Reader, view View, seqs []uint64, visit func(*wire.Me
 				if ok && seq < seqs[0] {
 					continue
 				}
+
 				m := &wire.Message{}
 				if !ok || proto.Unmarshal(encoded, m) != nil || m.Seq != seqs[0] {
 					return false, view.Damaged(seq)
@@ -62,6 +63,8 @@ func EachMessage(r machine.Reader, view View, seqs []uint64, visit func(*wire.Me
 			}
 			return false, nil
 		})
+
+		// If no message was visited, the block is missing.
 		if err == nil && len(seqs) > 0 && seqs[0] == wanted {
 			err = view.Damaged(wanted)
 		}
@@ -81,14 +84,15 @@ func EachRecord(r machine.Reader, view View, from uint64, visit func(seq uint64,
 	if err != nil {
 		return err
 	}
+
 	err = scan(r, view, start, view.Head, false, func(b block) (bool, *protocol.Error) {
-		damaged := b.eachRecord(func(seq uint64, mark protocol.RecordMark, record []byte) {
+		recordErr := b.eachRecord(func(seq uint64, mark protocol.RecordMark, record []byte) {
 			if seq == from && seq <= view.Head {
 				visit(seq, mark, record)
 				from++
 			}
 		})
-		return damaged == nil, nil
+		return recordErr == nil, nil
 	})
 	if err == nil && from <= view.Head {
 		return view.Damaged(from)

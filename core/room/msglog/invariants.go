@@ -17,6 +17,7 @@ func (s *Set) CheckInvariants(logs iter.Seq[*Log]) error {
 		window += l.blocks.Len()*blockMemory + l.keys.len()*keyMemory
 		outlines += l.cooled.memory()
 	}
+
 	if outlines != s.outlines {
 		return fmt.Errorf("the outlines have %d bytes, counted %d", s.outlines, outlines)
 	}
@@ -34,6 +35,7 @@ func (l *Log) CheckInvariants(store machine.Reader, p *rpc.Policy) error {
 	if l.Created > l.Active || l.Active > l.tx.Time {
 		return fmt.Errorf("created %d, active %d, time %d", l.Created, l.Active, l.tx.Time)
 	}
+
 	if l.sizes.Len() != l.keys.len() || uint64(l.keys.len()) != l.head+1-l.keys.first || l.keys.used > l.keys.len() {
 		return fmt.Errorf("%d sizes, %d keys, %d slots; first %d, keys.first %d, head %d",
 			l.sizes.Len(), l.keys.len(), l.keys.used, l.first, l.keys.first, l.head)
@@ -41,6 +43,7 @@ func (l *Log) CheckInvariants(store machine.Reader, p *rpc.Policy) error {
 	if l.keys.len() > l.set.KeyLimit {
 		return fmt.Errorf("%d keys", l.keys.len())
 	}
+
 	if p != nil && !l.kept && (l.head+1-l.first > uint64(p.RetainMessages) || l.bytes > p.RetainBytes) {
 		return fmt.Errorf("retains %d messages, %d bytes", l.head+1-l.first, l.bytes)
 	}
@@ -56,27 +59,30 @@ func (l *Log) CheckInvariants(store machine.Reader, p *rpc.Policy) error {
 // checkStored compares the stored blocks and tombstones with the memory.
 func (l *Log) checkStored(store machine.Reader) error {
 	var found extent
-	hot := 0
+	windowBlocks := 0
 	err := scanBlocks(store, l.path, 0, protocol.MaxSeq, false, func(b block) (bool, error) {
 		if err := found.measure(b, l.first); err != nil {
 			return true, err
 		}
+
 		var stored sizedBlock
 		_ = stored.describe(b) // measure has checked the records
 		if b.first < l.keys.first {
 			return true, l.checkOutline(stored)
 		}
-		hot++
-		if hot > l.blocks.Len() || stored.blockInfo != *l.blocks.At(hot - 1) {
-			return false, fmt.Errorf("block %d of the key window is stored as %+v", hot, stored.blockInfo)
+
+		windowBlocks++
+		if windowBlocks > l.blocks.Len() || stored.blockInfo != *l.blocks.At(windowBlocks - 1) {
+			return false, fmt.Errorf("block %d of the key window is stored as %+v", windowBlocks, stored.blockInfo)
 		}
 		return true, nil
 	})
 	if err != nil {
 		return err
 	}
-	if hot != l.blocks.Len() || found != l.extent || !l.extentFits() {
-		return fmt.Errorf("%d of %d blocks of the key window are stored; the extent is %+v, want %+v", hot, l.blocks.Len(), l.extent, found)
+
+	if windowBlocks != l.blocks.Len() || found != l.extent || !l.extentFits() {
+		return fmt.Errorf("%d of %d blocks of the key window are stored; the extent is %+v, want %+v", windowBlocks, l.blocks.Len(), l.extent, found)
 	}
 	return store.Scan(tombstoneKey(l.path, 0), tombstoneKey(l.path, l.unretracted), false, func(k, _ []byte) bool {
 		panic(fmt.Sprintf("tombstone %q is before %d", k, l.unretracted))
@@ -88,7 +94,8 @@ func (l *Log) checkOutline(stored sizedBlock) error {
 	if !l.cooled.has(stored.first) {
 		return nil
 	}
-	o, b := *l.cooled, sizedBlock{} // a copy, because find moves the hint
+	o := *l.cooled // a copy, because find moves the hint
+	var b sizedBlock
 	if !o.find(stored.first, &b) || b.blockInfo != stored.blockInfo || !slices.Equal(b.sizes, stored.sizes) {
 		return fmt.Errorf("block %+v is outlined as %+v", stored, b)
 	}

@@ -65,7 +65,8 @@ func (k *keys) after(i int) int { return (i + 1) & (len(k.slots) - 1) }
 func (k *keys) search(h *KeyHash, hash uint64) int {
 	i := k.home(hash)
 	for ; k.slots[i] != 0; i = k.after(i) {
-		if (k.slots[i]^hash)>>slotSeqBits == 0 && k.at(k.seqOf(k.slots[i])).hash == *h {
+		sameHashBits := (k.slots[i]^hash)>>slotSeqBits == 0
+		if sameHashBits && k.at(k.seqOf(k.slots[i])).hash == *h {
 			break
 		}
 	}
@@ -97,11 +98,13 @@ func (k *keys) add(h *KeyHash, body uint64) {
 	if (k.used+1)*4 > len(k.slots)*3 {
 		k.resize(max(2*len(k.slots), minSlots))
 	}
+
 	hash := slotHash(h)
 	i := k.search(h, hash)
 	if k.slots[i] == 0 {
 		k.used++
 	}
+
 	seq := k.first + uint64(k.kept.Len())
 	k.slots[i] = hash | seq&(1<<slotSeqBits-1)
 	k.kept.Push(remembered{*h, body})
@@ -117,30 +120,38 @@ func (k *keys) evict(n int) {
 	if evicted := k.maskedBefore(k.first); evicted > 0 {
 		k.masked.Pop(evicted)
 	}
-	n = len(k.slots)
-	for n > minSlots && k.used*8 < n {
-		n /= 2
+
+	// Shrink the table until at least an eighth of it is used.
+	slotCount := len(k.slots)
+	for slotCount > minSlots && k.used*8 < slotCount {
+		slotCount /= 2
 	}
 	switch {
 	case k.used == 0:
 		k.slots = nil
-	case n < len(k.slots):
-		k.resize(n)
+	case slotCount < len(k.slots):
+		k.resize(slotCount)
 	}
 }
 
 // clear empties the slot of a publish, unless a newer publish uses it.
 func (k *keys) clear(key *remembered, seq uint64) {
 	i := k.home(slotHash(&key.hash))
-	for ; k.slots[i] != 0 && k.seqOf(k.slots[i]) != seq; i = k.after(i) {
+	for k.slots[i] != 0 && k.seqOf(k.slots[i]) != seq {
+		i = k.after(i)
 	}
 	if k.slots[i] == 0 {
 		return
 	}
 	k.used--
-	// Move the following slots up, if a search still finds them there.
+
+	// A search ends at an empty slot. So move each following slot into the gap at i, unless its search begins after
+	// the gap. Distances wrap around the end of the table.
+	mask := len(k.slots) - 1
 	for j := k.after(i); k.slots[j] != 0; j = k.after(j) {
-		if home := k.home(k.slots[j]); (j-home)&(len(k.slots)-1) >= (j-i)&(len(k.slots)-1) {
+		fromHome := (j - k.home(k.slots[j])) & mask
+		fromGap := (j - i) & mask
+		if fromHome >= fromGap {
 			k.slots[i] = k.slots[j]
 			i = j
 		}

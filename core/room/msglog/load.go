@@ -30,14 +30,19 @@ func (s *Set) LoadBlocks(logs iter.Seq[*Log]) error {
 		}
 	}
 	slices.SortFunc(ld.logs, func(a, b *Log) int { return strings.Compare(a.path, b.path) })
-	for ld.begin(); len(ld.logs) > 0; {
-		var bad error
+
+	ld.begin()
+	for len(ld.logs) > 0 {
+		var visitErr error
 		more := true
 		err := s.tx.Store.Scan(ld.lo, []byte{keyspace.Block + 1}, false, func(key, value []byte) bool {
-			more, bad = ld.visit(key, value)
-			return more && bad == nil
+			more, visitErr = ld.visit(key, value)
+			return more && visitErr == nil
 		})
-		for err = cmp.Or(err, bad); err == nil && more && len(ld.logs) > 0; { // the store has no further blocks
+		err = cmp.Or(err, visitErr)
+
+		// If more is still set, the store has no further blocks, so all remaining rooms must be complete.
+		for err == nil && more && len(ld.logs) > 0 {
 			err = ld.finish()
 		}
 		if err != nil {
@@ -52,6 +57,7 @@ func (ld *blockLoader) begin() {
 	if len(ld.logs) == 0 {
 		return
 	}
+
 	l := ld.logs[0]
 	ld.next = 0
 	if l.storesExtent {
@@ -63,9 +69,12 @@ func (ld *blockLoader) begin() {
 // finish checks that the first room is complete, and turns to the next one.
 func (ld *blockLoader) finish() error {
 	l := ld.logs[0]
-	if ld.next != 0 && ld.next != l.head+1 || uint64(l.keys.len()) != l.head+1-l.keys.first || !l.extentFits() {
+	reachedHead := ld.next == 0 || ld.next == l.head+1
+	hasAllKeys := uint64(l.keys.len()) == l.head+1-l.keys.first
+	if !reachedHead || !hasAllKeys || !l.extentFits() {
 		return fmt.Errorf("blocks of room %q are missing: %w", l.name, machine.ErrCorrupt)
 	}
+
 	ld.logs = ld.logs[1:]
 	ld.begin()
 	return nil
@@ -81,6 +90,7 @@ func (ld *blockLoader) visit(key, value []byte) (bool, error) {
 	if bytes.Compare(key, ld.lo) < 0 {
 		return false, nil
 	}
+
 	l := ld.logs[0]
 	b, err := openBlock(key, value)
 	if err != nil {
@@ -90,11 +100,13 @@ func (ld *blockLoader) visit(key, value []byte) (bool, error) {
 		return false, missingBlock(l.name, ld.next)
 	}
 	ld.next = b.last() + 1
+
 	if !l.storesExtent {
 		if err := l.measure(b, l.first); err != nil {
 			return false, err
 		}
 	}
+
 	if b.first < l.keys.first {
 		return true, nil
 	}

@@ -14,7 +14,9 @@ import (
 // stores reports whether the log still has the block of a seq.
 func (l *Log) stores(seq uint64) bool {
 	open := l.entry.block
-	return seq <= l.head && (l.oldest != 0 && seq >= l.oldest || open != nil && seq >= open.first)
+	inClosedBlock := l.oldest != 0 && seq >= l.oldest
+	inOpenBlock := open != nil && seq >= open.first
+	return seq <= l.head && (inClosedBlock || inOpenBlock)
 }
 
 // Describe returns the sender and the mark of a message. The sender is empty if the message is no longer stored.
@@ -22,9 +24,11 @@ func (l *Log) Describe(seq uint64) (sender string, mark protocol.RecordMark) {
 	if !l.stores(seq) {
 		return "", mark
 	}
+
 	l.readRecords(seq, func(at uint64, m protocol.RecordMark, record []byte) {
 		if at == seq {
-			sender, mark = string(protocol.RecordSender(record)), m
+			sender = string(protocol.RecordSender(record))
+			mark = m
 		}
 	})
 	return sender, mark
@@ -36,6 +40,7 @@ func ReadMessage(r machine.Reader, view View, seq uint64, now int64) (*wire.Mess
 	if seq > view.Head {
 		return nil, outside(protocol.Future, view, "message %d does not exist yet", seq)
 	}
+
 	page, err := History(r, View{Room: view.Room, Epoch: view.Epoch, First: seq, Head: seq}, seq, 1, 0, false)
 	if err != nil {
 		return nil, err
@@ -45,6 +50,7 @@ func ReadMessage(r machine.Reader, view View, seq uint64, now int64) (*wire.Mess
 	if !ok || proto.Unmarshal(encoded, m) != nil {
 		return nil, view.Damaged(seq)
 	}
+
 	if seq < view.First && now-m.TimeMs > int64(view.Policy.GetRetainAgeMs()) {
 		return nil, outside(protocol.Trimmed, view, "message %d has expired", seq)
 	}

@@ -48,13 +48,15 @@ func (o *outline) has(seq uint64) bool { return o != nil && o.start.seq <= seq &
 // add appends the block that begins at end.seq.
 func (o *outline) add(b sizedBlock) {
 	elapsed := b.time - o.end.time
-	step, header := b.day-o.end.day-elapsed, uint64(b.count)<<outlineFlagBits
+	step := b.day - o.end.day - elapsed
+	header := uint64(b.count) << outlineFlagBits
 	if b.retracts {
 		header |= outlineRetracts
 	}
 	if step != 0 {
 		header |= outlineStepped
 	}
+
 	o.data = binary.AppendUvarint(binary.AppendUvarint(o.data, header), uint64(elapsed))
 	if step != 0 {
 		o.data = binary.AppendVarint(o.data, step)
@@ -62,6 +64,7 @@ func (o *outline) add(b sizedBlock) {
 	for _, size := range b.sizes {
 		o.data = binary.AppendUvarint(o.data, uint64(size))
 	}
+
 	o.end = outlineCursor{len(o.data), b.last() + 1, b.time, b.day}
 }
 
@@ -72,12 +75,22 @@ func (o *outline) next(at outlineCursor, b *sizedBlock) outlineCursor {
 		at.offset += n
 		return value
 	}
-	header, elapsed := read(), int64(read())
-	b.blockInfo = blockInfo{at.seq, at.time + elapsed, at.day + elapsed, uint32(header >> outlineFlagBits), header&outlineRetracts != 0}
+
+	header := read()
+	elapsed := int64(read())
+	b.blockInfo = blockInfo{
+		first:    at.seq,
+		time:     at.time + elapsed,
+		day:      at.day + elapsed,
+		count:    uint32(header >> outlineFlagBits),
+		retracts: header&outlineRetracts != 0,
+	}
 	if header&outlineStepped != 0 {
 		step, n := binary.Varint(o.data[at.offset:])
-		b.day, at.offset = b.day+step, at.offset+n
+		b.day += step
+		at.offset += n
 	}
+
 	b.sizes = b.sizes[:0]
 	for range b.count {
 		b.sizes = append(b.sizes, uint32(read()))
@@ -91,6 +104,7 @@ func (o *outline) find(first uint64, b *sizedBlock) bool {
 	if !o.has(first) {
 		return false
 	}
+
 	at := o.start
 	if o.hint.seq <= first {
 		at = o.hint
@@ -101,6 +115,7 @@ func (o *outline) find(first uint64, b *sizedBlock) bool {
 	if at.seq != first {
 		return false
 	}
+
 	if at.seq > o.hint.seq {
 		o.hint = at
 	}
@@ -113,6 +128,7 @@ func (o *outline) from(seq uint64, scratch *sizedBlock) *outline {
 	if o == nil || seq >= o.end.seq {
 		return nil
 	}
+
 	if o.hint.seq <= seq {
 		o.start = o.hint
 	}
@@ -122,13 +138,17 @@ func (o *outline) from(seq uint64, scratch *sizedBlock) *outline {
 	if o.hint.seq < o.start.seq {
 		o.hint = o.start
 	}
+
+	// Move the data to the front once more than an eighth is unused, and to a smaller array if little is left.
 	if dropped := o.start.offset; dropped > len(o.data)/8 {
 		rest := o.data[dropped:]
 		if len(rest) < cap(o.data)/4 {
 			o.data = nil
 		}
 		o.data = append(o.data[:0], rest...)
-		o.start.offset, o.hint.offset, o.end.offset = 0, o.hint.offset-dropped, len(rest)
+		o.start.offset = 0
+		o.hint.offset = o.hint.offset - dropped
+		o.end.offset = len(rest)
 	}
 	return o
 }

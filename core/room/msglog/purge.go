@@ -34,11 +34,11 @@ func purgeKey(path, user string) []byte {
 
 // PurgedBy returns the seq of the latest purge of a user's messages; 0: none.
 func (l *Log) PurgedBy(user string) uint64 {
-	if x := l.entry.retractions; x != nil && x.purged[user] != 0 {
-		return x.purged[user]
+	if current := l.entry.retractions; current != nil && current.purged[user] != 0 {
+		return current.purged[user]
 	}
-	if by := l.tx.ReadNumber(purgeKey(l.path, user)); l.oldest != 0 && by >= l.oldest {
-		return by
+	if purgeSeq := l.tx.ReadNumber(purgeKey(l.path, user)); l.oldest != 0 && purgeSeq >= l.oldest {
+		return purgeSeq
 	}
 	return 0 // the store may still have a rule that was deleted
 }
@@ -62,27 +62,28 @@ func (p purged) covers(seq uint64, record []byte) bool {
 
 // readPurged reads the rules of a room.
 func readPurged(r machine.Reader, view View, path string) (purged, *protocol.Error) {
-	var out purged
-	var bad *protocol.Error
+	var rules purged
+	var damage *protocol.Error
 	prefix := append([]byte{keyspace.Purge}, path...)
 	err := r.Scan(prefix, machine.PrefixEnd(prefix), false, func(k, v []byte) bool {
 		content, err := machine.OpenValue(k, v)
 		f := keyspace.Fields{Rest: content}
-		by := f.Uvarint()
+		purgeSeq := f.Uvarint()
 		if err != nil || f.Bad {
-			bad = view.Damaged(view.First)
+			damage = view.Damaged(view.First)
 			return false
 		}
-		if out == nil {
-			out = make(purged)
+
+		if rules == nil {
+			rules = make(purged)
 		}
-		out[string(k[len(prefix):])] = by
+		rules[string(k[len(prefix):])] = purgeSeq
 		return true
 	})
 	if err != nil {
 		return nil, protocol.Errorf(protocol.Unavailable, "read history: %v", err)
 	}
-	return out, bad
+	return rules, damage
 }
 
 // Wrote reports whether a room stores a message of a user that no purge has retracted yet. That includes messages which
@@ -93,15 +94,18 @@ func Wrote(r machine.Reader, view View, user string, match func(record []byte) b
 	if err != nil {
 		return false, err
 	}
+
 	from := max(rules[user], rules[protocol.PurgeAll]) + 1
 	err = scan(r, view, 0, view.Head, true, func(b block) (bool, *protocol.Error) {
 		if b.last() < from {
 			return false, nil
 		}
-		if protocol.ForEachRecord(b.records, func(seq uint64, _ int64, record []byte) bool {
+
+		recordErr := protocol.ForEachRecord(b.records, func(seq uint64, _ int64, record []byte) bool {
 			found = seq >= from && string(protocol.RecordSender(record)) == user && (match == nil || match(record))
 			return !found
-		}) != nil {
+		})
+		if recordErr != nil {
 			return false, view.Damaged(b.first)
 		}
 		return !found, nil

@@ -7,12 +7,12 @@ import "github.com/barrage-im/barrage/protocol/rpc"
 // ApplyPolicy turns a room's retention off or on, as its policy says.
 func (l *Log) ApplyPolicy(p *rpc.Policy) {
 	kept := rpc.KeepsForever(p, l.name, l.kept) && l.tx.Level >= rpc.LevelTracks
-	began := kept && !l.kept
+	newlyKept := kept && !l.kept
 	l.kept = kept
 	if !kept {
 		l.freed = 0
 	}
-	if began && l.oldest != 0 {
+	if newlyKept && l.oldest != 0 {
 		l.planErasing(1, l.head) // earlier retractions have relied on retention
 	}
 }
@@ -23,7 +23,8 @@ func (l *Log) OverQuota(p *rpc.Policy, size int) bool {
 		return false
 	}
 	messages, bytes := rpc.QuotaOf(p)
-	return l.head+1-l.first >= min(messages+l.freed, rpc.MaxQuotaMessages) || l.bytes+uint64(size) > bytes
+	atMessageLimit := l.head+1-l.first >= min(messages+l.freed, rpc.MaxQuotaMessages)
+	return atMessageLimit || l.bytes+uint64(size) > bytes
 }
 
 // freeQuota stops counting a message whose text was erased. Its tombstone stays, so rpc.MaxQuotaMessages still counts it.

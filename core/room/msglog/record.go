@@ -31,6 +31,7 @@ const (
 )
 
 func (l *Log) flags() (flags byte) {
+	// The order is that of the constants.
 	for i, set := range [...]bool{l.CountsOnly, l.kept, l.indexed, l.erasure != nil, l.deleted != 0, l.freed != 0} {
 		if set {
 			flags |= 1 << i
@@ -51,19 +52,25 @@ func (l *Log) storeRecord(b machine.Batch) {
 		v = binary.AppendUvarint(v, n)
 	}
 	v = binary.LittleEndian.AppendUint64(v, l.PolicyFingerprint)
-	v = l.erasure.encode(append(v, l.flags()))
+
+	v = append(v, l.flags())
+	v = l.erasure.encode(v)
 	if l.deleted != 0 {
 		v = binary.AppendUvarint(v, l.deleted)
 	}
 	if l.freed != 0 {
 		v = binary.AppendUvarint(v, l.freed)
 	}
+
+	// The remaining fields have no flags. A reader knows from the record's length whether they are there.
 	if l.trimmedDay != 0 || l.storesExtent {
 		v = binary.AppendUvarint(v, uint64(l.trimmedDay))
 	}
 	if l.storesExtent {
-		v = l.backlog.encode(l.encode(v))
+		v = l.encode(v) // the extent
+		v = l.backlog.encode(v)
 	}
+
 	b.Set(k, machine.EndValue(k, v))
 	l.tx.Key, l.tx.Value = k, v
 }
@@ -71,17 +78,26 @@ func (l *Log) storeRecord(b machine.Batch) {
 // decodeRecord is the inverse of storeRecord.
 func (l *Log) decodeRecord(name string, v []byte) bool {
 	f := keyspace.Fields{Rest: v}
-	l.epoch, l.Created, l.Active = f.Uvarint(), int64(f.Uvarint()), int64(f.Uvarint())
-	l.first, l.head, l.keys.first = f.Uvarint(), f.Uvarint(), f.Uvarint()
+	l.epoch = f.Uvarint()
+	l.Created = int64(f.Uvarint())
+	l.Active = int64(f.Uvarint())
+	l.first = f.Uvarint()
+	l.head = f.Uvarint()
+	l.keys.first = f.Uvarint()
 	l.Rate = policy.UnpackBucket(f.Uvarint(), f.Uvarint())
 	l.PolicyVersion = f.Uvarint()
 	l.Due = int64(f.Uvarint())
 	l.PolicyFingerprint = f.Fixed64()
-	if f.Bad || len(f.Rest) == 0 || l.first == 0 || l.keys.first == 0 || l.first > l.head+1 || l.keys.first > l.head+1 {
+	validSeqs := 1 <= l.first && l.first <= l.head+1 && 1 <= l.keys.first && l.keys.first <= l.head+1
+	if f.Bad || len(f.Rest) == 0 || !validSeqs {
 		return false
 	}
+
 	flags := f.Rest[0]
-	l.CountsOnly, l.kept, l.indexed, f.Rest = flags&flagCountsOnly != 0, flags&flagKept != 0, flags&flagIndexed != 0, f.Rest[1:]
+	l.CountsOnly = flags&flagCountsOnly != 0
+	l.kept = flags&flagKept != 0
+	l.indexed = flags&flagIndexed != 0
+	f.Rest = f.Rest[1:]
 	if flags&flagErasure != 0 {
 		l.erasure = decodeErasing(&f)
 	}
@@ -91,11 +107,14 @@ func (l *Log) decodeRecord(name string, v []byte) bool {
 	if flags&flagFreed != 0 {
 		l.freed = f.Uvarint()
 	}
+
 	l.trimmedDay = int64(f.Optional())
 	l.storesExtent = len(f.Rest) > 0
 	if l.storesExtent {
-		l.extent, l.backlog = decodeExtent(&f), decodeBacklog(&f)
+		l.extent = decodeExtent(&f)
+		l.backlog = decodeBacklog(&f)
 	}
+
 	if f.Bad || len(f.Rest) > 0 || l.storesExtent && !l.extentFits() {
 		return false
 	}

@@ -31,7 +31,9 @@ func (h Retained) Under(store machine.Reader, p *rpc.Policy, now int64) (uint64,
 		view.backlog.extend(p, view.Head, view.Bytes, now)
 	}
 	view.First = max(view.First, view.backlog.first)
-	if view.First <= view.Head && (h.frontTime < view.backlog.time || view.backlog.bytes > 0) {
+
+	exceedsAgeOrSize := h.frontTime < view.backlog.time || view.backlog.bytes > 0
+	if view.First <= view.Head && exceedsAgeOrSize {
 		trimmed, err := skipBacklog(store, view, 0)
 		if err != nil {
 			return 0, err

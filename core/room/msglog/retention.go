@@ -36,8 +36,12 @@ func (s *Set) NewBudget() Budget {
 // Maintain applies retention, evicts expired keys, deletes unneeded blocks and erases retracted texts.
 func (l *Log) Maintain(p *rpc.Policy, b *Budget) {
 	l.storesExtent = l.tx.Level >= rpc.LevelColdHistory
+
+	// Each log may exceed the shared budget by more than this entry has appended, so that it never falls behind.
 	appended := int(l.entry.bytes) + int(l.entry.count)*trimOverhead
 	b.trim = min(b.trim, l.trim(p, b.trim+2*appended))
+
+	// The blocks that cool down now may not be in the store yet, so erasing stops before them.
 	cold := l.keys.first
 	b.sweep = min(b.sweep, l.sweep(b.sweep+2))
 	l.coolDown(p)
@@ -51,6 +55,7 @@ func (l *Log) NextDue(p *rpc.Policy, at int64) int64 {
 	if l.mustTrim() {
 		return now + trimIntervalMS
 	}
+
 	if l.first <= l.head && l.expires() {
 		at = min(at, l.frontTime+int64(p.RetainAgeMs))
 	}
@@ -63,6 +68,7 @@ func (l *Log) NextDue(p *rpc.Policy, at int64) int64 {
 	if l.erasure != nil {
 		at = min(at, l.erasure.due())
 	}
+
 	if at == txn.Never {
 		return at
 	}
@@ -78,6 +84,7 @@ func (l *Log) trim(p *rpc.Policy, budget int) int {
 		if cold && budget <= 0 {
 			return 0
 		}
+
 		b := l.blockFrom(l.front)
 		for ; l.first <= b.last() && l.mustTrim(); l.first++ {
 			size := b.sizes[l.first-b.first]
@@ -90,13 +97,17 @@ func (l *Log) trim(p *rpc.Policy, budget int) int {
 		if l.tx.Level >= rpc.LevelTrimmed {
 			l.trimmedDay = b.day
 		}
+
 		switch {
 		case l.first > l.head:
 			l.front, l.frontTime = 0, 0
 		case l.first > b.last():
-			l.front, l.frontTime = l.first, l.blockFrom(l.first).time
+			next := l.blockFrom(l.first)
+			l.front = l.first
+			l.frontTime = next.time
 		}
 	}
+
 	l.backlog = backlog{}
 	return max(budget, 0)
 }
@@ -112,18 +123,24 @@ func (l *Log) sweep(budget int) int {
 		l.keys.evict(int(block.count))
 		budget--
 	}
+
 	for budget > 0 && l.tx.Err() == nil && l.hasUnneeded() {
-		if l.indexed && l.oldest >= l.head+1-uint64(l.sizes.Len()) {
+		firstInMemory := l.head + 1 - uint64(l.sizes.Len())
+		if l.indexed && l.oldest >= firstInMemory {
 			break // its records are needed, and the store has them only after it has cooled down
 		}
+
 		block := l.blockFrom(l.oldest).blockInfo
 		budget = max(budget-l.deleteIndex(block), 1)
 		l.set.deferred.deleteBlock(l, block.first)
 		l.deleteRetractions(block)
 		l.dropOutlines(block.last() + 1)
+
 		l.oldest, l.oldestLast = 0, 0
 		if block.last() < l.head {
-			l.oldest, l.oldestLast = block.last()+1, l.blockFrom(block.last()+1).last()
+			next := l.blockFrom(block.last() + 1)
+			l.oldest = block.last() + 1
+			l.oldestLast = next.last()
 		}
 		budget--
 	}
@@ -137,7 +154,9 @@ func (l *Log) hasUnneeded() bool { return l.oldest != 0 && l.oldestLast < l.need
 func (l *Log) coolDown(p *rpc.Policy) {
 	for l.blocks.Len() > 0 && l.blocks.At(0).first < l.keys.first {
 		b := l.blocks.At(0)
+		// From now on the block is read from the store, so it must be written before the next entry.
 		l.tx.Urgent = l.tx.Urgent || b.time >= l.set.deferred.written
+
 		l.set.window -= b.memory()
 		if l.nearLimit(p) {
 			l.outlineCooled(sizedBlock{*b, l.sizes.Items()[:b.count]})

@@ -40,9 +40,10 @@ func (l *Log) Retractable() uint64 {
 // RetractedBy returns the seq of the message that has retracted seq; 0: none. Once the block of seq is deleted, a
 // retraction is known only as long as its key.
 func (l *Log) RetractedBy(seq uint64) uint64 {
-	if x := l.entry.retractions; x != nil && x.by[seq] != 0 {
-		return x.by[seq]
+	if current := l.entry.retractions; current != nil && current.by[seq] != 0 {
+		return current.by[seq]
 	}
+
 	if l.tx.Level >= rpc.LevelModeration && !l.stores(seq) {
 		return l.FindKey(hashRetraction("retract", l.epoch, seq))
 	}
@@ -54,18 +55,25 @@ func (l *Log) RetractedBy(seq uint64) uint64 {
 
 // Retraction reports whether a message is a retraction, and then its time of day.
 func (l *Log) Retraction(seq uint64) (day int64, ok bool) {
-	if m := l.entry.block; m != nil && seq >= m.first {
-		if x := l.entry.retractions; x != nil {
-			_, ok = slices.BinarySearch(x.seqs, seq)
+	if open := l.entry.block; open != nil && seq >= open.first {
+		if current := l.entry.retractions; current != nil {
+			_, ok = slices.BinarySearch(current.seqs, seq)
 		}
 		return l.tx.Day(), ok
 	}
-	if l.oldest == 0 || seq < l.oldest || seq > l.head || seq >= l.keys.first && !l.blockOf(seq).retracts {
+
+	if l.oldest == 0 || seq < l.oldest || seq > l.head {
 		return 0, false
 	}
+	// For the key window, memory says whether the block is worth reading.
+	if seq >= l.keys.first && !l.blockOf(seq).retracts {
+		return 0, false
+	}
+
 	l.readRecords(seq, func(at uint64, mark protocol.RecordMark, record []byte) {
 		if at == seq {
-			day, ok = protocol.RecordTime(record), mark.Retracts != 0
+			day = protocol.RecordTime(record)
+			ok = mark.Retracts != 0
 		}
 	})
 	return day, ok
@@ -78,26 +86,30 @@ func (l *Log) IsRetraction(seq uint64) bool {
 }
 
 // appendRetraction appends a retraction, and stores the tombstone of the message in its mark. It returns its seq.
-func (l *Log) appendRetraction(m *rpc.Moderate, mark protocol.RecordMark, h KeyHash) uint64 {
-	body := protocol.AppendBody(nil, m.Actor, m.Name, "", m.Reason, nil)
-	by := l.Append(h, protocol.BodyHash(body), &mark, body)
+func (l *Log) appendRetraction(moderation *rpc.Moderate, mark protocol.RecordMark, h KeyHash) uint64 {
+	body := protocol.AppendBody(nil, moderation.Actor, moderation.Name, "", moderation.Reason, nil)
+	retractionSeq := l.Append(h, protocol.BodyHash(body), &mark, body)
+
 	if l.entry.retractions == nil {
 		l.entry.retractions = &retractions{by: map[uint64]uint64{}, purged: map[string]uint64{}}
 	}
-	x := l.entry.retractions
-	x.seqs = append(x.seqs, by)
+	current := l.entry.retractions
+	current.seqs = append(current.seqs, retractionSeq)
 	l.tx.Urgent = true
+
 	if mark.Purge != "" {
-		l.planErasing(1, by-1)
+		l.planErasing(1, retractionSeq-1)
 	} else {
 		l.planErasing(mark.Retracts, mark.Retracts)
 	}
-	if mark.Retracts != by && l.stores(mark.Retracts) {
-		x.by[mark.Retracts] = by
+
+	// A purge that refers to itself needs no tombstone, and neither does a message whose block is deleted.
+	if mark.Retracts != retractionSeq && l.stores(mark.Retracts) {
+		current.by[mark.Retracts] = retractionSeq
 		l.unretracted = min(l.unretracted, mark.Retracts)
-		l.tx.Put(tombstoneKey(l.path, mark.Retracts), keyspace.Uvarints(by))
+		l.tx.Put(tombstoneKey(l.path, mark.Retracts), keyspace.Uvarints(retractionSeq))
 	}
-	return by
+	return retractionSeq
 }
 
 // hashRetraction returns the hash that represents a retraction among the room's message keys. For the kind "retract",
@@ -122,14 +134,16 @@ func (l *Log) deleteRetractions(b blockInfo) {
 	if b.last() < l.unretracted {
 		return
 	}
+
 	var seqs []uint64 // the block's tombstones, and at least the next one after them
 	l.tx.Fail(l.tx.Store.Scan(tombstoneKey(l.path, b.first), tombstoneKey(l.path, l.head+1), false, func(k, _ []byte) bool {
 		seqs = append(seqs, binary.BigEndian.Uint64(k[len(k)-8:]))
 		return seqs[len(seqs)-1] <= b.last()
 	}))
-	if x := l.entry.retractions; x != nil {
-		seqs = slices.AppendSeq(seqs, maps.Keys(x.by))
+	if current := l.entry.retractions; current != nil {
+		seqs = slices.AppendSeq(seqs, maps.Keys(current.by))
 	}
+
 	l.unretracted = protocol.MaxSeq + 1
 	for _, seq := range seqs {
 		if seq > b.last() {
@@ -146,15 +160,17 @@ func applyTombstones(r machine.Reader, view View, page *Page) *protocol.Error {
 	if page.Count == 0 {
 		return nil
 	}
+
 	path := keyspace.RoomPath(view.Epoch, view.Room)
-	retracted, bad := readTombstones(r, view, path, page)
-	if bad != nil {
-		return bad
+	retracted, failure := readTombstones(r, view, path, page)
+	if failure != nil {
+		return failure
 	}
-	rules, bad := readPurged(r, view, path)
-	if bad != nil || retracted == nil && rules == nil {
-		return bad
+	rules, failure := readPurged(r, view, path)
+	if failure != nil || retracted == nil && rules == nil {
+		return failure
 	}
+
 	records := make([]byte, 0, len(page.Records))
 	err := protocol.ForEachRecord(page.Records, func(seq uint64, _ int64, record []byte) bool {
 		var err error
@@ -167,23 +183,24 @@ func applyTombstones(r machine.Reader, view View, page *Page) *protocol.Error {
 			records = append(records, record...)
 		}
 		if err != nil {
-			bad = view.Damaged(seq)
+			failure = view.Damaged(seq)
 		}
-		return bad == nil
+		return failure == nil
 	})
-	if err != nil && bad == nil {
-		bad = view.Damaged(page.Start)
+	if err != nil && failure == nil {
+		failure = view.Damaged(page.Start)
 	}
+
 	page.Records = records
-	return bad
+	return failure
 }
 
 // readTombstones returns the seqs of a page's messages that were retracted one by one; nil: none.
-func readTombstones(r machine.Reader, view View, path string, page *Page) (retracted map[uint64]bool, bad *protocol.Error) {
+func readTombstones(r machine.Reader, view View, path string, page *Page) (retracted map[uint64]bool, failure *protocol.Error) {
 	err := r.Scan(tombstoneKey(path, page.Start), tombstoneKey(path, page.Start+uint64(page.Count)), false, func(k, v []byte) bool {
 		seq := binary.BigEndian.Uint64(k[len(k)-8:])
 		if _, err := machine.OpenValue(k, v); err != nil {
-			bad = view.Damaged(seq)
+			failure = view.Damaged(seq)
 			return false
 		}
 		if retracted == nil {
@@ -195,5 +212,5 @@ func readTombstones(r machine.Reader, view View, path string, page *Page) (retra
 	if err != nil {
 		return nil, protocol.Errorf(protocol.Unavailable, "read history: %v", err)
 	}
-	return retracted, bad
+	return retracted, failure
 }

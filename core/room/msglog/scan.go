@@ -17,11 +17,13 @@ func (l *Log) readRecords(seq uint64, visit func(seq uint64, mark protocol.Recor
 		l.tx.Fail(b.eachRecord(visit))
 		return
 	}
+
 	if key, value := l.set.deferred.find(l, seq); key != nil {
 		b, err := openBlock(key, value)
 		l.tx.Fail(cmp.Or(err, b.eachRecord(visit)))
 		return
 	}
+
 	found := false
 	l.tx.Fail(scanBlocks(l.tx.Store, l.path, l.oldest, seq, true, func(b block) (bool, error) {
 		found = seq <= b.last()
@@ -34,20 +36,20 @@ func (l *Log) readRecords(seq uint64, visit func(seq uint64, mark protocol.Recor
 
 // scanBlocks verifies and visits the blocks of a room that begin in lo … hi. path is the room key.
 func scanBlocks(store machine.Reader, path string, lo, hi uint64, reverse bool, visit func(block) (bool, error)) error {
-	var bad error
+	var blockErr error
 	err := store.Scan(blockKey(path, lo), blockKey(path, hi+1), reverse, func(key, value []byte) bool {
 		var b block
 		more := false
-		b, bad = openBlock(key, value)
-		if bad == nil {
-			more, bad = visit(b)
+		b, blockErr = openBlock(key, value)
+		if blockErr == nil {
+			more, blockErr = visit(b)
 		}
-		return more && bad == nil
+		return more && blockErr == nil
 	})
 	if err != nil {
 		return err
 	}
-	return bad
+	return blockErr
 }
 
 func blockKey(path string, first uint64) []byte {

@@ -36,8 +36,13 @@ func NewSet(tx *txn.Tx, indexer Indexer) *Set {
 // Create makes l the empty log of a new room.
 func (s *Set) Create(l *Log, name string) {
 	*l = Log{
-		Meta: Meta{Created: s.tx.Time, Active: s.tx.Time, Due: txn.Never},
-		tx:   s.tx, set: s, epoch: s.tx.Index, first: 1, keys: keys{first: 1}, unretracted: protocol.MaxSeq + 1,
+		Meta:        Meta{Created: s.tx.Time, Active: s.tx.Time, Due: txn.Never},
+		tx:          s.tx,
+		set:         s,
+		epoch:       s.tx.Index,
+		first:       1,
+		keys:        keys{first: 1},
+		unretracted: protocol.MaxSeq + 1,
 	}
 	l.setName(name)
 }
@@ -50,7 +55,10 @@ func (s *Set) Load(l *Log, name string, content []byte) bool {
 
 // Adopt takes over a log from the set of a shard that was split. The log loses its pins.
 func (s *Set) Adopt(l *Log) {
-	l.tx, l.set, l.ahead, l.pins = s.tx, s, nil, 0
+	l.tx = s.tx
+	l.set = s
+	l.ahead = nil
+	l.pins = 0
 	s.outlines += l.cooled.memory()
 	for _, b := range l.blocks.Items() {
 		s.window += b.memory()

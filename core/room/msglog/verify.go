@@ -22,12 +22,14 @@ func Verify(store machine.Reader, indexer Indexer, derived []byte) error {
 	if err := v.endRoom(); err != nil {
 		return err
 	}
+
 	if err := keyspace.Scan(store, keyspace.Room, v.record); err != nil {
 		return err
 	}
 	if v.rooms != 0 {
 		return fmt.Errorf("all blocks of a room are missing: %w", machine.ErrCorrupt)
 	}
+
 	for _, kind := range derived {
 		if err := keyspace.Scan(store, kind, v.derivedEntry); err != nil {
 			return err
@@ -58,18 +60,24 @@ func (v *verifier) block(key, value []byte) error {
 	if err != nil {
 		return err
 	}
-	if v.log == nil || v.log.path != string(key[1:max(len(key)-8, 1)]) {
+
+	// The room's path lies between the key's kind and the block's seq.
+	path := key[1:max(len(key)-8, 1)]
+	if v.log == nil || v.log.path != string(path) {
 		if err := cmp.Or(v.endRoom(), v.beginRoom(key)); err != nil {
 			return err
 		}
 		v.next = b.first
 	}
+
 	l := v.log
 	if b.first != v.next {
 		return missingBlock(l.name, v.next)
 	}
 	v.next = b.last() + 1
-	return cmp.Or(v.found.measure(b, l.first), b.eachRecord(func(seq uint64, mark protocol.RecordMark, record []byte) {
+
+	measureErr := v.found.measure(b, l.first)
+	recordErr := b.eachRecord(func(seq uint64, mark protocol.RecordMark, record []byte) {
 		if l.indexed {
 			if key, content := v.indexer(l.path, seq, mark, record); key != nil {
 				v.implied += keyspace.Hash(key, content)
@@ -81,7 +89,8 @@ func (v *verifier) block(key, value []byte) error {
 		if mark.Purge != "" {
 			v.purges[strings.Clone(mark.Purge)] = seq
 		}
-	}))
+	})
+	return cmp.Or(measureErr, recordErr)
 }
 
 // beginRoom reads the record of the room that a block belongs to.
@@ -92,11 +101,15 @@ func (v *verifier) beginRoom(block []byte) error {
 	if err != nil {
 		return err
 	}
+
 	l, err := Open(key, value)
 	if err != nil || l.epoch != epoch || len(rest) != 8 {
 		return fmt.Errorf("stored block %q belongs to no room: %w", block, machine.ErrCorrupt)
 	}
-	v.log, v.found, v.purges = l, extent{}, map[string]uint64{}
+
+	v.log = l
+	v.found = extent{}
+	v.purges = map[string]uint64{}
 	return nil
 }
 
@@ -105,9 +118,13 @@ func (v *verifier) endRoom() error {
 	if l == nil {
 		return nil
 	}
-	if v.next != l.head+1 || v.found.oldest > l.needed() || l.storesExtent && v.found != l.extent {
+
+	incomplete := v.next != l.head+1 || v.found.oldest > l.needed()
+	extentDiffers := l.storesExtent && v.found != l.extent
+	if incomplete || extentDiffers {
 		return fmt.Errorf("the blocks of room %q do not match its record: %w", l.name, machine.ErrCorrupt)
 	}
+
 	if l.mustHaveBlocks() {
 		v.rooms--
 	}

@@ -49,6 +49,7 @@ func (l *Log) Lookup(h KeyHash) (Known, bool) {
 	if !ok || l.KeyTTL(seq) <= 0 {
 		return Known{}, false
 	}
+
 	known := Known{Seq: seq, TimeMS: l.tx.Day(), BodyHash: body, Masked: l.keys.isMasked(seq)}
 	if b := l.blockOf(seq); b != nil {
 		known.TimeMS = b.day
@@ -90,6 +91,7 @@ func (l *Log) blockOf(seq uint64) *blockInfo {
 	if n == 0 {
 		return nil
 	}
+
 	// Every block has at least one record, so seq is in block i or in an earlier one. In a quiet room every block has
 	// exactly one, and no search is needed.
 	i := int(min(seq-min(seq, l.blocks.At(0).first), uint64(n-1)))

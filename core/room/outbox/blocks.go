@@ -46,13 +46,16 @@ func runOf(rec *record) *blockRun {
 // each visits the messages of a record.
 func (r blockReader) each(rec *record, visit func(m *wire.Message, encoded []byte)) *protocol.Error {
 	run := r.runs[rec.room]
-	// If a later block is damaged, this record is still delivered.
-	if run == nil || run.view.First != rec.first || run.view.Head < rec.last() || run.read(r.store) != nil {
+	planned := run != nil && run.view.First == rec.first && run.view.Head >= rec.last()
+
+	// If the run cannot be read, a later block may be damaged. This record is then read alone, and still delivered.
+	if !planned || run.read(r.store) != nil {
 		run = runOf(rec)
 		if err := run.read(r.store); err != nil {
 			return err
 		}
 	}
+
 	var m wire.Message
 	for ; run.view.First <= rec.last(); run.view.First++ {
 		_, encoded, rest, ok := protocol.NextRecord(run.records)

@@ -30,17 +30,24 @@ type Change struct {
 func (o *Outbox) AddRoom(r *Room, c Change) {
 	l := c.Log
 	if r.version != o.version {
-		r.version, r.wanted = o.version, o.kindsOf(l.Name())
+		r.version = o.version
+		r.wanted = o.kindsOf(l.Name())
 	}
 	if r.wanted == 0 && !r.Pending() {
 		return
 	}
+
 	rec := record{room: l.Name(), epoch: l.Epoch(), members: c.Members}
 	count, size, retracts := l.Appended()
-	if count > 0 && (r.wanted&(kindPublished|kindHeld) != 0 || r.wanted&(kindRetracted|kindPurged) != 0 && retracts) {
-		rec.first, rec.count, rec.bytes = l.Head()+1-uint64(count), count, int(size)
+	wantsMessages := r.wanted&(kindPublished|kindHeld) != 0
+	wantsRetractions := r.wanted&(kindRetracted|kindPurged) != 0
+	if count > 0 && (wantsMessages || wantsRetractions && retracts) {
+		rec.first = l.Head() + 1 - uint64(count)
+		rec.count = count
+		rec.bytes = int(size)
 		rec.messages = c.Block.Records
 	}
+
 	d := departures{Room: r, tx: o.tx, path: l.Path()}
 	if c.Roster != nil {
 		d.addMembers(c.Roster, &rec)
@@ -51,8 +58,10 @@ func (o *Outbox) AddRoom(r *Room, c Change) {
 	if c.Moderated {
 		o.takeSanctions(r.wanted, &rec)
 	}
+
 	o.addEvents(&rec, l)
 	if retracts {
+		// The cached records may have the retracted text.
 		o.queues[QueueOf(rec.room)].recent.keep(0)
 	}
 }
@@ -63,16 +72,24 @@ func (o *Outbox) EndEntry() Effects {
 	for i := range o.decisions {
 		o.addEvents(&o.decisions[i], nil)
 	}
+
 	effects := o.effects
-	o.decisions, o.effects = nil, Effects{}
+	o.decisions = nil
+	o.effects = Effects{}
 	return effects
 }
 
 // AddSanction records a sanction that was given or has ended. actor and reason say who did it and why.
-func (o *Outbox) AddSanction(room string, x *rpc.Sanction, given bool, actor, reason string) {
-	if o.Active() && x.Action != rpc.ActionOut {
+func (o *Outbox) AddSanction(room string, sanction *rpc.Sanction, given bool, actor, reason string) {
+	if o.Active() && sanction.Action != rpc.ActionOut {
 		o.sanctionChanges = append(o.sanctionChanges, sanctionChange{
-			room: room, given: given, user: x.User, action: x.Action, until: x.UntilMs, actor: actor, reason: reason,
+			room:   room,
+			given:  given,
+			user:   sanction.User,
+			action: sanction.Action,
+			until:  sanction.UntilMs,
+			actor:  actor,
+			reason: reason,
 		})
 	}
 }
@@ -92,12 +109,14 @@ func (o *Outbox) addOrphanedSanctions() {
 
 func (o *Outbox) addEvents(rec *record, l *msglog.Log) {
 	if !rec.empty() {
-		rec.time, rec.day = o.tx.Time, o.tx.Day()
+		rec.time = o.tx.Time
+		rec.day = o.tx.Day()
 		rec.bytes += recordOverhead * (1 + len(rec.joined) + len(rec.left) + len(rec.sanctions))
 		o.add(QueueOf(rec.room), rec, l)
 	}
 }
 
+// takeSanctions moves the entry's wanted changes of sanctions in a room to that room's record.
 func (o *Outbox) takeSanctions(wanted kinds, rec *record) {
 	for i := range o.sanctionChanges {
 		c := &o.sanctionChanges[i]

@@ -28,31 +28,56 @@ func (d *decision) append(dst []byte) []byte {
 }
 
 func decodeDecision(f *keyspace.Fields) *decision {
-	return &decision{f.Text(), f.Text(), f.Text(), f.Text(), f.Text(), f.Uvarint(), f.Uvarint()}
+	return &decision{
+		event:  f.Text(),
+		user:   f.Text(),
+		actor:  f.Text(),
+		reason: f.Text(),
+		detail: f.Text(),
+		number: f.Uvarint(),
+		seq:    f.Uvarint(),
+	}
 }
 
 // fill completes the event.
-func (d *decision) fill(x *rpc.RoomEvent) {
-	x.User, x.Actor, x.Reason, x.Seq = d.user, d.actor, d.reason, d.seq
+func (d *decision) fill(event *rpc.RoomEvent) {
+	event.User = d.user
+	event.Actor = d.actor
+	event.Reason = d.reason
+	event.Seq = d.seq
+
 	if d.event == rpc.EventRoomConfigured {
-		x.Fields, x.Version = strings.Fields(d.detail), d.number
+		event.Fields = strings.Fields(d.detail)
+		event.Version = d.number
 	} else {
+		// The detail is, for example, "report", "held key-1" or "held+shadow key-1".
 		source, key, _ := strings.Cut(d.detail, " ")
-		x.Action, x.Shadow = strings.CutSuffix(source, shadowSuffix)
-		x.Key, x.Item = key, d.number
+		event.Action, event.Shadow = strings.CutSuffix(source, shadowSuffix)
+		event.Key = key
+		event.Item = d.number
 	}
 }
 
 // AddItem records an event about an item of a review queue. epoch is 0 if the room does not exist.
 func (o *Outbox) AddItem(room string, epoch uint64, e review.Event) {
-	m, detail := e.Item.Message, e.Item.Source
+	m := e.Item.Message
+	detail := e.Item.Source
 	if e.Key != "" && o.tx.Level >= rpc.LevelModeration {
 		if m.Shadow && e.Type == rpc.EventMessageApproved {
 			detail += shadowSuffix
 		}
 		detail += " " + e.Key
 	}
-	o.addDecision(room, epoch, decision{e.Type, m.Sender, e.Actor, e.Reason, detail, e.Item.Id, m.Seq})
+
+	o.addDecision(room, epoch, decision{
+		event:  e.Type,
+		user:   m.Sender,
+		actor:  e.Actor,
+		reason: e.Reason,
+		detail: detail,
+		number: e.Item.Id,
+		seq:    m.Seq,
+	})
 }
 
 // AddSettings records that settings have changed. epoch is 0 if the room does not exist.

@@ -45,10 +45,12 @@ func (d departures) addMembers(c *presence.Changes, rec *record) {
 	case c.Before > 0 && rec.members == 0 && d.wanted&(kindOccupied|kindVacated) != 0:
 		d.add(everybody, "")
 	}
+
 	if c.NamesDropped {
 		d.clear()
 		rec.unknown = d.wanted&kindUnknown != 0
 	}
+
 	var profiles []string
 	for _, m := range c.Joined {
 		returned := d.remove(m.ID)
@@ -61,6 +63,7 @@ func (d departures) addMembers(c *presence.Changes, rec *record) {
 		rec.profiles = profiles
 		rec.bytes += size
 	}
+
 	if d.wanted&(kindJoined|kindLeft) != 0 {
 		for _, m := range c.Left {
 			d.add(m.ID, m.Name)
@@ -72,9 +75,9 @@ func (d departures) add(user, name string) {
 	if d.away == nil {
 		d.away = make(map[string]absence)
 	}
-	a := absence{d.tx.Time, d.tx.Day(), name}
-	d.away[user] = a
-	d.tx.Put(d.key(user), append(binary.AppendUvarint(keyspace.Uvarints(uint64(a.time)), uint64(a.day)), name...))
+	absent := absence{d.tx.Time, d.tx.Day(), name}
+	d.away[user] = absent
+	d.tx.Put(d.key(user), append(binary.AppendUvarint(keyspace.Uvarints(uint64(absent.time)), uint64(absent.day)), name...))
 }
 
 // remove cancels a departure, and reports whether there was one.
@@ -99,16 +102,18 @@ func (d departures) clear() {
 // report adds the users who have been away for long enough.
 func (d departures) report(rec *record) {
 	for _, user := range slices.Sorted(maps.Keys(d.away)) {
-		a := d.away[user]
-		if d.tx.Time < a.time+awayMS {
+		absent := d.away[user]
+		if d.tx.Time < absent.time+awayMS {
 			continue
 		}
+
 		d.remove(user)
 		switch {
 		case user == everybody && d.wanted&kindVacated != 0:
-			rec.vacated, rec.since = true, a.day
+			rec.vacated = true
+			rec.since = absent.day
 		case user != everybody && d.wanted&kindLeft != 0:
-			rec.left = append(rec.left, person{user, a.name, a.day})
+			rec.left = append(rec.left, person{user, absent.name, absent.day})
 		}
 	}
 }
@@ -120,11 +125,11 @@ func (d departures) key(user string) []byte {
 // LoadDeparture loads a stored departure, and reports whether it is valid.
 func (r *Room) LoadDeparture(user, content []byte) bool {
 	f := keyspace.Fields{Rest: content}
-	a := absence{time: int64(f.Uvarint()), day: int64(f.Uvarint())}
-	a.name = string(f.Rest)
+	absent := absence{time: int64(f.Uvarint()), day: int64(f.Uvarint())}
+	absent.name = string(f.Rest)
 	if r.away == nil {
 		r.away = make(map[string]absence)
 	}
-	r.away[string(user)] = a
+	r.away[string(user)] = absent
 	return !f.Bad
 }

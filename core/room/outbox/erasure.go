@@ -39,15 +39,20 @@ func (o *Outbox) EraseName(in *rpc.EraseName) protocol.Code {
 	if o.erasures.Len() >= MaxErasures {
 		return protocol.Overloaded
 	}
+
 	o.effects.Erased = 1<<rpc.EventQueues - 1
 	o.forgetRecent()
+
 	rule := erasure{until: o.tx.Time + eraseAheadMS}
 	rule.key = string(append(binary.AppendUvarint(erasurePrefix(in.User), uint64(rule.until)), in.Rooms...))
+
+	// An identical rule has the same time, so it can only be among the newest ones.
 	for i := o.erasures.Len() - 1; i >= 0 && o.erasures.At(i).until == rule.until; i-- {
 		if *o.erasures.At(i) == rule {
 			return protocol.OK
 		}
 	}
+
 	o.erasures.Push(rule)
 	o.tx.Put([]byte(rule.key), nil)
 	return protocol.OK
@@ -58,12 +63,14 @@ func (o *Outbox) trimErasures() {
 	if o.erasures.Len() == 0 {
 		return
 	}
+
 	oldest := o.tx.Time
 	for q := range o.queues {
 		if refs := &o.queues[q].refs; refs.Len() > 0 {
 			oldest = min(oldest, refs.At(0).time)
 		}
 	}
+
 	for o.erasures.Len() > 0 && o.erasures.At(0).until < oldest {
 		o.tx.Batch.Delete([]byte(o.erasures.At(0).key))
 		o.erasures.Pop(1)
@@ -73,7 +80,7 @@ func (o *Outbox) trimErasures() {
 // LoadErasure loads a stored rule.
 func (o *Outbox) LoadErasure(k, _ []byte) bool {
 	f := keyspace.Fields{Rest: k}
-	f.Text()
+	f.Text() // skips the user
 	until := int64(f.Uvarint())
 	if f.Bad || !o.enabled {
 		return false
@@ -98,15 +105,18 @@ func (e *eventReader) eraseNames(rec *record) *protocol.Error {
 	if e.store == nil {
 		return nil
 	}
-	for _, x := range e.found {
-		if x.Name == "" && len(x.Profile) == 0 || x.Type != rpc.EventMemberJoined && x.Type != rpc.EventMemberLeft {
+	for _, event := range e.found {
+		hasDetails := event.Name != "" || len(event.Profile) > 0
+		aboutMember := event.Type == rpc.EventMemberJoined || event.Type == rpc.EventMemberLeft
+		if !hasDetails || !aboutMember {
 			continue
 		}
-		prefix := erasurePrefix(x.User)
+
+		prefix := erasurePrefix(event.User)
 		err := e.store.Scan(prefix, machine.PrefixEnd(prefix), false, func(k, _ []byte) bool {
 			f := keyspace.Fields{Rest: k[len(prefix):]}
-			if until := int64(f.Uvarint()); rec.time <= until && protocol.MatchPattern(string(f.Rest), x.Room) {
-				x.Name, x.Profile = "", nil
+			if until := int64(f.Uvarint()); rec.time <= until && protocol.MatchPattern(string(f.Rest), event.Room) {
+				event.Name, event.Profile = "", nil
 				return false
 			}
 			return true

@@ -26,46 +26,53 @@ func (o *Outbox) CheckInvariants(store machine.Reader, count func(kind byte) int
 		}
 		return nil
 	}
-	bytes, all, refs := 0, 0, map[*msglog.Log]int{}
+
+	bytes := 0
+	refCount := 0
+	refsByLog := map[*msglog.Log]int{}
 	for q := range o.queues {
 		queue := &o.queues[q]
 		if err := o.checkRecent(store, uint32(q)); err != nil {
 			return err
 		}
+
 		for i := range queue.refs.Len() {
 			ref := queue.refs.At(i)
 			bytes += ref.bytes
-			all++
+			refCount++
 			if _, ok, _ := store.Get(eventKey(q, queue.first+uint64(i))); !ok {
 				return fmt.Errorf("reference %d of queue %d is not stored", queue.first+uint64(i), q)
 			}
 			if ref.log != nil {
-				refs[ref.log]++
+				refsByLog[ref.log]++
 				if _, from := ref.log.Pins(); ref.last < from {
 					return fmt.Errorf("room %s has not kept the messages up to %d", ref.name, ref.last)
 				}
 			}
 		}
+
 		for _, h := range o.hooks {
 			if h.cursors[q] < o.delivered[q] || h.cursors[q] >= queue.next() || h.dirty {
 				return fmt.Errorf("webhook %s has received %d of queue %d", h.Name, h.cursors[q], q)
 			}
 		}
 	}
-	if int64(bytes) != o.bytes || all != count(keyspace.Event) || len(o.hooks) != count(keyspace.Cursors) {
-		return fmt.Errorf("%d references with %d bytes, counted %d; %d and %d cursors are stored", all, bytes, o.bytes, count(keyspace.Event), count(keyspace.Cursors))
+
+	if int64(bytes) != o.bytes || refCount != count(keyspace.Event) || len(o.hooks) != count(keyspace.Cursors) {
+		return fmt.Errorf("%d references with %d bytes, counted %d; %d and %d cursors are stored", refCount, bytes, o.bytes, count(keyspace.Event), count(keyspace.Cursors))
 	}
 	if o.erasures.Len() != count(keyspace.Erasure) {
 		return fmt.Errorf("%d erasures, %d are stored", o.erasures.Len(), count(keyspace.Erasure))
 	}
+
 	for l := range logs {
-		if pins, _ := l.Pins(); pins != refs[l] {
-			return fmt.Errorf("room %s has %d references, counted %d", l.Name(), refs[l], pins)
+		if pins, _ := l.Pins(); pins != refsByLog[l] {
+			return fmt.Errorf("room %s has %d references, counted %d", l.Name(), refsByLog[l], pins)
 		}
-		delete(refs, l)
+		delete(refsByLog, l)
 	}
-	if len(refs) > 0 {
-		return fmt.Errorf("%d dropped rooms have references", len(refs))
+	if len(refsByLog) > 0 {
+		return fmt.Errorf("%d dropped rooms have references", len(refsByLog))
 	}
 	return nil
 }
@@ -86,6 +93,7 @@ func (o *Outbox) checkRecent(store machine.Reader, queue uint32) error {
 	if q.recent.records.Len() == 0 {
 		return nil
 	}
+
 	after := q.next() - uint64(q.recent.records.Len()) - 1
 	for _, h := range o.hooks {
 		got, _, _ := o.Tail(queue, after).Events(h.Webhook, Retention{})

@@ -18,25 +18,33 @@ func (o *Outbox) noteLosses(before []*hook, stopped []string) {
 	note := func(queue int, l loss) {
 		o.add(queue, &record{time: o.tx.Time, day: o.tx.Day(), bytes: 2 * recordOverhead, loss: &l}, nil)
 	}
+
 	var last [rpc.EventQueues]uint64 // without the records that are added here
 	for q := range last {
 		last[q] = o.queues[q].next() - 1
 	}
-	for _, b := range before {
-		h := o.hook(b.Name)
-		if h == nil {
+
+	for _, previous := range before {
+		current := o.hook(previous.Name)
+		if current == nil {
 			continue
 		}
-		if !b.covers(h) {
-			h.changed = o.tx.Time
-			o.storeCursors(h)
+
+		// A wider filter wants events that were not stored so far.
+		if !previous.covers(current) {
+			current.changed = o.tx.Time
+			o.storeCursors(current)
 		}
-		for q, cursor := range h.cursors {
-			if cursor < last[q] && !h.covers(b) {
-				note(q, loss{h.Name, rpc.LostFilter, o.queues[q].next() - 1 - cursor})
+
+		// A narrower filter drops events that were still waiting.
+		for q, cursor := range current.cursors {
+			if cursor < last[q] && !current.covers(previous) {
+				note(q, loss{current.Name, rpc.LostFilter, o.queues[q].next() - 1 - cursor})
 			}
 		}
 	}
+
+	// A webhook that is on again has missed the events in between.
 	for _, name := range stopped {
 		if o.hook(name) != nil {
 			note(0, loss{name, rpc.LostOff, 0})
@@ -48,7 +56,9 @@ func (o *Outbox) noteLosses(before []*hook, stopped []string) {
 func (h *hook) covers(other *hook) bool {
 	missing := func(pattern string) bool { return !slices.Contains(h.Rooms, pattern) }
 	allRooms := len(h.Rooms) == 0 || !missing("*")
-	return other.kinds&^h.kinds == 0 && (allRooms || len(other.Rooms) > 0 && !slices.ContainsFunc(other.Rooms, missing))
+	coversRooms := allRooms || len(other.Rooms) > 0 && !slices.ContainsFunc(other.Rooms, missing)
+	coversKinds := other.kinds&^h.kinds == 0
+	return coversKinds && coversRooms
 }
 
 // readLoss finds the event of a record that is a loss.
@@ -56,10 +66,11 @@ func (e *eventReader) readLoss(rec *record) {
 	if rec.loss.webhook != e.hook.Name {
 		return
 	}
-	own := e.done + 1
-	x := &rpc.RoomEvent{Id: e.id(), Type: rpc.EventLost, TimeMs: rec.day, Seq: own, Last: own, Reason: rec.loss.reason}
+
+	number := e.done + 1
+	event := &rpc.RoomEvent{Id: e.id(), Type: rpc.EventLost, TimeMs: rec.day, Seq: number, Last: number, Reason: rec.loss.reason}
 	if rec.loss.references > 0 {
-		x.Seq, x.Last = own-rec.loss.references, own-1
+		event.Seq, event.Last = number-rec.loss.references, number-1
 	}
-	e.find(x)
+	e.find(event)
 }

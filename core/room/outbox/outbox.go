@@ -115,6 +115,7 @@ func QueueOf(room string) int {
 	if !known {
 		about = room
 	}
+
 	h := uint64(offset)
 	for i := range len(about) {
 		h = (h ^ uint64(about[i])) * prime
@@ -138,11 +139,14 @@ func (o *Outbox) add(queue int, rec *record, l *msglog.Log) {
 	k = binary.BigEndian.AppendUint64(k, o.queues[queue].next())
 	header := machine.BeginValue(o.tx.Value)
 	v := rec.append(header)
+
+	// Only a read from the store applies the rules of erasures.
 	if recent := &o.queues[queue].recent; o.mayErase(rec) {
 		recent.keep(0)
 	} else {
 		recent.add(v[len(header):], rec.messages)
 	}
+
 	o.tx.Batch.Set(k, machine.EndValue(k, v))
 	o.tx.Key, o.tx.Value = k, v
 	o.push(queue, rec, l)
@@ -153,7 +157,8 @@ func (o *Outbox) add(queue int, rec *record, l *msglog.Log) {
 func (o *Outbox) push(queue int, rec *record, l *msglog.Log) {
 	ref := reference{time: rec.time, bytes: rec.bytes, name: rec.room}
 	if rec.count > 0 {
-		ref.log, ref.last = l, rec.last()
+		ref.log = l
+		ref.last = rec.last()
 		l.Pin(rec.first)
 	}
 	o.queues[queue].refs.Push(ref)

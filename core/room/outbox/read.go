@@ -41,6 +41,7 @@ func Events(r machine.Reader, shard uint32, w *rpc.Webhook, queue uint32, after 
 	if w == nil || queue >= rpc.EventQueues {
 		return nil, after, nil
 	}
+
 	first, lost, err := readNumbers(r)
 	if err != nil {
 		return nil, after, err
@@ -49,13 +50,15 @@ func Events(r machine.Reader, shard uint32, w *rpc.Webhook, queue uint32, after 
 	if e.shifts, err = readShifts(r); err != nil {
 		return nil, after, err
 	}
-	var unread error
-	e.origins, unread = readOrigins(r)
-	if errors.Is(unread, machine.ErrCorrupt) {
+	var originsErr error
+	e.origins, originsErr = readOrigins(r)
+	if errors.Is(originsErr, machine.ErrCorrupt) {
 		return nil, after, protocol.Errorf(protocol.Corrupt, "the origins of events cannot be read from this replica")
-	} else if unread != nil {
-		return nil, after, protocol.Errorf(protocol.Unavailable, "read events: %v", unread)
+	} else if originsErr != nil {
+		return nil, after, protocol.Errorf(protocol.Unavailable, "read events: %v", originsErr)
 	}
+
+	// Records that were deleted before the webhook received them are reported as one event.
 	if from := first[queue]; after+1 < from {
 		e.add(&rpc.RoomEvent{
 			Id:   fmt.Sprintf("%d-%d-%d-to-%d", shard, queue, e.shifts.original(e.queue, after+1), e.shifts.original(e.queue, from-1)),
@@ -64,30 +67,40 @@ func Events(r machine.Reader, shard uint32, w *rpc.Webhook, queue uint32, after 
 		})
 		e.done = from - 1
 	}
-	refs, err := e.scan(e.done)
-	e.blocks = newBlockReader(r, refs)
-	return e.expand(refs, err)
+
+	records, err := e.scan(e.done)
+	e.blocks = newBlockReader(r, records)
+	return e.expand(records, err)
 }
 
 func newEventReader(r machine.Reader, shard uint32, w *rpc.Webhook, queue uint32, after uint64, retention Retention) *eventReader {
 	return &eventReader{
-		store: r, shard: shard, queue: int(queue), hook: newHook(w), retention: retention, firsts: map[string]uint64{},
-		done: after, batch: &rpc.RoomEvents{Cursor: after},
+		store:     r,
+		shard:     shard,
+		queue:     int(queue),
+		hook:      newHook(w),
+		retention: retention,
+		firsts:    map[string]uint64{},
+		done:      after,
+		batch:     &rpc.RoomEvents{Cursor: after},
 	}
 }
 
 // expand returns the results of Events for the next records, or for the error of reading them.
-func (e *eventReader) expand(refs []record, err *protocol.Error) ([]*rpc.RoomEvents, uint64, *protocol.Error) {
+func (e *eventReader) expand(records []record, err *protocol.Error) ([]*rpc.RoomEvents, uint64, *protocol.Error) {
 	after := e.done
-	for i := 0; i < len(refs) && err == nil && e.count < readEvents && e.bytes < maxEventsSize; i++ {
-		e.found, e.index = e.found[:0], 0
-		if err = e.read(&refs[i]); err == nil {
+	for i := 0; i < len(records) && err == nil && e.count < readEvents && e.bytes < maxEventsSize; i++ {
+		e.found = e.found[:0]
+		e.index = 0
+		err = e.read(&records[i])
+		if err == nil {
 			for _, event := range e.found {
 				e.add(event)
 			}
 			e.done++
 		}
 	}
+
 	if err != nil && e.done == after && e.count == 0 {
 		return nil, after, err
 	}
@@ -129,6 +142,7 @@ func readNumbers(r machine.Reader) (first [rpc.EventQueues]uint64, lost int64, _
 	case !ok:
 		return first, 0, nil
 	}
+
 	content, err := machine.OpenValue(k, v)
 	if err == nil {
 		if first, lost, _, ok = decodeNumbers(content); ok {
@@ -139,28 +153,31 @@ func readNumbers(r machine.Reader) (first [rpc.EventQueues]uint64, lost int64, _
 }
 
 // scan reads the records after a number.
-func (e *eventReader) scan(after uint64) (refs []record, bad *protocol.Error) {
+func (e *eventReader) scan(after uint64) (records []record, damage *protocol.Error) {
 	err := e.store.Scan(eventKey(e.queue, after+1), []byte{keyspace.Event, byte(e.queue) + 1}, false, func(k, v []byte) bool {
 		content, err := machine.OpenValue(k, v)
-		rec, ok := record{}, false
+		rec := record{}
+		ok := false
 		if err == nil {
 			rec, ok = decodeRecord(content)
 		}
+
 		after++
 		if !ok || binary.BigEndian.Uint64(k[2:]) != after {
-			bad = protocol.Errorf(protocol.Corrupt, "event %d of queue %d cannot be read from this replica", after, e.queue)
+			damage = protocol.Errorf(protocol.Corrupt, "event %d of queue %d cannot be read from this replica", after, e.queue)
 			return false
 		}
-		refs = append(refs, rec)
-		return len(refs) < maxScanned
+		records = append(records, rec)
+		return len(records) < maxScanned
 	})
 	if err != nil {
 		return nil, protocol.Errorf(protocol.Unavailable, "read events: %v", err)
 	}
-	if len(refs) > 0 { // the next call returns the error
-		bad = nil
+
+	if len(records) > 0 { // the next call returns the error
+		damage = nil
 	}
-	return refs, bad
+	return records, damage
 }
 
 // add appends an event to the last batch, or to a new one if that is full.
@@ -178,7 +195,8 @@ func (e *eventReader) add(event *rpc.RoomEvent) {
 func (e *eventReader) close() {
 	e.batch.Cursor = e.done
 	e.batches = append(e.batches, e.batch)
-	e.batch, e.size = &rpc.RoomEvents{}, 0
+	e.batch = &rpc.RoomEvents{}
+	e.size = 0
 }
 
 // read finds the events of one record. Every event counts for the index, whether the webhook wants it or not.
@@ -191,28 +209,33 @@ func (e *eventReader) read(rec *record) *protocol.Error {
 		e.readLoss(rec)
 		return nil
 	}
+
 	about, known := AboutRoom(rec.room)
 	if known && !e.hook.WantsRoom(about) {
 		return nil
 	}
-	event := func(kind string, day int64) *rpc.RoomEvent {
-		x := &rpc.RoomEvent{Id: e.id(), Type: kind, TimeMs: day, Room: about, Epoch: rec.epoch, Members: rec.members}
-		e.find(x)
-		return x
+
+	addEvent := func(kind string, day int64) *rpc.RoomEvent {
+		event := &rpc.RoomEvent{Id: e.id(), Type: kind, TimeMs: day, Room: about, Epoch: rec.epoch, Members: rec.members}
+		e.find(event)
+		return event
 	}
+
 	if rec.occupied {
-		event(rpc.EventRoomOccupied, rec.day)
+		addEvent(rpc.EventRoomOccupied, rec.day)
 	}
 	if d := rec.decision; d != nil {
-		d.fill(event(d.event, rec.day))
+		d.fill(addEvent(d.event, rec.day))
 	}
 	for i, p := range rec.joined {
-		x := event(rpc.EventMemberJoined, rec.day)
-		x.User, x.Name = p.id, p.name
+		event := addEvent(rpc.EventMemberJoined, rec.day)
+		event.User = p.id
+		event.Name = p.name
 		if rec.profiles != nil {
-			x.Profile = []byte(rec.profiles[i])
+			event.Profile = []byte(rec.profiles[i])
 		}
 	}
+
 	if rec.count > 0 {
 		if err := e.messages(rec, about); err != nil {
 			return err
@@ -223,29 +246,38 @@ func (e *eventReader) read(rec *record) *protocol.Error {
 		if c.given {
 			kind = rpc.EventSanctionGiven
 		}
-		x := event(kind, rec.day)
-		x.Members, x.User, x.Action, x.UntilMs, x.Actor, x.Reason = 0, c.user, c.action, c.until, c.actor, c.reason
+		event := addEvent(kind, rec.day)
+		event.Members = 0
+		event.User = c.user
+		event.Action = c.action
+		event.UntilMs = c.until
+		event.Actor = c.actor
+		event.Reason = c.reason
 	}
+
 	for _, p := range rec.left {
-		x := event(rpc.EventMemberLeft, p.day)
-		x.User, x.Name = p.id, p.name
+		event := addEvent(rpc.EventMemberLeft, p.day)
+		event.User = p.id
+		event.Name = p.name
 	}
 	if rec.unknown {
-		event(rpc.EventMembersUnknown, rec.day)
+		addEvent(rpc.EventMembersUnknown, rec.day)
 	}
 	if rec.vacated {
-		event(rpc.EventRoomVacated, rec.since)
+		addEvent(rpc.EventRoomVacated, rec.since)
 	}
 	return e.eraseNames(rec)
 }
 
-func (e *eventReader) find(x *rpc.RoomEvent) {
-	if e.hook.kinds&kindOf(x.Type) != 0 {
-		e.found = append(e.found, x)
+// find keeps an event of the current record, if the webhook wants its type.
+func (e *eventReader) find(event *rpc.RoomEvent) {
+	if e.hook.kinds&kindOf(event.Type) != 0 {
+		e.found = append(e.found, event)
 	}
 }
 
 // id returns the id of the next event of a record.
+// For example, "1-7-1042-0" is the first event of record 1042 in queue 7 of shard 1.
 func (e *eventReader) id() string {
 	e.index++
 	id := strconv.AppendUint(make([]byte, 0, 64), uint64(e.origins.shardOf(e.shard, e.queue, e.done+1)), 10)
@@ -261,6 +293,7 @@ func (e *eventReader) messages(rec *record, about string) *protocol.Error {
 		e.index += int(rec.count)
 		return nil
 	}
+
 	if err := e.blocks.each(rec, func(m *wire.Message, encoded []byte) { e.message(rec, about, m, encoded) }); err != nil {
 		return err
 	}
@@ -269,31 +302,40 @@ func (e *eventReader) messages(rec *record, about string) *protocol.Error {
 
 // message finds the event of one message. Messages that only their senders and moderators see were not published.
 func (e *eventReader) message(rec *record, about string, m *wire.Message, encoded []byte) {
-	x := &rpc.RoomEvent{Id: e.id(), TimeMs: m.TimeMs, Room: about, Epoch: rec.epoch, Seq: m.Seq, User: m.Sender, Name: m.Name}
+	event := &rpc.RoomEvent{Id: e.id(), TimeMs: m.TimeMs, Room: about, Epoch: rec.epoch, Seq: m.Seq, User: m.Sender, Name: m.Name}
 	switch {
 	case protocol.IsFeed(rec.room):
-		if x.Room == "" {
-			x.Room = heldRoom(m)
+		if event.Room == "" {
+			event.Room = heldRoom(m)
 		}
-		if m.Kind != protocol.KindHeld || !e.hook.WantsRoom(x.Room) {
+		if m.Kind != protocol.KindHeld || !e.hook.WantsRoom(event.Room) {
 			return
 		}
-		x.Type, x.Message = rpc.EventMessageHeld, encoded
+		event.Type = rpc.EventMessageHeld
+		event.Message = encoded
 	case m.Purge != "":
-		x.Type, x.User, x.Name, x.Actor, x.Reason = rpc.EventMessagePurged, m.Purge, "", m.Sender, m.Text
+		event.Type = rpc.EventMessagePurged
+		event.User = m.Purge
+		event.Name = ""
+		event.Actor = m.Sender
+		event.Reason = m.Text
 	case m.Retracts != 0:
-		x.Type, x.Seq, x.Actor, x.Reason = rpc.EventMessageRetracted, m.Retracts, m.Sender, m.Text
+		event.Type = rpc.EventMessageRetracted
+		event.Seq = m.Retracts
+		event.Actor = m.Sender
+		event.Reason = m.Text
 		var shadow bool
-		x.User, x.Name, shadow = e.author(rec, m.Retracts)
+		event.User, event.Name, shadow = e.author(rec, m.Retracts)
 		if shadow {
 			return
 		}
 	case m.Shadow:
 		return
 	default:
-		x.Type, x.Message = rpc.EventMessagePublished, encoded
+		event.Type = rpc.EventMessagePublished
+		event.Message = encoded
 	}
-	e.find(x)
+	e.find(event)
 }
 
 // author returns the author of a message that was retracted. It returns nothing if the message is no longer
@@ -303,6 +345,7 @@ func (e *eventReader) author(rec *record, seq uint64) (user, name string, shadow
 	if err != nil || page.Count != 1 {
 		return "", "", false
 	}
+
 	_, encoded, _, ok := protocol.NextRecord(page.Records)
 	m := &wire.Message{}
 	if !ok || proto.Unmarshal(encoded, m) != nil {

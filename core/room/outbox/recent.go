@@ -28,7 +28,9 @@ func (r recentRecord) memory() int { return 48 + cap(r.encoded) + cap(r.messages
 func (c *recentRecords) add(encoded, messages []byte) {
 	r := recentRecord{bytes.Clone(encoded), messages}
 	c.records.Push(r)
-	for c.bytes += r.memory(); c.bytes > maxRecentBytes; {
+	c.bytes += r.memory()
+
+	for c.bytes > maxRecentBytes {
 		c.keep(c.records.Len() - 1)
 	}
 }
@@ -62,9 +64,11 @@ type Tail struct {
 // Tail returns the records of a queue after a number.
 func (o *Outbox) Tail(queue uint32, after uint64) Tail {
 	q := &o.queues[queue]
-	t, recent := Tail{Next: q.next(), shard: o.tx.Shard, queue: queue, after: after}, q.recent.records.Items()
+	t := Tail{Next: q.next(), shard: o.tx.Shard, queue: queue, after: after}
+	recent := q.recent.records.Items()
 	if unread := t.Next - after - 1; after < t.Next && unread <= uint64(len(recent)) {
-		t.InMemory, t.records = true, slices.Clone(recent[len(recent)-int(unread):])
+		t.InMemory = true
+		t.records = slices.Clone(recent[len(recent)-int(unread):])
 	}
 	return t
 }

@@ -53,7 +53,8 @@ type sanctionChange struct {
 func (rec *record) last() uint64 { return rec.first + uint64(rec.count) - 1 }
 
 func (rec *record) empty() bool {
-	return !rec.occupied && len(rec.joined) == 0 && rec.count == 0 && len(rec.sanctions) == 0 && len(rec.left) == 0 && !rec.unknown && !rec.vacated && rec.decision == nil
+	aboutMembers := rec.occupied || rec.vacated || rec.unknown || len(rec.joined) > 0 || len(rec.left) > 0
+	return !aboutMembers && rec.count == 0 && len(rec.sanctions) == 0 && rec.decision == nil
 }
 
 // The flags of a stored record.
@@ -68,6 +69,7 @@ const (
 )
 
 func (rec *record) flags() (flags uint64) {
+	// The order is that of the constants.
 	for i, set := range [...]bool{rec.occupied, rec.unknown, rec.vacated, rec.region != nil, rec.loss != nil, rec.decision != nil, rec.profiles != nil} {
 		if set {
 			flags |= 1 << i
@@ -85,6 +87,7 @@ func (rec *record) append(dst []byte) []byte {
 	} {
 		dst = binary.AppendUvarint(dst, n)
 	}
+
 	if c := rec.region; c != nil {
 		for _, text := range []string{c.name, c.state, c.previous, c.reason} {
 			dst = keyspace.AppendText(dst, text)
@@ -93,18 +96,21 @@ func (rec *record) append(dst []byte) []byte {
 	if l := rec.loss; l != nil {
 		dst = binary.AppendUvarint(keyspace.AppendText(keyspace.AppendText(dst, l.webhook), l.reason), l.references)
 	}
+
 	for _, list := range [][]person{rec.joined, rec.left} {
 		dst = binary.AppendUvarint(dst, uint64(len(list)))
 		for _, p := range list {
 			dst = binary.AppendUvarint(keyspace.AppendText(keyspace.AppendText(dst, p.id), p.name), uint64(p.day))
 		}
 	}
+
 	if rec.decision != nil {
 		dst = rec.decision.append(dst)
 	}
 	for _, profile := range rec.profiles {
 		dst = keyspace.AppendText(dst, profile)
 	}
+
 	for _, c := range rec.sanctions { // up to the end
 		given := uint64(0)
 		if c.given {
@@ -118,33 +124,49 @@ func (rec *record) append(dst []byte) []byte {
 	return dst
 }
 
+// decodeRecord is the inverse of record.append.
 func decodeRecord(v []byte) (rec record, ok bool) {
 	f := keyspace.Fields{Rest: v}
-	rec.epoch, rec.room = f.Uvarint(), f.Text()
-	rec.time, rec.day, rec.members, rec.bytes = int64(f.Uvarint()), int64(f.Uvarint()), f.Uvarint(), int(f.Uvarint())
+	rec.epoch = f.Uvarint()
+	rec.room = f.Text()
+	rec.time = int64(f.Uvarint())
+	rec.day = int64(f.Uvarint())
+	rec.members = f.Uvarint()
+	rec.bytes = int(f.Uvarint())
 	flags := f.Uvarint()
-	rec.occupied, rec.unknown, rec.vacated = flags&hasOccupied != 0, flags&hasUnknown != 0, flags&hasVacated != 0
-	rec.first, rec.count, rec.since = f.Uvarint(), uint32(f.Uvarint()), int64(f.Uvarint())
+	rec.occupied = flags&hasOccupied != 0
+	rec.unknown = flags&hasUnknown != 0
+	rec.vacated = flags&hasVacated != 0
+	rec.first = f.Uvarint()
+	rec.count = uint32(f.Uvarint())
+	rec.since = int64(f.Uvarint())
+
 	if flags&hasRegion != 0 {
-		rec.region = &regionChange{f.Text(), f.Text(), f.Text(), f.Text()}
+		rec.region = &regionChange{name: f.Text(), state: f.Text(), previous: f.Text(), reason: f.Text()}
 	}
 	if flags&hasLoss != 0 {
-		rec.loss = &loss{f.Text(), f.Text(), f.Uvarint()}
+		rec.loss = &loss{webhook: f.Text(), reason: f.Text(), references: f.Uvarint()}
 	}
+
 	for _, list := range []*[]person{&rec.joined, &rec.left} {
 		for n := f.Uvarint(); n > 0 && !f.Bad; n-- {
-			*list = append(*list, person{f.Text(), f.Text(), int64(f.Uvarint())})
+			*list = append(*list, person{id: f.Text(), name: f.Text(), day: int64(f.Uvarint())})
 		}
 	}
+
 	if flags&hasDecision != 0 {
 		rec.decision = decodeDecision(&f)
 	}
 	for i := 0; flags&hasProfiles != 0 && i < len(rec.joined); i++ {
 		rec.profiles = append(rec.profiles, f.Text())
 	}
+
 	for len(f.Rest) > 0 && !f.Bad {
 		c := sanctionChange{given: f.Uvarint() == 1, until: int64(f.Uvarint())}
-		c.user, c.action, c.actor, c.reason = f.Text(), f.Text(), f.Text(), f.Text()
+		c.user = f.Text()
+		c.action = f.Text()
+		c.actor = f.Text()
+		c.reason = f.Text()
 		rec.sanctions = append(rec.sanctions, c)
 	}
 	return rec, !f.Bad

@@ -14,11 +14,13 @@ func (o *Outbox) noteRegions(changes []*rpc.RegionChange, known uint64) {
 	note := func(day int64, c *regionChange) {
 		o.add(QueueOf(""), &record{time: o.tx.Time, day: day, bytes: 2 * recordOverhead, region: c}, nil)
 	}
+
 	for _, c := range changes {
 		if c.Number <= known {
 			continue
 		}
 		if c.Number > known+1 {
+			// Changes are missing. Readers report an empty one as a loss.
 			note(c.TimeMs, &regionChange{})
 		}
 		note(c.TimeMs, &regionChange{c.Region, c.State, c.Previous, c.Reason})
@@ -31,10 +33,22 @@ func (e *eventReader) readRegion(rec *record) {
 	if !e.hook.WantsEvent(rpc.EventRegionChanged) {
 		return
 	}
-	c := rec.region
-	x := &rpc.RoomEvent{Id: e.id(), Type: rpc.EventRegionChanged, TimeMs: rec.day, Region: c.name, State: c.state, Previous: c.previous, Reason: c.reason}
-	if c.name == "" {
-		x.Type, x.Seq, x.Last, x.Reason = rpc.EventLost, e.done+1, e.done+1, rpc.LostBehind
+
+	change := rec.region
+	event := &rpc.RoomEvent{
+		Id:       e.id(),
+		Type:     rpc.EventRegionChanged,
+		TimeMs:   rec.day,
+		Region:   change.name,
+		State:    change.state,
+		Previous: change.previous,
+		Reason:   change.reason,
 	}
-	e.find(x)
+	if change.name == "" {
+		event.Type = rpc.EventLost
+		event.Seq = e.done + 1
+		event.Last = e.done + 1
+		event.Reason = rpc.LostBehind
+	}
+	e.find(event)
 }

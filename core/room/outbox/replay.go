@@ -21,6 +21,7 @@ func (o *Outbox) Replay(body []byte, res *rpc.Result) protocol.Code {
 	if h == nil {
 		return protocol.NotFound
 	}
+
 	requested := o.tx.Time - int64(in.LastMs)
 	since := max(requested, h.began, o.completeSince)
 	for q := range o.queues {
@@ -31,14 +32,17 @@ func (o *Outbox) Replay(body []byte, res *rpc.Result) protocol.Code {
 		}
 		h.cursors[q] = min(h.cursors[q], queue.first+uint64(older)-1)
 	}
+
 	h.replays++
 	o.storeCursors(h)
 	o.updateDelivered()
 	o.effects.Queues = 1<<rpc.EventQueues - 1 // readers must begin again
 	o.audit.AddStaff(in.Actor, "replay_webhook", fmt.Sprintf("%s: the last %d s of shard %d", h.Name, (o.tx.Time-since)/1000, o.tx.Shard))
+
 	since = max(since, h.changed) // earlier events were stored for another filter, so some may be missing
 	res.TimeMs = o.tx.Clock.Of(since)
 	if since == requested {
+		// This tells the caller that the replay covers all of the requested time.
 		res.Seq = 1
 	}
 	return protocol.OK

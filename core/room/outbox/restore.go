@@ -37,8 +37,11 @@ func (all shifts) encodeAfter(by uint64, o *Outbox) (content []byte) {
 	for q := range o.queues {
 		newest.next[q] = o.queues[q].next() - by
 	}
+
+	// A shift is needed only while a queue still has a record from before it.
 	for _, sh := range append(all, newest) {
-		encoded, needed := keyspace.Uvarints(sh.by+by), false
+		encoded := keyspace.Uvarints(sh.by + by)
+		needed := false
 		for q, next := range sh.next {
 			encoded = binary.AppendUvarint(encoded, next+by)
 			needed = needed || next+by > o.queues[q].first
@@ -59,6 +62,7 @@ func readShifts(r machine.Reader) (all shifts, _ *protocol.Error) {
 	if !ok {
 		return nil, nil
 	}
+
 	content, err := machine.OpenValue(key, value)
 	f := keyspace.Fields{Rest: content}
 	for len(f.Rest) > 0 {
@@ -121,6 +125,7 @@ func RebaseRecord(key, content []byte, by uint64) ([]byte, bool) {
 	if n <= 0 || len(key) != 9 {
 		return nil, false
 	}
+
 	if epoch != 0 {
 		content = append(keyspace.Uvarints(epoch+by), content[n:]...)
 	}

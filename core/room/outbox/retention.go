@@ -30,6 +30,7 @@ func (e *eventReader) expire(rec *record) *protocol.Error {
 	if e.done >= e.retention.Replayed || len(e.found) == 0 {
 		return nil
 	}
+
 	first, known := e.firsts[rec.room]
 	if !known {
 		var err *protocol.Error
@@ -39,21 +40,23 @@ func (e *eventReader) expire(rec *record) *protocol.Error {
 		}
 		e.firsts[rec.room] = first
 	}
-	for _, x := range e.found {
-		if x.Seq == 0 || x.Seq >= first {
+
+	for _, event := range e.found {
+		if event.Seq == 0 || event.Seq >= first {
 			continue
 		}
-		x.Name = "" // also that of a retracted message's author
-		if x.Message != nil {
-			x.Message = expiredMessage(x)
+		event.Name = "" // also that of a retracted message's author
+		if event.Message != nil {
+			event.Message = expiredMessage(event)
 		}
 	}
 	return nil
 }
 
 // expiredMessage returns an event's message with only its seq, time and sender.
-func expiredMessage(x *rpc.RoomEvent) []byte {
-	body, _ := proto.Marshal(&wire.Message{Sender: x.User}) // it was decoded, so it is valid
-	_, encoded, _, _ := protocol.NextRecord(protocol.AppendMarkedRecord(nil, x.Seq, x.TimeMs, protocol.RecordMark{Gone: protocol.GoneExpired}, body))
+func expiredMessage(event *rpc.RoomEvent) []byte {
+	body, _ := proto.Marshal(&wire.Message{Sender: event.User}) // it was decoded, so it is valid
+	marked := protocol.AppendMarkedRecord(nil, event.Seq, event.TimeMs, protocol.RecordMark{Gone: protocol.GoneExpired}, body)
+	_, encoded, _, _ := protocol.NextRecord(marked)
 	return encoded
 }

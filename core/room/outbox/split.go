@@ -16,7 +16,9 @@ func SplitRecord(split *rpc.Cut, key, value, content []byte) (parent, child []by
 	if !ok {
 		return nil, nil, fmt.Errorf("stored event %x: %w", key, machine.ErrCorrupt)
 	}
-	blank := machine.EndValue(key, (&record{time: rec.time, day: rec.day, bytes: recordOverhead}).append(machine.BeginValue(nil)))
+
+	placeholder := record{time: rec.time, day: rec.day, bytes: recordOverhead}
+	blank := machine.EndValue(key, placeholder.append(machine.BeginValue(nil)))
 	if rec.room != "" && split.Moves(rec.room) {
 		return blank, value, nil
 	}
@@ -51,14 +53,16 @@ func (s *StreamSplit) Add(key, content []byte) (replaced bool, err error) {
 	case key[0] == keyspace.Origins:
 		s.origins, err = decodeOrigins(content)
 		return true, err
-	case key[0] == keyspace.Numbers: // before the events. An empty queue needs its number too, because a restore shifts it
+	case key[0] == keyspace.Numbers:
+		// This key comes before the events. An empty queue needs its number too, because a restore shifts it.
 		first, _, _, ok := decodeNumbers(content)
 		if !ok {
 			return false, fmt.Errorf("stored numbers of events: %w", machine.ErrCorrupt)
 		}
 		s.next = first
 	case key[0] == keyspace.Event && len(key) == 10 && key[1] < rpc.EventQueues:
-		s.hasEvents, s.next[key[1]] = true, binary.BigEndian.Uint64(key[2:])+1
+		s.hasEvents = true
+		s.next[key[1]] = binary.BigEndian.Uint64(key[2:]) + 1
 	}
 	return false, nil
 }
@@ -102,10 +106,11 @@ func (all origins) after(parent uint32, o *Outbox) (needed origins) {
 	for q := range o.queues {
 		newest.next[q] = o.queues[q].next()
 	}
-	for _, x := range append(all, newest) {
-		for q, next := range x.next {
+
+	for _, ancestor := range append(all, newest) {
+		for q, next := range ancestor.next {
 			if next > o.queues[q].first {
-				needed = append(needed, x)
+				needed = append(needed, ancestor)
 				break
 			}
 		}

@@ -26,7 +26,9 @@ func (o *Outbox) storeNumbers() {
 // LoadNumbers loads the numbers of the queues, and reports whether they are valid. It precedes the other Load methods.
 func (o *Outbox) LoadNumbers(_, v []byte) bool {
 	first, lost, completeSince, ok := decodeNumbers(v)
-	o.enabled, o.lost, o.completeSince = true, lost, completeSince
+	o.enabled = true
+	o.lost = lost
+	o.completeSince = completeSince
 	for q := range first {
 		o.queues[q].first = first[q]
 	}
@@ -46,9 +48,11 @@ func decodeNumbers(v []byte) (first [rpc.EventQueues]uint64, lost, completeSince
 
 // LoadRecord loads the next record of a queue. logOf returns the log of a room, or nil.
 func (o *Outbox) LoadRecord(k, v []byte, logOf func(room string) *msglog.Log) bool {
+	// The key is the queue in one byte, and the number. Numbers must have no gaps.
 	if !o.enabled || len(k) != 9 || k[0] >= rpc.EventQueues || binary.BigEndian.Uint64(k[1:]) != o.queues[k[0]].next() {
 		return false
 	}
+
 	rec, ok := decodeRecord(v)
 	if !ok {
 		return false
@@ -57,6 +61,7 @@ func (o *Outbox) LoadRecord(k, v []byte, logOf func(room string) *msglog.Log) bo
 	if rec.count > 0 && (l == nil || l.Epoch() != rec.epoch) {
 		return false
 	}
+
 	o.push(int(k[0]), &rec, l)
 	return true
 }
@@ -69,6 +74,7 @@ func (o *Outbox) storeCursors(h *hook) {
 		v = binary.AppendUvarint(v, c)
 	}
 	v = binary.AppendUvarint(binary.AppendUvarint(v, uint64(h.began)), h.replays)
+
 	var ahead [rpc.EventQueues]uint64 // relative to the cursors, so that a restore need not shift them
 	for q, c := range h.cursors {
 		ahead[q] = max(h.acknowledged[q], c) - c
@@ -80,6 +86,7 @@ func (o *Outbox) storeCursors(h *hook) {
 	if replaying {
 		v = append(v, keyspace.Uvarints(ahead[:]...)...)
 	}
+
 	o.tx.Put(cursorsKey(h.Name), v)
 	h.dirty = false
 }
@@ -100,16 +107,20 @@ func (o *Outbox) LoadCursors(k, v []byte) bool {
 	if h == nil {
 		return false
 	}
+
 	f := keyspace.Fields{Rest: v}
 	for q := range h.cursors {
 		h.cursors[q] = f.Uvarint()
 	}
-	h.began, h.replays, h.changed = int64(f.Optional()), f.Optional(), int64(f.Optional())
+	h.began = int64(f.Optional())
+	h.replays = f.Optional()
+	h.changed = int64(f.Optional())
 	if len(f.Rest) > 0 {
 		for q, c := range h.cursors {
 			h.acknowledged[q] = c + f.Uvarint()
 		}
 	}
+
 	o.updateDelivered()
 	return !f.Bad
 }

@@ -11,10 +11,13 @@ func (o *Outbox) Trim(unpinned func(room string)) {
 	if !o.enabled {
 		return
 	}
-	budget, before := maxTrimmed, [rpc.EventQueues]uint64{}
+
+	// Remove the records that are too old, or delivered and no longer kept for a replay.
+	budget := maxTrimmed
+	firstBefore := [rpc.EventQueues]uint64{}
 	for q := range o.queues {
 		queue := &o.queues[q]
-		before[q] = queue.first
+		firstBefore[q] = queue.first
 		for ; budget > 0 && o.expiry(q) <= o.tx.Time; budget-- {
 			if queue.first > o.delivered[q] {
 				o.lost = o.tx.Day()
@@ -23,6 +26,8 @@ func (o *Outbox) Trim(unpinned func(room string)) {
 			o.popReference(queue, unpinned)
 		}
 	}
+
+	// Then remove the oldest ones until the rest fits the byte limit.
 	for ; budget > 0 && o.overLimit(); budget-- {
 		queue := o.oldest(true) // events that are kept only for a replay never displace undelivered ones
 		if queue == nil {
@@ -32,10 +37,12 @@ func (o *Outbox) Trim(unpinned func(room string)) {
 		}
 		o.popReference(queue, unpinned)
 	}
+
+	// So far they have only left memory. Delete them from the store too.
 	changed := false
 	for q := range o.queues {
-		if to := o.queues[q].first; to != before[q] {
-			o.deleteRecords(q, before[q], to)
+		if to := o.queues[q].first; to != firstBefore[q] {
+			o.deleteRecords(q, firstBefore[q], to)
 			changed = true
 		}
 	}
@@ -81,7 +88,13 @@ func (o *Outbox) expiry(q int) int64 {
 func (o *Outbox) oldest(received bool) (found *eventQueue) {
 	for q := range o.queues {
 		queue := &o.queues[q]
-		if queue.refs.Len() > 0 && (queue.first <= o.delivered[q]) == received && (found == nil || queue.refs.At(0).time < found.refs.At(0).time) {
+		if queue.refs.Len() == 0 {
+			continue
+		}
+
+		delivered := queue.first <= o.delivered[q]
+		isOlder := found == nil || queue.refs.At(0).time < found.refs.At(0).time
+		if delivered == received && isOlder {
 			found = queue
 		}
 	}

@@ -73,6 +73,7 @@ func (o *Outbox) kindsOf(room string) (k kinds) {
 			k |= h.kinds
 		}
 	}
+
 	if protocol.IsFeed(room) {
 		return k & kindHeld
 	}
@@ -97,6 +98,7 @@ func (o *Outbox) SetWebhooks(body []byte) protocol.Code {
 	if in.Version <= o.Version() {
 		return protocol.OK
 	}
+
 	if !o.enabled {
 		o.enabled = true
 		for q := range o.queues {
@@ -104,34 +106,46 @@ func (o *Outbox) SetWebhooks(body []byte) protocol.Code {
 		}
 		o.storeNumbers()
 	}
+
 	o.forgetRecent() // AddRoom overlooks retractions in the rooms that are no longer wanted
-	before, stopped, regionChange := o.hooks, o.stopped, o.regionChange
+	previousHooks := o.hooks
+	stopped := o.stopped
+	regionChange := o.regionChange
 	o.setTable(in)
+
+	// A webhook that stays keeps its progress. A new one begins at the end of each queue.
 	for _, h := range o.hooks {
-		i := slices.IndexFunc(before, func(b *hook) bool { return b.Name == h.Name })
+		i := slices.IndexFunc(previousHooks, func(previous *hook) bool { return previous.Name == h.Name })
 		if i >= 0 {
-			h.cursors, h.began, h.replays, h.changed = before[i].cursors, before[i].began, before[i].replays, before[i].changed
-			h.acknowledged = before[i].acknowledged
+			h.cursors = previousHooks[i].cursors
+			h.began = previousHooks[i].began
+			h.replays = previousHooks[i].replays
+			h.changed = previousHooks[i].changed
+			h.acknowledged = previousHooks[i].acknowledged
 			continue
 		}
+
 		h.began = o.tx.Time
 		for q := range o.queues {
 			h.cursors[q] = o.queues[q].next() - 1
 		}
 		o.storeCursors(h)
 	}
-	for _, b := range before {
-		if o.hook(b.Name) == nil {
-			o.tx.Batch.Delete(cursorsKey(b.Name))
+
+	for _, previous := range previousHooks {
+		if o.hook(previous.Name) == nil {
+			o.tx.Batch.Delete(cursorsKey(previous.Name))
 		}
 	}
 	o.updateDelivered()
+
 	if o.tx.Level >= rpc.LevelWebhookPause {
-		o.noteLosses(before, stopped)
+		o.noteLosses(previousHooks, stopped)
 	}
 	if in.RegionShard == o.tx.Shard {
 		o.noteRegions(in.RegionChanges, regionChange)
 	}
+
 	o.tx.Put([]byte{keyspace.Webhooks}, body)
 	o.effects.Queues = 1<<rpc.EventQueues - 1 // readers must see the change
 	return protocol.OK
@@ -139,7 +153,12 @@ func (o *Outbox) SetWebhooks(body []byte) protocol.Code {
 
 // setTable stores a table without the cursors.
 func (o *Outbox) setTable(in *rpc.Webhooks) {
-	o.version, o.hooks, o.stopped, o.keepBytes, o.replayMS = in.Version, nil, nil, 0, 0
+	o.version = in.Version
+	o.hooks = nil
+	o.stopped = nil
+	o.keepBytes = 0
+	o.replayMS = 0
+
 	for _, w := range in.Webhooks {
 		if !w.KeepsEvents() {
 			o.stopped = append(o.stopped, w.Name)
@@ -149,6 +168,7 @@ func (o *Outbox) setTable(in *rpc.Webhooks) {
 		o.keepBytes = max(o.keepBytes, int64(min(w.EventBytes(), rpc.MaxEventBytes)))
 		o.replayMS = max(o.replayMS, int64(min(w.ReplayMs, rpc.MaxEventAgeMS)))
 	}
+
 	o.regionChange = 0
 	if n := len(in.RegionChanges); n > 0 {
 		o.regionChange = in.RegionChanges[n-1].Number
@@ -158,7 +178,8 @@ func (o *Outbox) setTable(in *rpc.Webhooks) {
 // checkWebhooks reports whether a table may be applied: within the limits and sorted. Control has checked the rest.
 func checkWebhooks(in *rpc.Webhooks) bool {
 	for i, w := range in.Webhooks {
-		if i > 0 && in.Webhooks[i-1].Name >= w.Name || rpc.CheckWebhookName(w.Name) != nil || len(w.Rooms) > rpc.MaxWebhookRooms {
+		outOfOrder := i > 0 && in.Webhooks[i-1].Name >= w.Name
+		if outOfOrder || rpc.CheckWebhookName(w.Name) != nil || len(w.Rooms) > rpc.MaxWebhookRooms {
 			return false
 		}
 	}
@@ -172,13 +193,21 @@ func (o *Outbox) Delivered(body []byte) protocol.Code {
 	if o.tx.Level < rpc.LevelWebhooks || proto.Unmarshal(body, in) != nil {
 		return protocol.BadCommand
 	}
+
 	for _, c := range in.Cursors {
 		h := o.hook(c.GetWebhook())
-		if h == nil || c.Replays != h.replays || c.Queue >= rpc.EventQueues || c.Cursor <= h.cursors[c.Queue] || c.Cursor >= o.queues[c.Queue].next() {
+		if h == nil || c.Replays != h.replays || c.Queue >= rpc.EventQueues {
 			continue
 		}
-		h.cursors[c.Queue], h.dirty = c.Cursor, true
+		advances := c.Cursor > h.cursors[c.Queue]
+		exists := c.Cursor < o.queues[c.Queue].next()
+		if !advances || !exists {
+			continue
+		}
+		h.cursors[c.Queue] = c.Cursor
+		h.dirty = true
 	}
+
 	if !o.Active() {
 		return protocol.OK
 	}

@@ -24,17 +24,24 @@ func NewBucket(p *rpc.Policy, now int64) Bucket {
 
 // Take counts a publish for the room's rate. If that is used up, it returns how long to wait, in ms.
 func (b *Bucket) Take(p *rpc.Policy, now int64, priority rpc.Priority) (wait int64) {
-	rate, full := int64(p.PublishRate), 1000*int64(p.PublishBurst)
-	extraRate, extra := max(rate/allowanceShare, minAllowanceRate), max(full/allowanceShare, 1000*minAllowanceBurst)
-	elapsed := min(now-b.tokensAt, full+extra) // enough to refill both at any rate
-	b.tokens, b.tokensAt = min(full, b.tokens+elapsed*rate), now
-	b.allowanceUsed = max(b.allowanceUsed-max(elapsed, 0)*extraRate, 0)
+	rate := int64(p.PublishRate)
+	capacity := 1000 * int64(p.PublishBurst)
+	allowanceRate := max(rate/allowanceShare, minAllowanceRate)
+	allowance := max(capacity/allowanceShare, 1000*minAllowanceBurst)
+
+	elapsed := min(now-b.tokensAt, capacity+allowance) // enough to refill both at any rate
+	b.tokens = min(capacity, b.tokens+elapsed*rate)
+	b.tokensAt = now
+	b.allowanceUsed = max(b.allowanceUsed-max(elapsed, 0)*allowanceRate, 0)
+
+	// Chat may use none of the allowance, moderators half of it, and reserved kinds all.
 	switch {
 	case b.tokens >= 1000:
 		b.tokens -= 1000
-	case b.allowanceUsed+1000 <= extra*int64(priority)/int64(rpc.PriorityReserved):
+	case b.allowanceUsed+1000 <= allowance*int64(priority)/int64(rpc.PriorityReserved):
 		b.allowanceUsed += 1000
 	default:
+		// The time until there is a whole token, rounded up.
 		return (1000 - b.tokens + rate - 1) / rate
 	}
 	return 0

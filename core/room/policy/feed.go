@@ -14,19 +14,22 @@ func (t *Table) WithRetention(name string, p *rpc.Policy) *rpc.Policy {
 	if !isFeed || t.tx.Level < rpc.LevelModeration {
 		return p
 	}
+
 	var explicit *rpc.Policy
 	if i := t.index(name); i >= 0 && protocol.IsFeed(t.policies[i].Pattern) {
 		explicit = t.policies[i]
 	}
-	of, p := t.Match(room), proto.CloneOf(p)
+
+	roomPolicy := t.Match(room)
+	p = proto.CloneOf(p)
 	if explicit.GetRetainAgeMs() == 0 {
-		p.RetainAgeMs = min(p.RetainAgeMs, of.RetainAgeMs)
+		p.RetainAgeMs = min(p.RetainAgeMs, roomPolicy.RetainAgeMs)
 	}
 	if explicit.GetRetainMessages() == 0 {
-		p.RetainMessages = min(p.RetainMessages, of.RetainMessages)
+		p.RetainMessages = min(p.RetainMessages, roomPolicy.RetainMessages)
 	}
 	if explicit.GetRetainBytes() == 0 {
-		p.RetainBytes = min(p.RetainBytes, of.RetainBytes)
+		p.RetainBytes = min(p.RetainBytes, roomPolicy.RetainBytes)
 	}
 	return p
 }

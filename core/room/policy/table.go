@@ -43,6 +43,7 @@ func (t *Table) Set(body []byte) (changed bool, _ protocol.Code) {
 	if p.Version <= t.version {
 		return false, protocol.OK
 	}
+
 	t.Replace(p)
 	t.tx.Put([]byte{keyspace.Policies}, body)
 	return true, protocol.OK
@@ -109,6 +110,7 @@ func fingerprint(p *rpc.Policy) uint64 {
 			mix(s[i])
 		}
 	}
+
 	text(p.Pattern)
 	text(p.Placement)
 	for _, v := range []uint64{
@@ -124,6 +126,8 @@ func fingerprint(p *rpc.Policy) uint64 {
 	for _, v := range p.Verbs {
 		text(v)
 	}
+
+	// The remaining fields count only if they are set. Each group begins with its own tag, from 2 to 8.
 	for i, list := range [][]string{p.Owners, p.Moderators} {
 		if len(list) > 0 {
 			mix(byte(2 + i))
@@ -133,6 +137,7 @@ func fingerprint(p *rpc.Policy) uint64 {
 			text(v)
 		}
 	}
+
 	for i, v := range []string{p.Role, p.Filter, p.Hook} {
 		if v != "" {
 			mix(byte(4 + i))

@@ -45,14 +45,17 @@ func (r *Roster) EndEntry(s Scope, limit int) *Changes {
 	case r.countsOnly && r.members <= uint64(limit/2):
 		r.countsOnly = false
 	}
+
 	c := r.changes
 	if c == nil {
 		return nil
 	}
 	r.changes = nil
+
 	c.Visible = c.Visible || c.Before != r.members
 	for _, id := range slices.Sorted(maps.Keys(c.sessions)) {
-		before, u := c.sessions[id], r.users[id]
+		before := c.sessions[id]
+		u := r.users[id]
 		c.Visible = c.Visible || before != u.sessions()
 		switch {
 		case before == 0 && u != nil:
@@ -67,9 +70,14 @@ func (r *Roster) EndEntry(s Scope, limit int) *Changes {
 func (r *Roster) dropNames(s Scope) {
 	prefix := append([]byte{keyspace.User}, s.Path...)
 	s.Tx.Batch.DeleteRange(prefix, machine.PrefixEnd(prefix))
-	r.users, r.named, r.countsOnly = nil, 0, true
+	r.users = nil
+	r.named = 0
+	r.countsOnly = true
+
 	r.beginChanges()
-	r.changes.Visible, r.changes.NamesDropped, r.changes.sessions = true, true, nil
+	r.changes.Visible = true
+	r.changes.NamesDropped = true
+	r.changes.sessions = nil
 }
 
 func (r *Roster) beginChanges() {

@@ -84,11 +84,11 @@ func byEdgeID(s edgeSessions, edge uint64) int { return cmp.Compare(s.edge, edge
 
 // Valid reports whether a command is well-formed.
 func Valid(p *rpc.Presence) bool {
-	for _, st := range p.Rooms {
-		if !keyspace.ValidName(st.Room, protocol.MaxRoomName) {
+	for _, reported := range p.Rooms {
+		if !keyspace.ValidName(reported.Room, protocol.MaxRoomName) {
 			return false
 		}
-		for _, u := range st.Users {
+		for _, u := range reported.Users {
 			if !keyspace.ValidName(u.User, protocol.MaxUser) || len(u.Name) > protocol.MaxName {
 				return false
 			}
@@ -98,21 +98,24 @@ func Valid(p *rpc.Presence) bool {
 }
 
 // Set applies an edge's number of sessions in a room, which is not 0.
-func (r *Roster) Set(s Scope, edge uint64, st *rpc.RoomPresence) {
+func (r *Roster) Set(s Scope, edge uint64, reported *rpc.RoomPresence) {
 	r.beginChanges()
 	if r.edges == nil {
 		r.edges = make(map[uint64]uint32)
 	}
-	r.members += uint64(st.Sessions) - uint64(r.edges[edge])
-	r.edges[edge] = st.Sessions
+	r.members += uint64(reported.Sessions) - uint64(r.edges[edge])
+	r.edges[edge] = reported.Sessions
+
 	k := s.edgeKey(edge)
-	s.Tx.Batch.Set(k, machine.EndValue(k, binary.AppendUvarint(machine.BeginValue(nil), uint64(st.Sessions))))
+	s.Tx.Batch.Set(k, machine.EndValue(k, binary.AppendUvarint(machine.BeginValue(nil), uint64(reported.Sessions))))
+
 	if r.countsOnly {
 		return
 	}
-	if st.Replace {
-		stated := make(map[string]struct{}, len(st.Users))
-		for _, u := range st.Users {
+	if reported.Replace {
+		// The list is complete, so the edge's other users have left.
+		stated := make(map[string]struct{}, len(reported.Users))
+		for _, u := range reported.Users {
 			stated[u.User] = struct{}{}
 		}
 		for _, id := range r.usersOn(edge) {
@@ -121,7 +124,7 @@ func (r *Roster) Set(s Scope, edge uint64, st *rpc.RoomPresence) {
 			}
 		}
 	}
-	for _, u := range st.Users {
+	for _, u := range reported.Users {
 		r.setSessions(s, edge, u)
 	}
 }
@@ -132,6 +135,7 @@ func (r *Roster) Leave(s Scope, edge uint64) {
 	if !ok {
 		return
 	}
+
 	r.beginChanges()
 	r.members -= uint64(n)
 	delete(r.edges, edge)
@@ -155,10 +159,14 @@ func (r *Roster) usersOn(edge uint64) []string {
 
 // setSessions sets the number of a user's sessions on one edge.
 func (r *Roster) setSessions(s Scope, edge uint64, stated *rpc.UserPresence) {
-	id, name, sessions, profile := stated.User, stated.Name, stated.Sessions, ""
+	id := stated.User
+	name := stated.Name
+	sessions := stated.Sessions
+	profile := ""
 	if s.Tx.Level >= rpc.LevelSettings && len(stated.Profile) <= protocol.MaxProfile {
 		profile = string(stated.Profile)
 	}
+
 	u := r.users[id]
 	if u == nil {
 		if sessions == 0 {
@@ -166,22 +174,27 @@ func (r *Roster) setSessions(s Scope, edge uint64, stated *rpc.UserPresence) {
 		}
 		u = &user{}
 	}
-	before := u.sessions()
-	i, ok := slices.BinarySearchFunc(u.byEdge, edge, byEdgeID)
+
+	sessionsBefore := u.sessions()
+	i, onEdge := slices.BinarySearchFunc(u.byEdge, edge, byEdgeID)
 	k := s.userKey(edge, id)
 	switch {
 	case sessions > 0:
-		if !ok {
+		if !onEdge {
 			u.byEdge = slices.Insert(u.byEdge, i, edgeSessions{edge: edge})
 		}
-		if u.byEdge[i].sessions == sessions && u.byEdge[i].name == name && u.byEdge[i].profile == profile {
+		updated := edgeSessions{edge: edge, sessions: sessions, name: name, profile: profile}
+		if u.byEdge[i] == updated {
 			return
 		}
-		r.changes.Visible = r.changes.Visible || ok && u.byEdge[i].name != name
-		u.byEdge[i] = edgeSessions{edge, sessions, name, profile}
+
+		renamed := onEdge && u.byEdge[i].name != name
+		r.changes.Visible = r.changes.Visible || renamed
+		u.byEdge[i] = updated
 		v := keyspace.AppendText(binary.AppendUvarint(machine.BeginValue(nil), uint64(sessions)), name)
 		s.Tx.Batch.Set(k, machine.EndValue(k, append(v, profile...)))
-	case ok:
+	case onEdge:
+		// The user's last session on this edge has ended.
 		if len(u.byEdge) == 1 && s.KeepNames {
 			r.changes.keepName(id, u.byEdge[0].name)
 		}
@@ -190,6 +203,7 @@ func (r *Roster) setSessions(s Scope, edge uint64, stated *rpc.UserPresence) {
 	default:
 		return
 	}
+
 	if len(u.byEdge) == 0 {
 		shrink.Delete(&r.users, &r.peak, id)
 	} else {
@@ -198,8 +212,8 @@ func (r *Roster) setSessions(s Scope, edge uint64, stated *rpc.UserPresence) {
 		}
 		r.users[id] = u
 	}
-	r.named += u.sessions() - before
-	r.changes.noteUser(id, before)
+	r.named += u.sessions() - sessionsBefore
+	r.changes.noteUser(id, sessionsBefore)
 }
 
 // List returns a page of the users, sorted by ID, after cursor (empty: from the beginning). It has at most
@@ -208,6 +222,7 @@ func (r *Roster) List(cursor string, limit int) (users []*rpc.UserPresence, next
 	if limit <= 0 || limit > protocol.MaxMembers {
 		limit = protocol.MaxMembers
 	}
+
 	var ids []string
 	for id := range r.users {
 		if id > cursor {
@@ -215,6 +230,7 @@ func (r *Roster) List(cursor string, limit int) (users []*rpc.UserPresence, next
 		}
 	}
 	slices.Sort(ids)
+
 	if len(ids) > limit {
 		ids = ids[:limit]
 		next = ids[limit-1]

@@ -23,13 +23,14 @@ func (r *Roster) LoadCountsOnly(countsOnly bool) { r.countsOnly = countsOnly }
 // LoadEdge loads the stored sessions of an edge, and reports whether they are valid.
 func (r *Roster) LoadEdge(edge uint64, content []byte) bool {
 	f := keyspace.Fields{Rest: content}
-	n := uint32(f.Uvarint())
+	sessions := uint32(f.Uvarint())
+
 	if r.edges == nil {
 		r.edges = make(map[uint64]uint32)
 	}
-	r.edges[edge] = n
-	r.members += uint64(n)
-	return n > 0
+	r.edges[edge] = sessions
+	r.members += uint64(sessions)
+	return sessions > 0
 }
 
 // LoadUser is LoadEdge for a user. rest follows the room key. Users must be loaded after edges, in the order of their keys.
@@ -37,14 +38,17 @@ func (r *Roster) LoadUser(rest, v []byte) bool {
 	if len(rest) < 8 {
 		return false
 	}
-	edge, id := binary.BigEndian.Uint64(rest), string(rest[8:])
+
+	edge := binary.BigEndian.Uint64(rest)
+	id := string(rest[8:])
 	f := keyspace.Fields{Rest: v}
-	n := uint32(f.Uvarint())
-	display := f.Text()
+	sessions := uint32(f.Uvarint())
+	displayName := f.Text()
 	profile := string(f.Rest)
-	if _, known := r.edges[edge]; !known || f.Bad || n == 0 {
+	if _, known := r.edges[edge]; !known || f.Bad || sessions == 0 {
 		return false
 	}
+
 	if r.users == nil {
 		r.users = make(map[string]*user)
 	}
@@ -53,8 +57,8 @@ func (r *Roster) LoadUser(rest, v []byte) bool {
 		u = &user{}
 		r.users[id] = u
 	}
-	u.byEdge = append(u.byEdge, edgeSessions{edge, n, display, profile})
-	r.named += uint64(n)
+	u.byEdge = append(u.byEdge, edgeSessions{edge, sessions, displayName, profile})
+	r.named += uint64(sessions)
 	return true
 }
 
@@ -67,14 +71,17 @@ func (r *Roster) CheckInvariants(limit int) error {
 			return fmt.Errorf("%d sessions of edge %d", n, edge)
 		}
 	}
+
 	for id, u := range r.users {
 		named += u.sessions()
 		for i, on := range u.byEdge {
-			if on.sessions == 0 || r.edges[on.edge] == 0 || i > 0 && u.byEdge[i-1].edge >= on.edge {
+			outOfOrder := i > 0 && u.byEdge[i-1].edge >= on.edge
+			if on.sessions == 0 || r.edges[on.edge] == 0 || outOfOrder {
 				return fmt.Errorf("sessions of %s: %v", id, u.byEdge)
 			}
 		}
 	}
+
 	if members != r.members || named != r.named || r.countsOnly && len(r.users) > 0 {
 		return fmt.Errorf("members %d, counted %d; named %d, counted %d, counts only %t", r.members, members, r.named, named, r.countsOnly)
 	}

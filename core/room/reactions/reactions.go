@@ -45,6 +45,7 @@ func (c *Counter) Advance(edge, cumulative uint64) bool {
 	if cumulative <= c.byEdge[edge].cumulative {
 		return false
 	}
+
 	if _, known := c.byEdge[edge]; !known && len(c.byEdge) >= c.EdgeLimit {
 		oldest := slices.MinFunc(slices.Collect(maps.Keys(c.byEdge)), func(a, b uint64) int {
 			return cmp.Or(cmp.Compare(c.byEdge[a].index, c.byEdge[b].index), cmp.Compare(a, b))
@@ -52,6 +53,7 @@ func (c *Counter) Advance(edge, cumulative uint64) bool {
 		delete(c.byEdge, oldest)
 		c.tx.Batch.Delete(keyspace.EdgeKey(keyspace.Reacted, oldest))
 	}
+
 	c.byEdge[edge] = progress{cumulative, c.tx.Index}
 	c.tx.Put(keyspace.EdgeKey(keyspace.Reacted, edge), keyspace.Uvarints(cumulative, c.tx.Index))
 	return true
@@ -64,6 +66,7 @@ func (c *Counter) Add(totals []*rpc.ReactionCount, in *rpc.React, p *rpc.Policy)
 		totals = rpc.AddReactions(totals, n.Kind, n.Count)
 	}
 	totals = trim(totals, p)
+
 	var content []byte
 	for _, n := range totals {
 		content = binary.AppendUvarint(keyspace.AppendText(content, n.Kind), n.Count)
@@ -111,5 +114,7 @@ func (c *Counter) Load(k, v []byte) bool {
 // Rebase shifts the log index in what Advance has stored.
 func Rebase(_, content []byte, by uint64) ([]byte, bool) {
 	f := keyspace.Fields{Rest: content}
-	return keyspace.Uvarints(f.Uvarint(), f.Uvarint()+by), true
+	cumulative := f.Uvarint()
+	index := f.Uvarint()
+	return keyspace.Uvarints(cumulative, index+by), true
 }

@@ -24,20 +24,25 @@ func (q *Queues) Expire() {
 	if q.totals.due == 0 || q.tx.Time < q.totals.due {
 		return
 	}
+
+	// Read one key more than may be swept, to learn when the next text is due.
 	q.totals.due = 0
 	for i, key := range q.tx.KeysAfter([]byte{keyspace.TextUntil}, sweepItems+1) {
-		until, id, name := int64(binary.BigEndian.Uint64(key)), binary.BigEndian.Uint64(key[8:]), string(key[16:])
+		until := int64(binary.BigEndian.Uint64(key))
+		id := binary.BigEndian.Uint64(key[8:])
+		name := string(key[16:])
 		if until > q.tx.Time || i == sweepItems {
 			q.totals.due = until
 			break
 		}
-		if x := q.itemOf(name, id); x.GetItem().GetState() == protocol.StateWaiting {
-			q.replaceItem(name, x, nil)
-			if x.Item.Source == protocol.SourceHeld && q.tx.Level >= rpc.LevelModeration {
-				q.observer.ItemChanged(name, Event{Type: rpc.EventMessageDenied, Item: x.Item, Key: x.Key, Reason: undecided})
+
+		if stored := q.itemOf(name, id); stored.GetItem().GetState() == protocol.StateWaiting {
+			q.replaceItem(name, stored, nil)
+			if stored.Item.Source == protocol.SourceHeld && q.tx.Level >= rpc.LevelModeration {
+				q.observer.ItemChanged(name, Event{Type: rpc.EventMessageDenied, Item: stored.Item, Key: stored.Key, Reason: undecided})
 			}
-		} else if x != nil {
-			q.replaceItem(name, x, withoutText(x, protocol.GoneExpired))
+		} else if stored != nil {
+			q.replaceItem(name, stored, withoutText(stored, protocol.GoneExpired))
 		}
 	}
 	q.storeTotals()
@@ -53,14 +58,14 @@ func (q *Queues) Due() int64 {
 
 // Purge removes the texts of m.User from the queue of m.Room.
 func (q *Queues) Purge(m *rpc.Moderate) {
-	q.EachTextOf(m.User, m.Room, func(_ string, x *rpc.StoredReview) { q.eraseText(m, x) })
+	q.EachTextOf(m.User, m.Room, func(_ string, stored *rpc.StoredReview) { q.eraseText(m, stored) })
 }
 
 // PurgeAll is Purge for all names that match a pattern, also those without a room.
 func (q *Queues) PurgeAll(user, pattern string) {
-	q.EachTextOf(user, "", func(name string, x *rpc.StoredReview) {
+	q.EachTextOf(user, "", func(name string, stored *rpc.StoredReview) {
 		if protocol.MatchPattern(pattern, name) {
-			q.eraseText(&rpc.Moderate{Room: name, Actor: erasureActor, User: user}, x)
+			q.eraseText(&rpc.Moderate{Room: name, Actor: erasureActor, User: user}, stored)
 		}
 	})
 }
@@ -85,9 +90,9 @@ func (q *Queues) eraseText(m *rpc.Moderate, old *rpc.StoredReview) {
 // Clear deletes the items of a deleted room, and reports whether there were any. MaxWaiting and MaxDecided bound the work.
 func (q *Queues) Clear(m *rpc.Moderate) (cleared bool) {
 	for _, id := range q.tx.KeysAfter(keyspace.NameKey(keyspace.Item, m.Room), math.MaxInt) {
-		x := q.itemOf(m.Room, binary.BigEndian.Uint64(id))
-		if x.GetItem() != nil && (m.Repeats == nil || x.Item.TimeMs < m.Repeats.TimeMs) {
-			q.replaceItem(m.Room, x, nil)
+		stored := q.itemOf(m.Room, binary.BigEndian.Uint64(id))
+		if stored.GetItem() != nil && (m.Repeats == nil || stored.Item.TimeMs < m.Repeats.TimeMs) {
+			q.replaceItem(m.Room, stored, nil)
 			cleared = true
 		}
 	}
@@ -95,29 +100,31 @@ func (q *Queues) Clear(m *rpc.Moderate) (cleared bool) {
 }
 
 // EachTextOf visits the items that have a text of a user: those of one room, or of all if onlyRoom is empty.
-func (q *Queues) EachTextOf(user, onlyRoom string, visit func(name string, x *rpc.StoredReview)) {
+func (q *Queues) EachTextOf(user, onlyRoom string, visit func(name string, stored *rpc.StoredReview)) {
 	if q.totals.bytes == 0 {
 		return
 	}
+
 	prefix := keyspace.NameKey(keyspace.TextOf, user)
 	if onlyRoom != "" {
 		prefix = keyspace.AppendText(prefix, onlyRoom)
 	}
 	for _, key := range q.tx.KeysAfter(prefix, math.MaxInt) {
-		f, name := keyspace.Fields{Rest: key}, onlyRoom
+		f := keyspace.Fields{Rest: key}
+		name := onlyRoom
 		if name == "" {
 			name = f.Text()
 		}
-		if x := q.itemOf(name, binary.BigEndian.Uint64(f.Rest)); x != nil {
-			visit(name, x)
+		if stored := q.itemOf(name, binary.BigEndian.Uint64(f.Rest)); stored != nil {
+			visit(name, stored)
 		}
 	}
 }
 
 // withoutText returns a copy of an item with nothing that a user has written. gone says why.
-func withoutText(x *rpc.StoredReview, gone string) *rpc.StoredReview {
-	item := proto.CloneOf(x.Item)
+func withoutText(stored *rpc.StoredReview, gone string) *rpc.StoredReview {
+	item := proto.CloneOf(stored.Item)
 	item.Message = &wire.Message{Seq: item.Message.Seq, Sender: item.Message.Sender, Gone: gone}
 	item.Match, item.Reason = "", ""
-	return &rpc.StoredReview{Item: item, Decision: x.Decision, Operator: x.Operator}
+	return &rpc.StoredReview{Item: item, Decision: stored.Decision, Operator: stored.Operator}
 }

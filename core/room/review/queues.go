@@ -73,11 +73,11 @@ func (q *Queues) HasRoom(match func(string) bool) bool { return q.tx.HasKey(keys
 
 // FindHeld returns the item of the message that a command holds, or nil.
 func (q *Queues) FindHeld(m *rpc.Moderate) *wire.ReviewItem {
-	x := q.findItem(m.Room, identityOf(m.Held))
-	if x == nil && m.Held.Origin != 0 { // it may have been held at an earlier level
-		x = q.findItem(m.Room, identityOf(&rpc.Held{Key: m.Held.Key, Item: m.Held.Item}))
+	stored := q.findItem(m.Room, identityOf(m.Held))
+	if stored == nil && m.Held.Origin != 0 { // it may have been held at an earlier level
+		stored = q.findItem(m.Room, identityOf(&rpc.Held{Key: m.Held.Key, Item: m.Held.Item}))
 	}
-	return x.GetItem()
+	return stored.GetItem()
 }
 
 // AddHeld adds the message that a command holds.
@@ -95,33 +95,40 @@ func ValidHeld(h *rpc.Held) bool {
 // moderation feed, and enters the queue now.
 func (q *Queues) ItemToDecide(m *rpc.Moderate, res *rpc.Result) (*rpc.StoredReview, protocol.Code) {
 	if m.Item != 0 || !ValidHeld(m.Held) {
-		if x := q.itemOf(m.Room, m.Item); x != nil {
-			return x, protocol.OK
+		if stored := q.itemOf(m.Room, m.Item); stored != nil {
+			return stored, protocol.OK
 		}
 		return nil, protocol.NotFound
 	}
-	if x := q.findItem(m.Room, identityOf(m.Held)); x != nil {
-		return x, protocol.OK
+
+	if stored := q.findItem(m.Room, identityOf(m.Held)); stored != nil {
+		return stored, protocol.OK
 	}
-	x := heldItem(m.Held)
-	return x, q.addItem(m, x, res)
+	stored := heldItem(m.Held)
+	return stored, q.addItem(m, stored, res)
 }
 
 // Decide replaces a waiting item by next, and adds the decision of a moderation.
 func (q *Queues) Decide(m *rpc.Moderate, old, next *rpc.StoredReview, state string) {
 	item := next.Item
-	item.State, item.DecidedBy, item.DecidedMs, item.DecisionReason = state, q.tx.Actor(m), q.tx.Day(), q.tx.Reason(m)
+	item.State = state
+	item.DecidedBy = q.tx.Actor(m)
+	item.DecidedMs = q.tx.Day()
+	item.DecisionReason = q.tx.Reason(m)
 	if item.DecidedBy != m.Actor {
 		next.Operator = m.Actor
 	}
 	next.Decision = q.totals.number + 1
 	q.replaceItem(m.Room, old, next)
+
+	// A queue with too many decisions loses the oldest one.
 	if q.countsOf(m.Room).decided > q.DecidedLimit {
 		for _, oldest := range q.tx.KeysAfter(keyspace.NameKey(keyspace.Decided, m.Room), 1) {
 			id := q.tx.ReadNumber(numberKey(keyspace.Decided, m.Room, binary.BigEndian.Uint64(oldest)))
 			q.replaceItem(m.Room, q.itemOf(m.Room, id), nil)
 		}
 	}
+
 	event := rpc.EventMessageApproved
 	if state == protocol.StateDenied {
 		event = rpc.EventMessageDenied
@@ -130,15 +137,19 @@ func (q *Queues) Decide(m *rpc.Moderate, old, next *rpc.StoredReview, state stri
 }
 
 // addItem puts an item at the end of a queue, if there is space.
-func (q *Queues) addItem(m *rpc.Moderate, x *rpc.StoredReview, res *rpc.Result) protocol.Code {
-	counts, item := q.countsOf(m.Room), x.Item
+func (q *Queues) addItem(m *rpc.Moderate, stored *rpc.StoredReview, res *rpc.Result) protocol.Code {
+	counts := q.countsOf(m.Room)
+	item := stored.Item
 	ownShareUsed := m.Rank == uint32(rpc.Rank_MEMBER) && q.tx.ReadNumber(shareKey(m.Room, item)) >= MaxWaitingOfUser
 	if ownShareUsed || *counts.waiting(item.Source) >= q.WaitingLimit || q.totals.bytes >= MaxBytes {
 		return protocol.QueueFull
 	}
-	item.Id, item.State, item.TimeMs = q.totals.number+1, protocol.StateWaiting, q.tx.Day()
-	x.TextUntil = q.tx.Time + int64(q.policies.Match(m.Room).RetainAgeMs)
-	q.replaceItem(m.Room, nil, x)
+
+	item.Id = q.totals.number + 1
+	item.State = protocol.StateWaiting
+	item.TimeMs = q.tx.Day()
+	stored.TextUntil = q.tx.Time + int64(q.policies.Match(m.Room).RetainAgeMs)
+	q.replaceItem(m.Room, nil, stored)
 	res.Item = item
 	return protocol.OK
 }
@@ -153,7 +164,12 @@ func (q *Queues) findItem(name string, identity []byte) *rpc.StoredReview {
 func heldItem(h *rpc.Held) *rpc.StoredReview {
 	in := h.Item
 	return &rpc.StoredReview{Key: h.Key, Origin: h.Origin, Identity: identityOf(h), Item: &wire.ReviewItem{
-		Source: protocol.SourceHeld, Message: in.Message, Rule: in.Rule, Match: in.Match, Categories: in.Categories, Reason: in.Reason,
+		Source:     protocol.SourceHeld,
+		Message:    in.Message,
+		Rule:       in.Rule,
+		Match:      in.Match,
+		Categories: in.Categories,
+		Reason:     in.Reason,
 	}}
 }
 
@@ -163,6 +179,10 @@ func identityOf(h *rpc.Held) []byte {
 	if h.Origin != 0 { // the retry may be masked differently
 		m = &wire.Message{Sender: m.Sender, Data: keyspace.Uvarints(h.Origin)}
 	}
-	sum := sha256.Sum256(protocol.AppendDanmaku(protocol.AppendBody(keyspace.AppendText(nil, h.Key), m.Sender, "", m.Kind, m.Text, m.Data), m.Danmaku))
+
+	content := keyspace.AppendText(nil, h.Key)
+	content = protocol.AppendBody(content, m.Sender, "", m.Kind, m.Text, m.Data)
+	content = protocol.AppendDanmaku(content, m.Danmaku)
+	sum := sha256.Sum256(content)
 	return sum[:16]
 }

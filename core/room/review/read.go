@@ -24,18 +24,19 @@ func ReadState(r machine.Reader, name string) (*wire.ReviewState, error) {
 }
 
 // ItemFor returns an item as a reader of some rank sees it. Only operators see which of them has decided.
-func ItemFor(x *rpc.StoredReview, reader rpc.Rank) *wire.ReviewItem {
-	if reader != rpc.Rank_OPERATOR || x.GetOperator() == "" {
-		return x.GetItem()
+func ItemFor(stored *rpc.StoredReview, reader rpc.Rank) *wire.ReviewItem {
+	if reader != rpc.Rank_OPERATOR || stored.GetOperator() == "" {
+		return stored.GetItem()
 	}
-	item := proto.CloneOf(x.Item)
-	item.DecidedBy = x.Operator
+	item := proto.CloneOf(stored.Item)
+	item.DecidedBy = stored.Operator
 	return item
 }
 
 // ReadPage reads a page of a review queue. Errors: BadArgument; Unavailable (the reader's own error, or damage).
 func ReadPage(r machine.Reader, req *rpc.RoomRequest, reader rpc.Rank) (*wire.ReviewPage, *protocol.Error) {
-	name, decided := req.GetRoom(), req.GetState() == protocol.StateDecided
+	name := req.GetRoom()
+	decided := req.GetState() == protocol.StateDecided
 	if !decided && cmp.Or(req.GetState(), protocol.StateWaiting) != protocol.StateWaiting {
 		return nil, protocol.Errorf(protocol.BadArgument, "state %.40q: use waiting or decided", req.GetState())
 	}
@@ -46,23 +47,33 @@ func ReadPage(r machine.Reader, req *rpc.RoomRequest, reader rpc.Rank) (*wire.Re
 	if err != nil {
 		return nil, protocol.Errorf(protocol.BadArgument, "the cursor is not that of an earlier page; leave it out to begin")
 	}
-	lo, hi := numberKey(keyspace.Waiting, name, cursor+1), numberKey(keyspace.Waiting, name, protocol.MaxSeq)
+
+	// Waiting items are listed from the oldest, and decided ones from the newest.
+	lo := numberKey(keyspace.Waiting, name, cursor+1)
+	hi := numberKey(keyspace.Waiting, name, protocol.MaxSeq)
 	if decided {
-		lo, hi = keyspace.NameKey(keyspace.Decided, name), numberKey(keyspace.Decided, name, cmp.Or(cursor, protocol.MaxSeq))
+		lo = keyspace.NameKey(keyspace.Decided, name)
+		hi = numberKey(keyspace.Decided, name, cmp.Or(cursor, protocol.MaxSeq))
 	}
-	state, bad := ReadState(r, name)
+
+	state, readErr := ReadState(r, name)
 	page := &wire.ReviewPage{Room: name, Waiting: state.GetWaiting()}
-	limit, size := cmp.Or(int(req.GetLimit()), protocol.MaxReviewPage), 0
+	limit := cmp.Or(int(req.GetLimit()), protocol.MaxReviewPage)
+	size := 0
 	err = r.Scan(lo, hi, decided, func(key, value []byte) bool {
 		if len(page.Items) == limit || size > pageBytes {
 			page.Cursor = strconv.FormatUint(cursor, 10)
 			return false
 		}
-		x, bytes, err := readIndexed(r, name, key, value)
-		page.Items, size, cursor, bad = append(page.Items, ItemFor(x, reader)), size+bytes, binary.BigEndian.Uint64(key[len(key)-8:]), cmp.Or(bad, err)
-		return bad == nil
+
+		stored, bytes, err := readIndexed(r, name, key, value)
+		readErr = cmp.Or(readErr, err)
+		page.Items = append(page.Items, ItemFor(stored, reader))
+		size += bytes
+		cursor = binary.BigEndian.Uint64(key[len(key)-8:])
+		return readErr == nil
 	})
-	if err = cmp.Or(err, bad); err != nil {
+	if err = cmp.Or(err, readErr); err != nil {
 		return nil, protocol.Errorf(protocol.Unavailable, "read the review queue: %v", err)
 	}
 	return page, nil
@@ -74,13 +85,15 @@ func readIndexed(r machine.Reader, name string, key, value []byte) (_ *rpc.Store
 	if err != nil {
 		return nil, 0, err
 	}
+
 	id, _ := binary.Uvarint(content)
 	key = numberKey(keyspace.Item, name, id)
 	content, err = keyspace.Read(r, key)
 	if content == nil {
 		return nil, 0, cmp.Or(err, machine.ErrCorrupt)
 	}
-	x := &rpc.StoredReview{}
-	err = keyspace.Decode(key, content, x)
-	return x, len(content), err
+
+	stored := &rpc.StoredReview{}
+	err = keyspace.Decode(key, content, stored)
+	return stored, len(content), err
 }

@@ -20,22 +20,31 @@ const readOnlyShare = 10
 // Report adds a reported message. Further reports of it only add their names. created is the room's creation time,
 // which tells it from earlier rooms of that name.
 func (q *Queues) Report(m *rpc.Moderate, created int64, readOnly bool, res *rpc.Result) protocol.Code {
-	identity, reporterLimit := identityOfReport(created, m.Message.Seq), maxReporters
+	identity := identityOfReport(created, m.Message.Seq)
+	reporterLimit := maxReporters
 	if readOnly {
-		reporterLimit /= 2 // a member's report must be recorded, or it would be withdrawn with theirs
+		// Leave space for members. If a member's report were not recorded, it would be withdrawn with the others.
+		reporterLimit /= 2
 	}
+
 	if old := q.findItem(m.Room, identity); old != nil {
-		res.Item, res.Duplicate = old.Item, true
-		if names := old.Item.Reporters; old.Item.State == protocol.StateWaiting && len(names) < reporterLimit && !slices.Contains(names, m.Actor) {
+		res.Item = old.Item
+		res.Duplicate = true
+
+		reporters := old.Item.Reporters
+		canAddReporter := len(reporters) < reporterLimit && !slices.Contains(reporters, m.Actor)
+		if old.Item.State == protocol.StateWaiting && canAddReporter {
 			next := proto.CloneOf(old)
 			next.Item.Reporters = append(next.Item.Reporters, m.Actor)
 			q.replaceItem(m.Room, old, next)
 		}
 		return protocol.OK
 	}
+
 	if readOnly && q.countsOf(m.Room).reports*readOnlyShare >= q.WaitingLimit {
 		return protocol.QueueFull
 	}
+
 	item := &wire.ReviewItem{Source: protocol.SourceReport, Message: m.Message, Reason: m.Reason, Reporters: []string{m.Actor}}
 	code := q.addItem(m, &rpc.StoredReview{Item: item, Identity: identity, ReportedIn: created}, res)
 	if code == protocol.OK {
@@ -46,8 +55,8 @@ func (q *Queues) Report(m *rpc.Moderate, created int64, readOnly bool, res *rpc.
 
 // DenyReport decides the report of a message that a command has retracted, if one waits. created is as for Report.
 func (q *Queues) DenyReport(m *rpc.Moderate, created int64) {
-	if x := q.findItem(m.Room, identityOfReport(created, m.Seq)); x.GetItem().GetState() == protocol.StateWaiting {
-		q.Decide(m, x, proto.CloneOf(x), protocol.StateDenied)
+	if report := q.findItem(m.Room, identityOfReport(created, m.Seq)); report.GetItem().GetState() == protocol.StateWaiting {
+		q.Decide(m, report, proto.CloneOf(report), protocol.StateDenied)
 	}
 }
 
@@ -62,6 +71,7 @@ func (q *Queues) Withdraw(room, user string, keep func(author string) bool) {
 	if q.countsOf(room).reports == 0 {
 		return
 	}
+
 	for _, id := range q.tx.KeysAfter(keyspace.NameKey(keyspace.Waiting, room), math.MaxInt) {
 		old := q.itemOf(room, binary.BigEndian.Uint64(id))
 		switch i := slices.Index(old.GetItem().GetReporters(), user); {

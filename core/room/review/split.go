@@ -13,6 +13,7 @@ func (q *Queues) FinishSplit(divided machine.Reader, parent, child machine.Batch
 	if q.totals.number == 0 {
 		return nil
 	}
+
 	kept, moved := q.totals, q.totals // due may be too early on one side, which Expire corrects
 	if q.totals.bytes > 0 {
 		if kept.bytes, err = StoredBytes(divided); err != nil {
@@ -20,6 +21,7 @@ func (q *Queues) FinishSplit(divided machine.Reader, parent, child machine.Batch
 		}
 	}
 	moved.bytes -= kept.bytes
+
 	keyspace.Put(parent, countsKey(""), kept.encode())
 	keyspace.Put(child, countsKey(""), moved.encode())
 	return nil
@@ -55,12 +57,12 @@ func (s *StreamSplit) Add(key, content []byte) (replaced bool, _ error) {
 		s.totals = &t
 		return true, nil
 	case key[0] == keyspace.Item:
-		x := &rpc.StoredReview{}
-		if err := keyspace.Decode(key, content, x); err != nil {
+		stored := &rpc.StoredReview{}
+		if err := keyspace.Decode(key, content, stored); err != nil {
 			return false, err
 		}
-		if x.TextUntil != 0 {
-			s.bytes += uint64(proto.Size(x))
+		if stored.TextUntil != 0 {
+			s.bytes += uint64(proto.Size(stored))
 		}
 	}
 	return false, nil

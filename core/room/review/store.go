@@ -35,7 +35,7 @@ func (c queueCounts) state() *wire.ReviewState {
 
 func decodeCounts(content []byte) queueCounts {
 	f := keyspace.Fields{Rest: content}
-	return queueCounts{f.Optional(), f.Optional(), f.Optional(), f.Optional()}
+	return queueCounts{held: f.Optional(), reports: f.Optional(), decided: f.Optional(), version: f.Optional()}
 }
 
 func countsKey(name string) []byte { return append([]byte{keyspace.Queue}, name...) }
@@ -61,20 +61,24 @@ func submitter(item *wire.ReviewItem) string {
 }
 
 // indexes returns the keys that refer to an item in its present state. The content of each is its id.
-func indexes(name string, x *rpc.StoredReview) (keys [][]byte) {
-	item := x.Item
+func indexes(name string, stored *rpc.StoredReview) (keys [][]byte) {
+	item := stored.Item
 	if item.State == protocol.StateWaiting {
 		keys = append(keys, numberKey(keyspace.Waiting, name, item.Id))
 	} else {
-		keys = append(keys, numberKey(keyspace.Decided, name, x.Decision))
+		keys = append(keys, numberKey(keyspace.Decided, name, stored.Decision))
 	}
-	if x.TextUntil == 0 {
+	if stored.TextUntil == 0 {
 		return keys
 	}
-	expiry := binary.BigEndian.AppendUint64([]byte{keyspace.TextUntil}, uint64(x.TextUntil))
-	keys = append(keys, identityKey(name, x.Identity), append(binary.BigEndian.AppendUint64(expiry, item.Id), name...))
+
+	// An item that has its text is also found by its identity, its expiry and its authors.
+	expiry := binary.BigEndian.AppendUint64([]byte{keyspace.TextUntil}, uint64(stored.TextUntil))
+	keys = append(keys, identityKey(name, stored.Identity), append(binary.BigEndian.AppendUint64(expiry, item.Id), name...))
+
 	for _, user := range slices.Compact([]string{item.Message.Sender, submitter(item)}) {
-		keys = append(keys, binary.BigEndian.AppendUint64(keyspace.AppendText(keyspace.NameKey(keyspace.TextOf, user), name), item.Id))
+		prefix := keyspace.AppendText(keyspace.NameKey(keyspace.TextOf, user), name)
+		keys = append(keys, binary.BigEndian.AppendUint64(prefix, item.Id))
 	}
 	return keys
 }
@@ -88,11 +92,11 @@ func (q *Queues) countsOf(name string) queueCounts {
 
 // itemOf returns an item of a name's queue, or nil.
 func (q *Queues) itemOf(name string, id uint64) *rpc.StoredReview {
-	x := &rpc.StoredReview{}
-	if id == 0 || !q.tx.ReadMessage(numberKey(keyspace.Item, name, id), x) {
+	stored := &rpc.StoredReview{}
+	if id == 0 || !q.tx.ReadMessage(numberKey(keyspace.Item, name, id), stored) {
 		return nil
 	}
-	return x
+	return stored
 }
 
 // replaceItem adds, changes or removes an item. old is nil to add one, and next is nil to remove one.
@@ -105,6 +109,7 @@ func (q *Queues) replaceItem(name string, old, next *rpc.StoredReview) {
 			q.tx.Remove(key)
 		}
 	}
+
 	if next != nil {
 		q.countItem(name, &counts, next, +1)
 		q.tx.WriteMessage(numberKey(keyspace.Item, name, next.Item.Id), next)
@@ -115,8 +120,10 @@ func (q *Queues) replaceItem(name string, old, next *rpc.StoredReview) {
 			q.totals.due = next.TextUntil
 		}
 	}
+
 	q.totals.number++
 	q.storeTotals()
+
 	empty := counts.held+counts.reports+counts.decided == 0
 	counts.version = q.totals.number
 	if empty {
@@ -129,16 +136,17 @@ func (q *Queues) replaceItem(name string, old, next *rpc.StoredReview) {
 }
 
 // countItem adds an item to all counts, or subtracts it.
-func (q *Queues) countItem(name string, counts *queueCounts, x *rpc.StoredReview, sign int) {
-	if x.TextUntil != 0 {
-		q.totals.bytes += uint64(sign * proto.Size(x))
+func (q *Queues) countItem(name string, counts *queueCounts, stored *rpc.StoredReview, sign int) {
+	if stored.TextUntil != 0 {
+		q.totals.bytes += uint64(sign * proto.Size(stored))
 	}
-	if x.Item.State != protocol.StateWaiting {
+	if stored.Item.State != protocol.StateWaiting {
 		counts.decided += uint64(sign)
 		return
 	}
-	*counts.waiting(x.Item.Source) += uint64(sign)
-	key := shareKey(name, x.Item)
+
+	*counts.waiting(stored.Item.Source) += uint64(sign)
+	key := shareKey(name, stored.Item)
 	if share := q.tx.ReadNumber(key) + uint64(sign); share > 0 {
 		q.tx.Write(key, keyspace.Uvarints(share))
 	} else {

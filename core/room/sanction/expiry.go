@@ -25,13 +25,14 @@ func (t *Table) Expire(room string) {
 	if m == nil || t.tx.Time < m.due {
 		return
 	}
-	now := m.state
-	for _, x := range now.Ended(t.tx.Time) {
-		t.tx.Batch.Delete(sanctionKey(m.name, x))
-		t.observer.SanctionChanged(m.name, x, false, "", "")
-		now = now.Without(x)
+
+	state := m.state
+	for _, ended := range state.Ended(t.tx.Time) {
+		t.tx.Batch.Delete(sanctionKey(m.name, ended))
+		t.observer.SanctionChanged(m.name, ended, false, "", "")
+		state = state.Without(ended)
 	}
-	t.setModeration(m, now)
+	t.setModeration(m, state)
 }
 
 // Due returns when the next sanction ends.

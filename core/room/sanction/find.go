@@ -8,26 +8,29 @@ import (
 
 // Find returns the strongest sanction that forbids a publish, in the room itself or for a pattern, and for how
 // long it still applies (in ms; 0: until it is lifted). state is the result of State for the room.
-func (t *Table) Find(state *rpc.ModerationState, p *rpc.PublishView) (x *rpc.Sanction, left int64) {
+func (t *Table) Find(state *rpc.ModerationState, p *rpc.PublishView) (strongest *rpc.Sanction, left int64) {
 	rank := uint32(rights.Immunity(rpc.Rank(p.Rank), p.UserIsService))
-	x = Strongest(state, p.User, rank, t.tx.Time)
-	if t.exempt(x, p) {
-		x = nil
+	strongest = Strongest(state, p.User, rank, t.tx.Time)
+	if t.exempt(strongest, p) {
+		strongest = nil
 	}
-	if Refusal(x) != protocol.Banned && len(t.patterns.byUser) > 0 {
-		if wide := t.patterns.sanctioned(p.Room, p.User, rank); x == nil || Refusal(wide) == protocol.Banned {
-			x = wide
+
+	// A pattern's sanction counts if the room has none, or if it is a ban and the room has only a mute.
+	if Refusal(strongest) != protocol.Banned && len(t.patterns.byUser) > 0 {
+		if ofPattern := t.patterns.sanctioned(p.Room, p.User, rank); strongest == nil || Refusal(ofPattern) == protocol.Banned {
+			strongest = ofPattern
 		}
 	}
+
 	switch {
-	case t.exempt(x, p):
+	case t.exempt(strongest, p):
 		return nil, 0
-	case x.GetUntilMs() == 0:
-		return x, 0
-	case x.Rooms != "": // control ends it, by the time of day
-		return x, max(x.UntilMs-t.tx.Day(), 1)
+	case strongest.GetUntilMs() == 0:
+		return strongest, 0
+	case strongest.Rooms != "": // control ends it, by the time of day
+		return strongest, max(strongest.UntilMs-t.tx.Day(), 1)
 	}
-	return x, x.End() - t.tx.Time
+	return strongest, strongest.End() - t.tx.Time
 }
 
 // exempt reports whether x is a timed mute and p an imported comment. Such a mute is about what the user writes now.
@@ -42,8 +45,8 @@ func (t *Table) exempt(x *rpc.Sanction, p *rpc.PublishView) bool {
 // OfActor returns the strongest sanction of the user who has sent a moderation command, or nil.
 func (t *Table) OfActor(m *rpc.Moderate) *rpc.Sanction {
 	service := m.ActorIsService && t.tx.Level >= rpc.LevelModeration
-	x, _ := t.Find(t.State(m.Room), &rpc.PublishView{Room: []byte(m.Room), User: []byte(m.Actor), Rank: uint64(m.Rank), UserIsService: service})
-	return x
+	strongest, _ := t.Find(t.State(m.Room), &rpc.PublishView{Room: []byte(m.Room), User: []byte(m.Actor), Rank: uint64(m.Rank), UserIsService: service})
+	return strongest
 }
 
 // HasBan reports whether there is a ban of a user, in the room itself or for a pattern.

@@ -17,23 +17,25 @@ type patterns struct {
 
 func newPatterns(p *rpc.PatternSanctions) patterns {
 	out := patterns{version: p.Version, byUser: make(map[string][]*rpc.Sanction)}
-	for _, x := range p.Sanctions {
-		out.byUser[x.User] = append(out.byUser[x.User], x)
+	for _, sanction := range p.Sanctions {
+		out.byUser[sanction.User] = append(out.byUser[sanction.User], sanction)
 	}
 	return out
 }
 
 // sanctioned returns the strongest sanction that applies to a user in a room, or nil.
 func (p *patterns) sanctioned(room, user []byte, rank uint32) (found *rpc.Sanction) {
-	for _, x := range p.byUser[string(user)] {
-		if rank >= x.Rank || !protocol.MatchPattern(x.Rooms, string(room)) {
+	for _, sanction := range p.byUser[string(user)] {
+		if rank >= sanction.Rank || !protocol.MatchPattern(sanction.Rooms, string(room)) {
 			continue
 		}
-		if x.Action == protocol.Ban {
-			return x
+		if sanction.Action == protocol.Ban {
+			return sanction
 		}
-		if found == nil || x.UntilMs == 0 || found.UntilMs != 0 && x.UntilMs > found.UntilMs { // the one that lasts longest
-			found = x
+
+		// Of several mutes, the one that lasts longest counts. An UntilMs of 0 means until it is lifted.
+		if found == nil || sanction.UntilMs == 0 || found.UntilMs != 0 && sanction.UntilMs > found.UntilMs {
+			found = sanction
 		}
 	}
 	return found

@@ -9,18 +9,18 @@ import (
 )
 
 // sanctionKey has the name after its length, as in a room key, and then the first letter of the action and the user.
-func sanctionKey(name string, x *rpc.Sanction) []byte {
+func sanctionKey(name string, sanction *rpc.Sanction) []byte {
 	k := append([]byte{keyspace.Sanction, byte(len(name))}, name...)
-	return append(append(k, x.Action[0]), x.User...)
+	return append(append(k, sanction.Action[0]), sanction.User...)
 }
 
-func (t *Table) storeSanction(name string, x *rpc.Sanction) {
-	v := binary.AppendUvarint(keyspace.Uvarints(uint64(x.UntilMs)), uint64(x.Rank))
-	v = keyspace.AppendText(keyspace.AppendText(v, x.Actor), x.Reason)
-	if x.OverMs != 0 { // always 0 at level 1
-		v = binary.AppendUvarint(v, uint64(x.OverMs))
+func (t *Table) storeSanction(name string, sanction *rpc.Sanction) {
+	v := binary.AppendUvarint(keyspace.Uvarints(uint64(sanction.UntilMs)), uint64(sanction.Rank))
+	v = keyspace.AppendText(keyspace.AppendText(v, sanction.Actor), sanction.Reason)
+	if sanction.OverMs != 0 { // always 0 at level 1
+		v = binary.AppendUvarint(v, uint64(sanction.OverMs))
 	}
-	t.tx.Put(sanctionKey(name, x), v)
+	t.tx.Put(sanctionKey(name, sanction), v)
 }
 
 func slowKey(name string) []byte { return append([]byte{keyspace.Slow}, name...) }
@@ -34,41 +34,48 @@ func (t *Table) loadModeration(name string) *moderation {
 }
 
 // Decode reads a stored sanction, and reports whether it is valid. The key lacks its first byte.
-func Decode(key, content []byte) (room string, x *rpc.Sanction, ok bool) {
+// For a ban of the user "ann" in the room "live", it is "\x04live" + "b" + "ann".
+func Decode(key, content []byte) (room string, sanction *rpc.Sanction, ok bool) {
 	if len(key) < 1 || len(key) < 1+int(key[0])+2 {
 		return "", nil, false
 	}
 	roomEnd := 1 + int(key[0])
 
 	f := keyspace.Fields{Rest: content}
-	x = &rpc.Sanction{User: string(key[roomEnd+1:]), UntilMs: int64(f.Uvarint()), Rank: uint32(f.Uvarint()), Actor: f.Text(), Reason: f.Text()}
-	x.OverMs = int64(f.Optional())
+	sanction = &rpc.Sanction{
+		User:    string(key[roomEnd+1:]),
+		UntilMs: int64(f.Uvarint()),
+		Rank:    uint32(f.Uvarint()),
+		Actor:   f.Text(),
+		Reason:  f.Text(),
+	}
+	sanction.OverMs = int64(f.Optional())
 
 	switch key[roomEnd] {
 	case protocol.Mute[0]:
-		x.Action = protocol.Mute
+		sanction.Action = protocol.Mute
 	case protocol.Ban[0]:
-		x.Action = protocol.Ban
+		sanction.Action = protocol.Ban
 	case rpc.ActionOut[0]:
-		x.Action = rpc.ActionOut
+		sanction.Action = rpc.ActionOut
 	default:
 		return "", nil, false
 	}
-	return string(key[1:roomEnd]), x, !f.Bad
+	return string(key[1:roomEnd]), sanction, !f.Bad
 }
 
 // Load loads a stored sanction, and reports whether it is valid.
 func (t *Table) Load(key, content []byte) bool {
-	room, x, ok := Decode(key, content)
+	room, sanction, ok := Decode(key, content)
 	if !ok {
 		return false
 	}
 
 	m := t.loadModeration(room)
-	if rpc.FindSanction(m.state, x.User, x.Action) != nil {
+	if rpc.FindSanction(m.state, sanction.User, sanction.Action) != nil {
 		return false
 	}
-	m.state = m.state.With(x)
+	m.state = m.state.With(sanction)
 	t.count++
 	return true
 }

@@ -80,32 +80,37 @@ func (t *Table) HasRoom(match func(string) bool) bool {
 // Impose mutes or bans a user. It replaces an earlier sanction of the same kind, unless a user with a higher rank
 // has made that one.
 func (t *Table) Impose(m *rpc.Moderate) (changed bool, _ protocol.Code) {
-	x := &rpc.Sanction{User: m.User, Action: m.Action, Rank: m.Rank, Actor: m.Actor, Reason: m.Reason}
+	sanction := &rpc.Sanction{User: m.User, Action: m.Action, Rank: m.Rank, Actor: m.Actor, Reason: m.Reason}
 	if m.DurationMs != 0 {
-		over := t.tx.Time + int64(m.DurationMs)
-		x.UntilMs = t.tx.Clock.Of(over)
-		if x.UntilMs != over {
-			x.OverMs = over
+		// UntilMs is a time of day. The shard's time is stored too only if it differs.
+		endsAt := t.tx.Time + int64(m.DurationMs)
+		sanction.UntilMs = t.tx.Clock.Of(endsAt)
+		if sanction.UntilMs != endsAt {
+			sanction.OverMs = endsAt
 		}
 	}
+
 	mod := t.byName[m.Room]
-	switch before := rpc.FindSanction(mod.current(), m.User, m.Action); {
-	case before == nil:
+	switch previous := rpc.FindSanction(mod.current(), m.User, m.Action); {
+	case previous == nil:
 		if t.count >= t.ShardLimit || mod.current().Len() >= t.maxSanctions() {
 			return false, protocol.Overloaded
 		}
-	case rpc.Outranks(before.Rank, m.Rank):
+	case rpc.Outranks(previous.Rank, m.Rank):
 		return false, protocol.Forbidden
-	case proto.Equal(before, x), m.Actor == rpc.SpamActor && t.tx.Level >= rpc.LevelSettings: // a rule shortens no mute
+	case proto.Equal(previous, sanction):
+		return false, protocol.OK
+	case m.Actor == rpc.SpamActor && t.tx.Level >= rpc.LevelSettings: // a spam rule must not shorten an existing mute
 		return false, protocol.OK
 	}
+
 	mod = t.moderationOf(m.Room)
 	if mod == nil {
 		return false, protocol.Overloaded
 	}
-	t.setModeration(mod, mod.state.With(x))
-	t.storeSanction(m.Room, x)
-	t.observer.SanctionChanged(m.Room, x, true, t.tx.Actor(m), m.Reason)
+	t.setModeration(mod, mod.state.With(sanction))
+	t.storeSanction(m.Room, sanction)
+	t.observer.SanctionChanged(m.Room, sanction, true, t.tx.Actor(m), m.Reason)
 	return true, protocol.OK
 }
 
@@ -115,17 +120,19 @@ func (t *Table) Lift(m *rpc.Moderate) (changed bool, _ protocol.Code) {
 	if m.Action == protocol.Unban {
 		action = protocol.Ban
 	}
+
 	mod := t.byName[m.Room]
-	x := rpc.FindSanction(mod.current(), m.User, action)
-	if x == nil {
+	sanction := rpc.FindSanction(mod.current(), m.User, action)
+	if sanction == nil {
 		return false, protocol.OK
 	}
-	if rpc.Outranks(x.Rank, m.Rank) {
+	if rpc.Outranks(sanction.Rank, m.Rank) {
 		return false, protocol.Forbidden
 	}
-	t.setModeration(mod, mod.state.Without(x))
-	t.tx.Batch.Delete(sanctionKey(m.Room, x))
-	t.observer.SanctionChanged(m.Room, x, false, t.tx.Actor(m), m.Reason)
+
+	t.setModeration(mod, mod.state.Without(sanction))
+	t.tx.Batch.Delete(sanctionKey(m.Room, sanction))
+	t.observer.SanctionChanged(m.Room, sanction, false, t.tx.Actor(m), m.Reason)
 	return true, protocol.OK
 }
 
@@ -138,6 +145,7 @@ func (t *Table) SetSlowMode(name string, ms uint32) bool {
 	if mod == nil {
 		return false
 	}
+
 	t.setModeration(mod, mod.state.WithSlowMode(ms))
 	if ms == 0 {
 		t.tx.Batch.Delete(slowKey(name))
@@ -187,13 +195,13 @@ func (t *Table) makeModeration(name string) *moderation {
 
 // setModeration replaces the moderation of a name, and reports the change to the observer. It removes a moderation that
 // has become empty.
-func (t *Table) setModeration(m *moderation, now *rpc.ModerationState) {
-	t.count += now.Len() - m.state.Len()
-	slow := now.SlowModeMs() != m.slow()
-	m.state = now
+func (t *Table) setModeration(m *moderation, state *rpc.ModerationState) {
+	t.count += state.Len() - m.state.Len()
+	slowModeChanged := state.SlowModeMs() != m.slow()
+	m.state = state
 	t.schedule(m)
-	if now.Len() == 0 && now.SlowModeMs() == 0 {
+	if state.Len() == 0 && state.SlowModeMs() == 0 {
 		shrink.Delete(&t.byName, &t.peak, m.name)
 	}
-	t.observer.ModerationChanged(m.name, now, slow)
+	t.observer.ModerationChanged(m.name, state, slowModeChanged)
 }

@@ -27,15 +27,18 @@ func (c Change) String() string { return describe(c.Next.Whole(c.SlowModeMS), c.
 // Plan checks a configure command against the current settings and slow mode. If the command pins a message, created is
 // the creation time of that message's room.
 func (s *Store) Plan(m *rpc.Moderate, old *rpc.RoomSettings, slowModeMS uint32, created int64) (Change, protocol.Code) {
-	c := m.Configure
-	before, next := old.Whole(slowModeMS), &rpc.RoomSettings{PinnedIn: old.PinnedIn}
-	next.Settings = patched(before, c)
-	if pin := c.GetSet().GetPinned(); pin != nil {
+	configure := m.Configure
+	before := old.Whole(slowModeMS)
+	next := &rpc.RoomSettings{PinnedIn: old.PinnedIn}
+	next.Settings = patched(before, configure)
+	if pin := configure.GetSet().GetPinned(); pin != nil {
 		if len(m.Message.Text)+len(m.Message.Data) > protocol.MaxPinned {
 			return Change{}, protocol.TooLarge
 		}
-		next.Settings.Pinned, next.PinnedIn = m.Message, created
+		next.Settings.Pinned = m.Message
+		next.PinnedIn = created
 	}
+
 	if m.Rank == uint32(rpc.Rank_OPERATOR) && s.tx.Level >= rpc.LevelModeration {
 		applyLocks(m, next.Settings)
 	}
@@ -43,22 +46,25 @@ func (s *Store) Plan(m *rpc.Moderate, old *rpc.RoomSettings, slowModeMS uint32, 
 	if refusal := checkLocks(m, before, next.Settings, changed); refusal != "" {
 		return Change{Refusal: refusal}, protocol.Forbidden
 	}
-	slow := next.Settings.SlowModeMs
+
+	nextSlowModeMS := next.Settings.SlowModeMs
 	switch {
 	case len(changed) == 0:
 		return Change{}, protocol.OK // before the version is compared, so that the command may be repeated
-	case c.IfVersion != nil && c.GetIfVersion() != before.Version:
+	case configure.IfVersion != nil && configure.GetIfVersion() != before.Version:
 		return Change{}, protocol.SettingsConflict
 	case slices.Contains(changed, "moderators") && m.Rank < uint32(rpc.Rank_OWNER):
 		return Change{}, protocol.Forbidden
 	case next.Settings.Writers == protocol.WritersTags && len(next.Settings.Tags) == 0:
 		return Change{}, protocol.BadArgument
 	}
+
+	// The slow mode is stored with the sanctions, so it does not count for the limit on names.
 	next.Settings.SlowModeMs = 0
 	if old.Empty() && !next.Empty() && s.names >= s.Limit {
 		return Change{}, protocol.Overloaded
 	}
-	return Change{Fields: changed, Next: next, SlowModeMS: slow}, protocol.OK
+	return Change{Fields: changed, Next: next, SlowModeMS: nextSlowModeMS}, protocol.OK
 }
 
 func settingField(name string) protoreflect.FieldDescriptor {
@@ -86,25 +92,25 @@ func Diff(a, b *wire.Settings) []string {
 }
 
 // describe returns the new values for the audit log. It leaves out users' text, which the log could not erase.
-func describe(x *wire.Settings, changed []string) string {
+func describe(settings *wire.Settings, changed []string) string {
 	var parts []string
 	for _, name := range changed {
-		f := settingField(name)
-		value := x.ProtoReflect().Get(f)
+		field := settingField(name)
+		value := settings.ProtoReflect().Get(field)
 		switch {
-		case !x.ProtoReflect().Has(f):
+		case !settings.ProtoReflect().Has(field):
 			name += " cleared"
 		case name == "pinned":
-			name += fmt.Sprintf(" message %d", x.Pinned.Seq)
+			name += fmt.Sprintf(" message %d", settings.Pinned.Seq)
 		case name == "tags":
-			name += " " + strings.Join(x.Tags, " ")
+			name += " " + strings.Join(settings.Tags, " ")
 		case name == "moderators":
-			name += " " + strings.Join(x.Moderators, " ")
+			name += " " + strings.Join(settings.Moderators, " ")
 		case name == lockedField:
-			name += " " + strings.Join(x.Locked, " ")
+			name += " " + strings.Join(settings.Locked, " ")
 		case name == "raid":
 			name += " on"
-		case f.IsList() || name == "data":
+		case field.IsList() || name == "data":
 			name += " changed"
 		default:
 			name += " " + value.String()

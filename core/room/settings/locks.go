@@ -17,9 +17,12 @@ var restrictions = []string{"writers", "tags", "slow_mode_ms", "raid", "words", 
 
 // checkLocks returns why a command must not change some settings, or "".
 func checkLocks(m *rpc.Moderate, old, next *wire.Settings, changed []string) string {
-	if old.Raid && (slices.Contains(changed, "slow_mode_ms") && fasterThanRaid(next) || allowsNewHosts(old, next)) {
-		changed = append(slices.Clone(changed), "raid") // it would weaken raid mode
+	// A change that would weaken raid mode is subject to the lock on raid.
+	shortensSlowMode := slices.Contains(changed, "slow_mode_ms") && fasterThanRaid(next)
+	if old.Raid && (shortensSlowMode || allowsNewHosts(old, next)) {
+		changed = append(slices.Clone(changed), "raid")
 	}
+
 	for _, name := range changed {
 		if m.Rank != uint32(rpc.Rank_OPERATOR) && isLocked(old, name) {
 			return fmt.Sprintf("an operator has locked the setting %s; ask the operator to change or unlock it", name)
@@ -29,12 +32,12 @@ func checkLocks(m *rpc.Moderate, old, next *wire.Settings, changed []string) str
 }
 
 // isLocked also covers the tags of locked writers, because other tags would lift that restriction.
-func isLocked(x *wire.Settings, name string) bool {
-	return slices.Contains(x.Locked, name) || name == "tags" && x.Writers == protocol.WritersTags && isLocked(x, "writers")
+func isLocked(settings *wire.Settings, name string) bool {
+	return slices.Contains(settings.Locked, name) || name == "tags" && settings.Writers == protocol.WritersTags && isLocked(settings, "writers")
 }
 
-func fasterThanRaid(x *wire.Settings) bool {
-	return x.SlowModeMs != 0 && x.SlowModeMs < rpc.RaidSlowModeMS
+func fasterThanRaid(settings *wire.Settings) bool {
+	return settings.SlowModeMs != 0 && settings.SlowModeMs < rpc.RaidSlowModeMS
 }
 
 func allowsNewHosts(old, next *wire.Settings) bool {
@@ -50,7 +53,10 @@ func allowsNewHosts(old, next *wire.Settings) bool {
 // applyLocks updates the locks for an operator's command. Its raid mode also ends a shorter slow mode of the moderators.
 func applyLocks(m *rpc.Moderate, next *wire.Settings) {
 	next.Locked = locksAfter(m, next)
-	if set := m.Configure.GetSet(); set.GetRaid() && set.GetSlowModeMs() == 0 && fasterThanRaid(next) && !isLocked(next, "slow_mode_ms") {
+
+	set := m.Configure.GetSet()
+	raidWithoutSlowMode := set.GetRaid() && set.GetSlowModeMs() == 0
+	if raidWithoutSlowMode && fasterThanRaid(next) && !isLocked(next, "slow_mode_ms") {
 		next.SlowModeMs = 0
 	}
 }
@@ -58,23 +64,24 @@ func applyLocks(m *rpc.Moderate, next *wire.Settings) {
 // locksAfter returns the locks after an operator's command. next has its new values, and the old locks.
 func locksAfter(m *rpc.Moderate, next *wire.Settings) []string {
 	named := protocol.ChangedSettings(m.Configure)
-	return slices.DeleteFunc(protocol.SettingNames(), func(name string) bool {
+	locked := func(name string) bool {
 		switch {
-		case m.Locks != nil:
-			return !slices.Contains(m.Locks.Settings, name)
-		case slices.Contains(named, name) && slices.Contains(restrictions, name):
-			return !next.ProtoReflect().Has(settingField(name))
+		case m.Locks != nil: // the command lists all locks
+			return slices.Contains(m.Locks.Settings, name)
+		case slices.Contains(named, name) && slices.Contains(restrictions, name): // setting it locks it, clearing it unlocks it
+			return next.ProtoReflect().Has(settingField(name))
 		case name == "tags" && slices.Contains(named, "writers"): // shows what isLocked enforces
-			return next.Writers != protocol.WritersTags
+			return next.Writers == protocol.WritersTags
 		}
-		return !slices.Contains(next.Locked, name)
-	})
+		return slices.Contains(next.Locked, name)
+	}
+	return slices.DeleteFunc(protocol.SettingNames(), func(name string) bool { return !locked(name) })
 }
 
 // Locked returns the locks, and the locked values that are not content.
-func Locked(x *wire.Settings) *wire.Settings {
+func Locked(settings *wire.Settings) *wire.Settings {
 	free := slices.DeleteFunc(protocol.SettingNames(), func(name string) bool {
-		return isLocked(x, name) && name != "pinned" && name != "data"
+		return isLocked(settings, name) && name != "pinned" && name != "data"
 	})
-	return patched(x, &wire.Configure{Clear: free})
+	return patched(settings, &wire.Configure{Clear: free})
 }

@@ -50,17 +50,17 @@ func Read(r machine.Reader, name string) (*rpc.RoomSettings, error) {
 	if content == nil {
 		return nil, err
 	}
-	x := &rpc.RoomSettings{}
-	return x, keyspace.Decode(settingsKey(name), content, x)
+	settings := &rpc.RoomSettings{}
+	return settings, keyspace.Decode(settingsKey(name), content, settings)
 }
 
 // Get returns a copy of the settings of a name. Without any, it has only the shard's newest version.
 func (s *Store) Get(name string) *rpc.RoomSettings {
-	x := &rpc.RoomSettings{}
-	if s.names == 0 || !s.tx.ReadMessage(settingsKey(name), x) {
-		x.Settings = &wire.Settings{Version: s.version}
+	settings := &rpc.RoomSettings{}
+	if s.names == 0 || !s.tx.ReadMessage(settingsKey(name), settings) {
+		settings.Settings = &wire.Settings{Version: s.version}
 	}
-	return x
+	return settings
 }
 
 // Digest returns the digest of a name's settings, and whether it has any.
@@ -74,8 +74,16 @@ func (s *Store) Digest(name string) (digest uint64, configured bool) {
 }
 
 // digest hashes the settings against which edges check messages. A new pin or new data does not change it.
-func digest(x *wire.Settings) uint64 {
-	enforced := keyspace.Encode(&wire.Settings{Writers: x.Writers, Tags: x.Tags, Raid: x.Raid, Moderators: x.Moderators, Words: x.Words, Spam: x.Spam, DurationMs: x.DurationMs})
+func digest(settings *wire.Settings) uint64 {
+	enforced := keyspace.Encode(&wire.Settings{
+		Writers:    settings.Writers,
+		Tags:       settings.Tags,
+		Raid:       settings.Raid,
+		Moderators: settings.Moderators,
+		Words:      settings.Words,
+		Spam:       settings.Spam,
+		DurationMs: settings.DurationMs,
+	})
 	if len(enforced) == 0 {
 		return 0
 	}
@@ -87,7 +95,10 @@ func digest(x *wire.Settings) uint64 {
 func (s *Store) Set(name string, old, next *rpc.RoomSettings, actor string, changed []string) {
 	s.version = max(s.version+1, uint64(s.tx.Time))
 	s.tx.Write(digestKey(""), keyspace.Uvarints(s.version))
-	next.Settings.Version, next.Digest = s.version, digest(next.Settings)
+	next.Settings.Version = s.version
+	next.Digest = digest(next.Settings)
+
+	// Pins are indexed by their author, so that an erasure finds them.
 	if pin := old.Settings.Pinned; pin != nil {
 		s.tx.Remove(pinKey(pin.Sender, name))
 	}
@@ -96,6 +107,7 @@ func (s *Store) Set(name string, old, next *rpc.RoomSettings, actor string, chan
 	} else {
 		next.PinnedIn = 0
 	}
+
 	if !old.Empty() {
 		s.names--
 	}
@@ -107,6 +119,7 @@ func (s *Store) Set(name string, old, next *rpc.RoomSettings, actor string, chan
 		s.tx.WriteMessage(settingsKey(name), next)
 		s.tx.Write(digestKey(name), keyspace.Uvarints(next.Digest))
 	}
+
 	s.observer.SettingsChanged(name, next, actor, changed)
 }
 

@@ -70,6 +70,7 @@ func (t *Table) Begin(key string, interval int64) {
 	} else if t.byEnd.Len() >= t.Limit {
 		t.evictFirst()
 	}
+
 	c := &cooldown{key: key, since: t.tx.Time, until: t.tx.Time + interval}
 	t.add(c)
 	t.tx.Put(c.storeKey(), keyspace.Uvarints(uint64(c.since), uint64(c.until)))

@@ -104,11 +104,16 @@ func (c *Catalog) add(at uint32, seq uint64, sender []byte, shadow, hidden bool)
 func (c *Catalog) catchUp(r machine.Reader, view msglog.View) *protocol.Error {
 	old := c.view
 	c.view = view
-	if view.Epoch != old.Epoch || view.Head < old.Head || view.Head > old.Head+maxCatchUp || view.First < old.First || view.First > old.Head {
+
+	wentBack := view.Head < old.Head || view.First < old.First
+	tooFarAhead := view.Head > old.Head+maxCatchUp || view.First > old.Head
+	if view.Epoch != old.Epoch || wentBack || tooFarAhead {
 		c.unloadAll()
 		return nil
 	}
-	retracted, purged := map[uint64]bool{}, map[uint64]bool{}
+
+	retracted := map[uint64]bool{} // by seq
+	purged := map[uint64]bool{}    // by entry.author
 	err := msglog.EachRecord(r, view, old.Head+1, func(seq uint64, mark protocol.RecordMark, record []byte) {
 		if mark.Retracts != 0 {
 			retracted[mark.Retracts] = true
@@ -116,6 +121,7 @@ func (c *Catalog) catchUp(r machine.Reader, view msglog.View) *protocol.Error {
 		if mark.Purge != "" {
 			purged[maphash.String(c.seed, mark.Purge)] = true
 		}
+
 		body, _ := protocol.RecordBody(record)
 		if m, ok := commentOf(seq, body); ok && m.AtMS < rpc.TrackEndMS && c.loaded[m.AtMS/segmentMS] {
 			c.add(m.AtMS, seq, m.sender, mark.Shadow, false)
@@ -125,6 +131,7 @@ func (c *Catalog) catchUp(r machine.Reader, view msglog.View) *protocol.Error {
 		c.unloadAll()
 		return err
 	}
+
 	if len(retracted)+len(purged) == 0 && view.First == old.First {
 		return nil
 	}
@@ -148,8 +155,10 @@ func (c *Catalog) load(r machine.Reader, from, to uint32) *protocol.Error {
 	if !slices.Contains(c.loaded[from:to], false) {
 		return nil
 	}
+
 	hidden, err := msglog.ReadHidden(r, c.view)
 	for from < to && err == nil {
+		// Adjacent missing segments are read in one scan.
 		end := from
 		for end < to && !c.loaded[end] {
 			end++
@@ -169,16 +178,22 @@ func (c *Catalog) scan(r machine.Reader, hidden msglog.Hidden, from, to uint32) 
 			c.loaded[from] = true
 		}
 	}
-	path, damaged := keyspace.RoomPath(c.view.Epoch, c.view.Room), false
+
+	path := keyspace.RoomPath(c.view.Epoch, c.view.Room)
+	damaged := false
 	err := r.Scan(appendPosition(nil, path, from*segmentMS), appendPosition(nil, path, to*segmentMS), false, func(key, value []byte) bool {
 		value, err := machine.OpenValue(key, value)
 		damaged = err != nil || len(value) == 0 || len(key) != 1+len(path)+commentKey
 		if damaged {
 			return false
 		}
-		at, seq := binary.BigEndian.Uint32(key[len(key)-commentKey:]), binary.BigEndian.Uint64(key[len(key)-8:])
+
+		at := binary.BigEndian.Uint32(key[len(key)-commentKey:])
+		seq := binary.BigEndian.Uint64(key[len(key)-8:])
 		completeBefore(at / segmentMS)
-		if shadow, sender := value[0] != 0, value[1:]; seq >= c.view.First && seq <= c.view.Head {
+		shadow := value[0] != 0
+		sender := value[1:]
+		if seq >= c.view.First && seq <= c.view.Head {
 			c.add(at, seq, sender, shadow, hidden.Has(seq, sender))
 		}
 		return true
@@ -187,6 +202,8 @@ func (c *Catalog) scan(r machine.Reader, hidden msglog.Hidden, from, to uint32) 
 		completeBefore(to)
 		return nil
 	}
+
+	// The segment in which the scan has stopped is incomplete.
 	delete(c.segments, from)
 	if damaged || errors.Is(err, machine.ErrCorrupt) {
 		return c.view.Damaged(c.view.First)

@@ -24,8 +24,8 @@ type Index struct{ tx *txn.Tx }
 func NewIndex(tx *txn.Tx) *Index { return &Index{tx: tx} }
 
 // Add indexes the newest message of a log, which is the publish p and has a position.
-func (x *Index) Add(l *msglog.Log, p *rpc.PublishView) {
-	tx := x.tx
+func (idx *Index) Add(l *msglog.Log, p *rpc.PublishView) {
+	tx := idx.tx
 	c, _ := commentOf(l.Head(), p.Body)
 	l.MarkIndexed()
 	tx.Key = c.appendKey(tx.Key[:0], l.Path())
@@ -35,19 +35,21 @@ func (x *Index) Add(l *msglog.Log, p *rpc.PublishView) {
 
 // FindImported returns the seq of an imported comment that the log already has, even as a tombstone, or 0. If retention
 // has removed the comment, the import must wait until its key expires; wait is that time in ms.
-func (x *Index) FindImported(l *msglog.Log, h msglog.KeyHash, place protocol.Place, sender []byte) (seq uint64, wait int64) {
+func (idx *Index) FindImported(l *msglog.Log, h msglog.KeyHash, place protocol.Place, sender []byte) (seq uint64, wait int64) {
 	switch recent := l.FindKey(h); {
 	case recent >= l.First():
 		return recent, 0
 	case recent != 0:
 		return 0, max(l.KeyTTL(recent), 0)
 	}
+
+	// An older comment is in the stored index, whose keys end with the seq.
 	from, to := l.IndexedRange()
 	if from >= to {
 		return 0, 0
 	}
 	lo, hi := comment{place, from, sender}, comment{place, to, sender}
-	x.tx.Fail(x.tx.Store.Scan(lo.appendKey(nil, l.Path()), hi.appendKey(nil, l.Path()), false, func(key, _ []byte) bool {
+	idx.tx.Fail(idx.tx.Store.Scan(lo.appendKey(nil, l.Path()), hi.appendKey(nil, l.Path()), false, func(key, _ []byte) bool {
 		seq = binary.BigEndian.Uint64(key[len(key)-8:])
 		return false
 	}))
@@ -92,7 +94,10 @@ func (c *comment) appendKey(dst []byte, path string) []byte {
 		identity = strconv.AppendUint(identity, c.seq, 10)
 	}
 	sum := sha256.Sum256(identity)
-	return binary.BigEndian.AppendUint64(append(appendPosition(dst, path, c.AtMS), sum[:identityLen]...), c.seq)
+
+	dst = appendPosition(dst, path, c.AtMS)
+	dst = append(dst, sum[:identityLen]...)
+	return binary.BigEndian.AppendUint64(dst, c.seq)
 }
 
 func appendPosition(dst []byte, path string, atMS uint32) []byte {

@@ -35,13 +35,16 @@ func EmptyPage(req *rpc.TrackRequest) *rpc.TrackPage {
 //
 // Errors: BadArgument (more than protocol.MaxCounts counts), Corrupt and Unavailable.
 func (c *Catalog) Read(r machine.Reader, view msglog.View, durationMS uint32, req *rpc.TrackRequest) (*rpc.TrackPage, *protocol.Error) {
-	from, to := req.GetFromMs(), min(cmp.Or(req.GetToMs(), rpc.TrackEndMS), rpc.TrackEnd(durationMS))
+	from := req.GetFromMs()
+	to := min(cmp.Or(req.GetToMs(), rpc.TrackEndMS), rpc.TrackEnd(durationMS))
 	parts, err := c.parts(r, view, from, to)
 	if err != nil {
 		return nil, err
 	}
+
 	page := &rpc.TrackPage{Version: c.version(parts, to, req), Epoch: view.Epoch, Head: view.Head}
-	limit, endKnown := int(min(req.GetMax(), protocol.MaxSegment)), to < rpc.TrackEndMS
+	limit := int(min(req.GetMax(), protocol.MaxSegment))
+	endKnown := to < rpc.TrackEndMS
 	if req.GetOwn() {
 		for i := range parts {
 			parts[i].keepAuthor(maphash.String(c.seed, req.GetUser()))
@@ -50,18 +53,21 @@ func (c *Catalog) Read(r machine.Reader, view msglog.View, durationMS uint32, re
 		page.Unchanged = true
 		return page, nil
 	}
+
 	page.Total = uint32(countVisible(parts))
 	if req.GetStepMs() > 0 {
 		if page.Counts, err = countSteps(parts, from, req.GetStepMs(), endKnown); err != nil {
 			return nil, err
 		}
 	}
+
 	if limit == 0 {
 		return page, nil
 	}
 	if page.Comments, err = c.messages(r, thin(parts, limit, endKnown)); err != nil {
 		return nil, err
 	}
+
 	if len(page.Comments) < int(page.Total) {
 		var removed []entry
 		for _, p := range parts {
@@ -87,14 +93,21 @@ func (c *Catalog) parts(r machine.Reader, view msglog.View, from, to uint32) (pa
 	if err := c.catchUp(r, view); err != nil || from >= to {
 		return nil, err
 	}
+
 	first, end := from/segmentMS, (to-1)/segmentMS+1
 	if err := c.load(r, first, end); err != nil {
 		return nil, err
 	}
+
 	for n := first; n < end; n++ {
 		if s := c.segments[n]; s != nil {
-			cut := segment{s.visible.between(from, to), s.shadowed.between(from, to), s.removed.between(from, to), s.version}
-			parts = append(parts, part{cut, max(from, n*segmentMS), min(to, (n+1)*segmentMS)})
+			cut := segment{
+				visible:  s.visible.between(from, to),
+				shadowed: s.shadowed.between(from, to),
+				removed:  s.removed.between(from, to),
+				version:  s.version,
+			}
+			parts = append(parts, part{segment: cut, from: max(from, n*segmentMS), to: min(to, (n+1)*segmentMS)})
 		}
 	}
 	return parts, nil
@@ -110,10 +123,12 @@ func (p *part) keepAuthor(author uint64) {
 		}
 		return dst
 	}
-	p.visible, p.removed = filter(filter(nil, p.visible), p.shadowed), filter(nil, p.removed)
+	p.visible = filter(filter(nil, p.visible), p.shadowed)
+	p.removed = filter(nil, p.removed)
 	slices.SortFunc(p.visible, func(a, b entry) int { return cmp.Compare(a.at, b.at) })
 }
 
+// version hashes the state on which a response depends. It is odd, and so differs from that of EmptyPage.
 func (c *Catalog) version(parts []part, to uint32, req *rpc.TrackRequest) uint64 {
 	v := mix(mix(c.view.Epoch) + uint64(to))
 	if !req.GetUpdatesHead() {
@@ -134,22 +149,25 @@ func countVisible(parts []part) (n int) {
 
 // countSteps returns TrackPage.counts. If the video's end is unknown, a minority of comments beyond the last possible
 // count is no error, because any viewer can put them there.
+// With a step of 1000 from 0, comments at 100, 900 and 2500 give the counts 2, 0, 1.
 func countSteps(parts []part, from, step uint32, endKnown bool) (counts []uint32, _ *protocol.Error) {
 	step = min(step, rpc.TrackEndMS)
 	beyond := 0
 	for _, p := range parts {
 		for rest := p.visible; len(rest) > 0; {
-			i := (rest[0].at - from) / step
-			if i >= protocol.MaxCounts {
+			stepIndex := (rest[0].at - from) / step
+			if stepIndex >= protocol.MaxCounts {
 				beyond += len(rest)
 				break
 			}
-			n := rest.before(from + (i+1)*step)
-			counts = append(counts, make([]uint32, int(i)+1-len(counts))...)
-			counts[i] += uint32(n)
-			rest = rest[n:]
+
+			inStep := rest.before(from + (stepIndex+1)*step)
+			counts = append(counts, make([]uint32, int(stepIndex)+1-len(counts))...)
+			counts[stepIndex] += uint32(inStep)
+			rest = rest[inStep:]
 		}
 	}
+
 	if beyond > 0 && (endKnown || 2*beyond >= countVisible(parts)) {
 		return nil, protocol.Errorf(protocol.BadArgument, "the step is too short")
 	}
@@ -169,14 +187,17 @@ func seqsOf(list []entry) []uint64 {
 // messages returns comments in the order of their positions, and then of their seqs. It reads each block once.
 func (c *Catalog) messages(r machine.Reader, chosen []entry) ([]*wire.Message, *protocol.Error) {
 	seqs := seqsOf(chosen)
-	comments, size := make([]*wire.Message, 0, len(seqs)), 0
+	comments := make([]*wire.Message, 0, len(seqs))
+	size := 0
 	err := msglog.EachMessage(r, c.view, seqs, func(m *wire.Message) {
 		m = &wire.Message{Seq: m.Seq, TimeMs: m.TimeMs, Sender: m.Sender, Text: m.Text, Danmaku: m.Danmaku}
-		comments, size = append(comments, m), size+proto.Size(m)
+		comments = append(comments, m)
+		size += proto.Size(m)
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	slices.SortStableFunc(comments, func(a, b *wire.Message) int { return cmp.Compare(a.GetDanmaku().GetAtMs(), b.GetDanmaku().GetAtMs()) })
 	return fitTrack(comments, size), nil
 }
@@ -184,11 +205,14 @@ func (c *Catalog) messages(r machine.Reader, chosen []entry) ([]*wire.Message, *
 // fitTrack thins out comments of a total size until they fit into a response.
 func fitTrack(comments []*wire.Message, size int) []*wire.Message {
 	for size > maxTrackBytes {
-		all, some := comments, len(comments)*maxTrackBytes/size
-		comments, size = nil, 0
+		all := comments
+		keepCount := len(comments) * maxTrackBytes / size
+		comments = nil
+		size = 0
 		for i, m := range all {
-			if takes(i, some, len(all)) {
-				comments, size = append(comments, m), size+proto.Size(m)
+			if takes(i, keepCount, len(all)) {
+				comments = append(comments, m)
+				size += proto.Size(m)
 			}
 		}
 	}

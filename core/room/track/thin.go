@@ -56,9 +56,11 @@ func sharesByTime(parts []part, limit int) []int {
 	var sizes, owners []int
 	for i, p := range parts {
 		for _, size := range p.sizes(shareStepMS) {
-			sizes, owners = append(sizes, size), append(owners, i)
+			sizes = append(sizes, size)
+			owners = append(owners, i)
 		}
 	}
+
 	shares := make([]int, len(parts))
 	for i, share := range shareOut(sizes, limit) {
 		shares[owners[i]] += share
@@ -70,15 +72,18 @@ func sharesByTime(parts []part, limit int) []int {
 // anything. So such segments get little more than their proportion of the comments.
 func sharesByCount(parts []part, limit int) []int {
 	total := countVisible(parts)
-	shares, others, left := make([]int, len(parts)), make([]int, len(parts)), limit
+	shares := make([]int, len(parts))
+	unchosen := make([]int, len(parts))
+	left := limit
 	for i, p := range parts {
 		if total > limit {
 			shares[i] = int(int64(len(p.visible)) * int64(limit) * proportionalPercent / 100 / int64(total))
 		}
-		others[i] = len(p.visible) - shares[i]
+		unchosen[i] = len(p.visible) - shares[i]
 		left -= shares[i]
 	}
-	for i, share := range shareOut(others, left) {
+
+	for i, share := range shareOut(unchosen, left) {
 		shares[i] += share
 	}
 	return shares
@@ -95,9 +100,11 @@ func (p part) sizes(widthMS uint32) (sizes []int) {
 // appendThinned appends limit visible comments. The stretches do not depend on the comments, which keeps the choice stable.
 func (p part) appendThinned(dst []entry, limit int) []entry {
 	width := (p.to-p.from-1)/uint32(max(limit/perStretch, 1)) + 1
-	sizes, rest := p.sizes(width), p.visible
+	sizes := p.sizes(width)
+	rest := p.visible
 	for i, share := range shareOut(sizes, limit) {
-		dst, rest = appendBest(dst, rest[:sizes[i]], share), rest[sizes[i]:]
+		dst = appendBest(dst, rest[:sizes[i]], share)
+		rest = rest[sizes[i]:]
 	}
 	return dst
 }
@@ -107,14 +114,18 @@ func appendBest(dst, list []entry, n int) []entry {
 	if n == 0 || n >= len(list) {
 		return append(dst, list[:min(n, len(list))]...)
 	}
-	start, worst := len(dst), ^uint32(0)
+
+	start := len(dst)
+	worstRank := ^uint32(0)
 	keepBest := func() {
 		slices.SortFunc(dst[start:], func(a, b entry) int { return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.seq, b.seq)) })
 		dst = dst[:start+n]
-		worst = dst[len(dst)-1].rank
+		worstRank = dst[len(dst)-1].rank
 	}
+
+	// Sorting whenever there are 2n candidates bounds the memory, and lets most entries be skipped.
 	for i := range list {
-		if list[i].rank > worst {
+		if list[i].rank > worstRank {
 			continue
 		}
 		dst = append(dst, list[i])
@@ -128,12 +139,17 @@ func appendBest(dst, list []entry, n int) []entry {
 
 // shareOut returns how many comments each stretch may show. Quiet stretches keep all of theirs, and the busy ones get
 // equal parts of the rest. A remainder goes to the busy ones in a fixed order, so it does not move when one more gets busy.
+// For example, stretches of 1, 10 and 20 comments with a limit of 9 get 1, 4 and 4.
 func shareOut(stretches []int, limit int) []int {
+	// Take out the quiet stretches: those that fit into an equal part of what is left.
 	sorted := slices.Sorted(slices.Values(stretches))
 	for len(sorted) > 0 && sorted[0]*len(sorted) <= limit {
-		limit, sorted = limit-sorted[0], sorted[1:]
+		limit -= sorted[0]
+		sorted = sorted[1:]
 	}
-	shares, busy := slices.Clone(stretches), make([]int, 0, len(sorted))
+
+	shares := slices.Clone(stretches)
+	busy := make([]int, 0, len(sorted))
 	for i, n := range stretches {
 		if len(sorted) == 0 || n < sorted[0] {
 			continue
@@ -144,6 +160,7 @@ func shareOut(stretches []int, limit int) []int {
 	if len(busy) == 0 {
 		return shares
 	}
+
 	// Every prefix of the bit-reversed order is spread evenly.
 	slices.SortFunc(busy, func(a, b int) int { return cmp.Compare(bits.Reverse(uint(a)), bits.Reverse(uint(b))) })
 	for _, i := range busy[:limit%len(busy)] {

@@ -17,7 +17,9 @@ func (tx *Tx) Write(key, content []byte) {
 	if tx.written == nil {
 		tx.written = map[string][]byte{}
 	}
-	tx.written[string(key)], tx.Urgent = content, true
+	tx.written[string(key)] = content
+	tx.Urgent = true
+
 	if content == nil {
 		tx.Batch.Delete(key)
 	} else {
@@ -51,6 +53,7 @@ func (tx *Tx) ReadMessage(key []byte, m proto.Message) bool {
 
 // KeysAfter returns what follows a prefix in the first keys that have it, in order, at most limit of them.
 func (tx *Tx) KeysAfter(prefix []byte, limit int) [][]byte {
+	// For the keys that this entry has written or removed, written counts instead of the store.
 	found := map[string]bool{}
 	tx.Fail(tx.Store.Scan(prefix, machine.PrefixEnd(prefix), false, func(key, _ []byte) bool {
 		if _, changed := tx.written[string(key)]; !changed {
@@ -58,11 +61,13 @@ func (tx *Tx) KeysAfter(prefix []byte, limit int) [][]byte {
 		}
 		return len(found) < limit
 	}))
+
 	for key, content := range tx.written {
 		if content != nil && bytes.HasPrefix([]byte(key), prefix) {
 			found[key] = true
 		}
 	}
+
 	var rests [][]byte
 	for _, key := range slices.Sorted(maps.Keys(found))[:min(limit, len(found))] {
 		rests = append(rests, []byte(key[len(prefix):]))
@@ -83,6 +88,7 @@ func (tx *Tx) HasKey(kind byte, match func(string) bool) (found bool) {
 			return true
 		}
 	}
+
 	tx.Fail(tx.Store.Scan([]byte{kind}, machine.PrefixEnd([]byte{kind}), false, func(key, _ []byte) bool {
 		_, changed := tx.written[string(key)]
 		found = !changed && match(string(key[1:]))
