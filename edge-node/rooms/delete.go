@@ -19,8 +19,8 @@ func (b Backend) DeleteRoom(ctx context.Context, claims *auth.Claims, room, reas
 	if err := b.MayTry(claims, rights.DeleteRoom, room); err != nil {
 		return nil, err
 	}
-	if !b.svc.reached(rpc.LevelDeleteRoom) && b.svc.core.State() != nil {
-		return nil, protocol.Errorf(protocol.Unsupported, "deleting a room needs level %d of the cluster; try again when its upgrade is finished", rpc.LevelDeleteRoom)
+	if err := b.svc.requireIfKnown(rpc.FeatureDeleteRoom); err != nil {
+		return nil, err
 	}
 	if err := b.svc.rates.allowService(claims, overload.Moderation); err != nil {
 		return nil, err

@@ -138,8 +138,10 @@ func (s *Sender) speakAs(d *draft, as author) *protocol.Error {
 	if err := protocol.CheckProfile(as.profile); err != nil {
 		return AsError(err)
 	}
-	if as.profile != nil && !s.svc.reached(rpc.LevelSettings) {
-		return tooEarly("a profile")
+	if as.profile != nil {
+		if err := s.svc.require(rpc.FeatureProfiles); err != nil {
+			return err
+		}
 	}
 	d.profile, _ = proto.MarshalOptions{Deterministic: true}.Marshal(as.profile) // CheckProfile allows only ASCII
 	m := &d.message

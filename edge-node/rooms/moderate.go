@@ -160,8 +160,10 @@ func (s *Service) checkModerate(claims *auth.Claims, m *wire.Moderate) *protocol
 		return protocol.Errorf(protocol.Unsupported, "not all servers can remove everything that a user wrote, because they are being upgraded; retract single messages until then")
 	}
 	a, _ := rpc.ActionOf(m.GetAction())
-	if !a.NeedsLeader && a.Level > rpc.AsLevel(s.core.State().GetLevel()) { // core checks the level of the others
-		return tooEarly(a.Name)
+	if !a.NeedsLeader { // core checks the level of the others
+		if err := s.require(rpc.ActionFeature(a.Name)); err != nil {
+			return err
+		}
 	}
 	if a.Lifts != "" && claims.Reaches(m.GetUser()) { // the refusal would tell of another application's user
 		switch covering := s.core.State().GetSanctions().Covering(m.GetRoom(), m.GetUser(), a.Lifts); {

@@ -62,8 +62,10 @@ func (s *Service) checkReactions(a *access, kind string, n uint32) *protocol.Err
 		return protocol.Errorf(protocol.BadArgument, "this room does not allow that kind of reaction; use one of: %s", strings.Join(kinds, ", "))
 	case n > protocol.MaxReactionCount:
 		return protocol.Errorf(protocol.BadArgument, "count must be at most %d", protocol.MaxReactionCount)
-	case s.core.State().GetLevel() < rpc.LevelReactions:
-		return protocol.Errorf(protocol.Unsupported, "reactions need level %d of the cluster; try again when its upgrade is finished", rpc.LevelReactions)
+	}
+
+	if err := s.require(rpc.FeatureReactions); err != nil {
+		return err
 	}
 	if ok, wait := s.rates.reactions.AllowN(rateKey(a.claims.User, a.name), int(n), time.Now()); !ok {
 		return rateLimited("too many reactions from you in this room; slow down", wait)

@@ -67,16 +67,11 @@ func (s *Service) Sanctions(ctx context.Context, c Caller, in *wire.Sanctions) (
 	return page, nil
 }
 
-// tooEarly is the error for what the cluster cannot do before rpc.LevelSettings.
-func tooEarly(what string) *protocol.Error {
-	return protocol.Errorf(protocol.Unsupported, "%s needs level %d of the cluster; try again when its upgrade is finished", what, rpc.LevelSettings)
-}
-
 // readRefusal returns the error of a response to a rpc.RoomRequest, or nil.
 func readRefusal(room string, refusal *rpc.Refusal, err error) *protocol.Error {
 	switch {
 	case status.Code(err) == codes.Unimplemented, status.Code(err) == codes.PermissionDenied:
-		return tooEarly("this")
+		return rpc.FeatureSettings.Refusal()
 	case err != nil:
 		return AsError(err)
 	case refusal.GetBan() != nil:
@@ -87,8 +82,8 @@ func readRefusal(room string, refusal *rpc.Refusal, err error) *protocol.Error {
 
 // callLeader has core carry out an action of rpc.NeedsLeader.
 func (s *Service) callLeader(ctx context.Context, m *rpc.Moderate) (*rpc.Result, *protocol.Error) {
-	if !s.reached(rpc.LevelSettings) && s.core.State() != nil {
-		return nil, tooEarly(m.GetAction())
+	if err := s.requireIfKnown(rpc.FeatureSettings); err != nil {
+		return nil, err
 	}
 	response, err := s.core.ModerateRoom(ctx, m)
 	res := response.GetResult()

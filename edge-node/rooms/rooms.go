@@ -25,6 +25,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // Options are the parts of the edge that a Service uses.
@@ -134,6 +135,23 @@ func (s *Service) start(f func()) bool {
 
 // reached reports whether the cluster may use what a level brings.
 func (s *Service) reached(level uint32) bool { return s.core.State().GetLevel() >= level }
+
+// require returns the refusal if the cluster is not known to have a feature.
+func (s *Service) require(feature rpc.Feature) *protocol.Error {
+	state := s.core.State()
+	if state == nil && feature.Require(1) != nil {
+		return feature.Refusal()
+	}
+	return feature.Require(state.GetLevel())
+}
+
+// requireIfKnown is require for a call to core. If the edge has never reached core, that call gives the better error.
+func (s *Service) requireIfKnown(feature rpc.Feature) *protocol.Error {
+	if s.core.State() == nil {
+		return nil
+	}
+	return s.require(feature)
+}
 
 // Idle reports whether no publish is being checked and core has responded to everything.
 func (s *Service) Idle() bool { return s.waitingPublishes.Load() == 0 && s.core.Pending() == 0 }

@@ -91,8 +91,10 @@ func (s *Service) Configure(ctx context.Context, c Caller, in *wire.Configure) (
 
 	m := call.newModerate(rpc.ActionConfigure)
 	m.Configure = in
-	if rpc.ChangesDuration(m) && !s.reached(rpc.LevelDuration) && s.core.State() != nil { // an older core node would not refuse it
-		return nil, protocol.Errorf(protocol.Unsupported, "duration_ms needs level %d of the cluster; try again when its upgrade is finished", rpc.LevelDuration)
+	if rpc.ChangesDuration(m) { // an older core node would not refuse it
+		if err := s.requireIfKnown(rpc.FeatureDuration); err != nil {
+			return nil, err
+		}
 	}
 	res, err := s.callLeader(ctx, m)
 	if err != nil {

@@ -36,8 +36,8 @@ func (b Backend) MayReadTrack(ctx context.Context, claims *auth.Claims, room str
 
 // ReadOwnComments reads a user's comments, including the shadowed ones. It makes the checks of MayReadTrack.
 func (b Backend) ReadOwnComments(ctx context.Context, claims *auth.Claims, req *rpc.TrackRequest) (*rpc.TrackPage, *protocol.Error) {
-	if !b.svc.reached(rpc.LevelOwnComments) {
-		return nil, protocol.Errorf(protocol.NotFound, "this route needs level %d of the cluster: upgrade all core nodes and edges, then see barrage core level", rpc.LevelOwnComments)
+	if err := b.svc.require(rpc.FeatureOwnComments); err != nil {
+		return nil, err
 	}
 	req.Own = true
 	return b.readTrackAs(ctx, claims, req)

@@ -37,8 +37,8 @@ func (b Backend) UserIn(claims *auth.Claims, user, pattern string) (UserScope, *
 	if err := mayManageUser(claims, user, pattern); err != nil {
 		return UserScope{}, err
 	}
-	if !b.svc.reached(rpc.LevelModeration) && b.svc.core.State() != nil {
-		return UserScope{}, protocol.Errorf(protocol.Unsupported, "this needs level %d of the cluster; try again when its upgrade is finished", rpc.LevelModeration)
+	if err := b.svc.requireIfKnown(rpc.FeatureManageUsers); err != nil {
+		return UserScope{}, err
 	}
 	return UserScope{user, pattern, b.svc, claims}, b.svc.rates.allowService(claims, overload.Moderation)
 }
