@@ -27,6 +27,8 @@ func authorize(ctx context.Context, call *cli.Call, o *authorizeFlags) error {
 	if home == nil {
 		return ops.Usagef("the fleet file has no controller; set controller.cluster, and roll that out first")
 	}
+
+	// The kubeconfig is stored in the controller's own cluster.
 	var config *access.Kubeconfig
 	admin, err := o.admin(ctx, f, home.Name)
 	if err == nil {
@@ -35,12 +37,15 @@ func authorize(ctx context.Context, call *cli.Call, o *authorizeFlags) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", home.Name, err)
 	}
+
+	// A cluster that fails does not keep the others from being added.
 	added := []string{home.Name}
 	var failed []error
 	for _, c := range f.Clusters() {
 		if c == home {
 			continue
 		}
+
 		admin, err := o.admin(ctx, f, c.Name)
 		if err == nil {
 			err = config.Add(ctx, admin, c.Context)
@@ -51,6 +56,7 @@ func authorize(ctx context.Context, call *cli.Call, o *authorizeFlags) error {
 		}
 		added = append(added, c.Name)
 	}
+
 	if err := config.Save(ctx); err != nil {
 		return fmt.Errorf("%s: %w", home.Name, err)
 	}
@@ -66,6 +72,7 @@ func (o *authorizeFlags) admin(ctx context.Context, f *spec.Fleet, name string) 
 	if err != nil {
 		return nil, err
 	}
+
 	parts, err := cluster.Applied(ctx)
 	if err == nil && len(parts) == 0 {
 		err = errors.New("the fleet does not run there; start it, or correct the context in the kubeconfig")

@@ -28,22 +28,26 @@ func (o canaryFlags) start(ctx context.Context, f *spec.Fleet) (*canary.Canary, 
 	if !f.HasCanaries() {
 		return nil, nil //nolint:nilnil // no wave needs it
 	}
+
 	regions := map[string][]string{}
 	for _, r := range f.Regions {
 		if len(r.Endpoints) > 0 {
 			regions[r.Name] = r.Endpoints
 		}
 	}
+
 	accepted := f.Edge.Tokens
 	accepted.Issuers = append(slices.Clip(accepted.Issuers), spec.Signer{Issuer: spec.CanaryIssuer, Keys: f.Controller.CanaryKeys})
 	issuer, audience, err := o.claims(accepted)
 	if err != nil {
 		return nil, fmt.Errorf("canary messages: %w", err)
 	}
+
 	options := canary.Options{Regions: regions, Key: o.Key, KeyID: o.KeyID, Issuer: issuer, Audience: audience, CA: o.CA}
 	if issuer == spec.CanaryIssuer {
 		options.Prefix = spec.CanaryPrefix
 	}
+
 	c, err := canary.Open(ctx, options)
 	if err != nil {
 		return nil, fmt.Errorf("canary messages: %w", err)
@@ -57,17 +61,24 @@ func (o canaryFlags) claims(accepted spec.Tokens) (issuer string, audience []str
 	if o.Key == "" {
 		return "", nil, soak.TokenFlags{Issuer: o.Issuer, Audience: o.Audience}.Check()
 	}
+
 	private, err := readTokenKey(o.Key)
 	if err != nil {
 		return "", nil, err
 	}
+
 	signers := append([]spec.Signer{accepted.Signer}, accepted.Issuers...)
-	signer := signers[max(0, slices.IndexFunc(signers, func(s spec.Signer) bool {
+	matches := func(s spec.Signer) bool {
 		if o.Issuer != "" {
 			return s.Issuer == o.Issuer
 		}
 		return slices.ContainsFunc(s.Keys, func(k spec.Key) bool { return isPublicKeyOf(k, private) })
-	}))]
+	}
+	signer := accepted.Signer
+	if i := slices.IndexFunc(signers, matches); i >= 0 {
+		signer = signers[i]
+	}
+
 	if len(o.Audience) > 0 {
 		signer.Audience = o.Audience
 	}

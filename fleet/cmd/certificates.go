@@ -34,6 +34,7 @@ func renewCertificates(ctx context.Context, call *cli.Call, o *certificatesFlags
 	if len(holders) == 0 {
 		return ops.Usagef("--issue is missing: list the certificates, such as core/core-eu-1-0,edge/edge")
 	}
+
 	ca, err := pki.LoadCA(o.Dir)
 	if err != nil {
 		return ops.Usagef("%w; --dir, or in a cluster the Secret ca, needs both files of barrage cert init", err)
@@ -42,6 +43,7 @@ func renewCertificates(ctx context.Context, call *cli.Call, o *certificatesFlags
 	if err != nil {
 		return &ops.UsageError{Err: err}
 	}
+
 	written, err := secrets.Renew(ctx, store, ca, holders, time.Now())
 	names := cmp.Or(strings.Join(written, ", "), "none")
 	if err != nil {

@@ -32,17 +32,24 @@ func checkFleet(ctx context.Context, c *cli.Call, o *checkFlags) error {
 	if err != nil {
 		return err
 	}
-	made, err := files(f)
+	rendered, err := files(f)
 	if err != nil {
 		return err
 	}
-	found := append([]check.Finding{o.repository(ctx, f.Git), o.image(ctx, f.Version)}, check.Clusters(ctx, f, made, check.Options{
-		Open:   func(cluster string) (*observe.Cluster, error) { return open(f, o.Kubeconfig, cluster) },
-		Lookup: net.DefaultResolver.LookupHost, SkipEndpoints: o.SkipEndpoints,
+
+	found := []check.Finding{o.repository(ctx, f.Git), o.image(ctx, f.Version)}
+	found = append(found, check.Clusters(ctx, f, rendered, check.Options{
+		Open:          func(cluster string) (*observe.Cluster, error) { return open(f, o.Kubeconfig, cluster) },
+		Lookup:        net.DefaultResolver.LookupHost,
+		SkipEndpoints: o.SkipEndpoints,
 	})...)
-	if err := cmp.Or(ctx.Err(), c.Print(found, func(w io.Writer) error { return findings(w, found) })); err != nil {
+
+	interrupted := ctx.Err()
+	printErr := c.Print(found, func(w io.Writer) error { return printFindings(w, found) })
+	if err := cmp.Or(interrupted, printErr); err != nil {
 		return err
 	}
+
 	blocking := 0
 	for _, finding := range found {
 		if finding.Blocks {
@@ -61,8 +68,8 @@ const repositoryTimeout = 30 * time.Second
 func (o *checkFlags) repository(ctx context.Context, git spec.Git) check.Finding {
 	ctx, cancel := context.WithTimeout(ctx, repositoryTimeout)
 	defer cancel()
-	f := check.Finding{Check: "git", Result: check.OK, Message: "the repository has the branch " + git.Branch}
-	var branch string
+
+	var branch string // the last one that was tried
 	err := remote{Repo: o.Repo}.clone(git, func(clone *gitrepo.Clone) error {
 		for _, branch = range []string{git.Source(), git.Branch} {
 			if _, err := clone.Fetch(ctx, branch); err != nil {
@@ -71,29 +78,44 @@ func (o *checkFlags) repository(ctx context.Context, git spec.Git) check.Finding
 		}
 		return nil
 	})
-	if missing := errors.Is(err, gitrepo.ErrNoBranch); err != nil && !missing {
-		f.Result, f.Blocks, f.Message = check.Problem, true, strings.Join(strings.Fields(err.Error()), " ")
-		f.Remedy = "correct git.url or git's credentials; use --repo if this machine needs another URL"
-	} else if missing {
-		f.Result, f.Message, f.Remedy = check.Note, "the repository answers, but has no branch "+branch+" yet", "render the fleet, commit and push"
+
+	finding := check.Finding{Check: "git", Result: check.OK, Message: "the repository has the branch " + git.Branch}
+	switch {
+	case errors.Is(err, gitrepo.ErrNoBranch):
+		finding.Result = check.Note
+		finding.Message = "the repository answers, but has no branch " + branch + " yet"
+		finding.Remedy = "render the fleet, commit and push"
+	case err != nil:
+		finding.Result = check.Problem
+		finding.Blocks = true
+		finding.Message = strings.Join(strings.Fields(err.Error()), " ")
+		finding.Remedy = "correct git.url or git's credentials; use --repo if this machine needs another URL"
 	}
-	return f
+	return finding
 }
 
 func (o *checkFlags) image(ctx context.Context, v spec.Version) check.Finding {
-	f := check.Finding{Check: "image", Result: check.OK, Message: "the registry has the image"}
-	if _, status, err := queryRegistry(ctx, v, o.PlainHTTP); status == http.StatusNotFound {
-		f.Result, f.Blocks, f.Message, f.Remedy = check.Problem, true, "the registry does not have "+v.Image+"@"+v.Digest, "push the image, or correct version.digest"
-	} else if err != nil {
-		f.Result, f.Message = check.Unknown, strings.Join(strings.Fields(err.Error()), " ")
-		f.Remedy = "correct version.image, run docker login, or use --plain-http; ignore this if only the clusters can reach the registry"
+	finding := check.Finding{Check: "image", Result: check.OK, Message: "the registry has the image"}
+
+	_, status, err := queryRegistry(ctx, v, o.PlainHTTP)
+	switch {
+	case status == http.StatusNotFound:
+		finding.Result = check.Problem
+		finding.Blocks = true
+		finding.Message = "the registry does not have " + v.Image + "@" + v.Digest
+		finding.Remedy = "push the image, or correct version.digest"
+	case err != nil:
+		finding.Result = check.Unknown
+		finding.Message = strings.Join(strings.Fields(err.Error()), " ")
+		finding.Remedy = "correct version.image, run docker login, or use --plain-http; ignore this if only the clusters can reach the registry"
 	}
-	return f
+	return finding
 }
 
-func findings(stdout io.Writer, found []check.Finding) error {
+func printFindings(stdout io.Writer, found []check.Finding) error {
 	w := tabwriter.NewWriter(stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "CLUSTER\tCHECK\tRESULT\tDETAILS")
+
 	count := map[check.Result]int{}
 	for _, f := range found {
 		count[f.Result]++
@@ -102,6 +124,7 @@ func findings(stdout io.Writer, found []check.Finding) error {
 			fmt.Fprintf(w, "\t\t\tto do: %s\n", f.Remedy)
 		}
 	}
+
 	fmt.Fprintf(w, "\n%s, %s, %d unknown\n", human.Count(count[check.Problem], "problem", "problems"), human.Count(count[check.Warning], "warning", "warnings"), count[check.Unknown])
 	return w.Flush()
 }

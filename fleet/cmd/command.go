@@ -155,6 +155,7 @@ func readText(c *cli.Call) (*spec.Fleet, []byte, error) {
 	if err != nil {
 		return nil, nil, &ops.UsageError{Err: err}
 	}
+
 	for _, w := range f.Warnings {
 		c.Warnf("%v", w)
 	}
@@ -169,6 +170,7 @@ func validate(_ context.Context, call *cli.Call, _ *cli.NoFlags) error {
 	if _, err := files(f); err != nil {
 		return err
 	}
+
 	clusters, edges := 0, 0
 	for _, r := range f.Regions {
 		clusters += len(r.Clusters)
@@ -176,12 +178,14 @@ func validate(_ context.Context, call *cli.Call, _ *cli.NoFlags) error {
 			edges += c.Max
 		}
 	}
+
 	voters := 0
 	for _, n := range f.Nodes() {
 		if n.Votes {
 			voters++
 		}
 	}
+
 	return call.Printf(map[string]any{
 		"name": f.Name, "regions": len(f.Regions), "clusters": clusters, "core_nodes": len(f.Nodes()), "voters": voters, "max_edges": edges, "waves": len(f.Waves),
 	}, "fleet %s is valid: %s, %s, %s (%s), up to %s, %s", f.Name,
@@ -202,33 +206,36 @@ func files(f *spec.Fleet) (render.Files, error) {
 	if err != nil {
 		return nil, err
 	}
-	made, err := render.Render(f, components)
+	rendered, err := render.Render(f, components)
 	if err != nil {
 		return nil, &ops.UsageError{Err: err}
 	}
-	return made, nil
+	return rendered, nil
 }
 
 // renderable checks what spec.Parse cannot, and returns the components of Flux.
-func renderable(f *spec.Fleet) (c render.Components, err error) {
+func renderable(f *spec.Fleet) (components render.Components, err error) {
 	if err := checkProcesses(f); err != nil {
-		return c, &ops.UsageError{Err: err}
+		return components, &ops.UsageError{Err: err}
 	}
+
 	if _, err := location.ParseRecipients(f.Backup.EncryptTo); err != nil {
-		return c, &ops.UsageError{Err: f.Errorf("backup.encrypt_to", "%v", err)}
+		return components, &ops.UsageError{Err: f.Errorf("backup.encrypt_to", "%v", err)}
 	}
 	if err := location.CheckBucket(f.Backup.Bucket); f.Backup.Bucket != "" && err != nil {
-		return c, &ops.UsageError{Err: f.Errorf("backup.bucket", "%v", err)}
+		return components, &ops.UsageError{Err: f.Errorf("backup.bucket", "%v", err)}
 	}
 	if _, err := location.ParseEndpoint(f.Backup.Endpoint); f.Backup.Endpoint != "" && err != nil {
-		return c, &ops.UsageError{Err: f.Errorf("backup.endpoint", "%v", err)}
+		return components, &ops.UsageError{Err: f.Errorf("backup.endpoint", "%v", err)}
 	}
-	o := flux.Options{Registry: f.Flux.Registry, Pull: f.Flux.Pull}
-	if c.Usual, err = flux.Components(o); err == nil && f.Flux.Images {
-		o.Images = true
-		c.Images, err = flux.Components(o)
+
+	options := flux.Options{Registry: f.Flux.Registry, Pull: f.Flux.Pull}
+	components.Usual, err = flux.Components(options)
+	if err == nil && f.Flux.Images {
+		options.Images = true
+		components.Images, err = flux.Components(options)
 	}
-	return c, err
+	return components, err
 }
 
 // compared renders the fleet file, and compares the files with those in o.Out.
@@ -237,26 +244,32 @@ func (o *target) compared(call *cli.Call) (*comparison, error) {
 	if err != nil {
 		return nil, err
 	}
-	had, err := readFolders(o.Out)
+	existing, err := readFolders(o.Out)
 	if err != nil {
 		return nil, err
 	}
-	var have change.Layout
+
+	// A running fleet has selectors and ConfigMaps that the new files must keep.
+	var layout change.Layout
 	if !o.Fresh {
-		if have, err = change.Read(had); err != nil {
+		if layout, err = change.Read(existing); err != nil {
 			return nil, err
 		}
 	}
-	have.KeepSelectors(f)
-	made, err := files(f)
+	layout.KeepSelectors(f)
+
+	rendered, err := files(f)
 	if err != nil {
 		return nil, err
 	}
-	c := compare(o.Out, had, made)
-	c.stale = slices.DeleteFunc(c.stale, func(name string) bool { return !o.Fresh && change.IsEmptied(had, name) })
-	if c.refused, err = change.ForRender(have, f, made); err != nil {
+
+	// The emptied folder of a cluster that has left stays, because its Flux still reads it.
+	c := compare(o.Out, existing, rendered)
+	c.stale = slices.DeleteFunc(c.stale, func(name string) bool { return !o.Fresh && change.IsEmptied(existing, name) })
+	if c.refused, err = change.ForRender(layout, f, rendered); err != nil {
 		return nil, err
 	}
+
 	for _, dir := range c.changedFlux() {
 		call.Warnf("flux.existing has changed for %s. Commit this only if the fleet has not been started there: otherwise it deletes or takes over that cluster's Flux", dir)
 	}
@@ -268,16 +281,18 @@ func write(_ context.Context, call *cli.Call, o *target) error {
 	if err != nil {
 		return err
 	}
+
 	if len(c.refused) > 0 {
 		return fmt.Errorf("nothing was written (if no cluster runs the earlier files, use --fresh): %w", c.refused)
 	}
 	if len(c.stale) > 0 && !o.Prune {
 		return fmt.Errorf("%d files below %s do not belong to this fleet file, such as %s, so nothing was written: remove them with --prune, and list your own objects under objects in the fleet file", len(c.stale), o.Out, c.stale[0])
 	}
+
 	if err := c.write(); err != nil {
 		return err
 	}
-	return call.Printf(c.view(), "%d files, %d new, %d changed, %d removed", len(c.made), len(c.added), len(c.changed), len(c.stale))
+	return call.Printf(c.view(), "%d files, %d new, %d changed, %d removed", len(c.rendered), len(c.added), len(c.changed), len(c.stale))
 }
 
 func diff(_ context.Context, call *cli.Call, o *target) error {

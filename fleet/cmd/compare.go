@@ -23,15 +23,15 @@ import (
 // relative to the repository, and sorted.
 type comparison struct {
 	dir                   string
-	made                  render.Files
-	had                   render.Files
+	rendered              render.Files
+	existing              render.Files
 	added, changed, stale []string
 	refused               change.Refusals
 }
 
 // readFolders reads the files below clusters in a directory.
 func readFolders(dir string) (render.Files, error) {
-	had := render.Files{}
+	existing := render.Files{}
 	root := filepath.Join(dir, "clusters")
 	err := filepath.WalkDir(root, func(name string, d fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) && name == root {
@@ -40,6 +40,7 @@ func readFolders(dir string) (render.Files, error) {
 		if err != nil || d.IsDir() {
 			return err
 		}
+
 		rel, err := filepath.Rel(dir, name)
 		if err != nil {
 			return err
@@ -48,28 +49,29 @@ func readFolders(dir string) (render.Files, error) {
 		if !d.Type().IsRegular() {
 			return fmt.Errorf("%s is not a regular file; remove it", rel)
 		}
-		had[rel], err = os.ReadFile(name)
+		existing[rel], err = os.ReadFile(name)
 		return err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("read the repository: %w", err)
 	}
-	return had, nil
+	return existing, nil
 }
 
-func compare(dir string, had, made render.Files) *comparison {
-	c := &comparison{dir: dir, made: made, had: had}
-	for _, name := range slices.Sorted(maps.Keys(made)) {
-		old, there := c.had[name]
+func compare(dir string, existing, rendered render.Files) *comparison {
+	c := &comparison{dir: dir, rendered: rendered, existing: existing}
+	for _, name := range slices.Sorted(maps.Keys(rendered)) {
+		old, exists := c.existing[name]
 		switch {
-		case !there:
+		case !exists:
 			c.added = append(c.added, name)
-		case !bytes.Equal(old, made[name]):
+		case !bytes.Equal(old, rendered[name]):
 			c.changed = append(c.changed, name)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(c.had)) {
-		if _, ok := made[name]; !ok {
+
+	for _, name := range slices.Sorted(maps.Keys(c.existing)) {
+		if _, ok := rendered[name]; !ok {
 			c.stale = append(c.stale, name)
 		}
 	}
@@ -91,14 +93,15 @@ func (c *comparison) changedFlux() (dirs []string) {
 // whole, so no file is ever half written.
 func (c *comparison) write() error {
 	for _, name := range slices.Concat(c.added, c.changed) {
-		at := filepath.Join(c.dir, filepath.FromSlash(name))
-		if err := os.MkdirAll(filepath.Dir(at), 0o755); err != nil {
+		path := filepath.Join(c.dir, filepath.FromSlash(name))
+		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			return err
 		}
-		if err := durable.Write(at, 0o644, c.made[name]); err != nil {
+		if err := durable.Write(path, 0o644, c.rendered[name]); err != nil {
 			return err
 		}
 	}
+
 	for _, name := range c.stale {
 		if err := os.Remove(filepath.Join(c.dir, filepath.FromSlash(name))); err != nil {
 			return err
@@ -115,15 +118,17 @@ const maxDiff = 200
 func (c *comparison) show(w io.Writer) error {
 	all := slices.Concat(c.added, c.changed, c.stale)
 	slices.Sort(all)
+
 	for _, name := range all {
 		from, to := "a/"+name, "b/"+name
-		if c.had[name] == nil {
+		if c.existing[name] == nil {
 			from = "/dev/null"
 		}
-		if c.made[name] == nil {
+		if c.rendered[name] == nil {
 			to = "/dev/null"
 		}
-		lines := strings.SplitAfter(udiff.Unified(from, to, string(c.had[name]), string(c.made[name])), "\n")
+
+		lines := strings.SplitAfter(udiff.Unified(from, to, string(c.existing[name]), string(c.rendered[name])), "\n")
 		if len(lines) > maxDiff {
 			lines = append(lines[:maxDiff:maxDiff], fmt.Sprintf("… %d more lines of %s\n", len(lines)-maxDiff, name))
 		}
@@ -131,6 +136,7 @@ func (c *comparison) show(w io.Writer) error {
 			return err
 		}
 	}
+
 	_, err := fmt.Fprintf(w, "%d files new, %d changed, %d not rendered any more\n", len(c.added), len(c.changed), len(c.stale))
 	return err
 }

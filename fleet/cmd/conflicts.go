@@ -16,6 +16,7 @@ import (
 func conflicts(ctx context.Context, f *spec.Fleet, kubeconfig string, unchecked func(cluster string, err error)) error {
 	ctx, cancel := context.WithTimeout(ctx, observe.Timeout)
 	defer cancel()
+
 	rows := described(f)
 	responses := make([][]error, len(rows))
 	var group sync.WaitGroup
@@ -30,6 +31,7 @@ func conflicts(ctx context.Context, f *spec.Fleet, kubeconfig string, unchecked 
 		})
 	}
 	group.Wait()
+
 	var found []error
 	for i, r := range rows {
 		for _, err := range responses[i] {

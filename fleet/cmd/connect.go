@@ -35,6 +35,7 @@ func (o *connectFlags) core(call *cli.Call) (*reach.Core, error) {
 	case o.Namespace != "" || o.KubeContext != "":
 		return nil, ops.Usagef("--namespace and --kube-context are for --release; a fleet file names both")
 	}
+
 	f, err := read(call)
 	if err != nil {
 		return nil, err
@@ -56,28 +57,31 @@ func forwardCore(ctx context.Context, call *cli.Call, o *connectFlags) error {
 	if o.Node != "" {
 		core.Only = func(pod string) bool { return pod == o.Node }
 	}
+
 	if _, _, err := net.SplitHostPort(o.Listen); err != nil {
 		return ops.Usagef("--listen: %w; use HOST:PORT", err)
 	}
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", o.Listen)
+	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", o.Listen)
 	if err != nil {
 		return fmt.Errorf("%w; choose another address with --listen", err)
 	}
-	defer l.Close()
+	defer listener.Close()
+
 	if err := core.Check(ctx); err != nil {
 		return err
 	}
-	server := l.Addr().String()
+	server := listener.Addr().String()
 	if err := call.Printf(map[string]string{"server": server}, "forwarding %s to core until you press Ctrl-C; try: barrage core status --server %[1]s", server); err != nil {
 		return err
 	}
-	last := ""
-	return core.Serve(ctx, l, func(pod string, err error) {
+
+	lastPod := ""
+	return core.Serve(ctx, listener, func(pod string, err error) {
 		if err != nil {
 			call.Warnf("%v", err)
-		} else if pod != last {
+		} else if pod != lastPod {
 			fmt.Fprintln(call.Err, "connected to", pod)
 		}
-		last = pod
+		lastPod = pod
 	})
 }

@@ -66,11 +66,13 @@ func (o *controllerFlags) checkFiles() error {
 	if _, err := clientcmd.LoadFromFile(o.Kubeconfig); err != nil {
 		return fmt.Errorf("--kubeconfig: %w; barrage fleet authorize writes it", err)
 	}
+
 	if o.Remote.Sign != "" {
 		if err := gitrepo.CheckSigningKey(o.Remote.Sign); err != nil {
 			return fmt.Errorf("--sign: %w; use a private SSH key without a passphrase", err)
 		}
 	}
+
 	if o.TokenKey == "" {
 		return nil
 	}
@@ -88,22 +90,26 @@ func runController(ctx context.Context, call *cli.Call, o *controllerFlags) erro
 	if err := o.checkFiles(); err != nil {
 		return err
 	}
+
 	format := ops.DefaultLog()
 	if call.JSON {
 		format.Format = "json"
 	}
 	log := ops.NewLogger(call.Out, format)
+
 	elector, err := lease.Open(lease.Config{
 		Name: "controller", Namespace: o.LeaseNamespace, Kubeconfig: o.LeaseKubeconfig, Duration: kubeconf.DefaultLease().Duration,
 	}, log)
 	if err != nil {
 		return err
 	}
+
 	status, err := ops.Start(o.Ops, log)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = status.Close() }() // a scrape may be running
+
 	exported := &leaderMetrics{}
 	status.Registry().MustRegister(exported)
 
@@ -133,6 +139,8 @@ func whileLeading(ctx context.Context, e election, work func(context.Context)) e
 	electing, resign := context.WithCancel(context.WithoutCancel(ctx))
 	ended := make(chan error, 1)
 	go func() { ended <- e.Run(electing) }()
+
+	// await waits until this process leads, or no longer does. It returns false if ctx ends first.
 	await := func(leads bool) bool {
 		for ctx.Err() == nil && e.Leads() != leads {
 			select {
@@ -142,14 +150,17 @@ func whileLeading(ctx context.Context, e election, work func(context.Context)) e
 		}
 		return ctx.Err() == nil
 	}
+
 	for await(true) {
 		term, cancel := context.WithCancel(ctx)
 		var worker sync.WaitGroup
 		worker.Go(func() { work(term) })
+
 		await(false)
 		cancel()
 		worker.Wait()
 	}
+
 	resign()
 	return <-ended
 }
@@ -165,7 +176,7 @@ func (*leaderMetrics) Describe(chan<- *prometheus.Desc) {}
 // Collect is called by scrapes.
 func (l *leaderMetrics) Collect(out chan<- prometheus.Metric) {
 	m := l.current.Load()
-	out <- prometheus.MustNewConstMetric(gaugeLeader, prometheus.GaugeValue, one(m != nil))
+	out <- prometheus.MustNewConstMetric(gaugeLeader, prometheus.GaugeValue, boolValue(m != nil))
 	if m != nil {
 		m.Collect(out)
 	}

@@ -25,19 +25,21 @@ func sameRollout(a, b []byte) (bool, error) {
 	})
 }
 
-// equalExcept compares the values of two fleet files after ignore has changed both. It fails if the second is invalid.
+// equalExcept compares the values of two fleet files after ignore has cleared some of them.
+// An invalid first file only counts as different, but an invalid second one is an error.
 func equalExcept(a, b []byte, ignore func(*spec.Fleet)) (bool, error) {
-	first, invalid := spec.Parse(rollout.FleetFile, a)
-	second, err := spec.Parse(rollout.FleetFile, b)
-	if err != nil || invalid != nil {
-		return false, err
+	first, firstErr := spec.Parse(rollout.FleetFile, a)
+	second, secondErr := spec.Parse(rollout.FleetFile, b)
+	if firstErr != nil || secondErr != nil {
+		return false, secondErr
 	}
+
 	values := func(f *spec.Fleet) ([]byte, error) {
 		f.Warnings = nil // they have line numbers
 		ignore(f)
 		return json.Marshal(f)
 	}
-	was, errWas := values(first)
-	is, errIs := values(second)
-	return bytes.Equal(was, is), cmp.Or(errWas, errIs)
+	firstValues, firstErr := values(first)
+	secondValues, secondErr := values(second)
+	return bytes.Equal(firstValues, secondValues), cmp.Or(firstErr, secondErr)
 }

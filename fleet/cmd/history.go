@@ -55,6 +55,7 @@ func history(ctx context.Context, c *cli.Call, o *remote) error {
 	if err != nil {
 		return err
 	}
+
 	return o.with(ctx, f, func(repo *rollout.Repo) error {
 		records, err := repo.Rollouts()
 		if err != nil {
@@ -67,18 +68,18 @@ func history(ctx context.Context, c *cli.Call, o *remote) error {
 
 func historyRows(records []*rollout.Record) []historyRow {
 	list := make([]historyRow, 0, len(records))
-	for i, r := range records {
-		p := historyRow{ID: r.ID, Version: r.Title, Outcome: outcome(r), Waves: r.WaveTimes(), Of: r.Waves, Commit: r.Newest}
-		if i > 0 && p.Outcome == rollingBack {
-			p.Outcome = superseded
+	for i, record := range records {
+		entry := historyRow{ID: record.ID, Version: record.Title, Outcome: outcome(record), Waves: record.WaveTimes(), Of: record.Waves, Commit: record.Newest}
+		if i > 0 && entry.Outcome == rollingBack {
+			entry.Outcome = superseded
 		}
-		if !r.UnderWay() {
-			p.Ended = &r.Updated
+		if !record.UnderWay() {
+			entry.Ended = &record.Updated
 		}
-		if r.Evidence != "" {
-			p.Evidence = strings.Split(r.Evidence, "\n")
+		if record.Evidence != "" {
+			entry.Evidence = strings.Split(record.Evidence, "\n")
 		}
-		list = append(list, p)
+		list = append(list, entry)
 	}
 	return list
 }
@@ -86,19 +87,21 @@ func historyRows(records []*rollout.Record) []historyRow {
 func timeline(stdout io.Writer, list []historyRow, paused string) error {
 	w := tabwriter.NewWriter(stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "BEGAN\tVERSION\tWAVES\tOUTCOME\tTOOK\tEVIDENCE")
-	for _, p := range list {
+
+	for _, entry := range list {
 		took, evidence := "-", "-"
-		if p.Ended != nil {
-			took = human.Duration(p.Ended.Sub(p.Waves[0]))
+		if entry.Ended != nil {
+			took = human.Duration(entry.Ended.Sub(entry.Waves[0]))
 		}
-		if len(p.Evidence) > 0 {
-			evidence = p.Evidence[0]
+		if len(entry.Evidence) > 0 {
+			evidence = entry.Evidence[0]
 		}
-		if len(p.Evidence) > 1 {
-			evidence += fmt.Sprintf(" (and %d more lines: git show %s)", len(p.Evidence)-1, p.Commit[:12])
+		if len(entry.Evidence) > 1 {
+			evidence += fmt.Sprintf(" (and %d more lines: git show %s)", len(entry.Evidence)-1, entry.Commit[:12])
 		}
-		fmt.Fprintf(w, "%s\t%s\t%d/%d\t%s\t%s\t%s\n", human.Time(p.Waves[0]), p.Version, len(p.Waves), p.Of, p.Outcome, took, evidence)
+		fmt.Fprintf(w, "%s\t%s\t%d/%d\t%s\t%s\t%s\n", human.Time(entry.Waves[0]), entry.Version, len(entry.Waves), entry.Of, entry.Outcome, took, evidence)
 	}
+
 	err := w.Flush()
 	if err == nil && paused != "" {
 		_, err = fmt.Fprintf(stdout, "\npaused: %s\n", paused)
@@ -139,14 +142,14 @@ func resume(ctx context.Context, c *cli.Call, o *remote) error {
 }
 
 // printResult prints what a commit has done, or that there was nothing to do.
-func printResult(c *cli.Call, commit string, err error, nothing, done string) error {
+func printResult(c *cli.Call, commit string, err error, unchangedText, doneFormat string) error {
 	switch {
 	case errors.Is(err, rollout.ErrNothing):
-		return c.Printf(map[string]any{"commit": nil}, "%s", nothing)
+		return c.Printf(map[string]any{"commit": nil}, "%s", unchangedText)
 	case errors.Is(err, gitrepo.ErrRefused):
 		return fmt.Errorf("%w\nIf the branch requires pull requests, add or remove the file fleet/paused with one", err)
 	case err != nil:
 		return err
 	}
-	return c.Printf(map[string]any{"commit": commit}, done, commit[:12])
+	return c.Printf(map[string]any{"commit": commit}, doneFormat, commit[:12])
 }

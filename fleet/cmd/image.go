@@ -30,9 +30,11 @@ func queryRegistry(ctx context.Context, v spec.Version, plain bool) (ref name.Di
 	if err != nil {
 		return ref, 0, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, imageTimeout)
 	defer cancel()
 	_, err = registry.Head(ref, registry.WithContext(ctx), registry.WithAuthFromKeychain(authn.DefaultKeychain))
+
 	var response *transport.Error
 	if errors.As(err, &response) {
 		status = response.StatusCode

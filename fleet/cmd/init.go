@@ -30,17 +30,20 @@ type initFlags struct {
 }
 
 func initialise(_ context.Context, c *cli.Call, o *initFlags) error {
+	// Each piece but the last ends with a cluster, so a cloud's keys can be appended to it.
 	pieces := strings.SplitAfter(strings.Replace(beginning, "name: live", "name: "+o.Name, 1), endOfCluster)
 	clusters := len(pieces) - 1
 	if n := len(o.Cloud); n > 1 && n != clusters {
 		return ops.Usagef("--cloud: %d clouds for %d clusters; name one, or one for each", n, clusters)
 	}
+
 	for i := 0; i < clusters && len(o.Cloud) > 0; i++ {
 		cloud := o.Cloud[i%len(o.Cloud)]
 		keys, err := clouds.ReadFile("clouds/" + strings.ToLower(cloud) + ".yaml")
 		if err != nil {
 			return ops.Usagef("--cloud %q: use eks, gke, aks, ack or openshift", cloud)
 		}
+
 		if strings.EqualFold(cloud, "eks") { // new edges wait for their load balancer
 			pieces[0] = strings.Replace(pieces[0], "# timeout: 10m", fmt.Sprintf("timeout: %.0fm  ", spec.GatedTimeout.Minutes()), 1)
 		}
@@ -48,6 +51,7 @@ func initialise(_ context.Context, c *cli.Call, o *initFlags) error {
 			pieces[i] += "        " + line
 		}
 	}
+
 	text := strings.Join(pieces, "")
 	return c.Printf(map[string]string{"description": text}, "%s", strings.TrimSuffix(text, "\n"))
 }

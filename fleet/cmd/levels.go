@@ -15,6 +15,7 @@ import (
 func levels(ctx context.Context, f *spec.Fleet, kubeconfig string) (all rollout.Levels) {
 	ctx, cancel := context.WithTimeout(ctx, observe.Timeout)
 	defer cancel()
+
 	var group sync.WaitGroup
 	var mu sync.Mutex // guards all
 	for _, r := range f.Regions {
@@ -25,6 +26,7 @@ func levels(ctx context.Context, f *spec.Fleet, kubeconfig string) (all rollout.
 					return
 				}
 				found := cluster.Levels(ctx, spec.OpsPort)
+
 				mu.Lock()
 				defer mu.Unlock()
 				all = all.With(found)

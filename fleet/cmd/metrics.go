@@ -55,16 +55,19 @@ func (m *metrics) Describe(chan<- *prometheus.Desc) {}
 func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	put := func(d *prometheus.Desc, v float64, labels ...string) {
 		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 	}
+
 	for _, r := range m.rows {
-		put(gaugeKnown, one(r.Known), r.Region, r.Cluster)
+		put(gaugeKnown, boolValue(r.Known), r.Region, r.Cluster)
 		if !r.Known {
 			continue // the last known values may be wrong by now
 		}
+
 		put(gaugeVersion, 1, r.Region, r.Cluster, strconv.Itoa(r.Wave), r.Desired, r.applied())
-		put(gaugeRuns, one(r.asDescribed()), r.Region, r.Cluster)
+		put(gaugeRuns, boolValue(r.asDescribed()), r.Region, r.Cluster)
 		put(gaugeParts, float64(len(r.Parts)), r.Region, r.Cluster)
 		put(gaugeReady, float64(r.ready()), r.Region, r.Cluster)
 		for name, p := range r.Replicas {
@@ -72,9 +75,11 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 			put(gaugeReplicas, float64(p.Ready), r.Region, r.Cluster, name)
 		}
 	}
-	put(gaugePaused, one(m.paused))
-	put(gaugeStuck, one(m.stuck))
-	put(gaugeRejected, one(m.rejected))
+
+	put(gaugePaused, boolValue(m.paused))
+	put(gaugeStuck, boolValue(m.stuck))
+	put(gaugeRejected, boolValue(m.rejected))
+
 	newest := m.newest
 	if newest == nil {
 		return
@@ -82,12 +87,12 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	put(gaugeWaves, float64(newest.Waves))
 	put(gaugeMoved, float64(len(newest.WaveTimes())))
 	for _, state := range []string{underWay, done, rollingBack, rolledBack} {
-		put(gaugeState, one(state == outcome(newest)), state)
+		put(gaugeState, boolValue(state == outcome(newest)), state)
 	}
 }
 
-func one(is bool) float64 {
-	if is {
+func boolValue(condition bool) float64 {
+	if condition {
 		return 1
 	}
 	return 0

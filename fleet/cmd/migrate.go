@@ -29,6 +29,7 @@ func migrate(ctx context.Context, c *cli.Call, o *migrateFlags) error {
 	if err != nil {
 		return err
 	}
+
 	return o.Remote.with(ctx, f, func(repo *rollout.Repo) error {
 		_, reshape, err := repo.UnderWay()
 		if err != nil {
@@ -37,6 +38,7 @@ func migrate(ctx context.Context, c *cli.Call, o *migrateFlags) error {
 		if rec := cmp.Or(repo.Unfinished(), reshape); rec != nil {
 			return fmt.Errorf("the rollout %s has not ended; finish it or roll it back first", rec.ID)
 		}
+
 		change, err := migration(repo, o.Branch)
 		if err != nil {
 			return err
@@ -45,6 +47,7 @@ func migrate(ctx context.Context, c *cli.Call, o *migrateFlags) error {
 		if err != nil {
 			return err
 		}
+
 		return c.Printf(map[string]any{"commit": commit, "branch": o.Branch, "source_branch": repo.Branch},
 			"the clusters will follow %s from %s on. Run git pull, and protect %s", o.Branch, commit[:12], repo.Branch)
 	})
@@ -63,13 +66,15 @@ func migration(repo *rollout.Repo, branch string) (c rollout.Change, err error) 
 	if text, err = withTwoBranches(text, branch); err != nil {
 		return c, err
 	}
+
 	c = rollout.Change{
 		Subject: "fleet: let the clusters follow the branch " + branch,
 		Folders: []string{rollout.FleetFile}, Files: map[string][]byte{rollout.FleetFile: text},
 	}
+
 	files, err := repo.Files(repo.Head())
 	for name, content := range files {
-		if is, _ := path.Match("clusters/*/*/flux-system/gotk-sync.yaml", name); !is {
+		if isSync, _ := path.Match("clusters/*/*/flux-system/gotk-sync.yaml", name); !isSync {
 			continue
 		}
 		if !fluxBranch.Match(content) {
@@ -92,6 +97,7 @@ var (
 )
 
 // withTwoBranches makes a fleet file's branch its source, and keeps all other text as it is.
+// For example, "branch: main" becomes "source_branch: main", and "branch: rendered" is added before url.
 func withTwoBranches(text []byte, branch string) ([]byte, error) {
 	f, err := spec.Parse(rollout.FleetFile, text)
 	if err != nil {
@@ -100,24 +106,32 @@ func withTwoBranches(text []byte, branch string) ([]byte, error) {
 	if f.Git.SourceBranch != "" {
 		return nil, fmt.Errorf("the fleet already has the branches %s and %s; run git pull", f.Git.SourceBranch, f.Git.Branch)
 	}
-	at, err := config.ParseYAML(rollout.FleetFile, text, new(spec.Fleet))
+
+	keyLines, err := config.ParseYAML(rollout.FleetFile, text, new(spec.Fleet))
 	if err != nil {
 		return nil, err
 	}
-	lines, keys := strings.SplitAfter(string(text), "\n"), []string{"branch: " + scalar(branch)}
-	if n := at["git.branch"]; n > 0 {
+
+	// The old branch becomes the source. If the file relies on the default, that key is added.
+	lines := strings.SplitAfter(string(text), "\n")
+	keys := []string{"branch: " + scalar(branch)}
+	if n := keyLines["git.branch"]; n > 0 {
 		lines[n-1] = branchKey.ReplaceAllString(lines[n-1], "source_branch$1")
 	} else {
 		keys = append(keys, "source_branch: "+scalar(f.Git.Branch))
 	}
-	line := &lines[max(at["git.url"]-1, 0)]
+
+	line := &lines[max(keyLines["git.url"]-1, 0)]
 	if match := urlKey.FindStringSubmatch(*line); match != nil {
-		before, separator := match[1], ", "
-		if strings.TrimSpace(before) == "" {
+		before := match[1]
+		separator := ", "                    // as in git: {url: ...}
+		if strings.TrimSpace(before) == "" { // one key on each line
 			separator = "\n" + before
 		}
 		*line = before + strings.Join(append(keys, (*line)[len(before):]), separator)
 	}
+
+	// These edits do not understand all of YAML, so check their result.
 	edited := []byte(strings.Join(lines, ""))
 	got, err := spec.Parse(rollout.FleetFile, edited)
 	if err == nil && (got.Git.Branch != branch || got.Git.SourceBranch != f.Git.Branch) {

@@ -48,10 +48,11 @@ func (e *observer) close() {
 // stays between one and two times windowSpan behind, so that an hour without errors
 // cannot hide a minute with errors.
 type window struct {
-	commit        string    // the commit that moved the cluster
-	opened        time.Time // when it was first evaluated; the beginning until the counters could be read
-	from, between counted   // the beginning, and the next one
-	disturbed     bool      // by a rollout step in another cluster
+	commit    string    // the commit that moved the cluster
+	opened    time.Time // when it was first evaluated; the beginning until the counters could be read
+	from      counted   // the beginning
+	next      counted   // the next beginning
+	disturbed bool      // by a rollout step in another cluster
 }
 
 // counted has the counters of all edges at one time.
@@ -62,46 +63,52 @@ type counted struct {
 
 const windowSpan = 10 * time.Minute
 
-// look reads the clusters for a rollout. moved are the waves that it has moved.
-func (e *observer) look(ctx context.Context, moved []rollout.Moved) map[string]rollout.Observation {
+// observe reads the clusters for a rollout. moved are the waves that it has moved.
+func (e *observer) observe(ctx context.Context, moved []rollout.Moved) map[string]rollout.Observation {
 	rows := readClusters(ctx, e.f, e.kubeconfig)
 	e.rows = rows
-	waveOf := func(r row) int {
+
+	moveIndex := func(r row) int {
 		return slices.IndexFunc(moved, func(m rollout.Moved) bool { return m.Has(r.Wave-1, r.Cluster) })
 	}
 	moving := slices.ContainsFunc(rows, func(r row) bool {
-		at := waveOf(r)
-		return at >= 0 && moved[at].Unsettled(r.Cluster, r.Parts) != ""
+		index := moveIndex(r)
+		return index >= 0 && moved[index].Unsettled(r.Cluster, r.Parts) != ""
 	})
-	seen := map[string]rollout.Observation{}
+
 	var group sync.WaitGroup
 	gates := make([]rollout.Gate, len(rows))
 	for i, r := range rows {
-		at := waveOf(r)
-		if at < 0 || !r.Known {
+		index := moveIndex(r)
+		if index < 0 || !r.Known {
 			continue
 		}
+
 		w := e.windows[r.Cluster]
-		if w == nil || w.commit != moved[at].Commit {
-			if moved[at].Unsettled(r.Cluster, r.Parts) != "" {
+		if w == nil || w.commit != moved[index].Commit {
+			if moved[index].Unsettled(r.Cluster, r.Parts) != "" {
 				continue // while pods are being replaced, errors of clients say nothing about the version
 			}
-			w = &window{commit: moved[at].Commit}
+			w = &window{commit: moved[index].Commit}
 			e.windows[r.Cluster] = w
 		}
+
 		gate := e.f.Waves[r.Wave-1].Gate
 		switch {
 		case moving:
 			// A room's leader can be in any region. While one cluster is updated,
 			// leaders change and publishes wait for a moment in all regions. So
 			// latency is not evaluated now, and a new window begins afterwards.
-			gate.Latency, w.disturbed = 0, true
+			gate.Latency = 0
+			w.disturbed = true
 		case w.disturbed:
 			*w = window{commit: w.commit}
 		}
 		group.Go(func() { gates[i] = e.evaluate(ctx, r.Region, r.Cluster, gate, w) })
 	}
 	group.Wait()
+
+	seen := map[string]rollout.Observation{}
 	for i, r := range rows {
 		// A cluster that is blocked cannot show whether the version works there.
 		seen[r.Cluster] = rollout.Observation{Known: r.Known && r.Held == "", Why: cmp.Or(r.Why, r.Held), Parts: r.Parts, Gate: gates[i]}
@@ -117,6 +124,7 @@ func (e *observer) evaluate(ctx context.Context, region, cluster string, gate sp
 	if !gate.Canary || e.canary == nil {
 		return g
 	}
+
 	since := cmp.Or(w.from.at, w.opened)
 	known, figures, broken := e.canary.Account(region, since)
 	return combine(g, rollout.Gate{Known: known, Broken: broken, Figures: figures}, time.Since(since))
@@ -131,12 +139,16 @@ func (e *observer) evaluateMetrics(ctx context.Context, cluster string, gate spe
 	if err != nil && bounds != (rollout.Bounds{}) { // without bounds, the right to read edges is optional
 		return rollout.Gate{Figures: err.Error()}
 	}
+
 	switch {
 	case w.from.at.IsZero():
-		w.from, w.between = now, now
-	case now.at.Sub(w.between.at) > windowSpan:
-		w.from, w.between = w.between, now
+		w.from = now
+		w.next = now
+	case now.at.Sub(w.next.at) > windowSpan:
+		w.from = w.next
+		w.next = now
 	}
+
 	g := rollout.Evaluate(bounds, w.from.edges, now.edges, now.at.Sub(w.from.at))
 	if err != nil && g.Known {
 		g.Figures = "the edges' connection to core was not checked: " + err.Error()
@@ -154,8 +166,12 @@ func combine(metrics, canary rollout.Gate, window time.Duration) rollout.Gate {
 	if metrics.Figures != "" {
 		canary.Figures = metrics.Figures + "; " + canary.Figures
 	}
+
+	bothKnown := metrics.Known && canary.Known
+	canaryFailed := len(canary.Broken) > 0
+	metricsFailed := len(metrics.Broken) > 0 && window >= canaryWait
 	return rollout.Gate{
-		Known:   metrics.Known && canary.Known || len(canary.Broken) > 0 || len(metrics.Broken) > 0 && window >= canaryWait,
+		Known:   bothKnown || canaryFailed || metricsFailed,
 		Broken:  slices.Concat(metrics.Broken, canary.Broken),
 		Figures: canary.Figures,
 	}

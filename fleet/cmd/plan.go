@@ -50,17 +50,19 @@ func showPlan(ctx context.Context, call *cli.Call, o *showPlanFlags) error {
 	if !slices.Contains([]string{"table", "json", "markdown"}, o.Output) {
 		return ops.Usagef("--output %.80q: use table, json or markdown", o.Output)
 	}
+
 	plan, err := o.makePlan(ctx, call)
 	switch {
 	case o.Output == "markdown":
-		_, failed := io.WriteString(call.Out, planMarkdown(plan, err))
-		err = cmp.Or(err, failed)
+		_, writeErr := io.WriteString(call.Out, planMarkdown(plan, err))
+		err = cmp.Or(err, writeErr)
 	case err == nil:
 		err = call.Print(plan, func(w io.Writer) error {
 			_, err := io.WriteString(w, strings.Join(append(plan.Lines(), ""), "\n"))
 			return err
 		})
 	}
+
 	if err == nil && len(plan.Refused) > 0 {
 		return plan.Refused
 	}
@@ -72,6 +74,7 @@ func (o *showPlanFlags) makePlan(ctx context.Context, call *cli.Call) (plan *cha
 	if err != nil {
 		return nil, err
 	}
+
 	err = o.Plan.Remote.with(ctx, f, func(repo *rollout.Repo) error {
 		s, err := o.Plan.survey(repo, f)
 		if err != nil {
@@ -93,43 +96,48 @@ func (o *showPlanFlags) makePlan(ctx context.Context, call *cli.Call) (plan *cha
 	return plan, err
 }
 
-// A survey is a change as seen from one commit.
+// A survey compares a fleet file with one commit of the repository, and reads what runs.
 type survey struct {
 	*change.Change
 	o              planFlags
-	heads          [2]string
-	paused         string
+	heads          [2]string                // of the repository, when the survey was made
+	paused         string                   // why rollouts are paused; empty: they are not
 	waves, reshape *rollout.Record          // under way, or nil
-	current        map[string]rollout.Moved // by cluster
+	current        map[string]rollout.Moved // the last change of each cluster's folder
 }
 
 func (o planFlags) survey(repo *rollout.Repo, f *spec.Fleet) (s *survey, err error) {
 	s = &survey{o: o, heads: repo.Heads(), paused: repo.Paused(), current: map[string]rollout.Moved{}}
-	in := change.Input{Want: f, Lost: o.Lost}
 	if s.waves, s.reshape, err = repo.UnderWay(); err != nil {
 		return nil, err
 	}
-	if in.Components, err = renderable(f); err != nil {
+
+	input := change.Input{Want: f, Lost: o.Lost}
+	if input.Components, err = renderable(f); err != nil {
 		return nil, err
 	}
-	if in.Files, err = repo.Files(repo.Head()); err != nil {
+	if input.Files, err = repo.Files(repo.Head()); err != nil {
 		return nil, err
 	}
-	if in.Earlier, err = repo.FleetFiles(repo.Head()); err != nil {
+
+	if input.Earlier, err = repo.FleetFiles(repo.Head()); err != nil {
 		return nil, err
 	}
+
 	if s.reshape != nil {
-		in.MembersChanged = s.reshape.Title != titleDisks && s.reshape.Title != titlePlacements
-		if in.Began, err = repo.Files(s.reshape.Base); err != nil {
+		input.MembersChanged = s.reshape.Title != titleDisks && s.reshape.Title != titlePlacements
+		if input.Began, err = repo.Files(s.reshape.Base); err != nil {
 			return nil, err
 		}
 	}
-	if s.Change, err = change.New(in); err != nil {
+
+	if s.Change, err = change.New(input); err != nil {
 		return nil, &ops.UsageError{Err: err}
 	}
-	all := s.Clusters()
-	for i, dir := range change.Folders(all) {
-		if s.current[all.Clusters()[i].Name], err = repo.Current(dir); err != nil {
+
+	fleet := s.Clusters()
+	for i, dir := range change.Folders(fleet) {
+		if s.current[fleet.Clusters()[i].Name], err = repo.Current(dir); err != nil {
 			return nil, err
 		}
 	}
@@ -137,10 +145,11 @@ func (o planFlags) survey(repo *rollout.Repo, f *spec.Fleet) (s *survey, err err
 }
 
 func (s *survey) plan(ctx context.Context) (*change.Plan, error) {
-	plan, err := s.Plan(s.look(ctx))
+	plan, err := s.Plan(s.readLive(ctx))
 	if err != nil {
 		return nil, err
 	}
+
 	if s.paused != "" {
 		plan.Notes = append(plan.Notes, "rollouts are paused: "+s.paused)
 	}
@@ -150,10 +159,11 @@ func (s *survey) plan(ctx context.Context) (*change.Plan, error) {
 	return plan, ctx.Err()
 }
 
-// look reads core and all clusters.
-func (s *survey) look(ctx context.Context) change.Live {
+// readLive reads core and all clusters.
+func (s *survey) readLive(ctx context.Context) change.Live {
 	live := change.Live{Clusters: map[string]change.Cluster{}}
 	rows := readClusters(ctx, s.Clusters(), s.o.Kubeconfig)
+
 	seen := make([]change.Cluster, len(rows))
 	var group sync.WaitGroup
 	for i := range rows {
@@ -163,31 +173,44 @@ func (s *survey) look(ctx context.Context) change.Live {
 	for i, r := range rows {
 		live.Clusters[r.Cluster] = seen[i]
 	}
-	if err := s.withCore(ctx, func(ctx context.Context, core rpc.OperatorClient) (err error) {
+
+	err := s.withCore(ctx, func(ctx context.Context, core rpc.OperatorClient) (err error) {
 		live.Core, err = core.ClusterStatus(ctx, &rpc.StatusRequest{})
 		return err
-	}); err != nil {
+	})
+	if err != nil {
 		live.NoCore = err.Error()
 	}
 	return live
 }
 
+// cluster completes a cluster's status with its core pods and, if the change needs them, its volumes.
 func (s *survey) cluster(ctx context.Context, r *row) change.Cluster {
 	current := s.current[r.Cluster]
-	c := change.Cluster{Unknown: r.Why, Foreign: r.Foreign, Unsettled: current.Unsettled(r.Cluster, r.Parts), Replicas: map[string]int64{}}
-	c.Fetched = slices.Contains(current.Revisions, r.Fetched) && !slices.ContainsFunc(r.Parts, func(p rollout.Part) bool { return p.Suspended })
+	suspended := slices.ContainsFunc(r.Parts, func(p rollout.Part) bool { return p.Suspended })
+	c := change.Cluster{
+		Unknown:   r.Why,
+		Foreign:   r.Foreign,
+		Fetched:   slices.Contains(current.Revisions, r.Fetched) && !suspended,
+		Unsettled: current.Unsettled(r.Cluster, r.Parts),
+		Replicas:  map[string]int64{},
+	}
+
+	// A failed part says more than a missing revision, and an unreadable or blocked cluster still more.
 	if i := slices.IndexFunc(r.Parts, func(p rollout.Part) bool { return p.Failed }); i >= 0 {
 		c.Unsettled = fmt.Sprintf("%s: %s has failed: %s", r.Cluster, r.Parts[i].Name, r.Parts[i].Message)
 	}
 	if why := cmp.Or(r.Why, r.Held); why != "" {
 		c.Unsettled = r.Cluster + ": " + why
 	}
+
 	for name, pods := range r.Replicas {
 		c.Replicas[name] = pods.Wanted
 	}
 	if r.Known {
 		c.CorePods = s.o.corePods(ctx, s.Clusters(), r.Cluster)
 	}
+
 	if s.NeedsStorage() || s.AddsBackupClaim(r.Cluster) {
 		ctx, cancel := context.WithTimeout(ctx, observe.Timeout)
 		defer cancel()
@@ -220,6 +243,7 @@ func (s *survey) withCore(ctx context.Context, call func(context.Context, rpc.Op
 		return err
 	}
 	defer conn.Close()
+
 	ctx, cancel := context.WithTimeout(ctx, coreTimeout)
 	defer cancel()
 	if err := call(ctx, rpc.NewOperatorClient(conn)); err != nil {

@@ -13,10 +13,13 @@ func planMarkdown(plan *change.Plan, err error) string {
 	if err != nil {
 		return "### Fleet plan: failed\n" + codeBlock(err.Error())
 	}
+
 	text := "### Fleet plan: " + human.Count(len(plan.Steps), "step", "steps") + "\n"
 	if len(plan.Refused) > 0 {
 		text = "### Fleet plan: refused\n" + codeBlock(plan.Refused.Error())
 	}
+
+	// What could not be compared goes into a collapsed section of its own.
 	seen := *plan
 	seen.Unseen = nil
 	text += codeBlock(seen.Lines()...)
@@ -31,7 +34,9 @@ func codeBlock(lines ...string) string {
 	if len(lines) == 0 {
 		return ""
 	}
-	text, fence := strings.Join(lines, "\n"), "```"
+
+	text := strings.Join(lines, "\n")
+	fence := "```"
 	for strings.Contains(text, fence) {
 		fence += fence
 	}

@@ -34,6 +34,7 @@ func (p fleetPods) Delete(ctx context.Context, v quorum.Voter) error {
 	if err == nil || apierrors.IsNotFound(err) || apierrors.IsConflict(err) { // the next step sees what has changed
 		return nil
 	}
+
 	_, c := p.f.Cluster(v.Group)
 	return fmt.Errorf("replace %s: %w; run kubectl --context %s -n %s delete pod %s", v.Name, err, c.Context, p.f.Namespace, v.Name)
 }
@@ -47,9 +48,11 @@ func (p fleetPods) deleteUnready(ctx context.Context, v quorum.Voter) error {
 	if err != nil {
 		return err
 	}
+
 	pods, _, err := api.Core(ctx)
 	for _, pod := range pods {
 		if pod.Name == v.Name && pod.DeletionTimestamp == nil && !observe.IsReady(&pod) {
+			// The precondition protects a pod that has become ready since it was listed.
 			unchanged := metav1.NewRVDeletionPrecondition(pod.ResourceVersion)
 			return client.Resource(corev1.SchemeGroupVersion.WithResource("pods")).Namespace(p.f.Namespace).Delete(ctx, pod.Name, *unchanged)
 		}

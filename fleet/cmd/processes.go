@@ -22,9 +22,15 @@ import (
 
 // processDefaults returns the configuration of each part's process, with the name that its pod gives it.
 func processDefaults() map[string]any {
-	c, e, f, p := core.Default(), edgenode.Default(), federation.Default(), predictor.Default()
-	c.Node, e.Name, f.Name = "pod", "pod", "pod"
-	return map[string]any{"core": &c, "edge": &e, "federation": &f, "predictor": &p}
+	coreConfig := core.Default()
+	coreConfig.Node = "pod"
+	edgeConfig := edgenode.Default()
+	edgeConfig.Name = "pod"
+	federationConfig := federation.Default()
+	federationConfig.Name = "pod"
+	predictorConfig := predictor.Default()
+
+	return map[string]any{"core": &coreConfig, "edge": &edgeConfig, "federation": &federationConfig, "predictor": &predictorConfig}
 }
 
 // checkProcesses lets every process validate the settings that it would get.
@@ -35,10 +41,11 @@ func checkProcesses(f *spec.Fleet) error {
 		if err == nil {
 			continue
 		}
+
 		for message := range strings.SplitSeq(err.Error(), "\n") {
-			m := locate(f, s, message)
-			if !slices.ContainsFunc(mistakes, func(o error) bool { return o.Error() == m.Error() }) { // the same in every cluster
-				mistakes = append(mistakes, m)
+			mistake := locate(f, s, message)
+			if !slices.ContainsFunc(mistakes, func(other error) bool { return other.Error() == mistake.Error() }) { // the same in every cluster
+				mistakes = append(mistakes, mistake)
 			}
 		}
 	}
@@ -46,11 +53,14 @@ func checkProcesses(f *spec.Fleet) error {
 }
 
 func checkProcess(s render.Settings, own spec.Process) error {
-	cfg, errs := processDefaults()[s.Part], s.Conflicts
+	cfg := processDefaults()[s.Part]
+	errs := s.Conflicts
+
 	var known, environ []string
 	for _, key := range config.Settings(cfg, nil) {
 		known = append(known, config.Variable(key.Key))
 	}
+
 	for _, name := range slices.Concat(slices.Sorted(maps.Keys(own.Env)), slices.Sorted(maps.Keys(own.SecretEnv))) {
 		if value, plain := own.Env[name]; strings.HasPrefix(name, "BARRAGE_") && !slices.Contains(known, name) {
 			errs = append(errs, fmt.Errorf("%s: the process has no such key; docs/reference/configuration.md lists its keys", name))
@@ -58,10 +68,12 @@ func checkProcess(s render.Settings, own spec.Process) error {
 			environ = append(environ, name+"="+value)
 		}
 	}
+
 	return errors.Join(append(errs, config.Check(cfg, s.File, environ))...)
 }
 
 // locate finds the key in the fleet file that a process's message begins with.
+// For example, an edge's "drain: ..." may belong to edge.config.drain, or to edge.drain.
 func locate(f *spec.Fleet, s render.Settings, message string) error {
 	end := max(strings.IndexAny(message, " :,"), 0)
 	for _, section := range []string{s.Cluster.Key + ".processes." + s.Part, s.Part} {
@@ -71,6 +83,7 @@ func locate(f *spec.Fleet, s render.Settings, message string) error {
 			}
 		}
 	}
+
 	if f.Has(s.Cluster.Key + ".processes." + s.Part) {
 		return f.Errorf(s.Part, "in cluster %s: %s", s.Cluster.Name, message)
 	}
@@ -80,13 +93,17 @@ func locate(f *spec.Fleet, s render.Settings, message string) error {
 // schema prints the JSON Schema of a fleet file, with the keys of each process under its config.
 func schema(_ context.Context, c *cli.Call, _ *cli.NoFlags) error {
 	s := config.SchemaOf(new(spec.Defaults()))
-	s.Dialect, s.Description = "http://json-schema.org/draft-07/schema#", "A Barrage fleet file"
+	s.Dialect = "http://json-schema.org/draft-07/schema#"
+	s.Description = "A Barrage fleet file"
+
 	ofCluster := s.Properties["regions"].Items.Properties["clusters"].Items.Properties["processes"]
 	for part, cfg := range processDefaults() {
 		keys := config.SchemaOf(reflect.New(reflect.TypeOf(cfg).Elem()).Interface()) // a fleet has other defaults
 		keys.Description = s.Properties[part].Properties["config"].Description
-		s.Properties[part].Properties["config"], ofCluster.Properties[part].Properties["config"] = keys, keys
+		s.Properties[part].Properties["config"] = keys
+		ofCluster.Properties[part].Properties["config"] = keys
 	}
+
 	text, err := json.MarshalIndent(s, "", "  ")
 	if err != nil {
 		return err

@@ -32,6 +32,7 @@ func (o remote) open(ctx context.Context, git spec.Git, use func(*rollout.Repo) 
 			return ops.Usagef("--signers: %w", err)
 		}
 	}
+
 	return o.clone(git, func(clone *gitrepo.Clone) error {
 		repo, err := rollout.Open(ctx, clone, rollout.RepoOptions{Branch: git.Branch, Source: git.SourceBranch, Signers: o.Signers, Minor: onlyVersion})
 		if err != nil {
@@ -48,6 +49,7 @@ func (o remote) clone(git spec.Git, use func(*gitrepo.Clone) error) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
+
 	if o.Sign != "" {
 		if o.Sign, err = filepath.Abs(o.Sign); err == nil {
 			_, err = os.Stat(o.Sign)
@@ -56,6 +58,7 @@ func (o remote) clone(git spec.Git, use func(*gitrepo.Clone) error) error {
 			return ops.Usagef("--sign: %w", err)
 		}
 	}
+
 	clone, err := gitrepo.Open(gitrepo.Options{URL: cmp.Or(o.Repo, git.URL), Dir: dir, Credentials: o.Credentials, Sign: o.Sign})
 	if err != nil {
 		return err

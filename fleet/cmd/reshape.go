@@ -35,52 +35,65 @@ func (r *runner) reshape(ctx context.Context) (waits string, err error) {
 	if err := r.refresh(); err != nil {
 		return "", err
 	}
-	if r.dir == "" && r.undoes == "" {
+
+	// A fleet file from Git may have been replaced since the last step.
+	if r.dir == "" && r.rollbackReason == "" {
 		if err := checkMerged(r.repo, r.text); err != nil {
 			return "", err
 		}
 	}
+
 	s := r.survey
-	switch ours := s.reshape != nil && s.reshape.Version == r.version(); {
+	ours := s.reshape != nil && s.reshape.Version == r.version()
+	recordedWithoutMembers := ours && (s.reshape.Title == titleDisks || s.reshape.Title == titlePlacements)
+	switch {
 	case s.paused != "":
 		r.progress = time.Now()
 		return r.note("paused: " + s.paused + " (barrage fleet resume)"), nil
 	case s.waves != nil, r.begun && !ours:
 		return "", errors.New("another process has taken over or ended this rollout; see barrage fleet history")
-	case !ours || (s.reshape.Title == titleDisks || s.reshape.Title == titlePlacements) && r.plan.Members:
+	case !ours, recordedWithoutMembers && r.plan.Members:
 		return r.begin(ctx)
 	case !r.begun:
-		r.begun, r.progress = true, time.Now()
+		r.begun = true
+		r.progress = time.Now()
 	}
-	a := s.Next(s.look(ctx))
-	switch err := r.act(ctx, a); {
-	case err != nil && (a.Kind == change.Commit || a.Kind == change.Done || apierrors.IsForbidden(err)):
-		return "", fmt.Errorf("%s: %w", a.Text, err)
+
+	action := s.Next(s.readLive(ctx))
+	err = r.act(ctx, action)
+	commits := action.Kind == change.Commit || action.Kind == change.Done
+	isNewAction := action.Kind != change.Wait && action.Text != r.lastAction
+	switch {
+	case err != nil && (commits || apierrors.IsForbidden(err)):
+		return "", fmt.Errorf("%s: %w", action.Text, err)
 	case err != nil:
-		a.Text = fmt.Sprintf("%s: %v; retrying", a.Text, err)
-	case a.Kind == change.Done:
-		r.note(a.Text)
+		action.Text = fmt.Sprintf("%s: %v; retrying", action.Text, err)
+	case action.Kind == change.Done:
+		r.note(action.Text)
 		return "", nil
-	case a.Kind == change.WaitForUser, a.Kind != change.Wait && a.Text != r.did:
-		r.did, r.progress = a.Text, time.Now()
+	case action.Kind == change.WaitForUser, isNewAction:
+		r.lastAction = action.Text
+		r.progress = time.Now()
 	}
-	if limit := settles(r.f); time.Since(r.progress) > limit {
-		return "", fmt.Errorf("no progress for %s: %s\nNothing was undone. Run the same command to continue, or barrage fleet rollback", limit, a.Text)
+
+	if limit := waveTimeout(r.f); time.Since(r.progress) > limit {
+		return "", fmt.Errorf("no progress for %s: %s\nNothing was undone. Run the same command to continue, or barrage fleet rollback", limit, action.Text)
 	}
-	return r.note(a.Text), nil
+	return r.note(action.Text), nil
 }
 
-func (r *runner) version() string { return sum(render.Files{rollout.FleetFile: r.text}) }
+func (r *runner) version() string { return hashFiles(render.Files{rollout.FleetFile: r.text}) }
 
-// begin records the goal before anything is touched. It also turns a reshaping that is under way.
+// begin records the goal before anything is touched. It also gives a reshaping that is under way a new goal.
 func (r *runner) begin(ctx context.Context) (waits string, err error) {
 	if r.dir != "" {
 		if err := r.repo.CheckUpToDate(ctx, r.text, r.dir); err != nil {
 			return "", err
 		}
 	}
+
 	c := rollout.Change{
-		Subject: "fleet: begin to change nodes, regions or disks", Body: r.undoes + "\n\n" + strings.Join(r.plan.Lines(), "\n"),
+		Subject: "fleet: begin to change nodes, regions or disks", Body: r.rollbackReason + "\n\n" + strings.Join(r.plan.Lines(), "\n"),
 		Folders: []string{rollout.FleetFile}, Files: render.Files{rollout.FleetFile: r.text},
 	}
 	if r.plan.Placements && !r.plan.Members {
@@ -90,55 +103,58 @@ func (r *runner) begin(ctx context.Context) (waits string, err error) {
 }
 
 func (r *runner) commit(ctx context.Context, c rollout.Change, last bool) error {
-	c.Title, c.Version = titleDisks, r.version()
+	c.Version = r.version()
+	c.Title = titleDisks
 	if r.plan.Placements {
 		c.Title = titlePlacements
 	}
 	if r.plan.Members {
 		c.Title = titleMembers
 	}
-	if r.undoes != "" {
+	if r.rollbackReason != "" {
 		c.Title = titleRollback
 	}
+
 	_, err := r.repo.CommitStep(ctx, c, last, time.Now())
 	return err
 }
 
-func (r *runner) act(ctx context.Context, a *change.Action) (err error) {
-	var v *volumes.Cluster
-	if a.Cluster != "" {
-		if v, err = r.survey.volumes(a.Cluster); err != nil {
+func (r *runner) act(ctx context.Context, action *change.Action) (err error) {
+	var clusterVolumes *volumes.Cluster
+	if action.Cluster != "" {
+		if clusterVolumes, err = r.survey.volumes(action.Cluster); err != nil {
 			return err
 		}
 	}
-	switch a.Kind {
+
+	switch action.Kind {
 	case change.Wait, change.WaitForUser:
 	case change.Commit:
-		files, err := a.Files()
+		files, err := action.Files()
 		if err != nil {
 			return err
 		}
-		return r.commit(ctx, rollout.Change{Subject: "fleet: " + a.Text, Folders: change.FoldersOf(files), Files: files}, false)
+		return r.commit(ctx, rollout.Change{Subject: "fleet: " + action.Text, Folders: change.FoldersOf(files), Files: files}, false)
 	case change.Done:
-		return r.commit(ctx, rollout.Change{Subject: "fleet: " + a.Text}, true)
+		return r.commit(ctx, rollout.Change{Subject: "fleet: " + action.Text}, true)
 	case change.Enlarge:
-		return v.Enlarge(ctx, a.Name, a.Size)
+		return clusterVolumes.Enlarge(ctx, action.Name, action.Size)
 	case change.Orphan:
-		return v.Orphan(ctx, a.Name)
+		return clusterVolumes.Orphan(ctx, action.Name)
 	case change.Release:
-		return v.Release(ctx, a.Name)
+		return clusterVolumes.Release(ctx, action.Name)
 	case change.Mark:
-		return v.Mark(ctx, a.Name, a.Member)
+		return clusterVolumes.Mark(ctx, action.Name, action.Member)
 	case change.Drop, change.SetRegion, change.SetPlacement:
 		var res *rpc.ControlResult
 		err := r.survey.withCore(ctx, func(ctx context.Context, core rpc.OperatorClient) (err error) {
 			switch {
-			case a.Region != nil:
-				res, err = core.SetRegion(ctx, a.Region)
-			case a.Placement != nil:
-				res, err = core.SetPlacement(ctx, a.Placement)
+			case action.Region != nil:
+				res, err = core.SetRegion(ctx, action.Region)
+			case action.Placement != nil:
+				res, err = core.SetPlacement(ctx, action.Placement)
 			default:
-				res, err = core.DropNode(ctx, &rpc.RemoveNode{Id: a.Member})
+				res, err = core.DropNode(ctx, &rpc.RemoveNode{Id: action.Member})
 			}
 			return err
 		})
@@ -162,12 +178,19 @@ func (o *rollbackFlags) reshapeBack(ctx context.Context, c *cli.Call, repo *roll
 	}
 	before, errBefore := layout(rec.Base)
 	now, errNow := layout(repo.Head())
-	if err := cmp.Or(errBefore, errNow); err != nil || !rec.Reshapes && (len(before) == 0 || before.SameShape(now)) {
+	if err := cmp.Or(errBefore, errNow); err != nil {
 		return false, err
 	}
+	sameShape := len(before) == 0 || before.SameShape(now)
+	if !rec.Reshapes && sameShape {
+		return false, nil
+	}
+
 	if repo.TwoBranches() {
 		return true, fmt.Errorf("the newest rollout changed nodes, regions or disks; to undo it, revert its fleet file on the branch %s", repo.Source)
 	}
+
+	// The goal is an earlier fleet file that fits the old layout. An interrupted rollback has already recorded it.
 	texts, err := repo.FleetFiles(rec.Base)
 	resumed := rec.Reshapes && rec.Title == titleRollback
 	if resumed {
@@ -180,9 +203,10 @@ func (o *rollbackFlags) reshapeBack(ctx context.Context, c *cli.Call, repo *roll
 	if err != nil {
 		return true, err
 	}
+
 	for _, text := range texts {
 		if f, err := spec.Parse(rollout.FleetFile, text); err == nil && (resumed || before.Fits(f)) {
-			r := &runner{o: rolloutFlags{Plan: o.Plan}, repo: repo, f: f, text: text, undoes: why, logf: logf(c)}
+			r := &runner{o: rolloutFlags{Plan: o.Plan}, repo: repo, f: f, text: text, rollbackReason: why, logf: logf(c)}
 			defer r.close()
 			return true, rollout.Repeat(ctx, o.Every, r.step)
 		}

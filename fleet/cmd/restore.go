@@ -54,6 +54,7 @@ func restoreFleet(ctx context.Context, call *cli.Call, o *restoreFlags) (err err
 	case o.Timeout < time.Second:
 		return ops.Usagef("--timeout %s: use 1s or more", o.Timeout)
 	}
+
 	r := &restore.Restore{DryRun: o.DryRun, Timeout: o.Timeout, Out: call.Out, Confirm: func(question string) error {
 		if o.Yes {
 			return nil
@@ -66,12 +67,14 @@ func restoreFleet(ctx context.Context, call *cli.Call, o *restoreFlags) (err err
 	if call.JSON {
 		r.Out = call.Err
 	}
+
 	if r.Sources, err = o.sources(); err != nil {
 		return &ops.UsageError{Err: err}
 	}
 	if r.Clusters, err = o.clusters(call); err != nil {
 		return &ops.UsageError{Err: err}
 	}
+
 	if o.List {
 		files, err := r.List(ctx)
 		if err != nil {
@@ -79,6 +82,7 @@ func restoreFleet(ctx context.Context, call *cli.Call, o *restoreFlags) (err err
 		}
 		return call.Print(files, files.Print)
 	}
+
 	if slices.ContainsFunc(o.From, location.IsBucket) {
 		scratch, err := os.MkdirTemp("", "barrage-scratch-")
 		if err != nil {
@@ -90,9 +94,11 @@ func restoreFleet(ctx context.Context, call *cli.Call, o *restoreFlags) (err err
 			return err
 		}
 	}
+
 	if err := r.Run(ctx); err != nil {
 		return err
 	}
+
 	if o.DryRun {
 		return call.Printf(map[string]bool{"restored": false}, "No node was stopped or changed.")
 	}
@@ -122,6 +128,7 @@ func (o *restoreFlags) sources() (s restore.Sources, err error) {
 			return s, fmt.Errorf("--from %s is not a file on this machine, nor in a bucket (s3://); download it first, or name a scheduled backup with --backup", name)
 		}
 	}
+
 	if strings.HasPrefix(o.Identity, "AGE-SECRET-KEY-") {
 		return s, errors.New("--identity: name the file that has the secret key, not the key itself")
 	}
@@ -157,6 +164,7 @@ func (o *restoreFlags) clusters(call *cli.Call) (clusters []*restore.Cluster, _ 
 	case o.Namespace != "" || o.KubeContext != "":
 		return nil, errors.New("--namespace and --kube-context are for --release; a fleet file names both")
 	}
+
 	f, err := read(call)
 	if err != nil {
 		return nil, err
@@ -166,10 +174,12 @@ func (o *restoreFlags) clusters(call *cli.Call) (clusters []*restore.Cluster, _ 
 			return nil, fmt.Errorf("--without %s: the fleet file has no such cluster", name)
 		}
 	}
+
 	for _, described := range f.Clusters() {
 		if slices.Contains(o.Without, described.Name) {
 			continue
 		}
+
 		c := &restore.Cluster{Name: described.Name, Namespace: f.Namespace, Addresses: map[string]string{}}
 		for _, n := range f.Nodes() {
 			if n.Cluster == c.Name {

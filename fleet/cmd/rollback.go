@@ -64,8 +64,13 @@ func rollback(ctx context.Context, c *cli.Call, o *rollbackFlags) error {
 // checkNotMoved refuses old files that would send Flux to its former branch, which sends it back here.
 func checkNotMoved(repo *rollout.Repo, rec *rollout.Record) error {
 	text, _ := repo.Show(repo.Head(), rollout.FleetFile) // without a valid one, there is nothing to compare
-	now, invalid := spec.Parse(rollout.FleetFile, text)
-	if was, err := spec.Parse(rollout.FleetFile, repo.Describing(rec)); err == nil && (was.Git.Branch != repo.Branch || invalid == nil && (was.Git.URL != now.Git.URL || was.Git.Branch != now.Git.Branch)) {
+	current, currentErr := spec.Parse(rollout.FleetFile, text)
+	recorded, recordedErr := spec.Parse(rollout.FleetFile, repo.Describing(rec))
+
+	otherBranch := recordedErr == nil && recorded.Git.Branch != repo.Branch
+	bothValid := recordedErr == nil && currentErr == nil
+	movedSince := bothValid && (recorded.Git.URL != current.Git.URL || recorded.Git.Branch != current.Git.Branch)
+	if otherBranch || movedSince {
 		return fmt.Errorf("%s was rolled out before the fleet moved to this branch, so its files cannot be restored; describe the earlier version, and roll that out", rec.Title)
 	}
 	return nil
@@ -82,9 +87,13 @@ func (o *rollbackFlags) restore(ctx context.Context, c *cli.Call, repo *rollout.
 		fmt.Fprintf(c.Err, format+"\n", args...)
 	})
 	back.Fleet = &fleet
-	if !o.Unchecked || slices.ContainsFunc(readClusters(ctx, f, o.Plan.Kubeconfig), func(r row) bool { return r.Known }) {
+
+	isKnown := func(r row) bool { return r.Known }
+	if !o.Unchecked || slices.ContainsFunc(readClusters(ctx, f, o.Plan.Kubeconfig), isKnown) {
 		return rollout.Repeat(ctx, o.Every, back.Step)
 	}
+
+	// Nothing can be observed, so stop as soon as the files are restored.
 	c.Warnf("no cluster can be read, so core nodes may restart together, and nothing confirms that the old version runs")
 	fleet.Voters = nil
 	return rollout.Repeat(ctx, o.Every, func(ctx context.Context) (string, error) {

@@ -30,8 +30,13 @@ type quorumFlags struct {
 func (o quorumFlags) fleet(p planFlags, repo *rollout.Repo, e *observer, logf func(string, ...any)) rollout.Fleet {
 	f := e.f
 	return rollout.Fleet{
-		Repo: repo, Timeout: settles(f), Observe: e.look, Logf: logf, Now: time.Now, Pods: fleetPods{f, p.Kubeconfig},
-		Levels: func(ctx context.Context) rollout.Levels { return levels(ctx, f, p.Kubeconfig) },
+		Repo:    repo,
+		Timeout: waveTimeout(f),
+		Observe: e.observe,
+		Logf:    logf,
+		Now:     time.Now,
+		Pods:    fleetPods{f, p.Kubeconfig},
+		Levels:  func(ctx context.Context) rollout.Levels { return levels(ctx, f, p.Kubeconfig) },
 		Folders: func(cluster string) string {
 			r, c := f.Cluster(cluster)
 			return render.Dir(r.Name, c.Name)
@@ -78,6 +83,7 @@ func roll(ctx context.Context, c *cli.Call, o *rolloutFlags) error {
 	if !o.Watch {
 		c.Ignoref([]string{"ops-listen"}, "without --watch")
 	}
+
 	return o.Plan.Remote.with(ctx, f, func(repo *rollout.Repo) error {
 		if o.Watch {
 			return o.watch(ctx, repo, c)
@@ -103,6 +109,7 @@ func checkMerged(repo *rollout.Repo, text []byte) error {
 	if err != nil {
 		return err
 	}
+
 	same, err := equalExcept(text, wanted, func(*spec.Fleet) {})
 	if err == nil && !same {
 		err = fmt.Errorf("the branch %s has another fleet file; merge your change there, or run git pull", repo.Source)
@@ -114,7 +121,8 @@ func checkMerged(repo *rollout.Repo, text []byte) error {
 // its output cannot be written.
 func logf(c *cli.Call) func(format string, args ...any) {
 	return func(format string, args ...any) {
-		now, message := time.Now(), fmt.Sprintf(format, args...)
+		now := time.Now()
+		message := fmt.Sprintf(format, args...)
 		if c.JSON {
 			_ = json.NewEncoder(c.Out).Encode(map[string]any{"time": now, "msg": message})
 			return
@@ -124,26 +132,34 @@ func logf(c *cli.Call) func(format string, args ...any) {
 }
 
 // job returns the waves that bring the rendered files to the observer's clusters.
-func (o rolloutFlags) job(repo *rollout.Repo, e *observer, made render.Files, logf func(string, ...any)) *rollout.Job {
+func (o rolloutFlags) job(repo *rollout.Repo, e *observer, files render.Files, logf func(string, ...any)) *rollout.Job {
 	f := e.f
+	pinReason := "the rollout of " + cmp.Or(f.Version.Tag, f.Version.Digest) + " is under way"
 	j := &rollout.Job{
-		Fleet: o.Quorum.fleet(o.Plan, repo, e, logf), Version: sum(made), Title: f.Version.Tag, Same: sameRollout, Again: o.Again,
-		Manifests: rollout.Manifests{Files: made, LevelPins: render.LevelPins(f, "the rollout of "+cmp.Or(f.Version.Tag, f.Version.Digest)+" is under way")},
+		Fleet:     o.Quorum.fleet(o.Plan, repo, e, logf),
+		Manifests: rollout.Manifests{Files: files, LevelPins: render.LevelPins(f, pinReason)},
+		Version:   hashFiles(files),
+		Title:     f.Version.Tag,
+		Same:      sameRollout,
+		Again:     o.Again,
 	}
+
+	// A new attempt renders the same files, but must not count as the version that has failed.
 	if f.Version.Attempt != 0 {
 		j.Version += fmt.Sprint("-", f.Version.Attempt)
 	}
 	if j.Title == "" {
-		j.Title = f.Version.Digest[:19]
+		j.Title = f.Version.Digest[:len("sha256:")+12]
 	}
+
 	for _, w := range f.Waves {
-		next := rollout.Wave{Soak: w.Soak}
+		wave := rollout.Wave{Soak: w.Soak}
 		for _, r := range w.Regions {
 			for _, c := range f.Region(r).Clusters {
-				next.Clusters = append(next.Clusters, c.Name)
+				wave.Clusters = append(wave.Clusters, c.Name)
 			}
 		}
-		j.Waves = append(j.Waves, next)
+		j.Waves = append(j.Waves, wave)
 	}
 	return j
 }
@@ -152,9 +168,9 @@ func (o rolloutFlags) job(repo *rollout.Repo, e *observer, made render.Files, lo
 // parts in a row notices only after 30 seconds that the previous one is ready.
 const dependencyWaits = 4 * 30 * time.Second
 
-// settles returns how long a wave may take to be ready. An existing Flux needs longer, also
+// waveTimeout returns how long a wave may take to be ready. An existing Flux needs longer, also
 // because it finishes the health check of an older revision first.
-func settles(f *spec.Fleet) time.Duration {
+func waveTimeout(f *spec.Fleet) time.Duration {
 	for _, r := range f.Regions {
 		if slices.ContainsFunc(r.Clusters, func(c spec.Cluster) bool { return c.Flux.Existing }) {
 			return f.Settles() + dependencyWaits + f.Flux.Timeout
@@ -163,12 +179,12 @@ func settles(f *spec.Fleet) time.Duration {
 	return f.Settles()
 }
 
-// sum is a hash of the rendered files.
-func sum(made render.Files) string {
+// hashFiles returns a hash of the rendered files.
+func hashFiles(files render.Files) string {
 	h := sha256.New()
-	for _, name := range slices.Sorted(maps.Keys(made)) {
-		fmt.Fprintf(h, "%s %d\n", name, len(made[name]))
-		h.Write(made[name])
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		fmt.Fprintf(h, "%s %d\n", name, len(files[name]))
+		h.Write(files[name])
 	}
 	return "sha256:" + hex.EncodeToString(h.Sum(nil))
 }

@@ -18,14 +18,14 @@ var errOldPlan = errors.New("the repository has changed; planning again")
 
 // A runner rolls out one fleet file: it plans, moves the waves, and reshapes the fleet.
 type runner struct {
-	o        rolloutFlags
-	repo     *rollout.Repo
-	f        *spec.Fleet
-	text     []byte
-	dir      string // of the fleet file; empty: it comes from the repository
-	watching bool
-	undoes   string // reason of a rollback
-	logf     func(format string, args ...any)
+	o              rolloutFlags
+	repo           *rollout.Repo
+	f              *spec.Fleet
+	text           []byte
+	dir            string // of the fleet file; empty: it comes from the repository
+	watching       bool
+	rollbackReason string // reason of a rollback
+	logf           func(format string, args ...any)
 
 	survey   *survey
 	plan     *change.Plan // nil: a new one is needed
@@ -34,10 +34,10 @@ type runner struct {
 	job      *rollout.Job // nil: no waves are left
 	checked  bool         // the clusters and the registry are ready for the first wave
 
-	begun    bool      // the repository has the reshaping towards this fleet file
-	lastLine string    // the last line of the reshaping
-	did      string    // its last action
-	progress time.Time // when that was done first
+	begun      bool      // the repository has the reshaping towards this fleet file
+	lastLine   string    // the last line of the reshaping
+	lastAction string    // its last action
+	progress   time.Time // when that was done first
 }
 
 // step acts once, and returns what it waits for; empty: there is nothing left to do.
@@ -47,6 +47,8 @@ func (r *runner) step(ctx context.Context) (waits string, err error) {
 			return "", err
 		}
 	}
+
+	// The waves come first.
 	if r.job != nil {
 		waits, err = r.job.Step(ctx)
 		if errors.Is(err, rollout.ErrStale) || errors.Is(err, errOldPlan) {
@@ -57,17 +59,22 @@ func (r *runner) step(ctx context.Context) (waits string, err error) {
 			return waits, err
 		}
 	}
+
 	if err == nil && len(r.plan.Refused) > 0 { // refuse has let only the unfinished waves pass
 		r.plan = nil
 		return r.note("the waves have ended; planning again"), nil
 	}
+
+	// Nodes, regions and disks change only after the waves.
 	if err == nil && r.plan.Reshapes {
 		r.close()
 		waits, err = r.reshape(ctx)
 		if rollout.Temporary(err) {
-			waits, err = r.note(err.Error()), nil
+			waits = r.note(err.Error())
+			err = nil
 		}
 	}
+
 	if waits == "" {
 		r.plan = nil // a watcher goes on, and the repository may change
 	}
@@ -84,24 +91,35 @@ func (r *runner) prepare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
+	// A watcher plans often, so a plan is printed only if its steps have changed.
 	if steps := fmt.Sprint(plan.Steps); steps != r.shown {
 		r.shown = steps
 		for _, line := range plan.Lines() {
 			r.logf("%s", line)
 		}
 	}
+
 	if err := r.refuse(ctx, plan); err != nil {
 		return err
 	}
+
+	// The job also commits a fleet file that needs neither waves nor a reshaping.
 	if plan.Waves || !plan.Reshapes || r.survey.waves != nil {
-		f, made := r.survey.Waves()
+		f, files := r.survey.Waves()
 		if r.observer, err = r.o.observer(ctx, f); err != nil {
 			return err
 		}
-		r.job = r.o.job(r.repo, r.observer, made, r.logf)
-		r.job.Text, r.job.Dir, r.job.Watching, r.job.Permit = r.text, r.dir, r.watching, r.permit
+		r.job = r.o.job(r.repo, r.observer, files, r.logf)
+		r.job.Text = r.text
+		r.job.Dir = r.dir
+		r.job.Watching = r.watching
+		r.job.Permit = r.permit
 	}
-	r.plan, r.begun, r.checked = plan, false, false
+
+	r.plan = plan
+	r.begun = false
+	r.checked = false
 	return nil
 }
 
@@ -111,7 +129,7 @@ func (r *runner) refuse(ctx context.Context, plan *change.Plan) error {
 	case r.continues(): // it may have to be rolled back; permit stops its waves
 	case len(plan.Refused) > 0:
 		return fmt.Errorf("nothing was rolled out: %w", plan.Refused)
-	case r.undoes != "" && plan.Waves:
+	case r.rollbackReason != "" && plan.Waves:
 		return errors.New("the rollout also changed versions or settings, which have to go back in waves: restore the earlier fleet file (git log fleet/fleet.yaml), and roll it out")
 	case plan.Reshapes:
 		return conflicts(ctx, r.f, r.o.Plan.Kubeconfig, func(string, error) {}) // the plan names silent clusters
@@ -129,23 +147,28 @@ func (r *runner) continues() bool {
 	return err == nil && same
 }
 
-// permit is rollout.Job.Permit.
+// permit returns why the next wave must not be moved. It is the job's Permit.
 func (r *runner) permit(ctx context.Context, first bool) error {
 	if first && r.survey.heads[0] != r.repo.Head() {
 		return errOldPlan
 	}
+
+	// An unfinished rollout was continued in spite of refusals. Their cause may be gone by now.
 	if len(r.plan.Refused) > 0 {
 		plan, err := r.survey.plan(ctx)
 		if err != nil {
 			return err
 		}
-		if r.plan = plan; len(plan.Refused) > 0 {
+		r.plan = plan
+		if len(plan.Refused) > 0 {
 			return fmt.Errorf("no further wave is moved: %w", plan.Refused)
 		}
 	}
+
 	if !first || r.checked {
 		return nil
 	}
+
 	warned := map[string]bool{} // by cluster
 	err := conflicts(ctx, r.observer.f, r.o.Plan.Kubeconfig, func(cluster string, err error) {
 		if !warned[cluster] {
@@ -153,6 +176,7 @@ func (r *runner) permit(ctx context.Context, first bool) error {
 		}
 		warned[cluster] = true
 	})
+
 	if err == nil && !r.o.Unchecked {
 		err = pullable(ctx, r.f.Version, r.o.PlainHTTP)
 	}
@@ -182,7 +206,9 @@ func (r *runner) rows(ctx context.Context) (rows []row) {
 	if r.observer == nil || r.observer.rows == nil {
 		return readClusters(ctx, r.f, r.o.Plan.Kubeconfig)
 	}
-	rows, r.observer.rows = r.observer.rows, nil
+
+	rows = r.observer.rows
+	r.observer.rows = nil
 	return rows
 }
 
@@ -194,5 +220,7 @@ func (r *runner) close() {
 	if r.job != nil {
 		r.o.Again = r.job.Again // it applies only once
 	}
-	r.observer, r.job = nil, nil
+
+	r.observer = nil
+	r.job = nil
 }

@@ -26,10 +26,12 @@ func ensureSecrets(ctx context.Context, call *cli.Call, o *secretsFlags) error {
 	if err := release.Validate(); err != nil {
 		return &ops.UsageError{Err: err}
 	}
+
 	store, err := secrets.Connect(o.Kubeconfig, o.Namespace)
 	if err != nil {
 		return &ops.UsageError{Err: err}
 	}
+
 	written, err := release.Ensure(ctx, store, time.Now())
 	if err != nil {
 		return err

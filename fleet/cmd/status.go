@@ -65,7 +65,9 @@ func (r *row) asDescribed() bool {
 
 // unsettled reports whether a cluster differs from its fleet file or is not ready.
 func (r *row) unsettled() bool {
-	return !r.Known || r.Held != "" || r.Conflict != "" || len(r.Unreachable) > 0 || len(r.Parts) == 0 || r.ready() < len(r.Parts) || !r.asDescribed()
+	hasProblem := !r.Known || r.Held != "" || r.Conflict != "" || len(r.Unreachable) > 0
+	allReady := len(r.Parts) > 0 && r.ready() == len(r.Parts)
+	return hasProblem || !allReady || !r.asDescribed()
 }
 
 func anyUnsettled(rows []row) bool {
@@ -85,6 +87,7 @@ type statusFlags struct {
 // read reads the clusters, and tries the endpoints of those whose edges run behind a Service.
 func (o *statusFlags) read(ctx context.Context, f *spec.Fleet) []row {
 	rows := readClusters(ctx, f, o.Kubeconfig)
+
 	var group sync.WaitGroup
 	for i := range rows {
 		r := &rows[i]
@@ -108,8 +111,10 @@ func status(ctx context.Context, c *cli.Call, o *statusFlags) error {
 	if err != nil {
 		return err
 	}
+
 	rows := o.read(ctx, f)
-	for end := time.Now().Add(o.Wait); o.Wait > 0 && anyUnsettled(rows) && time.Now().Before(end) && ctx.Err() == nil; {
+	deadline := time.Now().Add(o.Wait)
+	for o.Wait > 0 && anyUnsettled(rows) && time.Now().Before(deadline) && ctx.Err() == nil {
 		c.Progressf("waiting for %s", rows[slices.IndexFunc(rows, func(r row) bool { return r.unsettled() })].Cluster)
 		select {
 		case <-ctx.Done():
@@ -117,9 +122,11 @@ func status(ctx context.Context, c *cli.Call, o *statusFlags) error {
 		}
 		rows = o.read(ctx, f)
 	}
+
 	if err := c.Print(rows, func(w io.Writer) error { return table(w, f, rows) }); err != nil {
 		return err
 	}
+
 	unknown, unsettled := 0, 0
 	for i := range rows {
 		if !rows[i].Known {
@@ -129,6 +136,7 @@ func status(ctx context.Context, c *cli.Call, o *statusFlags) error {
 			unsettled++
 		}
 	}
+
 	switch {
 	case unknown > 0:
 		return fmt.Errorf("%d of %d clusters are unknown", unknown, len(rows))
@@ -166,6 +174,7 @@ func readClusters(ctx context.Context, f *spec.Fleet, kubeconfig string) []row {
 		})
 	}
 	group.Wait()
+
 	markDuplicates(rows)
 	return rows
 }
@@ -183,65 +192,81 @@ func open(f *spec.Fleet, kubeconfig, name string) (*observe.Cluster, error) {
 // markDuplicates marks clusters as unknown if their contexts lead to the same
 // cluster. Where Flux has not applied anything yet, only the UID shows this.
 func markDuplicates(rows []row) {
-	first := map[string]int{}
+	indexByUID := map[string]int{}
 	for i := range rows {
 		uid := rows[i].UID
 		if uid == "" {
 			continue
 		}
-		at, seen := first[uid]
+
+		other, seen := indexByUID[uid]
 		if !seen {
-			first[uid] = i
+			indexByUID[uid] = i
 			continue
 		}
-		for _, r := range []*row{&rows[at], &rows[i]} {
+
+		for _, r := range []*row{&rows[other], &rows[i]} {
 			if r.Known && len(r.Parts) == 0 {
-				r.Status = observe.Status{Foreign: true, Why: fmt.Sprintf("the contexts of %s and %s lead to the same cluster; correct the kubeconfig", rows[at].Cluster, rows[i].Cluster)}
+				r.Status = observe.Status{Foreign: true, Why: fmt.Sprintf("the contexts of %s and %s lead to the same cluster; correct the kubeconfig", rows[other].Cluster, rows[i].Cluster)}
 			}
 		}
 	}
+}
+
+// mainProblem returns the most important problem of a cluster; empty if it has none.
+func mainProblem(r *row) string {
+	problem := cmp.Or(r.Source, r.Conflict)
+	for _, p := range r.Parts {
+		if !ready(p) && problem == "" || p.NoAddress { // other parts often just wait for that address
+			problem = p.Name + ": " + p.Message
+		}
+		if p.Suspended {
+			problem = p.SuspendedText()
+		}
+	}
+
+	if r.Held != "" {
+		problem = r.Held
+	}
+	if problem == "" && len(r.Unreachable) > 0 {
+		problem = strings.Join(r.Unreachable, "; ") + "; check DNS and the load balancer, or use --skip-endpoints"
+	}
+	return problem
 }
 
 func table(stdout io.Writer, f *spec.Fleet, rows []row) error {
 	w := tabwriter.NewWriter(stdout, 0, 0, 2, ' ', 0)
 	var notes []string
 	fmt.Fprintf(w, "WAVE\tREGION\tCLUSTER\tVERSION\tREVISION\tREADY\tCORE\tEDGES\tPROBLEM\n")
+
 	for _, r := range rows {
 		if !r.Known {
 			fmt.Fprintf(w, "%d\t%s\t%s\t?\t?\tunknown\t?\t?\t%s\n", r.Wave, r.Region, r.Cluster, r.Why)
 			continue
 		}
-		problem := cmp.Or(r.Source, r.Conflict)
-		for _, p := range r.Parts {
-			if !ready(p) && problem == "" || p.NoAddress { // other parts often just wait for that address
-				problem = p.Name + ": " + p.Message
-			}
-			if p.Suspended {
-				problem = p.SuspendedText()
-			}
-		}
-		if r.Held != "" {
-			problem = r.Held
-		}
-		if problem == "" && len(r.Unreachable) > 0 {
-			problem = strings.Join(r.Unreachable, "; ") + "; check DNS and the load balancer, or use --skip-endpoints"
-		}
+
+		problem := mainProblem(&r)
 		if r.Unchecked != "" {
 			notes = append(notes, "not checked in "+r.Cluster+": "+r.Unchecked+"\n")
 		}
-		core, learners := r.Replicas["core-"+r.Cluster], r.Replicas["learner-"+r.Cluster]
-		core.Ready, core.Wanted = core.Ready+learners.Ready, core.Wanted+learners.Wanted
+
+		core := r.Replicas["core-"+r.Cluster]
+		learners := r.Replicas["learner-"+r.Cluster]
+		core.Ready += learners.Ready
+		core.Wanted += learners.Wanted
 		edge := r.Replicas["edge"]
 		version := "as described"
 		if !r.asDescribed() {
 			version = "another"
 		}
+
 		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%d/%d\t%d/%d\t%d/%d\t%s\n", r.Wave, r.Region, r.Cluster, version, cmp.Or(short(r.applied()), "-"), r.ready(), len(r.Parts),
 			core.Ready, core.Wanted, edge.Ready, edge.Wanted, cmp.Or(problem, "-"))
 		if r.Event != "" {
 			notes = append(notes, "last event of "+r.Cluster+": "+r.Event+"\n")
 		}
 	}
+
 	if err := w.Flush(); err != nil {
 		return err
 	}

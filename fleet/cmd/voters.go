@@ -23,7 +23,9 @@ func (o planFlags) voters(ctx context.Context, f *spec.Fleet, now, target map[st
 	if errFrom != nil || errTo != nil { // the plan reports these errors
 		return unknownVoters(f)
 	}
-	live, clusters := change.Live{Clusters: map[string]change.Cluster{}}, f.Clusters()
+
+	live := change.Live{Clusters: map[string]change.Cluster{}}
+	clusters := f.Clusters()
 	seen := make([]change.CorePods, len(clusters))
 	var group sync.WaitGroup
 	group.Go(func() { live.Core = o.coreStatus(ctx, f) })
@@ -31,6 +33,7 @@ func (o planFlags) voters(ctx context.Context, f *spec.Fleet, now, target map[st
 		group.Go(func() { seen[i] = o.corePods(ctx, f, c.Name) })
 	}
 	group.Wait()
+
 	for i, c := range clusters {
 		live.Clusters[c.Name] = change.Cluster{CorePods: seen[i]}
 	}
@@ -53,6 +56,7 @@ func (o planFlags) coreStatus(ctx context.Context, f *spec.Fleet) *rpc.ClusterSt
 		return nil
 	}
 	defer conn.Close()
+
 	ctx, cancel := context.WithTimeout(ctx, 2*observe.Timeout) // to find a pod, and to ask it
 	defer cancel()
 	status, err := rpc.NewOperatorClient(conn).ClusterStatus(ctx, &rpc.StatusRequest{})
@@ -72,6 +76,7 @@ func (o planFlags) corePods(ctx context.Context, f *spec.Fleet, cluster string) 
 	if err != nil {
 		return change.CorePods{}
 	}
+
 	seen := change.CorePods{Pods: map[string]change.Pod{}, Ready: ready}
 	for _, p := range pods {
 		seen.Pods[p.Name] = change.Pod{

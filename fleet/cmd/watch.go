@@ -31,6 +31,7 @@ type watcher struct {
 // watch runs a watcher with an ops listener.
 func (o rolloutFlags) watch(ctx context.Context, repo *rollout.Repo, c *cli.Call) error {
 	ops.StayUp() // SIGHUP needs no action: all files are read again anyway
+
 	log := ops.DefaultLog()
 	if c.JSON {
 		log.Format = "json"
@@ -40,6 +41,7 @@ func (o rolloutFlags) watch(ctx context.Context, repo *rollout.Repo, c *cli.Call
 		return err
 	}
 	defer func() { _ = status.Close() }() // a scrape may be running
+
 	w := &watcher{o: o, repo: repo, logf: logf(c), metrics: &metrics{}}
 	status.Registry().MustRegister(w.metrics)
 	status.SetReady("rollout", nil)
@@ -50,18 +52,22 @@ func (o rolloutFlags) watch(ctx context.Context, repo *rollout.Repo, c *cli.Call
 // run runs until ctx ends. It logs errors once, and retries.
 func (w *watcher) run(ctx context.Context) {
 	defer w.closeRunner()
-	for logged := ""; ctx.Err() == nil; {
+
+	logged := ""
+	for ctx.Err() == nil {
 		waits, err := w.step(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 		w.metrics.show(w.report(ctx, waits, err))
+
 		if err == nil {
 			logged = ""
 		} else if err.Error() != logged {
 			logged = err.Error()
 			w.logf("%s", logged)
 		}
+
 		select {
 		case <-ctx.Done():
 		case <-time.After(w.o.Every):
@@ -74,13 +80,15 @@ func (w *watcher) closeRunner() {
 		w.runner.close()
 		w.o.Again = w.runner.o.Again
 	}
-	w.runner, w.settled = nil, [2]string{}
+	w.runner = nil
+	w.settled = [2]string{}
 }
 
 func (w *watcher) step(ctx context.Context) (waits string, err error) {
 	if err := w.repo.Fetch(ctx); err != nil {
 		return "", err
 	}
+
 	text, rejected := w.repo.Next(sameRollout, time.Now())
 	if text == nil {
 		return "", rejected
@@ -88,14 +96,21 @@ func (w *watcher) step(ctx context.Context) (waits string, err error) {
 	if err := w.load(text); err != nil {
 		return "", err
 	}
-	rejected = cmp.Or(rejected, w.repo.CopySecrets(ctx))
+
+	copyErr := w.repo.CopySecrets(ctx)
+	rejected = cmp.Or(rejected, copyErr)
+
+	// Once there is nothing left to do, only a new commit can change that.
 	heads := w.repo.Heads()
 	if heads == w.settled {
 		return "", cmp.Or(rejected, w.verdict)
 	}
+
 	waits, err = w.runner.step(ctx)
-	if isVerdict(err) || err == nil && waits == "" {
-		w.settled, w.verdict = heads, err // a commit by this step changes the heads, so one more step follows
+	finished := err == nil && waits == ""
+	if finished || isVerdict(err) {
+		w.settled = heads // a commit by this step changes the heads, so one more step follows
+		w.verdict = err
 	}
 	return waits, cmp.Or(err, rejected)
 }
@@ -110,6 +125,7 @@ func (w *watcher) load(text []byte) error {
 	if w.runner != nil && bytes.Equal(text, w.runner.text) {
 		return nil
 	}
+
 	f, err := spec.Parse(rollout.FleetFile, text)
 	switch {
 	case err != nil:
@@ -122,6 +138,7 @@ func (w *watcher) load(text []byte) error {
 	case w.cluster != "" && f.Git.Signers != "" && w.o.Plan.Remote.Sign == "": // Flux would reject the rollback too
 		return errors.New("the fleet file has git.signers, but this controller has no key to sign with; create its Secrets, and run barrage fleet rollout with --sign")
 	}
+
 	w.closeRunner()
 	w.runner = &runner{o: w.o, repo: w.repo, f: f, text: text, logf: w.logf, watching: true}
 	if w.cluster != "" && f.Controller.SkipImageCheck { // its flag comes only with a rollout, which the check may refuse
@@ -132,13 +149,22 @@ func (w *watcher) load(text []byte) error {
 
 // report returns the state after a step.
 func (w *watcher) report(ctx context.Context, waits string, err error) (s fleetState) {
-	s.paused, s.rejected = w.repo.Paused() != "", err != nil && !errors.Is(err, rollout.ErrIncomplete)
+	s.paused = w.repo.Paused() != ""
+	s.rejected = err != nil && !errors.Is(err, rollout.ErrIncomplete)
+
 	var updated time.Time
 	if records, _ := w.repo.Rollouts(); len(records) > 0 { // the step reports the error
-		s.newest, updated = records[0], records[0].Updated
+		s.newest = records[0]
+		updated = s.newest.Updated
+
 		// With one branch, the rollback has also reverted the fleet file, so nobody would hear of it.
-		s.rejected = s.rejected || !w.repo.TwoBranches() && s.newest.Failed && time.Since(updated) < time.Hour
+		failedRecently := s.newest.Failed && time.Since(updated) < time.Hour
+		if failedRecently && !w.repo.TwoBranches() {
+			s.rejected = true
+		}
 	}
+
+	// Time in which the watcher is paused or has nothing to do does not count as being stuck.
 	if s.paused || !s.newest.UnderWay() && (waits == "" || w.idle.IsZero()) {
 		w.idle = time.Now()
 	}
@@ -146,6 +172,8 @@ func (w *watcher) report(ctx context.Context, waits string, err error) (s fleetS
 		return s
 	}
 	s.stuck = min(time.Since(w.idle), time.Since(updated)) > stuckAfter(w.runner.f, s.newest)
+
+	// The runner may have an older fleet file, but the clusters are compared with the newest.
 	s.rows = w.runner.rows(ctx)
 	if text, err := w.repo.Newest(); err == nil {
 		if wanted, err := spec.Parse(rollout.FleetFile, text); err == nil {
@@ -160,7 +188,9 @@ func (w *watcher) report(ctx context.Context, waits string, err error) (s fleetS
 // stuckAfter returns how long a rollout may go without a commit. A restart repeats a soak.
 func stuckAfter(f *spec.Fleet, rec *rollout.Record) time.Duration {
 	if !rec.UnderWay() || rec.Reshapes || rec.Reverting != "" {
-		return settles(f)
+		return waveTimeout(f)
 	}
-	return settles(f) + 2*f.Waves[min(len(rec.WaveTimes()), len(f.Waves))-1].Soak
+
+	wavesMoved := min(len(rec.WaveTimes()), len(f.Waves))
+	return waveTimeout(f) + 2*f.Waves[wavesMoved-1].Soak
 }
