@@ -9,6 +9,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/barrage-im/barrage/fleet/gitops/access"
+	"github.com/barrage-im/barrage/fleet/gitops/controller"
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
@@ -68,7 +69,7 @@ func authorize(ctx context.Context, call *cli.Call, o *authorizeFlags) error {
 
 // admin returns the user's connection to a cluster, unless its context leads to another one.
 func (o *authorizeFlags) admin(ctx context.Context, f *spec.Fleet, name string) (*rest.Config, error) {
-	cluster, err := open(f, o.Kubeconfig, name)
+	cluster, err := controller.OpenCluster(f, o.Kubeconfig, name)
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/gitops/check"
+	"github.com/barrage-im/barrage/fleet/gitops/controller"
 	"github.com/barrage-im/barrage/fleet/gitops/gitrepo"
 	"github.com/barrage-im/barrage/fleet/gitops/observe"
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
@@ -39,7 +40,9 @@ func checkFleet(ctx context.Context, c *cli.Call, o *checkFlags) error {
 
 	found := []check.Finding{o.repository(ctx, f.Git), o.image(ctx, f.Version)}
 	found = append(found, check.Clusters(ctx, f, rendered, check.Options{
-		Open:          func(cluster string) (*observe.Cluster, error) { return open(f, o.Kubeconfig, cluster) },
+		Open: func(cluster string) (*observe.Cluster, error) {
+			return controller.OpenCluster(f, o.Kubeconfig, cluster)
+		},
 		Lookup:        net.DefaultResolver.LookupHost,
 		SkipEndpoints: o.SkipEndpoints,
 	})...)
@@ -97,7 +100,7 @@ func (o *checkFlags) repository(ctx context.Context, git spec.Git) check.Finding
 func (o *checkFlags) image(ctx context.Context, v spec.Version) check.Finding {
 	finding := check.Finding{Check: "image", Result: check.OK, Message: "the registry has the image"}
 
-	_, status, err := queryRegistry(ctx, v, o.PlainHTTP)
+	_, status, err := controller.QueryRegistry(ctx, v, o.PlainHTTP)
 	switch {
 	case status == http.StatusNotFound:
 		finding.Result = check.Problem

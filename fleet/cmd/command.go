@@ -8,9 +8,8 @@ import (
 	"os"
 	"slices"
 
-	"github.com/barrage-im/barrage/core/backup/location"
 	"github.com/barrage-im/barrage/fleet/gitops/change"
-	"github.com/barrage-im/barrage/fleet/gitops/flux"
+	"github.com/barrage-im/barrage/fleet/gitops/controller"
 	"github.com/barrage-im/barrage/fleet/gitops/render"
 	"github.com/barrage-im/barrage/fleet/gitops/restore"
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
@@ -202,7 +201,7 @@ type target struct {
 
 // files renders a fleet file, including Flux's own components.
 func files(f *spec.Fleet) (render.Files, error) {
-	components, err := renderable(f)
+	components, err := controller.Validate(f)
 	if err != nil {
 		return nil, err
 	}
@@ -211,31 +210,6 @@ func files(f *spec.Fleet) (render.Files, error) {
 		return nil, &ops.UsageError{Err: err}
 	}
 	return rendered, nil
-}
-
-// renderable checks what spec.Parse cannot, and returns the components of Flux.
-func renderable(f *spec.Fleet) (components render.Components, err error) {
-	if err := checkProcesses(f); err != nil {
-		return components, &ops.UsageError{Err: err}
-	}
-
-	if _, err := location.ParseRecipients(f.Backup.EncryptTo); err != nil {
-		return components, &ops.UsageError{Err: f.Errorf("backup.encrypt_to", "%v", err)}
-	}
-	if err := location.CheckBucket(f.Backup.Bucket); f.Backup.Bucket != "" && err != nil {
-		return components, &ops.UsageError{Err: f.Errorf("backup.bucket", "%v", err)}
-	}
-	if _, err := location.ParseEndpoint(f.Backup.Endpoint); f.Backup.Endpoint != "" && err != nil {
-		return components, &ops.UsageError{Err: f.Errorf("backup.endpoint", "%v", err)}
-	}
-
-	options := flux.Options{Registry: f.Flux.Registry, Pull: f.Flux.Pull}
-	components.Usual, err = flux.Components(options)
-	if err == nil && f.Flux.Images {
-		options.Images = true
-		components.Images, err = flux.Components(options)
-	}
-	return components, err
 }
 
 // compared renders the fleet file, and compares the files with those in o.Out.

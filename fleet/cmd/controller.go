@@ -5,13 +5,11 @@ import (
 	"crypto"
 	"errors"
 	"fmt"
-	"sync"
-	"sync/atomic"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/barrage-im/barrage/fleet/gitops/controller"
 	"github.com/barrage-im/barrage/fleet/gitops/gitrepo"
 	"github.com/barrage-im/barrage/fleet/gitops/reach"
 	"github.com/barrage-im/barrage/fleet/gitops/rollout"
@@ -44,21 +42,23 @@ func defaultController() controllerFlags {
 	return controllerFlags{Operator: r.Plan.Operator, Every: r.Every, Ops: r.Ops}
 }
 
-func (o *controllerFlags) rollout() rolloutFlags {
-	r := defaultRollout()
-	r.Plan.Remote, r.Plan.Kubeconfig, r.Plan.Operator = o.Remote, o.Kubeconfig, o.Operator
-	r.Every, r.Unchecked = o.Every, o.Unchecked
-	if o.TokenKey != "" {
-		r.Messages = canaryFlags{Key: o.TokenKey, Issuer: spec.CanaryIssuer}
+func (o *controllerFlags) options() controller.Options {
+	options := controller.Options{
+		Access:         controller.Access{Kubeconfig: o.Kubeconfig, OperatorTLS: o.Operator.TLS},
+		Every:          o.Every,
+		SkipImageCheck: o.Unchecked,
 	}
-	return r
+	if o.TokenKey != "" {
+		options.Canary = controller.CanaryOptions{Key: o.TokenKey, Issuer: spec.CanaryIssuer}
+	}
+	return options
 }
 
 func (o *controllerFlags) Validate() error {
 	if o.Cluster == "" || o.Remote.Repo == "" || o.Branch == "" || o.SourceBranch == "" || o.Kubeconfig == "" {
 		return errors.New("--cluster, --repo, --branch, --source-branch and --kubeconfig are required; set controller.cluster in the fleet file to deploy the controller with them")
 	}
-	return new(o.rollout()).Validate()
+	return checkEvery(o.Every)
 }
 
 // checkFiles reads the files that a rollout would need only later.
@@ -76,7 +76,7 @@ func (o *controllerFlags) checkFiles() error {
 	if o.TokenKey == "" {
 		return nil
 	}
-	key, err := readTokenKey(o.TokenKey)
+	key, err := controller.ReadTokenKey(o.TokenKey)
 	if _, private := key.(crypto.Signer); err == nil && !private { // any other text counts as a shared secret
 		err = fmt.Errorf("--token-key %s is not a private key; barrage token new-key makes one", o.TokenKey)
 	}
@@ -110,74 +110,23 @@ func runController(ctx context.Context, call *cli.Call, o *controllerFlags) erro
 	}
 	defer func() { _ = status.Close() }() // a scrape may be running
 
-	exported := &leaderMetrics{}
+	exported := &controller.LeaderMetrics{}
 	status.Registry().MustRegister(exported)
 
 	return o.Remote.open(ctx, spec.Git{URL: o.Remote.Repo, Branch: o.Branch, SourceBranch: o.SourceBranch}, func(repo *rollout.Repo) error {
 		status.SetReady("controller", nil)
-		return whileLeading(ctx, elector, func(ctx context.Context) {
-			w := &watcher{o: o.rollout(), repo: repo, logf: logf(call), metrics: &metrics{}, cluster: o.Cluster}
-			exported.current.Store(w.metrics)
-			defer exported.current.Store(nil)
-			w.run(ctx)
+		return controller.WhileLeading(ctx, elector, func(ctx context.Context) {
+			w := &controller.Watcher{
+				Options: o.options(),
+				Repo:    repo,
+				Logf:    logf(call),
+				Metrics: &controller.Metrics{},
+				Cluster: o.Cluster,
+				CanSign: o.Remote.Sign != "",
+			}
+			exported.Set(w.Metrics)
+			defer exported.Set(nil)
+			w.Run(ctx)
 		})
 	})
-}
-
-// An election is what the controller needs of a lease.Elector.
-type election interface {
-	Run(ctx context.Context) error
-	Leads() bool
-}
-
-// leaderPoll is far less than the five seconds between one leader's end and the next one's start.
-const leaderPoll = 100 * time.Millisecond
-
-// whileLeading calls work whenever this process becomes the leader, and cancels it when that ends.
-// After ctx has ended, it releases the Lease only when work has returned.
-func whileLeading(ctx context.Context, e election, work func(context.Context)) error {
-	electing, resign := context.WithCancel(context.WithoutCancel(ctx))
-	ended := make(chan error, 1)
-	go func() { ended <- e.Run(electing) }()
-
-	// await waits until this process leads, or no longer does. It returns false if ctx ends first.
-	await := func(leads bool) bool {
-		for ctx.Err() == nil && e.Leads() != leads {
-			select {
-			case <-ctx.Done():
-			case <-time.After(leaderPoll):
-			}
-		}
-		return ctx.Err() == nil
-	}
-
-	for await(true) {
-		term, cancel := context.WithCancel(ctx)
-		var worker sync.WaitGroup
-		worker.Go(func() { work(term) })
-
-		await(false)
-		cancel()
-		worker.Wait()
-	}
-
-	resign()
-	return <-ended
-}
-
-var gaugeLeader = fleetGauge("controller_leader", "1 while this controller is the leader.")
-
-// leaderMetrics exports the fleet's status only from the leader. That of a former one would be stale.
-type leaderMetrics struct{ current atomic.Pointer[metrics] }
-
-// Describe sends nothing, like that of metrics.
-func (*leaderMetrics) Describe(chan<- *prometheus.Desc) {}
-
-// Collect is called by scrapes.
-func (l *leaderMetrics) Collect(out chan<- prometheus.Metric) {
-	m := l.current.Load()
-	out <- prometheus.MustNewConstMetric(gaugeLeader, prometheus.GaugeValue, boolValue(m != nil))
-	if m != nil {
-		m.Collect(out)
-	}
 }

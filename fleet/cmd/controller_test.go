@@ -1,63 +1,14 @@
 package cmd
 
 import (
-	"context"
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"sync/atomic"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/barrage-im/barrage/fleet/gitops/rollout/gittest"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
-
-type fakeElection struct {
-	leads   atomic.Bool
-	release func()
-}
-
-func (e *fakeElection) Leads() bool { return e.leads.Load() }
-
-func (e *fakeElection) Run(ctx context.Context) error {
-	<-ctx.Done()
-	e.release()
-	return nil
-}
-
-func TestControllerWorksOnlyWhileItLeads(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var working atomic.Bool
-		e := &fakeElection{release: func() {
-			if working.Load() {
-				t.Error("the Lease was released before the work had ended")
-			}
-		}}
-		ctx, stop := context.WithCancel(t.Context())
-		ended := make(chan error)
-		go func() {
-			ended <- whileLeading(ctx, e, func(ctx context.Context) {
-				working.Store(true)
-				<-ctx.Done()
-				time.Sleep(time.Second)
-				working.Store(false)
-			})
-		}()
-		for i, leads := range []bool{false, true, false, true} {
-			e.leads.Store(leads)
-			time.Sleep(2 * time.Second)
-			if working.Load() != leads {
-				t.Errorf("step %d: leads: %t, works: %t", i, leads, !leads)
-			}
-		}
-		stop()
-		if err := <-ended; err != nil {
-			t.Error(err)
-		}
-	})
-}
 
 // Such a pod must never become ready, or it would replace one that works.
 func TestControllerExitsIfItCannotWork(t *testing.T) {
@@ -89,7 +40,8 @@ func TestControllerWithFlagsOfEarlierFleetFile(t *testing.T) {
 	w.branch = "rendered"
 	gittest.Git(t, w.remote, "branch", w.branch, "main")
 	watch, step := w.stepper()
-	watch.cluster, watch.o.Unchecked = "eu-1", false
+	watch.Cluster = "eu-1"
+	watch.Options.SkipImageCheck = false
 
 	w.save(strings.Replace(w.text(), "{cluster: eu-1}", "{cluster: eu-1, skip_image_check: true}", 1))
 	w.push("the controller cannot read the registry")
@@ -101,7 +53,7 @@ func TestControllerWithFlagsOfEarlierFleetFile(t *testing.T) {
 	head := w.head()
 	w.save(strings.Replace(w.text(), "git:\n", "git:\n  signers: fleet-signers\n", 1))
 	w.push("Flux verifies commits")
-	if _, err := watch.step(t.Context()); err == nil || !strings.Contains(err.Error(), "no key to sign") || w.head() != head {
+	if _, err := watch.Step(t.Context()); err == nil || !strings.Contains(err.Error(), "no key to sign") || w.head() != head {
 		t.Errorf("got %v; committed without a signature: %t", err, w.head() != head)
 	}
 }

@@ -67,7 +67,7 @@ func continueRepository(t *testing.T, release string) {
 
 	watch, step := w.stepper()
 	step("paused: a match is on")
-	if level := watch.repo.Unfinished().Level; level != w.level {
+	if level := watch.Repo.Unfinished().Level; level != w.level {
 		t.Errorf("the level before the unfinished rollout is %d, want %d", level, w.level)
 	}
 

@@ -9,6 +9,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/gitops/controller"
 	"github.com/barrage-im/barrage/fleet/gitops/gitrepo"
 	"github.com/barrage-im/barrage/fleet/gitops/rollout"
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
@@ -17,32 +18,11 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/human"
 )
 
-// Outcomes of a rollout.
-const (
-	underWay    = "under way"
-	done        = "done"
-	rollingBack = "rolling back"
-	superseded  = "superseded"   // another rollout began before the clusters ran the old version
-	rolledBack  = "brought back" // scripts and queries depend on this value
-)
-
-func outcome(r *rollout.Record) string {
-	switch {
-	case r.Reverted != "":
-		return rolledBack
-	case r.Reverting != "":
-		return rollingBack
-	case r.Done != "":
-		return done
-	}
-	return underWay
-}
-
 // A historyRow is one rollout in the output.
 type historyRow struct {
 	ID       string      `json:"id"`
 	Version  string      `json:"version"`
-	Outcome  string      `json:"outcome"` // one of the outcomes above
+	Outcome  string      `json:"outcome"` // see controller.Outcome
 	Waves    []time.Time `json:"waves"`   // when each wave was moved
 	Of       int         `json:"of"`
 	Ended    *time.Time  `json:"ended,omitempty"`
@@ -69,9 +49,9 @@ func history(ctx context.Context, c *cli.Call, o *remote) error {
 func historyRows(records []*rollout.Record) []historyRow {
 	list := make([]historyRow, 0, len(records))
 	for i, record := range records {
-		entry := historyRow{ID: record.ID, Version: record.Title, Outcome: outcome(record), Waves: record.WaveTimes(), Of: record.Waves, Commit: record.Newest}
-		if i > 0 && entry.Outcome == rollingBack {
-			entry.Outcome = superseded
+		entry := historyRow{ID: record.ID, Version: record.Title, Outcome: controller.Outcome(record), Waves: record.WaveTimes(), Of: record.Waves, Commit: record.Newest}
+		if i > 0 && entry.Outcome == controller.RollingBack {
+			entry.Outcome = controller.Superseded
 		}
 		if !record.UnderWay() {
 			entry.Ended = &record.Updated

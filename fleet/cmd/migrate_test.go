@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/gitops/controller"
 	"github.com/barrage-im/barrage/fleet/gitops/rollout"
 	"github.com/barrage-im/barrage/fleet/gitops/rollout/gittest"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
@@ -52,17 +53,15 @@ func TestWatcherFollowsProtectedBranch(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	watch := &watcher{o: defaultRollout(), repo: repo, logf: t.Logf}
-	watch.o.Unchecked, watch.o.Plan.Kubeconfig = true, w.kubeconfig
-	defer watch.closeRunner()
-	steps := func(n int) (s fleetState) {
+	watch := w.newWatcher(repo, t.Logf)
+	steps := func(n int) (s controller.State) {
 		for range n {
-			waits, err := watch.step(t.Context())
-			s = watch.report(t.Context(), waits, err)
+			waits, err := watch.Step(t.Context())
+			s = watch.Report(t.Context(), waits, err)
 		}
 		return s
 	}
-	if s := steps(1); s.newest != nil || s.rejected || s.stuck {
+	if s := steps(1); s.Newest != nil || s.Rejected || s.Stuck {
 		t.Fatalf("the migration differs from the rendered fleet file: %+v", s)
 	}
 
@@ -72,32 +71,35 @@ func TestWatcherFollowsProtectedBranch(t *testing.T) {
 		t.Errorf("a fleet file that is not merged: %v", err)
 	}
 	merge(strings.Replace(w.text(), "soak: 50ms", "soak: 0s", 1))
-	if s := steps(1); w.runs("eu-1") != next || s.rejected || s.stuck {
+	if s := steps(1); w.runs("eu-1") != next || s.Rejected || s.Stuck {
 		t.Fatalf("after the merge: %+v", s)
 	}
 	merge(w.text() + "nmae: x\n")
-	if s := steps(4); !s.rejected || s.stuck || w.runs("eu-1") != next || w.runs("us-1") != good {
+	if s := steps(4); !s.Rejected || s.Stuck || w.runs("eu-1") != next || w.runs("us-1") != good {
 		t.Fatalf("after a typo: %+v", s)
 	}
-	watch.idle, repo.Unfinished().Updated = time.Time{}, time.Now().Add(-24*time.Hour)
-	if !steps(1).stuck {
+
+	// A watcher that has just started goes by the time of the last commit.
+	watch = w.newWatcher(repo, t.Logf)
+	repo.Unfinished().Updated = time.Now().Add(-24 * time.Hour)
+	if !steps(1).Stuck {
 		t.Error("not stuck after a day")
 	}
 	merge(old)
-	if s := steps(1); outcome(s.newest) != rollingBack {
-		t.Errorf("after the revert: %+v", s.newest)
+	if s := steps(1); controller.Outcome(s.Newest) != controller.RollingBack {
+		t.Errorf("after the revert: %+v", s.Newest)
 	}
-	if s := steps(2); outcome(s.newest) != rolledBack || s.newest.Failed || s.rejected || s.stuck || w.runs("eu-1") != good {
+	if s := steps(2); controller.Outcome(s.Newest) != controller.RolledBack || s.Newest.Failed || s.Rejected || s.Stuck || w.runs("eu-1") != good {
 		t.Errorf("after the rollback: %+v", s)
 	}
 
 	w.edit(bad, "1.6.0")
 	merge(w.text())
-	if s := steps(5); !s.newest.Failed || !s.rejected || s.rows[0].asDescribed() || w.runs("eu-1") != good {
+	if s := steps(5); !s.Newest.Failed || !s.Rejected || s.Clusters[0].AsDescribed() || w.runs("eu-1") != good {
 		t.Errorf("after a bad version: %+v", s)
 	}
 	merge(strings.Replace(w.text(), "  tag:", "  attempt: 2\n  tag:", 1))
-	if steps(1).rejected || w.runs("eu-1") != bad {
+	if steps(1).Rejected || w.runs("eu-1") != bad {
 		t.Error("the second attempt has not begun")
 	}
 }

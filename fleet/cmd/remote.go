@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/barrage-im/barrage/fleet/gitops/controller"
 	"github.com/barrage-im/barrage/fleet/gitops/gitrepo"
 	"github.com/barrage-im/barrage/fleet/gitops/rollout"
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
@@ -34,7 +35,7 @@ func (o remote) open(ctx context.Context, git spec.Git, use func(*rollout.Repo) 
 	}
 
 	return o.clone(git, func(clone *gitrepo.Clone) error {
-		repo, err := rollout.Open(ctx, clone, rollout.RepoOptions{Branch: git.Branch, Source: git.SourceBranch, Signers: o.Signers, Minor: onlyVersion})
+		repo, err := rollout.Open(ctx, clone, rollout.RepoOptions{Branch: git.Branch, Source: git.SourceBranch, Signers: o.Signers, Minor: controller.OnlyVersion})
 		if err != nil {
 			return err
 		}

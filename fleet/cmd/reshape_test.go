@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/gitops/change"
+	"github.com/barrage-im/barrage/fleet/gitops/controller"
 	"github.com/barrage-im/barrage/fleet/gitops/reach"
 	"github.com/barrage-im/barrage/fleet/gitops/rollout"
 	"github.com/barrage-im/barrage/fleet/gitops/rollout/gittest"
@@ -92,11 +93,11 @@ func (k *running) roll(text, last string) {
 	k.check(err)
 	repo, err := rollout.Open(k.t.Context(), gittest.Clone(k.t, k.remote, ""), rollout.RepoOptions{Branch: "main"})
 	k.check(err)
-	fresh := runner{repo: repo, f: f, text: []byte(text), dir: k.t.TempDir(), logf: func(string, ...any) {}}
-	fresh.o.Plan = planFlags{Kubeconfig: k.kubeconfig, Operator: reach.Certificate{TLS: k.operator}}
+	fresh := controller.Runner{Repo: repo, Fleet: f, Text: []byte(text), Dir: k.t.TempDir(), Logf: func(string, ...any) {}}
+	fresh.Options.Access = controller.Access{Kubeconfig: k.kubeconfig, OperatorTLS: k.operator}
 	r, before := fresh, ""
 	k.until("the rollout", func() bool {
-		did, err := r.step(k.t.Context())
+		did, err := r.Step(k.t.Context())
 		if duringElection(err) {
 			return false
 		}
@@ -106,7 +107,7 @@ func (k *running) roll(text, last string) {
 		}
 		before = did
 		if !strings.HasPrefix(did, "waiting") {
-			fresh.survey = r.survey // it depends only on the commit, and takes time
+			fresh.Survey = r.Survey // it depends only on the commit, and takes time
 			r = fresh
 		}
 		return did == last || did == ""

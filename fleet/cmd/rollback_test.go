@@ -16,25 +16,35 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/barrage-im/barrage/fleet/gitops/controller"
 	"github.com/barrage-im/barrage/fleet/gitops/rollout"
 	"github.com/barrage-im/barrage/fleet/gitops/rollout/gittest"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
+// newWatcher returns a watcher of the world's clusters, with the command's defaults and no image check.
+func (w *world) newWatcher(repo *rollout.Repo, logf func(string, ...any)) *controller.Watcher {
+	options := defaultRollout().options()
+	options.Kubeconfig = w.kubeconfig
+	options.SkipImageCheck = true
+
+	watch := &controller.Watcher{Options: options, Repo: repo, Logf: logf}
+	w.t.Cleanup(watch.Reset)
+	return watch
+}
+
 // stepper returns a watcher of the branch main, and a function that runs its steps up to a result.
-func (w *world) stepper() (*watcher, func(want string)) {
+func (w *world) stepper() (*controller.Watcher, func(want string)) {
 	repo, err := rollout.Open(w.t.Context(), gittest.Clone(w.t, w.remote, ""), rollout.RepoOptions{Branch: cmp.Or(w.branch, "main"), Source: "main"})
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	watch := &watcher{o: defaultRollout(), repo: repo, logf: func(string, ...any) {}}
-	watch.o.Unchecked, watch.o.Plan.Kubeconfig = true, w.kubeconfig
-	w.t.Cleanup(watch.closeRunner)
+	watch := w.newWatcher(repo, func(string, ...any) {})
 	return watch, func(want string) {
 		w.t.Helper()
 		var got string
 		for range 5 { // on a loaded machine, a reading can time out
-			if got = fmt.Sprint(watch.step(w.t.Context())); strings.Contains(got, want) {
+			if got = fmt.Sprint(watch.Step(w.t.Context())); strings.Contains(got, want) {
 				return
 			}
 		}
@@ -119,7 +129,7 @@ func TestRollbackDeletesOneVoterAtATime(t *testing.T) {
 		w.edit(bad, "1.5.0")
 		w.push("1.5.0")
 		watch, step := w.stepper()
-		watch.o.Quorum.Ignore = ignore
+		watch.Options.IgnoreQuorum = ignore
 		step("moved to")
 		failed := w.voterSet()
 		w.setVoters("ddd", failed, failed, failed)
@@ -194,9 +204,9 @@ func TestFailureWithOneBranchAlertsForAnHour(t *testing.T) {
 	for _, want := range []string{"moved to", "rolling back", "was rolled back", "<nil>"} {
 		step(want)
 	}
-	s := watch.report(t.Context(), "", nil)
-	s.newest.Updated = s.newest.Updated.Add(-time.Hour)
-	if later := watch.report(t.Context(), "", nil); !s.rejected || later.rejected {
-		t.Errorf("rejected at first: %t, after an hour: %t", s.rejected, later.rejected)
+	s := watch.Report(t.Context(), "", nil)
+	s.Newest.Updated = s.Newest.Updated.Add(-time.Hour)
+	if later := watch.Report(t.Context(), "", nil); !s.Rejected || later.Rejected {
+		t.Errorf("rejected at first: %t, after an hour: %t", s.Rejected, later.Rejected)
 	}
 }

@@ -1,21 +1,14 @@
 package cmd
 
 import (
-	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"path/filepath"
-	"slices"
 	"time"
 
-	"github.com/barrage-im/barrage/fleet/gitops/quorum"
-	"github.com/barrage-im/barrage/fleet/gitops/render"
+	"github.com/barrage-im/barrage/fleet/gitops/controller"
 	"github.com/barrage-im/barrage/fleet/gitops/rollout"
-	"github.com/barrage-im/barrage/fleet/gitops/spec"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
@@ -26,26 +19,13 @@ type quorumFlags struct {
 	Ignore bool `yaml:"ignore_quorum" help:"restart voters even if a shard may lose its majority; for repairs"`
 }
 
-// fleet returns the observer's clusters for a rollout or a rollback.
-func (o quorumFlags) fleet(p planFlags, repo *rollout.Repo, e *observer, logf func(string, ...any)) rollout.Fleet {
-	f := e.f
-	return rollout.Fleet{
-		Repo:    repo,
-		Timeout: waveTimeout(f),
-		Observe: e.observe,
-		Logf:    logf,
-		Now:     time.Now,
-		Pods:    fleetPods{f, p.Kubeconfig},
-		Levels:  func(ctx context.Context) rollout.Levels { return levels(ctx, f, p.Kubeconfig) },
-		Folders: func(cluster string) string {
-			r, c := f.Cluster(cluster)
-			return render.Dir(r.Name, c.Name)
-		},
-		Voters: func(ctx context.Context, now, target map[string][]byte) quorum.State {
-			return p.voters(ctx, f, now, target)
-		},
-		IgnoreQuorum: o.Ignore,
-	}
+// canaryFlags are the flags of canary messages.
+type canaryFlags struct {
+	Key      string   `yaml:"token_key" help:"private key file that signs the tokens of the clients that send canary messages, for waves with gate.canary"`
+	KeyID    string   `yaml:"token_key_id" help:"key id (kid) of the tokens that --token-key signs"`
+	Issuer   string   `yaml:"token_issuer" value:"ISS" help:"issuer (iss) of these tokens; empty: the fleet file's issuer that has this key, or else edge.issuer"`
+	Audience []string `yaml:"token_audience" value:"AUD,..." help:"audience (aud) of these tokens; empty: that issuer's audience"`
+	CA       string   `yaml:"ca" help:"file with the CA certificates of the edges; empty: the system's"`
 }
 
 // rolloutFlags are the flags of rollout.
@@ -64,8 +44,10 @@ type rolloutFlags struct {
 // minEvery protects the API servers from too many requests.
 const minEvery = 100 * time.Millisecond
 
-func (o *rolloutFlags) Validate() error {
-	if o.Every < minEvery {
+func (o *rolloutFlags) Validate() error { return checkEvery(o.Every) }
+
+func checkEvery(every time.Duration) error {
+	if every < minEvery {
 		return fmt.Errorf("every: use %s or more", minEvery)
 	}
 	return nil
@@ -73,6 +55,18 @@ func (o *rolloutFlags) Validate() error {
 
 func defaultRollout() rolloutFlags {
 	return rolloutFlags{Plan: defaultPlan(), Every: 5 * time.Second, Ops: ops.Config{Listen: "off"}}
+}
+
+func (o rolloutFlags) options() controller.Options {
+	return controller.Options{
+		Access:         o.Plan.access(),
+		Every:          o.Every,
+		IgnoreQuorum:   o.Quorum.Ignore,
+		Again:          o.Again,
+		SkipImageCheck: o.Unchecked,
+		PlainHTTP:      o.PlainHTTP,
+		Canary:         controller.CanaryOptions(o.Messages),
+	}
 }
 
 func roll(ctx context.Context, c *cli.Call, o *rolloutFlags) error {
@@ -88,33 +82,10 @@ func roll(ctx context.Context, c *cli.Call, o *rolloutFlags) error {
 		if o.Watch {
 			return o.watch(ctx, repo, c)
 		}
-		r := &runner{o: *o, repo: repo, f: f, text: text, dir: filepath.Dir(c.Args[0]), logf: logf(c)}
-		defer r.close()
-		if repo.TwoBranches() {
-			r.dir = ""
-			if err := checkMerged(repo, text); err != nil {
-				return err
-			}
-			if err := repo.CopySecrets(ctx); err != nil {
-				return err
-			}
-		}
-		return rollout.Repeat(ctx, o.Every, r.step)
+
+		runner := &controller.Runner{Options: o.options(), Repo: repo, Fleet: f, Text: text, Dir: filepath.Dir(c.Args[0]), Logf: logf(c)}
+		return runner.Run(ctx)
 	})
-}
-
-// checkMerged returns an error unless Git asks for a fleet file.
-func checkMerged(repo *rollout.Repo, text []byte) error {
-	wanted, err := repo.Wanted()
-	if err != nil {
-		return err
-	}
-
-	same, err := equalExcept(text, wanted, func(*spec.Fleet) {})
-	if err == nil && !same {
-		err = fmt.Errorf("the branch %s has another fleet file; merge your change there, or run git pull", repo.Source)
-	}
-	return err
 }
 
 // logf returns a function that prints a line with the current time. A rollout continues even if
@@ -131,60 +102,23 @@ func logf(c *cli.Call) func(format string, args ...any) {
 	}
 }
 
-// job returns the waves that bring the rendered files to the observer's clusters.
-func (o rolloutFlags) job(repo *rollout.Repo, e *observer, files render.Files, logf func(string, ...any)) *rollout.Job {
-	f := e.f
-	pinReason := "the rollout of " + cmp.Or(f.Version.Tag, f.Version.Digest) + " is under way"
-	j := &rollout.Job{
-		Fleet:     o.Quorum.fleet(o.Plan, repo, e, logf),
-		Manifests: rollout.Manifests{Files: files, LevelPins: render.LevelPins(f, pinReason)},
-		Version:   hashFiles(files),
-		Title:     f.Version.Tag,
-		Same:      sameRollout,
-		Again:     o.Again,
-	}
+// watch runs a watcher with an ops listener.
+func (o rolloutFlags) watch(ctx context.Context, repo *rollout.Repo, c *cli.Call) error {
+	ops.StayUp() // SIGHUP needs no action: all files are read again anyway
 
-	// A new attempt renders the same files, but must not count as the version that has failed.
-	if f.Version.Attempt != 0 {
-		j.Version += fmt.Sprint("-", f.Version.Attempt)
+	log := ops.DefaultLog()
+	if c.JSON {
+		log.Format = "json"
 	}
-	if j.Title == "" {
-		j.Title = f.Version.Digest[:len("sha256:")+12]
+	status, err := ops.Start(o.Ops, ops.NewLogger(c.Out, log))
+	if err != nil {
+		return err
 	}
+	defer func() { _ = status.Close() }() // a scrape may be running
 
-	for _, w := range f.Waves {
-		wave := rollout.Wave{Soak: w.Soak}
-		for _, r := range w.Regions {
-			for _, c := range f.Region(r).Clusters {
-				wave.Clusters = append(wave.Clusters, c.Name)
-			}
-		}
-		j.Waves = append(j.Waves, wave)
-	}
-	return j
-}
-
-// dependencyWaits is what a Flux with default flags adds to a wave: each of up to four
-// parts in a row notices only after 30 seconds that the previous one is ready.
-const dependencyWaits = 4 * 30 * time.Second
-
-// waveTimeout returns how long a wave may take to be ready. An existing Flux needs longer, also
-// because it finishes the health check of an older revision first.
-func waveTimeout(f *spec.Fleet) time.Duration {
-	for _, r := range f.Regions {
-		if slices.ContainsFunc(r.Clusters, func(c spec.Cluster) bool { return c.Flux.Existing }) {
-			return f.Settles() + dependencyWaits + f.Flux.Timeout
-		}
-	}
-	return f.Settles()
-}
-
-// hashFiles returns a hash of the rendered files.
-func hashFiles(files render.Files) string {
-	h := sha256.New()
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		fmt.Fprintf(h, "%s %d\n", name, len(files[name]))
-		h.Write(files[name])
-	}
-	return "sha256:" + hex.EncodeToString(h.Sum(nil))
+	w := &controller.Watcher{Options: o.options(), Repo: repo, Logf: logf(c), Metrics: &controller.Metrics{}}
+	status.Registry().MustRegister(w.Metrics)
+	status.SetReady("rollout", nil)
+	w.Run(ctx)
+	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/barrage-im/barrage/fleet/gitops/controller"
 	"github.com/barrage-im/barrage/fleet/gitops/rollout"
 	"github.com/barrage-im/barrage/fleet/gitops/rollout/gittest"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
@@ -81,7 +82,7 @@ func TestUnsignedChangeIsLimitedToVersion(t *testing.T) {
 		if after == text {
 			t.Errorf("%q is not there", c.old)
 		}
-		if got := onlyVersion([]byte(text), []byte(after)); got != c.want {
+		if got := controller.OnlyVersion([]byte(text), []byte(after)); got != c.want {
 			t.Errorf("%q for %q: %v", c.new, c.old, got)
 		}
 	}

@@ -68,7 +68,7 @@ func TestWatcherContinuesAfterPlacementsByCommand(t *testing.T) {
 	watch, step := w.stepper()
 	for _, last := range []bool{false, true} {
 		step("a placement or core.home has to change")
-		if _, err := watch.repo.CommitStep(t.Context(), rollout.Change{Subject: "by the command", Trailers: rollout.Trailers{Title: titlePlacements}}, last, time.Now()); err != nil {
+		if _, err := watch.Repo.CommitStep(t.Context(), rollout.Change{Subject: "by the command", Trailers: rollout.Trailers{Title: "placements"}}, last, time.Now()); err != nil {
 			t.Fatal(err)
 		}
 	}

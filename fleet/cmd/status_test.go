@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/barrage-im/barrage/fleet/gitops/observe"
-	"github.com/barrage-im/barrage/fleet/gitops/rollout"
 	"github.com/barrage-im/barrage/fleet/gitops/rollout/gittest"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
@@ -55,21 +53,5 @@ func TestAnotherClusterIsUnknown(t *testing.T) {
 	w.edit(next, "1.5.0")
 	if err := w.rollUntil("us-1 is unknown: this is another cluster"); !errors.Is(err, context.Canceled) || w.runs("us-1") != good {
 		t.Errorf("a rollout moved a cluster that is unknown: %v", err)
-	}
-}
-
-func TestDuplicateClustersWithoutParts(t *testing.T) {
-	seen := func(cluster, uid string, parts ...rollout.Part) row {
-		return row{Cluster: cluster, Status: observe.Status{Known: true, UID: uid, Parts: parts}}
-	}
-	rows := []row{seen("a", "1", rollout.Part{Name: "barrage-core"}), seen("b", "1"), seen("c", "2"), seen("d", ""), seen("e", "")}
-	markDuplicates(rows)
-	for i, known := range []bool{true, false, true, true, true} {
-		if rows[i].Known != known {
-			t.Errorf("%s: %+v", rows[i].Cluster, rows[i].Status)
-		}
-	}
-	if want := "the contexts of a and b lead to the same cluster"; !strings.Contains(rows[1].Why, want) {
-		t.Errorf("%s", rows[1].Why)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/barrage-im/barrage/fleet/gitops/controller"
 	"github.com/barrage-im/barrage/fleet/gitops/rollout"
 	"github.com/barrage-im/barrage/fleet/gitops/rollout/gittest"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
@@ -136,7 +137,7 @@ func TestPauseResumeAndRollBackByCommand(t *testing.T) {
 	}
 	out, err := w.run("history", "-o", "json")
 	var list []historyRow
-	if e := json.Unmarshal([]byte(out), &list); err != nil || e != nil || len(list) != 1 || list[0].Outcome != rolledBack || !slices.Equal(list[0].Evidence, []string{"it is ugly"}) || len(list[0].Waves) != 3 {
+	if e := json.Unmarshal([]byte(out), &list); err != nil || e != nil || len(list) != 1 || list[0].Outcome != controller.RolledBack || !slices.Equal(list[0].Evidence, []string{"it is ugly"}) || len(list[0].Waves) != 3 {
 		t.Errorf("%v %v %+v", err, e, list)
 	}
 	if out, err = w.run("history"); err != nil || !strings.Contains(out, "it is ugly") {

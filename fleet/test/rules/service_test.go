@@ -14,7 +14,7 @@ import (
 )
 
 // frontEnds are the folders that act for operators.
-var frontEnds = []string{"federation", "core/cmd", "filter/cmd", "fleet/cmd", "fleet/drill"}
+var frontEnds = []string{"federation", "core/cmd", "filter/cmd", "fleet/cmd", "fleet/drill", "fleet/gitops/controller"}
 
 // readOnlyCalls may be made from anywhere. A new call counts as a change until it is listed here.
 var readOnlyCalls = []string{
@@ -30,7 +30,7 @@ var directChanges = map[string][]string{
 	"core/cmd":   {"DecideLevel", "DropNode", "Recover", "TransferLeader"},
 	"filter/cmd": {"DropFilter"},
 	// A rollout sends the requests that its planner has computed.
-	"fleet/cmd": {"DropNode", "SetPlacement", "SetRegion"},
+	"fleet/gitops/controller": {"DropNode", "SetPlacement", "SetRegion"},
 }
 
 func TestFrontEndsChangeClusterThroughService(t *testing.T) {

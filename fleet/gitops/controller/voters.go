@@ -1,4 +1,4 @@
-package cmd
+package controller
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 
 // voters reads the health of the voters. now and target are the clusters' files before and after a
 // change. Whatever cannot be read is unknown, and so allows no restart.
-func (o planFlags) voters(ctx context.Context, f *spec.Fleet, now, target map[string][]byte) quorum.State {
+func (o Access) voters(ctx context.Context, f *spec.Fleet, now, target map[string][]byte) quorum.State {
 	from, errFrom := change.ReadCore(now)
 	to, errTo := change.ReadCore(target)
 	if errFrom != nil || errTo != nil { // the plan reports these errors
@@ -50,8 +50,8 @@ func unknownVoters(f *spec.Fleet) (s quorum.State) {
 }
 
 // coreStatus returns nil without an operator's certificate, or if no node answers.
-func (o planFlags) coreStatus(ctx context.Context, f *spec.Fleet) *rpc.ClusterStatusResponse {
-	conn, err := reach.Fleet(f, o.Kubeconfig).Dial(o.Operator.TLS, io.Discard)
+func (o Access) coreStatus(ctx context.Context, f *spec.Fleet) *rpc.ClusterStatusResponse {
+	conn, err := reach.Fleet(f, o.Kubeconfig).Dial(o.OperatorTLS, io.Discard)
 	if err != nil {
 		return nil
 	}
@@ -67,8 +67,8 @@ func (o planFlags) coreStatus(ctx context.Context, f *spec.Fleet) *rpc.ClusterSt
 }
 
 // corePods returns the zero value for a cluster that cannot be read.
-func (o planFlags) corePods(ctx context.Context, f *spec.Fleet, cluster string) change.CorePods {
-	api, err := open(f, o.Kubeconfig, cluster)
+func (o Access) corePods(ctx context.Context, f *spec.Fleet, cluster string) change.CorePods {
+	api, err := OpenCluster(f, o.Kubeconfig, cluster)
 	if err != nil {
 		return change.CorePods{}
 	}

@@ -1,4 +1,4 @@
-package cmd
+package controller
 
 import (
 	"fmt"
@@ -28,7 +28,7 @@ func TestCanariesSignAsTheIssuerOfTheirKey(t *testing.T) {
 		Signer:  spec.Signer{Issuer: "login", Audience: []string{"chat"}},
 		Issuers: []spec.Signer{{Issuer: "partner"}, {Issuer: "ops", Audience: []string{"tests"}, Keys: public}},
 	}
-	for want, flags := range map[string]canaryFlags{
+	for want, flags := range map[string]CanaryOptions{
 		"ops[tests]":  {Key: listed},
 		"login[chat]": {Key: unlisted},
 		"partner[]":   {Key: listed, Issuer: "partner"},
@@ -38,7 +38,7 @@ func TestCanariesSignAsTheIssuerOfTheirKey(t *testing.T) {
 			t.Errorf("%s%v, %v; want %s", issuer, audience, err, want)
 		}
 	}
-	if _, _, err := (canaryFlags{Issuer: "ops"}).claims(accepted); err == nil {
+	if _, _, err := (CanaryOptions{Issuer: "ops"}).claims(accepted); err == nil {
 		t.Error("--token-issuer without a key is ignored")
 	}
 }

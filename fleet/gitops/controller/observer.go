@@ -1,4 +1,4 @@
-package cmd
+package controller
 
 import (
 	"cmp"
@@ -19,7 +19,7 @@ type observer struct {
 	canary     messageCheck       // nil: no wave wants one
 	windows    map[string]*window // by cluster
 
-	rows []row // result of the last reading
+	rows []ClusterStatus // result of the last reading
 }
 
 // messageCheck is what an observer needs of a canary.Canary.
@@ -28,9 +28,9 @@ type messageCheck interface {
 	Close()
 }
 
-func (o rolloutFlags) observer(ctx context.Context, f *spec.Fleet) (*observer, error) {
-	e := &observer{f: f, kubeconfig: o.Plan.Kubeconfig, windows: map[string]*window{}}
-	canary, err := o.Messages.start(ctx, f)
+func (o Options) observer(ctx context.Context, f *spec.Fleet) (*observer, error) {
+	e := &observer{f: f, kubeconfig: o.Kubeconfig, windows: map[string]*window{}}
+	canary, err := o.Canary.start(ctx, f)
 	if canary != nil {
 		e.canary = canary
 	}
@@ -65,13 +65,13 @@ const windowSpan = 10 * time.Minute
 
 // observe reads the clusters for a rollout. moved are the waves that it has moved.
 func (e *observer) observe(ctx context.Context, moved []rollout.Moved) map[string]rollout.Observation {
-	rows := readClusters(ctx, e.f, e.kubeconfig)
+	rows := ReadClusters(ctx, e.f, e.kubeconfig)
 	e.rows = rows
 
-	moveIndex := func(r row) int {
+	moveIndex := func(r ClusterStatus) int {
 		return slices.IndexFunc(moved, func(m rollout.Moved) bool { return m.Has(r.Wave-1, r.Cluster) })
 	}
-	moving := slices.ContainsFunc(rows, func(r row) bool {
+	moving := slices.ContainsFunc(rows, func(r ClusterStatus) bool {
 		index := moveIndex(r)
 		return index >= 0 && moved[index].Unsettled(r.Cluster, r.Parts) != ""
 	})
@@ -178,7 +178,7 @@ func combine(metrics, canary rollout.Gate, window time.Duration) rollout.Gate {
 }
 
 func (e *observer) count(ctx context.Context, cluster string) (map[string]rollout.Sample, error) {
-	api, err := open(e.f, e.kubeconfig, cluster)
+	api, err := OpenCluster(e.f, e.kubeconfig, cluster)
 	if err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-package cmd
+package controller
 
 import (
 	"context"
@@ -18,10 +18,10 @@ import (
 // imageTimeout limits the request that checks whether an image exists.
 const imageTimeout = 20 * time.Second
 
-// queryRegistry looks up the image. status is the HTTP status of a refusal, if there was one.
+// QueryRegistry looks up the image. status is the HTTP status of a refusal, if there was one.
 // It uses the credentials of docker login. Registries at private addresses may use plain
 // HTTP; others may only if plain is true.
-func queryRegistry(ctx context.Context, v spec.Version, plain bool) (ref name.Digest, status int, err error) {
+func QueryRegistry(ctx context.Context, v spec.Version, plain bool) (ref name.Digest, status int, err error) {
 	var options []name.Option
 	if plain {
 		options = append(options, name.Insecure)
@@ -44,7 +44,7 @@ func queryRegistry(ctx context.Context, v spec.Version, plain bool) (ref name.Di
 
 // pullable returns an error unless the registry has the image.
 func pullable(ctx context.Context, v spec.Version, plain bool) error {
-	ref, status, err := queryRegistry(ctx, v, plain)
+	ref, status, err := QueryRegistry(ctx, v, plain)
 	switch {
 	case err == nil:
 		return nil

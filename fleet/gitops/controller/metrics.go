@@ -1,4 +1,4 @@
-package cmd
+package controller
 
 import (
 	"strconv"
@@ -9,23 +9,25 @@ import (
 	"github.com/barrage-im/barrage/fleet/gitops/rollout"
 )
 
-// metrics exports the last known status of the fleet to Prometheus.
-type metrics struct {
+// Metrics exports the last known status of the fleet to Prometheus.
+type Metrics struct {
 	mu sync.Mutex // guards the fields below
-	fleetState
+	State
 }
 
-// fleetState is what a watcher knows after a step.
-type fleetState struct {
-	rows                    []row
-	newest                  *rollout.Record // nil: there was no rollout
-	paused, stuck, rejected bool
+// State is what a watcher knows after a step.
+type State struct {
+	Clusters []ClusterStatus
+	Newest   *rollout.Record // nil: there was no rollout
+	Paused   bool
+	Stuck    bool // a rollout or rollback makes no progress
+	Rejected bool // the fleet file in Git is not rolled out
 }
 
-func (m *metrics) show(s fleetState) {
+func (m *Metrics) show(s State) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.fleetState = s
+	m.State = s
 }
 
 func fleetGauge(name, help string, labels ...string) *prometheus.Desc {
@@ -49,10 +51,10 @@ var (
 )
 
 // Describe sends nothing, because the labels depend on the fleet file.
-func (m *metrics) Describe(chan<- *prometheus.Desc) {}
+func (m *Metrics) Describe(chan<- *prometheus.Desc) {}
 
 // Collect is called by scrapes.
-func (m *metrics) Collect(out chan<- prometheus.Metric) {
+func (m *Metrics) Collect(out chan<- prometheus.Metric) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
@@ -60,34 +62,34 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 	}
 
-	for _, r := range m.rows {
+	for _, r := range m.Clusters {
 		put(gaugeKnown, boolValue(r.Known), r.Region, r.Cluster)
 		if !r.Known {
 			continue // the last known values may be wrong by now
 		}
 
-		put(gaugeVersion, 1, r.Region, r.Cluster, strconv.Itoa(r.Wave), r.Desired, r.applied())
-		put(gaugeRuns, boolValue(r.asDescribed()), r.Region, r.Cluster)
+		put(gaugeVersion, 1, r.Region, r.Cluster, strconv.Itoa(r.Wave), r.Desired, r.Revision())
+		put(gaugeRuns, boolValue(r.AsDescribed()), r.Region, r.Cluster)
 		put(gaugeParts, float64(len(r.Parts)), r.Region, r.Cluster)
-		put(gaugeReady, float64(r.ready()), r.Region, r.Cluster)
+		put(gaugeReady, float64(r.ReadyParts()), r.Region, r.Cluster)
 		for name, p := range r.Replicas {
 			put(gaugeWanted, float64(p.Wanted), r.Region, r.Cluster, name)
 			put(gaugeReplicas, float64(p.Ready), r.Region, r.Cluster, name)
 		}
 	}
 
-	put(gaugePaused, boolValue(m.paused))
-	put(gaugeStuck, boolValue(m.stuck))
-	put(gaugeRejected, boolValue(m.rejected))
+	put(gaugePaused, boolValue(m.Paused))
+	put(gaugeStuck, boolValue(m.Stuck))
+	put(gaugeRejected, boolValue(m.Rejected))
 
-	newest := m.newest
+	newest := m.Newest
 	if newest == nil {
 		return
 	}
 	put(gaugeWaves, float64(newest.Waves))
 	put(gaugeMoved, float64(len(newest.WaveTimes())))
-	for _, state := range []string{underWay, done, rollingBack, rolledBack} {
-		put(gaugeState, boolValue(state == outcome(newest)), state)
+	for _, state := range []string{UnderWay, Done, RollingBack, RolledBack} {
+		put(gaugeState, boolValue(state == Outcome(newest)), state)
 	}
 }
 

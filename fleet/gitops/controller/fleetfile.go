@@ -1,17 +1,18 @@
-package cmd
+package controller
 
 import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"fmt"
 
 	"github.com/barrage-im/barrage/fleet/gitops/rollout"
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
 )
 
-// onlyVersion reports whether two fleet files differ only in the image's tag and
+// OnlyVersion reports whether two fleet files differ only in the image's tag and
 // digest, which image automation changes without a signature.
-func onlyVersion(before, after []byte) bool {
+func OnlyVersion(before, after []byte) bool {
 	same, err := equalExcept(before, after, func(f *spec.Fleet) { f.Version.Tag, f.Version.Digest = "", "" })
 	return err == nil && same
 }
@@ -42,4 +43,18 @@ func equalExcept(a, b []byte, ignore func(*spec.Fleet)) (bool, error) {
 	firstValues, firstErr := values(first)
 	secondValues, secondErr := values(second)
 	return bytes.Equal(firstValues, secondValues), cmp.Or(firstErr, secondErr)
+}
+
+// checkMerged returns an error unless Git asks for a fleet file.
+func checkMerged(repo *rollout.Repo, text []byte) error {
+	wanted, err := repo.Wanted()
+	if err != nil {
+		return err
+	}
+
+	same, err := equalExcept(text, wanted, func(*spec.Fleet) {})
+	if err == nil && !same {
+		err = fmt.Errorf("the branch %s has another fleet file; merge your change there, or run git pull", repo.Source)
+	}
+	return err
 }

@@ -1,4 +1,4 @@
-package cmd
+package controller
 
 import (
 	"context"
@@ -10,10 +10,10 @@ import (
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
 )
 
-// conflicts returns an error if the fleet file would harm what runs in a cluster. It
+// CheckConflicts returns an error if the fleet file would harm what runs in a cluster. It
 // calls unchecked for each query that gets no response from a cluster. That does not stop a
 // rollout: a cluster is read again before its wave, and Flux never overwrites the APIService.
-func conflicts(ctx context.Context, f *spec.Fleet, kubeconfig string, unchecked func(cluster string, err error)) error {
+func CheckConflicts(ctx context.Context, f *spec.Fleet, kubeconfig string, unchecked func(cluster string, err error)) error {
 	ctx, cancel := context.WithTimeout(ctx, observe.Timeout)
 	defer cancel()
 
@@ -22,7 +22,7 @@ func conflicts(ctx context.Context, f *spec.Fleet, kubeconfig string, unchecked 
 	var group sync.WaitGroup
 	for i := range rows {
 		group.Go(func() {
-			cluster, err := open(f, kubeconfig, rows[i].Cluster)
+			cluster, err := OpenCluster(f, kubeconfig, rows[i].Cluster)
 			if err != nil {
 				responses[i] = []error{err}
 				return

@@ -1,4 +1,4 @@
-package cmd
+package controller
 
 import (
 	"path/filepath"

@@ -1,27 +1,51 @@
-package cmd
+package controller
 
 import (
-	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/barrage-im/barrage/core"
+	"github.com/barrage-im/barrage/core/backup/location"
 	edgenode "github.com/barrage-im/barrage/edge-node"
 	"github.com/barrage-im/barrage/federation"
+	"github.com/barrage-im/barrage/fleet/gitops/flux"
 	"github.com/barrage-im/barrage/fleet/gitops/render"
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
 	"github.com/barrage-im/barrage/predictor"
-	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/config"
 )
 
-// processDefaults returns the configuration of each part's process, with the name that its pod gives it.
-func processDefaults() map[string]any {
+// Validate checks what spec.Parse cannot, and returns the components of Flux.
+func Validate(f *spec.Fleet) (components render.Components, err error) {
+	if err := checkProcesses(f); err != nil {
+		return components, &ops.UsageError{Err: err}
+	}
+
+	if _, err := location.ParseRecipients(f.Backup.EncryptTo); err != nil {
+		return components, &ops.UsageError{Err: f.Errorf("backup.encrypt_to", "%v", err)}
+	}
+	if err := location.CheckBucket(f.Backup.Bucket); f.Backup.Bucket != "" && err != nil {
+		return components, &ops.UsageError{Err: f.Errorf("backup.bucket", "%v", err)}
+	}
+	if _, err := location.ParseEndpoint(f.Backup.Endpoint); f.Backup.Endpoint != "" && err != nil {
+		return components, &ops.UsageError{Err: f.Errorf("backup.endpoint", "%v", err)}
+	}
+
+	options := flux.Options{Registry: f.Flux.Registry, Pull: f.Flux.Pull}
+	components.Usual, err = flux.Components(options)
+	if err == nil && f.Flux.Images {
+		options.Images = true
+		components.Images, err = flux.Components(options)
+	}
+	return components, err
+}
+
+// ProcessDefaults returns the configuration of each part's process, with the name that its pod gives it.
+func ProcessDefaults() map[string]any {
 	coreConfig := core.Default()
 	coreConfig.Node = "pod"
 	edgeConfig := edgenode.Default()
@@ -53,7 +77,7 @@ func checkProcesses(f *spec.Fleet) error {
 }
 
 func checkProcess(s render.Settings, own spec.Process) error {
-	cfg := processDefaults()[s.Part]
+	cfg := ProcessDefaults()[s.Part]
 	errs := s.Conflicts
 
 	var known, environ []string
@@ -88,25 +112,4 @@ func locate(f *spec.Fleet, s render.Settings, message string) error {
 		return f.Errorf(s.Part, "in cluster %s: %s", s.Cluster.Name, message)
 	}
 	return f.Errorf(s.Part, "%s", message)
-}
-
-// schema prints the JSON Schema of a fleet file, with the keys of each process under its config.
-func schema(_ context.Context, c *cli.Call, _ *cli.NoFlags) error {
-	s := config.SchemaOf(new(spec.Defaults()))
-	s.Dialect = "http://json-schema.org/draft-07/schema#"
-	s.Description = "A Barrage fleet file"
-
-	ofCluster := s.Properties["regions"].Items.Properties["clusters"].Items.Properties["processes"]
-	for part, cfg := range processDefaults() {
-		keys := config.SchemaOf(reflect.New(reflect.TypeOf(cfg).Elem()).Interface()) // a fleet has other defaults
-		keys.Description = s.Properties[part].Properties["config"].Description
-		s.Properties[part].Properties["config"] = keys
-		ofCluster.Properties[part].Properties["config"] = keys
-	}
-
-	text, err := json.MarshalIndent(s, "", "  ")
-	if err != nil {
-		return err
-	}
-	return c.Printf(s, "%s", text)
 }

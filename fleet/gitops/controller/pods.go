@@ -1,4 +1,4 @@
-package cmd
+package controller
 
 import (
 	"context"
@@ -40,7 +40,7 @@ func (p fleetPods) Delete(ctx context.Context, v quorum.Voter) error {
 }
 
 func (p fleetPods) deleteUnready(ctx context.Context, v quorum.Voter) error {
-	api, err := open(p.f, p.kubeconfig, v.Group)
+	api, err := OpenCluster(p.f, p.kubeconfig, v.Group)
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package cmd
+package controller
 
 import (
 	"cmp"
@@ -14,17 +14,17 @@ import (
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
-// canaryFlags are the flags of canary messages.
-type canaryFlags struct {
-	Key      string   `yaml:"token_key" help:"private key file that signs the tokens of the clients that send canary messages, for waves with gate.canary"`
-	KeyID    string   `yaml:"token_key_id" help:"key id (kid) of the tokens that --token-key signs"`
-	Issuer   string   `yaml:"token_issuer" value:"ISS" help:"issuer (iss) of these tokens; empty: the fleet file's issuer that has this key, or else edge.issuer"`
-	Audience []string `yaml:"token_audience" value:"AUD,..." help:"audience (aud) of these tokens; empty: that issuer's audience"`
-	CA       string   `yaml:"ca" help:"file with the CA certificates of the edges; empty: the system's"`
+// CanaryOptions say how the clients that send canary messages sign in.
+type CanaryOptions struct {
+	Key      string // file with the private key that signs their tokens
+	KeyID    string
+	Issuer   string   // empty: the fleet file's issuer that has the key
+	Audience []string // empty: that issuer's
+	CA       string   // file with the CA certificates of the edges; empty: the system's
 }
 
 // start starts sending canary messages. It returns nil if no wave needs them.
-func (o canaryFlags) start(ctx context.Context, f *spec.Fleet) (*canary.Canary, error) {
+func (o CanaryOptions) start(ctx context.Context, f *spec.Fleet) (*canary.Canary, error) {
 	if !f.HasCanaries() {
 		return nil, nil //nolint:nilnil // no wave needs it
 	}
@@ -57,12 +57,12 @@ func (o canaryFlags) start(ctx context.Context, f *spec.Fleet) (*canary.Canary, 
 
 // claims returns iss and aud for the canary's tokens. What the flags leave open comes from the signer
 // that --token-issuer names, or the first one with the key of --token-key, or else the main one.
-func (o canaryFlags) claims(accepted spec.Tokens) (issuer string, audience []string, err error) {
+func (o CanaryOptions) claims(accepted spec.Tokens) (issuer string, audience []string, err error) {
 	if o.Key == "" {
 		return "", nil, soak.TokenFlags{Issuer: o.Issuer, Audience: o.Audience}.Check()
 	}
 
-	private, err := readTokenKey(o.Key)
+	private, err := ReadTokenKey(o.Key)
 	if err != nil {
 		return "", nil, err
 	}
@@ -92,7 +92,8 @@ func isPublicKeyOf(k spec.Key, private any) bool {
 	return err == nil && isPublic && isPrivate && public.Equal(signer.Public())
 }
 
-func readTokenKey(file string) (any, error) {
+// ReadTokenKey reads the key that signs the tokens of canary clients.
+func ReadTokenKey(file string) (any, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, fmt.Errorf("--token-key: %w", err)

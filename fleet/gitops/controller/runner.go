@@ -1,4 +1,4 @@
-package cmd
+package controller
 
 import (
 	"context"
@@ -16,18 +16,19 @@ import (
 // disks of that commit, so they could undo what another process has done since.
 var errOldPlan = errors.New("the repository has changed; planning again")
 
-// A runner rolls out one fleet file: it plans, moves the waves, and reshapes the fleet.
-type runner struct {
-	o              rolloutFlags
-	repo           *rollout.Repo
-	f              *spec.Fleet
-	text           []byte
-	dir            string // of the fleet file; empty: it comes from the repository
-	watching       bool
-	rollbackReason string // reason of a rollback
-	logf           func(format string, args ...any)
+// A Runner rolls out one fleet file: it plans, moves the waves, and reshapes the fleet.
+type Runner struct {
+	Options Options
+	Repo    *rollout.Repo
+	Fleet   *spec.Fleet
+	Text    []byte // of the fleet file
+	Dir     string // of the fleet file; empty: it comes from the repository
+	Logf    func(format string, args ...any)
+	Survey  *Survey // of Fleet; it is made anew if it is nil, or of another commit
 
-	survey   *survey
+	watching       bool   // a Watcher runs it
+	rollbackReason string // set if it undoes a reshaping
+
 	plan     *change.Plan // nil: a new one is needed
 	shown    string       // the plan that was printed last
 	observer *observer
@@ -40,8 +41,26 @@ type runner struct {
 	progress   time.Time // when that was done first
 }
 
-// step acts once, and returns what it waits for; empty: there is nothing left to do.
-func (r *runner) step(ctx context.Context) (waits string, err error) {
+// Run takes steps until the fleet file is rolled out.
+func (r *Runner) Run(ctx context.Context) error {
+	defer r.close()
+
+	// With two branches, only a fleet file that has been merged is rolled out.
+	if r.Repo.TwoBranches() {
+		r.Dir = ""
+		if err := checkMerged(r.Repo, r.Text); err != nil {
+			return err
+		}
+		if err := r.Repo.CopySecrets(ctx); err != nil {
+			return err
+		}
+	}
+
+	return rollout.Repeat(ctx, r.Options.Every, r.Step)
+}
+
+// Step acts once, and returns what it waits for; empty: there is nothing left to do.
+func (r *Runner) Step(ctx context.Context) (waits string, err error) {
 	if r.plan == nil {
 		if err := r.prepare(ctx); err != nil {
 			return "", err
@@ -82,12 +101,12 @@ func (r *runner) step(ctx context.Context) (waits string, err error) {
 }
 
 // prepare prints the plan, and returns its refusals.
-func (r *runner) prepare(ctx context.Context) error {
+func (r *Runner) prepare(ctx context.Context) error {
 	r.close()
 	if err := r.refresh(); err != nil {
 		return err
 	}
-	plan, err := r.survey.plan(ctx)
+	plan, err := r.Survey.MakePlan(ctx)
 	if err != nil {
 		return err
 	}
@@ -96,7 +115,7 @@ func (r *runner) prepare(ctx context.Context) error {
 	if steps := fmt.Sprint(plan.Steps); steps != r.shown {
 		r.shown = steps
 		for _, line := range plan.Lines() {
-			r.logf("%s", line)
+			r.Logf("%s", line)
 		}
 	}
 
@@ -105,14 +124,14 @@ func (r *runner) prepare(ctx context.Context) error {
 	}
 
 	// The job also commits a fleet file that needs neither waves nor a reshaping.
-	if plan.Waves || !plan.Reshapes || r.survey.waves != nil {
-		f, files := r.survey.Waves()
-		if r.observer, err = r.o.observer(ctx, f); err != nil {
+	if plan.Waves || !plan.Reshapes || r.Survey.waves != nil {
+		f, files := r.Survey.Waves()
+		if r.observer, err = r.Options.observer(ctx, f); err != nil {
 			return err
 		}
-		r.job = r.o.job(r.repo, r.observer, files, r.logf)
-		r.job.Text = r.text
-		r.job.Dir = r.dir
+		r.job = r.Options.job(r.Repo, r.observer, files, r.Logf)
+		r.job.Text = r.Text
+		r.job.Dir = r.Dir
 		r.job.Watching = r.watching
 		r.job.Permit = r.permit
 	}
@@ -124,7 +143,7 @@ func (r *runner) prepare(ctx context.Context) error {
 }
 
 // refuse returns why a plan cannot be carried out.
-func (r *runner) refuse(ctx context.Context, plan *change.Plan) error {
+func (r *Runner) refuse(ctx context.Context, plan *change.Plan) error {
 	switch {
 	case r.continues(): // it may have to be rolled back; permit stops its waves
 	case len(plan.Refused) > 0:
@@ -132,30 +151,30 @@ func (r *runner) refuse(ctx context.Context, plan *change.Plan) error {
 	case r.rollbackReason != "" && plan.Waves:
 		return errors.New("the rollout also changed versions or settings, which have to go back in waves: restore the earlier fleet file (git log fleet/fleet.yaml), and roll it out")
 	case plan.Reshapes:
-		return conflicts(ctx, r.f, r.o.Plan.Kubeconfig, func(string, error) {}) // the plan names silent clusters
+		return CheckConflicts(ctx, r.Fleet, r.Options.Kubeconfig, func(string, error) {}) // the plan names silent clusters
 	}
 	return nil
 }
 
 // continues reports whether the fleet file has an unfinished rollout.
-func (r *runner) continues() bool {
-	rec := r.repo.Unfinished()
+func (r *Runner) continues() bool {
+	rec := r.Repo.Unfinished()
 	if rec == nil {
 		return false
 	}
-	same, err := sameRollout(r.repo.Describing(rec), r.text)
+	same, err := sameRollout(r.Repo.Describing(rec), r.Text)
 	return err == nil && same
 }
 
 // permit returns why the next wave must not be moved. It is the job's Permit.
-func (r *runner) permit(ctx context.Context, first bool) error {
-	if first && r.survey.heads[0] != r.repo.Head() {
+func (r *Runner) permit(ctx context.Context, first bool) error {
+	if first && r.Survey.heads[0] != r.Repo.Head() {
 		return errOldPlan
 	}
 
 	// An unfinished rollout was continued in spite of refusals. Their cause may be gone by now.
 	if len(r.plan.Refused) > 0 {
-		plan, err := r.survey.plan(ctx)
+		plan, err := r.Survey.MakePlan(ctx)
 		if err != nil {
 			return err
 		}
@@ -170,41 +189,41 @@ func (r *runner) permit(ctx context.Context, first bool) error {
 	}
 
 	warned := map[string]bool{} // by cluster
-	err := conflicts(ctx, r.observer.f, r.o.Plan.Kubeconfig, func(cluster string, err error) {
+	err := CheckConflicts(ctx, r.observer.f, r.Options.Kubeconfig, func(cluster string, err error) {
 		if !warned[cluster] {
-			r.logf("%s is not checked for conflicts: %v", cluster, err)
+			r.Logf("%s is not checked for conflicts: %v", cluster, err)
 		}
 		warned[cluster] = true
 	})
 
-	if err == nil && !r.o.Unchecked {
-		err = pullable(ctx, r.f.Version, r.o.PlainHTTP)
+	if err == nil && !r.Options.SkipImageCheck {
+		err = pullable(ctx, r.Fleet.Version, r.Options.PlainHTTP)
 	}
 	r.checked = err == nil
 	return err
 }
 
 // refresh makes a new survey if the clone has another commit.
-func (r *runner) refresh() (err error) {
-	if r.survey == nil || r.survey.heads != r.repo.Heads() {
-		r.survey, err = r.o.Plan.survey(r.repo, r.f)
+func (r *Runner) refresh() (err error) {
+	if r.Survey == nil || r.Survey.heads != r.Repo.Heads() {
+		r.Survey, err = r.Options.Survey(r.Repo, r.Fleet)
 	}
 	return err
 }
 
 // note prints a line unless it was the last one, and returns it.
-func (r *runner) note(line string) string {
+func (r *Runner) note(line string) string {
 	if line != r.lastLine {
-		r.logf("%s", strings.TrimSpace(line))
+		r.Logf("%s", strings.TrimSpace(line))
 	}
 	r.lastLine = line
 	return line
 }
 
 // rows returns the state of the clusters. It reads them unless the last step has done so.
-func (r *runner) rows(ctx context.Context) (rows []row) {
+func (r *Runner) rows(ctx context.Context) (rows []ClusterStatus) {
 	if r.observer == nil || r.observer.rows == nil {
-		return readClusters(ctx, r.f, r.o.Plan.Kubeconfig)
+		return ReadClusters(ctx, r.Fleet, r.Options.Kubeconfig)
 	}
 
 	rows = r.observer.rows
@@ -213,12 +232,12 @@ func (r *runner) rows(ctx context.Context) (rows []row) {
 }
 
 // close ends what the waves needed.
-func (r *runner) close() {
+func (r *Runner) close() {
 	if r.observer != nil {
 		r.observer.close()
 	}
 	if r.job != nil {
-		r.o.Again = r.job.Again // it applies only once
+		r.Options.Again = r.job.Again // it applies only once
 	}
 
 	r.observer = nil

@@ -1,4 +1,4 @@
-package cmd
+package controller
 
 import (
 	"context"
@@ -21,7 +21,7 @@ func levels(ctx context.Context, f *spec.Fleet, kubeconfig string) (all rollout.
 	for _, r := range f.Regions {
 		for _, c := range r.Clusters {
 			group.Go(func() {
-				cluster, err := open(f, kubeconfig, c.Name)
+				cluster, err := OpenCluster(f, kubeconfig, c.Name)
 				if err != nil {
 					return
 				}

@@ -1,0 +1,26 @@
+// Package controller carries out rollouts. Packages rollout and change decide what to do next; this
+// one connects them to the clusters, to core and to the image registry.
+//
+// A Runner rolls out one fleet file, a Watcher rolls out each new one in Git, and a Rollback undoes
+// the newest rollout. The commands of barrage fleet, also the one in the controller's pod, call these.
+package controller
+
+import "time"
+
+// Access says how to reach a fleet's clusters and its core.
+type Access struct {
+	Kubeconfig  string   // empty: the default one
+	OperatorTLS string   // directory with an operator's certificate
+	Lost        []string // removed clusters that are gone for good
+}
+
+// Options are the settings of a rollout.
+type Options struct {
+	Access
+	Every          time.Duration // between two steps
+	IgnoreQuorum   bool          // restart voters even if a shard may lose its majority
+	Again          bool          // retry a version that was rolled back
+	SkipImageCheck bool          // do not check that the registry has the image
+	PlainHTTP      bool          // allow plain HTTP to a registry with a public address
+	Canary         CanaryOptions
+}

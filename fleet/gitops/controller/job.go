@@ -1,0 +1,97 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/gitops/quorum"
+	"github.com/barrage-im/barrage/fleet/gitops/render"
+	"github.com/barrage-im/barrage/fleet/gitops/rollout"
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
+)
+
+// job returns the waves that bring the rendered files to the observer's clusters.
+func (o Options) job(repo *rollout.Repo, e *observer, files render.Files, logf func(string, ...any)) *rollout.Job {
+	f := e.f
+	pinReason := "the rollout of " + cmp.Or(f.Version.Tag, f.Version.Digest) + " is under way"
+	j := &rollout.Job{
+		Fleet:     o.fleet(repo, e, logf),
+		Manifests: rollout.Manifests{Files: files, LevelPins: render.LevelPins(f, pinReason)},
+		Version:   hashFiles(files),
+		Title:     f.Version.Tag,
+		Same:      sameRollout,
+		Again:     o.Again,
+	}
+
+	// A new attempt renders the same files, but must not count as the version that has failed.
+	if f.Version.Attempt != 0 {
+		j.Version += fmt.Sprint("-", f.Version.Attempt)
+	}
+	if j.Title == "" {
+		j.Title = f.Version.Digest[:len("sha256:")+12]
+	}
+
+	for _, w := range f.Waves {
+		wave := rollout.Wave{Soak: w.Soak}
+		for _, r := range w.Regions {
+			for _, c := range f.Region(r).Clusters {
+				wave.Clusters = append(wave.Clusters, c.Name)
+			}
+		}
+		j.Waves = append(j.Waves, wave)
+	}
+	return j
+}
+
+// fleet returns the observer's clusters for a rollout or a rollback.
+func (o Options) fleet(repo *rollout.Repo, e *observer, logf func(string, ...any)) rollout.Fleet {
+	f := e.f
+	return rollout.Fleet{
+		Repo:    repo,
+		Timeout: waveTimeout(f),
+		Observe: e.observe,
+		Logf:    logf,
+		Now:     time.Now,
+		Pods:    fleetPods{f, o.Kubeconfig},
+		Levels:  func(ctx context.Context) rollout.Levels { return levels(ctx, f, o.Kubeconfig) },
+		Folders: func(cluster string) string {
+			r, c := f.Cluster(cluster)
+			return render.Dir(r.Name, c.Name)
+		},
+		Voters: func(ctx context.Context, now, target map[string][]byte) quorum.State {
+			return o.voters(ctx, f, now, target)
+		},
+		IgnoreQuorum: o.IgnoreQuorum,
+	}
+}
+
+// dependencyWaits is what a Flux with default flags adds to a wave: each of up to four
+// parts in a row notices only after 30 seconds that the previous one is ready.
+const dependencyWaits = 4 * 30 * time.Second
+
+// waveTimeout returns how long a wave may take to be ready. An existing Flux needs longer, also
+// because it finishes the health check of an older revision first.
+func waveTimeout(f *spec.Fleet) time.Duration {
+	for _, r := range f.Regions {
+		if slices.ContainsFunc(r.Clusters, func(c spec.Cluster) bool { return c.Flux.Existing }) {
+			return f.Settles() + dependencyWaits + f.Flux.Timeout
+		}
+	}
+	return f.Settles()
+}
+
+// hashFiles returns a hash of the rendered files.
+func hashFiles(files render.Files) string {
+	h := sha256.New()
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		fmt.Fprintf(h, "%s %d\n", name, len(files[name]))
+		h.Write(files[name])
+	}
+	return "sha256:" + hex.EncodeToString(h.Sum(nil))
+}

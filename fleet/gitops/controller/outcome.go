@@ -1,0 +1,25 @@
+package controller
+
+import "github.com/barrage-im/barrage/fleet/gitops/rollout"
+
+// Outcomes of a rollout.
+const (
+	UnderWay    = "under way"
+	Done        = "done"
+	RollingBack = "rolling back"
+	Superseded  = "superseded"   // another rollout began before the clusters ran the old version
+	RolledBack  = "brought back" // scripts and queries depend on this value
+)
+
+// Outcome returns how a rollout has ended, or that it has not.
+func Outcome(r *rollout.Record) string {
+	switch {
+	case r.Reverted != "":
+		return RolledBack
+	case r.Reverting != "":
+		return RollingBack
+	case r.Done != "":
+		return Done
+	}
+	return UnderWay
+}

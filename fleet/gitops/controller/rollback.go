@@ -1,0 +1,173 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/gitops/change"
+	"github.com/barrage-im/barrage/fleet/gitops/rollout"
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
+)
+
+// A Rollback undoes the newest rollout at an operator's request.
+type Rollback struct {
+	Access
+	Every        time.Duration // between two steps
+	IgnoreQuorum bool
+	// Unchecked skips the check of the core nodes' level. If no cluster can be read, it restores all files at once.
+	Unchecked bool
+
+	Logf      func(format string, args ...any) // the steps that undo a reshaping
+	Progressf func(format string, args ...any) // what a rollback of waves waits for
+	Warnf     func(format string, args ...any)
+}
+
+// A RollbackResult says what a Rollback has done.
+type RollbackResult struct {
+	Reshaped bool // it has undone a change of nodes or disks; the other fields are not set
+
+	Version  string // title of the rollout
+	Commit   string // that began the rollback
+	Waves    int    // that the rollout had moved
+	Complete bool   // the clusters run the old version
+}
+
+// Run returns when the rollback has ended. why goes into its commits.
+func (o *Rollback) Run(ctx context.Context, repo *rollout.Repo, f *spec.Fleet, why string) (*RollbackResult, error) {
+	records, err := repo.Rollouts()
+	if err != nil {
+		return nil, err
+	}
+	if len(records) == 0 {
+		return nil, errors.New("there was no rollout yet: nothing to roll back")
+	}
+
+	newest := records[0]
+	if newest.Reverted != "" {
+		return nil, fmt.Errorf("%s was already rolled back by %s; to run an older version, change the fleet file and roll it out", newest.Title, newest.Reverted[:12])
+	}
+	if err := checkNotMoved(repo, newest); err != nil {
+		return nil, err
+	}
+
+	reshaped, err := o.reshapeBack(ctx, repo, newest, why)
+	if err != nil {
+		return nil, err
+	}
+	if reshaped {
+		return &RollbackResult{Reshaped: true}, nil
+	}
+
+	if !o.Unchecked && !newest.Restored {
+		if err := newest.Returnable(levels(ctx, f, o.Kubeconfig)); err != nil {
+			return nil, err
+		}
+	}
+	if err := o.restore(ctx, repo, f, &rollout.Rollback{ID: newest.ID, Evidence: why}); err != nil {
+		return nil, err
+	}
+
+	if records, err = repo.Rollouts(); err != nil {
+		return nil, err
+	}
+	return &RollbackResult{
+		Version:  newest.Title,
+		Commit:   records[0].Reverting,
+		Waves:    len(records[0].WaveTimes()),
+		Complete: !records[0].UnderWay(),
+	}, nil
+}
+
+// checkNotMoved refuses old files that would send Flux to its former branch, which sends it back here.
+func checkNotMoved(repo *rollout.Repo, rec *rollout.Record) error {
+	text, _ := repo.Show(repo.Head(), rollout.FleetFile) // without a valid one, there is nothing to compare
+	current, currentErr := spec.Parse(rollout.FleetFile, text)
+	recorded, recordedErr := spec.Parse(rollout.FleetFile, repo.Describing(rec))
+
+	otherBranch := recordedErr == nil && recorded.Git.Branch != repo.Branch
+	bothValid := recordedErr == nil && currentErr == nil
+	movedSince := bothValid && (recorded.Git.URL != current.Git.URL || recorded.Git.Branch != current.Git.Branch)
+	if otherBranch || movedSince {
+		return fmt.Errorf("%s was rolled out before the fleet moved to this branch, so its files cannot be restored; describe the earlier version, and roll that out", rec.Title)
+	}
+	return nil
+}
+
+// restore runs a rollback in the clusters that the repository has, which the fleet file may add to or lack.
+func (o *Rollback) restore(ctx context.Context, repo *rollout.Repo, f *spec.Fleet, back *rollout.Rollback) error {
+	s, err := o.Survey(repo, f)
+	if err != nil {
+		return err
+	}
+	f, _ = s.Waves()
+	fleet := Options{Access: o.Access, IgnoreQuorum: o.IgnoreQuorum}.fleet(repo, &observer{f: f, kubeconfig: o.Kubeconfig}, o.Progressf)
+	back.Fleet = &fleet
+
+	isKnown := func(r ClusterStatus) bool { return r.Known }
+	if !o.Unchecked || slices.ContainsFunc(ReadClusters(ctx, f, o.Kubeconfig), isKnown) {
+		return rollout.Repeat(ctx, o.Every, back.Step)
+	}
+
+	// Nothing can be observed, so stop as soon as the files are restored.
+	o.Warnf("no cluster can be read, so core nodes may restart together, and nothing confirms that the old version runs")
+	fleet.Voters = nil
+	return rollout.Repeat(ctx, o.Every, func(ctx context.Context) (string, error) {
+		waits, err := back.Step(ctx)
+		if rec := repo.Unfinished(); rec != nil && rec.Restored {
+			waits = ""
+		}
+		return waits, err
+	})
+}
+
+// reshapeBack undoes a rollout that has changed nodes or disks, by a rollout of the fleet file
+// before it. It returns false for other rollouts, which the old files undo.
+func (o *Rollback) reshapeBack(ctx context.Context, repo *rollout.Repo, rec *rollout.Record, why string) (bool, error) {
+	layout := func(commit string) (change.Layout, error) {
+		files, err := repo.Files(commit)
+		if err != nil {
+			return nil, err
+		}
+		return change.Read(files)
+	}
+	before, errBefore := layout(rec.Base)
+	now, errNow := layout(repo.Head())
+	if err := cmp.Or(errBefore, errNow); err != nil {
+		return false, err
+	}
+	sameShape := len(before) == 0 || before.SameShape(now)
+	if !rec.Reshapes && sameShape {
+		return false, nil
+	}
+
+	if repo.TwoBranches() {
+		return true, fmt.Errorf("the newest rollout changed nodes, regions or disks; to undo it, revert its fleet file on the branch %s", repo.Source)
+	}
+
+	// The goal is an earlier fleet file that fits the old layout. An interrupted rollback has already recorded it.
+	texts, err := repo.FleetFiles(rec.Base)
+	resumed := rec.Reshapes && rec.Title == titleRollback
+	if resumed {
+		if !rec.UnderWay() {
+			return true, errors.New("the newest rollout was itself a rollback; change the fleet file and roll it out")
+		}
+		texts = make([][]byte, 1)
+		texts[0], err = repo.Show(rec.Moved[len(rec.Moved)-1].Commit, rollout.FleetFile)
+	}
+	if err != nil {
+		return true, err
+	}
+
+	for _, text := range texts {
+		if f, err := spec.Parse(rollout.FleetFile, text); err == nil && (resumed || before.Fits(f)) {
+			r := &Runner{Options: Options{Access: o.Access}, Repo: repo, Fleet: f, Text: text, rollbackReason: why, Logf: o.Logf}
+			defer r.close()
+			return true, rollout.Repeat(ctx, o.Every, r.Step)
+		}
+	}
+	return true, errors.New("the repository has no fleet file with the earlier nodes and disks: describe them, and roll that out")
+}

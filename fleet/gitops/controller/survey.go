@@ -1,0 +1,181 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/gitops/change"
+	"github.com/barrage-im/barrage/fleet/gitops/observe"
+	"github.com/barrage-im/barrage/fleet/gitops/reach"
+	"github.com/barrage-im/barrage/fleet/gitops/rollout"
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
+	"github.com/barrage-im/barrage/fleet/gitops/volumes"
+	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// coreTimeout limits a call to core, including the search for a pod.
+const coreTimeout = time.Minute
+
+// A Survey compares a fleet file with one commit of the repository, and reads what runs.
+type Survey struct {
+	*change.Change
+	access         Access
+	heads          [2]string                // of the repository, when the survey was made
+	paused         string                   // why rollouts are paused; empty: they are not
+	waves, reshape *rollout.Record          // under way, or nil
+	current        map[string]rollout.Moved // the last change of each cluster's folder
+}
+
+// Survey compares a fleet file with the repository's newest commit. It reads no cluster yet.
+func (o Access) Survey(repo *rollout.Repo, f *spec.Fleet) (s *Survey, err error) {
+	s = &Survey{access: o, heads: repo.Heads(), paused: repo.Paused(), current: map[string]rollout.Moved{}}
+	if s.waves, s.reshape, err = repo.UnderWay(); err != nil {
+		return nil, err
+	}
+
+	input := change.Input{Want: f, Lost: o.Lost}
+	if input.Components, err = Validate(f); err != nil {
+		return nil, err
+	}
+	if input.Files, err = repo.Files(repo.Head()); err != nil {
+		return nil, err
+	}
+
+	if input.Earlier, err = repo.FleetFiles(repo.Head()); err != nil {
+		return nil, err
+	}
+
+	if s.reshape != nil {
+		input.MembersChanged = s.reshape.Title != titleDisks && s.reshape.Title != titlePlacements
+		if input.Began, err = repo.Files(s.reshape.Base); err != nil {
+			return nil, err
+		}
+	}
+
+	if s.Change, err = change.New(input); err != nil {
+		return nil, &ops.UsageError{Err: err}
+	}
+
+	fleet := s.Clusters()
+	for i, dir := range change.Folders(fleet) {
+		if s.current[fleet.Clusters()[i].Name], err = repo.Current(dir); err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+// MakePlan reads core and the clusters, and returns what a rollout would do.
+func (s *Survey) MakePlan(ctx context.Context) (*change.Plan, error) {
+	plan, err := s.Plan(s.readLive(ctx))
+	if err != nil {
+		return nil, err
+	}
+
+	if s.paused != "" {
+		plan.Notes = append(plan.Notes, "rollouts are paused: "+s.paused)
+	}
+	if rec := cmp.Or(s.waves, s.reshape); rec != nil {
+		plan.Notes = append(plan.Notes, fmt.Sprintf("the rollout %s (%s) has not ended", rec.ID, rec.Title))
+	}
+	return plan, ctx.Err()
+}
+
+// readLive reads core and all clusters.
+func (s *Survey) readLive(ctx context.Context) change.Live {
+	live := change.Live{Clusters: map[string]change.Cluster{}}
+	rows := ReadClusters(ctx, s.Clusters(), s.access.Kubeconfig)
+
+	seen := make([]change.Cluster, len(rows))
+	var group sync.WaitGroup
+	for i := range rows {
+		group.Go(func() { seen[i] = s.cluster(ctx, &rows[i]) })
+	}
+	group.Wait()
+	for i, r := range rows {
+		live.Clusters[r.Cluster] = seen[i]
+	}
+
+	err := s.withCore(ctx, func(ctx context.Context, core rpc.OperatorClient) (err error) {
+		live.Core, err = core.ClusterStatus(ctx, &rpc.StatusRequest{})
+		return err
+	})
+	if err != nil {
+		live.NoCore = err.Error()
+	}
+	return live
+}
+
+// cluster completes a cluster's status with its core pods and, if the change needs them, its volumes.
+func (s *Survey) cluster(ctx context.Context, r *ClusterStatus) change.Cluster {
+	current := s.current[r.Cluster]
+	suspended := slices.ContainsFunc(r.Parts, func(p rollout.Part) bool { return p.Suspended })
+	c := change.Cluster{
+		Unknown:   r.Why,
+		Foreign:   r.Foreign,
+		Fetched:   slices.Contains(current.Revisions, r.Fetched) && !suspended,
+		Unsettled: current.Unsettled(r.Cluster, r.Parts),
+		Replicas:  map[string]int64{},
+	}
+
+	// A failed part says more than a missing revision, and an unreadable or blocked cluster still more.
+	if i := slices.IndexFunc(r.Parts, func(p rollout.Part) bool { return p.Failed }); i >= 0 {
+		c.Unsettled = fmt.Sprintf("%s: %s has failed: %s", r.Cluster, r.Parts[i].Name, r.Parts[i].Message)
+	}
+	if why := cmp.Or(r.Why, r.Held); why != "" {
+		c.Unsettled = r.Cluster + ": " + why
+	}
+
+	for name, pods := range r.Replicas {
+		c.Replicas[name] = pods.Wanted
+	}
+	if r.Known {
+		c.CorePods = s.access.corePods(ctx, s.Clusters(), r.Cluster)
+	}
+
+	if s.NeedsStorage() || s.AddsBackupClaim(r.Cluster) {
+		ctx, cancel := context.WithTimeout(ctx, observe.Timeout)
+		defer cancel()
+		v, err := s.volumes(r.Cluster)
+		if err == nil {
+			c.Storage, err = v.Read(ctx)
+		}
+		if err != nil {
+			c.NoStorage = err.Error()
+		}
+	}
+	return c
+}
+
+func (s *Survey) volumes(cluster string) (*volumes.Cluster, error) {
+	f := s.Clusters()
+	api, err := OpenCluster(f, s.access.Kubeconfig, cluster)
+	if err != nil {
+		return nil, err
+	}
+	return volumes.New(api.Config(), f.Namespace)
+}
+
+// withCore connects anew for each call, because pods come and go.
+func (s *Survey) withCore(ctx context.Context, call func(context.Context, rpc.OperatorClient) error) error {
+	core := reach.Fleet(s.Clusters(), s.access.Kubeconfig)
+	core.Only = s.MayQuery
+	conn, err := core.Dial(s.access.OperatorTLS, io.Discard)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+
+	ctx, cancel := context.WithTimeout(ctx, coreTimeout)
+	defer cancel()
+	if err := call(ctx, rpc.NewOperatorClient(conn)); err != nil {
+		return reach.Explain(err)
+	}
+	return nil
+}

@@ -1,0 +1,176 @@
+package controller
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/gitops/rollout"
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
+)
+
+// A Watcher rolls out every new fleet file in the repository.
+type Watcher struct {
+	Options Options
+	Repo    *rollout.Repo
+	Logf    func(format string, args ...any)
+	Metrics *Metrics // gets the state after each step of Run
+	Cluster string   // in which it runs as the controller; empty: none
+	CanSign bool     // as the controller, it has a key for commits
+
+	runner  *Runner   // of the current fleet file
+	settled [2]string // heads at which there was nothing left to do
+	verdict error     // why the fleet file at settled is not rolled out
+	idle    time.Time // when it last waited for nothing, or was paused
+}
+
+// Run runs until ctx ends. It logs errors once, and retries.
+func (w *Watcher) Run(ctx context.Context) {
+	defer w.Reset()
+
+	logged := ""
+	for ctx.Err() == nil {
+		waits, err := w.Step(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		w.Metrics.show(w.Report(ctx, waits, err))
+
+		if err == nil {
+			logged = ""
+		} else if err.Error() != logged {
+			logged = err.Error()
+			w.Logf("%s", logged)
+		}
+
+		select {
+		case <-ctx.Done():
+		case <-time.After(w.Options.Every):
+		}
+	}
+}
+
+// Reset ends the work on the current fleet file. The next step plans again.
+func (w *Watcher) Reset() {
+	if w.runner != nil {
+		w.runner.close()
+		w.Options.Again = w.runner.Options.Again
+	}
+	w.runner = nil
+	w.settled = [2]string{}
+}
+
+// Step fetches the repository and acts once. It returns what it waits for; empty: nothing.
+func (w *Watcher) Step(ctx context.Context) (waits string, err error) {
+	if err := w.Repo.Fetch(ctx); err != nil {
+		return "", err
+	}
+
+	text, rejected := w.Repo.Next(sameRollout, time.Now())
+	if text == nil {
+		return "", rejected
+	}
+	if err := w.load(text); err != nil {
+		return "", err
+	}
+
+	copyErr := w.Repo.CopySecrets(ctx)
+	rejected = cmp.Or(rejected, copyErr)
+
+	// Once there is nothing left to do, only a new commit can change that.
+	heads := w.Repo.Heads()
+	if heads == w.settled {
+		return "", cmp.Or(rejected, w.verdict)
+	}
+
+	waits, err = w.runner.Step(ctx)
+	finished := err == nil && waits == ""
+	if finished || isVerdict(err) {
+		w.settled = heads // a commit by this step changes the heads, so one more step follows
+		w.verdict = err
+	}
+	return waits, cmp.Or(err, rejected)
+}
+
+// isVerdict reports whether an error holds until the repository changes.
+func isVerdict(err error) bool {
+	return errors.Is(err, rollout.ErrReverted) || errors.Is(err, rollout.ErrLevel)
+}
+
+// load makes the runner of a fleet file.
+func (w *Watcher) load(text []byte) error {
+	if w.runner != nil && bytes.Equal(text, w.runner.Text) {
+		return nil
+	}
+
+	f, err := spec.Parse(rollout.FleetFile, text)
+	switch {
+	case err != nil:
+		return err
+	case f.Git.Branch != w.Repo.Branch || f.Git.Source() != w.Repo.Source:
+		return fmt.Errorf("the fleet file is for the source %s and the branch %s, but this process follows %s and %s; correct git.source_branch and git.branch, or start it again",
+			f.Git.Source(), f.Git.Branch, w.Repo.Source, w.Repo.Branch)
+	case w.Cluster != "" && f.Controller.Cluster != w.Cluster:
+		return fmt.Errorf("controller.cluster is no longer %s, and the controller cannot move or remove itself; run barrage fleet rollout", w.Cluster)
+	case w.Cluster != "" && f.Git.Signers != "" && !w.CanSign: // Flux would reject the rollback too
+		return errors.New("the fleet file has git.signers, but this controller has no key to sign with; create its Secrets, and run barrage fleet rollout with --sign")
+	}
+
+	w.Reset()
+	w.runner = &Runner{Options: w.Options, Repo: w.Repo, Fleet: f, Text: text, Logf: w.Logf, watching: true}
+	if w.Cluster != "" && f.Controller.SkipImageCheck { // its flag comes only with a rollout, which the check may refuse
+		w.runner.Options.SkipImageCheck = true
+	}
+	return nil
+}
+
+// Report returns the state after a step.
+func (w *Watcher) Report(ctx context.Context, waits string, err error) (s State) {
+	s.Paused = w.Repo.Paused() != ""
+	s.Rejected = err != nil && !errors.Is(err, rollout.ErrIncomplete)
+
+	var updated time.Time
+	if records, _ := w.Repo.Rollouts(); len(records) > 0 { // the step reports the error
+		s.Newest = records[0]
+		updated = s.Newest.Updated
+
+		// With one branch, the rollback has also reverted the fleet file, so nobody would hear of it.
+		failedRecently := s.Newest.Failed && time.Since(updated) < time.Hour
+		if failedRecently && !w.Repo.TwoBranches() {
+			s.Rejected = true
+		}
+	}
+
+	// Time in which the watcher is paused or has nothing to do does not count as being stuck.
+	if s.Paused || !s.Newest.UnderWay() && (waits == "" || w.idle.IsZero()) {
+		w.idle = time.Now()
+	}
+	if w.runner == nil {
+		return s
+	}
+	s.Stuck = min(time.Since(w.idle), time.Since(updated)) > stuckAfter(w.runner.Fleet, s.Newest)
+
+	// The runner may have an older fleet file, but the clusters are compared with the newest.
+	s.Clusters = w.runner.rows(ctx)
+	if text, err := w.Repo.Newest(); err == nil {
+		if wanted, err := spec.Parse(rollout.FleetFile, text); err == nil {
+			for i := range s.Clusters {
+				s.Clusters[i].Desired = wanted.Version.Image + "@" + wanted.Version.Digest
+			}
+		}
+	}
+	return s
+}
+
+// stuckAfter returns how long a rollout may go without a commit. A restart repeats a soak.
+func stuckAfter(f *spec.Fleet, rec *rollout.Record) time.Duration {
+	if !rec.UnderWay() || rec.Reshapes || rec.Reverting != "" {
+		return waveTimeout(f)
+	}
+
+	wavesMoved := min(len(rec.WaveTimes()), len(f.Waves))
+	return waveTimeout(f) + 2*f.Waves[wavesMoved-1].Soak
+}
