@@ -36,9 +36,10 @@ type Input struct {
 
 // A Change leads from one commit of the repository to a fleet file.
 type Change struct {
-	in         Input
-	have, want Layout
-	refused    Refusals
+	in      Input
+	have    Layout // of the repository
+	want    Layout // of the fleet file
+	refused Refusals
 
 	all     *spec.Fleet  // the fleet file, with the clusters that leave
 	leaving []string     // clusters; the folders of some may be emptied already
@@ -55,6 +56,7 @@ func New(in Input) (c *Change, err error) {
 	if c.have, err = Read(in.Files); err != nil {
 		return nil, err
 	}
+
 	c.have.KeepSelectors(in.Want)
 	if c.final, err = render.Render(in.Want, in.Components); err != nil {
 		return nil, err
@@ -62,11 +64,15 @@ func New(in Input) (c *Change, err error) {
 	if c.want, err = Read(c.final); err != nil {
 		return nil, err
 	}
-	c.refused, c.nowFiles = refusals(c.have, c.want, in.Want), maps.Clone(c.final)
+
+	c.refused = refusals(c.have, c.want, in.Want)
+	c.nowFiles = maps.Clone(c.final)
 	c.findLeaving()
 	if len(c.refused) > 0 || !c.reshapes() {
 		return c, nil
 	}
+
+	// The waves must keep the nodes and disks that exist, so they get files of their own.
 	c.now = c.between(false, false)
 	if c.nowFiles, err = render.Render(c.now, in.Components); err != nil {
 		return nil, err
@@ -77,6 +83,7 @@ func New(in Input) (c *Change, err error) {
 		return c, err
 	}
 	c.refused.nodeServices(c.have, now) // leaving nodes still vote during the waves
+
 	for _, name := range c.leaving {
 		emptied, err := render.Emptied(c.all, name, in.Components)
 		if err != nil {
@@ -94,10 +101,15 @@ func (c *Change) reshapes() bool {
 // backupGrowsFrom returns the size of the backups' volume if it has to grow, or else 0. It grows
 // after the waves, because their rollback could not shrink it.
 func (c *Change) backupGrowsFrom() config.Bytes {
-	if b := c.in.Want.Backup; c.have[b.Cluster] != nil {
-		if from := requested(c.have[b.Cluster].objects[backupClaim]["spec"]); from < requested(c.want[b.Cluster].objects[backupClaim]["spec"]) {
-			return config.Bytes(from)
-		}
+	cluster := c.in.Want.Backup.Cluster
+	if c.have[cluster] == nil {
+		return 0
+	}
+
+	currentSize := requested(c.have[cluster].objects[backupClaim]["spec"])
+	wantedSize := requested(c.want[cluster].objects[backupClaim]["spec"])
+	if currentSize < wantedSize {
+		return config.Bytes(currentSize)
 	}
 	return 0
 }
@@ -118,9 +130,11 @@ func (c *Change) findLeaving() {
 		dir, ok := strings.CutSuffix(file, "/barrage.yaml")
 		name := path.Base(dir)
 		justEmptied := c.in.Began != nil && !bytes.Equal(c.in.Began[file], c.in.Files[file])
-		if !ok || c.want[name] != nil || c.have[name] == nil && !justEmptied {
+		leftEarlier := c.have[name] == nil && !justEmptied
+		if !ok || c.want[name] != nil || leftEarlier {
 			continue
 		}
+
 		old := c.earlier(func(f *spec.Fleet) bool { r, _ := f.Cluster(name); return r != nil })
 		if old == nil {
 			c.refused.addf("regions", "commit a fleet/fleet.yaml that has it, and then remove it", "no fleet file in the repository says how to reach %s", name)
@@ -129,8 +143,10 @@ func (c *Change) findLeaving() {
 		c.leaving = append(c.leaving, name)
 		c.keep(old, name)
 	}
+
 	for _, name := range c.in.Lost {
-		if c.want[name] != nil || !slices.ContainsFunc(sorted(c.in.Files), func(file string) bool { return strings.HasSuffix(file, "/"+name+"/barrage.yaml") }) {
+		hasFolder := slices.ContainsFunc(sorted(c.in.Files), func(file string) bool { return strings.HasSuffix(file, "/"+name+"/barrage.yaml") })
+		if c.want[name] != nil || !hasFolder {
 			c.refused.addf("--lost", "name a cluster that you have removed from the fleet file", "%s does not leave the fleet", name)
 		}
 	}
@@ -144,41 +160,55 @@ func (c *Change) keep(old *spec.Fleet, name string) {
 			c.refused.fixed("regions.clusters.name", name, other.Name)
 		}
 	}
+
 	if c.all.Region(region.Name) == nil {
 		c.all.Regions = append(c.all.Regions, spec.Region{Name: region.Name, Endpoints: region.Endpoints})
 		c.all.Waves = append(c.all.Waves, spec.Wave{Regions: []string{region.Name}})
 	}
-	place := func(cl spec.Cluster) uint { // new ones come last
+
+	place := func(cl spec.Cluster) uint { // as a uint, the index -1 of a new cluster sorts last
 		return uint(slices.IndexFunc(old.Clusters(), func(o *spec.Cluster) bool { return o.Name == cl.Name }))
 	}
+
 	r := c.all.Region(region.Name)
 	r.Clusters = append(r.Clusters, *cluster)
 	slices.SortStableFunc(r.Clusters, func(a, b spec.Cluster) int { return cmp.Compare(place(a), place(b)) })
 	slices.SortStableFunc(c.all.Regions, func(a, b spec.Region) int { return cmp.Compare(place(a.Clusters[0]), place(b.Clusters[0])) })
 }
 
-// between returns a step on the way: the new settings with the nodes and disks that exist, and
-// perhaps already with the larger disks and the new nodes.
+// between returns an intermediate fleet file: the new settings with the nodes and disks that exist.
+// With enlarged, it already has the larger disks, and with grown, the new nodes.
 func (c *Change) between(enlarged, grown bool) *spec.Fleet {
 	f := only(c.all, func(name string) bool { return c.have[name] != nil || grown && c.want[name] != nil })
-	fixed := c.have[sorted(c.have)[0]].fixed
-	f.Partial, f.Core.Home, f.Core.Bootstrap = true, fixed["core.home"], fixed["core.bootstrap_node"]
-	f.WaveOrder = text(c.have[sorted(c.have)[0]].objects["ConfigMap/waves"], "data", "waves")
+	f.Partial = true
+
+	// These settings keep their old values until the last step.
+	anyCluster := c.have[sorted(c.have)[0]]
+	f.Core.Home = anyCluster.fixed["core.home"]
+	f.Core.Bootstrap = anyCluster.fixed["core.bootstrap_node"]
+	f.WaveOrder = text(anyCluster.objects["ConfigMap/waves"], "data", "waves")
 	f.Backup.Storage = cmp.Or(c.backupGrowsFrom(), f.Backup.Storage)
 	c.have.KeepSelectors(f)
+
 	for _, cl := range f.Clusters() {
 		have := c.have[cl.Name]
 		if have == nil {
 			continue
 		}
+
 		want := cmp.Or(c.want[cl.Name], have)
-		cl.Voters, cl.Learner, cl.Storage, cl.Core = have.voters, have.learners, config.Bytes(have.storage), nil
+		cl.Voters = have.voters
+		cl.Learner = have.learners
+		cl.Storage = config.Bytes(have.storage)
 		if enlarged {
 			cl.Storage = config.Bytes(want.storage)
 		}
 		if grown {
-			cl.Voters, cl.Learner = max(have.voters, want.voters), max(have.learners, want.learners)
+			cl.Voters = max(have.voters, want.voters)
+			cl.Learner = max(have.learners, want.learners)
 		}
+
+		cl.Core = nil
 		for _, n := range f.Nodes() {
 			if n.Cluster == cl.Name {
 				c.address(cl, n.Name)
@@ -195,8 +225,8 @@ func (c *Change) address(cl *spec.Cluster, node string) {
 		n = c.have.node(node)
 		named := func(o spec.Node) bool { return o.Name == node }
 		if old := c.earlier(func(f *spec.Fleet) bool { return slices.ContainsFunc(f.Nodes(), named) }); old != nil {
-			_, was := old.Cluster(cl.Name)
-			services := map[string]spec.Service{node: old.Service(was, "core", node)}
+			_, oldCluster := old.Cluster(cl.Name)
+			services := map[string]spec.Service{node: old.Service(oldCluster, "core", node)}
 			maps.Copy(services, cl.Services)
 			cl.Services = services
 			if !n.Balanced && c.want[cl.Name] == nil { // earlier releases rendered no Services for addresses
@@ -204,6 +234,7 @@ func (c *Change) address(cl *spec.Cluster, node string) {
 			}
 		}
 	}
+
 	if n.Balanced {
 		cl.Core = append(cl.Core, n.Address)
 	}
@@ -222,7 +253,8 @@ func (c *Change) responds(cluster string) bool { return !slices.Contains(c.in.Lo
 
 // MayQuery reports whether a core node can speak for the cluster. One that was removed has an old state.
 func (c *Change) MayQuery(node string) bool {
-	return c.want.has(node) || len(c.want.without(c.have)) == len(c.want.nodes())
+	allNodesAreNew := len(c.want.without(c.have)) == len(c.want.nodes())
+	return c.want.has(node) || allNodesAreNew
 }
 
 // Folders returns the folders of a fleet file's clusters.
@@ -246,13 +278,16 @@ func clone(f *spec.Fleet) *spec.Fleet { return only(f, func(string) bool { retur
 // only returns a copy of a fleet file with some of its clusters.
 func only(f *spec.Fleet, keep func(cluster string) bool) *spec.Fleet {
 	out := *f
-	out.Regions, out.Waves = nil, nil
+	out.Regions = nil
+	out.Waves = nil
+
 	for _, r := range f.Regions {
 		r.Clusters = slices.DeleteFunc(slices.Clone(r.Clusters), func(c spec.Cluster) bool { return !keep(c.Name) })
 		if len(r.Clusters) > 0 {
 			out.Regions = append(out.Regions, r)
 		}
 	}
+
 	for _, w := range f.Waves {
 		w.Regions = slices.DeleteFunc(slices.Clone(w.Regions), func(r string) bool { return out.Region(r) == nil })
 		if len(w.Regions) > 0 {

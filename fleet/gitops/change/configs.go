@@ -28,10 +28,12 @@ func (f *folder) readConfigs(files render.Files, workloads map[string]object) er
 			f.configs[part] = []object{current}
 		}
 	}
+
 	for _, name := range sorted(within(files, f.dir)) {
 		if !strings.HasPrefix(path.Base(name), render.PreviousConfig) {
 			continue
 		}
+
 		var o object
 		if err := yaml.Unmarshal(files[name], &o); err != nil {
 			return err

@@ -23,32 +23,41 @@ const noEffect = "no effect, because it changes no rendered object; it may need 
 
 // changedKeys leaves out clusters that come or go, and keys that can be refused. Steps and
 // refusals name those.
-func (c *Change) changedKeys(was *spec.Fleet) []Key {
-	before, keys, candidate := map[string]reflect.Value{}, []Key{}, clone(c.in.Want)
-	eachKey(reflect.ValueOf(*was), "", "", func(_, place string, value reflect.Value) { before[place] = value })
+func (c *Change) changedKeys(previous *spec.Fleet) []Key {
+	before := map[string]reflect.Value{}
+	eachKey(reflect.ValueOf(*previous), "", "", func(_, place string, value reflect.Value) { before[place] = value })
+
+	keys := []Key{}
+	candidate := clone(c.in.Want)
 	eachKey(reflect.ValueOf(candidate).Elem(), "", "", func(key, place string, value reflect.Value) {
 		old, had := before[place]
 		wanted := value.Interface()
-		if !had || reflect.DeepEqual(old.Interface(), wanted) || rules[key].remedy != "" || reportedElsewhere(key, was, c.in.Want) {
+		changed := had && !reflect.DeepEqual(old.Interface(), wanted)
+		if !changed || rules[key].remedy != "" || reportedElsewhere(key, previous, c.in.Want) {
 			return
 		}
-		effect := cmp.Or(consequence(key, was, c.in.Want), rules[key].effect)
+
+		effect := cmp.Or(consequence(key, previous, c.in.Want), rules[key].effect)
+
+		// To see whether the key has any effect, render the new fleet file with its old value.
 		value.Set(old)
 		if strings.HasPrefix(effect, inWaves) && c.rendersAlike(key, candidate) {
 			effect = noEffect
 		}
 		value.Set(reflect.ValueOf(wanted))
+
 		keys = append(keys, Key{place, effect})
 	})
 	return keys
 }
 
-// rendersAlike reports whether trial, which has the old value of one key, gives the wanted files.
+// rendersAlike reports whether candidate, which has the old value of one key, gives the wanted files.
 func (c *Change) rendersAlike(key string, candidate *spec.Fleet) bool {
 	dirs := Folders(candidate)
 	alike := func(files render.Files) bool {
 		return maps.EqualFunc(within(files, dirs...), within(c.final, dirs...), bytes.Equal)
 	}
+
 	switch key {
 	case "version.digest": // in every workload
 		return false
@@ -57,59 +66,60 @@ func (c *Change) rendersAlike(key string, candidate *spec.Fleet) bool {
 	case "flux.service_account", "predictor.autoscaler": // Render reads the clusters' copies, which are keys too
 		return alike(c.in.Files)
 	}
+
 	files, err := render.Render(candidate, c.in.Components)
 	return err == nil && alike(files)
 }
 
 // reportedElsewhere reports whether a refusal or another key says what happens.
-func reportedElsewhere(key string, was, is *spec.Fleet) bool {
-	a, b := was.Backup, is.Backup
+func reportedElsewhere(key string, previous, next *spec.Fleet) bool {
+	oldBackup, newBackup := previous.Backup, next.Backup
 	switch {
 	case key == "core.storage":
-		return is.Core.Storage < was.Core.Storage
+		return next.Core.Storage < previous.Core.Storage
 	case key == "backup.cluster" || !strings.HasPrefix(key, "backup."):
 		return false
-	case a.Cluster == "" || b.Cluster == "":
+	case oldBackup.Cluster == "" || newBackup.Cluster == "":
 		return true
 	case key == "backup.storage":
-		return b.Storage < a.Storage || a.Cluster != b.Cluster
+		return newBackup.Storage < oldBackup.Storage || oldBackup.Cluster != newBackup.Cluster
 	}
-	return key == "backup.keep" && a.URLSecret+b.URLSecret != ""
+	return key == "backup.keep" && oldBackup.URLSecret+newBackup.URLSecret != ""
 }
 
 // consequence returns the effect of a changed key if that depends on its values.
-func consequence(key string, was, is *spec.Fleet) string {
+func consequence(key string, previous, next *spec.Fleet) string {
 	switch {
-	case key == "version.tag" && was.Version.Digest == is.Version.Digest:
+	case key == "version.tag" && previous.Version.Digest == next.Version.Digest:
 		return "the same image keeps running; for another version, change version.digest too"
-	case key == "waves" && was.WaveOrder != is.WaveOrder:
+	case key == "waves" && previous.WaveOrder != next.WaveOrder:
 		return "rollouts use the new order, and consoles show it"
-	case key == "secrets.certificates" && is.Secrets.Certificates == spec.ByJob:
+	case key == "secrets.certificates" && next.Secrets.Certificates == spec.ByJob:
 		return inWaves + "; every cluster needs the Secret " + spec.CASecret + " first, and an image newer than 0.3.0"
-	case key == "secrets.certificates" && is.Secrets.Certificates == spec.BySecret:
+	case key == "secrets.certificates" && next.Secrets.Certificates == spec.BySecret:
 		return inWaves + "; nothing renews the certificates any more"
-	case key == "edge.filter_keys" && len(is.Edge.FilterKeys) == 0:
+	case key == "edge.filter_keys" && len(next.Edge.FilterKeys) == 0:
 		return inWaves + "; new edges refuse all word lists"
-	case key == "federation.replicas" && is.Federation.Replicas == 0:
+	case key == "federation.replicas" && next.Federation.Replicas == 0:
 		return "the admin API, the console and discovery stop"
 	}
-	return backupConsequence(key, was.Backup, is.Backup)
+	return backupConsequence(key, previous.Backup, next.Backup)
 }
 
-func backupConsequence(key string, was, is spec.Backup) string {
+func backupConsequence(key string, previous, next spec.Backup) string {
 	const left = "earlier backups stay where they are, are no longer deleted, and need --from in a restore"
 	switch {
-	case key == "backup.cluster" && is.Cluster == "":
+	case key == "backup.cluster" && next.Cluster == "":
 		return "no more backups are taken, and the alert on their age ends; " + left
-	case key == "backup.cluster" && was.Cluster == "":
-		return "backups begin, and " + is.Cluster + " needs the Secret backup-tls if you issue certificates by hand"
+	case key == "backup.cluster" && previous.Cluster == "":
+		return "backups begin, and " + next.Cluster + " needs the Secret backup-tls if you issue certificates by hand"
 	case key == "backup.cluster":
-		return fmt.Sprintf("backups and their alert move to %s, which needs the target, and the Secret backup-tls if you issue certificates by hand; %s", is.Cluster, left)
-	case key == "backup.bucket", key == "backup.endpoint", key == "backup.claim", key == "backup.url_secret", key == "backup.storage" && was.Storage == 0:
+		return fmt.Sprintf("backups and their alert move to %s, which needs the target, and the Secret backup-tls if you issue certificates by hand; %s", next.Cluster, left)
+	case key == "backup.bucket", key == "backup.endpoint", key == "backup.claim", key == "backup.url_secret", key == "backup.storage" && previous.Storage == 0:
 		return "new backups go to another target; " + left
-	case key == "backup.keep" && is.Keep < was.Keep:
-		return fmt.Sprintf("the next backup of each kind deletes all but the newest %d", is.Keep)
-	case key == "backup.encrypt_to" && len(is.EncryptTo) == 0:
+	case key == "backup.keep" && next.Keep < previous.Keep:
+		return fmt.Sprintf("the next backup of each kind deletes all but the newest %d", next.Keep)
+	case key == "backup.encrypt_to" && len(next.EncryptTo) == 0:
 		return "new backups are not encrypted, so whoever can read the target can read every message; keep the private keys for earlier backups"
 	case key == "backup.encrypt_to":
 		return "only new backups are encrypted to these keys; keep any private keys for earlier backups"
@@ -118,6 +128,7 @@ func backupConsequence(key string, was, is spec.Backup) string {
 }
 
 // eachKey visits the values of a fleet file. place is the key with the names of region and cluster.
+// For example, the key regions.clusters.max has the place regions[eu].clusters[eu-1].max.
 func eachKey(v reflect.Value, key, place string, visit func(key, place string, value reflect.Value)) {
 	switch {
 	case v.Kind() == reflect.Struct:

@@ -21,6 +21,7 @@ import (
 // includes patches, and does not depend on the release that rendered them.
 type Layout map[string]*folder
 
+// A folder is what the rendered files of one cluster contain.
 type folder struct {
 	region, dir      string
 	objects          map[string]object     // by KIND/NAME
@@ -29,7 +30,7 @@ type folder struct {
 	nodes            []spec.Node
 	voters, learners int
 	storage          int64
-	fixed            map[string]string // by the key of the fleet file
+	fixed            map[string]string // values that cannot simply change, by their key in the fleet file
 }
 
 type object = map[string]any
@@ -47,10 +48,12 @@ func Read(files render.Files) (Layout, error) {
 		if !ok || strings.Count(dir, "/") != 2 {
 			continue
 		}
+
 		f := &folder{region: path.Base(path.Dir(dir)), dir: dir, objects: map[string]object{}, fixed: map[string]string{}}
 		if err := f.read(files); err != nil {
 			return nil, fmt.Errorf("read %s: %w; restore the folder from Git's history", dir, err)
 		}
+
 		if other := l[path.Base(dir)]; other != nil {
 			return nil, fmt.Errorf("%s and %s are folders of one cluster; delete the one that its Flux does not read", dir, other.dir)
 		}
@@ -67,21 +70,25 @@ func IsEmptied(files render.Files, name string) bool {
 }
 
 func (f *folder) read(files render.Files) error {
-	cluster, workloads := path.Base(f.dir), map[string]object{}
+	cluster := path.Base(f.dir)
+	workloads := map[string]object{}
 	for _, name := range sorted(within(files, f.dir)) {
 		if base := path.Base(name); base != "objects.yaml" && base != "gotk-sync.yaml" {
 			continue
 		}
+
 		for doc := range bytes.SplitSeq(files[name], []byte("\n---\n")) {
 			o, err := render.ParseObject(slices.Concat(doc, []byte("\n")))
 			if err != nil {
 				return err
 			}
+
 			id := text(o, "kind") + "/" + text(o, "metadata", "name")
 			f.objects[id] = o
 			if o["kind"] == "Deployment" || o["kind"] == "StatefulSet" {
 				workloads[path.Base(path.Dir(name))] = o
 			}
+
 			switch {
 			case id == "StatefulSet/core-"+cluster, id == "StatefulSet/learner-"+cluster:
 				set := &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: new(int32(1))}}
@@ -90,18 +97,21 @@ func (f *folder) read(files render.Files) error {
 				}
 				f.sets = append(f.sets, set)
 			case o["kind"] == "GitRepository" && path.Base(name) == "gotk-sync.yaml":
-				f.fixed["git.url"], f.fixed["git.branch"] = text(o, "spec", "url"), text(o, "spec", "ref", "branch")
+				f.fixed["git.url"] = text(o, "spec", "url")
+				f.fixed["git.branch"] = text(o, "spec", "ref", "branch")
 				f.fixed["flux.existing"] = fmt.Sprint(text(o, "metadata", "name") != spec.FluxSystem)
 				f.fixed["flux.namespace"] = text(o, "metadata", "namespace")
 			}
 		}
 	}
+
 	slices.SortFunc(f.sets, func(a, b *appsv1.StatefulSet) int { return cmp.Compare(a.Name, b.Name) })
 	for _, set := range f.sets {
 		if err := f.readSet(set); err != nil {
 			return err
 		}
 	}
+
 	if name := text(f.objects["Namespace/"+f.fixed["namespace"]], "metadata", "annotations", render.FleetAnnotation); name != "" {
 		f.fixed["name"] = name
 	}
@@ -110,9 +120,10 @@ func (f *folder) read(files render.Files) error {
 
 func (f *folder) readSet(set *appsv1.StatefulSet) error {
 	f.fixed["namespace"] = set.Namespace
-	if size, class := Disk(set); f.storage == 0 {
-		f.storage, f.fixed["core.storage_class"] = size, class
+	if f.storage == 0 {
+		f.storage, f.fixed["core.storage_class"] = Disk(set)
 	}
+
 	settings := f.config(f.objects["StatefulSet/"+set.Name])
 	for i := range *cmp.Or(set.Spec.Replicas, new(int32(1))) {
 		n := spec.Node{Name: fmt.Sprint(set.Name, "-", i), Region: f.region, Cluster: path.Base(f.dir)}
@@ -121,7 +132,9 @@ func (f *folder) readSet(set *appsv1.StatefulSet) error {
 		if err := yaml.Unmarshal([]byte(cmp.Or(own, text(settings, "data", "core.yaml"))), &conf); err != nil {
 			return err
 		}
-		n.Address, n.Balanced = strings.ReplaceAll(setting(set, conf, "advertise"), "$(POD_NAME)", n.Name), own != ""
+
+		n.Address = strings.ReplaceAll(setting(set, conf, "advertise"), "$(POD_NAME)", n.Name)
+		n.Balanced = own != "" // only a node with its own address has its own file
 		n.Votes = setting(set, conf, "learner") != "true"
 		if n.Votes {
 			f.voters++
@@ -129,6 +142,8 @@ func (f *folder) readSet(set *appsv1.StatefulSet) error {
 			f.learners++
 		}
 		f.nodes = append(f.nodes, n)
+
+		// The cluster's first node stands for all.
 		if len(f.nodes) > 1 {
 			continue
 		}
@@ -156,16 +171,19 @@ func setting(set *appsv1.StatefulSet, conf object, key string) string {
 		if c.Name != "core" {
 			continue
 		}
+
 		for _, e := range c.Env {
 			if e.Name == config.Variable(key) {
 				value = e.Value
 			}
 		}
+
+		// A flag has the form --key=value, --key value, or just --learner.
 		for i, arg := range c.Args {
-			switch flag, v, has := strings.Cut(arg, "="); {
+			switch flag, flagValue, hasValue := strings.Cut(arg, "="); {
 			case flag != "--"+strings.ReplaceAll(key, "_", "-"):
-			case has:
-				value = v
+			case hasValue:
+				value = flagValue
 			case key == "learner":
 				value = "true"
 			case i+1 < len(c.Args):
@@ -184,6 +202,7 @@ func (l Layout) KeepSelectors(f *spec.Fleet) {
 		if c == nil {
 			continue
 		}
+
 		c.Configs = have.configs
 		if have.learners > 0 {
 			c.LabelLearners = at(have.objects["StatefulSet/learner-"+name], "spec", "selector", "matchLabels", render.LearnerLabel) != nil
@@ -239,6 +258,7 @@ func within(files render.Files, dirs ...string) render.Files {
 	return in
 }
 
+// at returns a nested field of an object; nil if there is none.
 func at(v any, keys ...string) any {
 	for _, key := range keys {
 		o, _ := v.(object)
@@ -247,6 +267,7 @@ func at(v any, keys ...string) any {
 	return v
 }
 
+// text returns a nested field as a string; empty if there is none.
 func text(v any, keys ...string) string {
 	v = at(v, keys...)
 	if v == nil {

@@ -59,13 +59,17 @@ func (l Live) noCore() string {
 	if len(shards) == 0 {
 		return cmp.Or(l.NoCore, "the node that answered belongs to no cluster")
 	}
+
 	for _, s := range shards {
-		if s.GetState() != "leader" && s.GetShard() != 0 && l.Core.GetState().GetLayout() != nil && rpc.PlacementOf(l.Core.GetState(), s.GetShard()) == nil {
+		if s.GetState() == "leader" {
+			continue
+		}
+
+		state := l.Core.GetState()
+		if s.GetShard() != 0 && state.GetLayout() != nil && rpc.PlacementOf(state, s.GetShard()) == nil {
 			continue // a split has made it, and control does not have it yet
 		}
-		if s.GetState() != "leader" {
-			return fmt.Sprintf("shard %d has no leader that answers", s.GetShard())
-		}
+		return fmt.Sprintf("shard %d has no leader that answers", s.GetShard())
 	}
 	return ""
 }
@@ -77,9 +81,11 @@ func (l Live) members() (ids []string) {
 			ids = append(ids, n.GetId())
 		}
 	}
+
 	for _, s := range l.shards() {
 		ids = slices.Concat(ids, s.GetVoters(), s.GetNonvoters())
 	}
+
 	return slices.Compact(slices.Sorted(slices.Values(ids)))
 }
 
@@ -100,9 +106,13 @@ func (l Live) removed(id string) bool {
 }
 
 func (l Live) inAllShards(node string) bool {
-	return !slices.ContainsFunc(l.commonShards(), func(s *rpc.ShardStatus) bool {
-		return !slices.ContainsFunc(slices.Concat(s.GetVoters(), s.GetNonvoters()), func(id string) bool { return nameOf(id) == node && !l.removed(id) })
-	})
+	isNode := func(id string) bool { return nameOf(id) == node && !l.removed(id) }
+	for _, shard := range l.commonShards() {
+		if !slices.ContainsFunc(slices.Concat(shard.GetVoters(), shard.GetNonvoters()), isNode) {
+			return false
+		}
+	}
+	return true
 }
 
 // nameOf removes the number that a node gets when it joins again.
@@ -132,6 +142,7 @@ func (l Live) unready(n spec.Node) string {
 	case s.GetProblem() != "":
 		return n.Name + " is not ready: " + s.GetProblem()
 	}
+
 	for _, shard := range l.commonShards() {
 		if n.Votes && !slices.Contains(shard.GetVoters(), s.GetNode().GetId()) {
 			return fmt.Sprintf("%s does not vote in shard %d yet", n.Name, shard.GetShard())
@@ -157,15 +168,18 @@ func (l Live) inUse(region string) bool {
 		slices.ContainsFunc(state.GetEdges(), func(e *rpc.Edge) bool { return e.GetRegion() == region })
 }
 
+// podName matches a name such as core-eu-1-0, and captures the cluster.
 var podName = regexp.MustCompile(`^(?:core|learner)-(.+)-\d+$`)
 
 // surplus returns the members that have to leave, first those that do not respond. foreign are
 // members outside the fleet's clusters, which are left alone.
 func (c *Change) surplus(l Live) (ids, foreign []string) {
 	for _, id := range l.members() {
-		switch m := podName.FindStringSubmatch(nameOf(id)); {
+		match := podName.FindStringSubmatch(nameOf(id))
+		inFleet := match != nil && (c.want[match[1]] != nil || slices.Contains(c.leaving, match[1]))
+		switch {
 		case c.want.has(nameOf(id)):
-		case m == nil || c.want[m[1]] == nil && !slices.Contains(c.leaving, m[1]):
+		case !inFleet:
 			foreign = append(foreign, id)
 		case l.status(nameOf(id)) == nil:
 			ids = slices.Insert(ids, 0, id)

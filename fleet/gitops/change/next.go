@@ -58,14 +58,21 @@ func (c *Change) Next(l Live) *Action {
 	if c.needsCore() {
 		phases = []func(Live) *Action{c.visible, c.disks, c.grow, c.adopted, c.joined, c.place, c.drain, c.drop, c.placed, c.shrink, c.settled, c.removeRegions}
 	}
+
 	for _, phase := range phases {
 		if a := phase(l); a != nil {
 			return a
 		}
 	}
-	return &Action{Kind: Done, Text: "nodes, regions and disks are as described" + map[bool]string{true: ", and so are the placements"}[len(c.in.Want.Placements) > 0]}
+
+	text := "nodes, regions and disks are as described"
+	if len(c.in.Want.Placements) > 0 {
+		text += ", and so are the placements"
+	}
+	return &Action{Kind: Done, Text: text}
 }
 
+// visible waits until every cluster can be read.
 func (c *Change) visible(l Live) *Action {
 	for _, cl := range c.Clusters().Clusters() {
 		if seen := l.Clusters[cl.Name]; seen.Foreign || seen.Storage == nil {
@@ -75,16 +82,17 @@ func (c *Change) visible(l Live) *Action {
 	return nil
 }
 
-// disks does not need a healthy core, because a full disk may be the reason for the change.
+// disks enlarges the volumes. It does not need a healthy core, because a full disk may be the reason for the change.
 func (c *Change) disks(l Live) (wait *Action) {
+	// The claims grow first. Only then is the new size committed.
 	larger := growing(c.have, c.want)
 	for _, name := range larger {
-		to := c.want[name].storage
+		wantedSize := c.want[name].storage
 		for _, n := range c.want[name].nodes {
 			switch claim := l.Clusters[name].Storage.Claims[n.Name]; {
-			case !c.have.has(n.Name) || claim.Capacity == 0 || claim.Capacity >= to:
-			case claim.Requested < to:
-				return &Action{Kind: Enlarge, Cluster: name, Name: n.Name, Size: to, Text: fmt.Sprintf("enlarge the volume of %s to %s", n.Name, size(to))}
+			case !c.have.has(n.Name) || claim.Capacity == 0 || claim.Capacity >= wantedSize:
+			case claim.Requested < wantedSize:
+				return &Action{Kind: Enlarge, Cluster: name, Name: n.Name, Size: wantedSize, Text: fmt.Sprintf("enlarge the volume of %s to %s", n.Name, size(wantedSize))}
 			default:
 				wait = waitf("the volume of %s still has %s; see kubectl describe pvc data-%[1]s", n.Name, size(claim.Capacity))
 			}
@@ -93,11 +101,13 @@ func (c *Change) disks(l Live) (wait *Action) {
 	if len(larger) > 0 {
 		return cmp.Or(wait, c.commit(false, "use the larger disks in "+strings.Join(larger, ", ")))
 	}
+
+	// Kubernetes refuses to change a StatefulSet's claim template, so the set is replaced.
 	for _, name := range sorted(c.have) {
 		for _, set := range c.have[name].sets {
 			seen := l.Clusters[name]
-			switch to, _ := Disk(set); {
-			case seen.Storage == nil || seen.Storage.Sets[set.Name] == 0 || seen.Storage.Sets[set.Name] >= to:
+			switch wantedSize, _ := Disk(set); {
+			case seen.Storage == nil || seen.Storage.Sets[set.Name] == 0 || seen.Storage.Sets[set.Name] >= wantedSize:
 			case !seen.Fetched: // Flux would create the old one again
 				wait = waitf("the Flux of %s has not fetched the larger disks, or is suspended", name)
 			default:
@@ -117,15 +127,20 @@ func (c *Change) grow(l Live) *Action {
 	if why := l.noCore(); why != "" {
 		return waitf("core's members are not known: %s", why)
 	}
+
+	// A node that was removed earlier must leave completely, and give up its volume, before it joins again.
 	for _, n := range c.want.nodes() {
 		claim, exists := l.Clusters[n.Cluster].Storage.Claims[n.Name]
 		if slices.Contains(l.members(), claim.Leaving) && !l.inAllShards(n.Name) {
 			return &Action{Kind: Drop, Member: claim.Leaving, Text: "finish the removal of " + claim.Leaving + ", so that it can join again"}
 		}
-		if exists && !l.isMember(n.Name) && (!c.have.has(n.Name) || claim.Leaving != "") {
+
+		hasOldVolume := exists && (!c.have.has(n.Name) || claim.Leaving != "")
+		if hasOldVolume && !l.isMember(n.Name) {
 			return &Action{Kind: Release, Cluster: n.Cluster, Name: n.Name, Text: "give " + n.Name + " an empty volume; its old one is retained"}
 		}
 	}
+
 	if added := c.want.without(c.have); len(added) > 0 {
 		return c.commit(true, "start "+names(added))
 	}
@@ -151,14 +166,17 @@ func (c *Change) joined(l Live) *Action {
 			return &Action{Kind: WaitForUser, Text: fmt.Sprintf("waiting for the Flux of %s: %s", n.Cluster, c.startFlux(n.Cluster))}
 		}
 	}
+
 	for _, n := range c.want.nodes() {
 		if why := l.unready(n); why != "" {
 			return waitf("%s", why)
 		}
 	}
+
 	if all := c.returning(l); len(all) > 0 {
 		return setRegion(all[0], &rpc.Region{Name: all[0].GetName(), State: rpc.RegionActive, Endpoints: all[0].GetEndpoints()}, "return region %s to service")
 	}
+
 	for _, name := range sorted(c.want) {
 		// The pod of a removed member is not ready, so a cluster that loses nodes cannot settle yet.
 		if why := l.Clusters[name].Unsettled; why != "" && len(c.have[name].nodes) == len(c.want[name].nodes) && len(c.leaving) > 0 {
@@ -168,17 +186,20 @@ func (c *Change) joined(l Live) *Action {
 	return nil
 }
 
-func setRegion(was, is *rpc.Region, format string) *Action {
-	return &Action{Kind: SetRegion, Region: &rpc.PutRegion{Region: is, Expect: cmp.Or(was.GetState(), rpc.RegionActive)}, Text: fmt.Sprintf(format, is.GetName())}
+func setRegion(current, wanted *rpc.Region, format string) *Action {
+	return &Action{Kind: SetRegion, Region: &rpc.PutRegion{Region: wanted, Expect: cmp.Or(current.GetState(), rpc.RegionActive)}, Text: fmt.Sprintf(format, wanted.GetName())}
 }
 
+// drain moves the clients out of the regions that leave.
 func (c *Change) drain(l Live) *Action {
-	state, leaving := l.Core.GetState(), c.leavingRegions()
+	state := l.Core.GetState()
+	leaving := c.leavingRegions()
 	for _, name := range leaving {
-		if was := rpc.RegionOf(state, name); l.inUse(name) && rpc.InActiveRegion(state, name) {
-			return setRegion(was, &rpc.Region{Name: name, State: rpc.RegionDraining, Reason: drainReason, Endpoints: was.GetEndpoints()}, "drain region %s")
+		if current := rpc.RegionOf(state, name); l.inUse(name) && rpc.InActiveRegion(state, name) {
+			return setRegion(current, &rpc.Region{Name: name, State: rpc.RegionDraining, Reason: drainReason, Endpoints: current.GetEndpoints()}, "drain region %s")
 		}
 	}
+
 	for _, e := range state.GetEdges() {
 		if slices.Contains(leaving, e.GetRegion()) && (!e.GetDraining() || e.GetSessions() > 0) {
 			balance := regions.DescribeBalance(headroom.New(state).Without(e.GetRegion()))
@@ -188,17 +209,20 @@ func (c *Change) drain(l Live) *Action {
 	return nil
 }
 
-// drop first marks a member's volume. If the change is turned back, the mark tells that volume from a new one.
+// drop removes one surplus member. It first marks the member's volume, so that a rollback can tell it from a new one.
 func (c *Change) drop(l Live) *Action {
 	ids, _ := c.surplus(l)
 	if len(ids) == 0 {
 		return nil
 	}
-	id, n := ids[0], c.have.node(nameOf(ids[0]))
+	id := ids[0]
+	n := c.have.node(nameOf(id))
+
 	// Its shards need their quorum again before the next node goes. One that is down may be what they wait for.
 	if wait := c.placed(l); wait != nil && l.status(nameOf(id)) != nil && !l.removed(id) {
 		return wait
 	}
+
 	if s := l.Clusters[n.Cluster].Storage; s != nil {
 		if claim, exists := s.Claims[n.Name]; exists && claim.Leaving != id {
 			return &Action{Kind: Mark, Cluster: n.Cluster, Name: n.Name, Member: id, Text: "mark the volume of " + id}
@@ -207,10 +231,12 @@ func (c *Change) drop(l Live) *Action {
 	return &Action{Kind: Drop, Member: id, Text: "remove the member " + id}
 }
 
+// shrink commits the final files, which stops the pods of removed members.
 func (c *Change) shrink(Live) *Action {
 	if maps.EqualFunc(within(c.in.Files, FoldersOf(c.final)...), c.final, bytes.Equal) {
 		return nil
 	}
+
 	text := "apply the rest of the fleet file"
 	if gone := c.have.without(c.want); len(gone) > 0 {
 		text = "stop " + names(gone)
@@ -228,12 +254,15 @@ func FoldersOf(files render.Files) (dirs []string) {
 	return dirs
 }
 
+// settled waits until the clusters that stay are ready, and all removed pods have stopped.
 func (c *Change) settled(l Live) *Action {
 	for _, cl := range c.Clusters().Clusters() {
-		seen, stays := l.Clusters[cl.Name], c.want[cl.Name] != nil
+		seen := l.Clusters[cl.Name]
+		stays := c.want[cl.Name] != nil
 		if stays && seen.Unsettled != "" {
 			return waitf("%s", seen.Unsettled)
 		}
+
 		for _, pod := range seen.Storage.Pods {
 			if !stays || podName.MatchString(pod) && !c.want.has(pod) {
 				return waitf("%s still runs in %s", pod, cl.Name)
@@ -249,8 +278,8 @@ func (c *Change) removeRegions(l Live) *Action {
 		if l.inUse(name) {
 			return waitf("core still knows edges or nodes in region %s", name)
 		}
-		if was := rpc.RegionOf(l.Core.GetState(), name); was != nil {
-			return setRegion(was, &rpc.Region{Name: name, State: rpc.RegionActive}, "forget region %s")
+		if current := rpc.RegionOf(l.Core.GetState(), name); current != nil {
+			return setRegion(current, &rpc.Region{Name: name, State: rpc.RegionActive}, "forget region %s")
 		}
 	}
 	return nil

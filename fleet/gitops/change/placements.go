@@ -49,26 +49,32 @@ type wish struct {
 
 func (c *Change) wishes(l Live) (all []wish) {
 	state := l.Core.GetState()
-	first := rpc.FindPlacement(state, rpc.DefaultPlacement)
-	if first == nil {
+	defaultPlacement := rpc.FindPlacement(state, rpc.DefaultPlacement)
+	if defaultPlacement == nil {
 		return nil
 	}
+
 	// Below the level, a home whose region has left stays in core, where it has no effect.
-	stale := c.want.home() == "" && c.in.Want.Region(first.GetHome()) == nil && state.GetLevel() < rpc.LevelPlacements
-	if home := c.want.home(); home != first.GetHome() && !c.describes(rpc.DefaultPlacement) && !stale {
+	stale := c.want.home() == "" && c.in.Want.Region(defaultPlacement.GetHome()) == nil && state.GetLevel() < rpc.LevelPlacements
+	if home := c.want.home(); home != defaultPlacement.GetHome() && !c.describes(rpc.DefaultPlacement) && !stale {
 		text := fmt.Sprintf("change the placement default: home %s", cmp.Or(home, "none"))
 		all = append(all, wish{&rpc.ChangePlacement{Name: rpc.DefaultPlacement, Home: &home}, text})
 	}
+
 	for _, p := range c.placements() {
-		old, verb := rpc.FindPlacement(state, p.Name), "change"
+		old := rpc.FindPlacement(state, p.Name)
+		verb := "change"
 		if old == nil {
 			verb = "add"
 		}
+
 		if differences := minus(fields(p), fields(old)); len(differences) > 0 {
-			all = append(all, wish{&rpc.ChangePlacement{
+			request := &rpc.ChangePlacement{
 				Name: p.Name, Create: true, Home: &p.Home, Survive: &p.Survive, Regions: &rpc.RegionList{Names: p.Regions},
 				Voters: &p.Voters, Learners: &p.Learners, MinShards: &p.MinShards,
-			}, fmt.Sprintf("%s the placement %s: %s", verb, p.Name, strings.Join(differences, ", "))})
+			}
+			text := fmt.Sprintf("%s the placement %s: %s", verb, p.Name, strings.Join(differences, ", "))
+			all = append(all, wish{request, text})
 		}
 	}
 	return all
@@ -87,7 +93,10 @@ func minus(all, others []string) []string {
 
 // checkPlacements refuses placements that cannot be applied, or that the described nodes are not enough for.
 func (c *Change) checkPlacements(p *Plan, l Live) {
-	state, future := l.Core.GetState(), &rpc.ControlState{}
+	state := l.Core.GetState()
+
+	// After the change, core has the described nodes, and the members outside the fleet.
+	future := &rpc.ControlState{}
 	for _, n := range c.want.nodes() {
 		future.Nodes = append(future.Nodes, &rpc.Node{Id: n.Name, Region: n.Region, Voter: n.Votes})
 	}
@@ -97,15 +106,20 @@ func (c *Change) checkPlacements(p *Plan, l Live) {
 			future.Nodes = append(future.Nodes, n)
 		}
 	}
+
 	for _, described := range c.placements() {
 		if err := plan.Check(future, described); err != nil {
 			p.Refused.addf("placements", "change it, or the voters and learners of the clusters", "%v", err)
 		}
 	}
+
+	// Placements that the fleet file does not describe stay, so they need enough nodes too.
 	for _, other := range state.GetPlacements() {
-		if c.describes(other.GetName()) || other.GetName() == rpc.DefaultPlacement && other.GetVoters() == 0 && len(other.GetRegions()) == 0 {
+		isPlainDefault := other.GetName() == rpc.DefaultPlacement && other.GetVoters() == 0 && len(other.GetRegions()) == 0
+		if c.describes(other.GetName()) || isPlainDefault {
 			continue
 		}
+
 		p.Notes = append(p.Notes, fmt.Sprintf("the placement %s is not under placements, and stays as it is; barrage placement changes or removes it", other.GetName()))
 		other = proto.CloneOf(other)
 		if other.Name == rpc.DefaultPlacement {
@@ -115,8 +129,12 @@ func (c *Change) checkPlacements(p *Plan, l Live) {
 			p.Refused.addf("regions", "keep the nodes, or first change it with barrage placement set", "%v", err)
 		}
 	}
-	was := c.earlier(func(*spec.Fleet) bool { return true })
-	changed := c.movesHome() || was != nil && len(c.in.Want.Placements) > 0 && !reflect.DeepEqual(was.FullPlacements(), c.in.Want.FullPlacements())
+
+	// If core cannot be read, only the previous fleet file shows whether anything has to change.
+	previous := c.earlier(func(*spec.Fleet) bool { return true })
+	edited := previous != nil && len(c.in.Want.Placements) > 0 && !reflect.DeepEqual(previous.FullPlacements(), c.in.Want.FullPlacements())
+	changed := c.movesHome() || edited
+
 	switch wishes := c.wishes(l); {
 	case len(c.have) == 0 && len(c.in.Want.Placements) > 0:
 		p.Notes = append(p.Notes, "the placements are applied by the next rollout, when core runs")
@@ -128,16 +146,20 @@ func (c *Change) checkPlacements(p *Plan, l Live) {
 		p.Refused.addf("placements", "first roll out only the new version, and see barrage core level",
 			"placements and core.home can change from level %d on, and the cluster uses level %d", rpc.LevelPlacements, rpc.AsLevel(state.GetLevel()))
 	}
-	if home := c.want.home(); c.movesHome() && home != "" && !slices.ContainsFunc(future.Nodes, func(n *rpc.Node) bool { return n.Voter && n.Region == home }) {
+
+	home := c.want.home()
+	homeHasVoter := slices.ContainsFunc(future.Nodes, func(n *rpc.Node) bool { return n.Voter && n.Region == home })
+	if c.movesHome() && home != "" && !homeHasVoter {
 		p.Refused.addf("core.home", "give it a voter, or choose another region", "region %s has no core node that votes, so no leader can move there", home)
 	}
 }
 
-// place comes after new nodes have joined, and before old ones leave.
+// place sends core the next change of a placement. It comes after new nodes have joined, and before old ones leave.
 func (c *Change) place(l Live) *Action {
 	if why := l.noCore(); why != "" && (len(c.in.Want.Placements) > 0 || c.movesHome()) {
 		return waitf("core's placements are not known: %s", why)
 	}
+
 	if all := c.wishes(l); len(all) > 0 {
 		return &Action{Kind: SetPlacement, Placement: all[0].change, Text: all[0].text}
 	}
@@ -152,6 +174,7 @@ func (c *Change) placed(l Live) (wait *Action) {
 		if work == nil || !c.needsCore() && !c.describes(p.GetName()) && !c.movesHome() {
 			continue
 		}
+
 		wait = waitf("placement %s: %s", p.GetName(), strings.Join(work.GetSteps(), "; "))
 		if work.GetBlocked() {
 			return wait

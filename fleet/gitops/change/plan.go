@@ -39,25 +39,31 @@ type Step struct {
 func (c *Change) Plan(l Live) (*Plan, error) {
 	p := &Plan{Keys: []Key{}, Steps: []Step{}, Notes: []string{}, Unseen: []string{}, Refused: append(Refusals{}, c.refused...)}
 	surplus, foreign := c.surplus(l)
+
+	// A new fleet has nothing to compare with.
 	if len(c.have) > 0 {
 		p.Members = c.needsCore() || len(surplus) > 0 && l.noCore() == ""
 		p.Reshapes = p.Members || c.NeedsStorage() || len(c.wishes(l)) > 0
 		p.Placements = c.movesHome() || len(c.wishes(l)) > 0
+
 		// A change of members waits for core anyway.
 		if actual := l.placement(); actual != nil || !p.Members || c.in.Began == nil {
 			p.Refused.placement(c.have, c.want, c.in.Want, actual)
 		}
-		if was := c.earlier(func(*spec.Fleet) bool { return true }); was == nil {
+
+		if previous := c.earlier(func(*spec.Fleet) bool { return true }); previous == nil {
 			p.Unseen = append(p.Unseen, "the earlier fleet file: the repository has no valid fleet/fleet.yaml, so only the rendered files are compared")
 		} else {
-			p.Keys = c.changedKeys(was)
-			p.Refused.fixed("name", cmp.Or(c.have[sorted(c.have)[0]].fixed["name"], was.Name), c.in.Want.Name)
+			p.Keys = c.changedKeys(previous)
+			p.Refused.fixed("name", cmp.Or(c.have[sorted(c.have)[0]].fixed["name"], previous.Name), c.in.Want.Name)
 		}
 	}
+
 	c.checkPlacements(p, l)
 	for _, id := range foreign {
 		p.Notes = append(p.Notes, fmt.Sprintf("the member %s is in no cluster of the fleet, and stays; if it is gone: barrage core remove %[1]s", id))
 	}
+
 	if len(p.Refused) == 0 {
 		now, err := Read(c.nowFiles)
 		if err != nil {
@@ -69,9 +75,11 @@ func (c *Change) Plan(l Live) (*Plan, error) {
 			c.planReshape(p, now, l, surplus)
 		}
 	}
+
 	if slices.ContainsFunc(p.Refused, func(r Refusal) bool { return r.Key == "namespace" }) {
 		return p, nil // l was read in the new namespace, where nothing runs
 	}
+
 	c.checkCore(p, l)
 	for _, cl := range c.Clusters().Clusters() {
 		c.checkCluster(p, cl.Name, l)
@@ -85,9 +93,12 @@ func restarts(from, to Layout, cluster string) (list []string) {
 	if from[cluster] == nil || to[cluster] == nil {
 		return nil
 	}
+
 	for _, id := range sorted(to[cluster].objects) {
-		was, is := at(from[cluster].objects[id], "spec", "template"), at(to[cluster].objects[id], "spec", "template")
-		if _, name, _ := strings.Cut(id, "/"); was != nil && !reflect.DeepEqual(was, is) {
+		oldTemplate := at(from[cluster].objects[id], "spec", "template")
+		newTemplate := at(to[cluster].objects[id], "spec", "template")
+		if oldTemplate != nil && !reflect.DeepEqual(oldTemplate, newTemplate) {
+			_, name, _ := strings.Cut(id, "/")
 			list = append(list, cluster+"/"+name)
 		}
 	}
@@ -97,17 +108,25 @@ func restarts(from, to Layout, cluster string) (list []string) {
 func (c *Change) planWaves(p *Plan, now Layout, l Live) {
 	f, files := c.Waves()
 	voters := Voters(c.have, now, l)
+
 	for i, w := range f.Waves {
 		var step Step
 		var changed, voting, notice []string
 		for _, region := range w.Regions {
 			for _, cl := range f.Region(region).Clusters {
-				dir, replaced := render.Dir(region, cl.Name), restarts(c.have, now, cl.Name)
-				// Waves cannot pass a half-added node. So while reshaping, what restarts nothing goes with its commits.
-				if maps.EqualFunc(within(c.in.Files, dir), within(files, dir), bytes.Equal) || c.in.Began != nil && len(replaced) == 0 {
+				dir := render.Dir(region, cl.Name)
+				replaced := restarts(c.have, now, cl.Name)
+				unchanged := maps.EqualFunc(within(c.in.Files, dir), within(files, dir), bytes.Equal)
+
+				// A half-added node would block a wave. So a reshaping that is under way
+				// takes along the changes that restart nothing.
+				leftToReshaping := c.in.Began != nil && len(replaced) == 0
+				if unchanged || leftToReshaping {
 					continue
 				}
-				changed, step.Restarts = append(changed, cl.Name), append(step.Restarts, replaced...)
+
+				changed = append(changed, cl.Name)
+				step.Restarts = append(step.Restarts, replaced...)
 				notice = append(notice, losses(cl.Name, c.have[cl.Name], now[cl.Name])...)
 				if slices.Contains(replaced, cl.Name+"/edge") {
 					notice = append(notice, "those of "+cl.Name+" reconnect and resume")
@@ -117,22 +136,27 @@ func (c *Change) planWaves(p *Plan, now Layout, l Live) {
 				}
 			}
 		}
+
 		if len(changed) > 0 {
 			notice = append(notice, c.planRestarts(p, voters, voting)...)
 			step.Do = fmt.Sprintf("wave %d: update %s, and soak for %s", i+1, strings.Join(changed, ", "), w.Soak)
 			step.Clients = strings.Join(slices.Compact(slices.Sorted(slices.Values(notice))), "; ")
-			p.Steps, p.Waves = append(p.Steps, step), true
+			p.Steps = append(p.Steps, step)
+			p.Waves = true
 		}
 	}
 }
 
+// planReshape lists the steps that Next will take: disks grow, nodes join, placements change, and nodes leave.
 func (c *Change) planReshape(p *Plan, now Layout, l Live, surplus []string) {
 	stepf := func(clients, format string, args ...any) {
 		p.Steps = append(p.Steps, Step{Do: fmt.Sprintf(format, args...), Clients: clients})
 	}
+
 	for _, name := range growing(c.have, c.want) {
 		stepf("", "enlarge the volumes of %s from %s to %s, and replace its StatefulSets without their pods", name, size(c.have[name].storage), size(c.want[name].storage))
 	}
+
 	for _, name := range sorted(c.want) {
 		if c.have[name] == nil {
 			stepf("", "add the folder of %s; it needs its Secrets, and unless its Flux runs: %s", name, c.startFlux(name))
@@ -142,22 +166,31 @@ func (c *Change) planReshape(p *Plan, now Layout, l Live, surplus []string) {
 		stepf("", "start %s with the Secret %[1]s-tls, and wait until it has joined at %s", n.Name, n.Address)
 	}
 	for _, n := range c.want.nodes() {
-		if s := l.Clusters[n.Cluster].Storage; s != nil && c.have.has(n.Name) && l.Core != nil && s.Claims[n.Name].Leaving != "" && !l.inAllShards(n.Name) {
+		storage := l.Clusters[n.Cluster].Storage
+		markedAsLeaving := storage != nil && storage.Claims[n.Name].Leaving != ""
+		if markedAsLeaving && c.have.has(n.Name) && l.Core != nil && !l.inAllShards(n.Name) {
 			p.Steps = append(p.Steps, Step{Do: "let the removed member " + n.Name + " join again, with an empty volume", Restarts: []string{n.Cluster + "/" + n.Name}})
 		}
 	}
+
 	for _, r := range c.returning(l) {
 		stepf("they come back within ten minutes", "return region %s to service", r.GetName())
 	}
 	for _, w := range c.wishes(l) {
 		stepf("publishes wait for a moment when a leader changes or a shard is split", "%s", w.text)
 	}
+
 	for _, region := range c.leavingRegions() {
 		stepf("those of "+region+" move to other regions and resume", "drain region %s", region)
 	}
+
 	gone := c.have.without(c.want)
 	for _, n := range gone {
-		stepf(map[bool]string{true: leaderChange}[n.Votes], "remove the member %s", n.Name)
+		notice := ""
+		if n.Votes {
+			notice = leaderChange
+		}
+		stepf(notice, "remove the member %s", n.Name)
 	}
 	for _, id := range surplus {
 		if !c.have.has(nameOf(id)) {
@@ -167,12 +200,14 @@ func (c *Change) planReshape(p *Plan, now Layout, l Live, surplus []string) {
 	if len(gone) > 0 {
 		stepf("", "stop %s; the volumes stay", names(gone))
 	}
+
 	for _, name := range c.leaving {
 		stepf("any that are still there reconnect and resume", "empty the folder of %s, so that Flux stops its processes", name)
 	}
 	if c.backupGrowsFrom() > 0 {
 		stepf("", "enlarge the volume of the backups")
 	}
+
 	last := Step{Do: "wait until every cluster is ready"}
 	for _, name := range sorted(c.want) {
 		last.Restarts = append(last.Restarts, restarts(now, c.want, name)...)
@@ -199,7 +234,9 @@ func (c *Change) checkCore(p *Plan, l Live) {
 }
 
 func (c *Change) checkCluster(p *Plan, name string, l Live) {
-	seen, have, want := l.Clusters[name], c.have[name], c.want[name]
+	seen := l.Clusters[name]
+	have, want := c.have[name], c.want[name]
+
 	switch {
 	case seen.Foreign && p.Reshapes:
 		p.Refused.addf("regions.clusters.context", "a cluster cannot be renamed while it runs", "%s: %s", name, seen.Unknown)
@@ -225,6 +262,7 @@ func (c *Change) checkCluster(p *Plan, name string, l Live) {
 			}
 		}
 	}
+
 	if seen.Storage == nil || want == nil {
 		return
 	}
@@ -258,6 +296,7 @@ func (p *Plan) Lines() (lines []string) {
 	for _, k := range p.Keys {
 		lines = append(lines, "changed: "+k.Key+": "+k.Effect)
 	}
+
 	for i, s := range p.Steps {
 		lines = append(lines, fmt.Sprintf("%d. %s", i+1, s.Do),
 			fmt.Sprintf("   restarts: %s; clients: %s", cmp.Or(strings.Join(s.Restarts, ", "), "nothing"), cmp.Or(s.Clients, "notice nothing")))
@@ -265,6 +304,7 @@ func (p *Plan) Lines() (lines []string) {
 	if len(p.Steps)+len(p.Refused) == 0 {
 		lines = append(lines, "no steps: this fleet file changes nothing in the clusters")
 	}
+
 	for _, note := range p.Notes {
 		lines = append(lines, "note: "+note)
 	}

@@ -38,18 +38,19 @@ func (all *Refusals) addf(key, remedy, format string, args ...any) {
 }
 
 // fixed refuses another value of a key that cannot change.
-func (all *Refusals) fixed(key, was, is string) {
-	if r := rules[key]; was != is {
-		all.addf(key, r.remedy, "%q cannot become %q: %s", was, is, r.effect)
+func (all *Refusals) fixed(key, oldValue, newValue string) {
+	if r := rules[key]; oldValue != newValue {
+		all.addf(key, r.remedy, "%q cannot become %q: %s", oldValue, newValue, r.effect)
 	}
 }
 
-// ForRender returns why made must not simply replace the files of a running fleet.
-func ForRender(have Layout, f *spec.Fleet, made render.Files) (Refusals, error) {
-	want, err := Read(made)
+// ForRender returns why newly rendered files must not simply replace those of a running fleet.
+func ForRender(have Layout, f *spec.Fleet, files render.Files) (Refusals, error) {
+	want, err := Read(files)
 	if err != nil || len(have) == 0 {
 		return nil, err
 	}
+
 	// A move to another repository is made with render.
 	all := slices.DeleteFunc(refusals(have, want, f), func(r Refusal) bool { return strings.HasPrefix(r.Key, "git.") })
 	all.placement(have, want, f, nil)
@@ -59,6 +60,7 @@ func ForRender(have Layout, f *spec.Fleet, made render.Files) (Refusals, error) 
 	if slices.ContainsFunc(all, func(r Refusal) bool { return r.Key == "patches" }) {
 		return all, nil // a rollout would refuse it too
 	}
+
 	const remedy = "use barrage fleet rollout, which does that"
 	if gone := have.without(want); len(gone) > 0 {
 		all.addf("regions", remedy, "core must remove its members %s before their pods stop", names(gone))
@@ -78,39 +80,45 @@ func ForRender(have Layout, f *spec.Fleet, made render.Files) (Refusals, error) 
 // refusals returns what is wrong with a change, as far as the files show it.
 func refusals(have, want Layout, f *spec.Fleet) (all Refusals) {
 	for _, name := range sorted(want) {
-		was, is := have[name], want[name]
-		all.keepsData(was, is)
+		oldFolder, newFolder := have[name], want[name]
+		all.keepsData(oldFolder, newFolder)
+
 		_, c := f.Cluster(name)
-		if (is.voters != c.Voters || is.learners != c.Learner) && (was == nil || !slices.Equal(was.nodes, is.nodes)) {
+		patched := newFolder.voters != c.Voters || newFolder.learners != c.Learner
+		if patched && (oldFolder == nil || !slices.Equal(oldFolder.nodes, newFolder.nodes)) {
 			all.addf("patches", "set the cluster's voters and learners instead", "a patch changes the core nodes of %s", name)
 			continue
 		}
+
 		keys := []string{"name", "namespace", "git.url", "git.branch"}
-		if was != nil {
+		if oldFolder != nil {
 			keys = append(keys, "core.storage_class")
-			all.fixed("regions.name", was.fixed["core.region"], is.fixed["core.region"])
-			all.immutable(was, is)
+			all.fixed("regions.name", oldFolder.fixed["core.region"], newFolder.fixed["core.region"])
+			all.immutable(oldFolder, newFolder)
 		} else if len(have) > 0 {
-			was = have[sorted(have)[0]]
+			// A new cluster must agree with the existing ones.
+			oldFolder = have[sorted(have)[0]]
 		} else {
 			continue
 		}
+
 		for _, key := range keys {
-			if value, known := was.fixed[key]; known {
-				all.fixed(key, value, is.fixed[key])
+			if value, known := oldFolder.fixed[key]; known {
+				all.fixed(key, value, newFolder.fixed[key])
 			}
 		}
 	}
+
 	all.addresses(have, want)
 	all.nodeServices(have, want)
 	return all
 }
 
 // sameFlux is for clusters that cannot be asked which Flux applies the fleet.
-func (all *Refusals) sameFlux(was, is *folder) {
+func (all *Refusals) sameFlux(oldFolder, newFolder *folder) {
 	for _, key := range []string{"flux.existing", "flux.namespace"} {
-		if was != nil && is != nil {
-			all.fixed(key, was.fixed[key], is.fixed[key])
+		if oldFolder != nil && newFolder != nil {
+			all.fixed(key, oldFolder.fixed[key], newFolder.fixed[key])
 		}
 	}
 }
@@ -122,13 +130,14 @@ func (all *Refusals) placement(have, want Layout, f *spec.Fleet, actual map[stri
 		if len(want[name].nodes) == 0 {
 			continue // a patch has removed them, and with them these keys
 		}
-		was := actual
-		if was == nil {
-			was = cmp.Or(have[name], have[sorted(have)[0]]).fixed
+
+		current := actual
+		if current == nil {
+			current = cmp.Or(have[name], have[sorted(have)[0]]).fixed
 		}
-		all.fixed("core.shards", was["core.shards"], want[name].fixed["core.shards"])
+		all.fixed("core.shards", current["core.shards"], want[name].fixed["core.shards"])
 		if !slices.ContainsFunc(f.Placements, func(p spec.Placement) bool { return p.Name == spec.DefaultPlacement }) {
-			all.fixed("core.survive", was["core.survive"], want[name].fixed["core.survive"])
+			all.fixed("core.survive", current["core.survive"], want[name].fixed["core.survive"])
 		}
 	}
 }
@@ -136,35 +145,45 @@ func (all *Refusals) placement(have, want Layout, f *spec.Fleet, actual map[stri
 // addresses allows a node another address only while the old one keeps working.
 func (all *Refusals) addresses(have, want Layout) {
 	const key = "regions.clusters.core"
-	for _, was := range have.nodes() {
-		is := want.node(was.Name)
-		switch to := want[was.Cluster]; {
-		case to != nil && len(to.nodes) > 0 && is.Name == "" && to.nodes[0].Balanced != was.Balanced:
-			all.addf(key, "use two rollouts", "%s changes its addresses and loses nodes", was.Cluster)
-		case is.Name == "" || is.Address == was.Address:
-		case was.Balanced:
-			all.addf(key, "list the voters first, and keep each node's address; "+rules[key].remedy, "%s would move from %s to %s: %s", was.Name, was.Address, is.Address, rules[key].effect)
-		case !is.Balanced && len(have) > 1 && to.fixed["namespace"] == have[was.Cluster].fixed["namespace"]:
-			all.fixed("regions.clusters.domain", was.Address, is.Address)
+	for _, oldNode := range have.nodes() {
+		newNode := want.node(oldNode.Name)
+		switch newFolder := want[oldNode.Cluster]; {
+		case newFolder != nil && len(newFolder.nodes) > 0 && newNode.Name == "" && newFolder.nodes[0].Balanced != oldNode.Balanced:
+			all.addf(key, "use two rollouts", "%s changes its addresses and loses nodes", oldNode.Cluster)
+		case newNode.Name == "" || newNode.Address == oldNode.Address:
+		case oldNode.Balanced:
+			all.addf(key, "list the voters first, and keep each node's address; "+rules[key].remedy, "%s would move from %s to %s: %s", oldNode.Name, oldNode.Address, newNode.Address, rules[key].effect)
+		case !newNode.Balanced && len(have) > 1 && newFolder.fixed["namespace"] == have[oldNode.Cluster].fixed["namespace"]:
+			all.fixed("regions.clusters.domain", oldNode.Address, newNode.Address)
 		}
+
 		for _, n := range want.without(have) {
-			if n.Address == was.Address && is.Name == "" {
-				all.addf(key, "give it another address", "%s joins while %s still has the address %s", n.Name, was.Name, n.Address)
+			if n.Address == oldNode.Address && newNode.Name == "" {
+				all.addf(key, "give it another address", "%s joins while %s still has the address %s", n.Name, oldNode.Name, n.Address)
 			}
 		}
 	}
 }
 
+// immutableFields are the fields of a spec that cannot change, by kind.
+var immutableFields = map[string][]string{
+	"Deployment":            {"selector"},
+	"StatefulSet":           {"selector", "serviceName", "podManagementPolicy", "ordinals"},
+	"PersistentVolumeClaim": {"storageClassName", "accessModes"},
+}
+
 // immutable refuses what Kubernetes would refuse, or what takes a node from its data.
-func (all *Refusals) immutable(was, is *folder) {
-	if was.fixed["core.data"] != is.fixed["core.data"] {
-		all.addf("patches", "remove the patch", "core nodes would start without their data in %s", was.fixed["core.data"])
+func (all *Refusals) immutable(oldFolder, newFolder *folder) {
+	if oldFolder.fixed["core.data"] != newFolder.fixed["core.data"] {
+		all.addf("patches", "remove the patch", "core nodes would start without their data in %s", oldFolder.fixed["core.data"])
 	}
-	for _, id := range sorted(is.objects) {
-		a, b := at(was.objects[id], "spec"), at(is.objects[id], "spec")
-		if a == nil {
+
+	for _, id := range sorted(newFolder.objects) {
+		oldSpec, newSpec := at(oldFolder.objects[id], "spec"), at(newFolder.objects[id], "spec")
+		if oldSpec == nil {
 			continue
 		}
+
 		kind, name, _ := strings.Cut(id, "/")
 		remedy := replaceCluster
 		if id == backupClaim { // claims outlast the removal of their cluster
@@ -172,58 +191,62 @@ func (all *Refusals) immutable(was, is *folder) {
 		} else if kind == "PersistentVolumeClaim" {
 			remedy = "keep it, or use a claim with another name"
 		}
-		for _, field := range map[string][]string{
-			"Deployment": {"selector"}, "StatefulSet": {"selector", "serviceName", "podManagementPolicy", "ordinals"},
-			"PersistentVolumeClaim": {"storageClassName", "accessModes"},
-		}[kind] {
-			if !reflect.DeepEqual(at(a, field), at(b, field)) {
+		for _, field := range immutableFields[kind] {
+			if !reflect.DeepEqual(at(oldSpec, field), at(newSpec, field)) {
 				all.addf(id, remedy, "its %s cannot change while it is in use", field)
 			}
 		}
-		if otherClass(was.objects[id], is.objects[id]) && !slices.ContainsFunc(was.nodes, func(n spec.Node) bool { return n.Name == name }) {
+
+		if otherClass(oldFolder.objects[id], newFolder.objects[id]) && !slices.ContainsFunc(oldFolder.nodes, func(n spec.Node) bool { return n.Name == name }) {
 			all.addf("services", "drain the region, roll out type: ClusterIP, and then the new class", "Kubernetes refuses another class for %s", id)
 		}
-		if from, to := requested(a), requested(b); to < from {
+		if from, to := requested(oldSpec), requested(newSpec); to < from {
 			all.addf(id, remedy, "a volume cannot shrink from %s to %s", size(from), size(to))
 		}
 	}
-	if is.storage < was.storage {
-		all.addf("core.storage", "keep the size, or "+newFleet, "volumes cannot shrink from %s to %s", size(was.storage), size(is.storage))
+
+	if newFolder.storage < oldFolder.storage {
+		all.addf("core.storage", "keep the size, or "+newFleet, "volumes cannot shrink from %s to %s", size(oldFolder.storage), size(newFolder.storage))
 	}
-	for _, a := range was.sets {
-		for _, b := range is.sets {
-			b = b.DeepCopy()
-			from, to := a.Spec.VolumeClaimTemplates, b.Spec.VolumeClaimTemplates
-			if a.Name != b.Name || was.fixed["core.storage_class"] != is.fixed["core.storage_class"] {
+
+	for _, oldSet := range oldFolder.sets {
+		for _, newSet := range newFolder.sets {
+			newSet = newSet.DeepCopy()
+			oldClaims, newClaims := oldSet.Spec.VolumeClaimTemplates, newSet.Spec.VolumeClaimTemplates
+			if oldSet.Name != newSet.Name || oldFolder.fixed["core.storage_class"] != newFolder.fixed["core.storage_class"] {
 				continue
 			}
-			if was.storage != is.storage && len(from) > 0 && len(to) > 0 {
-				to[0].Spec.Resources = from[0].Spec.Resources
+
+			// A rollout can change the size, so that difference is ignored.
+			if oldFolder.storage != newFolder.storage && len(oldClaims) > 0 && len(newClaims) > 0 {
+				newClaims[0].Spec.Resources = oldClaims[0].Spec.Resources
 			}
-			if !reflect.DeepEqual(from, to) {
-				all.addf("patches", replaceCluster, "Kubernetes refuses other volumeClaimTemplates for %s", a.Name)
+			if !reflect.DeepEqual(oldClaims, newClaims) {
+				all.addf("patches", replaceCluster, "Kubernetes refuses other volumeClaimTemplates for %s", oldSet.Name)
 			}
 		}
 	}
 }
 
-// keepsData refuses files with which Flux or Kubernetes could delete data. was may be nil.
-func (all *Refusals) keepsData(was, is *folder) {
+// keepsData refuses files with which Flux or Kubernetes could delete data. oldFolder may be nil.
+func (all *Refusals) keepsData(oldFolder, newFolder *folder) {
 	exposed := func(o object) bool {
 		retention := at(o, "spec", "persistentVolumeClaimRetentionPolicy")
-		return render.StoresData(text(o, "kind")) && text(o, "metadata", "annotations", render.PruneAnnotation) != "disabled" ||
-			text(retention, "whenDeleted") == "Delete" || text(retention, "whenScaled") == "Delete"
+		mayBePruned := render.StoresData(text(o, "kind")) && text(o, "metadata", "annotations", render.PruneAnnotation) != "disabled"
+		return mayBePruned || text(retention, "whenDeleted") == "Delete" || text(retention, "whenScaled") == "Delete"
 	}
-	for _, id := range sorted(is.objects) {
-		if exposed(is.objects[id]) {
+
+	for _, id := range sorted(newFolder.objects) {
+		if exposed(newFolder.objects[id]) {
 			all.addf("patches", "keep prune: disabled and the retention policy Retain", "the data of %s could be deleted", id)
 		}
 	}
-	if was == nil || was.fixed["namespace"] != is.fixed["namespace"] {
+
+	if oldFolder == nil || oldFolder.fixed["namespace"] != newFolder.fixed["namespace"] {
 		return
 	}
-	for _, id := range sorted(was.objects) {
-		if exposed(was.objects[id]) && is.objects[id] == nil {
+	for _, id := range sorted(oldFolder.objects) {
+		if exposed(oldFolder.objects[id]) && newFolder.objects[id] == nil {
 			all.addf("objects", "keep it for one more rollout, which protects it", "Flux would delete %s with its data", id)
 		}
 	}
@@ -232,12 +255,15 @@ func (all *Refusals) keepsData(was, is *folder) {
 // retained refuses a claim for backups that does not fit the one that the cluster has kept.
 func (all *Refusals) retained(cluster string, old Claim, want object) {
 	const remedy = "set backup.claim: backups instead of backup.storage to use it as it is, or " + ownClaim
-	switch to, class := requested(want["spec"]), text(want, "spec", "storageClassName"); {
+	wantedSize := requested(want["spec"])
+	class := text(want, "spec", "storageClassName")
+
+	switch {
 	case class != "" && class != old.Class:
 		all.addf("backup.storage", remedy, "%s still has the claim backups, whose class %q cannot become %q", cluster, old.Class, class)
-	case to < old.Requested:
-		all.addf("backup.storage", remedy, "%s still has the claim backups, which cannot shrink from %s to %s", cluster, size(old.Requested), size(to))
-	case to > old.Requested && old.Fixed != "":
+	case wantedSize < old.Requested:
+		all.addf("backup.storage", remedy, "%s still has the claim backups, which cannot shrink from %s to %s", cluster, size(old.Requested), size(wantedSize))
+	case wantedSize > old.Requested && old.Fixed != "":
 		all.addf("backup.storage", remedy, "%s still has the claim backups, which cannot grow: %s", cluster, old.Fixed)
 	}
 }

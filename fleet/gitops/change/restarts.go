@@ -25,20 +25,24 @@ func (c *Change) planRestarts(p *Plan, now quorum.State, clusters []string) (not
 			recovered.Voters[i].Health = quorum.Up
 		}
 	}
+
 	if !slices.ContainsFunc(now.Voters, func(v quorum.Voter) bool { return v.Health != quorum.Unknown }) {
 		now = recovered // nothing could be read, as in a pull request, and the plan says so
 	}
+
 	split := false
 	for _, name := range clusters {
-		waits, never := now.Check(name), recovered.Check(name)
+		blockedNow := now.Check(name)
+		blockedForGood := recovered.Check(name)
 		switch {
-		case waits != nil && never != nil && len(leaving) > 0:
-			p.Refused.addf("regions", "first roll out only the change of nodes, or run barrage core remove for "+strings.Join(leaving, ", "), "%v", never)
-		case waits != nil:
-			p.Notes = append(p.Notes, fmt.Sprintf("%s has to wait, because %v; repair that first, or use --ignore-quorum", name, waits))
+		case blockedNow != nil && blockedForGood != nil && len(leaving) > 0:
+			p.Refused.addf("regions", "first roll out only the change of nodes, or run barrage core remove for "+strings.Join(leaving, ", "), "%v", blockedForGood)
+		case blockedNow != nil:
+			p.Notes = append(p.Notes, fmt.Sprintf("%s has to wait, because %v; repair that first, or use --ignore-quorum", name, blockedNow))
 		case now.Check(name, clusters...) != nil:
 			split = true
 		}
+
 		if now.Interrupts(name) {
 			notice = append(notice, smallShard)
 			p.Notes = append(p.Notes, fmt.Sprintf("the update of %s interrupts a shard with one or two voters; three voters would avoid that", name))
@@ -46,6 +50,7 @@ func (c *Change) planRestarts(p *Plan, now quorum.State, clusters []string) (not
 			notice = append(notice, leaderChange)
 		}
 	}
+
 	if split {
 		p.Notes = append(p.Notes, fmt.Sprintf("the wave of %s is split, because their voters must not all restart together", strings.Join(clusters, ", ")))
 	}

@@ -18,6 +18,9 @@ const (
 // rules has every key of a fleet file, without the indexes of lists.
 var rules = func() map[string]rule {
 	all := map[string]rule{}
+
+	// add gives a rule to each key in each section. Both are lists with spaces, and the empty section is
+	// the top level. For example, "core edge" and "cpu" stand for core.cpu and edge.cpu.
 	add := func(r rule, sections, keys string) {
 		for section := range strings.SplitSeq(sections, " ") {
 			for key := range strings.FieldsSeq(keys) {

@@ -39,28 +39,38 @@ func Voters(now, target Layout, l Live) (s quorum.State) {
 		if !n.Votes {
 			continue
 		}
-		set, seen := "core-"+n.Cluster, l.Clusters[n.Cluster].CorePods
-		was, is := now[n.Cluster].template(set), target[n.Cluster].template(set)
-		changes := !reflect.DeepEqual(was, is) || now[n.Cluster].held() && !target[n.Cluster].held()
+
+		set := "core-" + n.Cluster
+		oldTemplate := now[n.Cluster].template(set)
+		newTemplate := target[n.Cluster].template(set)
+		holdEnds := now[n.Cluster].held() && !target[n.Cluster].held()
+		changes := !reflect.DeepEqual(oldTemplate, newTemplate) || holdEnds
+
+		seen := l.Clusters[n.Cluster].CorePods
 		pod, listed := seen.Pods[n.Name]
 		s.Voters = append(s.Voters, quorum.Voter{
 			Name: n.Name, Group: n.Cluster, Listed: listed, Stopping: pod.Stopping, VotesIn: l.votesIn(n.Name),
 			Health:   l.health(n.Name, seen.health(n.Name, set, now[n.Cluster].voters), pod.Stopping),
-			Restarts: !target.has(n.Name) || changes && !pod.runs(is),
+			Restarts: !target.has(n.Name) || changes && !pod.runs(newTemplate),
 		})
 	}
+
 	if !l.hasControl() { // the node that answered may have old members
 		return s
 	}
+
+	// Core may have members that are not voters in the files.
 	for _, id := range l.members() {
 		if name := nameOf(id); !now.node(name).Votes {
 			s.Voters = append(s.Voters, quorum.Voter{Name: name, Health: l.health(name, quorum.Unknown, false)})
 		}
 	}
+
 	for _, shard := range l.shards() {
 		voters := slices.Clone(shard.GetVoters())
 		for i, id := range voters {
 			voters[i] = nameOf(id)
+			// A node that has joined again has a new id, and cannot vote for its old one.
 			if node := l.status(voters[i]); node != nil && node.GetNode().GetId() != id {
 				voters[i] = "the former member " + id
 			}
@@ -79,6 +89,7 @@ func (l Live) hasControl() bool {
 func (l Live) health(node string, pod quorum.Health, stopping bool) quorum.Health {
 	status := l.status(node)
 	serves := func(s *rpc.ShardStatus) bool { return s.GetProblem() == "" }
+
 	switch {
 	case stopping:
 		return quorum.Down
@@ -106,6 +117,7 @@ func (l Live) votesIn(node string) (shards []uint32) {
 	return shards
 }
 
+// health judges a node by its pod or, if that is not listed, by the ready count of its StatefulSet.
 func (c CorePods) health(node, set string, replicas int) quorum.Health {
 	pod, exists := c.Pods[node]
 	switch {

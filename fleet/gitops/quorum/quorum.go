@@ -71,17 +71,24 @@ func (s State) CheckVoter(v Voter, busy ...string) error {
 	if !v.Restarts || v.Health == Down {
 		return nil
 	}
+
+	// If the shards are unknown, any three voters may form one, so no other voter may be absent.
 	if len(s.Shards) == 0 && len(s.Voters) >= MinVoters {
 		if away := absences(s.Voters, v, v.VotesIn, busy); len(away) > 0 {
 			return fmt.Errorf("restarting %s could cost a shard its majority: %s", v.Name, strings.Join(away, ", "))
 		}
 	}
+
 	for _, shard := range s.Shards {
-		n := len(shard.Voters)
-		if n < MinVoters || !slices.Contains(shard.Voters, v.Name) || v.Health == Degraded && !slices.Contains(v.VotesIn, shard.ID) {
+		size := len(shard.Voters)
+		voteIsLost := v.Health == Degraded && !slices.Contains(v.VotesIn, shard.ID)
+		if size < MinVoters || !slices.Contains(shard.Voters, v.Name) || voteIsLost {
 			continue
 		}
-		if away := absences(s.votersOf(shard), v, []uint32{shard.ID}, busy); n-1-len(away) <= n/2 {
+
+		away := absences(s.votersOf(shard), v, []uint32{shard.ID}, busy)
+		remaining := size - 1 - len(away)
+		if remaining <= size/2 {
 			return fmt.Errorf("restarting %s could leave shard %d without a majority: %s", v.Name, shard.ID, strings.Join(away, ", "))
 		}
 	}
@@ -123,6 +130,7 @@ func (s State) votersOf(shard Shard) []Voter {
 
 // absences returns one reason for each other vote that may be missing during a restart.
 func absences(voters []Voter, restarting Voter, shards []uint32, busy []string) (reasons []string) {
+	// A group restarts one voter at a time, so a busy group costs only one vote.
 	counted := map[string]bool{restarting.Group: true}
 	for _, v := range voters {
 		switch {

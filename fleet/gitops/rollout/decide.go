@@ -145,6 +145,8 @@ func Decide(p Plan, moved []Moved, seen map[string]Observation, healthySince, no
 	if len(evidence) > 0 {
 		return Action{Kind: Revert, Wave: moved[len(moved)-1].Wave, Reason: evidence[0], Evidence: evidence}
 	}
+
+	// Every moved wave must be ready. If Flux is only checking one again, its soak goes on.
 	recheck := Action{HealthySince: healthySince}
 	for _, m := range moved {
 		for _, c := range p.clusters(m) {
@@ -153,13 +155,16 @@ func Decide(p Plan, moved []Moved, seen map[string]Observation, healthySince, no
 			case !rechecking:
 				return Action{Kind: Wait, Wave: m.Wave, Reason: why}
 			case recheck.Reason == "":
-				recheck.Wave, recheck.Reason = m.Wave, why
+				recheck.Wave = m.Wave
+				recheck.Reason = why
 			}
 		}
 	}
 	if recheck.Reason != "" {
 		return recheck
 	}
+
+	// A wave that was moved in part is completed first. A complete one soaks before the next.
 	next := 0
 	if len(moved) > 0 {
 		next = moved[len(moved)-1].Wave
@@ -167,16 +172,20 @@ func Decide(p Plan, moved []Moved, seen map[string]Observation, healthySince, no
 	if len(moved) > 0 && len(p.unmoved(next, moved)) == 0 {
 		m := moved[len(moved)-1]
 		next = m.Wave + 1
+
 		if healthySince.IsZero() || healthySince.Before(m.At) {
 			healthySince = now
 		}
 		if left := p.Waves[m.Wave].Soak - now.Sub(healthySince); left > 0 {
-			return Action{Kind: Wait, Wave: m.Wave, HealthySince: healthySince, Reason: fmt.Sprintf("wave %d is healthy; soaking for another %s, until %s", m.Wave+1, p.Waves[m.Wave].Soak, now.Add(left).Format(time.RFC3339))}
+			reason := fmt.Sprintf("wave %d is healthy; soaking for another %s, until %s", m.Wave+1, p.Waves[m.Wave].Soak, now.Add(left).Format(time.RFC3339))
+			return Action{Kind: Wait, Wave: m.Wave, HealthySince: healthySince, Reason: reason}
 		}
 	}
+
 	if next == len(p.Waves) {
 		return Action{Kind: Done, Wave: next - 1, HealthySince: healthySince, Reason: "every wave runs it and is healthy"}
 	}
+
 	// A cluster in an unknown state may already be unhealthy, so it is not moved.
 	left := p.unmoved(next, moved)
 	for _, c := range left {
@@ -190,36 +199,42 @@ func Decide(p Plan, moved []Moved, seen map[string]Observation, healthySince, no
 			}
 		}
 	}
+
 	return Action{Kind: Move, Wave: next, Clusters: left, HealthySince: healthySince, Reason: "wave " + fmt.Sprint(next+1) + ": " + strings.Join(left, ", ")}
 }
 
 // failures returns the reasons to roll back, if there are any.
-func failures(cluster string, m Moved, o Observation, timeout time.Duration, now time.Time) (out []string) {
+func failures(cluster string, m Moved, o Observation, timeout time.Duration, now time.Time) (reasons []string) {
 	if !o.Known {
 		return nil // neither healthy nor failed
 	}
+
 	from := m.At
 	if o.UnsuspendedSince.After(from) {
 		from = o.UnsuspendedSince
 	}
 	late := now.Sub(from) > timeout
+
 	for _, p := range o.Parts {
-		switch here := slices.Contains(m.Revisions, p.Attempted); {
+		failedHere := slices.Contains(m.Revisions, p.Attempted) && p.Failed && p.Observed == p.Generation
+		retryMayHelp := p.MayPass && p.failingFor(from, now) < applyTimeout
+		switch {
 		case p.Suspended:
-		case here && p.Failed && p.Observed == p.Generation && (!p.MayPass || p.failingFor(from, now) >= applyTimeout):
-			out = append(out, fmt.Sprintf("%s: %s failed at %s: %s", cluster, p.Name, p.Attempted, p.Message))
+		case failedHere && !retryMayHelp:
+			reasons = append(reasons, fmt.Sprintf("%s: %s failed at %s: %s", cluster, p.Name, p.Attempted, p.Message))
 		case p.NoAddress && p.failingFor(from, now) > timeout:
-			out = append(out, fmt.Sprintf("%s: %s is not ready after %s: %s", cluster, p.Name, timeout, p.Message))
+			reasons = append(reasons, fmt.Sprintf("%s: %s is not ready after %s: %s", cluster, p.Name, timeout, p.Message))
 		case late && !slices.Contains(m.Revisions, p.Applied): // Flux sets Applied only after the part was ready
-			out = append(out, fmt.Sprintf("%s: %s is not ready %s after its move: has applied %s, tried %s: %s", cluster, p.Name, now.Sub(m.At).Round(time.Second), cmp.Or(p.Applied, "nothing"), cmp.Or(p.Attempted, "nothing"), p.Message))
+			reasons = append(reasons, fmt.Sprintf("%s: %s is not ready %s after its move: has applied %s, tried %s: %s", cluster, p.Name, now.Sub(m.At).Round(time.Second), cmp.Or(p.Applied, "nothing"), cmp.Or(p.Attempted, "nothing"), p.Message))
 		}
 	}
+
 	if o.Gate.Known && applied(m, o) {
 		for _, b := range o.Gate.Broken {
-			out = append(out, cluster+": "+b)
+			reasons = append(reasons, cluster+": "+b)
 		}
 	}
-	return out
+	return reasons
 }
 
 // applied reports whether every part has applied the wave's revision.
@@ -246,6 +261,7 @@ func unready(cluster string, m Moved, o Observation) (why string, rechecking boo
 	if !o.Gate.Known {
 		return strings.TrimSuffix(cluster+": not enough measurements since it became ready: "+o.Gate.Figures, ": "), false
 	}
+
 	for _, p := range o.Parts {
 		if !p.Ready {
 			return fmt.Sprintf("%s: %s is not ready: %s", cluster, p.Name, p.Message), !p.Failed
@@ -260,6 +276,7 @@ func (m Moved) Unsettled(cluster string, parts []Part) string {
 	if len(parts) == 0 {
 		return cluster + " has no part yet"
 	}
+
 	for _, p := range parts {
 		switch {
 		case p.Suspended:

@@ -23,17 +23,21 @@ func (r *Repo) FleetFiles(commit string) (texts [][]byte, err error) {
 	if texts, err = r.reshapedWithoutFiles(commit); err != nil {
 		return nil, err
 	}
+
 	for _, changed := range []string{clusters, FleetFile} {
-		for at, n := commit, 0; at != "" && n < gitrepo.MaxHistory; n++ {
+		at := commit
+		for n := 0; at != "" && n < gitrepo.MaxHistory; n++ {
 			last, err := r.git.LastChange(at, changed)
 			if err != nil {
 				return nil, err
 			}
+
 			text, err := r.Show(last.Hash, FleetFile)
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return nil, err
 			}
-			if err == nil && !slices.ContainsFunc(texts, func(t []byte) bool { return bytes.Equal(t, text) }) && r.approved(last.Hash) {
+			listed := slices.ContainsFunc(texts, func(t []byte) bool { return bytes.Equal(t, text) })
+			if err == nil && !listed && r.approved(last.Hash) {
 				texts = append(texts, text)
 			}
 			at = last.Parent()
@@ -49,9 +53,13 @@ func (r *Repo) reshapedWithoutFiles(commit string) (texts [][]byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	since, later := r.after(rendered.Hash), r.after(commit)
+
+	afterRendering := r.after(rendered.Hash)
+	afterCommit := r.after(commit)
 	for _, rec := range r.records {
-		if step := rec.Moved[len(rec.Moved)-1].Commit; rec.Reshapes && rec.Done != "" && slices.Contains(since, step) && !slices.Contains(later, rec.Done) {
+		step := rec.Moved[len(rec.Moved)-1].Commit
+		completed := rec.Reshapes && rec.Done != "" && !slices.Contains(afterCommit, rec.Done)
+		if completed && slices.Contains(afterRendering, step) {
 			text, err := r.Show(step, FleetFile)
 			return [][]byte{text}, err
 		}
@@ -73,6 +81,7 @@ func (r *Repo) Current(folder string) (m Moved, err error) {
 	if err != nil {
 		return m, err
 	}
+
 	m.Commit = last.Hash
 	m.Revisions, err = r.Revisions(m.Commit, []string{folder})
 	return m, err
@@ -81,9 +90,11 @@ func (r *Repo) Current(folder string) (m Moved, err error) {
 // Revisions returns a commit and the later ones at which folders are the same, as Flux names them.
 func (r *Repo) Revisions(commit string, folders []string) (list []string, err error) {
 	for _, c := range append([]string{commit}, r.after(commit)...) {
-		if same, err := r.git.Same(commit, c, folders...); err != nil {
+		same, err := r.git.Same(commit, c, folders...)
+		if err != nil {
 			return nil, err
-		} else if same {
+		}
+		if same {
 			list = append(list, r.Branch+"@sha1:"+c)
 		}
 	}
@@ -102,6 +113,7 @@ func (r *Repo) after(commit string) (later []string) {
 			earlier[parent] = true
 		}
 	}
+
 	slices.Reverse(later)
 	return later
 }
@@ -114,6 +126,8 @@ func (r *Repo) describedBefore() (string, error) {
 		if err != nil || i+1 == len(r.records) {
 			return touched.Hash, err
 		}
+
+		// If the previous rollout was rolled back, its fleet file does not run, and the search goes on.
 		switch before := r.records[i+1]; {
 		case slices.Contains(r.after(before.Newest), touched.Hash): // rendered by hand since then
 			return touched.Hash, nil

@@ -47,7 +47,9 @@ const minPublishes = 50
 // is too little traffic to evaluate the bounds. It is also false while an edge is cut off
 // from core, unless a bound is broken: that edge's clients have left, so it counts no errors.
 func Evaluate(b Bounds, before, after map[string]Sample, elapsed time.Duration) Gate {
-	g, cutOff := evaluateBounds(b, before, after, elapsed), 0
+	g := evaluateBounds(b, before, after, elapsed)
+
+	cutOff := 0
 	for _, s := range after {
 		if s.CutOff {
 			cutOff++
@@ -63,24 +65,29 @@ func evaluateBounds(b Bounds, before, after map[string]Sample, elapsed time.Dura
 	if b == (Bounds{}) {
 		return Gate{Known: true}
 	}
+
+	// Add up what all edges have counted between the two times.
 	var published, refused, ended, connected float64
 	var sums [][]Bucket
-	for name, now := range after {
-		was := before[name]
-		if was.Published > now.Published {
-			was = Sample{} // a new process with the same name
+	for name, current := range after {
+		previous := before[name]
+		if previous.Published > current.Published {
+			previous = Sample{} // a new process with the same name
 		}
-		published += now.Published - was.Published
-		connected += now.Connected
+
+		published += current.Published - previous.Published
+		connected += current.Connected
 		for _, r := range serverFaults {
-			refused += max(now.Refused[r]-was.Refused[r], 0)
+			refused += max(current.Refused[r]-previous.Refused[r], 0)
 		}
 		for _, r := range serverCloses {
-			ended += max(now.Closed[r]-was.Closed[r], 0)
+			ended += max(current.Closed[r]-previous.Closed[r], 0)
 		}
-		sums = add(sums, now.Latency, was.Latency)
+		sums = addBuckets(sums, current.Latency, previous.Latency)
 	}
 	latency := busiest(sums)
+
+	// A percentage of only a few publishes says nothing.
 	g := Gate{Known: len(after) > 0 && elapsed > 0}
 	total := published + refused
 	if b.Errors > 0 || b.Latency > 0 {
@@ -90,15 +97,18 @@ func evaluateBounds(b Bounds, before, after map[string]Sample, elapsed time.Dura
 		g.Figures = fmt.Sprintf("%.0f publishes of %d edges, %d are needed to judge", total, len(after), minPublishes)
 		return g
 	}
+
 	g.Figures = fmt.Sprintf("%.0f publishes, %.0f refused, 99th percentile %s, %.0f of %.0f connections ended", total, refused, seconds(quantile(latency, 0.99)), ended, connected)
 	if share := 100 * refused / total; b.Errors > 0 && share > b.Errors {
 		g.Broken = append(g.Broken, fmt.Sprintf("%.2f %% of %.0f publishes are refused, %g %% at most", share, total, b.Errors))
 	}
+
 	if b.Latency > 0 && published > 0 {
 		if p := quantile(latency, 0.99); p > b.Latency.Seconds() {
 			g.Broken = append(g.Broken, fmt.Sprintf("99th percentile of acknowledgements %s, %s at most", seconds(p), b.Latency))
 		}
 	}
+
 	if b.Reconnects > 0 {
 		base := max(connected, ended)
 		if share := 100 * ended / max(base, 1) / elapsed.Minutes(); share > b.Reconnects && ended > 1 {
@@ -108,24 +118,27 @@ func evaluateBounds(b Bounds, before, after map[string]Sample, elapsed time.Dura
 	return g
 }
 
-// add adds what an edge counted between two times to the sum that has the same
+// addBuckets adds what an edge counted between two times to the sum that has the same
 // buckets. Edges of different versions may have different buckets.
-func add(sums [][]Bucket, now, was []Bucket) [][]Bucket {
-	if len(now) == 0 {
+func addBuckets(sums [][]Bucket, current, previous []Bucket) [][]Bucket {
+	if len(current) == 0 {
 		return sums
 	}
-	i := slices.IndexFunc(sums, func(s []Bucket) bool { return sameBuckets(s, now) })
+
+	i := slices.IndexFunc(sums, func(s []Bucket) bool { return sameBuckets(s, current) })
 	if i < 0 {
-		sum := slices.Clone(now)
+		sum := slices.Clone(current)
 		for k := range sum {
 			sum[k].Count = 0
 		}
-		i, sums = len(sums), append(sums, sum)
+		i = len(sums)
+		sums = append(sums, sum)
 	}
-	for k := range now {
-		sums[i][k].Count += now[k].Count
-		if sameBuckets(was, now) {
-			sums[i][k].Count -= was[k].Count
+
+	for k := range current {
+		sums[i][k].Count += current[k].Count
+		if sameBuckets(previous, current) {
+			sums[i][k].Count -= previous[k].Count
 		}
 	}
 	return sums
@@ -149,22 +162,24 @@ func busiest(sums [][]Bucket) (sum []Bucket) {
 // quantile returns the latency that a share q of the acknowledgements did not exceed,
 // in seconds. Inside a bucket it interpolates linearly, as Prometheus'
 // histogram_quantile does.
-func quantile(b []Bucket, q float64) float64 {
-	if len(b) == 0 || b[len(b)-1].Count <= 0 {
+func quantile(buckets []Bucket, q float64) float64 {
+	if len(buckets) == 0 || buckets[len(buckets)-1].Count <= 0 {
 		return 0
 	}
-	rank := q * b[len(b)-1].Count
-	low, below := 0.0, 0.0
-	for _, k := range b {
-		if k.Count >= rank {
-			if math.IsInf(k.UpTo, 1) || k.Count == below {
+
+	rank := q * buckets[len(buckets)-1].Count
+	lowerBound, countBelow := 0.0, 0.0
+	for _, bucket := range buckets {
+		if bucket.Count >= rank {
+			if math.IsInf(bucket.UpTo, 1) || bucket.Count == countBelow {
 				return math.Inf(1)
 			}
-			return low + (k.UpTo-low)*(rank-below)/(k.Count-below)
+			return lowerBound + (bucket.UpTo-lowerBound)*(rank-countBelow)/(bucket.Count-countBelow)
 		}
-		low, below = k.UpTo, k.Count
+		lowerBound = bucket.UpTo
+		countBelow = bucket.Count
 	}
-	return low
+	return lowerBound
 }
 
 func seconds(s float64) string {

@@ -20,22 +20,26 @@ func (j *Job) setFailing(seen map[string]Observation, now time.Time) {
 		parts := make([]Part, len(o.Parts)) // the observer may still read its own
 		for i, p := range o.Parts {
 			key := attempt{cluster, p.Name, p.Applied}
-			since, was := j.failing[key]
-			if !was {
+			since, wasFailing := j.failing[key]
+			if !wasFailing {
 				since = now
 			}
-			if o.Known && !p.Ready && !p.Suspended && (was || p.Failed || p.NoAddress) {
-				failing[key], p.FailingSince = since, since
+
+			trying := o.Known && !p.Ready && !p.Suspended
+			if trying && (wasFailing || p.Failed || p.NoAddress) {
+				failing[key] = since
+				p.FailingSince = since
 			}
 			parts[i] = p
 		}
+
 		o.Parts = parts
 		seen[cluster] = o
 	}
 	j.failing = failing
 }
 
-// failingFor returns how long the part has been failing, counted from a time at the earliest.
+// failingFor returns how long the part has been failing. Time before from does not count.
 func (p Part) failingFor(from, now time.Time) time.Duration {
 	if p.FailingSince.IsZero() {
 		return 0
@@ -48,6 +52,7 @@ func (j *Job) setUnsuspended(seen map[string]Observation, now time.Time) map[str
 	if j.unsuspended == nil {
 		j.unsuspended = map[string]time.Time{}
 	}
+
 	for c, o := range seen {
 		blocked := !o.Known || slices.ContainsFunc(o.Parts, func(p Part) bool { return p.Suspended })
 		if _, ok := j.unsuspended[c]; blocked || !ok {

@@ -38,15 +38,16 @@ type StepFunc func(context.Context) (waits string, err error)
 // Repeat calls step until it fails or waits for nothing.
 func Repeat(ctx context.Context, every time.Duration, step StepFunc) error {
 	for {
-		next, err := step(ctx)
+		waits, err := step(ctx)
 		switch {
-		case ctx.Err() != nil && (err != nil || next != ""):
+		case ctx.Err() != nil && (err != nil || waits != ""):
 			return fmt.Errorf("stopped; run the same command again to continue from here: %w", ctx.Err())
 		case err != nil:
 			return err
-		case next == "":
+		case waits == "":
 			return nil
 		}
+
 		select {
 		case <-ctx.Done():
 		case <-time.After(every):
@@ -60,7 +61,8 @@ const maxConflicts = 3
 // run runs a step on the newest commits, and logs what it waits for.
 func (f *Fleet) run(ctx context.Context, step StepFunc) (waits string, err error) {
 	for range maxConflicts {
-		if err = f.Repo.Fetch(ctx); err == nil {
+		err = f.Repo.Fetch(ctx)
+		if err == nil {
 			err = f.Repo.invalid
 		}
 		if err == nil {
@@ -71,9 +73,12 @@ func (f *Fleet) run(ctx context.Context, step StepFunc) (waits string, err error
 		}
 		f.Logf("another commit was pushed in the meantime; trying again")
 	}
+
 	if Temporary(err) {
-		waits, err = err.Error(), nil
+		waits = err.Error()
+		err = nil
 	}
+
 	if waits != f.logged && waits != "" {
 		f.Logf("%s", waits)
 	}

@@ -20,7 +20,7 @@ const (
 // A guard decides which core nodes may restart. The zero guard allows all.
 type guard struct {
 	state        quorum.State
-	busy         []string
+	busy         []string // clusters in which an earlier commit may still restart a core node
 	seen         map[string]Observation
 	ignoreQuorum bool
 }
@@ -30,6 +30,7 @@ func (f *Fleet) guard(ctx context.Context, candidates []string, target map[strin
 	if f.Voters == nil || len(candidates) == 0 {
 		return guard{}, nil
 	}
+
 	now, err := f.Repo.Files(f.Repo.Head())
 	if err != nil {
 		return guard{}, err
@@ -38,9 +39,10 @@ func (f *Fleet) guard(ctx context.Context, candidates []string, target map[strin
 	if err != nil {
 		return guard{}, err
 	}
+
 	after := maps.Clone(now)
 	maps.Copy(after, target)
-	return guard{f.Voters(ctx, now, after), busy, seen, f.IgnoreQuorum}, nil
+	return guard{state: f.Voters(ctx, now, after), busy: busy, seen: seen, ignoreQuorum: f.IgnoreQuorum}, nil
 }
 
 // admit returns those of the clusters whose core nodes can get the target's files at the same time
@@ -55,6 +57,8 @@ func (g guard) admit(candidates []string) (admitted []string, why string) {
 			admitted = append(admitted, c)
 		}
 	}
+
+	// A cluster that cannot be read may be the cause of the wait, so name it.
 	for _, c := range slices.Sorted(maps.Keys(g.seen)) {
 		if why != "" && !g.seen[c].Known {
 			why += fmt.Sprintf("; %s is unknown: %s", c, g.seen[c].Why)
@@ -86,6 +90,7 @@ func (g guard) mayStall(cluster string) bool {
 	if running && len(voters) > 1 {
 		return true
 	}
+
 	affected := slices.DeleteFunc(voters, func(v quorum.Voter) bool { return v.Health == quorum.Up && !v.Restarts })
 	return len(affected) > 1 && len(g.state.Broken(cluster)) > 0
 }
@@ -102,7 +107,9 @@ func (f *Fleet) busy(seen map[string]Observation) (list []string, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if !o.Known || slices.ContainsFunc(o.Parts, func(p Part) bool { return p.Name == corePart && !slices.Contains(current.Revisions, p.Applied) }) {
+
+		coreIsBehind := slices.ContainsFunc(o.Parts, func(p Part) bool { return p.Name == corePart && !slices.Contains(current.Revisions, p.Applied) })
+		if !o.Known || coreIsBehind {
 			list = append(list, c)
 		}
 	}

@@ -44,8 +44,11 @@ func (m Manifests) differences(r *Repo, folders []string) (service, controller b
 	if err != nil {
 		return false, false, err
 	}
+
 	controllers := m.controllers(folders)
 	controller = !maps.EqualFunc(within(have, controllers...), within(m.Files, controllers...), bytes.Equal)
+
+	// Make the controller's files equal on both sides, so that only the rest can differ.
 	maps.DeleteFunc(have, func(name string, _ []byte) bool { return inside(controllers, name) })
 	maps.Copy(have, within(m.Files, controllers...))
 	return !maps.EqualFunc(have, m.Files, bytes.Equal), controller, nil
@@ -59,10 +62,14 @@ func (m Manifests) wave(r *Repo, folders []string) (Change, error) {
 			c.Files[name] = pin
 		}
 	}
+
+	// A running controller keeps its files until the rollout completes.
 	for _, dir := range m.controllers(folders) {
-		if runs, err := r.git.Has(r.Head(), dir); err != nil {
+		runs, err := r.git.Has(r.Head(), dir)
+		if err != nil {
 			return c, err
-		} else if runs {
+		}
+		if runs {
 			c.Copies[dir] = r.Head()
 		}
 	}

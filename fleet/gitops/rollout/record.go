@@ -65,41 +65,56 @@ func (r *Repo) Unfinished() *Record {
 func readRecords(log []gitrepo.Commit, trusted func(commit string) bool) (records []*Record, err error) {
 	byID := map[string]*Record{}
 	for _, commit := range slices.Backward(log) {
-		t, body, err := parseMessage(commit.Message)
-		if t.Rollout == "" || !trusted(commit.Hash) {
+		trailers, body, err := parseMessage(commit.Message)
+		if trailers.Rollout == "" || !trusted(commit.Hash) {
 			continue
 		}
 		if err != nil {
-			return nil, fmt.Errorf("commit %s of rollout %s: %w; it may have been written by hand", commit.Hash, t.Rollout, err)
+			return nil, fmt.Errorf("commit %s of rollout %s: %w; it may have been written by hand", commit.Hash, trailers.Rollout, err)
 		}
-		rec := byID[t.Rollout]
-		if t.End == "" && t.Wave == 0 && (rec == nil || rec.Done != "" || rec.Reverting != "") { // an id can repeat within a second
-			rec = &Record{ID: t.Rollout, Title: t.Title, Base: commit.Parent(), Level: t.Level, Reshapes: t.Reshapes}
+
+		rec := byID[trailers.Rollout]
+		isFirstWave := trailers.End == "" && trailers.Wave == 0
+		ended := rec != nil && (rec.Done != "" || rec.Reverting != "") // an id can repeat within a second
+		if isFirstWave && (rec == nil || ended) {
+			rec = &Record{ID: trailers.Rollout, Title: trailers.Title, Base: commit.Parent(), Level: trailers.Level, Reshapes: trailers.Reshapes}
 			byID[rec.ID] = rec
 		}
+
 		if rec != nil { // otherwise it began before the log
-			rec.add(commit, t, body)
+			rec.add(commit, trailers, body)
+			// Records are ordered by their newest commit, so this one moves to the end.
 			records = append(slices.DeleteFunc(records, func(o *Record) bool { return o == rec }), rec)
 		}
 	}
+
 	slices.Reverse(records)
 	return records, nil
 }
 
 // add adds the next commit.
-func (r *Record) add(commit gitrepo.Commit, t Trailers, body string) {
-	r.Title, r.Version, r.Newest, r.Updated = t.Title, t.Version, commit.Hash, commit.Time
+func (r *Record) add(commit gitrepo.Commit, trailers Trailers, body string) {
+	r.Title = trailers.Title
+	r.Version = trailers.Version
+	r.Newest = commit.Hash
+	r.Updated = commit.Time
+
 	switch {
-	case t.End == "":
-		r.Waves = max(r.Waves, t.Waves)
-		r.Moved = append(r.Moved, Moved{Wave: t.Wave, Clusters: t.Clusters, Commit: commit.Hash, At: commit.Time})
-	case t.End == endDone:
-		r.Done, r.Evidence, r.Failed = commit.Hash, body, t.Cause == causeFailed
+	case trailers.End == "":
+		r.Waves = max(r.Waves, trailers.Waves)
+		r.Moved = append(r.Moved, Moved{Wave: trailers.Wave, Clusters: trailers.Clusters, Commit: commit.Hash, At: commit.Time})
+	case trailers.End == endDone:
+		r.Done = commit.Hash
+		r.Evidence = body
+		r.Failed = trailers.Cause == causeFailed
 	case r.Reverting == "":
-		r.Reverting, r.Evidence, r.Failed = commit.Hash, body, t.Cause != causeWithdrawn
+		r.Reverting = commit.Hash
+		r.Evidence = body
+		r.Failed = trailers.Cause != causeWithdrawn
 	}
-	r.Restored = t.End == endRestored || t.End == endReverted
-	if t.End == endReverted {
+
+	r.Restored = trailers.End == endRestored || trailers.End == endReverted
+	if trailers.End == endReverted {
 		r.Reverted = commit.Hash
 	}
 }

@@ -49,6 +49,7 @@ type Repo struct {
 func Open(ctx context.Context, clone *gitrepo.Clone, o RepoOptions) (*Repo, error) {
 	o.Source = cmp.Or(o.Source, o.Branch)
 	r := &Repo{RepoOptions: o, git: clone, heads: map[string]string{}, logs: map[string][]gitrepo.Commit{}}
+
 	err := r.Fetch(ctx)
 	if errors.Is(err, gitrepo.ErrNoBranch) {
 		err = fmt.Errorf("%w; correct git.branch or git.source_branch, or push the rendered files there. "+
@@ -81,6 +82,7 @@ func (r *Repo) Fetch(ctx context.Context) error {
 			r.records, r.invalid = readRecords(r.log(), r.trusted)
 		}
 	}
+
 	for _, branch := range slices.Compact([]string{r.Branch, r.Source}) {
 		head, err := r.git.Fetch(ctx, branch)
 		if err == nil {
@@ -106,11 +108,13 @@ func (r *Repo) setHead(branch, head string) error {
 	if head == r.heads[branch] {
 		return nil
 	}
+
 	log, err := r.git.Log(head)
 	if err != nil {
 		return err
 	}
-	r.heads[branch], r.logs[branch] = head, log
+	r.heads[branch] = head
+	r.logs[branch] = log
 	if branch == r.Branch {
 		r.records, r.invalid = readRecords(log, r.trusted)
 	}
@@ -140,13 +144,16 @@ func (r *Repo) commit(ctx context.Context, c Change, branch string, first ...str
 	if err != nil {
 		return "", err
 	}
-	if len(unsigned.names) > 0 && c.rollsBack() { // it must neither wait for a review, nor approve them
+
+	// A rollback must neither wait for a review of unsigned changes nor approve them, so it undoes them.
+	if len(unsigned.names) > 0 && c.rollsBack() {
 		for _, name := range unsigned.names {
 			draft.Copy(name, unsigned.since)
 		}
 		c.Body += fmt.Sprintf("\n\nThis also undoes unsigned changes, which remain in %s: %q", short(r.Head()), unsigned.names)
 		unsigned.names = nil
 	}
+
 	if err := c.apply(draft); err != nil {
 		return "", err
 	}
@@ -156,12 +163,14 @@ func (r *Repo) commit(ctx context.Context, c Change, branch string, first ...str
 	if len(unsigned.names) > 0 {
 		return "", unsigned.refuse(r.git, unsigned.names[0])
 	}
+
 	if commit, err = draft.Commit(ctx, c.message()); err != nil {
 		return "", err
 	}
 	if c.Rollout != "" && !r.trusted(commit) {
 		return "", errors.New("the signers would not accept this commit; sign it (--sign), and add that key's public half to --signers")
 	}
+
 	for _, to := range append(first, branch) {
 		if err := r.git.Push(ctx, commit, to); err != nil {
 			return "", err
@@ -180,6 +189,7 @@ func (c Change) apply(draft *gitrepo.Draft) error {
 		}
 		draft.Write(name, content)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(c.Copies)) {
 		draft.Copy(name, c.Copies[name])
 	}

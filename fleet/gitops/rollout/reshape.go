@@ -29,13 +29,18 @@ func (r *Repo) CommitStep(ctx context.Context, c Change, last bool, now time.Tim
 	if err != nil {
 		return "", err
 	}
+
 	c.Rollout = now.UTC().Format("20060102T150405Z") + "-" + short(r.Head())
 	if rec != nil {
-		c.Rollout, c.Wave = rec.ID, len(rec.Moved)
+		c.Rollout = rec.ID
+		c.Wave = len(rec.Moved)
 	} else if last {
 		return r.Head(), nil // another process has ended it
 	}
-	c.Reshapes, c.Waves = true, c.Wave+1
+
+	// Each step is recorded as one more wave.
+	c.Reshapes = true
+	c.Waves = c.Wave + 1
 	if last {
 		c.End = endDone
 	}

@@ -40,12 +40,14 @@ func (b *Rollback) restoration(rec *Record, folders []string) (*restoration, err
 	if err != nil {
 		return nil, err
 	}
+
 	now, errNow := b.Repo.git.Files(unsigned.since, folders...)
 	old, errOld := b.Repo.git.Files(rec.Base, folders...)
 	newer, errNewer := b.Repo.git.Files(rec.Moved[len(rec.Moved)-1].Commit, folders...)
 	if err := cmp.Or(errNow, errOld, errNewer); err != nil {
 		return nil, err
 	}
+
 	r := &restoration{signed: unsigned.since, now: now, old: old, restored: maps.Clone(old), cores: map[string]string{}}
 	if b.Pods != nil {
 		edits, err := b.Pods.Keep(old, newer)
@@ -54,9 +56,12 @@ func (b *Rollback) restoration(rec *Record, folders []string) (*restoration, err
 		}
 		maps.Copy(r.restored, edits)
 	}
+
 	for _, folder := range slices.Backward(folders) { // the last one that moved is the likeliest to be broken
 		if core := path.Join(folder, coreFolder); !r.has(core, r.restored) && !r.has(core, old) {
-			r.left, r.cores[path.Base(folder)] = append(r.left, path.Base(folder)), core
+			cluster := path.Base(folder)
+			r.left = append(r.left, cluster)
+			r.cores[cluster] = core
 		}
 	}
 	return r, nil
@@ -77,9 +82,14 @@ func (b *Rollback) restore(ctx context.Context, rec *Record, folders []string, s
 	if err != nil {
 		return "", err
 	}
+
+	// A held cluster gets its old core files, but Kubernetes restarts none of its pods (see Pods.Hold).
+	// Where a rolling update could stall, that lets us replace the broken voters first.
 	canHold := func(cluster string) bool { return b.Pods != nil && len(within(r.old, r.cores[cluster])) > 0 }
 	mustHold := func(cluster string) bool { return canHold(cluster) && g.mayStall(cluster) }
 	admitted, why := g.admit(slices.DeleteFunc(slices.Clone(r.left), mustHold))
+
+	// The core of each cluster is either restored, held, or left as it is for now.
 	c := Change{Copies: map[string]string{}, Edits: maps.Clone(r.restored)}
 	var held, newlyHeld []string
 	for _, cluster := range r.left {
@@ -100,9 +110,12 @@ func (b *Rollback) restore(ctx context.Context, rec *Record, folders []string, s
 			maps.DeleteFunc(c.Edits, func(name string, _ []byte) bool { return inside([]string{core}, name) })
 		}
 	}
+
+	// Describe the progress. Without any, there is nothing to commit.
 	switch {
 	case rec.Reverting == "":
-		c.Subject, waits = fmt.Sprintf("fleet: begin to roll back %s from %s", rec.Title, clusterNames(folders)), b.Evidence
+		c.Subject = fmt.Sprintf("fleet: begin to roll back %s from %s", rec.Title, clusterNames(folders))
+		waits = b.Evidence
 		if err := b.restoreFleetFile(rec, c.Copies); err != nil {
 			return "", err
 		}
@@ -113,13 +126,17 @@ func (b *Rollback) restore(ctx context.Context, rec *Record, folders []string, s
 		c.Subject = fmt.Sprintf("fleet: stop the update of the core nodes of %s to %s", clusterNames(newlyHeld), rec.Title)
 		waits = "stopped the update of the core nodes of " + clusterNames(newlyHeld)
 	default:
-		return cmp.Or(b.replaceBroken(ctx, g, held), why+quorumRemedy), nil
+		waits = b.replaceBroken(ctx, g, held)
+		return cmp.Or(waits, why+quorumRemedy), nil
 	}
+
+	// The folders go back as a whole, so only edits that differ from the old files are needed.
 	for _, folder := range folders {
 		c.Copies[folder] = rec.Base
 	}
 	maps.DeleteFunc(c.Edits, func(name string, content []byte) bool { return bytes.Equal(content, r.old[name]) })
-	return waits, b.commit(ctx, rec, progress(len(admitted) == len(r.left)), c)
+	allRestored := len(admitted) == len(r.left)
+	return waits, b.commit(ctx, rec, progress(allRestored), c)
 }
 
 // replaceBroken deletes the pod of one broken voter in the clusters that are held. It returns what
@@ -130,6 +147,7 @@ func (b *Rollback) replaceBroken(ctx context.Context, g guard, held []string) (w
 			waits = cmp.Or(waits, cluster+" has not applied the files of its core nodes yet; see barrage fleet status")
 			continue
 		}
+
 		for _, v := range g.state.Broken(cluster) {
 			if err := g.checkDeletion(v); err != nil {
 				waits = cmp.Or(waits, err.Error()+quorumRemedy)
@@ -150,6 +168,7 @@ func (b *Rollback) complete(ctx context.Context, rec *Record, folders []string) 
 	if err != nil {
 		return err
 	}
+
 	c := Change{Subject: fmt.Sprintf("fleet: %s was rolled back from %s", rec.Title, clusterNames(folders)), Copies: map[string]string{}}
 	for _, folder := range folders {
 		if r.has(folder, r.restored) { // a repair by hand stays

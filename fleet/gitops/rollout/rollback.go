@@ -36,21 +36,28 @@ func (b *Rollback) step(ctx context.Context) (waits string, err error) {
 	if rec.Reverted != "" {
 		return "", nil
 	}
+
 	b.began = cmp.Or(b.began, b.Now())
 	folders, err := b.folders(rec)
 	if err != nil {
 		return "", err
 	}
+
+	// First restore the files, and then wait until the clusters run them.
 	seen := b.Observe(ctx, nil)
 	if !rec.Restored {
 		waits, err = b.restore(ctx, rec, folders, seen)
-	} else if waits, err = b.pending(rec, folders, seen); err == nil && waits == "" {
-		return "", b.complete(ctx, rec, folders)
+	} else {
+		waits, err = b.pending(rec, folders, seen)
+		if err == nil && waits == "" {
+			return "", b.complete(ctx, rec, folders)
+		}
 	}
 	if err != nil {
 		return "", err
 	}
-	rec = b.Repo.records[0]
+
+	rec = b.Repo.records[0] // a commit above has replaced the record
 	if b.Repo.hidden(rec.Newest) {
 		err = b.commit(ctx, rec, progress(rec.Restored), Change{Subject: "fleet: sign the rollback of " + rec.Title + " again"})
 	} else if now := b.Now(); min(now.Sub(b.began), now.Sub(rec.Updated)) > b.Timeout {
@@ -62,6 +69,7 @@ func (b *Rollback) step(ctx context.Context) (waits string, err error) {
 	return "rolling back " + rec.Title + ": " + waits, nil
 }
 
+// progress returns Trailers.End for a rollback that has not ended.
 func progress(restored bool) string {
 	if restored {
 		return endRestored
@@ -75,11 +83,13 @@ func (b *Rollback) folders(rec *Record) (folders []string, err error) {
 		if commit.Hash != rec.Done && !slices.ContainsFunc(rec.Moved, func(m Moved) bool { return m.Commit == commit.Hash }) {
 			continue
 		}
+
 		names, err := b.Repo.git.Changed(commit.Parent(), commit.Hash)
 		if err != nil {
 			return nil, err
 		}
 		for _, name := range names {
+			// A cluster's files are below clusters/REGION/CLUSTER/.
 			if parts := strings.Split(name, "/"); parts[0] == clusters && len(parts) > 3 && !inside(folders, name) {
 				folders = append(folders, path.Join(parts[:3]...))
 			}
@@ -104,9 +114,11 @@ func (b *Rollback) restoreFleetFile(rec *Record, copies map[string]string) error
 		copies[FleetFile] = rec.Base
 		return nil
 	}
+
 	if same, err := r.git.Same(rec.Moved[0].Commit, r.Head(), FleetFile); err != nil || !same || b.Withdrawn {
 		return err
 	}
+
 	before, err := r.describedBefore()
 	if err != nil {
 		return err
@@ -123,16 +135,19 @@ func (b *Rollback) pending(rec *Record, folders []string, seen map[string]Observ
 	for _, folder := range folders {
 		cluster := path.Base(folder)
 		o, exists := seen[cluster]
-		if had, err := b.Repo.git.Has(rec.Base, folder); err != nil {
+		existedBefore, err := b.Repo.git.Has(rec.Base, folder)
+		if err != nil {
 			return "", err
-		} else if !had || !exists {
+		}
+		if !existedBefore || !exists {
 			continue
 		}
+
 		current, err := b.Repo.Current(folder)
 		if err != nil {
 			return "", err
 		}
-		o.Gate.Known = true // the old version passes no gate
+		o.Gate.Known = true // the old version does not have to pass a gate
 		if why, _ := unready(cluster, current, o); why != "" {
 			if !o.Known {
 				why += "; if it is gone for good, remove it from the fleet file, and run barrage fleet rollout with --lost " + cluster
@@ -144,10 +159,13 @@ func (b *Rollback) pending(rec *Record, folders []string, seen map[string]Observ
 }
 
 func (b *Rollback) commit(ctx context.Context, rec *Record, end string, c Change) error {
-	if rec.Reverting != "" {
-		b.Evidence, b.Withdrawn = rec.Evidence, !rec.Failed
+	if rec.Reverting != "" { // a rollback that has begun keeps its reason
+		b.Evidence = rec.Evidence
+		b.Withdrawn = !rec.Failed
 	}
-	c.Body, c.Trailers = b.Evidence, rec.ending(end, cause(b.Withdrawn))
+
+	c.Body = b.Evidence
+	c.Trailers = rec.ending(end, cause(b.Withdrawn))
 	if _, err := b.Repo.Commit(ctx, c); err != nil {
 		return fmt.Errorf("roll back %s: %w\n%s", rec.Title, err, b.Evidence)
 	}

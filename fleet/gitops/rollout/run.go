@@ -57,9 +57,13 @@ func (j *Job) Begun() bool {
 
 // owns reports whether a rollout has this job's fleet file. Another release may have rendered it differently.
 func (j *Job) owns(rec *Record) bool {
-	if rec.Reshapes || rec.Version == j.Version {
-		return !rec.Reshapes
+	if rec.Reshapes {
+		return false
 	}
+	if rec.Version == j.Version {
+		return true
+	}
+
 	same, err := j.Same(j.Repo.Describing(rec), j.Text)
 	return err == nil && same
 }
@@ -69,6 +73,8 @@ func (j *Job) step(ctx context.Context) (waits string, err error) {
 		j.healthySince = time.Time{} // nothing is measured meanwhile
 		return "paused: " + why + " (barrage fleet resume)", nil
 	}
+
+	// Once a rollback has restored all files, the next rollout need not wait for it to end.
 	rec := j.Repo.Unfinished()
 	switch {
 	case rec == nil, rec.Restored && (j.Again || !j.owns(rec)):
@@ -76,6 +82,8 @@ func (j *Job) step(ctx context.Context) (waits string, err error) {
 	case rec.Reverting != "":
 		return j.rollBack(ctx, rec, "", false)
 	}
+
+	// The waves of a rollout are under way. They go on only if Git still asks for it, and it is ours.
 	wanted, rejected := j.Repo.wants(j.Repo.Describing(rec), j.Same)
 	switch ours := j.owns(rec); {
 	case rejected == nil && !wanted:
@@ -85,6 +93,7 @@ func (j *Job) step(ctx context.Context) (waits string, err error) {
 	case rec.Version != j.Version && !j.Watching:
 		return "", fmt.Errorf("%w: %s has rendered this fleet file differently; continue with the release of barrage that began it, or roll it back (barrage fleet rollback)", ErrUnderWay, rec.ID)
 	}
+
 	j.Again = false // it applies only once
 	return j.advance(ctx, rec, rejected)
 }
@@ -92,27 +101,30 @@ func (j *Job) step(ctx context.Context) (waits string, err error) {
 // begin moves the first wave, if there is anything to roll out. restored is a rollback that only
 // waits for the clusters, or nil.
 func (j *Job) begin(ctx context.Context, restored *Record) (waits string, err error) {
-	inWaves, atEnd, err := j.differences(j.Repo, j.folders(j.clusters()))
+	serviceDiffers, controllerDiffers, err := j.differences(j.Repo, j.folders(j.clusters()))
 	if err != nil {
 		return "", err
 	}
+
 	refused := j.checkSource(ctx)
-	if inWaves || atEnd {
+	if serviceDiffers || controllerDiffers {
 		refused = cmp.Or(j.failedBefore(), refused)
 	}
 	switch {
-	case restored != nil && (refused != nil || !inWaves):
+	case restored != nil && (refused != nil || !serviceDiffers):
 		return j.rollBack(ctx, restored, "", false)
 	case refused != nil:
 		return "", refused
 	}
-	if j.Permit != nil && (inWaves || atEnd) {
+
+	if j.Permit != nil && (serviceDiffers || controllerDiffers) {
 		if err := j.Permit(ctx, true); err != nil {
 			return "", err
 		}
 	}
-	if !inWaves {
-		return "", j.commitWithoutWaves(ctx, atEnd)
+
+	if !serviceDiffers {
+		return "", j.commitWithoutWaves(ctx, controllerDiffers)
 	}
 	return j.advance(ctx, &Record{}, nil)
 }
@@ -122,6 +134,7 @@ func (j *Job) checkSource(ctx context.Context) error {
 	if j.Dir != "" {
 		return j.Repo.CheckUpToDate(ctx, j.Text, j.Dir)
 	}
+
 	wanted, err := j.Repo.wants(j.Text, j.Same)
 	if err == nil && !wanted {
 		err = ErrOutdated
@@ -134,10 +147,12 @@ func (j *Job) failedBefore() error {
 	// A failure also counts if its signer's key has been removed since.
 	unverified, _ := readRecords(j.Repo.log(), func(string) bool { return true }) // only trusted commits must be valid
 	records := slices.Concat(j.Repo.records, unverified)
+
 	i := slices.IndexFunc(records, func(r *Record) bool { return (r.Version == j.Version || r.Title == j.Title) && j.owns(r) })
 	if i < 0 || !records[i].Failed || j.Again {
 		return nil
 	}
+
 	const remedy = "change the fleet file, raise version.attempt, or try again with --again"
 	rec := records[i]
 	if rec.Reverting == "" {
@@ -148,7 +163,8 @@ func (j *Job) failedBefore() error {
 
 // advance evaluates the moved waves, and moves the next. If Git's fleet file is rejected, it only rolls back.
 func (j *Job) advance(ctx context.Context, rec *Record, rejected error) (waits string, err error) {
-	plan, moved := Plan{Waves: j.Waves, Timeout: j.Timeout}, slices.Clone(rec.Moved)
+	plan := Plan{Waves: j.Waves, Timeout: j.Timeout}
+	moved := slices.Clone(rec.Moved)
 	for i, m := range moved {
 		if m.Wave >= len(j.Waves) {
 			return "", fmt.Errorf("rollout %s has moved wave %d, but the fleet file has only %d: add the waves again, or roll back (barrage fleet rollback)", rec.ID, m.Wave+1, len(j.Waves))
@@ -157,11 +173,13 @@ func (j *Job) advance(ctx context.Context, rec *Record, rejected error) (waits s
 			return "", err
 		}
 	}
+
 	now := j.Now()
 	seen := j.setUnsuspended(j.Observe(ctx, moved), now)
 	j.setFailing(seen, now)
 	act := Decide(plan, moved, seen, j.healthySince, now)
 	j.healthySince = act.HealthySince
+
 	switch {
 	case act.Kind == Wait:
 		return act.Reason, nil
@@ -189,6 +207,7 @@ func (j *Job) move(ctx context.Context, rec *Record, act Action, seen map[string
 			return "", err
 		}
 	}
+
 	g, err := j.guard(ctx, act.Clusters, j.Files, seen)
 	if err != nil {
 		return "", err
@@ -197,10 +216,12 @@ func (j *Job) move(ctx context.Context, rec *Record, act Action, seen map[string
 	if len(admitted) == 0 {
 		return why, nil
 	}
+
 	c, err := j.wave(j.Repo, j.folders(admitted))
 	if err != nil {
 		return "", err
 	}
+
 	names := strings.Join(admitted, ", ")
 	c.Subject = fmt.Sprintf("fleet: %s for wave %d of %d (%s)", j.Title, act.Wave+1, len(j.Waves), names)
 	c.Trailers = Trailers{Rollout: rec.ID, Title: j.Title, Version: j.Version, Wave: act.Wave, Waves: len(j.Waves)}
@@ -212,6 +233,7 @@ func (j *Job) move(ctx context.Context, rec *Record, act Action, seen map[string
 		c.Rollout = j.Now().UTC().Format("20060102T150405Z") + "-" + short(j.Version)
 		j.addFleetFile(&c)
 	}
+
 	commit, err := j.promote(ctx, c)
 	if err != nil {
 		return "", err
@@ -233,7 +255,8 @@ func (j *Job) promote(ctx context.Context, c Change) (commit string, err error) 
 
 func (j *Job) addFleetFile(c *Change) {
 	if j.Dir != "" || j.Repo.TwoBranches() {
-		c.Folders, c.Files[FleetFile] = append(c.Folders, FleetFile), j.Text
+		c.Folders = append(c.Folders, FleetFile)
+		c.Files[FleetFile] = j.Text
 	}
 }
 
@@ -247,6 +270,7 @@ func (j *Job) commitWithoutWaves(ctx context.Context, controller bool) error {
 	} else {
 		j.Logf("every cluster's folder is as described already")
 	}
+
 	j.addFleetFile(&c)
 	if _, err := j.promote(ctx, c); !errors.Is(err, ErrNothing) {
 		return err
@@ -257,7 +281,9 @@ func (j *Job) commitWithoutWaves(ctx context.Context, controller bool) error {
 // done records in the repository that every wave is healthy, with the figures.
 func (j *Job) done(ctx context.Context, rec *Record, act Action, seen map[string]Observation) error {
 	c := j.final(j.folders(j.clusters()), true)
-	c.Subject, c.Trailers = fmt.Sprintf("fleet: %s runs everywhere and is healthy", j.Title), rec.ending(endDone, "")
+	c.Subject = fmt.Sprintf("fleet: %s runs everywhere and is healthy", j.Title)
+	c.Trailers = rec.ending(endDone, "")
+
 	var figures []string
 	for _, cluster := range j.clusters() {
 		if f := seen[cluster].Gate.Figures; f != "" {
@@ -265,6 +291,7 @@ func (j *Job) done(ctx context.Context, rec *Record, act Action, seen map[string
 		}
 	}
 	c.Body = strings.Join(figures, "\n")
+
 	commit, err := j.promote(ctx, c)
 	if err != nil {
 		return err
@@ -282,17 +309,19 @@ func (j *Job) rollBack(ctx context.Context, rec *Record, evidence string, withdr
 			return "", j.keep(ctx, rec, fmt.Errorf("%s stays: %w\n%s", rec.Title, err, evidence), withdrawn)
 		}
 	}
+
 	if rec.Reverting == "" || j.rollback == nil || j.rollback.ID != rec.ID {
 		j.rollback = &Rollback{Fleet: &j.Fleet, ID: rec.ID, Evidence: evidence, Withdrawn: withdrawn}
 	}
+
 	waits, err = j.rollback.step(ctx)
-	switch now := j.Repo.records[0]; {
+	switch updated := j.Repo.records[0]; {
 	case err != nil:
 		return "", err
-	case !j.owns(rec) && (waits == "" || now.Restored != rec.Restored):
+	case !j.owns(rec) && (waits == "" || updated.Restored != rec.Restored):
 		return "", ErrStale
 	case waits == "":
-		return "", fmt.Errorf("%w by %s:\n%s", ErrReverted, short(now.Reverting), now.Evidence)
+		return "", fmt.Errorf("%w by %s:\n%s", ErrReverted, short(updated.Reverting), updated.Evidence)
 	}
 	return waits, nil
 }
@@ -303,8 +332,10 @@ func (j *Job) keep(ctx context.Context, rec *Record, why error, withdrawn bool) 
 	if err != nil {
 		return err
 	}
+
 	c := j.final(folders, false)
-	c.Subject, c.Body = fmt.Sprintf("fleet: %s stays, because it cannot be rolled back", rec.Title), why.Error()
+	c.Subject = fmt.Sprintf("fleet: %s stays, because it cannot be rolled back", rec.Title)
+	c.Body = why.Error()
 	c.Trailers = rec.ending(endDone, cause(withdrawn))
 	_, err = j.Repo.Commit(ctx, c)
 	return cmp.Or(err, why)

@@ -25,15 +25,19 @@ type unsignedChanges struct {
 }
 
 func (r *Repo) unsigned(branch string) (u unsignedChanges, err error) {
-	u.since, u.head = r.heads[branch], r.heads[branch]
+	u.head = r.heads[branch]
+	u.since = u.head
 	if r.trusted(u.head) {
 		return u, nil
 	}
+
 	bases, err := r.newestSigned(branch)
 	for i, base := range bases {
-		if i == 0 || len(r.records) > 0 && slices.Contains(r.after(u.since), r.records[0].Newest) {
+		lacksRollout := i > 0 && len(r.records) > 0 && slices.Contains(r.after(u.since), r.records[0].Newest)
+		if i == 0 || lacksRollout {
 			u.since = base // a rollback builds on the side that has the rollout
 		}
+
 		names, err := r.git.Changed(base, u.head)
 		if err != nil {
 			return u, err
@@ -48,22 +52,25 @@ func (r *Repo) unsigned(branch string) (u unsignedChanges, err error) {
 // newestSigned returns the signed commits of a branch that no other signed commit follows. Behind
 // an unsigned merge there can be several, and its author must not choose the one that counts.
 func (r *Repo) newestSigned(branch string) (commits []string, err error) {
-	approved, open := map[string]bool{}, map[string]bool{} // open: parents of unsigned commits
+	approved := map[string]bool{}  // signed commits and their ancestors
+	unvisited := map[string]bool{} // parents of unsigned commits that the log has not reached yet
 	log := r.logs[branch]
 	for _, c := range log {
-		delete(open, c.Hash)
+		delete(unvisited, c.Hash)
 		if !approved[c.Hash] && r.trusted(c.Hash) {
-			commits, approved[c.Hash] = append(commits, c.Hash), true
+			commits = append(commits, c.Hash)
+			approved[c.Hash] = true
 		}
 		for _, parent := range c.Parents {
 			if approved[c.Hash] {
 				approved[parent] = true
 			} else {
-				open[parent] = true
+				unvisited[parent] = true
 			}
 		}
 	}
-	if len(commits) == 0 || len(open) > 0 {
+
+	if len(commits) == 0 || len(unvisited) > 0 {
 		return nil, fmt.Errorf("%w: none of the newest %d commits of %s is signed by a key of the signers; review them (git log), then sign one on top (git commit --allow-empty -S)", ErrUnsigned, len(log), branch)
 	}
 	return commits, nil
@@ -81,6 +88,7 @@ func (u unsignedChanges) refuse(clone *gitrepo.Clone, path string) error {
 		if name != path && !strings.HasPrefix(name, path+"/") {
 			continue
 		}
+
 		by, err := clone.LastChange(u.head, name)
 		if err != nil {
 			return err

@@ -46,7 +46,7 @@ func (r *Repo) wants(text []byte, same SameFunc) (bool, error) {
 
 // Describing returns the fleet file of a rollout; nil if the repository does not have it.
 func (r *Repo) Describing(rec *Record) []byte {
-	text, _ := r.Show(rec.Moved[0].Commit, FleetFile) // as documented
+	text, _ := r.Show(rec.Moved[0].Commit, FleetFile) // nil after an error
 	return text
 }
 
@@ -61,9 +61,11 @@ func (r *Repo) Next(same SameFunc, now time.Time) (text []byte, rejected error) 
 	if rec == nil {
 		return r.Wanted()
 	}
+
 	text = r.Describing(rec)
 	wanted, err := r.wants(text, same)
-	if err == nil && (wanted || text == nil || rec.Restored && now.Sub(rec.Updated) > rollbackWait) {
+	waitedEnough := rec.Restored && now.Sub(rec.Updated) > rollbackWait
+	if err == nil && (wanted || text == nil || waitedEnough) {
 		return r.Wanted()
 	}
 	return text, err
@@ -75,6 +77,7 @@ func (r *Repo) CopySecrets(ctx context.Context) error {
 	if same, err := r.git.Same(source, r.Head(), secrets); err != nil || same {
 		return err
 	}
+
 	if err := r.verifySource(secrets); err != nil {
 		return err
 	}
@@ -88,11 +91,18 @@ func (r *Repo) CheckUpToDate(ctx context.Context, text []byte, dir string) error
 	if now, err := r.Show(r.Head(), FleetFile); err != nil || bytes.Equal(now, text) {
 		return nil //nolint:nilerr // there is no change to undo
 	}
+
 	newest, err := r.git.LastChange(r.Head(), FleetFile)
-	if err == nil && gitrepo.CheckedOut(ctx, dir, r.log()[len(r.log())-1].Hash) && !gitrepo.CheckedOut(ctx, dir, newest.Hash) {
-		err = fmt.Errorf("%w (%s)", ErrOutdated, short(newest.Hash))
+	if err != nil {
+		return err
 	}
-	return err
+
+	oldest := r.log()[len(r.log())-1]
+	inClone := gitrepo.CheckedOut(ctx, dir, oldest.Hash)
+	if inClone && !gitrepo.CheckedOut(ctx, dir, newest.Hash) {
+		return fmt.Errorf("%w (%s)", ErrOutdated, short(newest.Hash))
+	}
+	return nil
 }
 
 // Fork pushes a change to a new branch, and then to the clusters' branch.

@@ -19,7 +19,7 @@ const (
 	trailerReshape  = "Fleet-Reshape"
 )
 
-// Values of Trailers.End. Releases up to 0.3.0 read all but the first as the last.
+// Values of Trailers.End. Releases up to 0.3.0 treat every value except done as reverted.
 const (
 	endDone      = "done"
 	endReverting = "reverting" // some core nodes still have to go back
@@ -54,6 +54,7 @@ func (t Trailers) text() string {
 			lines = append(lines, key+": "+strings.Join(strings.Fields(value), " "))
 		}
 	}
+
 	add(true, trailerRollout, t.Rollout)
 	add(true, trailerTitle, t.Title)
 	add(true, trailerVersion, t.Version)
@@ -67,6 +68,14 @@ func (t Trailers) text() string {
 }
 
 // parseMessage returns the trailers of a commit, and the text between them and the subject.
+// A message looks like this:
+//
+//	fleet: 1.5.0 for wave 1 of 3 (eu-1)
+//
+//	Fleet-Rollout: 20260102T030405Z-0f5a3b1c2d4e
+//	Fleet-Title: 1.5.0
+//	Fleet-Version: sha256:0f5a3b1c2d4e...
+//	Fleet-Wave: 1/3
 func parseMessage(message string) (t Trailers, body string, err error) {
 	paragraphs := strings.Split(strings.TrimSpace(message), "\n\n")
 	last := len(paragraphs) - 1
@@ -78,16 +87,24 @@ func parseMessage(message string) (t Trailers, body string, err error) {
 	if last == 0 || values[trailerRollout] == "" {
 		return t, "", nil
 	}
+
 	t = Trailers{
-		Rollout: values[trailerRollout], Title: values[trailerTitle], Version: values[trailerVersion], Clusters: strings.Fields(values[trailerClusters]),
-		End: values[trailerEnd], Cause: values[trailerCause], Reshapes: values[trailerReshape] != "",
+		Rollout:  values[trailerRollout],
+		Title:    values[trailerTitle],
+		Version:  values[trailerVersion],
+		Clusters: strings.Fields(values[trailerClusters]),
+		End:      values[trailerEnd],
+		Cause:    values[trailerCause],
+		Reshapes: values[trailerReshape] != "",
 	}
+
 	if wave := values[trailerWave]; t.End == "" {
 		if _, err := fmt.Sscanf(wave, "%d/%d", &t.Wave, &t.Waves); err != nil || t.Wave < 1 || t.Wave > t.Waves {
 			return t, "", fmt.Errorf("wave %q: want a value such as 1/3", wave)
 		}
 		t.Wave--
 	}
+
 	if level := values[trailerLevel]; level != "" {
 		if t.Level, err = strconv.Atoi(level); err != nil {
 			return t, "", fmt.Errorf("level %q: want a number", level)

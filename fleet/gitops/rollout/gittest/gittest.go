@@ -20,14 +20,17 @@ func New(t *testing.T) (bare, work string) {
 	if testing.Short() {
 		t.Skip("SKIPPED with -short: runs git")
 	}
+
 	for _, who := range []string{"AUTHOR", "COMMITTER"} {
 		t.Setenv("GIT_"+who+"_NAME", "t")
 		t.Setenv("GIT_"+who+"_EMAIL", "t@example.com")
 	}
 	t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
 	t.Setenv("GIT_CONFIG_SYSTEM", os.DevNull)
+
 	dir := t.TempDir()
-	bare, work = filepath.Join(dir, "fleet.git"), filepath.Join(dir, "work")
+	bare = filepath.Join(dir, "fleet.git")
+	work = filepath.Join(dir, "work")
 	Git(t, dir, "init", "--quiet", "--bare", "--initial-branch=main", bare)
 	Git(t, dir, "clone", "--quiet", bare, work)
 	return bare, work
@@ -38,7 +41,9 @@ func Git(t *testing.T, dir string, args ...string) string {
 	t.Helper()
 	var stderr strings.Builder
 	cmd := exec.CommandContext(t.Context(), "git", args...)
-	cmd.Dir, cmd.Stderr = dir, &stderr
+	cmd.Dir = dir
+	cmd.Stderr = &stderr
+
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("git %s: %v: %s", strings.Join(args, " "), err, &stderr)
