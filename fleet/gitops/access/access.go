@@ -46,6 +46,7 @@ func Load(ctx context.Context, admin *rest.Config, namespace, kubeContext string
 	if k.secrets, err = k.resource(admin, "secrets"); err != nil {
 		return nil, err
 	}
+
 	text, err := readEntry(ctx, k.secrets, render.KubeconfigSecret, render.KubeconfigEntry)
 	if err != nil && !apierrors.IsNotFound(err) {
 		return nil, err
@@ -53,6 +54,7 @@ func Load(ctx context.Context, admin *rest.Config, namespace, kubeContext string
 	if k.config, err = clientcmd.Load(text); err != nil {
 		return nil, fmt.Errorf("the Secret %s is not a kubeconfig; delete it, and run this again", render.KubeconfigSecret)
 	}
+
 	k.set(kubeContext, &api.Cluster{Server: "https://kubernetes.default.svc", CertificateAuthority: podAccount + "ca.crt"}, &api.AuthInfo{TokenFile: podAccount + "token"})
 	return k, nil
 }
@@ -63,11 +65,14 @@ func (k *Kubeconfig) Add(ctx context.Context, admin *rest.Config, kubeContext st
 	if err != nil {
 		return err
 	}
+
+	// Try the token without the user's own credentials, as the controller will use it.
 	own := rest.AnonymousClientConfig(admin)
 	own.BearerToken = token
 	if err := rest.LoadTLSFiles(own); err != nil {
 		return err
 	}
+
 	pods, err := k.resource(own, "pods")
 	if err == nil {
 		_, err = pods.List(ctx, metav1.ListOptions{Limit: 1})
@@ -75,6 +80,7 @@ func (k *Kubeconfig) Add(ctx context.Context, admin *rest.Config, kubeContext st
 	if err != nil {
 		return fmt.Errorf("try the controller's token: %w; if %s is a login proxy, use a kubeconfig with the API server's own address", err, own.Host)
 	}
+
 	k.set(kubeContext, &api.Cluster{
 		Server: own.Host, TLSServerName: own.ServerName, CertificateAuthorityData: own.CAData, InsecureSkipTLSVerify: own.Insecure,
 	}, &api.AuthInfo{Token: token})
@@ -91,7 +97,9 @@ func (k *Kubeconfig) Save(ctx context.Context) error {
 }
 
 func (k *Kubeconfig) set(name string, cluster *api.Cluster, user *api.AuthInfo) {
-	k.config.Clusters[name], k.config.AuthInfos[name], k.config.Contexts[name] = cluster, user, &api.Context{Cluster: name, AuthInfo: name}
+	k.config.Clusters[name] = cluster
+	k.config.AuthInfos[name] = user
+	k.config.Contexts[name] = &api.Context{Cluster: name, AuthInfo: name}
 }
 
 // token returns the token of the controller's account in a cluster, and creates it if necessary.
@@ -105,6 +113,7 @@ func (k *Kubeconfig) token(ctx context.Context, admin *rest.Config) (string, err
 	} else if err != nil {
 		return "", err
 	}
+
 	secrets, err := k.resource(admin, "secrets")
 	if err != nil {
 		return "", err
@@ -115,6 +124,7 @@ func (k *Kubeconfig) token(ctx context.Context, admin *rest.Config) (string, err
 	}); err != nil {
 		return "", err
 	}
+
 	var token []byte
 	if err := wait.PollUntilContextTimeout(ctx, tokenPoll, tokenTimeout, true, func(ctx context.Context) (bool, error) {
 		token, err = readEntry(ctx, secrets, tokenSecret, corev1.ServiceAccountTokenKey)

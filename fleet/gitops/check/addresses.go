@@ -29,16 +29,19 @@ func (c *cluster) addresses(ctx context.Context) error {
 			c.add(Problem, problem, "check that the cluster has a load balancer controller, and the class and annotations under services")
 		}
 	}
+
 	if c.options.SkipEndpoints {
 		c.add(Unknown, "endpoints and core addresses were not tried", "run without --skip-endpoints on a machine that can reach them")
 		return nil
 	}
+
 	targets, err := c.targets(ctx)
 	for _, t := range targets {
 		if s, exists := services[t.service]; s.Problem == "" {
 			c.try(ctx, t, s, exists)
 		}
 	}
+
 	if own := len(c.nodes()); len(c.Core) < own && len(c.fleet.Nodes()) > own {
 		c.add(Unknown, "only pods can try the core nodes' names below "+c.Domain, "make sure that pods of the other clusters can resolve and reach them")
 	}
@@ -57,16 +60,21 @@ func (c *cluster) targets(ctx context.Context) (list []target, err error) {
 		}
 		list = append(list, t)
 	}
+
 	sets, err := c.list(ctx, "/apis/apps/v1/namespaces/"+c.fleet.Namespace+"/statefulsets")
 	if err != nil {
 		return list, err
 	}
-	ready, nodes := 0, c.nodes()
+
+	nodes := c.nodes()
+	ready := 0
 	for _, set := range sets {
 		if name := set.GetName(); name == "core-"+c.Name || name == "learner-"+c.Name {
 			ready += readyPods(set)
 		}
 	}
+
+	// If all nodes are ready, an address that this machine cannot reach may just be private.
 	for _, n := range nodes[:min(len(c.Core), len(nodes))] {
 		host, _, _ := net.SplitHostPort(n.Address) // spec.Parse has checked it
 		list = append(list, target{address: n.Address, host: host, service: n.Name, dial: accepts, private: ready >= len(nodes)})
@@ -78,22 +86,24 @@ func (c *cluster) targets(ctx context.Context) (list []target, err error) {
 func (c *cluster) try(ctx context.Context, t target, s observe.Service, exists bool) {
 	ctx, cancel := context.WithTimeout(ctx, observe.Timeout)
 	defer cancel()
+
 	_, err := c.options.Lookup(ctx, t.host)
 	if err == nil && exists {
 		err = t.dial(ctx, t.address)
 	}
-	point := "point " + t.host + " at " + cmp.Or(s.Address, "the Service "+t.service)
+
+	remedy := "point " + t.host + " at " + cmp.Or(s.Address, "the Service "+t.service)
 	switch {
 	case !exists && err != nil:
-		c.add(Note, t.host+" does not resolve yet", point+" once that has an address")
+		c.add(Note, t.host+" does not resolve yet", remedy+" once that has an address")
 	case !exists:
 		c.add(Note, t.host+" resolves, but the Service "+t.service+" does not exist yet", "check again after the start")
 	case err == nil:
 		c.add(OK, t.address+" answers", "")
 	case t.private:
-		c.add(Unknown, "the core nodes are ready, but this machine cannot reach "+t.address+": "+err.Error(), "ignore this if only the clusters may reach it; otherwise "+point)
+		c.add(Unknown, "the core nodes are ready, but this machine cannot reach "+t.address+": "+err.Error(), "ignore this if only the clusters may reach it; otherwise "+remedy)
 	default:
-		c.add(Problem, err.Error(), point+", and check its pods and firewall; if this machine may not reach it, use --skip-endpoints")
+		c.add(Problem, err.Error(), remedy+", and check its pods and firewall; if this machine may not reach it, use --skip-endpoints")
 	}
 }
 

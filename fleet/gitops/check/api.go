@@ -25,6 +25,7 @@ func (c *cluster) connect(ctx context.Context) (version string, err error) {
 	if c.api, err = rest.UnversionedRESTClientFor(dynamic.ConfigFor(c.observed.Config())); err != nil {
 		return "", err
 	}
+
 	server, err := c.get(ctx, "/version")
 	if err != nil {
 		return "", err
@@ -33,11 +34,13 @@ func (c *cluster) connect(ctx context.Context) (version string, err error) {
 }
 
 func send(ctx context.Context, r *rest.Request) (*object, error) {
-	response, o := r.Do(ctx), &object{}
+	response := r.Do(ctx)
 	body, err := response.Raw()
 	if err != nil {
 		return nil, response.Error() // it has the API server's own message
 	}
+
+	o := &object{}
 	if err := json.Unmarshal(body, &o.Object); err != nil {
 		return nil, fmt.Errorf("read %s: %w", r.URL().Path, err)
 	}

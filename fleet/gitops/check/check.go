@@ -59,6 +59,7 @@ func Clusters(ctx context.Context, f *spec.Fleet, files render.Files, o Options)
 		}
 	}
 	group.Wait()
+
 	for _, c := range all {
 		c.distinct(all)
 		found = append(found, c.found...)
@@ -90,11 +91,13 @@ func (c *cluster) run(ctx context.Context, files render.Files) {
 		c.add(Problem, "nothing was checked, because the API server cannot be asked: "+err.Error(), "make this command work: kubectl --context "+c.Context+" version; or set this cluster's context")
 		return
 	}
+
 	if c.rendered, err = objectsIn(files, c.folder()); err != nil {
 		c.add(Problem, err.Error(), "correct the fleet file's objects and patches")
 		return
 	}
 	c.version(server)
+
 	for _, check := range []struct {
 		name  string
 		query func(context.Context) error
@@ -112,7 +115,8 @@ func (c *cluster) run(ctx context.Context, files render.Files) {
 	} {
 		c.check = check.name
 		var conflict *observe.Conflict
-		if err := check.query(ctx); errors.As(err, &conflict) {
+		err := check.query(ctx)
+		if errors.As(err, &conflict) {
 			c.add(Problem, conflict.Cause, conflict.Remedy)
 		} else if err != nil {
 			c.add(Unknown, err.Error(), "run the check again, as a user who may read this")
@@ -124,7 +128,14 @@ func (c *cluster) run(ctx context.Context, files render.Files) {
 func (c *cluster) folder() string { return render.Dir(c.region.Name, c.Name) }
 
 func (c *cluster) add(result Result, message, remedy string) {
-	c.found = append(c.found, Finding{c.Name, c.check, result, strings.Join(strings.Fields(message), " "), remedy, result == Problem})
+	c.found = append(c.found, Finding{
+		Cluster: c.Name,
+		Check:   c.check,
+		Result:  result,
+		Message: strings.Join(strings.Fields(message), " "),
+		Remedy:  remedy,
+		Blocks:  result == Problem,
+	})
 }
 
 // otherwiseOK reports success if the running check has found nothing.
@@ -143,10 +154,12 @@ func (c *cluster) identify(ctx context.Context) error {
 	return err
 }
 
+// distinct checks that no other context leads to this cluster.
 func (c *cluster) distinct(all []*cluster) {
 	if c.uid == "" {
 		return // the reason has been reported
 	}
+
 	c.check = "identity"
 	for _, other := range all {
 		if other != c && other.uid == c.uid {

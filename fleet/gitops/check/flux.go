@@ -25,11 +25,13 @@ func (c *cluster) flux(ctx context.Context) error {
 		c.started = errors.As(err, new(*observe.Conflict))
 		return err
 	}
+
 	applied, err := c.observed.Applied(ctx)
 	// A Flux that applies another folder is somebody else's, which ownFlux reports.
 	if foreign := !c.Flux.Existing && errors.As(err, new(*observe.Conflict)); !foreign && unlessMissing(err) != nil {
 		return err
 	}
+
 	c.started = slices.ContainsFunc(applied, func(k object) bool { return path.Clean(observe.Text(&k, "spec", "path")) == c.folder() })
 	if c.Flux.Existing {
 		return c.existingFlux(ctx)
@@ -48,6 +50,7 @@ func (c *cluster) ownFlux(ctx context.Context) error {
 		c.add(OK, "the fleet's own Flux applies "+c.folder(), "")
 		return nil
 	}
+
 	const remedy = "set flux: {existing: true} for this cluster, or correct the context if this is the wrong cluster"
 	const effect = "; installing the fleet's own would take it over, and may delete what it has applied"
 	used, err := c.list(ctx, "/apis/kustomize.toolkit.fluxcd.io/v1/kustomizations?limit=1")
@@ -58,6 +61,8 @@ func (c *cluster) ownFlux(ctx context.Context) error {
 		c.add(Problem, "Flux is already installed and applies "+cmp.Or(observe.Text(used[0], "spec", "path"), used[0].GetName())+effect, remedy)
 		return nil
 	}
+
+	// A Flux that applies nothing is accepted only if it is the one that the fleet would install.
 	installed := false
 	for _, name := range []string{"source-controller", applier, "helm-controller"} {
 		list, err := c.controllers(ctx, name)
@@ -66,12 +71,14 @@ func (c *cluster) ownFlux(ctx context.Context) error {
 		}
 		for _, d := range list {
 			installed = true
-			if d.GetNamespace() != spec.FluxSystem || !slices.ContainsFunc(c.rendered, func(o *object) bool { return o.GetName() == name && image(o) == image(d) }) {
+			sameImage := slices.ContainsFunc(c.rendered, func(o *object) bool { return o.GetName() == name && image(o) == image(d) })
+			if d.GetNamespace() != spec.FluxSystem || !sameImage {
 				c.add(Problem, "Flux is already installed in the namespace "+d.GetNamespace()+effect, remedy)
 				return nil
 			}
 		}
 	}
+
 	if installed {
 		c.add(Warning, "the fleet's version of Flux is installed and applies nothing; the fleet will take it over", "unless you installed it for this fleet, set flux: {existing: true} for this cluster")
 	}
@@ -89,25 +96,29 @@ func (c *cluster) existingFlux(ctx context.Context) error {
 		c.add(Problem, "flux.existing is set, but the cluster has no "+applier, "install Flux 2.5 or later, or set flux: {existing: false} for this cluster")
 		return nil
 	}
-	at := slices.IndexFunc(appliers, func(d *object) bool {
-		return d.GetNamespace() == c.Flux.Namespace || flag(d, "--watch-all-namespaces") != "false"
+
+	index := slices.IndexFunc(appliers, func(deployment *object) bool {
+		return deployment.GetNamespace() == c.Flux.Namespace || flag(deployment, "--watch-all-namespaces") != "false"
 	})
-	if at < 0 {
+	if index < 0 {
 		c.add(Problem, "Flux does not watch the namespace "+c.Flux.Namespace, "set flux.namespace to "+appliers[0].GetNamespace())
 		return nil
 	}
-	d := appliers[at]
-	tagged, _, _ := strings.Cut(path.Base(image(d)), "@")
+
+	// The image looks like ghcr.io/fluxcd/kustomize-controller:v1.5.0@sha256:...
+	deployment := appliers[index]
+	tagged, _, _ := strings.Cut(path.Base(image(deployment)), "@")
 	_, tag, _ := strings.Cut(tagged, ":")
 	if v, err := version.ParseGeneric(tag); err != nil {
-		c.add(Unknown, "the image "+image(d)+" names no version", "make sure that this is Flux 2.5 or later: flux version")
+		c.add(Unknown, "the image "+image(deployment)+" names no version", "make sure that this is Flux 2.5 or later: flux version")
 	} else if v.LessThan(oldestApplier) {
 		c.add(Problem, applier+" "+tag+" is older than Flux 2.5", "upgrade Flux")
 	}
-	if err := errors.Join(c.running(ctx), c.tenant(ctx, flag(d, "--default-service-account"))); err != nil {
+
+	if err := errors.Join(c.running(ctx), c.tenant(ctx, flag(deployment, "--default-service-account"))); err != nil {
 		return err
 	}
-	c.otherwiseOK(fmt.Sprintf("uses the existing Flux in %s, with %s %s", d.GetNamespace(), applier, tag))
+	c.otherwiseOK(fmt.Sprintf("uses the existing Flux in %s, with %s %s", deployment.GetNamespace(), applier, tag))
 	return nil
 }
 
@@ -126,6 +137,7 @@ func (c *cluster) running(ctx context.Context) error {
 			continue
 		}
 		queried[name] = true
+
 		list, err := c.controllers(ctx, name)
 		if err != nil {
 			return err
@@ -139,19 +151,25 @@ func (c *cluster) running(ctx context.Context) error {
 
 // tenant checks the account as which Flux applies the fleet. fallback is Flux's default.
 func (c *cluster) tenant(ctx context.Context, fallback string) error {
-	namespace, account := c.Flux.Namespace, c.Flux.ServiceAccount
-	if exists, err := c.exists(ctx, "/api/v1/namespaces/"+namespace); err != nil {
+	namespace := c.Flux.Namespace
+	account := c.Flux.ServiceAccount
+
+	exists, err := c.exists(ctx, "/api/v1/namespaces/"+namespace)
+	if err != nil {
 		return err
-	} else if !exists {
+	}
+	if !exists {
 		c.add(Problem, "there is no namespace "+namespace, "create it, or correct flux.namespace")
 	}
+
 	if account == "" && fallback == "" {
 		return nil
 	}
+
 	// The parts have objects of the whole cluster; the Namespace is the first of them.
-	may, err := c.allowed(ctx, cmp.Or(account, fallback), access{verb: "create", resource: "namespaces"})
+	allowed, err := c.allowed(ctx, cmp.Or(account, fallback), access{verb: "create", resource: "namespaces"})
 	switch {
-	case err != nil || may:
+	case err != nil || allowed:
 	case account == "":
 		c.add(Problem, "Flux restricts tenants to the ServiceAccount "+fallback+", which may not apply the fleet", "set flux.service_account to an account in "+namespace+" with the ClusterRole cluster-admin")
 	default:
@@ -173,7 +191,7 @@ func manager(deployment *object) *object {
 
 func image(deployment *object) string { return observe.Text(manager(deployment), "image") }
 
-// flag returns the last value of a controller's flag.
+// flag returns the last value of a controller's flag, given as --name=value or as --name value.
 func flag(deployment *object, name string) (value string) {
 	args, _ := manager(deployment).Object["args"].([]any)
 	for i, arg := range args {

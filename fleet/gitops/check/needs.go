@@ -65,22 +65,27 @@ func (c *cluster) apis(ctx context.Context) error {
 			kinds[api] = append(kinds[api], kind)
 		}
 	}
+
 	for _, api := range slices.Sorted(maps.Keys(kinds)) {
-		missing, at := kinds[api], "/apis/"+api
+		missing := kinds[api]
+		apiPath := "/apis/" + api
 		if api == "v1" {
-			at = "/api/v1"
+			apiPath = "/api/v1"
 		}
-		if served, err := c.get(ctx, at); err == nil {
+
+		if served, err := c.get(ctx, apiPath); err == nil {
 			for _, resource := range observe.Objects(served, "resources") {
 				missing = slices.DeleteFunc(missing, func(kind string) bool { return kind == resource.GetKind() })
 			}
 		} else if !apierrors.IsNotFound(err) {
 			return err
 		}
+
 		if len(missing) > 0 {
 			c.add(Problem, fmt.Sprintf("the cluster does not serve %s of %s", strings.Join(missing, ", "), api), cmp.Or(providers[path.Dir(api)], "install what provides this API, or correct the fleet file's objects"))
 		}
 	}
+
 	c.otherwiseOK("the cluster serves every kind of object that the fleet needs")
 	return nil
 }
@@ -89,14 +94,16 @@ func (c *cluster) apis(ctx context.Context) error {
 func (c *cluster) issuers(ctx context.Context) error {
 	queried := map[string]bool{}
 	for _, o := range c.rendered {
-		name, kind := observe.Text(o, "spec", "issuerRef", "name"), observe.Text(o, "spec", "issuerRef", "kind")
-		at := map[string]string{spec.ClusterIssuer: "clusterissuers/", spec.Issuer: "namespaces/" + o.GetNamespace() + "/issuers/"}[kind]
-		if at == "" || queried[at+name] {
+		name := observe.Text(o, "spec", "issuerRef", "name")
+		kind := observe.Text(o, "spec", "issuerRef", "kind")
+		resourcePath := map[string]string{spec.ClusterIssuer: "clusterissuers/", spec.Issuer: "namespaces/" + o.GetNamespace() + "/issuers/"}[kind]
+		if resourcePath == "" || queried[resourcePath+name] {
 			continue
 		}
-		queried[at+name] = true
+		queried[resourcePath+name] = true
+
 		title := kind + " " + name
-		issuer, err := c.get(ctx, "/apis/cert-manager.io/v1/"+at+name)
+		issuer, err := c.get(ctx, "/apis/cert-manager.io/v1/"+resourcePath+name)
 		if unlessMissing(err) != nil {
 			return err
 		}
@@ -108,11 +115,13 @@ func (c *cluster) issuers(ctx context.Context) error {
 			c.add(Problem, "there is no "+title, "create it, or correct its name in the fleet file")
 			continue
 		}
+
 		solvers := observe.Objects(issuer, "spec", "acme", "solvers")
+		lacksDNS01 := len(solvers) > 0 && !slices.ContainsFunc(solvers, func(s *object) bool { return s.Object["dns01"] != nil })
 		switch ready, why := condition(issuer, "Ready"); {
 		case !ready:
 			c.add(Problem, "the "+title+" is not ready: "+why, "see why: kubectl -n "+o.GetNamespace()+" describe "+strings.ToLower(title))
-		case name == c.fleet.Secrets.PublicIssuer && len(solvers) > 0 && !slices.ContainsFunc(solvers, func(s *object) bool { return s.Object["dns01"] != nil }):
+		case name == c.fleet.Secrets.PublicIssuer && lacksDNS01:
 			c.add(Problem, "the "+title+" solves only HTTP-01 challenges, which edges do not serve", "give it a DNS-01 solver")
 		default:
 			c.add(OK, "the "+title+" is ready", "")
@@ -123,32 +132,35 @@ func (c *cluster) issuers(ctx context.Context) error {
 
 // secrets checks the Secrets that the rendered objects use, but do not create.
 func (c *cluster) secrets(ctx context.Context) error {
-	used, made := map[string]bool{}, map[string]bool{} // by NAMESPACE/NAME
+	used, created := map[string]bool{}, map[string]bool{} // by NAMESPACE/NAME
 	for _, o := range c.rendered {
-		switch in := o.GetNamespace() + "/"; {
-		case in == "/":
+		switch prefix := o.GetNamespace() + "/"; {
+		case prefix == "/":
 		case o.GetKind() == "Certificate":
-			made[in+observe.Text(o, "spec", "secretName")] = true
+			created[prefix+observe.Text(o, "spec", "secretName")] = true
 		case strings.HasSuffix(o.GetKind(), "Secret"): // also ExternalSecret and SealedSecret
-			made[in+cmp.Or(observe.Text(o, "spec", "target", "name"), o.GetName())] = true
+			created[prefix+cmp.Or(observe.Text(o, "spec", "target", "name"), o.GetName())] = true
 		default:
-			secretsIn("", o.Object["spec"], func(name string) { used[in+name] = true })
+			secretsIn("", o.Object["spec"], func(name string) { used[prefix+name] = true })
 			for name := range strings.FieldsSeq(o.GetAnnotations()[render.IssuesAnnotation]) {
-				made[in+name] = true
+				created[prefix+name] = true
 			}
 		}
 	}
+
 	for _, n := range c.fleet.Nodes() { // their pods mount most of these as optional
 		if n.Cluster == c.Name {
 			used[c.fleet.Namespace+"/"+n.Name+"-tls"] = true
 		}
 	}
+
 	var missing []string
 	vital := false
 	for _, secret := range slices.Sorted(maps.Keys(used)) {
-		if made[secret] {
+		if created[secret] {
 			continue
 		}
+
 		namespace, name, _ := strings.Cut(secret, "/")
 		exists, err := c.exists(ctx, "/api/v1/namespaces/"+namespace+"/secrets/"+name)
 		if err != nil {
@@ -156,16 +168,20 @@ func (c *cluster) secrets(ctx context.Context) error {
 		}
 		if !exists {
 			missing = append(missing, secret)
-			vital = vital || name != c.fleet.Flux.Webhook && name != c.fleet.Flux.AlertKey
+			onlyForNotifications := name == c.fleet.Flux.Webhook || name == c.fleet.Flux.AlertKey
+			vital = vital || !onlyForNotifications
 		}
 	}
-	names, remedy := strings.Join(missing, ", "), "create them with kubectl create secret"
+
+	names := strings.Join(missing, ", ")
+	remedy := "create them with kubectl create secret"
 	if c.fleet.Secrets.Decryption != "" {
 		remedy += "; those of the fleet's namespace can be in secrets/" + c.Name + " instead"
 	}
 	if slices.Contains(missing, c.fleet.Namespace+"/"+render.KubeconfigSecret) {
 		remedy += "; barrage fleet authorize creates " + render.KubeconfigSecret + " after the rollout"
 	}
+
 	switch {
 	case len(missing) == 0:
 		c.add(OK, "all that you have to create exist", "")

@@ -20,7 +20,7 @@ const (
 	repositories   = "gitrepositories.source.toolkit.fluxcd.io"
 )
 
-// needed returns what status and rollouts do and, before the start, what starting does.
+// needed returns the permissions for status and rollouts. Before the fleet has started, it adds those to start it.
 func (c *cluster) needed() (list []access) {
 	add := func(namespace, verbs string, resources ...string) {
 		for _, resource := range resources {
@@ -29,22 +29,25 @@ func (c *cluster) needed() (list []access) {
 			}
 		}
 	}
-	own, flux := c.fleet.Namespace, c.Flux.Namespace
-	add(own, "list", "deployments.apps", "statefulsets.apps", "pods", "services", "events")
-	add(own, "get create", "pods/portforward")
-	add(flux, "get", repositories)
-	add(flux, "list", kustomizations, "events")
+
+	fleetNamespace := c.fleet.Namespace
+	fluxNamespace := c.Flux.Namespace
+	add(fleetNamespace, "list", "deployments.apps", "statefulsets.apps", "pods", "services", "events")
+	add(fleetNamespace, "get create", "pods/portforward")
+	add(fluxNamespace, "get", repositories)
+	add(fluxNamespace, "list", kustomizations, "events")
 	if c.started {
 		return list
 	}
+
 	add("", "create", "namespaces")
-	add(own, "create", "secrets")
-	add(flux, "create", "secrets")
-	add(flux, "create patch", repositories, kustomizations)
+	add(fleetNamespace, "create", "secrets")
+	add(fluxNamespace, "create", "secrets")
+	add(fluxNamespace, "create patch", repositories, kustomizations)
 	if !c.Flux.Existing {
 		add("", "create patch", "customresourcedefinitions.apiextensions.k8s.io", "clusterrolebindings.rbac.authorization.k8s.io")
 		add("", "create bind escalate", "clusterroles.rbac.authorization.k8s.io")
-		add(flux, "create", "deployments.apps", "serviceaccounts", "services", "networkpolicies.networking.k8s.io")
+		add(fluxNamespace, "create", "deployments.apps", "serviceaccounts", "services", "networkpolicies.networking.k8s.io")
 	}
 	return list
 }
@@ -52,14 +55,15 @@ func (c *cluster) needed() (list []access) {
 func (c *cluster) permissions(ctx context.Context) error {
 	var denied []string
 	for _, a := range c.needed() {
-		may, err := c.allowed(ctx, "", a)
+		permitted, err := c.allowed(ctx, "", a)
 		if err != nil {
 			return err
 		}
-		if !may {
+		if !permitted {
 			denied = append(denied, a.String())
 		}
 	}
+
 	switch {
 	case len(denied) > 0:
 		c.add(Problem, "you may not: "+strings.Join(denied, ", "), "ask the cluster's administrator for these permissions")
@@ -76,7 +80,9 @@ func (c *cluster) permissions(ctx context.Context) error {
 func (c *cluster) allowed(ctx context.Context, account string, a access) (bool, error) {
 	resource, subresource, _ := strings.Cut(a.resource, "/")
 	resource, group, _ := strings.Cut(resource, ".")
-	kind, question := "SelfSubjectAccessReview", map[string]any{"resourceAttributes": map[string]string{
+
+	kind := "SelfSubjectAccessReview"
+	question := map[string]any{"resourceAttributes": map[string]string{
 		"verb": a.verb, "group": group, "resource": resource, "subresource": subresource, "namespace": a.namespace,
 	}}
 	if account != "" {
@@ -84,6 +90,7 @@ func (c *cluster) allowed(ctx context.Context, account string, a access) (bool, 
 		question["user"] = "system:serviceaccount:" + c.Flux.Namespace + ":" + account
 		question["groups"] = []string{"system:authenticated", "system:serviceaccounts", "system:serviceaccounts:" + c.Flux.Namespace}
 	}
+
 	body, err := json.Marshal(map[string]any{"apiVersion": "authorization.k8s.io/v1", "kind": kind, "spec": question})
 	if err != nil {
 		return false, err
@@ -92,6 +99,6 @@ func (c *cluster) allowed(ctx context.Context, account string, a access) (bool, 
 	if err != nil {
 		return false, err
 	}
-	may, _, err := unstructured.NestedBool(review.Object, "status", "allowed")
-	return may, err
+	permitted, _, err := unstructured.NestedBool(review.Object, "status", "allowed")
+	return permitted, err
 }

@@ -44,33 +44,41 @@ func (c *cluster) storage(ctx context.Context) error {
 	if len(c.nodes()) == 0 {
 		return nil
 	}
+
 	classes, err := c.list(ctx, "/apis/storage.k8s.io/v1/storageclasses")
 	if err != nil {
 		return err
 	}
+
 	var names []string
 	for _, class := range classes {
-		a := class.GetAnnotations()
-		isDefault := a["storageclass.kubernetes.io/is-default-class"] == "true" || a["storageclass.beta.kubernetes.io/is-default-class"] == "true"
+		annotations := class.GetAnnotations()
+		isDefault := annotations["storageclass.kubernetes.io/is-default-class"] == "true" || annotations["storageclass.beta.kubernetes.io/is-default-class"] == "true"
 		if class.GetName() == c.StorageClass || c.StorageClass == "" && isDefault {
 			c.add(OK, "storage class "+class.GetName(), "")
 			return nil
 		}
 		names = append(names, class.GetName())
 	}
+
 	for _, o := range c.rendered {
 		if o.GetKind() == "StorageClass" && o.GetName() == c.StorageClass {
 			return c.driver(ctx, observe.Text(o, "provisioner"))
 		}
 	}
-	missing, remedy := "there is no storage class "+c.StorageClass, "set this cluster's storage_class to one of: "+strings.Join(names, ", ")
+
+	missing := "there is no storage class " + c.StorageClass
+	remedy := "set this cluster's storage_class to one of: " + strings.Join(names, ", ")
 	if c.StorageClass == "" {
 		missing = "there is no default storage class"
 	}
 	if len(names) == 0 {
 		remedy = "install a CSI driver and create a StorageClass; the cluster has none"
 	}
-	switch n, err := c.volumes(ctx); {
+
+	// Without a class, the nodes can still use volumes that exist.
+	n, err := c.volumes(ctx)
+	switch {
 	case err != nil:
 		return fmt.Errorf("%s; look for volumes: %w", missing, err)
 	case n >= len(c.nodes()):
@@ -88,6 +96,7 @@ func (c *cluster) driver(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+
 	if slices.ContainsFunc(drivers, func(d *object) bool { return d.GetName() == name }) {
 		c.add(OK, "the fleet creates the storage class "+c.StorageClass, "")
 	} else {
@@ -100,10 +109,15 @@ func (c *cluster) driver(ctx context.Context, name string) error {
 func (c *cluster) volumes(ctx context.Context) (n int, err error) {
 	volumes, err := c.list(ctx, "/api/v1/persistentvolumes")
 	for _, v := range volumes {
-		phase, class, claim := observe.Text(v, "status", "phase"), observe.Text(v, "spec", "storageClassName"), observe.Text(v, "spec", "claimRef", "name")
+		phase := observe.Text(v, "status", "phase")
+		class := observe.Text(v, "spec", "storageClassName")
+		claim := observe.Text(v, "spec", "claimRef", "name")
 		ours := observe.Text(v, "spec", "claimRef", "namespace") == c.fleet.Namespace &&
 			slices.ContainsFunc(c.nodes(), func(n spec.Node) bool { return claim == "data-"+n.Name })
-		if phase == "Bound" && ours && class == cmp.Or(c.StorageClass, class) || phase == "Available" && class == c.StorageClass && (ours || claim == "") {
+
+		inUse := phase == "Bound" && ours && class == cmp.Or(c.StorageClass, class)
+		claimable := phase == "Available" && class == c.StorageClass && (ours || claim == "")
+		if inUse || claimable {
 			n++
 		}
 	}
@@ -115,7 +129,9 @@ func (c *cluster) metricsServer(ctx context.Context) error {
 	if c.Autoscaler == spec.None || c.fleet.Predictor.Mode == spec.Off {
 		effect = "the number of edges never changes"
 	}
-	switch _, err := c.get(ctx, "/apis/metrics.k8s.io/v1beta1"); {
+
+	_, err := c.get(ctx, "/apis/metrics.k8s.io/v1beta1")
+	switch {
 	case apierrors.IsNotFound(err):
 		c.add(Warning, "there is no metrics server, so "+effect, "install metrics-server")
 	case apierrors.IsServiceUnavailable(err):
@@ -135,6 +151,7 @@ func (c *cluster) externalMetrics(ctx context.Context) error {
 	if err := c.observed.MetricsConflict(ctx); err != nil {
 		return err
 	}
+
 	list, err := c.list(ctx, "/apis/apiregistration.k8s.io/v1/apiservices?fieldSelector=metadata.name="+observe.ExternalMetrics)
 	switch {
 	case err != nil:
@@ -146,6 +163,7 @@ func (c *cluster) externalMetrics(ctx context.Context) error {
 		c.add(Problem, "nothing serves the external metrics API", "install KEDA, or set this cluster's autoscaler to adapter or none")
 		return nil
 	}
+
 	owner := observe.Text(list[0], "spec", "service", "namespace") + "/" + observe.Text(list[0], "spec", "service", "name")
 	switch available, why := condition(list[0], "Available"); {
 	case c.Autoscaler == spec.KEDA && !strings.Contains(owner, "keda"):

@@ -49,6 +49,7 @@ func Components(o Options) ([]byte, error) {
 	if !plain(o.Pull) {
 		return nil, fmt.Errorf("flux.pull %q is not the name of a Secret: use small letters, digits, hyphens and dots", o.Pull)
 	}
+
 	packed := usual
 	if o.Images {
 		packed = withImages
@@ -57,6 +58,7 @@ func Components(o Options) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("unpack Flux's manifests: %w", err)
 	}
+
 	if o.Pull == "" {
 		text = strings.ReplaceAll(text, pullLines, "")
 	}

@@ -83,10 +83,12 @@ func Open(o Options) (*Clone, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	name := o.URL
 	if u, err := url.Parse(o.URL); err == nil {
 		name = u.Redacted()
 	}
+
 	if _, err := exec.LookPath("git"); err == nil && o.Credentials == "" {
 		return New(name, store, &program{o, store}), nil
 	}
@@ -114,7 +116,9 @@ var (
 func (c *Clone) Push(ctx context.Context, commit, branch string) error {
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
-	switch err := c.backend.Push(ctx, plumbing.NewHash(commit), branch); {
+
+	err := c.backend.Push(ctx, plumbing.NewHash(commit), branch)
+	switch {
 	case err == nil:
 		return nil
 	case conflictText.MatchString(err.Error()):

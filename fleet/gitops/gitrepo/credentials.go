@@ -36,6 +36,7 @@ func readCredentials(dir, remote string) (c credentials, err error) {
 	if err != nil || dir == "" {
 		return c, err
 	}
+
 	secret := map[string]string{}
 	for _, name := range secretEntries {
 		if text, err := os.ReadFile(filepath.Join(dir, name)); err == nil {
@@ -44,6 +45,7 @@ func readCredentials(dir, remote string) (c credentials, err error) {
 			return c, err
 		}
 	}
+
 	switch {
 	case len(secret) == 0:
 		return c, fmt.Errorf("%s has no Git credentials; want username and password, bearerToken, or identity and known_hosts", dir)
@@ -54,7 +56,10 @@ func readCredentials(dir, remote string) (c credentials, err error) {
 	case secret["password"] != "":
 		c.auth = &http.BasicAuth{Username: cmp.Or(secret["username"], endpoint.User, "git"), Password: secret["password"]}
 	}
-	c.ca, c.certificate, c.key = []byte(cmp.Or(secret["ca.crt"], secret["caFile"])), []byte(secret["tls.crt"]), []byte(secret["tls.key"])
+
+	c.ca = []byte(cmp.Or(secret["ca.crt"], secret["caFile"]))
+	c.certificate = []byte(secret["tls.crt"])
+	c.key = []byte(secret["tls.key"])
 	return c, nil
 }
 
@@ -62,16 +67,19 @@ func sshCredentials(dir string, secret map[string]string, endpoint *transport.En
 	if secret["identity"] == "" || secret["known_hosts"] == "" {
 		return c, fmt.Errorf("ssh needs identity and known_hosts in %s", dir)
 	}
+
 	keys, err := ssh.NewPublicKeys(cmp.Or(endpoint.User, "git"), []byte(secret["identity"]), secret["password"])
 	if err != nil {
 		return c, fmt.Errorf("identity in %s: %w", dir, err)
 	}
+
 	hosts, err := ssh.NewKnownHostsDb(filepath.Join(dir, "known_hosts"))
 	if err != nil {
 		return c, err
 	}
 	keys.HostKeyCallback = hosts.HostKeyCallback()
-	keys.HostKeyAlgorithms = hosts.HostKeyAlgorithms(net.JoinHostPort(strings.Trim(endpoint.Host, "[]"), strconv.Itoa(cmp.Or(endpoint.Port, ssh.DefaultPort))))
+	address := net.JoinHostPort(strings.Trim(endpoint.Host, "[]"), strconv.Itoa(cmp.Or(endpoint.Port, ssh.DefaultPort)))
+	keys.HostKeyAlgorithms = hosts.HostKeyAlgorithms(address)
 	return credentials{auth: keys, proxy: withDeadline()}, nil
 }
 

@@ -55,6 +55,7 @@ func (d *Draft) Commit(ctx context.Context, message string) (string, error) {
 	if d.err != nil {
 		return "", d.err
 	}
+
 	hash, err := d.clone.backend.Commit(ctx, d.root.Hash, plumbing.NewHash(d.parent), message)
 	return hash.String(), err
 }
@@ -73,22 +74,28 @@ func (d *Draft) replace(folder object.TreeEntry, name string, e object.TreeEntry
 	if name == "" {
 		return e, nil
 	}
+
 	entries, err := d.clone.children(folder)
 	if err != nil {
 		return result, err
 	}
+
+	// For the name a/b/c, take out the child a, replace b/c in it, and put it back.
 	first, rest, _ := strings.Cut(name, "/")
 	var child object.TreeEntry
 	if i := slices.IndexFunc(entries, func(e object.TreeEntry) bool { return e.Name == first }); i >= 0 {
 		child = entries[i]
 		entries = slices.Delete(entries, i, i+1)
 	}
+
 	if child, err = d.replace(child, rest, e); err != nil {
 		return result, err
 	}
-	if child.Name = first; !child.Hash.IsZero() {
+	child.Name = first
+	if !child.Hash.IsZero() {
 		entries = append(entries, child)
 	}
+
 	if len(entries) == 0 {
 		return result, nil
 	}

@@ -27,6 +27,7 @@ func (c *Clone) entry(commit, name string) (e object.TreeEntry, err error) {
 	if cached {
 		return e, nil
 	}
+
 	if len(c.entries) >= maxEntries {
 		clear(c.entries)
 	}
@@ -44,11 +45,13 @@ func (c *Clone) find(commit, name string) (e object.TreeEntry, err error) {
 		}
 		return object.TreeEntry{Mode: filemode.Dir, Hash: o.TreeHash}, nil
 	}
+
 	dir, base := path.Split(name)
 	folder, err := c.entry(commit, strings.TrimSuffix(dir, "/"))
 	if err != nil {
 		return e, err
 	}
+
 	entries, err := c.children(folder)
 	if i := slices.IndexFunc(entries, func(e object.TreeEntry) bool { return e.Name == base }); i >= 0 {
 		e = entries[i]
@@ -88,7 +91,8 @@ func (c *Clone) Has(commit, name string) (bool, error) {
 
 // File returns a file of a commit, or fs.ErrNotExist.
 func (c *Clone) File(commit, name string) ([]byte, error) {
-	switch e, err := c.entry(commit, name); {
+	e, err := c.entry(commit, name)
+	switch {
 	case err != nil:
 		return nil, err
 	case e.Hash.IsZero():
@@ -133,6 +137,7 @@ func (c *Clone) collect(files map[string][]byte, name string, e object.TreeEntry
 		files[name], err = c.blob(e.Hash)
 		return err
 	}
+
 	entries, err := c.children(e)
 	for _, child := range entries {
 		if err := c.collect(files, name+"/"+child.Name, child); err != nil {
@@ -154,6 +159,7 @@ func (c *Clone) Changed(a, b string) (names []string, err error) {
 			return nil, err
 		}
 	}
+
 	changes, err := object.DiffTree(trees[0], trees[1])
 	for _, change := range changes {
 		names = append(names, cmp.Or(change.To.Name, change.From.Name))

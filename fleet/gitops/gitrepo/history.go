@@ -56,6 +56,7 @@ func (c *Clone) Log(head string) (log []Commit, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	unvisited := map[string]Commit{}
 	err = object.NewCommitIterCTime(first, nil, nil).ForEach(func(o *object.Commit) error {
 		if len(unvisited) == MaxHistory {
@@ -64,6 +65,8 @@ func (c *Clone) Log(head string) (log []Commit, err error) {
 		unvisited[o.Hash.String()] = summary(o)
 		return nil
 	})
+
+	// List each commit after its parents, and then reverse the list.
 	var visit func(hash string)
 	visit = func(hash string) {
 		if commit, ok := unvisited[hash]; ok {
@@ -85,11 +88,15 @@ func (c *Clone) LastChange(hash, name string) (commit Commit, err error) {
 		if commit, err = c.Read(hash); err != nil {
 			return commit, err
 		}
+
+		// Continue with the first parent that has the same content. If none has, this commit changed it.
 		hash = ""
 		for _, parent := range commit.Parents {
-			if same, err := c.Same(commit.Hash, parent, name); err != nil {
+			same, err := c.Same(commit.Hash, parent, name)
+			if err != nil {
 				return commit, err
-			} else if same {
+			}
+			if same {
 				hash = parent
 				break
 			}

@@ -27,6 +27,7 @@ func (l *library) Fetch(ctx context.Context, branch string) (plumbing.Hash, erro
 	if err != nil {
 		return plumbing.ZeroHash, err
 	}
+
 	err = l.remote.FetchContext(ctx, &git.FetchOptions{
 		RefSpecs: []config.RefSpec{config.RefSpec(fetchSpec(branch))}, Tags: git.NoTags,
 		Auth: c.auth, CABundle: c.ca, ClientCert: c.certificate, ClientKey: c.key, ProxyOptions: c.proxy,
@@ -56,6 +57,7 @@ func (l *library) Push(ctx context.Context, commit plumbing.Hash, branch string)
 	if err != nil {
 		return err
 	}
+
 	var messages strings.Builder // of the server's hooks
 	err = l.remote.PushContext(ctx, &git.PushOptions{
 		RefSpecs: []config.RefSpec{config.RefSpec(pushSpec(commit, branch))}, Progress: &messages,
@@ -64,6 +66,7 @@ func (l *library) Push(ctx context.Context, commit plumbing.Hash, branch string)
 	if err == nil || errors.Is(err, git.NoErrAlreadyUpToDate) {
 		return nil
 	}
+
 	if messages.Len() > 0 {
 		err = fmt.Errorf("%w: %s", err, strings.TrimSpace(messages.String()))
 	}

@@ -22,6 +22,7 @@ type program struct {
 
 func (p *program) Fetch(ctx context.Context, branch string) (plumbing.Hash, error) {
 	defer p.store.Reindex()
+
 	// A garbage collection in the background would remove packs while they are read.
 	if _, err := p.git(ctx, []string{"gc.auto=0", "maintenance.auto=false"}, "", "fetch", "--quiet", "--no-tags", "origin", fetchSpec(branch)); err != nil {
 		if strings.Contains(err.Error(), "find remote ref") {
@@ -40,12 +41,16 @@ func (p *program) Commit(ctx context.Context, tree, parent plumbing.Hash, messag
 	if p.Sign != "" {
 		settings = append(settings, "gpg.format=ssh", "user.signingkey="+p.Sign, "commit.gpgsign=true")
 	}
+
 	args := []string{"commit-tree", "-p", parent.String()}
-	if sign, err := p.git(ctx, settings, "", "config", "--type=bool", "--default=false", "commit.gpgsign"); err != nil {
+	sign, err := p.git(ctx, settings, "", "config", "--type=bool", "--default=false", "commit.gpgsign")
+	if err != nil {
 		return plumbing.ZeroHash, err
-	} else if sign == "true" { // commit-tree does not read this setting
+	}
+	if sign == "true" { // commit-tree does not read this setting
 		args = append(args, "-S")
 	}
+
 	out, err := p.git(ctx, settings, message, append(args, tree.String())...)
 	return plumbing.NewHash(out), err
 }
@@ -68,8 +73,11 @@ func run(ctx context.Context, options []string, stdin string, args ...string) (s
 	var out, stderr strings.Builder
 	cmd := exec.CommandContext(ctx, "git", slices.Concat(options, args)...)
 	cmd.Env = append(os.Environ(), "GIT_TERMINAL_PROMPT=0", "LC_ALL=C")
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &out, &stderr
+	cmd.Stdin = strings.NewReader(stdin)
+	cmd.Stdout = &out
+	cmd.Stderr = &stderr
 	cmd.WaitDelay = 5 * time.Second // ssh or an HTTP helper may outlive git, and keep its output open
+
 	if err := cmd.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
 		if ctx.Err() != nil {
 			return "", ctx.Err()

@@ -38,6 +38,7 @@ func ReadSigners(path string) (*Signers, error) {
 			}
 		}
 	}
+
 	s := &Signers{verified: map[string]bool{}}
 	for _, file := range files {
 		if err := s.add(file); err != nil {
@@ -57,6 +58,8 @@ func (s *Signers) add(file string) error {
 	if err != nil {
 		return err
 	}
+
+	// Take out the PGP keys first. Every line that remains is an SSH key or a comment.
 	text := string(content)
 	for _, block := range pgpBlock.FindAllString(text, -1) {
 		if _, err := openpgp.ReadArmoredKeyRing(strings.NewReader(block)); err != nil {
@@ -65,8 +68,10 @@ func (s *Signers) add(file string) error {
 		s.pgp = append(s.pgp, block)
 		text = strings.Replace(text, block, strings.Repeat("\n", strings.Count(block, "\n")), 1) // keeps the line numbers
 	}
+
 	for i, line := range strings.Split(text, "\n") {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
 			continue
 		}
 		key, _, options, _, err := ssh.ParseAuthorizedKey([]byte(line))
@@ -89,6 +94,7 @@ func (s *Signers) Signed(c *Clone, commit string) bool {
 	if known {
 		return signed
 	}
+
 	o, err := c.object(commit)
 	if err != nil {
 		return false
@@ -98,6 +104,7 @@ func (s *Signers) Signed(c *Clone, commit string) bool {
 }
 
 func (s *Signers) verify(commit *object.Commit) bool {
+	// Git stores SSH and PGP signatures in the same field.
 	signature, err := sshsig.Unarmor([]byte(commit.PGPSignature))
 	if err != nil {
 		return slices.ContainsFunc(s.pgp, func(keys string) bool {
@@ -105,6 +112,7 @@ func (s *Signers) verify(commit *object.Commit) bool {
 			return err == nil
 		})
 	}
+
 	message, err := payload(commit)
 	return err == nil && slices.Contains(s.ssh, string(signature.PublicKey.Marshal())) &&
 		sshsig.Verify(message, signature, signature.PublicKey, signature.HashAlgorithm, sshNamespace) == nil
@@ -131,6 +139,7 @@ func sign(commit *object.Commit, keyFile string) error {
 	if err != nil {
 		return err
 	}
+
 	message, err := payload(commit)
 	if err != nil {
 		return err

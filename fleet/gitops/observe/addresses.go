@@ -25,6 +25,7 @@ func (c *Cluster) Services(ctx context.Context) (map[string]Service, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	found := map[string]Service{}
 	for i := range list.Items {
 		o := &list.Items[i]
@@ -32,6 +33,7 @@ func (c *Cluster) Services(ctx context.Context) (map[string]Service, error) {
 		if !isPartName(s.Part) || o.GetDeletionTimestamp() != nil {
 			continue
 		}
+
 		if Text(o, "spec", "type") == "LoadBalancer" && s.Address == "" {
 			e, err := c.newestEvent(ctx, c.place.Namespace, "involvedObject.kind=Service,type=Warning", func(name string) bool { return name == o.GetName() })
 			if err != nil {
@@ -58,6 +60,7 @@ func address(service *unstructured.Unstructured) string {
 func Probe(ctx context.Context, endpoint string) error {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
+
 	conn, err := transport.Dial(ctx, endpoint, transport.DialOptions{TLS: &tls.Config{InsecureSkipVerify: true}})
 	if err != nil {
 		return fmt.Errorf("an endpoint does not answer from this machine: %s", oneLine(err.Error()))

@@ -28,10 +28,12 @@ func (c *Cluster) MetricsConflict(ctx context.Context) error {
 	if !c.place.Adapter {
 		return nil
 	}
+
 	list, err := c.client.Resource(apiServices).List(ctx, metav1.ListOptions{FieldSelector: "metadata.name=" + ExternalMetrics})
 	if err != nil {
 		return fmt.Errorf("read who owns the external metrics API: %w", err)
 	}
+
 	for i := range list.Items {
 		o := &list.Items[i]
 		if owner := Text(o, "spec", "service", "namespace") + "/" + Text(o, "spec", "service", "name"); owner != c.place.Namespace+"/predictor" {
@@ -51,12 +53,15 @@ func (c *Cluster) FluxConflict(ctx context.Context) error {
 	if apierrors.IsForbidden(err) {
 		list, err = c.kustomizationsIn(ctx, slices.Compact([]string{c.place.FluxNamespace, fluxSystem})...)
 	}
+
 	for i := range list {
 		k := &list[i]
 		if !isPartName(k.GetName()) || folderOf(k) != c.place.Folder+"/"+k.GetName()[len(partPrefix):] {
 			continue
 		}
-		source, namespace := c.sourceOf(k), cmp.Or(k.GetNamespace(), c.place.FluxNamespace)
+
+		source := c.sourceOf(k)
+		namespace := cmp.Or(k.GetNamespace(), c.place.FluxNamespace)
 		switch {
 		case source == c.place.Source && namespace == c.place.FluxNamespace:
 		case source == fluxSystem:
@@ -68,6 +73,7 @@ func (c *Cluster) FluxConflict(ctx context.Context) error {
 			}
 		}
 	}
+
 	if err != nil && !apierrors.IsNotFound(err) {
 		return fmt.Errorf("read which Flux applies the fleet: %w", err)
 	}

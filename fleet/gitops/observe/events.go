@@ -39,6 +39,7 @@ func (c *Cluster) newestEvent(ctx context.Context, namespace, selector string, w
 		if err != nil {
 			return event{}, err
 		}
+
 		for i := range list.Items {
 			e := &list.Items[i]
 			at, err := time.Parse(time.RFC3339, cmp.Or(Text(e, "series", "lastObservedTime"), Text(e, "lastTimestamp"), Text(e, "eventTime")))
@@ -46,6 +47,7 @@ func (c *Cluster) newestEvent(ctx context.Context, namespace, selector string, w
 				newest = event{at, object, oneLine(Text(e, "message")), Text(e, "type") == corev1.EventTypeWarning}
 			}
 		}
+
 		page.Continue = list.GetContinue()
 		if page.Continue == "" {
 			return newest, nil

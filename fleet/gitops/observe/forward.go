@@ -18,6 +18,7 @@ func (c *Cluster) get(ctx context.Context, pod string, port int, path string) ([
 		return nil, err
 	}
 	defer conn.Close()
+
 	page, err := requestPage(ctx, conn, path)
 	err = conn.Cause(err)
 	if ctx.Err() != nil {
@@ -36,6 +37,7 @@ func requestPage(ctx context.Context, stream io.ReadWriter, path string) ([]byte
 	if err := req.Write(stream); err != nil {
 		return nil, err
 	}
+
 	res, err := http.ReadResponse(bufio.NewReader(stream), req)
 	if err != nil {
 		return nil, err
@@ -44,6 +46,7 @@ func requestPage(ctx context.Context, stream io.ReadWriter, path string) ([]byte
 	if res.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("%s answers %s", path, res.Status)
 	}
+
 	page, err := io.ReadAll(io.LimitReader(res.Body, maxPage+1))
 	if err != nil {
 		return nil, err

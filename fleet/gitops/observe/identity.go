@@ -38,20 +38,29 @@ func (c *Cluster) Applied(ctx context.Context) (ours []unstructured.Unstructured
 	if err != nil {
 		return nil, err
 	}
+
 	for i := range list {
 		k := &list[i]
-		folder, remedy := folderOf(k), "correct the context in the kubeconfig"
-		switch name, source := k.GetName(), c.place.Source; {
+		name := k.GetName()
+		source := c.place.Source
+		isOurPart := isPartName(name) && c.sourceOf(k) == source && cmp.Or(k.GetLabels()[ownerLabel], source) == source
+
+		// Find the cluster's folder. The Kustomization named after the source applies it,
+		// and a part applies a folder inside it.
+		folder := folderOf(k)
+		remedy := "correct the context in the kubeconfig"
+		switch {
 		case name == source && source == fluxSystem:
 			remedy += ", or set flux.existing if that Flux was there before the fleet"
 		case name == source:
-		case !isPartName(name) || c.sourceOf(k) != source || cmp.Or(k.GetLabels()[ownerLabel], source) != source:
+		case !isOurPart:
 			continue // somebody else's
 		case name == partPrefix+"secrets":
 			folder = "" // it is not in the cluster's folder
 		default:
 			folder = path.Dir(folder)
 		}
+
 		if folder != "" && folder != "." && folder != c.place.Folder {
 			return nil, &Conflict{fmt.Sprintf("this is another cluster: Flux applies %s there, not %s", folder, c.place.Folder), remedy}
 		}
@@ -74,8 +83,8 @@ func (c *Cluster) uid(ctx context.Context) (string, error) {
 }
 
 func suspended(o *unstructured.Unstructured) bool {
-	is, _, _ := unstructured.NestedBool(o.Object, "spec", "suspend")
-	return is
+	suspend, _, _ := unstructured.NestedBool(o.Object, "spec", "suspend")
+	return suspend
 }
 
 // StoppedForRestore is the annotation of a StatefulSet that a restore has stopped. Its value is the set's size.
@@ -86,6 +95,7 @@ const StoppedForRestore = "barrage.im/restore-replicas"
 func whyIgnored(o *unstructured.Unstructured) string {
 	const annotation = "kustomize.toolkit.fluxcd.io/reconcile"
 	name := strings.ToLower(o.GetKind()) + "/" + o.GetName()
+
 	if paused, _, _ := unstructured.NestedBool(o.Object, "spec", "paused"); paused {
 		return fmt.Sprintf("%s is paused by hand; kubectl -n %s rollout resume %s", name, o.GetNamespace(), name)
 	}

@@ -99,7 +99,10 @@ func Open(kubeconfig, kubeContext string, place Place) (*Cluster, error) {
 // New uses a configuration; see Open.
 func New(cfg *rest.Config, place Place) (*Cluster, error) {
 	cfg = rest.CopyConfig(cfg)
-	cfg.Timeout, cfg.QPS, cfg.Burst = Timeout, requestsPerSecond, requestsPerSecond
+	cfg.Timeout = Timeout
+	cfg.QPS = requestsPerSecond
+	cfg.Burst = requestsPerSecond
+
 	client, err := dynamic.NewForConfig(cfg)
 	if err != nil {
 		return nil, err
@@ -114,6 +117,7 @@ func (c *Cluster) Config() *rest.Config { return rest.CopyConfig(c.cfg) }
 func (c *Cluster) Status(ctx context.Context) Status {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
+
 	s := Status{Replicas: map[string]Pods{}}
 	err := c.read(ctx, &s)
 	if len(s.Parts) == 0 { // they may be elsewhere
@@ -124,12 +128,14 @@ func (c *Cluster) Status(ctx context.Context) Status {
 	if err != nil {
 		return Status{Why: c.explain(err), Foreign: errors.As(err, new(*Conflict))}
 	}
+
 	// The role view cannot read APIServices, and is enough for everything else.
 	if err := c.MetricsConflict(ctx); errors.As(err, new(*Conflict)) {
 		s.Conflict = err.Error()
 	} else if err != nil {
 		s.Unchecked = strings.TrimPrefix(s.Unchecked+"; "+oneLine(err.Error()), "; ")
 	}
+
 	s.Known = true
 	return s
 }
@@ -146,16 +152,19 @@ func (c *Cluster) read(ctx context.Context, s *Status) error {
 	if suspended(source) {
 		s.Held = "the source " + rollout.SuspendedText("source git", c.place.FluxNamespace, c.place.Source)
 	}
+
 	list, err := c.Applied(ctx)
 	if err != nil {
 		return err
 	}
+
 	s.Services, err = c.Services(ctx)
 	if apierrors.IsForbidden(err) { // older roles lack this right, and Flux checks the edges' addresses too
 		s.Unchecked = "the addresses of load balancers: " + oneLine(err.Error())
 	} else if err != nil {
 		return err
 	}
+
 	for i := range list {
 		switch k := &list[i]; {
 		case isPartName(k.GetName()):
@@ -165,6 +174,7 @@ func (c *Cluster) read(ctx context.Context, s *Status) error {
 		}
 	}
 	slices.SortFunc(s.Parts, func(a, b rollout.Part) int { return strings.Compare(a.Name, b.Name) })
+
 	for _, resource := range []schema.GroupVersionResource{deployments, statefulSets} {
 		list, err := c.client.Resource(resource).Namespace(c.place.Namespace).List(ctx, metav1.ListOptions{})
 		if err != nil {
@@ -181,9 +191,12 @@ func (c *Cluster) read(ctx context.Context, s *Status) error {
 			}
 		}
 	}
+
 	if s.UID, err = c.uid(ctx); err != nil {
 		return err
 	}
+
+	// A shared Flux also has other teams' events.
 	last, err := c.newestEvent(ctx, c.place.FluxNamespace, "", func(object string) bool {
 		shared := c.place.Source != fluxSystem
 		return !shared || object == c.place.Source || slices.ContainsFunc(s.Parts, func(p rollout.Part) bool { return p.Name == object })
@@ -207,17 +220,21 @@ func part(k *unstructured.Unstructured, services map[string]Service) rollout.Par
 	p.Attempted, _, _ = unstructured.NestedString(k.Object, "status", "lastAttemptedRevision")
 	p.Observed, _, _ = unstructured.NestedInt64(k.Object, "status", "observedGeneration")
 	p.Suspended = suspended(k)
+
 	var reason string
 	p.Ready, reason, p.Message = condition(k)
 	p.Failed = !p.Ready && !slices.Contains(transient, reason)
 	p.MayPass = p.Failed && slices.Contains(retried, reason)
+
 	for _, name := range slices.Sorted(maps.Keys(services)) {
 		// Flux calls a Service ready even if its load balancer does not exist.
 		if s := services[name]; s.Part == p.Name && s.Problem != "" {
 			if p.Failed {
 				s.Problem += "; " + p.Message
 			}
-			p.Ready, p.NoAddress, p.Message = false, true, s.Problem
+			p.Ready = false
+			p.NoAddress = true
+			p.Message = s.Problem
 			break
 		}
 	}
@@ -233,6 +250,7 @@ func condition(o *unstructured.Unstructured) (ready bool, reason, message string
 		if !ok || m["type"] != "Ready" {
 			continue
 		}
+
 		reason, _ = m["reason"].(string)
 		message, _ = m["message"].(string)
 		observed, has := m["observedGeneration"].(int64)

@@ -15,13 +15,16 @@ import (
 func (c *Cluster) Core(ctx context.Context) (nodes []corev1.Pod, ready map[string]int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
+
 	if _, err := c.Applied(ctx); err != nil { // fails if this is the wrong cluster
 		return nil, nil, err
 	}
+
 	nodes, err = c.listPods(ctx, "core")
 	if err != nil && !apierrors.IsForbidden(err) {
 		return nil, nil, err
 	}
+
 	sets, err := c.client.Resource(statefulSets).Namespace(c.place.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, nil, err
@@ -40,6 +43,7 @@ func (c *Cluster) listPods(ctx context.Context, app string) ([]corev1.Pod, error
 	if err != nil {
 		return nil, err
 	}
+
 	var list corev1.PodList
 	err = runtime.DefaultUnstructuredConverter.FromUnstructured(found.UnstructuredContent(), &list)
 	return list.Items, err

@@ -28,27 +28,28 @@ const podsAtOnce = 8
 //
 // Dead pods are left out. If another edge cannot be read, the rest is returned with the error.
 func (c *Cluster) Samples(ctx context.Context, port int) (map[string]rollout.Sample, error) {
-	out := map[string]rollout.Sample{}
+	samples := map[string]rollout.Sample{}
 	failed, err := c.pages(ctx, "edge", port, func(pod types.UID, page []byte) error {
 		s, err := readSample(page)
 		if err == nil {
-			out[string(pod)] = s
+			samples[string(pod)] = s
 		}
 		return err
 	})
 	if err != nil || len(failed) == 0 {
-		return out, err
+		return samples, err
 	}
+
 	pods, err := c.listPods(ctx, "edge") // some may have gone meanwhile
 	if err != nil {
-		return out, errors.New(c.explain(err))
+		return samples, errors.New(c.explain(err))
 	}
 	for _, p := range pods {
 		if err := failed[p.UID]; err != nil && shouldRespond(&p) {
-			return out, fmt.Errorf("edge %s: %s", p.Name, c.explain(err))
+			return samples, fmt.Errorf("edge %s: %s", p.Name, c.explain(err))
 		}
 	}
-	return out, nil
+	return samples, nil
 }
 
 // Levels returns the levels of the core nodes that respond.
@@ -65,6 +66,7 @@ func (c *Cluster) Levels(ctx context.Context, port int) (all rollout.Levels) {
 func (c *Cluster) pages(ctx context.Context, app string, port int, read func(pod types.UID, page []byte) error) (failed map[types.UID]error, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
+
 	if _, err := c.Applied(ctx); err != nil { // fails if this is the wrong cluster
 		return nil, errors.New(c.explain(err))
 	}
@@ -72,6 +74,7 @@ func (c *Cluster) pages(ctx context.Context, app string, port int, read func(pod
 	if err != nil {
 		return nil, errors.New(c.explain(err))
 	}
+
 	failed = map[types.UID]error{}
 	var mu sync.Mutex // guards failed and read
 	var group errgroup.Group
@@ -82,6 +85,7 @@ func (c *Cluster) pages(ctx context.Context, app string, port int, read func(pod
 		}
 		group.Go(func() error {
 			page, err := c.get(ctx, p.Name, port, "/metrics")
+
 			mu.Lock()
 			defer mu.Unlock()
 			if err == nil {
@@ -104,6 +108,7 @@ func readLevels(page []byte) (l rollout.Levels) {
 	if err != nil || families["barrage_core_edges"] == nil {
 		return l
 	}
+
 	gauge := func(name string) int {
 		if m := families[name].GetMetric(); len(m) > 0 {
 			return max(int(m[0].GetGauge().GetValue()), 1)
@@ -123,13 +128,14 @@ func readSample(page []byte) (s rollout.Sample, err error) {
 	if families["barrage_edge_published_total"] == nil {
 		return s, errors.New("not a page of an edge: barrage_edge_published_total is missing")
 	}
+
 	sum := func(name string) (total float64) {
 		for _, m := range families[name].GetMetric() {
 			total += m.GetCounter().GetValue() + m.GetGauge().GetValue()
 		}
 		return total
 	}
-	by := func(name string) map[string]float64 {
+	byReason := func(name string) map[string]float64 {
 		out := map[string]float64{}
 		for _, m := range families[name].GetMetric() {
 			for _, l := range m.GetLabel() {
@@ -140,11 +146,16 @@ func readSample(page []byte) (s rollout.Sample, err error) {
 		}
 		return out
 	}
+
+	disconnected := families["barrage_edge_core_connected"] != nil && sum("barrage_edge_core_connected") == 0
 	s = rollout.Sample{
-		Published: sum("barrage_edge_published_total"), Connected: sum("barrage_edge_connections"),
-		Refused: by("barrage_edge_refused_total"), Closed: by("barrage_edge_closed_total"),
-		CutOff: sum("barrage_edge_core_useless") > 0 || families["barrage_edge_core_connected"] != nil && sum("barrage_edge_core_connected") == 0,
+		Published: sum("barrage_edge_published_total"),
+		Connected: sum("barrage_edge_connections"),
+		Refused:   byReason("barrage_edge_refused_total"),
+		Closed:    byReason("barrage_edge_closed_total"),
+		CutOff:    sum("barrage_edge_core_useless") > 0 || disconnected,
 	}
+
 	if m := families["barrage_edge_publish_seconds"].GetMetric(); len(m) > 0 {
 		for _, b := range m[0].GetHistogram().GetBucket() {
 			s.Latency = append(s.Latency, rollout.Bucket{UpTo: b.GetUpperBound(), Count: float64(b.GetCumulativeCount())})

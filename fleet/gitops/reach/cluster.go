@@ -28,8 +28,11 @@ type pod struct {
 // pods returns at least one pod, or an error. Pods that are not ready count too: without a
 // quorum none is ready, and that is when an operator needs them most.
 func (c cluster) pods(ctx context.Context, only func(string) bool) (pods []pod, err error) {
-	rules, overrides := clientcmd.NewDefaultClientConfigLoadingRules(), &clientcmd.ConfigOverrides{CurrentContext: c.context}
-	rules.ExplicitPath, overrides.Context.Namespace = c.kubeconfig, c.namespace
+	rules := clientcmd.NewDefaultClientConfigLoadingRules()
+	rules.ExplicitPath = c.kubeconfig
+	overrides := &clientcmd.ConfigOverrides{CurrentContext: c.context}
+	overrides.Context.Namespace = c.namespace
+
 	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, overrides)
 	cfg, err := loader.ClientConfig()
 	if err == nil {
@@ -38,15 +41,18 @@ func (c cluster) pods(ctx context.Context, only func(string) bool) (pods []pod, 
 	if err != nil {
 		return nil, fmt.Errorf("read the kubeconfig: %w", err)
 	}
+
 	client, err := dynamic.NewForConfig(cfg)
 	if err != nil {
 		return nil, err
 	}
+
 	ctx = klog.NewContext(ctx, klog.Logger{}) // or the library prints an error when a faster cluster cancels this search
 	list, err := client.Resource(corev1.SchemeGroupVersion.WithResource("pods")).Namespace(c.namespace).List(ctx, metav1.ListOptions{LabelSelector: c.selector})
 	if err != nil {
 		return nil, withRemedy(err, "list on pods", c.namespace)
 	}
+
 	for _, item := range list.Items {
 		var p corev1.Pod
 		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(item.Object, &p); err != nil {
@@ -55,11 +61,13 @@ func (c cluster) pods(ctx context.Context, only func(string) bool) (pods []pod, 
 		if p.Status.PodIP == "" || only != nil && !only(p.Name) {
 			continue
 		}
+
 		ready := p.DeletionTimestamp == nil && slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
 			return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
 		})
 		pods = append(pods, pod{cfg, c.namespace, p.Name, ready})
 	}
+
 	if len(pods) == 0 {
 		return nil, fmt.Errorf("no matching pod has started; see kubectl -n %s get pods -l %s", c.namespace, c.selector)
 	}

@@ -31,14 +31,17 @@ func (c *Core) Serve(ctx context.Context, l net.Listener, report func(pod string
 	defer group.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	l = netutil.LimitListener(l, maxConnections)
 	context.AfterFunc(ctx, func() { _ = l.Close() })
+
 	var mu sync.Mutex
 	notify := func(pod string, err error) {
 		mu.Lock()
 		defer mu.Unlock()
 		report(pod, err)
 	}
+
 	for {
 		client, err := l.Accept()
 		if err != nil {
@@ -47,6 +50,7 @@ func (c *Core) Serve(ctx context.Context, l net.Listener, report func(pod string
 			}
 			return err
 		}
+
 		group.Go(func() {
 			err := c.forward(ctx, client, func(pod string) { notify(pod, nil) })
 			if err != nil && ctx.Err() == nil && !errors.Is(err, io.EOF) { // EOF: a script has tested the port
@@ -61,22 +65,24 @@ func (c *Core) forward(ctx context.Context, client net.Conn, found func(pod stri
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	context.AfterFunc(ctx, func() { _ = client.Close() })
+
 	hello, err := readHello(client)
 	if err != nil {
 		return err
 	}
-	l, err := c.search(ctx, hello)
+	podLink, err := c.search(ctx, hello)
 	if err != nil {
 		return err
 	}
-	found(l.pod)
+	found(podLink.pod)
+
 	// A write to a silent API server blocks until TCP gives up, so these are not waited for.
 	carry := func(to io.Writer, from io.Reader) {
 		defer cancel()
 		_, _ = io.Copy(to, from) // the client reports a broken connection
 	}
-	go carry(l, client)
-	go carry(client, io.MultiReader(bytes.NewReader(l.response), l))
+	go carry(podLink, client)
+	go carry(client, io.MultiReader(bytes.NewReader(podLink.response), podLink))
 	<-ctx.Done()
 	return nil
 }
@@ -86,6 +92,7 @@ func (c *Core) forward(ctx context.Context, client net.Conn, found func(pod stri
 func readHello(client net.Conn) ([]byte, error) {
 	const headerSize, handshake = 5, 22
 	defer time.AfterFunc(searchTimeout, func() { _ = client.Close() }).Stop()
+
 	hello := make([]byte, headerSize)
 	if _, err := io.ReadFull(client, hello); err != nil {
 		return nil, err
@@ -93,6 +100,8 @@ func readHello(client net.Conn) ([]byte, error) {
 	if hello[0] != handshake {
 		return nil, errors.New("a client does not use TLS; this port is for commands such as barrage core status")
 	}
+
+	// The header ends with the length of the record.
 	hello = append(hello, make([]byte, binary.BigEndian.Uint16(hello[3:]))...)
 	_, err := io.ReadFull(client, hello[headerSize:])
 	return hello, err

@@ -44,6 +44,8 @@ func OpenPort(ctx context.Context, cfg *rest.Config, namespace, pod string, port
 		return nil, withRemedy(err, "get and create on pods/portforward", namespace)
 	}
 	p := &Port{conn: conn, unwatch: context.AfterFunc(ctx, func() { _ = conn.Close() })}
+
+	// A forwarded port has two streams: one for the kubelet's errors, and one for the data.
 	header := http.Header{}
 	header.Set(corev1.PortHeader, strconv.Itoa(port))
 	header.Set(corev1.PortForwardRequestIDHeader, "0")
@@ -55,6 +57,7 @@ func OpenPort(ctx context.Context, cfg *rest.Config, namespace, pod string, port
 		header.Set(corev1.StreamType, corev1.StreamTypeData)
 		p.ReadWriter, err = conn.CreateStream(header)
 	}
+
 	if err != nil {
 		_ = p.Close()
 		return nil, fmt.Errorf("forward to port %d: %w", port, err)
@@ -89,9 +92,11 @@ func connect(ctx context.Context, cfg *rest.Config, pod *url.URL) (httpstream.Co
 	if err != nil {
 		return nil, err
 	}
+
 	// Some proxies in front of API servers do not support WebSocket.
 	plain := spdy.NewDialer(statusKeeper{upgrader}, &http.Client{Transport: transport}, http.MethodPost, pod)
 	dialer := portforward.NewFallbackDialer(tunnel, plain, func(error) bool { return true })
+
 	type outcome struct {
 		conn httpstream.Connection
 		err  error
@@ -101,6 +106,7 @@ func connect(ctx context.Context, cfg *rest.Config, pod *url.URL) (httpstream.Co
 		conn, _, err := dialer.Dial(portforward.PortForwardProtocolV1Name)
 		dialed <- outcome{conn, err}
 	}()
+
 	select {
 	case o := <-dialed:
 		return o.conn, o.err

@@ -101,6 +101,7 @@ func Explain(err error) error {
 	if status.Code(err) != codes.Unavailable {
 		return rpc.Explain(err, "in Kubernetes")
 	}
+
 	detail, handshake := strings.CutPrefix(rpc.Detail(err), "authentication handshake failed: ")
 	if handshake && !strings.HasPrefix(detail, errNoPod.Error()) {
 		detail += "; check that the certificate in --tls is from this fleet's CA"

@@ -44,10 +44,13 @@ func (c *Core) search(ctx context.Context, hello []byte) (*link, error) {
 			cancel()
 		}
 	}()
+
+	// start lists a cluster's pods, or tries one pod, in the background.
 	problems := map[string]string{}
 	start := func(source string, find func(context.Context) finding) {
 		ctx, cancel := context.WithCancel(ctx)
-		running[source], problems[source] = cancel, "no answer"
+		running[source] = cancel
+		problems[source] = "no answer"
 		go func() {
 			f := find(ctx)
 			f.source = source
@@ -57,17 +60,21 @@ func (c *Core) search(ctx context.Context, hello []byte) (*link, error) {
 			}
 		}()
 	}
+
 	for _, one := range c.clusters {
 		start(one.name, func(ctx context.Context) finding {
 			pods, err := one.pods(ctx, c.Only)
 			return finding{pods: pods, err: err}
 		})
 	}
+
 	var waiting []pod
 	seen := map[string]bool{}
 	newest := "" // the source of the newest attempt
-	tick, end := time.NewTicker(c.hedgeDelay), time.After(searchTimeout)
+	timeout := time.After(searchTimeout)
+	tick := time.NewTicker(c.hedgeDelay)
 	defer tick.Stop()
+
 	for len(running) > 0 {
 		overdue := false
 		select {
@@ -82,22 +89,30 @@ func (c *Core) search(ctx context.Context, hello []byte) (*link, error) {
 			}
 			for _, p := range f.pods {
 				if !seen[p.name] { // two contexts may lead to one cluster
-					waiting, seen[p.name] = append(waiting, p), true
+					seen[p.name] = true
+					waiting = append(waiting, p)
 				}
 			}
 		case <-tick.C:
 			overdue = true
-		case <-end:
+		case <-timeout:
 			return nil, noPod(problems)
 		case <-ctx.Done():
 			return nil, noPod(problems)
 		}
+
 		if len(waiting) == 0 {
 			continue
 		}
-		at := max(0, slices.IndexFunc(waiting, func(p pod) bool { return p.ready }))
-		if p := waiting[at]; overdue || len(running) == 0 || p.ready && running[newest] == nil {
-			waiting, newest = slices.Delete(waiting, at, at+1), "pod "+p.name
+
+		// A ready pod is tried as soon as the previous attempt has ended. Any other pod
+		// waits, because a cluster that is still being listed may have a ready one.
+		next := max(0, slices.IndexFunc(waiting, func(p pod) bool { return p.ready }))
+		p := waiting[next]
+		previousEnded := running[newest] == nil
+		if overdue || len(running) == 0 || p.ready && previousEnded {
+			waiting = slices.Delete(waiting, next, next+1)
+			newest = "pod " + p.name
 			start(newest, func(ctx context.Context) finding { return p.greet(ctx, hello) })
 			tick.Reset(c.hedgeDelay)
 		}
@@ -119,6 +134,7 @@ func (p pod) greet(ctx context.Context, hello []byte) finding {
 	if err != nil {
 		return finding{err: err}
 	}
+
 	l := &link{Port: port, pod: p.name}
 	if hello != nil {
 		_, _ = port.Write(hello) // if this fails, so does reading, with the better reason

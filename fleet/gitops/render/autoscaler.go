@@ -23,35 +23,39 @@ func (c *cluster) scaler() object {
 			{Type: autoscalingv2.PodsScalingPolicy, Value: pods, PeriodSeconds: period},
 		}}
 	}
+
 	behaviour := &autoscalingv2.HorizontalPodAutoscalerBehavior{
 		ScaleUp: rules(0, 100, 4, 30, autoscalingv2.MaxChangePolicySelect), ScaleDown: rules(300, 10, 5, 60, autoscalingv2.MinChangePolicySelect),
 	}
-	if c.f.Predictor.Mode == "publish" { // the lead has time for one start of pods, not for several doublings
-		behaviour.ScaleUp = rules(0, 100, int32(c.c.Max), 15, autoscalingv2.MaxChangePolicySelect)
+	if c.fleet.Predictor.Mode == "publish" { // the lead has time for one start of pods, not for several doublings
+		behaviour.ScaleUp = rules(0, 100, int32(c.spec.Max), 15, autoscalingv2.MaxChangePolicySelect)
 	}
-	if c.f.Options.ExactScaling {
+	if c.fleet.Options.ExactScaling {
 		behaviour.ScaleUp.Tolerance = new(resource.MustParse("0"))
 	}
-	if c.f.Predictor.Mode != spec.Off && c.c.Autoscaler == spec.KEDA {
-		return made("keda.sh/v1alpha1", "ScaledObject", "edge", object{
-			"scaleTargetRef": object{"name": "edge"}, "minReplicaCount": c.c.Min, "maxReplicaCount": c.c.Max, "triggers": c.triggers(),
+
+	if c.fleet.Predictor.Mode != spec.Off && c.spec.Autoscaler == spec.KEDA {
+		return newObject("keda.sh/v1alpha1", "ScaledObject", "edge", object{
+			"scaleTargetRef": object{"name": "edge"}, "minReplicaCount": c.spec.Min, "maxReplicaCount": c.spec.Max, "triggers": c.triggers(),
 			"advanced": object{"horizontalPodAutoscalerConfig": object{"behavior": behaviour}},
 		})
 	}
+
 	metrics := []autoscalingv2.MetricSpec{{Type: autoscalingv2.ResourceMetricSourceType, Resource: &autoscalingv2.ResourceMetricSource{
 		Name: corev1.ResourceCPU, Target: autoscalingv2.MetricTarget{Type: autoscalingv2.UtilizationMetricType, AverageUtilization: new(int32(cpuTarget))},
 	}}}
-	if c.f.Predictor.Mode != spec.Off && c.c.Autoscaler == spec.Adapter {
+	if c.fleet.Predictor.Mode != spec.Off && c.spec.Autoscaler == spec.Adapter {
 		for _, name := range []string{"barrage_load", "barrage_predicted_load"} {
 			metrics = append(metrics, autoscalingv2.MetricSpec{Type: autoscalingv2.ExternalMetricSourceType, External: &autoscalingv2.ExternalMetricSource{
 				Metric: autoscalingv2.MetricIdentifier{Name: name, Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"region": c.region.Name}}},
-				Target: autoscalingv2.MetricTarget{Type: autoscalingv2.AverageValueMetricType, AverageValue: resource.NewQuantity(int64(c.f.Edge.PerPod), resource.DecimalSI)},
+				Target: autoscalingv2.MetricTarget{Type: autoscalingv2.AverageValueMetricType, AverageValue: resource.NewQuantity(int64(c.fleet.Edge.PerPod), resource.DecimalSI)},
 			}})
 		}
 	}
-	hpa := made("autoscaling/v2", "HorizontalPodAutoscaler", "edge", autoscalingv2.HorizontalPodAutoscalerSpec{
+
+	hpa := newObject("autoscaling/v2", "HorizontalPodAutoscaler", "edge", autoscalingv2.HorizontalPodAutoscalerSpec{
 		ScaleTargetRef: autoscalingv2.CrossVersionObjectReference{APIVersion: "apps/v1", Kind: "Deployment", Name: "edge"},
-		MinReplicas:    new(int32(c.c.Min)), MaxReplicas: int32(c.c.Max), Metrics: metrics, Behavior: behaviour,
+		MinReplicas:    new(int32(c.spec.Min)), MaxReplicas: int32(c.spec.Max), Metrics: metrics, Behavior: behaviour,
 	})
 	// After a change to KEDA, Flux removes this object only once the ScaledObject is applied.
 	return annotate(hpa, "validations.keda.sh/hpa-ownership", "false")
@@ -59,14 +63,18 @@ func (c *cluster) scaler() object {
 
 // triggers are what KEDA scales by: CPU, the current load and the forecast.
 func (c *cluster) triggers() list {
-	p, target := c.predictorProcess(), fmt.Sprint(c.f.Edge.PerPod)
-	forecast := object{"scalerAddress": fmt.Sprintf("predictor.%s:%d", c.f.Namespace, spec.KEDAPort), "targetSize": target, "region": c.region.Name}
+	p := c.predictorProcess()
+	target := fmt.Sprint(c.fleet.Edge.PerPod)
+	forecast := object{"scalerAddress": fmt.Sprintf("predictor.%s:%d", c.fleet.Namespace, spec.KEDAPort), "targetSize": target, "region": c.region.Name}
 	load := object{"type": "external", "metadata": spec.Merge(forecast, object{"metric": "load"})}
+
 	// KEDA queries Prometheus itself if it needs no credentials, so that the load counts without a predictor too.
-	if address := p.text("demand.prometheus"); address != "" && p.text("demand.token_file")+p.text("demand.user")+p.text("demand.tenant")+p.text("demand.ca_file") == "" {
+	needsCredentials := p.text("demand.token_file")+p.text("demand.user")+p.text("demand.tenant")+p.text("demand.ca_file") != ""
+	if address := p.text("demand.prometheus"); address != "" && !needsCredentials {
 		load = object{"type": "prometheus", "metadata": object{
 			"serverAddress": address, "query": p.text("demand.query"), "threshold": target, "ignoreNullValues": "false", // no response is not a load of 0
 		}}
 	}
+
 	return list{object{"type": "cpu", "metricType": "Utilization", "metadata": object{"value": fmt.Sprint(cpuTarget)}}, load, object{"type": "external", "metadata": forecast}}
 }

@@ -19,23 +19,24 @@ const (
 	wholeMinute, settingsMinute = 7, 50
 )
 
-func (c *cluster) takesBackups() bool { return c.f.Backup.Cluster == c.c.Name }
+func (c *cluster) takesBackups() bool { return c.fleet.Backup.Cluster == c.spec.Name }
 
 // backupAges tells core nodes when a backup is too old: one run may fail.
 func (c *cluster) backupAges() object {
 	twice := func(d time.Duration) string { return fmt.Sprintf("%dm", 2*d/time.Minute) }
-	ages := object{"max_age": twice(c.f.Backup.Every)}
-	if c.f.Backup.HasSettings() {
-		ages["settings_max_age"] = twice(c.f.Backup.SettingsEvery)
+	ages := object{"max_age": twice(c.fleet.Backup.Every)}
+	if c.fleet.Backup.HasSettings() {
+		ages["settings_max_age"] = twice(c.fleet.Backup.SettingsEvery)
 	}
 	return ages
 }
 
 // backup has the CronJobs that take backups, and their volume.
 func (c *cluster) backup() part {
-	b := c.f.Backup
+	b := c.fleet.Backup
 	p := part{name: "backup", after: []string{"core"}}
 	p.objects = slices.Concat(c.certificate("backup-tls", "backup", "backup"), c.reachOthers("backup"))
+
 	p.objects = append(p.objects, c.backupJob("backup", b.Every, wholeMinute))
 	if b.HasSettings() {
 		args := []string{"--only=settings"}
@@ -44,27 +45,30 @@ func (c *cluster) backup() part {
 		}
 		p.objects = append(p.objects, c.backupJob("backup-settings", b.SettingsEvery, settingsMinute, args...))
 	}
+
 	if len(b.ServiceAccountAnnotations) > 0 {
 		meta := object{"name": "backup", "annotations": b.ServiceAccountAnnotations}
 		p.patches = append(p.patches, patch{"ServiceAccount", "backup", object{"apiVersion": "v1", "kind": "ServiceAccount", "metadata": meta}})
 	}
+
 	if b.Bucket != "" {
 		p.objects = append(p.objects, c.reachBucket())
 	}
 	if b.URLSecret != "" { // to all ports, because the URL is not known here
 		p.objects = append(p.objects, allow("backup", "target", networkingv1.NetworkPolicyEgressRule{Ports: ports(corev1.ProtocolTCP, 0)}))
 	}
+
 	if b.Storage > 0 {
 		claim := object{"accessModes": list{corev1.ReadWriteOnce}, "resources": object{"requests": object{"storage": quantity(int64(b.Storage))}}}
-		setText(claim, "storageClassName", c.c.StorageClass)
-		p.objects = append(p.objects, annotate(made("v1", "PersistentVolumeClaim", backupClaim, claim), "kustomize.toolkit.fluxcd.io/prune", "disabled"))
+		setText(claim, "storageClassName", c.spec.StorageClass)
+		p.objects = append(p.objects, annotate(newObject("v1", "PersistentVolumeClaim", backupClaim, claim), "kustomize.toolkit.fluxcd.io/prune", "disabled"))
 	}
 	return p
 }
 
 func (c *cluster) backupJob(name string, every time.Duration, minute int, args ...string) object {
 	labels := object{"app.kubernetes.io/name": "backup", "app.kubernetes.io/part-of": "barrage"}
-	job := made("batch/v1", "CronJob", name, object{
+	job := newObject("batch/v1", "CronJob", name, object{
 		"schedule": spec.Cron(every, minute), "timeZone": "UTC", "concurrencyPolicy": "Forbid", "successfulJobsHistoryLimit": 1,
 		"jobTemplate": object{"spec": object{
 			"backoffLimit": 3, "activeDeadlineSeconds": int(max(every, time.Hour).Seconds()), // a run that hangs must not block later ones
@@ -75,11 +79,13 @@ func (c *cluster) backupJob(name string, every time.Duration, minute int, args .
 }
 
 func (c *cluster) backupPod(more []string) object {
-	b := c.f.Backup
+	b := c.fleet.Backup
 	pod := c.jobPod("backup", resources("100m", 256<<20))
 	mount(&pod, "tls", "backup-tls", "/etc/barrage/tls")
+
 	args := []string{"core", "backup", "--server=" + strings.Join(c.addresses(), ","), "--tls=/etc/barrage/tls"}
-	at, volume := corev1.VolumeMount{Name: "tmp", MountPath: "/tmp"}, object{"name": "tmp", "emptyDir": object{}}
+	volumeMount := corev1.VolumeMount{Name: "tmp", MountPath: "/tmp"}
+	volume := object{"name": "tmp", "emptyDir": object{}}
 	switch {
 	case b.Bucket != "":
 		args = append(args, "--out="+b.Bucket, fmt.Sprint("--keep=", b.Keep))
@@ -87,15 +93,18 @@ func (c *cluster) backupPod(more []string) object {
 		mount(&pod, "target", b.URLSecret, "/etc/barrage/target")
 		args = append(args, "--out-from=/etc/barrage/target/url")
 	default:
-		at = corev1.VolumeMount{Name: "backups", MountPath: "/backups"}
+		volumeMount = corev1.VolumeMount{Name: "backups", MountPath: "/backups"}
 		volume = object{"name": "backups", "persistentVolumeClaim": object{"claimName": cmp.Or(b.Claim, backupClaim)}}
 		args = append(args, "--out=/backups/", fmt.Sprint("--keep=", b.Keep))
 	}
 	if len(b.EncryptTo) > 0 {
 		args = append(args, "--encrypt-to="+strings.Join(b.EncryptTo, ","))
 	}
+
 	container := &pod.Containers[0]
-	container.Args, container.VolumeMounts = slices.Concat(args, more), append(container.VolumeMounts, at)
+	container.Args = slices.Concat(args, more)
+	container.VolumeMounts = append(container.VolumeMounts, volumeMount)
+
 	fields := c.process("backup", object{}, bucketEnv(b)).pod(pod).(object)
 	return spec.Merge(fields, object{
 		"volumes": append(fields["volumes"].(list), volume),

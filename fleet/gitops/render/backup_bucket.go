@@ -31,8 +31,8 @@ func bucketEnv(b spec.Backup) (env []corev1.EnvVar) {
 
 // reachBucket lets backups connect to the S3 server and, without static keys, to STS and the pod identity agent.
 func (c *cluster) reachBucket() object {
-	b := c.f.Backup
-	out := toAddress(cmp.Or(b.Endpoint, "https://s3.amazonaws.com"), c.f.Namespace)
+	b := c.fleet.Backup
+	out := toAddress(cmp.Or(b.Endpoint, "https://s3.amazonaws.com"), c.fleet.Namespace)
 	if b.KeysSecret == "" {
 		out = append(out,
 			networkingv1.NetworkPolicyEgressRule{Ports: ports(corev1.ProtocolTCP, 443)},

@@ -40,14 +40,17 @@ func parsePart(name string, stream []byte) (configuredPart, error) {
 		if !configOrWorkload.Match(document) {
 			continue
 		}
+
 		o, err := ParseObject(append(bytes.Clone(document), '\n'))
 		if err != nil {
 			return p, err
 		}
 		if o["kind"] != "ConfigMap" {
-			p.parsed[i], p.hash = o, podAnnotations(o)[ConfigAnnotation]
+			p.parsed[i] = o
+			p.hash = podAnnotations(o)[ConfigAnnotation]
 		} else if lookUp(o, "metadata.name") == name {
-			p.parsed[i], p.config = o, o
+			p.parsed[i] = o
+			p.config = o
 		}
 	}
 	return p, nil
@@ -74,6 +77,8 @@ func nameConfig(part string, unpatched, stream []byte) (named []byte, name strin
 	if err != nil || p.config == nil || original.hash == nil {
 		return stream, "", err
 	}
+
+	// The pods' hash was computed before the patches, so the name also covers the files that those changed.
 	before, _ := original.config["data"].(object)
 	after, _ := p.config["data"].(object)
 	patched := maps.Clone(after)
@@ -81,6 +86,8 @@ func nameConfig(part string, unpatched, stream []byte) (named []byte, name strin
 	shared := after[part+".yaml"] != nil // otherwise each pod has its own file
 	name = part + "-" + sum(original.hash, shared, patched, p.config["binaryData"])
 	p.config["metadata"].(object)["name"] = name
+
+	// Point the workloads to the new name.
 	for i, o := range p.parsed {
 		renameConfig(o["spec"], part, name)
 		if annotations := podAnnotations(o); o["kind"] == "StatefulSet" && annotations != nil {
@@ -111,7 +118,7 @@ func renameConfig(v any, from, to string) {
 // previousConfigs returns the ConfigMaps that a part keeps beside the current one, by file.
 func (c *cluster) previousConfigs(part, current string) map[string]object {
 	kept := map[string]object{}
-	for _, o := range c.c.Configs[part] {
+	for _, o := range c.spec.Configs[part] {
 		if current != "" && lookUp(o, "metadata.name") != current && len(kept) < keptConfigs {
 			kept[previousFile(len(kept)+1)] = o
 		}

@@ -10,50 +10,56 @@ import (
 // controllerAccess is the controller's account in a cluster, with its roles. They belong to the part
 // base, so that the controller can still watch a cluster that leaves the fleet.
 func (c *cluster) controllerAccess() []object {
-	if c.f.Controller.Cluster == "" {
+	if c.fleet.Controller.Cluster == "" {
 		return nil
 	}
+
 	rule := func(verbs, group, resources string, names ...string) rbacv1.PolicyRule {
 		return rbacv1.PolicyRule{Verbs: strings.Fields(verbs), APIGroups: []string{group}, Resources: strings.Fields(resources), ResourceNames: names}
 	}
-	own := []rbacv1.PolicyRule{
+
+	fleetRules := []rbacv1.PolicyRule{
 		rule("list", "apps", "deployments statefulsets"),
 		rule("list", "", "pods services events"),
 		rule("get create", "", "pods/portforward"),
 	}
-	flux := []rbacv1.PolicyRule{
-		rule("get", "source.toolkit.fluxcd.io", "gitrepositories", c.c.Flux.Source()),
+	fluxRules := []rbacv1.PolicyRule{
+		rule("get", "source.toolkit.fluxcd.io", "gitrepositories", c.spec.Flux.Source()),
 		rule("list", "kustomize.toolkit.fluxcd.io", "kustomizations"),
 		rule("list", "", "events"),
 	}
-	clusterWide := []rbacv1.PolicyRule{
-		rule("get", "", "namespaces", c.c.Flux.Namespace),
+	clusterRules := []rbacv1.PolicyRule{
+		rule("get", "", "namespaces", c.spec.Flux.Namespace),
 		rule("list", "apiregistration.k8s.io", "apiservices", "v1beta1.external.metrics.k8s.io"),
 	}
-	if c.c.Voters > 1 { // a rollback replaces those that are down before the others
+
+	if c.spec.Voters > 1 { // a rollback replaces those that are down before the others
 		var voters []string
 		for _, n := range c.nodes() {
 			if n.Votes {
 				voters = append(voters, n.Name)
 			}
 		}
-		own = append(own, rule("delete", "", "pods", voters...))
+		fleetRules = append(fleetRules, rule("delete", "", "pods", voters...))
 	}
-	if c.f.Controller.ManageNodes {
-		own = append(own, rule("list patch", "", "persistentvolumeclaims"), rule("delete", "apps", "statefulsets", "core-"+c.c.Name, "learner-"+c.c.Name))
-		clusterWide = append(clusterWide, rule("get", "storage.k8s.io", "storageclasses"))
+
+	if c.fleet.Controller.ManageNodes {
+		fleetRules = append(fleetRules, rule("list patch", "", "persistentvolumeclaims"), rule("delete", "apps", "statefulsets", "core-"+c.spec.Name, "learner-"+c.spec.Name))
+		clusterRules = append(clusterRules, rule("get", "storage.k8s.io", "storageclasses"))
 	}
+
 	grant := func(kind, namespace string, rules []rbacv1.PolicyRule) []object {
 		const name = "barrage-controller"
-		binding := bind(kind+"Binding", name, kind, name, ControllerAccount, c.f.Namespace)
+		binding := bind(kind+"Binding", name, kind, name, ControllerAccount, c.fleet.Namespace)
 		setText(binding["metadata"].(object), "namespace", namespace)
 		return []object{{"apiVersion": binding["apiVersion"], "kind": kind, "metadata": binding["metadata"], "rules": rules}, binding}
 	}
+
 	account := object{
-		"apiVersion": "v1", "kind": "ServiceAccount", "metadata": object{"name": ControllerAccount, "namespace": c.f.Namespace}, "automountServiceAccountToken": false,
+		"apiVersion": "v1", "kind": "ServiceAccount", "metadata": object{"name": ControllerAccount, "namespace": c.fleet.Namespace}, "automountServiceAccountToken": false,
 	}
-	if c.c.Flux.Namespace == c.f.Namespace {
-		return slices.Concat([]object{account}, grant("Role", c.f.Namespace, slices.Concat(own, flux)), grant("ClusterRole", "", clusterWide))
+	if c.spec.Flux.Namespace == c.fleet.Namespace {
+		return slices.Concat([]object{account}, grant("Role", c.fleet.Namespace, slices.Concat(fleetRules, fluxRules)), grant("ClusterRole", "", clusterRules))
 	}
-	return slices.Concat([]object{account}, grant("Role", c.f.Namespace, own), grant("Role", c.c.Flux.Namespace, flux), grant("ClusterRole", "", clusterWide))
+	return slices.Concat([]object{account}, grant("Role", c.fleet.Namespace, fleetRules), grant("Role", c.spec.Flux.Namespace, fluxRules), grant("ClusterRole", "", clusterRules))
 }

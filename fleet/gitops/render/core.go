@@ -18,15 +18,16 @@ import (
 func (c *cluster) coreProcess() *process {
 	conf := object{
 		"region": c.region.Name, "data": "/var/lib/barrage/core", "listen": listenOn(spec.CorePort),
-		"join": c.addresses(), "shards": c.f.Core.Shards, "survive": c.f.Core.Survive,
-		"storage": object{"cache": fmt.Sprintf("%dMiB", max(int64(c.f.Core.Memory)>>22, 64)), "ballast": "256MiB"},
+		"join": c.addresses(), "shards": c.fleet.Core.Shards, "survive": c.fleet.Core.Survive,
+		"storage": object{"cache": fmt.Sprintf("%dMiB", max(int64(c.fleet.Core.Memory)>>22, 64)), "ballast": "256MiB"},
 	}
 	if c.takesBackups() {
 		conf["backup"] = c.backupAges()
 	}
-	setText(conf, "home", c.f.Core.Home)
-	setText(conf, "bootstrap_node", c.f.Core.Bootstrap)
-	p := c.process("core", conf, c.environment(int64(c.f.Core.Memory)))
+	setText(conf, "home", c.fleet.Core.Home)
+	setText(conf, "bootstrap_node", c.fleet.Core.Bootstrap)
+
+	p := c.process("core", conf, c.environment(int64(c.fleet.Core.Memory)))
 	for _, n := range c.nodes() {
 		if n.Balanced { // pods of a StatefulSet differ only in their names
 			p.files[n.Name+".yaml"] = string(text(spec.Merge(p.conf, object{"advertise": n.Address})))
@@ -40,60 +41,66 @@ func (c *cluster) coreProcess() *process {
 
 // nodes returns the cluster's own core nodes.
 func (c *cluster) nodes() []spec.Node {
-	return slices.DeleteFunc(c.f.Nodes(), func(n spec.Node) bool { return n.Cluster != c.c.Name })
+	return slices.DeleteFunc(c.fleet.Nodes(), func(n spec.Node) bool { return n.Cluster != c.spec.Name })
 }
 
 // core has a StatefulSet of the cluster's voters, and one of its learners.
 func (c *cluster) core() (part, error) {
 	process := c.coreProcess()
-	p := part{name: "core", after: []string{"base"}, objects: process.objects(), beside: map[string]object{levelPinFile: levelPin(c.f.Namespace, "")}}
+	p := part{name: "core", after: []string{"base"}, objects: process.objects(), beside: map[string]object{levelPinFile: levelPin(c.fleet.Namespace, "")}}
 	for _, n := range c.nodes() {
 		if n.Balanced {
 			p.objects = append(p.objects, c.nodeService(n))
 		}
 		p.objects = append(p.objects, c.certificate(n.Name+"-tls", "core", n.Name)...)
 	}
+
 	claim := corev1.PersistentVolumeClaimSpec{
 		AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
-		Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{"storage": quantity(int64(cmp.Or(c.c.Storage, c.f.Core.Storage)))}},
+		Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{"storage": quantity(int64(cmp.Or(c.spec.Storage, c.fleet.Core.Storage)))}},
 	}
-	if c.c.StorageClass != "" {
-		claim.StorageClassName = &c.c.StorageClass
+	if c.spec.StorageClass != "" {
+		claim.StorageClassName = &c.spec.StorageClass
 	}
-	set := func(base, name string, replicas int, learner bool) {
+
+	addSet := func(base, name string, replicas int, learner bool) {
 		pod := corev1.PodSpec{
 			Containers: []corev1.Container{{
 				Name: "core", Args: c.coreArgs(learner),
-				Resources: resources(c.f.Core.CPU, int64(c.f.Core.Memory)),
+				Resources: resources(c.fleet.Core.CPU, int64(c.fleet.Core.Memory)),
 			}},
 			Volumes: []corev1.Volume{{Name: "tls", VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{DefaultMode: new(int32(0o440)), Sources: certificates(name)}}}},
 		}
+
 		meta := c.annotated("core", []int{spec.OpsPort}, process.confWithout("join", "bootstrap_node", "home", "shards", "survive"))
-		s := object{
+		setSpec := object{
 			"replicas": replicas, "volumeClaimTemplates": list{object{"metadata": object{"name": "data"}, "spec": claim}},
 			"template": object{"metadata": meta, "spec": process.pod(pod)},
 		}
-		if learner && c.c.LabelLearners {
+		if learner && c.spec.LabelLearners {
 			own := object{LearnerLabel: "true"}
 			others, _ := meta["labels"].(object)
-			meta["labels"], s["selector"] = spec.Merge(others, own), object{"matchLabels": own}
+			meta["labels"] = spec.Merge(others, own)
+			setSpec["selector"] = object{"matchLabels": own}
 		}
-		p.patches = append(p.patches, patch{"StatefulSet", base, made("apps/v1", "StatefulSet", name, s)})
+		p.patches = append(p.patches, patch{"StatefulSet", base, newObject("apps/v1", "StatefulSet", name, setSpec)})
 	}
+
 	switch {
-	case c.c.Learner == 0:
-		set("core", "core-"+c.c.Name, c.c.Voters, false)
-	case c.c.Voters == 0:
-		set("core", "learner-"+c.c.Name, c.c.Learner, true)
+	case c.spec.Learner == 0:
+		addSet("core", "core-"+c.spec.Name, c.spec.Voters, false)
+	case c.spec.Voters == 0:
+		addSet("core", "learner-"+c.spec.Name, c.spec.Learner, true)
 	default: // the base has one StatefulSet
 		second, err := learners()
 		if err != nil {
 			return part{}, err
 		}
 		p.objects = append(p.objects, second)
-		set("core", "core-"+c.c.Name, c.c.Voters, false)
-		set("learner", "learner-"+c.c.Name, c.c.Learner, true)
+		addSet("core", "core-"+c.spec.Name, c.spec.Voters, false)
+		addSet("learner", "learner-"+c.spec.Name, c.spec.Learner, true)
 	}
+
 	p.objects = append(p.objects, c.corePolicy()...)
 	p.outside = append(p.outside, c.quorumGuard()...)
 	return p, nil
@@ -127,6 +134,7 @@ func learners() (object, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for text := range strings.SplitSeq(string(b), "\n---\n") {
 		var o object
 		if err := yaml.Unmarshal([]byte(text), &o); err != nil {
@@ -144,10 +152,10 @@ func learners() (object, error) {
 // coreArgs are the arguments of the base, and those that depend on the cluster.
 func (c *cluster) coreArgs(learner bool) []string {
 	args := []string{"core", "--node=$(POD_NAME)", "--tls=/etc/barrage/tls/$(POD_NAME)", "--ops-listen=:8090"}
-	if len(c.c.Core) > 0 {
+	if len(c.spec.Core) > 0 {
 		args = append(args, "--config=/etc/barrage/core/$(POD_NAME).yaml")
 	} else {
-		args = append(args, "--config=/etc/barrage/core/core.yaml", fmt.Sprintf("--advertise=$(POD_NAME).%s:%d", c.f.CoreDomain(c.c), spec.CorePort))
+		args = append(args, "--config=/etc/barrage/core/core.yaml", fmt.Sprintf("--advertise=$(POD_NAME).%s:%d", c.fleet.CoreDomain(c.spec), spec.CorePort))
 	}
 	if learner {
 		args = append(args, "--learner")

@@ -20,44 +20,47 @@ const solverPort = 8089
 // certificate requests an identity from cert-manager, or from the cluster's job, which needs no object.
 func (c *cluster) certificate(secret, role, name string) []object {
 	c.holders = append(c.holders, holder{secret, role, name})
-	if c.f.Secrets.Certificates != spec.ByCertManager {
+	if c.fleet.Secrets.Certificates != spec.ByCertManager {
 		return nil
 	}
-	return []object{made("cert-manager.io/v1", "Certificate", secret, object{
+
+	return []object{newObject("cert-manager.io/v1", "Certificate", secret, object{
 		"secretName": secret, "duration": "720h", "renewBefore": "240h", "commonName": name,
-		"uris":       list{fmt.Sprintf("spiffe://barrage/%s/%s/%s", c.f.Name, role, name)},
+		"uris":       list{fmt.Sprintf("spiffe://barrage/%s/%s/%s", c.fleet.Name, role, name)},
 		"usages":     list{"digital signature", "server auth", "client auth"},
 		"privateKey": object{"algorithm": "ECDSA", "size": 256, "rotationPolicy": "Always"},
-		"issuerRef":  object{"name": c.f.Secrets.Issuer, "kind": cmp.Or(c.f.Secrets.IssuerKind, spec.ClusterIssuer), "group": "cert-manager.io"},
+		"issuerRef":  object{"name": c.fleet.Secrets.Issuer, "kind": cmp.Or(c.fleet.Secrets.IssuerKind, spec.ClusterIssuer), "group": "cert-manager.io"},
 	})}
 }
 
 // publicCertificate requests the certificate that clients see, for the hosts of the endpoints.
 func (c *cluster) publicCertificate() []object {
-	if c.f.Secrets.PublicIssuer == "" {
+	if c.fleet.Secrets.PublicIssuer == "" {
 		return nil
 	}
+
 	// An Ingress in this namespace can use the same issuer.
-	solver := made("networking.k8s.io/v1", "NetworkPolicy", "acme-solver", networkingv1.NetworkPolicySpec{
+	solver := newObject("networking.k8s.io/v1", "NetworkPolicy", "acme-solver", networkingv1.NetworkPolicySpec{
 		PodSelector: metav1.LabelSelector{MatchLabels: map[string]string{"acme.cert-manager.io/http01-solver": "true"}},
 		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress},
 		Ingress:     []networkingv1.NetworkPolicyIngressRule{{Ports: ports(corev1.ProtocolTCP, solverPort)}},
 	})
-	if !c.f.Edge.TLS {
+	if !c.fleet.Edge.TLS {
 		return []object{solver}
 	}
-	s := object{"secretName": "edge-public-tls", "issuerRef": object{"name": c.f.Secrets.PublicIssuer, "kind": "ClusterIssuer", "group": "cert-manager.io"}}
-	for _, e := range c.region.Endpoints {
-		u, _ := url.Parse(e) // spec.Parse has checked it
+
+	certificateSpec := object{"secretName": "edge-public-tls", "issuerRef": object{"name": c.fleet.Secrets.PublicIssuer, "kind": "ClusterIssuer", "group": "cert-manager.io"}}
+	for _, endpoint := range c.region.Endpoints {
+		u, _ := url.Parse(endpoint) // spec.Parse has checked it
 		key := "dnsNames"
 		if _, err := netip.ParseAddr(u.Hostname()); err == nil {
 			key = "ipAddresses"
 		}
-		if hosts, _ := s[key].([]string); !slices.Contains(hosts, u.Hostname()) {
-			s[key] = append(hosts, u.Hostname())
+		if hosts, _ := certificateSpec[key].([]string); !slices.Contains(hosts, u.Hostname()) {
+			certificateSpec[key] = append(hosts, u.Hostname())
 		}
 	}
-	return []object{made("cert-manager.io/v1", "Certificate", "edge-public-tls", s), solver}
+	return []object{newObject("cert-manager.io/v1", "Certificate", "edge-public-tls", certificateSpec), solver}
 }
 
 // verify returns a process's configuration for verifying tokens, and the files with
@@ -75,6 +78,7 @@ func verify(dir string, t spec.Tokens) (auth object, files map[string]string) {
 			}
 			paths = append(paths, id+":"+dir+file)
 		}
+
 		o := object{}
 		setList(o, "keys", paths)
 		setText(o, "jwks_url", s.JWKS)
@@ -83,6 +87,7 @@ func verify(dir string, t spec.Tokens) (auth object, files map[string]string) {
 		setList(o, "jwks_allow", t.JWKSAllow)
 		return o
 	}
+
 	auth = signer(t.Signer)
 	var more list
 	for _, s := range t.Issuers {

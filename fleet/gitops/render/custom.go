@@ -29,7 +29,7 @@ type addition struct {
 }
 
 func (c *cluster) additions() []addition {
-	return []addition{{c.f.Custom, ""}, {c.c.Custom, c.c.Key + "."}}
+	return []addition{{c.fleet.Custom, ""}, {c.spec.Custom, c.spec.Key + "."}}
 }
 
 func parseObjects(stream []byte) (resmap.ResMap, error) {
@@ -44,7 +44,7 @@ func (c *cluster) extra() (part, error) {
 		for i, o := range a.Objects {
 			o, err := c.own(o)
 			if err != nil {
-				return part{}, c.f.Errorf(fmt.Sprintf("%sobjects[%d]", a.prefix, i), "%v", err)
+				return part{}, c.fleet.Errorf(fmt.Sprintf("%sobjects[%d]", a.prefix, i), "%v", err)
 			}
 			objects = append(objects, o)
 		}
@@ -72,8 +72,8 @@ func (c *cluster) own(o object) (object, error) {
 	}
 	id := parsed.AllIds()[0]
 	if id.Namespace == "" && !id.IsClusterScoped() {
-		id.Namespace = c.f.Namespace
-		o = spec.Merge(o, object{"metadata": object{"namespace": c.f.Namespace}})
+		id.Namespace = c.fleet.Namespace
+		o = spec.Merge(o, object{"metadata": object{"namespace": c.fleet.Namespace}})
 	}
 	if slices.ContainsFunc(c.ids, id.Equals) {
 		return nil, fmt.Errorf("there is already a %s %s: choose another name, or change that one with a patch", id.Kind, id.Name)
@@ -92,7 +92,7 @@ func (c *cluster) applyPatches(stream []byte) ([]byte, error) {
 			key := fmt.Sprintf("%spatches[%d]", a.prefix, i)
 			changed, matched, err := applyPatch(stream, p)
 			if err != nil {
-				return nil, c.f.Errorf(key, "%v", err)
+				return nil, c.fleet.Errorf(key, "%v", err)
 			}
 			stream, c.patched[key] = changed, matched || c.patched[key]
 		}

@@ -18,7 +18,9 @@ const affinity = time.Hour
 // edgeProcess returns the settings of the cluster's edges.
 func (c *cluster) edgeProcess() *process {
 	const dir = "/etc/barrage/edge/"
-	e, own := c.f.Edge, c.f.Process(c.c, "edge").Config
+	e := c.fleet.Edge
+	own := c.fleet.Process(c.spec, "edge").Config
+
 	listen := object{"http": listenOn(spec.HTTPPort), "tcp": listenOn(spec.TCPPort)}
 	limits := object{"max_connections": 2 * e.PerPod}
 	if e.TLS {
@@ -34,44 +36,53 @@ func (c *cluster) edgeProcess() *process {
 	}
 	if e.API {
 		listen["api"] = listenOn(spec.APIPort)
-		if !e.TLS || c.f.Service(c.c, "edge-api").Type == spec.ClusterIP { // the public certificate does not name the Service
+		if !e.TLS || c.fleet.Service(c.spec, "edge-api").Type == spec.ClusterIP { // the public certificate does not name the Service
 			listen["api_plain"] = true
 		}
 	}
 	setList(listen, "origins", e.Origins)
+
 	auth, files := verify(dir, e.Tokens)
 	filter := object{"dir": "/var/lib/barrage/filter"}
 	var signers []string
 	for i, key := range e.FilterKeys {
 		file := fmt.Sprintf("filter-%d.pub", i)
-		files[file], signers = key, append(signers, dir+file)
+		files[file] = key
+		signers = append(signers, dir+file)
 	}
 	setList(filter, "keys", signers)
+
 	conf := object{
 		"region": c.region.Name, "core": c.addresses(), "tls": "/etc/barrage/tls", "drain": e.Drain.String(),
 		"listen": listen, "auth": auth, "limits": limits, "filter": filter,
 	}
 	setList(conf, "advertise", c.region.Endpoints)
-	if t := c.f.Tracing; t.Share > 0 {
+	if t := c.fleet.Tracing; t.Share > 0 {
 		conf["tracing"] = object{"share": t.Share, "rate": t.Rate, "names": t.Names}
 	}
+
 	var secrets []string
 	if a := e.Admission; a.Address != "" {
 		admission := object{"address": a.Address, "secret": secretsDir + a.Secret + "/secret"}
 		setText(admission, "connect", a.Connect)
-		conf["admission"], secrets = admission, []string{a.Secret}
+		conf["admission"] = admission
+		secrets = []string{a.Secret}
 	}
+
 	p := c.process("edge", conf, c.environment(int64(e.Memory)))
-	p.files, p.own.Secrets = files, append(secrets, p.own.Secrets...)
+	p.files = files
+	p.own.Secrets = append(secrets, p.own.Secrets...)
 	c.trustCanaries(p, dir)
 	return p
 }
 
 // edge is the edges and their autoscaler.
 func (c *cluster) edge() part {
-	e, process := c.f.Edge, c.edgeProcess()
+	e := c.fleet.Edge
+	process := c.edgeProcess()
 	p := part{name: "edge", after: []string{"core"}}
 	p.objects = slices.Concat(process.objects(), c.certificate("edge-tls", "edge", "edge"), c.publicCertificate(), c.reachOthers("edge"))
+
 	tcp := process.listeners(
 		listener{key: "listen.https", name: "https-ws", outside: 443}, listener{key: "listen.tcps", name: "tls-barrage", outside: spec.TCPSPort},
 		listener{key: "listen.http", name: "http-ws", outside: spec.HTTPPort}, listener{key: "listen.tcp", name: "tcp-barrage", outside: spec.TCPPort},
@@ -86,14 +97,15 @@ func (c *cluster) edge() part {
 		SessionAffinity:       corev1.ServiceAffinityClientIP,
 		SessionAffinityConfig: &corev1.SessionAffinityConfig{ClientIP: &corev1.ClientIPConfig{TimeoutSeconds: new(int32(affinity / time.Second))}},
 	})...)
-	var in []networkingv1.NetworkPolicyIngressRule
+
+	var ingress []networkingv1.NetworkPolicyIngressRule
 	if public := slices.Concat(tcp, udp); len(public) > 0 { // a rule without ports allows all
-		in = append(in, networkingv1.NetworkPolicyIngressRule{Ports: public.policyPorts()})
+		ingress = append(ingress, networkingv1.NetworkPolicyIngressRule{Ports: public.policyPorts()})
 	}
 	if len(api) > 0 {
-		own := c.f.Service(c.c, "edge-api")
+		own := c.fleet.Service(c.spec, "edge-api")
 		p.objects = append(p.objects, c.service("edge", "edge-api", own, corev1.ServiceSpec{Ports: api.servicePorts()}))
-		in = append(in, networkingv1.NetworkPolicyIngressRule{From: callers(own, "barrage.im/api"), Ports: api.policyPorts()})
+		ingress = append(ingress, networkingv1.NetworkPolicyIngressRule{From: callers(own, "barrage.im/api"), Ports: api.policyPorts()})
 	}
 	p.objects = append(p.objects, c.scaler())
 
@@ -102,6 +114,8 @@ func (c *cluster) edge() part {
 	if e.TLS {
 		mount(&pod, "public", "edge-public-tls", "/etc/barrage/public")
 	}
+
+	// These ports bypass the mesh's proxy.
 	var direct []int
 	for _, l := range tcp {
 		direct = append(direct, l.port)
@@ -109,31 +123,33 @@ func (c *cluster) edge() part {
 	if len(api) > 0 && !c.apiInMesh() {
 		direct = append(direct, api[0].port)
 	}
-	deployment := made("apps/v1", "Deployment", "edge", object{
+
+	deployment := newObject("apps/v1", "Deployment", "edge", object{
 		"template": object{"metadata": c.annotated("edge", append(direct, spec.OpsPort), process.confWithout("core"), process.files), "spec": process.pod(pod)},
 	})
-	if c.f.Options.Istio && len(udp) > 0 {
+	if c.fleet.Options.Istio && len(udp) > 0 {
 		// Istio's analyzers report a conflict because two Services use port 443,
 		// although one uses TCP and the other UDP.
 		annotate(deployment, "galley.istio.io/analyze-suppress", "IST0116")
 	}
-	p.patches = append(p.patches, admit("edge", in...), patch{"Deployment", "edge", deployment})
+	p.patches = append(p.patches, admit("edge", ingress...), patch{"Deployment", "edge", deployment})
 	return p
 }
 
 // apiInMesh reports whether the server API's callers are inside the cluster, and so in its mesh.
-func (c *cluster) apiInMesh() bool { return c.f.Service(c.c, "edge-api").Type == spec.ClusterIP }
+func (c *cluster) apiInMesh() bool { return c.fleet.Service(c.spec, "edge-api").Type == spec.ClusterIP }
 
 // clientService is a Service that clients connect to, if it has listeners.
 func (c *cluster) clientService(name string, on listeners, s corev1.ServiceSpec) []object {
 	if len(on) == 0 {
 		return nil
 	}
-	own := c.f.Service(c.c, name)
+
+	own := c.fleet.Service(c.spec, name)
 	s.Ports = on.servicePorts()
-	if own.Type == spec.NodePort && c.f.Edge.Port > 0 {
+	if own.Type == spec.NodePort && c.fleet.Edge.Port > 0 {
 		for i := range s.Ports {
-			s.Ports[i].NodePort = int32(c.f.Edge.Port + i)
+			s.Ports[i].NodePort = int32(c.fleet.Edge.Port + i)
 		}
 	}
 	return []object{c.service("edge", name, own, s)}

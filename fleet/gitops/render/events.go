@@ -23,20 +23,23 @@ const eventsService = "federation-ops"
 // it is empty, so that a new event does not replace the pods.
 func (c *cluster) events() (settings object, files map[string]string) {
 	settings = object{}
-	if c.f.Federation.Replicas > 0 {
-		settings["events_url"] = fmt.Sprintf("http://%s.%s.svc:%d/events", eventsService, c.f.Namespace, spec.OpsPort)
+	if c.fleet.Federation.Replicas > 0 {
+		settings["events_url"] = fmt.Sprintf("http://%s.%s.svc:%d/events", eventsService, c.fleet.Namespace, spec.OpsPort)
 	}
-	edges := 0
+
+	// The clusters of a region share an event's audience, in proportion to their maximum of edges.
+	regionEdges := 0
 	for _, other := range c.region.Clusters {
-		edges += other.Max
+		regionEdges += other.Max
 	}
-	if edges > c.c.Max {
-		settings["events_share"] = float64(c.c.Max) / float64(edges)
+	if regionEdges > c.spec.Max {
+		settings["events_share"] = float64(c.spec.Max) / float64(regionEdges)
 	}
-	here := slices.DeleteFunc(append([]schedule.Event{}, c.f.Predictor.Events...), func(e schedule.Event) bool {
+
+	regionEvents := slices.DeleteFunc(append([]schedule.Event{}, c.fleet.Predictor.Events...), func(e schedule.Event) bool {
 		return e.Region != "" && e.Region != c.region.Name
 	})
-	return settings, map[string]string{"events.yaml": string(text(schedule.List{Events: here}))}
+	return settings, map[string]string{"events.yaml": string(text(schedule.List{Events: regionEvents}))}
 }
 
 // reachEvents lets the predictor connect to the ops listeners of the cluster's federation processes.
@@ -50,21 +53,22 @@ func (c *cluster) reachForecasts() []object {
 }
 
 func (c *cluster) reachOps(from, to, purpose, service, clusterIP string) []object {
-	if c.f.Federation.Replicas == 0 {
+	if c.fleet.Federation.Replicas == 0 {
 		return nil
 	}
+
 	pods := func(part string) []networkingv1.NetworkPolicyPeer {
 		return []networkingv1.NetworkPolicyPeer{{PodSelector: &metav1.LabelSelector{MatchLabels: labelled(part)}}}
 	}
 	port := ports(corev1.ProtocolTCP, spec.OpsPort)
 	return []object{
-		made("v1", "Service", service, corev1.ServiceSpec{
+		newObject("v1", "Service", service, corev1.ServiceSpec{
 			ClusterIP: clusterIP,
 			Selector:  labelled(to),
 			Ports:     []corev1.ServicePort{{Name: "http-ops", Port: spec.OpsPort, TargetPort: intstr.FromString("ops"), Protocol: corev1.ProtocolTCP}},
 		}),
 		allow(from, purpose, networkingv1.NetworkPolicyEgressRule{To: pods(to), Ports: port}),
-		made("networking.k8s.io/v1", "NetworkPolicy", to+"-from-"+from, networkingv1.NetworkPolicySpec{
+		newObject("networking.k8s.io/v1", "NetworkPolicy", to+"-from-"+from, networkingv1.NetworkPolicySpec{
 			PodSelector: metav1.LabelSelector{MatchLabels: labelled(to)},
 			PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress},
 			Ingress:     []networkingv1.NetworkPolicyIngressRule{{From: pods(from), Ports: port}},

@@ -33,38 +33,44 @@ func sum(of ...any) string {
 
 // flux writes Flux itself unless the cluster has one, its source, and the parts in their order.
 func (c *cluster) flux(parts []part, components []byte) {
-	dir := Dir(c.region.Name, c.c.Name)
+	dir := Dir(c.region.Name, c.spec.Name)
 	c.put(path.Join(dir, "kustomization.yaml"), kustomizeFile("flux-system", "barrage.yaml"))
+
 	// Beside another team's objects, the fleet's have names that say whose they are.
-	own, source, name := kustomizeFile("gotk-sync.yaml"), c.c.Flux.Source(), "barrage"
-	if !c.c.Flux.Existing {
-		own, name = kustomizeFile("gotk-components.yaml", "gotk-sync.yaml"), "fleet"
+	name := "barrage"
+	source := c.spec.Flux.Source()
+	own := kustomizeFile("gotk-sync.yaml")
+	if !c.spec.Flux.Existing {
+		name = "fleet"
+		own = kustomizeFile("gotk-components.yaml", "gotk-sync.yaml")
 		own["patches"] = lockdown()
 		c.files[path.Join(dir, "flux-system/gotk-components.yaml")] = components
 	}
 	c.put(path.Join(dir, "flux-system/kustomization.yaml"), own)
 
-	git := object{"url": c.f.Git.URL, "ref": object{"branch": c.f.Git.Branch}, "interval": c.f.Git.Interval.String(), "timeout": "60s"}
-	if c.f.Git.Secret != "" {
-		git["secretRef"] = object{"name": c.f.Git.Secret}
+	git := object{"url": c.fleet.Git.URL, "ref": object{"branch": c.fleet.Git.Branch}, "interval": c.fleet.Git.Interval.String(), "timeout": "60s"}
+	if c.fleet.Git.Secret != "" {
+		git["secretRef"] = object{"name": c.fleet.Git.Secret}
 	}
-	if c.f.Git.Signers != "" {
-		git["verify"] = object{"mode": "HEAD", "secretRef": object{"name": c.f.Git.Signers}}
+	if c.fleet.Git.Signers != "" {
+		git["verify"] = object{"mode": "HEAD", "secretRef": object{"name": c.fleet.Git.Signers}}
 	}
+
 	sync := []object{
 		c.fluxObject("source.toolkit.fluxcd.io/v1", "GitRepository", source, git),
 		c.kustomization(source, "./"+dir, nil, object{"wait": false}),
 	}
-	if c.f.Flux.Webhook != "" {
+
+	if c.fleet.Flux.Webhook != "" {
 		notified := list{object{"apiVersion": "source.toolkit.fluxcd.io/v1", "kind": "GitRepository", "name": source}}
 		if c.watches() { // the registry may call the webhook too
 			notified = append(notified, object{"apiVersion": "image.toolkit.fluxcd.io/v1", "kind": "ImageRepository", "name": "barrage"})
 		}
 		sync = append(sync, c.fluxObject("notification.toolkit.fluxcd.io/v1", "Receiver", name, object{
-			"type": "generic", "secretRef": object{"name": c.f.Flux.Webhook}, "resources": notified,
+			"type": "generic", "secretRef": object{"name": c.fleet.Flux.Webhook}, "resources": notified,
 		}))
 	}
-	if c.f.Flux.Webhook != "" && !c.c.Flux.Existing {
+	if c.fleet.Flux.Webhook != "" && !c.spec.Flux.Existing {
 		sync = append(sync,
 			// Flux's own policy only allows requests from pods, but those of a Git
 			// server arrive through a load balancer.
@@ -74,65 +80,76 @@ func (c *cluster) flux(parts []part, components []byte) {
 				Ingress:     []networkingv1.NetworkPolicyIngressRule{{Ports: ports(corev1.ProtocolTCP, receiverPort)}},
 			}))
 	}
-	if c.f.Flux.Alerts != "" {
+
+	if c.fleet.Flux.Alerts != "" {
 		ours := func(kind string) object { // by the label that Flux sets on what it applies
 			return object{"kind": kind, "name": "*", "matchLabels": object{"kustomize.toolkit.fluxcd.io/name": source}}
 		}
 		sync = append(sync,
 			c.fluxObject("notification.toolkit.fluxcd.io/v1beta3", "Provider", name, object{
-				"type": "generic-hmac", "address": c.f.Flux.Alerts, "secretRef": object{"name": c.f.Flux.AlertKey},
+				"type": "generic-hmac", "address": c.fleet.Flux.Alerts, "secretRef": object{"name": c.fleet.Flux.AlertKey},
 			}),
 			c.fluxObject("notification.toolkit.fluxcd.io/v1beta3", "Alert", name, object{
 				"providerRef": object{"name": name}, "eventSeverity": "info",
 				"eventSources":  list{ours("Kustomization"), ours("GitRepository")},
-				"eventMetadata": object{"fleet": c.f.Name, "region": c.region.Name, "cluster": c.c.Name},
+				"eventMetadata": object{"fleet": c.fleet.Name, "region": c.region.Name, "cluster": c.spec.Name},
 			}),
 		)
 	}
+
 	if c.watches() {
 		sync = append(sync, c.images()...)
 	}
 	c.put(path.Join(dir, "flux-system/gotk-sync.yaml"), sync...)
 
+	c.fluxParts(dir, parts)
+}
+
+// fluxParts writes barrage.yaml, which has a Kustomization for each part.
+func (c *cluster) fluxParts(dir string, parts []part) {
 	var order []object
-	if c.f.Secrets.Decryption != "" {
-		order = append(order, c.kustomization("barrage-secrets", "./secrets/"+c.c.Name, []string{"base"}, object{
-			"decryption": object{"provider": "sops", "secretRef": object{"name": c.f.Secrets.Decryption}},
+	if c.fleet.Secrets.Decryption != "" {
+		order = append(order, c.kustomization("barrage-secrets", "./secrets/"+c.spec.Name, []string{"base"}, object{
+			"decryption": object{"provider": "sops", "secretRef": object{"name": c.fleet.Secrets.Decryption}},
 			// Pods still need their keys when the fleet file no longer decrypts them.
 			"deletionPolicy": "Orphan",
 		}))
 	}
+
 	for _, p := range parts {
 		after := p.after
-		if p.name == "core" && c.f.Secrets.Decryption != "" {
+		if p.name == "core" && c.fleet.Secrets.Decryption != "" {
 			after = append(after, "secrets")
 		}
-		more := object{}
+
+		overrides := object{}
 		if p.name == "backup" { // its claim may stay unbound until the first backup
-			more["wait"] = false
+			overrides["wait"] = false
 		}
 		if p.name == "controller" { // it gets its kubeconfig only after the rollout that installs it
-			more["wait"] = false
+			overrides["wait"] = false
 		}
 		if p.name == "certificates" { // a stuck Job must not fail a repair; pods that lack a certificate fail their own part
-			more["wait"] = false
+			overrides["wait"] = false
 		}
 		if p.name == "edge" { // by itself, Flux takes a load balancer without an address for ready
-			more["healthCheckExprs"] = list{object{"apiVersion": "v1", "kind": "Service", "current": "spec.type != 'LoadBalancer' || has(status.loadBalancer.ingress)"}}
+			overrides["healthCheckExprs"] = list{object{"apiVersion": "v1", "kind": "Service", "current": "spec.type != 'LoadBalancer' || has(status.loadBalancer.ingress)"}}
 		}
-		order = append(order, c.kustomization("barrage-"+p.name, "./"+path.Join(dir, p.name), after, more))
+
+		order = append(order, c.kustomization("barrage-"+p.name, "./"+path.Join(dir, p.name), after, overrides))
 	}
 	c.put(path.Join(dir, "barrage.yaml"), order...)
 }
 
 // kustomization is a Kustomization of Flux. Flux applies and prunes the folder, and
 // waits until its objects are ready.
-func (c *cluster) kustomization(name, folder string, after []string, more object) object {
+func (c *cluster) kustomization(name, folder string, after []string, overrides object) object {
 	s := object{
-		"interval": driftInterval.String(), "retryInterval": retryInterval.String(), "timeout": c.f.Flux.Timeout.String(),
+		"interval": driftInterval.String(), "retryInterval": retryInterval.String(), "timeout": c.fleet.Flux.Timeout.String(),
 		"path": folder, "prune": true, "wait": true, "force": false,
-		"sourceRef": object{"kind": "GitRepository", "name": c.c.Flux.Source()},
+		"sourceRef": object{"kind": "GitRepository", "name": c.spec.Flux.Source()},
 	}
+
 	var depends list
 	for _, a := range after {
 		depends = append(depends, object{"name": "barrage-" + a})
@@ -140,39 +157,41 @@ func (c *cluster) kustomization(name, folder string, after []string, more object
 	if len(depends) > 0 {
 		s["dependsOn"] = depends
 	}
-	if c.c.Flux.ServiceAccount != "" {
-		s["serviceAccountName"] = c.c.Flux.ServiceAccount
+
+	if c.spec.Flux.ServiceAccount != "" {
+		s["serviceAccountName"] = c.spec.Flux.ServiceAccount
 	}
-	maps.Copy(s, more)
+	maps.Copy(s, overrides)
 	return c.fluxObject("kustomize.toolkit.fluxcd.io/v1", "Kustomization", name, s)
 }
 
 // watches reports whether this cluster looks for new images. At most one cluster
 // does, because there is only one fleet file to write them into.
 func (c *cluster) watches() bool {
-	return c.f.Flux.Images && c.c.Name == c.f.Regions[0].Clusters[0].Name
+	return c.fleet.Flux.Images && c.spec.Name == c.fleet.Regions[0].Clusters[0].Name
 }
 
 // images makes Flux watch the registry and write the digests of new images into the
 // fleet file.
 func (c *cluster) images() []object {
-	repository := object{"image": c.f.Version.Image, "interval": c.f.Git.Interval.String()}
-	if c.f.Flux.Provider != "" {
-		repository["provider"] = c.f.Flux.Provider
-	} else if c.f.Flux.Pull != "" {
-		repository["secretRef"] = object{"name": c.f.Flux.Pull}
+	repository := object{"image": c.fleet.Version.Image, "interval": c.fleet.Git.Interval.String()}
+	if c.fleet.Flux.Provider != "" {
+		repository["provider"] = c.fleet.Flux.Provider
+	} else if c.fleet.Flux.Pull != "" {
+		repository["secretRef"] = object{"name": c.fleet.Flux.Pull}
 	}
-	author := object{"name": "barrage fleet", "email": "fleet@" + c.f.Name + ".invalid"}
+
+	author := object{"name": "barrage fleet", "email": "fleet@" + c.fleet.Name + ".invalid"}
 	commit := object{"author": author, "messageTemplate": "fleet: a new image\n\n{{ range .Changed.Changes }}{{ .OldValue }} -> {{ .NewValue }}\n{{ end }}"}
 	return []object{
 		c.fluxObject("image.toolkit.fluxcd.io/v1", "ImageRepository", "barrage", repository),
 		c.fluxObject("image.toolkit.fluxcd.io/v1", "ImagePolicy", "barrage", object{
-			"imageRepositoryRef": object{"name": "barrage"}, "policy": object{"semver": object{"range": c.f.Flux.Policy}},
-			"digestReflectionPolicy": "Always", "interval": c.f.Git.Interval.String(),
+			"imageRepositoryRef": object{"name": "barrage"}, "policy": object{"semver": object{"range": c.fleet.Flux.Policy}},
+			"digestReflectionPolicy": "Always", "interval": c.fleet.Git.Interval.String(),
 		}),
 		c.fluxObject("image.toolkit.fluxcd.io/v1", "ImageUpdateAutomation", "barrage", object{
-			"interval": c.f.Git.Interval.String(), "sourceRef": object{"kind": "GitRepository", "name": c.c.Flux.Source()},
-			"git":    object{"checkout": object{"ref": object{"branch": c.f.Git.Source()}}, "commit": commit, "push": object{"branch": c.f.Git.Source()}},
+			"interval": c.fleet.Git.Interval.String(), "sourceRef": object{"kind": "GitRepository", "name": c.spec.Flux.Source()},
+			"git":    object{"checkout": object{"ref": object{"branch": c.fleet.Git.Source()}}, "commit": commit, "push": object{"branch": c.fleet.Git.Source()}},
 			"update": object{"path": "./fleet", "strategy": "Setters"},
 		}),
 	}
@@ -189,6 +208,7 @@ func lockdown() list {
 		}
 		return object{"patch": string(text(ops)), "target": object{"kind": "Deployment", "name": name}}
 	}
+
 	const crossed = "--no-cross-namespace-refs=true"
 	return list{
 		add("kustomize-controller", crossed, "--no-remote-bases=true", "--requeue-dependency=1s", "--feature-gates=CancelHealthCheckOnNewRevision=true,AdditiveCELDependencyCheck=true"),
@@ -198,7 +218,7 @@ func lockdown() list {
 
 // fluxObject returns an object in Flux's namespace.
 func (c *cluster) fluxObject(apiVersion, kind, name string, spec any) object {
-	return object{"apiVersion": apiVersion, "kind": kind, "metadata": object{"name": name, "namespace": c.c.Flux.Namespace}, "spec": spec}
+	return object{"apiVersion": apiVersion, "kind": kind, "metadata": object{"name": name, "namespace": c.spec.Flux.Namespace}, "spec": spec}
 }
 
 // put writes objects as a YAML stream.

@@ -22,8 +22,8 @@ func (c *cluster) jobPod(part string, needs corev1.ResourceRequirements) corev1.
 			},
 		}},
 	}
-	if c.f.Flux.Pull != "" {
-		pod.ImagePullSecrets = []corev1.LocalObjectReference{{Name: c.f.Flux.Pull}}
+	if c.fleet.Flux.Pull != "" {
+		pod.ImagePullSecrets = []corev1.LocalObjectReference{{Name: c.fleet.Flux.Pull}}
 	}
 	return pod
 }

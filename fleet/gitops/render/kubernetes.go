@@ -9,9 +9,9 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 )
 
-// made returns an object. spec has Kubernetes' own type, or is an object if the kind
+// newObject returns an object. spec has Kubernetes' own type, or is an object if the kind
 // belongs to another project.
-func made(apiVersion, kind, name string, spec any) object {
+func newObject(apiVersion, kind, name string, spec any) object {
 	if _, ok := spec.(object); !ok {
 		spec = plain(spec)
 	}
@@ -30,6 +30,7 @@ func plain(v any) any {
 	if err != nil {
 		panic(fmt.Sprintf("render: %v", err)) // cannot happen: it is what the API server reads
 	}
+
 	prune(p)
 	return p
 }

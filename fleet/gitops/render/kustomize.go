@@ -48,11 +48,13 @@ func (c *buildCache) build(mem filesys.FileSystem, k object) (buildOutput, error
 	if err != nil {
 		return buildOutput{}, err
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if out, ok := c.outputs[key]; ok {
 		return out, nil
 	}
+
 	built, err := kustomize(mem, k)
 	if err != nil {
 		return buildOutput{}, err
@@ -61,6 +63,7 @@ func (c *buildCache) build(mem filesys.FileSystem, k object) (buildOutput, error
 	if err != nil {
 		return buildOutput{}, err
 	}
+
 	if len(c.outputs) >= maxCachedBuilds {
 		clear(c.outputs)
 	}

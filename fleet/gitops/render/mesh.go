@@ -25,7 +25,7 @@ var probeSources = []string{"169.254.7.127/32", "fd16:9254:7127:1337:ffff:ffff:f
 func (c *cluster) joinMesh(part string, direct []int) object {
 	c.direct[part] = direct
 	switch {
-	case c.f.Options.Sidecars():
+	case c.fleet.Options.Sidecars():
 		return object{"labels": object{"sidecar.istio.io/inject": "true"}, "annotations": object{
 			"traffic.sidecar.istio.io/excludeInboundPorts": strings.Join(portTexts(direct), ","),
 
@@ -34,7 +34,7 @@ func (c *cluster) joinMesh(part string, direct []int) object {
 			"sidecar.istio.io/rewriteAppHTTPProbers": "false",
 			"prometheus.istio.io/merge-metrics":      "false",
 		}}
-	case c.f.Options.Ambient():
+	case c.fleet.Options.Ambient():
 		mode := "ambient"
 		if part == "core" { // an upgrade of ztunnel would close Raft's connections
 			mode = "none"
@@ -54,8 +54,9 @@ func (c *cluster) istio() part {
 			p.objects = append(p.objects, c.authenticate(part), c.authorize(part))
 		}
 	}
+
 	for _, service := range c.directServices() {
-		p.objects = append(p.objects, made("networking.istio.io/v1", "DestinationRule", service, object{
+		p.objects = append(p.objects, newObject("networking.istio.io/v1", "DestinationRule", service, object{
 			"host": service, "trafficPolicy": object{"tls": object{"mode": "DISABLE"}},
 		}))
 	}
@@ -68,28 +69,32 @@ func (c *cluster) directServices() []string {
 	if !c.apiInMesh() {
 		services = append(services, "edge-api")
 	}
-	if c.f.Federation.Replicas > 0 && !c.consoleInMesh() {
+	if c.fleet.Federation.Replicas > 0 && !c.consoleInMesh() {
 		services = append(services, "federation")
 	}
-	if c.f.Predictor.Mode != spec.Off && c.f.Federation.Replicas > 0 {
+	if c.fleet.Predictor.Mode != spec.Off && c.fleet.Federation.Replicas > 0 {
 		services = append(services, eventsService, forecastService)
 	}
 	return services
 }
 
 // consoleInMesh reports whether the console's callers can use the mesh's TLS. A load balancer cannot.
-func (c *cluster) consoleInMesh() bool { return c.f.Service(c.c, "federation").Type == spec.ClusterIP }
+func (c *cluster) consoleInMesh() bool {
+	return c.fleet.Service(c.spec, "federation").Type == spec.ClusterIP
+}
 
 // authenticate requires the mesh's TLS on all but the direct ports of a part.
 func (c *cluster) authenticate(part string) object {
-	mode, byPort := "DISABLE", object{}
-	if c.f.Options.Ambient() { // the tunnel always has TLS
+	mode := "DISABLE"
+	if c.fleet.Options.Ambient() { // the tunnel always has TLS
 		mode = "PERMISSIVE"
 	}
+
+	byPort := object{}
 	for _, port := range portTexts(c.direct[part]) {
 		byPort[port] = object{"mode": mode}
 	}
-	return made("security.istio.io/v1", "PeerAuthentication", part, object{
+	return newObject("security.istio.io/v1", "PeerAuthentication", part, object{
 		"selector": object{"matchLabels": labelled(part)}, "mtls": object{"mode": "STRICT"}, "portLevelMtls": byPort,
 	})
 }
@@ -99,18 +104,20 @@ func (c *cluster) authorize(part string) object {
 	to := func(ports ...int) object {
 		return object{"to": list{object{"operation": object{"ports": portTexts(ports)}}}}
 	}
+
 	rules := list{to(c.direct[part]...)}
 	switch api := c.edgeProcess().port("listen.api"); {
 	case part == "federation" && c.consoleInMesh():
 		rules = append(rules, to(c.federationProcess().port("listen")))
 	case part == "edge" && api > 0 && c.apiInMesh():
 		rules = append(rules, to(api))
-	case part == "predictor" && c.c.Autoscaler == spec.KEDA:
+	case part == "predictor" && c.spec.Autoscaler == spec.KEDA:
 		keda := to(c.predictorProcess().port("keda.listen"))
 		keda["from"] = list{object{"source": object{"principals": list{"*/sa/keda-operator"}}}}
 		rules = append(rules, keda)
 	}
-	return made("security.istio.io/v1", "AuthorizationPolicy", part, object{
+
+	return newObject("security.istio.io/v1", "AuthorizationPolicy", part, object{
 		"selector": object{"matchLabels": labelled(part)}, "action": "ALLOW", "rules": rules,
 	})
 }
@@ -122,10 +129,11 @@ func tunnelPolicy(part string) object {
 	for _, label := range []string{"api", "ingress", "metrics", "operators"} {
 		from = append(from, namespacesWith("barrage.im/"+label, "true")...)
 	}
+
 	s := egress(part, []networkingv1.NetworkPolicyEgressRule{{Ports: tunnel}})
 	s.PolicyTypes = append(s.PolicyTypes, networkingv1.PolicyTypeIngress)
 	s.Ingress = []networkingv1.NetworkPolicyIngressRule{{From: from, Ports: tunnel}, {From: networks(probeSources), Ports: ports(corev1.ProtocolTCP, spec.OpsPort)}}
-	return made("networking.k8s.io/v1", "NetworkPolicy", part+"-mesh", s)
+	return newObject("networking.k8s.io/v1", "NetworkPolicy", part+"-mesh", s)
 }
 
 func portTexts(ports []int) (texts []string) {
@@ -140,30 +148,36 @@ func portTexts(ports []int) (texts []string) {
 // nodes with IP addresses.
 func (c *cluster) otherNodes() (entries []object) {
 	names, addresses := map[string][]string{}, map[string][]string{}
-	for _, n := range c.f.Nodes() {
-		if n.Cluster == c.c.Name && !n.Balanced {
+	for _, n := range c.fleet.Nodes() {
+		if n.Cluster == c.spec.Name && !n.Balanced {
 			continue
 		}
+
 		if a, err := netip.ParseAddrPort(n.Address); err == nil {
 			port := strconv.Itoa(int(a.Port()))
 			addresses[port] = append(addresses[port], a.Addr().String())
 			continue
 		}
+
 		colon := strings.LastIndexByte(n.Address, ':') // spec.Parse has checked the address
 		port := n.Address[colon+1:]
 		names[port] = append(names[port], n.Address[:colon])
 	}
-	entry := func(name, port string, of object) object {
+
+	entry := func(name, port string, fields object) object {
 		number, _ := strconv.Atoi(port)
-		of["location"], of["ports"], of["exportTo"] = "MESH_EXTERNAL", list{object{"name": "tls-core", "number": number, "protocol": "TLS"}}, list{"."}
-		return made("networking.istio.io/v1", "ServiceEntry", name+"-"+port, of)
+		fields["location"] = "MESH_EXTERNAL"
+		fields["ports"] = list{object{"name": "tls-core", "number": number, "protocol": "TLS"}}
+		fields["exportTo"] = list{"."}
+		return newObject("networking.istio.io/v1", "ServiceEntry", name+"-"+port, fields)
 	}
+
 	for _, port := range slices.Sorted(maps.Keys(names)) {
 		entries = append(entries, entry("other-cores", port, object{"hosts": names[port], "resolution": "DNS"}))
 	}
 	for _, port := range slices.Sorted(maps.Keys(addresses)) {
 		entries = append(entries, entry("other-core-addresses", port, object{
-			"hosts": list{"core-addresses." + c.f.Namespace + ".invalid"}, "addresses": addresses[port], "resolution": "NONE",
+			"hosts": list{"core-addresses." + c.fleet.Namespace + ".invalid"}, "addresses": addresses[port], "resolution": "NONE",
 		}))
 	}
 	return entries

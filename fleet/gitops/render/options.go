@@ -15,16 +15,18 @@ import (
 // also fires for one that has never started.
 func (c *cluster) monitoring(running []part) (part, error) {
 	var rules struct{ Groups list }
-	alerts := strings.ReplaceAll(string(manifests.Alerts), `namespace="barrage"`, fmt.Sprintf("namespace=%q", c.f.Namespace))
+	alerts := strings.ReplaceAll(string(manifests.Alerts), `namespace="barrage"`, fmt.Sprintf("namespace=%q", c.fleet.Namespace))
 	if err := yaml.Unmarshal([]byte(alerts), &rules); err != nil {
 		return part{}, fmt.Errorf("alerts: %w", err)
 	}
+
 	var expected list
 	for _, p := range running {
 		expected = append(expected, object{
 			"record": "region_kind:barrage_expected", "expr": "vector(1)", "labels": object{"region": c.region.Name, "kind": p.name},
 		})
 	}
+
 	groups := append(rules.Groups, object{"name": "barrage-expected", "rules": expected})
 	return part{name: "monitoring", after: []string{"base"}, objects: []object{{
 		"apiVersion": "monitoring.coreos.com/v1", "kind": "PrometheusRule",
@@ -37,11 +39,11 @@ func (c *cluster) monitoring(running []part) (part, error) {
 // Clients' ports do, because edges must see the clients' addresses and connections
 // must outlive a proxy. Ports for callers outside any mesh do too.
 func (c *cluster) annotated(part string, direct []int, conf ...any) object {
-	a := object{ConfigAnnotation: sum(conf...)}
-	if c.f.Options.ServiceMonitor { // otherwise Prometheus would scrape every pod twice
+	annotations := object{ConfigAnnotation: sum(conf...)}
+	if c.fleet.Options.ServiceMonitor { // otherwise Prometheus would scrape every pod twice
 		for _, k := range []string{"scrape", "port", "path"} {
-			a["prometheus.io/"+k] = nil
+			annotations["prometheus.io/"+k] = nil
 		}
 	}
-	return spec.Merge(object{"annotations": a}, c.joinMesh(part, direct))
+	return spec.Merge(object{"annotations": annotations}, c.joinMesh(part, direct))
 }

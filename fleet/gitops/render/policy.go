@@ -22,9 +22,9 @@ import (
 // and no block matches them.
 func (c *cluster) others() []networkingv1.NetworkPolicyPeer {
 	var blocks []networkingv1.NetworkPolicyPeer
-	for _, r := range c.f.Regions {
+	for _, r := range c.fleet.Regions {
 		for _, o := range r.Clusters {
-			if o.Name == c.c.Name {
+			if o.Name == c.spec.Name {
 				continue
 			}
 			if len(o.Peers) == 0 {
@@ -67,12 +67,12 @@ func callers(s spec.Service, label string) []networkingv1.NetworkPolicyPeer {
 
 // admit sets who may connect to a part's pods, in the policy of its base.
 func admit(part string, in ...networkingv1.NetworkPolicyIngressRule) patch {
-	return patch{"NetworkPolicy", part, made("networking.k8s.io/v1", "NetworkPolicy", part, networkingv1.NetworkPolicySpec{Ingress: in})}
+	return patch{"NetworkPolicy", part, newObject("networking.k8s.io/v1", "NetworkPolicy", part, networkingv1.NetworkPolicySpec{Ingress: in})}
 }
 
 // allow is a NetworkPolicy that lets a part's pods connect to others.
 func allow(part, what string, out ...networkingv1.NetworkPolicyEgressRule) object {
-	return made("networking.k8s.io/v1", "NetworkPolicy", part+"-"+what, egress(part, out))
+	return newObject("networking.k8s.io/v1", "NetworkPolicy", part+"-"+what, egress(part, out))
 }
 
 func egress(part string, out []networkingv1.NetworkPolicyEgressRule) networkingv1.NetworkPolicySpec {
@@ -85,13 +85,14 @@ func egress(part string, out []networkingv1.NetworkPolicyEgressRule) networkingv
 // balancers. A balancer's address is not among the peers, and may change.
 func (c *cluster) toNodes() (out []networkingv1.NetworkPolicyEgressRule) {
 	var balanced []int
-	for _, n := range c.f.Nodes() {
+	for _, n := range c.fleet.Nodes() {
 		if _, port := spec.HostPort(n.Address); n.Balanced {
 			balanced = append(balanced, port)
-		} else if n.Cluster != c.c.Name {
+		} else if n.Cluster != c.spec.Name {
 			out = []networkingv1.NetworkPolicyEgressRule{{To: c.others(), Ports: ports(corev1.ProtocolTCP, port)}}
 		}
 	}
+
 	slices.Sort(balanced)
 	for _, port := range slices.Compact(balanced) {
 		out = append(out, networkingv1.NetworkPolicyEgressRule{Ports: ports(corev1.ProtocolTCP, port)})
@@ -113,12 +114,18 @@ func (c *cluster) corePolicy() []object {
 	if s.Egress == nil {
 		return nil
 	}
+
 	in := networkingv1.NetworkPolicyIngressRule{Ports: ports(corev1.ProtocolTCP, spec.CorePort)}
-	if !slices.ContainsFunc(c.nodes(), func(n spec.Node) bool { return n.Balanced && c.f.Service(c.c, "core", n.Name).Type != spec.ClusterIP }) {
+	exposed := slices.ContainsFunc(c.nodes(), func(n spec.Node) bool {
+		return n.Balanced && c.fleet.Service(c.spec, "core", n.Name).Type != spec.ClusterIP
+	})
+	if !exposed {
 		in.From = c.others() // otherwise the pods do not see the callers' addresses
 	}
-	s.PolicyTypes, s.Ingress = []networkingv1.PolicyType{networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress}, []networkingv1.NetworkPolicyIngressRule{in}
-	return []object{made("networking.k8s.io/v1", "NetworkPolicy", "core-other-clusters", s)}
+
+	s.PolicyTypes = []networkingv1.PolicyType{networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress}
+	s.Ingress = []networkingv1.NetworkPolicyIngressRule{in}
+	return []object{newObject("networking.k8s.io/v1", "NetworkPolicy", "core-other-clusters", s)}
 }
 
 // toAddress allows connections to the port of a URL or of host:port, on every host, because a
@@ -132,8 +139,15 @@ func toAddress(address, namespace string) []networkingv1.NetworkPolicyEgressRule
 	if err != nil || u.Host == "" {
 		return nil
 	}
+
 	port, _ := strconv.Atoi(u.Port())
-	out := []networkingv1.NetworkPolicyEgressRule{{Ports: ports(corev1.ProtocolTCP, cmp.Or(port, map[string]int{"http": 80}[u.Scheme], 443))}}
+	defaultPort := 443
+	if u.Scheme == "http" {
+		defaultPort = 80
+	}
+	out := []networkingv1.NetworkPolicyEgressRule{{Ports: ports(corev1.ProtocolTCP, cmp.Or(port, defaultPort))}}
+
+	// The host of a Service is NAME, NAME.NAMESPACE, or begins with NAME.NAMESPACE.svc.
 	labels := strings.Split(u.Hostname(), ".")
 	if _, err := netip.ParseAddr(u.Hostname()); err == nil || len(labels) > 2 && labels[2] != "svc" {
 		return out

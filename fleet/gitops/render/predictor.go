@@ -16,10 +16,11 @@ import (
 
 // predictorProcess returns the settings of the cluster's predictors.
 func (c *cluster) predictorProcess() *process {
-	demand := object{"dns": fmt.Sprintf("edge-ops.%s.svc:%d", c.f.Namespace, spec.OpsPort)}
-	plan := object{"lead": c.f.Predictor.Lead.String(), "per_pod": c.f.Edge.PerPod}
-	own, _ := lookUp(c.f.Process(c.c, "predictor").Config, "demand.prometheus").(string)
-	if address := cmp.Or(own, c.f.Predictor.Prometheus); address != "" {
+	demand := object{"dns": fmt.Sprintf("edge-ops.%s.svc:%d", c.fleet.Namespace, spec.OpsPort)}
+	plan := object{"lead": c.fleet.Predictor.Lead.String(), "per_pod": c.fleet.Edge.PerPod}
+
+	own, _ := lookUp(c.fleet.Process(c.spec, "predictor").Config, "demand.prometheus").(string)
+	if address := cmp.Or(own, c.fleet.Predictor.Prometheus); address != "" {
 		edges := c.edgeMatchers()
 		if !c.customLoad() {
 			plan["ready"] = "count(barrage_edge_connections{" + edges + "})"
@@ -30,21 +31,23 @@ func (c *cluster) predictorProcess() *process {
 			"complete": "min(up{" + edges + `,pod=~"edge-.*"} and on(pod) last_over_time(barrage_edge_connections{` + edges + "}[5m])) or vector(1)",
 		}
 	}
+
 	conf := object{
-		"region": c.region.Name, "mode": c.f.Predictor.Mode, "demand": demand, "state": "/var/lib/barrage/state",
+		"region": c.region.Name, "mode": c.fleet.Predictor.Mode, "demand": demand, "state": "/var/lib/barrage/state",
 		"plan": plan, "events": "/etc/barrage/predictor/events.yaml",
 		"lease":         object{"name": "predictor"},
 		"deletion_cost": object{"pods": "app.kubernetes.io/name=edge", "port": spec.OpsPort}, // in every mode, because it depends on the current load, not on a forecast
 	}
-	if c.f.Predictor.Max > 0 {
-		plan["max"] = c.f.Predictor.Max
+	if c.fleet.Predictor.Max > 0 {
+		plan["max"] = c.fleet.Predictor.Max
 	}
-	switch c.c.Autoscaler {
+	switch c.spec.Autoscaler {
 	case spec.KEDA:
 		conf["keda"] = object{"listen": listenOn(spec.KEDAPort)}
 	case spec.Adapter:
 		conf["adapter"] = object{"listen": listenOn(spec.AdapterPort)}
 	}
+
 	settings, events := c.events()
 	maps.Copy(settings, c.scalingSettings(demand["prometheus"] != nil))
 	p := c.process("predictor", conf, c.variables("predictor", settings))
@@ -56,6 +59,7 @@ func (c *cluster) predictorProcess() *process {
 func (c *cluster) predictor() part {
 	process := c.predictorProcess()
 	p := part{name: "predictor", after: []string{"base"}, objects: slices.Concat(process.objects(), c.reachEvents(), c.reachForecasts(), c.scalingRole())}
+
 	served := process.listeners(
 		listener{key: "keda.listen", name: "grpc-keda", outside: spec.KEDAPort}, listener{key: "adapter.listen", name: "https-metrics", outside: spec.MetricsPort},
 	)
@@ -63,16 +67,18 @@ func (c *cluster) predictor() part {
 		p.objects = append(p.objects, c.service("predictor", "predictor", spec.Service{}, corev1.ServiceSpec{Ports: served.servicePorts()}))
 		p.patches = append(p.patches, admit("predictor", networkingv1.NetworkPolicyIngressRule{Ports: served.policyPorts()}))
 	}
+
 	direct := []int{spec.OpsPort}
-	if c.c.Autoscaler == spec.Adapter {
+	if c.spec.Autoscaler == spec.Adapter {
 		direct = append(direct, process.port("adapter.listen"))
 		p.objects = append(p.objects, c.externalMetrics()...)
-		reader := bind("RoleBinding", "barrage-predictor-authentication", "Role", "extension-apiserver-authentication-reader", "predictor", c.f.Namespace)
+		reader := bind("RoleBinding", "barrage-predictor-authentication", "Role", "extension-apiserver-authentication-reader", "predictor", c.fleet.Namespace)
 		reader["metadata"] = object{"name": "barrage-predictor-authentication", "namespace": "kube-system"}
 		p.outside = append(p.outside, reader)
 	}
+
 	p.outside = append(p.outside, c.annotationsOnly()...)
-	p.patches = append(p.patches, patch{"Deployment", "predictor", made("apps/v1", "Deployment", "predictor", object{"template": object{
+	p.patches = append(p.patches, patch{"Deployment", "predictor", newObject("apps/v1", "Deployment", "predictor", object{"template": object{
 		"metadata": c.annotated("predictor", direct, process.conf),
 		"spec":     process.pod(corev1.PodSpec{Containers: []corev1.Container{{Name: "predictor", Ports: served.containerPorts()}}}),
 	}})})
@@ -89,17 +95,18 @@ func (c *cluster) annotationsOnly() []object {
 		Operations: []admissionv1.OperationType{admissionv1.Update},
 		Rule:       admissionv1.Rule{APIGroups: []string{""}, APIVersions: []string{"v1"}, Resources: []string{"pods"}},
 	}}
+
 	return []object{
-		made(group, "ValidatingAdmissionPolicy", name, admissionv1.ValidatingAdmissionPolicySpec{
+		newObject(group, "ValidatingAdmissionPolicy", name, admissionv1.ValidatingAdmissionPolicySpec{
 			FailurePolicy:    new(admissionv1.Fail),
 			MatchConstraints: &admissionv1.MatchResources{ResourceRules: []admissionv1.NamedRuleWithOperations{updates}},
-			MatchConditions:  []admissionv1.MatchCondition{{Name: "predictor", Expression: fmt.Sprintf("request.userInfo.username == 'system:serviceaccount:%s:predictor'", c.f.Namespace)}},
+			MatchConditions:  []admissionv1.MatchCondition{{Name: "predictor", Expression: fmt.Sprintf("request.userInfo.username == 'system:serviceaccount:%s:predictor'", c.fleet.Namespace)}},
 			Validations: []admissionv1.Validation{{
 				Expression: "object.spec == oldObject.spec && object.metadata.labels == oldObject.metadata.labels",
 				Message:    "the predictor may change a pod's annotations, nothing else",
 			}},
 		}),
-		made(group, "ValidatingAdmissionPolicyBinding", name, admissionv1.ValidatingAdmissionPolicyBindingSpec{
+		newObject(group, "ValidatingAdmissionPolicyBinding", name, admissionv1.ValidatingAdmissionPolicyBindingSpec{
 			PolicyName: name, ValidationActions: []admissionv1.ValidationAction{admissionv1.Deny},
 		}),
 	}
@@ -109,12 +116,12 @@ func (c *cluster) annotationsOnly() []object {
 // API checks permissions with the cluster's own access rules.
 func (c *cluster) externalMetrics() []object {
 	return []object{
-		annotate(made("apiregistration.k8s.io/v1", "APIService", "v1beta1.external.metrics.k8s.io", object{
+		annotate(newObject("apiregistration.k8s.io/v1", "APIService", "v1beta1.external.metrics.k8s.io", object{
 			"group": "external.metrics.k8s.io", "version": "v1beta1", "groupPriorityMinimum": 100, "versionPriority": 100,
 			"insecureSkipTLSVerify": true, // the predictor creates its certificate at every start; it verifies the API server instead
-			"service":               object{"name": "predictor", "namespace": c.f.Namespace, "port": spec.MetricsPort},
+			"service":               object{"name": "predictor", "namespace": c.fleet.Namespace, "port": spec.MetricsPort},
 		}), "kustomize.toolkit.fluxcd.io/ssa", "IfNotPresent"), // a cluster has one, which may be another team's
-		bind("ClusterRoleBinding", "barrage-predictor-delegator", "ClusterRole", "system:auth-delegator", "predictor", c.f.Namespace),
+		bind("ClusterRoleBinding", "barrage-predictor-delegator", "ClusterRole", "system:auth-delegator", "predictor", c.fleet.Namespace),
 		{
 			"apiVersion": rbacv1.SchemeGroupVersion.String(), "kind": "ClusterRole", "metadata": object{"name": "barrage-external-metrics"},
 			"rules": []rbacv1.PolicyRule{{APIGroups: []string{"external.metrics.k8s.io"}, Resources: []string{"*"}, Verbs: []string{"get", "list"}}},

@@ -31,8 +31,10 @@ type process struct {
 
 // process adds the user's settings to a configuration and to variables.
 func (c *cluster) process(part string, conf object, env []corev1.EnvVar) *process {
-	own := c.f.Process(c.c, part)
+	own := c.fleet.Process(c.spec, part)
 	conf["log"] = object{"format": "json"}
+
+	// The user's variables replace ours of the same name.
 	byName := map[string]corev1.EnvVar{}
 	for _, e := range env {
 		byName[e.Name] = e
@@ -45,8 +47,9 @@ func (c *cluster) process(part string, conf object, env []corev1.EnvVar) *proces
 		ref := &corev1.SecretKeySelector{LocalObjectReference: corev1.LocalObjectReference{Name: secret}, Key: entry}
 		byName[name] = corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{SecretKeyRef: ref}}
 	}
+
 	return &process{
-		part: part, namespace: c.f.Namespace, own: own, conf: spec.Merge(conf, own.Config), file: part + ".yaml", files: map[string]string{},
+		part: part, namespace: c.fleet.Namespace, own: own, conf: spec.Merge(conf, own.Config), file: part + ".yaml", files: map[string]string{},
 		env: slices.SortedFunc(maps.Values(byName), func(a, b corev1.EnvVar) int { return cmp.Compare(a.Name, b.Name) }),
 	}
 }
@@ -55,7 +58,7 @@ func (c *cluster) process(part string, conf object, env []corev1.EnvVar) *proces
 // versions refuse unknown keys, but ignore unknown variables outside their sections.
 func (c *cluster) variables(part string, settings object) (env []corev1.EnvVar) {
 	for key, value := range settings {
-		if lookUp(c.f.Process(c.c, part).Config, key) == nil {
+		if lookUp(c.fleet.Process(c.spec, part).Config, key) == nil {
 			env = append(env, corev1.EnvVar{Name: config.Variable(key), Value: fmt.Sprint(value)})
 		}
 	}
@@ -112,6 +115,7 @@ func (p *process) objects() []object {
 		data[p.file] = string(text(p.conf))
 	}
 	objects := []object{{"apiVersion": "v1", "kind": "ConfigMap", "metadata": object{"name": p.part}, "data": data}}
+
 	called := p.called()
 	for _, what := range slices.Sorted(maps.Keys(called)) {
 		var out []networkingv1.NetworkPolicyEgressRule
@@ -132,10 +136,12 @@ func (p *process) called() map[string]list {
 		"keys": {p.text("auth.jwks_url")}, "admission": {p.text("admission.address")}, "hook": {p.text("filter.hook.address")},
 		"prometheus": {p.text("demand.prometheus")}, "events-url": {p.own.Config["events_url"]}, "sign-in": {p.text("oidc.issuer")},
 	}
+
 	issuers, _ := lookUp(p.conf, "auth.issuers").(list)
 	for _, issuer := range issuers {
 		called["keys"] = append(called["keys"], lookUp(issuer, "jwks_url"))
 	}
+
 	for _, e := range p.env {
 		switch strings.ToUpper(e.Name) {
 		case "OTEL_EXPORTER_OTLP_ENDPOINT", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT":
@@ -149,10 +155,13 @@ func (p *process) called() map[string]list {
 
 // pod adds the variables, Secrets and scheduling keys to a patch of the process's pod.
 func (p *process) pod(pod corev1.PodSpec) any {
-	pod.Containers[0].Env, pod.NodeSelector = p.env, p.own.NodeSelector
+	pod.Containers[0].Env = p.env
+	pod.NodeSelector = p.own.NodeSelector
+
 	for i, name := range slices.Compact(slices.Sorted(slices.Values(p.own.Secrets))) {
 		mount(&pod, fmt.Sprint("secret-", i), name, secretsDir+name)
 	}
+
 	for i, t := range p.own.Tolerations {
 		pod.Tolerations = append(pod.Tolerations, corev1.Toleration{Key: t.Key, Operator: corev1.TolerationOperator(t.Operator), Value: t.Value, Effect: corev1.TaintEffect(t.Effect)})
 		if t.Seconds > 0 {
@@ -174,7 +183,7 @@ const afterDrain = 30 * time.Second
 
 // balancedPod is a pod that waits for load balancers before it drains.
 func (c *cluster) balancedPod(container corev1.Container, drain time.Duration) corev1.PodSpec {
-	wait := c.f.Edge.BeforeDrain
+	wait := c.fleet.Edge.BeforeDrain
 	container.Lifecycle = &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{Sleep: &corev1.SleepAction{Seconds: int64(wait / time.Second)}}}
 	return corev1.PodSpec{TerminationGracePeriodSeconds: new(int64((wait + drain + afterDrain) / time.Second)), Containers: []corev1.Container{container}}
 }

@@ -13,22 +13,27 @@ import (
 // quorumGuard keeps the StatefulSet controller from replacing a ready voter while another of this
 // cluster is not ready. The API server evaluates the policy once for each core pod, as params.
 func (c *cluster) quorumGuard() []object {
-	voters := slices.DeleteFunc(c.f.Nodes(), func(n spec.Node) bool { return !n.Votes })
-	if c.c.Voters < 2 || len(voters) < quorum.MinVoters {
+	voters := slices.DeleteFunc(c.fleet.Nodes(), func(n spec.Node) bool { return !n.Votes })
+	if c.spec.Voters < 2 || len(voters) < quorum.MinVoters {
 		return nil
 	}
-	const name, group = "barrage-core-restarts", "admissionregistration.k8s.io/v1"
+
+	const name = "barrage-core-restarts"
+	const group = "admissionregistration.k8s.io/v1"
+
+	// These return CEL expressions about a pod.
 	ready := func(pod string) string {
 		return "!has(" + pod + ".metadata.deletionTimestamp) && " + pod + ".?status.?conditions.orValue([]).exists(c, c.type == 'Ready' && c.status == 'True')"
 	}
-	votes := func(pod string) string { return pod + ".metadata.name.startsWith('core-" + c.c.Name + "-')" }
+	votes := func(pod string) string { return pod + ".metadata.name.startsWith('core-" + c.spec.Name + "-')" }
+
 	pods := &metav1.LabelSelector{MatchLabels: labelled("core")}
 	return []object{
-		made(group, "ValidatingAdmissionPolicy", name, admissionv1.ValidatingAdmissionPolicySpec{
+		newObject(group, "ValidatingAdmissionPolicy", name, admissionv1.ValidatingAdmissionPolicySpec{
 			FailurePolicy: new(admissionv1.Fail),
 			ParamKind:     &admissionv1.ParamKind{APIVersion: "v1", Kind: "Pod"},
 			MatchConstraints: &admissionv1.MatchResources{
-				NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"kubernetes.io/metadata.name": c.f.Namespace}},
+				NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"kubernetes.io/metadata.name": c.fleet.Namespace}},
 				ObjectSelector:    pods,
 				ResourceRules: []admissionv1.NamedRuleWithOperations{{RuleWithOperations: admissionv1.RuleWithOperations{
 					Operations: []admissionv1.OperationType{admissionv1.Delete},
@@ -44,9 +49,9 @@ func (c *cluster) quorumGuard() []object {
 				MessageExpression: "params.metadata.name + ' is not ready, so this restart could cost a shard its majority; repair or delete that pod'",
 			}},
 		}),
-		made(group, "ValidatingAdmissionPolicyBinding", name, admissionv1.ValidatingAdmissionPolicyBindingSpec{
+		newObject(group, "ValidatingAdmissionPolicyBinding", name, admissionv1.ValidatingAdmissionPolicyBindingSpec{
 			PolicyName: name, ValidationActions: []admissionv1.ValidationAction{admissionv1.Deny},
-			ParamRef: &admissionv1.ParamRef{Namespace: c.f.Namespace, Selector: pods, ParameterNotFoundAction: new(admissionv1.AllowAction)},
+			ParamRef: &admissionv1.ParamRef{Namespace: c.fleet.Namespace, Selector: pods, ParameterNotFoundAction: new(admissionv1.AllowAction)},
 		}),
 	}
 }

@@ -37,13 +37,16 @@ type Components struct{ Usual, Images []byte }
 
 // Render makes the files of all clusters.
 func Render(f *spec.Fleet, components Components) (Files, error) {
-	files, patched := Files{}, map[string]bool{}
+	files := Files{}
+	patched := map[string]bool{}
 	for _, c := range clusters(f) {
-		c.files, c.patched = files, patched
+		c.files = files
+		c.patched = patched
 		if err := c.render(components); err != nil {
-			return nil, fmt.Errorf("render cluster %s: %w", c.c.Name, err)
+			return nil, fmt.Errorf("render cluster %s: %w", c.spec.Name, err)
 		}
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(patched)) {
 		if !patched[key] && !f.Partial {
 			return nil, f.Errorf(key, "no object matches the patch; barrage fleet render shows the kinds and names, in clusters/REGION/CLUSTER/PART/objects.yaml")
@@ -56,9 +59,12 @@ func Render(f *spec.Fleet, components Components) (Files, error) {
 // namespace, so Flux prunes the other parts. Without a folder, Flux would only report an error.
 func Emptied(f *spec.Fleet, name string, components Components) (Files, error) {
 	quiet := *f
-	quiet.Flux.Images, quiet.Flux.Alerts, quiet.Secrets.Decryption = false, "", ""
-	c := &cluster{f: &quiet, files: Files{}, patched: map[string]bool{}}
-	c.region, c.c = f.Cluster(name)
+	quiet.Flux.Images = false
+	quiet.Flux.Alerts = ""
+	quiet.Secrets.Decryption = ""
+
+	c := &cluster{fleet: &quiet, files: Files{}, patched: map[string]bool{}}
+	c.region, c.spec = f.Cluster(name)
 	c.flux([]part{c.base()}, components.Usual)
 	return c.files, c.build(c.base())
 }
@@ -66,7 +72,7 @@ func Emptied(f *spec.Fleet, name string, components Components) (Files, error) {
 func clusters(f *spec.Fleet) (list []*cluster) {
 	for _, c := range f.Clusters() {
 		region, _ := f.Cluster(c.Name)
-		list = append(list, &cluster{f: f, region: region, c: c, direct: map[string][]int{}})
+		list = append(list, &cluster{fleet: f, region: region, spec: c, direct: map[string][]int{}})
 	}
 	return list
 }
@@ -78,9 +84,9 @@ type list = []any
 
 // cluster renders one cluster.
 type cluster struct {
-	f      *spec.Fleet
+	fleet  *spec.Fleet
 	region *spec.Region
-	c      *spec.Cluster
+	spec   *spec.Cluster
 	files  Files
 
 	patched map[string]bool // whether a patch of the user has matched an object, by its key
@@ -96,47 +102,56 @@ func (c *cluster) render(components Components) error {
 	if err != nil {
 		return fmt.Errorf("core: %w", err)
 	}
+
 	parts := []part{c.base(), core, c.edge()}
-	if c.f.Federation.Replicas > 0 {
+	if c.fleet.Federation.Replicas > 0 {
 		parts = append(parts, c.federation())
 	}
-	if c.f.Predictor.Mode != spec.Off {
+	if c.fleet.Predictor.Mode != spec.Off {
 		parts = append(parts, c.predictor())
 	}
-	if c.f.Controller.Cluster == c.c.Name {
+	if c.fleet.Controller.Cluster == c.spec.Name {
 		parts = append(parts, c.controller())
 	}
-	if c.f.Options.ServiceMonitor {
+
+	if c.fleet.Options.ServiceMonitor {
 		p, err := c.monitoring(parts[1:]) // all but base run processes
 		if err != nil {
 			return err
 		}
 		parts = append(parts, p)
 	}
+
 	if c.takesBackups() {
 		parts = append(parts, c.backup())
 	}
-	if c.f.Options.Istio {
+
+	// These two come last, because they use the ports and certificates that the other parts have recorded.
+	if c.fleet.Options.Istio {
 		parts = append(parts, c.istio())
 	}
-	if c.f.Secrets.Certificates == spec.ByJob {
+	if c.fleet.Secrets.Certificates == spec.ByJob {
 		parts = append(parts, c.renewal())
 	}
+
 	if c.mistake != nil {
 		return c.mistake
 	}
+
 	for _, p := range parts {
 		if err := c.build(p); err != nil {
 			return fmt.Errorf("%s: %w", p.name, err)
 		}
 	}
-	if len(c.f.Objects)+len(c.c.Objects) > 0 {
+
+	if len(c.fleet.Objects)+len(c.spec.Objects) > 0 {
 		p, err := c.extra()
 		if err != nil {
 			return err
 		}
 		parts = append(parts, p)
 	}
+
 	if c.watches() {
 		c.flux(parts, components.Images)
 	} else {
@@ -151,15 +166,17 @@ const FleetAnnotation = "barrage.im/fleet"
 // base is the namespace and the policies for everything in it.
 func (c *cluster) base() part {
 	p := part{name: "base", outside: c.controllerAccess()}
-	meta := object{"name": c.f.Namespace, "annotations": object{FleetAnnotation: c.f.Name}}
+	meta := object{"name": c.fleet.Namespace, "annotations": object{FleetAnnotation: c.fleet.Name}}
+
 	labels := object{}
-	if c.f.Options.Sidecars() {
+	if c.fleet.Options.Sidecars() {
 		labels["istio-injection"] = "enabled"
 	}
-	for _, gate := range c.f.ReadinessGates(c.c) {
+	for _, gate := range c.fleet.ReadinessGates(c.spec) {
 		labels[gate] = "enabled"
 	}
 	meta["labels"] = labels
+
 	p.patches = append(p.patches, patch{"Namespace", "barrage", object{"apiVersion": "v1", "kind": "Namespace", "metadata": meta}})
 	return p
 }
@@ -181,6 +198,7 @@ type patch struct {
 
 // build completes a base, and writes the part's folder.
 func (c *cluster) build(p part) error {
+	// Kustomize runs on a copy of the base in memory.
 	mem := filesys.MakeFsInMemory()
 	err := fs.WalkDir(manifests.Bases, p.name, func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
@@ -195,36 +213,40 @@ func (c *cluster) build(p part) error {
 	if err != nil {
 		return err
 	}
-	k := object{
-		"apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustomization", "namespace": c.f.Namespace,
+
+	kustomization := object{
+		"apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustomization", "namespace": c.fleet.Namespace,
 		"resources": list{"../bases/" + p.name},
-		"images":    list{object{"name": "barrage", "newName": c.f.Version.Image, "digest": c.f.Version.Digest}},
+		"images":    list{object{"name": "barrage", "newName": c.fleet.Version.Image, "digest": c.fleet.Version.Digest}},
 		"labels": list{object{"includeTemplates": true, "pairs": object{
-			"barrage.im/region": c.region.Name, "barrage.im/cluster": c.c.Name,
+			"barrage.im/region": c.region.Name, "barrage.im/cluster": c.spec.Name,
 		}}},
 	}
+
 	if len(p.objects) > 0 {
 		if err := mem.WriteFile(workDir+"/objects.yaml", appendObjects(nil, p.objects)); err != nil {
 			return err
 		}
-		k["resources"] = append(k["resources"].(list), "objects.yaml")
+		kustomization["resources"] = append(kustomization["resources"].(list), "objects.yaml")
 	}
+
 	var patches list
-	for i, q := range p.patches {
+	for i, basePatch := range p.patches {
 		file := fmt.Sprintf("patch-%d.yaml", i)
-		if err := mem.WriteFile(workDir+"/"+file, text(q.of)); err != nil {
+		if err := mem.WriteFile(workDir+"/"+file, text(basePatch.of)); err != nil {
 			return err
 		}
-		patches = append(patches, object{"path": file, "target": object{"kind": q.kind, "name": q.name}, "options": object{"allowNameChange": true}})
+		patches = append(patches, object{"path": file, "target": object{"kind": basePatch.kind, "name": basePatch.name}, "options": object{"allowNameChange": true}})
 	}
-	if c.f.Flux.Pull != "" {
-		add := object{"op": "add", "path": "/spec/template/spec/imagePullSecrets", "value": list{object{"name": c.f.Flux.Pull}}}
+	if c.fleet.Flux.Pull != "" {
+		add := object{"op": "add", "path": "/spec/template/spec/imagePullSecrets", "value": list{object{"name": c.fleet.Flux.Pull}}}
 		patches = append(patches, object{"patch": string(text(list{add})), "target": object{"kind": "Deployment|StatefulSet"}})
 	}
 	if len(patches) > 0 {
-		k["patches"] = patches
+		kustomization["patches"] = patches
 	}
-	built, err := builds.build(mem, k)
+
+	built, err := builds.build(mem, kustomization)
 	if err != nil {
 		return err
 	}
@@ -242,9 +264,11 @@ func (c *cluster) write(p part, objects []byte) error {
 	if err != nil {
 		return err
 	}
+
 	beside := c.previousConfigs(p.name, config)
 	maps.Copy(beside, p.beside)
-	dir := path.Join(Dir(c.region.Name, c.c.Name), p.name)
+
+	dir := path.Join(Dir(c.region.Name, c.spec.Name), p.name)
 	c.files[path.Join(dir, "objects.yaml")] = objects
 	names := list{"objects.yaml"}
 	for _, name := range slices.Sorted(maps.Keys(beside)) {
@@ -274,21 +298,23 @@ func appendObjects(stream []byte, objects []object) []byte {
 // addresses returns the addresses of the core nodes: first those in this cluster,
 // then those in its region, then the others.
 func (c *cluster) addresses() (out []string) {
-	nodes := c.f.Nodes()
-	near := func(n spec.Node) int {
+	nodes := c.fleet.Nodes()
+	distance := func(n spec.Node) int {
 		switch {
-		case n.Cluster == c.c.Name:
+		case n.Cluster == c.spec.Name:
 			return 0
 		case n.Region == c.region.Name:
 			return 1
 		}
 		return 2
 	}
-	slices.SortStableFunc(nodes, func(a, b spec.Node) int { return near(a) - near(b) })
+
+	slices.SortStableFunc(nodes, func(a, b spec.Node) int { return distance(a) - distance(b) })
+
 	for _, n := range nodes {
 		address := n.Address
-		if n.Cluster == c.c.Name { // inside the cluster, through the Service
-			address = fmt.Sprintf("%s.core.%s.svc:%d", n.Name, c.f.Namespace, spec.CorePort)
+		if n.Cluster == c.spec.Name { // inside the cluster, through the Service
+			address = fmt.Sprintf("%s.core.%s.svc:%d", n.Name, c.fleet.Namespace, spec.CorePort)
 		}
 		out = append(out, address)
 	}

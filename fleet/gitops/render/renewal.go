@@ -19,16 +19,22 @@ type holder struct{ secret, role, name string }
 // renewal creates the certificates that the other parts have requested, and renews them. No part
 // depends on it, because pods wait for their Secrets anyway.
 func (c *cluster) renewal() part {
-	const name, caDir = "certificates", "/etc/barrage/ca"
+	const name = "certificates"
+	const caDir = "/etc/barrage/ca"
+
 	var secrets, identities []string
 	for _, h := range c.holders {
-		secrets, identities = append(secrets, h.secret), append(identities, h.role+"/"+h.name)
+		secrets = append(secrets, h.secret)
+		identities = append(identities, h.role+"/"+h.name)
 	}
+
 	pod := c.jobPod(name, resources("10m", 128<<20))
-	pod.AutomountServiceAccountToken, pod.RestartPolicy = new(true), corev1.RestartPolicyOnFailure
-	pod.Containers[0].Args = []string{"fleet", name, "--dir=" + caDir, "--namespace=" + c.f.Namespace, "--issue=" + strings.Join(identities, ",")}
+	pod.AutomountServiceAccountToken = new(true)
+	pod.RestartPolicy = corev1.RestartPolicyOnFailure
+	pod.Containers[0].Args = []string{"fleet", name, "--dir=" + caDir, "--namespace=" + c.fleet.Namespace, "--issue=" + strings.Join(identities, ",")}
 	mount(&pod, "ca", spec.CASecret, caDir)
-	core := c.f.Process(c.c, "core") // the key stays on the machines that are trusted with the data
+
+	core := c.fleet.Process(c.spec, "core") // the key stays on the machines that are trusted with the data
 	scheduling := process{own: spec.Process{NodeSelector: core.NodeSelector, Tolerations: core.Tolerations}}
 	job := object{
 		"backoffLimit": math.MaxInt32, // Flux would never retry a failed Job
@@ -38,15 +44,17 @@ func (c *cluster) renewal() part {
 		"schedule": "17 3 * * *", "timeZone": "UTC", "successfulJobsHistoryLimit": 1, "jobTemplate": object{"spec": job},
 		"concurrencyPolicy": "Replace", // a run that cannot start must not block later ones
 	}
+
 	role := object{
 		"apiVersion": rbacv1.SchemeGroupVersion.String(), "kind": "Role", "metadata": object{"name": name},
 		"rules": []rbacv1.PolicyRule{{APIGroups: []string{""}, Resources: []string{"secrets"}, ResourceNames: secrets, Verbs: []string{"get", "create", "patch", "update"}}},
 	}
+
 	// A Job cannot be changed, so its name has a hash. After a change by a patch, Flux replaces it.
-	first := made("batch/v1", "Job", name+"-"+sum(job, c.f.Version.Image, c.f.Version.Digest), job)
+	first := newObject("batch/v1", "Job", name+"-"+sum(job, c.fleet.Version.Image, c.fleet.Version.Digest), job)
 	return part{name: name, after: []string{"base"}, objects: []object{
 		role,
 		annotate(first, "kustomize.toolkit.fluxcd.io/force", "enabled"),
-		annotate(made("batch/v1", "CronJob", name, daily), IssuesAnnotation, strings.Join(secrets, " ")),
+		annotate(newObject("batch/v1", "CronJob", name, daily), IssuesAnnotation, strings.Join(secrets, " ")),
 	}}
 }

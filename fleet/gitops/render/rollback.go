@@ -18,9 +18,11 @@ func KeepConfigs(old, newer map[string][]byte) (map[string][]byte, error) {
 	edits := Files{}
 	for name, stream := range newer {
 		dir := path.Dir(name)
-		if path.Base(name) != "objects.yaml" || path.Base(dir) == "extra" || old[name] == nil || bytes.Equal(old[name], stream) {
+		isBarragePart := path.Base(name) == "objects.yaml" && path.Base(dir) != "extra"
+		if !isBarragePart || old[name] == nil || bytes.Equal(old[name], stream) {
 			continue
 		}
+
 		config, err := mountedConfig(stream)
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", name, err)
@@ -28,19 +30,24 @@ func KeepConfigs(old, newer map[string][]byte) (map[string][]byte, error) {
 		if config == nil {
 			continue
 		}
+
+		// The newer ConfigMap goes in front of those that the old files keep.
 		kept := [][]byte{text(config)}
 		for i := 1; i <= keptConfigs; i++ {
 			if previous := old[path.Join(dir, previousFile(i))]; previous != nil {
 				kept = append(kept, previous)
 			}
 		}
-		exists, err := findConfig(bytes.Join(slices.Concat(kept[1:], [][]byte{old[name]}), []byte(separator)), lookUp(config, "metadata.name"))
+
+		oldDocuments := bytes.Join(slices.Concat(kept[1:], [][]byte{old[name]}), []byte(separator))
+		existing, err := findConfig(oldDocuments, lookUp(config, "metadata.name"))
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", dir, err)
 		}
-		if exists != nil {
+		if existing != nil {
 			continue
 		}
+
 		for i, content := range kept[:min(len(kept), keptConfigs)] {
 			if err := addResource(edits, old, path.Join(dir, previousFile(i+1)), content); err != nil {
 				return nil, err
@@ -56,6 +63,7 @@ func mountedConfig(stream []byte) (object, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, i := range slices.Sorted(maps.Keys(p.parsed)) {
 		volumes, _ := lookUp(p.parsed[i], "spec.template.spec.volumes").(list)
 		if at := slices.IndexFunc(volumes, func(v any) bool { return lookUp(v, "name") == "config" }); at >= 0 {
@@ -74,17 +82,20 @@ func findConfig(stream []byte, name any) (object, error) {
 // A pod that is deleted gets the restored template. Flux does not wait for such a StatefulSet, so it
 // applies the parts that depend on core. The level stays pinned as it is now.
 func HoldCore(dir string, restored, now map[string][]byte) (map[string][]byte, error) {
-	name, pin := path.Join(dir, "objects.yaml"), path.Join(dir, levelPinFile)
+	name := path.Join(dir, "objects.yaml")
+	pin := path.Join(dir, levelPinFile)
 	p, err := parsePart("", restored[name])
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", name, err)
 	}
+
 	for i, o := range p.parsed {
 		if spec, ok := o["spec"].(object); ok && o["kind"] == "StatefulSet" {
 			spec["updateStrategy"] = object{"type": "OnDelete"}
 			p.documents[i] = bytes.TrimSuffix(text(o), []byte("\n"))
 		}
 	}
+
 	edits := Files{name: p.stream()}
 	if now[pin] != nil {
 		err = addResource(edits, restored, pin, now[pin])
@@ -99,16 +110,20 @@ func addResource(edits, files Files, name string, content []byte) error {
 	if !edited {
 		before = files[index]
 	}
-	var k object
-	if err := yaml.Unmarshal(before, &k); err != nil || k == nil {
+
+	var kustomization object
+	if err := yaml.Unmarshal(before, &kustomization); err != nil || kustomization == nil {
 		return fmt.Errorf("read %s: %w", index, cmp.Or(err, fs.ErrNotExist))
 	}
-	resources, _ := k["resources"].(list)
+
+	resources, _ := kustomization["resources"].(list)
 	if !slices.Contains(resources, any(path.Base(name))) {
 		resources = append(resources, path.Base(name))
 		slices.SortFunc(resources, func(a, b any) int { return cmp.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
 	}
-	k["resources"] = resources
-	edits[name], edits[index] = content, text(k)
+	kustomization["resources"] = resources
+
+	edits[name] = content
+	edits[index] = text(kustomization)
 	return nil
 }

@@ -13,19 +13,19 @@ import (
 // edgeMatchers select this cluster's edges in a Prometheus that may see other clusters too. The
 // PodMonitor sets the labels.
 func (c *cluster) edgeMatchers() string {
-	matchers := fmt.Sprintf("namespace=%q", c.f.Namespace)
-	if c.f.Options.ServiceMonitor {
+	matchers := fmt.Sprintf("namespace=%q", c.fleet.Namespace)
+	if c.fleet.Options.ServiceMonitor {
 		matchers += fmt.Sprintf(",region=%q", c.region.Name)
 	}
 	if len(c.region.Clusters) > 1 { // older samples, and those of other scrape configurations, have no such label
-		matchers += fmt.Sprintf(`,barrage_cluster=~"%s|"`, c.c.Name)
+		matchers += fmt.Sprintf(`,barrage_cluster=~"%s|"`, c.spec.Name)
 	}
 	return matchers
 }
 
 // customLoad reports whether the user defines the load, so that its unit and its labels are not known.
 func (c *cluster) customLoad() bool {
-	own := c.f.Process(c.c, "predictor")
+	own := c.fleet.Process(c.spec, "predictor")
 	for _, key := range []string{"demand.query", "demand.prometheus", "plan.per_pod"} {
 		name := config.Variable(key)
 		if _, set := own.Env[name]; set || own.SecretEnv[name] != "" {
@@ -37,7 +37,7 @@ func (c *cluster) customLoad() bool {
 
 // predictorSets reports whether the user gives a key of the predictor this value.
 func (c *cluster) predictorSets(key, value string) bool {
-	own := c.f.Process(c.c, "predictor")
+	own := c.fleet.Process(c.spec, "predictor")
 	if text, set := own.Env[config.Variable(key)]; set {
 		return text == value
 	}
@@ -46,21 +46,23 @@ func (c *cluster) predictorSets(key, value string) bool {
 
 // scaledHPA returns the name of the HPA for which the predictor adds edges; empty if it adds none.
 func (c *cluster) scaledHPA() string {
-	if c.f.Predictor.Mode != "publish" || c.predictorSets("lease.name", "") {
+	if c.fleet.Predictor.Mode != "publish" || c.predictorSets("lease.name", "") {
 		return ""
 	}
-	return map[string]string{spec.Adapter: "edge", spec.KEDA: "keda-hpa-edge"}[c.c.Autoscaler]
+	return map[string]string{spec.Adapter: "edge", spec.KEDA: "keda-hpa-edge"}[c.spec.Autoscaler]
 }
 
 // scalingSettings tell the predictor about the autoscaler, and where its history is kept.
 func (c *cluster) scalingSettings(prometheus bool) object {
 	settings := object{"state_config_map": "predictor-history"}
 	setText(settings, "scale.hpa", c.scaledHPA())
+
 	// With the user's own query or without a load per pod, CPU time cannot be converted to the load.
 	if c.customLoad() || c.predictorSets("plan.per_pod", "0") {
 		return settings
 	}
-	request := resource.MustParse(c.f.Edge.CPU)
+
+	request := resource.MustParse(c.fleet.Edge.CPU)
 	settings["cpu.per_pod"] = float64(request.MilliValue()*cpuTarget) / (1000 * 100)
 	if prometheus && !c.predictorSets("demand.prometheus", "") {
 		settings["cpu.query"] = "sum(rate(process_cpu_seconds_total{" + c.edgeMatchers() + `,pod=~"edge-.*"}[2m]))`
@@ -82,6 +84,6 @@ func (c *cluster) scalingRole() []object {
 				{APIGroups: []string{"apps"}, Resources: []string{"deployments/scale"}, ResourceNames: []string{"edge"}, Verbs: []string{"get", "update"}},
 			},
 		},
-		bind("RoleBinding", name, "Role", name, "predictor", c.f.Namespace),
+		bind("RoleBinding", name, "Role", name, "predictor", c.fleet.Namespace),
 	}
 }

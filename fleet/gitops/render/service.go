@@ -26,7 +26,8 @@ type listeners []listener
 // listeners returns those that are switched on, with their ports.
 func (p *process) listeners(possible ...listener) (on listeners) {
 	for _, l := range possible {
-		l.port, l.protocol = p.port(l.key), cmp.Or(l.protocol, corev1.ProtocolTCP)
+		l.port = p.port(l.key)
+		l.protocol = cmp.Or(l.protocol, corev1.ProtocolTCP)
 		if l.port > 0 {
 			on = append(on, l)
 		}
@@ -68,11 +69,14 @@ func (c *cluster) service(part, name string, own spec.Service, s corev1.ServiceS
 	} else {
 		s.ExternalTrafficPolicy = cmp.Or(corev1.ServiceExternalTrafficPolicy(own.ExternalTrafficPolicy), s.ExternalTrafficPolicy, corev1.ServiceExternalTrafficPolicyLocal)
 	}
+
 	if s.Selector == nil {
 		s.Selector = labelled(part)
 	}
+
 	if s.Type == spec.LoadBalancer {
-		s.LoadBalancerIP, s.LoadBalancerSourceRanges = own.IP, own.Sources
+		s.LoadBalancerIP = own.IP
+		s.LoadBalancerSourceRanges = own.Sources
 		if own.Class != "" {
 			s.LoadBalancerClass = &own.Class
 		}
@@ -81,9 +85,10 @@ func (c *cluster) service(part, name string, own spec.Service, s corev1.ServiceS
 		s.IPFamilyPolicy = new(corev1.IPFamilyPolicy(own.IPFamilyPolicy))
 	}
 	c.setAppProtocols(name, s.Ports, own.AppProtocol)
+
 	labels := map[string]string{"app.kubernetes.io/name": part, "app.kubernetes.io/part-of": "barrage"}
 	maps.Copy(labels, own.Labels)
-	o := made("v1", "Service", name, s)
+	o := newObject("v1", "Service", name, s)
 	o["metadata"] = plain(object{"name": name, "annotations": own.Annotations, "labels": labels})
 	return o
 }
@@ -93,11 +98,12 @@ func (c *cluster) setAppProtocols(service string, ports []corev1.ServicePort, by
 	for _, p := range ports {
 		names = append(names, p.Name)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(byPort)) {
 		if i := slices.Index(names, name); i >= 0 {
 			ports[i].AppProtocol = new(byPort[name])
 		} else {
-			c.mistake = c.f.Errorf("services."+service+".app_protocol", "there is no port %q: use %s", name, strings.Join(names, " or "))
+			c.mistake = c.fleet.Errorf("services."+service+".app_protocol", "there is no port %q: use %s", name, strings.Join(names, " or "))
 		}
 	}
 }
@@ -105,17 +111,22 @@ func (c *cluster) setAppProtocols(service string, ports []corev1.ServicePort, by
 // nodeService is how other clusters reach one core node. Every machine forwards to the pod, so the
 // load balancer need not notice when it moves.
 func (c *cluster) nodeService(n spec.Node) object {
-	own := c.f.Service(c.c, "core", n.Name)
+	own := c.fleet.Service(c.spec, "core", n.Name)
 	host, number := spec.HostPort(n.Address)
 	for key, value := range own.Annotations {
 		own.Annotations[key] = strings.ReplaceAll(value, "{host}", host)
 	}
-	if all := c.f.Clusters(); own.Sources != nil || !slices.ContainsFunc(all, func(o *spec.Cluster) bool { return len(o.Peers) == 0 }) {
+
+	// The sources are restricted if the user asks for it, or if the networks of all clusters are known.
+	all := c.fleet.Clusters()
+	allHavePeers := !slices.ContainsFunc(all, func(o *spec.Cluster) bool { return len(o.Peers) == 0 })
+	if own.Sources != nil || allHavePeers {
 		for _, o := range all {
 			own.Sources = slices.Concat(own.Sources, o.Peers)
 		}
 		own.Sources = slices.Compact(slices.Sorted(slices.Values(own.Sources)))
 	}
+
 	port := corev1.ServicePort{Name: "tls-core", Port: int32(number), TargetPort: intstr.FromString("core"), Protocol: corev1.ProtocolTCP}
 	if own.Type == spec.NodePort {
 		port.NodePort = port.Port

@@ -31,7 +31,7 @@ func AllSettings(f *spec.Fleet) (all []Settings) {
 			processes = append(processes, c.predictorProcess())
 		}
 		for _, p := range processes {
-			all = append(all, Settings{c.c, p.part, text(p.conf), p.conflicts()})
+			all = append(all, Settings{c.spec, p.part, text(p.conf), p.conflicts()})
 		}
 	}
 	return all
@@ -60,6 +60,7 @@ func (p *process) conflicts() (errs []error) {
 		_, ok := p.own.Env[config.Variable(key)]
 		return ok || p.own.SecretEnv[config.Variable(key)] != ""
 	}
+
 	for _, keys := range []map[string]string{fixed[""], fixed[p.part]} {
 		for _, key := range slices.Sorted(maps.Keys(keys)) {
 			if lookUp(p.own.Config, key) != nil {
@@ -69,16 +70,20 @@ func (p *process) conflicts() (errs []error) {
 			}
 		}
 	}
+
 	for _, key := range slices.Concat(listenerKeys, followedKeys) {
 		if inEnv(key) {
 			bad("%s: other objects follow from this key; set %s under config", config.Variable(key), key)
 		}
 	}
+
 	taken := map[int]string{spec.OpsPort: "ops.listen"}
 	for _, key := range listenerKeys {
-		switch host, port := spec.HostPort(p.text(key)); {
+		host, port := spec.HostPort(p.text(key))
+		onAllAddresses := host == "" || host == "0.0.0.0" || host == "::"
+		switch {
 		case p.text(key) == "":
-		case port < 1024 || host != "" && host != "0.0.0.0" && host != "::":
+		case port < 1024 || !onAllAddresses:
 			bad("%s %q: a pod listens on all addresses, and on a port from 1024 on, such as :8070", key, p.text(key))
 		case taken[port] != "":
 			bad("%s: %s has port %d too; use another one", key, taken[port], port)
@@ -86,6 +91,8 @@ func (p *process) conflicts() (errs []error) {
 			taken[port] = key
 		}
 	}
+
+	// A path such as /etc/barrage/secrets/NAME/ENTRY needs the Secret NAME.
 	eachText(p.own.Config, "", func(key, value string) {
 		_, file, ok := strings.Cut(value, secretsDir)
 		if name, _, _ := strings.Cut(file, "/"); ok && !slices.Contains(p.own.Secrets, name) {

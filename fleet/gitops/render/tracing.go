@@ -10,7 +10,7 @@ import (
 // use, and the URL of the collector, if there is one.
 func (c *cluster) environment(memory int64) []corev1.EnvVar {
 	env := []corev1.EnvVar{goMemory(memory)}
-	t := c.f.Tracing
+	t := c.fleet.Tracing
 	if t.Share == 0 || t.Collector == "" {
 		return env
 	}

@@ -35,11 +35,14 @@ func (c *converter) get(in []byte) (out []byte, err error) {
 	if out, ok := c.outputs[key]; ok {
 		return bytes.Clone(out), nil
 	}
+
 	if out, err = c.convert(in); err != nil {
 		return nil, err
 	}
+
 	if c.outputs == nil || c.size > maxConverted {
-		c.outputs, c.size = map[[sha256.Size]byte][]byte{}, 0
+		c.outputs = map[[sha256.Size]byte][]byte{}
+		c.size = 0
 	}
 	c.outputs[key] = bytes.Clone(out)
 	c.size += len(key) + len(out)

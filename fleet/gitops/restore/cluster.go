@@ -59,8 +59,11 @@ type podAccess interface {
 
 // Open prepares the connection. Empty arguments have the defaults of kubectl.
 func (c *Cluster) Open(kubeconfig, kubeContext string) error {
-	rules, overrides := clientcmd.NewDefaultClientConfigLoadingRules(), &clientcmd.ConfigOverrides{CurrentContext: kubeContext}
-	rules.ExplicitPath, overrides.Context.Namespace = kubeconfig, c.Namespace
+	rules := clientcmd.NewDefaultClientConfigLoadingRules()
+	rules.ExplicitPath = kubeconfig
+	overrides := &clientcmd.ConfigOverrides{CurrentContext: kubeContext}
+	overrides.Context.Namespace = c.Namespace
+
 	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, overrides)
 	cfg, err := loader.ClientConfig()
 	if err == nil {
@@ -69,8 +72,10 @@ func (c *Cluster) Open(kubeconfig, kubeContext string) error {
 	if err != nil {
 		return fmt.Errorf("find cluster %s in the kubeconfig: %w", c.Name, err)
 	}
+
 	c.inside = streams{rest.CopyConfig(cfg), c.Namespace}
-	cfg.Timeout, cfg.QPS = requestTimeout, -1 // requests are made one at a time
+	cfg.Timeout = requestTimeout
+	cfg.QPS = -1 // no rate limit, because requests are made one at a time
 	c.client, err = dynamic.NewForConfig(cfg)
 	return err
 }
@@ -85,6 +90,7 @@ func list[T any](ctx context.Context, c *Cluster, kind schema.GroupVersionResour
 	if err != nil {
 		return nil, err
 	}
+
 	items := make([]T, len(found.Items))
 	for i, item := range found.Items {
 		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(item.Object, &items[i]); err != nil {
@@ -112,12 +118,14 @@ func (c *Cluster) create(ctx context.Context, kind schema.GroupVersionResource, 
 	if err != nil {
 		return err
 	}
-	fields["apiVersion"], fields["kind"] = "v1", kindName
-	made, err := c.api(kind).Create(ctx, &unstructured.Unstructured{Object: fields}, metav1.CreateOptions{})
+	fields["apiVersion"] = "v1"
+	fields["kind"] = kindName
+
+	created, err := c.api(kind).Create(ctx, &unstructured.Unstructured{Object: fields}, metav1.CreateOptions{})
 	if err != nil {
 		return fmt.Errorf("create a %s in cluster %s: %w", kindName, c.Name, err)
 	}
-	return runtime.DefaultUnstructuredConverter.FromUnstructured(made.Object, o)
+	return runtime.DefaultUnstructuredConverter.FromUnstructured(created.Object, o)
 }
 
 func (c *Cluster) patch(ctx context.Context, kind schema.GroupVersionResource, name string, fields object) (*unstructured.Unstructured, error) {

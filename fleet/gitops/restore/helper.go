@@ -34,17 +34,19 @@ type helper struct {
 }
 
 func (r *Restore) nodeHelper(ctx context.Context, n *node) (*helper, error) {
-	if n.claim.Name == "" { // a stopped set does not replace it
+	if n.claim.Name == "" { // a stopped StatefulSet does not create a missing claim
 		for _, template := range n.set.Spec.VolumeClaimTemplates {
 			if template.Name == "data" {
 				n.claim = template
 			}
 		}
-		n.claim.Name, n.claim.Labels = "data-"+n.name, n.set.Spec.Selector.MatchLabels
+		n.claim.Name = "data-" + n.name
+		n.claim.Labels = n.set.Spec.Selector.MatchLabels
 		if err := n.cluster.create(ctx, claims, "PersistentVolumeClaim", &n.claim); err != nil {
 			return nil, err
 		}
 	}
+
 	if n.claim.DeletionTimestamp != nil {
 		return nil, fmt.Errorf("the claim %s is being deleted; delete the pod %s too, so that it gets a new one", n.claim.Name, n.name)
 	}
@@ -57,6 +59,7 @@ func (r *Restore) backupHelper(ctx context.Context) (*helper, error) {
 		if err != nil {
 			return nil, fmt.Errorf("cluster %s: %w", c.Name, err)
 		}
+
 		for _, job := range jobs {
 			template := &job.Spec.JobTemplate.Spec.Template
 			for _, v := range template.Spec.Volumes {
@@ -71,24 +74,28 @@ func (r *Restore) backupHelper(ctx context.Context) (*helper, error) {
 
 // newHelper creates a pod like those that use the claim. machine is where the volume is attached, if it is.
 func (r *Restore) newHelper(ctx context.Context, c *Cluster, like *corev1.PodTemplateSpec, claim, machine string) (*helper, error) {
-	own, s, labels := ownContainer(like), like.Spec, maps.Clone(like.Labels)
+	labels := maps.Clone(like.Labels)
 	labels[partLabel] = helperPart
-	labels["sidecar.istio.io/inject"], labels["istio.io/dataplane-mode"] = "false", "none"
+	labels["sidecar.istio.io/inject"] = "false"
+	labels["istio.io/dataplane-mode"] = "none"
+
+	container := ownContainer(like)
+	podSpec := like.Spec
 	pod := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
 			GenerateName: "restore-" + claim + "-", Labels: labels,
 			Annotations: map[string]string{"linkerd.io/inject": "disabled"},
 		},
 		Spec: corev1.PodSpec{
-			NodeName: machine, NodeSelector: s.NodeSelector, Affinity: s.Affinity, Tolerations: s.Tolerations, PriorityClassName: s.PriorityClassName,
-			ServiceAccountName: s.ServiceAccountName, SecurityContext: s.SecurityContext, ImagePullSecrets: s.ImagePullSecrets,
+			NodeName: machine, NodeSelector: podSpec.NodeSelector, Affinity: podSpec.Affinity, Tolerations: podSpec.Tolerations, PriorityClassName: podSpec.PriorityClassName,
+			ServiceAccountName: podSpec.ServiceAccountName, SecurityContext: podSpec.SecurityContext, ImagePullSecrets: podSpec.ImagePullSecrets,
 			AutomountServiceAccountToken: new(false), EnableServiceLinks: new(false),
 			RestartPolicy: corev1.RestartPolicyNever, ActiveDeadlineSeconds: new(int64(helperLife)),
 			Containers: []corev1.Container{{
-				Name: helperPart, Image: own.Image, ImagePullPolicy: own.ImagePullPolicy, Args: []string{"fleet", "volume", "hold"},
-				SecurityContext: own.SecurityContext, TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
+				Name: helperPart, Image: container.Image, ImagePullPolicy: container.ImagePullPolicy, Args: []string{"fleet", "volume", "hold"},
+				SecurityContext: container.SecurityContext, TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
 				Resources: corev1.ResourceRequirements{ // it must fit beside the node
-					Limits: own.Resources.Limits, Requests: corev1.ResourceList{"cpu": resource.MustParse("10m"), "memory": resource.MustParse("64Mi")},
+					Limits: container.Resources.Limits, Requests: corev1.ResourceList{"cpu": resource.MustParse("10m"), "memory": resource.MustParse("64Mi")},
 				},
 				VolumeMounts: []corev1.VolumeMount{{Name: "volume", MountPath: volumeDir}, {Name: "memory", MountPath: memoryDir}, {Name: "tmp", MountPath: "/tmp"}},
 			}},
@@ -99,9 +106,11 @@ func (r *Restore) newHelper(ctx context.Context, c *Cluster, like *corev1.PodTem
 			},
 		},
 	}
+
 	if err := c.create(ctx, pods, "Pod", pod); err != nil {
 		return nil, err
 	}
+
 	h := &helper{cluster: c, pod: pod.Name, claim: claim}
 	r.helpers = append(r.helpers, h)
 	return h, nil
@@ -113,7 +122,8 @@ var errEnded = errors.New("the pod has ended")
 func (r *Restore) awaitHelpers(ctx context.Context) error {
 	for _, h := range r.helpers {
 		err := r.await(ctx, func() error {
-			switch pod, err := get[corev1.Pod](ctx, h.cluster, pods, h.pod); {
+			pod, err := get[corev1.Pod](ctx, h.cluster, pods, h.pod)
+			switch {
 			case err != nil || ready(&pod):
 				return err
 			case ended(&pod):
@@ -125,6 +135,7 @@ func (r *Restore) awaitHelpers(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("start a pod on %s in cluster %s: %w", h.claim, h.cluster.Name, err)
 		}
+
 		if err := h.run(ctx, nil, io.Discard, "version"); err != nil {
 			return err
 		}

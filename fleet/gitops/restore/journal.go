@@ -27,26 +27,31 @@ type journal struct {
 
 func (j *journal) asideDir() string { return dataDir + "/set-aside-" + j.id }
 
+// readJournal continues the journal of an unfinished restore, or else begins a new one.
 func (r *Restore) readJournal(ctx context.Context) error {
 	r.journal = journal{cluster: r.target.cluster, id: time.Now().UTC().Format("20060102T150405Z")}
+
 	for _, c := range r.Clusters {
-		m, err := get[corev1.ConfigMap](ctx, c, configMaps, c.journalName())
+		configMap, err := get[corev1.ConfigMap](ctx, c, configMaps, c.journalName())
 		if err != nil {
 			return err
 		}
-		step := m.Data["step"]
+		step := configMap.Data["step"]
 		if step == notBegun {
 			continue
 		}
+
 		r.journal.cluster = c
-		if step == restored && !slices.ContainsFunc(r.nodes, func(n *node) bool { return string(n.claim.UID) == m.Data["volume"] }) {
+		if step == restored && !slices.ContainsFunc(r.nodes, func(n *node) bool { return string(n.claim.UID) == configMap.Data["volume"] }) {
 			return nil // the restored volume has been lost too
 		}
-		if step == restored && m.Data["sources"] != r.Sources.String() {
+		if step == restored && configMap.Data["sources"] != r.Sources.String() {
 			return fmt.Errorf("the restore of %s has written its data from %s, but has not finished; repeat that command or, to restore anew, delete the ConfigMap %s in cluster %s",
-				m.Data["id"], m.Data["sources"], m.Name, c.Name)
+				configMap.Data["id"], configMap.Data["sources"], configMap.Name, c.Name)
 		}
-		r.journal.id, r.journal.step = m.Data["id"], step
+
+		r.journal.id = configMap.Data["id"]
+		r.journal.step = step
 		r.sayf("Continuing the restore of %s; its last step was %q.", r.journal.id, step)
 		return nil
 	}
@@ -57,6 +62,7 @@ func (r *Restore) record(ctx context.Context, step string) error {
 	c := r.journal.cluster
 	data := map[string]string{"id": r.journal.id, "step": step, "sources": r.Sources.String(), "volume": string(r.target.claim.UID)}
 	r.journal.step = step // a write that fails may still have happened
+
 	_, err := c.patch(ctx, configMaps, c.journalName(), object{"data": data})
 	if apierrors.IsNotFound(err) {
 		err = c.create(ctx, configMaps, "ConfigMap", &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: c.journalName()}, Data: data})

@@ -39,6 +39,7 @@ func (c *Cluster) findNodes(ctx context.Context) (nodes []*node, err error) {
 	case len(c.sets) == 0 && (c.Release != "" || len(c.Addresses) > 0):
 		return nil, fmt.Errorf("its core nodes are not in the namespace %s; check the kubeconfig's context, or install Barrage there first", c.Namespace)
 	}
+
 	for i := range c.sets {
 		set := &c.sets[i]
 		for ordinal := range replicas(set) {
@@ -65,7 +66,8 @@ func replicas(set *appsv1.StatefulSet) int {
 
 // ownContainer returns Barrage's container. A patch may have put a sidecar first.
 func ownContainer(t *corev1.PodTemplateSpec) corev1.Container {
-	return t.Spec.Containers[max(0, slices.IndexFunc(t.Spec.Containers, func(c corev1.Container) bool { return c.Name == t.Labels[partLabel] }))]
+	i := slices.IndexFunc(t.Spec.Containers, func(c corev1.Container) bool { return c.Name == t.Labels[partLabel] })
+	return t.Spec.Containers[max(0, i)]
 }
 
 func (n *node) votes() bool {
@@ -92,11 +94,13 @@ func (r *Restore) stop(ctx context.Context) error {
 			return err
 		}
 	}
+
 	r.sayf("Stopping the core nodes.")
 	return r.await(ctx, func() error {
 		if err := r.scale(ctx, true); err != nil { // each time, because Flux may just have been applying the set
 			return err
 		}
+
 		// The quorum guard keeps the StatefulSet from stopping ready pods while one is down.
 		if err := r.eachPod(ctx, "core", func(c *Cluster, p *corev1.Pod) error { return c.remove(ctx, pods, p.Name) }); err != nil {
 			return err
@@ -117,13 +121,16 @@ func (r *Restore) scale(ctx context.Context, stop bool) error {
 			size := replicas(&set)
 			var remembered, flux any // nil removes an annotation
 			if stop {
-				size, remembered, flux = 0, strconv.Itoa(size), "disabled"
+				remembered = strconv.Itoa(size)
+				flux = "disabled"
+				size = 0
 			}
+
 			annotations := object{observe.StoppedForRestore: remembered, "kustomize.toolkit.fluxcd.io/reconcile": flux, "helm.toolkit.fluxcd.io/driftDetection": flux}
-			now, err := c.patch(ctx, statefulSets, set.Name, object{"spec": object{"replicas": size}, "metadata": object{"annotations": annotations}})
+			patched, err := c.patch(ctx, statefulSets, set.Name, object{"spec": object{"replicas": size}, "metadata": object{"annotations": annotations}})
 			if err == nil && !stop {
 				// If this command stayed the owner of the size, Helm's next change of it would be a conflict.
-				others := slices.DeleteFunc(now.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool { return e.Manager == fieldManager })
+				others := slices.DeleteFunc(patched.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool { return e.Manager == fieldManager })
 				_, err = c.patch(ctx, statefulSets, set.Name, object{"metadata": object{"managedFields": others}})
 			}
 			if err != nil {
@@ -182,15 +189,20 @@ var followTime = 20 * time.Second
 
 // awaitClients queries the processes themselves, because the pod of an edge without core may be ready.
 func (r *Restore) awaitClients(ctx context.Context) error {
-	began, served := time.Now(), map[types.UID]bool{}
+	began := time.Now()
+	served := map[types.UID]bool{}
+
 	return r.await(ctx, func() error {
 		return r.eachPod(ctx, "edge,federation", func(c *Cluster, p *corev1.Pod) error {
 			if served[p.UID] || p.DeletionTimestamp != nil || ended(p) {
 				return nil
 			}
+
 			err := c.inside.serves(ctx, p.Name)
 			served[p.UID] = err == nil
-			if err != nil && strings.Contains(err.Error(), clusterid.ErrOther.Error()) && time.Since(began) >= min(followTime, r.Timeout/2) {
+
+			refusesCluster := err != nil && strings.Contains(err.Error(), clusterid.ErrOther.Error())
+			if refusesCluster && time.Since(began) >= min(followTime, r.Timeout/2) {
 				r.sayf("Restarting %s, which belongs to another cluster.", p.Name)
 				return errors.Join(err, c.remove(ctx, pods, p.Name))
 			}

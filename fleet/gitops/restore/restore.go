@@ -37,6 +37,7 @@ func (r *Restore) Run(ctx context.Context) error {
 	if r.journal.step == restored && r.DryRun {
 		return errors.New("a restore has written its data, but has not finished; run the command without --dry-run")
 	}
+
 	err := r.run(ctx)
 	if err != nil && r.journal.step != notBegun {
 		return fmt.Errorf("%w\nThe restore is not finished, and core may be stopped. No data was deleted. Run the command again to go on", err)
@@ -48,9 +49,11 @@ func (r *Restore) run(ctx context.Context) error {
 	if err := r.removeOldHelpers(ctx); err != nil {
 		return err
 	}
+
 	if r.journal.step != restored {
 		err := r.replaceData(ctx)
 		r.removeHelpers(ctx)
+		// No data has changed in this step, so after a failure the nodes can just start again.
 		if err != nil && r.journal.step == stopping && !r.DryRun && ctx.Err() == nil {
 			return errors.Join(err, r.undo(ctx))
 		}
@@ -58,12 +61,14 @@ func (r *Restore) run(ctx context.Context) error {
 			return err
 		}
 	}
+
 	if err := r.start(ctx); err != nil {
 		return err
 	}
 	if err := r.awaitService(ctx); err != nil {
 		return err
 	}
+
 	r.sayf("Each node's earlier data is in %s.", r.journal.asideDir())
 	return r.journal.remove(ctx)
 }
@@ -77,6 +82,7 @@ func (r *Restore) survey(ctx context.Context) error {
 		}
 		r.nodes = append(r.nodes, nodes...)
 	}
+
 	survivor := r.Sources.Survivor
 	i := slices.IndexFunc(r.nodes, func(n *node) bool { return n.votes() && (survivor == "" || n.name == survivor) })
 	switch {
@@ -85,6 +91,7 @@ func (r *Restore) survey(ctx context.Context) error {
 	case i < 0:
 		return errors.New("the clusters have no voter to restore on; bring back a cluster that has one")
 	}
+
 	r.target = r.nodes[i]
 	if r.target.address() == "" {
 		return fmt.Errorf("the fleet file has no address of %s; use the fleet file that was rolled out last", r.target.name)
@@ -99,6 +106,8 @@ func (r *Restore) replaceData(ctx context.Context) error {
 	if err := r.stopSurvivor(ctx); err != nil {
 		return err
 	}
+
+	// A dry run checks the sources, and shows the operator what will be missing.
 	err := r.withSources(ctx, func(stdin io.Reader, args []string) error {
 		return r.target.helper.run(ctx, stdin, r.Out, append(args, "--dry-run", "--data="+volumeDir)...)
 	})
@@ -109,6 +118,7 @@ func (r *Restore) replaceData(ctx context.Context) error {
 	if r.DryRun {
 		return nil
 	}
+
 	if err := r.Confirm("Stop all core nodes, set their data aside, and restore on " + r.target.name + "?"); err != nil {
 		return err
 	}
@@ -118,6 +128,7 @@ func (r *Restore) replaceData(ctx context.Context) error {
 	if err := r.setAside(ctx); err != nil {
 		return err
 	}
+
 	r.sayf("Restoring on %s.", r.target.name)
 	err = r.withSources(ctx, func(stdin io.Reader, args []string) error {
 		return r.target.helper.call(ctx, stdin, new(any), append(args, "--yes", "--data="+dataDir)...)
@@ -141,15 +152,20 @@ func (r *Restore) prepare(ctx context.Context) (err error) {
 			return err
 		}
 	}
+
 	if err := r.awaitHelpers(ctx); err != nil {
 		return err
 	}
+
 	if r.backups != nil {
 		if err := r.chooseBackups(ctx); err != nil {
 			return err
 		}
 	}
-	return errors.Join(r.target.helper.give(ctx, "identity", r.Sources.Identity), r.target.helper.give(ctx, "erase", r.Sources.Erase))
+
+	identityErr := r.target.helper.give(ctx, "identity", r.Sources.Identity)
+	eraseErr := r.target.helper.give(ctx, "erase", r.Sources.Erase)
+	return errors.Join(identityErr, eraseErr)
 }
 
 // stopSurvivor makes a survivor's data readable for the dry run.
@@ -157,12 +173,14 @@ func (r *Restore) stopSurvivor(ctx context.Context) error {
 	if r.Sources.Survivor == "" {
 		return nil
 	}
+
 	if r.journal.step == notBegun {
 		r.warnIfHealthy()
 		if err := r.Confirm("The data of " + r.target.name + " can only be read when core is stopped. Stop all core nodes?"); err != nil {
 			return err
 		}
 	}
+
 	if err := r.stop(ctx); err != nil || r.journal.step != changing {
 		return err
 	}
@@ -173,6 +191,7 @@ func (r *Restore) setAside(ctx context.Context) error {
 	if err := r.record(ctx, changing); err != nil {
 		return err
 	}
+
 	r.sayf("Setting the data of all nodes aside.")
 	for _, n := range r.nodes {
 		if err := n.helper.call(ctx, nil, new(any), "core", "set-aside", "--data="+dataDir, "--name="+r.journal.id); err != nil {
@@ -195,6 +214,7 @@ func (r *Restore) warnIfHealthy() {
 	if !slices.ContainsFunc(r.nodes, func(n *node) bool { return ready(&n.pod) }) {
 		return
 	}
+
 	r.sayf("\nWARNING: CORE IS WORKING. A restore takes ALL of its present messages, bans and settings out of service.")
 	r.sayf("Go on only if it has started empty after a loss of all volumes, or if you want to go back in time.")
 	for _, n := range r.nodes {
@@ -208,14 +228,16 @@ const pollEvery = 500 * time.Millisecond
 
 // await calls check until it returns nil. After the timeout, it returns the last error.
 func (r *Restore) await(ctx context.Context, check func() error) error {
-	for end := time.After(r.Timeout); ; {
+	timeout := time.After(r.Timeout)
+	for {
 		err := check()
 		if err == nil || errors.Is(err, errEnded) {
 			return err
 		}
+
 		select {
 		case <-time.After(pollEvery):
-		case <-end:
+		case <-timeout:
 			return fmt.Errorf("after %s: %w", r.Timeout, err)
 		case <-ctx.Done():
 			return fmt.Errorf("interrupted: %w", err)

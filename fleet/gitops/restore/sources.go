@@ -46,7 +46,8 @@ func (r *Restore) List(ctx context.Context) (_ Files, err error) {
 }
 
 func (r *Restore) listBackups(ctx context.Context) (files Files, err error) {
-	if err = r.backups.call(ctx, nil, &files, "fleet", "volume", "list", volumeDir); err == nil && len(files) == 0 {
+	err = r.backups.call(ctx, nil, &files, "fleet", "volume", "list", volumeDir)
+	if err == nil && len(files) == 0 {
 		err = fmt.Errorf("the volume %s has no backup; name other sources with --from or --survivor", r.backups.claim)
 	}
 	return files, err
@@ -58,12 +59,14 @@ func (r *Restore) chooseBackups(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	if len(r.Sources.Backups) == 0 {
 		r.chosen = slices.DeleteFunc(files, func(f File) bool { return !f.Newest })
 		if len(r.chosen) == 0 {
 			return errors.New("no file on the volume has the name of a scheduled backup; name files with --backup")
 		}
 	}
+
 	for _, name := range r.Sources.Backups {
 		i := slices.IndexFunc(files, func(f File) bool { return f.Name == path.Base(name) })
 		if i < 0 {
@@ -92,6 +95,7 @@ func (r *Restore) withSources(ctx context.Context, run func(stdin io.Reader, arg
 	} else if r.Sources.Survivor != "" {
 		from = append(from, dataDir)
 	}
+
 	args := append([]string{"core", "restore", "--node=" + r.target.name, "--advertise=" + r.target.address()}, r.target.helper.flags...)
 	if r.Sources.Time != "" { // the image of an older release lacks the flag
 		args = append(args, "--time="+r.Sources.Time)
@@ -99,6 +103,8 @@ func (r *Restore) withSources(ctx context.Context, run func(stdin io.Reader, arg
 	if len(r.chosen)+len(r.Sources.Files) == 0 {
 		return run(nil, append(args, "--from="+from[0]))
 	}
+
+	// Backups reach the command as a tar archive on its standard input.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stdin, w := io.Pipe()
@@ -107,13 +113,17 @@ func (r *Restore) withSources(ctx context.Context, run func(stdin io.Reader, arg
 		packed <- r.pack(ctx, w)
 		_ = w.Close()
 	}()
+
 	err := run(stdin, append(args, "--from="+strings.Join(append(from, "-"), ",")))
 	if err != nil {
 		cancel()
 	}
 	_, _ = io.Copy(io.Discard, stdin) // what the command has left unread
-	if cause := <-packed; err == nil || !errors.Is(cause, context.Canceled) {
-		return errors.Join(cause, err)
+
+	// If packing failed only because we cancelled it, the command's error says all.
+	packErr := <-packed
+	if err == nil || !errors.Is(packErr, context.Canceled) {
+		return errors.Join(packErr, err)
 	}
 	return err
 }
@@ -182,6 +192,7 @@ func packFile(w *tar.Writer, file location.File) error {
 		return err
 	}
 	defer f.Close()
+
 	info, err := f.Stat()
 	if err != nil {
 		return err

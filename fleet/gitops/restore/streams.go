@@ -25,33 +25,35 @@ type streams struct {
 }
 
 func (s streams) exec(ctx context.Context, pod string, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
-	at, _, err := rest.DefaultServerUrlFor(s.cfg)
+	execURL, _, err := rest.DefaultServerUrlFor(s.cfg)
 	if err != nil {
 		return err
 	}
-	if at.Path == "" {
-		at.Path = "/"
+	if execURL.Path == "" {
+		execURL.Path = "/"
 	}
-	at = at.JoinPath("api/v1/namespaces", s.namespace, "pods", pod, "exec")
-	at.RawQuery = url.Values{
+	execURL = execURL.JoinPath("api/v1/namespaces", s.namespace, "pods", pod, "exec")
+	execURL.RawQuery = url.Values{
 		"container": {helperPart}, "command": append([]string{"/barrage"}, args...),
 		"stdin": {strconv.FormatBool(stdin != nil)}, "stdout": {"true"}, "stderr": {"true"},
 	}.Encode()
-	webSocket, err := remotecommand.NewWebSocketExecutor(s.cfg, http.MethodGet, at.String())
+
+	// Try WebSocket first, and fall back to SPDY.
+	webSocket, err := remotecommand.NewWebSocketExecutor(s.cfg, http.MethodGet, execURL.String())
 	if err != nil {
 		return err
 	}
-	spdy, err := remotecommand.NewSPDYExecutor(s.cfg, http.MethodPost, at)
+	spdy, err := remotecommand.NewSPDYExecutor(s.cfg, http.MethodPost, execURL)
 	if err != nil {
 		return err
 	}
-	either, err := remotecommand.NewFallbackExecutor(webSocket, spdy, func(err error) bool {
+	executor, err := remotecommand.NewFallbackExecutor(webSocket, spdy, func(err error) bool {
 		return httpstream.IsUpgradeFailure(err) || httpstream.IsHTTPSProxyError(err)
 	})
 	if err != nil {
 		return err
 	}
-	return either.StreamWithContext(ctx, remotecommand.StreamOptions{Stdin: stdin, Stdout: stdout, Stderr: stderr})
+	return executor.StreamWithContext(ctx, remotecommand.StreamOptions{Stdin: stdin, Stdout: stdout, Stderr: stderr})
 }
 
 // maxReason limits the response of /readyz, in bytes.
@@ -60,11 +62,13 @@ const maxReason = 4 << 10
 func (s streams) serves(ctx context.Context, pod string) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	conn, err := reach.OpenPort(ctx, s.cfg, s.namespace, pod, spec.OpsPort)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
+
 	if _, err := io.WriteString(conn, "GET /readyz HTTP/1.0\r\n\r\n"); err != nil {
 		return conn.Cause(err)
 	}
@@ -73,6 +77,7 @@ func (s streams) serves(ctx context.Context, pod string) error {
 		return conn.Cause(err)
 	}
 	defer res.Body.Close()
+
 	if res.StatusCode == http.StatusOK {
 		return nil
 	}

@@ -55,6 +55,7 @@ func listBackups(ctx context.Context, call *cli.Call, _ *cli.NoFlags) error {
 	if err != nil {
 		return err
 	}
+
 	newest, _ := location.Find(ctx, call.Args[0], nil, "") // it fails if there is none
 	files := Files{}
 	for _, e := range entries {
@@ -70,6 +71,7 @@ func readFile(_ context.Context, call *cli.Call, _ *cli.NoFlags) error {
 	if call.JSON {
 		return ops.Usagef("the output is the file itself; remove -o json")
 	}
+
 	f, err := os.Open(call.Args[0])
 	if err != nil {
 		return err
@@ -84,6 +86,7 @@ func writeFile(_ context.Context, call *cli.Call, _ *cli.NoFlags) error {
 	if err != nil {
 		return err
 	}
+
 	n, err := io.Copy(f, call.In)
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err

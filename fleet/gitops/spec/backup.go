@@ -43,6 +43,7 @@ func (b Backup) HasSettings() bool { return b.SettingsEvery > 0 && b.SettingsEve
 const day = 24 * time.Hour
 
 // Cron returns a schedule with equal intervals that includes a minute of the hour; empty if there is none.
+// For example, every 15m with the minute 50 gives "5-59/15 * * * *".
 func Cron(every time.Duration, minute int) string {
 	switch minutes := int(every / time.Minute); {
 	case every <= 0 || every%time.Minute != 0:
@@ -63,9 +64,11 @@ func (c *checker) backup() {
 	if b.Cluster == "" && !c.f.Has("backup") {
 		return
 	}
+
 	if _, cl := c.f.Cluster(b.Cluster); cl == nil || cl.Voters+cl.Learner == 0 {
 		c.bad("backup.cluster", "%q: name a cluster that has a core node, or remove backup", b.Cluster)
 	}
+
 	const intervals = "%s: use minutes that divide an hour, hours that divide a day, or 168h"
 	if Cron(b.Every, 0) == "" {
 		c.bad("backup.every", intervals, b.Every)
@@ -75,6 +78,7 @@ func (c *checker) backup() {
 	} else if b.SettingsEvery >= b.Every && c.f.Has(key) {
 		c.bad(key, "whole backups have the settings too: use less than backup.every, or 0s")
 	}
+
 	c.backupTarget(b)
 	c.process("backup", b.process())
 }
@@ -86,6 +90,7 @@ func (c *checker) backupTarget(b Backup) {
 			targets++
 		}
 	}
+
 	switch name := b.Claim + b.URLSecret; {
 	case targets != 1:
 		c.bad("backup", "say where the backups go: set exactly one of bucket, storage, claim and url_secret")

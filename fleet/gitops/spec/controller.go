@@ -40,12 +40,14 @@ func (c *checker) controller() {
 	if ctl.Cluster == "" && !c.f.Has("controller") {
 		return
 	}
+
 	if _, cl := c.f.Cluster(ctl.Cluster); cl == nil {
 		c.bad("controller.cluster", "%q: name a cluster of the fleet, or remove controller", ctl.Cluster)
 	}
 	if c.f.Git.SourceBranch == "" {
 		c.bad("controller", "it needs git.source_branch: run barrage fleet migrate before you add it")
 	}
+
 	if ctl.GitSecret == "" && c.f.Git.Secret != "" {
 		c.bad("controller.git_secret", "the repository needs credentials: name a Secret in the fleet's namespace with some that may push")
 	}
@@ -55,6 +57,7 @@ func (c *checker) controller() {
 	if ctl.CASecret != "" && !domain.MatchString(ctl.CASecret) {
 		c.bad("controller.ca_secret", "want the name of a Secret, not the certificates themselves")
 	}
+
 	c.canaryKeys(ctl.CanaryKeys)
 	c.process("controller", ctl.process())
 }
@@ -63,10 +66,12 @@ func (c *checker) canaryKeys(keys []Key) {
 	if len(keys) == 0 && c.f.HasCanaries() {
 		c.bad("controller.canary_keys", "a wave has gate.canary, so the controller needs a key: barrage token new-key makes a pair")
 	}
+
 	var others []Key
 	for _, s := range slices.Concat([]Signer{c.f.Edge.Signer, c.f.Federation.Signer}, c.f.Edge.Issuers, c.f.Federation.Issuers) {
 		others = append(others, s.Keys...)
 	}
+
 	for i, k := range keys {
 		at := fmt.Sprintf("controller.canary_keys[%d]", i)
 		c.key(at, k)

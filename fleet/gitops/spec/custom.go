@@ -93,12 +93,19 @@ func (f *Fleet) Process(c *Cluster, part string) Process {
 	case "controller":
 		return f.Controller.process()
 	}
-	all, own := f.processes().byName()[part], c.Processes.byName()[part]
+
+	shared := f.processes().byName()[part]
+	own := c.Processes.byName()[part]
 	p := Process{
-		Config: Merge(all.Config, own.Config), Env: union(all.Env, own.Env), SecretEnv: union(all.SecretEnv, own.SecretEnv),
-		Secrets: slices.Concat(all.Secrets, own.Secrets), NodeSelector: union(all.NodeSelector, own.NodeSelector),
-		Tolerations: slices.Concat(all.Tolerations, own.Tolerations),
+		Config:       Merge(shared.Config, own.Config),
+		Env:          union(shared.Env, own.Env),
+		SecretEnv:    union(shared.SecretEnv, own.SecretEnv),
+		Secrets:      slices.Concat(shared.Secrets, own.Secrets),
+		NodeSelector: union(shared.NodeSelector, own.NodeSelector),
+		Tolerations:  slices.Concat(shared.Tolerations, own.Tolerations),
 	}
+
+	// A cluster's variable replaces the fleet's, even if only one of them comes from a Secret.
 	for name := range own.Env {
 		delete(p.SecretEnv, name)
 	}
@@ -111,14 +118,22 @@ func (f *Fleet) Process(c *Cluster, part string) Process {
 // Service returns the settings of a Service in a cluster. names are its keys under services, from
 // the general to the particular.
 func (f *Fleet) Service(c *Cluster, names ...string) Service {
-	s := Service{Type: cmp.Or(map[string]string{"edge": f.Edge.Service, "edge-quic": f.Edge.Service, "core": LoadBalancer}[names[0]], ClusterIP)}
+	defaultTypes := map[string]string{"edge": f.Edge.Service, "edge-quic": f.Edge.Service, "core": LoadBalancer}
+	s := Service{Type: cmp.Or(defaultTypes[names[0]], ClusterIP)}
+
 	for _, name := range names {
-		for _, o := range []Service{f.Services[name], c.Services[name]} {
-			s.Type, s.Class, s.IP = cmp.Or(o.Type, s.Type), cmp.Or(o.Class, s.Class), cmp.Or(o.IP, s.IP)
-			s.Annotations, s.Labels, s.AppProtocol = union(s.Annotations, o.Annotations), union(s.Labels, o.Labels), union(s.AppProtocol, o.AppProtocol)
-			s.IPFamilyPolicy, s.ExternalTrafficPolicy = cmp.Or(o.IPFamilyPolicy, s.IPFamilyPolicy), cmp.Or(o.ExternalTrafficPolicy, s.ExternalTrafficPolicy)
-			if o.Sources != nil {
-				s.Sources = o.Sources
+		for _, override := range []Service{f.Services[name], c.Services[name]} {
+			s.Type = cmp.Or(override.Type, s.Type)
+			s.Class = cmp.Or(override.Class, s.Class)
+			s.IP = cmp.Or(override.IP, s.IP)
+			s.IPFamilyPolicy = cmp.Or(override.IPFamilyPolicy, s.IPFamilyPolicy)
+			s.ExternalTrafficPolicy = cmp.Or(override.ExternalTrafficPolicy, s.ExternalTrafficPolicy)
+
+			s.Annotations = union(s.Annotations, override.Annotations)
+			s.Labels = union(s.Labels, override.Labels)
+			s.AppProtocol = union(s.AppProtocol, override.AppProtocol)
+			if override.Sources != nil {
+				s.Sources = override.Sources
 			}
 		}
 	}

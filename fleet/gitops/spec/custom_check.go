@@ -31,8 +31,10 @@ func (c *checker) custom() {
 func (c *checker) processes(prefix string, all Processes) {
 	parts := all.byName()
 	for _, part := range slices.Sorted(maps.Keys(parts)) {
-		key, p := prefix+part, parts[part]
-		if !reflect.ValueOf(p).IsZero() && (part == "federation" && c.f.Federation.Replicas == 0 || part == "predictor" && c.f.Predictor.Mode == Off) {
+		key := prefix + part
+		p := parts[part]
+		disabled := part == "federation" && c.f.Federation.Replicas == 0 || part == "predictor" && c.f.Predictor.Mode == Off
+		if disabled && !reflect.ValueOf(p).IsZero() {
 			c.warn(key, "no %s runs, so these settings have no effect", part)
 		}
 		c.process(key, p)
@@ -52,20 +54,26 @@ func (c *checker) process(key string, p Process) {
 			c.bad(key+".secret_env."+name, "want the name of a Secret and of its entry, such as collector/headers")
 		}
 	}
+
 	for i, name := range p.Secrets {
 		if !domain.MatchString(name) {
 			c.bad(fmt.Sprintf("%s.secrets[%d]", key, i), "want the name of a Secret: small letters, digits, hyphens and dots")
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(p.NodeSelector)) {
 		c.label(key+".node_selector."+name, name, p.NodeSelector[name])
 	}
+
 	for i, t := range p.Tolerations {
 		at := fmt.Sprintf("%s.tolerations[%d]", key, i)
 		if t.Key != "" {
 			c.label(at, t.Key, t.Value)
 		}
-		if equal := t.Operator == "" || t.Operator == "Equal"; equal && t.Key == "" || !equal && (t.Operator != "Exists" || t.Value != "") {
+
+		validEqual := (t.Operator == "" || t.Operator == "Equal") && t.Key != ""
+		validExists := t.Operator == "Exists" && t.Value == ""
+		if !validEqual && !validExists {
 			c.bad(at, "use the operator Equal with a key, or Exists without a value")
 		}
 		if !slices.Contains([]string{"", "NoSchedule", "PreferNoSchedule", "NoExecute"}, t.Effect) {
@@ -83,7 +91,7 @@ func (c *checker) label(key, name, value string) {
 
 // additions checks the Services and objects that apply to some clusters. Patches are checked when
 // they are applied.
-func (c *checker) additions(prefix string, x Custom, clusters ...*Cluster) {
+func (c *checker) additions(prefix string, custom Custom, clusters ...*Cluster) {
 	types := map[string][]string{} // that a Service has in these clusters
 	for _, cl := range clusters {
 		for _, names := range c.f.services(cl) {
@@ -92,9 +100,15 @@ func (c *checker) additions(prefix string, x Custom, clusters ...*Cluster) {
 			}
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(x.Services)) {
-		key, s := prefix+"services."+name, x.Services[name]
+
+	for _, name := range slices.Sorted(maps.Keys(custom.Services)) {
+		key := prefix + "services." + name
+		s := custom.Services[name]
 		private := name == "edge-api" || name == "federation"
+		needsBalancer := s.Class != "" || s.IP != "" || s.Sources != nil && !private
+		exposed := s.Type != "" && s.Type != ClusterIP
+		plainHTTP := name == "federation" || !c.f.Edge.TLS
+
 		switch _, err := netip.ParseAddr(s.IP); {
 		case types[name] == nil:
 			c.bad(key, "there is no such Service here: remove the key, or use one of %s", strings.Join(slices.Sorted(maps.Keys(types)), ", "))
@@ -102,11 +116,12 @@ func (c *checker) additions(prefix string, x Custom, clusters ...*Cluster) {
 			c.bad(key+".type", "%q: use LoadBalancer, NodePort or ClusterIP", s.Type)
 		case s.IP != "" && err != nil:
 			c.bad(key+".ip", "%q: want an IP address", s.IP)
-		case (s.Class != "" || s.IP != "" || s.Sources != nil && !private) && !slices.Contains(types[name], LoadBalancer):
+		case needsBalancer && !slices.Contains(types[name], LoadBalancer):
 			c.bad(key, "class, ip and sources are for a load balancer: set type: LoadBalancer, or remove them")
-		case private && s.Type != "" && s.Type != ClusterIP && (name == "federation" || !c.f.Edge.TLS):
+		case private && exposed && plainHTTP:
 			c.warn(key+".type", "it serves plain HTTP, so tokens leave the cluster unencrypted unless the load balancer terminates TLS")
 		}
+
 		for _, annotation := range slices.Sorted(maps.Keys(s.Annotations)) {
 			if strings.Contains(s.Annotations[annotation], ":VSWITCH-") {
 				c.warn(key+".annotations", "%s still has the placeholders of barrage fleet init, so there will be no load balancer: put in your zones and vSwitches", annotation)
@@ -115,7 +130,8 @@ func (c *checker) additions(prefix string, x Custom, clusters ...*Cluster) {
 		c.networks(key+".sources", s.Sources)
 		c.serviceFields(key, s, types[name])
 	}
-	for i, o := range x.Objects {
+
+	for i, o := range custom.Objects {
 		key := fmt.Sprintf("%sobjects[%d]", prefix, i)
 		meta, _ := o["metadata"].(map[string]any)
 		if slices.ContainsFunc([]any{o["apiVersion"], o["kind"], meta["name"]}, func(v any) bool { s, _ := v.(string); return s == "" }) {
@@ -131,16 +147,19 @@ func (c *checker) serviceFields(key string, s Service, types []string) {
 	if !slices.Contains([]string{"", "SingleStack", "PreferDualStack", "RequireDualStack"}, s.IPFamilyPolicy) {
 		c.bad(key+".ip_family_policy", "%q: use SingleStack, PreferDualStack or RequireDualStack", s.IPFamilyPolicy)
 	}
+
 	external := slices.Contains(types, LoadBalancer) || slices.Contains(types, NodePort)
 	if p := s.ExternalTrafficPolicy; p != "" && (!external || p != "Local" && p != "Cluster") {
 		c.bad(key+".external_traffic_policy", "%q: use Local or Cluster, with the type LoadBalancer or NodePort", p)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(s.Labels)) {
 		c.label(key+".labels."+name, name, s.Labels[name])
 		if slices.Contains([]string{"app.kubernetes.io/name", "app.kubernetes.io/part-of", "barrage.im/region", "barrage.im/cluster"}, name) {
 			c.bad(key+".labels."+name, "the fleet sets this label itself: remove it")
 		}
 	}
+
 	for _, port := range slices.Sorted(maps.Keys(s.AppProtocol)) {
 		if len(validation.IsQualifiedName(s.AppProtocol[port])) > 0 {
 			c.bad(key+".app_protocol."+port, "%q: want a protocol such as HTTPS or kubernetes.io/ws", s.AppProtocol[port])
@@ -161,6 +180,7 @@ func (f *Fleet) services(c *Cluster) [][]string {
 	if f.Federation.Replicas > 0 {
 		list = append(list, []string{"federation"})
 	}
+
 	for _, n := range f.Nodes() {
 		if n.Cluster == c.Name && n.Balanced {
 			list = append(list, []string{"core", n.Name})

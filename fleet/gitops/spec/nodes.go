@@ -29,14 +29,18 @@ func (f *Fleet) Nodes() (list []Node) {
 
 // node is node i of a cluster: the voters come first.
 func (f *Fleet) node(r Region, c Cluster, i int) Node {
-	set, ordinal := "core-"+c.Name, i
+	set := "core-" + c.Name
+	ordinal := i
 	if i >= c.Voters {
-		set, ordinal = "learner-"+c.Name, i-c.Voters
+		set = "learner-" + c.Name
+		ordinal = i - c.Voters
 	}
+
 	n := Node{Name: fmt.Sprintf("%s-%d", set, ordinal), Region: r.Name, Cluster: c.Name, Votes: i < c.Voters}
 	n.Address = fmt.Sprintf("%s.%s:%d", n.Name, f.CoreDomain(&c), CorePort)
 	if i < len(c.Core) {
-		n.Address, n.Balanced = c.Core[i], true
+		n.Address = c.Core[i]
+		n.Balanced = true
 	}
 	return n
 }

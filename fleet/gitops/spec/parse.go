@@ -55,6 +55,7 @@ func Parse(name string, text []byte) (*Fleet, error) {
 	}
 	f.lines = lines
 	fill(&f)
+
 	c := checker{f: &f}
 	c.fleet()
 	if len(c.errs) > 0 {
@@ -68,6 +69,7 @@ func fill(f *Fleet) {
 	for _, w := range f.Waves {
 		f.WaveOrder += strings.Join(w.Regions, " ") + "\n"
 	}
+
 	for i := range f.Regions {
 		for j := range f.Regions[i].Clusters {
 			c := &f.Regions[i].Clusters[j]
@@ -76,6 +78,7 @@ func fill(f *Fleet) {
 			c.Context = cmp.Or(c.Context, c.Name)
 			c.StorageClass = cmp.Or(c.StorageClass, f.Core.StorageClass)
 			c.Autoscaler = cmp.Or(c.Autoscaler, f.Predictor.Autoscaler)
+
 			if !f.Has(c.Key + ".flux.existing") {
 				c.Flux.Existing = f.Flux.Existing
 			}
@@ -84,6 +87,7 @@ func fill(f *Fleet) {
 				c.Flux.ServiceAccount = cmp.Or(c.Flux.ServiceAccount, f.Flux.ServiceAccount)
 			}
 			c.Flux.Namespace = cmp.Or(c.Flux.Namespace, FluxSystem)
+
 			if c.Min == 0 && c.Max == 0 {
 				c.Min, c.Max = 2, 20
 			}
@@ -110,12 +114,14 @@ func (f *Fleet) Has(key string) bool { return f.lines[key] > 0 }
 
 // Errorf returns a mistake with the line of its key, or of the nearest key above it.
 func (f *Fleet) Errorf(key, format string, args ...any) error {
+	// For regions[0].name, try that key, then regions[0], and then regions.
 	line := 0
 	for at := key; at != "" && line == 0; {
 		line = f.lines[at]
 		i := strings.LastIndexAny(at, ".[")
 		at = at[:max(i, 0)]
 	}
+
 	where := f.file
 	if line > 0 {
 		where = fmt.Sprintf("%s:%d", f.file, line)
@@ -142,6 +148,7 @@ func (c *checker) fleet() {
 		}
 		report("namespace", "the fleet's policies cut off all other pods in %s: use a namespace of its own, such as barrage", n)
 	}
+
 	c.version()
 	c.git()
 	c.flux()
@@ -157,6 +164,7 @@ func (c *checker) fleet() {
 	c.waves()
 	c.backup()
 	c.controller()
+
 	if len(c.errs) == 0 { // these need valid clusters
 		c.joined()
 		c.balancers()
@@ -191,11 +199,13 @@ func (c *checker) git() {
 	case u.Scheme == "ssh" && g.Secret == "":
 		c.bad("git.url", "ssh needs git.secret: the name of the Secret with identity and known_hosts")
 	}
+
 	if u, err := url.Parse(g.URL); err == nil && u.User != nil {
 		if _, has := u.User.Password(); has {
 			c.bad("git.url", "the URL contains a password; put it into a Secret, and set git.secret to the name of that Secret")
 		}
 	}
+
 	const notInBranch = " ~^:?*[\\"
 	if g.SourceBranch != "" && (g.SourceBranch == g.Branch || strings.ContainsAny(g.SourceBranch, notInBranch)) {
 		c.bad("git.source_branch", "%q: want the name of a branch other than git.branch", g.SourceBranch)
@@ -203,56 +213,61 @@ func (c *checker) git() {
 	if g.Branch == "" || strings.ContainsAny(g.Branch, notInBranch) {
 		c.bad("git.branch", "%q is not a branch name", g.Branch)
 	}
+
 	if g.Interval < time.Second || g.Interval > time.Hour {
 		c.bad("git.interval", "%s: use 1s to 1h", g.Interval)
 	}
 }
 
 func (c *checker) flux() {
-	x := c.f.Flux
-	if x.Timeout < minTimeout || x.Timeout > maxTimeout {
-		c.bad("flux.timeout", "%s: use %s to %s", x.Timeout, minTimeout, maxTimeout)
+	flux := c.f.Flux
+	if flux.Timeout < minTimeout || flux.Timeout > maxTimeout {
+		c.bad("flux.timeout", "%s: use %s to %s", flux.Timeout, minTimeout, maxTimeout)
 	}
-	if x.Images && x.Policy == "" {
+
+	if flux.Images && flux.Policy == "" {
 		c.bad("flux.images", "set flux.policy too: the range of versions to use, such as 1.x")
 	}
-	if !x.Images && x.Policy != "" {
+	if !flux.Images && flux.Policy != "" {
 		c.warn("flux.policy", "it has no effect: set flux.images: true, or remove it")
 	}
-	if x.Provider != "" && (!x.Images || !slices.Contains([]string{"aws", "gcp", "azure"}, x.Provider)) {
-		c.bad("flux.provider", "%q: use aws, gcp or azure, with flux.images", x.Provider)
+	if flux.Provider != "" && (!flux.Images || !slices.Contains([]string{"aws", "gcp", "azure"}, flux.Provider)) {
+		c.bad("flux.provider", "%q: use aws, gcp or azure, with flux.images", flux.Provider)
 	}
-	x.Existing = slices.ContainsFunc(c.f.Clusters(), func(cl *Cluster) bool { return cl.Flux.Existing })
-	c.fluxInstall("flux", x.FluxInstall)
-	if x.Alerts != "" && x.AlertKey == "" {
+
+	flux.Existing = slices.ContainsFunc(c.f.Clusters(), func(cl *Cluster) bool { return cl.Flux.Existing })
+	c.fluxInstall("flux", flux.FluxInstall)
+	if flux.Alerts != "" && flux.AlertKey == "" {
 		c.bad("flux.alerts", "set flux.alert_key too: the name of the Secret with the key")
 	}
 }
 
-func (c *checker) fluxInstall(key string, x FluxInstall) {
-	c.name(key+".namespace", x.Namespace, "")
-	if !x.Existing && (x.Namespace != FluxSystem || x.ServiceAccount != "") {
+func (c *checker) fluxInstall(key string, install FluxInstall) {
+	c.name(key+".namespace", install.Namespace, "")
+	if !install.Existing && (install.Namespace != FluxSystem || install.ServiceAccount != "") {
 		c.bad(key, "namespace and service_account are for a Flux that is already installed: set existing: true, or remove them")
 	}
 }
 
 func (c *checker) core() {
-	o := c.f.Core
-	if o.Shards < 1 || o.Shards > 64 {
-		c.bad("core.shards", "%d: use 1 to 64", o.Shards)
+	core := c.f.Core
+	if core.Shards < 1 || core.Shards > 64 {
+		c.bad("core.shards", "%d: use 1 to 64", core.Shards)
 	}
-	if o.Survive != "region" && o.Survive != "zone" {
-		c.bad("core.survive", "%q: use region or zone", o.Survive)
+	if core.Survive != "region" && core.Survive != "zone" {
+		c.bad("core.survive", "%q: use region or zone", core.Survive)
 	}
-	if o.Home != "" && c.f.Region(o.Home) == nil {
-		c.bad("core.home", "there is no region %q%s", o.Home, c.near(o.Home))
+	if core.Home != "" && c.f.Region(core.Home) == nil {
+		c.bad("core.home", "there is no region %q%s", core.Home, c.near(core.Home))
 	}
-	if o.Storage < 1<<30 {
+
+	if core.Storage < 1<<30 {
 		c.bad("core.storage", "use 1GiB or more")
 	}
-	c.resources("core", o.CPU, o.Memory)
-	if o.Bootstrap != "" && !slices.ContainsFunc(c.f.Nodes(), func(n Node) bool { return n.Name == o.Bootstrap && n.Votes }) {
-		c.bad("core.bootstrap", "there is no voting node %q; the first one is core-CLUSTER-0, and a fleet that has started no longer needs this key", o.Bootstrap)
+	c.resources("core", core.CPU, core.Memory)
+
+	if core.Bootstrap != "" && !slices.ContainsFunc(c.f.Nodes(), func(n Node) bool { return n.Name == core.Bootstrap && n.Votes }) {
+		c.bad("core.bootstrap", "there is no voting node %q; the first one is core-CLUSTER-0, and a fleet that has started no longer needs this key", core.Bootstrap)
 	}
 }
 
@@ -274,6 +289,7 @@ func (c *checker) edge() {
 	if e.Drain < minDrain || e.Drain > maxDrain {
 		c.bad("edge.drain", "%s: use %s to %s", e.Drain, minDrain, maxDrain)
 	}
+
 	if len(e.Keys) == 0 && e.JWKS == "" && len(e.Issuers) == 0 && e.Config["auth"] == nil {
 		c.bad("edge", "keys or jwks is missing: set one of them, to verify clients' tokens (barrage token new-key)")
 	}
@@ -283,9 +299,11 @@ func (c *checker) edge() {
 			c.warn("edge.jwks_allow", "edges fetch no keys from private addresses: list the network of %s", s.JWKS)
 		}
 	}
+
 	if e.BeforeDrain < minDrain || e.BeforeDrain > maxDrain || e.BeforeDrain%time.Second != 0 {
 		c.bad("edge.before_drain", "%s: use whole seconds, %s to %s", e.BeforeDrain, minDrain, maxDrain)
 	}
+
 	for i, k := range e.FilterKeys {
 		if _, ok := publicKey(k).(ed25519.PublicKey); !ok {
 			c.bad(fmt.Sprintf("edge.filter_keys[%d]", i), "want the contents of filter.pub, from barrage filter key")
@@ -294,6 +312,7 @@ func (c *checker) edge() {
 	if a := e.Admission; a != (Admission{}) && (a.Address == "" || !domain.MatchString(a.Secret)) {
 		c.bad("edge.admission", "set address to the service's URL, and secret to the name of a Secret (not to the secret itself)")
 	}
+
 	if !slices.Contains(serviceTypes, e.Service) {
 		c.bad("edge.service", "%q: use LoadBalancer, NodePort or ClusterIP", e.Service)
 	}
@@ -308,10 +327,12 @@ func (c *checker) federation() {
 	if f.Replicas < 0 || f.Replicas > maxFederation {
 		c.bad("federation.replicas", "%d: use 0 to %d", f.Replicas, maxFederation)
 	}
+
 	c.tokens("federation", f.Tokens)
 	if f.Issuer != "" && len(f.Keys) == 0 && f.JWKS == "" && f.Config["auth"] == nil {
 		c.bad("federation.issuer", "an issuer without keys: give keys or jwks too")
 	}
+
 	switch f.Webhooks {
 	case "":
 	case PublicWebhooks, PrivateWebhooks:
@@ -332,6 +353,7 @@ func (c *checker) predictor() {
 	if p.Mode == "publish" && !slices.ContainsFunc(c.f.Clusters(), func(cl *Cluster) bool { return cl.Autoscaler != None }) {
 		c.bad("predictor.mode", "no autoscaler reads the forecast: set predictor.autoscaler to %s or %s", Adapter, KEDA)
 	}
+
 	if p.Lead < time.Second || p.Lead > 15*time.Minute {
 		c.bad("predictor.lead", "%s: use 1s to 15m", p.Lead)
 	}
@@ -341,6 +363,7 @@ func (c *checker) predictor() {
 	if p.Max != 0 && p.Max < c.f.Edge.PerPod {
 		c.bad("predictor.max", "%d: it is a load, not a number of edges; use at least edge.per_pod", p.Max)
 	}
+
 	if n := len(p.Events); n > maxEvents {
 		c.bad("predictor.events", "%d events: list at most %d, and announce others through the admin API", n, maxEvents)
 	} else if n > 0 && p.Mode == Off {
@@ -371,6 +394,7 @@ func (c *checker) tracing() {
 	if !(t.Rate > 0 && t.Rate <= maxTraces) {
 		c.bad("tracing.rate", "%v: use more than 0, up to %d; to trace nothing, set share to 0", t.Rate, maxTraces)
 	}
+
 	if u, err := url.Parse(t.Collector); t.Collector != "" && (err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https") {
 		c.bad("tracing.collector", "%q: want a URL such as http://collector.monitoring:4318", t.Collector)
 	} else if u != nil && u.User != nil {

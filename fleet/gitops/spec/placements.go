@@ -30,9 +30,11 @@ type Placement struct {
 func (f *Fleet) FullPlacements() (all []Placement) {
 	for _, p := range f.Placements {
 		if p.Name == DefaultPlacement {
-			p.Home, p.Survive = f.Core.Home, f.Core.Survive
+			p.Home = f.Core.Home
+			p.Survive = f.Core.Survive
 		}
-		p.Survive, p.Voters = cmp.Or(p.Survive, "region"), cmp.Or(p.Voters, 3)
+		p.Survive = cmp.Or(p.Survive, "region")
+		p.Voters = cmp.Or(p.Voters, 3)
 		all = append(all, p)
 	}
 	return all
@@ -42,12 +44,15 @@ func (f *Fleet) FullPlacements() (all []Placement) {
 func (c *checker) placements() {
 	seen := map[string]bool{}
 	for i, p := range c.f.FullPlacements() {
-		key, written := fmt.Sprintf("placements[%d]", i), c.f.Placements[i]
+		key := fmt.Sprintf("placements[%d]", i)
+		written := c.f.Placements[i] // without the defaults
+
 		c.name(key+".name", p.Name, "")
 		if seen[p.Name] {
 			c.bad(key+".name", "there is already a placement %q; choose another name", p.Name)
 		}
 		seen[p.Name] = true
+
 		switch {
 		case p.Name == DefaultPlacement && written.Home+written.Survive != "":
 			c.bad(key, "the home and the goal of default are core.home and core.survive: set them there")
@@ -58,11 +63,13 @@ func (c *checker) placements() {
 		case p.Survive != "region" && p.Survive != "zone":
 			c.bad(key+".survive", "%q: use region or zone", p.Survive)
 		}
+
 		for j, r := range p.Regions {
 			if c.f.Region(r) == nil {
 				c.bad(fmt.Sprintf("%s.regions[%d]", key, j), "there is no region %q%s", r, c.near(r))
 			}
 		}
+
 		if !slices.Contains([]int{3, 5, 7}, p.Voters) {
 			c.bad(key+".voters", "%d: use 3, 5 or 7", p.Voters)
 		}

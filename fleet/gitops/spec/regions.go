@@ -14,18 +14,22 @@ func (c *checker) regions() {
 	if len(f.Regions) == 0 || len(f.Regions) > maxRegions {
 		c.bad("regions", "%d: use 1 to %d", len(f.Regions), maxRegions)
 	}
-	regions, clusters, voters := map[string]int{}, map[string]string{}, 0
+
+	regionIndex := map[string]int{}
+	regionOfCluster := map[string]string{}
+	voters := 0
 	for i, r := range f.Regions {
 		key := fmt.Sprintf("regions[%d]", i)
 		c.name(key+".name", r.Name, "")
-		if first, twice := regions[r.Name]; twice {
+		if first, twice := regionIndex[r.Name]; twice {
 			c.bad(key+".name", "there is already a region %q, on line %d; choose another name", r.Name, f.lines[fmt.Sprintf("regions[%d].name", first)])
 		} else {
-			regions[r.Name] = i
+			regionIndex[r.Name] = i
 		}
 		if len(r.Clusters) == 0 || len(r.Clusters) > maxClusters {
 			c.bad(key, "region %s has %d clusters: name 1 to %d under clusters, or remove it", r.Name, len(r.Clusters), maxClusters)
 		}
+
 		for k, e := range r.Endpoints {
 			if transport.CheckURL(e) != nil {
 				c.bad(fmt.Sprintf("%s.endpoints[%d]", key, k), "%q: want wss://…, ws://…, tcps://…, tcp://…, quic://…, or https://… for WebTransport", e)
@@ -37,16 +41,18 @@ func (c *checker) regions() {
 		if r.OverUDP() && !c.f.Edge.TLS {
 			c.bad(key+".endpoints", "QUIC and WebTransport are always encrypted, to the edge itself: set edge.tls, or remove their endpoints")
 		}
+
 		for j, cl := range r.Clusters {
 			at := fmt.Sprintf("%s.clusters[%d]", key, j)
 			c.cluster(at, cl)
-			if other, twice := clusters[cl.Name]; twice {
+			if other, twice := regionOfCluster[cl.Name]; twice {
 				c.bad(at+".name", "region %s already has a cluster %q; names must be unique in the whole fleet", other, cl.Name)
 			}
-			clusters[cl.Name] = r.Name
+			regionOfCluster[cl.Name] = r.Name
 			voters += cl.Voters
 		}
 	}
+
 	switch {
 	case len(f.Regions) == 0:
 	case voters == 0:
@@ -61,6 +67,7 @@ func (c *checker) cluster(key string, cl Cluster) {
 	if cl.Domain != "" && !domain.MatchString(cl.Domain) {
 		c.bad(key+".domain", "%q: want the domain of its services as the other clusters resolve it, such as eu-1.example.com (cluster.local is the same in all)", cl.Domain)
 	}
+
 	if cl.Voters < 0 || cl.Learner < 0 || cl.Voters+cl.Learner > MaxNodes || cl.Voters+cl.Learner == 0 {
 		c.bad(key+".voters", "%d voters and %d learners: use 1 to %d core nodes; edges need one in their cluster", cl.Voters, cl.Learner, MaxNodes)
 	}
@@ -72,6 +79,7 @@ func (c *checker) cluster(key string, cl Cluster) {
 			c.bad(fmt.Sprintf("%s.core[%d]", key, i), "%q: want host:port", a)
 		}
 	}
+
 	c.networks(key+".peers", cl.Peers)
 	c.autoscaler(key+".autoscaler", cl.Autoscaler)
 	if c.f.Has(key + ".flux") {
@@ -85,11 +93,14 @@ func (c *checker) cluster(key string, cl Cluster) {
 // joined checks that clusters can reach each other. Mistakes that work in a few networks are warnings.
 func (c *checker) joined() {
 	f := c.f
-	clusters, domains, addresses := f.Clusters(), map[string]bool{"cluster.local": true}, map[string]bool{}
+	clusters := f.Clusters()
 	restricted := slices.ContainsFunc(f.Nodes(), func(n Node) bool {
 		_, cl := f.Cluster(n.Cluster)
 		return n.Balanced && f.Service(cl, "core", n.Name).Sources != nil
 	})
+
+	domains := map[string]bool{"cluster.local": true}
+	addresses := map[string]bool{}
 	for _, cl := range clusters {
 		const remedy = "list an address for each core node, such as core: [core-eu.example.com:7000]"
 		switch {
@@ -100,6 +111,7 @@ func (c *checker) joined() {
 			c.warn(cl.Key+".domain", "other clusters resolve %s to their own Services, unless a mesh joins them: %s", cl.Domain, remedy)
 		}
 		domains[cl.Domain] = true
+
 		if restricted && len(cl.Peers) == 0 {
 			c.warn(cl.Key+".peers", "only the sources of their Services may reach core nodes: list the addresses from which %s calls them", cl.Name)
 		}
@@ -110,6 +122,7 @@ func (c *checker) joined() {
 			addresses[a] = true
 		}
 	}
+
 	votes, total := f.votes()
 	for _, r := range f.Regions {
 		if f.Core.Survive == "region" && 2*votes[r.Name] >= total && votes[r.Name] > 0 {
@@ -138,30 +151,34 @@ func (c *checker) waves() {
 		c.bad("waves", "no waves: list the regions in the order in which they get a new version, such as waves: [{regions: [%s], soak: 10m}, …]", f.Regions[0].Name)
 		return
 	}
-	in := map[string]int{}
+
+	waveOfRegion := map[string]int{}
 	votes, total := f.votes()
 	for i, w := range f.Waves {
 		key := fmt.Sprintf("waves[%d]", i)
 		if len(w.Regions) == 0 {
 			c.bad(key, "it has no regions")
 		}
-		sum := 0
+
+		waveVotes := 0
 		for j, r := range w.Regions {
 			at := fmt.Sprintf("%s.regions[%d]", key, j)
 			if f.Region(r) == nil {
 				c.bad(at, "there is no region %q%s", r, c.near(r))
 				continue
 			}
-			if first, twice := in[r]; twice {
+			if first, twice := waveOfRegion[r]; twice {
 				c.bad(at, "region %s is in wave %d already", r, first+1)
 				continue
 			}
-			in[r] = i
-			sum += votes[r]
+			waveOfRegion[r] = i
+			waveVotes += votes[r]
 		}
-		if len(w.Regions) > 1 && total > 0 && sum > (total-1)/2 {
-			c.bad(key+".regions", "%s hold %d of %d votes: a version that breaks core would take the majority with it; put them into waves of their own", strings.Join(w.Regions, ", "), sum, total)
+
+		if len(w.Regions) > 1 && total > 0 && waveVotes > (total-1)/2 {
+			c.bad(key+".regions", "%s hold %d of %d votes: a version that breaks core would take the majority with it; put them into waves of their own", strings.Join(w.Regions, ", "), waveVotes, total)
 		}
+
 		if w.Soak < 0 || w.Soak > maxSoak {
 			c.bad(key+".soak", "%s: use 0s to %s", w.Soak, maxSoak)
 		}
@@ -169,8 +186,9 @@ func (c *checker) waves() {
 			c.bad(key+".gate", "errors and reconnects are percent, latency a duration")
 		}
 	}
+
 	for i, r := range f.Regions {
-		if _, ok := in[r.Name]; !ok && r.Name != "" {
+		if _, ok := waveOfRegion[r.Name]; !ok && r.Name != "" {
 			c.bad(fmt.Sprintf("regions[%d].name", i), "region %s is in no wave: it would never get a new version", r.Name)
 		}
 	}

@@ -10,16 +10,18 @@ import (
 	"strings"
 )
 
-func (c *checker) tokens(of string, t Tokens) {
-	c.keys(of, t.Keys, t.JWKS)
-	c.networks(of+".jwks_allow", t.JWKSAllow)
+func (c *checker) tokens(section string, t Tokens) {
+	c.keys(section, t.Keys, t.JWKS)
+	c.networks(section+".jwks_allow", t.JWKSAllow)
+
 	fetches := t.JWKS != "" || slices.ContainsFunc(t.Issuers, func(s Signer) bool { return s.JWKS != "" }) ||
-		slices.ContainsFunc(c.f.Clusters(), func(cl *Cluster) bool { return c.f.Process(cl, of).Config["auth"] != nil })
+		slices.ContainsFunc(c.f.Clusters(), func(cl *Cluster) bool { return c.f.Process(cl, section).Config["auth"] != nil })
 	if len(t.JWKSAllow) > 0 && !fetches {
-		c.bad(of+".jwks_allow", "no keys are fetched, so it has no effect: set jwks too, or remove it")
+		c.bad(section+".jwks_allow", "no keys are fetched, so it has no effect: set jwks too, or remove it")
 	}
+
 	for i, s := range t.Issuers {
-		key := fmt.Sprintf("%s.issuers[%d]", of, i)
+		key := fmt.Sprintf("%s.issuers[%d]", section, i)
 		c.keys(key, s.Keys, s.JWKS)
 		if len(s.Keys) == 0 && s.JWKS == "" {
 			c.bad(key, "an issuer without keys: give keys or jwks too")
@@ -27,12 +29,12 @@ func (c *checker) tokens(of string, t Tokens) {
 	}
 }
 
-func (c *checker) keys(of string, keys []Key, jwks string) {
+func (c *checker) keys(section string, keys []Key, jwks string) {
 	if u, err := url.Parse(jwks); jwks != "" && (err != nil || u.Scheme != "https" || u.Host == "") {
-		c.bad(of+".jwks", "%q: want https://…, where the issuer of tokens publishes its keys", jwks)
+		c.bad(section+".jwks", "%q: want https://…, where the issuer of tokens publishes its keys", jwks)
 	}
 	for i, k := range keys {
-		c.key(fmt.Sprintf("%s.keys[%d]", of, i), k)
+		c.key(fmt.Sprintf("%s.keys[%d]", section, i), k)
 	}
 }
 

@@ -34,24 +34,29 @@ type Cluster struct {
 	claims, sets, pods, volumes, classes dynamic.ResourceInterface
 }
 
-// New returns no request.
+// New returns a client for a namespace. It sends no request.
 func New(cfg *rest.Config, namespace string) (*Cluster, error) {
 	client, err := dynamic.NewForConfig(cfg)
 	if err != nil {
 		return nil, err
 	}
+
 	of := func(group, name string) dynamic.NamespaceableResourceInterface {
 		return client.Resource(schema.GroupVersionResource{Group: group, Version: "v1", Resource: name})
 	}
 	return &Cluster{
-		claims: of("", "persistentvolumeclaims").Namespace(namespace), sets: of("apps", "statefulsets").Namespace(namespace),
-		pods: of("", "pods").Namespace(namespace), volumes: of("", "persistentvolumes"), classes: of("storage.k8s.io", "storageclasses"),
+		claims:  of("", "persistentvolumeclaims").Namespace(namespace),
+		sets:    of("apps", "statefulsets").Namespace(namespace),
+		pods:    of("", "pods").Namespace(namespace),
+		volumes: of("", "persistentvolumes"),
+		classes: of("storage.k8s.io", "storageclasses"),
 	}, nil
 }
 
 // Read returns the claims, and what uses them.
 func (c *Cluster) Read(ctx context.Context) (*change.Storage, error) {
 	s := &change.Storage{Claims: map[string]change.Claim{}, Sets: map[string]int64{}}
+
 	if err := each(ctx, c.claims, "", func(claim *corev1.PersistentVolumeClaim) {
 		if node, ok := strings.CutPrefix(claim.Name, claimPrefix); ok {
 			s.Claims[node] = change.Claim{
@@ -65,6 +70,7 @@ func (c *Cluster) Read(ctx context.Context) (*change.Storage, error) {
 	}); err != nil {
 		return nil, err
 	}
+
 	if err := each(ctx, c.sets, "", func(set *appsv1.StatefulSet) { s.Sets[set.Name], _ = change.Disk(set) }); err != nil {
 		return nil, err
 	}
@@ -74,10 +80,12 @@ func (c *Cluster) Read(ctx context.Context) (*change.Storage, error) {
 	return s, nil
 }
 
+// whyFixed says why a volume of this class cannot grow; empty if it can.
 func (c *Cluster) whyFixed(ctx context.Context, class *string) string {
 	if class == nil || *class == "" {
 		return "it has no storage class"
 	}
+
 	o, err := c.classes.Get(ctx, *class, metav1.GetOptions{})
 	if err != nil {
 		return fmt.Sprintf("its storage class cannot be read: %v", err)
@@ -109,11 +117,14 @@ func (c *Cluster) Release(ctx context.Context, node string) error {
 	if err != nil {
 		return unlessGone(err)
 	}
+
+	// Without the policy Retain, deleting the claim could delete the data.
 	if volume, _, _ := unstructured.NestedString(claim.Object, "spec", "volumeName"); volume != "" {
 		if err := set(ctx, c.volumes, volume, "Retain", "spec", "persistentVolumeReclaimPolicy"); unlessGone(err) != nil {
 			return err
 		}
 	}
+
 	if err := c.claims.Delete(ctx, claim.GetName(), *metav1.NewPreconditionDeleteOptions(string(claim.GetUID()))); unlessGone(err) != nil {
 		return err
 	}
@@ -125,6 +136,7 @@ func each[T any](ctx context.Context, r dynamic.ResourceInterface, selector stri
 	if err != nil {
 		return err
 	}
+
 	for _, item := range list.Items {
 		var typed T
 		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(item.Object, &typed); err != nil {
@@ -141,6 +153,7 @@ func set(ctx context.Context, r dynamic.ResourceInterface, name, value string, f
 	if err := unstructured.SetNestedField(patch, value, field...); err != nil {
 		return err
 	}
+
 	body, err := json.Marshal(patch)
 	if err == nil {
 		_, err = r.Patch(ctx, name, types.MergePatchType, body, metav1.PatchOptions{})

@@ -26,6 +26,7 @@ func writeComponents(bundle string) error {
 		if err != nil {
 			return err
 		}
+
 		var b bytes.Buffer
 		z := gzip.NewWriter(&b)
 		_, err = z.Write(text)
@@ -45,6 +46,7 @@ func generate(bundle string, o flux.Options) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	dir, err := os.MkdirTemp("", "flux-")
 	if err != nil {
 		return nil, err
@@ -53,17 +55,23 @@ func generate(bundle string, o flux.Options) ([]byte, error) {
 	if err := tar.Untar(bytes.NewReader(packed), dir, tar.WithMaxUntarSize(-1)); err != nil {
 		return nil, fmt.Errorf("unpack Flux's manifests: %w", err)
 	}
-	g := install.MakeDefaultOptions()
-	g.Version, g.Namespace, g.Registry, g.ImagePullSecret = version, namespace, o.Registry, o.Pull
-	g.Components = []string{"source-controller", "kustomize-controller", "notification-controller"}
-	g.ComponentsExtra = nil
+
+	options := install.MakeDefaultOptions()
+	options.Version = version
+	options.Namespace = namespace
+	options.Registry = o.Registry
+	options.ImagePullSecret = o.Pull
+	options.Components = []string{"source-controller", "kustomize-controller", "notification-controller"}
+	options.ComponentsExtra = nil
 	if o.Images {
-		g.Components = append(g.Components, "image-reflector-controller", "image-automation-controller")
+		options.Components = append(options.Components, "image-reflector-controller", "image-automation-controller")
 	}
-	m, err := install.Generate(g, dir)
+
+	manifest, err := install.Generate(options, dir)
 	if err != nil {
 		return nil, fmt.Errorf("generate Flux's components: %w", err)
 	}
+
 	// Without the cluster's domain, the names of Flux's Services resolve in every cluster.
-	return bytes.ReplaceAll([]byte(m.Content), []byte(".svc.cluster.local."), []byte(".svc")), nil
+	return bytes.ReplaceAll([]byte(manifest.Content), []byte(".svc.cluster.local."), []byte(".svc")), nil
 }

@@ -45,16 +45,19 @@ func run(out string) error {
 		return err
 	}
 	defer os.RemoveAll(tmp)
+
 	flux, err := output("go", "list", "-m", "-f", "{{.Dir}}", "github.com/fluxcd/flux2/v2")
 	if err != nil {
 		return err
 	}
+
 	files := map[string][]byte{}
 	for name, module := range modules {
 		if files[name+".yaml"], err = component(filepath.Join(tmp, name), flux, name, module); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
+
 	for _, name := range []string{"rbac", "policies"} {
 		dir := filepath.Join(tmp, name)
 		if err := copyAll(dir, filepath.Join(flux, "manifests", name)); err != nil {
@@ -64,6 +67,7 @@ func run(out string) error {
 			return err
 		}
 	}
+
 	if err := write(out, files); err != nil {
 		return err
 	}
@@ -78,18 +82,20 @@ func component(dir, flux, name, module string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	var at struct{ Dir string }
-	if err := json.Unmarshal([]byte(text), &at); err != nil {
+	var download struct{ Dir string }
+	if err := json.Unmarshal([]byte(text), &download); err != nil {
 		return nil, err
 	}
+
 	for to, from := range map[string]string{
-		dir: filepath.Join(flux, "manifests/bases", name), filepath.Join(dir, "crd"): filepath.Join(at.Dir, "config/crd/bases"),
-		filepath.Join(dir, "manager"): filepath.Join(at.Dir, "config/manager"),
+		dir: filepath.Join(flux, "manifests/bases", name), filepath.Join(dir, "crd"): filepath.Join(download.Dir, "config/crd/bases"),
+		filepath.Join(dir, "manager"): filepath.Join(download.Dir, "config/manager"),
 	} {
 		if err := copyAll(to, from); err != nil {
 			return nil, err
 		}
 	}
+
 	crds, err := filepath.Glob(filepath.Join(dir, "crd", "*.yaml"))
 	if err != nil {
 		return nil, err
@@ -98,6 +104,8 @@ func component(dir, flux, name, module string) ([]byte, error) {
 	for _, c := range crds {
 		local = append(local, "- crd/"+filepath.Base(c))
 	}
+
+	// The kustomization refers to the release page. Replace those URLs with the local copies.
 	path := filepath.Join(dir, "kustomization.yaml")
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -109,6 +117,7 @@ func component(dir, flux, name, module string) ([]byte, error) {
 		return nil, errors.New("its kustomization has no resources")
 	}
 	lines = slices.Insert(lines, i+1, local...)
+
 	if err := os.WriteFile(path, []byte(strings.Join(lines, "\n")), 0o600); err != nil {
 		return nil, err
 	}
@@ -127,6 +136,7 @@ func copyAll(to, from string) error {
 	if err := os.MkdirAll(to, 0o755); err != nil {
 		return err
 	}
+
 	paths, err := filepath.Glob(filepath.Join(from, "*.yaml"))
 	if err != nil {
 		return err
@@ -156,6 +166,7 @@ func write(path string, files map[string][]byte) error {
 			return err
 		}
 	}
+
 	if err := errors.Join(w.Close(), z.Close()); err != nil {
 		return err
 	}

@@ -41,6 +41,7 @@ func ForwardTo(w http.ResponseWriter, r *http.Request, address string) {
 			return err
 		}
 		defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+
 		go func() { // ends with the stream
 			defer conn.Close()
 			_, _ = io.Copy(conn, s)
@@ -59,6 +60,7 @@ func serve(w http.ResponseWriter, r *http.Request, handle func(io.ReadWriter) er
 	if _, err := httpstream.Handshake(r, w, []string{portforward.PortForwardProtocolV1Name}); err != nil {
 		return // the error has been sent
 	}
+
 	streams := make(chan httpstream.Stream, 2)
 	conn := spdy.NewResponseUpgrader().UpgradeResponse(w, r, func(s httpstream.Stream, _ <-chan struct{}) error {
 		streams <- s
@@ -68,6 +70,7 @@ func serve(w http.ResponseWriter, r *http.Request, handle func(io.ReadWriter) er
 		return // the error has been sent
 	}
 	defer conn.Close()
+
 	var pair [2]httpstream.Stream // for errors, and for data
 	for i := range pair {
 		select {
@@ -76,9 +79,12 @@ func serve(w http.ResponseWriter, r *http.Request, handle func(io.ReadWriter) er
 			return
 		}
 	}
-	if err := handle(pair[1]); err != nil {
-		_, _ = io.WriteString(pair[0], err.Error())
+
+	errorStream, dataStream := pair[0], pair[1]
+	if err := handle(dataStream); err != nil {
+		_, _ = io.WriteString(errorStream, err.Error())
 	}
-	_, _ = pair[0].Close(), pair[1].Close()
+	_ = errorStream.Close()
+	_ = dataStream.Close()
 	<-conn.CloseChan()
 }
