@@ -81,9 +81,12 @@ func TestBadInput(t *testing.T) {
 		}
 		w.save(strings.Replace(text, c[0], c[1], 1))
 		var coded interface{ ExitCode() int }
-		if _, err := w.run("rollout"); err == nil || !strings.Contains(err.Error(), wantText) || !errors.As(err, &coded) || coded.ExitCode() != 2 {
-			t.Errorf("want %s: %v", wantText, err)
+		_, err := w.run("rollout")
+		wantError(t, err, wantText)
+		if !errors.As(err, &coded) {
+			t.Fatalf("the error %v has no exit code", err)
 		}
+		wantEqual(t, "exit code", coded.ExitCode(), 2)
 		same(wantText)
 	}
 	w.save(text)
@@ -159,9 +162,9 @@ func TestMissingImage(t *testing.T) {
 	}
 	for c, wantText := range map[int]string{http.StatusNotFound: "push the image first", http.StatusForbidden: "docker login"} {
 		code = c
-		if _, err := roll(); err == nil || !strings.Contains(err.Error(), wantText) || w.head() != before {
-			t.Errorf("%d: %v", c, err)
-		}
+		_, err := roll()
+		wantError(t, err, wantText)
+		wantEqual(t, "head", w.head(), before)
 	}
 	code = http.StatusOK
 	if _, err := roll(); err != nil || w.runs("ap-1") != next {

@@ -53,7 +53,7 @@ func TestControllerWithFlagsOfEarlierFleetFile(t *testing.T) {
 	head := w.head()
 	w.save(strings.Replace(w.text(), "git:\n", "git:\n  signers: fleet-signers\n", 1))
 	w.push("Flux verifies commits")
-	if _, err := watch.Step(t.Context()); err == nil || !strings.Contains(err.Error(), "no key to sign") || w.head() != head {
-		t.Errorf("got %v; committed without a signature: %t", err, w.head() != head)
-	}
+	_, err := watch.Step(t.Context())
+	wantError(t, err, "no key to sign")
+	wantEqual(t, "head", w.head(), head)
 }

@@ -61,9 +61,11 @@ func TestWatcherFollowsProtectedBranch(t *testing.T) {
 		}
 		return s
 	}
-	if s := steps(1); s.Newest != nil || s.Rejected || s.Stuck {
-		t.Fatalf("the migration differs from the rendered fleet file: %+v", s)
-	}
+
+	state := steps(1)
+	wantEqual(t, "newest rollout after the migration", state.Newest, nil)
+	wantEqual(t, "rejected after the migration", state.Rejected, false)
+	wantEqual(t, "stuck after the migration", state.Stuck, false)
 
 	old := w.text()
 	w.edit(next, "1.5.0")
@@ -71,13 +73,17 @@ func TestWatcherFollowsProtectedBranch(t *testing.T) {
 		t.Errorf("a fleet file that is not merged: %v", err)
 	}
 	merge(strings.Replace(w.text(), "soak: 50ms", "soak: 0s", 1))
-	if s := steps(1); w.runs("eu-1") != next || s.Rejected || s.Stuck {
-		t.Fatalf("after the merge: %+v", s)
-	}
+	state = steps(1)
+	wantEqual(t, "eu-1 after the merge", w.runs("eu-1"), next)
+	wantEqual(t, "rejected after the merge", state.Rejected, false)
+	wantEqual(t, "stuck after the merge", state.Stuck, false)
+
 	merge(w.text() + "nmae: x\n")
-	if s := steps(4); !s.Rejected || s.Stuck || w.runs("eu-1") != next || w.runs("us-1") != good {
-		t.Fatalf("after a typo: %+v", s)
-	}
+	state = steps(4)
+	wantEqual(t, "eu-1 after a typo", w.runs("eu-1"), next)
+	wantEqual(t, "us-1 after a typo", w.runs("us-1"), good)
+	wantEqual(t, "rejected after a typo", state.Rejected, true)
+	wantEqual(t, "stuck after a typo", state.Stuck, false)
 
 	// A watcher that has just started goes by the time of the last commit.
 	watch = w.newWatcher(repo, t.Logf)
@@ -89,15 +95,22 @@ func TestWatcherFollowsProtectedBranch(t *testing.T) {
 	if s := steps(1); controller.Outcome(s.Newest) != controller.RollingBack {
 		t.Errorf("after the revert: %+v", s.Newest)
 	}
-	if s := steps(2); controller.Outcome(s.Newest) != controller.RolledBack || s.Newest.Failed || s.Rejected || s.Stuck || w.runs("eu-1") != good {
-		t.Errorf("after the rollback: %+v", s)
-	}
+
+	state = steps(2)
+	wantEqual(t, "outcome after the rollback", controller.Outcome(state.Newest), controller.RolledBack)
+	wantEqual(t, "failed after the rollback", state.Newest.Failed, false)
+	wantEqual(t, "eu-1 after the rollback", w.runs("eu-1"), good)
+	wantEqual(t, "rejected after the rollback", state.Rejected, false)
+	wantEqual(t, "stuck after the rollback", state.Stuck, false)
 
 	w.edit(bad, "1.6.0")
 	merge(w.text())
-	if s := steps(5); !s.Newest.Failed || !s.Rejected || s.Clusters[0].AsDescribed() || w.runs("eu-1") != good {
-		t.Errorf("after a bad version: %+v", s)
-	}
+	state = steps(5)
+	wantEqual(t, "failed after a bad version", state.Newest.Failed, true)
+	wantEqual(t, "as described after a bad version", state.Clusters[0].AsDescribed(), false)
+	wantEqual(t, "eu-1 after a bad version", w.runs("eu-1"), good)
+	wantEqual(t, "rejected after a bad version", state.Rejected, true)
+
 	merge(strings.Replace(w.text(), "  tag:", "  attempt: 2\n  tag:", 1))
 	if steps(1).Rejected || w.runs("eu-1") != bad {
 		t.Error("the second attempt has not begun")

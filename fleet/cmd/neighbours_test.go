@@ -31,9 +31,9 @@ func (w *world) status(settled bool, wantText string, more ...string) {
 func (w *world) refuses(wantText string) {
 	w.t.Helper()
 	before := w.head()
-	if _, err := w.run("rollout"); err == nil || !strings.Contains(err.Error(), wantText) || w.head() != before {
-		w.t.Errorf("want %q and no commit: %v", wantText, err)
-	}
+	_, err := w.run("rollout")
+	wantError(w.t, err, wantText)
+	wantEqual(w.t, "head", w.head(), before)
 }
 
 func TestExistingFlux(t *testing.T) {

@@ -168,9 +168,10 @@ func TestRunningFleetIsReshaped(t *testing.T) {
 	t.Log("the home region leaves with the first node, and one voter remains")
 	k.roll(shaped(larger, "", "voters: 1"), "")
 	k.expect("[core-us-1-0.2] []")
-	if parts := k.show("clusters/eu/eu-1/barrage.yaml"); len(k.pods) != 1 || strings.Contains(parts, "barrage-edge") || !strings.Contains(parts, "barrage-base") {
-		t.Errorf("%d pods run, and the Flux of eu-1 applies\n%s", len(k.pods), parts)
-	}
+	parts := k.show("clusters/eu/eu-1/barrage.yaml")
+	wantEqual(t, "running pods", len(k.pods), 1)
+	wantEqual(t, "eu-1 has the part edge", strings.Contains(parts, "barrage-edge"), false)
+	wantEqual(t, "eu-1 has the part base", strings.Contains(parts, "barrage-base"), true)
 	gittest.Git(t, k.work, "pull", "--quiet", "origin", "main")
 	if out := must(t, "render", k.desc, "--out", k.work, "--prune"); !strings.Contains(out, "0 new, 0 changed, 0 removed") {
 		t.Errorf("render disagrees with the rollout: %s", out)
@@ -198,9 +199,14 @@ func TestRefusedChangeWritesNothing(t *testing.T) {
 	w.save(strings.Replace(w.text(), "home: eu", "home: eu\n  shards: 4", 1))
 	out, planned := w.run("plan", "--kubeconfig", w.kubeconfig, "-o", "json")
 	var plan change.Plan
-	if err := json.Unmarshal([]byte(out), &plan); err != nil || len(plan.Refused) != 1 || !strings.Contains(fmt.Sprint(plan.Unseen), "core's members") {
-		t.Errorf("%v: %s", err, out)
+	if err := json.Unmarshal([]byte(out), &plan); err != nil {
+		t.Fatalf("%v: %s", err, out)
 	}
+	wantEqual(t, "refusals", len(plan.Refused), 1)
+	if !strings.Contains(fmt.Sprint(plan.Unseen), "core's members") {
+		t.Errorf("not seen: got %q, want core's members", plan.Unseen)
+	}
+
 	_, rolled := w.run("rollout")
 	_, rendered := run(t, "render", w.desc, "--out", w.work)
 	for _, err := range []error{planned, rolled, rendered} {

@@ -52,9 +52,10 @@ func TestBadVersion(t *testing.T) {
 				w.push("1.5.0")
 			}
 			out, err := w.run("rollout")
-			if !errors.Is(err, rollout.ErrReverted) || !strings.Contains(err.Error(), "eu-1: barrage-edge failed at main@sha1:") || !strings.Contains(err.Error(), "timeout waiting for Deployment") {
-				t.Fatalf("%v\n%s", err, out)
+			if !errors.Is(err, rollout.ErrReverted) {
+				t.Fatalf("got the error %v, want %v\n%s", err, rollout.ErrReverted, out)
 			}
+			wantError(t, err, "eu-1: barrage-edge failed at main@sha1:", "timeout waiting for Deployment")
 			if w.runs("eu-1") != good || w.show("fleet/fleet.yaml") != strings.TrimSpace(before) {
 				t.Errorf("eu-1 runs %s; the fleet file:\n%s", w.runs("eu-1"), w.show("fleet/fleet.yaml"))
 			}
@@ -90,7 +91,6 @@ func TestUnsignedChangeIsLimitedToVersion(t *testing.T) {
 
 func TestSignersAreKeys(t *testing.T) {
 	w := newWorld(t)
-	if _, err := w.run("rollout", "--signers", w.desc); err == nil || !strings.Contains(err.Error(), "--signers: ") || !strings.Contains(err.Error(), "not a public SSH key") {
-		t.Error(err)
-	}
+	_, err := w.run("rollout", "--signers", w.desc)
+	wantError(t, err, "--signers: ", "not a public SSH key")
 }

@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/http"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -137,9 +136,19 @@ func TestPauseResumeAndRollBackByCommand(t *testing.T) {
 	}
 	out, err := w.run("history", "-o", "json")
 	var list []historyRow
-	if e := json.Unmarshal([]byte(out), &list); err != nil || e != nil || len(list) != 1 || list[0].Outcome != controller.RolledBack || !slices.Equal(list[0].Evidence, []string{"it is ugly"}) || len(list[0].Waves) != 3 {
-		t.Errorf("%v %v %+v", err, e, list)
+	if err != nil {
+		t.Fatal(err)
 	}
+	if err := json.Unmarshal([]byte(out), &list); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	if len(list) != 1 {
+		t.Fatalf("got %d rollouts, want 1", len(list))
+	}
+	wantEqual(t, "outcome", list[0].Outcome, controller.RolledBack)
+	wantEqual(t, "evidence", strings.Join(list[0].Evidence, "\n"), "it is ugly")
+	wantEqual(t, "waves", len(list[0].Waves), 3)
+
 	if out, err = w.run("history"); err != nil || !strings.Contains(out, "it is ugly") {
 		t.Errorf("%v %s", err, out)
 	}
@@ -159,9 +168,12 @@ func TestRollbackBelowLevelIsRefused(t *testing.T) {
 	w.mu.Unlock()
 	before := w.head()
 	_, err := w.run("rollback", "it is ugly")
-	if !errors.Is(err, rollout.ErrLevel) || !strings.Contains(err.Error(), "core nodes use level 2, and the version before 1.5.0 understands level 1") || w.head() != before {
-		t.Errorf("got %v", err)
+	if !errors.Is(err, rollout.ErrLevel) {
+		t.Fatalf("got the error %v, want %v", err, rollout.ErrLevel)
 	}
+	wantError(t, err, "core nodes use level 2, and the version before 1.5.0 understands level 1")
+	wantEqual(t, "head", w.head(), before)
+
 	// From now on, the previous version understands the same level.
 	gittest.Git(t, w.work, "checkout", "--quiet", "fleet")
 	gittest.Git(t, w.work, "pull", "--quiet", "origin", "main")

@@ -248,3 +248,21 @@ func (w *world) serve(out http.ResponseWriter, r *http.Request) {
 	}
 	_ = json.NewEncoder(out).Encode(response)
 }
+
+// wantEqual checks one value. what names it in the failure.
+func wantEqual[T comparable](t *testing.T, what string, got, want T) {
+	t.Helper()
+	if got != want {
+		t.Errorf("%s: got %+v, want %+v", what, got, want)
+	}
+}
+
+// wantError checks that there is an error, and that it has each of the texts.
+func wantError(t *testing.T, err error, texts ...string) {
+	t.Helper()
+	for _, text := range texts {
+		if err == nil || !strings.Contains(err.Error(), text) {
+			t.Errorf("got the error %v, want one with %q", err, text)
+		}
+	}
+}

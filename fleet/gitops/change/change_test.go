@@ -164,8 +164,16 @@ func TestReshapingRestartsNothing(t *testing.T) {
 		c := must(New(input(edits...)))
 		p := must(c.Plan(healthy(c)))
 		contains(t, p.Steps, step)
-		if len(p.Refused) > 0 || p.Waves || slices.ContainsFunc(p.Steps, func(s Step) bool { return s.Restarts != nil }) {
-			t.Errorf("%s: %+v", step, p)
+		if len(p.Refused) > 0 {
+			t.Errorf("%s: got %v, want no refusal", step, p.Refused)
+		}
+		if p.Waves {
+			t.Errorf("%s: got the steps %+v, want no waves", step, p.Steps)
+		}
+		for _, s := range p.Steps {
+			if s.Restarts != nil {
+				t.Errorf("%s: %q restarts %v, want nothing", step, s.Do, s.Restarts)
+			}
 		}
 		contains(t, must(ForRender(c.have, c.in.Want, c.final)), "use barrage fleet rollout")
 	}

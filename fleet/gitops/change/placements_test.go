@@ -32,8 +32,11 @@ func TestRolloutAddsPlacementAndWaitsForIt(t *testing.T) {
 	c := must(New(input("#more", confined)))
 	l := withPlacements(c)
 	p := must(c.Plan(l))
-	if len(p.Refused) > 0 || p.Waves || !p.Reshapes {
-		t.Errorf("%+v", p)
+	if len(p.Refused) > 0 {
+		t.Errorf("got %v, want no refusal", p.Refused)
+	}
+	if p.Waves || !p.Reshapes {
+		t.Errorf("got waves %t and reshapes %t, want only a reshaping", p.Waves, p.Reshapes)
 	}
 	contains(t, p.Steps, "add the placement eu: home eu, survive zone, regions eu, voters 3")
 	contains(t, c.Next(l).Placement.GetRegions().GetNames(), "[eu]")
@@ -68,8 +71,12 @@ func TestRolloutMovesHome(t *testing.T) {
 		t.Errorf("%+v", p)
 	}
 	contains(t, p.Steps, "change the placement default: home none")
-	if a := c.Next(l); a.Kind != SetPlacement || a.Placement.Home == nil || a.Placement.Voters != nil {
-		t.Errorf("%+v", a)
+	action := c.Next(l)
+	if action.Kind != SetPlacement {
+		t.Fatalf("got the action %q, want a change of a placement", action.Text)
+	}
+	if action.Placement.Home == nil || action.Placement.Voters != nil {
+		t.Errorf("got the request %v, want one with a home and without voters", action.Placement)
 	}
 }
 
@@ -127,8 +134,14 @@ func TestWaveMustKeepQuorum(t *testing.T) {
 		l.Core.Nodes[0].Shards[2].Voters = shard.Voters
 		p := must(c.Plan(l))
 		contains(t, p.Notes, x.note)
-		if len(p.Refused) > 0 || x.note == "" && strings.Contains(fmt.Sprint(p.Notes), "is split") || !p.Waves {
-			t.Errorf("%v: %+v", x, p)
+		if len(p.Refused) > 0 {
+			t.Errorf("%v: got %v, want no refusal", x, p.Refused)
+		}
+		if x.note == "" && strings.Contains(fmt.Sprint(p.Notes), "is split") {
+			t.Errorf("%v: got the notes %q, want no split", x, p.Notes)
+		}
+		if !p.Waves {
+			t.Errorf("%v: got the steps %+v, want waves", x, p.Steps)
 		}
 	}
 }

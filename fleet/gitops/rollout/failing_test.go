@@ -23,7 +23,7 @@ func TestOnlyALastingFailureIsRolledBack(t *testing.T) {
 				t.Errorf("%s: %s after %d letters", story, act.Kind, i)
 			}
 			now := start.Add(time.Duration(i) * 30 * time.Second)
-			seen := with("eu-1", change(at("main@sha1:a"), func(o *Observation) {
+			seen := oldExcept("eu-1", change(readyAt("main@sha1:a"), func(o *Observation) {
 				p := &o.Parts[1]
 				o.Known, p.Ready, p.Failed, p.MayPass, p.NoAddress = state != '?', state == 'r', state == 'f', state == 'f', state == 'a'
 				if !strings.ContainsAny(story[:i+1], "ra") {
@@ -31,7 +31,7 @@ func TestOnlyALastingFailureIsRolledBack(t *testing.T) {
 				}
 			}))
 			j.setFailing(seen, now)
-			act = Decide(plan, []Moved{wave(0, 0)}, seen, act.HealthySince, now)
+			act = Decide(plan, []Moved{waveMovedAt(0, 0)}, seen, act.HealthySince, now)
 		}
 		if act.Kind != want {
 			t.Errorf("%s: %s (%s), want %s", story, act.Kind, act.Reason, want)

@@ -74,9 +74,16 @@ func TestWavesAreCommitsAndComeBack(t *testing.T) {
 		t.Fatal(records, err)
 	}
 	rec := records[0]
-	if rec.ID != "r-v2" || rec.Version != "v2" || rec.Base != base || len(rec.Moved) != 1 || rec.Moved[0].Commit != one || rec.Moved[0].At.IsZero() || !rec.UnderWay() {
-		t.Errorf("%+v", rec)
+	wantEqual(t, "ID", rec.ID, "r-v2")
+	wantEqual(t, "version", rec.Version, "v2")
+	wantEqual(t, "base", rec.Base, base)
+	wantEqual(t, "under way", rec.UnderWay(), true)
+	if len(rec.Moved) != 1 {
+		t.Fatalf("got %d moves, want 1", len(rec.Moved))
 	}
+	wantEqual(t, "commit of the move", rec.Moved[0].Commit, one)
+	wantEqual(t, "the move lacks a time", rec.Moved[0].At.IsZero(), false)
+
 	back := &Rollback{Fleet: &job(t, url, "v2", &world{}).Fleet, ID: rec.ID, Evidence: "eu-1: 12 % of publishes are refused"}
 	if err := errors.Join(Repeat(t.Context(), 0, back.Step), again.Fetch(t.Context())); err != nil {
 		t.Fatal(err)
@@ -89,9 +96,13 @@ func TestWavesAreCommitsAndComeBack(t *testing.T) {
 	if got := gittest.Git(t, url, "show", undone+":clusters/us/us-1/a.yaml"); got != "by hand" {
 		t.Errorf("the other user's change is %q", got)
 	}
-	if records, err = again.Rollouts(); err != nil || records[0].Reverted != undone || records[0].UnderWay() || records[0].Evidence != "eu-1: 12 % of publishes are refused" {
-		t.Errorf("%+v %v", records[0], err)
+	records, err = again.Rollouts()
+	if err != nil {
+		t.Fatal(err)
 	}
+	wantEqual(t, "reverted by", records[0].Reverted, undone)
+	wantEqual(t, "under way", records[0].UnderWay(), false)
+	wantEqual(t, "evidence", records[0].Evidence, "eu-1: 12 % of publishes are refused")
 }
 
 // Two rollouts start at the same time. One of them gets an error and has changed
@@ -113,9 +124,14 @@ func TestConcurrentCommits(t *testing.T) {
 		t.Fatal(err)
 	}
 	records, err := b.Rollouts()
-	if err != nil || len(records) != 1 || records[0].Version != "v2" || !records[0].UnderWay() {
-		t.Errorf("%+v %v", records, err)
+	if err != nil {
+		t.Fatal(err)
 	}
+	if len(records) != 1 {
+		t.Fatalf("got %d rollouts, want 1", len(records))
+	}
+	wantEqual(t, "version", records[0].Version, "v2")
+	wantEqual(t, "under way", records[0].UnderWay(), true)
 }
 
 func TestGitErrors(t *testing.T) {
@@ -152,9 +168,16 @@ func TestRecordsSurviveMerge(t *testing.T) {
 	}
 	gittest.Git(t, work, "pull", "--quiet", "--no-rebase", "--no-edit")
 	gittest.Git(t, work, "push", "--quiet")
-	if records, err := clone(t, url, "").Rollouts(); err != nil || len(records) != 1 || len(records[0].Moved) != 3 || records[0].UnderWay() {
-		t.Errorf("%+v %v", records, err)
+
+	records, err := clone(t, url, "").Rollouts()
+	if err != nil {
+		t.Fatal(err)
 	}
+	if len(records) != 1 {
+		t.Fatalf("got %d rollouts, want 1", len(records))
+	}
+	wantEqual(t, "moves", len(records[0].Moved), 3)
+	wantEqual(t, "under way", records[0].UnderWay(), false)
 }
 
 func TestRollbackOfEarlierReleaseIsComplete(t *testing.T) {
@@ -166,7 +189,20 @@ func TestRollbackOfEarlierReleaseIsComplete(t *testing.T) {
 	if err != nil || len(records) != 1 {
 		t.Fatal(records, err)
 	}
-	if r := records[0]; r.UnderWay() || !r.Failed || r.Reverted != "c" || r.Base != "a" || r.Level != 2 || r.Evidence != "too slow" {
-		t.Errorf("%+v", r)
+
+	rec := records[0]
+	wantEqual(t, "under way", rec.UnderWay(), false)
+	wantEqual(t, "failed", rec.Failed, true)
+	wantEqual(t, "reverted by", rec.Reverted, "c")
+	wantEqual(t, "base", rec.Base, "a")
+	wantEqual(t, "level", rec.Level, 2)
+	wantEqual(t, "evidence", rec.Evidence, "too slow")
+}
+
+// wantEqual checks one value. what names it in the failure.
+func wantEqual[T comparable](t *testing.T, what string, got, want T) {
+	t.Helper()
+	if got != want {
+		t.Errorf("%s: got %+v, want %+v", what, got, want)
 	}
 }

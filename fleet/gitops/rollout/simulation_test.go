@@ -351,8 +351,14 @@ func (s *simulation) settle() {
 		}
 	}
 	for _, c := range s.clusters {
-		if !s.runs(c, s.repo.Head()) || c.edge.runs != s.clusters[0].edge.runs || !s.failed[s.wanted()] && !strings.HasPrefix(c.edge.runs, s.wanted()+",") {
-			s.Fatalf("Git asks for %q, and %s has %+v", s.wanted(), c.name, c)
+		if !s.runs(c, s.repo.Head()) {
+			s.Fatalf("%s does not run the newest commit: %+v", c.name, c)
+		}
+		if want := s.clusters[0].edge.runs; c.edge.runs != want {
+			s.Fatalf("%s runs %q, want %q like the first cluster", c.name, c.edge.runs, want)
+		}
+		if !s.failed[s.wanted()] && !strings.HasPrefix(c.edge.runs, s.wanted()+",") {
+			s.Fatalf("%s runs %q, but Git asks for %q", c.name, c.edge.runs, s.wanted())
 		}
 	}
 }
