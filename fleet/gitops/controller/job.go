@@ -17,11 +17,11 @@ import (
 )
 
 // job returns the waves that bring the rendered files to the observer's clusters.
-func (o Options) job(repo *rollout.Repo, e *observer, files render.Files, logf func(string, ...any)) *rollout.Job {
-	f := e.f
+func (o Options) job(repo *rollout.Repo, obs *observer, files render.Files, logf func(string, ...any)) *rollout.Job {
+	f := obs.f
 	pinReason := "the rollout of " + cmp.Or(f.Version.Tag, f.Version.Digest) + " is under way"
 	j := &rollout.Job{
-		Fleet:     o.fleet(repo, e, logf),
+		Fleet:     o.fleet(repo, obs, logf),
 		Manifests: rollout.Manifests{Files: files, LevelPins: render.LevelPins(f, pinReason)},
 		Version:   hashFiles(files),
 		Title:     f.Version.Tag,
@@ -50,12 +50,12 @@ func (o Options) job(repo *rollout.Repo, e *observer, files render.Files, logf f
 }
 
 // fleet returns the observer's clusters for a rollout or a rollback.
-func (o Options) fleet(repo *rollout.Repo, e *observer, logf func(string, ...any)) rollout.Fleet {
-	f := e.f
+func (o Options) fleet(repo *rollout.Repo, obs *observer, logf func(string, ...any)) rollout.Fleet {
+	f := obs.f
 	return rollout.Fleet{
 		Repo:    repo,
 		Timeout: waveTimeout(f),
-		Observe: e.observe,
+		Observe: obs.observe,
 		Logf:    logf,
 		Now:     time.Now,
 		Pods:    fleetPods{f, o.Kubeconfig},

@@ -29,17 +29,17 @@ type messageCheck interface {
 }
 
 func (o Options) observer(ctx context.Context, f *spec.Fleet) (*observer, error) {
-	e := &observer{f: f, kubeconfig: o.Kubeconfig, windows: map[string]*window{}}
+	obs := &observer{f: f, kubeconfig: o.Kubeconfig, windows: map[string]*window{}}
 	canary, err := o.Canary.start(ctx, f)
 	if canary != nil {
-		e.canary = canary
+		obs.canary = canary
 	}
-	return e, err
+	return obs, err
 }
 
-func (e *observer) close() {
-	if e.canary != nil {
-		e.canary.Close()
+func (obs *observer) close() {
+	if obs.canary != nil {
+		obs.canary.Close()
 	}
 }
 
@@ -64,9 +64,9 @@ type counted struct {
 const windowSpan = 10 * time.Minute
 
 // observe reads the clusters for a rollout. moved are the waves that it has moved.
-func (e *observer) observe(ctx context.Context, moved []rollout.Moved) map[string]rollout.Observation {
-	rows := ReadClusters(ctx, e.f, e.kubeconfig)
-	e.rows = rows
+func (obs *observer) observe(ctx context.Context, moved []rollout.Moved) map[string]rollout.Observation {
+	rows := ReadClusters(ctx, obs.f, obs.kubeconfig)
+	obs.rows = rows
 
 	moveIndex := func(r ClusterStatus) int {
 		return slices.IndexFunc(moved, func(m rollout.Moved) bool { return m.Has(r.Wave-1, r.Cluster) })
@@ -84,16 +84,16 @@ func (e *observer) observe(ctx context.Context, moved []rollout.Moved) map[strin
 			continue
 		}
 
-		w := e.windows[r.Cluster]
+		w := obs.windows[r.Cluster]
 		if w == nil || w.commit != moved[index].Commit {
 			if moved[index].Unsettled(r.Cluster, r.Parts) != "" {
 				continue // while pods are being replaced, errors of clients say nothing about the version
 			}
 			w = &window{commit: moved[index].Commit}
-			e.windows[r.Cluster] = w
+			obs.windows[r.Cluster] = w
 		}
 
-		gate := e.f.Waves[r.Wave-1].Gate
+		gate := obs.f.Waves[r.Wave-1].Gate
 		switch {
 		case moving:
 			// A room's leader can be in any region. While one cluster is updated,
@@ -104,7 +104,7 @@ func (e *observer) observe(ctx context.Context, moved []rollout.Moved) map[strin
 		case w.disturbed:
 			*w = window{commit: w.commit}
 		}
-		group.Go(func() { gates[i] = e.evaluate(ctx, r.Region, r.Cluster, gate, w) })
+		group.Go(func() { gates[i] = obs.evaluate(ctx, r.Region, r.Cluster, gate, w) })
 	}
 	group.Wait()
 
@@ -118,24 +118,24 @@ func (e *observer) observe(ctx context.Context, moved []rollout.Moved) map[strin
 
 // evaluate evaluates a cluster by its service's metrics and by the canary, from the beginning
 // of the window until now.
-func (e *observer) evaluate(ctx context.Context, region, cluster string, gate spec.Gate, w *window) rollout.Gate {
+func (obs *observer) evaluate(ctx context.Context, region, cluster string, gate spec.Gate, w *window) rollout.Gate {
 	w.opened = cmp.Or(w.opened, time.Now())
-	g := e.evaluateMetrics(ctx, cluster, gate, w)
-	if !gate.Canary || e.canary == nil {
+	g := obs.evaluateMetrics(ctx, cluster, gate, w)
+	if !gate.Canary || obs.canary == nil {
 		return g
 	}
 
 	since := cmp.Or(w.from.at, w.opened)
-	known, figures, broken := e.canary.Account(region, since)
+	known, figures, broken := obs.canary.Account(region, since)
 	return combine(g, rollout.Gate{Known: known, Broken: broken, Figures: figures}, time.Since(since))
 }
 
 // evaluateMetrics reads the counters of the edges, and moves the window.
-func (e *observer) evaluateMetrics(ctx context.Context, cluster string, gate spec.Gate, w *window) rollout.Gate {
+func (obs *observer) evaluateMetrics(ctx context.Context, cluster string, gate spec.Gate, w *window) rollout.Gate {
 	now := counted{at: time.Now()}
 	bounds := rollout.Bounds{Errors: gate.Errors, Latency: gate.Latency, Reconnects: gate.Reconnects}
 	var err error
-	now.edges, err = e.count(ctx, cluster)
+	now.edges, err = obs.count(ctx, cluster)
 	if err != nil && bounds != (rollout.Bounds{}) { // without bounds, the right to read edges is optional
 		return rollout.Gate{Figures: err.Error()}
 	}
@@ -177,8 +177,8 @@ func combine(metrics, canary rollout.Gate, window time.Duration) rollout.Gate {
 	}
 }
 
-func (e *observer) count(ctx context.Context, cluster string) (map[string]rollout.Sample, error) {
-	api, err := OpenCluster(e.f, e.kubeconfig, cluster)
+func (obs *observer) count(ctx context.Context, cluster string) (map[string]rollout.Sample, error) {
+	api, err := OpenCluster(obs.f, obs.kubeconfig, cluster)
 	if err != nil {
 		return nil, err
 	}

@@ -37,7 +37,7 @@ type RollbackResult struct {
 }
 
 // Run returns when the rollback has ended. why goes into its commits.
-func (o *Rollback) Run(ctx context.Context, repo *rollout.Repo, f *spec.Fleet, why string) (*RollbackResult, error) {
+func (b *Rollback) Run(ctx context.Context, repo *rollout.Repo, f *spec.Fleet, why string) (*RollbackResult, error) {
 	records, err := repo.Rollouts()
 	if err != nil {
 		return nil, err
@@ -54,7 +54,7 @@ func (o *Rollback) Run(ctx context.Context, repo *rollout.Repo, f *spec.Fleet, w
 		return nil, err
 	}
 
-	reshaped, err := o.reshapeBack(ctx, repo, newest, why)
+	reshaped, err := b.reshapeBack(ctx, repo, newest, why)
 	if err != nil {
 		return nil, err
 	}
@@ -62,12 +62,12 @@ func (o *Rollback) Run(ctx context.Context, repo *rollout.Repo, f *spec.Fleet, w
 		return &RollbackResult{Reshaped: true}, nil
 	}
 
-	if !o.Unchecked && !newest.Restored {
-		if err := newest.Returnable(levels(ctx, f, o.Kubeconfig)); err != nil {
+	if !b.Unchecked && !newest.Restored {
+		if err := newest.Returnable(levels(ctx, f, b.Kubeconfig)); err != nil {
 			return nil, err
 		}
 	}
-	if err := o.restore(ctx, repo, f, &rollout.Rollback{ID: newest.ID, Evidence: why}); err != nil {
+	if err := b.restore(ctx, repo, f, &rollout.Rollback{ID: newest.ID, Evidence: why}); err != nil {
 		return nil, err
 	}
 
@@ -98,24 +98,24 @@ func checkNotMoved(repo *rollout.Repo, rec *rollout.Record) error {
 }
 
 // restore runs a rollback in the clusters that the repository has, which the fleet file may add to or lack.
-func (o *Rollback) restore(ctx context.Context, repo *rollout.Repo, f *spec.Fleet, back *rollout.Rollback) error {
-	s, err := o.Survey(repo, f)
+func (b *Rollback) restore(ctx context.Context, repo *rollout.Repo, f *spec.Fleet, back *rollout.Rollback) error {
+	s, err := b.Survey(repo, f)
 	if err != nil {
 		return err
 	}
 	f, _ = s.Waves()
-	fleet := Options{Access: o.Access, IgnoreQuorum: o.IgnoreQuorum}.fleet(repo, &observer{f: f, kubeconfig: o.Kubeconfig}, o.Progressf)
+	fleet := Options{Access: b.Access, IgnoreQuorum: b.IgnoreQuorum}.fleet(repo, &observer{f: f, kubeconfig: b.Kubeconfig}, b.Progressf)
 	back.Fleet = &fleet
 
 	isKnown := func(r ClusterStatus) bool { return r.Known }
-	if !o.Unchecked || slices.ContainsFunc(ReadClusters(ctx, f, o.Kubeconfig), isKnown) {
-		return rollout.Repeat(ctx, o.Every, back.Step)
+	if !b.Unchecked || slices.ContainsFunc(ReadClusters(ctx, f, b.Kubeconfig), isKnown) {
+		return rollout.Repeat(ctx, b.Every, back.Step)
 	}
 
 	// Nothing can be observed, so stop as soon as the files are restored.
-	o.Warnf("no cluster can be read, so core nodes may restart together, and nothing confirms that the old version runs")
+	b.Warnf("no cluster can be read, so core nodes may restart together, and nothing confirms that the old version runs")
 	fleet.Voters = nil
-	return rollout.Repeat(ctx, o.Every, func(ctx context.Context) (string, error) {
+	return rollout.Repeat(ctx, b.Every, func(ctx context.Context) (string, error) {
 		waits, err := back.Step(ctx)
 		if rec := repo.Unfinished(); rec != nil && rec.Restored {
 			waits = ""
@@ -126,7 +126,7 @@ func (o *Rollback) restore(ctx context.Context, repo *rollout.Repo, f *spec.Flee
 
 // reshapeBack undoes a rollout that has changed nodes or disks, by a rollout of the fleet file
 // before it. It returns false for other rollouts, which the old files undo.
-func (o *Rollback) reshapeBack(ctx context.Context, repo *rollout.Repo, rec *rollout.Record, why string) (bool, error) {
+func (b *Rollback) reshapeBack(ctx context.Context, repo *rollout.Repo, rec *rollout.Record, why string) (bool, error) {
 	layout := func(commit string) (change.Layout, error) {
 		files, err := repo.Files(commit)
 		if err != nil {
@@ -164,9 +164,9 @@ func (o *Rollback) reshapeBack(ctx context.Context, repo *rollout.Repo, rec *rol
 
 	for _, text := range texts {
 		if f, err := spec.Parse(rollout.FleetFile, text); err == nil && (resumed || before.Fits(f)) {
-			r := &Runner{Options: Options{Access: o.Access}, Repo: repo, Fleet: f, Text: text, rollbackReason: why, Logf: o.Logf}
+			r := &Runner{Options: Options{Access: b.Access}, Repo: repo, Fleet: f, Text: text, rollbackReason: why, Logf: b.Logf}
 			defer r.close()
-			return true, rollout.Repeat(ctx, o.Every, r.Step)
+			return true, rollout.Repeat(ctx, b.Every, r.Step)
 		}
 	}
 	return true, errors.New("the repository has no fleet file with the earlier nodes and disks: describe them, and roll that out")

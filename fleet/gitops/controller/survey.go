@@ -33,13 +33,13 @@ type Survey struct {
 }
 
 // Survey compares a fleet file with the repository's newest commit. It reads no cluster yet.
-func (o Access) Survey(repo *rollout.Repo, f *spec.Fleet) (s *Survey, err error) {
-	s = &Survey{access: o, heads: repo.Heads(), paused: repo.Paused(), current: map[string]rollout.Moved{}}
+func (a Access) Survey(repo *rollout.Repo, f *spec.Fleet) (s *Survey, err error) {
+	s = &Survey{access: a, heads: repo.Heads(), paused: repo.Paused(), current: map[string]rollout.Moved{}}
 	if s.waves, s.reshape, err = repo.UnderWay(); err != nil {
 		return nil, err
 	}
 
-	input := change.Input{Want: f, Lost: o.Lost}
+	input := change.Input{Want: f, Lost: a.Lost}
 	if input.Components, err = Validate(f); err != nil {
 		return nil, err
 	}

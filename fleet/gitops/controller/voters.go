@@ -17,7 +17,7 @@ import (
 
 // voters reads the health of the voters. now and target are the clusters' files before and after a
 // change. Whatever cannot be read is unknown, and so allows no restart.
-func (o Access) voters(ctx context.Context, f *spec.Fleet, now, target map[string][]byte) quorum.State {
+func (a Access) voters(ctx context.Context, f *spec.Fleet, now, target map[string][]byte) quorum.State {
 	from, errFrom := change.ReadCore(now)
 	to, errTo := change.ReadCore(target)
 	if errFrom != nil || errTo != nil { // the plan reports these errors
@@ -28,9 +28,9 @@ func (o Access) voters(ctx context.Context, f *spec.Fleet, now, target map[strin
 	clusters := f.Clusters()
 	seen := make([]change.CorePods, len(clusters))
 	var group sync.WaitGroup
-	group.Go(func() { live.Core = o.coreStatus(ctx, f) })
+	group.Go(func() { live.Core = a.coreStatus(ctx, f) })
 	for i, c := range clusters {
-		group.Go(func() { seen[i] = o.corePods(ctx, f, c.Name) })
+		group.Go(func() { seen[i] = a.corePods(ctx, f, c.Name) })
 	}
 	group.Wait()
 
@@ -50,8 +50,8 @@ func unknownVoters(f *spec.Fleet) (s quorum.State) {
 }
 
 // coreStatus returns nil without an operator's certificate, or if no node answers.
-func (o Access) coreStatus(ctx context.Context, f *spec.Fleet) *rpc.ClusterStatusResponse {
-	conn, err := reach.Fleet(f, o.Kubeconfig).Dial(o.OperatorTLS, io.Discard)
+func (a Access) coreStatus(ctx context.Context, f *spec.Fleet) *rpc.ClusterStatusResponse {
+	conn, err := reach.Fleet(f, a.Kubeconfig).Dial(a.OperatorTLS, io.Discard)
 	if err != nil {
 		return nil
 	}
@@ -67,8 +67,8 @@ func (o Access) coreStatus(ctx context.Context, f *spec.Fleet) *rpc.ClusterStatu
 }
 
 // corePods returns the zero value for a cluster that cannot be read.
-func (o Access) corePods(ctx context.Context, f *spec.Fleet, cluster string) change.CorePods {
-	api, err := OpenCluster(f, o.Kubeconfig, cluster)
+func (a Access) corePods(ctx context.Context, f *spec.Fleet, cluster string) change.CorePods {
+	api, err := OpenCluster(f, a.Kubeconfig, cluster)
 	if err != nil {
 		return change.CorePods{}
 	}

@@ -49,6 +49,7 @@ func (c *cluster) extra() (part, error) {
 			objects = append(objects, o)
 		}
 	}
+
 	p := part{name: "extra", after: []string{"base"}}
 	return p, c.write(p, appendObjects(nil, objects))
 }
@@ -70,15 +71,18 @@ func (c *cluster) own(o object) (object, error) {
 	if parsed.Size() != 1 {
 		return nil, errors.New("want one object, not a List")
 	}
+
 	id := parsed.AllIds()[0]
 	if id.Namespace == "" && !id.IsClusterScoped() {
 		id.Namespace = c.fleet.Namespace
 		o = spec.Merge(o, object{"metadata": object{"namespace": c.fleet.Namespace}})
 	}
+
 	if slices.ContainsFunc(c.ids, id.Equals) {
 		return nil, fmt.Errorf("there is already a %s %s: choose another name, or change that one with a patch", id.Kind, id.Name)
 	}
 	c.ids = append(c.ids, id)
+
 	if StoresData(id.Kind) {
 		o = spec.Merge(object{"metadata": object{"annotations": object{PruneAnnotation: "disabled"}}}, o)
 	}
@@ -94,7 +98,8 @@ func (c *cluster) applyPatches(stream []byte) ([]byte, error) {
 			if err != nil {
 				return nil, c.fleet.Errorf(key, "%v", err)
 			}
-			stream, c.patched[key] = changed, matched || c.patched[key]
+			stream = changed
+			c.patched[key] = matched || c.patched[key]
 		}
 	}
 	return stream, nil
@@ -105,6 +110,7 @@ func applyPatch(stream []byte, p spec.Patch) (changed []byte, matched bool, err 
 	if err != nil {
 		return nil, false, err
 	}
+
 	objects, err := parseObjects(stream)
 	if err != nil {
 		return nil, false, err
@@ -112,21 +118,27 @@ func applyPatch(stream []byte, p spec.Patch) (changed []byte, matched bool, err 
 	if selected, err := objects.Select(target); err != nil || len(selected) == 0 {
 		return stream, false, err
 	}
-	mem, k := filesys.MakeFsInMemory(), kustomizeFile("objects.yaml")
-	k["patches"] = list{object{"patch": string(text(body)), "target": target}}
+
+	mem := filesys.MakeFsInMemory()
+	kustomization := kustomizeFile("objects.yaml")
+	kustomization["patches"] = list{object{"patch": string(text(body)), "target": target}}
 	if err := mem.WriteFile(workDir+"/objects.yaml", stream); err != nil {
 		return nil, false, err
 	}
-	if objects, err = kustomize(mem, k); err != nil {
+	if objects, err = kustomize(mem, kustomization); err != nil {
 		return nil, false, err
 	}
+
 	changed, err = objects.AsYaml()
 	return changed, true, errors.Join(err, checkFields(objects))
 }
 
 // readPatch returns a patch and its target as Kustomize wants them.
 func readPatch(p spec.Patch) (body any, target types.Selector, err error) {
-	body, t := p.Patch, p.Target
+	body = p.Patch
+	selected := p.Target
+
+	// A patch may be given as text.
 	if s, ok := body.(string); ok {
 		if regexp.MustCompile(`\S\s*\n---\s+\S`).MatchString(s) {
 			return nil, target, errors.New("the patch has several YAML documents: make one patch of each")
@@ -136,22 +148,25 @@ func readPatch(p spec.Patch) (body any, target types.Selector, err error) {
 			return nil, target, err
 		}
 	}
+
+	// A list is a JSON Patch. An object is a strategic merge patch, which can name its own target.
 	switch merge := body.(type) {
 	case list:
 	case object:
-		if t == (spec.Target{}) {
-			t.Kind, _ = merge["kind"].(string)
-			t.Name, _ = lookUp(merge, "metadata.name").(string)
+		if selected == (spec.Target{}) {
+			selected.Kind, _ = merge["kind"].(string)
+			selected.Name, _ = lookUp(merge, "metadata.name").(string)
 		}
 		// Kustomize needs these fields, but takes them from the target.
 		body = spec.Merge(object{"apiVersion": "v1", "kind": "Any", "metadata": object{"name": "any"}}, merge)
 	default:
 		return nil, target, errors.New("patch: want the fields to change, or a list of JSON Patch operations")
 	}
-	if t == (spec.Target{}) {
+
+	if selected == (spec.Target{}) {
 		return nil, target, errors.New("target is missing: select objects, such as with target: {kind: Deployment, name: edge}")
 	}
-	return body, types.Selector{ResId: resid.ResId{Gvk: resid.Gvk{Group: t.Group, Version: t.Version, Kind: t.Kind}, Name: t.Name}, LabelSelector: t.LabelSelector}, nil
+	return body, types.Selector{ResId: resid.ResId{Gvk: resid.Gvk{Group: selected.Group, Version: selected.Version, Kind: selected.Kind}, Name: selected.Name}, LabelSelector: selected.LabelSelector}, nil
 }
 
 // checkFields finds misspelt fields in the most common kinds, before a cluster refuses them.
@@ -166,6 +181,7 @@ func checkFields(objects resmap.ResMap) error {
 		if typed == nil {
 			continue
 		}
+
 		fields, err := r.Map()
 		if err == nil {
 			err = checkObject(fields, typed)
@@ -186,6 +202,7 @@ func checkObject(fields object, typed any) error {
 	if err := errors.Join(append(unknown, err)...); err != nil {
 		return err
 	}
+
 	containers, _ := lookUp(fields, "spec.template.spec.containers").(list)
 	for _, c := range containers {
 		if lookUp(c, "image") == nil {
