@@ -87,9 +87,11 @@ export class Connection implements Link {
   changeNetwork(): void {
     this.heartbeat.networkChanged();
     if (this.endedBy || this.state.phase === "idle") return;
+
     this.ticker.hold(() => {
       this.dialer.endAttempts();
       this.dialer.wake();
+
       const { session } = this;
       if (!session) return;
       this.stop({ phase: "connecting" });
@@ -100,11 +102,13 @@ export class Connection implements Link {
 
   reconnect(): void {
     if (this.endedBy?.code === "closed") return;
+
     this.endedBy = undefined;
     this.actingUser = undefined;
     this.stop({ phase: "connecting" });
     this.tokens.refused = true;
     this.dialer.restart();
+
     for (const room of this.rooms.values()) room.restarted();
     this.tick();
   }
@@ -112,25 +116,31 @@ export class Connection implements Link {
   /** Stops the client until `reconnect`. */
   fail(error: BarrageError): void {
     if (this.endedBy) return;
+
     this.endedBy = error;
     this.stop({ phase: "closed", error });
+
     this.outbox.fail(error);
     this.calls.fail(error);
     for (const room of this.rooms.values()) room.ended(error);
     this.tick();
+
     if (error.code !== "closed") warn(error);
   }
 
   private work(due: Due): void {
     if (this.endedBy) return;
+
     this.finishHandover(due);
     this.outbox.flush(due);
     this.calls.flush(due);
+
     const needed = this.rooms.size > 0 || this.outbox.pending.size > 0 || this.calls.size > 0 || this.session?.waitingSince;
     if (!needed) {
       if (this.state.phase !== "idle") this.stop({ phase: "idle" });
       return;
     }
+
     this.session?.checkSilence(due, this.heartbeat.policy);
     if (this.session) this.stalls.check(due, this.session, this.heartbeat.background);
     if (this.session && due(this.tokens.renewAt)) this.renewToken(this.session);
@@ -140,12 +150,17 @@ export class Connection implements Link {
   /** Closes the previous session once it has no replies outstanding, or will not send them. */
   private finishHandover(due: Due): void {
     const { session, oldSession: old } = this;
-    if (session && old && (!old.waitingSince || old.pingedAt || old.stall || due(session.startedAt + handoverTimeout))) old.end();
+    if (!session || !old) return;
+
+    const hasAllReplies = !old.waitingSince;
+    const seemsDead = old.pingedAt || old.stall;
+    if (hasAllReplies || seemsDead || due(session.startedAt + handoverTimeout)) old.end();
   }
 
   private async renewToken(session: Session): Promise<void> {
     try {
-      if (await this.tokens.renew(session)) for (const room of this.rooms.values()) room.tokenRenewed();
+      const renewed = await this.tokens.renew(session);
+      if (renewed) for (const room of this.rooms.values()) room.tokenRenewed();
     } catch (error) {
       this.fail(error as BarrageError);
     }
@@ -174,14 +189,22 @@ export class Connection implements Link {
   }
 
   private receive(session: Session, frame: Frame): void {
-    const push = frame.batch ?? frame.gap ?? frame.presence ?? frame.room ?? frame.sanction ?? frame.denied ?? frame.reactions;
-    if (frame.close) session.end(refusal(frame.close), frame.close.reconnect);
-    else if (frame.connected && !session.hello) this.accept(session, frame.connected);
-    else if (frame.reconnect) {
+    const roomPush =
+      frame.batch ?? frame.gap ?? frame.presence ?? frame.room ?? frame.sanction ?? frame.denied ?? frame.reactions;
+    if (frame.close) {
+      session.end(refusal(frame.close), frame.close.reconnect);
+    } else if (frame.connected && !session.hello) {
+      this.accept(session, frame.connected);
+    } else if (frame.reconnect) {
       session.leaving = true;
       this.failed(session, edgeAsksToMove(), frame.reconnect);
-    } else if (!push) this.heartbeat.listen(session, frame);
-    else if (session === this.session) this.rooms.get(push.room ?? "")?.receive(frame);
+    } else if (!roomPush) {
+      this.heartbeat.listen(session, frame);
+    } else if (session === this.session) {
+      // Pushes on the old session are dropped, because the rooms resume from their positions on the new one.
+      this.rooms.get(roomPush.room ?? "")?.receive(frame);
+    }
+
     const becameBusy = frame.batch && this.stalls.batch();
     if (becameBusy || session === this.dialer.stalled) this.tick();
   }
@@ -191,17 +214,21 @@ export class Connection implements Link {
     const { user = "", name = user, region, edge } = connected;
     session.hello = connected;
     session.startedAt = now();
+
     this.dialer.succeeded(session, connected);
     this.clockOffset = (connected.time ?? Date.now()) - now();
     this.tokens.accepted(connected.expires);
     this.heartbeat.connected(session);
+
     this.resume = connected.resume;
     this.actingUser = user;
     this.outbox.setUser(user);
     this.calls.setUser(user);
+
     this.oldSession?.end();
     this.oldSession = this.session;
     this.session = session;
+
     this.setState({ phase: "online", user, name, region, edge, endpoint: session.endpoint });
     for (const room of this.rooms.values()) room.connected();
     this.tick();
@@ -233,9 +260,11 @@ export class Connection implements Link {
     const delay = this.dialer.failed(session, error, hint);
     this.tokens.drop();
     this.tokens.refused ||= needsNewToken(error);
+
     if (!this.session) {
       const cannotRenew = needsNewToken(error) && typeof this.options.token === "string";
       if (!error.temporary || cannotRenew) return this.fail(error);
+
       const isFirstAttempt = !this.state.endpoint && this.dialer.failures === 1;
       if (isFirstAttempt) warn(error);
       this.setState({ phase: "waiting", error, retryAt: Date.now() + delay });

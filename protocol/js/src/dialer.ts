@@ -59,7 +59,10 @@ export class Dialer {
   check(due: Due, current?: Session): void {
     this.followStall(current);
     if (!this.newest) this.startIfDue(due, current);
-    if (!current || current.leaving || current.pingedAt || this.stalled) this.raceIfDue(due);
+
+    const needsSession = !current || current.leaving || current.pingedAt || this.stalled;
+    if (needsSession) this.raceIfDue(due);
+
     const attempt = this.newest;
     if (attempt && due(attempt.startedAt + this.timeoutOf(attempt))) attempt.end(this.host.timeoutError(attempt));
   }
@@ -67,8 +70,10 @@ export class Dialer {
   succeeded(session: Session, { region, endpoints = [] }: NonNullable<Frame["connected"]>): void {
     this.endAttempts(session);
     this.dialAt = 0;
+
     // Known endpoints keep their order: some may have been moved back because they keep dropping clients.
     this.urls = merge([session.endpoint, ...endpoints.filter((url) => !this.urls.includes(url))], this.urls);
+
     if (session.endpoint === this.preferred) this.homeRegion = region;
     // The jitter spreads out the return of clients that failed over together.
     this.homeAt = region === this.homeRegion ? never : after(failbackAfter);
@@ -84,6 +89,8 @@ export class Dialer {
     this.slower = this.slower.filter((attempt) => attempt !== session);
     if (session !== this.newest) return false;
     if (error?.code !== "unreachable" || this.slower.length === 0) return true;
+
+    // This endpoint cannot be reached, but an earlier attempt may still succeed.
     this.tryLast(session.endpoint);
     this.newest = this.slower.pop();
     return false;
@@ -98,8 +105,8 @@ export class Dialer {
 
     // After losing a stable connection, retry the same edge first, unless it stopped responding or closed the connection itself.
     const closedByEdge = !!error.status && !needsNewToken(error);
-    if (session.endpoint && (this.failures > 0 || session.pingedAt || session.stall || closedByEdge))
-      this.tryLast(session.endpoint);
+    const avoidsEdge = this.failures > 0 || session.pingedAt || session.stall || closedByEdge;
+    if (session.endpoint && avoidsEdge) this.tryLast(session.endpoint);
     this.urls = merge(hint.endpoints ?? [], this.urls);
 
     const { retryAfter = 0 } = error;
@@ -138,13 +145,14 @@ export class Dialer {
 
   /** Prefers other edges when the session stalls, and aborts the attempts if it was only slow. */
   private followStall(current?: Session): void {
-    const before = this.stalled;
+    const previouslyStalled = this.stalled;
     this.stalled = current?.stall === "timedOut" ? current : undefined;
-    if (this.stalled === before) return;
+    if (this.stalled === previouslyStalled) return;
+
     if (this.stalled) {
       this.urls = merge(this.stalled.hello?.endpoints ?? [], this.urls); // the edge's order soon leads to another region
       this.tryLast(this.stalled.endpoint);
-    } else if (current === before && !current?.leaving) this.endAttempts();
+    } else if (current === previouslyStalled && !current?.leaving) this.endAttempts();
   }
 
   private startIfDue(due: Due, current?: Session): void {
@@ -153,6 +161,7 @@ export class Dialer {
       this.dial(this.preferred);
       return;
     }
+
     const silent = !!current?.pingedAt && due(current.pingedAt + failoverAfter);
     if ((!current || current.leaving || silent || this.stalled) && due(this.dialAt)) this.dial();
   }
@@ -162,6 +171,7 @@ export class Dialer {
     const attempt = this.newest;
     const mayStartMore = this.overtaken + 1 < Math.min(maxAttempts, this.urls.length);
     if (!attempt?.endpoint || !mayStartMore || !due(attempt.startedAt + attemptDelay)) return;
+
     this.overtaken++;
     this.slower.push(attempt);
     this.tryLast(attempt.endpoint);
@@ -174,6 +184,7 @@ export class Dialer {
     try {
       const allHaveFailed = this.failures > this.urls.length;
       if (!this.preferred || (this.options.discover && allHaveFailed)) this.urls = await endpointsOf(this.options, this.urls);
+
       const [best = ""] = this.urls;
       this.preferred ??= best;
       if (this.newest === session) await this.host.open(session, endpoint ?? best);

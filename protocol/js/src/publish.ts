@@ -66,9 +66,11 @@ export class Publish {
     checkCallOptions(options, "key");
     checkString("key", this.key);
     this.deadline = deadlineOf(options, maxPublishTimeout);
+
     const { text = "", data, danmaku } = this.draft;
     this.encoded = { ...this.draft, room: this.room, key: this.key, text, data: data && toBase64(data) };
     if (danmaku) this.encoded.danmaku = { at_ms: danmaku.at, mode: danmaku.mode, color: danmaku.color, size: danmaku.size };
+
     // The server closes the connection on an oversized frame.
     const bytes = size(JSON.stringify(this.encoded)) + envelope;
     if (bytes > maxClientFrame) {
@@ -109,6 +111,7 @@ function sequenceOf({ sequences }: Session, room: string): Sequence {
 function pauseSequence(sequence: Sequence, order: number, retryAfter?: number) {
   const pause = retryAfter ?? backOff(minRetryBackoff, maxRetryBackoff, sequence.refusals);
   const jitter = between(0, retryAfter === undefined ? pause : Math.min(pause, maxJitter));
+
   if (sequence.open === 0) sequence.refusals++;
   sequence.order = Math.min(sequence.order, order - 1);
   sequence.maxOpen = 1 - sequence.open;
@@ -126,12 +129,14 @@ export class Outbox {
     const publish = new Publish(room, options.key ?? randomKey());
     publish.maybeSent = maybeSent;
     publish.user = this.link.actingUser;
+
     try {
       publish.prepare(message, options);
     } catch (error) {
       publish.fail(error instanceof BarrageError ? error : new BarrageError("malformed", `${error}`));
       return publish;
     }
+
     const full = this.pending.size >= maxPending;
     const error =
       this.link.endedBy ?? refusal ?? (full && temporary("overloaded", `${maxPending} publishes are already pending`));
@@ -145,14 +150,17 @@ export class Outbox {
     const { session, oldSession } = this.link;
     let freeSlots = session?.hello?.limits?.outstanding ?? defaultOutstanding;
     for (const publish of this.pending) {
-      if (publish.deadline.signal?.aborted) publish.fail(aborted("publish"));
-      else if (due(publish.deadline.at))
+      if (publish.deadline.signal?.aborted) {
+        publish.fail(aborted("publish"));
+      } else if (due(publish.deadline.at)) {
         publish.fail(timedOut("publish_timeout", "publish", publish.lastError, offlineCause(this.link)));
-      else if (publish.inFlight) freeSlots--;
-      // Publishes to one room must never be in flight on two connections at once.
-      else if (session && !oldSession && freeSlots > 0) {
+      } else if (publish.inFlight) {
+        freeSlots--;
+      } else if (session && !oldSession && freeSlots > 0) {
+        // The old session must be gone: publishes to one room must never be in flight on two connections at once.
         const sequence = sequenceOf(session, publish.room);
         if (sequence.open >= sequence.maxOpen || !due(sequence.pausedUntil)) continue;
+
         freeSlots--;
         this.send(session, sequence, publish);
       }
@@ -185,10 +193,12 @@ export class Outbox {
     const order = ++sequence.order;
     sequence.open++;
     publish.inFlight = true;
+
     const timeout = Math.max(1, publish.deadline.at - now()); // 0 would mean the server's default
     session.send({ publish: { ...publish.encoded, order, timeout_ms: timeout } }, (error, reply) => {
       publish.inFlight = false;
       sequence.open--;
+
       const isFinal = error ? !error.temporary : !!reply?.published;
       if (isFinal) {
         sequence.maxOpen++;
@@ -203,14 +213,18 @@ export class Outbox {
   /** No error means that the connection was lost. */
   private delay(publish: Publish, sequence: Sequence, order: number, error?: BarrageError): void {
     publish.maybeSent ||= !error || inconclusive.includes(error.code);
+
+    // If a limit outlasts the deadline, the user should hear of it now.
     const wait = error && limits.includes(error.code) ? error.retryAfter : undefined;
     if (error && wait && now() + wait >= publish.deadline.at) {
       pauseSequence(sequence, order, 0);
       return publish.fail(error, "refused");
     }
+
     // The edge has the room's new settings by now. If it refuses again, back off as usual.
     const atOnce = error?.code === "settings_changed" && sequence.refusals === 0;
     pauseSequence(sequence, order, atOnce ? 0 : error?.retryAfter);
+
     if (!error || error.code === "out_of_order") return; // the cause is the error of an earlier publish
     for (const waiting of this.pending) {
       if (waiting.room === publish.room) waiting.lastError = `The last error was: ${error.message}`;

@@ -53,6 +53,7 @@ export function openTrack(name: string, options: TrackOptions): Track {
   checkString("url", options?.url);
   const problem = unknownField("the track's options", options, ["url", "client", "roomOptions", "token", "max"]);
   if (problem) warn(new BarrageError("bad_argument", problem));
+
   const { max = defaultMax } = options;
   if (!Number.isInteger(max) || max < 1 || max > maxSegment) {
     throw new BarrageError("bad_argument", `"max" must be a whole number from 1 to ${maxSegment}, but is ${max}`);
@@ -88,11 +89,14 @@ class OpenTrack implements Track {
       comments: new TrackRoutes(name, options),
       own: new TrackRoutes(name, { url: options.url, token: this.clientToken }),
     };
+
     this.room = options.client?.room(name, options.roomOptions ?? { recent: 0 });
     // The stream may be stopped, for example by a gap just before the notice.
     this.room?.on("purge", ({ user, seq }) => {
       if (user === allUsers) this.comments.deleteBefore(seq);
     });
+
+    // The stream has missed what was written while the room was lost, so the segments are loaded again.
     let wasLost = false;
     this.room?.on("state", ({ phase }) => {
       if (phase === "joined" && wasLost) this.stopStream(0);
@@ -121,6 +125,7 @@ class OpenTrack implements Track {
     if (!this.room) {
       throw new BarrageError("forbidden", "Sign in to send comments", { hint: "Pass a client to openTrack()." });
     }
+
     const ack = await this.room.publish({ text, danmaku }, options);
     // A sample of a busy room may leave the comment out.
     const comment = commentOf(ack.seq, ack.text, { ...danmaku, at: Math.round(danmaku.at) }, this.ownAuthor(), true);
@@ -153,6 +158,7 @@ class OpenTrack implements Track {
     const segment = this.segments[route].get(index) ?? { expires: -Infinity };
     this.segments[route].set(index, segment);
     if (segment.loading || now() < segment.expires) return segment.loading;
+
     const from = index * segmentLength;
     segment.loading = this.routes[route]
       .get<Answer>(`${route}?from_ms=${from}&to_ms=${from + segmentLength}&max=${this.max}`)
@@ -175,17 +181,25 @@ class OpenTrack implements Track {
   private takeAnswer(route: Route, index: number, { epoch, head, total, comments, removed = [] }: Answer): void {
     if (this.pastEpochs.has(epoch)) throw temporary("unavailable", `A cache still has the deleted track ${this.name}`);
     this.enterEpoch(epoch);
+
     const listed = new Set(comments.map(({ seq }) => seq));
     const upTo = epoch || this.room ? head : Infinity; // a deleted track is dropped in the end, and has no head then
+    const isOfRoute = (own: boolean) => (route === "own" ? own : !(own && this.loadsOwn));
     const missing = ({ seq, at, own }: TrackComment) =>
-      segmentOf(at) === index && seq <= upTo && !listed.has(seq) && (route === "own" ? own : !(own && this.loadsOwn));
+      segmentOf(at) === index && seq <= upTo && !listed.has(seq) && isOfRoute(own);
+
+    // A complete answer proves that a missing comment was removed. A thinned one proves that only for those that it names.
     for (const seq of removed) this.comments.retract(seq);
-    if (total > comments.length) this.comments.forget(index, (comment) => missing(comment) && !comment.own);
+    const isThinned = total > comments.length;
+    if (isThinned) this.comments.forget(index, (comment) => missing(comment) && !comment.own);
     else this.comments.remove(missing);
-    const own = this.ownAuthor();
+
+    const ownAuthor = this.ownAuthor();
     for (const { seq, at_ms: at, text, author, ...style } of comments) {
-      this.comments.add(commentOf(seq, text, { ...style, at }, author, author === own));
+      this.comments.add(commentOf(seq, text, { ...style, at }, author, author === ownAuthor));
     }
+
+    // A cached answer may be older than the start of the stream.
     if (this.room && head < (this.stream?.since ?? Infinity)) this.readStream(this.room, head);
   }
 
@@ -193,11 +207,18 @@ class OpenTrack implements Track {
     this.stream?.controller.abort();
     const controller = new AbortController();
     this.stream = { since, controller };
-    let [count, countUntil] = [0, -Infinity];
+
+    let count = 0;
+    let countUntil = -Infinity;
     try {
       for await (const { message, gap } of room.stream({ since: { epoch: this.epoch, seq: since }, signal: controller.signal })) {
-        if (now() > countUntil) [count, countUntil] = [0, now() + cacheTime];
-        if (++count > maxStreamed) this.stopStream(cacheTime);
+        if (now() > countUntil) {
+          count = 0;
+          countUntil = now() + cacheTime;
+        }
+        count++;
+
+        if (count > maxStreamed) this.stopStream(cacheTime);
         else if (gap) this.takeGap(gap);
         else this.takeMessage(message);
       }
@@ -212,6 +233,7 @@ class OpenTrack implements Track {
     const own = sender === this.room?.state.user;
     if (purge === allUsers) this.comments.deleteBefore(seq);
     else if (purge) this.comments.purge(authorOf(this.name, purge), seq);
+
     if (retracts) this.comments.retract(retracts);
     else if (gone === "retracted") this.comments.retract(seq);
     else if (danmaku && !gone && (own || !shadow)) {

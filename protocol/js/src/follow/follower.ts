@@ -63,6 +63,7 @@ export class Follower<T> implements Delayer<T> {
     const due = this.dueUntil();
     const firstEarly = older.findIndex((message) => this.isEarly(message, due));
     if (firstEarly < 0) return older;
+
     // What lies beyond the queue will be read in its turn.
     this.enqueue(older.slice(firstEarly).filter(({ seq }) => seq <= this.queuedUpTo));
     return older.slice(0, firstEarly);
@@ -77,6 +78,7 @@ export class Follower<T> implements Delayer<T> {
     const due = this.dueUntil();
     const early = passed.find((message) => this.isEarly(message, due));
     if (!early) return undefined;
+
     if (!this.seekWanted) this.wantSeek();
     this.incomplete = true;
     return early.seq;
@@ -101,11 +103,14 @@ export class Follower<T> implements Delayer<T> {
 
   stop(): void {
     if (this.stopped) return;
+
     this.stopped = true;
     clearInterval(this.timer);
     this.cancelLoading();
     this.screen.release();
-    if (this.queuedUpTo < this.head || (this.seekWanted && this.incomplete)) this.screen.showNewest();
+
+    const queueHasHoles = this.queuedUpTo < this.head || (this.seekWanted && this.incomplete);
+    if (queueHasHoles) this.screen.showNewest();
     else this.screen.show(this.queue.map((delivery) => ({ ...delivery, live: false })));
   }
 
@@ -117,6 +122,7 @@ export class Follower<T> implements Delayer<T> {
     this.head = isNewEpoch ? seq : Math.max(this.head, seq);
     if (isNext || isNewEpoch) this.queuedUpTo = seq;
 
+    // Retractions and the user's own messages never wait for the player.
     if (message?.retracts) {
       this.queue = this.queue.map((waiting) =>
         waiting.message ? { ...waiting, message: afterRetraction(waiting.message, message) } : waiting,
@@ -131,14 +137,20 @@ export class Follower<T> implements Delayer<T> {
 
   private poll(): void {
     if (this.room.state.phase === "left") return this.stop();
+
     this.readPlayer();
     const isBehind = this.queuedUpTo < this.head;
-    if (!isBehind && !this.seekWanted && this.moment > this.liveEdge()) this.recorded = false;
+    const isBackAtLive = !isBehind && !this.seekWanted && this.moment > this.liveEdge();
+    if (isBackAtLive) this.recorded = false;
+
     if (this.canLoad()) {
       if (this.seekWanted) this.load(true);
       else if (isBehind && this.queue.length <= lowWater) this.load(false);
     }
+
+    // A seek that is being loaded will replace the queue.
     if (!(this.seekWanted && this.loading)) this.showDue();
+
     if (this.fillWanted && !this.seekWanted && this.canLoad() && this.room.state.can.history) {
       this.fillWanted = false;
       this.screen.fill();
@@ -155,17 +167,24 @@ export class Follower<T> implements Delayer<T> {
     const previous = this.moment;
     this.moment = this.player.read();
     if (this.moment === previous) return;
+
     if (this.moment === noDate) {
       if (this.recorded) this.wantSeek();
       return this.markLive();
     }
+
     const isFirstDate = !Number.isFinite(previous);
     const jumpedBack = !isFirstDate && this.moment < previous - seekBack;
     const jumpedForward = !isFirstDate && this.moment > previous + seekForward;
     const leftLive = !this.recorded && this.moment < this.liveEdge();
+
+    // The screen may show messages that the player has not reached.
     if (isFirstDate || jumpedBack || leftLive) this.queue = [...this.screen.withdraw(this.moment), ...this.queue];
+
     if (isFirstDate || jumpedForward) this.markLive();
     else if (this.moment > previous + maxSceneDelay) this.markSkipped();
+
+    // The messages of the new position may be only in the history.
     if (jumpedBack || leftLive || (this.recorded && (jumpedForward || isFirstDate))) this.wantSeek();
   }
 
@@ -197,6 +216,7 @@ export class Follower<T> implements Delayer<T> {
     const loading = new AbortController();
     const { signal } = loading;
     this.loading = loading;
+
     try {
       const page = await (seek ? pageAround(this.room, this.moment, signal) : pageFrom(this.room, this.queuedUpTo + 1, signal));
       if (signal.aborted) return;
@@ -207,6 +227,7 @@ export class Follower<T> implements Delayer<T> {
       this.loadAt = this.screen.now() + historyRetryDelay;
       if (!(error as BarrageError).temporary) this.continueWithoutHistory();
     }
+
     this.loading = undefined;
     this.poll();
   }
@@ -223,6 +244,7 @@ export class Follower<T> implements Delayer<T> {
   private append({ epoch, head, messages }: Page<T>): void {
     const next = messages[0]?.seq ?? head + 1;
     if (next > this.queuedUpTo + 1) this.skipTo(next - 1, epoch, "trimmed");
+
     this.queue.push(...this.fromHistory(messages));
     this.queuedUpTo = next - 1 + messages.length;
     this.head = Math.max(this.head, this.queuedUpTo);
@@ -249,6 +271,7 @@ export class Follower<T> implements Delayer<T> {
   private enqueue(messages: readonly Message<T>[]): void {
     const [first] = messages;
     if (!first) return;
+
     const isBefore = (seq: number) => (waiting: Delivery<T>) =>
       (waiting.message ?? waiting.gap).epoch === first.epoch && lastSeqOf(waiting) < seq;
     const isUpToLast = isBefore(first.seq + messages.length);
@@ -260,6 +283,7 @@ export class Follower<T> implements Delayer<T> {
   private limitQueue(): void {
     const last = this.queue[maxWaiting - 1];
     if (!last || this.queue.length === maxWaiting) return;
+
     if (!this.seekWanted) this.cancelLoading();
     this.queue.length = maxWaiting;
     this.queuedUpTo = lastSeqOf(last);

@@ -178,7 +178,7 @@ function closeIfUnused(room: SharedRoom<any>): void {
 function streamOf<T>(room: SharedRoom<T>, { since, signal }: StreamOptions, hasLeft: () => boolean) {
   const next = () =>
     new Promise<Received<T>>((resolve, reject) => {
-      if (room.state.phase === "lost" && !room.hopeful) return reject(room.state.error);
+      if (room.state.phase === "lost" && !room.expectsNewToken) return reject(room.state.error);
       const stopListening = onAbort(signal, () => room.wakeStreams());
       const off = room.events.on("received", (received) => {
         off();

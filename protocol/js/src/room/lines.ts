@@ -99,8 +99,10 @@ export class Lines<T> {
 
   add(place: Place, entry: Entry<T>): void {
     const { pause } = this;
+    // A pause does not hide what this client has published, which has a key.
     const hidden = !!pause && !entry.key && compare(place, pause.after) > 0;
     if (hidden && pause.droppedUpTo && compare(place, pause.droppedUpTo) <= 0) return;
+
     this.lines.splice(this.indexAfter(place), 0, { place, entry, hidden });
     if (hidden) return this.trimHidden(pause);
     this.trim();
@@ -117,6 +119,7 @@ export class Lines<T> {
   remove(matches: (line: Line<T>) => boolean): Line<T>[] {
     const removed = this.lines.filter(matches);
     if (removed.length === 0) return removed;
+
     this.lines = this.lines.filter((line) => !matches(line));
     if (removed.some((line) => !line.hidden)) this.touch();
     return removed;
@@ -147,14 +150,17 @@ export class Lines<T> {
   showNewest(): void {
     this.limit = this.keep;
     if (!this.pause && this.lines.length <= this.keep) return;
+
     const droppedUpTo = this.pause?.droppedUpTo;
     this.pause = undefined;
     for (const line of this.lines) line.hidden = false;
+
     // The lines before the dropped ones must go too, or the list would have a hole.
     if (droppedUpTo) {
       this.dropOldest(this.indexAfter(droppedUpTo));
       if (droppedUpTo.era === this.era) this.cursor = Math.max(this.cursor, droppedUpTo.seq + 1);
     }
+
     this.trim();
     this.touch();
   }
@@ -162,6 +168,7 @@ export class Lines<T> {
   private trim(): void {
     if (this.pause) return this.dropOldest(this.linesBeyond(maxEntries + maxNewer + this.keep));
     if (this.lines.length <= this.limit) return;
+
     // A list that has grown returns to its size line by line.
     this.limit = Math.max(this.keep, this.limit - 1);
     this.dropOldest(this.linesBeyond(this.limit));
@@ -182,8 +189,11 @@ export class Lines<T> {
     const hidden = this.lines.slice(start).filter((line) => line.hidden);
     const [oldest] = hidden;
     if (!oldest || hidden.length <= this.keep) return;
+
     this.lines.splice(this.lines.indexOf(oldest, start), 1);
     pause.droppedUpTo = oldest.place;
+
+    // A dropped message still counts as unseen.
     const { status, seq, sender } = oldest.entry;
     if (status !== "sent") return;
     if (pause.dropped.length < maxDropped) pause.dropped.push({ seq, sender });

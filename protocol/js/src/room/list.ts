@@ -39,7 +39,9 @@ const isUnsent = ({ entry }: Line<unknown>) => entry.status === "pending" || ent
 /** Whether a publish that was held, or whose outcome is unknown, has become this message. */
 function hasBecome(failed: Entry<unknown>, message: Message<unknown>): boolean {
   if (failed.error?.outcome !== "unknown" && failed.error?.code !== "held") return false;
-  const [written, published] = [[...failed.text], [...message.text]];
+
+  const written = [...failed.text];
+  const published = [...message.text];
   // The filter may have masked letters with asterisks.
   const sameText = written.length === published.length && published.every((letter, i) => letter === "*" || letter === written[i]);
   return sameText && failed.kind === message.kind && `${failed.data ?? ""}` === `${message.data ?? ""}`;
@@ -100,10 +102,14 @@ export class MessageList<T> {
     const { lines } = this;
     const first = messages[0]?.seq;
     if (first === undefined) return !lines.full;
+
+    // The page replaces the gaps that end within it.
     const fills = (gap?: Gap) => !!gap?.last && gap.last >= first && gap.last < first + messages.length;
     lines.remove(({ place, entry }) => place.era === lines.era && fills(entry.gap));
+
     if (first < Math.max(this.oldest, lines.cursor)) lines.grow(messages.length);
     lines.cursor = Math.min(lines.cursor, first);
+
     for (const message of messages) this.add(message);
     this.decide();
     return !lines.full;
@@ -113,6 +119,7 @@ export class MessageList<T> {
   pending(key: string, { kind = "", text = "", data, danmaku }: Draft): void {
     this.takeUnsent(key);
     if (this.lines.all.some(({ entry }) => entry.key === key)) return;
+
     if (!this.hasPending()) this.pendingAfter = this.lines.end();
     const message = this.byUser({ ...this.blank(), kind, text, data, ...(danmaku && { danmaku }) });
     this.lines.add({ era: Infinity, seq: 0, rank: ++this.lastRank }, { ...message, id: key, key, status: "pending", own: true });
@@ -125,19 +132,24 @@ export class MessageList<T> {
 
   accepted(key: string, { epoch, seq, time, text, duplicate }: Ack): void {
     const sent = this.takeUnsent(key);
+
     // A duplicate may have been accepted so long ago that its place is no longer in the list.
     const start = Math.max(this.oldest, this.lines.cursor);
     const hasArrived = this.undecided.some((message) => message.seq === seq);
     const isInList = epoch !== this.epoch || seq >= start || hasArrived;
     if (sent && isInList) {
       if (duplicate && epoch === this.epoch && !hasArrived && !this.lines.find(seq)) this.options.incomplete?.();
+
       this.enterEpoch(epoch);
       this.pendingAfter = this.lines.placeOf(seq);
+
+      // If the message has arrived before its ack, its line only needs the key.
       const line = this.lines.find(seq);
       const { kind, data, danmaku } = sent;
       if (line && (duplicate || line.entry.time === time)) this.lines.update(line, { ...line.entry, id: key, key });
       else this.put(this.byUser({ ...this.blank(), seq, time, text, kind, data, ...(danmaku && { danmaku }) }), key);
     }
+
     this.decide();
   }
 
@@ -164,10 +176,11 @@ export class MessageList<T> {
   private retract(message: Message<T>): void {
     this.retractions.add(message);
     if (message.purge === allUsers) return this.removeBefore(message.seq);
+
     this.lines.uncount(({ seq, sender }) => seq === message.retracts || sender === message.purge);
     for (const line of this.lines.all) {
-      const now = this.lines.isMessage(line) ? this.retractions.apply(line.entry) : line.entry;
-      if (now !== line.entry) this.replace(line, now);
+      const updated = this.lines.isMessage(line) ? this.retractions.apply(line.entry) : line.entry;
+      if (updated !== line.entry) this.replace(line, updated);
     }
   }
 
@@ -184,6 +197,7 @@ export class MessageList<T> {
   private add(message: Message<T>): void {
     this.enterEpoch(message.epoch);
     if (message.retracts) return this.retract(message);
+
     const line = this.lines.find(message.seq);
     if (message.gone === "withheld") {
       if (line) this.lines.remove((other) => other === line);
@@ -192,8 +206,10 @@ export class MessageList<T> {
     } else if (message.sender !== this.options.user().user) {
       this.put(message);
     } else if (this.hasPending() && compare(this.lines.placeOf(message.seq), this.pendingAfter) > 0) {
+      // It may be a pending publish, whose ack will tell.
       this.postpone(message);
     } else {
+      // It may be a publish that is shown as failed.
       const key = this.lines.all.find(({ entry }) => hasBecome(entry, message))?.entry.key;
       if (key) this.takeUnsent(key);
       this.put(message, key);
@@ -209,13 +225,16 @@ export class MessageList<T> {
       if (message.gone && differs) this.replace(line, tombstone({ ...message, name }));
       return;
     }
+
     const fields = ["gone", "name", "text", "shadow", "moderator", "backEnd"] as const;
-    if (fields.some((field) => known[field] !== message[field]) || (message.profile && !known.profile))
-      this.replace(line, message);
+    const hasChanged = fields.some((field) => known[field] !== message[field]);
+    const gainsProfile = message.profile && !known.profile;
+    if (hasChanged || gainsProfile) this.replace(line, message);
   }
 
   private put(message: Message<T>, key?: string): void {
     if (this.retractions.hasPurge(allUsers, message.seq)) return;
+
     // A room that has lost its newest messages reuses their seqs.
     const reused = this.lines.find(message.seq);
     if (reused) this.lines.remove((line) => line === reused);
@@ -251,9 +270,9 @@ export class MessageList<T> {
   }
 
   private postpone(message: Message<T>): void {
-    const copy = this.undecided.findIndex(({ seq }) => seq === message.seq);
-    if (copy < 0) this.undecided = [...this.undecided, message].slice(-maxNewer);
-    else if (message.gone) this.undecided[copy] = message;
+    const index = this.undecided.findIndex(({ seq }) => seq === message.seq);
+    if (index < 0) this.undecided = [...this.undecided, message].slice(-maxNewer);
+    else if (message.gone) this.undecided[index] = message;
   }
 
   /** Tries the undecided messages again. */

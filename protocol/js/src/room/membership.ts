@@ -13,7 +13,7 @@ import { maxRejoinDelay, maxRetryBackoff, minJoinBackoff, minRejoinDelay } from 
 const futureTries = 8;
 
 /** Errors whose cause can end without the application doing anything. */
-const passing: readonly string[] = ["forbidden", "banned"];
+const passingErrors: readonly string[] = ["forbidden", "banned"];
 
 /** How much a rejoin may be late, as a factor. Users who lost a room together should not return together. */
 const rejoinJitter = 1.25;
@@ -64,14 +64,19 @@ export class Membership {
   join(): void {
     const { session } = this.link;
     if (!session || this.closedBy || this.isJoined) return;
+
+    // Only one join is in flight at a time. If that one is refused, `refused` tries again.
     this.outdated = this.sentOn === session;
     if (this.outdated) return;
+
     clearTimeout(this.timer);
     this.sentOn = session;
     const rewind = this.futures > futureTries;
     session.send({ join: this.member.joinRequest(rewind) }, (error, reply) => {
+      // The application has left the room while the join was in flight.
       if (this.closedBy && reply?.joined) session.send({ leave: { room: this.room } });
       if (this.closedBy || session !== this.link.session) return;
+
       this.sentOn = undefined;
       if (error) this.refused(error);
       else if (reply?.joined) this.accepted(session, reply.joined, rewind);
@@ -93,9 +98,11 @@ export class Membership {
           else resolve();
         },
       };
+
       this.waiters.add(waiter);
       this.ticker.run();
-      if (!this.waiters.has(waiter)) return;
+      if (!this.waiters.has(waiter)) return; // it was aborted already, or its time was up
+
       const error = this.closedBy ?? this.link.endedBy;
       if (this.isJoined || error) this.settleWaiters(error);
       else this.join();
@@ -107,7 +114,8 @@ export class Membership {
     this.joinedOn = undefined;
     this.delays = 0;
     clearTimeout(this.timer);
-    if (passing.includes(error.code) && !this.link.endedBy) this.joinIn(this.rejoinDelay(error));
+
+    if (passingErrors.includes(error.code) && !this.link.endedBy) this.joinIn(this.rejoinDelay(error));
     this.member.lost(error);
     this.settleWaiters(error);
   }
@@ -126,6 +134,7 @@ export class Membership {
     this.futures = 0;
     this.refusals = 0;
     this.lastError = undefined;
+
     this.member.joined(reply, rewind);
     this.settleWaiters();
   }
@@ -147,6 +156,7 @@ export class Membership {
     const delay = backOff(minRejoinDelay, maxRejoinDelay / rejoinJitter, this.refusals++);
     const untilEnd = (sanction?.until ?? Infinity) - this.link.time();
     if (untilEnd <= 0 || untilEnd > delay * rejoinJitter) return between(delay, delay * rejoinJitter);
+
     this.refusals = 0; // if the edge's clock is a little behind, the next try follows soon
     return untilEnd + between(minJoinBackoff / 2);
   }

@@ -44,7 +44,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
   private rights?: Rights;
   private muteTimer?: ReturnType<typeof setTimeout>;
   /** The room is lost, but the next join will have a new token. */
-  hopeful = false;
+  expectsNewToken = false;
   /** The room has been lost since it was last joined. */
   private wasLost = false;
 
@@ -56,6 +56,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
     this.state = { ...initialState, user: connection.actingUser };
     this.recent = Math.min(options.recent ?? defaultRecent, maxRecent);
     this.decode = safely(options.decode);
+
     this.history = new History(connection.calls, name, this.decode);
     this.membership = new Membership(connection, name, this);
     this.view = new View<T>({
@@ -67,6 +68,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
       purged: () => this.pager.fillSoon(),
       missed: () => this.pager.recheck(),
     });
+
     this.publisher = new Publisher(connection.outbox, name, this.view.list);
     const received = () => (this.membership.isJoined ? this.receiver?.position.seq : undefined);
     this.pager = new Pager(connection, this.history, this.view, this.recent, received, () => this.state.can.history);
@@ -89,7 +91,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
 
   publish(message: string | Draft, options: PublishOptions): Promise<Ack> {
     // The user would write without hearing anybody.
-    const refusal = this.state.phase === "lost" && !this.hopeful ? this.state.error : undefined;
+    const refusal = this.state.phase === "lost" && !this.expectsNewToken ? this.state.error : undefined;
     return this.publisher.publish(message, options, refusal);
   }
 
@@ -108,7 +110,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
   }
 
   restarted(): void {
-    this.hopeful = true;
+    this.expectsNewToken = true;
   }
 
   ended(error: BarrageError): void {
@@ -119,6 +121,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
     const { receiver, rights } = this;
     // Otherwise the frame is left over from before the room was left and opened again.
     if (!receiver || !rights || !this.membership.isJoined) return;
+
     const after = receiver.position;
     if (frame.batch) this.deliver({ after, arrivals: receiver.batch(frame.batch) });
     else if (frame.gap) this.deliver({ after, arrivals: receiver.gap(frame.gap) });
@@ -149,6 +152,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
   joined(reply: Read<wire.Joined>, rewound: boolean): void {
     const since = rewound ? undefined : this.receiver?.position;
     const isFirst = !this.receiver;
+
     const state = {
       phase: "joined",
       error: undefined,
@@ -160,12 +164,13 @@ export class SharedRoom<T> implements OpenRoom, Member {
 
     const receiver = this.receiver ?? this.startAfter(startOf(reply));
     if (rewound) this.rewind(receiver, reply);
+
     // What was retracted while the user was out can no longer be found out.
     if (this.wasLost && since && !reply.recovered) {
       this.restartView(since);
       this.view.reportReset("gap");
     }
-    this.hopeful = false;
+    this.expectsNewToken = false;
     this.wasLost = false;
 
     const after = receiver.position;
@@ -180,7 +185,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
   }
 
   lost(error: BarrageError): void {
-    this.hopeful = false;
+    this.expectsNewToken = false;
     this.wasLost = true;
     this.setRights(undefined, { ...outside, phase: "lost", error, sanction: banOf(error, this.state.sanction) });
     this.stopTimers();
@@ -192,9 +197,10 @@ export class SharedRoom<T> implements OpenRoom, Member {
   }
 
   setState(changes: Partial<RoomState>): void {
-    const before = this.state;
-    this.state = changeState(before, changes);
-    if (this.state === before) return;
+    const previousState = this.state;
+    this.state = changeState(previousState, changes);
+    if (this.state === previousState) return;
+
     if (changes.phase) this.connection.log?.(`room ${this.name}: ${describeState(this.state)}`);
     this.events.emit("state", this.state);
   }
@@ -234,6 +240,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
     const sanction = sanctionOf(push);
     this.events.emit("sanction", sanction);
     if (sanction.action !== "ban") return this.setRights(rightsAfterMute(rights, sanction));
+
     // The error is the one that a join would get now.
     const hasNoRights = sanction.byRights && !sanction.until;
     this.membership.lose(
@@ -248,10 +255,12 @@ export class SharedRoom<T> implements OpenRoom, Member {
     this.watchMute();
     if (rights) this.pager.resume();
 
+    // Other users' shadowed messages must appear or disappear with the moderator's role.
     const { view } = this;
     if (view.seesShadows === seesShadows(rights)) return;
     view.seesShadows = seesShadows(rights);
     if (!this.receiver) return;
+
     view.version++;
     if (view.seesShadows) {
       this.pager.recheck(0);
@@ -268,15 +277,17 @@ export class SharedRoom<T> implements OpenRoom, Member {
     clearTimeout(this.muteTimer);
     const { rights } = this;
     if (!rights?.inferred || !rights.mute?.until) return;
-    const left = rights.mute.until - this.connection.time();
-    if (left <= 0) this.setRights(rightsAfterMute(rights));
-    else this.muteTimer = setTimeout(() => this.watchMute(), Math.min(left, maxRejoinDelay));
+
+    const timeLeft = rights.mute.until - this.connection.time();
+    if (timeLeft <= 0) this.setRights(rightsAfterMute(rights));
+    else this.muteTimer = setTimeout(() => this.watchMute(), Math.min(timeLeft, maxRejoinDelay));
   }
 
   private changeUser(): void {
     this.receiver = undefined;
-    this.hopeful = true;
+    this.expectsNewToken = true;
     this.view.clear();
+
     const phase = this.state.phase === "lost" ? {} : ({ phase: "joining", error: undefined } as const);
     this.setRights(undefined, { ...outside, ...phase });
     this.publisher.showPending();

@@ -82,6 +82,7 @@ export class View<T> {
     const { lines } = this.list;
     const { user } = this.options.link.state;
     const covered = page.filter(({ seq }) => seq >= lines.cursor && seq <= this.shownUpTo);
+
     const delayable = covered.filter(({ retracts, gone, sender }) => !retracts && gone !== "withheld" && sender !== user);
     const firstEarly = this.delayer?.takeBack(delayable.filter(({ seq }) => !lines.find(seq))) ?? Infinity;
     return covered.filter(({ seq }) => seq < firstEarly);
@@ -92,6 +93,7 @@ export class View<T> {
     for (const message of messages) {
       const isShownEarly = message.seq > this.shownUpTo && !!this.list.lines.find(message.seq);
       if (isShownEarly) this.list.arrive([{ message: this.permitted(message) }]);
+
       if (message.purge) {
         if (!this.list.retractions.hasPurge(message.purge, message.seq)) this.purge(message.purge, message);
       } else if (message.gone === "retracted" || message.retracts) {
@@ -138,15 +140,18 @@ export class View<T> {
     this.options.counted();
   }
 
+  /** Removes other users' lines from the first message after a time on, and returns them for `follow` to show later. */
   withdraw(time: number): Delivery<T>[] {
     const { lines } = this.list;
     const isOthers = ({ place, entry }: Line<T>) => place.era === lines.era && !entry.own;
-    const first = lines.all.find((line) => isOthers(line) && lines.isMessage(line) && line.entry.time > time)?.entry.seq;
-    if (!first) return [];
-    const removed = lines.remove((line) => isOthers(line) && line.entry.seq >= first);
-    this.shownUpTo = first - 1;
+    const firstSeq = lines.all.find((line) => isOthers(line) && lines.isMessage(line) && line.entry.time > time)?.entry.seq;
+    if (!firstSeq) return [];
+
+    const removed = lines.remove((line) => isOthers(line) && line.entry.seq >= firstSeq);
+    this.shownUpTo = firstSeq - 1;
     this.reportReset("seek");
     this.options.counted();
+
     return removed.map(({ entry: { id, status, own, key, gap, ...message } }) =>
       gap ? { gap, live: false } : { message, live: true },
     );
