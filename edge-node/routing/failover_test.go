@@ -15,10 +15,20 @@ func TestFailoverEndpointsNameAnotherRegionSecond(t *testing.T) {
 	for i := range 2 * maxHints {
 		own = append(own, fmt.Sprint("ws://eu-", i))
 		r.last.Store(&routes{own: own, others: []string{"tcp://us", "ws://us"}})
+
 		urls := r.FailoverEndpoints(false)
 		want := min(len(own)+2, maxHints)
-		if len(urls) != want || len(distinct(slices.Clone(urls))) != want || !slices.Contains(own, urls[0]) || urls[1] != "ws://us" {
-			t.Errorf("with %d edges in the region: %v", len(own), urls)
+		if len(urls) != want {
+			t.Fatalf("%d local edges: got %v, want %d URLs", len(own), urls, want)
+		}
+		if len(distinct(slices.Clone(urls))) != want {
+			t.Errorf("%d local edges: got %v, want no duplicates", len(own), urls)
+		}
+		if !slices.Contains(own, urls[0]) {
+			t.Errorf("first URL = %s, want one of %v", urls[0], own)
+		}
+		if urls[1] != "ws://us" {
+			t.Errorf("%d local edges: second URL = %s, want ws://us", len(own), urls[1])
 		}
 	}
 }
@@ -35,7 +45,7 @@ func TestStrandedEndpointsDoNotBeginWithOwnURL(t *testing.T) {
 	r.last.Store(o)
 	for range 50 {
 		if urls := r.StrandedEndpoints(false); urls[0] != "ws://e1" {
-			t.Fatalf("clients are sent to %v", urls)
+			t.Fatalf("clients are sent to %v, want ws://e1 first", urls)
 		}
 	}
 }

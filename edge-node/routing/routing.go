@@ -53,14 +53,16 @@ func New(cluster Cluster, region string, reg prometheus.Registerer) (*Router, er
 	if reg == nil {
 		return r, nil
 	}
-	if err := reg.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+
+	regionLeft := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "barrage_edge_region_left", Help: "1 while clients are sent to other regions, because this one is not active.",
 	}, func() float64 {
 		if r.RedirectsClients() {
 			return 1
 		}
 		return 0
-	})); err != nil {
+	})
+	if err := reg.Register(regionLeft); err != nil {
 		return nil, fmt.Errorf("register routing metrics: %w", err)
 	}
 	return r, nil
@@ -69,8 +71,8 @@ func New(cluster Cluster, region string, reg prometheus.Registerer) (*Router, er
 // RedirectsClients reports whether clients must go to other regions: operators have taken
 // this region out of service, and the other regions can accept its clients.
 func (r *Router) RedirectsClients() bool {
-	o := r.routes()
-	return o.left && !r.limited(o)
+	table := r.routes()
+	return table.mustLeave && !r.limited(table)
 }
 
 // OtherEndpoints lists URLs of other edges, first those in this region. The order starts
@@ -78,26 +80,30 @@ func (r *Router) RedirectsClients() bool {
 // connect to one edge. Clients that connected over TCP get no UDP endpoints, because UDP
 // may be blocked in their network.
 func (r *Router) OtherEndpoints(udp bool) []string {
-	o := r.routes()
-	own := o.own
-	if r.limited(o) {
-		own = o.waiting
+	table := r.routes()
+	own := table.own
+	if r.limited(table) {
+		own = table.waiting
 	}
-	urls := make([]string, 0, min(len(own)+len(o.others), maxHints))
-	for _, list := range [][]string{own, o.others} {
+
+	urls := make([]string, 0, min(len(own)+len(table.others), maxHints))
+	for _, list := range [][]string{own, table.others} {
 		if len(list) == 0 {
 			continue
 		}
 		start := rand.N(len(list))
 		for i := range list {
 			url := list[(start+i)%len(list)]
-			if len(urls) < maxHints && (udp || !transport.OverUDP(url)) {
+			if len(urls) < maxHints && allowed(url, udp) {
 				urls = append(urls, url)
 			}
 		}
 	}
 	return urls
 }
+
+// allowed reports whether a client may be sent to url. udp says whether it has connected over UDP.
+func allowed(url string, udp bool) bool { return udp || !transport.OverUDP(url) }
 
 // Balanced reports whether this edge is behind a load balancer.
 func (r *Router) Balanced() bool { return r.routes().balanced }
@@ -116,13 +122,13 @@ func (r *Router) Hint(udp bool, reason string, minMS int64) *wire.Reconnect {
 // routes are the result of one control state: where the clients of this edge can
 // connect.
 type routes struct {
-	state    *rpc.ControlState
-	left     bool     // the clients must move to other regions
-	draining bool     // they move only as far as there is room
-	own      []string // URLs of other edges in this region
-	waiting  []string // the same if it is not active; they accept clients while its drain is limited
-	others   []string // URLs of edges in other regions
-	balanced bool     // this edge shares a URL with others, so it is behind a load balancer
+	state     *rpc.ControlState
+	mustLeave bool     // the clients must move to other regions
+	draining  bool     // they move only as far as there is room
+	own       []string // URLs of other edges in this region
+	waiting   []string // the same if it is not active; they accept clients while its drain is limited
+	others    []string // URLs of edges in other regions
+	balanced  bool     // this edge shares a URL with others, so it is behind a load balancer
 
 	advertised []string // by this edge
 }
@@ -130,29 +136,31 @@ type routes struct {
 // routes returns the routes for the newest control state.
 func (r *Router) routes() *routes {
 	state := r.cluster.State()
-	if o := r.last.Load(); o != nil && o.state == state {
-		return o
+	if table := r.last.Load(); table != nil && table.state == state {
+		return table
 	}
-	o := newRoutes(state, r.region, r.cluster.Incarnation())
-	r.last.Store(o)
-	return o
+	table := newRoutes(state, r.region, r.cluster.Incarnation())
+	r.last.Store(table)
+	return table
 }
 
 // newRoutes finds the edges that clients can use. Edges in regions that are not active
 // are left out, unless no active region has an edge: then all are used, because any edge
 // is better than none. Every edge gets the same result from the same state.
 func newRoutes(state *rpc.ControlState, region string, self uint64) *routes {
-	o := &routes{state: state, draining: rpc.RegionOf(state, region).GetState() == rpc.RegionDraining}
-	anywhere := !slices.ContainsFunc(state.GetEdges(), func(e *rpc.Edge) bool {
+	table := &routes{state: state, draining: rpc.RegionOf(state, region).GetState() == rpc.RegionDraining}
+	noActiveEdge := !slices.ContainsFunc(state.GetEdges(), func(e *rpc.Edge) bool {
 		return !e.GetDraining() && rpc.InActiveRegion(state, e.GetRegion())
 	})
-	o.left = !anywhere && !rpc.InActiveRegion(state, region)
+	table.mustLeave = !noActiveEdge && !rpc.InActiveRegion(state, region)
+
 	var me *rpc.Edge
 	for _, e := range state.GetEdges() {
 		if e.GetIncarnation() == self {
 			me = e
 		}
 	}
+
 	for _, e := range state.GetEdges() {
 		if e.GetDraining() || sameEdge(e, me) {
 			continue
@@ -161,28 +169,39 @@ func newRoutes(state *rpc.ControlState, region string, self uint64) *routes {
 		if balanced := rpc.RegionOf(state, e.GetRegion()).GetEndpoints(); len(balanced) > 0 {
 			urls = balanced
 		}
-		usable, local := anywhere || rpc.InActiveRegion(state, e.GetRegion()), e.GetRegion() == region
+
+		usable := noActiveEdge || rpc.InActiveRegion(state, e.GetRegion())
+		local := e.GetRegion() == region
 		switch {
 		case usable && local:
-			o.own = append(o.own, urls...)
+			table.own = append(table.own, urls...)
 		case usable:
-			o.others = append(o.others, urls...)
+			table.others = append(table.others, urls...)
 		case local:
-			o.waiting = append(o.waiting, urls...)
+			table.waiting = append(table.waiting, urls...)
 		}
 	}
-	o.advertised = me.GetEndpoints()
-	o.own, o.waiting, o.others = distinct(o.own), distinct(o.waiting), distinct(o.others)
-	o.balanced = len(rpc.RegionOf(state, region).GetEndpoints()) > 0 || slices.ContainsFunc(o.advertised, func(url string) bool {
-		return slices.Contains(o.own, url) || slices.Contains(o.others, url)
+
+	table.advertised = me.GetEndpoints()
+	table.own = distinct(table.own)
+	table.waiting = distinct(table.waiting)
+	table.others = distinct(table.others)
+
+	sharesURL := slices.ContainsFunc(table.advertised, func(url string) bool {
+		return slices.Contains(table.own, url) || slices.Contains(table.others, url)
 	})
-	return o
+	table.balanced = sharesURL || len(rpc.RegionOf(state, region).GetEndpoints()) > 0
+	return table
 }
 
 // sameEdge reports whether e is me, or was me before a restart: a killed edge is listed until its lease ends.
 func sameEdge(e, me *rpc.Edge) bool {
-	return e == me || me.GetName() != "" && e.GetName() == me.GetName() && e.GetRegion() == me.GetRegion() &&
-		slices.Equal(e.GetEndpoints(), me.GetEndpoints())
+	if e == me {
+		return true
+	}
+
+	sameName := me.GetName() != "" && e.GetName() == me.GetName()
+	return sameName && e.GetRegion() == me.GetRegion() && slices.Equal(e.GetEndpoints(), me.GetEndpoints())
 }
 
 // distinct removes duplicates: all edges behind a load balancer advertise its URL.

@@ -17,10 +17,11 @@ func TestRoutingDestinations(t *testing.T) {
 	eu1, eu2, us, ap := edge(self, "eu", "ws://eu-1"), edge(2, "eu", "ws://eu-2"), edge(3, "us", "ws://us"), edge(4, "ap", "ws://ap")
 	stopping := edge(5, "ap", "ws://ap-2")
 	stopping.Draining = true
-	in := func(name, state string, urls ...string) *rpc.Region {
+	region := func(name, state string, urls ...string) *rpc.Region {
 		return &rpc.Region{Name: name, State: state, Endpoints: urls}
 	}
 	named := func(name string, e *rpc.Edge) *rpc.Edge { e.Name = name; return e }
+
 	type list = []string
 	for name, c := range map[string]struct {
 		edges       []*rpc.Edge
@@ -36,24 +37,30 @@ func TestRoutingDestinations(t *testing.T) {
 		"a neighbour with our URL": {
 			edges: []*rpc.Edge{named("a", edge(self, "eu", "ws://eu")), named("b", edge(7, "eu", "ws://eu"))}, own: list{"ws://eu"},
 		},
-		"ours is drained":             {[]*rpc.Edge{eu1, eu2, us}, []*rpc.Region{in("eu", "drained")}, true, nil, list{"ws://us"}},
-		"ours is being drained":       {[]*rpc.Edge{eu1, us}, []*rpc.Region{in("eu", "draining")}, true, nil, list{"ws://us"}},
-		"ours is lost":                {[]*rpc.Edge{eu1, us}, []*rpc.Region{in("eu", "lost")}, true, nil, list{"ws://us"}},
-		"another one is drained":      {[]*rpc.Edge{eu1, eu2, us, ap}, []*rpc.Region{in("us", "draining")}, false, list{"ws://eu-2"}, list{"ws://ap"}},
-		"no other region has edges":   {[]*rpc.Edge{eu1, eu2, stopping}, []*rpc.Region{in("eu", "drained")}, false, list{"ws://eu-2"}, nil},
-		"no region with edges active": {[]*rpc.Edge{eu1, us}, []*rpc.Region{in("eu", "drained"), in("us", "lost")}, false, nil, list{"ws://us"}},
-		"we alone are active":         {[]*rpc.Edge{eu1, us}, []*rpc.Region{in("us", "drained")}, false, nil, nil},
+		"ours is drained":             {[]*rpc.Edge{eu1, eu2, us}, []*rpc.Region{region("eu", "drained")}, true, nil, list{"ws://us"}},
+		"ours is being drained":       {[]*rpc.Edge{eu1, us}, []*rpc.Region{region("eu", "draining")}, true, nil, list{"ws://us"}},
+		"ours is lost":                {[]*rpc.Edge{eu1, us}, []*rpc.Region{region("eu", "lost")}, true, nil, list{"ws://us"}},
+		"another one is drained":      {[]*rpc.Edge{eu1, eu2, us, ap}, []*rpc.Region{region("us", "draining")}, false, list{"ws://eu-2"}, list{"ws://ap"}},
+		"no other region has edges":   {[]*rpc.Edge{eu1, eu2, stopping}, []*rpc.Region{region("eu", "drained")}, false, list{"ws://eu-2"}, nil},
+		"no region with edges active": {[]*rpc.Edge{eu1, us}, []*rpc.Region{region("eu", "drained"), region("us", "lost")}, false, nil, list{"ws://us"}},
+		"we alone are active":         {[]*rpc.Edge{eu1, us}, []*rpc.Region{region("us", "drained")}, false, nil, nil},
 		"behind load balancers": {
 			[]*rpc.Edge{eu1, eu2, us, edge(6, "us", "ws://us-2"), ap},
-			[]*rpc.Region{in("eu", "active", "wss://eu"), in("us", "active", "wss://us"), in("moon", "active", "wss://moon")},
+			[]*rpc.Region{region("eu", "active", "wss://eu"), region("us", "active", "wss://us"), region("moon", "active", "wss://moon")},
 			false,
 			list{"wss://eu"},
 			list{"ws://ap", "wss://us"},
 		},
 	} {
-		o := newRoutes(&rpc.ControlState{Edges: c.edges, Regions: c.regions}, "eu", self)
-		if o.left != c.left || !slices.Equal(o.own, c.own) || !slices.Equal(o.others, c.others) {
-			t.Errorf("%s: left %t, own %v, others %v; want %t, %v, %v", name, o.left, o.own, o.others, c.left, c.own, c.others)
+		got := newRoutes(&rpc.ControlState{Edges: c.edges, Regions: c.regions}, "eu", self)
+		if got.mustLeave != c.left {
+			t.Errorf("%s: mustLeave = %t, want %t", name, got.mustLeave, c.left)
+		}
+		if !slices.Equal(got.own, c.own) {
+			t.Errorf("%s: own = %v, want %v", name, got.own, c.own)
+		}
+		if !slices.Equal(got.others, c.others) {
+			t.Errorf("%s: others = %v, want %v", name, got.others, c.others)
 		}
 	}
 }
@@ -64,9 +71,16 @@ func TestClientsAreSpreadOverTheOthers(t *testing.T) {
 	first := map[string]int{}
 	for range 1000 {
 		urls := s.OtherEndpoints(true)
-		if len(urls) != maxHints || urls[0][0] != 'o' || urls[1][0] != 'o' || len(distinct(slices.Clone(urls))) != maxHints {
-			t.Fatalf("%v", urls)
+		if len(urls) != maxHints {
+			t.Fatalf("got %v, want %d URLs", urls, maxHints)
 		}
+		if urls[0][0] != 'o' || urls[1][0] != 'o' {
+			t.Fatalf("got %v, want o1 and o2 first", urls)
+		}
+		if len(distinct(slices.Clone(urls))) != maxHints {
+			t.Fatalf("got %v, want no duplicates", urls)
+		}
+
 		first[urls[0]]++
 		first[urls[2]]++
 	}
@@ -85,10 +99,10 @@ func TestTCPClientsAreNotSentToUDP(t *testing.T) {
 	s.last.Store(o)
 	for range 100 {
 		if urls := s.OtherEndpoints(false); len(urls) != maxHints || slices.ContainsFunc(urls, transport.OverUDP) {
-			t.Fatalf("%v", urls)
+			t.Fatalf("a TCP client got %v, want %d URLs without UDP", urls, maxHints)
 		}
 		if urls := s.OtherEndpoints(true); !slices.ContainsFunc(urls, transport.OverUDP) {
-			t.Fatalf("%v", urls)
+			t.Fatalf("a UDP client got %v, want some URLs with UDP", urls)
 		}
 	}
 }

@@ -10,18 +10,25 @@ import (
 // sent to. Server-Sent Events have none, because their readers cannot move without a break.
 type Targets map[string][][]string
 
-// Targets returns the ways to some edges of this region. Each list ends with this edge's own
+// Targets returns the URLs of some edges of this region. Each list ends with this edge's own
 // URLs: a client that cannot reach its target then comes back, instead of trying other regions.
 func (r *Router) Targets(incarnations []uint64) Targets {
-	o := r.routes()
-	targets, own := Targets{}, o.urlsOf(r.cluster.Incarnation())
+	table := r.routes()
+	own := table.urlsOf(r.cluster.Incarnation())
+
+	targets := Targets{}
 	for _, incarnation := range incarnations {
-		urls := o.urlsOf(incarnation)
+		urls := table.urlsOf(incarnation)
 		for _, kind := range transport.Kinds() {
 			list := usable(urls, kind)
-			if len(list) == 0 || kind.UDP && slices.Contains(own, list[0]) { // a balancer sends all datagrams of an address to one edge
+			if len(list) == 0 {
 				continue
 			}
+			// A load balancer sends all datagrams of an address to one edge, so the client would come back here.
+			if kind.UDP && slices.Contains(own, list[0]) {
+				continue
+			}
+
 			for _, url := range usable(own, kind) {
 				if !slices.Contains(list, url) {
 					list = append(list, url)

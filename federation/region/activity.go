@@ -72,7 +72,9 @@ type Reading struct {
 // may be out of date; nil if it is not.
 func (v *View) Activity(state *rpc.ControlState, nodes map[string]Reading, lost error) *Activity {
 	out := &Activity{Regions: []RegionActivity{}, Edges: []EdgeActivity{}, Rooms: []RoomActivity{}}
-	reports, rooms := map[uint64]*rpc.EdgeActivity{}, map[string]*rpc.RoomActivity{}
+
+	reports := map[uint64]*rpc.EdgeActivity{} // by the edge's incarnation
+	rooms := map[string]*rpc.RoomActivity{}
 	someOld := false
 	for _, r := range v.Regions {
 		for _, n := range r.Nodes {
@@ -81,33 +83,40 @@ func (v *View) Activity(state *rpc.ControlState, nodes map[string]Reading, lost 
 			if lost != nil || isPartitioned(n, reading) {
 				continue
 			}
-			for _, e := range reading.Figures.GetEdges() { // an edge that has changed its node is known to both
+
+			// An edge that has changed its core node is known to both, so take the newest report.
+			for _, e := range reading.Figures.GetEdges() {
 				if known := reports[e.GetIncarnation()]; known == nil || e.GetAgeMs() < known.GetAgeMs() {
 					reports[e.GetIncarnation()] = e
 				}
 			}
-			for _, room := range reading.Figures.GetRooms() { // a replica that lags counts too few
+
+			// A replica that lags counts too few messages, so take the highest rate.
+			for _, room := range reading.Figures.GetRooms() {
 				if room.GetMessagesPerS() > rooms[room.GetRoom()].GetMessagesPerS() {
 					rooms[room.GetRoom()] = room
 				}
 			}
 		}
 	}
+
 	for _, r := range v.Regions {
-		one := RegionActivity{Name: r.Name, Health: Unknown}
+		activity := RegionActivity{Name: r.Name, Health: Unknown}
 		if lost != nil {
-			one.Problems = []string{lost.Error()}
+			activity.Problems = []string{lost.Error()}
 		} else {
-			one.evaluate(&r, state.GetEdges(), nodes, reports, someOld)
+			activity.evaluate(&r, state.GetEdges(), nodes, reports, someOld)
 		}
-		out.Regions = append(out.Regions, one)
+		out.Regions = append(out.Regions, activity)
 	}
+
 	for _, e := range reports {
 		out.Edges = append(out.Edges, EdgeActivity{e.GetName(), e.GetRegion(), e.GetClients(), rounded(e.GetPublishedPerS()), e.GetAgeMs(), e.GetVersion()})
 	}
 	slices.SortFunc(out.Edges, func(a, b EdgeActivity) int {
 		return cmp.Or(cmp.Compare(a.Region, b.Region), cmp.Compare(a.Name, b.Name))
 	})
+
 	for _, r := range rpc.Busiest(slices.Collect(maps.Values(rooms))) {
 		out.Rooms = append(out.Rooms, RoomActivity{r.GetRoom(), rounded(r.GetMessagesPerS()), r.GetMembers()})
 	}
@@ -121,14 +130,15 @@ func (a *Activity) AddProblems(list []problem.Item) {
 		if p.Unreachable() {
 			continue // evaluate has newer readings, from every node
 		}
-		local := slices.ContainsFunc(a.Regions, func(r RegionActivity) bool { return r.Name == p.Region })
+
+		isRegional := slices.ContainsFunc(a.Regions, func(r RegionActivity) bool { return r.Name == p.Region })
 		for i := range a.Regions {
 			r := &a.Regions[i]
-			if local && r.Name != p.Region {
+			if isRegional && r.Name != p.Region {
 				continue
 			}
 			r.Problems = append(r.Problems, p.String())
-			if local && r.Health == Healthy {
+			if isRegional && r.Health == Healthy {
 				r.Health = Degraded
 			}
 		}
@@ -146,6 +156,7 @@ func isPartitioned(n Node, r Reading) bool {
 func (a *RegionActivity) evaluate(r *Region, edges []*rpc.Edge, nodes map[string]Reading, reports map[uint64]*rpc.EdgeActivity, someOld bool) {
 	a.Problems = []string{}
 	report := func(format string, args ...any) { a.Problems = append(a.Problems, fmt.Sprintf(format, args...)) }
+
 	nodesUp := 0
 	for _, n := range r.Nodes {
 		switch reading := nodes[n.ID]; {
@@ -157,37 +168,48 @@ func (a *RegionActivity) evaluate(r *Region, edges []*rpc.Edge, nodes map[string
 		}
 		nodesUp++
 	}
-	silent, old := 0, 0
+
+	silentEdges, oldEdges := 0, 0
 	for _, e := range edges {
 		switch {
 		case e.GetRegion() != r.Name, reports[e.GetIncarnation()] != nil:
 		case someOld || rpc.EdgeLevel(e) < rpc.LevelSettings:
-			old++
+			oldEdges++
 		default:
-			silent++
+			silentEdges++
 			report("edge %s does not report", e.GetName())
 		}
 	}
-	own := slices.DeleteFunc(slices.Collect(maps.Values(reports)), func(e *rpc.EdgeActivity) bool { return e.GetRegion() != r.Name })
-	a.Edges = len(own)
-	if nodesUp == 0 && len(own) == 0 && (len(r.Nodes) > 0 || old == 0) {
+
+	ownReports := slices.DeleteFunc(slices.Collect(maps.Values(reports)), func(e *rpc.EdgeActivity) bool { return e.GetRegion() != r.Name })
+	a.Edges = len(ownReports)
+
+	// Old edges send no reports, so a region that has only those may still be up.
+	nothingResponds := nodesUp == 0 && len(ownReports) == 0
+	mayBeUp := len(r.Nodes) == 0 && oldEdges > 0
+	if nothingResponds && !mayBeUp {
 		a.Health = Down
 		if len(a.Problems) == 0 {
 			report("it has no core node and no edge")
 		}
 		return
 	}
-	if old == 0 && (len(own) > 0 || silent == 0) {
-		a.sum(own)
+
+	allSilent := len(ownReports) == 0 && silentEdges > 0
+	if oldEdges == 0 && !allSilent {
+		a.sum(ownReports)
 		if *a.Errors > errorShare*(*a.Published+*a.Errors) {
 			report("%g commands fail each second", *a.Errors)
 		}
 	}
+
 	a.Health = Healthy
 	if len(a.Problems) > 0 {
 		a.Health = Degraded
 	}
-	if old > 0 {
+
+	// This comes last, because an upgrade does not degrade a region.
+	if oldEdges > 0 {
 		report("its metrics are unknown until all edges and core nodes are upgraded")
 	}
 }
@@ -200,8 +222,11 @@ func (a *RegionActivity) sum(edges []*rpc.EdgeActivity) {
 		}
 		return new(rounded(sum))
 	}
-	a.Published, a.Delivered = total((*rpc.EdgeActivity).GetPublishedPerS), total((*rpc.EdgeActivity).GetDeliveredPerS)
-	a.Errors, a.Refused = total((*rpc.EdgeActivity).GetErrorsPerS), total((*rpc.EdgeActivity).GetRefusedPerS)
+	a.Published = total((*rpc.EdgeActivity).GetPublishedPerS)
+	a.Delivered = total((*rpc.EdgeActivity).GetDeliveredPerS)
+	a.Errors = total((*rpc.EdgeActivity).GetErrorsPerS)
+	a.Refused = total((*rpc.EdgeActivity).GetRefusedPerS)
+
 	var clients uint64
 	counts := map[[2]float64]uint64{} // by a bucket's bounds
 	for _, e := range edges {
@@ -210,15 +235,19 @@ func (a *RegionActivity) sum(edges []*rpc.EdgeActivity) {
 			counts[[2]float64{b.GetFromMs(), b.GetToMs()}] += b.GetCount()
 		}
 	}
-	a.Clients, a.P50, a.P99 = &clients, quantile(counts, 0.5), quantile(counts, 0.99)
+	a.Clients = &clients
+	a.P50 = quantile(counts, 0.5)
+	a.P99 = quantile(counts, 0.99)
 }
 
 // quantile interpolates within a bucket, as Prometheus does. It returns nil if nothing was counted.
+// For example, the median of {[10, 20]: 4} is 15.
 func quantile(counts map[[2]float64]uint64, q float64) *float64 {
 	rank := 0.0
 	for _, n := range counts {
 		rank += q * float64(n)
 	}
+
 	for _, bounds := range slices.SortedFunc(maps.Keys(counts), func(a, b [2]float64) int { return slices.Compare(a[:], b[:]) }) {
 		n := float64(counts[bounds])
 		if n > 0 && rank <= n {

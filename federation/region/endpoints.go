@@ -18,35 +18,39 @@ const (
 // its own region, if that is active, then those of the others. Edges of a region, and
 // equally good regions, are in random order, so that the clients of a lost edge or
 // region do not all move to the same place. Regions whose drain waits for room come last.
-func (v *View) Endpoints(from string, dice *rand.Rand) []string {
-	order := dice.Perm(len(v.Regions))
+func (v *View) Endpoints(from string, random *rand.Rand) []string {
+	order := random.Perm(len(v.Regions))
 	if i := slices.IndexFunc(v.Regions, func(r Region) bool { return r.Name == from }); i >= 0 {
 		at := slices.Index(order, i)
 		order = slices.Insert(slices.Delete(order, at, at+1), 0, i)
 	}
+
 	urls := []string{}
 	var waiting []string
 	for _, i := range order {
 		r := &v.Regions[i]
 		if r.State == rpc.RegionActive && r.liveEdges() > 0 {
-			urls = append(urls, r.pickEndpoints(dice)...)
+			urls = append(urls, r.pickEndpoints(random)...)
 		}
 		if r.WaitsForRoom() && r.liveEdges() > 0 {
-			waiting = append(waiting, r.pickEndpoints(dice)...)
+			waiting = append(waiting, r.pickEndpoints(random)...)
 		}
 	}
+
+	// Reserve the end of the list for the regions that wait for room.
 	waiting = waiting[:min(len(waiting), perRegion)]
 	return append(urls[:min(len(urls), MaxEndpoints-len(waiting))], waiting...)
 }
 
 // pickEndpoints returns some of a region's URLs. Those of load balancers keep their
 // order.
-func (r *Region) pickEndpoints(dice *rand.Rand) []string {
+func (r *Region) pickEndpoints(random *rand.Rand) []string {
 	if r.balanced {
 		return r.Endpoints[:min(len(r.Endpoints), perRegion)]
 	}
+
 	var urls []string
-	for _, i := range dice.Perm(len(r.Edges)) {
+	for _, i := range random.Perm(len(r.Edges)) {
 		if r.Edges[i].Draining {
 			continue
 		}

@@ -15,15 +15,28 @@ func TestShardOnlyInUnreachableRegion(t *testing.T) {
 		Placements: []*rpc.Placement{{Name: "tokyo", Shards: []uint32{1}, Voters: 3}},
 		Layout:     &rpc.Layout{Replicas: []*rpc.Replicas{{Shard: 1, Voters: []string{"ap1"}}}},
 	}
+
 	v := region.NewView(state, []*rpc.NodeStatus{{Node: state.Nodes[0], Shards: []*rpc.ShardStatus{{Leader: "eu1", Voters: []string{"eu1"}}}}})
-	if len(v.Shards) != 2 || v.Shards[1].Leader != "" || len(v.Shards[1].Voters) != 1 {
-		t.Fatalf("the shards are %+v; want shard 1 with its voter and without a leader", v.Shards)
+	if len(v.Shards) != 2 {
+		t.Fatalf("shards = %+v, want control and shard 1", v.Shards)
 	}
+	if got := v.Shards[1].Leader; got != "" {
+		t.Errorf("leader of shard 1 = %q, want none", got)
+	}
+	if got := v.Shards[1].Voters; len(got) != 1 {
+		t.Errorf("voters of shard 1 = %v, want one", got)
+	}
+
 	if !v.Region("us").Emptied {
 		t.Error("the drain of a region waits for a shard that cannot be led from there")
 	}
+
 	obstacles := v.Region("ap").Obstacles
-	if last := obstacles[len(obstacles)-1]; last.Kind != region.NoLeader || !strings.Contains(last.Message, "placement tokyo has all its voters") {
-		t.Errorf("the obstacles are %v", obstacles)
+	last := obstacles[len(obstacles)-1]
+	if last.Kind != region.NoLeader {
+		t.Errorf("kind of the last obstacle = %q, want %q", last.Kind, region.NoLeader)
+	}
+	if want := "placement tokyo has all its voters"; !strings.Contains(last.Message, want) {
+		t.Errorf("last obstacle = %q, want it to contain %q", last.Message, want)
 	}
 }

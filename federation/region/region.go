@@ -74,26 +74,34 @@ type Shard struct {
 	placement string // empty: control, or every node has the shard
 }
 
+// regionsByName holds the regions of a view while it is being built.
+type regionsByName map[string]*Region
+
+// getOrAdd returns a region. A new one is active, because nodes and edges may be in a region that has no stored state.
+func (regions regionsByName) getOrAdd(state *rpc.ControlState, name string) *Region {
+	r := regions[name]
+	if r == nil {
+		r = &Region{Name: name, State: rpc.RegionActive, Endpoints: []string{}, Obstacles: []Obstacle{}, Nodes: []Node{}, Edges: []Edge{}}
+		r.Rebalancing = rebalancing(state, name)
+		regions[name] = r
+	}
+	return r
+}
+
 // NewView makes a view from the control state and the responses of the nodes.
 func NewView(state *rpc.ControlState, responses []*rpc.NodeStatus) *View {
-	regions := map[string]*Region{}
-	at := func(name string) *Region {
-		r := regions[name]
-		if r == nil {
-			r = &Region{Name: name, State: rpc.RegionActive, Endpoints: []string{}, Obstacles: []Obstacle{}, Nodes: []Node{}, Edges: []Edge{}}
-			r.Rebalancing = rebalancing(state, name)
-			regions[name] = r
-		}
-		return r
-	}
+	regions := regionsByName{}
 	for _, stored := range state.GetRegions() {
-		r := at(stored.GetName())
-		r.State, r.Reason, r.Endpoints = stored.GetState(), stored.GetReason(), append(r.Endpoints, stored.GetEndpoints()...)
+		r := regions.getOrAdd(state, stored.GetName())
+		r.State = stored.GetState()
+		r.Reason = stored.GetReason()
+		r.Endpoints = append(r.Endpoints, stored.GetEndpoints()...)
 		r.balanced = len(r.Endpoints) > 0
 		if stored.GetSinceMs() > 0 {
 			r.Since = new(time.UnixMilli(stored.GetSinceMs()).UTC())
 		}
 	}
+
 	regionOf := map[string]string{} // by node id
 	for _, n := range state.GetNodes() {
 		if !n.GetRemoved() {
@@ -101,31 +109,26 @@ func NewView(state *rpc.ControlState, responses []*rpc.NodeStatus) *View {
 		}
 	}
 	shards := shardsOf(state, responses, regionOf)
+
 	for _, n := range state.GetNodes() {
 		if n.GetRemoved() {
 			continue
 		}
-		node := Node{ID: n.GetId(), Region: n.GetRegion(), Address: n.GetAddress(), Version: n.GetVersion(), Voter: n.GetVoter()}
-		if i := slices.IndexFunc(responses, func(a *rpc.NodeStatus) bool { return a.GetNode().GetId() == node.ID }); i >= 0 {
-			node.Reachable, node.Problem = true, responses[i].GetProblem()
-		}
-		for _, s := range shards {
-			if s.Leader == node.ID {
-				node.Leads++
-			}
-		}
-		r := at(node.Region)
+		node := newNode(n, responses, shards)
+		r := regions.getOrAdd(state, node.Region)
 		r.Nodes = append(r.Nodes, node)
 		r.Leads += node.Leads
 	}
+
 	for _, e := range state.GetEdges() {
-		r := at(e.GetRegion())
+		r := regions.getOrAdd(state, e.GetRegion())
 		r.Edges = append(r.Edges, Edge{
 			Name: e.GetName(), Region: e.GetRegion(), Endpoints: append([]string{}, e.GetEndpoints()...),
 			Sessions: uint64(e.GetSessions()), Draining: e.GetDraining(), Rebalancing: strings.ToLower(e.GetLoad().GetState().String()),
 		})
 		r.Sessions += uint64(e.GetSessions())
 	}
+
 	v := &View{Regions: []Region{}, Shards: shards}
 	for _, r := range regions {
 		slices.SortFunc(r.Nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
@@ -138,14 +141,32 @@ func NewView(state *rpc.ControlState, responses []*rpc.NodeStatus) *View {
 		v.Regions = append(v.Regions, *r)
 	}
 	slices.SortFunc(v.Regions, func(a, b Region) int { return cmp.Compare(a.Name, b.Name) })
-	room := headroom.New(state)
+
+	// These results depend on the other regions, so they need the complete view.
+	capacity := headroom.New(state)
 	for i := range v.Regions {
 		r := &v.Regions[i]
 		r.Obstacles = append(r.Obstacles, v.obstacles(r)...)
-		r.Failover = newFailover(room.Without(r.Name), r)
+		r.Failover = newFailover(capacity.Without(r.Name), r)
 		r.Emptied = v.isEmpty(r)
 	}
 	return v
+}
+
+// newNode describes a core node. It is reachable if one of the responses is its own.
+func newNode(n *rpc.Node, responses []*rpc.NodeStatus, shards []Shard) Node {
+	node := Node{ID: n.GetId(), Region: n.GetRegion(), Address: n.GetAddress(), Version: n.GetVersion(), Voter: n.GetVoter()}
+	if i := slices.IndexFunc(responses, func(s *rpc.NodeStatus) bool { return s.GetNode().GetId() == node.ID }); i >= 0 {
+		node.Reachable = true
+		node.Problem = responses[i].GetProblem()
+	}
+
+	for _, s := range shards {
+		if s.Leader == node.ID {
+			node.Leads++
+		}
+	}
+	return node
 }
 
 func rebalancing(state *rpc.ControlState, region string) string {
@@ -172,8 +193,13 @@ func (v *View) Region(name string) *Region {
 // sessions may be out of date before that. If a shard's leader is not known, it may
 // still be in the region, unless the shard has no voter there.
 func (v *View) isEmpty(r *Region) bool {
-	return r.State == rpc.RegionDraining && r.Sessions == 0 && r.liveEdges() == 0 && r.Leads == 0 &&
-		len(v.Shards) > 0 && !slices.ContainsFunc(v.Shards, func(s Shard) bool { return s.Leader == "" && r.MayLead(s) })
+	if r.State != rpc.RegionDraining {
+		return false
+	}
+
+	mayHaveClients := r.Sessions > 0 || r.liveEdges() > 0
+	leaderUnknown := len(v.Shards) == 0 || slices.ContainsFunc(v.Shards, func(s Shard) bool { return s.Leader == "" && r.MayLead(s) })
+	return !mayHaveClients && r.Leads == 0 && !leaderUnknown
 }
 
 // MayLead reports whether a shard's leader can be in the region.

@@ -110,24 +110,34 @@ func TestRegionEmptied(t *testing.T) {
 	} {
 		c.world.regions = []string{"eu", "us", "ap"}
 		if got := c.world.view().Region("eu").Emptied; got != c.want {
-			t.Errorf("%s: %t", name, got)
+			t.Errorf("%s: Emptied = %t, want %t", name, got, c.want)
 		}
 	}
 }
 
 func TestViewPrefersNewestReplica(t *testing.T) {
 	state := &rpc.ControlState{Nodes: []*rpc.Node{{Id: "a", Region: "eu"}, {Id: "b", Region: "us"}, {Id: "old", Region: "eu", Removed: true}}}
-	text := func(id, leader string, term uint64) *rpc.NodeStatus {
+	nodeStatus := func(id, leader string, term uint64) *rpc.NodeStatus {
 		return &rpc.NodeStatus{Node: &rpc.Node{Id: id}, Shards: []*rpc.ShardStatus{{Shard: 1, Leader: leader, Term: term}}}
 	}
-	v := region.NewView(state, []*rpc.NodeStatus{text("a", "a", 4), text("b", "b", 5)})
-	if s := v.Shards[0]; s.Leader != "b" || s.Region != "us" || v.Region("us").Leads != 1 || v.Region("eu").Leads != 0 {
-		t.Errorf("%+v", v)
+
+	v := region.NewView(state, []*rpc.NodeStatus{nodeStatus("a", "a", 4), nodeStatus("b", "b", 5)})
+	if got := v.Shards[0].Leader; got != "b" {
+		t.Errorf("leader = %q, want b", got)
+	}
+	if got := v.Shards[0].Region; got != "us" {
+		t.Errorf("leader's region = %q, want us", got)
+	}
+	for name, want := range map[string]int{"us": 1, "eu": 0} {
+		if got := v.Region(name).Leads; got != want {
+			t.Errorf("%s leads %d shards, want %d", name, got, want)
+		}
 	}
 	if n := len(v.Region("eu").Nodes); n != 1 {
 		t.Errorf("%d nodes in eu: one is removed", n)
 	}
-	v = region.NewView(state, []*rpc.NodeStatus{text("a", "b", 5), text("b", "", 5)})
+
+	v = region.NewView(state, []*rpc.NodeStatus{nodeStatus("a", "b", 5), nodeStatus("b", "", 5)})
 	if v.Shards[0].Leader != "b" {
 		t.Error("the answer of a node without a leader was used")
 	}
@@ -175,8 +185,11 @@ func TestEndpointSelection(t *testing.T) {
 		for _, r := range names {
 			open := (w.states[r] == "" || w.states[r] == "active") && !slices.Contains(w.noEdge, r)
 			at := slices.Index(urls, "wss://"+r)
-			if open != (at >= 0) || open && r == from && at != 0 {
-				t.Errorf("%s is at %d of %v", r, at, urls)
+			if listed := at >= 0; listed != open {
+				t.Errorf("%s listed in %v = %t, want %t", r, urls, listed, open)
+			}
+			if wantFirst := open && r == from; wantFirst && at != 0 {
+				t.Errorf("the client's own region %s is at index %d of %v, want 0", r, at, urls)
 			}
 		}
 	})

@@ -24,16 +24,18 @@ type VersionCount struct {
 }
 
 // Versions returns the regions in the order of waves, which has a line of regions for each wave.
+// For example, "us\neu sa" puts us in wave 1, and eu and sa in wave 2.
 // A region that is in a wave is listed even if nothing runs there.
 func (v *View) Versions(nodes []*rpc.NodeStatus, edges []EdgeActivity, waves string) []Versions {
 	list := []Versions{}
 	add := func(name string, wave int) {
 		if !slices.ContainsFunc(list, func(o Versions) bool { return o.Name == name }) {
-			one := cmp.Or(v.Region(name), &Region{Name: name}).versions(nodes, edges)
-			one.Wave = wave
-			list = append(list, one)
+			versions := cmp.Or(v.Region(name), &Region{Name: name}).versions(nodes, edges)
+			versions.Wave = wave
+			list = append(list, versions)
 		}
 	}
+
 	for i, line := range strings.Split(strings.TrimSpace(waves), "\n") {
 		for name := range strings.FieldsSeq(strings.ReplaceAll(line, ",", " ")) {
 			add(name, i+1)
@@ -52,12 +54,15 @@ func (r *Region) versions(nodes []*rpc.NodeStatus, edges []EdgeActivity) Version
 		if i := slices.IndexFunc(nodes, func(s *rpc.NodeStatus) bool { return s.GetNode().GetId() == n.ID }); i >= 0 {
 			status = nodes[i]
 		}
-		out.Nodes, out.Rollout = countVersion(out.Nodes, status.GetNode().GetVersion()), cmp.Or(out.Rollout, status.GetHoldsLevel())
+		out.Nodes = countVersion(out.Nodes, status.GetNode().GetVersion())
+		out.Rollout = cmp.Or(out.Rollout, status.GetHoldsLevel())
 	}
+
 	reported := map[string]bool{}
 	for _, e := range edges {
 		if e.Region == r.Name {
-			out.Edges, reported[e.Name] = countVersion(out.Edges, e.Version), true
+			out.Edges = countVersion(out.Edges, e.Version)
+			reported[e.Name] = true
 		}
 	}
 	for _, e := range r.Edges {
