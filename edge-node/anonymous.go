@@ -36,12 +36,13 @@ func (a anonymous) Verify(ctx context.Context, raw string) (*auth.Claims, error)
 }
 
 // VerifyOrAdmitGuest implements session.GuestVerifier. A client whose name is not a valid user becomes a
-// guest. It keeps the user was if that is a guest's, and gets a new one otherwise.
+// guest. It keeps previousUser if that is a guest's id, and gets a new id otherwise.
 func (a anonymous) VerifyOrAdmitGuest(ctx context.Context, raw, previousUser string) (*auth.Claims, error) {
 	name, named := strings.CutPrefix(raw, anonymousPrefix)
 	if raw != "" && !named {
 		return a.verified.Verify(ctx, raw)
 	}
+
 	name = protocol.CleanName(name)
 	user := protocol.Canonical(strings.ToLower(strings.ReplaceAll(name, " ", "-")))
 	switch {
@@ -53,6 +54,7 @@ func (a anonymous) VerifyOrAdmitGuest(ctx context.Context, raw, previousUser str
 		_, _ = rand.Read(random[:]) // never fails
 		user = auth.GuestPrefix + hex.EncodeToString(random[:])
 	}
+
 	// Guests have no token that could be revoked: they may come back at once.
 	return &auth.Claims{User: user, Name: name, Issued: time.Now(), Rooms: []token.Grant{{Pattern: "*", Role: protocol.RoleMember, Verbs: []string{token.Trace}}}}, nil
 }

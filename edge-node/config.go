@@ -114,31 +114,34 @@ const (
 func (c Config) Validate() error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+
 	if c.Name == "" {
 		bad("name: set the name of this edge, as in its certificate")
 	}
 	if c.Region == "" {
 		bad("region: set the region that this edge is in")
 	}
+
 	if len(c.Core) == 0 {
 		bad("core: set the address of at least one core node")
 	}
-	for _, a := range c.Core {
-		if mesh.Target(a) {
-			if err := mesh.Check(a); err != nil {
-				bad("core %q: %w", a, err)
+	for _, address := range c.Core {
+		if mesh.Target(address) {
+			if err := mesh.Check(address); err != nil {
+				bad("core %q: %w", address, err)
 			}
 			continue
 		}
-		if _, _, err := net.SplitHostPort(a); err != nil {
-			bad("core %q: want host:port", a)
+		if _, _, err := net.SplitHostPort(address); err != nil {
+			bad("core %q: want host:port", address)
 		}
 	}
-	for _, a := range c.Advertise {
-		if u, err := url.Parse(a); err != nil || u.Host == "" {
-			bad("advertise %q: want a URL such as wss://edge.example.com", a)
+	for _, address := range c.Advertise {
+		if u, err := url.Parse(address); err != nil || u.Host == "" {
+			bad("advertise %q: want a URL such as wss://edge.example.com", address)
 		}
 	}
+
 	if c.Lease < minLease || c.Lease > maxLease {
 		bad("lease %s: use %s to %s", c.Lease, minLease, maxLease)
 	}
@@ -154,6 +157,7 @@ func (c Config) Validate() error {
 	if c.Limits.TrackCache < 0 {
 		bad("limits.track_cache %d: use a number of bytes, or 0 for the default", c.Limits.TrackCache)
 	}
+
 	errs = append(errs, c.Listen.validate()...)
 	switch web := c.Listen.HTTP != "" || c.Listen.HTTPS != ""; {
 	case web || len(c.Proxy.Trusted) == 0:
@@ -162,6 +166,7 @@ func (c Config) Validate() error {
 	case !c.Proxy.Protocol:
 		bad("proxy.trusted: raw TCP has no X-Forwarded-For; set proxy.protocol too")
 	}
+
 	if err := c.Filter.Validate(); err != nil {
 		bad("filter: %w", err)
 	}
@@ -171,10 +176,11 @@ func (c Config) Validate() error {
 	if err := c.Adaptive.Validate(); err != nil {
 		bad("heartbeat: %w", err)
 	}
+
 	if c.Anonymous {
-		for _, a := range c.Listen.addresses() {
-			if !loopback(a) {
-				bad("anonymous: listener %s is not on loopback; anybody could connect; configure auth instead", a)
+		for _, address := range c.Listen.addresses() {
+			if !loopback(address) {
+				bad("anonymous: listener %s is not on loopback; anybody could connect; configure auth instead", address)
 			}
 		}
 	}
@@ -191,6 +197,7 @@ func (l Listen) validate() (errs []error) {
 			bad("listen %q: want host:port", a)
 		}
 	}
+
 	switch host, _, err := net.SplitHostPort(l.API); {
 	case l.API == "" && l.APIPlain:
 		bad("listen.api_plain is set, but the server API is off; set listen.api too")
@@ -200,10 +207,14 @@ func (l Listen) validate() (errs []error) {
 	case l.Cert == "" && !l.APIPlain && !loopback(l.API) && !net.ParseIP(host).IsPrivate(): // tokens and messages would be sent in plain text
 		bad("listen.api %s can be reached from other networks without TLS; set listen.cert and listen.key, use an address of loopback or a private network, or set listen.api_plain if a firewall protects the port", l.API)
 	}
-	secure, certified := slices.ContainsFunc(l.ports(), port.encrypted), l.Cert != "" && l.Key != ""
-	if secure != certified && !(certified && l.API != "" && !l.APIPlain) {
+
+	needsCert := slices.ContainsFunc(l.ports(), port.encrypted)
+	hasCert := l.Cert != "" && l.Key != ""
+	apiUsesCert := hasCert && l.API != "" && !l.APIPlain
+	if needsCert != hasCert && !apiUsesCert {
 		bad("listen: https, tcps and quic need cert and key; without these listeners, remove cert and key")
 	}
+
 	if err := transport.CheckOrigins(l.Origins); err != nil {
 		bad("listen.origins: %w", err)
 	}

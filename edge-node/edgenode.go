@@ -134,6 +134,7 @@ func serve(ctx context.Context, cfg Config, opts Options, status *ops.Ops, reloa
 	if err != nil {
 		return err
 	}
+
 	tick := time.NewTicker(readyEvery)
 	defer tick.Stop()
 	for {
@@ -182,11 +183,13 @@ func (e *Edge) Leave(ctx context.Context, hurry <-chan struct{}) error {
 		e.Drain(ctx)
 		e.Close()
 	}()
+
 	select {
 	case <-left:
 		return nil
 	case <-hurry:
 	}
+
 	cancel()
 	select {
 	case <-left:
@@ -201,6 +204,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+
 	if opts.Log == nil {
 		opts.Log = slog.New(slog.DiscardHandler)
 	}
@@ -213,12 +217,14 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 	problems := watch.New(opts.Registry)
 	opts.Registry = problems
 	cfg.fitPools(opts.Log)
+
 	e := &Edge{cfg: cfg, log: opts.Log, outage: &outage.Switch{}}
 	defer func() {
 		if err != nil {
 			e.Close()
 		}
 	}()
+
 	if e.secure, err = cfg.load(opts, slog.New(slog.DiscardHandler)); err != nil {
 		return nil, preflight.Classify(err)
 	}
@@ -232,16 +238,19 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 	if err := opts.Registry.Register(e.verifier.Collector()); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
+
 	if e.overload, err = overload.New(opts.Registry); err != nil {
 		return nil, err
 	}
 	if e.listeners, err = openListeners(ctx, cfg, e.overload, e.log); err != nil {
 		return nil, err
 	}
+
 	var lookup dialer.Lookup
 	if opts.Dial == nil {
 		lookup = net.DefaultResolver.LookupNetIP
 	}
+	// The session server needs the core client, so it is created later.
 	var sessions atomic.Pointer[session.Server]
 	e.core, err = upstream.Start(upstream.Config{
 		Nodes: cfg.Core, Edge: cfg.Name, Region: cfg.Region, Endpoints: e.Endpoints(), TTL: cfg.Lease, Hold: cfg.Hold, Age: cfg.CoreAge, Overload: e.overload,
@@ -250,17 +259,21 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	e.trace, err = trace.Start(trace.Options{
 		Config: cfg.Tracing, Service: "barrage-edge-node", Instance: cfg.Name, Region: cfg.Region, Version: ops.Version().Version, Keep: e.core.KeepSpans,
 	}, opts.Log, opts.Registry)
 	if err != nil {
 		return nil, err
 	}
+
 	tails := cfg.Tails
-	tails.Trace, tails.Overload = e.trace, e.overload
+	tails.Trace = e.trace
+	tails.Overload = e.overload
 	if e.hub, err = hub.New(tails, e.core, opts.Log, opts.Registry); err != nil {
 		return nil, err
 	}
+
 	if e.rules, err = rules.Start(cfg.Filter, cfg.Region, e.core, opts.Log, opts.Registry); err != nil {
 		return nil, err
 	}
@@ -270,10 +283,12 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 	if e.admission, err = admission.New(cfg.Admission, cfg.Region, e.overload, opts.Log, opts.Registry); err != nil {
 		return nil, err
 	}
+
 	if err := e.startServices(opts); err != nil {
 		return nil, err
 	}
 	sessions.Store(e.sessions)
+
 	memory, err := overload.NewMemoryMonitor(e.overload, overload.MemoryOptions{
 		Budget: int64(cfg.MemoryBudget), LimitRuntime: opts.OwnsProcess, Sockets: e.listeners.options.Meter.Measure,
 		DropCaches: e.tracks.ShrinkCache, Evict: e.sessions.Evict, Log: opts.Log, Registry: opts.Registry,
@@ -281,36 +296,46 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
+
 	if err := e.listeners.open(e, opts); err != nil {
 		return nil, err
 	}
+	e.startBackgroundTasks(ctx, memory, problems, opts)
+	opts.Log.Info("edge serves", "name", cfg.Name, "region", cfg.Region, "endpoints", e.Endpoints())
+	return e, nil
+}
+
+// startBackgroundTasks starts the goroutines that run until Close, even if ctx ends earlier.
+func (e *Edge) startBackgroundTasks(ctx context.Context, memory *overload.MemoryMonitor, problems *watch.Monitor, opts Options) {
 	lifetime, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	e.cancel = cancel
 	e.following.Go(func() { memory.Run(lifetime) })
 	e.following.Go(func() {
 		changed := e.core.Watch()
 		watch := func() (*rpc.ControlState, <-chan struct{}) { return e.core.State(), changed }
-		e.outage.Follow(lifetime, cfg.Region, rpc.PartEdge, cfg.Name, watch, e.core.ControlTime, opts.Log)
+		e.outage.Follow(lifetime, e.cfg.Region, rpc.PartEdge, e.cfg.Name, watch, e.core.ControlTime, opts.Log)
 	})
 	e.following.Go(func() { e.sweep(lifetime) })
 	e.following.Go(func() { e.overload.Watch(lifetime, e.hub.Delay, opts.Log) })
+
 	figures := e.rooms.Activity()
-	figures.Clients, figures.Delivered = e.sessions.Count, e.hub.Deliveries()
+	figures.Clients = e.sessions.Count
+	figures.Delivered = e.hub.Deliveries()
 	e.following.Go(func() { activity.Run(lifetime, figures, e.core.ReportActivity) })
 	e.following.Go(func() { e.reportProblems(lifetime, problems, opts.Problems) })
-	opts.Log.Info("edge serves", "name", cfg.Name, "region", cfg.Region, "endpoints", e.Endpoints())
-	return e, nil
 }
 
 // startServices starts the parts that serve clients and applications' servers.
 func (e *Edge) startServices(opts Options) (err error) {
-	cfg, limits := e.cfg, e.cfg.Limits.Config.WithDefaults()
+	cfg := e.cfg
+	limits := cfg.Limits.Config.WithDefaults()
 	if e.rooms, err = rooms.New(cfg.Limits.Limits, rooms.Options{
 		Core: e.core, Hub: e.hub, Rules: e.rules, Hook: e.hook, Admission: e.admission, Trace: e.trace, Region: cfg.Region, Leeway: e.verifier.Leeway(),
 		Overload: e.overload, Log: opts.Log, Registry: opts.Registry,
 	}); err != nil {
 		return err
 	}
+
 	if e.heartbeats, err = monitor.Start(cfg.Adaptive, monitor.Options{
 		Interval: limits.Heartbeat, Timeout: limits.HeartbeatTimeout, Core: e.core, Log: opts.Log, Registry: opts.Registry,
 	}); err != nil {
@@ -319,6 +344,7 @@ func (e *Edge) startServices(opts Options) (err error) {
 	if e.router, err = routing.New(e.core, cfg.Region, opts.Registry); err != nil {
 		return err
 	}
+
 	var verifier session.Verifier = e.verifier
 	if cfg.Anonymous {
 		verifier = anonymous{e.verifier}
@@ -331,6 +357,7 @@ func (e *Edge) startServices(opts Options) (err error) {
 	}); err != nil {
 		return err
 	}
+
 	reads := rooms.DefaultLimits()
 	if e.tracks, err = tracks.New(tracks.Options{
 		Rooms: e.rooms.Backend(), Verifier: verifier, Revoked: &e.revoked, AuthTimeout: limits.AuthTimeout, Transport: e.listeners.options,
@@ -339,6 +366,7 @@ func (e *Edge) startServices(opts Options) (err error) {
 	}); err != nil {
 		return err
 	}
+
 	e.api, err = api.New(e.rooms.Backend(), e.verifier, &e.revoked, e.health(), e.overload, opts.Registry)
 	return err
 }
@@ -430,10 +458,12 @@ func (e *Edge) Drain(ctx context.Context) {
 // Close ends every connection and waits for everything that Start started.
 func (e *Edge) Close() {
 	e.once.Do(func() {
+		// Start also calls Close when it fails, so any part may be missing.
 		if e.cancel != nil {
 			e.cancel()
 			e.following.Wait()
 		}
+
 		if e.listeners != nil {
 			e.listeners.close()
 		}
@@ -446,6 +476,7 @@ func (e *Edge) Close() {
 		if e.rooms != nil {
 			e.rooms.Close()
 		}
+
 		e.admission.Close() // before the hub, because its responses join rooms
 		if e.hub != nil {
 			e.hub.Close()
@@ -458,6 +489,7 @@ func (e *Edge) Close() {
 		if e.rules != nil {
 			e.rules.Close()
 		}
+
 		e.trace.Close() // sends its last spans through core, so core is closed later
 		if e.core != nil {
 			e.core.Close()

@@ -117,23 +117,27 @@ func openListeners(ctx context.Context, cfg Config, m *overload.Manager, log *sl
 	if err != nil {
 		return nil, err
 	}
+
 	l := &listeners{failed: make(chan error, 1), cancel: func() {}, overload: m, wsOrigins: cfg.webSocketOrigins()}
 	pending := cfg.poolSize(handshake.MaxBytes, handshakesDivisor)
 	l.gate = handshake.NewGate(handshake.Options{
 		Scheduler: m, Class: overload.Arrival, MaxBytes: pending, Full: l.full,
 	})
+
 	l.refused = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "barrage_edge_handshakes_refused_total", Help: "Connections that ended during the transport's handshake, by reason.",
 	}, []string{"reason"})
 	for _, reason := range []string{"closed", "handshake", "origin", "request", "subprotocol", "tls"} {
 		l.refused.WithLabelValues(reason)
 	}
+
 	l.options = transport.Options{
 		WriteStall: cfg.WriteStall, Compress: cfg.Compress, Origins: cfg.Listen.Origins, RequireOrigin: cfg.Listen.RequireOrigin,
 		Refused:  func(reason string) { l.refused.WithLabelValues(reason).Inc() },
 		Rejected: logRejected(log, proxies.Client),
 		Close:    l.closeFrame(false), Listen: proxies.Listen, Client: proxies.Client, Meter: new(transport.Meter),
 	}
+
 	defer func() {
 		if err != nil {
 			l.close()
@@ -149,6 +153,7 @@ func openListeners(ctx context.Context, cfg Config, m *overload.Manager, log *sl
 			return nil, err
 		}
 	}
+
 	if cfg.Listen.API != "" {
 		if l.api, err = new(net.ListenConfig).Listen(ctx, "tcp", cfg.Listen.API); err != nil {
 			return nil, fmt.Errorf("listen for the API: %w", err)
@@ -164,38 +169,43 @@ func openListeners(ctx context.Context, cfg Config, m *overload.Manager, log *sl
 
 // listen opens one port.
 func (l *listeners) listen(ctx context.Context, p port) error {
-	var at clientListener
+	var listener clientListener
 	for _, scheme := range p.schemes {
-		at.kinds = append(at.kinds, transport.KindOf(scheme))
+		listener.kinds = append(listener.kinds, transport.KindOf(scheme))
 	}
+
 	if p.listen == nil {
 		ln, err := l.listenTCP(ctx, p, "request")
 		if err != nil {
 			return fmt.Errorf("listen: %w", err)
 		}
-		at.address, at.web = ln.Addr().String(), ln
+		listener.address = ln.Addr().String()
+		listener.web = ln
 		if p.encrypted() {
-			at.web = transport.NewTLSListener(ln, l.httpsConfig())
+			listener.web = transport.NewTLSListener(ln, l.httpsConfig())
 		}
-		l.web = append(l.web, at)
+		l.web = append(l.web, listener)
 		return nil
 	}
+
 	var secure *tls.Config
 	if p.encrypted() {
 		secure = l.cert.Config()
 	}
-	if at.kinds[0].UDP {
+	if listener.kinds[0].UDP {
 		secure = l.gate.QUIC(secure)
 	}
+
 	options := l.options
 	options.Listen = func(ctx context.Context, _ string) (net.Listener, error) { return l.listenTCP(ctx, p, "tls") }
-	options.Close = l.closeFrame(at.kinds[0].UDP)
+	options.Close = l.closeFrame(listener.kinds[0].UDP)
 	ln, err := p.listen(p.address, secure, options)
 	if err != nil {
 		return err
 	}
-	at.address, at.stream = ln.Addr().String(), ln
-	l.raw = append(l.raw, at)
+	listener.address = ln.Addr().String()
+	listener.stream = ln
+	l.raw = append(l.raw, listener)
 	return nil
 }
 
@@ -224,12 +234,14 @@ func (l *listeners) open(e *Edge, opts Options) error {
 	if err := opts.Registry.Register(l.refused); err != nil {
 		return fmt.Errorf("register metrics: %w", err)
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	l.cancel = cancel
 	wsOptions := l.options
 	wsOptions.Origins = l.wsOrigins
 	l.ws = transport.NewWebSocket(wsOptions, e.sessions.Accept)
 	l.streams = transport.NewEventStreams(l.options)
+
 	mux := http.NewServeMux()
 	mux.Handle(transport.WebSocketPath, l.ws)
 	mux.Handle(sdkPath, serveSDK(js.Bundle))
@@ -244,22 +256,24 @@ func (l *listeners) open(e *Edge, opts Options) error {
 	} else {
 		e.health().Register(mux)
 	}
+
 	l.server = transport.NewHTTPServerWithPost(mux, tracks.DPlayerPath)
 	if opts.PageAPI {
 		l.server.Handler = besidePage(l.server.Handler, e.api)
 	}
 	l.server.Handler = reportPanics(l.server.Handler, e.rooms.ReportPanic)
 	transport.CountRefused(l.server, l.options.Refused)
-	for _, at := range l.web {
-		l.serveHTTP(l.server, l.ws.Listener(at.web))
+
+	for _, listener := range l.web {
+		l.serveHTTP(l.server, l.ws.Listener(listener.web))
 	}
 	if l.api != nil {
 		l.apiServer = api.NewServer(e.api)
 		l.apiServer.Handler = reportPanics(l.apiServer.Handler, e.rooms.ReportPanic)
 		l.serveHTTP(l.apiServer, handshake.AwaitRequest(l.api, l.apiServer))
 	}
-	for _, at := range l.raw {
-		l.serving.Go(func() { l.fail(at.stream.Serve(ctx, e.sessions.Accept)) })
+	for _, listener := range l.raw {
+		l.serving.Go(func() { l.fail(listener.stream.Serve(ctx, e.sessions.Accept)) })
 	}
 	return nil
 }
@@ -319,9 +333,9 @@ func (l *listeners) fail(err error) {
 
 // urls returns the URLs of the listeners.
 func (l *listeners) urls() (urls []string) {
-	for _, at := range slices.Concat(l.web, l.raw) {
-		for _, kind := range at.kinds {
-			urls = append(urls, kind.URL(at.address))
+	for _, listener := range slices.Concat(l.web, l.raw) {
+		for _, kind := range listener.kinds {
+			urls = append(urls, kind.URL(listener.address))
 		}
 	}
 	return urls
@@ -331,8 +345,8 @@ func (l *listeners) urls() (urls []string) {
 func (l *listeners) shut() {
 	l.shutOnce.Do(func() {
 		l.cancel()
-		for _, at := range l.web {
-			_ = at.web.Close()
+		for _, listener := range l.web {
+			_ = listener.web.Close()
 		}
 		if l.api != nil {
 			_ = l.api.Close()
@@ -353,6 +367,7 @@ func (l *listeners) close() {
 		_ = l.apiServer.Shutdown(ctx)
 		cancel()
 	}
+
 	for _, s := range []*http.Server{l.server, l.apiServer} {
 		if s != nil {
 			_ = s.Close()
@@ -362,8 +377,8 @@ func (l *listeners) close() {
 		l.serving.Go(func() { _ = l.streams.Close() })
 		_ = l.ws.Close()
 	}
-	for _, at := range l.raw {
-		_ = at.stream.Close()
+	for _, listener := range l.raw {
+		_ = listener.stream.Close()
 	}
 	l.serving.Wait()
 }

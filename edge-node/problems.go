@@ -21,6 +21,8 @@ func (e *Edge) reportProblems(ctx context.Context, monitor *watch.Monitor, embed
 			}
 		}
 		all = monitor.Problems(all...)
+
+		// One empty report tells core that the problems are gone.
 		if len(all) == 0 && !hadProblems {
 			return
 		}

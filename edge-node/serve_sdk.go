@@ -24,12 +24,14 @@ const (
 // serveSDK serves a script that any page may import. It is compressed once, because
 // thousands of viewers may load it at the same time.
 func serveSDK(script []byte) http.Handler {
-	var small bytes.Buffer
-	zip, _ := gzip.NewWriterLevel(&small, gzip.BestCompression) // the level is valid
-	_, _ = zip.Write(script)                                    // a buffer never fails
+	var compressed bytes.Buffer
+	zip, _ := gzip.NewWriterLevel(&compressed, gzip.BestCompression) // the level is valid
+	_, _ = zip.Write(script)                                         // a buffer never fails
 	_ = zip.Close()
+
 	sum := sha256.Sum256(script)
 	tag := hex.EncodeToString(sum[:12])
+
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
 		h.Set("Access-Control-Allow-Origin", "*") // browsers require this for modules from another origin
@@ -40,12 +42,13 @@ func serveSDK(script []byte) http.Handler {
 			http.Error(w, "this method is not supported; use GET", http.StatusMethodNotAllowed)
 			return
 		}
+
 		h.Set("Content-Type", "text/javascript; charset=utf-8")
 		h.Set("Cache-Control", sdkFresh)
 		h.Set("Vary", "Accept-Encoding")
 		body, etag := script, `"`+tag+`"`
 		if rest.TakesGzip(r) && r.Header.Get("Range") == "" { // ranges are served uncompressed
-			body, etag = small.Bytes(), `"`+tag+`-gzip"`
+			body, etag = compressed.Bytes(), `"`+tag+`-gzip"`
 			h.Set("Content-Encoding", "gzip")
 			h.Set("Content-Length", strconv.Itoa(len(body)))
 		}

@@ -50,9 +50,11 @@ func Run(ctx context.Context, from Sources, send func(context.Context, *rpc.Edge
 			return
 		case <-time.After(wait):
 		}
+
 		now := from.sample()
 		report := now.since(samples[len(samples)-1])
-		report.Clients, report.Latency = uint32(from.Clients()), buckets(now.latency, samples[0].latency)
+		report.Clients = uint32(from.Clients())
+		report.Latency = buckets(now.latency, samples[0].latency)
 		samples = append(samples[max(0, len(samples)+1-latencySamples):], now)
 
 		call, cancel := context.WithTimeout(ctx, rpc.ActivityEvery)
@@ -103,6 +105,7 @@ func buckets(now, before *dto.Histogram) (out []*rpc.LatencyBucket) {
 		}
 		fromMS, below = toMS, upTo
 	}
+
 	for i, b := range now.GetBucket() {
 		add(b.GetUpperBound()*1000, b.GetCumulativeCount()-before.GetBucket()[i].GetCumulativeCount())
 	}

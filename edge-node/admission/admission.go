@@ -71,6 +71,7 @@ func New(cfg Config, region string, m *overload.Manager, log *slog.Logger, reg p
 	if err != nil {
 		return nil, err
 	}
+
 	c := &Check{
 		cfg: cfg, region: region, client: client, log: log.With("address", client.Name()), met: newMetrics(),
 		users:     limit.NewTable(questionRate, questionBurst, maxDecisions),
@@ -97,6 +98,7 @@ func (c *Check) Connect(ctx context.Context, q Query) *protocol.Error {
 	if c == nil || c.cfg.Connect == Off {
 		return nil
 	}
+
 	refusal := make(chan *protocol.Error, 1)
 	c.request(ctx, c.cfg.Connect, q, func(err *protocol.Error) { refusal <- err })
 	err := <-refusal
@@ -122,7 +124,7 @@ func (c *Check) Join(ctx context.Context, policy string, q Query, then func(*pro
 	c.request(ctx, policy, q, then)
 }
 
-// needless returns the decision if there is nothing to ask, or nobody.
+// needless returns the decision if the policy requires no check, or if no back end is configured.
 func (c *Check) needless(policy string) (refusal *protocol.Error, known bool) {
 	switch {
 	case policy == "", policy == Off, c == nil && policy == Open:
@@ -143,22 +145,23 @@ func (c *Check) request(ctx context.Context, policy string, about Query, then fu
 	if about.Room == "" {
 		q.Type = "connect"
 	}
-	var a struct {
+
+	var response struct {
 		Allow  *bool  `json:"allow"`
 		Reason string `json:"reason"`
 	}
 	onResponse := func(outcome backend.Outcome) {
-		switch ok := outcome == backend.Responded; {
+		switch responded := outcome == backend.Responded; {
 		case outcome == backend.Overloaded:
 			then(&protocol.Error{Code: protocol.Overloaded, Message: "the admission service is overloaded; try again", RetryAfter: 1000})
-		case ok && *a.Allow:
+		case responded && *response.Allow:
 			c.decisions.remember(about, "", time.Now().Add(admittedFor))
 			then(nil)
-		case !ok && policy == Open:
+		case !responded && policy == Open:
 			c.decisions.remember(about, "", time.Now().Add(refusedFor))
 			then(nil)
-		case ok:
-			reason := rules.TruncateText(cmp.Or(a.Reason, "the application has denied access"), maxReason)
+		case responded:
+			reason := rules.TruncateText(cmp.Or(response.Reason, "the application has denied access"), maxReason)
 			c.decisions.remember(about, reason, time.Now().Add(refusedFor))
 			then(&protocol.Error{Code: protocol.Forbidden, Message: reason})
 		default:
@@ -168,18 +171,22 @@ func (c *Check) request(ctx context.Context, policy string, about Query, then fu
 			})
 		}
 	}
-	if !c.calls.Go(ctx, overload.Source{Class: overload.Arrival, Room: about.Room}, func(ctx context.Context) error {
+
+	call := func(ctx context.Context) error {
 		began := time.Now()
-		if err := c.client.Post(ctx, q, &a); err != nil {
+		if err := c.client.Post(ctx, q, &response); err != nil {
 			return err
 		}
-		if a.Allow == nil {
+		if response.Allow == nil {
 			return fmt.Errorf(`%w: it has no field "allow"; the service has to answer with JSON such as {"allow":true}`, backend.ErrInvalid)
 		}
 		c.met.seconds.Observe(time.Since(began).Seconds())
-		c.met.responses[*a.Allow].Inc()
+		c.met.responses[*response.Allow].Inc()
 		return nil
-	}, onResponse) {
+	}
+
+	queued := c.calls.Go(ctx, overload.Source{Class: overload.Arrival, Room: about.Room}, call, onResponse)
+	if !queued {
 		onResponse(backend.Overloaded)
 	}
 }

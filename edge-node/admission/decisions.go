@@ -51,10 +51,12 @@ func (c *Check) Admit(ctx context.Context, policy string, q Query) *protocol.Err
 	if refusal, known := c.Known(policy, q); known {
 		return refusal
 	}
+
 	r, first := c.decisions.await(q)
 	if first {
 		c.fetchDecision(context.WithoutCancel(ctx), policy, q) // others may wait for it too
 	}
+
 	select {
 	case <-r.done:
 		return r.refusal
@@ -128,11 +130,11 @@ type request struct {
 func (d *decisions) find(q Query, now time.Time) (refusal *protocol.Error, known bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	switch x := d.latest[subject{q.User, q.Room}]; {
-	case !now.Before(x.until), x.facts != q.facts():
+	switch cached := d.latest[subject{q.User, q.Room}]; {
+	case !now.Before(cached.until), cached.facts != q.facts():
 		return nil, false
-	case x.reason != "":
-		return &protocol.Error{Code: protocol.Forbidden, Message: x.reason}, true
+	case cached.reason != "":
+		return &protocol.Error{Code: protocol.Forbidden, Message: cached.reason}, true
 	}
 	return nil, true
 }
@@ -143,10 +145,12 @@ func (d *decisions) remember(q Query, reason string, until time.Time) {
 	if d.latest == nil {
 		d.latest = make(map[subject]decision)
 	}
+
 	// Iteration begins at a random entry. Looking at two keeps the share of old ones below half.
-	looked, now := 0, time.Now()
-	for key, x := range d.latest {
-		if len(d.latest) >= maxDecisions || now.After(x.until) {
+	looked := 0
+	now := time.Now()
+	for key, cached := range d.latest {
+		if len(d.latest) >= maxDecisions || now.After(cached.until) {
 			delete(d.latest, key)
 		}
 		looked++
@@ -154,17 +158,19 @@ func (d *decisions) remember(q Query, reason string, until time.Time) {
 			break
 		}
 	}
+
 	d.latest[subject{q.User, q.Room}] = decision{q.facts(), reason, until}
 }
 
 // Sweep evicts the decisions and the rate limits that have ended.
 func (c *Check) Sweep(now time.Time) {
 	c.users.Sweep(now)
+
 	d := &c.decisions
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for key, x := range d.latest {
-		if now.After(x.until) {
+	for key, cached := range d.latest {
+		if now.After(cached.until) {
 			shrink.Delete(&d.latest, &d.peak, key)
 		}
 	}
@@ -180,6 +186,7 @@ func (d *decisions) await(q Query) (r *request, first bool) {
 	if r != nil {
 		return r, false
 	}
+
 	if d.pending == nil {
 		d.pending = make(map[decisionKey]*request)
 	}

@@ -63,6 +63,7 @@ func New(backend rooms.Backend, verifier Verifier, revoked *auth.Revocations, he
 	if err := reg.Register(a.requests); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
+
 	routes := a.table()
 	for _, r := range routes {
 		a.mux.HandleFunc(r.Pattern, func(w http.ResponseWriter, req *http.Request) { a.serve(w, req, &r) })
@@ -71,6 +72,7 @@ func New(backend rooms.Backend, verifier Verifier, revoked *auth.Revocations, he
 	if a.document, err = describe(routes); err != nil {
 		return nil, fmt.Errorf("describe the API: %w", err)
 	}
+
 	health.Register(a.mux)
 	a.mux.HandleFunc("GET /v1/openapi.json", a.serveDocument)
 	a.mux.HandleFunc("/", a.serveUnknown)
@@ -103,6 +105,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (a *API) dispatch(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
+
 	// The mux would redirect the removal of the member ".." to the deletion of its room.
 	if r.Method == http.MethodDelete && strings.Contains(r.URL.EscapedPath()+"/", "/../") {
 		refusalOf(protocol.Errorf(protocol.BadArgument, `the path has the segment ".."; percent-encode the names in it`)).write(w)
@@ -112,9 +115,9 @@ func (a *API) dispatch(w http.ResponseWriter, r *http.Request) {
 }
 
 // serve carries out one operation.
-func (a *API) serve(w http.ResponseWriter, r *http.Request, to *route) {
+func (a *API) serve(w http.ResponseWriter, r *http.Request, operation *route) {
 	status := http.StatusOK
-	out, err := a.call(w, r, to)
+	out, err := a.call(w, r, operation)
 	if err != nil {
 		status = asRefusal(err).write(w)
 	} else if download, ok := out.(rest.Download); ok {
@@ -122,7 +125,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, to *route) {
 	} else {
 		rest.WriteJSON(w, status, out)
 	}
-	a.requests.WithLabelValues(to.Pattern, fmt.Sprint(status)).Inc()
+	a.requests.WithLabelValues(operation.Pattern, fmt.Sprint(status)).Inc()
 }
 
 type claimsKey struct{}
@@ -133,21 +136,23 @@ func claimsOf(ctx context.Context) *auth.Claims {
 	return claims
 }
 
-func (a *API) call(w http.ResponseWriter, r *http.Request, to *route) (any, error) {
+func (a *API) call(w http.ResponseWriter, r *http.Request, operation *route) (any, error) {
 	claims, err := a.authenticate(r)
 	if err != nil {
 		return nil, err
 	}
-	if err := a.authorise(claims, r, to); err != nil {
+	if err := a.authorise(claims, r, operation); err != nil {
 		return nil, err
 	}
-	done, rejection := a.awaitTurn(r, claims, to)
+
+	done, rejection := a.awaitTurn(r, claims, operation)
 	if rejection != nil {
 		return nil, rejection
 	}
 	defer done()
+
 	r.Body = http.MaxBytesReader(w, r.Body, maxBody)
-	return to.Serve(context.WithValue(r.Context(), claimsKey{}, claims), r)
+	return operation.Serve(context.WithValue(r.Context(), claimsKey{}, claims), r)
 }
 
 // authenticate verifies the token of a request. It accepts no tokens in URLs, because proxies
@@ -157,6 +162,7 @@ func (a *API) authenticate(r *http.Request) (*auth.Claims, error) {
 	if !strings.EqualFold(scheme, "Bearer") || raw == "" {
 		return nil, protocol.Errorf(protocol.TokenInvalid, "the request has no token in the header Authorization")
 	}
+
 	claims, err := a.verifier.VerifyRequest(r.Context(), strings.TrimSpace(raw))
 	if err != nil {
 		return nil, auth.Reply(err)
@@ -170,17 +176,17 @@ func (a *API) authenticate(r *http.Request) (*auth.Claims, error) {
 // authorise refuses callers without the operation's verb. An operation without a verb is
 // refused to all. Each message of a publish is checked by itself, and so is each room of a
 // list.
-func (a *API) authorise(claims *auth.Claims, r *http.Request, to *route) error {
+func (a *API) authorise(claims *auth.Claims, r *http.Request, operation *route) error {
 	room := r.PathValue("room")
 	switch {
-	case to.verb == "":
+	case operation.verb == "":
 		return protocol.Errorf(protocol.Forbidden, "nobody may call this operation")
-	case to.verb == token.Publish || room == "":
+	case operation.verb == token.Publish || room == "":
 		return nil
-	case to.orJoin && a.backend.MayTry(claims, rights.ReadSettings, room) == nil:
+	case operation.orJoin && a.backend.MayTry(claims, rights.ReadSettings, room) == nil:
 		return nil
 	}
-	if err := a.backend.MayTry(claims, actionOfVerb[to.verb], room); err != nil {
+	if err := a.backend.MayTry(claims, actionOfVerb[operation.verb], room); err != nil {
 		return err
 	}
 	return nil

@@ -74,19 +74,18 @@ func (a *API) fromLive(ctx context.Context, in *fromLiveIn) (*copied, error) {
 	if err := a.backend.MayImport(claimsOf(ctx), in.Room); err != nil {
 		return nil, err
 	}
+
 	c := &liveCopy{fromLiveIn: in}
-	if in.Cursor == "" {
-		page, err := a.backend.History(ctx, claimsOf(ctx), &wire.History{Room: in.Source, TimeMs: in.FromMS, Limit: 1})
-		if err != nil {
-			return nil, ofSource(err, in.Source)
-		}
-		c.epoch, c.after, c.head, c.out.MissingBefore = page.GetEpoch(), max(page.GetTimeSeq(), 1)-1, page.GetHead(), export.MissingBefore(page)
-	} else if _, err := fmt.Sscanf(in.Cursor, cursorFormat, &c.after, &c.head, &c.epoch); err != nil || c.head > protocol.MaxSeq {
-		return nil, protocol.Errorf(protocol.BadArgument, "cursor %.80q is not one that this call has returned", in.Cursor)
+	if err := a.seekCopy(ctx, c); err != nil {
+		return nil, err
 	}
-	until, end := time.Now().Add(copyTime), c.after+uint64(cmp.Or(in.Limit, maxCopied))
-	for c.after < min(end, c.head) && c.out.Stopped == nil && time.Now().Before(until) {
-		switch err := a.copyPage(ctx, c, min(min(end, c.head)-c.after, comments.MaxBatch)); {
+
+	deadline := time.Now().Add(copyTime)
+	end := c.after + uint64(cmp.Or(in.Limit, maxCopied))
+	for c.after < min(end, c.head) && c.out.Stopped == nil && time.Now().Before(deadline) {
+		remaining := min(end, c.head) - c.after
+		err := a.copyPage(ctx, c, min(remaining, comments.MaxBatch))
+		switch {
 		case err == nil:
 		case err.Code.Temporary():
 			c.out.Stopped = refusalOf(err)
@@ -94,10 +93,33 @@ func (a *API) fromLive(ctx context.Context, in *fromLiveIn) (*copied, error) {
 			return nil, err
 		}
 	}
+
 	if c.after < c.head {
-		c.out.Cursor, c.out.Left = fmt.Sprintf(cursorFormat, c.after, c.head, c.epoch), c.head-c.after
+		c.out.Cursor = fmt.Sprintf(cursorFormat, c.after, c.head, c.epoch)
+		c.out.Left = c.head - c.after
 	}
 	return &c.out, nil
+}
+
+// seekCopy sets where a call begins: at the caller's cursor, such as "1000-5200-2s", or else at from_ms.
+func (a *API) seekCopy(ctx context.Context, c *liveCopy) *protocol.Error {
+	if c.Cursor != "" {
+		_, err := fmt.Sscanf(c.Cursor, cursorFormat, &c.after, &c.head, &c.epoch)
+		if err != nil || c.head > protocol.MaxSeq {
+			return protocol.Errorf(protocol.BadArgument, "cursor %.80q is not one that this call has returned", c.Cursor)
+		}
+		return nil
+	}
+
+	page, err := a.backend.History(ctx, claimsOf(ctx), &wire.History{Room: c.Source, TimeMs: c.FromMS, Limit: 1})
+	if err != nil {
+		return ofSource(err, c.Source)
+	}
+	c.epoch = page.GetEpoch()
+	c.after = max(page.GetTimeSeq(), 1) - 1
+	c.head = page.GetHead()
+	c.out.MissingBefore = export.MissingBefore(page)
+	return nil
 }
 
 // ofSource says which of the two rooms a refusal is about.
@@ -123,17 +145,21 @@ func (a *API) copyPage(ctx context.Context, c *liveCopy, limit uint64) *protocol
 		c.lose(messages[0].GetSeq())
 		return nil
 	}
+
 	var list []comments.Comment
-	var at []int // indexes in messages of list
+	var messageIndex []int // list[i] comes from messages[messageIndex[i]]
 	for i, m := range messages {
 		if c.ToMS != 0 && m.GetTimeMs() >= int64(c.ToMS) {
-			messages, c.head = messages[:i], m.GetSeq()-1
+			messages = messages[:i]
+			c.head = m.GetSeq() - 1
 			break
 		}
 		if cause, _ := c.obstacle(m); cause == "" && !isRemoval(m) {
-			list, at = append(list, c.commentOf(m)), append(at, i)
+			list = append(list, c.commentOf(m))
+			messageIndex = append(messageIndex, i)
 		}
 	}
+
 	if err := a.resolveCopyIDs(ctx, c, list); err != nil {
 		return err
 	}
@@ -141,14 +167,18 @@ func (a *API) copyPage(ctx context.Context, c *liveCopy, limit uint64) *protocol
 	if err != nil {
 		return err
 	}
+
+	// store names a skipped comment by its index in list, but the caller needs its seq.
 	for i := range stored.Skipped {
 		first := &stored.Skipped[i].First
-		*first = messages[at[*first]].GetSeq()
+		*first = messages[messageIndex[*first]].GetSeq()
 	}
 	c.out.Add(stored.Totals)
 	c.out.Stopped = stored.Stopped
+
+	// If the import has stopped early, the cursor must not pass the remaining messages.
 	if stored.Stopped != nil {
-		messages = messages[:at[stored.Done]]
+		messages = messages[:messageIndex[stored.Done]]
 	}
 	for _, m := range messages {
 		if cause, why := c.obstacle(m); cause != "" && !isRemoval(m) {
@@ -172,14 +202,14 @@ func isRemoval(m *wire.Message) bool { return m.GetRetracts() != 0 || m.GetPurge
 
 // obstacle returns why a message cannot become a comment, or nothing.
 func (c *liveCopy) obstacle(m *wire.Message) (cause, why string) {
-	switch at := m.GetTimeMs() - int64(c.ZeroMS); {
+	switch positionMS := m.GetTimeMs() - int64(c.ZeroMS); {
 	case m.GetGone() == protocol.GoneRetracted:
 		return protocol.GoneRetracted, "it was retracted or purged"
 	case m.GetGone() != "" || m.GetShadow():
 		return protocol.GoneWithheld, "only its sender and moderators have seen it"
 	case m.GetKind() != "" || m.GetText() == "":
 		return "not_text", "it has a kind, such as a gift, or no text"
-	case at < 0 || at > protocol.MaxPosition.Milliseconds():
+	case positionMS < 0 || positionMS > protocol.MaxPosition.Milliseconds():
 		return "bad_position", fmt.Sprintf("it was written before the video begins, or more than %.0f hours later", protocol.MaxPosition.Hours())
 	}
 	return "", ""

@@ -24,6 +24,7 @@ func (a *API) importComments(ctx context.Context, in *importIn) (*imported, erro
 	if len(in.Comments) > comments.MaxBatch {
 		return nil, protocol.Errorf(protocol.TooLarge, "the request has more than %d comments", comments.MaxBatch)
 	}
+
 	var ids comments.IDSet
 	for i := range in.Comments {
 		if ms := in.Comments[i].WrittenMS; ms > 0 && ms < comments.MinWrittenMS {
@@ -31,6 +32,7 @@ func (a *API) importComments(ctx context.Context, in *importIn) (*imported, erro
 		}
 		ids.Assign(&in.Comments[i])
 	}
+
 	if err := a.backend.MayImport(claimsOf(ctx), in.Room); err != nil {
 		return nil, err
 	}
@@ -55,26 +57,27 @@ func (a *API) store(ctx context.Context, room string, list []comments.Comment) (
 	if err != nil {
 		return nil, err
 	}
+
 	out := &imported{}
 	for ; out.Done < len(outcomes); out.Done++ {
-		switch o := &outcomes[out.Done]; {
-		case o.Err != nil && (o.Err.Code.Temporary() || o.Err.Code == protocol.RoomFull):
-			out.Stopped = refusalOf(o.Err)
+		switch outcome := &outcomes[out.Done]; {
+		case outcome.Err != nil && (outcome.Err.Code.Temporary() || outcome.Err.Code == protocol.RoomFull):
+			out.Stopped = refusalOf(outcome.Err)
 			return out, nil
-		case o.Err != nil:
-			why := o.Err.Message
-			if o.Err.Code == protocol.Banned || o.Err.Code == protocol.Muted { // that message speaks to the author
-				why = "its author is " + o.Err.Code.Name() + " in the track"
+		case outcome.Err != nil:
+			why := outcome.Err.Message
+			if outcome.Err.Code == protocol.Banned || outcome.Err.Code == protocol.Muted { // that message speaks to the author
+				why = "its author is " + outcome.Err.Code.Name() + " in the track"
 			}
-			out.Skipped.Add(comments.Cause{Name: o.Err.Code.Name(), Count: 1, First: uint64(out.Done), Message: why})
-		case o.Duplicate:
+			out.Skipped.Add(comments.Cause{Name: outcome.Err.Code.Name(), Count: 1, First: uint64(out.Done), Message: why})
+		case outcome.Duplicate:
 			out.Duplicates++
 		default:
 			out.Imported++
-			if o.Shadow {
+			if outcome.Shadow {
 				out.Shadowed++
 			}
-			if o.Masked != "" {
+			if outcome.Masked != "" {
 				out.Masked++
 			}
 		}

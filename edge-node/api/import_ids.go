@@ -18,17 +18,24 @@ import (
 // resolveSharedIDs handles sources that give one id to several texts. comments.IDSet leaves the id to the first text at each
 // position. The track may have another text under it, because the first was blocked, or an earlier file had another order.
 func (a *API) resolveSharedIDs(ctx context.Context, room string, list []comments.Comment) *protocol.Error {
-	keys, lastText, shared := make([]rooms.CommentKey, len(list)), map[string]string{}, map[string]bool{}
+	keys := make([]rooms.CommentKey, len(list))
+	lastText := map[string]string{}
+	shared := map[string]bool{}
 	for i, c := range list {
 		id := c.BaseID()
-		if text, ok := lastText[id]; ok && text != c.Text || id != c.ID {
+		text, seen := lastText[id]
+		hasOtherText := seen && text != c.Text
+		isVariant := id != c.ID
+		if hasOtherText || isVariant {
 			shared[id] = true
 		}
-		keys[i], lastText[id] = rooms.CommentKey{AtMS: c.AtMS, User: c.User, ID: id}, c.Text
+		keys[i] = rooms.CommentKey{AtMS: c.AtMS, User: c.User, ID: id}
+		lastText[id] = c.Text
 	}
 	if len(shared) == 0 {
 		return nil
 	}
+
 	seqs, err := a.backend.FindComments(ctx, room, slices.DeleteFunc(slices.Clone(keys), func(k rooms.CommentKey) bool { return !shared[k.ID] }))
 	if err != nil {
 		return err
@@ -37,8 +44,12 @@ func (a *API) resolveSharedIDs(ctx context.Context, room string, list []comments
 	if err != nil {
 		return err
 	}
+
+	// The text that the track already has under a shared id keeps that id.
 	for i, key := range keys {
-		switch c, stored := &list[i], texts[seqs[key]]; {
+		c := &list[i]
+		stored := texts[seqs[key]]
+		switch {
 		case stored.Text == c.Text:
 			c.ID = key.ID
 		case stored.Original:
@@ -51,6 +62,7 @@ func (a *API) resolveSharedIDs(ctx context.Context, room string, list []comments
 // copyIDPrefix and its seq are the id of a live message's copy. Release 0.3.0 used epochID, which a restore changes.
 const copyIDPrefix = "live."
 
+// epochID converts the id of a copy to the form of 0.3.0: in epoch "2s", "live.41" becomes "2s-41".
 func epochID(epoch, copyID string) string {
 	return fmt.Sprint(epoch, "-", strings.TrimPrefix(copyID, copyIDPrefix))
 }
@@ -63,6 +75,7 @@ func (a *API) resolveCopyIDs(ctx context.Context, c *liveCopy, list []comments.C
 	if len(list) == 0 {
 		return nil
 	}
+
 	if c.epochs == nil { // the whole track, because all comments of one page may be retracted
 		if err := a.findEpochs(ctx, c, 0, 0); err != nil {
 			return err
@@ -72,7 +85,8 @@ func (a *API) resolveCopyIDs(ctx context.Context, c *liveCopy, list []comments.C
 	if err := a.findEpochs(ctx, c, from, max(from, list[len(list)-1].AtMS)+1); err != nil {
 		return err
 	}
-	ids := make([]string, len(list))
+
+	storedIDs := make([]string, len(list))
 	for _, epoch := range c.epochs {
 		keys := make([]rooms.CommentKey, len(list))
 		for i, m := range list {
@@ -84,11 +98,12 @@ func (a *API) resolveCopyIDs(ctx context.Context, c *liveCopy, list []comments.C
 		}
 		for i, key := range keys {
 			if seqs[key] != 0 {
-				ids[i] = key.ID
+				storedIDs[i] = key.ID
 			}
 		}
 	}
-	for i, id := range ids {
+
+	for i, id := range storedIDs {
 		if id != "" {
 			list[i].ID = id
 		} else if !a.backend.HasStableCopyIDs() {
@@ -104,13 +119,15 @@ func (a *API) findEpochs(ctx context.Context, c *liveCopy, fromMS, toMS uint32) 
 	if err != nil {
 		return err
 	}
+
 	if c.epochs == nil {
 		c.epochs = []string{c.epoch}
 	}
 	for _, m := range page.GetComments() {
 		d := m.GetDanmaku()
 		epoch, _, ok := strings.Cut(d.GetId(), "-")
-		if ok && d.GetWrittenMs()-int64(d.GetAtMs()) == int64(c.ZeroMS) && !slices.Contains(c.epochs, epoch) && len(c.epochs) < maxCopyEpochs {
+		sameVideoStart := d.GetWrittenMs()-int64(d.GetAtMs()) == int64(c.ZeroMS)
+		if ok && sameVideoStart && !slices.Contains(c.epochs, epoch) && len(c.epochs) < maxCopyEpochs {
 			c.epochs = append(c.epochs, epoch)
 		}
 	}

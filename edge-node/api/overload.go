@@ -23,25 +23,28 @@ const (
 )
 
 // classOf returns the priority of a request whose body has not been read. A large batch is probably relayed chat.
-func (a *API) classOf(claims *auth.Claims, room string, body int, to *route) overload.Class {
+func (a *API) classOf(claims *auth.Claims, room string, body int, operation *route) overload.Class {
 	switch {
-	case to.verb == token.Speak: // imports
+	case operation.verb == token.Speak: // imports
 		return overload.Bulk
-	case to.verb == token.Manage && claims.Service, to.verb == token.Moderate && a.backend.Moderates(claims, room):
+	case operation.verb == token.Manage && claims.Service, operation.verb == token.Moderate && a.backend.Moderates(claims, room):
 		return overload.Moderation
-	case to.verb == token.Publish && claims.Service && (room != "" || body <= smallBatch):
+	case operation.verb == token.Publish && claims.Service && (room != "" || body <= smallBatch):
 		return overload.Site
 	}
 	return overload.Chat
 }
 
 // awaitTurn admits a request before its body is read. The caller must call done unless there is an error.
-func (a *API) awaitTurn(r *http.Request, claims *auth.Claims, to *route) (done func(), _ *protocol.Error) {
-	room, body := r.PathValue("room"), int(min(r.ContentLength, maxBody))
+func (a *API) awaitTurn(r *http.Request, claims *auth.Claims, operation *route) (done func(), _ *protocol.Error) {
+	room := r.PathValue("room")
+	body := int(min(r.ContentLength, maxBody))
 	if body < 0 { // unknown
 		body = requestBytes
 	}
-	from, size := overload.Source{Class: a.classOf(claims, room, body, to), Room: room}, requestBytes+body
+
+	from := overload.Source{Class: a.classOf(claims, room, body, operation), Room: room}
+	size := requestBytes + body
 	if a.overload.Reserve(&a.serving, from, size) {
 		done = func() { a.serving.Remove(from, size) }
 		if a.overload.AdmitRequest(r.Context(), from.Class, requestCost+byteCost*time.Duration(body)) {

@@ -60,27 +60,29 @@ func (a *API) publish(ctx context.Context, in *publishIn) (*published, error) {
 		return nil, protocol.Errorf(protocol.BadArgument, "key and the header Idempotency-Key differ: send one of them")
 	}
 	in.Key = cmp.Or(in.Key, key)
-	made, err := in.complete()
+	generatedKey, err := in.complete()
 	if err != nil {
 		return nil, err
 	}
-	p := a.backend.Post(ctx, claimsOf(ctx), []rooms.Post{in.post(in.Room, made != "", in.Traceparent)})[0]
-	if p.Err != nil {
-		r := refusalOf(p.Err)
-		r.Key = made
+
+	outcome := a.backend.Post(ctx, claimsOf(ctx), []rooms.Post{in.post(in.Room, generatedKey != "", in.Traceparent)})[0]
+	if outcome.Err != nil {
+		r := refusalOf(outcome.Err)
+		r.Key = generatedKey
 		return nil, r
 	}
-	return &published{in.Room, *storedOf(&p), made}, nil
+	return &published{in.Room, *storedOf(&outcome), generatedKey}, nil
 }
 
 // complete makes a key for a message without one, and returns it.
-func (c *content) complete() (made string, err error) {
+func (c *content) complete() (generatedKey string, err error) {
 	if c.Name != "" && c.As == "" {
 		return "", protocol.Errorf(protocol.BadArgument, "name is the display name of the user in as, so it needs as; the token's user has its name in the token")
 	}
 	if c.Profile.Wire() != nil && c.As == "" {
 		return "", protocol.Errorf(protocol.BadArgument, "profile is that of the user in as, so it needs as; the token's user has its profile in the token")
 	}
+
 	if c.Key != "" {
 		return "", nil
 	}
@@ -93,7 +95,9 @@ func (c *content) complete() (made string, err error) {
 
 func (c *content) post(room string, newKey bool, traceparent string) rooms.Post {
 	p := rooms.Post{Room: room, Key: []byte(c.Key), NewKey: newKey, Kind: []byte(c.Kind), Text: []byte(c.Text), Data: c.Data, As: c.As, Name: c.Name}
-	p.Profile, p.Danmaku, p.Traceparent = c.Profile.Wire(), c.Danmaku.Wire(), []byte(traceparent)
+	p.Profile = c.Profile.Wire()
+	p.Danmaku = c.Danmaku.Wire()
+	p.Traceparent = []byte(traceparent)
 	if c.SentMS != 0 {
 		p.Made = time.UnixMilli(c.SentMS)
 	}
@@ -139,15 +143,17 @@ func (a *API) publishAll(ctx context.Context, in *batchIn) (*batchOut, error) {
 	base := strings.Trim(in.Idempotency, `"`)
 	out := &batchOut{Results: []result{}}
 	var posts []rooms.Post
-	var at []int // indexes in Results of posts
+	var resultIndex []int // the outcome of posts[i] belongs in out.Results[resultIndex[i]]
+
 	for i := range in.Messages {
 		e := &in.Messages[i]
-		var derived string
+		var derivedKey string
 		if e.Key == "" && base != "" {
-			derived = keyInBatch(base, i)
-			e.Key = derived
+			derivedKey = keyInBatch(base, i)
+			e.Key = derivedKey
 		}
-		made, err := e.complete()
+		generatedKey, err := e.complete()
+
 		names := e.Rooms
 		switch {
 		case (e.Room == "") == (len(names) == 0):
@@ -159,24 +165,27 @@ func (a *API) publishAll(ctx context.Context, in *batchIn) (*batchOut, error) {
 		if len(out.Results)+len(names) > maxMessages {
 			return nil, protocol.Errorf(protocol.TooLarge, "the request has more than %d messages; each room of a message counts", maxMessages)
 		}
+
+		// An invalid message gets its error now, and does not affect the others.
 		for _, room := range names {
-			if err == nil {
-				posts, at = append(posts, e.post(room, made != "", in.Traceparent)), append(at, len(out.Results))
-			}
-			r := result{Room: room, Key: cmp.Or(made, derived)}
+			r := result{Room: room, Key: cmp.Or(generatedKey, derivedKey)}
 			if err != nil {
 				r.Error = asRefusal(err)
+			} else {
+				posts = append(posts, e.post(room, generatedKey != "", in.Traceparent))
+				resultIndex = append(resultIndex, len(out.Results))
 			}
 			out.Results = append(out.Results, r)
 		}
 	}
-	for i, p := range a.backend.Post(ctx, claimsOf(ctx), posts) {
-		r := &out.Results[at[i]]
-		if p.Err != nil {
-			r.Error = refusalOf(p.Err)
+
+	for i, outcome := range a.backend.Post(ctx, claimsOf(ctx), posts) {
+		r := &out.Results[resultIndex[i]]
+		if outcome.Err != nil {
+			r.Error = refusalOf(outcome.Err)
 			continue
 		}
-		r.stored = storedOf(&p)
+		r.stored = storedOf(&outcome)
 	}
 	return out, nil
 }

@@ -88,14 +88,15 @@ var errorResponses = map[protocol.Code]errorResponse{
 func (r *Refusal) Error() string { return r.Name + ": " + r.Message }
 
 func refusalOf(e *protocol.Error) *Refusal {
-	a, known := errorResponses[e.Code]
+	response, known := errorResponses[e.Code]
 	if !known {
-		a = errorResponses[protocol.BadArgument]
+		response = errorResponses[protocol.BadArgument]
 	}
 	r := &Refusal{
-		Code: e.Code, Name: e.Code.Name(), Message: e.Message, Hint: a.hint, Temporary: e.Code.Temporary(),
+		Code: e.Code, Name: e.Code.Name(), Message: e.Message, Hint: response.hint, Temporary: e.Code.Temporary(),
 		RetryAfterMS: e.RetryAfter, Seq: e.Seq, First: e.First, Head: e.Head, Epoch: e.Epoch, Rule: e.Rule, Item: roomjson.ReviewItemOf(e.Item),
 	}
+
 	if s := e.Sanction; s != nil {
 		if e.Code == protocol.Muted && s.GetCode() != 0 {
 			r.Hint = "the user's role or the room's setting writers does not allow it; publish with the verb manage, or with the role moderator"

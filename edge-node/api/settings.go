@@ -34,11 +34,11 @@ func (a *API) configure(ctx context.Context, in *configureIn) (*configured, erro
 		return nil, err
 	}
 	if in.Locked != nil {
-		now, err := a.settings(ctx, &settingsIn{in.Room})
+		current, err := a.settings(ctx, &settingsIn{in.Room})
 		if err != nil {
 			return nil, err
 		}
-		if !slices.Equal(in.Locked, now.Settings.Locked) {
+		if !slices.Equal(in.Locked, current.Settings.Locked) {
 			return nil, protocol.Errorf(protocol.Forbidden, "only an operator can change the locks; leave locked out")
 		}
 	}

@@ -83,6 +83,7 @@ func newVerifier(cfg Config, log *slog.Logger, now func() time.Time) (*Verifier,
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, stop := context.WithCancel(context.Background())
 	v := &Verifier{
 		issuers: map[string]*issuer{},
@@ -100,17 +101,22 @@ func newVerifier(cfg Config, log *slog.Logger, now func() time.Time) (*Verifier,
 			Help: "Accepted tokens in which a claim or a part of it was ignored, by claim: profile, tags or misnamed.",
 		}, []string{"claim"}),
 	}
+
 	v.ignored.WithLabelValues("profile")
 	v.ignored.WithLabelValues("tags")
 	v.ignored.WithLabelValues("misnamed")
 	for _, reason := range append(verify.Reasons(), "for_servers", "prefix") {
 		v.refused.WithLabelValues(reason)
 	}
+
 	for _, c := range cfg.all() {
 		i := &issuer{prefix: c.Prefix}
-		i.badProfile.Interval, i.badTags.Interval, i.misnamed.Interval = logInterval, logInterval, logInterval
+		i.badProfile.Interval = logInterval
+		i.badTags.Interval = logInterval
+		i.misnamed.Interval = logInterval
 		v.issuers[c.Issuer] = i
 	}
+
 	v.fetching.Go(func() { tokens.Run(ctx) })
 	return v, nil
 }
@@ -182,29 +188,32 @@ func Reply(err error) *protocol.Error {
 }
 
 func (v *Verifier) verify(ctx context.Context, raw string) (*Claims, *verify.Refusal) {
-	c, refused := v.tokens.Verify(ctx, raw)
+	payload, refused := v.tokens.Verify(ctx, raw)
 	if refused != nil {
 		return nil, refused
 	}
-	from := v.issuers[c.Issuer]
+
+	from := v.issuers[payload.Issuer]
 	claims := &Claims{
-		User: c.Subject, Name: protocol.CleanName(c.Name), Rooms: c.Rooms, Service: c.Service || token.ForServers(c.Rooms),
-		Tags: c.Tags, Prefix: from.prefix,
+		User: payload.Subject, Name: protocol.CleanName(payload.Name), Rooms: payload.Rooms, Service: payload.Service || token.ForServers(payload.Rooms),
+		Tags: payload.Tags, Prefix: from.prefix,
 	}
-	if !claims.Reaches(c.Subject) {
+	if !claims.Reaches(payload.Subject) {
 		return nil, verify.Refuse("prefix", "the token's issuer is confined to the prefix %q, so its user (sub) must begin with that; if a provider chooses sub, sign chat tokens in your back end", from.prefix)
 	}
-	v.noteIgnored(c, "profile", c.BadProfile, &from.badProfile)
-	v.noteIgnored(c, "tags", c.BadTags, &from.badTags)
-	v.noteIgnored(c, "misnamed", c.Misnamed, &from.misnamed)
-	if p := c.Profile.Wire(); p != nil {
+
+	v.noteIgnored(payload, "profile", payload.BadProfile, &from.badProfile)
+	v.noteIgnored(payload, "tags", payload.BadTags, &from.badTags)
+	v.noteIgnored(payload, "misnamed", payload.Misnamed, &from.misnamed)
+
+	if p := payload.Profile.Wire(); p != nil {
 		claims.Profile, _ = proto.Marshal(p) // cannot fail: Check has found only ASCII
 	}
-	if c.ExpiresAt != nil {
-		claims.Expires = c.ExpiresAt.Time
+	if payload.ExpiresAt != nil {
+		claims.Expires = payload.ExpiresAt.Time
 	}
-	if c.IssuedAt != nil && c.IssuedAt.Year() < 10_000 { // one in milliseconds would escape every revocation
-		claims.Issued = c.IssuedAt.Time
+	if payload.IssuedAt != nil && payload.IssuedAt.Year() < 10_000 { // one in milliseconds would escape every revocation
+		claims.Issued = payload.IssuedAt.Time
 	}
 	return claims, nil
 }

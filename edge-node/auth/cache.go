@@ -56,10 +56,12 @@ func (c *cache) clear() {
 // applications' servers, which Verify refuses. The result is reused for cacheTTL, or
 // until Reload is called. Errors are those of Verify.
 func (v *Verifier) VerifyRequest(ctx context.Context, raw string) (*Claims, error) {
-	id, now := sha256.Sum256([]byte(raw)), v.now()
+	id := sha256.Sum256([]byte(raw))
+	now := v.now()
 	if claims := v.cache.find(&id, now); claims != nil && (claims.Expires.IsZero() || now.Before(claims.Expires.Add(v.leeway))) {
 		return claims, nil
 	}
+
 	claims, err := v.verify(ctx, raw)
 	if err != nil {
 		return nil, v.refusal(err)

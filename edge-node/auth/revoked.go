@@ -64,7 +64,8 @@ func (r *Revocations) Learn(cluster string, news *rpc.Disconnects, now time.Time
 		if r.of == nil {
 			r.of = make(map[string]revocation)
 		}
-		r.of[d.GetUser()], fresh[d.GetUser()] = e, d
+		r.of[d.GetUser()] = e
+		fresh[d.GetUser()] = d
 	}
 	return fresh
 }

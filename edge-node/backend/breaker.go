@@ -33,22 +33,26 @@ func (b *breaker) allow(now time.Time) (allowed, halfOpen bool) {
 }
 
 // done records the result of a call. It returns true if the breaker has opened or closed.
-func (b *breaker) done(recordResponse, halfOpen bool, now time.Time) (changed bool) {
-	if recordResponse {
+func (b *breaker) done(responded, halfOpen bool, now time.Time) (changed bool) {
+	if responded {
 		changed = b.cooldown != 0
 		*b = breaker{}
 		return changed
 	}
+
 	b.failures++
 	switch {
 	case b.cooldown == 0 && b.failures >= breakAfter:
-		b.cooldown, changed = minBreak, true
+		b.cooldown = minBreak
+		changed = true
 	case b.cooldown != 0 && halfOpen:
 		b.cooldown = min(2*b.cooldown, maxBreak)
 	default: // still closed, or the call started before the breaker opened
 		return false
 	}
-	b.trying, b.until = false, now.Add(b.cooldown)
+
+	b.trying = false
+	b.until = now.Add(b.cooldown)
 	return changed
 }
 

@@ -30,7 +30,8 @@ const (
 	maxCalls = 2 * MaxInFlight
 	// A call waits for a place for the deadline and this much longer, so that it sees the breaker open if the service
 	// hangs. Bulk work waits for half of the default publish timeout.
-	extraWait, bulkWait = 500 * time.Millisecond, 5 * time.Second
+	extraWait = 500 * time.Millisecond
+	bulkWait  = 5 * time.Second
 	// minWait is the shortest time after which a client should retry.
 	minWait = 100 * time.Millisecond
 )
@@ -108,12 +109,14 @@ func (c *Calls) Go(ctx context.Context, from overload.Source, call func(context.
 	if !c.overload.Reserve(&c.shares, from, 1) {
 		return false
 	}
+
 	place := c.places.request(from)
 	c.done.Go(func() {
 		outcome := Overloaded
 		if c.await(ctx, place) {
 			outcome = c.run(ctx, place, call)
 		}
+
 		c.places.release(place)
 		c.shares.Remove(from, 1)
 		if outcome == Overloaded && ctx.Err() == nil {
@@ -153,6 +156,7 @@ func (c *Calls) run(ctx context.Context, place *request, call func(context.Conte
 		c.observer.Failed("open", nil)
 		return Failed
 	}
+
 	limited, stop := withDeadline(ctx, c.limits.Deadline, c.overload)
 	err := call(limited)
 	stop()
@@ -162,6 +166,7 @@ func (c *Calls) run(ctx context.Context, place *request, call func(context.Conte
 	if err == nil {
 		c.places.recordResponse(place, time.Since(began))
 	}
+
 	// A call that its client has cancelled says nothing about the service. Nor does one that our other calls
 	// have made fail.
 	if err != nil && (ctx.Err() != nil || c.congested(place, err)) {
@@ -204,6 +209,7 @@ func (c *Calls) record(err error, halfOpen bool) Outcome {
 	c.mu.Lock()
 	changed := c.breaker.done(err == nil, halfOpen, time.Now())
 	c.mu.Unlock()
+
 	switch {
 	case changed && err == nil:
 		c.observer.Resumed()

@@ -46,6 +46,8 @@ func NewClient(settings string, u *url.URL, secretFile string, inFlight int, exa
 	if err != nil {
 		return nil, fmt.Errorf("%s.secret: %w", settings, err)
 	}
+
+	// Each connection's address is checked, because a name may resolve differently later.
 	encrypted := u.Scheme == "https"
 	dialer := &net.Dialer{Timeout: MaxDeadline, Control: func(_, address string, _ syscall.RawConn) error {
 		to, err := netip.ParseAddrPort(address)
@@ -57,6 +59,7 @@ func NewClient(settings string, u *url.URL, secretFile string, inFlight int, exa
 		}
 		return nil
 	}}
+
 	c := &Client{settings: settings, example: example, url: u, secrets: secrets}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.client = &http.Client{
@@ -92,6 +95,7 @@ func (c *Client) Post(ctx context.Context, question, response any) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)() //nolint:contextcheck // Close ends all requests
+
 	body, err := json.Marshal(question)
 	if err != nil {
 		return err
@@ -100,6 +104,7 @@ func (c *Client) Post(ctx context.Context, question, response any) error {
 	if err != nil {
 		return err
 	}
+
 	post.Header.Set("Content-Type", "application/json")
 	post.Header.Set("User-Agent", "barrage/"+ops.Version().Version)
 	if parent, ok := trace.Parent(ctx); ok {
@@ -109,6 +114,7 @@ func (c *Client) Post(ctx context.Context, question, response any) error {
 	// at the same moment. The header itself is not sent.
 	post.Header["Idempotency-Key"] = nil
 	signature.Sign(post.Header, "check_"+rand.Text(), time.Now(), body, c.secrets...)
+
 	resp, err := c.client.Do(post)
 	if err != nil {
 		if wrapped, ok := errors.AsType[*url.Error](err); ok {
@@ -117,6 +123,7 @@ func (c *Client) Post(ctx context.Context, question, response any) error {
 		return err
 	}
 	defer func() { _ = resp.Body.Close() }()
+
 	text, err := io.ReadAll(io.LimitReader(resp.Body, MaxResponse+1)) // to the end, so that the connection can be used again
 	if resp.StatusCode != http.StatusOK {
 		return c.statusError(resp.StatusCode)

@@ -18,7 +18,8 @@ var errDeadline = fmt.Errorf("no response in time: %w", context.DeadlineExceeded
 // steps, and after each of them the network must have been polled. stop waits for the timer.
 func withDeadline(ctx context.Context, d time.Duration, m *overload.Manager) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	step, done := d/deadlineSteps, make(chan struct{})
+	step := d / deadlineSteps
+	done := make(chan struct{})
 	timer := time.AfterFunc(step, func() {
 		defer close(done)
 		for range deadlineSteps - 1 {
@@ -31,6 +32,7 @@ func withDeadline(ctx context.Context, d time.Duration, m *overload.Manager) (_ 
 		}
 		cancel(errDeadline)
 	})
+
 	return announced{ctx, d}, func() {
 		cancel(nil)
 		if !timer.Stop() {

@@ -78,13 +78,18 @@ func (p *places) rejected() (congested bool) {
 func (p *places) grant() {
 	for class := range overload.Bulk + 1 {
 		q := &p.waiting[class]
-		for q.Peek() != nil && p.used < p.window.all && (class != overload.Bulk || p.bulk < p.window.bulk) {
+		for q.Peek() != nil && p.hasRoomFor(class) {
 			req := q.Pop()
 			p.count(req, 1)
 			req.concurrent = p.used
 			close(req.granted)
 		}
 	}
+}
+
+func (p *places) hasRoomFor(class overload.Class) bool {
+	bulkIsFull := class == overload.Bulk && p.bulk >= p.window.bulk
+	return p.used < p.window.all && !bulkIsFull
 }
 
 func (p *places) count(req *request, n int) {

@@ -34,8 +34,13 @@ func newWindow(l Limits) window {
 
 // recordResponse records a response. Bulk work backs off before live chat would time out.
 func (w *window) recordResponse(bulk bool, took time.Duration, now time.Time) {
-	w.lastFailure, w.failingFor = time.Time{}, 0
+	w.lastFailure = time.Time{}
+	w.failingFor = 0
+
+	// The minimum drifts slowly upwards, so that it follows a service that has become slower.
 	w.fastest = min(took, w.fastest+(took-w.fastest)/1024)
+
+	// A response counts as quick if its time is closer to that minimum than to the deadline.
 	step := -1
 	if took <= (w.fastest+w.limits.Deadline)/2 {
 		step = 1
@@ -67,13 +72,16 @@ func (w *window) recordFailure(waited time.Duration, concurrent int, now time.Ti
 	} else {
 		w.failingFor += min(now.Sub(w.lastFailure), waited+maxIdle)
 	}
-	w.lastFailure, w.bulk = now, max(w.bulk/2, 1)
+	w.lastFailure = now
+	w.bulk = max(w.bulk/2, 1)
+
 	if w.failingFor >= aliveFor+w.limits.Deadline {
 		w.all = w.limits.InFlight
 		return true
 	}
 	if concurrent > fewCalls {
-		w.all, w.lastCongestion = min(w.all, max(concurrent/2, fewCalls)), now
+		w.all = min(w.all, max(concurrent/2, fewCalls))
+		w.lastCongestion = now
 	}
 	return false
 }

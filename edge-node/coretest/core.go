@@ -96,7 +96,8 @@ func (c *Core) Start() error {
 		return fmt.Errorf("fake core: %w", err)
 	}
 	c.address = ln.Addr().String()
-	c.server, c.served = grpc.NewServer(grpc.MaxRecvMsgSize(8<<20), grpc.StreamInterceptor(c.account)), make(chan struct{})
+	c.server = grpc.NewServer(grpc.MaxRecvMsgSize(8<<20), grpc.StreamInterceptor(c.account))
+	c.served = make(chan struct{})
 	rpc.RegisterCoreServer(c.server, c)
 	go func() {
 		defer close(c.served)
@@ -199,7 +200,9 @@ func (c *Core) Headless(headless bool) { c.change(func() { c.headless = headless
 // with port 1.
 func (c *Core) Member(cluster, id string, all ...string) {
 	c.editState(func(s *rpc.ControlState) {
-		c.node, s.Cluster, s.Nodes = id, cluster, nil
+		c.node = id
+		s.Cluster = cluster
+		s.Nodes = nil
 		for _, other := range all {
 			s.Nodes = append(s.Nodes, &rpc.Node{Id: other, Address: other + ":1", Region: "eu"})
 		}

@@ -32,6 +32,7 @@ func (c *Core) Feed(stream grpc.BidiStreamingServer[rpc.FeedRequest, rpc.FeedRes
 	subs := map[string]*subscription{}
 	requested := make(chan struct{}, 1)
 	broken := make(chan error, 1)
+
 	go func() {
 		for {
 			m, err := stream.Recv()
@@ -39,6 +40,7 @@ func (c *Core) Feed(stream grpc.BidiStreamingServer[rpc.FeedRequest, rpc.FeedRes
 				broken <- err
 				return
 			}
+
 			mu.Lock()
 			if s := m.GetSubscribe(); s != nil {
 				subs[s.GetRoom()] = &subscription{request: s}
@@ -47,12 +49,14 @@ func (c *Core) Feed(stream grpc.BidiStreamingServer[rpc.FeedRequest, rpc.FeedRes
 				delete(subs, u.GetRoom())
 			}
 			mu.Unlock()
+
 			select {
 			case requested <- struct{}{}:
 			default:
 			}
 		}
 	}()
+
 	for {
 		c.mu.Lock()
 		changed := c.changed
@@ -65,6 +69,7 @@ func (c *Core) Feed(stream grpc.BidiStreamingServer[rpc.FeedRequest, rpc.FeedRes
 		}
 		mu.Unlock()
 		c.mu.Unlock()
+
 		for _, m := range out {
 			if err := stream.Send(m); err != nil {
 				return err
@@ -73,6 +78,7 @@ func (c *Core) Feed(stream grpc.BidiStreamingServer[rpc.FeedRequest, rpc.FeedRes
 		if len(out) > 0 {
 			continue
 		}
+
 		select {
 		case <-changed:
 		case <-requested:
@@ -92,25 +98,31 @@ func (s *subscription) next(from *shard) (out []*rpc.FeedResponse) {
 	if !ok {
 		return nil
 	}
-	now := from.snapshot(info)
+	current := from.snapshot(info)
+
+	// The subscription is new, or the room was created again.
 	if s.epoch != info.Epoch {
 		s.at = info.Head - min(info.Head, uint64(s.request.GetRecent()))
 		if s.epoch == 0 && s.request.GetEpoch() == info.Epoch {
 			s.at = s.request.GetAfter()
 		}
-		s.epoch, s.at, s.sent = info.Epoch, max(s.at, info.First-1), now
+		s.epoch = info.Epoch
+		s.at = max(s.at, info.First-1)
+		s.sent = current
 		out = append(out, &rpc.FeedResponse{Frame: &rpc.FeedResponse_Subscribed{Subscribed: &rpc.Subscribed{
 			Room: name, Epoch: info.Epoch, First: info.First, Head: info.Head, Survive: "zone", Start: s.at,
-			Members: now.Members, CountsOnly: now.CountsOnly, Policy: now.Policy, Moderation: now.Moderation, Reactions: now.Reactions,
-			Settings: now.Settings, Review: now.Review,
+			Members: current.Members, CountsOnly: current.CountsOnly, Policy: current.Policy, Moderation: current.Moderation, Reactions: current.Reactions,
+			Settings: current.Settings, Review: current.Review,
 		}}})
 	}
+
 	if s.at+1 < info.First {
 		out = append(out, &rpc.FeedResponse{Frame: &rpc.FeedResponse_Gap{Gap: &rpc.FeedGap{
 			Room: name, Epoch: info.Epoch, First: s.at + 1, Last: info.First - 1, Reason: "trimmed",
 		}}})
 		s.at = info.First - 1
 	}
+
 	if s.at < info.Head {
 		page := from.history(&rpc.HistoryRequest{Room: name, From: s.at + 1, Limit: blockRecords, MaxBytes: 64 << 10})
 		mustSucceed(page)
@@ -119,9 +131,10 @@ func (s *subscription) next(from *shard) (out []*rpc.FeedResponse) {
 			Room: name, Epoch: info.Epoch, First: page.Start, Count: page.Count, Records: page.Records, Crc: page.Crc, RetainedFrom: page.First,
 		}}})
 	}
-	if !proto.Equal(s.sent, now) {
-		out = append(out, &rpc.FeedResponse{Frame: &rpc.FeedResponse_Update{Update: changes(s.sent, now)}})
-		s.sent = now
+
+	if !proto.Equal(s.sent, current) {
+		out = append(out, &rpc.FeedResponse{Frame: &rpc.FeedResponse_Update{Update: changes(s.sent, current)}})
+		s.sent = current
 	}
 	return out
 }
@@ -144,21 +157,21 @@ func (s *shard) snapshot(info room.Info) *rpc.RoomUpdate {
 }
 
 // changes returns the update between two snapshots.
-func changes(old, now *rpc.RoomUpdate) *rpc.RoomUpdate {
+func changes(old, current *rpc.RoomUpdate) *rpc.RoomUpdate {
 	u := &rpc.RoomUpdate{
-		Room: now.Room, Epoch: now.Epoch, Members: now.Members, CountsOnly: now.CountsOnly, RetainedFrom: now.RetainedFrom,
-		Policy: ifChanged(old.Policy, now.Policy), Moderation: ifChanged(old.Moderation, now.Moderation),
-		Settings: ifChanged(old.Settings, now.Settings), Review: ifChanged(old.Review, now.Review),
+		Room: current.Room, Epoch: current.Epoch, Members: current.Members, CountsOnly: current.CountsOnly, RetainedFrom: current.RetainedFrom,
+		Policy: ifChanged(old.Policy, current.Policy), Moderation: ifChanged(old.Moderation, current.Moderation),
+		Settings: ifChanged(old.Settings, current.Settings), Review: ifChanged(old.Review, current.Review),
 	}
-	if !slices.Equal(old.Reactions, now.Reactions) {
-		u.Reactions = now.Reactions
+	if !slices.Equal(old.Reactions, current.Reactions) {
+		u.Reactions = current.Reactions
 	}
 	return u
 }
 
-func ifChanged[T proto.Message](old, now T) (changed T) {
-	if !proto.Equal(old, now) {
-		changed = now
+func ifChanged[T proto.Message](old, current T) (changed T) {
+	if !proto.Equal(old, current) {
+		changed = current
 	}
 	return changed
 }

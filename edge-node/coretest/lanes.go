@@ -65,15 +65,18 @@ func (c *Core) Attach(stream grpc.BidiStreamingServer[rpc.AttachRequest, rpc.Att
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
 	a := &attachment{edge: first.GetHello().GetIncarnation(), out: make(chan *rpc.AttachResponse, 1<<16), fenced: cancel, generations: map[uint32]uint64{}}
+
 	c.mu.Lock()
 	if first.MostProblems != nil && len(c.health.GetProblems()) > int(first.GetMostProblems()) {
 		stream.SetTrailer(metadata.Pairs(rpc.UnhealthyKey, c.node))
 		c.mu.Unlock()
 		return status.Error(codes.Unavailable, "this node has too many problems")
 	}
+
 	for _, older := range c.attach {
 		if older.edge == a.edge {
 			older.fenced()
@@ -85,16 +88,19 @@ func (c *Core) Attach(stream grpc.BidiStreamingServer[rpc.AttachRequest, rpc.Att
 	a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Welcome{Welcome: &rpc.Welcome{Node: c.node, Health: c.health, Region: "eu", State: c.state, Survive: "zone", BeatMs: uint32(beat.Milliseconds())}}})
 	a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Disconnects{Disconnects: &rpc.Disconnects{TimeMs: time.Now().UnixMilli(), Disconnects: c.disconnects}}})
 	c.mu.Unlock()
+
 	c.PutEdge(first.GetHello())
 	defer func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.attach = slices.DeleteFunc(c.attach, func(other *attachment) bool { return other == a })
 	}()
+
 	ended := make(chan error, 1)
 	go func() { ended <- c.read(a, stream.Recv) }()
 	beats := time.NewTicker(beat)
 	defer beats.Stop()
+
 	for {
 		m := &rpc.AttachResponse{}
 		select {
@@ -108,6 +114,7 @@ func (c *Core) Attach(stream grpc.BidiStreamingServer[rpc.AttachRequest, rpc.Att
 		case <-ctx.Done():
 			return nil // the edge has attached again
 		}
+
 		c.mu.Lock()
 		gone := c.gone
 		c.mu.Unlock()
@@ -132,6 +139,7 @@ func (c *Core) read(a *attachment, recv func() (*rpc.AttachRequest, error)) erro
 		if err != nil {
 			return err
 		}
+
 		if hello := m.GetHello(); hello != nil {
 			c.mu.Lock()
 			c.edges[a.edge] = hello

@@ -14,8 +14,10 @@ const retryAfterMS = 20
 
 // propose passes a proposal to its shard and responds, unless an injected fault prevents it. Caller holds mu.
 func (c *Core) propose(a *attachment, p *rpc.Proposal) {
-	key, s := laneKey{a.edge, p.GetShard()}, c.shards[p.GetShard()]
+	key := laneKey{a.edge, p.GetShard()}
+	s := c.shards[p.GetShard()]
 	a.generations[s.id] = p.GetGeneration()
+
 	if c.deaf {
 		c.reset[key] = p.GetGeneration()
 		return
@@ -25,6 +27,7 @@ func (c *Core) propose(a *attachment, p *rpc.Proposal) {
 		a.reset(s.id, p.GetGeneration(), protocol.NoLeader)
 		return
 	}
+
 	commands, ok := decode(p.GetCommands())
 	if !ok {
 		c.faults = append(c.faults, "a command cannot be decoded")
@@ -37,6 +40,7 @@ func (c *Core) propose(a *attachment, p *rpc.Proposal) {
 		}
 		injected[i] = c.inject(command)
 	}
+
 	section := c.apply(s, a.edge, p.GetGeneration(), p.GetFirst(), encode(commands...))
 	if section.Reset != protocol.OK {
 		c.checkReset(key, p, section.Reset)
@@ -44,6 +48,7 @@ func (c *Core) propose(a *attachment, p *rpc.Proposal) {
 		a.reset(s.id, p.GetGeneration(), section.Reset)
 		return
 	}
+
 	c.generations[key] = p.GetGeneration()
 	for i, res := range section.Results {
 		c.observe(s, commands[i], res)
@@ -90,6 +95,7 @@ func (c *Core) inject(command *rpc.Command) injection {
 			return injection{protocol.OK, code}
 		}
 	}
+
 	p := command.GetPublish()
 	if p == nil || c.refuse == nil || p.GetVerdict() == rpc.VerdictRefused {
 		return injection{}
@@ -109,7 +115,9 @@ func (c *Core) inject(command *rpc.Command) injection {
 // checkReset notes a fault unless a reshard, an expired lease or a newer generation explains a reset.
 func (c *Core) checkReset(key laneKey, p *rpc.Proposal, code protocol.Code) {
 	current, ok := c.generations[key]
-	if code == protocol.Fenced && (!ok || p.GetGeneration() < current) || code == protocol.LaneUnknown && p.GetFirst() > 1 {
+	expectedFence := code == protocol.Fenced && (!ok || p.GetGeneration() < current)
+	leaseExpired := code == protocol.LaneUnknown && p.GetFirst() > 1
+	if expectedFence || leaseExpired {
 		return
 	}
 	c.faults = append(c.faults, fmt.Sprintf("generation %d was reset at ordinal %d: %s", p.GetGeneration(), p.GetFirst(), code))
@@ -126,6 +134,7 @@ func (c *Core) observe(s *shard, command *rpc.Command, res *rpc.Result) {
 	if m := command.GetModerate(); m != nil {
 		c.moderated = append(c.moderated, m)
 	}
+
 	names := []string{command.GetPublish().GetRoom(), command.GetReact().GetRoom(), command.GetModerate().GetRoom()}
 	for _, p := range command.GetPresence().GetRooms() {
 		c.presences[p.GetRoom()]++

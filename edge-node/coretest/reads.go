@@ -22,11 +22,11 @@ type readRequest interface {
 
 // ban returns the room's own ban of a reader, or nil.
 func (s *shard) ban(req readRequest) *rpc.Sanction {
-	x := sanction.Strongest(s.Moderation(req.GetRoom()), req.GetUser(), req.GetRank(), time.Now().UnixMilli())
-	if sanction.Refusal(x) != protocol.Banned {
+	strongest := sanction.Strongest(s.Moderation(req.GetRoom()), req.GetUser(), req.GetRank(), time.Now().UnixMilli())
+	if sanction.Refusal(strongest) != protocol.Banned {
 		return nil
 	}
-	return x
+	return strongest
 }
 
 // ReadHistory implements rpc.CoreServer. It ignores time_ms, as an older core does.
@@ -37,6 +37,7 @@ func (c *Core) ReadHistory(_ context.Context, req *rpc.HistoryRequest) (*rpc.His
 	if meanwhile != nil {
 		meanwhile()
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.reads++
@@ -51,11 +52,13 @@ func (s *shard) history(req *rpc.HistoryRequest) *rpc.HistoryPage {
 	if ban := s.ban(req); ban != nil {
 		return &rpc.HistoryPage{Code: uint32(protocol.Banned), Ban: ban}
 	}
+
 	out := &rpc.HistoryPage{Epoch: info.Epoch, First: info.First, Head: info.Head}
 	if req.GetEpoch() != 0 && req.GetEpoch() != info.Epoch {
 		out.Code = uint32(protocol.EpochChanged)
 		return out
 	}
+
 	page, err := msglog.History(s.store, info.View, req.GetFrom(), int(req.GetLimit()), int(req.GetMaxBytes()), req.GetReverse())
 	if err != nil {
 		out.Code = uint32(err.Code)
@@ -103,6 +106,7 @@ func (c *Core) FindKeys(_ context.Context, req *rpc.FindKeysRequest) (*rpc.FindK
 	if !ok {
 		return &rpc.FindKeysResponse{Code: uint32(protocol.NotFound)}, nil
 	}
+
 	var sought []msglog.SoughtKey
 	for _, k := range req.GetKeys() {
 		sought = append(sought, msglog.SoughtKey{User: k.GetUser(), Key: k.GetKey(), SinceMS: k.GetSinceMs(), Seq: k.GetSeq()})
@@ -111,6 +115,7 @@ func (c *Core) FindKeys(_ context.Context, req *rpc.FindKeysRequest) (*rpc.FindK
 	if err != nil {
 		return &rpc.FindKeysResponse{Code: uint32(err.Code)}, nil
 	}
+
 	out := &rpc.FindKeysResponse{Epoch: info.Epoch}
 	for _, f := range found {
 		out.Keys = append(out.Keys, &rpc.FoundKey{Seq: f.Seq, TimeMs: f.TimeMS, Body: f.Body, Lost: f.Lost, Masked: f.Masked, Shadow: f.Shadow})

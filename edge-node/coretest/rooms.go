@@ -46,7 +46,9 @@ func (c *Core) publish(name string, publishes ...*rpc.Publish) uint64 {
 	c.raiseLevel(s)
 	var commands []*rpc.Command
 	for i, p := range publishes {
-		p.Room, p.Key, p.Settings = name, fmt.Sprintf("coretest-%d-%d", c.index, i), s.storedSettings(name).GetDigest()
+		p.Room = name
+		p.Key = fmt.Sprintf("coretest-%d-%d", c.index, i)
+		p.Settings = s.storedSettings(name).GetDigest()
 		p.Service = s.Level() >= rpc.LevelSlowMode // exempt from slow mode
 		commands = append(commands, &rpc.Command{Op: &rpc.Command_Publish{Publish: p}})
 	}

@@ -43,7 +43,7 @@ func (l *deferredListener) Accept() (net.Conn, error) {
 
 // Close also ends the connections that Accept has not returned yet.
 func (l *deferredListener) Close() error {
-	l.once.Do(func() {})
+	l.once.Do(func() {}) // a later Accept must not start acceptAll
 	l.cancel()
 	defer l.running.Wait()
 	return l.Listener.Close()

@@ -44,6 +44,7 @@ func (l *requestListener) acceptAll(ctx context.Context) {
 			l.offer(accepted{err: err}) // the server pauses before its next Accept
 			continue
 		}
+
 		l.running.Go(func() {
 			if conn, ok := l.awaitRequest(ctx, nc); !ok || !l.offer(accepted{conn: conn}) {
 				_ = nc.Close()
@@ -60,12 +61,14 @@ func (l *requestListener) awaitRequest(ctx context.Context, nc net.Conn) (net.Co
 	defer l.unused.Release(1)
 	stop := context.AfterFunc(ctx, func() { _ = nc.Close() })
 	defer stop()
+
 	if secure, ok := nc.(*tls.Conn); ok {
 		_ = nc.SetDeadline(time.Now().Add(l.handshakeTimeout))
 		if secure.HandshakeContext(ctx) != nil {
 			return nc, true // the server gets the same error, and explains it to a client that sent plain HTTP
 		}
 	}
+
 	_ = nc.SetDeadline(time.Now().Add(l.idleTimeout))
 	peeked := make([]byte, 1)
 	_, err := io.ReadFull(nc, peeked)

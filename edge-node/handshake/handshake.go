@@ -91,6 +91,7 @@ func (g *Gate) reserve(ctx context.Context, bytes int64) (_ context.Context, rel
 		g.shed(overload.Queue)
 		g.free(g.places.Front())
 	}
+
 	g.bytes += bytes
 	element := g.places.PushBack(&place{bytes, cancel})
 	return ctx, func() {
@@ -113,11 +114,13 @@ func (g *Gate) free(element *list.Element) {
 func (g *Gate) admit(ctx context.Context, age time.Duration, gone func() bool) bool {
 	wait, cancel := context.WithTimeout(ctx, g.maxWait-age)
 	defer cancel()
+
 	admitted := false
 	if wait.Err() == nil && g.queue.acquire(wait) {
 		admitted = !gone() && g.opts.Scheduler.Admit(wait, g.opts.Class, tlsCost) == nil
 		g.queue.release()
 	}
+
 	if ctx.Err() != nil {
 		return false
 	}
@@ -125,6 +128,7 @@ func (g *Gate) admit(ctx context.Context, age time.Duration, gone func() bool) b
 		g.shed(overload.CPU)
 		return false
 	}
+
 	if g.opts.Full != nil {
 		if reason, full := g.opts.Full(); full && !g.rejections.Allow() {
 			g.shed(reason)

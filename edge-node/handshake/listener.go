@@ -47,11 +47,13 @@ func (l *listener) acceptAll(ctx context.Context) {
 			l.offer(accepted{err: err}) // the server pauses before its next Accept
 			continue
 		}
+
 		ctx, release := l.gate.reserve(ctx, tcpBytes)
 		l.running.Go(func() {
 			defer release()
 			gone := func() bool { return peerClosed(nc) }
-			if !l.awaitHello(ctx, nc) || !l.gate.admit(ctx, helloAge(nc), gone) || !l.offer(accepted{conn: nc}) {
+			admitted := l.awaitHello(ctx, nc) && l.gate.admit(ctx, helloAge(nc), gone)
+			if !admitted || !l.offer(accepted{conn: nc}) {
 				_ = nc.Close()
 			}
 		})

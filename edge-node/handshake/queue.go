@@ -40,6 +40,8 @@ func (q *queue) acquire(ctx context.Context) bool {
 		return true
 	case <-ctx.Done():
 	}
+
+	// release may have chosen this waiter just as ctx ended.
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	select {
@@ -59,6 +61,7 @@ func (q *queue) release() {
 		q.free++
 		return
 	}
+
 	if time.Since(next.Value.(*waiter).since) > lifoAfter {
 		next = q.waiters.Back()
 	}

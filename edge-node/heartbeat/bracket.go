@@ -42,7 +42,9 @@ func (t *Tracker) due(now time.Time) bool {
 
 // confirm records that a test has confirmed the bracket.
 func (t *Tracker) confirm(now time.Time) {
-	t.tested, t.reported, t.guess = unix(now), false, false
+	t.tested = unix(now)
+	t.reported = false
+	t.guess = false
 	t.confirmations = min(t.confirmations+1, uint8(len(ages)-1))
 }
 
@@ -50,25 +52,33 @@ func (t *Tracker) confirm(now time.Time) {
 func (t *Tracker) survived(r Rules, silence millis, now time.Time) {
 	longest := inMillis(r.Cap)
 	switch {
-	case t.retest == noRetest || silence < t.retest.silence(t.proven):
+	case t.retest == noRetest || silence < t.retest.silence(t.proven): // no step of a retest was passed
 	case t.retest < retestFull:
 		t.retest++
 	default:
 		t.retest = noRetest
 		if t.prober && t.dead == 0 && silence < longest {
-			t.dead, t.guess = silence.times(near), true
+			t.dead = silence.times(near)
+			t.guess = true
 		}
 	}
+
+	// Surviving a silence disproves the losses after shorter ones.
 	if silence > t.disconnect {
 		t.disconnect, t.disconnects = 0, 0
 	}
 	if silence > t.proven {
-		t.proven, t.reported = silence, false
+		t.proven = silence
+		t.reported = false
 	}
 	if t.dead != 0 && silence >= t.dead {
-		t.dead, t.confirmations, t.guess = 0, 0, false
+		t.dead = 0
+		t.confirmations = 0
+		t.guess = false
 	}
-	if t.proven >= longest && silence >= longest.times(shortest) && t.due(now) {
+
+	survivedCap := t.proven >= longest && silence >= longest.times(shortest)
+	if survivedCap && t.due(now) {
 		t.confirm(now)
 	}
 }
@@ -83,11 +93,16 @@ func (t *Tracker) died(r Rules, silence millis, now time.Time) {
 	case silence > t.proven && t.dead != 0 && silence >= t.dead:
 		t.confirm(now)
 	case silence > t.proven:
-		t.dead, t.confirmations, t.tested, t.reported, t.guess = silence, 0, unix(now), false, false
+		t.dead = silence
+		t.confirmations = 0
+		t.tested = unix(now)
+		t.reported = false
+		t.guess = false
 	case t.proven <= floor: // shorter silences are not tested
 	case t.retest == noRetest:
 		t.retest = retestQuarter
 	default:
+		// The retest has failed too, so fall back to its last successful step.
 		safe := floor
 		if t.retest > retestQuarter {
 			safe = max((t.retest - 1).silence(t.proven), floor)
@@ -101,9 +116,14 @@ func (t *Tracker) died(r Rules, silence millis, now time.Time) {
 
 // restart discards the bracket. safe is the silence that is still considered proven.
 func (t *Tracker) restart(safe millis, now time.Time) {
-	t.proven, t.dead, t.tested = safe, 0, unix(now)
+	t.proven = safe
+	t.dead = 0
+	t.tested = unix(now)
 	t.disconnect, t.disconnects = 0, 0
-	t.retest, t.guess, t.reported, t.confirmations = noRetest, false, false, 0
+	t.retest = noRetest
+	t.guess = false
+	t.reported = false
+	t.confirmations = 0
 }
 
 func (m millis) times(f float64) millis { return millis(float64(m) * f) }

@@ -95,27 +95,30 @@ func (k *class) estimate(now time.Time) Estimate {
 // update calculates the sum of the observations and the interval.
 func (k *class) update(now time.Time) {
 	k.hour = unix(now) / 3600
-	epoch := k.sum.Epoch
+	previousEpoch := k.sum.Epoch
 	k.sum = k.total.Clone()
 	k.sum.Add(k.taken, now)
 	k.sum.Add(k.own, now)
-	if k.sum.Epoch != epoch {
+	if k.sum.Epoch != previousEpoch {
 		k.pause = 0
 	}
-	known := k.sum.Known()
+
+	interval := k.sum.Known()
 	if !k.sure() {
-		known = time.Duration(float64(known) * unsureShare)
+		interval = time.Duration(float64(interval) * unsureShare)
 	}
-	if known > 0 {
+	if interval > 0 {
 		k.pause = 0
 	}
-	known = max(known, k.pause)
-	k.outdated = k.ceiling.exceeded(known)
+	interval = max(interval, k.pause)
+
+	k.outdated = k.ceiling.exceeded(interval)
 	if k.outdated {
-		known = k.ceiling.interval()
+		interval = k.ceiling.interval()
 	}
-	if known != k.interval || k.sum.Epoch != epoch {
-		k.interval = known
+
+	if interval != k.interval || k.sum.Epoch != previousEpoch {
+		k.interval = interval
 		k.version++
 	}
 }
@@ -131,7 +134,8 @@ func (k *class) alarmed(now time.Time) bool {
 // restart discards all observations, because the network has changed.
 func (k *class) restart(now time.Time) {
 	k.own = idle.Counts{Epoch: unix(now)}
-	k.elected, k.recent = 0, window{}
+	k.elected = 0
+	k.recent = window{}
 	k.update(now)
 }
 
@@ -156,7 +160,9 @@ const (
 func (w *window) count(lost bool, now time.Time) {
 	if span := now.Unix() / int64(windowSpan/time.Second); span != w.span {
 		past := min(max(span-w.span, 0), 31)
-		w.span, w.kept, w.lost = span, w.kept>>past, w.lost>>past
+		w.span = span
+		w.kept >>= past
+		w.lost >>= past
 	}
 	if lost {
 		w.lost++
@@ -187,7 +193,9 @@ type recentUsers [16]struct{ source, at uint32 }
 // counts reports whether an observation of this source counts: the source must not have
 // counted within the last period of length every.
 func (v *recentUsers) counts(source uint64, now time.Time, every time.Duration) bool {
-	who, at := uint32(source^source>>32), unix(now)
+	who := uint32(source ^ source>>32)
+	at := unix(now)
+
 	oldest := 0
 	for i := range v {
 		if v[i].source == who && v[i].at != 0 && at-v[i].at < uint32(every/time.Second) {

@@ -36,6 +36,7 @@ func ClassOf(t idle.Transport, addr netip.Addr, access idle.Access, label string
 	if label != "" || !addr.IsValid() {
 		return c
 	}
+
 	bits := prefix4
 	if c.IPv6 {
 		bits = prefix6
@@ -87,19 +88,21 @@ func (t *Classes) get(c idle.Class, now time.Time) *class {
 // evictOne deletes one class without members to free a place. It checks some classes,
 // and deletes the one that has been unused for longest.
 func (t *Classes) evictOne(now time.Time) bool {
-	const some = 64
+	const sampleSize = 64
 	var oldest idle.Class
-	looked, used := 0, unix(now)
+	oldestUse := unix(now)
+	looked := 0
 	for c, k := range t.known {
-		if k.members == 0 && k.used < used {
-			oldest, used = c, k.used
+		if k.members == 0 && k.used < oldestUse {
+			oldest, oldestUse = c, k.used
 		}
 		looked++
-		if looked == some {
+		if looked == sampleSize {
 			break
 		}
 	}
-	if used == unix(now) {
+
+	if oldestUse == unix(now) {
 		return false
 	}
 	delete(t.known, oldest)
@@ -162,12 +165,14 @@ func (t *Classes) Observe(c idle.Class, source uint64, o Observation, now time.T
 	if o == (Observation{}) {
 		return false
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	k := t.get(c, now)
 	if k == nil || k.alarmed(now) {
 		return false
 	}
+
 	if k.ceiling.observe(source, o, now) {
 		k.update(now)
 	}
@@ -175,6 +180,7 @@ func (t *Classes) Observe(c idle.Class, source uint64, o Observation, now time.T
 		k.pause = pause
 		k.update(now)
 	}
+
 	if o.Kept || o.Lost && k.losses.counts(source, now, lossEvery) {
 		k.recent.count(o.Lost, now)
 		t.all.count(o.Lost, now)
@@ -187,6 +193,7 @@ func (t *Classes) Observe(c idle.Class, source uint64, o Observation, now time.T
 		k.restart(now)
 		return true
 	}
+
 	if o.Survived > 0 && unix(now) >= t.frozen && k.voted.counts(source, now, voteEvery) {
 		k.vote(o, now)
 	}

@@ -26,21 +26,25 @@ func (t *Tracker) onDisconnect(r Rules, silence time.Duration, now time.Time) (o
 	if silence < r.MinDisconnectSilence() {
 		return o
 	}
-	s := inMillis(min(silence, r.Cap))
-	expected := s > t.proven && agree(s, t.dead)
-	repeated := agree(s, t.disconnect)
-	t.disconnect, t.disconnects = s, t.disconnects+1
+
+	limit := inMillis(min(silence, r.Cap))
+	expected := limit > t.proven && agree(limit, t.dead)
+	repeated := agree(limit, t.disconnect)
+	t.disconnect = limit
+	t.disconnects++
 	if !expected && !repeated && t.disconnects < maxUnconfirmed {
 		return o
 	}
+
+	// The limit is confirmed, so close the bracket just below it.
 	confirmations := t.confirmations
-	t.restart(max(s.times(limitMargin), inMillis(r.Floor)), now)
-	t.dead = max(s, t.proven+1)
+	t.restart(max(limit.times(limitMargin), inMillis(r.Floor)), now)
+	t.dead = max(limit, t.proven+1)
 	if expected {
 		t.confirmations = confirmations
 		t.confirm(now)
 	}
-	return Observation{Limit: s.duration()}
+	return Observation{Limit: limit.duration()}
 }
 
 // A ceiling is the limit of a proxy in front of a whole class. It corrects the class's estimate at

@@ -48,6 +48,7 @@ func (t *Tracker) Acked(r Rules, late time.Duration, now time.Time) (o Observati
 	if silence == 0 {
 		return Observation{}
 	}
+
 	t.survived(r, silence, now)
 	if !r.Search { // keep-alives have interrupted the silence
 		return Observation{}
@@ -56,8 +57,10 @@ func (t *Tracker) Acked(r Rules, late time.Duration, now time.Time) (o Observati
 	if silence < t.proven.times(shortest) {
 		return o
 	}
+
 	o.Kept = t.member()
-	if _, open := t.probe(r, now); t.prober && !open && !t.reported {
+	_, stillSearching := t.probe(r, now)
+	if t.prober && !stillSearching && !t.reported {
 		t.reported = true
 		o.Survived, o.Dead = t.proven.duration(), t.dead.duration()
 	}
@@ -87,8 +90,10 @@ func (t *Tracker) Failed(r Rules, f Failure, now time.Time) (v Verdict, o Observ
 		}
 		o = t.onDisconnect(r, f.Silence, now)
 	}
+
 	if f.Doubtful {
-		t.prober, o = false, Observation{}
+		t.prober = false
+		o = Observation{}
 	}
 	return v, o
 }

@@ -32,16 +32,19 @@ func (t *Tracker) next(r Rules, now time.Time, random float64) time.Duration {
 	if silence, ok := t.probe(r, now); ok && r.probes(t.mode) {
 		return min(silence, limit).duration()
 	}
+
 	steady := t.proven
 	if t.retest != noRetest {
 		steady = max(t.retest.silence(t.proven), inMillis(r.Floor))
 	}
 	safe := min(steady, limit).duration()
-	return min(time.Duration(float64(safe)*(shortest+(longest-shortest)*random)), safe-min(margin, safe/20))
+	jittered := time.Duration(float64(safe) * (shortest + (longest-shortest)*random))
+	return min(jittered, safe-min(margin, safe/20))
 }
 
 // probe returns the silence whose test gives the most information now. ok is false if
 // there is nothing to test.
+// For example, from a floor of 25 s it tests 100, 200 and 400 s. If 400 s fails, the next test is about 273 s.
 func (t *Tracker) probe(r Rules, now time.Time) (silence millis, ok bool) {
 	floor, longest := inMillis(r.Floor), inMillis(r.Cap)
 	switch {
@@ -71,11 +74,13 @@ func (t *Tracker) learn(r Rules, e Estimate, now time.Time) {
 	switch {
 	case t.since < e.Since: // the state is older than the class's last alarm, and invalid
 		t.restart(inMillis(r.Floor), now)
-		t.prober, t.tried, t.since = false, 0, unix(now)
+		t.prober = false
+		t.tried = 0
+		t.since = unix(now)
 		t.follow(r, e)
 	case !t.prober && t.closed() && e.Interval > 0 && inMillis(e.Interval) < t.dead && t.due(now):
 		t.confirm(now) // the class has found no longer timeout, and its probers keep testing that
-	case t.searches():
+	case t.searches(): // it finds its own interval
 	case e.Probe:
 		t.prober = true
 		t.follow(r, e)

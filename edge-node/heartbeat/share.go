@@ -20,6 +20,7 @@ type Entry struct {
 func (t *Classes) Take(limit int, now time.Time) []Entry {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	type fresh struct {
 		Entry
 		amount float64
@@ -30,14 +31,18 @@ func (t *Classes) Take(limit int, now time.Time) []Entry {
 			delete(t.known, c)
 			continue
 		}
+
 		// An epoch without counts tells other edges that the class has restarted.
-		if alive, dead := k.own.Total(); alive+dead > 0 || k.own.Epoch > k.total.Epoch && k.own.Epoch > k.taken.Epoch {
+		restarted := k.own.Epoch > k.total.Epoch && k.own.Epoch > k.taken.Epoch
+		if alive, dead := k.own.Total(); alive+dead > 0 || restarted {
 			all = append(all, fresh{Entry{c, k.own}, alive + dead})
 		}
 	}
+
 	slices.SortFunc(all, func(a, b fresh) int {
 		return cmp.Or(cmp.Compare(b.amount, a.amount), cmp.Compare(a.Class.String(), b.Class.String()))
 	})
+
 	entries := make([]Entry, min(len(all), limit))
 	for i := range entries {
 		entries[i] = Entry{all[i].Class, all[i].Counts.Clone()}
@@ -75,8 +80,10 @@ func (t *Classes) Put(totals []Entry, now time.Time) (alarm bool) {
 				continue
 			}
 		}
+
 		epoch := k.sum.Epoch
-		k.total, k.taken = e.Counts.Clone(), idle.Counts{}
+		k.total = e.Counts.Clone()
+		k.taken = idle.Counts{}
 		k.update(now)
 		alarm = alarm || k.members > 0 && k.sum.Epoch > epoch
 	}

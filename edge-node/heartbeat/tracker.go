@@ -75,10 +75,12 @@ func Begin(r Rules, e Estimate, s Saved, prober bool, now time.Time) Tracker {
 		t.follow(r, e)
 		return t
 	}
+
 	t.proven = inMillis(min(max(s.Proven, r.Floor), r.Cap))
 	if dead := inMillis(s.Dead); dead > t.proven {
 		t.dead = dead
 	}
+
 	if s.State != 0 {
 		t.retest = min(retest(s.State&stateRetest), retestFull)
 		t.prober = prober || r.Search && s.State&stateProber != 0
@@ -88,15 +90,21 @@ func Begin(r Rules, e Estimate, s Saved, prober bool, now time.Time) Tracker {
 		t.tested = uint32(min(uint64(t.tested), uint64(s.State>>stateTested)*testedUnit))
 		t.since = t.tested
 	}
+
+	// In this case, Dead and two of the flags have another meaning: see unconfirmedDisconnect.
 	if t.confirmations == unconfirmedDisconnect {
-		t.disconnect, t.disconnects, t.dead = inMillis(s.Dead), 1, 0
+		t.disconnect = inMillis(s.Dead)
+		t.disconnects = 1
+		t.dead = 0
 		if t.reported {
 			t.disconnects++
 		}
 		if s.State&stateGuess != 0 {
 			t.dead = t.proven.times(closedRatio)
 		}
-		t.confirmations, t.reported, t.guess = 0, false, false
+		t.confirmations = 0
+		t.reported = false
+		t.guess = false
 	}
 	return t
 }
@@ -106,9 +114,12 @@ func Begin(r Rules, e Estimate, s Saved, prober bool, now time.Time) Tracker {
 func (t *Tracker) Saved(r Rules, now time.Time) Saved {
 	after := t.ifAcked(r, now)
 	if after.disconnects > 0 {
-		after.confirmations, after.reported, after.guess = unconfirmedDisconnect, after.disconnects > 1, after.closed() && !after.guess
+		after.confirmations = unconfirmedDisconnect
+		after.reported = after.disconnects > 1
+		after.guess = after.closed() && !after.guess
 		after.dead = after.disconnect
 	}
+
 	state := uint32(after.retest) | uint32(after.confirmations)<<stateConfirmations | after.tested/testedUnit<<stateTested
 	if after.prober {
 		state |= stateProber

@@ -22,8 +22,8 @@ type Counter struct {
 type counterStripe struct {
 	mu     sync.Mutex       // guards the fields below
 	counts map[string]int32 // > 0
-	peak   shrink.Peak      // of held
-	_      [64]byte
+	peak   shrink.Peak      // of counts
+	_      [64]byte         // keeps neighbours' locks off this cache line
 }
 
 // NewCounter returns a counter that allows each key to hold up to limit. A limit of 0 or

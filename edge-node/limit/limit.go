@@ -100,10 +100,12 @@ func (t *Table) take(key string, n int, now time.Time, onCredit bool) (bool, tim
 	if t.cost == 0 {
 		return true, 0
 	}
+
 	at := steady.Nano(now)
 	s := &t.stripe[stripeOf(key)]
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	i, known := s.index[key]
 	if !known {
 		slot, ok := s.place(t.max, at)
@@ -114,6 +116,7 @@ func (t *Table) take(key string, n int, now time.Time, onCredit bool) (bool, tim
 		s.buckets[i] = bucket{key: key, fullAt: at}
 		s.index[key] = i
 	}
+
 	b := &s.buckets[i]
 	fullAt := max(b.fullAt, at) + int64(n)*t.cost
 	// A bucket may miss at most burst tokens.
@@ -130,6 +133,7 @@ func (s *tableStripe) place(limit int, at int64) (int32, bool) {
 		s.buckets = append(s.buckets, bucket{})
 		return int32(len(s.buckets) - 1), true
 	}
+
 	for range min(evictLooks, len(s.buckets)) {
 		s.hand = (s.hand + 1) % len(s.buckets)
 		if b := &s.buckets[s.hand]; b.fullAt <= at {

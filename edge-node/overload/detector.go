@@ -30,9 +30,9 @@ func (d *detector) sample(behind bool) (changed bool) {
 	} else {
 		d.score = max(d.score-1, 0)
 	}
-	old := d.busy
-	d.busy = d.score == busyScore || old && d.score > 0
-	return d.busy != old
+	wasBusy := d.busy
+	d.busy = d.score == busyScore || wasBusy && d.score > 0
+	return d.busy != wasBusy
 }
 
 // Busy reports whether the edge has been overloaded for some seconds, so that new clients are better off elsewhere.
@@ -49,11 +49,17 @@ func (m *Manager) Watch(ctx context.Context, deliveryDelay func() time.Duration,
 			return
 		case <-tick.C:
 		}
-		queue, delivery, memory := max(m.Delay(Site), m.Delay(Chat)), deliveryDelay(), m.MemoryPressure() >= High
+
+		queue := max(m.Delay(Site), m.Delay(Chat))
+		delivery := deliveryDelay()
+		memory := m.MemoryPressure() >= High
 		rejected := m.rejectedChat.Swap(false)
-		if !d.sample(queue > maxQueueDelay || delivery > maxDeliveryDelay || memory || rejected) {
+		behind := queue > maxQueueDelay || delivery > maxDeliveryDelay || memory || rejected
+		changed := d.sample(behind)
+		if !changed {
 			continue
 		}
+
 		m.busy.Store(d.busy)
 		if d.busy {
 			log.Warn("this edge is overloaded; add edges, or give it more CPU or memory", "queue_delay", queue.Round(time.Millisecond),

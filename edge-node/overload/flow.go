@@ -39,6 +39,7 @@ func (m *Manager) AdmitFlow(f *Flow, from Source, cost, timeout time.Duration, n
 	if t.cost == 0 || m.cpu.take(t.cost) {
 		return 0
 	}
+
 	var late chan struct{}
 	if timeout > 0 {
 		expired := make(chan struct{})
@@ -46,6 +47,7 @@ func (m *Manager) AdmitFlow(f *Flow, from Source, cost, timeout time.Duration, n
 		late = expired
 	}
 	m.cpu.wait(late, t)
+
 	f.turnAt = steady.Nano(time.Now())
 	waited = time.Duration(f.turnAt - now)
 	if timeout > 0 && waited >= timeout {
@@ -57,17 +59,24 @@ func (m *Manager) AdmitFlow(f *Flow, from Source, cost, timeout time.Duration, n
 // charge returns the turn that the flow needs for work of this cost; a zero one if the last turn covers it.
 func (f *Flow) charge(from Source, cost time.Duration, now int64) (t turn) {
 	used, left := time.Duration(f.used), time.Duration(f.left)
-	if since := time.Duration(now - f.turnAt); left < cost || since > turnTTL {
+
+	since := time.Duration(now - f.turnAt)
+	needsTurn := left < cost || since > turnTTL
+	if needsTurn {
+		// Past use decays at the rate that a light flow is allowed.
 		used = max(used-since/lightShare, 0)
 		t = turn{queue: heavyQueue(from.Class), room: from.Room, cost: max(min(used, maxTurn), cost, minTurn), continues: cost > maxTurn && since < turnTTL}
-		if used <= lightBurst { // it waits only once for the few frames that it has
-			t.queue, t.continues = lightQueue(from.Class), since < maxTurn
+		if used <= lightBurst { // a light flow waits only once for the few frames that it has
+			t.queue = lightQueue(from.Class)
+			t.continues = since < maxTurn
 			if from.Room == "" {
 				t.queue = commandQueue(from.Class)
 			}
 		}
-		f.turnAt, left = now, t.cost
+		f.turnAt = now
+		left = t.cost
 	}
+
 	f.left, f.used = int32(left-cost), int32(used)
 	f.Use(cost)
 	return t

@@ -100,12 +100,13 @@ func NewMemoryMonitor(m *Manager, o MemoryOptions) (*MemoryMonitor, error) {
 // Run measures until ctx ends. Go's memory limit never exceeds the one at the start, such as
 // GOMEMLIMIT, and is restored at the end.
 func (mm *MemoryMonitor) Run(ctx context.Context) {
-	limits := mm.opts.LimitRuntime && mm.opts.Budget > 0
+	setsLimit := mm.opts.LimitRuntime && mm.opts.Budget > 0
 	var initial, current int64
-	if limits {
+	if setsLimit {
 		initial = debug.SetMemoryLimit(-1)
 		defer debug.SetMemoryLimit(initial)
 	}
+
 	tick := time.NewTicker(measureEvery)
 	defer tick.Stop()
 	for {
@@ -115,12 +116,14 @@ func (mm *MemoryMonitor) Run(ctx context.Context) {
 		} else {
 			tick.Reset(measureEvery)
 		}
+
 		limit := min(u.runtimeLimit(mm.opts.Budget), initial)
 		// Setting the limit stops the world, so small changes are skipped.
-		if limits && max(limit-current, current-limit) > mm.opts.Budget/100 {
+		if setsLimit && max(limit-current, current-limit) > mm.opts.Budget/100 {
 			debug.SetMemoryLimit(limit)
 			current = limit
 		}
+
 		select {
 		case <-ctx.Done():
 			return
@@ -131,17 +134,20 @@ func (mm *MemoryMonitor) Run(ctx context.Context) {
 
 // check measures once, and acts on the result.
 func (mm *MemoryMonitor) check() usage {
-	budget, before := mm.opts.Budget, mm.manager.MemoryPressure()
+	budget := mm.opts.Budget
+	before := mm.manager.MemoryPressure()
 	u := mm.measure(socketSample)
 	if u.pressure(budget, before) == Normal && before == Normal {
 		return u
 	}
+
 	// The live heap is that of the last collection, and the sockets are a sample. Only exact figures
 	// change the pressure.
 	now := time.Now()
 	if now.Before(mm.nextConfirm) {
 		return u
 	}
+
 	if before > Normal {
 		mm.opts.DropCaches()
 	}

@@ -87,6 +87,8 @@ func (q *queues) pop() *waiter {
 		return nil
 	}
 	q[w.queue].waiters.Pop()
+
+	// Debts are relative to the queue that was served last, so they stay small.
 	paid := q[w.queue].debt
 	for id := range q {
 		q[id].debt = max(q[id].debt-paid, 0)

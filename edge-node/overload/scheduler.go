@@ -101,7 +101,9 @@ func (s *scheduler) round(last bool) {
 	left := roundTime * time.Duration(runtime.GOMAXPROCS(0))
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.requested, s.closed = false, last
+
+	s.requested = false
+	s.closed = last
 	for left > 0 || last {
 		w := s.queues.pop()
 		if w == nil {

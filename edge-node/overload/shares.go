@@ -30,10 +30,14 @@ type Shares struct {
 func (s *Shares) TryAdd(from Source, size int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	inUse, ceiling := s.inUse[from], ceilings[from.Class]
+
+	inUse := s.inUse[from]
+	ceiling := ceilings[from.Class]
 	if inUse > s.Limit/quietShare {
 		ceiling--
 	}
+
+	// This is inUse >= Limit*ceiling/16 - total, without the division.
 	if 16*(s.total+inUse) >= s.Limit*ceiling {
 		return false
 	}

@@ -45,13 +45,18 @@ func (p *Planner) Arrived(now Time, last Mark, fromElsewhere bool) Mark {
 	if !last.active(now) {
 		last = Mark{}
 	}
-	if p.movingAt == 0 || now > p.movingAt+window {
+
+	poolInRound := p.movingAt != 0 && now <= p.movingAt+window
+	if !poolInRound {
 		return last
 	}
 	if fromElsewhere {
 		p.arrived[0]++
 	}
-	if p.round.began == 0 || last.At != 0 && last.At < p.round.began {
+
+	// Only a client whose moves all belong to this edge's current round may be asked again soon.
+	movedBeforeRound := last.At != 0 && last.At < p.round.began
+	if p.round.began == 0 || movedBeforeRound {
 		return Mark{At: now, Moves: maxMoves}
 	}
 	return Mark{At: now, Moves: min(last.Moves, maxMoves-1) + 1}
@@ -77,13 +82,16 @@ func Choose[T any](c Chooser, n int, clients iter.Seq2[T, Client]) []T {
 		list := &idle
 		switch m := client.Mark; {
 		case m.active(c.now):
-			if c.roundBegan == 0 || m.At < c.roundBegan || m.Moves >= maxMoves || c.now < m.At+moveDuration {
+			movedInRound := c.roundBegan != 0 && m.At >= c.roundBegan
+			stillMoving := c.now < m.At+moveDuration
+			if !movedInRound || stillMoving || m.Moves >= maxMoves {
 				continue
 			}
 			list = &landed
 		case client.Published != 0 && c.now < client.Published+idleAfter:
 			list = &active
 		}
+
 		if len(*list) < n {
 			*list = append(*list, id)
 		}
@@ -91,6 +99,7 @@ func Choose[T any](c Chooser, n int, clients iter.Seq2[T, Client]) []T {
 			break
 		}
 	}
+
 	all := slices.Concat(idle, active, landed)
 	return all[:min(n, len(all))]
 }

@@ -18,10 +18,10 @@ const StepEvery = time.Second
 
 // Durations, in seconds.
 const (
-	startDelay = 8  // of an excess before a round begins: longer than the other edges' numbers are old
-	notice     = 2  // for all edges to learn that a round has begun, so that they recognise moved clients
-	window     = 10 // over which moves are counted, and in which an asked client has moved
-	verdict    = 15 // for the emptier edges to report the clients of a trial
+	startDelay = 8  // how long an excess must last before a round begins; the other edges' numbers are newer than this
+	notice     = 2  // time for all edges to learn that a round has begun, so that they recognise moved clients
+	window     = 10 // period over which moves are counted, and within which an asked client should move
+	verdict    = 15 // time for the emptier edges to report the clients of a trial
 	firstRest  = 15 // after a trial that has failed; it doubles each time
 	maxRest    = 600
 )
@@ -96,73 +96,97 @@ func (p *Planner) WantsClients(now Time) bool {
 
 // Step returns how many clients to ask now. Call Requested for each one.
 func (p *Planner) Step(in Input) int {
+	// Advance the windows by one step.
 	for _, counts := range []*[window]uint32{&p.left, &p.arrived} {
 		copy(counts[1:], counts[:])
 		counts[0] = 0
 	}
-	s, now := in.Share, in.Now
-	if s.GetMoving() {
+
+	share := in.Share
+	now := in.Now
+	if share.GetMoving() {
 		p.movingAt = now
 	}
-	if s == nil || s.Hold {
+	if share == nil || share.Hold {
 		p.reset()
 		return 0
 	}
-	if s.Pool != p.pool { // a new edge deserves a new trial
-		p.pool, p.rest, p.restUntil = s.Pool, 0, 0
+	if share.Pool != p.pool { // a new edge deserves a new trial
+		p.pool = share.Pool
+		p.rest = 0
+		p.restUntil = 0
 	}
+
 	// While a crowd arrives, every edge has more than the share that older numbers give.
-	sessions, fair := min(in.Sessions, int(s.Sessions)), int(s.Fair)
+	sessions := min(in.Sessions, int(share.Sessions))
+	fair := int(share.Fair)
 	switch {
 	case p.round.began != 0:
-		return p.pace(now, s, sessions)
-	case sessions <= stopAt(fair) || len(s.Targets) == 0:
+		return p.pace(now, share, sessions)
+	case sessions <= stopAt(fair) || len(share.Targets) == 0:
 		p.reset()
-	case sessions <= beginAbove(fair): // the rest goes on: a failed trial can bring an edge just below the limit
-		p.state, p.overSince = rpc.EdgeLoad_IDLE, 0
+	case sessions <= beginAbove(fair):
+		// Keep the rest period, because a failed trial can bring an edge just below the limit.
+		p.state = rpc.EdgeLoad_IDLE
+		p.overSince = 0
 	case p.overSince == 0:
 		p.overSince = now
-	case !p.WantsClients(now):
+	case !p.WantsClients(now): // wait until the start delay and the rest period are over
 	case in.Movable:
-		p.state, p.round = rpc.EdgeLoad_MOVING, round{began: now, requestedAt: now}
+		p.state = rpc.EdgeLoad_MOVING
+		p.round = round{began: now, requestedAt: now}
 	default:
-		p.state, p.restUntil = rpc.EdgeLoad_WAITING, now+window
+		p.state = rpc.EdgeLoad_WAITING
+		p.restUntil = now + window
 	}
 	return 0
 }
 
 func (p *Planner) reset() {
-	p.state, p.round, p.overSince, p.rest, p.restUntil = rpc.EdgeLoad_IDLE, round{}, 0, 0, 0
+	p.state = rpc.EdgeLoad_IDLE
+	p.round = round{}
+	p.overSince = 0
+	p.rest = 0
+	p.restUntil = 0
 }
 
 // pace is Step during a round.
-func (p *Planner) pace(now Time, s *rpc.Share, sessions int) int {
-	r, fair := &p.round, int(s.Fair)
-	if s.Moving && r.announced == 0 {
+func (p *Planner) pace(now Time, share *rpc.Share, sessions int) int {
+	r := &p.round
+	fair := int(share.Fair)
+	if share.Moving && r.announced == 0 {
 		r.announced = now
 	}
-	helps := s.Arrived > 0 && uint64(s.Arrived)*minYield >= uint64(s.Left)
+
+	helps := share.Arrived > 0 && uint64(share.Arrived)*minYield >= uint64(share.Left)
 	if helps {
 		r.unproven = 0
 	}
+
 	if now-r.requestedAt >= verdict {
 		p.endRound(now, sessions <= stopAt(fair))
 		return 0
 	}
-	if r.announced == 0 || now < r.announced+notice || sessions <= stopAt(fair) || len(s.Targets) == 0 || r.unproven >= trialSize {
+
+	allEdgesKnow := r.announced != 0 && now >= r.announced+notice
+	shouldMove := sessions > stopAt(fair) && len(share.Targets) > 0
+	awaitsProof := r.unproven >= trialSize
+	if !allEdgesKnow || !shouldMove || awaitsProof {
 		return 0
 	}
+
 	pace := trialPace
 	if helps {
 		pace = min(max(int(float64(sessions)*pacePart), minPace), maxPace)
 	}
-	room := backlog * max(pace, minPace)
+
+	freeBacklog := backlog * max(pace, minPace)
 	for _, requested := range p.underWay {
 		if now < requested.at+window {
-			room -= requested.clients
+			freeBacklog -= requested.clients
 		}
 	}
-	return max(0, min(pace, room, (sessions-fair)/slowDown+1))
+	return max(0, min(pace, freeBacklog, (sessions-fair)/slowDown+1))
 }
 
 func (p *Planner) endRound(now Time, even bool) {
@@ -171,9 +195,11 @@ func (p *Planner) endRound(now Time, even bool) {
 		p.reset()
 	case p.round.unproven >= trialSize:
 		p.rest = min(max(2*p.rest, firstRest), maxRest)
-		p.state, p.restUntil = rpc.EdgeLoad_STUCK, now+p.rest
+		p.state = rpc.EdgeLoad_STUCK
+		p.restUntil = now + p.rest
 	default:
-		p.state, p.restUntil = rpc.EdgeLoad_WAITING, now+window
+		p.state = rpc.EdgeLoad_WAITING
+		p.restUntil = now + window
 	}
 	p.round = round{}
 }

@@ -59,6 +59,7 @@ func (c HookConfig) validate() (errs []error) {
 		}
 		return errs
 	}
+
 	errs = append(errs, backend.Limits{Deadline: c.Deadline, InFlight: c.InFlight}.Validate("hook.")...)
 	if backend.IsURL(c.Address) {
 		if c.TLS != "" {
@@ -66,6 +67,8 @@ func (c HookConfig) validate() (errs []error) {
 		}
 		return append(errs, backend.ValidateURL("hook.", c.Address, c.Secret)...)
 	}
+
+	// Any other address is that of a gRPC service.
 	if c.Secret != "" {
 		bad("hook.secret is for URLs: remove it, or use a hook.address that begins with https://")
 	}
@@ -74,8 +77,10 @@ func (c HookConfig) validate() (errs []error) {
 		bad("hook.address %q: want host:port, or a URL that begins with https://", c.Address)
 		return errs
 	}
+
 	ip := net.ParseIP(host)
-	if c.TLS == "" && host != "localhost" && (ip == nil || !ip.IsLoopback()) {
+	isLoopback := host == "localhost" || ip != nil && ip.IsLoopback()
+	if c.TLS == "" && !isLoopback {
 		bad("hook.address %s is not on loopback, so messages would be sent there in plaintext: set hook.tls", c.Address)
 	}
 	return errs
@@ -91,6 +96,7 @@ func readKeys(paths []string) (keys []ed25519.PublicKey, err error) {
 		if st.Size() > maxKeyFile {
 			return nil, fmt.Errorf("filter.keys: %s has %d bytes; a key file may have at most %d", path, st.Size(), maxKeyFile)
 		}
+
 		text, err := os.ReadFile(path)
 		if err != nil {
 			return nil, fmt.Errorf("filter.keys: %w", err)

@@ -48,15 +48,16 @@ func (c *copies) path(name string) string {
 }
 
 // write replaces a set's copy. If that fails, the old copy stays.
-func (c *copies) write(of *rpc.FilterSet, data []byte) error {
-	head, err := proto.Marshal(of)
+func (c *copies) write(filterSet *rpc.FilterSet, data []byte) error {
+	head, err := proto.Marshal(filterSet)
 	if err != nil {
 		return err
 	}
+
 	rest := binary.AppendUvarint(nil, uint64(len(head)))
 	rest = append(append(rest, head...), data...)
 	sum := sha256.Sum256(rest)
-	return durable.Write(c.path(of.GetName()), 0o600, []byte(copyMagic), sum[:], rest)
+	return durable.Write(c.path(filterSet.GetName()), 0o600, []byte(copyMagic), sum[:], rest)
 }
 
 func (c *copies) discard(path string) error {
@@ -88,7 +89,7 @@ func (c *copies) files() (list []string, err error) {
 }
 
 // readCopy reads and checks a file that write has created.
-func readCopy(path string) (of *rpc.FilterSet, data []byte, err error) {
+func readCopy(path string) (filterSet *rpc.FilterSet, data []byte, err error) {
 	st, err := os.Stat(path)
 	if err != nil {
 		return nil, nil, err
@@ -100,21 +101,24 @@ func readCopy(path string) (of *rpc.FilterSet, data []byte, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
+
 	rest, ok := bytes.CutPrefix(b, []byte(copyMagic))
 	if !ok || len(rest) < sha256.Size {
 		return nil, nil, fmt.Errorf("%w: it is not a copy of filter rules", errCopy)
 	}
 	sum, rest := rest[:sha256.Size], rest[sha256.Size:]
-	if now := sha256.Sum256(rest); !bytes.Equal(now[:], sum) {
+	if actual := sha256.Sum256(rest); !bytes.Equal(actual[:], sum) {
 		return nil, nil, fmt.Errorf("%w: wrong checksum", errCopy)
 	}
+
 	size, n := binary.Uvarint(rest)
 	if n <= 0 || size > uint64(len(rest)-n) {
 		return nil, nil, fmt.Errorf("%w: it is truncated", errCopy)
 	}
-	of = &rpc.FilterSet{}
-	if err := proto.Unmarshal(rest[n:n+int(size)], of); err != nil || len(of.GetStages()) != 1 || of.GetName() == "" {
+
+	filterSet = &rpc.FilterSet{}
+	if err := proto.Unmarshal(rest[n:n+int(size)], filterSet); err != nil || len(filterSet.GetStages()) != 1 || filterSet.GetName() == "" {
 		return nil, nil, fmt.Errorf("%w: it does not describe a set", errCopy)
 	}
-	return of, rest[n+int(size):], nil
+	return filterSet, rest[n+int(size):], nil
 }

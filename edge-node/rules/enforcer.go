@@ -88,6 +88,7 @@ func Start(cfg Config, region string, source Source, log *slog.Logger, reg prome
 	if s.met, err = newMetrics(reg); err != nil {
 		return nil, fmt.Errorf("register metrics of rules: %w", err)
 	}
+
 	s.inForce.Store(newActiveSets(nil))
 	switch {
 	case cfg.Dir == "" && len(s.keys) > 0:
@@ -98,6 +99,7 @@ func Start(cfg Config, region string, source Source, log *slog.Logger, reg prome
 		}
 		s.restore()
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	s.cancel = cancel
 	s.done.Go(func() { s.run(ctx) })
@@ -121,6 +123,7 @@ func (s *Enforcer) run(ctx context.Context) {
 		if s.loading != nil {
 			loaded = s.loading.result
 		}
+
 		select {
 		case <-ctx.Done():
 			if s.loading != nil {
@@ -133,6 +136,7 @@ func (s *Enforcer) run(ctx context.Context) {
 		case r := <-loaded:
 			s.finish(r)
 		}
+
 		timer.Reset(s.reconcile(ctx, time.Now()))
 	}
 }
@@ -145,20 +149,22 @@ func (s *Enforcer) reconcile(ctx context.Context, now time.Time) time.Duration {
 		return maxRetry // the restored copies stay in force
 	}
 	s.follow(state)
+
 	wait := maxRetry
 	if s.loading == nil {
-		for _, w := range s.sorted() {
-			if !w.missing() {
+		for _, ruleSet := range s.sorted() {
+			if !ruleSet.missing() {
 				continue
 			}
-			if d := w.retryAt.Sub(now); d > 0 {
+			if d := ruleSet.retryAt.Sub(now); d > 0 {
 				wait = min(wait, d)
 				continue
 			}
-			s.load(ctx, w)
+			s.load(ctx, ruleSet)
 			break
 		}
 	}
+
 	s.report(now)
 	return wait
 }

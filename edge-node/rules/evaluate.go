@@ -45,37 +45,42 @@ func (s *Enforcer) Evaluate(room string, policy *rpc.Policy, text []byte) (o Out
 	if s == nil || len(text) == 0 || policy.GetFilter() == policyOff {
 		return o
 	}
-	r := s.inForce.Load()
-	if len(r.sets) == 0 {
+
+	active := s.inForce.Load()
+	if len(active.sets) == 0 {
 		return o
 	}
-	o.sets = r.covering(room)
+	o.sets = active.covering(room)
 	if len(o.sets) == 0 {
 		return o
 	}
 	o.severity = uint8(min(policy.GetFilterSeverity(), filter.MaxSeverity+1))
+
 	timed := s.evaluated.Add(1)%timedOf == 0
 	var began time.Time
 	if timed {
 		began = time.Now()
 	}
+
 	for _, set := range o.sets {
-		to := &o.Finding
+		finding := &o.Finding
 		if o.Report || set.reports() {
-			to = &o.Reported
+			finding = &o.Reported
 		}
-		v := set.filter.Judge(text, o.severity)
+
+		verdict := set.filter.Judge(text, o.severity)
 		switch {
-		case v.Action > to.Action:
-			entry := set.filter.Entry(v.Entry)
-			*to = Finding{Action: v.Action, Severity: v.Severity, Set: set.name, Categories: entry.Categories, Rules: set.version()}
-			if v.Action != filter.Mask || to == &o.Reported {
-				to.Match = set.match(text, v.Entry)
+		case verdict.Action > finding.Action:
+			entry := set.filter.Entry(verdict.Entry)
+			*finding = Finding{Action: verdict.Action, Severity: verdict.Severity, Set: set.name, Categories: entry.Categories, Rules: set.version()}
+			if verdict.Action != filter.Mask || finding == &o.Reported {
+				finding.Match = set.match(text, verdict.Entry)
 			}
-		case to.Action == filter.Pass: // no set has matched so far, and there is room for only one version: report the highest
-			to.Rules = max(to.Rules, set.version())
+		case finding.Action == filter.Pass: // no set has matched so far, and there is room for only one version: report the highest
+			finding.Rules = max(finding.Rules, set.version())
 		}
 	}
+
 	if timed {
 		s.met.scan.Observe(time.Since(began).Seconds())
 	}
@@ -104,13 +109,14 @@ func (s *Enforcer) MaskName(room string, policy *rpc.Policy, name string) string
 	if s == nil || name == "" || policy.GetFilter() == policyOff || policy.GetFilter() == policyReport {
 		return name
 	}
-	r := s.inForce.Load()
-	if len(r.sets) == 0 {
+	active := s.inForce.Load()
+	if len(active.sets) == 0 {
 		return name
 	}
+
 	var buffer [protocol.MaxName]byte
 	text := append(buffer[:0], name...)
-	o := Outcome{sets: r.covering(room), severity: uint8(min(policy.GetFilterSeverity(), filter.MaxSeverity+1))}
+	o := Outcome{sets: active.covering(room), severity: uint8(min(policy.GetFilterSeverity(), filter.MaxSeverity+1))}
 	for _, set := range o.sets {
 		if !set.reports() && set.filter.Judge(text, o.severity).Action >= filter.Mask {
 			return string(o.AppendMasked(nil, text))
@@ -140,6 +146,7 @@ func (o *Outcome) AppendMaskedExcept(dst, text []byte, except filter.Action) (_ 
 			first = false
 			continue
 		}
+
 		// Each set masks the original text. The asterisks of another set could split
 		// words, or form new ones.
 		var action filter.Action
@@ -147,6 +154,7 @@ func (o *Outcome) AppendMaskedExcept(dst, text []byte, except filter.Action) (_ 
 		strongest = max(strongest, action)
 		dst = append(dst[:start], merge(dst[start:], other)...)
 	}
+
 	if first {
 		return append(dst, text...), filter.Pass
 	}
@@ -154,6 +162,7 @@ func (o *Outcome) AppendMaskedExcept(dst, text []byte, except filter.Action) (_ 
 }
 
 // merge masks every rune that a or b masks. Both are masked forms of one text.
+// For example, "**c d" and "abc *" give "**c *".
 func merge(a, b []byte) []byte {
 	out := make([]byte, 0, min(len(a), len(b)))
 	for len(a) > 0 && len(b) > 0 {

@@ -55,71 +55,80 @@ func (s *Enforcer) follow(state *rpc.ControlState) {
 	for _, want := range state.GetFilters() {
 		name := want.GetName()
 		wanted[name] = true
-		w := s.sets[name]
-		if w == nil {
-			w = &setState{name: name}
-			s.sets[name] = w
+		ruleSet := s.sets[name]
+		if ruleSet == nil {
+			ruleSet = &setState{name: name}
+			s.sets[name] = ruleSet
 		}
-		changed = s.followSet(w, want) || changed
+		changed = s.followSet(ruleSet, want) || changed
 	}
-	for name, w := range s.sets {
+
+	for name, ruleSet := range s.sets {
 		if wanted[name] {
 			continue
 		}
-		s.abandon(w)
-		changed = changed || w.force != nil
+		s.abandon(ruleSet)
+		changed = changed || ruleSet.force != nil
 		delete(s.sets, name)
-		s.drop(w)
+		s.drop(ruleSet)
 	}
+
 	if changed {
 		s.enforce()
 	}
 }
 
 // followSet reports whether the rules in force have changed.
-func (s *Enforcer) followSet(w *setState, want *rpc.FilterSet) (changed bool) {
+func (s *Enforcer) followSet(ruleSet *setState, want *rpc.FilterSet) (changed bool) {
 	stage := rpc.StageFor(want.GetStages(), s.region)
-	if w.stage == nil || stage == nil || !sameBundle(w.stage, stage) {
-		s.abandon(w)
-		w.refused, w.problem, w.tries, w.retryAt = nil, "", 0, time.Time{}
+	if ruleSet.stage == nil || stage == nil || !sameBundle(ruleSet.stage, stage) {
+		s.abandon(ruleSet)
+		ruleSet.refused = nil
+		ruleSet.problem = ""
+		ruleSet.tries = 0
+		ruleSet.retryAt = time.Time{}
 	}
-	w.want, w.stage = want, stage
+
+	ruleSet.want, ruleSet.stage = want, stage
 	if stage == nil {
-		changed = w.force != nil
-		s.drop(w)
+		changed = ruleSet.force != nil
+		s.drop(ruleSet)
 		return changed
 	}
-	if !w.force.hasBundle(stage) {
+
+	if !ruleSet.force.hasBundle(stage) {
 		return false
 	}
-	w.refused, w.problem = nil, ""
-	now := w.force.with(want.GetRooms(), stage)
-	if now == w.force {
+	ruleSet.refused, ruleSet.problem = nil, ""
+
+	// The wanted bundle is in force, but its rooms or its mode may have changed.
+	updated := ruleSet.force.with(want.GetRooms(), stage)
+	if updated == ruleSet.force {
 		return false
 	}
-	s.log.Info("filter rules changed", "set", w.name, "version", now.version(), "mode", now.mode(), "rooms", now.rooms)
-	w.force = now
-	s.keep(w.force, nil)
+	s.log.Info("filter rules changed", "set", ruleSet.name, "version", updated.version(), "mode", updated.mode(), "rooms", updated.rooms)
+	ruleSet.force = updated
+	s.keep(ruleSet.force, nil)
 	return true
 }
 
 // abandon cancels the load of a set that is no longer wanted.
-func (s *Enforcer) abandon(w *setState) {
-	if s.loading != nil && s.loading.name == w.name {
+func (s *Enforcer) abandon(ruleSet *setState) {
+	if s.loading != nil && s.loading.name == ruleSet.name {
 		s.loading.cancel()
 	}
 }
 
 // drop removes the rules of a set that are in force, and their copy.
-func (s *Enforcer) drop(w *setState) {
-	if w.force != nil {
-		s.log.Info("filter rules removed", "set", w.name, "version", w.force.version())
-		w.force = nil
+func (s *Enforcer) drop(ruleSet *setState) {
+	if ruleSet.force != nil {
+		s.log.Info("filter rules removed", "set", ruleSet.name, "version", ruleSet.force.version())
+		ruleSet.force = nil
 	}
-	s.met.remove(w.name)
+	s.met.remove(ruleSet.name)
 	if s.copies != nil {
-		if err := s.copies.discard(s.copies.path(w.name)); err != nil {
-			s.log.Error("could not remove a copy of filter rules", "set", w.name, "error", err)
+		if err := s.copies.discard(s.copies.path(ruleSet.name)); err != nil {
+			s.log.Error("could not remove a copy of filter rules", "set", ruleSet.name, "error", err)
 		}
 	}
 }
@@ -128,12 +137,13 @@ func (s *Enforcer) drop(w *setState) {
 func (s *Enforcer) enforce() {
 	var list []*set
 	bytes := 0
-	for _, w := range s.sorted() {
-		if w.force != nil {
-			list = append(list, w.force)
-			bytes += w.force.filter.MemBytes()
+	for _, ruleSet := range s.sorted() {
+		if ruleSet.force != nil {
+			list = append(list, ruleSet.force)
+			bytes += ruleSet.force.filter.MemBytes()
 		}
 	}
+
 	s.met.memory.Set(float64(bytes))
 	s.inForce.Store(newActiveSets(list))
 	s.met.reloads.Inc()
@@ -150,20 +160,25 @@ func (s *Enforcer) report(now time.Time) {
 	if s.loading != nil && now.Sub(s.reportedAt) < reportInterval {
 		return
 	}
+
 	var reports []*rpc.FilterReport
 	refused := 0
-	for _, w := range s.sorted() {
-		r := &rpc.FilterReport{Name: w.name, Problem: w.problem}
-		if f := w.force; f != nil {
-			r.Version, r.Mode, r.Engine, r.Words = f.version(), f.mode(), f.filter.Engine(), uint32(f.filter.Len())
+	for _, ruleSet := range s.sorted() {
+		r := &rpc.FilterReport{Name: ruleSet.name, Problem: ruleSet.problem}
+		if f := ruleSet.force; f != nil {
+			r.Version = f.version()
+			r.Mode = f.mode()
+			r.Engine = f.filter.Engine()
+			r.Words = uint32(f.filter.Len())
 		}
-		if w.refused != nil {
-			r.Refused = w.refused.GetVersion()
+		if ruleSet.refused != nil {
+			r.Refused = ruleSet.refused.GetVersion()
 			refused++
 		}
 		reports = append(reports, r)
 	}
 	s.met.refusing.Set(float64(refused))
+
 	if slices.EqualFunc(reports, s.lastReports, func(a, b *rpc.FilterReport) bool { return proto.Equal(a, b) }) {
 		return
 	}

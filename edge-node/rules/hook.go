@@ -70,6 +70,7 @@ func NewHook(cfg HookConfig, m *overload.Manager, log *slog.Logger, reg promethe
 	if err != nil {
 		return nil, err
 	}
+
 	h := &Hook{cfg: cfg, service: service, log: log.With("address", name), complaint: rate.Sometimes{Interval: logInterval}}
 	h.calls = backend.NewCalls(backend.Limits{Deadline: cfg.Deadline, InFlight: cfg.InFlight}, h, m)
 	if err := h.measure(reg); err != nil {
@@ -84,6 +85,7 @@ func newService(cfg HookConfig, log *slog.Logger) (service checkService, name st
 		service, err = newGRPCService(cfg, log)
 		return service, cfg.Address, err
 	}
+
 	u, err := backend.ParseURL("filter.hook.", cfg.Address)
 	if err != nil {
 		return nil, "", err
@@ -104,6 +106,7 @@ func (h *Hook) measure(reg prometheus.Registerer) error {
 		}),
 		open: prometheus.NewGauge(prometheus.GaugeOpts{Name: "barrage_filter_hook_open", Help: "1 while requests to the moderation hook are paused because it does not respond."}),
 	}
+
 	for i := range actions {
 		h.met.responses[i] = responses.WithLabelValues(filter.Action(i).String())
 	}
@@ -126,19 +129,19 @@ func (h *Hook) Close() error {
 // Check sends a message to the hook. It returns and calls then as [backend.Calls.Go] does.
 func (h *Hook) Check(ctx context.Context, class overload.Class, req *rpc.CheckRequest, then func(HookResponse, backend.Outcome)) bool {
 	req.DeadlineMs = uint32(h.cfg.Deadline.Milliseconds())
-	var a HookResponse
+	var response HookResponse
 	return h.calls.Go(ctx, overload.Source{Class: class, Room: req.GetRoom()}, func(ctx context.Context) error {
 		began := time.Now()
 		res, err := h.service.check(ctx, req)
 		if err == nil {
-			a, err = parseResponse(res)
+			response, err = parseResponse(res)
 		}
 		if err == nil {
 			h.met.seconds.Observe(time.Since(began).Seconds())
-			h.met.responses[a.Action].Inc()
+			h.met.responses[response.Action].Inc()
 		}
 		return err
-	}, func(o backend.Outcome) { then(a, o) })
+	}, func(o backend.Outcome) { then(response, o) })
 }
 
 // Wait returns how long a client should wait before it sends a message again that was
@@ -168,11 +171,12 @@ func (h *Hook) Resumed() {
 }
 
 // parseResponse checks and converts a response.
-func parseResponse(res *rpc.CheckResponse) (a HookResponse, err error) {
+func parseResponse(res *rpc.CheckResponse) (response HookResponse, err error) {
 	invalid := func(format string, args ...any) (HookResponse, error) {
 		return HookResponse{}, fmt.Errorf("%w: "+format, append([]any{backend.ErrInvalid}, args...)...)
 	}
-	if a.Action, err = filter.ParseAction(res.GetVerdict()); err != nil {
+
+	if response.Action, err = filter.ParseAction(res.GetVerdict()); err != nil {
 		return invalid("its verdict is %.40q; use pass, flag, mask, shadow, hold or block", res.GetVerdict())
 	}
 	if len(res.GetText()) > protocol.MaxMessage {
@@ -186,11 +190,13 @@ func parseResponse(res *rpc.CheckResponse) (a HookResponse, err error) {
 			return invalid("a category has %d bytes, the limit is %d", len(c), filter.MaxCategory)
 		}
 	}
-	if a.Action == filter.Mask {
-		a.Text = []byte(res.GetText())
+
+	if response.Action == filter.Mask {
+		response.Text = []byte(res.GetText())
 	}
-	a.Reason, a.Categories = TruncateText(res.GetReason(), maxReason), res.GetCategories()
-	return a, nil
+	response.Reason = TruncateText(res.GetReason(), maxReason)
+	response.Categories = res.GetCategories()
+	return response, nil
 }
 
 // TruncateText returns the first n bytes of a text, or fewer so that no character is split in

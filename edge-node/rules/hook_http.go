@@ -29,7 +29,7 @@ type question struct {
 }
 
 func (s *httpService) check(ctx context.Context, req *rpc.CheckRequest) (*rpc.CheckResponse, error) {
-	var a struct {
+	var response struct {
 		Verdict    string   `json:"verdict"`
 		Text       string   `json:"text"`
 		Reason     string   `json:"reason"`
@@ -40,6 +40,6 @@ func (s *httpService) check(ctx context.Context, req *rpc.CheckRequest) (*rpc.Ch
 		Data: append([]byte{}, req.GetData()...), // nil would become null
 		Role: req.GetRole(), Tags: append([]string{}, req.GetTags()...), BackEnd: req.GetBackEnd(),
 		Verdict: req.GetVerdict(), Region: req.GetRegion(), DeadlineMS: req.GetDeadlineMs(),
-	}, &a)
-	return &rpc.CheckResponse{Verdict: a.Verdict, Text: a.Text, Reason: a.Reason, Categories: a.Categories}, err
+	}, &response)
+	return &rpc.CheckResponse{Verdict: response.Verdict, Text: response.Text, Reason: response.Reason, Categories: response.Categories}, err
 }

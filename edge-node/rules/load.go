@@ -59,11 +59,17 @@ const (
 
 // load starts to fetch, verify and compile the wanted rules of a set. Only one load runs
 // at a time, so that changing many sets needs the memory for only one.
-func (s *Enforcer) load(ctx context.Context, w *setState) {
+func (s *Enforcer) load(ctx context.Context, ruleSet *setState) {
 	ctx, cancel := context.WithCancel(ctx)
-	l := &loading{name: w.name, cancel: cancel, result: make(chan loadResult, 1)}
+	l := &loading{name: ruleSet.name, cancel: cancel, result: make(chan loadResult, 1)}
 	s.loading = l
-	name, rooms, stage, before := w.name, w.want.GetRooms(), w.stage, w.force
+
+	// Only run may use ruleSet, so the goroutine gets copies.
+	name := ruleSet.name
+	rooms := ruleSet.want.GetRooms()
+	stage := ruleSet.stage
+	before := ruleSet.force
+
 	s.done.Go(func() {
 		defer cancel()
 		r := loadResult{name: name, stage: stage}
@@ -89,18 +95,19 @@ func (s *Enforcer) get(ctx context.Context, name, rooms string, stage *rpc.Filte
 	case stage.GetSize() > bundle.MaxBundle:
 		return nil, nil, refuse(reasonSize, "the bundle has %d bytes, the limit is %d", stage.GetSize(), bundle.MaxBundle)
 	}
+
 	data, err := s.source.FetchFilter(ctx, stage.GetDigest(), int(stage.GetSize()))
 	if err != nil {
 		return nil, nil, err
 	}
-	made, err := s.build(name, rooms, stage, data)
+	loaded, err := s.build(name, rooms, stage, data)
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := s.checkHitRate(made, before); err != nil && !stage.GetAcceptHits() {
+	if err := s.checkHitRate(loaded, before); err != nil && !stage.GetAcceptHits() {
 		return nil, nil, err
 	}
-	return made, data, nil
+	return loaded, data, nil
 }
 
 // build verifies and compiles a bundle.
@@ -112,6 +119,7 @@ func (s *Enforcer) build(name, rooms string, stage *rpc.FilterStage, data []byte
 	if err != nil {
 		return nil, err
 	}
+
 	began := time.Now()
 	compiled, err := filter.Compile(entries, filter.Options{})
 	if err != nil {
@@ -119,24 +127,25 @@ func (s *Enforcer) build(name, rooms string, stage *rpc.FilterStage, data []byte
 	}
 	took := time.Since(began)
 	s.met.build.Observe(took.Seconds())
-	made := &set{name: name, rooms: rooms, stage: stage, filter: compiled, built: took}
-	made.guard = corpus.Guard(compiled, entries)
-	made.hits = made.guard.Languages[0].Percent() / 100
-	return made, nil
+
+	loaded := &set{name: name, rooms: rooms, stage: stage, filter: compiled, built: took}
+	loaded.guard = corpus.Guard(compiled, entries)
+	loaded.hits = loaded.guard.Languages[0].Percent() / 100
+	return loaded, nil
 }
 
 // checkHitRate refuses rules that match far more baseline messages than the version
 // before. Such a list would block ordinary users, even if it is signed.
-func (s *Enforcer) checkHitRate(made, before *set) error {
+func (s *Enforcer) checkHitRate(loaded, before *set) error {
 	maximum := maxBaselineHits
 	if before != nil {
 		maximum = max(maximum, maxBaselineGrowth*before.hits)
 	}
-	if made.hits <= maximum {
+	if loaded.hits <= maximum {
 		return nil
 	}
 	return refuse(reasonHits, "the rules match %.2f%% of ordinary messages, the limit is %.2f%%; check the list, or push it with --accept-hits",
-		100*made.hits, 100*maximum)
+		100*loaded.hits, 100*maximum)
 }
 
 // warnOfGuard logs what the hit rate does not show. It is no reason for a refusal: rules that are
@@ -157,37 +166,42 @@ func (s *Enforcer) warnOfGuard(r *set) {
 // finish applies the result of a load.
 func (s *Enforcer) finish(r loadResult) {
 	s.loading = nil
-	w := s.sets[r.name]
-	if w == nil || w.stage == nil || !sameBundle(w.stage, r.stage) || w.stage.GetAcceptHits() != r.stage.GetAcceptHits() {
+	ruleSet := s.sets[r.name]
+	if ruleSet == nil || ruleSet.stage == nil || !sameBundle(ruleSet.stage, r.stage) || ruleSet.stage.GetAcceptHits() != r.stage.GetAcceptHits() {
 		return // the wanted stage has changed in the meantime
 	}
-	var no *refusal
+
+	var refused *refusal
 	switch {
 	case r.err == nil:
-		w.refused, w.problem, w.tries = nil, "", 0
-		w.force = r.set.with(w.want.GetRooms(), w.stage)
-		s.keep(w.force, r.data)
+		ruleSet.refused = nil
+		ruleSet.problem = ""
+		ruleSet.tries = 0
+		ruleSet.force = r.set.with(ruleSet.want.GetRooms(), ruleSet.stage)
+		s.keep(ruleSet.force, r.data)
 		s.enforce()
-		s.met.describe(w.force)
-		s.log.Info("filter rules are in force", "set", w.name, "version", w.force.version(), "mode", w.force.mode(), "words", w.force.filter.Len(),
-			"engine", w.force.filter.Engine(), "built_in", w.force.built.Round(time.Millisecond), "canary_hits", w.force.hits)
-		s.warnOfGuard(w.force)
-	case errors.As(r.err, &no):
-		w.refused, w.problem = w.stage, brief(r.err)
-		s.met.refused.WithLabelValues(no.reason).Inc()
-		log := s.log.With("set", w.name, "version", w.stage.GetVersion(), "in_force", w.force.version(), "reason", no.reason, "error", r.err)
-		if w.force == nil {
+		s.met.describe(ruleSet.force)
+		s.log.Info("filter rules are in force", "set", ruleSet.name, "version", ruleSet.force.version(), "mode", ruleSet.force.mode(), "words", ruleSet.force.filter.Len(),
+			"engine", ruleSet.force.filter.Engine(), "built_in", ruleSet.force.built.Round(time.Millisecond), "canary_hits", ruleSet.force.hits)
+		s.warnOfGuard(ruleSet.force)
+	case errors.As(r.err, &refused):
+		ruleSet.refused = ruleSet.stage
+		ruleSet.problem = brief(r.err)
+		s.met.refused.WithLabelValues(refused.reason).Inc()
+		log := s.log.With("set", ruleSet.name, "version", ruleSet.stage.GetVersion(), "in_force", ruleSet.force.version(), "reason", refused.reason, "error", r.err)
+		if ruleSet.force == nil {
 			log.Error("refused new filter rules; this edge has no earlier version, so it does not filter these words")
 		} else {
 			log.Error("refused new filter rules; the previous ones stay in force")
 		}
 	default:
-		wait := min(minRetry<<min(w.tries, 10), maxRetry)
-		w.tries++
-		if w.tries == 1 || wait == maxRetry {
-			s.log.Warn("could not fetch the filter rules; retrying", "set", w.name, "version", w.stage.GetVersion(), "error", r.err)
+		wait := min(minRetry<<min(ruleSet.tries, 10), maxRetry)
+		ruleSet.tries++
+		if ruleSet.tries == 1 || wait == maxRetry {
+			s.log.Warn("could not fetch the filter rules; retrying", "set", ruleSet.name, "version", ruleSet.stage.GetVersion(), "error", r.err)
 		}
 		s.met.fetchErrors.Inc()
-		w.problem, w.retryAt = brief(r.err), time.Now().Add(wait)
+		ruleSet.problem = brief(r.err)
+		ruleSet.retryAt = time.Now().Add(wait)
 	}
 }

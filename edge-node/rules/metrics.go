@@ -34,6 +34,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	counter := func(name, help string, labels ...string) *prometheus.CounterVec {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_filter_" + name, Help: help}, labels)
 	}
+
 	messages := counter("messages_total", "Messages that were checked against filter rules, by verdict.", "verdict")
 	reported := counter("reported_total", "Messages that rules in report mode matched, by the verdict that they would have had.", "verdict")
 	fetchErrors := counter("fetch_errors_total", "Failed attempts to fetch a bundle.")
@@ -58,6 +59,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 			Buckets: prometheus.ExponentialBuckets(250e-9, 4, 9), // to 16 ms
 		}),
 	}
+
 	for i := range actions {
 		m.messages[i] = messages.WithLabelValues(filter.Action(i).String())
 		m.reported[i] = reported.WithLabelValues(filter.Action(i).String())
@@ -65,6 +67,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	for _, reason := range []string{reasonKey, reasonSignature, reasonName, reasonVersion, reasonSize, reasonWords, reasonHits, reasonMode, reasonCopy, reasonPanic} {
 		m.refused.WithLabelValues(reason)
 	}
+
 	if reg == nil {
 		return m, nil
 	}

@@ -18,55 +18,60 @@ func (s *Enforcer) restore() {
 		s.log.Error("the copies of filter rules cannot be verified and are not used; set filter.keys", "copies", len(files))
 		return
 	}
+
 	for _, path := range files {
 		if err := s.restoreOne(path); err != nil {
 			reason := reasonCopy
-			if no, ok := errors.AsType[*refusal](err); ok {
-				reason = no.reason
+			if refused, ok := errors.AsType[*refusal](err); ok {
+				reason = refused.reason
 			}
 			s.met.refused.WithLabelValues(reason).Inc()
-			s.log.Error("removed an unusable copy of filter rules", "path", path, "reason", reason, "error", errors.Join(err, s.copies.discard(path)))
+			discardErr := s.copies.discard(path)
+			s.log.Error("removed an unusable copy of filter rules", "path", path, "reason", reason, "error", errors.Join(err, discardErr))
 		}
 	}
 	s.enforce()
 }
 
 func (s *Enforcer) restoreOne(path string) error {
-	of, data, err := readCopy(path)
+	stored, data, err := readCopy(path)
 	if err != nil {
 		return err
 	}
-	if s.copies.path(of.GetName()) != path {
+	if s.copies.path(stored.GetName()) != path {
 		return errCopy // the file belongs to another set and was renamed
 	}
+
 	// The hit rate is not checked again: that was done when these rules were new.
-	made, err := s.build(of.GetName(), of.GetRooms(), of.GetStages()[0], data)
+	restored, err := s.build(stored.GetName(), stored.GetRooms(), stored.GetStages()[0], data)
 	if err != nil {
 		return err
 	}
-	s.sets[made.name] = &setState{name: made.name, force: made}
-	s.met.describe(made)
-	s.log.Info("filter rules are in force, restored from a copy", "set", made.name, "version", made.version(), "mode", made.mode(), "words", made.filter.Len())
-	s.warnOfGuard(made)
+
+	s.sets[restored.name] = &setState{name: restored.name, force: restored}
+	s.met.describe(restored)
+	s.log.Info("filter rules are in force, restored from a copy", "set", restored.name, "version", restored.version(), "mode", restored.mode(), "words", restored.filter.Len())
+	s.warnOfGuard(restored)
 	return nil
 }
 
 // keep writes the copy of a set. If data is nil, it keeps the bundle on disk and replaces
 // only the stage.
-func (s *Enforcer) keep(of *set, data []byte) {
+func (s *Enforcer) keep(ruleSet *set, data []byte) {
 	if s.copies == nil {
 		return
 	}
 	if data == nil {
 		var err error
-		if _, data, err = readCopy(s.copies.path(of.name)); err != nil {
-			s.log.Error("could not update the copy of filter rules", "set", of.name, "error", err)
+		if _, data, err = readCopy(s.copies.path(ruleSet.name)); err != nil {
+			s.log.Error("could not update the copy of filter rules", "set", ruleSet.name, "error", err)
 			return
 		}
 	}
-	err := s.copies.write(&rpc.FilterSet{Name: of.name, Rooms: of.rooms, Stages: []*rpc.FilterStage{of.stage}}, data)
+
+	err := s.copies.write(&rpc.FilterSet{Name: ruleSet.name, Rooms: ruleSet.rooms, Stages: []*rpc.FilterStage{ruleSet.stage}}, data)
 	if err != nil {
 		s.met.copyErrors.Inc()
-		s.log.Error("could not write the copy of filter rules; they are in force only until this edge stops", "set", of.name, "dir", s.copies.dir, "error", err)
+		s.log.Error("could not write the copy of filter rules; they are in force only until this edge stops", "set", ruleSet.name, "dir", s.copies.dir, "error", err)
 	}
 }

@@ -46,7 +46,7 @@ func (r *set) with(rooms string, stage *rpc.FilterStage) *set {
 	return &n
 }
 
-// activeSets are all sets in force. Only the cache covers changes.
+// activeSets are all sets in force. They never change, except for the cache in the field covers.
 type activeSets struct {
 	sets       []*set // by name
 	everywhere bool   // every set applies to every room
@@ -68,17 +68,20 @@ func (r *activeSets) covering(room string) []*set {
 	if r.everywhere {
 		return r.sets
 	}
+
 	r.mu.RLock()
 	list, known := r.covers[room]
 	r.mu.RUnlock()
 	if known {
 		return list
 	}
+
 	for _, set := range r.sets {
 		if protocol.MatchPattern(set.rooms, room) {
 			list = append(list, set)
 		}
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.covers) >= maxCovers {

@@ -32,6 +32,7 @@ func open(socket transport.Conn, accept transport.Accept, s stream, token string
 	if session == nil {
 		return nil
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.session = session
@@ -54,6 +55,7 @@ func (c *conn) Send(encoded []byte) error {
 	case c.stream.out != nil:
 		return transport.ErrBusy
 	}
+
 	if _, frame, _ := transport.CutEvents(encoded); frame == nil && c.stream.begun() {
 		return c.sendShared(encoded)
 	}
@@ -105,6 +107,7 @@ func (c *conn) OnClose(err error) {
 	c.stream.ended = true
 	c.keepAlive.Stop()
 	c.mu.Unlock()
+
 	c.running.Wait()
 	if cause, ok := errors.AsType[*protocol.Error](err); !ok || cause.Code == 0 {
 		err = nil // a reader has no other way to leave than to drop the connection
@@ -120,10 +123,12 @@ func (c *conn) flush() {
 		c.close(0)
 		return
 	}
+
 	if s.out != nil && c.socket.Send(s.out) != nil {
 		return // OnWritable or OnClose follows
 	}
 	s.out = nil
+
 	if len(s.commands) > 0 && !c.commanding {
 		c.commanding = true
 		c.running.Go(c.runCommands) // the session holds its lock during Send
@@ -135,7 +140,8 @@ func (c *conn) close(code protocol.Code) {
 		c.stream.out = transport.AppendChunk(c.stream.out, nil)
 	}
 	c.socket.CloseWith(c.stream.out, code)
-	c.stream.out, c.stream.ended = nil, true
+	c.stream.out = nil
+	c.stream.ended = true
 }
 
 func (c *conn) runCommands() {

@@ -49,7 +49,9 @@ func Handler(o transport.Options, streams *transport.EventStreams, accept transp
 			w.Header().Set("Content-Type", "text/event-stream")
 			return
 		}
-		s, token := stream{header: w.Header().Clone(), join: join, chunked: r.ProtoAtLeast(1, 1)}, tokenOf(r)
+
+		s := stream{header: w.Header().Clone(), join: join, chunked: r.ProtoAtLeast(1, 1)}
+		token := tokenOf(r)
 		start := func(socket transport.Conn) transport.Handler { return open(socket, accept, s, token) }
 		if err := streams.Hijack(w, r, start); err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
@@ -84,6 +86,7 @@ func joinOf(r *http.Request) (joinRequest, *protocol.Error) {
 	q := r.URL.Query()
 	join := joinRequest{Join: &wire.Join{Room: r.PathValue("room"), Recent: defaultRecent}}
 	join.ignored = slices.DeleteFunc(slices.Sorted(maps.Keys(q)), func(name string) bool { return slices.Contains(parameters, name) })
+
 	if text := q.Get("recent"); text != "" {
 		n, err := strconv.ParseUint(text, 10, 32)
 		if err != nil || n > protocol.MaxRecent {
@@ -91,6 +94,7 @@ func joinOf(r *http.Request) (joinRequest, *protocol.Error) {
 		}
 		join.Recent = uint32(n)
 	}
+
 	var err error
 	if join.reactions, err = strconv.ParseBool(cmp.Or(q.Get("reactions"), "false")); err != nil {
 		return join, protocol.Errorf(protocol.BadArgument, "reactions: use true or false")
@@ -103,6 +107,8 @@ func joinOf(r *http.Request) (joinRequest, *protocol.Error) {
 		return join, protocol.Errorf(protocol.BadArgument, "deliver_rate: use one of %v", protocol.DeliverRates())
 	}
 	join.DeliverRate = uint32(rate)
+
+	// The id of an event is EPOCH.SEQ, such as 2s.41.
 	last := cmp.Or(r.Header.Get("Last-Event-ID"), q.Get("lastEventId"), q.Get("after"))
 	if last == "" {
 		return join, nil
@@ -112,7 +118,9 @@ func joinOf(r *http.Request) (joinRequest, *protocol.Error) {
 	if err != nil || epoch == "" {
 		return join, protocol.Errorf(protocol.BadArgument, "after: use the id of an event, such as 2s.41")
 	}
-	join.Epoch, join.Since, join.Recent = epoch, &since, 0
+	join.Epoch = epoch
+	join.Since = &since
+	join.Recent = 0
 	return join, nil
 }
 
@@ -134,6 +142,7 @@ func errorResponse(header http.Header, err *protocol.Error) (status int, body []
 	case protocol.Forbidden, protocol.Banned:
 		status, hint = http.StatusForbidden, "a reader needs an allowed origin, a token that may join this room, and a user who is not banned"
 	}
+
 	header.Set("Content-Type", "application/json")
 	body, _ = json.Marshal(refusal{protocol.WireError(err), hint}) // strings and numbers always encode
 	return status, append(body, '\n')

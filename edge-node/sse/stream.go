@@ -90,6 +90,7 @@ func (s *stream) handle(b []byte) {
 		s.refuse(protocol.Errorf(protocol.CloseInternal, "internal server error; connect again"))
 		return
 	}
+
 	switch {
 	case f.Connected != nil:
 		s.send(&wire.ClientFrame{Id: 2, Command: &wire.ClientFrame_Join{Join: s.join.Join}})
@@ -115,13 +116,20 @@ func (s *stream) handle(b []byte) {
 
 // begin writes the reply to join as the first events.
 func (s *stream) begin(j *joined) {
-	gap, messages := j.Gap, make([]transport.Event, len(j.Messages))
+	gap := j.Gap
+	messages := make([]transport.Event, len(j.Messages))
 	for i, raw := range j.Messages {
 		var m struct{ Seq, Retracts uint64 }
 		_ = json.Unmarshal(raw, &m) // it is part of a frame that has been parsed
 		messages[i] = transport.MessageEvent(j.Epoch, m.Seq, m.Retracts, raw)
 	}
-	j.Messages, j.Gap, j.Ignored = nil, nil, s.join.ignored
+
+	// The gap and the messages get their own events.
+	j.Messages = nil
+	j.Gap = nil
+	j.Ignored = s.join.ignored
+
+	// Find the seq after which the client must resume if it gets nothing more.
 	var skipped struct{ Last uint64 }
 	_ = json.Unmarshal(gap, &skipped) // 0 without a gap, or with a new epoch
 	position := j.Head
@@ -133,6 +141,7 @@ func (s *stream) begin(j *joined) {
 	case len(messages) > 0:
 		position = messages[0].Seq - 1
 	}
+
 	if gap == nil {
 		s.event(transport.Event{Epoch: j.Epoch, Seq: position, Name: "joined"}, j)
 	} else { // joined has no id: if the stream breaks before the gap, the client must not resume after it
@@ -142,6 +151,7 @@ func (s *stream) begin(j *joined) {
 	for _, m := range messages {
 		s.write(m.Append(nil))
 	}
+
 	if s.join.reactions {
 		s.send(&wire.ClientFrame{Id: 3, Command: &wire.ClientFrame_WatchReactions{WatchReactions: &wire.WatchReactions{Room: j.Room}}})
 	}
@@ -150,14 +160,15 @@ func (s *stream) begin(j *joined) {
 // refuse ends the stream for a reason. A client that may try again gets a stream that says
 // when, because a browser's EventSource never repeats a request with another status.
 func (s *stream) refuse(err *protocol.Error) {
-	again := err.Code.Temporary() || err.Code >= protocol.CloseDraining && err.Code < protocol.CloseTokenExpired
-	if !s.begun() && !again {
+	mayRetry := err.Code.Temporary() || err.Code >= protocol.CloseDraining && err.Code < protocol.CloseTokenExpired
+	if !s.begun() && !mayRetry {
 		status, body := errorResponse(s.header, err)
 		s.writeHeader(status)
 		s.write(body)
 		s.ended = true
 		return
 	}
+
 	s.event(transport.Event{Name: "closed"}, protocol.WireError(err))
 	s.end(max(err.RetryAfter, 1000))
 }
@@ -199,7 +210,9 @@ func (s *stream) writeHeader(status int) {
 	}
 	s.header.Set("Connection", "close")
 	s.header.Set("Date", time.Now().UTC().Format(http.TimeFormat))
+
 	text := bytes.NewBuffer(fmt.Appendf(nil, "HTTP/%s %d %s\r\n", version, status, http.StatusText(status)))
 	_ = s.header.Write(text) // a buffer accepts everything
-	s.out, s.header = append(text.Bytes(), "\r\n"...), nil
+	s.out = append(text.Bytes(), "\r\n"...)
+	s.header = nil
 }

@@ -64,17 +64,19 @@ func (c *cache) get(ctx context.Context, q query, caller func() string) (*respon
 		c.mu.Unlock()
 		return old.response, nil
 	}
+
 	f, begun := c.flights[q]
-	var who string
+	var callerKey string
 	var err *protocol.Error
 	if !begun {
-		who = caller()
-		f, err = c.begin(q, who)
+		callerKey = caller()
+		f, err = c.begin(q, callerKey)
 	}
 	c.mu.Unlock()
+
 	if err == nil {
 		if !begun {
-			c.fly(context.WithoutCancel(ctx), f, q, old, who) // others wait for it too; the read has its own timeout
+			c.fly(context.WithoutCancel(ctx), f, q, old, callerKey) // others wait for it too; the read has its own timeout
 		}
 		<-f.done
 		if f.entry != nil {
@@ -82,6 +84,8 @@ func (c *cache) get(ctx context.Context, q query, caller func() string) (*respon
 		}
 		err = f.err
 	}
+
+	// A stale response is better than a temporary error.
 	if old != nil && err.Code.Temporary() && time.Since(old.fetchedAt) < maxStale {
 		c.met.stale.Inc()
 		return old.response, nil
@@ -90,8 +94,8 @@ func (c *cache) get(ctx context.Context, q query, caller func() string) (*respon
 }
 
 // begin adds a flight, if the limits allow it. Caller holds mu.
-func (c *cache) begin(q query, who string) (*flight, *protocol.Error) {
-	if err := c.admit(q.room, who); err != nil {
+func (c *cache) begin(q query, callerKey string) (*flight, *protocol.Error) {
+	if err := c.admit(q.room, callerKey); err != nil {
 		c.met.reads.WithLabelValues(readLimited).Inc()
 		return nil, err
 	}
@@ -110,30 +114,31 @@ func (c *cache) isReading(room string) bool {
 	return false
 }
 
-func (c *cache) admit(room, who string) *protocol.Error {
+func (c *cache) admit(room, callerKey string) *protocol.Error {
 	const slowDown = "too many requests for comments that are not cached; slow down, and ask for the same segments as other viewers"
 	if len(c.flights) >= maxReads+spareReads || len(c.flights) >= maxReads && c.isReading(room) {
 		return &protocol.Error{Code: protocol.Overloaded, Message: "too many segments are being read; try again", RetryAfter: 500}
 	}
-	if who == "" {
+	if callerKey == "" {
 		return nil
 	}
-	if ok, wait := c.rates.Allow(who, time.Now()); !ok {
+	if ok, wait := c.rates.Allow(callerKey, time.Now()); !ok {
 		return &protocol.Error{Code: protocol.RateLimited, Message: slowDown, RetryAfter: wait.Milliseconds() + 1}
 	}
-	if !c.running.Acquire(who) {
+	if !c.running.Acquire(callerKey) {
 		return &protocol.Error{Code: protocol.RateLimited, Message: slowDown, RetryAfter: 500}
 	}
 	return nil
 }
 
 // fly reads from core, and ends the flight. old may be nil.
-func (c *cache) fly(ctx context.Context, f *flight, q query, old *entry, who string) {
-	defer c.end(f, q, who)
+func (c *cache) fly(ctx context.Context, f *flight, q query, old *entry, callerKey string) {
+	defer c.end(f, q, callerKey)
 	req := q.request()
 	if old != nil {
 		req.Known = old.version
 	}
+
 	fetchedAt := time.Now()
 	page, err := c.read(ctx, req)
 	switch {
@@ -150,15 +155,15 @@ func (c *cache) fly(ctx context.Context, f *flight, q query, old *entry, who str
 		c.met.reads.WithLabelValues(readFull).Inc()
 		fresh := min(minFresh+time.Duration(page.GetTotal())*freshPerComment, maxFresh)
 		f.entry = &entry{newResponse(q.format.encode(q, page)), q, page.GetVersion(), page.GetHead(), fetchedAt, fresh}
-		if who != "" {
-			c.rates.Charge(who, int(page.GetTotal()/commentsPerToken), time.Now())
+		if callerKey != "" {
+			c.rates.Charge(callerKey, int(page.GetTotal()/commentsPerToken), time.Now())
 		}
 	}
 }
 
-func (c *cache) end(f *flight, q query, who string) {
-	if who != "" {
-		c.running.Release(who)
+func (c *cache) end(f *flight, q query, callerKey string) {
+	if callerKey != "" {
+		c.running.Release(callerKey)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -167,14 +172,16 @@ func (c *cache) end(f *flight, q query, who string) {
 	if f.entry == nil {
 		return
 	}
-	if at := c.entries[q]; at != nil {
-		c.remove(at)
+
+	if element := c.entries[q]; element != nil {
+		c.remove(element)
 	}
 	if f.entry.bytes() > c.maxBytes {
 		return
 	}
 	c.entries[q] = c.recent.PushFront(f.entry)
-	for c.grow(f.entry.bytes()); c.bytes > c.maxBytes; {
+	c.grow(f.entry.bytes())
+	for c.bytes > c.maxBytes {
 		c.remove(c.recent.Back())
 	}
 }
@@ -191,24 +198,24 @@ func (c *cache) sweep(now time.Time) {
 	c.rates.Sweep(now)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for at := c.recent.Back(); at != nil && now.Sub(entryOf(at).fetchedAt) > keepFor; at = c.recent.Back() {
-		c.remove(at)
+	for element := c.recent.Back(); element != nil && now.Sub(entryOf(element).fetchedAt) > keepFor; element = c.recent.Back() {
+		c.remove(element)
 	}
 }
 
 // find returns an entry and marks it as used, or returns nil. Caller holds mu, also for remove and grow.
 func (c *cache) find(q query) *entry {
-	at := c.entries[q]
-	if at == nil {
+	element := c.entries[q]
+	if element == nil {
 		return nil
 	}
-	c.recent.MoveToFront(at)
-	return entryOf(at)
+	c.recent.MoveToFront(element)
+	return entryOf(element)
 }
 
-func (c *cache) remove(at *list.Element) {
-	e := entryOf(at)
-	c.recent.Remove(at)
+func (c *cache) remove(element *list.Element) {
+	e := entryOf(element)
+	c.recent.Remove(element)
 	delete(c.entries, e.query)
 	c.grow(-e.bytes())
 }
@@ -218,8 +225,8 @@ func (c *cache) grow(bytes int) {
 	c.met.bytes.Set(float64(c.bytes))
 }
 
-func entryOf(at *list.Element) *entry {
-	e, _ := at.Value.(*entry)
+func entryOf(element *list.Element) *entry {
+	e, _ := element.Value.(*entry)
 	return e
 }
 

@@ -72,6 +72,7 @@ func (s *Server) sendDPlayer(w http.ResponseWriter, r *http.Request) *protocol.E
 	if err != nil {
 		return err
 	}
+
 	if _, err := s.o.Rooms.Track(string(c.ID)); err != nil {
 		return err
 	}
@@ -79,6 +80,7 @@ func (s *Server) sendDPlayer(w http.ResponseWriter, r *http.Request) *protocol.E
 	if err != nil {
 		return err
 	}
+
 	post := rooms.Post{Room: string(c.ID), Key: []byte(rand.Text()), NewKey: true, Text: []byte(c.Text), Danmaku: danmaku}
 	outcome := s.o.Rooms.Post(r.Context(), claims, []rooms.Post{post})[0]
 	switch {
@@ -113,6 +115,7 @@ func (c *dplayerComment) danmaku() (*wire.Danmaku, *protocol.Error) {
 	case c.Color != nil && (*c.Color < 0 || *c.Color > 0xffffff):
 		return nil, protocol.Errorf(protocol.BadArgument, "color is %d; use 0 to %d", *c.Color, 0xffffff)
 	}
+
 	d := &wire.Danmaku{AtMs: uint32(math.Round(*c.Time * 1000)), Mode: dplayerModes[c.Type]}
 	if c.Color != nil {
 		d.Color = fmt.Sprintf("#%06x", *c.Color)

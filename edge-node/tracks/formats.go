@@ -105,8 +105,10 @@ func encodeXML(q query, page *rpc.TrackPage) []byte {
 	out := []byte(comments.XMLHeader)
 	for _, m := range page.GetComments() {
 		c := comments.Of(m)
-		c.User, c.ID = authorOf(q.room, m.GetSender()), strconv.FormatUint(m.GetSeq(), 10)
-		c.Text, c.Color = oneLine.Replace(c.Text), artPlayerColor(c.Color)
+		c.User = authorOf(q.room, m.GetSender())
+		c.ID = strconv.FormatUint(m.GetSeq(), 10)
+		c.Text = oneLine.Replace(c.Text)
+		c.Color = artPlayerColor(c.Color)
 		out = comments.AppendXML(out, c)
 	}
 	return append(out, comments.XMLFooter...)

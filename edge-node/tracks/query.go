@@ -24,11 +24,13 @@ func (q query) request() *rpc.TrackRequest {
 
 // parseQuery reads a request, and its token if it has one. It refuses unknown parameters, because a misspelt one would
 // give other comments than the caller wants. Libraries add "_" to avoid caches.
+// A typical query is "from_ms=0&to_ms=60000&max=500".
 func parseQuery(r *http.Request, f *format) (q query, token string, _ *protocol.Error) {
 	values, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
 		return q, "", protocol.Errorf(protocol.BadArgument, "the query is not URL-encoded; separate its parameters with &, and write %% as %%25")
 	}
+
 	q = query{format: f, room: r.PathValue("room"), to: endMS, max: f.max, step: f.step}
 	for name, all := range values {
 		var err *protocol.Error
@@ -56,12 +58,14 @@ func parseQuery(r *http.Request, f *format) (q query, token string, _ *protocol.
 			return q, "", err
 		}
 	}
+
 	switch {
 	case q.room == "":
 		return q, "", noID()
 	case q.to <= q.from:
 		return q, "", protocol.Errorf(protocol.BadArgument, "to_ms is %d; it must be above from_ms, which is %d", q.to, q.from)
 	}
+
 	if scheme, bearer, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "bearer") {
 		token = strings.TrimSpace(bearer)
 	}

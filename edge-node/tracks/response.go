@@ -25,51 +25,54 @@ type response struct {
 var zippers = sync.Pool{New: func() any { return gzip.NewWriter(nil) }}
 
 func newResponse(body []byte) *response {
-	var small bytes.Buffer
+	var compressed bytes.Buffer
 	zip, _ := zippers.Get().(*gzip.Writer)
 	defer zippers.Put(zip)
-	zip.Reset(&small)
+	zip.Reset(&compressed)
 	_, _ = zip.Write(body) // a buffer never fails
 	_ = zip.Close()
+
 	sum := sha256.Sum256(body)
-	return &response{zipped: bytes.Clone(small.Bytes()), size: len(body), tag: `"` + hex.EncodeToString(sum[:12]) + `"`}
+	return &response{zipped: bytes.Clone(compressed.Bytes()), size: len(body), tag: `"` + hex.EncodeToString(sum[:12]) + `"`}
 }
 
 // send writes the response, or 304 if the client has it. Write errors mean that the client has disconnected.
-func (a *response) send(w http.ResponseWriter, r *http.Request, contentType string, public bool) {
+func (resp *response) send(w http.ResponseWriter, r *http.Request, contentType string, public bool) {
 	h := w.Header()
 	h.Set("Vary", "Accept-Encoding")
-	h.Set("Etag", "W/"+a.tag) // weak, because both encodings have it
+	h.Set("Etag", "W/"+resp.tag) // weak, because both encodings have it
 	if public {
 		h.Set("Cache-Control", "public, max-age=0, s-maxage="+sharedAge+", must-revalidate")
 	} else {
 		h.Set("Cache-Control", "private, no-cache") // so the token is checked each time
 	}
-	if has := r.Header.Get("If-None-Match"); has == "*" || strings.Contains(has, a.tag) {
+
+	if knownTags := r.Header.Get("If-None-Match"); knownTags == "*" || strings.Contains(knownTags, resp.tag) {
 		w.WriteHeader(http.StatusNotModified)
 		return
 	}
+
 	h.Set("Content-Type", contentType)
 	if rest.TakesGzip(r) {
 		h.Set("Content-Encoding", "gzip")
-		h.Set("Content-Length", strconv.Itoa(len(a.zipped)))
-		_, _ = w.Write(a.zipped)
+		h.Set("Content-Length", strconv.Itoa(len(resp.zipped)))
+		_, _ = w.Write(resp.zipped)
 		return
 	}
-	h.Set("Content-Length", strconv.Itoa(a.size))
+	h.Set("Content-Length", strconv.Itoa(resp.size))
 	if r.Method != http.MethodHead {
-		a.unzip(w)
+		resp.unzip(w)
 	}
 }
 
-func (a *response) unzip(w io.Writer) {
-	if plain, err := gzip.NewReader(bytes.NewReader(a.zipped)); err == nil {
-		_, _ = io.CopyN(w, plain, int64(a.size))
+func (resp *response) unzip(w io.Writer) {
+	if plain, err := gzip.NewReader(bytes.NewReader(resp.zipped)); err == nil {
+		_, _ = io.CopyN(w, plain, int64(resp.size))
 	}
 }
 
-func (a *response) body() []byte {
-	plain := bytes.NewBuffer(make([]byte, 0, a.size+bytes.MinRead))
-	a.unzip(plain)
+func (resp *response) body() []byte {
+	plain := bytes.NewBuffer(make([]byte, 0, resp.size+bytes.MinRead))
+	resp.unzip(plain)
 	return plain.Bytes()
 }

@@ -60,6 +60,7 @@ func New(o Options) (*Server, error) {
 	if err := s.met.register(o.Registry); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
+
 	for pattern, f := range map[string]*format{
 		"{room}/comments": commentsJSON, "{room}/counts": countsJSON, "{room}/comments.xml": commentsXML, "dplayer/v3/{$}": commentsDPlayer,
 	} {
@@ -122,6 +123,7 @@ func (s *Server) read(w http.ResponseWriter, r *http.Request, f *format) *protoc
 	if err != nil {
 		return err
 	}
+
 	caller := func() string { return addressKey(s.o.Transport.ClientOf(r)) }
 	if !public {
 		claims, err := s.authenticate(r, token, "this track is not public, so reading it needs a token")
@@ -133,11 +135,12 @@ func (s *Server) read(w http.ResponseWriter, r *http.Request, f *format) *protoc
 		}
 		caller = func() string { return "user " + claims.User }
 	}
-	a, err := s.cache.get(r.Context(), q, caller)
+
+	resp, err := s.cache.get(r.Context(), q, caller)
 	if err != nil {
 		return err
 	}
-	a.send(w, r, f.contentType, public)
+	resp.send(w, r, f.contentType, public)
 	return nil
 }
 
@@ -154,6 +157,7 @@ func (s *Server) readOwn(w http.ResponseWriter, r *http.Request) *protocol.Error
 	if err != nil {
 		return err
 	}
+
 	page, err := s.o.Rooms.ReadOwnComments(r.Context(), claims, q.request())
 	if err != nil {
 		return err
@@ -180,6 +184,7 @@ func (s *Server) authenticate(r *http.Request, token, missing string) (*auth.Cla
 	if r.Header.Get("Origin") != "" && !s.originAllowed(r) { // a GET from the edge's own origin has none
 		return nil, protocol.Errorf(protocol.Forbidden, "pages of this origin may not use a token; the operator can add it to listen.origins")
 	}
+
 	ctx, cancel := context.WithTimeout(r.Context(), s.o.AuthTimeout)
 	defer cancel()
 	claims, err := s.o.Verifier.Verify(ctx, token)

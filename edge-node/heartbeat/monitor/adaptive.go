@@ -62,34 +62,39 @@ func (c *Conn) visitAdaptive(now time.Time) (next time.Time) {
 			return next
 		}
 	}
+
 	if a.rests {
 		a.rests = false
 		return steady.Time(c.seen.Load()).Add(a.tracker.Interval())
 	}
+
 	watchdog := a.tracker.Watchdog()
-	e := c.applyChanges(now)
+	estimate := c.applyChanges(now)
 	seen, sent := c.seen.Load(), c.Sent.Load()
-	unheard, silence := now.Sub(steady.Time(seen)), now.Sub(steady.Time(max(seen, sent)))
+	unheard := now.Sub(steady.Time(seen))
+	silence := now.Sub(steady.Time(max(seen, sent)))
 	interval := a.tracker.Interval()
 	if a.early > 0 {
 		interval = min(interval, a.early)
 	}
-	watches := c.watchPause(silence, e)
-	rides := unheard >= c.mon.interval && now.Sub(steady.Time(sent)) < rideTime
-	if unheard >= interval || rides {
+
+	watchesPause := c.watchPause(silence, estimate)
+	radioAwake := unheard >= c.mon.interval && now.Sub(steady.Time(sent)) < rideTime
+	if unheard >= interval || radioAwake {
 		if silence >= watchdog {
 			silence = 0 // this process has stalled, and may not have read the client's ping yet
 		}
-		c.sendBeat(silence, e, now)
+		c.sendBeat(silence, estimate, now)
 		return now.Add(a.repeat)
 	}
+
 	next = now.Add(interval - unheard)
 	// Other traffic may follow and carry a heartbeat along, so check again after the fixed interval.
 	// This is not needed after a full silence: then the next one will probably be full too.
 	if silence < c.mon.interval && (!a.measures || unheard >= c.mon.interval) {
 		next = now.Add(min(interval-unheard, c.mon.interval-unheard%c.mon.interval))
 	}
-	if soon := now.Add(rideTime); watches && soon.Before(next) {
+	if soon := now.Add(rideTime); watchesPause && soon.Before(next) {
 		return soon
 	}
 	return next
@@ -100,7 +105,11 @@ func (c *Conn) visitAdaptive(now time.Time) (next time.Time) {
 func (c *Conn) sendBeat(silence time.Duration, e heartbeat.Estimate, now time.Time) {
 	a := c.adaptive
 	a.seq = max(a.seq+1, 1)
-	a.slack, a.repeat, a.silence, a.first = a.tracker.Watchdog()-a.tracker.Interval(), a.tracker.Repeat(), silence, 0
+	a.slack = a.tracker.Watchdog() - a.tracker.Interval()
+	a.repeat = a.tracker.Repeat()
+	a.silence = silence
+	a.first = 0
+
 	// The client's interval may be a little shorter than the planned one.
 	a.measures = silence >= a.tracker.Interval()*9/10 && a.tracker.Counts(silence, now)
 	if !a.measures {
@@ -110,6 +119,7 @@ func (c *Conn) sendBeat(silence time.Duration, e heartbeat.Estimate, now time.Ti
 	if a.measures {
 		c.plan(e, now)
 	}
+
 	a.early = 0
 	c.mon.met.saved.Add(max(0, float64(silence/c.mon.interval)-1))
 	c.pushBeat(now)
@@ -134,6 +144,7 @@ func (c *Conn) await(now time.Time) time.Time {
 		c.retract(now)
 		return time.Time{}
 	}
+
 	if a.first == 0 {
 		a.first = c.sentAt
 	}
@@ -141,6 +152,7 @@ func (c *Conn) await(now time.Time) time.Time {
 		c.pushBeat(now)
 		return now.Add(a.repeat)
 	}
+
 	// If the client pings on this connection before the time is over, the connection
 	// stays open.
 	timeout := a.slack + c.mon.timeout
@@ -165,6 +177,7 @@ func (c *Conn) Acked(ack *wire.HeartbeatAck, now time.Time) {
 	if a == nil || c.sentAt == 0 || ack.GetSeq() != a.seq {
 		return
 	}
+
 	first := c.firstSentAt()
 	c.sentAt = 0
 	if c.before >= steady.Nano(first) {
@@ -172,6 +185,7 @@ func (c *Conn) Acked(ack *wire.HeartbeatAck, now time.Time) {
 	}
 	c.mon.observe(a, a.tracker.Acked(*a.rules, fromMS(ack.GetLateMs()), now), now)
 	c.provePause(now)
+
 	// Over UDP the client's port may have changed. And a heartbeat that was sent before
 	// an alarm was planned from an estimate that is no longer valid.
 	a.rests = a.measures && !c.udp && c.mon.alarmed.Load() < steady.Nano(first)
@@ -204,7 +218,9 @@ func (c *Conn) Pinged(now time.Time) {
 	if now.Sub(c.firstSentAt()) < a.slack/2 {
 		return // too early to mean that: the ack is probably on its way
 	}
-	c.sentAt, a.wake = 0, 0
+
+	c.sentAt = 0
+	a.wake = 0
 	c.failed(heartbeat.Failure{Silence: a.silence, Ping: heartbeat.Acked}, now)
 	c.pushPolicy(now)
 }

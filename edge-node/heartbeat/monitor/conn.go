@@ -50,7 +50,9 @@ type Conn struct {
 
 // Init prepares c for a connection that was accepted at now, which is a steady.Nano.
 func (c *Conn) Init(m *Monitor, owner Owner, udp bool, now int64) {
-	c.mon, c.owner, c.udp = m, owner, udp
+	c.mon = m
+	c.owner = owner
+	c.udp = udp
 	c.seen.Store(now)
 	c.Sent.Store(now)
 }
@@ -98,6 +100,7 @@ func (c *Conn) visitFixed(now time.Time) (next time.Time) {
 	if c.sentAt != 0 && seen >= c.sentAt {
 		c.sentAt = 0
 	}
+
 	// A heartbeat is due when either side has been silent. Only frames from the client
 	// show that it is alive, so a client that only listens needs heartbeats however much
 	// it receives. A client that only publishes needs them to know that the server is
@@ -110,6 +113,7 @@ func (c *Conn) visitFixed(now time.Time) (next time.Time) {
 		c.sendHeartbeat(&wire.Heartbeat{IntervalMs: ms(c.mon.interval)})
 		quiet = 0
 	}
+
 	switch {
 	case c.sentAt != 0:
 		return steady.Time(c.sentAt).Add(c.mon.timeout)

@@ -59,7 +59,7 @@ type disconnects struct {
 	index map[uint64]int // in ring, by user
 }
 
-func (c *disconnects) put(one disconnect) {
+func (c *disconnects) put(record disconnect) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.index == nil {
@@ -68,11 +68,12 @@ func (c *disconnects) put(one disconnect) {
 	if oldest := c.ring[c.next].user; c.index[oldest] == c.next {
 		delete(c.index, oldest)
 	}
-	c.ring[c.next], c.index[one.user] = one, c.next
+	c.ring[c.next] = record
+	c.index[record.user] = c.next
 	c.next = (c.next + 1) % maxDisconnects
 }
 
-func (c *disconnects) take(user uint64) (one disconnect, ok bool) {
+func (c *disconnects) take(user uint64) (record disconnect, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	i, ok := c.index[user]
@@ -85,24 +86,28 @@ func (c *disconnects) take(user uint64) (one disconnect, ok bool) {
 
 // Ended records how the connection has ended. Call it before Close.
 func (c *Conn) Ended(end End, user, session string, now time.Time) {
-	one := disconnect{
+	record := disconnect{
 		at: now, end: end, unacked: c.sentAt != 0,
 		silence: now.Sub(steady.Time(max(c.seen.Load(), c.Sent.Load()))), unheard: now.Sub(steady.Time(c.seen.Load())),
 	}
 	switch a := c.adaptive; {
 	case a != nil:
-		one.user, one.session, one.network, one.hidden = c.mon.hash(user), c.mon.hash(session), c.mon.networkOf(a.class), !a.foreground
-		one.state = a.tracker.Saved(*a.rules, now).State
+		record.user = c.mon.hash(user)
+		record.session = c.mon.hash(session)
+		record.network = c.mon.networkOf(a.class)
+		record.hidden = !a.foreground
+		record.state = a.tracker.Saved(*a.rules, now).State
 		c.vacate()
 	case c.probe > 0:
-		one.user = c.mon.probeKey(user)
+		record.user = c.mon.probeKey(user)
 	default:
 		return
 	}
-	if one.broke() && one.silence < c.mon.rules[0].MinDisconnectSilence() {
-		c.mon.endedEarly(one.silence, now)
+
+	if record.broke() && record.silence < c.mon.rules[0].MinDisconnectSilence() {
+		c.mon.endedEarly(record.silence, now)
 	}
-	c.mon.disconnects.put(one)
+	c.mon.disconnects.put(record)
 }
 
 // broke reports whether the connection ended during a silence, although neither side had closed it.
@@ -111,61 +116,67 @@ func (d disconnect) broke() bool { return d.end == Broken && !d.unacked }
 // lastFailure returns how the last connection of a client has failed, if it has. class is that of the new one.
 // If the client has changed networks without noticing, its memory of the old one is removed from hello.
 func (m *Monitor) lastFailure(hello *wire.HeartbeatHello, who Client, class idle.Class, now time.Time) (heartbeat.Failure, bool) {
-	f, reported := m.failureOf(hello.GetLost())
-	one, found := m.disconnects.take(m.hash(who.User))
-	since, visible := now.Sub(one.at), !hello.GetBackground()
-	seen := found && one.session == m.hash(who.Resumes)
-	cut := one.broke() && one.silence >= m.rules[0].MinDisconnectSilence() && who.Resumes != ""
+	failure, reported := m.failureOf(hello.GetLost())
+	record, found := m.disconnects.take(m.hash(who.User))
+	since := now.Sub(record.at)
+	visible := !hello.GetBackground()
+	seen := found && record.session == m.hash(who.Resumes)
+	cut := record.broke() && record.silence >= m.rules[0].MinDisconnectSilence() && who.Resumes != ""
+
 	// A phone that leaves a network cannot close its socket there. After a cut, the new address is that of another proxy.
-	moved := one.network != m.networkOf(class) && (!cut || since > noticeTime)
+	moved := record.network != m.networkOf(class) && (!cut || since > noticeTime)
+
 	// A load balancer may have sent the client to other edges since, where it was cut in the same way.
-	detour := cut && one.hidden != visible && since >= one.silence*9/10 && since <= one.silence*maxDetours
-	if seen && moved && (reported && !f.OtherNetwork || hello.GetMemory().GetState() == one.state) {
+	detour := cut && record.hidden != visible && since >= record.silence*9/10 && since <= record.silence*maxDetours
+
+	remembersOldNetwork := reported && !failure.OtherNetwork || hello.GetMemory().GetState() == record.state
+	if seen && moved && remembersOldNetwork {
 		hello.Memory = nil
 	}
+
 	switch {
 	case reported && seen:
-		f.OtherNetwork = f.OtherNetwork || moved
-		return m.correct(f, one, visible, since), true
+		failure.OtherNetwork = failure.OtherNetwork || moved
+		return m.correct(failure, record, visible, since), true
 	case reported:
-		f.Unseen = !detour || (f.Silence-one.silence).Abs() > one.silence/20
+		failure.Unseen = !detour || (failure.Silence-record.silence).Abs() > record.silence/20
 		// A phone is visible when it has just been unlocked. A client that was visible all along has no long silences.
-		f.Doubtful = f.Unseen && visible
-		f.Suspended = f.Doubtful && f.Silence > m.rules[0].Limit(heartbeat.Foreground)
-		return f, true
+		failure.Doubtful = failure.Unseen && visible
+		failure.Suspended = failure.Doubtful && failure.Silence > m.rules[0].Limit(heartbeat.Foreground)
+		return failure, true
 	case hello.GetMemory() == nil: // a page that was reloaded resumes too, but has no memory
-		return f, false
+		return failure, false
 	case seen:
-		return heartbeat.Failure{Silence: one.silence, Reconnect: since}, cut
+		return heartbeat.Failure{Silence: record.silence, Reconnect: since}, cut
 	}
-	return heartbeat.Failure{Silence: one.silence}, detour
+	return heartbeat.Failure{Silence: record.silence}, detour
 }
 
-// correct checks a client's report against what this edge saw of the same connection, since ago.
-func (m *Monitor) correct(f heartbeat.Failure, one disconnect, visible bool, since time.Duration) heartbeat.Failure {
-	unnoticed := since - f.Reconnect
+// correct checks a client's report against what this edge saw of the same connection. since is the time since it ended.
+func (m *Monitor) correct(failure heartbeat.Failure, record disconnect, visible bool, since time.Duration) heartbeat.Failure {
+	unnoticed := since - failure.Reconnect
 	switch {
-	case one.hidden && visible: // the user has woken the application
-		f.Suspended = true
-	case one.end == Abandoned:
-		f.Unseen = true
-	case !one.unacked && one.unheard < m.rules[0].MinDisconnectSilence():
-		f.Suspended = true
-	case f.Ping != heartbeat.NoPing:
-		f.Doubtful = unnoticed > f.Silence+timerDelay
+	case record.hidden && visible: // the user has woken the application
+		failure.Suspended = true
+	case record.end == Abandoned:
+		failure.Unseen = true
+	case !record.unacked && record.unheard < m.rules[0].MinDisconnectSilence():
+		failure.Suspended = true
+	case failure.Ping != heartbeat.NoPing:
+		failure.Doubtful = unnoticed > failure.Silence+timerDelay
 	case unnoticed > noticeTime:
-		f.Suspended = true
-	case !one.unacked:
-		f.Silence = min(f.Silence, one.silence)
+		failure.Suspended = true
+	case !record.unacked:
+		failure.Silence = min(failure.Silence, record.silence)
 	}
-	return f
+	return failure
 }
 
 // probeDisconnect returns the silence that ended the probe connection which a client reports as lost
 // after silence. It returns silence if this edge has not seen that.
 func (m *Monitor) probeDisconnect(user string, silence time.Duration) time.Duration {
-	if one, ok := m.disconnects.take(m.probeKey(user)); ok && one.broke() {
-		return min(one.silence, silence)
+	if record, ok := m.disconnects.take(m.probeKey(user)); ok && record.broke() {
+		return min(record.silence, silence)
 	}
 	return silence
 }

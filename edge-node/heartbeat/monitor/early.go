@@ -28,9 +28,12 @@ func (e *earlyDisconnects) add(silence time.Duration, now time.Time) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if (silence - e.silence).Abs() > e.silence/20 {
-		e.silence, e.began, e.run = silence, now, 0
+		e.silence = silence
+		e.began = now
+		e.run = 0
 	}
 	e.run++
+
 	if e.run < earlyRun || now.Sub(e.began) < silence || now.Sub(e.warned) < earlyEvery {
 		return false
 	}

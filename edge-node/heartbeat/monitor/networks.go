@@ -18,6 +18,7 @@ type networks struct {
 	bits  []int           // lengths of the prefixes, longest first
 }
 
+// newNetworks parses entries such as "203.0.113.0/24=AS64500".
 func newNetworks(list []string) (networks, error) {
 	n := networks{names: make(map[netip.Prefix]string, len(list)), known: map[string]bool{}}
 	for _, entry := range list {
@@ -30,15 +31,18 @@ func newNetworks(list []string) (networks, error) {
 		if err := idle.CheckNetwork(name); err != nil {
 			return n, fmt.Errorf("networks: %q: %w", entry, err)
 		}
+
 		prefix = prefix.Masked()
 		if other, exists := n.names[prefix]; exists && other != name {
 			return n, fmt.Errorf("networks: %v is both %s and %s", prefix, other, name)
 		}
-		n.names[prefix], n.known[name] = name, true
+		n.names[prefix] = name
+		n.known[name] = true
 		if !slices.Contains(n.bits, prefix.Bits()) {
 			n.bits = append(n.bits, prefix.Bits())
 		}
 	}
+
 	slices.Sort(n.bits)
 	slices.Reverse(n.bits)
 	return n, nil

@@ -31,25 +31,28 @@ func (c *Conn) Begin(connect *wire.Connect, who Client, connections int, now tim
 	if path, ok := c.owner.Transport().(transport.Path); ok {
 		path.LetIdle()
 	}
+
 	if silence := fromMS(hello.GetTrialMs()); silence > 0 {
 		c.mon.disconnects.take(c.mon.probeKey(who.User)) // forget the last probe
 		c.probe = min(silence, heartbeat.MaxCap)
 		c.owner.Schedule(now.Add(c.probe))
 		return
 	}
+
 	a := &adaptive{foreground: !hello.GetBackground(), probes: hello.GetTrials(), source: c.mon.hash(who.Source), at: c.remote()}
 	c.adaptive = a
 	access := accessOf(connect.GetNetwork())
 	f, failed := c.mon.lastFailure(hello, who, c.classOf(access), now)
 	known := hello.GetMemory()
-	e := c.enterNetwork(access, heartbeat.Saved{
+	estimate := c.enterNetwork(access, heartbeat.Saved{
 		Proven: fromMS(known.GetProvenMs()), Dead: fromMS(known.GetDeadMs()), State: known.GetState(),
 	}, now)
 	if failed {
 		c.failed(f, now)
 	}
+
 	c.resignIfUnable()
-	c.plan(e, now)
+	c.plan(estimate, now)
 	a.early = c.mon.phase(a.tracker.Interval(), connections, now)
 	c.owner.Schedule(now.Add(a.early))
 }
@@ -57,22 +60,25 @@ func (c *Conn) Begin(connect *wire.Connect, who Client, connections int, now tim
 // enterNetwork starts to measure the network that the client is in.
 func (c *Conn) enterNetwork(access idle.Access, saved heartbeat.Saved, now time.Time) heartbeat.Estimate {
 	info := c.owner.Transport().Info()
-	a, kind := c.adaptive, idle.TransportNamed(info.Kind().Class)
+	a := c.adaptive
+	kind := idle.TransportNamed(info.Kind().Class)
 	a.rules = &c.mon.rules[kind]
 	if info.KeepsAlive || kind == idle.WebTransport && info.Origin != "" {
 		a.rules = &c.mon.keptAlive[kind]
 	}
+
 	a.class = c.classOf(access)
 	a.class.Network = unique.Make(a.class.Network).Value() // all sessions share one string, which stays in the CPU cache
 	a.granted = c.mon.met.intervals.WithLabelValues(c.mon.networks.label(a.class)...)
+
 	a.mode = c.mode()
-	e, prober := c.mon.classes.Join(a.class, a.rules.CanProbe(a.mode) && !saved.Apart(), now, c.mon.random())
+	estimate, prober := c.mon.classes.Join(a.class, a.rules.CanProbe(a.mode) && !saved.Apart(), now, c.mon.random())
 	if prober {
 		a.place = &place{elected: now}
 	}
-	a.tracker = heartbeat.Begin(*a.rules, e, saved, prober, now)
+	a.tracker = heartbeat.Begin(*a.rules, estimate, saved, prober, now)
 	a.tracker.SetMode(a.mode)
-	return e
+	return estimate
 }
 
 func (c *Conn) classOf(access idle.Access) idle.Class {
@@ -152,35 +158,43 @@ func (c *Conn) applyChanges(now time.Time) heartbeat.Estimate {
 	a := c.adaptive
 	changed := c.setMode()
 	if at := c.currentAddress(); at != a.at {
-		same := at.ip == a.at.ip
-		a.at = at
-		if same {
-			if a.wake > 0 {
-				o := a.tracker.Rebound(*a.rules, a.wake, now)
-				c.mon.met.losses.WithLabelValues("rebound").Inc()
-				c.mon.observe(a, o, now)
-			}
-		} else {
-			c.vacate()
-			c.mon.classes.Leave(a.class, now)
-			c.enterNetwork(a.class.Access, heartbeat.Saved{}, now)
-		}
+		c.changeAddress(at, now)
 		changed = true
 	}
 	a.wake = 0
-	e := c.estimate(now)
-	if !changed && !e.Probe && e.Version == a.version {
-		return e
+
+	estimate := c.estimate(now)
+	if !changed && !estimate.Probe && estimate.Version == a.version {
+		return estimate
 	}
+
 	// The client learns the new interval from the next heartbeat, because a push would
 	// wake up its radio. Until then, no silence may be longer than the interval that the
 	// client knows.
 	reported := a.tracker.Interval()
-	c.plan(e, now)
+	c.plan(estimate, now)
 	if a.early == 0 && a.tracker.Interval() > reported {
 		a.early = reported
 	}
-	return e
+	return estimate
+}
+
+// changeAddress handles a client whose packets now come from another address.
+func (c *Conn) changeAddress(at address, now time.Time) {
+	a := c.adaptive
+	sameIP := at.ip == a.at.ip
+	a.at = at
+
+	switch {
+	case !sameIP: // the client may be in another network, so its measurements start again
+		c.vacate()
+		c.mon.classes.Leave(a.class, now)
+		c.enterNetwork(a.class.Access, heartbeat.Saved{}, now)
+	case a.wake > 0: // a new port after a silence means that the NAT had dropped the connection's state
+		o := a.tracker.Rebound(*a.rules, a.wake, now)
+		c.mon.met.losses.WithLabelValues("rebound").Inc()
+		c.mon.observe(a, o, now)
+	}
 }
 
 // currentAddress returns the client's address. It can change only over UDP.

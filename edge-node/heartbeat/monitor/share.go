@@ -48,6 +48,7 @@ func (m *Monitor) share(ctx context.Context) {
 		if !m.core.Connected() {
 			continue
 		}
+
 		wait = shareEvery + rand.N(shareEvery)
 		err := sh.exchange(ctx, time.Now())
 		if err != nil && status.Code(err) != codes.Unimplemented && ctx.Err() == nil { // an older core node does not support this
@@ -66,6 +67,7 @@ func (sh *sharing) exchange(ctx context.Context, now time.Time) error {
 			sh.classes.Return(fresh, now)
 			return err
 		}
+
 		coreReset := known.GetMemory() != sh.memory && len(sh.totals) > 0
 		news, err := sh.learn(known, now)
 		if err != nil {
@@ -74,6 +76,7 @@ func (sh *sharing) exchange(ctx context.Context, now time.Time) error {
 		if sh.classes.Put(news, now) {
 			sh.alarm()
 		}
+
 		more = known.GetMore() || len(fresh) == rpc.MaxHeartbeatShare
 		if coreReset {
 			if err := sh.remind(ctx); err != nil {
@@ -106,6 +109,7 @@ func (sh *sharing) learn(known *rpc.HeartbeatShare, now time.Time) ([]heartbeat.
 		if err != nil {
 			return nil, fmt.Errorf("from core: %w", err)
 		}
+
 		total := sh.totals[class]
 		if total == nil {
 			total = &idle.Counts{}
