@@ -58,36 +58,41 @@ func Default() Config {
 func (c Config) Validate() error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+
 	if c.Name == "" {
 		bad("name: set a name for this process")
 	}
 	if c.Region == "" {
 		bad("region: set the region of this process")
 	}
+
 	if len(c.Core) == 0 {
 		bad("core: set at least one core node")
 	}
-	for _, a := range c.Core {
-		if host, _, err := net.SplitHostPort(a); err != nil || host == "" {
-			bad("core %q: want host:port", a)
+	for _, address := range c.Core {
+		if host, _, err := net.SplitHostPort(address); err != nil || host == "" {
+			bad("core %q: want host:port", address)
 		}
 	}
-	for _, a := range c.Predictors {
-		if host, port, err := net.SplitHostPort(a); err != nil || host == "" || port == "" || strings.Contains(a, "/") {
-			bad("predictors %q: want the host:port of a predictor's ops listener", a)
+	for _, address := range c.Predictors {
+		if host, port, err := net.SplitHostPort(address); err != nil || host == "" || port == "" || strings.Contains(address, "/") {
+			bad("predictors %q: want the host:port of a predictor's ops listener", address)
 		}
 	}
+
 	if c.TLS == "" {
 		bad("tls: set the directory of this process's certificate; barrage cert issue --role federation creates it")
 	}
+
 	host, _, err := net.SplitHostPort(c.Listen)
 	ip := net.ParseIP(host)
+	isLoopback := host == "localhost" || ip != nil && ip.IsLoopback()
 	switch {
 	case err != nil:
 		bad("listen %q: want host:port", c.Listen)
 	case (c.Cert == "") != (c.Key == ""):
 		bad("cert, key: set both or neither")
-	case c.Cert == "" && !c.BehindProxy && host != "localhost" && (ip == nil || !ip.IsLoopback()):
+	case c.Cert == "" && !c.BehindProxy && !isLoopback:
 		bad("listen %s: tokens would be sent unencrypted: set cert and key, or behind_proxy if a proxy terminates TLS", c.Listen)
 	}
 	return errors.Join(append(errs, c.OIDC.Validate())...)

@@ -64,11 +64,13 @@ func Run(ctx context.Context, cfg Config, stdout io.Writer) error {
 		return fmt.Errorf("start ops listener: %w", err)
 	}
 	defer func() { _ = status.Close() }()
+
 	status.SetReady("core", errors.New("starting"))
 	s, err := Open(ctx, cfg, status, log)
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	var reloading sync.WaitGroup
 	defer reloading.Wait()
@@ -84,6 +86,7 @@ func Run(ctx context.Context, cfg Config, stdout io.Writer) error {
 			}
 		}
 	})
+
 	return s.Run(ctx)
 }
 
@@ -110,14 +113,18 @@ func Open(ctx context.Context, cfg Config, status *ops.Ops, log *slog.Logger) (_
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+
 	s := &Service{}
 	if err := s.load(cfg, log); err != nil {
 		return nil, preflight.Classify(err)
 	}
-	secure, client := s.secure, s.proxies.Client
+
+	secure := s.secure
+	client := s.proxies.Client
 	if cfg.BehindProxy && len(cfg.Proxy.Trusted) == 0 {
 		client = proxy.LastHop
 	}
+
 	if s.nodes, err = cluster.Dial(cfg.Core, secure); err != nil {
 		return nil, fmt.Errorf("core: %w", err)
 	}
@@ -126,6 +133,7 @@ func Open(ctx context.Context, cfg Config, status *ops.Ops, log *slog.Logger) (_
 			err = errors.Join(err, s.nodes.Close())
 		}
 	}()
+
 	status.Registry().MustRegister(secure.Collector())
 	s.nodes.Aliases = cfg.CoreAliases
 	s.watcher = cluster.NewWatcher(s.nodes, func(err error) { status.SetReady("core", err) }, log, status.Registry())
@@ -134,9 +142,11 @@ func Open(ctx context.Context, cfg Config, status *ops.Ops, log *slog.Logger) (_
 	if err != nil {
 		return nil, fmt.Errorf("webhooks: %w", err)
 	}
+
 	shared := &cluster.Forecasts{Watcher: s.watcher}
 	s.relay = forecasts.Relay{Predictors: cfg.Predictors, Cluster: cfg.Cluster, Send: shared.Send, Report: s.watcher.ReportProblems, Log: log}
 	s.drills = &drills.Observer{Cluster: s.watcher, Core: rpc.NewOperatorClient(s.nodes), Log: log}
+
 	api, err := admin.New(admin.Options{
 		Cluster: s.watcher, Core: rpc.NewOperatorClient(s.nodes), Verifier: s.verifier, Webhooks: s.webhooks,
 		Recovery: rpc.NewRecoveryClient(s.nodes), Region: cfg.Region, Client: client, Forecasts: shared.Read, WavesFile: cfg.Waves,
@@ -144,6 +154,7 @@ func Open(ctx context.Context, cfg Config, status *ops.Ops, log *slog.Logger) (_
 	if err != nil {
 		return nil, err
 	}
+
 	status.Handle("GET /events", api.ServeEvents)
 	return s, s.listen(ctx, cfg, api, log)
 }
@@ -154,11 +165,13 @@ func (s *Service) listen(ctx context.Context, cfg Config, api http.Handler, log 
 	if s.cert != nil {
 		secure, scheme = s.cert.Config("h2", "http/1.1"), "https"
 	}
+
 	ln, err := s.proxies.Listen(ctx, cfg.Listen)
 	if err != nil {
 		return fmt.Errorf("listen: %w", err)
 	}
 	s.listener = netutil.LimitListener(ln, maxConns)
+
 	mux := http.NewServeMux()
 	mux.Handle("/v1/", api)
 	mux.Handle("/signin/", s.signIn.Handler())
@@ -167,6 +180,7 @@ func (s *Service) listen(ctx context.Context, cfg Config, api http.Handler, log 
 		Handler: mux, TLSConfig: secure, MaxHeaderBytes: headerBytes, ReadHeaderTimeout: headerTimeout, ReadTimeout: readTimeout,
 		WriteTimeout: writeTimeout, IdleTimeout: idleTimeout, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
+
 	log.Info("federation serves", "name", cfg.Name, "region", cfg.Region, "url", scheme+"://"+ln.Addr().String()+"/", "core", cfg.Core)
 	return nil
 }
@@ -185,6 +199,7 @@ func (s *Service) Addr() net.Addr { return s.listener.Addr() }
 // Run serves until ctx ends, or a part fails.
 func (s *Service) Run(ctx context.Context) error {
 	defer func() { _ = s.nodes.Close() }()
+
 	group, inner := errgroup.WithContext(ctx)
 	group.Go(func() error { s.verifier.Run(inner); return nil })
 	group.Go(func() error { return s.watcher.Run(inner) })
@@ -192,6 +207,7 @@ func (s *Service) Run(ctx context.Context) error {
 	group.Go(func() error { s.problems.run(inner, s); return nil })
 	group.Go(func() error { s.relay.Run(inner); return nil })
 	group.Go(func() error { s.drills.Run(inner); return nil })
+
 	group.Go(func() error {
 		serve := s.server.Serve
 		if s.server.TLSConfig != nil {
@@ -204,9 +220,9 @@ func (s *Service) Run(ctx context.Context) error {
 	})
 	group.Go(func() error {
 		<-inner.Done()
-		end, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
+		shutdownCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 		defer cancel()
-		if s.server.Shutdown(end) != nil { // a request takes too long
+		if s.server.Shutdown(shutdownCtx) != nil { // a request takes too long
 			return s.server.Close()
 		}
 		return nil

@@ -32,6 +32,7 @@ func (s *Service) loadOwn(cfg Config, log *slog.Logger) (err error) {
 	if s.proxies, err = proxy.New(cfg.Proxy, log); err != nil {
 		return err
 	}
+
 	if s.verifier, err = access.New(cfg.Auth, log); err != nil {
 		return fmt.Errorf("auth: %w", err)
 	}
@@ -42,6 +43,7 @@ func (s *Service) loadOwn(cfg Config, log *slog.Logger) (err error) {
 	if !cfg.Auth.Configured() && cfg.OIDC.Issuer == "" {
 		log.Warn("no token issuer is configured, so only GET /v1/endpoints works; set auth.keys, auth.jwks_file, auth.jwks_url or oidc.issuer")
 	}
+
 	if cfg.Cert != "" {
 		if s.cert, err = pki.OpenServing(cfg.Cert, cfg.Key, log); err != nil {
 			return fmt.Errorf("cert, key: %w", err)

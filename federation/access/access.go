@@ -94,10 +94,12 @@ func (v *Verifier) Verify(ctx context.Context, raw string) (*Caller, error) {
 		}
 		return v.Sessions(session)
 	}
+
 	c, refused := v.tokens.Verify(ctx, raw)
 	if refused != nil {
 		return nil, refused
 	}
+
 	role := Role(slices.Index(token.AdminRoles(), c.Admin) + 1)
 	if role == NoRole {
 		return nil, verify.Refuse("role", "the token gives no role here: its claim admin must be one of %s", strings.Join(token.AdminRoles(), ", "))

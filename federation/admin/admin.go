@@ -97,12 +97,14 @@ func New(o Options, log *slog.Logger, registry prometheus.Registerer) (*API, err
 		}, []string{"reason"}),
 	}
 	registry.MustRegister(a.requests, a.refused)
+
 	a.routes = a.table()
 	a.startCounters()
 	var err error
 	if a.document, err = describe(a.routes); err != nil {
 		return nil, fmt.Errorf("describe the API: %w", err)
 	}
+
 	for _, r := range a.routes {
 		a.mux.HandleFunc(r.Pattern, func(w http.ResponseWriter, req *http.Request) { a.serve(w, req, &r) })
 	}
@@ -134,24 +136,27 @@ type callerKey struct{}
 
 // serve carries out one operation: it authenticates the caller, checks the role and
 // calls the route.
-func (a *API) serve(w http.ResponseWriter, r *http.Request, to *route) {
+func (a *API) serve(w http.ResponseWriter, r *http.Request, operation *route) {
 	ctx, cancel := context.WithTimeout(r.Context(), callTimeout)
 	defer cancel()
-	out, caller, err := a.call(ctx, w, r, to)
+	out, caller, err := a.call(ctx, w, r, operation)
+
 	code := http.StatusOK
 	if err != nil {
 		code = problemOf(err).Status
 	}
-	a.requests.WithLabelValues(to.Pattern, fmt.Sprint(code)).Inc()
-	if to.Method() != http.MethodGet && caller != nil {
-		a.log.Info("change requested", "user", caller.User, "role", caller.Role.String(), "operation", to.Pattern, "path", r.URL.Path, "status", code)
+	a.requests.WithLabelValues(operation.Pattern, fmt.Sprint(code)).Inc()
+	if operation.Method() != http.MethodGet && caller != nil {
+		a.log.Info("change requested", "user", caller.User, "role", caller.Role.String(), "operation", operation.Pattern, "path", r.URL.Path, "status", code)
 	}
-	if to.role == access.Public { // pages of any origin may call it
+
+	if operation.role == access.Public { // pages of any origin may call it
 		w.Header().Set("Access-Control-Allow-Origin", "*")
 		if err == nil {
 			w.Header().Set("Cache-Control", discoveryCache)
 		}
 	}
+
 	if err != nil {
 		writeProblem(w, err)
 		return
@@ -163,8 +168,8 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, to *route) {
 	rest.WriteJSON(w, code, out)
 }
 
-func (a *API) call(ctx context.Context, w http.ResponseWriter, r *http.Request, to *route) (any, *access.Caller, error) {
-	caller, err := a.authorise(r, to.role)
+func (a *API) call(ctx context.Context, w http.ResponseWriter, r *http.Request, operation *route) (any, *access.Caller, error) {
+	caller, err := a.authorise(r, operation.role)
 	if err != nil {
 		return nil, caller, err
 	}
@@ -172,7 +177,7 @@ func (a *API) call(ctx context.Context, w http.ResponseWriter, r *http.Request, 
 		ctx = context.WithValue(rpc.OnBehalf(ctx, caller.User), callerKey{}, caller)
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, maxBody)
-	out, err := to.Serve(ctx, r)
+	out, err := operation.Serve(ctx, r)
 	return out, caller, err
 }
 
@@ -182,6 +187,7 @@ func (a *API) authorise(r *http.Request, need access.Role) (*access.Caller, erro
 	if need == access.Public {
 		return nil, nil
 	}
+
 	scheme, raw, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(scheme, "Bearer") || raw == "" {
 		a.refused.WithLabelValues("missing").Inc()
@@ -190,6 +196,7 @@ func (a *API) authorise(r *http.Request, need access.Role) (*access.Caller, erro
 			Hint: "send Authorization: Bearer TOKEN; barrage token sign --admin ROLE makes one",
 		}
 	}
+
 	caller, err := a.verifier.Verify(r.Context(), strings.TrimSpace(raw))
 	if err != nil {
 		return nil, a.tokenProblem(err)
@@ -209,7 +216,9 @@ func (a *API) tokenProblem(err error) *Problem {
 	if r, ok := errors.AsType[*access.Refusal](err); ok {
 		a.refused.WithLabelValues(r.Reason).Inc()
 		if r.RetryAfter > 0 {
-			p.Status, p.Code, p.Hint = http.StatusServiceUnavailable, "unavailable", "try again later"
+			p.Status = http.StatusServiceUnavailable
+			p.Code = "unavailable"
+			p.Hint = "try again later"
 		} else if r.Reason == verify.KeysUnavailable {
 			p.Hint = "ask an operator to check auth.jwks_url"
 		}

@@ -34,6 +34,7 @@ func (a *API) audit(ctx context.Context, in *auditIn) (*auditPage, error) {
 	if err := rest.CheckMilliseconds("before_ms", q.BeforeMS); err != nil {
 		return nil, err
 	}
+
 	s := a.cluster.Latest()
 	if len(s.State.GetPlacements()) == 0 || s.State.GetLayout() != nil { // then the shards may have changed just now
 		s = a.cluster.Refresh(ctx)
@@ -41,6 +42,7 @@ func (a *API) audit(ctx context.Context, in *auditIn) (*auditPage, error) {
 			return nil, noStatus(s)
 		}
 	}
+
 	records, more, err := service.ReadAudit(ctx, a.core, s.State, q)
 	return &auditPage{records, more}, err
 }

@@ -31,6 +31,7 @@ func describe(routes []route) ([]byte, error) {
 			}
 		}
 	}
+
 	return json.Marshal(rest.Describe(rest.API{
 		Title: "Barrage admin API", Version: ops.Version().Version,
 		Description: "Shows and runs the regions, rooms and policies of a cluster. Every operation names the role that it needs: viewer, moderator, operator or admin, each of which may do all that those before it may. " +
@@ -78,7 +79,9 @@ func (r *route) statuses() map[int]string {
 		all[http.StatusUnauthorized] = "The token is missing or not valid."
 		all[http.StatusForbidden] = "The token's role is too low."
 	}
-	changes, named := r.Method() != http.MethodGet, strings.Contains(r.Path(), "{")
+
+	changes := r.Method() != http.MethodGet
+	named := strings.Contains(r.Path(), "{")
 	if changes {
 		all[http.StatusRequestEntityTooLarge] = "The request is too large."
 	}

@@ -34,6 +34,7 @@ func (a *API) startDrill(ctx context.Context, in *service.Drill) (*drillStatus, 
 	if err := in.Check(); err != nil {
 		return nil, err
 	}
+
 	st, err := a.status(ctx)
 	if err != nil {
 		return nil, err
@@ -44,30 +45,33 @@ func (a *API) startDrill(ctx context.Context, in *service.Drill) (*drillStatus, 
 	if err := in.CheckRoom(st.GetState()); err != nil {
 		return nil, err
 	}
+
 	if _, err := service.StartDrill(ctx, a.core, *in); err != nil {
 		return nil, err
 	}
-	a.await(ctx, rpc.MaxReplicationLag, func(now *rpc.ClusterStatusResponse) bool {
-		return now.GetState().GetDrill().GetBeginsMs() != st.GetState().GetDrill().GetBeginsMs()
+	a.await(ctx, rpc.MaxReplicationLag, func(current *rpc.ClusterStatusResponse) bool {
+		return current.GetState().GetDrill().GetBeginsMs() != st.GetState().GetDrill().GetBeginsMs()
 	})
 	return &drillStatus{true, in.ForMS, in}, nil
 }
 
 // endDrill may be repeated: without a running drill, it only returns the last one.
 func (a *API) endDrill(ctx context.Context, _ *nothing) (*drillStatus, error) {
-	now, err := a.showDrill(ctx, nil)
-	if err != nil || !now.Running {
-		return now, err
+	current, err := a.showDrill(ctx, nil)
+	if err != nil || !current.Running {
+		return current, err
 	}
-	err = service.EndDrill(ctx, a.core, *now.Drill)
+
+	err = service.EndDrill(ctx, a.core, *current.Drill)
 	if service.IsConflict(err, service.DrillIsolated) {
 		p := problemOf(err)
-		p.Hint = "wait: it ends by itself in " + human.Duration(time.Duration(now.LeftMS)*time.Millisecond)
+		p.Hint = "wait: it ends by itself in " + human.Duration(time.Duration(current.LeftMS)*time.Millisecond)
 		return nil, p
 	}
 	if err != nil {
 		return nil, err
 	}
+
 	a.await(ctx, rpc.MaxReplicationLag, func(st *rpc.ClusterStatusResponse) bool { return st.GetDrillLeftMs() == 0 })
 	return a.showDrill(ctx, nil)
 }

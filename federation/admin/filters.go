@@ -53,9 +53,11 @@ func (a *API) pushFilter(ctx context.Context, in *pushIn) (*pushed, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := push.Send(ctx, a.core); err != nil {
 		return nil, err
 	}
+
 	put := push.Request
 	out := &pushed{Set: in.Set, Version: put.GetStage().GetVersion(), Mode: put.GetStage().GetMode(), Edges: []remote.RolloutStatus{}}
 	before := remote.RolloutStatuses(st.GetState(), in.Set)
@@ -66,7 +68,9 @@ func (a *API) pushFilter(ctx context.Context, in *pushIn) (*pushed, error) {
 		}
 		return known && remote.Pending(edges, before) == 0
 	})
-	out.InForce = len(out.Edges) > 0 && !slices.ContainsFunc(out.Edges, func(e remote.RolloutStatus) bool { return e.State != remote.InForce || e.Version != out.Version })
+
+	notInForce := func(e remote.RolloutStatus) bool { return e.State != remote.InForce || e.Version != out.Version }
+	out.InForce = len(out.Edges) > 0 && !slices.ContainsFunc(out.Edges, notInForce)
 	return out, nil
 }
 

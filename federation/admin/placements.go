@@ -81,12 +81,16 @@ func (a *API) addPlacement(ctx context.Context, in *changePlacementIn) (*placeme
 }
 
 func (a *API) changePlacement(ctx context.Context, in *changePlacementIn) (*placementList, error) {
-	if *in == (changePlacementIn{Placement: in.Placement, DryRun: in.DryRun, AcceptLoss: in.AcceptLoss}) {
+	noChange := changePlacementIn{Placement: in.Placement, DryRun: in.DryRun, AcceptLoss: in.AcceptLoss}
+	if *in == noChange {
 		return nil, rest.Invalid("set at least one of home, survive, regions, voters, learners, min_shards and rooms")
 	}
 	c := in.wire()
-	// Where data may be stored is for admins, like the policies. Operators move leaders and add capacity.
-	if caller, _ := ctx.Value(callerKey{}).(*access.Caller); (c.Regions != nil || c.Rooms != nil) && caller.Role < access.Admin {
+
+	// Only admins decide where data may be stored, as with policies. Operators move leaders and add capacity.
+	caller, _ := ctx.Value(callerKey{}).(*access.Caller)
+	needsAdmin := c.Regions != nil || c.Rooms != nil
+	if needsAdmin && caller.Role < access.Admin {
 		return nil, &Problem{Status: http.StatusForbidden, Code: "forbidden", Message: "changing rooms or regions requires the role admin", Hint: "ask a user with that role, or get a token with it"}
 	}
 	return a.setPlacement(ctx, c)

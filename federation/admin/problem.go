@@ -21,7 +21,7 @@ import (
 // Problem is the body of every error.
 type Problem = rest.Problem
 
-// problem is a Problem with what only some have. It gives them their name in the OpenAPI document.
+// problem adds the fields that only some errors have. Its name is that of the schema in the OpenAPI document.
 type problem struct {
 	Problem
 	Item *roomjson.ReviewItem `json:"item,omitempty" doc:"decided: the item, with the decision that was made first"`
@@ -85,36 +85,51 @@ func problemOf(err error) *Problem {
 	if p, ok := errors.AsType[*Problem](err); ok {
 		return p
 	}
+
 	if e, ok := errors.AsType[*protocol.Error](err); ok {
-		at := statuses[e.Code]
+		httpStatus := statuses[e.Code]
 		switch {
-		case at != 0:
+		case httpStatus != 0:
 		case e.Code.Temporary():
-			at = http.StatusServiceUnavailable
+			httpStatus = http.StatusServiceUnavailable
 		default:
-			at = http.StatusBadRequest
+			httpStatus = http.StatusBadRequest
 		}
-		return &Problem{Status: at, Code: e.Code.Name(), Message: e.Message, Hint: hints[e.Code]}
+		return &Problem{Status: httpStatus, Code: e.Code.Name(), Message: e.Message, Hint: hints[e.Code]}
 	}
+
 	if e, ok := errors.AsType[*ops.UsageError](err); ok { // without a code of its own
 		return rest.Invalid("%v", e)
 	}
 	if e, ok := errors.AsType[*service.ConflictError](err); ok {
 		return &Problem{Status: http.StatusConflict, Code: string(e.Reason), Message: e.Message, Hint: conflictHints[e.Reason]}
 	}
+	return problemOfCall(err)
+}
+
+// problemOfCall describes a gRPC call to core that has failed.
+func problemOfCall(err error) *Problem {
 	p := &Problem{
 		Status: http.StatusServiceUnavailable, Code: "unavailable", Message: "no core node answers: " + rpc.Detail(err),
 		Hint: "check that the core nodes are running, and check /readyz of barrage federation",
 	}
+
 	switch code := status.Code(err); {
 	case errors.Is(err, context.DeadlineExceeded), code == codes.DeadlineExceeded:
-		p.Status, p.Code, p.Message, p.Hint = http.StatusGatewayTimeout, "timeout", "core did not answer in time", "check whether the change was made before you try again"
+		p.Status = http.StatusGatewayTimeout
+		p.Code = "timeout"
+		p.Message = "core did not answer in time"
+		p.Hint = "check whether the change was made before you try again"
 	case code == codes.Aborted:
-		p.Code, p.Message, p.Hint = "unknown", "the outcome is unknown; it is safe to repeat the command: "+rpc.Detail(err), "check whether the change was made before you try again"
+		p.Code = "unknown"
+		p.Message = "the outcome is unknown; it is safe to repeat the command: " + rpc.Detail(err)
+		p.Hint = "check whether the change was made before you try again"
 	case code == codes.Unimplemented, code == codes.PermissionDenied && strings.Contains(rpc.Detail(err), " may not call "):
 		p = coreTooOld() // this process has checked its own role when it started
 	case code == codes.PermissionDenied, code == codes.Unauthenticated:
-		p.Code, p.Message, p.Hint = "misconfigured", "core refuses connections of this process: "+rpc.Detail(err), "its certificate (tls) must be of role federation: barrage cert issue --role federation"
+		p.Code = "misconfigured"
+		p.Message = "core refuses connections of this process: " + rpc.Detail(err)
+		p.Hint = "its certificate (tls) must be of role federation: barrage cert issue --role federation"
 	case code == codes.InvalidArgument:
 		p = rest.Invalid("%s", rpc.Detail(err))
 	case code == codes.NotFound:

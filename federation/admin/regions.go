@@ -126,30 +126,34 @@ func (a *API) changeRegion(ctx context.Context, name string, change func(service
 	if err != nil {
 		return nil, err
 	}
-	to, err := change(r)
+
+	wanted, err := change(r)
 	if err != nil {
 		return nil, err
 	}
-	return a.changed(ctx, to.GetName(), func(now *rpc.Region) bool {
-		return now.GetState() == to.GetState() && now.GetReason() == to.GetReason() && slices.Equal(now.GetEndpoints(), to.GetEndpoints())
+	return a.changed(ctx, wanted.GetName(), func(current *rpc.Region) bool {
+		return current.GetState() == wanted.GetState() && current.GetReason() == wanted.GetReason() && slices.Equal(current.GetEndpoints(), wanted.GetEndpoints())
 	})
 }
 
 // changed returns a region after a change. The core node that responds may be behind the
 // leader, so it waits until the change has arrived there.
 func (a *API) changed(ctx context.Context, name string, arrived func(*rpc.Region) bool) (*region.Region, error) {
-	for began := time.Now(); ; {
+	began := time.Now()
+	for {
 		s := a.cluster.Refresh(ctx)
 		if s.Err != nil {
 			return nil, &Problem{Status: 503, Code: "not_shown", Message: "the change was made, but its result cannot be read: " + s.Err.Error()}
 		}
-		now := rpc.RegionOf(s.State, name)
-		if now == nil { // core stores nothing about a region that has always been active
-			now = &rpc.Region{State: rpc.RegionActive}
+
+		current := rpc.RegionOf(s.State, name)
+		if current == nil { // core stores nothing about a region that has always been active
+			current = &rpc.Region{State: rpc.RegionActive}
 		}
-		if arrived(now) || time.Since(began) > rpc.MaxReplicationLag {
+		if arrived(current) || time.Since(began) > rpc.MaxReplicationLag {
 			return find(s, name)
 		}
+
 		select {
 		case <-time.After(pollInterval):
 		case <-ctx.Done():
@@ -185,5 +189,5 @@ func (a *API) setRebalancing(ctx context.Context, in *setRebalancingIn) (*region
 	if err := service.PauseRebalancing(ctx, a.core, in.Region, *in.Paused, in.Reason); err != nil {
 		return nil, err
 	}
-	return a.changed(ctx, in.Region, func(now *rpc.Region) bool { return now.GetRebalancingPaused() == *in.Paused })
+	return a.changed(ctx, in.Region, func(current *rpc.Region) bool { return current.GetRebalancingPaused() == *in.Paused })
 }

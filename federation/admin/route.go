@@ -24,6 +24,7 @@ func strictOp[In, Out any](role access.Role, pattern, summary string, do func(co
 
 func withRole(role access.Role, operation rest.Route) route {
 	r := route{operation, role}
-	r.Access, r.Public = "Role: "+role.String()+".", role == access.Public
+	r.Access = "Role: " + role.String() + "."
+	r.Public = role == access.Public
 	return r
 }

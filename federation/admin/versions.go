@@ -20,14 +20,17 @@ type versionList struct {
 }
 
 func (p versionsPage) list(ctx context.Context, _ *nothing) (*versionList, error) {
-	activity, s := p.cluster.Activity(ctx), p.cluster.Latest()
+	activity := p.cluster.Activity(ctx)
+	s := p.cluster.Latest()
 	if activity == nil || s.View == nil {
 		return nil, noStatus(s)
 	}
+
 	out := &versionList{}
 	if s.Err != nil {
 		out.Problem = s.Err.Error()
 	}
+
 	var waves []byte
 	if p.wavesFile != "" {
 		var err error

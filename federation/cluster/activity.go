@@ -39,13 +39,17 @@ func (w *Watcher) Activity(ctx context.Context) *region.Activity {
 	last := &w.activity
 	last.mu.Lock()
 	defer last.mu.Unlock()
-	s, began := w.Latest(), time.Now()
+
+	s := w.Latest()
+	began := time.Now()
 	if s.View == nil || began.Sub(last.at) < activityShared {
 		return last.figures
 	}
+
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), activityTimeout) // other callers get the response too
 	defer cancel()
 	nodes := w.nodes.activity(ctx, s.State.GetNodes())
+
 	responded := false
 	for _, r := range nodes {
 		responded = responded || r.Figures != nil || r.Old
@@ -54,7 +58,9 @@ func (w *Watcher) Activity(ctx context.Context) *region.Activity {
 	if lost == nil && (!responded || began.Sub(s.At) > statusStale) {
 		lost = errors.New("no core node answers in time")
 	}
-	last.figures, last.at = s.View.Activity(s.State, nodes, lost), time.Now()
+
+	last.figures = s.View.Activity(s.State, nodes, lost)
+	last.at = time.Now()
 	if lost == nil {
 		last.figures.AddProblems(problem.List(s.Response, began))
 	}

@@ -36,12 +36,15 @@ func (w *Watcher) sendToAll(ctx context.Context, send func(context.Context, rpc.
 	if s.State == nil {
 		s = w.Refresh(ctx)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, activityTimeout)
 	defer cancel()
-	err := errors.New("no core node is known yet")
-	for _, r := range callMembers(w.nodes, s.State.GetNodes(), func(c rpc.ActivityClient) (*rpc.ActivityKept, error) {
+	responses := callMembers(w.nodes, s.State.GetNodes(), func(c rpc.ActivityClient) (*rpc.ActivityKept, error) {
 		return send(ctx, c)
-	}) {
+	})
+
+	err := errors.New("no core node is known yet")
+	for _, r := range responses {
 		if r.err == nil {
 			return nil
 		}
@@ -55,19 +58,23 @@ func (w *Watcher) sendToAll(ctx context.Context, send func(context.Context, rpc.
 func (f *Forecasts) Read(ctx context.Context) (all []*rpc.Forecast) {
 	ctx, cancel := context.WithTimeout(ctx, activityTimeout)
 	defer cancel()
-	responded := false
-	for _, r := range callMembers(f.Watcher.nodes, f.Watcher.Latest().State.GetNodes(), func(c rpc.ActivityClient) (*rpc.Forecasts, error) {
+	responses := callMembers(f.Watcher.nodes, f.Watcher.Latest().State.GetNodes(), func(c rpc.ActivityClient) (*rpc.Forecasts, error) {
 		return c.ReadForecasts(ctx, &rpc.ActivityRequest{})
-	}) {
+	})
+
+	responded := false
+	for _, r := range responses {
 		all = append(all, r.value.GetForecasts()...)
 		responded = responded || r.err == nil
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if responded {
 		f.last, f.readAt = all, time.Now()
 		return all
 	}
+
 	for _, old := range f.last {
 		aged := proto.CloneOf(old)
 		aged.AgeMs = uint32(min(int64(old.GetAgeMs())+time.Since(f.readAt).Milliseconds(), math.MaxUint32))

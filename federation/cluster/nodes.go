@@ -84,6 +84,7 @@ func (n *Nodes) follow(members []*rpc.Node) {
 			conns = append(conns, conn)
 		}
 	}
+
 	n.conns.Store(&conns)
 	for _, c := range old {
 		if !slices.Contains(conns, c) {
@@ -146,19 +147,25 @@ var changes = map[string]bool{
 // Invoke makes a call, as a grpc.ClientConn does. If it is not known whether a change
 // was made, it fails with codes.Aborted.
 func (n *Nodes) Invoke(ctx context.Context, method string, args, reply any, opts ...grpc.CallOption) error {
-	first, conns := n.current.Load(), *n.conns.Load()
+	first := n.current.Load()
+	conns := *n.conns.Load()
+
 	var err error
 	for i := range int32(len(conns)) {
-		at := (first + i) % int32(len(conns))
+		index := (first + i) % int32(len(conns))
 		var reached bool
-		reached, err = n.invokeOn(ctx, conns[at], method, args, reply, opts)
+		reached, err = n.invokeOn(ctx, conns[index], method, args, reply, opts)
+
 		code := status.Code(err)
-		if code == codes.Unavailable && reached && changes[method] {
+		mayHaveChanged := reached && changes[method]
+		if code == codes.Unavailable && mayHaveChanged {
 			return status.Error(codes.Aborted, "the core node closed the connection: "+rpc.Detail(err))
 		}
-		if code != codes.Unavailable && code != codes.DeadlineExceeded || reached && changes[method] || ctx.Err() != nil {
+
+		responded := code != codes.Unavailable && code != codes.DeadlineExceeded
+		if responded || mayHaveChanged || ctx.Err() != nil {
 			if err == nil {
-				n.current.CompareAndSwap(first, at)
+				n.current.CompareAndSwap(first, index)
 			}
 			return err
 		}

@@ -107,10 +107,13 @@ func (w *Watcher) Refresh(ctx context.Context) Status {
 		s.Err = errors.New("core did not answer in time")
 		return s
 	}
-	before := w.Latest()
-	if before.began.After(requested) {
-		return before
+
+	// A reading that began while this call waited is new enough.
+	previous := w.Latest()
+	if previous.began.After(requested) {
+		return previous
 	}
+
 	next := Status{began: time.Now()}
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
@@ -121,24 +124,30 @@ func (w *Watcher) Refresh(ctx context.Context) Status {
 			w.nodes.Skip()
 		}
 	}
+
 	switch {
 	case errors.Is(ctx.Err(), context.Canceled): // the caller has gone away, which says nothing about core
-		return before
+		return previous
 	case err != nil:
-		next.View, next.State, next.At = before.View, before.State, before.At
+		next.View = previous.View
+		next.State = previous.State
+		next.At = previous.At
 		next.Err = fmt.Errorf("no core node answers: %s", rpc.Detail(err))
 		w.polls.WithLabelValues("failed").Inc()
-		if before.Err == nil || errors.Is(before.Err, errNothing) {
+		if previous.Err == nil || errors.Is(previous.Err, errNothing) {
 			w.log.Warn("core cannot be reached; still using the last known cluster state", "error", next.Err)
 		}
 	default:
-		next.View, next.State, next.At = region.NewView(response.GetState(), response.GetNodes()), response.GetState(), time.Now().UTC()
+		next.View = region.NewView(response.GetState(), response.GetNodes())
+		next.State = response.GetState()
+		next.At = time.Now().UTC()
 		next.Response = response
 		w.polls.WithLabelValues("ok").Inc()
+
 		if members := response.GetState().GetNodes(); len(members) > 0 {
 			w.nodes.follow(members)
 		}
-		if before.Err != nil {
+		if previous.Err != nil {
 			w.log.Info("core can be reached again", "cluster", response.GetState().GetCluster())
 		}
 		if len(response.GetUnreachable()) >= len(response.GetNodes()) || missesRemoval(response) {
@@ -146,6 +155,7 @@ func (w *Watcher) Refresh(ctx context.Context) Status {
 		}
 	}
 	w.latest.Store(&next)
+
 	// With an old status the process stays ready. It can still return endpoints, and clients
 	// need them most while core cannot be reached.
 	if next.View != nil {
@@ -178,6 +188,7 @@ func (w *Watcher) markDrained(ctx context.Context, s Status) {
 			_, err = emptied.MarkDrained(ctx, w.core)
 			cancel()
 		}
+
 		refusal, refused := errors.AsType[*protocol.Error](err)
 		switch {
 		case err == nil:

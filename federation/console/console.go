@@ -1,5 +1,5 @@
 // Package console is the web page with which operators run a cluster and moderators
-// view after rooms. It is an ordinary client of the admin API and has no rights of its own.
+// manage rooms. It is an ordinary client of the admin API and has no rights of its own.
 // "make gen" builds page/main.js from the TypeScript in web.
 package console
 
@@ -23,12 +23,14 @@ func Handler() http.Handler {
 	if err != nil {
 		panic("console: the embedded page is missing") // only possible with a wrong go:embed line
 	}
+
 	pages := http.FileServerFS(static)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet && r.Method != http.MethodHead {
 			http.Error(w, "this is a page; the API is below /v1/", http.StatusMethodNotAllowed)
 			return
 		}
+
 		w.Header().Set("Content-Security-Policy", policy)
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		w.Header().Set("Referrer-Policy", "no-referrer")

@@ -63,6 +63,7 @@ func (o *Observer) observe(ctx context.Context) {
 	if s.View == nil {
 		return
 	}
+
 	d := s.State.GetDrill()
 	if d.GetDayMs() > o.newest {
 		if o.current != nil {
@@ -73,7 +74,9 @@ func (o *Observer) observe(ctx context.Context) {
 			o.current = next
 		}
 	}
-	o.before, o.newest = s.View, max(o.newest, d.GetDayMs())
+	o.before = s.View
+	o.newest = max(o.newest, d.GetDayMs())
+
 	if o.current == nil {
 		return
 	}
@@ -84,14 +87,16 @@ func (o *Observer) observe(ctx context.Context) {
 
 func (o *Observer) finish(report *rpc.DrillReport) {
 	o.current = nil
-	o.unsent = append(o.unsent[max(len(o.unsent)+1-maxUnsent, 0):], report)
+	dropped := max(len(o.unsent)+1-maxUnsent, 0)
+	o.unsent = append(o.unsent[dropped:], report)
 }
 
-// send waits with a report while core cannot take it, because a drill that has ended badly matters most.
+// send stores the oldest report. It keeps the report while core is unavailable, because a drill that has ended badly matters most.
 func (o *Observer) send(ctx context.Context) {
 	if len(o.unsent) == 0 || o.Cluster.Latest().Err != nil {
 		return
 	}
+
 	report := o.unsent[0]
 	err := service.ReportDrill(ctx, o.Core, report)
 	if refusal, ok := errors.AsType[*protocol.Error](err); ok && slices.Contains(finalRefusals, refusal.Code) {

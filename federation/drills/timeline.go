@@ -31,6 +31,7 @@ func newTimeline(d *rpc.Drill, before *region.View) *timeline {
 func (t *timeline) length() time.Duration {
 	return time.Duration(t.drill.GetForMs()) * time.Millisecond
 }
+
 func (t *timeline) end() time.Time { return time.UnixMilli(t.drill.GetDayMs()).Add(t.length()) }
 
 // note adds an event if the text about a subject has changed. initial is the text before the drill.
@@ -48,22 +49,32 @@ func (t *timeline) observe(s cluster.Status, live *region.Activity, now time.Tim
 	if d := s.State.GetDrill(); d.GetId() == t.drill.GetId() {
 		t.drill = d // it may have been ended early
 	}
+
 	overdue := now.Sub(t.end()) > service.DrillReturnTimeout
-	if s.Err != nil || live == nil || slices.ContainsFunc(live.Regions, func(r region.RegionActivity) bool { return r.Health == region.Unknown }) {
+	healthUnknown := live == nil || slices.ContainsFunc(live.Regions, func(r region.RegionActivity) bool { return r.Health == region.Unknown })
+	if s.Err != nil || healthUnknown {
 		if overdue {
 			return t.report(service.VerdictUnknown, "the federation process could not read the cluster's status after the outage")
 		}
 		return nil
 	}
+
 	for _, r := range live.Regions {
 		prefix := "region " + r.Name + " is "
 		t.note(now, prefix, prefix+region.Healthy, prefix+r.Health)
 	}
 	t.note(now, "leaders", leaders(t.before), leaders(s.View))
-	// These numbers change all the time, so a drill gets about five samples.
-	if now.Before(t.end()) && now.Sub(t.clients) >= t.length()/5 && t.note(now, "clients", "", clients(live)) {
-		t.clients = now
+
+	// The numbers of clients change all the time, so a drill gets about five samples.
+	sampleDue := now.Before(t.end()) && now.Sub(t.clients) >= t.length()/5
+	if sampleDue {
+		changed := t.note(now, "clients", "", clients(live))
+		if changed {
+			t.clients = now
+		}
 	}
+
+	// A verdict needs a status from after the outage.
 	if s.Response.GetDrillLeftMs() > 0 || s.At.Before(t.end()) {
 		return nil
 	}
@@ -80,24 +91,31 @@ func (t *timeline) observe(s cluster.Status, live *region.Activity, now time.Tim
 
 // missing lists what worked before the drill, and does not work now.
 func (t *timeline) missing(view *region.View, live *region.Activity, now time.Time) (list []string) {
-	reports := func(match func(region.EdgeActivity) bool) bool {
+	anyEdgeReports := func(match func(region.EdgeActivity) bool) bool {
 		return slices.ContainsFunc(live.Edges, func(e region.EdgeActivity) bool {
 			return match(e) && int64(e.AgeMS) <= now.Sub(t.end()).Milliseconds() // not a report from before the outage
 		})
 	}
+
 	for _, old := range t.before.Regions {
 		current := cmp.Or(view.Region(old.Name), &region.Region{})
 		for _, n := range old.Nodes {
-			if n.Reachable && !slices.ContainsFunc(current.Nodes, func(m region.Node) bool { return m.ID == n.ID && m.Reachable && (m.Problem == "" || n.Problem != "") }) {
+			isBack := slices.ContainsFunc(current.Nodes, func(after region.Node) bool {
+				hasNewProblem := after.Problem != "" && n.Problem == ""
+				return after.ID == n.ID && after.Reachable && !hasNewProblem
+			})
+			if n.Reachable && !isBack {
 				list = append(list, "core node "+n.ID+" did not return to service")
 			}
 		}
+
 		// An autoscaler may remove some edges meanwhile.
-		if len(old.Edges) > 0 && !reports(func(e region.EdgeActivity) bool { return e.Region == old.Name }) {
+		if len(old.Edges) > 0 && !anyEdgeReports(func(e region.EdgeActivity) bool { return e.Region == old.Name }) {
 			list = append(list, "no edge of region "+old.Name+" returned")
 		}
 	}
-	if t.drill.GetPart() == rpc.PartEdge && !reports(func(e region.EdgeActivity) bool { return e.Name == t.drill.GetName() }) {
+
+	if t.drill.GetPart() == rpc.PartEdge && !anyEdgeReports(func(e region.EdgeActivity) bool { return e.Name == t.drill.GetName() }) {
 		list = append(list, "edge "+t.drill.GetName()+" did not return")
 	}
 	if n := leaderless(view); n > leaderless(t.before) {

@@ -52,8 +52,11 @@ func (r Relay) Run(ctx context.Context) {
 func (r Relay) follow(ctx context.Context, client *http.Client, address string) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
-	for failures := 0; ; {
-		if err := r.relay(ctx, client, address); err == nil {
+
+	failures := 0
+	for {
+		err := r.relay(ctx, client, address)
+		if err == nil {
 			failures = 0
 		} else if ctx.Err() == nil {
 			failures++
@@ -64,6 +67,7 @@ func (r Relay) follow(ctx context.Context, client *http.Client, address string) 
 				r.Log.Warn("could not pass on a forecast, so the console shows an old one or none", "predictor", address, "failures", failures, "error", err)
 			}
 		}
+
 		select {
 		case <-ctx.Done():
 			return
@@ -83,11 +87,13 @@ func (r Relay) relay(ctx context.Context, client *http.Client, address string) e
 	if err != nil {
 		return err
 	}
+
 	var problems []*rpc.Problem
 	for _, c := range best.Conditions {
 		problems = append(problems, &rpc.Problem{Kind: c.Kind, Cause: c.Cause})
 	}
 	r.report(ctx, best.Region, address, problems...)
+
 	report, err := json.Marshal(best)
 	if err != nil {
 		return err
@@ -123,12 +129,14 @@ func resolve(ctx context.Context, address string) (replicas []string, err error)
 
 // readBest returns the outlook of the replica that holds the lease or, without one, of any that responds.
 func readBest(ctx context.Context, client *http.Client, replicas []string) (best *outlook.Outlook, _ error) {
-	all, errs := make([]*outlook.Outlook, len(replicas)), make([]error, len(replicas))
+	all := make([]*outlook.Outlook, len(replicas))
+	errs := make([]error, len(replicas))
 	var wg sync.WaitGroup
 	for i, address := range replicas {
 		wg.Go(func() { all[i], errs[i] = read(ctx, client, address) })
 	}
 	wg.Wait()
+
 	for _, o := range all {
 		if o != nil && (best == nil || o.Leader) {
 			best = o
@@ -150,6 +158,7 @@ func read(ctx context.Context, client *http.Client, address string) (*outlook.Ou
 		return nil, err
 	}
 	defer func() { _ = resp.Body.Close() }()
+
 	if resp.StatusCode == http.StatusServiceUnavailable {
 		return nil, fmt.Errorf("%s is not ready yet", address)
 	}

@@ -53,10 +53,15 @@ func (q *AuditQuery) Check() error {
 }
 
 func (q *AuditQuery) matches(r *rpc.AuditRecord) bool {
-	if q.BeforeMS != 0 && r.GetTimeMs() >= q.BeforeMS || len(q.Actions) > 0 && !slices.Contains(q.Actions, r.GetAction()) ||
-		q.Actor != "" && q.Actor != r.GetActor() && q.Actor != shortActor(r.GetActor()) {
+	tooNew := q.BeforeMS != 0 && r.GetTimeMs() >= q.BeforeMS
+	otherAction := len(q.Actions) > 0 && !slices.Contains(q.Actions, r.GetAction())
+	if tooNew || otherAction {
 		return false
 	}
+	if q.Actor != "" && q.Actor != r.GetActor() && q.Actor != shortActor(r.GetActor()) {
+		return false
+	}
+
 	if q.Room == "" && q.User == "" {
 		return true
 	}
@@ -78,30 +83,44 @@ func ReadAudit(ctx context.Context, core rpc.OperatorClient, state *rpc.ControlS
 			shards = append(shards, 0) // control has staff's reads
 		}
 	}
+
 	var kept []*rpc.AuditRecord
 	for _, shard := range shards {
-		for after, before := uint64(0), uint64(1); after != before; { // the whole log, whose length is limited
+		// Read the whole log, whose length is limited.
+		var after uint64
+		for {
 			page, err := core.Audit(ctx, &rpc.AuditRequest{After: after, Limit: pageAudit, Shard: shard})
 			if err != nil {
 				return nil, false, err
 			}
-			before = after
+
+			pageStart := after
 			for _, r := range page.GetRecords() {
 				after = max(after, r.GetIndex())
 				if q.matches(r) {
-					r.Shard, kept = shard, append(kept, r)
+					r.Shard = shard
+					kept = append(kept, r)
 				}
 			}
+
+			// Keep only the newest Limit records, but do not split a millisecond yet.
 			slices.SortStableFunc(kept, func(a, b *rpc.AuditRecord) int { return cmp.Compare(a.GetTimeMs(), b.GetTimeMs()) })
 			if older := startOfMillisecond(kept, len(kept)-q.Limit); older > 0 {
-				kept, more = slices.Delete(kept, 0, older), true
+				kept = slices.Delete(kept, 0, older)
+				more = true
+			}
+
+			if after == pageStart {
+				break
 			}
 		}
 	}
+
 	from := max(len(kept)-q.Limit, 0)
 	if q.Paged && from > 0 { // the limit falls within the oldest millisecond
 		from = max(slices.IndexFunc(kept, func(r *rpc.AuditRecord) bool { return r.GetTimeMs() != kept[0].GetTimeMs() }), 0)
 	}
+
 	records = []Audit{}
 	for _, r := range kept[from:] {
 		records = append(records, Audit{
@@ -112,18 +131,19 @@ func ReadAudit(ctx context.Context, core rpc.OperatorClient, state *rpc.ControlS
 	return records, more || from > 0, nil
 }
 
-// shardsEver returns the shards that have had a name.
+// shardsEver returns all shards that have ever held a room.
 func shardsEver(state *rpc.ControlState, room string) []uint32 {
 	shard, ok := rpc.ShardOf(&rpc.ControlState{Routes: &rpc.Routes{First: rpc.FirstShards(state)}}, room)
 	if !ok {
 		return nil
 	}
+
 	shards := []uint32{rpc.Successor(state, shard)} // a recovery takes the records along
 	for _, reshard := range state.GetRoutes().GetCuts() {
 		if reshard.GetFrom() == shard && reshard.Moves(room) {
 			shard = reshard.GetTo()
-			if now := rpc.Successor(state, shard); !slices.Contains(shards, now) {
-				shards = append(shards, now)
+			if successor := rpc.Successor(state, shard); !slices.Contains(shards, successor) {
+				shards = append(shards, successor)
 			}
 		}
 	}
@@ -139,6 +159,7 @@ func startOfMillisecond(records []*rpc.AuditRecord, i int) int {
 }
 
 // shortActor returns the person behind an actor, or else the name of the process.
+// For example, "spiffe://barrage/prod/federation/eu-1/admin" becomes "admin".
 func shortActor(actor string) string {
 	actor, _, _ = strings.Cut(actor, ", who ") // a decision about the level
 	rest, ok := strings.CutPrefix(actor, "spiffe://barrage/")

@@ -39,6 +39,7 @@ func Capacity(view *region.View, copies []*rpc.Forecast) []RegionCapacity {
 	copies = slices.SortedFunc(slices.Values(copies), func(a, b *rpc.Forecast) int {
 		return cmp.Or(cmp.Compare(a.GetCluster(), b.GetCluster()), cmp.Compare(a.GetAgeMs(), b.GetAgeMs()))
 	})
+
 	all := []RegionCapacity{}
 	for _, r := range view.Regions {
 		c := RegionCapacity{r.Name, r.State, r.Sessions, len(r.Edges), r.Failover, r.Obstacles, []PredictorReport{}}
@@ -67,7 +68,8 @@ func isStale(f *rpc.Forecast) bool { return int64(f.GetAgeMs()) > forecastStale.
 
 func decodeForecast(f *rpc.Forecast) PredictorReport {
 	p := PredictorReport{Cluster: f.GetCluster(), AgeMS: f.GetAgeMs()}
-	switch err := json.Unmarshal(f.GetReport(), &p.Outlook); {
+	err := json.Unmarshal(f.GetReport(), &p.Outlook)
+	switch {
 	case err != nil:
 		p.Problem = "the report cannot be read; upgrade this federation process"
 	case isStale(f):
@@ -77,6 +79,9 @@ func decodeForecast(f *rpc.Forecast) PredictorReport {
 	case len(p.Forecast) == 0:
 		p.Problem = "the predictor has too little history for a forecast"
 	}
-	p.History, p.Forecast = append([]outlook.LoadSample{}, p.History...), append([]outlook.ForecastStep{}, p.Forecast...) // never null
+
+	// The API returns empty lists, never null.
+	p.History = append([]outlook.LoadSample{}, p.History...)
+	p.Forecast = append([]outlook.ForecastStep{}, p.Forecast...)
 	return p
 }

@@ -78,6 +78,7 @@ func ofDrillRecord(stored *rpc.DrillRecord, now time.Time) DrillRecord {
 		ID: d.GetId(), Drill: OfDrill(d), Began: time.UnixMilli(d.GetDayMs()).UTC(), Verdict: VerdictPending,
 		Findings: []string{}, Timeline: []DrillEvent{{0, "the outage begins"}},
 	}
+
 	sinceEnd := now.Sub(r.Began) - time.Duration(d.GetForMs())*time.Millisecond
 	if sinceEnd >= 0 {
 		r.Timeline = append(r.Timeline, DrillEvent{int64(d.GetForMs()), "the outage ends"})
@@ -85,6 +86,7 @@ func ofDrillRecord(stored *rpc.DrillRecord, now time.Time) DrillRecord {
 	if sinceEnd > 2*DrillReturnTimeout {
 		r.Verdict = VerdictUnknown
 	}
+
 	// A later verdict in this list overrides an earlier one, so good news never hides bad news.
 	precedence := []string{VerdictRecovered, VerdictPassed, VerdictInconclusive, VerdictNotRecovered, VerdictFailed}
 	for _, report := range stored.GetReports() {
@@ -92,7 +94,8 @@ func ofDrillRecord(stored *rpc.DrillRecord, now time.Time) DrillRecord {
 			r.Verdict = report.GetVerdict()
 		}
 		if report.GetTestClients() {
-			r.TestClients, r.Findings = true, slices.Insert(r.Findings, 0, report.GetFindings()...)
+			r.TestClients = true
+			r.Findings = slices.Insert(r.Findings, 0, report.GetFindings()...)
 		} else {
 			r.Findings = append(r.Findings, report.GetFindings()...)
 		}
@@ -100,6 +103,7 @@ func ofDrillRecord(stored *rpc.DrillRecord, now time.Time) DrillRecord {
 			r.Timeline = append(r.Timeline, DrillEvent{e.GetAtMs(), e.GetText()})
 		}
 	}
+
 	slices.SortStableFunc(r.Timeline, func(a, b DrillEvent) int { return cmp.Compare(a.AtMS, b.AtMS) })
 	return r
 }
@@ -114,6 +118,7 @@ func ReportDrill(ctx context.Context, core rpc.OperatorClient, r *rpc.DrillRepor
 		}
 		short.Findings = append(short.Findings, shortenDrillText(text))
 	}
+
 	for i, e := range r.GetEvents() {
 		if i == maxDrillEvents {
 			short.Events = append(short.Events, &rpc.DrillEvent{AtMs: e.GetAtMs(), Text: fmt.Sprintf("and %d more", len(r.GetEvents())-i)})
@@ -121,6 +126,7 @@ func ReportDrill(ctx context.Context, core rpc.OperatorClient, r *rpc.DrillRepor
 		}
 		short.Events = append(short.Events, &rpc.DrillEvent{AtMs: e.GetAtMs(), Text: shortenDrillText(e.GetText())})
 	}
+
 	return callError(core.ReportDrill(ctx, short))
 }
 

@@ -52,6 +52,7 @@ func ListEvents(ctx context.Context, core rpc.OperatorClient, region string, now
 	if err != nil && status.Code(err) != codes.Unimplemented { // a cluster with an older node has no events
 		return nil, err
 	}
+
 	events := []AnnouncedEvent{}
 	for _, stored := range res.GetAnnouncements() {
 		if e := decodeEvent(stored, now); region == "" || e.Region == "" || e.Region == region {
@@ -104,12 +105,14 @@ func PutEvent(ctx context.Context, core rpc.OperatorClient, e schedule.Event, no
 			return nil, fmt.Errorf("region: %w", err)
 		}
 	}
+
 	unnamed := e
 	unnamed.Name = "" // the name is stored beside the definition
 	definition, err := json.Marshal(unnamed)
 	if err != nil {
 		return nil, err
 	}
+
 	put := &rpc.Announce{Name: e.Name, Definition: string(definition)}
 	if over, ends := rule.Over(); ends {
 		put.KeepMs = uint64(over.Add(keepEnded).UnixMilli() - now.UnixMilli())

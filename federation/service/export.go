@@ -26,22 +26,28 @@ func ExportPages(core rpc.OperatorClient, timeout time.Duration) export.Read {
 				return nil, err
 			}
 		}
+
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		page, err := core.RoomHistory(ctx, req)
-		var batch wire.Batch // encoded records are a batch that has only this field
-		switch code := protocol.Code(page.GetCode()); {
-		case err != nil:
+		if err != nil {
 			return nil, err
+		}
+
+		switch code := protocol.Code(page.GetCode()); {
 		case code == protocol.NotFound:
 			return nil, protocol.Errorf(code, "there is no room %s now; a room is dropped when it has had no members and no messages for a while", req.Room)
 		case code != protocol.OK:
 			return nil, &protocol.Error{Code: code, Message: fmt.Sprintf("core cannot read the history of room %s: %s", req.Room, code.Name())}
 		case req.TimeMs != 0 && page.GetTimeSeq() == 0:
 			return nil, protocol.Errorf(protocol.Unsupported, "history can be read by time once the core nodes are upgraded")
-		case protocol.CRC(page.GetRecords()) != page.GetCrc() || proto.Unmarshal(page.GetRecords(), &batch) != nil:
+		}
+
+		var batch wire.Batch // encoded records are a batch that has only this field
+		if protocol.CRC(page.GetRecords()) != page.GetCrc() || proto.Unmarshal(page.GetRecords(), &batch) != nil {
 			return nil, protocol.Errorf(protocol.Corrupt, "the records of room %s were corrupted in transit", req.Room)
 		}
+
 		return &wire.Messages{
 			Epoch: protocol.FormatEpoch(page.GetEpoch()), First: page.GetFirst(), Head: page.GetHead(), More: page.GetMore(), TimeSeq: page.GetTimeSeq(),
 			Messages: batch.GetMessages(),

@@ -83,7 +83,10 @@ func ReadHistory(ctx context.Context, core rpc.OperatorClient, room string, from
 		if err != nil {
 			return nil, err
 		}
-		out.First, out.Head, out.More = page.GetFirst(), page.GetHead(), page.GetMore()
+		out.First = page.GetFirst()
+		out.Head = page.GetHead()
+		out.More = page.GetMore()
+
 		code := protocol.Code(page.GetCode())
 		if code == protocol.Trimmed && req.Reverse {
 			break // the older ones have just left the history
@@ -97,6 +100,7 @@ func ReadHistory(ctx context.Context, core rpc.OperatorClient, room string, from
 		if protocol.CRC(page.GetRecords()) != page.GetCrc() {
 			return nil, protocol.Errorf(protocol.Corrupt, "the records of room %s were corrupted in transit", room)
 		}
+
 		messages, err := OfRecords(page.GetRecords())
 		if err != nil {
 			return nil, err
@@ -104,12 +108,18 @@ func ReadHistory(ctx context.Context, core rpc.OperatorClient, room string, from
 		if len(messages) == 0 {
 			break
 		}
-		pages, left = append(pages, messages), left-len(messages)
-		req.Epoch, req.TimeMs, req.From = page.GetEpoch(), 0, messages[len(messages)-1].Seq+1
+		pages = append(pages, messages)
+		left -= len(messages)
+
+		// Later pages continue by seq, within the same epoch.
+		req.Epoch = page.GetEpoch()
+		req.TimeMs = 0
+		req.From = messages[len(messages)-1].Seq + 1
 		if req.Reverse {
 			req.From = messages[0].Seq - 1
 		}
 	}
+
 	if req.Reverse {
 		slices.Reverse(pages)
 	}

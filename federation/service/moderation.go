@@ -29,7 +29,8 @@ func ReadModeration(ctx context.Context, core rpc.OperatorClient, room, cursor s
 		if err != nil {
 			return nil, err
 		}
-		all.Sanctions, all.SlowModeMs = append(all.Sanctions, page.GetSanctions()...), page.GetSlowModeMs()
+		all.Sanctions = append(all.Sanctions, page.GetSanctions()...)
+		all.SlowModeMs = page.GetSlowModeMs()
 		cursor = page.GetCursor()
 		if cursor == "" {
 			return new(OfModeration(room, all)), nil
@@ -74,21 +75,23 @@ func Moderate(ctx context.Context, core rpc.OperatorClient, m *rpc.Moderate) (*r
 }
 
 func checkModerate(m *rpc.Moderate) error {
-	pattern := rpc.IsPattern(m.GetRoom())
-	if _, err := protocol.CanonicalRoom(m.GetRoom()); err != nil && !pattern {
+	isPattern := rpc.IsPattern(m.GetRoom())
+	if _, err := protocol.CanonicalRoom(m.GetRoom()); err != nil && !isPattern {
 		return err
 	}
-	a, _ := rpc.ActionOf(m.GetAction())
+
+	definition, _ := rpc.ActionOf(m.GetAction())
 	switch {
-	case !a.FromOperator():
+	case !definition.FromOperator():
 		return protocol.Errorf(protocol.BadArgument, "the action must be %s", action.List("or", rpc.Action.FromOperator))
-	case a.Target == action.Item && (m.GetItem() == 0 || m.GetSeq() != 0):
-		return protocol.Errorf(protocol.BadArgument, "%s needs the id of an item of the review queue, and takes no seq", a.Name)
+	case definition.Target == action.Item && (m.GetItem() == 0 || m.GetSeq() != 0):
+		return protocol.Errorf(protocol.BadArgument, "%s needs the id of an item of the review queue, and takes no seq", definition.Name)
 	}
+
 	err := protocol.CheckModerateCommand(&wire.Moderate{
 		Action: m.GetAction(), User: m.GetUser(), Seq: m.GetSeq(), DurationMs: m.GetDurationMs(), Reason: m.GetReason(), Purge: m.GetPurge(), Item: m.GetItem(),
 	})
-	if err == nil && pattern {
+	if err == nil && isPattern {
 		return rpc.CheckModerate(m)
 	}
 	return err
@@ -99,6 +102,7 @@ func sendModerate(ctx context.Context, core rpc.OperatorClient, m *rpc.Moderate)
 	if err != nil {
 		return nil, err
 	}
+
 	code := protocol.Code(res.GetResult().GetCode())
 	if code == protocol.BadArgument && rpc.NeedsLeader(m.GetAction()) { // an older node says that it knows no such action
 		if _, err := core.ReadSettings(ctx, &rpc.RoomRequest{Room: m.GetRoom()}); status.Code(err) == codes.Unimplemented {
@@ -134,11 +138,11 @@ type Sanction struct {
 func OfModeration(room string, m *rpc.Moderation) Moderation {
 	v := Moderation{Room: room, SlowModeMS: m.GetSlowModeMs(), Sanctions: []Sanction{}, Cursor: m.GetCursor()}
 	for _, s := range m.GetSanctions() {
-		one := Sanction{User: s.GetUser(), Action: s.GetAction(), By: s.GetActor(), Rank: rankName(s.GetRank()), Reason: s.GetReason(), Rooms: s.GetRooms()}
+		sanction := Sanction{User: s.GetUser(), Action: s.GetAction(), By: s.GetActor(), Rank: rankName(s.GetRank()), Reason: s.GetReason(), Rooms: s.GetRooms()}
 		if s.GetUntilMs() != 0 {
-			one.Until = new(time.UnixMilli(s.GetUntilMs()).UTC())
+			sanction.Until = new(time.UnixMilli(s.GetUntilMs()).UTC())
 		}
-		v.Sanctions = append(v.Sanctions, one)
+		v.Sanctions = append(v.Sanctions, sanction)
 	}
 	return v
 }

@@ -55,7 +55,9 @@ type PlacedNode struct {
 
 // Placements returns all placements.
 func Placements(st *rpc.ClusterStatusResponse) []Placement {
-	state, shards := st.GetState(), placedShards(st)
+	state := st.GetState()
+	shards := placedShards(st)
+
 	all := []Placement{}
 	for _, p := range state.GetPlacements() {
 		work := rpc.Work(state, p.GetName())
@@ -95,6 +97,7 @@ func placedShards(st *rpc.ClusterStatusResponse) map[uint32]PlacedShard {
 	for _, s := range rpc.NewestShards(st.GetNodes()) {
 		statuses[s.GetShard()] = s
 	}
+
 	all := map[uint32]PlacedShard{}
 	for _, id := range rpc.RoomShards(st.GetState()) {
 		s := statuses[id]
@@ -105,11 +108,13 @@ func placedShards(st *rpc.ClusterStatusResponse) map[uint32]PlacedShard {
 		for _, node := range s.GetNonvoters() {
 			v.Learners = append(v.Learners, PlacedNode{node, regionOf[node]})
 		}
+
 		voters := s.GetVoters()
 		if len(voters) == 0 { // no replica responds
 			voters = rpc.ReplicasOf(st.GetState(), id).GetVoters()
 		}
-		v.Survives, v.Splits = rpc.VotersSurvive(st.GetState(), voters), slices.Contains(st.GetState().GetLayout().GetSplits(), id)
+		v.Survives = rpc.VotersSurvive(st.GetState(), voters)
+		v.Splits = slices.Contains(st.GetState().GetLayout().GetSplits(), id)
 		all[id] = v
 	}
 	return all
@@ -117,9 +122,13 @@ func placedShards(st *rpc.ClusterStatusResponse) map[uint32]PlacedShard {
 
 func (v *Placement) add(state *rpc.ControlState, s PlacedShard) {
 	v.Details = append(v.Details, s)
-	if worse := []string{"", rpc.SurviveRegion, rpc.SurviveZone, rpc.SurviveNothing}; slices.Index(worse, s.Survives) > slices.Index(worse, v.Survives) {
+
+	// A placement survives only what its weakest shard survives.
+	bestToWorst := []string{"", rpc.SurviveRegion, rpc.SurviveZone, rpc.SurviveNothing}
+	if slices.Index(bestToWorst, s.Survives) > slices.Index(bestToWorst, v.Survives) {
 		v.Survives = s.Survives
 	}
+
 	switch {
 	case s.Leader == "":
 		v.Waiting = fmt.Sprintf("shard %d has no leader", s.Shard)

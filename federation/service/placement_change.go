@@ -28,6 +28,7 @@ func SetPlacement(ctx context.Context, core rpc.OperatorClient, change *rpc.Chan
 			return nil, err
 		}
 	}
+
 	res, err := core.SetPlacement(ctx, change)
 	return res.GetPlan(), planError(res, err)
 }
@@ -60,10 +61,16 @@ func HasChange(state *rpc.ControlState, c *rpc.ChangePlacement) bool {
 	if p == nil || c.GetRemove() {
 		return p == nil && c.GetRemove() && state.GetCluster() != ""
 	}
+
 	regions := slices.Compact(slices.Sorted(slices.Values(c.GetRegions().GetNames())))
 	rooms := slices.Compact(slices.Sorted(slices.Values(c.GetRooms().GetPatterns())))
-	return has(c.Home, p.GetHome()) && has(c.Survive, p.GetSurvive()) && has(c.Voters, p.GetVoters()) && has(c.Learners, p.GetLearners()) &&
-		has(c.MinShards, p.GetMinShards()) && (c.Regions == nil || slices.Equal(regions, p.GetRegions())) && (c.Rooms == nil || slices.Equal(rooms, p.GetRooms()))
+	return has(c.Home, p.GetHome()) &&
+		has(c.Survive, p.GetSurvive()) &&
+		has(c.Voters, p.GetVoters()) &&
+		has(c.Learners, p.GetLearners()) &&
+		has(c.MinShards, p.GetMinShards()) &&
+		(c.Regions == nil || slices.Equal(regions, p.GetRegions())) &&
+		(c.Rooms == nil || slices.Equal(rooms, p.GetRooms()))
 }
 
 func has[T comparable](wanted *T, current T) bool { return wanted == nil || *wanted == current }

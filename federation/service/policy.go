@@ -40,7 +40,8 @@ type SpamRule = roomjson.SpamRule
 
 // OfPolicy returns a policy as it is shown.
 func OfPolicy(p *rpc.Policy) *Policy {
-	v, m := &Policy{}, p.ProtoReflect()
+	v := &Policy{}
+	m := p.ProtoReflect()
 	v.Each(func(name string, to reflect.Value) {
 		switch from := m.Get(field(m, name)); to.Kind() {
 		case reflect.String:
@@ -57,6 +58,7 @@ func OfPolicy(p *rpc.Policy) *Policy {
 				}
 				return
 			}
+
 			texts := make([]string, from.List().Len())
 			for i := range texts {
 				texts[i] = from.List().Get(i).String()

@@ -42,6 +42,7 @@ func SetPolicies(ctx context.Context, core rpc.OperatorClient, change PolicyChan
 			return PolicyResult{}, err
 		}
 	}
+
 	put := &rpc.PutPolicies{Expect: current.GetVersion(), AcceptLoss: change.AcceptLoss}
 	if change.Version != nil {
 		put.Expect = *change.Version
@@ -58,12 +59,14 @@ func putPolicies(ctx context.Context, core rpc.OperatorClient, change PolicyChan
 		out.Plan, err = core.PlanPolicies(ctx, put)
 		return out, callError(out.Plan.GetResult(), err)
 	}
+
 	if change.PlanMoves && movesRooms(current.GetPolicies(), put.GetPolicies()) {
 		out.Plan, err = core.PlanPolicies(ctx, put)
 		if err != nil && status.Code(err) != codes.Unimplemented {
 			return out, err
 		}
 	}
+
 	if err := checkPolicyLevel(ctx, core, put.GetPolicies()); err != nil {
 		return PolicyResult{}, err
 	}
@@ -92,9 +95,9 @@ func checkPolicyLevel(ctx context.Context, core rpc.OperatorClient, policies []*
 }
 
 // movesRooms reports whether new policies may give a room another placement than the old ones.
-func movesRooms(old, now []*rpc.Policy) bool { return !slices.Equal(choices(old), choices(now)) }
+func movesRooms(old, next []*rpc.Policy) bool { return !slices.Equal(choices(old), choices(next)) }
 
-// choices returns the patterns with their placements, without the last ones, which choose what applies anyway.
+// choices returns pairs of a pattern and its placement. It drops trailing pairs with the default placement, because they have no effect.
 func choices(policies []*rpc.Policy) (all [][2]string) {
 	end := 0
 	for _, p := range policies {

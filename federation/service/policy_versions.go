@@ -96,6 +96,7 @@ func DiffPolicyVersions(ctx context.Context, core rpc.OperatorClient, from, to *
 	if err != nil {
 		return nil, err
 	}
+
 	if from == nil {
 		i := slices.IndexFunc(versions, func(v *rpc.PolicyVersion) bool { return v.GetVersion() == next.GetVersion() })
 		if i < 1 {
@@ -121,6 +122,8 @@ func DiffPolicies(old, next []*rpc.Policy) []PolicyDifference {
 			all = append(all, PolicyDifference{Pattern: p.GetPattern(), Change: "removed", FromPosition: i + 1, Keys: diffKeys(p, nil)})
 		}
 	}
+
+	// A policy has kept its order if it is the first one that is left in common.
 	for j, p := range next {
 		i := indexOfPattern(old, p.GetPattern())
 		d := PolicyDifference{Pattern: p.GetPattern(), FromPosition: i + 1, ToPosition: j + 1}
@@ -132,6 +135,7 @@ func DiffPolicies(old, next []*rpc.Policy) []PolicyDifference {
 		default:
 			d.Change, d.Keys = "moved", diffKeys(old[i], p)
 		}
+
 		common = slices.DeleteFunc(common, func(k int) bool { return k == i })
 		if d.Change != "changed" || len(d.Keys) > 0 {
 			all = append(all, d)
@@ -148,6 +152,7 @@ func diffKeys(old, next *rpc.Policy) (keys []KeyDifference) {
 		b, _ := json.Marshal(v.Interface()) // a policy has only numbers, texts and lists
 		return string(b)
 	}
+
 	before := map[string]string{}
 	OfPolicy(old).Each(func(key string, v reflect.Value) { before[key] = text(v) })
 	OfPolicy(next).Each(func(key string, v reflect.Value) {

@@ -38,18 +38,21 @@ func Configure(ctx context.Context, core rpc.OperatorClient, room string, change
 	if err := checkRoom(room); err != nil {
 		return nil, err
 	}
+
 	m := &rpc.Moderate{Room: room, Action: rpc.ActionConfigure}
 	var err error
 	m.Configure, err = change.Configure(room)
 	if change.Locked.Given {
 		m.Locks = &rpc.Locks{Settings: change.Locked.Value}
-		if change.Empty() {
-			m.Configure, err = &wire.Configure{IfVersion: change.IfVersion}, nil
+		if change.Empty() { // a change of only the locks is valid
+			m.Configure = &wire.Configure{IfVersion: change.IfVersion}
+			err = nil
 		}
 	}
 	if err != nil {
 		return nil, &ops.UsageError{Err: err}
 	}
+
 	if err := checkDurationLevel(ctx, core, m); err != nil {
 		return nil, err
 	}

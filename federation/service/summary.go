@@ -81,15 +81,20 @@ func summary(r *rpc.AuditRecord) string {
 	if _, decision, ok := strings.Cut(r.GetActor(), ", who "); ok {
 		return who + " " + decision
 	}
+
 	sentence, known := sentences[r.GetAction()]
 	if !known { // of a later version
 		return strings.TrimSuffix(who+": "+strings.ReplaceAll(r.GetAction(), "_", " ")+": "+r.GetDetail(), ": ")
 	}
+
 	d := parseDetail(r)
-	message, interval, rest := cmp.Or(d.message, "a message"), cmp.Or(d.duration, "that of its policy"), ""
+	message := cmp.Or(d.message, "a message")
 	if d.user != "" && r.GetAction() != rpc.ActionRetractOwn {
 		message += " of " + d.user
 	}
+	interval := cmp.Or(d.duration, "that of its policy")
+
+	rest := ""
 	if d.duration != "" && !strings.Contains(sentence, "{interval}") {
 		rest = " for " + d.duration
 	}
@@ -99,6 +104,7 @@ func summary(r *rpc.AuditRecord) string {
 	if d.reason != "" {
 		rest += ": " + d.reason
 	}
+
 	head, _, _ := strings.Cut(r.GetDetail(), ": ")
 	name, _, _ := strings.Cut(r.GetDetail(), " ")
 	return strings.NewReplacer(
@@ -123,6 +129,7 @@ func parseDetail(r *rpc.AuditRecord) (d detail) {
 	case !strings.HasPrefix(head, "room ") && !strings.HasPrefix(head, "rooms "):
 		return d
 	}
+
 	d.reason = reason
 	for part := range strings.SplitSeq(head, ", ") {
 		switch name, value, _ := strings.Cut(part, " "); name {

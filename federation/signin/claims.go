@@ -29,6 +29,7 @@ func (c claims) find(path string) any {
 	if value, ok := c[path]; ok {
 		return value
 	}
+
 	for i, r := range path {
 		if inner, ok := c[path[:i]].(map[string]any); ok && r == '.' {
 			return claims(inner).find(path[i+1:])
@@ -77,16 +78,17 @@ func (c claims) saysVerified(value bool) bool {
 
 // merge adds userinfo to the claims of an ID token, which rank higher. It changes both.
 func (c claims) merge(info claims, groupsClaim string) claims {
-	own, _ := c["email"].(string)
-	if other, _ := info["email"].(string); own != other { // a verification is valid only for the address beside it
+	tokenEmail, _ := c["email"].(string)
+	if infoEmail, _ := info["email"].(string); tokenEmail != infoEmail { // a verification is valid only for the address beside it
 		unused := info
-		if own == "" {
+		if tokenEmail == "" {
 			unused = c
 		}
 		for _, name := range append([]string{"email"}, emailProofs...) {
 			delete(unused, name)
 		}
 	}
+
 	if groups := info.find(groupsClaim); groups != nil && len(c.texts(groupsClaim)) == 0 {
 		c[groupsClaim] = groups
 	}

@@ -77,64 +77,70 @@ type endpoints struct {
 }
 
 func (c *client) discover(ctx context.Context) (*endpoints, error) {
-	var p endpoints
-	if err := c.call(ctx, strings.TrimSuffix(c.cfg.Issuer, "/")+"/.well-known/openid-configuration", "", nil, &p); err != nil {
+	var provider endpoints
+	if err := c.call(ctx, strings.TrimSuffix(c.cfg.Issuer, "/")+"/.well-known/openid-configuration", "", nil, &provider); err != nil {
 		return nil, err
 	}
-	if p.Issuer != c.cfg.Issuer {
-		return nil, unavailable("the identity provider calls itself %.200q, but oidc.issuer is %q; they must be equal", p.Issuer, c.cfg.Issuer)
+	if provider.Issuer != c.cfg.Issuer {
+		return nil, unavailable("the identity provider calls itself %.200q, but oidc.issuer is %q; they must be equal", provider.Issuer, c.cfg.Issuer)
 	}
-	optional := slices.DeleteFunc([]string{p.UserInfo, p.EndSession}, func(address string) bool { return address == "" })
-	for _, address := range append(optional, p.Authorization, p.Token, p.Keys) {
+
+	optional := slices.DeleteFunc([]string{provider.UserInfo, provider.EndSession}, func(address string) bool { return address == "" })
+	for _, address := range append(optional, provider.Authorization, provider.Token, provider.Keys) {
 		if !safeURL(address) {
 			return nil, unavailable("the identity provider names the endpoint %.200q, which is not an https URL", address)
 		}
 	}
-	return &p, nil
+	return &provider, nil
 }
 
 // identify redeems a code. It returns the user's claims, and the address that ends their session
 // at the provider, if there is one.
 func (c *client) identify(ctx context.Context, in *finishIn) (_ claims, signOut string, _ error) {
-	p, err := c.discover(ctx)
+	provider, err := c.discover(ctx)
 	if err != nil {
 		return nil, "", err
 	}
-	got, err := c.redeem(ctx, p, in)
+	issued, err := c.redeem(ctx, provider, in)
 	if err != nil {
 		return nil, "", err
 	}
-	known, err := c.fetchKeys(ctx, p)
+
+	signingKeys, err := c.fetchKeys(ctx, provider)
 	if err != nil {
 		return nil, "", err
 	}
-	who, err := c.checkIDToken(known, got.ID, in.Nonce)
+	identity, err := c.checkIDToken(signingKeys, issued.ID, in.Nonce)
 	if err != nil {
 		return nil, "", err
 	}
-	if p.EndSession != "" {
-		query := url.Values{"client_id": {c.cfg.ClientID}, "id_token_hint": {got.ID}}
-		if who["cognito:username"] != nil { // Amazon Cognito requires this parameter, which is not standard
+
+	if provider.EndSession != "" {
+		query := url.Values{"client_id": {c.cfg.ClientID}, "id_token_hint": {issued.ID}}
+		if identity["cognito:username"] != nil { // Amazon Cognito requires this parameter, which is not standard
 			query.Set("logout_uri", in.RedirectURI)
 		}
-		signOut = withQuery(p.EndSession, query)
+		signOut = withQuery(provider.EndSession, query)
 	}
-	if p.UserInfo == "" || who.complete(c.cfg) {
-		return who, signOut, nil
+
+	// Fetch userinfo only if the ID token lacks the user's groups or name.
+	if provider.UserInfo == "" || identity.complete(c.cfg) {
+		return identity, signOut, nil
 	}
-	body, err := c.fetch(ctx, p.UserInfo, "Bearer "+got.Access, nil)
-	if err != nil && who.sufficient(c.cfg) {
-		c.log.Warn("could not fetch userinfo; using only the ID token", "sub", who.text("sub"), "error", err)
-		return who, signOut, nil
+	body, err := c.fetch(ctx, provider.UserInfo, "Bearer "+issued.Access, nil)
+	if err != nil && identity.sufficient(c.cfg) {
+		c.log.Warn("could not fetch userinfo; using only the ID token", "sub", identity.text("sub"), "error", err)
+		return identity, signOut, nil
 	}
 	if err != nil {
 		return nil, "", err
 	}
-	info, err := c.checkUserInfo(known, body, who.text("sub"))
+
+	info, err := c.checkUserInfo(signingKeys, body, identity.text("sub"))
 	if err != nil {
 		return nil, "", err
 	}
-	return who.merge(info, c.cfg.GroupsClaim), signOut, nil
+	return identity.merge(info, c.cfg.GroupsClaim), signOut, nil
 }
 
 type tokens struct {
@@ -142,24 +148,26 @@ type tokens struct {
 	Access string `json:"access_token"`
 }
 
-func (c *client) redeem(ctx context.Context, p *endpoints, in *finishIn) (*tokens, error) {
+func (c *client) redeem(ctx context.Context, provider *endpoints, in *finishIn) (*tokens, error) {
 	secret, err := c.secret()
 	if err != nil {
 		return nil, err
 	}
+
 	form := url.Values{"grant_type": {"authorization_code"}, "code": {in.Code}, "redirect_uri": {in.RedirectURI}, "code_verifier": {in.Verifier}}
 	authorization := ""
 	switch {
 	case secret == "":
 		form.Set("client_id", c.cfg.ClientID)
-	case slices.Contains(p.AuthMethods, "client_secret_post") && !slices.Contains(p.AuthMethods, "client_secret_basic"):
+	case slices.Contains(provider.AuthMethods, "client_secret_post") && !slices.Contains(provider.AuthMethods, "client_secret_basic"):
 		form.Set("client_id", c.cfg.ClientID)
 		form.Set("client_secret", secret)
 	default: // RFC 6749, 2.3.1
 		authorization = "Basic " + base64.StdEncoding.EncodeToString([]byte(url.QueryEscape(c.cfg.ClientID)+":"+url.QueryEscape(secret)))
 	}
-	var got tokens
-	return &got, c.call(ctx, p.Token, authorization, form, &got)
+
+	var issued tokens
+	return &issued, c.call(ctx, provider.Token, authorization, form, &issued)
 }
 
 // call is fetch for a response in JSON.
@@ -185,6 +193,7 @@ func (c *client) fetch(ctx context.Context, address, authorization string, form 
 		req.Header.Set("Authorization", authorization)
 	}
 	req.Header.Set("Accept", "application/json, application/jwt;q=0.9")
+
 	res, err := c.http.Do(req)
 	if err != nil {
 		return nil, unavailable("the identity provider cannot be reached: %v", err)
@@ -197,6 +206,7 @@ func (c *client) fetch(ctx context.Context, address, authorization string, form 
 	if res.StatusCode == http.StatusOK {
 		return body, nil
 	}
+
 	var why claims
 	if res.StatusCode < http.StatusInternalServerError && json.Unmarshal(body, &why) == nil && why.text("error") != "" {
 		return nil, refused("the identity provider refused a request to %s: %.80q, %.300q", address, why.text("error"), why.text("error_description"))

@@ -45,25 +45,25 @@ func (s keySet) parse(raw string, rules ...jwt.ParserOption) (claims, error) {
 
 // checkIDToken follows OpenID Connect Core 1.0, sections 2 and 3.1.3.7.
 func (c *client) checkIDToken(known keySet, raw, nonce string) (claims, error) {
-	who, err := known.parse(raw, jwt.WithIssuer(c.cfg.Issuer), jwt.WithAudience(c.cfg.ClientID), jwt.WithExpirationRequired(), jwt.WithIssuedAt())
-	untrusted := slices.DeleteFunc(who.texts("aud"), func(aud string) bool {
+	identity, err := known.parse(raw, jwt.WithIssuer(c.cfg.Issuer), jwt.WithAudience(c.cfg.ClientID), jwt.WithExpirationRequired(), jwt.WithIssuedAt())
+	untrusted := slices.DeleteFunc(identity.texts("aud"), func(aud string) bool {
 		return aud == c.cfg.ClientID || slices.Contains(c.cfg.TrustedAudiences, aud)
 	})
 	switch {
 	case err != nil:
 		return nil, refused("the ID token is not valid: %v", err)
-	case who.text("nonce") != nonce:
+	case identity.text("nonce") != nonce:
 		return nil, refused("the ID token belongs to another sign-in (nonce)")
-	case who["azp"] != nil && who["azp"] != "" && who["azp"] != c.cfg.ClientID:
+	case identity["azp"] != nil && identity["azp"] != "" && identity["azp"] != c.cfg.ClientID:
 		return nil, refused("the ID token was issued to another client (azp)")
 	case len(untrusted) > 0:
 		return nil, refused("the ID token is also for other audiences: %s; remove them at the provider, or list them in oidc.trusted_audiences", listed(untrusted))
-	case who["iat"] == nil:
+	case identity["iat"] == nil:
 		return nil, refused("the ID token has no issue time (iat), which OpenID Connect requires")
-	case who.text("sub") == "":
+	case identity.text("sub") == "":
 		return nil, refused("the ID token names no user (sub)")
 	}
-	return who, nil
+	return identity, nil
 }
 
 // checkUserInfo reads the userinfo of a user, as JSON or as a signed JWT (section 5.3.2).
@@ -72,10 +72,14 @@ func (c *client) checkUserInfo(known keySet, body []byte, sub string) (info clai
 		if info, err = known.parse(strings.TrimSpace(string(body))); err != nil {
 			return nil, refused("the identity provider's userinfo is neither a JSON object nor a valid signed JWT: %v", err)
 		}
-		if info["iss"] != nil && info["iss"] != c.cfg.Issuer || info["aud"] != nil && !slices.Contains(info.texts("aud"), c.cfg.ClientID) {
+
+		otherIssuer := info["iss"] != nil && info["iss"] != c.cfg.Issuer
+		otherClient := info["aud"] != nil && !slices.Contains(info.texts("aud"), c.cfg.ClientID)
+		if otherIssuer || otherClient {
 			return nil, refused("the identity provider's userinfo names another issuer or client")
 		}
 	}
+
 	if info.text("sub") != sub {
 		return nil, refused("the identity provider's userinfo is about another user than its ID token")
 	}

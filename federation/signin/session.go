@@ -33,6 +33,8 @@ func (s *Service) newSession(user, name string, groups []string) (string, error)
 	if err != nil {
 		return "", err
 	}
+
+	// A session cannot outlive the certificate that verifies it.
 	end := slices.MinFunc([]time.Time{time.Now().Add(s.cfg.Session), s.secure.Expires()}, time.Time.Compare)
 	signed, err := jwt.NewWithClaims(jwt.GetSigningMethod(algorithm), session{
 		RegisteredClaims: jwt.RegisteredClaims{Issuer: s.cfg.Issuer, Audience: []string{s.cfg.ClientID}, Subject: user, ExpiresAt: jwt.NewNumericDate(end)},
@@ -49,10 +51,12 @@ func (s *Service) Verify(raw string) (*access.Caller, error) {
 	if s.cfg.Issuer == "" {
 		return nil, &access.Refusal{Reason: "issuer", Message: "this federation process has no identity provider; give all of them the same oidc settings"}
 	}
+
 	var c session
 	_, err := jwt.ParseWithClaims(raw, &c, func(*jwt.Token) (any, error) { return s.secure.KeyOf(c.Chain, pki.Federation) },
 		jwt.WithValidMethods([]string{token.ES256, token.RS256, token.EdDSA}), jwt.WithStrictDecoding(), jwt.WithExpirationRequired(),
 		jwt.WithIssuer(s.cfg.Issuer), jwt.WithAudience(s.cfg.ClientID))
+
 	role := s.cfg.Roles.of(c.Groups)
 	switch {
 	case errors.Is(err, jwt.ErrTokenExpired):

@@ -73,6 +73,7 @@ func (s *Service) serve(w http.ResponseWriter, r *http.Request, route *rest.Rout
 		rest.WriteJSON(w, http.StatusOK, out)
 		return
 	}
+
 	p, ok := errors.AsType[*rest.Problem](err)
 	if !ok {
 		p = &rest.Problem{Status: http.StatusInternalServerError, Code: "internal", Message: err.Error()}
@@ -124,10 +125,12 @@ func (s *Service) start(ctx context.Context, in *startIn) (*attempt, error) {
 		return nil, err
 	}
 	defer done()
+
 	p, err := s.client.discover(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	a := &attempt{State: rand.Text(), Nonce: rand.Text(), Verifier: rand.Text() + rand.Text()}
 	challenge := sha256.Sum256([]byte(a.Verifier))
 	scopes := slices.DeleteFunc(slices.Clone(s.cfg.Scopes), func(scope string) bool { return scope == "openid" })
@@ -157,32 +160,38 @@ type signedIn struct {
 }
 
 func (s *Service) finish(ctx context.Context, in *finishIn) (*signedIn, error) {
-	if in.Code == "" || in.Nonce == "" || in.Verifier == "" || in.Issuer != "" && in.Issuer != s.cfg.Issuer {
+	incomplete := in.Code == "" || in.Nonce == "" || in.Verifier == ""
+	otherIssuer := in.Issuer != "" && in.Issuer != s.cfg.Issuer
+	if incomplete || otherIssuer {
 		return nil, refused("the answer of the identity provider is incomplete, or comes from another issuer")
 	}
+
 	done, err := s.wait(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	who, signOut, err := s.client.identify(ctx, in)
+
+	identity, signOut, err := s.client.identify(ctx, in)
 	if err != nil {
 		return nil, err
 	}
-	user, err := who.user(s.cfg.UserClaim)
+	user, err := identity.user(s.cfg.UserClaim)
 	if err != nil {
 		return nil, err
 	}
-	groups := who.groups(s.cfg.GroupsClaim)
+
+	groups := identity.groups(s.cfg.GroupsClaim)
 	role := s.cfg.Roles.of(groups)
 	if role == access.NoRole {
-		return nil, who.noRole(user, s.cfg.GroupsClaim)
+		return nil, identity.noRole(user, s.cfg.GroupsClaim)
 	}
-	token, err := s.newSession(user, protocol.CleanName(who.text("name")), groups)
+
+	token, err := s.newSession(user, protocol.CleanName(identity.text("name")), groups)
 	if err != nil {
 		return nil, fmt.Errorf("sign the session: %w", err)
 	}
-	s.log.Info("signed in", "user", user, "sub", who.text("sub"), "role", role.String())
+	s.log.Info("signed in", "user", user, "sub", identity.text("sub"), "role", role.String())
 	return &signedIn{token, signOut}, nil
 }
 

@@ -58,10 +58,12 @@ func (s *sender) deliver(lifetime, stream context.Context, b readEvents) error {
 			events = append(events, eventOf(e))
 		}
 	}
+
 	defer s.waiting.Store(0)
 	for len(events) > 0 {
 		s.waiting.Store(int64(len(events)))
 		s.oldest.Store(events[0].Time.UnixMilli())
+
 		if err := s.target.turn(stream, s); err != nil {
 			return err
 		}
@@ -74,8 +76,10 @@ func (s *sender) deliver(lifetime, stream context.Context, b readEvents) error {
 		if err != nil {
 			return err
 		}
+
 		if done > 0 {
-			s.failures, s.notBefore = 0, time.Time{}
+			s.failures = 0
+			s.notBefore = time.Time{}
 			s.budget.grow(time.Now())
 			s.delivered.add(b.GetCursor(), events[:done])
 			events = events[done:]
@@ -92,6 +96,9 @@ func (s *sender) try(ctx context.Context, events []Event) (done int, _ error) {
 	if err != nil {
 		return 0, err
 	}
+
+	// reason says why the first event should be skipped, or is empty if it must be kept.
+	// A body exceeds maxBytes only if a single event does.
 	reason := rpc.LostTooLarge
 	if len(body) <= maxBytes {
 		out := s.target.post(ctx, id, body, events[:n])
@@ -112,9 +119,11 @@ func (s *sender) try(ctx context.Context, events []Event) (done int, _ error) {
 			}
 		}
 	}
+
 	if reason != "" && s.skip(ctx, &events[0], reason, len(body)) {
 		return 1, nil
 	}
+
 	s.failures++
 	s.notBefore = time.Now().Add(wait(s.failures, s.target.service.chance()))
 	return 0, ctx.Err()
@@ -135,10 +144,12 @@ func (s *sender) skipReason(e *Event, out outcome) (reason string) {
 			before = suspect{}
 		}
 		s.suspect = suspect{e.ID, time.Now(), before.refusals + 1}
+
 		// A receiver whose database is down may return 500 for all events that it stores, and
 		// still accept events.lost. So it must have accepted another event of this type
 		// since the previous refusal.
-		if s.suspect.refusals >= skipAfter && (out.status != http.StatusInternalServerError || s.target.acceptedAt(e.Type).After(before.last)) {
+		eventIsCause := out.status != http.StatusInternalServerError || s.target.acceptedAt(e.Type).After(before.last)
+		if s.suspect.refusals >= skipAfter && eventIsCause {
 			return rpc.LostRefused
 		}
 	}

@@ -86,15 +86,20 @@ func eventOf(e *rpc.RoomEvent) Event {
 		Profile: service.ProfileOf(e.GetProfile()), Item: e.GetItem(), Fields: e.GetFields(), Version: e.GetVersion(),
 		Key: e.GetKey(), Shadow: e.GetShadow(),
 	}
+
+	// Core reuses some fields: action for the source of a review item, and seq for the first lost event.
 	if out.Item != 0 {
-		out.Source, out.Action = out.Action, ""
+		out.Source = out.Action
+		out.Action = ""
 	}
 	if e.GetType() == rpc.EventMessageHeld {
 		out.describeHold(e.GetMessage())
 	}
 	if e.GetType() == rpc.EventLost {
-		out.First, out.Seq = out.Seq, 0
+		out.First = out.Seq
+		out.Seq = 0
 	}
+
 	if e.GetEpoch() != 0 {
 		out.Epoch = protocol.FormatEpoch(e.GetEpoch())
 	}
@@ -104,6 +109,7 @@ func eventOf(e *rpc.RoomEvent) Event {
 	if e.GetUntilMs() != 0 {
 		out.Until = new(time.UnixMilli(e.GetUntilMs()).UTC())
 	}
+
 	if len(e.GetMessage()) > 0 {
 		record := protowire.AppendBytes(protowire.AppendTag(nil, recordField, protowire.BytesType), e.GetMessage())
 		// A damaged message is left out. The event still has its seq, and the events
@@ -123,7 +129,9 @@ func (e *Event) describeHold(encoded []byte) {
 		Rule, Set, Match string
 	}
 	if proto.Unmarshal(encoded, &m) == nil && json.Unmarshal(m.GetData(), &data) == nil && data.Item != 0 {
-		e.Item, e.Rule, e.Match = data.Item, cmp.Or(data.Rule, data.Set), data.Match
+		e.Item = data.Item
+		e.Rule = cmp.Or(data.Rule, data.Set)
+		e.Match = data.Match
 	}
 }
 
@@ -144,10 +152,15 @@ func (e *Event) lost(reason string) Event {
 // fit is encode for the first n events, as many as fit into limit bytes. n is at least 1, so
 // the body may be larger.
 func fit(shard uint32, events []Event, limit int) (n int, id string, body []byte, err error) {
-	for n = len(events); ; n = max(1, n*limit/len(body)) {
-		if id, body, err = encode(shard, events[:n]); err != nil || len(body) <= limit || n == 1 {
+	n = len(events)
+	for {
+		id, body, err = encode(shard, events[:n])
+		if err != nil || len(body) <= limit || n == 1 {
 			return n, id, body, err
 		}
+
+		// Estimate from the events' average size how many will fit.
+		n = max(1, n*limit/len(body))
 	}
 }
 

@@ -48,6 +48,7 @@ func (g *guard) DialContext(ctx context.Context, network, address string) (net.C
 	} else if addresses, err = g.resolve(ctx, "ip", host); err != nil {
 		return nil, err
 	}
+
 	unencrypted, _ := ctx.Value(unencryptedKey{}).(bool)
 	var errs []error
 	for _, ip := range addresses {
@@ -61,6 +62,7 @@ func (g *guard) DialContext(ctx context.Context, network, address string) (net.C
 		}
 		errs = append(errs, err)
 	}
+
 	if len(errs) == 0 {
 		return nil, fmt.Errorf("the name %s has no IP address", host)
 	}

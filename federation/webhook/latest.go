@@ -17,32 +17,32 @@ type latest[T any] struct {
 	by map[string][]T // the oldest first
 }
 
-func (a *latest[T]) add(webhook string, one T) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.by == nil {
-		a.by = map[string][]T{}
+func (l *latest[T]) add(webhook string, record T) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.by == nil {
+		l.by = map[string][]T{}
 	}
-	list := append(a.by[webhook], one)
-	a.by[webhook] = list[max(0, len(list)-maxLatest):]
+	list := append(l.by[webhook], record)
+	l.by[webhook] = list[max(0, len(list)-maxLatest):]
 }
 
 // newest returns the records of a webhook, the newest first.
-func (a *latest[T]) newest(webhook string) []T {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	list := append([]T{}, a.by[webhook]...)
+func (l *latest[T]) newest(webhook string) []T {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	list := append([]T{}, l.by[webhook]...)
 	slices.Reverse(list)
 	return list
 }
 
 // keep removes the webhooks that are not in the list.
-func (a *latest[T]) keep(webhooks []*rpc.Webhook) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+func (l *latest[T]) keep(webhooks []*rpc.Webhook) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	known := map[string]bool{}
 	for _, w := range webhooks {
 		known[w.GetName()] = true
 	}
-	maps.DeleteFunc(a.by, func(name string, _ []T) bool { return !known[name] })
+	maps.DeleteFunc(l.by, func(name string, _ []T) bool { return !known[name] })
 }

@@ -58,6 +58,7 @@ func (s *Service) Test(ctx context.Context, name string) (*service.WebhookAttemp
 	if err != nil {
 		return nil, err
 	}
+
 	id, body, err := encode(0, []Event{{ID: "test-" + rand.Text(), Type: testType, Time: time.Now().UTC().Truncate(time.Millisecond)}})
 	if err != nil {
 		return nil, err
@@ -103,6 +104,7 @@ func (s *Service) find(ctx context.Context, name string) (*rpc.Webhook, error) {
 	if w := find(state, name); w != nil {
 		return w, nil
 	}
+
 	state = s.cluster.Refresh(ctx)
 	if state.View == nil {
 		return nil, unknown(state)
@@ -140,6 +142,7 @@ func (s *Service) switchOff(ctx context.Context, t *target, reason string) {
 	if w == nil || w.GetOff() != "" || w.GetUrl() != t.url {
 		return // it was changed in the meantime
 	}
+
 	w = proto.CloneOf(w)
 	w.Off = reason
 	if err := s.put(ctx, w); err != nil {

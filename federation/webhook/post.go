@@ -94,11 +94,13 @@ func (p *poster) try(ctx context.Context, w *rpc.Webhook, id string, body []byte
 		req.Header.Set(h.GetName(), h.GetValue())
 	}
 	signature.Sign(req.Header, id, time.Now(), body, pairs...)
+
 	resp, err := p.client.Do(req)
 	if err != nil {
 		return failure(err)
 	}
 	defer func() { _ = resp.Body.Close() }()
+
 	_, err = io.Copy(io.Discard, io.LimitReader(resp.Body, maxResponseBytes)) // so that the connection can be used again
 	switch {
 	case resp.StatusCode >= 200 && resp.StatusCode < 300:
@@ -108,10 +110,12 @@ func (p *poster) try(ctx context.Context, w *rpc.Webhook, id string, body []byte
 	case err != nil:
 		return failure(err)
 	}
+
 	out := outcome{result: resultRefused, status: resp.StatusCode, retryAfter: retryAfter(resp.Header.Get("Retry-After"), time.Now())}
 	switch {
 	case resp.StatusCode == http.StatusGone:
-		out.result, out.err = resultGone, errors.New("the receiver answered 410 Gone: it wants no more events")
+		out.result = resultGone
+		out.err = errors.New("the receiver answered 410 Gone: it wants no more events")
 	case resp.StatusCode == http.StatusRequestEntityTooLarge:
 		out.err = fmt.Errorf("the receiver answered 413 to a body of %d bytes; raise its limit, or lower the webhook's max_body_bytes", len(body))
 	case resp.StatusCode < 400:

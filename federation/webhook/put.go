@@ -37,48 +37,56 @@ func (s *Service) Put(ctx context.Context, name string, c Change) (*service.Webh
 	if err := s.checkURL(c.URL); err != nil {
 		return nil, err
 	}
+
 	state := s.cluster.Refresh(ctx)
 	if state.Err != nil { // the number of the current key must not be guessed
 		return nil, unknown(state)
 	}
-	before := cmp.Or(find(state, name), &rpc.Webhook{ReplayMs: defaultReplayMS})
+	previous := cmp.Or(find(state, name), &rpc.Webhook{ReplayMs: defaultReplayMS})
 	level := rpc.AsLevel(state.State.GetLevel())
-	w := &rpc.Webhook{
-		Name: name, Url: c.URL, Rooms: c.Rooms, Events: expand(c.Events, level), Key: before.GetKey(), Off: c.Off,
-		KeepBytes: *cmp.Or(c.KeepBytes, &before.KeepBytes), ReplayMs: *cmp.Or(c.ReplayMS, &before.ReplayMs),
-		MaxBodyBytes: *cmp.Or(c.MaxBodyBytes, &before.MaxBodyBytes),
+
+	hook := &rpc.Webhook{
+		Name: name, Url: c.URL, Rooms: c.Rooms, Events: expand(c.Events, level), Key: previous.GetKey(), Off: c.Off,
+		KeepBytes: *cmp.Or(c.KeepBytes, &previous.KeepBytes), ReplayMs: *cmp.Or(c.ReplayMS, &previous.ReplayMs),
+		MaxBodyBytes: *cmp.Or(c.MaxBodyBytes, &previous.MaxBodyBytes),
 	}
-	if w.MaxBodyBytes == rpc.DefaultBodyBytes {
-		w.MaxBodyBytes = 0 // which needs no higher level
+	if hook.MaxBodyBytes == rpc.DefaultBodyBytes {
+		hook.MaxBodyBytes = 0 // which needs no higher level
 	}
+
 	if c.Headers == nil {
-		c.Headers = service.OfWebhook(before).Headers
+		c.Headers = service.OfWebhook(previous).Headers
 	}
 	for _, h := range c.Headers {
-		w.Headers = append(w.Headers, &rpc.WebhookHeader{Name: h.Name, Value: h.Value})
+		hook.Headers = append(hook.Headers, &rpc.WebhookHeader{Name: h.Name, Value: h.Value})
 	}
-	if err := restoreSecrets(w, before); err != nil {
+	if err := restoreSecrets(hook, previous); err != nil {
 		return nil, err
 	}
-	// A core node of the previous release would not refuse it.
-	if err := rpc.WebhookFeature(w).Require(level); err != nil && w.Level() > rpc.LevelWebhooks {
+
+	// Check the level here, because a core node of the previous release would not.
+	if err := rpc.WebhookFeature(hook).Require(level); err != nil && hook.Level() > rpc.LevelWebhooks {
 		return nil, err
 	}
-	pair := s.keys.pair(name, before.GetKey())
-	if c.PublicKey != "" && c.PublicKey != pair.PublicText() || c.Secret != "" && c.Secret != pair.SecretText() {
+
+	pair := s.keys.pair(name, previous.GetKey())
+	setsPublicKey := c.PublicKey != "" && c.PublicKey != pair.PublicText()
+	setsSecret := c.Secret != "" && c.Secret != pair.SecretText()
+	if setsPublicKey || setsSecret {
 		return nil, badArgument("public_key and secret cannot be set; leave them out. To get new ones, raise key by one")
 	}
 	if c.Key != nil {
-		if *c.Key < w.GetKey() {
-			return nil, badArgument("key %d of webhook %s was replaced by key %d; numbers of keys only grow", *c.Key, name, w.GetKey())
+		if *c.Key < hook.GetKey() {
+			return nil, badArgument("key %d of webhook %s was replaced by key %d; numbers of keys only grow", *c.Key, name, hook.GetKey())
 		}
-		w.Key = *c.Key
+		hook.Key = *c.Key
 	}
-	if err := s.put(ctx, w); err != nil {
+
+	if err := s.put(ctx, hook); err != nil {
 		return nil, err
 	}
 	s.cluster.Refresh(ctx) // so that the next request sees it
-	v := s.view(w)
+	v := s.view(hook)
 	return &v, nil
 }
 
@@ -109,24 +117,25 @@ func expand(events []string, level uint32) (out []string) {
 
 // restoreSecrets replaces rpc.Redacted in w by the secrets of its previous version. They never
 // go to another origin, where the caller could read them.
-func restoreSecrets(w, before *rpc.Webhook) error {
-	if before.GetUrl() != "" && w.GetUrl() == before.WithoutSecrets().GetUrl() {
-		w.Url = before.GetUrl()
-	} else if strings.Contains(w.GetUrl(), rpc.Redacted) {
+func restoreSecrets(hook, previous *rpc.Webhook) error {
+	if previous.GetUrl() != "" && hook.GetUrl() == previous.WithoutSecrets().GetUrl() {
+		hook.Url = previous.GetUrl()
+	} else if strings.Contains(hook.GetUrl(), rpc.Redacted) {
 		return badArgument("url: %s stands for a secret only in the unchanged URL; give the whole URL, with its secrets", rpc.Redacted)
 	}
-	for _, h := range w.GetHeaders() {
+
+	for _, h := range hook.GetHeaders() {
 		if h.GetValue() != rpc.Redacted {
 			continue
 		}
-		i := slices.IndexFunc(before.GetHeaders(), func(b *rpc.WebhookHeader) bool { return strings.EqualFold(b.GetName(), h.GetName()) })
+		i := slices.IndexFunc(previous.GetHeaders(), func(b *rpc.WebhookHeader) bool { return strings.EqualFold(b.GetName(), h.GetName()) })
 		switch {
 		case i < 0:
 			return badArgument("header %.80q is new, so give its value instead of %s", h.GetName(), rpc.Redacted)
-		case w.Origin() != before.Origin():
+		case hook.Origin() != previous.Origin():
 			return badArgument("the URL has another scheme, host or port, so give the value of header %s again, or remove the header", h.GetName())
 		}
-		h.Value = before.GetHeaders()[i].GetValue()
+		h.Value = previous.GetHeaders()[i].GetValue()
 	}
 	return nil
 }
@@ -144,6 +153,7 @@ func (s *Service) checkURL(text string) error {
 	case u.Scheme == "http" && !s.cfg.Private && !s.cfg.Loopback:
 		return bad("use https; http is for private networks, which the setting webhooks.private of barrage federation allows")
 	}
+
 	host := u.Hostname()
 	if strings.EqualFold(host, "localhost") {
 		host = "127.0.0.1"

@@ -33,6 +33,7 @@ func (s *Service) Replay(ctx context.Context, name string, lastMS uint64) (*serv
 	if lastMS == 0 || lastMS > rpc.MaxEventAgeMS {
 		return nil, protocol.Errorf(protocol.BadArgument, "last_ms: use 1 to %d; no event is kept for more than %.0f hours", rpc.MaxEventAgeMS, rpc.MaxEventAge.Hours())
 	}
+
 	state := s.cluster.Refresh(ctx) // for the current leaders
 	if state.View == nil {
 		return nil, unknown(state)
@@ -44,6 +45,7 @@ func (s *Service) Replay(ctx context.Context, name string, lastMS uint64) (*serv
 	if w.GetOff() != "" {
 		return nil, protocol.Errorf(protocol.BadArgument, "webhook %s is off; switch it on first", name)
 	}
+
 	since, complete, err := s.rewind(ctx, state, name, lastMS)
 	if err != nil {
 		return nil, err
@@ -51,6 +53,7 @@ func (s *Service) Replay(ctx context.Context, name string, lastMS uint64) (*serv
 	if t := s.target(name); t != nil {
 		t.resume()
 	}
+
 	out := &service.WebhookReplay{Since: time.UnixMilli(since).UTC(), Complete: complete}
 	if !complete {
 		out.Missing = fmt.Sprintf("Earlier events cannot be replayed: the webhook did not exist or had another filter, or they are deleted. "+
@@ -76,9 +79,11 @@ func (s *Service) rewind(ctx context.Context, state cluster.Status, name string,
 		if len(shards) == 0 {
 			return sinceMS, complete, nil
 		}
+
 		// A shard that is retried later goes back to the same moment.
 		backMS := min(lastMS+uint64(time.Since(began).Milliseconds()), rpc.MaxEventAgeMS)
-		responses, errs := make([]*rpc.ReplayResponse, len(shards)), make([]error, len(shards))
+		responses := make([]*rpc.ReplayResponse, len(shards))
+		errs := make([]error, len(shards))
 		var wg sync.WaitGroup
 		for i, shard := range shards {
 			wg.Go(func() {
@@ -86,22 +91,25 @@ func (s *Service) rewind(ctx context.Context, state cluster.Status, name string,
 			})
 		}
 		wg.Wait()
-		again := false
-		for i, a := range responses {
+
+		retry := false
+		for i, response := range responses {
 			switch {
 			case errs[i] == nil:
 				confirmed[shards[i]] = true
-				sinceMS, complete = max(sinceMS, a.GetSinceMs()), complete && a.GetComplete()
+				sinceMS = max(sinceMS, response.GetSinceMs())
+				complete = complete && response.GetComplete()
 			case isLeaderChange(errs[i]) && time.Since(began) < replayTimeout && ctx.Err() == nil:
-				again = true
+				retry = true
 			default:
 				return 0, false, protocol.Errorf(protocol.Unavailable, "shard %d has not confirmed the replay: %s. Some events may already have been resent; it is safe to retry", shards[i], rpc.Detail(errs[i]))
 			}
 		}
-		if again {
+
+		if retry {
 			sleep(ctx, replayRetryInterval)
 		}
-		if again || state.State.GetLayout() != nil { // a shard may have been split before the request
+		if retry || state.State.GetLayout() != nil { // a shard may have been split before the request
 			state = s.cluster.Refresh(ctx)
 		}
 	}

@@ -72,7 +72,9 @@ func (r *recent) has(id string) bool { return r.same[id] || r.before[id] }
 
 func (r *recent) add(cursor uint64, events []Event) {
 	if cursor != r.cursor || r.same == nil {
-		r.cursor, r.before, r.same = cursor, r.same, make(map[string]bool, len(events))
+		r.cursor = cursor
+		r.before = r.same
+		r.same = make(map[string]bool, len(events))
 	}
 	for _, e := range events {
 		r.same[e.ID] = true
@@ -121,9 +123,12 @@ func (s *sender) follow(lifetime context.Context) (admitted bool, err error) {
 		return false, err
 	}
 	defer done()
+
+	// Deferred calls run in reverse order, so the reader is cancelled before it is awaited.
 	var reading sync.WaitGroup
 	defer reading.Wait()
 	defer cancel(nil)
+
 	start := &rpc.FollowStart{Webhook: s.target.name, Shard: s.shard, Queue: s.queue}
 	if err := stream.Send(&rpc.FollowRequest{Frame: &rpc.FollowRequest_Start{Start: start}}); err != nil {
 		_, err = stream.Recv() // has the reason
@@ -136,9 +141,12 @@ func (s *sender) follow(lifetime context.Context) (admitted bool, err error) {
 	if first.GetAdmitted() == nil {
 		return false, errProtocol
 	}
+
 	if replays := first.GetAdmitted().GetReplays(); replays != s.replays {
-		s.replays, s.delivered = replays, recent{} // after a replay, they must be sent again
+		s.replays = replays
+		s.delivered = recent{} // after a replay, delivered events must be sent again
 	}
+
 	// The stream is read all the time, even while a receiver fails. Otherwise the end of the
 	// stream would go unnoticed, and events that another process has delivered by now would be
 	// sent again.
@@ -157,6 +165,7 @@ func (s *sender) follow(lifetime context.Context) (admitted bool, err error) {
 			}
 		}
 	})
+
 	for {
 		select {
 		case <-ctx.Done():

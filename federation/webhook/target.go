@@ -64,6 +64,7 @@ func (t *target) turn(ctx context.Context, s *sender) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
+
 		t.mu.Lock()
 		until, retry := t.notBefore, t.retry
 		t.mu.Unlock()
@@ -74,6 +75,7 @@ func (t *target) turn(ctx context.Context, s *sender) error {
 		if left <= 0 {
 			break
 		}
+
 		select {
 		case <-time.After(left):
 		case <-retry:
@@ -81,6 +83,7 @@ func (t *target) turn(ctx context.Context, s *sender) error {
 		case <-ctx.Done():
 		}
 	}
+
 	select {
 	case t.slots <- struct{}{}:
 		return nil
@@ -106,6 +109,7 @@ func (t *target) post(ctx context.Context, id string, body []byte, events []Even
 	if ctx.Err() != nil && out.err != nil {
 		return out
 	}
+
 	t.service.metrics.attempt(t.name, out, len(events))
 	t.note(out, events)
 	if out.result == resultGone && t.closing.CompareAndSwap(false, true) {

@@ -98,6 +98,7 @@ func (s *Service) Run(ctx context.Context) error {
 			s.remove(t)
 		}
 	}()
+
 	tick := time.NewTicker(compareEvery)
 	defer tick.Stop()
 	warned := false
@@ -112,6 +113,7 @@ func (s *Service) Run(ctx context.Context) error {
 				s.compare(ctx, state)
 			}
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil
@@ -123,18 +125,20 @@ func (s *Service) Run(ctx context.Context) error {
 // compare starts and stops senders, so that they match the cluster's webhooks.
 func (s *Service) compare(ctx context.Context, state cluster.Status) {
 	webhooks := state.State.GetWebhooks().GetWebhooks()
-	on := map[string]*rpc.Webhook{}
+	enabled := map[string]*rpc.Webhook{}
 	for _, w := range webhooks {
 		if w.GetOff() == "" {
-			on[w.GetName()] = w
+			enabled[w.GetName()] = w
 		}
 	}
+
 	for _, t := range s.running() {
-		if w := on[t.name]; w == nil || w.GetUrl() != t.url || t.lifetime.Err() != nil || t.followsReplaced(state.State) {
+		if w := enabled[t.name]; w == nil || w.GetUrl() != t.url || t.lifetime.Err() != nil || t.followsReplaced(state.State) {
 			s.remove(t)
 		}
 	}
-	for name, w := range on {
+
+	for name, w := range enabled {
 		t := s.target(name)
 		if t == nil {
 			t = s.add(ctx, w)
@@ -148,6 +152,7 @@ func (s *Service) compare(ctx context.Context, state cluster.Status) {
 		events, oldest := t.backlog()
 		s.metrics.backlog(name, events, oldest)
 	}
+
 	s.attempts.keep(webhooks)
 	s.skips.keep(webhooks)
 }

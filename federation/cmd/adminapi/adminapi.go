@@ -58,6 +58,7 @@ func (o Options) Connect(ctx context.Context, c *cli.Call, run func(context.Cont
 		return err
 	}
 	defer a.client.CloseIdleConnections()
+
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
 	return run(ctx, a)
@@ -69,6 +70,7 @@ func (o Options) find(c *cli.Call) (link, tokenFile string, err error) {
 		c.Ignoref([]string{"tls"}, "together with --api")
 		return o.API, o.TokenFile, nil
 	}
+
 	// With a context, the default directory and address may belong to another cluster.
 	if c.Context == "" || o.TLS != operator.Defaults().TLS || c.Given("tls") {
 		if text, _ := os.ReadFile(filepath.Join(o.TLS, linkFile)); len(text) > 0 { // the file is optional
@@ -78,6 +80,7 @@ func (o Options) find(c *cli.Call) (link, tokenFile string, err error) {
 			return strings.TrimSpace(string(text)), o.TokenFile, nil
 		}
 	}
+
 	if c.Context != "" && o.API == "" {
 		return "", "", ops.Usagef("the context %s has no admin API; add one with: barrage context set %[1]s --api URL --token-file FILE", c.Context)
 	}
@@ -93,6 +96,7 @@ type Client struct {
 }
 
 // open reads the token, from a file or from the link to the console.
+// Such a link looks like http://127.0.0.1:8070/#token=TOKEN.
 func open(link, tokenFile string) (*Client, error) {
 	u, err := url.Parse(link)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
@@ -102,6 +106,7 @@ func open(link, tokenFile string) (*Client, error) {
 	if u.Scheme == "http" && u.Hostname() != "localhost" && (ip == nil || !ip.IsLoopback()) {
 		return nil, ops.Usagef("--api %s://%s: the token would be sent unencrypted; use https, or a tunnel to this machine", u.Scheme, u.Host)
 	}
+
 	token, _ := strings.CutPrefix(u.Fragment, "token=")
 	if tokenFile != "" {
 		text, err := os.ReadFile(tokenFile)
@@ -116,6 +121,7 @@ func open(link, tokenFile string) (*Client, error) {
 	if token == "" || len(token) > protocol.MaxToken || strings.ContainsAny(token, " \r\n") {
 		return nil, cli.SuggestSudo(ops.Usagef("a token is needed: pass its file with --token-file; barrage token sign --admin admin creates one"))
 	}
+
 	return &Client{base: u.Scheme + "://" + u.Host, token: token, client: &http.Client{
 		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // the token is for this server only
@@ -136,6 +142,7 @@ func (a *Client) Do(ctx context.Context, method, path string, in, out any) error
 		return err
 	}
 	req.Header.Set("Authorization", "Bearer "+a.token)
+
 	resp, err := a.client.Do(req)
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
@@ -144,6 +151,7 @@ func (a *Client) Do(ctx context.Context, method, path string, in, out any) error
 		return fmt.Errorf("cannot reach barrage federation at %s: %w. Check that it is running, or choose another one with --api", a.base, err)
 	}
 	defer func() { _ = resp.Body.Close() }()
+
 	text, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	if err != nil {
 		return fmt.Errorf("read the response from %s: %w", a.base, err)
@@ -154,6 +162,7 @@ func (a *Client) Do(ctx context.Context, method, path string, in, out any) error
 		}
 		return nil
 	}
+
 	var problem struct{ Message, Hint string }
 	if json.Unmarshal(text, &problem) != nil || problem.Message == "" {
 		return fmt.Errorf("%s responded with %s, and does not seem to be barrage federation; check --api", a.base, resp.Status)

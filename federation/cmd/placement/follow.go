@@ -29,40 +29,47 @@ type change struct {
 
 // follow prints the steps of a change until it is complete, and then the placement.
 func follow(ctx context.Context, c operator.Call, ch change, noWait bool) error {
-	began, shown, arrived := time.Now(), "", false
-	left := "this core node does not have the change yet"
+	began := time.Now()
+	shown := ""
+	arrived := false
+	remaining := "this core node does not have the change yet"
+
 	for {
 		st, err := readStatus(ctx, c)
 		p := service.FindPlacement(st, ch.placement)
 		switch {
 		case err != nil:
 			if ctx.Err() == nil { // the change is made, so keep polling
-				left = "the core node does not answer: " + rpc.Detail(err)
+				remaining = "the core node does not answer: " + rpc.Detail(err)
 			}
 		case p == nil || !ch.arrived(st.GetState()):
 			if arrived || time.Since(began) > statusTimeout {
 				return fmt.Errorf("another user has changed %s in the meantime, or this core node is behind; see barrage placement list", ch.placement)
 			}
 		default:
-			arrived, left = true, remains(p)
-			if _, pending := service.Splits(st.GetState(), ch.shard); pending && left == "" {
-				left = fmt.Sprintf("shard %d is about to be split", ch.shard)
+			arrived = true
+			remaining = remains(p)
+			if _, pending := service.Splits(st.GetState(), ch.shard); pending && remaining == "" {
+				remaining = fmt.Sprintf("shard %d is about to be split", ch.shard)
 			}
+
 			switch {
-			case left == "" || noWait:
+			case remaining == "" || noWait:
 				return printPlacement(c, p)
-			case p.Paused && left != p.Waiting:
-				return ch.unfinished("not complete", left, "All placements are paused until you run barrage placement resume")
+			case p.Paused && remaining != p.Waiting:
+				return ch.unfinished("not complete", remaining, "All placements are paused until you run barrage placement resume")
 			case p.Blocked:
-				return ch.unfinished("blocked", left, "It continues by itself when the cause is gone")
+				return ch.unfinished("blocked", remaining, "It continues by itself when the cause is gone")
 			}
 		}
-		if left != shown && !c.JSON && (arrived || time.Since(began) > time.Second) {
-			if _, err := fmt.Fprintf(c.Out, "%6s  %s\n", human.Duration(time.Since(began).Round(time.Second)), operator.Printable(left)); err != nil {
+
+		if remaining != shown && !c.JSON && (arrived || time.Since(began) > time.Second) {
+			if _, err := fmt.Fprintf(c.Out, "%6s  %s\n", human.Duration(time.Since(began).Round(time.Second)), operator.Printable(remaining)); err != nil {
 				return err
 			}
-			shown = left
+			shown = remaining
 		}
+
 		select {
 		case <-time.After(pollInterval):
 		case <-ctx.Done():
@@ -70,13 +77,13 @@ func follow(ctx context.Context, c operator.Call, ch change, noWait bool) error 
 			if errors.Is(ctx.Err(), context.Canceled) {
 				why = "interrupted"
 			}
-			return ch.unfinished(why, left, "The change goes on. Pause it with barrage placement pause")
+			return ch.unfinished(why, remaining, "The change goes on. Pause it with barrage placement pause")
 		}
 	}
 }
 
-func (ch change) unfinished(why, left, next string) error {
-	text := fmt.Sprintf("%s: %s\n%s. Keep waiting with barrage placement show %s --wait", why, operator.Printable(left), next, ch.placement)
+func (ch change) unfinished(why, remaining, next string) error {
+	text := fmt.Sprintf("%s: %s\n%s. Keep waiting with barrage placement show %s --wait", why, operator.Printable(remaining), next, ch.placement)
 	if ch.undo != "" {
 		text += "\nTake it back with " + ch.undo
 	}
@@ -87,26 +94,30 @@ func (ch change) unfinished(why, left, next string) error {
 func remains(p *service.Placement) string { return cmp.Or(strings.Join(p.Steps, "; "), p.Waiting) }
 
 // undo returns the command that restores what a change replaces. Shards that were split stay.
-func undo(old *rpc.Placement, w *rpc.ChangePlacement) string {
-	if old == nil && len(w.GetRooms().GetPatterns()) > 0 {
-		return "barrage placement set " + w.GetName() + " --rooms ''"
+func undo(old *rpc.Placement, request *rpc.ChangePlacement) string {
+	if old == nil && len(request.GetRooms().GetPatterns()) > 0 {
+		return "barrage placement set " + request.GetName() + " --rooms ''"
 	}
 	if old == nil {
-		return "barrage placement remove " + w.GetName()
+		return "barrage placement remove " + request.GetName()
 	}
+
 	text := "barrage placement set " + old.GetName()
 	flag := func(changed bool, name string, value any) {
 		if changed {
 			text += fmt.Sprintf(" --%s %s", name, cmp.Or(fmt.Sprint(value), "''"))
 		}
 	}
-	flag(w.Rooms != nil, "rooms", "'"+strings.Join(old.GetRooms(), ",")+"'")
-	flag(w.Home != nil, "home", old.GetHome())
-	flag(w.Survive != nil, "survive", old.GetSurvive())
-	flag(w.Regions != nil, "regions", strings.Join(old.GetRegions(), ","))
-	// The others replace "all" by three voters.
-	flag(w.Voters != nil || old.GetVoters() == 0 && (w.Survive != nil || w.Regions != nil || w.Learners != nil), "voters", voters(old.GetVoters()))
-	flag(w.Learners != nil, "learners", old.GetLearners())
-	flag(w.MinShards != nil, "shards", old.GetMinShards())
+
+	flag(request.Rooms != nil, "rooms", "'"+strings.Join(old.GetRooms(), ",")+"'")
+	flag(request.Home != nil, "home", old.GetHome())
+	flag(request.Survive != nil, "survive", old.GetSurvive())
+	flag(request.Regions != nil, "regions", strings.Join(old.GetRegions(), ","))
+
+	// If voters was "all", a change of these fields has also set it to three.
+	impliesVoters := old.GetVoters() == 0 && (request.Survive != nil || request.Regions != nil || request.Learners != nil)
+	flag(request.Voters != nil || impliesVoters, "voters", voters(old.GetVoters()))
+	flag(request.Learners != nil, "learners", old.GetLearners())
+	flag(request.MinShards != nil, "shards", old.GetMinShards())
 	return text
 }

@@ -26,8 +26,10 @@ const aboutWaiting = "The command shows the progress until the change is complet
 
 // Command returns the command "barrage placement".
 func Command() *cli.Command {
-	quick, waiting := operator.Defaults(), waitOptions{Options: operator.Defaults()}
+	quick := operator.Defaults()
+	waiting := waitOptions{Options: operator.Defaults()}
 	waiting.Timeout = moveTimeout
+
 	return &cli.Command{
 		Name: "placement", Summary: "Choose where rooms are stored and led, and split shards", About: operator.About,
 		Commands: []*cli.Command{
@@ -136,26 +138,27 @@ type changeOptions struct {
 
 // request returns the change that the given flags request.
 func (o *changeOptions) request(c operator.Call) (*rpc.ChangePlacement, error) {
-	w := &rpc.ChangePlacement{
+	req := &rpc.ChangePlacement{
 		Name: c.Args[0], DryRun: o.DryRun, Home: given(c, "home", o.Home), Survive: given(c, "survive", o.Survive),
 		Learners: given(c, "learners", o.Learners), MinShards: given(c, "shards", o.Shards),
 	}
 	if c.Given("rooms") {
-		w.Rooms, w.AcceptLoss = &rpc.PatternList{Patterns: o.Rooms}, o.AcceptLoss
+		req.Rooms, req.AcceptLoss = &rpc.PatternList{Patterns: o.Rooms}, o.AcceptLoss
 	}
 	if c.Given("regions") {
-		w.Regions = &rpc.RegionList{Names: o.Regions}
+		req.Regions = &rpc.RegionList{Names: o.Regions}
 	}
+
 	switch n, err := strconv.ParseUint(o.Voters, 10, 32); {
 	case !c.Given("voters"):
 	case o.Voters == "all":
-		w.Voters = new(uint32(0))
+		req.Voters = new(uint32(0))
 	case err != nil || n == 0:
 		return nil, ops.Usagef("--voters %.20q: use 3, 5, 7 or all", o.Voters)
 	default:
-		w.Voters = new(uint32(n))
+		req.Voters = new(uint32(n))
 	}
-	return w, nil
+	return req, nil
 }
 
 func given[T any](c operator.Call, flag string, value T) *T {
@@ -183,7 +186,7 @@ func set(ctx context.Context, c operator.Call, o *setOptions) error {
 }
 
 func (o *changeOptions) apply(ctx context.Context, c operator.Call, create, mayExist bool) error {
-	w, err := o.request(c)
+	req, err := o.request(c)
 	if err != nil {
 		return err
 	}
@@ -191,36 +194,42 @@ func (o *changeOptions) apply(ctx context.Context, c operator.Call, create, mayE
 	if err != nil {
 		return err
 	}
-	old := rpc.FindPlacement(st.GetState(), w.GetName())
+	old := rpc.FindPlacement(st.GetState(), req.GetName())
+
 	var plan *rpc.PolicyPlan
 	if mayExist {
-		w.Create = create
-		plan, err = service.SetPlacement(ctx, c.Core, w)
+		req.Create = create
+		plan, err = service.SetPlacement(ctx, c.Core, req)
 	} else {
-		plan, err = service.AddPlacement(ctx, c.Core, st.GetState(), w)
+		plan, err = service.AddPlacement(ctx, c.Core, st.GetState(), req)
 	}
 	if service.IsConflict(err, service.PlacementExists) {
 		return fmt.Errorf("%w; change it with barrage placement set", err)
 	}
+
 	plantext.Warn(c, plan)
 	if err := plantext.Explain(c, plan, err); err != nil {
 		return err
 	}
-	if has := len(old.GetShards()); o.Shards > 0 && int(o.Shards) < has {
-		c.Warnf("%s keeps its %d shards, because shards are never merged; --shards is only the least number", old.GetName(), has)
+	if shards := len(old.GetShards()); o.Shards > 0 && int(o.Shards) < shards {
+		c.Warnf("%s keeps its %d shards, because shards are never merged; --shards is only the least number", old.GetName(), shards)
 	}
+
 	if o.DryRun {
-		result, lines := map[string]any{"possible": true}, ""
+		result := map[string]any{"possible": true}
+		lines := ""
 		if plan != nil {
-			result["plan"], lines = service.OfPlan(plan), plantext.Lines(plan, false)
+			result["plan"] = service.OfPlan(plan)
+			lines = plantext.Lines(plan, false)
 		}
 		return c.Printf(result, "the cluster can do this; nothing was changed%s", lines)
 	}
+
 	if lines := plantext.Lines(plan, true); lines != "" && !c.JSON {
 		fmt.Fprintln(c.Out, strings.TrimSpace(lines))
 	}
 	return follow(ctx, c, change{
-		placement: w.GetName(), undo: undo(old, w), arrived: func(s *rpc.ControlState) bool { return service.HasChange(s, w) },
+		placement: req.GetName(), undo: undo(old, req), arrived: func(s *rpc.ControlState) bool { return service.HasChange(s, req) },
 	}, o.NoWait)
 }
 
@@ -246,6 +255,7 @@ func split(ctx context.Context, c operator.Call, o *splitOptions) error {
 	if err != nil {
 		return err
 	}
+
 	shard := uint32(n)
 	if o.Cancel {
 		if err := service.CancelSplit(ctx, c.Core, shard); err != nil {
@@ -253,6 +263,7 @@ func split(ctx context.Context, c operator.Call, o *splitOptions) error {
 		}
 		return c.Printf(map[string]uint32{"cancelled": shard}, "the split of shard %d is cancelled, unless the shard has just carried it out", shard)
 	}
+
 	visible, err := service.SplitShard(ctx, c.Core, st.GetState(), shard)
 	if err != nil {
 		return err

@@ -14,8 +14,8 @@ import (
 
 // Warn prints a plan's warnings.
 func Warn(c operator.Call, plan *rpc.PolicyPlan) {
-	if v := service.OfPlan(plan); v != nil {
-		for _, warning := range v.Warnings {
+	if impact := service.OfPlan(plan); impact != nil {
+		for _, warning := range impact.Warnings {
 			c.Warnf("%s", operator.Printable(warning))
 		}
 	}
@@ -28,6 +28,7 @@ func Lines(plan *rpc.PolicyPlan, applied bool) string {
 	if applied {
 		will = "will"
 	}
+
 	if len(plan.GetPlacements()) > 0 {
 		fmt.Fprintf(&b, "\nrooms of %s %s move to %s", human.Count(len(plan.GetShards()), "shard", "shards"), will,
 			operator.Printable(strings.Join(plan.GetPlacements(), ", ")))
@@ -37,28 +38,30 @@ func Lines(plan *rpc.PolicyPlan, applied bool) string {
 	} else if !applied {
 		b.WriteString("\nno room would move")
 	}
-	v := service.OfPlan(plan)
-	if v == nil {
+
+	impact := service.OfPlan(plan)
+	if impact == nil {
 		return b.String()
 	}
-	for _, pattern := range v.RemovedPatterns {
+	for _, pattern := range impact.RemovedPatterns {
 		fmt.Fprintf(&b, "\nthe change removes the policy %q", pattern)
 	}
-	for _, e := range v.Effects {
+	for _, e := range impact.Effects {
 		mark := "-"
 		if e.NeedsConfirmation {
 			mark = "!"
 		}
 		fmt.Fprintf(&b, "\n%s %s", mark, operator.Printable(e.Summary))
 	}
-	if v.OmittedEffects > 0 {
-		fmt.Fprintf(&b, "\n- and %d more", v.OmittedEffects)
+	if impact.OmittedEffects > 0 {
+		fmt.Fprintf(&b, "\n- and %d more", impact.OmittedEffects)
 	}
+
 	switch {
 	case applied:
-	case v.NeedsConfirmation:
+	case impact.NeedsConfirmation:
 		b.WriteString("\nthis change needs --accept-loss")
-	case len(v.Effects) == 0 && len(v.UncountedShards) == 0:
+	case len(impact.Effects) == 0 && len(impact.UncountedShards) == 0:
 		b.WriteString("\nno room would lose messages, confinement or a check")
 	}
 	return b.String()

@@ -33,38 +33,42 @@ type drainOptions struct {
 
 // drain moves clients and leaders out of a region, and waits until none are left.
 func drain(ctx context.Context, c operator.Call, o *drainOptions) error {
-	v, err := find(ctx, c, c.Args[0])
+	view, err := find(ctx, c, c.Args[0])
 	if err != nil {
 		return err
 	}
-	name, began := v.Region, time.Now()
+	name := view.Region
+	began := time.Now()
+
 	if !c.JSON {
-		for _, obstacle := range v.Obstacles {
+		for _, obstacle := range view.Obstacles {
 			if _, err := fmt.Fprintf(c.Out, "note: %s\n", operator.Printable(obstacle.Message)); err != nil {
 				return err
 			}
 		}
 	}
-	if _, err := v.source.Drain(ctx, c.Core, service.DrainOptions{Reason: o.Reason, Force: true, AllowLost: true, Resume: true}); err != nil {
+
+	if _, err := view.source.Drain(ctx, c.Core, service.DrainOptions{Reason: o.Reason, Force: true, AllowLost: true, Resume: true}); err != nil {
 		return err
 	}
-	if v.State == rpc.RegionDrained {
+	if view.State == rpc.RegionDrained {
 		c.Ignoref([]string{"reason"}, "on a region that is already drained")
 		return printResult(ctx, c, "%s is already drained", name)
 	}
-	if o.NoWait && v.Failover.Missing > 0 {
-		return printResult(ctx, c, "%s is being drained, and is %s; barrage region drain %s waits until it is empty", name, waitingForRoom(v), name)
+	if o.NoWait && view.Failover.Missing > 0 {
+		return printResult(ctx, c, "%s is being drained, and is %s; barrage region drain %s waits until it is empty", name, waitingForRoom(view), name)
 	}
 	if o.NoWait {
 		return printResult(ctx, c, "%s is being drained; barrage region show %s shows the progress, and barrage region drain %s waits until it is empty", name, name, name)
 	}
-	if v, err = waitEmpty(ctx, c, o, v, began); err != nil {
+
+	if view, err = waitEmpty(ctx, c, o, view, began); err != nil {
 		return err
 	}
-	if v.State == rpc.RegionDraining {
-		_, err = v.source.MarkDrained(ctx, c.Core)
+	if view.State == rpc.RegionDraining {
+		_, err = view.source.MarkDrained(ctx, c.Core)
 		if errors.Is(err, &protocol.Error{Code: protocol.EpochChanged}) { // the next check shows who has changed it
-			_, err = waitEmpty(ctx, c, o, v, began)
+			_, err = waitEmpty(ctx, c, o, view, began)
 		}
 		if err != nil {
 			return err
@@ -75,51 +79,58 @@ func drain(ctx context.Context, c operator.Call, o *drainOptions) error {
 
 // waitEmpty reports the progress of a drain until the region is empty. If a node does
 // not respond for a while, it retries.
-func waitEmpty(ctx context.Context, c operator.Call, o *drainOptions, v regionView, began time.Time) (regionView, error) {
+func waitEmpty(ctx context.Context, c operator.Call, o *drainOptions, view regionView, began time.Time) (regionView, error) {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
+
 	shown := ""
 	for {
-		now, err := find(ctx, c, v.Region)
+		current, err := find(ctx, c, view.Region)
 		if err == nil {
-			v = now
-			left := "this core node has not received the change yet"
+			view = current
+			remaining := "this core node has not received the change yet"
 			switch {
-			case v.State == rpc.RegionDraining:
-				left = remains(v)
-			case v.State == rpc.RegionDrained: // a federation process has already marked it as drained
-				return v, nil
-			case v.State != rpc.RegionActive || time.Since(began) > rpc.MaxReplicationLag:
-				return v, fmt.Errorf("another user has set %s to %s in the meantime", v.Region, v.State)
+			case view.State == rpc.RegionDraining:
+				remaining = remains(view)
+			case view.State == rpc.RegionDrained: // a federation process has already marked it as drained
+				return view, nil
+			case view.State != rpc.RegionActive || time.Since(began) > rpc.MaxReplicationLag:
+				return view, fmt.Errorf("another user has set %s to %s in the meantime", view.Region, view.State)
 			}
-			if left == "" {
-				return v, nil
+			if remaining == "" {
+				return view, nil
 			}
-			if i := slices.IndexFunc(v.Obstacles, func(o regions.Obstacle) bool { return o.Placement != "" }); i >= 0 && left == remains(regionView{Leads: v.Leads, Bound: v.Bound}) && len(v.Leads) == len(v.Bound) {
-				return v, fmt.Errorf("the clients have left %s, but it cannot become empty: %s. It is still being drained; to cancel the drain, run barrage region return %[1]s",
-					v.Region, operator.Printable(v.Obstacles[i].Message))
+
+			pinned := slices.IndexFunc(view.Obstacles, func(o regions.Obstacle) bool { return o.Placement != "" })
+			onlyLeadersRemain := remaining == remains(regionView{Leads: view.Leads, Bound: view.Bound})
+			noLeaderCanMove := len(view.Leads) == len(view.Bound)
+			if pinned >= 0 && onlyLeadersRemain && noLeaderCanMove {
+				return view, fmt.Errorf("the clients have left %s, but it cannot become empty: %s. It is still being drained; to cancel the drain, run barrage region return %[1]s",
+					view.Region, operator.Printable(view.Obstacles[pinned].Message))
 			}
-			if left != shown && !c.JSON {
+
+			if remaining != shown && !c.JSON {
 				c.Progressf("")
-				if _, err := fmt.Fprintf(c.Out, "%6s  %s\n", human.Duration(time.Since(began).Round(time.Second)), left); err != nil {
-					return v, err
+				if _, err := fmt.Fprintf(c.Out, "%6s  %s\n", human.Duration(time.Since(began).Round(time.Second)), remaining); err != nil {
+					return view, err
 				}
-				shown = left
+				shown = remaining
 			}
 		}
-		c.Progressf("draining %s for %s: %s and %s are left", v.Region, human.Duration(time.Since(began).Round(time.Second)),
-			human.Count(v.Sessions, "session", "sessions"), human.Count(len(v.Leads), "shard leader", "shard leaders"))
+
+		c.Progressf("draining %s for %s: %s and %s are left", view.Region, human.Duration(time.Since(began).Round(time.Second)),
+			human.Count(view.Sessions, "session", "sessions"), human.Count(len(view.Leads), "shard leader", "shard leaders"))
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
 			if errors.Is(ctx.Err(), context.Canceled) {
-				return v, fmt.Errorf("interrupted; %s is still being drained; to cancel the drain, run barrage region return %s", v.Region, v.Region)
+				return view, fmt.Errorf("interrupted; %s is still being drained; to cancel the drain, run barrage region return %s", view.Region, view.Region)
 			}
 			if err != nil && status.Code(err) != codes.DeadlineExceeded {
-				return v, err
+				return view, err
 			}
-			return v, fmt.Errorf("not empty after %v: %s. It is still being drained; keep waiting with barrage region drain %s, or cancel the drain with barrage region return %s",
-				human.Duration(o.Timeout), remains(v), v.Region, v.Region)
+			return view, fmt.Errorf("not empty after %v: %s. It is still being drained; keep waiting with barrage region drain %s, or cancel the drain with barrage region return %s",
+				human.Duration(o.Timeout), remains(view), view.Region, view.Region)
 		}
 	}
 }
@@ -127,37 +138,39 @@ func waitEmpty(ctx context.Context, c operator.Call, o *drainOptions, v regionVi
 // remains describes what is left in a region; empty: nothing. An edge counts until it
 // reports that it redirects its clients. Before that, its number of sessions may be
 // out of date.
-func remains(v regionView) string {
-	if v.emptied {
+func remains(view regionView) string {
+	if view.emptied {
 		return ""
 	}
+
 	var left []string
-	if v.Failover.Missing > 0 {
-		left = append(left, waitingForRoom(v))
+	if view.Failover.Missing > 0 {
+		left = append(left, waitingForRoom(view))
 	}
-	for _, e := range v.Edges {
+	for _, e := range view.Edges {
 		name := operator.Printable(e.Edge)
 		switch {
-		case !e.Draining && v.Failover.Missing == 0:
+		case !e.Draining && view.Failover.Missing == 0:
 			left = append(left, fmt.Sprintf("%s keeps its clients: it has not received the change yet, waits until moved clients are counted, or no other active region has an edge", name))
-		case e.Draining && e.Sessions > 0 && v.Failover.Missing > 0:
+		case e.Draining && e.Sessions > 0 && view.Failover.Missing > 0:
 			left = append(left, fmt.Sprintf("%s sends its clients away without waiting for room: it is stopping, or it or its core node is not upgraded", name))
 		case e.Sessions > 0:
 			left = append(left, human.Count(e.Sessions, "session", "sessions")+" on "+name)
 		}
 	}
-	if n := len(v.Leads); n > 0 {
+
+	if n := len(view.Leads); n > 0 {
 		left = append(left, human.Count(n, "shard", "shards")+" led there")
 	}
-	if n := len(v.Bound); n > 0 {
+	if n := len(view.Bound); n > 0 {
 		left = append(left, fmt.Sprintf("%d of which cannot move, because no other active region has a voter", n))
 	}
-	if v.leaderless > 0 {
-		left = append(left, human.Count(v.leaderless, "shard has", "shards have")+" no known leader, which may still be in this region")
+	if view.leaderless > 0 {
+		left = append(left, human.Count(view.leaderless, "shard has", "shards have")+" no known leader, which may still be in this region")
 	}
 	return cmp.Or(strings.Join(left, ", "), "no core node has reported its shards yet")
 }
 
-func waitingForRoom(v regionView) string {
-	return "waiting for more edges in other regions (" + v.Failover.Message + ")"
+func waitingForRoom(view regionView) string {
+	return "waiting for more edges in other regions (" + view.Failover.Message + ")"
 }

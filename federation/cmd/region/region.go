@@ -97,12 +97,12 @@ func find(ctx context.Context, c operator.Call, name string) (regionView, error)
 	if err != nil {
 		return regionView{}, err
 	}
-	now := regions.NewView(st.GetState(), st.GetNodes())
-	r, err := service.FindRegion(now, st.GetState(), name)
+	cluster := regions.NewView(st.GetState(), st.GetNodes())
+	r, err := service.FindRegion(cluster, st.GetState(), name)
 	if err != nil {
 		return regionView{}, err
 	}
-	v := viewRegion(now, st.GetState(), r.Region)
+	v := viewRegion(cluster, st.GetState(), r.Region)
 	v.source = r
 	return v, nil
 }

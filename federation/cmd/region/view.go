@@ -54,30 +54,33 @@ type edgeView struct {
 
 // viewRegions returns all regions, by name, that have a node, an edge or a state.
 func viewRegions(st *rpc.ClusterStatusResponse) []regionView {
-	state, now := st.GetState(), regions.NewView(st.GetState(), st.GetNodes())
-	views := make([]regionView, 0, len(now.Regions))
-	for _, r := range now.Regions {
-		views = append(views, viewRegion(now, state, &r))
+	state := st.GetState()
+	cluster := regions.NewView(state, st.GetNodes())
+	views := make([]regionView, 0, len(cluster.Regions))
+	for _, r := range cluster.Regions {
+		views = append(views, viewRegion(cluster, state, &r))
 	}
 	return views
 }
 
-func viewRegion(now *regions.View, state *rpc.ControlState, r *regions.Region) regionView {
+func viewRegion(cluster *regions.View, state *rpc.ControlState, r *regions.Region) regionView {
 	leaderless := 0
-	for _, s := range now.Shards {
+	for _, s := range cluster.Shards {
 		if s.Leader == "" && r.MayLead(s) {
 			leaderless++
 		}
 	}
+
 	v := regionView{
 		Region: r.Name, State: r.State, Since: r.Since, Reason: r.Reason, Sessions: uint32(r.Sessions),
 		Endpoints: append([]string{}, rpc.RegionOf(state, r.Name).GetEndpoints()...),
 		Leads:     []uint32{}, Bound: []uint32{}, Nodes: []nodeView{}, Edges: []edgeView{},
 		Rebalancing: r.Rebalancing, Obstacles: r.Obstacles, Failover: r.Failover, emptied: r.Emptied, leaderless: leaderless,
 	}
+
 	for _, n := range r.Nodes {
 		node := nodeView{Node: n.ID, Votes: n.Voter, Leads: []uint32{}}
-		for _, s := range now.Shards {
+		for _, s := range cluster.Shards {
 			if s.Leader != n.ID {
 				continue
 			}
@@ -86,11 +89,13 @@ func viewRegion(now *regions.View, state *rpc.ControlState, r *regions.Region) r
 				v.Bound = append(v.Bound, s.Shard)
 			}
 		}
-		v.Nodes, v.Leads = append(v.Nodes, node), append(v.Leads, node.Leads...)
+		v.Nodes = append(v.Nodes, node)
+		v.Leads = append(v.Leads, node.Leads...)
 	}
 	for _, e := range r.Edges {
 		v.Edges = append(v.Edges, edgeView{Edge: e.Name, Sessions: uint32(e.Sessions), Draining: e.Draining, Rebalancing: e.Rebalancing})
 	}
+
 	slices.Sort(v.Leads)
 	slices.Sort(v.Bound)
 	return v
@@ -153,6 +158,7 @@ func writeRegion(w io.Writer, v regionView) error {
 	row("reason", "%s", cmp.Or(operator.Printable(v.Reason), "-"))
 	row("endpoints", "%s", cmp.Or(operator.Printable(strings.Join(v.Endpoints, " ")), "those of its edges"))
 	row("rebalance", "%s", v.Rebalancing)
+
 	for _, n := range v.Nodes {
 		votes := "voter"
 		if !n.Votes {
@@ -170,6 +176,7 @@ func writeRegion(w io.Writer, v regionView) error {
 		}
 		row("edge", "%s, %s, %s", operator.Printable(e.Edge), human.Count(e.Sessions, "session", "sessions"), takes)
 	}
+
 	row("can lose", "%s", canLose(v.Failover))
 	for _, o := range v.Obstacles {
 		row("obstacle", "%s", operator.Printable(o.Message))

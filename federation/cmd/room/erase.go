@@ -25,17 +25,23 @@ func erase(ctx context.Context, c *cli.Call, o *reasonOptions) error {
 	if err := req.Check(); err != nil {
 		return err
 	}
-	rooms, searched := []string{}, uint64(0)
+
+	rooms := []string{}
+	var searched uint64
 	err := o.Call(ctx, c.Err, func(ctx context.Context, core rpc.OperatorClient) error {
 		for {
 			c.Progressf("searched %s, and removed messages from %d", roomCount(searched), len(rooms))
 			pageCtx, cancel := context.WithTimeout(ctx, o.Timeout)
 			page, err := service.EraseUser(pageCtx, core, req)
 			cancel()
-			rooms, searched = append(rooms, page.Rooms...), searched+page.Searched
+
+			// A page that has failed may still have erased some rooms.
+			rooms = append(rooms, page.Rooms...)
+			searched += page.Searched
 			if err != nil {
 				return err
 			}
+
 			req.Cursor = page.Cursor
 			if req.Cursor == "" {
 				if page.Note != "" {
@@ -48,6 +54,7 @@ func erase(ctx context.Context, c *cli.Call, o *reasonOptions) error {
 	if err != nil {
 		return fmt.Errorf("%w (done in %s so far; it is safe to repeat the command)", err, roomCount(len(rooms)))
 	}
+
 	var names strings.Builder
 	for _, room := range rooms {
 		fmt.Fprintln(&names, operator.Printable(room))

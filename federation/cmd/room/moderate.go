@@ -56,8 +56,10 @@ func ban(ctx context.Context, c operator.Call, o *banOptions) error {
 // lift returns unmute or unban.
 func lift(action, effect string) func(context.Context, operator.Call, *operator.Options) error {
 	return func(ctx context.Context, c operator.Call, _ *operator.Options) error {
-		a, _ := rpc.ActionOf(action)
-		room, user, kind := c.Args[0], c.Args[1], a.Lifts
+		room, user := c.Args[0], c.Args[1]
+		definition, _ := rpc.ActionOf(action)
+		kind := definition.Lifts
+
 		// Core accepts lifting a sanction that does not exist, unless it is for a pattern.
 		missing := !rpc.IsPattern(room) && service.LacksSanction(ctx, c.Core, room, user, kind)
 		err := sanction(ctx, c, action, effect, banOptions{})
@@ -78,6 +80,7 @@ func sanction(ctx context.Context, c operator.Call, action, effect string, o ban
 	if err != nil {
 		return err
 	}
+
 	done := outcome{Room: m.Room, Action: action, User: m.User}
 	text := fmt.Sprintf("%s %s in %s", operator.Printable(m.User), effect, operator.Printable(m.Room))
 	if m.DurationMs > 0 {
@@ -133,7 +136,8 @@ func parseSeq(text string) (uint64, error) {
 }
 
 func slow(ctx context.Context, c operator.Call, _ *operator.Options) error {
-	m, mode := &rpc.Moderate{Room: c.Args[0], Action: protocol.Slow}, "the slow mode of its policy"
+	m := &rpc.Moderate{Room: c.Args[0], Action: protocol.Slow}
+	mode := "the slow mode of its policy"
 	if c.Args[1] != "off" {
 		interval, err := time.ParseDuration(c.Args[1])
 		if err != nil || interval < time.Millisecond {
@@ -142,6 +146,7 @@ func slow(ctx context.Context, c operator.Call, _ *operator.Options) error {
 		m.DurationMs = uint64(interval.Milliseconds())
 		mode = "a slow mode of " + milliseconds(m.DurationMs)
 	}
+
 	if _, err := moderate(ctx, c, m); err != nil {
 		return err
 	}

@@ -38,6 +38,7 @@ func showPolicies(ctx context.Context, c operator.Call, _ *operator.Options) err
 	if err != nil {
 		return err
 	}
+
 	table, err := c.Core.GetPolicies(ctx, &rpc.StatusRequest{})
 	if err != nil {
 		return err
@@ -48,6 +49,7 @@ func showPolicies(ctx context.Context, c operator.Call, _ *operator.Options) err
 			return err
 		}
 	}
+
 	if c.JSON {
 		views := []*service.Policy{}
 		for _, p := range table.GetPolicies() {
@@ -55,6 +57,7 @@ func showPolicies(ctx context.Context, c operator.Call, _ *operator.Options) err
 		}
 		return ops.WriteJSON(c.Out, map[string]any{"version": table.GetVersion(), "policies": views})
 	}
+
 	if table.GetVersion() < current {
 		fmt.Fprintf(c.Out, "# These are the policies of version %d. Setting this file replaces version %d.\n", table.GetVersion(), current)
 		table.Version = current
@@ -113,6 +116,7 @@ func printPolicyResult(c operator.Call, change service.PolicyChange, res service
 	path := c.Args[0]
 	plan := res.Plan
 	plantext.Warn(c, plan)
+
 	refusal, refused := errors.AsType[*protocol.Error](err)
 	switch {
 	case change.DryRun && status.Code(err) == codes.Unimplemented:
@@ -126,6 +130,7 @@ func printPolicyResult(c operator.Call, change service.PolicyChange, res service
 	case err != nil:
 		return plantext.Explain(c, plan, err)
 	}
+
 	result := map[string]any{"count": len(change.Policies)}
 	if shown := service.OfPlan(plan); shown != nil {
 		result["plan"] = shown
@@ -133,11 +138,14 @@ func printPolicyResult(c operator.Call, change service.PolicyChange, res service
 		c.Warnf("this core node runs an older version, which does not check whether rooms lose messages")
 	}
 	if len(plan.GetPlacements()) > 0 {
-		result["moves_rooms"], result["placements"], result["new_shards"] = true, plan.GetPlacements(), plan.GetNewShards()
+		result["moves_rooms"] = true
+		result["placements"] = plan.GetPlacements()
+		result["new_shards"] = plan.GetNewShards()
 	}
 	if change.DryRun {
 		return c.Printf(result, "the policies are valid; nothing was changed%s", plantext.Lines(plan, false))
 	}
+
 	result["version"] = res.Table.GetVersion()
 	note := plantext.Lines(plan, true)
 	for _, name := range plan.GetPlacements() {
@@ -157,6 +165,7 @@ func writePolicies(w io.Writer, table *rpc.Policies) error {
 	} else {
 		b.WriteString("policies:\n")
 	}
+
 	for _, p := range table.GetPolicies() {
 		bullet := "-"
 		service.OfPolicy(p).Each(func(name string, v reflect.Value) {

@@ -30,13 +30,16 @@ func review(ctx context.Context, c operator.Call, o *reviewOptions) error {
 	if o.Decided {
 		state = protocol.StateDecided
 	}
-	items, cursor := []*roomjson.ReviewItem{}, ""
+
+	items := []*roomjson.ReviewItem{}
+	cursor := ""
 	for {
 		page, err := service.ReadReview(ctx, c.Core, c.Args[0], state, cursor, o.Limit-uint32(len(items)))
 		if err != nil {
 			return err
 		}
-		items, cursor = append(items, page.Items...), page.Cursor
+		items = append(items, page.Items...)
+		cursor = page.Cursor
 		if cursor == "" || len(items) >= int(o.Limit) {
 			return writeList(c, items, cursor != "", writeReview)
 		}
@@ -46,25 +49,29 @@ func review(ctx context.Context, c operator.Call, o *reviewOptions) error {
 func writeReview(w io.Writer, items []*roomjson.ReviewItem) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintln(t, "ITEM\tTIME\tSTATE\tSENDER\tWHY\tTEXT") // Flush returns any error
-	for _, i := range items {
-		m, state := cmp.Or(i.Message, &roomjson.Message{}), i.State
-		if i.DecidedBy != "" {
-			state += " by " + i.DecidedBy
+	for _, item := range items {
+		m := cmp.Or(item.Message, &roomjson.Message{})
+		state := item.State
+		if item.DecidedBy != "" {
+			state += " by " + item.DecidedBy
 		}
-		why := "held by " + i.Rule
-		if i.Source == protocol.SourceReport {
-			why = "reported by " + strings.Join(i.Reporters, ", ")
+
+		why := "held by " + item.Rule
+		if item.Source == protocol.SourceReport {
+			why = "reported by " + strings.Join(item.Reporters, ", ")
 		}
-		if detail := cmp.Or(i.Match, i.Reason); detail != "" {
+		if detail := cmp.Or(item.Match, item.Reason); detail != "" {
 			why += ": " + detail
 		}
+
 		text := m.Text
 		if m.Gone != "" {
 			text = "(" + m.Gone + ")"
 		} else if len(m.Data) > 0 {
 			text += fmt.Sprintf(" (+%s of data)", human.Size(len(m.Data)))
 		}
-		_, _ = fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\t%s\n", i.ID, human.Time(time.UnixMilli(i.TimeMS)),
+
+		_, _ = fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\t%s\n", item.ID, human.Time(time.UnixMilli(item.TimeMS)),
 			operator.Printable(state), operator.Printable(m.Sender), operator.Printable(why), operator.Printable(text))
 	}
 	return t.Flush()

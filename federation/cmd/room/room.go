@@ -25,8 +25,10 @@ If a user id begins with -, write -- before it and put both after all flags.`
 // Command returns the command "barrage room".
 func Command() *cli.Command {
 	plain := operator.Defaults()
-	limited, reasoned := limitOptions{plain, 100}, reasonOptions{Options: plain}
+	limited := limitOptions{plain, 100}
+	reasoned := reasonOptions{Options: plain}
 	timed := muteOptions{reasonOptions: reasoned}
+
 	group := &cli.Command{
 		Name: "room", Summary: "Inspect and moderate rooms, and set their policies", About: operator.About,
 		Commands: []*cli.Command{
@@ -200,6 +202,7 @@ func (o *historyOptions) sinceMS(now time.Time) (uint64, error) {
 }
 
 // parseTime returns a flag's time in Unix milliseconds, or 0 if it is empty. A time without a zone is local.
+// It accepts times such as "2026-05-01 20:00", and durations such as "15m" for 15 minutes ago.
 func parseTime(flag, text string, now time.Time) (uint64, error) {
 	if text == "" {
 		return 0, nil
@@ -220,6 +223,7 @@ func list(ctx context.Context, c operator.Call, o *limitOptions) error {
 	if len(c.Args) == 1 {
 		pattern = c.Args[0]
 	}
+
 	rooms := []service.Room{} // an empty list is [] in JSON
 	cursor := ""
 	for len(rooms) < int(o.Limit) {
@@ -227,7 +231,8 @@ func list(ctx context.Context, c operator.Call, o *limitOptions) error {
 		if err != nil {
 			return err
 		}
-		rooms, cursor = append(rooms, page.Rooms...), page.Cursor
+		rooms = append(rooms, page.Rooms...)
+		cursor = page.Cursor
 		if cursor == "" || len(page.Rooms) == 0 {
 			break
 		}
@@ -240,6 +245,7 @@ func show(ctx context.Context, c operator.Call, _ *operator.Options) error {
 	if err != nil {
 		return &ops.UsageError{Err: err}
 	}
+
 	shown, err := service.ReadRoom(ctx, c.Core, room)
 	if refusal, ok := errors.AsType[*protocol.Error](err); ok {
 		return protocol.Errorf(refusal.Code, "there is no room %s; see barrage room list", room)
@@ -262,6 +268,7 @@ func history(ctx context.Context, c operator.Call, o *historyOptions) error {
 	if err != nil {
 		return &ops.UsageError{Err: err}
 	}
+
 	h, err := service.ReadHistory(ctx, c.Core, room, o.From, since, o.Limit)
 	if errors.Is(err, &protocol.Error{Code: protocol.NotFound}) {
 		return protocol.Errorf(protocol.NotFound, "there is no room %s; see barrage room list", room)

@@ -51,12 +51,14 @@ func settings(ctx context.Context, c operator.Call, o *settingsOptions) error {
 	if o.Duration > protocol.MaxPosition || o.Duration != 0 && o.Duration < time.Millisecond {
 		return ops.Usagef("--duration must be from 1ms to 48h, or 0s if it is unknown")
 	}
+
 	patch := roomjson.SettingsPatch{
 		Writers: flagged(c, "writers", o.Writers), Tags: flagged(c, "tags", o.Tags), SlowModeMS: flagged(c, "slow", uint32(o.Slow.Milliseconds())),
 		Pinned: flagged(c, "pin", o.Pin), Data: flagged(c, "data", append([]byte(nil), o.Data...)), Raid: flagged(c, "raid", o.Raid),
 		Moderators: flagged(c, "moderators", o.Moderators), Words: flagged(c, "words", o.Words), Spam: flagged(c, "spam", o.Spam),
 		DurationMS: flagged(c, "duration", uint32(o.Duration.Milliseconds())),
 	}
+
 	var shown *roomjson.Settings
 	var err error
 	switch reads := patch.Empty() && !c.Given("lock"); {
@@ -81,6 +83,7 @@ func writeSettings(w io.Writer, s *roomjson.Settings) error {
 	row := func(name, value string) {
 		_, _ = fmt.Fprintf(t, "%s\t%s\n", name, operator.Printable(cmp.Or(value, "none"))) // Flush returns any error
 	}
+
 	slow, pinned := "that of the policy", ""
 	if s.SlowModeMS != 0 {
 		slow = milliseconds(uint64(s.SlowModeMS))
@@ -88,6 +91,7 @@ func writeSettings(w io.Writer, s *roomjson.Settings) error {
 	if m := s.Pinned; m != nil {
 		pinned = fmt.Sprintf("message %d of %s: %s", m.Seq, m.Sender, m.Text)
 	}
+
 	row("version", fmt.Sprint(s.Version))
 	row("writers", s.Writers)
 	row("tags", strings.Join(s.Tags, ", "))

@@ -29,32 +29,35 @@ func showTrace(ctx context.Context, c operator.Call, _ *operator.Options) error 
 	if err != nil {
 		return err
 	}
+
 	spans, err := c.Core.TraceMessage(ctx, &rpc.TraceRequest{Room: room, Seq: seq})
 	if err != nil {
 		return err
 	}
 	parts := trace.Story(spans.GetSpans())
-	silent := ""
+
+	unreachableNote := ""
 	if len(spans.GetUnreachable()) > 0 {
-		silent = "no answer from " + strings.Join(spans.GetUnreachable(), ", ")
+		unreachableNote = "no answer from " + strings.Join(spans.GetUnreachable(), ", ")
 	}
 	if len(parts) == 0 {
-		if silent != "" {
-			silent = "; " + silent
+		if unreachableNote != "" {
+			unreachableNote = "; " + unreachableNote
 		}
 		return protocol.Errorf(protocol.NotFound, "there is no trace of message %d of %s%s. Edges trace slow messages, and the share of all messages that "+
-			"tracing.share sets. Core nodes keep about the last 1,000 traces in memory", seq, room, silent)
+			"tracing.share sets. Core nodes keep about the last 1,000 traces in memory", seq, room, unreachableNote)
 	}
+
 	if c.JSON {
 		return ops.WriteJSON(c.Out, struct {
 			Spans       []trace.Part `json:"spans"`
 			Unreachable []string     `json:"unreachable,omitempty"`
 		}{parts, spans.GetUnreachable()})
 	}
-	if err := writeTrace(c.Out, parts); err != nil || silent == "" {
+	if err := writeTrace(c.Out, parts); err != nil || unreachableNote == "" {
 		return err
 	}
-	_, err = fmt.Fprintln(c.Out, silent)
+	_, err = fmt.Fprintln(c.Out, unreachableNote)
 	return err
 }
 

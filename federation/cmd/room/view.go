@@ -49,6 +49,7 @@ func writeRoom(w io.Writer, r service.Room) error {
 	row := func(name string, format string, args ...any) {
 		_, _ = fmt.Fprintf(t, "%s\t%s\n", name, fmt.Sprintf(format, args...)) // Flush returns any error
 	}
+
 	row("room", "%s", operator.Printable(r.Room))
 	if r.Placement != "" {
 		row("placement", "%s", operator.Printable(r.Placement))
@@ -60,6 +61,7 @@ func writeRoom(w io.Writer, r service.Room) error {
 	row("members", "%d", r.Members)
 	row("created", "%s", human.Time(r.Created))
 	row("active", "%s", human.Time(r.Active))
+
 	if r.Survives() == rpc.SurviveNothing {
 		row("survives the loss of", "no voter: its shard has only %d", r.Voters)
 	} else {
@@ -74,44 +76,52 @@ func writeRoom(w io.Writer, r service.Room) error {
 		row("recovery point", "%s", milliseconds(r.RecoveryPointMS))
 	}
 	row("recovery time", "%s", milliseconds(r.RecoveryTimeMS))
-	if p := r.Policy; p != nil {
-		row("policy", "%s", operator.Printable(p.Pattern))
-		if messages, bytes := rpc.QuotaOf(p.Wire()); p.Keep == rpc.KeepForever && !protocol.IsFeed(r.Room) {
-			row("  retention", "forever, within a quota of %s and %s", human.Count(messages, "message", "messages"), human.Size(bytes))
-		} else {
-			row("  retention", "%s, %s, %s", human.Count(p.RetainMessages, "message", "messages"), human.Size(int64(p.RetainBytes)), milliseconds(p.RetainAgeMS))
-		}
-		row("  message size", "up to %s", human.Size(int64(p.MessageBytes)))
-		row("  room rate", "%d/s, burst %d", p.PublishRate, p.PublishBurst)
-		row("  user rate", "%d/s, burst %d, slow mode %s", p.UserRate, p.UserBurst, milliseconds(uint64(p.SlowModeMS)))
-		row("  roster", "lists up to %s, presence events %s", human.Count(p.RosterLimit, "member", "members"), map[bool]string{true: "on", false: "off"}[p.PresenceEvents])
-		row("  default verbs", "%s", cmp.Or(strings.Join(p.Verbs, ", "), "none; tokens grant access"))
-		for _, list := range []struct {
-			name  string
-			users []string
-		}{{"  owners", p.Owners}, {"  moderators", p.Moderators}} {
-			if len(list.users) > 0 {
-				row(list.name, "%s", operator.Printable(strings.Join(list.users, " ")))
-			}
-		}
-		if p.Role != "" {
-			row("  default role", "%s", p.Role)
-		}
-		row("  filter", "%s, from severity %d; moderation hook %s", cmp.Or(p.Filter, "enforce"), max(p.FilterSeverity, 1), cmp.Or(p.Hook, "off"))
-		later := false // the rows above cover the fields up to hook
-		p.Each(func(name string, v reflect.Value) {
-			if rules, ok := v.Interface().([]service.SpamRule); ok {
-				for _, r := range rules {
-					row("  "+name, "%s", operator.Printable(inline(reflect.ValueOf(r))))
-				}
-			} else if later && isSet(v) {
-				row("  "+name, "%s", operator.Printable(policyValue(name, v)))
-			}
-			later = later || name == "hook"
-		})
-		row("  deleted", "after %s without members, if it has no messages", milliseconds(p.IdleMS))
+
+	if r.Policy != nil {
+		writePolicyRows(row, r.Room, r.Policy)
 	}
 	return t.Flush()
+}
+
+// writePolicyRows adds the policy that is in force in a room to the table of writeRoom.
+func writePolicyRows(row func(name, format string, args ...any), room string, p *service.Policy) {
+	row("policy", "%s", operator.Printable(p.Pattern))
+	if messages, bytes := rpc.QuotaOf(p.Wire()); p.Keep == rpc.KeepForever && !protocol.IsFeed(room) {
+		row("  retention", "forever, within a quota of %s and %s", human.Count(messages, "message", "messages"), human.Size(bytes))
+	} else {
+		row("  retention", "%s, %s, %s", human.Count(p.RetainMessages, "message", "messages"), human.Size(int64(p.RetainBytes)), milliseconds(p.RetainAgeMS))
+	}
+	row("  message size", "up to %s", human.Size(int64(p.MessageBytes)))
+	row("  room rate", "%d/s, burst %d", p.PublishRate, p.PublishBurst)
+	row("  user rate", "%d/s, burst %d, slow mode %s", p.UserRate, p.UserBurst, milliseconds(uint64(p.SlowModeMS)))
+	row("  roster", "lists up to %s, presence events %s", human.Count(p.RosterLimit, "member", "members"), map[bool]string{true: "on", false: "off"}[p.PresenceEvents])
+
+	row("  default verbs", "%s", cmp.Or(strings.Join(p.Verbs, ", "), "none; tokens grant access"))
+	for _, list := range []struct {
+		name  string
+		users []string
+	}{{"  owners", p.Owners}, {"  moderators", p.Moderators}} {
+		if len(list.users) > 0 {
+			row(list.name, "%s", operator.Printable(strings.Join(list.users, " ")))
+		}
+	}
+	if p.Role != "" {
+		row("  default role", "%s", p.Role)
+	}
+	row("  filter", "%s, from severity %d; moderation hook %s", cmp.Or(p.Filter, "enforce"), max(p.FilterSeverity, 1), cmp.Or(p.Hook, "off"))
+
+	pastHook := false // the rows above cover the fields up to hook
+	p.Each(func(name string, v reflect.Value) {
+		if rules, ok := v.Interface().([]service.SpamRule); ok {
+			for _, r := range rules {
+				row("  "+name, "%s", operator.Printable(inline(reflect.ValueOf(r))))
+			}
+		} else if pastHook && isSet(v) {
+			row("  "+name, "%s", operator.Printable(policyValue(name, v)))
+		}
+		pastHook = pastHook || name == "hook"
+	})
+	row("  deleted", "after %s without members, if it has no messages", milliseconds(p.IdleMS))
 }
 
 // policyValue formats a field of a policy. The end of its name gives the unit.
@@ -153,6 +163,7 @@ func writeMessages(w io.Writer, messages []service.Message) error {
 		case m.Shadow:
 			text += " (shadow)"
 		}
+
 		sender := operator.Printable(m.Sender)
 		if m.Moderator {
 			sender += " (moderator)"
@@ -163,6 +174,7 @@ func writeMessages(w io.Writer, messages []service.Message) error {
 		if m.Profile != nil && len(m.Profile.Badges) > 0 {
 			sender += " [" + operator.Printable(strings.Join(m.Profile.Badges, " ")) + "]"
 		}
+
 		_, _ = fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\n", m.Seq, human.Time(m.Time), sender, operator.Printable(m.Kind), text)
 	}
 	return t.Flush()

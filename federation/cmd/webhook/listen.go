@@ -42,6 +42,7 @@ func listen(ctx context.Context, c *cli.Call, o *listenOptions) error {
 			c.Warnf("NAME has no effect together with --key")
 		}
 	}
+
 	if o.Key == "" {
 		err := connect(ctx, c, o.Options, func(ctx context.Context, c *call) error {
 			var h service.Webhook
@@ -56,14 +57,17 @@ func listen(ctx context.Context, c *cli.Call, o *listenOptions) error {
 			return err
 		}
 	}
+
 	key, err := signature.ParseKey(o.Key)
 	if err != nil {
 		return ops.Usagef("--key: %w", err)
 	}
+
 	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", o.Listen)
 	if err != nil {
 		return ops.Usagef("--listen: %w", err)
 	}
+
 	r := &receiver{key: key, json: c.JSON, stdout: c.Out, notes: c.Out, seen: map[string]bool{}}
 	if c.JSON {
 		r.notes = c.Err
@@ -77,12 +81,13 @@ func serve(ctx context.Context, ln net.Listener, r *receiver) error {
 	done := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
 		defer close(done)
-		end, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
+		shutdownCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 		defer cancel()
-		if server.Shutdown(end) != nil {
+		if server.Shutdown(shutdownCtx) != nil {
 			_ = server.Close()
 		}
 	})
+
 	err := server.Serve(ln)
 	if !stop() {
 		<-done
@@ -116,6 +121,7 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if err == nil {
 		err = json.Unmarshal(body, &payload)
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
@@ -137,32 +143,35 @@ func (r *receiver) print(raw json.RawMessage) error {
 		_, err := fmt.Fprintf(r.stdout, "%s\n", raw)
 		return err
 	}
-	var e map[string]any
+
+	var event map[string]any
 	decoder := json.NewDecoder(bytes.NewReader(raw))
 	decoder.UseNumber() // 12345678 would become 1.2345678e+07
-	if err := decoder.Decode(&e); err != nil {
+	if err := decoder.Decode(&event); err != nil {
 		return err
 	}
 	text := func(key string) string {
-		if s, ok := e[key].(string); ok {
+		if s, ok := event[key].(string); ok {
 			return operator.Printable(s)
 		}
 		return ""
 	}
+
 	at, _ := time.Parse(time.RFC3339, text("time")) // an event without a time shows the year 1
 	line := []string{human.Time(at), fmt.Sprintf("%-17s", text("type")), text("room")}
 	for _, key := range []string{
 		"seq", "first", "last", "event_id", "event_type", "user", "members", "region", "state", "previous",
 		"action", "until", "item", "source", "rule", "match", "fields", "version", "by", "reason",
 	} {
-		if v, has := e[key]; has {
+		if v, has := event[key]; has {
 			line = append(line, key+"="+operator.Printable(fmt.Sprint(v)))
 		}
 	}
-	line = append(line, describeProfile(e)...)
-	if m, ok := e["message"].(map[string]any); ok {
+	line = append(line, describeProfile(event)...)
+	if m, ok := event["message"].(map[string]any); ok {
 		line = append(line, describeMessage(m)...)
 	}
+
 	id := text("id")
 	if r.seen[id] {
 		line = append(line, "(again)")
@@ -171,6 +180,7 @@ func (r *receiver) print(raw json.RawMessage) error {
 		clear(r.seen)
 	}
 	r.seen[id] = true
+
 	_, err := fmt.Fprintln(r.stdout, strings.Join(line, "  "))
 	return err
 }

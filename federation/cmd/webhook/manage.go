@@ -40,6 +40,7 @@ func (c *call) list(ctx context.Context, _ []string) error {
 	if c.JSON {
 		return c.json(all.Webhooks)
 	}
+
 	w := tabwriter.NewWriter(c.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NAME\tSTATE\tROOMS\tEVENTS\tURL")
 	for _, h := range all.Webhooks {
@@ -72,6 +73,7 @@ func (c *call) print(h service.Webhook) error {
 	if c.JSON {
 		return c.json(h)
 	}
+
 	w := tabwriter.NewWriter(c.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "name\t%s\nurl\t%s\nrooms\t%s\nevents\t%s\n", h.Name, operator.Printable(h.URL), roomsOf(h), eventsOf(h))
 	fmt.Fprintf(w, "keep bytes\t%s\nreplay for\t%s\n", human.Size(int64(h.KeepBytes)), human.Duration(time.Duration(h.ReplayMS)*time.Millisecond))
@@ -110,22 +112,23 @@ func (c *call) remove(ctx context.Context, args []string) error {
 }
 
 func (c *call) test(ctx context.Context, args []string) error {
-	var a service.WebhookAttempt
-	if err := c.do(ctx, http.MethodPost, path(args[0])+"/test", nil, &a); err != nil {
+	var attempt service.WebhookAttempt
+	if err := c.do(ctx, http.MethodPost, path(args[0])+"/test", nil, &attempt); err != nil {
 		return err
 	}
+
 	if c.JSON {
-		if err := c.json(a); err != nil {
+		if err := c.json(attempt); err != nil {
 			return err
 		}
 	}
-	if a.Error != "" {
-		return fmt.Errorf("the test event was not delivered: %s", operator.Printable(a.Error))
+	if attempt.Error != "" {
+		return fmt.Errorf("the test event was not delivered: %s", operator.Printable(attempt.Error))
 	}
 	if c.JSON {
 		return nil
 	}
-	_, err := fmt.Fprintf(c.Out, "the receiver responded with %d after %s\n", a.Status, human.Duration(time.Duration(a.TookMS)*time.Millisecond))
+	_, err := fmt.Fprintf(c.Out, "the receiver responded with %d after %s\n", attempt.Status, human.Duration(time.Duration(attempt.TookMS)*time.Millisecond))
 	return err
 }
 
@@ -143,6 +146,7 @@ func (c *call) replay(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	var r service.WebhookReplay
 	if err := c.do(ctx, http.MethodPost, path(args[0])+"/replay", map[string]any{"last_ms": last}, &r); err != nil {
 		return err
@@ -150,6 +154,7 @@ func (c *call) replay(ctx context.Context, args []string) error {
 	if c.JSON {
 		return c.json(r)
 	}
+
 	text := fmt.Sprintf("The events since %s will be sent again, with the same ids.", human.Time(r.Since))
 	if !r.Complete {
 		text += "\n" + operator.Printable(r.Missing)
@@ -166,15 +171,16 @@ func (c *call) deliveries(ctx context.Context, args []string) error {
 	if c.JSON {
 		return c.json(all.Deliveries)
 	}
+
 	w := tabwriter.NewWriter(c.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "TIME\tSTATUS\tTOOK\tEVENTS\tERROR")
-	for _, a := range all.Deliveries {
+	for _, attempt := range all.Deliveries {
 		status := "-"
-		if a.Status != 0 {
-			status = fmt.Sprint(a.Status)
+		if attempt.Status != 0 {
+			status = fmt.Sprint(attempt.Status)
 		}
-		took := human.Duration(time.Duration(a.TookMS) * time.Millisecond)
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\n", human.Time(a.Time), status, took, a.Events, cmp.Or(operator.Printable(a.Error), "-"))
+		took := human.Duration(time.Duration(attempt.TookMS) * time.Millisecond)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\n", human.Time(attempt.Time), status, took, attempt.Events, cmp.Or(operator.Printable(attempt.Error), "-"))
 	}
 	return w.Flush()
 }

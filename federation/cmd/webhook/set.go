@@ -27,8 +27,10 @@ func (c *call) set(ctx context.Context, args []string, o *setOptions) error {
 			c.Ignoref([]string{flag}, "when it is empty or zero; the setting keeps its value")
 		}
 	}
-	var h service.Webhook
-	err := c.do(ctx, http.MethodGet, path(args[0]), nil, &h)
+
+	// Start from the current settings, if the webhook exists.
+	var hook service.Webhook
+	err := c.do(ctx, http.MethodGet, path(args[0]), nil, &hook)
 	if adminapi.IsNotFound(err) {
 		if len(args) == 1 {
 			return ops.Usagef("%w. To add it, give the URL of its receiver: barrage webhook set %s URL", err, args[0])
@@ -38,24 +40,26 @@ func (c *call) set(ctx context.Context, args []string, o *setOptions) error {
 	if err != nil {
 		return err
 	}
+
 	if len(args) == 2 {
-		h.URL = args[1]
+		hook.URL = args[1]
 	}
 	if len(o.Rooms) > 0 {
-		h.Rooms = o.Rooms
+		hook.Rooms = o.Rooms
 	}
 	if len(o.Events) > 0 {
-		h.Events = o.Events
+		hook.Events = o.Events
 	}
 	if o.NewKey {
-		h.Key++
+		hook.Key++
 	}
-	body := map[string]any{"url": h.URL, "key": h.Key, "off": o.Off}
-	if len(h.Rooms) > 0 {
-		body["rooms"] = h.Rooms
+
+	body := map[string]any{"url": hook.URL, "key": hook.Key, "off": o.Off}
+	if len(hook.Rooms) > 0 {
+		body["rooms"] = hook.Rooms
 	}
-	if len(h.Events) > 0 {
-		body["events"] = h.Events
+	if len(hook.Events) > 0 {
+		body["events"] = hook.Events
 	}
 	if o.KeepBytes != 0 {
 		body["keep_bytes"] = int64(o.KeepBytes)
@@ -76,26 +80,30 @@ func (c *call) set(ctx context.Context, args []string, o *setOptions) error {
 			return err
 		}
 	}
-	var now service.Webhook
-	if err := c.do(ctx, http.MethodPut, path(args[0]), body, &now); err != nil {
+
+	var updated service.Webhook
+	if err := c.do(ctx, http.MethodPut, path(args[0]), body, &updated); err != nil {
 		return err
 	}
-	if h.Off != "" && now.Off == "" {
-		c.Warnf("%s was off (%q), and is on again; to keep it off, add --off REASON", args[0], h.Off)
+
+	if hook.Off != "" && updated.Off == "" {
+		c.Warnf("%s was off (%q), and is on again; to keep it off, add --off REASON", args[0], hook.Off)
 	}
-	if now.Secret == h.Secret && !c.JSON {
-		now.Secret = "" // the output of a change often ends up in a log
+	if updated.Secret == hook.Secret && !c.JSON {
+		updated.Secret = "" // the output of a change often ends up in a log
 	}
-	return c.print(now)
+	return c.print(updated)
 }
 
 // readHeaders reads a file of headers. Its errors do not quote a line, which may be a secret.
+// Each line looks like "Authorization: Bearer abc".
 func readHeaders(path string) ([]service.WebhookHeader, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, ops.Usagef("--headers-file: %w", err)
 	}
 	defer func() { _ = f.Close() }()
+
 	text, err := io.ReadAll(io.LimitReader(f, maxHeadersFile+1))
 	if err != nil {
 		return nil, ops.Usagef("--headers-file: %w", err)
@@ -103,6 +111,7 @@ func readHeaders(path string) ([]service.WebhookHeader, error) {
 	if len(text) > maxHeadersFile {
 		return nil, ops.Usagef("--headers-file: %s is too long; all headers together may have %d bytes", path, rpc.MaxWebhookHeaderBytes)
 	}
+
 	headers := []service.WebhookHeader{} // not nil, which would keep the old ones
 	for i, line := range strings.Split(strings.TrimPrefix(string(text), "\ufeff"), "\n") {
 		if strings.TrimSpace(line) == "" {

@@ -18,6 +18,7 @@ func Command() *cli.Command {
 			return connect(ctx, c, *o, func(ctx context.Context, c *call) error { return run(c, ctx, c.Args) })
 		})
 	}
+
 	return &cli.Command{
 		Name: "webhook", Summary: "Manage webhooks, and receive their events",
 		About: `

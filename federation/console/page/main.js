@@ -280,7 +280,8 @@ var Source = class {
   async refresh() {
     clearTimeout(this.timer);
     if (this.life.aborted || document.hidden) return;
-    const [turn, began] = [++this.turn, Date.now()];
+    const turn = ++this.turn;
+    const began = Date.now();
     try {
       const data2 = await this.load();
       if (turn !== this.turn) return;
@@ -298,7 +299,9 @@ var Source = class {
   }
   /** Drops the data, which no longer answers the question, and reads again. */
   restart() {
-    [this.data, this.failure, this.at] = [void 0, "", Date.now()];
+    this.data = void 0;
+    this.failure = "";
+    this.at = Date.now();
     paintAll();
     this.refresh();
   }
@@ -469,7 +472,8 @@ function graph({ title, figure: figure2, unit, worst }, regions, samples) {
   const span = Math.max(1, Math.ceil((now - (shown[0]?.at ?? now)) / MINUTE)) * MINUTE;
   const top = ceiling(Math.max(0, ...shown.flatMap((s) => s.regions.map((r) => r[figure2] ?? 0))));
   function line({ name }, i) {
-    let [d, previous] = ["", 0];
+    let d = "";
+    let previous = 0;
     for (const { at, regions: regions2 } of shown) {
       const value = regions2.find((r) => r.name === name)?.[figure2] ?? null;
       if (value !== null) {
@@ -727,23 +731,27 @@ function describe({ part, name, other, delay_ms, for_ms, reason }) {
   return `${fault} for ${duration(for_ms)}${reason ? `: ${reason}` : ""}`;
 }
 function start2(regions) {
-  const [part, name, other] = [select(FAULTS), select({}, { required: true }), select({})];
+  const part = select(FAULTS);
+  const name = select({}, { required: true });
+  const other = select({});
   const seconds = input({ type: "number", required: true, min: 1, max: 120, value: 10 });
   const delay = input({ type: "number", required: true, min: 1, max: 2e3, value: 300 });
   const reason = input({ maxlength: 200 });
-  const [otherField, delayField] = [field("Second region", other), field("Added to each round trip, in ms", delay)];
+  const otherField = field("Second region", other);
+  const delayField = field("Added to each round trip, in ms", delay);
   const options = (names2) => names2.map((n) => el("option", {}, n));
   const names = regions.map((r) => r.name);
-  function adapt() {
+  function showFieldsForFault() {
     const core = regions.flatMap((r) => r.nodes.map((n) => n.id));
     const edge = regions.flatMap((r) => r.edges.map((e) => e.name));
     fill(name, options({ core, edge }[part.value] ?? names));
     otherField.hidden = !["partition", "slow"].includes(part.value);
-    delayField.hidden = delay.disabled = part.value !== "slow";
+    delay.disabled = part.value !== "slow";
+    delayField.hidden = delay.disabled;
   }
   fill(other, options(names.toReversed()));
-  part.onchange = adapt;
-  adapt();
+  part.onchange = showFieldsForFault;
+  showFieldsForFault();
   ask({
     title: "Start a drill?",
     content: [
@@ -1460,7 +1468,8 @@ function messagesPanel(life, room) {
   }
   function draw3() {
     if (source.data !== drawn) {
-      const [before, anchor] = [drawn, list2.firstElementChild];
+      const before = drawn;
+      const anchor = list2.firstElementChild;
       drawn = source.data;
       drawList();
       if (!inUse() || !before) scroller.scrollTop = scroller.scrollHeight;
@@ -1641,7 +1650,8 @@ function raid() {
   return { label: "Raid mode", view, read: () => box.checked, write };
 }
 function data() {
-  const [box, raw] = [area(), input({ type: "checkbox" })];
+  const box = area();
+  const raw = input({ type: "checkbox" });
   return {
     label: "Application data",
     view: el(
@@ -1675,7 +1685,8 @@ var ACTIONS = { ...INHERIT, flag: "Flag", mask: "Mask", shadow: "Shadow", hold: 
 function spamRule(rule, label) {
   const action = select(rule === "hits" ? { ...INHERIT, block: "Mute" } : ACTIONS);
   const limit = input({ type: "number", min: 0, placeholder: "default" });
-  const [span, mute] = [secondsBox({ placeholder: "default" }), secondsBox({ placeholder: "default" })];
+  const span = secondsBox({ placeholder: "default" });
+  const mute = secondsBox({ placeholder: "default" });
   const allow = input({ placeholder: "none" });
   const details = el(
     "div",
@@ -1708,7 +1719,9 @@ function spamRule(rule, label) {
     write(rules) {
       const r = rules.find((r2) => r2.rule === rule);
       action.value = r ? r.action || "block" : "";
-      [limit.value, span.value, mute.value] = [`${r?.limit ?? ""}`, toSeconds(r?.window_ms), toSeconds(r?.mute_ms)];
+      limit.value = `${r?.limit ?? ""}`;
+      span.value = toSeconds(r?.window_ms);
+      mute.value = toSeconds(r?.mute_ms);
       allow.value = r?.allow?.join(" ") ?? "";
       adapt();
     }
@@ -1791,7 +1804,9 @@ function settingsPanel(life, room) {
   const path3 = roomPath(room, "settings");
   const source = new Source(life, 2 * SECOND, () => get(path3));
   const fields = Object.entries(newEditors()).map(([name, editor]) => new Field(name, editor));
-  const [pin, locked, status] = [el("div"), el("div"), el("div", { class: "grow", role: "status" })];
+  const pin = el("div");
+  const locked = el("div");
+  const status = el("div", { class: "grow", role: "status" });
   const failure = el("p", { class: "alarm", role: "alert" });
   let saving = false;
   const labelOf = (name) => fields.find((f) => f.name === name)?.editor.label ?? name;
@@ -1832,7 +1847,11 @@ function settingsPanel(life, room) {
     try {
       const saved = await change("PATCH", path3, body);
       source.data = saved;
-      for (const [f, value] of sent) f[json(f.editor.read()) === value ? "reset" : "rebase"](saved);
+      for (const [field2, value] of sent) {
+        const editedMeanwhile = json(field2.editor.read()) !== value;
+        if (editedMeanwhile) field2.rebase(saved);
+        else field2.reset(saved);
+      }
       announce("The settings are saved.");
     } catch (error) {
       failure.textContent = `Not saved. ${explain(error)}`;
@@ -2023,7 +2042,7 @@ var remove = (w) => ({
   content: note("Undelivered events will be lost."),
   action: { label: "Delete", danger: true, run: () => change("DELETE", path2(w.name)).then(() => void 0) }
 });
-function attempts(made) {
+function attempts(deliveryAttempts) {
   const item = (a) => el(
     "li",
     {},
@@ -2032,7 +2051,7 @@ function attempts(made) {
     time(a.time),
     a.error && el("p", { class: "alarm" }, a.error)
   );
-  return list(made.map(item), "None yet.");
+  return list(deliveryAttempts.map(item), "None yet.");
 }
 async function test(w) {
   const a = await change("POST", `${path2(w.name)}/test`);
@@ -2200,7 +2219,8 @@ var renewal;
 async function enter(token) {
   const before = session.me;
   const me = await get("v1/me", {}, token);
-  [session.me, session.token] = [me, token];
+  session.me = me;
+  session.token = token;
   renewal?.close();
   drawAccount();
   if (before?.user === me.user && before.role === me.role) return refreshAll();

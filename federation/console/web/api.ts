@@ -30,6 +30,7 @@ export async function send(path: string, init: RequestInit = {}, token = session
     throw new ApiError(0, "unreachable", cause, init.method && token && "check whether the change was made before you try again");
   });
   if (response.ok) return response;
+
   const problem = await response.json().catch(() => ({}));
   if (response.status === 401 && token && token === session.token) session.onExpired();
   throw new ApiError(response.status, problem.code, problem.message ?? `the server returned ${response.status}`, problem.hint);

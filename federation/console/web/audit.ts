@@ -43,6 +43,7 @@ export function auditPage(life: AbortSignal, query: URLSearchParams) {
   for (const [name, box] of Object.entries(boxes)) box.value = query.get(name) ?? "";
   const read = () => Object.fromEntries(Object.entries(boxes).map(([name, box]) => [name, box.value.trim()]));
   let filters = read();
+
   const pages = new Pages(() => source.restart());
   const source = new Source(life, 15 * SECOND, () =>
     get<{ records: AuditRecord[]; more: boolean }>("v1/audit", {
@@ -51,6 +52,7 @@ export function auditPage(life: AbortSignal, query: URLSearchParams) {
       before_ms: pages.cursor,
     }),
   );
+
   const apply = (event: Event) => {
     event.preventDefault();
     filters = read();
@@ -58,6 +60,7 @@ export function auditPage(life: AbortSignal, query: URLSearchParams) {
     pages.reset();
   };
   boxes.action.onchange = apply;
+
   return [
     el(
       "form",

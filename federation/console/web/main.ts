@@ -23,9 +23,11 @@ let renewal: HTMLDialogElement | undefined;
 async function enter(token: string) {
   const before = session.me;
   const me = await get<Caller>("v1/me", {}, token);
-  [session.me, session.token] = [me, token];
+  session.me = me;
+  session.token = token;
   renewal?.close();
   drawAccount();
+
   if (before?.user === me.user && before.role === me.role) return refreshAll();
   pages.abort();
   pages = new AbortController();
@@ -54,6 +56,7 @@ function renew(title: string) {
   const intro = note("Sign in again to continue. This page keeps what you have typed.");
   const form = signInForm({ title, intro, mode: "beside", enter });
   form.append(button("Sign out", signOut));
+
   renewal = el("dialog", { "aria-label": title }, form);
   renewal.onclose = () => {
     renewal?.remove();

@@ -42,6 +42,7 @@ function searchPanel(life: AbortSignal) {
     const pattern = name && !name.includes("*") ? `*${name}*` : name;
     return get<{ rooms: Room[]; cursor?: string }>("v1/rooms", { pattern, limit: PAGE, cursor: pages.cursor });
   });
+
   let typing = 0;
   search.oninput = () => {
     clearTimeout(typing);
@@ -51,6 +52,7 @@ function searchPanel(life: AbortSignal) {
     event.preventDefault();
     location.hash = roomAddress(search.value.trim());
   };
+
   const row = (r: Room) => ({ key: r.room, cells: [roomLink(r.room), number(r.members), number(r.head), ago(r.active)] });
   const none = () =>
     search.value

@@ -54,13 +54,17 @@ export function showPages(nav: HTMLElement, main: HTMLElement, signedIn: AbortSi
     current.abort();
     current = new AbortController();
     closeDialogs();
+
+    // An address has the form #/PATH/NAME?QUERY, such as #/rooms/lobby or #/audit?user=eve.
     const [, path = "", name = "", query] = /^#?\/?([^/?]*)\/?([^?]*)\??(.*)$/.exec(location.hash) ?? [];
     const route = routes.find((r) => r.path === path);
     const room = path === "rooms" && decode(name);
     const title = room || route?.title || "No such page";
+
     const link = (r: Route) => el("a", { href: `#/${r.path}`, "aria-current": r === route && "page" }, r.title);
     update(nav, routes.filter((r) => may(r.role)).map(link));
     document.title = `${title} · Barrage`;
+
     if (room) return fill(main, roomPage(current.signal, room));
     const heading = el("h1", {}, title);
     if (!route) fill(main, heading, empty("Choose a page above."));

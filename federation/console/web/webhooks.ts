@@ -63,6 +63,7 @@ function edit(w?: Webhook): Sheet {
   const age = size(0, w && w.replay_ms / MINUTE);
   const body = size(4, w && w.max_body_bytes / KIB);
   const headers = el("textarea", { spellcheck: "false" }, w?.headers.map((h) => `${h.name}: ${h.value}`).join("\n"));
+
   return {
     title: w ? `Change ${w.name}` : "Add a webhook",
     content: [
@@ -123,7 +124,7 @@ const remove = (w: Webhook): Sheet => ({
   action: { label: "Delete", danger: true, run: () => change("DELETE", path(w.name)).then(() => undefined) },
 });
 
-function attempts(made: Attempt[]) {
+function attempts(deliveryAttempts: Attempt[]) {
   const item = (a: Attempt) =>
     el(
       "li",
@@ -133,7 +134,7 @@ function attempts(made: Attempt[]) {
       time(a.time),
       a.error && el("p", { class: "alarm" }, a.error),
     );
-  return list(made.map(item), "None yet.");
+  return list(deliveryAttempts.map(item), "None yet.");
 }
 
 async function test(w: Webhook): Promise<Sheet> {

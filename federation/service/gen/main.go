@@ -44,8 +44,10 @@ func main() {
 		if !f.IsExported() {
 			continue
 		}
+
 		key, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		name, kind, inJSON := f.Name, f.Type.String(), key
+		name := f.Name
+		kind := f.Type.String()
 		if stem, ok := strings.CutSuffix(name, "Ms"); ok {
 			name = stem + "MS"
 		}
@@ -55,6 +57,8 @@ func main() {
 		if kind == "[]*wire.SpamRule" {
 			kind = "[]SpamRule"
 		}
+
+		inJSON := key
 		if optional || key == "placement" {
 			inJSON += ",omitempty"
 		}
@@ -65,6 +69,7 @@ func main() {
 		}
 		source = fmt.Appendf(source, "%s %s `%s`\n", name, kind, tags)
 	}
+
 	source, err := format.Source(append(source, '}'))
 	if err == nil {
 		err = os.WriteFile("policy_gen.go", source, 0o644)

@@ -37,23 +37,29 @@ export function describe({ part, name, other, delay_ms, for_ms, reason }: Drill)
 }
 
 function start(regions: Region[]) {
-  const [part, name, other] = [select(FAULTS), select({}, { required: true }), select({})];
+  const part = select(FAULTS);
+  const name = select({}, { required: true });
+  const other = select({});
   const seconds = input({ type: "number", required: true, min: 1, max: 120, value: 10 });
   const delay = input({ type: "number", required: true, min: 1, max: 2000, value: 300 });
   const reason = input({ maxlength: 200 });
-  const [otherField, delayField] = [field("Second region", other), field("Added to each round trip, in ms", delay)];
+  const otherField = field("Second region", other);
+  const delayField = field("Added to each round trip, in ms", delay);
+
   const options = (names: string[]) => names.map((n) => el("option", {}, n));
   const names = regions.map((r) => r.name);
-  function adapt() {
+  function showFieldsForFault() {
     const core = regions.flatMap((r) => r.nodes.map((n) => n.id));
     const edge = regions.flatMap((r) => r.edges.map((e) => e.name));
     fill(name, options({ core, edge }[part.value] ?? names));
     otherField.hidden = !["partition", "slow"].includes(part.value);
-    delayField.hidden = delay.disabled = part.value !== "slow";
+    delay.disabled = part.value !== "slow";
+    delayField.hidden = delay.disabled;
   }
   fill(other, options(names.toReversed()));
-  part.onchange = adapt;
-  adapt();
+  part.onchange = showFieldsForFault;
+  showFieldsForFault();
+
   ask({
     title: "Start a drill?",
     content: [
@@ -99,6 +105,7 @@ export const watchDrill = (life: AbortSignal): CurrentDrill => new Source(life, 
 /** Describes the running drill, if it affects the region. */
 export function drillIn(region: Region, { data, at }: CurrentDrill): string | undefined {
   if (!data?.running || !data.drill || Date.now() > at + data.left_ms + RETURN_TIME) return undefined;
+
   const { part, name, other } = data.drill;
   const names = { core: region.nodes.map((n) => n.id), edge: region.edges.map((e) => e.name) }[part] ?? [region.name];
   return names.some((n) => n === name || n === other) ? describe(data.drill) : undefined;

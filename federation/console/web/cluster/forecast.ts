@@ -25,16 +25,21 @@ const timeOfDay = (ms: number) => new Date(ms).toLocaleTimeString(undefined, { t
 function plot({ history, forecast, step_ms }: Predictor, label: string) {
   const times = [...history, ...forecast].map((p) => p.time_ms);
   if (times.length < 2) return null;
+
   const [from, to] = [Math.min(...times), Math.max(...times)];
   const top = ceiling(Math.max(...history.map((p) => p.load), ...forecast.map((p) => p.high)));
   const x = (ms: number) => ((WIDTH * (ms - from)) / (to - from)).toFixed(1);
   const point = (ms: number, load: number) => `${x(ms)} ${(HEIGHT * (1 - load / top)).toFixed(1)}`;
+
   // A step that was not measured leaves a gap.
   const past = history.map(
     (p, i) => `${history[i - 1]?.time_ms === p.time_ms - step_ms ? "L" : "M"}${point(p.time_ms, p.load)}h0`,
   );
+
+  // The forecast's lines begin at the last measurement, if that is the step before them.
   const origin = history.filter((p) => p.time_ms + step_ms === forecast[0]?.time_ms).map((p) => point(p.time_ms, p.load));
   const line = (key: "median" | "low" | "high") => [...origin, ...forecast.map((p) => point(p.time_ms, p[key]))];
+
   return [
     el(
       "div",
@@ -77,6 +82,7 @@ export function forecastGraph(p: Predictor) {
     ? `${number(last.median)} at ${timeOfDay(last.time_ms)} (${number(last.low)} to ${number(last.high)})`
     : "–";
   const wanted = p.wanted_edges ? plural(p.wanted_edges, "edge") : `room for ${plural(p.wanted_load, "connection")}`;
+
   return el(
     "figure",
     { class: p.problem ? "forecast outdated" : "forecast", "data-key": p.cluster },

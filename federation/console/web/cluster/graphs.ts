@@ -38,8 +38,10 @@ function graph({ title, figure, unit, worst }: Graph, regions: RegionActivity[],
   const span = Math.max(1, Math.ceil((now - (shown[0]?.at ?? now)) / MINUTE)) * MINUTE;
   const top = ceiling(Math.max(0, ...shown.flatMap((s) => s.regions.map((r) => r[figure] ?? 0))));
 
+  // Builds an SVG path such as "M0.0 80.0h0L10.0 75.0": M begins a stretch, and L continues it.
   function line({ name }: RegionActivity, i: number) {
-    let [d, previous] = ["", 0];
+    let d = "";
+    let previous = 0;
     for (const { at, regions } of shown) {
       const value = regions.find((r) => r.name === name)?.[figure] ?? null;
       if (value !== null) {
@@ -56,6 +58,7 @@ function graph({ title, figure, unit, worst }: Graph, regions: RegionActivity[],
   const label = `${title} in the last ${duration(span)}, on a scale up to ${number(top, unit)}`;
   const entry = (r: RegionActivity, i: number) =>
     el("li", { class: `series-${i % COLORS}` }, `${r.name} `, el("b", {}, number(r[figure])));
+
   return el(
     "figure",
     { "data-figure": figure },

@@ -61,6 +61,7 @@ function edit(old?: Placement) {
   const shards = input({ type: "number", min: 0, value: old?.min_shards ?? 0 });
   survive.value = old?.goal ?? "region";
   voters.value = `${old?.voters ?? 3}`;
+
   const read = () => ({
     home: home.value.trim(),
     survive: survive.value,
@@ -70,6 +71,7 @@ function edit(old?: Placement) {
     min_shards: Number(shards.value),
   });
   const before = new Map(Object.entries(read()));
+
   ask({
     title: old ? `Change ${old.name}` : "Add a placement",
     content: [
@@ -143,10 +145,12 @@ function placements({ placements: all }: Placements) {
       button("Change", () => edit(p)),
       may("admin") && !builtIn && remove,
     );
+
     const rooms = [...p.patterns, ...(builtIn ? ["all without a policy"] : [])].join(", ") || "No policy chooses it";
     const cells = [el("b", {}, p.name), rooms, p.home ?? "any", survives(p.survives, p), stored(p), state(p)];
     return { key: p.name, cells: operator ? [...cells, controls] : cells };
   });
+
   const paused = all.some((p) => p.paused);
   const pause = () => act(paused ? "Moves continue." : "Moves are paused.", change("PUT", "v1/moves", { paused: !paused }));
   return [
@@ -174,6 +178,7 @@ function shards({ placements: all }: Placements) {
         nodes(s.voters),
         nodes(s.learners),
       ];
+
       const target = `v1/shards/${s.shard}/split`;
       const split = s.splits
         ? button("Cancel split", () => act("The split is cancelled, unless it had already finished.", change("DELETE", target)))
@@ -181,6 +186,7 @@ function shards({ placements: all }: Placements) {
       return { key: `${s.shard}`, cells: operator ? [...cells, split] : cells };
     }),
   );
+
   const headings = ["Shard", "Placement", "#Rooms", "#Size", "Survives", "Leader", "Voters", "Learners"];
   return table(operator ? [...headings, ""] : headings, rows, "No shards.");
 }

@@ -61,7 +61,8 @@ function raid(): Editor<boolean> {
 
 /** Bytes that a text area would change are shown in base64. */
 function data(): Editor<string | undefined> {
-  const [box, raw] = [area(), input({ type: "checkbox" })];
+  const box = area();
+  const raw = input({ type: "checkbox" });
   return {
     label: "Application data",
     view: el(
@@ -97,7 +98,8 @@ const ACTIONS = { ...INHERIT, flag: "Flag", mask: "Mask", shadow: "Shadow", hold
 function spamRule(rule: string, label: string) {
   const action = select(rule === "hits" ? { ...INHERIT, block: "Mute" } : ACTIONS);
   const limit = input({ type: "number", min: 0, placeholder: "default" });
-  const [span, mute] = [secondsBox({ placeholder: "default" }), secondsBox({ placeholder: "default" })];
+  const span = secondsBox({ placeholder: "default" });
+  const mute = secondsBox({ placeholder: "default" });
   const allow = input({ placeholder: "none" });
   const details = el(
     "div",
@@ -107,10 +109,12 @@ function spamRule(rule: string, label: string) {
     rule === "hits" && field("Mute for seconds", mute),
     rule === "links" && field("Allowed hosts", allow, "These replace the hosts that the policy allows."),
   );
+
   const adapt = () => {
     details.hidden = action.value in INHERIT;
   };
   action.onchange = adapt;
+
   return {
     view: el("div", { class: "rule", role: "group", "aria-label": `Rule ${rule}` }, field(label, action), details),
     read(): SpamRule[] {
@@ -130,7 +134,9 @@ function spamRule(rule: string, label: string) {
     write(rules: SpamRule[]) {
       const r = rules.find((r) => r.rule === rule);
       action.value = r ? r.action || "block" : "";
-      [limit.value, span.value, mute.value] = [`${r?.limit ?? ""}`, toSeconds(r?.window_ms), toSeconds(r?.mute_ms)];
+      limit.value = `${r?.limit ?? ""}`;
+      span.value = toSeconds(r?.window_ms);
+      mute.value = toSeconds(r?.mute_ms);
       allow.value = r?.allow?.join(" ") ?? "";
       adapt();
     },

@@ -28,6 +28,7 @@ function row(room: string, m: Message, current: boolean) {
   const tabindex = current ? 0 : -1;
   const attributes = { "data-key": m.seq, tabindex, title: `Message ${m.seq}` };
   if (m.retracts || m.purge) return el("li", { ...attributes, class: "notice" }, time(m.time_ms), notice(m));
+
   const control = (label: string, run: () => void) => button(label, run, { tabindex, "data-key": label });
   const pin = () => act("The message is pinned.", change("PATCH", roomPath(room, "settings"), { pinned: m.seq }));
   const user = m.sender;
@@ -82,9 +83,11 @@ export function messagesPanel(life: AbortSignal, room: string) {
     const path = roomPath(room, "history");
     const newest = () => get<History>(path, { limit: NEWEST }).catch(ifMissing<History>({ first: 0, head: 0, messages: [] }));
     const latest = inUse() ? undefined : await newest(); // the pointer may arrive during the request
+
     from = inUse() ? (from ?? drawn?.messages[0]?.seq) : undefined;
     const held = from && (await get<History>(path, { from, limit: HELD }).catch(ifMissing(undefined)));
     if (held) return held;
+
     from = undefined; // its message may have left the history
     return latest ?? newest();
   });
@@ -113,14 +116,18 @@ export function messagesPanel(life: AbortSignal, room: string) {
 
   function draw() {
     if (source.data !== drawn) {
-      const [before, anchor] = [drawn, list.firstElementChild];
+      const before = drawn;
+      const anchor = list.firstElementChild;
       drawn = source.data;
       drawList();
+
+      // Follow the newest message. If older ones were added above, keep the previous first one in view instead.
       if (!inUse() || !before) scroller.scrollTop = scroller.scrollHeight;
       else if (anchor instanceof HTMLElement && anchor.previousElementSibling)
         scroller.scrollTop = anchor.offsetTop - scroller.clientHeight / 2;
     }
     if (!drawn) return;
+
     const newer = drawn.head - (drawn.messages.at(-1)?.seq ?? drawn.head);
     const behind = newer > 0 || hiddenBelow() > NEAR_END;
     const status =

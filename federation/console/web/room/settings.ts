@@ -65,7 +65,9 @@ export function settingsPanel(life: AbortSignal, room: string) {
   const path = roomPath(room, "settings");
   const source = new Source(life, 2 * SECOND, () => get<Settings>(path));
   const fields = Object.entries(newEditors()).map(([name, editor]) => new Field(name as keyof Values, editor));
-  const [pin, locked, status] = [el("div"), el("div"), el("div", { class: "grow", role: "status" })];
+  const pin = el("div");
+  const locked = el("div");
+  const status = el("div", { class: "grow", role: "status" });
   const failure = el("p", { class: "alarm", role: "alert" });
   let saving = false;
 
@@ -82,6 +84,7 @@ export function settingsPanel(life: AbortSignal, room: string) {
     const settings = source.data;
     form.hidden = !settings;
     if (!settings || saving) return;
+
     for (const f of fields) if (!f.edited && f.differsFrom(settings)) f.reset(settings);
     const lost = conflicts().map((f) => f.editor.label);
     update(pin, pinned(path, settings.pinned));
@@ -102,17 +105,23 @@ export function settingsPanel(life: AbortSignal, room: string) {
   async function save(event: Event) {
     event.preventDefault();
     if (saving) return;
+
     const edited = fields.filter((f) => f.edited);
     failure.textContent = conflicts().length > 0 ? "Not saved. Keep your edit or discard it first." : "";
     if (failure.textContent) return;
     if (edited.length === 0) return announce("Nothing was changed.");
+
     const sent = new Map(edited.map((f) => [f, json(f.editor.read())]));
     const body = { ...Object.fromEntries(edited.map((f) => [f.name, f.editor.read()])), if_version: source.data?.version };
     saving = true;
     try {
       const saved = await change<Settings>("PATCH", path, body);
       source.data = saved;
-      for (const [f, value] of sent) f[json(f.editor.read()) === value ? "reset" : "rebase"](saved); // the user may have typed on
+      for (const [field, value] of sent) {
+        const editedMeanwhile = json(field.editor.read()) !== value;
+        if (editedMeanwhile) field.rebase(saved);
+        else field.reset(saved);
+      }
       announce("The settings are saved.");
     } catch (error) {
       failure.textContent = `Not saved. ${explain(error)}`;

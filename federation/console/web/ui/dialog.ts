@@ -26,6 +26,7 @@ export function ask(first: Sheet | (() => Promise<Sheet>)) {
     const close = button(action ? "Cancel" : "Close", () => dialog.close());
     const submit = action && el("button", { type: "submit", class: action.danger ? "danger" : "main" }, action.label);
     const form = el("form", {}, el("h2", { id: "dialog-title" }, title), content, failure, buttons(close, submit));
+
     form.onsubmit = async (event) => {
       event.preventDefault();
       if (!action || form.ariaBusy) return;
@@ -42,6 +43,7 @@ export function ask(first: Sheet | (() => Promise<Sheet>)) {
       form.ariaBusy = null;
       refreshAll();
     };
+
     fill(dialog, form);
     if (!dialog.open) dialog.showModal();
     (form.querySelector<HTMLElement>("input, select, textarea") ?? close).focus();

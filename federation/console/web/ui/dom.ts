@@ -45,11 +45,15 @@ const keyOf = (node: Node) => `${node.nodeName} ${node instanceof Element ? (nod
 function patchChildren(parent: Node, wanted: Node[]) {
   const unused = new Map<string, ChildNode[]>();
   for (const node of parent.childNodes) unused.set(keyOf(node), [...(unused.get(keyOf(node)) ?? []), node]);
+
+  // Reuse an existing node with the same key, and remove those that are left over.
   const result = wanted.map((next) => {
     const old = unused.get(keyOf(next))?.shift();
     return old ? patch(old, next) : next;
   });
   for (const node of [...unused.values()].flat()) node.remove();
+
+  // Move only the nodes that are out of place, because a move loses the focus.
   for (const [i, node] of result.entries()) {
     if (parent.childNodes[i] !== node) parent.insertBefore(node, parent.childNodes[i] ?? null);
   }
@@ -58,9 +62,11 @@ function patchChildren(parent: Node, wanted: Node[]) {
 function patch(old: Node, next: Node): Node {
   if (old.nodeValue !== next.nodeValue) old.nodeValue = next.nodeValue;
   if (!(old instanceof Element && next instanceof Element)) return old;
+
   for (const name of old.getAttributeNames()) if (!next.hasAttribute(name)) old.removeAttribute(name);
   for (const { name, value } of next.attributes) if (old.getAttribute(name) !== value) old.setAttribute(name, value);
   if (old instanceof HTMLElement && next instanceof HTMLElement) old.onclick = next.onclick;
+
   patchChildren(old, [...next.childNodes]);
   return old;
 }

@@ -54,7 +54,9 @@ export class Source<T> {
   async refresh() {
     clearTimeout(this.timer);
     if (this.life.aborted || document.hidden) return;
-    const [turn, began] = [++this.turn, Date.now()];
+
+    const turn = ++this.turn;
+    const began = Date.now();
     try {
       const data = await this.load();
       if (turn !== this.turn) return;
@@ -65,6 +67,7 @@ export class Source<T> {
       if (turn !== this.turn) return;
       this.failure = explain(error);
     }
+
     if (this.life.aborted) return;
     this.timer = setTimeout(() => this.refresh(), this.every);
     for (const listener of this.listeners) listener();
@@ -73,7 +76,9 @@ export class Source<T> {
 
   /** Drops the data, which no longer answers the question, and reads again. */
   restart() {
-    [this.data, this.failure, this.at] = [undefined, "", Date.now()];
+    this.data = undefined;
+    this.failure = "";
+    this.at = Date.now();
     paintAll();
     this.refresh();
   }
@@ -107,6 +112,7 @@ export function frame({ title, sources, tools, kind = "" }: Frame, body: Child, 
   const head = el("header", {}, el("h2", {}, title), age, el("div", { class: "tools" }, tools));
   const content = el("div", { class: "body" }, body);
   const section = el("section", { class: `panel ${kind}`, "aria-label": title, tabindex: -1 }, head, reason, content);
+
   function paint() {
     const stale = sources.find((s) => s.problem);
     const loading = sources.some((s) => s.data === undefined);
@@ -116,6 +122,7 @@ export function frame({ title, sources, tools, kind = "" }: Frame, body: Child, 
     update(reason, stale?.problem);
     draw();
   }
+
   register(painters, paint, sources[0].life);
   paint();
   return section;
