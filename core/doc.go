@@ -65,7 +65,7 @@
 //
 // # Backups
 //
-//	backup    the file format; backup/location has files, folders, URLs and encryption
+//	backup    the file format; backup/location has files, folders, URLs and encryption; backup/job runs backups and restores
 //	restore   makes a new cluster from backups and from the directories of stopped nodes
 //	datadir   whose a data directory is, and how its data is replaced safely
 //	diskspace how much of a disk must stay free

@@ -29,22 +29,24 @@ func (o *renewOptions) Validate() error {
 
 // renew is "barrage core renew": a restore from directories, without confirmation.
 func renew(ctx context.Context, c *cli.Call, o *renewOptions) error {
-	restore := &restoreOptions{From: []string{o.Data}, Data: o.To, Time: o.Time, Yes: true}
+	request := newRestore(c, []string{o.Data}, o.To)
+	request.Time = o.Time
 	if _, err := os.Stat(o.Data); err != nil { // the name of one directory may have a comma
-		restore.From = strings.Split(o.Data, ",")
+		request.From = strings.Split(o.Data, ",")
 	}
-	for _, dir := range restore.From {
+	for _, dir := range request.From {
 		m, err := datadir.ReadMember(dir)
 		if err != nil {
 			return err
 		}
-		restore.Node = cmp.Or(restore.Node, shards.BaseName(m.Node))
+		request.Node = cmp.Or(request.Node, shards.BaseName(m.Node))
 	}
-	r, err := restore.run(ctx, c)
+
+	r, err := request.Run(ctx)
 	if err != nil {
 		return err
 	}
-	return c.Printf(map[string]string{"cluster": r.Cluster, "node": r.Node, "data": o.To}, "%s", r.nextSteps())
+	return c.Printf(map[string]string{"cluster": r.Cluster, "node": r.Node, "data": o.To}, "%s", nextSteps(r))
 }
 
 type setAsideOptions struct {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core"
+	"github.com/barrage-im/barrage/core/backup/job"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -52,16 +53,21 @@ node connects to nothing.
 }
 
 func drillRestore(ctx context.Context, c *cli.Call, o *drillOptions) error {
-	return inScratch(o.Scratch, func(scratch string) error {
+	return job.InScratch(o.Scratch, func(scratch string) error {
 		ln, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
 		if err != nil {
 			return err
 		}
 		defer func() { _ = ln.Close() }()
+
+		request := newRestore(c, o.From, filepath.Join(scratch, "data"))
+		request.IdentityFile = o.Identity
+		request.Time = o.Time
+		request.Node = drillNode
+		request.Advertise = ln.Addr().String()
+
 		began := time.Now()
-		r, err := (&restoreOptions{
-			From: o.From, Time: o.Time, SourceOptions: o.SourceOptions, Data: filepath.Join(scratch, "data"), Node: drillNode, Advertise: ln.Addr().String(), Yes: true,
-		}).run(ctx, c)
+		r, err := request.Run(ctx)
 		if err != nil {
 			return err
 		}
@@ -81,7 +87,7 @@ func drillRestore(ctx context.Context, c *cli.Call, o *drillOptions) error {
 }
 
 // reportDrill prints the result of a drill that took written to restore, and took in all.
-func reportDrill(c *cli.Call, r *restored, written, took time.Duration) error {
+func reportDrill(c *cli.Call, r *job.Restored, written, took time.Duration) error {
 	var rooms, messages uint64
 	for _, s := range r.Plan.Shards {
 		rooms += s.Rooms
@@ -89,7 +95,7 @@ func reportDrill(c *cli.Call, r *restored, written, took time.Duration) error {
 	}
 
 	// The comparison comes before anything is removed.
-	removals := r.describeRemovals()
+	removals := describeRemovals(r)
 	if expired := r.Plan.Expired; expired.Messages+expired.Sanctions > 0 {
 		removals += fmt.Sprintf("let %s and %s expire\n", human.Count(expired.Messages, "message", "messages"), human.Count(expired.Sanctions, "sanction", "sanctions"))
 	}

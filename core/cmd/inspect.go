@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"slices"
 	"strings"
@@ -15,10 +14,9 @@ import (
 	"golang.org/x/term"
 
 	"github.com/barrage-im/barrage/core/backup"
+	"github.com/barrage-im/barrage/core/backup/job"
 	"github.com/barrage-im/barrage/core/backup/location"
 	"github.com/barrage-im/barrage/core/restore"
-	"github.com/barrage-im/barrage/protocol/format/textfile"
-	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -39,46 +37,6 @@ type SourceOptions struct {
 	Identity string `yaml:"identity" value:"FILE" help:"age identity file that decrypts the backups"`
 }
 
-// open returns an empty set of sources.
-func (o SourceOptions) open(c *cli.Call, scratch string) (all *restore.Sources, err error) {
-	all = &restore.Sources{Scratch: scratch, Stdin: c.In, Log: slog.New(warnings{call: c})}
-	if o.Identity == "" {
-		return all, nil
-	}
-	if strings.HasPrefix(o.Identity, "AGE-SECRET-KEY-") {
-		return nil, ops.Usagef("--identity: name the file that has the secret key, not the key itself")
-	}
-	text, err := readText(o.Identity)
-	if err == nil {
-		all.Identities, err = location.ParseIdentities(text)
-	}
-	if err != nil {
-		return nil, ops.Usagef("--identity: %v", err)
-	}
-	return all, nil
-}
-
-// maxTextFile bounds a file that a flag names, in bytes. It has room for 100,000 users to erase.
-const maxTextFile = 32 << 20
-
-// readText reads a file however an editor has saved it.
-func readText(path string) (string, error) {
-	text, err := textfile.ReadFile(path, maxTextFile)
-	if err == nil {
-		text, _, err = textfile.Decode(text)
-	}
-	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)), err
-}
-
-// inScratch calls f with a temporary folder in parent, or in the system's place for such folders.
-func inScratch(parent string, f func(dir string) error) error {
-	dir, err := os.MkdirTemp(parent, "barrage-scratch-")
-	if err != nil {
-		return err
-	}
-	return explainFull(errors.Join(f(dir), os.RemoveAll(dir)))
-}
-
 type inspectOptions struct {
 	SourceOptions `yaml:",inline"`
 
@@ -87,8 +45,8 @@ type inspectOptions struct {
 
 // inspect is "barrage core inspect".
 func inspect(ctx context.Context, c *cli.Call, o *inspectOptions) error {
-	return inScratch("", func(scratch string) error {
-		all, err := o.open(c, scratch)
+	return job.InScratch("", func(scratch string) error {
+		all, err := job.NewSources(o.Identity, scratch, c.In, c)
 		if err != nil {
 			return err
 		}
@@ -163,21 +121,4 @@ func seconds(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds())
 func isTerminal(stream any) bool {
 	f, ok := stream.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
-}
-
-// warnings is a slog.Handler that prints the replicas' warnings as the command's. Their errors are also returned, so it
-// leaves those out.
-type warnings struct{ call *cli.Call }
-
-func (warnings) Enabled(_ context.Context, level slog.Level) bool { return level == slog.LevelWarn }
-func (w warnings) WithAttrs([]slog.Attr) slog.Handler             { return w }
-func (w warnings) WithGroup(string) slog.Handler                  { return w }
-
-func (w warnings) Handle(_ context.Context, r slog.Record) error {
-	text := r.Message
-	for a := range r.Attrs {
-		text += ", " + a.String()
-	}
-	w.call.Warnf("%s", text)
-	return nil
 }

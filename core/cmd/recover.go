@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/barrage-im/barrage/core/backup/job"
 	"github.com/barrage-im/barrage/core/backup/location"
 	"github.com/barrage-im/barrage/core/control"
 	"github.com/barrage-im/barrage/core/recovery"
@@ -66,7 +67,7 @@ func recoverShard(ctx context.Context, c *cli.Call, o *recoverOptions) error {
 	defer func() { _ = conn.Close() }()
 	req := &rpc.RecoveryRequest{Shard: uint32(shard), Source: rpc.FromReplica}
 	if len(o.From) > 0 {
-		return inScratch("", func(scratch string) error { return rpc.Explain(o.fromBackup(ctx, c, conn, req, scratch), o.Server) })
+		return job.InScratch("", func(scratch string) error { return rpc.Explain(o.fromBackup(ctx, c, conn, req, scratch), o.Server) })
 	}
 	if o.Empty {
 		req.Source = rpc.FromEmpty
@@ -84,7 +85,7 @@ func (o *recoverOptions) fromBackup(ctx context.Context, c *cli.Call, conn *grpc
 	if err := control.CheckRecovery(st.GetState(), req.Shard); err != nil {
 		return err
 	}
-	all, err := o.open(c, scratch)
+	all, err := job.NewSources(o.Identity, scratch, c.In, c)
 	if err != nil {
 		return err
 	}

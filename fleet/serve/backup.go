@@ -10,9 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/barrage-im/barrage/core/backup/job"
 	"github.com/barrage-im/barrage/core/backup/location"
-	corecmd "github.com/barrage-im/barrage/core/cmd"
 	"github.com/barrage-im/barrage/protocol/ops/durable"
+	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
 const (
@@ -50,6 +51,34 @@ func (c BackupConfig) Validate() error {
 }
 
 func (c BackupConfig) target() string { return strings.TrimSuffix(c.To, "/") + "/" }
+
+// store takes one backup from a core node.
+func (c BackupConfig) store(ctx context.Context, node operator.Options, warnings io.Writer) (*job.Stored, error) {
+	recipients, err := location.ParseRecipients(c.EncryptTo)
+	if err != nil {
+		return nil, err
+	}
+	target := location.Target{Name: c.target(), Keep: c.Keep, Recipients: recipients}
+	if err := target.Check(); err != nil {
+		return nil, err
+	}
+
+	node.Timeout = job.DefaultTimeout
+	request := job.Backup{Core: node, Target: target, Reporter: jobReporter{"barrage core backup", warnings}, Log: warnings}
+	return request.Take(ctx)
+}
+
+// A jobReporter writes the warnings of a backup or a restore. A server shows no progress.
+type jobReporter struct {
+	name string
+	out  io.Writer
+}
+
+func (r jobReporter) Warnf(format string, args ...any) {
+	fmt.Fprintf(r.out, "%s: warning: %s\n", r.name, fmt.Sprintf(format, args...))
+}
+
+func (jobReporter) Progressf(string, ...any) {}
 
 // A backupSchedule takes the backups of a core machine.
 type backupSchedule struct{ parts }
@@ -108,21 +137,19 @@ func (b backupSchedule) untilNext() time.Duration {
 
 // take takes one backup. It can return an error although the backup is stored, if a later step has failed.
 func (b backupSchedule) take(ctx context.Context, log *slog.Logger) (stored bool, _ error) {
-	c, node := b.cfg.Backup, b.operator()
+	c := b.cfg.Backup
 	if _, ok := b.last(); !ok {
 		c.Keep = 0 // delete nothing: the operator may have restored the wrong backup, or started empty by mistake
 	}
-	args := []string{"backup", "--server", node.Server, "--tls", node.TLS, "--out", c.target(), "--keep", fmt.Sprint(c.Keep)}
-	for _, key := range c.EncryptTo {
-		args = append(args, "--encrypt-to", key)
-	}
+
 	var warnings strings.Builder
-	err := corecmd.Command().Run(ctx, args, io.Discard, &warnings)
-	if err != nil && !errors.Is(err, location.ErrNotPruned) {
+	result, err := c.store(ctx, b.operator(), &warnings)
+	if err != nil {
 		return false, fmt.Errorf("the backup to %s failed: %w", c.To, err)
 	}
 
 	// Each warning needs an operator, who may never read the log.
+	err = result.PruneErr
 	if warnings.Len() > 0 {
 		err = errors.Join(err, fmt.Errorf("the backup to %s is complete, but needs attention: %s", c.To, strings.TrimSpace(warnings.String())))
 	}

@@ -18,7 +18,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
-	corecmd "github.com/barrage-im/barrage/core/cmd"
+	"github.com/barrage-im/barrage/core/backup/job"
 	"github.com/barrage-im/barrage/core/datadir"
 	"github.com/barrage-im/barrage/core/restore"
 	"github.com/barrage-im/barrage/filter/bundle"
@@ -94,7 +94,8 @@ func (x importer) restore(ctx context.Context) (err error) {
 		}
 		fmt.Fprintln(x.out, "The data of an unfinished start was moved to", to)
 	}
-	sources := x.cfg.Restore
+
+	sources := splitSources(x.cfg.Restore)
 	if x.cfg.Adopt != "" {
 		if sources, err = dev.CoreDirs(x.cfg.Adopt); err != nil {
 			return err
@@ -105,21 +106,43 @@ func (x importer) restore(ctx context.Context) (err error) {
 		}
 		defer lock.Close()
 	}
+
 	if err := os.RemoveAll(x.m.path(rulesDir)); err != nil { // its copies may be newer than the restored lists
 		return err
 	}
 	if err := os.RemoveAll(x.m.path(lastBackupFile)); err != nil { // the new cluster has no backup yet
 		return err
 	}
-	err = corecmd.Command().Run(ctx, []string{
-		"restore", "--yes", "--from", strings.Join(sources, ","), "--identity", x.cfg.Identity, "--time", x.cfg.RestoreTime,
-		"--data", x.m.path(coreDir), "--node", x.m.Name, "--advertise", x.advertisedCore(),
-	}, io.Discard, x.out)
+	return x.restoreFrom(ctx, sources)
+}
+
+// restoreFrom writes the core node's data directory.
+func (x importer) restoreFrom(ctx context.Context, sources []string) error {
+	request := job.Restore{
+		From: sources, IdentityFile: x.cfg.Identity, Time: x.cfg.RestoreTime,
+		Data: x.m.path(coreDir), Node: x.m.Name, Advertise: x.advertisedCore(),
+		Stdin: os.Stdin, Reporter: jobReporter{"barrage core restore", x.out}, PlanOutput: x.out,
+	}
+	if err := job.CheckNode(request.Node, request.Advertise); err != nil {
+		return &ops.UsageError{Err: err}
+	}
+
+	_, err := request.Run(ctx)
 	if fork, ok := errors.AsType[*restore.ForkError](err); ok {
 		fork.Flag = "--restore"
 		return &ops.UsageError{Err: fork}
 	}
 	return err
+}
+
+// splitSources splits the items of a configuration file's list at commas, as the flag does.
+func splitSources(items []string) (sources []string) {
+	for source := range strings.SplitSeq(strings.Join(items, ","), ",") {
+		if name := strings.TrimSpace(source); name != "" {
+			sources = append(sources, name)
+		}
+	}
+	return sources
 }
 
 // adapt makes the restored state fit this cluster, before any client can connect.

@@ -1,0 +1,195 @@
+package job
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/barrage-im/barrage/core/backup"
+	"github.com/barrage-im/barrage/core/backup/location"
+	"github.com/barrage-im/barrage/core/restore"
+	"github.com/barrage-im/barrage/protocol/ops/human"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/operator"
+)
+
+// DefaultTimeout is how long a node or a target may make no progress.
+const DefaultTimeout = 2 * time.Minute
+
+// cleanUpFor is how long a backup that has failed may take to remove its file. Its target may hang.
+const cleanUpFor = time.Second
+
+// A Backup says which backup to take, and where to store it.
+type Backup struct {
+	// Core may name several nodes, with commas. Its timeout applies to a stall, not to the whole backup.
+	Core         operator.Options
+	Target       location.Target // the caller has checked it
+	SettingsOnly bool
+
+	Reporter Reporter
+	Log      io.Writer // gets warnings about the certificate
+}
+
+// Stored describes a backup that was stored and checked.
+type Stored struct {
+	Source *restore.Source
+	Bytes  int64
+	Took   time.Duration
+	// PruneErr says why expired backups remain. The new one is good in spite of it.
+	PruneErr error
+}
+
+// Take takes the backup from the first node that begins to send one.
+func (b Backup) Take(ctx context.Context) (*Stored, error) {
+	b.Target.Warn = func(text string) { b.Reporter.Warnf("%s", text) }
+
+	var errs []error
+	for server := range strings.SplitSeq(b.Core.Server, ",") {
+		a := &attempt{Backup: b}
+		a.Core.Server = strings.TrimSpace(server)
+		err := a.run(ctx)
+		if err == nil {
+			if len(errs) > 0 {
+				b.Reporter.Warnf("another node was used: %v", errors.Join(errs...))
+			}
+			return &a.result, nil
+		}
+
+		// A target such as a pipe cannot start again once it has received something.
+		errs = append(errs, err)
+		if a.begun.Load() || ctx.Err() != nil {
+			break
+		}
+	}
+	return nil, explainFull(errors.Join(errs...))
+}
+
+// An attempt takes a backup from one node.
+type attempt struct {
+	Backup
+
+	begun  atomic.Bool // whether the target may have got something
+	inRecv atomic.Bool // whether the node is being waited for, and not the target
+
+	stream rpc.Backups_TakeClient
+	unread []byte
+	copyTo io.Writer // gets what is received
+
+	result Stored
+}
+
+// run gives up when nothing has moved for the timeout. Writes to files and pipes cannot be interrupted, so it may leave
+// one behind.
+func (a *attempt) run(ctx context.Context) error {
+	began := time.Now()
+	conn, err := a.Core.Dial(a.Log)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stall := time.NewTimer(a.Core.Timeout)
+	defer stall.Stop()
+	a.Target.Progress = func() { stall.Reset(a.Core.Timeout) }
+
+	core := rpc.NewBackupsClient(conn)
+	done := make(chan error, 1)
+	go func() { done <- a.store(ctx, core) }()
+	select {
+	case err = <-done:
+		a.result.Took = time.Since(began)
+		if err == nil {
+			a.confirm(ctx, core)
+		}
+		return rpc.Explain(err, a.Core.Server)
+	case <-ctx.Done():
+		err = errors.New("interrupted")
+	case <-stall.C:
+		err = fmt.Errorf("the target %s has accepted nothing for %s: check it, or wait longer with --timeout", location.Public(a.Target.Name), a.Core.Timeout)
+		if a.inRecv.Load() || !a.begun.Load() {
+			err = fmt.Errorf("core node %s has sent nothing for %s: choose another one with --server", a.Core.Server, a.Core.Timeout)
+		}
+	}
+
+	cancel()
+	select {
+	case <-done: // it only says that it was cancelled
+	case <-time.After(cleanUpFor):
+	}
+	return err
+}
+
+func (a *attempt) store(ctx context.Context, core rpc.BackupsClient) (err error) {
+	if a.stream, err = core.Take(ctx, &rpc.BackupRequest{SettingsOnly: a.SettingsOnly}); err != nil {
+		return err
+	}
+
+	var head bytes.Buffer // the header decides the file's name
+	a.copyTo = &head
+	r, err := backup.NewReader(a)
+	if err != nil {
+		return err
+	}
+
+	a.begun.Store(true)
+	name, err := a.Target.Store(ctx, r.Header, func(w io.Writer) (err error) {
+		if _, err = head.WriteTo(w); err == nil {
+			a.copyTo = w
+			a.result.Source, err = restore.Check(ctx, r)
+		}
+		return err
+	})
+	if errors.Is(err, location.ErrNotPruned) {
+		a.result.PruneErr = err
+		err = nil
+	}
+	if err == nil {
+		a.result.Source.Name = name
+	}
+	return err
+}
+
+// Read reads the node's stream, and copies it.
+func (a *attempt) Read(p []byte) (int, error) {
+	for len(a.unread) == 0 {
+		a.inRecv.Store(true)
+		chunk, err := a.stream.Recv()
+		a.inRecv.Store(false)
+		a.Target.Progress()
+		if err != nil {
+			return 0, err
+		}
+		if _, err := a.copyTo.Write(chunk.GetData()); err != nil {
+			return 0, err
+		}
+
+		previousMiB := a.result.Bytes >> 20
+		a.unread = chunk.GetData()
+		a.result.Bytes += int64(len(a.unread))
+		if a.result.Bytes>>20 != previousMiB {
+			a.Reporter.Progressf("received %s", human.Size(a.result.Bytes))
+		}
+	}
+
+	n := copy(p, a.unread)
+	a.unread = a.unread[n:]
+	return n, nil
+}
+
+func (a *attempt) confirm(ctx context.Context, core rpc.BackupsClient) {
+	ctx, cancel := context.WithTimeout(ctx, a.Core.Timeout)
+	defer cancel()
+
+	res, err := core.Confirm(ctx, &rpc.BackupStored{SettingsOnly: a.SettingsOnly, Bytes: uint64(a.result.Bytes)})
+	if err := cmp.Or(err, res.Err()); err != nil {
+		a.Reporter.Warnf("the backup is good, but the cluster has not recorded it, so the alert does not know of it: %v", rpc.Explain(err, a.Core.Server))
+	}
+}
