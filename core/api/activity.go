@@ -33,6 +33,7 @@ func (a *activityService) Read(context.Context, *rpc.ActivityRequest) (*rpc.Node
 	if err := cmp.Or(a.s.health.Ready(), a.s.members.NotJoined()); err != nil {
 		out.Problem = err.Error()
 	}
+
 	state := a.s.shards.State()
 	for _, shard := range a.s.shards.Served()[1:] {
 		now, _ := shard.Time()
@@ -41,6 +42,7 @@ func (a *activityService) Read(context.Context, *rpc.ActivityRequest) (*rpc.Node
 			return id != shard.ID() // a reshard has just taken the room
 		})...)
 	}
+
 	out.Rooms = rpc.Busiest(out.Rooms)
 	for _, r := range out.Rooms {
 		_, info, _ := a.s.info(r.GetRoom()) // a room that was dropped has no members

@@ -47,6 +47,7 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 	case <-s.ctx.Done():
 		return call.ErrClosing
 	}
+
 	if s.shards.State().GetCluster() == "" {
 		return status.Error(codes.Unavailable, "this node is not a member of a cluster yet; attach to another one")
 	}
@@ -56,11 +57,13 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 	}
 	var reported healthReport
 	reported.set(problems)
+
 	if err := s.lanes.Attach(e.lanes, hello.GetIncarnation()); err != nil {
 		return err
 	}
 	defer s.lanes.Detach(e.lanes)
 	s.log.Info("edge attached", "edge", hello.GetName(), "incarnation", hello.GetIncarnation(), "region", hello.GetRegion())
+
 	lease := task.StartLease(s.ctx, s.control, s.log, hello, call.Actor(ctx))
 	defer lease.Stop()
 
@@ -68,9 +71,10 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 	state.sent, state.moved = s.shards.ForEdges()
 	survive := s.directory.PlacementSurvives(state.sent.State)
 	err = stream.Send(withQuota(s.welcome(state.sent.State, survive, problems), s.headroom.Load(), hello))
-	sent := disconnectCursor{moved: ready}
+	disconnects := disconnectCursor{moved: ready}
 	beat := time.NewTicker(beatEvery)
 	defer beat.Stop()
+
 	for err == nil {
 		select {
 		case <-beat.C:
@@ -89,8 +93,8 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 			err = s.sendState(stream, &state)
 		case <-state.backoff:
 			state.moved = state.changed
-		case <-sent.moved:
-			err = s.sendDisconnects(stream, &sent)
+		case <-disconnects.moved:
+			err = s.sendDisconnects(stream, &disconnects)
 		case h := <-e.hellos:
 			lease.Renew(h)
 		case <-e.lanes.Fenced():
@@ -132,13 +136,15 @@ func (e *edge) read(ctx context.Context, recv func() (*rpc.AttachRequest, error)
 		if err != nil {
 			return err
 		}
+
 		switch f := m.GetFrame().(type) {
 		case *rpc.AttachRequest_Hello:
 			if err := checkHello(f.Hello, incarnation); err != nil {
 				return err
 			}
 			if incarnation == 0 {
-				e.maxProblems, e.stateChanges = m.MostProblems, m.GetStateChanges()
+				e.maxProblems = m.MostProblems
+				e.stateChanges = m.GetStateChanges()
 			}
 			incarnation = f.Hello.GetIncarnation()
 			select { // a newer hello replaces one that has not been read
@@ -180,6 +186,7 @@ func (s *Server) admit(stream rpc.Core_AttachServer, maxProblems *uint32, region
 	if err := s.health.DisconnectEdges(); err != nil {
 		return nil, err
 	}
+
 	h := s.health.Problems()
 	if maxProblems == nil {
 		return h, nil
@@ -198,17 +205,19 @@ type healthReport struct {
 }
 
 func (r *healthReport) set(h *rpc.Health) {
-	r.sent, r.recheck = h, nil
+	r.sent = h
+	r.recheck = nil
 	if len(h.GetProblems()) > 0 {
 		r.recheck = time.After(recoveryEvery)
 	}
 }
 
-// reportHealth tells an edge if other shards have problems than before. An error ends the stream.
+// reportHealth tells an edge when the set of shards with problems has changed. An error ends the stream.
 func (s *Server) reportHealth(stream rpc.Core_AttachServer, r *healthReport) error {
 	if err := s.health.DisconnectEdges(); err != nil {
 		return err
 	}
+
 	before := r.sent
 	r.set(s.health.Problems())
 	if slices.EqualFunc(before.GetProblems(), r.sent.GetProblems(), func(a, b *rpc.ShardProblem) bool {

@@ -137,18 +137,24 @@ func (s *Server) authorise(ctx context.Context, method string) error {
 		s.metrics.denied.WithLabelValues("identity").Inc()
 		return status.Error(codes.Unauthenticated, "no identity")
 	}
-	if !slices.Contains(allowed[method], id.Role) && (replicaReads[method] == nil || !call.Forwarded(ctx)) {
+
+	forwardedRead := replicaReads[method] != nil && call.Forwarded(ctx)
+	if !slices.Contains(allowed[method], id.Role) && !forwardedRead {
 		s.metrics.denied.WithLabelValues("role").Inc()
 		s.log.Warn("call denied", "method", method, "identity", id.String())
 		return status.Errorf(codes.PermissionDenied, "%s may not call %s", id, method)
 	}
-	if (id.Role == pki.Edge || method == rpc.Peer_Join_FullMethodName) && rpc.MachineRemoved(s.shards.State(), id.Name) {
+
+	needsMembership := id.Role == pki.Edge || method == rpc.Peer_Join_FullMethodName
+	if needsMembership && rpc.MachineRemoved(s.shards.State(), id.Name) {
 		s.metrics.denied.WithLabelValues("identity").Inc()
 		return status.Errorf(codes.PermissionDenied, "the machine %s was removed from the cluster; join again with a new token and an empty directory", id.Name)
 	}
+
 	if err := s.port.CheckCall(ctx, id, method); err != nil {
 		return foreignError{err}
 	}
+
 	// Do not start a call whose deadline has passed.
 	if err := ctx.Err(); err != nil {
 		return status.FromContextError(err).Err()
@@ -177,12 +183,14 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 	if err := s.mayRespond(ctx, info.FullMethod); err != nil {
 		return nil, err
 	}
+
 	timeout := call.Timeout
 	if info.FullMethod == rpc.Peer_Join_FullMethodName || info.FullMethod == rpc.Operator_DropNode_FullMethodName {
 		timeout = call.JoinTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	var res any
 	var err error
 	if replicaReads[info.FullMethod] != nil {
@@ -193,6 +201,7 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 	} else {
 		res, err = handle(ctx, req)
 	}
+
 	if code := refusedWith(res); err == nil && code != protocol.OK {
 		s.metrics.declined.WithLabelValues(code.String()).Inc()
 	}
@@ -202,10 +211,12 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 // mayRespond refuses calls that this node would serve wrongly: those of edges if it serves none, and those of operators
 // if it has no state yet, because its rooms and policies would look lost.
 func (s *Server) mayRespond(ctx context.Context, method string) error {
-	switch service, _, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/"); {
+	service, _, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/")
+	asksForStatus := method == rpc.Operator_ClusterStatus_FullMethodName || method == rpc.Operator_GetNode_FullMethodName
+	switch {
 	case service == rpc.Core_ServiceDesc.ServiceName && !call.Forwarded(ctx):
 		return s.health.DisconnectEdges()
-	case service != rpc.Operator_ServiceDesc.ServiceName, method == rpc.Operator_ClusterStatus_FullMethodName, method == rpc.Operator_GetNode_FullMethodName:
+	case service != rpc.Operator_ServiceDesc.ServiceName, asksForStatus:
 		return nil
 	case s.shards.State().GetCluster() == "":
 		return status.Error(codes.Unavailable, "this node is not a member of a cluster yet; ask another one")

@@ -40,15 +40,18 @@ func (s *Server) freezeAll(ctx context.Context, req *rpc.BackupRequest) (parts [
 	if s.shards.State().GetCluster() == "" {
 		return nil, errors.New("this node is not a member of a cluster yet; ask another one")
 	}
-	current := func() (state *rpc.ControlState) { // shards.State may be a moment behind the replica
+
+	currentState := func() (state *rpc.ControlState) { // shards.State may be a moment behind the replica
 		s.shards.ViewControl(func(c *control.Control) { state = c.State() })
 		return state
 	}
+
 	err := s.reroute(ctx, func(*rpc.ControlState) error {
-		state := current()
+		state := currentState()
 		ids := rpc.RoomShards(state)
 		parts = make([]backupPart, 1+len(ids))
 		errs := make([]error, len(parts))
+
 		var freezing sync.WaitGroup
 		for i, id := range ids {
 			q := &rpc.ShardQuery{Shard: id, Cut: rpc.NewestReshard(state), Query: &rpc.ShardQuery_Backup{Backup: req}}
@@ -61,11 +64,12 @@ func (s *Server) freezeAll(ctx context.Context, req *rpc.BackupRequest) (parts [
 			})
 		}
 		freezing.Wait()
+
 		err := cmp.Or(errs...)
 		if err == nil { // control last, so that it knows what the others refer to
 			err = s.freeze(ctx, s.shards.Control(), req, &parts[0])
 		}
-		if err == nil && rpc.NewestReshard(current()) != rpc.NewestReshard(state) {
+		if err == nil && rpc.NewestReshard(currentState()) != rpc.NewestReshard(state) {
 			err = errReroute
 		}
 		if err != nil {
@@ -84,8 +88,10 @@ func (s *Server) freeze(ctx context.Context, shard *replica.Shard, req *rpc.Back
 	if err := s.catchUp(ctx, []*replica.Shard{shard}); err != nil {
 		return err
 	}
+
 	state := shard.Freeze(ctx)
-	part.Shard, part.level = backup.Shard{ID: shard.ID(), Index: state.Index, Term: state.Term}, shard.Level()
+	part.Shard = backup.Shard{ID: shard.ID(), Index: state.Index, Term: state.Term}
+	part.level = shard.Level()
 	part.close = func() { _ = state.Close() }
 	part.each = func(visit func(key, value []byte) error) error {
 		if req.GetSettingsOnly() && shard.ID() != shards.ControlID {
@@ -104,6 +110,7 @@ func freezeThere(ctx, opening context.Context, conn *grpc.ClientConn, q *rpc.Sha
 	ctx, cancel := context.WithCancel(ctx)
 	part.close = cancel
 	defer context.AfterFunc(opening, cancel)()
+
 	stream, err := rpc.NewPeerClient(conn).CopyShard(ctx, q)
 	if err != nil {
 		return err
@@ -112,7 +119,9 @@ func freezeThere(ctx, opening context.Context, conn *grpc.ClientConn, q *rpc.Sha
 	if err != nil {
 		return err
 	}
-	part.Shard, part.level = r.Header.Shards[1], r.Header.Level
+
+	part.Shard = r.Header.Shards[1] // the first is an empty control shard
+	part.level = r.Header.Level
 	part.each = func(visit func(key, value []byte) error) error { return r.Each(q.GetShard(), visit) }
 	return nil
 }

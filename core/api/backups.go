@@ -34,6 +34,7 @@ func (b backupService) Take(req *rpc.BackupRequest, stream rpc.Backups_TakeServe
 	default:
 		return status.Errorf(codes.ResourceExhausted, "this node is already sending %d backups: wait, or ask another one", maxBackups)
 	}
+
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
 	h := backup.Header{
@@ -43,6 +44,7 @@ func (b backupService) Take(req *rpc.BackupRequest, stream rpc.Backups_TakeServe
 	if req.GetSettingsOnly() {
 		h.Content = backup.Settings
 	}
+
 	parts, err := s.freezeAll(ctx, req)
 	if err != nil {
 		return status.Error(codes.FailedPrecondition, status.Convert(err).Message())
@@ -61,6 +63,7 @@ func (p peerService) CopyShard(q *rpc.ShardQuery, stream rpc.Peer_CopyShardServe
 		own.close()
 		return err
 	}
+
 	// A backup file begins with control, which is empty here. The caller reads other shards first, however long that takes.
 	return p.s.sendBackup(ctx, cancel, stream, backup.Header{Content: backup.All, Shards: []backup.Shard{{ID: shards.ControlID}}}, []backupPart{own}, math.MaxInt64)
 }
@@ -75,6 +78,7 @@ func (s *Server) sendBackup(ctx context.Context, cancel context.CancelFunc, stre
 		defer closeParts(parts)
 		failed = writeBackup(h, parts, &chunkWriter{chunks: chunks, stop: ctx.Done(), stall: stall})
 	}()
+
 	err := sendChunks(stream, chunks)
 	cancel()
 	for range chunks { // waits for the goroutine
@@ -127,8 +131,10 @@ func (w *chunkWriter) Write(p []byte) (int, error) {
 
 func writeBackup(h backup.Header, parts []backupPart, to io.Writer) error {
 	for _, part := range parts {
-		h.Shards, h.Level = append(h.Shards, part.Shard), max(h.Level, part.level)
+		h.Shards = append(h.Shards, part.Shard)
+		h.Level = max(h.Level, part.level)
 	}
+
 	w, err := backup.NewWriter(to, h)
 	if err != nil {
 		return err

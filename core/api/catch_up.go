@@ -21,6 +21,7 @@ import (
 func (s *Server) catchUp(ctx context.Context, list []*replica.Shard) error {
 	ctx, cancel := context.WithTimeout(ctx, call.Timeout/2)
 	defer cancel()
+
 	for _, shard := range list {
 		for {
 			applied, err := s.appliedByLeader(ctx, shard)
@@ -46,6 +47,7 @@ func (s *Server) appliedByLeader(ctx context.Context, shard *replica.Shard) (uin
 	if !ok {
 		return 0, errors.New("the shard has no leader")
 	}
+
 	var head *rpc.HeadResponse
 	var err error
 	if shard.IsLeader() {
@@ -60,6 +62,7 @@ func (s *Server) appliedByLeader(ctx context.Context, shard *replica.Shard) (uin
 	if err != nil {
 		return 0, fmt.Errorf("the leader does not respond: %w", err)
 	}
+
 	if code := protocol.Code(head.GetCode()); code != protocol.OK {
 		return 0, errors.New("the shard's leader has just changed")
 	}

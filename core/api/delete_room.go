@@ -33,11 +33,11 @@ type roomDeleter struct {
 }
 
 func (d roomDeleter) respond(ctx context.Context) *rpc.DeleteRoomResponse {
-	done, err := d.run(context.WithoutCancel(ctx)) // a caller that disconnects must not leave a deletion unrecorded
+	deletion, err := d.run(context.WithoutCancel(ctx)) // a caller that disconnects must not leave a deletion unrecorded
 	if err != nil {
 		return &rpc.DeleteRoomResponse{Code: uint32(err.Code), Message: err.Message}
 	}
-	return &rpc.DeleteRoomResponse{Found: done.GetFound() || done.GetFeed().GetFound(), Messages: done.GetMessages()}
+	return &rpc.DeleteRoomResponse{Found: deletion.GetFound() || deletion.GetFeed().GetFound(), Messages: deletion.GetMessages()}
 }
 
 // run records the deletion last: the record needs the shards' times, and a restore must not repeat a rejected deletion.
@@ -49,22 +49,23 @@ func (d roomDeleter) run(ctx context.Context) (*rpc.RoomDeletion, *protocol.Erro
 	if err := rpc.FeatureDeleteRoom.Require(d.s.shards.Control().Level()); err != nil {
 		return nil, err
 	}
-	done, err := d.deleteInShard(ctx, d.req.GetRoom())
+
+	deletion, err := d.deleteInShard(ctx, d.req.GetRoom())
 	if err != nil {
 		return nil, err
 	}
-	done.Feed, err = d.deleteInShard(ctx, protocol.FeedRoom(d.req.GetRoom()))
+	deletion.Feed, err = d.deleteInShard(ctx, protocol.FeedRoom(d.req.GetRoom()))
 
 	ctx, cancel := context.WithTimeout(ctx, deleteStepTimeout)
 	defer cancel()
-	res := d.s.control.Change(ctx, &rpc.ControlCommand{Actor: call.Actor(ctx), Op: &rpc.ControlCommand_RoomDeletion{RoomDeletion: done}})
+	res := d.s.control.Change(ctx, &rpc.ControlCommand{Actor: call.Actor(ctx), Op: &rpc.ControlCommand_RoomDeletion{RoomDeletion: deletion}})
 	switch {
 	case res.Err() != nil:
 		return nil, protocol.Errorf(protocol.Unavailable, "the room is deleted, but that may not be recorded for restores (%s); repeat the request", res.GetMessage())
 	case err != nil:
 		return nil, protocol.Errorf(protocol.Unavailable, "the room is deleted, but its moderation feed may remain (%s); repeat the request", err.Message)
 	}
-	return done, nil
+	return deletion, nil
 }
 
 func (d roomDeleter) deleteInShard(ctx context.Context, name string) (*rpc.RoomDeletion, *protocol.Error) {
@@ -74,6 +75,7 @@ func (d roomDeleter) deleteInShard(ctx context.Context, name string) (*rpc.RoomD
 		Room: name, Action: rpc.ActionDeleteRoom, Actor: d.actor, Rank: uint32(d.rank), Reason: d.req.GetReason(), Application: d.req.GetApplication(),
 		DeadlineMs: d.s.cfg.Clock.Day().Add(deleteStepTimeout).UnixMilli(), // a delayed command must not delete newer messages
 	})
+
 	switch code := protocol.Code(res.GetResult().GetCode()); code {
 	case protocol.OK:
 		return proto.CloneOf(res.GetResult().GetDeletion()), nil

@@ -29,8 +29,10 @@ func (s *Server) sendDisconnects(stream rpc.Core_AttachServer, sent *disconnectC
 	sent.moved = s.shards.NextDisconnect() // before the read, so that none is missed
 	out := &rpc.Disconnects{}
 	s.shards.ViewControl(func(c *control.Control) {
-		out.TimeMs, out.Disconnects = c.Time(), c.Disconnects(sent.version, maxDisconnects)
+		out.TimeMs = c.Time()
+		out.Disconnects = c.Disconnects(sent.version, maxDisconnects)
 	})
+
 	n := len(out.Disconnects)
 	if n == 0 {
 		return nil

@@ -45,13 +45,15 @@ type userEraser struct {
 // searches the rooms' histories, so that rooms where the user never wrote get no message about it. With the last page, it
 // erases the user's name in the events for webhooks.
 func (e userEraser) run(ctx context.Context, req *rpc.EraseUserRequest) *rpc.EraseUserResponse {
-	s, pattern := e.s, cmp.Or(req.GetRooms(), "*")
+	s := e.s
+	pattern := cmp.Or(req.GetRooms(), "*")
 	if err := rpc.CheckModerate(&rpc.Moderate{Room: "any", Action: protocol.Purge, User: req.GetUser(), Reason: req.GetReason()}); err != nil {
 		return &rpc.EraseUserResponse{Code: uint32(protocol.BadArgument), Message: err.Error()}
 	}
 	if err := rpc.CheckRoomPattern(pattern); err != nil {
 		return &rpc.EraseUserResponse{Code: uint32(protocol.BadArgument), Message: err.Error()}
 	}
+
 	// The replicas must have the purges of earlier pages, or a moderation feed would be found again.
 	rooms, err := s.listRooms(ctx, &rpc.ShardQuery{Fresh: true, Query: &rpc.ShardQuery_Names{
 		Names: &rpc.ListRoomsRequest{Pattern: pattern, Cursor: req.GetCursor(), Limit: maxRoomPage},
@@ -61,25 +63,31 @@ func (e userEraser) run(ctx context.Context, req *rpc.EraseUserRequest) *rpc.Era
 		out.Code, out.Message = uint32(protocol.Unavailable), status.Convert(err).Message()
 		return out
 	}
+
+	// The erasure is recorded once, with the first page.
 	if req.GetCursor() == "" {
 		request := &rpc.Moderate{Room: pattern, Action: "erase", Reason: req.GetReason(), Actor: e.actor, Rank: uint32(e.rank), Application: req.GetApplication()}
 		if res := s.recordErasure(ctx, &rpc.Erasure{User: req.GetUser(), Rooms: pattern, Request: request}); res.Err() != nil {
 			return &rpc.EraseUserResponse{Code: res.GetCode(), Message: "record the erasure for later restores: " + res.GetMessage()}
 		}
 	}
+
 	page := rooms[:min(len(rooms), maxRoomPage)]
 	if refusal := e.erasePage(ctx, req, page, out); refusal != nil {
 		out.Code, out.Message = refusal.GetCode(), refusal.GetMessage()
 		return out
 	}
-	if len(page) < maxRoomPage && int(out.Searched) == len(page) {
+
+	searchedAll := len(page) < maxRoomPage && int(out.Searched) == len(page)
+	if searchedAll {
 		// After the purges, so that the webhooks read their waiting messages again too.
 		note, refusal := s.eraseName(ctx, &rpc.EraseName{User: req.GetUser(), Rooms: pattern})
 		if refusal != nil {
 			out.Code, out.Message = uint32(refusal.Code), refusal.Message
 			return out
 		}
-		out.Cursor, out.Message = "", note
+		out.Cursor = ""
+		out.Message = note
 	}
 	return out
 }
@@ -131,8 +139,15 @@ func (e userEraser) erasePage(ctx context.Context, req *rpc.EraseUserRequest, pa
 	if err != nil {
 		return &rpc.Refusal{Code: uint32(protocol.Unavailable), Message: status.Convert(err).Message()}
 	}
-	for began := time.Now(); len(page) > 0 && (out.Searched == 0 || time.Since(began) < eraseFor); page = page[1:] {
-		for _, name := range withModFeed(page[0].GetRoom()) {
+
+	began := time.Now()
+	for _, listed := range page {
+		// Each call finishes at least one room, so that the cursor advances.
+		if out.Searched > 0 && time.Since(began) >= eraseFor {
+			break
+		}
+
+		for _, name := range withModFeed(listed.GetRoom()) {
 			found, searched := wrote[name]
 			refusal := refusals[name]
 			if found {
@@ -146,8 +161,9 @@ func (e userEraser) erasePage(ctx context.Context, req *rpc.EraseUserRequest, pa
 				return nil
 			}
 		}
+
 		out.Searched++
-		out.Cursor = page[0].GetRoom()
+		out.Cursor = listed.GetRoom()
 	}
 	return nil
 }
@@ -177,12 +193,13 @@ func (s *Server) findAuthor(ctx context.Context, req *rpc.EraseUserRequest, room
 		if err := s.queryShards(ctx, state, requests); err != nil {
 			return err
 		}
-		for _, a := range requests {
-			for i, found := range a.response.GetWrote() {
-				wrote[a.rooms[i]] = found
+
+		for _, request := range requests {
+			for i, found := range request.response.GetWrote() {
+				wrote[request.rooms[i]] = found
 			}
-			if refusal := a.response.GetRefusal(); refusal != nil {
-				refusals[a.rooms[len(a.response.GetWrote())]] = refusal
+			if refusal := request.response.GetRefusal(); refusal != nil {
+				refusals[request.rooms[len(request.response.GetWrote())]] = refusal
 			}
 		}
 		return nil
@@ -192,11 +209,13 @@ func (s *Server) findAuthor(ctx context.Context, req *rpc.EraseUserRequest, room
 
 // searchAuthor searches the rooms of one replica for eraseFor, and at least the first one and its moderation feed.
 func (s *Server) searchAuthor(ctx context.Context, shard *replica.Shard, search *rpc.AuthorSearch) (*rpc.ShardAnswer, error) {
-	out, began := &rpc.ShardAnswer{}, time.Now()
+	out := &rpc.ShardAnswer{}
+	began := time.Now()
 	for i, name := range search.GetRooms() {
 		if i >= 2 && time.Since(began) > eraseFor {
 			break
 		}
+
 		var wrote bool
 		var refusal *protocol.Error
 		if info, code := infoIn(shard, name); code == protocol.OK { // otherwise the room has been dropped meanwhile

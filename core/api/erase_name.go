@@ -24,24 +24,28 @@ func (p peerService) EraseName(ctx context.Context, req *rpc.EraseNameRequest) (
 // eraseName erases a user's name in the events of some rooms, and the user's pinned and reviewed texts. note says why
 // the name remains in some.
 func (s *Server) eraseName(ctx context.Context, erase *rpc.EraseName) (note string, _ *protocol.Error) {
-	hooked := len(s.shards.State().GetWebhooks().GetWebhooks()) > 0 // a later webhook gets no earlier events
+	hasWebhooks := len(s.shards.State().GetWebhooks().GetWebhooks()) > 0 // a later webhook gets no earlier events
 	ctx, cancel := context.WithTimeout(ctx, call.Timeout/2)
 	defer cancel()
+
 	for {
-		changed, state := s.directory.Changes(), s.shards.State()
+		changed := s.directory.Changes()
+		state := s.shards.State()
 		erase.Cut = rpc.NewestReshard(state)
-		all := plan.ShardsFor(state, erase.GetRooms())
-		refusals := make([]*protocol.Error, len(all))
+		shardIDs := plan.ShardsFor(state, erase.GetRooms())
+
+		refusals := make([]*protocol.Error, len(shardIDs))
 		var calls sync.WaitGroup
-		for i, id := range all {
+		for i, id := range shardIDs {
 			switch level, known := s.directory.Level(id); {
 			case !known || level >= rpc.LevelEraseName:
 				calls.Go(func() { refusals[i] = s.eraseNameIn(ctx, &rpc.EraseNameRequest{Shard: id, Erase: erase}) })
-			case hooked:
+			case hasWebhooks:
 				note = "events for webhooks may still have the user's name: " + rpc.FeatureEraseName.Refusal().Message
 			}
 		}
 		calls.Wait()
+
 		// After a reshard, a shard that was not asked may have some of the events.
 		if refusal := cmp.Or(refusals...); refusal == nil || refusal.Code != protocol.Fenced {
 			return note, refusal
@@ -62,7 +66,9 @@ func (s *Server) eraseNameIn(ctx context.Context, req *rpc.EraseNameRequest) *pr
 		if err == nil && code == protocol.OK {
 			return nil
 		}
-		if err == nil && code != protocol.NotLeader && code != protocol.NoLeader && code != protocol.Unavailable {
+
+		retryable := code == protocol.NotLeader || code == protocol.NoLeader || code == protocol.Unavailable
+		if err == nil && !retryable {
 			return protocol.Errorf(code, "shard %d cannot erase the name in the events for webhooks now; try again later", req.GetShard())
 		}
 		if !backoff(ctx, nil) {

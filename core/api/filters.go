@@ -30,13 +30,14 @@ func (o operatorService) PushFilter(stream rpc.Operator_PushFilterServer) error 
 	default:
 		return stream.SendAndClose(call.Refusal(protocol.Overloaded, "this node is handling other pushes: wait until they have finished, or use another node (--server)"))
 	}
+
 	ctx, cancel := context.WithTimeout(stream.Context(), pushTimeout)
 	defer cancel()
 	p := &pushed{}
-	broken := make(chan error, 1)
-	s.wg.Go(func() { broken <- p.receive(stream.Recv) })
+	received := make(chan error, 1)
+	s.wg.Go(func() { received <- p.receive(stream.Recv) })
 	select {
-	case err := <-broken:
+	case err := <-received:
 		if refused, ok := errors.AsType[*protocol.Error](err); ok {
 			return stream.SendAndClose(call.Refusal(refused.Code, refused.Message))
 		}
@@ -48,6 +49,7 @@ func (o operatorService) PushFilter(stream rpc.Operator_PushFilterServer) error 
 	case <-s.ctx.Done():
 		return call.ErrClosing
 	}
+
 	return stream.SendAndClose(s.push(ctx, p))
 }
 
@@ -67,6 +69,7 @@ func (p *pushed) receive(recv func() (*rpc.PushFilterRequest, error)) error {
 		if err != nil {
 			return err
 		}
+
 		switch f := m.GetFrame().(type) {
 		case *rpc.PushFilterRequest_Put:
 			if p.put != nil {
@@ -91,13 +94,16 @@ func (p *pushed) check() error {
 	if p.put == nil || p.put.Stage == nil || len(p.data) == 0 {
 		return protocol.Errorf(protocol.BadArgument, "a push needs a stage and a bundle")
 	}
-	digest, stage := sha256.Sum256(p.data), p.put.Stage
+
+	digest := sha256.Sum256(p.data)
+	stage := p.put.Stage
 	switch {
 	case len(stage.Digest) > 0 && !bytes.Equal(stage.Digest, digest[:]):
 		return protocol.Errorf(protocol.Corrupt, "the bundle's SHA-256 is %x, not %x: it was damaged on the way, push it again", digest, stage.Digest)
 	case stage.Size > 0 && int(stage.Size) != len(p.data):
 		return protocol.Errorf(protocol.Corrupt, "%d bytes of the bundle arrived, not %d: push it again", len(p.data), stage.Size)
 	}
+
 	stage.Digest, stage.Size = digest[:], uint32(len(p.data))
 	if err := control.CheckFilter(p.put); err != nil {
 		return err
@@ -107,18 +113,19 @@ func (p *pushed) check() error {
 
 // push proposes the bundle to control, unless a set already uses it, and then the set.
 func (s *Server) push(ctx context.Context, p *pushed) *rpc.ControlResult {
-	by := call.Actor(ctx)
+	actor := call.Actor(ctx)
 	used := false
 	s.shards.ViewControl(func(c *control.Control) { _, _, used = c.Bundle(p.put.Stage.Digest) })
-	for at := 0; at < len(p.data) && !used; at += control.MaxChunk {
-		res := s.proposeUntilKnown(ctx, &rpc.ControlCommand{Actor: by, Op: &rpc.ControlCommand_PutChunk{PutChunk: &rpc.PutChunk{
-			Digest: p.put.Stage.Digest, Offset: uint32(at), Size: p.put.Stage.Size, Data: p.data[at:min(at+control.MaxChunk, len(p.data))],
+
+	for offset := 0; offset < len(p.data) && !used; offset += control.MaxChunk {
+		res := s.proposeUntilKnown(ctx, &rpc.ControlCommand{Actor: actor, Op: &rpc.ControlCommand_PutChunk{PutChunk: &rpc.PutChunk{
+			Digest: p.put.Stage.Digest, Offset: uint32(offset), Size: p.put.Stage.Size, Data: p.data[offset:min(offset+control.MaxChunk, len(p.data))],
 		}}})
 		if res.GetCode() != 0 {
 			return res
 		}
 	}
-	return s.proposeUntilKnown(ctx, &rpc.ControlCommand{Actor: by, Op: &rpc.ControlCommand_PutFilter{PutFilter: p.put}})
+	return s.proposeUntilKnown(ctx, &rpc.ControlCommand{Actor: actor, Op: &rpc.ControlCommand_PutFilter{PutFilter: p.put}})
 }
 
 // proposeUntilKnown retries a command until its outcome is known. The command must be safe to apply twice.
@@ -151,29 +158,31 @@ func (c coreService) FetchFilter(req *rpc.FetchFilterRequest, stream rpc.Core_Fe
 		return err
 	}
 	defer s.fetches.Release()
+
 	var size uint32
 	complete := false
 	s.shards.ViewControl(func(c *control.Control) { size, complete, _ = c.Bundle(req.GetDigest()) })
 	if !complete {
 		return status.Errorf(codes.NotFound, "bundle %.8x is not on this node, or not complete yet", req.GetDigest())
 	}
-	for at := uint32(0); at < size; {
-		data, err := s.readChunk(req.GetDigest(), at)
+
+	for offset := uint32(0); offset < size; {
+		data, err := s.readChunk(req.GetDigest(), offset)
 		if err != nil {
 			return err
 		}
 		if err := stream.Send(&rpc.FilterChunk{Data: data}); err != nil {
 			return err
 		}
-		at += uint32(len(data))
+		offset += uint32(len(data))
 	}
 	return nil
 }
 
 // readChunk opens a snapshot of its own for each chunk, so that a slow edge blocks neither control nor the store.
-func (s *Server) readChunk(digest []byte, at uint32) ([]byte, error) {
+func (s *Server) readChunk(digest []byte, offset uint32) ([]byte, error) {
 	reader, closer := s.shards.Control().Reader()
-	data, ok, err := control.ReadChunk(reader, digest, at)
+	data, ok, err := control.ReadChunk(reader, digest, offset)
 	err = errors.Join(err, closer.Close())
 	switch {
 	case err != nil:

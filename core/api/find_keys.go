@@ -22,6 +22,7 @@ func (c coreService) FindKeys(ctx context.Context, req *rpc.FindKeysRequest) (*r
 	if _, err := protocol.CanonicalRoom(req.GetRoom()); err != nil || len(req.GetKeys()) > maxSoughtKeys {
 		return &rpc.FindKeysResponse{Code: uint32(protocol.BadArgument)}, nil
 	}
+
 	res, code, err := atLeader(ctx, s, req.GetRoom(),
 		func() (*rpc.FindKeysResponse, error) { return peerService{s: s}.FindKeys(ctx, req) },
 		func(peer rpc.PeerClient) (*rpc.FindKeysResponse, error) { return peer.FindKeys(ctx, req) })
@@ -47,14 +48,17 @@ func (s *Server) findKeysIn(ctx context.Context, shard *replica.Shard, req *rpc.
 	if _, _, code := s.info(req.GetRoom()); code != protocol.OK {
 		return &rpc.FindKeysResponse{Code: uint32(code)}, nil
 	}
+
 	if err := s.historyReads.Acquire(ctx); err != nil { // a search costs as much as a page of history, or more
 		return nil, err
 	}
 	defer s.historyReads.Release()
+
 	sought := make([]msglog.SoughtKey, len(req.GetKeys()))
 	for i, k := range req.GetKeys() {
 		sought[i] = msglog.SoughtKey{User: k.GetUser(), Key: k.GetKey(), SinceMS: k.GetSinceMs(), Seq: k.GetSeq()}
 	}
+
 	reader, closer := shard.Reader()
 	// The info must not be older than the reader. Otherwise a message that was trimmed in between would count as new.
 	_, info, code := s.info(req.GetRoom())
@@ -68,6 +72,7 @@ func (s *Server) findKeysIn(ctx context.Context, shard *replica.Shard, req *rpc.
 	if code != protocol.OK {
 		return &rpc.FindKeysResponse{Code: uint32(code)}, nil
 	}
+
 	out := &rpc.FindKeysResponse{Epoch: info.Epoch}
 	for _, f := range found {
 		out.Keys = append(out.Keys, &rpc.FoundKey{Seq: f.Seq, TimeMs: f.TimeMS, Body: f.Body, Lost: f.Lost, Masked: f.Masked, Shadow: f.Shadow})

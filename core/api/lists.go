@@ -44,15 +44,17 @@ func (s *Server) listRooms(ctx context.Context, query *rpc.ShardQuery) (rooms []
 		for _, id := range slices.Compact(ids) {
 			requests = append(requests, &shardRequest{query: &rpc.ShardQuery{Shard: id, Fresh: query.GetFresh(), Query: query.GetQuery()}})
 		}
+
 		if err := s.queryShards(ctx, state, requests); err != nil {
 			return err
 		}
-		for _, a := range requests {
-			rooms = append(rooms, a.response.GetRooms()...)
+		for _, request := range requests {
+			rooms = append(rooms, request.response.GetRooms()...)
 		}
 		return nil
 	})
-	slices.SortFunc(rooms, func(a, b *rpc.RoomDetail) int { return cmp.Compare(a.GetRoom(), b.GetRoom()) })
+
+	slices.SortFunc(rooms, func(request, b *rpc.RoomDetail) int { return cmp.Compare(request.GetRoom(), b.GetRoom()) })
 	return rooms, err
 }
 
@@ -61,25 +63,28 @@ func (c coreService) LookAtRooms(ctx context.Context, req *rpc.LookAtRoomsReques
 	if len(req.GetRooms()) > maxLookedAt {
 		return nil, status.Errorf(codes.InvalidArgument, "%d rooms; the limit is %d", len(req.GetRooms()), maxLookedAt)
 	}
+
 	glances := map[string]*rpc.RoomGlance{}
 	for _, name := range req.GetRooms() {
 		if _, err := protocol.CanonicalRoom(name); err != nil {
 			glances[name] = &rpc.RoomGlance{Code: uint32(protocol.BadRoom)}
 		}
 	}
+
 	_ = c.s.reroute(ctx, func(state *rpc.ControlState) error { // what is missing afterwards is unavailable
 		missing := slices.DeleteFunc(slices.Clone(req.GetRooms()), func(name string) bool { return glances[name] != nil })
 		requests := byShard(state, missing, func(names []string) *rpc.ShardQuery {
 			return &rpc.ShardQuery{Query: &rpc.ShardQuery_Look{Look: &rpc.LookAtRoomsRequest{Rooms: names, User: req.GetUser()}}}
 		})
 		err := c.s.queryShards(ctx, state, requests)
-		for _, a := range requests {
-			for i, summary := range a.response.GetGlances() {
-				glances[a.rooms[i]] = summary
+		for _, request := range requests {
+			for i, summary := range request.response.GetGlances() {
+				glances[request.rooms[i]] = summary
 			}
 		}
 		return err
 	})
+
 	out := &rpc.LookAtRoomsResponse{}
 	for _, name := range req.GetRooms() {
 		out.Rooms = append(out.Rooms, cmp.Or(glances[name], &rpc.RoomGlance{Code: uint32(protocol.Unavailable)}))
@@ -103,8 +108,9 @@ func byShard(state *rpc.ControlState, rooms []string, query func(rooms []string)
 		}
 	}
 	for id, rooms := range names {
-		a := &shardRequest{query: query(rooms), rooms: rooms}
-		a.query.Shard, requests = id, append(requests, a)
+		request := &shardRequest{query: query(rooms), rooms: rooms}
+		request.query.Shard = id
+		requests = append(requests, request)
 	}
 	return requests
 }
@@ -113,22 +119,23 @@ func byShard(state *rpc.ControlState, rooms []string, query func(rooms []string)
 func (s *Server) queryShards(ctx context.Context, state *rpc.ControlState, requests []*shardRequest) error {
 	errs := make([]error, len(requests))
 	var calls sync.WaitGroup
-	for i, a := range requests {
-		a.query.Cut = rpc.NewestReshard(state)
+	for i, request := range requests {
+		request.query.Cut = rpc.NewestReshard(state)
 		calls.Go(func() {
-			errs[i] = s.atReplica(ctx, state, a.query.GetShard(), func(shard *replica.Shard) (err error) {
-				a.response, err = s.runQuery(ctx, shard, a.query)
+			errs[i] = s.atReplica(ctx, state, request.query.GetShard(), func(shard *replica.Shard) (err error) {
+				request.response, err = s.runQuery(ctx, shard, request.query)
 				return err
 			}, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
-				a.response, err = rpc.NewPeerClient(conn).QueryShard(ctx, a.query)
+				request.response, err = rpc.NewPeerClient(conn).QueryShard(ctx, request.query)
 				return err
 			})
+
 			if errs[i] != nil {
-				a.response = nil
+				request.response = nil
 			}
 			if code := status.Code(errs[i]); code == codes.Unavailable || code == codes.DeadlineExceeded {
 				errs[i] = status.Errorf(code, "%s cannot be read, so the result would be incomplete (%s); %s",
-					nameShard(state, a.query.GetShard()), status.Convert(errs[i]).Message(), withoutShard)
+					nameShard(state, request.query.GetShard()), status.Convert(errs[i]).Message(), withoutShard)
 			}
 		})
 	}
@@ -182,6 +189,7 @@ func (s *Server) glance(shard *replica.Shard, name, user string) *rpc.RoomGlance
 	if code != protocol.OK || user == "" {
 		return out
 	}
+
 	out.Ban = s.ban(shard, &info, user, uint32(rpc.Rank_MEMBER))
 	if info.Configured {
 		shard.View(func(_ machine.Machine, r machine.Reader) {
@@ -196,22 +204,28 @@ func (s *Server) glance(shard *replica.Shard, name, user string) *rpc.RoomGlance
 }
 
 func (s *Server) listIn(shard *replica.Shard, q *rpc.ShardQuery) (*rpc.ShardAnswer, error) {
-	req, state := cmp.Or(q.GetList(), q.GetNames()), s.shards.State()
+	req := cmp.Or(q.GetList(), q.GetNames())
+	state := s.shards.State()
 	if rpc.NewestReshard(state) != q.GetCut() {
 		return nil, errReroute
 	}
+
 	var infos []room.Info
 	shards.ViewRooms(shard, func(rooms *room.Shard) {
 		infos = rooms.List(req.GetCursor(), int(min(req.GetLimit(), maxRoomPage+1)), func(name string) bool {
-			about, isModFeed := protocol.FeedOf(name)
-			mayBelong := isModFeed && protocol.MatchPattern(req.GetPattern(), about) || isHashedFeed(name) && state.GetLevel() >= rpc.LevelModeration
-			if !protocol.MatchPattern(req.GetPattern(), name) && (q.GetNames() == nil || !mayBelong) {
+			// A query for names also finds the moderation feeds of its rooms. A hashed feed may belong to any room.
+			feedOf, isModFeed := protocol.FeedOf(name)
+			feedMatches := isModFeed && protocol.MatchPattern(req.GetPattern(), feedOf)
+			feedMayMatch := isHashedFeed(name) && state.GetLevel() >= rpc.LevelModeration
+			wantedAsFeed := q.GetNames() != nil && (feedMatches || feedMayMatch)
+			if !protocol.MatchPattern(req.GetPattern(), name) && !wantedAsFeed {
 				return false
 			}
 			id, _ := rpc.ShardOf(state, name)
 			return id == shard.ID() // a replica that is behind still has the rooms that a reshard has taken
 		})
 	})
+
 	out := &rpc.ShardAnswer{}
 	for i := range infos {
 		if q.GetNames() != nil {

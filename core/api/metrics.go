@@ -39,6 +39,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 			Help: "How old the last good backup may be. It is missing unless it is configured.",
 		}, []string{"content"}),
 	}
+
 	// An alert on an increase misses the first event of a series that does not start at 0.
 	for _, reason := range []string{"identity", "role"} {
 		m.denied.WithLabelValues(reason)

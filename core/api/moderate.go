@@ -31,8 +31,12 @@ func (o operatorService) ModerateRoom(ctx context.Context, req *rpc.Moderate) (*
 	if err := rpc.CheckModerate(req); err != nil {
 		return moderated(&rpc.Result{Code: uint32(protocol.BadArgument)}, err.Error()), nil
 	}
+
 	m := proto.CloneOf(req)
-	m.Rank, m.Actor, m.Name = uint32(rpc.Rank_OPERATOR), call.ActorName(ctx), ""
+	m.Rank = uint32(rpc.Rank_OPERATOR)
+	m.Actor = call.ActorName(ctx)
+	m.Name = ""
+
 	if rpc.IsPattern(m.Room) {
 		return o.s.moderatePattern(ctx, m)
 	}
@@ -44,39 +48,51 @@ func (o operatorService) ModerateRoom(ctx context.Context, req *rpc.Moderate) (*
 
 // ModerateRoom does the same for the user of an edge.
 func (c coreService) ModerateRoom(ctx context.Context, m *rpc.Moderate) (*rpc.ModerateResponse, error) {
-	if rpc.IsPattern(m.GetRoom()) && m.GetRank() == uint32(rpc.Rank_BACK_END) && c.s.shards.State().GetLevel() >= rpc.LevelModeration {
+	fromBackEnd := m.GetRank() == uint32(rpc.Rank_BACK_END)
+	if fromBackEnd && rpc.IsPattern(m.GetRoom()) && c.s.shards.State().GetLevel() >= rpc.LevelModeration {
 		if err := rpc.CheckRoomPattern(m.GetRoom()); err != nil {
 			return moderated(&rpc.Result{Code: uint32(protocol.BadArgument)}, err.Error()), nil
 		}
 		return c.s.moderatePattern(ctx, m)
 	}
-	if _, err := protocol.CanonicalRoom(m.GetRoom()); err != nil || !rpc.NeedsLeader(m.GetAction()) || m.GetRank() == uint32(rpc.Rank_OPERATOR) {
+
+	_, nameErr := protocol.CanonicalRoom(m.GetRoom())
+	claimsOperator := m.GetRank() == uint32(rpc.Rank_OPERATOR)
+	if nameErr != nil || claimsOperator || !rpc.NeedsLeader(m.GetAction()) {
 		return nil, status.Error(codes.InvalidArgument, "an edge cannot send this moderation")
 	}
 	return c.s.moderate(ctx, m), nil
 }
 
-// moderate has the room's leader carry out a moderation. It retries while there is no leader, because applying the command
-// twice is harmless.
+// moderate has the room's leader carry out a moderation, and then updates the room's moderation feed.
 func (s *Server) moderate(ctx context.Context, m *rpc.Moderate) *rpc.ModerateResponse {
 	res := s.callLeader(ctx, m)
-	if result := res.GetResult(); result.GetItem() != nil && result.GetCode() == 0 && !result.GetDuplicate() {
+	result := res.GetResult()
+
+	changedReviewItem := result.GetItem() != nil && result.GetCode() == 0 && !result.GetDuplicate()
+	if changedReviewItem {
 		s.noteInFeed(ctx, m, result.GetItem())
 	}
+
+	// The moderation feed may have copies of the purged messages.
 	if purge := rpc.FeedPurge(m, protocol.Code(res.GetResult().GetCode())); purge != nil {
 		ctx, cancel := context.WithTimeout(ctx, call.Timeout/2) // so that the caller learns which half is done
 		defer cancel()
-		result := rpc.PurgeResult(res.GetResult(), s.callLeader(ctx, purge).GetResult())
-		return moderated(result, explainRefusal(result, m))
+		combined := rpc.PurgeResult(res.GetResult(), s.callLeader(ctx, purge).GetResult())
+		return moderated(combined, explainRefusal(combined, m))
 	}
 	return res
 }
 
+// callLeader sends a moderation to the leader of its room's shard. It retries while there is no leader, because applying
+// the command twice is harmless.
 func (s *Server) callLeader(ctx context.Context, m *rpc.Moderate) *rpc.ModerateResponse {
 	deadline := m.GetDeadlineMs() // by the time of day
 	feature := featureOf(m)
+
 	for {
-		changed, state := s.directory.Changes(), s.shards.State()
+		changed := s.directory.Changes()
+		state := s.shards.State()
 		id, ok := rpc.ShardOf(state, m.GetRoom())
 		if !ok {
 			return moderated(&rpc.Result{Code: uint32(protocol.Unavailable)}, "this node does not know the cluster's placements yet; try another node")
@@ -84,23 +100,30 @@ func (s *Server) callLeader(ctx context.Context, m *rpc.Moderate) *rpc.ModerateR
 		if own := s.shards.Serving(id); own != nil {
 			changed = own.LeaderChanges()
 		}
+
 		if level, known := s.directory.Level(id); known {
 			if err := feature.Require(level); err != nil {
 				return moderated(&rpc.Result{Code: uint32(err.Code)}, err.Message)
 			}
 		}
-		if now, _ := s.directory.Time(id); deadline != 0 && now != 0 {
-			m.DeadlineMs = deadline + now - s.cfg.Clock.Day().UnixMilli()
+
+		// The shard checks the deadline against its own time, which can differ from the time of day.
+		if shardTime, _ := s.directory.Time(id); deadline != 0 && shardTime != 0 {
+			m.DeadlineMs = deadline + shardTime - s.cfg.Clock.Day().UnixMilli()
 		}
+
 		m.Cut = rpc.NewestReshard(state)
 		res, code, err := callLeaderOnce(s, id,
 			func() (*rpc.Result, error) { return s.moderateHere(ctx, m) },
 			func(peer rpc.PeerClient) (*rpc.Result, error) { return peer.ModerateRoom(ctx, m) })
 		code = cmp.Or(code, protocol.Code(res.GetCode()))
+
+		misrouted := code == protocol.NotLeader || code == protocol.NoLeader || code == protocol.Fenced
+		retryable := status.Code(err) == codes.Unavailable || status.Code(err) == codes.Aborted
 		switch {
-		case err == nil && code != protocol.NotLeader && code != protocol.NoLeader && code != protocol.Fenced:
+		case err == nil && !misrouted:
 			return moderated(res, explainRefusal(res, m))
-		case err != nil && status.Code(err) != codes.Unavailable && status.Code(err) != codes.Aborted:
+		case err != nil && !retryable:
 			return moderated(&rpc.Result{Code: uint32(protocol.Unavailable)}, "the outcome is unknown; it is safe to repeat the command: "+err.Error())
 		}
 		if !backoff(ctx, changed) {
@@ -137,17 +160,25 @@ func (s *Server) moderateHere(ctx context.Context, m *rpc.Moderate) (*rpc.Result
 	if !ok {
 		return &rpc.Result{Code: uint32(protocol.Unavailable)}, nil
 	}
+
 	shard := s.shards.RoomShard(id)
 	if shard == nil {
 		return &rpc.Result{Code: uint32(protocol.NotLeader)}, nil
 	}
-	m.Cut = min(m.GetCut(), rpc.NewestReshard(state)) // both nodes have used their routes
-	if code, err := s.copyMessage(ctx, shard, m); err != nil || code != protocol.OK {
-		if shards.LastReshard(shard) > m.GetCut() || rpc.NewestReshard(s.shards.State()) != rpc.NewestReshard(state) {
+
+	// Both the sender and this node have routed the command, so the older routes count.
+	m.Cut = min(m.GetCut(), rpc.NewestReshard(state))
+
+	code, err := s.copyMessage(ctx, shard, m)
+	if err != nil || code != protocol.OK {
+		// The message may be missing only because its room has moved. Then the sender must route again.
+		resharded := shards.LastReshard(shard) > m.GetCut() || rpc.NewestReshard(s.shards.State()) != rpc.NewestReshard(state)
+		if resharded {
 			return &rpc.Result{Code: uint32(protocol.Fenced)}, nil
 		}
 		return &rpc.Result{Code: uint32(code)}, err
 	}
+
 	return shards.SubmitHere(ctx, shard, &rpc.Command{Op: &rpc.Command_Moderate{Moderate: m}})
 }
 
@@ -157,6 +188,7 @@ func explainRefusal(res *rpc.Result, m *rpc.Moderate) string {
 	if text := cmp.Or(res.GetDetail(), explainReview(res, m)); text != "" {
 		return text
 	}
+
 	switch code { //nolint:exhaustive // a room returns only these; the name of other codes is clear enough
 	case protocol.OK:
 		return ""
@@ -185,12 +217,13 @@ func explainRefusal(res *rpc.Result, m *rpc.Moderate) string {
 
 // ban returns the ban that keeps a reader out of a room, or nil. An empty user is never banned.
 func (s *Server) ban(shard *replica.Shard, info *room.Info, user string, rank uint32) *rpc.Sanction {
-	if x := s.shards.State().GetSanctions().Covering(info.Room, user, protocol.Ban); x != nil && rank < x.GetRank() {
-		return x
+	if patternBan := s.shards.State().GetSanctions().Covering(info.Room, user, protocol.Ban); patternBan != nil && rank < patternBan.GetRank() {
+		return patternBan
 	}
+
 	now, _ := shard.Time()
-	if x := sanction.Strongest(info.Moderation, user, rank, now); sanction.Refusal(x) == protocol.Banned {
-		return x
+	if strongest := sanction.Strongest(info.Moderation, user, rank, now); sanction.Refusal(strongest) == protocol.Banned {
+		return strongest
 	}
 	return nil
 }

@@ -30,19 +30,25 @@ func (s *Server) status() *rpc.NodeStatus {
 	if s.cfg.LevelPinnedBy != nil {
 		out.HoldsLevel = s.cfg.LevelPinnedBy()
 	}
+
 	for _, shard := range s.shards.All() {
 		st := shard.Status()
 		if shard.ID() != shards.ControlID {
-			shards.ViewRooms(shard, func(rooms *room.Shard) { st.Rooms, st.AppliedMs = uint64(rooms.Len()), rooms.Day() })
+			shards.ViewRooms(shard, func(rooms *room.Shard) {
+				st.Rooms = uint64(rooms.Len())
+				st.AppliedMs = rooms.Day()
+			})
 		}
 		out.Shards = append(out.Shards, st)
 	}
+
 	out.Edges = uint64(s.lanes.Edges())
 	out.DiskFreeBytes, out.DiskTotalBytes = s.node.Disk()
 	out.DiskSpareBytes = new(s.node.SpareBytes())
 	if ahead, ok := s.clocks.Ahead(); ok {
 		out.ClockAheadMs = proto.Int64(ahead.Milliseconds())
 	}
+
 	notReady := s.problem()
 	if notReady != nil {
 		out.Problem = notReady.Error()
@@ -53,6 +59,7 @@ func (s *Server) status() *rpc.NodeStatus {
 		out.Warnings = append(out.Warnings, w.GetCause())
 	}
 	out.KnownProblems = s.knownProblems(notReady, warnings)
+
 	for _, n := range s.shards.State().GetNodes() {
 		if n.GetRemoved() {
 			out.Removed = append(out.Removed, n.GetId())
@@ -94,12 +101,15 @@ func (s *Server) detail(shard *replica.Shard, info *room.Info) *rpc.RoomDetail {
 	survive := s.shards.Survives(shard)
 	objectives := s.shards.Objectives(shard, s.directory.Current, time.UnixMilli(info.CreatedMS), s.cfg.Clock.Day())
 	leader, _, _ := shard.Leader()
-	placement, voters := rpc.PlacementOf(s.shards.State(), shard.ID()), uint32(0)
+	placement := rpc.PlacementOf(s.shards.State(), shard.ID())
+
+	var voters uint32
 	for _, p := range shard.Peers() {
 		if p.Voter {
 			voters++
 		}
 	}
+
 	return &rpc.RoomDetail{
 		Room: info.Room, Shard: shard.ID(), Epoch: info.Epoch, First: info.First, Head: info.Head, Members: info.Members,
 		Bytes: info.Bytes, CreatedMs: info.CreatedMS, ActiveMs: info.ActiveMS, Policy: info.Policy, Survive: survive, Leader: leader,
@@ -161,6 +171,7 @@ func (o operatorService) Audit(_ context.Context, req *rpc.AuditRequest) (*rpc.A
 		o.s.shards.ViewControl(func(c *control.Control) { out.Records = c.Audit(req.GetAfter(), limit) })
 		return out, nil
 	}
+
 	shard := o.s.shards.RoomShard(req.GetShard())
 	if shard == nil {
 		return nil, status.Errorf(codes.NotFound, "unknown shard %d", req.GetShard())

@@ -17,10 +17,12 @@ func (s *Server) moderatePattern(ctx context.Context, m *rpc.Moderate) (*rpc.Mod
 	if now := s.cfg.Clock.Day().UnixMilli(); m.DeadlineMs != 0 && now > m.DeadlineMs {
 		return moderated(&rpc.Result{Code: uint32(protocol.Expired)}, explainRefusal(&rpc.Result{Code: uint32(protocol.Expired)}, m)), nil
 	}
+
 	res, err := s.change(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_Moderate{Moderate: m}})
 	if err != nil {
 		return nil, err
 	}
+
 	out := &rpc.Result{Code: res.GetCode()}
 	if out.Code == 0 {
 		out.TimeMs = s.cfg.Clock.Day().UnixMilli()
@@ -32,20 +34,20 @@ func (s *Server) moderatePattern(ctx context.Context, m *rpc.Moderate) (*rpc.Mod
 // the operator would believe that the user may come back.
 func (s *Server) stillSanctioned(m *rpc.Moderate) *rpc.ModerateResponse {
 	action, lift := strings.CutPrefix(m.GetAction(), "un")
-	x := s.shards.State().GetSanctions().Covering(m.GetRoom(), m.GetUser(), action)
-	if !lift || x == nil {
+	sanction := s.shards.State().GetSanctions().Covering(m.GetRoom(), m.GetUser(), action)
+	if !lift || sanction == nil {
 		return nil
 	}
 	return moderated(&rpc.Result{Code: uint32(protocol.Forbidden)}, fmt.Sprintf(
-		"the %s of %s is for all rooms of %s; lift it there: barrage room %s '%[3]s' %[2]s", action, m.GetUser(), x.GetRooms(), m.GetAction()))
+		"the %s of %s is for all rooms of %s; lift it there: barrage room %s '%[3]s' %[2]s", action, m.GetUser(), sanction.GetRooms(), m.GetAction()))
 }
 
 // sanctionsOfPatterns returns the sanctions whose pattern matches another one. A star matches all.
 func sanctionsOfPatterns(p *rpc.PatternSanctions, pattern string) *rpc.Moderation {
 	out := &rpc.Moderation{}
-	for _, x := range p.GetSanctions() {
-		if protocol.MatchPattern(pattern, x.GetRooms()) {
-			out.Sanctions = append(out.Sanctions, x)
+	for _, sanction := range p.GetSanctions() {
+		if protocol.MatchPattern(pattern, sanction.GetRooms()) {
+			out.Sanctions = append(out.Sanctions, sanction)
 		}
 	}
 	return out

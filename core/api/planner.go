@@ -48,6 +48,7 @@ func (p planner) placement(ctx context.Context, state *rpc.ControlState, changed
 			return &rpc.PolicyPlan{Result: call.Refusal(protocol.BadArgument, fmt.Sprintf("rooms %q: no valid room name matches this pattern; the only wildcard is *", pattern))}
 		}
 	}
+
 	after := rpc.ShallowState(state)
 	after.Placements = slices.DeleteFunc(slices.Clone(state.GetPlacements()), func(q *rpc.Placement) bool { return q.GetName() == changed.GetName() })
 	after.Placements = append(after.Placements, changed)
@@ -62,10 +63,12 @@ func (p planner) preview(ctx context.Context, before, after *rpc.ControlState) *
 			return &rpc.PolicyPlan{Result: call.Refusal(protocol.BadArgument, err.Error())}
 		}
 	}
+
 	timeout := countTimeout
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = min(timeout, time.Until(deadline)/2)
 	}
+
 	for range planAttempts {
 		change := impact.New(before, after)
 		preview.Impact = change.Assess(func(ids []uint32) map[uint32][]*rpc.PolicyEffect {
@@ -73,12 +76,14 @@ func (p planner) preview(ctx context.Context, before, after *rpc.ControlState) *
 			defer func() { timeout -= time.Since(began) }()
 			return p.count(ctx, timeout, before, change.Query(), ids)
 		})
-		now := p.s.shards.State()
-		split := rpc.NewestReshard(now) > rpc.NewestReshard(before) && control.Basis(now) == control.Basis(before)
+
+		// Count again only if a split has kept shards from being counted, and there is time left.
+		current := p.s.shards.State()
+		split := rpc.NewestReshard(current) > rpc.NewestReshard(before) && control.Basis(current) == control.Basis(before)
 		if len(preview.Impact.UncountedShards) == 0 || !split || timeout <= 0 {
 			break
 		}
-		before = now
+		before = current
 	}
 	return preview
 }
@@ -87,21 +92,24 @@ func (p planner) preview(ctx context.Context, before, after *rpc.ControlState) *
 func (p planner) count(ctx context.Context, timeout time.Duration, state *rpc.ControlState, query *rpc.PlanQuery, ids []uint32) map[uint32][]*rpc.PolicyEffect {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	counted := map[uint32][]*rpc.PolicyEffect{}
-	err := p.s.reroute(ctx, func(now *rpc.ControlState) error {
+	err := p.s.reroute(ctx, func(current *rpc.ControlState) error {
 		var requests []*shardRequest
 		for _, id := range ids {
 			if _, ok := counted[id]; !ok {
 				requests = append(requests, &shardRequest{query: &rpc.ShardQuery{Shard: id, Fresh: true, Query: &rpc.ShardQuery_Plan{Plan: query}}})
 			}
 		}
+
 		err := p.s.queryShards(ctx, state, requests)
-		for _, a := range requests {
-			if a.response != nil {
-				counted[a.query.GetShard()] = a.response.GetEffects()
+		for _, request := range requests {
+			if request.response != nil {
+				counted[request.query.GetShard()] = request.response.GetEffects()
 			}
 		}
-		if rpc.NewestReshard(now) > rpc.NewestReshard(state) {
+
+		if rpc.NewestReshard(current) > rpc.NewestReshard(state) {
 			return nil
 		}
 		return err
@@ -114,7 +122,8 @@ func (p planner) count(ctx context.Context, timeout time.Duration, state *rpc.Co
 
 // countHere counts the effects on the rooms of this node's replica.
 func (p planner) countHere(ctx context.Context, shard *replica.Shard, q *rpc.PlanQuery) (*rpc.ShardAnswer, error) {
-	change, tally := impact.New(q.GetBefore(), q.GetAfter()), impact.Tally{}
+	change := impact.New(q.GetBefore(), q.GetAfter())
+	tally := impact.Tally{}
 	now, _ := shard.Time()
 	for cursor := ""; ; {
 		var page []msglog.Retained
@@ -122,6 +131,7 @@ func (p planner) countHere(ctx context.Context, shard *replica.Shard, q *rpc.Pla
 		if len(page) == 0 {
 			return &rpc.ShardAnswer{Effects: tally.Effects()}, nil
 		}
+
 		var failed error
 		err := shards.Read(ctx, p.s.historyReads, shard, func(snapshot machine.Reader) {
 			store := cancelableReader{snapshot, ctx.Err}
@@ -157,6 +167,7 @@ func rejection(preview *rpc.PolicyPlan, accepted bool) *rpc.ControlResult {
 	if accepted || !found.GetNeedsConfirmation() {
 		return preview.GetResult()
 	}
+
 	reason := "the patterns are too complex to rule out a loss"
 	if effects := found.GetEffects(); len(effects) > 0 && effects[0].GetNeedsConfirmation() {
 		reason = effect.Describe(effects[0])
@@ -164,6 +175,7 @@ func rejection(preview *rpc.PolicyPlan, accepted bool) *rpc.ControlResult {
 	if ids := found.GetUncountedShards(); len(ids) > 0 {
 		reason += fmt.Sprintf(". The rooms of the shards %v could not be counted", ids)
 	}
+
 	res := call.Refusal(protocol.Forbidden, "nothing was changed, because rooms would lose messages or confinement: "+reason+
 		". If you mean that, add --accept-loss (admin API: accept_loss). Clients up to 0.3.0 must be upgraded for that")
 	res.Plan = preview

@@ -28,14 +28,17 @@ func (o operatorService) SetPolicies(ctx context.Context, req *rpc.PutPolicies) 
 	if state.GetLayout() != nil || control.CheckPolicies(state, req) != nil || rpc.PoliciesAllowed(state.GetLevel(), req.GetPolicies()) != nil {
 		state = o.s.newestState(ctx)
 	}
+
 	plan := planner{o.s}.policies(ctx, state, req)
 	if res := rejection(plan, req.GetAcceptLoss()); res != nil {
 		res.Version = state.GetPolicies().GetVersion()
 		return res, nil
 	}
+
 	put := &rpc.PutPolicies{Expect: req.GetExpect(), Policies: req.GetPolicies()}
 	if state.GetLevel() >= rpc.LevelPolicyVersions {
-		put.Basis, put.AcceptLoss = control.Basis(state), plan.GetImpact().GetNeedsConfirmation()
+		put.Basis = control.Basis(state)
+		put.AcceptLoss = plan.GetImpact().GetNeedsConfirmation()
 	}
 	res, err := o.s.changeAndCatchUp(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_PutPolicies{PutPolicies: put}})
 	return withPlan(res, plan), err
@@ -46,6 +49,7 @@ func (o operatorService) GetPolicyVersions(ctx context.Context, req *rpc.PolicyV
 	if err := rpc.FeaturePolicyVersions.Require(o.s.newestState(ctx).GetLevel()); err != nil {
 		return &rpc.PolicyVersions{Result: call.Refusal(err.Code, err.Message)}, nil
 	}
+
 	var all []*rpc.PolicyVersion
 	o.s.shards.ViewControl(func(c *control.Control) { all = control.PolicyVersions(c) })
 	out := &rpc.PolicyVersions{}
@@ -56,6 +60,7 @@ func (o operatorService) GetPolicyVersions(ctx context.Context, req *rpc.PolicyV
 			out.Versions = append(out.Versions, v)
 		}
 	}
+
 	if len(out.Versions) == 0 {
 		out.Result = call.Refusal(protocol.NotFound, fmt.Sprintf("version %d of the policies is not stored; the oldest is %d and the newest is %d",
 			req.GetVersion(), all[0].Version, all[len(all)-1].Version))

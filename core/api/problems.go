@@ -19,6 +19,7 @@ func (s *Server) knownProblems(notReady error, warnings []*rpc.Problem) *rpc.Kno
 			own = append(own, kindOf(err).Because("shard %d: %v", shard.ID(), err))
 		}
 	}
+
 	now := time.Now()
 	return &rpc.KnownProblems{
 		Own:            s.cfg.Monitor.Problems(append(own, warnings...)...),
@@ -53,6 +54,7 @@ func (s *Server) currentWarnings(now time.Time) (all []*rpc.Problem) {
 	if s.shards.Control().NearlyFull() {
 		all = append(all, problem.DiskNearlyFull.Because("its disk is nearly full: follow the runbook disk-nearly-full"))
 	}
+
 	for _, shard := range s.shards.All() {
 		if why := shard.Abstains(); why != "" && shard.AppliedIndex() > 0 { // an empty replica is being filled
 			all = append(all, problem.ReplicaCannotVote.Because("shard %d: %s", shard.ID(), why))

@@ -57,32 +57,41 @@ func (s *Server) history(ctx context.Context, req *rpc.HistoryRequest) (*rpc.His
 			return &rpc.HistoryPage{Code: uint32(protocol.Banned), Ban: ban, Crc: protocol.CRC(nil)}, nil
 		}
 	}
+
 	out := &rpc.HistoryPage{Code: uint32(code), Epoch: info.Epoch, First: info.First, Head: info.Head, Crc: protocol.CRC(nil)}
 	if code != protocol.OK {
 		return out, nil
 	}
+
 	limit := cmp.Or(int(min(req.GetLimit(), protocol.MaxHistory)), defaultPage)
 	maxBytes := cmp.Or(int(min(req.GetMaxBytes(), maxPageBytes)), maxPageBytes)
 	var page msglog.Page
-	var perr *protocol.Error
+	var refusal *protocol.Error
 	err := shards.Read(ctx, s.historyReads, shard, func(r machine.Reader) {
 		if req.GetTimeMs() == 0 {
-			page, perr = msglog.History(r, info.View, req.GetFrom(), limit, maxBytes, req.GetReverse())
+			page, refusal = msglog.History(r, info.View, req.GetFrom(), limit, maxBytes, req.GetReverse())
 			return
 		}
-		page, out.TimeSeq, perr = msglog.HistoryAt(r, info.View, msglog.TimeQuery{
+		page, out.TimeSeq, refusal = msglog.HistoryAt(r, info.View, msglog.TimeQuery{
 			TimeMS: req.GetTimeMs(), Earlier: req.GetEarlier(), Reverse: req.GetReverse(), Limit: limit, MaxBytes: maxBytes,
 		})
 	})
 	if err != nil {
 		return nil, err
 	}
-	if perr != nil {
-		out.Code, out.First, out.Head = uint32(perr.Code), max(perr.First, info.First), info.Head
+
+	if refusal != nil {
+		out.Code = uint32(refusal.Code)
+		out.First = max(refusal.First, info.First)
 		return out, nil
 	}
+
 	out.First = page.First
-	out.Start, out.Count, out.Records, out.Crc, out.More = page.Start, page.Count, page.Records, page.CRC, page.More
+	out.Start = page.Start
+	out.Count = page.Count
+	out.Records = page.Records
+	out.Crc = page.CRC
+	out.More = page.More
 	return out, nil
 }
 
@@ -102,10 +111,12 @@ func (s *Server) listMembers(req *rpc.MembersRequest) *rpc.MembersResponse {
 			return &rpc.MembersResponse{Code: uint32(protocol.Banned), Ban: ban}
 		}
 	}
+
 	out := &rpc.MembersResponse{Code: uint32(code), Epoch: info.Epoch}
 	if code != protocol.OK {
 		return out
 	}
+
 	limit := cmp.Or(int(min(req.GetLimit(), protocol.MaxMembers)), defaultPage)
 	found := false
 	shards.ViewRooms(shard, func(rooms *room.Shard) {

@@ -36,25 +36,30 @@ func (s *Server) newestState(ctx context.Context) (state *rpc.ControlState) {
 // SetPlacement adds, changes or removes a placement.
 func (o operatorService) SetPlacement(ctx context.Context, req *rpc.ChangePlacement) (*rpc.ControlResult, error) {
 	state := o.s.newestState(ctx)
-	p, refused := control.ChangedPlacement(state, req)
+	placement, refused := control.ChangedPlacement(state, req)
 	if refused := cmp.Or(refused, rpc.PlacementRoomsAllowed(state.GetLevel(), req)); refused != nil {
 		return call.Refusal(refused.Code, refused.Message), nil
 	}
-	if p != nil && !proto.Equal(p, rpc.FindPlacement(state, p.GetName())) {
-		if err := plan.Check(state, p); err != nil {
+	if placement != nil && !proto.Equal(placement, rpc.FindPlacement(state, placement.GetName())) {
+		if err := plan.Check(state, placement); err != nil {
 			return call.Refusal(protocol.BadArgument, err.Error()), nil
 		}
 	}
+
+	// The command gets AcceptLoss and Basis from this node's plan, never from the caller.
 	var preview *rpc.PolicyPlan
 	change := proto.CloneOf(req)
-	change.AcceptLoss, change.Basis = false, 0
-	if p != nil && req.GetRooms() != nil {
-		preview = planner{o.s}.placement(ctx, state, p)
+	change.AcceptLoss = false
+	change.Basis = 0
+	if placement != nil && req.GetRooms() != nil {
+		preview = planner{o.s}.placement(ctx, state, placement)
 		if res := rejection(preview, req.GetAcceptLoss() || req.GetDryRun()); res != nil {
 			return res, nil
 		}
-		change.AcceptLoss, change.Basis = preview.GetImpact().GetNeedsConfirmation(), control.Basis(state)
+		change.AcceptLoss = preview.GetImpact().GetNeedsConfirmation()
+		change.Basis = control.Basis(state)
 	}
+
 	if req.GetDryRun() {
 		return &rpc.ControlResult{Plan: preview}, nil
 	}

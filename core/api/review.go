@@ -50,6 +50,7 @@ func (s *Server) readReview(ctx context.Context, req *rpc.RoomRequest, reader rp
 	if refusal != nil {
 		return res, nil
 	}
+
 	err := shards.Read(ctx, s.historyReads, shard, func(r machine.Reader) {
 		var refused *protocol.Error
 		res.Page, refused = review.ReadPage(r, req, reader)
@@ -69,6 +70,7 @@ func (s *Server) copyMessage(ctx context.Context, shard *replica.Shard, m *rpc.M
 	if err := shard.Verify(ctx); errors.Is(err, replica.ErrNotLeader) { // a new leader may not have applied the message yet
 		return protocol.NotLeader, nil
 	}
+
 	info, code := infoIn(shard, m.GetRoom())
 	var err error
 	switch {
@@ -85,6 +87,7 @@ func (s *Server) copyMessage(ctx context.Context, shard *replica.Shard, m *rpc.M
 			}
 		})
 	}
+
 	if (code == protocol.Trimmed || code == protocol.NotFound) && m.GetAction() == rpc.ActionRetractOwn {
 		return protocol.OK, nil // the shard may still know its author
 	}
@@ -93,20 +96,21 @@ func (s *Server) copyMessage(ctx context.Context, shard *replica.Shard, m *rpc.M
 
 // noteInFeed tells the readers of a room's moderation feed of a report or a decision. If that fails, the queue is still right.
 func (s *Server) noteInFeed(ctx context.Context, m *rpc.Moderate, item *wire.ReviewItem) {
-	about := item.GetMessage()
+	reviewed := item.GetMessage()
 	note := &wire.Message{Sender: item.GetDecidedBy(), Kind: item.GetState()}
 	if m.GetRank() == uint32(rpc.Rank_OPERATOR) { // the item is the operator's view
 		note.Sender = rights.RoleOf(rpc.Rank_OPERATOR)
 	}
 	if m.GetAction() == protocol.Report {
-		text := strings.ToValidUTF8(about.GetText()[:min(len(about.GetText()), maxNoteText)], "")
-		note = &wire.Message{Sender: about.GetSender(), Name: about.GetName(), Kind: protocol.SourceReport, Text: text}
+		text := strings.ToValidUTF8(reviewed.GetText()[:min(len(reviewed.GetText()), maxNoteText)], "")
+		note = &wire.Message{Sender: reviewed.GetSender(), Name: reviewed.GetName(), Kind: protocol.SourceReport, Text: text}
 	}
+
 	note.Data, _ = json.Marshal(struct { // strings and numbers always encode
 		Room string `json:"room"`
 		Item uint64 `json:"item"`
 		Seq  uint64 `json:"seq,omitempty"`
-	}{m.GetRoom(), item.GetId(), about.GetSeq()})
+	}{m.GetRoom(), item.GetId(), reviewed.GetSeq()})
 
 	ctx, cancel := context.WithTimeout(ctx, noteFor)
 	defer cancel()
@@ -121,8 +125,12 @@ func (s *Server) noteInFeed(ctx context.Context, m *rpc.Moderate, item *wire.Rev
 
 // explainReview returns the text for a refusal that concerns settings or the review queue, or "".
 func explainReview(res *rpc.Result, m *rpc.Moderate) string {
-	code, action, item := protocol.Code(res.GetCode()), m.GetAction(), res.GetItem()
-	decides, configures := action == protocol.Approve || action == protocol.Deny, action == rpc.ActionConfigure
+	code := protocol.Code(res.GetCode())
+	action := m.GetAction()
+	item := res.GetItem()
+	decides := action == protocol.Approve || action == protocol.Deny
+	configures := action == rpc.ActionConfigure
+
 	switch {
 	case !rpc.NeedsLeader(action):
 	case code == protocol.Decided:
@@ -141,7 +149,7 @@ func explainReview(res *rpc.Result, m *rpc.Moderate) string {
 		return "this room has reached its message rate limit; try again"
 	case code == protocol.Forbidden && action == rpc.ActionRetractOwn:
 		return "this message is not yours; only moderators can retract the messages of others"
-	case !configures:
+	case !configures: // the remaining texts are about settings
 	case code == protocol.SettingsConflict:
 		return "the settings have changed since you read them; read them again, and repeat your change"
 	case code == protocol.Forbidden:

@@ -52,6 +52,7 @@ func (s *Server) route(ctx context.Context, method string, req any, handle grpc.
 			res, err = handle(ctx, req) // it refuses the request, or needs no room shard
 			return err
 		}
+
 		return s.atReplica(ctx, state, id, func(*replica.Shard) (err error) {
 			res, err = handle(ctx, req)
 			if rpc.NewestReshard(s.shards.State()) != rpc.NewestReshard(state) { // the handler has looked up the shard by itself
@@ -63,6 +64,7 @@ func (s *Server) route(ctx context.Context, method string, req any, handle grpc.
 			return conn.Invoke(call.Forwarding(ctx, call.Actor(ctx)), method, req, res)
 		})
 	})
+
 	if status.Code(err) == codes.Unavailable && !call.Forwarded(ctx) && strings.HasPrefix(method, "/"+rpc.Core_ServiceDesc.ServiceName) {
 		return unavailable(replicaReads[method], err), nil // a service mesh would count an error against this node
 	}
@@ -106,7 +108,8 @@ func (s *Server) reroute(ctx context.Context, read func(*rpc.ControlState) error
 		changed := s.directory.Changes()
 		err := read(s.shards.State())
 		code := status.Code(err)
-		if code != codes.Aborted && code != codes.Unavailable || call.Forwarded(ctx) {
+		retryable := code == codes.Aborted || code == codes.Unavailable
+		if !retryable || call.Forwarded(ctx) {
 			return err
 		}
 		if time.Since(began) > rerouteFor || !backoff(ctx, changed) {
@@ -125,12 +128,13 @@ func backoff(ctx context.Context, changed <-chan struct{}) bool {
 	return ctx.Err() == nil
 }
 
-// atReplica calls here if this node serves a shard, and otherwise there, for the nearest node that does. state has the
+// atReplica calls local if this node serves a shard, and otherwise remote, for the nearest node that does. state has the
 // routes that led to the shard.
-func (s *Server) atReplica(ctx context.Context, state *rpc.ControlState, id uint32, here func(*replica.Shard) error, there func(context.Context, *grpc.ClientConn) error) error {
+func (s *Server) atReplica(ctx context.Context, state *rpc.ControlState, id uint32, local func(*replica.Shard) error, remote func(context.Context, *grpc.ClientConn) error) error {
 	if call.Forwarded(ctx) || s.directory.Local(id) != nil {
-		return s.fenced(id, rpc.NewestReshard(state), here)
+		return s.fenced(id, rpc.NewestReshard(state), local)
 	}
+
 	other, ok := s.directory.Nearest(id, "")
 	if !ok {
 		return status.Errorf(codes.Unavailable, "core node %s reaches no replica of shard %d; barrage core status shows which nodes are down", s.cfg.Self.GetId(), id)
@@ -139,9 +143,10 @@ func (s *Server) atReplica(ctx context.Context, state *rpc.ControlState, id uint
 	if err != nil {
 		return status.Error(codes.Unavailable, err.Error())
 	}
+
 	bound, cancel := other.Bind(ctx)
 	defer cancel()
-	err = there(bound, conn)
+	err = remote(bound, conn)
 	if status.Code(err) == codes.Canceled && ctx.Err() == nil {
 		return status.Errorf(codes.Unavailable, "core node %s, which has shard %d, does not answer", other.ID, id)
 	}
@@ -165,29 +170,32 @@ func (s *Server) fenced(id uint32, reshard uint64, read func(*replica.Shard) err
 // coded is a response with a protocol code.
 type coded interface{ GetCode() uint32 }
 
-// atLeader asks the leader of a room's shard: this node by here, another one by there. If code is not OK, no leader has
+// atLeader asks the leader of a room's shard: this node through local, another through remote. If code is not OK, no leader has
 // responded. In a cluster with a layout, it waits for a split or a move to end.
-func atLeader[R coded](ctx context.Context, s *Server, room string, here func() (R, error), there func(rpc.PeerClient) (R, error)) (res R, code protocol.Code, err error) {
+func atLeader[R coded](ctx context.Context, s *Server, room string, local func() (R, error), remote func(rpc.PeerClient) (R, error)) (res R, code protocol.Code, err error) {
 	for began := time.Now(); ; {
-		changed, state := s.directory.Changes(), s.shards.State()
+		changed := s.directory.Changes()
+		state := s.shards.State()
 		id, ok := rpc.ShardOf(state, room)
 		if !ok {
 			return res, protocol.Unavailable, nil
 		}
-		res, code, err = callLeaderOnce(s, id, here, there)
-		again := code != protocol.OK || protocol.Code(res.GetCode()) == protocol.NotLeader
-		if !again || state.GetLayout() == nil || time.Since(began) > rerouteFor || !backoff(ctx, changed) {
+
+		res, code, err = callLeaderOnce(s, id, local, remote)
+		missedLeader := code != protocol.OK || protocol.Code(res.GetCode()) == protocol.NotLeader
+		if !missedLeader || state.GetLayout() == nil || time.Since(began) > rerouteFor || !backoff(ctx, changed) {
 			return res, code, err
 		}
 	}
 }
 
 // callLeaderOnce calls the leader of a shard. code is NoLeader if this node knows none.
-func callLeaderOnce[R any](s *Server, shard uint32, here func() (R, error), there func(rpc.PeerClient) (R, error)) (res R, code protocol.Code, err error) {
+func callLeaderOnce[R any](s *Server, shard uint32, local func() (R, error), remote func(rpc.PeerClient) (R, error)) (res R, code protocol.Code, err error) {
 	if own := s.shards.Get(shard); own != nil && own.IsLeader() {
-		res, err = here()
+		res, err = local()
 		return res, protocol.OK, err
 	}
+
 	id, address, ok := s.directory.Leader(shard)
 	if !ok || id == s.cfg.Self.GetId() {
 		return res, protocol.NoLeader, nil
@@ -196,7 +204,7 @@ func callLeaderOnce[R any](s *Server, shard uint32, here func() (R, error), ther
 	if err != nil {
 		return res, protocol.OK, status.Error(codes.Unavailable, err.Error())
 	}
-	res, err = there(rpc.NewPeerClient(conn))
+	res, err = remote(rpc.NewPeerClient(conn))
 	return res, protocol.OK, err
 }
 
@@ -212,14 +220,19 @@ func (s *Server) asLeader(ctx context.Context, room string, read func(*replica.S
 	if shard == nil {
 		return protocol.NotLeader, nil
 	}
+
 	switch err := shard.Verify(ctx); {
 	case errors.Is(err, replica.ErrNotLeader):
 		return protocol.NotLeader, nil
 	case err != nil:
 		return protocol.OK, status.Error(codes.Unavailable, err.Error())
 	}
+
 	err := read(shard)
-	if reshard := rpc.NewestReshard(state); shards.Closed(shard) || shards.LastReshard(shard) > reshard || rpc.NewestReshard(s.shards.State()) != reshard {
+
+	// The room may have left this replica during the read.
+	reshard := rpc.NewestReshard(state)
+	if shards.Closed(shard) || shards.LastReshard(shard) > reshard || rpc.NewestReshard(s.shards.State()) != reshard {
 		return protocol.NotLeader, nil
 	}
 	return protocol.OK, err

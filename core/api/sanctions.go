@@ -26,10 +26,11 @@ func (c coreService) ReadSanctions(ctx context.Context, req *rpc.RoomRequest) (*
 	if _, refusal := c.s.shardToRead(ctx, req); refusal != nil {
 		return &rpc.SanctionsResponse{Refusal: refusal}, nil
 	}
+
 	patterns := &rpc.PatternSanctions{}
-	for _, x := range c.s.shards.State().GetSanctions().GetSanctions() {
-		if strings.HasPrefix(x.GetUser(), req.GetPrefix()) { // the others are users of other applications
-			patterns.Sanctions = append(patterns.Sanctions, x)
+	for _, sanction := range c.s.shards.State().GetSanctions().GetSanctions() {
+		if strings.HasPrefix(sanction.GetUser(), req.GetPrefix()) { // the others are users of other applications
+			patterns.Sanctions = append(patterns.Sanctions, sanction)
 		}
 	}
 	page, err := c.s.moderation(&rpc.HeadRequest{Room: req.GetRoom(), Cursor: req.GetCursor(), Limit: req.GetLimit()}, patterns)
@@ -40,6 +41,7 @@ func (s *Server) moderation(req *rpc.HeadRequest, patterns *rpc.PatternSanctions
 	if rpc.IsPattern(req.GetRoom()) {
 		return pageOf(sanctionsOfPatterns(patterns, req.GetRoom()), req), nil
 	}
+
 	if _, err := protocol.CanonicalRoom(req.GetRoom()); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
@@ -47,15 +49,16 @@ func (s *Server) moderation(req *rpc.HeadRequest, patterns *rpc.PatternSanctions
 	if shard == nil {
 		return nil, status.Error(codes.Unavailable, "this node does not know the cluster's placements yet; try another node")
 	}
+
 	var state *rpc.ModerationState
 	shards.ViewRooms(shard, func(rooms *room.Shard) { state = rooms.Moderation(req.GetRoom()) })
 	own := &rpc.Moderation{SlowModeMs: state.SlowModeMs()}
-	for _, x := range state.Since(nil, &rpc.Sanction{User: req.GetCursor()}) {
+	for _, sanction := range state.Since(nil, &rpc.Sanction{User: req.GetCursor()}) {
 		if limit := int(req.GetLimit()); limit > 0 && len(own.Sanctions) > limit+1 { // enough to complete the last user, and to know of more
 			break
 		}
-		if x.GetUser() != req.GetCursor() && x.GetAction() != rpc.ActionOut {
-			own.Sanctions = append(own.Sanctions, x)
+		if sanction.GetUser() != req.GetCursor() && sanction.GetAction() != rpc.ActionOut {
+			own.Sanctions = append(own.Sanctions, sanction)
 		}
 	}
 	return pageOf(patterns.In(req.GetRoom(), own), req), nil
@@ -63,10 +66,11 @@ func (s *Server) moderation(req *rpc.HeadRequest, patterns *rpc.PatternSanctions
 
 // pageOf returns one page of sanctions that are sorted by user. All sanctions of a user are on the same page.
 func pageOf(m *rpc.Moderation, req *rpc.HeadRequest) *rpc.Moderation {
-	m.Sanctions = slices.DeleteFunc(m.Sanctions, func(x *rpc.Sanction) bool { return x.GetUser() <= req.GetCursor() })
+	m.Sanctions = slices.DeleteFunc(m.Sanctions, func(sanction *rpc.Sanction) bool { return sanction.GetUser() <= req.GetCursor() })
 	for n := int(req.GetLimit()); n > 0 && n < len(m.Sanctions); n++ {
 		if last := m.Sanctions[n-1].GetUser(); m.Sanctions[n].GetUser() != last {
-			m.Sanctions, m.Cursor = m.Sanctions[:n], last
+			m.Sanctions = m.Sanctions[:n]
+			m.Cursor = last
 		}
 	}
 	return m

@@ -138,12 +138,14 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 		s.cancel()
 		return nil, err
 	}
+
 	s.level = task.NewLevel(task.LevelConfig{
 		After: cfg.LevelAfter, Actor: self, PinnedBy: cfg.LevelPinnedBy, Statuses: s.callAll, Member: func() bool { return s.members.Member() },
 	}, s.shards, s.control, log, reg)
 	s.clocks = task.NewClocks(cfg.Clock, s.shards, s.peers, reg)
 	s.staffReads = task.NewReads(s.control.Change, cfg.Clock.Day, log)
 	s.tables = task.NewTables(s.shards, log)
+
 	s.members = members.New(members.Config{
 		Actor: self, Record: s.level.Record, Leader: s.directory.Leader, Statuses: s.callAll, OtherCluster: s.port.OtherCluster,
 		IsSuccessor: s.port.IsSuccessor, DialRaft: s.port.DialRaft, CatchUp: s.catchUpWithControl,
@@ -151,6 +153,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 			return peers.Dial(address, cfg.Credentials, cfg.Dial, ownCluster...)
 		},
 	}, s.shards, s.peers, s.control, log)
+
 	s.lanes = lane.NewRouter(s.ctx, lane.Config{Node: cfg.Self.GetId(), Shards: s.directory, Conn: s.peers.Conn, SubmitTraced: s.tracing.Submit}, log, reg)
 	s.health = health.NewMonitor(s.shards, s.directory, s.peers, s.lanes.RelayFails, s.members.NotJoined, log)
 	s.startup = &health.Startup{Shards: s.shards, Peers: s.peers, Joined: func() bool { return s.members.Joined() && s.health.Ready() == nil }}
@@ -180,6 +183,7 @@ func (s *Server) Start(node *replica.Node) {
 		Life: s.ctx, Node: node, Shards: s.shards, Peers: s.peers, Control: s.control, Log: s.log, CatchUp: s.catchUpWithControl, Statuses: s.callAll,
 		Now: s.clocks.Now,
 	})
+
 	empty := s.shards.Control().LastIndex() == 0
 	s.wg.Go(func() { s.startup.Run(s.ctx, empty) })
 	s.wg.Go(func() { s.shards.Follow(s.ctx, s.peers.Prune) })
@@ -200,6 +204,7 @@ func (s *Server) opened(shard *replica.Shard) {
 	if s.ctx.Err() != nil {
 		return
 	}
+
 	ctx, cancel := context.WithCancel(s.ctx)
 	s.wg.Go(func() {
 		defer cancel()
@@ -208,6 +213,7 @@ func (s *Server) opened(shard *replica.Shard) {
 		case <-ctx.Done():
 		}
 	})
+
 	s.wg.Go(func() {
 		select {
 		case <-s.shards.Opened():
@@ -222,6 +228,7 @@ func (s *Server) runTasks(ctx context.Context, shard *replica.Shard) {
 	comparer := task.NewComparer(shard, s.shards, s.peers, s.log)
 	defer comparer.Wait()
 	s.wg.Go(func() { s.shards.Track(ctx, shard) })
+
 	task.Repeat(ctx, s.shards, shard, func() {
 		comparer.Check(ctx)
 		s.feeds.CheckVoters(shard)
@@ -275,8 +282,13 @@ func (s *Server) Close() {
 
 // Replicas returns cfg with the functions by which the replicas call this server.
 func (s *Server) Replicas(cfg replica.Config) replica.Config {
-	cfg.Machine, cfg.Codec, cfg.LeaderPriority = shards.NewMachine, shards.NewCodec, s.shards.LeaderPriority
-	cfg.Applied, cfg.Restored, cfg.Opened, cfg.Dial = s.applied, s.restored, s.opened, s.port.DialRaft
+	cfg.Machine = shards.NewMachine
+	cfg.Codec = shards.NewCodec
+	cfg.LeaderPriority = s.shards.LeaderPriority
+	cfg.Applied = s.applied
+	cfg.Restored = s.restored
+	cfg.Opened = s.opened
+	cfg.Dial = s.port.DialRaft
 	return cfg
 }
 

@@ -114,15 +114,15 @@ func (p peerService) BeginChecksum(ctx context.Context, req *rpc.BeginChecksumRe
 // CompareReplicas passes BeginChecksum on to the shard's leader.
 func (o operatorService) CompareReplicas(ctx context.Context, req *rpc.BeginChecksumRequest) (*rpc.BeginChecksumResponse, error) {
 	shard := o.s.shards.Serving(req.GetShard())
-	id, address, led := o.s.directory.Leader(req.GetShard())
+	leader, address, hasLeader := o.s.directory.Leader(req.GetShard())
 	switch {
-	case led && id != o.s.cfg.Self.GetId() && (shard == nil || shard.Allows(rpc.LevelChecksums)):
+	case hasLeader && leader != o.s.cfg.Self.GetId() && (shard == nil || shard.Allows(rpc.LevelChecksums)):
 		conn, err := o.s.peers.Conn(address)
 		if err != nil {
 			return nil, err
 		}
 		return rpc.NewPeerClient(conn).BeginChecksum(ctx, req)
-	case !led && shard == nil && rpc.PlacementOf(o.s.shards.State(), req.GetShard()) != nil:
+	case !hasLeader && shard == nil && rpc.PlacementOf(o.s.shards.State(), req.GetShard()) != nil:
 		return &rpc.BeginChecksumResponse{Code: uint32(protocol.NoLeader), Message: "this node reaches no leader of the shard; try again when it has one"}, nil
 	}
 	return task.BeginChecksum(ctx, o.s.shards.Get(req.GetShard())), nil

@@ -21,8 +21,11 @@ type stateCursor struct {
 func (s *Server) sendState(stream rpc.Core_AttachServer, c *stateCursor) error {
 	before := c.sent
 	c.sent, c.changed = s.shards.ForEdges()
-	c.moved, c.backoff = nil, time.After(stateEvery)
-	switch changes, kept := c.sent.Since(before); {
+	c.moved = nil
+	c.backoff = time.After(stateEvery)
+
+	changes, kept := c.sent.Since(before)
+	switch {
 	case kept && len(changes) == 0:
 		return nil
 	case kept && c.changes:

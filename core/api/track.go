@@ -24,12 +24,16 @@ func (c coreService) ReadTrack(ctx context.Context, req *rpc.TrackRequest) (*rpc
 	default:
 		return &rpc.TrackPage{Code: uint32(code)}, nil
 	}
+
 	if ban := c.s.ban(shard, &info, req.GetUser(), req.GetRank()); ban != nil {
 		return &rpc.TrackPage{Code: uint32(protocol.Banned), Ban: ban}, nil
 	}
-	if code == protocol.NotFound || req.GetToMs() != 0 && req.GetToMs() <= req.GetFromMs() {
+
+	emptyRange := req.GetToMs() != 0 && req.GetToMs() <= req.GetFromMs()
+	if code == protocol.NotFound || emptyRange {
 		return track.EmptyPage(req), nil
 	}
+
 	var page *rpc.TrackPage
 	var refusal *protocol.Error
 	err := c.s.tracks.Read(ctx, shard, req.GetRoom(), func(catalog *track.Catalog, r machine.Reader) {
@@ -50,6 +54,7 @@ func readCatalog(shard *replica.Shard, catalog *track.Catalog, r machine.Reader,
 	if code != protocol.OK {
 		return nil, protocol.Errorf(protocol.Unavailable, "the track was moved or dropped")
 	}
+
 	var durationMS uint32
 	if info.Configured {
 		stored, err := settings.Read(r, info.Room)
