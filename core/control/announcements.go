@@ -27,6 +27,7 @@ func (c *Control) announce(actor string, in *rpc.Announce) *protocol.Error {
 	if err := rpc.FeatureAnnouncements.Require(c.Level()); err != nil {
 		return err
 	}
+
 	old, exists := c.announcements[in.GetName()]
 	switch {
 	case in.GetName() == "" || len(in.Name) > maxEventName:
@@ -38,6 +39,7 @@ func (c *Control) announce(actor string, in *rpc.Announce) *protocol.Error {
 	case old.GetDefinition() == in.Definition: // a back end may repeat its list without filling the audit log
 		return nil
 	}
+
 	a := &rpc.Announcement{Name: in.Name, Definition: in.Definition}
 	if in.KeepMs > 0 {
 		a.UntilMs = c.time + int64(min(in.KeepMs, maxTime))
@@ -73,18 +75,19 @@ func (c *Control) dropAnnouncement(name string) {
 }
 
 func (c *Control) expireAnnouncements() {
-	var over []string
+	var expired []string
 	for name, a := range c.announcements {
 		switch {
 		case a.UntilMs == 0:
 		case c.time > a.UntilMs:
-			over = append(over, name)
+			expired = append(expired, name)
 		default:
 			c.nextExpiry = min(c.nextExpiry, a.UntilMs)
 		}
 	}
-	slices.Sort(over) // every replica writes the same batch
-	for _, name := range over {
+
+	slices.Sort(expired) // every replica writes the same batch
+	for _, name := range expired {
 		c.dropAnnouncement(name)
 	}
 }

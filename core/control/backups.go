@@ -22,12 +22,16 @@ func (c *Control) noteBackup(actor string, in *rpc.BackupStored) *protocol.Error
 	if err := rpc.FeatureBackupRecords.Require(c.Level()); err != nil {
 		return err
 	}
+
 	c.backups.Settings = c.day.Of(c.time)
 	if !in.GetSettingsOnly() { // hourly backups of the settings would fill the audit log
 		c.backups.All = c.backups.Settings
 		c.record(actor, "backup", fmt.Sprintf("%d bytes", in.GetBytes()))
 	}
-	c.put([]byte{keyBackups}, binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(c.backups.All)), uint64(c.backups.Settings)))
+
+	content := binary.BigEndian.AppendUint64(nil, uint64(c.backups.All))
+	content = binary.BigEndian.AppendUint64(content, uint64(c.backups.Settings))
+	c.put([]byte{keyBackups}, content)
 	return nil
 }
 
@@ -50,9 +54,11 @@ func (c *Control) noteErasure(actor string, in *rpc.Erasure) *protocol.Error {
 	if in.GetUser() == "" || len(in.User) > protocol.MaxUser || len(in.Rooms) > rpc.MaxPattern {
 		return protocol.Errorf(protocol.BadArgument, "an erasure needs a user of at most %d bytes, and a pattern of at most %d", protocol.MaxUser, rpc.MaxPattern)
 	}
+
 	if m := in.Request; m != nil && c.Level() >= rpc.LevelModeration {
 		c.recordModeration(actor, m, strings.TrimSuffix(fmt.Sprintf("rooms %s, user %s: %s", in.Rooms, in.User, m.Reason), ": "))
 	}
+
 	c.erasures++
 	c.putMessage(erasureKey(c.erasures), &rpc.Erasure{User: in.User, Rooms: in.Rooms, TimeMs: c.day.Of(c.time)})
 	if c.erasures > MaxErasures {

@@ -50,21 +50,25 @@ func (c *Control) findBundle(digest []byte) (int, bool) {
 // putChunk stores the next chunk of a bundle. A chunk that is already stored is not compared, because the proposer
 // has checked all chunks against the digest.
 func (c *Control) putChunk(in *rpc.PutChunk) *protocol.Error {
-	switch size, n := in.GetSize(), uint32(len(in.GetData())); {
+	size := in.GetSize()
+	chunkSize := uint32(len(in.GetData()))
+	switch {
 	case len(in.GetDigest()) != digestBytes:
 		return protocol.Errorf(protocol.BadArgument, "a bundle's digest must be a SHA-256 of %d bytes", digestBytes)
 	case size == 0 || size > MaxBundle:
 		return protocol.Errorf(protocol.TooLarge, "the bundle has %d bytes; it must have 1 to %d", size, MaxBundle)
-	case in.Offset >= size || in.Offset%c.chunk != 0 || n != min(c.chunk, size-in.Offset):
+	case in.Offset >= size || in.Offset%c.chunk != 0 || chunkSize != min(c.chunk, size-in.Offset):
 		return protocol.Errorf(protocol.BadArgument,
-			"a chunk has %d bytes at offset %d; every chunk except the last one must have %d bytes, in a bundle of %d", n, in.Offset, c.chunk, size)
+			"a chunk has %d bytes at offset %d; every chunk except the last one must have %d bytes, in a bundle of %d", chunkSize, in.Offset, c.chunk, size)
 	}
+
 	i, ok := c.findBundle(in.Digest)
 	if !ok {
 		if err := c.beginUpload(i, in); err != nil {
 			return err
 		}
 	}
+
 	b := c.bundles[i]
 	switch {
 	case b.size != in.Size:
@@ -77,6 +81,7 @@ func (c *Control) putChunk(in *rpc.PutChunk) *protocol.Error {
 	case b.refs > 0:
 		return nil // a bundle in use does not expire
 	}
+
 	b.last = c.time
 	c.nextExpiry = min(c.nextExpiry, b.until())
 	c.storeBundle(b)
@@ -85,13 +90,15 @@ func (c *Control) putChunk(in *rpc.PutChunk) *protocol.Error {
 
 // beginUpload adds a bundle without any chunks.
 func (c *Control) beginUpload(i int, in *rpc.PutChunk) *protocol.Error {
-	uploads, total := 0, uint64(in.Size)
+	uploads := 0
+	total := uint64(in.Size)
 	for _, b := range c.bundles {
 		total += uint64(b.size)
 		if b.refs == 0 {
 			uploads++
 		}
 	}
+
 	switch {
 	case in.Offset != 0:
 		return protocol.Errorf(protocol.BadArgument, "bundle %x: send the chunks in order; the first one is at offset 0", in.Digest[:4])
@@ -102,6 +109,7 @@ func (c *Control) beginUpload(i int, in *rpc.PutChunk) *protocol.Error {
 		return protocol.Errorf(protocol.Overloaded,
 			"all bundles together would exceed the limit of %d bytes: remove sets, or push for all regions, which replaces earlier stages", MaxBundles)
 	}
+
 	c.bundles = slices.Insert(c.bundles, i, &bundle{digest: in.Digest, size: in.Size})
 	return nil
 }
@@ -160,6 +168,7 @@ func ReadChunk(r machine.Reader, digest []byte, offset uint32) (data []byte, ok 
 	if len(digest) != digestBytes {
 		return nil, false, nil
 	}
+
 	key := chunkKey(digest, offset)
 	value, ok, err := r.Get(key)
 	if !ok || err != nil {
@@ -192,7 +201,11 @@ func (c *Control) loadBundle(key, content []byte) bool {
 		}
 		content = content[n:]
 	}
-	b := &bundle{digest: bytes.Clone(key[1:]), size: uint32(v[0]), received: uint32(v[1]), last: int64(v[2])}
+
+	size, received, last := v[0], v[1], v[2]
+	b := &bundle{digest: bytes.Clone(key[1:]), size: uint32(size), received: uint32(received), last: int64(last)}
 	c.bundles = append(c.bundles, b)
-	return len(b.digest) == digestBytes && len(content) == 0 && v[0] <= MaxBundle && v[1] <= v[0] && v[2] <= maxTime
+
+	inRange := size <= MaxBundle && received <= size && last <= maxTime
+	return inRange && len(b.digest) == digestBytes && len(content) == 0
 }

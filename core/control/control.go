@@ -126,10 +126,15 @@ func (c *Control) Apply(index uint64, payload []byte, b machine.Batch) (any, err
 	if err != nil {
 		return nil, fmt.Errorf("control entry %d: %w", index, err)
 	}
-	c.batch, c.changed, c.rebuild = b, false, false
+
+	c.batch = b
+	c.changed = false
+	c.rebuild = false
+
 	c.time = max(c.time, min(e.TimeMs, maxTime))
 	c.day.Update(c.time, e.DayMs)
 	c.expire()
+
 	effects := &Effects{Results: make([]*rpc.ControlResult, 0, len(e.Commands))}
 	for _, cmd := range e.Commands {
 		res := &rpc.ControlResult{}
@@ -141,6 +146,7 @@ func (c *Control) Apply(index uint64, payload []byte, b machine.Batch) (any, err
 		res.Version = c.table.Version
 		effects.Results = append(effects.Results, res)
 	}
+
 	if c.changed {
 		c.version++
 		c.rebuild = true
@@ -149,6 +155,7 @@ func (c *Control) Apply(index uint64, payload []byte, b machine.Batch) (any, err
 		c.build()
 	}
 	effects.Changed = c.changed
+
 	c.storeMeta()
 	c.batch = nil
 	return effects, nil
@@ -163,6 +170,7 @@ func decodeEntry(payload []byte) (*rpc.ControlEntry, error) {
 	if err := proto.Unmarshal(content, e); err != nil {
 		return nil, errors.Join(machine.ErrCorrupt, err)
 	}
+
 	if len(e.ProtoReflect().GetUnknown()) > 0 {
 		return nil, fmt.Errorf("entry field: %w", machine.ErrNewer)
 	}
@@ -185,11 +193,14 @@ func (c *Control) command(cmd *rpc.ControlCommand) *protocol.Error {
 	if len(cmd.Actor) > maxText {
 		return protocol.Errorf(protocol.BadCommand, "the actor's name must have at most %d bytes", maxText)
 	}
-	if _, ok := cmd.Op.(*rpc.ControlCommand_Init); !ok && c.init == nil && cmd.Op != nil {
-		if _, tick := cmd.Op.(*rpc.ControlCommand_Tick); !tick {
-			return protocol.Errorf(protocol.Unavailable, "the cluster is not initialised yet")
-		}
+
+	_, isInit := cmd.Op.(*rpc.ControlCommand_Init)
+	_, isTick := cmd.Op.(*rpc.ControlCommand_Tick)
+	needsCluster := cmd.Op != nil && !isInit && !isTick
+	if needsCluster && c.init == nil {
+		return protocol.Errorf(protocol.Unavailable, "the cluster is not initialised yet")
 	}
+
 	switch op := cmd.Op.(type) {
 	case *rpc.ControlCommand_Init:
 		return c.initialise(cmd.Actor, op.Init)
@@ -269,7 +280,9 @@ func (c *Control) initialise(actor string, in *rpc.Init) *protocol.Error {
 	if len(in.Placements) == 0 {
 		return protocol.Errorf(protocol.BadArgument, "a cluster needs at least one placement")
 	}
-	names, shards := make(map[string]bool), make(map[uint32]bool)
+
+	names := make(map[string]bool)
+	shards := make(map[uint32]bool)
 	for _, p := range in.Placements {
 		switch {
 		case p.Name == "" || len(p.Name) > maxText || names[p.Name]:
@@ -282,6 +295,7 @@ func (c *Control) initialise(actor string, in *rpc.Init) *protocol.Error {
 			return protocol.Errorf(protocol.BadArgument, "placement %.80q: home must have at most %d bytes", p.Name, maxText)
 		}
 		names[p.Name] = true
+
 		for _, s := range p.Shards {
 			if s == 0 || shards[s] || len(shards) == maxShards {
 				return protocol.Errorf(protocol.BadArgument, "placement %.80q: shard %d is 0, used twice, or one of more than %d", p.Name, s, maxShards)
@@ -289,6 +303,7 @@ func (c *Control) initialise(actor string, in *rpc.Init) *protocol.Error {
 			shards[s] = true
 		}
 	}
+
 	c.init = in
 	c.putMessage([]byte{keyInit}, in)
 	c.record(actor, "init", fmt.Sprintf("cluster %s, %d placements, %d shards", in.Cluster, len(names), len(shards)))
@@ -300,12 +315,14 @@ func (c *Control) putPolicies(actor string, in *rpc.PutPolicies) *protocol.Error
 	if err := cmp.Or(CheckPolicies(before, in), checkBasis(before, in.GetBasis())); err != nil {
 		return err
 	}
+
 	c.table = &rpc.Policies{Version: c.table.Version + 1, Policies: in.Policies}
 	c.patternsChanged(before)
 	if c.Level() >= rpc.LevelPolicyVersions {
 		c.policyVersions.replace(c.batch, before.Policies, c.table, actor, c.day.Of(c.time))
 	}
 	c.putMessage([]byte{keyPolicies}, c.table)
+
 	patterns := make([]string, 0, len(in.Policies))
 	for _, p := range in.Policies {
 		patterns = append(patterns, p.Pattern)

@@ -93,39 +93,46 @@ func (c *Control) disconnectUser(actor string, in *rpc.DisconnectUser) *protocol
 	if protocol.CheckReason(in.Reason) != nil {
 		return protocol.Errorf(protocol.BadArgument, "the reason must be text of at most %d bytes", protocol.MaxReason)
 	}
-	before, err := c.revokedBefore(in)
+
+	revokedBeforeMS, err := c.revokedBefore(in)
 	if err != nil {
 		return err
 	}
-	d, old := &c.disconnects, c.disconnects.of[in.User]
+
+	table := &c.disconnects
+	old := c.disconnects.of[in.User]
 	switch {
-	case before != 0 && old.GetBeforeMs() == 0 && d.revoked >= MaxRevoked:
+	case revokedBeforeMS != 0 && old.GetBeforeMs() == 0 && table.revoked >= MaxRevoked:
 		return protocol.Errorf(protocol.Overloaded,
 			"the tokens of %d users are revoked already, which is the limit for %v: to revoke more, change the key that signs tokens", MaxRevoked, rpc.RevokeFor)
-	case before == 0 && old == nil && len(d.list)-d.revoked >= MaxDisconnected:
+	case revokedBeforeMS == 0 && old == nil && len(table.list)-table.revoked >= MaxDisconnected:
 		return protocol.Errorf(protocol.Overloaded, "%d users were disconnected in the last minutes, which is the limit: try again in a minute", MaxDisconnected)
 	}
+
 	keep := rpc.DisconnectFor
-	if before != 0 {
+	if revokedBeforeMS != 0 {
 		keep = rpc.RevokeFor
 	}
-	d.last++
-	e := &rpc.Disconnect{
-		User: in.User, Reason: in.Reason, Version: d.last, MadeMs: c.time,
-		BeforeMs: max(before, old.GetBeforeMs()), UntilMs: max(expiresAt(c.time, keep), old.GetUntilMs()),
+	table.last++
+	// The new entry replaces the user's old one, and must not undo or shorten its revocation.
+	entry := &rpc.Disconnect{
+		User: in.User, Reason: in.Reason, Version: table.last, MadeMs: c.time,
+		BeforeMs: max(revokedBeforeMS, old.GetBeforeMs()), UntilMs: max(expiresAt(c.time, keep), old.GetUntilMs()),
 	}
-	d.remove(old)
-	d.add(e)
-	c.nextExpiry = min(c.nextExpiry, e.UntilMs)
-	c.putMessage(disconnectKey(e.User), e)
-	c.put([]byte{keyUser}, binary.AppendUvarint(nil, d.last))
+
+	table.remove(old)
+	table.add(entry)
+	c.nextExpiry = min(c.nextExpiry, entry.UntilMs)
+	c.putMessage(disconnectKey(entry.User), entry)
+	c.put([]byte{keyUser}, binary.AppendUvarint(nil, table.last))
+
 	if in.Audit {
-		detail := e.User
-		if before != 0 {
+		detail := entry.User
+		if revokedBeforeMS != 0 {
 			detail += ", tokens revoked"
 		}
-		if e.Reason != "" {
-			detail += ": " + e.Reason
+		if entry.Reason != "" {
+			detail += ": " + entry.Reason
 		}
 		c.record(actor, "disconnect_user", detail)
 	}
@@ -186,6 +193,7 @@ func (c *Control) loadDisconnect(key, content []byte) bool {
 		c.disconnects.last = last
 		return n > 0
 	}
+
 	e := &rpc.Disconnect{}
 	if proto.Unmarshal(content, e) != nil || e.User != string(key[1:]) || e.Version > c.disconnects.last {
 		return false

@@ -23,22 +23,27 @@ func (c *Control) putDrill(actor string, in *rpc.Drill) *protocol.Error {
 	if in.ForMs == 0 && rpc.IsLinkDrill(in) && c.Level() >= rpc.LevelLinkDrills {
 		return c.endLinkDrill(actor, in)
 	}
+
 	if d := ms(int64(in.ForMs)); d < rpc.MinDrill || d > rpc.MaxDrill {
 		return protocol.Errorf(protocol.BadArgument, "a drill must last from %v to %v, not %v", rpc.MinDrill, rpc.MaxDrill, d)
 	}
 	if c.drill != nil && c.time < rpc.DrillEnd(c.drill) {
-		doing := fmt.Sprintf("isolating %s %s from the network", c.drill.Part, c.drill.Name)
+		activity := fmt.Sprintf("isolating %s %s from the network", c.drill.Part, c.drill.Name)
 		if rpc.IsLinkDrill(c.drill) {
-			doing = fmt.Sprintf("disturbing the link between %s and %s", c.drill.Name, c.drill.Other)
+			activity = fmt.Sprintf("disturbing the link between %s and %s", c.drill.Name, c.drill.Other)
 		}
-		return protocol.Errorf(protocol.EpochChanged, "a drill is still %s, for another %v; wait until it has ended", doing, ms(rpc.DrillEnd(c.drill)-c.time))
+		return protocol.Errorf(protocol.EpochChanged, "a drill is still %s, for another %v; wait until it has ended", activity, ms(rpc.DrillEnd(c.drill)-c.time))
 	}
+
 	next := &rpc.Drill{Part: in.Part, Name: in.Name, ForMs: in.ForMs, Reason: in.Reason, BeginsMs: c.time + drillLead}
 	if rpc.IsLinkDrill(in) {
-		next.Other, next.DelayMs = in.Other, in.DelayMs
+		next.Other = in.Other
+		next.DelayMs = in.DelayMs
 		return c.putLinkDrill(actor, next)
 	}
-	found, votes, left := false, 0, 0
+
+	found := false
+	var voters, votersLeft int
 	for _, n := range c.nodes {
 		if n.Removed {
 			continue
@@ -46,30 +51,33 @@ func (c *Control) putDrill(actor string, in *rpc.Drill) *protocol.Error {
 		hit := rpc.DrillHits(next, n.Region, rpc.PartCore, n.Id)
 		found = found || hit
 		if n.Voter {
-			votes++
-			if i, ok := c.findRegion(n.Region); !hit && !(ok && c.regions[i].State == rpc.RegionLost) {
-				left++
+			voters++
+			if !hit && !c.regionLost(n.Region) {
+				votersLeft++
 			}
 		}
 	}
-	edges := 0
+
+	edgesLeft := 0
 	for _, e := range c.edges {
 		if rpc.DrillHits(next, e.Region, rpc.PartEdge, e.Name) {
 			found = true
 		} else if !e.Draining {
-			edges++
+			edgesLeft++
 		}
 	}
+
 	switch {
 	case !slices.Contains([]string{rpc.PartRegion, rpc.PartCore, rpc.PartEdge}, next.Part):
 		return protocol.Errorf(protocol.BadArgument, "part %.80q: use %s, %s or %s", next.Part, rpc.PartRegion, rpc.PartCore, rpc.PartEdge)
 	case !found:
 		return protocol.Errorf(protocol.NotFound, "unknown %s %.80q", next.Part, next.Name)
-	case c.layout == nil && left <= votes/2:
-		return protocol.Errorf(protocol.Forbidden, "without %s %s, only %d of %d voting core nodes would remain. That is no majority, so every room would stop", next.Part, next.Name, left, votes)
-	case next.Part != rpc.PartCore && edges == 0:
+	case c.layout == nil && votersLeft <= voters/2:
+		return protocol.Errorf(protocol.Forbidden, "without %s %s, only %d of %d voting core nodes would remain. That is no majority, so every room would stop", next.Part, next.Name, votersLeft, voters)
+	case next.Part != rpc.PartCore && edgesLeft == 0:
 		return protocol.Errorf(protocol.Forbidden, "without %s %s, no edge would remain, so its clients could not reconnect anywhere", next.Part, next.Name)
 	}
+
 	c.beginDrill(actor, next, fmt.Sprintf("%s %s is off the network", next.Part, next.Name))
 	return nil
 }
@@ -77,8 +85,7 @@ func (c *Control) putDrill(actor string, in *rpc.Drill) *protocol.Error {
 // putLinkDrill starts a drill of the link between two regions.
 func (c *Control) putLinkDrill(actor string, d *rpc.Drill) *protocol.Error {
 	for _, region := range []string{d.Name, d.Other} {
-		if !slices.ContainsFunc(c.nodes, func(n *rpc.Node) bool { return !n.Removed && n.Region == region }) &&
-			!slices.ContainsFunc(c.edges, func(e *edge) bool { return e.Region == region }) {
+		if !slices.Contains(c.populatedRegions(), region) {
 			return protocol.Errorf(protocol.NotFound, "unknown region %.80q", region)
 		}
 	}
@@ -97,6 +104,7 @@ func (c *Control) putLinkDrill(actor string, d *rpc.Drill) *protocol.Error {
 	case c.layout == nil && !c.servesWithout(d.Name) && !c.servesWithout(d.Other): // a long delay works like a partition
 		return protocol.Errorf(protocol.Forbidden, "neither without %s nor without %s would a majority of the voting core nodes and an edge remain, so every room could stop", d.Name, d.Other)
 	}
+
 	what := "is cut"
 	if delay > 0 {
 		what = fmt.Sprintf("is %v slower", delay)
@@ -108,9 +116,11 @@ func (c *Control) putLinkDrill(actor string, d *rpc.Drill) *protocol.Error {
 // endLinkDrill shortens the running drill of a link, so that it ends now. Other drills cannot be ended, because a
 // process that is off the network would not hear of it.
 func (c *Control) endLinkDrill(actor string, in *rpc.Drill) *protocol.Error {
-	if d := c.drill; d.GetPart() != in.Part || d.Name != in.Name || d.Other != in.Other || c.time >= rpc.DrillEnd(d) {
+	sameLink := c.drill.GetPart() == in.Part && c.drill.Name == in.Name && c.drill.Other == in.Other
+	if !sameLink || c.time >= rpc.DrillEnd(c.drill) {
 		return protocol.Errorf(protocol.NotFound, "no drill of this link is running")
 	}
+
 	c.drill = proto.CloneOf(c.drill) // readers share the old one
 	c.drill.BeginsMs = min(c.drill.BeginsMs, c.time)
 	c.drill.ForMs = uint32(c.time - c.drill.BeginsMs)
@@ -122,16 +132,21 @@ func (c *Control) endLinkDrill(actor string, in *rpc.Drill) *protocol.Error {
 
 // servesWithout reports whether the other regions have a quorum of the voters, and an edge.
 func (c *Control) servesWithout(region string) bool {
-	votes, left := 0, 0
+	voters, votersLeft := 0, 0
 	for _, n := range c.nodes {
 		if n.Voter && !n.Removed {
-			votes++
-			if i, ok := c.findRegion(n.Region); n.Region != region && (!ok || c.regions[i].State != rpc.RegionLost) {
-				left++
+			voters++
+			if n.Region != region && !c.regionLost(n.Region) {
+				votersLeft++
 			}
 		}
 	}
-	return left > votes/2 && slices.ContainsFunc(c.edges, func(e *edge) bool { return e.Region != region && !e.Draining })
+	return votersLeft > voters/2 && slices.ContainsFunc(c.edges, func(e *edge) bool { return e.Region != region && !e.Draining })
+}
+
+func (c *Control) regionLost(name string) bool {
+	i, ok := c.findRegion(name)
+	return ok && c.regions[i].State == rpc.RegionLost
 }
 
 func (c *Control) beginDrill(actor string, d *rpc.Drill, what string) {
@@ -139,8 +154,10 @@ func (c *Control) beginDrill(actor string, d *rpc.Drill, what string) {
 		d.DayMs = c.day.Of(c.time) + drillLead
 		c.drills.add(c.batch, d)
 	}
+
 	c.drill = d
 	c.putMessage([]byte{keyDrill}, d)
+
 	detail := fmt.Sprintf("%s for %v", what, ms(int64(d.ForMs)))
 	if d.Reason != "" {
 		detail += ": " + d.Reason

@@ -45,41 +45,46 @@ func (c *Control) putFilter(actor string, in *rpc.PutFilter) *protocol.Error {
 	if err := c.checkStage(in.Stage); err != nil {
 		return err
 	}
-	i, ok := c.findFilter(in.Name)
+
+	i, exists := c.findFilter(in.Name)
 	old := &rpc.FilterSet{Name: in.Name, Rooms: "*"}
-	if ok {
+	if exists {
 		old = c.filters[i]
 	}
 	if err := checkVersion(old, in.Stage); err != nil {
 		return err
 	}
+
 	next := &rpc.FilterSet{Name: in.Name, Rooms: cmp.Or(in.Rooms, old.Rooms), Stages: append(without(old.Stages, in.Stage), in.Stage)}
-	size := proto.Size(next)
+	totalSize := proto.Size(next)
 	for _, f := range c.filters {
 		if f != old {
-			size += proto.Size(f)
+			totalSize += proto.Size(f)
 		}
 	}
+
 	switch {
-	case !ok && len(c.filters) >= MaxFilterSets:
+	case !exists && len(c.filters) >= MaxFilterSets:
 		return protocol.Errorf(protocol.Overloaded, "there are already %d filter sets, which is the limit: remove one", MaxFilterSets)
 	case len(next.Stages) > MaxStages:
 		return protocol.Errorf(protocol.Overloaded,
 			"%s already has %d stages, which is the limit: push for all regions, which replaces them", in.Name, MaxStages)
-	case size > maxFilterBytes:
+	case totalSize > maxFilterBytes:
 		return protocol.Errorf(protocol.Overloaded, "all sets with their stages would exceed the limit of %d bytes: remove one, or name fewer regions", maxFilterBytes)
-	case ok && proto.Equal(old, next):
+	case exists && proto.Equal(old, next):
 		return nil
-	case ok:
+	case exists:
 		c.filters[i] = next
 	default:
 		c.filters = slices.Insert(c.filters, i, next)
 	}
+
 	c.addRefs(next, 1)
-	if ok {
+	if exists {
 		c.addRefs(old, -1)
 		c.dropUnused(old)
 	}
+
 	c.putMessage(filterKey(next.Name), next)
 	c.record(actor, "put_filter", describe(next, in.Stage))
 	return nil
@@ -127,6 +132,7 @@ func (c *Control) checkStage(s *rpc.FilterStage) *protocol.Error {
 	case c.bundles[i].size != s.Size:
 		return protocol.Errorf(protocol.BadArgument, "bundle %x has %d bytes, not %d", s.Digest[:4], c.bundles[i].size, s.Size)
 	}
+
 	known := c.populatedRegions()
 	for i, r := range s.Regions {
 		switch {
@@ -141,13 +147,13 @@ func (c *Control) checkStage(s *rpc.FilterStage) *protocol.Error {
 
 // checkVersion refuses an older version for a region, and two different bundles with the same version.
 func checkVersion(set *rpc.FilterSet, s *rpc.FilterStage) *protocol.Error {
-	for _, t := range set.Stages {
+	for _, existing := range set.Stages {
 		switch {
-		case t.Version == s.Version && !bytes.Equal(t.Digest, s.Digest):
-			return protocol.Errorf(protocol.EpochChanged, "version %d of %s exists with different content (bundle %x): push this as the next version", t.Version, set.Name, t.Digest[:4])
-		case t.Version > s.Version && overlap(t.Regions, s.Regions):
+		case existing.Version == s.Version && !bytes.Equal(existing.Digest, s.Digest):
+			return protocol.Errorf(protocol.EpochChanged, "version %d of %s exists with different content (bundle %x): push this as the next version", existing.Version, set.Name, existing.Digest[:4])
+		case existing.Version > s.Version && overlap(existing.Regions, s.Regions):
 			return protocol.Errorf(protocol.EpochChanged, "%s already has version %d there, which is newer than %d: to go back, push the old word lists as a new version",
-				set.Name, t.Version, s.Version)
+				set.Name, existing.Version, s.Version)
 		}
 	}
 	return nil
@@ -165,15 +171,15 @@ func without(stages []*rpc.FilterStage, s *rpc.FilterStage) []*rpc.FilterStage {
 	if len(s.Regions) == 0 {
 		return out
 	}
-	for _, t := range stages {
-		left := slices.DeleteFunc(slices.Clone(t.Regions), func(r string) bool { return slices.Contains(s.Regions, r) })
+	for _, existing := range stages {
+		left := slices.DeleteFunc(slices.Clone(existing.Regions), func(r string) bool { return slices.Contains(s.Regions, r) })
 		switch {
-		case len(left) == len(t.Regions): // t is for all regions, or only for other ones
-			out = append(out, t)
+		case len(left) == len(existing.Regions): // t is for all regions, or only for other ones
+			out = append(out, existing)
 		case len(left) > 0:
-			t = proto.CloneOf(t)
-			t.Regions = left
-			out = append(out, t)
+			existing = proto.CloneOf(existing)
+			existing.Regions = left
+			out = append(out, existing)
 		}
 	}
 	return out
@@ -184,6 +190,7 @@ func (c *Control) removeFilter(actor, name string) *protocol.Error {
 	if !ok {
 		return protocol.Errorf(protocol.NotFound, "unknown set %.80q", name)
 	}
+
 	old := c.filters[i]
 	c.filters = slices.Delete(c.filters, i, i+1)
 	c.batch.Delete(filterKey(name))

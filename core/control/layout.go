@@ -15,26 +15,35 @@ import (
 func (c *Control) changeLayout(change func(*rpc.Layout)) {
 	l := proto.CloneOf(c.layout)
 	if l == nil {
-		l = &rpc.Layout{}
-		state := &rpc.ControlState{Placements: c.init.Placements, Routes: c.routes}
-		for _, shard := range rpc.RoomShards(state) {
-			r := &rpc.Replicas{Shard: shard, Revision: 1}
-			for _, n := range c.nodes {
-				if n.Voter {
-					r.Voters = append(r.Voters, n.Id)
-				} else if !n.Removed {
-					r.Learners = append(r.Learners, n.Id)
-				}
-			}
-			l.Replicas, l.LastShard = append(l.Replicas, r), shard
-		}
-		l.LastCut = rpc.NewestReshard(state)
-		c.storeRoutes(&rpc.Routes{First: rpc.FirstShards(state), Cuts: c.routes.GetCuts()})
+		l = c.firstLayout()
 	}
+
 	l.Revision++
 	change(l)
-	c.layout, c.changed = l, true
+	c.layout = l
+	c.changed = true
 	c.putMessage([]byte{keyLayout}, l)
+}
+
+// firstLayout returns the layout of a cluster that has every shard on every node, and stores its routes.
+func (c *Control) firstLayout() *rpc.Layout {
+	state := &rpc.ControlState{Placements: c.init.Placements, Routes: c.routes}
+	l := &rpc.Layout{LastCut: rpc.NewestReshard(state)}
+	for _, shard := range rpc.RoomShards(state) {
+		r := &rpc.Replicas{Shard: shard, Revision: 1}
+		for _, n := range c.nodes {
+			if n.Voter {
+				r.Voters = append(r.Voters, n.Id)
+			} else if !n.Removed {
+				r.Learners = append(r.Learners, n.Id)
+			}
+		}
+		l.Replicas = append(l.Replicas, r)
+		l.LastShard = shard
+	}
+
+	c.storeRoutes(&rpc.Routes{First: rpc.FirstShards(state), Cuts: c.routes.GetCuts()})
+	return l
 }
 
 func (c *Control) storeRoutes(routes *rpc.Routes) {
@@ -63,12 +72,14 @@ func (c *Control) nodeChanged(n *rpc.Node) {
 		return
 	}
 	c.changeDesiredLayout(func(l *rpc.Layout) {
+		if !n.Removed {
+			return // the new generation is enough to make the leader plan again
+		}
+
 		for _, r := range l.Replicas {
-			if !n.Removed {
-				return
-			}
 			if r.Holds(n.Id) {
-				r.Revision, r.Settled = l.Revision, false
+				r.Revision = l.Revision
+				r.Settled = false
 			}
 			for _, list := range []*[]string{&r.Voters, &r.Learners, &r.Leaving, &r.Deleting} {
 				*list = except(*list, n.Id)
@@ -85,6 +96,7 @@ func (c *Control) requestSplit(actor string, in *rpc.SplitShard) *protocol.Error
 	if err := rpc.FeaturePlacements.Require(c.Level()); err != nil {
 		return err
 	}
+
 	c.build()
 	shard := in.GetShard()
 	switch requested := slices.Contains(c.layout.GetSplits(), shard); {
@@ -104,6 +116,7 @@ func (c *Control) requestSplit(actor string, in *rpc.SplitShard) *protocol.Error
 	case len(rpc.RoomShards(c.state))+len(c.layout.GetSplits()) >= maxShards:
 		return errTooManyShards
 	}
+
 	c.changeDesiredLayout(func(l *rpc.Layout) { l.Splits = append(l.Splits, shard) })
 	c.record(actor, "request_split", fmt.Sprint("shard ", shard))
 	return nil
@@ -115,10 +128,12 @@ func (c *Control) pauseLayout(actor string, paused bool) *protocol.Error {
 	if err := rpc.FeaturePlacements.Require(c.Level()); err != nil || paused == c.layout.GetPaused() {
 		return err
 	}
+
 	c.changeDesiredLayout(func(l *rpc.Layout) {
 		l.Paused = paused
 		cancelReshard(l, paused)
 	})
+
 	action := "resume_placements"
 	if paused {
 		action = "pause_placements"

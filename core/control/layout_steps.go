@@ -28,6 +28,7 @@ func (c *Control) layoutStep(in *rpc.LayoutStep) *protocol.Error {
 	if c.layout == nil || in.GetRevision() != c.layout.Revision {
 		return protocol.Errorf(protocol.EpochChanged, "the layout has revision %d, not %d", c.layout.GetRevision(), in.GetRevision())
 	}
+
 	c.build()
 	planned := c.layout.Planned
 	switch step := in.Step.(type) {
@@ -54,7 +55,9 @@ func (c *Control) layoutStep(in *rpc.LayoutStep) *protocol.Error {
 		return c.wantReplicas(step.Want)
 	case *rpc.LayoutStep_Settled:
 		return c.changeReplicas(step.Settled, func(r *rpc.Replicas) {
-			r.Settled, r.Leaving, r.Deleting = true, nil, sorted(r.Deleting, r.Leaving)
+			r.Settled = true
+			r.Deleting = sorted(r.Deleting, r.Leaving)
+			r.Leaving = nil
 		})
 	case *rpc.LayoutStep_Deleted:
 		return c.changeReplicas(step.Deleted.GetShard(), func(r *rpc.Replicas) { r.Deleting = except(r.Deleting, step.Deleted.GetNode()) })
@@ -65,7 +68,7 @@ func (c *Control) layoutStep(in *rpc.LayoutStep) *protocol.Error {
 		if len(p.GetRegions()) == 0 {
 			return errBadStep
 		}
-		c.changeLayout(func(*rpc.Layout) {})
+		c.changeLayout(func(*rpc.Layout) {}) // only a new revision
 		c.editPlacement(p.Name, func(p *rpc.Placement) { p.ConfinedMs = c.day.Of(c.time) })
 		c.record("control", "placement_confined", fmt.Sprintf("%s is stored only in %s", p.Name, strings.Join(p.Regions, ", ")))
 	default:
@@ -84,9 +87,15 @@ func (c *Control) editPlacement(name string, change func(*rpc.Placement)) {
 
 func (c *Control) planReshard(plan *rpc.PlannedCut) *protocol.Error {
 	reshard := plan.GetCut()
+	endsExist := rpc.PlacementOf(c.state, reshard.GetFrom()) != nil && rpc.FindPlacement(c.state, plan.GetPlacement()) != nil
+	if c.layout.Planned != nil || !endsExist {
+		return errBadStep
+	}
+
+	// Without a split, the names go to another shard that the placement already has.
+	validHandover := reshard.To != reshard.From && rpc.PlacementOf(c.state, reshard.To).GetName() == plan.Placement
 	switch {
-	case c.layout.Planned != nil, rpc.PlacementOf(c.state, reshard.GetFrom()) == nil, rpc.FindPlacement(c.state, plan.GetPlacement()) == nil,
-		!reshard.Split && (reshard.To == reshard.From || rpc.PlacementOf(c.state, reshard.To).GetName() != plan.Placement):
+	case !reshard.Split && !validHandover:
 		return errBadStep
 	case proto.Size(c.routes)+proto.Size(reshard) > maxRouteBytes:
 		return protocol.Errorf(protocol.Overloaded, "the routes have reached their limit of %d KiB", maxRouteBytes>>10)
@@ -94,9 +103,11 @@ func (c *Control) planReshard(plan *rpc.PlannedCut) *protocol.Error {
 	if err := c.checkNewShard(); err != nil && reshard.Split {
 		return err
 	}
+
 	c.changeLayout(func(l *rpc.Layout) {
 		l.LastCut++
-		l.Planned, reshard.Id = plan, l.LastCut
+		l.Planned = plan
+		reshard.Id = l.LastCut
 		if reshard.Split {
 			reserveShard(l)
 		}
@@ -114,21 +125,27 @@ func (c *Control) checkNewShard() *protocol.Error {
 // reserveShard makes the planned reshard a split.
 func reserveShard(l *rpc.Layout) {
 	l.LastShard++
-	l.Planned.Cut.Split, l.Planned.Cut.To = true, l.LastShard
+	l.Planned.Cut.Split = true
+	l.Planned.Cut.To = l.LastShard
 }
 
 // reshardDecided publishes the route of a reshard that its shard has carried out. That may be the handover that was tried
 // first, and a reshard that was cancelled too late.
 func (c *Control) reshardDecided(d *rpc.CutShard) *protocol.Error {
-	planned, reshard := c.layout.Planned, d.GetCut()
-	if planned == nil || reshard.GetId() != planned.Cut.Id || reshard.From != planned.Cut.From || !d.Cancel && reshard.Split && reshard.To != planned.Cut.To {
+	planned := c.layout.Planned
+	reshard := d.GetCut()
+	isPlanned := planned != nil && reshard.GetId() == planned.Cut.Id && reshard.From == planned.Cut.From
+	createsShard := !d.GetCancel() && reshard.GetSplit()
+	if !isPlanned || createsShard && reshard.To != planned.Cut.To {
 		return errBadStep
 	}
+
 	c.changeLayout(func(l *rpc.Layout) {
 		l.Planned = nil
-		if d.Cancel || !reshard.Split {
+		if !createsShard {
 			return
 		}
+
 		r := &rpc.Replicas{Shard: reshard.To, Revision: l.Revision}
 		for _, m := range d.Members {
 			if i, ok := c.findNode(m.Id); !ok || c.nodes[i].Removed {
@@ -140,6 +157,7 @@ func (c *Control) reshardDecided(d *rpc.CutShard) *protocol.Error {
 				r.Learners = sorted(r.Learners, []string{m.Id})
 			}
 		}
+
 		l.Replicas = append(l.Replicas, r) // it has the highest number
 		if reshard.Share != 0 {
 			l.Splits = except(l.Splits, reshard.From)
@@ -148,11 +166,13 @@ func (c *Control) reshardDecided(d *rpc.CutShard) *protocol.Error {
 	if d.Cancel {
 		return nil
 	}
+
 	c.storeRoutes(&rpc.Routes{First: c.routes.First, Cuts: append(slices.Clip(c.routes.Cuts), reshard)})
 	if !reshard.Split {
 		c.record("control", "hand_over", fmt.Sprintf("names of shard %d go to shard %d of %s", reshard.From, reshard.To, planned.Placement))
 		return nil
 	}
+
 	c.editPlacement(planned.Placement, func(p *rpc.Placement) { p.Shards = append(p.Shards, reshard.To) })
 	c.record("control", "split", fmt.Sprintf("rooms of shard %d go to the new shard %d of %s", reshard.From, reshard.To, planned.Placement))
 	return nil
@@ -163,7 +183,8 @@ func (c *Control) reassign(in *rpc.Reassign) *protocol.Error {
 	if from == nil || rpc.FindPlacement(c.state, in.GetPlacement()) == nil || c.layout.Planned != nil {
 		return errBadStep
 	}
-	c.changeLayout(func(*rpc.Layout) {})
+
+	c.changeLayout(func(*rpc.Layout) {}) // only a new revision
 	c.editPlacement(from.Name, func(p *rpc.Placement) { p.Shards = except(p.Shards, in.Shard) })
 	c.editPlacement(in.Placement, func(p *rpc.Placement) { p.Shards = sorted(p.Shards, []uint32{in.Shard}) })
 	c.record("control", "reassign_shard", fmt.Sprintf("shard %d goes from %s to %s", in.Shard, from.Name, in.Placement))
@@ -175,10 +196,13 @@ func (c *Control) wantReplicas(in *rpc.Replicas) *protocol.Error {
 	if len(in.GetVoters()) == 0 || slices.ContainsFunc(rpc.ReplicasOf(c.state, in.Shard).GetDeleting(), in.Wants) {
 		return errBadStep
 	}
+
 	err := c.changeReplicas(in.Shard, func(r *rpc.Replicas) {
 		r.Leaving = slices.DeleteFunc(sorted(r.Voters, r.Learners, r.Leaving), in.Wants)
-		r.Voters, r.Learners = sorted(in.Voters), sorted(in.Learners)
-		r.Revision, r.Settled = c.layout.Revision+1, false
+		r.Voters = sorted(in.Voters)
+		r.Learners = sorted(in.Learners)
+		r.Revision = c.layout.Revision + 1
+		r.Settled = false
 	})
 	if err == nil {
 		c.record("control", "move_shard", fmt.Sprintf("shard %d: voters %s, learners %s",

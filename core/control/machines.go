@@ -23,6 +23,7 @@ func (c machines) change(actor string, in *rpc.ChangeMachine) *protocol.Error {
 	if err := rpc.FeatureMachines.Require(c.Level()); err != nil {
 		return err
 	}
+
 	switch op := in.GetOp().(type) {
 	case *rpc.ChangeMachine_Join:
 		return c.join(actor, op.Join)
@@ -62,6 +63,7 @@ func (c machines) join(actor string, m *rpc.Machine) *protocol.Error {
 	if m.GetName() == "" || m.Token == "" || tooLong(m.Name, m.Token) || len(m.Key) != sha256.Size || m.RemovedMs != 0 {
 		return protocol.Errorf(protocol.BadArgument, "a machine needs a name, a key and a token")
 	}
+
 	const remedy = "create a new one with barrage serve invite"
 	list := c.current()
 	used := slices.IndexFunc(list, func(other *rpc.Machine) bool { return other.Token == m.Token })
@@ -77,6 +79,7 @@ func (c machines) join(actor string, m *rpc.Machine) *protocol.Error {
 	case len(list) >= MaxMachines:
 		return protocol.Errorf(protocol.Overloaded, "%d machines have joined, which is the limit; run further edges with barrage edge-node", MaxMachines)
 	}
+
 	c.store(append(list, m))
 	c.record(actor, "join_machine", m.Name+map[bool]string{true: " as core", false: " as an edge"}[m.Core])
 	return nil
@@ -87,13 +90,16 @@ func (c machines) remove(actor, name string) *protocol.Error {
 	i := slices.Index(list, c.member(name))
 	isNode := slices.ContainsFunc(c.nodes, func(n *rpc.Node) bool { return rpc.NodeName(n.Id) == name })
 	isEdge := slices.ContainsFunc(c.edges, func(e *edge) bool { return e.Name == name })
+
 	// A machine without a record may still have a valid certificate, for example after a restore.
 	if i < 0 && (isNode || isEdge) && !rpc.MachineRemoved(&rpc.ControlState{Machines: list, Nodes: c.nodes}, name) {
-		i, list = len(list), append(list, &rpc.Machine{Name: name, Core: isNode})
+		i = len(list)
+		list = append(list, &rpc.Machine{Name: name, Core: isNode})
 	}
 	if i < 0 {
 		return protocol.Errorf(protocol.NotFound, "there is no machine %.80q; barrage serve machines lists them", name)
 	}
+
 	list[i] = proto.CloneOf(list[i])
 	list[i].RemovedMs = c.day.Of(c.time)
 	c.store(list)
@@ -102,7 +108,8 @@ func (c machines) remove(actor, name string) *protocol.Error {
 }
 
 func (c machines) store(list []*rpc.Machine) {
-	c.machines, c.changed = list, true
+	c.machines = list
+	c.changed = true
 	c.putMessage([]byte{keyMachines}, &rpc.Machines{Machines: list})
 }
 

@@ -30,13 +30,14 @@ func (c *Control) putNode(actor string, n *rpc.Node) *protocol.Error {
 	if err := c.checkLevel(n); err != nil {
 		return err
 	}
-	i, ok := c.findNode(n.Id)
+
+	i, exists := c.findNode(n.Id)
 	switch {
-	case ok && c.nodes[i].Removed:
+	case exists && c.nodes[i].Removed:
 		return protocol.Errorf(protocol.Forbidden, "node %s was removed, and its id cannot be used again: run barrage core set-aside, which keeps its data, and start it", n.Id)
-	case ok && proto.Equal(c.nodes[i], n):
+	case exists && proto.Equal(c.nodes[i], n):
 		return nil
-	case ok:
+	case exists:
 		c.regionChanged(c.nodes[i].Region, n.Region)
 		c.nodes[i] = n
 	case len(c.nodes) >= MaxNodes:
@@ -44,8 +45,10 @@ func (c *Control) putNode(actor string, n *rpc.Node) *protocol.Error {
 	default:
 		c.nodes = slices.Insert(c.nodes, i, n)
 	}
+
 	c.putMessage(append([]byte{keyNode}, n.Id...), n)
 	c.nodeChanged(n)
+
 	role := "learner"
 	if n.Voter {
 		role = "voter"
@@ -62,8 +65,10 @@ func (c *Control) removeNode(actor, id string) *protocol.Error {
 	if c.nodes[i].Removed {
 		return nil
 	}
+
 	n := proto.CloneOf(c.nodes[i])
-	n.Removed, n.Voter = true, false
+	n.Removed = true
+	n.Voter = false
 	c.nodes[i] = n
 	c.putMessage(append([]byte{keyNode}, n.Id...), n)
 	c.nodeChanged(n)
@@ -85,6 +90,7 @@ func (c *Control) putEdge(actor string, e *rpc.Edge) *protocol.Error {
 		return protocol.Errorf(protocol.BadArgument,
 			"an edge's fields must have at most %d bytes each, and it may have at most %d endpoints", maxText, maxEndpoints)
 	}
+
 	i, ok := c.findEdge(e.Incarnation)
 	if !ok {
 		if len(c.edges) >= MaxEdges {
@@ -92,25 +98,29 @@ func (c *Control) putEdge(actor string, e *rpc.Edge) *protocol.Error {
 		}
 		c.edges = slices.Insert(c.edges, i, &edge{})
 	}
-	before := c.edges[i].Edge
-	c.reportBytes -= reportsSize(before.GetFilters())
+
+	previous := c.edges[i].Edge
+	c.reportBytes -= reportsSize(previous.GetFilters())
 	e.Filters = boundReports(e.Filters, maxAllReports-c.reportBytes)
 	c.reportBytes += reportsSize(e.Filters)
+
 	c.edges[i].Edge = e
 	c.edges[i].until = c.time + min(max(int64(e.TtlMs), minTTL), maxTTL)
 	c.nextExpiry = min(c.nextExpiry, c.edges[i].until)
 	c.storeEdge(c.edges[i])
 	c.rebuild = true
-	if before == nil || !sameEdge(before, e) {
+
+	if previous == nil || !sameEdge(previous, e) {
 		detail := fmt.Sprintf("%s (%x) in %s at %s", e.Name, e.Incarnation, e.Region, strings.Join(e.Endpoints, " "))
 		if e.Draining {
 			detail += ", draining"
 		}
 		c.recordEdge(actor, "put_edge", detail)
 	}
-	if !sameReports(before.GetFilters(), e.Filters) {
+
+	if !sameReports(previous.GetFilters(), e.Filters) {
 		c.changed = true // sent to readers, but not recorded: every push would fill the audit log
-		c.recordRefusals(actor, before, e)
+		c.recordRefusals(actor, previous, e)
 	}
 	return nil
 }
@@ -139,6 +149,7 @@ func (c *Control) removeEdge(actor string, incarnation uint64, action string) {
 	if !ok {
 		return
 	}
+
 	e := c.edges[i]
 	c.reportBytes -= reportsSize(e.Filters)
 	c.edges = slices.Delete(c.edges, i, i+1)
@@ -152,6 +163,7 @@ func (c *Control) expire() {
 	if c.time <= c.nextExpiry {
 		return
 	}
+
 	c.nextExpiry = never
 	for _, e := range slices.Clone(c.edges) {
 		if c.time > e.until {
@@ -160,6 +172,7 @@ func (c *Control) expire() {
 			c.nextExpiry = min(c.nextExpiry, e.until)
 		}
 	}
+
 	c.expireUploads()
 	c.expireDisconnects()
 	c.expireSanctions()

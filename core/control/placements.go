@@ -28,6 +28,7 @@ func ChangedPlacement(state *rpc.ControlState, in *rpc.ChangePlacement) (*rpc.Pl
 	if err := rpc.FeaturePlacements.Require(rpc.AsLevel(state.GetLevel())); err != nil {
 		return nil, err
 	}
+
 	old := rpc.FindPlacement(state, in.GetName())
 	p := proto.CloneOf(old)
 	switch {
@@ -43,6 +44,7 @@ func ChangedPlacement(state *rpc.ControlState, in *rpc.ChangePlacement) (*rpc.Pl
 	default:
 		p = &rpc.Placement{Name: in.GetName(), Survive: rpc.SurviveRegion, Voters: defaultVoters}
 	}
+
 	setIfGiven(&p.Home, in.Home)
 	setIfGiven(&p.Survive, in.Survive)
 	setIfGiven(&p.Learners, in.Learners)
@@ -56,14 +58,16 @@ func ChangedPlacement(state *rpc.ControlState, in *rpc.ChangePlacement) (*rpc.Pl
 			return nil, err
 		}
 	}
-	moved := !slices.Equal(p.Regions, old.GetRegions())
-	if moved {
+
+	regionsChanged := !slices.Equal(p.Regions, old.GetRegions())
+	if regionsChanged {
 		p.ConfinedMs = 0
 	}
-	if p.Voters == 0 && (moved || p.Survive != old.GetSurvive() || p.Learners > 0) { // on every node, these would mean nothing
+	if p.Voters == 0 && (regionsChanged || p.Survive != old.GetSurvive() || p.Learners > 0) { // on every node, these would mean nothing
 		p.Voters = defaultVoters
 	}
 	setIfGiven(&p.Voters, in.Voters)
+
 	if err := checkPlacement(state, old, p); err != nil {
 		return nil, protocol.Errorf(protocol.BadArgument, "%v", err)
 	}
@@ -77,23 +81,25 @@ func setIfGiven[T any](field, value *T) {
 }
 
 func checkPlacement(state *rpc.ControlState, old, p *rpc.Placement) error {
-	var all, voting []string
+	var nodeRegions, voterRegions []string
 	for _, n := range state.GetNodes() {
 		if !n.Removed {
-			all = append(all, n.Region)
+			nodeRegions = append(nodeRegions, n.Region)
 		}
 		if n.Voter {
-			voting = append(voting, n.Region)
+			voterRegions = append(voterRegions, n.Region)
 		}
 	}
+
 	list := func(regions []string) string {
 		return strings.Join(slices.Compact(slices.Sorted(slices.Values(regions))), ", ")
 	}
 	for _, region := range p.Regions {
-		if !slices.Contains(all, region) && !slices.Contains(old.GetRegions(), region) {
-			return fmt.Errorf("region %.80q has no core node: add one, or choose from %s", region, list(all))
+		if !slices.Contains(nodeRegions, region) && !slices.Contains(old.GetRegions(), region) {
+			return fmt.Errorf("region %.80q has no core node: add one, or choose from %s", region, list(nodeRegions))
 		}
 	}
+
 	switch {
 	case p.Survive != rpc.SurviveRegion && p.Survive != rpc.SurviveZone:
 		return fmt.Errorf("survive %.80q: use region or zone", p.Survive)
@@ -105,8 +111,8 @@ func checkPlacement(state *rpc.ControlState, old, p *rpc.Placement) error {
 		return fmt.Errorf("%d learners: with all nodes as voters, each node has its own role; use 3, 5 or 7 voters, or no learners", p.Learners)
 	case p.MinShards > maxMinShards:
 		return fmt.Errorf("%d shards; the limit is %d", p.MinShards, maxMinShards)
-	case p.Home != "" && p.Home != old.GetHome() && !slices.Contains(voting, p.Home):
-		return fmt.Errorf("region %.80q has no core node that votes, so no leader can move there: add one, or choose one of %s", p.Home, list(voting))
+	case p.Home != "" && p.Home != old.GetHome() && !slices.Contains(voterRegions, p.Home):
+		return fmt.Errorf("region %.80q has no core node that votes, so no leader can move there: add one, or choose one of %s", p.Home, list(voterRegions))
 	case p.Home != "" && len(p.Regions) > 0 && !slices.Contains(p.Regions, p.Home):
 		return fmt.Errorf("the home %s is not one of the regions that may store the rooms (%s): change --home and --regions together", p.Home, list(p.Regions))
 	}
@@ -136,16 +142,24 @@ func (c *Control) changePlacement(actor string, in *rpc.ChangePlacement) *protoc
 	c.build() // earlier commands of this entry count
 	old := rpc.FindPlacement(c.state, in.GetName())
 	p, err := ChangedPlacement(c.state, in)
-	if err := cmp.Or(err, checkBasis(c.state, in.GetBasis())); err != nil || in.GetDryRun() || proto.Equal(old, p) {
+	if err := cmp.Or(err, checkBasis(c.state, in.GetBasis())); err != nil {
 		return err
 	}
+	if in.GetDryRun() || proto.Equal(old, p) {
+		return nil
+	}
+
 	rehomed := proto.CloneOf(old)
 	if old != nil {
 		rehomed.Home = p.GetHome()
 	}
-	if c.layout != nil || !proto.Equal(rehomed, p) { // on all nodes, the leaders move to a new home by themselves
+	onlyHomeChanged := proto.Equal(rehomed, p)
+
+	// Without a layout, every node has every shard, and the leaders move to a new home by themselves.
+	if c.layout != nil || !onlyHomeChanged {
 		c.changeDesiredLayout(func(l *rpc.Layout) { cancelReshard(l, l.GetPlanned().GetPlacement() == in.Name) })
 	}
+
 	c.editPlacements(func(init *rpc.Init) {
 		i := slices.IndexFunc(init.Placements, func(q *rpc.Placement) bool { return q.Name == in.Name })
 		switch {
@@ -161,8 +175,9 @@ func (c *Control) changePlacement(actor string, in *rpc.ChangePlacement) *protoc
 		c.record(actor, "remove_placement", in.Name)
 		return nil
 	}
+
 	detail := fmt.Sprintf("%s: home %s", p.Name, cmp.Or(p.Home, "none"))
-	if !proto.Equal(rehomed, p) {
+	if !onlyHomeChanged {
 		detail += fmt.Sprintf(", survive %s, regions %s, voters %d, learners %d, shards %d",
 			p.Survive, cmp.Or(strings.Join(p.Regions, " "), "all"), p.Voters, p.Learners, p.MinShards)
 	}
@@ -184,7 +199,8 @@ func (c *Control) editPlacements(change func(*rpc.Init)) {
 
 // patternsChanged notes which placements may have other rooms than in an earlier state.
 func (c *Control) patternsChanged(before *rpc.ControlState) {
-	old, next := rpc.PlacementPolicies(before), rpc.PlacementPolicies(&rpc.ControlState{Policies: c.table, Placements: c.init.Placements})
+	old := rpc.PlacementPolicies(before)
+	next := rpc.PlacementPolicies(&rpc.ControlState{Policies: c.table, Placements: c.init.Placements})
 	var changed []string
 	for _, p := range c.init.Placements {
 		if !slices.EqualFunc(rpc.PlacementRules(old, p.Name), rpc.PlacementRules(next, p.Name), func(a, b *rpc.CutRule) bool { return proto.Equal(a, b) }) {
@@ -194,6 +210,7 @@ func (c *Control) patternsChanged(before *rpc.ControlState) {
 	if c.layout == nil || changed == nil {
 		return
 	}
+
 	c.changeDesiredLayout(func(l *rpc.Layout) {
 		cancelReshard(l, l.GetPlanned().GetCut().GetShare() == 0 && slices.Contains(changed, l.GetPlanned().GetPlacement()))
 	})

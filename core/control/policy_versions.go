@@ -46,9 +46,12 @@ func (h *policyVersions) replace(b machine.Batch, old, next *rpc.Policies, actor
 	if !h.endsWith(old) {
 		h.add(b, versionOf(old))
 	}
+
 	v := versionOf(next)
-	v.Actor, v.TimeMs = actor, dayMS
+	v.Actor = actor
+	v.TimeMs = dayMS
 	h.add(b, v)
+
 	size := 0
 	for _, v := range *h {
 		size += proto.Size(v)

@@ -45,6 +45,7 @@ func (c recoveries) step(actor string, in *rpc.RecoveryStep) *protocol.Error {
 	if c.Level() < rpc.LevelRecovery {
 		return errBadStep
 	}
+
 	c.build()
 	switch step := in.GetStep().(type) {
 	case *rpc.RecoveryStep_Reserve:
@@ -78,14 +79,23 @@ func (c recoveries) commit(actor string, in *rpc.RecoveryStep) *protocol.Error {
 	if err := CheckRecovery(c.state, reshard.From); err != nil {
 		return err
 	}
-	if i, ok := c.findNode(in.Node); !ok || c.nodes[i].Removed || c.layout.GetRecovering() != reshard.To || reshard.Id != c.layout.LastCut+1 {
+
+	i, known := c.findNode(in.Node)
+	isMember := known && !c.nodes[i].Removed
+	stillReserved := c.layout.GetRecovering() == reshard.To && reshard.Id == c.layout.LastCut+1
+	if !isMember || !stillReserved {
 		return errConcurrentReshard
 	}
+
 	c.changeDesiredLayout(func(l *rpc.Layout) {
-		l.Recovering, l.Planned, l.LastCut, l.Splits = 0, nil, reshard.Id, except(l.Splits, reshard.From)
+		l.Recovering = 0
+		l.Planned = nil
+		l.LastCut = reshard.Id
+		l.Splits = except(l.Splits, reshard.From)
 		l.Replicas = slices.DeleteFunc(l.Replicas, func(r *rpc.Replicas) bool { return r.Shard == reshard.From })
 		l.Replicas = append(l.Replicas, &rpc.Replicas{Shard: reshard.To, Revision: l.Revision, Voters: []string{in.Node}, Settled: true})
 	})
+
 	c.storeRoutes(&rpc.Routes{First: c.routes.First, Cuts: append(slices.Clip(c.routes.Cuts), reshard)})
 	c.editPlacement(rpc.PlacementOf(c.state, reshard.From).Name, func(p *rpc.Placement) { p.Shards = append(except(p.Shards, reshard.From), reshard.To) })
 	c.record(actor, "recover_shard", fmt.Sprintf("shard %d is replaced by shard %d on %s; source: %s", reshard.From, reshard.To, in.Node, in.Source))

@@ -25,18 +25,24 @@ func (c *Control) putRegion(actor string, in *rpc.PutRegion) *protocol.Error {
 	if err := checkRegion(in.GetRegion()); err != nil {
 		return err
 	}
+
 	next := &rpc.Region{Name: in.Region.Name, State: in.Region.State, Endpoints: in.Region.Endpoints, Reason: in.Region.Reason, SinceMs: c.day.Of(c.time)}
 	old, err := c.region(next.Name)
 	if err != nil {
 		return err
 	}
+
 	// A pause must not keep the record of a region that is gone.
 	next.RebalancingPaused = old.RebalancingPaused && slices.Contains(c.populatedRegions(), next.Name)
 	if next.State == old.State {
 		next.SinceMs = old.SinceMs
 	}
+
+	// A region goes from draining to drained without an operator's decision.
+	finishedDraining := in.Expect == rpc.RegionDraining && old.State == rpc.RegionDrained
+	asExpected := in.Expect == "" || in.Expect == old.State || finishedDraining
 	switch {
-	case in.Expect != "" && in.Expect != old.State && !(in.Expect == rpc.RegionDraining && old.State == rpc.RegionDrained): // drained follows draining without an operator's decision
+	case !asExpected:
 		return protocol.Errorf(protocol.EpochChanged, "region %s is %s, not %.80s: another operator has changed it; check its state before you try again", next.Name, old.State, in.Expect)
 	case old.State == rpc.RegionActive && next.State != rpc.RegionActive && !c.otherActiveRegion(next.Name, c.populatedRegions()):
 		return protocol.Errorf(protocol.Forbidden,
@@ -44,6 +50,7 @@ func (c *Control) putRegion(actor string, in *rpc.PutRegion) *protocol.Error {
 	case proto.Equal(old, next):
 		return nil
 	}
+
 	if err := c.storeRegion(next); err != nil {
 		return err
 	}
@@ -82,6 +89,7 @@ func (c *Control) storeRegion(next *rpc.Region) *protocol.Error {
 	default:
 		c.regions = slices.Insert(c.regions, i, next)
 	}
+
 	if kept {
 		c.putMessage(regionKey(next.Name), next)
 	} else {
@@ -98,15 +106,18 @@ func (c *Control) pauseRebalancing(actor string, in *rpc.PauseRebalancing) *prot
 	if tooLong(in.GetReason()) {
 		return protocol.Errorf(protocol.BadArgument, "the reason must have at most %d bytes", maxText)
 	}
+
 	old, err := c.region(in.GetRegion())
 	if err != nil || old.RebalancingPaused == in.Paused {
 		return err
 	}
+
 	next := proto.CloneOf(old)
 	next.RebalancingPaused = in.Paused
 	if err := c.storeRegion(next); err != nil {
 		return err
 	}
+
 	action := "resume_rebalancing"
 	if in.Paused {
 		action = "pause_rebalancing"

@@ -34,8 +34,12 @@ func boundReports(reports []*rpc.FilterReport, space int) []*rpc.FilterReport {
 		if i == maxReports {
 			return reports[:i]
 		}
-		r.Name, r.Mode, r.Engine = truncate(r.Name, maxSetName), truncate(r.Mode, maxReportText), truncate(r.Engine, maxReportText)
+
+		r.Name = truncate(r.Name, maxSetName)
+		r.Mode = truncate(r.Mode, maxReportText)
+		r.Engine = truncate(r.Engine, maxReportText)
 		r.Problem = truncate(r.Problem, maxProblem)
+
 		space -= reportSize(r)
 		if space < 0 {
 			return reports[:i]

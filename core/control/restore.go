@@ -39,6 +39,7 @@ func (c *Counts) Add(key, value []byte) error {
 		return err
 	}
 	c.Sum += maphash.Comparable(countsSeed, [2]string{string(key), string(content)})
+
 	switch key[0] {
 	case keyAudit:
 		c.Audit++
@@ -95,15 +96,20 @@ func Renew(store machine.Store, r Renewal) error {
 	if err := c.Load(store); err != nil {
 		return err
 	}
+
 	c.batch = store
-	c.init.Cluster, c.init.RenewedFrom = r.Cluster, r.RenewedFrom
+	c.init.Cluster = r.Cluster
+	c.init.RenewedFrom = r.RenewedFrom
 	c.putMessage([]byte{keyInit}, c.init)
+
 	for _, n := range c.nodes {
 		if n.Id != r.Node {
-			n.Removed, n.Voter = true, false
+			n.Removed = true
+			n.Voter = false
 			c.putMessage(append([]byte{keyNode}, n.Id...), n)
 		}
 	}
+
 	store.Delete([]byte{keyDrill}) // one that was under way must not begin again
 	for _, t := range r.Tables {
 		keepNewer(c, keyPolicies, &c.table, t.GetPolicies())
@@ -128,14 +134,19 @@ func (c *Control) renewLayout(r Renewal) error {
 		return nil
 	}
 	if d := r.Unpublished; d != nil {
-		c.changeLayout(func(l *rpc.Layout) { l.Planned.Cut, l.LastShard = d.Cut, max(l.LastShard, d.Cut.To) })
+		c.changeLayout(func(l *rpc.Layout) {
+			l.Planned.Cut = d.Cut
+			l.LastShard = max(l.LastShard, d.Cut.To)
+		})
 		c.build()
 		if err := c.reshardDecided(d); err != nil {
 			return err
 		}
 	}
+
 	c.changeDesiredLayout(func(l *rpc.Layout) {
-		l.Planned, l.Recovering = nil, 0
+		l.Planned = nil
+		l.Recovering = 0
 		for i, old := range l.Replicas {
 			l.Replicas[i] = &rpc.Replicas{Shard: old.Shard, Revision: l.Revision, Voters: []string{r.Node}, Settled: true}
 		}

@@ -19,51 +19,55 @@ func (c *Control) moderate(actor string, m *rpc.Moderate) *protocol.Error {
 	if err := rpc.CheckModerate(m); err != nil {
 		return protocol.Errorf(protocol.BadArgument, "%v", err)
 	}
-	x := &rpc.Sanction{User: m.User, Action: m.Action, Rank: uint32(rpc.Rank_OPERATOR), Actor: m.Actor, Reason: m.Reason, Rooms: m.Room}
+
+	sanction := &rpc.Sanction{User: m.User, Action: m.Action, Rank: uint32(rpc.Rank_OPERATOR), Actor: m.Actor, Reason: m.Reason, Rooms: m.Room}
 	backEnd := m.Rank == uint32(rpc.Rank_BACK_END) && c.Level() >= rpc.LevelModeration
 	if backEnd {
-		x.Rank = m.Rank
+		sanction.Rank = m.Rank
 	}
 	lift := m.Action == protocol.Unmute || m.Action == protocol.Unban
 	if lift {
-		x.Action = m.Action[len("un"):]
+		sanction.Action = m.Action[len("un"):]
 	}
+
 	list := slices.Clone(c.sanctions.GetSanctions())
-	i, found := slices.BinarySearchFunc(list, x, rpc.CompareSanctions)
+	i, found := slices.BinarySearchFunc(list, sanction, rpc.CompareSanctions)
 	switch {
-	case found && rpc.Outranks(list[i].Rank, x.Rank):
-		return protocol.Errorf(protocol.Forbidden, "an operator has given this %s; ask the operator to change it", x.Action)
+	case found && rpc.Outranks(list[i].Rank, sanction.Rank):
+		return protocol.Errorf(protocol.Forbidden, "an operator has given this %s; ask the operator to change it", sanction.Action)
 	case lift && !found && backEnd:
-		return protocol.Errorf(protocol.NotFound, "user %s has no %s for the pattern %s; use the pattern with which it was given", m.User, x.Action, m.Room)
+		return protocol.Errorf(protocol.NotFound, "user %s has no %s for the pattern %s; use the pattern with which it was given", m.User, sanction.Action, m.Room)
 	case lift && !found:
-		return protocol.Errorf(protocol.NotFound, "user %s has no %s for %s; barrage room sanctions '*' lists the sanctions of patterns", m.User, x.Action, m.Room)
+		return protocol.Errorf(protocol.NotFound, "user %s has no %s for %s; barrage room sanctions '*' lists the sanctions of patterns", m.User, sanction.Action, m.Room)
 	case lift:
 		list = slices.Delete(list, i, i+1)
-	case (!found || list[i].Rank != x.Rank) && countRank(list, x.Rank) >= MaxSanctions:
+	case (!found || list[i].Rank != sanction.Rank) && countRank(list, sanction.Rank) >= MaxSanctions:
 		return protocol.Errorf(protocol.Overloaded, "there are %d sanctions of patterns, which is the limit: lift some, or let your login service refuse these users a token", MaxSanctions)
 	case !found:
-		list = slices.Insert(list, i, x)
+		list = slices.Insert(list, i, sanction)
 	default:
-		list[i] = x
+		list[i] = sanction
 	}
+
 	detail := fmt.Sprintf("rooms %s, user %s", m.Room, m.User)
 	if !lift && m.DurationMs != 0 {
-		x.OverMs = c.time + int64(m.DurationMs)
-		x.UntilMs = c.day.Of(x.OverMs)
-		c.endsAt(x)
+		sanction.OverMs = c.time + int64(m.DurationMs)
+		sanction.UntilMs = c.day.Of(sanction.OverMs)
+		c.endsAt(sanction)
 		detail += ", for " + ms(int64(m.DurationMs)).String()
 	}
 	if m.Reason != "" {
 		detail += ": " + m.Reason
 	}
+
 	c.setSanctions(list)
 	c.recordModeration(actor, m, detail)
 	return nil
 }
 
 func countRank(list []*rpc.Sanction, rank uint32) (n int) {
-	for _, x := range list {
-		if x.Rank == rank {
+	for _, sanction := range list {
+		if sanction.Rank == rank {
 			n++
 		}
 	}
@@ -77,18 +81,18 @@ func (c *Control) setSanctions(list []*rpc.Sanction) {
 }
 
 // endsAt schedules expire for the end of a sanction.
-func (c *Control) endsAt(x *rpc.Sanction) {
-	if x.OverMs != 0 {
-		c.nextExpiry = min(c.nextExpiry, x.OverMs-1)
+func (c *Control) endsAt(sanction *rpc.Sanction) {
+	if sanction.OverMs != 0 {
+		c.nextExpiry = min(c.nextExpiry, sanction.OverMs-1)
 	}
 }
 
 func (c *Control) expireSanctions() {
-	ended := func(x *rpc.Sanction) bool { return x.OverMs != 0 && x.OverMs <= c.time }
+	ended := func(sanction *rpc.Sanction) bool { return sanction.OverMs != 0 && sanction.OverMs <= c.time }
 	if slices.ContainsFunc(c.sanctions.GetSanctions(), ended) {
 		c.setSanctions(slices.DeleteFunc(slices.Clone(c.sanctions.Sanctions), ended))
 	}
-	for _, x := range c.sanctions.GetSanctions() {
-		c.endsAt(x)
+	for _, sanction := range c.sanctions.GetSanctions() {
+		c.endsAt(sanction)
 	}
 }

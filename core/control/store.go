@@ -102,21 +102,23 @@ func (c *Control) Load(r machine.Reader) error {
 		return fmt.Errorf("load control: %w", err)
 	}
 
-	var bad error
+	var recordErr error
 	visit := func(key, value []byte) bool {
 		var content []byte
-		content, bad = machine.OpenValue(key, value)
-		if bad == nil {
-			bad = c.loadKV(key, content)
+		content, recordErr = machine.OpenValue(key, value)
+		if recordErr == nil {
+			recordErr = c.loadKV(key, content)
 		}
-		return bad == nil
+		return recordErr == nil
 	}
+
+	// The two scans leave out the chunks of bundles, which stay on disk.
 	err := r.Scan([]byte{0}, []byte{keyChunk}, false, visit)
-	if err == nil && bad == nil {
+	if err == nil && recordErr == nil {
 		err = r.Scan([]byte{keyChunk + 1}, []byte{0xff}, false, visit)
 	}
 	if err == nil {
-		err = bad
+		err = recordErr
 	}
 	if err == nil {
 		err = c.loaded()
@@ -124,6 +126,7 @@ func (c *Control) Load(r machine.Reader) error {
 	if err != nil {
 		return fmt.Errorf("load control: %w", err)
 	}
+
 	c.build()
 	return nil
 }
@@ -148,6 +151,7 @@ func (c *Control) loaded() error {
 	for _, s := range c.sanctions.GetSanctions() {
 		c.endsAt(s)
 	}
+
 	for _, f := range c.filters {
 		for _, s := range f.Stages {
 			if i, ok := c.findBundle(s.Digest); !ok || !c.bundles[i].complete() {
@@ -156,6 +160,7 @@ func (c *Control) loaded() error {
 		}
 		c.addRefs(f, 1)
 	}
+
 	for _, b := range c.bundles {
 		if b.refs == 0 {
 			c.nextExpiry = min(c.nextExpiry, b.until())
@@ -179,7 +184,8 @@ func (c *Control) load(key, content []byte) bool {
 		if n <= 0 {
 			return false
 		}
-		c.time, content = int64(at), content[n:]
+		c.time = int64(at)
+		content = content[n:]
 		c.version, n = binary.Uvarint(content)
 		return n > 0 && c.day.Load(content[n:])
 	case keyInit:

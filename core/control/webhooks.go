@@ -28,6 +28,7 @@ func (c *Control) putWebhook(actor string, w *rpc.Webhook) *protocol.Error {
 	if err := rpc.CheckWebhook(w); err != nil {
 		return protocol.Errorf(protocol.BadArgument, "%v", err)
 	}
+
 	w.Paused = w.Off != "" && c.Level() >= rpc.LevelWebhookPause
 	hooks := slices.Clone(c.hooks.Webhooks) // State shares the old ones
 	i, ok := findWebhook(hooks, w.Name)
@@ -41,6 +42,7 @@ func (c *Control) putWebhook(actor string, w *rpc.Webhook) *protocol.Error {
 	default:
 		hooks = slices.Insert(hooks, i, w)
 	}
+
 	c.setWebhooks(hooks, c.hooks.RegionChanges)
 	c.record(actor, "put_webhook", describeWebhook(w))
 	return nil
@@ -65,6 +67,7 @@ func (c *Control) noteRegionChange(r *rpc.Region, previous string) {
 	if !slices.ContainsFunc(c.hooks.Webhooks, func(w *rpc.Webhook) bool { return w.KeepsEvents() && w.WantsEvent(rpc.EventRegionChanged) }) {
 		return
 	}
+
 	change := &rpc.RegionChange{Number: 1, TimeMs: r.SinceMs, Region: r.Name, State: r.State, Previous: previous, Reason: r.Reason}
 	changes := c.hooks.RegionChanges
 	if n := len(changes); n > 0 {
