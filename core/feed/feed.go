@@ -73,35 +73,39 @@ type feed struct {
 // mark queues a cursor for the sender.
 func (f *feed) mark(c *cursor) {
 	f.mu.Lock()
-	fresh := !c.dirty && !c.gone
-	if fresh {
+	newlyDirty := !c.dirty && !c.gone
+	if newlyDirty {
 		c.dirty = true
 		f.dirty = append(f.dirty, c)
 	}
 	f.mu.Unlock()
-	if fresh {
+
+	if newlyDirty {
 		signal(f.wake)
 	}
 }
 
 // read owns the receiving side of the stream.
 func (f *feed) read(recv func() (*rpc.FeedRequest, error), greeted chan<- struct{}) error {
-	hello := false
+	gotHello := false
 	for {
 		m, err := recv()
 		if err != nil {
 			return err
 		}
+
 		switch r := m.GetFrame().(type) {
 		case *rpc.FeedRequest_Hello:
-			if hello || r.Hello.GetIncarnation() == 0 && !f.mirrors {
+			if gotHello || r.Hello.GetIncarnation() == 0 && !f.mirrors {
 				return status.Error(codes.InvalidArgument, "send exactly one hello, with the edge's incarnation")
 			}
-			hello, f.packs, f.incarnation = true, r.Hello.GetPacks(), r.Hello.GetIncarnation()
+			gotHello = true
+			f.packs = r.Hello.GetPacks()
+			f.incarnation = r.Hello.GetIncarnation()
 			f.moderationChanges = r.Hello.GetModerationChanges()
 			close(greeted)
 		case *rpc.FeedRequest_Subscribe:
-			if !hello {
+			if !gotHello {
 				return status.Error(codes.FailedPrecondition, "the first frame must be a hello")
 			}
 			if err := f.subscribe(r.Subscribe); err != nil {
@@ -124,6 +128,7 @@ func (f *feed) subscribe(request *rpc.Subscribe) error {
 	if _, ok := rpc.ShardOf(f.s.shards.State(), name); !ok {
 		return status.Error(codes.Unavailable, "this node does not know the cluster's placements yet; try another node")
 	}
+
 	limit := maxSubscriptions
 	if f.mirrors {
 		limit = maxMirrored
@@ -134,6 +139,7 @@ func (f *feed) subscribe(request *rpc.Subscribe) error {
 	if full {
 		return status.Errorf(codes.ResourceExhausted, "a feed can have at most %d rooms", limit)
 	}
+
 	f.put(f.newCursor(name, request, f.s.routes.Load()), nil)
 	return nil
 }
@@ -141,8 +147,13 @@ func (f *feed) subscribe(request *rpc.Subscribe) error {
 // newCursor returns a cursor that its source already knows. It must be passed to put.
 func (f *feed) newCursor(name string, request *rpc.Subscribe, r *routes) *cursor {
 	c := &cursor{feed: f, room: name, source: f.sourceOf(r, name, request.GetCut()), routes: r}
-	c.request.Epoch, c.request.After, c.request.Recent = request.GetEpoch(), request.GetAfter(), min(request.GetRecent(), protocol.MaxRecent)
-	c.request.Resume, c.request.Sanctions, c.request.Cut = request.GetResume(), request.GetSanctions(), request.GetCut()
+	c.request.Epoch = request.GetEpoch()
+	c.request.After = request.GetAfter()
+	c.request.Recent = min(request.GetRecent(), protocol.MaxRecent)
+	c.request.Resume = request.GetResume()
+	c.request.Sanctions = request.GetSanctions()
+	c.request.Cut = request.GetCut()
+
 	c.tails.watch(c)
 	if c.mirror != nil {
 		c.mirror.acquire(name)
@@ -164,6 +175,7 @@ func (f *feed) put(c, replaces *cursor) {
 		drop.gone = true
 	}
 	f.mu.Unlock()
+
 	f.release(drop)
 	f.mark(c)
 }

@@ -35,6 +35,7 @@ func (w *feedWriter) readNext(ctx context.Context) {
 			w.s.wg.Go(func() { w.read <- w.s.readStore(ctx, c, epoch, next) })
 		}
 	}
+
 	for w.remoteReads < maxRemoteReads && len(w.remote) > 0 {
 		if c := w.remote.pop(); !w.feed.isGone(c) {
 			w.remoteReads++
@@ -45,7 +46,8 @@ func (w *feedWriter) readNext(ctx context.Context) {
 }
 
 func (s *Server) readStore(ctx context.Context, c *cursor, epoch, next uint64) storeRead {
-	r, reshard := storeRead{cursor: c}, shards.LastReshard(c.shard)
+	r := storeRead{cursor: c}
+	reshard := shards.LastReshard(c.shard)
 	if info, _ := c.lookup(c.room, reshard, false); info.exists && info.Epoch == epoch {
 		r.page, r.refusal, r.err = shards.ReadHistory(ctx, s.reads, c.shard, info.Info, next, protocol.MaxHistory, feedRound, false)
 	}
@@ -61,6 +63,7 @@ func (s *Server) readRemote(ctx context.Context, c *cursor, epoch, next uint64) 
 	if _, ok := s.cfg.Directory.Nearest(c.mirror.shard, ""); !ok {
 		return r // at once, because the rooms of other shards wait for this turn
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
 	defer cancel()
 	page, err := s.cfg.History(ctx, &rpc.HistoryRequest{Room: c.room, Epoch: epoch, From: next, Limit: protocol.MaxHistory, MaxBytes: feedRound})
@@ -86,10 +89,13 @@ func (w *feedWriter) sendHistory(r storeRead) error {
 	} else {
 		w.remoteReads--
 		if r.page.Count == 0 && r.refusal == nil {
-			c.delayedUntil, w.delayed = time.Now().Add(updateEvery), append(w.delayed, c)
+			// No replica has the messages at the moment, so try again later.
+			c.delayedUntil = time.Now().Add(updateEvery)
+			w.delayed = append(w.delayed, c)
 			return nil
 		}
 	}
+
 	w.feed.mark(c)
 	switch {
 	case r.err != nil:
@@ -107,6 +113,7 @@ func (w *feedWriter) sendHistory(r storeRead) error {
 	case r.page.Count == 0:
 		return nil
 	}
+
 	c.corrupt = 0
 	w.s.metrics.fedFromStore.Add(float64(r.page.Count))
 	return w.sendBlock(c, &rpc.Block{

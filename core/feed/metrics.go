@@ -42,6 +42,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 			Help: "Rooms that this node follows on other nodes, because it has no replica of their shards.",
 		}),
 	}
+
 	// An alert on an increase misses the first event of a series that does not start at 0.
 	for _, reason := range []string{"epoch", "trimmed"} {
 		m.gaps.WithLabelValues(reason)

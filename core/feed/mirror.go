@@ -36,7 +36,12 @@ type mirror struct {
 
 func (s *Server) mirrorOf(shard uint32) *mirror {
 	m := s.mirrors.Of(shard)
-	m.once.Do(func() { m.s, m.shard, m.wake, m.rooms = s, shard, make(chan struct{}, 1), map[string]*mirrored{} })
+	m.once.Do(func() {
+		m.s = s
+		m.shard = shard
+		m.wake = make(chan struct{}, 1)
+		m.rooms = map[string]*mirrored{}
+	})
 	return m
 }
 
@@ -50,6 +55,7 @@ func (m *mirror) acquire(name string) {
 		m.s.metrics.mirrored.Inc()
 	}
 	m.rooms[name].cursors++
+
 	if !m.running {
 		m.running = true
 		m.s.wg.Go(func() { m.run(m.s.ctx) })
@@ -81,13 +87,16 @@ func (m *mirror) run(ctx context.Context) {
 		if from, ok := m.s.cfg.Directory.Nearest(m.shard, ""); ok {
 			m.stream(ctx, from)
 		}
+
 		m.mu.Lock()
 		idle := len(m.rooms) == 0
-		m.request, m.running = nil, !idle
+		m.request = nil
+		m.running = !idle
 		m.mu.Unlock()
 		if idle {
 			return
 		}
+
 		select {
 		case <-changed:
 		case <-time.After(call.RetryBackoff):
@@ -102,24 +111,33 @@ func (m *mirror) stream(ctx context.Context, from directory.Remote) {
 	if err != nil {
 		return
 	}
+
 	var receiving sync.WaitGroup
 	defer receiving.Wait()
 	ctx, cancel := from.Bind(ctx)
 	defer cancel()
+
 	stream, err := rpc.NewPeerClient(conn).Feed(ctx)
-	if err != nil || stream.Send(&rpc.FeedRequest{Frame: &rpc.FeedRequest_Hello{Hello: &rpc.FeedHello{Packs: true, ModerationChanges: true}}}) != nil {
+	if err != nil {
 		return
 	}
+	hello := &rpc.FeedHello{Packs: true, ModerationChanges: true}
+	if err := stream.Send(&rpc.FeedRequest{Frame: &rpc.FeedRequest_Hello{Hello: hello}}); err != nil {
+		return
+	}
+
 	receiving.Go(func() {
 		defer cancel()
 		for m.receive(stream) {
 		}
 	})
+
 	for {
 		changed := m.s.cfg.Directory.Changes()
 		if best, _ := m.s.cfg.Directory.Nearest(m.shard, from.ID); best.ID != from.ID {
 			return
 		}
+
 		requests, needed := m.requests()
 		if !needed {
 			return
@@ -129,6 +147,7 @@ func (m *mirror) stream(ctx context.Context, from directory.Remote) {
 				return
 			}
 		}
+
 		select {
 		case <-m.wake:
 		case <-changed:
@@ -143,6 +162,7 @@ func (m *mirror) requests() (requests []*rpc.FeedRequest, needed bool) {
 	state := m.s.shards.State()
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	names := maps.Keys(m.request)
 	if m.request == nil {
 		names = maps.Keys(m.rooms)
@@ -157,6 +177,7 @@ func (m *mirror) requests() (requests []*rpc.FeedRequest, needed bool) {
 		_, request.Cut, _ = rpc.RouteOf(state, name)
 		requests = append(requests, &rpc.FeedRequest{Frame: &rpc.FeedRequest_Subscribe{Subscribe: request}})
 	}
+
 	m.request = map[string]struct{}{}
 	return requests, len(m.rooms) > 0
 }
@@ -167,6 +188,7 @@ func (m *mirror) receive(stream rpc.Peer_FeedClient) bool {
 	if err != nil {
 		return false
 	}
+
 	frames := res.GetPack()
 	if len(frames) == 0 {
 		frames = append(frames, res)
@@ -185,6 +207,7 @@ func (m *mirror) take(frame *rpc.FeedResponse) {
 	name := cmp.Or(frame.GetBlock().GetRoom(), frame.GetUpdate().GetRoom(), frame.GetSubscribed().GetRoom(), frame.GetGap().GetRoom(), frame.GetGone().GetRoom())
 	var effects room.Effects
 	restart := false
+
 	m.mu.Lock()
 	m.survive = cmp.Or(frame.GetSubscribed().GetSurvive(), frame.GetUpdate().GetSurvive(), m.survive)
 	if r := m.rooms[name]; r != nil {
@@ -195,6 +218,7 @@ func (m *mirror) take(frame *rpc.FeedResponse) {
 		}
 	}
 	m.mu.Unlock()
+
 	m.tails.applied(&effects)
 	if restart {
 		m.tails.restoredRoom(name)

@@ -27,12 +27,14 @@ func (r *mirrored) take(frame *rpc.FeedResponse, effects *room.Effects) (restart
 			Records: f.Block.GetRecords(), CRC: f.Block.GetCrc(), Traces: f.Block.GetTraces(), RetainedFrom: f.Block.GetRetainedFrom(),
 		}
 		if r.exists && b.Epoch == r.Epoch && end(&b) > r.Head+1 {
-			r.Head, effects.Blocks = end(&b)-1, append(effects.Blocks, b)
+			r.Head = end(&b) - 1
+			effects.Blocks = append(effects.Blocks, b)
 			r.trim(b.RetainedFrom)
 		}
 	case *rpc.FeedResponse_Gap:
 		if last := f.Gap.GetLast(); r.exists && f.Gap.GetEpoch() == r.Epoch && last > r.Head {
-			r.First, r.Head = last+1, last
+			r.First = last + 1
+			r.Head = last
 			return true, true
 		}
 	case *rpc.FeedResponse_Update:
@@ -43,7 +45,8 @@ func (r *mirrored) take(frame *rpc.FeedResponse, effects *room.Effects) (restart
 		}
 	case *rpc.FeedResponse_Gone:
 		if epoch := f.Gone.GetEpoch(); epoch == r.Epoch || epoch == 0 {
-			r.roomView, r.pages = roomView{known: true}, nil
+			r.roomView = roomView{known: true}
+			r.pages = nil
 			return true, true
 		}
 	}
@@ -55,13 +58,27 @@ func (r *mirrored) trim(first uint64) { r.First = max(r.First, min(first, r.Head
 
 func (r *mirrored) subscribed(s *rpc.Subscribed) (fits bool) {
 	if s.GetEpoch() != r.Epoch {
-		r.Head, r.known = 0, false
+		r.Head = 0
+		r.known = false
 	}
-	r.exists, r.Epoch, r.index, r.First, r.Head = true, s.GetEpoch(), s.GetEpoch(), s.GetFirst(), max(r.Head, s.GetStart())
-	r.Members, r.CountsOnly, r.Policy, r.Reactions = s.GetMembers(), s.GetCountsOnly(), s.GetPolicy(), s.GetReactions()
-	r.settings, r.review, r.pages = s.GetSettings(), s.GetReview(), nil
+
+	r.exists = true
+	r.Epoch = s.GetEpoch()
+	r.index = s.GetEpoch()
+	r.First = s.GetFirst()
+	r.Head = max(r.Head, s.GetStart())
+
+	r.Members = s.GetMembers()
+	r.CountsOnly = s.GetCountsOnly()
+	r.Policy = s.GetPolicy()
+	r.Reactions = s.GetReactions()
+	r.settings = s.GetSettings()
+	r.review = s.GetReview()
+	r.pages = nil
+
 	if s.GetModerationChanges() == nil {
-		r.Moderation, r.known = nil, true
+		r.Moderation = nil
+		r.known = true
 		return true
 	}
 	_, fits = r.moderate(s.GetModerationChanges())
@@ -74,12 +91,17 @@ func (r *mirrored) update(m *rpc.RoomUpdate, effects *room.Effects) (fits bool) 
 		Policy: m.GetPolicy(), Reactions: m.GetReactions(), Settings: m.GetSettings(), Review: m.GetReview(),
 		RetainedFrom: m.GetRetainedFrom(), Denials: m.GetDenials(),
 	}
+
 	r.trim(u.RetainedFrom)
-	r.Members, r.CountsOnly, r.Policy = u.Members, u.CountsOnly, cmp.Or(u.Policy, r.Policy)
-	r.settings, r.review = cmp.Or(u.Settings, r.settings), cmp.Or(u.Review, r.review)
+	r.Members = u.Members
+	r.CountsOnly = u.CountsOnly
+	r.Policy = cmp.Or(u.Policy, r.Policy)
+	r.settings = cmp.Or(u.Settings, r.settings)
+	r.review = cmp.Or(u.Review, r.review)
 	if u.Reactions != nil {
 		r.Reactions = u.Reactions
 	}
+
 	fits = true
 	if m.GetModerationChanges() != nil {
 		u.Moderation, fits = r.moderate(m.GetModerationChanges())
@@ -94,11 +116,13 @@ func (r *mirrored) moderate(page *rpc.ModerationChanges) (_ *rpc.ModerationState
 	if page.GetMore() {
 		return nil, true
 	}
-	now, fits := r.Moderation.Apply(r.pages)
+
+	moderation, fits := r.Moderation.Apply(r.pages)
 	r.pages = nil
 	if !fits {
 		return nil, false
 	}
-	r.Moderation, r.known = now, true
-	return now, true
+	r.Moderation = moderation
+	r.known = true
+	return moderation, true
 }

@@ -16,23 +16,25 @@ type moderationCursor struct {
 
 // start returns the first page for a new subscription, or nil if the room has no moderation. digest is of the
 // sanctions that the edge has already.
-func (m *moderationCursor) start(now *rpc.ModerationState, digest uint64) *rpc.ModerationChanges {
+func (m *moderationCursor) start(current *rpc.ModerationState, digest uint64) *rpc.ModerationChanges {
 	*m = moderationCursor{}
-	if now == nil {
+	if current == nil {
 		return nil
 	}
-	known := digest != 0 && digest == now.Digest()
+
+	known := digest != 0 && digest == current.Digest()
 	if known {
-		m.sent = now
+		m.sent = current
 	}
-	page := m.change(now)
+	page := m.change(current)
 	page.Replace = !known
 	return page
 }
 
 // change returns the first page of the changes up to a newer state. No series may be unfinished.
-func (m *moderationCursor) change(now *rpc.ModerationState) *rpc.ModerationChanges {
-	m.target, m.last = now, nil
+func (m *moderationCursor) change(current *rpc.ModerationState) *rpc.ModerationChanges {
+	m.target = current
+	m.last = nil
 	return m.next()
 }
 

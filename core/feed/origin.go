@@ -42,13 +42,15 @@ type frontier struct {
 // know, originOf asks it in the background and returns originUnknown, and the cursor must try again later. So other
 // cursors do not wait.
 func (s *Server) originOf(c *cursor) origin {
-	now, epoch := time.Now(), c.request.GetEpoch()
+	now := time.Now()
+	epoch := c.request.GetEpoch()
 	if c.originRequested.IsZero() {
 		c.originRequested = now
 	}
 	if c.mirror != nil {
 		return s.originByRoom(c)
 	}
+
 	s.frontiers.mu.Lock()
 	defer s.frontiers.mu.Unlock()
 	known := s.frontiers.by[c.shard.ID()]
@@ -77,11 +79,13 @@ func (s *Server) fetchFrontier(shard *replica.Shard, room string, now time.Time)
 	if head.GetShard() != 0 && head.GetShard() != shard.ID() || head.GetCut() > shards.LastReshard(shard) {
 		return // the epoch may be of the shard that a reshard has given the room to
 	}
+
 	s.frontiers.mu.Lock()
 	defer s.frontiers.mu.Unlock()
 	known := s.frontiers.by[shard.ID()]
 	if known.since.Before(now) {
-		known.index, known.since = max(known.index, head.GetIndex()), now
+		known.index = max(known.index, head.GetIndex())
+		known.since = now
 		s.frontiers.by[shard.ID()] = known
 	}
 }
@@ -93,11 +97,14 @@ func (s *Server) originByRoom(c *cursor) origin {
 	} else if reported != originUnknown {
 		return reported
 	}
+
+	// Without a free slot, the cursor asks again later.
 	select {
 	case s.heads <- struct{}{}:
 	default:
 		return originUnknown
 	}
+
 	c.leaderOrigin.Store(int32(originFetching))
 	epoch := c.request.GetEpoch()
 	s.wg.Go(func() {
@@ -105,6 +112,7 @@ func (s *Server) originByRoom(c *cursor) origin {
 		ctx, cancel := context.WithTimeout(s.ctx, call.StatusTimeout)
 		defer cancel()
 		head, err := s.cfg.Head(ctx, &rpc.HeadRequest{Room: c.room})
+
 		reported := otherCluster
 		if err != nil || head.GetIndex() == 0 {
 			reported = originUnknown

@@ -22,6 +22,7 @@ func (tc *tailCache) offerLocked(t *tail, b *msglog.Block) {
 		t.wakeLocked()
 		return
 	}
+
 	now := time.Now()
 	wait := max(p.due.Sub(now), 0) - (paceBurst-1)*paceEvery
 	p.bytes += len(b.Records)
@@ -37,7 +38,8 @@ func (tc *tailCache) offerLocked(t *tail, b *msglog.Block) {
 				t.showLocked(time.Now())
 			}
 		})
-		p.from, p.timer = b.First, timer
+		p.from = b.First
+		p.timer = timer
 	}
 }
 
@@ -54,7 +56,9 @@ func (p *pace) stop() {
 	if p.timer != nil {
 		p.timer.Stop()
 	}
-	p.from, p.bytes, p.timer = 0, 0, nil
+	p.from = 0
+	p.bytes = 0
+	p.timer = nil
 }
 
 // hides reports whether a message is held back.

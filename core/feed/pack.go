@@ -23,24 +23,28 @@ func (p *feedPacker) Send(m *rpc.FeedResponse) error {
 	if !p.packs {
 		return p.send(m)
 	}
+
 	b := m.GetBlock()
 	size := len(b.GetRecords()) + len(b.GetRoom()) + blockOverhead
 	if b == nil {
 		size = proto.Size(m)
 	}
+
 	if p.bytes+size > maxBlock {
 		if err := p.flush(); err != nil {
 			return err
 		}
 	}
-	p.frames, p.bytes = append(p.frames, m), p.bytes+size
+	p.frames = append(p.frames, m)
+	p.bytes = p.bytes + size
 	return nil
 }
 
 // flush sends the queued frames.
 func (p *feedPacker) flush() error {
 	frames := p.frames
-	p.frames, p.bytes = nil, 0
+	p.frames = nil
+	p.bytes = 0
 	switch len(frames) {
 	case 0:
 		return nil

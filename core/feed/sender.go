@@ -16,19 +16,23 @@ func (w *feedWriter) send(ctx context.Context, broken <-chan error) error {
 	var round []*cursor
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
+
 	for {
 		for now := time.Now(); len(w.delayed) > 0 && !w.delayed[0].delayedUntil.After(now); {
 			f.mark(w.delayed.pop())
 		}
+
 		round = f.take(round)
 		if err := w.serveRound(round); err != nil { //nolint:contextcheck // the request for an origin is for all feeds, so it must not end with this one
 			return err
 		}
 		round = shrink.Buffer(round)
+
 		w.readNext(ctx)
 		if err := w.stream.flush(); err != nil {
 			return err
 		}
+
 		var due <-chan time.Time
 		if len(w.bulk) > 0 {
 			signal(f.wake)
@@ -36,6 +40,7 @@ func (w *feedWriter) send(ctx context.Context, broken <-chan error) error {
 			timer.Reset(time.Until(w.delayed[0].delayedUntil))
 			due = timer.C
 		}
+
 		select {
 		case <-f.wake:
 		case <-due:
@@ -59,6 +64,7 @@ func (w *feedWriter) serveRound(round []*cursor) error {
 			return err
 		}
 	}
+
 	for left := bulkRound; left > 0 && len(w.bulk) > 0; left-- {
 		c := w.bulk.pop()
 		c.postponed = false
@@ -96,7 +102,8 @@ func (w *feedWriter) step(c *cursor) error {
 
 func (w *feedWriter) postpone(c *cursor) {
 	if !c.postponed {
-		c.postponed, w.bulk = true, append(w.bulk, c)
+		c.postponed = true
+		w.bulk = append(w.bulk, c)
 	}
 }
 
@@ -105,7 +112,8 @@ type cursorQueue []*cursor
 
 func (l *cursorQueue) pop() *cursor {
 	c := (*l)[0]
-	(*l)[0], *l = nil, (*l)[1:]
+	(*l)[0] = nil
+	*l = (*l)[1:]
 	if len(*l) == 0 {
 		*l = nil
 	}

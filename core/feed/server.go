@@ -99,6 +99,7 @@ func (s *Server) ServeMirror(stream rpc.Peer_FeedServer) error { return s.serve(
 func (s *Server) serve(stream rpc.Core_FeedServer, mirrors bool) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
+
 	f := &feed{s: s, mirrors: mirrors, wake: make(chan struct{}, 1), cursors: map[string]*cursor{}}
 	greeted := make(chan struct{})
 	broken := make(chan error, 2) // for the reader and for Sweep
@@ -106,6 +107,7 @@ func (s *Server) serve(stream rpc.Core_FeedServer, mirrors bool) error {
 		broken <- f.read(stream.Recv, greeted)
 		f.close()
 	})
+
 	select {
 	case <-greeted:
 	case err := <-broken:
@@ -115,16 +117,19 @@ func (s *Server) serve(stream rpc.Core_FeedServer, mirrors bool) error {
 	case <-s.ctx.Done():
 		return call.ErrClosing
 	}
+
 	if err := s.cfg.DisconnectEdges(); err != nil && !mirrors {
 		return err
 	}
 	s.watch(f, broken)
 	defer s.remove(f)
+
 	// An edge that connects through a mesh cannot know which node it has reached. The header confirms that this node
 	// serves the feed.
 	if err := stream.SendHeader(nil); err != nil {
 		return err
 	}
+
 	s.metrics.feeds.Inc()
 	defer s.metrics.feeds.Dec()
 	w := &feedWriter{s: s, feed: f, stream: feedPacker{send: stream.Send, packs: f.packs}, read: make(chan storeRead, 1+maxRemoteReads)}
@@ -140,12 +145,13 @@ type watchedFeed struct {
 // Sweep ends all feeds of a node that is unfit, and the stray feeds of a node with problems. A feed is stray if a
 // mesh has sent its edge's attach to another node. That edge is not told this node's health, so it would never leave.
 func (s *Server) Sweep(now time.Time) {
-	away := s.cfg.DisconnectEdges()
+	unfitErr := s.cfg.DisconnectEdges()
 	troubled := s.cfg.Troubled()
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for f, w := range s.feeds {
-		err := away
+		err := unfitErr
 		switch {
 		case f.mirrors: // the other node evaluates each replica by its report
 			continue

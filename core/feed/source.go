@@ -37,14 +37,19 @@ type routes struct {
 // Reroute has every cursor check whether its room is still read from the right source. Call it after each change of the
 // directory, from one goroutine.
 func (s *Server) Reroute() {
-	now := &routes{state: s.shards.State(), local: map[uint32]*replica.Shard{}, serving: map[uint32]*replica.Shard{}}
-	for _, id := range rpc.RoomShards(now.state) {
-		now.local[id], now.serving[id] = s.cfg.Directory.Local(id), s.shards.Serving(id)
+	current := &routes{state: s.shards.State(), local: map[uint32]*replica.Shard{}, serving: map[uint32]*replica.Shard{}}
+	for _, id := range rpc.RoomShards(current.state) {
+		current.local[id] = s.cfg.Directory.Local(id)
+		current.serving[id] = s.shards.Serving(id)
 	}
-	if old := s.routes.Load(); rpc.NewestReshard(now.state) == rpc.NewestReshard(old.state) && maps.Equal(now.local, old.local) && maps.Equal(now.serving, old.serving) {
+
+	old := s.routes.Load()
+	sameReplicas := maps.Equal(current.local, old.local) && maps.Equal(current.serving, old.serving)
+	if sameReplicas && rpc.NewestReshard(current.state) == rpc.NewestReshard(old.state) {
 		return
 	}
-	s.routes.Store(now)
+	s.routes.Store(current)
+
 	s.mu.Lock()
 	feeds := slices.Collect(maps.Keys(s.feeds))
 	s.mu.Unlock()
@@ -83,6 +88,7 @@ func (w *feedWriter) follow(c *cursor) (moved bool, err error) {
 		c.routes = r
 		return false, nil
 	}
+
 	request := proto.CloneOf(&c.request)
 	if c.responded {
 		if !c.moderation.more {
@@ -91,6 +97,7 @@ func (w *feedWriter) follow(c *cursor) (moved bool, err error) {
 		}
 		request = &rpc.Subscribe{Epoch: c.epoch, After: c.next - 1, Sanctions: c.moderation.sent.Digest(), Cut: request.GetCut()}
 	}
+
 	next := w.feed.newCursor(c.room, request, r)
 	next.early = c.early && !c.responded
 	w.feed.put(next, c)
@@ -116,6 +123,7 @@ func (s source) lookup(name string, reshard uint64, stored bool) (v roomView, er
 	case s.shard == nil:
 		return v, nil
 	}
+
 	v.index = s.shard.AppliedIndex()
 	s.shard.View(func(m machine.Machine, r machine.Reader) {
 		rooms := m.(*room.Shard)
@@ -127,6 +135,7 @@ func (s source) lookup(name string, reshard uint64, stored bool) (v roomView, er
 			}
 		}
 	})
+
 	switch {
 	case shards.Closed(s.shard):
 		return roomView{}, nil

@@ -58,6 +58,7 @@ func (tc *tailCache) unwatch(c *cursor) {
 	if t == nil {
 		return
 	}
+
 	delete(t.subs, c)
 	t.woken--
 	if len(t.subs) == 0 {
@@ -72,17 +73,20 @@ func (tc *tailCache) applied(e *room.Effects) {
 	if len(e.Blocks) == 0 && len(e.Updates) == 0 && len(e.Gone) == 0 {
 		return
 	}
+
 	tc.mu.Lock()
 	defer tc.mu.Unlock()
 	if len(tc.rooms) == 0 {
 		return
 	}
+
 	for _, g := range e.Gone {
 		if t := tc.rooms[g.Room]; t != nil {
 			tc.beginLocked(t, 0)
 			t.wakeLocked()
 		}
 	}
+
 	for i := range e.Blocks {
 		b := &e.Blocks[i]
 		if t := tc.rooms[b.Room]; t != nil {
@@ -90,13 +94,14 @@ func (tc *tailCache) applied(e *room.Effects) {
 			tc.offerLocked(t, b)
 		}
 	}
+
 	for i := range e.Updates {
 		u := &e.Updates[i]
 		if t := tc.rooms[u.Room]; t != nil {
 			for c := range t.subs {
-				waits := c.update.pending && c.update.epoch == u.Epoch // then the sender will come back to it
+				alreadyQueued := c.update.pending && c.update.epoch == u.Epoch // then the sender will come back to it
 				c.update.add(u)
-				if !waits || u.RetainedFrom != 0 {
+				if !alreadyQueued || u.RetainedFrom != 0 {
 					c.feed.mark(c)
 				}
 			}
@@ -126,7 +131,9 @@ func (tc *tailCache) restoredRoom(name string) {
 func (tc *tailCache) restartLocked(t *tail) {
 	tc.beginLocked(t, 0)
 	for c := range t.subs {
-		c.update.pending, c.update.all, c.update.surviveOnly = true, true, false
+		c.update.pending = true
+		c.update.all = true
+		c.update.surviveOnly = false
 	}
 	t.wakeLocked()
 }
@@ -136,24 +143,30 @@ func (tc *tailCache) beginLocked(t *tail, epoch uint64) {
 	tc.bytes -= t.bytes
 	t.pace.stop()
 	clear(t.blocks)
-	t.blocks, t.bytes, t.head, t.epoch = t.blocks[:0], 0, 0, epoch
+	t.blocks = t.blocks[:0]
+	t.bytes = 0
+	t.head = 0
+	t.epoch = epoch
 }
 
 func (tc *tailCache) appendLocked(t *tail, b *msglog.Block) {
 	if n := len(t.blocks); b.Epoch != t.epoch || n > 0 && end(&t.blocks[n-1]) != b.First {
 		tc.beginLocked(t, b.Epoch)
 	}
+
 	t.blocks = append(t.blocks, *b)
 	t.bytes += len(b.Records)
 	tc.bytes += len(b.Records)
 	t.head = max(t.head, end(b)-1)
-	n := 0
-	for n < len(t.blocks)-1 && (len(t.blocks)-n > maxTailBlocks || t.bytes > maxTailBytes || tc.bytes > maxTailsBytes) {
-		t.bytes -= len(t.blocks[n].Records)
-		tc.bytes -= len(t.blocks[n].Records)
-		n++
+
+	// Drop the oldest blocks while a limit is exceeded, but always keep the newest.
+	dropped := 0
+	for dropped < len(t.blocks)-1 && (len(t.blocks)-dropped > maxTailBlocks || t.bytes > maxTailBytes || tc.bytes > maxTailsBytes) {
+		t.bytes -= len(t.blocks[dropped].Records)
+		tc.bytes -= len(t.blocks[dropped].Records)
+		dropped++
 	}
-	t.blocks = slices.Delete(t.blocks, 0, n)
+	t.blocks = slices.Delete(t.blocks, 0, dropped)
 }
 
 func (t *tail) wakeLocked() {
@@ -194,6 +207,7 @@ func (tc *tailCache) read(c *cursor, to []msglog.Block) ([]msglog.Block, tailPos
 	case len(t.blocks) == 0 || c.next < t.blocks[0].First || c.next >= end(&t.blocks[len(t.blocks)-1]):
 		return to, belowTail
 	}
+
 	left := feedRound
 	for i := range t.blocks {
 		b := &t.blocks[i]
@@ -217,13 +231,14 @@ func (tc *tailCache) passLocked(t *tail) {
 			minNext = min(minNext, c.next)
 		}
 	}
-	n := 0
-	for n < len(t.blocks) && end(&t.blocks[n]) <= minNext {
-		t.bytes -= len(t.blocks[n].Records)
-		tc.bytes -= len(t.blocks[n].Records)
-		n++
+
+	passed := 0
+	for passed < len(t.blocks) && end(&t.blocks[passed]) <= minNext {
+		t.bytes -= len(t.blocks[passed].Records)
+		tc.bytes -= len(t.blocks[passed].Records)
+		passed++
 	}
-	t.blocks = slices.Delete(t.blocks, 0, n)
+	t.blocks = slices.Delete(t.blocks, 0, passed)
 }
 
 // seek sets the position of a cursor, and stores the room's head in the tail.
@@ -231,6 +246,7 @@ func (tc *tailCache) seek(c *cursor, epoch, next, head uint64) {
 	tc.mu.Lock()
 	defer tc.mu.Unlock()
 	c.epoch, c.next = epoch, next
+
 	t := tc.rooms[c.room]
 	if t == nil || epoch == 0 {
 		return
@@ -258,9 +274,12 @@ func message(b *msglog.Block, from uint64) (*rpc.Block, error) {
 		if err != nil {
 			return nil, err
 		}
-		m.First, m.Count, m.Records = from, uint32(end(b)-from), rest
+		m.First = from
+		m.Count = uint32(end(b) - from)
+		m.Records = rest
 		m.Crc = protocol.CRC(rest)
 	}
+
 	for _, t := range b.Traces {
 		if t.GetSeq() >= m.GetFirst() {
 			m.Traces = append(m.Traces, t)

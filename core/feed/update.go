@@ -31,28 +31,34 @@ type update struct {
 }
 
 // add merges a newer update into u. Joined and left users accumulate.
-func (u *update) add(n *room.Update) {
-	if u.epoch != n.Epoch {
+func (u *update) add(newer *room.Update) {
+	if u.epoch != newer.Epoch {
 		*u = update{all: u.all}
 	}
-	u.pending, u.epoch, u.members, u.countsOnly = true, n.Epoch, n.Members, n.CountsOnly
-	if n.Policy != nil {
-		u.policy = n.Policy
+
+	u.pending = true
+	u.epoch = newer.Epoch
+	u.members = newer.Members
+	u.countsOnly = newer.CountsOnly
+	if newer.Policy != nil {
+		u.policy = newer.Policy
 	}
-	if n.Moderation != nil {
-		u.moderation = n.Moderation
+	if newer.Moderation != nil {
+		u.moderation = newer.Moderation
 	}
-	if n.Reactions != nil {
-		u.reactions = n.Reactions
+	if newer.Reactions != nil {
+		u.reactions = newer.Reactions
 	}
-	u.settings, u.review = cmp.Or(n.Settings, u.settings), cmp.Or(n.Review, u.review)
-	u.retainedFrom = max(u.retainedFrom, n.RetainedFrom)
-	u.denials = append(u.denials, n.Denials[:min(len(n.Denials), maxDenials-len(u.denials))]...)
-	for _, p := range n.Joined {
+	u.settings = cmp.Or(newer.Settings, u.settings)
+	u.review = cmp.Or(newer.Review, u.review)
+	u.retainedFrom = max(u.retainedFrom, newer.RetainedFrom)
+	u.denials = append(u.denials, newer.Denials[:min(len(newer.Denials), maxDenials-len(u.denials))]...)
+
+	for _, p := range newer.Joined {
 		u.left = without(u.left, p.GetUser())
 		u.joined = append(without(u.joined, p.GetUser()), p)
 	}
-	for _, p := range n.Left {
+	for _, p := range newer.Left {
 		u.joined = without(u.joined, p.GetUser())
 		u.left = append(without(u.left, p.GetUser()), p)
 	}
@@ -100,6 +106,7 @@ func (tc *tailCache) setSurvive(survive string) {
 	if survive == tc.survive {
 		return
 	}
+
 	tc.survive = survive
 	for _, t := range tc.rooms {
 		for c := range t.subs {

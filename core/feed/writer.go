@@ -32,60 +32,51 @@ type feedWriter struct {
 // serve sends the next part of one cursor's data. again: there is more to send. delay: an update has to wait until
 // delayedUntil.
 func (w *feedWriter) serve(c *cursor) (again, delay bool, err error) {
-	if moved, err := w.follow(c); moved || c.behind {
+	moved, err := w.follow(c)
+	if moved || c.behind {
 		return false, false, err
 	}
-	blocks, r := c.tails.read(c, w.blocks[:0])
+
+	blocks, position := c.tails.read(c, w.blocks[:0])
 	w.blocks = blocks
-	if c.responded && (r == inTail || r == atHead) {
-		if err := w.sendBlocks(c, blocks); err != nil {
-			return false, false, err
-		}
-		clear(blocks)
-		if r == atHead && !c.moderation.more {
-			delay, err = w.sendUpdate(c)
-		}
-		return r == inTail, delay, err
+	tailSuffices := position == inTail || position == atHead
+	if !c.responded || !tailSuffices {
+		return w.serveFromSource(c)
 	}
+
+	if err := w.sendBlocks(c, blocks); err != nil {
+		return false, false, err
+	}
+	clear(blocks)
+
+	if position == atHead && !c.moderation.more {
+		delay, err = w.sendUpdate(c)
+	}
+	return position == inTail, delay, err
+}
+
+// serveFromSource is serve for a cursor that must look at the room itself: it is new, or the tail lacks its next message.
+func (w *feedWriter) serveFromSource(c *cursor) (again, delay bool, err error) {
 	if !c.responded {
-		_, _ = c.tails.takeUpdate(c) // Subscribed, below, already contains the newest values
+		_, _ = c.tails.takeUpdate(c) // Subscribed will contain the newest values
 	}
 	info, err := c.lookup(c.room, rpc.NewestReshard(c.routes.state), !c.responded)
 	if err != nil || !info.known {
 		return false, false, err
 	}
-	exists, index := info.exists, info.index
-	if !c.responded && c.request.Epoch > index && c.origin == originUnknown {
-		c.origin = w.s.originOf(c)
-		if c.origin == originUnknown {
-			c.delayedUntil = time.Now().Add(updateEvery)
-			return false, true, nil
-		}
+	if !c.responded {
+		return w.serveNew(c, &info)
 	}
-	other := c.origin == otherCluster
-	switch {
-	case c.responded && (!exists || info.Epoch != c.epoch):
-		// The room was dropped. If it was created again, it is a new room, and all of its messages are new.
-		c.responded, c.early, c.request.Epoch, c.request.After = false, true, 0, 0
-		old := c.epoch
+
+	// The room was dropped. If it was created again, it is a new room, and all of its messages are new.
+	if !info.exists || info.Epoch != c.epoch {
+		droppedEpoch := c.epoch
+		c.responded = false
+		c.awaitNewRoom()
 		c.tails.seek(c, 0, 0, 0)
-		return exists, false, w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Gone{Gone: &rpc.RoomGone{Room: c.room, Epoch: old}}})
-	case !c.responded && exists && (info.Epoch >= c.request.Epoch || other):
-		return true, false, w.respond(c, &info)
-	case !c.responded && c.request.Epoch != 0 && (index >= c.request.Epoch || other):
-		// This replica has applied the entry that created the edge's room, and the room no longer exists. Or the
-		// epoch is of another cluster, so this replica will never reach it.
-		old := c.request.Epoch
-		c.early, c.request.Epoch, c.request.After = true, 0, 0
-		return exists, false, w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Gone{Gone: &rpc.RoomGone{Room: c.room, Epoch: old}}})
-	case !c.responded:
-		c.early = c.early || !exists && c.request.Epoch == 0
-		if c.early && c.feed.mirrors && !c.reportedAbsent {
-			c.reportedAbsent = true
-			return false, false, w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Gone{Gone: &rpc.RoomGone{Room: c.room}}})
-		}
-		return false, false, nil // the tail cache marks the cursor when the room is created
+		return info.exists, false, w.sendGone(c, droppedEpoch)
 	}
+
 	c.tails.seek(c, c.epoch, c.next, info.Head)
 	switch {
 	case c.next > info.Head:
@@ -93,6 +84,8 @@ func (w *feedWriter) serve(c *cursor) (again, delay bool, err error) {
 	case c.next < info.First:
 		return true, false, w.skipTrimmed(c, info.First)
 	}
+
+	// The next message is only in a store: see readNext.
 	c.behind = true
 	if c.mirror != nil {
 		w.remote = append(w.remote, c)
@@ -102,9 +95,57 @@ func (w *feedWriter) serve(c *cursor) (again, delay bool, err error) {
 	return false, false, nil
 }
 
+// serveNew is serve for a cursor that has not sent Subscribed yet.
+func (w *feedWriter) serveNew(c *cursor, info *roomView) (again, delay bool, err error) {
+	// An epoch beyond this replica's log means that the replica is behind, or that the epoch is from another cluster.
+	requestedEpoch := c.request.Epoch
+	if requestedEpoch > info.index && c.origin == originUnknown {
+		c.origin = w.s.originOf(c)
+		if c.origin == originUnknown {
+			c.delayedUntil = time.Now().Add(updateEvery)
+			return false, true, nil
+		}
+	}
+
+	foreignEpoch := c.origin == otherCluster
+	if info.exists && (info.Epoch >= requestedEpoch || foreignEpoch) {
+		return true, false, w.respond(c, info)
+	}
+
+	// This replica has applied the entry that created the edge's room, and the room no longer exists. Or the
+	// epoch is of another cluster, so this replica will never reach it.
+	if requestedEpoch != 0 && (info.index >= requestedEpoch || foreignEpoch) {
+		c.awaitNewRoom()
+		return info.exists, false, w.sendGone(c, requestedEpoch)
+	}
+
+	// The tail cache marks the cursor when the room is created. Only a mirror is told that it does not exist yet.
+	if !info.exists && requestedEpoch == 0 {
+		c.early = true
+	}
+	if c.early && c.feed.mirrors && !c.reportedAbsent {
+		c.reportedAbsent = true
+		return false, false, w.sendGone(c, 0)
+	}
+	return false, false, nil
+}
+
+// awaitNewRoom forgets the requested position, so that the next room of this name is sent from its first message.
+func (c *cursor) awaitNewRoom() {
+	c.early = true
+	c.request.Epoch = 0
+	c.request.After = 0
+}
+
+func (w *feedWriter) sendGone(c *cursor, epoch uint64) error {
+	return w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Gone{Gone: &rpc.RoomGone{Room: c.room, Epoch: epoch}}})
+}
+
 // respond sends Subscribed, and a gap if the edge has missed messages that are no longer available.
 func (w *feedWriter) respond(c *cursor, info *roomView) error {
 	request := &c.request
+
+	// The feed begins after the message start.
 	start := request.GetAfter()
 	switch {
 	case c.early:
@@ -118,9 +159,14 @@ func (w *feedWriter) respond(c *cursor, info *roomView) error {
 	case request.GetEpoch() != info.Epoch, start < info.First-1:
 		start = info.First - 1
 	}
-	c.responded, c.updated, c.members, c.countsOnly = true, time.Time{}, info.Members, info.CountsOnly
+
+	c.responded = true
+	c.updated = time.Time{}
+	c.members = info.Members
+	c.countsOnly = info.CountsOnly
 	c.tails.seek(c, info.Epoch, start+1, info.Head)
 	c.survive = w.s.survives(c)
+
 	m := &rpc.Subscribed{
 		Room: c.room, Epoch: info.Epoch, First: info.First, Head: info.Head, Members: info.Members, CountsOnly: info.CountsOnly,
 		Policy: info.Policy, Survive: c.survive, Start: start, Reactions: info.Reactions, Settings: info.settings, Review: info.review,
@@ -135,6 +181,7 @@ func (w *feedWriter) respond(c *cursor, info *roomView) error {
 	if err != nil || request.GetEpoch() == 0 {
 		return err
 	}
+
 	switch {
 	case request.GetEpoch() != info.Epoch:
 		return w.sendGap(c, request.GetEpoch(), request.GetAfter()+1, 0, "epoch")
@@ -158,7 +205,9 @@ func (w *feedWriter) sendBlocks(c *cursor, blocks []msglog.Block) error {
 		if err != nil {
 			return status.Error(codes.DataLoss, err.Error())
 		}
-		n, size := 1, len(m.GetRecords())
+
+		n := 1
+		size := len(m.GetRecords())
 		for n < len(blocks) && size+len(blocks[n].Records) <= maxBlock {
 			size += len(blocks[n].Records)
 			n++
@@ -171,8 +220,11 @@ func (w *feedWriter) sendBlocks(c *cursor, blocks []msglog.Block) error {
 				m.Count += blocks[1+i].Count
 				m.Traces = append(m.Traces, blocks[1+i].Traces...)
 			}
-			m.Records, m.Crc, m.RetainedFrom = joined, protocol.CRC(joined), blocks[n-1].RetainedFrom
+			m.Records = joined
+			m.Crc = protocol.CRC(joined)
+			m.RetainedFrom = blocks[n-1].RetainedFrom
 		}
+
 		if err := w.sendBlock(c, m); err != nil {
 			return err
 		}
@@ -195,6 +247,7 @@ func (w *feedWriter) sendUpdate(c *cursor) (delay bool, err error) {
 	if !c.tails.hasUpdate(c) {
 		return false, nil
 	}
+
 	now := time.Now()
 	if due := c.updated.Add(updateEvery); due.After(now) && !c.tails.hasUrgentUpdate(c) {
 		delay = c.delayedUntil.Before(now) // otherwise the cursor is already in the list of delayed ones
@@ -203,27 +256,40 @@ func (w *feedWriter) sendUpdate(c *cursor) (delay bool, err error) {
 		}
 		return delay, nil
 	}
+
 	u, ok := c.tails.takeUpdate(c)
 	if !ok {
 		return false, nil
 	}
+
 	survive := w.s.survives(c)
 	if u.surviveOnly {
 		if survive == c.survive {
 			return false, nil
 		}
-		u.epoch, u.members, u.countsOnly = c.epoch, c.members, c.countsOnly
+		u.epoch = c.epoch
+		u.members = c.members
+		u.countsOnly = c.countsOnly
 	}
+
 	if u.all {
 		info, err := c.lookup(c.room, rpc.NewestReshard(c.routes.state), true)
 		if err != nil || !info.exists || info.Epoch != c.epoch {
 			return false, err // the room was dropped or moved meanwhile, and the cursor is marked for that
 		}
-		u.epoch, u.members, u.countsOnly, u.policy, u.reactions = info.Epoch, info.Members, info.CountsOnly, info.Policy, info.Reactions
-		u.moderation, u.retainedFrom = cmp.Or(info.Moderation, &rpc.ModerationState{}), info.First
-		u.settings, u.review = cmp.Or(info.settings, &rpc.RoomSettings{}), cmp.Or(info.review, &wire.ReviewState{})
+		u.epoch = info.Epoch
+		u.members = info.Members
+		u.countsOnly = info.CountsOnly
+		u.policy = info.Policy
+		u.reactions = info.Reactions
+		u.moderation = cmp.Or(info.Moderation, &rpc.ModerationState{})
+		u.retainedFrom = info.First
+		u.settings = cmp.Or(info.settings, &rpc.RoomSettings{})
+		u.review = cmp.Or(info.review, &wire.ReviewState{})
 	}
-	c.updated, c.survive = now, survive
+
+	c.updated = now
+	c.survive = survive
 	m := &rpc.RoomUpdate{
 		Room: c.room, Epoch: u.epoch, Members: u.members, CountsOnly: u.countsOnly, Joined: u.joined, Left: u.left, Policy: u.policy,
 		Survive: survive, Reactions: u.reactions, Settings: u.settings, Review: u.review, RetainedFrom: u.retainedFrom, Denials: u.denials,
@@ -235,7 +301,9 @@ func (w *feedWriter) sendUpdate(c *cursor) (delay bool, err error) {
 	default:
 		m.Moderation = u.moderation.Whole()
 	}
-	c.members, c.countsOnly = u.members, u.countsOnly
+
+	c.members = u.members
+	c.countsOnly = u.countsOnly
 	return false, w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Update{Update: m}})
 }
 

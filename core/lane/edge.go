@@ -12,7 +12,7 @@ type Edge struct {
 	identity    string
 	lanes       *lanes
 	fenced      chan struct{}
-	batch       []respond // owned by Flush
+	batch       []response // owned by Flush
 }
 
 // NewEdge returns an edge that is not attached yet. identity is from its certificate.
@@ -36,17 +36,17 @@ func (e *Edge) Fenced() <-chan struct{} { return e.fenced }
 func (e *Edge) Flush(stream rpc.Core_AttachServer) error {
 	e.batch = e.lanes.out.take(e.batch)
 	cost := 0
-	for _, a := range e.batch {
+	for _, queued := range e.batch {
 		m := &rpc.AttachResponse{}
-		if a.results != nil {
-			m.Frame = &rpc.AttachResponse_Results{Results: a.results}
+		if queued.results != nil {
+			m.Frame = &rpc.AttachResponse_Results{Results: queued.results}
 		} else {
-			m.Frame = &rpc.AttachResponse_Reset_{Reset_: a.reset}
+			m.Frame = &rpc.AttachResponse_Reset_{Reset_: queued.reset}
 		}
 		if err := stream.Send(m); err != nil {
 			return err
 		}
-		cost += a.cost
+		cost += queued.cost
 	}
 	e.lanes.release(cost)
 	return nil

@@ -66,7 +66,7 @@ func newLanes(r *Router, forward bool, limit int) *lanes {
 func (l *lanes) propose(ctx context.Context, edge uint64, p *rpc.Proposal) error {
 	shard := l.router.cfg.Shards.Open(p.GetShard())
 	key := laneKey{edge, p.GetShard()}
-	n, cost, err := checkProposal(edge, p, shard)
+	count, cost, err := checkProposal(edge, p, shard)
 	switch {
 	case err == nil:
 	case errors.Is(err, errLevel):
@@ -80,15 +80,17 @@ func (l *lanes) propose(ctx context.Context, edge uint64, p *rpc.Proposal) error
 		l.refuse(key, p.GetGeneration(), protocol.BadCommand)
 		return nil
 	}
+
 	if err := l.wait(ctx, cost); err != nil {
 		return err
 	}
 
-	leader := shard != nil && shard.IsLeader()
+	isLeader := shard != nil && shard.IsLeader()
 	var via *relay
-	if !leader && l.forward {
+	if !isLeader && l.forward {
 		via = l.router.relayTo(key.shard)
 	}
+
 	l.mu.Lock()
 	ln := l.laneLocked(key)
 	if p.GetGeneration() <= ln.closedGeneration {
@@ -98,27 +100,34 @@ func (l *lanes) propose(ctx context.Context, edge uint64, p *rpc.Proposal) error
 	if k := len(ln.pending); k > 0 && ln.pending[k-1].generation < p.GetGeneration() {
 		l.leaveLocked(ln, p.GetGeneration()-1) // the edge has started a new generation by itself
 	}
-	k := len(ln.pending)
-	if !leader && via == nil || k > 0 && ln.pending[k-1].via != via {
+
+	// Proposals must stay in order, so a lane cannot change its route while some are pending.
+	noRoute := !isLeader && via == nil
+	routeChanged := len(ln.pending) > 0 && ln.pending[len(ln.pending)-1].via != via
+	if noRoute || routeChanged {
 		l.resetLocked(key, ln, p.GetGeneration(), protocol.NoLeader, resetWait())
 		l.mu.Unlock()
 		return nil
 	}
-	ln.pending = append(ln.pending, pendingProposal{p.GetGeneration(), p.GetFirst(), n, cost, via})
+
+	ln.pending = append(ln.pending, pendingProposal{generation: p.GetGeneration(), first: p.GetFirst(), count: count, cost: cost, via: via})
 	l.bytes += cost
 	l.mu.Unlock()
 
 	if via != nil {
-		if !via.send(ctx, relayed{edge, p, n, cost}) {
+		if !via.send(ctx, relayed{edge, p, count, cost}) {
 			l.reset(key, p.GetGeneration(), protocol.NoLeader, resetWait())
 		}
 		return nil
 	}
+
 	if !p.GetShardTime() {
 		removeDeadlines(p.GetCommands())
 	}
-	generation, first := p.GetGeneration(), p.GetFirst()
-	done := func(i int, effects any, err error) { l.applied(key, generation, first, n, i, effects, err) }
+	generation := p.GetGeneration()
+	first := p.GetFirst()
+	done := func(i int, effects any, err error) { l.applied(key, generation, first, count, i, effects, err) }
+
 	if shard.NearlyFull() {
 		stripped, found := stripContent(p.GetCommands())
 		if found && !shard.Allows(rpc.LevelDiskFull) {
@@ -127,6 +136,7 @@ func (l *lanes) propose(ctx context.Context, edge uint64, p *rpc.Proposal) error
 		}
 		p.Commands = stripped
 	}
+
 	if len(p.GetTraces()) > 0 {
 		l.router.cfg.SubmitTraced(shard, edge, p, done)
 		return nil
@@ -137,9 +147,12 @@ func (l *lanes) propose(ctx context.Context, edge uint64, p *rpc.Proposal) error
 
 // renewalWait returns how long a proposal may wait for other ones. It is 0 unless the proposal only renews a lease.
 func renewalWait(shard *replica.Shard, edge uint64, p *rpc.Proposal) (wait time.Duration) {
-	if command, rest, _ := rpc.NextCommand(p.GetCommands()); p.GetFirst() == 1 || len(rest) > 0 || !room.IsLease(command) {
+	command, rest, _ := rpc.NextCommand(p.GetCommands())
+	onlyRenews := p.GetFirst() != 1 && len(rest) == 0 && room.IsLease(command)
+	if !onlyRenews {
 		return 0
 	}
+
 	now, _ := shard.Time()
 	shards.ViewRooms(shard, func(rooms *room.Shard) { wait = rooms.RenewalWait(edge, now) })
 	return wait
@@ -162,6 +175,7 @@ func checkProposal(edge uint64, p *rpc.Proposal, shard *replica.Shard) (n, cost 
 	case p.GetShard() == 0:
 		return 0, 0, status.Error(codes.InvalidArgument, "shard 0 is control, and has no rooms")
 	}
+
 	rest := p.GetCommands()
 	for ; len(rest) > 0; n++ {
 		command, after, ok := rpc.NextCommand(rest)
@@ -176,6 +190,7 @@ func checkProposal(edge uint64, p *rpc.Proposal, shard *replica.Shard) (n, cost 
 			return 0, 0, errLevel
 		}
 	}
+
 	if n > maxProposalCommands {
 		return 0, 0, status.Errorf(codes.InvalidArgument, "a proposal has %d commands; at most %d are allowed", n, maxProposalCommands)
 	}
@@ -208,14 +223,17 @@ func (l *lanes) release(cost int) {
 	signal(l.freed)
 }
 
+// laneLocked returns a lane, which it creates if necessary. It also removes idle lanes from time to time.
 func (l *lanes) laneLocked(key laneKey) *lane {
-	ln, now := l.byKey[key], time.Now()
+	ln := l.byKey[key]
+	now := time.Now()
 	if full := ln == nil && len(l.byKey) >= maxLanes; full || now.Sub(l.swept) > laneLasts {
 		l.swept = now
 		maps.DeleteFunc(l.byKey, func(k laneKey, old *lane) bool {
 			return k != key && len(old.pending) == 0 && (full || now.Sub(old.used) > laneLasts)
 		})
 	}
+
 	if ln == nil {
 		ln = &lane{}
 		l.byKey[key] = ln
@@ -228,10 +246,12 @@ func (l *lanes) laneLocked(key laneKey) *lane {
 // or has failed.
 func (l *lanes) applied(key laneKey, generation, first uint64, count, i int, effects any, err error) {
 	if err != nil {
-		code, wait := protocol.NoLeader, resetWait()
+		code := protocol.NoLeader
+		wait := resetWait()
 		switch {
 		case errors.Is(err, replica.ErrDiskFull):
-			code, wait = protocol.DiskFull, fullWait
+			code = protocol.DiskFull
+			wait = fullWait
 		case errors.Is(err, replica.ErrOverloaded):
 			code = protocol.Overloaded
 		case errors.Is(err, replica.ErrNotLeader):
@@ -240,17 +260,18 @@ func (l *lanes) applied(key laneKey, generation, first uint64, count, i int, eff
 		l.reset(key, generation, code, wait)
 		return
 	}
-	did := effects.(*room.Effects)
-	sections := did.Sections
+
+	entry := effects.(*room.Effects)
+	sections := entry.Sections
 	if i >= len(sections) {
 		panic("lane: an entry's effects have fewer sections than the entry")
 	}
-	r := &sections[i]
-	if r.Reset != protocol.OK || len(r.Results) != count {
-		l.reset(key, generation, r.Reset, resetWait())
+	section := &sections[i]
+	if section.Reset != protocol.OK || len(section.Results) != count {
+		l.reset(key, generation, section.Reset, resetWait())
 		return
 	}
-	l.respond(key, &rpc.ProposalResults{Shard: key.shard, Generation: generation, First: first, Results: r.Results, TimeMs: did.Time})
+	l.respond(key, &rpc.ProposalResults{Shard: key.shard, Generation: generation, First: first, Results: section.Results, TimeMs: entry.Time})
 }
 
 // respond queues results for the stream if they are for the oldest pending proposal. Results may cover several
@@ -262,18 +283,22 @@ func (l *lanes) respond(key laneKey, r *rpc.ProposalResults) {
 	if ln == nil || len(ln.pending) == 0 || ln.pending[0].generation != r.GetGeneration() || ln.pending[0].first != r.GetFirst() {
 		return // of a generation that was reset
 	}
-	left, cost, n := len(r.GetResults()), 0, 0
-	for left > 0 && n < len(ln.pending) && ln.pending[n].count <= left {
-		left -= ln.pending[n].count
-		cost += ln.pending[n].cost
-		n++
+
+	unmatched := len(r.GetResults())
+	cost := 0
+	answered := 0
+	for unmatched > 0 && answered < len(ln.pending) && ln.pending[answered].count <= unmatched {
+		unmatched -= ln.pending[answered].count
+		cost += ln.pending[answered].cost
+		answered++
 	}
-	if left != 0 {
+	if unmatched != 0 {
 		l.resetLocked(key, ln, r.GetGeneration(), protocol.Fenced, resetWait()) // the results do not match the proposals
 		return
 	}
-	ln.pending = slices.Delete(ln.pending, 0, n)
-	l.out.put(respond{edge: key.edge, results: r, cost: cost})
+
+	ln.pending = slices.Delete(ln.pending, 0, answered)
+	l.out.put(response{edge: key.edge, results: r, cost: cost})
 }
 
 // reset ends a generation, once. The edge then sends all unanswered commands again in the next generation.
@@ -298,7 +323,7 @@ func (l *lanes) resetLocked(key laneKey, ln *lane, generation uint64, code proto
 	l.leaveLocked(ln, generation)
 	l.bytes += resetCost
 	l.router.metrics.resets.WithLabelValues(code.Name()).Inc()
-	l.out.put(respond{edge: key.edge, cost: resetCost, reset: &rpc.LaneReset{
+	l.out.put(response{edge: key.edge, cost: resetCost, reset: &rpc.LaneReset{
 		Shard: key.shard, Generation: generation, Code: uint32(code), RetryAfterMs: uint64(wait.Milliseconds()),
 	}})
 }

@@ -18,7 +18,10 @@ func stripContent(commands []byte) (stripped []byte, found bool) {
 		err := proto.Unmarshal(command, &decoded) // the shard rejects a malformed command
 		if p := decoded.GetPublish(); err == nil && p != nil && p.Verdict < rpc.VerdictRefused {
 			p.Origin = cmp.Or(p.Origin, protocol.BodyHash(p.Body))
-			p.Verdict, p.Body, p.Facts, found = rpc.VerdictNoSpace, nil, nil, true
+			p.Verdict = rpc.VerdictNoSpace
+			p.Body = nil
+			p.Facts = nil
+			found = true
 			command, _ = proto.Marshal(&decoded) // it was just decoded
 		}
 		stripped = rpc.AppendCommand(stripped, command)

@@ -7,7 +7,7 @@ import (
 )
 
 // A response is sent back to a lane's edge: results, or the lane's reset.
-type respond struct {
+type response struct {
 	edge    uint64
 	results *rpc.ProposalResults
 	reset   *rpc.LaneReset
@@ -21,43 +21,48 @@ const resetCost = 64
 // is released after it was sent.
 type outbox struct {
 	mu        sync.Mutex // guards responses
-	responses []respond
+	responses []response
 
 	wake chan struct{} // capacity 1: responses is not empty
 }
 
 func newOutbox() *outbox { return &outbox{wake: make(chan struct{}, 1)} }
 
-func (o *outbox) put(a respond) {
+func (o *outbox) put(next response) {
 	o.mu.Lock()
-	if !o.mergeLocked(a) {
-		o.responses = append(o.responses, a)
+	if !o.mergeLocked(next) {
+		o.responses = append(o.responses, next)
 	}
 	o.mu.Unlock()
 	signal(o.wake)
 }
 
 // mergeLocked appends results to the last queued response, if they continue it.
-func (o *outbox) mergeLocked(a respond) bool {
-	if len(o.responses) == 0 || a.results == nil {
+func (o *outbox) mergeLocked(next response) bool {
+	if len(o.responses) == 0 || next.results == nil {
 		return false
 	}
 	last := &o.responses[len(o.responses)-1]
 	r := last.results
-	if r == nil || last.edge != a.edge || r.GetShard() != a.results.GetShard() ||
-		r.GetGeneration() != a.results.GetGeneration() ||
-		r.GetFirst()+uint64(len(r.GetResults())) != a.results.GetFirst() ||
-		len(r.GetResults())+len(a.results.GetResults()) > maxProposalCommands {
+	if r == nil {
 		return false
 	}
-	r.Results = append(r.Results, a.results.GetResults()...)
-	r.TimeMs = a.results.GetTimeMs()
-	last.cost += a.cost
+
+	sameLane := last.edge == next.edge && r.GetShard() == next.results.GetShard() && r.GetGeneration() == next.results.GetGeneration()
+	consecutive := r.GetFirst()+uint64(len(r.GetResults())) == next.results.GetFirst()
+	fits := len(r.GetResults())+len(next.results.GetResults()) <= maxProposalCommands
+	if !sameLane || !consecutive || !fits {
+		return false
+	}
+
+	r.Results = append(r.Results, next.results.GetResults()...)
+	r.TimeMs = next.results.GetTimeMs()
+	last.cost += next.cost
 	return true
 }
 
 // take returns the queued responses in order, and reuses the given slice for the next ones.
-func (o *outbox) take(empty []respond) []respond {
+func (o *outbox) take(empty []response) []response {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	taken := o.responses

@@ -41,6 +41,7 @@ func (r *Router) relayTo(shard uint32) *relay {
 	if !ok || id == r.cfg.Node || address == "" {
 		return nil
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	l := r.relays[address]
@@ -68,12 +69,15 @@ func (l *relay) send(ctx context.Context, r relayed) bool {
 			break
 		}
 		l.mu.Unlock()
+
 		select {
 		case <-l.freed:
 		case <-ctx.Done():
 			return false
 		}
 	}
+
+	// The loop has left l.mu locked.
 	l.queued += r.bytes
 	if !l.mergeLocked(r) {
 		l.queue = append(l.queue, r)
@@ -88,25 +92,31 @@ func (l *relay) mergeLocked(r relayed) bool {
 	if len(l.queue) == 0 {
 		return false
 	}
+
 	last := &l.queue[len(l.queue)-1]
-	p, q := r.proposal, last.proposal
-	if last.edge != r.edge || q.GetShardTime() != p.GetShardTime() || q.GetShard() != p.GetShard() || q.GetGeneration() != p.GetGeneration() ||
-		q.GetFirst()+uint64(last.commands) != p.GetFirst() ||
-		last.bytes+r.bytes > maxMergedBytes || last.commands+r.commands > maxProposalCommands {
+	next := r.proposal
+	previous := last.proposal
+	sameLane := last.edge == r.edge && previous.GetShard() == next.GetShard() && previous.GetGeneration() == next.GetGeneration()
+	sameClock := previous.GetShardTime() == next.GetShardTime()
+	consecutive := previous.GetFirst()+uint64(last.commands) == next.GetFirst()
+	fits := last.bytes+r.bytes <= maxMergedBytes && last.commands+r.commands <= maxProposalCommands
+	if !sameLane || !sameClock || !consecutive || !fits {
 		return false
 	}
-	q.Commands = append(q.Commands, p.GetCommands()...)
-	q.Traces = append(q.Traces, p.GetTraces()...)
+
+	previous.Commands = append(previous.Commands, next.GetCommands()...)
+	previous.Traces = append(previous.Traces, next.GetTraces()...)
 	last.commands += r.commands
 	last.bytes += r.bytes
 	return true
 }
 
+// run opens a stream whenever there are proposals, until ctx ends.
 func (l *relay) run(ctx context.Context) {
 	for {
 		var retry <-chan time.Time // edges leave a node whose relay fails, so no proposal would make it try again
-		failed := l.failing.Load()
-		if failed {
+		wasFailing := l.failing.Load()
+		if wasFailing {
 			retry = time.After(resetWaitMax)
 		}
 		select {
@@ -119,16 +129,22 @@ func (l *relay) run(ctx context.Context) {
 				continue
 			}
 		}
+
 		err := l.stream(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		if !failed || !l.failing.Load() {
+
+		// Repeated failures to connect are reported only once.
+		if !wasFailing || !l.failing.Load() {
 			l.router.log.Warn("relay to another node ended", "node", l.address, "error", err)
 			l.router.metrics.relayBreaks.Inc()
 		}
+
+		// The edges send their unanswered commands again after the reset, so the queue is dropped.
 		l.mu.Lock()
-		l.queue, l.queued = nil, 0
+		l.queue = nil
+		l.queued = 0
 		l.down = time.Now().Add(resetWaitMin)
 		l.mu.Unlock()
 		signal(l.freed)
@@ -142,6 +158,7 @@ func (l *relay) stream(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream, err := rpc.NewPeerClient(conn).Relay(ctx)
@@ -149,13 +166,16 @@ func (l *relay) stream(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	broken := make(chan error, 1)
 	go func() { broken <- l.receive(stream.Recv) }()
+
 	var batch []relayed
 	for {
 		l.mu.Lock()
 		batch, l.queue = l.queue, batch[:0]
 		l.mu.Unlock()
+
 		for i := range batch {
 			r := batch[i]
 			batch[i] = relayed{}
@@ -170,6 +190,7 @@ func (l *relay) stream(ctx context.Context) error {
 		if len(batch) > 0 {
 			continue
 		}
+
 		select {
 		case err := <-broken:
 			return err
@@ -206,6 +227,7 @@ func (r *Router) ServeRelay(stream rpc.Peer_RelayServer) error {
 	l := newLanes(r, false, maxRelayBytes)
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
+
 	broken := make(chan error, 1)
 	r.wg.Go(func() {
 		for {
@@ -219,7 +241,8 @@ func (r *Router) ServeRelay(stream rpc.Peer_RelayServer) error {
 			}
 		}
 	})
-	var batch []respond
+
+	var batch []response
 	for {
 		select {
 		case <-l.out.wake:
@@ -228,19 +251,20 @@ func (r *Router) ServeRelay(stream rpc.Peer_RelayServer) error {
 		case <-r.ctx.Done():
 			return call.ErrClosing
 		}
+
 		batch = l.out.take(batch)
 		cost := 0
-		for _, a := range batch {
-			m := &rpc.RelayResponse{Edge: a.edge}
-			if a.results != nil {
-				m.Frame = &rpc.RelayResponse_Results{Results: a.results}
+		for _, queued := range batch {
+			m := &rpc.RelayResponse{Edge: queued.edge}
+			if queued.results != nil {
+				m.Frame = &rpc.RelayResponse_Results{Results: queued.results}
 			} else {
-				m.Frame = &rpc.RelayResponse_Reset_{Reset_: a.reset}
+				m.Frame = &rpc.RelayResponse_Reset_{Reset_: queued.reset}
 			}
 			if err := stream.Send(m); err != nil {
 				return err
 			}
-			cost += a.cost
+			cost += queued.cost
 		}
 		l.release(cost)
 	}

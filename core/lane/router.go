@@ -68,6 +68,7 @@ func (r *Router) Attach(e *Edge, incarnation uint64) error {
 	e.incarnation = incarnation
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	old := r.edges[e.incarnation]
 	switch {
 	case old != nil && old.identity != e.identity:
@@ -75,6 +76,7 @@ func (r *Router) Attach(e *Edge, incarnation uint64) error {
 	case old == nil && len(r.edges) >= maxEdges:
 		return status.Errorf(codes.ResourceExhausted, "%d edges are attached to this node, which is its limit; attach to another one", maxEdges)
 	}
+
 	if old != nil {
 		close(old.fenced)
 	}
