@@ -11,11 +11,13 @@ import (
 // CheckDrill returns an error that names what a drill would stop, given the voters that control and the shards have now.
 // When a link is down, each of them may go on at either end. Control needs an edge on its side.
 func CheckDrill(state *rpc.ControlState, shards []*rpc.ShardStatus, d *rpc.Drill) error {
-	outages, during := []*rpc.Drill{d}, fmt.Sprintf("without %s %s", d.GetPart(), d.GetName())
+	outages := []*rpc.Drill{d}
+	during := fmt.Sprintf("without %s %s", d.GetPart(), d.GetName())
 	if rpc.IsLinkDrill(d) { // a long delay works like a partition
 		outages = []*rpc.Drill{{Part: rpc.PartRegion, Name: d.GetName()}, {Part: rpc.PartRegion, Name: d.GetOther()}}
 		during = fmt.Sprintf("without the link between %s and %s", d.GetName(), d.GetOther())
 	}
+
 	var stopped, placements []string
 	for _, s := range shards {
 		survived := slices.DeleteFunc(slices.Clone(outages), func(o *rpc.Drill) bool { return !hasQuorum(state, s.GetVoters(), o) })
@@ -31,6 +33,7 @@ func CheckDrill(state *rpc.ControlState, shards []*rpc.ShardStatus, d *rpc.Drill
 			return fmt.Errorf("%s, the side with control's majority would have no edge for the clients: start one there first", during)
 		}
 	}
+
 	if len(placements) > 0 {
 		stopped = append(stopped, "the rooms of placement "+strings.Join(placements, ", "))
 	}

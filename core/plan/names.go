@@ -15,16 +15,25 @@ var ErrTooComplex = errors.New("the patterns that choose placements can be combi
 
 // samples returns one name for each combination of patterns that some name matches. Whatever is decided by these
 // patterns alone is the same for all names of a combination, so the samples stand for all names.
+//
+// For "eu/*" and "*/vip", there are four samples: one that matches neither, one for each alone, and "eu/vip".
+//
+// The search is breadth-first. It extends a name byte by byte, and tracks how far the name has got in each pattern. Two
+// names with the same positions behave alike from there on, so only the first is extended.
 func samples(patterns []string) ([]string, error) {
 	// A position in text stands for the rest of its pattern. Each pattern ends with end, which no name contains.
-	const end, other = 0, 1
+	const end = 0
+	const other = 1 // stands for every byte that no pattern expects next
 	text := strings.Join(patterns, "\x00") + "\x00"
-	add := func(to []int32, at int) []int32 {
+
+	// A star may match nothing, so the position after it is reached too.
+	addPosition := func(to []int32, at int) []int32 {
 		for ; text[at] == '*'; at++ {
 			to = append(to, int32(at))
 		}
 		return append(to, int32(at))
 	}
+
 	type state struct {
 		name string
 		at   []int32
@@ -32,31 +41,36 @@ func samples(patterns []string) ([]string, error) {
 	var first state
 	for at := range len(text) {
 		if at == 0 || text[at-1] == end {
-			first.at = add(first.at, at)
+			first.at = addPosition(first.at, at)
 		}
 	}
+
 	var names []string
 	var searched int
-	visited, combinations := map[string]bool{}, map[string]bool{}
+	visited := map[string]bool{}
+	combinations := map[string]bool{}
 	for queue := []state{first}; len(queue) > 0; queue = queue[1:] {
-		s, next := queue[0], []byte{other}
-		for _, at := range s.at {
-			if b := text[at]; b != end && b != '*' && !slices.Contains(next, b) {
-				next = append(next, b)
+		current := queue[0]
+		nextBytes := []byte{other}
+		for _, at := range current.at {
+			if b := text[at]; b != end && b != '*' && !slices.Contains(nextBytes, b) {
+				nextBytes = append(nextBytes, b)
 			}
 		}
-		for _, b := range next {
-			searched += len(s.at)
+
+		for _, b := range nextBytes {
+			searched += len(current.at)
 			if searched > maxSearch {
 				return nil, ErrTooComplex
 			}
+
 			var to []int32
-			for _, at := range s.at {
+			for _, at := range current.at {
 				switch text[at] {
 				case '*':
-					to = add(to, int(at))
+					to = addPosition(to, int(at))
 				case b:
-					to = add(to, int(at)+1)
+					to = addPosition(to, int(at)+1)
 				}
 			}
 			slices.Sort(to)
@@ -64,9 +78,11 @@ func samples(patterns []string) ([]string, error) {
 			if !visit(visited, to) {
 				continue
 			}
-			name := s.name + string([]byte{b})
+
+			name := current.name + string([]byte{b})
 			queue = append(queue, state{name, to})
-			if visit(combinations, slices.DeleteFunc(slices.Clone(to), func(at int32) bool { return text[at] != end })) {
+			matched := slices.DeleteFunc(slices.Clone(to), func(at int32) bool { return text[at] != end })
+			if visit(combinations, matched) {
 				names = append(names, name)
 			}
 		}

@@ -20,6 +20,7 @@ func Samples(state *rpc.ControlState, patterns []string) (map[string][]uint32, e
 			set[feedPrefix+rule.GetPattern()] = true
 		}
 	}
+
 	names, err := samplesWithReshards(state, set)
 	all := map[string][]uint32{}
 	for _, name := range names {
@@ -35,21 +36,25 @@ func checkOverlaps(state *rpc.ControlState) error {
 	if len(own) == 0 {
 		return nil
 	}
+
 	named := slices.DeleteFunc(rpc.PlacementPolicies(state), func(p *rpc.Policy) bool { return p.GetPlacement() == "" || protocol.IsFeed(p.GetPattern()) })
 	var patterns []string
 	for _, p := range named {
 		patterns = append(patterns, p.GetPattern())
 	}
+
 	names, err := samples(patterns)
 	for _, name := range names {
 		winner := rpc.MatchPolicy(own, name)
 		if winner == nil {
 			continue
 		}
+
 		for i, p := range named {
 			if p.GetPlacement() == winner.GetPlacement() || !protocol.MatchPattern(p.GetPattern(), name) || narrower(winner.GetPattern(), p.GetPattern()) {
 				continue
 			}
+
 			kind := "policy"
 			if i < len(own) {
 				kind = "pattern"

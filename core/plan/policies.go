@@ -19,21 +19,27 @@ func CheckPolicies(state *rpc.ControlState) error {
 	if err := checkOverlaps(state); err != nil {
 		return err
 	}
+
 	policies := slices.DeleteFunc(rpc.PlacementPolicies(state), func(p *rpc.Policy) bool { return protocol.IsFeed(p.GetPattern()) })
 	regions := func(p *rpc.Policy) []string { return rpc.FindPlacement(state, p.GetPlacement()).GetRegions() }
+
+	// The policies after the last confined one cannot take rooms from a confined one.
 	for len(policies) > 0 && len(regions(policies[len(policies)-1])) == 0 {
 		policies = policies[:len(policies)-1]
 	}
+
 	patterns := []string{"*"}
 	for _, p := range policies {
 		patterns = append(patterns, p.GetPattern())
 	}
+
 	names, err := samples(patterns)
 	for _, name := range names {
 		first := rpc.MatchPolicy(policies, name)
 		if first == nil || first.GetPlacement() != "" {
 			continue
 		}
+
 		i := slices.IndexFunc(policies, func(p *rpc.Policy) bool { return p.GetPlacement() != "" && protocol.MatchPattern(p.GetPattern(), name) })
 		if i >= 0 && len(regions(policies[i])) > 0 {
 			return fmt.Errorf("the policy of pattern %q comes before that of %q and names no placement, so its rooms would not stay in %s: give it the placement %s, or %s if you mean that",
@@ -49,28 +55,37 @@ func Preview(state *rpc.ControlState) (*rpc.PolicyPlan, error) {
 	if err := cmp.Or(err, CheckPolicies(state)); err != nil {
 		return nil, err
 	}
-	plan, shards, policies := &rpc.PolicyPlan{}, rpc.RoomShards(state), rpc.PlacementPolicies(state)
+
+	plan := &rpc.PolicyPlan{}
+	shards := rpc.RoomShards(state)
+	policies := rpc.PlacementPolicies(state)
 	parts := map[string]uint32{} // by placement: the shards that have names for it. Each part may become a shard
 	for _, shard := range shards {
-		own, wanted := rpc.PlacementOf(state, shard).GetName(), map[string]bool{}
+		own := rpc.PlacementOf(state, shard).GetName()
+		wanted := map[string]bool{}
 		for _, name := range names[shard] {
 			wanted[rpc.WantedPlacement(policies, name)] = true
 		}
 		if len(wanted) == 0 {
 			wanted[own] = true
 		}
+
 		for placement := range wanted {
 			parts[placement]++
 			if placement != own {
-				plan.Shards, plan.Placements = append(plan.Shards, shard), append(plan.Placements, placement)
+				plan.Shards = append(plan.Shards, shard)
+				plan.Placements = append(plan.Placements, placement)
 			}
 		}
 	}
+
 	for placement, n := range parts {
 		plan.NewShards += max(n, rpc.FindPlacement(state, placement).GetMinShards())
 	}
 	plan.NewShards -= uint32(len(shards))
+
 	slices.Sort(plan.Placements)
-	plan.Shards, plan.Placements = slices.Compact(plan.Shards), slices.Compact(plan.Placements)
+	plan.Shards = slices.Compact(plan.Shards)
+	plan.Placements = slices.Compact(plan.Placements)
 	return plan, nil
 }

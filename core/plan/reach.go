@@ -18,11 +18,13 @@ func ShardsFor(state *rpc.ControlState, pattern string) (shards []uint32) {
 	if pattern == "*" || len(pattern) > rpc.MaxPattern || rpc.NewestReshard(state) == 0 {
 		return rpc.RoomShards(state)
 	}
+
 	subjects := subjectsOf(pattern)
 	names, err := samplesWithReshards(state, maps.Clone(subjects))
 	if err != nil {
 		return rpc.RoomShards(state)
 	}
+
 	for _, name := range names {
 		for subject := range subjects {
 			if protocol.MatchPattern(subject, name) {
@@ -42,10 +44,13 @@ func subjectsOf(pattern string) map[string]bool {
 	for strings.Contains(pattern, "**") {
 		pattern = strings.ReplaceAll(pattern, "**", "*")
 	}
+
 	subjects := map[string]bool{}
 	if !protocol.IsFeed(pattern) {
 		subjects[pattern] = true
 	}
+
+	// Wherever the start of the pattern can match the prefix of feeds, the rest is a pattern for their rooms.
 	for i := range len(pattern) {
 		if protocol.MatchPattern(pattern[:i], feedPrefix) || pattern[i] == '*' && protocol.MatchPattern(pattern[:i+1], feedPrefix) {
 			subjects[pattern[i:]] = true
@@ -66,17 +71,17 @@ func samplesWithReshards(state *rpc.ControlState, patterns map[string]bool) ([]s
 
 // shardsLike returns the shards of the names that a sample stands for. A hash leaves some of them on both sides.
 func shardsLike(state *rpc.ControlState, sample string) []uint32 {
-	in := map[uint32]bool{}
+	holders := map[uint32]bool{}
 	for _, shard := range rpc.FirstShards(state) {
-		in[shard] = true
+		holders[shard] = true
 	}
 	for _, reshard := range state.GetRoutes().GetCuts() {
-		if byHash := reshard.GetShare() != 0; in[reshard.GetFrom()] && (byHash || reshard.Moves(sample)) {
-			in[reshard.GetTo()] = true
+		if byHash := reshard.GetShare() != 0; holders[reshard.GetFrom()] && (byHash || reshard.Moves(sample)) {
+			holders[reshard.GetTo()] = true
 			if !byHash {
-				delete(in, reshard.GetFrom())
+				delete(holders, reshard.GetFrom())
 			}
 		}
 	}
-	return slices.Collect(maps.Keys(in))
+	return slices.Collect(maps.Keys(holders))
 }

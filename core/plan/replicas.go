@@ -41,6 +41,7 @@ func Check(state *rpc.ControlState, p *rpc.Placement) error {
 	if len(p.GetRegions()) > 0 {
 		where = strings.Join(p.GetRegions(), ", ")
 	}
+
 	switch {
 	case len(r.Voters) >= max(voters, 1) && len(r.Learners) >= int(p.GetLearners()):
 		return nil
@@ -77,31 +78,40 @@ func MayStore(p *rpc.Placement, n *rpc.Node) bool {
 
 // Needed returns the nodes that a shard's placement requests, or nil if the shard has them. While the placement lacks
 // nodes, the shard keeps voters that should go.
-func (c *Chooser) Needed(now *rpc.Replicas) *rpc.Replicas {
-	p := rpc.PlacementOf(c.state, now.GetShard())
-	next := c.choose(p, now)
-	for _, node := range now.GetVoters() {
+func (c *Chooser) Needed(current *rpc.Replicas) *rpc.Replicas {
+	p := rpc.PlacementOf(c.state, current.GetShard())
+	next := c.choose(p, current)
+	for _, node := range current.GetVoters() {
 		if len(next.Voters) < max(int(p.GetVoters()), 1) && !slices.Contains(next.Voters, node) {
 			next.Voters = slices.Sorted(slices.Values(append(next.Voters, node)))
 			next.Learners = slices.DeleteFunc(next.Learners, func(l string) bool { return l == node })
 		}
 	}
-	if len(next.Voters) == 0 || slices.Equal(next.Voters, now.GetVoters()) && slices.Equal(next.Learners, now.GetLearners()) {
+
+	if len(next.Voters) == 0 || slices.Equal(next.Voters, current.GetVoters()) && slices.Equal(next.Learners, current.GetLearners()) {
 		return nil
 	}
 	return next
 }
 
 // Balanced returns the nodes of a shard after one replica has gone to a node with at least two fewer, or nil.
-func (c *Chooser) Balanced(now *rpc.Replicas) *rpc.Replicas {
-	p, members := rpc.PlacementOf(c.state, now.GetShard()), slices.Concat(now.GetVoters(), now.GetLearners())
+func (c *Chooser) Balanced(current *rpc.Replicas) *rpc.Replicas {
+	p := rpc.PlacementOf(c.state, current.GetShard())
+	members := slices.Concat(current.GetVoters(), current.GetLearners())
 	slices.SortStableFunc(members, func(a, b string) int { return cmp.Compare(c.load[b], c.load[a]) })
+
 	for _, from := range members {
-		others := &rpc.Replicas{Shard: now.GetShard(), Voters: now.GetVoters(), Learners: now.GetLearners(), Deleting: append(slices.Clone(now.GetDeleting()), from)}
+		// Choose again as if this member were not available.
+		others := &rpc.Replicas{Shard: current.GetShard(), Voters: current.GetVoters(), Learners: current.GetLearners(), Deleting: append(slices.Clone(current.GetDeleting()), from)}
 		next := c.choose(p, others)
-		added := slices.DeleteFunc(slices.Concat(next.Voters, next.Learners), now.Wants)
-		if len(added) == 1 && len(next.Voters) == len(now.GetVoters()) && len(next.Learners) == len(now.GetLearners()) &&
-			c.load[from]-c.load[added[0]] >= 2 && !slices.Contains(c.down, added[0]) {
+		added := slices.DeleteFunc(slices.Concat(next.Voters, next.Learners), current.Wants)
+		sameSize := len(next.Voters) == len(current.GetVoters()) && len(next.Learners) == len(current.GetLearners())
+		if len(added) != 1 || !sameSize {
+			continue
+		}
+
+		to := added[0]
+		if c.load[from]-c.load[to] >= 2 && !slices.Contains(c.down, to) {
 			return next
 		}
 	}
@@ -109,13 +119,19 @@ func (c *Chooser) Balanced(now *rpc.Replicas) *rpc.Replicas {
 }
 
 // choose returns as many of the voters and learners as there are nodes for.
-func (c *Chooser) choose(p *rpc.Placement, now *rpc.Replicas) *rpc.Replicas {
-	nodes, out := c.ranked(p, now), &rpc.Replicas{Shard: now.GetShard()}
-	voters, home := int(p.GetVoters()), p.GetHome()
+func (c *Chooser) choose(p *rpc.Placement, current *rpc.Replicas) *rpc.Replicas {
+	nodes := c.ranked(p, current)
+	out := &rpc.Replicas{Shard: current.GetShard()}
+	voters := int(p.GetVoters())
+	home := p.GetHome()
+
+	// The best voter of the home region comes first, so that the leader can be there.
 	if i := slices.IndexFunc(nodes, func(n *rpc.Node) bool { return n.GetVoter() && n.GetRegion() == home }); i > 0 {
 		first := nodes[i]
 		nodes = slices.Insert(slices.Delete(nodes, i, i+1), 0, first)
 	}
+
+	// To survive the loss of a region, each region gets less than half of the voters. 0 voters means all nodes.
 	inRegion := map[string]int{}
 	for _, n := range nodes {
 		fits := inRegion[n.GetRegion()] < voters/2
@@ -130,19 +146,22 @@ func (c *Chooser) choose(p *rpc.Placement, now *rpc.Replicas) *rpc.Replicas {
 			out.Learners = append(out.Learners, n.GetId())
 		}
 	}
+
 	slices.Sort(out.Voters)
 	slices.Sort(out.Learners)
 	return out
 }
 
 // ranked returns the nodes that may have the shard, the best one first.
-func (c *Chooser) ranked(p *rpc.Placement, now *rpc.Replicas) []*rpc.Node {
+func (c *Chooser) ranked(p *rpc.Placement, current *rpc.Replicas) []*rpc.Node {
 	nodes := slices.DeleteFunc(slices.Clone(c.state.GetNodes()), func(n *rpc.Node) bool {
-		return !MayStore(p, n) || slices.Contains(now.GetDeleting(), n.GetId())
+		return !MayStore(p, n) || slices.Contains(current.GetDeleting(), n.GetId())
 	})
+
+	// Voters come before learners, leaving nodes and all others. Then nodes that are up come first, then those with less load.
 	rank := func(n *rpc.Node) []int {
 		id := n.GetId()
-		role := slices.IndexFunc([][]string{now.GetVoters(), now.GetLearners(), now.GetLeaving(), {id}}, func(l []string) bool { return slices.Contains(l, id) })
+		role := slices.IndexFunc([][]string{current.GetVoters(), current.GetLearners(), current.GetLeaving(), {id}}, func(l []string) bool { return slices.Contains(l, id) })
 		return []int{role, min(slices.Index(c.down, id)+1, 1), c.load[id]}
 	}
 	slices.SortStableFunc(nodes, func(a, b *rpc.Node) int { return slices.Compare(rank(a), rank(b)) })
@@ -153,8 +172,11 @@ func (c *Chooser) ranked(p *rpc.Placement, now *rpc.Replicas) []*rpc.Node {
 // would then have half of the votes, as it may with the nodes that a zone placement needs. Then only some nodes vote:
 // spread over the regions if there are three, or else in the home of the default placement.
 func Control(state *rpc.ControlState, voters []string) *rpc.Replicas {
-	c, now := NewChooser(state, nil), &rpc.Replicas{Voters: voters}
-	all, home := c.choose(&rpc.Placement{}, now), rpc.FindPlacement(state, rpc.DefaultPlacement).GetHome()
+	c := NewChooser(state, nil)
+	current := &rpc.Replicas{Voters: voters}
+	all := c.choose(&rpc.Placement{}, current)
+	home := rpc.FindPlacement(state, rpc.DefaultPlacement).GetHome()
+
 	var regions []string
 	for _, n := range state.GetNodes() {
 		if n.GetVoter() {
@@ -164,12 +186,13 @@ func Control(state *rpc.ControlState, voters []string) *rpc.Replicas {
 	if rpc.Survives(regions) == rpc.SurviveRegion || len(slices.Compact(slices.Sorted(slices.Values(regions)))) < 2 {
 		return all
 	}
+
 	choices := []*rpc.Placement{{Survive: rpc.SurviveRegion, Voters: 5}, {Survive: rpc.SurviveRegion, Voters: 3}}
 	if home != "" {
 		choices = append(choices, &rpc.Placement{Survive: rpc.SurviveZone, Home: home, Voters: 5}, &rpc.Placement{Survive: rpc.SurviveZone, Home: home, Voters: 3})
 	}
 	for _, p := range choices {
-		if some := c.choose(p, now); len(some.Voters) == int(p.Voters) {
+		if some := c.choose(p, current); len(some.Voters) == int(p.Voters) {
 			some.Learners = slices.DeleteFunc(slices.Concat(all.Voters, all.Learners), some.Wants)
 			return some
 		}

@@ -24,23 +24,31 @@ func Changes(state *rpc.ControlState) (changes []Change, _ error) {
 	if err != nil {
 		return nil, err
 	}
+
 	weights := weightsOf(state)
 	for _, shard := range rpc.RoomShards(state) {
 		changes = append(changes, strayNames(state, shard, names[shard], weights)...)
 	}
+
 	for _, shard := range state.GetLayout().GetSplits() {
 		changes = append(changes, splitOff(state, shard, 0.5))
 	}
+
+	// A placement with too few shards splits its largest one.
 	for _, p := range state.GetPlacements() {
+		lacksShards := len(p.GetShards()) > 0 && len(p.GetShards()) < int(p.GetMinShards())
 		// Names that are still to come may bring shards with them.
-		if n := len(p.GetShards()); n == 0 || n >= int(p.GetMinShards()) || slices.ContainsFunc(changes, func(c Change) bool { return c.Placement == p.GetName() }) {
+		awaitsNames := slices.ContainsFunc(changes, func(c Change) bool { return c.Placement == p.GetName() })
+		if !lacksShards || awaitsNames {
 			continue
 		}
+
 		total := 0.0
 		for _, shard := range p.GetShards() {
 			total += weights[shard]
 		}
 		largest := slices.MaxFunc(p.GetShards(), func(a, b uint32) int { return cmp.Compare(weights[a], weights[b]) })
+		// The shards should end up equal. One that is to become three first gives away a third.
 		parts := max(math.Round(weights[largest]/total*float64(p.GetMinShards())), 2)
 		changes = append(changes, splitOff(state, largest, math.Floor(parts/2)/parts))
 	}
@@ -53,12 +61,14 @@ func splitOff(state *rpc.ControlState, shard uint32, share float64) Change {
 
 // namesByShard returns samples of all names that each shard can have.
 func namesByShard(state *rpc.ControlState) (map[uint32][]string, error) {
-	policies, patterns := rpc.PlacementPolicies(state), map[string]bool{}
+	policies := rpc.PlacementPolicies(state)
+	patterns := map[string]bool{}
 	for _, p := range state.GetPlacements() {
 		for _, rule := range rpc.PlacementRules(policies, p.GetName()) {
 			patterns[rule.GetPattern()] = true
 		}
 	}
+
 	all, err := samplesWithReshards(state, patterns)
 	names := map[uint32][]string{}
 	for _, name := range all {
@@ -88,10 +98,12 @@ func weightsOf(state *rpc.ControlState) map[uint32]float64 {
 
 // strayNames returns the changes for the names of a shard that belong to other placements.
 func strayNames(state *rpc.ControlState, shard uint32, names []string, weights map[uint32]float64) (changes []Change) {
-	policies, wanted := rpc.PlacementPolicies(state), map[string]bool{}
+	policies := rpc.PlacementPolicies(state)
+	wanted := map[string]bool{}
 	for _, name := range names {
 		wanted[rpc.WantedPlacement(policies, name)] = true
 	}
+
 	own := rpc.PlacementOf(state, shard).GetName()
 	for _, p := range state.GetPlacements() {
 		switch name := p.GetName(); {

@@ -19,6 +19,7 @@ func PlannedVoters(state *rpc.ControlState, shard *rpc.ShardStatus) []string {
 	case r == nil:
 		return nil
 	}
+
 	if next := NewChooser(state, nil).Needed(r); len(next.GetVoters()) > len(r.GetVoters()) {
 		return next.GetVoters()
 	}
@@ -55,12 +56,15 @@ func MissingVote(state *rpc.ControlState, self *rpc.NodeStatus, others []*rpc.No
 	removed := func(voter string) bool {
 		return slices.ContainsFunc(state.GetNodes(), func(n *rpc.Node) bool { return n.GetId() == voter && n.GetRemoved() })
 	}
+
 	// A replica that is being filled goes through old lists of voters, such as those from before a move.
 	current := &rpc.NodeStatus{Node: self.GetNode(), Shards: slices.DeleteFunc(slices.Clone(self.GetShards()), func(s *rpc.ShardStatus) bool {
 		return rpc.ReplicasOf(state, s.GetShard()) != nil && !HasVote(self, s.GetShard())
 	})}
+
 	for _, shard := range rpc.AllShards(state, append(slices.Clip(others), current)) {
-		planned, voters := PlannedVoters(state, shard), slices.DeleteFunc(slices.Clone(shard.GetVoters()), removed)
+		planned := PlannedVoters(state, shard)
+		voters := slices.DeleteFunc(slices.Clone(shard.GetVoters()), removed)
 		refilled := replaces && !rpc.ReplicasOf(state, shard.GetShard()).GetSettled()
 		switch needed := slices.Contains(planned, id); {
 		case HasVote(self, shard.GetShard()):

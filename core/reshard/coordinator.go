@@ -76,22 +76,23 @@ func NewCoordinator(set *shards.Set, pool *peers.Pool, proposer *peers.Control, 
 // Run coordinates whenever this node leads control and the cluster has a layout, until ctx ends.
 func (c *Coordinator) Run(ctx context.Context) {
 	for shard := c.shards.Control(); ctx.Err() == nil; {
-		moved := shard.LeaderChanges()
+		leaderChanged := shard.LeaderChanges()
 		state, changed := c.shards.Watch()
 		if state.GetLayout() == nil || !shard.IsLeader() {
 			select {
 			case <-ctx.Done():
-			case <-moved:
+			case <-leaderChanged:
 			case <-changed:
 			}
 			continue
 		}
+
 		term, cancel := context.WithCancel(ctx)
 		var work sync.WaitGroup
 		work.Go(func() { c.lead(term) })
 		select {
 		case <-ctx.Done():
-		case <-moved:
+		case <-leaderChanged:
 		}
 		cancel()
 		work.Wait()
@@ -101,18 +102,22 @@ func (c *Coordinator) Run(ctx context.Context) {
 func (c *Coordinator) lead(ctx context.Context) {
 	defer c.steps.Reset()
 	defer c.blocked.Reset()
+
 	for c.shards.Control().Verify(ctx) != nil { // from then on, the state has the steps of earlier leaders
 		if !sleep(ctx, minBackoff, nil) {
 			return
 		}
 	}
+
 	c.notes = map[string]*note{}
 	var jobs sync.WaitGroup
 	defer jobs.Wait()
 	jobs.Go(func() { c.repeat(ctx, reshardJob, c.reshard) })
 	jobs.Go(func() { c.repeat(ctx, confineJob, c.confine) })
 	jobs.Go(func() { c.repeat(ctx, controlJob, c.spreadControl) })
-	moving, chooser := map[uint32]bool{}, chooser{Coordinator: c}
+
+	moving := map[uint32]bool{}
+	chooser := chooser{Coordinator: c}
 	c.repeat(ctx, "choose", func(ctx context.Context, state *rpc.ControlState) *note {
 		for _, shard := range rpc.RoomShards(state) {
 			if !moving[shard] {
@@ -154,12 +159,16 @@ func (c *Coordinator) repeat(ctx context.Context, name string, job func(context.
 	for backoff := minBackoff; ctx.Err() == nil; {
 		state := c.state()
 		n := job(ctx, state)
+
+		// A step that keeps failing counts from its first failure.
 		c.mu.Lock()
 		if old := c.notes[name]; n != nil && old != nil && !n.failing.IsZero() && !old.failing.IsZero() {
-			n.failing, n.blocked = old.failing, time.Since(old.failing) > blockedTimeout
+			n.failing = old.failing
+			n.blocked = time.Since(old.failing) > blockedTimeout
 		}
 		c.notes[name] = n
 		c.mu.Unlock()
+
 		if n == nil {
 			backoff = minBackoff
 			c.awaitChange(ctx, state, checkEvery)
@@ -198,12 +207,14 @@ func (c *Coordinator) record(ctx context.Context, next func(*rpc.ControlState) *
 	defer c.recording.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
 	defer cancel()
+
 	for {
 		state := c.state()
 		step := next(state)
 		if step == nil {
 			return nil
 		}
+
 		step.Revision = state.GetLayout().GetRevision()
 		res, err := c.control.ProposeHere(ctx, &rpc.ControlCommand{Actor: "control", Op: &rpc.ControlCommand_LayoutStep{LayoutStep: step}})
 		switch code := protocol.Code(res.GetCode()); {
@@ -225,16 +236,19 @@ func (c *Coordinator) report(ctx context.Context) *note {
 	var progress *rpc.Progress
 	var placements []*rpc.Placement
 	err := c.record(ctx, func(state *rpc.ControlState) *rpc.LayoutStep {
-		progress, placements = c.progress(state), state.GetPlacements()
+		progress = c.progress(state)
+		placements = state.GetPlacements()
 		if proto.Equal(progress, state.GetLayout().GetProgress()) {
 			return nil
 		}
 		return &rpc.LayoutStep{Step: &rpc.LayoutStep_Progress{Progress: progress}}
 	})
+
 	c.steps.Reset()
 	c.blocked.Reset()
 	for _, p := range placements {
-		steps, blocked := c.steps.WithLabelValues(p.GetName()), c.blocked.WithLabelValues(p.GetName())
+		steps := c.steps.WithLabelValues(p.GetName())
+		blocked := c.blocked.WithLabelValues(p.GetName())
 		if i := slices.IndexFunc(progress.Placements, func(q *rpc.PlacementProgress) bool { return q.Placement == p.GetName() }); i >= 0 {
 			steps.Set(float64(len(progress.Placements[i].Steps)))
 			if progress.Placements[i].Blocked {
@@ -242,6 +256,7 @@ func (c *Coordinator) report(ctx context.Context) *note {
 			}
 		}
 	}
+
 	if err == nil && len(progress.Placements) > 0 {
 		return &note{} // the notes of the other jobs may change
 	}

@@ -15,13 +15,15 @@ import (
 // MoveReplicas changes the Raft group of a shard that this node leads. It adds all new members before it removes one, so
 // the shard never has fewer copies than it is to have.
 func (rec *Reconciler) MoveReplicas(ctx context.Context, want *rpc.Replicas) (*rpc.StepResult, error) {
-	shard, state := rec.node.Shard(want.GetShard()), rec.shards.State()
+	shard := rec.node.Shard(want.GetShard())
+	state := rec.shards.State()
 	if shard == nil || !shard.IsLeader() {
 		return nil, errNotLeader
 	}
 	if rpc.ReplicasOf(state, want.GetShard()).GetRevision() != want.GetRevision() { // the caller may be a former leader of control
 		return &rpc.StepResult{Waiting: "its leader does not have the newest layout yet"}, nil
 	}
+
 	res, err := move(ctx, shard, state, want, rec.space)
 	if err == nil && res.GetWaiting() == "" && !want.GetSettled() {
 		// An earlier call may have left a change that is not committed. Former members must not delete anything before it is.
@@ -40,6 +42,7 @@ func move(ctx context.Context, shard *replica.Shard, state *rpc.ControlState, wa
 	if len(want.GetVoters()) == 0 {
 		return &rpc.StepResult{Waiting: "it has no voter left", Blocked: true}, nil
 	}
+
 	for _, p := range shard.Peers() {
 		if shards.NodeOf(state, p.ID) == nil { // it was removed, and its successor may have its address
 			if err := shard.RemovePeer(ctx, p.ID); err != nil {
@@ -47,6 +50,7 @@ func move(ctx context.Context, shard *replica.Shard, state *rpc.ControlState, wa
 			}
 		}
 	}
+
 	if res, err := addMembers(ctx, shard, wanted, space); res != nil || err != nil {
 		return res, err
 	}
@@ -61,6 +65,7 @@ func addMembers(ctx context.Context, shard *replica.Shard, wanted []replica.Peer
 		return slices.IndexFunc(peers, func(have replica.Peer) bool { return have.ID == p.ID })
 	}
 	order := func(p replica.Peer) int { return 2*rank(!p.Voter) + rank(index(p) < 0) } // voters first, and what has begun
+
 	for _, p := range slices.SortedStableFunc(slices.Values(wanted), func(a, b replica.Peer) int { return order(a) - order(b) }) {
 		i := index(p)
 		if i < 0 {
@@ -74,7 +79,9 @@ func addMembers(ctx context.Context, shard *replica.Shard, wanted []replica.Peer
 				continue
 			}
 		}
-		switch err := shard.AddPeer(ctx, p); {
+
+		err := shard.AddPeer(ctx, p)
+		switch {
 		case err == nil:
 		case !errors.Is(err, replica.ErrNotCaughtUp):
 			return nil, err
@@ -104,6 +111,7 @@ func removeMembers(ctx context.Context, shard *replica.Shard, wanted []replica.P
 	if len(extra) == 0 {
 		return &rpc.StepResult{}, nil
 	}
+
 	for _, p := range wanted {
 		if err := shard.AwaitCaughtUp(ctx, p.ID); errors.Is(err, replica.ErrNotCaughtUp) {
 			return copying(shard, p), nil
@@ -111,6 +119,8 @@ func removeMembers(ctx context.Context, shard *replica.Shard, wanted []replica.P
 			return nil, err
 		}
 	}
+
+	// A leader that is to go hands over first. Its successor gets the next call.
 	leader, _, _ := shard.Leader()
 	if slices.ContainsFunc(extra, func(p replica.Peer) bool { return p.ID == leader }) {
 		to := shard.Preferred(slices.DeleteFunc(slices.Clone(wanted), func(p replica.Peer) bool { return !p.Voter }))
@@ -119,6 +129,7 @@ func removeMembers(ctx context.Context, shard *replica.Shard, wanted []replica.P
 		}
 		return &rpc.StepResult{Waiting: fmt.Sprintf("%s takes over as leader", to.ID)}, nil
 	}
+
 	// Those that are down go first: every voter that goes then leaves a quorum that is up.
 	slices.SortStableFunc(extra, func(a, b replica.Peer) int { return rank(shard.Responds(a.ID)) - rank(shard.Responds(b.ID)) })
 	for _, p := range extra {
@@ -135,6 +146,7 @@ func removeMembers(ctx context.Context, shard *replica.Shard, wanted []replica.P
 	return &rpc.StepResult{}, nil
 }
 
+// rank sorts false before true.
 func rank(b bool) int {
 	if b {
 		return 1

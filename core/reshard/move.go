@@ -32,6 +32,7 @@ func (c *chooser) choose(ctx context.Context, state *rpc.ControlState) {
 	if c.nextMove(state, nil) == nil {
 		return
 	}
+
 	if time.Since(c.requested) > downFor {
 		_, c.down = c.pool.Statuses(ctx)
 		c.requested = time.Now()
@@ -44,34 +45,40 @@ func (c *chooser) choose(ctx context.Context, state *rpc.ControlState) {
 // nextMove returns the first shard that should have other nodes. A shard is resharded before it moves, unless it waits for
 // nodes anyway: its parts may have different ways to go.
 func (c *Coordinator) nextMove(state *rpc.ControlState, down []string) *rpc.LayoutStep {
-	l := state.GetLayout()
+	layout := state.GetLayout()
 	changes, _ := c.changes(state)
-	if l.GetPaused() {
+	if layout.GetPaused() {
 		return nil
 	}
-	chooser, moving := plan.NewChooser(state, down), 0
-	var free []*rpc.Replicas
-	for _, r := range l.GetReplicas() {
+
+	chooser := plan.NewChooser(state, down)
+	moving := 0
+	var settled []*rpc.Replicas
+	for _, r := range layout.GetReplicas() {
 		if !r.GetSettled() {
 			moving++
 		}
+
 		resharding := slices.ContainsFunc(changes, func(ch plan.Change) bool {
 			return ch.Shard == r.GetShard() || ch.Reshard.GetShare() != 0 && ch.Placement == rpc.PlacementOf(state, r.GetShard()).GetName()
 		})
-		if l.GetPlanned().GetCut().GetFrom() == r.GetShard() || resharding && len(r.GetLeaving()) == 0 {
+		if layout.GetPlanned().GetCut().GetFrom() == r.GetShard() || resharding && len(r.GetLeaving()) == 0 {
 			continue
 		}
+
 		if next := chooser.Needed(r); next != nil {
 			return &rpc.LayoutStep{Step: &rpc.LayoutStep_Want{Want: next}}
 		}
 		if r.GetSettled() {
-			free = append(free, r)
+			settled = append(settled, r)
 		}
 	}
+
+	// No shard has to move. Even out the nodes, unless there is other work.
 	if moving >= maxBalancing || len(changes) > 0 {
 		return nil
 	}
-	for _, r := range free {
+	for _, r := range settled {
 		if next := chooser.Balanced(r); next != nil {
 			return &rpc.LayoutStep{Step: &rpc.LayoutStep_Want{Want: next}}
 		}
@@ -90,11 +97,15 @@ type mover struct {
 
 // move does the next step. It also repairs a group that was changed otherwise, as by a removal that has failed.
 func (m *mover) move(ctx context.Context, state *rpc.ControlState) *note {
-	l, r := state.GetLayout(), rpc.ReplicasOf(state, m.shard)
+	layout := state.GetLayout()
+	r := rpc.ReplicasOf(state, m.shard)
 	if r == nil { // a recovery has replaced it
 		return nil
 	}
-	if due := !r.GetSettled() || time.Since(m.checked) >= checkEvery; due && !l.GetPaused() && l.GetPlanned().GetCut().GetFrom() != m.shard {
+
+	due := !r.GetSettled() || time.Since(m.checked) >= checkEvery
+	resharding := layout.GetPlanned().GetCut().GetFrom() == m.shard
+	if due && !layout.GetPaused() && !resharding {
 		res, err := callLeader(ctx, m.Coordinator, state, m.shard, func(ctx context.Context, p Peer) (*rpc.StepResult, error) {
 			return p.MoveReplicas(ctx, r)
 		})
@@ -106,6 +117,7 @@ func (m *mover) move(ctx context.Context, state *rpc.ControlState) *note {
 		case res.GetWaiting() != "":
 			return waiting(res)
 		}
+
 		m.checked = time.Now()
 		return failed(m.record(ctx, func(state *rpc.ControlState) *rpc.LayoutStep {
 			if now := rpc.ReplicasOf(state, m.shard); now.GetSettled() || now.GetRevision() != r.GetRevision() {
@@ -114,12 +126,14 @@ func (m *mover) move(ctx context.Context, state *rpc.ControlState) *note {
 			return &rpc.LayoutStep{Step: &rpc.LayoutStep_Settled{Settled: m.shard}}
 		}))
 	}
+
+	// Record which of the former members have deleted their replicas.
 	var nodes []*rpc.Node
 	for _, id := range r.GetDeleting() {
 		nodes = append(nodes, shards.NodeOf(state, id))
 	}
 	done, n := m.callAll(ctx, nodes, func(ctx context.Context, p Peer) (*rpc.StepResult, error) {
-		return p.CleanUp(ctx, &rpc.CleanUpRequest{Revision: l.GetRevision()})
+		return p.CleanUp(ctx, &rpc.CleanUpRequest{Revision: layout.GetRevision()})
 	})
 	for _, id := range done {
 		step := &rpc.LayoutStep{Step: &rpc.LayoutStep_Deleted{Deleted: &rpc.Deleted{Shard: m.shard, Node: id}}}

@@ -45,6 +45,7 @@ func (r remote) CleanUp(ctx context.Context, in *rpc.CleanUpRequest) (*rpc.StepR
 func (c *Coordinator) callEach(ctx context.Context, nodes []*rpc.Node, request func(ctx context.Context, i int, p Peer) error) []error {
 	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
 	defer cancel()
+
 	errs := make([]error, len(nodes))
 	var calls sync.WaitGroup
 	for i, n := range nodes {
@@ -63,25 +64,26 @@ func (c *Coordinator) callEach(ctx context.Context, nodes []*rpc.Node, request f
 }
 
 // callAll returns the nodes that have done a step, and what one of the others is waiting for.
-func (c *Coordinator) callAll(ctx context.Context, nodes []*rpc.Node, request func(context.Context, Peer) (*rpc.StepResult, error)) (done []string, n *note) {
+func (c *Coordinator) callAll(ctx context.Context, nodes []*rpc.Node, request func(context.Context, Peer) (*rpc.StepResult, error)) (done []string, pending *note) {
 	results := make([]*rpc.StepResult, len(nodes))
 	errs := c.callEach(ctx, nodes, func(ctx context.Context, i int, p Peer) (err error) {
 		results[i], err = request(ctx, p)
 		return err
 	})
+
 	for i, res := range results {
 		switch id := nodes[i].GetId(); {
 		case errs[i] != nil:
-			n = failed(fmt.Errorf("%s does not answer: start it, or remove it with barrage core remove", id))
+			pending = failed(fmt.Errorf("%s does not answer: start it, or remove it with barrage core remove", id))
 			c.log.Debug("a node has not answered a step of the placements", "node", id, "error", errs[i])
 		case res.GetWaiting() == "":
 			done = append(done, id)
-		case n == nil || res.GetBlocked():
-			n = waiting(res)
-			n.text = id + ": " + n.text
+		case pending == nil || res.GetBlocked():
+			pending = waiting(res)
+			pending.text = id + ": " + pending.text
 		}
 	}
-	return done, n
+	return done, pending
 }
 
 var errNotLeader = status.Error(codes.FailedPrecondition, "this node does not lead the shard")
@@ -90,6 +92,7 @@ var errNotLeader = status.Error(codes.FailedPrecondition, "this node does not le
 func callLeader[T any](ctx context.Context, c *Coordinator, state *rpc.ControlState, shard uint32, request func(context.Context, Peer) (*T, error)) (response *T, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	var first sync.Once
 	nodes := rpc.Holders(state, shard)
 	errs := c.callEach(ctx, nodes, followElection(len(nodes), func(ctx context.Context, p Peer) error {
@@ -100,6 +103,7 @@ func callLeader[T any](ctx context.Context, c *Coordinator, state *rpc.ControlSt
 		}
 		return err
 	}))
+
 	if response == nil {
 		c.log.Debug("no leader has answered a step of the placements", "shard", shard, "error", errors.Join(errs...))
 		return nil, fmt.Errorf("shard %d has no leader that answers: see barrage core status", shard)

@@ -26,16 +26,19 @@ func (c *Coordinator) progress(state *rpc.ControlState) *rpc.Progress {
 		steps, blocked := c.stepsOf(state, p)
 		if len(steps) == 0 && len(p.GetRegions()) > 0 && p.GetConfinedMs() == 0 {
 			n := c.noteOf(confineJob)
-			steps, blocked = []string{n.annotate("erasing what other regions have left of its rooms")}, n.blocked
+			steps = []string{n.annotate("erasing what other regions have left of its rooms")}
+			blocked = n.blocked
 		}
 		if len(steps) == 0 {
 			continue
 		}
+
 		if more := len(steps) - maxSteps; more > 1 {
 			steps = append(steps[:maxSteps], fmt.Sprintf("and %d more steps", more))
 		}
 		if state.GetLayout().GetPaused() {
-			steps, blocked = slices.Insert(steps, 0, "paused: barrage placement resume goes on"), true
+			steps = slices.Insert(steps, 0, "paused: barrage placement resume goes on")
+			blocked = true
 		}
 		out.Placements = append(out.Placements, &rpc.PlacementProgress{Placement: p.GetName(), Steps: steps, Blocked: blocked})
 	}
@@ -61,10 +64,12 @@ func (c *Coordinator) stepsOf(state *rpc.ControlState, p *rpc.Placement) (steps 
 	add := func(n note, format string, args ...any) {
 		at := len(steps)
 		if n.blocked {
-			at, blocked = 0, true
+			at = 0
+			blocked = true
 		}
 		steps = slices.Insert(steps, at, n.annotate(fmt.Sprintf(format, args...)))
 	}
+
 	changes, err := c.changes(state)
 	if err = cmp.Or(err, plan.Check(state, p)); err != nil {
 		add(note{blocked: true}, "%v", err)
@@ -72,33 +77,39 @@ func (c *Coordinator) stepsOf(state *rpc.ControlState, p *rpc.Placement) (steps 
 	if p.GetName() == rpc.DefaultPlacement && !c.controlIsSpread(state) {
 		add(c.noteOf(controlJob), "choosing the voters of control")
 	}
+
 	planned := state.GetLayout().GetPlanned()
 	if reshard := planned.GetCut(); planned != nil && planned.GetCancelled() && planned.GetPlacement() == p.GetName() {
 		add(c.noteOf(reshardJob), "cancelling the reshard of shard %d", reshard.GetFrom())
 	}
-	for _, ch := range changes {
+
+	for _, change := range changes {
+		// Only one reshard runs at a time, and only on a shard that is not moving.
 		var n note
 		switch from := planned.GetCut().GetFrom(); {
-		case planned == nil || from == ch.Shard:
+		case planned == nil || from == change.Shard:
 			n = c.noteOf(reshardJob)
 		case c.noteOf(reshardJob).blocked:
 			n = note{text: c.noteOf(reshardJob).annotate(fmt.Sprint("waiting for shard ", from)), blocked: true}
 		}
-		if r := rpc.ReplicasOf(state, ch.Shard); !r.GetSettled() && planned == nil {
-			n = c.noteOf(moveJob(ch.Shard))
+		if r := rpc.ReplicasOf(state, change.Shard); !r.GetSettled() && planned == nil {
+			n = c.noteOf(moveJob(change.Shard))
 		}
+
 		switch {
-		case ch.Placement == p.GetName() && ch.Reshard.GetShare() != 0:
-			add(n, "splitting shard %d", ch.Shard)
-		case ch.Placement == p.GetName():
-			add(n, "taking its rooms from shard %d", ch.Shard)
-		case slices.Contains(p.GetShards(), ch.Shard):
-			add(n, "giving rooms of shard %d to %s", ch.Shard, ch.Placement)
+		case change.Placement == p.GetName() && change.Reshard.GetShare() != 0:
+			add(n, "splitting shard %d", change.Shard)
+		case change.Placement == p.GetName():
+			add(n, "taking its rooms from shard %d", change.Shard)
+		case slices.Contains(p.GetShards(), change.Shard):
+			add(n, "giving rooms of shard %d to %s", change.Shard, change.Placement)
 		}
 	}
+
 	chooser := plan.NewChooser(state, nil)
 	for _, shard := range p.GetShards() {
-		r, n := rpc.ReplicasOf(state, shard), c.noteOf(moveJob(shard))
+		r := rpc.ReplicasOf(state, shard)
+		n := c.noteOf(moveJob(shard))
 		switch {
 		case !r.GetSettled():
 			add(n, "moving shard %d to %s", shard, strings.Join(slices.Concat(r.GetVoters(), r.GetLearners()), ", "))
@@ -120,6 +131,7 @@ func (c *Coordinator) confine(ctx context.Context, state *rpc.ControlState) (n *
 		if len(p.GetRegions()) == 0 || p.GetConfinedMs() != 0 || state.GetLayout().GetPaused() {
 			continue
 		}
+
 		var inside, outside []*rpc.Node
 		for _, node := range rpc.Holders(state, shards.ControlID) {
 			if !slices.Contains(p.GetRegions(), node.GetRegion()) {
@@ -131,6 +143,7 @@ func (c *Coordinator) confine(ctx context.Context, state *rpc.ControlState) (n *
 		if steps, _ := c.stepsOf(state, p); len(steps) > 0 {
 			continue
 		}
+
 		scrub := func(ctx context.Context, peer Peer) (*rpc.StepResult, error) {
 			return peer.CleanUp(ctx, &rpc.CleanUpRequest{Revision: state.GetLayout().GetRevision(), Scrub: true})
 		}
@@ -139,6 +152,7 @@ func (c *Coordinator) confine(ctx context.Context, state *rpc.ControlState) (n *
 		if pending == nil {
 			_, pending = c.callAll(ctx, outside, scrub)
 		}
+
 		if pending == nil {
 			pending = failed(c.record(ctx, func(now *rpc.ControlState) *rpc.LayoutStep {
 				if now.GetLayout().GetWish() != state.GetLayout().GetWish() {

@@ -46,20 +46,27 @@ func (rec *Reconciler) Run(ctx context.Context) {
 	var scrubbing sync.WaitGroup
 	defer scrubbing.Wait()
 	scrubbing.Go(func() { rec.scrubOnRequest(ctx) })
-	var done uint64
+
+	var reconciledRevision uint64
 	for backoff := minBackoff; ; {
 		state, changed := rec.shards.Watch()
 		wait := checkEvery
-		if revision := state.GetLayout().GetRevision(); revision != done {
-			if err := errors.Join(rec.deleteUnwanted(ctx, state), rec.openWanted(state)); err == nil {
-				done, backoff = revision, minBackoff
+		if revision := state.GetLayout().GetRevision(); revision != reconciledRevision {
+			deleteErr := rec.deleteUnwanted(ctx, state)
+			openErr := rec.openWanted(state)
+			if err := errors.Join(deleteErr, openErr); err == nil {
+				reconciledRevision = revision
+				backoff = minBackoff
 			} else {
+				// Warn once, when the backoff reaches its limit.
 				if backoff < maxBackoff && 2*backoff >= maxBackoff && ctx.Err() == nil {
 					rec.log.Warn("this node does not have the replicas of the layout yet; retrying", "error", err)
 				}
-				wait, backoff = backoff, min(2*backoff, maxBackoff)
+				wait = backoff
+				backoff = min(2*backoff, maxBackoff)
 			}
 		}
+
 		if !sleep(ctx, wait, changed) {
 			return
 		}
@@ -71,7 +78,7 @@ func (rec *Reconciler) openWanted(state *rpc.ControlState) (err error) {
 		if !r.Holds(rec.shards.Self().GetId()) || rec.node.Shard(r.GetShard()) != nil {
 			continue
 		}
-		if parent := rec.unbornOf(state, r.GetShard()); parent != nil {
+		if parent := rec.pendingParent(state, r.GetShard()); parent != nil {
 			err = errors.Join(err, fmt.Errorf("shard %d comes from shard %d, which has not come to the split here", r.GetShard(), parent.ID()))
 		} else if _, failed := rec.node.OpenShard(r.GetShard()); failed != nil {
 			err = errors.Join(err, fmt.Errorf("open shard %d: %w", r.GetShard(), failed))
@@ -80,8 +87,8 @@ func (rec *Reconciler) openWanted(state *rpc.ControlState) (err error) {
 	return err
 }
 
-// unbornOf returns the replica on this node that may still give a shard its first state, or nil.
-func (rec *Reconciler) unbornOf(state *rpc.ControlState, id uint32) *replica.Shard {
+// pendingParent returns the replica on this node that may still give a shard its first state, or nil.
+func (rec *Reconciler) pendingParent(state *rpc.ControlState, id uint32) *replica.Shard {
 	for _, reshard := range slices.Backward(state.GetRoutes().GetCuts()) {
 		if reshard.GetSplit() && reshard.GetTo() == id {
 			if parent := rec.node.Shard(reshard.GetFrom()); parent != nil && shards.LastReshard(parent) < reshard.GetId() {
@@ -116,6 +123,8 @@ func (rec *Reconciler) deleteUnwanted(ctx context.Context, state *rpc.ControlSta
 			rec.clean = state.GetLayout().GetRevision()
 		}
 	}()
+
+	// The replicas that were kept for a recovery can go once their successors have all voters.
 	for i, id := range slices.Backward(rec.closed) {
 		if !awaitsSuccessor(state, id) {
 			if _, err := rec.node.OpenShard(id); err != nil { // a deletion needs its term
@@ -124,6 +133,7 @@ func (rec *Reconciler) deleteUnwanted(ctx context.Context, state *rpc.ControlSta
 			rec.closed = slices.Delete(rec.closed, i, i+1)
 		}
 	}
+
 	if len(rec.unwanted(state)) == 0 {
 		return nil
 	}
@@ -131,6 +141,7 @@ func (rec *Reconciler) deleteUnwanted(ctx context.Context, state *rpc.ControlSta
 		return err
 	}
 	rec.shards.ViewControl(func(c *control.Control) { state = c.State() })
+
 	for _, id := range rec.unwanted(state) {
 		if awaitsSuccessor(state, id) {
 			if err := rec.node.CloseShard(id); err != nil {
@@ -140,6 +151,7 @@ func (rec *Reconciler) deleteUnwanted(ctx context.Context, state *rpc.ControlSta
 			rec.log.Info("stopped a replica of a recovered shard; its data is kept until the new shard has all its voters", "shard", id)
 			continue
 		}
+
 		if err := rec.node.DeleteShard(id); err != nil {
 			return fmt.Errorf("delete shard %d: %w", id, err)
 		}
@@ -163,10 +175,13 @@ func awaitsSuccessor(state *rpc.ControlState, shard uint32) bool {
 func (rec *Reconciler) CleanUp(_ context.Context, req *rpc.CleanUpRequest) (*rpc.StepResult, error) {
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
+
 	state := rec.shards.State()
 	if reshard := rpc.NewestReshard(state); reshard != rec.reshard {
-		rec.reshard, rec.changes = reshard, rec.changes+1
+		rec.reshard = reshard
+		rec.changes = rec.changes + 1
 	}
+
 	res := &rpc.StepResult{}
 	switch {
 	case rec.clean < req.GetRevision() || state.GetLayout().GetRevision() < req.GetRevision() || len(rec.unwanted(state)) > 0:
@@ -180,8 +195,10 @@ func (rec *Reconciler) CleanUp(_ context.Context, req *rpc.CleanUpRequest) (*rpc
 	default:
 		return res, nil
 	}
+
 	if rec.why != nil {
-		res.Waiting, res.Blocked = rec.why.Error(), errors.Is(rec.why, replica.ErrDiskFull)
+		res.Waiting = rec.why.Error()
+		res.Blocked = errors.Is(rec.why, replica.ErrDiskFull)
 	}
 	return res, nil
 }
@@ -193,12 +210,15 @@ func (rec *Reconciler) scrubOnRequest(ctx context.Context) {
 			return
 		case <-rec.scrubs:
 		}
+
 		rec.mu.Lock()
-		changes, needed := rec.changes, rec.scrubbed != rec.changes
+		changes := rec.changes
+		needed := rec.scrubbed != rec.changes
 		rec.mu.Unlock()
 		if !needed {
 			continue
 		}
+
 		err := rec.scrub(ctx, rec.shards.State())
 		rec.mu.Lock()
 		rec.why = err

@@ -40,6 +40,7 @@ func (c *spaceCheck) objection(ctx context.Context, shard *replica.Shard, to rep
 	if to.Voter {
 		unreachable = silent(to)
 	}
+
 	conn, err := c.pool.Conn(to.Address)
 	if err != nil {
 		return unreachable
@@ -50,6 +51,7 @@ func (c *spaceCheck) objection(ctx context.Context, shard *replica.Shard, to rep
 	if err != nil || st.GetNode().GetId() != to.ID {
 		return unreachable
 	}
+
 	size, err := c.size(shard)
 	if err != nil {
 		return &rpc.StepResult{Waiting: err.Error(), Blocked: true}
@@ -71,12 +73,14 @@ func (c *spaceCheck) size(shard *replica.Shard) (uint64, error) {
 	if known := c.sizes[shard.ID()]; time.Since(known.at) < sizeTTL {
 		return known.bytes, nil
 	}
+
 	state, closer := shard.Reader()
 	defer func() { _ = closer.Close() }()
 	var bytes uint64
 	if err := machine.All(state, func(key, value []byte) error { bytes += uint64(len(key) + len(value)); return nil }); err != nil {
 		return 0, fmt.Errorf("measure the shard: %w", err)
 	}
+
 	c.sizes[shard.ID()] = measuredSize{bytes, time.Now()}
 	return bytes, nil
 }
