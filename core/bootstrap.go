@@ -35,20 +35,23 @@ func search(ctx context.Context, cfg Config, opts Options, ln net.Listener, addr
 	if len(seeds) == 0 && cfg.bootstraps() {
 		return founder(cfg), ln, nil
 	}
-	var why atomic.Pointer[error]
-	why.Store(new(errors.New("this node has no data, and is looking for its cluster")))
-	stop := port.ServeEmpty(ctx, ln, opts.Credentials, cfg.bootstraps(), func() error { return *why.Load() }, opts.Log)
+
+	var waitReason atomic.Pointer[error]
+	waitReason.Store(new(errors.New("this node has no data, and is looking for its cluster")))
+	stop := port.ServeEmpty(ctx, ln, opts.Credentials, cfg.bootstraps(), func() error { return *waitReason.Load() }, opts.Log)
 	defer func() { next = stop() }()
+
 	var logged time.Time
 	for backoff := minProbeBackoff; ; backoff = min(2*backoff, maxProbeBackoff) {
-		m, err := decide(cfg, members.Search(ctx, seeds, opts.Credentials, opts.Dial))
+		member, err := decide(cfg, members.Search(ctx, seeds, opts.Credentials, opts.Dial))
 		if ctx.Err() != nil {
 			return nil, nil, fmt.Errorf("stopped before a cluster was found at %s", strings.Join(cfg.Join, ", "))
 		}
 		if err == nil {
-			return m, nil, nil
+			return member, nil, nil
 		}
-		why.Store(&err)
+
+		waitReason.Store(&err)
 		if opts.waiting != nil {
 			opts.waiting(err)
 		}
@@ -56,6 +59,7 @@ func search(ctx context.Context, cfg Config, opts Options, ln net.Listener, addr
 			logged = time.Now()
 			opts.Log.Warn("no cluster found to join; retrying", "error", err)
 		}
+
 		select {
 		case <-time.After(backoff):
 		case <-ctx.Done():
@@ -69,16 +73,17 @@ func decide(cfg Config, responses []members.SeedResponse) (*datadir.Member, erro
 	var states []*rpc.ControlState
 	var unknown []string
 	creator := "" // the lowest name of the seeds that would create a cluster
-	for _, a := range responses {
-		switch name := a.Empty.GetNode().GetId(); {
-		case a.State != nil:
-			states = append(states, a.State)
-		case a.Err != nil:
-			unknown = append(unknown, a.Err.Error())
-		case a.Empty.GetBootstraps() && (creator == "" || name < creator):
+	for _, response := range responses {
+		switch name := response.Empty.GetNode().GetId(); {
+		case response.State != nil:
+			states = append(states, response.State)
+		case response.Err != nil:
+			unknown = append(unknown, response.Err.Error())
+		case response.Empty.GetBootstraps() && (creator == "" || name < creator):
 			creator = name
 		}
 	}
+
 	switch {
 	case len(states) > 0:
 		state, err := currentCluster(states)

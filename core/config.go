@@ -87,49 +87,53 @@ func Default() Config {
 // Validate returns the errors that can be found without the network.
 func (c Config) Validate() error {
 	var errs []error
-	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+	reject := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+
 	switch {
 	case c.Node == "":
-		bad("node: set the name of this node, as in its certificate")
+		reject("node: set the name of this node, as in its certificate")
 	case shards.BaseName(c.Node) != c.Node:
-		bad("node %q: a name must not end in a dot and a number; such names are for nodes that have lost their data", c.Node)
+		reject("node %q: a name must not end in a dot and a number; such names are for nodes that have lost their data", c.Node)
 	}
 	if c.Region == "" {
-		bad("region: set the region of this node")
+		reject("region: set the region of this node")
 	}
 	if c.Data == "" {
-		bad("data: set a directory")
+		reject("data: set a directory")
 	}
+
 	if _, _, err := net.SplitHostPort(c.Listen); err != nil {
-		bad("listen %q: use host:port", c.Listen)
+		reject("listen %q: use host:port", c.Listen)
 	}
-	for _, a := range c.Join {
-		if _, _, err := net.SplitHostPort(a); err != nil {
-			bad("join %q: use host:port", a)
+	for _, address := range c.Join {
+		if _, _, err := net.SplitHostPort(address); err != nil {
+			reject("join %q: use host:port", address)
 		}
 	}
 	if c.Advertise != "" {
 		if host, _, err := net.SplitHostPort(c.Advertise); err != nil || host == "" {
-			bad("advertise %q: use the host:port at which the other nodes reach it", c.Advertise)
+			reject("advertise %q: use the host:port at which the other nodes reach it", c.Advertise)
 		}
 	}
+
 	if c.Shards < 1 || c.Shards > maxShards {
-		bad("shards %d: use 1 to %d", c.Shards, maxShards)
+		reject("shards %d: use 1 to %d", c.Shards, maxShards)
 	}
 	if c.Survive != "region" && c.Survive != "zone" {
-		bad("survive %q: use region or zone", c.Survive)
+		reject("survive %q: use region or zone", c.Survive)
 	}
+
 	if c.Heartbeat < minHeartbeat || c.Heartbeat > maxHeartbeat {
-		bad("heartbeat %s: use %s to %s", c.Heartbeat, minHeartbeat, maxHeartbeat)
+		reject("heartbeat %s: use %s to %s", c.Heartbeat, minHeartbeat, maxHeartbeat)
 	}
 	if c.LevelAfter < 0 {
-		bad("level_after %s: use 0 or more", c.LevelAfter)
+		reject("level_after %s: use 0 or more", c.LevelAfter)
 	}
 	if c.Backup.MaxAge < 0 || c.Backup.SettingsMaxAge < 0 {
-		bad("backup.max_age, backup.settings_max_age: use 0 or more")
+		reject("backup.max_age, backup.settings_max_age: use 0 or more")
 	}
 	if c.bootstraps() && c.Learner {
-		bad("bootstrap, learner: the first node of a cluster must be a voter")
+		reject("bootstrap, learner: the first node of a cluster must be a voter")
 	}
 	return errors.Join(errs...)
 }

@@ -94,11 +94,13 @@ func runOnce(ctx context.Context, cfg Config, reload <-chan os.Signal, log *slog
 	if err != nil {
 		return err
 	}
+
 	var governing sync.WaitGroup
 	defer governing.Wait()
 	governed, cancel := context.WithCancel(ctx)
 	defer cancel()
 	governing.Go(func() { governProcessors(governed, c.work) })
+
 	tick := time.NewTicker(readyEvery)
 	defer tick.Stop()
 	for {
@@ -143,6 +145,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+
 	if opts.Log == nil {
 		opts.Log = slog.New(slog.DiscardHandler)
 	}
@@ -151,6 +154,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 	}
 	monitor := watch.New(opts.Registry)
 	opts.Registry = monitor
+
 	var member *datadir.Member
 	if opts.Credentials, member, err = cfg.load(opts.Credentials, opts.Log); err != nil {
 		return nil, preflight.Classify(err)
@@ -158,6 +162,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 	if err := opts.Registry.Register(opts.Credentials.Collector()); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
+
 	ln := opts.Listener
 	if ln == nil {
 		if ln, err = new(net.ListenConfig).Listen(ctx, "tcp", cfg.Listen); err != nil {
@@ -165,6 +170,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 		}
 	}
 	ln = socket.Listener(ln)
+
 	c := &Core{
 		cfg: cfg, disk: opts.disk, member: member, level: cmp.Or(opts.level, rpc.Level), log: opts.Log, secure: opts.Credentials,
 		fatal: make(chan error, 1), work: make(chan struct{}, 1), cancel: func() {},
@@ -175,6 +181,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 			_ = ln.Close()
 		}
 	}()
+
 	if c.address, err = advertised(cfg, ln.Addr()); err != nil {
 		return nil, err
 	}
@@ -186,8 +193,12 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 			return nil, err
 		}
 	}
-	power := &outage.Switch{}
-	ln, opts.Dial = power.Listener(ln), power.Dial(opts.Dial)
+
+	// A drill takes this node off the network through this switch.
+	network := &outage.Switch{}
+	ln = network.Listener(ln)
+	opts.Dial = network.Dial(opts.Dial)
+
 	self := &rpc.Node{Id: c.member.Node, Address: c.address, Region: cfg.Region, Voter: !cfg.Learner, Version: ops.Version().Version, Level: c.level}
 	server, err := api.New(api.Config{
 		Self: self, Cluster: clusterOf(c.member), Credentials: opts.Credentials, Dial: opts.Dial, Clock: opts.Clock, Extension: opts.Extension,
@@ -199,6 +210,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c.node, err = replica.Open(c.replicaConfig(self, server, opts.Clock), opts.Log, opts.Registry)
 	if err != nil {
 		server.Close()
@@ -209,6 +221,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 		return nil, classifyOpen(err)
 	}
 	server.Start(c.node)
+
 	lifetime, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	c.cancel = cancel
 	c.wg.Go(func() {
@@ -218,8 +231,9 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 	})
 	c.wg.Go(func() { c.becomeMember(lifetime) })
 	c.wg.Go(func() {
-		power.Follow(lifetime, cfg.Region, rpc.PartCore, self.GetId(), c.State, c.controlTime, opts.Log)
+		network.Follow(lifetime, cfg.Region, rpc.PartCore, self.GetId(), c.State, c.controlTime, opts.Log)
 	})
+
 	c.log.Info("core node serves", "node", self.GetId(), "region", self.GetRegion(), "address", c.address, "shards", len(c.node.Shards())-1)
 	return c, nil
 }
@@ -277,9 +291,11 @@ func (c *Core) becomeMember(ctx context.Context) {
 			return
 		}
 	}
+
 	c.log.Info("this node is a member of the cluster", "cluster", c.member.Cluster)
 	state, _ := c.server.State()
 	warnOfUnusedKeys(c.cfg, state, c.log)
+
 	if c.member.Bootstrap {
 		// Otherwise this node would create the cluster again, under the same id, if it lost its logs.
 		done := *c.member
@@ -292,8 +308,7 @@ func (c *Core) becomeMember(ctx context.Context) {
 	c.server.Members().RemoveOtherIDs(ctx, c.member.Cluster)
 }
 
-// backoff waits until the time most has passed, or until this node is a member. It returns false when the node
-// closes.
+// backoff waits for the timeout, or until this node is a member. It returns false when the node closes.
 func (c *Core) backoff(ctx context.Context, timeout time.Duration) bool {
 	tick := time.NewTicker(checkEvery)
 	defer tick.Stop()
@@ -313,6 +328,7 @@ func (c *Core) makeCluster(ctx context.Context) error {
 	if !c.member.Bootstrap || state.GetCluster() != "" {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, initTimeout)
 	defer cancel()
 	err := c.server.Members().Init(ctx, initOf(c.member, c.cfg, c.level))

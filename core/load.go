@@ -29,9 +29,11 @@ func (c Config) load(secure *pki.Credentials, log *slog.Logger) (_ *pki.Credenti
 	if id := secure.Identity(); id.Role != pki.Core || id.Name != c.Node {
 		return nil, nil, fmt.Errorf("the certificate is for %s, but this is core node %s; set tls to this node's directory, or correct node", id, c.Node)
 	}
+
 	if err := preflight.WritableDir(c.Data); err != nil {
 		return nil, nil, fmt.Errorf("data: %w", err)
 	}
+
 	if member, err = identify(c); err != nil && !errors.Is(err, errNoData) {
 		return nil, nil, err
 	}

@@ -43,7 +43,8 @@ func (g *governor) check(l load) {
 	queued := l.waits >= lateSamples && float64(l.late) > lateShare*float64(l.waits)
 	switch {
 	case g.single && (l.use > highUse || queued):
-		g.single, g.cooldown = false, cooldownChecks
+		g.single = false
+		g.cooldown = cooldownChecks
 	case g.single || l.use > lowUse || queued:
 	case g.cooldown > 0:
 		g.cooldown--
@@ -53,7 +54,10 @@ func (g *governor) check(l load) {
 }
 
 // expectWork takes all CPUs for at least one whole interval.
-func (g *governor) expectWork() { g.single, g.cooldown = false, max(g.cooldown, 1) }
+func (g *governor) expectWork() {
+	g.single = false
+	g.cooldown = max(g.cooldown, 1)
+}
 
 // governProcessors adapts the process's number of CPUs to its load until ctx ends. The store sends on work
 // when it begins a long calculation, which must not delay messages. If GOMAXPROCS is set, the number is not changed.
@@ -63,11 +67,14 @@ func governProcessors(ctx context.Context, work <-chan struct{}) {
 	if meter.cpu == 0 || os.Getenv("GOMAXPROCS") != "" { // 0: this system does not report the load
 		return
 	}
+
 	defer runtime.SetDefaultGOMAXPROCS()
 	tick := time.NewTicker(loadEvery)
 	defer tick.Stop()
-	for g := (governor{}); ; {
-		old := g.single
+
+	var g governor
+	for {
+		wasSingle := g.single
 		select {
 		case <-ctx.Done():
 			return
@@ -76,9 +83,10 @@ func governProcessors(ctx context.Context, work <-chan struct{}) {
 		case <-tick.C:
 			g.check(meter.read())
 		}
-		if g.single && !old {
+
+		if g.single && !wasSingle {
 			runtime.GOMAXPROCS(1)
-		} else if old && !g.single {
+		} else if wasSingle && !g.single {
 			runtime.SetDefaultGOMAXPROCS()
 		}
 	}
@@ -96,6 +104,7 @@ func (m *loadMeter) read() load {
 	used, _ := proc.Self() // 0 after an error
 	last := *m
 	*m = loadMeter{at: time.Now(), cpu: used.CPU}
+
 	sample := []metrics.Sample{{Name: "/sched/latencies:seconds"}}
 	metrics.Read(sample)
 	waits := sample[0].Value.Float64Histogram()

@@ -34,6 +34,7 @@ func (r *Rooms) Applied(e *room.Effects) {
 	if len(e.Blocks) == 0 {
 		return
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.advance(e.Time)
@@ -42,8 +43,14 @@ func (r *Rooms) Applied(e *room.Effects) {
 		if protocol.IsFeed(b.Room) {
 			continue
 		}
-		if t, known := r.current[b.Room]; known || len(r.current) < maxCounted || r.evict(uint64(b.Count)) {
-			r.current[b.Room] = tally{t.messages + uint64(b.Count), t.weight + uint64(b.Count)}
+
+		counted, known := r.current[b.Room]
+		hasPlace := known || len(r.current) < maxCounted
+		if !hasPlace {
+			hasPlace = r.evict(uint64(b.Count))
+		}
+		if hasPlace {
+			r.current[b.Room] = tally{messages: counted.messages + uint64(b.Count), weight: counted.weight + uint64(b.Count)}
 		}
 	}
 }
@@ -68,6 +75,8 @@ func (r *Rooms) advance(nowMS int64) {
 	if r.current == nil {
 		r.current, r.before = map[string]tally{}, map[string]tally{}
 	}
+
+	// After two steps, both windows are empty.
 	for range min(nowMS/windowMS-r.window, 2) {
 		r.current, r.before = r.before, r.current
 		clear(r.current)
@@ -80,6 +89,7 @@ func (r *Rooms) Busiest(nowMS int64) []*rpc.RoomActivity {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.advance(nowMS)
+
 	seconds := float64(windowMS+max(nowMS-r.window*windowMS, 0)) / 1000
 	var all []*rpc.RoomActivity
 	for name, t := range r.current {

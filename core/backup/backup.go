@@ -84,12 +84,15 @@ func NewWriter(to io.Writer, h Header) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	w := &Writer{to: to}
 	w.zstd, err = zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(false))
 	if err != nil {
 		return nil, err
 	}
-	w.out, w.sum = []byte(Magic), crc32.Checksum([]byte(Magic), castagnoli)
+
+	w.out = []byte(Magic)
+	w.sum = crc32.Checksum(w.out, castagnoli)
 	return w, w.frame(kindHeader, content)
 }
 

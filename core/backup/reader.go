@@ -43,7 +43,10 @@ type Reader struct {
 func NewReader(from io.Reader) (*Reader, error) {
 	r := &Reader{from: from, sum: crc32.Checksum([]byte(Magic), castagnoli)}
 	err := r.read(len(Magic))
-	if d, ok := errors.AsType[*Damage](err); ok && d.To < int64(len(Magic)) || err == nil && string(r.content) != Magic {
+	damage, isDamaged := errors.AsType[*Damage](err)
+	tooShort := isDamaged && damage.To < int64(len(Magic))
+	wrongMagic := err == nil && string(r.content) != Magic
+	if tooShort || wrongMagic {
 		return nil, r.damage("this does not begin like a backup of Barrage: unpack or decode it if you have packed it")
 	}
 	if err == nil {
@@ -52,16 +55,20 @@ func NewReader(from io.Reader) (*Reader, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	h := &r.Header
 	err = json.Unmarshal(r.content, h)
+	validShards := len(h.Shards) >= 2 && h.Shards[0].ID == 0 // control, and at least one room shard
+	validContent := h.Content == All || h.Content == Settings
 	switch {
 	case h.Format > format || h.Level > rpc.Level:
 		return nil, machine.NewerError(fmt.Sprintf(
 			"this backup has format %d and level %d, and this program reads up to format %d and level %d: use version %q, which wrote it, or a newer one",
 			h.Format, h.Level, format, rpc.Level, h.Version))
-	case err != nil || r.kind != kindHeader || len(h.Shards) < 2 || h.Shards[0].ID != 0 || h.Content != All && h.Content != Settings:
+	case err != nil || r.kind != kindHeader || !validShards || !validContent:
 		return nil, r.damage("the header is invalid")
 	}
+
 	r.zstd, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxFrame))
 	return r, err
 }
@@ -112,13 +119,19 @@ func (r *Reader) next() error {
 	if err := r.readChecked(1 + 4); err != nil {
 		return err
 	}
-	kind, size := r.content[0], binary.BigEndian.Uint32(r.content[1:])
-	if valid := kind == kindHeader && r.kind == 0 || kind == kindKVs && size > 4 || kind == kindEnd; !valid || size > maxFrame {
+	kind := r.content[0]
+	size := binary.BigEndian.Uint32(r.content[1:])
+
+	isFirstHeader := kind == kindHeader && r.kind == 0
+	hasKVs := kind == kindKVs && size > 4 // more than the shard's number
+	valid := isFirstHeader || hasKVs || kind == kindEnd
+	if !valid || size > maxFrame {
 		return r.damage("a frame is invalid")
 	}
 	if err := r.readChecked(int(size)); err != nil {
 		return err
 	}
+
 	if kind == kindEnd {
 		switch n, err := io.ReadFull(r.from, make([]byte, 1)); {
 		case n > 0:
@@ -146,7 +159,8 @@ func (r *Reader) readChecked(size int) error {
 func (r *Reader) read(size int) error {
 	r.content = slices.Grow(r.content[:0], size)[:size]
 	n, err := io.ReadFull(r.from, r.content)
-	r.start, r.count = r.count, r.count+int64(size)
+	r.start = r.count
+	r.count += int64(size)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return r.damage(fmt.Sprintf("the backup is incomplete: it ends after %d bytes", r.start+int64(n)))
 	}

@@ -130,6 +130,7 @@ func joinInfo(ctx context.Context, c operator.Call, o *operator.Options) error {
 	if st.GetState().GetCluster() == "" {
 		return fmt.Errorf("core node %s is not a member of a cluster yet; choose another node with --server", o.Server)
 	}
+
 	var join []string
 	for _, n := range st.GetState().GetNodes() {
 		if !n.GetRemoved() {
@@ -140,6 +141,7 @@ func joinInfo(ctx context.Context, c operator.Call, o *operator.Options) error {
 	for _, p := range st.GetState().GetPlacements() {
 		shards += len(p.GetShards())
 	}
+
 	if c.JSON {
 		return json.NewEncoder(c.Out).Encode(map[string]any{"cluster": st.GetState().GetCluster(), "join": join, "shards": shards})
 	}

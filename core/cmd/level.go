@@ -22,6 +22,7 @@ func decideLevel(ctx context.Context, c operator.Call, o *operator.Options) erro
 		if !hold && c.Args[0] != "release" {
 			return ops.Usagef("unknown action %.80q; use hold or release", c.Args[0])
 		}
+
 		reason := strings.Join(c.Args[1:], " ")
 		res, err := c.Core.DecideLevel(ctx, &rpc.LevelDecision{Hold: hold, Reason: reason})
 		if status.Code(err) == codes.Unimplemented {
@@ -32,6 +33,7 @@ func decideLevel(ctx context.Context, c operator.Call, o *operator.Options) erro
 			return err
 		}
 	}
+
 	st, err := c.Core.ClusterStatus(ctx, &rpc.StatusRequest{})
 	if err != nil {
 		return err

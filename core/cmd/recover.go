@@ -60,11 +60,13 @@ func recoverShard(ctx context.Context, c *cli.Call, o *recoverOptions) error {
 	if err != nil {
 		return ops.Usagef("shard %.40q: use a number from barrage core status", c.Args[0])
 	}
+
 	conn, err := o.Dial(c.Err)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = conn.Close() }()
+
 	req := &rpc.RecoveryRequest{Shard: uint32(shard), Source: rpc.FromReplica}
 	if len(o.From) > 0 {
 		return job.InScratch("", func(scratch string) error { return rpc.Explain(o.fromBackup(ctx, c, conn, req, scratch), o.Server) })
@@ -85,6 +87,7 @@ func (o *recoverOptions) fromBackup(ctx context.Context, c *cli.Call, conn *grpc
 	if err := control.CheckRecovery(st.GetState(), req.Shard); err != nil {
 		return err
 	}
+
 	all, err := job.NewSources(o.Identity, scratch, c.In, c)
 	if err != nil {
 		return err
@@ -97,6 +100,7 @@ func (o *recoverOptions) fromBackup(ctx context.Context, c *cli.Call, conn *grpc
 		}
 	}
 	c.Progressf("")
+
 	data, err := restore.ChooseShard(ctx, st.GetState(), req.Shard, all.List)
 	if err != nil {
 		return err
@@ -104,6 +108,7 @@ func (o *recoverOptions) fromBackup(ctx context.Context, c *cli.Call, conn *grpc
 	for _, warning := range data.Warnings {
 		fmt.Fprintln(c.Err, "Warning:", warning)
 	}
+
 	req.Source, req.Backup = rpc.FromBackup, data.Info
 	return o.run(ctx, c, conn, req, func(send func(*rpc.RecoveryChunk) error) error { return recovery.Send(data, send) })
 }
@@ -116,6 +121,7 @@ func (o *recoverOptions) run(ctx context.Context, c *cli.Call, conn *grpc.Client
 	if err != nil {
 		return err
 	}
+
 	text := fmt.Sprintf("Shard %d of placement %s will be recovered on %s (source: %s, %s).\nWhat will be lost:\n  - %s\nIts rooms get new epochs, so clients get a gap.",
 		plan.Shard, plan.Placement, plan.Node, plan.Source, human.Count(plan.Rooms, "room", "rooms"), strings.Join(plan.Lost, "\n  - "))
 	if o.DryRun {
@@ -124,11 +130,13 @@ func (o *recoverOptions) run(ctx context.Context, c *cli.Call, conn *grpc.Client
 	if _, err := io.WriteString(c.Err, text+"\n"); err != nil {
 		return err
 	}
+
 	if !o.Yes {
 		if err := c.Confirm(ctx, "Recover?"); err != nil {
 			return fmt.Errorf("nothing was recovered, because %w", err)
 		}
 	}
+
 	req.Node = plan.Node
 	if plan, err = rpc.DescribeRecovery(rpc.Recover(ctx, client, req, data)); err != nil {
 		return err

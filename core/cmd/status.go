@@ -25,6 +25,7 @@ func showStatus(ctx context.Context, c operator.Call, o *operator.Options, secti
 	if err != nil {
 		return err
 	}
+
 	if c.JSON {
 		webhooks := st.GetState().GetWebhooks().GetWebhooks()
 		for i, w := range webhooks {
@@ -35,10 +36,12 @@ func showStatus(ctx context.Context, c operator.Call, o *operator.Options, secti
 	if st.GetState().GetCluster() == "" {
 		return fmt.Errorf("core node %s is not a member of a cluster yet; its log has the reason", o.Server)
 	}
+
 	w := tabwriter.NewWriter(c.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "cluster\t%s\n", st.GetState().GetCluster())
 	fmt.Fprintf(w, "edges\t%d\n", len(st.GetState().GetEdges()))
 	fmt.Fprintf(w, "level\t%s\n", survey.Level(st))
+
 	fmt.Fprintln(w, "\nNODE\tREGION\tADDRESS\tVOTES\tLEADS\tEDGES\tDISK FREE\tVERSION\tPROBLEM")
 	for _, n := range st.GetState().GetNodes() {
 		if n.GetRemoved() {
@@ -47,18 +50,21 @@ func showStatus(ctx context.Context, c operator.Call, o *operator.Options, secti
 		row := nodeRow(n, survey.Node(st.GetNodes(), n.GetId()), votes(st, n))
 		fmt.Fprintln(w, strings.Join(row, "\t"))
 	}
+
 	fmt.Fprintln(w, "\nSHARD\tLEADER\tTERM\tVOTERS\tLEARNERS\tROOMS\tSURVIVES")
 	for _, s := range rpc.AllShards(st.GetState(), st.GetNodes()) {
 		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\t%d\t%s\n", survey.ShardName(s.GetShard()), orNone(s.GetLeader()), s.GetTerm(),
 			orNone(strings.Join(s.GetVoters(), " ")), orNone(strings.Join(s.GetNonvoters(), " ")), s.GetRooms(),
 			orNone(rpc.VotersSurvive(st.GetState(), s.GetVoters())))
 	}
+
 	printReplicas(w, st.GetNodes())
 	for _, s := range rpc.AllShards(st.GetState(), st.GetNodes()) {
 		if s.GetState() == "" && s.GetProblem() != "" {
 			fmt.Fprintf(w, "%s\t%s\n", survey.ShardName(s.GetShard()), s.GetProblem())
 		}
 	}
+
 	for _, section := range sections {
 		section(w, st)
 	}
@@ -77,6 +83,7 @@ func printReplicas(w io.Writer, nodes []*rpc.NodeStatus) {
 		}
 		fmt.Fprintln(w, strings.Join([]string{replica, state, term, behind, lag, problem}, "\t"))
 	}
+
 	row("\nREPLICA", "STATE", "TERM", "LOG END", "BEHIND", "LAG", "PROBLEM")
 	for _, newest := range rpc.NewestShards(nodes) {
 		for _, n := range nodes {
@@ -112,15 +119,20 @@ func entriesBehind(s, newest *rpc.ShardStatus) string {
 // that no shard needs.
 func votes(st *rpc.ClusterStatusResponse, n *rpc.Node) string {
 	i := slices.IndexFunc(st.GetNodes(), func(s *rpc.NodeStatus) bool { return s.GetNode().GetId() == n.GetId() })
-	has, lacks := false, false
+	var hasVote, awaitsVote bool
 	for _, s := range rpc.AllShards(st.GetState(), st.GetNodes()) {
 		voter := slices.Contains(s.GetVoters(), n.GetId()) && (i < 0 || plan.HasVote(st.GetNodes()[i], s.GetShard()))
-		has, lacks = has || voter, lacks || !voter && slices.Contains(plan.PlannedVoters(st.GetState(), s), n.GetId())
+		if voter {
+			hasVote = true
+		} else if slices.Contains(plan.PlannedVoters(st.GetState(), s), n.GetId()) {
+			awaitsVote = true
+		}
 	}
+
 	switch {
-	case lacks:
+	case awaitsVote:
 		return "later"
-	case has:
+	case hasVote:
 		return "yes"
 	case n.GetVoter():
 		return "spare"
@@ -133,12 +145,14 @@ func nodeRow(n *rpc.Node, st *rpc.NodeStatus, votes string) []string {
 	if st == nil {
 		return append(row, "-", "-", "-", n.GetVersion(), "not reachable")
 	}
+
 	leads := 0
 	for _, s := range st.GetShards() {
 		if s.GetState() == "leader" {
 			leads++
 		}
 	}
+
 	free := "-"
 	if st.GetDiskTotalBytes() > 0 {
 		free = fmt.Sprintf("%d%%", 100*st.GetDiskFreeBytes()/st.GetDiskTotalBytes())

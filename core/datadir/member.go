@@ -39,13 +39,17 @@ func ReadMember(dir string) (*Member, error) {
 	if err := unfinished(dir, restoring, settingAside); err != nil {
 		return nil, err
 	}
+
 	path := filepath.Join(dir, MemberFile)
 	b, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
+
 	m := &Member{}
-	if err := json.Unmarshal(b, m); err != nil || m.Node == "" || m.Cluster == "" || len(m.Shards) == 0 && !m.Placed {
+	err = json.Unmarshal(b, m)
+	complete := m.Node != "" && m.Cluster != "" && (len(m.Shards) > 0 || m.Placed)
+	if err != nil || !complete {
 		// Unmarshal sets the level even if another field has a new type.
 		if err := machine.CheckLevel(uint64(m.Level)); err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)

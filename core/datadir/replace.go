@@ -51,6 +51,7 @@ func BeginRestore(dir string) (_ *Restore, err error) {
 	if r.lock, err = lock(dir); err != nil {
 		return nil, err
 	}
+
 	if exists(filepath.Join(dir, restoring)) {
 		_, err = setAside(dir, "interrupted")
 	}
@@ -78,11 +79,13 @@ func (r *Restore) Finish() error {
 	if err := checkEmpty(r.dir); err != nil { // a node that is looking for its cluster holds no lock
 		return err
 	}
+
 	r.moving = true
 	if err := moveData(r.New, r.dir); err != nil {
 		return err
 	}
-	r.moving, r.created = false, false
+	r.moving = false
+	r.created = false
 	return nil
 }
 
@@ -115,6 +118,7 @@ func SetAside(dir, name string) (to string, err error) {
 	if !exists(dir) {
 		return "", nil
 	}
+
 	held, err := lock(dir)
 	if err != nil {
 		return "", err
@@ -130,12 +134,14 @@ func setAside(dir, name string) (string, error) {
 	if names, err := dataIn(dir); err != nil || len(names) == 0 && !exists(partial) {
 		return "", err
 	}
+
 	if err := errors.Join(os.MkdirAll(partial, 0o700), durable.SyncDir(dir)); err != nil {
 		return "", err
 	}
 	if err := moveData(dir, partial); err != nil {
 		return "", err
 	}
+
 	to := filepath.Join(dir, asidePrefix+name)
 	for i := 2; exists(to); i++ {
 		to = filepath.Join(dir, fmt.Sprint(asidePrefix, name, "-", i))

@@ -72,6 +72,7 @@ func (d *Directory) Current(shard *replica.Shard, member string) bool {
 	if d.shards.State().GetLayout() == nil || member == d.shards.Self().GetId() {
 		return !shard.IsLeader() || shard.Responds(member)
 	}
+
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	n := d.nodes[member]
@@ -111,6 +112,8 @@ func (d *Directory) Survives(shard uint32) string {
 	if r := d.report(shard); r != nil {
 		return r.GetSurvive()
 	}
+
+	// No replica can be reached, so go by the voters in the layout.
 	state := d.shards.State()
 	var regions []string
 	for _, id := range rpc.ReplicasOf(state, shard).GetVoters() {
@@ -135,6 +138,7 @@ func (d *Directory) report(shard uint32) *rpc.ReplicaReport {
 	if _, r := d.leading(shard); r != nil {
 		return r
 	}
+
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	for _, n := range d.nodes {

@@ -47,6 +47,7 @@ func (d *Directory) Local(shard uint32) *replica.Shard {
 	if listed := rpc.ReplicasOf(d.shards.State(), shard); own == nil || listed == nil || listed.Wants(d.shards.Self().GetId()) {
 		return own
 	}
+
 	if other, ok := d.Nearest(shard, ""); ok && other.grade < leaving {
 		return nil
 	}
@@ -56,8 +57,10 @@ func (d *Directory) Local(shard uint32) *replica.Shard {
 // Nearest returns the best other node to read a shard from. current is the id of the node that the caller reads from
 // now, if any. It is kept unless another one has fewer drawbacks.
 func (d *Directory) Nearest(shard uint32, current string) (best Remote, ok bool) {
-	self, listed := d.shards.Self(), rpc.ReplicasOf(d.shards.State(), shard)
+	self := d.shards.Self()
+	listed := rpc.ReplicasOf(d.shards.State(), shard)
 	var minDistance time.Duration
+
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	for id, n := range d.nodes {
@@ -65,11 +68,13 @@ func (d *Directory) Nearest(shard uint32, current string) (best Remote, ok bool)
 		if !report.GetServes() {
 			continue
 		}
+
 		r := Remote{ID: id, Address: n.GetAddress(), lost: n.lost}
 		// The replicas of one region are equally near. A fixed offset spreads the nodes over them.
 		distance := time.Duration(crc32.ChecksumIEEE(fmt.Append(nil, id, shard, self.GetId()))) % regionSpread
 		if n.GetRegion() != self.GetRegion() {
-			r.grade, distance = otherRegion, distance+n.roundTrip
+			r.grade = otherRegion
+			distance = distance + n.roundTrip
 		}
 		if listed != nil && !listed.Wants(id) {
 			r.grade += leaving
@@ -80,8 +85,11 @@ func (d *Directory) Nearest(shard uint32, current string) (best Remote, ok bool)
 		if id == current {
 			distance = -1
 		}
+
 		if !ok || r.grade < best.grade || r.grade == best.grade && distance < minDistance {
-			best, minDistance, ok = r, distance, true
+			best = r
+			minDistance = distance
+			ok = true
 		}
 	}
 	return best, ok

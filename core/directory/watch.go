@@ -35,6 +35,7 @@ type node struct {
 func (d *Directory) Run(ctx context.Context) {
 	var watching sync.WaitGroup
 	defer watching.Wait()
+
 	var seen *rpc.ControlState
 	standing := d.shards.StandingChanges()
 	d.changed.Wake() // for the changes before the line above
@@ -47,10 +48,14 @@ func (d *Directory) Run(ctx context.Context) {
 				watching.Go(func() { d.watch(ctx, n) })
 			}
 		}
-		if state.GetCluster() != seen.GetCluster() || state.GetLayout().GetRevision() != seen.GetLayout().GetRevision() || rpc.NewestReshard(state) != rpc.NewestReshard(seen) {
+
+		layoutChanged := state.GetLayout().GetRevision() != seen.GetLayout().GetRevision()
+		routesChanged := rpc.NewestReshard(state) != rpc.NewestReshard(seen)
+		if state.GetCluster() != seen.GetCluster() || layoutChanged || routesChanged {
 			d.changed.Wake()
 		}
 		seen = state
+
 		select {
 		case <-ctx.Done():
 			return
@@ -72,6 +77,7 @@ func (d *Directory) syncNodes(state *rpc.ControlState) (added []*node) {
 			delete(d.nodes, id)
 		}
 	}
+
 	for _, record := range state.GetNodes() {
 		if id := record.GetId(); !record.GetRemoved() && id != d.shards.Self().GetId() && d.nodes[id] == nil {
 			d.nodes[id] = &node{Node: record}
@@ -109,16 +115,20 @@ func (d *Directory) listen(ctx context.Context, n *node) {
 	if err != nil {
 		return
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	silent := time.AfterFunc(silentAfter, cancel)
 	defer silent.Stop()
+
 	peer := rpc.NewPeerClient(conn)
 	stream, err := peer.WatchReplicas(ctx, &rpc.StatusRequest{})
 	if err != nil {
 		return
 	}
-	for opened, first := time.Now(), true; ; first = false {
+
+	opened := time.Now()
+	for first := true; ; first = false {
 		m, err := stream.Recv()
 		if err != nil {
 			return
@@ -129,6 +139,7 @@ func (d *Directory) listen(ctx context.Context, n *node) {
 			n.roundTrip = time.Since(opened)
 			d.mu.Unlock()
 		}
+
 		reports := make(map[uint32]*rpc.ReplicaReport, len(m.GetReplicas()))
 		for _, r := range m.GetReplicas() {
 			reports[r.GetShard()] = r
@@ -137,16 +148,21 @@ func (d *Directory) listen(ctx context.Context, n *node) {
 	}
 }
 
+// hear stores a node's reports, and wakes the watchers if they change a route. Nil reports mean that the node is lost.
 func (d *Directory) hear(n *node, reports map[uint32]*rpc.ReplicaReport, lost <-chan struct{}) {
 	d.mu.Lock()
 	same := n.tried && maps.EqualFunc(n.reports, reports, func(a, b *rpc.ReplicaReport) bool {
 		return a.GetServes() == b.GetServes() && a.GetTroubled() == b.GetTroubled() && a.GetLeadsTerm() == b.GetLeadsTerm()
 	})
-	n.reports, n.heard, n.lost, n.tried = reports, time.Now(), lost, true
+	n.reports = reports
+	n.heard = time.Now()
+	n.lost = lost
+	n.tried = true
 	if !same {
 		d.settleLocked()
 	}
 	d.mu.Unlock()
+
 	if !same {
 		d.changed.Wake()
 	}

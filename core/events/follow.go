@@ -23,8 +23,12 @@ import (
 func (s *Server) Follow(stream rpc.Events_FollowServer) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
-	starts, acks, broken := make(chan *rpc.FollowStart, 1), make(chan uint64), make(chan error, 1)
+
+	starts := make(chan *rpc.FollowStart, 1)
+	acks := make(chan uint64)
+	broken := make(chan error, 1)
 	s.wg.Go(func() { broken <- receiveAcks(ctx, stream.Recv, starts, acks) }) // ends at the latest when the handler has returned
+
 	timer := time.NewTimer(call.HelloTimeout)
 	defer timer.Stop()
 	var start *rpc.FollowStart
@@ -37,6 +41,7 @@ func (s *Server) Follow(stream rpc.Events_FollowServer) error {
 	case <-s.ctx.Done():
 		return call.ErrClosing
 	}
+
 	f := &eventStream{s: s, stream: stream, acks: acks, broken: broken, webhook: start.GetWebhook(), at: eventQueue{start.GetShard(), start.GetQueue()}}
 	if err := s.elsewhere(start.GetShard()); err != nil {
 		return err
@@ -45,6 +50,7 @@ func (s *Server) Follow(stream rpc.Events_FollowServer) error {
 	if f.shard == nil || start.GetQueue() >= rpc.EventQueues {
 		return status.Errorf(codes.InvalidArgument, "there is no queue %d of a shard %d with rooms; a shard has queues 0 to %d", start.GetQueue(), start.GetShard(), rpc.EventQueues-1)
 	}
+
 	stop := context.AfterFunc(s.ctx, cancel)
 	defer stop()
 	return f.run(ctx)
@@ -57,6 +63,7 @@ func receiveAcks(ctx context.Context, recv func() (*rpc.FollowRequest, error), s
 		if err != nil {
 			return err
 		}
+
 		switch r := m.GetFrame().(type) {
 		case *rpc.FollowRequest_Start:
 			if started {
@@ -98,7 +105,7 @@ type eventStream struct {
 }
 
 func (f *eventStream) run(ctx context.Context) error {
-	moved := f.shard.LeaderChanges()
+	leaderChanged := f.shard.LeaderChanges()
 	switch err := f.shard.Verify(ctx); {
 	case errors.Is(err, replica.ErrNotLeader):
 		leader, _, _ := f.shard.Leader()
@@ -109,7 +116,8 @@ func (f *eventStream) run(ctx context.Context) error {
 	if err := f.awaitWebhook(ctx); err != nil {
 		return err
 	}
-	reader, err := f.s.readers.admit(ctx, f.at, f.webhook, moved)
+
+	reader, err := f.s.readers.admit(ctx, f.at, f.webhook, leaderChanged)
 	if err != nil {
 		return status.FromContextError(err).Err()
 	}
@@ -118,6 +126,8 @@ func (f *eventStream) run(ctx context.Context) error {
 	}
 	f.reader = reader
 	defer f.s.readers.leave(f.at, f.webhook, reader)
+
+	// This node may know of acknowledgements that are not in the log yet.
 	_, cursor, replays := f.hook()
 	f.round = round{f.webhook, replays}
 	f.read = max(cursor, f.s.readers.cursor(f.at, f.round))
@@ -125,7 +135,8 @@ func (f *eventStream) run(ctx context.Context) error {
 	if err := f.stream.Send(&rpc.FollowResponse{Frame: &rpc.FollowResponse_Admitted{Admitted: &rpc.FollowAdmitted{Cursor: f.read, Replays: replays}}}); err != nil {
 		return err
 	}
-	if err := f.follow(ctx, moved); !errors.Is(err, errReplayed) {
+
+	if err := f.follow(ctx, leaderChanged); !errors.Is(err, errReplayed) {
 		return err
 	}
 	return nil
@@ -171,11 +182,14 @@ func (f *eventStream) checkRemoved() error {
 }
 
 // follow sends events until the stream ends.
-func (f *eventStream) follow(ctx context.Context, moved <-chan struct{}) error {
+func (f *eventStream) follow(ctx context.Context, leaderChanged <-chan struct{}) error {
 	more := true // whether there may be unread references
-	wake, pause := f.reader.wake, time.NewTimer(0)
+	wake := f.reader.wake
+	pause := time.NewTimer(0)
 	defer pause.Stop()
+
 	for {
+		// Read and send until the queue is empty, or too much is unacknowledged.
 		for {
 			if f.holdsErased() {
 				return nil // the next stream reads the events again
@@ -186,16 +200,19 @@ func (f *eventStream) follow(ctx context.Context, moved <-chan struct{}) error {
 			if !more || len(f.sent) >= maxOpenEvents {
 				break
 			}
+
 			var err error
 			if more, err = f.readMore(ctx); err != nil {
 				return err
 			}
 			f.settle()
 			if !more {
+				// Ignore wake-ups during the pause, so that new events gather.
 				wake = nil
 				pause.Reset(untilNextRead(time.Now()))
 			}
 		}
+
 		select {
 		case <-pause.C:
 			wake = f.reader.wake
@@ -214,8 +231,8 @@ func (f *eventStream) follow(ctx context.Context, moved <-chan struct{}) error {
 			return nil
 		case <-f.shard.Done():
 			return nil
-		case <-moved:
-			moved = f.shard.LeaderChanges()
+		case <-leaderChanged:
+			leaderChanged = f.shard.LeaderChanges()
 			if !f.shard.IsLeader() {
 				return nil
 			}
@@ -254,6 +271,7 @@ func (f *eventStream) firstRetained(name string) (uint64, *protocol.Error) {
 	if !exists { // its events keep a room, so it has just moved or lost them
 		return 0, protocol.Errorf(protocol.Unavailable, "room %s has left shard %d; try again", name, f.at.shard)
 	}
+
 	store, closer := f.shard.Reader() // not older than info
 	defer closer.Close()
 	view, err := info.Exact(store)
@@ -269,35 +287,41 @@ func (f *eventStream) readMore(ctx context.Context) (more bool, err error) {
 	if replays != f.round.replays {
 		return false, errReplayed
 	}
+
 	retention := outbox.Retention{First: f.firstRetained}
 	var tail outbox.Tail
 	shards.ViewRooms(f.shard, func(rooms *room.Shard) {
-		retention.Replayed, tail = rooms.Replayed(f.webhook, f.at.queue), rooms.EventTail(f.at.queue, f.read)
+		retention.Replayed = rooms.Replayed(f.webhook, f.at.queue)
+		tail = rooms.EventTail(f.at.queue, f.read)
 	})
+
 	var batches []*rpc.RoomEvents
 	var passed uint64
-	var bad *protocol.Error
+	var refusal *protocol.Error
 	if tail.InMemory {
-		batches, passed, bad = tail.Events(w, retention)
+		batches, passed, refusal = tail.Events(w, retention)
 	} else {
 		if err := f.s.reads.Acquire(ctx); err != nil {
 			return false, err
 		}
 		defer f.s.reads.Release()
 		store, closer := f.shard.Reader()
-		batches, passed, bad = outbox.Events(store, f.at.shard, w, f.at.queue, f.read, retention)
+		batches, passed, refusal = outbox.Events(store, f.at.shard, w, f.at.queue, f.read, retention)
 		if err := closer.Close(); err != nil {
 			return false, status.Error(codes.Internal, err.Error())
 		}
 	}
+
 	switch {
-	case bad != nil && bad.Code == protocol.Corrupt:
-		return false, status.Error(codes.DataLoss, bad.Message)
-	case bad != nil:
-		return false, status.Error(codes.Unavailable, bad.Message)
+	case refusal != nil && refusal.Code == protocol.Corrupt:
+		return false, status.Error(codes.DataLoss, refusal.Message)
+	case refusal != nil:
+		return false, status.Error(codes.Unavailable, refusal.Message)
 	}
+
 	more = passed != f.read && passed+1 < tail.Next
-	f.read, f.pending = passed, batches
+	f.read = passed
+	f.pending = batches
 	return more, nil
 }
 
@@ -308,7 +332,9 @@ func (f *eventStream) send() error {
 		if len(f.sent) == 0 {
 			f.s.readers.setUnacked(f.reader, true)
 		}
-		f.pending, f.sent, f.last = f.pending[1:], append(f.sent, b.GetCursor()), b.GetCursor()
+		f.pending = f.pending[1:]
+		f.sent = append(f.sent, b.GetCursor())
+		f.last = b.GetCursor()
 		if err := f.stream.Send(&rpc.FollowResponse{Frame: &rpc.FollowResponse_Events{Events: b}}); err != nil {
 			return err
 		}

@@ -20,7 +20,7 @@ type round struct {
 // eventReaders holds the streams that read events on this node, one for each webhook and queue, and how far webhooks
 // have received their queues.
 type eventReaders struct {
-	mu       sync.Mutex // guards the fields below, and unanswered of every reader
+	mu       sync.Mutex // guards the fields below, and unacked of every reader
 	active   map[eventQueue]map[string]*eventReader
 	received map[eventQueue]map[round]uint64 // removed when the shard's log has it
 	logged   map[uint32]time.Time            // by shard: when cursors were last written to its log
@@ -65,6 +65,7 @@ func (e *eventReaders) admit(ctx context.Context, at eventQueue, webhook string,
 func (e *eventReaders) tryAdmit(at eventQueue, webhook string, now time.Time) (r, other *eventReader, wait time.Duration) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	other = e.active[at][webhook]
 	if other != nil {
 		wait = takeOverAfter
@@ -76,6 +77,7 @@ func (e *eventReaders) tryAdmit(at eventQueue, webhook string, now time.Time) (r
 		}
 		close(other.evicted)
 	}
+
 	r = &eventReader{wake: make(chan struct{}, 1), erased: make(chan struct{}, 1), evicted: make(chan struct{}), ended: make(chan struct{})}
 	if e.active[at] == nil {
 		e.active[at] = map[string]*eventReader{}
@@ -167,6 +169,7 @@ func (e *eventReaders) unlogged(shard uint32, stored func(r round, queue uint32)
 	if now := time.Now(); now.Sub(e.logged[shard]) < cursorsEvery {
 		return nil
 	}
+
 	for q := range uint32(rpc.EventQueues) {
 		received := e.received[eventQueue{shard, q}]
 		for r, cursor := range received {
@@ -177,6 +180,7 @@ func (e *eventReaders) unlogged(shard uint32, stored func(r round, queue uint32)
 			cursors = append(cursors, &rpc.EventsCursor{Webhook: r.webhook, Queue: q, Cursor: cursor, Replays: r.replays})
 		}
 	}
+
 	if len(cursors) > 0 {
 		e.logged[shard] = time.Now()
 	}

@@ -24,14 +24,17 @@ func (s *Server) Replay(ctx context.Context, req *rpc.ReplayRequest) (*rpc.Repla
 	case req.GetLastMs() > rpc.MaxEventAgeMS:
 		return nil, status.Errorf(codes.InvalidArgument, "a replay goes back at most %.0f hours", rpc.MaxEventAge.Hours())
 	}
+
 	// A shard that has a webhook is at a level at which all replicas know the command.
 	f := &eventStream{s: s, shard: shard, webhook: req.GetWebhook(), at: eventQueue{shard: req.GetShard()}}
 	if err := f.awaitWebhook(ctx); err != nil {
 		return nil, err
 	}
+
 	// The latest acknowledgements go into the log first. Otherwise their events would count as never delivered.
 	_, _, replays := f.hook()
 	submitCursors(shard, s.readers.cursors(shard.ID(), round{f.webhook, replays}))
+
 	replay := &rpc.ReplayEvents{Webhook: req.GetWebhook(), LastMs: req.GetLastMs(), Actor: call.Actor(ctx)}
 	res, err := shards.SubmitHere(ctx, shard, &rpc.Command{Op: &rpc.Command_ReplayEvents{ReplayEvents: replay}})
 	switch code := protocol.Code(res.GetCode()); {

@@ -102,10 +102,11 @@ func (m *Monitor) Check(ctx context.Context) {
 		all = all[:1] // the groups of room shards drop nodes that remain members of the cluster
 	}
 	for _, shard := range all {
-		if _, _, led := shard.Leader(); !led {
+		if _, _, hasLeader := shard.Leader(); !hasLeader {
 			leaderless = append(leaderless, shard.ID())
 		}
 	}
+
 	if len(leaderless) == 0 {
 		m.removed.Store(false)
 	} else if !m.removed.Load() && m.checking.CompareAndSwap(false, true) {
@@ -120,12 +121,15 @@ func (m *Monitor) Check(ctx context.Context) {
 // own replica may never say it. A removal or replacement that was interrupted counts too: the control state still
 // has the node then, but the leaders of some shards do not.
 func (m *Monitor) checkRemoved(ctx context.Context, leaderless []uint32) {
-	self, state := m.shards.Self().GetId(), m.shards.State()
+	self := m.shards.Self().GetId()
+	state := m.shards.State()
+
 	// A node that is still joining has no members in its replica.
 	joined := slices.DeleteFunc(leaderless, func(id uint32) bool {
 		shard := m.shards.Get(id)
 		return shard == nil || len(shard.Peers()) == 0
 	})
+
 	responses, _ := m.peers.Statuses(ctx)
 	for _, other := range responses {
 		dropped := slices.ContainsFunc(other.GetShards(), func(sh *rpc.ShardStatus) bool {

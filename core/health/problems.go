@@ -35,6 +35,8 @@ func (m *Monitor) problems() (list []problem) {
 			regionWorks = regionWorks || votesIn(state, id, m.shards.Self().GetRegion())
 		}
 	}
+
+	// Decide which of the problems leave the node ready.
 	for i := range list {
 		p := &list[i]
 		switch {
@@ -48,6 +50,7 @@ func (m *Monitor) problems() (list []problem) {
 			p.limited = regionWorks && m.wasFit.Load() && !votesIn(state, p.shard, m.shards.Self().GetRegion())
 		}
 	}
+
 	if state.GetCluster() != "" && !slices.ContainsFunc(list, func(p problem) bool { return !p.limited }) {
 		m.wasFit.Store(true)
 	}
@@ -55,13 +58,13 @@ func (m *Monitor) problems() (list []problem) {
 }
 
 func (m *Monitor) problem(shard uint32) error {
-	_, address, led := m.directory.Leader(shard)
+	_, address, hasLeader := m.directory.Leader(shard)
 	switch own := m.directory.Local(shard); {
 	case own != nil:
 		if err := own.Problem(); err != nil {
 			return err
 		}
-	case !led:
+	case !hasLeader:
 		return errNoLeader
 	}
 	if m.relayFails(address) {
@@ -90,8 +93,10 @@ func (m *Monitor) Problems() *rpc.Health {
 func (m *Monitor) Objection(h *rpc.Health, maxProblems uint32, region string) *rpc.ShardProblem {
 	state := m.shards.State()
 	foreign := state.GetLayout() != nil && region != m.shards.Self().GetRegion()
+	tooMany := uint32(len(h.GetProblems())) > maxProblems
 	for _, p := range h.GetProblems() {
-		if uint32(len(h.GetProblems())) > maxProblems || foreign && (p.GetShard() == shards.ControlID || votesIn(state, p.GetShard(), region)) {
+		essential := foreign && (p.GetShard() == shards.ControlID || votesIn(state, p.GetShard(), region))
+		if tooMany || essential {
 			return p
 		}
 	}

@@ -48,6 +48,7 @@ func (s *Startup) Run(ctx context.Context, empty bool) {
 			}
 			backoff = min(2*backoff, maxStartupBackoff)
 		}
+
 		select {
 		case <-ctx.Done():
 			return
@@ -58,14 +59,17 @@ func (s *Startup) Run(ctx context.Context, empty bool) {
 
 // check queries the other nodes only if necessary, because one that is down delays the response.
 func (s *Startup) check(ctx context.Context, replaces bool) error {
-	state, self := s.Shards.State(), &rpc.NodeStatus{Node: s.Shards.Self()}
+	state := s.Shards.State()
+	self := &rpc.NodeStatus{Node: s.Shards.Self()}
 	for _, shard := range s.Shards.All() {
 		self.Shards = append(self.Shards, shard.Status())
 	}
+
 	err := plan.MissingVote(state, self, nil, replaces)
 	if err == nil || state.GetLayout() == nil {
 		return err
 	}
+
 	others, _ := s.Peers.Statuses(ctx)
 	return plan.MissingVote(state, self, others, replaces)
 }

@@ -32,11 +32,14 @@ func (c *Change) Assess(count Counter) *rpc.PolicyImpact {
 		out.RemovedPatterns = append(out.RemovedPatterns, policy.GetPattern())
 	}
 
+	// Count only the shards that can be affected, or all if that is not known.
 	possible, complete := c.possibilities()
 	requested := slices.DeleteFunc(slices.Clone(rpc.RoomShards(c.before.state)), func(shard uint32) bool {
 		return complete && !slices.ContainsFunc(possible, func(p possibility) bool { return slices.Contains(p.shards, shard) })
 	})
-	tally, counted := Tally{}, count(requested)
+
+	tally := Tally{}
+	counted := count(requested)
 	for _, shard := range requested {
 		effects, ok := counted[shard]
 		if !ok {
@@ -46,6 +49,8 @@ func (c *Change) Assess(count Counter) *rpc.PolicyImpact {
 			tally.add(e)
 		}
 	}
+
+	// Add what counting cannot find: the effects on shards that did not respond, and on future rooms.
 	for _, p := range possible {
 		e := p.effect
 		e.Incomplete = slices.ContainsFunc(p.shards, func(shard uint32) bool { return slices.Contains(out.UncountedShards, shard) })
@@ -54,11 +59,13 @@ func (c *Change) Assess(count Counter) *rpc.PolicyImpact {
 			tally.add(e)
 		}
 	}
+
 	all := tally.Effects()
 	out.Effects = all[:min(len(all), maxEffects)]
 	c.addChanges(out.Effects)
 	out.OmittedEffects = uint32(len(all) - len(out.Effects))
 	out.NeedsConfirmation = slices.ContainsFunc(all, (*rpc.PolicyEffect).GetNeedsConfirmation)
+
 	if !complete {
 		out.Warnings = append(out.Warnings, "the patterns can be combined in too many ways, so the plan may miss rooms that were not counted or do not exist yet; use fewer that begin with *")
 		out.NeedsConfirmation = out.NeedsConfirmation || len(out.UncountedShards) > 0 || c.changesConfinedPatterns()
@@ -91,6 +98,7 @@ func (c *Change) possibilities() (all []possibility, complete bool) {
 	for _, p := range slices.Concat(c.before.placing, c.after.placing) {
 		patterns = append(patterns, p.GetPattern())
 	}
+
 	samples, err := plan.Samples(c.before.state, patterns)
 	if err != nil {
 		// If the patterns stay the same, so does each room's policy, and one name for each pattern finds all effects.
@@ -103,6 +111,7 @@ func (c *Change) possibilities() (all []possibility, complete bool) {
 			samples[protocol.FeedRoom("")+pattern] = samples[pattern]
 		}
 	}
+
 	for name, shards := range samples {
 		for _, kept := range []bool{false, true} {
 			if e, t := c.effectOn(name, kept); e != nil && (!kept || e.EndsForever && !protocol.IsFeed(name)) {
@@ -116,7 +125,8 @@ func (c *Change) possibilities() (all []possibility, complete bool) {
 
 func (c *Change) changesConfinedPatterns() bool {
 	return slices.ContainsFunc(c.before.state.GetPlacements(), func(p *rpc.Placement) bool {
-		old, next := rpc.PlacementRules(c.before.placing, p.GetName()), rpc.PlacementRules(c.after.placing, p.GetName())
+		old := rpc.PlacementRules(c.before.placing, p.GetName())
+		next := rpc.PlacementRules(c.after.placing, p.GetName())
 		return len(p.GetRegions()) > 0 && !proto.Equal(&rpc.Cut{Rules: old}, &rpc.Cut{Rules: next})
 	})
 }

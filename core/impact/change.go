@@ -60,7 +60,7 @@ func (c *Change) Query() *rpc.PlanQuery {
 	return &rpc.PlanQuery{Before: strip(c.before.state), After: strip(c.after.state)}
 }
 
-// spellsOut reports whether the operator has written a value of the policy to for the rooms that had the policy from.
+// spellsOut reports whether the operator has deliberately set a value for the rooms that go from one policy to another.
 // That is so in the rooms' own policy, and in a new policy for some of its rooms. Other rooms reach a policy by accident:
 // their pattern is gone or hidden, or the pattern of that policy was edited.
 func spellsOut[T comparable](c *Change, from, to *rpc.Policy, value func(*rpc.Policy) T) bool {
@@ -71,9 +71,14 @@ func spellsOut[T comparable](c *Change, from, to *rpc.Policy, value func(*rpc.Po
 	if from.GetPattern() == to.GetPattern() {
 		return true
 	}
-	if _, existed := c.before.index[to.GetPattern()]; existed || from != nil && !protocol.MatchPattern(from.GetPattern(), to.GetPattern()) {
+
+	_, existed := c.before.index[to.GetPattern()]
+	narrowsOld := from == nil || protocol.MatchPattern(from.GetPattern(), to.GetPattern())
+	if existed || !narrowsOld {
 		return false
 	}
+
+	// If a removed policy had the same value, the new one may be that policy with an edited pattern.
 	return !rpc.IsPattern(to.GetPattern()) || !slices.ContainsFunc(c.removed, func(p *rpc.Policy) bool { return value(p) == value(to) })
 }
 
@@ -89,10 +94,12 @@ func (c *Change) effectOn(name string, kept bool) (*rpc.PolicyEffect, *transitio
 	default:
 		e.LowerLimits = t.lowered
 	}
+
 	if !protocol.IsFeed(name) { // users cannot write to a moderation feed, and it follows its room
 		e.LostChecks = t.lostChecks
 		c.addMove(e, t, name)
 	}
+
 	if !losesOrMoves(e) && !t.changesPolicyOf(name) {
 		return nil, t
 	}
@@ -100,16 +107,20 @@ func (c *Change) effectOn(name string, kept bool) (*rpc.PolicyEffect, *transitio
 }
 
 func (c *Change) addMove(e *rpc.PolicyEffect, t *transition, name string) {
-	from, to := rpc.WantedPlacement(c.before.placing, name), rpc.WantedPlacement(c.after.placing, name)
+	from := rpc.WantedPlacement(c.before.placing, name)
+	to := rpc.WantedPlacement(c.after.placing, name)
 	if from == to {
 		return
 	}
 	e.FromPlacement, e.ToPlacement = from, to
-	allowed, next := rpc.FindPlacement(c.before.state, from).GetRegions(), rpc.FindPlacement(c.after.state, to).GetRegions()
-	if len(allowed) == 0 || len(next) > 0 && !hasOthers(next, allowed) {
+
+	oldRegions := rpc.FindPlacement(c.before.state, from).GetRegions()
+	newRegions := rpc.FindPlacement(c.after.state, to).GetRegions()
+	if len(oldRegions) == 0 || len(newRegions) > 0 && !hasOthers(newRegions, oldRegions) {
 		return
 	}
-	e.LeavesRegions = allowed
+
+	e.LeavesRegions = oldRegions
 	explicit := t.to.GetPlacement() == to && t.from.GetPlacement() != to && spellsOut(c, t.from, t.to, (*rpc.Policy).GetPlacement)
 	e.NeedsConfirmation = !explicit
 }

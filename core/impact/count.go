@@ -26,7 +26,9 @@ func (c *Change) Count(tally Tally, name string, kept bool, retained History) er
 			return err
 		}
 	}
-	e.Rooms, e.Examples = 1, []*rpc.RoomLoss{{Room: name, LostMessages: e.LostMessages}}
+
+	e.Rooms = 1
+	e.Examples = []*rpc.RoomLoss{{Room: name, LostMessages: e.LostMessages}}
 	tally.add(e)
 	return nil
 }
@@ -36,15 +38,17 @@ func (t *transition) countLoss(e *rpc.PolicyEffect, retained History) error {
 	if e.EndsForever {
 		old = nil
 	}
-	has, err := retained(old)
-	if err != nil || has == 0 {
+
+	retainedBefore, err := retained(old)
+	if err != nil || retainedBefore == 0 {
 		return err
 	}
-	left, err := retained(t.next)
+	retainedAfter, err := retained(t.next)
 	if err != nil {
 		return err
 	}
-	e.LostMessages = has - min(has, left)
+	e.LostMessages = retainedBefore - min(retainedBefore, retainedAfter)
+
 	switch {
 	case !t.mayNeedConfirmation(e):
 	case e.EndsForever || t.fallsThrough(): // what is not lost now is lost later
@@ -54,7 +58,7 @@ func (t *transition) countLoss(e *rpc.PolicyEffect, retained History) error {
 		if err != nil {
 			return err
 		}
-		e.NeedsConfirmation = e.NeedsConfirmation || left < requested
+		e.NeedsConfirmation = e.NeedsConfirmation || retainedAfter < requested
 	}
 	return nil
 }
@@ -69,15 +73,18 @@ func (t Tally) add(e *rpc.PolicyEffect) {
 		kind = append(kind, "keep")
 	}
 	key := strings.Join(kind, "\x00")
+
 	sum := t[key]
 	if sum == nil {
 		t[key] = e
 		return
 	}
+
 	sum.Rooms += e.Rooms
 	sum.LostMessages += e.LostMessages
 	sum.NeedsConfirmation = sum.NeedsConfirmation || e.NeedsConfirmation
 	sum.Incomplete = sum.Incomplete || e.Incomplete
+
 	sum.Examples = append(sum.Examples, e.Examples...)
 	slices.SortFunc(sum.Examples, func(a, b *rpc.RoomLoss) int {
 		return cmp.Or(cmp.Compare(b.LostMessages, a.LostMessages), cmp.Compare(a.Room, b.Room))

@@ -24,6 +24,7 @@ func (c *Change) transition(from, to *rpc.Policy) *transition {
 	if t := c.transitions[key]; t != nil {
 		return t
 	}
+
 	t := &transition{from: from, to: to, old: rpc.EffectivePolicy(from), next: rpc.EffectivePolicy(to)}
 	t.requested = &rpc.Policy{
 		RetainMessages: compareLimit(c, t, "retain_messages", (*rpc.Policy).GetRetainMessages),
@@ -32,6 +33,7 @@ func (c *Change) transition(from, to *rpc.Policy) *transition {
 	}
 	t.lostChecks = lostChecks(t.old, t.next)
 	t.changes = changedKeys(t.old, t.next)
+
 	c.transitions[key] = t
 	return t
 }

@@ -26,14 +26,17 @@ func (m *Manager) Add(ctx context.Context, req *rpc.JoinRequest) (*rpc.JoinRespo
 	if !isForwarded && from.Name != shards.BaseName(node.GetId()) && from.Name != node.GetId() {
 		return nil, status.Errorf(codes.PermissionDenied, "%s may not join as node %q", from, node.GetId())
 	}
+
 	if isForwarded {
 		return m.joinResponse(m.addHere(ctx, node)), nil
 	}
+
 	controlShard := m.shards.Control()
 	if !controlShard.IsLeader() {
 		_, leader, _ := controlShard.Leader()
 		return &rpc.JoinResponse{Code: uint32(protocol.NotLeader), Message: "this node does not lead control", Leader: leader, State: m.shards.State()}, nil
 	}
+
 	err := m.join(ctx, node, from.String())
 	if err != nil {
 		m.log.Warn("a node could not join yet; it will retry", "node", node.GetId(), "error", err)
@@ -57,6 +60,7 @@ func (m *Manager) join(ctx context.Context, node *rpc.Node, actor string) error 
 		return errors.New("another node is being added or removed; try again")
 	}
 	defer m.changing.Unlock()
+
 	if err := m.reach(ctx, node); err != nil {
 		return err
 	}
@@ -66,6 +70,7 @@ func (m *Manager) join(ctx context.Context, node *rpc.Node, actor string) error 
 			return fmt.Errorf("%s cannot replace %s yet: %w", node.GetId(), old, err)
 		}
 	}
+
 	res, err := m.control.ProposeHere(ctx, PutNode(actor, node))
 	if err != nil {
 		return err
@@ -73,20 +78,25 @@ func (m *Manager) join(ctx context.Context, node *rpc.Node, actor string) error 
 	if code := protocol.Code(res.GetCode()); code != protocol.OK {
 		return &protocol.Error{Code: code, Message: res.GetMessage()}
 	}
-	if err := m.onEveryNode(ctx, node.GetId(), func(ctx context.Context, peer rpc.PeerClient, _ rpc.OperatorClient) error {
+
+	// Only a shard's leader can add a member, so every node is asked.
+	addRemotely := func(ctx context.Context, peer rpc.PeerClient, _ rpc.OperatorClient) error {
 		res, err := peer.Join(call.Forwarding(ctx, actor), &rpc.JoinRequest{Node: node})
 		if err == nil && res.GetCode() != 0 {
 			err = errors.New(res.GetMessage())
 		}
 		return err
-	}, func() error { return m.addHere(ctx, node) }); err != nil {
+	}
+	if err := m.onEveryNode(ctx, node.GetId(), addRemotely, func() error { return m.addHere(ctx, node) }); err != nil {
 		return err
 	}
+
 	for _, shard := range m.shards.All() {
 		if _, missing := m.missing(shard, node); missing {
 			return fmt.Errorf("shard %d has no leader that could add the node, or this node has not received the change yet; try again", shard.ID())
 		}
 	}
+
 	for _, old := range m.predecessors(node) {
 		res, err := m.control.ProposeHere(ctx, &rpc.ControlCommand{
 			Actor: actor, Op: &rpc.ControlCommand_RemoveNode{RemoveNode: &rpc.RemoveNode{Id: old}},
@@ -104,11 +114,13 @@ func (m *Manager) reach(ctx context.Context, node *rpc.Node) error {
 	if node.GetId() == m.shards.Self().GetId() || shards.NodeOf(m.shards.State(), node.GetId()).GetAddress() == node.GetAddress() {
 		return nil
 	}
+
 	conn, err := m.cfg.Dial(node.GetAddress())
 	if err != nil {
 		return err
 	}
 	defer func() { _ = conn.Close() }()
+
 	ctx, cancel := context.WithTimeout(ctx, call.HandshakeTimeout)
 	defer cancel()
 	st, err := rpc.NewPeerClient(conn).Status(ctx, &rpc.StatusRequest{})
@@ -157,14 +169,15 @@ func (m *Manager) addTo(ctx context.Context, shard *replica.Shard, node *rpc.Nod
 			}
 		}
 	}
+
 	if p, missing := m.missing(shard, node); missing {
 		return shard.AddPeer(ctx, p)
 	}
 	return nil
 }
 
-// onEveryNode calls there for every other node except one, and then here for this node.
-func (m *Manager) onEveryNode(ctx context.Context, except string, there func(context.Context, rpc.PeerClient, rpc.OperatorClient) error, here func() error) error {
+// onEveryNode calls remote for every other node except one, and then local for this node.
+func (m *Manager) onEveryNode(ctx context.Context, except string, remote func(context.Context, rpc.PeerClient, rpc.OperatorClient) error, local func() error) error {
 	for _, n := range m.shards.State().GetNodes() {
 		if n.GetRemoved() || n.GetId() == except || n.GetId() == m.shards.Self().GetId() {
 			continue
@@ -173,8 +186,9 @@ func (m *Manager) onEveryNode(ctx context.Context, except string, there func(con
 		if err != nil {
 			return err
 		}
+
 		ctx, cancel := context.WithTimeout(ctx, memberTimeout)
-		err = there(ctx, rpc.NewPeerClient(conn), rpc.NewOperatorClient(conn))
+		err = remote(ctx, rpc.NewPeerClient(conn), rpc.NewOperatorClient(conn))
 		cancel()
 		if status.Code(err) == codes.Unavailable {
 			continue // the node is down, so it leads no shard
@@ -183,7 +197,7 @@ func (m *Manager) onEveryNode(ctx context.Context, except string, there func(con
 			return fmt.Errorf("node %s: %w", n.GetId(), err)
 		}
 	}
-	return here()
+	return local()
 }
 
 // NextID returns the ID for a node that has no data yet: its name, or the name with the next free number if the

@@ -27,6 +27,7 @@ func (m *Manager) Drop(ctx context.Context, req *rpc.RemoveNode) (*rpc.ControlRe
 		}
 		return &rpc.ControlResult{}, nil
 	}
+
 	if shards.NodeOf(m.shards.State(), id) == nil {
 		return call.Refusal(protocol.NotFound, "unknown node "+id+"; use an id from barrage core status"), nil
 	}
@@ -34,21 +35,25 @@ func (m *Manager) Drop(ctx context.Context, req *rpc.RemoveNode) (*rpc.ControlRe
 		return call.Refusal(protocol.Unavailable, "another node is being added or removed; try again"), nil
 	}
 	defer m.changing.Unlock()
+
 	nodes, _ := m.cfg.Statuses(ctx)
 	if err := cmp.Or(refilled(m.shards.State(), nodes, id), safeToDrop(m.shards.State(), nodes, req, m.drill())); err != nil {
 		return call.Refusal(protocol.Forbidden, err.Error()), nil
 	}
-	by := call.Actor(ctx)
+
+	actor := call.Actor(ctx)
 	if id == m.shards.Self().GetId() {
 		return m.dropSelf(ctx, nodes, req)
 	}
+
 	drop := func(ctx context.Context, _ rpc.PeerClient, op rpc.OperatorClient) error {
-		res, err := op.DropNode(call.Forwarding(ctx, by), req)
+		res, err := op.DropNode(call.Forwarding(ctx, actor), req)
 		if err == nil && res.GetCode() != 0 {
 			err = errors.New(res.GetMessage())
 		}
 		return err
 	}
+
 	// The node itself first transfers the leadership of its shards, and then the leaders remove it. Leadership may
 	// change again meanwhile, so there are up to three rounds.
 	for round := range 3 {
@@ -68,7 +73,8 @@ func (m *Manager) Drop(ctx context.Context, req *rpc.RemoveNode) (*rpc.ControlRe
 			return nil, status.FromContextError(ctx.Err()).Err()
 		}
 	}
-	return m.control.Change(ctx, &rpc.ControlCommand{Actor: by, Op: &rpc.ControlCommand_RemoveNode{RemoveNode: &rpc.RemoveNode{Id: id}}}), nil
+
+	return m.control.Change(ctx, &rpc.ControlCommand{Actor: actor, Op: &rpc.ControlCommand_RemoveNode{RemoveNode: &rpc.RemoveNode{Id: id}}}), nil
 }
 
 // drill returns the drill that is running or about to begin, or nil.
@@ -139,7 +145,8 @@ func refilled(state *rpc.ControlState, responded []*rpc.NodeStatus, id string) e
 		return nil
 	}
 	for _, shard := range rpc.NewestShards(responded) {
-		r, p := rpc.ReplicasOf(state, shard.GetShard()), rpc.PlacementOf(state, shard.GetShard())
+		r := rpc.ReplicasOf(state, shard.GetShard())
+		p := rpc.PlacementOf(state, shard.GetShard())
 		if voters := shard.GetVoters(); r != nil && slices.Contains(voters, id) && len(voters) < int(p.GetVoters()) {
 			return fmt.Errorf("shard %d has only %d of its %d voters: wait until barrage placement show %s says that it has all, or add a node for it",
 				shard.GetShard(), len(voters), p.GetVoters(), p.GetName())
@@ -156,29 +163,34 @@ func safeToDrop(state *rpc.ControlState, responded []*rpc.NodeStatus, req *rpc.R
 	if req.GetLost() && slices.ContainsFunc(responded, isNode) {
 		return fmt.Errorf("%s responds, so it is not lost: check the id, or remove it without --lost", id)
 	}
+
 	spared := slices.DeleteFunc(slices.Clone(responded), func(n *rpc.NodeStatus) bool {
 		_, partitioned := rpc.DrillFarEnd(drill, n.GetNode().GetRegion())
 		return isNode(n) || partitioned || rpc.DrillHits(drill, n.GetNode().GetRegion(), rpc.PartCore, n.GetNode().GetId())
 	})
+
 	for _, shard := range rpc.AllShards(state, responded) {
-		number, left, up := shard.GetShard(), len(shard.GetVoters()), len(plan.UpVoters(shard, spared))
+		number := shard.GetShard()
+		votersLeft := len(shard.GetVoters())
+		votersUp := len(plan.UpVoters(shard, spared))
 		if slices.Contains(shard.GetVoters(), id) {
-			left--
+			votersLeft--
 		} else if !slices.Contains(shard.GetNonvoters(), id) && !rpc.ReplicasOf(state, number).Holds(id) {
 			continue
 		}
+
 		switch quorum := plan.HasQuorum(shard, responded); {
 		case !quorum && number == shards.ControlID:
 			return errors.New("the control shard has no quorum: start its other nodes first, or if they are lost follow the runbook lost-majority")
 		case !quorum && req.GetLost():
 		case !quorum:
 			return fmt.Errorf("shard %d has no quorum, and %s may hold its last copy: start its nodes with their data, or if that is lost follow the runbook lost-zone", number, id)
-		case left == 0:
+		case votersLeft == 0:
 			return fmt.Errorf("%s is the last voter of shard %d: add another node first", id, number)
-		case up <= left/2 && drill != nil:
+		case votersUp <= votersLeft/2 && drill != nil:
 			return fmt.Errorf("without %s, shard %d could lose its majority during the running drill: wait until that has ended", id, number)
-		case up <= left/2:
-			return fmt.Errorf("without %s, only %d of the remaining %d voters of shard %d would be up: start the others first, or if they are lost follow the runbook lost-majority", id, up, left, number)
+		case votersUp <= votersLeft/2:
+			return fmt.Errorf("without %s, only %d of the remaining %d voters of shard %d would be up: start the others first, or if they are lost follow the runbook lost-majority", id, votersUp, votersLeft, number)
 		}
 	}
 	return nil

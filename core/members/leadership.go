@@ -17,10 +17,12 @@ func (m *Manager) TransferLeader(ctx context.Context, req *rpc.TransferLeaderReq
 	if shard == nil && rpc.PlacementOf(m.shards.State(), req.GetShard()) == nil {
 		return call.Refusal(protocol.NotFound, "there is no shard with this number"), nil
 	}
+
 	id, address, ok := m.cfg.Leader(req.GetShard())
 	if ok && id == req.GetNode() {
 		return call.Refusal(protocol.BadArgument, fmt.Sprintf("%s already leads shard %d", id, req.GetShard())), nil
 	}
+
 	if shard != nil && shard.IsLeader() {
 		ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 		defer cancel()
@@ -30,6 +32,7 @@ func (m *Manager) TransferLeader(ctx context.Context, req *rpc.TransferLeaderReq
 		m.log.Info("leadership transferred", "shard", req.GetShard(), "to", req.GetNode(), "actor", call.Actor(ctx))
 		return &rpc.ControlResult{}, nil
 	}
+
 	if !ok || id == m.shards.Self().GetId() || call.Forwarded(ctx) {
 		return call.Refusal(protocol.NoLeader, "the shard has no leader at the moment; try again"), nil
 	}
@@ -46,6 +49,7 @@ func (m *Manager) TransferLeader(ctx context.Context, req *rpc.TransferLeaderReq
 func (m *Manager) StepDown(ctx context.Context, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	var wg sync.WaitGroup
 	for _, shard := range m.shards.All() {
 		if !shard.IsLeader() || len(shard.Peers()) < 2 {

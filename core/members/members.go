@@ -77,13 +77,14 @@ func New(cfg Config, set *shards.Set, pool *peers.Pool, control *peers.Control, 
 // Member reports whether this node is in the control state and in its shards with its current record.
 func (m *Manager) Member() bool {
 	self := m.shards.Self()
-	have := proto.CloneOf(shards.NodeOf(m.shards.State(), self.GetId()))
-	if have != nil {
-		have.Decision = nil // another node may have a newer one: see task.Level
+	recorded := proto.CloneOf(shards.NodeOf(m.shards.State(), self.GetId()))
+	if recorded != nil {
+		recorded.Decision = nil // another node may have a newer one: see task.Level
 	}
-	if !proto.Equal(have, self) {
+	if !proto.Equal(recorded, self) {
 		return false
 	}
+
 	return !slices.ContainsFunc(m.shards.All(), func(shard *replica.Shard) bool {
 		_, missing := m.missing(shard, self)
 		return missing
@@ -97,8 +98,11 @@ func (m *Manager) Joined() bool { return m.Member() && len(m.predecessors(m.shar
 // missing returns the entry for a node that a shard's members lack. With a layout, joining only adds a node to control,
 // and corrects its address.
 func (m *Manager) missing(shard *replica.Shard, node *rpc.Node) (_ replica.Peer, missing bool) {
-	want, peers := replica.Peer{ID: node.GetId(), Address: node.GetAddress(), Voter: node.GetVoter()}, shard.Peers()
-	state, i := m.shards.State(), slices.IndexFunc(peers, func(p replica.Peer) bool { return p.ID == want.ID })
+	want := replica.Peer{ID: node.GetId(), Address: node.GetAddress(), Voter: node.GetVoter()}
+	peers := shard.Peers()
+	state := m.shards.State()
+	i := slices.IndexFunc(peers, func(p replica.Peer) bool { return p.ID == want.ID })
+
 	switch {
 	case state.GetLayout() == nil:
 	case shard.ID() != shards.ControlID && (i < 0 || !rpc.ReplicasOf(state, shard.ID()).Wants(want.ID)):
@@ -132,6 +136,7 @@ func (m *Manager) Join(ctx context.Context, cluster string, seeds []string) (err
 	if shard.IsLeader() {
 		return m.join(ctx, m.cfg.Record(), m.cfg.Actor)
 	}
+
 	addresses := slices.Clone(seeds)
 	if _, leader, ok := shard.Leader(); ok && leader != m.shards.Self().GetAddress() {
 		addresses = slices.Insert(addresses, 0, leader)

@@ -29,10 +29,12 @@ type SeedResponse struct {
 func Search(ctx context.Context, seeds []string, creds *pki.Credentials, dial dialer.Dial) []SeedResponse {
 	ctx, cancel := context.WithTimeout(ctx, call.HandshakeTimeout)
 	defer cancel()
+
 	responses := make([]SeedResponse, len(seeds))
 	grace := time.AfterFunc(call.HandshakeTimeout, cancel)
 	defer grace.Stop()
 	found := sync.OnceFunc(func() { grace.Reset(searchGrace) })
+
 	var wg sync.WaitGroup
 	for i, address := range seeds {
 		wg.Go(func() {
@@ -52,6 +54,7 @@ func querySeed(ctx context.Context, address string, creds *pki.Credentials, dial
 		return SeedResponse{Address: address, Err: err}
 	}
 	defer func() { _ = conn.Close() }()
+
 	res, err := rpc.NewOperatorClient(conn).ClusterStatus(ctx, &rpc.StatusRequest{})
 	switch {
 	case err != nil:

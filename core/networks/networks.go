@@ -54,6 +54,8 @@ func (n *Store) Add(share *rpc.HeartbeatShare, edge bool, now time.Time) error {
 	if len(share.GetClasses()) > maxNetworkShare {
 		return status.Errorf(codes.InvalidArgument, "the message has %d classes of networks; send at most %d at a time", len(share.GetClasses()), maxNetworkShare)
 	}
+
+	// Parse everything first, so that an invalid report changes nothing.
 	counts := make([]idle.Counts, len(share.GetClasses()))
 	for i, c := range share.GetClasses() {
 		if _, err := idle.ParseClass(c.GetClass()); err != nil {
@@ -64,26 +66,30 @@ func (n *Store) Add(share *rpc.HeartbeatShare, edge bool, now time.Time) error {
 			return status.Error(codes.InvalidArgument, err.Error())
 		}
 	}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	for i, c := range share.GetClasses() {
-		at := n.classes[c.GetClass()]
-		if at == nil {
+		stored := n.classes[c.GetClass()]
+		if stored == nil {
 			if len(n.classes) >= MaxClasses {
 				continue // full, until the counts of other classes have expired
 			}
-			at = &network{}
-			n.classes[c.GetClass()] = at
+			stored = &network{}
+			n.classes[c.GetClass()] = stored
 		}
+
 		if share.GetKnown() {
-			if !at.counts.Raise(counts[i], now) {
+			if !stored.counts.Raise(counts[i], now) {
 				continue
 			}
 		} else {
-			at.counts.Add(counts[i], now)
+			stored.counts.Add(counts[i], now)
 		}
 		n.version++
-		at.version = n.version
+		stored.version = n.version
+
 		if !edge || share.GetKnown() {
 			continue
 		}
@@ -101,19 +107,22 @@ func (n *Store) Since(run, version uint64, limit int) *rpc.HeartbeatShare {
 	if run != n.run {
 		version = 0
 	}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	type change struct {
 		class string
 		*network
 	}
 	var changed []change
-	for class, at := range n.classes {
-		if at.version > version {
-			changed = append(changed, change{class, at})
+	for class, stored := range n.classes {
+		if stored.version > version {
+			changed = append(changed, change{class, stored})
 		}
 	}
 	slices.SortFunc(changed, func(a, b change) int { return cmp.Compare(a.version, b.version) })
+
 	out := &rpc.HeartbeatShare{Memory: n.run, Version: n.version, More: len(changed) > limit}
 	if out.More {
 		changed = changed[:limit]
@@ -129,16 +138,18 @@ func (n *Store) Since(run, version uint64, limit int) *rpc.HeartbeatShare {
 func (n *Store) news(now time.Time) (shares []*rpc.HeartbeatShare) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for class, at := range n.classes {
-		if at.counts.Spent(now) {
+	for class, stored := range n.classes {
+		if stored.counts.Spent(now) {
 			delete(n.classes, class)
 		}
 	}
+
 	share := &rpc.HeartbeatShare{}
 	for class, counts := range n.fresh {
 		share.Classes = append(share.Classes, &rpc.HeartbeatClass{Class: class, Counts: counts.Append(nil)})
 		if len(share.Classes) == maxNetworkShare {
-			shares, share = append(shares, share), &rpc.HeartbeatShare{}
+			shares = append(shares, share)
+			share = &rpc.HeartbeatShare{}
 		}
 	}
 	clear(n.fresh)

@@ -46,7 +46,7 @@ func (c *Control) Change(ctx context.Context, cmd *rpc.ControlCommand) *rpc.Cont
 func (c *Control) Propose(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.ControlResult, error) {
 	shard := c.shards.Control()
 	for {
-		moved := shard.LeaderChanges()
+		leaderChanged := shard.LeaderChanges()
 		res, err := c.proposeOnce(ctx, shard, cmd)
 		code := protocol.Code(res.GetCode())
 		switch {
@@ -55,8 +55,9 @@ func (c *Control) Propose(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.Co
 		case err == nil && code != protocol.NotLeader && code != protocol.NoLeader:
 			return res, &protocol.Error{Code: code, Message: res.GetMessage()}
 		}
+
 		select {
-		case <-moved:
+		case <-leaderChanged:
 		case <-time.After(call.RetryBackoff):
 		case <-ctx.Done():
 			if err == nil {
@@ -84,6 +85,7 @@ func (c *Control) proposeOnce(ctx context.Context, shard *replica.Shard, cmd *rp
 	case !ok || id == c.shards.Self().GetId():
 		return &rpc.ControlResult{Code: uint32(protocol.NoLeader)}, nil
 	}
+
 	conn, err := c.peers.Conn(address)
 	if err != nil {
 		return nil, err
@@ -98,20 +100,23 @@ func (c *Control) ProposeHere(ctx context.Context, cmd *rpc.ControlCommand) (*rp
 		err error
 	}
 	done := make(chan outcome, 1)
-	responded := func() {}
+
+	unlock := func() {}
 	if cmd.GetPutNode() != nil {
 		if !c.registering.TryRLock() {
 			return &rpc.ControlResult{Code: uint32(protocol.NoLeader), Message: "the level of the cluster is being raised; try again"}, nil
 		}
-		responded = c.registering.RUnlock
+		unlock = c.registering.RUnlock
 	}
+
 	var wait time.Duration
 	if e := cmd.GetPutEdge().GetEdge(); e != nil {
 		now, _ := c.shards.Control().Time()
 		c.shards.ViewControl(func(state *control.Control) { wait = state.RenewalWait(e, now) })
 	}
+
 	c.shards.Control().SubmitDelayed(wait, shards.ControlSection(cmd), func(i int, effects any, err error) {
-		responded()
+		unlock()
 		switch {
 		case errors.Is(err, replica.ErrNotLeader):
 			done <- outcome{res: &rpc.ControlResult{Code: uint32(protocol.NotLeader)}}
@@ -123,6 +128,7 @@ func (c *Control) ProposeHere(ctx context.Context, cmd *rpc.ControlCommand) (*rp
 			done <- outcome{res: effects.(*control.Effects).Results[i]}
 		}
 	})
+
 	select {
 	case o := <-done:
 		return o.res, o.err

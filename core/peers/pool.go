@@ -48,6 +48,7 @@ func (p *Pool) Conn(address string) (*grpc.ClientConn, error) {
 	if c := p.conns[address]; c != nil {
 		return c, nil
 	}
+
 	c, err := Dial(address, p.creds, p.dial, p.opts...)
 	if err != nil {
 		return nil, fmt.Errorf("connect to node at %s: %w", address, err)
@@ -83,6 +84,7 @@ func (p *Pool) Statuses(ctx context.Context) (nodes []*rpc.NodeStatus, unreachab
 func CallOthers[T any](ctx context.Context, p *Pool, request func(context.Context, rpc.PeerClient) (T, error)) (responses []T, unreachable []string) {
 	ctx, cancel := context.WithTimeout(ctx, call.StatusTimeout)
 	defer cancel()
+
 	var mu sync.Mutex // guards the results
 	var wg sync.WaitGroup
 	for _, n := range p.shards.State().GetNodes() {
@@ -95,6 +97,7 @@ func CallOthers[T any](ctx context.Context, p *Pool, request func(context.Contex
 			if err == nil {
 				response, err = request(ctx, rpc.NewPeerClient(conn))
 			}
+
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -105,6 +108,7 @@ func CallOthers[T any](ctx context.Context, p *Pool, request func(context.Contex
 			responses = append(responses, response)
 		})
 	}
+
 	wg.Wait()
 	slices.Sort(unreachable)
 	return responses, unreachable

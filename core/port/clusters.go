@@ -59,6 +59,7 @@ func (p *Port) CheckCall(ctx context.Context, from pki.Identity, method string) 
 	if from.Role == pki.Operator || from.Role == pki.Backup {
 		return nil // an operator's command keeps nothing from one call to the next
 	}
+
 	named := metadata.ValueFromIncomingContext(ctx, clusterid.Key)
 	if len(named) == 0 {
 		// The level does not wait for federation processes, so those of an older release must keep working. A
@@ -69,6 +70,7 @@ func (p *Port) CheckCall(ctx context.Context, from pki.Identity, method string) 
 		}
 		return p.checkUnnamed(from)
 	}
+
 	switch id := named[0]; {
 	case id == p.cfg.Cluster.ID:
 		return nil
@@ -98,6 +100,7 @@ func (p *Port) checkUnnamed(peer pki.Identity) error {
 	default:
 		return nil
 	}
+
 	err := fmt.Errorf("%s runs an older release that %w, and cluster %s %s", describe(peer), ErrUnnamed, p.cfg.Cluster.ID, why)
 	p.refuse(reasonUnnamed, err)
 	return err
@@ -115,12 +118,14 @@ func (p *Port) knows(name string) bool {
 			removed = true
 		}
 	}
+
 	peers := p.shards.Control().Peers()
 	for _, peer := range peers {
 		if shards.BaseName(peer.ID) == name {
 			return true
 		}
 	}
+
 	if p.cfg.Cluster.Members == nil {
 		return len(peers) == 0 // an older release has created the directory, and was stopped before it had joined
 	}
@@ -184,6 +189,7 @@ func (p *Port) checkRaft(ctx context.Context, conn *tls.Conn) error {
 	if err != nil {
 		return err
 	}
+
 	switch state.NegotiatedProtocol {
 	case alpnRaftOf + p.cfg.Cluster.ID:
 		return nil
@@ -216,6 +222,7 @@ func exchangeIDs(conn *tls.Conn, own Cluster) []string {
 	ids := append([]string{own.ID}, own.RenewedFrom[max(len(own.RenewedFrom)-maxPredecessors, 0):]...)
 	_ = conn.SetDeadline(time.Now().Add(call.StatusTimeout))
 	_, _ = io.WriteString(conn, strings.Join(ids, " ")+"\n") // if this fails, reading fails too
+
 	line, err := bufio.NewReader(io.LimitReader(conn, (1+maxPredecessors)*(maxClusterID+1))).ReadString('\n')
 	if err != nil {
 		return []string{"unknown"}

@@ -22,7 +22,7 @@ import (
 // callers why it cannot serve them. stop ends that, and returns the listener to use from then on instead of ln.
 func ServeEmpty(ctx context.Context, ln net.Listener, creds *pki.Credentials, bootstraps bool, why func() error, log *slog.Logger) (stop func() net.Listener) {
 	self := &rpc.NodeStatus{Node: &rpc.Node{Id: creds.Identity().Name}, Empty: true, Bootstraps: bootstraps, Level: rpc.Level}
-	response := func(_ any, stream grpc.ServerStream) error { //nolint:contextcheck // a call has its own context
+	handle := func(_ any, stream grpc.ServerStream) error { //nolint:contextcheck // a call has its own context
 		from, _ := call.Caller(stream.Context())
 		method, _ := grpc.MethodFromServerStream(stream)
 		searches := slices.Contains(metadata.ValueFromIncomingContext(stream.Context(), clusterid.Key), clusterid.None)
@@ -31,15 +31,19 @@ func ServeEmpty(ctx context.Context, ln net.Listener, creds *pki.Credentials, bo
 		}
 		return stream.SendMsg(&rpc.ClusterStatusResponse{Nodes: []*rpc.NodeStatus{self}})
 	}
-	server := grpc.NewServer(grpc.Creds(verifiedCreds{}), grpc.UnknownServiceHandler(response), grpc.MaxConcurrentStreams(maxStreams),
+
+	server := grpc.NewServer(grpc.Creds(verifiedCreds{}), grpc.UnknownServiceHandler(handle), grpc.MaxConcurrentStreams(maxStreams),
 		grpc.MaxHeaderListSize(maxHeaders), grpc.ConnectionTimeout(call.HandshakeTimeout), grpc.WaitForHandlers(true))
+
 	ctx, cancel := context.WithCancel(ctx)
 	shared := &sharedPort{Listener: ln, accepted: make(chan accepted), closed: make(chan struct{})}
 	l := newListener(ctx, &firstUse{sharedPort: shared, ended: make(chan struct{})}, creds.ServerConfig(call.ALPN), log)
+
 	var wg sync.WaitGroup
 	// If the port is broken, its next user gets the error too.
 	wg.Go(func() { _ = l.run() })         //nolint:contextcheck // l has ctx
 	wg.Go(func() { _ = server.Serve(l) }) // it ends with l
+
 	return func() net.Listener {
 		cancel()
 		_ = l.Close() // always nil

@@ -59,6 +59,7 @@ func newListener(ctx context.Context, ln net.Listener, config *tls.Config, log *
 func (l *listener) run() error {
 	defer close(l.ended)
 	defer l.wg.Wait()
+
 	backoff := 5 * time.Millisecond
 	for {
 		select {
@@ -66,6 +67,7 @@ func (l *listener) run() error {
 		case <-l.closed:
 			return nil
 		}
+
 		conn, err := l.ln.Accept()
 		if err != nil {
 			<-l.handshakes
@@ -77,6 +79,7 @@ func (l *listener) run() error {
 			if errors.Is(err, net.ErrClosed) {
 				return err
 			}
+
 			// For example, the process has no free file descriptors. Other connections may be closed meanwhile.
 			l.refused("accept")
 			l.log.Warn("accept", "error", err)
@@ -89,6 +92,7 @@ func (l *listener) run() error {
 			continue
 		}
 		backoff = 5 * time.Millisecond
+
 		if l.conns.Add(1) > maxConns {
 			<-l.handshakes
 			l.conns.Add(-1)
@@ -114,11 +118,13 @@ func (l *listener) admit(raw net.Conn) {
 		_ = raw.Close()
 		return
 	}
+
 	if l.extension.owns(conn) {
 		l.extension.Serve(l.ctx, conn)
 		_ = conn.Close()
 		return
 	}
+
 	if id.Role == pki.Core {
 		l.learn(id.Name, raw.RemoteAddr())
 	}
@@ -126,6 +132,7 @@ func (l *listener) admit(raw net.Conn) {
 		l.raft(conn)
 		return
 	}
+
 	verified := &verifiedConn{Conn: conn, id: id}
 	if id.Role == pki.Edge && l.removed != nil && !l.removed(id.Name) { // otherwise its calls get the reason
 		verified.removed = l.removed
@@ -155,10 +162,12 @@ func (l *listener) handshake(raw net.Conn) (conn *tls.Conn, id pki.Identity, rea
 	if l.extension.owns(conn) {
 		return conn, id, "", nil
 	}
+
 	id, err = pki.PeerIdentity(conn.ConnectionState())
 	if err != nil {
 		return nil, id, "identity", err
 	}
+
 	switch conn.ConnectionState().NegotiatedProtocol {
 	case call.ALPN:
 	case "":

@@ -100,35 +100,38 @@ func (p *Port) RegisterService(desc *grpc.ServiceDesc, impl any) { p.grpc.Regist
 
 // Serve accepts connections until Close. It passes those for Raft to raft, which then owns them.
 func (p *Port) Serve(ln net.Listener, raft func(net.Conn)) error {
-	d := newListener(p.ctx, ln, p.cfg.Credentials.ServerConfig(append(raftProtocols(p.cfg.Cluster.ID), call.ALPN)...), p.log)
-	d.learn, d.extension = p.dialer.learn, p.cfg.Extension
-	d.removed = func(name string) bool { return rpc.MachineRemoved(p.shards.State(), name) }
-	if d.extension != nil {
-		d.extension.addTo(d.config)
+	l := newListener(p.ctx, ln, p.cfg.Credentials.ServerConfig(append(raftProtocols(p.cfg.Cluster.ID), call.ALPN)...), p.log)
+	l.learn = p.dialer.learn
+	l.extension = p.cfg.Extension
+	l.removed = func(name string) bool { return rpc.MachineRemoved(p.shards.State(), name) }
+	if l.extension != nil {
+		l.extension.addTo(l.config)
 	}
-	d.raft = func(conn *tls.Conn) {
+	l.raft = func(conn *tls.Conn) {
 		if err := p.checkRaft(p.ctx, conn); err != nil {
 			_ = conn.Close() // checkRaft has reported it
 			return
 		}
 		raft(conn)
 	}
-	d.refused = func(reason string) { p.metrics.refused.WithLabelValues(reason).Inc() }
+	l.refused = func(reason string) { p.metrics.refused.WithLabelValues(reason).Inc() }
+
 	p.mu.Lock()
 	closing := p.ctx.Err() != nil
 	if !closing {
-		p.listeners = append(p.listeners, d)
+		p.listeners = append(p.listeners, l)
 	}
 	p.mu.Unlock()
 	if closing {
 		return ln.Close()
 	}
+
 	p.wg.Go(func() {
-		if err := p.grpc.Serve(d); err != nil && !errors.Is(err, grpc.ErrServerStopped) && p.ctx.Err() == nil {
+		if err := p.grpc.Serve(l); err != nil && !errors.Is(err, grpc.ErrServerStopped) && p.ctx.Err() == nil {
 			p.log.Error("the gRPC server ended", "error", err)
 		}
 	})
-	if err := d.run(); err != nil {
+	if err := l.run(); err != nil {
 		return fmt.Errorf("accept on %s: %w", ln.Addr(), err)
 	}
 	return nil
@@ -139,12 +142,12 @@ func (p *Port) Close() {
 	p.mu.Lock()
 	listeners := p.listeners
 	p.mu.Unlock()
-	for _, d := range listeners {
-		_ = d.Close() // always nil
+	for _, l := range listeners {
+		_ = l.Close() // always nil
 	}
 	p.grpc.Stop()
-	for _, d := range listeners {
-		<-d.ended
+	for _, l := range listeners {
+		<-l.ended
 	}
 	p.wg.Wait()
 }
@@ -181,6 +184,7 @@ func (p *Port) dialRaft(ctx context.Context, address string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	secure := p.cfg.Credentials.ClientConfig(pki.Core, raftProtocols(p.cfg.Cluster.ID)...)
 	secure.ServerName, _, _ = net.SplitHostPort(address) // not used for verification; proxies may route by it
 	conn := tls.Client(raw, secure)
@@ -188,6 +192,7 @@ func (p *Port) dialRaft(ctx context.Context, address string) (net.Conn, error) {
 		_ = raw.Close()
 		return nil, fmt.Errorf("handshake with %s: %w", address, err)
 	}
+
 	if err := p.checkRaft(ctx, conn); err != nil {
 		_ = conn.Close()
 		return nil, fmt.Errorf("connect to %s: %w", address, err)

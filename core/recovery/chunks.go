@@ -16,16 +16,21 @@ type visitor = func(key, value []byte) error
 
 // Send passes a shard's data to send, in chunks.
 func Send(d *restore.ShardData, send func(*rpc.RecoveryChunk) error) (err error) {
-	chunk, size := &rpc.RecoveryChunk{}, 0
+	chunk := &rpc.RecoveryChunk{}
+	size := 0
 	add := func(to *[][]byte, key, value []byte) error {
-		*to, size = append(*to, bytes.Clone(key), bytes.Clone(value)), size+len(key)+len(value)
+		*to = append(*to, bytes.Clone(key), bytes.Clone(value))
+		size = size + len(key) + len(value)
 		if size < chunkBytes {
 			return nil
 		}
+
 		full := chunk
-		chunk, size = &rpc.RecoveryChunk{}, 0
+		chunk = &rpc.RecoveryChunk{}
+		size = 0
 		return send(full)
 	}
+
 	if d.Info.GetHistoryIndex() != 0 {
 		err = d.History(func(key, value []byte) error { return add(&chunk.History, key, value) })
 	}
@@ -35,12 +40,14 @@ func Send(d *restore.ShardData, send func(*rpc.RecoveryChunk) error) (err error)
 	if err != nil {
 		return err
 	}
+
 	chunk.Last = true
 	return send(chunk)
 }
 
 // receive is the counterpart of Send.
 func receive(info *rpc.RecoveryBackup, recv func() (*rpc.RecoveryChunk, error)) *restore.ShardData {
+	// One chunk may have the end of the history and the first settings, so both readers share the current one.
 	var chunk *rpc.RecoveryChunk
 	each := func(part func(*rpc.RecoveryChunk) [][]byte, done func() bool) func(visitor) error {
 		return func(visit visitor) (err error) {
@@ -54,6 +61,7 @@ func receive(info *rpc.RecoveryBackup, recv func() (*rpc.RecoveryChunk, error)) 
 			}
 		}
 	}
+
 	return &restore.ShardData{
 		Info:     info,
 		History:  each((*rpc.RecoveryChunk).GetHistory, func() bool { return chunk.GetLast() || info.GetNewerSettings() && len(chunk.GetSettings()) > 0 }),
@@ -61,6 +69,7 @@ func receive(info *rpc.RecoveryBackup, recv func() (*rpc.RecoveryChunk, error)) 
 	}
 }
 
+// visitAll visits a list in which keys and values alternate.
 func visitAll(list [][]byte, visit visitor) error {
 	for ; len(list) > 0; list = list[2:] {
 		if len(list) < 2 || len(list[0]) == 0 {

@@ -30,23 +30,29 @@ func makePlan(state *rpc.ControlState, nodes []*rpc.NodeStatus, backupMS int64, 
 			return nil, protocol.Errorf(protocol.Forbidden, "shard %d has a leader or a quorum, so it needs no recovery: see barrage core status", id)
 		}
 	}
+
 	placement := rpc.PlacementOf(state, id)
 	p := &rpc.RecoveryPlan{Shard: id, Placement: placement.GetName(), Source: req.GetSource(), Node: target(placement, nodes, req.GetNode())}
 	holder, survivor := bestReplica(state, nodes, id)
+
 	switch backup := req.GetBackup(); {
 	case p.Source == rpc.FromReplica && survivor == nil:
 		return nil, protocol.Errorf(protocol.NotFound, "no node that responds has a replica of shard %d: start one, or recover it from a backup or empty%s", id, earlierCopies(state, id))
 	case p.Source == rpc.FromReplica:
-		p.Node, p.Rooms, p.Lost = holder, survivor.GetRooms(), lostAfter(survivor.GetAppliedMs(), survivor.GetAppliedMs())
+		p.Node = holder
+		p.Rooms = survivor.GetRooms()
+		p.Lost = lostAfter(survivor.GetAppliedMs(), survivor.GetAppliedMs())
 	case p.Source == rpc.FromBackup && (backup == nil || backup.GetCut() != rpc.NewestReshard(state)):
 		return nil, protocol.Errorf(protocol.EpochChanged, "the backup was not read by the current routes: run barrage core recover again")
 	case p.Source == rpc.FromBackup:
-		p.Rooms, p.Lost = backup.GetRooms(), lostAfter(backup.GetHistoryMs(), backup.GetSettingsMs())
+		p.Rooms = backup.GetRooms()
+		p.Lost = lostAfter(backup.GetHistoryMs(), backup.GetSettingsMs())
 	case p.Source == rpc.FromEmpty:
 		p.Lost = []string{"all its rooms, messages, sanctions, room settings, audit records and waiting webhook events"}
 	default:
 		return nil, protocol.Errorf(protocol.BadArgument, "source %.40q: use replica, backup or empty", p.Source)
 	}
+
 	switch {
 	case p.Node == "":
 		return nil, protocol.Errorf(protocol.Forbidden, "placement %s may be stored only in %s, where no node with disk space responds: add a node there, or allow another region with barrage placement set",
@@ -57,7 +63,9 @@ func makePlan(state *rpc.ControlState, nodes []*rpc.NodeStatus, backupMS int64, 
 		p.Lost = append(p.Lost, fmt.Sprintf("the replica on %s, which has %s up to %s and could be the source instead",
 			holder, human.Count(survivor.GetRooms(), "room", "rooms"), day(survivor.GetAppliedMs())))
 	}
-	if p.Source == rpc.FromEmpty && backupMS > 0 || p.Source == rpc.FromReplica && backupMS > survivor.GetAppliedMs() {
+
+	backupIsNewer := p.Source == rpc.FromEmpty && backupMS > 0 || p.Source == rpc.FromReplica && backupMS > survivor.GetAppliedMs()
+	if backupIsNewer {
 		p.Lost = append(p.Lost, fmt.Sprintf("what only the backup of %s has; it is newer, and could be the source instead", day(backupMS)))
 	}
 	p.Lost = append(p.Lost, "the old replicas: they are deleted when the new shard has all its voters"+earlierCopies(state, id))

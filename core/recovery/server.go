@@ -54,12 +54,14 @@ func (s *Server) makePlan(ctx context.Context, req *rpc.RecoveryRequest) (p *rpc
 	if err := s.CatchUp(ctx); err != nil {
 		return nil, nil, fmt.Errorf("a recovery needs the control shard; if that is lost, follow the runbook lost-majority: %w", err)
 	}
+
 	var backups control.Backups
 	s.Shards.ViewControl(func(c *control.Control) { state, backups = c.State(), c.Backups() })
 	nodes, _ := s.Statuses(ctx)
 	nodes = slices.DeleteFunc(nodes, func(n *rpc.NodeStatus) bool {
 		return n.GetCluster() == "" || shards.NodeOf(state, n.GetNode().GetId()) == nil // it is joining, or was removed
 	})
+
 	p, err = makePlan(state, nodes, backups.All, req)
 	return p, state, err
 }
@@ -79,7 +81,9 @@ func (s *Server) Recover(stream rpc.Recovery_RecoverServer) error {
 	if err != nil {
 		return err
 	}
-	ctx, req := stream.Context(), first.GetRequest()
+
+	ctx := stream.Context()
+	req := first.GetRequest()
 	var node *rpc.Node
 	s.Shards.ViewControl(func(c *control.Control) { node = shards.NodeOf(c.State(), req.GetNode()) })
 	switch {
@@ -116,10 +120,12 @@ func (s *Server) recover(ctx context.Context, actor string, req *rpc.RecoveryReq
 		return nil, errors.New("this node is still recovering a shard: wait, and see barrage core status")
 	}
 	defer s.building.Unlock()
+
 	p, state, err := s.makePlan(ctx, req)
 	if err != nil {
 		return nil, err
 	}
+
 	p.NewShard = control.NextShard(state)
 	reshard := &rpc.Cut{
 		Id: max(state.GetLayout().GetLastCut(), rpc.NewestReshard(state)) + 1, From: p.Shard, To: p.NewShard,
@@ -128,6 +134,7 @@ func (s *Server) recover(ctx context.Context, actor string, req *rpc.RecoveryReq
 	if err := s.record(ctx, actor, &rpc.RecoveryStep{Step: &rpc.RecoveryStep_Reserve{Reserve: reshard.To}}); err != nil {
 		return nil, err
 	}
+
 	err = s.Node.SeedShard(reshard.To, func(draft *replica.Draft) error {
 		switch p.Source {
 		case rpc.FromReplica:
@@ -145,8 +152,10 @@ func (s *Server) recover(ctx context.Context, actor string, req *rpc.RecoveryReq
 	}
 	if err != nil {
 		s.Log.Warn("could not recover a shard", "shard", p.Shard, "error", err)
-		return nil, cmp.Or(err, s.record(ctx, actor, &rpc.RecoveryStep{Step: &rpc.RecoveryStep_Abort{Abort: reshard.To}}))
+		_ = s.record(ctx, actor, &rpc.RecoveryStep{Step: &rpc.RecoveryStep_Abort{Abort: reshard.To}}) // the caller needs the first error
+		return nil, err
 	}
+
 	s.Log.Info("recovered a shard", "shard", p.Shard, "new", reshard.To, "source", p.Source, "actor", actor)
 	return p, nil
 }
@@ -164,6 +173,7 @@ func (s *Server) fillFromReplica(ctx context.Context, draft *replica.Draft, resh
 	}
 	frozen := shard.Freeze(ctx)
 	defer func() { _ = frozen.Close() }()
+
 	source, err := restore.ReplicaSource(state, reshard.From, frozen)
 	if err != nil {
 		return err
@@ -177,25 +187,28 @@ func (s *Server) fillFromReplica(ctx context.Context, draft *replica.Draft, resh
 
 // fill writes the new shard, with the tables, erasures and deletions that control has now.
 func (s *Server) fill(ctx context.Context, draft *replica.Draft, reshard *rpc.Cut, data *restore.ShardData) error {
-	x := &room.Restore{ID: reshard.To, Store: draft, Index: draft.Index, OldIndex: data.Info.GetHistoryIndex(), NewerSettings: data.Info.GetNewerSettings(), LastReshard: reshard}
-	if x.OldIndex != 0 {
-		if err := cmp.Or(room.DivideStream(reshard, reshard.To, data.History, x.AddHistory), draft.Commit()); err != nil {
+	rebuild := &room.Restore{ID: reshard.To, Store: draft, Index: draft.Index, OldIndex: data.Info.GetHistoryIndex(), NewerSettings: data.Info.GetNewerSettings(), LastReshard: reshard}
+	if rebuild.OldIndex != 0 {
+		if err := cmp.Or(room.DivideStream(reshard, reshard.To, data.History, rebuild.AddHistory), draft.Commit()); err != nil {
 			return err
 		}
 	}
-	if x.NewerSettings {
-		if err := cmp.Or(room.DivideStream(reshard, reshard.To, data.Settings, x.AddSetting), draft.Commit()); err != nil {
+	if rebuild.NewerSettings {
+		if err := cmp.Or(room.DivideStream(reshard, reshard.To, data.Settings, rebuild.AddSetting), draft.Commit()); err != nil {
 			return err
 		}
 	}
-	counts, frozen := control.NewCounts(), s.Shards.Control().Freeze(ctx)
+
+	counts := control.NewCounts()
+	frozen := s.Shards.Control().Freeze(ctx)
 	if err := errors.Join(machine.All(frozen, counts.Add), frozen.Close()); err != nil {
 		return err
 	}
-	x.Control, _ = counts.State()
-	x.ResumeMS = s.Now(ctx).UnixMilli()
-	if known := counts.Deletions; known.Dropped && x.OldIndex != 0 && data.Info.GetHistoryMs() < known.Records[0].GetTimeMs() {
+	rebuild.Control, _ = counts.State()
+	rebuild.ResumeMS = s.Now(ctx).UnixMilli()
+
+	if known := counts.Deletions; known.Dropped && rebuild.OldIndex != 0 && data.Info.GetHistoryMs() < known.Records[0].GetTimeMs() {
 		s.Log.Warn("the source is older than the recorded room deletions, so deleted rooms may come back", "shard", reshard.From, "recorded_since", day(known.Records[0].GetTimeMs()))
 	}
-	return x.Finish(counts.Erasures, counts.Deletions.Records)
+	return rebuild.Finish(counts.Erasures, counts.Deletions.Records)
 }

@@ -30,8 +30,10 @@ type Node struct {
 // Node completes the description of the first node. Without a name, it is the node that control comes from. Without an
 // address, it has its old one.
 func (p *Plan) Node(name, address string) (Node, error) {
-	source, state := p.control().source, p.control().state
+	source := p.control().source
+	state := p.control().state
 	name = cmp.Or(name, shards.BaseName(source.Node))
+
 	n := Node{ID: members.NextID(state, name)}
 	var names []string
 	for _, old := range state.GetNodes() {
@@ -43,6 +45,7 @@ func (p *Plan) Node(name, address string) (Node, error) {
 			n = Node{old.GetId(), old.GetAddress(), !old.GetVoter()}
 		}
 	}
+
 	if name == shards.BaseName(source.Node) {
 		n.Address = cmp.Or(source.address, n.Address)
 	}
@@ -82,13 +85,16 @@ func (b *Build) Run(ctx context.Context, dir string) error {
 	for _, c := range b.Plan.Shards[1:] {
 		m.Shards = append(m.Shards, c.ID)
 	}
+
 	cfg := replicaConfig(m, dir)
 	cfg.Address = b.Node.Address
 	node, err := replica.Create(cfg, b.Log)
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(b.fill(ctx, node, m), node.Close()); err != nil {
+	fillErr := b.fill(ctx, node, m)
+	closeErr := node.Close()
+	if err := cmp.Or(fillErr, closeErr); err != nil {
 		return err
 	}
 	return m.Write(dir)
@@ -106,6 +112,7 @@ func (b *Build) fill(ctx context.Context, node *replica.Offline, m *datadir.Memb
 	if err := compare(store, b.Plan.Shards[0]); err != nil {
 		return err
 	}
+
 	renewal := control.Renewal{
 		Cluster: m.Cluster, RenewedFrom: m.RenewedFrom, Node: m.Node, DayMS: b.Now.UnixMilli(), ResumeMS: b.Plan.Time.UnixMilli(), Unpublished: b.Plan.unpublished,
 		Detail: b.Plan.origin(m.Cluster).String(),
@@ -125,26 +132,29 @@ func (b *Build) fillRooms(ctx context.Context, node *replica.Offline, c Choice) 
 	if err != nil {
 		return nil, err
 	}
-	x := &room.Restore{
+
+	rebuild := &room.Restore{
 		ID: c.ID, Store: store, Index: store.Index, NewerSettings: c.settings != c.history, LastReshard: b.Plan.lastReshard(c.ID),
 		Policies: b.Plan.policies(), ResumeMS: b.Plan.Time.UnixMilli(),
 	}
+
 	if c.history != nil {
-		x.OldIndex = c.history.Index
-		err = copyPart(ctx, c.history, x.AddHistory, store)
+		rebuild.OldIndex = c.history.Index
+		err = copyPart(ctx, c.history, rebuild.AddHistory, store)
 	}
-	if err == nil && x.NewerSettings {
-		err = copyPart(ctx, c.settings, x.AddSetting, store)
+	if err == nil && rebuild.NewerSettings {
+		err = copyPart(ctx, c.settings, rebuild.AddSetting, store)
 	}
 	if err == nil {
 		err = compare(store, c)
 	}
 	if err == nil {
-		err = x.Finish(b.Erasures, b.Deletions)
+		err = rebuild.Finish(b.Erasures, b.Deletions)
 	}
-	b.Repeated += x.Repeated
-	b.Deleted += x.Deleted
-	return x.Tables, err
+
+	b.Repeated += rebuild.Repeated
+	b.Deleted += rebuild.Deleted
+	return rebuild.Tables, err
 }
 
 func copyPart(ctx context.Context, from *Part, add visitor, to machine.Store) error {
@@ -161,7 +171,10 @@ func compare(store machine.Reader, c Choice) error {
 	if err := found.count(func(visit visitor) error { return machine.All(store, visit) }); err != nil {
 		return err
 	}
-	if found.Counts != c.Counts || found.settings != c.settings.settings || c.history != nil && found.history != c.history.history {
+
+	sameSettings := found.settings == c.settings.settings
+	sameHistory := c.history == nil || found.history == c.history.history
+	if found.Counts != c.Counts || !sameSettings || !sameHistory {
 		return errors.New("the restored data differs from its source: check that the source is not being changed, and check the disk")
 	}
 	return nil

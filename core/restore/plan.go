@@ -72,8 +72,10 @@ func NewPlan(ctx context.Context, sources []*Source, abandon []uint32, now time.
 func (s *Source) Total() Counts {
 	total := s.Shards[0].Counts
 	for _, p := range s.Shards[1:] {
-		total.Rooms, total.Messages = total.Rooms+p.Rooms, total.Messages+p.Messages
-		total.Sanctions, total.Audit = total.Sanctions+p.Sanctions, total.Audit+p.Audit
+		total.Rooms = total.Rooms + p.Rooms
+		total.Messages = total.Messages + p.Messages
+		total.Sanctions = total.Sanctions + p.Sanctions
+		total.Audit = total.Audit + p.Audit
 	}
 	return total
 }
@@ -86,12 +88,14 @@ func (p *Plan) chooseAll(ctx context.Context, sources []*Source, abandon []uint3
 	}
 	p.add(c, problems)
 	p.findRoutes(sources)
-	var lacking, numbers []string
+
+	var lacking, missingIDs []string
 	for _, id := range abandon {
 		if !slices.Contains(p.ids, id) {
 			return fmt.Errorf("--abandon: the cluster has no room shard %d", id)
 		}
 	}
+
 	for _, id := range p.ids {
 		c, problems := p.choose(sources, id)
 		switch abandoned := slices.Contains(abandon, id); {
@@ -102,17 +106,19 @@ func (p *Plan) chooseAll(ctx context.Context, sources []*Source, abandon []uint3
 			p.Missing = append(p.Missing, fmt.Sprintf("all rooms, settings and sanctions of shard %d (%s)", id, p.whereIs(id)))
 		case c.settings == nil:
 			lacking = append(append(lacking, problems...), fmt.Sprintf("shard %d is missing (%s)", id, p.whereIs(id)))
-			numbers = append(numbers, fmt.Sprint(id))
+			missingIDs = append(missingIDs, fmt.Sprint(id))
 			continue
 		}
+
 		if err := cmp.Or(c.history.recount(ctx), c.settings.recount(ctx)); err != nil {
 			return fmt.Errorf("shard %d: %w", id, err)
 		}
 		p.add(c, problems)
 	}
+
 	if len(lacking) > 0 {
 		return fmt.Errorf("%s; add a backup, or the directory of another node. If there is none, barrage core restore --abandon %s begins with empty shards",
-			strings.Join(lacking, "; "), strings.Join(numbers, ","))
+			strings.Join(lacking, "; "), strings.Join(missingIDs, ","))
 	}
 	return nil
 }
@@ -129,6 +135,7 @@ func (p *Plan) choose(sources []*Source, id uint32) (c Choice, problems []string
 			problems = append(problems, fmt.Sprintf("shard %d of %s cannot be used: %s", c.ID, s.Name, part.Problem))
 			continue
 		}
+
 		if p.better(part, c.settings) {
 			c.settings = part
 		}
@@ -142,10 +149,16 @@ func (p *Plan) choose(sources []*Source, id uint32) (c Choice, problems []string
 // add completes a choice, and adds it to the plan.
 func (p *Plan) add(c Choice, problems []string) {
 	p.Warnings = append(p.Warnings, problems...)
-	c.Settings, c.SettingsTime, c.Counts = c.settings.source.Name, c.settings.Time, c.settings.Counts
+	c.Settings = c.settings.source.Name
+	c.SettingsTime = c.settings.Time
+	c.Counts = c.settings.Counts
 	if h := c.history; h != nil {
-		c.History, c.HistoryTime, c.Rooms, c.Messages = h.source.Name, h.Time, h.Rooms, h.Messages
+		c.History = h.source.Name
+		c.HistoryTime = h.Time
+		c.Rooms = h.Rooms
+		c.Messages = h.Messages
 	}
+
 	if part := cmp.Or(c.history, c.settings); part.Differs {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("shard %d of %s differed from the other replicas: prefer another source", c.ID, part.source.Name))
 	}
@@ -161,8 +174,15 @@ func (p *Plan) better(a, b *Part) bool {
 	if b == nil || a.Differs != b.Differs {
 		return b == nil || b.Differs
 	}
+
 	clusterOrder := func(x *Part) int { return slices.Index(p.clusters, x.source.Cluster) }
-	return cmp.Or(cmp.Compare(clusterOrder(a), clusterOrder(b)), cmp.Compare(a.LastReshard, b.LastReshard), cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index), a.Time.Compare(b.Time)) > 0
+	return cmp.Or(
+		cmp.Compare(clusterOrder(a), clusterOrder(b)),
+		cmp.Compare(a.LastReshard, b.LastReshard),
+		cmp.Compare(a.Term, b.Term),
+		cmp.Compare(a.Index, b.Index),
+		a.Time.Compare(b.Time),
+	) > 0
 }
 
 // describe says what will be missing.
@@ -172,6 +192,7 @@ func (p *Plan) describe(now time.Time) {
 	}
 	withHistory := slices.DeleteFunc(slices.Clone(p.Shards), func(c Choice) bool { return c.history == nil })
 	settings := slices.MinFunc(p.Shards, func(a, b Choice) int { return a.SettingsTime.Compare(b.SettingsTime) })
+
 	if slices.ContainsFunc(p.Shards[1:], func(c Choice) bool { return c.history == nil && c.settings.source != abandonedSource }) {
 		p.Missing = append(p.Missing, "all messages and waiting webhook events of shards without history: their sources have only settings")
 	}
@@ -179,11 +200,13 @@ func (p *Plan) describe(now time.Time) {
 		history := slices.MinFunc(withHistory, func(a, b Choice) int { return a.HistoryTime.Compare(b.HistoryTime) })
 		p.Missing = append(p.Missing, "messages "+after(history.HistoryTime)+", even if they were acknowledged")
 	}
+
 	p.Missing = append(p.Missing, "sanctions, policies, word lists and other changes "+after(settings.SettingsTime))
 	if len(withHistory) > 0 {
 		p.Missing = append(p.Missing, "retractions and erasures after that time: their text is visible again, unless you erase its authors: with barrage room erase, or with --erase of core restore or fleet restore",
 			"deletions of rooms after that time: delete these rooms again")
 	}
+
 	for _, r := range p.control().state.GetRegions() {
 		if r.GetState() != rpc.RegionActive {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("region %s will be %s, as it was then: see barrage region", r.GetName(), r.GetState()))

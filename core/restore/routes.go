@@ -20,15 +20,19 @@ import (
 // published it.
 func (p *Plan) findRoutes(sources []*Source) {
 	state := p.control().state
-	p.reshards, p.ids = state.GetRoutes().GetCuts(), rpc.RoomShards(state)
+	p.reshards = state.GetRoutes().GetCuts()
+	p.ids = rpc.RoomShards(state)
+
 	planned := state.GetLayout().GetPlanned().GetCut()
 	for _, s := range sources {
 		i := slices.IndexFunc(s.Shards, func(part *Part) bool { return part.Problem == "" && part.carriedOut().GetId() == planned.GetId() })
 		if planned == nil || s.Cluster != state.GetCluster() || i < 0 {
 			continue
 		}
+
 		reshard := s.Shards[i].carriedOut()
-		p.unpublished, p.reshards = s.Shards[i].decided, append(slices.Clip(p.reshards), reshard)
+		p.unpublished = s.Shards[i].decided
+		p.reshards = append(slices.Clip(p.reshards), reshard)
 		if reshard.GetSplit() {
 			p.ids = append(p.ids, reshard.GetTo())
 		}
@@ -60,13 +64,19 @@ func (p *Plan) partOf(s *Source, shard uint32) *Part {
 	if part != nil && part.Problem == "" && !p.fits(part) {
 		return &Part{Problem: "it has gone through a reshard that the newest control data does not have"}
 	}
-	if born := slices.IndexFunc(p.reshards, func(c *rpc.Cut) bool { return c.GetSplit() && c.GetTo() == shard }); born >= 0 && (part == nil || part.Problem != "") {
-		reshard := p.reshards[born]
-		earlier := Plan{reshards: p.reshards[:born]}
+
+	// A source from before the split that created the shard has its names in the parent.
+	splitIndex := slices.IndexFunc(p.reshards, func(c *rpc.Cut) bool { return c.GetSplit() && c.GetTo() == shard })
+	usable := part != nil && part.Problem == ""
+	if !usable && splitIndex >= 0 {
+		reshard := p.reshards[splitIndex]
+		earlier := Plan{reshards: p.reshards[:splitIndex]}
 		if parent := earlier.partOf(s, reshard.GetFrom()); parent != nil && parent.Problem == "" {
 			part = parent.divided(reshard, shard)
 		}
 	}
+
+	// Leave out the names that later reshards have taken away.
 	for _, reshard := range p.reshards {
 		if part != nil && part.Problem == "" && reshard.GetFrom() == shard && reshard.GetId() > part.LastReshard {
 			part = part.divided(reshard, shard)
@@ -86,6 +96,7 @@ func (p *Plan) fits(part *Part) bool {
 			return false
 		}
 	}
+
 	// The source's control may be damaged, or behind the shard.
 	return part.LastReshard <= p.lastReshard(part.ID).GetId() && (part.carriedOut() == nil || known(part.carriedOut()))
 }
@@ -93,18 +104,24 @@ func (p *Plan) fits(part *Part) bool {
 // divided returns the side of a reshard that belongs to a shard. Its counts are missing until recount.
 func (p *Part) divided(reshard *rpc.Cut, shard uint32) *Part {
 	side := *p
-	side.ID, side.uncounted = shard, true
+	side.ID = shard
+	side.uncounted = true
 	side.read = func(visit visitor) error { return room.DivideStream(reshard, shard, p.read, visit) }
 	return &side
 }
 
+// recount counts a divided part. It keeps the time and the last reshard of its source. p may be nil.
 func (p *Part) recount(ctx context.Context) error {
 	if p == nil || !p.uncounted {
 		return nil
 	}
-	at, lastReshard := p.Time, p.LastReshard
+
+	at := p.Time
+	lastReshard := p.LastReshard
 	err := p.count(func(visit visitor) error { return p.each(ctx, visit) })
-	p.Time, p.LastReshard, p.uncounted = at, lastReshard, false
+	p.Time = at
+	p.LastReshard = lastReshard
+	p.uncounted = false
 	return err
 }
 
@@ -131,6 +148,7 @@ func (p *Plan) whereIs(shard uint32) string {
 	if reshard := p.unpublished.GetCut(); reshard.GetSplit() && reshard.GetTo() == shard {
 		shard = reshard.GetFrom()
 	}
+
 	var nodes []string
 	for _, n := range rpc.Holders(state, shard) {
 		nodes = append(nodes, n.GetId())

@@ -43,6 +43,7 @@ func ChooseShard(ctx context.Context, state *rpc.ControlState, shard uint32, sou
 		return nil, err
 	}
 	p.add(c, problems)
+
 	d := &ShardData{
 		Info:     &rpc.RecoveryBackup{Cut: rpc.NewestReshard(state), SettingsMs: c.settings.Time.UnixMilli(), NewerSettings: c.settings != c.history},
 		Warnings: p.Warnings,
@@ -50,7 +51,10 @@ func ChooseShard(ctx context.Context, state *rpc.ControlState, shard uint32, sou
 		Settings: func(visit visitor) error { return c.settings.each(ctx, visit) },
 	}
 	if h := c.history; h != nil {
-		d.Info.HistoryIndex, d.Info.HistoryMs, d.Info.Rooms, d.Info.Messages = h.Index, h.Time.UnixMilli(), h.Rooms, h.Messages
+		d.Info.HistoryIndex = h.Index
+		d.Info.HistoryMs = h.Time.UnixMilli()
+		d.Info.Rooms = h.Rooms
+		d.Info.Messages = h.Messages
 	}
 	return d, nil
 }

@@ -100,6 +100,7 @@ func (all *Sources) Add(ctx context.Context, name string) error {
 			all.Log.Warn("a backup with a name of your own is not used with its folder; name the file to use it", "file", path)
 		}
 	}
+
 	files, err := location.Find(ctx, name, all.Stdin, all.Scratch)
 	if err != nil {
 		return err
@@ -137,6 +138,7 @@ func (all *Sources) addBackup(ctx context.Context, file location.File) error {
 		all.open = append(all.open, closer)
 		return backup.NewReader(content)
 	}
+
 	// One pass checks, one counts what expires, and one restores. All are opened now,
 	// because a scheduled backup may replace the file meanwhile.
 	first, err := open()
@@ -151,10 +153,12 @@ func (all *Sources) addBackup(ctx context.Context, file location.File) error {
 	if err != nil {
 		return err
 	}
+
 	s, err := Check(ctx, first)
 	if err != nil {
 		return err
 	}
+
 	next := uint32(0) // the lowest shard that r can still read
 	for _, p := range s.Shards {
 		id := p.ID
@@ -201,6 +205,7 @@ func (all *Sources) addDirectory(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
+
 	offline, err := replica.OpenCopy(replicaConfig(m, dir), filepath.Join(all.Scratch, fmt.Sprint("copy-", len(all.open))), all.Log)
 	if errors.Is(err, replica.ErrLocked) {
 		return fmt.Errorf("%w: stop its node, or take a backup of the running cluster", err)
@@ -208,6 +213,7 @@ func (all *Sources) addDirectory(ctx context.Context, dir string) error {
 		return fmt.Errorf("%s: %w", dir, err)
 	}
 	all.open = append(all.open, offline)
+
 	s := &Source{Name: dir, Directory: true, Content: backup.All, Cluster: m.Cluster, RenewedFrom: m.RenewedFrom, Node: m.Node}
 	for next := uint32(shards.ControlID); ; {
 		stored, err := offline.Shards() // again, because a replay may meet a split
@@ -220,14 +226,19 @@ func (all *Sources) addDirectory(ctx context.Context, dir string) error {
 		}
 		id := stored[i]
 		next = id + 1
+
 		p := &Part{Shard: backup.Shard{ID: id}, source: s}
 		state, err := offline.Replay(id)
 		if err == nil {
 			p.read = func(visit visitor) error { return machine.All(state, visit) }
 			p.Stopped = state.Stopped
-			s.address, p.Index, p.Term, p.Differs = cmp.Or(s.address, state.Address), state.Index, state.Term, state.Differs
+			s.address = cmp.Or(s.address, state.Address)
+			p.Index = state.Index
+			p.Term = state.Term
+			p.Differs = state.Differs
 			err = p.count(func(visit visitor) error { return p.each(ctx, visit) })
 		}
+
 		switch {
 		case errors.Is(err, replica.ErrNotMember) && id != shards.ControlID && s.Shards[0].state.GetLayout() != nil:
 			continue // the replica was about to be filled, or deleted
@@ -238,6 +249,7 @@ func (all *Sources) addDirectory(ctx context.Context, dir string) error {
 		}
 		s.Shards = append(s.Shards, p)
 	}
+
 	s.Level = s.Shards[0].state.GetLevel()
 	all.List = append(all.List, s)
 	return nil
@@ -264,12 +276,16 @@ func (p *Part) count(each func(visitor) error) error {
 		var c room.Counts
 		err := each(c.Add)
 		p.Counts = Counts{Rooms: c.Rooms, Messages: c.Messages, Sanctions: c.Sanctions, Audit: c.Audit}
-		p.Time, p.history, p.settings = time.UnixMilli(c.DayMS).UTC(), c.History, c.Settings
-		p.LastReshard, p.decided = c.LastReshard, c.Decided
+		p.Time = time.UnixMilli(c.DayMS).UTC()
+		p.history = c.History
+		p.settings = c.Settings
+		p.LastReshard = c.LastReshard
+		p.decided = c.Decided
 		p.day = c.Day
 		p.policies = c.Policies
 		return err
 	}
+
 	c := control.NewCounts()
 	if err := each(c.Add); err != nil {
 		return err
@@ -278,7 +294,11 @@ func (p *Part) count(each func(visitor) error) error {
 	if state.GetCluster() == "" {
 		return errNoCluster
 	}
-	p.Time, p.state, p.erasures, p.settings = time.UnixMilli(day).UTC(), state, c.Erasures, c.Sum
+
+	p.Time = time.UnixMilli(day).UTC()
+	p.state = state
+	p.erasures = c.Erasures
+	p.settings = c.Sum
 	p.deletions = c.Deletions
 	p.day = c.Day()
 	p.restores = c.Restores

@@ -36,15 +36,19 @@ func (s *state) ForEdges() (*EdgeState, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.briefStale {
-		s.brief, s.briefStale = s.brief.next(briefState(s.current, s.reached)), false
+		s.brief = s.brief.next(briefState(s.current, s.reached))
+		s.briefStale = false
 	}
 	return s.brief, s.changed
 }
 
 func briefState(state *rpc.ControlState, level uint32) *rpc.ControlState {
 	brief := rpc.ShallowState(state)
-	brief.Webhooks, brief.Layout, brief.Machines = nil, nil, nil
+	brief.Webhooks = nil
+	brief.Layout = nil
+	brief.Machines = nil
 	brief.Level = min(brief.GetLevel(), level)
+
 	brief.Edges = make([]*rpc.Edge, 0, len(state.GetEdges()))
 	for _, e := range state.GetEdges() {
 		brief.Edges = append(brief.Edges, &rpc.Edge{
@@ -61,11 +65,13 @@ func (e *EdgeState) next(state *rpc.ControlState) *EdgeState {
 	if change == nil {
 		return &EdgeState{State: state, number: e.number, changes: e.changes}
 	}
+
 	changes := append(slices.Clone(e.changes), encode(change))
 	size := 0
 	for _, c := range changes {
 		size += len(c)
 	}
+
 	drop := 0
 	for ; len(changes)-drop > maxChanges || size > maxChangeBytes; drop++ {
 		size -= len(changes[drop])

@@ -33,6 +33,7 @@ func Read(ctx context.Context, slots call.Slots, shard *replica.Shard, f func(ma
 		return err
 	}
 	defer slots.Release()
+
 	reader, closer := shard.Reader()
 	f(reader)
 	if err := closer.Close(); err != nil {
@@ -49,6 +50,7 @@ func SubmitHere(ctx context.Context, shard *replica.Shard, cmd *rpc.Command) (*r
 		err error
 	}
 	done := make(chan outcome, 1)
+
 	shard.Submit(LeaderSection(cmd), func(i int, effects any, err error) {
 		switch {
 		case errors.Is(err, replica.ErrNotLeader):
@@ -63,6 +65,7 @@ func SubmitHere(ctx context.Context, shard *replica.Shard, cmd *rpc.Command) (*r
 			done <- outcome{res: effects.(*room.Effects).Sections[i].Results[0]}
 		}
 	})
+
 	select {
 	case o := <-done:
 		return o.res, o.err

@@ -72,8 +72,9 @@ func (s *Set) Track(ctx context.Context, shard *replica.Shard) {
 	defer s.standings.changed.Wake()
 	defer s.standings.by.Delete(shard)
 	filled := shard.AppliedIndex() > 0 // by a split, or before a restart: then Problem says how far behind it is
+
 	for {
-		moved := shard.LeaderChanges()
+		leaderChanged := shard.LeaderChanges()
 		state, changed := s.Watch()
 		filled = filled || shard.AppliedIndex() > 0 && (state.GetLayout() == nil || shard.Problem() == nil)
 		report := s.evaluate(state, shard, filled)
@@ -81,17 +82,18 @@ func (s *Set) Track(ctx context.Context, shard *replica.Shard) {
 			s.standings.by.Store(shard, report)
 			s.standings.changed.Wake()
 		}
-		var again <-chan time.Time
+
+		var recheck <-chan time.Time
 		switch {
 		case !report.GetServes():
-			again = time.After(fillingEvery)
+			recheck = time.After(fillingEvery)
 		case state.GetLayout() != nil:
-			again = time.After(servingEvery)
+			recheck = time.After(servingEvery)
 		}
 		select {
-		case <-moved:
+		case <-leaderChanged:
 		case <-changed:
-		case <-again:
+		case <-recheck:
 		case <-shard.Done():
 			return
 		case <-ctx.Done():
@@ -105,12 +107,18 @@ func (s *Set) evaluate(state *rpc.ControlState, shard *replica.Shard, filled boo
 	if state.GetLayout() == nil {
 		return r // Serves is for the moment at which the cluster gets a layout
 	}
-	self, listed, problem := s.self.GetId(), rpc.ReplicasOf(state, shard.ID()), shard.Problem()
+
+	self := s.self.GetId()
+	listed := rpc.ReplicasOf(state, shard.ID())
+	problem := shard.Problem()
 	member := slices.ContainsFunc(shard.Peers(), func(p replica.Peer) bool { return p.ID == self })
 	// A replica may never learn that it was removed. It only loses its leader.
 	wanted := listed == nil || listed.Wants(self) || listed.Holds(self) && !errors.Is(problem, replica.ErrNoLeader)
+
 	r.Serves = filled && member && wanted && !errors.Is(problem, replica.ErrDiffers)
-	r.Troubled, r.Level, r.Survive = problem != nil, shard.Level(), s.Survives(shard)
+	r.Troubled = problem != nil
+	r.Level = shard.Level()
+	r.Survive = s.Survives(shard)
 	if shard.IsLeader() {
 		r.LeadsTerm = shard.Term()
 	}

@@ -45,14 +45,16 @@ type Objectives struct {
 // Objectives follows from the regions of a shard's current members and from the last backup. created is that of the room.
 func (s *Set) Objectives(shard *replica.Shard, current func(*replica.Shard, string) bool, created, now time.Time) Objectives {
 	regions := map[string]bool{}
-	_, _, led := shard.Leader() // without a leader, this replica is what is left
+	_, _, hasLeader := shard.Leader() // without a leader, this replica is what is left
 	for _, p := range shard.Peers() {
-		if n := NodeOf(s.State(), p.ID); n != nil && (!led || current(shard, p.ID)) {
+		if n := NodeOf(s.State(), p.ID); n != nil && (!hasLeader || current(shard, p.ID)) {
 			regions[n.GetRegion()] = true
 		}
 	}
+
 	var backup time.Time
 	s.ViewControl(func(c *control.Control) { backup = time.UnixMilli(c.Backups().All) })
+
 	switch {
 	case s.Survives(shard) == rpc.SurviveRegion:
 		return Objectives{"quorum", 0, regionRecovery}

@@ -106,12 +106,15 @@ func (c *Clocks) fetchClock(ctx context.Context, n *rpc.Node) (ahead time.Durati
 	if err != nil {
 		return 0, err
 	}
+
 	began := c.clock.Count()
 	res, err := rpc.NewPeerClient(conn).Clock(ctx, &rpc.ClockRequest{})
 	if err != nil {
 		return 0, err
 	}
-	day, took := c.clock.Day(), c.clock.Count()-began
+	day := c.clock.Day()
+	took := c.clock.Count() - began
+	// Assume that the other node has read its clock halfway through the call.
 	return time.UnixMicro(res.GetDayUs()).Sub(day.Add(-took / 2)), nil
 }
 

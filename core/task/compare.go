@@ -53,9 +53,12 @@ func (c *Comparer) Check(ctx context.Context) {
 	if own := shard.Checksum(); own.Index != c.index {
 		c.cancel()
 		ctx, cancel := context.WithTimeout(ctx, compareFor)
-		c.index, c.began, c.cancel = own.Index, time.Now(), cancel
+		c.index = own.Index
+		c.began = time.Now()
+		c.cancel = cancel
 		c.wg.Go(func() { c.awaitVerdict(ctx, shard, own) })
 	}
+
 	if time.Since(c.began) > compareEvery && shard.IsLeader() && shard.Allows(rpc.LevelChecksums) {
 		c.began = time.Now()
 		c.wg.Go(func() {
@@ -76,6 +79,7 @@ func (c *Comparer) awaitVerdict(ctx context.Context, shard *replica.Shard, own r
 				c.log.Error("could not store the result of comparing the replicas", "shard", shard.ID(), "error", err)
 			}
 		}
+
 		if final {
 			if verdict != replica.Agrees {
 				c.log.Error("the replicas differ; keep all data directories, and follow the runbook replica-differs",
@@ -83,6 +87,7 @@ func (c *Comparer) awaitVerdict(ctx context.Context, shard *replica.Shard, own r
 			}
 			return
 		}
+
 		select {
 		case <-ctx.Done():
 			return
@@ -100,7 +105,9 @@ func evaluate(self *rpc.Node, members []*rpc.Node, others []*rpc.NodeStatus, sha
 			replicas++
 		}
 	}
-	votes, responded := map[string]int{string(own.Sum[:]): 1}, 1
+
+	votes := map[string]int{string(own.Sum[:]): 1}
+	responded := 1
 	for _, n := range others {
 		i := slices.IndexFunc(n.GetShards(), func(st *rpc.ShardStatus) bool { return st.GetShard() == shard })
 		if i >= 0 && n.GetNode().GetVersion() == self.GetVersion() && n.GetShards()[i].GetChecksumIndex() == own.Index {
@@ -108,6 +115,7 @@ func evaluate(self *rpc.Node, members []*rpc.Node, others []*rpc.NodeStatus, sha
 			responded++
 		}
 	}
+
 	for sum, n := range votes {
 		switch {
 		case n <= replicas/2:
@@ -128,6 +136,7 @@ func BeginChecksum(ctx context.Context, shard *replica.Shard) *rpc.BeginChecksum
 	if err := rpc.FeatureChecksums.Require(shard.Level()); err != nil {
 		return &rpc.BeginChecksumResponse{Code: uint32(err.Code), Message: err.Message}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
 	defer cancel()
 	index, err := shard.BeginChecksum(ctx)

@@ -136,6 +136,7 @@ func (l *Level) carryDecision(ctx context.Context) {
 	if !l.cfg.Member() || proto.Equal(have.GetDecision(), l.decision()) {
 		return
 	}
+
 	proposing, cancel := context.WithTimeout(ctx, call.Timeout)
 	defer cancel()
 	if _, err := l.control.Propose(proposing, members.PutNode(l.cfg.Actor, l.Record())); err != nil && ctx.Err() == nil {
@@ -152,33 +153,37 @@ func (l *Level) Decide(ctx context.Context, req *rpc.LevelDecision) *rpc.Control
 	if !l.cfg.Member() {
 		return call.Refusal(protocol.Unavailable, "this node is not a member of the cluster yet; try again, or ask another one")
 	}
+
 	used := l.shards.State().GetLevel()
-	d := &rpc.LevelDecision{
+	decision := &rpc.LevelDecision{
 		Revision: l.decision().GetRevision() + 1, Hold: req.GetHold(), Level: rpc.AsLevel(l.shards.Self().GetLevel()),
 		Actor: call.Actor(ctx), Reason: req.GetReason(),
 	}
-	did := "releases the level"
-	if d.Hold {
-		d.Level = rpc.AsLevel(used)
-		did = fmt.Sprintf("holds the level at %d", d.Level)
+	action := "releases the level"
+	if decision.Hold {
+		decision.Level = rpc.AsLevel(used)
+		action = fmt.Sprintf("holds the level at %d", decision.Level)
 	}
+
 	n := proto.CloneOf(l.shards.Self())
-	n.Decision = d
+	n.Decision = decision
+
 	// Nodes of older versions do not log the decision itself, but every version logs the actor. So the actor's text
 	// also describes the decision.
-	who := fmt.Sprintf("%s, who %s", d.Actor, did)
-	if d.Reason != "" {
-		who += ": " + d.Reason
+	auditActor := fmt.Sprintf("%s, who %s", decision.Actor, action)
+	if decision.Reason != "" {
+		auditActor += ": " + decision.Reason
 	}
-	if len(who) > maxActor {
-		who = strings.ToValidUTF8(who[:maxActor], "")
+	if len(auditActor) > maxActor {
+		auditActor = strings.ToValidUTF8(auditActor[:maxActor], "")
 	}
-	res := l.control.Change(ctx, members.PutNode(who, n))
+
+	res := l.control.Change(ctx, members.PutNode(auditActor, n))
 	if res.GetCode() == 0 {
 		l.mu.Lock()
-		l.newest = rpc.NewerDecision(l.newest, d)
+		l.newest = rpc.NewerDecision(l.newest, decision)
 		l.mu.Unlock()
-		l.awaitDecision(ctx, d)
+		l.awaitDecision(ctx, decision)
 	}
 	return res
 }
@@ -222,6 +227,7 @@ func (l *Level) raiseLevel(ctx context.Context, shard *replica.Shard) {
 		l.wait = levelWait{}
 		return
 	}
+
 	if l.wait.begin(next, time.Now()) {
 		l.check = time.Time{}
 		l.log.Info("every core node and edge understands the next level", "level", next, "used_after", l.cfg.After)
@@ -230,18 +236,22 @@ func (l *Level) raiseLevel(ctx context.Context, shard *replica.Shard) {
 		return
 	}
 	l.check = time.Now().Add(checkInterval / 2) // the state may change thousands of times a second
+
 	ready, pinned := l.allReady(ctx, next)
 	waited := l.wait.over(pinned, l.cfg.After, time.Now())
+	// A new cluster's first level does not wait, nor does one that an operator has released.
 	var first uint32
 	l.shards.ViewControl(func(c *control.Control) { first = c.FirstLevel() })
 	released := next <= first || next <= l.decision().GetLevel() // next already takes a decision to pin into account
 	if !ready || !released && !waited {
 		return
 	}
+
 	resume, ok := l.control.BlockRegistration()
 	if !ok {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, call.StatusTimeout)
 	defer cancel()
 	// After Verify, the state has every node record that is in the log or could get there before the entry below.
@@ -253,6 +263,7 @@ func (l *Level) raiseLevel(ctx context.Context, shard *replica.Shard) {
 		resume()
 		return
 	}
+
 	command := &rpc.ControlCommand{Actor: "control", Op: &rpc.ControlCommand_RaiseLevel{RaiseLevel: &rpc.RaiseLevel{Level: next}}}
 	shard.Submit(shards.ControlSection(command), func(_ int, _ any, err error) {
 		resume()
@@ -285,6 +296,7 @@ func (l *Level) raiseShardLevel(shard *replica.Shard) {
 	if _, requested := l.requested.LoadOrStore(shard.ID(), true); requested {
 		return
 	}
+
 	section := shards.LeaderSection(&rpc.Command{Op: &rpc.Command_RaiseLevel{RaiseLevel: &rpc.RaiseLevel{Level: level}}})
 	shard.Submit(section, func(_ int, _ any, err error) {
 		l.requested.Delete(shard.ID()) // applied, or to be retried
@@ -297,13 +309,16 @@ func (l *Level) raiseShardLevel(shard *replica.Shard) {
 // reportLevel publishes the level that all shards have reached on this node, for edges. It also sets the metric to
 // the highest level that any shard has or will have soon: a version that does not understand that level would stop.
 func (l *Level) reportLevel() {
-	reached, highest := rpc.Level, uint32(1)
+	reached := rpc.Level
+	highest := uint32(1)
 	for _, shard := range l.shards.Served() {
-		reached, highest = min(reached, shard.Level()), max(highest, shard.Level())
+		reached = min(reached, shard.Level())
+		highest = max(highest, shard.Level())
 	}
 	if t := &l.wait; t.soon(l.cfg.After, time.Now()) {
 		highest = max(highest, t.level)
 	}
+
 	l.metrics.level.Set(float64(highest))
 	l.shards.SetLevelReached(reached)
 }

@@ -53,6 +53,7 @@ func (r *Reads) Record(ctx context.Context, read Read) {
 	if stored == nil {
 		return
 	}
+
 	wait := readWait
 	if deadline, ok := ctx.Deadline(); ok {
 		wait = min(wait, time.Until(deadline)/2)
@@ -71,12 +72,14 @@ func (r *Reads) enqueue(read Read) (stored <-chan struct{}) {
 	if time.Since(r.recent[read]) < readWindow {
 		return nil
 	}
+
 	if len(r.recent) >= maxReads {
 		maps.DeleteFunc(r.recent, func(_ Read, at time.Time) bool { return time.Since(at) >= readWindow })
 		if len(r.recent) >= maxReads {
 			clear(r.recent) // some reads are then recorded twice
 		}
 	}
+
 	w := waitingRead{read, r.day().UnixMilli(), make(chan struct{})}
 	select {
 	case r.waiting <- w:
@@ -113,6 +116,7 @@ func (r *Reads) store(ctx context.Context, w waitingRead) {
 			close(w.stored)
 			return
 		}
+
 		select {
 		case <-time.After(readWait):
 		case <-ctx.Done():

@@ -41,8 +41,12 @@ func (d *Tables) Sync(shard *replica.Shard) {
 	if !shard.IsLeader() {
 		return
 	}
+
 	state := d.shards.State()
-	policies, sanctions, hooks := state.GetPolicies(), state.GetSanctions(), state.GetWebhooks()
+	policies := state.GetPolicies()
+	sanctions := state.GetSanctions()
+	hooks := state.GetWebhooks()
+
 	d.syncTable(shard, controlTable{
 		name: "policies", level: 1, version: policies.GetVersion(), copied: (*room.Shard).PoliciesVersion,
 		command: &rpc.Command{Op: &rpc.Command_Policies{Policies: policies}},
@@ -64,11 +68,13 @@ func (d *Tables) reclaim(shard *replica.Shard) {
 	if !shard.NearlyFull() || !shard.Allows(rpc.LevelDiskFull) {
 		return
 	}
+
 	var version uint64
 	shards.ViewRooms(shard, func(rooms *room.Shard) { version = rooms.PoliciesVersion() })
 	if before, _ := d.reclaimed.Swap(shard.ID(), version); before == version {
 		return
 	}
+
 	shard.Submit(shards.LeaderSection(&rpc.Command{Op: &rpc.Command_Tick{Tick: &rpc.Tick{Reclaim: true}}}), func(_ int, _ any, err error) {
 		if err != nil {
 			d.reclaimed.Delete(shard.ID())
@@ -80,16 +86,19 @@ func (d *Tables) syncTable(shard *replica.Shard, t controlTable) {
 	if t.version == 0 || !shard.Allows(t.level) {
 		return
 	}
-	var have uint64
-	shards.ViewRooms(shard, func(rooms *room.Shard) { have = t.copied(rooms) })
-	if have >= t.version {
+
+	var copiedVersion uint64
+	shards.ViewRooms(shard, func(rooms *room.Shard) { copiedVersion = t.copied(rooms) })
+	if copiedVersion >= t.version {
 		return
 	}
+
 	key := tableCopy{shard.ID(), t.name}
 	if requested, ok := d.requested.Load(key); ok && requested.(uint64) >= t.version {
 		return
 	}
 	d.requested.Store(key, t.version)
+
 	shard.Submit(shards.LeaderSection(t.command), func(_ int, _ any, err error) {
 		d.requested.Delete(key) // applied, or to be retried
 		if err != nil {

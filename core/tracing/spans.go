@@ -31,17 +31,18 @@ type spans struct {
 
 // Record stores spans in place of the oldest ones. It never fails.
 func (r *Recorder) Record(_ context.Context, list *rpc.Spans) error {
-	k := &r.kept
-	k.mu.Lock()
-	defer k.mu.Unlock()
+	kept := &r.kept
+	kept.mu.Lock()
+	defer kept.mu.Unlock()
+
 	for _, s := range list.GetSpans() {
 		switch {
 		case len(s.GetData())+len(s.GetRoom())+len(s.GetTrace()) > maxSpanBytes:
-		case len(k.ring) < maxSpans:
-			k.ring = append(k.ring, s)
+		case len(kept.ring) < maxSpans:
+			kept.ring = append(kept.ring, s)
 		default:
-			k.ring[k.next] = s
-			k.next = (k.next + 1) % maxSpans
+			kept.ring[kept.next] = s
+			kept.next = (kept.next + 1) % maxSpans
 		}
 	}
 	return nil
@@ -49,20 +50,22 @@ func (r *Recorder) Record(_ context.Context, list *rpc.Spans) error {
 
 // Find returns this node's spans of the traces that the request names, or that have a span about the requested message.
 func (r *Recorder) Find(q *rpc.TraceRequest) *rpc.Spans {
-	k := &r.kept
-	k.mu.Lock()
-	defer k.mu.Unlock()
+	kept := &r.kept
+	kept.mu.Lock()
+	defer kept.mu.Unlock()
+
 	wanted := map[string]bool{}
 	for _, id := range q.GetTraces() {
 		wanted[string(id)] = true
 	}
-	for _, s := range k.ring {
+	for _, s := range kept.ring {
 		if q.GetSeq() != 0 && s.GetSeq() == q.GetSeq() && s.GetRoom() == q.GetRoom() {
 			wanted[string(s.GetTrace())] = true
 		}
 	}
+
 	out := &rpc.Spans{}
-	for _, s := range k.ring {
+	for _, s := range kept.ring {
 		if wanted[string(s.GetTrace())] && len(out.Spans) < maxFound {
 			out.Spans = append(out.Spans, s)
 		}

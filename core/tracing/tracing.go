@@ -44,21 +44,25 @@ func (r *Recorder) Close() { r.tracer.Close() }
 
 // Submit proposes a section with traced messages, and records a span with the outcome of each of them.
 func (r *Recorder) Submit(shard *replica.Shard, edge uint64, p *rpc.Proposal, done replica.Done) {
-	commands, traces := p.GetCommands(), p.GetTraces()[:min(len(p.GetTraces()), maxTraces)]
+	commands := p.GetCommands()
+	traces := p.GetTraces()[:min(len(p.GetTraces()), maxTraces)]
 	if shard.Allows(rpc.LevelTraces) {
 		commands = room.AppendTraces(commands, traces)
 	}
-	first, received := p.GetFirst(), time.Now()
+
+	first := p.GetFirst()
+	received := time.Now()
 	about := &replica.Traced{}
-	if of, ok := trace.Read(traces[0].GetContext()); ok {
-		about.ID = of.ID()
+	if parent, ok := trace.Read(traces[0].GetContext()); ok {
+		about.ID = parent.ID()
 	}
+
 	shard.SubmitTraced(about, room.AppendSection(nil, edge, p.GetGeneration(), first, commands), func(i int, effects any, err error) {
 		now := time.Now()
 		for _, t := range traces {
-			if of, ok := trace.Read(t.GetContext()); ok {
+			if parent, ok := trace.Read(t.GetContext()); ok {
 				c := commit{shard: shard.ID(), about: about, received: received, ended: now}
-				r.committed(&c, of, int(t.GetOrdinal()-first), i, effects, err)
+				r.committed(&c, parent, int(t.GetOrdinal()-first), i, effects, err)
 			}
 		}
 		done(i, effects, err)
@@ -73,34 +77,38 @@ type commit struct {
 }
 
 // committed records a span for one traced command of a section.
-func (r *Recorder) committed(c *commit, of trace.Context, command, section int, effects any, err error) {
-	span := trace.Begin(of, trace.SpanCommit, trace.Internal, c.received)
+func (r *Recorder) committed(c *commit, parent trace.Context, command, section int, effects any, err error) {
+	span := trace.Begin(parent, trace.SpanCommit, trace.Internal, c.received)
 	span.Set(trace.AttrShard, uint64(c.shard))
 	if !c.about.Proposed.IsZero() {
 		span.Event(trace.EventProposed, c.about.Proposed)
 		span.Set(trace.AttrEntry, c.about.Index)
 	}
+
 	if err != nil {
 		span.Fail(err.Error())
 		r.log.Info("a traced message was not committed by this node", "trace_id", span.ID(), "shard", c.shard, "error", err)
 	} else if why := outcomeOf(span, effects.(*room.Effects), section, command); why != "" {
 		span.Fail(why)
 	}
+
 	span.End(c.ended)
 	r.tracer.Record(span)
 }
 
 // outcomeOf adds an entry's result for one command to the span. It returns the reason if the command did not succeed.
-func outcomeOf(span *trace.Span, did *room.Effects, section, command int) (why string) {
+func outcomeOf(span *trace.Span, effectsOfEntry *room.Effects, section, command int) (why string) {
 	together := 0
-	for i := range did.Sections {
-		together += len(did.Sections[i].Results)
+	for i := range effectsOfEntry.Sections {
+		together += len(effectsOfEntry.Sections[i].Results)
 	}
 	span.Set(trace.AttrTogether, together)
-	r := did.Sections[section]
+
+	r := effectsOfEntry.Sections[section]
 	if r.Reset != protocol.OK || command < 0 || command >= len(r.Results) {
 		return r.Reset.Name()
 	}
+
 	res := r.Results[command]
 	span.Seq = res.GetSeq()
 	if res.GetDuplicate() {
@@ -119,6 +127,7 @@ func (r *Recorder) Applied(shard uint32, e *room.Effects) {
 		if len(b.Traces) == 0 {
 			continue
 		}
+
 		select {
 		case <-r.shards.Opened():
 		default:
@@ -128,19 +137,23 @@ func (r *Recorder) Applied(shard uint32, e *room.Effects) {
 		if own == nil || own.IsLeader() {
 			return // the replica is replaying its log, or has recorded a commit span as the leader
 		}
+
 		// The delay is measured by the shard's own time, so that a wrong clock has no effect. It is relative to the
 		// fastest entries, whose delay is the network latency between the nodes.
-		now, late := time.Now(), time.Duration(0)
+		now := time.Now()
+		delay := time.Duration(0)
 		if ms, sure := own.Time(); sure {
-			late = max(0, time.Duration(ms-e.Time)*time.Millisecond)
+			delay = max(0, time.Duration(ms-e.Time)*time.Millisecond)
 		}
+
 		for _, t := range b.Traces {
-			of, ok := trace.Read(t.GetContext())
+			parent, ok := trace.Read(t.GetContext())
 			if !ok {
 				continue
 			}
-			span := trace.Begin(of, trace.SpanApply, trace.Internal, now.Add(-late))
-			span.Room, span.Seq = b.Room, t.GetSeq()
+			span := trace.Begin(parent, trace.SpanApply, trace.Internal, now.Add(-delay))
+			span.Room = b.Room
+			span.Seq = t.GetSeq()
 			span.Set(trace.AttrShard, uint64(shard))
 			span.End(now)
 			r.tracer.Record(span)

@@ -61,10 +61,12 @@ func NewCache(reads, maxBytes int) *Cache {
 func (c *Cache) Read(ctx context.Context, shard Shard, room string, f func(*track.Catalog, machine.Reader)) (err error) {
 	e := c.acquire(key{shard.ID(), room})
 	defer c.release(e)
+
 	if err := e.lock.Acquire(ctx); err != nil {
 		return err
 	}
 	defer e.lock.Release()
+
 	r := &fairReader{ctx: ctx, shard: shard, slots: c.slots}
 	defer func() { err = r.close() }()
 	f(e.catalog, r)
@@ -92,6 +94,7 @@ func (c *Cache) release(e *entry) {
 	if e.users > 0 {
 		return
 	}
+
 	e.idle = c.idle.PushFront(e)
 	c.bytes += e.catalog.Bytes()
 	for c.bytes > c.maxBytes && c.idle.Len() > 1 {

@@ -36,10 +36,12 @@ func (r *fairReader) spend(bytes int) bool {
 	if r.left > 0 {
 		return true
 	}
+
 	if r.hasSlot {
 		r.slots.Release()
 		runtime.Gosched() // live rooms may be waiting for this CPU
 	}
+
 	r.err = status.FromContextError(r.ctx.Err()).Err()
 	if r.err == nil {
 		r.err = r.slots.Acquire(r.ctx)
@@ -48,6 +50,7 @@ func (r *fairReader) spend(bytes int) bool {
 	if !r.hasSlot {
 		return false
 	}
+
 	if r.snapshot == nil {
 		r.snapshot, r.closer = r.shard.Reader()
 	}

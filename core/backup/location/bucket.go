@@ -34,6 +34,7 @@ func parseBucket(name string) (p bucketPath, _ error) {
 	if !IsBucket(name) || strings.Contains(name, "?") || strings.Contains(p.bucket, ":") || s3utils.CheckValidBucketName(p.bucket) != nil {
 		return p, errors.New("want s3://BUCKET/PREFIX/ with a valid bucket name; the endpoint, the region and the keys are set separately")
 	}
+
 	if p.key != "" && !p.isObject() {
 		p.key = strings.TrimSuffix(p.key, "/") + "/"
 	}
@@ -86,10 +87,12 @@ func (t Target) storeInBucket(ctx context.Context, h backup.Header, write func(i
 	if t.Keep > 0 {
 		earlier, err = b.list(ctx, t.Progress) // a backup is worth taking even if this fails
 	}
+
 	key := b.key + fileName(h)
 	if err := b.upload(ctx, key, write, t.Progress); err != nil {
 		return "", err
 	}
+
 	t.warn(earlier.warnings(h, key, t.Keep))
 	for _, old := range earlier.expired(h, key, t.Keep) {
 		t.Progress()
@@ -107,6 +110,7 @@ func findInBucket(ctx context.Context, name, scratch string) (files []File, _ er
 		return nil, err
 	}
 	defer b.close()
+
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stall := time.AfterFunc(downloadStall, func() { cancel(errStalled) })
@@ -124,6 +128,7 @@ func findInBucket(ctx context.Context, name, scratch string) (files []File, _ er
 			return nil, fmt.Errorf("%s has no backups with the names that barrage gives them: check the prefix, or name an object that ends in .backup", b.url(b.key))
 		}
 	}
+
 	dir, err := os.MkdirTemp(scratch, "bucket")
 	if err != nil {
 		return nil, err

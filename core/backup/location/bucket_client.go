@@ -35,6 +35,7 @@ func openBucket(name string) (*bucketClient, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	endpoint, err := ParseEndpoint(cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), awsEndpoint))
 	if err != nil {
 		return nil, fmt.Errorf("AWS_ENDPOINT_URL: %w", err)
@@ -43,11 +44,13 @@ func openBucket(name string) (*bucketClient, error) {
 	if err != nil {
 		return nil, fmt.Errorf("AWS_S3_ADDRESSING_STYLE: %w", err)
 	}
+
 	region := cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"))
 	provider, err := findCredentials(region)
 	if err != nil {
 		return nil, err
 	}
+
 	transport, err := minio.DefaultTransport(true)
 	if err != nil {
 		return nil, err
@@ -88,10 +91,12 @@ func findCredentials(region string) (credentials.Provider, error) {
 	case env("AWS_CONTAINER_CREDENTIALS_FULL_URI") != "" || env("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI") != "":
 		return namedProvider{&credentials.IAM{}, "the container's identity", "check its role, and that it can reach the credentials agent"}, nil
 	}
+
 	profile := namedProvider{&credentials.FileAWSCredentials{}, "the AWS credentials file", "check AWS_PROFILE, " + credentialsRemedy}
 	if _, err := profile.RetrieveWithCredContext(nil); err == nil || env("AWS_PROFILE") != "" {
 		return profile, err
 	}
+
 	if strings.EqualFold(env("AWS_EC2_METADATA_DISABLED"), "true") {
 		return nil, errors.New("no credentials for S3: " + credentialsRemedy)
 	}

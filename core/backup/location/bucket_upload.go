@@ -46,6 +46,7 @@ func (b *bucketClient) upload(ctx context.Context, key string, write func(io.Wri
 		if len(parts) == maxParts {
 			return fmt.Errorf("a backup in a bucket is limited to %d GiB: use a folder or a pipe", maxParts*partSize>>30)
 		}
+
 		body := bytes.NewReader(data)
 		retryable := struct {
 			io.Reader
@@ -55,12 +56,14 @@ func (b *bucketClient) upload(ctx context.Context, key string, write func(io.Wri
 		parts = append(parts, minio.CompletePart{PartNumber: part.PartNumber, ETag: part.ETag})
 		return b.explain("upload", key, err)
 	}}
+
 	if err := write(w); err != nil && w.err == nil {
 		return err
 	}
 	if err := w.flush(); err != nil {
 		return err
 	}
+
 	_, err = b.s3.CompleteMultipartUpload(ctx, b.bucket, key, id, parts, minio.PutObjectOptions{})
 	return b.explain("complete the upload of", key, err)
 }

@@ -56,7 +56,9 @@ func newestIn(dir string) ([]string, error) {
 func Renamed(dir string) (paths []string) {
 	entries, _ := os.ReadDir(dir) // Find reports the error
 	for _, e := range entries {
-		if path := filepath.Join(dir, e.Name()); e.Type().IsRegular() && e.Name()[0] != '.' && seriesOf(e.Name()) == "" && isBackupFile(path) {
+		path := filepath.Join(dir, e.Name())
+		isVisibleFile := e.Type().IsRegular() && e.Name()[0] != '.'
+		if isVisibleFile && seriesOf(e.Name()) == "" && isBackupFile(path) {
 			paths = append(paths, path)
 		}
 	}
@@ -68,6 +70,7 @@ func (t Target) storeInFolder(h backup.Header, write func(io.Writer) error) (str
 	if err := t.storeFile(path, write); err != nil || t.Keep == 0 {
 		return path, err
 	}
+
 	all, err := list(t.Name)
 	t.warn(all.warnings(h, path, t.Keep))
 	for old := all.expired(h, path, t.Keep); err == nil && len(old) > 0; old = old[1:] {

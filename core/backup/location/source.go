@@ -37,7 +37,9 @@ func Find(ctx context.Context, name string, stdin io.Reader, scratch string) (fi
 	if err := checkScheme(name); err != nil {
 		return nil, err
 	}
-	switch info, err := os.Stat(name); {
+
+	info, err := os.Stat(name)
+	switch {
 	case name == Pipe:
 		return spool("standard input", stdin, scratch)
 	case IsBucket(name):
@@ -59,6 +61,8 @@ func Find(ctx context.Context, name string, stdin io.Reader, scratch string) (fi
 		}
 		return files, err
 	}
+
+	// A named pipe or a device can be read only once.
 	f, err := os.Open(name)
 	if err != nil {
 		return nil, err
@@ -67,6 +71,7 @@ func Find(ctx context.Context, name string, stdin io.Reader, scratch string) (fi
 	return spool(name, f, scratch)
 }
 
+// spool copies a backup, or each file of a tar archive, into scratch.
 func spool(name string, from io.Reader, scratch string) (files []File, _ error) {
 	add := func(file File, from io.Reader) error {
 		f, err := os.CreateTemp(scratch, "backup")
@@ -78,13 +83,17 @@ func spool(name string, from io.Reader, scratch string) (files []File, _ error) 
 		_, err = io.Copy(f, from)
 		return errors.Join(err, f.Close())
 	}
+
 	r := bufio.NewReader(from)
 	if begins(r, backup.Magic) || begins(r, ageMagic) {
 		err := add(File{Name: name}, r)
 		return files, err
 	}
-	for archive := tar.NewReader(r); ; {
-		switch h, err := archive.Next(); {
+
+	archive := tar.NewReader(r)
+	for {
+		h, err := archive.Next()
+		switch {
 		case errors.Is(err, io.EOF) && len(files) > 0:
 			return files, nil
 		case err != nil:
@@ -104,6 +113,7 @@ func (f File) Open(ids Identities) (io.Reader, io.Closer, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+
 	r := bufio.NewReaderSize(file, ageChunk)
 	if !begins(r, ageMagic) {
 		return r, file, nil

@@ -75,6 +75,7 @@ func (t Target) Store(ctx context.Context, h backup.Header, write func(io.Writer
 	case err == nil && info.Size() > 0: // it may be the last good backup of a cluster that has since lost its data
 		return "", fmt.Errorf("%s exists, and is never overwritten: choose another name, or a folder with --keep", t.Name)
 	}
+
 	if linked, err := filepath.EvalSymlinks(t.Name); err == nil {
 		return t.Name, t.storeFile(linked, write)
 	}
@@ -92,6 +93,7 @@ func (t Target) storeFile(path string, write func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
+
 	written, read := sha256.New(), sha256.New()
 	if err = write(io.MultiWriter(sparingReserve(f), written)); err == nil {
 		err = f.Sync()
@@ -99,9 +101,11 @@ func (t Target) storeFile(path string, write func(io.Writer) error) error {
 	if err == nil {
 		_, err = io.Copy(read, progressReader{io.NewSectionReader(f, 0, 1<<62), t.Progress})
 	}
-	if err = errors.Join(err, f.Close()); err == nil && !bytes.Equal(written.Sum(nil), read.Sum(nil)) {
+	err = errors.Join(err, f.Close())
+	if err == nil && !bytes.Equal(written.Sum(nil), read.Sum(nil)) {
 		err = fmt.Errorf("%s returns other bytes than were written: check its disk", dir)
 	}
+
 	if err == nil {
 		err = os.Rename(f.Name(), path)
 	}

@@ -54,6 +54,8 @@ func (t Target) put(ctx context.Context, name string, write func(io.Writer) erro
 		return "", fmt.Errorf("%w; an upload needs room for the backup in TMPDIR", err)
 	}
 	defer func() { _ = f.Close() }()
+
+	// The open file is unlinked first, so that a killed process leaves nothing behind.
 	if err := errors.Join(os.Remove(f.Name()), write(sparingReserve(f))); err != nil {
 		return "", err
 	}
@@ -61,6 +63,7 @@ func (t Target) put(ctx context.Context, name string, write func(io.Writer) erro
 	if err != nil {
 		return "", err
 	}
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodPut, t.Name, progressReader{io.NewSectionReader(f, 0, size), t.Progress})
 	if err != nil {
 		return "", err
@@ -70,6 +73,7 @@ func (t Target) put(ctx context.Context, name string, write func(io.Writer) erro
 	}
 	req.ContentLength = size
 	req.Header.Set("X-Ms-Blob-Type", "BlockBlob") // Azure demands it, and others ignore it
+
 	// A redirected PUT would become a GET, and its response would look like success.
 	client := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	return Public(req.URL.String()), request(client, req, func(io.Reader) error { return nil })
@@ -101,6 +105,7 @@ func request(client *http.Client, req *http.Request, read func(io.Reader) error)
 			err = fmt.Errorf("%s %s: %w", req.Method, Public(req.URL.String()), err)
 		}
 	}()
+
 	res, err := client.Do(req)
 	if err != nil {
 		return err
@@ -109,6 +114,7 @@ func request(client *http.Client, req *http.Request, read func(io.Reader) error)
 	if res.StatusCode/100 == 2 {
 		return read(res.Body)
 	}
+
 	cause := http.StatusText(res.StatusCode)
 	body, _ := io.ReadAll(io.LimitReader(res.Body, 4<<10))
 	if m := errorCode.FindSubmatch(body); m != nil {
