@@ -223,9 +223,11 @@ func TestAcknowledgedMessagesSurviveFullClusterCrash(t *testing.T) {
 		again.publish(room, fmt.Sprint("user", i%20), fmt.Sprint("k", i), fmt.Sprint("m", i+1))
 	}
 	for i, r := range again.published() {
-		if r.GetCode() != 0 || r.GetSeq() != uint64(91+i) || r.GetDuplicate() != (i < 10) || r.GetEpoch() != epoch {
-			t.Fatalf("publish %d: %v", 90+i, r)
-		}
+		publish := fmt.Sprint("publish ", 90+i)
+		mustEqual(t, publish+": code", r.GetCode(), 0)
+		mustEqual(t, publish+": seq", r.GetSeq(), uint64(91+i))
+		mustEqual(t, publish+": duplicate", r.GetDuplicate(), i < 10)
+		mustEqual(t, publish+": epoch", r.GetEpoch(), epoch)
 	}
 	f := c.feed(c.nodes[1], 8)
 	f.subscribe(room, epoch, 0, 0)

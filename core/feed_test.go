@@ -24,9 +24,14 @@ func TestSubscriptionWaitsForItsRoom(t *testing.T) {
 	f := c.feed(c.nodes[0], 7)
 	f.subscribe(room, 0, 0, 0)
 	e.send(presence(t, room, 1))
-	if s := f.subscribed(); s.GetMembers() != 1 || s.GetHead() != 0 || s.GetStart() != 0 || s.GetPolicy().GetRetainMessages() == 0 {
-		t.Fatalf("subscribed: %v", s)
+	subscribed := f.subscribed()
+	mustEqual(t, "members", subscribed.GetMembers(), 1)
+	mustEqual(t, "head", subscribed.GetHead(), 0)
+	mustEqual(t, "start", subscribed.GetStart(), 0)
+	if subscribed.GetPolicy().GetRetainMessages() == 0 {
+		t.Fatalf("got the policy %v, want one that retains messages", subscribed.GetPolicy())
 	}
+
 	e.send(presence(t, room, 3))
 	for {
 		if u := f.next().GetUpdate(); u != nil && u.GetMembers() == 3 {
@@ -77,9 +82,10 @@ func TestFeedResumesWhereItsEdgeIs(t *testing.T) {
 	if s := f.subscribed(); s.GetStart() != 0 || s.GetEpoch() != epoch {
 		t.Fatalf("resume in an old epoch: %v", s)
 	}
-	if g := f.next().GetGap(); g.GetReason() != "epoch" || g.GetEpoch() != 1 || g.GetFirst() != 5 {
-		t.Fatalf("gap of the old epoch: %v", g)
-	}
+	epochGap := f.next().GetGap()
+	mustEqual(t, "reason of the gap", epochGap.GetReason(), "epoch")
+	mustEqual(t, "epoch of the gap", epochGap.GetEpoch(), 1)
+	mustEqual(t, "first seq of the gap", epochGap.GetFirst(), 5)
 	_ = f.texts(room, 1, 75)
 }
 
@@ -106,9 +112,10 @@ func TestTrimmedMessagesAreAGap(t *testing.T) {
 	if s.GetStart() != s.GetFirst()-1 {
 		t.Fatalf("subscribed: %v", s)
 	}
-	if g := f.next().GetGap(); g.GetReason() != "trimmed" || g.GetFirst() != 4 || g.GetLast() != s.GetStart() {
-		t.Fatalf("gap: %v", g)
-	}
+	gap := f.next().GetGap()
+	mustEqual(t, "reason of the gap", gap.GetReason(), "trimmed")
+	mustEqual(t, "first seq of the gap", gap.GetFirst(), 4)
+	mustEqual(t, "last seq of the gap", gap.GetLast(), s.GetStart())
 	_ = f.texts(room, s.GetFirst(), s.GetHead())
 }
 
@@ -186,9 +193,10 @@ func TestPositionFromOtherClusterIsGap(t *testing.T) {
 			if s := f.subscribed(); s.GetStart() != 0 || s.GetEpoch() != epoch {
 				t.Fatalf("epoch %d of another cluster, now %d: %v", other, epoch, s)
 			}
-			if g := f.next().GetGap(); g.GetReason() != "epoch" || g.GetEpoch() != other || g.GetFirst() != 4 {
-				t.Fatalf("epoch %d of another cluster, now %d: %v", other, epoch, g)
-			}
+			gap := f.next().GetGap()
+			mustEqual(t, "epoch of the gap", gap.GetEpoch(), other)
+			mustEqual(t, "reason of the gap", gap.GetReason(), "epoch")
+			mustEqual(t, "first seq of the gap", gap.GetFirst(), 4)
 			if got := f.texts(room, 1, 6); got[0] != "m1" {
 				t.Fatalf("epoch %d of another cluster: got %v", other, got)
 			}

@@ -60,9 +60,12 @@ func TestNodeWithoutLeaderTellsItsEdges(t *testing.T) {
 	awaitProblems(t, stream, roomShards+1)
 
 	refused, _, err := c.attachIf(n, 1, proto.Uint32(roomShards))
-	if id := refused.Trailer().Get(rpc.UnhealthyKey); err == nil || len(id) != 1 || id[0] != n.cfg.Node {
-		t.Errorf("an edge that wants a better node got %v, from %v", err, id)
+	if err == nil {
+		t.Error("an edge that wants a better node was admitted")
 	}
+	refusedBy := refused.Trailer().Get(rpc.UnhealthyKey)
+	mustEqual(t, "number of nodes in the trailer", len(refusedBy), 1)
+	mustEqual(t, "node in the trailer", refusedBy[0], n.cfg.Node)
 	if _, welcome, err := c.attachIf(n, 3, nil); err != nil || len(welcome.GetHealth().GetProblems()) != roomShards+1 {
 		t.Errorf("an edge that takes any node got %v, %v", welcome.GetHealth(), err)
 	}

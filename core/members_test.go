@@ -294,8 +294,11 @@ func TestPoliciesReachTheRooms(t *testing.T) {
 		return d.GetPolicy().GetRetainMessages() == 3
 	})
 	list, err := op.ListRooms(t.Context(), &rpc.ListRoomsRequest{Pattern: "lobby*"})
-	if err != nil || len(list.GetRooms()) != 1 || list.GetRooms()[0].GetSurvive() != "zone" || list.GetRooms()[0].GetRecoveryTimeMs() == 0 {
-		t.Fatalf("list: %v, %v", list, err)
+	mustEqual(t, "error of the list", err, nil)
+	mustEqual(t, "number of rooms", len(list.GetRooms()), 1)
+	mustEqual(t, "survive", list.GetRooms()[0].GetSurvive(), "zone")
+	if list.GetRooms()[0].GetRecoveryTimeMs() == 0 {
+		t.Fatal("the room has no recovery time")
 	}
 }
 

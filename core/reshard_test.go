@@ -153,9 +153,12 @@ func TestReplicasMoveToTheNodesOfTheirPlacement(t *testing.T) {
 		return len(c.holders(1)) == 3 && len(slices.Compact(slices.Sorted(slices.Values(append(c.holders(1), c.holders(2)...))))) == 6
 	})
 	for _, shard := range []uint32{1, 2} {
-		if want, st := rpc.ReplicasOf(state, shard).GetVoters(), c.leads(shard).Shard(shard).Status(); !slices.Equal(c.holders(shard), want) || len(st.GetVoters()) != 3 || len(st.GetNonvoters()) > 0 {
-			t.Errorf("shard %d is on %v with the members %v; want %v", shard, c.holders(shard), st, want)
+		if got, want := c.holders(shard), rpc.ReplicasOf(state, shard).GetVoters(); !slices.Equal(got, want) {
+			t.Errorf("shard %d is on %v, want %v", shard, got, want)
 		}
+		group := c.leads(shard).Shard(shard).Status()
+		mustEqual(t, fmt.Sprint("voters of shard ", shard), len(group.GetVoters()), 3)
+		mustEqual(t, fmt.Sprint("learners of shard ", shard), len(group.GetNonvoters()), 0)
 	}
 
 	// All nodes again: those that had deleted a replica get it back.
@@ -223,9 +226,9 @@ func TestConfinedRoomsLeaveNothingInOtherRegions(t *testing.T) {
 	}
 	for i, room := range rooms {
 		again := c.say(c.nodes[i], room, marked, "next")
-		if !again[0].GetDuplicate() || again[1].GetSeq() != 2 || again[1].GetEpoch() != before[i].GetEpoch() {
-			t.Errorf("%s began with %v, and goes on with %v", room, before[i], again)
-		}
+		mustEqual(t, room+": the retry is a duplicate", again[0].GetDuplicate(), true)
+		mustEqual(t, room+": seq of the next message", again[1].GetSeq(), 2)
+		mustEqual(t, room+": epoch", again[1].GetEpoch(), before[i].GetEpoch())
 	}
 
 	tokyo := rpc.FindPlacement(state, "tokyo").GetShards()[0]

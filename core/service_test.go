@@ -210,14 +210,14 @@ func TestHistoryReadsAreBoundedAndTyped(t *testing.T) {
 		"one byte only": {&rpc.HistoryRequest{Room: room, MaxBytes: 1}, 0, 1, 1},
 	} {
 		p := read(c.req)
-		if protocol.Code(p.GetCode()) != c.code || p.GetStart() != c.start || p.GetCount() != c.count {
-			t.Errorf("%s: code %v, %d messages from %d", name, protocol.Code(p.GetCode()), p.GetCount(), p.GetStart())
-		}
+		mustEqual(t, name+": code", protocol.Code(p.GetCode()), c.code)
+		mustEqual(t, name+": start", p.GetStart(), c.start)
+		mustEqual(t, name+": count", p.GetCount(), c.count)
 	}
 	head, err := client.Head(t.Context(), &rpc.HeadRequest{Room: room})
-	if err != nil || head.GetHead() != 50 || head.GetFirst() != 1 {
-		t.Fatalf("head: %v, %v", head, err)
-	}
+	mustEqual(t, "error of Head", err, nil)
+	mustEqual(t, "head", head.GetHead(), 50)
+	mustEqual(t, "first seq", head.GetFirst(), 1)
 	if m, err := client.ListMembers(t.Context(), &rpc.MembersRequest{Room: room, Limit: 1e9}); err != nil || m.GetCode() != 0 {
 		t.Fatalf("members: %v, %v", m, err)
 	}

@@ -35,8 +35,12 @@ func TestFramesArePackedInOrderAndOnlyForEdgesThatAsk(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := p.flush(); err != nil || messages != want || !slices.Equal(got, frames) {
-			t.Errorf("packs %t: %d frames in %d messages, want all in order in %d; error: %v", packs, len(got), messages, want, err)
+		mustEqual(t, "error of flush", p.flush(), nil)
+		if messages != want {
+			t.Errorf("packs %t: got %d messages, want %d", packs, messages, want)
+		}
+		if !slices.Equal(got, frames) {
+			t.Errorf("packs %t: got %d frames, want the %d that were sent, in order", packs, len(got), len(frames))
 		}
 	}
 }

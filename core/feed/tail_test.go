@@ -52,9 +52,11 @@ func TestTailIsKeptAsLongAsCursorNeedsIt(t *testing.T) {
 		t.Fatalf("%v, %d blocks", r, len(got))
 	}
 	m, err := message(&got[0], slow.next)
-	if err != nil || m.GetFirst() != 3 || m.GetCount() != 1 || protocol.RecordSeq(m.GetRecords()) != 3 || protocol.CRC(m.GetRecords()) != m.GetCrc() {
-		t.Fatalf("%v, %v", m, err)
-	}
+	mustEqual(t, "error", err, nil)
+	mustEqual(t, "first seq", m.GetFirst(), 3)
+	mustEqual(t, "count", m.GetCount(), 1)
+	mustEqual(t, "seq of the first record", protocol.RecordSeq(m.GetRecords()), 3)
+	mustEqual(t, "CRC", m.GetCrc(), protocol.CRC(m.GetRecords()))
 	h.advance(slow, 6)
 	_, r = h.read(slow, nil)
 	if r != atHead || h.bytes != 0 {
@@ -70,9 +72,13 @@ func TestTailIsBounded(t *testing.T) {
 		apply(h, block(9, i+1, 1, fmt.Sprintf("%01000d", i)))
 	}
 	tl := h.rooms["r"]
-	if len(tl.blocks) > maxTailBlocks || tl.bytes > maxTailBytes || h.bytes != tl.bytes {
-		t.Fatalf("%d blocks, %d bytes, %d in all", len(tl.blocks), tl.bytes, h.bytes)
+	if len(tl.blocks) > maxTailBlocks {
+		t.Fatalf("the tail has %d blocks, want at most %d", len(tl.blocks), maxTailBlocks)
 	}
+	if tl.bytes > maxTailBytes {
+		t.Fatalf("the tail has %d bytes, want at most %d", tl.bytes, maxTailBytes)
+	}
+	mustEqual(t, "bytes of all tails", h.bytes, tl.bytes)
 	if _, r := h.read(c, nil); r != belowTail {
 		t.Fatalf("the position of a cursor below the tail is %v", r)
 	}
@@ -126,9 +132,13 @@ func TestUpdatesAddUp(t *testing.T) {
 		h.applied(&room.Effects{Updates: []room.Update{u}})
 	}
 	u, ok := h.takeUpdate(c)
-	if !ok || u.members != 4 || u.all || u.moderation.SlowModeMs() != 6 || u.policy.GetPattern() != "x" || fmt.Sprint(names(u.joined), names(u.left)) != "[bob cid] [ann]" {
-		t.Fatalf("%+v", u)
-	}
+	mustEqual(t, "an update is pending", ok, true)
+	mustEqual(t, "members", u.members, 4)
+	mustEqual(t, "is a full update", u.all, false)
+	mustEqual(t, "slow mode", u.moderation.SlowModeMs(), 6)
+	mustEqual(t, "pattern of the policy", u.policy.GetPattern(), "x")
+	mustEqual(t, "joined", fmt.Sprint(names(u.joined)), "[bob cid]")
+	mustEqual(t, "left", fmt.Sprint(names(u.left)), "[ann]")
 	if _, ok := h.takeUpdate(c); ok {
 		t.Fatal("the same update was returned twice")
 	}

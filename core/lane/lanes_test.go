@@ -56,9 +56,10 @@ func TestResultsThatContinueLeaveTogether(t *testing.T) {
 	l.respond(key, results(1, 1, 2))
 	l.respond(key, results(1, 3, 4)) // for two proposals that were merged in the relay
 	got := l.out.take(nil)
-	if len(got) != 1 || got[0].results.GetFirst() != 1 || len(got[0].results.GetResults()) != 6 || got[0].cost != 30 {
-		t.Fatalf("%+v", got)
-	}
+	mustEqual(t, "number of responses", len(got), 1)
+	mustEqual(t, "first ordinal", got[0].results.GetFirst(), 1)
+	mustEqual(t, "number of results", len(got[0].results.GetResults()), 6)
+	mustEqual(t, "cost", got[0].cost, 30)
 }
 
 func TestResultsOfAGenerationThatWasResetAreDropped(t *testing.T) {
@@ -71,9 +72,9 @@ func TestResultsOfAGenerationThatWasResetAreDropped(t *testing.T) {
 	l.respond(key, results(1, 1, 1))
 	l.respond(key, results(2, 1, 1))
 	got := l.out.take(nil)
-	if len(got) != 2 || got[0].reset.GetGeneration() != 1 || got[1].results.GetGeneration() != 2 {
-		t.Fatalf("%+v", got)
-	}
+	mustEqual(t, "number of responses", len(got), 2)
+	mustEqual(t, "generation of the reset", got[0].reset.GetGeneration(), 1)
+	mustEqual(t, "generation of the results", got[1].results.GetGeneration(), 2)
 	if w := got[0].reset.GetRetryAfterMs(); w < 50 || w > 200 {
 		t.Fatalf("the edge must wait %d ms, want 50 to 200", w)
 	}
@@ -103,9 +104,9 @@ func TestOutcomesOfASection(t *testing.T) {
 		l.add(key, pendingProposal{generation: 1, first: 1, count: 2, cost: 10})
 		l.applied(key, 1, 1, 2, c.i, c.effects, c.err)
 		got := l.out.take(nil)
-		if len(got) != 1 || (got[0].results != nil) != (c.want == protocol.OK) || protocol.Code(got[0].reset.GetCode()) != c.want {
-			t.Errorf("%s: %+v", name, got)
-		}
+		mustEqual(t, name+": number of responses", len(got), 1)
+		mustEqual(t, name+": has results", got[0].results != nil, c.want == protocol.OK)
+		mustEqual(t, name+": code of the reset", protocol.Code(got[0].reset.GetCode()), c.want)
 	}
 }
 
@@ -143,7 +144,7 @@ func TestLanesOverALostRelayAreReset(t *testing.T) {
 	l.add(laneKey{edge: 7, shard: 3}, pendingProposal{generation: 5, first: 1, count: 1, cost: 1})
 	l.resetVia(func(via *relay) bool { return via == lost }, 0)
 	got := l.out.take(nil)
-	if len(got) != 1 || got[0].reset.GetShard() != 1 || got[0].reset.GetGeneration() != 3 {
-		t.Fatalf("%+v", got)
-	}
+	mustEqual(t, "number of responses", len(got), 1)
+	mustEqual(t, "shard of the reset", got[0].reset.GetShard(), 1)
+	mustEqual(t, "generation of the reset", got[0].reset.GetGeneration(), 3)
 }
