@@ -118,6 +118,10 @@ func (x importer) restore(ctx context.Context) (err error) {
 
 // restoreFrom writes the core node's data directory.
 func (x importer) restoreFrom(ctx context.Context, sources []string) error {
+	if len(sources) == 0 {
+		return ops.Usagef("restore names no source; give a backup or a core directory")
+	}
+
 	request := job.Restore{
 		From: sources, IdentityFile: x.cfg.Identity, Time: x.cfg.RestoreTime,
 		Data: x.m.path(coreDir), Node: x.m.Name, Advertise: x.advertisedCore(),
