@@ -1914,10 +1914,14 @@ function roomPage(life, room) {
 
 // rules.ts
 var isSet = (value) => Array.isArray(value) ? value.length > 0 : Boolean(value);
+function textOf(value) {
+  if (Array.isArray(value)) return value.map(textOf).join(",");
+  return typeof value === "object" ? JSON.stringify(value) : String(value);
+}
 function drawPolicies({ version, policies }) {
   const rows = policies.map(({ pattern, ...all2 }) => {
     const settings = Object.entries(all2).filter(([, value]) => isSet(value));
-    const lines2 = settings.map(([name, value]) => el("div", {}, `${name}: ${value}`));
+    const lines2 = settings.map(([name, value]) => el("div", {}, `${name}: ${textOf(value)}`));
     return { key: pattern, cells: [el("b", {}, pattern), lines2.length ? lines2 : "defaults"] };
   });
   return [

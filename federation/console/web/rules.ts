@@ -17,10 +17,16 @@ interface Filters {
 
 const isSet = (value: unknown) => (Array.isArray(value) ? value.length > 0 : Boolean(value));
 
+/** Spam rules are objects, which have no text of their own. */
+function textOf(value: unknown): string {
+  if (Array.isArray(value)) return value.map(textOf).join(",");
+  return typeof value === "object" ? JSON.stringify(value) : String(value);
+}
+
 function drawPolicies({ version, policies }: Policies) {
   const rows = policies.map(({ pattern, ...all }) => {
     const settings = Object.entries(all).filter(([, value]) => isSet(value));
-    const lines = settings.map(([name, value]) => el("div", {}, `${name}: ${value}`));
+    const lines = settings.map(([name, value]) => el("div", {}, `${name}: ${textOf(value)}`));
     return { key: pattern, cells: [el("b", {}, pattern), lines.length ? lines : "defaults"] };
   });
   return [
