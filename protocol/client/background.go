@@ -33,18 +33,19 @@ func (c *Client) SetBackground(on bool) {
 	if c.background == on {
 		return
 	}
+
 	c.background = on
-	for _, l := range c.connectionsLocked() {
-		if l.heartbeat.watchdog > 0 {
-			c.sendModeLocked(l)
+	for _, conn := range c.connectionsLocked() {
+		if conn.heartbeat.watchdog > 0 {
+			c.sendModeLocked(conn)
 		}
 	}
 }
 
 // sendModeLocked tells the server whether the application is in the background. handle
 // applies the policy that the server responds with.
-func (c *Client) sendModeLocked(l *connection) {
-	c.sendLocked(l, &wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatMode{HeartbeatMode: &wire.HeartbeatMode{Background: c.background}}}, response{})
+func (c *Client) sendModeLocked(conn *connection) {
+	c.sendLocked(conn, &wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatMode{HeartbeatMode: &wire.HeartbeatMode{Background: c.background}}}, response{})
 }
 
 // ChangeNetwork reports that the device has joined another network. known is what
@@ -53,9 +54,14 @@ func (c *Client) sendModeLocked(l *connection) {
 func (c *Client) ChangeNetwork(network string, known IdleLimits) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.network, c.known, c.networkChanged = strings.ToValidUTF8(network, "\ufffd"), known, time.Now()
+
+	c.network = strings.ToValidUTF8(network, "\ufffd")
+	c.known = known
+	c.networkChanged = time.Now()
+
 	if c.current != nil && c.next == nil && !c.dialing {
-		c.hedging, c.dialAt = false, time.Now()
+		c.hedging = false
+		c.dialAt = time.Now()
 	}
 	c.wake()
 }

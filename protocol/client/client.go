@@ -136,13 +136,25 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	if err := cfg.complete(); err != nil {
 		return nil, err
 	}
+
 	lifetime, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	c := &Client{
-		cfg: cfg, log: cfg.Logger, ctx: lifetime, cancel: cancel,
-		queue: newEventQueue(), kick: make(chan struct{}, 1), closed: make(chan struct{}),
-		ready: make(chan struct{}), routes: newRoutes(cfg.Endpoints),
-		rooms: map[string]*Room{}, roomQueues: map[string]*roomQueue{}, calls: map[*call]struct{}{},
-		dialAt: time.Now(), network: cfg.Network, background: cfg.Background, known: cfg.IdleLimits,
+		cfg:        cfg,
+		log:        cfg.Logger,
+		ctx:        lifetime,
+		cancel:     cancel,
+		queue:      newEventQueue(),
+		kick:       make(chan struct{}, 1),
+		closed:     make(chan struct{}),
+		ready:      make(chan struct{}),
+		routes:     newRoutes(cfg.Endpoints),
+		rooms:      map[string]*Room{},
+		roomQueues: map[string]*roomQueue{},
+		calls:      map[*call]struct{}{},
+		dialAt:     time.Now(),
+		network:    cfg.Network,
+		background: cfg.Background,
+		known:      cfg.IdleLimits,
 	}
 	c.wg.Go(c.manage)
 	c.wg.Go(c.queue.run)
@@ -154,27 +166,31 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 		c.Close()
 		return nil, fmt.Errorf("connect: %w", c.cause)
 	case <-ctx.Done():
-		last := c.State().Err
+		lastErr := c.State().Err
 		c.Close()
-		if last != nil {
-			return nil, fmt.Errorf("connect: %w; the last attempt failed: %w", ctx.Err(), last)
+		if lastErr != nil {
+			return nil, fmt.Errorf("connect: %w; the last attempt failed: %w", ctx.Err(), lastErr)
 		}
 		return nil, fmt.Errorf("connect: %w", ctx.Err())
 	}
 }
 
+// complete validates the configuration and fills in its defaults.
 func (cfg *Config) complete() error {
 	if len(cfg.Endpoints) == 0 {
 		return errors.New("client: Config.Endpoints is empty; name at least one edge, such as ws://127.0.0.1:8080/v1/ws")
 	}
+
 	cfg.PublishTimeout = cmp.Or(cfg.PublishTimeout, defaultPublishTimeout)
 	if cfg.PublishTimeout < 0 || cfg.PublishTimeout > protocol.MaxPublishTimeout {
 		return fmt.Errorf("client: Config.PublishTimeout is %v; it must be positive and at most %v, so that a retry is always recognized as a duplicate",
 			cfg.PublishTimeout, protocol.MaxPublishTimeout)
 	}
+
 	if !utf8.ValidString(cfg.Client) || !utf8.ValidString(cfg.Network) {
 		return errors.New("client: Config.Client and Config.Network must be UTF-8")
 	}
+
 	if cfg.MaxPending <= 0 {
 		cfg.MaxPending = defaultMaxPending
 	}
@@ -251,15 +267,18 @@ func (c *Client) failLocked(err error) {
 	if c.err != nil {
 		return
 	}
+
 	c.cause = err
 	if !errors.Is(err, ErrClosed) {
 		err = fmt.Errorf("%w: %w", ErrClosed, err)
 	}
 	c.err = err
 	c.dialAt = time.Time{}
-	for _, l := range c.connectionsLocked() {
-		c.dropLocked(l, err)
+
+	for _, conn := range c.connectionsLocked() {
+		c.dropLocked(conn, err)
 	}
+
 	for cl := range c.calls {
 		cl.finish(nil, err)
 		delete(c.calls, cl)
@@ -272,6 +291,7 @@ func (c *Client) failLocked(err error) {
 	for _, r := range c.rooms {
 		r.loseLocked(err)
 	}
+
 	c.setStateLocked(State{Phase: Closed, Err: err})
 	close(c.closed)
 	c.queue.close()
@@ -280,7 +300,7 @@ func (c *Client) failLocked(err error) {
 
 // connectionsLocked returns current and next, omitting nil ones.
 func (c *Client) connectionsLocked() []*connection {
-	return slices.DeleteFunc([]*connection{c.current, c.next}, func(l *connection) bool { return l == nil })
+	return slices.DeleteFunc([]*connection{c.current, c.next}, func(conn *connection) bool { return conn == nil })
 }
 
 func (c *Client) setStateLocked(s State) {
@@ -290,6 +310,7 @@ func (c *Client) setStateLocked(s State) {
 	}
 }
 
+// wake makes manage run now, so that it sees changed deadlines.
 func (c *Client) wake() {
 	select {
 	case c.kick <- struct{}{}:

@@ -29,41 +29,48 @@ type attempt struct {
 // connectAny connects to endpoint. While no attempt has a response, it adds the following endpoints of
 // this round, up to limit at a time. It returns the first attempt that an edge has accepted or refused,
 // or else the last one, and whether the round is over.
-func (c *Client) connectAny(endpoint string, round bool, limit int, resume string) (last attempt, over bool) {
+func (c *Client) connectAny(endpoint string, roundOver bool, limit int, resume string) (last attempt, over bool) {
 	ctx, cancel := context.WithCancel(c.ctx)
-	results, running := make(chan attempt), 0
+	results := make(chan attempt)
+	running := 0
 	defer func() {
+		// Cancel the attempts that are still running, and close any that succeed anyway.
 		cancel()
 		c.wg.Go(func() {
 			for range running {
 				if late := <-results; late.err == nil {
-					late.conn.conn.Close()
+					late.conn.socket.Close()
 				}
 			}
 		})
 	}()
-	next := time.NewTimer(headStart)
-	defer next.Stop()
+
+	headStartTimer := time.NewTimer(headStart)
+	defer headStartTimer.Stop()
 	start := func(endpoint string) {
-		next.Stop() // a slow token is no reason to try another edge
+		headStartTimer.Stop() // a slow token is no reason to try another edge
 		running++
 		c.wg.Go(func() {
-			l, err := c.connect(ctx, endpoint, resume, 0, func() { next.Reset(headStart) })
-			results <- attempt{endpoint, l, err}
+			conn, err := c.connect(ctx, endpoint, resume, 0, func() { headStartTimer.Reset(headStart) })
+			results <- attempt{endpoint, conn, err}
 		})
 	}
-	for start(endpoint); ; {
+
+	start(endpoint)
+	for {
 		select {
-		case <-next.C:
+		case <-headStartTimer.C:
 		case last = <-results:
 			running--
-			if running == 0 || last.err == nil || errors.As(last.err, new(*closedError)) {
-				return last, round
+			edgeResponded := last.err == nil || errors.As(last.err, new(*closedError))
+			if running == 0 || edgeResponded {
+				return last, roundOver
 			}
 		}
-		if !round && running < limit {
+
+		if !roundOver && running < limit {
 			c.mu.Lock()
-			endpoint, round = c.routes.next()
+			endpoint, roundOver = c.routes.next()
 			c.mu.Unlock()
 			start(endpoint)
 		}
@@ -75,29 +82,39 @@ func (c *Client) connectAny(endpoint string, round bool, limit int, resume strin
 func (c *Client) connect(ctx context.Context, endpoint, resume string, probe time.Duration, dialling func()) (*connection, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
+
 	token, err := c.token(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	dialling()
-	conn, err := c.cfg.Dialer.Dial(ctx, endpoint)
+	socket, err := c.cfg.Dialer.Dial(ctx, endpoint)
 	if err != nil {
 		return nil, err // it names the endpoint already
 	}
-	l := &connection{
-		conn: conn, codec: newCodec(endpoint, c.cfg.JSON), endpoint: endpoint,
-		wakeWrite: make(chan struct{}, 1), done: make(chan struct{}), responses: map[uint64]response{}, lastID: 1,
+	conn := &connection{
+		socket:    socket,
+		codec:     newCodec(endpoint, c.cfg.JSON),
+		endpoint:  endpoint,
+		wakeWrite: make(chan struct{}, 1),
+		done:      make(chan struct{}),
+		responses: map[uint64]response{},
+		lastID:    1,
 	}
-	stop := context.AfterFunc(ctx, func() { conn.Close() })
-	err = c.handshake(l, token, resume, probe)
-	if !stop() && err == nil {
+
+	// Reads and writes take no context, so only closing the connection can interrupt the handshake.
+	stop := context.AfterFunc(ctx, func() { socket.Close() })
+	err = c.handshake(conn, token, resume, probe)
+	interrupted := !stop()
+	if interrupted && err == nil {
 		err = ctx.Err()
 	}
 	if err != nil {
-		conn.Close()
+		socket.Close()
 		return nil, fmt.Errorf("connect to %s: %w", endpoint, err)
 	}
-	return l, nil
+	return conn, nil
 }
 
 // token gets a token from the application.
@@ -108,6 +125,7 @@ func (c *Client) token(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("get a token: %w", err)
 	}
+
 	if len(token) > protocol.MaxToken || !utf8.ValidString(token) {
 		return "", &closedError{Err: protocol.Errorf(protocol.TokenInvalid, "a token must be UTF-8 and at most %d bytes; Config.Token returned %d bytes", protocol.MaxToken, len(token))}
 	}
@@ -115,32 +133,35 @@ func (c *Client) token(ctx context.Context) (string, error) {
 }
 
 // handshake sends the connect command and reads frames until it is answered.
-func (c *Client) handshake(l *connection, token, resume string, probe time.Duration) error {
+func (c *Client) handshake(conn *connection, token, resume string, probe time.Duration) error {
 	c.mu.Lock()
-	network, idle := c.network, c.helloLocked(time.Now())
+	network := c.network
+	heartbeatHello := c.helloLocked(time.Now())
 	c.mu.Unlock()
-	l.sentBackground = idle.GetBackground()
+
+	conn.sentBackground = heartbeatHello.GetBackground()
 	if probe > 0 {
-		idle = &wire.HeartbeatHello{TrialMs: toMS(probe)}
+		heartbeatHello = &wire.HeartbeatHello{TrialMs: toMS(probe)}
 	}
-	hello := l.codec.append(nil, &wire.ClientFrame{Id: 1, Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{
-		Token: token, Client: c.cfg.Client, Network: network, Resume: resume, Version: 1, Heartbeat: idle,
+	hello := conn.codec.append(nil, &wire.ClientFrame{Id: 1, Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{
+		Token: token, Client: c.cfg.Client, Network: network, Resume: resume, Version: 1, Heartbeat: heartbeatHello,
 	}}})
-	if err := l.conn.WriteFrames(hello); err != nil {
+	if err := conn.socket.WriteFrames(hello); err != nil {
 		return err
 	}
+
 	for {
-		raw, err := l.conn.ReadFrame()
+		raw, err := conn.socket.ReadFrame()
 		if err != nil {
 			return err
 		}
-		f, err := l.codec.decode(raw)
+		f, err := conn.codec.decode(raw)
 		if err != nil {
 			return err
 		}
 		switch body := f.GetBody().(type) {
 		case *wire.ServerFrame_Connected:
-			l.accept(body.Connected)
+			conn.accept(body.Connected)
 			return nil
 		case *wire.ServerFrame_Error:
 			return &closedError{Err: protocol.FromWire(body.Error)}
@@ -154,32 +175,46 @@ func (c *Client) handshake(l *connection, token, resume string, probe time.Durat
 	}
 }
 
-func (l *connection) accept(m *wire.Connected) {
+// accept stores the server's response to the connect command.
+func (conn *connection) accept(m *wire.Connected) {
 	now := time.Now()
-	lim, hb := m.GetLimits(), m.GetHeartbeat()
-	l.info = Info{
-		Session: m.GetSession(), User: m.GetUser(), Name: m.GetName(), Region: m.GetRegion(), Edge: m.GetEdge(),
-		Endpoint: l.endpoint,
+	limits := m.GetLimits()
+	heartbeat := m.GetHeartbeat()
+	conn.info = Info{
+		Session:  m.GetSession(),
+		User:     m.GetUser(),
+		Name:     m.GetName(),
+		Region:   m.GetRegion(),
+		Edge:     m.GetEdge(),
+		Endpoint: conn.endpoint,
 		Limits: Limits{
-			FrameBytes: int(lim.GetFrameBytes()), MessageBytes: int(lim.GetMessageBytes()), Rooms: int(lim.GetRooms()),
-			Outstanding: int(lim.GetOutstanding()), History: int(lim.GetHistory()),
-			KeyWindow: milliseconds(lim.GetKeyWindowMs()),
+			FrameBytes:   int(limits.GetFrameBytes()),
+			MessageBytes: int(limits.GetMessageBytes()),
+			Rooms:        int(limits.GetRooms()),
+			Outstanding:  int(limits.GetOutstanding()),
+			History:      int(limits.GetHistory()),
+			KeyWindow:    milliseconds(limits.GetKeyWindowMs()),
 		},
-		Heartbeat:        milliseconds(hb.GetIntervalMs()),
-		HeartbeatTimeout: milliseconds(hb.GetTimeoutMs()),
+		Heartbeat:        milliseconds(heartbeat.GetIntervalMs()),
+		HeartbeatTimeout: milliseconds(heartbeat.GetTimeoutMs()),
 	}
-	if l.info.Limits.Outstanding <= 0 {
-		l.info.Limits.Outstanding = defaultOutstanding
+	if conn.info.Limits.Outstanding <= 0 {
+		conn.info.Limits.Outstanding = defaultOutstanding
 	}
+
 	if m.GetTimeMs() != 0 {
-		l.skew = now.Sub(time.UnixMilli(m.GetTimeMs()))
+		conn.skew = now.Sub(time.UnixMilli(m.GetTimeMs()))
 	}
 	if m.GetExpiresMs() != 0 {
-		l.info.Expires = time.UnixMilli(m.GetExpiresMs()).Add(l.skew)
+		conn.info.Expires = time.UnixMilli(m.GetExpiresMs()).Add(conn.skew)
 	}
-	l.interval, l.lastReceived, l.since, l.policy = l.info.Heartbeat, now, now, hb
-	l.others = m.GetEndpoints()
-	l.info.resume = m.GetResume()
+
+	conn.interval = conn.info.Heartbeat
+	conn.lastReceived = now
+	conn.since = now
+	conn.policy = heartbeat
+	conn.others = m.GetEndpoints()
+	conn.info.resume = m.GetResume()
 }
 
 // closedError means that the server closed or refused a connection and gave a reason.

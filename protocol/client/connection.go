@@ -31,7 +31,7 @@ const (
 type connection struct {
 	// Set by connect. Only info changes later: Expires when the token is refreshed, and
 	// HeartbeatTimeout when the server sends a heartbeat policy.
-	conn      Conn
+	socket    Conn
 	codec     codec
 	endpoint  string
 	info      Info
@@ -78,70 +78,77 @@ type response struct {
 }
 
 // startLocked starts the goroutines of an accepted connection.
-func (c *Client) startLocked(l *connection) {
-	c.wg.Go(func() { c.read(l) })
-	c.wg.Go(func() { c.write(l) })
+func (c *Client) startLocked(conn *connection) {
+	c.wg.Go(func() { c.read(conn) })
+	c.wg.Go(func() { c.write(conn) })
 }
 
-func (c *Client) read(l *connection) {
+func (c *Client) read(conn *connection) {
 	for {
-		raw, err := l.conn.ReadFrame()
+		raw, err := conn.socket.ReadFrame()
 		if err != nil {
-			c.drop(l, readError(err))
+			c.drop(conn, readError(err))
 			return
 		}
-		if err := c.receive(l, raw); err != nil {
-			c.drop(l, err)
+		if err := c.receive(conn, raw); err != nil {
+			c.drop(conn, err)
 			return
 		}
+
 		if c.queue.full() {
 			c.queue.waitForSpace()
 			c.mu.Lock()
-			l.lastReceived = time.Now() // the client was not reading, so the server does not count as silent
+			conn.lastReceived = time.Now() // the client was not reading, so the server does not count as silent
 			c.mu.Unlock()
 		}
 	}
 }
 
 // receive handles one encoded frame from the server.
-func (c *Client) receive(l *connection, raw []byte) error {
-	if l.codec.enc == protocol.Proto && l.ack.Decode(raw) {
-		return c.accepted(l, &l.ack)
+func (c *Client) receive(conn *connection, raw []byte) error {
+	if conn.codec.enc == protocol.Proto && conn.ack.Decode(raw) {
+		return c.accepted(conn, &conn.ack)
 	}
-	f, err := l.codec.decode(raw)
+
+	f, err := conn.codec.decode(raw)
 	if err != nil {
 		return err
 	}
-	return c.handle(l, f, len(raw))
+	return c.handle(conn, f, len(raw))
 }
 
 // write sends the frames that have been queued since the last write, in one call.
-func (c *Client) write(l *connection) {
+func (c *Client) write(conn *connection) {
 	var spare []byte
 	for {
 		select {
-		case <-l.wakeWrite:
-		case <-l.done:
+		case <-conn.wakeWrite:
+		case <-conn.done:
 			return
 		}
+
 		for {
 			c.mu.Lock()
-			frames := l.takeOutLocked(spare)
+			frames := conn.takeOutLocked(spare)
 			c.mu.Unlock()
 			if len(frames) == 0 {
 				spare = frames
 				break
 			}
-			if err := l.conn.WriteFrames(frames); err != nil {
-				c.drop(l, fmt.Errorf("write: %w", err))
+
+			if err := conn.socket.WriteFrames(frames); err != nil {
+				c.drop(conn, fmt.Errorf("write: %w", err))
 				return
 			}
+
+			// Reuse the buffer, unless a burst has made it large.
 			spare = frames
 			if cap(spare) > 2*outBytes {
 				spare = nil
 			}
+
 			c.mu.Lock()
-			l.heartbeat.lastSent = time.Now()
+			conn.heartbeat.lastSent = time.Now()
 			c.sendPublishesLocked()
 			c.mu.Unlock()
 		}
@@ -149,94 +156,104 @@ func (c *Client) write(l *connection) {
 }
 
 // sendLocked queues a command and records who waits for the reply.
-func (c *Client) sendLocked(l *connection, f *wire.ClientFrame, a response) {
+func (c *Client) sendLocked(conn *connection, f *wire.ClientFrame, awaited response) {
 	if f.GetHeartbeatAck() == nil {
-		l.lastID++
-		f.Id = l.lastID
+		conn.lastID++
+		f.Id = conn.lastID
 	}
-	start := len(l.out)
-	l.out = l.codec.append(l.out, f)
-	if a.call != nil {
-		l.queued = append(l.queued, queuedCall{f.GetId(), start, len(l.out), a.call.ended})
+
+	start := len(conn.out)
+	conn.out = conn.codec.append(conn.out, f)
+	if awaited.call != nil {
+		conn.queued = append(conn.queued, queuedCall{f.GetId(), start, len(conn.out), awaited.call.ended})
 	}
+
 	if f.GetId() != 0 {
-		c.expectLocked(l, f.GetId(), a, time.Now())
+		c.expectLocked(conn, f.GetId(), awaited, time.Now())
 	}
-	l.flush()
+	conn.flush()
 }
 
 // expectLocked records who waits for the reply to a command that is being sent.
-func (c *Client) expectLocked(l *connection, id uint64, a response, now time.Time) {
-	if len(l.responses) == 0 {
-		l.waitingSince = now
-		if l.checkAt.IsZero() {
-			l.checkAt = now.Add(pingAfter)
+func (c *Client) expectLocked(conn *connection, id uint64, awaited response, now time.Time) {
+	if len(conn.responses) == 0 {
+		conn.waitingSince = now
+		if conn.checkAt.IsZero() {
+			conn.checkAt = now.Add(pingAfter)
 			c.wake()
 		}
 	}
-	l.responses[id] = a
+	conn.responses[id] = awaited
 }
 
 // checkResponsesLocked sends a ping if the server has been silent for a while with replies outstanding.
 // Otherwise a dead server would be noticed only when its heartbeat is overdue, which takes most of a minute.
-func (c *Client) checkResponsesLocked(l *connection, now time.Time) {
-	l.checkAt = time.Time{}
-	if len(l.responses) == 0 {
+func (c *Client) checkResponsesLocked(conn *connection, now time.Time) {
+	conn.checkAt = time.Time{}
+	if len(conn.responses) == 0 {
 		return
 	}
-	quiet := l.lastReceived
-	if l.waitingSince.After(quiet) {
-		quiet = l.waitingSince
+
+	quietSince := conn.lastReceived
+	if conn.waitingSince.After(quietSince) {
+		quietSince = conn.waitingSince
 	}
-	l.checkAt = quiet.Add(pingAfter)
-	if l.checkAt.After(now) {
+	conn.checkAt = quietSince.Add(pingAfter)
+	if conn.checkAt.After(now) {
 		return
 	}
-	if l.unresponsive() {
-		l.checkAt = now.Add(pingAfter)
-		c.hedgeLocked(l, now)
+
+	// An earlier ping is still unanswered, so try another edge too.
+	if conn.unresponsive() {
+		conn.checkAt = now.Add(pingAfter)
+		c.hedgeLocked(conn, now)
 		return
 	}
-	l.pingedAt, l.checkAt = now, now.Add(hedgeAfter)
-	c.sendLocked(l, pingFrame(), response{})
+
+	conn.pingedAt = now
+	conn.checkAt = now.Add(hedgeAfter)
+	c.sendLocked(conn, pingFrame(), response{})
 }
 
 // unresponsive reports whether a ping has no response yet.
-func (l *connection) unresponsive() bool { return l.pingedAt.After(l.lastReceived) }
+func (conn *connection) unresponsive() bool { return conn.pingedAt.After(conn.lastReceived) }
 
 // frameBytes is the largest frame that may be sent.
-func (l *connection) frameBytes() int {
-	if n := l.info.Limits.FrameBytes; n > 0 {
+func (conn *connection) frameBytes() int {
+	if n := conn.info.Limits.FrameBytes; n > 0 {
 		return min(n, protocol.MaxClientFrame)
 	}
 	return protocol.MaxClientFrame
 }
 
-func (l *connection) flush() {
+// flush wakes the writer.
+func (conn *connection) flush() {
 	select {
-	case l.wakeWrite <- struct{}{}:
+	case conn.wakeWrite <- struct{}{}:
 	default:
 	}
 }
 
-func (c *Client) drop(l *connection, err error) {
+func (c *Client) drop(conn *connection, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.dropLocked(l, err)
+	c.dropLocked(conn, err)
 }
 
 // dropLocked ends a connection. Publishes without a response become unsent again; calls
 // and joins are repeated on the next connection.
-func (c *Client) dropLocked(l *connection, err error) {
-	if l.err != nil {
+func (c *Client) dropLocked(conn *connection, err error) {
+	if conn.err != nil {
 		return
 	}
-	l.err = err
-	c.recordLossLocked(l, err)
-	l.endSingleCalls()
-	close(l.done)
-	c.wg.Go(func() { l.conn.Close() }) // Close may block until a write has finished
-	c.lostLocked(l)
+
+	conn.err = err
+	c.recordLossLocked(conn, err)
+	conn.endSingleCalls()
+	close(conn.done)
+	c.wg.Go(func() { conn.socket.Close() }) // Close may block until a write has finished
+
+	c.lostLocked(conn)
 	c.wake()
 }
 
@@ -244,58 +261,61 @@ var errSilent = errors.New("the server was silent for longer than its heartbeat 
 
 // silentAt returns when to give up the connection if nothing is received until then. It
 // returns zero if no ping was sent and the server announced no heartbeat.
-func (l *connection) silentAt() time.Time {
-	if l.pingedAfterMiss() {
-		return l.pingedAt.Add(l.info.HeartbeatTimeout)
+func (conn *connection) silentAt() time.Time {
+	if conn.pingedAfterMiss() {
+		return conn.pingedAt.Add(conn.info.HeartbeatTimeout)
 	}
-	if l.unresponsive() {
-		return l.pingedAt.Add(pingTimeout)
+	if conn.unresponsive() {
+		return conn.pingedAt.Add(pingTimeout)
 	}
-	if l.interval <= 0 || l.heartbeat.watchdog > 0 {
+	if conn.interval <= 0 || conn.heartbeat.watchdog > 0 {
 		return time.Time{}
 	}
-	return l.lastReceived.Add(l.interval + 2*l.info.HeartbeatTimeout)
+	return conn.lastReceived.Add(conn.interval + 2*conn.info.HeartbeatTimeout)
 }
 
 // handle processes one decoded frame from the server.
-func (c *Client) handle(l *connection, f *wire.ServerFrame, size int) error {
+func (c *Client) handle(conn *connection, f *wire.ServerFrame, size int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if l.err != nil {
-		return l.err
+	if conn.err != nil {
+		return conn.err
 	}
+
 	now := time.Now()
-	quiet := now.Sub(l.quietSince())
-	l.lastReceived = now
+	quiet := now.Sub(conn.quietSince())
+	conn.lastReceived = now
+
 	if p := f.GetHeartbeatPolicy(); p != nil {
-		c.applyPolicyLocked(l, p)
+		c.applyPolicyLocked(conn, p)
 	}
 	if m := f.GetReactions(); m != nil { // a reply or a push
-		c.reactionsLocked(l, m, size)
+		c.reactionsLocked(conn, m, size)
 	}
+
 	if f.GetId() != 0 {
-		return c.replyLocked(l, f, size)
+		return c.replyLocked(conn, f, size)
 	}
 	switch body := f.GetBody().(type) {
 	case *wire.ServerFrame_Batch:
 		if c.stall.batch(now, c.cfg.Rand) {
 			c.wake()
 		}
-		return c.batchLocked(l, body.Batch, size)
+		return c.batchLocked(conn, body.Batch, size)
 	case *wire.ServerFrame_Gap:
-		c.gapLocked(l, body.Gap)
+		c.gapLocked(conn, body.Gap)
 	case *wire.ServerFrame_Presence:
-		c.presenceLocked(l, body.Presence)
+		c.presenceLocked(conn, body.Presence)
 	case *wire.ServerFrame_Room:
-		c.roomStateLocked(l, body.Room)
+		c.roomStateLocked(conn, body.Room)
 	case *wire.ServerFrame_Sanction:
-		c.sanctionLocked(l, body.Sanction)
+		c.sanctionLocked(conn, body.Sanction)
 	case *wire.ServerFrame_Denied:
-		c.deniedLocked(l, body.Denied)
+		c.deniedLocked(conn, body.Denied)
 	case *wire.ServerFrame_Heartbeat:
-		c.beatLocked(l, body.Heartbeat, quiet)
+		c.beatLocked(conn, body.Heartbeat, quiet)
 	case *wire.ServerFrame_Reconnect:
-		c.moveLocked(l, body.Reconnect)
+		c.moveLocked(conn, body.Reconnect)
 	case *wire.ServerFrame_Close:
 		return closedBy(body.Close)
 	}
@@ -303,53 +323,65 @@ func (c *Client) handle(l *connection, f *wire.ServerFrame, size int) error {
 }
 
 // accepted processes the acknowledgement of one attempt.
-func (c *Client) accepted(l *connection, m *protocol.Published) error {
+func (c *Client) accepted(conn *connection, m *protocol.Published) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if l.err != nil {
-		return l.err
+	if conn.err != nil {
+		return conn.err
 	}
-	l.lastReceived = time.Now()
-	a, ok := l.responses[m.ID]
-	if !ok || a.publish == nil {
+
+	conn.lastReceived = time.Now()
+	awaited, ok := conn.responses[m.ID]
+	if !ok || awaited.publish == nil {
 		return nil // nobody waits for this reply any more
 	}
-	delete(l.responses, m.ID)
-	l.inFlight--
-	if string(m.Epoch) != l.epoch {
-		l.epoch = string(m.Epoch)
+	delete(conn.responses, m.ID)
+	conn.inFlight--
+
+	// These rarely change. Comparing first avoids two allocations for each acknowledgement.
+	if string(m.Epoch) != conn.epoch {
+		conn.epoch = string(m.Epoch)
 	}
-	if string(m.Survive) != l.survive {
-		l.survive = string(m.Survive)
+	if string(m.Survive) != conn.survive {
+		conn.survive = string(m.Survive)
 	}
-	c.acceptedLocked(a, Ack{
-		Seq: m.Seq, Epoch: l.epoch, Time: time.UnixMilli(m.TimeMS), Survive: l.survive, Duplicate: m.Duplicate, Key: a.publish.msg.Key,
-		Verdict: string(m.Verdict), Text: string(m.Text),
+
+	c.acceptedLocked(awaited, Ack{
+		Seq:       m.Seq,
+		Epoch:     conn.epoch,
+		Time:      time.UnixMilli(m.TimeMS),
+		Survive:   conn.survive,
+		Duplicate: m.Duplicate,
+		Key:       awaited.publish.msg.Key,
+		Verdict:   string(m.Verdict),
+		Text:      string(m.Text),
 	})
 	c.sendPublishesLocked()
 	return nil
 }
 
-func (c *Client) replyLocked(l *connection, f *wire.ServerFrame, size int) error {
-	a, ok := l.responses[f.GetId()]
+// replyLocked passes a reply to the publish, call or room that waits for it.
+func (c *Client) replyLocked(conn *connection, f *wire.ServerFrame, size int) error {
+	awaited, ok := conn.responses[f.GetId()]
 	if !ok {
 		return nil // nobody waits for this reply any more
 	}
-	delete(l.responses, f.GetId())
+	delete(conn.responses, f.GetId())
+
 	switch {
-	case a.publish != nil:
-		l.inFlight--
-		c.publishedLocked(f, a)
+	case awaited.publish != nil:
+		conn.inFlight--
+		c.publishedLocked(f, awaited)
 		c.sendPublishesLocked()
-	case a.call != nil:
+	case awaited.call != nil:
 		if e := f.GetError(); e != nil {
-			a.call.finish(nil, protocol.FromWire(e))
+			awaited.call.finish(nil, protocol.FromWire(e))
 		} else {
-			a.call.finish(f, nil)
+			awaited.call.finish(f, nil)
 		}
-		delete(c.calls, a.call)
-	case a.room != nil:
-		return c.joinedLocked(l, a, f, size)
+		delete(c.calls, awaited.call)
+	case awaited.room != nil:
+		return c.joinedLocked(conn, awaited, f, size)
 	}
 	return nil
 }

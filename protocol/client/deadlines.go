@@ -24,35 +24,40 @@ type deadlines struct {
 }
 
 // add appends p. It removes the finished publishes when they outnumber the pending ones.
-func (a *deadlines) add(p *publish, pending int) {
-	if len(a.list) >= 2*pending+64 {
-		kept := a.list[:0]
-		for _, q := range a.list[a.head:] {
-			if !q.done {
-				kept = append(kept, q)
+func (d *deadlines) add(p *publish, pending int) {
+	if len(d.list) >= 2*pending+64 {
+		kept := d.list[:0]
+		for _, queued := range d.list[d.head:] {
+			if !queued.done {
+				kept = append(kept, queued)
 			}
 		}
-		clear(a.list[len(kept):])
-		a.list, a.head = kept, 0
+		clear(d.list[len(kept):])
+		d.list = kept
+		d.head = 0
 	}
-	a.list = append(a.list, p)
+
+	d.list = append(d.list, p)
 }
 
 // first returns the earliest deadline, or zero if there is none.
-func (a *deadlines) first() time.Time {
-	for ; a.head < len(a.list); a.head++ {
-		if p := a.list[a.head]; !p.done {
+func (d *deadlines) first() time.Time {
+	for ; d.head < len(d.list); d.head++ {
+		if p := d.list[d.head]; !p.done {
 			return p.deadline
 		}
-		a.list[a.head] = nil
+		d.list[d.head] = nil
 	}
-	a.list, a.head = a.list[:0], 0
+
+	d.list = d.list[:0]
+	d.head = 0
 	return time.Time{}
 }
 
-func (a *deadlines) expired(now time.Time) *publish {
-	if at := a.first(); at.IsZero() || at.After(now) {
+// expired returns the oldest pending publish if its deadline has passed, and else nil.
+func (d *deadlines) expired(now time.Time) *publish {
+	if at := d.first(); at.IsZero() || at.After(now) {
 		return nil
 	}
-	return a.list[a.head]
+	return d.list[d.head]
 }

@@ -13,86 +13,97 @@ func (r *Room) skipGapLocked(g *wire.Gap) (Gap, bool) {
 	if gap.Count() == 0 {
 		return Gap{}, false
 	}
+
 	gap.First = r.pos.Seq + 1 // messages before the gap will not arrive either
 	r.pos.Seq = gap.Last
 	return gap, true
 }
 
-// pushedRoomLocked returns the room that a push on l is for. It returns nil if the room
+// pushedRoomLocked returns the room that a push on conn is for. It returns nil if the room
 // receives its messages from another connection.
-func (c *Client) pushedRoomLocked(l *connection, name string) *Room {
-	if r := c.rooms[name]; r != nil && r.owner == l {
+func (c *Client) pushedRoomLocked(conn *connection, name string) *Room {
+	if r := c.rooms[name]; r != nil && r.owner == conn {
 		return r
 	}
 	return nil
 }
 
-func (c *Client) batchLocked(l *connection, b *wire.Batch, size int) error {
-	r := c.pushedRoomLocked(l, b.GetRoom())
+func (c *Client) batchLocked(conn *connection, b *wire.Batch, size int) error {
+	r := c.pushedRoomLocked(conn, b.GetRoom())
 	if r == nil || len(b.GetMessages()) == 0 {
 		return nil
 	}
-	if e := b.GetEpoch(); e != "" && e != r.pos.Epoch {
-		r.changeEpochLocked(e, b.GetMessages()[0].GetSeq()-1)
+
+	if pushedEpoch := b.GetEpoch(); pushedEpoch != "" && pushedEpoch != r.pos.Epoch {
+		r.changeEpochLocked(pushedEpoch, b.GetMessages()[0].GetSeq()-1)
 	}
 	return r.deliverLocked(b.GetMessages(), b.GetMerged()+b.GetDropped(), size)
 }
 
+// changeEpochLocked continues after the seq start of a new epoch, and reports that as a gap.
 func (r *Room) changeEpochLocked(epoch string, start uint64) {
 	gap := Gap{First: 1, Last: start, Reason: "epoch", Epoch: epoch, Was: r.pos.Epoch}
-	r.pos, r.startUnknown, r.liveAfter = Position{Epoch: epoch, Seq: start}, false, 0
+	r.pos = Position{Epoch: epoch, Seq: start}
+	r.startUnknown = false
+	r.liveAfter = 0
 	r.gapEventLocked(gap)
 }
 
 // deliverLocked takes consecutive messages and passes on those that are new. explained is
 // how many messages the server left out on purpose.
-func (r *Room) deliverLocked(ms []*wire.Message, explained uint64, size int) error {
-	for len(ms) > 0 && ms[0].GetSeq() <= r.pos.Seq && !r.startUnknown {
-		ms = ms[1:]
+func (r *Room) deliverLocked(messages []*wire.Message, explained uint64, size int) error {
+	for len(messages) > 0 && messages[0].GetSeq() <= r.pos.Seq && !r.startUnknown {
+		messages = messages[1:]
 	}
-	if len(ms) == 0 {
+	if len(messages) == 0 {
 		return nil
 	}
+
 	if r.startUnknown {
 		r.startUnknown = false
-		if first := ms[0].GetSeq(); first <= r.pos.Seq {
+		if first := messages[0].GetSeq(); first <= r.pos.Seq {
 			r.pos.Seq = first - 1
 		}
 	}
-	from := 0
-	for i, m := range ms {
-		if hole := m.GetSeq() - r.pos.Seq - 1; hole != 0 {
-			if m.GetSeq() <= r.pos.Seq || hole > explained {
-				r.messagesEventLocked(ms[from:i], size)
+
+	// Deliver each run of consecutive seqs as one event. For example, the sample 4 5 8 becomes
+	// the messages 4 and 5, a gap from 6 to 7, and the message 8.
+	runStart := 0
+	for i, m := range messages {
+		if skipped := m.GetSeq() - r.pos.Seq - 1; skipped != 0 {
+			if m.GetSeq() <= r.pos.Seq || skipped > explained {
+				r.messagesEventLocked(messages[runStart:i], size)
 				return fmt.Errorf("room %s: message %d follows message %d without an announced gap", r.name, m.GetSeq(), r.pos.Seq)
 			}
-			explained -= hole
-			r.messagesEventLocked(ms[from:i], 0)
-			from = i
+
+			explained -= skipped
+			r.messagesEventLocked(messages[runStart:i], 0)
+			runStart = i
 			r.gapEventLocked(Gap{First: r.pos.Seq + 1, Last: m.GetSeq() - 1, Reason: "merged", Epoch: r.pos.Epoch})
 		}
 		r.pos.Seq = m.GetSeq()
 	}
-	r.messagesEventLocked(ms[from:], size)
+	r.messagesEventLocked(messages[runStart:], size)
 	return nil
 }
 
-func (c *Client) gapLocked(l *connection, g *wire.Gap) {
-	r := c.pushedRoomLocked(l, g.GetRoom())
+func (c *Client) gapLocked(conn *connection, g *wire.Gap) {
+	r := c.pushedRoomLocked(conn, g.GetRoom())
 	if r == nil {
 		return
 	}
-	if e := g.GetEpoch(); e != "" && e != r.pos.Epoch {
-		r.changeEpochLocked(e, g.GetLast())
+
+	if pushedEpoch := g.GetEpoch(); pushedEpoch != "" && pushedEpoch != r.pos.Epoch {
+		r.changeEpochLocked(pushedEpoch, g.GetLast())
 		return
 	}
-	if gap, news := r.skipGapLocked(g); news {
+	if gap, unreported := r.skipGapLocked(g); unreported {
 		r.gapEventLocked(gap)
 	}
 }
 
-func (c *Client) presenceLocked(l *connection, m *wire.Presence) {
-	r := c.pushedRoomLocked(l, m.GetRoom())
+func (c *Client) presenceLocked(conn *connection, m *wire.Presence) {
+	r := c.pushedRoomLocked(conn, m.GetRoom())
 	if r == nil {
 		return
 	}
@@ -100,6 +111,7 @@ func (c *Client) presenceLocked(l *connection, m *wire.Presence) {
 	if r.events.OnPresence == nil {
 		return
 	}
+
 	p := Presence{Members: m.GetMembers(), Joined: toMembers(m.GetJoined()), Left: toMembers(m.GetLeft())}
 	r.eventLocked(func() { r.events.OnPresence(p) }, 0)
 }
@@ -113,21 +125,22 @@ func (r *Room) gapEventLocked(g Gap) {
 	}, 0)
 }
 
-func (r *Room) messagesEventLocked(ms []*wire.Message, size int) {
-	if len(ms) == 0 {
+func (r *Room) messagesEventLocked(messages []*wire.Message, size int) {
+	if len(messages) == 0 {
 		return
 	}
-	at := Position{Epoch: r.pos.Epoch, Seq: ms[len(ms)-1].GetSeq()}
+
+	end := Position{Epoch: r.pos.Epoch, Seq: messages[len(messages)-1].GetSeq()}
 	liveAfter := r.liveAfter
 	r.eventLocked(func() {
 		if r.events.OnMessages != nil {
-			list := toMessages(at.Epoch, ms)
+			list := toMessages(end.Epoch, messages)
 			for i := range list {
 				list[i].Live = list[i].Seq > liveAfter
 			}
 			r.events.OnMessages(list)
 		}
-		r.setDelivered(at)
+		r.setDelivered(end)
 	}, size)
 }
 

@@ -39,15 +39,17 @@ type loss struct {
 }
 
 // applyPolicyLocked applies the server's heartbeat policy.
-func (c *Client) applyPolicyLocked(l *connection, p *wire.HeartbeatPolicy) {
-	c.applyTermsLocked(l, p)
+func (c *Client) applyPolicyLocked(conn *connection, p *wire.HeartbeatPolicy) {
+	c.applyTermsLocked(conn, p)
 	if p.GetWatchdogMs() == 0 {
 		return
 	}
-	l.heartbeat.server, l.info.HeartbeatTimeout = p.GetServer(), pingTimeout
-	l.heartbeat.minDisconnectSilence = milliseconds(p.GetCutMs())
+
+	conn.heartbeat.server = p.GetServer()
+	conn.info.HeartbeatTimeout = pingTimeout
+	conn.heartbeat.minDisconnectSilence = milliseconds(p.GetCutMs())
 	if p.GetTimeoutMs() > 0 {
-		l.info.HeartbeatTimeout = milliseconds(p.GetTimeoutMs())
+		conn.info.HeartbeatTimeout = milliseconds(p.GetTimeoutMs())
 	}
 }
 
@@ -61,16 +63,17 @@ type terms interface {
 
 // applyTermsLocked applies the interval, watchdog and idle limits that the server sent,
 // and starts a probe if it requests one.
-func (c *Client) applyTermsLocked(l *connection, t terms) {
+func (c *Client) applyTermsLocked(conn *connection, t terms) {
 	if t.GetIntervalMs() > 0 {
-		l.interval = milliseconds(t.GetIntervalMs())
+		conn.interval = milliseconds(t.GetIntervalMs())
 	}
 	if t.GetWatchdogMs() > 0 {
-		l.heartbeat.watchdog = milliseconds(t.GetWatchdogMs())
-		m := t.GetMemory()
-		c.known = IdleLimits{Proven: milliseconds(m.GetProvenMs()), Dead: milliseconds(m.GetDeadMs()), State: m.GetState()}
+		conn.heartbeat.watchdog = milliseconds(t.GetWatchdogMs())
+		memory := t.GetMemory()
+		c.known = IdleLimits{Proven: milliseconds(memory.GetProvenMs()), Dead: milliseconds(memory.GetDeadMs()), State: memory.GetState()}
 	}
-	c.startProbeLocked(l, milliseconds(t.GetTrialMs()))
+
+	c.startProbeLocked(conn, milliseconds(t.GetTrialMs()))
 	c.wake() // manage's timer may have to fire earlier now
 }
 
@@ -81,67 +84,73 @@ func toMS(d time.Duration) uint32 {
 }
 
 // quietSince returns when something was last sent or received.
-func (l *connection) quietSince() time.Time {
-	if l.heartbeat.lastSent.After(l.lastReceived) {
-		return l.heartbeat.lastSent
+func (conn *connection) quietSince() time.Time {
+	if conn.heartbeat.lastSent.After(conn.lastReceived) {
+		return conn.heartbeat.lastSent
 	}
-	return l.lastReceived
+	return conn.lastReceived
 }
 
 // missedAt returns when to send a ping because a heartbeat is missing, or zero if no ping
 // is due or one was sent already.
-func (l *connection) missedAt() time.Time {
-	if l.heartbeat.watchdog <= 0 || l.unresponsive() {
+func (conn *connection) missedAt() time.Time {
+	if conn.heartbeat.watchdog <= 0 || conn.unresponsive() {
 		return time.Time{}
 	}
-	return l.quietSince().Add(l.heartbeat.watchdog)
+	return conn.quietSince().Add(conn.heartbeat.watchdog)
 }
 
 // pingedAfterMiss reports whether the ping after a missed heartbeat has not been acknowledged yet.
-func (l *connection) pingedAfterMiss() bool {
-	return l.unresponsive() && l.heartbeat.missed.Equal(l.pingedAt)
+func (conn *connection) pingedAfterMiss() bool {
+	return conn.unresponsive() && conn.heartbeat.missed.Equal(conn.pingedAt)
 }
 
 // missedBeatLocked sends a ping because a heartbeat is missing.
-func (c *Client) missedBeatLocked(l *connection, now time.Time) {
+func (c *Client) missedBeatLocked(conn *connection, now time.Time) {
 	if c.queue.full() {
-		l.lastReceived = now // the client itself is not reading
+		conn.lastReceived = now // the client itself is not reading
 		return
 	}
-	c.log.Debug("no heartbeat; sending a ping", "endpoint", l.endpoint, "after", now.Sub(l.quietSince()))
-	l.pingedAt, l.heartbeat.missed = now, now
-	c.sendLocked(l, pingFrame(), response{})
+
+	c.log.Debug("no heartbeat; sending a ping", "endpoint", conn.endpoint, "after", now.Sub(conn.quietSince()))
+	conn.pingedAt = now
+	conn.heartbeat.missed = now
+	c.sendLocked(conn, pingFrame(), response{})
 }
 
 // beatLocked responds to a heartbeat that arrived after a silence of length quiet.
-func (c *Client) beatLocked(l *connection, b *wire.Heartbeat, quiet time.Duration) {
+func (c *Client) beatLocked(conn *connection, b *wire.Heartbeat, quiet time.Duration) {
 	ack := &wire.HeartbeatAck{Seq: b.GetSeq()}
 	if ack.Seq != 0 {
-		ack.LateMs = toMS(quiet - l.interval)
+		ack.LateMs = toMS(quiet - conn.interval)
 	}
-	c.applyTermsLocked(l, b)
-	c.sendLocked(l, &wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatAck{HeartbeatAck: ack}}, response{})
+
+	c.applyTermsLocked(conn, b)
+	c.sendLocked(conn, &wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatAck{HeartbeatAck: ack}}, response{})
 }
 
-// recordLossLocked records how l ended, if that says something about the network.
-func (c *Client) recordLossLocked(l *connection, err error) {
-	var closed *closedError
-	if l.heartbeat.watchdog <= 0 || errors.As(err, &closed) || errors.Is(err, errOurs) || errors.Is(err, ErrClosed) {
+// recordLossLocked records how conn ended, if that says something about the network.
+func (c *Client) recordLossLocked(conn *connection, err error) {
+	_, closedByServer := errors.AsType[*closedError](err)
+	closedByClient := errors.Is(err, errOurs) || errors.Is(err, ErrClosed)
+	if conn.heartbeat.watchdog <= 0 || closedByServer || closedByClient {
 		return
 	}
-	quiet := time.Since(l.quietSince())
-	end := &loss{server: l.heartbeat.server, interval: l.interval, lastReceived: l.lastReceived}
+
+	quiet := time.Since(conn.quietSince())
+	lost := &loss{server: conn.heartbeat.server, interval: conn.interval, lastReceived: conn.lastReceived}
 	switch {
-	case l.pingedAfterMiss() && errors.Is(err, errSilent):
-		end.how = lossSilent
-	case l.pingedAfterMiss():
-		end.how = lossReset
-	case quiet >= cmp.Or(l.heartbeat.minDisconnectSilence, l.interval/2):
-		end.how, end.interval = lossClosed, min(quiet, l.interval)
+	case conn.pingedAfterMiss() && errors.Is(err, errSilent):
+		lost.how = lossSilent
+	case conn.pingedAfterMiss():
+		lost.how = lossReset
+	case quiet >= cmp.Or(conn.heartbeat.minDisconnectSilence, conn.interval/2):
+		lost.how = lossClosed
+		lost.interval = min(quiet, conn.interval)
 	default:
 		return
 	}
-	c.lost = end
+	c.lost = lost
 }
 
 // errOurs is wrapped by the error of every connection that the client itself ended.
@@ -158,29 +167,37 @@ func (c *Client) helloLocked(now time.Time) *wire.HeartbeatHello {
 	if c.known != (IdleLimits{}) {
 		hello.Memory = &wire.HeartbeatMemory{ProvenMs: toMS(c.known.Proven), DeadMs: toMS(c.known.Dead), State: c.known.State}
 	}
+
+	// A connection that is still open counts as lost if it has missed a heartbeat and does not answer the ping.
 	lost := c.lost
-	if l := c.current; lost == nil && l != nil && l.pingedAfterMiss() {
-		lost = &loss{how: lossSilent, interval: l.interval, server: l.heartbeat.server, lastReceived: l.lastReceived}
+	if conn := c.current; lost == nil && conn != nil && conn.pingedAfterMiss() {
+		lost = &loss{how: lossSilent, interval: conn.interval, server: conn.heartbeat.server, lastReceived: conn.lastReceived}
 	}
 	if lost != nil {
 		hello.Lost = &wire.HeartbeatLoss{
-			How: lost.how, IntervalMs: toMS(lost.interval), AwayMs: toMS(now.Sub(c.tryingSince)), Moved: c.networkChanged.After(lost.lastReceived), Server: lost.server,
+			How:        lost.how,
+			IntervalMs: toMS(lost.interval),
+			AwayMs:     toMS(now.Sub(c.tryingSince)),
+			Moved:      c.networkChanged.After(lost.lastReceived),
+			Server:     lost.server,
 		}
 	}
 	return hello
 }
 
 // startHeartbeatLocked starts the adaptive heartbeat of an accepted connection.
-func (c *Client) startHeartbeatLocked(l *connection) {
-	c.lost, c.tryingSince = nil, time.Time{} // the connect command has reported it
-	if l.policy.GetWatchdogMs() == 0 {
+func (c *Client) startHeartbeatLocked(conn *connection) {
+	c.lost = nil // the connect command has reported it
+	c.tryingSince = time.Time{}
+	if conn.policy.GetWatchdogMs() == 0 {
 		return
 	}
-	c.applyPolicyLocked(l, l.policy)
-	if p, ok := l.conn.(transport.Path); ok {
+
+	c.applyPolicyLocked(conn, conn.policy)
+	if p, ok := conn.socket.(transport.Path); ok {
 		p.LetIdle()
 	}
-	if l.sentBackground != c.background { // it has changed since the connect command
-		c.sendModeLocked(l)
+	if conn.sentBackground != c.background { // it has changed since the connect command
+		c.sendModeLocked(conn)
 	}
 }

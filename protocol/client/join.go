@@ -10,28 +10,32 @@ import (
 
 // enterLocked sends the join on the newest connection, unless it was sent there already.
 func (r *Room) enterLocked() {
-	l := r.c.next
-	if l == nil {
-		l = r.c.current
+	conn := r.c.next
+	if conn == nil {
+		conn = r.c.current
 	}
-	if l == nil || r.owner == l || r.joining == l {
+	if conn == nil || r.owner == conn || r.joining == conn {
 		return
 	}
-	r.joining, r.retryAt = l, time.Time{}
+
+	r.joining = conn
+	r.retryAt = time.Time{}
+
 	join := &wire.Join{Room: r.name, Recent: uint32(r.recent), Samples: r.samples, DeliverRate: r.rate}
 	if r.known && !r.restart {
 		since := r.pos.Seq
-		join.Epoch, join.Since = r.pos.Epoch, &since // the server uses recent only if the epoch has changed
+		join.Epoch = r.pos.Epoch
+		join.Since = &since // the server uses recent only if the epoch has changed
 	}
-	r.c.sendLocked(l, &wire.ClientFrame{Command: &wire.ClientFrame_Join{Join: join}}, response{room: r, since: join.Since != nil})
+	r.c.sendLocked(conn, &wire.ClientFrame{Command: &wire.ClientFrame_Join{Join: join}}, response{room: r, since: join.Since != nil})
 }
 
-// detachLocked updates the room after l has ended.
-func (r *Room) detachLocked(l *connection) {
-	if r.joining == l {
+// detachLocked updates the room after conn has ended.
+func (r *Room) detachLocked(conn *connection) {
+	if r.joining == conn {
 		r.joining = nil
 	}
-	if r.owner == l {
+	if r.owner == conn {
 		r.owner = nil
 		if r.c.next == nil {
 			r.stateLocked(RoomState{})
@@ -40,50 +44,60 @@ func (r *Room) detachLocked(l *connection) {
 }
 
 // joinedLocked processes the reply to a join or leave.
-func (c *Client) joinedLocked(l *connection, a response, f *wire.ServerFrame, size int) error {
-	r := a.room
-	if r.joining == l && !a.leaving {
+func (c *Client) joinedLocked(conn *connection, awaited response, f *wire.ServerFrame, size int) error {
+	r := awaited.room
+	if r.joining == conn && !awaited.leaving {
 		r.joining = nil
 	}
-	if a.leaving {
+	if awaited.leaving {
 		r.leaveRefused = f.GetError() != nil
 		return nil
 	}
+
+	// The application left while the join was under way. If the server refused that leave, repeat it now.
 	if r.gone {
 		if r.leaveRefused && f.GetJoined() != nil {
-			c.sendLocked(l, leaveFrame(r.name), response{})
+			c.sendLocked(conn, leaveFrame(r.name), response{})
 		}
 		return nil
 	}
+
 	if e := f.GetError(); e != nil {
-		r.refusedLocked(l, protocol.FromWire(e), a.since)
+		r.refusedLocked(conn, protocol.FromWire(e), awaited.since)
 		c.promoteLocked(time.Now()) // the move may have waited only for this room
 		return nil
 	}
-	m := f.GetJoined()
-	if m == nil {
+	joined := f.GetJoined()
+	if joined == nil {
 		return fmt.Errorf("join of %s answered with %T", r.name, f.GetBody())
 	}
-	if r.owner == nil || m.GetEpoch() != r.pos.Epoch { // a move misses nothing
-		r.liveAfter = m.GetHead()
+
+	if r.owner == nil || joined.GetEpoch() != r.pos.Epoch { // a move misses nothing
+		r.liveAfter = joined.GetHead()
 	}
-	r.owner, r.tries, r.shutOut = l, 0, 0
-	state := r.joinedStateLocked(l, m)
-	gap, lost := r.beginLocked(m, a.since)
+	r.owner = conn
+	r.tries = 0
+	r.shutOut = 0
+
+	state := r.joinedStateLocked(conn, joined)
+	gap, lost := r.beginLocked(joined, awaited.since)
 	if lost {
 		state.Missed = gap.Count()
 	}
 	r.stateLocked(state)
-	r.settingsLocked(m.GetState().GetSettings())
+	r.settingsLocked(joined.GetState().GetSettings())
 	if lost {
 		r.gapEventLocked(gap)
 	}
-	r.watchReactionsLocked(l)
+	r.watchReactionsLocked(conn)
+
+	// Let Join return.
 	if r.first != nil {
 		r.first <- nil
 		r.first = nil
 	}
-	if err := r.deliverLocked(m.GetMessages(), 0, size); err != nil {
+
+	if err := r.deliverLocked(joined.GetMessages(), 0, size); err != nil {
 		return err
 	}
 	if c.next != nil {
@@ -93,27 +107,34 @@ func (c *Client) joinedLocked(l *connection, a response, f *wire.ServerFrame, si
 }
 
 // beginLocked sets the position at which a join begins. It returns the gap between the
-// previous position and this one, if there is any.
-func (r *Room) beginLocked(m *wire.Joined, since bool) (gap Gap, lost bool) {
-	start := m.GetHead()
-	if ms := m.GetMessages(); len(ms) > 0 {
-		start = ms[0].GetSeq() - 1
+// previous position and this one, if there is any. since says whether the join named a position.
+func (r *Room) beginLocked(joined *wire.Joined, since bool) (gap Gap, lost bool) {
+	start := joined.GetHead()
+	if messages := joined.GetMessages(); len(messages) > 0 {
+		start = messages[0].GetSeq() - 1
 	}
 	begin := func() {
-		r.pos = Position{Epoch: m.GetEpoch(), Seq: start}
-		r.startUnknown = len(m.GetMessages()) == 0
-		r.known, r.restart = true, false
+		r.pos = Position{Epoch: joined.GetEpoch(), Seq: start}
+		r.startUnknown = len(joined.GetMessages()) == 0
+		r.known = true
+		r.restart = false
 	}
-	old := r.pos
+
+	previous := r.pos
 	switch {
 	case !r.known:
 		begin()
 		return Gap{}, false
-	case m.GetEpoch() != old.Epoch:
+	case joined.GetEpoch() != previous.Epoch:
 		begin()
-		gap = Gap{First: 1, Last: start, Reason: "epoch", Epoch: m.GetEpoch(), Was: old.Epoch}
-		if g := m.GetGap(); g.GetLast() > 0 && g.GetEpoch() == m.GetEpoch() && len(m.GetMessages()) == 0 {
-			gap.First, gap.Last, r.pos.Seq, r.startUnknown = g.GetFirst(), g.GetLast(), g.GetLast(), false
+		gap = Gap{First: 1, Last: start, Reason: "epoch", Epoch: joined.GetEpoch(), Was: previous.Epoch}
+		g := joined.GetGap()
+		serverNamedGap := g.GetLast() > 0 && g.GetEpoch() == joined.GetEpoch()
+		if serverNamedGap && len(joined.GetMessages()) == 0 {
+			gap.First = g.GetFirst()
+			gap.Last = g.GetLast()
+			r.pos.Seq = g.GetLast()
+			r.startUnknown = false
 		}
 		return gap, true
 	case !since:
@@ -121,28 +142,31 @@ func (r *Room) beginLocked(m *wire.Joined, since bool) (gap Gap, lost bool) {
 		r.startUnknown = false
 		// Earlier messages were delivered already. If head is lower than the old
 		// position, the server has lost messages and will use their numbers again.
-		r.pos.Seq = max(r.pos.Seq, min(old.Seq, m.GetHead()))
-		gap = Gap{First: old.Seq + 1, Last: r.pos.Seq, Reason: "trimmed", Epoch: old.Epoch}
+		r.pos.Seq = max(r.pos.Seq, min(previous.Seq, joined.GetHead()))
+		gap = Gap{First: previous.Seq + 1, Last: r.pos.Seq, Reason: "trimmed", Epoch: previous.Epoch}
 		return gap, gap.Count() > 0
-	case m.GetGap() != nil:
-		return r.skipGapLocked(m.GetGap())
+	case joined.GetGap() != nil:
+		return r.skipGapLocked(joined.GetGap())
 	}
 	return Gap{}, false
 }
 
 // refusedLocked handles a refused join: it retries, restarts at the head, or gives up on
 // the room.
-func (r *Room) refusedLocked(l *connection, e *protocol.Error, since bool) {
+func (r *Room) refusedLocked(conn *connection, e *protocol.Error, since bool) {
+	replicaBehind := e.Code == protocol.Future && r.tries < futureTries
+	leaveUnfinished := e.Code == protocol.AlreadyJoined && r.tries < leftTries
+	positionLost := e.Code == protocol.Trimmed || e.Code == protocol.EpochChanged || e.Code == protocol.Future
+
 	switch {
-	case e.Code == protocol.Future && r.tries < futureTries, e.Code.Temporary(),
-		e.Code == protocol.AlreadyJoined && r.tries < leftTries: // the leave before this join is not finished yet
+	case replicaBehind, leaveUnfinished, e.Code.Temporary():
 		r.tries++
 		r.retryAt = time.Now().Add(r.c.retryWait(e, r.tries))
 		r.c.wake()
-	case since && (e.Code == protocol.Trimmed || e.Code == protocol.EpochChanged || e.Code == protocol.Future):
+	case since && positionLost:
 		r.restart = true
 		r.enterLocked()
 	default:
-		r.shutOutLocked(l, e)
+		r.shutOutLocked(conn, e)
 	}
 }

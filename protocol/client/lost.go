@@ -20,6 +20,7 @@ func (r *Room) loseLocked(err error) {
 	if r.gone {
 		return
 	}
+
 	if r.first == nil || r.state.Rejoining {
 		r.stateLocked(r.lostStateLocked(err))
 	}
@@ -38,30 +39,38 @@ func (r *Room) lostStateLocked(err error) RoomState {
 	return s
 }
 
-// shutOutLocked handles a permanent refusal on l, of a join or of a member. With
+// shutOutLocked handles a permanent refusal on conn, of a join or of a member. With
 // JoinOptions.Rejoin the room stays open if the cause can end.
-func (r *Room) shutOutLocked(l *connection, e *protocol.Error) {
-	if r.owner != nil && r.owner != l { // a move: the old connection is still in the room
+func (r *Room) shutOutLocked(conn *connection, e *protocol.Error) {
+	if r.owner != nil && r.owner != conn { // a move: the old connection is still in the room
 		r.c.sendLocked(r.owner, leaveFrame(r.name), response{})
 	}
 	r.owner = nil
-	if !r.rejoin || e.Code != protocol.Banned && e.Code != protocol.Forbidden {
+
+	causeCanEnd := e.Code == protocol.Banned || e.Code == protocol.Forbidden
+	if !r.rejoin || !causeCanEnd {
 		r.loseLocked(e)
 		return
 	}
-	prev, next := r.state, r.lostStateLocked(e)
+
+	// Report the state only when it changes, not after every refused attempt.
+	prev := r.state
+	next := r.lostStateLocked(e)
 	next.Rejoining = true
-	if !errors.Is(prev.Err, e) || prev.Sanction != next.Sanction || prev.User != next.User { // not for every attempt
+	if !errors.Is(prev.Err, e) || prev.Sanction != next.Sanction || prev.User != next.User {
 		r.stateLocked(next)
 	}
+
 	// The wait is shortened at random, because one policy can shut out a whole audience.
 	longest := min(rejoinMin<<min(r.shutOut, 4), rejoinMax)
 	wait := within(longest*3/4, longest, r.c.cfg.Rand)
 	if e.RetryAfter > 0 && e.RetryAfter < wait.Milliseconds() {
 		wait = time.Duration(e.RetryAfter) * time.Millisecond
 	}
+
 	r.shutOut++
-	r.tries, r.retryAt = 0, time.Now().Add(wait)
+	r.tries = 0
+	r.retryAt = time.Now().Add(wait)
 	r.c.wake()
 }
 

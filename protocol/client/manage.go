@@ -31,6 +31,7 @@ func (c *Client) manage() {
 			c.mu.Unlock()
 			return
 		}
+
 		now := time.Now()
 		c.tickLocked(now)
 		c.wakeAt = c.alarmLocked()
@@ -40,6 +41,7 @@ func (c *Client) manage() {
 			timer.Reset(c.wakeAt.Sub(now))
 		}
 		c.mu.Unlock()
+
 		select {
 		case <-c.kick:
 		case <-timer.C:
@@ -49,56 +51,82 @@ func (c *Client) manage() {
 
 func due(at, now time.Time) bool { return !at.IsZero() && !at.After(now) }
 
+// tickLocked does everything that is due.
 func (c *Client) tickLocked(now time.Time) {
-	for _, l := range c.connectionsLocked() {
-		if !due(l.silentAt(), now) {
-			continue
-		}
-		if c.queue.full() {
-			l.lastReceived = now // the client itself is not reading
-		} else {
-			c.dropLocked(l, errSilent)
-		}
-	}
-	for _, l := range c.connectionsLocked() {
-		if due(l.missedAt(), now) {
-			c.missedBeatLocked(l, now)
-		}
-		if due(l.checkAt, now) {
-			c.checkResponsesLocked(l, now)
-		}
-	}
-	if due(c.stallCheckAtLocked(), now) {
-		c.checkStallLocked(now)
-	}
+	c.checkConnectionsLocked(now)
 	c.promoteLocked(now)
 	c.expireLocked(now)
 	c.resumeLocked(now)
+
 	for _, r := range c.rooms {
 		if due(r.retryAt, now) {
 			r.retryAt = time.Time{}
 			r.enterLocked()
 		}
 	}
+
 	if due(c.renewAt, now) {
 		c.renewAt = time.Time{}
-		l := c.current
-		c.wg.Go(func() { c.renew(l) })
+		conn := c.current
+		c.wg.Go(func() { c.renew(conn) })
 	}
-	if c.hedging && !c.dialAt.IsZero() && c.current != nil && !c.current.suspect() {
-		c.hedging, c.dialAt = false, time.Time{} // current is responding again, so no other edge is needed
+
+	c.dialIfDueLocked(now)
+}
+
+// checkConnectionsLocked drops the connections that have been silent for too long, and pings the doubtful ones.
+func (c *Client) checkConnectionsLocked(now time.Time) {
+	for _, conn := range c.connectionsLocked() {
+		if !due(conn.silentAt(), now) {
+			continue
+		}
+		if c.queue.full() {
+			conn.lastReceived = now // the client itself is not reading
+		} else {
+			c.dropLocked(conn, errSilent)
+		}
 	}
+
+	for _, conn := range c.connectionsLocked() {
+		if due(conn.missedAt(), now) {
+			c.missedBeatLocked(conn, now)
+		}
+		if due(conn.checkAt, now) {
+			c.checkResponsesLocked(conn, now)
+		}
+	}
+
+	if due(c.stallCheckAtLocked(), now) {
+		c.checkStallLocked(now)
+	}
+}
+
+func (c *Client) dialIfDueLocked(now time.Time) {
+	// If the current connection is responding again, no other edge is needed.
+	hedgeScheduled := c.hedging && !c.dialAt.IsZero()
+	if hedgeScheduled && c.current != nil && !c.current.suspect() {
+		c.hedging = false
+		c.dialAt = time.Time{}
+	}
+
+	// Try to return to the home region.
 	if due(c.homeAt, now) {
 		c.homeAt = c.returnTimeLocked(now)
-		if c.next == nil && !c.dialing && c.dialAt.IsZero() {
+		if !c.replacingLocked() {
 			c.hedging = true
 			c.dialLocked(c.cfg.Endpoints[0], false, 1)
 		}
 	}
+
 	if c.err == nil && due(c.dialAt, now) && !c.dialing {
-		endpoint, round := c.routes.next()
-		c.dialLocked(endpoint, round, maxAttempts)
+		endpoint, roundOver := c.routes.next()
+		c.dialLocked(endpoint, roundOver, maxAttempts)
 	}
+}
+
+// replacingLocked reports whether a new connection is scheduled, being dialled, or about to take over.
+func (c *Client) replacingLocked() bool {
+	return c.next != nil || c.dialing || !c.dialAt.IsZero()
 }
 
 // alarmLocked returns the next time at which tickLocked has something to do.
@@ -109,10 +137,11 @@ func (c *Client) alarmLocked() time.Time {
 			first = t
 		}
 	}
-	for _, l := range c.connectionsLocked() {
-		consider(l.silentAt())
-		consider(l.missedAt())
-		consider(l.checkAt)
+
+	for _, conn := range c.connectionsLocked() {
+		consider(conn.silentAt())
+		consider(conn.missedAt())
+		consider(conn.checkAt)
 	}
 	if c.next != nil {
 		consider(c.takeOverAt)
@@ -120,6 +149,7 @@ func (c *Client) alarmLocked() time.Time {
 	if !c.dialing {
 		consider(c.dialAt)
 	}
+
 	consider(c.stallCheckAtLocked())
 	consider(c.renewAt)
 	consider(c.homeAt)
@@ -133,91 +163,112 @@ func (c *Client) alarmLocked() time.Time {
 	return first
 }
 
-// dialLocked starts to connect, to at most limit endpoints at a time. For round see routes.next.
-func (c *Client) dialLocked(endpoint string, round bool, limit int) {
-	c.dialing, c.dialAt = true, time.Time{}
+// dialLocked starts to connect, to at most limit endpoints at a time. For roundOver see routes.next.
+func (c *Client) dialLocked(endpoint string, roundOver bool, limit int) {
+	c.dialing = true
+	c.dialAt = time.Time{}
 	if c.current == nil {
 		c.setStateLocked(State{Phase: Connecting, Endpoint: endpoint, Err: c.state.Err})
 	}
+
 	if c.tryingSince.IsZero() {
 		c.tryingSince = time.Now()
 	}
-	resume, reconnects := c.resume, c.reconnects
+	resume := c.resume
+	reconnects := c.reconnects
 	old := c.current
 	stalled := old != nil && old.stalled()
+
 	c.wg.Go(func() {
-		last, round := c.connectAny(endpoint, round, limit, resume)
-		l, err, endpoint := last.conn, last.err, last.endpoint
+		last, roundOver := c.connectAny(endpoint, roundOver, limit, resume)
+
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.dialing = false
 		defer c.wake()
+
+		if last.err != nil {
+			if c.err == nil {
+				c.log.Debug("connection attempt failed", "endpoint", last.endpoint, "error", last.err)
+				c.redialLocked(last.endpoint, last.err, !roundOver)
+			}
+			return
+		}
+
+		conn := last.conn
+		oldRecovered := stalled && c.hedging && old == c.current && !old.suspect()
 		switch {
-		case err == nil && c.err != nil:
-			l.conn.Close()
-		case err == nil && reconnects != c.reconnects: // the token is from before Reconnect
-			l.conn.Close()
-			c.routes.prefer(endpoint)
+		case c.err != nil:
+			conn.socket.Close()
+		case reconnects != c.reconnects: // the token is from before Reconnect
+			conn.socket.Close()
+			c.routes.prefer(last.endpoint)
 			c.dialAt = time.Now()
-		case err == nil && stalled && c.hedging && old == c.current && !old.suspect(): // it was only slow
-			l.conn.Close()
-			c.hedging, c.tryingSince = false, time.Time{}
-		case err == nil:
-			c.adoptLocked(l)
-		case c.err == nil:
-			c.log.Debug("connection attempt failed", "endpoint", endpoint, "error", err)
-			c.redialLocked(endpoint, err, !round)
+		case oldRecovered:
+			conn.socket.Close()
+			c.hedging = false
+			c.tryingSince = time.Time{}
+		default:
+			c.adoptLocked(conn)
 		}
 	})
 }
 
 // adoptLocked starts to use a new connection: immediately if there is no other, or else
 // when all rooms have been joined on it.
-func (c *Client) adoptLocked(l *connection) {
-	c.startLocked(l)
-	c.startHeartbeatLocked(l)
-	c.resume = l.info.resume
-	c.routes.prefer(append([]string{l.endpoint}, l.others...)...)
+func (c *Client) adoptLocked(conn *connection) {
+	c.startLocked(conn)
+	c.startHeartbeatLocked(conn)
+	c.resume = conn.info.resume
+	c.routes.prefer(append([]string{conn.endpoint}, conn.others...)...)
+
 	if c.current == nil {
-		c.takeOverLocked(l, false)
+		c.takeOverLocked(conn, false)
 	} else {
-		c.next, c.takeOverAt = l, time.Now().Add(moveTimeout)
-		c.hedging = false          // rooms that have moved cannot move back
-		if l.info.User != c.user { // two users must not be mixed, so the move ends at once
+		c.next = conn
+		c.takeOverAt = time.Now().Add(moveTimeout)
+		c.hedging = false             // rooms that have moved cannot move back
+		if conn.info.User != c.user { // two users must not be mixed, so the move ends at once
 			c.takeOverAt = time.Now()
 			c.promoteLocked(c.takeOverAt)
 		}
 	}
+
 	c.rejoinAllLocked()
 	for _, r := range c.rooms {
 		r.enterLocked()
 	}
 }
 
-// takeOverLocked makes l the current connection.
-func (c *Client) takeOverLocked(l *connection, moved bool) {
-	c.current, c.hedging = l, false
-	c.setUserLocked(l)
+// takeOverLocked makes conn the current connection.
+func (c *Client) takeOverLocked(conn *connection, moved bool) {
+	c.current = conn
+	c.hedging = false
+	c.setUserLocked(conn)
 	c.scheduleRenewLocked()
-	if l.endpoint == c.cfg.Endpoints[0] {
-		c.home = l.info.Region
+
+	if conn.endpoint == c.cfg.Endpoints[0] {
+		c.home = conn.info.Region
 	}
 	c.homeAt = time.Time{}
-	if l.info.Region != c.home {
+	if conn.info.Region != c.home {
 		c.homeAt = c.returnTimeLocked(time.Now())
 	}
+
 	if !c.everReady {
 		c.everReady = true
 		close(c.ready)
 	}
-	c.log.Debug("connected", "endpoint", l.endpoint, "session", l.info.Session, "moved", moved)
-	c.setStateLocked(State{Phase: Connected, Endpoint: l.endpoint, Moved: moved})
+	c.log.Debug("connected", "endpoint", conn.endpoint, "session", conn.info.Session, "moved", moved)
+	c.setStateLocked(State{Phase: Connected, Endpoint: conn.endpoint, Moved: moved})
+
+	// Send the calls and publishes that have no response yet.
 	for cl := range c.calls {
-		c.sendLocked(l, cl.frame, response{call: cl})
+		c.sendLocked(conn, cl.frame, response{call: cl})
 	}
 	c.restartQueuesLocked()
 	c.sendPublishesLocked()
-	c.startProbeLocked(l, milliseconds(l.policy.GetTrialMs()))
+	c.startProbeLocked(conn, milliseconds(conn.policy.GetTrialMs()))
 }
 
 // returnTimeLocked returns when a client in another region tries to return home. The time is
@@ -226,34 +277,37 @@ func (c *Client) returnTimeLocked(now time.Time) time.Time {
 	return now.Add(within(awayMin, awayMax, c.cfg.Rand))
 }
 
-// moveLocked handles the server's request to move from l to another edge.
-func (c *Client) moveLocked(l *connection, hint *wire.Reconnect) {
-	if l != c.current {
+// moveLocked handles the server's request to move from conn to another edge.
+func (c *Client) moveLocked(conn *connection, hint *wire.Reconnect) {
+	if conn != c.current {
 		return
 	}
 	if c.hedging && !c.dialing {
 		c.dialAt = time.Time{} // the server's endpoints are better
 	}
 	c.hedging = false
-	if c.next != nil || c.dialing || !c.dialAt.IsZero() {
+	if c.replacingLocked() {
 		return
 	}
-	c.routes.avoid(l.endpoint)
+
+	c.routes.avoid(conn.endpoint)
 	c.routes.prefer(hint.GetEndpoints()...)
 	c.dialAt = time.Now().Add(c.hinted(hint))
 	c.log.Debug("asked to move", "reason", hint.GetReason(), "at", c.dialAt)
 	c.wake()
 }
 
-// hedgeLocked dials another edge while l does not respond. l stays in use, because it may
+// hedgeLocked dials another edge while conn does not respond. conn stays in use, because it may
 // still recover.
-func (c *Client) hedgeLocked(l *connection, now time.Time) {
-	if l != c.current || c.next != nil || c.dialing || !c.dialAt.IsZero() {
+func (c *Client) hedgeLocked(conn *connection, now time.Time) {
+	if conn != c.current || c.replacingLocked() {
 		return
 	}
-	c.routes.avoid(l.endpoint)
-	c.hedging, c.dialAt = true, now
-	c.log.Debug("no answer; trying another edge", "endpoint", l.endpoint)
+
+	c.routes.avoid(conn.endpoint)
+	c.hedging = true
+	c.dialAt = now
+	c.log.Debug("no answer; trying another edge", "endpoint", conn.endpoint)
 }
 
 // hinted returns a random wait within the bounds of the server's hint.
@@ -267,13 +321,15 @@ func (c *Client) hinted(hint *wire.Reconnect) time.Duration {
 // respond. A move that takes too long is completed anyway. That is safe but slower,
 // because publishes are sent again under their keys and rooms resume by seq.
 func (c *Client) promoteLocked(now time.Time) {
-	l, old := c.next, c.current
-	if l == nil {
+	conn := c.next
+	old := c.current
+	if conn == nil {
 		return
 	}
+
 	if old != nil && now.Before(c.takeOverAt) {
 		for _, r := range c.rooms {
-			if r.owner != l && !r.state.Rejoining {
+			if r.owner != conn && !r.state.Rejoining {
 				return
 			}
 		}
@@ -286,7 +342,10 @@ func (c *Client) promoteLocked(now time.Time) {
 			return
 		}
 	}
-	c.next, c.current, c.draining = nil, nil, false
+
+	c.next = nil
+	c.current = nil
+	c.draining = false
 	if old != nil {
 		c.wasStableLocked(old)
 		c.unsendLocked(old)
@@ -295,56 +354,63 @@ func (c *Client) promoteLocked(now time.Time) {
 		}
 		c.dropLocked(old, errMoved)
 	}
-	c.takeOverLocked(l, true)
+	c.takeOverLocked(conn, true)
 }
 
-// wasStableLocked reports whether l, which has ended, was stable. If so, it resets the
+// wasStableLocked reports whether conn, which has ended, was stable. If so, it resets the
 // counts of earlier failures.
-func (c *Client) wasStableLocked(l *connection) bool {
-	stable := time.Since(l.since) >= stableAfter
+func (c *Client) wasStableLocked(conn *connection) bool {
+	stable := time.Since(conn.since) >= stableAfter
 	if stable {
-		c.retry.rounds, c.brief, c.routes.unstable = 0, 0, nil
+		c.retry.rounds = 0
+		c.brief = 0
+		c.routes.unstable = nil
 	}
 	return stable
 }
 
-// lostLocked updates the client after l has ended.
-func (c *Client) lostLocked(l *connection) {
+// lostLocked updates the client after conn has ended.
+func (c *Client) lostLocked(conn *connection) {
 	if c.err != nil {
 		return
 	}
-	switch l {
+
+	switch conn {
 	case c.next:
-		c.next, c.draining = nil, false
+		c.next = nil
+		c.draining = false
 		for _, r := range c.rooms {
 			// The client ignored what the current connection sent for rooms that had
 			// moved to the next one. These rooms resume on the connection that is dialled
 			// now.
-			r.detachLocked(l)
+			r.detachLocked(conn)
 		}
-		c.redialLocked(l.endpoint, l.err, false)
+		c.redialLocked(conn.endpoint, conn.err, false)
 		if c.err == nil {
 			c.sendPublishesLocked()
 		}
 	case c.current:
 		c.current = nil
-		c.renewAt, c.homeAt = time.Time{}, time.Time{}
-		c.unsendLocked(l)
+		c.renewAt = time.Time{}
+		c.homeAt = time.Time{}
+		c.unsendLocked(conn)
 		for _, r := range c.rooms {
-			r.detachLocked(l)
+			r.detachLocked(conn)
 		}
-		if !c.wasStableLocked(l) {
+
+		if !c.wasStableLocked(conn) {
 			c.brief++
 			if c.brief > shortLived {
-				c.routes.markUnstable(l.endpoint)
+				c.routes.markUnstable(conn.endpoint)
 			}
 		}
+
 		if c.next != nil {
 			c.promoteLocked(time.Now())
 			return
 		}
-		c.log.Debug("connection lost", "endpoint", l.endpoint, "error", l.err)
-		c.redialLocked(l.endpoint, l.err, false)
+		c.log.Debug("connection lost", "endpoint", conn.endpoint, "error", conn.err)
+		c.redialLocked(conn.endpoint, conn.err, false)
 	}
 }
 
@@ -352,17 +418,21 @@ func (c *Client) lostLocked(l *connection) {
 // where to dial next, or to give up. atOnce means that some endpoints were not tried in
 // this round.
 func (c *Client) redialLocked(endpoint string, err error, atOnce bool) {
-	wait := time.Duration(-1)
+	wait := time.Duration(-1) // negative until a wait is chosen
 	if closed, ok := errors.AsType[*closedError](err); ok {
-		switch code := closed.Err.Code; {
-		case (!code.Reconnect() || code < 200) && c.current == nil:
+		code := closed.Err.Code
+		permanent := !code.Reconnect() || code < 200
+		tryAnotherEdge := code >= 4100 && code < 4200
+		switch {
+		case permanent && c.current == nil:
 			c.failLocked(closed.Err)
 			return
-		case !code.Reconnect(), code < 200:
+		case permanent:
 			c.routes.avoid(endpoint) // only this edge refuses: the current one accepts the client
-		case code >= 4100 && code < 4200:
+		case tryAnotherEdge:
 			c.routes.avoid(endpoint)
 		}
+
 		c.routes.prefer(closed.hint.GetEndpoints()...)
 		switch {
 		case closed.hint.GetWaitMaxMs() > 0:
@@ -374,13 +444,15 @@ func (c *Client) redialLocked(endpoint string, err error, atOnce bool) {
 	if errors.Is(err, errSilent) {
 		c.routes.avoid(endpoint)
 	}
+
 	switch {
-	case wait >= 0:
+	case wait >= 0: // the server has chosen it
 	case atOnce:
 		wait = 0
 	default:
 		wait = c.retry.next(c.cfg.Rand)
 	}
+
 	if !c.dialing {
 		c.dialAt = time.Now().Add(wait)
 	}

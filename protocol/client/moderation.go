@@ -53,6 +53,7 @@ func (c *Client) Moderate(ctx context.Context, room string, m Moderation) (Moder
 	fail := func(err error) (Moderated, error) {
 		return Moderated{}, fmt.Errorf("%s in %s: %w", m.Action, room, err)
 	}
+
 	if err := checkRoom(room); err != nil {
 		return fail(err)
 	}
@@ -62,25 +63,38 @@ func (c *Client) Moderate(ctx context.Context, room string, m Moderation) (Moder
 	if !utf8.ValidString(m.Reason) {
 		return fail(protocol.Errorf(protocol.BadArgument, "the reason must be UTF-8"))
 	}
-	ms := uint64(m.Duration.Milliseconds())
-	if m.Duration > 0 && ms == 0 {
-		ms = 1 // 0 would mean permanent
+
+	durationMS := uint64(m.Duration.Milliseconds())
+	if m.Duration > 0 && durationMS == 0 {
+		durationMS = 1 // 0 would mean permanent
 	}
-	command := &wire.Moderate{Room: room, Action: m.Action, User: m.User, Seq: m.Seq, DurationMs: ms, Reason: m.Reason, Purge: m.Purge, Item: m.Item}
+	command := &wire.Moderate{
+		Room:       room,
+		Action:     m.Action,
+		User:       m.User,
+		Seq:        m.Seq,
+		DurationMs: durationMS,
+		Reason:     m.Reason,
+		Purge:      m.Purge,
+		Item:       m.Item,
+	}
 	if err := protocol.CheckModerateCommand(command); err != nil {
 		return fail(err)
 	}
+
 	f, err := c.call(ctx, &wire.ClientFrame{Command: &wire.ClientFrame_Moderate{Moderate: command}})
 	if err != nil {
 		return fail(err)
 	}
-	done := Moderated{Seq: f.GetModerated().GetSeq(), Until: until(f.GetModerated().GetUntilMs())}
+
+	result := Moderated{Seq: f.GetModerated().GetSeq(), Until: until(f.GetModerated().GetUntilMs())}
 	if item := f.GetModerated().GetItem(); item != nil {
-		done.Item = new(toReviewItem(item))
+		result.Item = new(toReviewItem(item))
 	}
-	return done, nil
+	return result, nil
 }
 
+// until converts a time in Unix milliseconds, where 0 means none.
 func until(ms int64) time.Time {
 	if ms == 0 {
 		return time.Time{}
@@ -91,15 +105,15 @@ func until(ms int64) time.Time {
 // Retract removes a message and returns the seq of the retraction. With Rights.RetractOwn
 // a member may remove its own, without a reason.
 func (r *Room) Retract(ctx context.Context, seq uint64, reason string) (uint64, error) {
-	done, err := r.c.Moderate(ctx, r.name, Moderation{Action: protocol.Retract, Seq: seq, Reason: reason})
-	return done.Seq, err
+	result, err := r.c.Moderate(ctx, r.name, Moderation{Action: protocol.Retract, Seq: seq, Reason: reason})
+	return result.Seq, err
 }
 
 // Mute stops a user from publishing for d or, if d is 0, until Unmute. It returns when
 // the mute ends.
 func (r *Room) Mute(ctx context.Context, user string, d time.Duration, reason string) (time.Time, error) {
-	done, err := r.c.Moderate(ctx, r.name, Moderation{Action: protocol.Mute, User: user, Duration: d, Reason: reason})
-	return done.Until, err
+	result, err := r.c.Moderate(ctx, r.name, Moderation{Action: protocol.Mute, User: user, Duration: d, Reason: reason})
+	return result.Until, err
 }
 
 // Unmute lifts a mute, if there is one.
@@ -111,8 +125,8 @@ func (r *Room) Unmute(ctx context.Context, user string) error {
 // Ban removes a user from the room for d or, if d is 0, until Unban. It returns when the
 // ban ends.
 func (r *Room) Ban(ctx context.Context, user string, d time.Duration, reason string) (time.Time, error) {
-	done, err := r.c.Moderate(ctx, r.name, Moderation{Action: protocol.Ban, User: user, Duration: d, Reason: reason})
-	return done.Until, err
+	result, err := r.c.Moderate(ctx, r.name, Moderation{Action: protocol.Ban, User: user, Duration: d, Reason: reason})
+	return result.Until, err
 }
 
 // Unban lifts a ban, if there is one.
@@ -124,8 +138,8 @@ func (r *Room) Unban(ctx context.Context, user string) error {
 // Purge retracts everything that a user has written in the room so far, and returns the
 // seq of the retraction.
 func (r *Room) Purge(ctx context.Context, user, reason string) (uint64, error) {
-	done, err := r.c.Moderate(ctx, r.name, Moderation{Action: protocol.Purge, User: user, Reason: reason})
-	return done.Seq, err
+	result, err := r.c.Moderate(ctx, r.name, Moderation{Action: protocol.Purge, User: user, Reason: reason})
+	return result.Seq, err
 }
 
 // Slow sets the minimum time between a user's messages; 0 restores the value of
@@ -138,48 +152,51 @@ func (r *Room) Slow(ctx context.Context, interval time.Duration) error {
 // Approve publishes a message that the filter held. seq is its seq in the room's
 // moderation feed; the result is its seq in the room. With the review queue, use ApproveItem.
 func (r *Room) Approve(ctx context.Context, seq uint64) (uint64, error) {
-	done, err := r.c.Moderate(ctx, r.name, Moderation{Action: protocol.Approve, Seq: seq})
-	return done.Seq, err
+	result, err := r.c.Moderate(ctx, r.name, Moderation{Action: protocol.Approve, Seq: seq})
+	return result.Seq, err
 }
 
 // sanctionLocked notifies the application of a sanction. After a ban the room is lost.
-func (c *Client) sanctionLocked(l *connection, m *wire.Sanction) {
-	r := c.pushedRoomLocked(l, m.GetRoom())
+func (c *Client) sanctionLocked(conn *connection, m *wire.Sanction) {
+	r := c.pushedRoomLocked(conn, m.GetRoom())
 	if r == nil {
 		return
 	}
+
 	if r.events.OnSanction != nil {
 		s := toSanction(m)
 		// Do not use eventLocked: it would skip the callback, because the room is
 		// removed.
 		c.queue.push(event{call: func() { r.events.OnSanction(s) }})
 	}
+
 	switch m.GetAction() {
 	case protocol.Mute, protocol.Unmute:
 		r.guessMuteLocked(m)
 	case protocol.Ban:
-		r.shutOutLocked(l, banError(m, l.skew))
+		r.shutOutLocked(conn, banError(m, conn.skew))
 	}
 }
 
 // banError returns the error that a join would get during a ban. skew is the connection's.
 func banError(m *wire.Sanction, skew time.Duration) *protocol.Error {
-	e := &protocol.Error{Code: protocol.Banned, Message: "you are banned from this room" + because(m), Sanction: m}
+	e := &protocol.Error{Code: protocol.Banned, Message: "you are banned from this room" + sanctionDetails(m), Sanction: m}
 	switch code := protocol.Code(m.GetCode()); {
 	case m.GetUntilMs() != 0:
 		e.RetryAfter = max(time.Until(until(m.GetUntilMs()).Add(skew)), minRetryAfter).Milliseconds()
 	case code != protocol.OK: // the user lacks a right, which is no sanction
-		return protocol.Errorf(code, "you no longer have access to this room%s", because(m))
+		return protocol.Errorf(code, "you no longer have access to this room%s", sanctionDetails(m))
 	}
 	return e
 }
 
-func because(m *wire.Sanction) (words string) {
+// sanctionDetails returns the end of an error text, such as " until 2026-01-02T15:04:05Z: spam".
+func sanctionDetails(m *wire.Sanction) (details string) {
 	if m.GetUntilMs() != 0 {
-		words = " until " + until(m.GetUntilMs()).UTC().Format(time.RFC3339)
+		details = " until " + until(m.GetUntilMs()).UTC().Format(time.RFC3339)
 	}
 	if m.GetReason() != "" {
-		words += ": " + m.GetReason()
+		details += ": " + m.GetReason()
 	}
-	return words
+	return details
 }

@@ -19,7 +19,7 @@ type publish struct {
 	deadline   time.Time
 	storeBy    time.Time        // the earlier of deadline and that of the caller's context
 	reconnects uint64           // Client.reconnects at the call
-	callback   func(Ack, error) // nil: Publish waits for answered
+	callback   func(Ack, error) // nil: Publish waits until responded is closed
 	responded  chan struct{}
 
 	// Guarded by Client.mu until done, then never changed.
@@ -38,26 +38,31 @@ type publish struct {
 // Publish stops waiting and retrying, but a message that was already sent may still be
 // accepted. The server is told the deadline of ctx, so that it does not store the message later.
 func (c *Client) Publish(ctx context.Context, room string, m Message) (Ack, error) {
+	// Queue the publish, waiting for space if too many are pending.
 	var p *publish
 	storeBy, _ := ctx.Deadline()
 	for {
 		if err := ctx.Err(); err != nil {
 			return Ack{}, fmt.Errorf("publish to %s: %w: %w", room, ErrNotSent, err)
 		}
-		var full <-chan struct{}
+
+		var spaceFreed <-chan struct{}
 		var err error
-		if p, full, err = c.enqueue(room, m, storeBy, nil); err != nil {
+		p, spaceFreed, err = c.enqueue(room, m, storeBy, nil)
+		if err != nil {
 			return Ack{}, fmt.Errorf("publish to %s: %w", room, err)
 		}
 		if p != nil {
 			break
 		}
+
 		select {
-		case <-full:
+		case <-spaceFreed:
 		case <-c.closed:
 		case <-ctx.Done():
 		}
 	}
+
 	select {
 	case <-p.responded:
 	case <-ctx.Done():
@@ -65,6 +70,7 @@ func (c *Client) Publish(ctx context.Context, room string, m Message) (Ack, erro
 		c.finishLocked(p, Ack{}, p.giveUp(ctx.Err()))
 		c.mu.Unlock()
 	}
+
 	if p.err != nil {
 		return Ack{}, fmt.Errorf("publish to %s: %w", room, p.err)
 	}
@@ -80,6 +86,7 @@ func (c *Client) PublishAsync(room string, m Message, callback func(Ack, error))
 	if callback == nil {
 		callback = func(Ack, error) {}
 	}
+
 	p, _, err := c.enqueue(room, m, time.Time{}, callback)
 	if err == nil && p == nil {
 		err = ErrFull
@@ -108,6 +115,7 @@ func (c *Client) enqueue(room string, m Message, storeBy time.Time, callback fun
 	if len(m.Key) > protocol.MaxKey {
 		return nil, nil, protocol.Errorf(protocol.BadKey, "the key is %d bytes long; the limit is %d", len(m.Key), protocol.MaxKey)
 	}
+
 	if m.Key == "" {
 		m.Key = randomKey()
 	}
@@ -131,18 +139,22 @@ func (c *Client) enqueue(room string, m Message, storeBy time.Time, callback fun
 		}
 		return nil, c.space, nil
 	}
+
 	rq := c.roomQueues[room]
 	if rq == nil {
 		rq = &roomQueue{room: room}
 		c.roomQueues[room] = rq
 	}
-	p.queue, p.reconnects = rq, c.reconnects
+	p.queue = rq
+	p.reconnects = c.reconnects
 	rq.queue = append(rq.queue, p)
 	c.pending++
+
 	c.deadlines.add(p, c.pending)
 	if c.wakeAt.IsZero() || p.deadline.Before(c.wakeAt) {
 		c.wake()
 	}
+
 	c.listLocked(rq)
 	c.sendPublishesLocked()
 	return p, nil, nil
@@ -164,34 +176,44 @@ func randomKey() string {
 }
 
 // publishedLocked processes the server's response to one attempt.
-func (c *Client) publishedLocked(f *wire.ServerFrame, a response) {
+func (c *Client) publishedLocked(f *wire.ServerFrame, awaited response) {
 	switch body := f.GetBody().(type) {
 	case *wire.ServerFrame_Published:
 		m := body.Published
-		c.acceptedLocked(a, Ack{
-			Seq: m.GetSeq(), Epoch: m.GetEpoch(), Time: time.UnixMilli(m.GetTimeMs()), Survive: m.GetSurvive(),
-			Duplicate: m.GetDuplicate(), Key: a.publish.msg.Key, Verdict: m.GetVerdict(), Text: m.GetText(), Rule: m.GetRule(),
+		c.acceptedLocked(awaited, Ack{
+			Seq:       m.GetSeq(),
+			Epoch:     m.GetEpoch(),
+			Time:      time.UnixMilli(m.GetTimeMs()),
+			Survive:   m.GetSurvive(),
+			Duplicate: m.GetDuplicate(),
+			Key:       awaited.publish.msg.Key,
+			Verdict:   m.GetVerdict(),
+			Text:      m.GetText(),
+			Rule:      m.GetRule(),
 		})
 	case *wire.ServerFrame_Error:
-		c.publishErrorLocked(f.GetId(), a, protocol.FromWire(body.Error))
+		c.publishErrorLocked(f.GetId(), awaited, protocol.FromWire(body.Error))
 	default: // a reply added in a later version: the publish stays pending until it expires
-		a.closeLocked()
-		c.settleLocked(a.publish.queue)
+		awaited.closeLocked()
+		c.settleLocked(awaited.publish.queue)
 	}
 }
 
-func (c *Client) acceptedLocked(a response, ack Ack) {
-	p, rq := a.publish, a.publish.queue
-	a.closeLocked()
+func (c *Client) acceptedLocked(awaited response, ack Ack) {
+	p := awaited.publish
+	rq := awaited.publish.queue
+	awaited.closeLocked()
 	rq.refusals = 0
 	rq.widen()
 	c.finishLocked(p, ack, nil)
 	c.settleLocked(rq)
 }
 
-func (c *Client) publishErrorLocked(id uint64, a response, e *protocol.Error) {
-	p, rq := a.publish, a.publish.queue
-	a.closeLocked()
+func (c *Client) publishErrorLocked(id uint64, awaited response, e *protocol.Error) {
+	p := awaited.publish
+	rq := awaited.publish.queue
+	awaited.closeLocked()
+
 	switch {
 	case !e.Code.Temporary():
 		c.finishLocked(p, Ack{}, p.verdict(e))
@@ -203,15 +225,15 @@ func (c *Client) publishErrorLocked(id uint64, a response, e *protocol.Error) {
 			c.limited++
 		}
 		p.refusal = e
-		c.refusedLocked(rq, a.order, e)
+		c.refusedLocked(rq, awaited.order, e)
 	}
 	c.settleLocked(rq)
 }
 
 // closeLocked counts an attempt as answered.
-func (a response) closeLocked() {
-	a.publish.open--
-	a.publish.queue.open--
+func (awaited response) closeLocked() {
+	awaited.publish.open--
+	awaited.publish.queue.open--
 }
 
 // settleLocked lets a room queue continue after a response.
@@ -234,12 +256,16 @@ func (c *Client) finishLocked(p *publish, ack Ack, err error) {
 	if p.done {
 		return
 	}
-	p.done, p.ack, p.err = true, ack, err
+
+	p.done = true
+	p.ack = ack
+	p.err = err
 	c.pending--
 	if c.space != nil {
 		close(c.space)
 		c.space = nil
 	}
+
 	if p.callback != nil {
 		c.queue.push(event{publish: p})
 	} else {

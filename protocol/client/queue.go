@@ -34,6 +34,7 @@ func (q *eventQueue) push(e event) {
 	if q.closed {
 		return
 	}
+
 	q.events = append(q.events, e)
 	q.cost += e.cost
 	if len(q.events) == 1 {
@@ -75,8 +76,11 @@ func (q *eventQueue) run() {
 		if len(q.events) == 0 {
 			return
 		}
+
+		// Swap the two buffers, and run the callbacks without the lock.
 		batch, q.events = q.events, batch[:0]
 		q.mu.Unlock()
+
 		for i, e := range batch {
 			if e.publish != nil {
 				e.publish.callback(e.publish.ack, e.publish.err)
@@ -95,9 +99,9 @@ func (q *eventQueue) run() {
 func (q *eventQueue) release(cost int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	old := q.cost
+	previousCost := q.cost
 	q.cost -= cost
-	if old > queueBytes && q.cost <= queueBytes {
+	if previousCost > queueBytes && q.cost <= queueBytes {
 		q.cond.Broadcast()
 	}
 }

@@ -34,6 +34,7 @@ func (r *Room) sendReaction(ctx context.Context, kind string, count int) (*call,
 	if err := protocol.CheckKind(kind); err != nil {
 		return nil, err
 	}
+
 	r.c.mu.Lock()
 	defer r.c.mu.Unlock()
 	switch {
@@ -48,28 +49,29 @@ func (r *Room) sendReaction(ctx context.Context, kind string, count int) (*call,
 	case r.owner == nil:
 		return nil, protocol.Errorf(protocol.Unavailable, "the client is reconnecting; try again")
 	}
+
 	cl := &call{single: true, ended: ctx.Done(), done: make(chan struct{})}
 	react := &wire.React{Room: r.name, Kind: kind, Count: uint32(count)}
 	r.c.sendLocked(r.owner, &wire.ClientFrame{Command: &wire.ClientFrame_React{React: react}}, response{call: cl})
 	return cl, nil
 }
 
-// endSingleCalls fails the calls that must not be repeated, after l has ended. Caller holds
+// endSingleCalls fails the calls that must not be repeated, after conn has ended. Caller holds
 // Client.mu.
-func (l *connection) endSingleCalls() {
-	for _, a := range l.responses {
-		if a.call != nil && a.call.single {
-			a.call.finish(nil, protocol.Errorf(protocol.Timeout, "the connection ended before the reply, so the outcome is unknown"))
+func (conn *connection) endSingleCalls() {
+	for _, awaited := range conn.responses {
+		if awaited.call != nil && awaited.call.single {
+			awaited.call.finish(nil, protocol.Errorf(protocol.Timeout, "the connection ended before the reply, so the outcome is unknown"))
 		}
 	}
 }
 
 // watchReactionsLocked requests the totals after a join. A server of the first release
 // refuses that, and the room continues without them.
-func (r *Room) watchReactionsLocked(l *connection) {
+func (r *Room) watchReactionsLocked(conn *connection) {
 	if r.events.OnReactions != nil {
 		watch := &wire.WatchReactions{Room: r.name}
-		r.c.sendLocked(l, &wire.ClientFrame{Command: &wire.ClientFrame_WatchReactions{WatchReactions: watch}}, response{})
+		r.c.sendLocked(conn, &wire.ClientFrame{Command: &wire.ClientFrame_WatchReactions{WatchReactions: watch}}, response{})
 	}
 }
 
@@ -79,24 +81,26 @@ type reactionTotals struct {
 	byKind map[string]uint64
 }
 
-func (c *Client) reactionsLocked(l *connection, m *wire.Reactions, size int) {
-	r := c.pushedRoomLocked(l, m.GetRoom())
+func (c *Client) reactionsLocked(conn *connection, m *wire.Reactions, size int) {
+	r := c.pushedRoomLocked(conn, m.GetRoom())
 	if r == nil || r.events.OnReactions == nil {
 		return
 	}
-	old := r.reactions
+
+	previous := r.reactions
 	r.reactions = reactionTotals{m.GetEpoch(), make(map[string]uint64)}
 	var list []Reaction
 	for _, t := range m.GetTotals() {
-		next := Reaction{Kind: t.GetKind(), Total: t.GetTotal()}
-		if before, known := old.byKind[next.Kind]; known && old.epoch == m.GetEpoch() {
-			next.Total = max(next.Total, before) // this edge may be behind the previous one
-			next.Added = next.Total - before
+		reaction := Reaction{Kind: t.GetKind(), Total: t.GetTotal()}
+		if previousTotal, known := previous.byKind[reaction.Kind]; known && previous.epoch == m.GetEpoch() {
+			reaction.Total = max(reaction.Total, previousTotal) // this edge may be behind the previous one
+			reaction.Added = reaction.Total - previousTotal
 		}
-		r.reactions.byKind[next.Kind] = next.Total
-		list = append(list, next)
+		r.reactions.byKind[reaction.Kind] = reaction.Total
+		list = append(list, reaction)
 	}
-	if old.epoch != m.GetEpoch() || !maps.Equal(old.byKind, r.reactions.byKind) {
+
+	if previous.epoch != m.GetEpoch() || !maps.Equal(previous.byKind, r.reactions.byKind) {
 		r.eventLocked(func() { r.events.OnReactions(list) }, size)
 	}
 }

@@ -44,12 +44,14 @@ func (c *Client) call(ctx context.Context, f *wire.ClientFrame) (*wire.ServerFra
 	if f.GetLeave() == nil { // a leave is sent anyway, because the room has been removed here
 		cl.ended = ctx.Done()
 	}
+
 	c.mu.Lock()
 	cl.reconnects = c.reconnects
 	if c.err != nil {
 		defer c.mu.Unlock()
 		return nil, c.err
 	}
+
 	c.calls[cl] = struct{}{}
 	if c.current != nil {
 		c.sendLocked(c.current, f, response{call: cl})
@@ -83,17 +85,20 @@ type queuedCall struct {
 
 // takeOutLocked returns the frames to be written, without the calls whose context has ended
 // while they waited.
-func (l *connection) takeOutLocked(spare []byte) []byte {
-	frames := l.out
-	for _, q := range slices.Backward(l.queued) {
+func (conn *connection) takeOutLocked(spare []byte) []byte {
+	frames := conn.out
+	// Go backward, so that a deletion does not move the frames that remain to be checked.
+	for _, q := range slices.Backward(conn.queued) {
 		select {
 		case <-q.ended:
 			frames = slices.Delete(frames, q.start, q.end)
-			delete(l.responses, q.id)
+			delete(conn.responses, q.id)
 		default:
 		}
 	}
-	l.out, l.queued = spare[:0], nil
+
+	conn.out = spare[:0]
+	conn.queued = nil
 	return frames
 }
 
@@ -122,18 +127,25 @@ func (c *Client) History(ctx context.Context, room string, o HistoryOptions) (Pa
 	if err := cmp.Or(checkRoom(room), checkOpaque("epoch", o.Epoch)); err != nil {
 		return Page{}, fmt.Errorf("history of %q: %w", room, err)
 	}
+
 	if o.Limit <= 0 {
 		o.Limit = defaultHistoryLimit
 	}
-	h := &wire.History{
-		Room: room, From: o.From, Limit: uint32(min(o.Limit, protocol.MaxHistory)), Reverse: o.Reverse, Epoch: o.Epoch,
+	request := &wire.History{
+		Room:    room,
+		From:    o.From,
+		Limit:   uint32(min(o.Limit, protocol.MaxHistory)),
+		Reverse: o.Reverse,
+		Epoch:   o.Epoch,
 		Earlier: uint32(max(0, min(o.Earlier, protocol.MaxHistory))),
 	}
 	if !o.Time.IsZero() {
-		h.TimeMs = uint64(max(o.Time.UnixMilli(), 1))
+		request.TimeMs = uint64(max(o.Time.UnixMilli(), 1))
 	}
-	f, err := c.call(ctx, &wire.ClientFrame{Command: &wire.ClientFrame_History{History: h}})
-	if err == nil && h.TimeMs != 0 && f.GetMessages().GetTimeSeq() == 0 {
+
+	f, err := c.call(ctx, &wire.ClientFrame{Command: &wire.ClientFrame_History{History: request}})
+	// An older server ignores the time, and its reply has no TimeSeq.
+	if err == nil && request.TimeMs != 0 && f.GetMessages().GetTimeSeq() == 0 {
 		err = protocol.Errorf(protocol.Unsupported, "this server cannot read history by time; upgrade it, or use From")
 	}
 	if e, ok := errors.AsType[*protocol.Error](err); ok && e.Code == protocol.Trimmed && o.Reverse {
@@ -142,10 +154,15 @@ func (c *Client) History(ctx context.Context, room string, o HistoryOptions) (Pa
 	if err != nil {
 		return Page{}, fmt.Errorf("history of %s: %w", room, err)
 	}
+
 	m := f.GetMessages()
 	return Page{
-		Epoch: m.GetEpoch(), First: m.GetFirst(), Head: m.GetHead(), More: m.GetMore(), Messages: toMessages(m.GetEpoch(), m.GetMessages()),
-		TimeSeq: m.GetTimeSeq(),
+		Epoch:    m.GetEpoch(),
+		First:    m.GetFirst(),
+		Head:     m.GetHead(),
+		More:     m.GetMore(),
+		Messages: toMessages(m.GetEpoch(), m.GetMessages()),
+		TimeSeq:  m.GetTimeSeq(),
 	}, nil
 }
 
@@ -154,12 +171,14 @@ func (c *Client) Members(ctx context.Context, room, cursor string, limit int) (M
 	if err := cmp.Or(checkRoom(room), checkOpaque("cursor", cursor)); err != nil {
 		return MembersPage{}, fmt.Errorf("members of %q: %w", room, err)
 	}
+
 	f, err := c.call(ctx, &wire.ClientFrame{Command: &wire.ClientFrame_Members{Members: &wire.Members{
 		Room: room, Cursor: cursor, Limit: uint32(max(0, min(limit, protocol.MaxMembers))),
 	}}})
 	if err != nil {
 		return MembersPage{}, fmt.Errorf("members of %s: %w", room, err)
 	}
+
 	m := f.GetMembers()
 	return MembersPage{
 		Members: toMembers(m.GetMembers()), Cursor: m.GetCursor(), Total: m.GetTotal(), CountsOnly: m.GetCountsOnly(),

@@ -68,7 +68,8 @@ type SanctionsPage struct {
 
 // query sends a command that reads something of a room.
 func (c *Client) query(ctx context.Context, what, room, cursor string, f *wire.ClientFrame) (reply *wire.ServerFrame, err error) {
-	if err = cmp.Or(checkRoom(room), checkOpaque("cursor", cursor)); err == nil {
+	err = cmp.Or(checkRoom(room), checkOpaque("cursor", cursor))
+	if err == nil {
 		reply, err = c.call(ctx, f)
 	}
 	if err != nil {
@@ -83,6 +84,7 @@ func (c *Client) Review(ctx context.Context, room string, o ReviewOptions) (Revi
 	if o.Decided {
 		req.State = protocol.StateDecided
 	}
+
 	f, err := c.query(ctx, "review queue", room, o.Cursor, &wire.ClientFrame{Command: &wire.ClientFrame_Review{Review: req}})
 	page := ReviewPage{Cursor: f.GetReview().GetCursor(), Waiting: int(f.GetReview().GetWaiting())}
 	for _, item := range f.GetReview().GetItems() {
@@ -131,9 +133,9 @@ func (r *Room) DenyItem(ctx context.Context, id uint64, reason string) (ReviewIt
 }
 
 func (r *Room) decide(ctx context.Context, m Moderation) (ReviewItem, error) {
-	done, err := r.c.Moderate(ctx, r.name, m)
-	if done.Item != nil {
-		return *done.Item, nil
+	result, err := r.c.Moderate(ctx, r.name, m)
+	if result.Item != nil {
+		return *result.Item, nil
 	}
 	if e, ok := errors.AsType[*protocol.Error](err); ok && e.Item != nil {
 		return toReviewItem(e.Item), err
@@ -143,9 +145,19 @@ func (r *Room) decide(ctx context.Context, m Moderation) (ReviewItem, error) {
 
 func toReviewItem(i *wire.ReviewItem) ReviewItem {
 	return ReviewItem{
-		ID: i.GetId(), State: i.GetState(), Source: i.GetSource(), Time: time.UnixMilli(i.GetTimeMs()), Message: toMessage("", i.GetMessage()),
-		Rule: i.GetRule(), Match: i.GetMatch(), Categories: i.GetCategories(), Reason: i.GetReason(), Reporters: i.GetReporters(),
-		DecidedBy: i.GetDecidedBy(), Decided: until(i.GetDecidedMs()), DecisionReason: i.GetDecisionReason(),
+		ID:             i.GetId(),
+		State:          i.GetState(),
+		Source:         i.GetSource(),
+		Time:           time.UnixMilli(i.GetTimeMs()),
+		Message:        toMessage("", i.GetMessage()),
+		Rule:           i.GetRule(),
+		Match:          i.GetMatch(),
+		Categories:     i.GetCategories(),
+		Reason:         i.GetReason(),
+		Reporters:      i.GetReporters(),
+		DecidedBy:      i.GetDecidedBy(),
+		Decided:        until(i.GetDecidedMs()),
+		DecisionReason: i.GetDecisionReason(),
 	}
 }
 
@@ -159,8 +171,8 @@ type Denial struct {
 	Reason string
 }
 
-func (c *Client) deniedLocked(l *connection, m *wire.Denied) {
-	if r := c.pushedRoomLocked(l, m.GetRoom()); r != nil && r.events.OnDenial != nil {
+func (c *Client) deniedLocked(conn *connection, m *wire.Denied) {
+	if r := c.pushedRoomLocked(conn, m.GetRoom()); r != nil && r.events.OnDenial != nil {
 		r.eventLocked(func() { r.events.OnDenial(Denial{Key: m.GetKey(), Reason: m.GetReason()}) }, len(m.GetReason()))
 	}
 }

@@ -65,18 +65,31 @@ func (c *Client) Join(ctx context.Context, room string, o JoinOptions, events Ev
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("join %s: %w", room, err)
 	}
+
 	first := make(chan error, 1)
-	r := &Room{c: c, name: room, recent: max(0, min(o.Recent, protocol.MaxRecent)), events: events, first: first}
-	r.samples, r.rate, r.rejoin = o.Samples, o.DeliverRate, o.Rejoin
+	r := &Room{
+		c:       c,
+		name:    room,
+		recent:  max(0, min(o.Recent, protocol.MaxRecent)),
+		events:  events,
+		first:   first,
+		samples: o.Samples,
+		rate:    o.DeliverRate,
+		rejoin:  o.Rejoin,
+	}
 	if o.Since != nil {
 		if err := checkOpaque("epoch", o.Since.Epoch); err != nil {
 			return nil, fmt.Errorf("join %s: %w", room, err)
 		}
-		r.pos, r.delivered, r.known = *o.Since, *o.Since, true
+		r.pos = *o.Since
+		r.delivered = *o.Since
+		r.known = true
 	}
+
 	if err := c.addRoom(r); err != nil {
 		return nil, fmt.Errorf("join %s: %w", room, err)
 	}
+
 	select {
 	case err := <-first:
 		if err != nil {
@@ -104,6 +117,7 @@ func (c *Client) addRoom(r *Room) error {
 	if c.rooms[r.name] != nil {
 		return protocol.Errorf(protocol.AlreadyJoined, "this client is already in the room; leave it first")
 	}
+
 	c.rooms[r.name] = r
 	r.enterLocked()
 	return nil
@@ -155,11 +169,14 @@ func (r *Room) Leave(ctx context.Context) error {
 		r.c.mu.Unlock()
 		return nil
 	}
+
+	// While the client is reconnecting or moving, there is no single connection whose reply it could wait for.
 	if r.owner == nil || r.owner != r.c.current || r.c.next != nil {
 		r.c.leaveLocked(r)
 		r.c.mu.Unlock()
 		return nil
 	}
+
 	r.removeLocked()
 	r.c.mu.Unlock()
 	_, err := r.c.call(ctx, leaveFrame(r.name))
@@ -179,13 +196,14 @@ func (c *Client) leaveLocked(r *Room) {
 	if r.gone {
 		return
 	}
-	outside := r.state.Rejoining && r.joining == nil
+
+	notAMember := r.state.Rejoining && r.joining == nil
 	r.removeLocked()
-	if outside {
+	if notAMember {
 		return
 	}
-	for _, l := range c.connectionsLocked() {
-		c.sendLocked(l, leaveFrame(r.name), response{room: r, leaving: true})
+	for _, conn := range c.connectionsLocked() {
+		c.sendLocked(conn, leaveFrame(r.name), response{room: r, leaving: true})
 	}
 }
 

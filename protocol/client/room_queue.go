@@ -28,6 +28,7 @@ type roomQueue struct {
 	listed       bool      // in Client.sendable
 }
 
+// listLocked adds rq to Client.sendable if it has publishes that may be sent now.
 func (c *Client) listLocked(rq *roomQueue) {
 	if !rq.listed && rq.sent < len(rq.queue) && rq.backoffUntil.IsZero() && !rq.full() {
 		rq.listed = true
@@ -38,53 +39,58 @@ func (c *Client) listLocked(rq *roomQueue) {
 // sendPublishesLocked encodes the publishes that may be sent now. At the end of a move it sends
 // nothing, because publishes of one room must never be on two connections at once.
 func (c *Client) sendPublishesLocked() {
-	l := c.current
-	if l == nil || c.draining || len(c.sendable) == 0 {
+	conn := c.current
+	if conn == nil || c.draining || len(c.sendable) == 0 {
 		return
 	}
+
 	now := time.Now()
-	for len(c.sendable) > 0 && l.inFlight < l.info.Limits.Outstanding && len(l.out) < outBytes {
+	for len(c.sendable) > 0 && conn.inFlight < conn.info.Limits.Outstanding && len(conn.out) < outBytes {
 		rq := c.sendable[0]
 		c.sendable = c.sendable[1:]
 		rq.listed = false
 		if !rq.backoffUntil.IsZero() {
 			continue
 		}
+
 		for range queueTurn {
-			if rq.sent == len(rq.queue) || l.inFlight >= l.info.Limits.Outstanding || rq.full() {
+			if rq.sent == len(rq.queue) || conn.inFlight >= conn.info.Limits.Outstanding || rq.full() {
 				break
 			}
 			p := rq.queue[rq.sent]
 			rq.sent++
 			if !p.done {
-				c.sendPublishLocked(l, p, now)
+				c.sendPublishLocked(conn, p, now)
 			}
 		}
 		c.listLocked(rq)
 	}
-	if len(l.out) > 0 {
-		l.flush()
+
+	if len(conn.out) > 0 {
+		conn.flush()
 	}
 }
 
-func (c *Client) sendPublishLocked(l *connection, p *publish, now time.Time) {
+func (c *Client) sendPublishLocked(conn *connection, p *publish, now time.Time) {
 	rq := p.queue
-	left := max(p.storeBy.Sub(now).Milliseconds(), 1)
-	out := l.codec.appendPublish(l.out, l.lastID+1, rq.room, &p.msg, rq.order+1, uint32(left))
-	if size := len(out) - len(l.out); size > l.frameBytes() {
+	timeoutMS := max(p.storeBy.Sub(now).Milliseconds(), 1)
+	out := conn.codec.appendPublish(conn.out, conn.lastID+1, rq.room, &p.msg, rq.order+1, uint32(timeoutMS))
+	if size := len(out) - len(conn.out); size > conn.frameBytes() {
 		// JSON may encode one byte as six. A server would close the connection for a
 		// frame above its limit.
-		c.finishLocked(p, Ack{}, p.verdict(protocol.Errorf(protocol.TooLarge, "the encoded message is %d bytes; the limit is %d", size, l.frameBytes())))
+		c.finishLocked(p, Ack{}, p.verdict(protocol.Errorf(protocol.TooLarge, "the encoded message is %d bytes; the limit is %d", size, conn.frameBytes())))
 		return
 	}
-	l.out = out
-	l.lastID++
+
+	conn.out = out
+	conn.lastID++
 	rq.order++
-	p.id, p.order = l.lastID, rq.order
+	p.id = conn.lastID
+	p.order = rq.order
 	p.open++
 	rq.open++
-	l.inFlight++
-	c.expectLocked(l, p.id, response{publish: p, order: p.order}, now)
+	conn.inFlight++
+	c.expectLocked(conn, p.id, response{publish: p, order: p.order}, now)
 }
 
 // refusedLocked handles a temporary refusal of the publish with this order. The server
@@ -95,7 +101,8 @@ func (c *Client) refusedLocked(rq *roomQueue, order uint64, e *protocol.Error) {
 		first--
 		rq.queue[first].order = 0
 	}
-	rq.sent, rq.order = first, order-1
+	rq.sent = first
+	rq.order = order - 1
 	rq.narrow()
 
 	if rq.backoffUntil.IsZero() {
@@ -106,6 +113,7 @@ func (c *Client) refusedLocked(rq *roomQueue, order uint64, e *protocol.Error) {
 	c.wake()
 }
 
+// resumeLocked lets the room queues whose backoff has ended send again.
 func (c *Client) resumeLocked(now time.Time) {
 	kept := c.backingOff[:0]
 	for _, rq := range c.backingOff {
@@ -116,25 +124,30 @@ func (c *Client) resumeLocked(now time.Time) {
 		rq.backoffUntil = time.Time{}
 		c.listLocked(rq)
 	}
+
 	clear(c.backingOff[len(kept):])
 	c.backingOff = kept
 	c.sendPublishesLocked()
 }
 
-// unsendLocked marks the publishes on l as unsent after l has ended, because their
+// unsendLocked marks the publishes on conn as unsent after conn has ended, because their
 // responses are lost.
-func (c *Client) unsendLocked(l *connection) {
-	for _, a := range l.responses {
-		if p := a.publish; p != nil {
-			p.lost, p.open = true, 0
+func (c *Client) unsendLocked(conn *connection) {
+	for _, awaited := range conn.responses {
+		if p := awaited.publish; p != nil {
+			p.lost = true
+			p.open = 0
 		}
 	}
-	l.inFlight = 0
+	conn.inFlight = 0
+
 	for name, rq := range c.roomQueues {
 		for _, p := range rq.queue[rq.head:rq.sent] {
 			p.order = 0
 		}
-		rq.sent, rq.order, rq.open = rq.head, 0, 0
+		rq.sent = rq.head
+		rq.order = 0
+		rq.open = 0
 		rq.trim()
 		if len(rq.queue) == 0 && rq.backoffUntil.IsZero() {
 			delete(c.roomQueues, name)
@@ -151,18 +164,23 @@ func (c *Client) unsendLocked(l *connection) {
 // in TCP.
 func (rq *roomQueue) full() bool { return rq.window > 0 && rq.open >= rq.window }
 
+// narrow restarts the window at one publish, after a refusal.
 func (rq *roomQueue) narrow() {
-	reached := rq.window
-	if reached == 0 {
-		reached = max(rq.open, 1)
+	sizeAtRefusal := rq.window
+	if sizeAtRefusal == 0 {
+		sizeAtRefusal = max(rq.open, 1)
 	}
-	rq.window, rq.threshold, rq.grown = 1, max(reached/2, 1), 0
+	rq.window = 1
+	rq.threshold = max(sizeAtRefusal/2, 1)
+	rq.grown = 0
 }
 
+// widen grows the window after an acknowledgement.
 func (rq *roomQueue) widen() {
 	if rq.window == 0 {
 		return
 	}
+
 	rq.grown++
 	if rq.window < rq.threshold || rq.grown >= rq.window {
 		rq.window++
@@ -189,12 +207,18 @@ func (rq *roomQueue) trim() {
 		rq.head++
 	}
 	rq.sent = max(rq.sent, rq.head)
+
+	// Reuse the slice once all or most of it is free.
 	switch {
 	case rq.head == len(rq.queue):
-		rq.queue, rq.head, rq.sent = rq.queue[:0], 0, 0
+		rq.queue = rq.queue[:0]
+		rq.head = 0
+		rq.sent = 0
 	case rq.head > 64 && rq.head > len(rq.queue)/2:
 		n := copy(rq.queue, rq.queue[rq.head:])
 		clear(rq.queue[n:])
-		rq.queue, rq.sent, rq.head = rq.queue[:n], rq.sent-rq.head, 0
+		rq.queue = rq.queue[:n]
+		rq.sent = rq.sent - rq.head
+		rq.head = 0
 	}
 }

@@ -32,12 +32,14 @@ func newRoutes(configured []string) routes {
 
 // usable reports whether a learnt endpoint may be tried.
 func (r *routes) usable(endpoint string) bool {
-	return endpoint != "" && (!r.secure || transport.KindOf(endpoint).Encrypted) && (r.udp || !transport.OverUDP(endpoint))
+	secureEnough := !r.secure || transport.KindOf(endpoint).Encrypted
+	transportAllowed := r.udp || !transport.OverUDP(endpoint)
+	return endpoint != "" && secureEnough && transportAllowed
 }
 
-// next returns the endpoint to try. round reports that all of them have been tried since
+// next returns the endpoint to try. roundOver reports that all of them have been tried since
 // the last success.
-func (r *routes) next() (endpoint string, round bool) {
+func (r *routes) next() (endpoint string, roundOver bool) {
 	endpoint = r.urls[r.at]
 	r.at = (r.at + 1) % len(r.urls)
 	return endpoint, r.at == 0
@@ -45,18 +47,20 @@ func (r *routes) next() (endpoint string, round bool) {
 
 // prefer moves endpoints to the front, in their order.
 func (r *routes) prefer(endpoints ...string) {
-	var first []string
+	var ordered []string
 	for _, e := range endpoints {
-		if r.usable(e) && !slices.Contains(first, e) {
-			first = append(first, e)
+		if r.usable(e) && !slices.Contains(ordered, e) {
+			ordered = append(ordered, e)
 		}
 	}
 	for _, e := range r.urls {
-		if !slices.Contains(first, e) {
-			first = append(first, e)
+		if !slices.Contains(ordered, e) {
+			ordered = append(ordered, e)
 		}
 	}
-	r.urls, r.at = first[:min(len(first), maxRoutes)], 0
+
+	r.urls = ordered[:min(len(ordered), maxRoutes)]
+	r.at = 0
 	r.sort()
 }
 

@@ -64,7 +64,8 @@ type SettingsChange struct {
 func (c *Client) Configure(ctx context.Context, room string, change SettingsChange) (Settings, error) {
 	command, err := change.command(room)
 	var f *wire.ServerFrame
-	if err = cmp.Or(checkRoom(room), err); err == nil {
+	err = cmp.Or(checkRoom(room), err)
+	if err == nil {
 		f, err = c.call(ctx, &wire.ClientFrame{Command: &wire.ClientFrame_Configure{Configure: command}})
 	}
 	if err != nil {
@@ -106,6 +107,7 @@ func (r *Room) settingsLocked(s *wire.Settings) {
 	if proto.Equal(s, r.settings) { // never at the first join, when r.settings is nil
 		return
 	}
+
 	r.settings = s
 	if r.events.OnSettings != nil {
 		r.eventLocked(func() { r.events.OnSettings(toSettings(s)) }, proto.Size(s))
@@ -115,9 +117,17 @@ func (r *Room) settingsLocked(s *wire.Settings) {
 func toSettings(s *wire.Settings) Settings {
 	s = proto.CloneOf(s) // the application may change what it gets
 	out := Settings{
-		Version: s.GetVersion(), Writers: cmp.Or(s.GetWriters(), protocol.WritersEverybody), Tags: s.GetTags(), SlowMode: milliseconds(s.GetSlowModeMs()),
-		Data: s.GetData(), Raid: s.GetRaid(), Moderators: s.GetModerators(), Words: s.GetWords(), Locked: s.GetLocked(),
+		Version:    s.GetVersion(),
+		Writers:    cmp.Or(s.GetWriters(), protocol.WritersEverybody),
+		Tags:       s.GetTags(),
+		SlowMode:   milliseconds(s.GetSlowModeMs()),
+		Data:       s.GetData(),
+		Raid:       s.GetRaid(),
+		Moderators: s.GetModerators(),
+		Words:      s.GetWords(),
+		Locked:     s.GetLocked(),
 	}
+
 	if s.GetPinned() != nil {
 		out.Pinned = new(toMessage("", s.GetPinned()))
 	}
@@ -133,9 +143,13 @@ func toSettings(s *wire.Settings) Settings {
 func (s *SettingsChange) command(room string) (*wire.Configure, error) {
 	var given []string
 	set := &wire.Settings{
-		Writers: take(&given, "writers", s.Writers), Tags: take(&given, "tags", s.Tags), Data: take(&given, "data", s.Data),
-		SlowModeMs: uint32(wholeMS(take(&given, "slow_mode_ms", s.SlowMode), math.MaxUint32)), Raid: take(&given, "raid", s.Raid),
-		Moderators: take(&given, "moderators", s.Moderators), Words: take(&given, "words", s.Words),
+		Writers:    take(&given, "writers", s.Writers),
+		Tags:       take(&given, "tags", s.Tags),
+		Data:       take(&given, "data", s.Data),
+		SlowModeMs: uint32(wholeMS(take(&given, "slow_mode_ms", s.SlowMode), math.MaxUint32)),
+		Raid:       take(&given, "raid", s.Raid),
+		Moderators: take(&given, "moderators", s.Moderators),
+		Words:      take(&given, "words", s.Words),
 	}
 	if seq := take(&given, "pinned", s.Pinned); seq != 0 {
 		set.Pinned = &wire.Message{Seq: seq}
@@ -146,18 +160,21 @@ func (s *SettingsChange) command(room string) (*wire.Configure, error) {
 			WindowMs: uint32(wholeMS(r.Window, math.MaxUint32)), MuteMs: wholeMS(r.Mute, math.MaxUint64),
 		})
 	}
+
 	switch {
 	case len(given) == 0:
 		return nil, protocol.Errorf(protocol.BadArgument, "the change has no setting; to read the settings, use ReadSettings")
 	case slices.ContainsFunc(set.GetWords(), func(word string) bool { return !utf8.ValidString(word) }):
 		return nil, protocol.Errorf(protocol.BadArgument, "words must be UTF-8")
 	}
+
+	// Set cannot express an empty value, so a setting that was given with one is named in Clear.
 	c := &wire.Configure{Room: room, Set: set, IfVersion: s.IfVersion}
-	valued := protocol.ChangedSettings(c)
-	if len(valued) == 0 {
+	withValue := protocol.ChangedSettings(c)
+	if len(withValue) == 0 {
 		c.Set = nil
 	}
-	c.Clear = slices.DeleteFunc(given, func(name string) bool { return slices.Contains(valued, name) })
+	c.Clear = slices.DeleteFunc(given, func(name string) bool { return slices.Contains(withValue, name) })
 	return c, protocol.CheckConfigure(c)
 }
 
@@ -170,7 +187,7 @@ func take[T any](given *[]string, name string, field *T) (value T) {
 	return *field
 }
 
-// wholeMS rounds a duration up to milliseconds. One that is negative or too long gives most, which no setting allows.
+// wholeMS rounds a duration up to milliseconds. One that is negative or too long gives maximum, which no setting allows.
 func wholeMS(d time.Duration, maximum uint64) uint64 {
 	if d < 0 {
 		return maximum

@@ -36,6 +36,8 @@ func (d *stallDetector) batch(now time.Time, random func() float64) (changed boo
 	if now.Sub(d.batches[1]) < busyStep {
 		return false
 	}
+
+	// A steady flow of batches earns a token if the bucket is empty.
 	if now.Sub(d.batches[1]) >= minStall {
 		d.flowSince = now
 	}
@@ -43,6 +45,7 @@ func (d *stallDetector) batch(now time.Time, random func() float64) (changed boo
 		d.refilledAt = d.refilledAt.Add(now.Sub(d.allowedAt()))
 		changed = true
 	}
+
 	becameBusy := d.silence == 0 && now.Sub(d.batches[0]) <= busyWindow
 	d.batches = [2]time.Time{d.batches[1], now}
 	if becameBusy {
@@ -75,7 +78,8 @@ func (d *stallDetector) pinged(now time.Time) time.Time {
 }
 
 func (d *stallDetector) timedOut(now time.Time) {
-	d.timeout, d.timedOutAt = min(2*d.timeout, maxStallTimeout), now
+	d.timeout = min(2*d.timeout, maxStallTimeout)
+	d.timedOutAt = now
 }
 
 func latest(a, b time.Time) time.Time {
@@ -86,37 +90,38 @@ func latest(a, b time.Time) time.Time {
 }
 
 // stalled reports whether nothing has arrived since the stall detector's ping.
-func (l *connection) stalled() bool { return l.stalledAt.After(l.lastReceived) }
+func (conn *connection) stalled() bool { return conn.stalledAt.After(conn.lastReceived) }
 
 // suspect reports whether a ping of any kind has no response yet.
-func (l *connection) suspect() bool { return l.unresponsive() || l.stalled() }
+func (conn *connection) suspect() bool { return conn.unresponsive() || conn.stalled() }
 
 // stallCheckAtLocked returns when checkStallLocked is due, or zero if it is not.
 func (c *Client) stallCheckAtLocked() time.Time {
-	switch l := c.current; {
-	case l == nil || c.next != nil:
+	switch conn := c.current; {
+	case conn == nil || c.next != nil:
 		return time.Time{}
-	case l.stalled():
-		return l.hedgeAt
+	case conn.stalled():
+		return conn.hedgeAt
 	default:
-		return c.stall.pingAt(l.lastReceived)
+		return c.stall.pingAt(conn.lastReceived)
 	}
 }
 
 // checkStallLocked pings a busy connection that has gone silent, and tries another edge if that times out.
 func (c *Client) checkStallLocked(now time.Time) {
-	switch l := c.current; {
+	switch conn := c.current; {
 	case c.queue.full():
-		l.lastReceived = now // the client itself is not reading
-	case l.stalled():
-		l.hedgeAt = time.Time{}
+		conn.lastReceived = now // the client itself is not reading
+	case conn.stalled():
+		conn.hedgeAt = time.Time{}
 		c.stall.timedOut(now)
-		c.hedgeLocked(l, now)
-	case c.background || len(c.rooms) == 0 || l.unresponsive():
+		c.hedgeLocked(conn, now)
+	case c.background || len(c.rooms) == 0 || conn.unresponsive():
 		c.stall.silence = 0
 	default:
-		l.stalledAt, l.hedgeAt = now, c.stall.pinged(now)
-		c.sendLocked(l, pingFrame(), response{})
-		delete(l.responses, l.lastID) // a late response is no reason to drop the connection
+		conn.stalledAt = now
+		conn.hedgeAt = c.stall.pinged(now)
+		c.sendLocked(conn, pingFrame(), response{})
+		delete(conn.responses, conn.lastID) // a late response is no reason to drop the connection
 	}
 }

@@ -53,6 +53,7 @@ func (r *Room) stateLocked(s RoomState) {
 	if r.events.OnState == nil {
 		return
 	}
+
 	if s.Err != nil && !s.Rejoining { // the last event of a room; eventLocked would skip it
 		r.c.queue.push(event{call: func() { r.events.OnState(s) }})
 		return
@@ -60,12 +61,20 @@ func (r *Room) stateLocked(s RoomState) {
 	r.eventLocked(func() { r.events.OnState(s) }, 0)
 }
 
-// joinedStateLocked returns the state that the reply to a join on l describes.
-func (r *Room) joinedStateLocked(l *connection, m *wire.Joined) RoomState {
+// joinedStateLocked returns the state that the reply to a join on conn describes.
+func (r *Room) joinedStateLocked(conn *connection, m *wire.Joined) RoomState {
 	s := RoomState{
-		Joined: true, Recovered: m.GetRecovered(), First: m.GetFirst(), Members: m.GetMembers(), Survive: m.GetSurvive(), User: l.info.User,
-		SlowMode: milliseconds(m.GetState().GetSlowModeMs()), MaxBytes: m.GetState().GetMessageBytes(), Review: toReviewState(m.GetState().GetReview()),
+		Joined:    true,
+		Recovered: m.GetRecovered(),
+		First:     m.GetFirst(),
+		Members:   m.GetMembers(),
+		Survive:   m.GetSurvive(),
+		User:      conn.info.User,
+		SlowMode:  milliseconds(m.GetState().GetSlowModeMs()),
+		MaxBytes:  m.GetState().GetMessageBytes(),
+		Review:    toReviewState(m.GetState().GetReview()),
 	}
+
 	r.guessed = nil
 	r.setRightsLocked(&s, cmp.Or(m.GetRole(), protocol.RoleMember), m.GetRights())
 	return s
@@ -74,27 +83,33 @@ func (r *Room) joinedStateLocked(l *connection, m *wire.Joined) RoomState {
 // changedStateLocked returns the state that a push begins with.
 func (r *Room) changedStateLocked() RoomState {
 	s := r.state
-	s.Recovered, s.Missed = true, 0
+	s.Recovered = true
+	s.Missed = 0
 	return s
 }
 
-func (c *Client) roomStateLocked(l *connection, m *wire.RoomState) {
-	r := c.pushedRoomLocked(l, m.GetRoom())
+func (c *Client) roomStateLocked(conn *connection, m *wire.RoomState) {
+	r := c.pushedRoomLocked(conn, m.GetRoom())
 	if r == nil {
 		return
 	}
+
 	s := r.changedStateLocked()
-	s.Survive, s.MaxBytes, s.SlowMode = m.GetSurvive(), m.GetMessageBytes(), milliseconds(m.GetSlowModeMs())
+	s.Survive = m.GetSurvive()
+	s.MaxBytes = m.GetMessageBytes()
+	s.SlowMode = milliseconds(m.GetSlowModeMs())
 	r.setRightsLocked(&s, m.GetRole(), m.GetRights())
 	if m.GetRights() != nil {
 		s.Review = toReviewState(m.GetReview())
 	}
+
 	r.stateLocked(s)
 	r.settingsLocked(m.GetSettings())
 }
 
 // setRightsLocked applies the fields role and rights of a frame to s.
 func (r *Room) setRightsLocked(s *RoomState, role string, rights *wire.Rights) {
+	// An older edge sends only a role, so the rights are guessed from it.
 	if rights == nil && role != "" {
 		r.guessed = cmp.Or(r.guessed, &wire.Rights{Role: protocol.RoleMember})
 	}
@@ -104,12 +119,20 @@ func (r *Room) setRightsLocked(s *RoomState, role string, rights *wire.Rights) {
 	if rights == nil {
 		return // they are as before
 	}
+
 	can := func(what string) bool { return slices.Contains(rights.GetCan(), what) }
 	s.Can = Rights{
-		Publish: can(protocol.CanPublish), React: can(protocol.CanReact), History: can(protocol.CanHistory),
-		Members: can(protocol.CanMembers), Moderate: can(protocol.CanModerate), Report: can(protocol.CanReport), RetractOwn: can(protocol.CanRetractOwn),
+		Publish:    can(protocol.CanPublish),
+		React:      can(protocol.CanReact),
+		History:    can(protocol.CanHistory),
+		Members:    can(protocol.CanMembers),
+		Moderate:   can(protocol.CanModerate),
+		Report:     can(protocol.CanReport),
+		RetractOwn: can(protocol.CanRetractOwn),
 	}
-	s.Role, s.Sanction = rights.GetRole(), toSanction(rights.GetMute())
+
+	s.Role = rights.GetRole()
+	s.Sanction = toSanction(rights.GetMute())
 	if rights.GetMute() != nil {
 		s.Role = protocol.RoleMuted
 	}
@@ -123,8 +146,10 @@ func guessRights(rights *wire.Rights, role string) *wire.Rights {
 	case protocol.RoleMuted:
 		rights.Mute = cmp.Or(rights.GetMute(), &wire.Sanction{Action: protocol.Mute})
 	default:
-		rights.Role, rights.Mute = role, nil
+		rights.Role = role
+		rights.Mute = nil
 	}
+
 	rights.Can = []string{protocol.CanHistory, protocol.CanMembers}
 	if rights.GetMute() == nil {
 		rights.Can = append(rights.Can, protocol.CanPublish, protocol.CanReact)
@@ -140,10 +165,12 @@ func (r *Room) guessMuteLocked(m *wire.Sanction) {
 	if r.guessed == nil {
 		return
 	}
+
 	r.guessed.Mute = nil
 	if m.GetAction() == protocol.Mute {
 		r.guessed.Mute = m
 	}
+
 	s := r.changedStateLocked()
 	r.setRightsLocked(&s, "", nil)
 	r.stateLocked(s)

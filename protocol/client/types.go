@@ -281,9 +281,23 @@ type MembersPage struct {
 
 func toMessage(epoch string, m *wire.Message) Message {
 	return Message{
-		Seq: m.GetSeq(), Epoch: epoch, Time: time.UnixMilli(m.GetTimeMs()), Sender: m.GetSender(), Name: m.GetName(),
-		Kind: m.GetKind(), Text: m.GetText(), Data: m.GetData(), Retracts: m.GetRetracts(), Gone: m.GetGone(), Shadow: m.GetShadow(), Purge: m.GetPurge(),
-		Moderator: m.GetModerator(), BackEnd: m.GetBackEnd(), Reserved: m.GetReserved(), Profile: toProfile(m.GetProfile()), Danmaku: toDanmaku(m.GetDanmaku()),
+		Seq:       m.GetSeq(),
+		Epoch:     epoch,
+		Time:      time.UnixMilli(m.GetTimeMs()),
+		Sender:    m.GetSender(),
+		Name:      m.GetName(),
+		Kind:      m.GetKind(),
+		Text:      m.GetText(),
+		Data:      m.GetData(),
+		Retracts:  m.GetRetracts(),
+		Gone:      m.GetGone(),
+		Shadow:    m.GetShadow(),
+		Purge:     m.GetPurge(),
+		Moderator: m.GetModerator(),
+		BackEnd:   m.GetBackEnd(),
+		Reserved:  m.GetReserved(),
+		Profile:   toProfile(m.GetProfile()),
+		Danmaku:   toDanmaku(m.GetDanmaku()),
 	}
 }
 
@@ -294,20 +308,20 @@ func toProfile(p *wire.Profile) *Profile {
 	return &Profile{p.GetBadges(), p.GetColor(), p.GetAvatar()}
 }
 
-func toMessages(epoch string, ms []*wire.Message) []Message {
-	out := make([]Message, len(ms))
-	for i, m := range ms {
+func toMessages(epoch string, list []*wire.Message) []Message {
+	out := make([]Message, len(list))
+	for i, m := range list {
 		out[i] = toMessage(epoch, m)
 	}
 	return out
 }
 
-func toMembers(ms []*wire.Member) []Member {
-	if len(ms) == 0 {
+func toMembers(list []*wire.Member) []Member {
+	if len(list) == 0 {
 		return nil
 	}
-	out := make([]Member, len(ms))
-	for i, m := range ms {
+	out := make([]Member, len(list))
+	for i, m := range list {
 		out[i] = Member{User: m.GetUser(), Name: m.GetName(), Sessions: m.GetSessions(), Profile: toProfile(m.GetProfile())}
 	}
 	return out

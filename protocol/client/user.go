@@ -26,26 +26,30 @@ func (c *Client) Reconnect() {
 
 // setUserLocked is called before anything is sent on a new current connection. If its user is
 // another one, everything that was meant to be done by the previous user fails.
-func (c *Client) setUserLocked(l *connection) {
-	changed := c.everReady && l.info.User != c.user
-	// What was begun after the last Reconnect has a higher number, and is for the new token.
-	old := c.reconnects
+func (c *Client) setUserLocked(conn *connection) {
+	userChanged := c.everReady && conn.info.User != c.user
+
+	// Calls and publishes record the count of reconnects. Those begun after the last Reconnect are for the new token.
+	lastOfPreviousUser := c.reconnects
 	if c.reconnects > c.userSince {
-		old--
+		lastOfPreviousUser--
 	}
-	c.user, c.userSince = l.info.User, c.reconnects
-	if !changed {
+
+	c.user = conn.info.User
+	c.userSince = c.reconnects
+	if !userChanged {
 		return
 	}
+
 	for cl := range c.calls {
-		if cl.reconnects <= old && !cl.anyUser() {
+		if cl.reconnects <= lastOfPreviousUser && !cl.anyUser() {
 			cl.finish(nil, ErrUserChanged)
 			delete(c.calls, cl)
 		}
 	}
 	for _, rq := range c.roomQueues {
 		for _, p := range rq.queue[rq.head:] {
-			if p.reconnects <= old {
+			if p.reconnects <= lastOfPreviousUser {
 				c.finishLocked(p, Ack{}, p.giveUp(ErrUserChanged))
 			}
 		}
@@ -58,37 +62,38 @@ func (cl *call) anyUser() bool { return cl.frame.GetPing() != nil || cl.frame.Ge
 // scheduleRenewLocked schedules the refresh of the current token after 80 % of its life.
 func (c *Client) scheduleRenewLocked() {
 	c.renewAt = time.Time{}
-	if l := c.current; l != nil && !l.info.Expires.IsZero() {
+	if conn := c.current; conn != nil && !conn.info.Expires.IsZero() {
 		now := time.Now()
-		c.renewAt = now.Add(max(l.info.Expires.Sub(now)*8/10, time.Second))
+		c.renewAt = now.Add(max(conn.info.Expires.Sub(now)*8/10, time.Second))
 	}
 	c.wake()
 }
 
-// sendRefresh sends a token on l only: a later connection has a newer one.
-func (c *Client) sendRefresh(l *connection, token string) *call {
+// sendRefresh sends a token on conn only: a later connection has a newer one.
+func (c *Client) sendRefresh(conn *connection, token string) *call {
 	cl := &call{single: true, done: make(chan struct{})}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if l.err != nil {
-		cl.finish(nil, l.err)
+	if conn.err != nil {
+		cl.finish(nil, conn.err)
 		return cl
 	}
-	c.sendLocked(l, &wire.ClientFrame{Command: &wire.ClientFrame_Refresh{Refresh: &wire.Refresh{Token: token}}}, response{call: cl})
+	c.sendLocked(conn, &wire.ClientFrame{Command: &wire.ClientFrame_Refresh{Refresh: &wire.Refresh{Token: token}}}, response{call: cl})
 	return cl
 }
 
-// renew refreshes l's token. If that fails until the token expires, the server ends the
+// renew refreshes conn's token. If that fails until the token expires, the server ends the
 // connection, and the next one begins with a new token.
-func (c *Client) renew(l *connection) {
+func (c *Client) renew(conn *connection) {
 	token, err := c.token(c.ctx)
 	var f *wire.ServerFrame
 	if err == nil {
-		f, err = c.awaitReply(c.ctx, c.sendRefresh(l, token))
+		f, err = c.awaitReply(c.ctx, c.sendRefresh(conn, token))
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.current != l || c.err != nil {
+	if c.current != conn || c.err != nil {
 		return
 	}
 	if err != nil {
@@ -97,9 +102,10 @@ func (c *Client) renew(l *connection) {
 		c.wake()
 		return
 	}
-	l.info.Expires = time.Time{}
+
+	conn.info.Expires = time.Time{}
 	if ms := f.GetRefreshed().GetExpiresMs(); ms != 0 {
-		l.info.Expires = time.UnixMilli(ms).Add(l.skew)
+		conn.info.Expires = time.UnixMilli(ms).Add(conn.skew)
 	}
 	c.scheduleRenewLocked()
 	c.rejoinAllLocked()

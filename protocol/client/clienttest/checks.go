@@ -44,28 +44,28 @@ func checkRoom(name string) *wire.ServerFrame {
 	return refuseIf(err)
 }
 
-func (e *session) checkReaderLocked(name string) *wire.ServerFrame {
+func (sess *session) checkReaderLocked(name string) *wire.ServerFrame {
 	if moderated, ok := protocol.FeedOf(name); ok {
-		return e.checkModeratorLocked(moderated)
+		return sess.checkModeratorLocked(moderated)
 	}
-	return cmp.Or(checkRoom(name), e.s.sanctionedLocked(name, e.user, protocol.Ban))
+	return cmp.Or(checkRoom(name), sess.server.sanctionedLocked(name, sess.user, protocol.Ban))
 }
 
-func (e *session) checkModeratorLocked(name string) *wire.ServerFrame {
-	if !moderates(e.roleLocked(name)) {
+func (sess *session) checkModeratorLocked(name string) *wire.ServerFrame {
+	if !moderates(sess.roleLocked(name)) {
 		return cmp.Or(checkRoom(name), notAModerator())
 	}
-	return e.checkReaderLocked(name)
+	return sess.checkReaderLocked(name)
 }
 
-func (e *session) checkWriterLocked(name string) *wire.ServerFrame {
+func (sess *session) checkWriterLocked(name string) *wire.ServerFrame {
 	if protocol.IsFeed(name) {
 		return refuse(protocol.Forbidden, "clients cannot write to a moderation feed")
 	}
-	if refusal := e.s.sanctionedLocked(name, e.user, protocol.Ban, protocol.Mute); refusal != nil {
+	if refusal := sess.server.sanctionedLocked(name, sess.user, protocol.Ban, protocol.Mute); refusal != nil {
 		return refusal
 	}
-	if e.roleLocked(name) == protocol.RoleMuted || !e.mayWriteLocked(name) {
+	if sess.roleLocked(name) == protocol.RoleMuted || !sess.mayWriteLocked(name) {
 		return Refusal(&protocol.Error{Code: protocol.Muted, Message: "your role or the room's settings do not let you publish", Sanction: muteByRights(name)})
 	}
 	return nil
@@ -113,54 +113,60 @@ func (r *room) checkHistory(h *wire.History) *wire.ServerFrame {
 }
 
 // checkModerateLocked checks a moderation command against the roles and the room's state.
-func (e *session) checkModerateLocked(m *wire.Moderate) *wire.ServerFrame {
-	name, action := m.GetRoom(), m.GetAction()
-	r, role := e.s.roomLocked(name), e.roleLocked(name)
-	own := e.s.RetractOwn && action == protocol.Retract && !moderates(role)
-	checkRights := e.checkModeratorLocked
-	if own || action == protocol.Report {
-		checkRights = e.checkReaderLocked
+func (sess *session) checkModerateLocked(m *wire.Moderate) *wire.ServerFrame {
+	name := m.GetRoom()
+	action := m.GetAction()
+	r := sess.server.roomLocked(name)
+	role := sess.roleLocked(name)
+	retractsOwn := sess.server.RetractOwn && action == protocol.Retract && !moderates(role)
+
+	checkRights := sess.checkModeratorLocked
+	if retractsOwn || action == protocol.Report {
+		checkRights = sess.checkReaderLocked
 	}
 	if refusal := cmp.Or(checkRights(name), refuseIf(protocol.CheckModerateCommand(m))); refusal != nil {
 		return refusal
 	}
+
 	target := r.message(m.GetSeq())
-	earlier := r.given[strings.TrimPrefix(action, "un")+"\x00"+m.GetUser()]
+	existingSanction := r.given[sanctionKey(strings.TrimPrefix(action, "un"), m.GetUser())]
 	switch {
-	case own && m.GetReason() != "":
+	case retractsOwn && m.GetReason() != "":
 		return refuse(protocol.BadArgument, "only moderators can give a reason for a retraction")
-	case own && target != nil && target.GetSender() != e.user:
+	case retractsOwn && target != nil && target.GetSender() != sess.user:
 		return notAModerator()
 	case action == protocol.Retract && target.GetRetracts() != 0:
 		return refuse(protocol.BadArgument, "a retraction cannot be retracted")
-	case !own && action == protocol.Retract && target != nil && outranks(e.s.roleLocked(name, target.GetSender()), role),
-		action == protocol.Purge && outranks(e.s.roleLocked(name, m.GetUser()), role):
+	case !retractsOwn && action == protocol.Retract && target != nil && outranks(sess.server.roleLocked(name, target.GetSender()), role),
+		action == protocol.Purge && outranks(sess.server.roleLocked(name, m.GetUser()), role):
 		return outranked()
-	case action == protocol.Retract && !own && m.GetSeq() < r.first:
+	case action == protocol.Retract && !retractsOwn && m.GetSeq() < r.first:
+		return nil // a moderator may retract a message that has left the history
 	case action == protocol.Retract:
 		return r.checkSeq(m.GetSeq())
 	case action == protocol.Report:
 		return r.checkVisible(m.GetSeq())
 	case action == protocol.Purge && !r.exists:
 		return noSuchRoom()
-	case (action == protocol.Mute || action == protocol.Ban) && !outranks(role, e.knownRoleLocked(name, m.GetUser())):
+	case (action == protocol.Mute || action == protocol.Ban) && !outranks(role, sess.knownRoleLocked(name, m.GetUser())):
 		return refuse(protocol.Forbidden, "a sanction applies only to users with a lower role than yours")
-	case !expired(earlier) && outranks(earlier.GetRole(), role):
+	case !expired(existingSanction) && outranks(existingSanction.GetRole(), role):
 		return refuse(protocol.Forbidden, "a user with a higher role has given this sanction")
 	}
 	return nil
 }
 
 // knownRoleLocked returns the role of a sanction's target. An edge sees the role in a token only while its user is in the room.
-func (e *session) knownRoleLocked(room, user string) string {
-	known := user == e.user || slices.Contains(e.s.roomLocked(room).settings.GetModerators(), user)
-	for other := range e.s.sessions {
+func (sess *session) knownRoleLocked(room, user string) string {
+	known := user == sess.user || slices.Contains(sess.server.roomLocked(room).settings.GetModerators(), user)
+	for other := range sess.server.sessions {
 		known = known || other.user == user && other.joined[room]
 	}
+
 	if !known {
 		return protocol.RoleMember
 	}
-	return e.s.roleLocked(room, user)
+	return sess.server.roleLocked(room, user)
 }
 
 func outranked() *wire.ServerFrame {

@@ -34,59 +34,75 @@ type order struct {
 func (o order) accepts(n uint64) bool { return n == 0 || n == o.last+1 || o.refused && n == o.last }
 
 // advanceOrderLocked counts a publish, unless the client has to retry it.
-func (e *session) advanceOrderLocked(p *wire.Publish, reply *wire.ServerFrame) {
+func (sess *session) advanceOrderLocked(p *wire.Publish, reply *wire.ServerFrame) {
 	if p.GetOrder() != 0 && !reply.GetError().GetTemporary() {
-		e.orders[p.GetRoom()] = order{last: p.GetOrder(), refused: reply.GetError() != nil}
+		sess.orders[p.GetRoom()] = order{last: p.GetOrder(), refused: reply.GetError() != nil}
 	}
 }
 
-func (e *session) publishLocked(p *wire.Publish) *wire.ServerFrame {
-	if !e.orders[p.GetRoom()].accepts(p.GetOrder()) {
+func (sess *session) publishLocked(p *wire.Publish) *wire.ServerFrame {
+	if !sess.orders[p.GetRoom()].accepts(p.GetOrder()) {
 		return Refusal(&protocol.Error{Code: protocol.OutOfOrder})
 	}
-	reply := e.storeLocked(p)
-	e.advanceOrderLocked(p, reply)
+
+	reply := sess.storeLocked(p)
+	sess.advanceOrderLocked(p, reply)
 	return reply
 }
 
 // storeLocked appends a message, unless it is a retry or is refused. It returns nil if the connection broke.
-func (e *session) storeLocked(p *wire.Publish) *wire.ServerFrame {
+func (sess *session) storeLocked(p *wire.Publish) *wire.ServerFrame {
 	if refusal := cmp.Or(checkRoom(p.GetRoom()), refuseIf(protocol.CheckKey(p.GetKey())), refuseIf(protocol.CheckKind(p.GetKind()))); refusal != nil {
 		return refusal
 	}
-	r, key := e.s.roomLocked(p.GetRoom()), e.user+"\x00"+p.GetKey()
+
+	r := sess.server.roomLocked(p.GetRoom())
+	key := sess.user + "\x00" + p.GetKey()
 	stored, duplicate := r.keys[key]
 	if duplicate && stored.content != contentHash(p) {
 		return Refusal(&protocol.Error{Code: protocol.KeyConflict, Message: "this key was used for a different message", Seq: stored.seq})
 	}
+
 	if !duplicate {
-		if refusal := e.checkPublishLocked(p); refusal != nil {
+		if refusal := sess.checkPublishLocked(p); refusal != nil {
 			return refusal
 		}
+
 		m := &wire.Message{
-			Sender: e.user, Name: e.name, Kind: p.GetKind(), Text: p.GetText(), Data: p.GetData(), Danmaku: p.GetDanmaku(),
-			Moderator: moderates(e.roleLocked(p.GetRoom())), Profile: e.s.Profiles[e.user],
+			Sender:    sess.user,
+			Name:      sess.name,
+			Kind:      p.GetKind(),
+			Text:      p.GetText(),
+			Data:      p.GetData(),
+			Danmaku:   p.GetDanmaku(),
+			Moderator: moderates(sess.roleLocked(p.GetRoom())),
+			Profile:   sess.server.Profiles[sess.user],
 		}
-		seq := e.s.appendLocked(p.GetRoom(), m)
+		seq := sess.server.appendLocked(p.GetRoom(), m)
 		stored = publication{seq: seq, timeMS: m.GetTimeMs(), content: contentHash(p)}
-		r.keys[key], r.cooldowns[e.user] = stored, cooldown{sinceMS: m.GetTimeMs(), lengthMS: r.settings.GetSlowModeMs()}
-		if e.s.Appended != nil && e.s.Appended(p, seq) {
-			e.breakLocked()
+		r.keys[key] = stored
+		r.cooldowns[sess.user] = cooldown{sinceMS: m.GetTimeMs(), lengthMS: r.settings.GetSlowModeMs()}
+
+		if sess.server.Appended != nil && sess.server.Appended(p, seq) {
+			sess.breakLocked()
 			return nil
 		}
 	}
+
 	return &wire.ServerFrame{Body: &wire.ServerFrame_Published{Published: &wire.Published{
 		Room: p.GetRoom(), Seq: stored.seq, Epoch: r.epoch, Survive: "zone", Duplicate: duplicate, TimeMs: stored.timeMS,
 	}}}
 }
 
 // checkPublishLocked returns a refusal if the room does not accept a new message.
-func (e *session) checkPublishLocked(p *wire.Publish) *wire.ServerFrame {
+func (sess *session) checkPublishLocked(p *wire.Publish) *wire.ServerFrame {
 	name := p.GetRoom()
-	if refusal := e.checkWriterLocked(name); refusal != nil {
+	if refusal := sess.checkWriterLocked(name); refusal != nil {
 		return refusal
 	}
-	size, limit := len(p.GetText())+len(p.GetData()), cmp.Or(int(e.s.Limits.GetMessageBytes()), protocol.MaxMessage)
+
+	size := len(p.GetText()) + len(p.GetData())
+	limit := cmp.Or(int(sess.server.Limits.GetMessageBytes()), protocol.MaxMessage)
 	switch {
 	case size > limit:
 		return Refusal(protocol.Errorf(protocol.TooLarge, "the message has %d bytes, but this room accepts at most %d", size, limit))
@@ -95,12 +111,13 @@ func (e *session) checkPublishLocked(p *wire.Publish) *wire.ServerFrame {
 	case int64(p.GetTimeoutMs()) > protocol.MaxPublishTimeout.Milliseconds():
 		return tooHigh("timeout_ms", protocol.MaxPublishTimeout.Milliseconds())
 	}
+
 	// A shorter slow mode applies at once, a longer one from the next message on.
-	r := e.s.roomLocked(name)
-	last := r.cooldowns[e.user]
-	wait := last.sinceMS + int64(min(last.lengthMS, r.settings.GetSlowModeMs())) - time.Now().UnixMilli()
-	if wait > 0 && !moderates(e.roleLocked(name)) {
-		return Refusal(&protocol.Error{Code: protocol.SlowMode, Message: "the room is in slow mode", RetryAfter: wait})
+	r := sess.server.roomLocked(name)
+	last := r.cooldowns[sess.user]
+	waitMS := last.sinceMS + int64(min(last.lengthMS, r.settings.GetSlowModeMs())) - time.Now().UnixMilli()
+	if waitMS > 0 && !moderates(sess.roleLocked(name)) {
+		return Refusal(&protocol.Error{Code: protocol.SlowMode, Message: "the room is in slow mode", RetryAfter: waitMS})
 	}
 	return nil
 }

@@ -21,9 +21,10 @@ func (s *Server) addReactionsLocked(name, kind string, count uint64) {
 		r.reactions = map[string]uint64{}
 	}
 	r.reactions[kind] += count
-	for e := range s.sessions {
-		if e.joined[name] && e.watches[name] {
-			e.sendLocked(s.totalsLocked(name))
+
+	for sess := range s.sessions {
+		if sess.joined[name] && sess.watches[name] {
+			sess.sendLocked(s.totalsLocked(name))
 		}
 	}
 }
@@ -37,24 +38,25 @@ func (s *Server) totalsLocked(name string) *wire.ServerFrame {
 	return &wire.ServerFrame{Body: &wire.ServerFrame_Reactions{Reactions: m}}
 }
 
-func (e *session) reactLocked(m *wire.React) *wire.ServerFrame {
-	if !e.joined[m.GetRoom()] {
+func (sess *session) reactLocked(m *wire.React) *wire.ServerFrame {
+	if !sess.joined[m.GetRoom()] {
 		return Refusal(&protocol.Error{Code: protocol.NotJoined})
 	}
-	if refusal := e.checkWriterLocked(m.GetRoom()); refusal != nil {
+	if refusal := sess.checkWriterLocked(m.GetRoom()); refusal != nil {
 		return refusal
 	}
 	if !slices.Contains(protocol.DefaultReactions(), m.GetKind()) || m.GetCount() > protocol.MaxReactionCount {
 		return Refusal(&protocol.Error{Code: protocol.BadArgument})
 	}
-	e.s.addReactionsLocked(m.GetRoom(), m.GetKind(), uint64(max(m.GetCount(), 1)))
+
+	sess.server.addReactionsLocked(m.GetRoom(), m.GetKind(), uint64(max(m.GetCount(), 1)))
 	return &wire.ServerFrame{Body: &wire.ServerFrame_Reacted{Reacted: &wire.Reacted{}}}
 }
 
-func (e *session) watchLocked(room string) *wire.ServerFrame {
-	if !e.joined[room] {
+func (sess *session) watchLocked(room string) *wire.ServerFrame {
+	if !sess.joined[room] {
 		return Refusal(&protocol.Error{Code: protocol.NotJoined})
 	}
-	e.watches[room] = true
-	return e.s.totalsLocked(room)
+	sess.watches[room] = true
+	return sess.server.totalsLocked(room)
 }

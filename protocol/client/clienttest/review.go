@@ -24,7 +24,10 @@ func (q *queue) waiting() []*wire.ReviewItem {
 }
 
 func (q *queue) decide(item *wire.ReviewItem, state, by, reason string) {
-	item.State, item.DecidedBy, item.DecidedMs, item.DecisionReason = state, by, time.Now().UnixMilli(), reason
+	item.State = state
+	item.DecidedBy = by
+	item.DecidedMs = time.Now().UnixMilli()
+	item.DecisionReason = reason
 	q.decided = slices.Insert(q.decided, 0, item)
 }
 
@@ -37,7 +40,9 @@ func (s *Server) Hold(room string, m *wire.Message, rule, match string) uint64 {
 
 func (s *Server) enqueueLocked(room string, item *wire.ReviewItem) uint64 {
 	q := &s.roomLocked(room).queue
-	item.Id, item.State, item.TimeMs = uint64(len(q.items)+1), protocol.StateWaiting, time.Now().UnixMilli()
+	item.Id = uint64(len(q.items) + 1)
+	item.State = protocol.StateWaiting
+	item.TimeMs = time.Now().UnixMilli()
 	q.items = append(q.items, item)
 	s.queueChangedLocked(room)
 	return item.GetId()
@@ -48,80 +53,98 @@ func (s *Server) queueChangedLocked(room string) {
 	s.pushStateLocked(room, true)
 }
 
-func (e *session) reportLocked(m *wire.Moderate) {
-	r := e.s.roomLocked(m.GetRoom())
+func (sess *session) reportLocked(m *wire.Moderate) {
+	r := sess.server.roomLocked(m.GetRoom())
 	for _, item := range r.queue.items {
 		if item.GetSource() == protocol.SourceReport && item.GetMessage().GetSeq() == m.GetSeq() {
-			if !slices.Contains(item.GetReporters(), e.user) {
-				item.Reporters = append(item.Reporters, e.user)
-				e.s.queueChangedLocked(m.GetRoom())
+			if !slices.Contains(item.GetReporters(), sess.user) {
+				item.Reporters = append(item.Reporters, sess.user)
+				sess.server.queueChangedLocked(m.GetRoom())
 			}
 			return
 		}
 	}
-	e.s.enqueueLocked(m.GetRoom(), &wire.ReviewItem{Source: protocol.SourceReport, Message: r.message(m.GetSeq()), Reason: m.GetReason(), Reporters: []string{e.user}})
+
+	sess.server.enqueueLocked(m.GetRoom(), &wire.ReviewItem{
+		Source:    protocol.SourceReport,
+		Message:   r.message(m.GetSeq()),
+		Reason:    m.GetReason(),
+		Reporters: []string{sess.user},
+	})
 }
 
 // purgeQueueLocked erases a user's texts in the queue, and denies those that wait.
-func (e *session) purgeQueueLocked(m *wire.Moderate) {
-	q := &e.s.roomLocked(m.GetRoom()).queue
+func (sess *session) purgeQueueLocked(m *wire.Moderate) {
+	q := &sess.server.roomLocked(m.GetRoom()).queue
 	for _, item := range q.items {
 		if item.GetMessage().GetSender() != m.GetUser() {
 			continue
 		}
-		item.Message, item.Match = &wire.Message{Seq: item.GetMessage().GetSeq(), Sender: m.GetUser(), Gone: protocol.GoneRetracted}, ""
+
+		item.Message = &wire.Message{Seq: item.GetMessage().GetSeq(), Sender: m.GetUser(), Gone: protocol.GoneRetracted}
+		item.Match = ""
 		if item.GetState() == protocol.StateWaiting {
-			e.settleLocked(m, item, protocol.StateDenied)
+			sess.settleLocked(m, item, protocol.StateDenied)
 		}
-		e.s.queueChangedLocked(m.GetRoom())
+		sess.server.queueChangedLocked(m.GetRoom())
 	}
 }
 
 // settleLocked stores a decision, and tells the author of a held message of a denial.
-func (e *session) settleLocked(m *wire.Moderate, item *wire.ReviewItem, state string) {
-	e.s.roomLocked(m.GetRoom()).queue.decide(item, state, e.user, m.GetReason())
-	if author := item.GetMessage().GetSender(); author != "" && item.GetSource() == protocol.SourceHeld && state == protocol.StateDenied {
-		e.s.pushLocked(m.GetRoom(), author, &wire.ServerFrame{Body: &wire.ServerFrame_Denied{Denied: &wire.Denied{Room: m.GetRoom(), Reason: m.GetReason()}}})
+func (sess *session) settleLocked(m *wire.Moderate, item *wire.ReviewItem, state string) {
+	sess.server.roomLocked(m.GetRoom()).queue.decide(item, state, sess.user, m.GetReason())
+
+	author := item.GetMessage().GetSender()
+	if author != "" && item.GetSource() == protocol.SourceHeld && state == protocol.StateDenied {
+		sess.server.pushLocked(m.GetRoom(), author, &wire.ServerFrame{Body: &wire.ServerFrame_Denied{Denied: &wire.Denied{Room: m.GetRoom(), Reason: m.GetReason()}}})
 	}
 }
 
 // decideLocked approves or denies an item.
-func (e *session) decideLocked(m *wire.Moderate, reply *wire.Moderated) *wire.ServerFrame {
-	q := &e.s.roomLocked(m.GetRoom()).queue
+func (sess *session) decideLocked(m *wire.Moderate, reply *wire.Moderated) *wire.ServerFrame {
+	q := &sess.server.roomLocked(m.GetRoom()).queue
 	if m.GetItem() == 0 || m.GetItem() > uint64(len(q.items)) {
 		return refuse(protocol.NotFound, "the review queue has no such item")
 	}
-	item, state := q.items[m.GetItem()-1], protocol.StateApproved
+
+	item := q.items[m.GetItem()-1]
+	state := protocol.StateApproved
 	if m.GetAction() == protocol.Deny {
 		state = protocol.StateDenied
 	}
+
 	switch item.GetState() {
-	case state:
+	case state: // the same decision again has no effect
 	case protocol.StateWaiting:
 		held := item.GetSource() == protocol.SourceHeld
 		publishes := held && state == protocol.StateApproved
-		if refusal := e.s.sanctionedLocked(m.GetRoom(), item.GetMessage().GetSender(), protocol.Ban, protocol.Mute); publishes && refusal != nil {
+		retracts := !held && state == protocol.StateDenied
+		author := item.GetMessage().GetSender()
+		if refusal := sess.server.sanctionedLocked(m.GetRoom(), author, protocol.Ban, protocol.Mute); publishes && refusal != nil {
 			return refusal
 		}
-		if !held && state == protocol.StateDenied && outranks(e.s.roleLocked(m.GetRoom(), item.GetMessage().GetSender()), e.roleLocked(m.GetRoom())) {
+		if retracts && outranks(sess.server.roleLocked(m.GetRoom(), author), sess.roleLocked(m.GetRoom())) {
 			return outranked()
 		}
-		e.settleLocked(m, item, state)
+
+		sess.settleLocked(m, item, state)
 		if publishes {
-			e.s.appendLocked(m.GetRoom(), item.GetMessage())
-		} else if !held && state == protocol.StateDenied {
-			e.retractLocked(m.GetRoom(), item.GetMessage().GetSeq(), m.GetReason())
+			sess.server.appendLocked(m.GetRoom(), item.GetMessage())
+		} else if retracts {
+			sess.retractLocked(m.GetRoom(), item.GetMessage().GetSeq(), m.GetReason())
 		}
-		e.s.queueChangedLocked(m.GetRoom())
+		sess.server.queueChangedLocked(m.GetRoom())
 	default:
 		return Refusal(&protocol.Error{Code: protocol.Decided, Message: "another decision was made first", Item: item})
 	}
-	reply.Seq, reply.Item = item.GetMessage().GetSeq(), item
+
+	reply.Seq = item.GetMessage().GetSeq()
+	reply.Item = item
 	return &wire.ServerFrame{Body: &wire.ServerFrame_Moderated{Moderated: reply}}
 }
 
-func (e *session) reviewLocked(m *wire.Review) *wire.ServerFrame {
-	switch refusal := e.checkModeratorLocked(m.GetRoom()); {
+func (sess *session) reviewLocked(m *wire.Review) *wire.ServerFrame {
+	switch refusal := sess.checkModeratorLocked(m.GetRoom()); {
 	case refusal != nil:
 		return refusal
 	case m.GetLimit() > protocol.MaxReviewPage:
@@ -129,7 +152,8 @@ func (e *session) reviewLocked(m *wire.Review) *wire.ServerFrame {
 	case !slices.Contains([]string{"", protocol.StateWaiting, protocol.StateDecided}, m.GetState()):
 		return refuse(protocol.BadArgument, "state must be waiting or decided")
 	}
-	q := &e.s.roomLocked(m.GetRoom()).queue
+
+	q := &sess.server.roomLocked(m.GetRoom()).queue
 	items := q.waiting()
 	page := &wire.ReviewPage{Room: m.GetRoom(), Waiting: uint32(len(items))}
 	if m.GetState() == protocol.StateDecided {
@@ -139,17 +163,19 @@ func (e *session) reviewLocked(m *wire.Review) *wire.ServerFrame {
 	return &wire.ServerFrame{Body: &wire.ServerFrame_Review{Review: page}}
 }
 
-func (e *session) sanctionsLocked(m *wire.Sanctions) *wire.ServerFrame {
-	switch refusal := e.checkModeratorLocked(m.GetRoom()); {
+func (sess *session) sanctionsLocked(m *wire.Sanctions) *wire.ServerFrame {
+	switch refusal := sess.checkModeratorLocked(m.GetRoom()); {
 	case refusal != nil:
 		return refusal
 	case m.GetLimit() > protocol.MaxSanctionsPage:
 		return tooHigh("limit", protocol.MaxSanctionsPage)
 	}
-	given := slices.SortedFunc(maps.Values(e.s.roomLocked(m.GetRoom()).given), func(a, b *wire.UserSanction) int {
+
+	given := slices.SortedFunc(maps.Values(sess.server.roomLocked(m.GetRoom()).given), func(a, b *wire.UserSanction) int {
 		return cmp.Or(strings.Compare(a.GetUser(), b.GetUser()), strings.Compare(a.GetAction(), b.GetAction()))
 	})
 	given = slices.DeleteFunc(given, expired)
+
 	page := &wire.SanctionsPage{Room: m.GetRoom()}
 	page.Sanctions, page.Cursor = pageOf(given, m.GetCursor(), cmp.Or(m.GetLimit(), protocol.MaxSanctionsPage))
 	return &wire.ServerFrame{Body: &wire.ServerFrame_Sanctions{Sanctions: page}}

@@ -14,29 +14,34 @@ import (
 func (s *Server) Burst(name string, deliverRate uint32, messages ...*wire.Message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	r := s.roomLocked(name)
 	for _, m := range messages {
 		r.append(m)
 	}
-	for e := range s.sessions {
-		if !e.joined[name] {
+
+	for sess := range s.sessions {
+		if !sess.joined[name] {
 			continue
 		}
-		b, j := &wire.Batch{Room: name, Epoch: r.epoch, Messages: messages}, e.joins[name]
-		rate := j.GetDeliverRate()
-		if j.GetSamples() {
+
+		batch := &wire.Batch{Room: name, Epoch: r.epoch, Messages: messages}
+		join := sess.joins[name]
+		rate := join.GetDeliverRate()
+		if join.GetSamples() {
 			rate = cmp.Or(rate, deliverRate)
 		}
 		if rate != 0 {
-			sample(b, int(rate))
+			sample(batch, int(rate))
 		}
-		e.sendLocked(&wire.ServerFrame{Body: &wire.ServerFrame_Batch{Batch: b}})
+		sess.sendLocked(&wire.ServerFrame{Body: &wire.ServerFrame_Batch{Batch: batch}})
 	}
 }
 
-func sample(b *wire.Batch, keep int) {
+// sample reduces a batch to its newest keep ordinary messages, plus those that samples never leave out.
+func sample(batch *wire.Batch, keep int) {
 	var kept, ordinary []*wire.Message
-	for _, m := range slices.Backward(b.GetMessages()) {
+	for _, m := range slices.Backward(batch.GetMessages()) {
 		repeats := func(k *wire.Message) bool {
 			return k.GetKind() == m.GetKind() && k.GetText() == m.GetText() && bytes.Equal(k.GetData(), m.GetData())
 		}
@@ -44,13 +49,15 @@ func sample(b *wire.Batch, keep int) {
 		case m.GetRetracts() != 0 || m.GetModerator():
 			kept = append(kept, m)
 		case len(ordinary) < keep:
-			kept, ordinary = append(kept, m), append(ordinary, m)
+			kept = append(kept, m)
+			ordinary = append(ordinary, m)
 		case slices.ContainsFunc(ordinary, repeats):
-			b.Merged++
+			batch.Merged++
 		default:
-			b.Dropped++
+			batch.Dropped++
 		}
 	}
+
 	slices.Reverse(kept)
-	b.Messages = kept
+	batch.Messages = kept
 }

@@ -83,10 +83,16 @@ func (r *room) head() uint64 { return r.first + uint64(len(r.log)) - 1 }
 func New() *Server {
 	return &Server{
 		Limits: &wire.Limits{
-			FrameBytes: protocol.MaxClientFrame, MessageBytes: protocol.MaxMessage, Rooms: protocol.MaxRooms,
-			Outstanding: 256, History: protocol.MaxHistory, KeyWindowMs: uint32(protocol.KeyWindow.Milliseconds()),
+			FrameBytes:   protocol.MaxClientFrame,
+			MessageBytes: protocol.MaxMessage,
+			Rooms:        protocol.MaxRooms,
+			Outstanding:  256,
+			History:      protocol.MaxHistory,
+			KeyWindowMs:  uint32(protocol.KeyWindow.Milliseconds()),
 		},
-		rooms: map[string]*room{}, sessions: map[*session]struct{}{}, down: map[string]error{},
+		rooms:    map[string]*room{},
+		sessions: map[*session]struct{}{},
+		down:     map[string]error{},
 	}
 }
 
@@ -101,15 +107,24 @@ func (s *Server) Dial(ctx context.Context, endpoint string) (client.Conn, error)
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+
 	s.nextID++
-	e := &session{s: s, id: fmt.Sprintf("s%d", s.nextID), endpoint: endpoint, orders: map[string]order{}, joined: map[string]bool{}, watches: map[string]bool{}}
-	e.joins = map[string]*wire.Join{}
-	if s.JSON {
-		e.enc = protocol.JSON
+	sess := &session{
+		server:   s,
+		id:       fmt.Sprintf("s%d", s.nextID),
+		endpoint: endpoint,
+		orders:   map[string]order{},
+		joined:   map[string]bool{},
+		watches:  map[string]bool{},
 	}
-	e.cond.L = &s.mu
-	s.sessions[e] = struct{}{}
-	return e, nil
+	sess.joins = map[string]*wire.Join{}
+	if s.JSON {
+		sess.enc = protocol.JSON
+	}
+	sess.cond.L = &s.mu
+
+	s.sessions[sess] = struct{}{}
+	return sess, nil
 }
 
 var errDown = errors.New("connection refused")
@@ -119,9 +134,9 @@ func (s *Server) Down(endpoint string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.down[endpoint] = errDown
-	for e := range s.sessions {
-		if e.endpoint == endpoint {
-			e.breakLocked()
+	for sess := range s.sessions {
+		if sess.endpoint == endpoint {
+			sess.breakLocked()
 		}
 	}
 }
@@ -132,9 +147,9 @@ func (s *Server) Mute(endpoint string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.down[endpoint] = errDown
-	for e := range s.sessions {
-		if e.endpoint == endpoint {
-			e.mute = true
+	for sess := range s.sessions {
+		if sess.endpoint == endpoint {
+			sess.mute = true
 		}
 	}
 }
@@ -143,10 +158,10 @@ func (s *Server) Mute(endpoint string) {
 func (s *Server) Delay(endpoint string, late bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for e := range s.sessions {
-		if e.endpoint == endpoint {
-			e.late = late
-			e.cond.Signal()
+	for sess := range s.sessions {
+		if sess.endpoint == endpoint {
+			sess.late = late
+			sess.cond.Signal()
 		}
 	}
 }
@@ -162,8 +177,8 @@ func (s *Server) Up(endpoint string) {
 func (s *Server) Break() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for e := range s.sessions {
-		e.breakLocked()
+	for sess := range s.sessions {
+		sess.breakLocked()
 	}
 }
 
@@ -171,9 +186,9 @@ func (s *Server) Break() {
 func (s *Server) Push(endpoint string, f *wire.ServerFrame) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for e := range s.sessions {
-		if e.endpoint == endpoint {
-			e.sendLocked(f)
+	for sess := range s.sessions {
+		if sess.endpoint == endpoint {
+			sess.sendLocked(f)
 		}
 	}
 }
@@ -198,7 +213,8 @@ func (s *Server) Trim(name string, first uint64) {
 	defer s.mu.Unlock()
 	r := s.roomLocked(name)
 	for len(r.log) > 0 && r.first < first {
-		r.log, r.first = r.log[1:], r.first+1
+		r.log = r.log[1:]
+		r.first = r.first + 1
 	}
 }
 
@@ -215,8 +231,8 @@ func (s *Server) Connections() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var out []string
-	for e := range s.sessions {
-		out = append(out, e.endpoint)
+	for sess := range s.sessions {
+		out = append(out, sess.endpoint)
 	}
 	return out
 }
@@ -256,9 +272,9 @@ func (r *room) append(m *wire.Message) {
 func (s *Server) appendLocked(name string, m *wire.Message) uint64 {
 	r := s.roomLocked(name)
 	r.append(m)
-	for e := range s.sessions {
-		if e.joined[name] {
-			e.sendLocked(&wire.ServerFrame{Body: &wire.ServerFrame_Batch{Batch: &wire.Batch{
+	for sess := range s.sessions {
+		if sess.joined[name] {
+			sess.sendLocked(&wire.ServerFrame{Body: &wire.ServerFrame_Batch{Batch: &wire.Batch{
 				Room: name, Epoch: r.epoch, Messages: []*wire.Message{m},
 			}}})
 		}
@@ -271,8 +287,8 @@ func (s *Server) Unread() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := 0
-	for e := range s.sessions {
-		n += len(e.out)
+	for sess := range s.sessions {
+		n += len(sess.out)
 	}
 	return n
 }

@@ -18,7 +18,7 @@ import (
 // A session is one connection: both the client.Conn and the edge behind it. Commands run
 // on the goroutine that writes them.
 type session struct {
-	s        *Server
+	server   *Server
 	id       string
 	endpoint string
 	enc      protocol.Encoding
@@ -41,138 +41,144 @@ type session struct {
 }
 
 // ReadFrame returns the next frame from the server.
-func (e *session) ReadFrame() ([]byte, error) {
-	if len(e.reading) == 0 {
-		e.s.mu.Lock()
-		for (len(e.out) == 0 || e.late) && !e.broken {
-			e.cond.Wait()
+func (sess *session) ReadFrame() ([]byte, error) {
+	if len(sess.reading) == 0 {
+		sess.server.mu.Lock()
+		for (len(sess.out) == 0 || sess.late) && !sess.broken {
+			sess.cond.Wait()
 		}
-		e.reading, e.out = e.out, nil
-		e.s.mu.Unlock()
-		if len(e.reading) == 0 {
+		sess.reading = sess.out
+		sess.out = nil
+		sess.server.mu.Unlock()
+		if len(sess.reading) == 0 {
 			return nil, io.ErrUnexpectedEOF
 		}
 	}
+
 	var frame []byte
 	var err error
-	if e.enc == protocol.JSON {
-		frame, e.reading, _ = bytes.Cut(e.reading, []byte{'\n'})
+	if sess.enc == protocol.JSON {
+		frame, sess.reading, _ = bytes.Cut(sess.reading, []byte{'\n'})
 	} else {
-		frame, e.reading, err = protocol.NextFrame(e.reading, protocol.MaxServerFrame)
+		frame, sess.reading, err = protocol.NextFrame(sess.reading, protocol.MaxServerFrame)
 	}
 	return frame, err
 }
 
 // WriteFrames executes the commands in image.
-func (e *session) WriteFrames(image []byte) error {
-	e.s.mu.Lock()
-	defer e.s.mu.Unlock()
+func (sess *session) WriteFrames(image []byte) error {
+	sess.server.mu.Lock()
+	defer sess.server.mu.Unlock()
 	for len(image) > 0 {
-		if e.broken {
+		if sess.broken {
 			return io.ErrClosedPipe
 		}
+
 		var raw []byte
 		var err error
-		if e.enc == protocol.JSON {
+		if sess.enc == protocol.JSON {
 			raw, image, _ = bytes.Cut(image, []byte{'\n'})
 		} else if raw, image, err = protocol.NextFrame(image, protocol.MaxClientFrame); err != nil {
 			return err
 		}
-		f, err := protocol.DecodeClient(e.enc, raw)
+
+		f, err := protocol.DecodeClient(sess.enc, raw)
 		if err != nil {
 			return err
 		}
-		e.handleLocked(f)
+		sess.handleLocked(f)
 	}
 	return nil
 }
 
 // Close breaks the connection.
-func (e *session) Close() error {
-	e.s.mu.Lock()
-	defer e.s.mu.Unlock()
-	e.breakLocked()
+func (sess *session) Close() error {
+	sess.server.mu.Lock()
+	defer sess.server.mu.Unlock()
+	sess.breakLocked()
 	return nil
 }
 
-func (e *session) breakLocked() {
-	if !e.broken {
-		e.broken = true
-		delete(e.s.sessions, e)
-		e.cond.Broadcast()
+func (sess *session) breakLocked() {
+	if !sess.broken {
+		sess.broken = true
+		delete(sess.server.sessions, sess)
+		sess.cond.Broadcast()
 	}
 }
 
-func (e *session) sendLocked(f *wire.ServerFrame) {
-	if e.mute {
+func (sess *session) sendLocked(f *wire.ServerFrame) {
+	if sess.mute {
 		return
 	}
-	if e.s.Deliver != nil {
-		f = e.s.Deliver(f)
+	if sess.server.Deliver != nil {
+		f = sess.server.Deliver(f)
 		if f == nil {
 			return
 		}
 	}
-	e.out = protocol.AppendServer(e.out, e.enc, f)
-	e.cond.Signal()
+	sess.out = protocol.AppendServer(sess.out, sess.enc, f)
+	sess.cond.Signal()
 }
 
-func (e *session) handleLocked(f *wire.ClientFrame) {
-	if e.mute {
+func (sess *session) handleLocked(f *wire.ClientFrame) {
+	if sess.mute {
 		return
 	}
+
 	var reply *wire.ServerFrame
-	if hook := e.s.Command; hook != nil && f.GetConnect() == nil {
-		reply = hook(e.endpoint, f)
+	if hook := sess.server.Command; hook != nil && f.GetConnect() == nil {
+		reply = hook(sess.endpoint, f)
 		if p := f.GetPublish(); p != nil && reply.GetError() != nil {
-			e.advanceOrderLocked(p, reply)
+			sess.advanceOrderLocked(p, reply)
 		}
 	}
 	if reply == nil {
-		reply = e.respondLocked(f)
+		reply = sess.respondLocked(f)
 	}
-	if reply != nil && !e.broken {
+
+	if reply != nil && !sess.broken {
 		reply.Id = f.GetId()
-		e.sendLocked(reply)
+		sess.sendLocked(reply)
 		if reply.GetClose() != nil {
-			e.breakLocked()
+			sess.breakLocked()
 		}
 	}
 }
 
-func (e *session) respondLocked(f *wire.ClientFrame) *wire.ServerFrame {
+func (sess *session) respondLocked(f *wire.ClientFrame) *wire.ServerFrame {
 	switch c := f.GetCommand().(type) {
 	case *wire.ClientFrame_Connect:
-		return e.connectLocked(c.Connect)
+		return sess.connectLocked(c.Connect)
 	case *wire.ClientFrame_Refresh:
-		e.s.tokens = append(e.s.tokens, c.Refresh.GetToken())
-		return &wire.ServerFrame{Body: &wire.ServerFrame_Refreshed{Refreshed: &wire.Refreshed{ExpiresMs: e.s.expiry()}}}
+		sess.server.tokens = append(sess.server.tokens, c.Refresh.GetToken())
+		return &wire.ServerFrame{Body: &wire.ServerFrame_Refreshed{Refreshed: &wire.Refreshed{ExpiresMs: sess.server.expiry()}}}
 	case *wire.ClientFrame_Join:
-		return e.joinLocked(c.Join)
+		return sess.joinLocked(c.Join)
 	case *wire.ClientFrame_Leave:
-		if !e.joined[c.Leave.GetRoom()] {
+		if !sess.joined[c.Leave.GetRoom()] {
 			return Refusal(&protocol.Error{Code: protocol.NotJoined})
 		}
-		delete(e.joined, c.Leave.GetRoom())
+		delete(sess.joined, c.Leave.GetRoom())
 		return &wire.ServerFrame{Body: &wire.ServerFrame_Left{Left: &wire.Left{Room: c.Leave.GetRoom()}}}
 	case *wire.ClientFrame_Publish:
-		return e.publishLocked(c.Publish)
+		return sess.publishLocked(c.Publish)
 	case *wire.ClientFrame_History:
-		return e.historyLocked(c.History)
+		return sess.historyLocked(c.History)
 	case *wire.ClientFrame_Members:
-		return e.membersLocked(c.Members)
+		return sess.membersLocked(c.Members)
 	case *wire.ClientFrame_Moderate:
-		return e.moderateLocked(c.Moderate)
+		return sess.moderateLocked(c.Moderate)
 	case *wire.ClientFrame_Configure:
-		return e.configureLocked(c.Configure)
+		return sess.configureLocked(c.Configure)
 	case *wire.ClientFrame_Review:
-		return e.reviewLocked(c.Review)
+		return sess.reviewLocked(c.Review)
 	case *wire.ClientFrame_Sanctions:
-		return e.sanctionsLocked(c.Sanctions)
+		return sess.sanctionsLocked(c.Sanctions)
 	case *wire.ClientFrame_React:
-		return e.reactLocked(c.React)
+		return sess.reactLocked(c.React)
 	case *wire.ClientFrame_WatchReactions:
-		return e.watchLocked(c.WatchReactions.GetRoom())
+		return sess.watchLocked(c.WatchReactions.GetRoom())
 	case *wire.ClientFrame_Ping:
 		return &wire.ServerFrame{Body: &wire.ServerFrame_Pong{Pong: &wire.Pong{TimeMs: time.Now().UnixMilli()}}}
 	}
@@ -196,80 +202,106 @@ func (s *Server) expiry() int64 {
 	return time.Now().Add(s.TokenLife).UnixMilli()
 }
 
-func (e *session) connectLocked(c *wire.Connect) *wire.ServerFrame {
-	e.s.tokens = append(e.s.tokens, c.GetToken())
-	if e.s.Connect != nil {
-		if reply := e.s.Connect(e.endpoint, c); reply != nil {
+func (sess *session) connectLocked(c *wire.Connect) *wire.ServerFrame {
+	sess.server.tokens = append(sess.server.tokens, c.GetToken())
+	if sess.server.Connect != nil {
+		if reply := sess.server.Connect(sess.endpoint, c); reply != nil {
 			return reply
 		}
 	}
-	e.user, e.name = "anonymous", ""
-	if t := c.GetToken(); t != "" {
-		e.user = t
-		if name, ok := strings.CutPrefix(t, "anonymous:"); ok {
-			e.user, e.name = name, protocol.CleanName(name)
+
+	sess.user = "anonymous"
+	sess.name = ""
+	if token := c.GetToken(); token != "" {
+		sess.user = token
+		if name, ok := strings.CutPrefix(token, "anonymous:"); ok {
+			sess.user = name
+			sess.name = protocol.CleanName(name)
 		}
 	}
+
 	return &wire.ServerFrame{Body: &wire.ServerFrame_Connected{Connected: &wire.Connected{
-		Session: e.id, User: e.user, Name: e.name, Region: cmp.Or(e.s.Regions[e.endpoint], "local"), Edge: e.endpoint, Limits: e.s.Limits, Heartbeat: e.s.Heartbeat,
-		ExpiresMs: e.s.expiry(), Endpoints: e.s.Endpoints, Resume: e.id, TimeMs: time.Now().UnixMilli(),
+		Session:   sess.id,
+		User:      sess.user,
+		Name:      sess.name,
+		Region:    cmp.Or(sess.server.Regions[sess.endpoint], "local"),
+		Edge:      sess.endpoint,
+		Limits:    sess.server.Limits,
+		Heartbeat: sess.server.Heartbeat,
+		ExpiresMs: sess.server.expiry(),
+		Endpoints: sess.server.Endpoints,
+		Resume:    sess.id,
+		TimeMs:    time.Now().UnixMilli(),
 	}}}
 }
 
-func (e *session) joinLocked(j *wire.Join) *wire.ServerFrame {
-	if e.joined[j.GetRoom()] {
+func (sess *session) joinLocked(j *wire.Join) *wire.ServerFrame {
+	if sess.joined[j.GetRoom()] {
 		return Refusal(&protocol.Error{Code: protocol.AlreadyJoined})
 	}
-	if refusal := e.checkReaderLocked(j.GetRoom()); refusal != nil {
+	if refusal := sess.checkReaderLocked(j.GetRoom()); refusal != nil {
 		return refusal
 	}
 	if err := protocol.CheckDeliverRate(j.GetDeliverRate()); err != nil {
 		return Refusal(&protocol.Error{Code: protocol.BadArgument, Message: err.Error()})
 	}
-	r := e.s.roomLocked(j.GetRoom())
+
+	r := sess.server.roomLocked(j.GetRoom())
 	resumes := j.Since != nil && cmp.Or(j.GetEpoch(), r.epoch) == r.epoch
 	switch {
 	case j.GetRecent() > protocol.MaxRecent:
 		return tooHigh("recent", protocol.MaxRecent)
-	case len(e.joined) >= cmp.Or(int(e.s.Limits.GetRooms()), protocol.MaxRooms):
+	case len(sess.joined) >= cmp.Or(int(sess.server.Limits.GetRooms()), protocol.MaxRooms):
 		return refuse(protocol.TooManyRooms, "this connection is in too many rooms; leave one first")
 	case resumes && j.GetSince() > r.head():
 		return Refusal(&protocol.Error{Code: protocol.Future, Message: "since is beyond the room's newest message", First: r.first, Head: r.head(), Epoch: r.epoch})
 	}
+
 	r.exists = true
-	e.joins[j.GetRoom()] = j
-	e.joined[j.GetRoom()] = true
-	delete(e.watches, j.GetRoom())
-	m := &wire.Joined{
-		Room: j.GetRoom(), Epoch: r.epoch, Head: r.head(), First: r.first, Members: e.s.countLocked(j.GetRoom()), Survive: "zone",
-		State: e.stateLocked(j.GetRoom()),
+	sess.joins[j.GetRoom()] = j
+	sess.joined[j.GetRoom()] = true
+	delete(sess.watches, j.GetRoom())
+
+	joined := &wire.Joined{
+		Room:    j.GetRoom(),
+		Epoch:   r.epoch,
+		Head:    r.head(),
+		First:   r.first,
+		Members: sess.server.countLocked(j.GetRoom()),
+		Survive: "zone",
+		State:   sess.stateLocked(j.GetRoom()),
 	}
-	m.Role, m.Rights = e.rightsLocked(j.GetRoom())
+	joined.Role, joined.Rights = sess.rightsLocked(j.GetRoom())
+
+	// Send the recent messages or, if the client resumes, those that it has missed.
 	from := max(r.first, r.head()+1-min(uint64(j.GetRecent()), r.head()))
 	switch {
 	case j.Since == nil:
 	case !resumes:
-		m.Gap = &wire.Gap{Room: j.GetRoom(), Reason: "epoch", Epoch: r.epoch, First: j.GetSince() + 1}
+		joined.Gap = &wire.Gap{Room: j.GetRoom(), Reason: "epoch", Epoch: r.epoch, First: j.GetSince() + 1}
 	default:
 		from = j.GetSince() + 1
-		m.Recovered = from >= r.first
-		if !m.Recovered {
-			m.Gap = &wire.Gap{Room: j.GetRoom(), Reason: "trimmed", Epoch: r.epoch, First: from, Last: r.first - 1}
+		joined.Recovered = from >= r.first
+		if !joined.Recovered {
+			joined.Gap = &wire.Gap{Room: j.GetRoom(), Reason: "trimmed", Epoch: r.epoch, First: from, Last: r.first - 1}
 			from = r.first
 		}
 	}
 	if from <= r.head() {
-		m.Messages = r.log[from-r.first:]
+		joined.Messages = r.log[from-r.first:]
 	}
-	return &wire.ServerFrame{Body: &wire.ServerFrame_Joined{Joined: m}}
+	return &wire.ServerFrame{Body: &wire.ServerFrame_Joined{Joined: joined}}
 }
 
-func (e *session) historyLocked(h *wire.History) *wire.ServerFrame {
-	r := e.s.roomLocked(h.GetRoom())
-	if refusal := cmp.Or(e.checkReaderLocked(h.GetRoom()), r.checkHistory(h)); refusal != nil {
+func (sess *session) historyLocked(h *wire.History) *wire.ServerFrame {
+	r := sess.server.roomLocked(h.GetRoom())
+	if refusal := cmp.Or(sess.checkReaderLocked(h.GetRoom()), r.checkHistory(h)); refusal != nil {
 		return refusal
 	}
-	low, high := max(h.GetFrom(), r.first), r.head()
+
+	// The page has the seqs from low to high, inclusive.
+	low := max(h.GetFrom(), r.first)
+	high := r.head()
 	var timeSeq uint64
 	if h.GetTimeMs() != 0 {
 		older := uint64(sort.Search(len(r.log), func(i int) bool { return uint64(r.log[i].GetTimeMs()) >= h.GetTimeMs() }))
@@ -279,53 +311,58 @@ func (e *session) historyLocked(h *wire.History) *wire.ServerFrame {
 			high = timeSeq - 1
 		}
 	}
-	if n := uint64(cmp.Or(h.GetLimit(), protocol.MaxHistory)); h.GetReverse() {
+
+	limit := uint64(cmp.Or(h.GetLimit(), protocol.MaxHistory))
+	if h.GetReverse() {
 		if h.GetFrom() != 0 {
 			high = min(high, h.GetFrom())
 		}
 		low = r.first
-		if high >= n {
-			low = max(low, high-n+1)
+		if high >= limit {
+			low = max(low, high-limit+1)
 		}
 	} else {
-		high = min(high, low+n-1)
+		high = min(high, low+limit-1)
 	}
-	m := &wire.Messages{Room: h.GetRoom(), Epoch: r.epoch, First: r.first, Head: r.head(), TimeSeq: timeSeq}
+
+	page := &wire.Messages{Room: h.GetRoom(), Epoch: r.epoch, First: r.first, Head: r.head(), TimeSeq: timeSeq}
 	if low <= high {
-		m.Messages = r.log[low-r.first : high-r.first+1]
-		m.More = h.GetReverse() && low > r.first || !h.GetReverse() && high < r.head()
+		page.Messages = r.log[low-r.first : high-r.first+1]
+		page.More = h.GetReverse() && low > r.first || !h.GetReverse() && high < r.head()
 	}
-	return &wire.ServerFrame{Body: &wire.ServerFrame_Messages{Messages: m}}
+	return &wire.ServerFrame{Body: &wire.ServerFrame_Messages{Messages: page}}
 }
 
-func (e *session) membersLocked(m *wire.Members) *wire.ServerFrame {
-	switch refusal := e.checkReaderLocked(m.GetRoom()); {
+func (sess *session) membersLocked(m *wire.Members) *wire.ServerFrame {
+	switch refusal := sess.checkReaderLocked(m.GetRoom()); {
 	case refusal != nil:
 		return refusal
 	case m.GetLimit() > protocol.MaxMembers:
 		return tooHigh("limit", protocol.MaxMembers)
-	case !e.s.roomLocked(m.GetRoom()).exists:
+	case !sess.server.roomLocked(m.GetRoom()).exists:
 		return noSuchRoom()
 	}
+
 	byUser := map[string]*wire.Member{}
-	for other := range e.s.sessions {
+	for other := range sess.server.sessions {
 		if !other.joined[m.GetRoom()] {
 			continue
 		}
 		if byUser[other.user] == nil {
-			byUser[other.user] = &wire.Member{User: other.user, Name: other.name, Profile: e.s.Profiles[other.user]}
+			byUser[other.user] = &wire.Member{User: other.user, Name: other.name, Profile: sess.server.Profiles[other.user]}
 		}
 		byUser[other.user].Sessions++
 	}
+
 	members := slices.SortedFunc(maps.Values(byUser), func(a, b *wire.Member) int { return strings.Compare(a.GetUser(), b.GetUser()) })
-	page := &wire.MembersPage{Room: m.GetRoom(), Total: e.s.countLocked(m.GetRoom())}
+	page := &wire.MembersPage{Room: m.GetRoom(), Total: sess.server.countLocked(m.GetRoom())}
 	page.Members, page.Cursor = pageOf(members, m.GetCursor(), cmp.Or(m.GetLimit(), protocol.MaxMembers))
 	return &wire.ServerFrame{Body: &wire.ServerFrame_Members{Members: page}}
 }
 
 func (s *Server) countLocked(name string) (n uint64) {
-	for e := range s.sessions {
-		if e.joined[name] {
+	for sess := range s.sessions {
+		if sess.joined[name] {
 			n++
 		}
 	}

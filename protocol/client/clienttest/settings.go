@@ -19,11 +19,13 @@ func (r *room) message(seq uint64) *wire.Message {
 	return r.log[seq-r.first]
 }
 
-func (e *session) configureLocked(c *wire.Configure) *wire.ServerFrame {
-	if refusal := cmp.Or(e.checkReaderLocked(c.GetRoom()), refuseIf(protocol.CheckConfigure(c))); refusal != nil {
+func (sess *session) configureLocked(c *wire.Configure) *wire.ServerFrame {
+	if refusal := cmp.Or(sess.checkReaderLocked(c.GetRoom()), refuseIf(protocol.CheckConfigure(c))); refusal != nil {
 		return refusal
 	}
-	r, role := e.s.roomLocked(c.GetRoom()), e.roleLocked(c.GetRoom())
+
+	r := sess.server.roomLocked(c.GetRoom())
+	role := sess.roleLocked(c.GetRoom())
 	if len(protocol.ChangedSettings(c)) > 0 && !moderates(role) {
 		return notAModerator()
 	}
@@ -32,6 +34,7 @@ func (e *session) configureLocked(c *wire.Configure) *wire.ServerFrame {
 			return refusal
 		}
 	}
+
 	switch next := r.patchedSettings(c); {
 	case proto.Equal(next, cmp.Or(r.settings, &wire.Settings{})): // a repeated command is no conflict
 	case c.IfVersion != nil && c.GetIfVersion() != r.settings.GetVersion():
@@ -41,8 +44,9 @@ func (e *session) configureLocked(c *wire.Configure) *wire.ServerFrame {
 	case next.GetWriters() == protocol.WritersTags && len(next.GetTags()) == 0:
 		return refuse(protocol.BadArgument, `writers "tags" needs at least one tag`)
 	default:
-		e.s.changeLocked(c)
+		sess.server.changeLocked(c)
 	}
+
 	shown := cmp.Or(r.settings, &wire.Settings{})
 	if !moderates(role) {
 		shown = protocol.PublicSettings(shown)
@@ -58,6 +62,7 @@ func (r *room) patchedSettings(c *wire.Configure) *wire.Settings {
 		fields.Clear(fields.Descriptor().Fields().ByName(protoreflect.Name(name)))
 	}
 	proto.Merge(next, c.GetSet())
+
 	if pinned := c.GetSet().GetPinned(); pinned != nil {
 		next.Pinned = r.message(pinned.GetSeq())
 	}
@@ -84,27 +89,27 @@ func (s *Server) unpinLocked(name string, removed bool) {
 
 // pushStateLocked sends a room's state, with their rights, to its members or only to its moderators.
 func (s *Server) pushStateLocked(name string, onlyModerators bool) {
-	for e := range s.sessions {
-		if e.joined[name] && (!onlyModerators || moderates(e.roleLocked(name))) {
-			e.pushStateLocked(name)
+	for sess := range s.sessions {
+		if sess.joined[name] && (!onlyModerators || moderates(sess.roleLocked(name))) {
+			sess.pushStateLocked(name)
 		}
 	}
 }
 
-func (e *session) pushStateLocked(name string) {
-	state := e.stateLocked(name)
-	state.Role, state.Rights = e.rightsLocked(name)
-	e.sendLocked(&wire.ServerFrame{Body: &wire.ServerFrame_Room{Room: state}})
+func (sess *session) pushStateLocked(name string) {
+	state := sess.stateLocked(name)
+	state.Role, state.Rights = sess.rightsLocked(name)
+	sess.sendLocked(&wire.ServerFrame{Body: &wire.ServerFrame_Room{Room: state}})
 }
 
 // mayWriteLocked reports whether the setting writers lets the user publish.
-func (e *session) mayWriteLocked(name string) bool {
-	settings := e.s.roomLocked(name).settings
+func (sess *session) mayWriteLocked(name string) bool {
+	settings := sess.server.roomLocked(name).settings
 	switch writers := settings.GetWriters(); {
-	case writers == "" || moderates(e.roleLocked(name)):
+	case writers == "" || moderates(sess.roleLocked(name)):
 		return true
 	case writers == protocol.WritersTags:
-		return slices.ContainsFunc(e.s.Tags[e.user], func(tag string) bool { return slices.Contains(settings.GetTags(), tag) })
+		return slices.ContainsFunc(sess.server.Tags[sess.user], func(tag string) bool { return slices.Contains(settings.GetTags(), tag) })
 	}
 	return false
 }
