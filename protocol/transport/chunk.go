@@ -29,10 +29,12 @@ func SendChunk(to Conn, data []byte) error {
 	case c.busy:
 		return ErrBusy
 	}
+
 	pooled := chunkBuffers.Get().(*[]byte)
 	defer chunkBuffers.Put(pooled)
 	chunk := AppendChunk((*pooled)[:0], data)
 	*pooled = chunk
+
 	n, err := c.writeNow(chunk)
 	if err != nil {
 		c.closed = true
@@ -42,11 +44,14 @@ func SendChunk(to Conn, data []byte) error {
 	if n == len(chunk) && !c.secure.backedUp() {
 		return nil
 	}
+
+	// The pooled buffer is reused, so keep the unwritten rest as a copy of the header and a reference to data.
 	header := append([]byte(nil), chunk[:len(chunk)-len(data)-len(crlf)]...)
 	parts := [][]byte{header, data, crlf}
 	for i, part := range parts {
 		written := min(n, len(part))
-		parts[i], n = part[written:], n-written
+		parts[i] = part[written:]
+		n = n - written
 	}
 	c.writeLater(parts[0], parts[1:]...)
 	return nil

@@ -89,13 +89,19 @@ func dialWebSocket(ctx context.Context, u *url.URL, o DialOptions) (*ClientConn,
 	if u.Path == "" || u.Path == "/" {
 		u.Path = WebSocketPath
 	}
+
 	d := websocket.Dialer{
-		Proxy: http.ProxyFromEnvironment, TLSClientConfig: o.TLS, Subprotocols: []string{SubprotocolProto},
-		ReadBufferSize: 4 << 10, WriteBufferSize: 4 << 10, EnableCompression: o.Compress,
+		Proxy:             http.ProxyFromEnvironment,
+		TLSClientConfig:   o.TLS,
+		Subprotocols:      []string{SubprotocolProto},
+		ReadBufferSize:    4 << 10,
+		WriteBufferSize:   4 << 10,
+		EnableCompression: o.Compress,
 	}
 	if o.Encoding == JSON {
 		d.Subprotocols = []string{SubprotocolJSON}
 	}
+
 	ws, res, err := d.DialContext(ctx, u.String(), o.Header)
 	if err != nil {
 		return nil, dialError(u, res, err)
@@ -104,6 +110,7 @@ func dialWebSocket(ctx context.Context, u *url.URL, o DialOptions) (*ClientConn,
 		_ = ws.Close()
 		return nil, fmt.Errorf("dial %s: the server does not speak %s", u.Redacted(), d.Subprotocols[0])
 	}
+
 	ws.SetReadLimit(maxServerMessage)
 	ws.EnableWriteCompression(false)
 	return &ClientConn{nc: ws.NetConn(), ws: ws, enc: o.Encoding}, nil
@@ -169,6 +176,7 @@ func (c *ClientConn) next() ([]byte, error) {
 	if c.ws == nil {
 		return c.nextInStream()
 	}
+
 	for {
 		frame, rest, err := c.splitFrame(c.rest)
 		if err != nil || frame != nil {
@@ -224,6 +232,7 @@ func (c *ClientConn) nextInStream() ([]byte, error) {
 	if size == 0 || size > protocol.MaxServerFrame {
 		return nil, protocol.Errorf(protocol.CloseMalformed, "a frame of %d bytes from the server", size)
 	}
+
 	if uint64(cap(c.buf)) < size {
 		c.buf = make([]byte, size)
 	}
@@ -241,17 +250,19 @@ const writeTimeout = 15 * time.Second
 func (c *ClientConn) WriteFrames(frames []byte) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	late := time.Now().Add(writeTimeout)
+	deadline := time.Now().Add(writeTimeout)
 	if c.ws == nil {
-		_ = c.nc.SetWriteDeadline(late)
+		_ = c.nc.SetWriteDeadline(deadline)
 		_, err := c.nc.Write(frames)
 		return err
 	}
-	_ = c.ws.SetWriteDeadline(late) // each message applies this deadline to the connection
+
+	_ = c.ws.SetWriteDeadline(deadline) // each message applies this deadline to the connection
 	kind := websocket.BinaryMessage
 	if c.enc == JSON {
 		kind = websocket.TextMessage
 	}
+
 	for len(frames) > 0 {
 		n, err := c.fit(frames)
 		if err != nil {
@@ -270,6 +281,7 @@ func (c *ClientConn) fit(frames []byte) (int, error) {
 	if len(frames) <= protocol.MaxClientFrame {
 		return len(frames), nil
 	}
+
 	n := 0
 	for n < len(frames) {
 		size := bytes.IndexByte(frames[n:], '\n') + 1
@@ -280,6 +292,7 @@ func (c *ClientConn) fit(frames []byte) (int, error) {
 			}
 			size = len(frames) - n - len(rest)
 		}
+
 		if size <= 0 {
 			return 0, errors.New("write frames: the last frame is not complete")
 		}

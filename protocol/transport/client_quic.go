@@ -36,6 +36,7 @@ func dialWebTransport(ctx context.Context, u *url.URL, o DialOptions) (*ClientCo
 	if u.Port() == "" {
 		u.Host = net.JoinHostPort(u.Hostname(), "443")
 	}
+
 	d := webtransport.Transport{
 		TLSClientConfig: clientTLS(o, http3.NextProtoH3), QUICConfig: quicConfig(quicHandshake),
 		DialAddr: func(ctx context.Context, address string, config *tls.Config, _ *quic.Config) (*quic.Conn, error) {
@@ -61,6 +62,7 @@ func dialUDP(ctx context.Context, resolve dialer.Lookup, address string, config 
 		config = config.Clone()
 		config.ServerName = host
 	}
+
 	addresses := []string{address}
 	if _, err := netip.ParseAddr(host); err != nil {
 		ips, err := resolve(ctx, "ip", host)
@@ -72,6 +74,7 @@ func dialUDP(ctx context.Context, resolve dialer.Lookup, address string, config 
 			addresses = append(addresses, net.JoinHostPort(ip.Unmap().String(), port))
 		}
 	}
+
 	first, err := dialer.Race(ctx, func(ctx context.Context, address string) (quicCarrier, error) {
 		conn, err := quic.DialAddr(ctx, address, config, quicConfig(quicHandshake))
 		return quicCarrier{conn}, err
@@ -83,20 +86,21 @@ func dialUDP(ctx context.Context, resolve dialer.Lookup, address string, config 
 // first one. So a network that blocks one family costs only one attempt (RFC 8305,
 // section 4).
 func inTurns(ips []netip.Addr) []netip.Addr {
-	var like, other []netip.Addr
+	var sameFamily, otherFamily []netip.Addr
 	for _, ip := range ips {
 		if ip.Unmap().Is4() == ips[0].Unmap().Is4() {
-			like = append(like, ip)
+			sameFamily = append(sameFamily, ip)
 		} else {
-			other = append(other, ip)
+			otherFamily = append(otherFamily, ip)
 		}
 	}
+
 	out := make([]netip.Addr, 0, len(ips))
-	for len(like) > 0 && len(other) > 0 {
-		out = append(out, like[0], other[0])
-		like, other = like[1:], other[1:]
+	for len(sameFamily) > 0 && len(otherFamily) > 0 {
+		out = append(out, sameFamily[0], otherFamily[0])
+		sameFamily, otherFamily = sameFamily[1:], otherFamily[1:]
 	}
-	return append(append(out, like...), other...)
+	return append(append(out, sameFamily...), otherFamily...)
 }
 
 func newQUICClient(c carrier, u *url.URL) (*ClientConn, error) {

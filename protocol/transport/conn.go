@@ -106,35 +106,44 @@ func (c *conn) writeLater(encoded []byte, next ...[]byte) {
 // drain writes the rest of a write and its next parts, and then any waiting pong and last frames.
 func (c *conn) drain(encoded []byte, next [][]byte) {
 	defer c.writers.Done()
+
 	// ending is read together with busy. If CloseWith comes later, it ends the writes itself,
 	// and may have started another goroutine for its write.
 	ending := false
 	for more := true; more; {
 		if err := c.push(encoded); err != nil {
 			c.mu.Lock()
+			// The reader gets any other error itself.
 			if errors.Is(err, os.ErrDeadlineExceeded) && c.cause == nil {
 				c.cause = protocol.Errorf(protocol.CloseSlow, "nothing could be sent for %s", c.opts.WriteStall)
-			} // the reader gets any other error itself
+			}
 			c.closed = true
 			c.mu.Unlock()
 			c.abort()
 			return
 		}
+
 		c.mu.Lock()
 		switch {
 		case len(next) > 0:
-			encoded, next = next[0], next[1:]
+			encoded = next[0]
+			next = next[1:]
 		case c.pong != nil:
-			encoded, c.pong = c.pong, nil
+			encoded = c.pong
+			c.pong = nil
 		case c.last != nil:
-			encoded, c.last = c.last, nil
+			encoded = c.last
+			c.last = nil
 		default:
-			more, c.busy, ending = false, false, c.closing.Load()
+			more = false
+			c.busy = false
+			ending = c.closing.Load()
 			c.writing.Store(0)
 			_ = c.nc.SetWriteDeadline(time.Time{}) // otherwise an expired deadline would fail the next Send
 		}
 		c.mu.Unlock()
 	}
+
 	if ending {
 		c.endWrites()
 		_ = c.push(nil) // TLS ends with an alert, which may not have fitted
@@ -142,6 +151,7 @@ func (c *conn) drain(encoded []byte, next [][]byte) {
 	if c.closing.Load() {
 		return
 	}
+
 	c.mu.Lock()
 	handler := c.handler
 	c.missed = handler == nil
@@ -175,15 +185,16 @@ func (c *conn) push(encoded []byte) error {
 			limit = c.opts.CloseWait
 		}
 		_ = c.nc.SetWriteDeadline(time.Now().Add(limit))
+
 		var n int
 		var err error
 		progress := false
 		switch {
 		case c.raw != nil:
 			// The queue can be far above sendQueue, so a slow client may read for long before more fits.
-			before := notSent(c.raw)
+			queuedBefore := notSent(c.raw)
 			n, err = c.nc.Write(encoded)
-			progress = n > 0 || notSent(c.raw) < before
+			progress = n > 0 || notSent(c.raw) < queuedBefore
 		case c.secure.backedUp():
 			progress, err = c.secure.flush()
 		case c.secure != nil:
@@ -195,8 +206,9 @@ func (c *conn) push(encoded []byte) error {
 			n, err = c.nc.Write(encoded[:min(len(encoded), writeChunk)])
 		}
 		encoded = encoded[n:]
-		late := errors.Is(err, os.ErrDeadlineExceeded)
-		if err == nil || late && progress && !c.closing.Load() {
+
+		timedOut := errors.Is(err, os.ErrDeadlineExceeded)
+		if err == nil || timedOut && progress && !c.closing.Load() {
 			continue
 		}
 		return err
@@ -233,16 +245,19 @@ func (c *conn) closeWith(encoded []byte, status uint16, cause *protocol.Error) {
 		}
 		encoded = appendWSClose(encoded[:len(encoded):len(encoded)], status, reason)
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed || c.closing.Load() {
 		return
 	}
+
 	c.closing.Store(true)
 	c.cause = cause
 	if tcp := tcpOf(c.nc); tcp != nil && c.busy && status == uint16(protocol.CloseOverloaded) {
 		_ = tcp.SetLinger(0) // otherwise the kernel would keep the queue after CloseWait
 	}
+
 	_ = c.nc.SetReadDeadline(time.Now().Add(c.opts.CloseWait))
 	defer c.wake() // a parked connection would not notice the deadline
 	if c.busy {
@@ -251,12 +266,14 @@ func (c *conn) closeWith(encoded []byte, status uint16, cause *protocol.Error) {
 		_ = c.nc.SetWriteDeadline(time.Now().Add(c.opts.CloseWait))
 		return
 	}
+
 	if len(encoded) > 0 && c.write(encoded) != nil {
 		return
 	}
 	if c.busy {
-		return
+		return // drain writes the rest, and then ends the writes
 	}
+
 	c.endWrites()
 	if c.secure.backedUp() {
 		c.writeLater(nil)

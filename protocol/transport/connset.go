@@ -53,6 +53,7 @@ func (s *connSet) start(nc net.Conn, info Info, accept Accept, ready func(*conn)
 	default:
 		c.in.parser = new(wsParser)
 	}
+
 	s.mu.Lock()
 	if s.closed {
 		s.mu.Unlock()
@@ -60,6 +61,7 @@ func (s *connSet) start(nc net.Conn, info Info, accept Accept, ready func(*conn)
 		_ = nc.Close()
 		return
 	}
+
 	s.lastID++
 	c.id = s.lastID
 	if c.socket() != nil && !s.portable {
@@ -71,6 +73,7 @@ func (s *connSet) start(nc net.Conn, info Info, accept Accept, ready func(*conn)
 	s.conns[c.id] = c
 	s.wg.Add(1)
 	s.mu.Unlock()
+
 	if p := c.parking.poller; p != nil {
 		p.workers.run(func() { s.run(c, accept, ready) })
 		return
@@ -98,12 +101,15 @@ func (s *connSet) run(c *conn, accept Accept, ready func(*conn) error) {
 			return
 		}
 	}
+
 	c.unblockTLS()
 	if handler := accept(c); handler != nil {
 		c.setHandler(handler)
 		c.serve()
 		return
 	}
+
+	// The connection was refused. If a reason was sent, give the client time to read it.
 	if c.closing.Load() {
 		c.linger()
 	}
@@ -135,10 +141,12 @@ func (s *connSet) remove(c *conn) {
 // wait returns when every connection has ended.
 func (s *connSet) wait() {
 	s.wg.Wait()
+
 	var unused *poller
 	s.mu.Lock()
 	if len(s.conns) == 0 {
-		unused, s.poller = s.poller, nil
+		unused = s.poller
+		s.poller = nil
 	}
 	s.mu.Unlock()
 	if unused != nil {
@@ -153,6 +161,7 @@ func (s *connSet) close() {
 	s.closed = true
 	conns := slices.Collect(maps.Values(s.conns))
 	s.mu.Unlock()
+
 	cause := &protocol.Error{Code: protocol.CloseDraining, Message: "this edge is stopping; connect to another one"}
 	for _, c := range conns {
 		c.closeWith(s.opts.Close(c.info.Format, cause), uint16(cause.Code), cause)

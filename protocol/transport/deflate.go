@@ -41,6 +41,7 @@ func Deflate(encoded []byte) []byte {
 	if len(encoded) < minDeflate {
 		return encoded
 	}
+
 	payload, _ := splitMessage(encoded)
 	out := bytes.NewBuffer(make([]byte, ImageOverhead, len(encoded)))
 	w := deflaters.Get().(*flate.Writer)
@@ -48,11 +49,14 @@ func Deflate(encoded []byte) []byte {
 	w.Reset(out)
 	_, _ = w.Write(payload) // a bytes.Buffer never fails
 	_ = w.Flush()
+
 	b := out.Bytes()[:out.Len()-len(syncMarker)]
 	size := len(b) - ImageOverhead
 	if size > len(payload)-len(payload)/8 {
 		return encoded
 	}
+
+	// Put the header directly before the payload, in the space that was left for it.
 	header := appendWSHeader(nil, encoded[0]|deflateBit, size)
 	b = b[ImageOverhead-len(header):]
 	copy(b, header)
@@ -85,11 +89,13 @@ func inflate(compressed []byte, limit int) ([]byte, error) {
 	z.in.Reset()
 	z.in.Write(compressed)
 	z.in.WriteString(syncMarker + "\x01" + syncMarker) // and an empty final block, so that the stream ends
+
 	z.out.Reset()
 	err := z.flate.(flate.Resetter).Reset(&z.in, nil)
 	if err == nil {
 		_, err = io.CopyN(&z.out, z.flate, int64(limit)+1)
 	}
+
 	switch {
 	case err == nil:
 		return nil, broken(protocol.CloseTooLarge, 0, "the WebSocket message is larger than the frame limit when it is decompressed")

@@ -35,21 +35,25 @@ func agreeOnDeflate(r *http.Request) bool {
 // acceptable reports whether an offer may be answered by server_no_context_takeover and
 // client_no_context_takeover alone (RFC 7692, section 7.1). Offers with server_max_window_bits are
 // declined, because all members get the same bytes. A client may use any window.
+// An offer is like "permessage-deflate; client_max_window_bits=15".
 func acceptable(offer string) bool {
 	parts := strings.Split(offer, ";")
 	if strings.TrimSpace(parts[0]) != deflateExtension {
 		return false
 	}
+
 	var seen []string
 	for _, part := range parts[1:] {
 		name, value, hasValue := strings.Cut(part, "=")
-		name, valid := strings.TrimSpace(name), false
+		name = strings.TrimSpace(name)
+		valid := false
 		switch name {
 		case "server_no_context_takeover", "client_no_context_takeover":
 			valid = !hasValue
 		case "client_max_window_bits":
 			valid = !hasValue || isWindowBits(strings.TrimSpace(value))
 		}
+
 		if !valid || slices.Contains(seen, name) {
 			return false
 		}

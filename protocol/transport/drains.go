@@ -30,9 +30,11 @@ func (d *drainCounter) read(raw syscall.RawConn, n, size int) {
 	d.left -= int32(n)
 	switch {
 	case n < size || n == 0:
-		d.count, d.left = d.count+1, 0
+		d.count = d.count + 1
+		d.left = 0
 	case d.left <= 0:
-		d.count, d.left = d.count+1, math.MaxInt32
+		d.count = d.count + 1
+		d.left = math.MaxInt32
 		if queued, ok := notRead(raw); ok {
 			d.left = int32(queued)
 		}

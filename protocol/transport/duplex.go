@@ -58,6 +58,7 @@ func newDuplex(c carrier, grace time.Duration) (*duplex, error) {
 		c.shut()
 		return nil, err
 	}
+
 	d := &duplex{carrier: c, out: out, grace: grace, arrived: make(chan struct{}), changed: make(chan struct{})}
 	go func() {
 		defer close(d.arrived)
@@ -87,29 +88,34 @@ func (d *duplex) Read(b []byte) (int, error) {
 func (d *duplex) incoming() (receiver, error) {
 	for {
 		d.mu.Lock()
-		in, failed, by, changed := d.in, d.failed, d.readBy, d.changed
+		in := d.in
+		failed := d.failed
+		deadline := d.readBy
+		changed := d.changed
 		d.mu.Unlock()
+
 		if in != nil || failed != nil {
 			return in, failed
 		}
-		if err := d.await(by, changed); err != nil {
+		if err := d.await(deadline, changed); err != nil {
 			return nil, err
 		}
 	}
 }
 
 // await returns when the stream may have arrived or the deadline has changed.
-func (d *duplex) await(by time.Time, changed <-chan struct{}) error {
-	var late <-chan time.Time
-	if !by.IsZero() {
-		timer := time.NewTimer(time.Until(by))
+func (d *duplex) await(deadline time.Time, changed <-chan struct{}) error {
+	var timeout <-chan time.Time
+	if !deadline.IsZero() {
+		timer := time.NewTimer(time.Until(deadline))
 		defer timer.Stop()
-		late = timer.C
+		timeout = timer.C
 	}
+
 	select {
 	case <-d.arrived:
 	case <-changed:
-	case <-late:
+	case <-timeout:
 		return os.ErrDeadlineExceeded
 	}
 	return nil
@@ -170,6 +176,7 @@ func (d *duplex) Close() error {
 		case <-timer.C:
 		}
 	}
+
 	d.shut()
 	<-d.arrived
 	return nil

@@ -50,12 +50,14 @@ func parseOrigins(list []string) (origins, error) {
 			o.loopback = true
 			continue
 		}
-		whole := strings.Replace(entry, "://*.", "://", 1)
-		parsed, err := parseOrigin(whole)
+
+		withoutWildcard := strings.Replace(entry, "://*.", "://", 1)
+		parsed, err := parseOrigin(withoutWildcard)
 		if err != nil {
 			return o, fmt.Errorf("allowed origin %q: %w", entry, err)
 		}
-		if whole != entry {
+
+		if withoutWildcard != entry {
 			if _, err := netip.ParseAddr(parsed.host); err == nil {
 				return o, fmt.Errorf("allowed origin %q: an address has no subdomains; write the address alone", entry)
 			}
@@ -79,10 +81,12 @@ func parseOrigin(text string) (o origin, err error) {
 	case err != nil || u.Scheme == "" || u.Host == "" || u.User != nil || !strings.EqualFold(text, u.Scheme+"://"+u.Host):
 		return o, fmt.Errorf(`write scheme, host and port only, such as "https://example.com", or %q, %q or "*"`, SameHost, Loopback)
 	}
+
 	o = origin{scheme: strings.ToLower(u.Scheme), port: u.Port()}
 	if o.host, err = canonicalHost(u.Hostname()); err != nil {
 		return o, err
 	}
+
 	if o.port != "" {
 		n, err := strconv.ParseUint(o.port, 10, 16)
 		if err != nil {
@@ -105,15 +109,17 @@ func canonicalHost(host string) (string, error) {
 	if err == nil && ip.Zone() == "" {
 		return ip.String(), nil
 	}
+
 	host = strings.ToLower(host)
 	if strings.ContainsFunc(host, func(r rune) bool { return r >= 0x80 }) {
 		if host, err = hosts.ToASCII(host); err != nil {
 			return "", fmt.Errorf("the host's name cannot be written in ASCII, as browsers send it: %w", err)
 		}
 	}
-	last := strings.TrimSuffix(host, ".")
-	last = last[strings.LastIndexByte(last, '.')+1:]
-	if host == "" || strings.Contains(host, "..") || last != "" && strings.Trim(last, "0123456789") == "" {
+
+	lastLabel := strings.TrimSuffix(host, ".")
+	lastLabel = lastLabel[strings.LastIndexByte(lastLabel, '.')+1:]
+	if host == "" || strings.Contains(host, "..") || lastLabel != "" && strings.Trim(lastLabel, "0123456789") == "" {
 		return "", errors.New("the host is neither a name nor an address as browsers write it, such as 127.0.0.1 or [::1]")
 	}
 	return host, nil
@@ -143,7 +149,7 @@ const (
 )
 
 // allow reports whether a request's origin may connect.
-func (o *origins) allow(r *http.Request, ports bool) bool {
+func (o *origins) allow(r *http.Request, comparePorts bool) bool {
 	values := r.Header["Origin"]
 	switch {
 	case len(values) == 0:
@@ -153,29 +159,31 @@ func (o *origins) allow(r *http.Request, ports bool) bool {
 	case o.any:
 		return true
 	}
+
 	from, err := parseOrigin(values[0])
 	if err != nil {
 		return false
 	}
+
 	under := func(b origin) bool {
 		return from.scheme == b.scheme && from.port == b.port && len(from.host) > len(b.host) && strings.HasSuffix(from.host, b.host)
 	}
 	return slices.Contains(o.exact, from) || slices.ContainsFunc(o.below, under) ||
-		o.loopback && onLoopback(from.host) || o.sameHost && sameHost(from, r.Host, ports)
+		o.loopback && onLoopback(from.host) || o.sameHost && sameHost(from, r.Host, comparePorts)
 }
 
 // sameHost compares an origin with the host that the request was sent to. Behind a proxy
 // it is unknown whether the request used TLS, and the proxy may have added its own port.
 // So the default ports of http and https are ignored.
-func sameHost(from origin, sentTo string, ports bool) bool {
+func sameHost(from origin, sentTo string, comparePorts bool) bool {
 	to, err := parseOrigin("any://" + sentTo)
-	own := func(port string) string {
+	nonDefault := func(port string) string {
 		if port == "80" || port == "443" {
 			return ""
 		}
 		return port
 	}
-	return err == nil && from.host == to.host && (!ports || own(from.port) == own(to.port))
+	return err == nil && from.host == to.host && (!comparePorts || nonDefault(from.port) == nonDefault(to.port))
 }
 
 // onLoopback reports whether a page was served by the machine that its browser runs on.

@@ -51,6 +51,7 @@ func (w *workers) run(f func()) {
 		go w.work(f)
 		return
 	}
+
 	next := w.idle[last] // its stack is most likely still in the cache
 	w.idle = w.idle[:last]
 	w.mu.Unlock()
@@ -84,7 +85,8 @@ func (w *workers) stop() {
 	for _, next := range w.idle {
 		close(next)
 	}
-	w.idle, w.stopped = nil, true
+	w.idle = nil
+	w.stopped = true
 	w.mu.Unlock()
 	w.all.Wait()
 }

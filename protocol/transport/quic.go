@@ -70,13 +70,17 @@ func ListenQUIC(addr string, config *tls.Config, o Options) (*QUIC, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen on %s: %w", addr, err)
 	}
+
 	q := &QUIC{set: newConnSet(o), socket: socket}
 	q.origins = mustParseOrigins(q.set.opts)
-	proven := rate.NewLimiter(quicUnproven, quicUnproven)
+	unprovenLimit := rate.NewLimiter(quicUnproven, quicUnproven)
 	q.transport = &quic.Transport{
-		Conn: socket, ConnectionIDLength: quicID, StatelessResetKey: resetKey(config),
-		VerifySourceAddress: func(net.Addr) bool { return !proven.Allow() },
+		Conn:                socket,
+		ConnectionIDLength:  quicID,
+		StatelessResetKey:   resetKey(config),
+		VerifySourceAddress: func(net.Addr) bool { return !unprovenLimit.Allow() },
 	}
+
 	config = config.Clone()
 	config.NextProtos = []string{ALPN, http3.NextProtoH3}
 	config.MinVersion = tls.VersionTLS13
@@ -84,6 +88,7 @@ func ListenQUIC(addr string, config *tls.Config, o Options) (*QUIC, error) {
 		_ = socket.Close()
 		return nil, fmt.Errorf("listen on %s: %w", addr, err)
 	}
+
 	mux := http.NewServeMux()
 	mux.HandleFunc(WebTransportPath, q.upgrade)
 	q.web = &webtransport.Server{
@@ -115,7 +120,8 @@ func quicConfig(handshake time.Duration) *quic.Config {
 		MaxIncomingStreams:             quicStreams,
 		MaxIncomingUniStreams:          quicStreams,
 		// WebTransport requires both.
-		EnableDatagrams: true, EnableStreamResetPartialDelivery: true,
+		EnableDatagrams:                  true,
+		EnableStreamResetPartialDelivery: true,
 	}
 }
 
@@ -177,12 +183,14 @@ func (q *QUIC) upgrade(rw http.ResponseWriter, r *http.Request) {
 		http.Error(rw, "this origin may not connect; the operator can add it to the allowed origins", http.StatusForbidden)
 		return
 	}
+
 	session, err := q.web.Upgrade(rw, r)
 	if err != nil {
 		q.set.opts.Reject("handshake", r)
 		http.Error(rw, err.Error(), http.StatusBadRequest)
 		return
 	}
+
 	v := r.Context().Value(visitKey{}).(visit)
 	v.end.Stop()
 	q.start(webCarrier{session, func() { v.end.Reset(closeGrace) }}, Info{
@@ -200,8 +208,8 @@ func (q *QUIC) Close() error {
 	_ = q.web.Close()
 	err := q.transport.Close()
 	q.begun.Wait()
-	if late := q.socket.Close(); !errors.Is(late, net.ErrClosed) {
-		err = errors.Join(err, late)
+	if socketErr := q.socket.Close(); !errors.Is(socketErr, net.ErrClosed) {
+		err = errors.Join(err, socketErr)
 	}
 	return err
 }

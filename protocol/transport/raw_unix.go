@@ -39,7 +39,10 @@ func (w *rawWrite) write(raw syscall.RawConn, b []byte) (int, error) {
 	if w.call == nil {
 		w.call = w.once
 	}
-	w.b, w.n, w.err = b, 0, nil
+
+	w.b = b
+	w.n = 0
+	w.err = nil
 	err := raw.Write(w.call)
 	w.b = nil
 	if err == nil {
@@ -82,6 +85,7 @@ func (r *rawRead) read(raw syscall.RawConn, wait bool) ([]byte, error) {
 	if r.call == nil {
 		r.call = r.once
 	}
+
 	r.wait = wait
 	if err := raw.Read(r.call); err != nil {
 		return nil, err

@@ -76,17 +76,20 @@ func (c *conn) read() error {
 	for {
 		first := c.in.frames == 0
 		var err error
-		if wait := c.beginRead(); c.raw != nil {
+		wait := c.beginRead()
+		if c.raw != nil {
 			err = c.readRaw(wait)
 		} else {
 			err = c.readLayered(wait)
 		}
+
 		if errors.Is(err, errNoBytes) && c.parking.parks() {
 			err = c.park()
 		}
 		if err != nil {
 			return err
 		}
+
 		if first && c.in.frames > 0 && !c.parking.parks() {
 			return errFirstFrameRead
 		}
@@ -101,6 +104,7 @@ func (c *conn) readRaw(wait bool) error {
 		return err
 	}
 	defer c.in.raw.done()
+
 	if c.in.frames == 0 {
 		if p, ok := c.nc.(Proxied); ok {
 			p.Inspect(b)
@@ -128,11 +132,13 @@ func (c *conn) readLayered(wait bool) error {
 		defer layeredBuffers.Put(pooled)
 		buf = pooled[:]
 	}
+
 	if !wait {
 		below := belowTLS(c.nc)
 		below.noWait = true
 		defer func() { below.noWait = false }()
 	}
+
 	n, err := c.nc.Read(buf)
 	c.in.more = n == len(buf)
 	c.in.drains.read(nil, n, len(buf))
@@ -158,20 +164,24 @@ func (c *conn) consume(b []byte) error {
 	if err != nil {
 		return err
 	}
-	partial, due := c.in.parser.partial(), c.in.frames+1
+
+	partial := c.in.parser.partial()
+	nextFrame := c.in.frames + 1
+	// Keep count of the memory for Held.
 	switch {
 	case !partial:
 		c.incomplete.Store(0)
-	case c.in.armed == due:
+	case c.in.armed == nextFrame:
 		c.incomplete.Add(int32(len(b)))
 	default:
 		c.incomplete.Store(int32(len(b)))
 	}
+
 	switch {
 	case c.in.frames == 0: // the deadline is HandshakeTimeout
-	case partial && c.in.armed != due:
+	case partial && c.in.armed != nextFrame:
 		c.arm(c.opts.FrameTimeout)
-		c.in.armed = due
+		c.in.armed = nextFrame
 	case !partial && c.in.armed != 0:
 		c.arm(0)
 		c.in.armed = 0
@@ -191,6 +201,7 @@ func (c *conn) finish(err error) error {
 	case errors.Is(err, os.ErrDeadlineExceeded) && !c.closing.Load():
 		c.fail(c.late())
 	}
+
 	if c.closing.Load() && !errors.Is(err, io.EOF) { // otherwise the client has closed its side already
 		c.linger()
 	}

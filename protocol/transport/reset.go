@@ -16,16 +16,17 @@ import (
 // private key cannot be read, for example in a hardware module, there is no reset key,
 // and clients detect the loss by a timeout.
 func resetKey(config *tls.Config) *quic.StatelessResetKey {
-	var shown *tls.Certificate
+	var certificate *tls.Certificate
 	if len(config.Certificates) > 0 {
-		shown = &config.Certificates[0]
+		certificate = &config.Certificates[0]
 	} else if config.GetCertificate != nil {
-		shown, _ = config.GetCertificate(&tls.ClientHelloInfo{}) // without one there is no key
+		certificate, _ = config.GetCertificate(&tls.ClientHelloInfo{}) // without one there is no key
 	}
-	if shown == nil {
+	if certificate == nil {
 		return nil
 	}
-	secret, err := x509.MarshalPKCS8PrivateKey(shown.PrivateKey)
+
+	secret, err := x509.MarshalPKCS8PrivateKey(certificate.PrivateKey)
 	if err != nil {
 		return nil
 	}

@@ -60,11 +60,14 @@ func (l shortcutListener) upgrade(nc net.Conn) bool {
 	begin := time.Now()
 	h := hijackers.Get().(*hijacker)
 	defer hijackers.Put(h)
-	h.nc, h.taken = nc, false
+	h.nc = nc
+	h.taken = false
+
 	r := h.peek()
 	if r == nil || !l.ws.origins.allow(r, withPort) || !offersSubprotocol(r) {
 		return false
 	}
+
 	upgrader := l.ws.upgrader
 	upgrader.Error = func(http.ResponseWriter, *http.Request, int, error) {} // ServeHTTP will respond
 	upgrader.HandshakeTimeout = 0
@@ -95,20 +98,25 @@ func (h *hijacker) peek() *http.Request {
 	if raw == nil {
 		return nil
 	}
+
 	var err error
-	if raw.Control(func(fd uintptr) { h.size, _, err = unix.Recvfrom(int(fd), h.buf[:], unix.MSG_PEEK) }) != nil || err != nil {
+	controlErr := raw.Control(func(fd uintptr) { h.size, _, err = unix.Recvfrom(int(fd), h.buf[:], unix.MSG_PEEK) })
+	if controlErr != nil || err != nil {
 		return nil
 	}
+
 	b := h.buf[:h.size]
 	if !bytes.HasPrefix(b, []byte("GET "+WebSocketPath)) || !bytes.HasSuffix(b, []byte("\r\n\r\n")) {
 		return nil
 	}
+
 	h.rw.Reader.Reset(bytes.NewReader(b))
 	r, err := http.ReadRequest(h.rw.Reader)
 	if err != nil || h.rw.Reader.Buffered() > 0 || r.URL.Path != WebSocketPath || r.Proto != "HTTP/1.1" ||
 		hasBody(r) || r.Host == "" || !httpguts.ValidHostHeader(r.Host) {
 		return nil
 	}
+
 	for name := range r.Header { // ReadRequest has checked the values
 		if !httpguts.ValidHeaderFieldName(name) || name == "Expect" {
 			return nil

@@ -16,18 +16,19 @@ type streamParser struct {
 func (p *streamParser) partial() bool { return len(p.rest) > 0 }
 
 func (p *streamParser) parse(c *conn, b []byte) error {
-	whole := len(p.rest) == 0
-	if !whole {
+	atFrameStart := len(p.rest) == 0
+	if !atFrameStart {
 		p.rest = append(p.rest, b...)
 		b = p.rest
 	}
+
 	b, err := deliverFrames(c, b)
 	switch {
 	case err != nil:
 		return err
 	case len(b) == 0:
 		p.rest = nil
-	case whole:
+	case atFrameStart:
 		p.rest = append([]byte(nil), b...)
 	default:
 		p.rest = p.rest[:copy(p.rest, b)]

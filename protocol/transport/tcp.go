@@ -28,9 +28,11 @@ func ListenTCP(addr string, config *tls.Config, o Options) (*Listener, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen on %s: %w", addr, err)
 	}
+
 	l := &Listener{ln: ln, set: set, name: "tcp"}
 	if config != nil {
-		l.name, l.tls = "tls", config.Clone()
+		l.name = "tls"
+		l.tls = config.Clone()
 		l.tls.NextProtos = []string{ALPN}
 		l.tls.MinVersion = max(l.tls.MinVersion, tls.VersionTLS12)
 	}
@@ -46,6 +48,7 @@ func (l *Listener) Addr() net.Addr { return l.ln.Addr() }
 func (l *Listener) Serve(ctx context.Context, accept Accept) error {
 	stop := context.AfterFunc(ctx, func() { _ = l.ln.Close() })
 	defer stop()
+
 	var delay time.Duration
 	for {
 		nc, err := l.ln.Accept()

@@ -60,7 +60,8 @@ func (c *conn) unblockTLS() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if below != nil && below.raw != nil && !c.closing.Load() { // otherwise a goroutine may be writing
-		below.unblocked, c.secure = true, below
+		below.unblocked = true
+		c.secure = below
 	}
 }
 
@@ -89,6 +90,7 @@ func (s *tlsSocket) reserve(want int) int {
 	if int(s.room) < minimum {
 		return 0
 	}
+
 	n := min(want, int(s.room))
 	s.room -= int32(n + recordOverhead)
 	return n
@@ -120,6 +122,7 @@ func (s *tlsSocket) Write(b []byte) (n int, err error) {
 	if !s.unblocked {
 		return s.Conn.Write(b)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -150,7 +153,9 @@ func (s *tlsSocket) flush() (progress bool, err error) {
 	s.mu.Lock()
 	b := s.unsent
 	s.mu.Unlock()
+
 	n, err := s.Conn.Write(b)
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.unsent = s.unsent[n:]

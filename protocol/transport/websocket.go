@@ -55,6 +55,7 @@ func (w *WebSocket) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 		http.Error(rw, "this origin may not connect; the operator can add it to the allowed origins", http.StatusForbidden)
 		return
 	}
+
 	rw.Header().Set("Sec-WebSocket-Version", "13") // for refusals: RFC 6455, section 4.4
 	if websocket.IsWebSocketUpgrade(r) && !offersSubprotocol(r) {
 		w.set.opts.Reject("subprotocol", r)
@@ -77,8 +78,16 @@ func (w *WebSocket) upgrade(u websocket.Upgrader, rw http.ResponseWriter, r *htt
 	if err != nil {
 		return
 	}
+
 	nc := ws.NetConn()
-	info := Info{Transport: "ws", Format: WSBinary, Deflate: u.EnableCompression, Remote: w.set.opts.ClientOf(r), Origin: r.Header.Get("Origin"), Since: begin}
+	info := Info{
+		Transport: "ws",
+		Format:    WSBinary,
+		Deflate:   u.EnableCompression,
+		Remote:    w.set.opts.ClientOf(r),
+		Origin:    r.Header.Get("Origin"),
+		Since:     begin,
+	}
 	info.KeepsAlive = sendsKeepAlives(r.UserAgent())
 	if r.TLS != nil {
 		info.Transport = "wss"
@@ -86,6 +95,7 @@ func (w *WebSocket) upgrade(u websocket.Upgrader, rw http.ResponseWriter, r *htt
 	if ws.Subprotocol() == SubprotocolJSON {
 		info.Format = WSText
 	}
+
 	w.set.start(nc, info, w.accept, nil)
 }
 

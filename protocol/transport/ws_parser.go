@@ -23,6 +23,9 @@ const maxWSHeader = 2 + 8 + 4
 // wsParser parses messages from a WebSocket stream, and frames out of messages. The
 // stream may arrive in pieces of any size. It copies only frames that are split between
 // two pieces.
+//
+// A text frame with "hi" and a mask of zeros is 81 82 00 00 00 00 68 69: FIN and opcode, mask bit and length,
+// the mask, the payload. A length of 126 or 127 means that the real one follows in 2 or 8 bytes.
 type wsParser struct {
 	opcode byte // of the message in progress; 0 between messages
 	head   [maxWSHeader]byte
@@ -63,10 +66,13 @@ func (p *wsParser) parse(c *conn, b []byte) error {
 				return nil
 			}
 		}
+
 		n := min(len(b), p.left)
 		piece := b[:n]
 		unmask(piece, p.frame.mask, p.at)
-		b, p.left, p.at = b[n:], p.left-n, p.at+n
+		b = b[n:]
+		p.left = p.left - n
+		p.at = p.at + n
 		if err := p.payload(c, piece); err != nil {
 			return err
 		}
@@ -81,6 +87,7 @@ func (p *wsParser) header(b []byte, c *conn) (taken int, done bool, err error) {
 		p.head[p.headN] = b[taken]
 		p.headN++
 		taken++
+
 		if p.headN < 2 {
 			continue
 		}
@@ -89,6 +96,7 @@ func (p *wsParser) header(b []byte, c *conn) (taken int, done bool, err error) {
 				return taken, false, err
 			}
 		}
+
 		if int(p.headN) < p.headerSize() {
 			continue
 		}
@@ -113,7 +121,9 @@ func (p *wsParser) headerSize() int {
 
 // checkStart checks the first two bytes of a header, except for the length.
 func (p *wsParser) checkStart(deflate bool) error {
-	fin, opcode, size := p.head[0]&finBit != 0, p.head[0]&0x0f, p.head[1]&^maskBit
+	fin := p.head[0]&finBit != 0
+	opcode := p.head[0] & 0x0f
+	size := p.head[1] &^ maskBit
 	switch reserved := p.head[0] & 0x70; {
 	case reserved != 0 && (reserved != deflateBit || !deflate):
 		return wsFault("a reserved bit is set without an extension")
@@ -122,6 +132,7 @@ func (p *wsParser) checkStart(deflate bool) error {
 	case p.head[1]&maskBit == 0:
 		return wsFault("a frame from a client must be masked")
 	}
+
 	switch opcode {
 	case opContinuation:
 		if p.opcode == 0 {
@@ -153,13 +164,18 @@ func (p *wsParser) begin(o *Options) error {
 			return wsFault("the length's top bit is set")
 		}
 	}
+
 	f := wsFrame{fin: p.head[0]&finBit != 0, opcode: p.head[0] & 0x0f}
 	copy(f.mask[:], p.head[p.headN-4:p.headN])
 	p.headN = 0
+
+	// A data frame counts towards the limits of its message.
 	if f.opcode < opClose {
 		if f.opcode != opContinuation {
-			p.opcode, p.deflated = f.opcode, p.head[0]&deflateBit != 0
+			p.opcode = f.opcode
+			p.deflated = p.head[0]&deflateBit != 0
 		}
+
 		limit := uint64(o.maxMessage())
 		if p.deflated {
 			limit = uint64(maxDeflated(o.maxMessage()))
@@ -167,12 +183,17 @@ func (p *wsParser) begin(o *Options) error {
 		if size > limit || uint64(len(p.message))+size > limit {
 			return broken(protocol.CloseTooLarge, 0, "the WebSocket message is larger than the frame limit")
 		}
+
 		p.fragments++
 		if p.fragments > o.MaxFragments {
 			return wsFault("too many fragments in one message")
 		}
 	}
-	p.frame, p.left, p.at, p.inPayload = f, int(size), 0, true
+
+	p.frame = f
+	p.left = int(size)
+	p.at = 0
+	p.inPayload = true
 	return nil
 }
 
@@ -188,23 +209,30 @@ func (p *wsParser) payload(c *conn, piece []byte) error {
 		if p.left > 0 {
 			return nil
 		}
-		p.inPayload, p.control = false, nil
+		p.inPayload = false
+		p.control = nil
 		return p.onControl(c, piece)
 	}
-	ends := p.left == 0 && f.fin
-	if !ends || len(p.message) > 0 {
+
+	// A message that arrives in one piece is not copied.
+	endsMessage := p.left == 0 && f.fin
+	if !endsMessage || len(p.message) > 0 {
 		p.message = append(p.message, piece...)
 		piece = p.message
 	}
 	p.inPayload = p.left > 0
-	if !ends {
+	if !endsMessage {
 		return nil
 	}
+
 	opcode := p.opcode
-	p.message, p.opcode, p.fragments = nil, 0, 0
+	p.message = nil
+	p.opcode = 0
+	p.fragments = 0
 	if !p.deflated {
 		return onMessage(c, opcode, piece)
 	}
+
 	content, err := inflate(piece, c.opts.maxMessage())
 	if err != nil {
 		return err
@@ -221,6 +249,7 @@ func onMessage(c *conn, opcode byte, b []byte) error {
 		}
 		return deliverLines(c, b)
 	}
+
 	if opcode != opBinary {
 		return broken(protocol.CloseWrongEncoding, 0, "barrage.v1.proto is sent in binary messages")
 	}
@@ -252,12 +281,14 @@ func deliverLines(c *conn, b []byte) error {
 func (p *wsParser) onControl(c *conn, payload []byte) error {
 	now := time.Now()
 	if now.Sub(p.window) > ControlWindow {
-		p.window, p.controls = now, 0
+		p.window = now
+		p.controls = 0
 	}
 	p.controls++
 	if p.controls > c.opts.MaxControl {
 		return broken(protocol.CloseFlood, 0, "too many WebSocket pings")
 	}
+
 	switch p.frame.opcode {
 	case opPing:
 		c.sendPong(payload)
@@ -292,6 +323,7 @@ func unmask(b []byte, mask [4]byte, at int) {
 	for i := range key {
 		key[i] = mask[(at+i)&3]
 	}
+
 	wide := uint64(binary.LittleEndian.Uint32(key[:]))
 	wide |= wide << 32
 	for len(b) >= 8 {
