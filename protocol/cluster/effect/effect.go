@@ -19,6 +19,7 @@ func Describe(e *rpc.PolicyEffect) string {
 			parts = append(parts, fmt.Sprintf(format, args...))
 		}
 	}
+
 	add(e.GetLostMessages() > 0, "messages to delete: %d", e.GetLostMessages())
 	add(e.GetEndsForever(), "no longer kept forever")
 	add(len(e.GetLowerLimits()) > 0, "lower %s", strings.Join(e.GetLowerLimits(), ", "))
@@ -63,6 +64,7 @@ func describeRooms(e *rpc.PolicyEffect) string {
 	if e.GetIncomplete() {
 		text = "at least " + text
 	}
+
 	var names []string
 	for _, r := range e.GetExamples()[:min(len(e.GetExamples()), describedRooms)] {
 		name := r.GetRoom()

@@ -3,7 +3,7 @@ package headroom
 // A Demand is the number of clients for which an active region should have capacity. Federation
 // processes serve it to predictors.
 type Demand struct {
-	Clients  uint64 `json:"clients"`  // that it has
+	Clients  uint64 `json:"clients"`  // that are connected to it now
 	Incoming uint64 `json:"incoming"` // its share of the clients of the draining regions
 	Reserve  uint64 `json:"reserve"`  // Incoming, if the largest other region were lost too
 }
@@ -16,16 +16,19 @@ func (t *Table) Demands() map[string]Demand {
 			demands[name] = Demand{Clients: r.Clients}
 		}
 	}
-	n := uint64(len(demands))
-	for name, d := range demands {
-		d.Incoming = divideUp(t.total.Clients, n)
-		d.Reserve = d.Incoming
+
+	activeRegions := uint64(len(demands))
+	for name, demand := range demands {
+		demand.Incoming = divideUp(t.drainBalance.Clients, activeRegions)
+
+		// If another region is lost too, its clients also have to move, and one region fewer shares them.
+		demand.Reserve = demand.Incoming
 		for other := range demands {
 			if other != name {
-				d.Reserve = max(d.Reserve, divideUp(t.Without(other).Clients, n-1))
+				demand.Reserve = max(demand.Reserve, divideUp(t.Without(other).Clients, activeRegions-1))
 			}
 		}
-		demands[name] = d
+		demands[name] = demand
 	}
 	return demands
 }

@@ -38,9 +38,9 @@ func (b Balance) Missing() uint64 {
 
 // A Table has the load and the capacity of all regions in one control state. It is never changed.
 type Table struct {
-	regions map[string]*region
-	total   Balance         // the clients of the draining regions, and the room in the active ones
-	leaving map[uint64]span // the edges of the draining regions, by incarnation
+	regions      map[string]*region
+	drainBalance Balance         // the clients of the draining regions, and the room in the active ones
+	leaving      map[uint64]span // the edges of the draining regions, by incarnation
 
 	targets []uint64 // incarnations of the edges that have room
 	weights []uint64 // room of the targets up to this index together
@@ -63,21 +63,23 @@ func New(state *rpc.ControlState) *Table {
 			r = &region{draining: rpc.RegionOf(state, e.GetRegion()).GetState() == rpc.RegionDraining}
 			t.regions[e.GetRegion()] = r
 		}
+
 		sessions := uint64(e.GetSessions())
 		r.Clients += sessions
 		if r.draining {
-			t.leaving[e.GetIncarnation()] = span{t.total.Clients, t.total.Clients + sessions}
-			t.total.Clients += sessions
+			t.leaving[e.GetIncarnation()] = span{t.drainBalance.Clients, t.drainBalance.Clients + sessions}
+			t.drainBalance.Clients += sessions
 		}
+
 		if e.GetDraining() || !rpc.InActiveRegion(state, e.GetRegion()) {
 			continue
 		}
-		own := room(e, state.GetLevel())
+		own := spareCapacity(e, state.GetLevel())
 		r.addEdge(own)
-		t.total.addEdge(own)
+		t.drainBalance.addEdge(own)
 		if own.Free > 0 || own.Unlimited > 0 {
 			t.targets = append(t.targets, e.GetIncarnation())
-			t.weights = append(t.weights, t.total.Free+uint64(t.total.Unlimited)*unlimitedWeight)
+			t.weights = append(t.weights, t.drainBalance.Free+uint64(t.drainBalance.Unlimited)*unlimitedWeight)
 		}
 	}
 	return t
@@ -91,8 +93,8 @@ func (b *Balance) addEdge(edge Balance) {
 	b.NotReady += edge.NotReady
 }
 
-// room returns how many more clients an edge can serve, or why it has no room.
-func room(e *rpc.Edge, level uint32) Balance {
+// spareCapacity returns how many more clients an edge can serve, or why it can serve none.
+func spareCapacity(e *rpc.Edge, level uint32) Balance {
 	switch load := e.GetLoad(); {
 	case load == nil && level >= rpc.LevelRebalancing && e.GetLevel() >= rpc.LevelOverload:
 		return Balance{NotReady: 1} // it has just started, and reports its limit within a second
@@ -109,7 +111,7 @@ func room(e *rpc.Edge, level uint32) Balance {
 
 // Without returns the balance of the cluster without a region.
 func (t *Table) Without(name string) Balance {
-	b := t.total
+	b := t.drainBalance
 	if r := t.regions[name]; r != nil && !r.draining {
 		b.Clients += r.Clients
 		b.Edges -= r.Edges
@@ -130,9 +132,12 @@ func (t *Table) Quota(region string, incarnation uint64, random *rand.Rand) *rpc
 	if !draining || len(t.targets) == 0 {
 		return q
 	}
+
 	if q.Limited { // rounding both ends makes the quotas add up to exactly Free
 		q.Clients = uint32(own.to*b.Free/b.Clients - own.from*b.Free/b.Clients)
 	}
+
+	// Draw targets at random, in proportion to their spare capacity.
 	for range maxTargets {
 		i, _ := slices.BinarySearch(t.weights, 1+random.Uint64N(t.weights[len(t.weights)-1]))
 		q.Targets = append(q.Targets, t.targets[i])

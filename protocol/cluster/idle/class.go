@@ -88,7 +88,10 @@ func ParseClass(text string) (Class, error) {
 	if len(f) < fields {
 		return Class{}, fmt.Errorf("class %.100q: use transport/v4 or v6/access/network, such as tcp/v4/wifi/AS3320", text)
 	}
-	transport, family, access := slices.Index(transports, f[0]), slices.Index(families, f[1]), slices.Index(accesses, f[2])
+
+	transport := slices.Index(transports, f[0])
+	family := slices.Index(families, f[1])
+	access := slices.Index(accesses, f[2])
 	switch {
 	case transport < 0:
 		return Class{}, fmt.Errorf("class %.100q: the transport is one of %s", text, strings.Join(transports, ", "))
@@ -97,6 +100,7 @@ func ParseClass(text string) (Class, error) {
 	case access < 0:
 		return Class{}, fmt.Errorf("class %.100q: the access is one of %s", text, strings.Join(accesses, ", "))
 	}
+
 	if err := CheckNetwork(f[3]); err != nil {
 		return Class{}, err
 	}

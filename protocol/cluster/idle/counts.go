@@ -69,15 +69,15 @@ func (c *Counts) Observe(silence time.Duration, dead bool, units uint32, now tim
 }
 
 // Add adds other counts. Counts of a later epoch replace those of an earlier one.
-func (c *Counts) Add(o Counts, now time.Time) {
-	o = o.Clone()
+func (c *Counts) Add(other Counts, now time.Time) {
+	other = other.Clone()
 	c.Fade(now)
-	o.Fade(now)
+	other.Fade(now)
 	switch {
-	case o.Epoch > c.Epoch:
-		*c = o
-	case o.Epoch == c.Epoch:
-		c.Bins = merge(c.Bins, o.Bins, sum)
+	case other.Epoch > c.Epoch:
+		*c = other
+	case other.Epoch == c.Epoch:
+		c.Bins = merge(c.Bins, other.Bins, sum)
 	}
 }
 
@@ -95,9 +95,11 @@ func merge(a, b []Bin, combine func(x, y uint32) uint32) []Bin {
 	for len(a) > 0 && len(b) > 0 {
 		switch x, y := a[0], b[0]; {
 		case x.At < y.At:
-			out, a = append(out, x), a[1:]
+			out = append(out, x)
+			a = a[1:]
 		case x.At > y.At:
-			out, b = append(out, y), b[1:]
+			out = append(out, y)
+			b = b[1:]
 		default:
 			out = append(out, Bin{x.At, combine(x.Alive, y.Alive), combine(x.Dead, y.Dead)})
 			a, b = a[1:], b[1:]
@@ -119,17 +121,20 @@ func (c *Counts) Fade(now time.Time) {
 	seconds := max(now.Unix(), 0)
 	hour := uint32(seconds / 3600)
 	c.Epoch = min(c.Epoch, uint32(seconds))
-	elapsed := 0
+
+	elapsedHours := 0
 	if hour > c.Hour {
-		elapsed = int(min(hour-c.Hour, fadeOut))
+		elapsedHours = int(min(hour-c.Hour, fadeOut))
 	}
 	c.Hour = hour
-	if elapsed == 0 || len(c.Bins) == 0 {
+	if elapsedHours == 0 || len(c.Bins) == 0 {
 		return
 	}
+
 	for i := range c.Bins {
 		b := &c.Bins[i]
-		b.Alive, b.Dead = fade(b.Alive, elapsed), fade(b.Dead, elapsed)
+		b.Alive = fade(b.Alive, elapsedHours)
+		b.Dead = fade(b.Dead, elapsedHours)
 	}
 	c.Bins = slices.DeleteFunc(c.Bins, func(b Bin) bool { return b.Alive == 0 && b.Dead == 0 })
 }

@@ -14,12 +14,13 @@ const MaxEncoded = 2*binary.MaxVarintLen32 + Bins*(1+2*binary.MaxVarintLen32)
 func (c Counts) Append(b []byte) []byte {
 	b = binary.AppendUvarint(b, uint64(c.Epoch))
 	b = binary.AppendUvarint(b, uint64(c.Hour))
-	before := -1
+
+	previousBin := -1
 	for _, bin := range c.Bins {
-		b = append(b, byte(int(bin.At)-before-1))
+		b = append(b, byte(int(bin.At)-previousBin-1))
 		b = binary.AppendUvarint(b, uint64(bin.Alive))
 		b = binary.AppendUvarint(b, uint64(bin.Dead))
-		before = int(bin.At)
+		previousBin = int(bin.At)
 	}
 	return b
 }
@@ -31,21 +32,25 @@ func Parse(b []byte) (c Counts, err error) {
 	if len(b) > MaxEncoded {
 		return Counts{}, errCounts
 	}
-	number := func(limit uint64) uint32 {
+
+	readUvarint := func(limit uint64) uint32 {
 		v, n := binary.Uvarint(b)
 		if n <= 0 || v > limit || n > 1 && b[n-1] == 0 { // a last byte of 0 means that the varint is not minimal
-			err, b = errCounts, nil
+			err = errCounts
+			b = nil
 			return 0
 		}
 		b = b[n:]
 		return uint32(v)
 	}
-	c.Epoch, c.Hour = number(1<<32-1), number(1<<32-1)
+
+	c.Epoch = readUvarint(1<<32 - 1)
+	c.Hour = readUvarint(1<<32 - 1)
 	at := -1
 	for len(b) > 0 {
 		at += int(b[0]) + 1
 		b = b[1:]
-		bin := Bin{At: uint8(at), Alive: number(maxCount), Dead: number(maxCount)}
+		bin := Bin{At: uint8(at), Alive: readUvarint(maxCount), Dead: readUvarint(maxCount)}
 		if at >= Bins || bin.Alive == 0 && bin.Dead == 0 {
 			err = errCounts
 		}
@@ -54,6 +59,7 @@ func Parse(b []byte) (c Counts, err error) {
 		}
 		c.Bins = append(c.Bins, bin)
 	}
+
 	if err != nil {
 		return Counts{}, err
 	}

@@ -13,12 +13,15 @@ func (c *Counts) Raise(o Counts, now time.Time) bool {
 	o = o.Clone()
 	c.Fade(now)
 	o.Fade(now)
-	if o.Epoch != c.Epoch {
-		if o.Epoch > c.Epoch {
-			*c = o
-		}
-		return o.Epoch == c.Epoch
+
+	if o.Epoch < c.Epoch {
+		return false
 	}
+	if o.Epoch > c.Epoch {
+		*c = o
+		return true
+	}
+
 	before := c.Bins
 	c.Bins = merge(before, o.Bins, func(x, y uint32) uint32 { return max(x, y) })
 	return !slices.Equal(c.Bins, before)

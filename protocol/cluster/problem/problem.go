@@ -71,6 +71,7 @@ func List(st *rpc.ClusterStatusResponse, now time.Time) []Item {
 		l.addMachines(st.GetState())
 		l.addFederation(st, now)
 	}
+
 	for _, r := range st.GetState().GetRegions() {
 		since := time.UnixMilli(r.GetSinceMs())
 		hasEdges := slices.ContainsFunc(st.GetState().GetEdges(), func(e *rpc.Edge) bool { return e.GetRegion() == r.GetName() })
@@ -78,6 +79,7 @@ func List(st *rpc.ClusterStatusResponse, now time.Time) []Item {
 			l.add(r.GetName(), "", RegionOutOfService.Because("region %s has been %s since %s", r.GetName(), r.GetState(), since.UTC().Format(time.RFC3339)))
 		}
 	}
+
 	slices.SortFunc(l, func(a, b Item) int {
 		return cmp.Or(cmp.Compare(a.Region, b.Region), cmp.Compare(a.Source, b.Source), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Cause, b.Cause))
 	})
@@ -99,19 +101,23 @@ func (l *list) addNodes(st *rpc.ClusterStatusResponse) {
 			l.add(n.GetRegion(), "core node "+n.GetId(), ReplicaMissing.Because("it cannot be reached at %s", n.GetAddress()))
 		}
 	}
+
 	for _, n := range st.GetNodes() {
-		region, source := n.GetNode().GetRegion(), "core node "+n.GetNode().GetId()
+		region := n.GetNode().GetRegion()
+		source := "core node " + n.GetNode().GetId()
 		if n.GetKnownProblems() == nil { // an older node has only a text
 			if text := survey.Problems(n); text != "" {
 				l.add(region, source, ProcessDown.Because("%s", text))
 			}
 			continue
 		}
+
 		for kind, cause := range map[Kind]string{DiskSlow: survey.SlowWrite(n), ClocksDiffer: survey.WrongClock(n)} {
 			if cause != "" {
 				l.add(region, source, kind.Because("%s", cause))
 			}
 		}
+
 		for _, p := range n.GetKnownProblems().GetOwn() {
 			if slices.Contains([]Kind{BackupTooOld, PlacementBlocked, ShardNearlyFull}, Kind(p.GetKind())) { // not the fault of this node
 				l.add("", "", p)
@@ -148,18 +154,22 @@ func (l *list) addEdges(st *rpc.ClusterStatusResponse) {
 	if len(st.GetState().GetEdges()) == 0 {
 		l.add("", "", ProcessesMissing.Because("no edge is attached to core, so no client can chat"))
 	}
-	reporting, complete := map[uint64]bool{}, true
+
+	reporting := map[uint64]bool{}
+	allNodesReport := true
 	for _, n := range st.GetNodes() {
-		complete = complete && n.GetKnownProblems() != nil
+		allNodesReport = allNodesReport && n.GetKnownProblems() != nil
 		for _, incarnation := range n.GetKnownProblems().GetReportingEdges() {
 			reporting[incarnation] = true
 		}
 	}
+
 	for _, e := range st.GetState().GetEdges() {
 		source := "edge " + e.GetName()
-		if complete && !reporting[e.GetIncarnation()] && rpc.EdgeLevel(e) >= rpc.LevelSettings {
+		if allNodesReport && !reporting[e.GetIncarnation()] && rpc.EdgeLevel(e) >= rpc.LevelSettings {
 			l.add(e.GetRegion(), source, EdgeWithoutCore.Because(silentEdge))
 		}
+
 		for _, f := range e.GetFilters() {
 			if f.GetProblem() == "" {
 				continue
@@ -179,6 +189,7 @@ func (l *list) addMachines(state *rpc.ControlState) {
 		if rpc.MachineJoining(state.GetNodes(), m) {
 			l.add("", "core node "+m.GetName(), ProcessesMissing.Because("it has not finished joining; check its core.advertise and its firewall, or run barrage serve remove %s", m.GetName()))
 		}
+
 		if !m.GetCore() && m.GetRemovedMs() == 0 && !slices.ContainsFunc(state.GetEdges(), func(e *rpc.Edge) bool { return e.GetName() == m.GetName() }) {
 			l.add("", "edge "+m.GetName(), ProcessesMissing.Because("it is not attached to core; start it, or run barrage serve remove %s", m.GetName()))
 		}
@@ -187,15 +198,17 @@ func (l *list) addMachines(state *rpc.ControlState) {
 
 // addFederation reports webhooks that nothing delivers. Without webhooks, a cluster needs no federation process.
 func (l *list) addFederation(st *rpc.ClusterStatusResponse, now time.Time) {
-	wouldKnow := false
+	// A missing report proves something only on a node that has been up long enough to receive one.
+	upLongEnough := false
 	for _, n := range st.GetNodes() {
 		known := n.GetKnownProblems()
 		if known == nil || slices.ContainsFunc(known.GetReports(), func(r *rpc.ProblemReport) bool { return strings.HasPrefix(r.GetSource(), FederationSource) }) {
 			return
 		}
-		wouldKnow = wouldKnow || now.Sub(time.UnixMilli(n.GetStartedMs())) > ReportStale
+		upLongEnough = upLongEnough || now.Sub(time.UnixMilli(n.GetStartedMs())) > ReportStale
 	}
-	if wouldKnow && len(st.GetState().GetWebhooks().GetWebhooks()) > 0 {
+
+	if upLongEnough && len(st.GetState().GetWebhooks().GetWebhooks()) > 0 {
 		l.add("", "", ProcessesMissing.Because("webhooks need a federation process, but none reports: it is down, or not upgraded yet"))
 	}
 }

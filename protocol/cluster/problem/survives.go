@@ -29,24 +29,29 @@ func Survives(st *rpc.ClusterStatusResponse) string {
 // weakestSurvives describes what the weakest of one or more shards survives.
 func weakestSurvives(st *rpc.ClusterStatusResponse, shards []*rpc.ShardStatus) string {
 	var weakest *rpc.ShardStatus
-	spare, down, regional := math.MaxInt, 0, 0
+	spare := math.MaxInt
+	down := 0
+	survivingRegionLoss := 0
 	for _, s := range shards {
 		working := workingVoters(st, s)
 		n := spareVoters(s, working)
 		if n < spare {
-			weakest, spare, down = s, n, len(s.GetVoters())-len(working)
+			weakest = s
+			spare = n
+			down = len(s.GetVoters()) - len(working)
 		}
 		if n >= largestRegion(working) {
-			regional++
+			survivingRegionLoss++
 		}
 	}
+
 	voters := len(weakest.GetVoters())
-	already := fmt.Sprintf("only %d of %d voting core nodes can vote", voters-down, voters)
+	votersLeft := fmt.Sprintf("only %d of %d voting core nodes can vote", voters-down, voters)
 	switch {
 	case spare < 0:
-		return "nothing: " + already + ", so writes have stopped"
+		return "nothing: " + votersLeft + ", so writes have stopped"
 	case spare == 0 && down > 0:
-		return "no further loss: " + already + ", and losing another stops writes"
+		return "no further loss: " + votersLeft + ", and losing another stops writes"
 	case voters == 1 && len(weakest.GetNonvoters()) > 0:
 		return "no loss of core node " + weakest.GetVoters()[0] + ": data is copied to other nodes, but only this one votes, so losing it stops writes"
 	case voters == 1:
@@ -54,20 +59,21 @@ func weakestSurvives(st *rpc.ClusterStatusResponse, shards []*rpc.ShardStatus) s
 	case voters == 2:
 		return "no loss of a node without downtime: data is on both core nodes, but losing either stops writes; add a third"
 	}
+
 	text := "the loss of any one core node"
 	if spare > 1 {
 		text = fmt.Sprintf("the loss of any %d core nodes", spare)
 	}
 	switch {
-	case regional == len(shards):
+	case survivingRegionLoss == len(shards):
 		text += ", or of any one region"
-	case regional > 0:
+	case survivingRegionLoss > 0:
 		text += "; only some shards survive the loss of a region"
 	default:
 		text += ", but not of a region"
 	}
 	if down > 0 {
-		text += "; " + already
+		text += "; " + votersLeft
 	}
 	return text
 }

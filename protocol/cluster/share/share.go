@@ -43,8 +43,10 @@ func New(state *rpc.ControlState) *Table {
 	for _, r := range state.GetRegions() {
 		held[r.GetName()] = r.GetRebalancingPaused() || r.GetState() != rpc.RegionActive
 	}
+
 	type key struct{ region, schemes string }
-	t, pools := &Table{members: map[uint64]*member{}}, map[key]*pool{}
+	t := &Table{members: map[uint64]*member{}}
+	pools := map[key]*pool{}
 	for _, e := range state.GetEdges() {
 		if e.GetDraining() { // its clients are about to change all numbers
 			held[e.GetRegion()] = true
@@ -53,6 +55,7 @@ func New(state *rpc.ControlState) *Table {
 		if s := e.GetLoad().GetState(); s == rpc.EdgeLoad_OFF || s == rpc.EdgeLoad_UNAVAILABLE {
 			continue
 		}
+
 		k := key{e.GetRegion(), schemes(e.GetEndpoints())}
 		if pools[k] == nil {
 			pools[k] = &pool{}
@@ -61,6 +64,7 @@ func New(state *rpc.ControlState) *Table {
 		m.pool.members = append(m.pool.members, m)
 		t.members[e.GetIncarnation()] = m
 	}
+
 	for k, p := range pools {
 		p.hold = held[k.region]
 		p.divide()
@@ -68,6 +72,7 @@ func New(state *rpc.ControlState) *Table {
 	return t
 }
 
+// schemes returns the distinct URL schemes in sorted order, such as "tcp ws".
 func schemes(urls []string) string {
 	list := make([]string, len(urls))
 	for i, url := range urls {
@@ -84,17 +89,20 @@ func (p *pool) divide() {
 		largest = max(largest, m.GetLoad().GetCapacity())
 	}
 	weight := func(m *member) float64 { return float64(cmp.Or(m.GetLoad().GetCapacity(), largest)) }
+
 	var sessions, weights float64
 	for _, m := range p.members {
 		sessions += float64(m.GetSessions())
 		weights += weight(m)
 	}
+
 	var lack uint64
 	for _, m := range p.members {
 		m.fair = uint32(sessions * weight(m) / weights)
 		p.id += m.GetIncarnation()
 		p.moving = p.moving || m.GetLoad().GetState() == rpc.EdgeLoad_MOVING
 		p.left += m.GetLoad().GetLeft()
+
 		if m.GetLoad().GetBusy() {
 			continue
 		}
@@ -103,7 +111,8 @@ func (p *pool) divide() {
 		}
 		if wanted := min(m.fair, cmp.Or(m.GetLoad().GetCapacity(), m.fair)); m.GetSessions() < wanted {
 			lack += uint64(wanted - m.GetSessions())
-			p.targets, p.lack = append(p.targets, m.GetIncarnation()), append(p.lack, lack)
+			p.targets = append(p.targets, m.GetIncarnation())
+			p.lack = append(p.lack, lack)
 			p.arrived += m.GetLoad().GetArrived()
 		}
 	}
@@ -115,14 +124,26 @@ func (t *Table) Of(incarnation uint64, random *rand.Rand) *rpc.Share {
 	if m == nil {
 		return nil
 	}
+
 	p := m.pool
-	s := &rpc.Share{Fair: m.fair, Sessions: m.GetSessions(), Pool: p.id, Hold: p.hold, Moving: p.moving, Left: p.left, Arrived: p.arrived}
+	s := &rpc.Share{
+		Fair:     m.fair,
+		Sessions: m.GetSessions(),
+		Pool:     p.id,
+		Hold:     p.hold,
+		Moving:   p.moving,
+		Left:     p.left,
+		Arrived:  p.arrived,
+	}
+
+	// Draw targets at random, in proportion to the sessions that they lack.
 	if s.Sessions > s.Fair && len(p.targets) > 0 {
 		for range maxTargets {
 			i, _ := slices.BinarySearch(p.lack, 1+random.Uint64N(p.lack[len(p.lack)-1]))
 			s.Targets = append(s.Targets, p.targets[i])
 		}
 	}
+
 	if m.GetLoad().GetBusy() && !p.hold && len(p.spare) > 0 {
 		for range maxTargets {
 			s.Spare = append(s.Spare, p.spare[random.IntN(len(p.spare))])

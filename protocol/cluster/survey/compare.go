@@ -31,12 +31,14 @@ func Compare(ctx context.Context, core rpc.OperatorClient, progress func(done, a
 	if err != nil {
 		return nil, err
 	}
+
 	var sums []Checksum
 	for _, shard := range rpc.AllShards(st.GetState(), st.GetNodes()) {
 		res, err := core.CompareReplicas(ctx, &rpc.BeginChecksumRequest{Shard: shard.GetShard()})
 		if err := cmp.Or(err, (&rpc.ControlResult{Code: res.GetCode(), Message: res.GetMessage()}).Err()); err != nil {
 			return nil, err
 		}
+
 		everywhere := rpc.ReplicasOf(st.GetState(), shard.GetShard()) == nil
 		for _, n := range st.GetState().GetNodes() {
 			if !n.GetRemoved() && (everywhere || isMember(shard, n.GetId())) {
@@ -44,6 +46,8 @@ func Compare(ctx context.Context, core rpc.OperatorClient, progress func(done, a
 			}
 		}
 	}
+
+	// Poll until every replica that responds has reported its checksum.
 	for waiting := len(sums) > 0; waiting && ctx.Err() == nil; {
 		done := slices.DeleteFunc(slices.Clone(sums), func(s Checksum) bool { return s.Checksum == "" })
 		progress(len(done), len(sums))
@@ -51,6 +55,7 @@ func Compare(ctx context.Context, core rpc.OperatorClient, progress func(done, a
 		case <-ctx.Done():
 		case <-time.After(compareInterval):
 		}
+
 		if st, err := core.ClusterStatus(ctx, &rpc.StatusRequest{}); err == nil { // Agreement reports what is still missing
 			sums = dropDeparted(sums, st)
 			waiting = collect(sums, st)
@@ -111,6 +116,7 @@ func Agreement(sums []Checksum) error {
 			differing = append(differing, ShardName(a.Shard))
 		}
 	}
+
 	if len(differing) > 0 {
 		return fmt.Errorf("the replicas of shard %s differ: keep all data directories, and follow the runbook replica-differs", strings.Join(differing, " and "))
 	}

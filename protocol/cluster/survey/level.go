@@ -13,18 +13,23 @@ import (
 func Level(st *rpc.ClusterStatusResponse) string {
 	state := st.GetState()
 	used := rpc.AsLevel(state.GetLevel())
-	lowest, highest := ^uint32(0), uint32(0)
-	var behind []string
+
+	// Find the levels that the processes support, and those that support nothing above the one in use.
+	lowest := ^uint32(0)
+	highest := uint32(0)
+	var oldNodes []string
 	for _, n := range state.GetNodes() {
 		if n.GetRemoved() {
 			continue
 		}
 		level := rpc.AsLevel(n.GetLevel())
-		lowest, highest = min(lowest, level), max(highest, level)
+		lowest = min(lowest, level)
+		highest = max(highest, level)
 		if level <= used {
-			behind = append(behind, n.GetId())
+			oldNodes = append(oldNodes, n.GetId())
 		}
 	}
+
 	var oldEdges []string
 	for _, e := range state.GetEdges() {
 		if rpc.EdgeLevel(e) <= used {
@@ -33,24 +38,25 @@ func Level(st *rpc.ClusterStatusResponse) string {
 			lowest = min(lowest, rpc.EdgeLevel(e))
 		}
 	}
-	pinned := slices.IndexFunc(st.GetNodes(), func(n *rpc.NodeStatus) bool { return n.GetHoldsLevel() != "" })
+
+	pinningNode := slices.IndexFunc(st.GetNodes(), func(n *rpc.NodeStatus) bool { return n.GetHoldsLevel() != "" })
 	text := fmt.Sprint(used)
-	d := rpc.NewestDecision(state.GetNodes())
+	decision := rpc.NewestDecision(state.GetNodes())
 	switch {
-	case d.GetHold():
-		text += ", pinned by " + operator.Printable(d.GetActor())
-		if d.GetReason() != "" {
-			text += ": " + operator.Printable(d.GetReason())
+	case decision.GetHold():
+		text += ", pinned by " + operator.Printable(decision.GetActor())
+		if decision.GetReason() != "" {
+			text += ": " + operator.Printable(decision.GetReason())
 		}
 	case highest <= used:
 	case lowest <= used:
-		text += fmt.Sprintf("; level %d needs a newer version on %s", highest, strings.Join(behind, " "))
+		text += fmt.Sprintf("; level %d needs a newer version on %s", highest, strings.Join(oldNodes, " "))
 	case len(oldEdges) > 0:
 		text += fmt.Sprintf("; level %d needs a newer version on the edges %s", lowest, someOf(oldEdges))
-	case pinned >= 0:
-		n := st.GetNodes()[pinned]
+	case pinningNode >= 0:
+		n := st.GetNodes()[pinningNode]
 		text += fmt.Sprintf("; level %d is pinned by %s: %s", lowest, n.GetNode().GetId(), operator.Printable(n.GetHoldsLevel()))
-	case lowest <= d.GetLevel():
+	case lowest <= decision.GetLevel():
 		text += fmt.Sprintf("; level %d follows as soon as every core node responds", lowest)
 	default:
 		text += fmt.Sprintf("; level %d follows when all core nodes and edges have run the new version for long enough, or at once with barrage core level release", lowest)

@@ -22,6 +22,7 @@ type Rule struct {
 	when   func(m []series) bool // gets a series for each of Metrics
 }
 
+// causes returns a text for each value of the label r.by for which the condition is true.
 func (r Rule) causes(w window) (causes []string) {
 	first := series{window: w, name: r.Metrics[0]}
 	var groups []string
@@ -30,6 +31,7 @@ func (r Rule) causes(w window) (causes []string) {
 			groups = append(groups, group)
 		}
 	}
+
 	slices.Sort(groups)
 	for _, group := range slices.Compact(groups) {
 		var all []series

@@ -82,6 +82,7 @@ func needed(c prometheus.Collector) (found bool) {
 		defer close(descs)
 		c.Describe(descs)
 	}()
+
 	for d := range descs {
 		text := d.String() // a Desc has no accessor for its name
 		for _, r := range Rules {
@@ -102,6 +103,7 @@ func (m *Monitor) Run(ctx context.Context, report func(context.Context)) {
 			report(call)
 			cancel()
 		}
+
 		select {
 		case <-ctx.Done():
 			return
@@ -114,12 +116,14 @@ func (m *Monitor) evaluate(now time.Time) {
 	families, _ := m.kept.Gather() // it returns what it could read, and /metrics shows the error
 	m.samples = slices.DeleteFunc(m.samples, func(s sample) bool { return now.Sub(s.at) > windowLength })
 	m.samples = append(m.samples, sample{now, families})
+
 	for i, r := range Rules {
 		for _, cause := range r.causes(m.samples) {
 			f := finding{i, cause}
 			m.found[f] = period{first: cmp.Or(m.found[f].first, now), last: now}
 		}
 	}
+
 	var current []*rpc.Problem
 	for f, p := range m.found {
 		switch r := Rules[f.rule]; {
@@ -130,6 +134,7 @@ func (m *Monitor) evaluate(now time.Time) {
 		}
 	}
 	slices.SortFunc(current, func(a, b *rpc.Problem) int { return cmp.Compare(a.GetCause(), b.GetCause()) })
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.current = current
@@ -145,6 +150,7 @@ func (m *Monitor) Problems(others ...*rpc.Problem) []*rpc.Problem {
 		rest[0] = problem.Kind(rest[0].GetKind()).Because("%d more problems, such as: %s", len(rest), rest[0].GetCause())
 		all = all[:maxProblems]
 	}
+
 	for i, p := range all {
 		cause := p.GetCause()
 		if len(cause) > maxCause {
