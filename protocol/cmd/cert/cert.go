@@ -58,6 +58,7 @@ func initialise(_ context.Context, c *cli.Call, o *initOptions) error {
 	case !errors.Is(err, os.ErrNotExist):
 		return err
 	}
+
 	ca, err := pki.NewCA(o.Cluster, time.Now())
 	if err != nil {
 		return &ops.UsageError{Err: err}
@@ -65,6 +66,7 @@ func initialise(_ context.Context, c *cli.Call, o *initOptions) error {
 	if err := ca.Write(o.Dir); err != nil {
 		return err
 	}
+
 	return c.Printf(map[string]string{"cluster": ca.Cluster(), "dir": o.Dir},
 		"CA of cluster %s written to %s\nnext: barrage cert issue --dir %s --role core --name c1 --out c1", ca.Cluster(), o.Dir, ops.ShellWord(o.Dir))
 }
@@ -87,6 +89,7 @@ func issue(_ context.Context, c *cli.Call, o *issueOptions) error {
 	case o.Name == "":
 		return ops.Usagef("--name is missing: use the --node or --name of the process, or the name of the person")
 	}
+
 	ca, err := pki.LoadCA(o.Dir)
 	if errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("%w; create a CA with: barrage cert init --dir %s", err, o.Dir)
@@ -94,6 +97,7 @@ func issue(_ context.Context, c *cli.Call, o *issueOptions) error {
 	if err != nil {
 		return err
 	}
+
 	certificate, err := ca.Issue(pki.Role(o.Role), o.Name, o.Host, o.TTL)
 	if err != nil {
 		return &ops.UsageError{Err: err}
@@ -102,6 +106,7 @@ func issue(_ context.Context, c *cli.Call, o *issueOptions) error {
 	if err := certificate.Write(o.Out); err != nil {
 		return err
 	}
+
 	until := time.Now().Add(o.TTL).Truncate(time.Second)
 	issued := map[string]any{"role": o.Role, "name": o.Name, "hosts": append([]string{}, o.Host...), "dir": o.Out, "valid_until": until.UTC()}
 	what := "certificate for " + strings.Join(o.Host, ", ")

@@ -64,9 +64,12 @@ is printed as one line of JSON, and everything else goes to standard error.`,
 			if !encrypted.MatchString(o.Server) {
 				c.Ignoref([]string{"ca"}, "unless a URL in --server uses TLS")
 			}
+
 			screen := c.Out
 			if c.JSON {
-				o.json, o.Plain, screen = c.Out, true, c.Err
+				o.json = c.Out
+				o.Plain = true
+				screen = c.Err
 			}
 			return run(ctx, *o, nil, c.In, screen)
 		}),
@@ -83,6 +86,7 @@ func run(ctx context.Context, o options, dialer client.Dialer, in io.Reader, out
 	if o.Name != "" && (o.Token != "" || o.TokenFile != "") {
 		return ops.Usagef("your name comes from the token; leave out --name")
 	}
+
 	servers := strings.Split(strings.ReplaceAll(o.Server, " ", ""), ",")
 	for _, server := range servers {
 		if err := transport.CheckURL(server); err != nil {
@@ -92,13 +96,15 @@ func run(ctx context.Context, o options, dialer client.Dialer, in io.Reader, out
 	if _, err := o.token(ctx); err != nil { // check it now, because the client would retry for ever
 		return fmt.Errorf("--token-file: %w", err)
 	}
-	secure := &tls.Config{MinVersion: tls.VersionTLS12}
+
+	tlsConfig := &tls.Config{MinVersion: tls.VersionTLS12}
 	if o.CA != "" {
 		var err error
-		if secure.RootCAs, err = pki.LoadRoots(o.CA); err != nil {
+		if tlsConfig.RootCAs, err = pki.LoadRoots(o.CA); err != nil {
 			return fmt.Errorf("--ca: %w", err)
 		}
 	}
+
 	scr, err := newScreen(in, out, o.Plain)
 	if err != nil {
 		return err
@@ -109,13 +115,18 @@ func run(ctx context.Context, o options, dialer client.Dialer, in io.Reader, out
 	defer stop()
 	t := &talk{screen: scr, json: o.json, stop: stop}
 	t.client, err = client.Dial(ctx, client.Config{
-		Endpoints: servers, Token: o.token, Client: "barrage-chat/" + ops.Version().Version,
-		TLS: secure, Dialer: dialer, OnState: t.connection,
+		Endpoints: servers,
+		Token:     o.token,
+		Client:    "barrage-chat/" + ops.Version().Version,
+		TLS:       tlsConfig,
+		Dialer:    dialer,
+		OnState:   t.connection,
 	})
 	if err != nil {
 		return explain(o, err)
 	}
 	defer t.client.Close()
+
 	if err := t.enter(talking, o.Room); err != nil {
 		if s := t.client.State(); s.Phase == client.Closed && ctx.Err() == nil {
 			err = s.Err
@@ -145,6 +156,7 @@ func (o options) token(context.Context) (string, error) {
 	case o.Name != "":
 		return "anonymous:" + protocol.CleanName(o.Name), nil
 	}
+
 	if u, err := user.Current(); err == nil && u.Username != "" {
 		_, name, found := strings.Cut(u.Username, `\`) // DOMAIN\name
 		if !found {

@@ -43,8 +43,10 @@ func (t *talk) typed(ctx context.Context, line string) error {
 	case !strings.HasPrefix(line, "/"):
 		return t.say("", line)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
+
 	verb, rest, _ := strings.Cut(line[1:], " ")
 	rest = strings.TrimSpace(rest)
 	switch verb {
@@ -94,6 +96,7 @@ func (t *talk) who(ctx context.Context) error {
 		t.screen.note("%s here, too many to list", count(page.Total, "member", "members"))
 		return nil
 	}
+
 	var names []string
 	for _, m := range page.Members {
 		name := t.screen.name(m.User, clean(cmp.Or(m.Name, m.User)), false)
@@ -102,6 +105,7 @@ func (t *talk) who(ctx context.Context) error {
 		}
 		names = append(names, name)
 	}
+
 	more := ""
 	if page.Cursor != "" {
 		more = " and more"
@@ -118,6 +122,7 @@ func (t *talk) history(ctx context.Context, arg string) error {
 			return fmt.Errorf("add a number from 1 to %d: /history 50", protocol.MaxHistory)
 		}
 	}
+
 	room, err := t.current()
 	if err != nil {
 		return err
@@ -126,6 +131,7 @@ func (t *talk) history(ctx context.Context, arg string) error {
 	if err != nil {
 		return err
 	}
+
 	t.screen.note("the last %s of %s", count(uint64(len(page.Messages)), "message", "messages"), clean(room.Name()))
 	t.messages(page.Messages)
 	t.screen.note("now")

@@ -21,21 +21,23 @@ func (t *talk) moderate(ctx context.Context, action, rest string) error {
 		return err
 	}
 	name := room.Name()
-	if of, ok := protocol.FeedOf(name); ok {
-		name = of
+	if moderatedRoom, ok := protocol.FeedOf(name); ok {
+		name = moderatedRoom
 	}
+
 	m, err := parse(action, rest)
 	if err != nil {
 		return err
 	}
-	done, err := t.client.Moderate(ctx, name, m)
+	result, err := t.client.Moderate(ctx, name, m)
 	if refusal, ok := errors.AsType[*protocol.Error](err); ok && refusal.Message != "" {
 		return errors.New(refusal.Message)
 	}
 	if err != nil {
 		return err
 	}
-	switch end := untilText(done.Until); action {
+
+	switch end := untilText(result.Until); action {
 	case protocol.Mute:
 		t.screen.note("%s is muted%s", clean(m.User), end)
 	case protocol.Ban:
@@ -57,17 +59,20 @@ func (t *talk) moderate(ctx context.Context, action, rest string) error {
 }
 
 // parse reads the arguments of a moderator's command.
+// Examples are "42 spam" for /retract, "5s" for /slow, and "ann 10m spam" for /mute.
 func parse(action, rest string) (client.Moderation, error) {
 	m := client.Moderation{Action: action}
 	first, rest, _ := strings.Cut(rest, " ")
 	rest = strings.TrimSpace(rest)
+
 	switch action {
 	case protocol.Retract, protocol.Approve:
 		seq, err := strconv.ParseUint(strings.TrimPrefix(first, "#"), 10, 64)
 		if err != nil || seq == 0 {
 			return m, fmt.Errorf("add the number of a message: /%s 42", action)
 		}
-		m.Seq, m.Reason = seq, rest
+		m.Seq = seq
+		m.Reason = rest
 		if action == protocol.Approve {
 			m.Reason = ""
 		}
@@ -92,9 +97,11 @@ func parse(action, rest string) (client.Moderation, error) {
 			m.Reason = rest
 			return m, nil
 		}
+
 		word, reason, _ := strings.Cut(rest, " ")
 		if d, err := time.ParseDuration(word); err == nil && d > 0 {
-			m.Duration, rest = d, strings.TrimSpace(reason)
+			m.Duration = d
+			rest = strings.TrimSpace(reason)
 		}
 		m.Reason = rest
 	}

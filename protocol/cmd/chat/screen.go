@@ -29,10 +29,12 @@ func newScreen(in io.Reader, out io.Writer, plain bool) (*screen, error) {
 	if plain || !inOK || !outOK || !term.IsTerminal(int(inFile.Fd())) || !term.IsTerminal(int(outFile.Fd())) || os.Getenv("TERM") == "dumb" {
 		return s, nil
 	}
-	before, err := term.MakeRaw(int(inFile.Fd()))
+
+	savedState, err := term.MakeRaw(int(inFile.Fd()))
 	if err != nil {
 		return nil, fmt.Errorf("prepare the terminal: %w; use --plain to work without it", err)
 	}
+
 	s.painted = os.Getenv("NO_COLOR") == ""
 	s.term = term.NewTerminal(struct {
 		io.Reader
@@ -42,9 +44,10 @@ func newScreen(in io.Reader, out io.Writer, plain bool) (*screen, error) {
 	if w, h, err := term.GetSize(int(outFile.Fd())); err == nil && w > 0 && h > 0 {
 		_ = s.term.SetSize(w, h) // print sets the size again
 	}
+
 	s.restore = func() {
 		s.term.SetBracketedPasteMode(false)
-		_ = term.Restore(int(inFile.Fd()), before) // there is no way to repair it
+		_ = term.Restore(int(inFile.Fd()), savedState) // there is no way to repair it
 	}
 	return s, nil
 }

@@ -46,20 +46,31 @@ type talk struct {
 // enter joins a room and leaves the previous one.
 func (t *talk) enter(ctx context.Context, name string) error {
 	t.mu.Lock()
-	before := t.room
-	t.room, t.name, t.greeted, t.own = nil, name, false, t.client.Session().User
+	previousRoom := t.room
+	t.room = nil
+	t.name = name
+	t.greeted = false
+	t.own = t.client.Session().User
 	t.mu.Unlock()
-	if before != nil {
-		if err := before.Leave(ctx); err != nil {
+
+	if previousRoom != nil {
+		if err := previousRoom.Leave(ctx); err != nil {
 			return err
 		}
 	}
+
 	room, err := t.client.Join(ctx, name, client.JoinOptions{Recent: recent}, client.Events{
-		OnMessages: t.messages, OnGap: t.gap, OnPresence: t.presence, OnState: t.roomState, OnSanction: t.sanction, OnDenial: t.denial,
+		OnMessages: t.messages,
+		OnGap:      t.gap,
+		OnPresence: t.presence,
+		OnState:    t.roomState,
+		OnSanction: t.sanction,
+		OnDenial:   t.denial,
 	})
 	if err != nil {
 		return err
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.room = room
@@ -100,15 +111,17 @@ func (t *talk) finish(ctx context.Context) {
 		t.sending.Wait() // ends when all have a result, at the latest when the client closes
 		close(done)
 	}()
-	late := time.NewTimer(closeWait)
-	defer late.Stop()
+
+	timeout := time.NewTimer(closeWait)
+	defer timeout.Stop()
 	select {
 	case <-done:
-	case <-late.C:
+	case <-timeout.C:
 		t.screen.note("left before all messages were acknowledged")
 		return
 	case <-ctx.Done():
 	}
+
 	// A message comes back a moment after its acknowledgement, and a script expects to see it.
 	for end := time.Now().Add(echoWait); t.received.Load() < t.acked.Load() && time.Now().Before(end) && ctx.Err() == nil; {
 		time.Sleep(echoWait / 100)
@@ -120,6 +133,7 @@ func (t *talk) say(kind, text string) error {
 	t.mu.Lock()
 	name := t.name
 	t.mu.Unlock()
+
 	t.sending.Add(1)
 	err := t.client.PublishAsync(name, client.Message{Kind: kind, Text: text}, func(ack client.Ack, err error) {
 		defer t.sending.Done()
@@ -165,8 +179,10 @@ func (t *talk) messages(ms []client.Message) {
 		defer t.received.Store(ms[len(ms)-1].Seq)
 	}
 	t.mu.Lock()
-	own, mod := t.own, t.mod
+	own := t.own
+	mod := t.mod
 	t.mu.Unlock()
+
 	now := time.Now()
 	for _, m := range ms {
 		switch {
@@ -213,6 +229,7 @@ func (t *talk) line(m client.Message, own string, mod bool, now time.Time) strin
 	if mine {
 		mark = "›"
 	}
+
 	text := clean(m.Text)
 	if text == "" && len(m.Data) > 0 {
 		text = t.screen.dim(fmt.Sprintf("[%s of %s]", human.Size(len(m.Data)), clean(cmp.Or(m.Kind, "data"))))
@@ -223,6 +240,7 @@ func (t *talk) line(m client.Message, own string, mod bool, now time.Time) strin
 	case m.Shadow:
 		text += t.screen.dim(" [only its sender and moderators see this]")
 	}
+
 	at := t.screen.dim(clock(m.Time, now))
 	if mod {
 		at += t.screen.dim(fmt.Sprintf(" #%d", m.Seq))
@@ -238,6 +256,7 @@ func (t *talk) gap(g client.Gap) {
 	shown := t.gapShown
 	t.gapShown = false
 	t.mu.Unlock()
+
 	if shown {
 		return
 	}
@@ -253,6 +272,7 @@ func (t *talk) presence(p client.Presence) {
 	t.members = p.Members
 	prompt := t.promptLocked()
 	t.mu.Unlock()
+
 	t.screen.prompt(prompt)
 	for _, m := range p.Joined {
 		t.screen.note("%s joined", clean(cmp.Or(m.Name, m.User)))
@@ -276,6 +296,7 @@ func (t *talk) connection(s client.State) {
 		t.away = true
 		greeted := t.greeted
 		t.mu.Unlock()
+
 		switch {
 		case !greeted && !shown:
 			t.screen.note("cannot connect: %s; retrying %s", clean(s.Err.Error()), brief(s.Retry))
@@ -303,20 +324,26 @@ func (t *talk) roomState(s client.RoomState) {
 	if !s.Joined {
 		return
 	}
+
 	t.mu.Lock()
 	t.members = s.Members
-	first, back := !t.greeted, t.away
-	t.greeted, t.away, t.gapShown = true, false, !first && back && s.Missed > 0
+	first := !t.greeted
+	reconnected := t.away
+	t.greeted = true
+	t.away = false
+	t.gapShown = !first && reconnected && s.Missed > 0
 	t.mod = s.Can.Moderate
-	name, prompt := clean(t.name), t.promptLocked()
+	name := clean(t.name)
+	prompt := t.promptLocked()
 	t.mu.Unlock()
+
 	t.screen.prompt(prompt)
 	switch {
 	case first:
 		t.screen.note("%s, %s here%s; type /help for commands", name, count(max(s.Members, 1), "member", "members"), survives(s.Survive))
-	case back && s.Missed > 0:
+	case reconnected && s.Missed > 0:
 		t.screen.note("reconnected, %s missed", count(s.Missed, "message", "messages"))
-	case back:
+	case reconnected:
 		t.screen.note("reconnected, no messages missed")
 	}
 }

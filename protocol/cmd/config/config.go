@@ -74,6 +74,7 @@ func (o *options) load(root *cli.Command, call *cli.Call) (cfg any, settings []c
 	if cfg == nil {
 		return nil, nil, ops.Usagef("--for %q: use one of %s", o.For, strings.Join(servers, ", "))
 	}
+
 	flags := call.Args
 	if o.File != "" {
 		flags = append([]string{"--config", o.File}, flags...)
@@ -82,6 +83,7 @@ func (o *options) load(root *cli.Command, call *cli.Call) (cfg any, settings []c
 	if err == nil && len(extra) > 0 {
 		err = fmt.Errorf("unexpected argument %q", extra[0])
 	}
+
 	if origins != nil {
 		settings = config.Settings(cfg, origins)
 	}
@@ -97,10 +99,12 @@ func (o *checkOptions) check(root *cli.Command, call *cli.Call) error {
 	if err != nil {
 		return err
 	}
+
 	result := map[string]any{"server": server, "valid": true}
 	if o.SkipFiles {
 		return call.Printf(result, "the configuration of %s is valid; its files were not checked", server)
 	}
+
 	if c, ok := cfg.(fileChecker); ok {
 		warnings, err := c.CheckFiles()
 		for _, text := range warnings {

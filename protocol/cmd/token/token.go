@@ -86,6 +86,7 @@ func newKey(_ context.Context, c *cli.Call, o *keyOptions) error {
 		return c.Printf(map[string]string{"alg": o.Alg, "secret_file": o.Out},
 			"secret: %s\n%s", o.Out, nextStep(o.Alg, o.Out))
 	}
+
 	pub := publicPath(o.Out)
 	if err := ops.WriteKey(pub, public, 0o644); err != nil {
 		return err
@@ -146,6 +147,7 @@ func sign(_ context.Context, c *cli.Call, o *signOptions) error {
 	if o.Admin != "" && !slices.Contains(token.AdminRoles(), o.Admin) {
 		return ops.Usagef("--admin %q: use one of %s", o.Admin, strings.Join(token.AdminRoles(), ", "))
 	}
+
 	if !c.Given("key") {
 		o.Key = o.defaultKey()
 	}
@@ -160,19 +162,24 @@ func sign(_ context.Context, c *cli.Call, o *signOptions) error {
 	if err != nil {
 		return fmt.Errorf("key %s: %w", o.Key, err)
 	}
+
 	grants, err := o.Room.grants()
 	if err != nil {
 		return &ops.UsageError{Err: err}
 	}
-	claims, now := token.Claims{Name: o.Name, Rooms: grants, Admin: o.Admin, Service: o.Service, Tags: o.Tag}, time.Now()
+	claims := token.Claims{Name: o.Name, Rooms: grants, Admin: o.Admin, Service: o.Service, Tags: o.Tag}
+	now := time.Now()
 	if p := (&token.Profile{Badges: o.Badge, Color: o.Color, Avatar: o.Avatar}); p.Wire() != nil {
 		claims.Profile = p
 	}
-	claims.Subject, claims.Issuer, claims.Audience = o.User, o.Iss, o.Aud
+	claims.Subject = o.User
+	claims.Issuer = o.Iss
+	claims.Audience = o.Aud
 	claims.IssuedAt = jwt.NewNumericDate(now)
 	if o.TTL > 0 {
 		claims.ExpiresAt = jwt.NewNumericDate(now.Add(o.TTL))
 	}
+
 	signed, err := token.Sign(claims, algorithm, key, o.ID)
 	if err != nil {
 		return &ops.UsageError{Err: err}
@@ -195,6 +202,7 @@ func (l roomList) grants() ([]token.Grant, error) {
 		if len(grants) == 0 {
 			return nil, fmt.Errorf("--room %q: write PATTERN=VERB,VERB or PATTERN=ROLE", part)
 		}
+
 		last := &grants[len(grants)-1]
 		if token.Implied(verb) != nil {
 			if last.Role != "" {
@@ -203,6 +211,7 @@ func (l roomList) grants() ([]token.Grant, error) {
 			last.Role = verb
 			continue
 		}
+
 		if verbs := slices.Concat(token.Verbs(), token.ServerVerbs(), []string{token.DeleteRoom}); !slices.Contains(verbs, verb) {
 			return nil, fmt.Errorf("--room: %q is neither a verb (%s) nor a role (%s)", verb,
 				strings.Join(verbs, ", "), strings.Join(protocol.Roles(), ", "))
@@ -221,10 +230,12 @@ func show(_ context.Context, c *cli.Call, _ *cli.NoFlags) error {
 		}
 		raw = string(text)
 	}
+
 	parts := strings.Split(strings.TrimSpace(raw), ".")
 	if len(parts) != 3 {
 		return fmt.Errorf("this is not a token: it has %d dot-separated parts instead of 3. Pass the token itself, or - to read it from standard input", len(parts))
 	}
+
 	var decoded [2]map[string]any
 	for i, what := range []string{"header", "claims"} {
 		text, err := base64.RawURLEncoding.DecodeString(parts[i])
@@ -237,6 +248,7 @@ func show(_ context.Context, c *cli.Call, _ *cli.NoFlags) error {
 			return fmt.Errorf("%s: not a JSON object", what)
 		}
 	}
+
 	if err := ops.WriteJSON(c.Out, map[string]any{"header": decoded[0], "claims": decoded[1]}); err != nil {
 		return err
 	}

@@ -66,13 +66,16 @@ func (p *importPlan) readBatches(ctx context.Context, file *counter, out chan<- 
 			return false
 		}
 	}
+
 	r, err := p.newReader(file)
 	if err != nil {
 		send(&batch{last: true, err: err})
 		return
 	}
 	p.fillBatches(r, func(b *batch) bool {
-		b.unit, b.skipped, b.changed = r.Unit, slices.Clone(r.Skipped), slices.Clone(r.Changed)
+		b.unit = r.Unit
+		b.skipped = slices.Clone(r.Skipped)
+		b.changed = slices.Clone(r.Changed)
 		return send(b)
 	})
 }
@@ -88,24 +91,27 @@ func (p *importPlan) newReader(file io.Reader) (*comments.Reader, error) {
 	case !r.Dump && byVideo:
 		return nil, ops.Usagef("%s and --video need a dump of DPlayer's server, but this file has no ids of videos; name one track", idPlaceholder)
 	}
-	r.Offset, r.OnlyVideo = p.offset, p.video
+	r.Offset = p.offset
+	r.OnlyVideo = p.video
 	return r, nil
 }
 
 // fillBatches groups a file's comments by track, in the file's order. It stops if send returns false.
 func (p *importPlan) fillBatches(r *comments.Reader, send func(*batch) bool) {
-	pending, size := map[string]*batch{}, 0
+	pending := map[string]*batch{}
+	pendingBytes := 0
 	flush := func(tracks ...string) bool {
 		for _, track := range tracks {
 			b := pending[track]
 			delete(pending, track)
-			size -= len(b.encoded)
+			pendingBytes -= len(b.encoded)
 			if !send(b) {
 				return false
 			}
 		}
 		return true
 	}
+
 	var encoded bytes.Buffer
 	encoder := json.NewEncoder(&encoded)
 	encoder.SetEscapeHTML(false)
@@ -115,25 +121,30 @@ func (p *importPlan) fillBatches(r *comments.Reader, send func(*batch) bool) {
 			r.Skipped.Add(comments.Cause{Name: "bad_video", Count: 1, First: r.Line, Message: err.Error()})
 			continue
 		}
+
 		b := pending[track]
 		if b == nil {
 			b = &batch{track: track}
 			pending[track] = b
 		}
+
 		r.Comment.User = p.userPrefix + r.Comment.User
 		encoded.Reset()
 		_ = encoder.Encode(&r.Comment)         // strings and numbers always encode
 		encoded.Bytes()[encoded.Len()-1] = ',' // in place of the line feed
-		b.starts, b.lines = append(b.starts, len(b.encoded)), append(b.lines, r.Line)
+		b.starts = append(b.starts, len(b.encoded))
+		b.lines = append(b.lines, r.Line)
 		b.encoded = append(b.encoded, encoded.Bytes()...)
-		size += encoded.Len()
+		pendingBytes += encoded.Len()
+
 		if (len(b.starts) == comments.MaxBatch || len(b.encoded) >= fullBatch) && !flush(track) {
 			return
 		}
-		if size >= maxPending && !flush(slices.Sorted(maps.Keys(pending))...) {
+		if pendingBytes >= maxPending && !flush(slices.Sorted(maps.Keys(pending))...) {
 			return
 		}
 	}
+
 	if flush(slices.Sorted(maps.Keys(pending))...) {
 		send(&batch{last: true, truncated: r.Truncated, err: r.Err()})
 	}

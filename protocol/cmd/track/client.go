@@ -69,21 +69,24 @@ func (o Connection) connect(call *cli.Call, track string) (*client, error) {
 	case o.Timeout <= 0:
 		return nil, ops.Usagef("--timeout must be greater than 0")
 	}
+
 	room, err := protocol.CanonicalRoom(protocol.Canonical(track))
 	if err != nil {
 		return nil, &ops.UsageError{Err: err}
 	}
-	secure := &tls.Config{MinVersion: tls.VersionTLS12}
+
+	tlsConfig := &tls.Config{MinVersion: tls.VersionTLS12}
 	if u.Scheme == "http" {
 		call.Ignoref([]string{"ca"}, "unless --server uses https")
 	} else if o.CA != "" {
-		if secure.RootCAs, err = pki.LoadRoots(o.CA); err != nil {
+		if tlsConfig.RootCAs, err = pki.LoadRoots(o.CA); err != nil {
 			return nil, ops.Usagef("--ca: %w", err)
 		}
 	}
+
 	o.Server = u.Scheme + "://" + u.Host + strings.TrimSuffix(strings.TrimSuffix(u.EscapedPath(), "/"), "/v1")
 	return &client{Connection: o, call: call, path: roomPath(room), http: &http.Client{
-		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, ResponseHeaderTimeout: responseTimeout},
+		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: tlsConfig, ResponseHeaderTimeout: responseTimeout},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // the token is for this server only
 	}}, nil
 }
@@ -158,15 +161,18 @@ func (c *client) try(ctx context.Context, path, token string, body []byte, read 
 	}
 	req.Header.Set("Authorization", "Bearer "+token)
 	req.Header.Set("Content-Type", "application/json")
+
 	res, err := c.http.Do(req)
 	if err != nil {
 		return &refusal{Temporary: c.reached, Message: fmt.Sprintf("cannot reach %s: %v; check that it is running, or choose another edge with --server", c.Server, cmp.Or(errors.Unwrap(err), err))}
 	}
 	defer func() { _ = res.Body.Close() }()
+
 	c.reached = true
 	if res.StatusCode == http.StatusOK {
 		return read(res)
 	}
+
 	r := &refusal{}
 	if json.NewDecoder(io.LimitReader(res.Body, maxResponse)).Decode(r) != nil || r.Code == protocol.OK {
 		return &refusal{
@@ -196,7 +202,8 @@ var errInterrupted = errors.New("interrupted")
 // wait pauses before a retry. It returns an error if the refusal is final, or has lasted too long.
 func (c *client) wait(ctx context.Context, r *refusal) error {
 	if c.stalled.IsZero() {
-		c.stalled, c.backoff = time.Now(), 0
+		c.stalled = time.Now()
+		c.backoff = 0
 	}
 	switch {
 	case ctx.Err() != nil:
@@ -206,6 +213,7 @@ func (c *client) wait(ctx context.Context, r *refusal) error {
 	case time.Since(c.stalled) >= c.Timeout:
 		return fmt.Errorf("no progress for %s: %w", human.Duration(c.Timeout), r)
 	}
+
 	c.call.Progressf("retrying: %v", r)
 	c.backoff = min(max(2*c.backoff, minBackoff), maxBackoff)
 	select {

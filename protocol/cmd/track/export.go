@@ -33,11 +33,13 @@ func exportTrack(ctx context.Context, call *cli.Call, o *exportOptions) error {
 	case call.JSON && format == export.XML:
 		return ops.Usagef("give either --format xml or -o json, not both")
 	}
+
 	c, err := o.connect(call, call.Args[0])
 	if err != nil {
 		return err
 	}
 	defer c.close()
+
 	out, isFile := call.Out.(*os.File)
 	onScreen := isFile && term.IsTerminal(int(out.Fd()))
 	return c.request(ctx, "/export?format="+format, nil, func(res *http.Response) error {
@@ -45,6 +47,7 @@ func exportTrack(ctx context.Context, call *cli.Call, o *exportOptions) error {
 		if first := res.Header.Get(export.HeaderMissing); first != "" {
 			call.Warnf("the beginning is missing: the comments before message %s are no longer in the history", printable(first))
 		}
+
 		for written := int64(0); ; {
 			n, err := io.CopyN(call.Out, res.Body, progressStep)
 			written += n

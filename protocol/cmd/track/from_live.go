@@ -49,11 +49,13 @@ func fromLive(ctx context.Context, call *cli.Call, o *liveOptions) error {
 	if zero == 0 {
 		return ops.Usagef("say when the video begins, such as --zero 2026-05-01T20:00:00Z")
 	}
+
 	c, err := o.connect(call, call.Args[0])
 	if err != nil {
 		return err
 	}
 	defer c.close()
+
 	r := &report{place: "message"}
 	err = c.copy(ctx, map[string]any{"source": protocol.Canonical(call.Args[1]), "zero_ms": zero, "from_ms": from, "to_ms": to, "limit": perCall}, r)
 	if r.MissingBefore != 0 {
@@ -79,6 +81,7 @@ func (c *client) copy(ctx context.Context, request map[string]any, r *report) er
 		if err := c.post(ctx, "/comments/from-live", body, &response); err != nil {
 			return err
 		}
+
 		r.Add(response.Totals)
 		r.MissingBefore = max(r.MissingBefore, response.MissingBefore)
 		if response.Cursor == "" {
@@ -88,6 +91,7 @@ func (c *client) copy(ctx context.Context, request map[string]any, r *report) er
 			request["cursor"] = response.Cursor
 			c.progressed()
 		}
+
 		done := r.Imported + r.Duplicates + r.Skipped.Sum()
 		r.progress(c.call, done, done+response.Left)
 		if response.Stopped != nil {

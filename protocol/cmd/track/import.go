@@ -35,12 +35,16 @@ func importFile(ctx context.Context, call *cli.Call, o *importOptions) error {
 	if err != nil || offset.Abs() > protocol.MaxPosition {
 		return ops.Usagef("--offset %.40q: use a duration such as 45m or -1.5s, of at most %.0f hours", o.Offset, protocol.MaxPosition.Hours())
 	}
+
 	c, err := o.connect(call, strings.ReplaceAll(call.Args[0], idPlaceholder, "id"))
 	if err != nil {
 		return err
 	}
 	defer c.close()
-	file, name, size := call.In, call.Args[1], uint64(0)
+
+	file := call.In
+	name := call.Args[1]
+	size := uint64(0)
 	if name != "-" {
 		f, err := os.Open(name)
 		if err != nil {
@@ -65,15 +69,20 @@ func importFile(ctx context.Context, call *cli.Call, o *importOptions) error {
 	batches := make(chan *batch)
 	plan := &importPlan{track: call.Args[0], video: o.Video, userPrefix: o.UserPrefix, offset: offset}
 	go plan.readBatches(ctx, &counter{from: file}, batches)
-	r, b, tracks := &report{}, &batch{}, map[string]bool{}
+
+	r := &report{}
+	b := &batch{}
+	tracks := map[string]bool{}
 	for !b.last && err == nil {
 		select {
 		case b = <-batches:
 			r.place = b.unit
 			if b.track != "" {
-				c.path, tracks[b.track] = roomPath(b.track), true
+				c.path = roomPath(b.track)
+				tracks[b.track] = true
 				r.Tracks = len(tracks)
 			}
+
 			// For an empty file, one request checks the token and the track.
 			if len(b.starts) > 0 || b.err == nil && !c.reached && !strings.Contains(call.Args[0], idPlaceholder) {
 				err = c.send(ctx, b, r)
@@ -86,7 +95,10 @@ func importFile(ctx context.Context, call *cli.Call, o *importOptions) error {
 			err = errInterrupted
 		}
 	}
-	r.Skipped, r.Changed, r.FileTruncated = append(b.skipped, r.Skipped...), b.changed, b.truncated
+
+	r.Skipped = append(b.skipped, r.Skipped...)
+	r.Changed = b.changed
+	r.FileTruncated = b.truncated
 	if err == nil && b.err != nil {
 		err = fmt.Errorf("%s: %w", name, b.err)
 	}
@@ -96,7 +108,9 @@ func importFile(ctx context.Context, call *cli.Call, o *importOptions) error {
 	if err == nil && b.truncated {
 		call.Warnf("%s is not complete: its end is missing", name)
 	}
-	if err = r.finish(call, err); err == nil && r.Imported+r.Duplicates == 0 && len(r.Skipped) > 0 {
+
+	err = r.finish(call, err)
+	if err == nil && r.Imported+r.Duplicates == 0 && len(r.Skipped) > 0 {
 		return errors.New("all entries were skipped")
 	}
 	return err
@@ -113,12 +127,16 @@ func (c *client) send(ctx context.Context, b *batch, r *report) error {
 		if err := c.post(ctx, "/comments", slices.Concat([]byte(`{"comments":[`), b.objects(next, count), []byte("]}")), &response); err != nil {
 			return err
 		}
+
+		// The server names a comment by its index in the request. Users need its line in the file.
 		for i := range response.Skipped {
 			if s := &response.Skipped[i]; s.First < uint64(count-next) {
 				at := next + int(s.First)
-				s.First, s.Excerpt = b.lines[at], comments.Excerpt(b.objects(at, at+1))
+				s.First = b.lines[at]
+				s.Excerpt = comments.Excerpt(b.objects(at, at+1))
 			}
 		}
+
 		r.Add(response.Totals)
 		if response.Done > 0 {
 			c.progressed()
@@ -126,6 +144,7 @@ func (c *client) send(ctx context.Context, b *batch, r *report) error {
 		if response.Stopped == nil || response.Done >= uint64(count-next) {
 			return nil
 		}
+
 		next += int(response.Done)
 		if err := c.wait(ctx, response.Stopped); err != nil {
 			return fmt.Errorf("stopped at %s %d: %w", b.unit, b.lines[next], err)

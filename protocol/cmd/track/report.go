@@ -44,6 +44,7 @@ func (r *report) finish(c *cli.Call, failure error) error {
 	if failure != nil && r.Imported+r.Duplicates+r.Skipped.Sum() == 0 {
 		return failure
 	}
+
 	if err := c.Print(r, r.write); failure == nil {
 		return err
 	}
@@ -71,6 +72,7 @@ func (r *report) write(w io.Writer) error {
 		fmt.Fprintf(&b, "; the track already had %d", r.Duplicates)
 	}
 	b.WriteString("\n")
+
 	list := func(verb string, causes comments.Causes) {
 		for _, c := range causes {
 			fmt.Fprintf(&b, "%s %d (%s): %s\n  first at %s %d", verb, c.Count, printable(c.Name), printable(c.Message), r.place, c.First)
@@ -82,6 +84,7 @@ func (r *report) write(w io.Writer) error {
 	}
 	list("skipped", r.Skipped)
 	list("changed", r.Changed)
+
 	_, err := io.WriteString(w, b.String())
 	return err
 }
