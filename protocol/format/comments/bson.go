@@ -36,14 +36,17 @@ func (f *bsonFormat) split(data []byte, final bool) int {
 			return 0
 		}
 		if n <= int64(len(data)) && bsonAsJSON(data[:n]) != nil {
-			f.midway, f.rest = false, false
+			f.midway = false
+			f.rest = false
 			return int(n)
 		}
+
 		if next := bytes.Index(data[bsonLengthLen+1:], []byte(bsonID)); next >= 0 {
 			f.midway = false
 			return next + 1
 		}
 	}
+
 	if !final {
 		return 0
 	}

@@ -37,34 +37,36 @@ var (
 // detect chooses the format of a text by its beginning.
 func detect(sample []byte) (format, error) {
 	has := func(text string) bool { return bytes.Contains(sample, []byte(text)) }
-	var first byte
+	var firstBracket byte
 	if at := bytes.IndexAny(sample, "<{["); at >= 0 {
-		first = sample[at]
+		firstBracket = sample[at]
 	}
 	switch {
-	case len(bytes.TrimSpace(sample)) == 0, first == '{' && positionName.Match(sample):
+	case len(bytes.TrimSpace(sample)) == 0, firstBracket == '{' && positionName.Match(sample):
 		return &linesFormat{}, nil
-	case first == '<' && has(beginComment):
+	case firstBracket == '<' && has(beginElement):
 		return &xmlFormat{}, nil
 	}
+
 	for _, f := range foreignFormats {
 		if f.mark.Match(sample) {
 			return nil, fmt.Errorf("unsupported format: the file has %s; convert it to JSON Lines with at_ms and text in each line", f.name)
 		}
 	}
+
 	header := dplayerResponse.Find(sample)
-	response := header != nil
-	if !response {
+	isResponse := header != nil
+	if !isResponse {
 		header = dplayerList.Find(sample)
 	}
 	switch {
-	case first == '<':
+	case firstBracket == '<':
 		return &xmlFormat{}, nil
 	case header != nil && header[len(header)-1] != '{':
 		return &dplayerFormat{header: len(header) - 1, list: true, rows: true}, nil
 	case has(`"time"`) && has(`"text"`) && (has(`"player"`) || has(`"author"`) && has(`"type"`)):
-		return &dplayerFormat{header: max(len(header)-1, 0), list: header != nil, dump: !response && has(`"player"`)}, nil
-	case first == '{':
+		return &dplayerFormat{header: max(len(header)-1, 0), list: header != nil, dump: !isResponse && has(`"player"`)}, nil
+	case firstBracket == '{':
 		return &linesFormat{}, nil
 	}
 	return nil, errFormat

@@ -16,6 +16,7 @@ import (
 
 // dplayerFormat reads the responses of DPlayer's server (DPlayer-node), and what mongoexport makes of its database.
 // Either may be one long line. After a damaged entry, it continues where the next one seems to begin.
+// A response is like {"code":0,"data":[[12.5,0,16777215,"ann","hello"]]}.
 type dplayerFormat struct {
 	header int  // bytes before the first entry that are not split off yet
 	list   bool // the entries are in an array
@@ -41,6 +42,7 @@ func (f *dplayerFormat) read([]byte) (entry, bool) { return f.last, f.isEntry }
 
 func (f *dplayerFormat) split(data []byte, final bool) int {
 	f.isEntry = false
+	// Skip what is not an entry: the header, separators, and the end of the list.
 	if n := min(f.header, len(data)); n > 0 {
 		f.header -= n
 		return n
@@ -52,30 +54,41 @@ func (f *dplayerFormat) split(data []byte, final bool) int {
 		f.closed = true
 		return 1
 	}
+
 	var value json.RawMessage
 	err := json.NewDecoder(bytes.NewReader(data)).Decode(&value)
 	if errors.Is(err, io.ErrUnexpectedEOF) && !final {
 		return 0
 	}
+
 	decode, start := decodeDocument, documentStart
 	if f.rows {
 		decode, start = decodeRow, rowStart
 	}
-	if f.last, f.isEntry = decode(value); f.isEntry {
-		f.closed, f.damaged, f.midway = false, false, false
+	f.last, f.isEntry = decode(value)
+	if f.isEntry {
+		f.closed = false
+		f.damaged = false
+		f.midway = false
 		return len(value)
 	}
-	n, next := len(data), start.FindIndex(data[1:])
+
+	// The entry is damaged. Skip to where the next one seems to begin.
+	n := len(data)
+	next := start.FindIndex(data[1:])
 	if next != nil {
 		n = 1 + next[0]
 	} else if !final {
 		return 0
 	}
-	f.last, f.isEntry = entry{skip: malformed}, !f.closed && !f.midway // a response may have more members after its list
+
+	f.last = entry{skip: malformed}
+	f.isEntry = !f.closed && !f.midway // a response may have more members after its list
 	if n >= MaxEntry {
 		f.last.skip = hugeEntry
 	}
-	f.damaged, f.midway = true, next == nil
+	f.damaged = true
+	f.midway = next == nil
 	return n
 }
 
@@ -129,9 +142,11 @@ func decodeDocument(value []byte) (e entry, ok bool) {
 	if !e.decodeJSON(value, &d) {
 		return e, false
 	}
+
 	// The old server stored types as names, and escaped texts before it stored them. The current one does neither.
 	_, numeric := number(string(d.Type))
 	e.setDPlayer(&d, d.Type != "" && !numeric)
+
 	const objectIDLen = 24
 	if e.date == "" && len(e.id) == objectIDLen { // an ObjectId begins with the time of its creation
 		seconds, _ := strconv.ParseUint(e.id[:8], 16, 32) // 0 is no date
@@ -142,15 +157,24 @@ func decodeDocument(value []byte) (e entry, ok bool) {
 
 // setDPlayer fills an entry. escaped says whether the strings are HTML.
 func (e *entry) setDPlayer(d *document, escaped bool) {
-	e.position, e.unitMS, e.date, e.id = string(d.Time), 1000, string(d.Date), string(d.ID)
-	e.video, e.user, e.text = string(d.Player), string(d.Author), string(d.Text)
+	e.position = string(d.Time)
+	e.unitMS = 1000
+	e.date = string(d.Date)
+	e.id = string(d.ID)
+	e.video = string(d.Player)
+	e.user = string(d.Author)
+	e.text = string(d.Text)
 	if escaped {
-		e.video, e.user, e.text = html.UnescapeString(e.video), html.UnescapeString(e.user), html.UnescapeString(e.text)
+		e.video = html.UnescapeString(e.video)
+		e.user = html.UnescapeString(e.user)
+		e.text = html.UnescapeString(e.text)
 	}
 	e.name = e.user
+
 	if color := plainNumber(d.Color); color != "0" { // DPlayer draws 0 in white
 		e.color = color
 	}
+
 	switch cmp.Or(plainNumber(d.Type), "0") {
 	case "0", "right":
 	case "1", "top":

@@ -77,19 +77,29 @@ func (e *entry) repair(text []byte) []byte {
 
 // comment converts an entry, or sets skip.
 func (e *entry) comment(offset time.Duration) Comment {
-	c := Comment{Text: e.text, Mode: e.readMode(), Size: e.readSize(), Color: e.readColor(), WrittenMS: e.readDate(), User: e.readUser(), ID: e.id}
-	at, ok := number(e.position)
-	at = math.Round(at*e.unitMS) + float64(offset.Milliseconds())
+	c := Comment{
+		Text:      e.text,
+		Mode:      e.readMode(),
+		Size:      e.readSize(),
+		Color:     e.readColor(),
+		WrittenMS: e.readDate(),
+		User:      e.readUser(),
+		ID:        e.id,
+	}
+
+	positionMS, ok := number(e.position)
+	positionMS = math.Round(positionMS*e.unitMS) + float64(offset.Milliseconds())
 	switch {
 	case e.skip != nil:
-	case !ok || at < 0 || at > float64(protocol.MaxPosition.Milliseconds()):
+	case !ok || positionMS < 0 || positionMS > float64(protocol.MaxPosition.Milliseconds()):
 		e.skip = badPosition
 	case c.Text == "":
 		e.skip = noText
 	case len(c.Text) > protocol.MaxComment:
 		e.skip = longText
 	default:
-		c.AtMS, c.Name = uint32(at), protocol.CleanName(e.name)
+		c.AtMS = uint32(positionMS)
+		c.Name = protocol.CleanName(e.name)
 		if protocol.CheckDanmaku(&wire.Danmaku{Id: c.ID}) != nil {
 			c.ID = digest(c.ID)
 		}
@@ -138,6 +148,7 @@ func (e *entry) readColor() string {
 	if e.color == "" {
 		return ""
 	}
+
 	digits, hex := strings.CutPrefix(e.color, "#")
 	base := 10
 	if hex {
@@ -151,6 +162,7 @@ func (e *entry) readColor() string {
 		e.change(badColor)
 		return ""
 	}
+
 	n &= white
 	if n == white {
 		return ""
@@ -165,6 +177,7 @@ func (e *entry) readDate() int64 {
 	if e.date == "" || ok && n == 0 {
 		return 0
 	}
+
 	if n < MinWrittenMS {
 		n *= 1000
 	}
@@ -181,6 +194,7 @@ func (e *entry) readUser() string {
 	if protocol.CheckUser(user) == nil {
 		return user
 	}
+
 	e.change(badUser)
 	if user+e.name == "" {
 		return mappedUser + "unknown"

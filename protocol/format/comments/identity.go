@@ -38,18 +38,21 @@ type IDSet struct {
 
 // Assign gives a comment an id that no earlier one with another text has at its position and with its user.
 func (s *IDSet) Assign(c *Comment) {
-	own := c.ID
+	sourceID := c.ID
 	c.Identify()
-	if c.ID != own {
+	if c.ID != sourceID {
 		return // the id follows from the text
 	}
+
 	if s.firstText == nil {
-		s.seed, s.firstText = maphash.MakeSeed(), map[uint64]uint64{}
+		s.seed = maphash.MakeSeed()
+		s.firstText = map[uint64]uint64{}
 	}
-	key, text := maphash.Comparable(s.seed, Comment{AtMS: c.AtMS, User: c.User, ID: c.ID}), maphash.String(s.seed, c.Text)
+	key := maphash.Comparable(s.seed, Comment{AtMS: c.AtMS, User: c.User, ID: c.ID})
+	textHash := maphash.String(s.seed, c.Text)
 	if first, ok := s.firstText[key]; !ok {
-		s.firstText[key] = text
-	} else if first != text {
+		s.firstText[key] = textHash
+	} else if first != textHash {
 		c.ID = c.VariantID()
 	}
 }

@@ -11,6 +11,7 @@ import (
 const positionMember = `"at_ms"`
 
 // linesFormat reads JSON Lines.
+// A line is like {"at_ms":12500,"text":"hello","user":"ann"}.
 type linesFormat struct {
 	midLine   bool // the last piece did not end its line
 	truncated bool // an export has said so in its last line
@@ -68,12 +69,13 @@ func (*linesFormat) split(data []byte, final bool) int {
 }
 
 func (f *linesFormat) read(piece []byte) (e entry, ok bool) {
-	rest := f.midLine
+	continuesLine := f.midLine
 	f.placed = f.placed || bytes.Contains(piece, []byte(positionMember))
 	f.midLine = piece[len(piece)-1] != '\n'
+
 	text := bytes.TrimSpace(bytes.TrimPrefix(piece, []byte("\ufeff"))) // files that were joined have several marks
 	switch {
-	case rest || len(text) == 0:
+	case continuesLine || len(text) == 0:
 		return e, false
 	case f.midLine && len(piece) >= MaxEntry:
 		return entry{skip: hugeEntry}, true
@@ -83,6 +85,8 @@ func (f *linesFormat) read(piece []byte) (e entry, ok bool) {
 			return e, true
 		}
 	}
+
+	// Decode strictly first, in order to notice unknown members.
 	var l line
 	strict := json.NewDecoder(bytes.NewReader(text))
 	strict.DisallowUnknownFields()
@@ -93,17 +97,26 @@ func (f *linesFormat) read(piece []byte) (e entry, ok bool) {
 		}
 		e.change(unknownMember)
 	}
+
 	if l.Error != "" && l.Text == "" {
 		f.truncated = true
 		return e, false
 	}
+
 	p := cmp.Or(l.Danmaku, &l.place)
-	e.position, e.unitMS, e.mode, e.size, e.color = string(p.AtMS), 1, string(p.Mode), string(p.Size), string(p.Color)
+	e.position = string(p.AtMS)
+	e.unitMS = 1
+	e.mode = string(p.Mode)
+	e.size = string(p.Size)
+	e.color = string(p.Color)
 	f.placed = f.placed || e.position != "" // the member's name may have another case
 	if e.mode == "1" || e.mode == "2" {
 		e.change(numericMode)
 	}
-	e.date, e.id = string(cmp.Or(p.WrittenMS, l.TimeMS)), string(cmp.Or(p.ID, l.Seq))
-	e.user, e.name, e.text = string(cmp.Or(l.User, l.Sender)), string(l.Name), string(l.Text)
+	e.date = string(cmp.Or(p.WrittenMS, l.TimeMS))
+	e.id = string(cmp.Or(p.ID, l.Seq))
+	e.user = string(cmp.Or(l.User, l.Sender))
+	e.name = string(l.Name)
+	e.text = string(l.Text)
 	return e, true
 }

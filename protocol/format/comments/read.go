@@ -73,11 +73,13 @@ func NewReader(file io.Reader) (*Reader, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	r := &Reader{source: &limited{from: unpacked, left: MaxFile}, Unit: unitLine, nextLine: 1}
 	content, err := r.open()
 	if err != nil {
 		return nil, err
 	}
+
 	r.pieces = bufio.NewScanner(content)
 	r.pieces.Buffer(make([]byte, MaxEntry), MaxEntry)
 	r.pieces.Split(func(data []byte, atEOF bool) (int, []byte, error) {
@@ -102,13 +104,17 @@ func (r *Reader) open() (io.Reader, error) {
 	case isBSON(sample) && !bytes.Contains(sample, []byte("player\x00")):
 		return nil, errFormat
 	case isBSON(sample):
-		r.format, r.Dump, r.Unit = &bsonFormat{}, true, unitEntry
+		r.format = &bsonFormat{}
+		r.Dump = true
+		r.Unit = unitEntry
 		return raw, nil
 	}
+
 	decoded, _, err := textfile.NewReader(raw)
 	if err != nil {
 		return nil, err
 	}
+
 	text := bufio.NewReaderSize(decoded, sampleBytes)
 	sample, _ := text.Peek(sampleBytes) // textfile has read more than that, without an error
 	r.format, err = detect(sample)
@@ -130,6 +136,7 @@ func unpack(file *bufio.Reader) (io.Reader, error) {
 	if bytes.HasPrefix(sample, []byte("\x1f\x8b")) {
 		return gzip.NewReader(file)
 	}
+
 	begin := make([]byte, 8)
 	_, _ = io.ReadFull(flate.NewReader(bytes.NewReader(sample)), begin) // deflate has no signature, so try it
 	begin = bytes.TrimPrefix(begin, []byte("\ufeff"))
@@ -154,7 +161,8 @@ func (l *limited) Read(p []byte) (int, error) {
 		return 0, ErrTooLarge
 	}
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		l.truncated, err = true, io.EOF
+		l.truncated = true
+		err = io.EOF
 	}
 	return n, err
 }
@@ -165,6 +173,7 @@ func (r *Reader) Scan() bool {
 		piece := r.pieces.Bytes()
 		r.Line = r.nextLine
 		r.nextLine += uint64(bytes.Count(piece, []byte("\n")))
+
 		e, ok := r.format.read(piece)
 		if !ok {
 			if begins(piece, "<!--") || begins(piece, beginCDATA) {
@@ -172,14 +181,17 @@ func (r *Reader) Scan() bool {
 			}
 			continue
 		}
+
 		r.entries++
 		if r.Unit == unitEntry {
 			r.Line = r.entries
 		}
+
 		r.Video = e.video
 		if r.OnlyVideo != "" && e.video != r.OnlyVideo && (e.video != "" || e.skip == nil) { // a damaged entry may be of any video
 			continue
 		}
+
 		if e.skip == nil {
 			r.Comment = e.comment(r.Offset)
 		}
@@ -187,6 +199,7 @@ func (r *Reader) Scan() bool {
 			r.Skipped.Add(r.causeOf(e.skip, piece))
 			continue
 		}
+
 		for _, change := range e.changes {
 			r.Changed.Add(r.causeOf(change, piece))
 		}
@@ -213,7 +226,8 @@ func (r *Reader) finish() {
 		}
 	case *linesFormat:
 		if r.entries > 0 && !f.placed {
-			r.foreign, r.Skipped = true, nil
+			r.foreign = true
+			r.Skipped = nil
 		}
 	}
 }

@@ -37,6 +37,7 @@ func AppendXML(dst []byte, c Comment) []byte {
 		mode = xmlBottom
 	}
 	color, _ := strconv.ParseInt(strings.TrimPrefix(cmp.Or(c.Color, protocol.DefaultColor), "#"), 16, 32)
+
 	dst = strconv.AppendUint(append(dst, `<d p="`...), uint64(c.AtMS/1000), 10)
 	dst = append(dst, '.', '0'+byte(c.AtMS/100%10), '0'+byte(c.AtMS/10%10), '0'+byte(c.AtMS%10))
 	for _, n := range [...]int64{int64(mode), int64(cmp.Or(c.Size, protocol.DefaultSize)), color, c.WrittenMS / 1000, 0} {

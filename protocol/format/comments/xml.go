@@ -15,8 +15,8 @@ import (
 
 const (
 	space        = " \t\r\n"
-	beginComment = "<d p="
-	endComment   = "</d>"
+	beginElement = "<d p="
+	endElement   = "</d>"
 	beginCDATA   = "<![CDATA["
 	endCDATA     = "]]>"
 	// xmlFields is the number of fields of the attribute p that are used. Newer files have more.
@@ -25,6 +25,12 @@ const (
 
 // xmlFormat finds the elements <d> and passes over everything else. Real files are often not well-formed, and
 // encoding/xml cannot go on after a fault. It reads no DTD.
+//
+// A file looks like this. The fields of p are seconds, mode, size, color, date, pool, user and id.
+//
+//	<i>
+//	<d p="12.5,1,25,16777215,1700000000,0,ann,42">hello &amp; welcome</d>
+//	</i>
 type xmlFormat struct {
 	until  string // inside an XML comment or a CDATA section: what ends it
 	inside bool   // the last piece was a part of one
@@ -34,19 +40,31 @@ type xmlFormat struct {
 
 func (x *xmlFormat) complete() bool { return x.closed }
 
+// splitSection returns the length of the next piece inside an XML comment or a CDATA section.
+func (x *xmlFormat) splitSection(data []byte, final bool) int {
+	if at := bytes.Index(data, []byte(x.until)); at >= 0 {
+		end := at + len(x.until)
+		x.until = ""
+		x.hidden = 0
+		return end
+	}
+
+	// Count the elements, so that they can be reported if the section is never closed.
+	x.hidden += uint64(bytes.Count(data, []byte(beginElement)))
+
+	// Keep the last bytes for the next piece: they may begin an element, or the section's end.
+	if n := len(data) - (len(beginElement) - 1); n > 0 || !final {
+		return max(n, 0)
+	}
+	return len(data)
+}
+
 func (x *xmlFormat) split(data []byte, final bool) int {
 	x.inside = x.until != ""
 	if x.inside {
-		if at := bytes.Index(data, []byte(x.until)); at >= 0 {
-			at, x.until, x.hidden = at+len(x.until), "", 0
-			return at
-		}
-		x.hidden += uint64(bytes.Count(data, []byte(beginComment)))
-		if n := len(data) - (len(beginComment) - 1); n > 0 || !final { // the rest may begin an element, or the end
-			return max(n, 0)
-		}
-		return len(data)
+		return x.splitSection(data, final)
 	}
+
 	n := 0
 	switch {
 	case begins(data, "<!--"):
@@ -62,6 +80,7 @@ func (x *xmlFormat) split(data []byte, final bool) int {
 	default:
 		n = 1 + bytes.IndexByte(data[1:], '<')
 	}
+
 	if n == 0 && final {
 		return len(data)
 	}
@@ -77,32 +96,34 @@ func isElement(data []byte, name string) bool {
 
 // elementLength returns where an element <d> ends, or 0. One that is not closed ends where the next one begins.
 func elementLength(data []byte, final bool) int {
-	tag := 0          // length of the opening tag; -1: it does not end
-	unclosed := false // a CDATA section does not end
+	tagLen := 0            // length of the opening tag; -1: it does not end
+	cdataUnclosed := false // a CDATA section does not end
 	for at := 1; ; at++ {
 		next := bytes.IndexByte(data[at:], '<')
 		if next < 0 {
 			return 0
 		}
 		at += next
+
 		switch {
-		case begins(data[at:], endComment):
-			return at + len(endComment)
-		case begins(data[at:], beginCDATA) && !unclosed:
+		case begins(data[at:], endElement):
+			return at + len(endElement)
+		case begins(data[at:], beginCDATA) && !cdataUnclosed:
 			next = cdataLength(data[at:], final)
 			if next < 0 {
 				return 0
 			}
-			unclosed = next == 0
+			cdataUnclosed = next == 0
 			at += next
-		case begins(data[at:], beginComment):
+		case begins(data[at:], beginElement):
 			return at
 		default:
-			if tag == 0 {
-				tag = cmp.Or(readTag(data, nil), -1)
+			// An empty element such as <d p="…"/> ends with its opening tag.
+			if tagLen == 0 {
+				tagLen = cmp.Or(readTag(data, nil), -1)
 			}
-			if tag > 0 && tag <= at && data[tag-2] == '/' {
-				return tag
+			if tagLen > 0 && tagLen <= at && data[tagLen-2] == '/' {
+				return tagLen
 			}
 		}
 	}
@@ -111,17 +132,18 @@ func elementLength(data []byte, final bool) int {
 // cdataLength returns where the CDATA section at the start of data ends, 0 if it is not closed, or -1 if it needs more
 // data. The end of a later element's section does not close it.
 func cdataLength(data []byte, final bool) int {
-	later := false
+	inLaterElement := false
 	for at := len(beginCDATA); at < len(data); at++ {
 		switch {
 		case begins(data[at:], endCDATA):
 			return at
-		case begins(data[at:], beginComment):
-			later = true
-		case begins(data[at:], beginCDATA) && later:
+		case begins(data[at:], beginElement):
+			inLaterElement = true
+		case begins(data[at:], beginCDATA) && inLaterElement:
 			return 0
 		}
 	}
+
 	if final {
 		return 0
 	}
@@ -136,15 +158,18 @@ func readTag(data []byte, each func(name, value []byte)) int {
 		if next < 0 {
 			return 0
 		}
-		before, quote := bytes.TrimRight(data[at:at+next], space), data[at+next]
+		before := bytes.TrimRight(data[at:at+next], space)
+		quote := data[at+next]
 		at += next + 1
 		if quote == '>' {
 			return at
 		}
+
 		name, assigned := bytes.CutSuffix(before, []byte("="))
 		if !assigned && data[1] != '!' { // a quote in a name that was not escaped
 			continue
 		}
+
 		next = bytes.IndexByte(data[at:], quote)
 		if next < 0 {
 			return 0
@@ -171,9 +196,10 @@ func (x *xmlFormat) read(piece []byte) (e entry, ok bool) {
 	return e, false
 }
 
+// readElement parses one element <d>. Recorders add the attributes uid and user.
 func readElement(element []byte) (e entry) {
 	var p, uid string
-	n := readTag(element, func(name, value []byte) {
+	tagLen := readTag(element, func(name, value []byte) {
 		switch string(name) {
 		case "p":
 			p = unescape(value, &e)
@@ -183,35 +209,56 @@ func readElement(element []byte) (e entry) {
 			e.name = unescape(value, &entry{})
 		}
 	})
-	text, closed := bytes.CutSuffix(element[n:], []byte(endComment))
+
+	text, closed := bytes.CutSuffix(element[tagLen:], []byte(endElement))
 	switch {
 	case !closed && len(element) >= MaxEntry:
 		return entry{skip: hugeEntry}
-	case n > 0 && element[n-2] == '/':
+	case tagLen > 0 && element[tagLen-2] == '/':
 		return entry{skip: noText}
-	case n == 0 || !closed, bytes.LastIndex(text, []byte(beginCDATA)) > bytes.LastIndex(text, []byte(endCDATA)):
+	case tagLen == 0 || !closed, bytes.LastIndex(text, []byte(beginCDATA)) > bytes.LastIndex(text, []byte(endCDATA)):
 		return entry{skip: malformed}
 	}
-	var f [xmlFields]string
-	fields := strings.SplitN(p, ",", xmlFields+1)
-	for i := range min(len(fields), xmlFields) {
-		f[i] = strings.TrimSpace(fields[i])
-	}
-	if third, _ := number(f[2]); len(fields) == 4 && third > 255 { // dandanplay writes position, mode, color and user
-		f[2], f[3], f[6] = "", f[2], f[3]
-	} else if len(fields) <= 4 && isColorField(f[2], f[3]) {
-		// Release 0.3.0 stored these without their user. With it, a repeated import would double them.
-		f[2], f[3] = "", f[2]
-	}
-	if len(fields) < xmlFields {
-		e.change(fewFields)
-	}
-	e.position, e.unitMS, e.mode, e.size, e.color, e.date, e.user, e.id = f[0], 1000, f[1], f[2], f[3], f[4], f[6], f[7]
+
+	e.setAttributeP(p)
+
 	if (e.user == "" || e.user == "0") && uid+e.name != "" { // a recorder that was not signed in knows only the name
 		e.user = strings.TrimPrefix(uid, "0")
 	}
 	e.text = unescape(text, &e)
 	return e
+}
+
+// setAttributeP fills an entry from the attribute p, such as "12.5,1,25,16777215,1700000000,0,ann,42".
+func (e *entry) setAttributeP(p string) {
+	var values [xmlFields]string
+	fields := strings.SplitN(p, ",", xmlFields+1)
+	for i := range min(len(fields), xmlFields) {
+		values[i] = strings.TrimSpace(fields[i])
+	}
+	if len(fields) < xmlFields {
+		e.change(fewFields)
+	}
+
+	e.position = values[0]
+	e.unitMS = 1000
+	e.mode = values[1]
+	e.date = values[4]
+	e.user = values[6]
+	e.id = values[7]
+
+	third, _ := number(values[2])
+	switch {
+	case len(fields) == 4 && third > 255: // dandanplay writes position, mode, color and user
+		e.color = values[2]
+		e.user = values[3]
+	case len(fields) <= 4 && isColorField(values[2], values[3]):
+		// Release 0.3.0 stored these without their user. With it, a repeated import would double them.
+		e.color = values[2]
+	default:
+		e.size = values[2]
+		e.color = values[3]
+	}
 }
 
 // isColorField reports whether the third field of a short attribute p is a color and not a size.
@@ -227,6 +274,7 @@ func isColorField(third, fourth string) bool {
 }
 
 var (
+	// entity matches &#38;, &#x26; and &amp;, with one group for each form.
 	entity   = regexp.MustCompile(`^&(?:#(\d{1,7})|#[xX]([[:xdigit:]]{1,6})|(\w{1,32}));`)
 	entities = map[string]rune{"amp": '&', "lt": '<', "gt": '>', "quot": '"', "apos": '\''}
 )
@@ -239,6 +287,7 @@ func unescape(raw []byte, e *entry) string {
 	if !slices.ContainsFunc(raw, func(b byte) bool { return b < ' ' || b == '&' || b == '<' || b == 0xEF }) { // U+FFFE and U+FFFF begin with 0xEF
 		return string(raw)
 	}
+
 	text := make([]byte, 0, len(raw))
 	for inCDATA := false; len(raw) > 0; {
 		r, n := utf8.DecodeRune(raw)
@@ -249,10 +298,12 @@ func unescape(raw []byte, e *entry) string {
 				n++
 			}
 		case r == '<' && !inCDATA && begins(raw, beginCDATA):
-			inCDATA, raw = true, raw[len(beginCDATA):]
+			inCDATA = true
+			raw = raw[len(beginCDATA):]
 			continue
 		case inCDATA && begins(raw, endCDATA):
-			inCDATA, raw = false, raw[len(endCDATA):]
+			inCDATA = false
+			raw = raw[len(endCDATA):]
 			continue
 		case r == '&' && !inCDATA:
 			r, n = resolve(raw, e)
@@ -264,6 +315,7 @@ func unescape(raw []byte, e *entry) string {
 				}
 			}
 		}
+
 		raw = raw[n:]
 		if notInXML(r) && r != '\r' {
 			e.change(badCharacters)
@@ -277,17 +329,19 @@ func unescape(raw []byte, e *entry) string {
 // resolve returns the character for the entity at the start of raw, and the entity's length. Otherwise it
 // returns the &.
 func resolve(raw []byte, e *entry) (rune, int) {
-	m := entity.FindSubmatch(raw[:min(len(raw), 40)])
-	if m == nil {
+	match := entity.FindSubmatch(raw[:min(len(raw), 40)])
+	if match == nil {
 		return '&', 1
 	}
-	if m[3] == nil {
-		decimal, _ := strconv.ParseInt(string(m[1]), 10, 32) // one of the two is empty, and gives 0
-		hex, _ := strconv.ParseInt(string(m[2]), 16, 32)
-		return rune(cmp.Or(decimal, hex)), len(m[0])
+
+	if match[3] == nil {
+		decimal, _ := strconv.ParseInt(string(match[1]), 10, 32) // one of the two is empty, and gives 0
+		hex, _ := strconv.ParseInt(string(match[2]), 16, 32)
+		return rune(cmp.Or(decimal, hex)), len(match[0])
 	}
-	if r, ok := entities[string(m[3])]; ok {
-		return r, len(m[0])
+
+	if r, ok := entities[string(match[3])]; ok {
+		return r, len(match[0])
 	}
 	e.change(unknownEntity)
 	return '&', 1

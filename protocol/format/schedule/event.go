@@ -67,12 +67,14 @@ func (e Details) Rule() (Rule, error) {
 	if err != nil {
 		return Rule{}, err
 	}
+
 	zone := start.zone
 	if e.Timezone != "" {
 		if zone, err = LoadZone(e.Timezone); err != nil {
 			return Rule{}, fmt.Errorf("timezone %w", err)
 		}
 	}
+
 	repeats := e.Repeat != "" || len(e.Days) > 0
 	switch {
 	case zone == nil:
@@ -90,6 +92,8 @@ func (e Details) Rule() (Rule, error) {
 	case !repeats && (e.Every != 0 || e.Until != "" || len(e.Except) > 0):
 		return Rule{}, errors.New("every, until and except need repeat: set it to daily, weekly or monthly")
 	}
+
+	// An end without a date is the next such time of day after the start.
 	if !end.dated {
 		if start.zone == nil {
 			end.zone = nil
@@ -102,6 +106,7 @@ func (e Details) Rule() (Rule, error) {
 			end.wall = end.wall.Add(day)
 		}
 	}
+
 	r := Rule{region: e.Region, size: e.Size, once: Span{start.in(zone), end.in(zone)}}
 	if start.zone == nil && end.zone == nil {
 		r.once = span(start.wall, end.wall.Sub(start.wall), zone)
@@ -112,6 +117,7 @@ func (e Details) Rule() (Rule, error) {
 	if !(e.Size > 0 && e.Size <= MaxSize) {
 		return Rule{}, fmt.Errorf("size %v: use the load that is expected, above 0", e.Size)
 	}
+
 	if repeats {
 		r.repeats, err = newRepeat(e, start.wallIn(zone), end.wallIn(zone), start.dated, zone)
 	}

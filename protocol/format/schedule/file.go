@@ -51,9 +51,12 @@ func ReadFile(path string) ([]Rule, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// "barrage event list -o json" prints a bare array.
 	if plain, _, err := textfile.Decode(text); err == nil && bytes.HasPrefix(bytes.TrimSpace(plain), []byte("[")) {
 		text = slices.Concat([]byte(`{"events": `), plain, []byte("\n}"))
 	}
+
 	var list struct {
 		Timezone string  `yaml:"timezone"`
 		Events   []entry `yaml:"events"`
@@ -65,10 +68,13 @@ func ReadFile(path string) ([]Rule, error) {
 	if len(list.Events) > MaxEvents {
 		return nil, fmt.Errorf("%s: %d events are too many; keep at most %d, and remove those that are over", path, len(list.Events), MaxEvents)
 	}
+
 	var rules []Rule
 	var errs []error
 	for i := 0; i < len(list.Events) && len(errs) < maxProblems; i++ {
-		e, key, where := list.Events[i], fmt.Sprintf("events[%d]", i), path
+		e := list.Events[i]
+		key := fmt.Sprintf("events[%d]", i)
+		where := path
 		if line := lines[key]; line > 0 {
 			where = fmt.Sprintf("%s:%d", path, line)
 		}
@@ -79,6 +85,7 @@ func ReadFile(path string) ([]Rule, error) {
 			rules = append(rules, r.Named(label))
 		}
 	}
+
 	if len(errs) > 0 {
 		return nil, errors.Join(errs...)
 	}
@@ -98,6 +105,7 @@ func ParseJSON(text []byte) (rules []Rule, skipped []error, err error) {
 	case len(list.Events) > MaxEvents:
 		return nil, nil, fmt.Errorf("%d events are too many; the limit is %d", len(list.Events), MaxEvents)
 	}
+
 	for i, raw := range list.Events {
 		var e Details
 		var r Rule

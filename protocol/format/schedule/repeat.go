@@ -43,8 +43,13 @@ var weeks = []string{"", "first", "second", "third", "fourth", lastWeek: "last"}
 
 func newRepeat(e Details, start, end time.Time, dated bool, zone *time.Location) (*repeat, error) {
 	r := &repeat{
-		unit: cmp.Or(strings.ToLower(e.Repeat), weekly), every: cmp.Or(e.Every, 1),
-		first: start.Truncate(day), until: lastDate, at: start.Sub(start.Truncate(day)), length: end.Sub(start), zone: zone,
+		unit:   cmp.Or(strings.ToLower(e.Repeat), weekly),
+		every:  cmp.Or(e.Every, 1),
+		first:  start.Truncate(day),
+		until:  lastDate,
+		at:     start.Sub(start.Truncate(day)),
+		length: end.Sub(start),
+		zone:   zone,
 	}
 	switch {
 	case r.unit != daily && r.unit != weekly && r.unit != monthly:
@@ -54,6 +59,7 @@ func newRepeat(e Details, start, end time.Time, dated bool, zone *time.Location)
 	case !dated && (r.every > 1 || r.unit != daily && len(e.Days) == 0):
 		return nil, fmt.Errorf("start %q does not say on which days: add the first date, or set days and leave out every", e.Start)
 	}
+
 	for _, text := range e.Days {
 		if err := r.addDays(text); err != nil {
 			return nil, err
@@ -62,6 +68,7 @@ func newRepeat(e Details, start, end time.Time, dated bool, zone *time.Location)
 	if r.unit == weekly && len(r.days) == 0 {
 		r.days = []weekday{{day: r.first.Weekday()}}
 	}
+
 	var err error
 	if e.Until != "" {
 		if r.until, err = r.parseDate("until", e.Until); err != nil {
@@ -74,6 +81,7 @@ func newRepeat(e Details, start, end time.Time, dated bool, zone *time.Location)
 	if dated && !r.startsOn(r.first) {
 		return nil, fmt.Errorf("start is on %s, which is not one of its days: write the date of the first occurrence, or add that day to days", r.describe(r.first))
 	}
+
 	var except []time.Time
 	for _, text := range e.Except {
 		date, err := r.parseDate("except", text)
@@ -95,10 +103,13 @@ func (r *repeat) describe(date time.Time) string {
 
 // addDays reads "sat", "mon-fri" or "first sat".
 func (r *repeat) addDays(text string) error {
-	names, week := strings.ToLower(strings.TrimSpace(text)), 0
+	names := strings.ToLower(strings.TrimSpace(text))
+	week := 0
 	if which, rest, ok := strings.Cut(names, " "); ok && slices.Contains(weeks, which) {
-		names, week = rest, slices.Index(weeks, which)
+		names = rest
+		week = slices.Index(weeks, which)
 	}
+
 	left, right, isRange := strings.Cut(names, "-")
 	if !isRange {
 		right = left
@@ -110,6 +121,8 @@ func (r *repeat) addDays(text string) error {
 	case week != 0 && r.unit != monthly:
 		return fmt.Errorf("days: %q needs repeat: monthly", text)
 	}
+
+	// A range may wrap around the end of the week, as in fri-mon.
 	for d := from; d <= from+(to-from+7)%7; d++ {
 		r.days = append(r.days, weekday{d % 7, week})
 	}
@@ -140,9 +153,9 @@ func (r *repeat) parseDate(key, text string) (time.Time, error) {
 
 // check refuses an event that never starts, or that starts again before it has ended.
 func (r *repeat) check() error {
-	const looked = 8 // occurrences: more than a week can have
+	const maxStarts = 8 // occurrences: more than a week can have
 	var starts []time.Time
-	for date := r.first; len(starts) < looked && date.Sub(r.first) < longestGap; date = date.Add(day) {
+	for date := r.first; len(starts) < maxStarts && date.Sub(r.first) < longestGap; date = date.Add(day) {
 		if !r.startsOn(date) {
 			continue
 		}
@@ -151,6 +164,7 @@ func (r *repeat) check() error {
 		}
 		starts = append(starts, date)
 	}
+
 	if len(starts) == 0 || starts[0].After(r.until) {
 		return errors.New("it never starts: no date from start to until is one of its days")
 	}
@@ -159,16 +173,17 @@ func (r *repeat) check() error {
 
 // startsOn reports whether the event starts on a date from first to until.
 func (r *repeat) startsOn(date time.Time) bool {
-	passed := int((date.Unix() - r.first.Unix()) / int64(day/time.Second))
+	unitsSinceFirst := int((date.Unix() - r.first.Unix()) / int64(day/time.Second))
 	switch r.unit {
 	case weekly: // weeks begin on Monday
-		passed = (passed + int(r.first.Weekday()+6)%7) / 7
+		unitsSinceFirst = (unitsSinceFirst + int(r.first.Weekday()+6)%7) / 7
 	case monthly:
-		passed = 12*(date.Year()-r.first.Year()) + int(date.Month()-r.first.Month())
+		unitsSinceFirst = 12*(date.Year()-r.first.Year()) + int(date.Month()-r.first.Month())
 	}
-	if passed%r.every != 0 || slices.ContainsFunc(r.except, date.Equal) {
+	if unitsSinceFirst%r.every != 0 || slices.ContainsFunc(r.except, date.Equal) {
 		return false
 	}
+
 	if len(r.days) == 0 {
 		return r.unit == daily || date.Day() == r.first.Day()
 	}
@@ -192,6 +207,7 @@ func (r Rule) spans(from, to time.Time) iter.Seq[Span] {
 			offer(r.once)
 			return
 		}
+
 		date := from.UTC().Add(-p.length - day).Truncate(day) // no zone is more than a day from UTC
 		if date.Before(p.first) {
 			date = p.first

@@ -39,12 +39,14 @@ func (s *Schedule) Peak(from time.Time, lead time.Duration) (load float64) {
 	if s.Len() == 0 {
 		return 0
 	}
+
 	to := from.Add(lead)
 	line := s.cached.Load()
 	if line == nil || from.Before(line.from) || to.After(line.to) {
 		line = s.timeline(from.Add(-time.Hour), to.Add(day))
 		s.cached.Store(line)
 	}
+
 	next := sort.Search(len(line.steps), func(i int) bool { return line.steps[i].at.After(from) })
 	for _, step := range line.steps[max(next-1, 0):] {
 		if step.at.After(to) {
@@ -82,6 +84,7 @@ func (s *Schedule) timeline(from, to time.Time) *timeline {
 		}
 	}
 	slices.SortFunc(changes, func(a, b step) int { return a.at.Compare(b.at) })
+
 	line := &timeline{from: from, to: to}
 	sum := new(big.Float).SetPrec(1200) // exact for all sizes, so that an event leaves nothing behind
 	for i, c := range changes {

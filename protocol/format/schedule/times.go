@@ -24,6 +24,8 @@ type moment struct {
 }
 
 // spelling matches a date, a time of day, an offset and the name of a zone. Each may be missing.
+// In "2026-03-04 20:00 +01:00 Europe/Berlin", the groups 1 to 3 are the date, 4 is the time of day,
+// 6 is the offset (5 if it is Z), and 7 is the name.
 var spelling = regexp.MustCompile(`^(?:(\d{4})([-/.]\d\d?[-/.]|\d\d)(\d\d?))??` +
 	`(?:(?:^|[Tt]|,? +)(\d\d?(?::\d\d(?::\d\d(?:[.,]\d+)?)?)?(?: ?[AaPp][Mm]\b)?|\d{6}))?` +
 	` *(?:([Zz])|(?:UTC|GMT)?([-+]\d\d?(?::?\d\d)?))? *(?:\[?([A-Za-z][-+\w/]+)\]?)?$`)
@@ -33,41 +35,47 @@ var clocks = []string{"15:04:05", "15:04", "3:04:05PM", "3:04PM", "3PM", "150405
 // parseTime reads the value of a key.
 func parseTime(key, text string) (m moment, err error) {
 	text = strings.Join(strings.Fields(text), " ")
-	bad := fmt.Errorf("%s %.60q is not a time: write the year first, as in 2026-03-04 20:00 or 2026-03-04T20:00:00+01:00", key, text)
+	errNotATime := fmt.Errorf("%s %.60q is not a time: write the year first, as in 2026-03-04 20:00 or 2026-03-04T20:00:00+01:00", key, text)
 	if strings.Contains(text, "*") {
 		return m, fmt.Errorf("%s %.60q: cron expressions are not read; write a time of day such as 20:00, with repeat: daily or days: [mon-fri]", key, text)
 	}
 	if t, err := time.Parse(time.RFC1123Z, strings.Replace(text, " GMT", " +0000", 1)); err == nil { // as in mail and HTTP
 		text = t.Format(time.RFC3339)
 	}
+
 	part := spelling.FindStringSubmatch(text)
 	if part == nil || part[1]+part[4] == "" {
-		return m, bad
+		return m, errNotATime
 	}
+
 	m = moment{wall: firstDate, dated: part[1] != "", timed: part[4] != ""}
 	if m.dated {
 		layout := "20060102"
 		if month := strings.Trim(part[2], "-/."); month != part[2] {
-			layout, part[2] = "2006-1-2", "-"+month+"-"
+			layout = "2006-1-2"
+			part[2] = "-" + month + "-"
 		}
 		if m.wall, err = time.Parse(layout, strings.Join(part[1:4], "")); err != nil {
 			return m, fmt.Errorf("%s %q: there is no such date; write the year, the month, then the day", key, text)
 		}
 	}
+
 	if m.timed {
 		since, ok := parseClock(part[4])
 		if !ok {
-			return m, bad
+			return m, errNotATime
 		}
-		m.wall, m.endOfDay = m.wall.Add(since), since == day
+		m.wall = m.wall.Add(since)
+		m.endOfDay = since == day
 	}
+
 	switch {
 	case part[5] != "":
 		m.zone = time.UTC
 	case part[6] != "":
 		m.zone = parseOffset(part[6])
 		if m.zone == nil {
-			return m, bad
+			return m, errNotATime
 		}
 	}
 	if part[7] != "" {
@@ -75,7 +83,9 @@ func parseTime(key, text string) (m moment, err error) {
 		if err != nil {
 			return m, fmt.Errorf("%s: time zone %w", key, err)
 		}
-		m.wall, m.zone, m.named = m.wallIn(named), named, true
+		m.wall = m.wallIn(named)
+		m.zone = named
+		m.named = true
 	}
 	return m, nil
 }
@@ -130,7 +140,8 @@ func wallAt(t time.Time, zone *time.Location) time.Time {
 // time.Date promises neither.
 func Instant(wall time.Time, zone *time.Location) time.Time {
 	withOffsetAt := func(t time.Time) time.Time { return wall.Add(t.Sub(wallAt(t, zone))) }
-	before, after := withOffsetAt(wall.Add(-day)), withOffsetAt(wall.Add(day))
+	before := withOffsetAt(wall.Add(-day))
+	after := withOffsetAt(wall.Add(day))
 	if !wallAt(before, zone).Equal(wall) && wallAt(after, zone).Equal(wall) {
 		return after.In(zone)
 	}

@@ -61,11 +61,13 @@ func likelyZone(text string) string {
 			short = zone.String()
 		}
 	}
+
 	for name, others := range commonZones {
 		if slices.Contains(strings.Fields(others), short) {
 			return name
 		}
 	}
+
 	name := zoneWord.ReplaceAllStringFunc(strings.ToLower(strings.ReplaceAll(text, " ", "_")), func(word string) string {
 		return strings.ToUpper(word[:1]) + word[1:]
 	})

@@ -32,19 +32,25 @@ func CodePage(raw []byte) (text []byte, name string) {
 func codePage(raw []byte) (text []byte, page encoding.Encoding, name string) {
 	var p pairs
 	p.count(raw)
+
+	// try sets the results if raw is valid in an encoding.
 	try := func(e encoding.Encoding, called string) bool {
 		decoded, err := e.NewDecoder().Bytes(raw)
 		if err != nil || bytes.ContainsRune(decoded, utf8.RuneError) {
 			return false
 		}
-		text, page, name = decoded, e, called
+		text = decoded
+		page = e
+		name = called
 		return true
 	}
+
 	switch {
 	case p.all+p.single < evidence && (p.single < 2 || 2*p.all+p.single < evidence || !wordsBeyondASCII(raw)):
 		// Bytes without a partner show that each byte is a letter.
 		return nil, nil, ""
 	case p.all >= evidence && p.single*20 < p.all:
+		// Almost all bytes form pairs, so the text is East Asian. The first successful try wins.
 		switch {
 		case p.japanese > p.all/4 && try(japanese.ShiftJIS, "Shift JIS"), p.kana > p.all/4 && try(japanese.EUCJP, "EUC-JP"):
 		case p.low > p.all/10 && try(traditionalchinese.Big5, "Big5"):
@@ -87,16 +93,19 @@ func (p *pairs) count(raw []byte) {
 			p.single++
 			continue
 		}
+
 		second := raw[i+1]
 		if second < 0x80 && unicode.IsLetter(rune(second)) && i+2 < len(raw) && raw[i+2] < 0x80 && first >= 0xC0 && i > 0 && raw[i-1] < 0x80 {
 			p.single++ // one letter among those of ASCII, as in größer
 			continue
 		}
+
 		i++
 		p.all++
 		if second < 0x80 {
 			p.low++
 		}
+
 		switch {
 		case first == 0x82 && second >= 0x9F && second <= 0xF1, first == 0x83 && second <= 0x96:
 			p.japanese++

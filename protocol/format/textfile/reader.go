@@ -23,11 +23,14 @@ func NewReader(r io.Reader) (text io.Reader, name string, err error) {
 	if advice := Foreign(sample); advice != "" {
 		return nil, "", errors.New(advice)
 	}
-	text, name = raw, string(UTF8)
+
+	text = raw
+	name = string(UTF8)
 	kind, rest := detect(sample)
 	switch {
 	case decoders[kind] != nil:
-		text, name = decoders[kind].NewDecoder().Reader(raw), string(kind)
+		text = decoders[kind].NewDecoder().Reader(raw)
+		name = string(kind)
 	case kind == UTF8 || MostlyUTF8(sample):
 		rest = bytes.TrimPrefix(sample, []byte("\ufeff"))
 	default:
@@ -36,12 +39,16 @@ func NewReader(r io.Reader) (text io.Reader, name string, err error) {
 			lines = sample[:end]
 		}
 		if _, e, called := codePage(lines); called != "" {
-			text, name = e.NewDecoder().Reader(raw), called
+			text = e.NewDecoder().Reader(raw)
+			name = called
 		}
 	}
+
 	if bytes.IndexByte(sample, '\n') < 0 && bytes.IndexByte(sample, '\r') >= 0 {
 		text = returnsAsNewlines{text}
 	}
+
+	// Skip the byte order mark.
 	_, err = raw.Discard(len(sample) - len(rest))
 	return text, name, err
 }
