@@ -72,6 +72,7 @@ func Check(events []Event) *Report {
 	return report
 }
 
+// gather groups the events by room, and checks each as it goes. It returns the names in order of appearance.
 func gather(report *Report, events []Event) (map[string]*room, []string) {
 	rooms := map[string]*room{}
 	var names []string
@@ -80,12 +81,17 @@ func gather(report *Report, events []Event) (map[string]*room, []string) {
 		r := rooms[e.Room]
 		if r == nil {
 			r = &room{
-				name: e.Room, messages: map[string]*message{}, at: map[place]*Event{},
-				readers: map[string]*reader{}, logged: map[place]*Event{}, members: newMembership(e.Room),
+				name:     e.Room,
+				messages: map[string]*message{},
+				at:       map[place]*Event{},
+				readers:  map[string]*reader{},
+				logged:   map[place]*Event{},
+				members:  newMembership(e.Room),
 			}
 			rooms[e.Room] = r
 			names = append(names, e.Room)
 		}
+
 		switch e.Kind {
 		case Send:
 			report.Sends++
@@ -126,6 +132,8 @@ func gather(report *Report, events []Event) (map[string]*room, []string) {
 		case Reconnect:
 		}
 	}
+
+	// A reader's end can be checked only when the final log is known.
 	for _, e := range ends {
 		rooms[e.Room].checkTail(report, e)
 	}
@@ -197,6 +205,7 @@ func (r *room) checkRealTime(report *Report) {
 	slices.SortStableFunc(acked, func(a, b *message) int { return cmp.Compare(a.ack.At, b.ack.At) })
 	sent := slices.Clone(r.sent)
 	slices.SortStableFunc(sent, func(a, b *message) int { return cmp.Compare(a.send.At, b.send.At) })
+
 	highest := map[string]*message{} // by epoch
 	for _, m := range sent {
 		for len(acked) > 0 && acked[0].ack.At < m.send.At {
@@ -206,11 +215,13 @@ func (r *room) checkRealTime(report *Report) {
 				highest[a.ack.Epoch] = a
 			}
 		}
+
 		p, known := m.where()
 		if h := highest[p.epoch]; known && h != nil && h != m && p.seq < h.ack.Seq {
 			report.add(C1c, r.name, []Event{*h.ack, *m.send},
 				"%s was sent after %s had been acknowledged, and has seq %d before %d", m.send.ID, h.ack.ID, p.seq, h.ack.Seq)
 		}
+
 		for _, e := range []*Event{m.seen, m.ack} {
 			if e != nil && e.At < m.send.At {
 				report.add(C1c, r.name, []Event{*e, *m.send}, "%s was seen before it was sent", e.ID)

@@ -57,21 +57,23 @@ func CheckLinearizable(events []Event, limit time.Duration, report *Report) (und
 
 func (r *room) operations() []porcupine.Operation {
 	var ops []porcupine.Operation
-	add := func(op operation, call, back int64) {
-		ops = append(ops, porcupine.Operation{ClientId: len(ops), Input: op, Call: call, Return: back})
+	add := func(op operation, call, returnedAt int64) {
+		ops = append(ops, porcupine.Operation{ClientId: len(ops), Input: op, Call: call, Return: returnedAt})
 	}
+
 	for _, m := range r.sent {
 		seq := uint64(0)
-		back := int64(math.MaxInt64)
+		returnedAt := int64(math.MaxInt64)
 		switch {
 		case m.ack != nil:
-			seq, back = m.ack.Seq, m.ack.At
+			seq, returnedAt = m.ack.Seq, m.ack.At
 		case m.log != nil:
 			seq = m.log.Seq
 		default:
 			continue // not acknowledged and not in the log: treat it as not appended
 		}
-		add(operation{append: true, seq: seq}, m.send.At, back)
+
+		add(operation{append: true, seq: seq}, m.send.At, returnedAt)
 		if m.seen != nil {
 			add(operation{seq: m.seen.Seq}, math.MinInt64, m.seen.At)
 		}

@@ -16,7 +16,7 @@ type membership struct {
 // An observer is notified of who joins and leaves, or reports a list of members.
 type observer struct {
 	lastEvent map[string]*Event // by user: the last Joined or Left
-	lost      bool              // events were lost, so nothing is known about users without an entry in the map told
+	lost      bool              // events were lost, so nothing is known about users without an entry in lastEvent
 	listed    map[string]*Event // by user: the list that the next Roster ends
 }
 
@@ -38,7 +38,8 @@ func (m *membership) observer(client string) *observer {
 func (m *membership) check(report *Report, e *Event) {
 	switch e.Kind { //nolint:exhaustive // the others are about messages
 	case Enter:
-		m.sessions[e.Client], m.entered[e.User] = e, true
+		m.sessions[e.Client] = e
+		m.entered[e.User] = true
 	case Exit:
 		delete(m.sessions, e.Client)
 	case Joined, Left:
@@ -88,9 +89,11 @@ func (m *membership) checkChange(report *Report, e *Event) {
 
 // checkLastEvent checks that an observer's Joined and Left add up to the users in the room.
 func (m *membership) checkLastEvent(report *Report, e *Event) {
-	o, present := m.observer(e.Client), m.present()
+	o := m.observer(e.Client)
+	present := m.present()
 	for _, user := range slices.Sorted(maps.Keys(m.entered)) {
-		last, here := o.lastEvent[user], present[user] > 0
+		last := o.lastEvent[user]
+		here := present[user] > 0
 		joined := last != nil && last.Kind == Joined
 		switch {
 		case last == nil && o.lost:
@@ -103,7 +106,8 @@ func (m *membership) checkLastEvent(report *Report, e *Event) {
 }
 
 func (m *membership) checkList(report *Report, e *Event) {
-	listed, present := m.observer(e.Client).listed, m.present()
+	listed := m.observer(e.Client).listed
+	present := m.present()
 	for _, user := range slices.Sorted(maps.Keys(listed)) {
 		switch line, sessions := listed[user], present[user]; {
 		case sessions == 0:
@@ -112,6 +116,7 @@ func (m *membership) checkList(report *Report, e *Event) {
 			report.add(C3Count, m.room, []Event{*line}, "%s lists %s with %d sessions instead of %d", e.Client, user, line.Count, sessions)
 		}
 	}
+
 	for _, user := range slices.Sorted(maps.Keys(present)) {
 		if listed[user] == nil {
 			report.add(C3Missing, m.room, []Event{*e}, "%s does not list %s", e.Client, user)

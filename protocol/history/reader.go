@@ -5,12 +5,12 @@ func newReader() *reader {
 }
 
 func (r *room) reader(client string) *reader {
-	v := r.readers[client]
-	if v == nil {
-		v = newReader()
-		r.readers[client] = v
+	view := r.readers[client]
+	if view == nil {
+		view = newReader()
+		r.readers[client] = view
 	}
-	return v
+	return view
 }
 
 // deliver checks the delivery of a message to a reader.
@@ -19,42 +19,47 @@ func (r *room) deliver(report *Report, e *Event) {
 	if m := r.message(e.ID); m.seen == nil {
 		m.seen = e
 	}
-	v := r.reader(e.Client)
-	if first := v.ids[e.ID]; first != nil {
+
+	view := r.reader(e.Client)
+	if first := view.ids[e.ID]; first != nil {
 		report.add(C2Twice, r.name, []Event{*first, *e}, "%s got %s twice", e.Client, e.ID)
 	} else {
-		v.ids[e.ID] = e
+		view.ids[e.ID] = e
 	}
+
 	switch {
-	case !v.started:
-	case e.Epoch != v.pos.epoch && v.epochs[e.Epoch]:
-		report.add(C2Epoch, r.name, []Event{*v.last, *e}, "%s moved back from epoch %s to %s", e.Client, v.pos.epoch, e.Epoch)
-	case v.lost && (e.Epoch != v.pos.epoch || e.Seq > v.pos.seq):
-	case e.Epoch != v.pos.epoch:
-		report.add(C2Epoch, r.name, []Event{*v.last, *e}, "%s moved from epoch %s to %s without a gap event", e.Client, v.pos.epoch, e.Epoch)
-	case e.Seq > v.pos.seq+1:
-		report.add(C2Hole, r.name, []Event{*v.last, *e}, "%s got %d after %d without a gap event", e.Client, e.Seq, v.pos.seq)
-	case e.Seq <= v.pos.seq:
-		report.add(C2Hole, r.name, []Event{*v.last, *e}, "%s got %d after %d", e.Client, e.Seq, v.pos.seq)
+	case !view.started:
+	case e.Epoch != view.pos.epoch && view.epochs[e.Epoch]:
+		report.add(C2Epoch, r.name, []Event{*view.last, *e}, "%s moved back from epoch %s to %s", e.Client, view.pos.epoch, e.Epoch)
+	case view.lost && (e.Epoch != view.pos.epoch || e.Seq > view.pos.seq):
+	case e.Epoch != view.pos.epoch:
+		report.add(C2Epoch, r.name, []Event{*view.last, *e}, "%s moved from epoch %s to %s without a gap event", e.Client, view.pos.epoch, e.Epoch)
+	case e.Seq > view.pos.seq+1:
+		report.add(C2Hole, r.name, []Event{*view.last, *e}, "%s got %d after %d without a gap event", e.Client, e.Seq, view.pos.seq)
+	case e.Seq <= view.pos.seq:
+		report.add(C2Hole, r.name, []Event{*view.last, *e}, "%s got %d after %d", e.Client, e.Seq, view.pos.seq)
 	}
-	v.move(e, e.Seq)
+	view.move(e, e.Seq)
 }
 
 // gap moves a reader's position to the end of a gap that it was notified of.
-func (v *reader) gap(e *Event) {
+func (view *reader) gap(e *Event) {
 	switch {
-	case !v.started, e.Epoch != v.pos.epoch:
-		v.move(e, e.Last)
-	case e.First <= v.pos.seq+1 && e.Last > v.pos.seq:
-		v.move(e, e.Last)
+	case !view.started, e.Epoch != view.pos.epoch:
+		view.move(e, e.Last)
+	case e.First <= view.pos.seq+1 && e.Last > view.pos.seq:
+		view.move(e, e.Last)
 	}
 }
 
-func (v *reader) move(e *Event, seq uint64) {
-	if v.started && e.Epoch != v.pos.epoch {
-		v.epochs[v.pos.epoch] = true
+func (view *reader) move(e *Event, seq uint64) {
+	if view.started && e.Epoch != view.pos.epoch {
+		view.epochs[view.pos.epoch] = true
 	}
-	v.started, v.lost, v.pos, v.last = true, false, place{e.Epoch, seq}, e
+	view.started = true
+	view.lost = false
+	view.pos = place{e.Epoch, seq}
+	view.last = e
 }
 
 // checkTail checks that a reader that had time to catch up has reached the end of the
@@ -63,15 +68,15 @@ func (r *room) checkTail(report *Report, end *Event) {
 	if r.log == nil || r.log.Last == 0 {
 		return
 	}
-	v := r.readers[end.Client]
+	view := r.readers[end.Client]
 	switch {
-	case v == nil || !v.started:
+	case view == nil || !view.started:
 		// It joined at the head, and no message followed.
-	case v.lost:
-	case v.pos.epoch != r.log.Epoch:
-		report.add(C2Tail, r.name, []Event{*v.last, *r.log}, "%s ended in epoch %s; the log is at epoch %s", end.Client, v.pos.epoch, r.log.Epoch)
-	case v.pos.seq < r.log.Last:
-		report.add(C2Tail, r.name, []Event{*v.last, *r.log}, "%s ended at %d; the log ends at %d", end.Client, v.pos.seq, r.log.Last)
+	case view.lost:
+	case view.pos.epoch != r.log.Epoch:
+		report.add(C2Tail, r.name, []Event{*view.last, *r.log}, "%s ended in epoch %s; the log is at epoch %s", end.Client, view.pos.epoch, r.log.Epoch)
+	case view.pos.seq < r.log.Last:
+		report.add(C2Tail, r.name, []Event{*view.last, *r.log}, "%s ended at %d; the log ends at %d", end.Client, view.pos.seq, r.log.Last)
 	}
 }
 
@@ -100,17 +105,20 @@ func (r *room) checkLog(report *Report) {
 			}
 		}
 	}
+
 	if r.log == nil {
 		if len(r.acked) > 0 {
 			report.NoLog = append(report.NoLog, r.name)
 		}
 		return
 	}
+
 	for seq := r.log.First; seq <= r.log.Last && seq > 0; seq++ {
 		if r.logged[place{r.log.Epoch, seq}] == nil {
 			report.add(C1a, r.name, []Event{*r.log}, "the log has no seq %d", seq)
 		}
 	}
+
 	for _, m := range r.acked {
 		trimmed := m.ack.Epoch == r.log.Epoch && m.ack.Seq < r.log.First
 		if m.log == nil && !trimmed {

@@ -14,6 +14,7 @@ func asReceived(report *Report, events []Event) iter.Seq[*Event] {
 		type key struct{ client, id string }
 		handled := map[key]*Event{}
 		var queues map[string]string
+
 		for i := range events {
 			e := &events[i]
 			if e.EventID != "" {
@@ -24,12 +25,14 @@ func asReceived(report *Report, events []Event) iter.Seq[*Event] {
 				}
 				handled[k] = e
 			}
+
 			if e.Kind != Lost {
 				if !yield(e) {
 					return
 				}
 				continue
 			}
+
 			report.Gaps++
 			if queues == nil {
 				queues = queuesOfRooms(events)
