@@ -76,6 +76,7 @@ func Open(ctx context.Context, read Read, q Query) (*Export, error) {
 	if err := q.Check(); err != nil {
 		return nil, err
 	}
+
 	first := &wire.History{Room: q.Room, TimeMs: q.FromMS}
 	page, err := read(ctx, first)
 	for try := 0; try < 3 && codeOf(err) == protocol.Trimmed; try++ { // the oldest message has just gone
@@ -89,8 +90,11 @@ func Open(ctx context.Context, read Read, q Query) (*Export, error) {
 	case err != nil:
 		return nil, err
 	}
+
 	e := &Export{query: q, read: read, format: formats[cmp.Or(q.Format, JSONLines)], page: page}
 	e.MissingBefore = MissingBefore(page)
+
+	// The room may have become a track later, so look at its newest messages too.
 	if e.format.comments && onlyChat(page) {
 		last, err := read(ctx, &wire.History{Room: q.Room, From: max(page.GetHead()-min(page.GetHead(), newest), page.GetFirst()), Epoch: page.GetEpoch()})
 		if err != nil {
@@ -124,10 +128,16 @@ func onlyChat(page *wire.Messages) bool {
 // Write writes the messages that members can see, with one call of w for each page. If the rest
 // cannot be read, it writes a last line that says so, and returns the error.
 func (e *Export) Write(ctx context.Context, w io.Writer) error {
-	head, epoch, end := e.page.GetHead(), e.page.GetEpoch(), int64(cmp.Or(e.query.ToMS, math.MaxInt64))
-	out, page := []byte(e.format.header), e.page
-	last, done := max(page.GetFirst(), page.GetTimeSeq(), 1)-1, false
-	for e.page = nil; ; out = out[:0] {
+	head := e.page.GetHead()
+	epoch := e.page.GetEpoch()
+	end := int64(cmp.Or(e.query.ToMS, math.MaxInt64))
+	out := []byte(e.format.header)
+	page := e.page
+	last := max(page.GetFirst(), page.GetTimeSeq(), 1) - 1
+	done := false
+	e.page = nil
+
+	for ; ; out = out[:0] {
 		for _, m := range page.GetMessages() {
 			last = m.GetSeq()
 			if last > head || m.GetTimeMs() >= end {
@@ -138,6 +148,7 @@ func (e *Export) Write(ctx context.Context, w io.Writer) error {
 				out = e.format.message(out, m)
 			}
 		}
+
 		done = done || last >= head
 		if done {
 			out = append(out, e.format.footer...)
@@ -145,6 +156,7 @@ func (e *Export) Write(ctx context.Context, w io.Writer) error {
 		if _, err := w.Write(out); err != nil || done {
 			return err
 		}
+
 		var err error
 		if page, err = e.next(ctx, last, epoch); err != nil {
 			err = fmt.Errorf("the export is incomplete: it ends after message %d, because %w", last, err)
@@ -164,11 +176,13 @@ func (e *Export) next(ctx context.Context, after uint64, epoch string) (*wire.Me
 			}
 			err = &protocol.Error{Code: protocol.Trimmed}
 		}
+
 		wait := retryEvery
 		refusal, _ := errors.AsType[*protocol.Error](err)
 		switch code := codeOf(err); {
 		case code == protocol.RateLimited:
-			wait, giveUp = max(time.Duration(refusal.RetryAfter)*time.Millisecond, time.Millisecond), time.Now().Add(retryTimeout)
+			wait = max(time.Duration(refusal.RetryAfter)*time.Millisecond, time.Millisecond)
+			giveUp = time.Now().Add(retryTimeout)
 		case code == protocol.Trimmed:
 			return nil, errors.New("the following messages have left the history meanwhile")
 		case code == protocol.NotFound, code == protocol.EpochChanged:
@@ -178,6 +192,7 @@ func (e *Export) next(ctx context.Context, after uint64, epoch string) (*wire.Me
 		case time.Now().After(giveUp):
 			return nil, errors.New("core does not answer; try again")
 		}
+
 		select {
 		case <-time.After(wait):
 		case <-ctx.Done():

@@ -91,6 +91,7 @@ func appendRow(out []byte, m *wire.Message) []byte {
 	if m.GetDanmaku() == nil {
 		return append(out, ",,,,,\r\n"...)
 	}
+
 	c := comments.Of(m)
 	out = fmt.Appendf(out, ",%d,%s,%s,%d,", c.AtMS, cmp.Or(c.Mode, protocol.ModeScroll), cmp.Or(c.Color, protocol.DefaultColor), cmp.Or(c.Size, protocol.DefaultSize))
 	return append(appendTime(out, c.WrittenMS), "\r\n"...)
@@ -113,16 +114,19 @@ func appendCell(out []byte, text string) []byte {
 	if text == "" {
 		return out
 	}
+
 	out = append(out, '"')
 	if strings.ContainsRune(formulaSigns, firstVisible(text)) || strings.ContainsRune("\t\r\n", rune(text[0])) {
 		out = append(out, '\'')
 	}
+
 	for first := true; text != ""; first = false {
 		part := text
 		if end := strings.IndexAny(text, ";\t\r\n"); end >= 0 {
 			part = text[:end+1]
 		}
 		text = text[len(part):]
+
 		if !first {
 			sign := firstVisible(strings.ReplaceAll(part, `"`, ""))
 			if strings.ContainsRune("=＝﹦", sign) || strings.ContainsRune(formulaSigns, sign) && strings.ContainsAny(part, "(（|") {

@@ -42,6 +42,7 @@ func (d *Downloads) Open(ctx context.Context, user string, read Read, q Query) (
 			Message: fmt.Sprintf("too many exports are running: the limit is %d for a user, and %d in all; wait until one ends", maxOfUser, maxDownloads),
 		}
 	}
+
 	e, err := Open(ctx, read, q)
 	if err != nil {
 		d.leave(user)
@@ -56,6 +57,7 @@ func (d *Downloads) enter(user string) bool {
 	if d.total >= maxDownloads || d.byUser[user] >= maxOfUser {
 		return false
 	}
+
 	if d.byUser == nil {
 		d.byUser = map[string]int{}
 	}
@@ -89,7 +91,8 @@ func (*Download) MediaTypes() []string {
 // export is truncated, so Send then aborts the response, which HTTP clients report as an error.
 func (d *Download) Send(w http.ResponseWriter, r *http.Request) {
 	defer d.leave()
-	e, h := d.export, w.Header()
+	e := d.export
+	h := w.Header()
 	h.Set("Content-Type", e.format.mediaType+"; charset=utf-8")
 	h.Set("Content-Disposition", `attachment; filename="`+e.fileName()+`"`)
 	h.Set("X-Accel-Buffering", "no") // or nginx would store the export on its disk
@@ -99,6 +102,7 @@ func (d *Download) Send(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodHead {
 		return
 	}
+
 	out := pacedWriter{w, http.NewResponseController(w)}
 	if e.Write(r.Context(), out) != nil {
 		panic(http.ErrAbortHandler)

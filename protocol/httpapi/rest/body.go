@@ -30,14 +30,17 @@ func (f *fields) decodeBody(r *http.Request, in any) error {
 			return err
 		}
 	}
+
 	// A list that was decoded is not missing. That saves a second pass over a batch, which takes almost as long
 	// as the first.
-	if !slices.ContainsFunc(f.body, func(field reflect.StructField) bool {
+	mayBeMissing := func(field reflect.StructField) bool {
 		_, required := jsonName(field)
 		return required && (field.Type.Kind() != reflect.Slice || reflect.ValueOf(in).Elem().FieldByIndex(field.Index).IsNil())
-	}) {
+	}
+	if !slices.ContainsFunc(f.body, mayBeMissing) {
 		return nil
 	}
+
 	given := map[string]json.RawMessage{}
 	_ = json.Unmarshal(text, &given) // cannot fail: it was decoded above
 	for _, name := range f.required {
@@ -59,6 +62,7 @@ func (f *fields) readBody(r *http.Request) ([]byte, error) {
 	if err != nil {
 		return nil, Invalid("the body did not arrive")
 	}
+
 	text = bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff")))
 	switch coding := r.Header.Get("Content-Encoding"); {
 	case len(text) == 0:
@@ -104,6 +108,7 @@ func unmarshalSlowly(text []byte, in any) error {
 	} else if err != nil {
 		return Invalid("body: it is not JSON: %v", err)
 	}
+
 	target := reflect.ValueOf(in).Elem()
 	value, err := fit(value, target.Type(), "")
 	if err == nil {
@@ -124,6 +129,7 @@ func fit(value any, t reflect.Type, path string) (_ any, err error) {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
+
 	switch v := value.(type) {
 	case map[string]any:
 		if t.Kind() == reflect.Struct && !reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()) {
@@ -141,6 +147,7 @@ func fit(value any, t reflect.Type, path string) (_ any, err error) {
 			value = json.Number(strconv.FormatInt(int64(n), 10))
 		}
 	}
+
 	text, _ := json.Marshal(value) // cannot fail: it was JSON
 	if err := json.Unmarshal(text, reflect.New(t).Interface()); err != nil {
 		return nil, fmt.Errorf("%s %s", cmp.Or(path, "it"), mistake(err))
@@ -161,6 +168,7 @@ func fitMembers(members map[string]any, t reflect.Type, path string) (err error)
 		case i < 0:
 			return fmt.Errorf("unknown field %.80q in %s", member, path)
 		}
+
 		if members[member], err = fit(members[member], known[i].Type, strings.TrimPrefix(path+"."+member, ".")); err != nil {
 			return err
 		}

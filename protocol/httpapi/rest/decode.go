@@ -41,9 +41,11 @@ func fieldsOf(in reflect.Type) *fields {
 		name := field.Tag.Get(string(from))
 		for _, other := range []place{inQuery, inHeader} {
 			if name == "" {
-				from, name = other, field.Tag.Get(string(other))
+				from = other
+				name = field.Tag.Get(string(other))
 			}
 		}
+
 		switch {
 		case name != "":
 			f.parameters = append(f.parameters, parameter{name, from, field})
@@ -72,6 +74,7 @@ func (f *fields) decode(r *http.Request, in any) error {
 			return err
 		}
 	}
+
 	var query url.Values
 	if r.URL.RawQuery != "" {
 		var err error
@@ -79,6 +82,7 @@ func (f *fields) decode(r *http.Request, in any) error {
 			return Invalid("the query of the URL is malformed")
 		}
 	}
+
 	for i := range f.parameters {
 		p := &f.parameters[i]
 		var values []string
@@ -90,6 +94,8 @@ func (f *fields) decode(r *http.Request, in any) error {
 		case inQuery:
 			values = p.take(query)
 		}
+
+		// The body may have set this field too. That is accepted only if both values agree.
 		field := v.FieldByIndex(p.field.Index)
 		inBody := reflect.New(field.Type()).Elem()
 		inBody.Set(field)
@@ -101,6 +107,8 @@ func (f *fields) decode(r *http.Request, in any) error {
 			return Invalid("body: %s belongs in the %s of the request", p.name, p.in)
 		}
 	}
+
+	// take has removed the known parameters.
 	for name := range query {
 		return Invalid("unknown parameter %.80q; see /v1/openapi.json", name)
 	}
@@ -116,6 +124,7 @@ func (p *parameter) take(query url.Values) (values []string) {
 		delete(query, key)
 		return more != nil
 	}
+
 	found(p.name)
 	if p.field.Type.Kind() == reflect.Slice {
 		found(p.name + "[]")
@@ -132,6 +141,7 @@ func (p *parameter) set(v reflect.Value, values []string) error {
 	if p.in != inHeader && slices.ContainsFunc(values, func(s string) bool { return !utf8.ValidString(s) }) {
 		return Invalid("%s is not UTF-8; convert it to UTF-8 before you put it into the URL", p.name)
 	}
+
 	if v.Kind() == reflect.Slice {
 		v.Set(reflect.ValueOf(values))
 		return nil
@@ -142,7 +152,9 @@ func (p *parameter) set(v reflect.Value, values []string) error {
 	if len(values) == 0 || values[0] == "" {
 		return nil
 	}
-	text, wrong := values[0], ""
+
+	text := values[0]
+	wrong := ""
 	switch v.Kind() {
 	case reflect.String:
 		v.SetString(text)

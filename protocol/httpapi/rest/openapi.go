@@ -41,6 +41,7 @@ func Describe(api API, routes []Route) map[string]any {
 		}
 		path[strings.ToLower(r.Method())] = s.operation(r)
 	}
+
 	return object{
 		"openapi": "3.0.3",
 		"info": object{
@@ -59,17 +60,18 @@ func Describe(api API, routes []Route) map[string]any {
 
 // operation makes the part of the document about one route.
 func (s *schemas) operation(r *Route) object {
-	takes := fieldsOf(r.in)
+	inputs := fieldsOf(r.in)
 	operation := object{"operationId": operationID(r), "summary": r.Summary, "description": r.Access, "responses": s.responses(r)}
 	if r.Public {
 		operation["security"] = []any{}
 	}
-	if len(takes.parameters) > 0 {
-		operation["parameters"] = s.parameters(takes)
+	if len(inputs.parameters) > 0 {
+		operation["parameters"] = s.parameters(inputs)
 	}
-	if len(takes.body) > 0 {
-		operation["requestBody"] = object{"required": len(takes.required) > 0, "content": content(s.request(takes.body, takes.required))}
+	if len(inputs.body) > 0 {
+		operation["requestBody"] = object{"required": len(inputs.required) > 0, "content": content(s.request(inputs.body, inputs.required))}
 	}
+
 	if c := r.Callback; c != nil {
 		operation["callbacks"] = object{c.Name: object{"{$request.body#/" + c.URL + "}": object{"post": object{
 			"summary": c.Description, "security": []any{}, "parameters": s.parameters(fieldsOf(reflect.TypeOf(c.Headers))),
@@ -80,8 +82,8 @@ func (s *schemas) operation(r *Route) object {
 	return operation
 }
 
-func (s *schemas) parameters(takes *fields) (list []any) {
-	for _, p := range takes.parameters {
+func (s *schemas) parameters(inputs *fields) (list []any) {
+	for _, p := range inputs.parameters {
 		described := s.field(p.field, inRequest)
 		delete(described, "description")
 		list = append(list, object{"name": p.name, "in": p.in, "required": p.in == inPath, "description": p.field.Tag.Get("doc"), "schema": described})
@@ -99,6 +101,7 @@ func (s *schemas) responses(r *Route) object {
 	} else {
 		response = content(s.of(r.out, inResponse))
 	}
+
 	responses := object{
 		"200":     object{"description": "Done.", "content": response},
 		"default": object{"description": "What went wrong, and what to do.", "content": failure},

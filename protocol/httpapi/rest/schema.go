@@ -41,6 +41,7 @@ func (s *schemas) of(t reflect.Type, as use) object {
 		described["nullable"] = true
 		return described
 	}
+
 	switch {
 	case t == reflect.TypeFor[time.Time]():
 		return object{"type": "string", "format": "date-time"}
@@ -49,6 +50,7 @@ func (s *schemas) of(t reflect.Type, as use) object {
 	case t.Implements(reflect.TypeFor[encoding.TextMarshaler]()), t.Kind() == reflect.String:
 		return object{"type": "string"}
 	}
+
 	switch t.Kind() { //nolint:exhaustive // other kinds are reported below
 	case reflect.Bool:
 		return object{"type": "boolean"}
@@ -80,6 +82,7 @@ func (s *schemas) request(fields []reflect.StructField, required []string) objec
 			properties[name] = s.field(f, inRequest)
 		}
 	}
+
 	described := object{"type": "object", "properties": properties, "additionalProperties": false}
 	if len(required) > 0 {
 		described["required"] = required
@@ -96,9 +99,13 @@ func (s *schemas) response(t reflect.Type) object {
 	} else if known != nil {
 		panic("rest: " + t.String() + " and " + known.String() + " have the same name")
 	}
-	properties, required := object{}, []string{}
+
+	properties := object{}
+	required := []string{}
 	described := object{"type": "object", "properties": properties}
-	s.named[name], s.types[name] = described, t // before its fields, which may refer to it
+	s.named[name] = described
+	s.types[name] = t // before its fields, which may refer to it
+
 	for _, f := range reflect.VisibleFields(t) {
 		if !isMember(f) {
 			continue
@@ -127,6 +134,7 @@ func (s *schemas) field(f reflect.StructField, as use) object {
 	if f.Type == reflect.TypeFor[json.RawMessage]() {
 		return s.of(reflect.TypeOf(lookUp(s.api.Types, f, "holds")), as)
 	}
+
 	described := s.of(f.Type, as)
 	if doc := f.Tag.Get("doc"); doc != "" && described["$ref"] == nil {
 		described["description"] = doc
@@ -134,6 +142,7 @@ func (s *schemas) field(f reflect.StructField, as use) object {
 	if _, always := jsonName(f); always && as == inResponse && f.Type.Kind() == reflect.Pointer && described["$ref"] == nil {
 		described["nullable"] = true
 	}
+
 	if f.Tag.Get("enum") != "" {
 		value := described
 		if items, ok := described["items"].(object); ok {

@@ -45,9 +45,22 @@ func MessageOf(m *wire.Message) *Message {
 		return nil
 	}
 	return &Message{
-		Seq: m.GetSeq(), TimeMS: m.GetTimeMs(), Sender: m.GetSender(), Name: m.GetName(), Kind: m.GetKind(), Text: m.GetText(), Data: m.GetData(),
-		Retracts: m.GetRetracts(), Purge: m.GetPurge(), Gone: m.GetGone(), Shadow: m.GetShadow(), Moderator: m.GetModerator(),
-		BackEnd: m.GetBackEnd(), Reserved: m.GetReserved(), Profile: ProfileOf(m.GetProfile()), Danmaku: DanmakuOf(m.GetDanmaku()),
+		Seq:       m.GetSeq(),
+		TimeMS:    m.GetTimeMs(),
+		Sender:    m.GetSender(),
+		Name:      m.GetName(),
+		Kind:      m.GetKind(),
+		Text:      m.GetText(),
+		Data:      m.GetData(),
+		Retracts:  m.GetRetracts(),
+		Purge:     m.GetPurge(),
+		Gone:      m.GetGone(),
+		Shadow:    m.GetShadow(),
+		Moderator: m.GetModerator(),
+		BackEnd:   m.GetBackEnd(),
+		Reserved:  m.GetReserved(),
+		Profile:   ProfileOf(m.GetProfile()),
+		Danmaku:   DanmakuOf(m.GetDanmaku()),
 	}
 }
 

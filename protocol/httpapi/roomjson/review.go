@@ -25,9 +25,19 @@ func ReviewItemOf(i *wire.ReviewItem) *ReviewItem {
 		return nil
 	}
 	return &ReviewItem{
-		ID: i.GetId(), State: i.GetState(), Source: i.GetSource(), TimeMS: i.GetTimeMs(), Message: MessageOf(i.GetMessage()),
-		Rule: i.GetRule(), Match: i.GetMatch(), Categories: i.GetCategories(), Reason: i.GetReason(), Reporters: i.GetReporters(),
-		DecidedBy: i.GetDecidedBy(), DecidedMS: i.GetDecidedMs(), DecisionReason: i.GetDecisionReason(),
+		ID:             i.GetId(),
+		State:          i.GetState(),
+		Source:         i.GetSource(),
+		TimeMS:         i.GetTimeMs(),
+		Message:        MessageOf(i.GetMessage()),
+		Rule:           i.GetRule(),
+		Match:          i.GetMatch(),
+		Categories:     i.GetCategories(),
+		Reason:         i.GetReason(),
+		Reporters:      i.GetReporters(),
+		DecidedBy:      i.GetDecidedBy(),
+		DecidedMS:      i.GetDecidedMs(),
+		DecisionReason: i.GetDecisionReason(),
 	}
 }
 

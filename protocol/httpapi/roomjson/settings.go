@@ -29,9 +29,17 @@ type Settings struct {
 // SettingsOf converts settings; nil gives the defaults.
 func SettingsOf(s *wire.Settings) *Settings {
 	out := &Settings{
-		Version: s.GetVersion(), Writers: cmp.Or(s.GetWriters(), protocol.WritersEverybody), Tags: append([]string{}, s.GetTags()...),
-		SlowModeMS: s.GetSlowModeMs(), Pinned: MessageOf(s.GetPinned()), Data: s.GetData(), Raid: s.GetRaid(),
-		Moderators: append([]string{}, s.GetModerators()...), Words: append([]string{}, s.GetWords()...), Spam: []SpamRule{}, Locked: s.GetLocked(),
+		Version:    s.GetVersion(),
+		Writers:    cmp.Or(s.GetWriters(), protocol.WritersEverybody),
+		Tags:       append([]string{}, s.GetTags()...),
+		SlowModeMS: s.GetSlowModeMs(),
+		Pinned:     MessageOf(s.GetPinned()),
+		Data:       s.GetData(),
+		Raid:       s.GetRaid(),
+		Moderators: append([]string{}, s.GetModerators()...),
+		Words:      append([]string{}, s.GetWords()...),
+		Spam:       []SpamRule{},
+		Locked:     s.GetLocked(),
 		DurationMS: s.GetDurationMs(),
 	}
 	for _, r := range s.GetSpam() {
@@ -70,8 +78,14 @@ type SettingsPatch struct {
 // with the code BadArgument.
 func (p *SettingsPatch) Configure(room string) (*wire.Configure, error) {
 	set := &wire.Settings{
-		Writers: p.Writers.Value, Tags: p.Tags.Value, SlowModeMs: p.SlowModeMS.Value, Data: p.Data.Value, Raid: p.Raid.Value,
-		Moderators: p.Moderators.Value, Words: p.Words.Value, DurationMs: p.DurationMS.Value,
+		Writers:    p.Writers.Value,
+		Tags:       p.Tags.Value,
+		SlowModeMs: p.SlowModeMS.Value,
+		Data:       p.Data.Value,
+		Raid:       p.Raid.Value,
+		Moderators: p.Moderators.Value,
+		Words:      p.Words.Value,
+		DurationMs: p.DurationMS.Value,
 	}
 	if p.Pinned.Value != 0 {
 		set.Pinned = &wire.Message{Seq: p.Pinned.Value}
@@ -79,13 +93,16 @@ func (p *SettingsPatch) Configure(room string) (*wire.Configure, error) {
 	for _, r := range p.Spam.Value {
 		set.Spam = append(set.Spam, &wire.SpamRule{Rule: r.Rule, Action: r.Action, Limit: r.Limit, WindowMs: r.WindowMS, Allow: r.Allow, MuteMs: r.MuteMS})
 	}
+
+	// Set cannot express an empty value, so a setting that was given with one is named in Clear.
 	c := &wire.Configure{Room: room, Set: set, IfVersion: p.IfVersion}
-	valued := protocol.ChangedSettings(c)
-	if len(valued) == 0 {
+	withValue := protocol.ChangedSettings(c)
+	if len(withValue) == 0 {
 		c.Set = nil
 	}
 	given := p.given()
-	c.Clear = slices.DeleteFunc(protocol.SettingNames(), func(name string) bool { return !given[name] || slices.Contains(valued, name) })
+	c.Clear = slices.DeleteFunc(protocol.SettingNames(), func(name string) bool { return !given[name] || slices.Contains(withValue, name) })
+
 	if p.Empty() {
 		return nil, protocol.Errorf(protocol.BadArgument, `the body changes nothing; give at least one setting, as in {"raid": true}`)
 	}

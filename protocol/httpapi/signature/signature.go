@@ -60,19 +60,21 @@ func (p SigningKey) PublicText() string {
 func Sign(header http.Header, id string, at time.Time, body []byte, keys ...SigningKey) {
 	seconds := strconv.FormatInt(at.Unix(), 10)
 	text := signed(id, seconds, body)
-	var list []string
+
+	var signatures []string
 	for _, p := range keys {
 		if p.Private != nil {
 			named := sha256.Sum256(append([]byte(p.Webhook+"."), text...))
-			list = append(list,
+			signatures = append(signatures,
 				ed25519Mark+base64.StdEncoding.EncodeToString(ed25519.Sign(p.Private, text)),
 				ed25519Named+base64.StdEncoding.EncodeToString(ed25519.Sign(p.Private, named[:])))
 		}
-		list = append(list, hmacVersion+base64.StdEncoding.EncodeToString(sum(p.Secret, text)))
+		signatures = append(signatures, hmacVersion+base64.StdEncoding.EncodeToString(sum(p.Secret, text)))
 	}
+
 	header.Set(HeaderID, id)
 	header.Set(HeaderTime, seconds)
-	header.Set(HeaderSignature, strings.Join(list, " "))
+	header.Set(HeaderSignature, strings.Join(signatures, " "))
 }
 
 func signed(id, seconds string, body []byte) []byte {
@@ -99,6 +101,7 @@ func ParseKey(text string) (Key, error) {
 		if !ok {
 			continue
 		}
+
 		raw, err := base64.StdEncoding.DecodeString(encoded)
 		switch {
 		case err != nil:
@@ -124,19 +127,23 @@ func ParseSecret(text string) ([]byte, error) {
 
 // Verify checks a request with its raw body.
 func (k Key) Verify(header http.Header, body []byte, now time.Time) error {
-	id, seconds, list := header.Get(HeaderID), header.Get(HeaderTime), header.Get(HeaderSignature)
-	if id == "" || seconds == "" || list == "" {
+	id := header.Get(HeaderID)
+	seconds := header.Get(HeaderTime)
+	signatures := header.Get(HeaderSignature)
+	if id == "" || seconds == "" || signatures == "" {
 		return errors.New("the request has no signature: webhook-id, webhook-timestamp and webhook-signature are needed")
 	}
+
 	n, err := strconv.ParseInt(seconds, 10, 64)
 	if err != nil {
 		return errors.New("webhook-timestamp is not a number of seconds")
 	}
-	if off := now.Sub(time.Unix(n, 0)).Round(time.Second); off.Abs() > Tolerance {
-		return fmt.Errorf("webhook-timestamp differs from the time here by %s; check the clocks", off)
+	if skew := now.Sub(time.Unix(n, 0)).Round(time.Second); skew.Abs() > Tolerance {
+		return fmt.Errorf("webhook-timestamp differs from the time here by %s; check the clocks", skew)
 	}
+
 	text := signed(id, seconds, body)
-	for s := range strings.SplitSeq(list, " ") {
+	for s := range strings.SplitSeq(signatures, " ") {
 		if k.fits(s, text) {
 			return nil
 		}
@@ -157,6 +164,7 @@ func (k Key) fits(signature string, text []byte) bool {
 	if err != nil {
 		return false
 	}
+
 	if k.public != nil {
 		return ed25519.Verify(k.public, text, raw)
 	}
