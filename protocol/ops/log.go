@@ -47,18 +47,20 @@ func NewLogger(w io.Writer, c LogConfig) *slog.Logger {
 	if c.Level != "" {
 		_ = level.UnmarshalText([]byte(c.Level)) // an invalid level stays info; Validate has refused it already
 	}
+
 	opts := &slog.HandlerOptions{Level: level, ReplaceAttr: truncateLong}
-	to := func(w io.Writer) slog.Handler {
+	newHandler := func(w io.Writer) slog.Handler {
 		if c.Format == "json" {
 			return slog.NewJSONHandler(printable{w}, opts)
 		}
 		return slog.NewTextHandler(w, opts) // it quotes unprintable characters itself
 	}
+
 	if file, ok := w.(*os.File); ok { // only files can stall, for example a pipe
-		s := &sink{out: file, own: slog.New(to(file))}
-		return slog.New(sinkHandler{to(s), s})
+		s := &sink{out: file, own: slog.New(newHandler(file))}
+		return slog.New(sinkHandler{newHandler(s), s})
 	}
-	return slog.New(to(w))
+	return slog.New(newHandler(w))
 }
 
 // truncateLong shortens long strings and error texts.
@@ -72,6 +74,7 @@ func truncateLong(_ []string, a slog.Attr) slog.Attr {
 			text = v.Error()
 		}
 	}
+
 	if len(text) > MaxLogValue {
 		truncated := strings.ToValidUTF8(text[:MaxLogValue], "")
 		a.Value = slog.StringValue(fmt.Sprintf("%s… (%d bytes)", truncated, len(text)))
@@ -88,6 +91,7 @@ func (p printable) Write(record []byte) (int, error) {
 	if !slices.ContainsFunc(record, func(c byte) bool { return c >= 0x7f }) {
 		return p.w.Write(record)
 	}
+
 	var out bytes.Buffer
 	out.Grow(len(record) + 64)
 	for i := 0; i < len(record); {
@@ -103,6 +107,7 @@ func (p printable) Write(record []byte) (int, error) {
 		}
 		i += n
 	}
+
 	if _, err := p.w.Write(out.Bytes()); err != nil {
 		return 0, err
 	}

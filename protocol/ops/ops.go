@@ -79,23 +79,26 @@ func Start(c Config, log *slog.Logger) (*Ops, error) {
 		served:   make(chan struct{}),
 	}
 	o.pages = o.mux(c.Exemplars)
-	b := Version()
+
+	build := Version()
 	o.registry.MustRegister(
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name:        "barrage_build_info",
 			Help:        "Always 1; the labels say which build runs.",
-			ConstLabels: prometheus.Labels{"version": b.Version, "revision": b.Revision, "go": b.Go},
+			ConstLabels: prometheus.Labels{"version": build.Version, "revision": build.Revision, "go": build.Go},
 		}, func() float64 { return 1 }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "barrage_log_lost_lines_total", Help: "Log lines that were lost because the reader of the log was too slow.",
 		}, func() float64 { return lostLines(log) }),
 	)
+
 	if c.off() {
 		close(o.served)
 		return o, nil
 	}
+
 	ln, err := new(net.ListenConfig).Listen(context.Background(), "tcp", c.Listen)
 	if err != nil {
 		return nil, fmt.Errorf("%w; set another address with --ops-listen, or off", err)
@@ -108,6 +111,7 @@ func Start(c Config, log *slog.Logger) (*Ops, error) {
 		IdleTimeout:       idleTimeout,
 		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
+
 	go func() {
 		defer close(o.served)
 		if err := o.server.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
@@ -167,6 +171,7 @@ func (o *Ops) Close() error {
 	if o.server == nil {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	err := o.server.Shutdown(ctx)
@@ -190,6 +195,7 @@ func (o *Ops) mux(exemplars bool) *http.ServeMux {
 		EnableOpenMetrics:   exemplars,
 		ErrorLog:            slog.NewLogLogger(o.log.Handler(), slog.LevelWarn),
 	}))
+
 	// There is no cmdline page, because arguments may be confidential.
 	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
 	mux.HandleFunc("GET /debug/pprof/cmdline", http.NotFound)
@@ -202,27 +208,30 @@ func (o *Ops) mux(exemplars bool) *http.ServeMux {
 // serveReady responds to readiness checks. clients is true for /readyz/clients, which also
 // fails when clients should use other endpoints.
 func (o *Ops) serveReady(w http.ResponseWriter, r *http.Request, clients bool) {
-	drains := !clients && r.URL.Query().Get("draining") == "ok"
+	drainingIsReady := !clients && r.URL.Query().Get("draining") == "ok"
 	response := struct {
 		Ready     bool              `json:"ready"`
 		Reasons   map[string]string `json:"reasons,omitempty"`
 		Elsewhere string            `json:"elsewhere,omitempty"`
 	}{Ready: true}
+
 	o.mu.Lock()
 	if !o.reported {
-		response.Ready, response.Reasons = false, map[string]string{"process": "starting"}
+		response.Ready = false
+		response.Reasons = map[string]string{"process": "starting"}
 	}
 	for part, reason := range o.reasons {
 		if response.Reasons == nil {
 			response.Reasons = map[string]string{}
 		}
 		response.Reasons[part] = reason.Error()
-		response.Ready = response.Ready && drains && errors.Is(reason, ErrDraining)
+		response.Ready = response.Ready && drainingIsReady && errors.Is(reason, ErrDraining)
 	}
 	if o.elsewhere != nil {
 		response.Elsewhere = o.elsewhere.Error()
 	}
 	o.mu.Unlock()
+
 	w.Header().Set("Content-Type", "application/json")
 	if !response.Ready || clients && response.Elsewhere != "" {
 		w.WriteHeader(http.StatusServiceUnavailable)

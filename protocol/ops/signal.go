@@ -19,7 +19,9 @@ func Signals(parent context.Context) (ctx context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(context.WithValue(parent, hurryKey{}, (<-chan struct{})(hurry)))
 	c := make(chan os.Signal, 2)
 	signal.Notify(c, syscall.SIGINT, syscall.SIGTERM)
-	quit, done := make(chan struct{}), make(chan struct{})
+
+	quit := make(chan struct{})
+	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		for _, react := range []func(){cancel, func() { close(hurry) }} {
@@ -32,6 +34,7 @@ func Signals(parent context.Context) (ctx context.Context, stop func()) {
 		}
 		signal.Stop(c)
 	}()
+
 	return ctx, sync.OnceFunc(func() {
 		signal.Stop(c)
 		close(quit)

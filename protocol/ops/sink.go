@@ -48,7 +48,9 @@ func (s *sink) Write(line []byte) (int, error) {
 		s.lost.Add(1)
 		return len(line), nil
 	}
-	s.lines, s.bytes = append(s.lines, logLine{slices.Clone(line), s.missing}), s.bytes+len(line)
+
+	s.lines = append(s.lines, logLine{slices.Clone(line), s.missing})
+	s.bytes = s.bytes + len(line)
 	s.missing = 0
 	if s.done == nil {
 		s.done = make(chan struct{})
@@ -56,8 +58,10 @@ func (s *sink) Write(line []byte) (int, error) {
 		// reader has not stalled, it ends before Write returns.
 		go s.write(s.done)
 	}
-	done, stalled := s.done, s.stalled
+	done := s.done
+	stalled := s.stalled
 	s.mu.Unlock()
+
 	if stalled {
 		return len(line), nil
 	}
@@ -78,14 +82,18 @@ func (s *sink) write(done chan struct{}) {
 	defer close(done)
 	for {
 		s.mu.Lock()
-		lines, missing := s.lines, s.missing
-		s.lines, s.missing = nil, 0
+		lines := s.lines
+		missing := s.missing
+		s.lines = nil
+		s.missing = 0
 		if len(lines) == 0 && missing == 0 {
-			s.done, s.stalled = nil, false
+			s.done = nil
+			s.stalled = false
 			s.mu.Unlock()
 			return
 		}
 		s.mu.Unlock()
+
 		for _, line := range lines {
 			s.logMissing(line.missing)
 			if _, err := s.out.Write(line.text); err != nil { // the reader has closed the pipe

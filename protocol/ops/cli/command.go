@@ -82,22 +82,22 @@ type NoFlags struct{}
 // Serve makes the action of a server. Its configuration C comes from flags, variables and a
 // file, as config.Load describes. For a server, -o json means --log-format json.
 func Serve[C any](defaults func() C, run func(context.Context, *Call, *C) error) Action {
-	a := Do(defaults, run)
-	a.server = true
-	return a
+	action := Do(defaults, run)
+	action.server = true
+	return action
 }
 
 // Refuse makes an action that responds to every command line with a usage error.
 func Refuse(reason string) Action {
-	a := Do[NoFlags](nil, nil)
-	a.refusal = reason
-	return a
+	action := Do[NoFlags](nil, nil)
+	action.refusal = reason
+	return action
 }
 
 // Lenient returns an action that reads its flags with config.SetLeniently.
-func (a Action) Lenient() Action {
-	a.lenient = true
-	return a
+func (action Action) Lenient() Action {
+	action.lenient = true
+	return action
 }
 
 // Config returns a pointer to the default configuration of a server, or nil for other commands.
@@ -146,14 +146,16 @@ func (p Path) walk(yield func(Path) bool) bool {
 
 // Flags returns the flags that the command's help shows.
 func (p Path) Flags() []config.Flag {
-	a := p.Command().Action
-	if a.run == nil {
+	action := p.Command().Action
+	if action.run == nil {
 		return nil
 	}
-	flags := slices.DeleteFunc(config.Flags(a.options()), func(f config.Flag) bool { return slices.Contains(p.Command().Without, f.Name) })
-	if a.server {
+
+	flags := slices.DeleteFunc(config.Flags(action.options()), func(f config.Flag) bool { return slices.Contains(p.Command().Without, f.Name) })
+	if action.server {
 		return slices.Insert(flags, 0, config.FileFlag)
 	}
+
 	if slices.ContainsFunc(flags, func(f config.Flag) bool { return f.Tag.Get("context") != "" }) {
 		flags = append(flags, contextFlag)
 	}
@@ -172,6 +174,7 @@ func (p Path) Accepted() []config.Flag {
 	if p.Command().Action.run == nil {
 		return nil
 	}
+
 	flags := p.Flags()
 	for _, f := range slices.Concat(config.Flags(p.Command().Action.options()), []config.Flag{outputFlag, jsonFlag}, p.Command().formerFlags()) {
 		if !has(flags, f.Name) {
@@ -192,6 +195,7 @@ func (c *Command) Choices() (words []string) {
 	for _, sub := range c.Commands {
 		words = append(words, sub.Name)
 	}
+
 	first, _, _ := strings.Cut(c.Args, " ")
 	first = strings.Trim(first, "[]")
 	if first != "" && first == strings.ToLower(first) {

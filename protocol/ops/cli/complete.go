@@ -78,11 +78,14 @@ func (c *Command) complete(words []string, w io.Writer) error {
 	if len(words) == 0 {
 		return nil
 	}
-	before, current := words[:len(words)-1], words[len(words)-1]
+
+	before := words[:len(words)-1]
+	current := words[len(words)-1]
 	found := map[string]string{}
 	if !slices.Contains(before, "--") {
 		found = c.candidates(before, current)
 	}
+
 	for _, word := range slices.Sorted(maps.Keys(found)) {
 		if strings.HasPrefix(word, current) {
 			if _, err := fmt.Fprintf(w, "%s\t%s\n", word, found[word]); err != nil {
@@ -96,23 +99,27 @@ func (c *Command) complete(words []string, w io.Writer) error {
 // candidates returns the words that may follow, with their descriptions.
 func (c *Command) candidates(before []string, current string) map[string]string {
 	p, _, _ := c.find(before) // after a mistake, p is the last command that was understood
-	found, last := map[string]string{}, ""
+	found := map[string]string{}
+	last := ""
 	if len(before) > 0 {
 		last = before[len(before)-1]
 	}
+
 	flags := p.Flags()
-	waiting := slices.IndexFunc(flags, func(f config.Flag) bool {
+	flagAwaitingValue := slices.IndexFunc(flags, func(f config.Flag) bool {
 		return f.Value != "" && (last == "--"+f.Name || f.Short != "" && last == "-"+f.Short)
 	})
+
 	switch {
-	case waiting >= 0 && flags[waiting].Name == outputFlag.Name:
-		found["table"], found["json"] = "for people", "for scripts"
-	case waiting >= 0 && flags[waiting].Name == contextFlag.Name, strings.HasPrefix(p.String(), Program+" context ") && last == p.Command().Name:
+	case flagAwaitingValue >= 0 && flags[flagAwaitingValue].Name == outputFlag.Name:
+		found["table"] = "for people"
+		found["json"] = "for scripts"
+	case flagAwaitingValue >= 0 && flags[flagAwaitingValue].Name == contextFlag.Name, strings.HasPrefix(p.String(), Program+" context ") && last == p.Command().Name:
 		saved, _ := readContexts() // a broken file has no names
 		for name, values := range saved.Contexts {
 			found[name] = values.Server
 		}
-	case waiting >= 0:
+	case flagAwaitingValue >= 0:
 	case strings.HasPrefix(current, "-"):
 		found["--help"] = "show the help"
 		for _, f := range flags {

@@ -89,6 +89,7 @@ func readContexts() (contexts, error) {
 	if err != nil {
 		return saved, nil //nolint:nilerr // a user without a home, as in a container, has no contexts
 	}
+
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) && os.Getenv(fileVariable) == "" {
 		return saved, nil // after su, HOME may be another user's
 	}
@@ -107,6 +108,7 @@ func lockContexts() (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	f, err := os.OpenFile(path+".lock", os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, err
@@ -122,6 +124,7 @@ func (s contexts) write() error {
 	if err != nil {
 		return err
 	}
+
 	var b strings.Builder
 	if err := ops.WriteJSON(&b, s); err != nil {
 		return err
@@ -161,9 +164,11 @@ func chooseContext(flags []config.Flag, given config.Given) (name string, saved 
 	default:
 		name = os.Getenv(contextVariable)
 	}
+
 	if name == "" && clusterInEnvironment() {
 		return "", saved, nil
 	}
+
 	all, err := readContexts()
 	name = cmp.Or(name, all.Current)
 	if err == nil && name != "" {
@@ -178,12 +183,16 @@ func (c *Call) withFallbacks(flags []config.Flag, given config.Given) (config.Gi
 	if err != nil {
 		return nil, err
 	}
-	c.Context, given = name, maps.Clone(given)
+
+	c.Context = name
+	given = maps.Clone(given)
 	for _, f := range flags {
-		key, value := f.Tag.Get("context"), os.Getenv(f.Tag.Get("env"))
+		key := f.Tag.Get("context")
+		value := os.Getenv(f.Tag.Get("env"))
 		if name != "" && key != "" {
 			value = *saved.values()[key]
 		}
+
 		switch {
 		case given[f.Name] != nil:
 		case name != "" && key == "token-file" && !slices.Equal(given["api"], []string{saved.API}):
@@ -194,6 +203,7 @@ func (c *Call) withFallbacks(flags []config.Flag, given config.Given) (config.Gi
 			return nil, fmt.Errorf("the context %s has no core node; add one with: barrage context set %[1]s --server HOST:PORT --tls DIR", name)
 		}
 	}
+
 	if name == "" {
 		err = addLocalContext(flags, given)
 	}

@@ -48,6 +48,7 @@ func changeContexts(c *Call, done string, change func(s *contexts, name string) 
 		return err
 	}
 	defer lock.Close()
+
 	saved, err := readContexts()
 	if err == nil {
 		err = change(&saved, c.Args[0])
@@ -58,6 +59,7 @@ func changeContexts(c *Call, done string, change func(s *contexts, name string) 
 	if err != nil {
 		return err
 	}
+
 	if saved.Current == "" {
 		return c.Printf(saved, done+"; there is no current context", c.Args[0])
 	}
@@ -78,6 +80,7 @@ func setContext(_ context.Context, c *Call, o *savedContext) error {
 		if !contextName.MatchString(name) {
 			return ops.Usagef("%.80q cannot name a context; use up to 63 letters, digits and _.@-", name)
 		}
+
 		saved := s.Contexts[name]
 		for flag, value := range o.values() {
 			if (flag == "tls" || flag == "token-file") && *value != "" { // commands may run in any directory
@@ -92,6 +95,7 @@ func setContext(_ context.Context, c *Call, o *savedContext) error {
 				*saved.values()[flag] = *value
 			}
 		}
+
 		if saved.Server == "" && saved.API == "" {
 			return ops.Usagef("a context needs --server or --api")
 		}
@@ -135,7 +139,8 @@ func listContexts(_ context.Context, c *Call, _ *NoFlags) error {
 		t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 		_, _ = fmt.Fprintln(t, "CURRENT\tNAME\tSERVER\tTLS\tAPI\tTOKEN FILE") // Flush returns any error
 		for _, name := range slices.Sorted(maps.Keys(saved.Contexts)) {
-			s, mark := saved.Contexts[name], ""
+			s := saved.Contexts[name]
+			mark := ""
 			if name == saved.Current {
 				mark = "*"
 			}

@@ -26,7 +26,8 @@ type section struct {
 func appendRow(sections []section, heading, name, text string) []section {
 	i := slices.IndexFunc(sections, func(s section) bool { return s.heading == heading })
 	if i < 0 {
-		i, sections = len(sections), append(sections, section{heading: heading})
+		i = len(sections)
+		sections = append(sections, section{heading: heading})
 	}
 	sections[i].rows = append(sections[i].rows, [2]string{name, text})
 	return sections
@@ -40,6 +41,7 @@ func (p Path) Help() string {
 	if c.About != "" {
 		fmt.Fprintf(&b, "\n%s\n", strings.TrimSpace(c.About))
 	}
+
 	b.WriteString("\nUsage:\n")
 	if c.Action.run != nil {
 		fmt.Fprintf(&b, "  %s\n", p.usage())
@@ -47,14 +49,17 @@ func (p Path) Help() string {
 	if len(c.Commands) > 0 {
 		fmt.Fprintf(&b, "  %s COMMAND\n", p)
 	}
+
 	var commands []section
 	for _, sub := range c.Commands {
 		commands = appendRow(commands, cmp.Or(sub.Group, "Commands"), sub.Name, sub.Summary)
 	}
 	writeSections(&b, commands)
+
 	if c.Examples != "" {
 		fmt.Fprintf(&b, "\nExamples:\n  %s\n", strings.ReplaceAll(strings.TrimSpace(c.Examples), "\n", "\n  "))
 	}
+
 	var flags []section
 	for _, f := range p.Flags() {
 		heading := "Flags"
@@ -68,6 +73,7 @@ func (p Path) Help() string {
 		flags = appendRow(flags, heading, name, description(f))
 	}
 	writeSections(&b, flags)
+
 	if c.Action.server {
 		fmt.Fprintf(&b, "\n%s\n", serverNote)
 	}
@@ -112,6 +118,7 @@ func writeSections(b *strings.Builder, sections []section) {
 			column = max(column, min(len(row[0])+3, helpColumn))
 		}
 	}
+
 	for _, s := range sections {
 		fmt.Fprintf(b, "\n%s:\n", s.heading)
 		for _, row := range s.rows {

@@ -33,10 +33,12 @@ func dataDirOf(uid int, system string) string {
 	if dir := os.Getenv("BARRAGE_DATA"); dir != "" {
 		return dir
 	}
+
 	var stat syscall.Stat_t
 	if uid == 0 || syscall.Stat(system, &stat) == nil && int(stat.Uid) == uid {
 		return system
 	}
+
 	if dir := os.Getenv("XDG_DATA_HOME"); filepath.IsAbs(dir) { // the XDG specification ignores relative paths
 		return filepath.Join(dir, Program)
 	}
@@ -64,10 +66,12 @@ func WriteLocalContext(dataDir string, servers []string) error {
 	if _, err := SplitServers(local.Server); err != nil {
 		return fmt.Errorf("write the local context: %w", err)
 	}
+
 	var b bytes.Buffer
 	if err := ops.WriteJSON(&b, local); err != nil {
 		return err
 	}
+
 	dir := filepath.Join(dataDir, OperatorDir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -83,16 +87,19 @@ func addLocalContext(flags []config.Flag, given config.Given) error {
 	if !slices.ContainsFunc(flags, isAddress) || slices.ContainsFunc(flags, namesCluster) || clusterInEnvironment() {
 		return nil
 	}
+
 	local := savedContext{TLS: filepath.Join(DataDir(), OperatorDir)}
 	path := filepath.Join(local.TLS, localContextFile)
 	if !exists(path) || isOtherFile(OperatorDir, local.TLS) {
 		return nil
 	}
+
 	if err := config.ReadYAML(path, &local); errors.Is(err, fs.ErrPermission) {
 		return fmt.Errorf("%w; run the command with sudo", err)
 	} else if err != nil {
 		return fmt.Errorf("the local context is invalid; restart barrage serve to write it again\n%w", err)
 	}
+
 	for _, f := range flags {
 		if value := local.values()[f.Tag.Get("context")]; value != nil && *value != "" {
 			given[f.Name] = []string{*value}

@@ -24,6 +24,7 @@ func (c *Command) Reference(serverPage string, shared ...SharedFlags) string {
 	for _, sub := range c.Commands {
 		fmt.Fprintf(&b, "| [%s](#%s-%[1]s) | %[3]s | %s |\n", sub.Name, Program, cmp.Or(sub.Group, "Commands"), sub.Summary)
 	}
+
 	for _, section := range shared {
 		fmt.Fprintf(&b, "\n## %s\n", section.Title)
 		for p := range c.All() {
@@ -32,20 +33,23 @@ func (c *Command) Reference(serverPage string, shared ...SharedFlags) string {
 			}
 		}
 	}
+
 	for p := range c.All() {
-		one := p.Command()
-		if one == c {
+		command := p.Command()
+		if command == c {
 			continue
 		}
-		fmt.Fprintf(&b, "\n%s %s\n\n%s.\n", strings.Repeat("#", min(len(p), 3)), p, one.Summary)
-		if one.About != "" {
-			fmt.Fprintf(&b, "\n%s\n", paragraphs(one.About))
+
+		fmt.Fprintf(&b, "\n%s %s\n\n%s.\n", strings.Repeat("#", min(len(p), 3)), p, command.Summary)
+		if command.About != "" {
+			fmt.Fprintf(&b, "\n%s\n", paragraphs(command.About))
 		}
-		if one.Action.run == nil {
+		if command.Action.run == nil {
 			continue
 		}
-		fmt.Fprintf(&b, "\nUsage: `%s`\n\n```sh\n%s\n```\n", p.usage(), strings.TrimSpace(one.Examples))
-		if one.Action.server {
+
+		fmt.Fprintf(&b, "\nUsage: `%s`\n\n```sh\n%s\n```\n", p.usage(), strings.TrimSpace(command.Examples))
+		if command.Action.server {
 			fmt.Fprintf(&b, "\nIts flags are the keys of its [configuration](%s).\n", serverPage)
 			continue
 		}
@@ -66,12 +70,14 @@ func (index flagIndex) table(heading string, flags []config.Flag) string {
 	if len(flags) == 0 {
 		return ""
 	}
+
 	shared := map[string][]string{} // names of flags, by the earlier section
 	for _, f := range flags {
 		if section, ok := index[flagRow(f)]; ok {
 			shared[section] = append(shared[section], "`--"+f.Name+"`")
 		}
 	}
+
 	var own, links []string
 	for _, f := range flags {
 		row := flagRow(f)
@@ -89,6 +95,7 @@ func (index flagIndex) table(heading string, flags []config.Flag) string {
 			own = append(own, row)
 		}
 	}
+
 	return "\n| flag | meaning |\n|---|---|\n" + strings.Join(append(own, links...), "\n") + "\n"
 }
 

@@ -39,11 +39,13 @@ func (c *Command) run(ctx context.Context, args []string, stdin io.Reader, stdou
 	if len(args) > 0 && args[0] == completeWord {
 		return Path{c}, c.complete(args[1:], stdout)
 	}
+
 	p, rest, err := c.find(args)
 	call := &Call{In: stdin, Out: stdout, Err: stderr, path: p}
 	if err == nil {
 		err = p.start(ctx, call, rest)
 	}
+
 	if errors.Is(err, config.ErrHelp) {
 		if wantsJSON.MatchString(strings.Join(args, " ")) {
 			call.Warnf("--output json has no effect on the help, which is always text")
@@ -63,6 +65,7 @@ func (c *Command) Main(ctx context.Context, args []string, stdout, stderr io.Wri
 	if err == nil {
 		return 0
 	}
+
 	// The reader of stderr may have stalled. The process must end anyway, because
 	// only then can it be restarted.
 	written := make(chan struct{})
@@ -79,6 +82,7 @@ func (c *Command) Main(ctx context.Context, args []string, stdout, stderr io.Wri
 	case <-written:
 	case <-time.After(reportTimeout):
 	}
+
 	var coded interface{ ExitCode() int }
 	if errors.As(err, &coded) {
 		return coded.ExitCode()
@@ -94,27 +98,31 @@ func (e syntaxError) Unwrap() error { return &ops.UsageError{Err: e.error} }
 // find returns the command that args name, and the remaining arguments. Flags may come before
 // the name of a subcommand. The word help may come before or after any name.
 func (c *Command) find(args []string) (p Path, rest []string, err error) {
-	p, help := Path{c}, false
+	p = Path{c}
+	help := false
 	for len(args) > 0 && len(p.Command().Commands) > 0 {
-		at, runs := 0, p.Command().Action.run != nil
+		at := 0
+		hasAction := p.Command().Action.run != nil
 		if strings.HasPrefix(args[0], "-") {
 			at = p.subcommandAmong(args)
 			if at < 0 {
 				break
 			}
 		}
+
 		switch word := args[at]; {
 		case p.child(word) != nil:
 			p = p.child(word)
 		case word == "help":
 			help = true
-		case runs && p.Command().Args != "" && !help:
+		case hasAction && p.Command().Args != "" && !help:
 			return p, args, nil
 		default:
 			return p, nil, p.unknown(word)
 		}
 		args = slices.Delete(slices.Clone(args), at, at+1)
 	}
+
 	switch {
 	case help || p.Command().Action.run == nil && (len(args) == 0 || slices.Contains(args, "--help") || slices.Contains(args, "-h")):
 		return p, nil, config.ErrHelp
@@ -131,11 +139,13 @@ func (p Path) subcommandAmong(args []string) int {
 	for below := range p.Command().All() {
 		flags = append(flags, append(slices.Clip(p[:len(p)-1]), below...).Accepted()...)
 	}
+
 	for i := 0; i < len(args) && args[i] != "--"; i++ {
 		name, isFlag := strings.CutPrefix(args[i], "-")
 		if !isFlag {
 			return i
 		}
+
 		name = strings.TrimPrefix(name, "-")
 		known := slices.IndexFunc(flags, func(f config.Flag) bool { return f.Name == name || f.Short == name })
 		switch {
@@ -171,19 +181,20 @@ func oneOf(words []string) string {
 
 // start reads the flags and runs the action.
 func (p Path) start(ctx context.Context, call *Call, args []string) error {
-	a := p.Command().Action
-	if a.refusal != "" {
-		return ops.Usagef("%s", a.refusal)
+	action := p.Command().Action
+	if action.refusal != "" {
+		return ops.Usagef("%s", action.refusal)
 	}
 	given, err := p.parse(call, args)
 	if err != nil {
 		return err
 	}
-	options := a.options()
+
+	options := action.options()
 	switch {
-	case a.server:
+	case action.server:
 		call.Origins, err = config.Fill(options, given, os.Environ())
-	case a.lenient:
+	case action.lenient:
 		err = config.SetLeniently(options, given)
 	default:
 		if given, err = call.withFallbacks(p.Flags(), given); err == nil {
@@ -193,8 +204,9 @@ func (p Path) start(ctx context.Context, call *Call, args []string) error {
 	if err != nil {
 		return &ops.UsageError{Err: err}
 	}
+
 	defer call.endProgress()
-	return a.run(ctx, call, options)
+	return action.run(ctx, call, options)
 }
 
 // parse checks a command line. It sets the arguments and the format of call, and returns the flags.
@@ -205,12 +217,14 @@ func (p Path) parse(call *Call, args []string) (given config.Given, err error) {
 			args[i-1] = "--output" // even in a command that was released with -o for a file
 		}
 	}
+
 	if given, call.Args, err = config.Parse(p.Accepted(), args); err != nil {
 		return nil, syntaxError{err}
 	}
 	if err := p.checkArguments(call.Args); err != nil {
 		return nil, syntaxError{err}
 	}
+
 	own := config.Flags(p.Command().Action.options())
 	if err := p.chooseFormat(call, own, given); err != nil {
 		return nil, syntaxError{err}
@@ -218,6 +232,7 @@ func (p Path) parse(call *Call, args []string) (given config.Given, err error) {
 	if err := p.checkFormerFlags(call, own, given); err != nil {
 		return nil, syntaxError{err}
 	}
+
 	call.given = given
 	call.Ignoref(p.Command().Without, "on this command")
 	return given, nil
@@ -266,12 +281,14 @@ func (p Path) chooseFormat(call *Call, own []config.Flag, given config.Given) er
 			}
 		}
 	}
+
 	formats = slices.Compact(formats)
 	if len(formats) == 0 {
 		return nil
 	} else if len(formats) > 1 {
 		return fmt.Errorf("the output cannot be both %.80q and %.80q", formats[0], formats[1])
 	}
+
 	call.JSON = formats[0] == "json"
 	switch {
 	case has(own, outputFlag.Name):

@@ -67,6 +67,8 @@ func Fill(cfg any, flags Given, environ []string) (Origins, error) {
 	for _, f := range fields {
 		origins[f.key] = "default"
 	}
+
+	// Find the name of the file first. The later sources override the earlier ones.
 	var file struct {
 		Path string `yaml:"config"`
 	}
@@ -74,6 +76,7 @@ func Fill(cfg any, flags Given, environ []string) (Origins, error) {
 	env := environment(environ)
 	file.Path = env[envPrefix+"CONFIG"]
 	problems := loadFlags(own, flags, Origins{})
+
 	if file.Path != "" {
 		problems = append(problems, loadFile(file.Path, cfg, origins)...)
 	}
@@ -82,6 +85,7 @@ func Fill(cfg any, flags Given, environ []string) (Origins, error) {
 	if len(problems) > 0 {
 		return nil, errors.Join(problems...)
 	}
+
 	return origins, errors.Join(validate(reflect.ValueOf(cfg), "")...)
 }
 
@@ -114,6 +118,7 @@ func loadEnv(fields []field, env map[string]string, origins Origins) (problems [
 		if section, _, nested := strings.Cut(f.key, "."); nested {
 			sections[Variable(section)+"_"] = true
 		}
+
 		text, set := env[f.env()]
 		origin := f.env()
 		if f.secret {
@@ -128,18 +133,23 @@ func loadEnv(fields []field, env map[string]string, origins Origins) (problems [
 					problems = append(problems, fmt.Errorf("%s_FILE: %w", origin, err))
 					continue
 				}
-				text, set, origin = content, true, origin+"_FILE"
+				text = content
+				set = true
+				origin = origin + "_FILE"
 			}
 		}
 		if !set {
 			continue
 		}
+
 		if err := f.setText(text); err != nil {
 			problems = append(problems, fmt.Errorf("%s: %w", origin, err))
 			continue
 		}
 		origins[f.key] = origin
 	}
+
+	// An unknown variable is an error only if it begins like one of this configuration's sections.
 	for _, k := range slices.Sorted(maps.Keys(env)) {
 		if known[k] || slices.Contains(ClusterVariables, k) {
 			continue
@@ -161,6 +171,7 @@ func loadFlags(fields []field, flags Given, origins Origins) (problems []error) 
 		if len(given) == 0 {
 			continue
 		}
+
 		text := given[0]
 		switch {
 		case len(given) > 1 && f.list():
@@ -169,6 +180,7 @@ func loadFlags(fields []field, flags Given, origins Origins) (problems []error) 
 			problems = append(problems, fmt.Errorf("--%s is given more than once", f.flag()))
 			continue
 		}
+
 		if f.secret {
 			content, err := readSecret(text)
 			if err != nil {
@@ -177,6 +189,7 @@ func loadFlags(fields []field, flags Given, origins Origins) (problems []error) 
 			}
 			text = content
 		}
+
 		if err := f.setText(text); err != nil {
 			problems = append(problems, fmt.Errorf("--%s: %w", f.flag(), err))
 			continue
@@ -209,6 +222,7 @@ func validate(v reflect.Value, key string) (problems []error) {
 	default:
 		return nil
 	}
+
 	if len(problems) > 0 || !v.CanAddr() {
 		return problems
 	}

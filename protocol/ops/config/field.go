@@ -31,11 +31,13 @@ func fieldsOf(cfg any) []field {
 	if v.Kind() != reflect.Pointer || v.Elem().Kind() != reflect.Struct {
 		panic(fmt.Sprintf("config: configuration is a %T, want a pointer to a struct", cfg))
 	}
+
 	fields := appendFields(nil, v.Elem(), "")
 	keys := map[string]bool{}
 	for _, f := range fields {
 		keys[f.key] = true
 	}
+
 	flags := map[string]string{}
 	for i := range fields {
 		f := &fields[i]
@@ -127,49 +129,68 @@ func (f field) isBool() bool { return f.value.Kind() == reflect.Bool }
 func (f field) setText(text string) error {
 	switch {
 	case f.list():
-		list := reflect.MakeSlice(f.value.Type(), 0, 4)
-		for part := range strings.SplitSeq(text, ",") {
-			part = strings.TrimSpace(part)
-			if part != "" {
-				e := reflect.New(f.value.Type().Elem()).Elem()
-				if err := setScalar(e, part, f.signed); err != nil {
-					return err
-				}
-				list = reflect.Append(list, e)
-			}
-		}
-		f.value.Set(list)
-		return nil
+		return f.setList(text)
 	case f.value.Kind() == reflect.Map && f.value.Type().Elem().Kind() != reflect.Struct:
-		m := reflect.MakeMap(f.value.Type())
-		for part := range strings.SplitSeq(text, ",") {
-			part = strings.TrimSpace(part)
-			if part == "" {
-				continue
-			}
-			k, value, ok := strings.Cut(part, "=")
-			if !ok {
-				return fmt.Errorf("%q: write key=value,key=value", part)
-			}
-			e := reflect.New(f.value.Type().Elem()).Elem()
-			if err := setScalar(e, value, f.signed); err != nil {
-				return fmt.Errorf("%s: %w", k, err)
-			}
-			m.SetMapIndex(reflect.ValueOf(k).Convert(f.value.Type().Key()), e)
-		}
-		f.value.Set(m)
-		return nil
+		return f.setMap(text)
 	case f.value.Kind() == reflect.Slice || f.value.Kind() == reflect.Map:
-		var doc yaml.Node
-		if err := yaml.Load([]byte(text), &doc); err != nil || len(doc.Content) != 1 {
-			return fmt.Errorf("write YAML, such as [{key: value}]")
-		}
-		d := decoder{file: ""}
-		d.value(doc.Content[0], f.value, "", f.signed)
-		if len(d.problems) > 0 {
-			return d.problems[0]
-		}
-		return nil
+		return f.setYAML(text)
 	}
 	return setScalar(f.value, text, f.signed)
+}
+
+// setList reads a list such as "a,b".
+func (f field) setList(text string) error {
+	list := reflect.MakeSlice(f.value.Type(), 0, 4)
+	for part := range strings.SplitSeq(text, ",") {
+		part = strings.TrimSpace(part)
+		if part != "" {
+			e := reflect.New(f.value.Type().Elem()).Elem()
+			if err := setScalar(e, part, f.signed); err != nil {
+				return err
+			}
+			list = reflect.Append(list, e)
+		}
+	}
+
+	f.value.Set(list)
+	return nil
+}
+
+// setMap reads a map such as "eu=3,us=2".
+func (f field) setMap(text string) error {
+	m := reflect.MakeMap(f.value.Type())
+	for part := range strings.SplitSeq(text, ",") {
+		part = strings.TrimSpace(part)
+		if part == "" {
+			continue
+		}
+		k, value, ok := strings.Cut(part, "=")
+		if !ok {
+			return fmt.Errorf("%q: write key=value,key=value", part)
+		}
+
+		e := reflect.New(f.value.Type().Elem()).Elem()
+		if err := setScalar(e, value, f.signed); err != nil {
+			return fmt.Errorf("%s: %w", k, err)
+		}
+		m.SetMapIndex(reflect.ValueOf(k).Convert(f.value.Type().Key()), e)
+	}
+
+	f.value.Set(m)
+	return nil
+}
+
+// setYAML reads a value such as "[{key: value}]".
+func (f field) setYAML(text string) error {
+	var doc yaml.Node
+	if err := yaml.Load([]byte(text), &doc); err != nil || len(doc.Content) != 1 {
+		return fmt.Errorf("write YAML, such as [{key: value}]")
+	}
+
+	d := decoder{file: ""}
+	d.value(doc.Content[0], f.value, "", f.signed)
+	if len(d.problems) > 0 {
+		return d.problems[0]
+	}
+	return nil
 }

@@ -48,6 +48,7 @@ func decode(path string, raw []byte, cfg any, origins Origins, lines Lines) []er
 	if err != nil {
 		return []error{fmt.Errorf("%s: %w", path, err)}
 	}
+
 	var doc, second yaml.Node
 	switch err := loader.Load(&doc); {
 	case errors.Is(err, io.EOF):
@@ -55,6 +56,7 @@ func decode(path string, raw []byte, cfg any, origins Origins, lines Lines) []er
 	case err != nil:
 		return []error{explainYAML(path, text, err)}
 	}
+
 	switch err := loader.Load(&second); {
 	case errors.Is(err, io.EOF):
 	case err != nil:
@@ -65,6 +67,7 @@ func decode(path string, raw []byte, cfg any, origins Origins, lines Lines) []er
 	if len(doc.Content) == 0 {
 		return nil
 	}
+
 	d := decoder{file: path, origins: origins, lines: lines}
 	d.section(doc.Content[0], reflect.ValueOf(cfg).Elem(), "")
 	return d.problems
@@ -97,12 +100,14 @@ func (d *decoder) section(n *yaml.Node, v reflect.Value, key string) {
 		d.problem(n, key, "want keys and values here")
 		return
 	}
+
 	byName := map[string]structField{}
 	var names []string
 	for _, f := range structFields(v) {
 		byName[f.name] = f
 		names = append(names, f.name)
 	}
+
 	d.eachEntry(n, key, func(name string, k, value *yaml.Node) {
 		f, ok := byName[name]
 		full := join(key, name)
@@ -140,6 +145,7 @@ func (d *decoder) eachEntry(n *yaml.Node, key string, do func(name string, k, va
 			d.problem(value, join(key, k.Value), "YAML aliases are not supported; write the value")
 			continue
 		}
+
 		if d.lines != nil {
 			d.lines[join(key, k.Value)] = k.Line
 		}
@@ -167,6 +173,7 @@ func (d *decoder) value(n *yaml.Node, v reflect.Value, key string, signed bool) 
 			d.problem(n, key, "want a list")
 			return
 		}
+
 		list := reflect.MakeSlice(v.Type(), len(n.Content), len(n.Content))
 		for i, c := range n.Content {
 			if d.lines != nil {
@@ -180,6 +187,7 @@ func (d *decoder) value(n *yaml.Node, v reflect.Value, key string, signed bool) 
 			d.problem(n, key, "want keys and values here")
 			return
 		}
+
 		m := reflect.MakeMap(v.Type())
 		d.eachEntry(n, key, func(name string, _, value *yaml.Node) {
 			e := reflect.New(v.Type().Elem()).Elem()
@@ -214,6 +222,7 @@ func (d *decoder) anything(n *yaml.Node, v reflect.Value, key string) {
 	default:
 		into = new(string)
 	}
+
 	typed := reflect.ValueOf(into).Elem()
 	d.value(n, typed, key, true)
 	v.Set(typed)

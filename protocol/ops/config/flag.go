@@ -88,6 +88,7 @@ func Parse(flags []Flag, args []string) (given Given, rest []string, err error) 
 			long[f.Short] = f.Name
 		}
 	}
+
 	given = Given{}
 	for i := 0; i < len(args); i++ {
 		arg := args[i]
@@ -98,6 +99,7 @@ func Parse(flags []Flag, args []string) (given Given, rest []string, err error) 
 			rest = append(rest, arg)
 			continue
 		}
+
 		name, value, hasValue := strings.Cut(strings.TrimPrefix(arg[1:], "-"), "=")
 		if name == "h" || name == "help" {
 			return nil, nil, ErrHelp
@@ -106,8 +108,11 @@ func Parse(flags []Flag, args []string) (given Given, rest []string, err error) 
 			name = full
 		}
 		if _, known := isSwitch[name]; !known && arg == "-ojson" { // as kubectl accepts it
-			name, value, hasValue = "output", "json", true
+			name = "output"
+			value = "json"
+			hasValue = true
 		}
+
 		boolean, known := isSwitch[name]
 		_, secret := isSwitch[name+"-file"]
 		switch similar := Nearest(name, suggestions); {

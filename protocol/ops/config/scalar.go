@@ -36,13 +36,16 @@ var byteUnits = []struct {
 
 // UnmarshalText parses a size.
 func (b *Bytes) UnmarshalText(text []byte) error {
-	digits, unit := string(text), int64(1)
+	digits := string(text)
+	unit := int64(1)
 	for _, u := range byteUnits {
 		if d, ok := strings.CutSuffix(digits, u.name); ok {
-			digits, unit = strings.TrimSpace(d), u.size
+			digits = strings.TrimSpace(d)
+			unit = u.size
 			break
 		}
 	}
+
 	n, err := strconv.ParseInt(digits, 10, 64)
 	if err != nil {
 		return fmt.Errorf("%q is not a size: write a number of bytes, or 64KiB, 16MiB, 1GiB", text)
@@ -80,6 +83,7 @@ func setScalar(v reflect.Value, text string, signed bool) error {
 		v.SetInt(int64(d))
 		return nil
 	}
+
 	if u, ok := v.Addr().Interface().(encoding.TextUnmarshaler); ok {
 		if err := u.UnmarshalText([]byte(text)); err != nil {
 			return err
@@ -89,6 +93,7 @@ func setScalar(v reflect.Value, text string, signed bool) error {
 		}
 		return nil
 	}
+
 	switch v.Kind() {
 	case reflect.String:
 		v.SetString(text)

@@ -24,28 +24,37 @@ func SchemaOf(cfg any) *Schema { return schemaOf(reflect.ValueOf(cfg).Elem()) }
 func schemaOf(v reflect.Value) *Schema {
 	element := func() *Schema { return schemaOf(reflect.New(v.Type().Elem()).Elem()) }
 	_, isText := v.Addr().Interface().(encoding.TextUnmarshaler)
+
 	var s Schema
 	switch {
 	case isText || v.Type() == durationType || v.Kind() == reflect.String:
-		s.Type, s.Default = []string{"string", "number", "boolean"}, textOf(v) // any scalar is read as text
+		s.Type = []string{"string", "number", "boolean"}
+		s.Default = textOf(v) // any scalar is read as text
 	case v.Kind() == reflect.Struct:
 		s = Schema{Type: []string{"object", "null"}, Properties: map[string]*Schema{}, Additional: false}
 		for _, f := range structFields(v) {
 			p := schemaOf(f.value)
 			p.Description = f.tag.Get("help")
-			s.Properties[f.name], s.Keys = p, append(s.Keys, f.name)
+			s.Properties[f.name] = p
+			s.Keys = append(s.Keys, f.name)
 		}
 	case v.Kind() == reflect.Slice:
-		s.Type, s.Items = []string{"array"}, element()
+		s.Type = []string{"array"}
+		s.Items = element()
 	case v.Kind() == reflect.Map:
-		s.Type, s.Additional = []string{"object"}, element()
+		s.Type = []string{"object"}
+		s.Additional = element()
 	case v.Kind() == reflect.Bool:
-		s.Type, s.Default = []string{"boolean"}, v.Interface()
+		s.Type = []string{"boolean"}
+		s.Default = v.Interface()
 	case v.CanFloat():
-		s.Type, s.Default = []string{"number"}, v.Interface()
+		s.Type = []string{"number"}
+		s.Default = v.Interface()
 	case v.CanInt() || v.CanUint():
-		s.Type, s.Default = []string{"integer"}, v.Interface()
+		s.Type = []string{"integer"}
+		s.Default = v.Interface()
 	}
+
 	if v.IsZero() {
 		s.Default = nil
 	}

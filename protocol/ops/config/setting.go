@@ -54,6 +54,7 @@ func textOf(v reflect.Value) string {
 		}
 		return string(text)
 	}
+
 	var parts []string
 	switch v.Kind() {
 	case reflect.Slice:
@@ -92,10 +93,12 @@ func suggestion(word string, names []string) string {
 
 // Nearest returns the name that a mistyped word probably means, or "".
 func Nearest(word string, names []string) string {
-	best, bestDistance := "", len(word)/3+1
+	best := ""
+	bestDistance := len(word)/3 + 1
 	for _, n := range slices.Sorted(slices.Values(names)) {
 		if d := distance(word, n); d <= bestDistance && (best == "" || d < bestDistance) {
-			best, bestDistance = n, d
+			best = n
+			bestDistance = d
 		}
 	}
 	return best
@@ -108,6 +111,7 @@ func distance(a, b string) int {
 	for j := range row {
 		row[j] = j
 	}
+
 	for i := 1; i <= len(a); i++ {
 		diagonal := row[0]
 		row[0] = i
@@ -117,7 +121,8 @@ func distance(a, b string) int {
 				cost = 0
 			}
 			next := min(row[j]+1, row[j-1]+1, diagonal+cost)
-			diagonal, row[j] = row[j], next
+			diagonal = row[j]
+			row[j] = next
 		}
 	}
 	return row[len(b)]

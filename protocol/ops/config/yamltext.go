@@ -20,7 +20,9 @@ func readable(path string, raw []byte) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
+
 	if encoding == textfile.Unknown {
+		// Find the first invalid byte, in order to name its line.
 		at := 0
 		for r, n := utf8.DecodeRune(text); r != utf8.RuneError || n > 1; r, n = utf8.DecodeRune(text[at:]) {
 			at += n
@@ -54,43 +56,46 @@ var place = regexp.MustCompile(`L(\d+)\.C(\d+)(?:-L(\d+)\.C(\d+))?`)
 // file.
 func explainYAML(path string, text []byte, err error) error {
 	message := err.Error()
-	at := place.FindStringSubmatch(message)
-	if at == nil {
+	position := place.FindStringSubmatch(message)
+	if position == nil {
 		return fmt.Errorf("%s: %s", path, lastPart(message))
 	}
-	begin, _ := strconv.Atoi(at[1]) // the expression matches digits only
-	line, column := at[1], at[2]
-	if at[3] != "" {
-		line, column = at[3], at[4]
+
+	firstLine, _ := strconv.Atoi(position[1]) // the expression matches digits only
+	line, column := position[1], position[2]
+	if position[3] != "" {
+		line, column = position[3], position[4]
 	}
-	n, _ := strconv.Atoi(line)
-	c, _ := strconv.Atoi(column)
+	lineNumber, _ := strconv.Atoi(line)
+	columnNumber, _ := strconv.Atoi(column)
+
 	lines := strings.Split(string(text), "\n")
-	if n > len(lines) || n < 1 {
-		n = len(lines)
+	if lineNumber > len(lines) || lineNumber < 1 {
+		lineNumber = len(lines)
 	}
-	shown := lines[n-1]
-	tail := shown[min(max(c-1, 0), len(shown)):]
-	indentation := shown[:len(shown)-len(strings.TrimLeft(shown, " \t"))]
+	lineText := lines[lineNumber-1]
+	tail := lineText[min(max(columnNumber-1, 0), len(lineText)):]
+	indentation := lineText[:len(lineText)-len(strings.TrimLeft(lineText, " \t"))]
+
 	fault := func(line int, what string) error { return fmt.Errorf("%s:%d: %s", path, line, what) }
 	has := func(part string) bool { return strings.Contains(message, part) }
 	switch {
 	case strings.Contains(indentation, "\t"):
-		return fault(n, "the line is indented with a tab; YAML allows only spaces")
-	case strings.HasPrefix(strings.TrimSpace(shown), "```"):
-		return fault(n, "``` is Markdown and was copied by mistake; remove the line")
+		return fault(lineNumber, "the line is indented with a tab; YAML allows only spaces")
+	case strings.HasPrefix(strings.TrimSpace(lineText), "```"):
+		return fault(lineNumber, "``` is Markdown and was copied by mistake; remove the line")
 	case has("cannot start any token") && tail != "":
-		return fault(n, fmt.Sprintf("a value that begins with %c needs quotes", []rune(tail)[0]))
+		return fault(lineNumber, fmt.Sprintf("a value that begins with %c needs quotes", []rune(tail)[0]))
 	case has("mapping values are not allowed"):
-		return fault(n, "unexpected colon: put the value into quotes, or correct the indentation")
+		return fault(lineNumber, "unexpected colon: put the value into quotes, or correct the indentation")
 	case has("quoted scalar") && has("end of stream"):
-		return fault(begin, "the quote that begins here is not closed")
+		return fault(firstLine, "the quote that begins here is not closed")
 	case has("expected ',' or"):
-		return fault(begin, "the bracket that opens here is not closed")
+		return fault(firstLine, "the bracket that opens here is not closed")
 	case has("did not find expected key"), has("did not find expected '-'"):
-		return fault(n, "the indentation does not match the neighbouring lines")
+		return fault(lineNumber, "the indentation does not match the neighbouring lines")
 	}
-	return fault(n, lastPart(message))
+	return fault(lineNumber, lastPart(message))
 }
 
 // lastPart returns the end of a parser error, without the prefixes.

@@ -19,11 +19,12 @@ const Suffix = ".new"
 // it fails, the file is as it was, unless only the final sync of the directory failed.
 // Different processes may write the same file.
 func Write(path string, mode fs.FileMode, parts ...[]byte) error {
-	part := fmt.Sprint(path, Suffix, os.Getpid())
-	f, err := os.OpenFile(part, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, mode)
+	tempPath := fmt.Sprint(path, Suffix, os.Getpid())
+	f, err := os.OpenFile(tempPath, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, mode)
 	if err != nil {
 		return err
 	}
+
 	for _, b := range parts {
 		if err == nil {
 			_, err = f.Write(b)
@@ -33,12 +34,14 @@ func Write(path string, mode fs.FileMode, parts ...[]byte) error {
 		err = f.Sync()
 	}
 	err = errors.Join(err, f.Close())
+
 	if err == nil {
-		err = os.Rename(part, path)
+		err = os.Rename(tempPath, path)
 	}
 	if err != nil {
-		return errors.Join(err, os.Remove(part))
+		return errors.Join(err, os.Remove(tempPath))
 	}
+
 	return SyncDir(filepath.Dir(path))
 }
 

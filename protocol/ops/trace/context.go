@@ -53,16 +53,19 @@ func Read(b []byte) (c Context, ok bool) {
 
 // Parse reads a traceparent by the W3C's Trace Context, section 3.2. For versions after
 // 00 it reads only the fields that 00 has.
+// An example is 00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01: version, trace, span and flags.
 func Parse[T string | []byte](text T) (c Context, ok bool) {
 	s := string(text)
 	if len(s) < parentChars || s[2] != '-' || s[35] != '-' || s[52] != '-' {
 		return Context{}, false
 	}
+
 	var version, flags [1]byte
-	later := s[:2] != "00"
-	if later && len(s) > parentChars && s[parentChars] != '-' || !later && len(s) != parentChars || s[:2] == "ff" {
+	laterVersion := s[:2] != "00"
+	if laterVersion && len(s) > parentChars && s[parentChars] != '-' || !laterVersion && len(s) != parentChars || s[:2] == "ff" {
 		return Context{}, false
 	}
+
 	for _, part := range []struct {
 		to   []byte
 		text string
@@ -72,6 +75,7 @@ func Parse[T string | []byte](text T) (c Context, ok bool) {
 		}
 		_, _ = hex.Decode(part.to, []byte(part.text)) // checked above to be hexadecimal
 	}
+
 	c.Sampled = flags[0]&sampledFlag != 0
 	return c, c.Valid()
 }

@@ -30,9 +30,12 @@ const (
 // resource describes the process. The OTEL_ variables override o.
 func resource(o Options, s settings) source {
 	all := map[string]string{attrService: o.Service, attrInstance: o.Instance, attrVersion: o.Version, attrRegion: o.Region}
-	all["telemetry.sdk.name"], all["telemetry.sdk.language"], all["telemetry.sdk.version"] = "barrage", "go", o.Version
+	all["telemetry.sdk.name"] = "barrage"
+	all["telemetry.sdk.language"] = "go"
+	all["telemetry.sdk.version"] = o.Version
 	maps.Copy(all, s.attributes)
 	all[attrService] = cmp.Or(s.service, all[attrService])
+
 	out := source{&otlpresource.Resource{}, &common.InstrumentationScope{Name: "github.com/barrage-im/barrage/protocol/ops/trace", Version: o.Version}}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if all[name] != "" {

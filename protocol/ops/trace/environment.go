@@ -44,6 +44,7 @@ type settings struct {
 func readEnvironment(getenv func(string) string) settings {
 	s := settings{service: getenv("OTEL_SERVICE_NAME")}
 	s.disabled = strings.EqualFold(getenv("OTEL_SDK_DISABLED"), "true")
+
 	exporter := func(name string) string { // the variable for traces overrides the one for all signals
 		return cmp.Or(getenv("OTEL_EXPORTER_OTLP_TRACES_"+name), getenv("OTEL_EXPORTER_OTLP_"+name))
 	}
@@ -51,7 +52,9 @@ func readEnvironment(getenv func(string) string) settings {
 	s.insecure = strings.EqualFold(exporter("INSECURE"), "true")
 	s.gzip = s.choice("OTEL_EXPORTER_OTLP_COMPRESSION", exporter("COMPRESSION"), "none", "gzip") == "gzip"
 	s.headers = s.keyValues("OTEL_EXPORTER_OTLP_HEADERS", exporter("HEADERS"))
-	s.certificate, s.clientCertificate, s.clientKey = exporter("CERTIFICATE"), exporter("CLIENT_CERTIFICATE"), exporter("CLIENT_KEY")
+	s.certificate = exporter("CERTIFICATE")
+	s.clientCertificate = exporter("CLIENT_CERTIFICATE")
+	s.clientKey = exporter("CLIENT_KEY")
 	s.timeout = s.milliseconds("OTEL_EXPORTER_OTLP_TIMEOUT", exporter("TIMEOUT"), 10*time.Second)
 
 	s.attributes = s.keyValues("OTEL_RESOURCE_ATTRIBUTES", getenv("OTEL_RESOURCE_ATTRIBUTES"))
@@ -75,13 +78,14 @@ func readEnvironment(getenv func(string) string) settings {
 }
 
 // address returns the URL of the collector. The variable for traces holds the whole URL;
-// the one for all signals holds it without the path. asked means that
+// the one for all signals holds it without the path. requested means that
 // OTEL_TRACES_EXPORTER is set: the address then defaults to this machine.
 func (s *settings) address(traces, all string, requested bool) string {
 	name, text := "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", traces
 	if text == "" {
 		name, text = "OTEL_EXPORTER_OTLP_ENDPOINT", all
 	}
+
 	switch {
 	case text == "" && !requested:
 		return ""
@@ -90,6 +94,7 @@ func (s *settings) address(traces, all string, requested bool) string {
 	case text == "":
 		return "http://localhost:4318/v1/traces"
 	}
+
 	if s.protocol == protocolGRPC && !strings.Contains(text, "://") {
 		scheme := "https://"
 		if s.insecure {
@@ -97,6 +102,7 @@ func (s *settings) address(traces, all string, requested bool) string {
 		}
 		text = scheme + text
 	}
+
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		s.problems = append(s.problems, name+" is not a URL such as http://collector:4318; no traces are exported")

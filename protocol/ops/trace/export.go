@@ -46,15 +46,16 @@ func newExporter(s settings) (exporter, error) {
 		return exporter{}, errors.New("the endpoint is not a URL")
 	}
 	e := exporter{where: u.Scheme + "://" + u.Host + u.Path}
-	secure, err := s.tls()
+	tlsConfig, err := s.tls()
 	if err != nil {
 		return e, err
 	}
+
 	if s.protocol == protocolGRPC {
-		err = e.overGRPC(s, u, secure)
+		err = e.overGRPC(s, u, tlsConfig)
 		return e, err
 	}
-	e.overHTTP(s, secure)
+	e.overHTTP(s, tlsConfig)
 	return e, nil
 }
 
@@ -70,6 +71,7 @@ func (s settings) tls() (*tls.Config, error) {
 			return nil, fmt.Errorf("OTEL_EXPORTER_OTLP_CERTIFICATE: no certificate in %s", s.certificate)
 		}
 	}
+
 	if s.clientCertificate != "" || s.clientKey != "" {
 		pair, err := tls.LoadX509KeyPair(s.clientCertificate, s.clientKey)
 		if err != nil {
@@ -80,12 +82,13 @@ func (s settings) tls() (*tls.Config, error) {
 	return c, nil
 }
 
-func (e *exporter) overHTTP(s settings, secure *tls.Config) {
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, ForceAttemptHTTP2: true, MaxIdleConns: 1}
+func (e *exporter) overHTTP(s settings, tlsConfig *tls.Config) {
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: tlsConfig, ForceAttemptHTTP2: true, MaxIdleConns: 1}
 	client := &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error {
 		return http.ErrUseLastResponse // the headers may contain a key, which must not be sent to another server
 	}}
 	e.close = transport.CloseIdleConnections
+
 	e.send = func(ctx context.Context, data *otlp.TracesData) error {
 		body, err := proto.Marshal(data)
 		if err != nil {
@@ -102,6 +105,7 @@ func (e *exporter) overHTTP(s settings, secure *tls.Config) {
 			}
 			body = packed.Bytes()
 		}
+
 		req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.endpoint, bytes.NewReader(body))
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrRefused, err)
@@ -114,6 +118,7 @@ func (e *exporter) overHTTP(s settings, secure *tls.Config) {
 		if s.gzip {
 			req.Header.Set("Content-Encoding", "gzip")
 		}
+
 		res, err := client.Do(req)
 		if err != nil {
 			return err
@@ -124,8 +129,8 @@ func (e *exporter) overHTTP(s settings, secure *tls.Config) {
 	}
 }
 
-func (e *exporter) overGRPC(s settings, u *url.URL, secure *tls.Config) error {
-	creds := credentials.NewTLS(secure)
+func (e *exporter) overGRPC(s settings, u *url.URL, tlsConfig *tls.Config) error {
+	creds := credentials.NewTLS(tlsConfig)
 	if u.Scheme == "http" {
 		creds = insecure.NewCredentials()
 	}
@@ -133,10 +138,12 @@ func (e *exporter) overGRPC(s settings, u *url.URL, secure *tls.Config) error {
 	if err != nil {
 		return err
 	}
+
 	var opts []grpc.CallOption
 	if s.gzip {
 		opts = append(opts, grpc.UseCompressor(grpcgzip.Name))
 	}
+
 	e.close = func() { _ = conn.Close() }
 	e.send = func(ctx context.Context, data *otlp.TracesData) error {
 		var response emptypb.Empty

@@ -49,14 +49,15 @@ const (
 // About begins the span of an operation, SpanPublish or SpanDeliver, on a message.
 // pattern is that of the room's policy.
 func About(parent Context, operation, pattern string, start time.Time) *Span {
-	kind, is := Producer, typeSend
+	kind, operationType := Producer, typeSend
 	if operation == SpanDeliver {
-		kind, is = Consumer, typeProcess
+		kind, operationType = Consumer, typeProcess
 	}
+
 	s := Begin(parent, operation+" "+pattern, kind, start)
 	s.Set(AttrSystem, system)
 	s.Set(AttrOperation, operation)
-	s.Set(AttrType, is)
+	s.Set(AttrType, operationType)
 	s.Set(AttrPattern, pattern)
 	return s
 }

@@ -47,12 +47,15 @@ const (
 var ErrRefused = errors.New("refused")
 
 func (o *outlet) open(queue int, met *metrics) {
-	o.queue, o.met, o.done = make(chan *Span, queue), met, make(chan struct{})
+	o.queue = make(chan *Span, queue)
+	o.met = met
+	o.done = make(chan struct{})
 	met.sent.WithLabelValues(o.to) // the counters start at 0, so that the first loss is an increase
 	met.dropped.WithLabelValues(o.to, "full")
 	met.dropped.WithLabelValues(o.to, "failed")
 	met.dropped.WithLabelValues(o.to, "rejected")
 	o.remarks.Interval = remarkEvery
+
 	ctx, cancel := context.WithCancel(context.Background())
 	o.cancel = cancel
 	go func() {
@@ -92,19 +95,22 @@ func (o *outlet) gather(ctx context.Context, batch []*Span) []*Span {
 		batch = append(batch, s)
 	case <-ctx.Done():
 	}
-	over := time.NewTimer(o.every)
-	defer over.Stop()
+
+	timer := time.NewTimer(o.every)
+	defer timer.Stop()
 	for len(batch) < o.size {
+		// Take a queued span first, even if the time is up.
 		select {
 		case s := <-o.queue:
 			batch = append(batch, s)
 			continue
 		default:
 		}
+
 		select {
 		case s := <-o.queue:
 			batch = append(batch, s)
-		case <-over.C:
+		case <-timer.C:
 			return batch
 		case <-ctx.Done():
 			return batch
@@ -119,6 +125,7 @@ func (o *outlet) deliver(ctx context.Context, batch []*Span) {
 	if len(batch) == 0 {
 		return
 	}
+
 	err := o.try(ctx, batch)
 	n := float64(len(batch))
 	if remark, ok := errors.AsType[remarkError](err); ok {
@@ -127,8 +134,10 @@ func (o *outlet) deliver(ctx context.Context, batch []*Span) {
 		o.remarks.Do(func() {
 			o.log.Warn("the receiver of traces objects", "to", o.to, "rejected_spans", rejected, "reason", remark)
 		})
-		n, err = n-rejected, nil
+		n = n - rejected
+		err = nil
 	}
+
 	if err == nil {
 		o.met.sent.WithLabelValues(o.to).Add(n)
 		if o.down {
@@ -137,6 +146,7 @@ func (o *outlet) deliver(ctx context.Context, batch []*Span) {
 		o.down = false
 		return
 	}
+
 	o.met.dropped.WithLabelValues(o.to, "failed").Add(n)
 	if !o.down {
 		o.log.Warn("could not send traces; they are dropped until sending works again. Messages are not affected", "to", o.to, "error", err)
@@ -148,14 +158,18 @@ func (o *outlet) try(ctx context.Context, batch []*Span) error {
 	if !sleepUntil(ctx, o.resume) {
 		return errors.New("the process stops while the receiver wants a pause")
 	}
+
+	// When the process stops, sending may continue for closeWait.
 	sending, cancel := context.WithTimeout(context.WithoutCancel(ctx), o.batchTimeout)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(closeWait, cancel) })()
+
 	deadline, _ := sending.Deadline()
 	for wait := retryFirst; ; wait *= 2 {
-		one, end := context.WithTimeout(sending, o.attempt)
-		err := o.send(one, batch)
-		end()
+		attemptCtx, cancelAttempt := context.WithTimeout(sending, o.attempt)
+		err := o.send(attemptCtx, batch)
+		cancelAttempt()
+
 		backoff := wait
 		if t, ok := errors.AsType[throttledError](err); ok {
 			o.resume = time.Now().Add(min(t.wait, maxThrottle))
@@ -164,7 +178,8 @@ func (o *outlet) try(ctx context.Context, batch []*Span) error {
 		if _, taken := errors.AsType[remarkError](err); taken || err == nil || errors.Is(err, ErrRefused) || o.down {
 			return err // while the receiver is down, make only one attempt for each batch
 		}
-		// Many processes have failed at once, so each waits for another time.
+
+		// Many processes may have failed at once, so each waits for a random time.
 		if next := time.Now().Add(backoff + rand.N(wait)); next.After(deadline) || !sleepUntil(ctx, next) {
 			return err
 		}

@@ -70,6 +70,7 @@ func readHTTP(res *http.Response, body []byte) error {
 		}
 		return readSuccess(body)
 	}
+
 	reason := strings.TrimSpace(string(body)) // of a proxy, perhaps
 	if s := new(rpcstatus.Status); isProto && proto.Unmarshal(body, s) == nil {
 		reason = s.GetMessage()
@@ -78,11 +79,12 @@ func readHTTP(res *http.Response, body []byte) error {
 	if res.StatusCode != http.StatusTooManyRequests && (res.StatusCode < 502 || res.StatusCode > 504) {
 		return fmt.Errorf("%w: %w", ErrRefused, err)
 	}
+
 	after := res.Header.Get("Retry-After")
-	if seconds, bad := strconv.ParseUint(after, 10, 31); bad == nil {
+	if seconds, parseErr := strconv.ParseUint(after, 10, 31); parseErr == nil {
 		return throttledError{err, time.Duration(seconds) * time.Second}
 	}
-	if at, bad := http.ParseTime(after); bad == nil {
+	if at, parseErr := http.ParseTime(after); parseErr == nil {
 		return throttledError{err, time.Until(at)}
 	}
 	return err
@@ -97,6 +99,7 @@ func readGRPC(err error) error {
 			retry = info
 		}
 	}
+
 	switch s.Code() {
 	case codes.Canceled, codes.DeadlineExceeded, codes.Aborted, codes.OutOfRange, codes.Unavailable, codes.DataLoss:
 	case codes.ResourceExhausted:

@@ -50,12 +50,14 @@ func Story(spans []*rpc.Span) []Part {
 			}
 		}
 	}
+
 	begins := map[string]time.Time{}
 	for i := range parts {
 		if at, ok := begins[parts[i].Trace]; !ok || parts[i].Start.Before(at) {
 			begins[parts[i].Trace] = parts[i].Start
 		}
 	}
+
 	slices.SortStableFunc(parts, func(a, b Part) int {
 		return cmp.Or(begins[a.Trace].Compare(begins[b.Trace]), cmp.Compare(a.Trace, b.Trace), a.Start.Compare(b.Start), cmp.Compare(a.Span, b.Span))
 	})
@@ -66,8 +68,14 @@ func part(s *otlp.Span, process map[string]any) Part {
 	node, _ := process[attrInstance].(string)
 	region, _ := process[attrRegion].(string)
 	p := Part{
-		Trace: hex.EncodeToString(s.GetTraceId()), Span: hex.EncodeToString(s.GetSpanId()), Parent: hex.EncodeToString(s.GetParentSpanId()),
-		Name: s.GetName(), Node: node, Region: region, Start: at(s.GetStartTimeUnixNano()), End: at(s.GetEndTimeUnixNano()),
+		Trace:      hex.EncodeToString(s.GetTraceId()),
+		Span:       hex.EncodeToString(s.GetSpanId()),
+		Parent:     hex.EncodeToString(s.GetParentSpanId()),
+		Name:       s.GetName(),
+		Node:       node,
+		Region:     region,
+		Start:      at(s.GetStartTimeUnixNano()),
+		End:        at(s.GetEndTimeUnixNano()),
 		Attributes: values(s.GetAttributes()),
 	}
 	if s.GetStatus().GetCode() == otlp.Status_STATUS_CODE_ERROR {

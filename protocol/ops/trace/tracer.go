@@ -58,18 +58,26 @@ func Start(o Options, log *slog.Logger, reg prometheus.Registerer) (*Tracer, err
 	for _, problem := range s.problems {
 		log.Warn("invalid OpenTelemetry variable", "problem", problem)
 	}
+
 	met, err := newMetrics(reg)
 	if err != nil {
 		return nil, fmt.Errorf("register trace metrics: %w", err)
 	}
+
 	t := &Tracer{sampler: newSampler(o.Config)}
 	from := resource(o, s)
 	if o.Keep != nil {
 		t.add(&outlet{
-			to: "core", size: keepBatch, every: keepEvery, batchTimeout: keepWait, attempt: keepWait, log: log,
-			send: func(ctx context.Context, spans []*Span) error { return o.Keep(ctx, from.each(spans)) },
+			to:           "core",
+			size:         keepBatch,
+			every:        keepEvery,
+			batchTimeout: keepWait,
+			attempt:      keepWait,
+			log:          log,
+			send:         func(ctx context.Context, spans []*Span) error { return o.Keep(ctx, from.each(spans)) },
 		}, keepQueue, met)
 	}
+
 	if s.endpoint != "" {
 		s.agent = "barrage/" + o.Version
 		e, err := newExporter(s)
@@ -78,8 +86,14 @@ func Start(o Options, log *slog.Logger, reg prometheus.Registerer) (*Tracer, err
 			return t, nil
 		}
 		t.add(&outlet{
-			to: "collector", size: s.batch, every: s.every, batchTimeout: s.batchTimeout, attempt: s.timeout, log: log.With("endpoint", e.where),
-			send: func(ctx context.Context, spans []*Span) error { return e.send(ctx, from.all(spans, o.Names)) }, close: e.close,
+			to:           "collector",
+			size:         s.batch,
+			every:        s.every,
+			batchTimeout: s.batchTimeout,
+			attempt:      s.timeout,
+			log:          log.With("endpoint", e.where),
+			send:         func(ctx context.Context, spans []*Span) error { return e.send(ctx, from.all(spans, o.Names)) },
+			close:        e.close,
 		}, s.queue, met)
 		log.Info("exporting traces", "endpoint", e.where)
 	}

@@ -43,6 +43,7 @@ func New(t testing.TB) *Receiver {
 	web := httptest.NewServer(http.HandlerFunc(r.serve))
 	t.Cleanup(web.Close)
 	r.HTTP = web.URL
+
 	ln, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -59,6 +60,7 @@ func New(t testing.TB) *Receiver {
 			return &emptypb.Empty{}, r.take(data, fmt.Sprint(header.Get("x-test")))
 		}}},
 	}, r)
+
 	served := make(chan struct{})
 	go func() { defer close(served); _ = server.Serve(ln) }()
 	t.Cleanup(func() { server.Stop(); <-served })
@@ -80,6 +82,7 @@ func (r *Receiver) serve(w http.ResponseWriter, req *http.Request) {
 	if err == nil {
 		err = proto.Unmarshal(b, data)
 	}
+
 	if req.Method != http.MethodPost || req.URL.Path != "/v1/traces" || req.Header.Get("Content-Type") != "application/x-protobuf" {
 		err = fmt.Errorf("%s %s is not an OTLP request", req.Method, req.URL.Path)
 	}
@@ -96,11 +99,12 @@ func (r *Receiver) take(data *otlp.TracesData, header string) error {
 	if len(data.ProtoReflect().GetUnknown()) > 0 || len(data.GetResourceSpans()) == 0 {
 		return fmt.Errorf("the data does not match OTLP's schema")
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.header = header
-	for _, of := range data.GetResourceSpans() {
-		b, err := proto.Marshal(of)
+	for _, resourceSpans := range data.GetResourceSpans() {
+		b, err := proto.Marshal(resourceSpans)
 		if err != nil {
 			return err
 		}
