@@ -102,6 +102,7 @@ func (c *conn) Write(p []byte) (int, error) {
 	if !c.owed || end < 0 {
 		return c.Conn.Write(p)
 	}
+
 	n, err := c.Conn.Write(p[:end])
 	if err != nil {
 		return n, err
@@ -131,6 +132,7 @@ func (c *conn) checkPeer() {
 	if c.closed.Load() {
 		return
 	}
+
 	now := time.Now()
 	heard := steady.Time(c.heard.Load())
 	if !heard.Before(c.pingedAt) { // a response may arrive within the same clock tick
@@ -140,10 +142,11 @@ func (c *conn) checkPeer() {
 			return
 		}
 	}
+
 	switch {
 	case c.pingedAt.IsZero():
 		c.pingedAt = now
-		c.timer.Reset(c.limits.Wait) // before ask, which blocks if the peer reads nothing
+		c.timer.Reset(c.limits.Wait) // before sendPing, which blocks if the peer reads nothing
 		c.sendPing()
 	case now.Sub(c.pingedAt) > 2*c.limits.Wait:
 		// This process itself was suspended or stalled: bytes that arrived meanwhile have

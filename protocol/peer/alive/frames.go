@@ -40,18 +40,22 @@ func (f *frames) follow(p []byte) (place int) {
 		if i == len(p) {
 			return place
 		}
+
 		if f.rest > 0 {
 			n := min(f.rest, len(p)-i)
 			f.rest -= n
 			i += n
 			continue
 		}
+
 		n := copy(f.header[f.have:], p[i:])
 		f.have += n
 		i += n
 		if f.have < headerSize {
 			return place
 		}
+
+		// A header begins with three bytes of length, the type and the flags.
 		f.have = 0
 		f.rest = int(binary.BigEndian.Uint32(f.header[:]) >> 8)
 		f.begun = true

@@ -41,10 +41,12 @@ func (l *Line) Write(dst io.WriteCloser, p []byte, delay time.Duration) (int, er
 		return 0, net.ErrClosed
 	}
 	if l.queue == nil {
-		l.queue, l.done = make(chan write, MaxQueued), make(chan struct{})
+		l.queue = make(chan write, MaxQueued)
+		l.done = make(chan struct{})
 		l.writer.Go(func() { l.run(dst) })
 	}
 	l.mu.Unlock()
+
 	l.pending.Add(1)
 	select {
 	case l.queue <- write{bytes.Clone(p), time.Now().Add(delay)}:
@@ -84,6 +86,7 @@ func (l *Line) next() (w write, ok bool) {
 	if !ok {
 		return write{}, false
 	}
+
 	select {
 	case <-time.After(time.Until(w.due)):
 		return w, true

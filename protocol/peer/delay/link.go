@@ -33,6 +33,7 @@ func (l *Link) Wrap(conn net.Conn) net.Conn {
 	if l.Send == 0 && l.Receive == 0 {
 		return conn
 	}
+
 	outer, inner := net.Pipe()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -41,10 +42,12 @@ func (l *Link) Wrap(conn net.Conn) net.Conn {
 		inner.Close()
 		return pipe{outer, conn}
 	}
+
 	if l.conns == nil {
 		l.conns = map[net.Conn]struct{}{}
 	}
-	l.conns[conn], l.conns[inner] = struct{}{}, struct{}{}
+	l.conns[conn] = struct{}{}
+	l.conns[inner] = struct{}{}
 	l.relays.Go(func() { l.relay(conn, inner, l.Send) })
 	l.relays.Go(func() { l.relay(inner, conn, l.Receive) })
 	return pipe{outer, conn}
@@ -57,6 +60,7 @@ func (l *Link) relay(dst, src net.Conn, delay time.Duration) {
 		io.Writer
 		io.Closer
 	}{dst, src}
+
 	var line Line
 	buffer := make([]byte, readSize)
 	for {
@@ -72,9 +76,11 @@ func (l *Link) relay(dst, src net.Conn, delay time.Duration) {
 			break
 		}
 	}
+
 	line.drain()
 	src.Close()
 	dst.Close()
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.conns, src)

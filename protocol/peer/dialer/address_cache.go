@@ -19,45 +19,45 @@ type AddressCache struct {
 
 // Learn resolves the host of each address. If a name cannot be resolved, the cache keeps
 // the IP address that it has.
-func (b *AddressCache) Learn(ctx context.Context, resolve Lookup, addresses []string) {
+func (c *AddressCache) Learn(ctx context.Context, resolve Lookup, addresses []string) {
 	for _, address := range addresses {
 		host, _, err := net.SplitHostPort(address)
 		if err != nil || net.ParseIP(host) != nil {
 			continue
 		}
 		if ips, err := resolve(ctx, "ip", host); err == nil && len(ips) > 0 {
-			b.Note(host, ips[0].Unmap().String())
+			c.Note(host, ips[0].Unmap().String())
 		}
 	}
 }
 
 // Note stores the IP address of a host.
-func (b *AddressCache) Note(host, ip string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.hosts == nil {
-		b.hosts = map[string]string{}
+func (c *AddressCache) Note(host, ip string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.hosts == nil {
+		c.hosts = map[string]string{}
 	}
-	b.hosts[host] = ip
+	c.hosts[host] = ip
 }
 
 // Known returns address with its host name replaced by the cached IP address, and false
 // if there is none.
-func (b *AddressCache) Known(address string) (string, bool) {
+func (c *AddressCache) Known(address string) (string, bool) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return "", false
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	ip, ok := b.hosts[host]
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	ip, ok := c.hosts[host]
 	return net.JoinHostPort(ip, port), ok
 }
 
 // Dial returns a Dial that also tries the cached IP address.
-func (b *AddressCache) Dial(dial Dial) Dial {
+func (c *AddressCache) Dial(dial Dial) Dial {
 	return func(ctx context.Context, address string) (net.Conn, error) {
-		if known, ok := b.Known(address); ok {
+		if known, ok := c.Known(address); ok {
 			return Race(ctx, dial, address, known)
 		}
 		return dial(ctx, address)

@@ -37,6 +37,7 @@ func Race[Conn io.Closer](ctx context.Context, dial func(ctx context.Context, ad
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the slower attempts
+
 	type outcome struct {
 		conn Conn
 		err  error
@@ -52,8 +53,9 @@ func Race[Conn io.Closer](ctx context.Context, dial func(ctx context.Context, ad
 			}
 		}
 	}
-	late := time.NewTicker(AttemptDelay)
-	defer late.Stop()
+
+	nextAttempt := time.NewTicker(AttemptDelay)
+	defer nextAttempt.Stop()
 	var errs error
 	for trying := 0; trying > 0 || len(addresses) > 0; {
 		if len(addresses) > 0 {
@@ -61,8 +63,9 @@ func Race[Conn io.Closer](ctx context.Context, dial func(ctx context.Context, ad
 			addresses = addresses[1:]
 			trying++
 		}
+
 		select {
-		case <-late.C:
+		case <-nextAttempt.C:
 		case o := <-outcomes:
 			if o.err == nil {
 				return o.conn, nil

@@ -61,6 +61,7 @@ func (s *Switch) on() {
 	}
 	s.active.Store(false)
 	close(s.back)
+
 	var partitioned []*conn
 	for c := range s.conns {
 		if c.partitioned() {
@@ -70,6 +71,7 @@ func (s *Switch) on() {
 	}
 	after := s.after
 	s.mu.Unlock()
+
 	for _, c := range partitioned {
 		_ = c.Conn.Close() // the peer sees the end even if Close fails
 	}
@@ -89,31 +91,38 @@ type Watch func() (*rpc.ControlState, <-chan struct{})
 // core during an outage, so it measures the duration with its own clock.
 func (s *Switch) Follow(ctx context.Context, region, part, name string, watch Watch, now func() int64, log *slog.Logger) {
 	defer s.on()
-	var done int64 // start of the last drill that included this process
+	var lastBeginMS int64 // start of the last drill that included this process
 	for ctx.Err() == nil {
 		state, changed := watch()
-		d, now := state.GetDrill(), now()
+		drill := state.GetDrill()
+		nowMS := now()
 		link := newLinkFault(state, region)
-		if d.GetBeginsMs() == done || d.GetForMs() == 0 || now >= rpc.DrillEnd(d) || link == nil && !rpc.DrillHits(d, region, part, name) {
+		isNew := drill.GetBeginsMs() != lastBeginMS && drill.GetForMs() != 0 && nowMS < rpc.DrillEnd(drill)
+		includesUs := link != nil || rpc.DrillHits(drill, region, part, name)
+		if !isNew || !includesUs {
 			select {
 			case <-changed:
 			case <-ctx.Done():
 			}
 			continue
 		}
-		done = d.GetBeginsMs()
-		lead := min(ms(done-now), maxLead)
-		rest := min(ms(rpc.DrillEnd(d)-max(now, done)), ms(int64(d.GetForMs()))) // a slow clock must not make the outage longer
+
+		lastBeginMS = drill.GetBeginsMs()
+		lead := min(ms(lastBeginMS-nowMS), maxLead)
+		length := min(ms(rpc.DrillEnd(drill)-max(nowMS, lastBeginMS)), ms(int64(drill.GetForMs()))) // a slow clock must not make the outage longer
+
 		begin, end := s.off, s.on
 		if link != nil {
-			begin, end = func() { s.link.Store(link) }, func() { s.restoreLink(link) }
-			log.Warn("a drill disturbs the link between two regions", "drill", d.GetPart(), "regions", d.GetName()+" "+d.GetOther(), "in", max(lead, 0), "for", rest, "reason", d.GetReason())
+			begin = func() { s.link.Store(link) }
+			end = func() { s.restoreLink(link) }
+			log.Warn("a drill disturbs the link between two regions", "drill", drill.GetPart(), "regions", drill.GetName()+" "+drill.GetOther(), "in", max(lead, 0), "for", length, "reason", drill.GetReason())
 		} else {
-			log.Warn("a drill cuts this process off from the network", "in", max(lead, 0), "for", rest, "reason", d.GetReason())
+			log.Warn("a drill cuts this process off from the network", "in", max(lead, 0), "for", length, "reason", drill.GetReason())
 		}
-		if pause(ctx, lead, d, watch) {
+
+		if pause(ctx, lead, drill, watch) {
 			begin()
-			pause(ctx, rest, d, watch)
+			pause(ctx, length, drill, watch)
 			end()
 		}
 		if ctx.Err() != nil {
@@ -166,11 +175,14 @@ func (s *Switch) Dial(dial dialer.Dial) dialer.Dial {
 	}
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		s.mu.Lock()
-		active, back := s.active.Load(), s.back
+		active := s.active.Load()
+		back := s.back
 		s.mu.Unlock()
+
 		to := dialer.Wanted(ctx, address)
 		if f := s.faultOf(to); f != nil && f.delay == 0 {
-			active, back = true, f.over
+			active = true
+			back = f.over
 		}
 		if active {
 			select {
@@ -179,6 +191,7 @@ func (s *Switch) Dial(dial dialer.Dial) dialer.Dial {
 			case <-back:
 			}
 		}
+
 		c, err := dial(ctx, address)
 		if err != nil {
 			return nil, err
@@ -190,15 +203,16 @@ func (s *Switch) Dial(dial dialer.Dial) dialer.Dial {
 func (s *Switch) conn(c net.Conn, to string) net.Conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	made := &conn{Conn: c, s: s, to: to, earlier: s.outages.Load()}
+	wrapped := &conn{Conn: c, s: s, to: to, earlier: s.outages.Load()}
 	if s.active.Load() {
-		made.earlier-- // so that this outage applies to it too
+		wrapped.earlier-- // so that this outage applies to it too
 	}
+
 	if s.conns == nil {
 		s.conns = map[*conn]struct{}{}
 	}
-	s.conns[made] = struct{}{}
-	return made
+	s.conns[wrapped] = struct{}{}
+	return wrapped
 }
 
 // A conn that was open during an outage delivers nothing more. What its peer sends is

@@ -53,6 +53,7 @@ func NewCA(cluster string, now time.Time) (*CA, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create CA: %w", err)
 	}
+
 	template := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: "barrage " + cluster},
 		URIs:                  []*url.URL{{Scheme: "spiffe", Host: "barrage", Path: "/" + cluster}},
@@ -63,6 +64,7 @@ func NewCA(cluster string, now time.Time) (*CA, error) {
 		MaxPathLen:            1, // it may sign intermediates, so that its own key can stay offline
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
+
 	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
 	if err != nil {
 		return nil, fmt.Errorf("create CA: %w", err)
@@ -101,6 +103,7 @@ func ParseCA(certPEM, keyPEM []byte) (*CA, error) {
 	if !slices.ContainsFunc(all, madeHere) {
 		return nil, errors.New(FileCA + " is not a CA created by barrage cert")
 	}
+
 	block, _ := pem.Decode(keyPEM)
 	if block == nil {
 		return nil, errors.New("no PEM key in " + FileCAKey)
@@ -109,6 +112,7 @@ func ParseCA(certPEM, keyPEM []byte) (*CA, error) {
 	if err != nil {
 		return nil, errors.New(FileCAKey + " is not a PKCS #8 key")
 	}
+
 	key, ok := parsed.(*ecdsa.PrivateKey)
 	i := slices.IndexFunc(all, func(c *x509.Certificate) bool { return ok && madeHere(c) && key.PublicKey.Equal(c.PublicKey) })
 	if i < 0 {
@@ -180,10 +184,12 @@ func (ca *CA) Issue(role Role, name string, hosts []string, ttl time.Duration) (
 			return nil, fmt.Errorf("issue certificate: %w", err)
 		}
 	}
+
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, fmt.Errorf("issue certificate: %w", err)
 	}
+
 	now := time.Now()
 	template := &x509.Certificate{
 		Subject:     pkix.Name{CommonName: string(role) + " " + name},
@@ -197,9 +203,11 @@ func (ca *CA) Issue(role Role, name string, hosts []string, ttl time.Duration) (
 	case Core, Hook: // other processes connect to these roles
 		template.ExtKeyUsage = append(template.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
 	case Public:
-		template.URIs, template.ExtKeyUsage = nil, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+		template.URIs = nil
+		template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 	case Edge, Operator, Federation, Backup:
 	}
+
 	for _, h := range hosts {
 		if ip := net.ParseIP(h); ip != nil {
 			template.IPAddresses = append(template.IPAddresses, ip)
@@ -207,6 +215,7 @@ func (ca *CA) Issue(role Role, name string, hosts []string, ttl time.Duration) (
 			template.DNSNames = append(template.DNSNames, h)
 		}
 	}
+
 	der, err := x509.CreateCertificate(rand.Reader, template, ca.cert, &key.PublicKey, ca.key)
 	if err != nil {
 		return nil, fmt.Errorf("issue certificate for %s: %w", id, err)
@@ -232,6 +241,7 @@ func (c *Certificate) Write(dir string) error {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("write credentials: %w", err)
 	}
+
 	trusted := c.CA
 	if kept := parseCAs(before); len(kept) > 1 {
 		trusted = bundle(append(kept, parseCAs(c.CA)...))

@@ -47,13 +47,15 @@ func Load(dir string, log *slog.Logger) (*Credentials, error) {
 	if log == nil {
 		log = slog.Default()
 	}
+
 	c := &Credentials{dir: dir, log: log, now: time.Now}
 	c.tried = c.stamp() // before reading, so that no change is missed
 	m, err := readMaterial(dir)
 	if err != nil {
 		return nil, fmt.Errorf("load credentials %s: %w", dir, err)
 	}
-	c.current, c.checked = m, c.now()
+	c.current = m
+	c.checked = c.now()
 	return c, nil
 }
 
@@ -85,6 +87,7 @@ func (c *Credentials) get() *material {
 	if now.Sub(c.checked) < reloadEvery {
 		return c.current
 	}
+
 	c.checked = now
 	if s := c.stamp(); s != c.tried {
 		c.tried = s
@@ -98,7 +101,8 @@ func (c *Credentials) Reload() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.dir != "" {
-		c.checked, c.tried = c.now(), c.stamp()
+		c.checked = c.now()
+		c.tried = c.stamp()
 		c.read()
 	}
 }
@@ -153,6 +157,7 @@ func parseMaterial(caPEM, certPEM, keyPEM []byte) (*material, error) {
 	if !roots.AppendCertsFromPEM(caPEM) {
 		return nil, errors.New("no PEM certificate in " + FileCA)
 	}
+
 	cert, err := tls.X509KeyPair(certPEM, keyPEM)
 	if err != nil {
 		return nil, fmt.Errorf("%s and %s: %w", FileCert, FileKey, err)
@@ -161,6 +166,7 @@ func parseMaterial(caPEM, certPEM, keyPEM []byte) (*material, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", FileCert, err)
 	}
+
 	m := &material{id: id, cert: cert, roots: roots}
 	chain, err := x509.ParseCertificates(slices.Concat(cert.Certificate...))
 	if err != nil {
@@ -235,6 +241,7 @@ func (c *Credentials) verifyPeer(state tls.ConnectionState, usage x509.ExtKeyUsa
 	if err != nil {
 		return Identity{}, err
 	}
+
 	m := c.get()
 	if _, err := m.verify(state.PeerCertificates, usage, time.Now()); err != nil {
 		return Identity{}, fmt.Errorf("%w %s: %w", ErrIdentity, id, err)

@@ -64,18 +64,21 @@ func (c *conn) expectsHeader() bool {
 func (c *conn) readHeader() bool {
 	p := c.proxies
 	_ = c.SetReadDeadline(time.Now().Add(headerTimeout))
+
 	var h header
 	var err error
-	ended := peek(c.TCPConn, func(b []byte) bool {
+	peekErr := peek(c.TCPConn, func(b []byte) bool {
 		h, err = parseHeader(b)
 		return !errors.Is(err, errIncomplete)
 	})
-	if ended != nil && err == nil { // no byte came, as in a TCP health check
+	if peekErr != nil && err == nil { // no byte came, as in a TCP health check
 		return false
 	}
+
 	if err == nil {
 		_, err = io.CopyN(io.Discard, c.TCPConn, int64(h.size))
 	}
+
 	switch {
 	case errors.Is(err, errNoHeader):
 		p.missing.Do(func() {

@@ -28,6 +28,7 @@ func (p *Proxies) Client(r *http.Request) netip.AddrPort {
 		}
 		return peer
 	}
+
 	var client netip.AddrPort
 	for client = range hops(r) {
 		if !p.trusted.Contains(client.Addr()) {
@@ -37,6 +38,7 @@ func (p *Proxies) Client(r *http.Request) netip.AddrPort {
 	if client.IsValid() {
 		return client
 	}
+
 	p.missing.Do(func() {
 		p.log.Warn("no address in X-Forwarded-For from a trusted address, which now counts as the client; if that is your proxy, let it append this header, or use proxy.protocol", "remote", r.RemoteAddr)
 	})

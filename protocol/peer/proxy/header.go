@@ -60,13 +60,16 @@ func parseText(b []byte) (header, error) {
 	case !whole:
 		return header{}, fmt.Errorf("the line has more than %d bytes", maxText)
 	}
-	size, words := len(line)+2, strings.Split(line, " ")
+
+	size := len(line) + 2
+	words := strings.Split(line, " ")
 	if words[1] == "UNKNOWN" {
 		return header{size: size}, nil
 	}
 	if len(words) != 6 || words[1] != "TCP4" && words[1] != "TCP6" {
 		return header{}, errors.New("want TCP4 or TCP6, two addresses and two ports")
 	}
+
 	ip, badIP := netip.ParseAddr(words[2])
 	port, badPort := strconv.ParseUint(words[4], 10, 16)
 	return header{size, canonical(ip, uint16(port))}, errors.Join(badIP, badPort)
@@ -76,11 +79,16 @@ func parseBinary(b []byte) (header, error) {
 	if len(b) < binaryFixed {
 		return header{}, errIncomplete
 	}
-	command, family, length, rest := b[12], b[13], int(binary.BigEndian.Uint16(b[14:])), b[binaryFixed:]
+
+	command := b[12]
+	family := b[13]
+	length := int(binary.BigEndian.Uint16(b[14:]))
+	rest := b[binaryFixed:]
 	width := 4 // of an address
 	if family == familyTCP6 {
 		width = 16
 	}
+
 	switch {
 	case command != commandLocal && command != commandProxy:
 		return header{}, fmt.Errorf("unknown version or command %#x", command)
@@ -91,6 +99,7 @@ func parseBinary(b []byte) (header, error) {
 	case len(rest) < 2*width+4:
 		return header{}, errIncomplete
 	}
+
 	ip, _ := netip.AddrFromSlice(rest[:width])
 	return header{binaryFixed + length, canonical(ip, binary.BigEndian.Uint16(rest[2*width:]))}, nil
 }

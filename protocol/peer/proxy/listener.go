@@ -17,10 +17,12 @@ func (p *Proxies) Listen(ctx context.Context, address string) (net.Listener, err
 	if err != nil {
 		return nil, err
 	}
+
 	direct := listener{ln.(*net.TCPListener), p}
 	if !p.protocol {
 		return direct, nil
 	}
+
 	lifetime, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	l := &headerListener{listener: direct, ready: make(chan accepted), closed: lifetime.Done(), cancel: cancel}
 	l.running.Go(func() { l.run(lifetime) })
@@ -77,7 +79,9 @@ func (l *headerListener) Close() error {
 }
 
 func (l *headerListener) run(ctx context.Context) {
-	waiting, next := make([]context.CancelFunc, maxWaiting), 0
+	// waiting is a ring with the cancel functions of the newest connections.
+	waiting := make([]context.CancelFunc, maxWaiting)
+	next := 0
 	for l.offer(accepted{}) { // while the server does not accept, connections stay in the kernel's queue
 		nc, err := l.listener.Accept()
 		c, _ := nc.(*conn)
@@ -85,15 +89,20 @@ func (l *headerListener) run(ctx context.Context) {
 			l.offer(accepted{nc, err})
 			continue
 		}
+
 		if oldest := waiting[next]; oldest != nil {
 			oldest()
 		}
 		wait, cancel := context.WithCancel(ctx)
-		waiting[next], next = cancel, (next+1)%maxWaiting
+		waiting[next] = cancel
+		next = (next + 1) % maxWaiting
+
 		l.running.Go(func() {
 			defer cancel()
-			keep := context.AfterFunc(wait, func() { _ = c.Close() })
-			if usable := c.readHeader(); keep() && usable {
+			stopClosing := context.AfterFunc(wait, func() { _ = c.Close() })
+			usable := c.readHeader()
+			stillOpen := stopClosing()
+			if stillOpen && usable {
 				l.offer(accepted{conn: c})
 			} else {
 				_ = c.Close()

@@ -62,7 +62,9 @@ func New(c Config, log *slog.Logger) (*Proxies, error) {
 		return nil, fmt.Errorf("proxy: %w", err)
 	}
 	p := &Proxies{trusted: trusted, protocol: c.Protocol, log: log}
-	p.unexpected.Interval, p.missing.Interval, p.invalid.Interval = warnEvery, warnEvery, warnEvery
+	p.unexpected.Interval = warnEvery
+	p.missing.Interval = warnEvery
+	p.invalid.Interval = warnEvery
 	return p, nil
 }
 
