@@ -70,6 +70,7 @@ func ChangeDeadline(command []byte, change func(ms int64) int64) {
 	if m < 0 {
 		return
 	}
+
 	for len(body) > 0 {
 		num, kind, n := protowire.ConsumeTag(body)
 		if n < 0 {
@@ -79,6 +80,7 @@ func ChangeDeadline(command []byte, change func(ms int64) int64) {
 		if m < 0 {
 			return
 		}
+
 		if num == field && kind == protowire.VarintType {
 			old, _ := protowire.ConsumeVarint(body[n:])
 			overwrite(body[n:n+m], uint64(change(int64(old))))

@@ -46,6 +46,7 @@ func CheckModerate(m *Moderate) error {
 	} else if _, err := protocol.CanonicalRoom(m.GetRoom()); err != nil {
 		return errors.New(message(err))
 	}
+
 	a, _ := ActionOf(m.GetAction())
 	switch {
 	case !a.FromOperator() && a.Target != action.Settings:
@@ -57,6 +58,7 @@ func CheckModerate(m *Moderate) error {
 	case m.GetPurge() && !a.PurgeOption:
 		return action.ErrPurgeOption
 	}
+
 	switch a.Target {
 	case action.Message:
 		if m.GetSeq() == 0 || m.GetSeq() > protocol.MaxSeq {
@@ -100,9 +102,15 @@ func FeedPurge(m *Moderate, code protocol.Code) *Moderate {
 	if !Purges(m) || m.GetErasure() || protocol.IsFeed(m.GetRoom()) || code != protocol.OK && code != protocol.NotFound { // an erasure searches the feeds itself
 		return nil
 	}
+
 	return &Moderate{
-		Room: protocol.FeedRoom(m.GetRoom()), Action: protocol.Purge, User: m.GetUser(), Actor: m.GetActor(), Rank: m.GetRank(),
-		Application: m.GetApplication(), FollowsRoom: code == protocol.OK, // without a room, only this one is audited
+		Room:        protocol.FeedRoom(m.GetRoom()),
+		Action:      protocol.Purge,
+		User:        m.GetUser(),
+		Actor:       m.GetActor(),
+		Rank:        m.GetRank(),
+		Application: m.GetApplication(),
+		FollowsRoom: code == protocol.OK, // without a room, only this one is audited
 	}
 }
 

@@ -23,6 +23,7 @@ func NewModerationState(m *Moderation) *ModerationState {
 		list = slices.SortedStableFunc(slices.Values(list), compareKeys)
 	}
 	list = slices.CompactFunc(slices.Clone(list), func(a, b *Sanction) bool { return compareKeys(a, b) == 0 })
+
 	out := &ModerationState{tree: buildTree(list), count: len(list), slow: m.GetSlowModeMs()}
 	for _, s := range list {
 		out.digest += s.hash()
@@ -66,9 +67,13 @@ func FindSanction[T string | []byte](m *ModerationState, user T, action string) 
 func (m *ModerationState) With(s *Sanction) *ModerationState {
 	out := m.value()
 	if old := FindSanction(m, s.GetUser(), s.GetAction()); old != nil {
-		out.count, out.digest = out.count-1, out.digest-old.hash()
+		out.count = out.count - 1
+		out.digest = out.digest - old.hash()
 	}
-	out.tree, out.count, out.digest = out.tree.put(newLeaf(s)), out.count+1, out.digest+s.hash()
+
+	out.tree = out.tree.put(newLeaf(s))
+	out.count = out.count + 1
+	out.digest = out.digest + s.hash()
 	return &out
 }
 
@@ -128,6 +133,7 @@ func (m *ModerationState) Page(earlier *ModerationState, after *Sanction, limit 
 		if page.More {
 			break
 		}
+
 		last = cmp.Or(next, prev)
 		if next != nil {
 			page.Given = append(page.Given, next)
@@ -157,6 +163,7 @@ func (m *ModerationState) Apply(pages []*ModerationChanges) (*ModerationState, b
 			}
 		}
 	}
+
 	last := pages[len(pages)-1]
 	return m.WithSlowMode(last.GetSlowModeMs()), m.Digest() == last.GetDigest()
 }

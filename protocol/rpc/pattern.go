@@ -65,11 +65,12 @@ func (p *PatternSanctions) Covering(room, user, action string) (found *Sanction)
 
 // InForce returns the sanction that In lists for a user and an action, or nil.
 func (p *PatternSanctions) InForce(room, user, action string, own *ModerationState) *Sanction {
-	wide, s := p.Covering(room, user, action), FindSanction(own, user, action)
-	if wide == nil || s != nil && replaces(s, wide) {
+	ofPattern := p.Covering(room, user, action)
+	s := FindSanction(own, user, action)
+	if ofPattern == nil || s != nil && replaces(s, ofPattern) {
 		return s
 	}
-	return wide
+	return ofPattern
 }
 
 // replaces reports whether a sanction counts in place of an earlier one of the same kind.
@@ -94,6 +95,7 @@ func (p *PatternSanctions) In(room string, own *Moderation) *Moderation {
 	if all == nil {
 		return own
 	}
+
 	all = append(all, own.GetSanctions()...)
 	slices.SortStableFunc(all, compareKeys)
 	out := &Moderation{SlowModeMs: own.GetSlowModeMs()}

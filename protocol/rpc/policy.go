@@ -45,6 +45,7 @@ func EffectivePolicy(p *Policy) *Policy {
 		e = proto.CloneOf(p)
 	}
 	e.Placement = cmp.Or(e.Placement, DefaultPlacement)
+
 	m := e.ProtoReflect()
 	for _, r := range policyRules {
 		if r.zero > 0 {
@@ -61,7 +62,7 @@ type policyRule struct {
 	// level is the level of the cluster from which bad values are refused; 0: always. A new
 	// field needs a new level, because older nodes accept every value and replicas must agree.
 	level   uint32
-	zero    uint64              // the default of a number, which 0 stands for; requires most
+	zero    uint64              // the default of a number, which 0 stands for; requires maximum
 	maximum uint64              // the limit of a number
 	oneOf   []string            // the values of a text, besides ""
 	check   func(*Policy) error // for all other fields
@@ -139,6 +140,7 @@ func CheckPolicies(policies []*Policy, placements []*Placement) error {
 	if len(policies) > MaxPolicies {
 		return fmt.Errorf("%d policies; the limit is %d", len(policies), MaxPolicies)
 	}
+
 	seen := make(map[string]bool)
 	moderators := 0
 	for i, p := range policies {
@@ -151,6 +153,7 @@ func CheckPolicies(policies []*Policy, placements []*Placement) error {
 		seen[p.Pattern] = true
 		moderators += len(p.Owners) + len(p.Moderators)
 	}
+
 	if moderators > MaxAllModerators {
 		return fmt.Errorf("%d owners and moderators in all policies; the limit is %d: give the others the role in their token", moderators, MaxAllModerators)
 	}
@@ -162,6 +165,7 @@ func CheckPoliciesAt(level uint32, policies []*Policy, placements []*Placement) 
 	if err := CheckPolicies(policies, placements); err != nil {
 		return err
 	}
+
 	for _, r := range policyRules {
 		if r.level == 0 || r.level > level {
 			continue
@@ -172,6 +176,7 @@ func CheckPoliciesAt(level uint32, policies []*Policy, placements []*Placement) 
 			}
 		}
 	}
+
 	if level < LevelUserIDs {
 		return checkUsersOfLevel1(policies)
 	}
@@ -221,6 +226,7 @@ func checkPolicy(p *Policy, placements []*Placement) error {
 	case protocol.IsFeed(p.Pattern) && cmp.Or(p.Placement, DefaultPlacement) != DefaultPlacement:
 		return errors.New("a moderation feed is stored where its room is: name the placement in the room's policy")
 	}
+
 	for _, r := range policyRules {
 		if r.level > 0 {
 			continue

@@ -78,21 +78,24 @@ func (m *PublishContent) AppendBody(dst []byte) []byte {
 
 // EncodePublish returns an encoded Command with a Publish, in one allocation. A deadline of 0 means none.
 func EncodePublish(room string, deadlineMS int64, m *PublishContent) []byte {
-	body := protocol.BodySize(m.User, m.Name, m.Kind, m.Text, m.Data) + len(m.Danmaku)
+	bodySize := protocol.BodySize(m.User, m.Name, m.Kind, m.Text, m.Data) + len(m.Danmaku)
 	size := protowire.SizeBytes(len(room)) + protowire.SizeBytes(len(m.User)) + protowire.SizeBytes(len(m.Key)) +
-		protowire.SizeBytes(body) + 4*tagSize
+		protowire.SizeBytes(bodySize) + 4*tagSize
 	size += sizeNumber(uint64(deadlineMS)) + sizeNumber(uint64(m.Rank)) + sizeNumber(uint64(m.Verdict)) + sizeNumber(m.Rules) + sizeNumber(m.Origin)
-	service, reserved, overtakes := numberOf(m.Service), numberOf(m.Reserved), uint64(m.Overtakes)
+	service := numberOf(m.Service)
+	reserved := numberOf(m.Reserved)
+	overtakes := uint64(m.Overtakes)
 	size += sizeNumber(service) + sizeNumber(m.Settings) + sizeNumber(reserved) + sizeNumber(overtakes) + sizeNumber(numberOf(m.UserIsService))
 	if len(m.Facts) > 0 {
 		size += tagSize + protowire.SizeBytes(len(m.Facts))
 	}
+
 	b := make([]byte, 0, tagSize+protowire.SizeBytes(size))
 	b = protowire.AppendVarint(append(b, commandPublish<<3|bytesType), uint64(size))
 	b = protowire.AppendString(append(b, publishRoom<<3|bytesType), room)
 	b = protowire.AppendString(append(b, publishUser<<3|bytesType), m.User)
 	b = protowire.AppendBytes(append(b, publishKey<<3|bytesType), m.Key)
-	b = protowire.AppendVarint(append(b, publishBody<<3|bytesType), uint64(body))
+	b = protowire.AppendVarint(append(b, publishBody<<3|bytesType), uint64(bodySize))
 	b = m.AppendBody(b)
 	b = appendNumber(b, publishDeadline, uint64(deadlineMS))
 	b = appendNumber(b, publishRank, uint64(m.Rank))
@@ -160,13 +163,16 @@ func (p *PublishView) Decode(b []byte) bool {
 			return false
 		}
 		b = b[1+n:]
+
 		var field []byte
 		if tag&7 == bytesType {
 			if v > uint64(len(b)) {
 				return false
 			}
-			field, b = b[:v], b[v:]
+			field = b[:v]
+			b = b[v:]
 		}
+
 		switch tag {
 		case publishRoom<<3 | bytesType:
 			p.Room = field

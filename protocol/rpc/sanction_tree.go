@@ -97,13 +97,16 @@ func (t *sanctionTree) put(leaf *sanctionTree) *sanctionTree {
 // buildTree makes a tree in linear time. list is sorted, and no key is there twice.
 func buildTree(list []*Sanction) *sanctionTree {
 	var spine []*sanctionTree // from the root down its right side
+	// finish pops the nodes that belong under a new node, or all for nil, and returns the highest of them.
 	finish := func(below *sanctionTree) (top *sanctionTree) {
 		for len(spine) > 0 && (below == nil || below.above(spine[len(spine)-1])) {
-			top, spine = spine[len(spine)-1], spine[:len(spine)-1]
+			top = spine[len(spine)-1]
+			spine = spine[:len(spine)-1]
 			top.setEnd()
 		}
 		return top
 	}
+
 	for _, s := range list {
 		t := newLeaf(s)
 		t.left = finish(t)
@@ -117,29 +120,46 @@ func buildTree(list []*Sanction) *sanctionTree {
 
 // diffTrees calls yield for the keys behind after whose sanctions differ, in order, until it
 // returns false. It skips the nodes that the trees share. after may be nil.
-func diffTrees(was, is *sanctionTree, after *Sanction, yield func(was, is *Sanction) bool) bool {
-	if was == is {
+func diffTrees(prev, next *sanctionTree, after *Sanction, yield func(prev, next *Sanction) bool) bool {
+	if prev == next {
 		return true
 	}
-	var key, before, now *Sanction
-	var wasLeft, wasRight, isLeft, isRight *sanctionTree
+
+	// Divide both trees at the key of the higher root.
+	var key, prevSanction, nextSanction *Sanction
+	var prevLeft, prevRight, nextLeft, nextRight *sanctionTree
 	switch {
-	case is == nil || was != nil && was.above(is): // then is does not have that key
-		key, before, wasLeft, wasRight = was.sanction, was.sanction, was.left, was.right
-		isLeft, isRight = is.split(key)
-	case was == nil || is.above(was):
-		key, now, isLeft, isRight = is.sanction, is.sanction, is.left, is.right
-		wasLeft, wasRight = was.split(key)
+	case next == nil || prev != nil && prev.above(next): // only prev has that key
+		key = prev.sanction
+		prevSanction = prev.sanction
+		prevLeft = prev.left
+		prevRight = prev.right
+		nextLeft, nextRight = next.split(key)
+	case prev == nil || next.above(prev):
+		key = next.sanction
+		nextSanction = next.sanction
+		nextLeft = next.left
+		nextRight = next.right
+		prevLeft, prevRight = prev.split(key)
 	default:
-		key, before, now = is.sanction, was.sanction, is.sanction
-		wasLeft, wasRight, isLeft, isRight = was.left, was.right, is.left, is.right
+		key = next.sanction
+		prevSanction = prev.sanction
+		nextSanction = next.sanction
+		prevLeft = prev.left
+		prevRight = prev.right
+		nextLeft = next.left
+		nextRight = next.right
 	}
+
 	if after == nil || compareKeys(key, after) > 0 {
-		if !diffTrees(wasLeft, isLeft, after, yield) || !sameSanction(before, now) && !yield(before, now) {
+		if !diffTrees(prevLeft, nextLeft, after, yield) {
+			return false
+		}
+		if !sameSanction(prevSanction, nextSanction) && !yield(prevSanction, nextSanction) {
 			return false
 		}
 	}
-	return diffTrees(wasRight, isRight, after, yield)
+	return diffTrees(prevRight, nextRight, after, yield)
 }
 
 // appendEnded appends the sanctions that end at now or earlier, in order.

@@ -43,6 +43,7 @@ func AllShards(state *ControlState, nodes []*NodeStatus) []*ShardStatus {
 	all := slices.DeleteFunc(NewestShards(nodes), func(s *ShardStatus) bool {
 		return Obsolete(state, s.GetShard()) || s.GetShard() != 0 && s.GetShard() == state.GetLayout().GetRecovering()
 	})
+
 	for _, id := range RoomShards(state) {
 		i, found := slices.BinarySearchFunc(all, id, func(s *ShardStatus, id uint32) int { return cmp.Compare(s.GetShard(), id) })
 		r := ReplicasOf(state, id)
@@ -50,6 +51,7 @@ func AllShards(state *ControlState, nodes []*NodeStatus) []*ShardStatus {
 		if r == nil { // without a layout, every node has every shard
 			unknown.Voters = VotingNodes(state)
 		}
+
 		if !found {
 			all = slices.Insert(all, i, unknown)
 		} else if len(all[i].GetVoters()) == 0 && all[i].GetLeader() == "" {
@@ -60,15 +62,16 @@ func AllShards(state *ControlState, nodes []*NodeStatus) []*ShardStatus {
 }
 
 func newer(a, b *ShardStatus) bool {
-	knows := func(s *ShardStatus) int { return min(1, len(s.GetLeader())) }
+	knowsLeader := func(s *ShardStatus) int { return min(1, len(s.GetLeader())) }
 	leads := func(s *ShardStatus) int {
 		if s.GetState() == "leader" {
 			return 1
 		}
 		return 0
 	}
+
 	return cmp.Or(
-		cmp.Compare(a.GetTerm(), b.GetTerm()), cmp.Compare(knows(a), knows(b)),
+		cmp.Compare(a.GetTerm(), b.GetTerm()), cmp.Compare(knowsLeader(a), knowsLeader(b)),
 		cmp.Compare(leads(a), leads(b)), cmp.Compare(a.GetAppliedIndex(), b.GetAppliedIndex()),
 	) > 0
 }

@@ -16,10 +16,13 @@ func DiffStates(from, to *ControlState) *StateChange {
 	for i, e := range change.EdgesGone {
 		change.EdgesGone[i] = &Edge{Incarnation: e.GetIncarnation()}
 	}
+
 	if version := to.GetSanctions().GetVersion(); version > from.GetSanctions().GetVersion() {
 		change.SanctionsVersion = version
 		change.Sanctions, change.SanctionsGone = DiffPatternSanctions(from.GetSanctions(), to.GetSanctions())
 	}
+
+	// Every other field that differs is sent whole.
 	prev, next := from.ProtoReflect(), to.ProtoReflect()
 	fields := next.Descriptor().Fields()
 	for i := range fields.Len() {
@@ -32,6 +35,7 @@ func DiffStates(from, to *ControlState) *StateChange {
 		change.Fields = append(change.Fields, uint32(f.Number()))
 		copyField(change.Values.ProtoReflect(), next, f)
 	}
+
 	if len(change.Fields) == 1 && len(change.Edges)+len(change.EdgesGone) == 0 && change.SanctionsVersion == 0 {
 		return nil
 	}
@@ -53,6 +57,7 @@ func (c *StateChange) ApplyTo(state *ControlState) *ControlState {
 			copyField(next.ProtoReflect(), c.GetValues().ProtoReflect(), f)
 		}
 	}
+
 	next.Edges = patchSorted(next.GetEdges(), c.GetEdges(), c.GetEdgesGone(), compareEdges)
 	if version := c.GetSanctionsVersion(); version != 0 {
 		list := patchSorted(next.GetSanctions().GetSanctions(), c.GetSanctions(), c.GetSanctionsGone(), CompareSanctions)
@@ -92,9 +97,11 @@ func diffSorted[M proto.Message](from, to []M, compare func(a, b M) int) (put, g
 	for len(from) > 0 && len(to) > 0 {
 		switch order := compare(from[0], to[0]); {
 		case order < 0:
-			gone, from = append(gone, from[0]), from[1:]
+			gone = append(gone, from[0])
+			from = from[1:]
 		case order > 0:
-			put, to = append(put, to[0]), to[1:]
+			put = append(put, to[0])
+			to = to[1:]
 		default:
 			if !proto.Equal(from[0], to[0]) {
 				put = append(put, to[0])
@@ -110,6 +117,7 @@ func patchSorted[M any](list, put, gone []M, compare func(a, b M) int) []M {
 	if len(put)+len(gone) == 0 {
 		return list
 	}
+
 	list = slices.Clone(list)
 	for _, m := range gone {
 		if i, found := slices.BinarySearchFunc(list, m, compare); found {

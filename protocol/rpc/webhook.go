@@ -158,6 +158,7 @@ func CheckWebhook(w *Webhook) error {
 	if err := CheckWebhookName(w.GetName()); err != nil {
 		return err
 	}
+
 	_, host, found := strings.Cut(w.GetUrl(), "://")
 	switch {
 	case !found || !strings.HasPrefix(w.Url, "https://") && !strings.HasPrefix(w.Url, "http://") || host == "" || strings.HasPrefix(host, "/"):
@@ -177,11 +178,13 @@ func CheckWebhook(w *Webhook) error {
 	case len(w.Off) > maxWebhookMessage || !utf8.ValidString(w.Off):
 		return fmt.Errorf("webhook %s: the reason why it is off must be valid UTF-8 of at most %d bytes", w.Name, maxWebhookMessage)
 	}
+
 	for _, pattern := range w.Rooms {
 		if pattern == "" || len(pattern) > MaxPattern || !utf8.ValidString(pattern) {
 			return fmt.Errorf("webhook %s: pattern %.80q must be valid UTF-8 of 1 to %d bytes; * matches every room, and so does no pattern at all", w.Name, pattern, MaxPattern)
 		}
 	}
+
 	for i, kind := range w.Events {
 		switch {
 		case !slices.Contains(EventTypes(), kind):
@@ -190,6 +193,7 @@ func CheckWebhook(w *Webhook) error {
 			return fmt.Errorf("webhook %s: event %s is named twice", w.Name, kind)
 		}
 	}
+
 	if err := checkHeaders(w); err != nil {
 		return fmt.Errorf("webhook %s: %w", w.Name, err)
 	}

@@ -25,12 +25,14 @@ func (w *Webhook) WithoutSecrets() *Webhook {
 	for _, h := range out.Headers {
 		h.Value = Redacted
 	}
+
 	scheme, user, host, rest := splitURL(w.Url)
 	if name, password, _ := strings.Cut(user, ":"); password != "" {
 		user = name + ":" + Redacted + "@"
 	} else if user != "" { // some services take a token as the user's name
 		user = Redacted + "@"
 	}
+
 	if path, query, ok := strings.Cut(rest, "?"); ok && query != "" {
 		parameters := strings.Split(query, "&")
 		for i, p := range parameters {
@@ -41,6 +43,7 @@ func (w *Webhook) WithoutSecrets() *Webhook {
 		}
 		rest = path + "?" + strings.Join(parameters, "&")
 	}
+
 	out.Url = scheme + "://" + user + host + rest
 	return out
 }
@@ -69,12 +72,16 @@ func checkHeaders(w *Webhook) error {
 	if len(w.Headers) > MaxWebhookHeaders {
 		return fmt.Errorf("%d headers; the limit is %d", len(w.Headers), MaxWebhookHeaders)
 	}
+
 	notInName := func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r) } // RFC 9110, 5.6.2
 	notInValue := func(r rune) bool { return r < ' ' || r > '~' }
 	_, user, _, _ := splitURL(w.Url)
-	size, seen := 0, []string{}
+
+	size := 0
+	seen := []string{}
 	for i, h := range w.Headers {
-		name, value := strings.ToLower(h.GetName()), h.GetValue()
+		name := strings.ToLower(h.GetName())
+		value := h.GetValue()
 		switch {
 		case name == "" || strings.ContainsFunc(h.GetName(), notInName):
 			return fmt.Errorf("header %d has no valid name; use letters, digits and -, as in X-Api-Key", i+1)
@@ -87,8 +94,10 @@ func checkHeaders(w *Webhook) error {
 		case name == "authorization" && user != "":
 			return errors.New("both the URL and the header Authorization have credentials, and only one can be sent; remove the other")
 		}
-		size, seen = size+len(name)+len(value), append(seen, name)
+		size = size + len(name) + len(value)
+		seen = append(seen, name)
 	}
+
 	if size > MaxWebhookHeaderBytes {
 		return fmt.Errorf("the headers have %d bytes; the limit is %d", size, MaxWebhookHeaderBytes)
 	}

@@ -86,14 +86,17 @@ func (o Options) Dial(log io.Writer, more ...grpc.DialOption) (*grpc.ClientConn,
 	if o.Server == "" {
 		return nil, ops.Usagef("--server is empty; use HOST:PORT of a core node")
 	}
+
 	target := "passthrough:///" + o.Server
 	if strings.Contains(o.Server, ",") {
 		nodes, err := listResolver(o.Server)
 		if err != nil {
 			return nil, &ops.UsageError{Err: err}
 		}
-		target, more = nodes.Scheme()+":///core", append(more, grpc.WithResolvers(nodes))
+		target = nodes.Scheme() + ":///core"
+		more = append(more, grpc.WithResolvers(nodes))
 	}
+
 	creds, err := pki.Load(o.TLS, slog.New(slog.NewTextHandler(log, nil)))
 	if err != nil {
 		return nil, cli.SuggestSudo(fmt.Errorf("%w; name the operator's directory with --tls, or create one: barrage cert issue --role operator", err))
@@ -113,6 +116,7 @@ func listResolver(list string) (resolver.Builder, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var state resolver.State
 	for _, server := range servers {
 		state.Addresses = append(state.Addresses, resolver.Address{Addr: server, ServerName: server})

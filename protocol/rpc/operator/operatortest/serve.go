@@ -41,20 +41,23 @@ func Serve(t *testing.T, o rpc.OperatorServer) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	mine, err := ca.Issue(pki.Operator, "ann", nil, time.Hour)
+
+	operatorCert, err := ca.Issue(pki.Operator, "ann", nil, time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}
 	dir := filepath.Join(t.TempDir(), "operator")
-	if err := mine.Write(dir); err != nil {
+	if err := operatorCert.Write(dir); err != nil {
 		t.Fatal(err)
 	}
+
 	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(creds.ServerConfig("h2"))))
 	rpc.RegisterOperatorServer(server, o)
+
 	done := make(chan error, 1)
 	go func() { done <- server.Serve(listener) }()
 	t.Cleanup(func() {
