@@ -47,6 +47,7 @@ func NewKey(algorithm string) (private, public []byte, err error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("make %s key: %w", algorithm, err)
 	}
+
 	priv, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return nil, nil, fmt.Errorf("encode %s key: %w", algorithm, err)
@@ -67,6 +68,7 @@ func ParsePrivate(text []byte) (key any, algorithm string, err error) {
 		secret, err := parseSecret(text)
 		return secret, HS256, err
 	}
+
 	switch block.Type {
 	case "PRIVATE KEY":
 		key, err = x509.ParsePKCS8PrivateKey(block.Bytes)
@@ -80,6 +82,7 @@ func ParsePrivate(text []byte) (key any, algorithm string, err error) {
 	if err != nil {
 		return nil, "", err
 	}
+
 	signer, ok := key.(crypto.Signer)
 	if !ok {
 		return nil, "", fmt.Errorf("%T cannot sign", key)
@@ -103,6 +106,7 @@ func ParsePublic(text []byte, algorithm string) (any, error) {
 	if block == nil {
 		return nil, errors.New("no PEM block; want a PUBLIC KEY")
 	}
+
 	var key any
 	var err error
 	switch block.Type {
@@ -119,12 +123,13 @@ func ParsePublic(text []byte, algorithm string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	is, err := AlgorithmOf(key)
+
+	keyAlgorithm, err := AlgorithmOf(key)
 	if err != nil {
 		return nil, err
 	}
-	if is != algorithm {
-		return nil, fmt.Errorf("the key is for %s, not %s", is, algorithm)
+	if keyAlgorithm != algorithm {
+		return nil, fmt.Errorf("the key is for %s, not %s", keyAlgorithm, algorithm)
 	}
 	return key, nil
 }

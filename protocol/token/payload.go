@@ -35,6 +35,7 @@ func (p *Payload) UnmarshalJSON(text []byte) error {
 	if err := json.Unmarshal(text, &claims); err != nil {
 		return err
 	}
+
 	var grants []object
 	var profile, tags json.RawMessage
 	fields := [...]struct {
@@ -57,14 +58,18 @@ func (p *Payload) UnmarshalJSON(text []byte) error {
 		{"profile", &profile, true},
 		{"tags", &tags, true},
 	}
+
 	for _, f := range fields {
 		if err := decode(claims[f.name], f.into); err != nil && !f.lenient {
 			return fmt.Errorf("%s: %w", f.name, err)
 		}
 		delete(claims, f.name)
 	}
+
 	p.Profile, p.BadProfile = readProfile(profile)
 	p.Tags, p.BadTags = readTags(tags)
+
+	// The remaining claims are unknown. Look for one that seems meant for Barrage.
 	p.Misnamed = nil
 	for name, value := range claims {
 		if grants == nil && bytes.Contains(value, []byte(`"pattern"`)) {
@@ -76,6 +81,7 @@ func (p *Payload) UnmarshalJSON(text []byte) error {
 			}
 		}
 	}
+
 	var err error
 	p.Rooms, err = readGrants(grants)
 	return err

@@ -53,9 +53,11 @@ func readProfile(text json.RawMessage) (_ *Profile, leftOut error) {
 	if len(text) > 0 && json.Unmarshal(text, &members) != nil {
 		return nil, errors.New("it must be an object with badges, color or avatar; the URL of OpenID Connect is not used")
 	}
+
 	var p Profile
 	for _, name := range slices.Sorted(maps.Keys(members)) {
-		value, next := members[name], p
+		value := members[name]
+		next := p
 		var err error
 		switch word, isString := value.(string); {
 		case value == nil:
@@ -75,10 +77,12 @@ func readProfile(text json.RawMessage) (_ *Profile, leftOut error) {
 				p = next
 			}
 		}
+
 		if leftOut == nil {
 			leftOut = err
 		}
 	}
+
 	if p.Wire() == nil {
 		return nil, leftOut
 	}

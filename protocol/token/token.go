@@ -143,6 +143,7 @@ func (c *Claims) Check() error {
 	if err := checkTags(c.Tags); err != nil {
 		return fmt.Errorf("tags: %w", err)
 	}
+
 	for _, g := range c.Rooms {
 		if g.Pattern == "" || len(g.Pattern) > protocol.MaxRoomName {
 			return fmt.Errorf("rooms: a pattern has 1 to %d bytes, not %d", protocol.MaxRoomName, len(g.Pattern))
@@ -154,6 +155,7 @@ func (c *Claims) Check() error {
 			return fmt.Errorf("rooms: a grant has at most %d verbs", 2*len(Verbs()))
 		}
 	}
+
 	for name, date := range map[string]*jwt.NumericDate{"exp": c.ExpiresAt, "nbf": c.NotBefore} {
 		if date != nil && (date.Before(time.Unix(0, 0)) || date.After(latest)) {
 			return fmt.Errorf("%s is not a date between 1970 and 9999 in seconds", name)
@@ -189,6 +191,7 @@ func Role(grants []Grant, room string) string {
 			}
 		}
 	}
+
 	switch {
 	case owner:
 		return protocol.RoleOwner
@@ -205,10 +208,12 @@ func Sign(c Claims, algorithm string, key any, id string) (string, error) {
 	if err := c.Check(); err != nil {
 		return "", err
 	}
+
 	method := jwt.GetSigningMethod(algorithm)
 	if method == nil || !slices.Contains(Algorithms(), Canonical(algorithm)) {
 		return "", fmt.Errorf("algorithm %q: use one of %v", algorithm, Algorithms())
 	}
+
 	t := jwt.NewWithClaims(method, &c)
 	if id != "" {
 		t.Header["kid"] = id

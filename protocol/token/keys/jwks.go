@@ -61,6 +61,7 @@ func ParseSet(text []byte, secrets bool) (keys []Key, skipped []string, err erro
 	if len(set.Keys) == 0 {
 		return nil, nil, fmt.Errorf("%w: its list of keys is empty", ErrNoKeys)
 	}
+
 	for n, raw := range set.Keys {
 		if len(keys) == token.MaxKeys {
 			skipped = append(skipped, fmt.Sprintf("the last %d keys: only the first %d are used", len(set.Keys)-n, token.MaxKeys))
@@ -74,6 +75,7 @@ func ParseSet(text []byte, secrets bool) (keys []Key, skipped []string, err erro
 			skipped = append(skipped, fmt.Sprintf("key %d: %v", n+1, err))
 		}
 	}
+
 	if len(keys) == 0 {
 		return nil, skipped, fmt.Errorf("%w: %s", ErrNoKeys, strings.Join(skipped, "; "))
 	}
@@ -104,10 +106,12 @@ func parseKey(raw json.RawMessage, secrets bool) (Key, error) {
 	if len(j.ID) > MaxID {
 		return Key{}, fmt.Errorf("its id has %d bytes; the limit is %d", len(j.ID), MaxID)
 	}
+
 	material, err := j.material()
 	if err != nil {
 		return Key{}, err
 	}
+
 	algorithm := token.HS256
 	if _, secret := material.([]byte); !secret {
 		if algorithm, err = token.AlgorithmOf(material); err != nil {
@@ -134,6 +138,7 @@ func (j *jwk) material() (any, error) {
 		if err := errors.Join(errX, errY); err != nil {
 			return nil, err
 		}
+
 		point := append(append([]byte{4}, x...), y...)
 		k, err := ecdsa.ParseUncompressedPublicKey(elliptic.P256(), point)
 		if err != nil {
@@ -146,6 +151,7 @@ func (j *jwk) material() (any, error) {
 		if err := errors.Join(errN, errE); err != nil {
 			return nil, err
 		}
+
 		exponent := new(big.Int).SetBytes(e)
 		if len(n) > token.MaxRSA/8 || !exponent.IsInt64() || exponent.Int64() < 3 || exponent.Int64() >= 1<<31 || exponent.Bit(0) == 0 {
 			return nil, errors.New("its modulus or exponent is out of range")

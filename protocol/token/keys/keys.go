@@ -61,6 +61,7 @@ func Read(files []string, set string, log *slog.Logger) ([]Key, error) {
 		if err != nil {
 			return nil, fmt.Errorf("key file %s: %w", path, err)
 		}
+
 		for _, why := range skipped {
 			log.Warn("key not used", "file", path, "reason", why)
 		}
@@ -68,6 +69,7 @@ func Read(files []string, set string, log *slog.Logger) ([]Key, error) {
 			all = append(all, Key{id, algorithm, material})
 		}
 	}
+
 	if set == "" {
 		return all, nil
 	}
@@ -79,6 +81,7 @@ func Read(files []string, set string, log *slog.Logger) ([]Key, error) {
 	if err != nil {
 		return all, fmt.Errorf("key set %s: %w", set, err)
 	}
+
 	for _, why := range skipped {
 		log.Warn("key not used", "file", set, "reason", why)
 	}

@@ -18,6 +18,7 @@ func ParseFile(text []byte, algorithm string) (found []any, skipped []string, er
 		return nil, nil, err
 	}
 	found = []any{first}
+
 	block, rest := pem.Decode(text)
 	blocks := 0
 	for block != nil {
@@ -25,6 +26,7 @@ func ParseFile(text []byte, algorithm string) (found []any, skipped []string, er
 		if block, rest = pem.Decode(rest); block == nil {
 			break
 		}
+
 		key, err := token.ParsePublic(pem.EncodeToMemory(block), algorithm)
 		switch {
 		case block.Type == "CERTIFICATE":
@@ -38,6 +40,7 @@ func ParseFile(text []byte, algorithm string) (found []any, skipped []string, er
 		}
 		found = append(found, key)
 	}
+
 	if bytes.Count(text, []byte("-----BEGIN")) > blocks { // pem.Decode passes over such blocks
 		skipped = append(skipped, "a PEM block is damaged or incomplete")
 	}

@@ -26,11 +26,13 @@ func newIssuer(cfg keys.Issuer, o Options, log *slog.Logger) (*issuer, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	i := &issuer{cfg: cfg}
 	i.fixed.Store(&fixed)
 	if cfg.JWKSURL == "" {
 		return i, nil
 	}
+
 	source := keys.NewRemote(cfg.JWKSURL, nil)
 	if !o.AnyAddress || len(cfg.JWKSAllow) > 0 {
 		guarded, err := keys.NewGuarded(cfg.JWKSURL, cfg.JWKSAllow)
@@ -54,6 +56,7 @@ func (i *issuer) reload(log *slog.Logger) {
 	default:
 		log.Error("could not reload the keys of a token issuer; still using the old ones", "issuer", i.cfg.Issuer, "error", err)
 	}
+
 	if i.remote != nil {
 		i.remote.again()
 	}
@@ -70,6 +73,7 @@ func (i *issuer) keys(name KeyName) (set jwt.VerificationKeySet, version uint64,
 			set.Keys = append(set.Keys, fetched...)
 		}
 	}
+
 	switch n := len(set.Keys); {
 	case n == 0:
 		err = errUnknownKey

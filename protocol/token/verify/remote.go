@@ -50,9 +50,15 @@ type remoteSet struct {
 
 func newRemoteSet(f *keys.Remote, refresh, maxAge time.Duration, now func() time.Time, log *slog.Logger) *remoteSet {
 	r := &remoteSet{
-		fetch: f, refresh: refresh, maxAge: maxAge, now: now, log: log.With("jwks", f.URL),
-		done: make(chan struct{}), wanted: make(chan struct{}, 1),
-		round: make(chan struct{}), unknown: map[string]time.Time{},
+		fetch:   f,
+		refresh: refresh,
+		maxAge:  maxAge,
+		now:     now,
+		log:     log.With("jwks", f.URL),
+		done:    make(chan struct{}),
+		wanted:  make(chan struct{}, 1),
+		round:   make(chan struct{}),
+		unknown: map[string]time.Time{},
 	}
 	r.begin() // tokens that arrive now wait for the first fetch
 	return r
@@ -67,7 +73,8 @@ func (r *remoteSet) begin() {
 
 func (r *remoteSet) beginLocked() {
 	if !r.fetching {
-		r.fetching, r.tried = true, r.now()
+		r.fetching = true
+		r.tried = r.now()
 	}
 }
 
@@ -104,6 +111,7 @@ func (r *remoteSet) run(ctx context.Context) {
 			r.logFailure(err)
 			wait = min(minFetchGap, r.refresh)
 		}
+
 		select {
 		case <-ctx.Done():
 			return
@@ -133,21 +141,25 @@ func (r *remoteSet) fetchOnce(ctx context.Context) error {
 	r.mu.Lock()
 	r.outdated = false
 	r.mu.Unlock()
+
 	found, skipped, err := r.fetch.Fetch(ctx)
 	for _, why := range skipped {
 		r.log.Info("key not used", "reason", why)
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.failure = err
 	if err == nil || errors.Is(err, keys.ErrNoKeys) {
 		r.replace(found)
 	}
+
 	r.fetching = false
 	if r.outdated { // tokens with unknown keys go on waiting
 		r.request()
 		return err
 	}
+
 	close(r.round)
 	r.round = make(chan struct{})
 	return err
@@ -161,7 +173,8 @@ func (r *remoteSet) replace(found []keys.Key) {
 	for _, k := range found {
 		delete(r.unknown, k.ID)
 	}
-	r.keys, r.fetched = found, r.now()
+	r.keys = found
+	r.fetched = r.now()
 	r.version++
 }
 
@@ -206,6 +219,7 @@ func (r *remoteSet) requestFor(id string) (round <-chan struct{}, retryAfter tim
 	if r.usable() && now.Before(r.unknown[id]) {
 		return nil, minFetchGap
 	}
+
 	if !r.fetching {
 		if gap := r.tried.Add(minFetchGap).Sub(now); gap > 0 {
 			return nil, gap

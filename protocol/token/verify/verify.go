@@ -54,6 +54,7 @@ func New(o Options, log *slog.Logger) (*Verifier, error) {
 	if !o.AllowNoExpiry {
 		rules = append(rules, jwt.WithExpirationRequired())
 	}
+
 	v := &Verifier{issuers: map[string]*issuer{}, parser: jwt.NewParser(rules...), log: log}
 	for _, cfg := range o.Issuers {
 		i, err := newIssuer(cfg, o, log)
@@ -94,6 +95,7 @@ func (v *Verifier) Verify(ctx context.Context, raw string) (*token.Payload, *Ref
 	if strings.Count(raw, ".") != 2 {
 		return nil, Refuse("malformed", "the token is not a signed JWT of three parts")
 	}
+
 	a := v.parse(raw)
 	if a.needsOtherKey() && a.from.remote != nil {
 		changed, r := a.from.remote.update(ctx, a.key, a.version)
@@ -107,6 +109,7 @@ func (v *Verifier) Verify(ctx context.Context, raw string) (*token.Payload, *Ref
 	if a.err != nil {
 		return nil, classify(a.err, a.parsed, raw)
 	}
+
 	if r := a.from.checkRecipient(&a.claims); r != nil {
 		return nil, r
 	}
@@ -168,6 +171,7 @@ func KeyOf(t *jwt.Token) (KeyName, error) {
 			return KeyName{}, Refuse("malformed", "the token's header has %q, which is not supported", parameter)
 		}
 	}
+
 	id, isString := t.Header["kid"].(string)
 	if !isString && t.Header["kid"] != nil {
 		return KeyName{}, Refuse("malformed", "the token's key id (kid) is not a string")
