@@ -37,10 +37,12 @@ const (
 func flagTags(s string) int {
 	tags := 0
 	for i, r := range s {
+		isTagDigit := r >= '\U000e0030' && r <= '\U000e0039'
+		isTagLetter := r >= '\U000e0061' && r <= '\U000e007a'
 		switch {
 		case r == cancelTag && tags > 0:
 			return i + utf8.RuneLen(r)
-		case tags < maxFlagTags && (r >= '\U000e0030' && r <= '\U000e0039' || r >= '\U000e0061' && r <= '\U000e007a'):
+		case tags < maxFlagTags && (isTagDigit || isTagLetter):
 			tags++
 		default:
 			return 0
@@ -60,10 +62,12 @@ type cleaner struct {
 	full   bool
 }
 
+// take appends the code point r, whose bytes are text. Spaces and joiners wait for the next visible character.
 func (c *cleaner) take(r rune, text string) {
 	switch {
 	case unicode.IsSpace(r):
-		c.space, c.joiner = len(c.out) > 0, ""
+		c.space = len(c.out) > 0
+		c.joiner = ""
 		return
 	case r == zeroWidthJoiner || r == zeroWidthNonJoiner:
 		if len(c.out) > 0 && !c.space {
@@ -73,40 +77,49 @@ func (c *cleaner) take(r rune, text string) {
 	case !unicode.IsPrint(r) || r == utf8.RuneError: // RuneError replaces text that was already lost
 		return
 	}
+
 	c.marks = countMarks(c.marks, r)
 	if c.marks > maxMarks {
 		return
 	}
-	begins := c.begins(r)
+
+	startsCharacter := c.begins(r)
 	if c.space {
 		text = " " + text
 	} else {
 		text = c.joiner + text
 	}
+
 	if len(c.out)+len(text) > MaxName {
-		if !begins && c.begin > 0 {
+		// Do not leave a part of a character at the end.
+		if !startsCharacter && c.begin > 0 {
 			c.out = []byte(strings.TrimSuffix(string(c.out[:c.begin]), " "))
 		}
 		c.full = true
 		return
 	}
-	if begins {
+
+	if startsCharacter {
 		c.begin = len(c.out)
 	}
 	c.out = append(c.out, text...)
-	c.space, c.joiner = false, ""
+	c.space = false
+	c.joiner = ""
 }
 
 // begins reports whether people see r as a new character and not as a part of the
 // previous one. This approximates the grapheme clusters of Unicode (UAX #29).
 func (c *cleaner) begins(r rune) bool {
-	second := c.region && !c.space
-	c.region = r >= '\U0001f1e6' && r <= '\U0001f1ff' && !second
+	// A country's flag is a pair of regional indicators.
+	isIndicator := r >= '\U0001f1e6' && r <= '\U0001f1ff'
+	followsFirstHalf := c.region && !c.space
+	c.region = isIndicator && !followsFirstHalf
+
 	switch {
 	case c.space:
 		return true
-	case r >= '\U0001f1e6' && r <= '\U0001f1ff':
-		return !second
+	case isIndicator:
+		return !followsFirstHalf
 	case r >= '\U0001f3fb' && r <= '\U0001f3ff': // skin tones
 		return false
 	}

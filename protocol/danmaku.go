@@ -82,6 +82,7 @@ func AppendDanmaku(dst []byte, d *wire.Danmaku) []byte {
 	if d == nil {
 		return dst
 	}
+
 	b := make([]byte, 0, MaxDanmaku)
 	b = appendNumber(b, 1<<3, uint64(d.AtMs))
 	if d.Mode != ModeScroll {
@@ -99,11 +100,13 @@ func AppendDanmaku(dst []byte, d *wire.Danmaku) []byte {
 
 // danmakuField returns the encoded Danmaku of a body. ok is false if it has none.
 func danmakuField(body []byte) (encoded []byte, ok bool) {
+	// Skip the fields before it, whose tags have one byte.
 	for len(body) > 1 && body[0] < 0x80 {
 		if _, body, ok = consumeText(body); !ok {
 			return nil, false
 		}
 	}
+
 	if len(body) <= len(danmakuTag) || string(body[:len(danmakuTag)]) != danmakuTag {
 		return nil, false
 	}
@@ -136,6 +139,7 @@ func PlaceOf(body []byte) (p Place, ok bool) {
 	if !ok {
 		return p, false
 	}
+
 	eachField(encoded, func(tag byte, number uint64, bytes []byte) {
 		switch tag {
 		case 1 << 3:

@@ -26,23 +26,27 @@ func DecodeClient(enc Encoding, frame []byte) (*wire.ClientFrame, error) {
 	if len(frame) > MaxClientFrame {
 		return nil, Errorf(TooLarge, "a frame of %d bytes; the limit is %d", len(frame), MaxClientFrame)
 	}
+
 	// Every field of ClientFrame but the id is a message.
 	if enc == Proto && !noGroups(frame, 1) {
 		return nil, Errorf(Malformed, "not a protobuf message")
 	}
+
 	f := new(wire.ClientFrame)
-	if whole, err := decode(enc, frame, f); err != nil {
-		if whole {
+	if wellFormed, err := decode(enc, frame, f); err != nil {
+		if wellFormed {
 			return remains(enc, frame), err
 		}
 		return nil, err
 	}
+
 	switch f.Command.(type) {
 	case nil:
 		return f, Errorf(Unsupported, "this server does not support the command")
 	case *wire.ClientFrame_HeartbeatAck:
 		return f, nil
 	}
+
 	if enc == JSON && f.Id > MaxSeq {
 		return nil, Errorf(Malformed, "an id must not be larger than 2^53-1")
 	}
@@ -65,18 +69,19 @@ func DecodeServer(enc Encoding, frame []byte) (*wire.ServerFrame, error) {
 	return f, nil
 }
 
-// decode reads a frame. whole reports that the frame is well formed, even if its content
+// decode reads a frame. wellFormed reports that the frame's syntax is valid, even if its content
 // is invalid.
-func decode(enc Encoding, frame []byte, m proto.Message) (whole bool, err error) {
+func decode(enc Encoding, frame []byte, m proto.Message) (wellFormed bool, err error) {
 	if enc == JSON {
-		if whole, err := checkJSON(frame); err != nil {
-			return whole, err
+		if wellFormed, err := checkJSON(frame); err != nil {
+			return wellFormed, err
 		}
 		if err := unmarshalJSON.Unmarshal(frame, m); err != nil {
 			return true, Errorf(Malformed, "the JSON object does not fit the schema")
 		}
 		return true, nil
 	}
+
 	if err := unmarshal.Unmarshal(frame, m); err != nil {
 		return true, Errorf(Malformed, "the protobuf message does not fit the schema")
 	}
@@ -93,6 +98,7 @@ func noGroups(b []byte, levels int) bool {
 			return false
 		}
 		b = b[n:]
+
 		n = protowire.ConsumeFieldValue(num, kind, b)
 		if n < 0 {
 			return false

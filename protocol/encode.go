@@ -121,18 +121,34 @@ func AppendError(dst []byte, enc Encoding, id uint64, err *Error) []byte {
 // WireError converts err to its wire message.
 func WireError(err *Error) *wire.Error {
 	return &wire.Error{
-		Code: uint32(err.Code), Name: err.Code.Name(), Message: err.Message, Temporary: err.Code.Temporary(),
-		RetryAfterMs: uint64(max(err.RetryAfter, 0)), Seq: err.Seq, First: err.First, Head: err.Head, Epoch: err.Epoch,
-		Sanction: err.Sanction, Rule: err.Rule, Item: err.Item,
+		Code:         uint32(err.Code),
+		Name:         err.Code.Name(),
+		Message:      err.Message,
+		Temporary:    err.Code.Temporary(),
+		RetryAfterMs: uint64(max(err.RetryAfter, 0)),
+		Seq:          err.Seq,
+		First:        err.First,
+		Head:         err.Head,
+		Epoch:        err.Epoch,
+		Sanction:     err.Sanction,
+		Rule:         err.Rule,
+		Item:         err.Item,
 	}
 }
 
 // FromWire converts a wire message back to an Error.
 func FromWire(e *wire.Error) *Error {
 	return &Error{
-		Code: Code(e.GetCode()), Message: e.GetMessage(), RetryAfter: int64(min(e.GetRetryAfterMs(), MaxSeq)),
-		Seq: e.GetSeq(), First: e.GetFirst(), Head: e.GetHead(), Epoch: e.GetEpoch(), Sanction: e.GetSanction(),
-		Rule: e.GetRule(), Item: e.GetItem(),
+		Code:       Code(e.GetCode()),
+		Message:    e.GetMessage(),
+		RetryAfter: int64(min(e.GetRetryAfterMs(), MaxSeq)),
+		Seq:        e.GetSeq(),
+		First:      e.GetFirst(),
+		Head:       e.GetHead(),
+		Epoch:      e.GetEpoch(),
+		Sanction:   e.GetSanction(),
+		Rule:       e.GetRule(),
+		Item:       e.GetItem(),
 	}
 }
 

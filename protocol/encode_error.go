@@ -21,7 +21,10 @@ func (e *Error) plain() bool {
 }
 
 func appendPlainError(dst []byte, enc Encoding, id uint64, e *Error) []byte {
-	code, name, retry := uint64(e.Code), e.Code.Name(), uint64(max(e.RetryAfter, 0))
+	code := uint64(e.Code)
+	name := e.Code.Name()
+	retry := uint64(max(e.RetryAfter, 0))
+
 	if enc == Proto {
 		dst = appendFrameHead(dst, id, errorTag, numberLen(code)+fieldLen(len(name))+fieldLen(len(e.Message))+numberLen(1)+numberLen(retry))
 		dst = appendNumber(dst, errorCodeTag, code)
@@ -30,6 +33,7 @@ func appendPlainError(dst []byte, enc Encoding, id uint64, e *Error) []byte {
 		dst = appendNumber(dst, errorTemporaryTag, 1)
 		return appendNumber(dst, errorRetryTag, retry)
 	}
+
 	dst = strconv.AppendUint(append(dst, `{"id":`...), id, 10)
 	dst = strconv.AppendUint(append(dst, `,"error":{"code":`...), code, 10)
 	dst = appendJSONString(append(dst, `,"name":`...), name)

@@ -51,25 +51,29 @@ func appendFactsJSON(dst, b []byte) ([]byte, bool) {
 }
 
 // appendProfileJSON converts an encoded profile. Its fields must be in the order of the schema.
+// The result is like {"badges":["gold"],"color":"#1e90ff"}.
 func appendProfileJSON(dst, profile []byte) ([]byte, bool) {
 	dst = append(dst, '{')
 	for number, name := range [...]string{`"badges":[`, `"color":`, `"avatar":`} {
-		tag, list := byte(protowire.EncodeTag(protowire.Number(number+1), protowire.BytesType)), number == 0
-		n := 0
-		for ; len(profile) > 0 && profile[0] == tag && (list || n == 0); n++ {
+		tag := byte(protowire.EncodeTag(protowire.Number(number+1), protowire.BytesType))
+		repeated := number == 0
+		values := 0
+		for ; len(profile) > 0 && profile[0] == tag && (repeated || values == 0); values++ {
 			text, rest, ok := consumeText(profile)
 			if !ok {
 				return dst, false
 			}
+
 			if dst[len(dst)-1] != '{' {
 				dst = append(dst, ',')
 			}
-			if n == 0 {
+			if values == 0 {
 				dst = append(dst, name...)
 			}
-			dst, profile = appendJSONString(dst, text), rest
+			dst = appendJSONString(dst, text)
+			profile = rest
 		}
-		if list && n > 0 {
+		if repeated && values > 0 {
 			dst = append(dst, ']')
 		}
 	}

@@ -19,6 +19,7 @@ func checkJSON(frame []byte) (whole bool, err error) {
 	if !utf8.Valid(frame) {
 		return false, Errorf(Malformed, "a JSON frame must be valid UTF-8")
 	}
+
 	c := jsonChecker{in: frame}
 	c.space()
 	if c.peek() != '{' {
@@ -29,6 +30,7 @@ func checkJSON(frame []byte) (whole bool, err error) {
 	if c.err == "" && c.at < len(c.in) {
 		c.err = "a JSON frame must be one object on a line of its own"
 	}
+
 	switch {
 	case c.err != "":
 		return false, Errorf(Malformed, "%s (at byte %d)", c.err, c.at)
@@ -83,7 +85,8 @@ func (c *jsonChecker) fail(err string) {
 // noteFlaw records a value that is valid JSON but not allowed. Parsing continues.
 func (c *jsonChecker) noteFlaw(flaw string) {
 	if c.flaw == "" {
-		c.flaw, c.flawAt = flaw, c.at
+		c.flaw = flaw
+		c.flawAt = c.at
 	}
 }
 
@@ -108,12 +111,13 @@ func (c *jsonChecker) value(depth int) {
 
 func (c *jsonChecker) object(depth int) {
 	c.at++
-	var room [8][]byte
-	names := room[:0]
+	var nameBuffer [8][]byte
+	names := nameBuffer[:0]
 	c.space()
 	if c.take('}') {
 		return
 	}
+
 	for c.err == "" {
 		c.space()
 		if c.peek() != '"' {
@@ -133,6 +137,7 @@ func (c *jsonChecker) object(depth int) {
 			}
 		}
 		names = append(names, name)
+
 		c.space()
 		if !c.take(':') {
 			c.fail("a colon must follow a field name")
@@ -140,6 +145,7 @@ func (c *jsonChecker) object(depth int) {
 		}
 		c.space()
 		c.value(depth + 1)
+
 		c.space()
 		if c.take('}') {
 			return
@@ -156,6 +162,7 @@ func (c *jsonChecker) array(depth int) {
 	if c.take(']') {
 		return
 	}
+
 	for c.err == "" {
 		c.space()
 		c.value(depth + 1)
@@ -195,6 +202,7 @@ func (c *jsonChecker) str() (raw []byte, escaped bool) {
 	return nil, escaped
 }
 
+// escape skips an escape such as \n or \ud83d\ude00, and reports whether its syntax is valid.
 func (c *jsonChecker) escape() bool {
 	if c.at+1 >= len(c.in) {
 		return false
@@ -207,13 +215,16 @@ func (c *jsonChecker) escape() bool {
 	default:
 		return false
 	}
+
 	r, ok := c.unit()
 	if !ok || r < 0xd800 || r > 0xdfff {
 		return ok
 	}
-	behind := c.at
+
+	// A surrogate must be a high one that is followed by a low one.
+	afterFirstUnit := c.at
 	if low, ok := c.unit(); r > 0xdbff || !ok || low < 0xdc00 || low > 0xdfff {
-		c.at = behind
+		c.at = afterFirstUnit
 		c.noteFlaw("an escape is half of a surrogate pair; cut texts between whole characters")
 	}
 	return true
@@ -236,6 +247,7 @@ func (c *jsonChecker) number() {
 		c.fail("a number must be a plain integer")
 		return
 	}
+
 	v, err := strconv.ParseUint(string(digits), 10, 64)
 	switch next := c.peek(); {
 	case next == '.' || next == 'e' || next == 'E':

@@ -21,25 +21,28 @@ func appendJSON(dst []byte, m protoreflect.Message) []byte {
 
 // appendJSONFields appends m's members without the braces, and reports whether there were
 // any.
-func appendJSONFields(dst []byte, m protoreflect.Message) (out []byte, some bool) {
+func appendJSONFields(dst []byte, m protoreflect.Message) (out []byte, hasMembers bool) {
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
 		field := fields.Get(i)
 		if !m.Has(field) {
 			continue
 		}
-		if some {
+
+		if hasMembers {
 			dst = append(dst, ',')
 		}
-		some = true
+		hasMembers = true
 		dst = append(dst, '"')
 		dst = append(dst, field.Name()...)
 		dst = append(dst, '"', ':')
+
 		value := m.Get(field)
 		if !field.IsList() {
 			dst = appendJSONValue(dst, field, value)
 			continue
 		}
+
 		list := value.List()
 		dst = append(dst, '[')
 		for j := range list.Len() {
@@ -50,7 +53,7 @@ func appendJSONFields(dst []byte, m protoreflect.Message) (out []byte, some bool
 		}
 		dst = append(dst, ']')
 	}
-	return dst, some
+	return dst, hasMembers
 }
 
 func appendJSONValue(dst []byte, field protoreflect.FieldDescriptor, value protoreflect.Value) []byte {
@@ -77,7 +80,7 @@ const hexDigits = "0123456789abcdef"
 // appendJSONString appends s in quotes. Invalid UTF-8 becomes U+FFFD.
 func appendJSONString[T string | []byte](dst []byte, s T) []byte {
 	dst = append(dst, '"')
-	start := 0
+	start := 0 // s[start:i] needs no escaping, and is not copied yet
 	for i := 0; i < len(s); {
 		c := s[i]
 		if c < utf8.RuneSelf {
@@ -85,6 +88,7 @@ func appendJSONString[T string | []byte](dst []byte, s T) []byte {
 				i++
 				continue
 			}
+
 			dst = append(dst, s[start:i]...)
 			switch c {
 			case '"', '\\':
@@ -98,6 +102,7 @@ func appendJSONString[T string | []byte](dst []byte, s T) []byte {
 			start = i
 			continue
 		}
+
 		r, size := decodeRune(s[i:])
 		if r == utf8.RuneError && size == 1 {
 			dst = append(dst, s[start:i]...)
@@ -108,6 +113,7 @@ func appendJSONString[T string | []byte](dst []byte, s T) []byte {
 		}
 		i += size
 	}
+
 	dst = append(dst, s[start:]...)
 	return append(dst, '"')
 }
@@ -157,22 +163,25 @@ func appendRecordJSON(dst, message []byte) ([]byte, bool) {
 	if !parseBody(body, &fields) {
 		return dst, false
 	}
+
 	dst = append(dst, `{"seq":`...)
 	dst = strconv.AppendUint(dst, seq, 10)
 	if timeMS != 0 {
 		dst = append(dst, `,"time_ms":`...)
 		dst = strconv.AppendInt(dst, timeMS, 10)
 	}
+
 	for i, name := range bodyNames {
 		if name != "" && len(fields[i]) > 0 {
 			dst = append(dst, name...)
 			dst = appendJSONString(dst, fields[i])
 		}
 	}
-	if data := fields[7]; len(data) > 0 {
+	if data := fields[dataField]; len(data) > 0 {
 		dst = append(dst, `,"data":`...)
 		dst = appendJSONBytes(dst, data)
 	}
+
 	if mark.Retracts != 0 {
 		dst = append(dst, `,"retracts":`...)
 		dst = strconv.AppendUint(dst, mark.Retracts, 10)
@@ -194,6 +203,7 @@ func appendRecordJSON(dst, message []byte) ([]byte, bool) {
 	if mark.Moderator {
 		dst = append(dst, `,"moderator":true`...)
 	}
+
 	dst, ok = appendFactsJSON(dst, body)
 	_, _, body, _ = consumeFacts(body)
 	return append(appendDanmakuJSON(dst, body), '}'), ok
@@ -226,11 +236,12 @@ func appendReplyJSON(dst []byte, id uint64, name string, reply proto.Message, re
 		dst = strconv.AppendUint(dst, id, 10)
 		dst = append(dst, ',')
 	}
+
 	dst = append(dst, '"')
 	dst = append(dst, name...)
 	dst = append(dst, `":{`...)
-	dst, some := appendJSONFields(dst, reply.ProtoReflect())
-	return endWithRecords(dst, start, some, records)
+	dst, hasMembers := appendJSONFields(dst, reply.ProtoReflect())
+	return endWithRecords(dst, start, hasMembers, records)
 }
 
 // endWithRecords adds the member "messages" and closes body, frame and line.

@@ -80,15 +80,19 @@ func consumeMark(b []byte) (mark RecordMark, body []byte, ok bool) {
 		if n <= 0 {
 			return RecordMark{}, b, false
 		}
-		mark.Retracts, b = v, b[1+n:]
+		mark.Retracts = v
+		b = b[1+n:]
 	}
+
 	if len(b) > 0 && b[0] == goneTag {
 		text, rest, ok := consumeText(b)
 		if !ok {
 			return RecordMark{}, b, false
 		}
-		mark.Gone, b = goneText(text), rest
+		mark.Gone = goneText(text)
+		b = rest
 	}
+
 	mark.Reserved, b = consumeFlag(b, reservedTag)
 	mark.Shadow, b = consumeFlag(b, shadowTag)
 	if len(b) > 0 && b[0] == purgeTag {
@@ -96,13 +100,15 @@ func consumeMark(b []byte) (mark RecordMark, body []byte, ok bool) {
 		if !ok {
 			return RecordMark{}, b, false
 		}
-		mark.Purge, b = string(text), rest
+		mark.Purge = string(text)
+		b = rest
 	}
 	mark.Moderator, b = consumeFlag(b, moderatorTag)
+
 	// Refuse fields that are damaged, repeated or out of order: a copy of the record would read
 	// differently.
-	again := len(b) > 0 && (b[0] == retractsTag || b[0] == goneTag || b[0] == reservedTag || b[0] == shadowTag || b[0] == purgeTag || b[0] == moderatorTag)
-	return mark, b, !again
+	leftoverMarkField := len(b) > 0 && (b[0] == retractsTag || b[0] == goneTag || b[0] == reservedTag || b[0] == shadowTag || b[0] == purgeTag || b[0] == moderatorTag)
+	return mark, b, !leftoverMarkField
 }
 
 // consumeFlag splits a field of the type bool from the rest, if b begins with it. A damaged one stays.
@@ -199,14 +205,16 @@ func appendTombstone(dst, record []byte, named bool, rest []byte) ([]byte, error
 	if !ok || !parseBody(r.body, &fields) {
 		return dst, errDamaged
 	}
+
 	if !named {
-		fields[4] = nil
+		fields[nameField] = nil
 	}
 	r.mark.Gone = GoneRetracted
-	dst = appendRecordHead(dst, r.seq, r.timeMS, r.mark.size()+fieldLen(len(fields[3]))+fieldLen(len(fields[4]))+len(rest))
+
+	dst = appendRecordHead(dst, r.seq, r.timeMS, r.mark.size()+fieldLen(len(fields[senderField]))+fieldLen(len(fields[nameField]))+len(rest))
 	dst = r.mark.append(dst)
-	dst = appendField(dst, senderTag, fields[3])
-	return append(appendField(dst, nameTag, fields[4]), rest...), nil
+	dst = appendField(dst, senderTag, fields[senderField])
+	return append(appendField(dst, nameTag, fields[nameField]), rest...), nil
 }
 
 // AppendWithheld appends a replacement for users who may not read a record: only its seq

@@ -113,14 +113,16 @@ func CheckModerate(action, user string, seq, durationMS uint64, reason string) e
 	if err := CheckReason(reason); err != nil {
 		return err
 	}
+
 	a, _ := actions.Lookup(action)
-	ofUser, limit := a.Target == actions.User, maxDurationMS(a)
+	targetsUser := a.Target == actions.User
+	limit := maxDurationMS(a)
 	switch {
 	case !a.FromClient():
 		return Errorf(BadArgument, "the action must be %s", actions.List("or", actions.Action.FromClient))
-	case ofUser && CheckUser(user) != nil:
+	case targetsUser && CheckUser(user) != nil:
 		return Errorf(BadArgument, "%s needs a user id, as in the claim sub of a token, not %.70q", action, user)
-	case !ofUser && user != "":
+	case !targetsUser && user != "":
 		return Errorf(BadArgument, "%s takes no user", action)
 	case needsSeq(a) != (seq != 0) && !a.OptionalSeq:
 		return Errorf(BadArgument, "%s need the seq of a message; other actions take none", actions.List("and", needsSeq))
@@ -157,6 +159,7 @@ func CheckModeration(action, user string, purge bool, seq, durationMS uint64, re
 	if !purge {
 		return CheckModerate(action, user, seq, durationMS, reason)
 	}
+
 	if a, _ := actions.Lookup(action); !a.PurgeOption {
 		return Errorf(BadArgument, "%v", actions.ErrPurgeOption)
 	}
@@ -190,7 +193,7 @@ func RecordSender(record []byte) []byte {
 	if !ok || !parseBody(r.body, &fields) {
 		return nil
 	}
-	return fields[3]
+	return fields[senderField]
 }
 
 // BodySender returns the sender in a body. It is a part of the body.
@@ -210,5 +213,5 @@ func RecordBody(record []byte) (body, text []byte) {
 	if !ok || !parseBody(r.body, &fields) {
 		return nil, nil
 	}
-	return r.body, fields[6]
+	return r.body, fields[textField]
 }

@@ -70,6 +70,7 @@ func CheckName(name string) error {
 	case strings.TrimSpace(name) != name || strings.Contains(name, "  "):
 		return Errorf(TokenInvalid, "a display name must not begin or end with a space, or have two in a row")
 	}
+
 	marks := 0
 	for _, r := range name {
 		marks = countMarks(marks, r)
@@ -125,6 +126,7 @@ func checkName(name string, limit int, punctuation, begins string) string {
 	case !utf8.ValidString(name):
 		return "must be valid UTF-8"
 	}
+
 	marks := 0
 	for i, r := range name {
 		letter := r < utf8.RuneSelf && (r|0x20 >= 'a' && r|0x20 <= 'z' || r >= '0' && r <= '9') ||
@@ -142,6 +144,7 @@ func checkName(name string, limit int, punctuation, begins string) string {
 			return "may only contain letters, digits and " + punctuation
 		}
 	}
+
 	if !norm.NFC.IsNormalString(name) {
 		return "must be in Unicode normalisation form C; send " + norm.NFC.String(name)
 	}
@@ -161,25 +164,29 @@ func countMarks(before int, r rune) int {
 // characters, an empty one included, everything else for itself. Policies and
 // permissions use it for rooms.
 func MatchPattern(pattern, name string) bool {
-	p, n := 0, 0
-	star, mark := -1, 0 // the last star, and where its run currently ends
-	for n < len(name) {
+	patternAt, nameAt := 0, 0
+	star, runEnd := -1, 0 // the last star, and where its run currently ends
+	for nameAt < len(name) {
 		switch {
-		case p < len(pattern) && pattern[p] == '*':
-			star, mark = p, n
-			p++
-		case p < len(pattern) && pattern[p] == name[n]:
-			p++
-			n++
+		case patternAt < len(pattern) && pattern[patternAt] == '*':
+			star = patternAt
+			runEnd = nameAt
+			patternAt++
+		case patternAt < len(pattern) && pattern[patternAt] == name[nameAt]:
+			patternAt++
+			nameAt++
 		case star >= 0:
-			mark++
-			p, n = star+1, mark
+			// Backtrack: let the last star cover one more byte.
+			runEnd++
+			patternAt = star + 1
+			nameAt = runEnd
 		default:
 			return false
 		}
 	}
-	for p < len(pattern) && pattern[p] == '*' {
-		p++
+
+	for patternAt < len(pattern) && pattern[patternAt] == '*' {
+		patternAt++
 	}
-	return p == len(pattern)
+	return patternAt == len(pattern)
 }

@@ -80,25 +80,30 @@ func (w *fields) next() (f field, more bool) {
 		w.ok = true
 		return f, false
 	}
+
 	f.tag = w.rest[0]
 	number := f.tag >> 3
 	if f.tag >= 0x80 || w.seen&(1<<number) != 0 {
 		return f, false
 	}
 	w.seen |= 1 << number
+
+	// This varint is the value of a number, or the length of anything else.
 	n := 0
 	f.number, n = binary.Uvarint(w.rest[1:])
 	if n <= 0 {
 		return f, false
 	}
 	w.rest = w.rest[1+n:]
+
 	switch protowire.Type(f.tag & 7) {
 	case protowire.VarintType:
 	case protowire.BytesType:
 		if f.number > uint64(len(w.rest)) {
 			return f, false
 		}
-		f.bytes, w.rest = w.rest[:f.number], w.rest[f.number:]
+		f.bytes = w.rest[:f.number]
+		w.rest = w.rest[f.number:]
 	default:
 		return f, false
 	}
@@ -133,6 +138,7 @@ func (p *Publish) Decode(frame []byte) bool {
 		return false
 	}
 	p.ID = id
+
 	w := fields{rest: body}
 	for f, more := w.next(); more; f, more = w.next() {
 		switch f.tag {
@@ -161,6 +167,8 @@ func (p *Publish) Decode(frame []byte) bool {
 		default:
 			return false
 		}
+
+		// Only strings get here.
 		if !utf8.Valid(f.bytes) {
 			return false
 		}
@@ -177,6 +185,7 @@ func (p *Published) Decode(frame []byte) bool {
 		return false
 	}
 	p.ID = id
+
 	w := fields{rest: body}
 	for f, more := w.next(); more; f, more = w.next() {
 		switch f.tag {
@@ -201,6 +210,8 @@ func (p *Published) Decode(frame []byte) bool {
 		default:
 			return false
 		}
+
+		// Only strings get here.
 		if !utf8.Valid(f.bytes) {
 			return false
 		}
@@ -213,9 +224,11 @@ func (p *Published) Decode(frame []byte) bool {
 func AppendPublishProto(dst []byte, id uint64, p *wire.Publish) []byte {
 	var danmaku []byte
 	if p.Danmaku != nil {
+		// Replace the two-byte tag that the field has in a message with its one-byte tag in a publish.
 		danmaku = AppendDanmaku(nil, p.Danmaku)[len(danmakuTag)-1:]
 		danmaku[0] = publishDanmakuTag
 	}
+
 	size := fieldLen(len(p.Room)) + fieldLen(len(p.Key)) + fieldLen(len(p.Kind)) + fieldLen(len(p.Text)) + fieldLen(len(p.Data)) +
 		numberLen(p.Order) + numberLen(uint64(p.TimeoutMs)) + fieldLen(len(p.Traceparent)) + len(danmaku)
 	dst = appendFrameHead(dst, id, publishTag, size)
@@ -237,19 +250,21 @@ func AppendPublished(
 	if enc == JSON {
 		return appendPublishedJSON(dst, id, room, seq, timeMS, survive, epoch, duplicate, verdict, text)
 	}
+
 	var digits [maxEpoch]byte
-	formatted := AppendEpoch(digits[:0], epoch)
-	size := fieldLen(len(room)) + numberLen(seq) + numberLen(uint64(timeMS)) + fieldLen(len(survive)) + fieldLen(len(formatted)) +
+	epochText := AppendEpoch(digits[:0], epoch)
+	size := fieldLen(len(room)) + numberLen(seq) + numberLen(uint64(timeMS)) + fieldLen(len(survive)) + fieldLen(len(epochText)) +
 		fieldLen(len(verdict)) + fieldLen(len(text))
 	if duplicate {
 		size += 2
 	}
+
 	dst = appendFrameHead(dst, id, publishedTag, size)
 	dst = appendField(dst, publishedRoomTag, room)
 	dst = appendNumber(dst, publishedSeqTag, seq)
 	dst = appendNumber(dst, publishedTimeTag, uint64(timeMS))
 	dst = appendField(dst, publishedSurviveTag, survive)
-	dst = appendField(dst, publishedEpochTag, formatted)
+	dst = appendField(dst, publishedEpochTag, epochText)
 	if duplicate {
 		dst = append(dst, publishedDuplicateTag, 1)
 	}

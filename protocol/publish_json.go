@@ -13,13 +13,15 @@ import (
 // DecodeJSON reads a frame of the JSON encoding, without its newline. If it returns false, p
 // is undefined and DecodeClient must read the frame: it may still be valid. Strings with escapes,
 // and Data, are copies.
+// A frame is like {"id":7,"publish":{"room":"lobby","key":"k1","text":"hello"}}.
 func (p *Publish) DecodeJSON(frame []byte) bool {
 	*p = Publish{}
 	if len(frame) > MaxClientFrame || !utf8.Valid(frame) {
 		return false
 	}
+
 	r := jsonReader{jsonChecker{in: frame}}
-	body := false
+	hasBody := false
 	for more := r.open(); more; more = r.next() {
 		switch name := r.name(); {
 		case string(name) == "id" && p.ID == 0:
@@ -27,15 +29,16 @@ func (p *Publish) DecodeJSON(frame []byte) bool {
 			if p.ID == 0 {
 				return false
 			}
-		case string(name) == "publish" && !body:
-			body = true
+		case string(name) == "publish" && !hasBody:
+			hasBody = true
 			p.readMembers(&r)
 		default:
 			return false
 		}
 	}
+
 	r.space()
-	return body && p.ID != 0 && r.at == len(frame) && r.err == "" && r.flaw == ""
+	return hasBody && p.ID != 0 && r.at == len(frame) && r.err == "" && r.flaw == ""
 }
 
 // readMembers reads the object of the command.
@@ -45,22 +48,32 @@ func (p *Publish) readMembers(r *jsonReader) {
 		var tag byte
 		switch string(r.name()) {
 		case "room":
-			tag, p.Room = publishRoomTag, r.text()
+			tag = publishRoomTag
+			p.Room = r.text()
 		case "key":
-			tag, p.Key = publishKeyTag, r.text()
+			tag = publishKeyTag
+			p.Key = r.text()
 		case "kind":
-			tag, p.Kind = publishKindTag, r.text()
+			tag = publishKindTag
+			p.Kind = r.text()
 		case "text":
-			tag, p.Text = publishTextTag, r.text()
+			tag = publishTextTag
+			p.Text = r.text()
 		case "data":
-			tag, p.Data = publishDataTag, r.data()
+			tag = publishDataTag
+			p.Data = r.data()
 		case "order":
-			tag, p.Order = publishOrderTag, r.integer(MaxSeq)
+			tag = publishOrderTag
+			p.Order = r.integer(MaxSeq)
 		case "timeout_ms":
-			tag, p.TimeoutMS = publishTimeoutTag, uint32(r.integer(math.MaxUint32))
+			tag = publishTimeoutTag
+			p.TimeoutMS = uint32(r.integer(math.MaxUint32))
 		case "traceparent":
-			tag, p.Traceparent = publishTraceTag, r.text()
+			tag = publishTraceTag
+			p.Traceparent = r.text()
 		}
+
+		// An unknown or repeated member is left to DecodeClient.
 		bit := uint16(1) << (tag >> 3)
 		r.require(tag != 0 && seen&bit == 0)
 		seen |= bit
@@ -136,11 +149,15 @@ func unescape(raw []byte) []byte {
 		if i < 0 {
 			return append(out, raw...)
 		}
-		out, raw = append(out, raw[:i]...), raw[i:]
+
+		out = append(out, raw[:i]...)
+		raw = raw[i:]
 		if raw[1] != 'u' {
-			out, raw = append(out, "\"\\/\b\f\n\r\t"[strings.IndexByte(`"\/bfnrt`, raw[1])]), raw[2:]
+			out = append(out, "\"\\/\b\f\n\r\t"[strings.IndexByte(`"\/bfnrt`, raw[1])])
+			raw = raw[2:]
 			continue
 		}
+
 		c := jsonChecker{in: raw}
 		unit, _ := c.unit()
 		char := rune(unit)
@@ -148,7 +165,8 @@ func unescape(raw []byte) []byte {
 			low, _ := c.unit()
 			char = utf16.DecodeRune(char, rune(low))
 		}
-		out, raw = utf8.AppendRune(out, char), raw[c.at:]
+		out = utf8.AppendRune(out, char)
+		raw = raw[c.at:]
 	}
 }
 

@@ -95,13 +95,15 @@ func recordPlace(message []byte) (seq uint64, timeMS int64, rest []byte, ok bool
 	if n <= 0 || seq == 0 {
 		return 0, 0, message, false
 	}
+
 	rest = message[1+n:]
 	if len(rest) > 0 && rest[0] == timeTag {
 		t, n := binary.Uvarint(rest[1:])
 		if n <= 0 {
 			return 0, 0, message, false
 		}
-		timeMS, rest = int64(t), rest[1+n:]
+		timeMS = int64(t)
+		rest = rest[1+n:]
 	}
 	return seq, timeMS, rest, true
 }
@@ -181,6 +183,14 @@ func SplitAtSize(records []byte, size int) (head, rest []byte, count int, err er
 // the message.
 type bodyFields [8][]byte
 
+// Indexes of bodyFields.
+const (
+	senderField = 3
+	nameField   = 4
+	textField   = 6
+	dataField   = 7
+)
+
 // parseBody reads a message's fields 3 to 7 and skips unknown fields. If a field is
 // repeated, the last one counts, as in every protobuf decoder.
 func parseBody(body []byte, fields *bodyFields) bool {
@@ -190,6 +200,7 @@ func parseBody(body []byte, fields *bodyFields) bool {
 			return false
 		}
 		body = body[n:]
+
 		n = protowire.ConsumeFieldValue(num, kind, body)
 		if n < 0 {
 			return false

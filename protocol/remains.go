@@ -25,6 +25,7 @@ func remains(enc Encoding, frame []byte) *wire.ClientFrame {
 	if id == 0 || enc == JSON && id > MaxSeq {
 		return nil
 	}
+
 	f := &wire.ClientFrame{Id: id}
 	if publish {
 		f.Command = &wire.ClientFrame_Publish{Publish: &wire.Publish{Room: room, Order: order}}
@@ -54,9 +55,11 @@ func remainsProto(frame []byte) (id uint64, room string, order uint64, publish b
 		case idTag:
 			id = number
 		case publishTag:
-			body, publish = bytes, true
+			body = bytes
+			publish = true
 		}
 	})
+
 	eachField(body, func(tag byte, number uint64, bytes []byte) {
 		switch {
 		case tag == publishRoomTag && utf8.Valid(bytes):
@@ -85,6 +88,7 @@ func eachField(message []byte, do func(tag byte, number uint64, bytes []byte)) {
 		if field >= 16 {
 			continue
 		}
+
 		tag := byte(field)<<3 | byte(kind)
 		switch kind {
 		case protowire.VarintType:

@@ -35,42 +35,53 @@ type Sample struct {
 // only from a message. The sample ends early if it would exceed size bytes, but has at least
 // one record. A damaged run is an error (Corrupt).
 func SampleRecords(records []byte, keep, size int) (Sample, error) {
-	older := -keep // ordinary messages that are left out
+	// First count the ordinary messages that must be left out.
+	toSkip := -keep
 	err := ForEachMarkedRecord(records, func(_ uint64, mark RecordMark, _ []byte) bool {
 		if mark.ordinary() {
-			older++
+			toSkip++
 		}
 		return true
 	})
 	if err != nil {
 		return Sample{}, err
 	}
+
 	var s Sample
 	var kept [][]byte // contents of the ordinary messages
 	var skipped uint64
-	at, before := 0, 0 // records[:before] precede the first of kept
+	at := 0
+	firstKeptAt := 0 // offset in records of the first of kept
 	err = ForEachMarkedRecord(records, func(seq uint64, mark RecordMark, record []byte) bool {
 		at += len(record)
 		if mark.ordinary() {
-			older--
+			toSkip--
 		}
-		if !mark.essential() && at < len(records) && (older >= 0 || !mark.ordinary()) {
+
+		isLast := at >= len(records)
+		amongNewest := mark.ordinary() && toSkip < 0
+		if !mark.essential() && !isLast && !amongNewest {
 			skipped++
 			return true
 		}
 		if len(s.Records) > 0 && len(s.Records)+len(record) > size {
 			return false
 		}
-		s.Records, s.Last, s.Dropped = append(s.Records, record...), seq, skipped
+
+		s.Records = append(s.Records, record...)
+		s.Last = seq
+		s.Dropped = skipped
 		if mark.ordinary() {
 			if kept == nil {
-				before = at - len(record)
+				firstKeptAt = at - len(record)
 			}
 			kept = append(kept, recordContent(record))
 		}
 		return true
 	})
-	s.Ordinary, s.Merged = len(kept), countRepeats(records[:before], kept)
+
+	s.Ordinary = len(kept)
+	s.Merged = countRepeats(records[:firstKeptAt], kept)
 	s.Dropped -= s.Merged
 	return s, err
 }

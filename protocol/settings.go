@@ -60,6 +60,7 @@ func CheckConfigure(c *wire.Configure) error {
 			return Errorf(BadArgument, "%s is both set and cleared; leave one out", name)
 		}
 	}
+
 	switch {
 	case s.GetVersion() != 0:
 		return Errorf(BadArgument, "the version cannot be set; to change the settings only if they are still the same, give it as if_version")
@@ -78,6 +79,7 @@ func CheckConfigure(c *wire.Configure) error {
 	case len(s.GetData()) > MaxSettingsData:
 		return Errorf(BadArgument, "data has %d bytes; the limit is %d", len(s.GetData()), MaxSettingsData)
 	}
+
 	for _, list := range []struct {
 		name    string
 		values  []string
@@ -125,7 +127,12 @@ func PublicSettings(s *wire.Settings) *wire.Settings {
 		return nil
 	}
 	return &wire.Settings{
-		Version: s.GetVersion(), Writers: s.GetWriters(), Tags: s.GetTags(), SlowModeMs: s.GetSlowModeMs(), Pinned: s.GetPinned(),
-		Data: s.GetData(), Raid: s.GetRaid(),
+		Version:    s.GetVersion(),
+		Writers:    s.GetWriters(),
+		Tags:       s.GetTags(),
+		SlowModeMs: s.GetSlowModeMs(),
+		Pinned:     s.GetPinned(),
+		Data:       s.GetData(),
+		Raid:       s.GetRaid(),
 	}
 }

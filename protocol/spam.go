@@ -55,29 +55,30 @@ func CheckSpamRules(field string, rules []*wire.SpamRule) error {
 	return nil
 }
 
-func checkSpamRule(at string, r *wire.SpamRule) error {
-	name, action := r.GetRule(), r.GetAction()
-	switch counts := name == RuleRepeats || name == RuleCrowd || name == RuleHits; {
+func checkSpamRule(where string, r *wire.SpamRule) error {
+	name := r.GetRule()
+	action := r.GetAction()
+	switch countsMessages := name == RuleRepeats || name == RuleCrowd || name == RuleHits; {
 	case name == RuleHits && action != "" && action != "pass":
-		return Errorf(BadArgument, "%s mutes the user, and takes no action but pass, which switches it off", at)
+		return Errorf(BadArgument, "%s mutes the user, and takes no action but pass, which switches it off", where)
 	case !slices.Contains([]string{"", "pass", "flag", "mask", "shadow", "hold", "block"}, action):
-		return Errorf(BadArgument, "%s: action %.40q: use pass, flag, mask, shadow, hold or block", at, action)
+		return Errorf(BadArgument, "%s: action %.40q: use pass, flag, mask, shadow, hold or block", where, action)
 	case r.GetLimit() > MaxSpamLimit:
-		return Errorf(BadArgument, "%s: limit must be at most %d", at, MaxSpamLimit)
+		return Errorf(BadArgument, "%s: limit must be at most %d", where, MaxSpamLimit)
 	case r.Limit != nil && r.GetLimit() == 0 && (name == RuleRepeats || name == RuleCrowd || name == RuleLines):
-		return Errorf(BadArgument, "%s: a limit of 0 would stop every message; use at least 1, or leave it out for the default", at)
-	case r.GetWindowMs() != 0 && !counts:
-		return Errorf(BadArgument, "%s looks at one message, and takes no window_ms", at)
+		return Errorf(BadArgument, "%s: a limit of 0 would stop every message; use at least 1, or leave it out for the default", where)
+	case r.GetWindowMs() != 0 && !countsMessages:
+		return Errorf(BadArgument, "%s looks at one message, and takes no window_ms", where)
 	case int64(r.GetWindowMs()) > MaxSpamWindow.Milliseconds():
-		return Errorf(BadArgument, "%s: window_ms must be at most %d", at, MaxSpamWindow.Milliseconds())
+		return Errorf(BadArgument, "%s: window_ms must be at most %d", where, MaxSpamWindow.Milliseconds())
 	case r.GetMuteMs() != 0 && name != RuleHits:
-		return Errorf(BadArgument, "%s takes no mute_ms; the rule hits mutes users", at)
+		return Errorf(BadArgument, "%s takes no mute_ms; the rule hits mutes users", where)
 	case r.GetMuteMs() > uint64(MaxSanction.Milliseconds()):
-		return Errorf(BadArgument, "%s: mute_ms must be at most %d", at, MaxSanction.Milliseconds())
+		return Errorf(BadArgument, "%s: mute_ms must be at most %d", where, MaxSanction.Milliseconds())
 	case len(r.GetAllow()) > 0 && name != RuleLinks:
-		return Errorf(BadArgument, "%s takes no allow; that is for the rule links", at)
+		return Errorf(BadArgument, "%s takes no allow; that is for the rule links", where)
 	}
-	return checkList(at+": allow", r.GetAllow(), MaxSpamHosts, checkHost)
+	return checkList(where+": allow", r.GetAllow(), MaxSpamHosts, checkHost)
 }
 
 func checkHost(host string) error {

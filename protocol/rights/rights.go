@@ -82,25 +82,32 @@ func Decide(c Caller, a Action, t Target, r Room) Decision {
 	if !strings.HasPrefix(r.Name, c.Prefix) {
 		return Decision{Code: protocol.Forbidden, Message: c.confinedTo("rooms"), Foreign: true}
 	}
+
 	q := question{Caller: c, room: r}
 	q.identify()
+
 	rule := &rules[a]
 	q.Message = q.checkAction(a)
 	if q.Message == "" {
 		q.Message = q.checkTarget(a, t)
 	}
 	q.Foreign = q.Message != "" && (r.Feed || a == Speak)
+
 	switch {
 	case rule.writes && q.Mute != nil && !r.Feed:
-		q.Code, q.Message, q.Sanction = protocol.Muted, q.Mute.GetReason(), q.Mute
+		q.Code = protocol.Muted
+		q.Message = q.Mute.GetReason()
+		q.Sanction = q.Mute
 		return q.Decision
 	case q.Message != "":
 		q.Code = protocol.Forbidden
 		return q.Decision
 	}
+
 	if a == Speak { // the author's rank and sanctions count from here on
 		rank := NamedRank(t.User, r.Policy, r.Settings)
-		q.User, q.Decision = t.User, Decision{Role: RoleOf(rank), Rank: rank, Immunity: rank}
+		q.User = t.User
+		q.Decision = Decision{Role: RoleOf(rank), Rank: rank, Immunity: rank}
 	}
 	q.checkSanctions(rule)
 	return q.Decision
@@ -121,19 +128,24 @@ func (q *question) identify() {
 	if appointed := NamedRank(q.User, nil, r.Settings); appointed > q.named && q.has(token.Join) {
 		q.named = appointed
 	}
+
 	role := token.Role(q.Grants, r.Name)
 	q.Rank = max(q.named, rankOf(role))
-	q.Role, q.Authority = RoleOf(q.Rank), q.Rank
+	q.Role = RoleOf(q.Rank)
+	q.Authority = q.Rank
+
 	manages := q.Service && q.has(token.Manage)
 	if manages {
-		q.Rank, q.Authority = rpc.Rank_OWNER, rpc.Rank_BACK_END
+		q.Rank = rpc.Rank_OWNER
+		q.Authority = rpc.Rank_BACK_END
 	}
 	q.Immunity = Immunity(q.Rank, q.Service)
 
 	switch writers := r.Settings.GetWriters(); {
 	case q.Moderates():
 	case role == protocol.RoleMuted, r.Policy.GetRole() == protocol.RoleMuted && !manages:
-		q.Role, q.Mute = protocol.RoleMuted, MuteByRole
+		q.Role = protocol.RoleMuted
+		q.Mute = MuteByRole
 	case writers == "" || q.Service || !q.has(token.Publish):
 	case writers == protocol.WritersModerators:
 		q.Mute = MuteByModerators
@@ -189,17 +201,21 @@ func (q *question) checkSanctions(rule *rule) {
 	if known == nil {
 		return
 	}
+
 	if ban := known.Sanction(protocol.Ban, q.User, q.Immunity); ban != nil {
-		q.Code, q.Sanction = protocol.Banned, ban
+		q.Code = protocol.Banned
+		q.Sanction = ban
 		return
 	}
+
 	mute := known.Sanction(protocol.Mute, q.User, q.Immunity)
 	if mute == nil || q.room.Feed || q.Mute == MuteByRole { // a role outlasts a moderator's mute; settings may not
 		return
 	}
 	q.Mute = mute
 	if rule.writes {
-		q.Code, q.Sanction = protocol.Muted, mute
+		q.Code = protocol.Muted
+		q.Sanction = mute
 	}
 }
 
