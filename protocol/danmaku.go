@@ -102,7 +102,8 @@ func AppendDanmaku(dst []byte, d *wire.Danmaku) []byte {
 func danmakuField(body []byte) (encoded []byte, ok bool) {
 	// Skip the fields before it, whose tags have one byte.
 	for len(body) > 1 && body[0] < 0x80 {
-		if _, body, ok = consumeText(body); !ok {
+		_, body, ok = consumeText(body)
+		if !ok {
 			return nil, false
 		}
 	}

@@ -31,7 +31,8 @@ func ValidFacts(facts []byte) bool {
 func consumeFacts(b []byte) (backEnd bool, profile, body []byte, ok bool) {
 	backEnd, b = consumeFlag(b, backEndTag)
 	if len(b) > 0 && b[0] == profileTag {
-		if profile, b, ok = consumeText(b); !ok {
+		profile, b, ok = consumeText(b)
+		if !ok {
 			return false, nil, b, false
 		}
 	}

@@ -142,7 +142,8 @@ func AppendRecordsJSON(dst, records []byte) ([]byte, error) {
 		if len(dst) > start {
 			dst = append(dst, ',')
 		}
-		if dst, ok = appendRecordJSON(dst, message); !ok {
+		dst, ok = appendRecordJSON(dst, message)
+		if !ok {
 			return dst[:start], errDamaged
 		}
 		records = rest

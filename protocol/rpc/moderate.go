@@ -99,7 +99,8 @@ func Purges(m *Moderate) bool { return m.GetPurge() || m.GetAction() == protocol
 // FeedPurge returns the command that repeats a purge in the room's moderation feed, which has copies of texts and may be
 // in another shard. code is the result in the room. It returns nil if there is nothing to repeat.
 func FeedPurge(m *Moderate, code protocol.Code) *Moderate {
-	if !Purges(m) || m.GetErasure() || protocol.IsFeed(m.GetRoom()) || code != protocol.OK && code != protocol.NotFound { // an erasure searches the feeds itself
+	refused := code != protocol.OK && code != protocol.NotFound
+	if !Purges(m) || m.GetErasure() || protocol.IsFeed(m.GetRoom()) || refused { // an erasure searches the feeds itself
 		return nil
 	}
 

@@ -67,5 +67,7 @@ func Successor(state *ControlState, shard uint32) uint32 {
 // replaced the shard, or was aborted.
 func Obsolete(state *ControlState, shard uint32) bool {
 	l := state.GetLayout()
-	return shard != 0 && shard <= l.GetLastShard() && ReplicasOf(state, shard) == nil && shard != l.GetRecovering() && shard != l.GetPlanned().GetCut().GetTo()
+	givenOut := shard != 0 && shard <= l.GetLastShard()
+	beingCreated := shard == l.GetRecovering() || shard == l.GetPlanned().GetCut().GetTo()
+	return givenOut && !beingCreated && ReplicasOf(state, shard) == nil
 }

@@ -114,7 +114,8 @@ func ParsePublic(text []byte, algorithm string) (any, error) {
 		key, err = x509.ParsePKIXPublicKey(block.Bytes)
 	case "CERTIFICATE":
 		var cert *x509.Certificate
-		if cert, err = x509.ParseCertificate(block.Bytes); err == nil {
+		cert, err = x509.ParseCertificate(block.Bytes)
+		if err == nil {
 			key = cert.PublicKey
 		}
 	default:

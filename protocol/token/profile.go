@@ -73,7 +73,8 @@ func readProfile(text json.RawMessage) (_ *Profile, leftOut error) {
 			} else {
 				next.Avatar = word
 			}
-			if err = next.check(); err == nil {
+			err = next.check()
+			if err == nil {
 				p = next
 			}
 		}

@@ -310,7 +310,10 @@ func validClose(b []byte) bool {
 		return false
 	}
 	status := binary.BigEndian.Uint16(b)
-	return status >= 3000 && status <= 4999 || status >= 1000 && status <= 1014 && (status < 1004 || status > 1006)
+	ofApplication := status >= 3000 && status <= 4999
+	ofProtocol := status >= 1000 && status <= 1014
+	reserved := status >= 1004 && status <= 1006
+	return ofApplication || ofProtocol && !reserved
 }
 
 func wsFault(message string) *fault {

@@ -118,7 +118,8 @@ func (t *talk) history(ctx context.Context, arg string) error {
 	n := historyDefault
 	if arg != "" {
 		var err error
-		if n, err = strconv.Atoi(arg); err != nil || n < 1 || n > protocol.MaxHistory {
+		n, err = strconv.Atoi(arg)
+		if err != nil || n < 1 || n > protocol.MaxHistory {
 			return fmt.Errorf("add a number from 1 to %d: /history 50", protocol.MaxHistory)
 		}
 	}

@@ -26,7 +26,8 @@ func newScreen(in io.Reader, out io.Writer, plain bool) (*screen, error) {
 	s := &screen{in: in, out: out, restore: func() {}}
 	inFile, inOK := in.(*os.File)
 	outFile, outOK := out.(*os.File)
-	if plain || !inOK || !outOK || !term.IsTerminal(int(inFile.Fd())) || !term.IsTerminal(int(outFile.Fd())) || os.Getenv("TERM") == "dumb" {
+	interactive := !plain && inOK && outOK && term.IsTerminal(int(inFile.Fd())) && term.IsTerminal(int(outFile.Fd()))
+	if !interactive || os.Getenv("TERM") == "dumb" {
 		return s, nil
 	}
 

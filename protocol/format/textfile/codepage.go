@@ -95,7 +95,9 @@ func (p *pairs) count(raw []byte) {
 		}
 
 		second := raw[i+1]
-		if second < 0x80 && unicode.IsLetter(rune(second)) && i+2 < len(raw) && raw[i+2] < 0x80 && first >= 0xC0 && i > 0 && raw[i-1] < 0x80 {
+		afterASCII := i > 0 && raw[i-1] < 0x80
+		beforeASCII := second < 0x80 && unicode.IsLetter(rune(second)) && i+2 < len(raw) && raw[i+2] < 0x80
+		if first >= 0xC0 && afterASCII && beforeASCII {
 			p.single++ // one letter among those of ASCII, as in größer
 			continue
 		}

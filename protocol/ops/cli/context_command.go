@@ -84,7 +84,8 @@ func setContext(_ context.Context, c *Call, o *savedContext) error {
 		saved := s.Contexts[name]
 		for flag, value := range o.values() {
 			if (flag == "tls" || flag == "token-file") && *value != "" { // commands may run in any directory
-				if *value, err = filepath.Abs(*value); err == nil {
+				*value, err = filepath.Abs(*value)
+				if err == nil {
 					_, err = os.Stat(*value)
 				}
 				if err != nil {

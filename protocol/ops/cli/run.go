@@ -197,7 +197,8 @@ func (p Path) start(ctx context.Context, call *Call, args []string) error {
 	case action.lenient:
 		err = config.SetLeniently(options, given)
 	default:
-		if given, err = call.withFallbacks(p.Flags(), given); err == nil {
+		given, err = call.withFallbacks(p.Flags(), given)
+		if err == nil {
 			err = config.Set(options, given)
 		}
 	}

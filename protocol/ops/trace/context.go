@@ -62,7 +62,8 @@ func Parse[T string | []byte](text T) (c Context, ok bool) {
 
 	var version, flags [1]byte
 	laterVersion := s[:2] != "00"
-	if laterVersion && len(s) > parentChars && s[parentChars] != '-' || !laterVersion && len(s) != parentChars || s[:2] == "ff" {
+	validEnd := len(s) == parentChars || laterVersion && s[parentChars] == '-'
+	if !validEnd || s[:2] == "ff" {
 		return Context{}, false
 	}
 

@@ -153,7 +153,8 @@ func (j *jwk) material() (any, error) {
 		}
 
 		exponent := new(big.Int).SetBytes(e)
-		if len(n) > token.MaxRSA/8 || !exponent.IsInt64() || exponent.Int64() < 3 || exponent.Int64() >= 1<<31 || exponent.Bit(0) == 0 {
+		validExponent := exponent.IsInt64() && exponent.Int64() >= 3 && exponent.Int64() < 1<<31 && exponent.Bit(0) == 1
+		if len(n) > token.MaxRSA/8 || !validExponent {
 			return nil, errors.New("its modulus or exponent is out of range")
 		}
 		return &rsa.PublicKey{N: new(big.Int).SetBytes(n), E: int(exponent.Int64())}, nil

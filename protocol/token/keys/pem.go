@@ -23,7 +23,8 @@ func ParseFile(text []byte, algorithm string) (found []any, skipped []string, er
 	blocks := 0
 	for block != nil {
 		blocks++
-		if block, rest = pem.Decode(rest); block == nil {
+		block, rest = pem.Decode(rest)
+		if block == nil {
 			break
 		}
 
