@@ -34,9 +34,16 @@ func gated(t *testing.T, mode string, service func(question string) string, chan
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		var q struct{ Type, User, Room, Region string }
-		if err := json.Unmarshal(body, &q); err != nil || webhook.Verify(body, r.Header) != nil || q.Region != "eu" {
-			t.Errorf("bad request: %s", body)
+		if err := json.Unmarshal(body, &q); err != nil {
+			t.Errorf("got request %q, want JSON: %v", body, err)
 		}
+		if err := webhook.Verify(body, r.Header); err != nil {
+			t.Errorf("got %v, want a valid signature", err)
+		}
+		if q.Region != "eu" {
+			t.Errorf("Region: got %q, want %q", q.Region, "eu")
+		}
+
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = io.WriteString(w, service(strings.TrimSpace(fmt.Sprint(q.Type, " ", q.User, " ", q.Room))))
 	}))
@@ -66,9 +73,17 @@ func TestAdmissionByBackEnd(t *testing.T) {
 	})
 	eve := dial(t, e, "tcp")
 	eve.send(connect("anonymous:eve"))
-	if c := eve.closed(); protocol.Code(c.GetCode()) != protocol.CloseUnauthenticated || c.GetMessage() != "buy a ticket first" || c.GetReconnect() != nil {
-		t.Errorf("eve: %v", c)
+	closed := eve.closed()
+	if got := protocol.Code(closed.GetCode()); got != protocol.CloseUnauthenticated {
+		t.Errorf("closed.Code: got %v, want %v", got, protocol.CloseUnauthenticated)
 	}
+	if got, want := closed.GetMessage(), "buy a ticket first"; got != want {
+		t.Errorf("closed.Message: got %q, want %q", got, want)
+	}
+	if got := closed.GetReconnect(); got != nil {
+		t.Errorf("closed.Reconnect: got %v, want nil", got)
+	}
+
 	ann := enter(t, e, "tcp", "ann")
 	slow := ann.send(joining("slow"))
 	<-waits

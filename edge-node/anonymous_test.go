@@ -11,8 +11,14 @@ func TestAnybodyComesInWithoutAToken(t *testing.T) {
 		"O'Brien": {"o'brien", "O'Brien"}, "🎉": {"guest-", "🎉"}, "\u202e": {"guest-", ""}, strings.Repeat("n", 500): {strings.Repeat("n", 128), strings.Repeat("n", 128)},
 	} {
 		got, err := anonymous{}.Verify(t.Context(), anonymousPrefix+name)
-		if err != nil || !strings.HasPrefix(got.User, want.user) || got.Name != want.name {
-			t.Errorf("%+q: %+v, %v", name, got, err)
+		if err != nil {
+			t.Fatalf("%+q: got %v, want no error", name, err)
+		}
+		if !strings.HasPrefix(got.User, want.user) {
+			t.Errorf("%+q: User: got %q, want the prefix %q", name, got.User, want.user)
+		}
+		if got.Name != want.name {
+			t.Errorf("%+q: Name: got %v, want %v", name, got.Name, want.name)
 		}
 	}
 }

@@ -157,9 +157,17 @@ func TestTextStaysTextInHistoryAndEvents(t *testing.T) {
 	}
 	next := events(t, b.edge, "/v1/rooms/lobby/events?token="+sign("wall", time.Hour, token.Grant{Pattern: "*", Role: protocol.RoleMember})).next
 	var got struct{ Text string }
-	if e := wanted(t, next, "", `"seq":1`); json.Unmarshal([]byte(e.data), &got) != nil || got.Text != text || !strings.HasSuffix(e.id, ".1") {
-		t.Errorf("the event is %+v", e)
+	received := wanted(t, next, "", `"seq":1`)
+	if err := json.Unmarshal([]byte(received.data), &got); err != nil {
+		t.Fatalf("got %q, want JSON: %v", received.data, err)
 	}
+	if got.Text != text {
+		t.Errorf("Text: got %v, want %v", got.Text, text)
+	}
+	if !strings.HasSuffix(received.id, ".1") {
+		t.Errorf("received.id: got %q, want the suffix %q", received.id, ".1")
+	}
+
 	b.post("/v1/rooms/lobby/moderation", `{"action":"purge","user":"eve"}`)
 	if m := message(1); m["purge"] != "eve" {
 		t.Errorf("history does not say whose messages are gone: %v", m)
@@ -179,8 +187,15 @@ func TestBatchAcceptsLongestKey(t *testing.T) {
 	for _, duplicate := range []any{nil, true} {
 		a := b.call(http.MethodPost, "/v1/messages", `{"messages":[{"room":"a","text":"1"},{"room":"a","text":"2"}]}`, "Idempotency-Key", strings.Repeat("f", protocol.MaxKey))
 		for i, r := range a.body["results"].([]any) {
-			if r := r.(map[string]any); r["seq"] != float64(i+1) || r["duplicate"] != duplicate || r["key"] == nil {
-				t.Errorf("message %d: %v; want duplicate %v", i, r, duplicate)
+			result := r.(map[string]any)
+			if result["seq"] != float64(i+1) {
+				t.Errorf("message %d: result.seq: got %v, want %v", i, result["seq"], float64(i+1))
+			}
+			if result["duplicate"] != duplicate {
+				t.Errorf("message %d: result.duplicate: got %v, want %v", i, result["duplicate"], duplicate)
+			}
+			if result["key"] == nil {
+				t.Errorf("message %d: result.key: got nil, want it set", i)
 			}
 		}
 	}

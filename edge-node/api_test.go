@@ -94,8 +94,18 @@ func (b *backend) post(path, body string) apiResult {
 func (a apiResult) want(t *testing.T, status int, name, message string) {
 	t.Helper()
 	text, _ := a.body["message"].(string)
-	if hint, _ := a.body["hint"].(string); a.status != status || a.body["name"] != name || hint == "" || !strings.Contains(text, message) {
-		t.Errorf("status %d, %v; want %d %s with a hint and the message %q", a.status, a.body, status, name, message)
+	hint, _ := a.body["hint"].(string)
+	if a.status != status {
+		t.Errorf("status: got %v, want %v", a.status, status)
+	}
+	if a.body["name"] != name {
+		t.Errorf("body.name: got %v, want %v", a.body["name"], name)
+	}
+	if hint == "" {
+		t.Error("hint: got an empty string, want it set")
+	}
+	if !strings.Contains(text, message) {
+		t.Errorf("text: got %q, want it to contain %q", text, message)
 	}
 }
 
@@ -124,7 +134,7 @@ func TestBackEndPublishes(t *testing.T) {
 	if got := first.body["seq"]; got != 1.0 {
 		t.Fatalf("seq: got %v, want 1.0", got)
 	}
-	if first.body["epoch"] == "" {
+	if epoch, _ := first.body["epoch"].(string); epoch == "" {
 		t.Fatalf("got %v, want an epoch", first.body)
 	}
 	if got := first.body["key"]; got != nil {
@@ -168,8 +178,14 @@ func TestBackEndPublishes(t *testing.T) {
 		t.Errorf("members: %v", members)
 	}
 	rooms := b.call(http.MethodGet, "/v1/rooms?name=nowhere&name=lobby", "").body["rooms"].([]any)
-	if rooms[0].(map[string]any)["error"] != "not_found" || rooms[1].(map[string]any)["head"] != 2.0 || rooms[1].(map[string]any)["members"] != 1.0 {
-		t.Errorf("rooms: %v", rooms)
+	if got := rooms[0].(map[string]any)["error"]; got != "not_found" {
+		t.Errorf("rooms[0].error: got %q, want %q", got, "not_found")
+	}
+	if got := rooms[1].(map[string]any)["head"]; got != 2.0 {
+		t.Errorf("rooms[1].head: got %v, want 2.0", got)
+	}
+	if got := rooms[1].(map[string]any)["members"]; got != 1.0 {
+		t.Errorf("rooms[1].members: got %v, want 1.0", got)
 	}
 }
 
@@ -293,9 +309,18 @@ func TestBackEndModerates(t *testing.T) {
 	if a := b.call(http.MethodDelete, "/v1/rooms/lobby/members/bob?reason=bye", ""); a.status != 200 || a.body["until_ms"] == nil {
 		t.Fatalf("take out: %v", a)
 	}
-	if notice := expelled(t, bob, "lobby"); notice.GetReason() != "bye" || notice.GetUntilMs() == 0 || protocol.Code(notice.GetCode()) != protocol.Forbidden {
-		t.Errorf("bob was told %v", notice)
+
+	expulsion := expelled(t, bob, "lobby")
+	if got := expulsion.GetReason(); got != "bye" {
+		t.Errorf("expulsion.Reason: got %q, want %q", got, "bye")
 	}
+	if expulsion.GetUntilMs() == 0 {
+		t.Error("expulsion.UntilMs: got 0, want it set")
+	}
+	if got := protocol.Code(expulsion.GetCode()); got != protocol.Forbidden {
+		t.Errorf("expulsion.Code: got %v, want %v", got, protocol.Forbidden)
+	}
+
 	refused(t, bob.call(joining("lobby")), protocol.Banned)
 	if a := b.post("/v1/rooms/lobby/moderation", `{"action":"ban","user":"bob"}`); a.status != 200 {
 		t.Fatalf("ban: %v", a)
@@ -303,9 +328,18 @@ func TestBackEndModerates(t *testing.T) {
 	if a := b.call(http.MethodDelete, "/v1/rooms/lobby/members/bob", ""); a.status != 200 || a.body["until_ms"] != nil {
 		t.Errorf("a banned user cannot come back: %v", a)
 	}
-	if a := b.post("/v1/users/bob/disconnect", `{"reason":"signed out"}`); a.status != 200 || a.body["user"] != "bob" || a.body["revoked"] != nil {
-		t.Errorf("disconnect: %v", a)
+
+	disconnected := b.post("/v1/users/bob/disconnect", `{"reason":"signed out"}`)
+	if disconnected.status != 200 {
+		t.Errorf("disconnected.status: got %v, want 200", disconnected.status)
 	}
+	if disconnected.body["user"] != "bob" {
+		t.Errorf("disconnected.body.user: got %q, want %q", disconnected.body["user"], "bob")
+	}
+	if disconnected.body["revoked"] != nil {
+		t.Errorf("disconnected.body.revoked: got %v, want nil", disconnected.body["revoked"])
+	}
+
 	if end := bob.closed(); protocol.Code(end.GetCode()) != protocol.CloseTokenExpired || end.GetMessage() != "signed out" {
 		t.Errorf("bob's connection ended with %v", end)
 	}
@@ -319,9 +353,18 @@ func TestCommandsOfBackEndsAreCheckedLikeThoseOfClients(t *testing.T) {
 	if a := b.post(path, `{"action":"ban","user":"eve","purge":true}`); a.status != 200 {
 		t.Fatalf("ban with purge: %v", a)
 	}
-	if all := core.Moderated(); len(all) != 2 || !all[0].GetPurge() || all[1].GetRoom() != "mod:lobby" {
-		t.Errorf("core got %v", all)
+
+	commands := core.Moderated()
+	if len(commands) != 2 {
+		t.Fatalf("commands: got %d, want 2: %+v", len(commands), commands)
 	}
+	if !commands[0].GetPurge() {
+		t.Error("commands[0].Purge: got false, want true")
+	}
+	if got := commands[1].GetRoom(); got != "mod:lobby" {
+		t.Errorf("commands[1].Room: got %q, want %q", got, "mod:lobby")
+	}
+
 	b.post(path, `{"action":"mute","user":"eve","purge":true}`).want(t, 400, "bad_argument", "purge")
 	core.Sanction(&rpc.Sanction{Rooms: "lob*", User: "eve", Action: protocol.Ban, Rank: uint32(rpc.Rank_OPERATOR)})
 	await.True(t, "the edge knows the operator's ban", func() bool { return b.post(path, `{"action":"unban","user":"eve"}`).status == 403 })

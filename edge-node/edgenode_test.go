@@ -464,9 +464,13 @@ func TestAPINeedsTLSOnPublicAddresses(t *testing.T) {
 		cfg := Default()
 		cfg.Listen.API = address
 		err := cfg.Validate()
-		if good != (err == nil) || err != nil && !strings.Contains(err.Error(), "listen.api") {
-			t.Errorf("listen.api %q: %v", address, err)
+		if good != (err == nil) {
+			t.Errorf("listen.api %q: got error %v, want accepted = %t", address, err, good)
 		}
+		if err != nil && !strings.Contains(err.Error(), "listen.api") {
+			t.Errorf("listen.api %q: got %v, want an error that names the setting", address, err)
+		}
+
 		cfg.Listen.Cert, cfg.Listen.Key = "tls.crt", "tls.key"
 		if err := cfg.Validate(); (err == nil) != (address != "" && address != "8070") {
 			t.Errorf("listen.api %q with a certificate: %v", address, err)

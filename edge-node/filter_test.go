@@ -123,9 +123,19 @@ func TestVerdictsOfTheFilter(t *testing.T) {
 				t.Errorf("clean: %v", p)
 			}
 			room := core.Messages("lobby")
-			if len(room) != 4 || room[0].GetText() != "what a ********, 你好" || !room[1].GetShadow() || room[2].GetShadow() {
-				t.Errorf("the room holds %v", room)
+			if len(room) != 4 {
+				t.Fatalf("room: got %d, want 4: %+v", len(room), room)
 			}
+			if got, want := room[0].GetText(), "what a ********, 你好"; got != want {
+				t.Errorf("room[0].Text: got %q, want %q", got, want)
+			}
+			if !room[1].GetShadow() {
+				t.Error("room[1].Shadow: got false, want true")
+			}
+			if room[2].GetShadow() {
+				t.Error("room[2].Shadow: got true, want false")
+			}
+
 			for i, want := range []struct{ kind, key, text, action string }{
 				{"blocked", "k1", "what a BlockWord!", "block"},
 				{"held", "k2", "what a holdword", "hold"},
@@ -133,10 +143,35 @@ func TestVerdictsOfTheFilter(t *testing.T) {
 				{"flagged", "k5", "what a flagword", "flag"},
 			} {
 				m, data := item(t, core, protocol.FeedRoom("lobby"), i)
-				if m.GetKind() != want.kind || m.GetText() != want.text || m.GetSender() != core.Messages("lobby")[0].GetSender() ||
-					data["key"] != want.key || data["room"] != "lobby" || data["action"] != want.action || data["set"] != "words" ||
-					data["rules"] != 7.0 || data["severity"] != 3.0 || fmt.Sprint(data["categories"]) != "[test]" {
-					t.Errorf("item %d: %v %v, want %+v", i, m, data, want)
+				if got := m.GetKind(); got != want.kind {
+					t.Errorf("item %d: Kind: got %v, want %v", i, got, want.kind)
+				}
+				if got := m.GetText(); got != want.text {
+					t.Errorf("item %d: Text: got %v, want %v", i, got, want.text)
+				}
+				if got, want := m.GetSender(), core.Messages("lobby")[0].GetSender(); got != want {
+					t.Errorf("item %d: Sender: got %v, want %v", i, got, want)
+				}
+				if data["key"] != want.key {
+					t.Errorf("item %d: data.key: got %v, want %v", i, data["key"], want.key)
+				}
+				if data["room"] != "lobby" {
+					t.Errorf("item %d: data.room: got %q, want %q", i, data["room"], "lobby")
+				}
+				if data["action"] != want.action {
+					t.Errorf("item %d: data.action: got %v, want %v", i, data["action"], want.action)
+				}
+				if data["set"] != "words" {
+					t.Errorf("item %d: data.set: got %q, want %q", i, data["set"], "words")
+				}
+				if data["rules"] != 7.0 {
+					t.Errorf("item %d: data.rules: got %v, want 7.0", i, data["rules"])
+				}
+				if data["severity"] != 3.0 {
+					t.Errorf("item %d: data.severity: got %v, want 3.0", i, data["severity"])
+				}
+				if got := fmt.Sprint(data["categories"]); got != "[test]" {
+					t.Errorf("item %d: data.categories: got %q, want %q", i, got, "[test]")
 				}
 			}
 			faults(t, core)
@@ -321,9 +356,16 @@ func TestRefusedVersionIsReportedToCore(t *testing.T) {
 	e := startWithRules(t, core)
 	putRules(t, core, e, &rpc.FilterStage{Version: 8, Mode: "enforce"}, filter.Entry{Word: "e", Severity: 1, Action: filter.Block}, filter.Entry{Word: "的", Severity: 1, Action: filter.Block})
 	r := reportOf(core, e)
-	if r.GetVersion() != 7 || r.GetRefused() != 8 || !strings.Contains(r.GetProblem(), "ordinary messages") {
-		t.Errorf("reported: %v", r)
+	if got := r.GetVersion(); got != 7 {
+		t.Errorf("Version: got %v, want 7", got)
 	}
+	if got := r.GetRefused(); got != 8 {
+		t.Errorf("Refused: got %v, want 8", got)
+	}
+	if !strings.Contains(r.GetProblem(), "ordinary messages") {
+		t.Errorf("Problem: got %q, want it to contain %q", r.GetProblem(), "ordinary messages")
+	}
+
 	if f := enter(t, e, "tcp", "ann").call(publish("lobby", "k1", "blockword")); code(f) != protocol.Blocked {
 		t.Errorf("the previous version is no longer in force: %v", f)
 	}

@@ -239,8 +239,11 @@ func TestCoreAddresses(t *testing.T) {
 			cfg := Default()
 			cfg.Core = []string{c.core}
 			err := cfg.Validate()
-			if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
-				t.Errorf("got %v, want %q", err, c.want)
+			if c.want == "" && err != nil {
+				t.Errorf("got %v, want no error", err)
+			}
+			if c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
+				t.Errorf("got %v, want an error with %q", err, c.want)
 			}
 		})
 	}

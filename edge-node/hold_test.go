@@ -41,9 +41,14 @@ func TestApprovalLiftsOnlyTheHold(t *testing.T) {
 		}
 		_, data := item(t, core, "mod:lobby", i)
 		core.Moderate(&rpc.Moderate{Room: "lobby", Action: protocol.Approve, Rank: uint32(rpc.Rank_MODERATOR), Item: uint64(data["item"].(float64))})
-		if m := core.Messages("lobby")[i]; m.GetShadow() != (c.published == "") || !m.GetShadow() && m.GetText() != c.published {
-			t.Errorf("%q was published as %v", c.sent, m)
+		stored := core.Messages("lobby")[i]
+		if got, want := stored.GetShadow(), c.published == ""; got != want {
+			t.Errorf("%q: stored.Shadow: got %v, want %v", c.sent, got, want)
 		}
+		if !stored.GetShadow() && stored.GetText() != c.published {
+			t.Errorf("%q: got text %q, want %q", c.sent, stored.GetText(), c.published)
+		}
+
 		if f := author.call(publish("lobby", "k", c.sent)); !f.GetPublished().GetDuplicate() || f.GetPublished().GetVerdict() == protocol.VerdictShadow {
 			t.Errorf("%q: the retry got %v", c.sent, f)
 		}

@@ -91,9 +91,21 @@ func TestHookAndRulesUseStricterVerdict(t *testing.T) {
 	if f := say("block this"); code(f) != protocol.Blocked {
 		t.Errorf("block: %v", f)
 	}
-	if m, data := next(); m.GetKind() != "blocked" || data["set"] != "hook" || data["reason"] != "because" || fmt.Sprint(data["categories"]) != "[model]" {
-		t.Errorf("%v %v", m, data)
+
+	blocked, details := next()
+	if got := blocked.GetKind(); got != "blocked" {
+		t.Errorf("blocked.Kind: got %q, want %q", got, "blocked")
 	}
+	if details["set"] != "hook" {
+		t.Errorf("details.set: got %q, want %q", details["set"], "hook")
+	}
+	if details["reason"] != "because" {
+		t.Errorf("details.reason: got %q, want %q", details["reason"], "because")
+	}
+	if got := fmt.Sprint(details["categories"]); got != "[model]" {
+		t.Errorf("details.categories: got %q, want %q", got, "[model]")
+	}
+
 	if f := say("hold this"); code(f) != protocol.Held {
 		t.Errorf("hold: %v", f)
 	}
@@ -124,9 +136,27 @@ func TestHookAndRulesUseStricterVerdict(t *testing.T) {
 	if requested["pass holdword"].GetVerdict() != "hold" {
 		t.Error("the hook was not asked about a message that the rules hold")
 	}
-	if req := requested["pass flagword"]; req.GetVerdict() != "flag" || req.GetRoom() != "lobby" || req.GetUser() == "" || req.GetRegion() != "eu" || req.GetDeadlineMs() != 4000 || req.GetKey() == "" {
-		t.Errorf("asked: %v", req)
+
+	flagged := requested["pass flagword"]
+	if got := flagged.GetVerdict(); got != "flag" {
+		t.Errorf("flagged.Verdict: got %q, want %q", got, "flag")
 	}
+	if got := flagged.GetRoom(); got != "lobby" {
+		t.Errorf("flagged.Room: got %q, want %q", got, "lobby")
+	}
+	if flagged.GetUser() == "" {
+		t.Error("flagged.User: got an empty string, want it set")
+	}
+	if got := flagged.GetRegion(); got != "eu" {
+		t.Errorf("flagged.Region: got %q, want %q", got, "eu")
+	}
+	if got := flagged.GetDeadlineMs(); got != 4000 {
+		t.Errorf("flagged.DeadlineMs: got %v, want 4000", got)
+	}
+	if flagged.GetKey() == "" {
+		t.Error("flagged.Key: got an empty string, want it set")
+	}
+
 	faults(t, core)
 }
 

@@ -14,7 +14,15 @@ func TestAcknowledgementsAreTimed(t *testing.T) {
 	for _, key := range []string{"a", "b", "b"} {
 		c.call(publish("lobby", key, "hello "+key))
 	}
-	if h := metric(t, reg, "barrage_edge_publish_seconds").GetHistogram(); h.GetSampleCount() != 3 || h.GetSampleSum() <= 0 || h.GetSampleSum() > 60 {
-		t.Errorf("the metric has %d publishes in %v s, want 3", h.GetSampleCount(), h.GetSampleSum())
+
+	histogram := metric(t, reg, "barrage_edge_publish_seconds").GetHistogram()
+	if got := histogram.GetSampleCount(); got != 3 {
+		t.Errorf("histogram.SampleCount: got %v, want 3", got)
+	}
+	if got := histogram.GetSampleSum(); got <= 0 {
+		t.Errorf("histogram.SampleSum: got %v, want more than 0", got)
+	}
+	if got := histogram.GetSampleSum(); got > 60 {
+		t.Errorf("histogram.SampleSum: got %v, want at most 60", got)
 	}
 }

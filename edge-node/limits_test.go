@@ -246,8 +246,14 @@ func TestFullEdgeNamesOthers(t *testing.T) {
 	enter(t, e, "tcp", "ann")
 	late := dial(t, e, "ws-json")
 	got := late.closed()
-	if protocol.Code(got.GetCode()) != protocol.CloseEdgeFull || len(got.GetReconnect().GetEndpoints()) != 1 || got.GetReconnect().GetWaitMaxMs() == 0 {
-		t.Errorf("closed with %v", got)
+	if protocol.Code(got.GetCode()) != protocol.CloseEdgeFull {
+		t.Errorf("Code: got %v, want %v", protocol.Code(got.GetCode()), protocol.CloseEdgeFull)
+	}
+	if len(got.GetReconnect().GetEndpoints()) != 1 {
+		t.Fatalf("Reconnect.Endpoints: got %d, want 1: %+v", len(got.GetReconnect().GetEndpoints()), got.GetReconnect().GetEndpoints())
+	}
+	if got.GetReconnect().GetWaitMaxMs() == 0 {
+		t.Error("Reconnect.WaitMaxMs: got 0, want it set")
 	}
 }
 

@@ -187,13 +187,34 @@ func TestModerationIsSentAgainAfterAReset(t *testing.T) {
 		t.Errorf("published %v", f)
 	}
 	f := c.reply(mod)
-	if m := f.GetModerated(); m.GetSeq() < 3 || m.GetAction() != protocol.Retract || m.GetRoom() != "lobby" {
-		t.Errorf("moderated %v", f)
+	moderated := f.GetModerated()
+	if got := moderated.GetSeq(); got < 3 {
+		t.Errorf("moderated.Seq: got %v, want at least 3", got)
 	}
+	if got := moderated.GetAction(); got != protocol.Retract {
+		t.Errorf("moderated.Action: got %v, want %v", got, protocol.Retract)
+	}
+	if got := moderated.GetRoom(); got != "lobby" {
+		t.Errorf("moderated.Room: got %q, want %q", got, "lobby")
+	}
+
 	list := core.Moderated()
-	if len(list) != 2 || list[1].GetActor() != "mia" || list[1].GetRank() != uint32(rpc.Rank_MODERATOR) || list[1].GetReason() != "oops" || list[1].GetDeadlineMs() == 0 {
-		t.Errorf("core received %v", list)
+	if len(list) != 2 {
+		t.Fatalf("list: got %d, want 2: %+v", len(list), list)
 	}
+	if got := list[1].GetActor(); got != "mia" {
+		t.Errorf("list[1].Actor: got %q, want %q", got, "mia")
+	}
+	if got, want := list[1].GetRank(), uint32(rpc.Rank_MODERATOR); got != want {
+		t.Errorf("list[1].Rank: got %v, want %v", got, want)
+	}
+	if got := list[1].GetReason(); got != "oops" {
+		t.Errorf("list[1].Reason: got %q, want %q", got, "oops")
+	}
+	if list[1].GetDeadlineMs() == 0 {
+		t.Error("list[1].DeadlineMs: got 0, want it set")
+	}
+
 	c.call(publish("lobby", "k3", "three"))
 	responses := len(c.received(func(f *wire.ServerFrame) bool { return f.GetId() == mod }))
 	if responses != 1 || len(core.Faults()) != 0 {
@@ -329,8 +350,15 @@ func TestMutedUsersAreNotifiedAndRefused(t *testing.T) {
 		t.Errorf("moderated %v", f)
 	}
 	for _, c := range []*peer{ann, other} {
-		if s := c.sanction(protocol.Mute); s.GetReason() != "spam" || s.GetUntilMs() != f.GetModerated().GetUntilMs() || s.GetRoom() != "lobby" {
-			t.Errorf("got sanction %v", s)
+		mute := c.sanction(protocol.Mute)
+		if got := mute.GetReason(); got != "spam" {
+			t.Errorf("mute.Reason: got %q, want %q", got, "spam")
+		}
+		if got, want := mute.GetUntilMs(), f.GetModerated().GetUntilMs(); got != want {
+			t.Errorf("mute.UntilMs: got %v, want %v", got, want)
+		}
+		if got := mute.GetRoom(); got != "lobby" {
+			t.Errorf("mute.Room: got %q, want %q", got, "lobby")
 		}
 	}
 	core.Refuse(func(*rpc.Publish) protocol.Code { t.Error("a muted user's message reached core"); return protocol.OK })
@@ -605,8 +633,15 @@ func TestApprovingAHeldMessageWithoutAReviewQueue(t *testing.T) {
 	good := core.Put("mod:lobby", protocol.RecordMark{}, "ann", protocol.KindHeld, "odd but fine", note())
 	for range 2 {
 		f := mia.call(moderate(protocol.Approve, seq(good)))
-		if m := f.GetModerated(); m.GetSeq() != 1 || m.GetAction() != protocol.Approve || m.GetRoom() != "lobby" {
-			t.Fatalf("approved %v", f)
+		approval := f.GetModerated()
+		if got := approval.GetSeq(); got != 1 {
+			t.Fatalf("approval.Seq: got %v, want 1", got)
+		}
+		if got := approval.GetAction(); got != protocol.Approve {
+			t.Fatalf("approval.Action: got %v, want %v", got, protocol.Approve)
+		}
+		if got := approval.GetRoom(); got != "lobby" {
+			t.Fatalf("approval.Room: got %q, want %q", got, "lobby")
 		}
 	}
 	bob.expectHeld("1 ann odd but fine")

@@ -41,7 +41,17 @@ func TestPresencePushHasLastChangePerUser(t *testing.T) {
 	ann, bob := []*rpc.UserPresence{{User: "ann"}}, []*rpc.UserPresence{{User: "bob"}}
 	room.Update(&rpc.RoomUpdate{Epoch: epoch, Members: 3, Joined: ann, Left: bob})
 	room.Update(&rpc.RoomUpdate{Epoch: epoch, Members: 4, Joined: bob, Left: ann})
-	if p := notice(4); len(p.GetJoined()) != 1 || len(p.GetLeft()) != 1 || p.GetJoined()[0].GetUser() != "bob" || p.GetLeft()[0].GetUser() != "ann" {
-		t.Errorf("got %v; want that bob joined and ann left", p)
+	changes := notice(4)
+	if len(changes.GetJoined()) != 1 {
+		t.Fatalf("changes.Joined: got %d, want 1: %+v", len(changes.GetJoined()), changes.GetJoined())
+	}
+	if len(changes.GetLeft()) != 1 {
+		t.Fatalf("changes.Left: got %d, want 1: %+v", len(changes.GetLeft()), changes.GetLeft())
+	}
+	if got := changes.GetJoined()[0].GetUser(); got != "bob" {
+		t.Errorf("changes.Joined[0].User: got %q, want %q", got, "bob")
+	}
+	if got := changes.GetLeft()[0].GetUser(); got != "ann" {
+		t.Errorf("changes.Left[0].User: got %q, want %q", got, "ann")
 	}
 }

@@ -120,9 +120,17 @@ func TestLimitedDrainMovesOnlyItsQuota(t *testing.T) {
 
 	core.SetDrainQuota(&rpc.DrainQuota{Targets: []uint64{8}}) // the rest seem to fit, because us has not reported yet
 	time.Sleep(500 * time.Millisecond)                        // nothing may happen
-	if n := len(requests()); n != 3 || e.RedirectsClients() != nil || core.Edge(e.core.Incarnation()).GetDraining() {
-		t.Errorf("%d clients were asked to move, want 3; redirects: %v", n, e.RedirectsClients())
+	askedToMove := len(requests())
+	if askedToMove != 3 {
+		t.Errorf("askedToMove: got %v, want 3", askedToMove)
 	}
+	if got := e.RedirectsClients(); got != nil {
+		t.Errorf("RedirectsClients(): got %v, want nil", got)
+	}
+	if core.Edge(e.core.Incarnation()).GetDraining() {
+		t.Error("core.Edge(e.core.Incarnation()).Draining: got true, want false")
+	}
+
 	if urls := requests()[0].GetReconnect().GetEndpoints(); urls[0] != "ws://free.example" || slices.Contains(urls, "ws://full.example") {
 		t.Errorf("a client was sent to %v", urls)
 	}

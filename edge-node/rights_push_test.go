@@ -82,9 +82,17 @@ func TestPushedRightsMatchFreshJoin(t *testing.T) {
 	knows("a mute", "muted/member history,members,report spam until 0")
 	until := sanction(protocol.Mute, "noise", 60_000)
 	knows("another mute", fmt.Sprint("muted/member history,members,report noise until ", until))
-	if err := ann.call(publish("lobby", "k", "hi")).GetError(); err.GetSanction().GetUntilMs() != until || err.GetSanction().GetReason() != "noise" || err.GetRetryAfterMs() == 0 {
-		t.Errorf("refused with %v", err)
+	refused := ann.call(publish("lobby", "k", "hi")).GetError()
+	if got := refused.GetSanction().GetUntilMs(); got != until {
+		t.Errorf("refused.Sanction.UntilMs: got %v, want %v", got, until)
 	}
+	if got := refused.GetSanction().GetReason(); got != "noise" {
+		t.Errorf("refused.Sanction.Reason: got %q, want %q", got, "noise")
+	}
+	if refused.GetRetryAfterMs() == 0 {
+		t.Error("refused.RetryAfterMs: got 0, want it set")
+	}
+
 	core.PolicyAhead(func(p *rpc.Policy) { p.Moderators, p.SlowModeMs = []string{"ann"}, 500 })
 	knows("a promotion below the mute's rank", fmt.Sprint("muted/moderator history,members,moderate,report noise until ", until))
 	core.PolicyAhead(func(p *rpc.Policy) { p.Moderators, p.Role = nil, protocol.RoleMuted })

@@ -73,8 +73,14 @@ func TestSDKIsNotSentTwice(t *testing.T) {
 	for _, accept := range []string{"", "gzip"} {
 		tag := request(t, http.MethodGet, "Accept-Encoding", accept).Header().Get("ETag")
 		again := request(t, http.MethodGet, "Accept-Encoding", accept, "If-None-Match", tag)
-		if len(tag) < 10 || again.Code != http.StatusNotModified || body(t, again.Body) != "" {
-			t.Errorf("%q: tag %s, then %d", accept, tag, again.Code)
+		if len(tag) < 10 {
+			t.Errorf("%q: tag: got %d, want at least 10: %+v", accept, len(tag), tag)
+		}
+		if again.Code != http.StatusNotModified {
+			t.Errorf("%q: again.Code: got %v, want %v", accept, again.Code, http.StatusNotModified)
+		}
+		if got := body(t, again.Body); got != "" {
+			t.Errorf("%q: body: got %q, want %q", accept, got, "")
 		}
 	}
 	part := request(t, http.MethodGet, "Accept-Encoding", "gzip", "Range", "bytes=0-5")
@@ -88,7 +94,14 @@ func TestSDKIsOnlyRead(t *testing.T) {
 		t.Errorf("HEAD: %d", res.Code)
 	}
 	res := request(t, http.MethodPost)
-	if got := body(t, res.Body); res.Code != http.StatusMethodNotAllowed || !strings.Contains(got, "use GET") || res.Header().Get("Allow") != "GET, HEAD" {
-		t.Errorf("POST: %d %q", res.Code, got)
+	text := body(t, res.Body)
+	if res.Code != http.StatusMethodNotAllowed {
+		t.Errorf("res.Code: got %v, want %v", res.Code, http.StatusMethodNotAllowed)
+	}
+	if !strings.Contains(text, "use GET") {
+		t.Errorf("text: got %q, want it to contain %q", text, "use GET")
+	}
+	if got := res.Header().Get("Allow"); got != "GET, HEAD" {
+		t.Errorf("res.Header().Get(Allow): got %q, want %q", got, "GET, HEAD")
 	}
 }

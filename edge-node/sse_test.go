@@ -104,8 +104,14 @@ func TestSSEStreamsRoom(t *testing.T) {
 	wanted(t, next, "", `"text":"three"`)
 	core.Append("lobby", "four")
 	fourth := wanted(t, next, "", `"seq":4`)
-	if !strings.HasSuffix(joined.id, ".1") || !strings.HasSuffix(second.id, ".2") || !strings.HasSuffix(fourth.id, ".4") {
-		t.Errorf("ids %s, %s, %s", joined.id, second.id, fourth.id)
+	if !strings.HasSuffix(joined.id, ".1") {
+		t.Errorf("joined.id: got %q, want the suffix %q", joined.id, ".1")
+	}
+	if !strings.HasSuffix(second.id, ".2") {
+		t.Errorf("second.id: got %q, want the suffix %q", second.id, ".2")
+	}
+	if !strings.HasSuffix(fourth.id, ".4") {
+		t.Errorf("fourth.id: got %q, want the suffix %q", fourth.id, ".4")
 	}
 
 	// A browser sends the last id when it comes back, a script may put it into the URL.
@@ -193,8 +199,16 @@ func TestEventsThatAreRefused(t *testing.T) {
 			t.Errorf("%s %q: %d, want %d", c.path, c.header, r.status, c.status)
 			continue
 		}
-		if text, err := r.rest(); err != nil || !strings.Contains(text, c.says) || !refusalOfEvents.MatchString(text) {
-			t.Errorf("%s: %s, %v; want %q", c.path, text, err, c.says)
+
+		text, err := r.rest()
+		if err != nil {
+			t.Fatalf("%s: got %v, want no error", c.path, err)
+		}
+		if !strings.Contains(text, c.says) {
+			t.Errorf("%s: text: got %q, want it to contain %q", c.path, text, c.says)
+		}
+		if !refusalOfEvents.MatchString(text) {
+			t.Errorf("%s: got %q, want a match of %s", c.path, text, refusalOfEvents)
 		}
 	}
 }

@@ -105,8 +105,14 @@ func TestBanNeedsNoGroupLockAndPrecedesLaterMessages(t *testing.T) {
 		v.post("room", "after")
 		m.group.mu.Unlock()
 		release()
-		if !strings.Contains(got, "before") || strings.Contains(got, "after") || m.state != left {
-			t.Errorf("the member is in state %d, and got %q", m.state, got)
+		if !strings.Contains(got, "before") {
+			t.Errorf("received: got %q, want it to contain %q", got, "before")
+		}
+		if strings.Contains(got, "after") {
+			t.Errorf("received: got %q, want it not to contain %q", got, "after")
+		}
+		if m.state != left {
+			t.Errorf("state: got %v, want %v", m.state, left)
 		}
 	})
 }
@@ -160,8 +166,14 @@ func TestFlushesCarryReactionsToACrowd(t *testing.T) {
 		time.Sleep(time.Second)
 		synctest.Wait()
 		for _, text := range got {
-			if strings.Count(text, "goal") != 1 || strings.Count(text, "777") != 1 || strings.Count(text, "888") != 1 {
-				t.Fatalf("a member got %q", text)
+			if got := strings.Count(text, "goal"); got != 1 {
+				t.Fatalf("occurrences of goal: got %v, want 1", got)
+			}
+			if got := strings.Count(text, "777"); got != 1 {
+				t.Fatalf("occurrences of 777: got %v, want 1", got)
+			}
+			if got := strings.Count(text, "888"); got != 1 {
+				t.Fatalf("occurrences of 888: got %v, want 1", got)
 			}
 		}
 		if n := v.writes.Load(); n != 2*crowd {

@@ -187,9 +187,17 @@ func (s *spectator) wantCountBetween(minimum, maximum int, seqs ...uint64) {
 	synctest.Wait()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if head := uint64(len(s.arena.log)); s.at != head || len(s.got) < minimum || len(s.got) > maximum {
-		t.Errorf("%s is at %d of %d with %d messages, want %d to %d", s.user, s.at, head, len(s.got), minimum, maximum)
+	head := uint64(len(s.arena.log))
+	if s.at != head {
+		t.Errorf("%s: position: got %v, want %v", s.user, s.at, head)
 	}
+	if len(s.got) < minimum {
+		t.Errorf("%s: got %d messages, want at least %d", s.user, len(s.got), minimum)
+	}
+	if len(s.got) > maximum {
+		t.Errorf("%s: got %d messages, want at most %d", s.user, len(s.got), maximum)
+	}
+
 	for _, seq := range seqs {
 		if s.got[seq] == nil {
 			t.Errorf("%s lacks %d", s.user, seq)

@@ -89,9 +89,16 @@ func TestTailReadsWhatItCovers(t *testing.T) {
 				to := rapid.Uint64Range(after, tl.head).Draw(t, "to")
 				records, last := tl.read(after, to, rapid.IntRange(1, 500).Draw(t, "limit"))
 				got := seqs(t, records)
-				if len(got) != int(last-after) || last > to || (to > after && last == after) {
-					t.Fatalf("(%d, %d] gave %v up to %d", after, to, got, last)
+				if len(got) != int(last-after) {
+					t.Fatalf("(%d, %d]: received: got %d, want %v: %+v", after, to, len(got), int(last-after), got)
 				}
+				if last > to {
+					t.Fatalf("(%d, %d]: last: got %v, want at most %v", after, to, last, to)
+				}
+				if to > after && last == after {
+					t.Fatalf("(%d, %d]: got no messages, want at least one", after, to)
+				}
+
 				for i, seq := range got {
 					if seq != after+uint64(i)+1 {
 						t.Fatalf("(%d, %d] gave %v", after, to, got)
@@ -146,8 +153,11 @@ func checkViews(t *rapid.T, tl *tail, after, last uint64, records []byte) {
 			case retracted[seq]:
 				want = protocol.GoneRetracted
 			}
-			if mark.Gone != want || mark.Shadow != (shadows[seq] && name == "moderator") {
-				t.Fatalf("%s gets %d as %+v, want gone %q", name, seq, mark, want)
+			if mark.Gone != want {
+				t.Fatalf("%s, message %d: mark.Gone: got %v, want %v", name, seq, mark.Gone, want)
+			}
+			if mark.Shadow != (shadows[seq] && name == "moderator") {
+				t.Fatalf("%s, message %d: mark.Shadow: got %v, want %v", name, seq, mark.Shadow, shadows[seq] && name == "moderator")
 			}
 		}
 	}
@@ -186,8 +196,15 @@ func TestTailRefusesDamage(t *testing.T) {
 		"noise after": {3, append(run(1, 3), 1)},
 	} {
 		var tl tail
-		if _, ok, err := tl.add(1, test.count, test.records); ok || err == nil || tl.head != 0 {
-			t.Errorf("%s: accepted (%v, %v)", name, ok, err)
+		_, accepted, err := tl.add(1, test.count, test.records)
+		if accepted {
+			t.Errorf("%s: accepted: got true, want false", name)
+		}
+		if err == nil {
+			t.Fatalf("%s: got no error, want one", name)
+		}
+		if tl.head != 0 {
+			t.Errorf("%s: tl.head: got %v, want 0", name, tl.head)
 		}
 	}
 }

@@ -82,9 +82,16 @@ func TestUnresponsiveClientClosesDespiteTraffic(t *testing.T) {
 		if limit := s.cfg.Heartbeat + s.cfg.HeartbeatTimeout + 3*time.Second; dead.closed() != protocol.CloseHeartbeat || gone > limit {
 			t.Errorf("the silent client was closed with %v after %v, want at most %v", dead.closed(), gone, limit)
 		}
-		if alive.closed() != 0 || requested < 20 || requested > 24 {
-			t.Errorf("the other client got %d heartbeats in 10 minutes, and was closed with %v", requested, alive.closed())
+		if got := alive.closed(); got != 0 {
+			t.Errorf("close code of the responsive client: got %v, want 0", got)
 		}
+		if requested < 20 {
+			t.Errorf("heartbeats in 10 minutes: got %v, want at least 20", requested)
+		}
+		if requested > 24 {
+			t.Errorf("heartbeats in 10 minutes: got %v, want at most 24", requested)
+		}
+
 		frozen.OnClose(nil)
 		listens.OnClose(nil)
 	})

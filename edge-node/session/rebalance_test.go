@@ -61,8 +61,11 @@ func TestRebalanceSelectsClients(t *testing.T) {
 			for _, c := range []*conn{fresh, reconnected, moved, movedEarlier} {
 				frames := c.take(t)
 				requested = append(requested, len(frames))
-				if c.closed() != 0 || len(frames) > 0 && fmt.Sprint(frames[0].GetReconnect().GetEndpoints()) != "[tcp://b tcp://a]" {
-					t.Errorf("closed with %v after %v", c.closed(), frames)
+				if got := c.closed(); got != 0 {
+					t.Errorf("close code: got %v, want 0", got)
+				}
+				if len(frames) > 0 && fmt.Sprint(frames[0].GetReconnect().GetEndpoints()) != "[tcp://b tcp://a]" {
+					t.Errorf("got %v, want a reconnect to [tcp://b tcp://a]", frames[0])
 				}
 			}
 			if fmt.Sprint(requested) != step.want {

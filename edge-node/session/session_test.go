@@ -220,8 +220,14 @@ func TestRepliesLeaveInOrderWhenTheConnectionIsFree(t *testing.T) {
 	session.OnWritable()
 	replies := c.take(t)
 	for i := range 4 {
-		if i >= len(replies) || replies[i].GetId() != uint64(i+2) || replies[i].GetPong() == nil {
-			t.Fatalf("reply %d is not in its place: %v", i+2, replies)
+		if i >= len(replies) {
+			t.Fatalf("got replies %v, want at least %d", replies, i+1)
+		}
+		if got := replies[i].GetId(); got != uint64(i+2) {
+			t.Fatalf("reply %d: Id: got %v, want %v", i+2, got, uint64(i+2))
+		}
+		if replies[i].GetPong() == nil {
+			t.Fatalf("reply %d: Pong: got nil, want it set", i+2)
 		}
 	}
 }

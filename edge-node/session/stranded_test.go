@@ -180,8 +180,14 @@ func TestStrandedEdgeNamesAnotherRegionFirst(t *testing.T) {
 		for _, f := range tcp.take(t) {
 			urls = append(urls, f.GetReconnect().GetEndpoints()...)
 		}
-		if len(urls) != 4 || !slices.Contains(urls[:2], "tcp://us:1") || !slices.Contains(urls[:2], "ws://us") {
-			t.Errorf("the client is sent to %v", urls)
+		if len(urls) != 4 {
+			t.Fatalf("urls: got %d, want 4: %+v", len(urls), urls)
+		}
+		if !slices.Contains(urls[:2], "tcp://us:1") {
+			t.Errorf("urls[:2]: got %q, want it to contain %q", urls[:2], "tcp://us:1")
+		}
+		if !slices.Contains(urls[:2], "ws://us") {
+			t.Errorf("urls[:2]: got %q, want it to contain %q", urls[:2], "ws://us")
 		}
 	})
 }

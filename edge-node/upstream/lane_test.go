@@ -276,8 +276,11 @@ func TestPublishGetsOneResponseInOrder(t *testing.T) {
 				if len(onResponse) > len(pushed) || strings.Join(onResponse, " ") != strings.Join(pushed[:len(onResponse)], " ") {
 					t.Fatalf("pushed %v, answered %v", pushed, onResponse)
 				}
-				if len(l.queue) == 0 && l.shares.Total() != 0 || l.sent > len(l.queue) {
-					t.Fatalf("%d bytes and %d sent of %d", l.shares.Total(), l.sent, len(l.queue))
+				if len(l.queue) == 0 && l.shares.Total() != 0 {
+					t.Fatalf("got %d bytes in an empty queue, want 0", l.shares.Total())
+				}
+				if l.sent > len(l.queue) {
+					t.Fatalf("sent: got %v, want at most %v", l.sent, len(l.queue))
 				}
 			},
 		})

@@ -26,8 +26,15 @@ func TestTracedPublishRecordsSend(t *testing.T) {
 			t.Fatalf("the proposal has the traces %v", p.GetTraces())
 		}
 		c, ok := trace.Read(p.GetTraces()[0].GetContext())
-		if ordinal := p.GetTraces()[0].GetOrdinal(); !ok || c != span.Context || ordinal != 3 { // after the lease and the plain publish
-			t.Errorf("the proposal has a trace for command %d, context %+v, %v", ordinal, c, ok)
+		ordinal := p.GetTraces()[0].GetOrdinal()
+		if !ok {
+			t.Errorf("got no valid trace context in the proposal, want %+v", span.Context)
+		}
+		if c != span.Context {
+			t.Errorf("trace context: got %v, want %v", c, span.Context)
+		}
+		if ordinal != 3 { // after the lease and the plain publish
+			t.Errorf("ordinal: got %v, want 3", ordinal)
 		}
 	}
 	report(t0)
@@ -39,8 +46,14 @@ func TestTracedPublishRecordsSend(t *testing.T) {
 	for _, e := range trace.Story(kept(t, span))[0].Events {
 		events = append(events, e.Name)
 	}
-	if len(events) != 2 || events[0] != "sent" || events[1] != "sent again" {
-		t.Errorf("events %q", events)
+	if len(events) != 2 {
+		t.Fatalf("events: got %d, want 2: %+v", len(events), events)
+	}
+	if events[0] != "sent" {
+		t.Errorf("events[0]: got %q, want %q", events[0], "sent")
+	}
+	if events[1] != "sent again" {
+		t.Errorf("events[1]: got %q, want %q", events[1], "sent again")
 	}
 }
 
