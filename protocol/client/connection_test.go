@@ -242,8 +242,15 @@ func TestMoveLosesNothingAndInterruptsNothing(t *testing.T) {
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		if last := phases[len(phases)-1]; len(phases) != 3 || !last.Moved || last.Endpoint != edgeB {
-			t.Errorf("states %+v", phases)
+		last := phases[len(phases)-1]
+		if len(phases) != 3 {
+			t.Fatalf("phases: got %d, want 3: %+v", len(phases), phases)
+		}
+		if !last.Moved {
+			t.Error("last.Moved: got false, want true")
+		}
+		if last.Endpoint != edgeB {
+			t.Errorf("last.Endpoint: got %v, want %v", last.Endpoint, edgeB)
 		}
 	})
 }
@@ -404,8 +411,14 @@ func TestEdgeIsKeptWhileItCannotRespondYet(t *testing.T) {
 		}
 		publishAll(t, c, "lobby", 1, new(verdicts))
 		settle(20 * time.Second)
-		if len(s.Dials()) != 1 || pings < 5 || pings > 10 {
-			t.Errorf("%d pings, dials %v", pings, s.Dials())
+		if len(s.Dials()) != 1 {
+			t.Fatalf("Dials(): got %d, want 1: %+v", len(s.Dials()), s.Dials())
+		}
+		if pings < 5 {
+			t.Errorf("pings: got %v, want at least 5", pings)
+		}
+		if pings > 10 {
+			t.Errorf("pings: got %v, want at most 10", pings)
 		}
 	})
 }

@@ -83,8 +83,14 @@ func TestClientPingsOnlyAfterMissedHeartbeat(t *testing.T) {
 		}
 		beat := time.Now()
 		settle(5 * time.Minute)
-		if len(s.heard().pings) != 2 || s.heard().pings[0].Sub(beat) != 110*time.Second || len(s.heard().hellos) != 1 {
-			t.Errorf("without heartbeats the client sent %d pings in 5 minutes, the first after %v, and connected %d times", len(s.heard().pings), s.heard().pings[0].Sub(beat), len(s.heard().hellos))
+		if len(s.heard().pings) != 2 {
+			t.Fatalf("pings: got %d, want 2: %+v", len(s.heard().pings), s.heard().pings)
+		}
+		if got := s.heard().pings[0].Sub(beat); got != 110*time.Second {
+			t.Errorf("pings[0].Sub(beat): got %v, want %v", got, 110*time.Second)
+		}
+		if len(s.heard().hellos) != 1 {
+			t.Fatalf("hellos: got %d, want 1: %+v", len(s.heard().hellos), s.heard().hellos)
 		}
 	})
 }
@@ -98,8 +104,20 @@ func TestAckReportsHeartbeatDelay(t *testing.T) {
 			s.beat(&wire.Heartbeat{IntervalMs: 100_000, WatchdogMs: 110_000, Seq: uint32(i + 1)})
 		}
 		settle(time.Second)
-		if len(s.heard().acks) != 2 || s.heard().acks[0].GetSeq() != 1 || s.heard().acks[0].GetLateMs() != 0 || s.heard().acks[1].GetSeq() != 2 || s.heard().acks[1].GetLateMs() != 3000 {
-			t.Errorf("answered %v", s.heard().acks)
+		if len(s.heard().acks) != 2 {
+			t.Fatalf("acks: got %d, want 2: %+v", len(s.heard().acks), s.heard().acks)
+		}
+		if got := s.heard().acks[0].GetSeq(); got != 1 {
+			t.Errorf("acks[0].Seq: got %v, want 1", got)
+		}
+		if got := s.heard().acks[0].GetLateMs(); got != 0 {
+			t.Errorf("acks[0].LateMs: got %v, want 0", got)
+		}
+		if got := s.heard().acks[1].GetSeq(); got != 2 {
+			t.Errorf("acks[1].Seq: got %v, want 2", got)
+		}
+		if got := s.heard().acks[1].GetLateMs(); got != 3000 {
+			t.Errorf("acks[1].LateMs: got %v, want 3000", got)
 		}
 	})
 }
@@ -125,9 +143,17 @@ func TestLossIsReportedOnce(t *testing.T) {
 					t.Fatalf("connected %d times", len(s.heard().hellos))
 				}
 				hello := s.heard().hellos[1].GetHeartbeat()
-				if m := hello.GetMemory(); m.GetProvenMs() != 105_000 || m.GetDeadMs() != 200_000 || m.GetState() != 7 {
-					t.Errorf("the client reports the limits %v", m)
+				limits := hello.GetMemory()
+				if got := limits.GetProvenMs(); got != 105_000 {
+					t.Errorf("limits.ProvenMs: got %v, want 105000", got)
 				}
+				if got := limits.GetDeadMs(); got != 200_000 {
+					t.Errorf("limits.DeadMs: got %v, want 200000", got)
+				}
+				if got := limits.GetState(); got != 7 {
+					t.Errorf("limits.State: got %v, want 7", got)
+				}
+
 				lost := hello.GetLost()
 				if lost != nil {
 					if lost.GetAwayMs() > 5000 {
@@ -178,9 +204,22 @@ func TestFirstReleaseEdgeGetsNoReports(t *testing.T) {
 		settle(20 * time.Second)
 		s.beat(&wire.Heartbeat{IntervalMs: 25_000})
 		settle(20 * time.Second)
-		if len(s.heard().modes) > 0 || len(s.heard().pings) > 0 || len(s.heard().acks) != 1 || s.heard().acks[0].GetSeq() != 0 || s.heard().acks[0].GetLateMs() != 0 {
-			t.Errorf("modes %v, %d pings, answers %v", s.heard().modes, len(s.heard().pings), s.heard().acks)
+		if len(s.heard().modes) > 0 {
+			t.Errorf("modes: got %d, want 0: %+v", len(s.heard().modes), s.heard().modes)
 		}
+		if len(s.heard().pings) > 0 {
+			t.Errorf("pings: got %d, want 0: %+v", len(s.heard().pings), s.heard().pings)
+		}
+		if len(s.heard().acks) != 1 {
+			t.Fatalf("acks: got %d, want 1: %+v", len(s.heard().acks), s.heard().acks)
+		}
+		if got := s.heard().acks[0].GetSeq(); got != 0 {
+			t.Errorf("acks[0].Seq: got %v, want 0", got)
+		}
+		if got := s.heard().acks[0].GetLateMs(); got != 0 {
+			t.Errorf("acks[0].LateMs: got %v, want 0", got)
+		}
+
 		settle(40 * time.Second)
 		if len(s.heard().hellos) != 2 || s.heard().hellos[1].GetHeartbeat().GetLost() != nil {
 			t.Errorf("the client connected %d times; it should leave a server that misses its heartbeat", len(s.heard().hellos))
@@ -197,9 +236,16 @@ func TestAnotherNetworkBeginsAnew(t *testing.T) {
 		}
 		c.ChangeNetwork("cellular", client.IdleLimits{Proven: 5 * time.Minute})
 		settle(time.Second)
-		if len(s.heard().hellos) != 2 || s.heard().hellos[1].GetNetwork() != "cellular" || s.heard().hellos[1].GetHeartbeat().GetMemory().GetProvenMs() != 300_000 {
-			t.Errorf("connected with %v", s.heard().hellos[len(s.heard().hellos)-1])
+		if len(s.heard().hellos) != 2 {
+			t.Fatalf("hellos: got %d, want 2: %+v", len(s.heard().hellos), s.heard().hellos)
 		}
+		if got := s.heard().hellos[1].GetNetwork(); got != "cellular" {
+			t.Errorf("hellos[1].Network: got %q, want %q", got, "cellular")
+		}
+		if got := s.heard().hellos[1].GetHeartbeat().GetMemory().GetProvenMs(); got != 300_000 {
+			t.Errorf("hellos[1].Heartbeat.Memory.ProvenMs: got %v, want 300000", got)
+		}
+
 		if n := len(s.Connections()); n != 1 {
 			t.Errorf("%d connections", n)
 		}
@@ -214,9 +260,16 @@ func TestLongerSilenceIsProbedOnSecondConnection(t *testing.T) {
 				dial(t, s.Server)
 				s.beat(&wire.Heartbeat{IntervalMs: 100_000, WatchdogMs: 110_000, Seq: 1, TrialMs: 200_000})
 				settle(200 * time.Second)
-				if len(s.heard().hellos) != 2 || s.heard().hellos[1].GetHeartbeat().GetTrialMs() != 200_000 || !s.heard().hellos[0].GetHeartbeat().GetTrials() {
-					t.Fatalf("connected with %v", s.heard().hellos)
+				if len(s.heard().hellos) != 2 {
+					t.Fatalf("hellos: got %d, want 2: %+v", len(s.heard().hellos), s.heard().hellos)
 				}
+				if got := s.heard().hellos[1].GetHeartbeat().GetTrialMs(); got != 200_000 {
+					t.Fatalf("hellos[1].Heartbeat.TrialMs: got %v, want 200000", got)
+				}
+				if !s.heard().hellos[0].GetHeartbeat().GetTrials() {
+					t.Fatal("hellos[0].Heartbeat.Trials: got false, want true")
+				}
+
 				if outlived {
 					s.beat(&wire.Heartbeat{IntervalMs: 100_000, WatchdogMs: 110_000, Seq: 2})
 				}

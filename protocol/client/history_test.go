@@ -19,8 +19,15 @@ func TestHistoryByTime(t *testing.T) {
 			s.Append("lobby", &wire.Message{Text: "hi"})
 		}
 		o := client.HistoryOptions{Time: time.Now(), Earlier: 1}
-		if page, err := c.History(t.Context(), "lobby", o); err != nil || page.TimeSeq != 3 || len(page.Messages) != 2 {
-			t.Errorf("%+v, %v", page, err)
+		page, err := c.History(t.Context(), "lobby", o)
+		if err != nil {
+			t.Fatalf("got %v, want no error", err)
+		}
+		if page.TimeSeq != 3 {
+			t.Errorf("page.TimeSeq: got %v, want 3", page.TimeSeq)
+		}
+		if len(page.Messages) != 2 {
+			t.Fatalf("page.Messages: got %d, want 2: %+v", len(page.Messages), page.Messages)
 		}
 	})
 }

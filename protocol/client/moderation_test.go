@@ -50,12 +50,37 @@ func TestRetractionsAndTombstones(t *testing.T) {
 		}
 		synctest.Wait()
 		ms := got.messages
-		if len(ms) != 3 || ms[0].Text != "rude" || ms[1].Gone != protocol.GoneWithheld || ms[2].Retracts != 1 || ms[2].Text != "be kind" || ms[2].Sender != "mia" {
-			t.Errorf("delivered %+v", ms)
+		if len(ms) != 3 {
+			t.Fatalf("messages: got %d, want 3: %+v", len(ms), ms)
 		}
+		if ms[0].Text != "rude" {
+			t.Errorf("ms[0].Text: got %q, want %q", ms[0].Text, "rude")
+		}
+		if ms[1].Gone != protocol.GoneWithheld {
+			t.Errorf("ms[1].Gone: got %v, want %v", ms[1].Gone, protocol.GoneWithheld)
+		}
+		if ms[2].Retracts != 1 {
+			t.Errorf("ms[2].Retracts: got %v, want 1", ms[2].Retracts)
+		}
+		if ms[2].Text != "be kind" {
+			t.Errorf("ms[2].Text: got %q, want %q", ms[2].Text, "be kind")
+		}
+		if ms[2].Sender != "mia" {
+			t.Errorf("ms[2].Sender: got %q, want %q", ms[2].Sender, "mia")
+		}
+
 		page, err := ann.History(t.Context(), "lobby", client.HistoryOptions{})
-		if err != nil || page.Messages[0].Gone != protocol.GoneRetracted || page.Messages[0].Text != "" || page.Messages[0].Sender != "eve" {
-			t.Errorf("history %+v, %v", page, err)
+		if err != nil {
+			t.Fatalf("got %v, want no error", err)
+		}
+		if page.Messages[0].Gone != protocol.GoneRetracted {
+			t.Errorf("page.Messages[0].Gone: got %v, want %v", page.Messages[0].Gone, protocol.GoneRetracted)
+		}
+		if page.Messages[0].Text != "" {
+			t.Errorf("page.Messages[0].Text: got %q, want %q", page.Messages[0].Text, "")
+		}
+		if page.Messages[0].Sender != "eve" {
+			t.Errorf("page.Messages[0].Sender: got %q, want %q", page.Messages[0].Sender, "eve")
 		}
 	})
 }
@@ -75,12 +100,35 @@ func TestPurgeNamesItsUser(t *testing.T) {
 			t.Fatalf("purged by %d, %v", seq, err)
 		}
 		synctest.Wait()
-		if ms := got.messages; len(ms) != 4 || ms[2].Purge != "eve" || ms[2].Retracts != 1 || ms[3].Purge != "bob" || ms[3].Retracts != 4 {
-			t.Errorf("delivered %+v", ms)
+		delivered := got.messages
+		if len(delivered) != 4 {
+			t.Fatalf("delivered: got %d, want 4: %+v", len(delivered), delivered)
 		}
+		if delivered[2].Purge != "eve" {
+			t.Errorf("delivered[2].Purge: got %q, want %q", delivered[2].Purge, "eve")
+		}
+		if delivered[2].Retracts != 1 {
+			t.Errorf("delivered[2].Retracts: got %v, want 1", delivered[2].Retracts)
+		}
+		if delivered[3].Purge != "bob" {
+			t.Errorf("delivered[3].Purge: got %q, want %q", delivered[3].Purge, "bob")
+		}
+		if delivered[3].Retracts != 4 {
+			t.Errorf("delivered[3].Retracts: got %v, want 4", delivered[3].Retracts)
+		}
+
 		page, err := ann.History(t.Context(), "lobby", client.HistoryOptions{})
-		if err != nil || page.Messages[0].Gone != protocol.GoneRetracted || page.Messages[0].Name != "" || page.Messages[1].Text != "" {
-			t.Errorf("history %+v, %v", page, err)
+		if err != nil {
+			t.Fatalf("got %v, want no error", err)
+		}
+		if page.Messages[0].Gone != protocol.GoneRetracted {
+			t.Errorf("page.Messages[0].Gone: got %v, want %v", page.Messages[0].Gone, protocol.GoneRetracted)
+		}
+		if page.Messages[0].Name != "" {
+			t.Errorf("page.Messages[0].Name: got %q, want %q", page.Messages[0].Name, "")
+		}
+		if page.Messages[1].Text != "" {
+			t.Errorf("page.Messages[1].Text: got %q, want %q", page.Messages[1].Text, "")
 		}
 	})
 }
@@ -95,9 +143,19 @@ func TestMuteIsReportedAndRefusesPublishes(t *testing.T) {
 			t.Fatalf("muted until %v, %v", end, err)
 		}
 		synctest.Wait()
-		if len(got.sanctions) != 1 || got.sanctions[0].Action != protocol.Mute || got.sanctions[0].Reason != "spam" || !got.sanctions[0].Until.Equal(end) {
-			t.Errorf("notified of %+v", got.sanctions)
+		if len(got.sanctions) != 1 {
+			t.Fatalf("sanctions: got %d, want 1: %+v", len(got.sanctions), got.sanctions)
 		}
+		if got.sanctions[0].Action != protocol.Mute {
+			t.Errorf("sanctions[0].Action: got %v, want %v", got.sanctions[0].Action, protocol.Mute)
+		}
+		if got.sanctions[0].Reason != "spam" {
+			t.Errorf("sanctions[0].Reason: got %q, want %q", got.sanctions[0].Reason, "spam")
+		}
+		if !got.sanctions[0].Until.Equal(end) {
+			t.Errorf("sanctions[0].Until: got %v, want %v", got.sanctions[0].Until, end)
+		}
+
 		if _, err := ann.Publish(t.Context(), "lobby", client.Message{Text: "hi"}); !errors.Is(err, &protocol.Error{Code: protocol.Muted}) {
 			t.Errorf("published while muted: %v", err)
 		}
@@ -178,9 +236,18 @@ func TestApproveAndRefusals(t *testing.T) {
 		if seq, err := room.Approve(t.Context(), held); err != nil || seq != 1 {
 			t.Errorf("approved as %d, %v", seq, err)
 		}
-		if log := s.Log("lobby"); len(log) != 1 || log[0].GetSender() != "ann" || log[0].GetText() != "odd but fine" {
-			t.Errorf("the room holds %v", log)
+
+		log := s.Log("lobby")
+		if len(log) != 1 {
+			t.Fatalf("log: got %d, want 1: %+v", len(log), log)
 		}
+		if got := log[0].GetSender(); got != "ann" {
+			t.Errorf("log[0].Sender: got %q, want %q", got, "ann")
+		}
+		if got := log[0].GetText(); got != "odd but fine" {
+			t.Errorf("log[0].Text: got %q, want %q", got, "odd but fine")
+		}
+
 		if _, err := mine.Retract(t.Context(), 1, ""); !errors.Is(err, &protocol.Error{Code: protocol.Forbidden}) {
 			t.Errorf("a member's retraction should be refused: %v", err)
 		}
@@ -201,8 +268,17 @@ func TestMaskedPublishIsReported(t *testing.T) {
 			}}}
 		}
 		ack, err := dial(t, s).Publish(t.Context(), "lobby", client.Message{Text: "what a damn day"})
-		if err != nil || ack.Seq != 7 || ack.Verdict != protocol.VerdictMask || ack.Text != "what a **** day" {
-			t.Errorf("acknowledged %+v, %v", ack, err)
+		if err != nil {
+			t.Fatalf("got %v, want no error", err)
+		}
+		if ack.Seq != 7 {
+			t.Errorf("ack.Seq: got %v, want 7", ack.Seq)
+		}
+		if ack.Verdict != protocol.VerdictMask {
+			t.Errorf("ack.Verdict: got %v, want %v", ack.Verdict, protocol.VerdictMask)
+		}
+		if ack.Text != "what a **** day" {
+			t.Errorf("ack.Text: got %q, want %q", ack.Text, "what a **** day")
 		}
 	})
 }
@@ -219,9 +295,17 @@ func TestLostRightEndsRoom(t *testing.T) {
 		}
 		push(&wire.ServerFrame{Body: &wire.ServerFrame_Room{Room: &wire.RoomState{Room: "lobby", Role: protocol.RoleMuted}}})
 		push(&wire.ServerFrame{Body: &wire.ServerFrame_Room{Room: &wire.RoomState{Room: "lobby"}}})
-		if states := got.stateList(); len(states) != 3 || states[1].Role != protocol.RoleMuted || states[2].Role != protocol.RoleMuted {
-			t.Errorf("states %+v", states)
+		states := got.stateList()
+		if len(states) != 3 {
+			t.Fatalf("states: got %d, want 3: %+v", len(states), states)
 		}
+		if states[1].Role != protocol.RoleMuted {
+			t.Errorf("states[1].Role: got %v, want %v", states[1].Role, protocol.RoleMuted)
+		}
+		if states[2].Role != protocol.RoleMuted {
+			t.Errorf("states[2].Role: got %v, want %v", states[2].Role, protocol.RoleMuted)
+		}
+
 		push(&wire.ServerFrame{Body: &wire.ServerFrame_Sanction{Sanction: &wire.Sanction{
 			Room: "lobby", Action: protocol.Ban, Reason: "ask for a token", Code: uint32(protocol.Forbidden),
 		}}})

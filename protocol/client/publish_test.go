@@ -25,14 +25,35 @@ func TestPublishIsDeliveredAndAcknowledged(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if ack.Seq != 1 || ack.Epoch != "1" || ack.Survive != "zone" || len(ack.Key) != 22 {
-				t.Errorf("ack is %+v", ack)
+			if ack.Seq != 1 {
+				t.Errorf("ack.Seq: got %v, want 1", ack.Seq)
 			}
+			if ack.Epoch != "1" {
+				t.Errorf("ack.Epoch: got %q, want %q", ack.Epoch, "1")
+			}
+			if ack.Survive != "zone" {
+				t.Errorf("ack.Survive: got %q, want %q", ack.Survive, "zone")
+			}
+			if len(ack.Key) != 22 {
+				t.Fatalf("ack.Key: got %d, want 22: %+v", len(ack.Key), ack.Key)
+			}
+
 			synctest.Wait()
 			wantSeqs(t, got, []uint64{1})
-			if m := got.messages[0]; m.Text != "hé" || m.Kind != "chat" || string(m.Data) != "\x00\x01" || m.Sender != "anonymous" {
-				t.Errorf("delivered %+v", m)
+			delivered := got.messages[0]
+			if delivered.Text != "hé" {
+				t.Errorf("delivered.Text: got %q, want %q", delivered.Text, "hé")
 			}
+			if delivered.Kind != "chat" {
+				t.Errorf("delivered.Kind: got %q, want %q", delivered.Kind, "chat")
+			}
+			if got := string(delivered.Data); got != "\x00\x01" {
+				t.Errorf("delivered.Data: got %q, want %q", got, "\x00\x01")
+			}
+			if delivered.Sender != "anonymous" {
+				t.Errorf("delivered.Sender: got %q, want %q", delivered.Sender, "anonymous")
+			}
+
 			if at := r.Position(); at != (client.Position{Epoch: "1", Seq: 1}) {
 				t.Errorf("position is %+v", at)
 			}
@@ -107,8 +128,14 @@ func TestRefusalInOneRoomDoesNotBlockAnother(t *testing.T) {
 			t.Fatalf("%d of 10 publishes ended", len(errs))
 		}
 		for _, err := range errs {
-			if !errors.Is(err, client.ErrNotSent) || errors.Is(err, client.ErrOutcomeUnknown) || !errors.Is(err, client.ErrTimeout) {
-				t.Errorf("a publish that was only ever refused ended with %v", err)
+			if !errors.Is(err, client.ErrNotSent) {
+				t.Errorf("err: got %q, want it to wrap %q", err, client.ErrNotSent)
+			}
+			if errors.Is(err, client.ErrOutcomeUnknown) {
+				t.Errorf("err: got %q, want it not to wrap %q", err, client.ErrOutcomeUnknown)
+			}
+			if !errors.Is(err, client.ErrTimeout) {
+				t.Errorf("err: got %q, want it to wrap %q", err, client.ErrTimeout)
 			}
 		}
 	})
@@ -133,8 +160,14 @@ func TestPermanentRefusalIsReturnedAndTheNextGoesOn(t *testing.T) {
 		synctest.Wait()
 		wantLog(t, s, "lobby", 3)
 		_, errs := v.get()
-		if len(errs) != 2 || !errors.Is(errs[0], &protocol.Error{Code: protocol.Forbidden}) || errors.Is(errs[0], client.ErrOutcomeUnknown) {
-			t.Fatalf("errors %v", errs)
+		if len(errs) != 2 {
+			t.Fatalf("errs: got %d, want 2: %+v", len(errs), errs)
+		}
+		if !errors.Is(errs[0], &protocol.Error{Code: protocol.Forbidden}) {
+			t.Fatalf("errs[0]: got %q, want it to wrap %q", errs[0], &protocol.Error{Code: protocol.Forbidden})
+		}
+		if errors.Is(errs[0], client.ErrOutcomeUnknown) {
+			t.Fatalf("errs[0]: got %q, want it not to wrap %q", errs[0], client.ErrOutcomeUnknown)
 		}
 	})
 }
@@ -151,14 +184,27 @@ func TestTimeoutSaysWhetherTheOutcomeIsKnown(t *testing.T) {
 		}
 		start := time.Now()
 		_, err := c.Publish(t.Context(), "lobby", client.Message{Text: "sent"})
-		if !errors.Is(err, client.ErrOutcomeUnknown) || !errors.Is(err, client.ErrTimeout) || time.Since(start) != 5*time.Second {
-			t.Errorf("after %v: %v", time.Since(start), err)
+		if !errors.Is(err, client.ErrOutcomeUnknown) {
+			t.Errorf("err: got %q, want it to wrap %q", err, client.ErrOutcomeUnknown)
 		}
+		if !errors.Is(err, client.ErrTimeout) {
+			t.Errorf("err: got %q, want it to wrap %q", err, client.ErrTimeout)
+		}
+		if got := time.Since(start); got != 5*time.Second {
+			t.Errorf("time.Since(start): got %v, want %v", got, 5*time.Second)
+		}
+
 		s.Down(edgeA)
 		synctest.Wait()
 		_, err = c.Publish(t.Context(), "lobby", client.Message{Text: "not sent"})
-		if !errors.Is(err, client.ErrNotSent) || !errors.Is(err, client.ErrTimeout) || errors.Is(err, client.ErrOutcomeUnknown) {
-			t.Errorf("while the edge is down: %v", err)
+		if !errors.Is(err, client.ErrNotSent) {
+			t.Errorf("err: got %q, want it to wrap %q", err, client.ErrNotSent)
+		}
+		if !errors.Is(err, client.ErrTimeout) {
+			t.Errorf("err: got %q, want it to wrap %q", err, client.ErrTimeout)
+		}
+		if errors.Is(err, client.ErrOutcomeUnknown) {
+			t.Errorf("err: got %q, want it not to wrap %q", err, client.ErrOutcomeUnknown)
 		}
 	})
 }
@@ -258,9 +304,17 @@ func TestCloseEndsPendingPublishes(t *testing.T) {
 		var v verdicts
 		publishAll(t, c, "lobby", 3, &v)
 		c.Close()
-		if _, errs := v.get(); len(errs) != 3 || !errors.Is(errs[0], client.ErrClosed) || !errors.Is(errs[0], client.ErrNotSent) {
-			t.Fatalf("errors %v", errs)
+		_, errs := v.get()
+		if len(errs) != 3 {
+			t.Fatalf("errs: got %d, want 3: %+v", len(errs), errs)
 		}
+		if !errors.Is(errs[0], client.ErrClosed) {
+			t.Fatalf("errs[0]: got %q, want it to wrap %q", errs[0], client.ErrClosed)
+		}
+		if !errors.Is(errs[0], client.ErrNotSent) {
+			t.Fatalf("errs[0]: got %q, want it to wrap %q", errs[0], client.ErrNotSent)
+		}
+
 		if _, err := c.Publish(t.Context(), "lobby", client.Message{}); !errors.Is(err, client.ErrClosed) {
 			t.Fatalf("after Close: %v", err)
 		}

@@ -49,12 +49,27 @@ func TestExpiredMuteLeavesState(t *testing.T) {
 			t.Fatal(err)
 		}
 		eve, _ := join(t, dial(t, s, as("eve")), "lobby", client.JoinOptions{})
-		if got := eve.State(); got.Role != protocol.RoleMuted || got.Can.Publish || got.Sanction != (client.Sanction{Action: protocol.Mute, Until: end, Reason: "spam"}) {
-			t.Errorf("while muted: %+v", got)
+		muted := eve.State()
+		if muted.Role != protocol.RoleMuted {
+			t.Errorf("muted.Role: got %v, want %v", muted.Role, protocol.RoleMuted)
 		}
+		if muted.Can.Publish {
+			t.Error("muted.Can.Publish: got true, want false")
+		}
+		if muted.Sanction != (client.Sanction{Action: protocol.Mute, Until: end, Reason: "spam"}) {
+			t.Errorf("muted.Sanction: got %v, want %v", muted.Sanction, client.Sanction{Action: protocol.Mute, Until: end, Reason: "spam"})
+		}
+
 		settle(time.Minute)
-		if got := eve.State(); got.Role != protocol.RoleMember || !got.Can.Publish || got.Sanction.Action != "" {
-			t.Errorf("afterwards: %+v", got)
+		unmuted := eve.State()
+		if unmuted.Role != protocol.RoleMember {
+			t.Errorf("unmuted.Role: got %v, want %v", unmuted.Role, protocol.RoleMember)
+		}
+		if !unmuted.Can.Publish {
+			t.Error("unmuted.Can.Publish: got false, want true")
+		}
+		if unmuted.Sanction.Action != "" {
+			t.Errorf("unmuted.Sanction.Action: got %q, want %q", unmuted.Sanction.Action, "")
 		}
 	})
 }
@@ -74,8 +89,21 @@ func TestJoinWithRejoinWaitsForTheEndOfABan(t *testing.T) {
 		}
 		_, got := join(t, eve, "lobby", client.JoinOptions{Rejoin: true})
 		settle(0)
-		if states := got.stateList(); len(states) != 2 || !states[0].Rejoining || !states[0].Sanction.Until.Equal(end) || !states[1].Joined || time.Since(end) > 100*time.Millisecond {
-			t.Errorf("%v after the end of the ban: %+v", time.Since(end), states)
+		states := got.stateList()
+		if len(states) != 2 {
+			t.Fatalf("states: got %d, want 2: %+v", len(states), states)
+		}
+		if !states[0].Rejoining {
+			t.Error("states[0].Rejoining: got false, want true")
+		}
+		if !states[0].Sanction.Until.Equal(end) {
+			t.Errorf("states[0].Sanction.Until: got %v, want %v", states[0].Sanction.Until, end)
+		}
+		if !states[1].Joined {
+			t.Error("states[1].Joined: got false, want true")
+		}
+		if got := time.Since(end); got > 100*time.Millisecond {
+			t.Errorf("time.Since(end): got %v, want at most %v", got, 100*time.Millisecond)
 		}
 	})
 }
@@ -231,8 +259,20 @@ func TestReadingBackwardEndsAtTheEndOfATrimmedHistory(t *testing.T) {
 		appendMessages(s, 10)
 		s.Trim("lobby", 6)
 		page, err := dial(t, s).History(t.Context(), "lobby", client.HistoryOptions{From: 5, Reverse: true})
-		if err != nil || page.More || len(page.Messages) != 0 || page.First != 6 || page.Head != 10 {
-			t.Errorf("got %+v, %v", page, err)
+		if err != nil {
+			t.Fatalf("got %v, want no error", err)
+		}
+		if page.More {
+			t.Error("page.More: got true, want false")
+		}
+		if len(page.Messages) != 0 {
+			t.Fatalf("page.Messages: got %d, want 0: %+v", len(page.Messages), page.Messages)
+		}
+		if page.First != 6 {
+			t.Errorf("page.First: got %v, want 6", page.First)
+		}
+		if page.Head != 10 {
+			t.Errorf("page.Head: got %v, want 10", page.Head)
 		}
 	})
 }

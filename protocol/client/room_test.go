@@ -57,8 +57,20 @@ func TestMessagesArriveOnceAcrossReconnects(t *testing.T) {
 		synctest.Wait()
 		wantSeqs(t, got, upTo(55))
 		states := got.stateList()
-		if len(states) != 11 || states[1].Joined || !states[2].Joined || !states[2].Recovered || states[2].Missed != 0 {
-			t.Errorf("states %+v", states)
+		if len(states) != 11 {
+			t.Fatalf("states: got %d, want 11: %+v", len(states), states)
+		}
+		if states[1].Joined {
+			t.Error("states[1].Joined: got true, want false")
+		}
+		if !states[2].Joined {
+			t.Error("states[2].Joined: got false, want true")
+		}
+		if !states[2].Recovered {
+			t.Error("states[2].Recovered: got false, want true")
+		}
+		if states[2].Missed != 0 {
+			t.Errorf("states[2].Missed: got %v, want 0", states[2].Missed)
 		}
 	})
 }
@@ -146,9 +158,20 @@ func TestGapPushExplainsAHole(t *testing.T) {
 		appendMessages(s, 3)
 		synctest.Wait()
 		wantSeqs(t, got, []uint64{1, 3})
-		if g := got.gapList(); len(g) != 1 || g[0].First != 2 || g[0].Last != 2 || g[0].Reason != "slow" {
-			t.Errorf("gaps %v", g)
+		gaps := got.gapList()
+		if len(gaps) != 1 {
+			t.Fatalf("gaps: got %d, want 1: %+v", len(gaps), gaps)
 		}
+		if gaps[0].First != 2 {
+			t.Errorf("gaps[0].First: got %v, want 2", gaps[0].First)
+		}
+		if gaps[0].Last != 2 {
+			t.Errorf("gaps[0].Last: got %v, want 2", gaps[0].Last)
+		}
+		if gaps[0].Reason != "slow" {
+			t.Errorf("gaps[0].Reason: got %q, want %q", gaps[0].Reason, "slow")
+		}
+
 		if r.Position().Seq != 3 || len(s.Dials()) != 1 {
 			t.Errorf("position %v, dials %v", r.Position(), s.Dials())
 		}
@@ -232,13 +255,33 @@ func TestHistoryAndMembers(t *testing.T) {
 		c := dial(t, s)
 		r, _ := join(t, c, "lobby", client.JoinOptions{})
 		page, err := r.History(t.Context(), client.HistoryOptions{Limit: 4, Reverse: true})
-		if err != nil || len(page.Messages) != 4 || page.Messages[0].Seq != 7 || !page.More || page.Head != 10 {
-			t.Errorf("page %+v, %v", page, err)
+		if err != nil {
+			t.Fatalf("got %v, want no error", err)
 		}
+		if len(page.Messages) != 4 {
+			t.Fatalf("page.Messages: got %d, want 4: %+v", len(page.Messages), page.Messages)
+		}
+		if page.Messages[0].Seq != 7 {
+			t.Errorf("page.Messages[0].Seq: got %v, want 7", page.Messages[0].Seq)
+		}
+		if !page.More {
+			t.Error("page.More: got false, want true")
+		}
+		if page.Head != 10 {
+			t.Errorf("page.Head: got %v, want 10", page.Head)
+		}
+
 		members, err := r.Members(t.Context(), "", 10)
-		if err != nil || members.Total != 1 || members.Members[0].User != "anonymous" {
-			t.Errorf("members %+v, %v", members, err)
+		if err != nil {
+			t.Fatalf("got %v, want no error", err)
 		}
+		if members.Total != 1 {
+			t.Errorf("members.Total: got %v, want 1", members.Total)
+		}
+		if members.Members[0].User != "anonymous" {
+			t.Errorf("members.Members[0].User: got %q, want %q", members.Members[0].User, "anonymous")
+		}
+
 		if _, err := c.Ping(t.Context()); err != nil {
 			t.Error(err)
 		}

@@ -143,8 +143,26 @@ func TestRegionsAreShown(t *testing.T) {
 		Leads         []uint32
 		Edges         []struct{ Edge string }
 	}
-	if err != nil || json.Unmarshal([]byte(out), &view) != nil || view.Region != "us" || view.State != "active" || view.Sessions != 7 || view.Leads == nil || view.Edges[0].Edge != "e-us" {
-		t.Errorf("show --json: %v\n%s", err, out)
+	if err != nil {
+		t.Fatalf("got %v, want no error; output:\n%s", err, out)
+	}
+	if err := json.Unmarshal([]byte(out), &view); err != nil {
+		t.Fatalf("got %q, want JSON: %v", out, err)
+	}
+	if view.Region != "us" {
+		t.Errorf("view.Region: got %q, want %q", view.Region, "us")
+	}
+	if view.State != "active" {
+		t.Errorf("view.State: got %q, want %q", view.State, "active")
+	}
+	if view.Sessions != 7 {
+		t.Errorf("view.Sessions: got %v, want 7", view.Sessions)
+	}
+	if view.Leads == nil {
+		t.Error("view.Leads: got nil, want it set")
+	}
+	if view.Edges[0].Edge != "e-us" {
+		t.Errorf("view.Edges[0].Edge: got %q, want %q", view.Edges[0].Edge, "e-us")
 	}
 }
 
@@ -178,8 +196,14 @@ func TestDrainCompletedByAnotherProcess(t *testing.T) {
 	f := newFleet()
 	f.marksDrained = true
 	out, err := run(t, operatortest.Serve(t, f), "drain", "eu")
-	if err != nil || !strings.Contains(out, "eu is drained") || len(f.put) != 1 {
-		t.Errorf("%v, %d changes: %s", err, len(f.put), out)
+	if err != nil {
+		t.Fatalf("got %v, want no error; output:\n%s", err, out)
+	}
+	if !strings.Contains(out, "eu is drained") {
+		t.Errorf("output: got %q, want it to contain %q", out, "eu is drained")
+	}
+	if len(f.put) != 1 {
+		t.Fatalf("changes: got %d, want 1: %+v", len(f.put), f.put)
 	}
 }
 
@@ -191,8 +215,14 @@ func TestDrainWaitsForLaggingNode(t *testing.T) {
 	f := newFleet()
 	f.behind = 2
 	out, err := run(t, operatortest.Serve(t, f), "drain", "eu")
-	if err != nil || !strings.Contains(out, "has not received the change yet") || !strings.Contains(out, "eu is drained") {
-		t.Errorf("%v: %s", err, out)
+	if err != nil {
+		t.Fatalf("got %v, want no error; output:\n%s", err, out)
+	}
+	if !strings.Contains(out, "has not received the change yet") {
+		t.Errorf("output: got %q, want it to contain %q", out, "has not received the change yet")
+	}
+	if !strings.Contains(out, "eu is drained") {
+		t.Errorf("output: got %q, want it to contain %q", out, "eu is drained")
 	}
 }
 
@@ -213,9 +243,19 @@ func TestDrainTimesOut(t *testing.T) {
 			break
 		}
 	}
-	if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "2 of which cannot move") || !strings.Contains(err.Error(), "barrage region return eu") {
-		t.Errorf("got %v", err)
+	if err == nil {
+		t.Fatal("got no error, want one")
 	}
+	if !strings.Contains(err.Error(), want) {
+		t.Errorf("error: got %q, want it to contain %q", err.Error(), want)
+	}
+	if !strings.Contains(err.Error(), "2 of which cannot move") {
+		t.Errorf("error: got %q, want it to contain %q", err.Error(), "2 of which cannot move")
+	}
+	if !strings.Contains(err.Error(), "barrage region return eu") {
+		t.Errorf("error: got %q, want it to contain %q", err.Error(), "barrage region return eu")
+	}
+
 	if len(f.put) != 1 {
 		t.Errorf("a running drain was started again: %v", f.put)
 	}
@@ -236,8 +276,14 @@ func TestRegionLoseReturnAndEndpoints(t *testing.T) {
 		{[]string{"return", "ap", "--json"}, &rpc.PutRegion{Expect: "lost", Region: &rpc.Region{Name: "ap", State: "active"}}, `"state": "active"`},
 	} {
 		out, err := run(t, flags, c.args...)
-		if err != nil || !strings.Contains(out, c.wantText) || !proto.Equal(f.put[len(f.put)-1], c.want) {
-			t.Errorf("%q: %v, %q; core was told %v", c.args, err, out, f.put[len(f.put)-1])
+		if err != nil {
+			t.Fatalf("%q: got %v, want no error; output:\n%s", c.args, err, out)
+		}
+		if !strings.Contains(out, c.wantText) {
+			t.Errorf("%q: output: got %q, want it to contain %q", c.args, out, c.wantText)
+		}
+		if !proto.Equal(f.put[len(f.put)-1], c.want) {
+			t.Errorf("%q: last change: got %+v, want %+v", c.args, f.put[len(f.put)-1], c.want)
 		}
 	}
 }
@@ -322,8 +368,17 @@ func TestDrainThatCannotWaitForRoomIsRejected(t *testing.T) {
 		f.state.Edges[2].Load = &rpc.EdgeLoad{Capacity: 8}
 		flags := operatortest.Serve(t, f)
 		_, err := run(t, flags, "drain", "eu", "--no-wait")
-		if err == nil || !strings.Contains(err.Error(), "3 too few") || !strings.Contains(err.Error(), name) || len(f.put) > 0 {
-			t.Errorf("with an old %s: %v; core got %v", name, err, f.put)
+		if err == nil {
+			t.Fatalf("with an old %s: got no error, want one", name)
+		}
+		if !strings.Contains(err.Error(), "3 too few") {
+			t.Errorf("with an old %s: error: got %q, want it to contain %q", name, err.Error(), "3 too few")
+		}
+		if !strings.Contains(err.Error(), name) {
+			t.Errorf("with an old %s: error: got %q, want it to contain %q", name, err.Error(), name)
+		}
+		if len(f.put) > 0 {
+			t.Errorf("with an old %s: changes: got %d, want 0: %+v", name, len(f.put), f.put)
 		}
 	}
 }
