@@ -45,60 +45,310 @@ func change(o Observation, f func(o *Observation)) Observation {
 }
 
 func TestDecide(t *testing.T) {
+	const notHealthy = -1
+
 	good := readyAt("main@sha1:a")
 	again := change(good, func(o *Observation) { o.Parts[1].Ready, o.Parts[1].Message = false, "in progress" })
 	for name, c := range map[string]struct {
-		moved    []Moved
-		seen     map[string]Observation
-		well     time.Duration // when the wave became healthy, after the start; negative: it is not
-		now      time.Duration
-		want     Kind
-		wave     int
-		wantText string
+		moved     []Moved
+		seen      map[string]Observation
+		healthyAt time.Duration // when the wave became healthy, after the start
+		now       time.Duration
+		want      Kind
+		wantWave  int
+		wantText  string
 	}{
-		"nothing has been moved":                  {nil, everywhere(readyAt("main@sha1:old")), -1, 0, Move, 0, "eu-1"},
-		"the canary is not seen":                  {nil, oldExcept("eu-1", Observation{Why: "no route"}), -1, 0, Wait, 0, "unknown: no route"},
-		"the canary is suspended":                 {nil, oldExcept("eu-1", change(good, func(o *Observation) { o.Parts[1].Suspended = true })), -1, 0, Wait, 0, "flux resume"},
-		"not applied yet":                         {[]Moved{waveMovedAt(0, 0)}, everywhere(readyAt("main@sha1:old")), -1, time.Minute, Wait, 0, "has applied main@sha1:old, not a"},
-		"ready, but of an older revision":         {[]Moved{waveMovedAt(0, 0)}, everywhere(readyAt("main@sha1:old")), -1, 20 * time.Second, Wait, 0, "not a"},
-		"half of it":                              {[]Moved{waveMovedAt(0, 0)}, oldExcept("eu-1", change(good, func(o *Observation) { o.Parts[1].Applied = "main@sha1:old" })), -1, time.Minute, Wait, 0, "barrage-edge has applied"},
-		"the status is old":                       {[]Moved{waveMovedAt(0, 0)}, oldExcept("eu-1", change(good, func(o *Observation) { o.Parts[0].Observed = 2 })), -1, time.Minute, Wait, 0, "older generation"},
-		"no measurement":                          {[]Moved{waveMovedAt(0, 0)}, oldExcept("eu-1", change(good, func(o *Observation) { o.Gate.Known = false })), -1, time.Minute, Wait, 0, "not enough measurements"},
-		"well, not soaked":                        {[]Moved{waveMovedAt(0, 0)}, oldExcept("eu-1", good), -1, time.Minute, Wait, 0, "soaking for another 10m0s, until 2026-01-02T03:15:05Z"},
-		"almost":                                  {[]Moved{waveMovedAt(0, 0)}, oldExcept("eu-1", good), time.Minute, 10*time.Minute + 59*time.Second, Wait, 0, "until 2026-01-02T03:15:05Z"},
-		"soaked":                                  {[]Moved{waveMovedAt(0, 0)}, oldExcept("eu-1", good), time.Minute, 11 * time.Minute, Move, 1, "us-1, us-2"},
-		"well before its move counts for nothing": {[]Moved{waveMovedAt(0, 10*time.Minute)}, oldExcept("eu-1", good), time.Minute, 11 * time.Minute, Wait, 0, "until 2026-01-02T03:25:05Z"},
-		"a later commit that left it alone":       {[]Moved{waveMovedAt(0, 0)}, oldExcept("eu-1", readyAt("main@sha1:later")), 0, 11 * time.Minute, Move, 1, ""},
-		"the next is not seen":                    {[]Moved{waveMovedAt(0, 0)}, func() map[string]Observation { s := oldExcept("eu-1", good); delete(s, "us-2"); return s }(), 0, 11 * time.Minute, Wait, 1, "us-2 is unknown"},
-		"a health check failed": {[]Moved{waveMovedAt(0, 0)}, oldExcept("eu-1", change(good, func(o *Observation) {
-			p := &o.Parts[1]
-			p.Ready, p.Failed, p.Applied, p.Message = false, true, "main@sha1:old", "timeout"
-		})), -1, time.Minute, Revert, 0, "barrage-edge failed at main@sha1:a: timeout"},
-		"a failure of the version before":      {[]Moved{waveMovedAt(0, 0)}, oldExcept("eu-1", change(readyAt("main@sha1:old"), func(o *Observation) { o.Parts[1].Ready, o.Parts[1].Failed = false, true })), -1, time.Minute, Wait, 0, ""},
-		"a failure seen in an old status":      {[]Moved{waveMovedAt(0, 0)}, oldExcept("eu-1", change(good, func(o *Observation) { p := &o.Parts[1]; p.Ready, p.Failed, p.Observed = false, true, 2 })), -1, time.Minute, Wait, 0, ""},
-		"it takes too long":                    {[]Moved{waveMovedAt(0, 0)}, everywhere(readyAt("main@sha1:old")), -1, 5*time.Minute + time.Second, Revert, 0, "not ready 5m1s after its move"},
-		"unreachable is neither":               {[]Moved{waveMovedAt(0, 0)}, oldExcept("eu-1", Observation{Why: "cut"}), -1, time.Hour, Wait, 0, "eu-1 is unknown: cut"},
-		"the service is not well":              {[]Moved{waveMovedAt(0, 0)}, oldExcept("eu-1", change(good, func(o *Observation) { o.Gate.Broken = []string{"12 % of publishes are refused, 0.5 % at most"} })), time.Minute, 2 * time.Minute, Revert, 0, "12 %"},
-		"the service before the move was not":  {[]Moved{waveMovedAt(0, 0)}, oldExcept("eu-1", change(readyAt("main@sha1:old"), func(o *Observation) { o.Gate.Broken = []string{"x"} })), -1, time.Minute, Wait, 0, ""},
-		"the canary breaks in the second wave": {[]Moved{waveMovedAt(0, 0), waveMovedAt(1, 11*time.Minute)}, map[string]Observation{"eu-1": change(good, func(o *Observation) { o.Gate.Broken = []string{"leaks"} }), "us-1": readyAt("main@sha1:b"), "us-2": readyAt("main@sha1:b"), "ap-1": readyAt("main@sha1:old")}, 0, 12 * time.Minute, Revert, 1, "eu-1: leaks"},
-		"half of a wave":                       {[]Moved{waveMovedAt(0, 0), waveMovedAt(1, 11*time.Minute)}, map[string]Observation{"eu-1": good, "us-1": readyAt("main@sha1:b"), "us-2": readyAt("main@sha1:old"), "ap-1": readyAt("main@sha1:old")}, 0, 12 * time.Minute, Wait, 1, "us-2"},
-		"a wave without a soak":                {[]Moved{waveMovedAt(0, 0), waveMovedAt(1, 11*time.Minute)}, map[string]Observation{"eu-1": good, "us-1": readyAt("main@sha1:b"), "us-2": readyAt("main@sha1:b"), "ap-1": readyAt("main@sha1:old")}, -1, 12 * time.Minute, Move, 2, "ap-1"},
-		"the canary is cut in the second wave": {[]Moved{waveMovedAt(0, 0), waveMovedAt(1, 11*time.Minute)}, map[string]Observation{"us-1": readyAt("main@sha1:b"), "us-2": readyAt("main@sha1:b"), "ap-1": readyAt("main@sha1:old")}, 0, 12 * time.Minute, Wait, 0, "eu-1 is unknown"},
-		"everything has it":                    {[]Moved{waveMovedAt(0, 0), waveMovedAt(1, 11*time.Minute), waveMovedAt(2, 12*time.Minute)}, map[string]Observation{"eu-1": good, "us-1": readyAt("main@sha1:b"), "us-2": readyAt("main@sha1:b"), "ap-1": readyAt("main@sha1:c")}, -1, 13 * time.Minute, Done, 2, ""},
-		"Flux looks at it again":               {[]Moved{waveMovedAt(0, 0)}, oldExcept("eu-1", again), time.Minute, 6 * time.Minute, Wait, 0, "barrage-edge is not ready: in progress"},
-		"long after, for a later wave":         {[]Moved{waveMovedAt(0, 0), waveMovedAt(1, 11*time.Minute)}, map[string]Observation{"eu-1": again, "us-1": readyAt("main@sha1:b"), "us-2": readyAt("main@sha1:b"), "ap-1": readyAt("main@sha1:old")}, 0, time.Hour, Wait, 0, "in progress"},
-		"free for a minute":                    {[]Moved{waveMovedAt(0, 0)}, oldExcept("eu-1", change(readyAt("main@sha1:old"), func(o *Observation) { o.UnsuspendedSince = start.Add(59 * time.Minute) })), -1, time.Hour, Wait, 0, "has applied main@sha1:old"},
-		"free for too long":                    {[]Moved{waveMovedAt(0, 0)}, oldExcept("eu-1", change(readyAt("main@sha1:old"), func(o *Observation) { o.UnsuspendedSince = start.Add(54 * time.Minute) })), -1, time.Hour, Revert, 0, "not ready"},
-		"suspended after its move":             {[]Moved{waveMovedAt(0, 0)}, oldExcept("eu-1", change(good, func(o *Observation) { o.Parts[0].Suspended, o.Parts[0].Ready = true, false })), -1, time.Hour, Wait, 0, "suspended by hand"},
-		"no part at all":                       {[]Moved{waveMovedAt(0, 0)}, oldExcept("eu-1", Observation{Known: true, Gate: Gate{Known: true}}), -1, time.Minute, Wait, 0, "no part yet"},
+		"nothing has been moved": {
+			seen:      everywhere(readyAt("main@sha1:old")),
+			healthyAt: notHealthy,
+			now:       0,
+			want:      Move,
+			wantWave:  0,
+			wantText:  "eu-1",
+		},
+		"the canary is not seen": {
+			seen:      oldExcept("eu-1", Observation{Why: "no route"}),
+			healthyAt: notHealthy,
+			now:       0,
+			want:      Wait,
+			wantWave:  0,
+			wantText:  "unknown: no route",
+		},
+		"the canary is suspended": {
+			seen:      oldExcept("eu-1", change(good, func(o *Observation) { o.Parts[1].Suspended = true })),
+			healthyAt: notHealthy,
+			now:       0,
+			want:      Wait,
+			wantWave:  0,
+			wantText:  "flux resume",
+		},
+		"not applied yet": {
+			moved:     []Moved{waveMovedAt(0, 0)},
+			seen:      everywhere(readyAt("main@sha1:old")),
+			healthyAt: notHealthy,
+			now:       time.Minute,
+			want:      Wait,
+			wantWave:  0,
+			wantText:  "has applied main@sha1:old, not a",
+		},
+		"ready, but of an older revision": {
+			moved:     []Moved{waveMovedAt(0, 0)},
+			seen:      everywhere(readyAt("main@sha1:old")),
+			healthyAt: notHealthy,
+			now:       20 * time.Second,
+			want:      Wait,
+			wantWave:  0,
+			wantText:  "not a",
+		},
+		"half of it": {
+			moved:     []Moved{waveMovedAt(0, 0)},
+			seen:      oldExcept("eu-1", change(good, func(o *Observation) { o.Parts[1].Applied = "main@sha1:old" })),
+			healthyAt: notHealthy,
+			now:       time.Minute,
+			want:      Wait,
+			wantWave:  0,
+			wantText:  "barrage-edge has applied",
+		},
+		"the status is old": {
+			moved:     []Moved{waveMovedAt(0, 0)},
+			seen:      oldExcept("eu-1", change(good, func(o *Observation) { o.Parts[0].Observed = 2 })),
+			healthyAt: notHealthy,
+			now:       time.Minute,
+			want:      Wait,
+			wantWave:  0,
+			wantText:  "older generation",
+		},
+		"no measurement": {
+			moved:     []Moved{waveMovedAt(0, 0)},
+			seen:      oldExcept("eu-1", change(good, func(o *Observation) { o.Gate.Known = false })),
+			healthyAt: notHealthy,
+			now:       time.Minute,
+			want:      Wait,
+			wantWave:  0,
+			wantText:  "not enough measurements",
+		},
+		"well, not soaked": {
+			moved:     []Moved{waveMovedAt(0, 0)},
+			seen:      oldExcept("eu-1", good),
+			healthyAt: notHealthy,
+			now:       time.Minute,
+			want:      Wait,
+			wantWave:  0,
+			wantText:  "soaking for another 10m0s, until 2026-01-02T03:15:05Z",
+		},
+		"almost": {
+			moved:     []Moved{waveMovedAt(0, 0)},
+			seen:      oldExcept("eu-1", good),
+			healthyAt: time.Minute,
+			now:       10*time.Minute + 59*time.Second,
+			want:      Wait,
+			wantWave:  0,
+			wantText:  "until 2026-01-02T03:15:05Z",
+		},
+		"soaked": {
+			moved:     []Moved{waveMovedAt(0, 0)},
+			seen:      oldExcept("eu-1", good),
+			healthyAt: time.Minute,
+			now:       11 * time.Minute,
+			want:      Move,
+			wantWave:  1,
+			wantText:  "us-1, us-2",
+		},
+		"well before its move counts for nothing": {
+			moved:     []Moved{waveMovedAt(0, 10*time.Minute)},
+			seen:      oldExcept("eu-1", good),
+			healthyAt: time.Minute,
+			now:       11 * time.Minute,
+			want:      Wait,
+			wantWave:  0,
+			wantText:  "until 2026-01-02T03:25:05Z",
+		},
+		"a later commit that left it alone": {
+			moved:     []Moved{waveMovedAt(0, 0)},
+			seen:      oldExcept("eu-1", readyAt("main@sha1:later")),
+			healthyAt: 0,
+			now:       11 * time.Minute,
+			want:      Move,
+			wantWave:  1,
+		},
+		"the next is not seen": {
+			moved:     []Moved{waveMovedAt(0, 0)},
+			seen:      func() map[string]Observation { s := oldExcept("eu-1", good); delete(s, "us-2"); return s }(),
+			healthyAt: 0,
+			now:       11 * time.Minute,
+			want:      Wait,
+			wantWave:  1,
+			wantText:  "us-2 is unknown",
+		},
+		"a health check failed": {
+			moved: []Moved{waveMovedAt(0, 0)},
+			seen: oldExcept("eu-1", change(good, func(o *Observation) {
+				p := &o.Parts[1]
+				p.Ready, p.Failed, p.Applied, p.Message = false, true, "main@sha1:old", "timeout"
+			})),
+			healthyAt: notHealthy,
+			now:       time.Minute,
+			want:      Revert,
+			wantWave:  0,
+			wantText:  "barrage-edge failed at main@sha1:a: timeout",
+		},
+		"a failure of the version before": {
+			moved:     []Moved{waveMovedAt(0, 0)},
+			seen:      oldExcept("eu-1", change(readyAt("main@sha1:old"), func(o *Observation) { o.Parts[1].Ready, o.Parts[1].Failed = false, true })),
+			healthyAt: notHealthy,
+			now:       time.Minute,
+			want:      Wait,
+			wantWave:  0,
+		},
+		"a failure seen in an old status": {
+			moved:     []Moved{waveMovedAt(0, 0)},
+			seen:      oldExcept("eu-1", change(good, func(o *Observation) { p := &o.Parts[1]; p.Ready, p.Failed, p.Observed = false, true, 2 })),
+			healthyAt: notHealthy,
+			now:       time.Minute,
+			want:      Wait,
+			wantWave:  0,
+		},
+		"it takes too long": {
+			moved:     []Moved{waveMovedAt(0, 0)},
+			seen:      everywhere(readyAt("main@sha1:old")),
+			healthyAt: notHealthy,
+			now:       5*time.Minute + time.Second,
+			want:      Revert,
+			wantWave:  0,
+			wantText:  "not ready 5m1s after its move",
+		},
+		"unreachable is neither": {
+			moved:     []Moved{waveMovedAt(0, 0)},
+			seen:      oldExcept("eu-1", Observation{Why: "cut"}),
+			healthyAt: notHealthy,
+			now:       time.Hour,
+			want:      Wait,
+			wantWave:  0,
+			wantText:  "eu-1 is unknown: cut",
+		},
+		"the service is not well": {
+			moved:     []Moved{waveMovedAt(0, 0)},
+			seen:      oldExcept("eu-1", change(good, func(o *Observation) { o.Gate.Broken = []string{"12 % of publishes are refused, 0.5 % at most"} })),
+			healthyAt: time.Minute,
+			now:       2 * time.Minute,
+			want:      Revert,
+			wantWave:  0,
+			wantText:  "12 %",
+		},
+		"the service before the move was not": {
+			moved:     []Moved{waveMovedAt(0, 0)},
+			seen:      oldExcept("eu-1", change(readyAt("main@sha1:old"), func(o *Observation) { o.Gate.Broken = []string{"x"} })),
+			healthyAt: notHealthy,
+			now:       time.Minute,
+			want:      Wait,
+			wantWave:  0,
+		},
+		"the canary breaks in the second wave": {
+			moved:     []Moved{waveMovedAt(0, 0), waveMovedAt(1, 11*time.Minute)},
+			seen:      map[string]Observation{"eu-1": change(good, func(o *Observation) { o.Gate.Broken = []string{"leaks"} }), "us-1": readyAt("main@sha1:b"), "us-2": readyAt("main@sha1:b"), "ap-1": readyAt("main@sha1:old")},
+			healthyAt: 0,
+			now:       12 * time.Minute,
+			want:      Revert,
+			wantWave:  1,
+			wantText:  "eu-1: leaks",
+		},
+		"half of a wave": {
+			moved:     []Moved{waveMovedAt(0, 0), waveMovedAt(1, 11*time.Minute)},
+			seen:      map[string]Observation{"eu-1": good, "us-1": readyAt("main@sha1:b"), "us-2": readyAt("main@sha1:old"), "ap-1": readyAt("main@sha1:old")},
+			healthyAt: 0,
+			now:       12 * time.Minute,
+			want:      Wait,
+			wantWave:  1,
+			wantText:  "us-2",
+		},
+		"a wave without a soak": {
+			moved:     []Moved{waveMovedAt(0, 0), waveMovedAt(1, 11*time.Minute)},
+			seen:      map[string]Observation{"eu-1": good, "us-1": readyAt("main@sha1:b"), "us-2": readyAt("main@sha1:b"), "ap-1": readyAt("main@sha1:old")},
+			healthyAt: notHealthy,
+			now:       12 * time.Minute,
+			want:      Move,
+			wantWave:  2,
+			wantText:  "ap-1",
+		},
+		"the canary is cut in the second wave": {
+			moved:     []Moved{waveMovedAt(0, 0), waveMovedAt(1, 11*time.Minute)},
+			seen:      map[string]Observation{"us-1": readyAt("main@sha1:b"), "us-2": readyAt("main@sha1:b"), "ap-1": readyAt("main@sha1:old")},
+			healthyAt: 0,
+			now:       12 * time.Minute,
+			want:      Wait,
+			wantWave:  0,
+			wantText:  "eu-1 is unknown",
+		},
+		"everything has it": {
+			moved:     []Moved{waveMovedAt(0, 0), waveMovedAt(1, 11*time.Minute), waveMovedAt(2, 12*time.Minute)},
+			seen:      map[string]Observation{"eu-1": good, "us-1": readyAt("main@sha1:b"), "us-2": readyAt("main@sha1:b"), "ap-1": readyAt("main@sha1:c")},
+			healthyAt: notHealthy,
+			now:       13 * time.Minute,
+			want:      Done,
+			wantWave:  2,
+		},
+		"Flux looks at it again": {
+			moved:     []Moved{waveMovedAt(0, 0)},
+			seen:      oldExcept("eu-1", again),
+			healthyAt: time.Minute,
+			now:       6 * time.Minute,
+			want:      Wait,
+			wantWave:  0,
+			wantText:  "barrage-edge is not ready: in progress",
+		},
+		"long after, for a later wave": {
+			moved:     []Moved{waveMovedAt(0, 0), waveMovedAt(1, 11*time.Minute)},
+			seen:      map[string]Observation{"eu-1": again, "us-1": readyAt("main@sha1:b"), "us-2": readyAt("main@sha1:b"), "ap-1": readyAt("main@sha1:old")},
+			healthyAt: 0,
+			now:       time.Hour,
+			want:      Wait,
+			wantWave:  0,
+			wantText:  "in progress",
+		},
+		"free for a minute": {
+			moved:     []Moved{waveMovedAt(0, 0)},
+			seen:      oldExcept("eu-1", change(readyAt("main@sha1:old"), func(o *Observation) { o.UnsuspendedSince = start.Add(59 * time.Minute) })),
+			healthyAt: notHealthy,
+			now:       time.Hour,
+			want:      Wait,
+			wantWave:  0,
+			wantText:  "has applied main@sha1:old",
+		},
+		"free for too long": {
+			moved:     []Moved{waveMovedAt(0, 0)},
+			seen:      oldExcept("eu-1", change(readyAt("main@sha1:old"), func(o *Observation) { o.UnsuspendedSince = start.Add(54 * time.Minute) })),
+			healthyAt: notHealthy,
+			now:       time.Hour,
+			want:      Revert,
+			wantWave:  0,
+			wantText:  "not ready",
+		},
+		"suspended after its move": {
+			moved:     []Moved{waveMovedAt(0, 0)},
+			seen:      oldExcept("eu-1", change(good, func(o *Observation) { o.Parts[0].Suspended, o.Parts[0].Ready = true, false })),
+			healthyAt: notHealthy,
+			now:       time.Hour,
+			want:      Wait,
+			wantWave:  0,
+			wantText:  "suspended by hand",
+		},
+		"no part at all": {
+			moved:     []Moved{waveMovedAt(0, 0)},
+			seen:      oldExcept("eu-1", Observation{Known: true, Gate: Gate{Known: true}}),
+			healthyAt: notHealthy,
+			now:       time.Minute,
+			want:      Wait,
+			wantWave:  0,
+			wantText:  "no part yet",
+		},
 	} {
 		well := time.Time{}
-		if c.well >= 0 {
-			well = start.Add(c.well)
+		if c.healthyAt != notHealthy {
+			well = start.Add(c.healthyAt)
 		}
 		got := Decide(plan, c.moved, c.seen, well, start.Add(c.now))
 		wantEqual(t, name+": action", got.Kind, c.want)
-		wantEqual(t, name+": wave", got.Wave, c.wave)
+		wantEqual(t, name+": wave", got.Wave, c.wantWave)
 		if !strings.Contains(got.Reason, c.wantText) {
 			t.Errorf("%s: got the reason %q, want one with %q", name, got.Reason, c.wantText)
 		}

@@ -27,8 +27,18 @@ func signing(t *testing.T, url, branch, key string) *Repo {
 
 func wantUnsigned(t *testing.T, err error, text string) {
 	t.Helper()
-	if text == "" && err != nil || text != "" && (!errors.Is(err, ErrUnsigned) || !strings.Contains(err.Error(), text)) {
-		t.Errorf("got %v, want %q", err, text)
+	if text == "" && err != nil {
+		t.Errorf("got %v, want no error", err)
+	}
+	if text == "" {
+		return
+	}
+
+	if !errors.Is(err, ErrUnsigned) {
+		t.Fatalf("err: got %q, want it to wrap %q", err, ErrUnsigned)
+	}
+	if !strings.Contains(err.Error(), text) {
+		t.Errorf("error: got %q, want it to contain %q", err.Error(), text)
 	}
 }
 
