@@ -25,24 +25,29 @@ func (c Config) CheckFiles() (warnings []string, err error) {
 	return p.warnings(), err
 }
 
-// warnings names the settings that have no effect on this machine. They are no errors, so that machines can share a file.
+// warnings names the settings that have no effect on this machine. They are not errors, so that machines can share a file.
 func (p parts) warnings() (warnings []string) {
+	coreSections := []string{"certificate_life", "core", "console", "storage", "oidc", "webhooks"}
 	unset := Default()
 	defaults := config.Settings(&unset, nil)
-	for i, s := range config.Settings(&p.cfg, nil) {
-		switch section, _, _ := strings.Cut(s.Key, "."); {
-		case s.Value == defaults[i].Value:
-		case p.m.Role == pki.Edge && slices.Contains([]string{"certificate_life", "core", "console", "storage", "oidc", "webhooks"}, section):
-			warnings = append(warnings, s.Key+" has no effect, because this machine is only an edge")
+	for i, setting := range config.Settings(&p.cfg, nil) {
+		section, _, _ := strings.Cut(setting.Key, ".")
+		switch {
+		case setting.Value == defaults[i].Value:
+		case p.m.Role == pki.Edge && slices.Contains(coreSections, section):
+			warnings = append(warnings, setting.Key+" has no effect, because this machine is only an edge")
 		case section == "acme" && p.cfg.tlsMode() != tlsACME:
-			warnings = append(warnings, s.Key+" has no effect, because tls is "+p.cfg.tlsMode())
+			warnings = append(warnings, setting.Key+" has no effect, because tls is "+p.cfg.tlsMode())
 		}
 	}
+
 	if p.cfg.imports() && p.m.Import != "" && p.m.Stage == stageDone {
 		warnings = append(warnings, "this restore or adoption has already finished, so the machine keeps its present data; "+
 			"to replace the data again, stop the server, and move "+p.m.path(coreDir)+" away")
 	}
-	if err := preflight.WritableDir(p.cfg.Backup.To); err != nil && !location.IsBucket(p.cfg.Backup.To) { // must not stop the chat
+
+	// This is only a warning, because a problem with backups must not stop the chat.
+	if err := preflight.WritableDir(p.cfg.Backup.To); err != nil && !location.IsBucket(p.cfg.Backup.To) {
 		warnings = append(warnings, "backups will fail: "+err.Error())
 	}
 	return warnings
@@ -54,14 +59,21 @@ func (c Config) load() (parts, error) {
 	if err != nil {
 		return parts{cfg: c}, err
 	}
+
 	p := parts{c, m}
 	errs := []error{inSection("data", preflight.WritableDir(m.dir))}
-	edge, console := p.edge(""), p.console()
+
+	edge := p.edge("")
+	console := p.console()
 	if m.Stage == stageDone {
 		errs = append(errs, checkKeys(m))
 	} else { // the cluster's own keys do not exist yet
-		edge.Auth, edge.Filter, console.Auth.Keys, console.Webhooks = c.Auth, c.Filter, nil, c.Webhooks
+		edge.Auth = c.Auth
+		edge.Filter = c.Filter
+		console.Auth.Keys = nil
+		console.Webhooks = c.Webhooks
 	}
+
 	_, err = edge.CheckOwnFiles()
 	errs = append(errs, err)
 	if m.Role == pki.Core {
@@ -70,6 +82,7 @@ func (c Config) load() (parts, error) {
 	} else if c.Backup.To != "" {
 		errs = append(errs, errors.New("backup.to: this machine is only an edge; set it on a core machine"))
 	}
+
 	if c.tlsMode() == tlsACME {
 		errs = append(errs, inSection("acme", c.ACME.CheckFiles()))
 	}
@@ -102,10 +115,11 @@ func checkKeys(m machine) error {
 	if err != nil || m.Role != pki.Core {
 		return err
 	}
+
 	_, err = pki.LoadCA(m.path(keysDir))
 	for _, name := range signingKeys {
-		_, unusable := stack.ReadKey(m.key(name))
-		err = errors.Join(err, unusable)
+		_, keyErr := stack.ReadKey(m.key(name))
+		err = errors.Join(err, keyErr)
 	}
 	return err
 }
@@ -129,22 +143,23 @@ func (p parts) checkPorts(ctx context.Context) error {
 	if p.cfg.tlsMode() == tlsACME {
 		ports = append(ports, [2]string{"acme.listen", p.cfg.ACME.Listen})
 	}
+
 	for _, port := range ports {
-		var open io.Closer
+		var listener io.Closer
 		var err error
 		key, address := port[0], port[1]
 		switch {
 		case address == "" || address == "off":
 			continue
 		case key == "listen.quic":
-			open, err = new(net.ListenConfig).ListenPacket(ctx, "udp", address)
+			listener, err = new(net.ListenConfig).ListenPacket(ctx, "udp", address)
 		default:
-			open, err = new(net.ListenConfig).Listen(ctx, "tcp", address)
+			listener, err = new(net.ListenConfig).Listen(ctx, "tcp", address)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w; %s", key, err, portRemedy(key, err))
 		}
-		defer open.Close() // all stay open, which finds two keys with one port
+		defer listener.Close() // all stay open, which finds two keys with one port
 	}
 	return nil
 }

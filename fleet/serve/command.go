@@ -27,8 +27,9 @@ const maxTokenLife = 24 * time.Hour
 
 // Command returns the command "barrage serve".
 func Command() *cli.Command {
-	patient := operator.Defaults()
-	patient.Timeout = time.Minute
+	removeDefaults := operator.Defaults()
+	removeDefaults.Timeout = time.Minute
+
 	return &cli.Command{
 		Name: "serve", Summary: "Run a production server: all of Barrage in one process",
 		About: `
@@ -49,7 +50,7 @@ barrage serve --domain chat.example.com --tls proxy --backup-to s3://backups/cha
 			{
 				Name: "remove", Args: "NAME", Summary: "Remove a machine from the cluster",
 				About:    "A core machine still has the cluster's keys afterwards, so erase its data directory.",
-				Examples: "barrage serve remove chat3.example.com", Action: operator.Do(patient, removeMachine),
+				Examples: "barrage serve remove chat3.example.com", Action: operator.Do(removeDefaults, removeMachine),
 			},
 			{
 				Name: "console", Summary: "Print a link that signs you in to this machine's console",
@@ -67,6 +68,7 @@ func run(ctx context.Context, c *cli.Call, cfg *Config) error {
 			return ops.Usagef("%s is empty; give it a value, or leave it out to create an empty cluster", key)
 		}
 	}
+
 	err := Run(ctx, *cfg, c.Out, c.Err)
 	if mismatch, ok := errors.AsType[*core.Mismatch](err); ok && mismatch.Replaced() {
 		return &core.Mismatch{Err: notInRestoredCluster(cfg.dir(), pki.Core)} // core's own remedy does not apply
@@ -103,19 +105,23 @@ func invite(ctx context.Context, c operator.Call, o *inviteOptions) error {
 	if err != nil {
 		return notOnCoreMachine(err)
 	}
+
 	status, err := c.Core.ClusterStatus(ctx, &rpc.StatusRequest{})
 	if err != nil {
 		return err
 	}
-	state, expires := status.GetState(), time.Now().Add(o.TTL)
+	state := status.GetState()
+	expires := time.Now().Add(o.TTL)
 	cores := enroll.Addresses(state)
 	if len(cores) == 0 {
 		return errors.New("this machine is not a member of a cluster yet; try again when it is ready")
 	}
+
 	token, err := enroll.NewToken(ca, state.GetCluster(), cores, pki.Role(o.Role), expires)
 	if err != nil {
 		return err
 	}
+
 	if len(cores) == 1 && o.Role == string(pki.Core) {
 		c.Warnf("two core machines stop accepting messages when either is down, so add a third one too")
 	}
@@ -133,10 +139,14 @@ func listMachines(ctx context.Context, c operator.Call, _ *operator.Options) err
 	if err != nil {
 		return err
 	}
-	state, serving, list := status.GetState(), map[string]bool{}, []machineView{}
+
+	state := status.GetState()
+	serving := map[string]bool{}
 	for _, e := range state.GetEdges() {
 		serving[e.GetName()] = true
 	}
+
+	list := []machineView{}
 	for _, n := range state.GetNodes() {
 		if name := rpc.NodeName(n.GetId()); !n.GetRemoved() {
 			list = append(list, machineView{name, pki.Core, serving[name]})
@@ -153,6 +163,7 @@ func listMachines(ctx context.Context, c operator.Call, _ *operator.Options) err
 			list = append(list, machineView{name, pki.Edge, true})
 		}
 	}
+
 	return c.Print(list, func(w io.Writer) error {
 		t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 		fmt.Fprintln(t, "NAME\tROLE\tSERVING")
@@ -170,6 +181,7 @@ func removeMachine(ctx context.Context, c operator.Call, _ *operator.Options) er
 		return err
 	}
 	node := rpc.NodeNamed(status.GetState().GetNodes(), name)
+
 	// The record goes first, because the node may be the one that responds. It has no effect while the node is a member.
 	res, err := c.Core.SetMachine(ctx, &rpc.ChangeMachine{Op: &rpc.ChangeMachine_Remove{Remove: name}})
 	if err == nil && res.Err() == nil && node != nil {
@@ -192,11 +204,13 @@ func printConsoleLink(_ context.Context, c *cli.Call, o *consoleOptions) error {
 	if err != nil {
 		return notOnCoreMachine(err)
 	}
+
 	saved, err := os.ReadFile(filepath.Join(m.certificate(pki.Operator), stack.ConsoleLink))
 	if err != nil {
 		return notOnCoreMachine(err)
 	}
 	address, _, _ := strings.Cut(string(saved), "/#")
+
 	link, err := stack.SignInLink(address, o.User, key, o.TTL)
 	if err != nil {
 		return &ops.UsageError{Err: err}

@@ -104,15 +104,28 @@ type ConsoleConfig struct {
 
 // Default returns the configuration that flags, environment and file start from.
 func Default() Config {
-	c, e, f := core.Default(), edgenode.Default(), federation.Default()
+	coreDefaults := core.Default()
+	edge := edgenode.Default()
+	console := federation.Default()
+
 	return Config{
-		CertificateLife: rpc.MaxMachineCertificateLife, ACME: acme.Default(), Drain: e.Drain,
+		CertificateLife: rpc.MaxMachineCertificateLife, ACME: acme.Default(), Drain: edge.Drain,
 		Backup:  BackupConfig{Every: 6 * time.Hour, Keep: 28},
-		Core:    CoreConfig{Listen: ":7000", Heartbeat: c.Heartbeat, LevelAfter: c.LevelAfter},
-		Console: ConsoleConfig{Listen: f.Listen},
+		Core:    CoreConfig{Listen: ":7000", Heartbeat: coreDefaults.Heartbeat, LevelAfter: coreDefaults.LevelAfter},
+		Console: ConsoleConfig{Listen: console.Listen},
 		Shared: Shared{
-			Auth: e.Auth, Limits: e.Limits, Heartbeat: e.Adaptive, Tails: e.Tails, Filter: e.Filter, Admission: e.Admission, Tracing: e.Tracing,
-			Storage: c.Storage, OIDC: f.OIDC, Webhooks: f.Webhooks, Ops: e.Ops, Log: e.Log,
+			Auth:      edge.Auth,
+			Limits:    edge.Limits,
+			Heartbeat: edge.Adaptive,
+			Tails:     edge.Tails,
+			Filter:    edge.Filter,
+			Admission: edge.Admission,
+			Tracing:   edge.Tracing,
+			Storage:   coreDefaults.Storage,
+			OIDC:      console.OIDC,
+			Webhooks:  console.Webhooks,
+			Ops:       edge.Ops,
+			Log:       edge.Log,
 		},
 	}
 }
@@ -127,45 +140,54 @@ func (c Config) Validate() error {
 	if !domainName.MatchString(c.Domain) {
 		return fmt.Errorf("domain %.80q: set the DNS name of this machine, without a scheme or a port, as in --domain chat.example.com", c.Domain)
 	}
+
 	var errs []error
-	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+	reject := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+
 	if name := c.firstName(); !machineName.MatchString(name) || rpc.NodeName(name) != name {
-		bad("name %.80q: set one of up to 63 letters, digits and ._- that does not end in a dot and a number", name)
+		reject("name %.80q: set one of up to 63 letters, digits and ._- that does not end in a dot and a number", name)
 	}
-	switch mode := c.tlsMode(); {
+
+	mode := c.tlsMode()
+	hasCert := c.Listen.Cert != ""
+	hasKey := c.Listen.Key != ""
+	switch {
 	case mode != tlsACME && mode != tlsFiles && mode != tlsProxy:
-		bad("tls %.40q: use acme, files or proxy", mode)
-	case mode == tlsACME && c.Listen.Cert+c.Listen.Key != "", mode == tlsFiles && (c.Listen.Cert == "" || c.Listen.Key == ""):
-		bad("tls: files needs both listen.cert and listen.key, and acme needs neither")
+		reject("tls %.40q: use acme, files or proxy", mode)
+	case mode == tlsACME && (hasCert || hasKey), mode == tlsFiles && (!hasCert || !hasKey):
+		reject("tls: files needs both listen.cert and listen.key, and acme needs neither")
 	case mode == tlsACME && (net.ParseIP(c.Domain) != nil || !strings.Contains(c.Domain, ".")):
-		bad("domain %s cannot get a certificate by ACME; use a public DNS name, your own files, or --tls proxy", c.Domain)
+		reject("domain %s cannot get a certificate by ACME; use a public DNS name, your own files, or --tls proxy", c.Domain)
 	case mode != tlsProxy && c.Listen.HTTP != "":
-		bad("listen.http would accept tokens without TLS; remove it, or set tls to proxy")
+		reject("listen.http would accept tokens without TLS; remove it, or set tls to proxy")
 	}
+
 	if c.Join != "" && c.imports() || c.Adopt != "" && len(c.Restore) > 0 {
-		bad("join, adopt, restore: use only one of them")
+		reject("join, adopt, restore: use only one of them")
 	}
 	if c.Identity != "" && len(c.Restore) == 0 {
-		bad("restore_identity has no effect without restore; remove it")
+		reject("restore_identity has no effect without restore; remove it")
 	}
 	if c.RestoreTime != "" && !c.imports() {
-		bad("restore_time has no effect without restore or adopt; remove it")
+		reject("restore_time has no effect without restore or adopt; remove it")
 	}
 	if _, err := restore.ParseTime(c.RestoreTime, time.Now()); err != nil {
-		bad("restore_time: %w", err)
+		reject("restore_time: %w", err)
 	}
 	if _, err := enroll.ParseToken(c.Join); c.Join != "" && err != nil {
-		bad("join: %w", err)
+		reject("join: %w", err)
 	}
+
 	if c.CertificateLife < minCertificateLife || c.CertificateLife > rpc.MaxMachineCertificateLife {
-		bad("certificate_life %s: use %s to %s", c.CertificateLife, minCertificateLife, rpc.MaxMachineCertificateLife)
+		reject("certificate_life %s: use %s to %s", c.CertificateLife, minCertificateLife, rpc.MaxMachineCertificateLife)
 	}
 	if _, port, err := net.SplitHostPort(c.Core.Listen); err != nil || port == "0" || port == "" {
-		bad("core.listen %q: use host:port with a fixed port, such as :7000", c.Core.Listen)
+		reject("core.listen %q: use host:port with a fixed port, such as :7000", c.Core.Listen)
 	}
 	if len(errs) > 0 {
 		return errors.Join(errs...)
 	}
+
 	p := parts{c, c.newMachine()}
 	return errors.Join(p.edge("certificate of ACME").Validate(), inSection("core", p.core().Validate()), inSection("console", p.console().Validate()))
 }

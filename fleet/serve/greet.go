@@ -14,6 +14,7 @@ func greet(w io.Writer, p parts) {
 	step := func(what, how string) { fmt.Fprintf(w, "  %-15s %s\n", what, how) }
 	fmt.Fprintf(w, "\nBarrage serves %s\n\n", p.publicURL())
 	defer fmt.Fprintln(w)
+
 	if len(p.cfg.Listen.Origins) == 0 {
 		step("allow pages", "start with --listen-origins https://YOUR-SITE")
 	}
@@ -21,6 +22,7 @@ func greet(w io.Writer, p parts) {
 		step("check", "barrage status, on a core machine")
 		return
 	}
+
 	if p.m.dir != cli.DataDir() {
 		step("for commands", "export BARRAGE_DATA="+ops.ShellWord(p.m.dir))
 	}
@@ -31,6 +33,7 @@ func greet(w io.Writer, p parts) {
 	}
 	step("console", "barrage serve console")
 	step("add a machine", "barrage serve invite")
+
 	if p.cfg.Backup.To == "" {
 		step("take backups", "start with --backup-to FOLDER or s3://BUCKET/PREFIX/")
 	}

@@ -43,8 +43,8 @@ type machine struct {
 	Region  string   `json:"region"`
 	Role    pki.Role `json:"role"`
 	Stage   stage    `json:"stage,omitempty"`
-	Token   string   `json:"token,omitempty"`   // id of the one that it has joined with
-	Cluster string   `json:"cluster,omitempty"` // id of the one that it has joined
+	Token   string   `json:"token,omitempty"`   // id of the token that it has joined with
+	Cluster string   `json:"cluster,omitempty"` // id of the cluster that it has joined
 	Peers   []string `json:"peers,omitempty"`   // addresses of the other core nodes
 
 	Import string `json:"import,omitempty"` // Config.importID of the restore or adoption that its data comes from
@@ -90,17 +90,27 @@ func (m machine) save() error {
 func readMachine(dir string) (machine, error) {
 	m := machine{dir: dir}
 	text, err := os.ReadFile(m.path(machineFile))
-	if err == nil && (json.Unmarshal(text, &m) != nil || m.Name == "" || m.Role != pki.Core && m.Role != pki.Edge) {
-		err = fmt.Errorf(`%s is damaged; write it again, as in {"name": "chat.example.com", "role": "core"}`, m.path(machineFile))
+	if err != nil {
+		return m, err
 	}
-	return m, err
+
+	err = json.Unmarshal(text, &m)
+	knownRole := m.Role == pki.Core || m.Role == pki.Edge
+	if err != nil || m.Name == "" || !knownRole {
+		return m, fmt.Errorf(`%s is damaged; write it again, as in {"name": "chat.example.com", "role": "core"}`, m.path(machineFile))
+	}
+	return m, nil
 }
 
 // newMachine returns the machine of an empty directory.
 func (c Config) newMachine() machine {
 	m := machine{Name: c.firstName(), Region: cmp.Or(c.Region, "local"), Role: pki.Core, dir: c.dir()}
 	if t, err := enroll.ParseToken(c.Join); err == nil {
-		m.Role, m.Stage, m.Token, m.Cluster, m.Peers = t.Role, stageJoining, t.ID, t.Cluster, t.Cores
+		m.Role = t.Role
+		m.Stage = stageJoining
+		m.Token = t.ID
+		m.Cluster = t.Cluster
+		m.Peers = t.Cores
 	} else if c.imports() {
 		m.Stage = stageImporting
 		m.Import = c.importID()
@@ -112,14 +122,21 @@ func (c Config) newMachine() machine {
 func (c Config) machine() (machine, error) {
 	fresh := c.newMachine()
 	fresh.Stage = cmp.Or(fresh.Stage, stageFounding)
+
 	m, err := readMachine(c.dir())
-	switch {
-	case errors.Is(err, fs.ErrNotExist) && (stack.Exists(m.path(stack.OperatorDir)) || stack.Exists(m.path(datadir.MemberFile)) || m.hasCoreData()):
-		return m, fmt.Errorf("%s has data, but no %s; name an empty directory with --data, and copy this data with --adopt (barrage dev) or --restore (a core node)", m.dir, machineFile)
-	case errors.Is(err, fs.ErrNotExist):
+	if errors.Is(err, fs.ErrNotExist) {
+		hasData := stack.Exists(m.path(stack.OperatorDir)) || stack.Exists(m.path(datadir.MemberFile)) || m.hasCoreData()
+		if hasData {
+			return m, fmt.Errorf("%s has data, but no %s; name an empty directory with --data, and copy this data with --adopt (barrage dev) or --restore (a core node)", m.dir, machineFile)
+		}
 		return fresh, nil
-	case err != nil:
+	}
+	if err != nil {
 		return m, err
+	}
+
+	// A first start that was interrupted needs the same flags. It begins again if core has no data yet.
+	switch {
 	case m.Stage == stageJoining && c.Join == "":
 		return m, fmt.Errorf("this machine has not finished joining; start it with --join again, or delete %s to create a new cluster", m.dir)
 	case m.Stage == stageImporting && !c.imports():
@@ -127,6 +144,10 @@ func (c Config) machine() (machine, error) {
 	case m.Stage != stageDone && !m.hasCoreData():
 		fresh.Region = cmp.Or(c.Region, m.Region)
 		return fresh, nil
+	}
+
+	// The flags must agree with what the directory already holds.
+	switch {
 	case c.Name != "" && c.Name != m.Name:
 		return m, fmt.Errorf("%s belongs to the machine %s, whose name cannot change; remove name", m.dir, m.Name)
 	case c.Join != "" && fresh.Token != m.Token:
@@ -136,11 +157,13 @@ func (c Config) machine() (machine, error) {
 	case c.imports() && m.Stage != stageImporting && (m.hasCoreData() || m.Role == pki.Edge):
 		return m, fmt.Errorf("%s already has data; remove adopt and restore, or move %s away to replace the data", m.dir, m.path(coreDir))
 	case c.imports():
-		m.Stage, m.Peers = stageImporting, nil
+		m.Stage = stageImporting
+		m.Peers = nil
 		m.Import = fresh.Import
 	case m.Role == pki.Core && !m.hasCoreData() && len(m.Peers) == 0:
 		return m, fmt.Errorf("%s has no data, and the cluster has no other machine; put it back, or start with --restore BACKUP", m.path(coreDir))
 	}
+
 	m.Region = cmp.Or(c.Region, m.Region, fresh.Region)
 	return m, nil
 }

@@ -30,9 +30,12 @@ type membership struct {
 
 // prepare creates or fetches what the parts need to start.
 func (ms *membership) prepare(ctx context.Context) error {
-	err := ms.m.save()
+	if err := ms.m.save(); err != nil {
+		return err
+	}
+
+	var err error
 	switch {
-	case err != nil:
 	case ms.m.Stage == stageJoining:
 		err = inSection("join", ms.join(ctx))
 	case ms.m.Stage != stageDone:
@@ -43,6 +46,7 @@ func (ms *membership) prepare(ctx context.Context) error {
 	if err != nil || ms.m.Role == pki.Edge {
 		return err
 	}
+
 	// All machines may have been off, so no quorum can confirm the membership yet. Core rejects a removed node anyway.
 	return errors.Join(ms.renewCore(true), cli.WriteLocalContext(ms.m.dir, ms.cores()))
 }
@@ -56,12 +60,14 @@ func (ms *membership) join(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	if err := checkNoOtherKeys(ms.m, grant.Keys); err != nil {
 		return err
 	}
 	if err := errors.Join(writeKeys(ms.m, grant.Keys), grant.Edge.Write(ms.m.certificate(pki.Edge))); err != nil {
 		return err
 	}
+
 	ms.m.Peers = grant.Cores
 	return ms.finish()
 }
@@ -89,6 +95,7 @@ func (ms *membership) renewCore(force bool) error {
 	if !force && !slices.ContainsFunc(roles, ms.due) {
 		return nil
 	}
+
 	ca, err := pki.LoadCA(ms.m.path(keysDir))
 	if err != nil {
 		return err
@@ -114,12 +121,17 @@ func (ms *membership) writeOperatorFiles() error {
 	if err != nil {
 		return err
 	}
+
 	filterKey, err := os.ReadFile(ms.m.key(stack.FilterKey))
 	if err != nil {
 		return err
 	}
+
 	dir := ms.m.certificate(pki.Operator)
-	return errors.Join(durable.Write(filepath.Join(dir, stack.ConsoleLink), 0o600, []byte(link+"\n")), durable.Write(filepath.Join(dir, stack.FilterKey), 0o600, filterKey))
+	return errors.Join(
+		durable.Write(filepath.Join(dir, stack.ConsoleLink), 0o600, []byte(link+"\n")),
+		durable.Write(filepath.Join(dir, stack.FilterKey), 0o600, filterKey),
+	)
 }
 
 // renewEdge asks a core machine for the public keys, the peers and a certificate.
@@ -132,6 +144,7 @@ func (ms *membership) renewEdge(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	grant, err := enroll.Client{Name: ms.m.Name, Key: key}.Renew(ctx, ms.m.Peers, enroll.Pin(ca))
 	if err != nil {
 		return err
@@ -140,6 +153,7 @@ func (ms *membership) renewEdge(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%w; check this machine's clock", err)
 	}
+
 	ms.life = max(time.Until(offered.Expires()), minCertificateLife)
 	if ms.due(pki.Edge) {
 		err = grant.Edge.Write(ms.m.certificate(pki.Edge))
@@ -154,16 +168,21 @@ func (ms *membership) setPeers(addresses []string) error {
 	if slices.Equal(addresses, ms.m.Peers) {
 		return nil
 	}
+
+	// Change a copy, so that the next call tries again if a file cannot be written.
 	next := ms.parts
 	next.m.Peers = addresses
-	err := next.m.save()
-	if err == nil && ms.m.Role == pki.Core {
-		err = cli.WriteLocalContext(ms.m.dir, next.cores())
+	if err := next.m.save(); err != nil {
+		return err
 	}
-	if err == nil {
-		ms.parts = next
+	if ms.m.Role == pki.Core {
+		if err := cli.WriteLocalContext(ms.m.dir, next.cores()); err != nil {
+			return err
+		}
 	}
-	return err
+
+	ms.parts = next
+	return nil
 }
 
 // run refreshes the membership until ctx ends. node is nil on an edge.
@@ -181,6 +200,7 @@ func (ms *membership) run(ctx context.Context, node *core.Core, problem *lastErr
 		if ctx.Err() != nil {
 			return
 		}
+
 		wait := min(ms.life/10, refreshEvery)
 		if err != nil {
 			wait = min(wait, 30*time.Second)

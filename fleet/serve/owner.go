@@ -23,13 +23,16 @@ func returnToOwner(dir string) error {
 	if err := syscall.Stat(dir, &owner); err != nil || os.Geteuid() != 0 || owner.Uid == 0 {
 		return err
 	}
+
 	root, err := os.OpenRoot(dir) // no symbolic link may lead to root's other files
 	if err != nil {
 		return err
 	}
 	defer root.Close()
+
 	return fs.WalkDir(root.FS(), ".", func(path string, entry fs.DirEntry, err error) error {
-		switch top, _, _ := strings.Cut(path, "/"); {
+		top, _, _ := strings.Cut(path, "/")
+		switch {
 		case err != nil || path == ".":
 		case slices.Contains(ownNames, top):
 			err = root.Lchown(path, int(owner.Uid), int(owner.Gid))

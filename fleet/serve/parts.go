@@ -23,14 +23,27 @@ type parts struct {
 }
 
 func (p parts) core() core.Config {
-	c, own := core.Default(), p.cfg.Core
-	c.Node, c.Region, c.Data, c.TLS = p.m.Name, p.m.Region, p.m.path(coreDir), p.m.certificate(pki.Core)
-	c.Listen, c.Advertise, c.Join, c.Bootstrap = own.Listen, p.advertisedCore(), p.m.Peers, p.m.Stage == stageFounding
-	c.Learner, c.Heartbeat, c.LevelAfter, c.Storage = own.Learner, own.Heartbeat, own.LevelAfter, p.cfg.Storage
+	node := core.Default()
+	settings := p.cfg.Core
+
+	node.Node = p.m.Name
+	node.Region = p.m.Region
+	node.Data = p.m.path(coreDir)
+	node.TLS = p.m.certificate(pki.Core)
+
+	node.Listen = settings.Listen
+	node.Advertise = p.advertisedCore()
+	node.Join = p.m.Peers
+	node.Bootstrap = p.m.Stage == stageFounding
+
+	node.Learner = settings.Learner
+	node.Heartbeat = settings.Heartbeat
+	node.LevelAfter = settings.LevelAfter
+	node.Storage = p.cfg.Storage
 	if p.cfg.Backup.To != "" {
-		c.Backup.MaxAge = 2 * p.cfg.Backup.Every
+		node.Backup.MaxAge = 2 * p.cfg.Backup.Every
 	}
-	return c
+	return node
 }
 
 func (p parts) advertisedCore() string {
@@ -54,22 +67,41 @@ func (p parts) operator() operator.Options {
 
 // edge returns the edge's configuration. acmeFile has the certificate and its key, if they come from ACME.
 func (p parts) edge(acmeFile string) edgenode.Config {
-	e, c := edgenode.Default(), p.cfg
-	e.Name, e.Region, e.Core, e.TLS = p.m.Name, p.m.Region, p.cores(), p.m.certificate(pki.Edge)
-	e.Listen, e.Advertise, e.Proxy, e.Drain, e.MemoryBudget = p.listen(), p.endpoints(), c.Proxy, c.Drain, c.MemoryBudget
-	e.Auth, e.Limits, e.Adaptive, e.Tails, e.Filter, e.Admission, e.Tracing = c.Auth, c.Limits, c.Heartbeat, c.Tails, c.Filter, c.Admission, c.Tracing
-	if c.tlsMode() == tlsACME {
-		e.Listen.Cert, e.Listen.Key = acmeFile, acmeFile
+	edge := edgenode.Default()
+	settings := p.cfg
+
+	edge.Name = p.m.Name
+	edge.Region = p.m.Region
+	edge.Core = p.cores()
+	edge.TLS = p.m.certificate(pki.Edge)
+
+	edge.Listen = p.listen()
+	edge.Advertise = p.endpoints()
+	edge.Proxy = settings.Proxy
+	edge.Drain = settings.Drain
+	edge.MemoryBudget = settings.MemoryBudget
+
+	edge.Auth = settings.Auth
+	edge.Limits = settings.Limits
+	edge.Adaptive = settings.Heartbeat
+	edge.Tails = settings.Tails
+	edge.Filter = settings.Filter
+	edge.Admission = settings.Admission
+	edge.Tracing = settings.Tracing
+
+	if settings.tlsMode() == tlsACME {
+		edge.Listen.Cert, edge.Listen.Key = acmeFile, acmeFile
 	}
-	if c.tlsMode() == tlsProxy && len(e.Proxy.Trusted) == 0 {
-		e.Proxy.Trusted = []string{"127.0.0.0/8", "::1/128"}
+	if settings.tlsMode() == tlsProxy && len(edge.Proxy.Trusted) == 0 {
+		edge.Proxy.Trusted = []string{"127.0.0.0/8", "::1/128"}
 	}
-	if !e.Auth.Configured() {
-		e.Auth.Keys = []string{token.EdDSA + ":" + p.m.key(tokensPublic)}
+
+	if !edge.Auth.Configured() {
+		edge.Auth.Keys = []string{token.EdDSA + ":" + p.m.key(tokensPublic)}
 	}
-	e.Filter.Dir = cmp.Or(e.Filter.Dir, p.m.path(rulesDir))
-	e.Filter.Keys = append(slices.Clip(e.Filter.Keys), p.m.key(stack.FilterPublic))
-	return e
+	edge.Filter.Dir = cmp.Or(edge.Filter.Dir, p.m.path(rulesDir))
+	edge.Filter.Keys = append(slices.Clip(edge.Filter.Keys), p.m.key(stack.FilterPublic))
+	return edge
 }
 
 func (p parts) listen() edgenode.Listen {
@@ -77,7 +109,8 @@ func (p parts) listen() edgenode.Listen {
 	if p.cfg.tlsMode() == tlsProxy {
 		l.HTTP = cmp.Or(l.HTTP, edgenode.Default().Listen.HTTP)
 	} else if l.HTTPS == "" {
-		l.HTTPS, l.QUIC = ":443", cmp.Or(l.QUIC, ":443")
+		l.HTTPS = ":443"
+		l.QUIC = cmp.Or(l.QUIC, ":443")
 	}
 	return l
 }
@@ -87,10 +120,17 @@ func (p parts) endpoints() (urls []string) {
 	if len(p.cfg.Advertise) > 0 {
 		return p.cfg.Advertise
 	}
+
 	l := p.listen()
-	for _, at := range []struct{ scheme, address string }{{"wss", cmp.Or(l.HTTPS, ":443")}, {"tcps", l.TCPS}, {"quic", l.QUIC}, {"https", l.QUIC}} {
-		if at.address != "" {
-			urls = append(urls, transport.KindOf(at.scheme).URL(p.public(at.address)))
+	listeners := []struct{ scheme, address string }{
+		{"wss", cmp.Or(l.HTTPS, ":443")},
+		{"tcps", l.TCPS},
+		{"quic", l.QUIC},
+		{"https", l.QUIC}, // WebTransport
+	}
+	for _, listener := range listeners {
+		if listener.address != "" {
+			urls = append(urls, transport.KindOf(listener.scheme).URL(p.public(listener.address)))
 		}
 	}
 	return urls
@@ -106,13 +146,25 @@ func (p parts) publicURL() string {
 }
 
 func (p parts) console() federation.Config {
-	f, own := federation.Default(), p.cfg.Console
-	f.Name, f.Region, f.Core, f.TLS = p.m.Name, p.m.Region, p.cores(), p.m.certificate(pki.Federation)
-	f.Listen, f.Cert, f.Key, f.BehindProxy = own.Listen, own.Cert, own.Key, own.BehindProxy
-	f.CoreAliases = map[string]string{p.advertisedCore(): p.localCore()}
-	f.Auth.Keys, f.OIDC, f.Webhooks = []string{token.EdDSA + ":" + p.m.key(adminPublic)}, p.cfg.OIDC, p.cfg.Webhooks
-	f.Webhooks.Secret = cmp.Or(f.Webhooks.Secret, p.m.key(webhookSecret))
-	return f
+	console := federation.Default()
+	settings := p.cfg.Console
+
+	console.Name = p.m.Name
+	console.Region = p.m.Region
+	console.Core = p.cores()
+	console.TLS = p.m.certificate(pki.Federation)
+
+	console.Listen = settings.Listen
+	console.Cert = settings.Cert
+	console.Key = settings.Key
+	console.BehindProxy = settings.BehindProxy
+	console.CoreAliases = map[string]string{p.advertisedCore(): p.localCore()}
+
+	console.Auth.Keys = []string{token.EdDSA + ":" + p.m.key(adminPublic)}
+	console.OIDC = p.cfg.OIDC
+	console.Webhooks = p.cfg.Webhooks
+	console.Webhooks.Secret = cmp.Or(console.Webhooks.Secret, p.m.key(webhookSecret))
+	return console
 }
 
 func (p parts) consoleURL() string {
@@ -124,7 +176,7 @@ func (p parts) consoleURL() string {
 
 // withHost fills in the host of an address that listens on all interfaces.
 func withHost(address, host string) string {
-	if own, port, err := net.SplitHostPort(address); err == nil && (own == "" || net.ParseIP(own).IsUnspecified()) {
+	if listenHost, port, err := net.SplitHostPort(address); err == nil && (listenHost == "" || net.ParseIP(listenHost).IsUnspecified()) {
 		return net.JoinHostPort(host, port)
 	}
 	return address

@@ -40,7 +40,7 @@ type server struct {
 	stack  *stack.Stack
 	acme   *acme.Manager // nil with other sources of TLS
 
-	core    atomic.Pointer[core.Core] // nil on an edge, as console
+	core    atomic.Pointer[core.Core] // core and console are nil on an edge machine
 	console *federation.Service
 	edge    *edgenode.Edge
 
@@ -67,36 +67,44 @@ func runOnce(ctx context.Context, cfg Config, reload <-chan os.Signal, stdout io
 	}
 	defer lock.Close()
 	defer func() { err = suggestChown(err, cfg.Data) }()
+
 	if !core.AwaitSpace(ctx, filepath.Join(cfg.Data, coreDir), log) {
 		return nil
 	}
 
 	s := &server{out: stdout, log: log}
-	if s.parts, err = cfg.load(); err != nil {
+	s.parts, err = cfg.load()
+	if err != nil {
 		return preflight.Classify(err)
 	}
 	defer s.returnFiles()
+
 	for _, warning := range s.warnings() {
 		s.log.Warn("check the configuration", "reason", warning)
 	}
 	if err := s.checkPorts(ctx); err != nil {
 		return err
 	}
+
 	cfg.Ops.Exemplars = cfg.Ops.Exemplars || cfg.Tracing.Share > 0
-	if s.status, err = ops.Start(cfg.Ops, s.log); err != nil {
+	s.status, err = ops.Start(cfg.Ops, s.log)
+	if err != nil {
 		return fmt.Errorf("start ops listener: %w", err)
 	}
 	defer func() { _ = s.status.Close() }()
 	s.status.SetReady("machine", errors.New("starting"))
+
 	if cfg.tlsMode() == tlsACME {
-		if s.acme, err = acme.Open(ctx, cfg.ACME, cfg.Domain, s.m.path(acmeDir), s.log); err != nil {
+		s.acme, err = acme.Open(ctx, cfg.ACME, cfg.Domain, s.m.path(acmeDir), s.log)
+		if err != nil {
 			return err
 		}
 		defer func() { _ = s.acme.Close() }()
 	}
+
 	s.stack = stack.New(ctx)
 	defer func() { err = errors.Join(err, s.stack.Close()) }()
-	first := s.m.Stage != stageDone
+	firstStart := s.m.Stage != stageDone
 	if err := s.start(ctx); err != nil {
 		if ctx.Err() != nil {
 			s.log.Info("stopped during the start; the same command continues it", "error", err)
@@ -104,8 +112,9 @@ func runOnce(ctx context.Context, cfg Config, reload <-chan os.Signal, stdout io
 		}
 		return err
 	}
+
 	s.returnFiles() // also now, in case the process is killed
-	return s.serve(ctx, reload, first)
+	return s.serve(ctx, reload, firstStart)
 }
 
 func (s *server) returnFiles() {
@@ -122,11 +131,13 @@ func (s *server) start(ctx context.Context) (err error) {
 			return err
 		}
 	}
+
 	member := &membership{s.parts, s.cfg.CertificateLife}
 	if err := member.prepare(ctx); err != nil {
 		return err
 	}
 	s.parts = member.parts
+
 	if s.m.Role == pki.Core {
 		if err := s.startCore(ctx); err != nil {
 			return err
@@ -134,10 +145,12 @@ func (s *server) start(ctx context.Context) (err error) {
 		if err := member.finish(); err != nil {
 			return err
 		}
-		if s.console, err = s.stack.StartConsole(ctx, s.parts.console(), s.status, s.log.With("part", "console")); err != nil {
+		s.console, err = s.stack.StartConsole(ctx, s.parts.console(), s.status, s.log.With("part", "console"))
+		if err != nil {
 			return err
 		}
 	}
+
 	s.background(func(ctx context.Context) { member.run(ctx, s.core.Load(), &s.renewal, s.log) })
 	return s.startEdge(ctx)
 }
@@ -150,7 +163,8 @@ func (s *server) background(task func(context.Context)) {
 }
 
 func (s *server) startCore(ctx context.Context) error {
-	cfg, log := s.parts.core(), s.log.With("part", "core")
+	cfg := s.parts.core()
+	log := s.log.With("part", "core")
 	conn, err := s.operator().Dial(io.Discard)
 	if err != nil {
 		return err
@@ -159,6 +173,7 @@ func (s *server) startCore(ctx context.Context) error {
 		<-ctx.Done()
 		return conn.Close()
 	})
+
 	joins := &enroll.Server{
 		Core: rpc.NewOperatorClient(conn), State: s.state, Life: s.cfg.CertificateLife,
 		Keys: func(role pki.Role) (map[string][]byte, error) { return readKeys(s.m, role) },
@@ -169,6 +184,7 @@ func (s *server) startCore(ctx context.Context) error {
 	if joins.Credentials, err = pki.Load(cfg.TLS, log); err != nil {
 		return err
 	}
+
 	node, err := s.stack.StartCore(ctx, cfg, core.Options{Credentials: joins.Credentials, Extension: joins.Extension(), Log: log, Registry: partRegistry(s.status, "core")})
 	if err != nil {
 		return err
@@ -177,6 +193,8 @@ func (s *server) startCore(ctx context.Context) error {
 	if s.m.Stage == stageDone {
 		return nil
 	}
+
+	// A first start is complete only when the new cluster is ready.
 	if err := s.stack.Await(ctx, node.Ready, node.AtFirstLevel); err != nil || s.m.Stage != stageImporting {
 		return err
 	}
@@ -197,11 +215,13 @@ func (s *server) startEdge(ctx context.Context) (err error) {
 		acmeFile = s.acme.File()
 	}
 	cfg := s.parts.edge(acmeFile)
-	if s.edge, err = s.stack.StartEdge(ctx, cfg, edgenode.Options{
+	s.edge, err = s.stack.StartEdge(ctx, cfg, edgenode.Options{
 		Log: s.log.With("part", "edge"), Registry: partRegistry(s.status, "edge"), Problems: s.problems, OwnsProcess: true,
-	}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
+
 	if cfg.Listen.Cert != "" {
 		partRegistry(s.status, "public").MustRegister(publicExpiry(cfg.Listen.Cert, cfg.Listen.Key))
 	}
@@ -232,9 +252,11 @@ func (s *server) ready() error {
 }
 
 // serve reports readiness until ctx ends, and then drains the edge.
-func (s *server) serve(ctx context.Context, reload <-chan os.Signal, first bool) error {
-	tick, starting := time.NewTicker(readyEvery), time.After(hintAfter)
+func (s *server) serve(ctx context.Context, reload <-chan os.Signal, firstStart bool) error {
+	tick := time.NewTicker(readyEvery)
+	slowStart := time.After(hintAfter)
 	defer tick.Stop()
+
 	for {
 		select {
 		case err := <-s.stack.Failed():
@@ -243,14 +265,16 @@ func (s *server) serve(ctx context.Context, reload <-chan os.Signal, first bool)
 			if err := s.m.checkCluster(s.edge.Cluster()); err != nil {
 				return err
 			}
+
 			err := s.ready()
-			if err == nil && starting != nil {
-				starting = nil
-				s.started(first)
+			// slowStart is nil once the machine has been ready.
+			if err == nil && slowStart != nil {
+				slowStart = nil
+				s.started(firstStart)
 			}
 			s.status.SetReady("machine", err)
 			s.status.SetElsewhere(s.edge.RedirectsClients())
-		case <-starting:
+		case <-slowStart:
 			s.log.Warn("not ready yet; check that the core machines run, and can reach each other at core.advertise", "error", s.ready(), "peers", s.m.Peers)
 		case <-reload:
 			s.log.Info("SIGHUP: reloading certificates and keys")
@@ -269,9 +293,9 @@ func (s *server) serve(ctx context.Context, reload <-chan os.Signal, first bool)
 }
 
 // started runs when the machine is ready for the first time.
-func (s *server) started(first bool) {
+func (s *server) started(firstStart bool) {
 	s.log.Info("ready", "url", s.publicURL(), "name", s.m.Name, "role", s.m.Role, "region", s.m.Region)
-	if first && s.cfg.Log.Format != "json" {
+	if firstStart && s.cfg.Log.Format != "json" {
 		greet(s.out, s.parts)
 	}
 	if s.cfg.Backup.To != "" {

@@ -42,6 +42,7 @@ func Lock(dir string) (io.Closer, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	// Another error means that the file system cannot lock directories. Core has a lock of its own.
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
 		f.Close()
@@ -56,6 +57,7 @@ func ReadOrCreate(path string, content func() ([]byte, error)) ([]byte, error) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return text, err
 	}
+
 	if text, err = content(); err != nil {
 		return nil, err
 	}

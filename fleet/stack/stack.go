@@ -93,6 +93,7 @@ func (s *Stack) StartConsole(ctx context.Context, cfg federation.Config, status 
 func (s *Stack) Await(ctx context.Context, checks ...func() error) error {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
+
 	for _, check := range checks {
 		for err := check(); err != nil; err = check() {
 			select {
@@ -111,9 +112,11 @@ func (s *Stack) Await(ctx context.Context, checks ...func() error) error {
 func (s *Stack) Close() error {
 	s.stop()
 	s.tasks.Wait()
+
 	for _, e := range s.edges {
 		e.Close()
 	}
+
 	var group errgroup.Group
 	for _, c := range s.cores {
 		group.Go(c.Close)

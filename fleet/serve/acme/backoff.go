@@ -42,12 +42,13 @@ type backoff struct {
 }
 
 // fail schedules the next attempt, and reports whether a restart must wait for it too.
-func (b *backoff) fail(err error, now time.Time) (durable bool) {
+func (b *backoff) fail(err error, now time.Time) (mustStore bool) {
 	var delay time.Duration
 	if b.ordered {
 		delay = orderDelay(b.Orders)
 	}
 	b.ordered = false
+
 	if refusal, ok := errors.AsType[*acme.Error](err); ok {
 		if after, limited := acme.RateLimit(refusal); limited {
 			delay = max(delay, minOrderDelay, min(after, maxRetryAfter))
@@ -56,13 +57,14 @@ func (b *backoff) fail(err error, now time.Time) (durable bool) {
 	if errors.Is(err, errClockAhead) {
 		delay = duplicateDelay
 	}
-	durable = delay > 0
-	if !durable {
+
+	mustStore = delay > 0
+	if !mustStore {
 		b.failures++
 		delay = exponential(b.failures, minContactDelay, maxContactDelay)
 	}
 	b.Next = now.Add(delay)
-	return durable
+	return mustStore
 }
 
 func orderDelay(orders int) time.Duration { return exponential(orders, minOrderDelay, maxOrderDelay) }
@@ -91,10 +93,12 @@ func requestBackoff(n int, _ *http.Request, res *http.Response) time.Duration {
 func (m *Manager) recordOrder() error {
 	b := m.backoff
 	b.Orders++
-	b.ordered, b.Cause = true, "the process stopped during the last order"
+	b.ordered = true
+	b.Cause = "the process stopped during the last order"
 	if b.Orders > 1 {
 		b.Next = time.Now().Add(orderDelay(b.Orders))
 	}
+
 	if err := m.saveBackoff(b); err != nil {
 		return err
 	}
@@ -104,7 +108,8 @@ func (m *Manager) recordOrder() error {
 
 func (m *Manager) recordFailure(err error) {
 	m.backoff.Cause = fmt.Sprintf("%s (%v)", m.explain(err), err)
-	if m.backoff.fail(err, time.Now()) {
+	mustStore := m.backoff.fail(err, time.Now())
+	if mustStore {
 		if err := m.saveBackoff(m.backoff); err != nil {
 			m.log.Warn("cannot store the time of the next ACME attempt", "error", err)
 		}
@@ -144,16 +149,19 @@ func (m *Manager) loadBackoff() error {
 	if err != nil {
 		return err
 	}
+
 	var b backoff
 	if err := json.Unmarshal(data, &b); err != nil {
 		m.log.Warn("discarding a damaged record of ACME attempts", "file", m.backoffPath(), "error", err)
 	}
+
 	otherTarget := b.Domain != m.domain || b.Directory != m.cfg.Directory
 	wrongClock := time.Until(b.Next) > maxRetryAfter
 	if otherTarget || wrongClock || time.Now().Before(m.renewAt) {
 		m.clearBackoff()
 		return nil
 	}
+
 	m.backoff = b
 	if time.Now().Before(b.Next) {
 		m.reportBackoff()

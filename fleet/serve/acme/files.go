@@ -38,6 +38,7 @@ func (m *Manager) loadCertificate() error {
 	if err != nil {
 		return err
 	}
+
 	leaf, err := parseBundle(data, m.domain)
 	if err != nil {
 		// The domain may be mistyped, and CAs limit duplicate certificates.
@@ -48,6 +49,8 @@ func (m *Manager) loadCertificate() error {
 		}
 		return m.writePlaceholder()
 	}
+
+	// For a certificate from another CA, renewAt stays zero, so it is replaced at once.
 	if bytes.HasPrefix(data, []byte(m.header())) {
 		m.renewAt = renewalTime(leaf)
 	}
@@ -59,6 +62,7 @@ func (m *Manager) loadCertificate() error {
 
 func (m *Manager) writePlaceholder() error {
 	m.setProblem(fmt.Errorf("%s has no certificate yet; wait a minute for the CA to issue it", m.domain))
+
 	key, keyPEM, err := newKey()
 	if err != nil {
 		return err
@@ -77,7 +81,8 @@ func (m *Manager) writePlaceholder() error {
 }
 
 func renewalTime(leaf *x509.Certificate) time.Time {
-	return leaf.NotAfter.Add(-leaf.NotAfter.Sub(leaf.NotBefore) / 3)
+	lifetime := leaf.NotAfter.Sub(leaf.NotBefore)
+	return leaf.NotAfter.Add(-lifetime / 3)
 }
 
 func encodeBundle(header string, chain [][]byte, keyPEM []byte) []byte {
@@ -118,6 +123,7 @@ func loadAccountKey(path string) (*ecdsa.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if block, _ := pem.Decode(data); block != nil {
 		if key, err := x509.ParseECPrivateKey(block.Bytes); err == nil {
 			return key, nil

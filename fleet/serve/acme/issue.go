@@ -20,6 +20,7 @@ func (m *Manager) issue(ctx context.Context) ([]byte, error) {
 	if err := m.register(ctx); err != nil {
 		return nil, fmt.Errorf("register with the CA: %w", err)
 	}
+
 	if err := m.recordOrder(); err != nil {
 		return nil, err
 	}
@@ -27,11 +28,13 @@ func (m *Manager) issue(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("place the order: %w", err)
 	}
+
 	for _, url := range order.AuthzURLs {
 		if err := m.authorize(ctx, url); err != nil {
 			return nil, fmt.Errorf("validate the domain: %w", err)
 		}
 	}
+
 	bundle, err := m.finalize(ctx, order)
 	if err != nil {
 		return nil, fmt.Errorf("finalize the order: %w", err)
@@ -48,6 +51,7 @@ func (m *Manager) register(ctx context.Context) error {
 	if !errors.Is(err, acme.ErrAccountAlreadyExists) {
 		return err
 	}
+
 	if m.cfg.Email != "" {
 		if _, err := m.client.UpdateReg(ctx, account); err != nil {
 			m.log.Warn("the CA did not accept acme.email; renewing anyway", "error", err)
@@ -61,6 +65,7 @@ func (m *Manager) authorize(ctx context.Context, url string) error {
 	if err != nil || authz.Status == acme.StatusValid {
 		return err
 	}
+
 	i := slices.IndexFunc(authz.Challenges, func(c *acme.Challenge) bool { return c.Type == "http-01" })
 	if i < 0 {
 		return errors.New("the CA offers no HTTP-01 challenge")
@@ -70,8 +75,10 @@ func (m *Manager) authorize(ctx context.Context, url string) error {
 	if err != nil {
 		return err
 	}
+
 	m.responder.pending.Store(&challenge{token: offer.Token, response: response})
 	defer m.responder.pending.Store(nil)
+
 	if _, err := m.client.Accept(ctx, offer); err != nil {
 		return err
 	}
@@ -86,6 +93,7 @@ func (m *Manager) finalize(ctx context.Context, order *acme.Order) ([]byte, erro
 	if _, err := m.client.WaitOrder(ctx, order.URI); err != nil {
 		return nil, err
 	}
+
 	key, keyPEM, err := newKey()
 	if err != nil {
 		return nil, err
@@ -94,6 +102,7 @@ func (m *Manager) finalize(ctx context.Context, order *acme.Order) ([]byte, erro
 	if err != nil {
 		return nil, err
 	}
+
 	chain, _, err := m.client.CreateOrderCert(ctx, order.FinalizeURL, csr, true)
 	if err != nil {
 		// The CA may have issued it anyway: a response can get lost, and the library

@@ -59,6 +59,7 @@ func Open(ctx context.Context, cfg Config, domain, dir string, log *slog.Logger)
 	if err != nil {
 		return nil, err
 	}
+
 	m := &Manager{cfg: cfg, domain: name, dir: dir, log: log.With("domain", name)}
 	m.client = &acme.Client{
 		DirectoryURL: cfg.Directory,
@@ -69,7 +70,9 @@ func Open(ctx context.Context, cfg Config, domain, dir string, log *slog.Logger)
 			TLSClientConfig: &tls.Config{RootCAs: roots},
 		}},
 	}
-	if m.responder, err = listen(ctx, cfg.Listen, name, log); err != nil {
+
+	m.responder, err = listen(ctx, cfg.Listen, name, log)
+	if err != nil {
 		return nil, err
 	}
 	if err := m.load(); err != nil {
@@ -115,15 +118,19 @@ func (m *Manager) Run(ctx context.Context, changed func()) {
 	if time.Now().Before(m.backoff.Next) {
 		m.log.Warn("waiting before the next request for a public certificate", "error", m.Problem())
 	}
+
 	for ctx.Err() == nil {
-		if wait := max(time.Until(m.renewAt), time.Until(m.backoff.Next)); wait > 0 {
+		wait := max(time.Until(m.renewAt), time.Until(m.backoff.Next))
+		if wait > 0 {
 			select {
 			case <-ctx.Done():
 			case <-time.After(min(wait, clockInterval)):
 			}
 			continue
 		}
-		if err := m.renew(ctx, changed); err != nil && ctx.Err() == nil {
+
+		err := m.renew(ctx, changed)
+		if err != nil && ctx.Err() == nil {
 			m.recordFailure(err)
 		}
 	}
@@ -131,24 +138,30 @@ func (m *Manager) Run(ctx context.Context, changed func()) {
 
 func (m *Manager) renew(ctx context.Context, changed func()) (err error) {
 	if m.unsaved == nil {
-		if m.unsaved, err = m.issue(ctx); err != nil {
+		m.unsaved, err = m.issue(ctx)
+		if err != nil {
 			return err
 		}
 	}
+
 	leaf, err := parseBundle(m.unsaved, m.domain)
 	if err != nil {
 		m.unsaved = nil
 		return fmt.Errorf("check the issued certificate: %w", err)
 	}
+
 	if err := writeFile(m.File(), m.unsaved); err != nil {
 		return err
 	}
 	defer changed()
-	m.unsaved, m.renewAt = nil, renewalTime(leaf)
+
+	m.unsaved = nil
+	m.renewAt = renewalTime(leaf)
 	m.log.Info("got a public certificate", "expires", leaf.NotAfter, "renewal", m.renewAt)
 	if time.Now().After(m.renewAt) {
 		return errClockAhead
 	}
+
 	m.clearBackoff()
 	m.setProblem(nil)
 	return nil

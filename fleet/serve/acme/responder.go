@@ -43,6 +43,7 @@ func listen(ctx context.Context, addr, domain string, log *slog.Logger) (*respon
 	case err != nil:
 		return nil, fmt.Errorf("acme.listen: %w; give an address of this machine", err)
 	}
+
 	r := &responder{domain: domain}
 	r.server = &http.Server{
 		Handler:        r,
@@ -52,6 +53,7 @@ func listen(ctx context.Context, addr, domain string, log *slog.Logger) (*respon
 		ErrorLog:       slog.NewLogLogger(log.Handler(), slog.LevelWarn),
 	}
 	r.server.SetKeepAlivesEnabled(false)
+
 	r.serving.Go(func() {
 		if err := r.server.Serve(netutil.LimitListener(l, maxConnections)); !errors.Is(err, http.ErrServerClosed) {
 			log.Error("the listener for ACME challenges has stopped; restart the process", "error", err)
@@ -67,6 +69,7 @@ func (r *responder) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		http.Redirect(w, req, to.String(), http.StatusPermanentRedirect)
 		return
 	}
+
 	c := r.pending.Load()
 	if c == nil || c.token != token {
 		http.NotFound(w, req)

@@ -50,18 +50,19 @@ func (c Client) Renew(ctx context.Context, cores []string, pin []byte) (*Grant, 
 
 func (c Client) request(ctx context.Context, cores []string, pin []byte, req request) (*Grant, error) {
 	var failures []string
-	foreign := 0
+	inOtherCluster := 0
 	for _, address := range cores {
 		grant, err := c.exchange(ctx, address, pin, req)
 		if err == nil || errors.As(err, new(Rejection)) {
 			return grant, err
 		}
 		if errors.Is(err, errOtherCA) {
-			foreign++
+			inOtherCluster++
 		}
 		failures = append(failures, address+": "+err.Error())
 	}
-	if foreign == len(cores) {
+
+	if inOtherCluster == len(cores) {
 		return nil, Rejection(strings.Join(failures, "; ") + "; create a token on that cluster with barrage serve invite, and join with an empty directory")
 	}
 	return nil, fmt.Errorf("no core machine could be used; check that they run, and that their firewalls admit this machine: %s", strings.Join(failures, "; "))
@@ -69,13 +70,14 @@ func (c Client) request(ctx context.Context, cores []string, pin []byte, req req
 
 func (c Client) exchange(ctx context.Context, address string, pin []byte, req request) (*Grant, error) {
 	template := &x509.Certificate{} // only its key counts
-	own, err := x509.CreateCertificate(rand.Reader, template, template, c.Key.Public(), c.Key)
+	selfSigned, err := x509.CreateCertificate(rand.Reader, template, template, c.Key.Public(), c.Key)
 	if err != nil {
 		return nil, err
 	}
+
 	dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: requestTimeout}, Config: &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{alpn},
-		Certificates:       []tls.Certificate{{Certificate: [][]byte{own}, PrivateKey: c.Key}},
+		Certificates:       []tls.Certificate{{Certificate: [][]byte{selfSigned}, PrivateKey: c.Key}},
 		InsecureSkipVerify: true, // the pin replaces the system's roots and the host name
 		VerifyConnection:   func(state tls.ConnectionState) error { return verifyCore(state, pin) },
 	}}
@@ -84,12 +86,16 @@ func (c Client) exchange(ctx context.Context, address string, pin []byte, req re
 		return nil, err
 	}
 	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	stopClosing := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	defer stopClosing()
+
 	if err := errors.Join(conn.SetDeadline(time.Now().Add(timeout)), json.NewEncoder(conn).Encode(req)); err != nil {
 		return nil, err
 	}
+
 	var res response
-	switch err := json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&res); {
+	err = json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&res)
+	switch {
 	case err != nil:
 		return nil, err
 	case res.Temporary:
@@ -107,11 +113,13 @@ func verifyCore(state tls.ConnectionState, pin []byte) error {
 	if !bytes.Equal(hash(root.Raw), pin) {
 		return errOtherCA
 	}
+
 	roots := x509.NewCertPool()
 	roots.AddCert(root)
 	if _, err := chain[0].Verify(x509.VerifyOptions{Roots: roots}); err != nil {
 		return fmt.Errorf("%w; check the clocks of both machines", err)
 	}
+
 	if id, err := pki.PeerIdentity(state); err != nil || id.Role != pki.Core {
 		return errors.New("it is not a core node")
 	}

@@ -79,17 +79,23 @@ func (s *Server) Extension() *port.Extension {
 }
 
 func (s *Server) serve(ctx context.Context, conn *tls.Conn) {
-	var req request
-	if conn.SetDeadline(time.Now().Add(requestTimeout)) != nil || json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&req) != nil {
+	if err := conn.SetDeadline(time.Now().Add(requestTimeout)); err != nil {
 		return
 	}
+	var req request
+	if err := json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&req); err != nil {
+		return
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, timeout/2)
 	defer cancel()
-	grant, err := s.admit(ctx, req, hash(conn.ConnectionState().PeerCertificates[0].RawSubjectPublicKeyInfo))
+	keyHash := hash(conn.ConnectionState().PeerCertificates[0].RawSubjectPublicKeyInfo)
+	grant, err := s.admit(ctx, req, keyHash)
 	res := response{Grant: grant}
 	if err != nil {
 		res = response{Error: err.Error(), Temporary: !errors.As(err, new(Rejection))}
 	}
+
 	if conn.SetDeadline(time.Now().Add(requestTimeout)) == nil {
 		_ = json.NewEncoder(conn).Encode(res) // the client retries
 	}
@@ -100,23 +106,31 @@ func (s *Server) admit(ctx context.Context, req request, key []byte) (*Grant, er
 	if state.GetCluster() == "" {
 		return nil, errors.New("it is still starting")
 	}
-	role, machine := pki.Edge, &rpc.Machine{Name: req.Name, Key: key}
+
+	// A request with a token is a join. One without renews the certificate of an edge.
+	role := pki.Edge
+	machine := &rpc.Machine{Name: req.Name, Key: key}
 	change := &rpc.ChangeMachine{Op: &rpc.ChangeMachine_Renew{Renew: machine}}
 	if req.Token != "" {
 		t, err := verifyToken(s.CA, state.GetCluster(), req.Token)
 		if err != nil {
 			return nil, Rejection(err.Error())
 		}
-		role, machine.Core, machine.Token, machine.TokenExpiresMs = t.Role, t.Role == pki.Core, t.ID, t.ExpiresMS
+		role = t.Role
+		machine.Core = t.Role == pki.Core
+		machine.Token = t.ID
+		machine.TokenExpiresMs = t.ExpiresMS
 		change.Op = &rpc.ChangeMachine_Join{Join: machine}
 	} else if !slices.ContainsFunc(state.GetMachines(), func(m *rpc.Machine) bool { return slices.Equal(m.GetKey(), key) }) {
 		// Strangers must not cause log entries. This replica may be behind, so the client tries the others.
 		return nil, errors.New("it does not know this machine's key; if no core machine does, join again with a new token and an empty directory")
 	}
+
 	certificate, err := s.CA.Issue(pki.Edge, req.Name, nil, s.Life)
 	if err != nil {
 		return nil, Rejection(err.Error())
 	}
+
 	res, err := s.Core.SetMachine(ctx, change)
 	switch code := protocol.Code(res.GetCode()); {
 	case err != nil || code == protocol.Unavailable || code == protocol.NotLeader:
@@ -124,11 +138,12 @@ func (s *Server) admit(ctx context.Context, req request, key []byte) (*Grant, er
 	case code != protocol.OK:
 		return nil, Rejection(res.GetMessage())
 	}
+
 	keys, err := s.Keys(role)
 	return &Grant{keys, certificate, Addresses(state)}, err
 }
 
-// Addresses returns those of a cluster's core nodes.
+// Addresses returns the addresses of a cluster's core nodes.
 func Addresses(state *rpc.ControlState) (list []string) {
 	for _, n := range state.GetNodes() {
 		if !n.GetRemoved() {

@@ -51,13 +51,20 @@ func sign(ca *pki.CA, text string) (string, error) {
 var errMalformed = errors.New("this is not a complete join token; copy all that barrage serve invite has printed")
 
 // ParseToken decodes a token without verifying it.
+// A token looks like barrage1.PAYLOAD.MAC. Both parts are base64url, and the payload is a Token as JSON.
 func ParseToken(text string) (t Token, _ error) {
 	parts := strings.Split(text, ".")
 	if len(parts) != 3 || parts[0] != tokenPrefix || len(parts[2]) != encoding.EncodedLen(sha256.Size) {
 		return t, errMalformed
 	}
+
 	payload, err := encoding.DecodeString(parts[1])
-	if err != nil || json.Unmarshal(payload, &t) != nil || len(t.Cores) == 0 || t.Role != pki.Core && t.Role != pki.Edge {
+	if err != nil || json.Unmarshal(payload, &t) != nil {
+		return t, errMalformed
+	}
+
+	knownRole := t.Role == pki.Core || t.Role == pki.Edge
+	if len(t.Cores) == 0 || !knownRole {
 		return t, errMalformed
 	}
 	return t, nil
@@ -69,6 +76,7 @@ func verifyToken(ca *pki.CA, cluster, text string) (Token, error) {
 	if err != nil {
 		return t, err
 	}
+
 	want, err := sign(ca, text[:strings.LastIndexByte(text, '.')])
 	if err != nil || !hmac.Equal([]byte(want), []byte(text)) || t.Cluster != cluster {
 		return t, errors.New("the join token was changed, or is from before a restore; create a new one with barrage serve invite")

@@ -46,10 +46,16 @@ type Pebble struct {
 // Start runs a Pebble until the test ends. It skips the test if a program is missing.
 func Start(t testing.TB, o Options) *Pebble {
 	t.Helper()
-	pebble, resolver, curl := need.Program(t, "pebble"), need.Program(t, "pebble-challtestsrv"), need.Program(t, "curl")
-	listen, management := cmp.Or(o.Listen, rig.FreeAddress(t)), rig.FreeAddress(t)
-	dns, dnsManagement := rig.FreeAddress(t), rig.FreeAddress(t)
+	pebble := need.Program(t, "pebble")
+	resolver := need.Program(t, "pebble-challtestsrv")
+	curl := need.Program(t, "curl")
+
+	listen := cmp.Or(o.Listen, rig.FreeAddress(t))
+	management := rig.FreeAddress(t)
+	dns := rig.FreeAddress(t)
+	dnsManagement := rig.FreeAddress(t)
 	cert, key := serverCertificate(t, listen)
+
 	config, err := json.Marshal(map[string]any{"pebble": map[string]any{
 		"listenAddress":             listen,
 		"managementListenAddress":   management,
@@ -73,18 +79,21 @@ func Start(t testing.TB, o Options) *Pebble {
 	request := func(url string, flags ...string) (body []byte) {
 		args := slices.Concat(o.Prefix, []string{curl, "-sS", "--noproxy", "*", "--cacert", cert, url}, flags)
 		await.Success(t, url+" responds", func() error {
-			if body, err = exec.CommandContext(t.Context(), args[0], args[1:]...).CombinedOutput(); err != nil {
+			body, err = exec.CommandContext(t.Context(), args[0], args[1:]...).CombinedOutput()
+			if err != nil {
 				return fmt.Errorf("%w: %s", err, body)
 			}
 			return nil
 		})
 		return body
 	}
+
 	p := &Pebble{Directory: "https://" + listen + "/dir", CA: cert, Roots: x509.NewCertPool()}
 	request("http://" + dnsManagement)
 	for domain, address := range o.Hosts {
 		request("http://"+dnsManagement+"/add-a", "--fail", "--data", fmt.Sprintf(`{"host":%q,"addresses":[%q]}`, domain, address))
 	}
+
 	request(p.Directory)
 	root := request("https://" + management + "/roots/0")
 	if !p.Roots.AppendCertsFromPEM(root) {
@@ -100,6 +109,7 @@ func serverCertificate(t testing.TB, listen string) (certFile, keyFile string) {
 	must(t, err)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must(t, err)
+
 	template := &x509.Certificate{
 		NotBefore:   time.Now().Add(-time.Hour),
 		NotAfter:    time.Now().Add(rig.Month),
@@ -110,6 +120,7 @@ func serverCertificate(t testing.TB, listen string) (certFile, keyFile string) {
 	must(t, err)
 	private, err := x509.MarshalPKCS8PrivateKey(key)
 	must(t, err)
+
 	return write(t, "pebble.crt", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert})),
 		write(t, "pebble.key", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}))
 }
