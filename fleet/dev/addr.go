@@ -32,10 +32,12 @@ func addToPort(addr string, n int) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("address %q: want host:port: %w", addr, err)
 	}
+
 	number, err := strconv.Atoi(port)
 	if err != nil || number < 0 || number+n > 65535 {
 		return "", fmt.Errorf("address %q: the port must be a number up to 65535", addr)
 	}
+
 	if number > 0 {
 		number += n
 	}
@@ -64,19 +66,23 @@ func checkFree(ctx context.Context, addr, flag string) error {
 }
 
 // avoidBusyPorts moves the addresses that the user has not chosen, if other programs use
-// their ports, and says so. An address that was chosen is obeyed or refused.
+// their ports, and says so. It never moves an address that the user has chosen.
 func avoidBusyPorts(ctx context.Context, cfg Config, origins config.Origins, stdout io.Writer) Config {
 	move := func(key string, address *string, offsets ...int) {
 		if origins[key] != "default" {
 			return
 		}
+
 		for i := range cfg.regions() {
 			offsets = append(offsets, i*portStep)
 		}
+
+		// Find the smallest shift at which all ports are free.
 		for shift := 0; shift <= maxShift; shift += shiftStep {
 			if slices.ContainsFunc(offsets, func(offset int) bool { return isBusy(ctx, *address, shift+offset) }) {
 				continue
 			}
+
 			if moved, err := addToPort(*address, shift); err == nil && shift > 0 {
 				fmt.Fprintf(stdout, "another program uses the default ports of --%s %s; using %s\n", key, *address, moved)
 				*address = moved
@@ -84,6 +90,7 @@ func avoidBusyPorts(ctx context.Context, cfg Config, origins config.Origins, std
 			return
 		}
 	}
+
 	move("http", &cfg.HTTP, consoleOffset)
 	move("tcp", &cfg.TCP)
 	return cfg

@@ -31,7 +31,10 @@ func WithoutOpenAccess(policies []*rpc.Policy) (closed []*rpc.Policy) {
 		p = proto.CloneOf(p)
 		switch {
 		case p.Pattern == benchPolicy().Pattern && p.UserRate == benchPolicy().UserRate:
-			p.PublishRate, p.PublishBurst, p.UserRate, p.UserBurst = 0, 0, 0, 0
+			p.PublishRate = 0
+			p.PublishBurst = 0
+			p.UserRate = 0
+			p.UserBurst = 0
 		case p.Pattern == videoPolicy().Pattern && p.Track == rpc.TrackPublic:
 			p.Track = rpc.TrackOn
 		}

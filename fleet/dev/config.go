@@ -78,6 +78,7 @@ func (c Config) Validate() error {
 				"for other machines run barrage edge-node with a certificate of your own", addr))
 		}
 	}
+
 	if len(c.Regions) > 1 && (!isLoopback(c.HTTP) || !isLoopback(c.TCP)) {
 		errs = append(errs, errors.New("--regions: several regions only work on this machine, because clients that move get its loopback addresses: "+
 			"use loopback addresses, such as --http 127.0.0.1:8080 (in a container: with docker run --network host)"))
@@ -85,12 +86,14 @@ func (c Config) Validate() error {
 	if access := c.Access.Reveal(); access != "" && !accessToken.MatchString(access) {
 		errs = append(errs, fmt.Errorf("--access-token: use %d to %d letters, digits, dots, dashes and underscores: it becomes part of a URL", minAccessLen, maxAccessLen))
 	}
+
 	if len(c.Regions) > maxRegions {
 		errs = append(errs, fmt.Errorf("--regions: at most %d", maxRegions))
 	}
 	if c.Demo && len(c.Regions) > 0 && len(c.Regions) < minDemoRegions {
 		errs = append(errs, fmt.Errorf("--demo needs at least %d regions, so that one can fail; name more, or leave out --regions", minDemoRegions))
 	}
+
 	seen := map[string]bool{}
 	for _, r := range c.Regions {
 		if !regionName.MatchString(r) || seen[r] {
@@ -98,6 +101,7 @@ func (c Config) Validate() error {
 		}
 		seen[r] = true
 	}
+
 	if c.Delay < 0 || c.Delay > maxDelay {
 		errs = append(errs, fmt.Errorf("--delay %s: use 0s to %s", c.Delay, maxDelay))
 	}

@@ -28,21 +28,29 @@ func (f *federation) startConsole(ctx context.Context) error {
 	if err := certificate.Write(dir); err != nil {
 		return err
 	}
-	public := filepath.Join(dir, "admin.pub")
-	key, err := newAdminKey(public)
+
+	publicKeyPath := filepath.Join(dir, "admin.pub")
+	key, err := newAdminKey(publicKeyPath)
 	if err != nil {
 		return err
 	}
+
 	cfg := regions.Default()
-	cfg.Name, cfg.Region, cfg.TLS, cfg.Core = "dev", f.sites[0].region, dir, nil
-	cfg.Auth.Keys = []string{token.EdDSA + ":" + public}
+	cfg.Name = "dev"
+	cfg.Region = f.sites[0].region
+	cfg.TLS = dir
+	cfg.Core = nil
+	cfg.Auth.Keys = []string{token.EdDSA + ":" + publicKeyPath}
 	cfg.Webhooks = webhook.Config{Secret: filepath.Join(dir, "webhooks.secret"), Private: true, Loopback: true}
+
 	// The keys of webhooks are derived from this secret. It stays the same after a restart,
 	// because receivers know the keys.
 	if err := stack.EnsureSecret(cfg.Webhooks.Secret); err != nil {
 		return err
 	}
-	if cfg.Listen, err = addToPort(f.cfg.HTTP, consoleOffset); err != nil {
+
+	cfg.Listen, err = addToPort(f.cfg.HTTP, consoleOffset)
+	if err != nil {
 		return ops.Usagef("--http: %w", err)
 	}
 	if !isLoopback(cfg.Listen) { // its tokens must not cross a network without TLS
@@ -52,9 +60,11 @@ func (f *federation) startConsole(ctx context.Context) error {
 	if err := checkFree(ctx, cfg.Listen, "--http"); err != nil {
 		return fmt.Errorf("the console's address, next to the page's: %w", err)
 	}
+
 	for _, s := range f.sites {
 		cfg.Core = append(cfg.Core, s.address)
 	}
+
 	var status *ops.Ops
 	if f.demo != nil {
 		status = f.demo.events
@@ -64,20 +74,23 @@ func (f *federation) startConsole(ctx context.Context) error {
 	} else if status, err = ops.Start(ops.Config{}, f.log); err != nil {
 		return err
 	}
+
 	service, err := f.stack.StartConsole(ctx, cfg, status, f.log.With("federation", cfg.Name))
 	if err != nil {
 		return err
 	}
+
 	f.consoleURL = "http://" + service.Addr().String()
-	if f.console, err = stack.SignInLink(f.consoleURL, "you", key, certificateLife); err != nil {
+	f.console, err = stack.SignInLink(f.consoleURL, "you", key, certificateLife)
+	if err != nil {
 		return err
 	}
 	return os.WriteFile(filepath.Join(f.operatorDir(), stack.ConsoleLink), []byte(f.console+"\n"), 0o600)
 }
 
 // newAdminKey returns a key that lasts for this run, and writes its public key.
-func newAdminKey(public string) (any, error) {
-	private, verifies, err := token.NewKey(token.EdDSA)
+func newAdminKey(publicKeyPath string) (any, error) {
+	private, publicKey, err := token.NewKey(token.EdDSA)
 	if err != nil {
 		return nil, err
 	}
@@ -85,5 +98,5 @@ func newAdminKey(public string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return key, os.WriteFile(public, verifies, 0o600)
+	return key, os.WriteFile(publicKeyPath, publicKey, 0o600)
 }

@@ -37,6 +37,7 @@ func resolveDemo(cfg Config, remarks io.Writer) Config {
 	case len(cfg.Regions) == 0:
 		cfg.Regions = []string{"eu", "us", "ap"}
 	}
+
 	if len(cfg.Regions) == 0 && hasFolder(cfg.Data, folderDemo) {
 		fmt.Fprintf(remarks, "the demo's rooms in %s are not served; to continue with them, use --demo and loopback addresses\n", cfg.Data)
 	}
@@ -59,6 +60,7 @@ type demoParts struct {
 
 // listen opens the ops listeners through which edges, predictors and the federation process read each other.
 func (d *demoParts) listen(f *federation) error {
+	// The federation process needs one, and each region needs two.
 	for range 1 + 2*len(f.sites) {
 		status, err := ops.Start(ops.Config{Listen: "127.0.0.1:0"}, f.log)
 		if err != nil {
@@ -67,9 +69,13 @@ func (d *demoParts) listen(f *federation) error {
 		status.SetReady("demo", nil)
 		d.opened = append(d.opened, status)
 	}
-	d.events, d.edges, d.predictors = d.opened[0], map[string]*ops.Ops{}, map[string]*ops.Ops{}
+
+	d.events = d.opened[0]
+	d.edges = map[string]*ops.Ops{}
+	d.predictors = map[string]*ops.Ops{}
 	for i, s := range f.sites {
-		d.edges[s.region], d.predictors[s.region] = d.opened[1+2*i], d.opened[2+2*i]
+		d.edges[s.region] = d.opened[1+2*i]
+		d.predictors[s.region] = d.opened[2+2*i]
 	}
 	return nil
 }
@@ -100,6 +106,7 @@ func (d *demoParts) start(f *federation) {
 			Metrics: fmt.Sprintf("http://%s/metrics", d.edges[s.region].Addr()), Predictor: d.predictors[s.region],
 		})
 	}
+
 	running := demo.New(cfg)
 	d.running.Store(running)
 	f.stack.Go("demo", running.Run)

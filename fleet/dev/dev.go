@@ -42,6 +42,7 @@ func Command() *cli.Command {
 			if c.JSON {
 				remarks = c.Err
 			}
+
 			*cfg = resolveDemo(*cfg, remarks)
 			if len(cfg.Regions) < 2 {
 				c.Ignoref([]string{"delay"}, "without --regions")
@@ -76,8 +77,11 @@ func Run(ctx context.Context, cfg Config, stdout, stderr io.Writer) (err error) 
 	if _, err := cfg.CheckFiles(); err != nil { // the parts log their own warnings
 		return preflight.Classify(err)
 	}
-	hangup, terminal := ops.StayUp(), term.IsTerminal(int(os.Stdin.Fd()))
+
+	hangup := ops.StayUp()
+	startedInTerminal := term.IsTerminal(int(os.Stdin.Fd()))
 	log := ops.NewLogger(stderr, cfg.Log)
+
 	temporary := cfg.Data == ""
 	if temporary {
 		if cfg.Data, err = os.MkdirTemp("", "barrage-dev-"); err != nil {
@@ -88,6 +92,7 @@ func Run(ctx context.Context, cfg Config, stdout, stderr io.Writer) (err error) 
 	if cfg.Data, err = filepath.Abs(cfg.Data); err != nil { // the greeting's commands work in any folder
 		return fmt.Errorf("--data: %w", err)
 	}
+
 	lock, err := stack.Lock(cfg.Data)
 	if errors.Is(err, stack.ErrLocked) {
 		return fmt.Errorf("--data: another dev server uses %s; stop it, or name another directory", cfg.Data)
@@ -96,6 +101,7 @@ func Run(ctx context.Context, cfg Config, stdout, stderr io.Writer) (err error) 
 		return fmt.Errorf("--data: %w", err)
 	}
 	defer lock.Close()
+
 	if cfg.Demo {
 		if err := os.MkdirAll(filepath.Join(cfg.Data, folderDemo), 0o700); err != nil {
 			return fmt.Errorf("--data: %w", err)
@@ -105,31 +111,34 @@ func Run(ctx context.Context, cfg Config, stdout, stderr io.Writer) (err error) 
 	if err != nil {
 		return fmt.Errorf("--data: %w", err)
 	}
+
 	if len(cfg.Regions) > 1 && !cfg.json {
 		fmt.Fprintf(stdout, "starting %d regions …\n", len(cfg.Regions))
 	}
 	if !core.AwaitSpace(ctx, cfg.Data, log) {
 		return nil
 	}
+
 	return core.RestartAfterFullDisk(ctx, func() error {
 		f, err := start(ctx, cfg, ca, log)
 		if err != nil {
 			return err
 		}
+
 		greet(stdout, cfg, f, temporary)
-		err = f.wait(ctx, hangup, terminal)
+		err = f.wait(ctx, hangup, startedInTerminal)
 		return errors.Join(err, f.close())
 	})
 }
 
 // wait returns when a part fails, ctx ends, or the terminal in which the server was started is closed.
-func (f *federation) wait(ctx context.Context, hangup <-chan os.Signal, terminal bool) error {
+func (f *federation) wait(ctx context.Context, hangup <-chan os.Signal, startedInTerminal bool) error {
 	for {
 		select {
 		case err := <-f.stack.Failed():
 			return err
 		case <-hangup:
-			if terminal && !term.IsTerminal(int(os.Stdin.Fd())) {
+			if startedInTerminal && !term.IsTerminal(int(os.Stdin.Fd())) {
 				return nil // the terminal was closed; without it, the process would only block the ports
 			}
 			f.log.Info("SIGHUP ignored: there are no files to read again")

@@ -61,6 +61,7 @@ func start(ctx context.Context, cfg Config, ca *pki.CA, log *slog.Logger) (_ *fe
 			err = errors.Join(err, f.close())
 		}
 	}()
+
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	for i, region := range cfg.regions() {
@@ -68,6 +69,7 @@ func start(ctx context.Context, cfg Config, ca *pki.CA, log *slog.Logger) (_ *fe
 			return nil, err
 		}
 	}
+
 	if cfg.Demo {
 		f.wan.link.Bypass.Store(true) // forming the cluster takes dozens of round trips, while the user waits
 		defer f.wan.link.Bypass.Store(false)
@@ -76,20 +78,25 @@ func start(ctx context.Context, cfg Config, ca *pki.CA, log *slog.Logger) (_ *fe
 			return nil, fmt.Errorf("demo: %w", err)
 		}
 	}
-	if f.gate, err = openGate(filepath.Join(cfg.Data, folderVisitors), cfg.Access.Reveal(), cfg.closed()); err != nil {
+
+	f.gate, err = openGate(filepath.Join(cfg.Data, folderVisitors), cfg.Access.Reveal(), cfg.closed())
+	if err != nil {
 		return nil, fmt.Errorf("the keys of visitors: %w", err)
 	}
-	if f.serverToken, err = f.gate.signServer(); err != nil {
+	f.serverToken, err = f.gate.signServer()
+	if err != nil {
 		return nil, fmt.Errorf("a token for the server API: %w", err)
 	}
 	if err := makeOperator(ca, f.operatorDir(), certificateLife); err != nil {
 		return nil, fmt.Errorf("the operator's directory: %w", err)
 	}
 	if cfg.QUIC != "" {
-		if f.fingerprint, err = f.makePublic(); err != nil {
+		f.fingerprint, err = f.makePublic()
+		if err != nil {
 			return nil, fmt.Errorf("a certificate for --quic: %w", err)
 		}
 	}
+
 	var ready []func() error
 	for i, s := range f.sites {
 		if err := f.startCore(ctx, i, s); err != nil {
@@ -103,6 +110,7 @@ func start(ctx context.Context, cfg Config, ca *pki.CA, log *slog.Logger) (_ *fe
 	if err := f.stack.Await(ctx, f.sites[0].core.AtFirstLevel); err != nil {
 		return nil, fmt.Errorf("core of %s: %w", f.sites[0].region, err)
 	}
+
 	if err := f.setPolicies(ctx); err != nil {
 		return nil, err
 	}
@@ -111,6 +119,7 @@ func start(ctx context.Context, cfg Config, ca *pki.CA, log *slog.Logger) (_ *fe
 			return nil, fmt.Errorf("demo: %w", err)
 		}
 	}
+
 	for _, s := range f.sites {
 		if err := f.stack.Await(ctx, s.core.AtFirstLevel); err != nil {
 			return nil, fmt.Errorf("core of %s: %w", s.region, err)
@@ -124,6 +133,7 @@ func start(ctx context.Context, cfg Config, ca *pki.CA, log *slog.Logger) (_ *fe
 			return nil, fmt.Errorf("edge of %s: %w", s.region, err)
 		}
 	}
+
 	if err := f.startConsole(ctx); err != nil {
 		return nil, err
 	}
@@ -150,14 +160,16 @@ func (f *federation) place(ctx context.Context, i int, region string) error {
 			return ops.Usagef("--quic: %w", err)
 		}
 	}
+
 	for flag, addr := range map[string]string{"--http": s.http, "--tcp": s.tcp} {
 		if err := checkFree(ctx, addr, flag); err != nil {
 			return err
 		}
 	}
-	known := filepath.Join(f.dir(region), "address")
+
+	addressFile := filepath.Join(f.dir(region), "address")
 	address := "127.0.0.1:0"
-	if text, err := os.ReadFile(known); err == nil {
+	if text, err := os.ReadFile(addressFile); err == nil {
 		address = strings.TrimSpace(string(text))
 	}
 	s.listener, err = new(net.ListenConfig).Listen(ctx, "tcp", address)
@@ -167,38 +179,48 @@ func (f *federation) place(ctx context.Context, i int, region string) error {
 	if err != nil {
 		return fmt.Errorf("the core node of %s needs the address that it had before; stop the program that uses it, or start again with another --data: %w", region, err)
 	}
+
 	s.address = s.listener.Addr().String()
 	f.sites = append(f.sites, s)
 	f.wan.place(s.address, region)
+
 	if err := os.MkdirAll(f.dir(region), 0o700); err != nil {
 		return err
 	}
-	return os.WriteFile(known, []byte(s.address+"\n"), 0o600)
+	return os.WriteFile(addressFile, []byte(s.address+"\n"), 0o600)
 }
 
 func (f *federation) dir(region string) string { return filepath.Join(f.cfg.Data, region) }
 
 func (f *federation) startCore(ctx context.Context, i int, s *site) error {
 	name := "core-" + s.region
-	secure, err := f.credentials(pki.Core, name)
+	credentials, err := f.credentials(pki.Core, name)
 	if err != nil {
 		return err
 	}
+
 	cfg := core.Default()
-	cfg.Node, cfg.Region, cfg.Data, cfg.Listen = name, s.region, filepath.Join(f.dir(s.region), "core"), s.address
+	cfg.Node = name
+	cfg.Region = s.region
+	cfg.Data = filepath.Join(f.dir(s.region), "core")
+	cfg.Listen = s.address
 	cfg.Bootstrap = i == 0
 	cfg.Heartbeat = 200*time.Millisecond + 6*f.cfg.Delay // an election within a second, even with the delay
 	cfg.Drain = time.Second
+
 	if len(f.sites) == 1 {
-		cfg.Survive, cfg.Home, cfg.Heartbeat = "zone", s.region, 200*time.Millisecond
+		cfg.Survive = "zone"
+		cfg.Home = s.region
+		cfg.Heartbeat = 200 * time.Millisecond
 	} else {
 		cfg.Home = f.sites[0].region
 	}
 	if i > 0 {
 		cfg.Join = []string{f.sites[0].address}
 	}
+
 	s.core, err = f.stack.StartCore(ctx, cfg, core.Options{
-		Credentials: secure, Dial: f.wan.dialer(s.region), Listener: s.listener, Log: f.log.With("core", name),
+		Credentials: credentials, Dial: f.wan.dialer(s.region), Listener: s.listener, Log: f.log.With("core", name),
 	})
 	if err == nil {
 		s.listener = nil
@@ -208,34 +230,48 @@ func (f *federation) startCore(ctx context.Context, i int, s *site) error {
 
 func (f *federation) startEdge(ctx context.Context, s *site) error {
 	name := "edge-" + s.region
-	secure, err := f.credentials(pki.Edge, name)
+	credentials, err := f.credentials(pki.Edge, name)
 	if err != nil {
 		return err
 	}
+
 	cfg := edgenode.Default()
-	cfg.Name, cfg.Region, cfg.Anonymous = name, s.region, !f.cfg.closed()
+	cfg.Name = name
+	cfg.Region = s.region
+	cfg.Anonymous = !f.cfg.closed()
 	cfg.Auth.Keys = []string{token.EdDSA + ":" + f.gate.publicKey()}
-	cfg.Tracing, cfg.Admission, cfg.Filter.Hook = f.cfg.Tracing, f.cfg.Admission, f.cfg.Hook
-	cfg.Listen.HTTP, cfg.Listen.TCP = s.http, s.tcp
+	cfg.Tracing = f.cfg.Tracing
+	cfg.Admission = f.cfg.Admission
+	cfg.Filter.Hook = f.cfg.Hook
+
+	cfg.Listen.HTTP = s.http
+	cfg.Listen.TCP = s.tcp
 	// Allow the pages of the other regions, and pages from a developer's own server.
 	cfg.Listen.Origins = []string{transport.SameHost, transport.Loopback}
 	if s.quic != "" {
-		cfg.Listen.QUIC, cfg.Listen.Cert, cfg.Listen.Key = s.quic, filepath.Join(f.publicDir(), pki.FileCert), filepath.Join(f.publicDir(), pki.FileKey)
+		cfg.Listen.QUIC = s.quic
+		cfg.Listen.Cert = filepath.Join(f.publicDir(), pki.FileCert)
+		cfg.Listen.Key = filepath.Join(f.publicDir(), pki.FileKey)
 	}
+
 	cfg.Core = []string{s.address}
 	for _, other := range f.sites {
 		if other != s {
 			cfg.Core = append(cfg.Core, other.address)
 		}
 	}
-	cfg.Filter.Dir, cfg.Filter.Keys = filepath.Join(f.dir(s.region), "rules"), []string{f.publicKey()}
+
+	cfg.Filter.Dir = filepath.Join(f.dir(s.region), "rules")
+	cfg.Filter.Keys = []string{f.publicKey()}
 	cfg.Drain = 3 * time.Second // a user who tries "barrage region drain" should not have to wait long
 	cfg.Limits.PerUser = 10_000 // all clients of "barrage bench" have the same user id
-	cfg.Limits.FrameRate, cfg.Limits.FrameBurst = 100_000, 100_000
+	cfg.Limits.FrameRate = 100_000
+	cfg.Limits.FrameBurst = 100_000
 	s.capacity = cfg.Limits.MaxConnections
-	own := &page{region: s.region, ports: f.allPorts, state: s.core.State, gate: f.gate, demo: f.demo, words: newWords(f.operatorDir(), f.sites[0].address)}
+
+	regionPage := &page{region: s.region, ports: f.allPorts, state: s.core.State, gate: f.gate, demo: f.demo, words: newWords(f.operatorDir(), f.sites[0].address)}
 	opts := edgenode.Options{
-		Credentials: secure, Dial: f.wan.dialer(s.region), Page: own.handler(), Log: f.log.With("edge", name),
+		Credentials: credentials, Dial: f.wan.dialer(s.region), Page: regionPage.handler(), Log: f.log.With("edge", name),
 	}
 	if f.demo != nil {
 		opts.Registry = f.demo.edges[s.region].Registry()
@@ -244,6 +280,8 @@ func (f *federation) startEdge(ctx context.Context, s *site) error {
 	if err != nil {
 		return err
 	}
+
+	// Read the real addresses back, because port 0 lets the system choose.
 	for _, endpoint := range s.edge.Endpoints() {
 		u, err := url.Parse(endpoint)
 		if err != nil {
@@ -286,7 +324,7 @@ func (f *federation) allPorts() []regionPort {
 	return nil
 }
 
-// close stops the regions, and then the simulated lines between them.
+// close stops the regions, and then the simulated links between them.
 func (f *federation) close() error {
 	err := f.stack.Close()
 	if f.demo != nil {

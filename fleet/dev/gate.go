@@ -48,6 +48,7 @@ func openGate(dir, access string, closed bool) (*gate, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
+
 	private, err := stack.ReadOrCreate(filepath.Join(dir, fileTokenKey), func() ([]byte, error) {
 		private, public, err := token.NewKey(token.EdDSA)
 		if err != nil {
@@ -61,23 +62,25 @@ func openGate(dir, access string, closed bool) (*gate, error) {
 	if g.key, _, err = token.ParsePrivate(private); err != nil {
 		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, fileTokenKey), err)
 	}
+
 	if !closed {
 		return g, nil
 	}
 	if access == "" {
-		made, err := stack.ReadOrCreate(filepath.Join(dir, fileAccess), func() ([]byte, error) {
+		stored, err := stack.ReadOrCreate(filepath.Join(dir, fileAccess), func() ([]byte, error) {
 			return []byte(strings.ToLower(rand.Text()) + "\n"), nil
 		})
 		if err != nil {
 			return nil, err
 		}
-		g.access = strings.TrimSpace(string(made))
+		g.access = strings.TrimSpace(string(stored))
 	}
-	own, err := g.sign(ownUser, "", protocol.RoleOwner, certificateLife)
+
+	ownerToken, err := g.sign(ownUser, "", protocol.RoleOwner, certificateLife)
 	if err != nil {
 		return nil, err
 	}
-	return g, os.WriteFile(g.ownToken(), []byte(own+"\n"), 0o600)
+	return g, os.WriteFile(g.ownToken(), []byte(ownerToken+"\n"), 0o600)
 }
 
 func (g *gate) publicKey() string { return filepath.Join(g.dir, fileTokenPub) }
@@ -105,8 +108,8 @@ func (g *gate) signServer() (string, error) {
 // guard refuses requests without the access token, if one is required.
 func (g *gate) guard(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		brought, bearer := strings.CutPrefix(r.Header.Get(accessHeader), "Bearer ")
-		if g.access != "" && (!bearer || subtle.ConstantTimeCompare([]byte(brought), []byte(g.access)) != 1) {
+		presented, isBearer := strings.CutPrefix(r.Header.Get(accessHeader), "Bearer ")
+		if g.access != "" && (!isBearer || subtle.ConstantTimeCompare([]byte(presented), []byte(g.access)) != 1) {
 			http.Error(w, "this request needs the access token that the server printed when it started", http.StatusUnauthorized)
 			return
 		}
@@ -116,7 +119,8 @@ func (g *gate) guard(next http.HandlerFunc) http.HandlerFunc {
 
 // serveToken returns a token for the user, name, role, tags and profile in the query.
 func (g *gate) serveToken(w http.ResponseWriter, r *http.Request) {
-	query, role := r.URL.Query(), protocol.RoleMember
+	query := r.URL.Query()
+	role := protocol.RoleMember
 	switch requested := query.Get("role"); requested {
 	case "", protocol.RoleMember:
 	case protocol.RoleModerator:
@@ -129,15 +133,19 @@ func (g *gate) serveToken(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "the parameter user is missing, as in /dev/token?user=ada&name=Ada", http.StatusBadRequest)
 		return
 	}
+
 	claims := token.Claims{Name: query.Get("name"), Rooms: everywhere(role, token.Trace), Tags: query["tag"]}
-	if p := (&token.Profile{Badges: query["badge"], Color: query.Get("color"), Avatar: query.Get("avatar")}); p.Wire() != nil {
-		claims.Profile = p
+	profile := &token.Profile{Badges: query["badge"], Color: query.Get("color"), Avatar: query.Get("avatar")}
+	if profile.Wire() != nil {
+		claims.Profile = profile
 	}
+
 	signed, err := g.signClaims(protocol.Canonical(query.Get("user")), claims, visitorLife)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
+
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	_, _ = w.Write([]byte(signed)) // the browser may have disconnected
 }

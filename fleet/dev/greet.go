@@ -13,7 +13,8 @@ import (
 
 // greet prints the addresses and commands to try.
 func greet(w io.Writer, cfg Config, f *federation, temporary bool) {
-	first, program := f.sites[0], ops.ShellWord(os.Args[0]) // as the user typed it, so that the printed commands can be copied
+	first := f.sites[0]
+	program := ops.ShellWord(os.Args[0]) // as the user typed it, so that the printed commands can be copied
 	if cfg.json {
 		_ = ops.WriteJSON(w, map[string]string{ // the server runs even if nobody reads this
 			"url": "http://" + localAddress(first.http) + "/" + f.gate.fragment(), "tcp": localAddress(first.tcp), "console": f.console,
@@ -21,9 +22,11 @@ func greet(w io.Writer, cfg Config, f *federation, temporary bool) {
 		})
 		return
 	}
+
 	line := func(label, format string, args ...any) {
 		fmt.Fprintf(w, "  %-9s "+format+"\n", append([]any{label}, args...)...)
 	}
+
 	fmt.Fprint(w, "\n  barrage ")
 	if v := ops.Version().Version; v != ops.Unreleased {
 		fmt.Fprint(w, v, " ")
@@ -33,7 +36,9 @@ func greet(w io.Writer, cfg Config, f *federation, temporary bool) {
 		fmt.Fprintf(w, ": %d regions, %s apart", len(f.sites), cfg.Delay)
 	}
 	fmt.Fprint(w, "\n\n")
-	label, region := "open", ""
+
+	label := "open"
+	region := ""
 	for _, s := range f.sites {
 		if len(f.sites) > 1 {
 			region = "  " + s.region
@@ -43,12 +48,15 @@ func greet(w io.Writer, cfg Config, f *federation, temporary bool) {
 			label = ""
 		}
 	}
+
 	room := "lobby" // the one that the page opens
 	if cfg.Demo {
 		room = f.demo.samples.Room
 		line("try", "send a message, then press \"Take down\" and watch the viewers move; the console has forecasts and drills")
 	}
-	tcp, web := localAddress(first.tcp), localAddress(first.http)
+
+	tcp := localAddress(first.tcp)
+	web := localAddress(first.http)
 	if cfg.closed() {
 		line("chat", "%s chat --server tcp://%s --token-file %s %s", program, tcp, ops.ShellWord(f.gate.ownToken()), room)
 		line("load test", "%s bench fanout --server ws://%s/v1/ws --token-key %s", program, web, ops.ShellWord(filepath.Join(f.gate.dir, fileTokenKey)))
@@ -59,24 +67,28 @@ func greet(w io.Writer, cfg Config, f *federation, temporary bool) {
 		line("", `{"id":2,"join":{"room":%q}}`, room)
 		line("load test", "%s bench fanout --server ws://%s/v1/ws", program, web)
 	}
+
 	if first.quic != "" {
 		line("QUIC", "%s chat --ca %s --server quic://%s %s", program, ops.ShellWord(filepath.Join(f.publicDir(), pki.FileCA)), first.quic, room)
 		line("", "WebTransport https://%s/v1/wt, whose certificate has the SHA-256 %s", first.quic, f.fingerprint)
 	}
+
 	line("back end", "export TOKEN=%s", f.serverToken)
 	line("", `curl -H "Authorization: Bearer $TOKEN" -d '{"text":"hello"}' http://%s/v1/rooms/%s/messages`, web, room)
 	line("console", "%s", f.console)
 	line("operate", "export BARRAGE_CORE_SERVER=%s BARRAGE_OPERATOR_TLS=%s; %s room list", first.address, ops.ShellWord(f.operatorDir()), program)
+
 	if temporary {
 		line("messages", "kept until you stop this process; use --data DIR to keep them longer")
 	} else {
 		line("messages", "%s (use the same --data to continue with them)", cfg.Data)
 	}
-	who := "Every user of this machine can connect."
+
+	accessNote := "Every user of this machine can connect."
 	if cfg.closed() {
-		who = "Everyone who has the address above can connect: keep the token in it secret."
+		accessNote = "Everyone who has the address above can connect: keep the token in it secret."
 	}
-	fmt.Fprintf(w, "\n  %s Ctrl-C stops it.\n\n", who)
+	fmt.Fprintf(w, "\n  %s Ctrl-C stops it.\n\n", accessNote)
 }
 
 // fragment is the part of the page's URL with the access token. Browsers do not send
@@ -105,10 +117,11 @@ func visible(address string) []string {
 	if err != nil || list[0] == address || inContainer() {
 		return list
 	}
-	known, _ := net.InterfaceAddrs() // on an error, only the local address is shown
-	for _, a := range known {
-		if n, ok := a.(*net.IPNet); ok && n.IP.To4() != nil && n.IP.IsPrivate() {
-			list = append(list, net.JoinHostPort(n.IP.String(), port))
+
+	interfaceAddrs, _ := net.InterfaceAddrs() // on an error, only the local address is shown
+	for _, addr := range interfaceAddrs {
+		if network, ok := addr.(*net.IPNet); ok && network.IP.To4() != nil && network.IP.IsPrivate() {
+			list = append(list, net.JoinHostPort(network.IP.String(), port))
 		}
 	}
 	return list

@@ -37,6 +37,7 @@ func makeKeys(_ context.Context, c *cli.Call, cfg *keysConfig) error {
 	if err != nil {
 		return err
 	}
+
 	for role, names := range map[pki.Role][]string{pki.Core: cfg.Core, pki.Edge: cfg.Edge} {
 		for _, name := range names {
 			certificate, err := ca.Issue(role, name, nil, clusterLife)
@@ -48,12 +49,14 @@ func makeKeys(_ context.Context, c *cli.Call, cfg *keysConfig) error {
 			}
 		}
 	}
+
 	if err := makeOperator(ca, filepath.Join(cfg.Dir, folderOperator), clusterLife); err != nil {
 		return err
 	}
 	if _, err := openGate(filepath.Join(cfg.Dir, folderVisitors), "", true); err != nil {
 		return err
 	}
+
 	return c.Printf(map[string]any{"dir": cfg.Dir, "core": cfg.Core, "edge": cfg.Edge},
 		"certificates and keys of %d processes are in %s", len(cfg.Core)+len(cfg.Edge), cfg.Dir)
 }

@@ -55,6 +55,7 @@ func (p *page) handler() http.Handler {
 	if err != nil {
 		panic("dev: the embedded page is missing") // only possible with a wrong go:embed line
 	}
+
 	mux := http.NewServeMux()
 	mux.Handle("GET /", http.FileServerFS(static))
 	mux.HandleFunc("GET /dev/info", p.serveInfo)
@@ -70,13 +71,14 @@ func (p *page) handler() http.Handler {
 		mux.HandleFunc("GET /dev/demo", p.gate.guard(p.demo.handler((*demo.Demo).ServeBoard)))
 		mux.HandleFunc("POST /dev/demo/outage", p.gate.guard(p.demo.handler((*demo.Demo).ServeOutage)))
 	}
-	own := http.NewCrossOriginProtection().Handler(mux) // pages of other origins may read, but not change anything
+
+	protected := http.NewCrossOriginProtection().Handler(mux) // pages of other origins may read, but not change anything
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Security-Policy", policy)
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		w.Header().Set("Referrer-Policy", "no-referrer")
 		w.Header().Set("Cache-Control", "no-cache")
-		own.ServeHTTP(w, r)
+		protected.ServeHTTP(w, r)
 	})
 }
 
@@ -98,14 +100,16 @@ func (p *page) serveInfo(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		host = strings.Trim(r.Host, "[]")
 	}
+
 	response := info{Region: p.region, Regions: []regionLink{}, Closed: p.gate.access != "", Words: p.words != nil, Demo: p.demo != nil}
 	if p.demo != nil {
 		response.Room = p.demo.samples.Room
 		response.Video = p.demo.samples.Video
 	}
-	for _, at := range p.ports() {
-		response.Regions = append(response.Regions, regionLink{at.name, "//" + net.JoinHostPort(host, at.port) + "/"})
+	for _, region := range p.ports() {
+		response.Regions = append(response.Regions, regionLink{region.name, "//" + net.JoinHostPort(host, region.port) + "/"})
 	}
+
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(response) // the browser may have disconnected
 }

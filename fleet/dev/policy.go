@@ -38,8 +38,11 @@ func (f *federation) setPolicies(ctx context.Context) error {
 
 // setVideoPolicy is for a page that runs by itself. Its cluster may still be starting, so it tries until ctx ends.
 func setVideoPolicy(ctx context.Context, c *cli.Call, cluster operator.Options) {
-	const interval, usualStart = time.Second, 30 * time.Second
-	began, warned := time.Now(), false
+	const interval = time.Second
+	const usualStart = 30 * time.Second
+
+	began := time.Now()
+	warned := false
 	for {
 		err := setFirstPolicies(ctx, cluster, func(core rpc.OperatorClient) ([]*rpc.Policy, error) {
 			return []*rpc.Policy{videoPolicy()}, checkNoVideoRooms(ctx, core)
@@ -51,6 +54,7 @@ func setVideoPolicy(ctx context.Context, c *cli.Call, cluster operator.Options) 
 		if err == nil {
 			return
 		}
+
 		select {
 		case <-ctx.Done():
 			return
@@ -66,7 +70,8 @@ func setVideoPolicy(ctx context.Context, c *cli.Call, cluster operator.Options) 
 var errVideoRooms = errors.New("the cluster has chat rooms video:*, so they were not made tracks, and the sample video has no comments; " +
 	"to change that, set a policy with track: public for video:sample")
 
-// checkNoVideoRooms keeps videoPolicy from rooms that exist. As tracks they would refuse their clients' messages, and be kept forever.
+// checkNoVideoRooms returns an error if videoPolicy would apply to existing rooms. As tracks, they
+// would refuse their clients' messages, and be kept forever.
 func checkNoVideoRooms(ctx context.Context, core rpc.OperatorClient) error {
 	for cursor := ""; ; {
 		page, err := core.ListRooms(ctx, &rpc.ListRoomsRequest{Pattern: videoPolicy().Pattern, Cursor: cursor, Limit: 1})
@@ -117,14 +122,16 @@ func ensurePolicies(ctx context.Context, core rpc.OperatorClient, first firstPol
 }
 
 func tryFirstPolicies(ctx context.Context, core rpc.OperatorClient, first firstPolicies) error {
-	now, err := core.GetPolicies(ctx, &rpc.StatusRequest{})
-	if err != nil || now.GetVersion() > 0 {
+	current, err := core.GetPolicies(ctx, &rpc.StatusRequest{})
+	if err != nil || current.GetVersion() > 0 {
 		return err
 	}
+
 	policies, err := first(core)
 	if err != nil {
 		return err
 	}
+
 	res, err := core.SetPolicies(ctx, &rpc.PutPolicies{Policies: policies})
 	if err := cmp.Or(err, res.Err()); err != nil {
 		return fmt.Errorf("set policies: %w", err)

@@ -43,20 +43,24 @@ func servePage(ctx context.Context, c *cli.Call, cfg *pageConfig) error {
 	if err != nil {
 		return err
 	}
+
 	cluster := operator.Options{Server: cfg.Core, TLS: filepath.Join(cfg.Keys, folderOperator)}
-	own := &page{region: cfg.Region, ports: func() []regionPort { return nil }, gate: visitors, words: newWords(cluster.TLS, cluster.Server)}
-	server := transport.NewHTTPServer(own.handler())
+	regionPage := &page{region: cfg.Region, ports: func() []regionPort { return nil }, gate: visitors, words: newWords(cluster.TLS, cluster.Server)}
+	server := transport.NewHTTPServer(regionPage.handler())
 	stop := context.AfterFunc(ctx, func() { _ = server.Close() })
 	defer stop()
+
 	address := strings.TrimSuffix(cfg.URL, "/") + "/" + visitors.fragment()
 	if err := c.Printf(map[string]string{"url": address}, "\n  open      %s\n\n  Everyone who has this address can connect.\n", address); err != nil {
 		return errors.Join(err, listener.Close())
 	}
-	var setting sync.WaitGroup
-	defer setting.Wait()
-	serving, cancel := context.WithCancel(ctx)
+
+	var background sync.WaitGroup
+	defer background.Wait()
+	serveCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	setting.Go(func() { setVideoPolicy(serving, c, cluster) })
+	background.Go(func() { setVideoPolicy(serveCtx, c, cluster) })
+
 	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}

@@ -39,6 +39,7 @@ func (h *words) held() ([]string, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return words, nil
 	}
+
 	list, _ := filter.ParseList(heldSet, source)
 	for _, e := range list.Entries {
 		words = append(words, e.Word)
@@ -52,28 +53,32 @@ func (h *words) hold(ctx context.Context, words []string) error {
 	if err != nil {
 		return err
 	}
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	reach := []string{"--server", h.server, "--tls", h.operator}
+
+	connectionFlags := []string{"--server", h.server, "--tls", h.operator}
 	if len(words) == 0 {
 		before, err := h.held()
 		if err != nil || len(before) == 0 {
 			return err
 		}
-		if err := filtercmd.Command().Run(ctx, append([]string{"remove", heldSet}, reach...), io.Discard, io.Discard); err != nil {
+		if err := filtercmd.Command().Run(ctx, append([]string{"remove", heldSet}, connectionFlags...), io.Discard, io.Discard); err != nil {
 			return err
 		}
 		return os.Remove(h.list)
 	}
-	next := h.list + ".next"
-	if err := os.WriteFile(next, source, 0o600); err != nil {
+
+	// The file is replaced only after the push has succeeded, because held reads it.
+	pendingFile := h.list + ".next"
+	if err := os.WriteFile(pendingFile, source, 0o600); err != nil {
 		return err
 	}
-	defer os.Remove(next) // after the rename there is nothing to remove
-	if err := filtercmd.Command().Run(ctx, append([]string{"push", next, "--set", heldSet}, reach...), io.Discard, io.Discard); err != nil {
+	defer os.Remove(pendingFile) // after the rename there is nothing to remove
+	if err := filtercmd.Command().Run(ctx, append([]string{"push", pendingFile, "--set", heldSet}, connectionFlags...), io.Discard, io.Discard); err != nil {
 		return err
 	}
-	return os.Rename(next, h.list)
+	return os.Rename(pendingFile, h.list)
 }
 
 // heldList writes the words as a word list in which every character is literal.
@@ -81,6 +86,7 @@ func heldList(words []string) ([]byte, error) {
 	if len(words) > maxHeldWords {
 		return nil, fmt.Errorf("%d words: the page holds messages for %d at most; longer lists are for barrage filter push", len(words), maxHeldWords)
 	}
+
 	var b strings.Builder
 	b.WriteString("%list 1\n%name " + heldSet + "\n%default severity=3\n")
 	for _, word := range words {
@@ -88,6 +94,7 @@ func heldList(words []string) ([]byte, error) {
 		if word == "" || len(word) > maxHeldBytes || strings.ContainsAny(word, "\r\n\t") {
 			return nil, fmt.Errorf("%q: a word has 1 to %d bytes on one line", word, maxHeldBytes)
 		}
+
 		for _, letter := range word {
 			if strings.ContainsRune(`#%!*|=\`, letter) {
 				b.WriteByte('\\')
@@ -96,6 +103,7 @@ func heldList(words []string) ([]byte, error) {
 		}
 		b.WriteString("\taction=hold\n") // push never splits or unquotes a line with options
 	}
+
 	source := []byte(b.String())
 	_, problems := filter.ParseList(heldSet, source)
 	for _, p := range problems {

@@ -40,10 +40,14 @@ func sampleHistory(region int, now time.Time) []byte {
 
 // runPredictor stores no state, so every start has a history without a gap.
 func runPredictor(ctx context.Context, demo Config, region int) error {
-	r, cfg := demo.Regions[region], predictor.Default()
-	cfg.Region, cfg.EventsURL, cfg.Demand.Edges = r.Name, demo.EventsURL, []string{r.Metrics}
+	r := demo.Regions[region]
+	cfg := predictor.Default()
+	cfg.Region = r.Name
+	cfg.EventsURL = demo.EventsURL
+	cfg.Demand.Edges = []string{r.Metrics}
 	cfg.History = sampleLength
 	cfg.Plan.PerPod = float64(r.Capacity)
+
 	cfg.Seed = filepath.Join(demo.Dir, "sample-"+r.Name+".csv")
 	if err := os.WriteFile(cfg.Seed, sampleHistory(region, time.Now()), 0o600); err != nil {
 		return err
