@@ -25,7 +25,8 @@ const (
 	// rate is how many messages a region sends per second. That is enough for a
 	// verdict within 15 seconds, and a negligible load for the service. All regions
 	// together send at most maxRate, because each region receives every message.
-	rate, maxRate = 4, 100
+	rate    = 4
+	maxRate = 100
 	// lossTimeout is how long a message may take before it counts as lost. The SDK
 	// retries it in the meantime.
 	lossTimeout = protocol.MaxPublishTimeout
@@ -89,10 +90,12 @@ func start(ctx context.Context, cfg Config) *Canary {
 	if cfg.Dialer == nil {
 		cfg.Dialer = network{cfg.TLS}
 	}
+
 	c := &Canary{cfg: cfg, room: cfg.Prefix + "canary-" + rand.Text()[:8], cancel: cancel, clients: map[string]*regionClient{}}
 	for region := range cfg.Regions {
 		c.clients[region] = &regionClient{region: region, err: errStarting}
 	}
+
 	for region := range cfg.Regions {
 		c.wg.Go(func() { c.run(ctx, region) })
 	}
@@ -114,13 +117,15 @@ func (c *Canary) run(ctx context.Context, region string) {
 	if c.cfg.Token != nil {
 		cfg.Token = func(context.Context) (string, error) { return c.cfg.Token(user, c.room) }
 	}
+
 	for ctx.Err() == nil {
 		err := c.runClient(ctx, region, cfg)
 		c.mu.Lock()
-		if b := c.clients[region]; b.err != nil && err != nil {
-			b.err = err
+		if sender := c.clients[region]; sender.err != nil && err != nil {
+			sender.err = err
 		}
 		c.mu.Unlock()
+
 		select { // a token or a room may be refused until an operator corrects the configuration
 		case <-ctx.Done():
 		case <-time.After(late):
@@ -138,20 +143,26 @@ func (c *Canary) runClient(ctx context.Context, region string, cfg client.Config
 		return err
 	}
 	defer func() { _ = viewer.Close() }() // it has sent nothing
+
 	conn, err := client.Dial(dialing, cfg)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = conn.Close() }() // only test messages can be pending
+
 	room, err := conn.Join(dialing, c.room, client.JoinOptions{}, client.Events{OnMessages: func(list []client.Message) { c.receive(region, list) }})
 	if err != nil {
 		return err
 	}
+
 	c.mu.Lock()
-	b := c.clients[region]
-	b.err = nil
+	sender := c.clients[region]
+	sender.err = nil
 	c.mu.Unlock()
-	ticks := time.NewTicker(time.Second * time.Duration(max(1, (len(c.clients)*rate+maxRate-1)/maxRate)) / rate)
+
+	// With many regions, each one sends less often, so that the total stays within maxRate.
+	slowdown := max(1, (len(c.clients)*rate+maxRate-1)/maxRate)
+	ticks := time.NewTicker(time.Second * time.Duration(slowdown) / rate)
 	defer ticks.Stop()
 	for {
 		select {
@@ -159,16 +170,18 @@ func (c *Canary) runClient(ctx context.Context, region string, cfg client.Config
 			return nil
 		case <-ticks.C:
 		}
+
 		for _, state := range []client.State{conn.State(), viewer.State()} {
 			if state.Phase == client.Closed {
 				return state.Err
 			}
 		}
-		number, f := c.send(b)
+
+		number, message := c.send(sender)
 		settle := func(_ client.Ack, err error) {
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			f.err = err
+			message.err = err
 		}
 		if err := room.PublishAsync(client.Message{Kind: "canary", Text: region + " " + strconv.Itoa(number)}, settle); err != nil {
 			settle(client.Ack{}, err)
@@ -177,49 +190,56 @@ func (c *Canary) runClient(ctx context.Context, region string, cfg client.Config
 }
 
 // send records a new message, and drops the messages that are older than keep.
-func (c *Canary) send(b *regionClient) (number int, f *sentMessage) {
+func (c *Canary) send(sender *regionClient) (number int, message *sentMessage) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	now := time.Now()
-	for len(b.messages) > 0 && now.Sub(b.messages[0].sent) > keep {
-		b.messages[0] = nil
-		b.messages, b.first = b.messages[1:], b.first+1
+	for len(sender.messages) > 0 && now.Sub(sender.messages[0].sent) > keep {
+		sender.messages[0] = nil
+		sender.messages = sender.messages[1:]
+		sender.first = sender.first + 1
 	}
-	f = &sentMessage{sent: now, got: map[string]bool{}}
-	b.messages = append(b.messages, f)
-	return b.first + len(b.messages) - 1, f
+
+	message = &sentMessage{sent: now, got: map[string]bool{}}
+	sender.messages = append(sender.messages, message)
+	return sender.first + len(sender.messages) - 1, message
 }
 
 // findLocked returns the sender and the record of a message, or nil if it has none.
+// The text of a message is its region and its number, such as "eu 17".
 func (c *Canary) findLocked(m client.Message) (*regionClient, *sentMessage) {
 	var from string
 	var number int
 	_, err := fmt.Sscanf(m.Text, "%s %d", &from, &number)
-	b := c.clients[from]
-	if err != nil || b == nil || number < b.first || number >= b.first+len(b.messages) {
+
+	sender := c.clients[from]
+	if err != nil || sender == nil || number < sender.first || number >= sender.first+len(sender.messages) {
 		return nil, nil
 	}
-	return b, b.messages[number-b.first]
+	return sender, sender.messages[number-sender.first]
 }
 
 func (c *Canary) receive(region string, list []client.Message) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, m := range list {
-		b, f := c.findLocked(m)
-		if f == nil {
+		sender, message := c.findLocked(m)
+		if message == nil {
 			continue
 		}
-		took := max(time.Since(f.sent), 1)
+
+		took := max(time.Since(message.sent), 1) // 0 would mean that it has not arrived
 		switch {
-		case f.got[region]:
-			f.twice = true
-		case region == b.region:
-			f.home, b.heard = took, f.sent
-		case f.away == 0:
-			f.away = took
+		case message.got[region]:
+			message.twice = true
+		case region == sender.region:
+			message.home = took
+			sender.heard = message.sent
+		case message.away == 0:
+			message.away = took
 		}
-		f.got[region] = true
+		message.got[region] = true
 	}
 }
 
@@ -229,55 +249,63 @@ func (c *Canary) receive(region string, list []client.Message) {
 func (c *Canary) Account(region string, since time.Time) (known bool, figures string, broken []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	b := c.clients[region]
-	if b == nil {
+
+	sender := c.clients[region]
+	if sender == nil {
 		return false, "region " + region + " has no endpoints to send canary messages to", nil
 	}
-	if b.err != nil {
-		return false, "no canary messages: " + b.err.Error(), nil
+	if sender.err != nil {
+		return false, "no canary messages: " + sender.err.Error(), nil
 	}
+
 	now := time.Now()
 	var sent, inTime, lost, refused, slow, twice int
-	var why error
-	for _, f := range b.messages {
-		if f.sent.Before(since) {
+	var lastRefusal error
+	for _, message := range sender.messages {
+		if message.sent.Before(since) {
 			continue
 		}
+
 		sent++
-		switch age := now.Sub(f.sent); {
-		case f.twice:
+		age := now.Sub(message.sent)
+		delivered := message.home > 0 && (message.away > 0 || len(c.clients) == 1)
+		switch {
+		case message.twice:
 			twice++
-		case f.err != nil:
-			refused, why = refused+1, f.err
-		case f.home > 0 && (f.away > 0 || len(c.clients) == 1):
-			if max(f.home, f.away) > late {
+		case message.err != nil:
+			refused = refused + 1
+			lastRefusal = message.err
+		case delivered:
+			if max(message.home, message.away) > late {
 				slow++
 			} else {
 				inTime++
 			}
-		case age > lossTimeout && (f.home == 0 || c.missing(region, f, lossTimeout)):
+		case age > lossTimeout && (message.home == 0 || c.missing(region, message, lossTimeout)):
 			lost++
 		case age > lossTimeout:
 			inTime++ // no other region was able to receive it
-		case age > late && (f.home == 0 || c.missing(region, f, late)):
+		case age > late && (message.home == 0 || c.missing(region, message, late)):
 			slow++
 		}
 	}
+
 	figures = fmt.Sprintf("%d of %d canary messages were delivered in time", inTime, sent)
-	for _, bad := range []struct {
+	for _, failure := range []struct {
 		n, tolerated int
 		what         string
 	}{
 		{lost, 0, "were lost"},
 		{twice, 0, "arrived twice"},
-		{refused, sent * maxLate / 100, fmt.Sprintf("were refused: %v", why)},
+		{refused, sent * maxLate / 100, fmt.Sprintf("were refused: %v", lastRefusal)},
 		{slow, sent * maxLate / 100, fmt.Sprintf("took more than %s", late)},
 	} {
-		if bad.n > bad.tolerated {
-			broken = append(broken, fmt.Sprintf("%d of %d canary messages %s", bad.n, sent, bad.what))
+		if failure.n > failure.tolerated {
+			broken = append(broken, fmt.Sprintf("%d of %d canary messages %s", failure.n, sent, failure.what))
 		}
 	}
-	if silence := b.viewerSilence(since, now); silence > late {
+
+	if silence := sender.viewerSilence(since, now); silence > late {
 		broken = append(broken, fmt.Sprintf("the canary's viewer waited %.1f s for a message; the limit is %s", silence.Seconds(), late))
 	}
 	return inTime >= enough || len(broken) > 0, figures, broken
@@ -287,9 +315,9 @@ func (c *Canary) Account(region string, since time.Time) (known bool, figures st
 // messages of a room have one order, so a region that has received a later message of
 // its own must have received this one too. A region that does not receive its own
 // messages either says nothing about this one.
-func (c *Canary) missing(region string, f *sentMessage, after time.Duration) bool {
-	for _, o := range c.clients {
-		if o.region != region && o.heard.Sub(f.sent) > after {
+func (c *Canary) missing(region string, message *sentMessage, after time.Duration) bool {
+	for _, other := range c.clients {
+		if other.region != region && other.heard.Sub(message.sent) > after {
 			return true
 		}
 	}

@@ -36,6 +36,7 @@ func Open(ctx context.Context, o Options) (*Canary, error) {
 		}
 		cfg.TLS = &tls.Config{RootCAs: roots}
 	}
+
 	if o.Key != "" {
 		text, err := os.ReadFile(o.Key)
 		if err != nil {
@@ -45,6 +46,7 @@ func Open(ctx context.Context, o Options) (*Canary, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", o.Key, err)
 		}
+
 		cfg.Token = func(user, room string) (string, error) {
 			return token.Sign(token.Claims{
 				RegisteredClaims: jwt.RegisteredClaims{Subject: user, Issuer: o.Issuer, Audience: o.Audience, ExpiresAt: jwt.NewNumericDate(time.Now().Add(tokenLife))},
@@ -52,5 +54,6 @@ func Open(ctx context.Context, o Options) (*Canary, error) {
 			}, algorithm, key, o.KeyID)
 		}
 	}
+
 	return start(ctx, cfg), nil
 }

@@ -15,10 +15,12 @@ func (c *Canary) dialViewer(ctx context.Context, region string, cfg client.Confi
 			return c.cfg.Token(c.cfg.Prefix+"canary-"+region+"-viewer", c.room)
 		}
 	}
+
 	conn, err := client.Dial(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
+
 	_, err = conn.Join(ctx, c.room, client.JoinOptions{}, client.Events{OnMessages: func(list []client.Message) { c.view(region, list) }})
 	if err != nil {
 		return nil, errors.Join(err, conn.Close())
@@ -30,9 +32,10 @@ func (c *Canary) dialViewer(ctx context.Context, region string, cfg client.Confi
 func (c *Canary) view(region string, list []client.Message) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	for _, m := range list {
-		if from, f := c.findLocked(m); f != nil && from.region == region && f.viewed.IsZero() {
-			f.viewed = time.Now()
+		if from, message := c.findLocked(m); message != nil && from.region == region && message.viewed.IsZero() {
+			message.viewed = time.Now()
 		}
 	}
 }
@@ -40,15 +43,16 @@ func (c *Canary) view(region string, list []client.Message) {
 // viewerSilence returns the longest time that the viewer waited for a message which the publisher
 // had already received. Delays that affect both count as late messages instead.
 func (b *regionClient) viewerSilence(since, now time.Time) (longest time.Duration) {
-	for _, f := range b.messages {
-		if f.sent.Before(since) || f.home == 0 {
+	for _, message := range b.messages {
+		if message.sent.Before(since) || message.home == 0 {
 			continue
 		}
-		until := f.viewed
+
+		until := message.viewed
 		if until.IsZero() {
 			until = now
 		}
-		longest = max(longest, until.Sub(f.sent)-f.home)
+		longest = max(longest, until.Sub(message.sent)-message.home)
 	}
 	return longest
 }

@@ -142,10 +142,12 @@ func Command() *cli.Command {
 			}),
 		}
 	}
+
 	region := outage(rpc.PartRegion, "REGION", "Take a region off the network, as in a power failure", "barrage drill region eu --for 30s")
 	region.Action = cli.Do(func() regionOptions { return regionOptions{options: defaults} }, func(ctx context.Context, c *cli.Call, o *regionOptions) error {
 		return start(ctx, c, &drill{options: o.options, part: rpc.PartRegion, force: o.Force})
 	})
+
 	return &cli.Command{
 		Name: "drill", Summary: "Cause a short outage, and check that no message is lost", About: about + "\n" + operator.About,
 		Commands: []*cli.Command{
@@ -172,15 +174,20 @@ or reordered, an application would have seen an error, a client waited longer th
 or the outage affected none of the clients.`
 
 func start(ctx context.Context, c *cli.Call, d *drill) error {
-	d.call, d.name, d.other, d.began = c, c.Args[0], c.Arg(1), time.Now()
+	d.call = c
+	d.name = c.Args[0]
+	d.other = c.Arg(1)
+	d.began = time.Now()
 	if d.Key == "" {
 		c.Ignoref([]string{"token-key-id"}, "without --token-key")
 	}
+
 	conn, err := d.Dial(c.Err)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = conn.Close() }()
+
 	d.rpc = rpc.NewOperatorClient(conn)
 	return d.run(ctx)
 }
@@ -194,12 +201,14 @@ func (d *drill) run(ctx context.Context) error {
 	for _, warning := range d.warnings {
 		d.call.Warnf("%s", warning)
 	}
+
 	cfg := soak.Config{
 		Regions: d.urls, Clients: d.Clients, Viewers: d.Clients, Rate: min(float64(rate*d.Clients*len(d.urls)), maxRate),
 		Room: "drill-" + rand.Text()[:6] + "-", Duration: beforeOutage + d.For + afterOutage,
 	}
 	var err error
-	if cfg.Tokens, err = soak.NewIssuer(d.tokens(cfg.Room + "*")); err != nil {
+	cfg.Tokens, err = soak.NewIssuer(d.tokens(cfg.Room + "*"))
+	if err != nil {
 		return err
 	}
 	if d.CA != "" {
@@ -209,11 +218,14 @@ func (d *drill) run(ctx context.Context) error {
 		}
 		cfg.TLS = &tls.Config{RootCAs: roots}
 	}
-	defer d.showProgress(ctx, cfg.Duration)()
-	talking, stop := context.WithCancelCause(ctx)
+
+	stopProgress := d.showProgress(ctx, cfg.Duration)
+	defer stopProgress()
+
+	clientsCtx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	account, err := soak.Run(talking, cfg, func() {
-		if err := d.startOutage(talking); err != nil {
+	account, err := soak.Run(clientsCtx, cfg, func() {
+		if err := d.startOutage(clientsCtx); err != nil {
 			stop(err)
 		}
 	})
@@ -223,9 +235,10 @@ func (d *drill) run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("the clients cannot connect to the edges; name their private CA with --ca, or other URLs with --edges: %w", err)
 	}
-	if err := context.Cause(talking); err != nil { // core has refused
+	if err := context.Cause(clientsCtx); err != nil { // core has refused
 		return err
 	}
+
 	d.record.note(time.Now(), "the test clients have checked every message")
 	err = d.awaitNodes(ctx)
 	if err == nil {
@@ -242,22 +255,25 @@ func (d *drill) run(ctx context.Context) error {
 func (d *drill) prepare(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
-	st, err := d.rpc.ClusterStatus(ctx, &rpc.StatusRequest{})
+
+	clusterStatus, err := d.rpc.ClusterStatus(ctx, &rpc.StatusRequest{})
 	if err != nil {
 		return fmt.Errorf("ask core node %s: %w", d.Server, err)
 	}
-	if err := survey.FitForDrill(st); err != nil {
+	if err := survey.FitForDrill(clusterStatus); err != nil {
 		return fmt.Errorf("%w; see barrage core status", err)
 	}
-	if err := d.known(st.GetState()); err != nil {
+
+	if err := d.known(clusterStatus.GetState()); err != nil {
 		return err
 	}
 	planned := service.Drill{Part: d.part, Name: d.name, Force: d.force}
-	if err := planned.CheckRoom(st.GetState()); err != nil {
+	if err := planned.CheckRoom(clusterStatus.GetState()); err != nil {
 		return fmt.Errorf("%w; add edges in other regions, or use --force to run the drill anyway", err)
 	}
-	d.votes = d.hitsVoter(st) || d.hitsReplication(st)
-	return d.findEndpoints(st.GetState())
+
+	d.votes = d.hitsVoter(clusterStatus) || d.hitsReplication(clusterStatus)
+	return d.findEndpoints(clusterStatus.GetState())
 }
 
 // known returns an error that lists the existing names if there is no part with this
@@ -272,6 +288,7 @@ func (d *drill) known(state *rpc.ControlState) error {
 			names = append(names, name)
 		}
 	}
+
 	for _, n := range state.GetNodes() {
 		if !n.GetRemoved() {
 			add(rpc.PartCore, n.GetRegion(), n.GetId())
@@ -282,9 +299,12 @@ func (d *drill) known(state *rpc.ControlState) error {
 	}
 	slices.Sort(names)
 	names = slices.Compact(names)
-	kind, wanted := d.part, []string{d.name}
+
+	kind := d.part
+	wanted := []string{d.name}
 	if d.ofLink() {
-		kind, wanted = rpc.PartRegion, append(wanted, d.other)
+		kind = rpc.PartRegion
+		wanted = append(wanted, d.other)
 	}
 	for _, name := range wanted {
 		if !slices.Contains(names, name) {
@@ -301,6 +321,7 @@ func (d *drill) startOutage(ctx context.Context) error {
 	if !sleep(ctx, beforeOutage) {
 		return nil
 	}
+
 	requestCtx, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
 	id, err := service.StartDrill(requestCtx, d.rpc, service.Drill{
@@ -310,7 +331,10 @@ func (d *drill) startOutage(ctx context.Context) error {
 		return fmt.Errorf("begin the drill: %w", err)
 	}
 	d.record.begin(id, time.Now())
-	switch name, other := operator.Printable(d.name), operator.Printable(d.other); d.part {
+
+	name := operator.Printable(d.name)
+	other := operator.Printable(d.other)
+	switch d.part {
 	case rpc.PartPartition:
 		d.logf("the link between %s and %s is cut for %v, and returns by itself", name, other, human.Duration(d.For))
 	case rpc.PartSlow:
@@ -327,19 +351,20 @@ func (d *drill) awaitNodes(ctx context.Context) error {
 	defer cancel()
 	for {
 		requestCtx, stop := context.WithTimeout(ctx, d.Timeout)
-		st, err := d.rpc.ClusterStatus(requestCtx, &rpc.StatusRequest{})
+		clusterStatus, err := d.rpc.ClusterStatus(requestCtx, &rpc.StatusRequest{})
 		stop()
-		if err == nil && len(st.GetUnreachable()) == 0 {
+		if err == nil && len(clusterStatus.GetUnreachable()) == 0 {
 			d.logf("every core node responds again")
 			return nil
 		}
+
 		if sleep(ctx, checkEvery) {
 			continue
 		}
 		if err != nil {
 			return fmt.Errorf("%w: core node %s still does not respond after %v: %w", ErrMissed, d.Server, human.Duration(returnTimeout), err)
 		}
-		return fmt.Errorf("%w: %s still cannot be reached after %v; see barrage core status", ErrMissed, strings.Join(st.GetUnreachable(), ", "), human.Duration(returnTimeout))
+		return fmt.Errorf("%w: %s still cannot be reached after %v; see barrage core status", ErrMissed, strings.Join(clusterStatus.GetUnreachable(), ", "), human.Duration(returnTimeout))
 	}
 }
 
@@ -353,21 +378,23 @@ func (d *drill) evaluate(account *soak.Report) error {
 	if err := d.print(&r); err != nil {
 		return err
 	}
+
 	if r.Held {
 		return nil
 	}
-	why := append(slices.Clone(account.Broken), account.Errors...)
+
+	reasons := append(slices.Clone(account.Broken), account.Errors...)
 	if account.Max > float64(r.Objective) {
-		why = append(why, fmt.Sprintf("a client waited %s for an acknowledgement; the objective is %v", seconds(account.Max), human.Duration(d.Recovery)))
+		reasons = append(reasons, fmt.Sprintf("a client waited %s for an acknowledgement; the objective is %v", seconds(account.Max), human.Duration(d.Recovery)))
 	}
 	if account.ViewerSilence > float64(r.Objective) {
-		why = append(why, fmt.Sprintf("a viewer received no message for %s; the objective is %v", seconds(account.ViewerSilence), human.Duration(d.Recovery)))
+		reasons = append(reasons, fmt.Sprintf("a viewer received no message for %s; the objective is %v", seconds(account.ViewerSilence), human.Duration(d.Recovery)))
 	}
 	if !r.Touched {
-		d.record.inconclusive = len(why) == 0
-		why = append(why, d.untouched())
+		d.record.inconclusive = len(reasons) == 0
+		reasons = append(reasons, d.untouched())
 	}
-	return fmt.Errorf("%w: %s", ErrMissed, strings.Join(why, "\n"))
+	return fmt.Errorf("%w: %s", ErrMissed, strings.Join(reasons, "\n"))
 }
 
 func (d *drill) print(r *report) error {
@@ -382,6 +409,7 @@ func (d *drill) write(out io.Writer, r *report) error {
 	for i, region := range r.Account.Regions {
 		fmt.Fprintf(w, "%s\t%d\t%s\t%s\n", operator.Printable(r.Regions[i]), region.Acknowledged, seconds(region.Silence), seconds(region.ViewerSilence))
 	}
+
 	fmt.Fprintf(w, "\n%d sent, %d acknowledged, %d delivered; %d guarantees violated, %d errors\n", r.Account.Sent, r.Account.Acknowledged, r.Account.Delivered, len(r.Account.Broken), len(r.Account.Errors))
 	if r.Touched {
 		fmt.Fprintf(w, "recovered after %s; the objective is %v\n", seconds(r.Recovery), human.Duration(d.Recovery))

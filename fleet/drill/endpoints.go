@@ -16,47 +16,54 @@ import (
 
 // findEndpoints chooses the regions of the clients, and their URLs.
 func (d *drill) findEndpoints(state *rpc.ControlState) error {
-	found := map[string][]string{}
+	urlsByRegion := map[string][]string{}
 	for _, e := range d.Edges {
 		region, url, ok := strings.Cut(e, "=")
 		if !ok {
 			return ops.Usagef("--edges %s: use REGION=URL", e)
 		}
-		found[region] = append(found[region], url)
+		urlsByRegion[region] = append(urlsByRegion[region], url)
 	}
-	var gone []string // URLs of the edge that will be isolated
+
+	var isolatedURLs []string // URLs of the edge that will be isolated
 	for _, e := range state.GetEdges() {
 		if d.part == rpc.PartEdge && e.GetName() == d.name {
-			gone = e.GetEndpoints()
+			isolatedURLs = e.GetEndpoints()
 		}
+
 		if len(d.Edges) > 0 || e.GetDraining() || !rpc.InActiveRegion(state, e.GetRegion()) {
 			continue
 		}
 		if balanced := rpc.RegionOf(state, e.GetRegion()).GetEndpoints(); len(balanced) > 0 {
-			found[e.GetRegion()] = balanced
+			urlsByRegion[e.GetRegion()] = balanced
 		} else {
-			found[e.GetRegion()] = append(found[e.GetRegion()], e.GetEndpoints()...)
+			urlsByRegion[e.GetRegion()] = append(urlsByRegion[e.GetRegion()], e.GetEndpoints()...)
 		}
 	}
-	for region, urls := range found {
+
+	for region, urls := range urlsByRegion {
 		urls = slices.DeleteFunc(slices.Clone(urls), transport.OverUDP) // not every network allows UDP
+
 		// Clients connect to the first URL. Put those of the edge that will be isolated first, so
 		// that the clients notice the outage.
 		slices.SortStableFunc(urls, func(a, b string) int {
-			return cmp.Compare(min(slices.Index(gone, b), 0), min(slices.Index(gone, a), 0))
+			// The rank is 0 for a URL of that edge, and -1 for any other.
+			return cmp.Compare(min(slices.Index(isolatedURLs, b), 0), min(slices.Index(isolatedURLs, a), 0))
 		})
 		if len(urls) > 0 {
 			d.regions = append(d.regions, region)
-			found[region] = urls
+			urlsByRegion[region] = urls
 		}
 	}
+
 	slices.Sort(d.regions)
 	for _, region := range d.regions {
-		d.urls = append(d.urls, found[region])
+		d.urls = append(d.urls, urlsByRegion[region])
 	}
 	if len(d.urls) == 0 {
 		return errors.New("no edge is attached to core, so the clients cannot connect")
 	}
+
 	d.warnings = d.missedRegions(state)
 	return nil
 }
@@ -72,10 +79,12 @@ func (d *drill) missedRegions(state *rpc.ControlState) (warnings []string) {
 	for _, e := range state.GetEdges() {
 		causes[e.GetRegion()] = "its edges are stopping, or advertise no URL over TCP"
 	}
+
 	for _, region := range slices.Sorted(maps.Keys(causes)) {
 		if slices.Contains(d.regions, region) || !rpc.InActiveRegion(state, region) {
 			continue
 		}
+
 		cause := causes[region]
 		if len(d.Edges) > 0 {
 			cause = "--edges has no URL over TCP for it"

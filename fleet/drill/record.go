@@ -27,16 +27,17 @@ type step struct {
 }
 
 func (r *record) begin(id uint64, accepted time.Time) {
-	r.id, r.outage = id, accepted.Add(rpc.DrillLead)
+	r.id = id
+	r.outage = accepted.Add(rpc.DrillLead)
 }
 
 func (r *record) note(at time.Time, text string) { r.steps = append(r.steps, step{at, text}) }
 
 // result describes a drill that has ended with outcome, which is nil or ErrMissed.
-func (d *drill) result(a *soak.Report, outcome error) *rpc.DrillReport {
+func (d *drill) result(account *soak.Report, outcome error) *rpc.DrillReport {
 	r := &rpc.DrillReport{Id: d.record.id, TestClients: true, Verdict: service.VerdictPassed, Findings: []string{
-		fmt.Sprintf("%d messages sent, %d acknowledged, %d delivered; %d guarantees violated, %d errors", a.Sent, a.Acknowledged, a.Delivered, len(a.Broken), len(a.Errors)),
-		fmt.Sprintf("publishers waited up to %s and viewers up to %s; the objective is %s", seconds(a.Max), seconds(a.ViewerSilence), human.Duration(d.Recovery)),
+		fmt.Sprintf("%d messages sent, %d acknowledged, %d delivered; %d guarantees violated, %d errors", account.Sent, account.Acknowledged, account.Delivered, len(account.Broken), len(account.Errors)),
+		fmt.Sprintf("publishers waited up to %s and viewers up to %s; the objective is %s", seconds(account.Max), seconds(account.ViewerSilence), human.Duration(d.Recovery)),
 	}}
 	if outcome != nil {
 		r.Verdict = service.VerdictFailed
@@ -45,11 +46,13 @@ func (d *drill) result(a *soak.Report, outcome error) *rpc.DrillReport {
 		}
 		r.Findings = append(r.Findings, strings.Split(outcome.Error(), "\n")...)
 	}
+
 	var silences []string
-	for i, region := range a.Regions {
+	for i, region := range account.Regions {
 		silences = append(silences, d.regions[i]+" "+seconds(region.ViewerSilence))
 	}
 	r.Findings = append(r.Findings, "longest silence of a viewer: "+strings.Join(silences, ", "))
+
 	for _, s := range d.record.steps {
 		r.Events = append(r.Events, &rpc.DrillEvent{AtMs: s.at.Sub(d.record.outage).Milliseconds(), Text: s.text})
 	}
@@ -69,6 +72,7 @@ func (d *drill) store(ctx context.Context, account *soak.Report, outcome error) 
 		defer cancel()
 		err = service.ReportDrill(ctx, d.rpc, d.result(account, outcome))
 	}
+
 	if err != nil {
 		d.mu.Lock()
 		defer d.mu.Unlock()

@@ -28,11 +28,18 @@ func (d *drill) hitsVoter(st *rpc.ClusterStatusResponse) bool {
 func (d *drill) hitsReplication(st *rpc.ClusterStatusResponse) bool {
 	link := &rpc.Drill{Part: d.part, Name: d.name, Other: d.other}
 	for _, leader := range st.GetNodes() {
-		far, onLink := rpc.DrillFarEnd(link, leader.GetNode().GetRegion())
-		for _, s := range leader.GetShards() {
-			if onLink && s.GetShard() != 0 && s.GetState() == "leader" && slices.ContainsFunc(st.GetNodes(), func(n *rpc.NodeStatus) bool {
-				return n.GetNode().GetRegion() == far && (n.GetEdges() > 0 || slices.Contains(s.GetVoters(), n.GetNode().GetId()))
-			}) {
+		farRegion, onLink := rpc.DrillFarEnd(link, leader.GetNode().GetRegion())
+		if !onLink {
+			continue
+		}
+
+		for _, shard := range leader.GetShards() {
+			leadsRooms := shard.GetShard() != 0 && shard.GetState() == "leader"
+			dependsOnLink := func(n *rpc.NodeStatus) bool {
+				isVoter := slices.Contains(shard.GetVoters(), n.GetNode().GetId())
+				return n.GetNode().GetRegion() == farRegion && (n.GetEdges() > 0 || isVoter)
+			}
+			if leadsRooms && slices.ContainsFunc(st.GetNodes(), dependsOnLink) {
 				return true
 			}
 		}
