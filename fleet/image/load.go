@@ -29,6 +29,7 @@ func findEngine(ctx context.Context) (string, error) {
 		if err != nil {
 			continue
 		}
+
 		if out, err := exec.CommandContext(ctx, path, "version").CombinedOutput(); err != nil {
 			lines := strings.Split(strings.TrimSpace(string(out)), "\n")
 			return "", fmt.Errorf("--load: %s does not answer; check that its service is running: %s", engine, lines[len(lines)-1])
@@ -40,49 +41,57 @@ func findEngine(ctx context.Context) (string, error) {
 
 // load loads the image for this machine's processor from the layout at dir into a
 // local engine, with the given tag and with the tag latest.
-func load(ctx context.Context, engine, dir, called, tag string, stderr io.Writer) error {
+func load(ctx context.Context, engine, dir, repository, tag string, stderr io.Writer) error {
 	refs := map[name.Reference]v1.Image{}
 	image, err := imageFor(dir, runtime.GOARCH)
 	if err != nil {
 		return err
 	}
 	for _, version := range []string{tag, "latest"} {
-		ref, err := name.NewTag(called + ":" + version)
+		ref, err := name.NewTag(repository + ":" + version)
 		if err != nil {
 			return err
 		}
 		refs[ref] = image
 	}
-	archive, packed := io.Pipe()
+
+	archive, archiveWriter := io.Pipe()
 	cmd := exec.CommandContext(ctx, engine, "load")
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = archive, stderr, stderr
+	cmd.Stdin = archive
+	cmd.Stdout = stderr
+	cmd.Stderr = stderr
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("--load: %w", err)
 	}
-	wrote := make(chan error, 1)
+
+	writeResult := make(chan error, 1)
 	go func() {
-		err := tarball.MultiRefWrite(refs, packed)
-		wrote <- errors.Join(err, packed.Close())
+		err := tarball.MultiRefWrite(refs, archiveWriter)
+		writeResult <- errors.Join(err, archiveWriter.Close())
 	}()
-	ended := cmd.Wait()
+
+	engineErr := cmd.Wait()
 	_ = archive.Close() // the engine may not have read it all
-	if err := <-wrote; ended == nil {
-		return err
+	writeErr := <-writeResult
+	if engineErr == nil {
+		return writeErr
 	}
-	return fmt.Errorf("--load: %s load: %w", filepath.Base(engine), ended)
+	return fmt.Errorf("--load: %s load: %w", filepath.Base(engine), engineErr)
 }
 
 // imageFor returns the image for an architecture from a layout.
 func imageFor(dir, architecture string) (v1.Image, error) {
-	all, err := layout.ImageIndexFromPath(dir)
+	layoutIndex, err := layout.ImageIndexFromPath(dir)
 	if err != nil {
 		return nil, err
 	}
-	top, err := all.IndexManifest()
+	layoutManifest, err := layoutIndex.IndexManifest()
 	if err != nil {
 		return nil, err
 	}
-	index, err := all.ImageIndex(top.Manifests[0].Digest)
+
+	// pack.WriteLayout puts the index of the images first.
+	index, err := layoutIndex.ImageIndex(layoutManifest.Manifests[0].Digest)
 	if err != nil {
 		return nil, err
 	}
@@ -90,6 +99,7 @@ func imageFor(dir, architecture string) (v1.Image, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, d := range manifest.Manifests {
 		if d.Platform != nil && d.Platform.Architecture == architecture {
 			return index.Image(d.Digest)

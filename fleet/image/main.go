@@ -64,6 +64,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	if flags.NArg() > 0 {
 		return fmt.Errorf("%q is not a flag; --help lists the flags", flags.Arg(0))
 	}
+
 	platforms, err := pack.ParsePlatforms(o.platforms, pack.Platforms("linux"))
 	if err != nil {
 		return err
@@ -78,6 +79,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	if err := mayReplace(o.out); err != nil {
 		return err
 	}
+
 	var engine string
 	if o.load {
 		if !slices.ContainsFunc(platforms, func(p v1.Platform) bool { return p.Architecture == runtime.GOARCH }) {
@@ -100,14 +102,17 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 		if err != nil {
 			return err
 		}
-		programs, built = append(programs, p), append(built, platform.String())
+		programs = append(programs, p)
+		built = append(built, platform.String())
 	}
+
 	tag := repository.Tag(programs[0].Tag())
 	digest, err := write(filepath.Clean(o.out), tag, programs)
 	if err != nil {
 		return fmt.Errorf("write %s: %w", o.out, err)
 	}
 	fmt.Fprintf(stderr, "%s holds %s for %s\n", o.out, tag, strings.Join(built, ","))
+
 	if o.push {
 		if err := push(ctx, o.out, tag); err != nil {
 			return err
@@ -119,6 +124,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 			return err
 		}
 	}
+
 	_, err = fmt.Fprintln(stdout, digest)
 	return err
 }
@@ -143,20 +149,22 @@ func write(out string, tag fmt.Stringer, programs []pack.Program) (v1.Hash, erro
 	if err := os.MkdirAll(filepath.Dir(out), 0o755); err != nil {
 		return v1.Hash{}, err
 	}
-	part, err := os.MkdirTemp(filepath.Dir(out), filepath.Base(out)+"-")
+	staging, err := os.MkdirTemp(filepath.Dir(out), filepath.Base(out)+"-")
 	if err != nil {
 		return v1.Hash{}, err
 	}
-	defer os.RemoveAll(part)
-	if err := os.Chmod(part, 0o755); err != nil {
+	defer os.RemoveAll(staging)
+	if err := os.Chmod(staging, 0o755); err != nil {
 		return v1.Hash{}, err
 	}
-	digest, err := pack.WriteLayout(part, tag.String(), programs)
+
+	digest, err := pack.WriteLayout(staging, tag.String(), programs)
 	if err != nil {
 		return v1.Hash{}, err
 	}
+
 	if err := os.RemoveAll(out); err != nil {
 		return v1.Hash{}, err
 	}
-	return digest, os.Rename(part, out)
+	return digest, os.Rename(staging, out)
 }

@@ -24,10 +24,12 @@ func parseRepository(image, tag string) (name.Repository, error) {
 	if plain {
 		options = append(options, name.Insecure)
 	}
+
 	repository, err := name.NewRepository(strings.TrimPrefix(image, "https://"), options...)
 	if err != nil {
 		return name.Repository{}, fmt.Errorf("image %q: want HOST/NAME, such as registry.example.com/barrage: %w", image, err)
 	}
+
 	if tag != "" {
 		if _, err := name.NewTag(repository.Name()+":"+tag, options...); err != nil {
 			return name.Repository{}, fmt.Errorf("tag %q: want letters, digits, dots and dashes, such as 1.2.3: %w", tag, err)
@@ -43,17 +45,19 @@ func mayPush(repository name.Repository) error {
 // push copies the layout at dir to the registry. It writes the tag last, so that
 // everything is complete once the tag exists.
 func push(ctx context.Context, dir string, tag name.Tag) error {
-	all, err := layout.ImageIndexFromPath(dir)
+	layoutIndex, err := layout.ImageIndexFromPath(dir)
 	if err != nil {
 		return err
 	}
-	top, err := all.IndexManifest()
+	layoutManifest, err := layoutIndex.IndexManifest()
 	if err != nil {
 		return err
 	}
+
+	// The first entry is the index of the images. The others are their lists of components.
 	options := []remote.Option{remote.WithContext(ctx), remote.WithAuthFromKeychain(authn.DefaultKeychain)}
-	for _, d := range top.Manifests[1:] {
-		list, err := all.Image(d.Digest)
+	for _, d := range layoutManifest.Manifests[1:] {
+		list, err := layoutIndex.Image(d.Digest)
 		if err != nil {
 			return err
 		}
@@ -61,7 +65,8 @@ func push(ctx context.Context, dir string, tag name.Tag) error {
 			return explain(tag.Repository, err)
 		}
 	}
-	index, err := all.ImageIndex(top.Manifests[0].Digest)
+
+	index, err := layoutIndex.ImageIndex(layoutManifest.Manifests[0].Digest)
 	if err != nil {
 		return err
 	}

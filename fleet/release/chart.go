@@ -25,6 +25,7 @@ func packChart(dir, version string, modified time.Time) ([]byte, error) {
 		if err != nil || len(names) == 0 {
 			return nil, fmt.Errorf("the chart has no %s", pattern)
 		}
+
 		for _, name := range names {
 			content, err := fs.ReadFile(chart, name)
 			if err != nil {
@@ -36,5 +37,6 @@ func packChart(dir, version string, modified time.Time) ([]byte, error) {
 			files = append(files, pack.File{Name: "barrage/" + name, Mode: 0o644, Content: content})
 		}
 	}
+
 	return pack.TarGz(modified, files...)
 }

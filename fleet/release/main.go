@@ -70,6 +70,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
+
 	switch {
 	case flags.NArg() > 0:
 		return fmt.Errorf("%q is not a flag; --help lists the flags", flags.Arg(0))
@@ -84,6 +85,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	if _, err := earlierFiles(*out); err != nil { // report this before the compilation, which takes minutes
 		return err
 	}
@@ -101,6 +103,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	if err := checkOut(ctx, source, *version); err != nil {
 		return err
 	}
+
 	files, err := build(ctx, source, *version, platforms, stderr)
 	if err != nil {
 		return err
@@ -109,6 +112,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	fmt.Fprintf(stderr, "%s holds release %s\n", *out, *version)
 	_, err = stdout.Write(checksums)
 	return err
@@ -116,7 +120,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 
 // build returns the files of a release by their names, without the checksums.
 func build(ctx context.Context, source, version string, platforms []v1.Platform, stderr io.Writer) (map[string][]byte, error) {
-	files, prefix := map[string][]byte{}, "barrage_"+version
+	files := map[string][]byte{}
+	prefix := "barrage_" + version
+
 	var programs []pack.Program
 	for _, platform := range platforms {
 		fmt.Fprintf(stderr, "compiling for %s\n", platform)
@@ -125,27 +131,35 @@ func build(ctx context.Context, source, version string, platforms []v1.Platform,
 			return nil, err
 		}
 		programs = append(programs, p)
+
 		base := prefix + "_" + platform.OS + "_" + platform.Architecture
-		if files[base+".tar.gz"], err = p.Archive(); err != nil {
+		files[base+".tar.gz"], err = p.Archive()
+		if err != nil {
 			return nil, fmt.Errorf("pack the archive for %s: %w", platform, err)
 		}
 		if p.HasImage() {
-			if files[base+".image.tar"], err = imageArchive(p); err != nil {
+			files[base+".image.tar"], err = imageArchive(p)
+			if err != nil {
 				return nil, fmt.Errorf("pack the image for %s: %w", platform, err)
 			}
 		}
 	}
+
 	files[prefix+"_licenses.txt"] = pack.Licenses(programs)
 	var err error
-	if files[prefix+".spdx.json"], err = pack.SPDX(programs); err != nil {
+	files[prefix+".spdx.json"], err = pack.SPDX(programs)
+	if err != nil {
 		return nil, err
 	}
-	if files["barrage-"+version+".tgz"], err = packChart(filepath.Join(source, "fleet/chart"), version, programs[0].Time()); err != nil {
+	files["barrage-"+version+".tgz"], err = packChart(filepath.Join(source, "fleet/chart"), version, programs[0].Time())
+	if err != nil {
 		return nil, err
 	}
+
 	// Last, because it changes the source, and Go would mark the programs as modified.
 	fmt.Fprintln(stderr, "packing the JavaScript SDK")
-	if files["barrage-im-client-"+version+".tgz"], err = packSDK(ctx, filepath.Join(source, "protocol/js"), version, programs[0].Time()); err != nil {
+	files["barrage-im-client-"+version+".tgz"], err = packSDK(ctx, filepath.Join(source, "protocol/js"), version, programs[0].Time())
+	if err != nil {
 		return nil, err
 	}
 	return files, nil
@@ -198,6 +212,7 @@ func write(out string, files map[string][]byte) (checksums []byte, err error) {
 			return nil, err
 		}
 	}
+
 	if err := os.MkdirAll(out, 0o755); err != nil {
 		return nil, err
 	}

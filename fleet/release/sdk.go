@@ -29,10 +29,12 @@ func packSDK(ctx context.Context, dir, version string, modified time.Time) ([]by
 			return nil, err
 		}
 	}
+
 	files, err := readArchive(filepath.Join(dir, "barrage-im-client-"+version+".tgz"))
 	if err != nil {
 		return nil, fmt.Errorf("read the result of npm pack: %w", err)
 	}
+
 	for i := range files {
 		files[i].Mode = 0o644 // the package has no programs
 	}
@@ -47,12 +49,15 @@ func readArchive(path string) ([]pack.File, error) {
 		return nil, err
 	}
 	defer file.Close()
+
 	unzipped, err := gzip.NewReader(file)
 	if err != nil {
 		return nil, err
 	}
+
 	var files []pack.File
-	for archive := tar.NewReader(unzipped); ; {
+	archive := tar.NewReader(unzipped)
+	for {
 		header, err := archive.Next()
 		if errors.Is(err, io.EOF) {
 			return files, nil
@@ -60,6 +65,7 @@ func readArchive(path string) ([]pack.File, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		content, err := io.ReadAll(archive)
 		if err != nil {
 			return nil, err

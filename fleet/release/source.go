@@ -16,6 +16,7 @@ func checkOut(ctx context.Context, dir, version string) error {
 	if err != nil {
 		return fmt.Errorf("a release is built from a commit; run this in a Git clone of Barrage: %w", err)
 	}
+
 	changes, err := command(ctx, root, "git", "status", "--porcelain", "--untracked-files=normal")
 	if err != nil {
 		return err
@@ -23,6 +24,7 @@ func checkOut(ctx context.Context, dir, version string) error {
 	if changes != "" {
 		return fmt.Errorf("a release is built from a commit, and there are uncommitted changes; commit them, or run git stash --include-untracked:\n%s", changes)
 	}
+
 	for _, args := range [][]string{
 		{"init", "--quiet", "--template="},
 		{"config", "core.autocrlf", "false"},
@@ -43,7 +45,8 @@ func checkOut(ctx context.Context, dir, version string) error {
 func command(ctx context.Context, dir, program string, args ...string) (string, error) {
 	var stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Dir, cmd.Stderr = dir, &stderr
+	cmd.Dir = dir
+	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
 		return "", fmt.Errorf("%s %s: %w\n%s", program, args[0], err, bytes.TrimSpace(append(out, stderr.Bytes()...)))

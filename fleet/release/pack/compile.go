@@ -53,15 +53,16 @@ func ParsePlatforms(list string, known []string) ([]v1.Platform, error) {
 	if list != "" {
 		chosen = strings.Split(list, ",")
 	}
-	for _, one := range chosen {
-		if !slices.Contains(known, one) {
-			return nil, fmt.Errorf("platform %q: want one or more of %s, separated by commas", one, strings.Join(known, ", "))
+	for _, platform := range chosen {
+		if !slices.Contains(known, platform) {
+			return nil, fmt.Errorf("platform %q: want one or more of %s, separated by commas", platform, strings.Join(known, ", "))
 		}
 	}
+
 	var all []v1.Platform
-	for _, one := range known {
-		if slices.Contains(chosen, one) {
-			system, architecture, _ := strings.Cut(one, "/")
+	for _, platform := range known {
+		if slices.Contains(chosen, platform) {
+			system, architecture, _ := strings.Cut(platform, "/")
 			all = append(all, v1.Platform{OS: system, Architecture: architecture})
 		}
 	}
@@ -89,23 +90,27 @@ type Program struct {
 // Compile builds the program for one platform. A linked module without a licence text is
 // an error. The compiler's messages go to stderr.
 func Compile(ctx context.Context, s Source, platform v1.Platform, stderr io.Writer) (Program, error) {
-	g := toolchain{s.Dir, platform, stderr}
-	self, components, err := findComponents(ctx, g, s.Package) // first, because compiling takes minutes
+	goTool := toolchain{s.Dir, platform, stderr}
+	self, components, err := findComponents(ctx, goTool, s.Package) // first, because compiling takes minutes
 	if err != nil {
 		return Program{}, err
 	}
+
 	work, err := os.MkdirTemp("", "barrage-compile-")
 	if err != nil {
 		return Program{}, err
 	}
 	defer os.RemoveAll(work)
-	path, ldflags := filepath.Join(work, "barrage"), "-s -w"
+
+	path := filepath.Join(work, "barrage")
+	ldflags := "-s -w"
 	if s.Version != "" {
 		ldflags += " -X " + versionVariable + "=" + s.Version
 	}
-	if _, err := g.run(ctx, "build", "-trimpath", "-gcflags=all=-dwarf=false", "-ldflags", ldflags, "-o", path, s.Package); err != nil {
+	if _, err := goTool.run(ctx, "build", "-trimpath", "-gcflags=all=-dwarf=false", "-ldflags", ldflags, "-o", path, s.Package); err != nil {
 		return Program{}, err
 	}
+
 	content, err := os.ReadFile(path)
 	if err != nil {
 		return Program{}, err
@@ -114,6 +119,7 @@ func Compile(ctx context.Context, s Source, platform v1.Platform, stderr io.Writ
 	if err != nil {
 		return Program{}, err
 	}
+
 	self.version = cmp.Or(s.Version, ops.BuildOf(info).Version)
 	return Program{platform, self.version, content, info, self, components}, nil
 }
@@ -127,9 +133,11 @@ type toolchain struct {
 
 func (g toolchain) run(ctx context.Context, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, "go", args...)
-	cmd.Dir, cmd.Stderr = g.dir, g.stderr
+	cmd.Dir = g.dir
+	cmd.Stderr = g.stderr
 	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0", "GOOS="+g.platform.OS, "GOARCH="+g.platform.Architecture,
 		architectures[g.platform.Architecture], "GOFLAGS=-tags="+tags, "GOEXPERIMENT=", "GOFIPS140=off", "GOWORK=off")
+
 	out, err := cmd.Output()
 	if err != nil {
 		return nil, fmt.Errorf("go %s for %s: %w", args[0], g.platform, err)

@@ -53,8 +53,12 @@ func findComponents(ctx context.Context, g toolchain, pkg string) (self componen
 		return component{}, nil, err
 	}
 	others = []component{std}
-	modules, folders := map[string]*listedModule{}, map[string][]string{} // by the module's path
-	for list := json.NewDecoder(bytes.NewReader(out)); list.More(); {
+
+	// Group the packages by the path of their module.
+	modules := map[string]*listedModule{}
+	folders := map[string][]string{}
+	list := json.NewDecoder(bytes.NewReader(out))
+	for list.More() {
 		var p listedPackage
 		if err := list.Decode(&p); err != nil {
 			return component{}, nil, fmt.Errorf("read the output of go list: %w", err)
@@ -62,22 +66,27 @@ func findComponents(ctx context.Context, g toolchain, pkg string) (self componen
 		if p.Module == nil {
 			continue // the standard library
 		}
-		modules[p.Module.Path], folders[p.Module.Path] = p.Module, append(folders[p.Module.Path], p.Dir)
+
+		modules[p.Module.Path] = p.Module
+		folders[p.Module.Path] = append(folders[p.Module.Path], p.Dir)
 		data, err := embeddedIn(p)
 		if err != nil {
 			return component{}, nil, err
 		}
 		others = append(others, data...)
 	}
+
 	for _, path := range slices.Sorted(maps.Keys(modules)) {
 		m := modules[path]
 		c := component{name: path, version: m.Version, sum: m.Sum, module: true}
-		if r := m.Replace; r != nil {
-			c.version, c.sum = r.Version, r.Sum
-			if r.Version != "" { // a folder has neither a version nor a module path
-				c.name = r.Path
+		if replacement := m.Replace; replacement != nil {
+			c.version = replacement.Version
+			c.sum = replacement.Sum
+			if replacement.Version != "" { // a folder has neither a version nor a module path
+				c.name = replacement.Path
 			}
 		}
+
 		if err := c.readTexts(m.Dir, folders[path]); err != nil {
 			return component{}, nil, fmt.Errorf("module %s: %w", path, err)
 		}
@@ -95,6 +104,7 @@ func standardLibrary(ctx context.Context, g toolchain) (component, error) {
 	if err != nil {
 		return component{}, err
 	}
+
 	version, root, _ := strings.Cut(strings.TrimSpace(string(out)), "\n")
 	c := component{name: "stdlib", version: strings.TrimPrefix(version, "go"), module: true}
 	if err := c.readTexts(root, nil); err != nil {
@@ -127,8 +137,9 @@ func (c *component) readTexts(root string, folders []string) error {
 			search[dir] = true
 		}
 	}
+
 	var names []string // relative to root
-	var licensed bool
+	var hasRootLicense bool
 	for dir := range search {
 		entries, err := os.ReadDir(dir)
 		if err != nil {
@@ -149,30 +160,33 @@ func (c *component) readTexts(root string, folders []string) error {
 				}
 			case e.IsDir() || otherFile.MatchString(name):
 			case licenseFile.MatchString(e.Name()):
-				names, licensed = append(names, name), licensed || dir == root
+				names = append(names, name)
+				hasRootLicense = hasRootLicense || dir == root
 			case noticeFile.MatchString(e.Name()):
 				names = append(names, name)
 			}
 		}
 	}
-	if !licensed {
+	if !hasRootLicense {
 		return fmt.Errorf("%s has no licence text, so the code may not be distributed; use a version that has one, or remove the dependency", root)
 	}
+
 	c.texts = map[string][]byte{}
-	ids := map[string]bool{}
+	licenseIDs := map[string]bool{}
 	for _, name := range names {
 		text, err := os.ReadFile(filepath.Join(root, name))
 		if err != nil {
 			return err
 		}
 		c.texts[filepath.ToSlash(name)] = text
+
 		if licenseFile.MatchString(filepath.Base(name)) {
 			for _, match := range licensecheck.Scan(text).Match {
-				ids[match.ID] = true
+				licenseIDs[match.ID] = true
 			}
 		}
 	}
-	c.license = strings.Join(slices.Sorted(maps.Keys(ids)), " AND ")
+	c.license = strings.Join(slices.Sorted(maps.Keys(licenseIDs)), " AND ")
 	return nil
 }
 
@@ -200,11 +214,13 @@ This command fetches the source of a module: go mod download -json NAME@VERSION
 func licenseTexts(self component, others []component) []byte {
 	var out bytes.Buffer
 	fmt.Fprintf(&out, licensesHead, self.version)
+
 	others = slices.SortedStableFunc(slices.Values(others), func(a, b component) int { return cmp.Compare(a.name, b.name) })
 	written := map[string]bool{}
 	for _, c := range slices.Concat([]component{self}, others) {
 		for _, name := range slices.Sorted(maps.Keys(c.texts)) {
-			if title := strings.TrimSpace(c.name+" "+c.version) + ": " + name; !written[title] {
+			title := strings.TrimSpace(c.name+" "+c.version) + ": " + name
+			if !written[title] {
 				written[title] = true
 				fmt.Fprintf(&out, "\n%[1]s\n%[2]s\n%[1]s\n\n%[3]s\n", strings.Repeat("=", 80), title, bytes.TrimRight(c.texts[name], "\n"))
 			}

@@ -61,6 +61,7 @@ func (p Program) Image() (v1.Image, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	base, err := layer(
 		File{"etc/", 0o755, 0, nil}, File{"etc/ssl/", 0o755, 0, nil}, File{"etc/ssl/certs/", 0o755, 0, nil},
 		File{certificatesPath, 0o644, 0, rootCAs()},
@@ -74,6 +75,7 @@ func (p Program) Image() (v1.Image, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	image, err = mutate.Append(image,
 		mutate.Addendum{Layer: base, History: v1.History{Created: created, CreatedBy: "certificates of authorities"}},
 		mutate.Addendum{Layer: program, History: v1.History{Created: created, CreatedBy: "go build"}},
@@ -130,6 +132,7 @@ func WriteLayout(dir, ref string, programs []Program) (v1.Hash, error) {
 	if err := path.AppendIndex(index, layout.WithAnnotations(map[string]string{annotation + "ref.name": programs[0].Tag(), containerdName: ref})); err != nil {
 		return v1.Hash{}, err
 	}
+
 	for i, image := range images {
 		list, err := SPDX(programs[i : i+1])
 		if err != nil {
@@ -150,7 +153,7 @@ func WriteLayout(dir, ref string, programs []Program) (v1.Hash, error) {
 // attach adds a document to the layout, in a manifest that names its subject.
 // Registries and scanners find it that way (OCI image specification 1.1, referrers).
 func attach(path layout.Path, subject partial.Describable, content []byte) error {
-	of, err := partial.Descriptor(subject)
+	target, err := partial.Descriptor(subject)
 	if err != nil {
 		return err
 	}
@@ -162,14 +165,16 @@ func attach(path layout.Path, subject partial.Describable, content []byte) error
 	if err != nil {
 		return err
 	}
+
 	manifest, err := json.Marshal(v1.Manifest{
 		SchemaVersion: 2, MediaType: types.OCIManifestSchema1, ArtifactType: typeSPDX,
 		Config: empty, Layers: []v1.Descriptor{list},
-		Subject: &v1.Descriptor{MediaType: of.MediaType, Digest: of.Digest, Size: of.Size},
+		Subject: &v1.Descriptor{MediaType: target.MediaType, Digest: target.Digest, Size: target.Size},
 	})
 	if err != nil {
 		return err
 	}
+
 	entry, err := blob(path, types.OCIManifestSchema1, manifest)
 	if err != nil {
 		return err

@@ -71,39 +71,46 @@ func SPDX(programs []Program) ([]byte, error) {
 		Version: "SPDX-2.3", License: "CC0-1.0", ID: "SPDXRef-DOCUMENT", Name: "barrage " + first.Version,
 		Creation: creation{first.Time().Format(time.RFC3339), []string{"Tool: barrage-release"}},
 	}
-	all := sha256.New()
+
+	combinedHash := sha256.New()
 	for _, p := range programs {
 		sum := sha256.Sum256(p.content)
-		all.Write(sum[:])
+		combinedHash.Write(sum[:])
 		d.Name += " " + p.Platform.String()
+
 		self := describe(p.self)
-		self.ID, self.Source = spdxID("barrage "+p.Platform.String()), "the program for "+p.Platform.String()
+		self.ID = spdxID("barrage " + p.Platform.String())
+		self.Source = "the program for " + p.Platform.String()
 		self.Checksums = []checksum{{"SHA256", fmt.Sprintf("%x", sum)}}
 		d.add(d.ID, "DESCRIBES", self)
+
 		for _, c := range p.components {
 			d.add(self.ID, "DEPENDS_ON", describe(c))
-			if strings.HasPrefix(c.license, ownTerms) && !slices.ContainsFunc(d.Licenses, func(l ownLicense) bool { return l.ID == c.license }) {
+			textListed := slices.ContainsFunc(d.Licenses, func(l ownLicense) bool { return l.ID == c.license })
+			if strings.HasPrefix(c.license, ownTerms) && !textListed {
 				for _, text := range c.texts { // embedded data has one text
 					d.Licenses = append(d.Licenses, ownLicense{c.license, c.name, string(text)})
 				}
 			}
 		}
 	}
+
 	if hasImage(programs) {
 		c := describe(certificates())
 		c.Source = "only in images, as /" + certificatesPath + "; " + c.Source
 		d.add(d.ID, "DESCRIBES", c)
 	}
+
 	// The namespace only has to be unique. SPDX offers this prefix to creators without a web site.
-	d.Namespace = fmt.Sprintf("https://spdx.org/spdxdocs/barrage-%x", all.Sum(nil))
+	d.Namespace = fmt.Sprintf("https://spdx.org/spdxdocs/barrage-%x", combinedHash.Sum(nil))
 	return json.MarshalIndent(d, "", " ")
 }
 
-func (d *document) add(from, how string, p spdxPackage) {
+func (d *document) add(from, relation string, p spdxPackage) {
 	if !slices.ContainsFunc(d.Packages, func(other spdxPackage) bool { return other.ID == p.ID }) {
 		d.Packages = append(d.Packages, p)
 	}
-	d.Relationships = append(d.Relationships, relationship{from, how, p.ID})
+	d.Relationships = append(d.Relationships, relationship{from, relation, p.ID})
 }
 
 func describe(c component) spdxPackage {

@@ -47,6 +47,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	if flags.NArg() > 0 {
 		return fmt.Errorf("%q is not a flag; --help lists the flags", flags.Arg(0))
 	}
+
 	prefix, plain := strings.CutPrefix(strings.TrimSuffix(*to, "/"), "http://")
 	options := []name.Option{name.StrictValidation}
 	if plain {
@@ -56,12 +57,14 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("want --to HOST/PATH in lower case, and a --version such as 1.2.3: %w", err)
 	}
+
 	chart := filepath.Join(*from, "barrage-"+*version+".tgz")
-	_, noChart := os.Stat(chart)
+	_, chartErr := os.Stat(chart)
 	index, err := readImages(*from, *version)
-	if err := errors.Join(noChart, err); err != nil {
+	if err := errors.Join(chartErr, err); err != nil {
 		return fmt.Errorf("%w; check --from, or run make release VERSION=%s", err, *version)
 	}
+
 	helm := exec.CommandContext(ctx, "helm", "push", chart, "oci://"+prefix+"/charts", fmt.Sprint("--plain-http=", plain))
 	if helm.Err != nil {
 		return fmt.Errorf("install Helm: %w", helm.Err)
@@ -71,10 +74,12 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	if err := remote.WriteIndex(tag, index, remote.WithContext(ctx), remote.WithAuthFromKeychain(authn.DefaultKeychain)); err != nil {
 		return fmt.Errorf("push %s: %w; check the address, and run docker login %s", tag, err, tag.RegistryStr())
 	}
+
 	helm.Stdout, helm.Stderr = stderr, stderr
 	if err := helm.Run(); err != nil {
 		return fmt.Errorf("push the chart: %w", err)
 	}
+
 	digest, err := index.Digest()
 	if err != nil {
 		return err
@@ -90,6 +95,7 @@ func readImages(dir, version string) (v1.ImageIndex, error) {
 	if err != nil || len(files) == 0 {
 		return nil, fmt.Errorf("%s has no %s", dir, pattern)
 	}
+
 	index := mutate.IndexMediaType(empty.Index, types.DockerManifestList)
 	for _, file := range files {
 		image, err := tarball.ImageFromPath(filepath.Join(dir, file), nil)
