@@ -37,30 +37,35 @@ func (r Release) dueCertificates(ctx context.Context, store Store, now time.Time
 	if r.Backup {
 		holders = append(holders, holder{role: pki.Backup, name: r.Name + "-backup"})
 	}
+
 	for i, h := range holders {
-		if holders[i].secret, err = store.Get(ctx, h.name+"-tls"); err != nil {
+		holders[i].secret, err = store.Get(ctx, h.name+"-tls")
+		if err != nil {
 			return nil, err
 		}
 	}
-	certAuthority, err := store.Get(ctx, r.Name+"-ca")
+
+	caSecret, err := store.Get(ctx, r.Name+"-ca")
 	if err != nil {
 		return nil, err
 	}
-	if certAuthority == nil {
+	if caSecret == nil {
 		if i := slices.IndexFunc(holders, func(h holder) bool { return h.secret != nil }); i >= 0 {
 			return nil, fmt.Errorf("the Secret %s-ca is missing, but %s exists, and a new CA would split the cluster; restore it, or delete the certificates' Secrets too and restart all pods", r.Name, holders[i].secret.Name)
 		}
-		if certAuthority, err = r.newCA(now); err != nil {
+		caSecret, err = r.newCA(now)
+		if err != nil {
 			return nil, err
 		}
-		due = append(due, certAuthority)
+		due = append(due, caSecret)
 	}
-	ca, err := pki.ParseCA(certAuthority.Data[pki.FileCA], certAuthority.Data[pki.FileCAKey])
+	ca, err := pki.ParseCA(caSecret.Data[pki.FileCA], caSecret.Data[pki.FileCAKey])
 	if err != nil {
-		return nil, fmt.Errorf("the Secret %s: %w; restore it from a backup", certAuthority.Name, err)
+		return nil, fmt.Errorf("the Secret %s: %w; restore it from a backup", caSecret.Name, err)
 	}
+
 	for _, h := range holders {
-		s, err := h.renewed(ca, certAuthority.Name, r.secret, now)
+		s, err := h.renewed(ca, caSecret.Name, r.secret, now)
 		if err != nil {
 			return nil, err
 		}
@@ -88,10 +93,12 @@ func (h holder) renewed(ca *pki.CA, caSecret string, newSecret func(string, entr
 		old = pki.Certificate{CA: h.secret.Data[pki.FileCA], Cert: h.secret.Data[pki.FileCert], Key: h.secret.Data[pki.FileKey]}
 	}
 	credentials, err := old.Credentials()
-	valid, name := err == nil, h.name
+	valid := err == nil
+	name := h.name
 	if valid { // it may have been issued by hand, and a running process refuses another name
 		name = credentials.Identity().Name
 	}
+
 	fresh, err := ca.Issue(h.role, name, nil, certificateLife)
 	if err != nil {
 		return nil, err
@@ -100,6 +107,8 @@ func (h holder) renewed(ca *pki.CA, caSecret string, newSecret func(string, entr
 	if h.secret == nil {
 		return newSecret(h.name+"-tls", data), nil
 	}
+
+	// Processes with the old and the new certificate must accept each other.
 	if !trusted(*fresh, old.CA) || valid && !trusted(old, fresh.CA) {
 		return nil, fmt.Errorf("the Secrets %s and %s have different authorities; restore the one that was changed, or delete the first to get a new certificate", h.secret.Name, caSecret)
 	}

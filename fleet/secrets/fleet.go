@@ -25,6 +25,7 @@ func Renew(ctx context.Context, store Store, ca *pki.CA, holders []pki.Identity,
 		if err := checkUnmanaged(present); err != nil {
 			return err
 		}
+
 		due, err := holder{id.Role, id.Name, present}.renewed(ca, spec.CASecret, newSecret, now)
 		if err != nil || due == nil {
 			return err
@@ -35,6 +36,7 @@ func Renew(ctx context.Context, store Store, ca *pki.CA, holders []pki.Identity,
 		written = append(written, due.Name)
 		return nil
 	}
+
 	var errs []error
 	for _, id := range holders {
 		errs = append(errs, renew(id))
@@ -48,6 +50,7 @@ func checkUnmanaged(s *corev1.Secret) error {
 	if s == nil {
 		return nil
 	}
+
 	if owner := metav1.GetControllerOf(s); owner != nil {
 		return fmt.Errorf("the Secret %s belongs to the %s %s, which would undo its renewal; delete that object with --cascade=orphan", s.Name, owner.Kind, owner.Name)
 	}

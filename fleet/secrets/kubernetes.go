@@ -21,9 +21,12 @@ type kubernetes struct{ secrets dynamic.ResourceInterface }
 
 // Connect returns the Secrets of a namespace. Empty arguments have the defaults of kubectl.
 func Connect(kubeconfig, namespace string) (Store, error) {
-	rules, overrides := clientcmd.NewDefaultClientConfigLoadingRules(), &clientcmd.ConfigOverrides{}
-	rules.ExplicitPath, overrides.Context.Namespace = kubeconfig, namespace
+	rules := clientcmd.NewDefaultClientConfigLoadingRules()
+	overrides := &clientcmd.ConfigOverrides{}
+	rules.ExplicitPath = kubeconfig
+	overrides.Context.Namespace = namespace
 	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, overrides)
+
 	cfg, err := loader.ClientConfig()
 	if err == nil {
 		namespace, _, err = loader.Namespace()
@@ -31,7 +34,9 @@ func Connect(kubeconfig, namespace string) (Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("find the cluster: %w; run this in a pod, or pass --kubeconfig", err)
 	}
-	cfg.Timeout, cfg.QPS = requestTimeout, -1 // no rate limit: there are few requests, and pods wait for them
+
+	cfg.Timeout = requestTimeout
+	cfg.QPS = -1 // no rate limit: there are few requests, and pods wait for them
 	client, err := dynamic.NewForConfig(cfg)
 	if err != nil {
 		return nil, err
@@ -40,15 +45,16 @@ func Connect(kubeconfig, namespace string) (Store, error) {
 }
 
 func (k kubernetes) Get(ctx context.Context, name string) (*corev1.Secret, error) {
-	u, err := k.secrets.Get(ctx, name, metav1.GetOptions{})
+	object, err := k.secrets.Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the Secret %s: %w", name, err)
 	}
+
 	s := &corev1.Secret{}
-	return s, runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, s)
+	return s, runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, s)
 }
 
 func (k kubernetes) Put(ctx context.Context, s *corev1.Secret) error {
@@ -56,14 +62,16 @@ func (k kubernetes) Put(ctx context.Context, s *corev1.Secret) error {
 	if err != nil {
 		return err
 	}
-	u := &unstructured.Unstructured{Object: fields}
+
+	object := &unstructured.Unstructured{Object: fields}
 	if s.ResourceVersion != "" {
-		_, err = k.secrets.Update(ctx, u, metav1.UpdateOptions{})
+		_, err = k.secrets.Update(ctx, object, metav1.UpdateOptions{})
 	} else {
 		// A Role can limit server-side apply to certain names, but not a plain create. The manager is
 		// unique, so entries that another run has written meanwhile cause a conflict, and stay.
-		_, err = k.secrets.Apply(ctx, s.Name, u, metav1.ApplyOptions{FieldManager: "barrage-" + rand.Text()})
+		_, err = k.secrets.Apply(ctx, s.Name, object, metav1.ApplyOptions{FieldManager: "barrage-" + rand.Text()})
 	}
+
 	switch {
 	case apierrors.IsConflict(err):
 		return fmt.Errorf("another process has just written the Secret %s; run this again", s.Name)

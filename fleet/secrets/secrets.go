@@ -63,6 +63,7 @@ func (r Release) Ensure(ctx context.Context, store Store, now time.Time) ([]stri
 	if err != nil {
 		return nil, err
 	}
+
 	written := []string{}
 	for _, s := range append(keys, certificates...) {
 		if err := store.Put(ctx, s); err != nil {
@@ -75,7 +76,7 @@ func (r Release) Ensure(ctx context.Context, store Store, now time.Time) ([]stri
 
 // missingKeys returns a new Secret for each key that has none.
 func (r Release) missingKeys(ctx context.Context, store Store) (missing []*corev1.Secret, err error) {
-	for _, k := range []struct {
+	keys := []struct {
 		suffix           string
 		private, mounted string // pods need only the second entry, so users may take the first away
 		generate         func() (private, mounted []byte, err error)
@@ -84,24 +85,27 @@ func (r Release) missingKeys(ctx context.Context, store Store) (missing []*corev
 		{"-admin", "admin.pem", "admin.pub.pem", tokenKey},
 		{"-filter", "filter.key", "filter.pub", filterKey},
 		{"-webhooks", "", "webhooks.secret", webhookSecret},
-	} {
-		s, err := store.Get(ctx, r.Name+k.suffix)
+	}
+
+	for _, key := range keys {
+		s, err := store.Get(ctx, r.Name+key.suffix)
 		if err != nil {
 			return nil, err
 		}
 		if s != nil {
-			if len(s.Data[k.mounted]) == 0 {
-				return nil, fmt.Errorf("the Secret %s has no entry %s; add it, or delete the Secret to get a new key", s.Name, k.mounted)
+			if len(s.Data[key.mounted]) == 0 {
+				return nil, fmt.Errorf("the Secret %s has no entry %s; add it, or delete the Secret to get a new key", s.Name, key.mounted)
 			}
 			continue
 		}
-		private, mounted, err := k.generate()
+
+		private, mounted, err := key.generate()
 		if err != nil {
 			return nil, err
 		}
-		s = r.secret(r.Name+k.suffix, entries{k.mounted: mounted})
-		if k.private != "" {
-			s.Data[k.private] = private
+		s = r.secret(r.Name+key.suffix, entries{key.mounted: mounted})
+		if key.private != "" {
+			s.Data[key.private] = private
 		}
 		missing = append(missing, s)
 	}
