@@ -25,6 +25,7 @@ func Command() *cli.Command {
 			}).Lenient(),
 		}
 	}
+
 	return &cli.Command{
 		Name: "bench", Summary: "Put load on a running service, measure it, and check every message",
 		About: `
@@ -50,9 +51,11 @@ func runMode(ctx context.Context, load func(*run, context.Context) error, opt op
 		return err
 	}
 	defer r.close()
+
 	if err := load(r, ctx); err != nil {
 		return err
 	}
+
 	report := r.report()
 	report.print(stderr)
 	if err := ops.SaveJSON(opt.JSON, stdout, report); err != nil {

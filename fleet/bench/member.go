@@ -57,23 +57,27 @@ func (m *member) connect(ctx context.Context) error {
 	opt := &m.run.opt
 	target := opt.servers[m.number%len(opt.servers)]
 	if opt.Scatter {
-		room, place := m.number%opt.Rooms, m.number/opt.Rooms
+		room := m.number % opt.Rooms
+		place := m.number / opt.Rooms
 		target = opt.servers[(room+place)%len(opt.servers)]
 	}
 	nc, received, err := m.run.dialer.Open(ctx, target, m.number)
 	if err != nil {
 		return err
 	}
+
 	s := &session{m: m, websocket: isWebSocket(target), in: make(chan struct{}), live: make(chan struct{}), ended: make(chan struct{})}
 	token, err := m.run.tokens.Issue(fmt.Sprintf("bench-m%d", m.number))
 	if err != nil {
 		nc.Close()
 		return err
 	}
+
 	join := &wire.Join{Room: m.room}
 	if epoch, seq := m.track.Position(); epoch != "" {
 		s.resumes = true
-		join.Epoch, join.Since = epoch, &seq
+		join.Epoch = epoch
+		join.Since = &seq
 	}
 	hello := s.frames(
 		&wire.ClientFrame{Id: 1, Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{Token: token, Client: "barrage-bench/1"}}},
@@ -83,8 +87,10 @@ func (m *member) connect(ctx context.Context) error {
 		nc.Close()
 		return err
 	}
+
 	m.session.Store(s)
-	if m.conn, err = m.run.loop.Add(nc, received, s); err != nil {
+	m.conn, err = m.run.loop.Add(nc, received, s)
+	if err != nil {
 		return err
 	}
 	return s.await(ctx, s.in)
@@ -152,6 +158,7 @@ func (s *session) Consume(c *lean.Conn, data []byte) (int, error) {
 		rest, err = s.stream(c, data)
 		used = len(data) - len(rest)
 	}
+
 	if len(s.m.batch) > 0 {
 		s.m.track.Deliver(s.m.batch, ledger.Now())
 		s.m.run.toMembers.Add(uint64(len(s.m.batch)))
@@ -168,6 +175,7 @@ func (s *session) stream(c *lean.Conn, data []byte) ([]byte, error) {
 			return data, err
 		}
 		data = rest
+
 		num, typ, n := protowire.ConsumeTag(frame)
 		if num == fieldBatch && typ == protowire.BytesType {
 			err = s.deliver(frame[n:])
@@ -189,12 +197,14 @@ func (s *session) deliver(field []byte) error {
 	if n < 0 {
 		return errBatch
 	}
+
 	for len(batch) > 0 {
 		num, typ, n := protowire.ConsumeTag(batch)
 		if n < 0 {
 			return errBatch
 		}
 		batch = batch[n:]
+
 		if num != fieldMessages || typ != protowire.BytesType {
 			n = protowire.ConsumeFieldValue(num, typ, batch)
 			if n < 0 {
@@ -203,6 +213,7 @@ func (s *session) deliver(field []byte) error {
 			batch = batch[n:]
 			continue
 		}
+
 		message, n := protowire.ConsumeBytes(batch)
 		if n < 0 {
 			return errBatch
@@ -228,6 +239,7 @@ func (s *session) message(m []byte) error {
 		if n < 0 {
 			return errBatch
 		}
+
 		switch num {
 		case fieldSeq:
 			seq, _ = protowire.ConsumeVarint(m)
@@ -237,6 +249,7 @@ func (s *session) message(m []byte) error {
 		}
 		m = m[n:]
 	}
+
 	s.m.batch = append(s.m.batch, ledger.DeliveryOf(seq, text))
 	return nil
 }
@@ -247,6 +260,7 @@ func (s *session) control(c *lean.Conn, frame []byte) error {
 	if err != nil {
 		return fmt.Errorf("decode frame: %w", err)
 	}
+
 	switch body := f.Body.(type) {
 	case *wire.ServerFrame_Error:
 		return fmt.Errorf("refused: %s: %s", body.Error.GetName(), body.Error.GetMessage())
@@ -266,11 +280,13 @@ func (s *session) onJoined(j *wire.Joined) {
 	if !s.joined {
 		defer close(s.in)
 	}
-	s.joined, s.head = true, j.GetHead()
+	s.joined = true
+	s.head = j.GetHead()
 	if !s.resumes {
 		s.m.track.Begin(j.GetEpoch(), j.GetHead())
 		return
 	}
+
 	if g := j.GetGap(); g != nil || !j.GetRecovered() {
 		s.m.track.Gap(g.GetLast())
 	}

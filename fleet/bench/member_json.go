@@ -25,12 +25,14 @@ func (s *session) lines(c *lean.Conn, payload []byte) error {
 // scanBatch appends the messages of a JSON batch as an edge writes it. A full decoder
 // would cost more than the edge that is measured. The patterns cannot occur inside a
 // string, because quotes are escaped there.
+// A frame looks like {"batch":{…,"messages":[{"seq":7,…,"text":"~…"},{"seq":8,…}]}}.
 func scanBatch(dst []ledger.Delivery, frame []byte) []ledger.Delivery {
 	start := []byte(`{"seq":`)
 	_, rest, more := bytes.Cut(frame, start)
 	for more {
 		var message []byte
 		message, rest, more = bytes.Cut(rest, start)
+
 		var seq uint64
 		for _, digit := range message {
 			if digit < '0' || digit > '9' {
@@ -38,6 +40,7 @@ func scanBatch(dst []ledger.Delivery, frame []byte) []ledger.Delivery {
 			}
 			seq = seq*10 + uint64(digit-'0')
 		}
+
 		_, text, _ := bytes.Cut(message, []byte(`,"text":"`))
 		dst = append(dst, ledger.DeliveryOf(seq, text))
 	}

@@ -28,15 +28,17 @@ func (r *run) publish(ctx context.Context) error {
 	if err := r.open(ctx); err != nil {
 		return err
 	}
+
 	byClient := map[*client.Client][]*publisher{}
 	for _, p := range r.publishers {
 		byClient[p.client] = append(byClient[p.client], p)
 	}
+
 	return r.load(ctx, func(ctx context.Context) {
 		var all sync.WaitGroup
 		for i, c := range r.clients {
-			each := max(1, (r.opt.Outstanding+i)/len(r.clients)) // these add up to --outstanding
-			all.Go(func() { saturate(ctx, byClient[c], each) })
+			outstanding := max(1, (r.opt.Outstanding+i)/len(r.clients)) // these add up to --outstanding
+			all.Go(func() { saturate(ctx, byClient[c], outstanding) })
 		}
 		all.Wait()
 	})
@@ -51,6 +53,7 @@ func (r *run) idle(ctx context.Context) error {
 	if err := r.measureJoins(ctx); err != nil {
 		return err
 	}
+
 	if r.before, err = r.measure(); err != nil {
 		return err
 	}
@@ -61,6 +64,7 @@ func (r *run) idle(ctx context.Context) error {
 	if r.after, err = r.measure(); err != nil {
 		return err
 	}
+
 	if full := r.after.usage.RSS; full > empty.RSS {
 		r.idleRSS = full - empty.RSS
 	}
@@ -78,12 +82,14 @@ func (r *run) measureJoins(ctx context.Context) error {
 		}
 		before[i] = used.CPU
 	}
+
 	if err := r.open(ctx); err != nil {
 		return err
 	}
 	if err := ledger.Wait(ctx, r.opt.Warmup); err != nil {
 		return err
 	}
+
 	for i, pid := range r.opt.pids {
 		used, err := proc.Read([]int{pid})
 		if err != nil {
@@ -100,17 +106,18 @@ func (r *run) storm(ctx context.Context) error {
 	if err := r.open(ctx); err != nil {
 		return err
 	}
-	var failed error
-	err := r.load(ctx, func(loading context.Context) {
+
+	var resumeErr error
+	err := r.load(ctx, func(loadCtx context.Context) {
 		var all sync.WaitGroup
-		all.Go(func() { pace(loading, r.publishers, r.opt.Rate*float64(r.opt.Rooms)) })
-		if ledger.Wait(loading, r.opt.Warmup+r.opt.Duration/4) == nil {
-			failed = r.disconnectAndResume(ctx) // may take longer than the load
+		all.Go(func() { pace(loadCtx, r.publishers, r.opt.Rate*float64(r.opt.Rooms)) })
+		if ledger.Wait(loadCtx, r.opt.Warmup+r.opt.Duration/4) == nil {
+			resumeErr = r.disconnectAndResume(ctx) // may take longer than the load
 		}
 		all.Wait()
 	})
-	if failed != nil {
-		return failed
+	if resumeErr != nil {
+		return resumeErr
 	}
 	return err
 }
@@ -129,14 +136,16 @@ func (r *run) disconnectAndResume(ctx context.Context) error {
 		cutting.Go(m.disconnect)
 	}
 	cutting.Wait()
-	disconnect := time.Now()
+	disconnectedAt := time.Now()
+
 	fmt.Fprintf(r.stderr, "%6.1fs  %d members disconnected\n", time.Since(r.began).Seconds(), len(r.members))
 	if err := r.connectMembers(ctx, "resumed"); err != nil {
 		return fmt.Errorf("resume: %w", err)
 	}
+
 	r.recovery = &Recovery{
 		Members:      len(r.members),
-		DisconnectMS: float64(disconnect.Sub(began).Microseconds()) / 1e3, LiveMS: float64(time.Since(disconnect).Microseconds()) / 1e3,
+		DisconnectMS: float64(disconnectedAt.Sub(began).Microseconds()) / 1e3, LiveMS: float64(time.Since(disconnectedAt).Microseconds()) / 1e3,
 	}
 	fmt.Fprintf(r.stderr, "%6.1fs  all members caught up after %.0f ms\n", time.Since(r.began).Seconds(), r.recovery.LiveMS)
 	return nil

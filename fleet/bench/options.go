@@ -64,9 +64,12 @@ func defaults(mode string) options {
 	}
 	switch mode {
 	case "publish":
-		o.Rooms, o.Members = 16, 0
+		o.Rooms = 16
+		o.Members = 0
 	case "idle":
-		o.Members, o.Publishers, o.Rate = 1000, 0, 0
+		o.Members = 1000
+		o.Publishers = 0
+		o.Rate = 0
 	case "storm":
 		o.Members = 1000
 	}
@@ -97,6 +100,7 @@ func parseEncoding(name string, servers []*url.URL) (protocol.Encoding, error) {
 	if name != "json" {
 		return 0, fmt.Errorf("--encoding %q: choose proto or json", name)
 	}
+
 	for _, u := range servers {
 		if !isWebSocket(u) {
 			return 0, fmt.Errorf("--encoding json needs WebSocket: give --server a ws:// or wss:// URL instead of %s", u)
@@ -117,6 +121,7 @@ func parseServers(flag, text string) ([]*url.URL, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", flag, err)
 		}
+
 		switch u.Scheme {
 		case "ws", "wss":
 			if u.Path == "" || u.Path == "/" {
@@ -147,8 +152,9 @@ func parsePIDs(text string) ([]int, error) {
 }
 
 func (o *options) check() error {
-	all := o.Rooms * o.Publishers
-	fewest := max(o.Publishers, (all+protocol.MaxRooms-1)/protocol.MaxRooms)
+	maxConnections := o.Rooms * o.Publishers
+	minConnections := max(o.Publishers, (maxConnections+protocol.MaxRooms-1)/protocol.MaxRooms)
+
 	switch {
 	case !utf8.ValidString(o.Prefix) || !utf8.ValidString(o.Tokens.Token):
 		return fmt.Errorf("--room and --token must be valid UTF-8")
@@ -174,8 +180,8 @@ func (o *options) check() error {
 		return fmt.Errorf("--read-back: only publish without --members can read after the load")
 	case o.PublishOnly && o.Members == 0:
 		return fmt.Errorf("--publish-only: nobody would check the messages; add --members, or use --read-back instead")
-	case o.Connections != 0 && (o.Connections < fewest || o.Connections > all):
-		return fmt.Errorf("--connections %d: between %d and %d, since each has the publishers of 1 to %d different rooms", o.Connections, fewest, all, protocol.MaxRooms)
+	case o.Connections != 0 && (o.Connections < minConnections || o.Connections > maxConnections):
+		return fmt.Errorf("--connections %d: between %d and %d, since each has the publishers of 1 to %d different rooms", o.Connections, minConnections, maxConnections, protocol.MaxRooms)
 	}
 	return o.Tokens.Check()
 }

@@ -40,6 +40,7 @@ func (r *run) openClient(ctx context.Context, n int, rooms []string, publishers 
 	for i := range servers {
 		servers[i] = r.opt.publishTo[(n+i)%len(servers)].String()
 	}
+
 	dialing, stop := context.WithTimeout(ctx, dialTimeout)
 	defer stop()
 	c, err := client.Dial(dialing, client.Config{
@@ -54,8 +55,10 @@ func (r *run) openClient(ctx context.Context, n int, rooms []string, publishers 
 		return fmt.Errorf("connect publisher %d: %w", n, withAdvice(err))
 	}
 	r.clients = append(r.clients, c)
+
 	for i, p := range publishers {
-		p.client, p.name = c, rooms[i]
+		p.client = c
+		p.name = rooms[i]
 		if !r.opt.publishersJoin() {
 			continue
 		}
@@ -70,18 +73,20 @@ func (r *run) openClient(ctx context.Context, n int, rooms []string, publishers 
 func (p *publisher) readAll(ctx context.Context) error {
 	for next, more := uint64(1), true; more; {
 		page, err := p.client.History(ctx, p.name, client.HistoryOptions{From: next, Limit: protocol.MaxHistory})
-		if e := (*protocol.Error)(nil); errors.As(err, &e) && e.Code.Temporary() {
-			if err := ledger.Wait(ctx, time.Duration(e.RetryAfter)*time.Millisecond); err != nil {
+		refusal, refused := errors.AsType[*protocol.Error](err)
+		if refused && refusal.Code.Temporary() {
+			if err := ledger.Wait(ctx, time.Duration(refusal.RetryAfter)*time.Millisecond); err != nil {
 				return err
 			}
 			continue
 		}
-		if e := (*protocol.Error)(nil); errors.As(err, &e) && e.Code == protocol.NotFound {
+		if refused && refusal.Code == protocol.NotFound {
 			return nil // a short load may not reach every room; otherwise the ledger counts a loss
 		}
 		if err != nil {
 			return fmt.Errorf("read back %s from %d: %w", p.name, next, err)
 		}
+
 		p.receive(page.Messages)
 		more = page.More && len(page.Messages) > 0
 		next += uint64(len(page.Messages))
@@ -108,6 +113,7 @@ func (p *publisher) gap(g client.Gap) { p.track.Gap(g.Last) }
 func (p *publisher) send(due int64, done func()) {
 	n := p.run.ledger.Sent(p.id)
 	p.text = ledger.AppendMessage(p.text[:0], p.id, n, due, p.run.opt.Size)
+
 	onResponse := func(_ client.Ack, err error) {
 		p.record(n, due, err)
 		if done != nil {

@@ -59,7 +59,8 @@ func (r *run) report() Report {
 		Account: r.ledger.Close(), Storm: r.recovery, Encoding: o.Encoding, Compress: o.Compress, ResumeTLS: o.ResumeTLS,
 	}
 	if o.mode == "publish" {
-		rep.Rate, rep.Outstanding = 0, o.Outstanding
+		rep.Rate = 0
+		rep.Outstanding = o.Outstanding
 	}
 	for _, c := range r.clients {
 		rep.RateLimited += c.RateLimited()
@@ -67,11 +68,14 @@ func (r *run) report() Report {
 	for _, s := range o.servers {
 		rep.Servers = append(rep.Servers, s.String())
 	}
+
 	acked := float64(r.after.counts.Acked - r.before.counts.Acked)
 	delivered := float64(r.after.counts.Delivered - r.before.counts.Delivered)
 	if rep.Seconds > 0 {
-		rep.AckedPerSecond, rep.DeliveredPerSecond = acked/rep.Seconds, delivered/rep.Seconds
+		rep.AckedPerSecond = acked / rep.Seconds
+		rep.DeliveredPerSecond = delivered / rep.Seconds
 	}
+
 	rep.ServerCPUSeconds = (r.after.usage.CPU - r.before.usage.CPU).Seconds()
 	rep.ClientCPUSeconds = (r.after.self.CPU - r.before.self.CPU).Seconds()
 	if acked > 0 {
@@ -83,13 +87,16 @@ func (r *run) report() Report {
 	if n := r.after.messages - r.before.messages; n > 0 && o.mode != "storm" { // its first connections are gone
 		rep.BytesPerDelivery = (float64(r.after.bytes) - float64(r.before.bytes)) / float64(n)
 	}
+
 	rep.ServerRSS = r.after.usage.RSS
 	if len(r.members) > 0 && o.mode == "idle" {
 		rep.CPUPerJoin = r.joinCPU
 		rep.RSSPerConnection = float64(r.idleRSS) / float64(len(r.members))
 	}
+
 	r.mu.Lock()
-	rep.LostConnections, rep.FirstLost = r.lost, r.why
+	rep.LostConnections = r.lost
+	rep.FirstLost = r.why
 	r.mu.Unlock()
 	if rep.LostConnections > 0 {
 		rep.Problems = append(rep.Problems, fmt.Sprintf("%d connections broke, the first with: %s", rep.LostConnections, rep.FirstLost))
@@ -117,10 +124,12 @@ func (rep Report) print(w io.Writer) {
 			printLatency(w, "publish to delivery", rep.Delivery)
 		}
 	}
+
 	if rep.RateLimited > 0 {
 		fmt.Fprintf(w, "  slowed by rate limits: %d publishes were delayed; raise user_rate and publish_rate of the rooms' policy\n"+
 			"    (barrage room policy), or spread the load over more --rooms and --publishers\n", rep.RateLimited)
 	}
+
 	if rep.ServerRSS > 0 {
 		fmt.Fprintf(w, "  servers: %.2f CPU-s, %.1f MB resident\n", rep.ServerCPUSeconds, float64(rep.ServerRSS)/1e6)
 		if rep.Sent > 0 {
@@ -131,9 +140,11 @@ func (rep Report) print(w io.Writer) {
 			fmt.Fprintf(w, "  CPU-µs per connect and join, by process: %.0f\n", rep.CPUPerJoin)
 		}
 	}
+
 	if rep.Storm != nil {
 		fmt.Fprintf(w, "  %d members had caught up %.0f ms after they were disconnected\n", rep.Storm.Members, rep.Storm.LiveMS)
 	}
+
 	if rep.AccountCloses {
 		fmt.Fprintln(w, "  every message is accounted for")
 		return

@@ -70,6 +70,7 @@ func newRun(opt options, stderr io.Writer) (*run, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	loop, err := lean.NewLoop()
 	if err != nil {
 		return nil, err
@@ -108,9 +109,11 @@ func (r *run) open(ctx context.Context) error {
 			p.track = r.ledger.Member(i % r.opt.Rooms)
 		}
 	}
+
 	if err := r.connectMembers(ctx, "connected"); err != nil {
 		return fmt.Errorf("connect members: %w", withAdvice(err))
 	}
+
 	for first := 0; first < len(r.publishers); {
 		n := r.nextClient(first)
 		rooms := make([]string, n)
@@ -151,27 +154,29 @@ func withAdvice(err error) error {
 // connectMembers connects the members, a few at a time, and waits until all have caught up.
 // It shows the progress with verb.
 func (r *run) connectMembers(ctx context.Context, verb string) error {
-	group, joining := errgroup.WithContext(ctx)
+	group, joinCtx := errgroup.WithContext(ctx)
 	group.SetLimit(r.opt.Parallel)
-	shown := time.Now()
+	shownAt := time.Now()
 	for i, m := range r.members {
-		if joining.Err() != nil {
+		if joinCtx.Err() != nil {
 			break
 		}
 		group.Go(func() error {
-			if err := m.connect(joining); err != nil {
+			if err := m.connect(joinCtx); err != nil {
 				return fmt.Errorf("member %d: %w", m.number, err)
 			}
 			return nil
 		})
-		if time.Since(shown) > time.Second {
-			shown = time.Now()
+
+		if time.Since(shownAt) > time.Second {
+			shownAt = time.Now()
 			fmt.Fprintf(r.stderr, "%6.1fs  %d of %d %s\n", time.Since(r.began).Seconds(), i, len(r.members), verb)
 		}
 	}
 	if err := cmp.Or(group.Wait(), ctx.Err()); err != nil {
 		return err
 	}
+
 	for _, m := range r.members {
 		if err := m.catchUp(ctx); err != nil {
 			return fmt.Errorf("member %d: %w", m.number, err)
@@ -182,11 +187,12 @@ func (r *run) connectMembers(ctx context.Context, verb string) error {
 
 // load runs the senders during warm-up and measurement, then waits for pending messages.
 func (r *run) load(ctx context.Context, send func(context.Context)) error {
-	loading, stop := context.WithCancel(ctx)
+	loadCtx, stop := context.WithCancel(ctx)
 	defer stop()
 	var senders sync.WaitGroup
-	senders.Go(func() { send(loading) })
-	progress := r.showProgress(loading)
+	senders.Go(func() { send(loadCtx) })
+	progress := r.showProgress(loadCtx)
+
 	err := ledger.Wait(ctx, r.opt.Warmup)
 	r.ledger.MeasureFrom(ledger.Now())
 	if err == nil {
@@ -198,25 +204,28 @@ func (r *run) load(ctx context.Context, send func(context.Context)) error {
 	if err == nil {
 		r.after, err = r.measure()
 	}
+
 	stop()
 	senders.Wait()
 	<-progress
+
 	if err == nil && r.opt.ReadBack {
 		err = r.readBack(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	return r.settle(ctx, func() bool { return r.onResponse() && r.ledger.Missing() == 0 })
+	return r.settle(ctx, func() bool { return r.allAnswered() && r.ledger.Missing() == 0 })
 }
 
-func (r *run) onResponse() bool { return r.ledger.Progress().Pending() == 0 }
+func (r *run) allAnswered() bool { return r.ledger.Progress().Pending() == 0 }
 
 // readBack lets one publisher of each room read its history.
 func (r *run) readBack(ctx context.Context) error {
-	if err := r.settle(ctx, r.onResponse); err != nil {
+	if err := r.settle(ctx, r.allAnswered); err != nil {
 		return err
 	}
+
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(readers)
 	for _, p := range r.publishers[:r.opt.Rooms] {
@@ -245,7 +254,8 @@ func (r *run) measure() (reading, error) {
 	if s.usage, err = proc.Read(r.opt.pids); err != nil {
 		return s, err
 	}
-	s.bytes, s.messages = r.loop.Received(), r.toMembers.Load()
+	s.bytes = r.loop.Received()
+	s.messages = r.toMembers.Load()
 	s.self, err = proc.Self()
 	return s, err
 }

@@ -64,7 +64,8 @@ func NewGroup(o Options) *Group {
 
 // Join adds a member for each configuration. If some fail, the others are still added.
 func (g *Group) Join(ctx context.Context, configs ...MemberConfig) error {
-	members, errs := make([]*Member, len(configs)), make([]error, len(configs))
+	members := make([]*Member, len(configs))
+	errs := make([]error, len(configs))
 	var joins errgroup.Group
 	joins.SetLimit(concurrentJoins)
 	for i, cfg := range configs {
@@ -74,6 +75,7 @@ func (g *Group) Join(ctx context.Context, configs ...MemberConfig) error {
 		})
 	}
 	_ = joins.Wait() // the errors are in errs
+
 	for _, m := range members {
 		if m != nil {
 			g.Members = append(g.Members, m)
@@ -88,18 +90,20 @@ func (g *Group) Wait(ctx context.Context) bool {
 }
 
 // PublishLast publishes one more message in each room to learn its head. A replica cannot be
-// requested it, because it may lag. The head is 0 where the publish has failed.
+// asked for the head, because it may lag. The head is 0 where the publish has failed.
 func (g *Group) PublishLast(ctx context.Context) (Heads, error) {
 	heads := Heads{}
 	var errs []error
 	for _, m := range g.onePerRoom() {
-		msg, began := m.next(), time.Now()
+		msg := m.next()
+		began := time.Now()
 		var ack client.Ack
 		var err error
 		poll(ctx, retryInterval, func() bool {
 			ack, err = m.Joined.Publish(ctx, msg)
 			return err == nil || !g.options.Retry
 		})
+
 		m.settle(msg.Key, began, ack, err)
 		heads[m.Room] = ack.Seq
 		if err != nil {
@@ -114,6 +118,7 @@ func (g *Group) PublishLast(ctx context.Context) (Heads, error) {
 func (g *Group) CatchUp(ctx context.Context, heads Heads, timeout time.Duration) (behind []*Member) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	for _, m := range g.Members {
 		if !poll(ctx, pollInterval, func() bool { return m.Joined.Position().Seq >= heads[m.Room] }) {
 			behind = append(behind, m)
@@ -149,6 +154,7 @@ func (g *Group) readLog(ctx context.Context, conn *client.Client, room string, h
 		if !read {
 			return fmt.Errorf("from %d: %w", from, err)
 		}
+
 		if from == 0 {
 			g.History.Add(history.Event{Kind: history.Log, Room: room, Epoch: page.Epoch, First: page.First, Last: page.Head})
 		}

@@ -57,8 +57,10 @@ func (g *Group) join(ctx context.Context, cfg MemberConfig) (*Member, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", cfg.Name, err)
 	}
+
 	m := &Member{Name: cfg.Name, Room: cfg.Room, Client: conn, group: g, onResult: cfg.OnResult}
 	m.record(history.Event{Kind: history.Join})
+
 	m.Joined, err = conn.Join(ctx, m.Room, client.JoinOptions{}, client.Events{
 		OnPresence: cfg.OnPresence,
 		OnMessages: func(list []client.Message) {
@@ -91,12 +93,16 @@ func (g *Group) join(ctx context.Context, cfg MemberConfig) (*Member, error) {
 // Publish sends the member's next message, and does not wait for the result. The id and the key
 // of its n-th message are "NAME/n". Cancelling ctx does not cancel the publish.
 func (m *Member) Publish(ctx context.Context) {
-	g, msg, began := m.group, m.next(), time.Now()
+	g := m.group
+	msg := m.next()
+	began := time.Now()
+
 	g.pending.Add(1)
 	done := func(ack client.Ack, err error) {
 		m.settle(msg.Key, began, ack, err)
 		g.pending.Add(-1)
 	}
+
 	err := m.Joined.PublishAsync(msg, func(ack client.Ack, err error) {
 		if !g.options.Retry || !errors.Is(err, client.ErrOutcomeUnknown) {
 			done(ack, err)
@@ -151,12 +157,14 @@ func (m *Member) settle(id string, began time.Time, ack client.Ack, err error) {
 	default:
 		m.record(history.Event{Kind: history.Unknown, ID: id})
 	}
+
 	if m.onResult != nil {
 		m.onResult(result)
 	}
 }
 
 func (m *Member) record(e history.Event) {
-	e.Client, e.Room = m.Name, m.Room
+	e.Client = m.Name
+	e.Room = m.Room
 	m.group.History.Add(e)
 }

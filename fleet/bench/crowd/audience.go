@@ -20,7 +20,7 @@ const (
 	// WaveRate is how many clients of a wave start per second. That is many times what a server
 	// accepts, but leaves the generator time for its probes.
 	WaveRate = 4000
-	// orderlyJoins is how many clients connect at a time if they are no wave.
+	// orderlyJoins is how many clients connect at a time, unless they arrive as a wave.
 	orderlyJoins = 32
 	// observerShare says that one viewer in so many decodes its messages.
 	observerShare = 50
@@ -71,9 +71,11 @@ func Watch(ctx context.Context, s Server, view View) *Audience {
 	ctx, a.cancel = context.WithCancel(ctx)
 	for i := range a.viewers {
 		v := &a.viewers[i]
-		v.audience, v.observer = a, i%observerShare == 0 || view.Since > 0
+		v.audience = a
+		v.observer = i%observerShare == 0 || view.Since > 0
 		v.position.Store(view.Since)
 	}
+
 	a.running.Go(func() { a.arrive(ctx, s) })
 	if view.Reactions > 0 {
 		a.running.Go(func() { ledger.Pace(ctx, view.Reactions, a.react) })
@@ -82,7 +84,8 @@ func Watch(ctx context.Context, s Server, view View) *Audience {
 }
 
 func (a *Audience) arrive(ctx context.Context, s Server) {
-	slots, began := make(chan struct{}, orderlyJoins), time.Now()
+	slots := make(chan struct{}, orderlyJoins)
+	began := time.Now()
 	for i := 0; i < len(a.viewers) && ctx.Err() == nil; i++ {
 		connected := func() {}
 		if a.view.Wave {
@@ -115,11 +118,13 @@ func (v *viewer) run(ctx context.Context, s Server, connected func()) {
 		if ctx.Err() != nil {
 			return
 		}
+
 		a.note(err)
 		if v.conn.Swap(nil) != nil {
 			a.Dropped.Add(1)
 			return
 		}
+
 		a.Retries.Add(1)
 		backOff(ctx, failures, err)
 	}
@@ -131,12 +136,14 @@ func (v *viewer) watch(ctx context.Context, c *conn) error {
 	if view.SSE {
 		return v.watchEvents(c)
 	}
+
 	if view.Start != nil {
 		select {
 		case <-view.Start:
 		case <-ctx.Done():
 		}
 	}
+
 	c.skim = !v.observer
 	if err := c.call(ctx, c.dialect.join(view), v.handle); err != nil {
 		return err
@@ -146,6 +153,7 @@ func (v *viewer) watch(ctx context.Context, c *conn) error {
 			return err
 		}
 	}
+
 	c.socket.rate = view.ReadRate
 	v.enter(c)
 	return c.serve(v.handle)
@@ -160,6 +168,7 @@ func (v *viewer) watchEvents(c *conn) error {
 	if res.StatusCode != http.StatusOK {
 		return fmt.Errorf("request events: %s", res.Status)
 	}
+
 	v.enter(c)
 	for buffer := make([]byte, 2048); err == nil; {
 		_, err = io.ReadFull(res.Body, buffer)
@@ -180,20 +189,27 @@ func (v *viewer) handle(k kind, line []byte) {
 	if !v.observer || k == other || k == rejected {
 		return
 	}
+
 	a := v.audience
 	if k == gap || k == accepted && bytes.Contains(line, []byte(`"gap":{`)) {
 		a.Gaps.Add(1)
 		v.position.Store(field(line, "last"))
 	}
+
+	// Each message in the line looks like {"seq":17,…,"text":"~MARKER…"}.
 	for message := range bytes.SplitSeq(line, []byte(`{"seq":`)) {
-		if seq, position := leadingNumber(message), v.position.Load(); seq > position {
+		seq := leadingNumber(message)
+		position := v.position.Load()
+		if seq > position {
 			if position > 0 && !a.view.Samples {
 				a.Skipped.Add(int64(seq - position - 1))
 			}
 			v.position.Store(seq)
 			a.Messages.Add(1)
 		}
-		if _, _, sent, ok := ledger.ParseMarker(message[max(0, bytes.IndexByte(message, '~')):]); ok {
+
+		marker := message[max(0, bytes.IndexByte(message, '~')):]
+		if _, _, sent, ok := ledger.ParseMarker(marker); ok {
 			a.Delays.Since(sent)
 			v.newest.Store(max(sent, v.newest.Load()))
 		}

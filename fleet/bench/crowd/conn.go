@@ -75,25 +75,29 @@ func (s Server) dial(ctx context.Context, v View, failures int) (*conn, error) {
 	if err := s.Pacer.Admit(ctx, overload.Arrival, time.Millisecond); err != nil {
 		return nil, err
 	}
+
 	c := &conn{dialect: s.Dialect, user: "fan" + strconv.FormatInt(users.Add(1), 10)}
-	attempt, cancel := context.WithTimeout(ctx, connectTimeout+min(time.Duration(failures)*connectTimeoutStep, connectTimeout))
+	attemptCtx, cancel := context.WithTimeout(ctx, connectTimeout+min(time.Duration(failures)*connectTimeoutStep, connectTimeout))
 	defer cancel()
-	nc, err := newDialer(v.ReadRate > 0).DialContext(attempt, "tcp", s.Address)
+	nc, err := newDialer(v.ReadRate > 0).DialContext(attemptCtx, "tcp", s.Address)
 	if err != nil {
 		return nil, err
 	}
+
 	c.socket = &socket{Conn: nc}
 	c.tls = tls.Client(c.socket, s.TLS)
+
 	abort := func() { nc.Close() }
-	inTime := context.AfterFunc(attempt, abort)
-	err = c.handshake(attempt, s, v)
-	if !inTime() {
-		err = attempt.Err()
+	cancelAbort := context.AfterFunc(attemptCtx, abort)
+	err = c.handshake(attemptCtx, s, v)
+	if !cancelAbort() {
+		err = attemptCtx.Err()
 	}
 	if err != nil {
 		abort()
 		return nil, fmt.Errorf("connect: %w", err)
 	}
+
 	c.release = context.AfterFunc(ctx, abort)
 	return c, nil
 }
@@ -106,12 +110,15 @@ func (c *conn) handshake(ctx context.Context, s Server, v View) error {
 	if err != nil {
 		return err
 	}
+
 	if v.SSE {
 		_, err := fmt.Fprintf(c.tls, "GET /v1/rooms/%s/events HTTP/1.1\r\nHost: %s\r\nAccept-Encoding: gzip\r\nAuthorization: Bearer %s\r\n\r\n", v.Room, s.Address, token)
 		return err
 	}
+
 	d := c.dialect
-	if c.buffer, err = lean.Upgrade(c.tls, &url.URL{Host: s.Address, Path: d.path}, d.subprotocol, d.compress); err != nil {
+	c.buffer, err = lean.Upgrade(c.tls, &url.URL{Host: s.Address, Path: d.path}, d.subprotocol, d.compress)
+	if err != nil {
 		return err
 	}
 	return c.call(ctx, d.connect(token), func(kind, []byte) {})
@@ -172,6 +179,7 @@ func (c *conn) call(ctx context.Context, request string, handle func(kind, []byt
 		if err != nil || rejection == nil {
 			return errors.Join(err, c.tls.SetReadDeadline(time.Time{}))
 		}
+
 		if !bytes.Contains(rejection, []byte(`"temporary":true`)) {
 			return fmt.Errorf("rejected: %s", rejection)
 		}
@@ -199,6 +207,7 @@ func (c *conn) read(handle func(kind, []byte)) error {
 	c.buffer = slices.Grow(c.buffer, 2048)
 	n, readErr := c.tls.Read(c.buffer[len(c.buffer):cap(c.buffer)])
 	c.buffer = c.buffer[:len(c.buffer)+n]
+
 	split := lean.Messages
 	if c.skim {
 		split = lean.Skim
@@ -214,21 +223,26 @@ func (c *conn) lines(payload []byte, handle func(kind, []byte)) error {
 	if payload == nil { // skimmed; only batches are compressed
 		handle(delivery, nil)
 	}
+
 	if len(c.partial) > 0 {
-		payload, c.partial = append(c.partial, payload...), nil
+		payload = append(c.partial, payload...)
+		c.partial = nil
 	}
+
 	for line := range bytes.Lines(payload) {
 		if c.dialect.stream && line[len(line)-1] != '\n' {
 			c.partial = bytes.Clone(line)
 			break
 		}
+
 		switch k := c.dialect.classify(line); k {
 		case ping:
 			if err := c.send(c.dialect.pong); err != nil {
 				return err
 			}
 		case closing:
-			minWait, maxWait := milliseconds(line, "wait_min_ms"), milliseconds(line, "wait_max_ms")
+			minWait := milliseconds(line, "wait_min_ms")
+			maxWait := milliseconds(line, "wait_max_ms")
 			return &closeError{frame: string(bytes.TrimSpace(line)), wait: minWait + rand.N(max(maxWait-minWait, 1))}
 		default:
 			handle(k, line)
@@ -249,10 +263,13 @@ func (s *socket) Read(p []byte) (int, error) {
 	if s.rate == 0 {
 		return s.Conn.Read(p)
 	}
+
 	if s.left == 0 {
 		time.Sleep(time.Until(s.refill))
-		s.left, s.refill = s.rate, time.Now().Add(time.Second)
+		s.left = s.rate
+		s.refill = time.Now().Add(time.Second)
 	}
+
 	n, err := s.Conn.Read(p[:min(len(p), s.left)])
 	s.left -= n
 	return n, err

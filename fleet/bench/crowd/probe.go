@@ -50,9 +50,11 @@ func Mutes(ctx context.Context, s Server, room string) (*Probe, error) {
 // Paid starts a probe that publishes messages of the kind "paid" through the server API at a URL.
 // The caller must close it.
 func Paid(ctx context.Context, api, token, room string) *Probe {
-	p, transport := &Probe{}, &http.Transport{MaxIdleConnsPerHost: 16}
+	p := &Probe{}
+	transport := &http.Transport{MaxIdleConnsPerHost: 16}
 	ctx, p.cancel = context.WithCancel(ctx)
 	context.AfterFunc(ctx, transport.CloseIdleConnections)
+
 	p.start(ctx, func(ctx context.Context) error {
 		body := fmt.Sprintf(`{"kind":"paid","text":"go","as":"fan%d"}`, users.Add(1))
 		req, err := http.NewRequestWithContext(ctx, http.MethodPost, api+"/v1/rooms/"+room+"/messages", strings.NewReader(body))
@@ -60,11 +62,13 @@ func Paid(ctx context.Context, api, token, room string) *Probe {
 			return err
 		}
 		req.Header.Set("Authorization", "Bearer "+token)
+
 		res, err := transport.RoundTrip(req)
 		if err != nil {
 			return err
 		}
 		defer res.Body.Close()
+
 		text, err := io.ReadAll(res.Body)
 		if res.StatusCode != http.StatusOK {
 			return fmt.Errorf("%s: %s", res.Status, text)
@@ -82,6 +86,7 @@ func probeSocket(ctx context.Context, s Server, request func(id uint64) string) 
 		p.Close()
 		return nil, err
 	}
+
 	var waiting sync.Map // id → chan error
 	p.running.Go(func() {
 		defer c.close()
@@ -93,6 +98,7 @@ func probeSocket(ctx context.Context, s Server, request func(id uint64) string) 
 			} else if k != accepted {
 				return
 			}
+
 			id++ // a stream's responses have no ids, but are in order
 			if !s.Dialect.stream {
 				id = field(line, "id")
@@ -102,6 +108,7 @@ func probeSocket(ctx context.Context, s Server, request func(id uint64) string) 
 			}
 		}))
 	})
+
 	var sending sync.Mutex // guards lastID, and keeps requests in its order
 	lastID := uint64(setupID)
 	p.start(ctx, func(ctx context.Context) error {
@@ -114,6 +121,7 @@ func probeSocket(ctx context.Context, s Server, request func(id uint64) string) 
 		if err != nil {
 			return err
 		}
+
 		select {
 		case err := <-response:
 			return err
@@ -131,6 +139,7 @@ func (p *Probe) start(ctx context.Context, try func(context.Context) error) {
 			p.mu.Lock()
 			p.attempts = append(p.attempts, a)
 			p.mu.Unlock()
+
 			p.running.Go(func() {
 				ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 				defer cancel()
@@ -167,6 +176,7 @@ func (p *Probe) Between(from, to time.Time) (o Outcome) {
 			o.Err = a.err
 		}
 	}
+
 	o.Latency = latency.Summary()
 	return o
 }
@@ -185,6 +195,7 @@ func (p *Probe) finished(from, to time.Time) (list []*attempt) {
 	p.mu.Lock()
 	all := p.attempts
 	p.mu.Unlock()
+
 	for _, a := range all {
 		if !a.began.Before(from) && a.began.Before(to) {
 			<-a.done

@@ -50,6 +50,7 @@ type publisher struct {
 func Connect(ctx context.Context, s Server, n int, rooms ...string) (*Publishers, error) {
 	p := &Publishers{all: make([]*publisher, n)}
 	ctx, p.cancel = context.WithCancel(ctx)
+
 	var connecting sync.WaitGroup
 	slots := make(chan struct{}, orderlyJoins)
 	for i := range n {
@@ -66,6 +67,7 @@ func Connect(ctx context.Context, s Server, n int, rooms ...string) (*Publishers
 		})
 	}
 	connecting.Wait()
+
 	if err := p.Err(); err != nil {
 		p.Close()
 		return nil, err
@@ -88,6 +90,7 @@ func (p *Publishers) receive(ctx context.Context, c *publisher) {
 		}
 		c.unanswered.Add(-1)
 	})
+
 	c.broken.Store(true)
 	if ctx.Err() == nil {
 		p.Dropped.Add(1)
@@ -100,14 +103,17 @@ func (p *Publishers) receive(ctx context.Context, c *publisher) {
 // window unanswered ones.
 func (p *Publishers) Offer(rate float64, window int) (stop func()) {
 	var stopped atomic.Bool
-	began, each := time.Now(), rate/float64(len(p.all))
+	began := time.Now()
+	ratePerConn := rate / float64(len(p.all))
+
 	for i, c := range p.all {
 		phase := float64(i) / float64(len(p.all)) // so that the connections take turns
 		p.running.Go(func() {
 			time.Sleep(time.Duration(phase * float64(tick)))
 			for done := 0; !stopped.Load() && !c.broken.Load(); time.Sleep(tick) {
-				due := int(time.Since(began).Seconds()*each + phase)
-				p.publish(c, min(due-done, int(maxLate.Seconds()*each)+1), window)
+				due := int(time.Since(began).Seconds()*ratePerConn + phase)
+				maxBurst := int(maxLate.Seconds()*ratePerConn) + 1
+				p.publish(c, min(due-done, maxBurst), window)
 				done = due
 			}
 		})
@@ -126,10 +132,12 @@ func (p *Publishers) Burst(n int) {
 func (p *Publishers) publish(c *publisher, n, window int) {
 	c.writing.Lock()
 	defer c.writing.Unlock()
+
 	n = min(n, window-int(c.unanswered.Load()))
 	if n <= 0 {
 		return
 	}
+
 	var text, request []byte
 	frames := make([]byte, 0, 2*TextSize*n)
 	first := p.Sent.Add(int64(n)) - int64(n)
@@ -139,6 +147,7 @@ func (p *Publishers) publish(c *publisher, n, window int) {
 		request = c.dialect.publish(request[:0], c.lastID, c.room, text)
 		frames = lean.AppendFrame(frames, c.dialect.op, request)
 	}
+
 	c.unanswered.Add(int64(n))
 	_ = c.write(frames) // the reader reports a broken connection
 }

@@ -52,7 +52,8 @@ func (d *Delays) Take() (s ledger.Summary) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.latency != nil {
-		s, d.latency = d.latency.Summary(), nil
+		s = d.latency.Summary()
+		d.latency = nil
 	}
 	return s
 }

@@ -57,28 +57,31 @@ func classes(ctx context.Context, c operator.Call, o *options) error {
 }
 
 func show(c *cli.Call, list []service.HeartbeatClass, limit int) error {
-	all := len(list)
-	list = list[:min(all, limit)]
+	total := len(list)
+	list = list[:min(total, limit)]
 	if c.JSON {
 		return ops.WriteJSON(c.Out, list)
 	}
-	if all == 0 {
+
+	if total == 0 {
 		c.Warnf("no network is listed; edges report one once its clients have tested a longer heartbeat interval")
 	}
+
 	w := tabwriter.NewWriter(c.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "CLASS\tSURVIVES\tOUTLIVED\tBROKEN")
-	for _, c := range list {
+	for _, class := range list {
 		survives := "-"
-		if c.Survives > 0 {
-			survives = human.Duration(time.Duration(c.Survives) * time.Second)
+		if class.Survives > 0 {
+			survives = human.Duration(time.Duration(class.Survives) * time.Second)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%g\t%g\n", operator.Printable(c.Class), survives, c.Outlived, c.Broken)
+		fmt.Fprintf(w, "%s\t%s\t%g\t%g\n", operator.Printable(class.Class), survives, class.Outlived, class.Broken)
 	}
 	if err := w.Flush(); err != nil {
 		return err
 	}
-	if all > len(list) {
-		_, err := fmt.Fprintf(c.Out, "%d more; see --limit\n", all-len(list))
+
+	if total > len(list) {
+		_, err := fmt.Fprintf(c.Out, "%d more; see --limit\n", total-len(list))
 		return err
 	}
 	return nil

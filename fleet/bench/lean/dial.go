@@ -38,12 +38,14 @@ func (d Dialer) Open(ctx context.Context, target *url.URL, n int) (_ io.ReadWrit
 		q, err := d.dialQUIC(ctx, target)
 		return q, nil, err
 	}
+
 	nc, err := d.dialTCP(ctx, target, n)
 	if err != nil {
 		return nil, nil, err
 	}
 	if kind.Class == "ws" {
-		if received, err = Upgrade(nc, target, d.Subprotocol, d.Compress); err != nil {
+		received, err = Upgrade(nc, target, d.Subprotocol, d.Compress)
+		if err != nil {
 			nc.Close()
 			return nil, nil, err
 		}
@@ -57,6 +59,7 @@ func (d Dialer) dialTCP(ctx context.Context, target *url.URL, n int) (net.Conn, 
 		k := n%d.Spread + 2
 		dialer.LocalAddr = &net.TCPAddr{IP: net.IPv4(127, 0, byte(k>>8), byte(k))}
 	}
+
 	host := target.Host
 	if target.Port() == "" {
 		host = net.JoinHostPort(target.Hostname(), map[string]string{"ws": "80", "wss": "443"}[target.Scheme])
@@ -68,6 +71,7 @@ func (d Dialer) dialTCP(ctx context.Context, target *url.URL, n int) (net.Conn, 
 	if target.Scheme != "wss" && target.Scheme != "tcps" {
 		return nc, nil
 	}
+
 	config := d.TLS.Clone()
 	if config == nil {
 		config = &tls.Config{}
@@ -78,6 +82,7 @@ func (d Dialer) dialTCP(ctx context.Context, target *url.URL, n int) (net.Conn, 
 	if target.Scheme == "tcps" {
 		config.NextProtos = []string{"barrage/1"}
 	}
+
 	secure := tls.Client(nc, config)
 	if err := secure.HandshakeContext(ctx); err != nil {
 		nc.Close()

@@ -18,16 +18,17 @@ const streamEnd = "\x00\x00\xff\xff\x01\x00\x00\xff\xff"
 
 type inflated struct{ compressed, plain []byte }
 
-// lately holds recent messages, by their checksum. All members of a room get the same
+// inflateCache holds recent messages, by their checksum. All members of a room get the same
 // bytes, and to decompress them for each member would cost more than the server does.
-var lately [256]atomic.Pointer[inflated]
+var inflateCache [256]atomic.Pointer[inflated]
 
 // inflate returns the content of a compressed message. The caller must not change it.
 func inflate(compressed []byte) ([]byte, error) {
-	slot := &lately[crc32.ChecksumIEEE(compressed)%uint32(len(lately))]
+	slot := &inflateCache[crc32.ChecksumIEEE(compressed)%uint32(len(inflateCache))]
 	if known := slot.Load(); known != nil && bytes.Equal(known.compressed, compressed) {
 		return known.plain, nil
 	}
+
 	r := flate.NewReader(io.MultiReader(bytes.NewReader(compressed), strings.NewReader(streamEnd)))
 	plain, err := io.ReadAll(io.LimitReader(r, maxMessage+1))
 	if err != nil {
@@ -36,6 +37,7 @@ func inflate(compressed []byte) ([]byte, error) {
 	if len(plain) > maxMessage {
 		return nil, fmt.Errorf("a WebSocket message has more than %d bytes when it is decompressed", maxMessage)
 	}
+
 	slot.Store(&inflated{bytes.Clone(compressed), plain})
 	return plain, nil
 }

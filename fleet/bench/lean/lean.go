@@ -68,10 +68,12 @@ func (c *Conn) deliver(data []byte) error {
 		c.rest = append(c.rest, data...)
 		data = c.rest
 	}
+
 	used, err := c.handler.Consume(c, data)
 	if err != nil {
 		return err
 	}
+
 	if used == len(data) {
 		c.rest = nil
 		return nil
@@ -113,12 +115,14 @@ func NewLoop() (*Loop, error) {
 // not use nc afterwards.
 func (l *Loop) Add(nc io.ReadWriteCloser, received []byte, h Handler) (*Conn, error) {
 	c := &Conn{handler: h, rest: append([]byte(nil), received...)}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
 		nc.Close()
 		return nil, ErrClosed
 	}
+
 	taken, err := l.poll.add(c, nc)
 	if err != nil {
 		return nil, err
@@ -139,6 +143,7 @@ func (l *Loop) Close() {
 		c.Disconnect()
 	}
 	l.mu.Unlock()
+
 	l.poll.stop()
 	l.wg.Wait()
 }
@@ -173,6 +178,7 @@ func (l *Loop) read(c *Conn, nc io.ReadCloser) {
 			}
 		}
 	}
+
 	nc.Close()
 	l.remove(c)
 	c.closed(err)

@@ -30,6 +30,7 @@ func (p *poller) open() error {
 		unix.Close(p.epoll)
 		return fmt.Errorf("create eventfd: %w", err)
 	}
+
 	p.conns = make(map[int32]*Conn)
 	event := unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(p.wake)}
 	return unix.EpollCtl(p.epoll, unix.EPOLL_CTL_ADD, p.wake, &event)
@@ -44,6 +45,7 @@ func (p *poller) add(c *Conn, nc io.Closer) (bool, error) {
 	if err != nil {
 		return false, nil // it has no descriptor, so it is read in the portable way
 	}
+
 	fd := -1
 	if cerr := raw.Control(func(s uintptr) {
 		fd, err = unix.FcntlInt(s, unix.F_DUPFD_CLOEXEC, 0)
@@ -55,12 +57,14 @@ func (p *poller) add(c *Conn, nc io.Closer) (bool, error) {
 		return false, fmt.Errorf("duplicate descriptor: %w", err)
 	}
 	c.net = &descriptor{fd: fd}
+
 	// EPOLLOUT is reported once, immediately. It makes the loop process the bytes that
 	// were read earlier.
 	event := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLRDHUP, Fd: int32(fd)}
 	if len(c.rest) > 0 {
 		event.Events |= unix.EPOLLOUT
 	}
+
 	p.mu.Lock() // from here on c belongs to the loop
 	p.conns[int32(fd)] = c
 	p.mu.Unlock()
@@ -83,6 +87,7 @@ func (p *poller) stop() {
 func (p *poller) run(l *Loop) {
 	defer unix.Close(p.epoll)
 	defer unix.Close(p.wake)
+
 	events := make([]unix.EpollEvent, 256)
 	buffer := make([]byte, readBuffer)
 	stopping := false
@@ -91,6 +96,7 @@ func (p *poller) run(l *Loop) {
 		if err != nil && !errors.Is(err, unix.EINTR) {
 			panic(fmt.Sprintf("lean: epoll_wait: %v", err)) // possible only with a wrong descriptor or address, which is a bug here
 		}
+
 		for _, event := range events[:max(n, 0)] {
 			if event.Fd == int32(p.wake) {
 				var drop [8]byte
@@ -116,6 +122,7 @@ func (p *poller) ready(l *Loop, event unix.EpollEvent, buffer []byte) {
 	p.mu.Lock()
 	c := p.conns[event.Fd]
 	p.mu.Unlock()
+
 	fd := int(event.Fd)
 	if event.Events&unix.EPOLLOUT != 0 {
 		rearm := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLRDHUP, Fd: event.Fd}
@@ -128,6 +135,7 @@ func (p *poller) ready(l *Loop, event unix.EpollEvent, buffer []byte) {
 			return
 		}
 	}
+
 	n, err := unix.Read(fd, buffer)
 	switch {
 	case n > 0:
@@ -146,6 +154,7 @@ func (p *poller) drop(l *Loop, c *Conn, fd int, err error) {
 	p.mu.Lock()
 	delete(p.conns, int32(fd))
 	p.mu.Unlock()
+
 	unix.EpollCtl(p.epoll, unix.EPOLL_CTL_DEL, fd, nil) //nolint:errcheck // closed in the next line anyway
 	c.net.(*descriptor).close()
 	l.remove(c)

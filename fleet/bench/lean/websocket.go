@@ -43,6 +43,7 @@ func Upgrade(nc net.Conn, target *url.URL, subprotocol string, compress bool) ([
 		return nil, err
 	}
 	defer nc.SetDeadline(time.Time{}) //nolint:errcheck // a dead connection shows at the next read
+
 	var nonce [16]byte
 	rand.Read(nonce[:]) // never fails
 	key := base64.StdEncoding.EncodeToString(nonce[:])
@@ -58,12 +59,14 @@ func Upgrade(nc net.Conn, target *url.URL, subprotocol string, compress bool) ([
 	if _, err := nc.Write([]byte(request + "\r\n")); err != nil {
 		return nil, fmt.Errorf("send upgrade: %w", err)
 	}
+
 	reader := bufio.NewReader(nc)
 	response, err := http.ReadResponse(reader, nil)
 	if err != nil {
 		return nil, fmt.Errorf("read upgrade: %w", err)
 	}
 	response.Body.Close()
+
 	if response.StatusCode != http.StatusSwitchingProtocols {
 		return nil, fmt.Errorf("upgrade refused: %s", response.Status)
 	}
@@ -77,6 +80,7 @@ func Upgrade(nc net.Conn, target *url.URL, subprotocol string, compress bool) ([
 	if compress && !strings.Contains(response.Header.Get("Sec-WebSocket-Extensions"), "server_no_context_takeover") {
 		return nil, errors.New("the server, or a proxy before it, does not agree to compress each message by itself: turn compression on there, or measure without it")
 	}
+
 	rest := make([]byte, reader.Buffered())
 	_, err = reader.Read(rest)
 	if len(rest) == 0 {
@@ -102,35 +106,42 @@ func AppendFrame(dst []byte, op byte, payload []byte) []byte {
 
 // parseFrame finds the first frame of data. Its size is 0 when data does not
 // hold all of it yet.
+// A frame has a byte with the opcode, a byte with the length, and the payload, such as 81 02 'h' 'i'.
+// The lengths 126 and 127 mean that the real one follows in 2 or 8 bytes.
 func parseFrame(data []byte) (op byte, payload []byte, size int, err error) {
 	if len(data) < 2 {
 		return 0, nil, 0, nil
 	}
+
 	op = data[0] & 0x0f
-	head, n := 2, uint64(data[1]&0x7f)
+	headerSize := 2
+	length := uint64(data[1] & 0x7f)
 	if data[1]&0x80 != 0 {
 		return 0, nil, 0, errors.New("masked frame from a server")
 	}
-	switch n {
+	switch length {
 	case 126:
 		if len(data) < 4 {
 			return 0, nil, 0, nil
 		}
-		head, n = 4, uint64(binary.BigEndian.Uint16(data[2:]))
+		headerSize = 4
+		length = uint64(binary.BigEndian.Uint16(data[2:]))
 	case 127:
 		if len(data) < 10 {
 			return 0, nil, 0, nil
 		}
-		head, n = 10, binary.BigEndian.Uint64(data[2:])
+		headerSize = 10
+		length = binary.BigEndian.Uint64(data[2:])
 	}
-	if n > maxMessage {
-		return 0, nil, 0, fmt.Errorf("websocket frame of %d bytes", n)
+
+	if length > maxMessage {
+		return 0, nil, 0, fmt.Errorf("websocket frame of %d bytes", length)
 	}
-	size = head + int(n)
+	size = headerSize + int(length)
 	if len(data) < size {
 		return 0, nil, 0, nil
 	}
-	return op, data[head:size], size, nil
+	return op, data[headerSize:size], size, nil
 }
 
 // Messages calls the function each with the payload of every whole data frame at the
@@ -152,21 +163,25 @@ func messages(data []byte, decompress func([]byte) ([]byte, error), write, each 
 		if err != nil || size == 0 {
 			return used, err
 		}
+
 		if data[used]&compressedBit != 0 {
 			if payload, err = decompress(payload); err != nil {
 				return used, err
 			}
 		}
 		used += size
+
 		switch op {
 		case OpText, OpBinary, opContinuation:
 			err = each(payload)
 		case opPing:
 			err = write(AppendFrame(nil, opPong, payload))
 		case opClose:
-			code, text := uint16(1005), ""
+			code := uint16(1005)
+			text := ""
 			if len(payload) >= 2 {
-				code, text = binary.BigEndian.Uint16(payload), string(payload[2:])
+				code = binary.BigEndian.Uint16(payload)
+				text = string(payload[2:])
 			}
 			err = fmt.Errorf("%w: %d %s", ErrServerClosed, code, text)
 		}

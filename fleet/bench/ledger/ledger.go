@@ -62,6 +62,7 @@ func (l *Ledger) Publisher(room int) int {
 func (l *Ledger) Member(room int) *Track {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	t := &Track{ledger: l, room: room}
 	for i, p := range l.publishers {
 		if p.room == room {
@@ -95,11 +96,13 @@ func (l *Ledger) Sent(id int) uint32 {
 func (l *Ledger) Acked(id int, n uint32, sent, now int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	p := l.publishers[id]
 	for int(n/64) >= len(p.acked) {
 		p.acked = append(p.acked, 0)
 	}
 	p.acked[n/64] |= 1 << (n % 64)
+
 	l.acked++
 	if sent >= l.since {
 		l.ack.Record(now - sent)
@@ -176,6 +179,7 @@ func (l *Ledger) Missing() uint64 {
 func (l *Ledger) Close() Account {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	a := Account{
 		Sent: l.sent, Acknowledged: l.acked, Refused: l.refused, Unknown: l.unknown, Refusals: l.refusals,
 		Delivered: l.delivered, Gaps: l.gaps, Ack: l.ack.Summary(), Delivery: l.delivery.Summary(), Problems: []string{},
@@ -187,6 +191,7 @@ func (l *Ledger) Close() Account {
 		a.Duplicated += t.duplicated
 		a.OutOfOrder += t.outOfOrder
 	}
+
 	for _, check := range []struct {
 		n    uint64
 		what string
@@ -202,6 +207,7 @@ func (l *Ledger) Close() Account {
 			a.Problems = append(a.Problems, fmt.Sprintf("%d %s", check.n, check.what))
 		}
 	}
+
 	if a.Sent > 0 && a.Acknowledged == 0 {
 		a.Problems = append(a.Problems, "no message was acknowledged")
 	}

@@ -32,34 +32,41 @@ func AppendMessage(dst []byte, publisher int, n uint32, sent int64, size int) []
 	dst = appendHex(dst, uint64(publisher), 4)
 	dst = appendHex(dst, uint64(n), 8)
 	dst = appendHex(dst, uint64(sent), 16)
+
+	// Choose a part of the chat that begins and ends at a character boundary.
 	const step = 7919 // a prime, and longer than most messages
 	words := chat()
 	words = words[(uint64(publisher)<<32+uint64(n))*step%uint64(len(words)):]
 	for len(words) > 0 && !utf8.RuneStart(words[0]) {
 		words = words[1:]
 	}
+
 	end := min(len(words), max(0, size-MarkerSize))
 	for end < len(words) && !utf8.RuneStart(words[end]) {
 		end--
 	}
-	for dst = append(dst, words[:end]...); len(dst)-start < size; {
+
+	dst = append(dst, words[:end]...)
+	for len(dst)-start < size {
 		dst = append(dst, '.')
 	}
 	return dst
 }
 
 // ParseMarker reads the marker at the beginning of text.
+// Its fields are hexadecimal: "~00010000002a00000000000f4240" is publisher 1, message 42, sent at 1 ms.
 func ParseMarker(text []byte) (publisher int, n uint32, sent int64, ok bool) {
 	if len(text) < MarkerSize || text[0] != markerStart {
 		return 0, 0, 0, false
 	}
-	p, ok1 := parseHex(text[1:5])
-	c, ok2 := parseHex(text[5:13])
-	t, ok3 := parseHex(text[13:29])
-	if !ok1 || !ok2 || !ok3 || t > math.MaxInt64 {
+
+	publisherField, ok1 := parseHex(text[1:5])
+	numberField, ok2 := parseHex(text[5:13])
+	sentField, ok3 := parseHex(text[13:29])
+	if !ok1 || !ok2 || !ok3 || sentField > math.MaxInt64 {
 		return 0, 0, 0, false
 	}
-	return int(p), uint32(c), int64(t), true
+	return int(publisherField), uint32(numberField), int64(sentField), true
 }
 
 // DeliveryOf returns the Delivery of a message. A text without a marker is from another

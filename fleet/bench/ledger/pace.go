@@ -13,12 +13,14 @@ func Pace(ctx context.Context, rate float64, send func(i int, due int64)) {
 	start := Now()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+
 	for i := 0; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-timer.C:
 		}
+
 		due := start + int64(float64(i)*interval)
 		for ; due <= Now(); due = start + int64(float64(i)*interval) {
 			send(i, due)

@@ -39,14 +39,22 @@ func (t *Track) Deliver(messages []Delivery, now int64) {
 	l := t.ledger
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	for _, m := range messages {
 		if m.Seq != 0 {
 			if t.known && m.Seq > t.seq+1 {
 				l.gaps++
 			}
-			t.seq, t.known = max(t.seq, m.Seq), true
+			t.seq = max(t.seq, m.Seq)
+			t.known = true
 		}
-		if s := t.stretch(m.Publisher); s != nil && s.deliver(t, m.N) {
+
+		s := t.stretch(m.Publisher)
+		if s == nil {
+			continue
+		}
+		isNew := s.deliver(t, m.N)
+		if isNew {
 			l.delivered++
 			if m.Sent >= l.since {
 				l.delivery.Record(now - m.Sent)
@@ -74,7 +82,9 @@ func (t *Track) Position() (epoch string, seq uint64) {
 func (t *Track) Begin(epoch string, seq uint64) {
 	t.ledger.mu.Lock()
 	defer t.ledger.mu.Unlock()
-	t.epoch, t.seq, t.known = epoch, seq, true
+	t.epoch = epoch
+	t.seq = seq
+	t.known = true
 }
 
 func (t *Track) stretch(publisher int) *stretch {

@@ -25,6 +25,7 @@ func serveCentrifuge(ctx context.Context, c serverConfig, ready func()) error {
 	if err != nil {
 		return err
 	}
+
 	node.OnConnecting(func(_ context.Context, e centrifuge.ConnectEvent) (centrifuge.ConnectReply, error) {
 		user, err := c.userOf(e.Token)
 		return centrifuge.ConnectReply{
@@ -32,9 +33,11 @@ func serveCentrifuge(ctx context.Context, c serverConfig, ready func()) error {
 			WriteDelay:  c.Delay, WriteWithTimer: true, MaxMessagesInFrame: -1, ReplyWithoutQueue: c.Delay > 0,
 		}, err
 	})
+
 	var publish centrifuge.PublishOptions
 	if c.History {
-		publish.HistorySize, publish.HistoryTTL = 10_000, time.Hour
+		publish.HistorySize = 10_000
+		publish.HistoryTTL = time.Hour
 	}
 	node.OnConnect(func(client *centrifuge.Client) {
 		client.OnSubscribe(func(_ centrifuge.SubscribeEvent, reply centrifuge.SubscribeCallback) {
@@ -47,10 +50,12 @@ func serveCentrifuge(ctx context.Context, c serverConfig, ready func()) error {
 	if err := node.Run(); err != nil {
 		return err
 	}
+
 	mux := http.NewServeMux()
 	mux.Handle(centrifugePath, centrifuge.NewWebsocketHandler(node, centrifuge.WebsocketConfig{
 		CheckOrigin: func(*http.Request) bool { return true },
 	}))
+
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", loopback(c.Port))
 	if err != nil {
 		return err
@@ -62,6 +67,7 @@ func serveCentrifuge(ctx context.Context, c serverConfig, ready func()) error {
 		}
 		listener = tls.NewListener(listener, config)
 	}
+
 	web := &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second}
 	go func() {
 		<-ctx.Done()
@@ -87,7 +93,8 @@ func (c serverConfig) userOf(token string) (string, error) {
 // measureCentrifuge measures fan-out over WebSocket.
 func measureCentrifuge(ctx context.Context, o options) (Result, error) {
 	result := Result{Peer: "centrifuge protobuf WebSocket", Version: moduleVersion("github.com/centrifugal/centrifuge"), Note: "memory broker, no history"}
-	config, token := serverConfig{TLS: o.tls, History: o.storm, Delay: o.delay, MaxQueue: unlimitedQueue}, ""
+	config := serverConfig{TLS: o.tls, History: o.storm, Delay: o.delay, MaxQueue: unlimitedQueue}
+	token := ""
 	if o.token {
 		public, private, err := ed25519.GenerateKey(nil)
 		if err != nil {
@@ -99,17 +106,20 @@ func measureCentrifuge(ctx context.Context, o options) (Result, error) {
 		}
 		config.TokenKey = public
 	}
+
 	s, err := startOne(ctx, "centrifuge", config)
 	if err != nil {
 		return result, err
 	}
 	defer s.stop()
+
 	if o.storm {
 		result.Note = "memory broker with history"
 	}
 	d := centrifugeProtobuf
 	if o.json {
-		d, result.Peer = centrifugeJSON(token), "centrifuge JSON WebSocket"
+		d = centrifugeJSON(token)
+		result.Peer = "centrifuge JSON WebSocket"
 	}
 	err = fanout(ctx, o, d, []*process{s}, &result)
 	return result, err

@@ -24,20 +24,25 @@ func measure(ctx context.Context, o options, l *ledger.Ledger, servers []*proces
 	if err := ledger.Wait(ctx, o.warmup); err != nil {
 		return err
 	}
+
 	l.MeasureFrom(ledger.Now())
-	began, before := time.Now(), l.Progress()
-	usage, err := proc.Read(pids)
+	began := time.Now()
+	before := l.Progress()
+	usageBefore, err := proc.Read(pids)
 	if err != nil {
 		return err
 	}
+
 	if err := ledger.Wait(ctx, o.duration); err != nil {
 		return err
 	}
-	after, seconds := l.Progress(), time.Since(began).Seconds()
-	used, err := proc.Read(pids)
+	after := l.Progress()
+	seconds := time.Since(began).Seconds()
+	usageAfter, err := proc.Read(pids)
 	if err != nil {
 		return err
 	}
+
 	stop()
 	sender.Wait()
 	for deadline := time.Now().Add(drain); time.Now().Before(deadline) && (l.Progress().Pending() > 0 || l.Missing() > 0); {
@@ -47,8 +52,12 @@ func measure(ctx context.Context, o options, l *ledger.Ledger, servers []*proces
 	}
 
 	result.Account = l.Close()
-	result.Members, result.Size, result.Seconds = o.members, o.size, seconds
-	result.ServerCPUSeconds, result.ServerRSS = (used.CPU - usage.CPU).Seconds(), used.RSS
+	result.Members = o.members
+	result.Size = o.size
+	result.Seconds = seconds
+	result.ServerCPUSeconds = (usageAfter.CPU - usageBefore.CPU).Seconds()
+	result.ServerRSS = usageAfter.RSS
+
 	result.AckedPerSecond = float64(after.Acked-before.Acked) / seconds
 	if n := after.Acked - before.Acked; n > 0 {
 		result.CPUPerAck = result.ServerCPUSeconds * 1e6 / float64(n)

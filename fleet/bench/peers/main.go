@@ -96,6 +96,7 @@ func main() {
 		}
 		return
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := run(ctx, os.Args[1:]); err != nil {
@@ -120,6 +121,7 @@ func run(ctx context.Context, args []string) error {
 	if len(args) == 0 || peers[args[0]] == nil {
 		return errors.New("name what to measure: jetstream, raft, nats, centrifuge, uwebsockets or quic")
 	}
+
 	var o options
 	flags := flag.NewFlagSet("peers "+args[0], flag.ContinueOnError)
 	flags.IntVar(&o.rooms, "rooms", 1, "rooms: subjects or channels")
@@ -148,6 +150,7 @@ func run(ctx context.Context, args []string) error {
 	if err := flags.Parse(args[1:]); err != nil {
 		return err
 	}
+
 	if min(o.servers, o.streams, o.publishers, o.members) < 1 || o.rooms < o.streams {
 		return errors.New("--servers, --streams, --publishers and --members must be at least 1, and --rooms at least --streams")
 	}
@@ -166,6 +169,7 @@ func run(ctx context.Context, args []string) error {
 	if o.retain != 0 && (o.retain < 0 || args[0] != "jetstream" || o.restart || o.outstanding < 1) {
 		return errors.New("--retain must be above 0, and needs jetstream without --restart, and --outstanding above 0")
 	}
+
 	result, err := peers[args[0]](ctx, o)
 	if err != nil {
 		return fmt.Errorf("%s: %w", args[0], err)
@@ -173,6 +177,7 @@ func run(ctx context.Context, args []string) error {
 	if o.retain > 0 { // each pass has printed its result
 		return nil
 	}
+
 	encoder := json.NewEncoder(os.Stdout)
 	encoder.SetIndent("", "  ")
 	if err := encoder.Encode(result); err != nil {

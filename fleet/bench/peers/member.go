@@ -80,11 +80,14 @@ func (m *member) Consume(c *lean.Conn, data []byte) (used int, err error) {
 		m.scan(payload)
 		return nil
 	}
+
 	if m.d.quic {
-		used, err = len(data), each(data)
+		used = len(data)
+		err = each(data)
 	} else {
 		used, err = lean.Messages(data, c.Write, each)
 	}
+
 	if m.track != nil && len(m.batch) > 0 {
 		m.track.Deliver(m.batch, ledger.Now())
 		m.last = m.batch[len(m.batch)-1].N
@@ -99,6 +102,7 @@ func (m *member) scan(payload []byte) {
 		payload = append(m.tail, payload...)
 		m.tail = nil
 	}
+
 	for {
 		i := bytes.IndexByte(payload, '~')
 		if i < 0 {
@@ -132,18 +136,23 @@ func (m *member) connect(ctx context.Context, loop *lean.Loop) error {
 	if m.conn != nil {
 		hello = m.d.resume(m.room, m.last)
 	}
+
 	nc, rest, err := m.dialer.Open(ctx, m.target, 0)
 	if err != nil {
 		return err
 	}
-	m.tail, m.isIn = nil, false
-	m.in, m.ended = make(chan struct{}), make(chan struct{})
+
+	m.tail = nil
+	m.isIn = false
+	m.in = make(chan struct{})
+	m.ended = make(chan struct{})
 	if m.conn, err = loop.Add(nc, rest, m); err != nil {
 		return err
 	}
 	if err := m.conn.Write(m.d.frame(hello)); err != nil {
 		return err
 	}
+
 	select {
 	case <-m.in:
 		return nil
@@ -171,6 +180,7 @@ func storm(ctx context.Context, loop *lean.Loop, members []*member) (ms float64,
 	for _, m := range members {
 		<-m.ended
 	}
+
 	disconnectedAt := time.Now()
 	err = connectAll(ctx, loop, members)
 	return time.Since(disconnectedAt).Seconds() * 1e3, err
@@ -185,10 +195,12 @@ func fanout(ctx context.Context, o options, d dialect, servers []*process, resul
 		return err
 	}
 	defer loop.Close()
+
 	l := ledger.New()
 	for room := range o.rooms {
 		l.Publisher(room) // it gets the number of its room
 	}
+
 	scheme := "ws"
 	if d.quic {
 		scheme = "quic"
@@ -199,10 +211,12 @@ func fanout(ctx context.Context, o options, d dialect, servers []*process, resul
 	if o.resumeTLS {
 		dialer.TLS = lean.Resuming()
 	}
-	empty, err := proc.Read(pidsOf(servers))
+
+	emptyUsage, err := proc.Read(pidsOf(servers))
 	if err != nil {
 		return err
 	}
+
 	var lost atomic.Uint64
 	var members []*member // the publishers come first
 	add := func(server int, room string, track *ledger.Track) {
@@ -222,18 +236,21 @@ func fanout(ctx context.Context, o options, d dialect, servers []*process, resul
 		}
 		add(server, roomName(room), l.Member(room))
 	}
+
 	if err := connectAll(ctx, loop, members); err != nil {
 		return fmt.Errorf("connect members: %w", err)
 	}
-	joined, err := proc.Read(pidsOf(servers))
+	joinedUsage, err := proc.Read(pidsOf(servers))
 	if err != nil {
 		return err
 	}
+
 	if len(servers) > 1 { // nothing confirms that a subscription has reached the other servers
 		if err := ledger.Wait(ctx, time.Second); err != nil {
 			return err
 		}
 	}
+
 	var storming errgroup.Group
 	if o.storm {
 		storming.Go(func() (err error) {
@@ -243,8 +260,9 @@ func fanout(ctx context.Context, o options, d dialect, servers []*process, resul
 			return err
 		})
 	}
-	var failed error
-	before := loop.Received()
+
+	var publishErr error
+	bytesBefore := loop.Received()
 	err = measure(ctx, o, l, servers, result, func(ctx context.Context) {
 		if o.rate <= 0 {
 			return
@@ -254,7 +272,7 @@ func fanout(ctx context.Context, o options, d dialect, servers []*process, resul
 			n := l.Sent(id)
 			text := ledger.AppendMessage(nil, id, n, due, o.size)
 			if err := members[id%len(servers)].conn.Write(d.frame(d.publish(roomName(id), text))); err != nil {
-				failed = err
+				publishErr = err
 				l.Refused(id, err.Error())
 				return
 			}
@@ -264,17 +282,20 @@ func fanout(ctx context.Context, o options, d dialect, servers []*process, resul
 		})
 	})
 	err = errors.Join(err, storming.Wait())
+
 	if result.Delivered > 0 && !o.storm {
-		result.BytesPerDelivery = (float64(loop.Received()) - float64(before)) / float64(result.Delivered)
+		result.BytesPerDelivery = (float64(loop.Received()) - float64(bytesBefore)) / float64(result.Delivered)
 	}
-	result.Rate, result.CPUPerAck = o.rate, 0
-	result.CPUPerJoin = []float64{(joined.CPU - empty.CPU).Seconds() * 1e6 / float64(len(members))}
-	result.RSSPerConnection = (float64(result.ServerRSS) - float64(empty.RSS)) / float64(len(members))
+	result.Rate = o.rate
+	result.CPUPerAck = 0
+	result.CPUPerJoin = []float64{(joinedUsage.CPU - emptyUsage.CPU).Seconds() * 1e6 / float64(len(members))}
+	result.RSSPerConnection = (float64(result.ServerRSS) - float64(emptyUsage.RSS)) / float64(len(members))
+
 	if n := lost.Load(); n > 0 {
 		result.Problems = append(result.Problems, fmt.Sprintf("%d connections broke", n))
 	}
-	if failed != nil {
-		return fmt.Errorf("publish: %w", failed)
+	if publishErr != nil {
+		return fmt.Errorf("publish: %w", publishErr)
 	}
 	return err
 }

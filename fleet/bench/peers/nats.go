@@ -36,9 +36,13 @@ func serveNATS(ctx context.Context, c serverConfig, ready func()) error {
 			opts.Routes = append(opts.Routes, &url.URL{Scheme: "nats", Host: fmt.Sprintf("127.0.0.1:%d", port)})
 		}
 	}
+
 	if c.JetStream {
-		opts.JetStream, opts.StoreDir, opts.SyncAlways = true, c.Dir, c.Sync
-		opts.HTTPHost, opts.HTTPPort = "127.0.0.1", c.Monitor
+		opts.JetStream = true
+		opts.StoreDir = c.Dir
+		opts.SyncAlways = c.Sync
+		opts.HTTPHost = "127.0.0.1"
+		opts.HTTPPort = c.Monitor
 	} else {
 		opts.Port = -1
 		opts.Websocket = server.WebsocketOpts{Host: "127.0.0.1", Port: c.Port, NoTLS: true}
@@ -49,8 +53,10 @@ func serveNATS(ctx context.Context, c serverConfig, ready func()) error {
 		if err != nil {
 			return err
 		}
-		opts.Websocket.NoTLS, opts.Websocket.TLSConfig = false, config
+		opts.Websocket.NoTLS = false
+		opts.Websocket.TLSConfig = config
 	}
+
 	s, err := server.NewServer(opts)
 	if err != nil {
 		return err
@@ -59,6 +65,7 @@ func serveNATS(ctx context.Context, c serverConfig, ready func()) error {
 	if !s.ReadyForConnections(10 * time.Second) {
 		return errors.New("not ready for connections after 10 s")
 	}
+
 	// Core NATS drops messages while a route is missing. Two servers have a pool of routes
 	// between them, and one more route for the system account.
 	for !c.JetStream && s.NumRoutes() < len(c.Routes)*(server.DEFAULT_ROUTE_POOL_SIZE+1) {
@@ -66,6 +73,7 @@ func serveNATS(ctx context.Context, c serverConfig, ready func()) error {
 			return err
 		}
 	}
+
 	ready()
 	<-ctx.Done()
 	s.Shutdown()
@@ -80,11 +88,13 @@ func measureNATS(ctx context.Context, o options) (Result, error) {
 	if err != nil {
 		return result, err
 	}
+
 	var servers []*process
 	for i := range o.servers {
 		config := serverConfig{Name: fmt.Sprintf("n%d", i+1), Port: ports[i], TLS: o.tls, MaxQueue: unlimitedQueue}
 		if routes := ports[o.servers:]; o.servers > 1 {
-			config.Route, config.Routes = routes[i], routes[:i]
+			config.Route = routes[i]
+			config.Routes = routes[:i]
 		}
 		s, err := startServer(ctx, "nats", config)
 		if err != nil {
@@ -93,6 +103,7 @@ func measureNATS(ctx context.Context, o options) (Result, error) {
 		defer s.stop()
 		servers = append(servers, s)
 	}
+
 	err = fanout(ctx, o, dialect{
 		path: "/",
 		op:   0x2,
@@ -118,6 +129,7 @@ func measureJetStream(ctx context.Context, o options) (Result, error) {
 	if o.retain == 0 {
 		result.Note += "; no deduplication"
 	}
+
 	dir, err := os.MkdirTemp(o.dir, "barrage-peers-")
 	if err != nil {
 		return result, err
@@ -127,6 +139,7 @@ func measureJetStream(ctx context.Context, o options) (Result, error) {
 	if err != nil {
 		return result, err
 	}
+
 	var servers []*process
 	defer func() {
 		for _, s := range servers {
@@ -143,6 +156,7 @@ func measureJetStream(ctx context.Context, o options) (Result, error) {
 		}
 		servers = append(servers, s)
 	}
+
 	l := ledger.New()
 	o.members = 0
 	result.Outstanding = o.outstanding
@@ -155,6 +169,7 @@ func measureJetStream(ctx context.Context, o options) (Result, error) {
 	if err != nil {
 		return result, err
 	}
+
 	if o.retain > 0 {
 		return result, turnOver(ctx, o, publishers, servers, result)
 	}
@@ -162,10 +177,12 @@ func measureJetStream(ctx context.Context, o options) (Result, error) {
 		err = fillAndKill(ctx, o, publishers, servers, &result)
 		return result, err
 	}
+
 	err = measure(ctx, o, l, servers, &result, func(ctx context.Context) {
 		var all sync.WaitGroup
 		var sent atomic.Int64
 		next := func() string { return o.subject(int(sent.Add(1))) }
+
 		// Streams respond in any order, so each outstanding message has its own goroutine.
 		for i := range o.outstanding {
 			all.Go(func() {
@@ -215,6 +232,7 @@ func openStreams(ctx context.Context, o options, ports []int, l *ledger.Ledger) 
 			return publishers, err
 		}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	var group errgroup.Group
@@ -253,11 +271,13 @@ func (p *streamPublisher) publish(subject string, due int64, size int) {
 	if p.idPrefix != "" {
 		opts = append(opts, jetstream.WithMsgID(p.idPrefix+strconv.Itoa(int(n))))
 	}
+
 	response, err := p.js.PublishAsync(subject, ledger.AppendMessage(nil, p.id, n, due, size), opts...)
 	if err != nil {
 		p.ledger.Refused(p.id, err.Error())
 		return
 	}
+
 	select {
 	case <-response.Ok():
 		p.ledger.Acked(p.id, n, due, ledger.Now())

@@ -39,6 +39,7 @@ func serveQUIC(ctx context.Context, c serverConfig, ready func()) error {
 	}
 	defer listener.Close()
 	ready()
+
 	var room quicRoom
 	for {
 		conn, err := listener.Accept(ctx)
@@ -65,6 +66,7 @@ func (r *quicRoom) serve(ctx context.Context, conn *quic.Conn) error {
 	if err != nil {
 		return err
 	}
+
 	frames := bufio.NewReader(in)
 	name, err := readFrame(frames)
 	if err != nil {
@@ -78,11 +80,13 @@ func (r *quicRoom) serve(ctx context.Context, conn *quic.Conn) error {
 	if _, err := out.Write(protocol.AppendFrame(nil, []byte(quicJoined))); err != nil {
 		return err
 	}
+
 	for {
 		text, err := readFrame(frames)
 		if err != nil {
 			return err
 		}
+
 		frame := protocol.AppendFrame(nil, text)
 		r.mu.Lock()
 		for _, member := range r.members {
@@ -113,6 +117,7 @@ func measureQUIC(ctx context.Context, o options) (Result, error) {
 		return result, err
 	}
 	defer s.stop()
+
 	err = fanout(ctx, o, dialect{
 		quic:    true,
 		hello:   func(room string) []byte { return []byte(room) },

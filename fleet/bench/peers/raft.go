@@ -32,6 +32,7 @@ func serveRaft(ctx context.Context, c serverConfig, ready func()) error {
 	if err := os.Mkdir(c.Dir, 0o700); err != nil {
 		return err
 	}
+
 	quiet := hclog.NewNullLogger()
 	log, err := wal.Open(c.Dir, wal.WithLogger(quiet))
 	if err != nil {
@@ -41,21 +42,25 @@ func serveRaft(ctx context.Context, c serverConfig, ready func()) error {
 	if err != nil {
 		return err
 	}
+
 	network, err := raft.NewTCPTransportWithLogger(loopback(c.Route), nil, 3, 10*time.Second, quiet)
 	if err != nil {
 		return err
 	}
 	config := raft.DefaultConfig()
-	config.LocalID, config.Logger = raft.ServerID(loopback(c.Route)), quiet
+	config.LocalID = raft.ServerID(loopback(c.Route))
+	config.Logger = quiet
 	node, err := raft.NewRaft(config, noState{}, cache, log, raft.NewDiscardSnapshotStore(), network)
 	if err != nil {
 		return err
 	}
+
 	if c.Port == 0 {
 		ready()
 		<-ctx.Done()
 		return nil
 	}
+
 	var voters raft.Configuration
 	for _, port := range c.Routes {
 		voters.Servers = append(voters.Servers, raft.Server{ID: raft.ServerID(loopback(port)), Address: raft.ServerAddress(loopback(port))})
@@ -68,6 +73,7 @@ func serveRaft(ctx context.Context, c serverConfig, ready func()) error {
 			return err
 		}
 	}
+
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", loopback(c.Port))
 	if err != nil {
 		return err
@@ -106,6 +112,7 @@ func measureRaft(ctx context.Context, o options) (Result, error) {
 	result := Result{
 		Peer: "hashicorp/raft", Version: moduleVersion("github.com/hashicorp/raft"), Note: "raft-wal; no TLS, no state", Outstanding: o.outstanding,
 	}
+
 	dir, err := os.MkdirTemp(o.dir, "barrage-peers-")
 	if err != nil {
 		return result, err
@@ -115,6 +122,7 @@ func measureRaft(ctx context.Context, o options) (Result, error) {
 	if err != nil {
 		return result, err
 	}
+
 	var servers []*process
 	for i, port := range []int{0, 0, ports[3]} { // the leader needs the others
 		name := fmt.Sprintf("n%d", i+1)
@@ -125,6 +133,7 @@ func measureRaft(ctx context.Context, o options) (Result, error) {
 		defer s.stop()
 		servers = append(servers, s)
 	}
+
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", loopback(ports[3]))
 	if err != nil {
 		return result, err
@@ -135,6 +144,7 @@ func measureRaft(ctx context.Context, o options) (Result, error) {
 	reader.Go(p.readResponses)
 	defer reader.Wait()
 	defer conn.Close()
+
 	o.members = 0
 	err = measure(ctx, o, l, servers, &result, func(ctx context.Context) { p.load(ctx, o) })
 	return result, err
@@ -186,6 +196,7 @@ func (p *raftPublisher) readResponses() {
 		committed += bytes
 		messages := int(committed) / p.size
 		committed %= uint32(p.size)
+
 		p.mu.Lock()
 		for _, due := range p.due[:messages] {
 			acked++
@@ -193,6 +204,7 @@ func (p *raftPublisher) readResponses() {
 		}
 		p.due = p.due[messages:]
 		p.mu.Unlock()
+
 		select {
 		case p.acks <- messages:
 		default: // at a steady rate, nobody waits for responses

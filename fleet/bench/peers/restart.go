@@ -25,18 +25,20 @@ func fillAndKill(ctx context.Context, o options, publishers []*streamPublisher, 
 		return err
 	}
 	info := stream.CachedInfo()
-	node := slices.IndexFunc(servers, func(s *process) bool { return s.config.Name != info.Cluster.Leader })
-	empty, err := proc.Read(pidsOf(servers[node : node+1]))
+	follower := slices.IndexFunc(servers, func(s *process) bool { return s.config.Name != info.Cluster.Leader })
+
+	emptyUsage, err := proc.Read(pidsOf(servers[follower : follower+1]))
 	if err != nil {
 		return err
 	}
-	perRoom := func() (float64, error) {
-		if err := servers[node].awaitMessages(ctx, info.State.Msgs+uint64(o.rooms)); err != nil {
+	kbPerRoom := func() (float64, error) {
+		if err := servers[follower].awaitMessages(ctx, info.State.Msgs+uint64(o.rooms)); err != nil {
 			return 0, err
 		}
-		used, err := proc.Read(pidsOf(servers[node : node+1]))
-		return (float64(used.RSS) - float64(empty.RSS)) / 1e3 / float64(o.rooms), err
+		used, err := proc.Read(pidsOf(servers[follower : follower+1]))
+		return (float64(used.RSS) - float64(emptyUsage.RSS)) / 1e3 / float64(o.rooms), err
 	}
+
 	group, filling := errgroup.WithContext(ctx)
 	group.SetLimit(o.outstanding)
 	for room := 0; room < o.rooms && filling.Err() == nil; room++ {
@@ -50,20 +52,22 @@ func fillAndKill(ctx context.Context, o options, publishers []*streamPublisher, 
 	if err := group.Wait(); err != nil {
 		return fmt.Errorf("publish: %w", err)
 	}
-	if result.KB, err = perRoom(); err != nil {
+	if result.KB, err = kbPerRoom(); err != nil {
 		return err
 	}
+
 	killed := time.Now()
-	if err := servers[node].cmd.Process.Kill(); err != nil {
+	if err := servers[follower].cmd.Process.Kill(); err != nil {
 		return err
 	}
-	servers[node].stop()
-	restarted, err := startServer(ctx, "nats", servers[node].config)
+	servers[follower].stop()
+	restarted, err := startServer(ctx, "nats", servers[follower].config)
 	if err != nil {
 		return err
 	}
-	servers[node] = restarted
-	result.KBLater, err = perRoom()
+	servers[follower] = restarted
+
+	result.KBLater, err = kbPerRoom()
 	result.ReadySeconds = time.Since(killed).Seconds()
 	return err
 }

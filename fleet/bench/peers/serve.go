@@ -26,6 +26,7 @@ func serveOnly(ctx context.Context, args []string, stdout io.Writer) error {
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
+
 	version, ok := map[string]string{"nats": server.VERSION, "centrifuge": moduleVersion("github.com/centrifugal/centrifuge")}[*name]
 	if !ok {
 		return fmt.Errorf("--server %q: choose centrifuge or nats", *name)

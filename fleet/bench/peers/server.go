@@ -65,6 +65,7 @@ func serve(role string, stdout io.Writer) error {
 	if err := json.Unmarshal([]byte(os.Getenv(configVariable)), &config); err != nil {
 		return fmt.Errorf("%s: %w", configVariable, err)
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	defer stop()
 	go func() {
@@ -90,6 +91,7 @@ func startServer(ctx context.Context, role string, config serverConfig) (*proces
 	if err != nil {
 		return nil, err
 	}
+
 	cmd := exec.CommandContext(ctx, self)
 	if config.Command != nil {
 		cmd = exec.CommandContext(ctx, config.Command[0], config.Command[1:]...)
@@ -104,6 +106,7 @@ func startServer(ctx context.Context, role string, config serverConfig) (*proces
 	if err != nil {
 		return nil, err
 	}
+
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
@@ -121,7 +124,8 @@ func startOne(ctx context.Context, role string, config serverConfig) (*process, 
 	if err != nil {
 		return nil, err
 	}
-	config.Name, config.Port = "s1", ports[0]
+	config.Name = "s1"
+	config.Port = ports[0]
 	return startServer(ctx, role, config)
 }
 
@@ -143,6 +147,7 @@ func (s *process) stop() {
 		s.cmd.Wait() //nolint:errcheck // the exit status does not affect the results
 		close(ended)
 	}()
+
 	select {
 	case <-ended:
 	case <-time.After(time.Second):
@@ -160,6 +165,7 @@ func freePorts(ctx context.Context, n int) ([]int, error) {
 			l.Close()
 		}
 	}()
+
 	for range n {
 		l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
 		if err != nil {

@@ -35,13 +35,18 @@ func turnOver(ctx context.Context, o options, publishers []*streamPublisher, ser
 func measurePass(ctx context.Context, o options, publishers []*streamPublisher, servers []*process, result *Result) error {
 	l := ledger.New()
 	for i, p := range publishers {
-		p.ledger, p.id, p.idPrefix = l, l.Publisher(i), fmt.Sprintf("%x-%x-", ledger.Now(), i)
+		p.ledger = l
+		p.id = l.Publisher(i)
+		p.idPrefix = fmt.Sprintf("%x-%x-", ledger.Now(), i)
 	}
+
 	before, err := proc.Read(pidsOf(servers))
 	if err != nil {
 		return err
 	}
-	began, total := time.Now(), o.rooms*o.retain
+
+	began := time.Now()
+	total := o.rooms * o.retain
 	var all sync.WaitGroup
 	var sent atomic.Int64
 	for i := range o.outstanding {
@@ -53,16 +58,22 @@ func measurePass(ctx context.Context, o options, publishers []*streamPublisher, 
 	}
 	all.Wait()
 	result.Seconds = time.Since(began).Seconds()
+
 	after, err := proc.Read(pidsOf(servers))
 	if err != nil {
 		return err
 	}
-	result.Account, result.Size = l.Close(), o.size
+
+	result.Account = l.Close()
+	result.Size = o.size
 	if result.Acknowledged != uint64(total) {
 		return fmt.Errorf("%d of %d messages were acknowledged: %v", result.Acknowledged, total, result.Refusals)
 	}
-	result.ServerCPUSeconds, result.ServerRSS = (after.CPU - before.CPU).Seconds(), after.RSS
-	result.AckedPerSecond, result.CPUPerAck = float64(total)/result.Seconds, result.ServerCPUSeconds*1e6/float64(total)
+
+	result.ServerCPUSeconds = (after.CPU - before.CPU).Seconds()
+	result.ServerRSS = after.RSS
+	result.AckedPerSecond = float64(total) / result.Seconds
+	result.CPUPerAck = result.ServerCPUSeconds * 1e6 / float64(total)
 	return checkRetained(ctx, o, publishers[0])
 }
 
@@ -72,6 +83,7 @@ func checkRetained(ctx context.Context, o options, p *streamPublisher) error {
 	if err != nil {
 		return err
 	}
+
 	subject := o.subject(0)
 	info, err := stream.Info(ctx, jetstream.WithSubjectFilter(subject))
 	if err != nil {

@@ -19,11 +19,13 @@ func measureUWebSockets(ctx context.Context, o options) (Result, error) {
 		return result, fmt.Errorf("%w: run npm ci in the folder that --bun names", err)
 	}
 	result.Version = "in Bun " + strings.TrimSpace(string(version))
+
 	s, err := startOne(ctx, "uwebsockets", serverConfig{TLS: o.tls, Command: []string{bun, filepath.Join(o.bun, "server.ts")}})
 	if err != nil {
 		return result, err
 	}
 	defer s.stop()
+
 	err = fanout(ctx, o, dialect{
 		op:    lean.OpText,
 		hello: func(room string) []byte { return fmt.Appendf(nil, `{"room":%q}`, room) },

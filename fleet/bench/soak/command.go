@@ -63,10 +63,12 @@ func runCommand(ctx context.Context, opt options, stdout, stderr io.Writer) erro
 	if err := opt.prepare(); err != nil {
 		return &ops.UsageError{Err: err}
 	}
+
 	report, err := account(ctx, opt, stderr)
 	if err != nil {
 		return err
 	}
+
 	if err := errors.Join(report.print(stderr), ops.SaveJSON(opt.JSON, stdout, report)); err != nil {
 		return err
 	}
@@ -83,6 +85,7 @@ func (o *options) prepare() (err error) {
 		o.Prefix = "soak-" + rand.Text()[:6] + "-"
 	}
 	o.filler = " " + strings.Repeat(".", max(o.Size-1, 0))
+
 	if o.CA != "" {
 		roots, err := pki.LoadRoots(o.CA)
 		if err != nil {
@@ -90,6 +93,7 @@ func (o *options) prepare() (err error) {
 		}
 		o.tls = &tls.Config{RootCAs: roots}
 	}
+
 	o.Tokens.Rooms = o.Prefix + "*"
 	o.issuer, err = NewIssuer(o.Tokens)
 	return err

@@ -114,20 +114,24 @@ func account(ctx context.Context, opt options, stderr io.Writer) (*Report, error
 		return nil, err
 	}
 	fmt.Fprintf(stderr, "%6.1fs  %d clients send messages in %d rooms over %d servers\n", r.age(), opt.Clients, opt.Rooms, len(opt.Regions.urls))
+
 	if opt.beside != nil {
 		var beside sync.WaitGroup
 		beside.Go(opt.beside)
 		defer beside.Wait()
 	}
-	talked := time.Now()
+
+	startedAt := time.Now()
 	r.talk(ctx)
-	elapsed := time.Since(talked)
+	elapsed := time.Since(startedAt)
+
 	// Wait for pending messages even if ctx has ended.
-	end, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*protocol.MaxPublishTimeout+catchUp)
+	finishCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*protocol.MaxPublishTimeout+catchUp)
 	defer cancel()
-	r.finish(end)
+	r.finish(finishCtx)
+
 	report := r.report(elapsed)
-	r.reportViewers(report, talked, elapsed)
+	r.reportViewers(report, startedAt, elapsed)
 	if opt.History != "" {
 		if err := checked.Save(opt.History, r.group.History.Events()); err != nil {
 			return report, err
@@ -157,14 +161,17 @@ func (r *run) regionOf(i int) int {
 	for period%n != 0 {
 		period += r.opt.Rooms
 	}
+
 	i %= n * r.opt.Rooms
 	return (i + i/period) % n
 }
 
 func (r *run) memberConfig(i int) checked.MemberConfig {
 	region := r.regionOf(i)
-	name, room := fmt.Sprintf("soak-%d", i), fmt.Sprintf("%s%d", r.opt.Prefix, i%r.opt.Rooms)
+	name := fmt.Sprintf("soak-%d", i)
+	room := fmt.Sprintf("%s%d", r.opt.Prefix, i%r.opt.Rooms)
 	endpoints := slices.Concat(r.opt.Regions.urls[region:], r.opt.Regions.urls[:region])
+
 	return checked.MemberConfig{
 		Name: name, Room: room,
 		Client: client.Config{
@@ -210,14 +217,17 @@ func (r *run) noteError(format string, args ...any) {
 func (r *run) talk(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, r.opt.Duration)
 	defer cancel()
+
 	now := time.Now()
 	for _, h := range r.homes {
 		h.last = now
 	}
+
 	progress := time.NewTicker(time.Second)
 	defer progress.Stop()
 	ticks := time.NewTicker(time.Duration(float64(time.Second) / (r.opt.Rate * float64(r.opt.Rooms))))
 	defer ticks.Stop()
+
 	for i := 0; ; {
 		select {
 		case <-ctx.Done():
@@ -263,33 +273,40 @@ func (r *run) report(elapsed time.Duration) *Report {
 		Sent: r.group.Sent.Load(), Acknowledged: r.group.Acked.Load(), Delivered: r.group.Delivered.Load(),
 		Reconnects: r.reconnects.Load(), Moves: r.moves.Load(), Errors: []string{}, Broken: []string{},
 	}
+
 	r.mu.Lock()
 	rep.Errors = append(rep.Errors, r.errors...)
 	if r.omitted > 0 {
 		rep.Errors = append(rep.Errors, fmt.Sprintf("and %d more", r.omitted))
 	}
 	r.mu.Unlock()
+
 	if len(verdict.NoLog) == 0 {
 		rep.Lost = new(verdict.Counts[history.C4Lost])
 	}
 	if !verdict.OK() {
 		rep.Broken = append(rep.Broken, verdict.String())
 	}
-	all := hdrhistogram.New(1, int64(time.Hour/time.Microsecond), 3)
+
+	allTimes := hdrhistogram.New(1, int64(time.Hour/time.Microsecond), 3)
 	for i, h := range r.homes {
 		h.mu.Lock()
-		all.Merge(h.times)
-		reg := Region{Server: h.server, Acknowledged: h.times.TotalCount(), P50: ms(h.times, 50), P99: ms(h.times, 99), Silence: float64(h.silence.Microseconds()) / 1e3}
+		allTimes.Merge(h.times)
+		region := Region{Server: h.server, Acknowledged: h.times.TotalCount(), P50: ms(h.times, 50), P99: ms(h.times, 99), Silence: float64(h.silence.Microseconds()) / 1e3}
 		h.mu.Unlock()
+
 		for j, m := range r.group.Members {
-			if e := m.Client.State().Endpoint; r.regionOf(j) == i && !slices.Contains(reg.Ends, e) {
-				reg.Ends = append(reg.Ends, e)
+			if e := m.Client.State().Endpoint; r.regionOf(j) == i && !slices.Contains(region.Ends, e) {
+				region.Ends = append(region.Ends, e)
 			}
 		}
-		slices.Sort(reg.Ends)
-		rep.Regions = append(rep.Regions, reg)
+		slices.Sort(region.Ends)
+		rep.Regions = append(rep.Regions, region)
 	}
-	rep.P50, rep.P99, rep.Max = ms(all, 50), ms(all, 99), float64(all.Max())/1e3
+
+	rep.P50 = ms(allTimes, 50)
+	rep.P99 = ms(allTimes, 99)
+	rep.Max = float64(allTimes.Max()) / 1e3
 	return rep
 }
 
@@ -302,16 +319,18 @@ func (rep *Report) print(w io.Writer) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d sent, %d acknowledged, %d delivered in %.1f s; %d errors, %d promises broken; %d reconnects, %d moves\nacknowledged after %.1f ms (median), %.1f ms (99 %%), %.0f ms (longest)\n",
 		rep.Sent, rep.Acknowledged, rep.Delivered, rep.Seconds, len(rep.Errors), len(rep.Broken), rep.Reconnects, rep.Moves, rep.P50, rep.P99, rep.Max)
-	for _, g := range rep.Regions {
-		fmt.Fprintf(&b, "  %s: %d acknowledged", g.Server, g.Acknowledged)
-		if g.Acknowledged > 0 {
-			fmt.Fprintf(&b, ", %.1f ms (median), %.1f ms (99 %%), longest silence %.0f ms", g.P50, g.P99, g.Silence)
+
+	for _, region := range rep.Regions {
+		fmt.Fprintf(&b, "  %s: %d acknowledged", region.Server, region.Acknowledged)
+		if region.Acknowledged > 0 {
+			fmt.Fprintf(&b, ", %.1f ms (median), %.1f ms (99 %%), longest silence %.0f ms", region.P50, region.P99, region.Silence)
 		}
-		if g.ViewerSilence > 0 {
-			fmt.Fprintf(&b, "; longest silence of a viewer %.0f ms", g.ViewerSilence)
+		if region.ViewerSilence > 0 {
+			fmt.Fprintf(&b, "; longest silence of a viewer %.0f ms", region.ViewerSilence)
 		}
 		b.WriteByte('\n')
 	}
+
 	if rep.Viewers > 0 {
 		fmt.Fprintf(&b, "  %s: longest silence %.0f ms\n", human.Count(rep.Viewers, "viewer", "viewers"), rep.ViewerSilence)
 	}

@@ -51,6 +51,7 @@ func NewIssuer(f TokenFlags) (*Issuer, error) {
 	if f.Key == "" {
 		return t, nil
 	}
+
 	text, err := os.ReadFile(f.Key)
 	if err != nil {
 		return nil, fmt.Errorf("--token-key: %w", err)
@@ -63,13 +64,13 @@ func NewIssuer(f TokenFlags) (*Issuer, error) {
 
 // Issue makes a user's token.
 func (t *Issuer) Issue(user string) (string, error) {
-	switch {
-	case t.key != nil:
-	case t.flags.Token != "":
-		return t.flags.Token, nil
-	default:
+	if t.key == nil {
+		if t.flags.Token != "" {
+			return t.flags.Token, nil
+		}
 		return "anonymous:" + user, nil
 	}
+
 	return token.Sign(token.Claims{
 		RegisteredClaims: jwt.RegisteredClaims{Subject: user, Issuer: t.flags.Issuer, Audience: t.flags.Audience, ExpiresAt: jwt.NewNumericDate(time.Now().Add(tokenLife))},
 		Rooms:            []token.Grant{{Pattern: t.flags.Rooms, Verbs: []string{token.Join, token.Publish, token.History}}},

@@ -19,6 +19,7 @@ func longestSilences(events []history.Event, from, to time.Duration) map[string]
 			deliveries[e.Client] = append(deliveries[e.Client], at)
 		}
 	}
+
 	longest := map[string]time.Duration{}
 	for name, times := range deliveries {
 		slices.Sort(times)
@@ -34,6 +35,7 @@ func (r *run) reportViewers(rep *Report, began time.Time, elapsed time.Duration)
 	if r.opt.Viewers == 0 {
 		return
 	}
+
 	from := began.Sub(r.group.Begin)
 	silences := longestSilences(r.group.History.Events(), from, from+elapsed)
 	rep.Viewers = r.opt.Viewers

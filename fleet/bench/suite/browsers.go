@@ -35,19 +35,21 @@ func (s *suite) windowed(detail, load, window string) *trial {
 }
 
 func (s *suite) fanout(ctx context.Context) {
-	at := func(perSecond int) (detail, load string, own *trial) {
-		detail, load = fmt.Sprintf(", %d messages/s", perSecond), fmt.Sprintf("--members %d --rate %d", s.members, perSecond)
+	atRate := func(perSecond int) (detail, load string, own *trial) {
+		detail = fmt.Sprintf(", %d messages/s", perSecond)
+		load = fmt.Sprintf("--members %d --rate %d", s.members, perSecond)
 		return detail, load, s.own("Barrage"+detail, usual, "fanout "+load+asBrowsers, overTLS)
 	}
-	detail, load, own := at(10)
+
+	detail, load, own := atRate(10)
 	single := s.windowed(detail, load, "off")
 	trials := slices.Concat([]*trial{own, single, s.own("Barrage"+detail+", `off`, binary without TLS", usual,
 		"fanout --publish-only --room "+roomsWithWindow("off")+" "+load, toEdge)}, s.securePeers(detail, load))
 
-	detail, load, own = at(20)
+	detail, load, own = atRate(20)
 	trials = append(trials, own, s.secure("uWebSockets"+detail, "uwebsockets "+load), s.delayedCentrifuge(detail, load, 200*time.Millisecond))
 
-	detail, load, own = at(500)
+	detail, load, own = atRate(500)
 	trials = append(trials, own, s.windowed(detail, load, "short"), s.secure("uWebSockets"+detail, "uwebsockets "+load),
 		s.delayedCentrifuge(detail, load, 200*time.Millisecond), s.delayedCentrifuge(detail, load, 50*time.Millisecond)) // on two CPUs, nats-server falls behind for good
 
@@ -60,6 +62,7 @@ func (s *suite) small(ctx context.Context) {
 	load := fmt.Sprintf("--rooms %d --members 10", s.members)
 	own := s.own("Barrage, acknowledgement included", fresh, "fanout --rate 1 --parallel 256 "+load+asBrowsers, overTLS)
 	trials := append([]*trial{own}, s.securePeers("", fmt.Sprintf("%s --rate %d", load, s.members))...)
+
 	s.inTurnsAlone(ctx, trials...)
 	s.table(fmt.Sprintf("%s rooms of 10 members, %[1]s messages/s of 128 B in all, JSON over wss.", number(s.members, 0)),
 		trials, perDelivery, deliveryP50, deliveryP99)
@@ -75,6 +78,7 @@ func (s *suite) bytes(ctx context.Context) {
 		row("binary", ""),
 		row("JSON, `flush_window: off`", "--encoding json --compress --room "+roomsWithWindow("off")),
 	}
+
 	s.inTurns(ctx, trials...)
 	s.table("Chat messages of 56 B and a marker of 29 B, 20 a second, to "+count(s.members, "member")+" over wss.", trials, wireBytes)
 }
@@ -86,12 +90,14 @@ func (s *suite) udp(ctx context.Context) {
 			return c.flags(urls(c)[:1], c.Edges[:1])
 		})
 	}
+
 	trials := []*trial{
 		over("wss", func(c *cluster) []string { return c.wss }),
 		over("QUIC", func(c *cluster) []string { return c.quic }),
 		over("WebTransport", func(c *cluster) []string { return c.web }),
 		s.secure("quic-go, alone", "quic "+load),
 	}
+
 	s.inTurns(ctx, trials...)
 	s.table("One room of 300 members, 10 binary messages/s of 128 B, with `flush_window: off`.", trials, perDelivery, deliveryP50, deliveryP99)
 }
@@ -104,6 +110,7 @@ func (s *suite) large(ctx context.Context) {
 			fmt.Sprintf("fanout --rooms %d --members %d --rate %d --warmup 3s", rooms, members/rooms, perSecond)+asBrowsers, overTLS)
 	}
 	trials := []*trial{row(10, 2), row(1, 20)}
+
 	s.inTurns(ctx, trials...)
 	s.table("One edge with "+count(members, "member")+", JSON over wss, texts of 128 B.", trials,
 		column{"CPUs", 2, func(r result) float64 { return r.ServerCPUSeconds / r.Seconds }},

@@ -27,7 +27,8 @@ func (o *options) lastRelease() build { return build{"released", "the last relea
 
 // releaseSteps returns the commands that build a program from a commit.
 func releaseSteps(commit, program string) [][]string {
-	work, archive := filepath.Dir(program), program+".tar"
+	work := filepath.Dir(program)
+	archive := program + ".tar"
 	return [][]string{
 		{"git", "archive", "--prefix", commit + "/", "--output", archive, commit},
 		{"tar", "-C", work, "-xf", archive},
@@ -46,11 +47,14 @@ func (o *options) buildPrograms(ctx context.Context, work string) error {
 		o.barrage = filepath.Join(work, "barrage") // a copy, because a test may build another version meanwhile
 		steps = append(steps, []string{"cp", built, o.barrage})
 	}
+
 	if o.peers == "" {
 		o.peers = filepath.Join(work, "peers")
 		steps = append(steps, []string{"go", "-C", "fleet/bench/peers", "build", "-o", o.peers, "."}, []string{"npm", "--prefix", bunFolder, "ci"})
 	}
-	if o.released == "" && (o.selected("busy") || o.selected("steady") || o.selected("release/loads") || o.selected("release/everyday")) {
+
+	needsRelease := o.selected("busy") || o.selected("steady") || o.selected("release/loads") || o.selected("release/everyday")
+	if o.released == "" && needsRelease {
 		o.released = filepath.Join(work, "released")
 		steps = append(steps, releaseSteps(lastRelease, o.released)...)
 	}
@@ -58,6 +62,7 @@ func (o *options) buildPrograms(ctx context.Context, work string) error {
 		o.earlier = filepath.Join(work, "earlier")
 		steps = append(steps, releaseSteps(earlierRelease, o.earlier)...)
 	}
+
 	for _, step := range steps {
 		cmd := exec.CommandContext(ctx, step[0], step[1:]...)
 		if text, err := cmd.CombinedOutput(); err != nil {

@@ -44,10 +44,10 @@ type cluster struct {
 }
 
 // use returns the running cluster if it has this setup, and otherwise replaces it.
-func (s *suite) use(ctx context.Context, on setup) (_ *cluster, err error) {
-	if s.cluster == nil || s.cluster.setup != on || on.fresh {
+func (s *suite) use(ctx context.Context, wanted setup) (_ *cluster, err error) {
+	if s.cluster == nil || s.cluster.setup != wanted || wanted.fresh {
 		s.stopCluster()
-		s.cluster, err = s.startCluster(ctx, on)
+		s.cluster, err = s.startCluster(ctx, wanted)
 	}
 	return s.cluster, err
 }
@@ -59,15 +59,16 @@ func (s *suite) stopCluster() {
 	}
 }
 
-func (s *suite) startCluster(ctx context.Context, on setup) (*cluster, error) {
+func (s *suite) startCluster(ctx context.Context, wanted setup) (*cluster, error) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	c := &cluster{setup: on, scope: &rig.Scope{Dir: s.work, Log: s.stderr}}
+
+	c := &cluster{setup: wanted, scope: &rig.Scope{Dir: s.work, Log: s.stderr}}
 	err := c.scope.Do(ctx, func(t rig.T) {
-		c.Cluster = rig.NewCluster(t, cmp.Or(on.program, s.barrage))
-		c.Env = limitCPUs(on.processors)
+		c.Cluster = rig.NewCluster(t, cmp.Or(wanted.program, s.barrage))
+		c.Env = limitCPUs(wanted.processors)
 		c.startCores(t)
-		c.SetPolicies(t, benchPolicies(on.retain)...)
+		c.SetPolicies(t, benchPolicies(wanted.retain)...)
 		rig.Eventually(t, ctx, "form the cluster", func() error { return c.formed(ctx) })
 		c.startEdges(t, s.webTLS())
 	})
@@ -94,16 +95,21 @@ func (c *cluster) startCores(t rig.T) {
 
 func (c *cluster) startEdges(t rig.T, webTLS string) {
 	for i := range c.setup.edges {
-		ws, wss, tcp := rig.FreeAddress(t), rig.FreeAddress(t), rig.FreeAddress(t)
+		ws := rig.FreeAddress(t)
+		wss := rig.FreeAddress(t)
+		tcp := rig.FreeAddress(t)
 		c.Edges = append(c.Edges, c.NewEdge(t, fmt.Sprint("e", i+1), []string{c.Addresses[i%nodes]},
 			"--region", fmt.Sprint("r", i%nodes+1), "--anonymous", "--listen-http", ws, "--listen-tcp", tcp,
 			"--listen-https", wss, "--listen-cert", filepath.Join(webTLS, "tls.crt"), "--listen-key", filepath.Join(webTLS, "tls.key"),
 			"--listen-quic", wss, // the same port, but UDP
 			"--limits-frame-rate", "1000000", "--limits-frame-burst", "1000000",
 			"--limits-read-rate", "1000000", "--limits-read-burst", "1000000", "--log-level", "warn"))
+
 		c.wss = append(c.wss, "wss://"+wss+"/v1/ws")
-		c.quic, c.web = append(c.quic, "quic://"+wss), append(c.web, "https://"+wss)
-		c.ws, c.tcp = append(c.ws, "ws://"+ws+"/v1/ws"), append(c.tcp, "tcp://"+tcp)
+		c.quic = append(c.quic, "quic://"+wss)
+		c.web = append(c.web, "https://"+wss)
+		c.ws = append(c.ws, "ws://"+ws+"/v1/ws")
+		c.tcp = append(c.tcp, "tcp://"+tcp)
 	}
 	rig.Launch(t, c.Edges...)
 }

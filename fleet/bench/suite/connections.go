@@ -23,23 +23,29 @@ func (s *suite) join(ctx context.Context) {
 		}
 		return sum
 	}}
-	on := func(urls func(*cluster) []string) func(*cluster) []string {
+
+	connectTo := func(urls func(*cluster) []string) func(*cluster) []string {
 		return func(c *cluster) []string { return c.flags(urls(c)[:1], slices.Concat(c.Edges[:1], c.Cores)) }
 	}
-	secure, plain := on(func(c *cluster) []string { return c.wss }), on(func(c *cluster) []string { return c.ws })
+	secure := connectTo(func(c *cluster) []string { return c.wss })
+	plain := connectTo(func(c *cluster) []string { return c.ws })
+
 	clients := min(s.idle, 2000) // handshakes are slow
-	const brief, idle = " --warmup 300ms --duration 1ms", "idle --settle 0s --encoding json --compress "
+	const brief = " --warmup 300ms --duration 1ms"
+	const idle = "idle --settle 0s --encoding json --compress "
 	pair := func(detail, load string) []*trial {
 		return []*trial{
 			s.own("Barrage"+detail, fresh, idle+load+brief, secure),
 			s.secure("centrifuge"+detail, "centrifuge --json --token --rate 0 "+load+brief),
 		}
 	}
+
 	trials := slices.Concat(pair(", rooms of 1,000", crowdFlags(clients, 1000)), pair(", rooms of 1,000, resumed sessions", crowdFlags(clients, 1000)+" --resume-tls"),
 		pair(", rooms of 10", crowdFlags(clients, 10)), []*trial{
 			s.secure("uWebSockets, rooms of 1,000, no token", "uwebsockets --rate 0 "+crowdFlags(clients, 1000)+brief),
 			s.own("Barrage, rooms of 1,000, without TLS", fresh, idle+crowdFlags(clients, 1000)+brief, plain),
 		})
+
 	s.inTurns(ctx, trials...)
 	s.table("Connect and join: "+count(clients, "client")+" over wss with an Ed25519 token, 32 at a time, into new rooms.", trials, edge, cores)
 }
@@ -49,6 +55,7 @@ func (s *suite) idleMemory(ctx context.Context) {
 	load := crowdFlags(s.idle, 1000) + " --duration 13s"
 	plain := append([]*trial{s.own("Barrage edge", fresh, "idle --settle 0s "+load, toEdge)}, s.webPeers(load+" --rate 0")...)
 	secure := append([]*trial{s.own("Barrage edge, TLS", fresh, "idle --settle 0s "+load, overTLS)}, s.securePeers(", TLS", load+" --rate 0")...)
+
 	for range s.rounds {
 		for _, trials := range [][]*trial{plain, secure} {
 			var all sync.WaitGroup // most of the time is waiting, so they run together
@@ -58,6 +65,7 @@ func (s *suite) idleMemory(ctx context.Context) {
 			all.Wait()
 		}
 	}
+
 	s.table(count(s.idle, "idle WebSocket connection")+" in rooms of 1,000, on a new server, 14 s after the last join.", slices.Concat(plain, secure), resident)
 }
 
@@ -75,6 +83,7 @@ func (s *suite) quic(ctx context.Context) {
 			if err != nil {
 				return result{}, fmt.Errorf("go test (run the suite from the top of the tree): %w\n%s", err, text)
 			}
+
 			found := heapLine.FindSubmatch(text)
 			if found == nil {
 				return result{}, fmt.Errorf("the test printed no line %q:\n%s", heapLine, text)
@@ -83,12 +92,16 @@ func (s *suite) quic(ctx context.Context) {
 			return result{KB: size / 1e3}, err
 		}}
 	}
-	const own, bare = "-run=^TestIdleQUICConnectionIsBounded$/", "-bench=^BenchmarkIdleBareQUIC$/"
-	quic, web := test("Barrage, QUIC", own+"^quic$"), test("Barrage, WebTransport", own+"^wt$")
+
+	const own = "-run=^TestIdleQUICConnectionIsBounded$/"
+	const bare = "-bench=^BenchmarkIdleBareQUIC$/"
+	quic := test("Barrage, QUIC", own+"^quic$")
+	web := test("Barrage, WebTransport", own+"^wt$")
 	trials := []*trial{quic, web}
 	if s.peers != "none" {
 		trials = append(trials, test("quic-go alone", "-run=^$", bare+"^quic$"), test("webtransport-go alone", "-run=^$", bare+"^wt$"))
 	}
+
 	s.inTurns(ctx, trials...)
 	s.table("An idle connection over QUIC, in the server's transport. nats-server and centrifuge have no QUIC, so the peers are "+
 		"the libraries that Barrage uses, with the same QUIC settings and one goroutine that reads.", trials, heap)

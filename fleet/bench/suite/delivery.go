@@ -24,28 +24,32 @@ func (s *suite) quiet(ctx context.Context) {
 			return append(c.flags(c.ws[i:i+1], nil), "--publish-server", c.ws[0])
 		}))
 	}
+
 	const load = "nats --servers 3 --members 1 --rate 5"
 	trials = append(trials, s.peer("nats-server, member at the publisher's server", 0, load), s.peer("nats-server, member at another server", 0, load, "--remote"))
+
 	s.inTurns(ctx, trials...)
 	s.table("A quiet room (5 messages/s, published at the leader's edge): from publish to delivery. "+
 		"nats-server is a cluster of three that stores nothing.", trials, deliveryP50, deliveryP99)
 }
 
 func (s *suite) scale(ctx context.Context) {
-	const each = 10 // rooms for each edge
-	on := func(edges int, detail, flags string) *trial {
-		return s.own("Barrage, "+count(edges, "edge")+", "+count(edges*each, "room")+detail, setup{shards: 1, edges: edges, fresh: true},
-			fmt.Sprintf("fanout --rooms %d --connections %d --members 20 --rate 5 --publish-only --parallel 256 %s", edges*each, edges, flags),
+	const roomsPerEdge = 10 // rooms for each edge
+	ownTrial := func(edges int, detail, flags string) *trial {
+		return s.own("Barrage, "+count(edges, "edge")+", "+count(edges*roomsPerEdge, "room")+detail, setup{shards: 1, edges: edges, fresh: true},
+			fmt.Sprintf("fanout --rooms %d --connections %d --members 20 --rate 5 --publish-only --parallel 256 %s", edges*roomsPerEdge, edges, flags),
 			func(c *cluster) []string { return c.flags(c.ws, c.Edges) })
 	}
 	nats := func(servers int, detail, flags string) *trial {
-		return s.peer("nats-server, "+count(servers, "server")+", "+count(servers*each, "room")+detail, 0,
-			fmt.Sprintf("nats --servers %d --rooms %d --members 20 --rate %d %s %s", servers, servers*each, 5*servers*each, afterFirstPing, flags))
+		return s.peer("nats-server, "+count(servers, "server")+", "+count(servers*roomsPerEdge, "room")+detail, 0,
+			fmt.Sprintf("nats --servers %d --rooms %d --members 20 --rate %d %s %s", servers, servers*roomsPerEdge, 5*servers*roomsPerEdge, afterFirstPing, flags))
 	}
+
 	trials := []*trial{
-		on(1, "", ""), on(10, ", each room on one edge", ""), on(10, ", each room on all edges", "--scatter"),
+		ownTrial(1, "", ""), ownTrial(10, ", each room on one edge", ""), ownTrial(10, ", each room on all edges", "--scatter"),
 		nats(1, "", ""), nats(10, ", each room on one server", ""), nats(10, ", each room on all servers", "--scatter"),
 	}
+
 	s.inTurns(ctx, trials...)
 	s.table("Ten times the members and rooms on ten times the edges: rooms of 20 members with 5 messages/s each; CPU time of all edges. "+
 		"nats-server stores nothing.",

@@ -20,7 +20,8 @@ const everydayRooms = 1000
 func (s *suite) everyday(ctx context.Context) {
 	builds := []build{s.thisTree(), {"control", "this tree again (control)", s.barrage}, s.lastRelease(), {"earlier", "the release before it", s.earlier}}
 	builds = slices.DeleteFunc(builds, func(b build) bool { return b.program == "none" })
-	var rounds [][][]float64
+
+	var rounds [][][]float64 // by round, rate and build
 	for round := range s.rounds {
 		shares, err := s.everydayRound(ctx, round, builds)
 		if err != nil {
@@ -29,14 +30,17 @@ func (s *suite) everyday(ctx context.Context) {
 		}
 		rounds = append(rounds, shares)
 	}
+
 	var f figures
 	for load, perSecond := range everydayRates {
 		f.column(count(perSecond, "message") + "/s")
 		for i, b := range builds {
 			var shares, changes []float64
 			for _, round := range rounds {
-				shares, changes = append(shares, round[load][i]), append(changes, 100*(round[load][0]/round[load][i]-1))
+				shares = append(shares, round[load][i])
+				changes = append(changes, 100*(round[load][0]/round[load][i]-1))
 			}
+
 			cell := number(median(shares), 1)
 			if i > 0 {
 				cell += fmt.Sprintf(" (%+.1f %%; %+.1f to %+.1f)", median(changes), slices.Min(changes), slices.Max(changes))
@@ -44,6 +48,7 @@ func (s *suite) everyday(ctx context.Context) {
 			f.text(b.title, cell)
 		}
 	}
+
 	f.print(s.stdout, "Everyday load over 1,000 rooms with one member each, on all clusters at the same time: % of a CPU for three core nodes. "+
 		"In brackets is how much more this tree needs: the median, and the range of the rounds.")
 }
@@ -52,6 +57,7 @@ func (s *suite) everyday(ctx context.Context) {
 func (s *suite) everydayRound(ctx context.Context, round int, builds []build) (all [][]float64, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, passTimeout+s.periods(6))
 	defer cancel()
+
 	beds := make([]*testbed, len(builds))
 	err := atOnce(len(builds), func(i int) (err error) {
 		beds[i], err = s.startTestbed(ctx, setup{shards: 1, edges: 1, program: builds[i].program}, workload{name: builds[i].name, rooms: everydayRooms})
@@ -64,6 +70,7 @@ func (s *suite) everydayRound(ctx context.Context, round int, builds []build) (a
 	if err != nil {
 		return nil, err
 	}
+
 	for _, perSecond := range everydayRates {
 		shares := make([]float64, len(builds))
 		err := atOnce(len(builds), func(i int) (err error) {
@@ -86,9 +93,11 @@ func (s *suite) measurePaced(ctx context.Context, b *testbed, perSecond int, off
 	if err := errors.Join(b.sender.pace(ctx, float64(perSecond), 2*warmup), ledger.Wait(ctx, time.Until(start))); err != nil {
 		return 0, err
 	}
+
 	name := fmt.Sprintf("everyday-%d-%s", perSecond, b.name)
 	stopProfile := s.startProfile(ctx, b.cluster, name)
 	defer func() { err = errors.Join(err, stopProfile()) }()
+
 	before, err := b.usage()
 	if err != nil {
 		return 0, err
@@ -99,6 +108,7 @@ func (s *suite) measurePaced(ctx context.Context, b *testbed, perSecond int, off
 	}
 	sent = b.sender.sent - sent
 	after, err := b.usage()
+
 	// Divide by the messages, not by the time, so that a cluster that falls behind does not look cheaper.
 	share = 100 * (after.cpu - before.cpu).Seconds() * float64(perSecond) / float64(sent)
 	fmt.Fprintf(s.stderr, "%s: %.1f %% of a CPU, %s\n", name, share, count(sent, "message"))

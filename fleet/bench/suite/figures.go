@@ -41,7 +41,8 @@ func (f *figures) count(name string, n int64) { f.add(name, float64(n), 0) }
 func (f *figures) text(name, value string) {
 	i := slices.IndexFunc(f.rows, func(r figureRow) bool { return r.name == name })
 	if i < 0 {
-		i, f.rows = len(f.rows), append(f.rows, figureRow{name, map[int]string{}})
+		i = len(f.rows)
+		f.rows = append(f.rows, figureRow{name, map[int]string{}})
 	}
 	f.rows[i].cells[len(f.heads)-1] = value
 }

@@ -22,9 +22,11 @@ const checkedPrefix = "checked-"
 
 // final is "make test-final". It overloads an edge with random loads, and checks counts and bounds.
 func (s *suite) final(ctx context.Context) {
-	seed, length := cmp.Or(s.seed, 1+rand.Uint64N(1e6)), time.Duration(s.minutes*float64(time.Minute))
+	seed := cmp.Or(s.seed, 1+rand.Uint64N(1e6))
+	length := time.Duration(s.minutes * float64(time.Minute))
 	title := fmt.Sprintf("A final of %v with SEED=%d, on an edge with %.2g CPUs and %d MiB.", length, seed, s.cpus, s.memoryMiB)
 	fmt.Fprintln(s.stderr, title)
+
 	var f figures
 	f.column(barrage.name)
 	ok := s.withLimited(ctx, barrage, s.memoryMiB<<20, func(l *limited) {
@@ -32,23 +34,28 @@ func (s *suite) final(ctx context.Context) {
 			Rooms: 3, PerRoom: 6, Interval: 500 * time.Millisecond, Seed: seed, Prefix: checkedPrefix,
 			Configure: func(c *client.Config) { c.JSON, c.Dialer = true, pinnedDialer{c.Endpoints[0], l.server.TLS} },
 		})
-		probes, links := l.probes(), l.links()
+		probes := l.probes()
+		links := l.links()
+
 		l.must(l.group.LimitCPU(s.cpus))
 		episodes := drawEpisodes(seed, length, s.factor)
 		finish := l.startEpisodes(episodes)
-		p := l.during(func() { l.supervise(&f, length, s.memoryMiB<<20) })
-		f.cpus("", p)
+		measured := l.during(func() { l.supervise(&f, length, s.memoryMiB<<20) })
+		f.cpus("", measured)
 		l.checkEpisodes(&f, episodes, finish())
+
 		for _, probe := range probes {
-			o := probe.Between(p.from, p.to)
-			f.add(probe.name+", % at the first try", o.Percent(), 1)
-			if o.Percent() < 99 {
-				l.t.Errorf("only %d of %d %s succeeded, want 99 %%; the first failure: %v", o.Succeeded, o.Tried, probe.name, o.Err)
+			outcome := probe.Between(measured.from, measured.to)
+			f.add(probe.name+", % at the first try", outcome.Percent(), 1)
+			if outcome.Percent() < 99 {
+				l.t.Errorf("only %d of %d %s succeeded, want 99 %%; the first failure: %v", outcome.Succeeded, outcome.Tried, probe.name, outcome.Err)
 			}
 		}
+
 		l.checkHistory(&f, checked)
 		l.fill(crowd.View{Room: quietRoom, Viewers: 10}) // the edge accepts clients again
 		l.wantZero(&f, "links to core that were lost", int64(l.links()-links))
+
 		budget := int64(l.metric("barrage_edge_memory_budget_bytes")) >> 20
 		f.count("memory budget that the edge has derived, MiB", budget)
 		if budget == 0 || budget > s.memoryMiB {
@@ -56,6 +63,7 @@ func (s *suite) final(ctx context.Context) {
 		}
 		l.logShed()
 	})
+
 	if !ok {
 		f.annotate("**failed**")
 	}
@@ -86,6 +94,7 @@ func (l *limited) startEpisodes(episodes []episode) (finish func() []tally) {
 			if ledger.Wait(ctx, e.start) != nil {
 				return
 			}
+
 			ctx, cancel := context.WithTimeout(ctx, e.length)
 			defer cancel()
 			load := finalLoads[e.load]
@@ -95,6 +104,7 @@ func (l *limited) startEpisodes(episodes []episode) (finish func() []tally) {
 			l.logError(load.name, t.err)
 		})
 	}
+
 	finish = func() []tally {
 		cancel()
 		running.Wait()
@@ -109,13 +119,16 @@ func (l *limited) supervise(f *figures, length time.Duration, limit int64) {
 	var peak, sockets, unready int64
 	for began := time.Now(); time.Since(began) < length; {
 		m := l.peakMemory(time.Second)
-		peak, sockets = max(peak, m.Total), max(sockets, m.Sockets)
+		peak = max(peak, m.Total)
+		sockets = max(sockets, m.Sockets)
+
 		at := time.Since(began).Round(time.Second)
 		for _, p := range l.cluster.All() {
 			if !p.Running() {
 				l.t.Fatalf("%s has ended after %v (%v); the edge had up to %d MiB", p.Name, at, p.State(), peak>>20)
 			}
 		}
+
 		ctx, cancel := context.WithTimeout(l.t.Context(), rig.Timeout)
 		if err := l.process.CheckReady(ctx); err != nil {
 			unready++
@@ -123,6 +136,7 @@ func (l *limited) supervise(f *figures, length time.Duration, limit int64) {
 		}
 		cancel()
 	}
+
 	f.count("peak memory with sockets, MiB", peak>>20)
 	f.count("peak memory of sockets, MiB", sockets>>20)
 	if peak > limit { // cgroup v1 does not enforce the sum
@@ -144,6 +158,7 @@ func (l *limited) checkEpisodes(f *figures, episodes []episode, tallies []tally)
 				skipped += t.skipped
 			}
 		}
+
 		f.text(load.name+": served; rejected; disconnected", fmt.Sprintf("%d; %d; %d", sum.served, sum.rejected, sum.dropped))
 		if sum.messages == 0 {
 			l.t.Errorf("the load %q had no message stored or delivered, so it has tested nothing", load.name)
@@ -154,7 +169,8 @@ func (l *limited) checkEpisodes(f *figures, episodes []episode, tallies []tally)
 
 func (l *limited) checkHistory(f *figures, checked *rig.Load) {
 	report := checked.Finish(l.t)
-	sent, acked := checked.Sent.Load(), checked.Acked.Load()
+	sent := checked.Sent.Load()
+	acked := checked.Acked.Load()
 	f.text("SDK clients: sent; acknowledged; delivered; gaps", fmt.Sprintf("%d; %d; %d; %d", sent, acked, report.Deliveries, report.Gaps))
 	f.count("SDK clients: violations", int64(len(report.Violations)))
 	if 100*acked < 99*sent {

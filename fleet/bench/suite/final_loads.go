@@ -41,7 +41,9 @@ var finalLoads = []finalLoad{
 			return tally{err: err}
 		}
 		defer feed.Close()
-		for feed.Burst(resumeFrom + resumeBehind); feed.Unanswered() > 0; {
+
+		feed.Burst(resumeFrom + resumeBehind)
+		for feed.Unanswered() > 0 {
 			time.Sleep(20 * time.Millisecond)
 		}
 		return tallyOf(ctx, crowd.Watch(ctx, l.server, crowd.View{Room: room, Viewers: e.size, Since: resumeFrom, Wave: true}))
@@ -64,6 +66,7 @@ func offer(ctx context.Context, at crowd.Server, rate float64, rooms ...string) 
 	if err != nil {
 		return tally{err: err}
 	}
+
 	p.Offer(rate, crowd.MaxUnanswered)
 	<-ctx.Done()
 	p.Close()
@@ -97,6 +100,7 @@ func drawEpisodes(seed uint64, length time.Duration, scale float64) (episodes []
 			at += e.length
 		}
 	}
+
 	slices.SortStableFunc(episodes, func(a, b episode) int { return cmp.Compare(a.start, b.start) })
 	return episodes
 }

@@ -45,8 +45,12 @@ func overloadPolicies() []*rpc.Policy {
 	policy := func(pattern string, rate uint32) *rpc.Policy {
 		return &rpc.Policy{Pattern: pattern, PublishRate: rate, PublishBurst: rate, UserRate: 100_000, UserBurst: 100_000}
 	}
-	goal, sampled, checked := policy(goalRoom, goalRate), policy(sampledRoom, 100_000), rig.KeepEverything()
-	goal.ReservedKinds, sampled.DeliverRate, checked.Pattern = []string{"paid"}, 20, checkedPrefix+"*"
+	goal := policy(goalRoom, goalRate)
+	sampled := policy(sampledRoom, 100_000)
+	checked := rig.KeepEverything()
+	goal.ReservedKinds = []string{"paid"}
+	sampled.DeliverRate = 20
+	checked.Pattern = checkedPrefix + "*"
 	return []*rpc.Policy{goal, sampled, checked, policy("*", 100_000)}
 }
 
@@ -83,6 +87,7 @@ func (s *suite) withLimited(ctx context.Context, sys system, memory int64, f fun
 	if ctx.Err() != nil {
 		return false
 	}
+
 	scope := &rig.Scope{Dir: s.work, Log: s.stderr}
 	defer scope.Close()
 	err := scope.Do(ctx, func(t rig.T) { f(s.startLimited(t, sys, memory)) })
@@ -103,10 +108,12 @@ func (s *suite) startLimited(t rig.T, sys system, memory int64) *limited {
 			t.Logf("FAILED: remove the cgroup: %v", err)
 		}
 	})
+
 	l.cluster.TokenTTL = 24 * time.Hour
 	// The server is our own child on loopback. Verifying its chain would slow the generator.
 	l.server = crowd.Server{Pacer: l.newPacer(), Address: rig.FreeAddress(t), Dialect: sys.dialect, Token: l.cluster.Token, TLS: &tls.Config{InsecureSkipVerify: true}}
 	l.feeder = l.server
+
 	env := []string{"GOMAXPROCS=2", "GOMEMLIMIT="} // Go chooses 2 under any lower CPU limit
 	if memory == chartMemory {
 		env = append(env, chartGoMemory)
@@ -120,22 +127,28 @@ func (s *suite) startLimited(t rig.T, sys system, memory int64) *limited {
 }
 
 func (l *limited) startBarrage(webTLS string, env []string) {
-	t, c := l.t, &cluster{Cluster: l.cluster, setup: usual}
+	t := l.t
+	c := &cluster{Cluster: l.cluster, setup: usual}
 	ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
 	defer cancel()
+
 	c.startCores(t)
 	c.SetPolicies(t, overloadPolicies()...)
 	rig.Eventually(t, ctx, "form the cluster", func() error { return c.formed(ctx) })
+
 	edge := func(name, address string, flags ...string) *rig.Process {
 		p := c.NewEdge(t, name, c.Addresses[:1], slices.Concat(flags, []string{
 			"--listen-http=", "--listen-https", address, "--limits-max-connections", chartConnections,
 			"--listen-cert", filepath.Join(webTLS, "tls.crt"), "--listen-key", filepath.Join(webTLS, "tls.key"),
 		})...)
-		c.Edges, c.Endpoints = append(c.Edges, p), append(c.Endpoints, "wss://"+address+"/v1/ws")
+		c.Edges = append(c.Edges, p)
+		c.Endpoints = append(c.Endpoints, "wss://"+address+"/v1/ws")
 		return p
 	}
+
 	api := rig.FreeAddress(t)
-	l.api, l.feeder.Address = "http://"+api, rig.FreeAddress(t)
+	l.api = "http://" + api
+	l.feeder.Address = rig.FreeAddress(t)
 	l.start(edge("e1", l.server.Address, "--region", "r1", "--listen-api", api, "--listen-api-plain"), env)
 	edge("e2", l.feeder.Address, "--region", "r2").Start(t) // in the same region, clients would be asked to move to it
 	rig.WaitReady(t, c.Edges...)
@@ -146,6 +159,7 @@ func (l *limited) startPeer(program, webTLS string, env []string) {
 	args := []string{"serve", "--port", rig.Port(l.server.Address), "--tls", webTLS, "--token-key", hex.EncodeToString(key)}
 	l.start(rig.NewProcess(l.t, l.system.name, program, "", append(args, strings.Fields(l.system.flags)...)...), env)
 	l.t.Cleanup(l.process.Kill)
+
 	l.require("the server is ready", func() bool {
 		version, ok := strings.CutPrefix(l.process.Tail(1), "ready ")
 		l.version = strings.TrimPrefix(version, "v")
@@ -155,7 +169,8 @@ func (l *limited) startPeer(program, webTLS string, env []string) {
 
 func (l *limited) start(p *rig.Process, env []string) {
 	p.Program, p.Args = l.group.Command(p.Program, p.Args)
-	l.process, p.Env = p, env
+	l.process = p
+	p.Env = env
 	p.Start(l.t)
 }
 
@@ -232,15 +247,19 @@ func (l *limited) probes() []namedProbe {
 	if l.system != barrage {
 		return []namedProbe{l.quietProbe()}
 	}
+
 	l.feed(goalRoom, 4*goalRate)
 	grant := func(verbs ...string) token.Claims {
 		return token.Claims{Rooms: []token.Grant{{Pattern: "*", Role: "moderator", Verbs: verbs}}}
 	}
-	moderator, signed := l.server, l.cluster.Sign(l.t, "moderator", grant())
+
+	moderator := l.server
+	signed := l.cluster.Sign(l.t, "moderator", grant())
 	moderator.Token = func(string) (string, error) { return signed, nil }
 	mutes, err := crowd.Mutes(l.t.Context(), moderator, goalRoom)
 	l.must(err)
 	l.t.Cleanup(mutes.Close)
+
 	paid := crowd.Paid(l.t.Context(), l.api, l.cluster.Sign(l.t, "shop", grant(token.Speak)), goalRoom)
 	l.t.Cleanup(paid.Close)
 	return []namedProbe{l.quietProbe(), {mutes, "mutes"}, {paid, "paid messages"}}
@@ -271,6 +290,7 @@ func (l *limited) metric(name string) (sum float64) {
 	if len(lines) == 0 {
 		l.t.Fatalf("the edge has no metric %s", name)
 	}
+
 	for _, line := range lines {
 		value, err := strconv.ParseFloat(line[strings.LastIndexByte(line, ' ')+1:], 64)
 		l.must(err)
@@ -297,10 +317,14 @@ func (l *limited) during(f func()) period {
 		l.must(err)
 		return usage.CPU
 	}
-	p, server, generator := period{from: time.Now()}, serverCPU(), proc.CPUTime()
+
+	p := period{from: time.Now()}
+	serverBefore := serverCPU()
+	generatorBefore := proc.CPUTime()
 	f()
 	p.to = time.Now()
-	p.server, p.generator = (serverCPU()-server).Seconds()/p.seconds(), (proc.CPUTime()-generator).Seconds()/p.seconds()
+	p.server = (serverCPU() - serverBefore).Seconds() / p.seconds()
+	p.generator = (proc.CPUTime() - generatorBefore).Seconds() / p.seconds()
 	return p
 }
 

@@ -29,42 +29,49 @@ func (s *suite) long(ctx context.Context) {
 }
 
 func (s *suite) measureLong(ctx context.Context) (err error) {
-	b, err := s.startTestbed(ctx, setup{shards: 1, edges: 1}, workload{rooms: longRooms})
+	bed, err := s.startTestbed(ctx, setup{shards: 1, edges: 1}, workload{rooms: longRooms})
 	if err != nil {
 		return err
 	}
-	defer b.scope.Close()
-	b.sender.prefix = "long-" // matches no policy
-	before, err := b.usage()
+	defer bed.scope.Close()
+	bed.sender.prefix = "long-" // matches no policy
+
+	before, err := bed.usage()
 	if err != nil {
 		return err
 	}
-	stopProfile := s.startProfile(ctx, b.cluster, "long")
+	stopProfile := s.startProfile(ctx, bed.cluster, "long")
 	defer func() { err = errors.Join(err, stopProfile()) }()
+
 	var measured, predicted []diskUse
 	var cpus float64
 	for began := time.Now(); time.Since(began) < s.duration; {
-		if err := b.sender.pace(ctx, longRate, sampleEvery); err != nil {
-			return fmt.Errorf("%w\n%s", err, b.lastLines())
+		if err := bed.sender.pace(ctx, longRate, sampleEvery); err != nil {
+			return fmt.Errorf("%w\n%s", err, bed.lastLines())
 		}
-		disk, err := b.diskUse()
+
+		disk, err := bed.diskUse()
 		if err != nil {
 			return err
 		}
-		used, err := b.usage()
+		used, err := bed.usage()
 		if err != nil {
 			return err
 		}
+
 		elapsed := time.Since(began)
 		cpus = (used.cpu - before.cpu).Seconds() / elapsed.Seconds()
-		measured, predicted = append(measured, disk), append(predicted, predictDisk(b.sender.sent, elapsed))
-		fmt.Fprintf(s.stderr, "%5.0fs  sent %d  CPUs %.3f  log %.1f MB  store %.1f MB\n", elapsed.Seconds(), b.sender.sent, cpus, disk.log/1e6, disk.store/1e6)
+		measured = append(measured, disk)
+		predicted = append(predicted, predictDisk(bed.sender.sent, elapsed))
+		fmt.Fprintf(s.stderr, "%5.0fs  sent %d  CPUs %.3f  log %.1f MB  store %.1f MB\n", elapsed.Seconds(), bed.sender.sent, cpus, disk.log/1e6, disk.store/1e6)
 	}
-	if err := b.sender.checkRetained(ctx, defaultRetain); err != nil {
+
+	if err := bed.sender.checkRetained(ctx, defaultRetain); err != nil {
 		return err
 	}
+
 	fmt.Fprintf(s.stdout, "\n%s of %d B in %v, to %s with the default policy. Disk space is the mean of the nodes.\n\n",
-		count(b.sender.sent, "message"), textBytes, s.duration, count(longRooms, "room"))
+		count(bed.sender.sent, "message"), textBytes, s.duration, count(longRooms, "room"))
 	s.printPredictions(cpus, measured, predicted)
 	return nil
 }
@@ -75,6 +82,7 @@ func (s *suite) printPredictions(cpus float64, measured, predicted []diskUse) {
 		fmt.Fprintf(s.stdout, "| %s | %s | %s | %+.0f |\n", name, number(got, digits), number(want, digits), 100*(want/got-1))
 	}
 	row("CPUs of three core nodes", cpus, predictCPUs(), 3)
+
 	peak := predicted[len(predicted)-1]
 	peak.store *= storePeak / storeMean
 	disk := func(name string, of func(diskUse) float64) {

@@ -10,7 +10,7 @@
 // run, and the exit code is 1.
 //
 // The tables overload, sizing and final run the server in a cgroup, under the loads of package
-// crowd. There, rejected messages are a result and no failure.
+// crowd. There, rejected messages are a result, not a failure.
 package main
 
 import (
@@ -117,7 +117,8 @@ func tableNames() []string {
 
 // selects reports whether an element of --only selects a table. "overload" selects "overload/slow".
 func selects(name, table string) bool {
-	return name == table || strings.HasPrefix(table, name+"/") || name == "all" && table != "long" && table != "final"
+	includedInAll := table != "long" && table != "final"
+	return name == table || strings.HasPrefix(table, name+"/") || (name == "all" && includedInAll)
 }
 
 // selected reports whether --only selects a table, or one of its parts.
@@ -166,6 +167,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 	if err := o.check(); err != nil {
 		return err
 	}
+
 	dir, err := filepath.Abs(o.dir) // the peers are built in another directory
 	if err != nil {
 		return err
@@ -175,12 +177,14 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
+
 	if err := o.buildPrograms(ctx, work); err != nil {
 		return err
 	}
 	if err := os.Unsetenv("GOGC"); err != nil { // a setting for the compiler must not reach the servers
 		return err
 	}
+
 	s := &suite{options: o, work: work, stdout: stdout, stderr: stderr}
 	if err := s.writeWebTLS(); err != nil {
 		return err
@@ -224,17 +228,21 @@ func (s *suite) printTables(ctx context.Context) error {
 		if !s.selected(table.name) {
 			continue
 		}
-		began, before := time.Now(), proc.Processors()
+
+		began := time.Now()
+		before := proc.Processors()
 		table.print(s, ctx)
 		s.stopCluster() // so that no table affects the next
 		if err := ctx.Err(); err != nil {
 			return err
 		}
+
 		if _, stolen, _ := proc.Processors().Since(before); stolen >= 0.5 {
 			fmt.Fprintf(s.stdout, "\nCPU steal: %.0f %% meanwhile.\n", stolen)
 		}
 		fmt.Fprintf(s.stderr, "table %s took %.0f s\n", table.name, time.Since(began).Seconds())
 	}
+
 	if n := s.failures.Load(); n > 0 {
 		return fmt.Errorf("%s failed; the lines that begin with FAILED say why", count(int(n), "row"))
 	}

@@ -17,6 +17,7 @@ func (c *cluster) shardsOf(ctx context.Context, node int) ([]*rpc.ShardStatus, e
 	if err != nil {
 		return nil, err
 	}
+
 	for _, n := range status.GetNodes() {
 		if n.GetNode().GetAddress() == c.Addresses[node] {
 			return n.GetShards(), nil
@@ -42,6 +43,7 @@ func (c *cluster) hasRooms(ctx context.Context, node, want int) error {
 	if err != nil {
 		return err
 	}
+
 	rooms := 0
 	for _, s := range shards {
 		rooms += int(s.GetRooms())

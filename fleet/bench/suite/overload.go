@@ -48,6 +48,7 @@ func (s *suite) measureColumn(ctx context.Context, f *figures, head string, sys 
 		f.annotate(l.version)
 		links := l.links()
 		measure(l, f)
+
 		if !l.process.Running() {
 			f.annotate(fmt.Sprintf("(%v)", l.process.State()))
 		}
@@ -93,12 +94,16 @@ func (s *suite) overloadPublishers(ctx context.Context) {
 		peak, p := s.peakGoodput(l, cpus)
 		f.add("peak goodput, messages/s", peak, 0)
 		f.cpus("peak: ", p)
+
+		// A latency is normal up to twice the idle median, or up to 100 ms if that is more.
 		idle := l.during(func() { l.wait(time.Second) })
 		normal := max(100*time.Millisecond, time.Duration(2e6*probes[0].Between(idle.from, idle.to).Latency.P50))
+
 		for _, times := range []float64{3, 10} {
 			prefix := fmt.Sprintf("%.0f ×: ", times)
 			p, goodput := s.flood(l, f, prefix, cpus, times*peak)
 			f.add(prefix+"goodput, % of the peak", 100*goodput/peak, 0)
+
 			var recovery time.Duration
 			for _, probe := range probes {
 				o := probe.Between(p.from, p.to)
@@ -125,16 +130,19 @@ func (s *suite) peakGoodput(l *limited, cpus float64) (peak float64, best period
 	const unlimited = 1e8
 	pubs := l.connectFlood(64, cpus)
 	defer pubs.Close()
+
 	for _, window := range []int{16, 128} {
 		stop := pubs.Offer(unlimited, window)
 		l.wait(warmup)
 		before := pubs.Acked.Load()
 		p := l.during(func() { l.wait(s.periods(1) * 3 / 5) })
 		if rate := float64(pubs.Acked.Load()-before) / p.seconds(); rate > peak {
-			peak, best = rate, p
+			peak = rate
+			best = p
 		}
 		stop()
 	}
+
 	if peak == 0 {
 		l.t.Fatalf("no publish was acknowledged")
 	}
@@ -147,17 +155,22 @@ func (s *suite) flood(l *limited, f *figures, prefix string, cpus, rate float64)
 	n := min(crowd.ConnectionsFor(rate), maxPublishers)
 	pubs := l.connectFlood(n, cpus)
 	defer pubs.Close()
-	began, stop := time.Now(), pubs.Offer(rate, crowd.MaxUnanswered)
+
+	began := time.Now()
+	stop := pubs.Offer(rate, crowd.MaxUnanswered)
 	l.wait(warmup)
-	acked, rejected := pubs.Acked.Load(), pubs.Rejected.Load()
+	acked := pubs.Acked.Load()
+	rejected := pubs.Rejected.Load()
 	p = l.during(func() { l.wait(s.periods(2)) })
 	stop()
+
 	goodput = float64(pubs.Acked.Load()-acked) / p.seconds()
 	f.text(prefix+"offered/s; connections", number(rate, 0)+"; "+number(n, 0))
 	f.add(prefix+"sent/s", float64(pubs.Sent.Load())/time.Since(began).Seconds(), 0)
 	f.add(prefix+"rejected/s", float64(pubs.Rejected.Load()-rejected)/p.seconds(), 0)
 	f.count(prefix+"publishers disconnected", pubs.Dropped.Load())
 	f.cpus(prefix, p)
+
 	drained := "over " + number(drainTimeout.Seconds(), 0)
 	if l.until(drainTimeout, func() bool { return pubs.Unanswered() == 0 }) {
 		drained = number(time.Since(p.to).Seconds(), 1)
@@ -172,23 +185,26 @@ func (s *suite) overloadSampled(ctx context.Context) {
 	title := fmt.Sprintf("%s with reactions, %s messages/s and `deliver_rate: 20`, on %.2g CPUs. The peers do not sample.",
 		count(viewers, "viewer"), number(sampledRate, 0), s.cpus)
 	s.compare(ctx, title, func(l *limited, f *figures) {
-		a := l.fill(crowd.View{Room: sampledRoom, Viewers: viewers, Samples: true, Reactions: reactionRate})
+		audience := l.fill(crowd.View{Room: sampledRoom, Viewers: viewers, Samples: true, Reactions: reactionRate})
 		l.must(l.group.LimitCPU(s.cpus))
-		feed, start := l.feed(sampledRoom, sampledRate), ledger.Now()
+		feed := l.feed(sampledRoom, sampledRate)
+		start := ledger.Now()
 		reactions := l.metric("barrage_edge_reactions_total")
+
 		var ages []string
 		p := l.during(func() {
 			for range 5 {
 				var worst time.Duration
-				l.until(s.periods(1), func() bool { worst = max(worst, a.Age(start)); return false })
+				l.until(s.periods(1), func() bool { worst = max(worst, audience.Age(start)); return false })
 				ages = append(ages, number(worst.Seconds(), 1))
 			}
 		})
+
 		f.add("messages stored/s", float64(feed.Acked.Load())/p.seconds(), 0)
 		f.text(fmt.Sprintf("highest age of a viewer's newest message in each %d s, s", s.seconds), strings.Join(ages, ", "))
-		f.add("age on delivery, p99 s", a.Delays.Take().P99/1e3, 1)
+		f.add("age on delivery, p99 s", audience.Delays.Take().P99/1e3, 1)
 		f.add("reactions/s", (l.metric("barrage_edge_reactions_total")-reactions)/p.seconds(), 0)
-		f.count("viewers disconnected", a.Dropped.Load())
+		f.count("viewers disconnected", audience.Dropped.Load())
 		f.cpus("", p)
 	}, barrage)
 }
@@ -206,7 +222,8 @@ func (s *suite) overloadSlow(ctx context.Context) {
 		l.wait(2 * warmup)
 		healthy.Delays.Take()
 		l.wait(s.periods(1) * 3 / 5)
-		alone, before := healthy.Delays.Take(), l.memory()
+		alone := healthy.Delays.Take()
+		before := l.memory()
 		feed.Close()
 
 		l.must(l.group.LimitCPU(1))
@@ -218,14 +235,15 @@ func (s *suite) overloadSlow(ctx context.Context) {
 		var peak cgroup.Memory
 		p := l.during(func() { peak = l.peakMemory(s.periods(8)) }) // by default, longer than a heartbeat and its timeout
 
-		each := func(bytes int64) float64 { return float64(bytes) / 1e3 / float64(readers) }
+		kbPerReader := func(bytes int64) float64 { return float64(bytes) / 1e3 / float64(readers) }
 		f.add("messages accepted/s", float64(feed.Acked.Load())/p.seconds(), 0)
-		f.add("KB a slow reader, with sockets", each(peak.Process+peak.Sockets-before.Process-before.Sockets), 0)
-		f.add("of these, in sockets", each(peak.Sockets-before.Sockets), 0)
-		f.add("of these, before the first message", each(idle.Process-before.Process), 0)
+		f.add("KB a slow reader, with sockets", kbPerReader(peak.Process+peak.Sockets-before.Process-before.Sockets), 0)
+		f.add("of these, in sockets", kbPerReader(peak.Sockets-before.Sockets), 0)
+		f.add("of these, before the first message", kbPerReader(idle.Process-before.Process), 0)
 		f.count("slow readers disconnected", slow.Dropped.Load())
 		f.add("% with a message or a gap in the last 10 s", 100*float64(slow.Served(10*time.Second))/float64(readers), 1)
 		f.add("age of their newest message, s", slow.Age(ledger.Now()-int64(time.Since(p.from))).Seconds(), 0)
+
 		beside := healthy.Delays.Take()
 		f.text("healthy readers alone, p50; p99 ms", number(alone.P50, 0)+"; "+number(alone.P99, 0))
 		f.text("healthy readers meanwhile, p50; p99 ms", number(beside.P50, 0)+"; "+number(beside.P99, 0))
@@ -250,8 +268,8 @@ func (l *limited) peakMemory(d time.Duration) (peak cgroup.Memory) {
 }
 
 func (l *limited) checkComplete(audiences ...*crowd.Audience) {
-	for _, a := range audiences {
-		if n := a.Skipped.Load(); n > 0 {
+	for _, audience := range audiences {
+		if n := audience.Skipped.Load(); n > 0 {
 			l.t.Errorf("viewers have missed %d messages without a gap", n)
 		}
 	}
@@ -266,31 +284,36 @@ func (s *suite) overloadResume(ctx context.Context) {
 		feed := l.publishers(l.feeder, 1, liveRoom)
 		feed.Burst(head)
 		l.require("the messages are stored", func() bool { return feed.Acked.Load() == head })
+
 		start := make(chan struct{})
-		a := l.watch(crowd.View{Room: liveRoom, Viewers: clients, Since: resumeFrom, Start: start})
-		l.require("all have connected", func() bool { return a.Connects.Load() >= int64(clients) })
+		audience := l.watch(crowd.View{Room: liveRoom, Viewers: clients, Since: resumeFrom, Start: start})
+		l.require("all have connected", func() bool { return audience.Connects.Load() >= int64(clients) })
+
 		l.must(l.group.LimitCPU(s.cpus))
 		p := l.during(func() {
 			close(start)
-			l.require("all have caught up", func() bool { return a.Complete() && a.Reached(head) == clients })
+			l.require("all have caught up", func() bool { return audience.Complete() && audience.Reached(head) == clients })
 		})
+
 		f.add("reads from core", l.metric("barrage_edge_history_reads_total"), 0)
-		f.add("messages a client", float64(a.Messages.Load())/float64(clients), 0)
-		f.count("gaps", a.Gaps.Load())
-		f.add("KB a client, with the handshake", float64(a.Received())/1e3/float64(clients), 0)
+		f.add("messages a client", float64(audience.Messages.Load())/float64(clients), 0)
+		f.count("gaps", audience.Gaps.Load())
+		f.add("KB a client, with the handshake", float64(audience.Received())/1e3/float64(clients), 0)
 		f.add("s until all have caught up", p.seconds(), 1)
 		f.cpus("", p)
-		l.checkComplete(a)
+		l.checkComplete(audience)
 	}, barrage)
 }
 
 func (s *suite) overloadArrivals(ctx context.Context) {
-	clients, few := s.scaled(12_000), s.scaled(1500)
+	clients := s.scaled(12_000)
+	few := s.scaled(1500)
 	title := fmt.Sprintf("%s arrive within %.1f s, on %.2g CPUs. nats-server checks no token.", count(clients, "client"), float64(clients)/crowd.WaveRate, s.cpus)
 	s.compare(ctx, title, func(l *limited, f *figures) {
 		probe := l.quietProbe()
 		readers := l.fill(crowd.View{Room: quietRoom, Viewers: 1})
 		l.must(l.group.LimitCPU(s.cpus))
+
 		var orderly, wave *crowd.Audience
 		p := l.during(func() { orderly = l.fill(crowd.View{Room: liveRoom + "-before", Viewers: few}) })
 		unloaded := float64(few) / p.seconds()
@@ -302,16 +325,19 @@ func (s *suite) overloadArrivals(ctx context.Context) {
 		readers.Delays.Take()
 		p = l.during(func() {
 			wave = l.watch(crowd.View{Room: liveRoom, Viewers: clients, Wave: true})
-			began, timeout := time.Now(), time.Duration(1.5*float64(clients)/unloaded+10)*time.Second
+			began := time.Now()
+			timeout := time.Duration(1.5*float64(clients)/unloaded+10) * time.Second
 			l.until(timeout, func() bool { return wave.Joined.Load() >= int64(clients)*9/10 })
 			f.add("joins/s until 90 % have joined, % of unloaded", 100*float64(wave.Joined.Load())/time.Since(began).Seconds()/unloaded, 0)
 			l.until(timeout, wave.Complete) // the last ones are in the SDK's longest backoff
 		})
+
 		joined := float64(wave.Joined.Load() - wave.Dropped.Load())
 		f.add("% joined", 100*joined/float64(clients), 2)
 		f.add("after s", p.seconds(), 1)
 		f.add("joins/s, % of unloaded", 100*joined/p.seconds()/unloaded, 0)
 		f.count("failed attempts", wave.Retries.Load())
+
 		o := probe.Between(p.from, p.to)
 		l.logError(probe.name, o.Err)
 		f.add("connected clients: acknowledgement, p99 ms", o.Latency.P99, 0)

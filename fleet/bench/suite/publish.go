@@ -26,6 +26,7 @@ func (s *suite) saturate(on setup, rooms, clients int) *trial {
 	for rooms*publishers%clients != 0 {
 		publishers++
 	}
+
 	return s.own("Barrage, "+count(rooms, "room")+", "+count(clients, "connection"), on, fmt.Sprintf(
 		"publish --rooms %d --publishers %d --connections %d --outstanding 256 --read-back --duration %ds",
 		rooms, publishers, clients, min(s.seconds, saturateSeconds)), toCores)
@@ -54,6 +55,7 @@ func (s *suite) busy(ctx context.Context) {
 		trials = append(trials, s.own("Barrage, the last release", setup{shards: 1, edges: nodes, fresh: true, program: s.released}, load, toCores))
 	}
 	trials = append(trials, s.peer("hashicorp/raft, alone", 0, "raft"+limits))
+
 	s.inTurnsAlone(ctx, trials...)
 	s.table("Durable publish in one new, busy room: 128 B, "+number(outstanding, 0)+" outstanding; CPU time of the three servers together. "+raftAlone,
 		trials, rate, perMessage, ackP50, ackP99)
@@ -66,13 +68,15 @@ func (s *suite) shards(ctx context.Context) {
 	oneShard := s.saturate(usual, 200, connections)
 	oneShard.name += ", one shard"
 	trials := slices.Concat(own, []*trial{oneShard, s.jetStream(0, 8)})
+
 	s.inTurnsAlone(ctx, trials...)
 	s.table("Durable publish in new rooms with eight shards: "+saturated+" A stream is one Raft group, as a shard is.",
 		trials, rate, perMessage, ackP50, ackP99)
 }
 
 func (s *suite) single(ctx context.Context) {
-	own, peer := s.saturate(setup{shards: 1, edges: nodes, processors: 1}, 1, 1), s.jetStream(1, 1)
+	own := s.saturate(setup{shards: 1, edges: nodes, processors: 1}, 1, 1)
+	peer := s.jetStream(1, 1)
 	s.inTurns(ctx, own, peer)
 	s.table("Durable publish in a new room with `GOMAXPROCS=1` for each process: "+saturated, []*trial{own, peer}, rate, perMessage, ackP50, ackP99)
 }
@@ -92,7 +96,9 @@ func (s *suite) twoSyncs(context.Context) (r result, err error) {
 		return r, err
 	}
 	defer f.Close()
-	entry, ms := make([]byte, 256), make([]float64, 300)
+
+	entry := make([]byte, 256)
+	ms := make([]float64, 300)
 	for i := range ms {
 		began := time.Now()
 		for range 2 {
@@ -105,22 +111,27 @@ func (s *suite) twoSyncs(context.Context) (r result, err error) {
 		}
 		ms[i] = time.Since(began).Seconds() * 1e3
 	}
+
 	slices.Sort(ms)
-	r.Ack.P50, r.Ack.P99 = ms[len(ms)/2], ms[len(ms)*99/100]
+	r.Ack.P50 = ms[len(ms)/2]
+	r.Ack.P99 = ms[len(ms)*99/100]
 	return r, nil
 }
 
 func (s *suite) pace(ctx context.Context) {
 	var trials []*trial
 	for _, perSecond := range append([]int{0}, everydayRates...) {
-		name, load := "nobody speaks", "idle --rooms 1000 --members 1 --settle 0s"
+		name := "nobody speaks"
+		load := "idle --rooms 1000 --members 1 --settle 0s"
 		if perSecond > 0 {
-			name, load = count(perSecond, "message")+"/s", fmt.Sprintf("fanout --rooms %d --members 1 --publish-only --rate %g", everydayRooms, float64(perSecond)/everydayRooms)
+			name = count(perSecond, "message") + "/s"
+			load = fmt.Sprintf("fanout --rooms %d --members 1 --publish-only --rate %g", everydayRooms, float64(perSecond)/everydayRooms)
 		}
 		trials = append(trials, s.own("Barrage, "+name, fresh, load, toCores),
 			s.peer("JetStream, "+name, 0, fmt.Sprintf("jetstream --rooms 1000 --outstanding 0 --rate %d", perSecond)),
 			s.peer("hashicorp/raft, "+name, 0, fmt.Sprintf("raft --outstanding 0 --rate %d", perSecond)))
 	}
+
 	s.inTurnsAlone(ctx, trials...)
 	s.table("An ordinary pace over 1,000 rooms with one member each: the three servers together, and the time until the acknowledgement. "+
 		"JetStream has one stream of 1,000 subjects, and no consumer. "+raftAlone, trials, cpuShare, ackP50, ackP99)

@@ -27,6 +27,7 @@ func (s *suite) publish(ctx context.Context) {
 	if s.peers != "none" {
 		rows = append(rows, s.fullSubjects(1, 1), s.fullSubjects(1, 200), s.fullSubjects(1, steadyRooms), s.fullSubjects(16, 16))
 	}
+
 	var trials []*trial
 	for _, row := range rows {
 		row.timeout = passTimeout
@@ -39,6 +40,7 @@ func (s *suite) publish(ctx context.Context) {
 		}
 		defer stop()
 	}
+
 	s.inTurns(ctx, trials...)
 	s.table(fmt.Sprintf("Durable publish with one shard and %s: %s The rooms of a row together retain %s, which are past the key window. "+
 		"A round replaces them all. JetStream has the same limit for each subject, message ids, and the same duplicate window.",
@@ -52,6 +54,7 @@ func (s *suite) retainedBy(rooms int) int { return steadyRooms * s.retain / room
 func (s *suite) fullRooms(rooms int) *fullTrial {
 	retain := s.retainedBy(rooms)
 	w := workload{name: fmt.Sprint("publish-", rooms), rooms: rooms, retain: retain, messages: rooms * retain}
+
 	var b *testbed
 	t := &fullTrial{trial: trial{name: "Barrage, " + count(rooms, "room")}}
 	t.fill = func(ctx context.Context) (_ func(), err error) {
@@ -95,6 +98,7 @@ func (p *peerProcess) fill(ctx context.Context) (err error) {
 	if err := p.cmd.Start(); err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, passTimeout)
 	defer cancel()
 	if _, err = p.pass(ctx); err != nil {
@@ -108,6 +112,7 @@ func (p *peerProcess) pass(ctx context.Context) (r result, _ error) {
 	if err := ledger.Wait(ctx, time.Until(p.readyAt)); err != nil {
 		return r, err
 	}
+
 	if _, err := fmt.Fprintln(p.in); err != nil {
 		return r, fmt.Errorf("start a pass of JetStream: %w", err)
 	}

@@ -46,6 +46,7 @@ func (s *suite) release(ctx context.Context) {
 		fmt.Fprintln(s.stderr, "table release/loads is left out because of --released none")
 		return
 	}
+
 	list := s.comparisons()
 	trials := make([][2]trial, len(list)) // the release, and this tree
 	for round := range s.rounds {
@@ -54,17 +55,19 @@ func (s *suite) release(ctx context.Context) {
 			return
 		}
 	}
+
 	fmt.Fprint(s.stdout, "\nBelow capacity, JSON over wss. The change is the median over the rounds.\n\n"+
 		"| | the last release | this tree | change, % | lowest and highest |\n|---|---|---|---|---|\n")
 	for i, c := range list {
-		old, now := &trials[i][0], &trials[i][1]
+		released := &trials[i][0]
+		current := &trials[i][1]
 		for _, col := range c.columns {
 			var changes []float64
 			for round := range s.rounds {
-				changes = append(changes, 100*(col.of(now.results[round])/col.of(old.results[round])-1))
+				changes = append(changes, 100*(col.of(current.results[round])/col.of(released.results[round])-1))
 			}
-			fmt.Fprintf(s.stdout, "| %s | %s | %s | %+.1f | %+.1f, %+.1f |\n", col.head, number(old.median(col.of), col.digits),
-				number(now.median(col.of), col.digits), median(changes), slices.Min(changes), slices.Max(changes))
+			fmt.Fprintf(s.stdout, "| %s | %s | %s | %+.1f | %+.1f, %+.1f |\n", col.head, number(released.median(col.of), col.digits),
+				number(current.median(col.of), col.digits), median(changes), slices.Min(changes), slices.Max(changes))
 		}
 	}
 }
@@ -80,6 +83,7 @@ func (s *suite) releaseRound(ctx context.Context, round int, list []comparison, 
 		defer c.scope.Close()
 		clusters[side] = c
 	}
+
 	for i, comp := range list {
 		var both errgroup.Group
 		for _, side := range order {
@@ -103,6 +107,7 @@ func (s *suite) measureComparison(ctx context.Context, comp comparison, c *clust
 	if comp.cores {
 		measured = c.Cores
 	}
+
 	r, err := s.measure(ctx, 0, s.barrage, slices.Concat([]string{"bench"}, s.timed(comp.load), c.flags(c.wss, measured)))
 	if err == nil && r.Refused+r.Unknown > 0 {
 		err = fmt.Errorf("%d messages were not acknowledged: %v", r.Refused+r.Unknown, r.Refusals)

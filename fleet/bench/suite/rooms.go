@@ -17,6 +17,7 @@ func (s *suite) manyRooms(ctx context.Context) {
 	before := column{"resident KB a room", 2, func(r result) float64 { return r.KB }}
 	after := column{"the same after the restart", 2, func(r result) float64 { return r.KBLater }}
 	ready := column{"ready after s", 1, func(r result) float64 { return r.ReadySeconds }}
+
 	own := &trial{name: "Barrage, " + count(s.rooms, "room"), run: s.fillAndKill}
 	peer := s.peer("JetStream, one stream of "+count(s.rooms, "subject"), 0, fmt.Sprintf("jetstream --restart --rooms %d --publishers 4 --outstanding 1024", s.rooms))
 	s.inTurnsAlone(ctx, own, peer)
@@ -30,30 +31,34 @@ func (s *suite) fillAndKill(ctx context.Context) (r result, err error) {
 	if err != nil {
 		return r, err
 	}
-	empty, err := proc.Read([]int{c.Cores[node].PID()})
+
+	emptyUsage, err := proc.Read([]int{c.Cores[node].PID()})
 	if err != nil {
 		return r, err
 	}
-	// perRoom waits until the node has every room. A room exists only once its message
+
+	// kbPerRoom waits until the node has every room. A room exists only once its message
 	// has arrived.
-	perRoom := func() (float64, error) {
+	kbPerRoom := func() (float64, error) {
 		if err := rig.Retry(ctx, func() error { return c.hasRooms(ctx, node, s.rooms) }); err != nil {
 			return 0, err
 		}
 		used, err := proc.Read([]int{c.Cores[node].PID()})
-		return (float64(used.RSS) - float64(empty.RSS)) / 1e3 / float64(s.rooms), err
+		return (float64(used.RSS) - float64(emptyUsage.RSS)) / 1e3 / float64(s.rooms), err
 	}
+
 	if err := fill(ctx, c.tcp[0], s.rooms); err != nil {
 		return r, err
 	}
-	if r.KB, err = perRoom(); err != nil {
+	if r.KB, err = kbPerRoom(); err != nil {
 		return r, err
 	}
+
 	killed := time.Now()
 	if err := c.restart(ctx, node); err != nil {
 		return r, err
 	}
-	r.KBLater, err = perRoom()
+	r.KBLater, err = kbPerRoom()
 	r.ReadySeconds = time.Since(killed).Seconds()
 	return r, err
 }
@@ -78,13 +83,15 @@ func fillSome(ctx context.Context, edge string, first, n int) error {
 		return fmt.Errorf("connect to %s: %w", edge, err)
 	}
 	defer c.Close()
+
 	responses := make(chan error, n)
-	response := func(_ client.Ack, err error) { responses <- err }
+	onResponse := func(_ client.Ack, err error) { responses <- err }
 	for i := range n {
-		if err := c.PublishAsync(fmt.Sprintf("bench-%d", first+i), client.Message{Text: "hello"}, response); err != nil {
+		if err := c.PublishAsync(fmt.Sprintf("bench-%d", first+i), client.Message{Text: "hello"}, onResponse); err != nil {
 			responses <- err
 		}
 	}
+
 	for range n {
 		select {
 		case err = <-responses:

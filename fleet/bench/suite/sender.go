@@ -65,6 +65,7 @@ func (s *sender) join(ctx context.Context) error {
 func (s *sender) send() {
 	s.slots <- struct{}{}
 	s.pending.Add(1)
+
 	began := ledger.Now()
 	done := func(_ client.Ack, err error) {
 		s.mu.Lock()
@@ -76,8 +77,10 @@ func (s *sender) send() {
 		<-s.slots
 		s.pending.Done()
 	}
+
 	text := ledger.AppendMessage(nil, 0, uint32(s.sent), began, textBytes)
-	conn, room := s.clients[s.sent%len(s.clients)], s.prefix+strconv.Itoa(s.sent%s.rooms)
+	conn := s.clients[s.sent%len(s.clients)]
+	room := s.prefix + strconv.Itoa(s.sent%s.rooms)
 	s.sent++
 	if err := conn.PublishAsync(room, client.Message{Text: string(text)}, done); err != nil {
 		done(client.Ack{}, err)
@@ -122,10 +125,12 @@ func (s *sender) wait(ctx context.Context) error {
 // retention says. So it notices a policy that does not apply, and a wrong number of stored messages.
 func (s *sender) checkRetained(ctx context.Context, retain int) error {
 	room := s.prefix + "0"
-	first := uint64(max(1, (s.sent+s.rooms-1)/s.rooms-retain+1))
+	sentToRoom := (s.sent + s.rooms - 1) / s.rooms
+	first := uint64(max(1, sentToRoom-retain+1))
 	if _, err := s.clients[0].History(ctx, room, client.HistoryOptions{From: first, Limit: 1}); err != nil || first == 1 {
 		return err
 	}
+
 	_, err := s.clients[0].History(ctx, room, client.HistoryOptions{From: first - 1, Limit: 1})
 	if e, ok := errors.AsType[*protocol.Error](err); ok && e.Code == protocol.Trimmed {
 		return nil

@@ -34,36 +34,47 @@ func (s *suite) sizing(ctx context.Context) {
 			if variant.profiles {
 				l.feeder.Token = l.tokenWithProfile
 			}
-			variant.view.Room, variant.view.Viewers = liveRoom, viewers
+			variant.view.Room = liveRoom
+			variant.view.Viewers = viewers
 			s.measureViewers(l, f, variant.view, variant.rate)
 		})
 	}
+
 	table.print(s.stdout, fmt.Sprintf("The cost of a viewer: one room of %s, JSON over TLS, texts of %d B, no CPU limit.", number(viewers, 0), crowd.TextSize))
 }
 
 func (s *suite) measureViewers(l *limited, f *figures, view crowd.View, rate float64) {
 	empty := l.memory()
-	a, feed := l.fill(view), l.feed(view.Room, rate)
+	audience := l.fill(view)
+	feed := l.feed(view.Room, rate)
 	l.wait(s.periods(1))
-	received, acked, writes := a.Received(), feed.Acked.Load(), l.metric("barrage_edge_writes_total")
+
+	receivedBefore := audience.Received()
+	ackedBefore := feed.Acked.Load()
+	writesBefore := l.metric("barrage_edge_writes_total")
 	var peak cgroup.Memory
 	p := l.during(func() { peak = l.peakMemory(s.periods(2)) })
-	viewers, bytes, messages := float64(view.Viewers), float64(a.Received())-float64(received), float64(feed.Acked.Load()-acked)
-	if served := a.Served(s.periods(2)); served < view.Viewers {
+
+	viewers := float64(view.Viewers)
+	bytes := float64(audience.Received()) - float64(receivedBefore)
+	messages := float64(feed.Acked.Load() - ackedBefore)
+	if served := audience.Served(s.periods(2)); served < view.Viewers {
 		l.t.Fatalf("only %d of %d viewers get messages", served, view.Viewers)
 	}
+
 	f.add("messages/s", messages/p.seconds(), 0)
 	f.add("CPU-µs a viewer and second", 1e6*p.server/viewers, 0)
-	f.add("writes of messages a viewer and second", (l.metric("barrage_edge_writes_total")-writes)/viewers/p.seconds(), 1)
+	f.add("writes of messages a viewer and second", (l.metric("barrage_edge_writes_total")-writesBefore)/viewers/p.seconds(), 1)
 	f.add("bytes a viewer and second", bytes/viewers/p.seconds(), 0)
 	if view.ReadRate == 0 {
 		f.add("bytes a delivery", bytes/viewers/messages, 0)
 	}
+
 	f.add("KB a viewer, in the process", float64(peak.Process-empty.Process)/1e3/viewers, 1)
 	f.add("KB a viewer, in sockets", float64(peak.Sockets-empty.Sockets)/1e3/viewers, 1)
 	f.add("KB a viewer, with all kernel memory", float64(peak.Total-empty.Total)/1e3/viewers, 1)
 	f.cpus("", p)
-	l.checkComplete(a)
+	l.checkComplete(audience)
 }
 
 func (l *limited) tokenWithProfile(user string) (string, error) {

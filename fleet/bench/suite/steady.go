@@ -32,14 +32,18 @@ func (s *suite) steadyRows() (rows []*steadyRow) {
 		rows = append(rows, &steadyRow{title: count(w.rooms, "room") + ", " + title, load: w, base: base})
 		return rows[len(rows)-1]
 	}
+
 	if s.selected("steady/webhook") {
 		plain := add("no webhook", nil, workload{name: "plain", rooms: webhookRooms, messages: n})
 		add("a webhook", plain, workload{name: "webhook", rooms: webhookRooms, messages: n, webhook: true})
 	}
-	full, large := s.selected("steady/full"), s.selected("steady/large")
+
+	full := s.selected("steady/full")
+	large := s.selected("steady/large")
 	if !full && !large {
 		return rows
 	}
+
 	young := add("new", nil, workload{name: "new", rooms: steadyRooms, messages: n})
 	if full {
 		add("full at "+count(s.retain, "message"), young, workload{name: "full", rooms: steadyRooms, retain: s.retain, messages: n})
@@ -53,7 +57,8 @@ func (s *suite) steadyRows() (rows []*steadyRow) {
 // steady measures what trimming, compactions and webhooks add to the cost of a message. This tree
 // and the last release run each row at the same time, as in the table release.
 func (s *suite) steady(ctx context.Context) {
-	rows, builds := s.steadyRows(), []build{s.thisTree()}
+	rows := s.steadyRows()
+	builds := []build{s.thisTree()}
 	if s.released != "none" {
 		builds = append(builds, s.lastRelease())
 	}
@@ -61,11 +66,13 @@ func (s *suite) steady(ctx context.Context) {
 		s.fail("steady", err)
 		return
 	}
+
 	columns := []column{
 		{"CPU-µs of all nodes", 1, perMessage.of},
 		{"CPU-µs of the leader", 1, func(r result) float64 { return r.leaderCPUPerAck }},
 		{"bytes that a node writes", 0, func(r result) float64 { return r.writtenPerAck }},
 	}
+
 	var f figures
 	for _, col := range columns {
 		for i, b := range builds {
@@ -80,6 +87,7 @@ func (s *suite) steady(ctx context.Context) {
 			}
 		}
 	}
+
 	f.print(s.stdout, fmt.Sprintf("The cost of a message of %d B on %s, with %d outstanding, until flushes and compactions have ended. "+
 		"In a full room, it replaces a message that is past the key window. The leader serves the webhook. "+
 		"Each figure is the mean of the rounds, because not every round has a large compaction.", textBytes, count(s.cores, "core node"), inFlight))
@@ -87,7 +95,8 @@ func (s *suite) steady(ctx context.Context) {
 
 func (s *suite) measureSteady(ctx context.Context, rows []*steadyRow, builds []build) error {
 	for _, row := range rows {
-		row.beds, row.results = make([]*testbed, len(builds)), make([][]result, len(builds))
+		row.beds = make([]*testbed, len(builds))
+		row.results = make([][]result, len(builds))
 		defer stopAll(row.beds)
 		if row.load.retain > 0 {
 			if err := s.startRow(ctx, row, builds); err != nil {
@@ -95,6 +104,7 @@ func (s *suite) measureSteady(ctx context.Context, rows []*steadyRow, builds []b
 			}
 		}
 	}
+
 	for range s.rounds {
 		for _, row := range rows {
 			if err := s.measureRow(ctx, row, builds); err != nil {
@@ -121,10 +131,12 @@ func (s *suite) measureRow(ctx context.Context, row *steadyRow, builds []build) 
 			return err
 		}
 	}
+
 	start := slices.MaxFunc(row.beds, func(a, b *testbed) int { return a.readyAt.Compare(b.readyAt) }).readyAt
 	if wait := time.Until(start); wait > 0 {
 		fmt.Fprintf(s.stderr, "%s: waiting %.0f s for the key window\n", row.load.name, wait.Seconds())
 	}
+
 	return atOnce(len(builds), func(i int) error {
 		row.beds[i].readyAt = start
 		r, err := s.measureTestbed(ctx, row.beds[i])

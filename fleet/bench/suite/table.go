@@ -32,10 +32,12 @@ func (s *suite) table(title string, trials []*trial, columns ...column) {
 		head = append(head, c.head)
 	}
 	fmt.Fprintf(s.stdout, "\n%s\n\n| %s |\n|%s\n", title, strings.Join(head, " | "), strings.Repeat("---|", len(head)))
+
 	for _, t := range trials {
 		if t.run == nil {
 			continue
 		}
+
 		cells := []string{t.label()}
 		for _, c := range columns {
 			if v := t.median(c.of); math.IsNaN(v) || v == 0 {

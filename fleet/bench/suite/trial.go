@@ -52,6 +52,7 @@ func (t *trial) median(of func(result) float64) float64 {
 	if t.failed || len(t.results) == 0 {
 		return math.NaN()
 	}
+
 	var values []float64
 	for _, r := range t.results {
 		values = append(values, of(r))
@@ -93,6 +94,7 @@ func (s *suite) once(ctx context.Context, t *trial) {
 	if t.run == nil || t.failed {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(t.timeout, trialTimeout)+time.Duration(s.seconds)*time.Second)
 	defer cancel()
 	r, err := t.run(ctx)
@@ -103,6 +105,7 @@ func (s *suite) once(ctx context.Context, t *trial) {
 		t.results = append(t.results, r)
 		return
 	}
+
 	t.failed = true
 	s.fail(t.name, err)
 	if !t.peer && s.cluster != nil {
@@ -148,6 +151,7 @@ func (s *suite) timed(load string) []string {
 
 func (s *suite) measure(ctx context.Context, processors int, program string, args []string) (result, error) {
 	fmt.Fprintf(s.stderr, "\n$ %s %s\n", filepath.Base(program), strings.Join(args, " "))
+
 	var out bytes.Buffer
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Env = slices.Concat(cmd.Environ(), limitCPUs(processors), []string{"SSL_CERT_FILE=" + filepath.Join(s.webTLS(), "ca.crt")})
@@ -155,6 +159,7 @@ func (s *suite) measure(ctx context.Context, processors int, program string, arg
 	if err := cmd.Run(); err != nil {
 		return result{}, fmt.Errorf("%s %s: %w", filepath.Base(program), args[0], err)
 	}
+
 	var r result
 	err := json.Unmarshal(out.Bytes(), &r)
 	return r, err

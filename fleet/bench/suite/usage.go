@@ -29,6 +29,7 @@ func (c *cluster) usage() (u coreUsage, _ error) {
 		if err != nil {
 			return u, fmt.Errorf("read the disk writes of %s: %w", p.Name, err)
 		}
+
 		u.cpu += used.CPU
 		u.written += written
 		if i == 0 {
@@ -55,19 +56,26 @@ func (c *cluster) settledUsage(ctx context.Context) (coreUsage, error) {
 		idleCPU   = interval / 10
 		idleBytes = 1 << 20
 	)
+
 	last, err := c.usage()
 	if err != nil {
 		return last, err
 	}
+
 	for {
 		if err := ledger.Wait(ctx, interval); err != nil {
 			return last, fmt.Errorf("wait until core is idle: %w", err)
 		}
-		now, err := c.usage()
-		if err != nil || now.cpu-last.cpu < idleCPU && now.written-last.written < idleBytes {
-			return now, err
+
+		current, err := c.usage()
+		if err != nil {
+			return current, err
 		}
-		last = now
+		isIdle := current.cpu-last.cpu < idleCPU && current.written-last.written < idleBytes
+		if isIdle {
+			return current, nil
+		}
+		last = current
 	}
 }
 
@@ -77,6 +85,7 @@ func (s *suite) startProfile(ctx context.Context, c *cluster, name string) (stop
 	if s.profiles == "" {
 		return func() error { return nil }
 	}
+
 	running, cancel := context.WithCancel(ctx)
 	done := make(chan error, 1)
 	go func() {
@@ -91,6 +100,7 @@ func (s *suite) startProfile(ctx context.Context, c *cluster, name string) (stop
 		}
 		done <- err
 	}()
+
 	return func() error {
 		cancel()
 		return <-done

@@ -45,18 +45,22 @@ func (c *cluster) startWebhook(t rig.T) *receiver {
 	r := &receiver{}
 	server := httptest.NewServer(r)
 	t.Cleanup(server.Close)
-	file := func(name, content string) string {
+
+	writeFile := func(name, content string) string {
 		path := filepath.Join(c.Dir, name)
 		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 			t.Fatalf("set up a webhook: %v", err)
 		}
 		return path
 	}
-	api, ops := rig.FreeAddress(t), rig.FreeAddress(t)
+
+	api := rig.FreeAddress(t)
+	ops := rig.FreeAddress(t)
 	rig.Launch(t, rig.NewProcess(t, "f1", c.Program, ops, "federation", "--core", c.Addresses[0], "--tls", c.FederationDir,
 		"--listen", api, "--ops-listen", ops, "--auth-keys", "EdDSA:"+c.PublicKeyFile,
-		"--webhooks-secret", file("webhooks.secret", rand.Text()+rand.Text()), "--webhooks-loopback"))
-	admin := file("admin.token", c.Sign(t, "bench", token.Claims{Admin: "admin"}))
+		"--webhooks-secret", writeFile("webhooks.secret", rand.Text()+rand.Text()), "--webhooks-loopback"))
+
+	admin := writeFile("admin.token", c.Sign(t, "bench", token.Claims{Admin: "admin"}))
 	rig.Eventually(t, t.Context(), "set a webhook", func() error { // a new cluster may not have reached its level yet
 		out, err := rig.CLI{Program: c.Program}.TryLocal(t, "webhook", "set", "bench", server.URL,
 			"--events", "message.published", "--api", "http://"+api, "--token-file", admin)

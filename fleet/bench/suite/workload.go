@@ -41,30 +41,33 @@ type testbed struct {
 func (s *suite) startTestbed(ctx context.Context, on setup, w workload) (*testbed, error) {
 	ctx, cancel := context.WithTimeout(ctx, passTimeout)
 	defer cancel()
+
 	on.retain = w.retain
 	c, err := s.startCluster(ctx, on)
 	if err != nil {
 		return nil, err
 	}
-	b := &testbed{cluster: c, workload: w}
-	starting, stop := context.WithTimeout(ctx, startTimeout)
+
+	bed := &testbed{cluster: c, workload: w}
+	startCtx, stop := context.WithTimeout(ctx, startTimeout)
 	defer stop()
-	err = c.scope.Do(starting, func(t rig.T) {
+	err = c.scope.Do(startCtx, func(t rig.T) {
 		if w.webhook {
-			b.receiver = c.startWebhook(t)
+			bed.receiver = c.startWebhook(t)
 		}
-		b.sender = c.newSender(t, "bench-", w.rooms)
+		bed.sender = c.newSender(t, "bench-", w.rooms)
 	})
+
 	if err == nil && w.retain > 0 {
 		fmt.Fprintf(s.stderr, "%s: filling %s with %s each\n", w.name, count(w.rooms, "room"), count(w.retain, "message"))
-		err = b.send(ctx, w.rooms*w.retain)
+		err = bed.send(ctx, w.rooms*w.retain)
 	}
 	if err != nil {
 		err = fmt.Errorf("%w\n%s", err, c.lastLines())
 		c.scope.Close()
 		return nil, err
 	}
-	return b, nil
+	return bed, nil
 }
 
 // stopAll stops the testbeds that have started, and clears the list.
@@ -81,6 +84,7 @@ func (b *testbed) send(ctx context.Context, n int) error {
 	if err := b.sender.burst(ctx, n); err != nil {
 		return err
 	}
+
 	if b.receiver != nil {
 		return b.receiver.await(ctx, b.sender.sent)
 	}
@@ -95,6 +99,7 @@ func (b *testbed) send(ctx context.Context, n int) error {
 func (s *suite) measureTestbed(ctx context.Context, b *testbed) (r result, err error) {
 	ctx, cancel := context.WithTimeout(ctx, passTimeout)
 	defer cancel()
+
 	if err := ledger.Wait(ctx, time.Until(b.readyAt)); err != nil {
 		return r, err
 	}
@@ -102,8 +107,10 @@ func (s *suite) measureTestbed(ctx context.Context, b *testbed) (r result, err e
 	if err != nil {
 		return r, err
 	}
+
 	stopProfile := s.startProfile(ctx, b.cluster, b.name)
 	defer func() { err = errors.Join(err, stopProfile()) }()
+
 	b.sender.latency = ledger.NewLatency()
 	began := time.Now()
 	if err := b.send(ctx, b.messages); err != nil {
@@ -114,11 +121,14 @@ func (s *suite) measureTestbed(ctx context.Context, b *testbed) (r result, err e
 	if err != nil {
 		return r, err
 	}
-	n := float64(b.messages)
-	r.Ack, r.AckedPerSecond = b.sender.latency.Summary(), n/r.Seconds
-	r.CPUPerAck = (after.cpu - before.cpu).Seconds() * 1e6 / n
-	r.leaderCPUPerAck = (after.leaderCPU - before.leaderCPU).Seconds() * 1e6 / n
-	r.writtenPerAck = float64(after.written-before.written) / float64(len(b.Cores)) / n
+
+	messages := float64(b.messages)
+	r.Ack = b.sender.latency.Summary()
+	r.AckedPerSecond = messages / r.Seconds
+	r.CPUPerAck = (after.cpu - before.cpu).Seconds() * 1e6 / messages
+	r.leaderCPUPerAck = (after.leaderCPU - before.leaderCPU).Seconds() * 1e6 / messages
+	r.writtenPerAck = float64(after.written-before.written) / float64(len(b.Cores)) / messages
+
 	fmt.Fprintf(s.stderr, "%s: %.1f CPU-µs (leader %.1f) and %.0f B a message, in %.0f s\n",
 		b.name, r.CPUPerAck, r.leaderCPUPerAck, r.writtenPerAck, r.Seconds)
 	return r, nil

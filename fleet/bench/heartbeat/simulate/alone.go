@@ -81,6 +81,7 @@ func (r Rule) connections(n *network, t idle.Transport) (main, side rule) {
 	case r.Mars:
 		return newMars(n), nil
 	}
+
 	l := &learnt{net: n, rand: n.rand, rules: heartbeat.RulesFor(t, false, r.Floor, r.Cap), classes: heartbeat.NewClasses(1)}
 	if !r.SideFlow {
 		return l, nil
@@ -108,40 +109,45 @@ type Alone struct {
 
 // Alone simulates clients that are idle for the whole span.
 func (o *Options) Alone(t idle.Transport, nat NAT, rule Rule) Alone {
-	a := Alone{MinLeft: 1}
-	var right []int
-	var after []time.Duration
+	result := Alone{MinLeft: 1}
+	var beatsToConverge []int
+	var timesToConverge []time.Duration
 	for i := range o.Clients {
 		r := o.random(i)
 		n := &network{nat: nat, quic: t == idle.QUIC, loss: o.Loss, timeout: o.timeouts(t).draw(r), rand: r}
-		y := &tally{longest: min(n.timeout, rule.longest())}
+		counts := &tally{longest: min(n.timeout, rule.longest())}
+
 		var q queue
 		main, side := rule.connections(n, t)
-		q.begin(&actor{rule: main, tally: y})
+		q.begin(&actor{rule: main, tally: counts})
 		if side != nil {
-			q.begin(&actor{rule: side, tally: y, side: true})
+			q.begin(&actor{rule: side, tally: counts, side: true})
 		}
 		q.play(o.Span)
-		a.Beats += float64(y.beats)
-		a.Dark += y.dark.Seconds()
-		a.Deaths += float64(y.deaths)
-		a.Revived += float64(y.revived)
-		a.Wrong += float64(y.wrong)
-		if y.right > 0 {
-			right, after = append(right, y.right), append(after, y.rightAfter)
+
+		result.Beats += float64(counts.beats)
+		result.Dark += counts.dark.Seconds()
+		result.Deaths += float64(counts.deaths)
+		result.Revived += float64(counts.revived)
+		result.Wrong += float64(counts.wrong)
+		if counts.right > 0 {
+			beatsToConverge = append(beatsToConverge, counts.right)
+			timesToConverge = append(timesToConverge, counts.rightAfter)
 		}
 		if l, ok := main.(*learnt); ok {
-			a.MinLeft = min(a.MinLeft, l.minLeft)
+			result.MinLeft = min(result.MinLeft, l.minLeft)
 		}
 	}
-	all := float64(o.Clients) * o.Span.Hours()
-	a.Beats /= all
-	a.Dark /= all * time.Hour.Seconds()
-	for _, count := range []*float64{&a.Deaths, &a.Revived, &a.Wrong} {
-		*count *= 24 / all
+
+	clientHours := float64(o.Clients) * o.Span.Hours()
+	result.Beats /= clientHours
+	result.Dark /= clientHours * time.Hour.Seconds()
+	for _, count := range []*float64{&result.Deaths, &result.Revived, &result.Wrong} {
+		*count *= 24 / clientHours
 	}
-	a.Right = float64(len(right)) / float64(o.Clients)
-	a.RightBeats = [2]int{quantile(right, .5), quantile(right, .9)}
-	a.RightAfter = [2]time.Duration{quantile(after, .5), quantile(after, .9)}
-	return a
+
+	result.Right = float64(len(beatsToConverge)) / float64(o.Clients)
+	result.RightBeats = [2]int{quantile(beatsToConverge, .5), quantile(beatsToConverge, .9)}
+	result.RightAfter = [2]time.Duration{quantile(timesToConverge, .5), quantile(timesToConverge, .9)}
+	return result
 }

@@ -60,6 +60,7 @@ func (o *Options) Audience(ctx context.Context, rule Rule) (Audience, error) {
 	for _, pause := range roomPauses {
 		a.Groups = append(a.Groups, Usage{Group: fmt.Sprintf("a message every %v s", pause.Seconds())})
 	}
+
 	for first := 0; first < o.Clients; first += neighbours {
 		if err := ctx.Err(); err != nil {
 			return a, err
@@ -68,10 +69,13 @@ func (o *Options) Audience(ctx context.Context, rule Rule) (Audience, error) {
 			return a, err
 		}
 	}
+
 	for i := range a.Groups {
 		if u := &a.Groups[i]; u.seconds > 0 {
 			hours := u.seconds / time.Hour.Seconds()
-			u.Beats, u.WakeUps, u.Dark = u.Beats/hours, u.WakeUps/hours, u.Dark/u.seconds
+			u.Beats /= hours
+			u.WakeUps /= hours
+			u.Dark /= u.seconds
 		}
 	}
 	return a, nil
@@ -84,26 +88,33 @@ func (o *Options) playNeighbours(a *Audience, rule Rule, first int) error {
 	for i := range networks {
 		networks[i] = network{nat: NAT(r.IntN(int(nats))), timeout: o.TCP.draw(r)}
 	}
+
 	edge, err := startEdge(rule, r)
 	if err != nil {
 		return err
 	}
 	defer edge.Close()
+
 	var phones []*phone
 	for i := first; i < min(first+neighbours, o.Clients); i++ {
 		p := &phone{rand: o.random(i), networks: &networks, habit: habitOf[i%len(habitOf)], room: i % len(roomPauses), state: gone}
-		p.on, p.changeAt, p.switchAt = p.rand.IntN(2), p.after(10*time.Minute), p.after(switchEvery)
+		p.on = p.rand.IntN(2)
+		p.changeAt = p.after(10 * time.Minute)
+		p.switchAt = p.after(switchEvery)
 		p.keeper = &clientKeeper{phone: p, every: rule.Every, mars: [2]*mars{newMars(&networks[0]), newMars(&networks[1])}}
 		if rule.Every == 0 && !rule.Mars {
 			p.keeper = &edgeKeeper{phone: p, edge: edge, user: fmt.Sprint(i), result: a}
 		}
 		phones = append(phones, p)
 	}
+
 	for range min(o.Span, audienceSpan) / time.Second {
 		for _, p := range phones {
 			p.step()
 		}
 	}
+
+	// Each phone counts in three groups: all phones, its habit, and its room.
 	for _, p := range phones {
 		a.Connections += p.connections
 		for _, group := range []int{0, 1 + p.habit, 1 + len(habits) + p.room} {

@@ -33,17 +33,24 @@ const (
 // bars compares the results for one floor with the required ones.
 func (o *Options) bars(r *Report, f *Floor) []Bar {
 	const long, short = heartbeat.DefaultCap, shortCap
-	inBand, inBandShort := find(r.TCP, f.Floor, long, false), find(r.TCP, f.Floor, short, false)
-	side, sideShort := find(r.TCP, f.Floor, long, true), find(r.TCP, f.Floor, short, true)
+	inBand := find(r.TCP, f.Floor, long, false)
+	inBandShort := find(r.TCP, f.Floor, short, false)
+	side := find(r.TCP, f.Floor, long, true)
+	sideShort := find(r.TCP, f.Floor, short, true)
 	quic := find(r.QUIC, heartbeat.DefaultFloor, heartbeat.QUICCap, false)
 	quicSide := find(r.QUIC, heartbeat.DefaultFloor, heartbeat.QUICCap, true)
+
 	clean := *o
 	clean.Loss = 0
 	noLoss := clean.Alone(idle.TCP, Silent, Rule{Floor: f.Floor, Cap: max(long, f.Floor)})
-	wrong, left := 0.0, 1.0
+
+	maxWrong := 0.0
+	minLeft := 1.0
 	for _, a := range inBand {
-		wrong, left = max(wrong, a.Wrong), min(left, a.MinLeft)
+		maxWrong = max(maxWrong, a.Wrong)
+		minLeft = min(minLeft, a.MinLeft)
 	}
+
 	return []Bar{
 		{Name: "alone: beats until within 10 %, median", Got: float64(inBand[0].RightBeats[0]), Limit: 6},
 		{Name: "alone: beats until within 10 %, 90th percentile", Got: float64(inBand[0].RightBeats[1]), Limit: 8},
@@ -59,8 +66,8 @@ func (o *Options) bars(r *Report, f *Floor) []Bar {
 		{Name: "beats per hour, cap 580 s, side flow", Got: sideShort[0].Beats, Limit: 11},
 		{Name: "beats per hour, QUIC", Got: max(quic[0].Beats, quicSide[0].Beats), Limit: 65},
 		{Name: "false disconnects per client per day, without loss", Got: noLoss.Wrong, Limit: 0},
-		{Name: "false disconnects per client per day, with loss", Got: wrong, Limit: 1.2},
-		{Name: "share of a proven interval left after them", Unit: "%", Got: 100 * left, Limit: 90, IsMin: true},
+		{Name: "false disconnects per client per day, with loss", Got: maxWrong, Limit: 1.2},
+		{Name: "share of a proven interval left after them", Unit: "%", Got: 100 * minLeft, Limit: 90, IsMin: true},
 		{Name: "timeout falls to a quarter: disconnects alone, maximum", Got: float64(f.FallAlone.Deaths[2]), Limit: 10},
 		{Name: "recovered alone, longest", Unit: "min", Got: f.FallAlone.Recovered[2].Minutes(), Limit: 70},
 		{Name: "disconnects of a follower, maximum", Got: float64(f.FallMembers.Deaths[2]), Limit: 2},

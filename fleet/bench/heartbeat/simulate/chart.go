@@ -26,20 +26,26 @@ func (o *Options) chart(r *Report) (p plot.HeartbeatData) {
 		{"Mars", func(r Rule) bool { return r.Mars }, Rule{Mars: true}},
 		{"fixed", func(r Rule) bool { return r.Every > 0 }, Rule{Every: 270 * time.Second}},
 	}
+
 	for _, g := range groups {
 		var beats, unreachable []float64
 		for _, l := range r.TCP {
 			if g.fits(l.rule) {
-				beats, unreachable = append(beats, l.NATs[0].Beats), append(unreachable, dark(l.NATs))
+				beats = append(beats, l.NATs[0].Beats)
+				unreachable = append(unreachable, dark(l.NATs))
 			}
 		}
+
 		var hours, seconds []float64
 		if g.shown != (Rule{}) {
 			hours, seconds = o.search(g.shown)
 		}
+
 		p.Names = append(p.Names, g.name)
-		p.Hours, p.Seconds = append(p.Hours, hours), append(p.Seconds, seconds)
-		p.Beats, p.Dark = append(p.Beats, beats), append(p.Dark, unreachable)
+		p.Hours = append(p.Hours, hours)
+		p.Seconds = append(p.Seconds, seconds)
+		p.Beats = append(p.Beats, beats)
+		p.Dark = append(p.Dark, unreachable)
 	}
 	return p
 }
@@ -51,7 +57,8 @@ func (o *Options) search(r Rule) (hours, seconds []float64) {
 	for now := time.Duration(0); now < shownSpan; {
 		s := rule.idle(now)
 		now += s.lasts
-		hours, seconds = append(hours, now.Hours()), append(seconds, s.length.Seconds())
+		hours = append(hours, now.Hours())
+		seconds = append(seconds, s.length.Seconds())
 		rule.done(now, s)
 	}
 	return hours, seconds

@@ -46,12 +46,14 @@ func (o *options) Validate() (err error) {
 	case len(o.Floor) == 0:
 		return errors.New("--floor: give at least one duration, such as 25s")
 	}
+
 	if o.run.TCP, err = ParseTimeouts(o.TCP); err != nil {
 		return fmt.Errorf("--tcp: %w", err)
 	}
 	if o.run.QUIC, err = ParseTimeouts(o.QUIC); err != nil {
 		return fmt.Errorf("--quic: %w", err)
 	}
+
 	o.floors = nil
 	for _, text := range o.Floor {
 		d, err := time.ParseDuration(text)

@@ -43,11 +43,17 @@ func (k *edgeKeeper) time() time.Time { return origin.Add(k.now) }
 
 func (k *edgeKeeper) connect() {
 	k.end(monitor.Abandoned)
+
 	hello := &wire.HeartbeatHello{Background: k.state == hidden, Memory: k.policy.GetMemory(), Lost: k.report()}
 	s := &edgeSession{network: byte(k.on), visitAt: k.time()}
 	s.beat.Init(k.edge, s, false, steady.Nano(k.time()))
 	s.beat.Begin(&wire.Connect{Heartbeat: hello}, monitor.Client{User: k.user, Source: k.user, Resumes: k.id}, neighbours, k.time())
-	k.session, k.id, k.policy, k.lost = s, strconv.Itoa(k.connections), s.beat.Policy(k.time()), ""
+
+	k.session = s
+	k.id = strconv.Itoa(k.connections)
+	k.policy = s.beat.Policy(k.time())
+	k.lost = ""
+
 	saved := heartbeat.Saved{Dead: fromMS(k.policy.GetMemory().GetDeadMs()), State: k.policy.GetMemory().GetState()}
 	if saved.Dead > 0 && !saved.Guessed() && saved.Dead < k.networks[k.on].timeout*9/10 {
 		k.result.FalseLimits++
@@ -59,11 +65,13 @@ func (k *edgeKeeper) report() *wire.HeartbeatLoss {
 	if k.lost != "" {
 		return lost
 	}
+
 	quiet := uint32((k.now - k.last).Milliseconds())
 	if k.policy == nil || quiet < k.policy.GetCutMs() {
 		return nil
 	}
-	lost.How, lost.IntervalMs = "closed", min(quiet, lost.GetIntervalMs())
+	lost.How = "closed"
+	lost.IntervalMs = min(quiet, lost.GetIntervalMs())
 	return lost
 }
 
@@ -79,7 +87,9 @@ func (k *edgeKeeper) changed() {
 	switch {
 	case k.state == gone:
 		k.end(monitor.Closed)
-		k.policy, k.id, k.lost = nil, "", ""
+		k.policy = nil
+		k.id = ""
+		k.lost = ""
 	case k.state == locked:
 		k.end(monitor.Broken)
 	case k.connected:
@@ -102,9 +112,11 @@ func (k *edgeKeeper) say() ending {
 }
 
 func (k *edgeKeeper) tick(message bool) {
+	// The phone pings when its watchdog expires.
 	if k.now-k.last >= fromMS(k.policy.GetWatchdogMs()) {
 		k.usage.Beats++
-		switch end := k.say(); {
+		end := k.say()
+		switch {
 		case k.connected:
 			k.session.beat.Pinged(k.time())
 		case end == expired:
@@ -113,7 +125,10 @@ func (k *edgeKeeper) tick(message bool) {
 			k.lost = "reset"
 		}
 	}
-	s, now := k.session, k.time()
+
+	// Then the edge takes its turn.
+	s := k.session
+	now := k.time()
 	if s == nil {
 		return
 	}
@@ -123,6 +138,7 @@ func (k *edgeKeeper) tick(message bool) {
 	if !now.Before(s.visitAt) {
 		s.visitAt = s.beat.Visit(now)
 	}
+
 	for len(s.frames) > 0 {
 		f := s.frames[0]
 		s.frames = s.frames[1:]
@@ -131,6 +147,7 @@ func (k *edgeKeeper) tick(message bool) {
 			k.receive(f)
 		}
 	}
+
 	if s.ended {
 		k.end(monitor.Closed)
 	}
@@ -143,8 +160,11 @@ func (k *edgeKeeper) receive(f *wire.ServerFrame) {
 		k.policy = f.GetHeartbeatPolicy()
 		return
 	}
+
 	k.usage.Beats++
-	k.policy.IntervalMs, k.policy.WatchdogMs, k.policy.Memory = b.GetIntervalMs(), b.GetWatchdogMs(), b.GetMemory()
+	k.policy.IntervalMs = b.GetIntervalMs()
+	k.policy.WatchdogMs = b.GetWatchdogMs()
+	k.policy.Memory = b.GetMemory()
 	k.say()
 	k.session.beat.Acked(&wire.HeartbeatAck{Seq: b.GetSeq()}, k.time())
 }

@@ -30,46 +30,53 @@ func (o *Options) Fall(rules heartbeat.Rules, together bool) Fall {
 	var q queue
 	classes := heartbeat.NewClasses(0)
 	r := rand.New(rand.NewPCG(o.Seed, 1))
-	all := make([]*actor, fallClass)
+	actors := make([]*actor, fallClass)
 	alarm := func(now time.Duration) {
-		for _, a := range all {
+		for _, a := range actors {
 			q.hurry(a, now+time.Duration(r.Int64N(int64(visitEvery))))
 		}
 	}
-	for i := range all {
+
+	for i := range actors {
 		if !together {
 			classes = heartbeat.NewClasses(0)
 		}
-		own := o.random(i)
-		alike := 1 - alike + 2*alike*own.Float64()
-		net := &network{loss: o.Loss, timeout: time.Duration(alike * float64(fallFrom)), changed: fallAt, then: time.Duration(alike * float64(fallTo)), rand: own}
-		l := &learnt{net: net, rand: own, rules: rules, classes: classes, user: own.Uint64(), alarm: alarm, joins: time.Duration(own.Int64N(int64(fallAt / 2)))}
-		all[i] = &actor{rule: l, tally: &tally{}}
-		q.begin(all[i])
+
+		random := o.random(i)
+		factor := 1 - alike + 2*alike*random.Float64()
+		net := &network{loss: o.Loss, timeout: time.Duration(factor * float64(fallFrom)), changed: fallAt, then: time.Duration(factor * float64(fallTo)), rand: random}
+		l := &learnt{net: net, rand: random, rules: rules, classes: classes, user: random.Uint64(), alarm: alarm, joins: time.Duration(random.Int64N(int64(fallAt / 2)))}
+		actors[i] = &actor{rule: l, tally: &tally{}}
+		q.begin(actors[i])
 	}
+
+	// The clients first learn the old timeout. What they lose meanwhile does not count.
 	q.play(fallAt)
-	before := make([]time.Duration, len(all))
-	for i, a := range all {
-		before[i] = a.tally.dark
+	darkBefore := make([]time.Duration, len(actors))
+	for i, a := range actors {
+		darkBefore[i] = a.tally.dark
 		a.tally.failures = nil
 	}
+
 	q.play(fallAt + fallWatch)
 	var deaths []int
 	var recovered, dark []time.Duration
-	for i, a := range all {
+	for i, a := range actors {
 		if l, ok := a.rule.(*learnt); ok && together && l.tracker.Prober() {
 			continue
 		}
-		f := a.tally.failures
-		deaths = append(deaths, len(f))
-		dark = append(dark, a.tally.dark-before[i])
-		if len(f) > 0 {
-			recovered = append(recovered, f[len(f)-1]-f[0])
+
+		failures := a.tally.failures
+		deaths = append(deaths, len(failures))
+		dark = append(dark, a.tally.dark-darkBefore[i])
+		if len(failures) > 0 {
+			recovered = append(recovered, failures[len(failures)-1]-failures[0])
 		}
 	}
 	return Fall{three(deaths), three(recovered), three(dark)}
 }
 
+// three returns the median, the 90th percentile and the maximum.
 func three[T int | time.Duration](v []T) [3]T {
 	return [3]T{quantile(v, .5), quantile(v, .9), quantile(v, 1)}
 }

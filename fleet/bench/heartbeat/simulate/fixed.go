@@ -57,38 +57,50 @@ func (m *mars) idle(now time.Duration) silence {
 }
 
 func (m *mars) done(now time.Duration, s silence) {
-	ok := s.ending == answered || s.ending == revived // the client cannot distinguish the two
-	if ok {
+	gotAnswer := s.ending == answered || s.ending == revived // the client cannot distinguish the two
+	if gotAnswer {
 		m.first++
 	}
-	enough := m.first >= marsFirst
-	if !ok {
+	pastFirstBeats := m.first >= marsFirst
+	if !gotAnswer {
 		m.first = 0
 	}
-	if !enough {
+	if !pastFirstBeats {
 		return
 	}
-	if ok {
-		m.ok, m.bad = m.ok+1, 0
+
+	if gotAnswer {
+		m.ok++
+		m.bad = 0
 	} else {
 		m.bad++
 	}
+
 	switch {
-	case ok && m.stable:
+	case gotAnswer && m.stable:
+		// After a week, the search starts again.
 		if m.interval < marsMax && now-m.changed >= marsAge {
-			m.interval, m.ok, m.bad, m.stable = min(m.interval+marsMargin, marsMax), 0, 0, false
+			m.interval = min(m.interval+marsMargin, marsMax)
+			m.ok = 0
+			m.bad = 0
+			m.stable = false
 		}
 	case m.last != m.interval:
-	case ok && m.ok >= marsAnswered:
-		m.ok, m.changed = 0, now
+	case gotAnswer && m.ok >= marsAnswered:
+		m.ok = 0
+		m.changed = now
 		m.stable = m.interval >= marsMax
 		m.interval = min(m.interval+marsStep, marsMax)
-	case !ok && m.last > marsMin && m.bad >= marsFailed:
+	case !gotAnswer && m.last > marsMin && m.bad >= marsFailed:
+		// A search steps back and settles. An interval that had settled starts again from the minimum.
 		m.interval -= marsStep + marsMargin
 		if m.stable {
 			m.interval = marsMin
 		}
 		m.interval = max(m.interval, marsMin)
-		m.stable, m.ok, m.bad, m.changed = !m.stable, 0, 0, now
+		m.stable = !m.stable
+		m.ok = 0
+		m.bad = 0
+		m.changed = now
 	}
 }

@@ -13,26 +13,31 @@ func (o *Options) Herd(clients int, interval time.Duration, spread bool) float64
 	rules := heartbeat.Rules{Floor: interval, Cap: interval}
 	var stagger heartbeat.Stagger
 	beats := make([]int, int(interval/time.Second)+1)
+
 	for i := range clients {
 		now := time.Duration(i) * time.Second / time.Duration(clients)
 		at := origin.Add(now)
-		l := heartbeat.Begin(rules, heartbeat.Estimate{}, heartbeat.Saved{}, false, at)
+		tracker := heartbeat.Begin(rules, heartbeat.Estimate{}, heartbeat.Saved{}, false, at)
 		phase := 1.0
 		if spread {
 			phase = stagger.Phase(at, i)
 		}
-		next := l.Plan(rules, heartbeat.Estimate{}, at, r.Float64())
-		for now += time.Duration(phase * float64(next)); now < interval; {
+
+		next := tracker.Plan(rules, heartbeat.Estimate{}, at, r.Float64())
+		now += time.Duration(phase * float64(next))
+		for now < interval {
 			beats[now/time.Second]++
-			l.Sent(next)
-			next = l.Plan(rules, heartbeat.Estimate{}, origin.Add(now), r.Float64())
-			l.Acked(rules, 0, origin.Add(now))
+			tracker.Sent(next)
+			next = tracker.Plan(rules, heartbeat.Estimate{}, origin.Add(now), r.Float64())
+			tracker.Acked(rules, 0, origin.Add(now))
 			now += next
 		}
 	}
+
 	peak, sum := 0, 0
 	for _, n := range beats[:len(beats)-1] {
-		peak, sum = max(peak, n), sum+n
+		peak = max(peak, n)
+		sum += n
 	}
 	return float64(peak) * float64(len(beats)-1) / float64(sum)
 }

@@ -40,31 +40,33 @@ const never = 1000 * 24 * time.Hour
 // connect starts a connection. f is the failure of the previous one, if it failed.
 func (l *learnt) connect(now time.Duration, f heartbeat.Failure) {
 	at := origin.Add(now)
-	e, prober := l.classes.Join(l.class, l.rules.CanProbe(l.mode) && !l.saved.Apart(), at, l.rand.Float64())
-	l.tracker = heartbeat.Begin(l.rules, e, l.saved, prober, at)
+	classEstimate, prober := l.classes.Join(l.class, l.rules.CanProbe(l.mode) && !l.saved.Apart(), at, l.rand.Float64())
+	l.tracker = heartbeat.Begin(l.rules, classEstimate, l.saved, prober, at)
 	l.tracker.SetMode(l.mode)
+
 	if f != (heartbeat.Failure{}) {
-		_, o := l.tracker.Failed(l.rules, f, at)
-		l.observe(o, at)
+		_, observation := l.tracker.Failed(l.rules, f, at)
+		l.observe(observation, at)
 	}
-	l.plan(at, e)
+	l.plan(at, classEstimate)
 }
 
 func (l *learnt) estimate(at time.Time) heartbeat.Estimate {
 	return l.classes.Estimate(l.class, l.tracker.Candidate(l.rules), at)
 }
 
-func (l *learnt) observe(o heartbeat.Observation, at time.Time) {
-	if l.classes.Observe(l.class, l.user, o, at) && l.alarm != nil {
+func (l *learnt) observe(observation heartbeat.Observation, at time.Time) {
+	if l.classes.Observe(l.class, l.user, observation, at) && l.alarm != nil {
 		l.alarm(at.Sub(origin))
 	}
 }
 
 // plan sets the client's next interval and watchdog.
-func (l *learnt) plan(at time.Time, e heartbeat.Estimate) {
-	l.interval = l.tracker.Plan(l.rules, e, at, l.rand.Float64())
+func (l *learnt) plan(at time.Time, classEstimate heartbeat.Estimate) {
+	l.interval = l.tracker.Plan(l.rules, classEstimate, at, l.rand.Float64())
 	l.watchdog = l.tracker.Watchdog()
 	l.saved = l.tracker.Saved(l.rules, at)
+
 	l.best = max(l.best, l.saved.Proven)
 	if left := float64(l.saved.Proven) / float64(l.best); l.minLeft == 0 || left < l.minLeft {
 		l.minLeft = left
@@ -80,7 +82,8 @@ func (l *learnt) idle(now time.Duration) silence {
 		l.connect(now, heartbeat.Failure{})
 	case l.leaves > 0 && now >= l.leaves:
 		l.classes.Leave(l.class, origin.Add(now))
-		l.joined, l.joins = false, never
+		l.joined = false
+		l.joins = never
 		return silence{lasts: never}
 	}
 	return l.net.serverBeats(now, l.interval, l.tracker.Repeat(), l.watchdog)
@@ -90,6 +93,7 @@ func (l *learnt) done(now time.Duration, s silence) {
 	if !l.joined {
 		return
 	}
+
 	at := origin.Add(now)
 	switch s.ending {
 	case answered:
@@ -127,7 +131,8 @@ const rest = 10 * time.Minute
 
 func (p *probing) idle(now time.Duration) silence {
 	var ok bool
-	if p.tries, ok = p.tracker.Probe(p.rules, origin.Add(now)); !ok {
+	p.tries, ok = p.tracker.Probe(p.rules, origin.Add(now))
+	if !ok {
 		p.tries = 0
 		return silence{lasts: rest}
 	}

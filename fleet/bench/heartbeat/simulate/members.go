@@ -40,43 +40,46 @@ type Members struct {
 
 // Members simulates clients that join their classes one after the other.
 func (o *Options) Members(t idle.Transport, rules heartbeat.Rules) (m Members) {
-	n := 0.0
+	counted := 0.0
 	for c := range classCount {
 		r := rand.New(rand.NewPCG(o.Seed, uint64(c)))
 		timeout := o.timeouts(t).draw(r)
 		classes := heartbeat.NewClasses(0)
+
 		var q queue
-		var known []*actor
+		var latecomers []*actor
 		for i := range classSize {
-			own := rand.New(rand.NewPCG(o.Seed, uint64(classSize*(c+1)+i)))
-			net := &network{quic: t == idle.QUIC, loss: o.Loss, timeout: memberTimeout(own, timeout, o.timeouts(t)), rand: own}
-			joins := time.Duration(float64(joinEvery) * (float64(i) + own.Float64()))
+			memberRand := rand.New(rand.NewPCG(o.Seed, uint64(classSize*(c+1)+i)))
+			net := &network{quic: t == idle.QUIC, loss: o.Loss, timeout: memberTimeout(memberRand, timeout, o.timeouts(t)), rand: memberRand}
+			joins := time.Duration(float64(joinEvery) * (float64(i) + memberRand.Float64()))
 			a := &actor{
-				rule:  &learnt{net: net, rand: own, rules: rules, classes: classes, user: own.Uint64(), joins: joins, leaves: joins + memberStays},
+				rule:  &learnt{net: net, rand: memberRand, rules: rules, classes: classes, user: memberRand.Uint64(), joins: joins, leaves: joins + memberStays},
 				tally: &tally{began: joins, longest: min(net.timeout, rules.Cap)},
 			}
 			q.begin(a)
 			if i >= newcomers {
-				known = append(known, a)
+				latecomers = append(latecomers, a)
 			}
 		}
+
 		q.play(joinEvery*classSize + memberStays)
-		for _, a := range known {
-			y := a.tally
-			n++
-			if y.near(y.first) {
+		for _, a := range latecomers {
+			counts := a.tally
+			counted++
+			if counts.near(counts.first) {
 				m.RightAtOnce++
 			}
-			m.Dark += y.dark.Hours() / memberStays.Hours()
-			m.Deaths += float64(y.deaths+y.revived) * 24 / memberStays.Hours()
-			m.Beats += float64(y.beats) / memberStays.Hours()
+			m.Dark += counts.dark.Hours() / memberStays.Hours()
+			m.Deaths += float64(counts.deaths+counts.revived) * 24 / memberStays.Hours()
+			m.Beats += float64(counts.beats) / memberStays.Hours()
 			if l, ok := a.rule.(*learnt); ok && l.tracker.Prober() {
 				m.Probers++
 			}
 		}
 	}
+
 	for _, sum := range []*float64{&m.RightAtOnce, &m.Dark, &m.Deaths, &m.Beats, &m.Probers} {
-		*sum /= n
+		*sum /= counted
 	}
 	return m
 }

@@ -44,21 +44,27 @@ func ParseTimeouts(text string) (t Timeouts, err error) {
 	var sum float64
 	for part := range strings.SplitSeq(text, ",") {
 		share, span, _ := strings.Cut(strings.TrimSpace(part), "%")
-		from, to, ok := strings.Cut(strings.TrimSpace(span), "-")
+		from, to, isRange := strings.Cut(strings.TrimSpace(span), "-")
+
 		s := Span{}
-		var err1, err2, err3 error
-		s.Share, err1 = strconv.ParseFloat(share, 64)
-		s.From, err2 = time.ParseDuration(from)
+		var shareErr, fromErr, toErr error
+		s.Share, shareErr = strconv.ParseFloat(share, 64)
+		s.From, fromErr = time.ParseDuration(from)
 		s.To = s.From
-		if ok {
-			s.To, err3 = time.ParseDuration(to)
+		if isRange {
+			s.To, toErr = time.ParseDuration(to)
 		}
-		if err1 != nil || err2 != nil || err3 != nil || !(s.Share > 0) || s.From < time.Second || s.To < s.From || s.To > maxTimeout {
+
+		parsed := shareErr == nil && fromErr == nil && toErr == nil
+		inRange := s.Share > 0 && s.From >= time.Second && s.To >= s.From && s.To <= maxTimeout
+		if !parsed || !inRange {
 			return nil, fmt.Errorf("timeouts %.60q: use a share and a range, such as 30%% 60s-300s, between 1s and %v", part, maxTimeout)
 		}
+
 		sum += s.Share
 		t = append(t, s)
 	}
+
 	if math.Abs(sum-100) > 0.01 {
 		return nil, fmt.Errorf("timeouts %.60q: the shares add up to %.4g %%, not to 100 %%", text, sum)
 	}
@@ -179,22 +185,32 @@ func (n *network) serverBeats(now, length, repeat, watchdog time.Duration) silen
 	case n.keepAlive > 0 && n.keepAlive < memory:
 		memory = never
 	}
+
+	// While the network has the connection, the heartbeat, its repetition or the client's ping can end the silence.
 	if length < memory {
 		if !n.lost() {
 			return s
 		}
+
 		s.beats++
 		if length+repeat < memory && !n.lost() {
-			s.lasts, s.dark = length+repeat, repeat
+			s.lasts = length + repeat
+			s.dark = repeat
 			return s
 		}
 		if watchdog < memory {
-			s.lasts, s.dark, s.ending = watchdog, watchdog-length, missed
+			s.lasts = watchdog
+			s.dark = watchdog - length
+			s.ending = missed
 			return s
 		}
 	}
+
+	// The network has dropped the connection, and the client's ping finds that out.
 	end, takes := n.ping()
-	s.beats, s.ending, s.lasts = 2, end, max(watchdog, length)+takes
+	s.beats = 2
+	s.ending = end
+	s.lasts = max(watchdog, length) + takes
 	s.dark = s.lasts - min(memory, length)
 	return s
 }
@@ -206,9 +222,12 @@ func (n *network) clientBeats(now, length time.Duration) silence {
 	switch {
 	case length >= memory:
 		end, takes := n.ping()
-		s.ending, s.lasts, s.dark = end, length+takes, length+takes-memory
+		s.ending = end
+		s.lasts = length + takes
+		s.dark = length + takes - memory
 	case n.lost():
-		s.ending, s.dark = broken, pingTimeout+reconnect
+		s.ending = broken
+		s.dark = pingTimeout + reconnect
 		s.lasts += s.dark
 	}
 	return s

@@ -52,12 +52,15 @@ type guest struct {
 
 // join adds a client that connects within a minute.
 func (p *path) join(mode heartbeat.Mode, desktop bool) guest {
-	net, r := p.net, p.net.rand
+	net := p.net
+	r := p.net.rand
 	l := &learnt{net: &net, rand: r, rules: p.rules, mode: mode, classes: p.classes, user: r.Uint64()}
 	l.joins = p.now + 1 + time.Duration(r.Int64N(int64(time.Minute)))
 	if desktop {
-		net.keepAlive, l.rules = desktopKeepAlive, heartbeat.RulesFor(idle.WebSocket, true, p.rules.Floor, p.rules.Cap)
+		net.keepAlive = desktopKeepAlive
+		l.rules = heartbeat.RulesFor(idle.WebSocket, true, p.rules.Floor, p.rules.Cap)
 	}
+
 	g := guest{l, &tally{}}
 	p.q.begin(&actor{rule: l, tally: g.tally})
 	return g
@@ -76,7 +79,7 @@ func (p *path) play(d time.Duration) {
 	p.q.play(p.now)
 }
 
-// followersLose adds a crowd, and returns how many connections those of it lose that do not probe.
+// followersLose adds a crowd, and returns how many connections its members lose, without the probers.
 func (p *path) followersLose() (n int) {
 	all := p.crowd()
 	p.play(pathSteady)
@@ -90,7 +93,7 @@ func (p *path) followersLose() (n int) {
 
 // Paths simulates proxies and NATs with many limits. No heartbeat is lost by chance.
 func (o *Options) Paths(rules heartbeat.Rules) Paths {
-	all := Paths{Used: 1, Kept: 1}
+	result := Paths{Used: 1, Kept: 1}
 	for i := range max(o.Clients/clientsPerLimit, 1) {
 		r := rand.New(rand.NewPCG(o.Seed, uint64(i)))
 		lowest := rules.Floor * 101 / 100
@@ -100,14 +103,15 @@ func (o *Options) Paths(rules heartbeat.Rules) Paths {
 			n.rand = r
 			return &path{net: n, rules: rules, classes: heartbeat.NewClasses(0)}
 		}
-		all.proxy(open(network{proxy: true, timeout: limit}))
+
+		result.proxy(open(network{proxy: true, timeout: limit}))
 		falls := network{proxy: true, timeout: higher, changed: pathLearns, then: limit}
-		all.fall(open(falls), false)
-		all.fall(open(falls), true)
-		all.restart(open(network{proxy: true, timeout: higher, restart: spread(r, time.Minute, pathLearns/2)}))
-		all.nat(open(network{nat: NATs()[i%int(nats)], timeout: limit}))
+		result.fall(open(falls), false)
+		result.fall(open(falls), true)
+		result.restart(open(network{proxy: true, timeout: higher, restart: spread(r, time.Minute, pathLearns/2)}))
+		result.nat(open(network{nat: NATs()[i%int(nats)], timeout: limit}))
 	}
-	return all
+	return result
 }
 
 func (s *Paths) proxy(p *path) {
@@ -125,9 +129,12 @@ func (s *Paths) fall(p *path, crowded bool) {
 		all = append(all, p.crowd()...)
 	}
 	p.play(pathLearns / 2)
+
+	// The limit falls now, so only later failures count.
 	for _, g := range all {
 		g.failures = nil
 	}
+
 	p.play(pathLearns)
 	for _, g := range all {
 		s.Fall = max(s.Fall, len(g.failures))
@@ -149,6 +156,7 @@ func (s *Paths) nat(p *path) {
 	p.join(0, true)
 	p.join(heartbeat.Foreground, false)
 	p.play(time.Minute)
+
 	phone := p.join(0, false)
 	p.play(pathLearns)
 	if phone.interval < p.net.timeout*8/10 || !phone.tracker.Prober() {

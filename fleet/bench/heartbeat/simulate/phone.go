@@ -62,10 +62,14 @@ func (p *phone) step() {
 		p.keeper.changed()
 		p.connected = p.connected && p.state < locked
 	}
+
 	if p.now >= p.switchAt { // the system ends the socket, and nobody tells the server
-		p.on, p.switchAt = 1-p.on, p.after(switchEvery)
-		p.connected, p.connectAt = false, p.now+reconnect
+		p.on = 1 - p.on
+		p.switchAt = p.after(switchEvery)
+		p.connected = false
+		p.connectAt = p.now + reconnect
 	}
+
 	message := p.now >= p.messageAt
 	if message {
 		p.messageAt = p.after(roomPauses[p.room])
@@ -73,6 +77,7 @@ func (p *phone) step() {
 	if p.state >= locked {
 		return
 	}
+
 	if p.connected {
 		if message && p.reachable() {
 			p.packet()
@@ -84,6 +89,7 @@ func (p *phone) step() {
 		p.keeper.connect()
 		p.packet()
 	}
+
 	p.usage.seconds++
 	if !p.reachable() {
 		p.usage.Dark++
@@ -104,7 +110,8 @@ func (p *phone) send() (end ending) {
 	if !p.reachable() {
 		var takes time.Duration
 		end, takes = p.networks[p.on].ping()
-		p.connected, p.connectAt = end == revived, p.now+takes
+		p.connected = end == revived
+		p.connectAt = p.now + takes
 	}
 	p.packet()
 	return end
@@ -141,6 +148,7 @@ func (k *clientKeeper) tick(bool) {
 	if k.now < k.due {
 		return
 	}
+
 	k.usage.Beats++
 	end := k.send()
 	if k.every == 0 && k.state == hidden {

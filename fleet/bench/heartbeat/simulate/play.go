@@ -63,9 +63,11 @@ func (q *queue) play(until time.Duration) {
 		if now > until {
 			return
 		}
+
 		a.tally.count(a, now)
 		a.rule.done(now, a.silence)
-		a.from, a.silence = now, a.rule.idle(now)
+		a.from = now
+		a.silence = a.rule.idle(now)
 		heap.Fix(q, 0)
 	}
 }

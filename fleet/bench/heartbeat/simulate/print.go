@@ -20,6 +20,7 @@ func (r *Report) Print(w io.Writer) error {
 	for _, l := range r.TCP {
 		l.print(out)
 	}
+
 	_, _ = fmt.Fprint(out, "\t\t\t\t\t\t\t\t\t\nQUIC\tbeats\tunreachable\t\t\t\tforgotten\tconverged after\tbeats\t\n")
 	for _, l := range r.QUIC {
 		l.print(out)
@@ -27,6 +28,7 @@ func (r *Report) Print(w io.Writer) error {
 	if err := out.Flush(); err != nil {
 		return err
 	}
+
 	for _, f := range r.Floors {
 		_, _ = fmt.Fprintf(w, "\nTCP with a floor of %v s, unless a row says otherwise\n\n", f.Floor.Seconds())
 		out = tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
@@ -37,6 +39,7 @@ func (r *Report) Print(w io.Writer) error {
 			return err
 		}
 	}
+
 	return printAudiences(w, r.Audiences)
 }
 
@@ -50,20 +53,22 @@ func (l Line) print(w io.Writer) {
 			_, _ = fmt.Fprint(w, "\t")
 		}
 	}
+
 	_, _ = fmt.Fprintf(w, "%.1f\t", a.Deaths+a.Revived)
-	if a.Right < peak {
+	if a.Right < minConverged {
 		_, _ = fmt.Fprintf(w, "never: %.0f %%\t\t\n", 100*(1-a.Right))
 		return
 	}
 	_, _ = fmt.Fprintf(w, "%s, %s\t%d, %d\t\n", human.Duration(a.RightAfter[0].Round(time.Minute)), human.Duration(a.RightAfter[1].Round(time.Minute)), a.RightBeats[0], a.RightBeats[1])
 }
 
-// peak is the share of clients that must have found the interval for the quantiles to be
+// minConverged is the share of clients that must have found the interval for the quantiles to be
 // meaningful.
-const peak = 0.9
+const minConverged = 0.9
 
 func (b Bar) print(w io.Writer) {
-	limit, verdict := "at most", "met"
+	limit := "at most"
+	verdict := "met"
 	if b.IsMin {
 		limit = "at least"
 	}

@@ -52,6 +52,7 @@ func (r Rule) String() string {
 	case r.Mars:
 		return "Mars"
 	}
+
 	text := fmt.Sprintf("Barrage, %v to %v s", r.Floor.Seconds(), r.Cap.Seconds())
 	if r.SideFlow {
 		text += ", side flow"
@@ -61,7 +62,8 @@ func (r Rule) String() string {
 
 // Run simulates everything, with each of the floors. It reports each step to progress.
 func (o *Options) Run(ctx context.Context, floors []time.Duration, progress func(format string, args ...any)) (r Report, err error) {
-	tcp, quic := others(), others()
+	tcp := others()
+	quic := others()
 	for _, side := range []bool{false, true} {
 		quic = append(quic, Rule{Floor: heartbeat.DefaultFloor, Cap: heartbeat.QUICCap, SideFlow: side})
 		for _, floor := range floors {
@@ -70,6 +72,7 @@ func (o *Options) Run(ctx context.Context, floors []time.Duration, progress func
 			}
 		}
 	}
+
 	for i, rule := range tcp {
 		progress("simulating TCP, rule %d of %d", i+1, len(tcp))
 		line := Line{Rule: rule.String(), rule: rule}
@@ -81,14 +84,17 @@ func (o *Options) Run(ctx context.Context, floors []time.Duration, progress func
 		}
 		r.TCP = append(r.TCP, line)
 	}
+
 	for i, rule := range quic {
 		progress("simulating QUIC, rule %d of %d", i+1, len(quic))
 		r.QUIC = append(r.QUIC, Line{rule.String(), []Alone{o.Alone(idle.QUIC, Silent, rule)}, rule})
 	}
+
 	for _, floor := range floors {
 		if err := ctx.Err(); err != nil {
 			return Report{}, err
 		}
+
 		progress("simulating classes of networks, with a floor of %s", human.Duration(floor))
 		rules := heartbeat.RulesFor(idle.TCP, false, floor, 0)
 		f := Floor{
@@ -102,6 +108,7 @@ func (o *Options) Run(ctx context.Context, floors []time.Duration, progress func
 		f.Bars = o.bars(&r, &f)
 		r.Floors = append(r.Floors, f)
 	}
+
 	for _, rule := range append(others(), Rule{Floor: heartbeat.DefaultFloor, Cap: heartbeat.DefaultCap}) {
 		progress("simulating a mix of phones: %v", rule)
 		a, err := o.Audience(ctx, rule)

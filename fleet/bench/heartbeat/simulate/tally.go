@@ -33,16 +33,19 @@ func (t *tally) count(a *actor, now time.Duration) {
 	if s.beats == 0 { // the client was not connected, or had no silence to test
 		return
 	}
+
 	t.beats += s.beats
 	if t.first == 0 {
 		t.first = s.length
 	}
 	if s.ending == answered && t.right == 0 && t.near(s.length) {
-		t.right, t.rightAfter = t.beats, now-t.began
+		t.right = t.beats
+		t.rightAfter = now - t.began
 	}
 	if a.side {
 		return
 	}
+
 	t.dark += s.dark
 	switch s.ending {
 	case missed, broken:
