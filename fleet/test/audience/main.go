@@ -51,25 +51,27 @@ func run(ctx context.Context, in io.Reader, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("read the show: %w", err)
 	}
-	joining, cancel := context.WithTimeout(ctx, hostTimeout)
+
+	joinCtx, cancel := context.WithTimeout(ctx, hostTimeout)
 	defer cancel()
-	host, room, err := s.join(joining, "host", client.Events{})
+	host, room, err := s.join(joinCtx, "host", client.Events{})
 	if err != nil {
 		return err
 	}
 	defer host.Close()
 
 	waits := make([]float64, len(s.Visits))
-	viewers, watching := errgroup.WithContext(ctx)
+	viewers, showCtx := errgroup.WithContext(ctx)
 	for i, v := range s.Visits {
 		viewers.Go(func() error {
-			wait, err := s.watch(watching, fmt.Sprint("viewer-", i), v)
+			wait, err := s.watch(showCtx, fmt.Sprint("viewer-", i), v)
 			waits[i] = wait.Seconds()
 			return err
 		})
 	}
+
 	var hosting errgroup.Group
-	hosting.Go(func() error { return publish(watching, room) })
+	hosting.Go(func() error { return publish(showCtx, room) })
 	if err := errors.Join(viewers.Wait(), hosting.Wait()); err != nil {
 		return err
 	}
@@ -81,11 +83,14 @@ func readShow(in io.Reader) (*show, error) {
 	if err := json.NewDecoder(in).Decode(s); err != nil {
 		return nil, err
 	}
+
 	roots, err := pki.LoadRoots(s.CA)
 	if err != nil {
 		return nil, err
 	}
-	s.tls, s.Tokens.Rooms = &tls.Config{RootCAs: roots}, s.Room
+
+	s.tls = &tls.Config{RootCAs: roots}
+	s.Tokens.Rooms = s.Room
 	s.issuer, err = soak.NewIssuer(s.Tokens)
 	return s, err
 }
@@ -109,6 +114,8 @@ func (s *show) watch(ctx context.Context, user string, v visit) (wait time.Durat
 	case <-time.After(time.Until(v.From)):
 	case <-ctx.Done():
 	}
+
+	// The first call fixes the result: at the first message, or else at the end of the visit.
 	waited := sync.OnceValue(func() time.Duration { return time.Since(v.From) })
 	viewer, _, err := s.join(ctx, user, client.Events{OnMessages: func([]client.Message) { waited() }})
 	switch {
@@ -130,6 +137,7 @@ func (s *show) join(ctx context.Context, user string, events client.Events) (*cl
 	if err != nil {
 		return nil, nil, fmt.Errorf("connect %s: %w", user, err)
 	}
+
 	room, err := c.Join(ctx, s.Room, client.JoinOptions{}, events)
 	if err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("join %s: %w", user, err), c.Close())

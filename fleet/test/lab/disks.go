@@ -19,6 +19,7 @@ func mountDisks(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
+
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {
 		return err
@@ -26,6 +27,7 @@ func mountDisks(dir string) error {
 	if st.Type == unix.TMPFS_MAGIC {
 		return nil // the lab is up
 	}
+
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, diskSpace); err != nil {
 		return fmt.Errorf("mount the disks: %w", err)
 	}

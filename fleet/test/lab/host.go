@@ -47,6 +47,7 @@ func preflight() error {
 	if err := isRoot(); err != nil {
 		return err
 	}
+
 	var missing []string
 	seen := map[string]bool{}
 	for _, p := range programs {
@@ -55,6 +56,7 @@ func preflight() error {
 			missing = append(missing, p.pkg)
 		}
 	}
+
 	var err error
 	if len(missing) > 0 {
 		err = fmt.Errorf("missing programs; on Debian: apt-get install --no-install-recommends %s", strings.Join(missing, " "))
@@ -87,6 +89,7 @@ func (l *Lab) own() (release func(), err error) {
 		return nil, errors.New("another lab command is under way")
 	}
 	release = func() { f.Close() }
+
 	b, err := os.ReadFile(ownerFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		release()
@@ -97,6 +100,7 @@ func (l *Lab) own() (release func(), err error) {
 		release()
 		return nil, fmt.Errorf("another lab is up on this machine: take it down with: lab --state %s down", owner)
 	}
+
 	if err := os.WriteFile(ownerFile, []byte(l.state+"\n"), 0o600); err != nil {
 		release()
 		return nil, err
@@ -153,6 +157,7 @@ func prepareHost(file string) error {
 	if err != nil {
 		return err
 	}
+
 	for key, value := range parameters {
 		if value != "" && atLeast(before.Parameters[key], value) {
 			value = before.Parameters[key]
@@ -176,6 +181,7 @@ func restoreHost(file string) error {
 	if err != nil {
 		return err
 	}
+
 	for key, value := range before.Parameters {
 		if e := os.WriteFile(parameter(key), []byte(value), 0o644); e != nil {
 			err = errors.Join(err, fmt.Errorf("restore %s: %w", key, e))
@@ -204,6 +210,7 @@ func sweep(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	for end := time.Now().Add(10 * time.Second); ; time.Sleep(50 * time.Millisecond) {
 		left := 0
 		for _, name := range names {
@@ -222,6 +229,7 @@ func sweep(ctx context.Context) error {
 				}
 			}
 		}
+
 		if left == 0 {
 			return nil
 		}

@@ -16,26 +16,30 @@ func (l *Lab) Kubeconfig(region string) (string, error) {
 		plane, err := l.plane(region)
 		return plane.Kubeconfig(), err
 	}
+
 	lab, err := l.load()
 	if err != nil {
 		return "", err
 	}
-	all := api.NewConfig()
+
+	merged := api.NewConfig()
 	for _, r := range lab.Regions {
 		plane, err := l.plane(r.Name)
 		if err != nil {
 			return "", err
 		}
-		one, err := clientcmd.LoadFromFile(plane.Kubeconfig())
+		regional, err := clientcmd.LoadFromFile(plane.Kubeconfig())
 		if err != nil {
 			return "", fmt.Errorf("kubeconfig of region %s: %w", r.Name, err)
 		}
-		context := one.Contexts[one.CurrentContext]
-		all.Clusters[r.Name] = one.Clusters[context.Cluster]
-		all.AuthInfos[r.Name] = one.AuthInfos[context.AuthInfo]
-		all.Contexts[r.Name] = &api.Context{Cluster: r.Name, AuthInfo: r.Name}
+
+		context := regional.Contexts[regional.CurrentContext]
+		merged.Clusters[r.Name] = regional.Clusters[context.Cluster]
+		merged.AuthInfos[r.Name] = regional.AuthInfos[context.AuthInfo]
+		merged.Contexts[r.Name] = &api.Context{Cluster: r.Name, AuthInfo: r.Name}
 	}
-	all.CurrentContext = lab.Regions[0].Name
+
+	merged.CurrentContext = lab.Regions[0].Name
 	path := l.path("kubeconfig")
-	return path, clientcmd.WriteToFile(*all, path)
+	return path, clientcmd.WriteToFile(*merged, path)
 }

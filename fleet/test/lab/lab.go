@@ -72,6 +72,7 @@ func (l *Lab) Build(ctx context.Context, names []string, out io.Writer) error {
 		_, err := l.build(ctx)
 		return err
 	}
+
 	cache, err := build.Cache()
 	if err != nil {
 		return err
@@ -103,14 +104,17 @@ func (l *Lab) Up(ctx context.Context, names []string, nodes int) error {
 		return err
 	}
 	defer release()
+
 	lab, err := l.plan(names, nodes)
 	if err != nil {
 		return err
 	}
+
 	began := time.Now()
 	logf := func(format string, args ...any) {
 		fmt.Fprintf(l.log, "%6.1f s  %s\n", time.Since(began).Seconds(), fmt.Sprintf(format, args...))
 	}
+
 	output, err := l.build(ctx)
 	if err != nil {
 		return err
@@ -118,6 +122,7 @@ func (l *Lab) Up(ctx context.Context, names []string, nodes int) error {
 	if err := writeJSON(l.path("built.json"), output); err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, upLimit)
 	defer cancel()
 	if err := prepareHost(l.path("host.json")); err != nil {
@@ -129,6 +134,7 @@ func (l *Lab) Up(ctx context.Context, names []string, nodes int) error {
 	if err := network.Up(lab); err != nil {
 		return err
 	}
+
 	if err := l.services(ctx, lab); err != nil {
 		return err
 	}
@@ -138,6 +144,7 @@ func (l *Lab) Up(ctx context.Context, names []string, nodes int) error {
 		}
 	}
 	logf("network, registry with Flux's images, Git server")
+
 	err = each(lab.Regions, func(r plan.Region) error {
 		if err := l.startRegion(ctx, r, output); err != nil {
 			return fmt.Errorf("region %s: %w", r.Name, err)
@@ -148,6 +155,7 @@ func (l *Lab) Up(ctx context.Context, names []string, nodes int) error {
 	if err != nil {
 		return err
 	}
+
 	logf("up")
 	return nil
 }
@@ -159,6 +167,7 @@ func (l *Lab) services(ctx context.Context, lab plan.Lab) error {
 	}); err != nil {
 		return err
 	}
+
 	for { // the router keeps its earlier rules
 		status, err := wan.Get(ctx, l.state)
 		if err == nil {
@@ -174,6 +183,7 @@ func (l *Lab) services(ctx context.Context, lab plan.Lab) error {
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
+
 	if err := registry.Up(l.registry()); err != nil {
 		return err
 	}
@@ -196,6 +206,7 @@ func (l *Lab) startRegion(ctx context.Context, r plan.Region, out build.Output) 
 	if err := each(r.All(), func(n plan.Node) error { return l.machine(n, out).On() }); err != nil {
 		return err
 	}
+
 	objects, err := addons.DNS(r, build.DNSImage)
 	if err != nil {
 		return err
@@ -208,6 +219,7 @@ func (l *Lab) startRegion(ctx context.Context, r plan.Region, out build.Output) 
 	}); err != nil {
 		return err
 	}
+
 	if err := balancer.Up(l.self, l.balancer(r), r, plane.Kubeconfig()); err != nil {
 		return err
 	}
@@ -221,17 +233,18 @@ func (l *Lab) startRegion(ctx context.Context, r plan.Region, out build.Output) 
 func (l *Lab) ready(ctx context.Context, plane control.Plane, out build.Output) error {
 	nodes := plane.Region.All()
 	err := retry(ctx, func() error {
-		have, err := readyNodes(ctx, plane)
+		isReady, err := readyNodes(ctx, plane)
 		if err != nil {
 			return err
 		}
+
 		var missing []string
 		for _, n := range nodes {
 			m := l.machine(n, out)
 			if !m.Running() {
 				return stop{fmt.Errorf("node %s did not start: %s", n.Name(), m.Log())}
 			}
-			if !have[n.Name()] {
+			if !isReady[n.Name()] {
 				missing = append(missing, n.Name())
 			}
 		}
@@ -243,6 +256,7 @@ func (l *Lab) ready(ctx context.Context, plane control.Plane, out build.Output) 
 	if err != nil {
 		return err
 	}
+
 	_, err = plane.Kubectl(ctx, nil, "--namespace=kube-system", "rollout", "status", "deployment/coredns", "--timeout=120s")
 	return err
 }
@@ -254,6 +268,7 @@ func readyNodes(ctx context.Context, plane control.Plane) (map[string]bool, erro
 	if err != nil {
 		return nil, err
 	}
+
 	ready := map[string]bool{}
 	for line := range strings.Lines(out) {
 		name, state, _ := strings.Cut(strings.TrimSpace(line), " ")
@@ -272,10 +287,12 @@ func (l *Lab) Down(ctx context.Context) error {
 		return err
 	}
 	defer release()
+
 	lab, err := l.load()
 	if err != nil && !errors.Is(err, ErrDown) {
 		return err
 	}
+
 	out := build.Output{}
 	err = each(lab.Regions, func(r plan.Region) error {
 		var err error
@@ -284,12 +301,14 @@ func (l *Lab) Down(ctx context.Context) error {
 		}
 		return errors.Join(err, balancer.Down(l.balancer(r)), volumes.Down(l.volumes(r)), l.planeOf(r, out).Down(grace))
 	})
+
 	err = errors.Join(err,
 		names.Down(l.names()), gitserver.Down(l.git()), registry.Down(l.registry()), daemon.Stop(l.state, "wan", grace),
 		sweep(ctx), network.Down(), node.RemoveLeft(), unmountDisks(l.disks()), restoreHost(l.path("host.json")))
 	if err != nil {
 		return err // the state is kept, so that down can be tried again
 	}
+
 	if err := l.disown(); err != nil {
 		return err
 	}
@@ -307,6 +326,7 @@ func (l *Lab) Cut(ctx context.Context, region string, cut bool) error {
 	if err != nil {
 		return err
 	}
+
 	err = l.change(ctx, func(t *wan.Table) {
 		delete(t.Cut, region)
 		if cut {
@@ -332,7 +352,9 @@ func (l *Lab) Power(ctx context.Context, region, name string, on bool) error {
 	if err != nil {
 		return err
 	}
-	plane, nodes := l.planeOf(r, out), r.All()
+
+	plane := l.planeOf(r, out)
+	nodes := r.All()
 	if name != "" {
 		n, err := r.Node(name)
 		if err != nil {
@@ -340,6 +362,7 @@ func (l *Lab) Power(ctx context.Context, region, name string, on bool) error {
 		}
 		nodes = []plan.Node{n}
 	}
+
 	if !on {
 		// Disconnect all processes of the region before any of them is killed.
 		if name == "" {
@@ -348,6 +371,7 @@ func (l *Lab) Power(ctx context.Context, region, name string, on bool) error {
 		}
 		return errors.Join(err, each(nodes, func(n plan.Node) error { return l.machine(n, out).Off() }))
 	}
+
 	if name == "" {
 		if err := plane.Up(ctx); err != nil {
 			return err
@@ -356,6 +380,7 @@ func (l *Lab) Power(ctx context.Context, region, name string, on bool) error {
 	if err := each(nodes, func(n plan.Node) error { return l.machine(n, out).On() }); err != nil {
 		return err
 	}
+
 	for _, n := range nodes {
 		if err := l.fresh(ctx, plane, n); err != nil {
 			return err
@@ -370,12 +395,14 @@ func (l *Lab) fresh(ctx context.Context, plane control.Plane, n plan.Node) error
 	since := time.Now().Truncate(time.Second)
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
+
 	return retry(ctx, func() error {
 		out, err := plane.Read(ctx, "/api/v1/nodes/"+n.Name(),
 			`{.status.conditions[?(@.type=="Ready")].status} {.status.conditions[?(@.type=="Ready")].lastHeartbeatTime}`)
 		if err != nil {
 			return err
 		}
+
 		state, at, _ := strings.Cut(strings.TrimSpace(out), " ")
 		heard, err := time.Parse(time.RFC3339, at)
 		if err != nil {
@@ -416,6 +443,7 @@ func (l *Lab) change(ctx context.Context, edit func(*wan.Table)) error {
 	if err != nil {
 		return err
 	}
+
 	t := status.Table
 	if t.Rules == nil {
 		t.Rules = map[string]wan.Rule{}
@@ -423,6 +451,7 @@ func (l *Lab) change(ctx context.Context, edit func(*wan.Table)) error {
 	if t.Cut == nil {
 		t.Cut = map[string]bool{}
 	}
+
 	edit(&t)
 	_, err = wan.Set(ctx, l.state, t)
 	return err
@@ -442,6 +471,7 @@ func (l *Lab) Exec(ctx context.Context, place string, s streams, args ...string)
 	if err != nil {
 		return err
 	}
+
 	namespace := ""
 	if place == "wan" {
 		namespace = plan.World
@@ -456,8 +486,11 @@ func (l *Lab) Exec(ctx context.Context, place string, s streams, args ...string)
 	if namespace == "" {
 		return fmt.Errorf("place %q: %w", place, plan.ErrUnknown)
 	}
+
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = s.in, s.out, s.err
+	cmd.Stdin = s.in
+	cmd.Stdout = s.out
+	cmd.Stderr = s.err
 	// An interrupt is meant for the command, which may need to clean up.
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = interrupted
@@ -469,27 +502,29 @@ func (l *Lab) Exec(ctx context.Context, place string, s streams, args ...string)
 
 // plan returns the plan of the existing lab, or stores a new one.
 func (l *Lab) plan(names []string, nodes int) (plan.Lab, error) {
-	have, err := l.load()
+	existing, err := l.load()
 	if err != nil && !errors.Is(err, ErrDown) {
 		return plan.Lab{}, err
 	}
 	if err == nil && len(names) == 0 {
-		return have, nil
+		return existing, nil
 	}
+
 	if len(names) == 0 {
 		names = []string{"eu", "us", "ap"}
 	}
-	want, planErr := plan.New(names, nodes)
+	requested, planErr := plan.New(names, nodes)
 	if planErr != nil {
 		return plan.Lab{}, fmt.Errorf("%w: %w", errUsage, planErr)
 	}
-	if err == nil && !want.Equal(have) {
-		return plan.Lab{}, fmt.Errorf("the lab is up with other regions or nodes (%s): take it down first", summary(have))
+
+	if err == nil && !requested.Equal(existing) {
+		return plan.Lab{}, fmt.Errorf("the lab is up with other regions or nodes (%s): take it down first", summary(existing))
 	}
 	if err == nil {
-		return have, nil
+		return existing, nil
 	}
-	return want, writeJSON(l.path("lab.json"), want)
+	return requested, writeJSON(l.path("lab.json"), requested)
 }
 
 func summary(lab plan.Lab) string {
@@ -571,6 +606,7 @@ func retry(ctx context.Context, f func() error) error {
 		if errors.As(err, &final) {
 			return final.error
 		}
+
 		select {
 		case <-ctx.Done():
 			return errors.Join(ctx.Err(), err)

@@ -76,6 +76,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	if handled, err := internal(ctx, args, stderr); handled {
 		return err
 	}
+
 	flags := newFlags("lab", stderr)
 	flags.Usage = func() { fmt.Fprint(stderr, usage) }
 	state := flags.String("state", "", "folder of everything the lab keeps; default bin/lab of the project")
@@ -86,12 +87,15 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	if flags.NArg() == 0 {
 		return fmt.Errorf("%w: which command?", errUsage)
 	}
+
 	lab, err := locate(*state, *source)
 	if err != nil {
 		return err
 	}
 	lab.log = stderr
-	command, rest := flags.Arg(0), flags.Args()[1:]
+
+	command := flags.Arg(0)
+	rest := flags.Args()[1:]
 	for _, c := range commands {
 		if c.name == command {
 			if len(rest) < c.minArgs {
@@ -204,6 +208,7 @@ func up(ctx context.Context, lab *Lab, args []string, s streams) error {
 	if err := flags.Parse(args); err != nil {
 		return usageError(err)
 	}
+
 	var names []string
 	if *regions != "" {
 		names = strings.Split(*regions, ",")
@@ -221,6 +226,7 @@ func setRule(ctx context.Context, lab *Lab, args []string, s streams) error {
 	if err := flags.Parse(args[2:]); err != nil {
 		return usageError(err)
 	}
+
 	rule, err := parseRule(*delay, *jitter, *loss, *rate)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errUsage, err)
@@ -257,6 +263,7 @@ func locate(state, source string) (*Lab, error) {
 			}
 			root = filepath.Dir(root)
 		}
+
 		if state == "" {
 			state = filepath.Join(root, "bin", "lab")
 		}
@@ -264,6 +271,7 @@ func locate(state, source string) (*Lab, error) {
 			source = filepath.Join(root, "fleet", "test", "lab")
 		}
 	}
+
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err

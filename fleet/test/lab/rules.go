@@ -39,6 +39,7 @@ func parseRule(delay, jitter time.Duration, loss, rate string) (wan.Rule, error)
 		share /= 100
 	}
 	r.Loss = share
+
 	if rate != "" {
 		bits, err := parseRate(rate)
 		if err != nil {

@@ -54,11 +54,13 @@ func (l *Lab) Status(ctx context.Context) (Status, error) {
 	if err != nil {
 		return Status{}, err
 	}
+
 	s := Status{Registry: registry.Running(l.registry()), Git: gitserver.Running(l.git())}
 	router, err := wan.Get(ctx, l.state)
 	if err == nil {
 		s.WAN = router
 	}
+
 	for _, r := range lab.Regions {
 		plane := l.planeOf(r, out)
 		region := RegionStatus{Name: r.Name, Server: r.Server(), Cut: router.Table.Cut[r.Name], Running: plane.Running()}
@@ -68,6 +70,7 @@ func (l *Lab) Status(ctx context.Context) (Status, error) {
 		if err != nil {
 			region.Error = err.Error()
 		}
+
 		for _, n := range r.All() {
 			region.Nodes = append(region.Nodes, NodeStatus{Name: n.Name(), IP: n.IP(), Power: l.machine(n, out).Running(), Ready: ready[n.Name()]})
 		}
@@ -82,18 +85,20 @@ func status(ctx context.Context, lab *Lab, args []string, s streams) error {
 	if err := flags.Parse(args); err != nil {
 		return usageError(err)
 	}
-	got, err := lab.Status(ctx)
+
+	current, err := lab.Status(ctx)
 	if err != nil {
 		return err
 	}
 	if *asJSON {
 		e := json.NewEncoder(s.out)
 		e.SetIndent("", "  ")
-		return e.Encode(got)
+		return e.Encode(current)
 	}
+
 	w := tabwriter.NewWriter(s.out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "REGION\tNODE\tADDRESS\tPOWER\tREADY")
-	for _, r := range got.Regions {
+	for _, r := range current.Regions {
 		name := r.Name
 		if r.Cut {
 			name += " (cut)"
@@ -103,9 +108,10 @@ func status(ctx context.Context, lab *Lab, args []string, s streams) error {
 			fmt.Fprintf(w, "\t%s\t%s\t%s\t%s\n", n.Name, n.IP, word(n.Power, "on", "off"), word(n.Ready, "yes", "no"))
 		}
 	}
-	fmt.Fprintf(w, "registry\t\t\t%s\t\ngit\t\t\t%s\t\n", word(got.Registry, "on", "off"), word(got.Git, "on", "off"))
-	for _, name := range slices.Sorted(maps.Keys(got.WAN.Table.Rules)) {
-		r := got.WAN.Table.Rules[name]
+
+	fmt.Fprintf(w, "registry\t\t\t%s\t\ngit\t\t\t%s\t\n", word(current.Registry, "on", "off"), word(current.Git, "on", "off"))
+	for _, name := range slices.Sorted(maps.Keys(current.WAN.Table.Rules)) {
+		r := current.WAN.Table.Rules[name]
 		fmt.Fprintf(w, "link %s\tdelay %s\tjitter %s\tloss %g %%\trate %g kbit\n", strings.ReplaceAll(name, ">", " to "), r.Delay, r.Jitter, r.Loss*100, r.Rate*8/1000)
 	}
 	return w.Flush()

@@ -34,6 +34,7 @@ func (s *valuesSchema) values(t *testing.T, at string, definitions map[string]*v
 	if s.Ref != "" {
 		return definitions[path.Base(s.Ref)].values(t, at, definitions)
 	}
+
 	for name, member := range s.Properties {
 		lines = append(lines, member.values(t, join(at, name), definitions)...)
 	}
@@ -51,6 +52,7 @@ func (s *valuesSchema) values(t *testing.T, at string, definitions map[string]*v
 	if len(lines) > 0 {
 		return lines
 	}
+
 	switch kinds := s.Type.(type) {
 	case string:
 		return []string{at + " " + kinds}

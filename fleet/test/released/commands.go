@@ -23,6 +23,7 @@ func (p Program) commands(t *testing.T) (lines []string) {
 		if len(path) == 1 {
 			continue
 		}
+
 		name := strings.TrimPrefix(path.String(), cli.Program+" ")
 		lines = append(lines, name)
 		lines = append(lines, flagsOf(name, path)...)
@@ -32,6 +33,7 @@ func (p Program) commands(t *testing.T) (lines []string) {
 		if path.Command().Config() != nil {
 			lines = append(lines, p.variables(t, name)...)
 		}
+
 		// Some groups used to list the flags of the commands below them.
 		for _, sub := range path.Command().Commands {
 			for _, line := range flagsOf(name, append(slices.Clip(path), sub)) {
@@ -50,7 +52,12 @@ func flagsOf(command string, path cli.Path) (lines []string) {
 		if f.Value != "" {
 			value = " VALUE"
 		}
-		lines = append(lines, command+" "+"--"[:min(2, len(f.Name))]+f.Name+value)
+
+		dashes := "--"
+		if len(f.Name) == 1 {
+			dashes = "-"
+		}
+		lines = append(lines, command+" "+dashes+f.Name+value)
 		if f.Short != "" {
 			lines = append(lines, command+" -"+f.Short+value)
 		}
@@ -68,6 +75,7 @@ func (p Program) variables(t *testing.T, process string) (lines []string) {
 		name := "BARRAGE_" + strings.ToUpper(strings.NewReplacer(".", "_", "-", "_").Replace(key[1]))
 		names = append(names, name, name+"_FILE")
 	}
+
 	for _, name := range names {
 		t.Setenv(name, name) // an error about a missing file then has the name too
 		output := p.run(t, show...)
@@ -91,6 +99,7 @@ func (p Program) outputs(t *testing.T) (lines []string) {
 	}
 	t.Setenv("BARRAGE_CORE_SERVER", server[1])
 	t.Setenv("BARRAGE_OPERATOR_TLS", filepath.Join(data, "operator"))
+
 	for command := range byTitle(read(t, "output")) {
 		var members map[string]any
 		check(t, json.Unmarshal([]byte(p.must(t, strings.Fields(command)...)), &members))

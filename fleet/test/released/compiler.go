@@ -34,7 +34,9 @@ func compile(t *testing.T, packages ...string) *compiled {
 	list.Stderr = t.Output()
 	out, err := list.Output()
 	check(t, err)
-	c, exports := &compiled{positions: token.NewFileSet()}, map[string]string{}
+
+	c := &compiled{positions: token.NewFileSet()}
+	exports := map[string]string{}
 	for d := json.NewDecoder(bytes.NewReader(out)); d.More(); {
 		var p listed
 		check(t, d.Decode(&p))
@@ -43,6 +45,7 @@ func compile(t *testing.T, packages ...string) *compiled {
 			c.ours = append(c.ours, p)
 		}
 	}
+
 	c.Importer = importer.ForCompiler(c.positions, "gc", func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) })
 	return c
 }
@@ -53,6 +56,7 @@ func compile(t *testing.T, packages ...string) *compiled {
 func structs(t *testing.T) (all []types.Type) {
 	c := compile(t, ".")
 	seen := map[types.Type]bool{}
+
 	for _, p := range c.ours {
 		var files []*ast.File
 		for _, name := range p.GoFiles {
@@ -60,9 +64,11 @@ func structs(t *testing.T) (all []types.Type) {
 			check(t, err)
 			files = append(files, f)
 		}
+
 		info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}}
 		_, err := (&types.Config{Importer: c}).Check(p.ImportPath, c.positions, files, info)
 		check(t, err)
+
 		for _, v := range info.Types {
 			element := v.Type
 			if slice, ok := element.(*types.Slice); ok {
@@ -71,6 +77,7 @@ func structs(t *testing.T) (all []types.Type) {
 			if pointer, ok := element.(*types.Pointer); ok {
 				element = pointer.Elem()
 			}
+
 			s, ok := element.Underlying().(*types.Struct)
 			if !ok || seen[v.Type] {
 				continue

@@ -19,6 +19,7 @@ func (p Program) disk(t *testing.T) (lines []string) {
 	p.serve(t, filepath.Join(dir, "serve"))
 	p.certificates(t, filepath.Join(dir, "cert"), "core")
 	p.must(t, "filter", "key", "--out", filepath.Join(dir, "filter"))
+
 	check(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || name == "." || entry.Name() == "CLOCK" { // not every system has that file: see source.txt
 			return err

@@ -16,9 +16,11 @@ func goAPI(t *testing.T) (lines []string) {
 	var public, args []string
 	for _, line := range read(t, "go") {
 		if f := strings.Fields(line); f[1] == "package" {
-			public, args = append(public, f[0]), append(args, "./"+f[0])
+			public = append(public, f[0])
+			args = append(args, "./"+f[0])
 		}
 	}
+
 	for dir, page := range imported(pages(t)) {
 		if isPackage(dir) && !slices.Contains(public, dir) {
 			t.Errorf("%s tells users to import %s, so it is API. Add the line \"%[2]s package NAME\" to %s/go.txt.", page, dir, folder)
@@ -39,6 +41,7 @@ func goAPI(t *testing.T) (lines []string) {
 			}
 		}
 	}
+
 	for _, o := range objects {
 		for _, line := range w.describe(o) {
 			lines = append(lines, w.qualifier(o.Pkg())+" "+line)
@@ -62,7 +65,9 @@ func (w goWriter) noteAlias(o types.Object) {
 	if !isAlias || alias.Obj() != o || !named {
 		return
 	}
-	from, to := types.TypeString(target, w.qualifier), types.TypeString(alias, w.qualifier)
+
+	from := types.TypeString(target, w.qualifier)
+	to := types.TypeString(alias, w.qualifier)
 	if p := target.Obj().Pkg(); p == nil || !strings.HasPrefix(p.Path(), module) || slices.Contains(w.public, w.qualifier(p)) {
 		from, to = to, from
 	}
@@ -89,6 +94,8 @@ func (w goWriter) text(t types.Type) string {
 	if strings.HasPrefix(text, "untyped ") {
 		return text
 	}
+
+	// For example, "func(a int) (err error)" becomes "func(int) error".
 	text = singleResult.ReplaceAllString(parameterName.ReplaceAllString(text, "$1$2"), ") $1")
 	return typeName.ReplaceAllStringFunc(text, func(name string) string { return cmp.Or(basicAliases[name], w.aliases[name], name) })
 }

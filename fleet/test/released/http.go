@@ -26,12 +26,17 @@ func (p Program) routes(t *testing.T) []string {
 
 	lines := append(described(t, "admin-api", admin), described(t, "server-api", page)...)
 	for _, line := range read(t, "http") {
-		if f := strings.Fields(line); listeners[f[0]] != "" {
-			// A profile would take 30 s without the parameter.
-			status := request(t, f[1], listeners[f[0]]+strings.ReplaceAll(f[2], "{room}", "lobby")+"?seconds=1", nil)
-			if status != http.StatusNotFound && status != http.StatusMethodNotAllowed {
-				lines = append(lines, line)
-			}
+		// A line has a listener, a method and a route, such as "ops GET /metrics".
+		fields := strings.Fields(line)
+		base := listeners[fields[0]]
+		if base == "" {
+			continue
+		}
+
+		// A profile would take 30 s without the parameter.
+		status := request(t, fields[1], base+strings.ReplaceAll(fields[2], "{room}", "lobby")+"?seconds=1", nil)
+		if status != http.StatusNotFound && status != http.StatusMethodNotAllowed {
+			lines = append(lines, line)
 		}
 	}
 	return lines
@@ -73,12 +78,14 @@ func described(t *testing.T, api, url string) []string {
 	request(t, http.MethodGet, url+"/v1/openapi.json", &text)
 	var d document
 	check(t, json.Unmarshal(text.Bytes(), &d))
+
 	lines := []string{api + " GET /v1/openapi.json"}
 	add := func(prefix string, b body) {
 		for _, m := range d.members("", b.Content["application/json"].Schema) {
 			lines = append(lines, prefix+m)
 		}
 	}
+
 	for route, operations := range d.Paths {
 		for method, o := range operations {
 			name := api + " " + strings.ToUpper(method) + " " + route
@@ -91,6 +98,7 @@ func described(t *testing.T, api, url string) []string {
 					lines = append(lines, name+" takes header "+p.Name)
 				}
 			}
+
 			add(name+" takes ", o.RequestBody)
 			add(name+" answers ", o.Responses["200"])
 			add(api+" fails with ", o.Responses["default"])
@@ -113,6 +121,7 @@ func (d *document) members(at string, s *schema) (lines []string) {
 	case s.Type != "object":
 		return []string{at + " " + schemaKinds[s.Type]}
 	}
+
 	for name, member := range s.Properties {
 		lines = append(lines, d.members(join(at, name), member)...)
 	}

@@ -21,6 +21,7 @@ func levels(t *testing.T) (lines []string) {
 			lines = append(lines, fmt.Sprintf("level %d: %s", level, feature))
 		}
 	}
+
 	pkg, err := compile(t, rpcPath).Import(rpcPath)
 	check(t, err)
 	for _, name := range pkg.Scope().Names() {

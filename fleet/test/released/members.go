@@ -25,15 +25,17 @@ func (f format) shapes(promised []string, candidates []types.Type) []string {
 }
 
 // members returns a line for each member of t, with its path and kind, such as
-// "policy.verbs[] text". at is the path of t itself, and within are the types that enclose it.
-func (f format) members(at string, t types.Type, within []types.Type) (lines []string) {
+// "policy.verbs[] text". at is the path of t itself, and enclosing has the types around it.
+func (f format) members(at string, t types.Type, enclosing []types.Type) (lines []string) {
 	if pointer, ok := t.(*types.Pointer); ok {
-		return f.members(at, pointer.Elem(), within)
+		return f.members(at, pointer.Elem(), enclosing)
 	}
-	if slices.Contains(within, t) {
+	if slices.Contains(enclosing, t) {
 		return nil // a type that refers to itself is listed once
 	}
-	within = append(slices.Clip(within), t)
+	enclosing = append(slices.Clip(enclosing), t)
+
+	// Some types have an encoding of their own.
 	switch {
 	case f == inJSON && t.String() != "time.Time" && hasMethod(t, "MarshalJSON"):
 		return []string{at + " anything"}
@@ -42,15 +44,16 @@ func (f format) members(at string, t types.Type, within []types.Type) (lines []s
 	case f == inYAML && t.String() == "time.Duration":
 		return []string{at + " duration"}
 	}
+
 	switch u := t.Underlying().(type) {
 	case *types.Struct:
-		return f.fields(at, u, within)
+		return f.fields(at, u, enclosing)
 	case *types.Map:
-		return f.members(join(at, "*"), u.Elem(), within)
+		return f.members(join(at, "*"), u.Elem(), enclosing)
 	case *types.Slice:
-		return f.members(at+"[]", u.Elem(), within)
+		return f.members(at+"[]", u.Elem(), enclosing)
 	case *types.Array:
-		return f.members(at+"[]", u.Elem(), within)
+		return f.members(at+"[]", u.Elem(), enclosing)
 	case *types.Basic:
 		if u.Info()&types.IsNumeric != 0 {
 			return []string{at + " number"}
@@ -63,16 +66,17 @@ func (f format) members(at string, t types.Type, within []types.Type) (lines []s
 	return []string{at + " anything"}
 }
 
-func (f format) fields(at string, s *types.Struct, within []types.Type) (lines []string) {
+func (f format) fields(at string, s *types.Struct, enclosing []types.Type) (lines []string) {
 	for i := range s.NumFields() {
-		field, tag := s.Field(i), reflect.StructTag(s.Tag(i))
+		field := s.Field(i)
+		tag := reflect.StructTag(s.Tag(i))
 		name, options, _ := strings.Cut(tag.Get(string(f)), ",")
 		switch {
 		case name == "-", !field.Exported() && !field.Embedded():
 		case options == "inline", field.Embedded() && name == "" && f == inJSON:
-			lines = append(lines, f.members(at, field.Type(), within)...)
+			lines = append(lines, f.members(at, field.Type(), enclosing)...)
 		case name != "":
-			lines = append(lines, f.members(join(at, name), field.Type(), within)...)
+			lines = append(lines, f.members(join(at, name), field.Type(), enclosing)...)
 		}
 	}
 	return lines

@@ -33,12 +33,15 @@ func (p Program) metrics(t *testing.T) []string {
 	p.certificates(t, dir, "core", "edge", "federation")
 	secret := filepath.Join(dir, "secret")
 	check(t, os.WriteFile(secret, []byte("whsec_"+strings.Repeat("abcd", 11)), 0o600))
+
 	load := func(cfg any, flags ...string) {
 		_, _, err := config.Load(cfg, flags, nil)
 		check(t, err)
 	}
-	ofCore, ofEdge, ofFederation := prometheus.NewRegistry(), prometheus.NewRegistry(), startOps(t)
-	peer := "http://" + ofFederation.Addr().String() // stands in for the hooks and for the edges of the predictor
+	coreRegistry := prometheus.NewRegistry()
+	edgeRegistry := prometheus.NewRegistry()
+	federationOps := startOps(t)
+	peer := "http://" + federationOps.Addr().String() // stands in for the hooks and for the edges of the predictor
 
 	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", anyPort)
 	check(t, err)
@@ -46,7 +49,7 @@ func (p Program) metrics(t *testing.T) []string {
 	c := core.Default()
 	load(&c, "--node=core", "--bootstrap", "--shards=1", "--storage-ballast=0", "--listen", address,
 		"--tls", filepath.Join(dir, "core"), "--data", filepath.Join(dir, "data"))
-	node, err := core.Start(t.Context(), c, core.Options{Listener: listener, Registry: ofCore})
+	node, err := core.Start(t.Context(), c, core.Options{Listener: listener, Registry: coreRegistry})
 	check(t, err)
 	defer func() { check(t, node.Close()) }()
 	check(t, node.WaitReady(t.Context()))
@@ -55,13 +58,13 @@ func (p Program) metrics(t *testing.T) []string {
 	load(&e, "--name=edge", "--anonymous", "--core", address, "--tls", filepath.Join(dir, "edge"),
 		"--listen-http", anyPort, "--listen-tcp", anyPort, "--listen-api", anyPort, "--tracing-share=1",
 		"--filter-hook-address", peer, "--filter-hook-secret", secret, "--admission-address", peer, "--admission-secret", secret)
-	edge, err := edgenode.Start(t.Context(), e, edgenode.Options{Registry: ofEdge})
+	edge, err := edgenode.Start(t.Context(), e, edgenode.Options{Registry: edgeRegistry})
 	check(t, err)
 	defer edge.Close()
 
 	f := federation.Default()
 	load(&f, "--core", address, "--tls", filepath.Join(dir, "federation"), "--listen", anyPort, "--webhooks-secret", secret)
-	service, err := federation.Open(t.Context(), f, ofFederation, slog.New(slog.DiscardHandler))
+	service, err := federation.Open(t.Context(), f, federationOps, slog.New(slog.DiscardHandler))
 	check(t, err)
 	ended := make(chan error)
 	go func() { ended <- service.Run(t.Context()) }()
@@ -72,10 +75,10 @@ func (p Program) metrics(t *testing.T) []string {
 	var page bytes.Buffer
 	request(t, http.MethodGet, "http://"+localAddress.FindString(log)+"/metrics", &page)
 	parser := expfmt.NewTextParser(model.UTF8Validation)
-	ofPredictor, err := parser.TextToMetricFamilies(&page)
+	predictorFamilies, err := parser.TextToMetricFamilies(&page)
 	check(t, err)
 
-	return slices.Concat(registered(t, ofCore), registered(t, ofEdge), registered(t, ofFederation.Registry()), sampled(slices.Collect(maps.Values(ofPredictor))))
+	return slices.Concat(registered(t, coreRegistry), registered(t, edgeRegistry), registered(t, federationOps.Registry()), sampled(slices.Collect(maps.Values(predictorFamilies))))
 }
 
 // metric returns a line for a metric of ours, and one for each of its labels.
@@ -119,13 +122,16 @@ func registered(t *testing.T, registry *prometheus.Registry) []string {
 	for d := range descriptions {
 		all = append(all, d)
 	}
+
 	for _, d := range all {
 		// A description does not have the metric's type. Registering it again reveals its collector.
 		taken, _ := errors.AsType[prometheus.AlreadyRegisteredError](registry.Register(twin{d}))
-		kind, parts := vectorType.FindStringSubmatch(fmt.Sprintf("%T", taken.ExistingCollector)), description.FindStringSubmatch(d.String())
+		kind := vectorType.FindStringSubmatch(fmt.Sprintf("%T", taken.ExistingCollector))
+		parts := description.FindStringSubmatch(d.String())
 		if kind == nil || parts == nil {
 			continue
 		}
+
 		var labels []string
 		for _, l := range labelName.FindAllStringSubmatch(parts[2]+","+parts[3], -1) {
 			labels = append(labels, l[1])

@@ -36,12 +36,14 @@ func imported(pages map[string]string) map[string]string {
 		if forDevelopers.MatchString(name) {
 			continue
 		}
+
 		paths := importPath.FindAllStringSubmatch(text, -1)
 		for _, sentence := range sentenceEnd.Split(text, -1) {
 			if recommendation.MatchString(strings.ReplaceAll(sentence, "\n", " ")) {
 				paths = append(paths, shortPath.FindAllStringSubmatch(sentence, -1)...)
 			}
 		}
+
 		for _, m := range paths {
 			found[m[1]] = name
 		}

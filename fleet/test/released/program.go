@@ -46,6 +46,7 @@ func (p Program) start(t *testing.T, ready *regexp.Regexp, args ...string) (outp
 		p.Root.Main(ctx, args, w, w)
 		_ = w.Close() // closing a pipe cannot fail
 	})
+
 	for lines := bufio.NewScanner(r); lines.Scan(); {
 		output += lines.Text() + "\n"
 		if ready.MatchString(lines.Text()) {
@@ -82,6 +83,7 @@ func request(t *testing.T, method, url string, response *bytes.Buffer) (status i
 	req, err := http.NewRequestWithContext(t.Context(), method, url, nil)
 	check(t, err)
 	req.Close = true
+
 	res, err := http.DefaultClient.Do(req)
 	check(t, err)
 	defer func() { _ = res.Body.Close() }()

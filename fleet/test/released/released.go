@@ -46,7 +46,8 @@ func Check(t *testing.T, p Program, write bool) {
 		"wire":          func(*testing.T) []string { return wire() },
 	} {
 		t.Run(name, func(t *testing.T) {
-			promised, present := read(t, name), collect(t)
+			promised := read(t, name)
+			present := collect(t)
 			if len(promised) == 0 {
 				t.Fatalf("%s/%s.txt is empty", folder, name)
 			}
@@ -56,7 +57,9 @@ func Check(t *testing.T, p Program, write bool) {
 			written[name] = present
 		})
 	}
+
 	t.Run("word lists", func(t *testing.T) { p.must(t, "filter", "check", filepath.Join(folder, "words.list")) })
+
 	if !write || t.Failed() {
 		return
 	}
@@ -91,6 +94,7 @@ func compare(list string, promised, present, corrected []string) (problems []str
 		has[line] = true
 		has[strings.Replace(line, " method ", " method *", 1)] = true // a pointer has the methods of its value
 	}
+
 	var lost []string
 	for _, line := range promised {
 		if !has[line] && !slices.Contains(corrected, list+" | "+line) {
@@ -101,6 +105,7 @@ func compare(list string, promised, present, corrected []string) (problems []str
 		problems = append(problems, fmt.Sprintf("%s/%s.txt has lines that are no longer true:\n\t%s\n"+
 			"Somebody may use this: bring it back, beside the new names if there are any. See %[1]s/README.md.", folder, list, strings.Join(lost, "\n\t")))
 	}
+
 	for _, correction := range corrected {
 		if line, ok := strings.CutPrefix(correction, list+" | "); ok && (has[line] || !slices.Contains(promised, line)) {
 			problems = append(problems, fmt.Sprintf("%s/%s.txt has a line that corrects nothing; remove it:\n\t%s", folder, corrections, correction))
@@ -125,9 +130,11 @@ func bestFit(promised []string, places func(wanted []string) [][]string) (lines 
 				}
 			}
 			if found > highest || found == highest && len(members) < len(best) {
-				best, highest = members, found
+				best = members
+				highest = found
 			}
 		}
+
 		for _, m := range best {
 			lines = append(lines, title+": "+m)
 		}

@@ -12,12 +12,14 @@ import (
 // has the names for which the program cannot be asked. "…" stands for any text within a line.
 func inSource(t *testing.T) []string {
 	var code []string
-	comment, spaces := regexp.MustCompile(`(?m)^\s*//.*`), regexp.MustCompile(`  +`)
+	comment := regexp.MustCompile(`(?m)^\s*//.*`)
+	spaces := regexp.MustCompile(`  +`)
 	for name, text := range files(t, ".go") {
 		if !strings.HasSuffix(name, "_test.go") && !strings.HasPrefix(name, folder) {
 			code = append(code, spaces.ReplaceAllString(comment.ReplaceAllString(text, ""), " "))
 		}
 	}
+
 	return bestFit(read(t, "source"), func(wanted []string) [][]string {
 		found := make([][]string, len(code))
 		for _, text := range wanted {

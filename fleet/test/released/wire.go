@@ -22,6 +22,7 @@ func wire() (lines []string) {
 			add("code %d %s", code, code.Name())
 		}
 	}
+
 	for file := range protoregistry.GlobalFiles.RangeFiles {
 		if name := string(file.Package()); !strings.HasPrefix(name, "barrage.") && name != "externalscaler" {
 			continue
@@ -44,6 +45,7 @@ func declared(messages protoreflect.MessageDescriptors, enums protoreflect.EnumD
 			lines = append(lines, fmt.Sprintf("enum %s %d %s", e.FullName(), v.Number(), v.Name()))
 		}
 	}
+
 	for _, m := range elements(messages) {
 		lines = append(lines, "message "+string(m.FullName()))
 		for _, f := range elements(m.Fields()) {
@@ -61,6 +63,7 @@ func declared(messages protoreflect.MessageDescriptors, enums protoreflect.EnumD
 			}
 			lines = append(lines, fmt.Sprintf("message %s %d %s %s", m.FullName(), f.Number(), f.Name(), kind))
 		}
+
 		lines = append(lines, declared(m.Messages(), m.Enums())...)
 	}
 	return lines

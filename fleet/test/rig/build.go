@@ -36,6 +36,7 @@ func build(tags []string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("find the source of barrage (run this inside a clone): %w", err)
 	}
+
 	root := strings.TrimSpace(string(out))
 	path := filepath.Join(root, "bin", "e2e", strings.Join(append([]string{"barrage"}, tags...), "-"))
 	// With the same tags as the test itself, the build reuses the packages that were compiled for it.

@@ -79,6 +79,7 @@ func StartCluster(t T, o ClusterOptions) *Cluster {
 	}
 	c := NewCluster(t, program)
 	c.Env = o.Env
+
 	for i := range CoreCount + len(o.Spares) {
 		name := fmt.Sprint("c", i+1)
 		data := filepath.Join(c.Dir, name)
@@ -87,6 +88,8 @@ func StartCluster(t T, o ClusterOptions) *Cluster {
 		}
 		c.addCore(t, name, data, o.region(i))
 	}
+
+	// A node joins through the others, so it gets these flags when all have their addresses.
 	for i, p := range c.Cores {
 		seeds := slices.DeleteFunc(slices.Clone(c.Addresses[:CoreCount]), func(a string) bool { return a == c.Addresses[i] })
 		p.Args = append(p.Args, "--join", strings.Join(seeds, ","))
@@ -98,6 +101,7 @@ func StartCluster(t T, o ClusterOptions) *Cluster {
 		}
 		p.Args = append(p.Args, o.CoreFlags...)
 	}
+
 	for i := 0; i < EdgeCount && !o.NoEdges; i++ {
 		c.AddEdge(t, slices.Concat(o.region(i), o.EdgeFlags)...)
 	}
@@ -105,6 +109,7 @@ func StartCluster(t T, o ClusterOptions) *Cluster {
 		c.TokenTTL = Month
 		backdate(t, c.CA, c.Dir)
 	}
+
 	stages := [][]*Process{c.Cores[:CoreCount], c.Edges}
 	if o.FirstAlone {
 		stages = [][]*Process{c.Cores[:1], c.Cores[1:CoreCount], c.Edges}
@@ -134,7 +139,8 @@ func (c *Cluster) addCore(t T, name, data string, flags []string) *Process {
 	t.Helper()
 	address := FreeAddress(t)
 	p := c.newServer(t, pki.Core, name, []string{"core", "--node", name, "--listen", address, "--data", data}, flags)
-	c.Cores, c.Addresses = append(c.Cores, p), append(c.Addresses, address)
+	c.Cores = append(c.Cores, p)
+	c.Addresses = append(c.Addresses, address)
 	return p
 }
 
@@ -147,8 +153,11 @@ func (c *Cluster) JoinCore(t T, region string) {
 // AddEdge adds an edge that listens for WebSocket and TCP, and does not start it.
 func (c *Cluster) AddEdge(t T, flags ...string) {
 	t.Helper()
-	n, web, tcp := len(c.Edges)+1, FreeAddress(t), FreeAddress(t)
+	n := len(c.Edges) + 1
+	web := FreeAddress(t)
+	tcp := FreeAddress(t)
 	flags = append([]string{"--listen-http", web, "--listen-tcp", tcp, "--limits-per-user", "100", "--drain", "2s"}, flags...)
+
 	// Each edge first connects to a different core node, so that proposals are relayed and feeds
 	// are served by followers.
 	c.Edges = append(c.Edges, c.NewEdge(t, fmt.Sprint("e", n), rotate(c.Addresses, n), flags...))

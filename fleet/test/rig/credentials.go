@@ -29,7 +29,8 @@ func (c *Cluster) createCredentials(t T) {
 	must(t, err)
 	c.Key, _, err = token.ParsePrivate(private)
 	must(t, err)
-	c.KeyFile, c.PublicKeyFile = filepath.Join(c.Dir, "tokens.key"), filepath.Join(c.Dir, "tokens.pub")
+	c.KeyFile = filepath.Join(c.Dir, "tokens.key")
+	c.PublicKeyFile = filepath.Join(c.Dir, "tokens.pub")
 	must(t, os.WriteFile(c.KeyFile, private, 0o600))
 	must(t, os.WriteFile(c.PublicKeyFile, public, 0o600))
 }
@@ -70,7 +71,8 @@ func (c *Cluster) Sign(t T, user string, claims token.Claims) string {
 }
 
 func (c *Cluster) sign(user string, claims token.Claims) (string, error) {
-	claims.Subject, claims.ExpiresAt = user, jwt.NewNumericDate(time.Now().Add(c.TokenTTL))
+	claims.Subject = user
+	claims.ExpiresAt = jwt.NewNumericDate(time.Now().Add(c.TokenTTL))
 	return token.Sign(claims, token.EdDSA, c.Key, "")
 }
 
@@ -86,10 +88,12 @@ func backdate(t T, ca *pki.CA, dir string) {
 		block, _ := pem.Decode(text)
 		return block.Bytes
 	}
+
 	key, err := x509.ParsePKCS8PrivateKey(decode(filepath.Join(caDir, pki.FileCAKey)))
 	must(t, err)
 	parent, err := x509.ParseCertificate(decode(filepath.Join(caDir, pki.FileCA)))
 	must(t, err)
+
 	files, err := filepath.Glob(filepath.Join(dir, "*", pki.FileCert))
 	if len(files) == 0 {
 		t.Fatalf("no certificates in %s: %v", dir, err)
@@ -97,7 +101,8 @@ func backdate(t T, ca *pki.CA, dir string) {
 	for _, path := range files {
 		cert, err := x509.ParseCertificate(decode(path))
 		must(t, err)
-		cert.NotBefore, cert.NotAfter = time.Now().Add(-Month), time.Now().Add(Month)
+		cert.NotBefore = time.Now().Add(-Month)
+		cert.NotAfter = time.Now().Add(Month)
 		der, err := x509.CreateCertificate(rand.Reader, cert, parent, cert.PublicKey, key)
 		must(t, err)
 		must(t, os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600))

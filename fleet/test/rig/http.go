@@ -24,6 +24,7 @@ func Send(ctx context.Context, method, url, body string, header ...string) (Resp
 	for i := 0; i < len(header); i += 2 {
 		req.Header.Set(header[i], header[i+1])
 	}
+
 	res, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return Response{}, err

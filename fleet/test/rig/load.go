@@ -48,6 +48,7 @@ func StartLoad(t T, c *Cluster, o LoadOptions) *Load {
 	t.Helper()
 	l := &Load{Group: checked.NewGroup(checked.Options{Retry: true}), Cluster: c, Options: o}
 	t.Cleanup(l.Close)
+
 	for i := range o.Rooms {
 		l.Rooms = append(l.Rooms, fmt.Sprintf("%sroom-%d", o.Prefix, i))
 	}
@@ -55,6 +56,7 @@ func StartLoad(t T, c *Cluster, o LoadOptions) *Load {
 	for i := range o.Rooms * o.PerRoom {
 		members = append(members, l.memberConfig(fmt.Sprintf("%suser-%d", o.Prefix, i), l.Rooms[i%o.Rooms], i))
 	}
+
 	l.join(t, members...)
 	l.Resume(t)
 	return l
@@ -96,6 +98,7 @@ func (l *Load) Resume(t T) {
 	ctx, stop := context.WithCancel(t.Context())
 	l.stop = stop
 	t.Cleanup(l.stopPublishers)
+
 	for i, m := range l.Members {
 		source := rand.New(rand.NewPCG(l.Options.Seed, uint64(i)))
 		l.publishers.Go(func() {
@@ -130,13 +133,14 @@ func (l *Load) Pause(t T) {
 // Progress waits until n more messages are acknowledged, and returns how long that took.
 func (l *Load) Progress(t T, n int64) time.Duration {
 	t.Helper()
-	start, from := time.Now(), l.Acked.Load()
-	for l.Acked.Load() < from+n {
+	start := time.Now()
+	ackedBefore := l.Acked.Load()
+	for l.Acked.Load() < ackedBefore+n {
 		if time.Since(start) > Timeout {
 			for _, p := range l.Cluster.All() {
 				t.Logf("%s: metrics and goroutines are in %s", p.Name, p.Dump(t.Context()))
 			}
-			t.Fatalf("only %d of %d messages were acknowledged within %s", l.Acked.Load()-from, n, Timeout)
+			t.Fatalf("only %d of %d messages were acknowledged within %s", l.Acked.Load()-ackedBefore, n, Timeout)
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
@@ -161,10 +165,12 @@ func (l *Load) Finish(t T) *history.Report {
 func (l *Load) Complete(t T) []history.Event {
 	t.Helper()
 	l.Pause(t)
+
 	ctx, cancel := context.WithTimeout(t.Context(), 2*Timeout)
 	defer cancel()
 	heads, err := l.PublishLast(ctx)
 	must(t, err)
+
 	for _, m := range l.CatchUp(ctx, heads, cmp.Or(l.Options.CatchUpTimeout, Timeout)) {
 		l.Behind = append(l.Behind, fmt.Sprintf("%s (at %d of %d, %+v)", m.Name, m.Joined.Position().Seq, heads[m.Room], m.Client.State()))
 	}
@@ -178,6 +184,7 @@ func (l *Load) Check(t T, events []history.Event) *history.Report {
 	t.Helper()
 	report := history.Check(events)
 	t.Logf("%d messages sent, %d acknowledged, %d events; %s", l.Sent.Load(), l.Acked.Load(), len(events), report)
+
 	if len(l.Behind) > 0 {
 		t.Errorf("these readers did not reach the end of the log: %v", l.Behind)
 	}

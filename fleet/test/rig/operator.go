@@ -38,6 +38,7 @@ func (c *Cluster) CallNode(ctx context.Context, core int, f OperatorFunc) error 
 		return err
 	}
 	defer conn.Close()
+
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	return f(ctx, rpc.NewOperatorClient(conn))
@@ -76,11 +77,11 @@ func KeepEverything() *rpc.Policy {
 func (c *Cluster) SetPolicies(t T, policies ...*rpc.Policy) {
 	t.Helper()
 	c.MustCall(t, "set the policies", func(ctx context.Context, op rpc.OperatorClient) error {
-		now, err := op.GetPolicies(ctx, &rpc.StatusRequest{})
+		current, err := op.GetPolicies(ctx, &rpc.StatusRequest{})
 		if err != nil {
 			return err
 		}
-		res, err := op.SetPolicies(ctx, &rpc.PutPolicies{Expect: now.GetVersion(), Policies: policies, AcceptLoss: true})
+		res, err := op.SetPolicies(ctx, &rpc.PutPolicies{Expect: current.GetVersion(), Policies: policies, AcceptLoss: true})
 		return cmp.Or(err, res.Err())
 	})
 }
@@ -96,12 +97,14 @@ func (c *Cluster) LeaderOf(t T, room string) (leader int) {
 		if err != nil {
 			return err
 		}
+
 		shard, ok := rpc.ShardOf(s.GetState(), room)
 		for _, n := range s.GetNodes() {
 			leader = slices.IndexFunc(c.Cores, func(p *Process) bool { return IsNode(n.GetNode().GetId(), p) })
-			if ok && leader >= 0 && slices.ContainsFunc(n.GetShards(), func(sh *rpc.ShardStatus) bool {
+			leadsShard := slices.ContainsFunc(n.GetShards(), func(sh *rpc.ShardStatus) bool {
 				return sh.GetShard() == shard && sh.GetState() == "leader"
-			}) {
+			})
+			if ok && leader >= 0 && leadsShard {
 				return nil
 			}
 		}
@@ -119,6 +122,7 @@ func (c *Cluster) Leader(t T) int {
 		if err != nil {
 			return err
 		}
+
 		led := make([]int, len(c.Cores))
 		for _, n := range s.GetNodes() {
 			i := slices.IndexFunc(c.Cores, func(p *Process) bool { return IsNode(n.GetNode().GetId(), p) })
@@ -128,6 +132,7 @@ func (c *Cluster) Leader(t T) int {
 				}
 			}
 		}
+
 		best = slices.Index(led, slices.Max(led))
 		if led[best] == 0 {
 			return errors.New("no core leads a shard")
@@ -145,6 +150,7 @@ func (c *Cluster) MoveLeaders(t T, node *Process) {
 		if err != nil {
 			return err
 		}
+
 		elsewhere := map[uint32]string{}
 		for _, n := range status.GetNodes() {
 			for _, shard := range n.GetShards() {
@@ -156,6 +162,7 @@ func (c *Cluster) MoveLeaders(t T, node *Process) {
 		if len(elsewhere) == 0 {
 			return nil
 		}
+
 		for _, shard := range slices.Sorted(maps.Keys(elsewhere)) {
 			res, err := op.TransferLeader(ctx, &rpc.TransferLeaderRequest{Shard: shard, Node: node.Name})
 			if err != nil {

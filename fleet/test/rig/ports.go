@@ -45,12 +45,14 @@ type portPool struct {
 func (p *portPool) take() (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	for {
 		if len(p.free) == 0 {
 			if err := p.claimBlock(); err != nil {
 				return 0, err
 			}
 		}
+
 		port := p.free[0]
 		p.free = p.free[1:]
 		if l, err := listen(port); err == nil { // an unrelated program may use it
@@ -64,7 +66,8 @@ func (p *portPool) release(port int) {
 	defer p.mu.Unlock()
 	p.released = append(p.released, port)
 	if len(p.released) > quarantine {
-		p.free, p.released = append(p.free, p.released[0]), p.released[1:]
+		p.free = append(p.free, p.released[0])
+		p.released = p.released[1:]
 	}
 }
 
@@ -75,6 +78,7 @@ func (p *portPool) claimBlock() (err error) {
 		if err != nil {
 			continue
 		}
+
 		p.locks = append(p.locks, lock)
 		for port := first + 1; port < first+blockSize; port++ {
 			p.free = append(p.free, port)

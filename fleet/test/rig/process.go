@@ -77,6 +77,7 @@ func (p *Process) Start(t T) {
 	out, err := os.OpenFile(p.LogFile, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	must(t, err)
 	defer out.Close()
+
 	cmd := exec.Command(p.Program, p.Args...) //nolint:noctx // Kill and Stop end it
 	cmd.Stdout, cmd.Stderr = out, out
 	cmd.Env = append(os.Environ(), p.Env...)
@@ -84,6 +85,7 @@ func (p *Process) Start(t T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatalf("start %s: %v", p.Name, err)
 	}
+
 	r := &run{cmd: cmd, done: make(chan struct{})}
 	p.last.Store(r)
 	go func() {
@@ -195,6 +197,7 @@ func (p *Process) Ready(ctx context.Context) error {
 		if !p.Running() {
 			return fmt.Errorf("%s ended (%v); its last lines:\n%s", p.Name, p.State(), p.Tail(20))
 		}
+
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%s is not ready: %w; its last lines:\n%s", p.Name, err, p.Tail(20))
@@ -225,6 +228,7 @@ func (p *Process) Get(ctx context.Context, path string, w io.Writer) error {
 func (p *Process) Dump(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // the process may hang
 	defer cancel()
+
 	var text strings.Builder
 	for _, path := range []string{"/metrics", "/debug/pprof/goroutine?debug=2"} {
 		if err := p.Get(ctx, path, &text); err != nil {

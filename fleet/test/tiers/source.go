@@ -55,6 +55,7 @@ func load(ctx context.Context, patterns []string) ([]*pkg, error) {
 	if err != nil {
 		return nil, fmt.Errorf("go list: %w", err)
 	}
+
 	var packages []*pkg
 	for d := json.NewDecoder(bytes.NewReader(out)); d.More(); {
 		var listed struct {
@@ -65,6 +66,7 @@ func load(ctx context.Context, patterns []string) ([]*pkg, error) {
 		if err := d.Decode(&listed); err != nil {
 			return nil, fmt.Errorf("go list: %w", err)
 		}
+
 		p := &pkg{path: listed.ImportPath, folder: "." + strings.TrimPrefix(listed.ImportPath, listed.Module.Path)}
 		for _, name := range slices.Concat(listed.GoFiles, listed.TestGoFiles, listed.XTestGoFiles) {
 			if err := p.readFile(filepath.Join(listed.Dir, name)); err != nil {
@@ -81,11 +83,13 @@ func (p *pkg) readFile(name string) error {
 	if err != nil {
 		return err
 	}
+
 	files := token.NewFileSet()
 	file, err := parser.ParseFile(files, name, text, parser.SkipObjectResolution)
 	if err != nil {
 		return err
 	}
+
 	p.noRace = p.noRace || bytes.Contains(text, []byte("\n"+noRaceDirective))
 	p.alone = p.alone || bytes.Contains(text, []byte("\n"+aloneDirective))
 
@@ -104,6 +108,7 @@ func (p *pkg) readFile(name string) error {
 		declarations[call] = true
 		p.tests = append(p.tests, test{testID{p.path, f.Name.Name}, tier, allowsRace})
 	}
+
 	for node := range ast.Preorder(file) {
 		p.concurrent = p.concurrent || isConcurrent(node)
 		// No target would run a test whose tier is declared in a helper or a subtest.
@@ -128,6 +133,7 @@ func declaredTier(f *ast.FuncDecl) (ast.Node, need.TierName) {
 	if !ok || !isTierCall(first.X) {
 		return nil, need.Quick
 	}
+
 	constant, ok := strings.CutPrefix(types.ExprString(first.X.(*ast.CallExpr).Args[1]), "need.")
 	tiers, err := need.ParseTiers(strings.ToLower(constant))
 	if !ok || err != nil {

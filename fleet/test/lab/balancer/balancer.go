@@ -61,6 +61,7 @@ func Up(self, dir string, region plan.Region, kubeconfig string) error {
 	if err := os.WriteFile(filepath.Join(dir, "balancer.json"), b, 0o644); err != nil {
 		return err
 	}
+
 	_, err = daemon.Ensure(daemon.Spec{Dir: dir, Name: name, Netns: region.Namespace(), Args: []string{self, Command, dir}})
 	return err
 }
@@ -78,6 +79,7 @@ func Serve(ctx context.Context, dir string, log io.Writer) error {
 	if err := json.Unmarshal(b, &s); err != nil {
 		return err
 	}
+
 	config, err := clientcmd.BuildConfigFromFlags("", s.Kubeconfig)
 	if err != nil {
 		return err
@@ -87,6 +89,7 @@ func Serve(ctx context.Context, dir string, log io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	l := balancer{region: s.Region, client: client, proxies: map[string]*proxy{}}
 	defer l.running.Wait()
 	for lastLogged := ""; ; {
@@ -99,6 +102,7 @@ func Serve(ctx context.Context, dir string, log io.Writer) error {
 		if err := l.set(ctx); err != nil && ctx.Err() == nil {
 			fmt.Fprintln(log, err)
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil
@@ -118,8 +122,8 @@ type balancer struct {
 }
 
 func address(s corev1.Service) string {
-	if have := s.Status.LoadBalancer.Ingress; len(have) > 0 {
-		return have[0].IP
+	if ingress := s.Status.LoadBalancer.Ingress; len(ingress) > 0 {
+		return ingress[0].IP
 	}
 	return ""
 }
@@ -130,9 +134,11 @@ func (l *balancer) look(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	free := slices.DeleteFunc(l.region.Balancers(), func(ip string) bool {
 		return slices.ContainsFunc(list.Items, func(s corev1.Service) bool { return address(s) == ip })
 	})
+
 	l.services = nil
 	for _, s := range list.Items {
 		switch {
@@ -154,15 +160,17 @@ func (l *balancer) look(ctx context.Context) error {
 // set checks the nodes, and updates the proxies and the rules.
 func (l *balancer) set(ctx context.Context) (err error) {
 	tcp, udp := l.routes(ctx)
-	for at, p := range l.proxies {
-		if tcp[at] == nil {
+	for hostPort, p := range l.proxies {
+		if tcp[hostPort] == nil {
 			p.listener.Close()
-			delete(l.proxies, at)
+			delete(l.proxies, hostPort)
 		}
 	}
-	for at, r := range tcp {
-		err = errors.Join(err, l.listen(ctx, at, r))
+
+	for hostPort, r := range tcp {
+		err = errors.Join(err, l.listen(ctx, hostPort, r))
 	}
+
 	if rules := udpRules(udp); rules != l.rules {
 		if e := netns.NFT(l.region.Namespace(), rules); e != nil {
 			return errors.Join(err, e)
@@ -181,11 +189,13 @@ func (l *balancer) routes(ctx context.Context) (tcp map[string]*route, udp []rou
 			p = pool{}
 		}
 		pools[s.UID] = p
+
 		var nodes []string
 		for _, n := range l.region.All() {
 			nodes = append(nodes, n.IP())
 			p.record(n.IP(), healthy(ctx, n.IP(), s.Spec.HealthCheckNodePort), time.Now())
 		}
+
 		for _, port := range s.Spec.Ports {
 			r := route{address(s), port.Port, p.targets(nodes), port.NodePort, s.Annotations[ProxyProtocol] == "true"}
 			if port.Protocol == corev1.ProtocolUDP {
@@ -195,23 +205,25 @@ func (l *balancer) routes(ctx context.Context) (tcp map[string]*route, udp []rou
 			}
 		}
 	}
+
 	l.pools = pools
 	return tcp, udp
 }
 
 // listen sends the new connections of an address along a route.
-func (l *balancer) listen(ctx context.Context, at string, r *route) error {
-	if p := l.proxies[at]; p != nil {
+func (l *balancer) listen(ctx context.Context, hostPort string, r *route) error {
+	if p := l.proxies[hostPort]; p != nil {
 		p.route.Store(r)
 		return nil
 	}
-	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", at)
+
+	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", hostPort)
 	if err != nil {
 		return err
 	}
 	p := &proxy{listener: listener}
 	p.route.Store(r)
-	l.proxies[at] = p
+	l.proxies[hostPort] = p
 	l.running.Go(func() { p.serve(ctx) })
 	return nil
 }

@@ -38,6 +38,7 @@ func (p *proxy) serve(ctx context.Context) {
 	defer context.AfterFunc(ctx, func() { p.listener.Close() })()
 	var running sync.WaitGroup
 	defer running.Wait()
+
 	for {
 		client, err := p.listener.Accept()
 		if err != nil {
@@ -49,12 +50,14 @@ func (p *proxy) serve(ctx context.Context) {
 
 func (r *route) forward(ctx context.Context, client net.Conn) {
 	defer client.Close()
+
 	to := net.JoinHostPort(r.nodes[rand.N(len(r.nodes))], fmt.Sprint(r.nodePort))
 	node, err := (&net.Dialer{Timeout: connectLimit}).DialContext(ctx, "tcp", to)
 	if err != nil {
 		return
 	}
 	defer node.Close()
+
 	abort := func() { client.Close(); node.Close() }
 	defer context.AfterFunc(ctx, abort)()
 	if r.announce {
@@ -62,6 +65,7 @@ func (r *route) forward(ctx context.Context, client net.Conn) {
 			return
 		}
 	}
+
 	pass := func(to, from net.Conn) {
 		if _, err := io.Copy(to, from); err != nil || to.(*net.TCPConn).CloseWrite() != nil {
 			abort()
@@ -85,6 +89,7 @@ func udpRules(routes []route) string {
 	var b strings.Builder
 	b.WriteString("table ip balancer\ndelete table ip balancer\ntable ip balancer {\n")
 	b.WriteString("\tchain arrive {\n\t\ttype nat hook prerouting priority dstnat;\n")
+
 	for _, r := range routes {
 		var choice []string
 		for i, ip := range r.nodes {
@@ -93,6 +98,7 @@ func udpRules(routes []route) string {
 		fmt.Fprintf(&b, "\t\tip daddr %s udp dport %d dnat to numgen random mod %d map { %s } : %d\n",
 			r.ip, r.port, len(r.nodes), strings.Join(choice, ", "), r.nodePort)
 	}
+
 	// Otherwise, replies from one node to another would bypass the router.
 	b.WriteString("\t}\n\tchain leave {\n\t\ttype nat hook postrouting priority srcnat;\n\t\tiifname br0 oifname br0 ct status dnat masquerade\n\t}\n}\n")
 	return b.String()

@@ -27,7 +27,7 @@ type nodeHealth struct {
 
 // record takes the result of a check. The first one applies at once.
 func (p pool) record(node string, healthy bool, now time.Time) {
-	if b, known := p[node]; !known || b.healthy == healthy || now.Sub(b.confirmed) >= healthChangeDelay {
+	if previous, known := p[node]; !known || previous.healthy == healthy || now.Sub(previous.confirmed) >= healthChangeDelay {
 		p[node] = nodeHealth{healthy, now}
 	}
 }
@@ -47,17 +47,19 @@ func (p pool) targets(nodes []string) (healthy []string) {
 
 // healthy asks a node whether it has a pod that accepts connections. Without a health
 // check port, it checks that the kubelet is running.
-func healthy(ctx context.Context, ip string, at int32) bool {
+func healthy(ctx context.Context, ip string, checkPort int32) bool {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	if at == 0 {
+
+	if checkPort == 0 {
 		conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", net.JoinHostPort(ip, "10250"))
 		if err != nil {
 			return false
 		}
 		return conn.Close() == nil
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://%s:%d/healthz", ip, at), nil)
+
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://%s:%d/healthz", ip, checkPort), nil)
 	if err != nil {
 		return false
 	}

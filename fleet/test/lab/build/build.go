@@ -92,10 +92,12 @@ func All(ctx context.Context, dir, cache string, log io.Writer) (Output, error) 
 	if err != nil {
 		return Output{}, err
 	}
+
 	out := Output{Kube: binaries["kube"], Flux: map[string]string{}}
 	if out.Images, err = pack(cache, binaries); err != nil {
 		return Output{}, err
 	}
+
 	mod, err := os.ReadFile(filepath.Join(dir, "go.mod"))
 	if err != nil {
 		return Output{}, err
@@ -104,6 +106,7 @@ func All(ctx context.Context, dir, cache string, log io.Writer) (Output, error) 
 		if !strings.HasPrefix(t.source, "github.com/fluxcd/") {
 			continue
 		}
+
 		layout := filepath.Join(filepath.Dir(binaries[t.name]), "image")
 		if _, err := os.Stat(layout); err != nil {
 			// Their manifests limit their memory. CPU time is scarce, because three
@@ -142,6 +145,7 @@ func Some(ctx context.Context, dir, cache string, names []string, log io.Writer)
 			return nil, fmt.Errorf("no binary is called %q: there are %s", name, strings.Join(known, ", "))
 		}
 	}
+
 	binaries, err := compile(ctx, dir, cache, log, own...)
 	if err != nil {
 		return nil, err
@@ -150,6 +154,7 @@ func Some(ctx context.Context, dir, cache string, names []string, log io.Writer)
 	if err != nil {
 		return nil, err
 	}
+
 	var paths []string
 	for _, name := range names {
 		if name == everything {
@@ -186,20 +191,21 @@ func pack(cache string, binaries map[string]string) (string, error) {
 	if _, err := os.Stat(images); err == nil {
 		return images, nil
 	}
-	part, err := os.MkdirTemp(cache, "images-")
+
+	staging, err := os.MkdirTemp(cache, "images-")
 	if err != nil {
 		return "", err
 	}
-	defer os.RemoveAll(part)
+	defer os.RemoveAll(staging)
 	for _, t := range targets {
 		if t.image == "" {
 			continue
 		}
-		if err := image.Pack(filepath.Join(part, t.name+".tar"), t.image, binaries[t.name]); err != nil {
+		if err := image.Pack(filepath.Join(staging, t.name+".tar"), t.image, binaries[t.name]); err != nil {
 			return "", fmt.Errorf("image of %s: %w", t.name, err)
 		}
 	}
-	return images, os.Rename(part, images)
+	return images, os.Rename(staging, images)
 }
 
 // compile builds the missing binaries of the module in dir with one command. It returns
@@ -223,22 +229,26 @@ func compile(ctx context.Context, dir, cache string, log io.Writer, wanted ...ta
 	if len(missing) == 0 {
 		return binaries, nil
 	}
+
 	if err := os.MkdirAll(cache, 0o755); err != nil {
 		return nil, err
 	}
-	part, err := os.MkdirTemp(cache, "build-")
+	staging, err := os.MkdirTemp(cache, "build-")
 	if err != nil {
 		return nil, err
 	}
-	defer os.RemoveAll(part)
-	args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags", flags(), "-o", part + "/"}
+	defer os.RemoveAll(staging)
+
+	args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags", flags(), "-o", staging + "/"}
 	for _, prefix := range unused {
 		args = append(args, "-gcflags="+prefix+"...=-l -dwarf=false")
 	}
 	var names []string
 	for _, t := range missing {
-		args, names = append(args, t.source), append(names, t.name)
+		args = append(args, t.source)
+		names = append(names, t.name)
 	}
+
 	fmt.Fprintf(log, "building %s\n", strings.Join(names, ", "))
 	began := time.Now()
 	cmd := exec.CommandContext(ctx, "go", args...)
@@ -248,11 +258,12 @@ func compile(ctx context.Context, dir, cache string, log io.Writer, wanted ...ta
 	if err := cmd.Run(); err != nil {
 		return nil, fmt.Errorf("build %s: %w", strings.Join(names, ", "), err)
 	}
+
 	for _, t := range missing {
 		if err := os.MkdirAll(filepath.Dir(binaries[t.name]), 0o755); err != nil {
 			return nil, err
 		}
-		if err := os.Rename(filepath.Join(part, path.Base(t.source)), binaries[t.name]); err != nil {
+		if err := os.Rename(filepath.Join(staging, path.Base(t.source)), binaries[t.name]); err != nil {
 			return nil, err
 		}
 	}
@@ -275,6 +286,7 @@ func (t target) key(dir string) (string, error) {
 		}
 		files = append(files, own...)
 	}
+
 	for _, f := range files {
 		b, err := os.ReadFile(f)
 		if err != nil {

@@ -38,6 +38,7 @@ func (p Plane) Up(ctx context.Context) error {
 	if err := pki.Ensure(p.PKI(), p.Region); err != nil {
 		return err
 	}
+
 	args := map[string][]string{
 		"etcd":                    p.etcd(),
 		"kube-apiserver":          p.apiserver(),
@@ -47,6 +48,7 @@ func (p Plane) Up(ctx context.Context) error {
 			"--leader-elect=false", "--secure-port=0", "--profiling=false",
 		},
 	}
+
 	start := func(names []string) error {
 		for _, name := range names {
 			_, err := daemon.Ensure(daemon.Spec{
@@ -59,12 +61,15 @@ func (p Plane) Up(ctx context.Context) error {
 		}
 		return nil
 	}
+
+	// etcd and the API server start first.
 	if err := start(names[:2]); err != nil {
 		return err
 	}
 	if err := p.ready(ctx); err != nil {
 		return err
 	}
+
 	// These processes exit if the API server does not respond within ten seconds.
 	return start(names[2:])
 }
@@ -76,11 +81,13 @@ func (p Plane) ready(ctx context.Context) error {
 		if err == nil {
 			return nil
 		}
+
 		for _, name := range names[:2] {
 			if !daemon.Alive(p.Dir, name) {
 				return fmt.Errorf("%s of region %s ended: %s", name, p.Region.Name, daemon.Tail(p.Dir, name))
 			}
 		}
+
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("API server of region %s is not ready: %w", p.Region.Name, errors.Join(ctx.Err(), err))

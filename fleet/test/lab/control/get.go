@@ -35,6 +35,7 @@ func (p Plane) Get(ctx context.Context, path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	// Use our own client, because client-go keeps its clients and their connections until
 	// the process ends.
 	client, err := rest.UnversionedRESTClientForConfigAndClient(config, &http.Client{Timeout: requestTimeout, Transport: &http.Transport{
@@ -51,6 +52,7 @@ func (p Plane) Get(ctx context.Context, path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	body, err := client.Get().RequestURI(path).DoRaw(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("%s in %s: %w", path, p.Region.Name, err)
@@ -65,6 +67,7 @@ func (p Plane) Read(ctx context.Context, path, template string) (string, error) 
 	if err := printer.Parse(template); err != nil {
 		return "", err
 	}
+
 	body, err := p.Get(ctx, path)
 	if err != nil {
 		return "", err
@@ -73,6 +76,7 @@ func (p Plane) Read(ctx context.Context, path, template string) (string, error) 
 	if err := json.Unmarshal(body, &object); err != nil {
 		return "", fmt.Errorf("%s in %s: %w", path, p.Region.Name, err)
 	}
+
 	var out bytes.Buffer
 	if err := printer.Execute(&out, object); err != nil {
 		return "", fmt.Errorf("%s in %s: %w", path, p.Region.Name, err)

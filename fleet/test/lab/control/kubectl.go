@@ -16,11 +16,13 @@ import (
 // Kubectl runs kubectl against the region, as its administrator and from its
 // router: it works while the region is isolated from everything else.
 func (p Plane) Kubectl(ctx context.Context, stdin []byte, args ...string) (stdout string, err error) {
-	var out, complaint bytes.Buffer
+	var out, stderr bytes.Buffer
 	cmd := p.command(ctx, args)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(stdin), &out, &complaint
+	cmd.Stdin = bytes.NewReader(stdin)
+	cmd.Stdout = &out
+	cmd.Stderr = &stderr
 	if err := p.run(cmd); err != nil {
-		return out.String(), fmt.Errorf("kubectl %s in %s: %w: %s", strings.Join(args, " "), p.Region.Name, err, strings.TrimSpace(complaint.String()))
+		return out.String(), fmt.Errorf("kubectl %s in %s: %w: %s", strings.Join(args, " "), p.Region.Name, err, strings.TrimSpace(stderr.String()))
 	}
 	return out.String(), nil
 }
@@ -28,7 +30,9 @@ func (p Plane) Kubectl(ctx context.Context, stdin []byte, args ...string) (stdou
 // Terminal runs kubectl on the caller's own streams.
 func (p Plane) Terminal(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer, args ...string) error {
 	cmd := p.command(ctx, args)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = stdin, stdout, stderr
+	cmd.Stdin = stdin
+	cmd.Stdout = stdout
+	cmd.Stderr = stderr
 	return p.run(cmd)
 }
 

@@ -37,6 +37,7 @@ func Ensure(spec Spec) (started bool, err error) {
 	if Alive(spec.Dir, spec.Name) {
 		return false, nil
 	}
+
 	if err := os.MkdirAll(spec.Dir, 0o755); err != nil {
 		return false, err
 	}
@@ -45,6 +46,7 @@ func Ensure(spec Spec) (started bool, err error) {
 		return false, err
 	}
 	defer log.Close()
+
 	cmd := exec.Command(spec.Args[0], spec.Args[1:]...) //nolint:noctx // it must outlive this process
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Dir = spec.Dir
@@ -54,6 +56,7 @@ func Ensure(spec Spec) (started bool, err error) {
 		"GOGC=400", // three regions have more memory than processors
 	}, spec.Env...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Cloneflags: spec.Flags}
+
 	if spec.Netns != "" {
 		err = netns.Do(spec.Netns, cmd.Start)
 	} else {
@@ -62,6 +65,7 @@ func Ensure(spec Spec) (started bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("start %s: %w", spec.Name, err)
 	}
+
 	pid := cmd.Process.Pid
 	go cmd.Wait() //nolint:errcheck // only so that it does not become a zombie
 	_, _, start := stat(pid)
@@ -77,16 +81,17 @@ func PID(dir, name string) int {
 	if err != nil {
 		return 0
 	}
-	number, started, _ := strings.Cut(strings.TrimSpace(string(b)), " ")
+	number, recordedStart, _ := strings.Cut(strings.TrimSpace(string(b)), " ")
 	pid, err := strconv.Atoi(number)
 	if err != nil {
 		return 0
 	}
+
 	// The first thread may be dead while others are still exiting. The process's sockets
 	// stay open until the last one has exited.
 	state, threads, start := stat(pid)
 	dead := state == "X" || state == "Z" && threads <= 1
-	if start == "" || start != started || dead {
+	if start == "" || start != recordedStart || dead {
 		return 0
 	}
 	return pid
@@ -104,6 +109,7 @@ func Stop(dir, name string, grace time.Duration) error {
 			time.Sleep(20 * time.Millisecond)
 		}
 	}
+
 	pid = PID(dir, name)
 	if pid != 0 {
 		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
@@ -115,6 +121,7 @@ func Stop(dir, name string, grace time.Duration) error {
 			}
 		}
 	}
+
 	if err := os.Remove(pidFile(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -127,6 +134,7 @@ func Tail(dir, name string) string {
 	if err != nil {
 		return ""
 	}
+
 	const keep = 1500
 	if len(b) > keep {
 		b = b[len(b)-keep:]
@@ -144,6 +152,8 @@ func stat(pid int) (state string, threads int, start string) {
 	if err != nil {
 		return "", 0, ""
 	}
+
+	// The text looks like "42 (name) S 1 …". The name may contain spaces and parentheses.
 	_, rest, _ := strings.Cut(string(b[strings.LastIndexByte(string(b), ')'):]), " ")
 	fields := strings.Fields(rest) // from field 3 on
 	if len(fields) < 20 {

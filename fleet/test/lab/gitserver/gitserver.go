@@ -53,6 +53,7 @@ func Create(ctx context.Context, dir, repo string) (string, error) {
 	if !repository.MatchString(repo) {
 		return "", fmt.Errorf("repository %q: want lower-case letters, digits and dashes", repo)
 	}
+
 	path := filepath.Join(dir, "repositories", repo+".git")
 	for _, args := range [][]string{
 		{"init", "--quiet", "--bare", "--initial-branch=main", path},
@@ -83,6 +84,7 @@ func Serve(ctx context.Context, dir string) error {
 			"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=safe.directory", "GIT_CONFIG_VALUE_0=*",
 		},
 	}
+
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", plan.Git)
 	if err != nil {
 		return err

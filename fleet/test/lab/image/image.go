@@ -44,11 +44,13 @@ func Pack(path, ref, binary string) error {
 	if err != nil {
 		return err
 	}
+
 	f, err := os.Create(path)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
+
 	out := archive{tar.NewWriter(f), nil}
 	for _, file := range files {
 		out.file(file.name, 0o644, file.content)
@@ -66,21 +68,23 @@ func Layout(dir, binary string, env ...string) error {
 	if err != nil {
 		return err
 	}
-	part, err := os.MkdirTemp(filepath.Dir(dir), "layout-")
+
+	staging, err := os.MkdirTemp(filepath.Dir(dir), "layout-")
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(part)
+	defer os.RemoveAll(staging)
+
 	for _, file := range files {
-		at := filepath.Join(part, filepath.FromSlash(file.name))
-		if err := os.MkdirAll(filepath.Dir(at), 0o755); err != nil {
+		target := filepath.Join(staging, filepath.FromSlash(file.name))
+		if err := os.MkdirAll(filepath.Dir(target), 0o755); err != nil {
 			return err
 		}
-		if err := os.WriteFile(at, file.content, 0o644); err != nil {
+		if err := os.WriteFile(target, file.content, 0o644); err != nil {
 			return err
 		}
 	}
-	return os.Rename(part, dir)
+	return os.Rename(staging, dir)
 }
 
 // A file of an OCI layout.
@@ -96,6 +100,7 @@ func build(ref, binary string, env ...string) ([]file, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var plain, packed bytes.Buffer
 	zip, err := gzip.NewWriterLevel(&packed, gzip.BestSpeed)
 	if err != nil {
@@ -126,6 +131,7 @@ func build(ref, binary string, env ...string) ([]file, error) {
 	if ref != "" {
 		top.Annotations = map[string]string{"io.containerd.image.name": ref, "org.opencontainers.image.ref.name": ref}
 	}
+
 	files := []file{{"oci-layout", []byte(`{"imageLayoutVersion":"1.0.0"}`)}}
 	for _, blob := range [][]byte{layerBlob, config, manifest} {
 		files = append(files, file{"blobs/sha256/" + strings.TrimPrefix(digest(blob), "sha256:"), blob})
@@ -145,6 +151,7 @@ func Push(ctx context.Context, client *http.Client, layout, ref string) (string,
 		return "", fmt.Errorf("image %q: want HOST:PORT/NAME:TAG", ref)
 	}
 	p := pusher{client: client, layout: layout, base: "http://" + host + "/v2/" + rest[:colon]}
+
 	b, err := os.ReadFile(filepath.Join(layout, "index.json"))
 	if err != nil {
 		return "", fmt.Errorf("OCI layout: %w", err)
@@ -156,6 +163,7 @@ func Push(ctx context.Context, client *http.Client, layout, ref string) (string,
 	if len(index.Manifests) == 0 {
 		return "", fmt.Errorf("OCI layout %s holds no image", layout)
 	}
+
 	d := index.Manifests[0]
 	if err := p.manifest(ctx, d, rest[colon+1:]); err != nil {
 		return "", fmt.Errorf("push %s: %w", ref, err)
@@ -183,6 +191,7 @@ func (p pusher) manifest(ctx context.Context, d Descriptor, tag string) error {
 	if err := json.Unmarshal(b, &m); err != nil {
 		return err
 	}
+
 	for _, child := range m.Manifests {
 		if err := p.manifest(ctx, child, child.Digest); err != nil {
 			return err
@@ -196,6 +205,7 @@ func (p pusher) manifest(ctx context.Context, d Descriptor, tag string) error {
 			return err
 		}
 	}
+
 	_, err = p.do(ctx, http.MethodPut, p.base+"/manifests/"+tag, d.MediaType, b)
 	return err
 }
@@ -204,6 +214,7 @@ func (p pusher) upload(ctx context.Context, d Descriptor) error {
 	if _, err := p.do(ctx, http.MethodHead, p.base+"/blobs/"+d.Digest, "", nil); err == nil {
 		return nil // the registry already has it
 	}
+
 	b, err := os.ReadFile(p.blob(d))
 	if err != nil {
 		return err
@@ -212,6 +223,7 @@ func (p pusher) upload(ctx context.Context, d Descriptor) error {
 	if err != nil {
 		return err
 	}
+
 	q := location.Query()
 	q.Set("digest", d.Digest)
 	location.RawQuery = q.Encode()
@@ -232,11 +244,13 @@ func (p pusher) do(ctx context.Context, method, target, kind string, body []byte
 	if kind != "" {
 		req.Header.Set("Content-Type", kind)
 	}
+
 	resp, err := p.client.Do(req)
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
+
 	if resp.StatusCode/100 != 2 {
 		reason, _ := io.ReadAll(io.LimitReader(resp.Body, 4096))
 		u := url.URL{Scheme: req.URL.Scheme, Host: req.URL.Host, Path: req.URL.Path}

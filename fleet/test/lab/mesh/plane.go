@@ -92,18 +92,21 @@ func (p *plane) steer(pools ...pool) error {
 		resources[resource.ClusterType] = append(resources[resource.ClusterType], pool.cluster())
 		resources[resource.EndpointType] = append(resources[resource.EndpointType], pool.endpoints())
 	}
+
 	resources[resource.RouteType] = []types.Resource{&route.RouteConfiguration{Name: service, VirtualHosts: []*route.VirtualHost{{
 		Name: service, Domains: []string{"*"}, Routes: []*route.Route{{
 			Match:  &route.RouteMatch{PathSpecifier: &route.RouteMatch_Prefix{}},
 			Action: &route.Route_Route{Route: &route.RouteAction{ClusterSpecifier: &route.RouteAction_WeightedClusters{WeightedClusters: split}}},
 		}},
 	}}}}
+
 	resources[resource.ListenerType] = []types.Resource{&listener.Listener{Name: service, ApiListener: &listener.ApiListener{
 		ApiListener: pack(&manager.HttpConnectionManager{
 			RouteSpecifier: &manager.HttpConnectionManager_Rds{Rds: &manager.Rds{RouteConfigName: service, ConfigSource: aggregated()}},
 			HttpFilters:    []*manager.HttpFilter{{Name: "router", ConfigType: &manager.HttpFilter_TypedConfig{TypedConfig: pack(&router.Router{})}}},
 		}),
 	}}}
+
 	p.version++
 	// Snapshot.Consistent does not look into the listeners of gRPC clients, and
 	// would complain.
@@ -119,6 +122,7 @@ func (p pool) cluster() *cluster.Cluster {
 		Name: p.name, ClusterDiscoveryType: &cluster.Cluster_Type{Type: cluster.Cluster_EDS},
 		EdsClusterConfig: &cluster.Cluster_EdsClusterConfig{EdsConfig: aggregated()},
 	}
+
 	if p.outliers {
 		c.OutlierDetection = &cluster.OutlierDetection{
 			Interval: durationpb.New(time.Second), BaseEjectionTime: durationpb.New(time.Minute), MaxEjectionPercent: wrapperspb.UInt32(50),
@@ -126,6 +130,7 @@ func (p pool) cluster() *cluster.Cluster {
 			FailurePercentageMinimumHosts: wrapperspb.UInt32(2), FailurePercentageRequestVolume: wrapperspb.UInt32(2),
 		}
 	}
+
 	if p.peer != "" {
 		files := &tls.CertificateProviderPluginInstance{InstanceName: provider}
 		c.TransportSocket = &core.TransportSocket{Name: "envoy.transport_sockets.tls", ConfigType: &core.TransportSocket_TypedConfig{
@@ -144,23 +149,23 @@ func (p pool) cluster() *cluster.Cluster {
 }
 
 func (p pool) endpoints() *endpoint.ClusterLoadAssignment {
-	all := &endpoint.ClusterLoadAssignment{ClusterName: p.name}
+	assignment := &endpoint.ClusterLoadAssignment{ClusterName: p.name}
 	for _, place := range p.places {
-		there := &endpoint.LocalityLbEndpoints{
+		locality := &endpoint.LocalityLbEndpoints{
 			Locality: &core.Locality{Region: place.region}, Priority: place.priority, LoadBalancingWeight: wrapperspb.UInt32(1),
 		}
 		for _, a := range place.addresses {
 			host, port, _ := net.SplitHostPort(a)
 			n, _ := strconv.Atoi(port)
-			there.LbEndpoints = append(there.LbEndpoints, &endpoint.LbEndpoint{HostIdentifier: &endpoint.LbEndpoint_Endpoint{Endpoint: &endpoint.Endpoint{
+			locality.LbEndpoints = append(locality.LbEndpoints, &endpoint.LbEndpoint{HostIdentifier: &endpoint.LbEndpoint_Endpoint{Endpoint: &endpoint.Endpoint{
 				Address: &core.Address{Address: &core.Address_SocketAddress{SocketAddress: &core.SocketAddress{
 					Address: host, PortSpecifier: &core.SocketAddress_PortValue{PortValue: uint32(n)},
 				}}},
 			}}})
 		}
-		all.Endpoints = append(all.Endpoints, there)
+		assignment.Endpoints = append(assignment.Endpoints, locality)
 	}
-	return all
+	return assignment
 }
 
 func aggregated() *core.ConfigSource {

@@ -50,6 +50,7 @@ func Set(dir, host, address string) error {
 	if ip, err := netip.ParseAddr(address); err != nil || !ip.Is4() {
 		return fmt.Errorf("address %q: want an IPv4 address", address)
 	}
+
 	file := filepath.Join(dir, host)
 	if err := os.WriteFile(file+".new", []byte(address), 0o644); err != nil {
 		return err
@@ -64,6 +65,7 @@ func Serve(ctx context.Context, dir string) error {
 		return err
 	}
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
+
 	err = dns.ActivateAndServe(nil, conn, dns.HandlerFunc(func(w dns.ResponseWriter, query *dns.Msg) {
 		_ = w.WriteMsg(respond(dir, query)) // the client retries
 	}))
@@ -76,11 +78,13 @@ func Serve(ctx context.Context, dir string) error {
 func respond(dir string, query *dns.Msg) *dns.Msg {
 	reply := new(dns.Msg).SetReply(query)
 	reply.Authoritative = true
+
 	q := query.Question[0] // the library refuses queries without exactly one
 	var address []byte
 	if host := strings.ToLower(strings.TrimSuffix(q.Name, ".")); inZone.MatchString(host) {
 		address, _ = os.ReadFile(filepath.Join(dir, host)) // without a file, there is no such name
 	}
+
 	switch ip := net.ParseIP(string(address)); {
 	case ip == nil:
 		reply.Rcode = dns.RcodeNameError

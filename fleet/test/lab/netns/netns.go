@@ -79,21 +79,23 @@ func Do(name string, f func() error) error {
 // namespace, it ends with the goroutine.
 func do(name string, f func() error) error {
 	runtime.LockOSThread()
-	home, err := unix.Open("/proc/thread-self/ns/net", unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	original, err := unix.Open("/proc/thread-self/ns/net", unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return fmt.Errorf("open own network namespace: %w", err)
 	}
-	defer unix.Close(home)
-	there, err := unix.Open(filepath.Join(dir, name), unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	defer unix.Close(original)
+
+	target, err := unix.Open(filepath.Join(dir, name), unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return fmt.Errorf("open network namespace %s: %w", name, err)
 	}
-	defer unix.Close(there)
-	if err := unix.Setns(there, unix.CLONE_NEWNET); err != nil {
+	defer unix.Close(target)
+	if err := unix.Setns(target, unix.CLONE_NEWNET); err != nil {
 		return fmt.Errorf("enter network namespace %s: %w", name, err)
 	}
+
 	err = f()
-	if unix.Setns(home, unix.CLONE_NEWNET) == nil {
+	if unix.Setns(original, unix.CLONE_NEWNET) == nil {
 		runtime.UnlockOSThread()
 	}
 	return err

@@ -70,12 +70,14 @@ func router(region plan.Region) error {
 	if netns.Exists(ns) {
 		return nil
 	}
+
 	if err := netns.Add(ns); err != nil {
 		return err
 	}
 	if err := netns.Sysctl(ns, routing); err != nil {
 		return err
 	}
+
 	if err := netns.IP(plan.World,
 		fmt.Sprintf("link add %s type veth peer name %s netns %s", region.Name, uplink, ns),
 		fmt.Sprintf("link set %s up", region.Name),
@@ -85,6 +87,7 @@ func router(region plan.Region) error {
 	); err != nil {
 		return err
 	}
+
 	lines := []string{
 		"link set lo up",
 		"link add br0 type bridge",
@@ -100,6 +103,7 @@ func router(region plan.Region) error {
 	if err := netns.IP(ns, lines...); err != nil {
 		return err
 	}
+
 	// Pods leave their region with the router's address, as through a NAT gateway.
 	return netns.NFT(ns, fmt.Sprintf(`table ip gateway {
 	chain leave {
@@ -112,10 +116,12 @@ func router(region plan.Region) error {
 
 // Plug makes a node's namespace and its cable to the router.
 func Plug(node plan.Node) error {
-	ns, region := node.Namespace(), node.Region
+	ns := node.Namespace()
+	region := node.Region
 	if netns.Exists(ns) {
 		return nil
 	}
+
 	if err := netns.Add(ns); err != nil {
 		return err
 	}
@@ -126,6 +132,7 @@ func Plug(node plan.Node) error {
 	if err := netns.Sysctl(ns, map[string]string{"net.bridge.bridge-nf-call-iptables": "1"}); err != nil {
 		return err
 	}
+
 	if err := netns.IP(region.Namespace(),
 		fmt.Sprintf("link add %s type veth peer name eth0 netns %s", port(node), ns),
 		fmt.Sprintf("link set %s master br0 up", port(node)),

@@ -23,6 +23,7 @@ func hierarchies() ([]string, error) {
 	if _, err := os.Stat(filepath.Join(cgroups, "cgroup.controllers")); err == nil {
 		return []string{cgroups}, nil
 	}
+
 	entries, err := os.ReadDir(cgroups)
 	if err != nil {
 		return nil, err
@@ -48,11 +49,13 @@ func makeCgroup(name string) error {
 	if err != nil {
 		return err
 	}
+
 	for _, root := range roots {
 		dir := filepath.Join(root, name)
 		if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
+
 		// A v1 cpuset begins empty, and nothing may run in an empty one.
 		for _, f := range []string{"cpuset.cpus", "cpuset.mems"} {
 			all, err := os.ReadFile(filepath.Join(root, f))
@@ -74,6 +77,7 @@ func removeCgroup(name string, timeout time.Duration) error {
 	if err != nil {
 		return err
 	}
+
 	for end := time.Now().Add(timeout); ; time.Sleep(50 * time.Millisecond) {
 		err = nil
 		for _, root := range roots {
@@ -93,6 +97,7 @@ func removeTree(dir string) error {
 	if err != nil {
 		return err
 	}
+
 	for _, e := range entries {
 		if e.IsDir() {
 			if err := removeTree(filepath.Join(dir, e.Name())); err != nil {
@@ -112,6 +117,7 @@ func LeftCgroups() ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var left []string
 	for _, root := range roots {
 		entries, err := os.ReadDir(root)

@@ -33,17 +33,20 @@ func Init(dir string, log io.Writer) error {
 	if err := json.Unmarshal(b, &m); err != nil {
 		return err
 	}
+
 	if err := m.mount(); err != nil {
 		return err
 	}
 	if err := unix.Sethostname([]byte(m.Node.Name())); err != nil {
 		return fmt.Errorf("set host name: %w", err)
 	}
+
 	s := &supervisor{dir: dir, log: log, services: map[int]service{}}
 	s.start(service{"containerd", []string{"/usr/bin/containerd", "--config", filepath.Join(dir, "containerd.toml")}})
 	if err := s.load(m.Images); err != nil {
 		return err
 	}
+
 	s.start(service{"kubelet", []string{
 		m.Kube, "kubelet",
 		"--config=" + filepath.Join(dir, "kubelet.yaml"),
@@ -56,6 +59,7 @@ func Init(dir string, log io.Writer) error {
 		m.Kube, "network-policies", "--kubeconfig=" + filepath.Join(m.PKI, "policies.kubeconfig"),
 		"--hostname-override=" + m.Node.Name(), "--services=" + m.Node.Region.Services(),
 	}})
+
 	s.reap()
 	return nil
 }
@@ -69,6 +73,7 @@ func (m Machine) mount() error {
 	if err := unix.Mount("proc", "/proc", "proc", unix.MS_NOSUID|unix.MS_NOEXEC|unix.MS_NODEV, ""); err != nil {
 		return fmt.Errorf("mount /proc: %w", err)
 	}
+
 	for _, d := range []string{"/run/containerd", "/run/netns", "/run/runc", "/run/cni-ipam", "/var/lib/cni"} {
 		if err := mountOn(d, "tmpfs", "tmpfs", 0); err != nil {
 			return err
@@ -79,6 +84,7 @@ func (m Machine) mount() error {
 			return err
 		}
 	}
+
 	// Volumes mounted by the kubelet must be seen in containers.
 	return unix.Mount("", "/", "", unix.MS_REC|unix.MS_SHARED, "")
 }
@@ -112,6 +118,7 @@ func (s *supervisor) start(svc service) {
 		return
 	}
 	defer log.Close()
+
 	p, err := os.StartProcess(svc.args[0], svc.args, &os.ProcAttr{Env: os.Environ(), Files: []*os.File{nil, log, log}})
 	if err != nil {
 		fmt.Fprintln(s.log, svc.name, err)
@@ -126,6 +133,7 @@ func (s *supervisor) load(dir string) error {
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	for {
@@ -138,6 +146,7 @@ func (s *supervisor) load(dir string) error {
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
+
 	for _, a := range archives {
 		if out, err := ctr(ctx, "--namespace", "k8s.io", "images", "import", a); err != nil {
 			return fmt.Errorf("load %s: %w: %s", a, err, bytes.TrimSpace(out))
@@ -163,6 +172,7 @@ func (s *supervisor) reap() {
 			time.Sleep(time.Second)
 			continue
 		}
+
 		svc, ok := s.services[pid]
 		if !ok {
 			continue

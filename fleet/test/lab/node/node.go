@@ -49,11 +49,13 @@ func (m Machine) On() error {
 	if m.Running() {
 		return nil
 	}
+
 	// Clean up after a power cut. The cable is still down, and the kubelet would wait for
 	// seconds for each folder of a dead container.
 	if err := m.clear(); err != nil {
 		return err
 	}
+
 	if err := network.Plug(m.Node); err != nil {
 		return fmt.Errorf("network of node %s: %w", m.Node.Name(), err)
 	}
@@ -63,6 +65,7 @@ func (m Machine) On() error {
 	if err := m.configure(); err != nil {
 		return fmt.Errorf("configure node %s: %w", m.Node.Name(), err)
 	}
+
 	_, err := daemon.Ensure(daemon.Spec{
 		Dir: m.Dir, Name: process, Netns: m.Node.Namespace(),
 		Args:  []string{m.Self, InitCommand, m.Dir},
@@ -99,6 +102,7 @@ func (m Machine) configure() error {
 			return err
 		}
 	}
+
 	view := struct {
 		Machine
 		Registry string
@@ -122,10 +126,12 @@ func (m Machine) configure() error {
 			return err
 		}
 	}
+
 	// Pods resolve through the cluster's DNS alone.
 	if err := os.WriteFile(filepath.Join(m.Dir, "resolv.conf"), nil, 0o644); err != nil {
 		return err
 	}
+
 	b, err := json.MarshalIndent(m, "", "  ")
 	if err != nil {
 		return err

@@ -44,25 +44,30 @@ func Ensure(dir string, region plan.Region) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
+
 	w := writer{dir: dir}
 	ca := w.certAuthority("ca", "lab-"+region.Name)
 	front := w.certAuthority("front-proxy-ca", "lab-front-proxy-"+region.Name)
+
 	w.pair("apiserver", ca.serving("kube-apiserver", "", "localhost", "kubernetes", "kubernetes.default",
 		"kubernetes.default.svc", "kubernetes.default.svc.cluster.local",
 		"127.0.0.1", region.IP(), region.KubernetesIP()))
 	w.pair("apiserver-kubelet", ca.client("kube-apiserver-kubelet-client", "system:masters"))
 	w.pair("front-proxy", front.client("front-proxy-client", ""))
 	w.signer("service-account")
+
 	w.kubeconfig("admin", region, ca, "admin", "system:masters")
 	w.kubeconfig("controller-manager", region, ca, "system:kube-controller-manager", "")
 	w.kubeconfig("scheduler", region, ca, "system:kube-scheduler", "")
 	w.kubeconfig("proxy", region, ca, "system:kube-proxy", "")
 	w.kubeconfig("policies", region, ca, "network-policies", "system:masters")
+
 	for _, n := range region.All() {
 		user := "system:node:" + n.Name()
 		w.pair("kubelet-"+n.Name(), ca.serving(user, "system:nodes", n.Name(), n.IP()))
 		w.kubeconfig("node-"+n.Name(), region, ca, user, "system:nodes")
 	}
+
 	w.file("complete", nil)
 	if w.err != nil {
 		return fmt.Errorf("certificates of region %s: %w", region.Name, w.err)
@@ -109,6 +114,7 @@ func (a *certAuthority) sign(t *x509.Certificate) pair {
 	if err != nil {
 		return pair{err: err}
 	}
+
 	t.KeyUsage = x509.KeyUsageDigitalSignature
 	der, err := x509.CreateCertificate(rand.Reader, t, a.cert, &key.PublicKey, a.key)
 	if err != nil {
@@ -158,6 +164,7 @@ func (w *writer) certAuthority(name, commonName string) *certAuthority {
 		w.err = err
 		return nil
 	}
+
 	t := subject(commonName, "")
 	t.IsCA, t.BasicConstraintsValid = true, true
 	t.KeyUsage = x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature | x509.KeyUsageCRLSign
@@ -171,6 +178,7 @@ func (w *writer) certAuthority(name, commonName string) *certAuthority {
 		w.err = err
 		return nil
 	}
+
 	encoded, err := encodeKey(key)
 	a := &certAuthority{cert: cert, key: key, pem: block("CERTIFICATE", der)}
 	w.pair(name, pair{cert: a.pem, key: encoded, err: err})
@@ -204,6 +212,7 @@ func (w *writer) kubeconfig(name string, region plan.Region, ca *certAuthority, 
 	if w.err != nil {
 		return
 	}
+
 	b64 := base64.StdEncoding.EncodeToString
 	w.file(name+".kubeconfig", fmt.Appendf(nil, `apiVersion: v1
 kind: Config

@@ -70,6 +70,7 @@ func New(regions []string, nodes int) (Lab, error) {
 	if nodes < 1 || nodes > MaxNodes {
 		return Lab{}, fmt.Errorf("%d nodes a region: want 1 to %d", nodes, MaxNodes)
 	}
+
 	var lab Lab
 	for i, r := range regions {
 		if !name.MatchString(r) || r == "wan" {
@@ -104,6 +105,7 @@ func (l Lab) At(addr netip.Addr) (Region, bool) {
 	if !addr.Is4() {
 		return Region{}, false
 	}
+
 	b := addr.As4()
 	index := 0
 	switch {

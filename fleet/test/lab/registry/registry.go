@@ -25,6 +25,7 @@ func Up(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
+
 	config := filepath.Join(dir, "config.yml")
 	text := fmt.Sprintf(`version: 0.1
 log: {level: warn}
@@ -36,6 +37,7 @@ http: {addr: %q}
 	if err := os.WriteFile(config, []byte(text), 0o644); err != nil {
 		return err
 	}
+
 	_, err := daemon.Ensure(daemon.Spec{
 		Dir: dir, Name: name, Netns: plan.World,
 		Args: []string{"/usr/bin/docker-registry", "serve", config},
@@ -63,6 +65,7 @@ func Wait(ctx context.Context, dir string) error {
 			resp.Body.Close()
 			return nil
 		}
+
 		if ctx.Err() != nil || !Running(dir) {
 			return fmt.Errorf("registry: %w: %s", err, daemon.Tail(dir, name))
 		}

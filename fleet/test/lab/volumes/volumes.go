@@ -68,6 +68,7 @@ func Serve(ctx context.Context, dir string, log io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	for d := (disks{client.CoreV1(), dir}); ; {
 		if err := errors.Join(d.provide(ctx), d.reclaim(ctx)); err != nil && ctx.Err() == nil {
 			fmt.Fprintln(log, err)
@@ -91,33 +92,35 @@ func (d disks) provide(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, c := range claims.Items {
+
+	for _, claim := range claims.Items {
 		switch {
-		case c.Annotations["volume.kubernetes.io/storage-provisioner"] != provisioner: // set when its first pod has a node
-		case c.Spec.VolumeName == "":
-			err = errors.Join(err, d.create(ctx, &c))
-		case c.Status.Phase == corev1.ClaimBound && c.Status.Capacity.Storage().Cmp(*c.Spec.Resources.Requests.Storage()) < 0:
-			err = errors.Join(err, d.expand(ctx, &c))
+		case claim.Annotations["volume.kubernetes.io/storage-provisioner"] != provisioner: // set when its first pod has a node
+		case claim.Spec.VolumeName == "":
+			err = errors.Join(err, d.create(ctx, &claim))
+		case claim.Status.Phase == corev1.ClaimBound && claim.Status.Capacity.Storage().Cmp(*claim.Spec.Resources.Requests.Storage()) < 0:
+			err = errors.Join(err, d.expand(ctx, &claim))
 		}
 	}
 	return err
 }
 
-func (d disks) create(ctx context.Context, c *corev1.PersistentVolumeClaim) error {
-	volume := "pvc-" + string(c.UID)
+func (d disks) create(ctx context.Context, claim *corev1.PersistentVolumeClaim) error {
+	volume := "pvc-" + string(claim.UID)
 	path := filepath.Join(d.dir, volume)
 	// A new file system is not empty.
 	if err := errors.Join(os.MkdirAll(path, 0o755), os.MkdirAll(filepath.Join(path, "lost+found"), 0o700)); err != nil {
 		return err
 	}
+
 	node := corev1.NodeSelectorTerm{MatchExpressions: []corev1.NodeSelectorRequirement{{
-		Key: corev1.LabelHostname, Operator: corev1.NodeSelectorOpIn, Values: []string{c.Annotations["volume.kubernetes.io/selected-node"]},
+		Key: corev1.LabelHostname, Operator: corev1.NodeSelectorOpIn, Values: []string{claim.Annotations["volume.kubernetes.io/selected-node"]},
 	}}}
 	_, err := d.api.PersistentVolumes().Create(ctx, &corev1.PersistentVolume{
 		ObjectMeta: metav1.ObjectMeta{Name: volume, Annotations: map[string]string{"pv.kubernetes.io/provisioned-by": provisioner}},
 		Spec: corev1.PersistentVolumeSpec{
-			Capacity: c.Spec.Resources.Requests, AccessModes: c.Spec.AccessModes, StorageClassName: *c.Spec.StorageClassName,
-			ClaimRef:                      &corev1.ObjectReference{Namespace: c.Namespace, Name: c.Name, UID: c.UID},
+			Capacity: claim.Spec.Resources.Requests, AccessModes: claim.Spec.AccessModes, StorageClassName: *claim.Spec.StorageClassName,
+			ClaimRef:                      &corev1.ObjectReference{Namespace: claim.Namespace, Name: claim.Name, UID: claim.UID},
 			PersistentVolumeReclaimPolicy: corev1.PersistentVolumeReclaimDelete,
 			PersistentVolumeSource:        corev1.PersistentVolumeSource{Local: &corev1.LocalVolumeSource{Path: path}},
 			NodeAffinity:                  &corev1.VolumeNodeAffinity{Required: &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{node}}},
@@ -129,13 +132,14 @@ func (d disks) create(ctx context.Context, c *corev1.PersistentVolumeClaim) erro
 	return err
 }
 
-func (d disks) expand(ctx context.Context, c *corev1.PersistentVolumeClaim) error {
-	patch := fmt.Appendf(nil, `{"spec":{"capacity":{"storage":%q}}}`, c.Spec.Resources.Requests.Storage())
-	if _, err := d.api.PersistentVolumes().Patch(ctx, c.Spec.VolumeName, types.MergePatchType, patch, metav1.PatchOptions{}); err != nil {
+func (d disks) expand(ctx context.Context, claim *corev1.PersistentVolumeClaim) error {
+	patch := fmt.Appendf(nil, `{"spec":{"capacity":{"storage":%q}}}`, claim.Spec.Resources.Requests.Storage())
+	if _, err := d.api.PersistentVolumes().Patch(ctx, claim.Spec.VolumeName, types.MergePatchType, patch, metav1.PatchOptions{}); err != nil {
 		return err
 	}
-	c.Status.Capacity = c.Spec.Resources.Requests
-	_, err := d.api.PersistentVolumeClaims(c.Namespace).UpdateStatus(ctx, c, metav1.UpdateOptions{})
+
+	claim.Status.Capacity = claim.Spec.Resources.Requests
+	_, err := d.api.PersistentVolumeClaims(claim.Namespace).UpdateStatus(ctx, claim, metav1.UpdateOptions{})
 	return err
 }
 
@@ -145,6 +149,7 @@ func (d disks) reclaim(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	for _, v := range volumes.Items {
 		if v.Status.Phase == corev1.VolumeReleased && v.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(d.dir, v.Name)), d.api.PersistentVolumes().Delete(ctx, v.Name, metav1.DeleteOptions{}))

@@ -49,6 +49,8 @@ func (s *shaper) next(r Rule, size int, now time.Time) (arrives time.Time, ok bo
 	if r.Loss > 0 && s.rng.Float64() < r.Loss {
 		return time.Time{}, false
 	}
+
+	// With a limited rate, the packet waits until the earlier ones have been sent.
 	sent := now
 	if r.Rate > 0 {
 		start := now
@@ -61,10 +63,13 @@ func (s *shaper) next(r Rule, size int, now time.Time) (arrives time.Time, ok bo
 		sent = start.Add(time.Duration(float64(size) / r.Rate * float64(time.Second)))
 		s.free = sent
 	}
+
 	arrives = sent.Add(r.Delay)
 	if r.Jitter > 0 {
 		arrives = arrives.Add(time.Duration(s.rng.Int64N(int64(r.Jitter) + 1)))
 	}
+
+	// Jitter must not reorder packets.
 	if arrives.Before(s.last) {
 		arrives = s.last
 	}

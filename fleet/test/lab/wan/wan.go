@@ -103,6 +103,7 @@ func Run(ctx context.Context, dir string, lab plan.Lab) error {
 	if err := r.load(); err != nil {
 		return err
 	}
+
 	for _, region := range lab.Regions {
 		f, err := open(region)
 		if err != nil {
@@ -111,6 +112,7 @@ func Run(ctx context.Context, dir string, lab plan.Lab) error {
 		defer f.Close()
 		r.devices = append(r.devices, f)
 	}
+
 	for i, from := range lab.Regions {
 		for j, to := range lab.Regions {
 			if i != j {
@@ -119,6 +121,7 @@ func Run(ctx context.Context, dir string, lab plan.Lab) error {
 		}
 	}
 	r.apply()
+
 	for _, region := range lab.Regions { // routes can be added only when the devices exist
 		if err := r.connect(region); err != nil {
 			return fmt.Errorf("routes of region %s: %w", region.Name, err)
@@ -149,6 +152,7 @@ func Run(ctx context.Context, dir string, lab plan.Lab) error {
 			f.Close()
 		}
 	})
+
 	err = server.Serve(listener)
 	if ctx.Err() == nil {
 		return err // without its socket the router is of no use; main exits
@@ -165,6 +169,8 @@ func (r *router) read(from plan.Region, device *os.File) {
 		if err != nil {
 			return
 		}
+
+		// An IPv4 header has at least 20 bytes. It begins with the version, and has the destination at byte 16.
 		if n < 20 || buffer[0]>>4 != 4 {
 			continue // the lab has only IPv4 addresses
 		}
@@ -179,6 +185,7 @@ func (r *router) read(from plan.Region, device *os.File) {
 func (d *direction) accept(data []byte, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	if d.partitioned {
 		d.lost.Add(1)
 		return
@@ -188,6 +195,7 @@ func (d *direction) accept(data []byte, now time.Time) {
 		d.lost.Add(1)
 		return
 	}
+
 	select {
 	case d.queue <- packet{at: at, data: append([]byte(nil), data...)}:
 		d.packets.Add(1)
@@ -215,6 +223,7 @@ func (d *direction) deliver(ctx context.Context) {
 				case <-timer.C:
 				}
 			}
+
 			d.mu.Lock()
 			partitioned := d.partitioned
 			d.mu.Unlock()
@@ -244,12 +253,14 @@ func (r *router) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 			return
 		}
 	}
+
 	r.mu.Lock()
 	status := Status{Table: r.table, Counts: map[string]Count{}}
 	r.mu.Unlock()
 	for name, d := range r.directions {
 		status.Counts[name] = Count{Packets: d.packets.Load(), Bytes: d.bytes.Load(), Lost: d.lost.Load(), Dropped: d.dropped.Load()}
 	}
+
 	w.Header().Set("Content-Type", "application/json")
 	json.NewEncoder(w).Encode(status) //nolint:errcheck,errchkjson // the client is gone
 }
@@ -268,10 +279,12 @@ func (r *router) set(t Table) error {
 			return err
 		}
 	}
+
 	b, err := json.MarshalIndent(t, "", "  ")
 	if err != nil {
 		return err
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err := os.WriteFile(r.file, b, 0o644); err != nil {
@@ -364,6 +377,7 @@ func call(ctx context.Context, dir, method string, body any) (Status, error) {
 		},
 	}}
 	defer client.CloseIdleConnections()
+
 	b, err := json.Marshal(body)
 	if err != nil {
 		return Status{}, err
@@ -372,6 +386,7 @@ func call(ctx context.Context, dir, method string, body any) (Status, error) {
 	if err != nil {
 		return Status{}, err
 	}
+
 	resp, err := client.Do(req)
 	if err != nil {
 		return Status{}, fmt.Errorf("router between regions: %w", err)

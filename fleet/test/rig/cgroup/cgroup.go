@@ -40,6 +40,7 @@ func New(memory int64) (*Group, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := g.create(memory); err != nil {
 		return nil, fmt.Errorf("create a cgroup (v1 needs root; for v2, start this program with systemd-run --scope -p Delegate=yes): %w",
 			errors.Join(err, g.Close()))
@@ -48,6 +49,7 @@ func New(memory int64) (*Group, error) {
 }
 
 // locate returns a child of the cgroups that membership lists, in the format of /proc/PID/cgroup.
+// A line is "4:cpu,cpuacct:/user.slice" in v1, and "0::/user.slice" in v2.
 func locate(root, membership, name string) (*Group, error) {
 	dirs := map[string]string{} // by controller; "" is v2
 	for line := range strings.Lines(membership) {
@@ -59,6 +61,7 @@ func locate(root, membership, name string) (*Group, error) {
 			dirs[controller] = filepath.Join(root, controller, fields[2], name)
 		}
 	}
+
 	switch {
 	case dirs["cpu"] != "" && dirs["memory"] != "":
 		return &Group{cpu: dirs["cpu"], memory: dirs["memory"]}, nil
@@ -73,16 +76,19 @@ func (g *Group) create(memory int64) error {
 	limits := map[string]int64{"memory.limit_in_bytes": memory, "memory.kmem.tcp.limit_in_bytes": memory}
 	swap := "memory.swappiness"
 	if g.v2 {
-		limits, swap = map[string]int64{"memory.max": memory}, "memory.swap.max"
+		limits = map[string]int64{"memory.max": memory}
+		swap = "memory.swap.max"
 		if err := g.enableControllers(); err != nil {
 			return err
 		}
 	}
+
 	for _, dir := range slices.Compact([]string{g.cpu, g.memory}) {
 		if err := g.mkdir(dir); err != nil {
 			return err
 		}
 	}
+
 	for file, value := range limits {
 		if err := write(g.memory, file, value); err != nil {
 			return err
@@ -98,11 +104,13 @@ func (g *Group) create(memory int64) error {
 // only in a cgroup without processes, so the caller first moves into a child.
 func (g *Group) enableControllers() error {
 	const control = "cgroup.subtree_control"
-	parent, leaf := filepath.Dir(g.memory), g.memory+"-caller"
+	parent := filepath.Dir(g.memory)
+	leaf := g.memory + "-caller"
 	enabled, err := os.ReadFile(filepath.Join(parent, control))
 	if err != nil {
 		return err
 	}
+
 	if err := g.mkdir(leaf); err != nil {
 		return err
 	}
@@ -110,6 +118,7 @@ func (g *Group) enableControllers() error {
 		return err
 	}
 	g.undo = append(g.undo, func() error { return write(parent, "cgroup.procs", os.Getpid()) })
+
 	for _, controller := range []string{"memory", "cpu"} {
 		if slices.Contains(strings.Fields(string(enabled)), controller) {
 			continue
@@ -148,11 +157,11 @@ func (g *Group) Command(program string, args []string) (string, []string) {
 // LimitCPU limits the group to a number of CPUs, such as 0.5.
 func (g *Group) LimitCPU(cpus float64) error {
 	quota := max(time.Duration(cpus*float64(period)), minQuota).Microseconds()
-	every := int64(float64(quota) / cpus)
+	quotaPeriod := int64(float64(quota) / cpus)
 	if g.v2 {
-		return write(g.cpu, "cpu.max", fmt.Sprint(quota, every))
+		return write(g.cpu, "cpu.max", fmt.Sprint(quota, quotaPeriod))
 	}
-	return errors.Join(write(g.cpu, "cpu.cfs_period_us", every), write(g.cpu, "cpu.cfs_quota_us", quota))
+	return errors.Join(write(g.cpu, "cpu.cfs_period_us", quotaPeriod), write(g.cpu, "cpu.cfs_quota_us", quota))
 }
 
 // Memory is the memory of a group, in bytes.
@@ -170,12 +179,15 @@ func (g *Group) Memory() (Memory, error) {
 		errs = errors.Join(errs, err)
 		return n
 	}
+
 	var m Memory
 	if g.v2 {
-		m.Process, m.Sockets = read("memory.stat", "anon "), read("memory.stat", "sock ")
+		m.Process = read("memory.stat", "anon ")
+		m.Sockets = read("memory.stat", "sock ")
 		m.Total = read("memory.current", "") - read("memory.stat", "file ")
 	} else {
-		m.Process, m.Sockets = read("memory.stat", "rss "), read("memory.kmem.tcp.usage_in_bytes", "")
+		m.Process = read("memory.stat", "rss ")
+		m.Sockets = read("memory.kmem.tcp.usage_in_bytes", "")
 		m.Total = read("memory.usage_in_bytes", "") - read("memory.stat", "cache ") + m.Sockets
 	}
 	return m, errs
