@@ -62,6 +62,7 @@ func run(endpoint, room string) error {
 	if err != nil {
 		return err
 	}
+
 	select {
 	case <-ctx.Done():
 		return nil

@@ -20,16 +20,19 @@ func call(method, path string, body, answer any) {
 			log.Fatal(err)
 		}
 	}
+
 	request, err := http.NewRequestWithContext(context.Background(), method, os.Getenv("API")+path, &content)
 	if err != nil {
 		log.Fatal(err)
 	}
 	request.Header.Set("Authorization", "Bearer "+os.Getenv("TOKEN"))
+
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer response.Body.Close()
+
 	if response.StatusCode != http.StatusOK {
 		var refusal struct{ Name, Message, Hint string }
 		err := json.NewDecoder(response.Body).Decode(&refusal)
@@ -50,6 +53,7 @@ type message struct {
 func main() {
 	var ignored object
 	call("POST", "/rooms/live:42/messages", object{"text": "Sold out!", "key": "order-1042"}, &ignored)
+
 	var batch struct{ Results []struct{ Error object } }
 	call("POST", "/messages", object{"messages": []object{{"rooms": []string{"live:42", "live:43"}, "text": "Back at 8", "key": "break-7"}}}, &batch)
 	for _, result := range batch.Results { // a batch has status 200 even if some of its messages were refused
@@ -57,10 +61,15 @@ func main() {
 			log.Fatal(result.Error)
 		}
 	}
+
 	var page struct{ Messages []message }
 	call("GET", "/rooms/live:42/messages?reverse=true&limit=10", nil, &page)
+
 	var members struct{ Total int }
 	call("GET", "/rooms/live:42/members", nil, &members)
+
 	call("POST", "/rooms/live:42/moderation", object{"action": "mute", "user": "bob", "duration_ms": 600_000}, &ignored)
-	fmt.Fprintln(os.Stdout, members.Total, slices.DeleteFunc(page.Messages, func(m message) bool { return m.Gone != "" || m.Retracts != 0 }))
+
+	visible := slices.DeleteFunc(page.Messages, func(m message) bool { return m.Gone != "" || m.Retracts != 0 })
+	fmt.Fprintln(os.Stdout, members.Total, visible)
 }

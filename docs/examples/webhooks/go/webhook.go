@@ -51,12 +51,14 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	var handled sync.Map
 	receive := func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, 4<<20))
 		if err == nil {
 			err = webhook.Verify(body, r.Header)
 		}
+
 		var batch struct {
 			Data struct {
 				Events []event
@@ -69,6 +71,7 @@ func main() {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
+
 		for _, e := range batch.Data.Events {
 			if _, seen := handled.Load(e.ID); seen {
 				continue
@@ -83,5 +86,6 @@ func main() {
 		}
 		w.WriteHeader(http.StatusNoContent)
 	}
+
 	log.Fatal(http.ListenAndServe("127.0.0.1:"+cmp.Or(os.Getenv("PORT"), "9000"), http.HandlerFunc(receive)))
 }
