@@ -27,6 +27,7 @@ func (a *accents) addExceptions(entries []Entry) {
 		if !e.Allow || !hasAccent(e.Word) {
 			continue
 		}
+
 		if p, err := newPattern(composedWord(e.Word)); err == nil && len(p.letterRuns) > 0 {
 			if a.exceptions == nil {
 				a.exceptions = map[string][]uint32{}
@@ -41,6 +42,7 @@ func (a *accents) markExceptions(p pattern, r *rules) {
 	if len(a.exceptions) == 0 || len(p.letterRuns) == 0 {
 		return
 	}
+
 	for _, i := range a.exceptions[p.key()] {
 		r.meta[i].flags |= metaAccents
 		a.marked = true
@@ -63,6 +65,7 @@ func hasAccent(word string) bool {
 	if !strings.ContainsFunc(word, func(r rune) bool { return r >= utf8.RuneSelf }) {
 		return false
 	}
+
 	for _, r := range norm.NFD.String(word) {
 		if r >= utf8.RuneSelf && !unicode.Is(unicode.Mn, r) && !strings.ContainsRune(accentedWhole, r) {
 			return false
@@ -80,7 +83,9 @@ func (f *Filter) dropWithoutAccents(spans []Span, text []byte) []Span {
 	kept := spans[:0]
 	for _, s := range spans {
 		m := &f.rules.meta[s.Entry]
-		if m.flags&metaAccents == 0 || withAccents(string(text[s.Start:s.End])) == withAccents(f.rules.text[m.at:m.at+uint32(m.size)]) {
+		word := f.rules.text[m.at : m.at+uint32(m.size)]
+		needsAccents := m.flags&metaAccents != 0
+		if !needsAccents || withAccents(string(text[s.Start:s.End])) == withAccents(word) {
 			kept = append(kept, s)
 		}
 	}

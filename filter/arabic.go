@@ -35,6 +35,8 @@ func afterPrefix(text []byte, at int, p pattern, flags uint8) bool {
 	if flags&metaPrefixed == 0 {
 		return false
 	}
+
+	// Read backwards to the start of the word, and fill the buffer from its end.
 	var prefix [maxPrefix]byte
 	from := len(prefix)
 	for hidden := 0; at > 0 && hidden <= maxInvisible; {
@@ -46,13 +48,15 @@ func afterPrefix(text []byte, at int, p pattern, flags uint8) bool {
 		} else if kind != fold.Letter && kind != fold.Digit {
 			break
 		}
+
 		r = fold.Fine(r)
 		if from == 0 || !arabicLetter(r) {
 			return false
 		}
-		from -= 2
+		from -= 2 // an Arabic letter has two bytes
 		utf8.EncodeRune(prefix[from:], r)
 	}
+
 	letters := 0
 	for i := range p.letterRuns {
 		letters += int(p.letterRuns[i].count)

@@ -89,9 +89,11 @@ func halfKana(text []byte) bool {
 	if len(text) < 9 {
 		return true
 	}
+
 	found := uint64(0)
 	for at := 0; ; at += 8 {
 		at = min(at, len(text)-9)
+		// A byte of other is 0 where the text has 0xEF followed by 0xBE.
 		other := (binary.LittleEndian.Uint64(text[at:]) ^ 0xEF*ones) | (binary.LittleEndian.Uint64(text[at+1:]) ^ 0xBE*ones)
 		found |= (other - ones) &^ other // sets the top bit of each byte that is 0
 		if at == len(text)-9 {
@@ -111,11 +113,13 @@ func uncomposedFrom(text []byte, first byte) bool {
 			at += i
 			continue
 		}
+
 		w := endOf(text, at)
 		if !threeBytes(w) {
 			at++ // invalid UTF-8: the next character may begin at the next byte
 			continue
 		}
+
 		switch r := rune(threeByteRune(w)); r {
 		case 'ẞ', voiced, semivoiced, halfVoiced, halfSemivoiced:
 			return true
@@ -147,6 +151,7 @@ func compose(dst, text []byte) []byte {
 			at++
 			continue
 		}
+
 		r, size := utf8.DecodeRune(dst[at:])
 		switch {
 		case r == 'ß':
@@ -172,9 +177,12 @@ func composeSyllable(text []byte, at int) int {
 		return size
 	}
 	size += more
+
+	// Unicode orders the syllables by lead, then by vowel, then by tail.
 	whole := firstSyllable + ((lead-firstLead)*vowels+vowel-firstVowel)*tails
 	if tail, more := utf8.DecodeRune(text[at+size:]); tail > firstTail && tail < firstTail+tails {
-		whole, size = whole+tail-firstTail, size+more
+		whole += tail - firstTail
+		size += more
 	}
 	putPadded(text[at:at+size], whole)
 	return size
@@ -184,23 +192,25 @@ func composeSyllable(text []byte, at int) int {
 // size of both in bytes.
 func composeKana(text []byte, at int, kana rune) int {
 	const size = 3
-	mark, more := utf8.DecodeRune(text[at+size:])
-	with := 0
+	mark, markSize := utf8.DecodeRune(text[at+size:])
+	markIndex := 0
 	switch mark {
 	case voiced, halfVoiced:
 	case semivoiced, halfSemivoiced:
-		with = 1
+		markIndex = 1
 	default:
 		return size
 	}
+
 	if kana >= firstHalf {
 		kana = fullWidthKana[kana-firstHalf]
 	}
-	if kana < firstKana || kana > lastKana || kanaWith[with][kana-firstKana] == 0 {
+	if kana < firstKana || kana > lastKana || kanaWith[markIndex][kana-firstKana] == 0 {
 		return size
 	}
-	putPadded(text[at:at+size+more], rune(kanaWith[with][kana-firstKana]))
-	return size + more
+
+	putPadded(text[at:at+size+markSize], rune(kanaWith[markIndex][kana-firstKana]))
+	return size + markSize
 }
 
 // putPadded replaces the characters in place by r and fills the rest with filler.
@@ -212,13 +222,14 @@ func putPadded(place []byte, r rune) {
 
 // includeFiller extends matches that end inside a composed letter to the end of that
 // letter.
-func includeFiller(spans []Span, read []byte) {
+func includeFiller(spans []Span, composed []byte) {
 	for i := range spans {
 		end := int(spans[i].End)
-		for end+len(filler) <= len(read) && string(read[end:end+len(filler)]) == filler {
+		for end+len(filler) <= len(composed) && string(composed[end:end+len(filler)]) == filler {
 			end += len(filler)
 		}
-		if end < len(read) && read[end] == 1 {
+		// compose pads the SS of ẞ with the byte 1.
+		if end < len(composed) && composed[end] == 1 {
 			end++
 		}
 		spans[i].End = int32(end)

@@ -71,6 +71,7 @@ var _ [symbol - fold.Classes]struct{} // compile-time check: symbol is larger th
 // newEngine returns an engine. sequences[i] has the classes of pattern i; a pattern without
 // classes is left out. left[i] says that pattern i must begin at the start of a word.
 func newEngine(sequences [][]uint16, left []bool, c *classes) *engine {
+	// Sort the patterns, so that those with the same sequence are neighbours.
 	order := make([]uint32, 0, len(sequences))
 	for i, s := range sequences {
 		if len(s) > 0 {
@@ -83,24 +84,27 @@ func newEngine(sequences [][]uint16, left []bool, c *classes) *engine {
 		}
 		return cmp.Compare(a, b)
 	})
+
 	e := &engine{classes: c}
 	var distinct [][]uint16
-	for i, o := range order {
-		if i == 0 || !slices.Equal(sequences[o], distinct[len(distinct)-1]) {
-			distinct = append(distinct, sequences[o])
+	for i, owner := range order {
+		if i == 0 || !slices.Equal(sequences[owner], distinct[len(distinct)-1]) {
+			distinct = append(distinct, sequences[owner])
 			e.first = append(e.first, uint32(i))
-			e.longest = max(e.longest, len(sequences[o]))
+			e.longest = max(e.longest, len(sequences[owner]))
 		}
 	}
 	e.owners = order
 	e.first = append(e.first, uint32(len(order)))
+
 	begins := make([]bool, len(distinct)) // all patterns of the sequence must begin at the start of a word
 	for i := range begins {
 		begins[i] = left != nil
-		for _, o := range e.owners[e.first[i]:e.first[i+1]] {
-			begins[i] = begins[i] && left[o]
+		for _, owner := range e.owners[e.first[i]:e.first[i+1]] {
+			begins[i] = begins[i] && left[owner]
 		}
 	}
+
 	e.filter = newPrefilter(distinct, begins)
 	e.trie = newTrie(distinct)
 	for _, o := range e.trie.ones {
@@ -141,16 +145,19 @@ func (c *classes) rawClass(text []byte, at int, bmp *[1 << 16]uint16) (class uin
 // verified yet.
 type candidates struct {
 	n    int
-	term [MaxWordRunes]uint32
+	term [MaxWordRunes]uint32 // the numbers of the first n sequences
 }
 
 // findAt finds the sequences that begin at letter i of the scanner's window.
 func (e *engine) findAt(s *scanner, i int, out *candidates) {
 	out.n = 0
+	// A sequence of one class is not in the prefilter, but in a bitmap.
 	if a := s.letter(i); e.ones != nil && e.ones[a>>6]>>(a&63)&1 != 0 {
 		out.term[0], _ = e.trie.one(a)
 		out.n = 1
 	}
+
+	// Near the end of the text a longer head may equal a shorter one, which must not be entered twice.
 	head, has := e.heads(s, i)
 	if has&hasTwo != 0 {
 		e.enter(s, i+2, head&two, out)
@@ -179,6 +186,7 @@ func (e *engine) filterStarts(s *scanner) {
 	for starts := s.starts; starts != 0; starts &= starts - 1 {
 		i := bits.TrailingZeros64(starts)
 		_, has := e.heads(s, i)
+		// has is at most 7, so (has+7)>>3 is 1 unless has is 0. This avoids a branch.
 		kept |= (has + 7) >> 3 << i
 	}
 	s.starts = kept
@@ -203,6 +211,7 @@ func (e *engine) enter(s *scanner, i int, head uint64, out *candidates) {
 	if root == 0 {
 		return
 	}
+
 	for n := &t.nodes[root]; ; {
 		for _, c := range t.pool[n.label : n.label+uint32(n.size)] {
 			if s.letter(i) != c {
@@ -210,10 +219,12 @@ func (e *engine) enter(s *scanner, i int, head uint64, out *candidates) {
 			}
 			i++
 		}
+
 		if n.term != 0 {
 			out.term[out.n] = n.term - 1
 			out.n++
 		}
+
 		if n.kids == 0 {
 			return
 		}

@@ -21,11 +21,15 @@ func asWritten(text []byte, start, end int, word string) bool {
 		}
 		end += size
 	}
+
 	if inCapitals(text[start:end], word) {
 		return true
 	}
-	var raw, a, b [MaxWordBytes]byte
-	return bytes.Equal(appendVisible(a[:0], text[start:end]), appendVisible(b[:0], append(raw[:0], word...)))
+
+	var wordCopy, foundBuffer, wordBuffer [MaxWordBytes]byte
+	found := appendVisible(foundBuffer[:0], text[start:end])
+	listed := appendVisible(wordBuffer[:0], append(wordCopy[:0], word...))
+	return bytes.Equal(found, listed)
 }
 
 func accentMark(r rune) bool {

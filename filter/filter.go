@@ -40,8 +40,9 @@ func Compile(entries []Entry, o Options) (*Filter, error) {
 	if len(entries) > MaxEntries {
 		return nil, fmt.Errorf("%d entries: at most %d are allowed; split them into several sets", len(entries), MaxEntries)
 	}
+
 	f := &Filter{rules: newRules(entries), composable: composableLetters}
-	build := [3]builder{}
+	var words, allowed, sounds builder
 	var exceptions accents
 	exceptions.addExceptions(entries)
 	for i := range entries {
@@ -52,41 +53,46 @@ func Compile(entries []Entry, o Options) (*Filter, error) {
 		if hasKana(e.Word) {
 			f.composable |= composableKana
 		}
+
 		word := f.rules.word(uint32(i))
 		p, err := newPattern(word)
 		if err != nil {
 			return nil, entryError(e, err)
 		}
-		to := &build[0]
+
+		target := &words
 		if e.Allow {
-			to = &build[1]
+			target = &allowed
 		} else {
 			exceptions.markExceptions(p, &f.rules)
 		}
-		to.add(uint32(i), p, e)
+		target.add(uint32(i), p, e)
+
 		if other := otherHeh(word, e.Match); other != word {
 			if p, err = newPattern(other); err != nil {
 				return nil, entryError(e, err)
 			}
-			to.add(uint32(i), p, e)
+			target.add(uint32(i), p, e)
 		}
+
 		if e.Strict && !e.Allow {
 			if p, ok := soundPattern(e.Word); ok { // only words of Han characters have syllables
-				build[2].add(uint32(i), p, e)
+				sounds.add(uint32(i), p, e)
 			}
 		}
 	}
+
 	var err error
-	if f.words, err = build[0].build(o.Engine, &f.rules, &folds); err != nil {
+	if f.words, err = words.build(o.Engine, &f.rules, &folds); err != nil {
 		return nil, err
 	}
-	if len(build[1].entry)+len(build[1].symbols) > 0 {
-		if f.allowed, err = build[1].build(folded, &f.rules, &folds); err != nil {
+	if len(allowed.entry)+len(allowed.symbols) > 0 {
+		if f.allowed, err = allowed.build(folded, &f.rules, &folds); err != nil {
 			return nil, err
 		}
 	}
 	f.accents = exceptions.marked
-	f.sounds, err = build[2].buildSounds(&f.rules)
+	f.sounds, err = sounds.buildSounds(&f.rules)
 	return f, err
 }
 
@@ -136,6 +142,7 @@ func (f *Filter) Scan(dst []Span, text []byte) []Span {
 	if len(text) > MaxText {
 		text = text[:MaxText]
 	}
+
 	kept := len(dst)
 	dst, ok := f.words.collect(dst, text, matchOptions{f: f, longest: true, composable: f.composable})
 	switch {
@@ -144,6 +151,7 @@ func (f *Filter) Scan(dst []Span, text []byte) []Span {
 	case len(dst) == kept:
 		return dst
 	}
+
 	if mayHaveLink(text) { // the longest match may be dropped where a shorter one counts
 		dst, _ = f.words.collect(dst[:kept], text, matchOptions{f: f})
 	}
@@ -152,13 +160,14 @@ func (f *Filter) Scan(dst []Span, text []byte) []Span {
 
 // scanComposed is Scan for a text with letters that must be composed first.
 func (f *Filter) scanComposed(dst []Span, text []byte) []Span {
-	read := composedTexts.Get().(*[]byte)
-	defer composedTexts.Put(read)
-	*read = compose(*read, text)
+	composed := composedTexts.Get().(*[]byte)
+	defer composedTexts.Put(composed)
+	*composed = compose(*composed, text)
+
 	kept := len(dst)
-	dst, _ = f.words.collect(dst, *read, matchOptions{f: f, longest: !mayHaveLink(text)})
-	dst = append(dst[:kept], f.choose(dst[kept:], *read)...)
-	includeFiller(dst[kept:], *read)
+	dst, _ = f.words.collect(dst, *composed, matchOptions{f: f, longest: !mayHaveLink(text)})
+	dst = append(dst[:kept], f.choose(dst[kept:], *composed)...)
+	includeFiller(dst[kept:], *composed)
 	return dst
 }
 
@@ -167,6 +176,7 @@ func (f *Filter) scanComposed(dst []Span, text []byte) []Span {
 func (f *Filter) choose(spans []Span, text []byte) []Span {
 	spans = f.uncovered(spans, text)
 	sortSpans(spans)
+
 	kept := spans[:0]
 	end := int32(0)
 	for _, s := range spans {
@@ -187,18 +197,22 @@ func (f *Filter) uncovered(spans []Span, text []byte) []Span {
 	if f.allowed.count == 0 || len(spans) == 0 {
 		return spans
 	}
-	var room [16]Span
-	allowed, _ := f.allowed.collect(room[:0], text, matchOptions{f: f, longest: !f.accents})
+
+	var buffer [16]Span
+	allowed, _ := f.allowed.collect(buffer[:0], text, matchOptions{f: f, longest: !f.accents})
 	allowed = f.dropWithoutAccents(allowed, text)
 	if len(allowed) == 0 {
 		return spans
 	}
+
 	sortSpans(allowed)
 	for i := 1; i < len(allowed); i++ { // End becomes the largest end of all matches that begin here or earlier
 		allowed[i].End = max(allowed[i].End, allowed[i-1].End)
 	}
+
 	kept := spans[:0]
 	for _, s := range spans {
+		// allowed[:i] are the exceptions that begin at the span or before it.
 		i, _ := slices.BinarySearchFunc(allowed, s.Start+1, func(a Span, at int32) int { return cmp.Compare(a.Start, at) })
 		if i == 0 || allowed[i-1].End < s.End {
 			kept = append(kept, s)
@@ -222,32 +236,36 @@ func (f *Filter) Judge(text []byte, minSeverity uint8) Verdict {
 	if len(text) > MaxText {
 		text = text[:MaxText]
 	}
-	var room [16]Span
-	w := matchOptions{f: f, severity: minSeverity, composable: f.composable}
-	spans, ok := f.words.collect(room[:0], text, w)
+
+	var buffer [16]Span
+	options := matchOptions{f: f, severity: minSeverity, composable: f.composable}
+	spans, ok := f.words.collect(buffer[:0], text, options)
 	if ok {
-		return f.verdict(spans, text, w)
+		return f.verdict(spans, text, options)
 	}
-	read := composedTexts.Get().(*[]byte)
-	defer composedTexts.Put(read)
-	*read = compose(*read, text)
-	w.composable = 0
-	spans, _ = f.words.collect(room[:0], *read, w)
-	return f.verdict(spans, *read, w)
+
+	// The text has letters that must be composed first.
+	composed := composedTexts.Get().(*[]byte)
+	defer composedTexts.Put(composed)
+	*composed = compose(*composed, text)
+	options.composable = 0
+	spans, _ = f.words.collect(buffer[:0], *composed, options)
+	return f.verdict(spans, *composed, options)
 }
 
 // verdict returns the verdict for the words that were found in a text.
-func (f *Filter) verdict(spans []Span, text []byte, w matchOptions) (v Verdict) {
+func (f *Filter) verdict(spans []Span, text []byte, options matchOptions) (v Verdict) {
 	for _, s := range f.uncovered(spans, text) {
 		m := &f.rules.meta[s.Entry]
 		if m.action > v.Action || m.action == v.Action && m.severity > v.Severity {
 			v = Verdict{m.action, m.severity, s.Entry}
 		}
 	}
+
 	if v.Action == Pass && f.sounds.count > 0 {
-		var room [16]Span
-		w.composable = 0
-		spans, _ := f.sounds.collect(room[:0], text, w)
+		var buffer [16]Span
+		options.composable = 0
+		spans, _ := f.sounds.collect(buffer[:0], text, options)
 		for _, s := range f.uncovered(spans, text) {
 			if m := &f.rules.meta[s.Entry]; v.Action == Pass || m.severity > v.Severity {
 				v = Verdict{Flag, m.severity, s.Entry}
@@ -267,20 +285,23 @@ func (f *Filter) AppendMasked(dst, text []byte, minSeverity uint8) []byte {
 // AppendMaskedExcept is AppendMasked without the matches that have one action, such as Hold
 // for an approved message. It also returns the strongest action that it has masked, or Pass.
 func (f *Filter) AppendMaskedExcept(dst, text []byte, minSeverity uint8, except Action) (_ []byte, strongest Action) {
-	var room [16]Span
-	read := text
+	var buffer [16]Span
+	scanned := text
 	if uncomposed(text, f.composable) {
 		composed := composedTexts.Get().(*[]byte)
 		defer composedTexts.Put(composed)
 		*composed = compose(*composed, text)
-		read = *composed
+		scanned = *composed
 	}
-	spans, _ := f.words.collect(room[:0], read, matchOptions{f: f, severity: minSeverity})
-	spans = f.uncovered(spans, read)
+
+	spans, _ := f.words.collect(buffer[:0], scanned, matchOptions{f: f, severity: minSeverity})
+	spans = f.uncovered(spans, scanned)
 	sortSpans(spans)
-	if len(read) > 0 && len(text) > 0 && &read[0] != &text[0] {
-		includeFiller(spans, read)
+	wasComposed := len(scanned) > 0 && len(text) > 0 && &scanned[0] != &text[0]
+	if wasComposed {
+		includeFiller(spans, scanned)
 	}
+
 	at := int32(0)
 	for _, s := range spans {
 		action := f.rules.meta[s.Entry].action
@@ -291,11 +312,13 @@ func (f *Filter) AppendMaskedExcept(dst, text []byte, minSeverity uint8, except 
 		if s.End <= at {
 			continue
 		}
+
 		from := max(s.Start, at)
 		dst = append(dst, text[at:from]...)
 		for rest := text[from:s.End]; len(rest) > 0; { // utf8.RuneCount would allocate a string
 			_, size := utf8.DecodeRune(rest)
-			dst, rest = append(dst, '*'), rest[size:]
+			dst = append(dst, '*')
+			rest = rest[size:]
 		}
 		at = s.End
 	}

@@ -19,7 +19,10 @@ func acrossWords(text []byte, start, end int, word string) bool {
 	if !addsSpace(text[start:end], word) {
 		return false
 	}
-	return !startsWord(text, start) || syllable(visibleBefore(text, start)) || countLetters(word) <= 2 && syllable(visibleAfter(text, end))
+	if !startsWord(text, start) || syllable(visibleBefore(text, start)) {
+		return true
+	}
+	return countLetters(word) <= 2 && syllable(visibleAfter(text, end))
 }
 
 // addsSpace reports whether a match has a space beside a Korean letter where the word has none.
@@ -28,7 +31,8 @@ func addsSpace(found []byte, word string) bool {
 	for len(found) > 0 {
 		var r rune
 		r, found = nextRune(found)
-		if pair.add(r) && (hangul(pair.first) || hangul(pair.second)) && !hasSpacedPair(word, pair) {
+		afterSpace := pair.add(r)
+		if afterSpace && (hangul(pair.first) || hangul(pair.second)) && !hasSpacedPair(word, pair) {
 			return true
 		}
 	}
@@ -53,7 +57,8 @@ type letterPair struct {
 
 // add reads a character, and reports whether it is a letter with a space before it.
 func (p *letterPair) add(r rune) bool {
-	f, space := fold.Fine(r), p.space
+	f := fold.Fine(r)
+	space := p.space
 	if f == 0 {
 		p.space = space || fold.KindOf(r) == fold.Space
 		return false

@@ -29,21 +29,26 @@ func newLetterRules(e *Entry, word string) (l letterRules) {
 	if e.IgnoreAlphabet || e.Match > Exact {
 		return l
 	}
+
 	l.alphabet = alphabet.Of(e.Language)
 	if e.Match == Exact && !l.alphabet.DotlessI() {
 		l.alphabet = alphabet.Unknown // every mark counts
 	}
+
 	for _, r := range word {
 		if fold.KindOf(r) == fold.Letter && !l.alphabet.IgnoresMarks() {
 			l.checks |= checkMarks
 		}
-		l.checks |= flagIf(r >= utf8.RuneSelf || l.alphabet.DotlessI(), checkUnmarked) | flagIf(hangul(fold.Fine(r)), checkSpaces)
+		l.checks |= flagIf(r >= utf8.RuneSelf || l.alphabet.DotlessI(), checkUnmarked)
+		l.checks |= flagIf(hangul(fold.Fine(r)), checkSpaces)
 	}
+
 	if e.Allow && l.alphabet == alphabet.Unknown && hasAccent(word) {
 		l.checks &^= checkUnmarked // !Zürich also allows zurich
 	}
-	l.checks |= flagIf(strings.ContainsAny(word, "iI"), checkL) |
-		flagIf(e.Left && e.Right && countLetters(word) < shortWord && !strings.Contains(word, " "), checkSpelledOut)
+	l.checks |= flagIf(strings.ContainsAny(word, "iI"), checkL)
+	shortWholeWord := e.Left && e.Right && countLetters(word) < shortWord && !strings.Contains(word, " ")
+	l.checks |= flagIf(shortWholeWord, checkSpelledOut)
 	return l
 }
 
@@ -55,6 +60,7 @@ func (l letterRules) otherWord(text []byte, start, end int, word string) bool {
 		}
 		end = limit // only the last letter is stretched, as in điiii
 	}
+
 	found := text[start:end]
 	switch {
 	case l.checks&checkSpaces != 0 && acrossWords(text, start, end, word),
@@ -65,6 +71,7 @@ func (l letterRules) otherWord(text []byte, start, end int, word string) bool {
 		l.checks&checkUnmarked == 0 && unmarked(found) && !alphabet.StartsWithMark(text[end:]):
 		return false
 	}
+
 	var buf [MaxWordBytes]byte
 	return !l.alphabet.SameWord(text[start:], end-start, append(buf[:0], word...))
 }
@@ -76,6 +83,8 @@ func realL(found []byte, word string) bool {
 	if extra != 1 && (extra != 0 || len(word) >= shortWord) {
 		return false
 	}
+
+	// Find the first difference. Setting the bit 0x20 turns an ASCII letter into lower case.
 	at := 0
 	for at < len(word) && found[at]|0x20 == word[at]|0x20 {
 		at++
@@ -92,24 +101,27 @@ func inSpelledOutWord(text []byte, start, end int) bool {
 	if bytes.IndexByte(text[start:end], ' ') < 0 {
 		return false
 	}
-	more := 0
-	for more < 2 && start > 0 && text[start-1] == ' ' {
+
+	// Count the single letters before the match, and then those after it.
+	neighbours := 0
+	for neighbours < 2 && start > 0 && text[start-1] == ' ' {
 		r, size := utf8.DecodeLastRune(text[:start-1])
 		start -= 1 + size
 		if fold.KindOf(r) != fold.Letter || fold.Fine(visibleBefore(text, start)) != 0 {
 			break
 		}
-		more++
+		neighbours++
 	}
-	for more < 2 && end < len(text) && text[end] == ' ' {
+
+	for neighbours < 2 && end < len(text) && text[end] == ' ' {
 		r, size := utf8.DecodeRune(text[end+1:])
 		end += 1 + size
 		if fold.KindOf(r) != fold.Letter || fold.Fine(visibleAfter(text, end)) != 0 {
 			break
 		}
-		more++
+		neighbours++
 	}
-	return more == 2
+	return neighbours == 2
 }
 
 func countLetters(word string) (n int) {

@@ -26,9 +26,11 @@ func (r *rules) outsideLinks(spans []Span, text []byte) []Span {
 		for l.end <= s.Start {
 			l = nextLink(text, int(l.end))
 		}
+
 		m := &r.meta[s.Entry]
-		inside := s.Start >= l.start && s.End <= l.end && (s.End > l.path || bytes.ContainsAny(text[s.Start:s.End], "./"))
-		if !inside || m.flags&metaChecked == 0 || strings.ContainsAny(r.word(s.Entry), "./") {
+		inLink := s.Start >= l.start && s.End <= l.end
+		notInOneLabel := inLink && (s.End > l.path || bytes.ContainsAny(text[s.Start:s.End], "./"))
+		if !notInOneLabel || m.flags&metaChecked == 0 || strings.ContainsAny(r.word(s.Entry), "./") {
 			kept = append(kept, s)
 		}
 	}
@@ -39,16 +41,20 @@ func (r *rules) outsideLinks(spans []Span, text []byte) []Span {
 // text. A link is a host name that begins with "www.", follows "://", or has a path.
 func nextLink(text []byte, at int) link {
 	for at < len(text) {
-		start, dot := at, -1
+		start := at
+		dot := -1 // the last dot of the host
 		for ; at < len(text) && (wordByte(text[at]) || text[at] == '.'); at++ {
 			if text[at] == '.' {
 				dot = at
 			}
 		}
-		host, path := text[start:at], at
-		named := dot > start && text[dot-1] != '.' && topLevel(text[dot+1:at])
-		if dot > start && (bytes.HasSuffix(text[:start], []byte("://")) || bytes.HasPrefix(host, []byte("www."))) ||
-			named && at < len(text) && text[at] == '/' {
+
+		host := text[start:at]
+		path := at
+		hasTopLevel := dot > start && text[dot-1] != '.' && topLevel(text[dot+1:at])
+		hasLinkPrefix := dot > start && (bytes.HasSuffix(text[:start], []byte("://")) || bytes.HasPrefix(host, []byte("www.")))
+		if hasLinkPrefix || hasTopLevel && at < len(text) && text[at] == '/' {
+			// The rest of the link is printable ASCII.
 			if at < len(text) && strings.IndexByte("/?#:", text[at]) >= 0 {
 				for at < len(text) && text[at] > ' ' && text[at] < 0x7f {
 					at++
@@ -58,6 +64,7 @@ func nextLink(text []byte, at int) link {
 		}
 		at++
 	}
+
 	end := int32(len(text))
 	return link{end, end, end}
 }

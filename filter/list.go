@@ -19,6 +19,14 @@ const MaxLicense = 256
 // result has every valid entry, each word once. Do not use it if one of the problems is
 // fatal.
 //
+// This list has a word with options after a tab, a word that may have any ending, and an exception:
+//
+//	%list 1
+//	%language en
+//	idiot	severity=3 action=block
+//	scam*
+//	!scampi
+//
 // The words share the memory of one copy of the source.
 func ParseList(name string, source []byte) (*List, []Problem) {
 	p := &listParser{
@@ -31,6 +39,7 @@ func ParseList(name string, source []byte) (*List, []Problem) {
 		p.fatal("the list has %d bytes, and at most %d are allowed: split it", len(source), MaxSource)
 		return p.list, p.problems.all()
 	}
+
 	source = bytes.TrimPrefix(source, []byte("\ufeff"))
 	p.first = make(map[string]int32, min(bytes.Count(source, []byte("\n"))+1, MaxEntries))
 	for text := string(source); text != "" && !p.stop; {
@@ -39,6 +48,7 @@ func ParseList(name string, source []byte) (*List, []Problem) {
 		p.line++
 		p.parseLine(strings.TrimSuffix(line, "\r"))
 	}
+
 	p.line = 0
 	p.finish()
 	return p.list, p.problems.all()
@@ -71,10 +81,12 @@ func (p *listParser) parseLine(line string) {
 		p.fatal("%s", bad)
 		return
 	}
+
 	trimmed := strings.TrimLeft(line, " \t")
 	if trimmed == "" || trimmed[0] == '#' {
 		return
 	}
+
 	directive := trimmed[0] == '%'
 	if !p.began {
 		p.began = true
@@ -82,6 +94,7 @@ func (p *listParser) parseLine(line string) {
 			p.fatal("the list must begin with the line \"%%list %s\"", ListVersion)
 		}
 	}
+
 	if directive {
 		p.parseDirective(trimmed)
 		return
@@ -103,6 +116,7 @@ func unprintable(line string) (string, bool) {
 	if ascii {
 		return "", false
 	}
+
 	for i, r := range line {
 		if r == utf8.RuneError {
 			if _, size := utf8.DecodeRuneInString(line[i:]); size == 1 {
@@ -119,7 +133,7 @@ func unprintable(line string) (string, bool) {
 }
 
 func (p *listParser) parseEntry(line string) {
-	text, options, tab := strings.Cut(line, "\t")
+	text, options, hasOptions := strings.Cut(line, "\t")
 	w, problem := parseWord(text)
 	switch {
 	case problem != "":
@@ -133,14 +147,16 @@ func (p *listParser) parseEntry(line string) {
 	if r, ok := bidiControl(w.text); ok {
 		p.warn("%.40q has %U, which changes the text direction: editors show the word differently from how it is read", w.text, r)
 	}
+
 	o := p.fallback
-	if tab {
+	if hasOptions {
 		o, problem = p.parseOptions(options)
 		if problem != "" {
 			p.fatal("%s", problem)
 			return
 		}
 	}
+
 	e := Entry{Word: w.text, Language: p.list.Language, Left: w.left, Right: w.right, Allow: w.allow, Match: o.match, Line: p.line}
 	if o.language != nil {
 		e.Language = *o.language
@@ -151,7 +167,10 @@ func (p *listParser) parseEntry(line string) {
 			return
 		}
 	} else {
-		e.Severity, e.Action, e.Categories, e.Strict = o.severity, o.action, o.categories, o.strict
+		e.Severity = o.severity
+		e.Action = o.action
+		e.Categories = o.categories
+		e.Strict = o.strict
 	}
 	p.addEntry(e)
 }
@@ -178,11 +197,13 @@ func (p *listParser) addEntry(e Entry) {
 		}
 		return
 	}
+
 	if len(p.list.Entries) == MaxEntries {
 		p.fatal("more than %d entries: split the list into several sets", MaxEntries)
 		p.stop = true
 		return
 	}
+
 	p.first[key] = int32(len(p.list.Entries))
 	p.list.Entries = append(p.list.Entries, e)
 }

@@ -51,12 +51,13 @@ func checkLanguage(tag string) bool {
 
 var directives = []string{"list", "name", "language", "license", "match", "default"}
 
-// parseDirective reads a line that begins with %.
+// parseDirective reads a line that begins with %, such as "%language en".
 func (p *listParser) parseDirective(line string) {
 	name, value := line[1:], ""
 	if i := strings.IndexAny(name, " \t"); i >= 0 {
 		name, value = name[:i], strings.Trim(name[i:], " \t")
 	}
+
 	switch name {
 	case "default":
 		p.setDefault(value)
@@ -66,6 +67,7 @@ func (p *listParser) parseDirective(line string) {
 		p.fatal("unknown directive %%%.40s: use one of %v, or \\%% for a word that begins with %%", name, directives)
 		return
 	}
+
 	if line, ok := p.seen[name]; ok {
 		p.fatal("%%%s is already on line %d", name, line)
 		return
@@ -74,6 +76,7 @@ func (p *listParser) parseDirective(line string) {
 		p.seen = map[string]int{}
 	}
 	p.seen[name] = p.line
+
 	if len(p.list.Entries) > 0 {
 		p.fatal("%%%s must be before the first entry", name)
 		return
@@ -121,8 +124,10 @@ func (p *listParser) setMetadata(name, value string) {
 // values, not those of an earlier %default line. So the meaning of a line does not depend
 // on the lines before it.
 func (p *listParser) setDefault(value string) {
-	p.fallback, p.defaulted = p.base, true
+	p.fallback = p.base
+	p.defaulted = true
 	clear(p.options) // the cached options include the previous defaults
+
 	o, problem := p.parseOptions(value)
 	if problem != "" {
 		p.fatal("%%default: %s", problem)

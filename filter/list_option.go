@@ -25,12 +25,13 @@ var optionNames = []string{"severity", "action", "category", "strict", "match", 
 // maxOptionTexts is the maximum number of option texts in the cache.
 const maxOptionTexts = 4096
 
-// parseOptions reads options; those that are not given have their defaults. Many lines of
-// a list have the same options, so the results are cached.
+// parseOptions reads options such as "severity=3 category=spam,ads # a comment". Those that are not
+// given have their defaults. Many lines of a list have the same options, so the results are cached.
 func (p *listParser) parseOptions(text string) (o lineOptions, problem string) {
 	if o, ok := p.options[text]; ok {
 		return o, ""
 	}
+
 	o = p.fallback
 	var given []string
 	for field := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ' ' || r == '\t' }) {
@@ -49,6 +50,7 @@ func (p *listParser) parseOptions(text string) (o lineOptions, problem string) {
 			return o, problem
 		}
 	}
+
 	if len(p.options) < maxOptionTexts {
 		p.options[text] = o
 	}
@@ -57,6 +59,7 @@ func (p *listParser) parseOptions(text string) (o lineOptions, problem string) {
 
 func (o *lineOptions) set(name, value string) (problem string) {
 	o.own = o.own || name != "language" && name != "match"
+
 	switch name {
 	case "severity":
 		if len(value) != 1 || value[0] < '0'+MinSeverity || value[0] > '0'+MaxSeverity {
@@ -104,12 +107,14 @@ func (o *lineOptions) setCategories(value string) (problem string) {
 	if n := strings.Count(value, ",") + 1; n > MaxCategories {
 		return fmt.Sprintf("%d categories; use at most %d", n, MaxCategories)
 	}
+
 	all := strings.Split(value, ",")
 	for _, c := range all {
 		if c == "" || len(c) > MaxCategory || strings.ContainsFunc(c, func(r rune) bool { return r > 0x7f || !wordByte(byte(r)) }) {
 			return fmt.Sprintf("category %.40q: use 1 to %d of a-z, A-Z, 0-9 and \"-_\"", c, MaxCategory)
 		}
 	}
+
 	slices.Sort(all)
 	o.categories = slices.Compact(all)
 	return ""

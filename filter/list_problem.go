@@ -57,10 +57,12 @@ func (p *problems) add(line int, fatal bool, format string, args ...any) {
 // all returns at most MaxProblems problems, sorted by line, and a last one that says how
 // many were left out.
 func (p *problems) all() []Problem {
-	room := MaxProblems - len(p.fatal)
-	if rest := len(p.warnings) - room; rest > 0 {
-		p.warnings, p.more = p.warnings[:room], p.more+rest
+	maxWarnings := MaxProblems - len(p.fatal)
+	if excess := len(p.warnings) - maxWarnings; excess > 0 {
+		p.warnings = p.warnings[:maxWarnings]
+		p.more += excess
 	}
+
 	all := slices.Concat(p.fatal, p.warnings)
 	slices.SortStableFunc(all, func(a, b Problem) int { return cmp.Compare(a.Line, b.Line) })
 	if p.more > 0 {

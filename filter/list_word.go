@@ -23,13 +23,16 @@ type lineWord struct {
 	comment     bool // it contains " # ", which is probably meant as a comment
 }
 
-// parseWord reads a word with its marks: [!][*||] word [*||].
+// parseWord reads a word with its marks, such as "!|scampi*". A leading ! makes it an exception.
+// At either end, | requires a word boundary in the text, and * allows more letters.
 func parseWord(line string) (w lineWord, problem string) {
 	text := strings.TrimFunc(line, unicode.IsSpace)
 	w.trimmed = len(text) != len(line)
 	if rest, ok := strings.CutPrefix(text, "!"); ok {
-		w.allow, text = true, rest
+		w.allow = true
+		text = rest
 	}
+
 	var first, last byte // the marks at the ends, or 0
 	if text != "" && (text[0] == '*' || text[0] == '|') {
 		first, text = text[0], text[1:]
@@ -37,11 +40,13 @@ func parseWord(line string) (w lineWord, problem string) {
 	if n := len(text); n > 0 && (text[n-1] == '*' || text[n-1] == '|') && !escaped(text, n-1) {
 		last, text = text[n-1], text[:n-1]
 	}
+
 	w.comment = strings.Contains(text, " # ")
 	text, problem = unescape(text)
 	if problem != "" {
 		return w, problem
 	}
+
 	w.text = strings.TrimFunc(text, unicode.IsSpace)
 	w.trimmed = w.trimmed || len(w.text) != len(text)
 	switch {
@@ -50,6 +55,7 @@ func parseWord(line string) (w lineWord, problem string) {
 	case len(w.text) > MaxWordBytes:
 		return w, fmt.Sprintf("%.40q… has %d bytes; a word has at most %d", w.text, len(w.text), MaxWordBytes)
 	}
+
 	w.left, w.right = boundaries(w.text)
 	if first != 0 {
 		w.left = first == '|'
@@ -75,6 +81,7 @@ func unescape(text string) (plain, problem string) {
 	if !strings.ContainsAny(text, `\*|=`) {
 		return text, ""
 	}
+
 	b := make([]byte, 0, len(text))
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; c {
@@ -106,6 +113,7 @@ func boundaries(word string) (left, right bool) {
 			break
 		}
 	}
+
 	for end := len(word); end > 0; {
 		r, size := utf8.DecodeLastRuneInString(word[:end])
 		if !attached(r) {

@@ -15,15 +15,19 @@ func AppendList(dst []byte, l *List) []byte {
 	if l.License != "" {
 		dst = append(append(append(dst, "%license "...), l.License...), '\n')
 	}
+
 	base := Entry{Severity: builtin.severity, Action: builtin.action, Language: l.Language}
 	fallback := base
 	for i := range l.Entries {
 		e := &l.Entries[i]
 		// Write a %default line only if the next entry has the same options too.
-		if next := i + 1; next < len(l.Entries) && !e.Allow && !sameOptions(e, &fallback) &&
-			!l.Entries[next].Allow && sameOptions(e, &l.Entries[next]) {
+		changesOptions := !e.Allow && !sameOptions(e, &fallback)
+		next := i + 1
+		if changesOptions && next < len(l.Entries) && !l.Entries[next].Allow && sameOptions(e, &l.Entries[next]) {
 			fallback = *e
-			dst = append(appendOptions(append(dst, "%default"...), ' ', e, &base), '\n')
+			dst = append(dst, "%default"...)
+			dst = appendOptions(dst, ' ', e, &base)
+			dst = append(dst, '\n')
 		}
 		dst = append(appendEntry(dst, e, &fallback), '\n')
 	}
@@ -39,6 +43,7 @@ func appendEntry(dst []byte, e, fallback *Entry) []byte {
 	if e.Allow {
 		dst = append(dst, '!')
 	}
+
 	left, right := boundaries(e.Word)
 	dst = appendEnd(dst, e.Left, left)
 	for i := range len(e.Word) {
@@ -48,6 +53,7 @@ func appendEntry(dst []byte, e, fallback *Entry) []byte {
 		dst = append(dst, e.Word[i])
 	}
 	dst = appendEnd(dst, e.Right, right)
+
 	if e.Allow {
 		bare := *fallback
 		bare.Language, bare.Match = e.Language, e.Match // the only options of an allowed word
@@ -56,6 +62,7 @@ func appendEntry(dst []byte, e, fallback *Entry) []byte {
 	return appendOptions(dst, '\t', e, fallback)
 }
 
+// appendEnd appends the mark for one end of a word, unless the default applies.
 func appendEnd(dst []byte, boundary, byDefault bool) []byte {
 	switch {
 	case boundary == byDefault:
@@ -70,9 +77,13 @@ func appendEnd(dst []byte, boundary, byDefault bool) []byte {
 // the first one.
 func appendOptions(dst []byte, separator byte, e, fallback *Entry) []byte {
 	option := func(name, value string) {
-		dst = append(append(append(append(dst, separator), name...), '='), value...)
+		dst = append(dst, separator)
+		dst = append(dst, name...)
+		dst = append(dst, '=')
+		dst = append(dst, value...)
 		separator = ' '
 	}
+
 	if e.Severity != fallback.Severity {
 		option("severity", string(rune('0'+e.Severity)))
 	}

@@ -50,6 +50,7 @@ func (b *builder) add(entry uint32, p pattern, e *Entry) {
 		b.symbols = append(b.symbols, symbolWord{visibleRunes(e.Word), entry})
 		return
 	}
+
 	if len(p.gaps) > 0 {
 		if b.gaps == nil {
 			b.gaps = make(map[int][]gap)
@@ -57,6 +58,7 @@ func (b *builder) add(entry uint32, p pattern, e *Entry) {
 		b.gaps[len(b.sequences)] = p.gaps
 		p.letterRuns[0].flags |= gapped
 	}
+
 	b.sequences = append(b.sequences, p.classes())
 	b.left = append(b.left, e.Left)
 	b.entry = append(b.entry, entry)
@@ -70,6 +72,7 @@ func (b *builder) build(name string, r *rules, c *classes) (matcher, error) {
 	if m.symbols, err = newSymbolWords(b.symbols); err != nil {
 		return matcher{}, err
 	}
+
 	switch name {
 	case "":
 		if suitsSmall(b.sequences) {
@@ -81,6 +84,7 @@ func (b *builder) build(name string, r *rules, c *classes) (matcher, error) {
 	default:
 		err = fmt.Errorf("engine %.40q: use %s, %s, or none to choose by size", name, folded, cloudflare)
 	}
+
 	switch {
 	case err != nil:
 		return matcher{}, err
@@ -93,7 +97,9 @@ func (b *builder) build(name string, r *rules, c *classes) (matcher, error) {
 		b.place(&m, m.small.first, m.small.owners, r)
 		m.small.first, m.small.owners = nil, nil
 	}
-	m.engine.rules, m.engine.sound = r, c != &folds
+
+	m.engine.rules = r
+	m.engine.sound = c != &folds
 	return m, nil
 }
 
@@ -102,6 +108,7 @@ func (b *builder) place(m *matcher, first, owners []uint32, r *rules) {
 	b.first = append(b.first, uint32(len(b.letterRuns)))
 	m.patterns = make([]letterRun, 0, len(b.letterRuns)+len(owners))
 	m.at = make([]uint32, 0, len(first))
+
 	for i := 1; i < len(first); i++ {
 		m.at = append(m.at, uint32(len(m.patterns)))
 		for _, p := range owners[first[i-1]:first[i]] {
@@ -111,6 +118,7 @@ func (b *builder) place(m *matcher, first, owners []uint32, r *rules) {
 				}
 				m.gaps[uint32(len(m.patterns))] = g
 			}
+
 			letterRuns := b.letterRuns[b.first[p]:b.first[p+1]]
 			m.patterns = append(m.patterns, header(b.entry[p], &r.meta[b.entry[p]], len(letterRuns)))
 			m.patterns = append(m.patterns, letterRuns...)
@@ -120,13 +128,13 @@ func (b *builder) place(m *matcher, first, owners []uint32, r *rules) {
 }
 
 // owner returns the header at an index of patterns, and the pattern that follows it.
-func (m *matcher) owner(at uint32) (of letterRun, p pattern) {
-	of = m.patterns[at]
-	p.letterRuns = m.patterns[at+1:][:of.class]
+func (m *matcher) owner(at uint32) (info letterRun, p pattern) {
+	info = m.patterns[at]
+	p.letterRuns = m.patterns[at+1:][:info.class]
 	if p.letterRuns[0].flags&gapped != 0 {
 		p.gaps = m.gaps[at]
 	}
-	return of, p
+	return info, p
 }
 
 func (m *matcher) name() string {
@@ -163,67 +171,74 @@ type matchOptions struct {
 // collect appends the matches at every place: all of them, or only the longest. If the
 // text has letters to compose, ok is false: the caller must compose the text and call
 // collect again.
-func (m *matcher) collect(dst []Span, text []byte, w matchOptions) (_ []Span, ok bool) {
+func (m *matcher) collect(dst []Span, text []byte, options matchOptions) (_ []Span, ok bool) {
 	if m.count == 0 {
 		return dst, true
 	}
-	dst, greek, ok := m.read(dst, text, w)
+
+	dst, greek, ok := m.read(dst, text, options)
 	if !ok {
 		return dst, false
 	}
+
 	if greek {
 		if first := indexGreekCapital(text); first >= 0 {
 			latin := latinTexts.Get().(*[]byte)
 			*latin = asLatin(*latin, text, first)
-			w.composable = 0
-			dst, _, _ = m.read(dst, *latin, w)
+			options.composable = 0
+			dst, _, _ = m.read(dst, *latin, options)
 			latinTexts.Put(latin)
 		}
 	}
-	return m.symbols.collect(dst, text, w), true
+	return m.symbols.collect(dst, text, options), true
 }
 
 // read is collect for one reading of the text. greek says that the text may have a
 // capital that indexGreekCapital finds.
-func (m *matcher) read(dst []Span, text []byte, w matchOptions) (_ []Span, greek, ok bool) {
-	if w.composable != 0 && len(text) > shortText {
-		if uncomposed(text, w.composable) {
+func (m *matcher) read(dst []Span, text []byte, options matchOptions) (_ []Span, greek, ok bool) {
+	if options.composable != 0 && len(text) > shortText {
+		if uncomposed(text, options.composable) {
 			return dst, false, false
 		}
-		w.composable = 0
+		options.composable = 0
 	}
+
 	var s scanner
 	s.begin(m.engine, text, m.engine.plain)
-	if dst, ok = m.pass(dst, &s, w); !ok {
+	if dst, ok = m.pass(dst, &s, options); !ok {
 		return dst, false, false
 	}
+
+	// The first pass has skipped symbols such as the $ of "a$$". Now read them as letters.
 	seen := s.seen
 	if seen&seenLeet != 0 && hasLeetSymbol(text, m.engine.plain) {
 		s.begin(m.engine, text, m.engine.leet)
-		w.composable = 0
-		dst, _ = m.pass(dst, &s, w)
+		options.composable = 0
+		dst, _ = m.pass(dst, &s, options)
 	}
 	return dst, seen&seenGreek != 0, true
 }
 
 // pass scans the text once.
-func (m *matcher) pass(dst []Span, s *scanner, w matchOptions) (_ []Span, ok bool) {
+func (m *matcher) pass(dst []Span, s *scanner, options matchOptions) (_ []Span, ok bool) {
 	if m.small != nil {
-		return m.passSmall(dst, s, w)
+		return m.passSmall(dst, s, options)
 	}
-	var f candidates
+
+	var found candidates
 	for s.next() {
-		if seen := s.seen & w.composable; seen != 0 {
+		if seen := s.seen & options.composable; seen != 0 {
 			if uncomposed(s.text, seen) {
 				return dst, false
 			}
-			w.composable &^= seen // uncomposed has searched the whole text for these letters
+			options.composable &^= seen // uncomposed has searched the whole text for these letters
 		}
+
 		for starts := s.starts; starts != 0; starts &= starts - 1 {
 			i := bits.TrailingZeros64(starts)
-			m.engine.findAt(s, i, &f)
-			if f.n > 0 {
-				dst = m.confirm(dst, s.text, s.bmp, s.place[i], &f, w)
+			m.engine.findAt(s, i, &found)
+			if found.n > 0 {
+				dst = m.confirm(dst, s.text, s.bmp, s.place[i], &found, options)
 			}
 		}
 	}
@@ -231,28 +246,32 @@ func (m *matcher) pass(dst []Span, s *scanner, w matchOptions) (_ []Span, ok boo
 }
 
 // confirm verifies the candidates at one place and appends those that match.
-func (m *matcher) confirm(dst []Span, text []byte, bmp *[1 << 16]uint16, at int32, f *candidates, w matchOptions) []Span {
-	for i := f.n - 1; i >= 0; i-- {
-		before, single := len(dst), false
-		next, end := m.at[f.term[i]], m.at[f.term[i]+1]
-		for next < end {
-			of, p := m.owner(next)
-			next += 1 + uint32(of.class)
-			if of.count < w.severity && of.flags&metaAllow == 0 {
+func (m *matcher) confirm(dst []Span, text []byte, bmp *[1 << 16]uint16, at int32, found *candidates, options matchOptions) []Span {
+	for i := found.n - 1; i >= 0; i-- {
+		before := len(dst)
+		single := false // a match begins with a class run of one letter
+		next, patternsEnd := m.at[found.term[i]], m.at[found.term[i]+1]
+		for next < patternsEnd {
+			info, p := m.owner(next)
+			runCount, severity := info.class, info.count // see header
+			next += 1 + uint32(runCount)
+			if severity < options.severity && info.flags&metaAllow == 0 {
 				continue
 			}
-			entry := uint32(of.letter)
-			end, one, result := m.engine.verifyFast(text, bmp, at, p, of.flags, entry)
+
+			entry := uint32(info.letter)
+			end, singleStart, result := m.engine.verifyFast(text, bmp, at, p, info.flags, entry)
 			switch result {
 			case rejected:
 			case accepted:
 				dst = append(dst, Span{Start: at, End: end, Entry: entry})
 			case undecided:
-				dst, one = m.engine.verifyFull(dst, text, bmp, at, p, of.flags, entry)
+				dst, singleStart = m.engine.verifyFull(dst, text, bmp, at, p, info.flags, entry)
 			}
-			single = single || one
+			single = single || singleStart
 		}
-		if w.longest && single && dst[before].Start == at {
+
+		if options.longest && single && dst[before].Start == at {
 			break // shorter candidates begin here too; if the first letter is repeated, they may begin later
 		}
 	}

@@ -55,8 +55,9 @@ func newRules(entries []Entry) rules {
 	}
 	var text strings.Builder
 	text.Grow(size)
+
 	r := rules{meta: make([]meta, len(entries)), kinds: []kind{{}}}
-	known := map[string]uint16{"": 0}
+	kindIndexes := map[string]uint16{"": 0}
 	for i := range entries {
 		e := &entries[i]
 		word := e.Word[:min(len(e.Word), MaxWordBytes)]
@@ -66,23 +67,32 @@ func newRules(entries []Entry) rules {
 		if composed != word {
 			text.WriteString(composed)
 		}
-		m.letters, m.ignoreAlphabet = newLetterRules(e, composed), e.IgnoreAlphabet
-		m.flags = flagIf(e.Left, metaLeft) | flagIf(e.Right, metaRight) | flagIf(e.Allow, metaAllow) | flagIf(e.Strict, metaStrict) |
-			flagIf(takesPrefix(e), metaPrefixed) | flagIf(e.Match <= Exact, metaChecked) |
-			flagIf(e.Match == Normal && !m.letters.alphabet.DotlessI() &&
-				!strings.ContainsFunc(word, func(r rune) bool { return fold.Fine(r) != r }), metaPlain)
+
+		m.letters = newLetterRules(e, composed)
+		m.ignoreAlphabet = e.IgnoreAlphabet
+		plain := e.Match == Normal && !m.letters.alphabet.DotlessI() &&
+			!strings.ContainsFunc(word, func(r rune) bool { return fold.Fine(r) != r })
+		m.flags = flagIf(e.Left, metaLeft) |
+			flagIf(e.Right, metaRight) |
+			flagIf(e.Allow, metaAllow) |
+			flagIf(e.Strict, metaStrict) |
+			flagIf(takesPrefix(e), metaPrefixed) |
+			flagIf(e.Match <= Exact, metaChecked) |
+			flagIf(plain, metaPlain)
+
 		if e.Language != "" || len(e.Categories) > 0 {
 			name := e.Language + "\x00" + strings.Join(e.Categories, "\x00")
-			k, ok := known[name]
+			k, ok := kindIndexes[name]
 			if !ok && len(r.kinds) < maxKinds {
 				k = uint16(len(r.kinds))
-				known[name] = k
+				kindIndexes[name] = k
 				r.kinds = append(r.kinds, kind{strings.Clone(e.Language), slices.Clone(e.Categories)})
 			}
 			m.kind = k
 		}
 		r.meta[i] = m
 	}
+
 	r.text = text.String()
 	return r
 }

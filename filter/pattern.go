@@ -12,6 +12,9 @@ import (
 // A pattern is a listed word in the form that verifying needs. The engine searches for
 // its classes, with equal neighbours counted once. One class may stand for different
 // letters in a row: "il" is one class run and two letter runs, "i" and "l".
+//
+// For example, "go-kill" has the letter runs g, o, k, i and ll, the class runs g, o, k and ill,
+// and the gap "-" before class run 2.
 type pattern struct {
 	letterRuns []letterRun
 	gaps       []gap // symbols that belong to the word; mostly none
@@ -60,12 +63,13 @@ func newPattern(word string) (pattern, error) {
 	if !utf8.ValidString(word) {
 		return pattern{}, errBadUTF8
 	}
+
 	var p pattern
 	var symbols strings.Builder
-	letters, signs, gapSize := 0, 0, 0
+	letters, symbolCount, gapSize := 0, 0, 0
 	for _, r := range word {
-		f := fold.Fine(r)
-		if f == 0 {
+		folded := fold.Fine(r)
+		if folded == 0 {
 			switch fold.KindOf(r) {
 			case fold.Invisible:
 			case fold.Space:
@@ -73,30 +77,34 @@ func newPattern(word string) (pattern, error) {
 			default:
 				gapSize++
 				symbols.WriteRune(r)
-				signs++
-				if signs > MaxWordRunes {
+				symbolCount++
+				if symbolCount > MaxWordRunes {
 					return pattern{}, errLongWord
 				}
 			}
 			continue
 		}
+
 		letters++
 		if letters > MaxWordRunes {
 			return pattern{}, errLongWord
 		}
-		p.add(f, gapSize, symbols.String())
+		p.add(folded, gapSize, symbols.String())
 		gapSize = 0
 		symbols.Reset()
 	}
+
 	if len(p.letterRuns) == 0 {
 		if symbols.Len() == 0 {
 			return pattern{}, errNoWord
 		}
 		return p, nil
 	}
+
 	if symbols.Len() > 0 { // trailing spaces are ignored
 		p.gaps = append(p.gaps, gap{uint16(p.classRuns()), symbols.String(), uint8(min(gapSize, 255))})
 	}
+
 	p.allowRepeats(letters)
 	if last := &p.letterRuns[len(p.letterRuns)-1]; letters >= shortWord && last.flags&(exactCount|spacedOut) == spacedOut {
 		last.flags |= numbered
@@ -122,38 +130,40 @@ func (p *pattern) classRuns() (n int) {
 }
 
 // add appends a letter. gapSize is the number of symbols and spaces before it.
-func (p *pattern) add(f rune, gapSize int, symbols string) {
-	c := fold.Coarse(f)
+func (p *pattern) add(folded rune, gapSize int, symbols string) {
+	c := fold.Coarse(folded)
 	last := len(p.letterRuns) - 1
-	same := last >= 0 && p.letterRuns[last].class == c
-	if !same && gapSize > 0 && (last >= 0 || symbols != "") {
+	sameClass := last >= 0 && p.letterRuns[last].class == c
+	if !sameClass && gapSize > 0 && (last >= 0 || symbols != "") {
 		p.gaps = append(p.gaps, gap{uint16(p.classRuns()), symbols, uint8(min(gapSize, 255))})
 	}
-	if same && p.letterRuns[last].letter == f {
+
+	if sameClass && p.letterRuns[last].letter == folded {
 		p.letterRuns[last].count = min(p.letterRuns[last].count+1, maxRun)
 		if gapSize > 0 {
 			p.letterRuns[last].flags |= interior
 		}
 		return
 	}
-	b := letterRun{letter: f, class: c, count: 1}
-	if !same {
-		b.flags |= startsRun
+
+	run := letterRun{letter: folded, class: c, count: 1}
+	if !sameClass {
+		run.flags |= startsRun
 	} else if gapSize > 0 {
-		b.flags |= interior
+		run.flags |= interior
 	}
-	switch fold.KindOf(f) {
+	switch fold.KindOf(folded) {
 	case fold.Digit:
-		b.flags |= exactCount | spacedOut
+		run.flags |= exactCount | spacedOut
 	case fold.Ideograph:
-		b.flags |= moreAllowed
+		run.flags |= moreAllowed
 	default:
-		b.flags |= spacedOut
+		run.flags |= spacedOut
 	}
 	if !merged[c] {
-		b.flags |= uniqueForm
+		run.flags |= uniqueForm
 	}
-	p.letterRuns = append(p.letterRuns, b)
+	p.letterRuns = append(p.letterRuns, run)
 }
 
 func (p *pattern) allowRepeats(letters int) {
@@ -169,11 +179,11 @@ func (p *pattern) allowRepeats(letters int) {
 
 // allowsCount reports whether the letter may occur count times in a row in a text.
 func (b *letterRun) allowsCount(count int) bool {
-	k := int(b.count)
+	listedCount := int(b.count)
 	switch {
-	case count == k:
+	case count == listedCount:
 		return true
-	case count < k || b.flags&exactCount != 0:
+	case count < listedCount || b.flags&exactCount != 0:
 		return false
 	}
 	return b.flags&moreAllowed != 0 || count >= 3
@@ -195,6 +205,7 @@ var merged = func() (m [fold.Classes]bool) {
 			m[c] = true
 		}
 	}
+
 	for c := range m {
 		m[c] = m[c] || first[c] == 0 // these classes are for characters beyond the basic plane, and several characters share one
 	}

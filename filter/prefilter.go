@@ -8,6 +8,9 @@ package filter
 // letters, the table has one bit for each bucket and each of the first 4 places in a
 // word: the bit is set if a word of the bucket has the pair at that place. For places
 // after the end of a word, the bit is set for every pair.
+//
+// For example, "scam" sets its bucket's bit for "sc" at place 0, "ca" at place 1, "am" at
+// place 2, and every pair at place 3. A text passes where four pairs in a row have these bits.
 type prefilter struct {
 	table []uint64 // by hash of two classes; bits 16*k to 16*k+15 are for place k
 	heads []uint64 // Bloom filter of the words' heads
@@ -46,6 +49,7 @@ func newPrefilter(sequences [][]uint16, begins []bool) prefilter {
 		table: make([]uint64, 1<<bitsFor(2*n, minTable, maxTable)),
 		heads: make([]uint64, 1<<bitsFor(20*n, minHeads, maxHeads)/64),
 	}
+
 	always := uint64(0)
 	for i, s := range sequences {
 		if len(s) > 1 {
@@ -58,6 +62,7 @@ func newPrefilter(sequences [][]uint16, begins []bool) prefilter {
 	return p
 }
 
+// bitsFor returns log2 of n, rounded up and kept within the limits.
 func bitsFor(n, minBits, maxBits int) int {
 	for 1<<minBits < n && minBits < maxBits {
 		minBits++
@@ -68,22 +73,23 @@ func bitsFor(n, minBits, maxBits int) int {
 // add adds a sequence. It returns the bits for the places after its end, which must be
 // set for every pair.
 func (p *prefilter) add(s []uint16, begins bool) (always uint64) {
-	n := min(len(s)-1, places)
+	pairs := min(len(s)-1, places)
 	bucket := bucketOf(s)
-	for i := range n {
+	for i := range pairs {
 		h := twoLetters(uint32(s[i])<<16 | uint32(s[i+1]))
 		p.table[int(h)&(len(p.table)-1)] |= 1 << (buckets*i + bucket)
 	}
-	for i := n; i < places; i++ {
+	for i := pairs; i < places; i++ {
 		always |= 1 << (buckets*i + bucket)
 	}
-	k := headOf(s)
+
+	head := headOf(s)
 	if len(s) >= longClasses {
-		k = longer(k, s[4], s[5])
+		head = longer(head, s[4], s[5])
 	}
-	p.addHead(k)
+	p.addHead(head)
 	if !begins {
-		p.addHead(k ^ midWord)
+		p.addHead(head ^ midWord)
 	}
 	return always
 }
@@ -112,11 +118,12 @@ func (p *prefilter) hasHead(head uint64) bool {
 // because many words of an alphabet share the first four.
 const longClasses = 6
 
+// longer mixes the fifth and sixth class, e and f, into a head.
 func longer(head uint64, e, f uint16) uint64 {
 	return head ^ uint64(uint32(e)|uint32(f)<<16)*spread32
 }
 
-// two and three are mrequests the first two and three classes of a head.
+// two and three are masks for the first two and three classes of a head.
 const (
 	two   = 1<<32 - 1
 	three = 1<<48 - 1
@@ -146,15 +153,16 @@ func (p *prefilter) row(a, b uint16) uint64 {
 // checks the pairs first, then the heads; this rejects most of the places that run
 // returns. mark is midWord or 0.
 func (p *prefilter) has(a, b, c, d, e, f uint16, mark uint64) (has uint64) {
-	in := p.row(a, b) & (p.row(b, c) >> buckets) & (p.row(c, d) >> (2 * buckets)) & (p.row(d, e) >> (3 * buckets))
+	liveBuckets := p.row(a, b) & (p.row(b, c) >> buckets) & (p.row(c, d) >> (2 * buckets)) & (p.row(d, e) >> (3 * buckets))
 	head := uint64(a) | uint64(b)<<16 | uint64(c)<<32 | uint64(d)<<48
-	if in&bucketsTwo != 0 && p.hasHead(head&two^mark) {
+
+	if liveBuckets&bucketsTwo != 0 && p.hasHead(head&two^mark) {
 		has = hasTwo
 	}
-	if in&bucketsThree != 0 && p.hasHead(head&three^mark) {
+	if liveBuckets&bucketsThree != 0 && p.hasHead(head&three^mark) {
 		has |= hasThree
 	}
-	if in&bucketsFour != 0 && p.hasHead(head^mark) || in&bucketsFive != 0 && p.hasHead(longer(head, e, f)^mark) {
+	if liveBuckets&bucketsFour != 0 && p.hasHead(head^mark) || liveBuckets&bucketsFive != 0 && p.hasHead(longer(head, e, f)^mark) {
 		has |= hasFour
 	}
 	return has
@@ -190,10 +198,13 @@ func (p *prefilter) run(class []uint16, last uint16, state uint64) (starts uint6
 	if len(table) == 0 {
 		return 0, 0
 	}
-	k := uint32(last)
+
+	pair := uint32(last)
 	for _, c := range class {
-		k = k<<16 | uint32(c)
-		state = (state<<buckets | (1<<buckets - 1)) & table[twoLetters(k)&uint64(len(table)-1)]
+		pair = pair<<16 | uint32(c)
+		// Move each bucket to its next place, start all buckets at place 0, and keep those that have the pair.
+		state = (state<<buckets | (1<<buckets - 1)) & table[twoLetters(pair)&uint64(len(table)-1)]
+		// The sum carries into bit 16 if any bucket has reached the last place.
 		starts = starts<<1 | (state>>(buckets*(places-1))+(1<<buckets-1))>>buckets
 	}
 	return starts, state

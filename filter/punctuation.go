@@ -8,8 +8,13 @@ import (
 
 // broken reports whether a match has ordinary punctuation that the word does not have, and no
 // other symbols. Punctuation between all of three or more letters is a disguise.
+// So "he'll" is not "hell", but "h'e'l'l" is.
 func broken(found []byte, word string) bool {
-	var breaks, others, joined int
+	// Each pair of neighbouring letters counts as at most one of these.
+	var breaks int // ordinary punctuation is between them
+	var others int // another symbol is between them
+	var joined int // nothing is between them, or a mark that the word has too
+
 	var before, mark, last rune // the previous letter, and the first and the last punctuation after it
 	gap := false
 	for len(found) > 0 {
@@ -35,9 +40,12 @@ func broken(found []byte, word string) bool {
 			case mark != 0:
 				others++
 			}
-			before, mark, gap = r, 0, false
+			before = r
+			mark = 0
+			gap = false
 		}
 	}
+
 	return breaks > 0 && others == 0 && (joined > 0 || breaks == 1) &&
 		breaks > strings.Count(word, " ") // a text may have punctuation for the spaces of a phrase
 }

@@ -52,8 +52,15 @@ const (
 
 // begin puts the scanner at the beginning of a text.
 func (s *scanner) begin(e *engine, text []byte, bmp *[1 << 16]uint16) {
-	s.e, s.text, s.bmp = e, text, bmp
-	s.at, s.n, s.end, s.seen, s.state = 0, carried, false, 0, 0
+	s.e = e
+	s.text = text
+	s.bmp = bmp
+
+	s.at = 0
+	s.n = carried
+	s.end = false
+	s.seen = 0
+	s.state = 0
 	clear(s.class[:carried])
 }
 
@@ -62,11 +69,13 @@ func (s *scanner) next() bool {
 	if s.end {
 		return false
 	}
+
 	if s.n > carried {
 		copy(s.class[:carried], s.class[s.n-carried:s.n])
 		copy(s.place[:carried], s.place[s.n-carried:s.n])
 	}
 	s.fold()
+
 	n := s.n
 	if s.at >= len(s.text) && n+places-1 <= window {
 		// Class 0 after the end matches no letter. It lets the automaton decide about the
@@ -77,11 +86,15 @@ func (s *scanner) next() bool {
 		}
 		s.end = true
 	}
+
 	starts, state := s.e.filter.run(s.class[carried:n], s.class[carried-1], s.state)
-	s.starts, s.state = bits.Reverse64(starts)>>(window-1-(n-reach)), state // in the result of run, bit 0 is letter n-reach
+	s.starts = bits.Reverse64(starts) >> (window - 1 - (n - reach)) // in the result of run, bit 0 is letter n-reach
+	s.state = state
 	if s.starts != 0 {
 		s.e.filterStarts(s)
 	}
+
+	// The prefilter works on pairs, so it does not know the sequences of one class.
 	if s.e.ones != nil {
 		for i := carried; i < s.n; i++ {
 			c := s.class[i]
@@ -95,14 +108,23 @@ func (s *scanner) next() bool {
 // computes whether a letter counts instead of branching on it, because the processor
 // cannot predict that in chat text. A letter that does not count is overwritten by the
 // next one.
+//
+// For example, "B-aad" gives the classes of b, a and d, at the offsets 0, 2 and 4.
 func (s *scanner) fold() {
-	text, bmp, class, place := s.text, s.bmp, &s.class, &s.place
-	at, n, prev, seen := s.at, carried, uint32(class[carried-1]), s.seen
+	text := s.text
+	bmp := s.bmp
+	class, place := &s.class, &s.place
+	at := s.at
+	n := carried
+	prev := uint32(class[carried-1])
+	seen := s.seen
 	ascii := s.e.ascii
 	if bmp != s.e.plain {
 		ascii = s.e.asciiLeet
 	}
+
 	for n < window && at < len(text) {
+		// The fast loop reads characters of one or three bytes, while it can load four bytes at once.
 		for n < window && at < len(text)-3 {
 			w := binary.LittleEndian.Uint32(text[at:])
 			var c uint32
@@ -118,17 +140,20 @@ func (s *scanner) fold() {
 			} else {
 				break // two or four bytes long, or invalid UTF-8
 			}
+
 			class[n&(window-1)], place[n&(window-1)] = uint16(c), int32(at)
 			if c == 0 {
 				c = prev
 			}
-			n += int(((c ^ prev) + 0xffff) >> 16)
+			n += int(((c ^ prev) + 0xffff) >> 16) // 1 if c differs from prev, else 0
 			prev = c
 			at += size
 		}
 		if n == window || at >= len(text) {
 			break
 		}
+
+		// Read one character of another size, or one of the last in the text.
 		k, size := uint16(0), 1
 		if w := endOf(text, at); w&0x80 == 0 {
 			seen |= uint64(ascii[w&0x7f])
@@ -146,6 +171,7 @@ func (s *scanner) fold() {
 				seen |= seenGreek
 			}
 		}
+
 		if c := uint32(k); c != 0 && c != prev {
 			class[n&(window-1)], place[n&(window-1)] = k, int32(at)
 			prev = c
@@ -153,7 +179,10 @@ func (s *scanner) fold() {
 		}
 		at += size
 	}
-	s.at, s.n, s.seen = at, n, seen
+
+	s.at = at
+	s.n = n
+	s.seen = seen
 }
 
 // threeBytes reports whether w begins with a rune of three bytes that is not encoded longer

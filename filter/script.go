@@ -36,7 +36,7 @@ const maxForeign = 4
 // foreign reports whether a short match is written wholly in an alphabet of which the word has
 // no letter: the English "cop" for the Russian сор.
 func foreign(found []byte, word string) bool {
-	own, letters := 0, 0
+	matchScript, letters := 0, 0
 	for len(found) > 0 {
 		var r rune
 		r, found = nextRune(found)
@@ -46,18 +46,20 @@ func foreign(found []byte, word string) bool {
 			}
 			continue
 		}
-		a := lookAlikeScript(r)
+
+		script := lookAlikeScript(r)
 		letters++
-		if a == 0 || own != 0 && a != own || letters > maxForeign {
+		if script == 0 || matchScript != 0 && script != matchScript || letters > maxForeign {
 			return false
 		}
-		own = a
+		matchScript = script
 	}
-	has := [5]bool{}
+
+	wordHasScript := [5]bool{}
 	for _, r := range word {
-		has[lookAlikeScript(r)] = true
+		wordHasScript[lookAlikeScript(r)] = true
 	}
-	return !has[own] && (has[1] || has[2] || has[3] || has[4])
+	return !wordHasScript[matchScript] && (wordHasScript[1] || wordHasScript[2] || wordHasScript[3] || wordHasScript[4])
 }
 
 const (
@@ -79,6 +81,8 @@ func otherHan(found []byte, word string) bool {
 			return true
 		}
 	}
+
+	// The second check applies only to a word of one character.
 	w, size := utf8.DecodeRuneInString(word)
 	r, _ := nextRune(found)
 	return size == len(word) && r != w && r >= firstHan && r <= lastHan && strings.ContainsRune(manyMeanings, fold.Fine(w))
@@ -117,6 +121,7 @@ func otherKana(text []byte, start, end int, word string, allow bool) bool {
 	if !emphasis {
 		return false
 	}
+
 	before, _ := utf8.DecodeLastRune(text[:start])
 	first, _ := utf8.DecodeRune(text[start:])
 	last, _ := utf8.DecodeLastRune(text[:end])

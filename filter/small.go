@@ -46,6 +46,7 @@ func numberClasses(sequences [][]uint16) []byte {
 	if len(classes) == 0 {
 		return []byte{0}
 	}
+
 	byteOf := make([]byte, int(classes[len(classes)-1])+2)
 	for i, c := range classes {
 		byteOf[c] = byte(i%255 + 1)
@@ -73,6 +74,7 @@ func newSmallEngine(sequences [][]uint16) (*smallEngine, error) {
 	if len(sequences) > MaxSmallWords {
 		return nil, fmt.Errorf("%d words: the engine %s supports at most %d; do not select an engine, then the size of the list decides", len(sequences), cloudflare, MaxSmallWords)
 	}
+
 	e := &smallEngine{byteOf: numberClasses(sequences)}
 	known := map[string]int{}
 	var owners [][]uint32
@@ -88,6 +90,7 @@ func newSmallEngine(sequences [][]uint16) (*smallEngine, error) {
 		}
 		owners[at] = append(owners[at], uint32(i))
 	}
+
 	for _, o := range owners {
 		e.first = append(e.first, uint32(len(e.owners)))
 		e.owners = append(e.owners, o...)
@@ -115,28 +118,35 @@ type place struct {
 var foldedTexts = sync.Pool{New: func() any { return new(foldedText) }}
 
 // passSmall is pass for the cloudflare engine.
-func (m *matcher) passSmall(dst []Span, s *scanner, w matchOptions) (_ []Span, ok bool) {
+func (m *matcher) passSmall(dst []Span, s *scanner, options matchOptions) (_ []Span, ok bool) {
 	s.fold()
-	if s.at >= len(s.text) && s.seen&w.composable == 0 { // most messages fit into one window, and have no word
-		var room [window]byte
-		if !m.small.ac.Contains(m.small.appendClasses(room[:0], s.class[carried:s.n])) {
+	if s.at >= len(s.text) && s.seen&options.composable == 0 { // most messages fit into one window, and have no word
+		var buffer [window]byte
+		if !m.small.ac.Contains(m.small.appendClasses(buffer[:0], s.class[carried:s.n])) {
 			return dst, true
 		}
 	}
+
+	// Fold the whole text.
 	t := foldedTexts.Get().(*foldedText)
 	defer foldedTexts.Put(t)
-	t.classes, t.at, t.places = t.classes[:0], t.at[:0], t.places[:0]
+	t.classes = t.classes[:0]
+	t.at = t.at[:0]
+	t.places = t.places[:0]
 	for {
-		t.classes, t.at = m.small.appendClasses(t.classes, s.class[carried:s.n]), append(t.at, s.place[carried:s.n]...)
+		t.classes = m.small.appendClasses(t.classes, s.class[carried:s.n])
+		t.at = append(t.at, s.place[carried:s.n]...)
 		if s.at >= len(s.text) {
 			break
 		}
 		s.class[carried-1] = s.class[s.n-1]
 		s.fold()
 	}
-	if seen := s.seen & w.composable; seen != 0 && uncomposed(s.text, seen) {
+	if seen := s.seen & options.composable; seen != 0 && uncomposed(s.text, seen) {
 		return dst, false
 	}
+
+	// The library reports only which words occur, so search for their places.
 	for _, i := range m.small.ac.MatchThreadSafe(t.classes) {
 		word := m.small.words[i]
 		for from := 0; ; {
@@ -148,15 +158,17 @@ func (m *matcher) passSmall(dst []Span, s *scanner, w matchOptions) (_ []Span, o
 			from += k + 1
 		}
 	}
+
+	// confirm takes all candidates of one place together, the shortest first.
 	slices.SortFunc(t.places, func(a, b place) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.size, b.size)) })
 	for i := 0; i < len(t.places); {
-		var f candidates
+		var found candidates
 		at := t.places[i].at
 		for ; i < len(t.places) && t.places[i].at == at; i++ {
-			f.term[f.n] = t.places[i].term
-			f.n++
+			found.term[found.n] = t.places[i].term
+			found.n++
 		}
-		dst = m.confirm(dst, s.text, s.bmp, at, &f, w)
+		dst = m.confirm(dst, s.text, s.bmp, at, &found, options)
 	}
 	return dst, true
 }

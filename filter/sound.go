@@ -15,12 +15,13 @@ func soundPattern(word string) (pattern, bool) {
 		if s == 0 {
 			return pattern{}, false
 		}
-		b := letterRun{letter: rune(s), class: s, count: 1, flags: startsRun | moreAllowed | uniqueForm}
+
+		run := letterRun{letter: rune(s), class: s, count: 1, flags: startsRun | moreAllowed | uniqueForm}
 		if n := len(p.letterRuns); n > 0 && p.letterRuns[n-1].class == s {
 			p.letterRuns[n-1].count++
 			continue
 		}
-		p.letterRuns = append(p.letterRuns, b)
+		p.letterRuns = append(p.letterRuns, run)
 	}
 	return p, len(p.letterRuns) > 0
 }
@@ -41,15 +42,16 @@ const noSyllable = 1<<10 - 1
 // to noSyllable, which no listed word has.
 var syllables = sync.OnceValue(func() *classes {
 	var table [1 << 16]uint16
-	of := func(r rune) uint16 {
+	classOf := func(r rune) uint16 {
 		if s := fold.Syllable(r); s != 0 || fold.Coarse(r) == 0 || fold.LeetSymbol(r) {
 			return s
 		}
 		return noSyllable
 	}
+
 	for r := range rune(1 << 16) {
-		table[r] = of(r)
+		table[r] = classOf(r)
 	}
 	ascii := asciiOf(&table)
-	return &classes{plain: &table, leet: &table, ascii: ascii, asciiLeet: ascii, wide: of, count: noSyllable + 1}
+	return &classes{plain: &table, leet: &table, ascii: ascii, asciiLeet: ascii, wide: classOf, count: noSyllable + 1}
 })

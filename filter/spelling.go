@@ -23,31 +23,36 @@ func (e *engine) spelled(text []byte, start, end int32, flags uint8, entry uint3
 	if flags&metaChecked == 0 {
 		return true
 	}
+
 	m := &e.rules.meta[entry]
 	word := e.rules.word(entry)
 	if m.match == Normal && string(text[start:end]) == word && (m.letters.checks&checkMarks == 0 || !alphabet.StartsWithMark(text[end:])) {
 		return true
 	}
+
 	if m.letters.checks&^checkUnmarked != 0 && m.letters.otherWord(text, int(start), int(end), word) {
 		return false
 	}
 	return counts(text, int(start), int(end), word, m.match, flags&metaAllow != 0, e.sound)
 }
 
-// counts is spelled for a word that is Normal or Exact. sound says that the match has the
-// word's syllables instead of its letters.
+// counts reports whether a match counts for a word that is Normal or Exact. sound says that the
+// match has the word's syllables instead of its letters.
 func counts(text []byte, start, end int, word string, match Match, allow, sound bool) bool {
 	found := text[start:end]
 	exact := match == Exact && !sound
 	if len(found) > 2*len(word)+maxPadding {
 		return !exact
 	}
+
 	if word[0] >= utf8.RuneSelf || !isWord[word[0]] { // a match begins at a letter; symbols before it were compared already
 		word = strings.TrimLeftFunc(word, func(r rune) bool { return fold.Fine(r) == 0 })
 	}
 	if exact {
 		return asWritten(text, start, end, word)
 	}
+
+	// Each check below recognises one kind of ordinary writing. The hints skip those that cannot apply.
 	var has uint8
 	for _, b := range found {
 		has |= hints[b]
@@ -84,6 +89,7 @@ var hints = func() (h [256]uint8) {
 		h[b] = flagIf(b >= '0' && b <= '9', hintDigit) | flagIf(b >= 0xc3 && b < 0xe0, hintAlphabet) | flagIf(b >= 0xe0, hintWide) |
 			flagIf(b >= 0xe4 && b <= 0xe9, hintHan) | flagIf(b == 0xe3 || b == 0xef, hintKana)
 	}
+
 	for _, r := range apostrophes + clauseMarks + "." {
 		if r < utf8.RuneSelf && !strings.ContainsRune(apostrophes, r) {
 			h[r] |= hintSeparator
@@ -118,25 +124,25 @@ func nextRune(text []byte) (rune, []byte) {
 // does from "raping". Few words double their first letter, and few letters are doubled at
 // the end of a word, so the others are stretched on purpose.
 func doubled(found []byte, word string) bool {
-	extra, double := 0, false
+	extra, plausible := 0, false
 	var last, beforeLast rune
 	for len(found) > 0 {
 		var r rune
 		r, found = nextRune(found)
-		w, size := utf8.DecodeRuneInString(word)
+		want, size := utf8.DecodeRuneInString(word)
 		r = unicode.ToLower(r)
 		switch {
-		case r == unicode.ToLower(w):
+		case r == unicode.ToLower(want):
 			word = word[size:]
 		case r == last && r != beforeLast && fold.KindOf(r) == fold.Letter:
 			extra++
-			double = beforeLast != 0 && (word != "" || strings.ContainsRune("eflmnorstzлмнст", r))
+			plausible = beforeLast != 0 && (word != "" || strings.ContainsRune("eflmnorstzлмнст", r))
 		default:
 			return false
 		}
 		last, beforeLast = r, last
 	}
-	return word == "" && extra == 1 && double
+	return word == "" && extra == 1 && plausible
 }
 
 // camelCase reports whether a longer match is a name in camel case whose prefix repeats the first
@@ -160,6 +166,7 @@ func measure(found []byte, word string) bool {
 	if first, _ := utf8.DecodeRuneInString(word); digits == len(found) || fold.KindOf(first) == fold.Digit {
 		return false
 	}
+
 	unit := found[digits:]
 	first, rest := nextRune(unit)
 	return fold.KindOf(first) == fold.Ideograph || len(rest) == 0 ||

@@ -59,11 +59,13 @@ func (s *symbolWords) collect(dst []Span, text []byte, w matchOptions) []Span {
 	if len(s.words) == 0 {
 		return dst
 	}
+
 	for at := 0; at < len(text); {
 		if b := text[at]; s.first[b>>6]>>(b&63)&1 == 0 {
 			at++
 			continue
 		}
+
 		r, size := utf8.DecodeRune(text[at:])
 		i, _ := slices.BinarySearchFunc(s.words, r, func(w symbolWord, r rune) int { return cmp.Compare(w.runes[0], r) })
 		for ; i < len(s.words) && s.words[i].runes[0] == r; i++ {

@@ -11,6 +11,9 @@ import (
 // a cache miss for each level that need not be walked. Sequences of two and three classes
 // have a subtree of their own. The nodes below are in breadth-first order. A node has a
 // label: the classes that all sequences below it share.
+//
+// For example, "market" and "marker" share the head "mark". Its node has the label "e", and
+// the children r and t.
 type trie struct {
 	roots []root // hash table by head
 	nodes []node
@@ -49,16 +52,18 @@ type one struct {
 	term  uint32
 }
 
+// A pendingNode is a node whose label and children are not built yet.
+type pendingNode struct {
+	node, depth uint32
+	lo, hi      uint32 // range of the sequences below the node
+}
+
 // newTrie returns a trie of sequences, which must be sorted and distinct.
 func newTrie(sequences [][]uint16) trie {
 	var t trie
-	t.nodes = append(t.nodes, node{}) // index 0 means "no node"
-	t.class = append(t.class, 0)
-	type job struct {
-		node, depth uint32
-		lo, hi      uint32 // range of the sequences below the node
-	}
-	var jobs []job
+	t.addNode(0) // index 0 means "no node"
+
+	var heads []pendingNode
 	for lo := 0; lo < len(sequences); {
 		s := sequences[lo]
 		if len(s) == 1 {
@@ -66,64 +71,90 @@ func newTrie(sequences [][]uint16) trie {
 			lo++
 			continue
 		}
+
 		hi := lo + 1
 		for hi < len(sequences) && headOf(sequences[hi]) == headOf(s) {
 			hi++
 		}
 		depth := uint32(min(len(s), headClasses))
-		jobs = append(jobs, job{node: uint32(len(t.nodes)), depth: depth, lo: uint32(lo), hi: uint32(hi)})
-		t.nodes = append(t.nodes, node{})
-		t.class = append(t.class, 0)
+		heads = append(heads, pendingNode{node: t.addNode(0), depth: depth, lo: uint32(lo), hi: uint32(hi)})
 		lo = hi
 	}
-	groups := jobs
-	for len(jobs) > 0 {
-		var below []job
-		for _, j := range jobs {
-			n := node{label: uint32(len(t.pool))}
-			group := sequences[j.lo:j.hi]
-			depth := int(j.depth)
-			common := shared(group[0], group[len(group)-1], depth)
-			t.pool = append(t.pool, group[0][depth:common]...)
-			n.size = uint16(common - depth)
-			if len(group[0]) == common {
-				n.term = j.lo + 1
-				group = group[1:]
-				j.lo++
-			}
-			n.first = uint32(len(t.nodes))
-			for len(group) > 0 {
-				c := group[0][common]
-				k := 1
-				for k < len(group) && group[k][common] == c {
-					k++
-				}
-				below = append(below, job{node: uint32(len(t.nodes)), depth: uint32(common) + 1, lo: j.lo, hi: j.lo + uint32(k)})
-				t.nodes = append(t.nodes, node{})
-				t.class = append(t.class, c)
-				n.kids++
-				j.lo += uint32(k)
-				group = group[k:]
-			}
-			t.nodes[j.node] = n
+
+	for level := heads; len(level) > 0; {
+		var below []pendingNode
+		for _, pending := range level {
+			below = t.expand(below, pending, sequences)
 		}
-		jobs = below
+		level = below
 	}
+	t.indexHeads(heads, sequences)
+
+	t.nodes = slices.Clip(t.nodes)
+	t.class = slices.Clip(t.class)
+	t.pool = slices.Clip(t.pool)
+	return t
+}
+
+// addNode adds an empty node to which a class leads, and returns its index.
+func (t *trie) addNode(class uint16) uint32 {
+	t.nodes = append(t.nodes, node{})
+	t.class = append(t.class, class)
+	return uint32(len(t.nodes) - 1)
+}
+
+// expand builds a node, and appends its children to below.
+func (t *trie) expand(below []pendingNode, pending pendingNode, sequences [][]uint16) []pendingNode {
+	lo := pending.lo
+	group := sequences[lo:pending.hi]
+	depth := int(pending.depth)
+
+	// The sequences are sorted, so all of them share what the first and the last share.
+	common := shared(group[0], group[len(group)-1], depth)
+	n := node{label: uint32(len(t.pool)), size: uint16(common - depth)}
+	t.pool = append(t.pool, group[0][depth:common]...)
+
+	if len(group[0]) == common { // this sequence ends here
+		n.term = lo + 1
+		group = group[1:]
+		lo++
+	}
+
+	// The others get one child for each class that follows the label.
+	n.first = uint32(len(t.nodes))
+	for len(group) > 0 {
+		class := group[0][common]
+		count := 1
+		for count < len(group) && group[count][common] == class {
+			count++
+		}
+
+		below = append(below, pendingNode{node: t.addNode(class), depth: uint32(common) + 1, lo: lo, hi: lo + uint32(count)})
+		n.kids++
+		lo += uint32(count)
+		group = group[count:]
+	}
+
+	t.nodes[pending.node] = n
+	return below
+}
+
+// indexHeads builds the hash table of the heads. It uses linear probing, and is at most half full.
+func (t *trie) indexHeads(heads []pendingNode, sequences [][]uint16) {
 	size := 4
-	for size < 2*len(groups) {
+	for size < 2*len(heads) {
 		size *= 2
 	}
+
 	t.roots = make([]root, size)
-	for _, j := range groups {
-		r := root{head: headOf(sequences[j.lo]), node: j.node}
+	for _, head := range heads {
+		r := root{head: headOf(sequences[head.lo]), node: head.node}
 		at := t.slot(r.head)
 		for t.roots[at].head != 0 {
 			at = (at + 1) & (size - 1)
 		}
 		t.roots[at] = r
 	}
-	t.nodes, t.class, t.pool = slices.Clip(t.nodes), slices.Clip(t.class), slices.Clip(t.pool)
-	return t
 }
 
 // shared returns the length of the common prefix of two sequences that are equal up to

@@ -6,6 +6,17 @@ import (
 	"github.com/barrage-im/barrage/filter/fold"
 )
 
+// The engine finds a word by its classes, and ignores repeats and symbols. This file decides
+// whether the text really spells the word. Take the word "kill" and the text "kk-1ll":
+//
+//	class runs of the text    kk    1ll      i, l and 1 share a class; "-" is a gap
+//	letter runs of the word   k     i, ll
+//
+// Each class run of the text must split into the word's letter runs of that class: here "1"
+// stands for i, and "ll" for ll. The gaps must be short. Class runs in the middle must match
+// completely. The first and the last one may have spare letters, so findEnds tries where the
+// match begins and ends in them.
+
 const (
 	// maxInvisible is how many characters without width may be between two letters of a
 	// word. More of them make the text unreadable, so they hide no word.
@@ -51,50 +62,59 @@ type reader struct {
 func (rd *reader) read(c uint16, out *classRun, first bool) {
 	out.n = 0
 	for rd.at < len(rd.text) {
-		k, size := rd.e.classOf(rd.text, rd.at, rd.bmp)
-		if k == 0 {
+		class, size := rd.e.classOf(rd.text, rd.at, rd.bmp)
+		if class == 0 {
 			rd.skip(size)
 			continue
 		}
-		if k != c {
+		if class != c {
 			return
 		}
+
 		if out.n > 0 && !rd.gap.canCross(0) {
 			if !first {
 				return
 			}
 			out.n = 0
 		}
+
+		// Of a long first class run, keep the letters that are nearest to the rest of the word.
 		if out.n == maxRun && first {
 			copy(out.letters[:], out.letters[1:])
 			out.n--
 		}
+
 		end := int32(rd.at + size)
 		if out.n < maxRun {
 			r, _ := utf8.DecodeRune(rd.text[rd.at:])
 			out.letters[out.n] = letter{r: r, at: int32(rd.at), end: end, gap: rd.gap}
 			out.n++
 		}
-		out.end, rd.after = end, end
-		rd.at, rd.gap = int(end), gapContent{}
+		out.end = end
+		rd.after = end
+		rd.at = int(end)
+		rd.gap = gapContent{}
 	}
 }
 
 // fill reads more letters of a class run whose end is known.
 func (rd *reader) fill(out *classRun) {
 	for out.n < maxRun && rd.at < int(out.end) {
-		k, size := rd.e.classOf(rd.text, rd.at, rd.bmp)
-		if k == 0 {
+		class, size := rd.e.classOf(rd.text, rd.at, rd.bmp)
+		if class == 0 {
 			rd.skip(size)
 			continue
 		}
+
 		r, _ := utf8.DecodeRune(rd.text[rd.at:])
 		out.letters[out.n] = letter{r: r, at: int32(rd.at), end: int32(rd.at + size), gap: rd.gap}
 		out.n++
-		rd.at, rd.gap = rd.at+size, gapContent{}
+		rd.at += size
+		rd.gap = gapContent{}
 	}
 }
 
+// skip adds the next character, of size bytes, to the current gap.
 func (rd *reader) skip(size int) {
 	r, _ := utf8.DecodeRune(rd.text[rd.at:])
 	switch fold.KindOf(r) {
@@ -109,10 +129,10 @@ func (rd *reader) skip(size int) {
 	rd.at += size
 }
 
-// canCross reports whether a word may continue after the gap. own is the number of symbols
-// that the listed word itself has there.
-func (g gapContent) canCross(own int) bool {
-	return int(g.symbols) <= MaxGap+own && g.invisible <= maxInvisible
+// canCross reports whether a word may continue after the gap. listedSymbols is the number of
+// symbols that the listed word itself has there.
+func (g gapContent) canCross(listedSymbols int) bool {
+	return int(g.symbols) <= MaxGap+listedSymbols && g.invisible <= maxInvisible
 }
 
 // spacing counts the gaps with and without a space between letters of alphabetic scripts.
@@ -133,9 +153,9 @@ type match struct {
 	entry       uint32
 	flags       uint8    // of the entry
 	first, last classRun // first and last class run in the text
-	mid         classRun
-	spacing     spacing // of the gaps between the first and the last class run
-	genuine     bool    // at least one letter there is not a digit or symbol that stands for a letter
+	mid         classRun // the class run between them that is being checked
+	spacing     spacing  // of the gaps between the first and the last class run
+	genuine     bool     // at least one letter there is not a digit or symbol that stands for a letter
 }
 
 // verifyFull checks a pattern whose classes begin at a place, and appends the matches.
@@ -165,45 +185,50 @@ func (m *match) findAll(dst []Span, text []byte, bmp *[1 << 16]uint16, at int32)
 // and of these the longest.
 func (m *match) verify(text []byte, bmp *[1 << 16]uint16, at int32) (Span, bool) {
 	rd := reader{e: m.e, text: text, bmp: bmp, at: int(at), after: at}
-	m.spacing, m.genuine = spacing{}, false
+	m.spacing = spacing{}
+	m.genuine = false
 	letterRuns, gaps := m.p.letterRuns, m.p.gaps
 	if len(gaps) > 0 && gaps[0].run == 0 {
 		gaps = gaps[1:] // checked by canBeginAt, once the beginning is known
 	}
-	head := popRun(&letterRuns)
-	rd.read(head[0].class, &m.first, true)
-	before := head[0].flags
-	for i := uint16(1); ; i++ {
-		tail := popRun(&letterRuns)
-		into := &m.mid
+
+	firstWordRuns := popRun(&letterRuns)
+	rd.read(firstWordRuns[0].class, &m.first, true)
+	previousFlags := firstWordRuns[0].flags
+	for runIndex := uint16(1); ; runIndex++ {
+		wordRuns := popRun(&letterRuns)
+		textRun := &m.mid
 		if len(letterRuns) == 0 {
-			into = &m.last
+			textRun = &m.last
 		}
-		after := rd.after
-		rd.read(tail[0].class, into, false)
-		if into.n == 0 {
+		gapStart := rd.after
+		rd.read(wordRuns[0].class, textRun, false)
+		if textRun.n == 0 {
 			return Span{}, false
 		}
-		g := into.letters[0].gap
+
+		// Check the gap before this class run. If the word has symbols there, the text needs them too.
+		textGap := textRun.letters[0].gap
 		switch {
-		case len(gaps) > 0 && gaps[0].run == i:
-			if !g.canCross(int(gaps[0].size)) || !containsSymbols(text[after:into.letters[0].at], gaps[0].symbols) {
+		case len(gaps) > 0 && gaps[0].run == runIndex:
+			if !textGap.canCross(int(gaps[0].size)) || !containsSymbols(text[gapStart:textRun.letters[0].at], gaps[0].symbols) {
 				return Span{}, false
 			}
 			gaps = gaps[1:]
-		case !g.canCross(0):
+		case !textGap.canCross(0):
 			return Span{}, false
-		case tail[0].flags&before&spacedOut != 0:
-			m.spacing.add(g)
+		case wordRuns[0].flags&previousFlags&spacedOut != 0:
+			m.spacing.add(textGap)
 		}
-		before = tail[0].flags
+		previousFlags = wordRuns[0].flags
+
 		if len(letterRuns) == 0 {
-			return m.findEnds(text, head, tail)
+			return m.findEnds(text, firstWordRuns, wordRuns)
 		}
-		if !split(tail, into.letters[:into.n]) {
+		if !split(wordRuns, textRun.letters[:textRun.n]) {
 			return Span{}, false
 		}
-		m.matchMiddle(tail, into.letters[:into.n])
+		m.matchMiddle(wordRuns, textRun.letters[:textRun.n])
 	}
 }
 
@@ -213,25 +238,25 @@ func popRun(letterRuns *[]letterRun) []letterRun {
 	for n < len(*letterRuns) && (*letterRuns)[n].flags&startsRun == 0 {
 		n++
 	}
-	own := (*letterRuns)[:n]
+	wordRuns := (*letterRuns)[:n]
 	*letterRuns = (*letterRuns)[n:]
-	return own
+	return wordRuns
 }
 
 // matchMiddle updates spacing and genuine with the letters that match one class run of
 // the pattern.
-func (m *match) matchMiddle(own []letterRun, letters []letter) {
+func (m *match) matchMiddle(wordRuns []letterRun, letters []letter) {
 	for i := range letters {
-		if i > 0 && own[0].flags&spacedOut != 0 && !(letters[i].gap.space && hasInterior(own)) {
+		if i > 0 && wordRuns[0].flags&spacedOut != 0 && !(letters[i].gap.space && hasInterior(wordRuns)) {
 			m.spacing.add(letters[i].gap)
 		}
-		m.genuine = m.genuine || genuine(own, letters[i].r)
+		m.genuine = m.genuine || genuine(wordRuns, letters[i].r)
 	}
 }
 
-func hasInterior(own []letterRun) bool {
-	for i := range own {
-		if own[i].flags&interior != 0 {
+func hasInterior(wordRuns []letterRun) bool {
+	for i := range wordRuns {
+		if wordRuns[i].flags&interior != 0 {
 			return true
 		}
 	}
@@ -240,12 +265,12 @@ func hasInterior(own []letterRun) bool {
 
 // genuine reports whether r is the letter itself, and not a digit or symbol that stands for
 // it.
-func genuine(own []letterRun, r rune) bool {
-	if own[0].flags&uniqueForm != 0 {
+func genuine(wordRuns []letterRun, r rune) bool {
+	if wordRuns[0].flags&uniqueForm != 0 {
 		return true
 	}
-	for i := range own {
-		if ok, leet := fold.StandsFor(r, own[i].letter); ok && !leet {
+	for i := range wordRuns {
+		if ok, leet := fold.StandsFor(r, wordRuns[i].letter); ok && !leet {
 			return true
 		}
 	}
@@ -254,117 +279,129 @@ func genuine(own []letterRun, r rune) bool {
 
 // split reports whether the letters can be divided so that each part matches one letter run,
 // in order.
-func split(own []letterRun, letters []letter) bool {
-	if len(own) == 1 {
-		b := &own[0]
-		if !b.allowsCount(len(letters)) {
+// For the letter runs i and ll, "1ll" can be divided, but "1l" cannot.
+func split(wordRuns []letterRun, letters []letter) bool {
+	if len(wordRuns) == 1 {
+		run := &wordRuns[0]
+		if !run.allowsCount(len(letters)) {
 			return false
 		}
-		if b.flags&uniqueForm != 0 {
+		if run.flags&uniqueForm != 0 {
 			return true
 		}
 		for i := range letters {
-			if ok, _ := fold.StandsFor(letters[i].r, b.letter); !ok {
+			if ok, _ := fold.StandsFor(letters[i].r, run.letter); !ok {
 				return false
 			}
 		}
 		return true
 	}
-	reach := uint32(1) // bit i: the letter runs so far can match letters[:i]
-	for j := range own {
+
+	// A character such as 1 may stand for several letters, so try every division.
+	reachable := uint32(1) // bit i: the letter runs so far can match letters[:i]
+	for j := range wordRuns {
 		var next uint32
 		for from := range len(letters) + 1 {
-			if reach>>from&1 == 0 {
+			if reachable>>from&1 == 0 {
 				continue
 			}
-			for to := from; to <= len(letters); to++ {
-				if to > from {
-					if ok, _ := fold.StandsFor(letters[to-1].r, own[j].letter); !ok {
-						break
-					}
+			for to := from + 1; to <= len(letters); to++ {
+				if ok, _ := fold.StandsFor(letters[to-1].r, wordRuns[j].letter); !ok {
+					break
 				}
-				if to > from && own[j].allowsCount(to-from) {
+				if wordRuns[j].allowsCount(to - from) {
 					next |= 1 << to
 				}
 			}
 		}
-		reach = next
+		reachable = next
 	}
-	return reach>>len(letters)&1 != 0
+	return reachable>>len(letters)&1 != 0
 }
 
 // findEnds finds the letter of the first class run at which the match begins, and the
 // letter of the last one at which it ends. It respects word boundaries if the entry asks
 // for them.
-func (m *match) findEnds(text []byte, head, tail []letterRun) (Span, bool) {
-	f, l := &m.first, &m.last
-	spacing, real := m.spacing, m.genuine
-	for a := range f.n {
-		if !m.canBeginAt(text, f.letters[a].at) || !split(head, f.letters[a:f.n]) {
+func (m *match) findEnds(text []byte, firstWordRuns, lastWordRuns []letterRun) (Span, bool) {
+	first, last := &m.first, &m.last
+	middleSpacing := m.spacing
+	middleGenuine := m.genuine
+
+	for from := range first.n {
+		if !m.canBeginAt(text, first.letters[from].at) || !split(firstWordRuns, first.letters[from:first.n]) {
 			continue
 		}
-		for b := l.n; b > 0; b-- {
-			end, ok := m.canEndWith(text, l, b)
-			if !ok || !split(tail, l.letters[:b]) {
+		for to := last.n; to > 0; to-- {
+			end, ok := m.canEndWith(text, last, to)
+			if !ok || !split(lastWordRuns, last.letters[:to]) {
 				continue
 			}
-			m.spacing, m.genuine = spacing, real
-			m.matchMiddle(head, f.letters[a:f.n])
-			m.matchMiddle(tail, l.letters[:b])
-			if m.readsAsWord() && m.e.spelled(text, f.letters[a].at, end, m.flags, m.entry) {
-				return Span{Start: f.letters[a].at, End: end}, true
+
+			// Each attempt starts from what the class runs in the middle have shown.
+			m.spacing = middleSpacing
+			m.genuine = middleGenuine
+			m.matchMiddle(firstWordRuns, first.letters[from:first.n])
+			m.matchMiddle(lastWordRuns, last.letters[:to])
+			if m.readsAsWord() && m.e.spelled(text, first.letters[from].at, end, m.flags, m.entry) {
+				return Span{Start: first.letters[from].at, End: end}, true
 			}
 		}
 	}
 	return Span{}, false
 }
 
-// findRepeated is findAll for a pattern of one class run.
+// findRepeated is findAll for a pattern of one class run, such as "xxx".
 func (m *match) findRepeated(dst []Span, text []byte, bmp *[1 << 16]uint16, at int32) []Span {
 	rd := reader{e: m.e, text: text, bmp: bmp, at: int(at), after: at}
-	f := &m.first
+	textRun := &m.first
 	for {
-		rd.read(m.p.letterRuns[0].class, f, false)
-		if f.n == 0 {
+		rd.read(m.p.letterRuns[0].class, textRun, false)
+		if textRun.n == 0 {
 			return dst
 		}
-		more := reader{e: m.e, text: text, bmp: bmp, at: int(f.letters[f.n-1].end)}
-		for f.n > 0 {
-			s, b, ok := m.inOneRun(text)
+
+		// textRun holds at most maxRun letters. After each match, drop the used ones and read more.
+		overflow := reader{e: m.e, text: text, bmp: bmp, at: int(textRun.letters[textRun.n-1].end)}
+		for textRun.n > 0 {
+			span, used, ok := m.inOneRun(text)
 			if !ok {
 				break
 			}
-			s.Entry = m.entry
-			dst = append(dst, s)
-			if b == f.n {
+
+			span.Entry = m.entry
+			dst = append(dst, span)
+			if used == textRun.n {
 				break
 			}
-			f.n = copy(f.letters[:], f.letters[b:f.n])
-			more.fill(f)
+			textRun.n = copy(textRun.letters[:], textRun.letters[used:textRun.n])
+			overflow.fill(textRun)
 		}
 	}
 }
 
-// inOneRun finds the pattern among the letters of the first class run. b is the number of
+// inOneRun finds the pattern among the letters of the first class run. used is the number of
 // letters up to the end of the match.
-func (m *match) inOneRun(text []byte) (s Span, b int, ok bool) {
-	f, own := &m.first, m.p.letterRuns
-	for a := range f.n {
-		if !m.canBeginAt(text, f.letters[a].at) {
+func (m *match) inOneRun(text []byte) (_ Span, used int, ok bool) {
+	textRun := &m.first
+	wordRuns := m.p.letterRuns
+	for from := range textRun.n {
+		if !m.canBeginAt(text, textRun.letters[from].at) {
 			continue
 		}
-		for b := f.n; b > a; b-- {
-			if len(own) == 1 && !own[0].allowsCount(b-a) {
+		for to := textRun.n; to > from; to-- {
+			if len(wordRuns) == 1 && !wordRuns[0].allowsCount(to-from) {
 				continue
 			}
-			end, ok := m.canEndWith(text, f, b)
-			if !ok || !split(own, f.letters[a:b]) {
+			end, ok := m.canEndWith(text, textRun, to)
+			if !ok || !split(wordRuns, textRun.letters[from:to]) {
 				continue
 			}
-			m.spacing, m.genuine = spacing{}, false
-			m.matchMiddle(own, f.letters[a:b])
-			if m.readsAsWord() && m.e.spelled(text, f.letters[a].at, end, m.flags, m.entry) {
-				return Span{Start: f.letters[a].at, End: end}, b, true
+
+			m.spacing = spacing{}
+			m.genuine = false
+			m.matchMiddle(wordRuns, textRun.letters[from:to])
+			if m.readsAsWord() && m.e.spelled(text, textRun.letters[from].at, end, m.flags, m.entry) {
+				return Span{Start: textRun.letters[from].at, End: end}, to, true
 			}
 		}
 	}
@@ -373,19 +410,22 @@ func (m *match) inOneRun(text []byte) (s Span, b int, ok bool) {
 
 // canBeginAt reports whether the match may begin with the letter at a byte offset.
 func (m *match) canBeginAt(text []byte, at int32) bool {
+	// A word such as "#tag" needs its leading symbols in the text.
 	if g := m.p.gaps; len(g) > 0 && g[0].run == 0 && !endsWith(text[:at], g[0].symbols) {
 		return false
 	}
 	return m.flags&metaLeft == 0 || startsWord(text, int(at)) || afterPrefix(text, int(at), m.p, m.flags)
 }
 
-// canEndWith reports whether the match may end with letter b-1 of its last class run, and
+// canEndWith reports whether the match may end after count letters of its last class run, and
 // returns the byte offset of the end.
-func (m *match) canEndWith(text []byte, l *classRun, b int) (end int32, ok bool) {
-	end = l.letters[b-1].end
-	if b == l.n {
-		end = l.end
+func (m *match) canEndWith(text []byte, last *classRun, count int) (end int32, ok bool) {
+	end = last.letters[count-1].end
+	if count == last.n {
+		end = last.end
 	}
+
+	// A word such as "c++" ends with its trailing symbols.
 	if n := len(m.p.gaps); n > 0 && int(m.p.gaps[n-1].run) == m.p.classRuns() {
 		symbols := m.p.gaps[n-1].symbols
 		to := end + int32(len(symbols))

@@ -18,21 +18,26 @@ const (
 
 // verifyFast checks the common case: every letter of the text's class runs belongs to the
 // match. single says that the first class run of the text is one letter.
+// For the word "scam", it accepts "SCAM", "sc4m" and "s.c.a.a.m". The terms are explained in verify.go.
 func (e *engine) verifyFast(text []byte, bmp *[1 << 16]uint16, start int32, p pattern, flags uint8, entry uint32) (end int32, single bool, _ outcome) {
 	letterRuns, gaps := p.letterRuns, p.gaps
 	if len(letterRuns) < 2 || len(gaps) > 0 && gaps[0].run == 0 {
 		return 0, false, undecided
 	}
+
 	rd := fastReader{reader: reader{e: e, text: text, bmp: bmp, at: int(start), after: start}}
 	if flags&metaLeft != 0 && !startsWord(text, int(start)) && !afterPrefix(text, int(start), p, flags) {
 		return 0, false, rd.insideWord()
 	}
+
+	// First try the word as it is listed, with nothing between its letters.
 	if len(gaps) == 0 {
 		if at, same, ok := e.verifyExact(text, bmp, int(start), letterRuns); ok {
 			rd.at = at
 			if rd.runContinues(letterRuns[len(letterRuns)-1].class) {
 				return 0, false, undecided
 			}
+
 			// Not reading the word of a plain entry saves two cache misses in a large list.
 			plain := same && flags&metaPlain != 0 && !alphabet.StartsWithMark(text[at:])
 			if flags&metaRight != 0 && !endsWord(text, at, letterRuns) || !plain && !e.spelled(text, start, int32(at), flags, entry) {
@@ -41,46 +46,58 @@ func (e *engine) verifyFast(text []byte, bmp *[1 << 16]uint16, start int32, p pa
 			return int32(at), singleLetterStart(letterRuns), accepted
 		}
 	}
-	runs, before := uint16(0), uint8(0)
-	ok, failure := true, rejected
+
+	// Otherwise read one letter run at a time, with gaps, repeats and look-alikes.
+	var classRuns uint16
+	var previousFlags uint8
+	ok := true
+	failure := rejected // the outcome if the end or the spelling is wrong
 	for i := range letterRuns {
-		b := &letterRuns[i]
+		run := &letterRuns[i]
 		r, class, size := rd.letter()
-		if class != b.class {
+		if class != run.class {
 			return 0, false, undecided
 		}
+
+		// Check the gap before the letter.
 		switch {
 		case i == 0:
-		case b.flags&startsRun == 0:
-			ok = rd.acceptGap(b)
-		case len(gaps) > 0 && gaps[0].run == runs:
+		case run.flags&startsRun == 0:
+			ok = rd.acceptGap(run)
+		case len(gaps) > 0 && gaps[0].run == classRuns:
 			ok = rd.gap.canCross(int(gaps[0].size)) && containsSymbols(text[rd.after:rd.at], gaps[0].symbols)
 			gaps = gaps[1:]
 		default:
 			ok = rd.gap.canCross(0)
-			if b.flags&before&spacedOut != 0 {
+			if run.flags&previousFlags&spacedOut != 0 {
 				rd.spaces.add(rd.gap)
 			}
 		}
-		if !ok || !rd.accept(b, r, size) {
+		if !ok || !rd.accept(run, r, size) {
 			return 0, false, undecided
 		}
-		n := rd.readRest(b, b.flags&startsRun != 0 && (i+1 == len(letterRuns) || letterRuns[i+1].flags&startsRun != 0))
+
+		aloneInClassRun := run.flags&startsRun != 0 && (i+1 == len(letterRuns) || letterRuns[i+1].flags&startsRun != 0)
+		n := rd.readRest(run, aloneInClassRun)
 		if n == 0 {
 			return 0, false, undecided
 		}
-		if n > int(b.count) {
-			failure = undecided
+		if n > int(run.count) {
+			failure = undecided // with a spare letter, a shorter match may still count
 		}
 		if i == 0 {
 			single = n == 1 && letterRuns[1].flags&startsRun != 0
 		}
-		runs, before = runs+uint16(b.flags&startsRun), b.flags
+		classRuns += uint16(run.flags & startsRun)
+		previousFlags = run.flags
 	}
+
 	end = rd.after
-	if !rd.genuine || len(gaps) > 0 || runs < 2 || rd.spaces.with > 0 && rd.spaces.without > 0 || rd.runContinues(letterRuns[len(letterRuns)-1].class) {
+	partlySpaced := rd.spaces.with > 0 && rd.spaces.without > 0
+	if !rd.genuine || len(gaps) > 0 || classRuns < 2 || partlySpaced || rd.runContinues(letterRuns[len(letterRuns)-1].class) {
 		return 0, false, undecided
 	}
+
 	if flags&metaRight != 0 && !endsWord(text, int(end), letterRuns) || !e.spelled(text, start, end, flags, entry) {
 		return 0, false, failure
 	}
@@ -109,28 +126,29 @@ type fastReader struct {
 	genuine bool
 }
 
-// accept consumes the letter r if it may stand for b.
-func (rd *fastReader) accept(b *letterRun, r rune, size int) bool {
-	if b.flags&uniqueForm != 0 || r == b.letter {
+// accept consumes the letter r if it may stand for the letter of run.
+func (rd *fastReader) accept(run *letterRun, r rune, size int) bool {
+	if run.flags&uniqueForm != 0 || r == run.letter {
 		rd.genuine = true
 	} else {
-		ok, leet := fold.StandsFor(r, b.letter)
+		ok, leet := fold.StandsFor(r, run.letter)
 		if !ok {
 			return false
 		}
 		rd.genuine = rd.genuine || !leet
 	}
 	rd.at += size
-	rd.after, rd.gap = int32(rd.at), gapContent{}
+	rd.after = int32(rd.at)
+	rd.gap = gapContent{}
 	return true
 }
 
-// acceptGap reports whether the gap may be inside b's class run, and counts its spaces.
-func (rd *fastReader) acceptGap(b *letterRun) bool {
-	if !rd.gap.canCross(0) || b.flags&interior != 0 && rd.gap.space {
+// acceptGap reports whether the gap may be inside the class run of run, and counts its spaces.
+func (rd *fastReader) acceptGap(run *letterRun) bool {
+	if !rd.gap.canCross(0) || run.flags&interior != 0 && rd.gap.space {
 		return false
 	}
-	if b.flags&spacedOut != 0 {
+	if run.flags&spacedOut != 0 {
 		rd.spaces.add(rd.gap)
 	}
 	return true
@@ -139,19 +157,20 @@ func (rd *fastReader) acceptGap(b *letterRun) bool {
 // readRest reads the other letters of a letter run: as many as the pattern has or, if
 // whole is set, all of the class run in the text. It returns the number of letters, or 0
 // if they do not match.
-func (rd *fastReader) readRest(b *letterRun, whole bool) (n int) {
+func (rd *fastReader) readRest(run *letterRun, whole bool) (n int) {
 	n = 1
-	for whole || n < int(b.count) {
+	for whole || n < int(run.count) {
 		r, class, size := rd.letter()
-		if class != b.class || whole && !rd.gap.canCross(0) {
+		if class != run.class || whole && !rd.gap.canCross(0) {
 			break // if the pattern has more class runs, the next one will fail
 		}
 		n++
-		if n > maxRun || !rd.acceptGap(b) || !rd.accept(b, r, size) {
+		if n > maxRun || !rd.acceptGap(run) || !rd.accept(run, r, size) {
 			return 0
 		}
 	}
-	if !b.allowsCount(n) {
+
+	if !run.allowsCount(n) {
 		return 0
 	}
 	return n
@@ -161,10 +180,11 @@ func (rd *fastReader) readRest(b *letterRun, whole bool) (n int) {
 // the word, or in capitals. The caller must check whether the last class run continues.
 // same says that no letter is a variant.
 func (e *engine) verifyExact(text []byte, bmp *[1 << 16]uint16, at int, letterRuns []letterRun) (end int, same, ok bool) {
-	opened, same := uint8(0), true
+	var classRuns uint8
+	same = true
 	for i := range letterRuns {
-		b := &letterRuns[i]
-		for range b.count {
+		run := &letterRuns[i]
+		for range run.count {
 			var r rune
 			var size int
 			switch {
@@ -174,21 +194,23 @@ func (e *engine) verifyExact(text []byte, bmp *[1 << 16]uint16, at int, letterRu
 					r += 'a' - 'A'
 				}
 			case at+2 < len(text) && text[at]>>4 == 0xe && text[at] != 0xe0 && text[at+1]>>6 == 2 && text[at+2]>>6 == 2:
+				// This is a UTF-8 sequence of three bytes.
 				r, size = rune(text[at]&0xf)<<12|rune(text[at+1]&0x3f)<<6|rune(text[at+2]&0x3f), 3
 			default:
 				return 0, false, false
 			}
-			if r != b.letter {
+
+			if r != run.letter {
 				same = false
-				if b.flags&uniqueForm == 0 || bmp[uint16(r)] != b.class {
+				if run.flags&uniqueForm == 0 || bmp[uint16(r)] != run.class {
 					return 0, false, false
 				}
 			}
 			at += size
 		}
-		opened += b.flags & startsRun
+		classRuns += run.flags & startsRun
 	}
-	return at, same, opened > 1
+	return at, same, classRuns > 1
 }
 
 // letter moves to the next letter and does not consume it. class is 0 at the end of the
@@ -208,6 +230,7 @@ func (rd *reader) letter() (r rune, class uint16, size int) {
 				class = rd.e.wide(r)
 			}
 		}
+
 		if class != 0 {
 			return r, class, size
 		}

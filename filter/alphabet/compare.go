@@ -18,10 +18,13 @@ func (a Alphabet) SameWord(text []byte, end int, word []byte) bool {
 	return sameLetters(found, listed) || a == Unknown && !inOneLanguage(found)
 }
 
+// sameLetters compares a match with a listed word, letter by letter. Tones are collected
+// for each syllable and compared at its end, so the Vietnamese "hoà" equals "hòa".
 func sameLetters(found, listed reader) bool {
 	var previous char
 	var foundTones, listedTones uint8 // of the current syllable
 	want := listed.next()
+
 	for c := found.next(); c.r != 0; c = found.next() {
 		switch {
 		case want.r != 0 && found.standsFor(c, want):
@@ -31,17 +34,20 @@ func sameLetters(found, listed reader) bool {
 				}
 				foundTones, listedTones = 0, 0
 			}
+
 			if c.primary == 0 || want.primary == 0 {
 				c.tones = want.tones
 			}
 			listedTones |= want.tones
-			previous, want = want, listed.next()
+			previous = want
+			want = listed.next()
 		case c.primary == 0 || c.plainASCII(): // a repeat without marks, or a symbol
 		case !found.standsFor(c, previous):
 			return false
 		}
 		foundTones |= c.tones
 	}
+
 	return want.r == 0 && foundTones == listedTones
 }
 
@@ -74,6 +80,7 @@ type reader struct {
 	leet     bool // read the symbols that may stand for letters
 }
 
+// next returns the next character with its marks.
 func (rd *reader) next() (c char) {
 	for rd.at < rd.end {
 		r, size := utf8.DecodeRune(rd.text[rd.at:])
@@ -82,13 +89,17 @@ func (rd *reader) next() (c char) {
 			c.afterGap = c.afterGap || kind != fold.Invisible
 			continue
 		}
-		c.r, c.bare = r, !StartsWithMark(rd.text[rd.at:])
+
+		c.r = r
+		c.bare = !StartsWithMark(rd.text[rd.at:])
 		switch {
 		case r == 'I' && rd.alphabet.DotlessI():
 			r = 'ı'
 		case r >= firstStyled && !c.bare: // a decorative font that keeps the marks
 			r = fold.Fine(r)
 		}
+
+		// Look up the letter, and then add its combining marks one by one.
 		if r < firstStyled {
 			c.letter = rd.ofRune[r]
 		}
@@ -97,6 +108,7 @@ func (rd *reader) next() (c char) {
 			rd.at += size
 			c.letter = rd.withMark[[2]rune{rune(c.letter), mark}]
 		}
+
 		c.weight = rd.weight(rd.alphabet, c.letter)
 		break
 	}
@@ -111,6 +123,7 @@ func (rd *reader) standsFor(c, want char) bool {
 	if c.primary != 0 && c.primary == want.primary || c.r == want.r && c.letter == want.letter {
 		return true
 	}
+
 	base := fold.Fine(want.r)
 	if fold.Fine(c.r) != base {
 		if c.primary != 0 && !c.plainASCII() && script(c.r) == 'a' {
@@ -119,6 +132,7 @@ func (rd *reader) standsFor(c, want char) bool {
 		ok, _ := fold.StandsFor(c.r, base)
 		return ok || base == 'ة' && fold.Fine(c.r) == 'ه' // the filter searches for both spellings
 	}
+
 	if c.primary == 0 || want.primary == 0 {
 		return true
 	}

@@ -63,6 +63,7 @@ var loadIndex = sync.OnceValue(func() *index {
 	for i, letters := range repertoires {
 		b.addRepertoire(i, letters)
 	}
+
 	b.ofRune['İ'] = b.ofRune['i']
 	// İ may be decomposed, and its I is then read as either letter.
 	b.withMark[[2]rune{rune(b.ofRune['i']), '\u0307'}] = b.ofRune['i']
@@ -70,6 +71,8 @@ var loadIndex = sync.OnceValue(func() *index {
 	return b.index
 })
 
+// addLanguage adds the weights of a language. With the letters "n ñ o=ó", for example, n and ñ
+// get different weights, and ó gets that of o.
 func (b indexBuilder) addLanguage(a Alphabet, l *language) {
 	for group := range strings.FieldsSeq(norm.NFD.String(l.letters)) {
 		forms := strings.Split(group, "=")
@@ -85,10 +88,12 @@ func (b indexBuilder) addLanguage(a Alphabet, l *language) {
 	}
 }
 
+// addRepertoire records that repertoire i has these letters.
 func (b indexBuilder) addRepertoire(i int, letters string) {
 	if first, _ := utf8.DecodeRuneInString(letters); unicode.Is(unicode.Latin, first) {
 		letters += " a b c d e f g h i j k l m n o p q r s t u v w x y z"
 	}
+
 	for form := range strings.FieldsSeq(norm.NFD.String(letters)) {
 		l := b.number(strings.ReplaceAll(form, "ς", "σ")) // they have one capital
 		b.setWeight(Unknown, l, weight{primary: l})
@@ -108,9 +113,12 @@ func (b indexBuilder) number(form string) letter {
 	if l, ok := b.numbers[form]; ok {
 		return l
 	}
+
 	l := letter(len(b.writers))
 	b.numbers[form] = l
 	b.writers = append(b.writers, writers{})
+
+	// It may be written as one character, in any case.
 	if composed := []rune(norm.NFC.String(form)); len(composed) == 1 {
 		r := composed[0]
 		for range 4 { // a letter has at most four case forms
@@ -120,6 +128,8 @@ func (b indexBuilder) number(form string) letter {
 			r = unicode.SimpleFold(r)
 		}
 	}
+
+	// It may also be written as a letter that lacks one of the marks, followed by that mark.
 	runes := []rune(form)
 	for i := 1; i < len(runes); i++ {
 		without := b.number(string(runes[:i]) + string(runes[i+1:]))
@@ -130,6 +140,7 @@ func (b indexBuilder) number(form string) letter {
 
 // StartsWithMark reports whether a text begins with a combining mark.
 func StartsWithMark(text []byte) bool {
+	// The first byte rules out most characters without decoding them.
 	return len(text) > 1 && text[0] >= 0xcc && text[0] <= 0xe1 && startsWithMark(text)
 }
 

@@ -85,6 +85,7 @@ func (b *Bundle) Entries() []filter.Entry {
 	for _, l := range b.Lists {
 		n += len(l.Entries)
 	}
+
 	all := make([]filter.Entry, 0, n)
 	for _, l := range b.Lists {
 		all = append(all, l.Entries...)
@@ -111,6 +112,9 @@ const (
 	unsigned  = 0
 	signed    = 1 // Ed25519
 	maxHeader = 64 << 10
+
+	checksumSize = 4
+	kindSize     = 1 // the byte that says unsigned or signed
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -119,13 +123,15 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // is built with the same version of Go. Without a key, the bundle is not signed and Open
 // refuses it.
 func Make(m Manifest, lists []*filter.List, key ed25519.PrivateKey) ([]byte, error) {
-	m.KeyID, m.Lists = "", nil
+	m.KeyID = ""
+	m.Lists = nil
 	if key != nil {
 		if len(key) != ed25519.PrivateKeySize {
 			return nil, fmt.Errorf("the signing key has %d bytes; an Ed25519 key has %d", len(key), ed25519.PrivateKeySize)
 		}
 		m.KeyID = KeyID(key.Public().(ed25519.PublicKey))
 	}
+
 	plain, err := appendLists(nil, &m, lists)
 	if err != nil {
 		return nil, err
@@ -133,25 +139,30 @@ func Make(m Manifest, lists []*filter.List, key ed25519.PrivateKey) ([]byte, err
 	if err := m.check(); err != nil {
 		return nil, err
 	}
+
 	header := appendHeader(nil, &m)
 	packed, err := deflate(plain)
 	if err != nil {
 		return nil, err
 	}
-	b := make([]byte, 0, fixed+len(header)+len(packed)+4+1+ed25519.SignatureSize)
+
+	b := make([]byte, 0, fixed+len(header)+len(packed)+checksumSize+kindSize+ed25519.SignatureSize)
 	b = append(b, magic...)
 	b = binary.BigEndian.AppendUint16(b, formatOf(lists))
 	for _, n := range []int{len(header), len(packed), len(plain)} {
 		b = binary.BigEndian.AppendUint32(b, uint32(n))
 	}
-	b = append(append(b, header...), packed...)
+	b = append(b, header...)
+	b = append(b, packed...)
 	b = binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+
 	if key == nil {
 		b = append(b, unsigned)
 	} else {
 		b = append(b, signed)
 		b = append(b, ed25519.Sign(key, b)...)
 	}
+
 	if len(b) > MaxBundle {
 		return nil, fmt.Errorf("%w: it has %d bytes, and at most %d are allowed: split the lists into several sets", ErrTooLarge, len(b), MaxBundle)
 	}
@@ -167,6 +178,7 @@ func Open(data []byte, keys []ed25519.PublicKey) (*Bundle, error) {
 	if p.signature == nil {
 		return nil, ErrUnsigned
 	}
+
 	for _, key := range keys {
 		if len(key) == ed25519.PublicKeySize && KeyID(key) == p.manifest.KeyID {
 			if !ed25519.Verify(key, p.body, p.signature) {
@@ -203,11 +215,12 @@ func Is(data []byte) bool { return bytes.HasPrefix(data, []byte(magic)) }
 type parts struct {
 	manifest  Manifest
 	packed    []byte
-	plain     int
+	plain     int    // size of the lists before compression
 	body      []byte // the bytes that are signed
 	signature []byte // nil: not signed
 }
 
+// split checks the sizes and the checksum of a bundle. The package comment has the offsets.
 func split(data []byte) (p parts, err error) {
 	if len(data) > MaxBundle {
 		return p, fmt.Errorf("%w: it has %d bytes, and at most %d are allowed", ErrTooLarge, len(data), MaxBundle)
@@ -215,7 +228,7 @@ func split(data []byte) (p parts, err error) {
 	if !Is(data) {
 		return p, fmt.Errorf("%w: it does not begin like a bundle", ErrCorrupt)
 	}
-	if len(data) < fixed+4+1 {
+	if len(data) < fixed+checksumSize+kindSize {
 		return p, fmt.Errorf("%w: it is cut off", ErrCorrupt)
 	}
 	if v := binary.BigEndian.Uint16(data[8:]); v > format {
@@ -223,28 +236,36 @@ func split(data []byte) (p parts, err error) {
 	} else if v == 0 {
 		return p, fmt.Errorf("%w: format version 0", ErrCorrupt)
 	}
-	header, packed, plain := int64(binary.BigEndian.Uint32(data[10:])), int64(binary.BigEndian.Uint32(data[14:])), int64(binary.BigEndian.Uint32(data[18:]))
-	if header > maxHeader || plain > filter.MaxSource {
-		return p, fmt.Errorf("%w: a header of %d bytes, lists of %d; at most %d and %d are allowed", ErrTooLarge, header, plain, maxHeader, filter.MaxSource)
+
+	headerSize := int64(binary.BigEndian.Uint32(data[10:]))
+	packedSize := int64(binary.BigEndian.Uint32(data[14:]))
+	plainSize := int64(binary.BigEndian.Uint32(data[18:]))
+	if headerSize > maxHeader || plainSize > filter.MaxSource {
+		return p, fmt.Errorf("%w: a header of %d bytes, lists of %d; at most %d and %d are allowed", ErrTooLarge, headerSize, plainSize, maxHeader, filter.MaxSource)
 	}
-	end := fixed + header + packed // end of the part that the checksum covers
-	tail := int64(len(data)) - end - 4 - 1
-	if tail < 0 {
+
+	end := fixed + headerSize + packedSize // end of the part that the checksum covers
+	signatureStart := end + checksumSize + kindSize
+	signatureSize := int64(len(data)) - signatureStart
+	if signatureSize < 0 {
 		return p, fmt.Errorf("%w: it is cut off", ErrCorrupt)
 	}
 	if crc32.Checksum(data[:end], castagnoli) != binary.BigEndian.Uint32(data[end:]) {
 		return p, fmt.Errorf("%w: wrong checksum", ErrCorrupt)
 	}
-	switch kind := data[end+4]; {
-	case kind == unsigned && tail == 0:
-	case kind == signed && tail == ed25519.SignatureSize:
-		p.signature = data[end+4+1:]
+
+	switch kind := data[end+checksumSize]; {
+	case kind == unsigned && signatureSize == 0:
+	case kind == signed && signatureSize == ed25519.SignatureSize:
+		p.signature = data[signatureStart:]
 	default:
-		return p, fmt.Errorf("%w: the signature has %d bytes, which is not a valid size", ErrCorrupt, tail)
+		return p, fmt.Errorf("%w: the signature has %d bytes, which is not a valid size", ErrCorrupt, signatureSize)
 	}
-	p.body = data[:end+4+1]
-	p.packed, p.plain = data[fixed+header:end], int(plain)
-	if p.manifest, err = parseHeader(data[fixed : fixed+header]); err != nil {
+
+	p.body = data[:signatureStart]
+	p.packed = data[fixed+headerSize : end]
+	p.plain = int(plainSize)
+	if p.manifest, err = parseHeader(data[fixed : fixed+headerSize]); err != nil {
 		return p, err
 	}
 	if (p.signature == nil) != (p.manifest.KeyID == "") {

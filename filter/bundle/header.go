@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
+	"math"
 
 	"github.com/barrage-im/barrage/filter"
 )
@@ -28,7 +29,9 @@ func (m *Manifest) check() error {
 	case len(m.Lists) == 0 || len(m.Lists) > MaxLists:
 		return fmt.Errorf("the bundle has %d lists; it can have 1 to %d", len(m.Lists), MaxLists)
 	}
-	entries, names := 0, map[string]bool{}
+
+	entries := 0
+	names := map[string]bool{}
 	for _, l := range m.Lists {
 		if names[l.Name] {
 			return fmt.Errorf("two lists of the bundle are named %s; give each its own %%name", l.Name)
@@ -48,10 +51,14 @@ func appendHeader(b []byte, m *Manifest) []byte {
 	b = binary.AppendUvarint(b, uint64(m.CreatedMS))
 	b = appendString(b, m.Mode)
 	b = appendString(b, m.KeyID)
+
 	b = binary.AppendUvarint(b, uint64(len(m.Lists)))
 	for _, l := range m.Lists {
-		b = appendString(appendString(appendString(b, l.Name), l.Language), l.License)
-		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(l.Entries)), uint64(l.Allowed))
+		b = appendString(b, l.Name)
+		b = appendString(b, l.Language)
+		b = appendString(b, l.License)
+		b = binary.AppendUvarint(b, uint64(l.Entries))
+		b = binary.AppendUvarint(b, uint64(l.Allowed))
 	}
 	return b
 }
@@ -62,13 +69,18 @@ func appendString(b []byte, s string) []byte {
 
 func parseHeader(b []byte) (m Manifest, err error) {
 	r := reader{rest: b}
-	m = Manifest{Name: r.string(), Version: r.uint(1<<64 - 1), CreatedMS: int64(r.uint(1<<63 - 1)), Mode: r.string(), KeyID: r.string()}
+	m.Name = r.string()
+	m.Version = r.uint(math.MaxUint64)
+	m.CreatedMS = int64(r.uint(math.MaxInt64))
+	m.Mode = r.string()
+	m.KeyID = r.string()
 	for range r.uint(MaxLists) {
 		m.Lists = append(m.Lists, ListInfo{
 			Name: r.string(), Language: r.string(), License: r.string(),
 			Entries: int(r.uint(filter.MaxEntries)), Allowed: int(r.uint(filter.MaxEntries)),
 		})
 	}
+
 	if r.bad || len(r.rest) > 0 {
 		return Manifest{}, fmt.Errorf("%w: its header cannot be read", ErrCorrupt)
 	}

@@ -51,6 +51,7 @@ func ParsePrivateKey(text []byte) (ed25519.PrivateKey, error) {
 	case block.Type != "PRIVATE KEY":
 		return nil, fmt.Errorf("a PEM block of type %.40q; want PRIVATE KEY", block.Type)
 	}
+
 	key, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {
 		return nil, errors.New("the private key cannot be read") // the parser's error could contain bytes of the key
@@ -75,6 +76,7 @@ func ParsePublicKeys(text []byte) ([]ed25519.PublicKey, error) {
 		if block.Type != "PUBLIC KEY" {
 			return nil, fmt.Errorf("PEM block %d is of type %.40q; want PUBLIC KEY", len(keys)+1, block.Type)
 		}
+
 		key, err := x509.ParsePKIXPublicKey(block.Bytes)
 		if err != nil {
 			return nil, fmt.Errorf("public key %d: %w", len(keys)+1, err)
@@ -83,11 +85,13 @@ func ParsePublicKeys(text []byte) ([]ed25519.PublicKey, error) {
 		if !ok {
 			return nil, fmt.Errorf("public key %d is a %T; bundles are signed with Ed25519", len(keys)+1, key)
 		}
+
 		keys = append(keys, public)
 		if len(keys) > MaxKeys {
 			return nil, fmt.Errorf("more than %d public keys", MaxKeys)
 		}
 	}
+
 	if len(keys) == 0 {
 		return nil, errors.New("no public key in PEM: want a file such as filter.pub")
 	}

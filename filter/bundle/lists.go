@@ -16,18 +16,19 @@ import (
 func appendLists(b []byte, m *Manifest, lists []*filter.List) ([]byte, error) {
 	for _, l := range lists {
 		text := filter.AppendList(nil, l)
-		again, problems := filter.ParseList(l.Name, text)
+		reparsed, problems := filter.ParseList(l.Name, text)
 		for _, p := range problems {
 			if p.Fatal {
 				return nil, fmt.Errorf("list %s, in its canonical form: %s", l.Name, p)
 			}
 		}
-		m.Lists = append(m.Lists, infoOf(again))
+		m.Lists = append(m.Lists, infoOf(reparsed))
+
 		ignoreAlphabet, err := ignoresAlphabet(l)
 		if err != nil {
 			return nil, err
 		}
-		text = appendStored(text[:0], again, ignoreAlphabet)
+		text = appendStored(text[:0], reparsed, ignoreAlphabet)
 		b = append(binary.AppendUvarint(b, uint64(len(text))), text...)
 		if len(b) > filter.MaxSource {
 			return nil, fmt.Errorf("%w: its lists have more than %d bytes: split them into several sets", ErrTooLarge, filter.MaxSource)
@@ -53,6 +54,7 @@ func parseLists(plain []byte, m *Manifest) ([]*filter.List, error) {
 		if n <= 0 || size > uint64(len(plain)-n) {
 			return nil, fmt.Errorf("%w: list %s is cut off", ErrCorrupt, info.Name)
 		}
+
 		text := plain[n : n+int(size)]
 		l, problems := filter.ParseList(info.Name, text)
 		plain = plain[n+int(size):]
@@ -66,6 +68,7 @@ func parseLists(plain []byte, m *Manifest) ([]*filter.List, error) {
 		}
 		lists = append(lists, l)
 	}
+
 	if len(plain) > 0 {
 		return nil, fmt.Errorf("%w: %d bytes after the last list", ErrCorrupt, len(plain))
 	}

@@ -12,6 +12,8 @@ import (
 // Their bundles must keep that meaning, and their edges must not be left without rules during
 // an upgrade. So a stored list ends with a comment, which they skip. It has one digit for
 // each entry: its filter.Match. A list without the comment is Legacy.
+//
+// For example, "#match 002" stands for two Normal entries and a Loose one.
 const matchComment = "\n#match "
 
 // In the same way, releases up to 0.3 ignore alphabets. A list that respects them has this comment
@@ -45,24 +47,29 @@ func appendStored(dst []byte, l *filter.List, ignoreAlphabet bool) []byte {
 		digits[i] = '0' + byte(l.Entries[i].Match)
 		l.Entries[i].Match = filter.Normal // which needs no option
 	}
+
 	dst = bytes.TrimSuffix(filter.AppendList(dst, l), []byte("\n"))
 	if !ignoreAlphabet {
 		dst = append(dst, alphabetComment...)
 	}
-	return append(append(append(dst, matchComment...), digits...), '\n')
+	dst = append(dst, matchComment...)
+	dst = append(dst, digits...)
+	return append(dst, '\n')
 }
 
 // restoreMatches sets Match and IgnoreAlphabet of the entries that were parsed from a stored
 // list. It returns false if the comment does not fit them.
 func restoreMatches(l *filter.List, stored []byte) bool {
-	list, digits, ok := bytes.Cut(stored, []byte(matchComment))
-	if ok && len(digits) != len(l.Entries)+1 {
+	list, digits, hasComment := bytes.Cut(stored, []byte(matchComment))
+	if hasComment && len(digits) != len(l.Entries)+1 {
 		return false
 	}
+
 	for i := range l.Entries {
 		e := &l.Entries[i]
-		e.Match, e.IgnoreAlphabet = filter.Legacy, !bytes.HasSuffix(list, []byte(alphabetComment))
-		if ok {
+		e.IgnoreAlphabet = !bytes.HasSuffix(list, []byte(alphabetComment))
+		e.Match = filter.Legacy
+		if hasComment {
 			e.Match = filter.Match(digits[i] - '0')
 		}
 		if e.Match > filter.Legacy {

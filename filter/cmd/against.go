@@ -54,14 +54,17 @@ func (s *set) against(ctx context.Context, c *cli.Call, f *filter.Filter, o *che
 		defer func() { _ = file.Close() }()
 		name, in = o.Against, file
 	}
-	tally, damaged, sound := corpus.NewTally(f), 0, 0 // sound: valid, and not only ASCII
+
+	tally := corpus.NewTally(f)
+	var damaged, validNonASCII int // numbers of messages
 	chat := chatReader{field: o.Field}
 	chat.each = func(message []byte) error {
 		if !utf8.Valid(message) || chat.invalid && bytes.ContainsRune(message, utf8.RuneError) { // JSON replaces invalid bytes
 			damaged++
 		} else if utf8.RuneCount(message) < len(message) {
-			sound++
+			validNonASCII++
 		}
+
 		tally.Add(message)
 		if tally.Messages%progressEvery == 0 {
 			c.Progressf("%d messages", tally.Messages)
@@ -70,7 +73,10 @@ func (s *set) against(ctx context.Context, c *cli.Call, f *filter.Filter, o *che
 	}
 	err := chat.read(in)
 	c.Progressf("")
-	if damaged > sound && damaged*100 > tally.Messages*maxDamaged || chat.invalid && tally.Messages == 0 && err != nil {
+
+	mostlyDamaged := damaged > validNonASCII && damaged*100 > tally.Messages*maxDamaged
+	unreadable := chat.invalid && tally.Messages == 0 && err != nil
+	if mostlyDamaged || unreadable {
 		err = errors.Join(errors.New("it is not UTF-8, and its encoding cannot be told; "+saveAsUTF8), err)
 	}
 	if err == nil && tally.Messages == 0 {
@@ -79,21 +85,23 @@ func (s *set) against(ctx context.Context, c *cli.Call, f *filter.Filter, o *che
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
+
 	if damaged > 0 {
 		chat.warnf("invalid UTF-8 in %s, so words may be missed; save the file as UTF-8", human.Count(damaged, "message", "messages"))
 	}
 	for _, warning := range chat.warnings {
 		s.problems = append(s.problems, name+": warning: "+warning)
 	}
-	all := tally.Entries()
+
+	hitEntries := tally.Entries()
 	v := &againstView{
 		File: name, Format: chat.format, Messages: tally.Messages, Hits: tally.Hits, Percent: tally.Percent(),
-		Verdicts: map[string]int{}, Entries: len(all), Top: []hitsView{},
+		Verdicts: map[string]int{}, Entries: len(hitEntries), Top: []hitsView{},
 	}
 	for action, n := range tally.Verdicts {
 		v.Verdicts[action.String()] = n
 	}
-	for _, h := range all[:min(len(all), o.Top)] {
+	for _, h := range hitEntries[:min(len(hitEntries), o.Top)] {
 		v.Top = append(v.Top, hitsView{s.viewEntry(h.Entry), h.Hits, h.Folded, h.Examples, remedy(&s.entries[h.Entry], h)})
 	}
 	return v, nil
@@ -122,6 +130,7 @@ func (v *againstView) write(w io.Writer) error {
 		}
 	}
 	b.WriteString("\n")
+
 	for _, h := range v.Top {
 		fmt.Fprintf(&b, "%6d  %s\n", h.Hits, h.entryView)
 		for _, e := range h.Examples {
@@ -129,6 +138,7 @@ func (v *againstView) write(w io.Writer) error {
 		}
 		fmt.Fprintf(&b, "        if innocent: %s\n", h.Remedy)
 	}
+
 	if more := v.Entries - len(v.Top); more > 0 {
 		fmt.Fprintf(&b, "and %s with hits; raise --top to see them\n", human.Count(more, "more entry", "more entries"))
 	}

@@ -44,11 +44,13 @@ func (o *benchOptions) Validate() error {
 		}
 		o.sizes = append(o.sizes, n)
 	}
+
 	for _, e := range o.Engines {
 		if e != benchFolded && e != benchReference && e != benchCloudflare {
 			return fmt.Errorf("engine %.40q: use %s, %s and %s", e, benchFolded, benchReference, benchCloudflare)
 		}
 	}
+
 	switch {
 	case len(o.sizes) == 0:
 		return errors.New("words: give one size or more, such as 1000,10000")
@@ -108,7 +110,8 @@ func defaultBench() benchOptions {
 }
 
 func bench(ctx context.Context, c *cli.Call, options *benchOptions) error {
-	o, paths := *options, c.Args
+	o := *options
+	paths := c.Args
 	if len(paths) > 0 {
 		c.Ignoref([]string{"words"}, "if you name a list")
 	}
@@ -116,6 +119,7 @@ func bench(ctx context.Context, c *cli.Call, options *benchOptions) error {
 	if err != nil {
 		return err
 	}
+
 	r := benchResult{Machine: proc.Machine(), Time: time.Now(), Messages: benchMessages}
 	before := proc.Processors()
 	for _, l := range lists {
@@ -128,6 +132,7 @@ func bench(ctx context.Context, c *cli.Call, options *benchOptions) error {
 	if err := measureFinds(ctx, c, o, lists, paths, &r); err != nil {
 		return err
 	}
+
 	if busy, stolen, ok := proc.Processors().Since(before); ok {
 		r.Busy, r.Stolen = &busy, &stolen
 	}
@@ -148,6 +153,7 @@ func benchLists(c *cli.Call, o benchOptions, paths []string) ([]benchList, error
 		}
 		return lists, nil
 	}
+
 	all, err := load(paths, "")
 	if err != nil {
 		return nil, err
@@ -188,12 +194,14 @@ func measureList(ctx context.Context, c *cli.Call, o benchOptions, l benchList, 
 	texts := corpus.Messages(benchMessages, benchSeed, words, benchDirty)
 	clean := corpus.Clean(benchMessages, benchSeed)
 	r.Bytes = totalBytes(texts)
+
 	out := listResult{List: l.name, Words: len(words)}
 	chosen, err := filter.Compile(l.entries, filter.Options{})
 	if err != nil {
 		return out, err
 	}
 	out.Chosen = chosen.Engine()
+
 	for _, engine := range append([]string{benchDecode}, o.Engines...) {
 		if engine == benchReference {
 			lower, _ := lowered(l.entries)
@@ -203,6 +211,7 @@ func measureList(ctx context.Context, c *cli.Call, o benchOptions, l benchList, 
 		}
 		out.Engines = append(out.Engines, build(engine, l.entries, o.Seconds))
 	}
+
 	remark(c, "%d words: measuring", len(words))
 	if err := race(ctx, out.Engines, texts, o.Seconds); err != nil {
 		return out, err
@@ -210,16 +219,18 @@ func measureList(ctx context.Context, c *cli.Call, o benchOptions, l benchList, 
 	for _, c := range out.Engines {
 		c.scan, c.texts = nil, nil // free their memory
 	}
-	large := l.entries
-	if len(large) < benchReload {
-		if large, err = builtinList(o.reload()); err != nil {
+
+	reloadEntries := l.entries
+	if len(reloadEntries) < benchReload {
+		if reloadEntries, err = builtinList(o.reload()); err != nil {
 			return out, err
 		}
 	}
 	folded := out.engine(benchFolded).filter
-	if out.Latency, err = measureLatency(ctx, folded, texts, large); err != nil {
+	if out.Latency, err = measureLatency(ctx, folded, texts, reloadEntries); err != nil {
 		return out, err
 	}
+
 	out.Worst, err = worstCases(ctx, folded, words, clean, o.Seconds)
 	return out, err
 }
@@ -246,22 +257,25 @@ func (l *listResult) engine(name string) *contestant {
 func measureFinds(ctx context.Context, c *cli.Call, o benchOptions, lists []benchList, paths []string, r *benchResult) error {
 	remark(c, "evasions and false hits")
 	name, entries := "evaluation list", corpus.List()
-	more, err := builtinList(benchEvaded)
+	extraEntries, err := builtinList(benchEvaded)
 	if err != nil {
 		return err
 	}
 	r.Evaded = fmt.Sprintf("the evaluation list and %d built-in words", benchEvaded)
 	if len(paths) > 0 {
-		name, entries, more = lists[0].name, lists[0].entries, nil
+		name, entries = lists[0].name, lists[0].entries
+		extraEntries = nil
 		r.Evaded = name
 	}
+
 	f, err := filter.Compile(entries, filter.Options{})
 	if err != nil {
 		return err
 	}
 	clean := corpus.Clean(o.Clean, benchSeed)
 	r.False = falseResult{List: name, Messages: len(clean), Hits: falseHits(f, clean)}
-	entries = slices.Concat(entries, more)
+
+	entries = slices.Concat(entries, extraEntries)
 	if f, err = filter.Compile(entries, filter.Options{}); err != nil {
 		return err
 	}

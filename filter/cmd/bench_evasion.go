@@ -28,6 +28,7 @@ const maxEvaded = 2000
 // because an allowed word covers them, are left out.
 func evasions(ctx context.Context, f *filter.Filter, entries []filter.Entry) ([]evasionOf, error) {
 	found := func(text string) bool { return f.Judge([]byte(text), filter.MinSeverity).Action != filter.Pass }
+
 	entries = slices.Clone(entries)
 	for i := range entries {
 		entries[i].Match = filter.Loose
@@ -36,37 +37,41 @@ func evasions(ctx context.Context, f *filter.Filter, entries []filter.Entry) ([]
 	if err != nil {
 		return nil, err
 	}
+
 	var words []string
 	for i := range entries {
 		if !entries[i].Allow && found(corpus.Carry(entries[i].Word, uint64(i))) {
 			words = append(words, entries[i].Word)
 		}
 	}
+
 	var out []evasionOf
-	for _, e := range corpus.Evasions() {
-		of := evasionOf{Name: e.Name, OneToOne: e.OneToOne}
-		for i, w := range words {
+	for _, evasion := range corpus.Evasions() {
+		result := evasionOf{Name: evasion.Name, OneToOne: evasion.OneToOne}
+		for i, word := range words {
 			if err := ctx.Err(); err != nil {
 				return nil, err
 			}
-			evaded, ok := e.Apply(w, uint64(i))
+			evaded, ok := evasion.Apply(word, uint64(i))
 			if !ok {
 				continue
 			}
+
 			if loose.Judge([]byte(corpus.Carry(evaded, uint64(i))), filter.MinSeverity).Action != filter.Pass {
-				of.Loose++
+				result.Loose++
 			}
-			of.Tried++
+			result.Tried++
 			if found(corpus.Carry(evaded, uint64(i))) {
-				of.Caught++
-			} else if of.Missed == "" {
-				of.Missed = w + " → " + evaded
+				result.Caught++
+			} else if result.Missed == "" {
+				result.Missed = word + " → " + evaded
 			}
-			if of.Tried == maxEvaded {
+
+			if result.Tried == maxEvaded {
 				break
 			}
 		}
-		out = append(out, of)
+		out = append(out, result)
 	}
 	return out, nil
 }

@@ -59,26 +59,35 @@ func build(engine string, entries []filter.Entry, seconds float64) *contestant {
 	if engine == benchDecode {
 		return c
 	}
+
 	lower, size := lowered(entries)
 	if engine == benchCloudflare && len(lower) > filter.MaxSmallWords {
 		c.Bytes = filter.SmallNodeBytes * size
 		c.Refused = fmt.Sprintf("more than %d words", filter.MaxSmallWords)
 		return c
 	}
-	gc, heap := collection(seconds), live()
+
+	gcBefore := gcTime(seconds)
+	heapBefore := liveHeap()
 	var keepAlive any
 	var err error
 	c.BuildMS, err = quickest(engine, func() (err error) {
 		if engine == benchReference {
 			var r *reference
 			if r, err = newReference(lower); err == nil {
-				keepAlive, c.scan, c.Bytes = r, r.scan, r.bytes()
+				keepAlive = r
+				c.scan = r.scan
+				c.Bytes = r.bytes()
 			}
 			return err
 		}
+
 		var f *filter.Filter
 		if f, err = filter.Compile(entries, filter.Options{Engine: engine}); err == nil {
-			keepAlive, c.filter, c.scan, c.Bytes = f, f, f.Scan, f.MemBytes()
+			keepAlive = f
+			c.filter = f
+			c.scan = f.Scan
+			c.Bytes = f.MemBytes()
 		}
 		return err
 	})
@@ -86,8 +95,9 @@ func build(engine string, entries []filter.Entry, seconds float64) *contestant {
 		c.Refused = err.Error()
 		return c
 	}
-	c.Heap = live() - heap
-	c.GCMS = milliseconds(max(0, collection(seconds)-gc))
+
+	c.Heap = liveHeap() - heapBefore
+	c.GCMS = milliseconds(max(0, gcTime(seconds)-gcBefore))
 	runtime.KeepAlive(keepAlive)
 	return c
 }
@@ -121,8 +131,8 @@ func lowered(entries []filter.Entry) (words []string, size int) {
 	return words, size
 }
 
-// live returns the used bytes of the heap.
-func live() int64 {
+// liveHeap returns the used bytes of the heap.
+func liveHeap() int64 {
 	var m runtime.MemStats
 	runtime.GC()
 	runtime.GC() // a second collection frees the contents of pools
@@ -130,9 +140,9 @@ func live() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// collection returns the shortest time of several garbage collections. Most of them are
+// gcTime returns the shortest time of several garbage collections. Most of them are
 // slowed by other load on the machine.
-func collection(seconds float64) time.Duration {
+func gcTime(seconds float64) time.Duration {
 	best := time.Hour
 	end := time.Now().Add(time.Duration(min(1, seconds/4) * float64(time.Second)))
 	for best == time.Hour || time.Now().Before(end) {
@@ -155,6 +165,7 @@ func race(ctx context.Context, all []*contestant, texts [][]byte, seconds float6
 		}
 		c.countAllocations(texts)
 	}
+
 	end := time.Now().Add(time.Duration(seconds * float64(time.Second)))
 	for first := true; first || time.Now().Before(end); first = false {
 		for _, c := range all {
@@ -167,6 +178,7 @@ func race(ctx context.Context, all []*contestant, texts [][]byte, seconds float6
 			}
 		}
 	}
+
 	for _, c := range all {
 		c.MBs = float64(totalBytes(texts)) / c.best.Seconds() / 1e6
 		c.Nanoseconds = float64(c.best.Nanoseconds()) / float64(len(texts))
@@ -193,10 +205,11 @@ func (c *contestant) pass(texts [][]byte) {
 		decodeOnly(c.texts)
 		return
 	}
-	var room [256]filter.Span
+
+	var buffer [256]filter.Span
 	c.Hits = 0
 	for _, t := range texts {
-		c.Hits += len(c.scan(room[:0], t))
+		c.Hits += len(c.scan(buffer[:0], t))
 	}
 }
 
@@ -209,6 +222,7 @@ func (c *contestant) judgeAll(texts [][]byte) {
 func (c *contestant) countAllocations(texts [][]byte) {
 	const passes = 10 // the average of several passes, because the runtime itself sometimes allocates
 	c.pass(texts)     // fills pools
+
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	for range passes {

@@ -19,6 +19,7 @@ func (r *benchResult) write(w io.Writer, format string) error {
 	if format == "json" {
 		return ops.WriteJSON(w, r)
 	}
+
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s. %s.", r.Machine, r.Time.Format("2006-01-02"))
 	if r.Busy != nil && r.Stolen != nil {
@@ -26,6 +27,7 @@ func (r *benchResult) write(w io.Writer, format string) error {
 	}
 	fmt.Fprintf(&b, "\n%d messages of %.0f bytes on average, %g %% of them with a listed word. MB are 10^6 bytes, times are CPU time.\n",
 		r.Messages, float64(r.Bytes)/float64(r.Messages), 100*benchDirty)
+
 	for _, sh := range []sheet{r.speed(), r.weight(), r.latencies(), r.worst(), r.evasions()} {
 		if format == "markdown" {
 			sh.markdown(&b)
@@ -33,6 +35,7 @@ func (r *benchResult) write(w io.Writer, format string) error {
 			sh.plain(&b)
 		}
 	}
+
 	fmt.Fprintf(&b, "\nFalse hits: %d of %d ordinary messages (%.3f %%), by the %s.\n",
 		r.False.Hits, r.False.Messages, 100*float64(r.False.Hits)/float64(r.False.Messages), r.False.List)
 	_, err := io.WriteString(w, b.String())
@@ -46,6 +49,7 @@ func (r *benchResult) speed() sheet {
 			"Best of many passes, with the engines in turns. The last column is the speed of folded divided by that of the engine: above 1, folded is faster.",
 		heads: []string{"words", "engine", "MB/s", "ns a message", "verdict, ns", "allocations", "matches", "folded / engine"},
 	}
+
 	for i := range r.Lists {
 		l := &r.Lists[i]
 		folded := l.engine(benchFolded)
@@ -55,6 +59,7 @@ func (r *benchResult) speed() sheet {
 				sh.rows = append(sh.rows, append(row, "refused: "+c.Refused, "", "", "", "", ""))
 				continue
 			}
+
 			judge, hits := "", fmt.Sprint(c.Hits)
 			if c.filter != nil {
 				judge = fmt.Sprintf("%.0f", c.JudgeNS)
@@ -76,6 +81,7 @@ func (r *benchResult) weight() sheet {
 			"collection because of the engine.",
 		heads: []string{"words", "engine", "memory", "heap", "build, ms", "collection, ms", "chosen by size"},
 	}
+
 	for i := range r.Lists {
 		l := &r.Lists[i]
 		for _, c := range l.Engines {
@@ -83,6 +89,7 @@ func (r *benchResult) weight() sheet {
 			if c.Engine == l.Chosen {
 				chosen = "yes"
 			}
+
 			row := []string{fmt.Sprint(l.Words), c.Engine, megabytes(c.Bytes)}
 			switch {
 			case c.Engine == benchDecode:
@@ -105,6 +112,7 @@ func (r *benchResult) latencies() sheet {
 		note:  "Engine folded, in µs of wall-clock time, including the time to read the clock; the round with the least disturbance.",
 		heads: []string{"words", "median idle", "99.9th percentile idle", "median building", "99.9th percentile building", "ratio of the latter"},
 	}
+
 	for i := range r.Lists {
 		l := &r.Lists[i].Latency
 		sh.rows = append(sh.rows, []string{
@@ -121,17 +129,18 @@ func (r *benchResult) worst() sheet {
 		note:  "Time per byte as a multiple of the time in ordinary chat; the worse result of short and long texts.",
 		heads: []string{"text"},
 	}
-	at := map[string]int{}
+
+	rowOfFamily := map[string]int{}
 	for i := range r.Lists {
 		sh.heads = append(sh.heads, fmt.Sprintf("%d words", r.Lists[i].Words))
 		for _, w := range r.Lists[i].Worst {
-			n, ok := at[w.Family]
+			row, ok := rowOfFamily[w.Family]
 			if !ok {
-				n = len(sh.rows)
-				at[w.Family] = n
+				row = len(sh.rows)
+				rowOfFamily[w.Family] = row
 				sh.rows = append(sh.rows, append([]string{w.Family}, make([]string, len(r.Lists))...))
 			}
-			sh.rows[n][i+1] = fmt.Sprintf("%.2f", w.Ratio)
+			sh.rows[row][i+1] = fmt.Sprintf("%.2f", w.Ratio)
 		}
 	}
 	return sh
@@ -143,6 +152,7 @@ func (r *benchResult) evasions() sheet {
 		note:  "Words: " + r.Evaded + ", each in a sentence.",
 		heads: []string{"written", "one to one", "words", "found", "with match=loose"},
 	}
+
 	for _, e := range r.Evasions {
 		oneToOne := ""
 		if e.OneToOne {

@@ -54,6 +54,7 @@ var families = []family{
 	{"bytes that are not UTF-8", func(dst []byte, _ string) []byte { return append(dst, 0xe4, 0xff, 0x80) }},
 }
 
+// beginning returns a word without its last letter.
 func beginning(word string) string {
 	_, size := utf8.DecodeLastRuneInString(word)
 	return word[:len(word)-size]
@@ -75,8 +76,10 @@ type worstOf struct {
 // worstCases measures all families, in turns with ordinary chat. For each family it
 // returns the length with the higher cost per byte.
 func worstCases(ctx context.Context, f *filter.Filter, words []string, clean [][]byte, seconds float64) ([]worstOf, error) {
+	// Index 0 of all and texts is ordinary chat, so out[i] belongs to their index i+1.
 	chat := &contestant{scan: f.Scan, filter: f}
-	all, out := []*contestant{chat}, []worstOf{}
+	all := []*contestant{chat}
+	out := []worstOf{}
 	texts := [][][]byte{clean}
 	for _, fam := range families {
 		for _, n := range worstLengths {
@@ -85,6 +88,7 @@ func worstCases(ctx context.Context, f *filter.Filter, words []string, clean [][
 			out = append(out, worstOf{Family: fam.name, Bytes: n})
 		}
 	}
+
 	end := time.Now().Add(time.Duration(seconds * float64(time.Second)))
 	for first := true; first || time.Now().Before(end); first = false {
 		for i, c := range all {
@@ -94,12 +98,16 @@ func worstCases(ctx context.Context, f *filter.Filter, words []string, clean [][
 			c.best = shorter(c.best, texts[i], c.pass)
 		}
 	}
+
 	perByte := func(i int) float64 {
 		return float64(all[i].best.Nanoseconds()) / float64(totalBytes(texts[i]))
 	}
 	for i := range out {
-		out[i].MBs, out[i].Ratio = 1e3/perByte(i+1), perByte(i+1)/perByte(0)
+		out[i].MBs = 1e3 / perByte(i+1)
+		out[i].Ratio = perByte(i+1) / perByte(0)
 	}
+
+	// Keep the slowest result of each family.
 	slices.SortStableFunc(out, func(a, b worstOf) int { return cmp.Compare(b.Ratio, a.Ratio) })
 	seen := map[string]bool{}
 	return slices.DeleteFunc(out, func(w worstOf) bool {
@@ -109,6 +117,7 @@ func worstCases(ctx context.Context, f *filter.Filter, words []string, clean [][
 	}), nil
 }
 
+// texts returns the family's texts, each of up to n bytes.
 func (fam family) texts(words []string, n int) (texts [][]byte) {
 	next := 0
 	for range worstTexts {
@@ -140,23 +149,25 @@ const reloadRounds = 5
 // measureLatency measures every call: when the machine is idle, and while another
 // goroutine compiles a large list.
 func measureLatency(ctx context.Context, f *filter.Filter, texts [][]byte, large []filter.Entry) (l latency, err error) {
-	keep := func(best *latencyOf, o latencyOf) {
+	keepBest := func(best *latencyOf, o latencyOf) {
 		if best.P999 == 0 || o.P999 < best.P999 {
 			*best = o
 		}
 	}
+
 	for range reloadRounds {
 		if err := ctx.Err(); err != nil {
 			return l, err
 		}
+
 		compiled := make(chan error, 1)
 		go func() {
 			_, err := filter.Compile(large, filter.Options{})
 			compiled <- err
 		}()
-		var during times
+		var whileCompiling times
 		for done := false; !done; {
-			during.measure(f, texts)
+			whileCompiling.measure(f, texts)
 			select {
 			case err = <-compiled:
 				done = true
@@ -166,12 +177,13 @@ func measureLatency(ctx context.Context, f *filter.Filter, texts [][]byte, large
 		if err != nil {
 			return l, err
 		}
-		keep(&l.Reload, during.summary())
+		keepBest(&l.Reload, whileCompiling.summary())
+
 		var idle times
-		for idle.n < during.n {
+		for idle.n < whileCompiling.n {
 			idle.measure(f, texts)
 		}
-		keep(&l.Idle, idle.summary())
+		keepBest(&l.Idle, idle.summary())
 	}
 	return l, nil
 }
@@ -185,17 +197,18 @@ type times struct {
 const timeSteps = 3
 
 func (t *times) measure(f *filter.Filter, texts [][]byte) {
-	var room [256]filter.Span
+	var buffer [256]filter.Span
 	for _, text := range texts {
 		start := time.Now()
-		f.Scan(room[:0], text)
+		f.Scan(buffer[:0], text)
 		t.add(uint64(time.Since(start)))
 	}
 }
 
+// add counts a duration. Its bucket depends on its magnitude and on its four highest bits.
 func (t *times) add(ns uint64) {
-	n := max(0, bits.Len64(ns)-1-timeSteps)
-	t.count[min(n<<timeSteps+int(ns>>n), len(t.count)-1)]++
+	shift := max(0, bits.Len64(ns)-1-timeSteps)
+	t.count[min(shift<<timeSteps+int(ns>>shift), len(t.count)-1)]++
 	t.n++
 }
 
@@ -209,8 +222,8 @@ func (t *times) quantile(q float64) float64 {
 	for i := len(t.count) - 1; i >= 0; i-- {
 		rest -= t.count[i]
 		if rest < 0 {
-			n := max(0, i>>timeSteps-1)
-			return float64(uint64(i-n<<timeSteps)<<n) / 1e3
+			shift := max(0, i>>timeSteps-1)
+			return float64(uint64(i-shift<<timeSteps)<<shift) / 1e3
 		}
 	}
 	return 0

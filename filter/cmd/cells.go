@@ -18,9 +18,11 @@ var (
 
 var nameGaps = strings.NewReplacer("_", "", "-", "", " ", "")
 
-// named returns the index of the cell that has the earliest of the names, or -1.
+// named returns the index of the cell that has the earliest of the names, or -1. It ignores
+// case, spaces, "_" and "-", so the cell "Bad Word" has the name "badword".
 func named(cells, names []string) int {
 	plain := func(name string) string { return strings.ToLower(nameGaps.Replace(name)) }
+
 	best, rank := -1, len(names)
 	for i, cell := range cells {
 		cell = plain(cell)
@@ -38,7 +40,8 @@ func isNumber(cell string) bool {
 // quotedCells splits a row by the rules of CSV. It returns nil if its quotes break them.
 func quotedCells(row string, separator rune) []string {
 	r := csv.NewReader(strings.NewReader(row))
-	r.Comma, r.TrimLeadingSpace = separator, separator != '\t'
+	r.Comma = separator
+	r.TrimLeadingSpace = separator != '\t'
 	all, err := r.ReadAll()
 	if err != nil || len(all) != 1 {
 		return nil
@@ -54,6 +57,7 @@ func cells(row string, separator rune) (parts []string) {
 	if parts == nil {
 		parts = strings.Split(row, string(separator))
 	}
+
 	for i := range parts {
 		parts[i] = strings.TrimSpace(parts[i])
 	}

@@ -73,17 +73,20 @@ func (c *chatReader) read(r io.Reader) error {
 	if err != nil {
 		return err
 	}
+
 	buffered := bufio.NewReaderSize(text, chatSample)
 	sample, err := buffered.Peek(chatSample)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
 	c.source = buffered
+
 	partial := 0
 	if len(sample) == chatSample {
 		partial = utf8.UTFMax - 1 // it may end inside a character
 	}
 	c.invalid = len(sample)-len(bytes.ToValidUTF8(sample, nil)) > partial
+
 	err = c.parse(string(sample))
 	if encoding != string(textfile.UTF8) {
 		c.format += ", " + encoding
@@ -91,6 +94,7 @@ func (c *chatReader) read(r io.Reader) error {
 	return err
 }
 
+// parse recognises the format from the start of the file, and then reads all messages.
 func (c *chatReader) parse(sample string) error {
 	if historyTable.MatchString(sample) {
 		return errors.New("this table is for people to read; print it with barrage room history -o json")
@@ -98,6 +102,8 @@ func (c *chatReader) parse(sample string) error {
 	if trimmed := strings.TrimSpace(sample); jsonStart.MatchString(trimmed) || trimmed == "[]" || trimmed == "null" {
 		return c.readJSON()
 	}
+
+	// Look for the header of a table, such as "time,user,text". A title may stand above it.
 	lines := strings.SplitN(sample, "\n", maxTitle+manyInOne)
 	for skip, line := range lines[:min(len(lines), maxTitle)] {
 		for _, separator := range "\t,;" {
@@ -105,18 +111,23 @@ func (c *chatReader) parse(sample string) error {
 			if c.field == "" && (len(header) < 2 || !sameWidth(lines[skip:], separator)) {
 				continue
 			}
-			if column := named(header, c.names()); column >= 0 && (len(header) > 1 || !strings.ContainsAny(line, "\t,;")) {
+			column := named(header, c.names())
+			rightSeparator := len(header) > 1 || !strings.ContainsAny(line, "\t,;")
+			if column >= 0 && rightSeparator {
 				c.format = fmt.Sprintf("table, column %q", header[column])
 				return c.readTable(skip+1, separator, column, len(header))
 			}
 		}
 	}
-	if len(lines) > 1 && (fence.MatchString(lines[0]) || strings.HasPrefix(sample, "//") || strings.HasPrefix(sample, "#")) && jsonStart.MatchString(sample[len(lines[0])+1:]) {
+
+	hasPreamble := fence.MatchString(lines[0]) || strings.HasPrefix(sample, "//") || strings.HasPrefix(sample, "#")
+	if len(lines) > 1 && hasPreamble && jsonStart.MatchString(sample[len(lines[0])+1:]) {
 		return fmt.Errorf("it is JSON after the line %q; remove what is not JSON", clip(lines[0], 40))
 	}
 	if c.field != "" {
 		return fmt.Errorf("it has no column %q: its first line is %q; leave out --field to read whole lines", c.field, clip(lines[0], 80))
 	}
+
 	if len(lines) > 3 && slices.ContainsFunc([]rune("\t,;"), func(separator rune) bool { return sameWidth(lines, separator) }) {
 		c.warnf("it looks like a table, but whole lines were tried; name the column of the text with --field, and add a header if %q is none", clip(strings.TrimSpace(lines[0]), 80))
 	}
@@ -133,7 +144,8 @@ func (c *chatReader) names() []string {
 
 // sameWidth reports whether most lines have as many cells as the first, and more than one.
 func sameWidth(lines []string, separator rune) bool {
-	width, same, all := len(cells(lines[0], separator)), 0, 0
+	width := len(cells(lines[0], separator))
+	var same, all int
 	for _, line := range lines[:min(len(lines), manyInOne)] {
 		if strings.TrimSpace(line) == "" {
 			continue
@@ -160,13 +172,15 @@ func (c *chatReader) lines(each func([]byte) error) error {
 
 // readTable reads one column of the rows after the first skip lines.
 func (c *chatReader) readTable(skip int, separator rune, column, width int) error {
-	skipped, first := 0, 0
-	row := func(line int, cells []string) error {
+	skipped, firstSkippedLine := 0, 0
+	addRow := func(line int, cells []string) error {
 		c.pending = 0
+		blank := len(cells) == 1 && width > 1 && strings.TrimSpace(cells[0]) == ""
 		switch {
-		case line <= skip, len(cells) == 1 && width > 1 && strings.TrimSpace(cells[0]) == "":
+		case line <= skip, blank:
 		case len(cells) <= column:
-			skipped, first = skipped+1, cmp.Or(first, line)
+			skipped++
+			firstSkippedLine = cmp.Or(firstSkippedLine, line)
 		case column == width-1: // the text may have separators without quotes
 			return c.record([]byte(strings.Join(cells[column:], string(separator))))
 		default:
@@ -174,37 +188,42 @@ func (c *chatReader) readTable(skip int, separator rune, column, width int) erro
 		}
 		return nil
 	}
+
 	defer func() {
 		if skipped > 0 {
-			c.warnf("skipped %s with too few columns or misplaced quotes, the first on line %d", human.Count(skipped, "row", "rows"), first)
+			c.warnf("skipped %s with too few columns or misplaced quotes, the first on line %d", human.Count(skipped, "row", "rows"), firstSkippedLine)
 		}
 	}()
+
 	if separator == '\t' { // most programs that write tabs take a quote for an ordinary character
-		n := 0
+		lineNumber := 0
 		return c.lines(func(line []byte) error {
-			n++
+			lineNumber++
 			if len(line) == 0 {
 				return nil
 			}
-			return row(n, cells(string(line), separator))
+			return addRow(lineNumber, cells(string(line), separator))
 		})
 	}
+
 	rows := csv.NewReader(c)
-	rows.Comma, rows.FieldsPerRecord, rows.TrimLeadingSpace = separator, -1, true
+	rows.Comma = separator
+	rows.FieldsPerRecord = -1
+	rows.TrimLeadingSpace = true
 	for {
 		cells, err := rows.Read()
-		bad, malformed := errors.AsType[*csv.ParseError](err)
+		parseErr, malformed := errors.AsType[*csv.ParseError](err)
 		switch {
 		case errors.Is(err, io.EOF):
 			return nil
 		case malformed:
-			for line := bad.StartLine; line <= bad.Line; line++ {
-				_ = row(line, nil) // only counts
+			for line := parseErr.StartLine; line <= parseErr.Line; line++ {
+				_ = addRow(line, nil) // only counts
 			}
 			err = nil
 		case err == nil:
 			line, _ := rows.FieldPos(0)
-			err = row(line, cells)
+			err = addRow(line, cells)
 		}
 		if err != nil {
 			return err
@@ -214,25 +233,32 @@ func (c *chatReader) readTable(skip int, separator rune, column, width int) erro
 
 // readJSON reads any number of JSON values. Messages are the strings in arrays at the top,
 // and at any depth the members with the name that is found first.
+// Both ["hi"] and {"items": [{"user": "u1", "text": "hi"}]} have the one message "hi".
 func (c *chatReader) readJSON() error {
-	d, names, member := json.NewDecoder(c), c.names(), ""
+	d := json.NewDecoder(c)
+	names := c.names()
+	member := "" // the name of the members with text, once it is known
 	c.format = "JSON"
 	for {
 		err := walkJSON(d, func(path []string, value json.Token) error {
 			c.pending = 0
 			text, ok := value.(string)
+			// The last element of the path is the member's name. It is empty in an array.
 			name := strings.Join(path[max(0, len(path)-1):], "")
 			if !ok || name == "" && (len(path) > 1 || c.field != "") {
 				return nil
 			}
+
 			if member == "" && name != "" && named([]string{name}, names) == 0 {
-				member, c.format = name, fmt.Sprintf("JSON, member %q", name)
+				member = name
+				c.format = fmt.Sprintf("JSON, member %q", name)
 			}
 			if name != member {
 				return nil
 			}
 			return c.record([]byte(text))
 		})
+
 		_, syntax := errors.AsType[*json.SyntaxError](err)
 		switch {
 		case errors.Is(err, io.EOF) && member == "" && c.field != "":

@@ -60,11 +60,16 @@ type languageView struct {
 // viewCheck describes a set. r is nil if it cannot be compiled.
 func viewCheck(s *set, r *report) checkView {
 	v := checkView{Mistakes: s.fatal, Problems: append([]string{}, s.problems...), Entries: len(s.entries)}
-	v.Languages, v.Untested = []languageView{}, corpus.Gaps{}
+	v.Languages = []languageView{}
+	v.Untested = corpus.Gaps{}
 	if r == nil {
 		return v
 	}
-	v.Messages, v.Hits, v.Untested = r.Languages[0].Messages, r.Languages[0].Hits, r.Gaps
+
+	canary := r.Languages[0]
+	v.Messages = canary.Messages
+	v.Hits = canary.Hits
+	v.Untested = r.Gaps
 	for _, t := range r.Languages {
 		if t.Relevant {
 			v.Languages = append(v.Languages, languageView{t.Language, t.Messages, t.Hits})
@@ -75,41 +80,45 @@ func viewCheck(s *set, r *report) checkView {
 
 func check(ctx context.Context, c *cli.Call, o *checkOptions) error {
 	paths := c.Args
-	all, err := load(paths, o.Pub)
+	ruleSet, err := load(paths, o.Pub)
 	if err != nil {
 		return err
 	}
-	switch b := all.bundle; {
+
+	switch b := ruleSet.bundle; {
 	case b == nil:
 		c.Ignoref([]string{"pub"}, "on word lists")
 	case b.KeyID == "":
-		all.fatal++
-		all.problems = append(all.problems, fmt.Sprintf("%s: %v: edges will refuse it", paths[0], bundle.ErrUnsigned))
+		ruleSet.fatal++
+		ruleSet.problems = append(ruleSet.problems, fmt.Sprintf("%s: %v: edges will refuse it", paths[0], bundle.ErrUnsigned))
 	case o.Pub == "":
-		all.problems = append(all.problems, paths[0]+": warning: the signature was not checked; use --pub")
+		ruleSet.problems = append(ruleSet.problems, paths[0]+": warning: the signature was not checked; use --pub")
 	}
-	r := all.compileSet(o.MaxHits)
-	var own *againstView
+
+	r := ruleSet.compileSet(o.MaxHits)
+	var ownChat *againstView
 	if o.Against == "" {
 		c.Ignoref([]string{"field", "top"}, "without --against")
 	} else if r != nil {
-		if own, err = all.against(ctx, c, r.filter, o); err != nil {
+		if ownChat, err = ruleSet.against(ctx, c, r.filter, o); err != nil {
 			return err
 		}
 	}
+
 	if c.JSON {
-		v := viewCheck(all, r)
-		v.Against = own
-		return errors.Join(ops.WriteJSON(c.Out, v), all.writeProblems(io.Discard))
+		v := viewCheck(ruleSet, r)
+		v.Against = ownChat
+		return errors.Join(ops.WriteJSON(c.Out, v), ruleSet.writeProblems(io.Discard))
 	}
-	problems := all.writeProblems(c.Out)
+
+	problems := ruleSet.writeProblems(c.Out)
 	if r != nil {
-		if err := r.write(c.Out, all); err != nil {
+		if err := r.write(c.Out, ruleSet); err != nil {
 			return err
 		}
 	}
-	if own != nil {
-		return errors.Join(own.write(c.Out), problems)
+	if ownChat != nil {
+		return errors.Join(ownChat.write(c.Out), problems)
 	}
 	return problems
 }

@@ -47,40 +47,46 @@ func compile(_ context.Context, c *cli.Call, o *compileOptions) error {
 	if err != nil {
 		return err
 	}
-	signing, err := bundle.ParsePrivateKey(text)
+	signingKey, err := bundle.ParsePrivateKey(text)
 	if err != nil {
 		return fmt.Errorf("key %s: %w", o.Key, err)
 	}
-	all, err := load(paths, "")
+
+	ruleSet, err := load(paths, "")
 	if err != nil {
 		return err
 	}
-	if all.bundle != nil {
+	if ruleSet.bundle != nil {
 		return ops.Usagef("%s is already a bundle; name the lists instead", paths[0])
 	}
-	r := all.compileSet(o.MaxHits)
-	if err := all.writeProblems(c.Err); err != nil {
+
+	r := ruleSet.compileSet(o.MaxHits)
+	if err := ruleSet.writeProblems(c.Err); err != nil {
 		if r != nil {
-			err = errors.Join(r.write(c.Err, all), err)
+			err = errors.Join(r.write(c.Err, ruleSet), err)
 		}
 		return err
 	}
+
 	now := time.Now()
 	if o.Version == 0 {
 		o.Version = uint64(now.Unix())
 	}
-	m := bundle.Manifest{Name: o.Name, Version: o.Version, CreatedMS: now.UnixMilli(), Mode: o.Mode}
-	data, err := bundle.Make(m, all.lists, signing)
+	manifest := bundle.Manifest{Name: o.Name, Version: o.Version, CreatedMS: now.UnixMilli(), Mode: o.Mode}
+	data, err := bundle.Make(manifest, ruleSet.lists, signingKey)
 	if err != nil {
 		return err
 	}
 	if err := durable.Write(o.Out, 0o644, data); err != nil {
 		return fmt.Errorf("write %s: %w", o.Out, err)
 	}
-	v := viewCheck(all, r)
-	v.Bundle, v.Set, v.Version = o.Out, o.Name, o.Version
+
+	v := viewCheck(ruleSet, r)
+	v.Bundle = o.Out
+	v.Set = o.Name
+	v.Version = o.Version
 	return c.Print(v, func(w io.Writer) error {
-		if err := r.write(w, all); err != nil {
+		if err := r.write(w, ruleSet); err != nil {
 			return err
 		}
 		_, err := fmt.Fprintf(w, "%s: set %s, version %d, %s\n", o.Out, o.Name, o.Version, human.Size(len(data)))

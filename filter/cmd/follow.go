@@ -19,11 +19,13 @@ func (o pushOptions) follow(ctx context.Context, core rpc.OperatorClient, put *r
 	deadline := time.Now().Add(o.Wait)
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
+
 	for {
 		state, err := fetchState(ctx, o.Options, core)
 		if err != nil {
 			return nil, err
 		}
+
 		views, known := remote.Concerned(state, put)
 		pending := remote.Pending(views, before)
 		if known && pending == 0 || !time.Now().Before(deadline) {
@@ -34,6 +36,7 @@ func (o pushOptions) follow(ctx context.Context, core rpc.OperatorClient, put *r
 			}
 			return views, o.conclude(table, put, views, known)
 		}
+
 		c.Progressf("%d of %d edges have answered", len(views)-pending, len(views))
 		select {
 		case <-tick.C:
@@ -43,6 +46,8 @@ func (o pushOptions) follow(ctx context.Context, core rpc.OperatorClient, put *r
 	}
 }
 
+// conclude prints the state of each edge, and returns an error unless all have applied the stage.
+// known says that the core node has received the stage.
 func (o pushOptions) conclude(stdout io.Writer, put *rpc.PutFilter, views []remote.RolloutStatus, known bool) error {
 	switch {
 	case !known:
@@ -51,26 +56,29 @@ func (o pushOptions) conclude(stdout io.Writer, put *rpc.PutFilter, views []remo
 		_, err := fmt.Fprintln(stdout, "no edge is connected in these regions; edges fetch the rules when they connect")
 		return err
 	}
+
 	if err := writeEdges(stdout, views); err != nil {
 		return err
 	}
+
 	var refusing, silent int
-	why := ""
+	problem := ""
 	for _, v := range views {
 		switch v.State {
 		case remote.InForce:
 		case remote.Refused:
 			refusing++
-			why = v.Problem
+			problem = v.Problem
 		default:
 			silent++
 		}
 	}
+
 	version := put.GetStage().GetVersion()
 	switch {
 	case refusing > 0:
 		return fmt.Errorf("%d of %d edges refuse %s version %d: %s. The previous rules stay in force on these edges, if they have any",
-			refusing, len(views), put.GetName(), version, operator.Printable(why))
+			refusing, len(views), put.GetName(), version, operator.Printable(problem))
 	case silent > 0:
 		return fmt.Errorf("%d of %d edges have not put %s version %d in force after %s: run barrage filter status, or use a longer --wait",
 			silent, len(views), put.GetName(), version, o.Wait)

@@ -29,12 +29,14 @@ func (s *set) tooMany(trials []corpus.LanguageResult, limit float64, remedy stri
 		if t.Percent() <= limit {
 			continue
 		}
+
 		worst := t.Entries()[0].Entry
 		worstEntry := fmt.Sprintf("%q (%s)", clip(s.entries[worst].Word, 40), s.where(worst))
 		if t.Blamed <= limit || remedy == "" {
 			s.problems = append(s.problems, fmt.Sprintf("warning: %.1f %% of ordinary messages in %s have a match; if your users write %[2]s, check %s", t.Percent(), t.Language, worstEntry))
 			continue
 		}
+
 		s.fatal++
 		s.problems = append(s.problems, fmt.Sprintf("%s: %.1f %% of ordinary messages have a match, more than the %g %% allowed; check the worst entries, such as %s, or %s",
 			t.Language, t.Percent(), limit, worstEntry, remedy))
@@ -57,6 +59,7 @@ func (s *set) guardPush(refuse bool) {
 		s.uncompilable(err)
 		return
 	}
+
 	remedy := ""
 	if refuse {
 		remedy = "push with --accept-hits"
@@ -72,6 +75,7 @@ func (r *report) write(w io.Writer, s *set) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s of %s: engine %s, %s, built in %s\n", human.Count(r.filter.Len(), "entry", "entries"), human.Count(len(s.lists), "list", "lists"),
 		r.filter.Engine(), human.Size(r.filter.MemBytes()), r.built.Round(10*time.Microsecond))
+
 	for _, t := range r.Languages {
 		if !t.Relevant {
 			continue
@@ -82,6 +86,7 @@ func (r *report) write(w io.Writer, s *set) error {
 			fmt.Fprintf(&b, "%6d  %s (%s), for example: %s\n", h.Hits, asWritten(clip(s.entries[h.Entry].Word, 40)), asWritten(s.where(h.Entry)), asWritten(h.Examples[0].Text))
 		}
 	}
+
 	_, err := io.WriteString(w, b.String())
 	return err
 }

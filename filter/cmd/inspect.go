@@ -26,6 +26,7 @@ func (s *set) compileSet(maxHits float64) *report {
 		s.problems = append(s.problems, "there are no entries, so nothing would match")
 		return nil
 	}
+
 	start := time.Now()
 	f, err := filter.Compile(s.entries, filter.Options{})
 	r := &report{filter: f, built: time.Since(start)}
@@ -33,6 +34,7 @@ func (s *set) compileSet(maxHits float64) *report {
 		s.uncompilable(err)
 		return nil
 	}
+
 	s.checkOwnMatches(f)
 	s.onlyExceptions()
 	r.Findings = corpus.Guard(f, s.entries)
@@ -54,13 +56,14 @@ func (s *set) compileOnly(problems io.Writer) (f *filter.Filter, err error) {
 
 // uncompilable reports each entry that cannot be compiled. It compiles halves of the
 // list: usually there are few such entries, so most halves need no further search.
-func (s *set) uncompilable(whole error) {
+func (s *set) uncompilable(setErr error) {
 	reported := 0
-	var look func(from, to int)
-	look = func(from, to int) {
+	var bisect func(from, to int)
+	bisect = func(from, to int) {
 		if reported >= maxReported || from == to {
 			return
 		}
+
 		_, err := filter.Compile(s.entries[from:to], filter.Options{})
 		switch {
 		case err == nil:
@@ -74,13 +77,14 @@ func (s *set) uncompilable(whole error) {
 			s.problems = append(s.problems, fmt.Sprintf("%s: %v", s.where(uint32(from)), err))
 		default:
 			middle := (from + to) / 2
-			look(from, middle)
-			look(middle, to)
+			bisect(from, middle)
+			bisect(middle, to)
 		}
 	}
-	look(0, len(s.entries))
+
+	bisect(0, len(s.entries))
 	if reported == 0 { // the set is invalid although each entry is valid
-		s.problems = append(s.problems, whole.Error())
+		s.problems = append(s.problems, setErr.Error())
 	}
 	s.fatal += max(1, reported)
 }
@@ -94,13 +98,15 @@ func (s *set) checkOwnMatches(f *filter.Filter) {
 		spans = f.Scan(spans[:0], []byte(word))
 		return slices.ContainsFunc(spans, func(m filter.Span) bool { return m.Entry == uint32(i) })
 	}
-	allows := slices.ContainsFunc(s.entries, func(e filter.Entry) bool { return e.Allow })
+	hasExceptions := slices.ContainsFunc(s.entries, func(e filter.Entry) bool { return e.Allow })
+
 	for i := range s.entries {
 		e := &s.entries[i]
 		if e.Allow {
 			continue
 		}
 		if finds(e.Word, i) {
+			// An entry such as "(word)" finds itself, but not the word that its author means.
 			if inner := withoutPlainEnds(e.Word); inner != "" && !finds(inner, i) && len(spans) == 0 {
 				reported++
 				if reported <= maxReported {
@@ -109,12 +115,14 @@ func (s *set) checkOwnMatches(f *filter.Filter) {
 			}
 			continue
 		}
+
 		reported++
 		if reported > maxReported {
 			continue
 		}
+
 		remark := "it never matches, because all of its characters are skipped"
-		if allows {
+		if hasExceptions {
 			remark = "an allowed word covers it, so it never matches alone"
 		}
 		if len(spans) > 0 {
@@ -127,6 +135,7 @@ func (s *set) checkOwnMatches(f *filter.Filter) {
 		}
 		s.problems = append(s.problems, fmt.Sprintf("%s: warning: %q: %s", s.where(uint32(i)), clip(e.Word, 40), remark))
 	}
+
 	if reported > maxReported {
 		s.problems = append(s.problems, fmt.Sprintf("warning: and %d more words that do not match their own entry", reported-maxReported))
 	}

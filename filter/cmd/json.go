@@ -23,6 +23,7 @@ var jsonStart = regexp.MustCompile(`^(\[\s*)*[\[{]\s*"`)
 // walkJSON streams one value. It visits each scalar, and the start of each array and object.
 // path has the names of the members that lead there, and "" for an element of an array. At the
 // end of the input it returns io.EOF.
+// For the 1 in {"a": [1]}, the path is "a", "".
 func walkJSON(d *json.Decoder, visit func(path []string, value json.Token) error) error {
 	d.UseNumber()
 	var walk func(path []string) error
@@ -34,10 +35,12 @@ func walkJSON(d *json.Decoder, visit func(path []string, value json.Token) error
 		if len(path) > maxDepth {
 			return fmt.Errorf("its JSON is nested more than %d deep; check that it is the right file", maxDepth)
 		}
+
 		open, nested := value.(json.Delim)
 		if err := visit(path, value); err != nil || !nested {
 			return err
 		}
+
 		for err == nil && d.More() {
 			var key json.Token
 			if open == '{' {
@@ -47,6 +50,8 @@ func walkJSON(d *json.Decoder, visit func(path []string, value json.Token) error
 				err = walk(append(path, name))
 			}
 		}
+
+		// Read the closing bracket.
 		if err == nil {
 			_, err = d.Token()
 		}
@@ -55,6 +60,7 @@ func walkJSON(d *json.Decoder, visit func(path []string, value json.Token) error
 		}
 		return err
 	}
+
 	return walk(make([]string, 0, maxDepth+1))
 }
 
@@ -69,17 +75,21 @@ type node struct {
 // readNode reads the value at the start of text, which is on a line. It returns the line and
 // the offset of its end, or of the mistake.
 func readNode(text string, line int) (root *node, last, end int, err error) {
-	d, values := json.NewDecoder(strings.NewReader(text)), 0
-	var open []*node
+	d := json.NewDecoder(strings.NewReader(text))
+	values := 0
+	var open []*node // the nodes from the root to the current one
 	advance := func() {
 		at := int(d.InputOffset())
-		line, end = line+strings.Count(text[end:at], "\n"), at
+		line += strings.Count(text[end:at], "\n")
+		end = at
 	}
+
 	err = walkJSON(d, func(path []string, value json.Token) error {
 		values++
 		if values > maxValues {
 			return fmt.Errorf("it has more than %d values", maxValues)
 		}
+
 		advance()
 		n := &node{line: line}
 		switch v := value.(type) {
@@ -90,15 +100,18 @@ func readNode(text string, line int) (root *node, last, end int, err error) {
 		case json.Number:
 			n.text = v.String()
 		}
+
 		open = append(open[:len(path)], n)
 		if len(path) == 0 {
 			root = n
 			return nil
 		}
 		parent := open[len(path)-1]
-		n.name, parent.children = path[len(path)-1], append(parent.children, n)
+		n.name = path[len(path)-1]
+		parent.children = append(parent.children, n)
 		return nil
 	})
+
 	advance()
 	return root, line, end, err
 }

@@ -27,25 +27,29 @@ func key(_ context.Context, c *cli.Call, o *keyOptions) error {
 	if err != nil {
 		return err
 	}
-	secret, err := bundle.MarshalPrivateKey(private)
+	privatePEM, err := bundle.MarshalPrivateKey(private)
 	if err != nil {
 		return err
 	}
-	open, err := bundle.MarshalPublicKey(public)
+	publicPEM, err := bundle.MarshalPublicKey(public)
 	if err != nil {
 		return err
 	}
+
 	if err := os.MkdirAll(o.Out, 0o700); err != nil {
 		return err
 	}
-	keyPath, pubPath := filepath.Join(o.Out, filePrivate), filepath.Join(o.Out, filePublic)
+	keyPath := filepath.Join(o.Out, filePrivate)
+	pubPath := filepath.Join(o.Out, filePublic)
+
 	// Never overwrite a key: edges that trust it would refuse all later bundles.
-	if err := ops.WriteKey(keyPath, secret, 0o600); err != nil {
+	if err := ops.WriteKey(keyPath, privatePEM, 0o600); err != nil {
 		return err
 	}
-	if err := ops.WriteKey(pubPath, open, 0o644); err != nil {
+	if err := ops.WriteKey(pubPath, publicPEM, 0o644); err != nil {
 		return errors.Join(err, os.Remove(keyPath)) // a private key without its public key would block the next attempt
 	}
+
 	id := bundle.KeyID(public)
 	return c.Printf(map[string]string{"key_id": id, "private_key": keyPath, "public_key": pubPath},
 		"key id:      %s\nprivate key: %s\npublic key:  %s\nnext: barrage filter compile words.txt --key %s --out rules.bundle", id, keyPath, pubPath, ops.ShellWord(keyPath))

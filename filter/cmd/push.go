@@ -59,6 +59,7 @@ func push(ctx context.Context, c *cli.Call, o *pushOptions) error {
 	if err != nil {
 		return &ops.UsageError{Err: err}
 	}
+
 	var p *parcel
 	if slices.ContainsFunc(inputs, func(in input) bool { return bundle.Is(in.data) }) {
 		c.Ignoref([]string{"key"}, "on a bundle, which is signed already")
@@ -69,6 +70,7 @@ func push(ctx context.Context, c *cli.Call, o *pushOptions) error {
 	if err != nil {
 		return &ops.UsageError{Err: err}
 	}
+
 	return o.Call(ctx, c.Err, func(ctx context.Context, core rpc.OperatorClient) error {
 		return o.deliver(ctx, core, p, c)
 	})
@@ -93,6 +95,7 @@ func readInputs(paths []string) ([]input, error) {
 	if len(paths) > bundle.MaxLists {
 		return nil, fmt.Errorf("%d files: a set can have %d lists", len(paths), bundle.MaxLists)
 	}
+
 	var all []input
 	total := 0
 	for _, path := range paths {
@@ -115,6 +118,7 @@ func (o pushOptions) fromBundle(inputs []input, remarks io.Writer) (*parcel, err
 	if len(inputs) != 1 {
 		return nil, errors.New("push either one bundle or lists, not both")
 	}
+
 	path := inputs[0].path
 	b, err := bundle.Unverified(inputs[0].data) // the edges check the signature
 	switch {
@@ -125,10 +129,11 @@ func (o pushOptions) fromBundle(inputs []input, remarks io.Writer) (*parcel, err
 	case o.Set != "" && o.Set != b.Name:
 		return nil, fmt.Errorf("%s was made for the set %s, not %s", path, b.Name, o.Set)
 	}
-	var read set
-	read.addBundle(path, b)
-	read.guardPush(false) // compile has applied the limit that its user chose
-	if err := read.writeProblems(remarks); err != nil {
+
+	var ruleSet set
+	ruleSet.addBundle(path, b)
+	ruleSet.guardPush(false) // compile has applied the limit that its user chose
+	if err := ruleSet.writeProblems(remarks); err != nil {
 		return nil, err
 	}
 	return &parcel{set: b.Name, mode: cmp.Or(o.Mode, b.Mode, bundle.Enforce), version: b.Version, data: inputs[0].data}, nil
@@ -136,21 +141,23 @@ func (o pushOptions) fromBundle(inputs []input, remarks io.Writer) (*parcel, err
 
 // fromLists reads word lists and the key to sign them with. It writes warnings to remarks.
 func (o pushOptions) fromLists(inputs []input, remarks io.Writer) (*parcel, error) {
-	var read set
+	var ruleSet set
 	for _, in := range inputs {
-		if err := read.addList(in.path, in.data); err != nil {
+		if err := ruleSet.addList(in.path, in.data); err != nil {
 			return nil, err
 		}
 	}
-	if read.fatal == 0 {
-		read.guardPush(!o.AcceptHits)
+
+	if ruleSet.fatal == 0 {
+		ruleSet.guardPush(!o.AcceptHits)
 	}
-	if read.fatal > 0 {
-		return nil, errors.New(strings.Join(read.problems, "\n"))
+	if ruleSet.fatal > 0 {
+		return nil, errors.New(strings.Join(ruleSet.problems, "\n"))
 	}
-	if err := read.writeProblems(remarks); err != nil {
+	if err := ruleSet.writeProblems(remarks); err != nil {
 		return nil, err
 	}
+
 	path := cmp.Or(o.Key, filepath.Join(o.TLS, filePrivate))
 	text, err := textfile.ReadFile(path, maxKeyFile)
 	if err != nil {
@@ -160,9 +167,11 @@ func (o pushOptions) fromLists(inputs []input, remarks io.Writer) (*parcel, erro
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	set, mode := cmp.Or(o.Set, defaultSet), cmp.Or(o.Mode, bundle.Enforce)
+
+	set := cmp.Or(o.Set, defaultSet)
+	mode := cmp.Or(o.Mode, bundle.Enforce)
 	return &parcel{set: set, mode: mode, make: func(version uint64) ([]byte, error) {
-		return bundle.Make(bundle.Manifest{Name: set, Version: version, CreatedMS: time.Now().UnixMilli(), Mode: mode}, read.lists, key)
+		return bundle.Make(bundle.Manifest{Name: set, Version: version, CreatedMS: time.Now().UnixMilli(), Mode: mode}, ruleSet.lists, key)
 	}}, nil
 }
 
@@ -172,12 +181,14 @@ func (o pushOptions) deliver(ctx context.Context, core rpc.OperatorClient, p *pa
 	if err != nil {
 		return err
 	}
+
 	if p.make != nil {
 		p.version = nextVersion(before, p.set)
 		if p.data, err = p.make(p.version); err != nil {
 			return &ops.UsageError{Err: err}
 		}
 	}
+
 	put := &rpc.PutFilter{Name: p.set, Rooms: o.Rooms, Stage: &rpc.FilterStage{
 		Version: p.version, Mode: p.mode, Regions: o.Regions, AcceptHits: o.AcceptHits,
 	}}
@@ -192,6 +203,7 @@ func (o pushOptions) deliver(ctx context.Context, core rpc.OperatorClient, p *pa
 	default:
 		return res.Err()
 	}
+
 	if !c.JSON {
 		_, err = fmt.Fprintf(c.Out, "%s version %d is stored (%s), mode %s\n", p.set, p.version, human.Size(len(p.data)), p.mode)
 	}

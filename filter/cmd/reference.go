@@ -29,14 +29,15 @@ const maxReference = 2 << 30
 func referenceShape(words []string) (states, width int) {
 	used := [256]bool{}
 	states, width = 1, 1
-	before := ""
+	previousWord := ""
 	for _, w := range words { // sorted, so the previous word has the longest common prefix
 		common := 0
-		for common < min(len(w), len(before)) && w[common] == before[common] {
+		for common < min(len(w), len(previousWord)) && w[common] == previousWord[common] {
 			common++
 		}
 		states += len(w) - common
-		before = w
+		previousWord = w
+
 		for i := range len(w) {
 			if !used[w[i]] {
 				used[w[i]] = true
@@ -54,10 +55,12 @@ func newReference(words []string) (*reference, error) {
 	if n := 4 * states * width; n > maxReference {
 		return nil, fmt.Errorf("needs %s; the limit is %s", megabytes(n), megabytes(maxReference))
 	}
+
+	// Build the trie of the words.
 	r := &reference{next: make([]uint32, states*width), size: make([]uint16, states), width: uint32(width)}
-	classes, free := uint32(0), r.width
+	classes, nextFreeState := uint32(0), r.width
 	for _, w := range words {
-		s := uint32(0)
+		state := uint32(0)
 		for i := range len(w) {
 			c := r.class[w[i]]
 			if c == 0 {
@@ -65,42 +68,48 @@ func newReference(words []string) (*reference, error) {
 				c = classes
 				r.class[w[i]] = c
 			}
-			to := &r.next[s+c]
+
+			to := &r.next[state+c]
 			if *to == 0 {
-				*to = free
-				free += r.width
+				*to = nextFreeState
+				nextFreeState += r.width
 			}
-			s = *to
+			state = *to
 		}
-		r.size[s/r.width] = uint16(len(w))
+		r.size[state/r.width] = uint16(len(w))
 	}
+
 	r.complete()
 	return r, nil
 }
 
 // complete adds the transitions of the failure states, in breadth-first order.
+// A state's failure state stands for its longest proper suffix that begins a word. With the
+// words "she" and "hers", the failure state of "she" is "he".
 func (r *reference) complete() {
 	fail := make([]uint32, len(r.size))
 	queue := make([]uint32, 1, len(r.size)) // the root
 	for i := 0; i < len(queue); i++ {
-		s := queue[i]
-		back := fail[s/r.width]
-		if r.size[s/r.width] == 0 {
-			r.size[s/r.width] = r.size[back/r.width]
+		state := queue[i]
+		failState := fail[state/r.width]
+		if r.size[state/r.width] == 0 {
+			r.size[state/r.width] = r.size[failState/r.width]
 		}
+
 		for c := range r.width {
-			to := r.next[s+c]
+			to := r.next[state+c]
 			switch {
-			case to == 0 && s > 0:
-				r.next[s+c] = r.next[back+c]
+			case to == 0 && state > 0:
+				r.next[state+c] = r.next[failState+c]
 			case to != 0:
-				if s > 0 {
-					fail[to/r.width] = r.next[back+c]
+				if state > 0 {
+					fail[to/r.width] = r.next[failState+c]
 				}
 				queue = append(queue, to)
 			}
 		}
 	}
+
 	for i, to := range r.next {
 		if r.size[to/r.width] > 0 {
 			r.next[i] |= ends
@@ -112,11 +121,11 @@ func (r *reference) bytes() int { return 4*len(r.next) + 2*len(r.size) }
 
 // scan appends the longest word that ends at each place.
 func (r *reference) scan(dst []filter.Span, text []byte) []filter.Span {
-	s := uint32(0)
+	state := uint32(0)
 	for i, b := range text {
-		s = r.next[s&^ends+r.class[b]]
-		if s&ends != 0 {
-			dst = append(dst, filter.Span{Start: int32(i + 1 - int(r.size[s&^ends/r.width])), End: int32(i + 1)})
+		state = r.next[state&^ends+r.class[b]]
+		if state&ends != 0 {
+			dst = append(dst, filter.Span{Start: int32(i + 1 - int(r.size[state&^ends/r.width])), End: int32(i + 1)})
 		}
 	}
 	return dst

@@ -56,30 +56,33 @@ func show(_ context.Context, c *cli.Call, o *showOptions) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", paths[0], err)
 	}
-	state, untrusted := "unchecked", error(nil)
+
+	state := "unchecked"
+	var signatureErr error
 	switch {
 	case b.KeyID == "":
 		state = "none"
-		untrusted = bundle.ErrUnsigned
+		signatureErr = bundle.ErrUnsigned
 	case o.Pub != "":
 		state = "valid"
-		_, untrusted = openBundle(data, o.Pub)
-		if untrusted != nil {
+		_, signatureErr = openBundle(data, o.Pub)
+		if signatureErr != nil {
 			state = "untrusted"
-			if !errors.Is(untrusted, bundle.ErrUntrusted) {
-				return untrusted // the file with the keys is invalid
+			if !errors.Is(signatureErr, bundle.ErrUntrusted) {
+				return signatureErr // the file with the keys is invalid
 			}
 		}
 	}
-	if untrusted != nil {
-		untrusted = fmt.Errorf("%s: %w", paths[0], untrusted) // returned after the bundle was printed
+	if signatureErr != nil {
+		signatureErr = fmt.Errorf("%s: %w", paths[0], signatureErr) // returned after the bundle was printed
 	}
+
 	if o.List != "" {
 		err = printList(c, b, o.List)
 	} else {
 		err = c.Print(view(b, state), func(w io.Writer) error { return describe(w, b, state) })
 	}
-	return errors.Join(err, untrusted)
+	return errors.Join(err, signatureErr)
 }
 
 func printList(c *cli.Call, b *bundle.Bundle, name string) error {
@@ -111,9 +114,11 @@ func describe(w io.Writer, b *bundle.Bundle, state string) error {
 		"valid":     "by key " + v.KeyID + ", valid",
 		"untrusted": "key " + v.KeyID + ", which is NOT in --pub",
 	}[state]
+
 	var text bytes.Buffer
 	fmt.Fprintf(&text, "set:       %s\nversion:   %d\ncreated:   %s\nmode:      %s\nsize:      %s\nsha-256:   %s\nsignature: %s\n\n",
 		v.Name, v.Version, human.Time(v.Created), v.Mode, human.Size(v.Size), v.Digest, signature)
+
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "LIST\tLANGUAGE\tLICENSE\tENTRIES\tALLOWED")
 	for _, l := range v.Lists {
@@ -122,6 +127,7 @@ func describe(w io.Writer, b *bundle.Bundle, state string) error {
 	if err := table.Flush(); err != nil {
 		return err
 	}
+
 	_, err := w.Write(text.Bytes())
 	return err
 }

@@ -34,6 +34,7 @@ func (s *set) addList(path string, data []byte) error {
 	for _, note := range notes {
 		s.problems = append(s.problems, path+": "+note)
 	}
+
 	l, problems := filter.ParseList(listName(path), source)
 	s.add(l, path)
 	for _, p := range problems {
@@ -44,7 +45,9 @@ func (s *set) addList(path string, data []byte) error {
 }
 
 func (s *set) add(l *filter.List, file string) {
-	s.lists, s.files, s.entries = append(s.lists, l), append(s.files, file), append(s.entries, l.Entries...)
+	s.lists = append(s.lists, l)
+	s.files = append(s.files, file)
+	s.entries = append(s.entries, l.Entries...)
 }
 
 func (s *set) addBundle(path string, b *bundle.Bundle) {
@@ -62,12 +65,14 @@ func load(paths []string, pub string) (*set, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		if !bundle.Is(data) {
 			if err := s.addList(path, data); err != nil {
 				return nil, err
 			}
 			continue
 		}
+
 		if len(paths) > 1 {
 			return nil, ops.Usagef("%s is a bundle; use either one bundle or lists", path)
 		}
@@ -76,12 +81,14 @@ func load(paths []string, pub string) (*set, error) {
 		}
 		s.addBundle(path, s.bundle)
 	}
+
 	if s.bundle == nil && pub != "" {
 		return nil, ops.Usagef("--pub works only with a bundle, because lists are not signed")
 	}
 	return s, nil
 }
 
+// problem adds a problem of a list. "line 3: what" becomes "file:3: what".
 func (s *set) problem(file string, p filter.Problem) {
 	text := p.String()
 	if p.Line > 0 {
@@ -89,6 +96,7 @@ func (s *set) problem(file string, p filter.Problem) {
 	} else {
 		text = " " + text
 	}
+
 	s.problems = append(s.problems, file+":"+text)
 	if p.Fatal {
 		s.fatal++

@@ -23,10 +23,13 @@ func status(ctx context.Context, c *cli.Call, o *operator.Options) error {
 		if err != nil {
 			return err
 		}
-		sets, edges := remote.Sets(state), remote.RolloutStatuses(state, "")
+
+		sets := remote.Sets(state)
+		edges := remote.RolloutStatuses(state, "")
 		if c.JSON {
 			return ops.WriteJSON(c.Out, map[string]any{"sets": sets, "edges": edges})
 		}
+
 		if len(sets) == 0 {
 			if _, err := fmt.Fprintln(c.Out, "no rules are in force; to add a set, use barrage filter push"); err != nil {
 				return err
@@ -34,6 +37,7 @@ func status(ctx context.Context, c *cli.Call, o *operator.Options) error {
 		} else if err := writeSets(c.Out, sets); err != nil {
 			return err
 		}
+
 		if len(edges) == 0 {
 			return nil
 		}

@@ -58,31 +58,35 @@ func (o testOptions) Validate() error {
 }
 
 func test(ctx context.Context, c *cli.Call, o *testOptions) error {
-	rest := c.Args
-	for _, text := range rest[1:] {
+	texts := c.Args[1:]
+	for _, text := range texts {
 		if info, err := os.Stat(text); err == nil && info.Mode().IsRegular() {
 			c.Warnf("%q is tried as a message, not read as a file; to try several lists, compile them into a bundle; to try the lines of a file, pass it on standard input", text)
 		}
 	}
-	all, err := load(rest[:1], o.Pub)
+
+	ruleSet, err := load(c.Args[:1], o.Pub)
 	if err != nil {
 		return err
 	}
-	if all.bundle == nil {
+	if ruleSet.bundle == nil {
 		c.Ignoref([]string{"pub"}, "on a word list")
 	}
-	f, err := all.compileOnly(c.Err)
+	f, err := ruleSet.compileOnly(c.Err)
 	if err != nil {
 		return err
 	}
+
 	try := func(text string) error {
-		v := all.judge(f, text, uint8(o.Severity))
+		v := ruleSet.judge(f, text, uint8(o.Severity))
 		if c.JSON {
 			return ops.WriteJSONLine(c.Out, v)
 		}
 		return v.write(c.Out)
 	}
-	if texts := rest[1:]; len(texts) > 0 && (len(texts) > 1 || texts[0] != "-") {
+
+	useStdin := len(texts) == 0 || len(texts) == 1 && texts[0] == "-"
+	if !useStdin {
 		for _, text := range texts {
 			if err := try(text); err != nil {
 				return err
@@ -90,6 +94,7 @@ func test(ctx context.Context, c *cli.Call, o *testOptions) error {
 		}
 		return nil
 	}
+
 	lines := bufio.NewScanner(c.In)
 	lines.Buffer(nil, maxLine)
 	for lines.Scan() && ctx.Err() == nil {
@@ -109,6 +114,7 @@ func (s *set) judge(f *filter.Filter, text string, severity uint8) textView {
 	if verdict.Action == filter.Pass {
 		v.Severity = 0
 	}
+
 	for _, m := range f.Scan(nil, []byte(text)) {
 		if s.entries[m.Entry].Severity < severity {
 			continue
@@ -119,6 +125,7 @@ func (s *set) judge(f *filter.Filter, text string, severity uint8) textView {
 		e := s.viewEntry(verdict.Entry)
 		v.Sound = &e
 	}
+
 	if masked := string(f.AppendMasked(nil, []byte(text), severity)); masked != text {
 		v.Masked = masked
 	}

@@ -26,6 +26,7 @@ func tidy(path string, data []byte) (source []byte, notes []string, err error) {
 	if advice := textfile.Foreign(data); advice != "" {
 		return nil, nil, errors.New(advice)
 	}
+
 	text, encoding, err := textfile.Decode(data)
 	if err != nil {
 		return nil, nil, err
@@ -42,21 +43,26 @@ func tidy(path string, data []byte) (source []byte, notes []string, err error) {
 	default:
 		notes = append(notes, "read as "+string(encoding))
 	}
+
 	if bytes.Contains(text, []byte("\n```")) && len(fence.FindAllIndex(text, 3)) == 2 {
-		text, notes = fence.ReplaceAll(text, nil), append(notes, "the Markdown fence is ignored")
+		text = fence.ReplaceAll(text, nil)
+		notes = append(notes, "the Markdown fence is ignored")
 	}
+
 	lines := strings.Split(string(text), "\n")
-	inJSON, note, err := fromJSON(string(text), lines)
+	jsonWordsByLine, note, err := fromJSON(string(text), lines)
 	if err != nil {
 		return nil, nil, err
 	}
 	if note != "" {
 		notes = append(notes, note)
 	}
+
 	s := newDraft(lines)
 	if note := s.framed(); note != "" {
 		notes = append(notes, note)
 	} else {
+		// Each step gets the indexes of the lines with words, and returns a note if it changes them.
 		steps := []func([]int) string{s.allInOne, s.bulleted, s.numbered, s.separated, s.quoted, s.columned}
 		if ext := strings.ToLower(filepath.Ext(path)); ext == ".csv" || ext == ".tsv" {
 			steps = append(steps, s.headed)
@@ -69,8 +75,9 @@ func tidy(path string, data []byte) (source []byte, notes []string, err error) {
 			}
 		}
 	}
+
 	s.restoreOptions()
-	for i, words := range inJSON {
+	for i, words := range jsonWordsByLine {
 		lines[i] = strings.Join(words, "\n")
 	}
 	return []byte(strings.Join(lines, "\n")), notes, nil
@@ -92,43 +99,51 @@ const separators = ",;、，；،"
 // table row.
 const manyInOne = 20
 
-// allInOne splits lines that hold many words.
+// allInOne splits lines that hold many words, such as "one, two, three".
 func (s *draft) allInOne(words []int) string {
 	lines := s.lines
 	words = slices.DeleteFunc(slices.Clone(words), func(i int) bool {
 		return s.exception(i) || s.own(i) && !strings.ContainsAny(lines[i], separators)
 	})
-	minParts := 3 // parts in a line; several lines may be the rows of a table, and one with options a phrase
+
+	// Several lines may be the rows of a table, and a line with options may be a phrase.
+	// They are split only if they have many parts.
+	minParts := 3
 	if len(words) > 1 || len(words) == 1 && s.own(words[0]) {
 		minParts = manyInOne
 	}
-	parted := 0
+
+	splitWords := 0
 	for _, i := range words[:min(len(words), manyInOne)] {
 		for _, separator := range separators {
 			if parts := strings.Split(lines[i], string(separator)); len(parts) >= minParts {
 				lines[i] = strings.Join(parts, "\n")
-				parted += len(parts)
+				splitWords += len(parts)
 				break
 			}
 		}
 	}
-	if parted == 0 {
+
+	if splitWords == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%d words in one line were split", parted)
+	return fmt.Sprintf("%d words in one line were split", splitWords)
 }
 
 // marked puts a backslash before characters that have a meaning in a list.
 var marked = strings.NewReplacer(`\`, `\\`, "#", `\#`, "%", `\%`, "!", `\!`, "*", `\*`, "|", `\|`, "=", `\=`)
 
+// bulleted removes the bullet from lines such as "- word".
 func (s *draft) bulleted(words []int) string {
 	lines := s.lines
-	if !nearly(s.share(words, func(i int) bool {
+	withBullet, all := s.share(words, func(i int) bool {
 		after, _, ok := bullet(lines[i])
 		return ok && after != ""
-	})) {
+	})
+	if !nearly(withBullet, all) {
 		return ""
 	}
+
 	var mark string
 	for _, i := range words {
 		if after, m, ok := bullet(lines[i]); ok {
@@ -148,33 +163,39 @@ func bullet(line string) (after, mark string, ok bool) {
 	return line, "", false
 }
 
-// rowNumber splits a line into a number, the mark after it, and a word.
+// rowNumber splits a line such as "12. word" into the number, the mark after it, and the word.
 var rowNumber = regexp.MustCompile(`^\s*[(（]?(\d+)(?:\s*([.):．）、：]|-\s)\s*|\s+)(\S.*)`)
 
 // numbered removes the numbers of a numbered list. Without a mark and a space after them
 // they could be parts of words, so they must count up.
 func (s *draft) numbered(words []int) string {
-	lines, before, mark, spacedOut := s.lines, 0, "", 0
+	lines := s.lines
+	previousNumber := 0
+	mark := ""
+	spacedOut := 0 // lines with a mark and a space after the number
 	n, all := s.share(words, func(i int) bool {
 		m := rowNumber.FindStringSubmatch(lines[i])
 		if m == nil {
 			return false
 		}
+
 		number, _ := strconv.Atoi(m[1]) // too large: it does not count up
-		fits := number == before+1 && strings.ContainsFunc(m[3], unicode.IsLetter)
+		fits := number == previousNumber+1 && strings.ContainsFunc(m[3], unicode.IsLetter)
 		if m[2] != "" && strings.Contains(m[0], m[2]+" ") {
 			fits = true
 			spacedOut++
 		}
-		before = number
+		previousNumber = number
 		if fits {
 			mark = m[2]
 		}
 		return fits
 	})
+
 	if !nearly(n, all) || n == 2 && spacedOut < 2 {
 		return ""
 	}
+
 	for _, i := range words {
 		if m := rowNumber.FindStringSubmatch(lines[i]); m != nil && (!s.own(i) || m[2] == mark) {
 			lines[i] = strings.TrimSpace(m[3])
@@ -195,7 +216,8 @@ func (s *draft) headed(words []int) string {
 
 // separated removes separators at the ends of lines.
 func (s *draft) separated(words []int) string {
-	lines, mark := s.lines, rune(0)
+	lines := s.lines
+	var mark rune
 	n, all := s.share(words, func(i int) bool {
 		r, _ := utf8.DecodeLastRuneInString(strings.TrimSpace(lines[i]))
 		if !strings.ContainsRune(separators, r) {
@@ -204,9 +226,11 @@ func (s *draft) separated(words []int) string {
 		mark = r
 		return true
 	})
+
 	if n < 2 || !nearly(n+1, all) { // the last word often has none
 		return ""
 	}
+
 	for _, i := range words {
 		lines[i] = strings.TrimRight(lines[i], separators+" \r")
 	}
@@ -227,43 +251,49 @@ func unquote(cell string) (string, bool) {
 	return cell[size : len(cell)-end], true
 }
 
+// quoted removes the quotes around the words, if nearly all have them.
 func (s *draft) quoted(words []int) string {
 	lines := s.lines
-	if !nearly(s.share(words, func(i int) bool {
+	withQuotes, all := s.share(words, func(i int) bool {
 		word, ok := unquote(lines[i])
 		return ok && !strings.Contains(word, `"`)
-	})) {
+	})
+	if !nearly(withQuotes, all) {
 		return ""
 	}
+
 	for _, i := range words {
 		lines[i], _ = unquote(lines[i])
 	}
 	return "quotes around the words are ignored"
 }
 
-// columned keeps the first column of a table without a header.
+// columned keeps the first column of a table without a header, with rows such as "word,insult,3".
 func (s *draft) columned(words []int) string {
 	lines := s.lines
 	for _, separator := range separators + "|" {
 		var rows []int
-		counts, model := map[int]int{}, map[int]string{} // by the number of cells
+		rowsByWidth := map[int]int{}
+		sampleByWidth := map[int]string{}
 		for _, i := range words {
-			parted := strings.Contains(strings.Trim(lines[i], "| \r"), string(separator)) // | at the ends is a mark
-			if s.exception(i) || s.own(i) && !parted {
+			hasSeparator := strings.Contains(strings.Trim(lines[i], "| \r"), string(separator)) // | at the ends is a mark
+			if s.exception(i) || s.own(i) && !hasSeparator {
 				continue
 			}
 			rows = append(rows, i)
-			if parted {
+			if hasSeparator {
 				width := len(cells(lines[i], separator))
-				counts[width]++
+				rowsByWidth[width]++
 				if !s.own(i) { // lines that all have options are phrases
-					model[width] = lines[i]
+					sampleByWidth[width] = lines[i]
 				}
 			}
 		}
-		delete(model, 1)
-		for width, row := range model {
-			if !nearly(counts[width], len(rows)) || !lastColumnRepeats(lines, rows, separator) {
+
+		// It is a table if nearly all rows have the same number of cells, and more than one.
+		delete(sampleByWidth, 1)
+		for width, row := range sampleByWidth {
+			if !nearly(rowsByWidth[width], len(rows)) || !lastColumnRepeats(lines, rows, separator) {
 				continue
 			}
 			for _, i := range words {
@@ -280,7 +310,8 @@ func (s *draft) columned(words []int) string {
 // lastColumnRepeats reports whether the texts in the last column are repeated or numbers. That is
 // typical of columns with severities and categories, but not of phrases with a comma.
 func lastColumnRepeats(lines []string, words []int, separator rune) bool {
-	seen, numbers := map[string]bool{}, 0
+	seen := map[string]bool{}
+	numbers := 0
 	for _, i := range words {
 		row := cells(lines[i], separator)
 		cell := row[len(row)-1]

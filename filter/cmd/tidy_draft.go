@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// A draft is a list whose frame is being removed. What its author has added in this program's
+// A draft is a list whose frame is being removed. The frame is what another format puts around
+// the words: bullets, numbers, quotes or other columns. What the author has added in this program's
 // format (options, exceptions, comments and directives) does not change how the frame is read.
 type draft struct {
 	lines   []string       // without options
@@ -27,11 +28,14 @@ func newDraft(lines []string) *draft {
 		if strings.HasPrefix(line, "%") || strings.HasPrefix(line, `"%`) {
 			lines[i] = savedDirective.ReplaceAllString(line, "$1$2")
 		}
+
 		if !strings.Contains(line, "\t") || !isEntry(lines[i]) {
 			continue
 		}
 		if m := ownOptions.FindStringSubmatch(line); m != nil {
-			lines[i], s.options[i] = m[1]+m[3], m[2]+m[4]
+			// Only one alternative of the expression matches. The groups of the other are empty.
+			lines[i] = m[1] + m[3]
+			s.options[i] = m[2] + m[4]
 		}
 	}
 	return s
@@ -66,24 +70,33 @@ func (s *draft) own(i int) bool { return s.options[i] != "" || s.exception(i) }
 
 // share returns how many lines have a frame, and how many should have it. Own lines without
 // it are not counted, unless only own lines have it.
-func (s *draft) share(words []int, has func(i int) bool) (n, all int) {
-	added, plain := 0, false
+func (s *draft) share(words []int, hasFrame func(i int) bool) (n, all int) {
+	ownWithoutFrame := 0
+	otherHasFrame := false
 	for _, i := range words {
-		if has(i) {
-			n, plain = n+1, plain || !s.own(i)
+		if hasFrame(i) {
+			n++
+			otherHasFrame = otherHasFrame || !s.own(i)
 		} else if s.own(i) {
-			added++
+			ownWithoutFrame++
 		}
 	}
-	if !plain {
+
+	if !otherHasFrame {
 		return n, len(words)
 	}
-	return n, len(words) - added
+	return n, len(words) - ownWithoutFrame
 }
 
-// phrase reports whether a line is an exception with a separator in its text, and no row like the model.
+// phrase reports whether a line is an exception that does not look like model, a row of the table.
+// Among rows such as "word,3", the comma of "!well, well" is part of the phrase.
 func (s *draft) phrase(i int, separator rune, model string) bool {
+	if !s.exception(i) {
+		return false
+	}
+
 	spaced := string(separator) + " "
-	return s.exception(i) && (len(cells(s.lines[i], separator)) != len(cells(model, separator)) ||
-		strings.Contains(s.lines[i], spaced) && !strings.Contains(model, spaced))
+	otherWidth := len(cells(s.lines[i], separator)) != len(cells(model, separator))
+	otherSpacing := strings.Contains(s.lines[i], spaced) && !strings.Contains(model, spaced)
+	return otherWidth || otherSpacing
 }

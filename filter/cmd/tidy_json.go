@@ -16,16 +16,21 @@ func fromJSON(text string, lines []string) (words map[int][]string, note string,
 	found := jsonWords{byLine: map[int][]string{}}
 	first := true
 	for i, at := 0, 0; i < len(lines); i, at = i+1, at+1 {
-		line, rest := strings.TrimSpace(lines[i]), strings.TrimLeft(text[at:], " \t")
+		line := strings.TrimSpace(lines[i])
+		rest := strings.TrimLeft(text[at:], " \t") // from this line to the end of the file
 		at += len(lines[i])
 		if line == "" || line[0] == '#' || line[0] == '%' {
 			continue
 		}
-		whole := first && (line[0] == '[' || line[0] == '{') && json.Valid([]byte(rest)) && (len(line) <= 2 || strings.Contains(line, `"`))
+
+		hasBracket := line[0] == '[' || line[0] == '{'
+		wholeFile := first && hasBracket && json.Valid([]byte(rest)) && (len(line) <= 2 || strings.Contains(line, `"`))
 		first = false
-		if !whole && (line[0] != '[' && line[0] != '{' || !jsonStart.MatchString(rest[:min(len(rest), chatSample)])) {
+		startsValue := wholeFile || hasBracket && jsonStart.MatchString(rest[:min(len(rest), chatSample)])
+		if !startsValue {
 			continue
 		}
+
 		root, last, end, err := readNode(rest, i)
 		if after, _, _ := strings.Cut(rest[end:], "\n"); err == nil && strings.Trim(after, " \t\r,;") != "" {
 			err = fmt.Errorf("%q follows the value", clip(after, 20))
@@ -36,12 +41,17 @@ func fromJSON(text string, lines []string) (words map[int][]string, note string,
 		if err := found.add(root); err != nil {
 			return nil, "", err
 		}
-		for lines[i] = ""; i < last; lines[i] = "" {
+
+		// Empty the lines of the value, and continue after them.
+		lines[i] = ""
+		for i < last {
 			i++
 			at += 1 + len(lines[i])
+			lines[i] = ""
 		}
 		found.values++
 	}
+
 	if found.values > 0 {
 		note = "read as JSON: " + human.Count(found.count, "word", "words")
 	}
@@ -106,51 +116,63 @@ func (w *jsonWords) add(n *node) error {
 // object finds the words of an object, or refuses to guess. A record is an element of an array.
 func (w *jsonWords) object(n *node, record bool) error {
 	var names []string
-	kinds, texts := map[byte][]*node{}, map[string]bool{}
-	numbers, masks := 0, 0
+	byKind := map[byte][]*node{}
+	texts := map[string]bool{} // the distinct strings in the members and their children
+	numericNames, maskedValues := 0, 0
 	for _, c := range n.children {
-		names, kinds[c.kind] = append(names, c.name), append(kinds[c.kind], c)
+		names = append(names, c.name)
+		byKind[c.kind] = append(byKind[c.kind], c)
 		for _, v := range append([]*node{c}, c.children...) {
 			if v.kind == '"' {
 				texts[v.text] = true
 			}
 		}
 		if isNumber(c.name) {
-			numbers++
+			numericNames++
 		}
 		if strings.Contains(c.text, "*") {
-			masks++
+			maskedValues++
 		}
 	}
-	arrays, all := kinds['['], len(names)
-	records := func(c *node) bool { return c.kind == '{' && wordMember(c) != nil }
-	nested := func(c *node) bool {
+
+	arrays := byKind['[']
+	memberCount := len(names)
+	isRecord := func(c *node) bool { return c.kind == '{' && wordMember(c) != nil }
+	hasNoScalar := func(c *node) bool {
 		return !slices.ContainsFunc(c.children, func(v *node) bool { return v.kind != '[' && v.kind != '{' })
 	}
+
 	var members []*node
 	switch word := wordMember(n); {
-	case all == 0:
+	case memberCount == 0:
 		return nil
-	case word != nil && (record || word.kind != '"' || len(arrays) == 0 && all < manyInOne):
+	case word != nil && (record || word.kind != '"' || len(arrays) == 0 && memberCount < manyInOne):
+		// {"words": ["a", "b"]}, or the record {"word": "a", "level": 2}
 		members = []*node{word}
-	case record && len(kinds['"']) == 1 && len(arrays) == 0:
-		members = kinds['"']
-	case record:
-	case numbers == all && len(kinds[0]) == 0, len(kinds['{']) == all && slices.ContainsFunc(n.children, records):
+	case record && len(byKind['"']) == 1 && len(arrays) == 0:
+		// A record with only one string: {"value": "a", "level": 2}
+		members = byKind['"']
+	case record: // ambiguous, and refused below
+	case numericNames == memberCount && len(byKind[0]) == 0, len(byKind['{']) == memberCount && slices.ContainsFunc(n.children, isRecord):
+		// {"1": "a", "2": "b"}, or {"x": {"word": "a"}, "y": {"word": "b"}}
 		members = n.children
 	case len(arrays) > 0 && (len(texts) == 0 || len(texts) >= len(arrays) && len(arrays) <= maxGroups):
+		// {"en": ["a"], "de": ["b"]}
 		members = arrays // words by language or category
-	case len(arrays) == 0 && !slices.ContainsFunc(kinds['{'], nested) && (len(kinds['"']) == 0 || len(texts) < len(kinds['"']) || masks == all):
+	case len(arrays) == 0 && !slices.ContainsFunc(byKind['{'], hasNoScalar) && (len(byKind['"']) == 0 || len(texts) < len(byKind['"']) || maskedValues == memberCount):
+		// {"a": 2, "b": 3}
 		w.from("the names of the fields") // the values are severities, categories or replacements
 		for _, c := range n.children {
 			w.word(c.name, c.line)
 		}
 		return nil
 	}
+
 	if len(members) == 0 || slices.ContainsFunc(members, func(c *node) bool { return allowNames.MatchString(c.name) }) {
 		return fmt.Errorf(`line %d: the list is JSON, but it is not clear which field has the words: %q; name that field "word" or "words", or write one word per line`,
-			n.line+1, clip(strings.Join(names[:min(all, maxReported)], ", "), 200))
+			n.line+1, clip(strings.Join(names[:min(memberCount, maxReported)], ", "), 200))
 	}
+
 	for _, c := range members {
 		if !isNumber(c.name) && c.kind != '{' {
 			w.from(fmt.Sprintf("%q", c.name))

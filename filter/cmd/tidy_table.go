@@ -30,38 +30,48 @@ func (r row) cell(column int) string {
 
 // rowsOf reads the lines as a table. It returns nil if nearly none of them has the separator.
 func (s *draft) rowsOf(separator rune) (rows []row) {
-	lines, with := s.lines, 0
+	lines := s.lines
+	withSeparator := 0
 	for i := 0; i < len(lines); i++ {
 		line := strings.TrimSpace(lines[i])
 		switch {
-		case len(rows) == manyInOne && with < 2:
+		case len(rows) == manyInOne && withSeparator < 2:
 			return nil
 		case line == "" || line[0] == '%' || line[0] == '#' && !strings.HasPrefix(line, "#"+string(separator)):
 			continue
 		case s.exception(i), s.own(i) && !strings.Contains(strings.Trim(line, "|"), string(separator)):
 			continue
 		}
+
 		r := row{i, i, cells(lines[i], separator)}
+		// An open quote means that a cell may continue on the next lines.
 		if strings.Count(line, `"`)%2 == 1 && strings.Contains(line, string(separator)+`"`) {
 			for last := i + 1; last < min(len(lines), i+maxRowLines); last++ {
 				if all := strings.Join(lines[i:last+1], "\n"); quotedCells(all, separator) != nil {
-					r, i = row{i, last, cells(all, separator)}, last
+					r = row{i, last, cells(all, separator)}
+					i = last
 					break
 				}
 			}
 		}
+
 		if strings.Contains(strings.Trim(line, "|"), string(separator)) { // | at the ends is a mark
-			with++
+			withSeparator++
 		}
 		rows = append(rows, r)
 	}
-	if with < min(2, len(rows)) {
+
+	if withSeparator < min(2, len(rows)) {
 		return nil
 	}
 	return rows
 }
 
 // framed reads a table that has a header, or numbers its rows. It keeps the column of the words.
+// It returns a note for the user, or "" if the lines are not such a table. For example:
+//
+//	id,word,category
+//	1,idiot,insult
 func (s *draft) framed() string {
 	lines := s.lines
 	for _, separator := range "\t" + separators + "|" {
@@ -69,7 +79,8 @@ func (s *draft) framed() string {
 		if rows == nil {
 			continue
 		}
-		var empty []row // and the rule of a Markdown table
+
+		var empty []row // rows without text, such as the "---|---" of a Markdown table
 		rows = slices.DeleteFunc(rows, func(r row) bool {
 			blank := len(r.cells) > 1 && strings.Trim(strings.Join(r.cells, ""), "-: ") == ""
 			if blank {
@@ -77,6 +88,7 @@ func (s *draft) framed() string {
 			}
 			return blank
 		})
+
 		header, column := findHeader(rows)
 		if header < 0 {
 			column = afterNumbers(rows)
@@ -84,6 +96,7 @@ func (s *draft) framed() string {
 		if column < 0 {
 			continue
 		}
+
 		note := fmt.Sprintf("read as a table: only column %d is used", column+1)
 		if header >= 0 && column == len(rows[header].cells) {
 			note = `read as a table, but no column has the words: name it "word"`
@@ -93,12 +106,16 @@ func (s *draft) framed() string {
 		if header > 0 {
 			note += ", as is the title above it"
 		}
+
+		// rowsOf has left out the exceptions, but they may be rows too.
 		model := lines[rows[max(header, 0)].first]
 		for i := range lines {
 			if s.exception(i) && !s.phrase(i, separator, model) {
 				lines[i] = asEntry(row{cells: cells(lines[i], separator)}.cell(column))
 			}
 		}
+
+		// Replace each row by its word.
 		for _, r := range empty {
 			lines[r.first] = ""
 		}
@@ -123,11 +140,15 @@ func (s *draft) framed() string {
 // findHeader returns the index of the header and of the column of the words, or -1 for both.
 func findHeader(rows []row) (header, column int) {
 	for i, r := range rows[:min(len(rows), maxTitle)] {
-		below, width := rows[i+1:], len(r.cells)
+		below := rows[i+1:]
+		width := len(r.cells)
 		if width < 2 || width >= manyInOne || slices.ContainsFunc(r.cells, isNumber) {
 			continue
 		}
-		fits, repeated, overNumbers := 0, false, false
+
+		fits := 0            // rows below whose cells fit under this one
+		repeated := false    // a cell occurs again in its column, so it is probably data
+		overNumbers := false // a cell has only numbers below it, so it is probably a name
 		for _, b := range below {
 			if len(b.cells) > 1 && len(b.cells) <= width {
 				fits++
@@ -139,13 +160,15 @@ func findHeader(rows []row) (header, column int) {
 		for c, name := range r.cells {
 			overNumbers = overNumbers || name != "" && len(below) > 1 && !slices.ContainsFunc(below, func(b row) bool { return !isNumber(b.cell(c)) })
 		}
+
 		column = named(r.cells, wordNames)
-		other := named(r.cells, otherNames) >= 0
+		hasOtherName := named(r.cells, otherNames) >= 0
 		switch {
-		case fits*3 < len(below)*2, len(below) == 0 && (i > 0 || column < 0 || !other):
-		case column >= 0 && (other || overNumbers || i == 0 && !repeated && strings.Join(r.cells, "") != r.cells[column]):
+		case fits*3 < len(below)*2: // too few rows fit
+		case len(below) == 0 && (i > 0 || column < 0 || !hasOtherName): // without rows, only a clear header counts
+		case column >= 0 && (hasOtherName || overNumbers || i == 0 && !repeated && strings.Join(r.cells, "") != r.cells[column]):
 			return i, column
-		case i == 0 && !repeated && (overNumbers || other):
+		case i == 0 && !repeated && (overNumbers || hasOtherName):
 			return i, firstText(r, below)
 		}
 	}
@@ -181,10 +204,11 @@ func distinctTexts(rows []row, column int) int {
 // afterNumbers returns 1 if the first column has rising numbers and the second has words, or -1.
 // Listed numbers with a category are not such a table, because categories repeat.
 func afterNumbers(rows []row) int {
-	rising, before := 0, -1
+	rising, previous := 0, -1
 	for _, r := range rows {
-		if n, err := strconv.Atoi(r.cell(0)); err == nil && n > before {
-			rising, before = rising+1, n
+		if n, err := strconv.Atoi(r.cell(0)); err == nil && n > previous {
+			rising++
+			previous = n
 		}
 	}
 	if nearly(rising, len(rows)) && nearly(distinctTexts(rows, 1), len(rows)) {
@@ -204,11 +228,15 @@ func asEntry(cell string) string {
 	if strings.HasPrefix(cell, "#") || strings.HasPrefix(cell, "%") {
 		b.WriteByte('\\')
 	}
-	start, from := len(cell)-len(strings.TrimPrefix(cell, "!")), 0
+
+	start := len(cell) - len(strings.TrimPrefix(cell, "!"))
+	from := 0 // the first byte that is not in b yet
 	for _, m := range innerMarks.FindAllStringIndex(cell, -1) {
 		i := m[0]
-		atEnd := i == start && !strings.HasPrefix(cell[i:], "**") || i == len(cell)-1 && (!strings.HasSuffix(cell, "**") || strings.HasSuffix(cell, `\**`))
-		if m[1] == i+1 && (!atEnd || cell[i] == '\\') {
+		leading := i == start && !strings.HasPrefix(cell[i:], "**")
+		trailing := i == len(cell)-1 && (!strings.HasSuffix(cell, "**") || strings.HasSuffix(cell, `\**`))
+		unescaped := m[1] == i+1
+		if unescaped && (!leading && !trailing || cell[i] == '\\') {
 			b.WriteString(cell[from:i] + `\`)
 			from = i
 		}

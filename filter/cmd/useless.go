@@ -25,22 +25,27 @@ var wideOption = regexp.MustCompile(`[^\PZ ][a-z]+=\S`)
 func (s *set) useless(path string, l *filter.List) {
 	s.idleMarks(path, l)
 	s.unknownAlphabet(path, l)
-	var odd []*filter.Entry
+
+	var rowLike []*filter.Entry
 	numbered, options := 0, 0
 	for i := range l.Entries {
 		e := &l.Entries[i]
-		if !strings.ContainsFunc(e.Word, func(r rune) bool { return !unicode.IsLetter(r) }) || !strings.ContainsFunc(e.Word, unicode.IsLetter) {
+		onlyLetters := !strings.ContainsFunc(e.Word, func(r rune) bool { return !unicode.IsLetter(r) })
+		if onlyLetters || !strings.ContainsFunc(e.Word, unicode.IsLetter) {
 			continue
 		}
+
 		if leftovers.MatchString(strings.Trim(e.Word, plainEnds)) {
-			odd = append(odd, e)
+			rowLike = append(rowLike, e)
 		}
+
 		if wideOption.MatchString(e.Word) {
 			options++
 			if options <= maxReported {
 				s.problem(path, filter.Problem{Line: e.Line, Message: fmt.Sprintf("%q is searched as one phrase; options need a tab before them", clip(e.Word, 40))})
 			}
 		}
+
 		if m := rowNumber.FindStringSubmatch(e.Word); m != nil && m[2] != "" && strings.Contains(m[0], m[2]+" ") {
 			numbered++
 			if numbered <= maxReported {
@@ -48,10 +53,12 @@ func (s *set) useless(path string, l *filter.List) {
 			}
 		}
 	}
-	if len(odd)*2 > len(l.Entries) {
-		s.problem(path, filter.Problem{Line: odd[0].Line, Message: fmt.Sprintf("%d of %d entries look like rows or code, such as %q. Each is searched as one phrase, "+
-			"so the list may find nothing; write one word per line, or call a table's column with the words \"word\"", len(odd), len(l.Entries), clip(odd[0].Word, 40))})
+
+	if len(rowLike)*2 > len(l.Entries) {
+		s.problem(path, filter.Problem{Line: rowLike[0].Line, Message: fmt.Sprintf("%d of %d entries look like rows or code, such as %q. Each is searched as one phrase, "+
+			"so the list may find nothing; write one word per line, or call a table's column with the words \"word\"", len(rowLike), len(l.Entries), clip(rowLike[0].Word, 40))})
 	}
+
 	if len(l.Entries) > 1 && named([]string{l.Entries[0].Word}, wordNames) == 0 {
 		s.problem(path, filter.Problem{Line: l.Entries[0].Line, Message: fmt.Sprintf("%q is read as an entry; if it is a header, remove it", l.Entries[0].Word)})
 	}
@@ -85,11 +92,13 @@ func (s *set) idleMarks(path string, l *filter.List) {
 					"list the longer words as exceptions (!word)", clip(e.Word, 40))})
 			}
 		}
+
 		mark := first
 		if !strings.ContainsRune("！＊｜＃％", mark) {
 			mark = last
 		}
-		if (mark == first && strings.ContainsRune("！＃％", mark) || mark == '＊' || mark == '｜') && strings.ContainsFunc(e.Word, unicode.IsLetter) {
+		looksLikeMark := mark == first && strings.ContainsRune("！＃％", mark) || mark == '＊' || mark == '｜'
+		if looksLikeMark && strings.ContainsFunc(e.Word, unicode.IsLetter) {
 			wide++
 			if wide <= maxReported {
 				s.problem(path, filter.Problem{Line: e.Line, Message: fmt.Sprintf("the full-width %c is searched as a part of %q; if it is meant as a mark, write %c",

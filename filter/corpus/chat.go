@@ -15,7 +15,7 @@ var chatData string
 // chat has the lines of chatData, by section.
 var chat = sync.OnceValue(func() map[string][]string { return sections(chatData) })
 
-// sections returns the lines of a data file, by section.
+// sections returns the lines of a data file, by section. A line such as "[english]" begins one.
 func sections(data string) map[string][]string {
 	sections := map[string][]string{}
 	name := ""
@@ -41,6 +41,7 @@ func fill(dst []byte, r *random, template string) []byte {
 		if !found {
 			return dst
 		}
+
 		name, rest, closed := strings.Cut(after, "}")
 		section := chat()[name]
 		switch {

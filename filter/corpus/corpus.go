@@ -41,6 +41,10 @@ var (
 
 // unpack reads a file of the command gen: lines with a frequency and the words that have
 // it, a line "rare", then such lines for rarer words.
+//
+//	120 house water
+//	rare
+//	0.05 quoin
 func unpack(name string, data []byte) *vocabulary {
 	z, err := gzip.NewReader(bytes.NewReader(data))
 	if err != nil {
@@ -50,8 +54,10 @@ func unpack(name string, data []byte) *vocabulary {
 	if err != nil {
 		panic(fmt.Sprintf("corpus: the built-in %s vocabulary: %v", name, err))
 	}
+
 	v := &vocabulary{}
-	sum, rare := 0.0, false
+	sum := 0.0
+	rare := false
 	for line := range strings.Lines(string(text)) {
 		fields := strings.Fields(line)
 		if fields[0] == "rare" {
@@ -62,6 +68,7 @@ func unpack(name string, data []byte) *vocabulary {
 			v.rare = append(v.rare, fields[1:]...)
 			continue
 		}
+
 		count, err := strconv.ParseFloat(fields[0], 64)
 		if err != nil {
 			panic(fmt.Sprintf("corpus: the built-in %s vocabulary: %v", name, err))

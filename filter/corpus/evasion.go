@@ -119,11 +119,13 @@ func repeated(word string, seed uint64) (string, bool) {
 	if letters < shortWord {
 		low = 3
 	}
+
 	var b strings.Builder
 	for rest := word; rest != ""; {
 		c, size := utf8.DecodeRuneInString(rest)
 		run := len(rest) - len(strings.TrimLeft(rest, rest[:size]))
 		b.WriteString(rest[:run])
+
 		// The filter counts a run of equal letters as a whole: oo becomes at least ooo.
 		if n := run / size; unicode.IsLetter(c) && r.chance(0.8) {
 			b.WriteString(strings.Repeat(rest[:size], max(r.between(low, 4)-n, 1)))
@@ -140,6 +142,8 @@ func mixture(word string, seed uint64) (string, bool) {
 	between := []func(string, uint64) (string, bool){
 		inserted([]string{"\u200b", "\u2060"}, 1, 1), inserted(symbols, 1, 1), inserted([]string{"\ufe0f", "\u0301"}, 1, 1),
 	}
+
+	// Use the first style that changes the word, starting from a random one.
 	first := r.below(len(styles))
 	for i := range styles {
 		if w, ok := styles[(first+i)%len(styles)](word, seed); ok {

@@ -72,6 +72,7 @@ func mixCase(word string, seed uint64) (string, bool) {
 	if w := strings.ToUpper(word); r.chance(0.3) && w != word {
 		return w, true
 	}
+
 	changed := false
 	w, _ := mapped(word, func(c rune) rune {
 		other := unicode.ToUpper(c)
@@ -114,6 +115,7 @@ func leet(word string, seed uint64) (string, bool) {
 			letters++
 		}
 	}
+
 	w, _ := mapped(word, func(c rune) rune {
 		to := leetspeak()[unicode.ToLower(c)]
 		if len(to) == 0 || changed+1 >= letters || changed > 0 && !r.chance(0.7) {

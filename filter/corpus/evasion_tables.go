@@ -6,8 +6,8 @@ import (
 	"unicode/utf8"
 )
 
-// pairs reads a table: each character is followed by its replacements, separated by
-// spaces.
+// pairs reads a table such as "a4@ e3". In each field, the first character is followed by its
+// replacements.
 func pairs(tables ...string) func() map[rune][]rune {
 	return sync.OnceValue(func() map[rune][]rune {
 		m := map[rune][]rune{}

@@ -115,21 +115,26 @@ func Guard(f *filter.Filter, entries []filter.Entry) Findings {
 			kinds[scripts.kindOf(e)]++
 		}
 	}
+
 	found := Findings{Gaps: gapsOf(kinds)}
 	for n, l := range languages {
-		t := LanguageResult{Tally: NewTally(f), Language: l.name}
+		result := LanguageResult{Tally: NewTally(f), Language: l.name}
 		for _, message := range l.messages() {
-			t.Add(message)
+			result.Add(message)
 		}
-		t.Relevant, t.Blamed = t.Hits > 0, t.Percent()
+
+		result.Relevant = result.Hits > 0
 		for k := range kinds {
-			t.Relevant = t.Relevant || l.covers(k)
+			result.Relevant = result.Relevant || l.covers(k)
 		}
-		if n > 0 {
-			t.Blamed = l.blame(t.Tally, entries)
+
+		isCanary := n == 0
+		result.Blamed = result.Percent()
+		if !isCanary {
+			result.Blamed = l.blame(result.Tally, entries)
 		}
-		if n == 0 || t.Relevant {
-			found.Languages = append(found.Languages, t)
+		if isCanary || result.Relevant {
+			found.Languages = append(found.Languages, result)
 		}
 	}
 	return found
@@ -139,7 +144,8 @@ func Guard(f *filter.Filter, entries []filter.Entry) Findings {
 // the worst of those that have no language and may be Chinese or English.
 func (l language) blame(t *Tally, entries []filter.Entry) float64 {
 	var scripts scriptFinder
-	blamed, excused := map[uint32]bool{}, false
+	blamed := map[uint32]bool{}
+	excused := false
 	for _, h := range t.Entries() {
 		switch k := scripts.kindOf(&entries[h.Entry]); {
 		case k.tag != "" && !slices.Contains(l.tags, k.tag):
@@ -149,6 +155,7 @@ func (l language) blame(t *Tally, entries []filter.Entry) float64 {
 			blamed[h.Entry] = true
 		}
 	}
+
 	hits := 0
 	for _, message := range l.messages() {
 		if slices.ContainsFunc(t.filter.Scan(nil, message), func(m filter.Span) bool { return blamed[m.Entry] }) {
@@ -169,6 +176,7 @@ func gapsOf(kinds map[kind]int) Gaps {
 			counts[Gap{Language: k.tag}] += n
 		}
 	}
+
 	gaps := Gaps{}
 	for g, n := range counts {
 		g.Entries = n
@@ -194,6 +202,7 @@ func (s *scriptFinder) kindOf(e *filter.Entry) (k kind) {
 	if k.tag == "und" || k.tag == "mul" { // undetermined, several
 		k.tag = ""
 	}
+
 	for _, r := range e.Word {
 		switch script := s.of(r); script {
 		case "", "Common", "Inherited":
@@ -218,6 +227,7 @@ func (s *scriptFinder) of(r rune) string {
 	case *s == nil:
 		*s = scriptFinder{}
 	}
+
 	if script, ok := (*s)[r]; ok {
 		return script
 	}

@@ -58,14 +58,16 @@ func Canary() [][]byte {
 func message(r *random) []byte {
 	want := length(r)
 	dst := make([]byte, 0, want+24)
-	x := r.float()
-	templates, run := "chinese", chineseRun
+
+	draw := r.float()
+	templates, appendWords := "chinese", chineseRun
 	switch {
-	case x >= 0.85:
-		templates, run = "mixed", mixedRun
-	case x >= 0.65:
-		templates, run = "english", englishRun
+	case draw >= 0.85:
+		templates, appendWords = "mixed", mixedRun
+	case draw >= 0.65:
+		templates, appendWords = "english", englishRun
 	}
+
 	if r.chance(0.3) {
 		dst = fill(dst, r, pick(r, chat()[templates]))
 		if len(dst) < want {
@@ -73,7 +75,7 @@ func message(r *random) []byte {
 		}
 	}
 	if len(dst) < want {
-		dst = run(dst, r, want)
+		dst = appendWords(dst, r, want)
 	}
 	return truncate(dst)
 }
@@ -112,11 +114,12 @@ func boundary(message []byte, at int) int {
 // plant inserts a word between two characters of a message. A Latin word gets spaces
 // around it, so that it is a separate word.
 func plant(r *random, message []byte, word string) []byte {
-	room := maxMessage - len(word) - 2
-	at := boundary(message, min(r.below(len(message)+1), room))
-	if len(message) > room {
+	maxKept := maxMessage - len(word) - 2
+	at := boundary(message, min(r.below(len(message)+1), maxKept))
+	if len(message) > maxKept {
 		message = message[:at]
 	}
+
 	planted := make([]byte, 0, len(message)+len(word)+2)
 	planted = append(planted, message[:at]...)
 	if word[0] < utf8.RuneSelf {
@@ -145,6 +148,7 @@ func chineseRun(dst []byte, r *random, want int) []byte {
 			dst = append(dst, pick(r, chat()["laugh"])...)
 		}
 	}
+
 	if r.chance(0.15) {
 		dst = append(dst, pick(r, chat()["emoji"])...)
 	}
@@ -157,17 +161,21 @@ func englishRun(dst []byte, r *random, want int) []byte {
 		if n := len(dst); n > 0 && dst[n-1] != ' ' {
 			dst = append(dst, ' ')
 		}
+
 		at := len(dst)
 		dst = append(dst, en.draw(r)...)
+		// Sometimes capitalise the first word, and the word "i".
 		if c := dst[at]; c >= 'a' && c <= 'z' && (first && r.chance(0.4) || string(dst[at:]) == "i" && r.chance(0.5)) {
 			dst[at] -= 'a' - 'A'
 		}
+
 		if x := r.float(); x < 0.06 {
 			dst = append(dst, ',')
 		} else if x < 0.08 {
 			dst = append(dst, pick(r, chat()["mark"])...)
 		}
 	}
+
 	if r.chance(0.12) {
 		dst = append(append(dst, ' '), pick(r, chat()["slang"])...)
 	}

@@ -56,12 +56,15 @@ func (t *Tally) Add(message []byte) {
 	if verdict.Action == filter.Pass {
 		return
 	}
+
 	t.Hits++
 	t.Verdicts[verdict.Action]++
 	t.spans = t.filter.Scan(t.spans[:0], message)
 	if len(t.spans) == 0 { // by sound
 		t.spans = append(t.spans, filter.Span{Entry: verdict.Entry})
 	}
+
+	// Count the message once for each entry that it matches.
 	slices.SortStableFunc(t.spans, func(a, b filter.Span) int { return cmp.Compare(a.Entry, b.Entry) })
 	for rest := t.spans; len(rest) > 0; {
 		n := 1
@@ -82,11 +85,13 @@ func (t *Tally) count(message []byte, spans []filter.Span) {
 		t.byEntry[m.Entry] = h
 	}
 	h.Hits++
+
 	word := t.filter.Entry(m.Entry).Word
 	folded := !slices.ContainsFunc(spans, func(m filter.Span) bool { return sameSpelling(string(message[m.Start:m.End]), word) })
 	if folded {
 		h.Folded++
 	}
+
 	if folded && h.Folded == 1 { // another spelling is the likeliest false hit, so one is always shown
 		h.Examples = h.Examples[:min(len(h.Examples), maxExamples-1)]
 	}
@@ -103,16 +108,17 @@ func sameSpelling(a, b string) bool {
 }
 
 func excerpt(message []byte, m filter.Span) Example {
-	from, truncate := int(m.Start), ""
+	from, ellipsis := int(m.Start), ""
 	for range maxContext {
 		_, size := utf8.DecodeLastRune(message[:from])
 		from -= size
 	}
 	if from > 0 {
-		truncate = "…"
+		ellipsis = "…"
 	}
+
 	match := clip(message[m.Start:m.End], maxMatch)
-	return Example{Text: truncate + string(message[from:m.Start]) + match + clip(message[m.End:], maxContext), Match: match}
+	return Example{Text: ellipsis + string(message[from:m.Start]) + match + clip(message[m.End:], maxContext), Match: match}
 }
 
 // clip returns the first characters of a text.

@@ -35,6 +35,7 @@ func Words(n int) []string {
 		default:
 			w = hanWord(r, zh)
 		}
+
 		if c := utf8.RuneCountInString(w); c < minWord || c > maxWord || seen[w] {
 			continue
 		}
@@ -55,6 +56,7 @@ func everyday(n int) map[string]bool {
 	for _, w := range en {
 		set[w] = true
 	}
+
 	for i := range chatData {
 		end := i
 		for range 4 {
@@ -144,10 +146,12 @@ func mixedWord(r *random, zh, en *vocabulary) string {
 
 // digits returns a number with low to high digits, or "" for 0.
 func digits(r *random, low, high int) string {
-	n, limit := r.between(low, high), 1
+	n := r.between(low, high)
 	if n == 0 {
 		return ""
 	}
+
+	limit := 1
 	for range n {
 		limit *= 10
 	}

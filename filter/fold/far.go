@@ -36,6 +36,7 @@ func bucket(r rune) uint16 { return firstBucket + uint16(r%buckets) }
 // setFar sets the class of a rune while the tables are loaded.
 func setFar(r rune, class uint16) {
 	p := &farPage[(r-firstFar)>>8]
+	// A page whose characters were all treated alike now needs a table of its own.
 	if *p < 2 {
 		var page [256]uint16
 		if *p == pageSelf {

@@ -9,25 +9,26 @@ var leetGroups = [leetClasses]string{"o0", "il1|!", "e3", "a4@", "s5$", "t7", "b
 // for a letter, or O, I or l for a digit. l for i, and a capital I for l, are look-alikes
 // and not leetspeak.
 func StandsFor(r, p rune) (ok, leet bool) {
-	c := Coarse(r)
-	if c == 0 || c != Coarse(p) {
+	class := Coarse(r)
+	if class == 0 || class != Coarse(p) {
 		return false, false
 	}
-	f := Fine(r)
-	if f == p && f != 0 {
+
+	folded := Fine(r)
+	if folded == p && folded != 0 {
 		return true, false
 	}
-	if c > leetClasses {
+	if class > leetClasses {
 		return false, false
 	}
+
 	switch {
-	case f == 'l' && p == 'i', f == 'i' && p == 'l' && drawnAsI(r):
+	case folded == 'l' && p == 'i', folded == 'i' && p == 'l' && drawnAsI(r):
 		return true, false
-	case f >= '0' && f <= '9':
-		return p >= 'a', p >= 'a'
-	case f == 0: // a symbol
-		return p >= 'a', p >= 'a'
-	case p == '0', p == '1' && (f == 'l' || drawnAsI(r)):
+	case folded >= '0' && folded <= '9', folded == 0: // a digit or a symbol
+		isLetter := p >= 'a'
+		return isLetter, isLetter
+	case p == '0', p == '1' && (folded == 'l' || drawnAsI(r)):
 		return true, true
 	default:
 		return false, false

@@ -9,14 +9,18 @@ var packed string
 // they have a tenth of the size.
 func init() { load(&reader{s: packed}) }
 
+// load reads the sections in the order in which gen/encode.go writes them.
 func load(in *reader) {
+	// Each canonical rune of the basic plane gets the next class.
 	class := uint16(leetClasses)
 	for run := range in.runs {
 		for r := run.from; r < run.to; r++ {
 			class++
-			BMP[r], canon[class] = class, uint16(r)
+			BMP[r] = class
+			canon[class] = uint16(r)
 		}
 	}
+
 	for run := range in.runs {
 		loadFar(run)
 	}
@@ -24,10 +28,13 @@ func load(in *reader) {
 	for p := range in.pairs {
 		loadFold(p)
 	}
+
+	// A leetspeak symbol has the class of its ASCII form.
 	for p := range in.pairs {
 		BMP[p.r] = BMP[p.to]
 		symbols = append(symbols, p)
 	}
+
 	for run := range in.runs {
 		capitalI = append(capitalI, run)
 	}
@@ -76,11 +83,13 @@ func loadFold(p pair) {
 	}
 }
 
+// loadKinds reads ranges of runes. Each is one number: its length, and its kind in the low three bits.
 func loadKinds(in *reader) {
 	at := 0
 	for range in.uint() {
 		v := in.uint()
-		k, end := Kind(v&7), at+v>>3
+		k := Kind(v & 7)
+		end := at + v>>3
 		for r := at; r < min(end, len(bmpKind)); r++ {
 			bmpKind[r] = k
 		}

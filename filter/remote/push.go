@@ -21,13 +21,16 @@ const (
 // Send streams a bundle to core. It fills in the digest and size of put's stage.
 func Send(ctx context.Context, core rpc.OperatorClient, put *rpc.PutFilter, data []byte) (*rpc.ControlResult, error) {
 	digest := sha256.Sum256(data)
-	put.Stage.Digest, put.Stage.Size = digest[:], uint32(len(data))
+	put.Stage.Digest = digest[:]
+	put.Stage.Size = uint32(len(data))
+
 	ctx, cancel := context.WithTimeout(ctx, pushTime)
 	defer cancel()
 	stream, err := core.PushFilter(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	err = stream.Send(&rpc.PushFilterRequest{Frame: &rpc.PushFilterRequest_Put{Put: put}})
 	for piece := range slices.Chunk(data, pushPiece) {
 		if err == nil {
@@ -47,6 +50,7 @@ func Concerned(state *rpc.ControlState, put *rpc.PutFilter) (views []RolloutStat
 	for _, s := range set.GetStages() {
 		known = known || s.GetVersion() > put.GetStage().GetVersion() || proto.Equal(s, put.GetStage())
 	}
+
 	for _, e := range state.GetEdges() {
 		regions := put.GetStage().GetRegions()
 		if e.GetDraining() || len(regions) > 0 && !slices.Contains(regions, e.GetRegion()) {
@@ -61,9 +65,10 @@ func Concerned(state *rpc.ControlState, put *rpc.PutFilter) (views []RolloutStat
 // before the push may accept it this time, so an old refusal is no response.
 func Pending(now, before []RolloutStatus) (n int) {
 	for _, v := range now {
-		if v.State == waiting || v.State == Refused && slices.ContainsFunc(before, func(b RolloutStatus) bool {
-			return b.Edge == v.Edge && b.Region == v.Region && b.Refused == v.Refused && b.Problem == v.Problem
-		}) {
+		sameRefusal := func(old RolloutStatus) bool {
+			return old.Edge == v.Edge && old.Region == v.Region && old.Refused == v.Refused && old.Problem == v.Problem
+		}
+		if v.State == waiting || v.State == Refused && slices.ContainsFunc(before, sameRefusal) {
 			n++
 		}
 	}

@@ -35,7 +35,12 @@ func Sets(state *rpc.ControlState) []FilterSet {
 		v := FilterSet{Name: f.GetName(), Rooms: f.GetRooms(), Stages: []FilterStage{}}
 		for _, s := range f.GetStages() {
 			v.Stages = append(v.Stages, FilterStage{
-				s.GetVersion(), s.GetMode(), append([]string{}, s.GetRegions()...), s.GetSize(), hex.EncodeToString(s.GetDigest()), s.GetAcceptHits(),
+				Version:    s.GetVersion(),
+				Mode:       s.GetMode(),
+				Regions:    append([]string{}, s.GetRegions()...),
+				Bytes:      s.GetSize(),
+				SHA256:     hex.EncodeToString(s.GetDigest()),
+				AcceptHits: s.GetAcceptHits(),
 			})
 		}
 		views = append(views, v)
@@ -83,10 +88,15 @@ func rolloutStatusOf(e *rpc.Edge, name string, set *rpc.FilterSet) RolloutStatus
 	v := RolloutStatus{Edge: e.GetName(), Region: e.GetRegion(), Draining: e.GetDraining(), Set: name, State: waiting}
 	for _, r := range e.GetFilters() {
 		if r.GetName() == name {
-			v.Version, v.Refused, v.Mode, v.Engine = r.GetVersion(), r.GetRefused(), r.GetMode(), r.GetEngine()
-			v.Words, v.Problem = r.GetWords(), r.GetProblem()
+			v.Version = r.GetVersion()
+			v.Refused = r.GetRefused()
+			v.Mode = r.GetMode()
+			v.Engine = r.GetEngine()
+			v.Words = r.GetWords()
+			v.Problem = r.GetProblem()
 		}
 	}
+
 	stage := rpc.StageFor(set.GetStages(), e.GetRegion())
 	v.Wanted = stage.GetVersion()
 	switch {
@@ -114,12 +124,14 @@ func RolloutStatuses(state *rpc.ControlState, only string) []RolloutStatus {
 		for _, r := range e.GetFilters() {
 			names[r.GetName()] = true
 		}
+
 		for name := range names {
 			if only == "" || name == only {
 				views = append(views, rolloutStatusOf(e, name, SetOf(state, name)))
 			}
 		}
 	}
+
 	slices.SortFunc(views, func(a, b RolloutStatus) int {
 		return cmp.Or(strings.Compare(a.Edge, b.Edge), strings.Compare(a.Region, b.Region), strings.Compare(a.Set, b.Set))
 	})

@@ -25,10 +25,12 @@ const (
 	cheer                   // what a crowd types together: "GG", "FeelsGoodMan Clap"
 )
 
+// brevityOf classifies a text by its distinct words, so "gg gg gg" is as short as "gg".
 func brevityOf(text []byte, s *shape) brevity {
 	var hashes [maxCheer + 1]uint64
 	known := hashes[:0]
-	letters, weight, words, limit := 0, 0, 0, maxEmote
+	var letters, weight, words int
+	limit := maxEmote
 	for rest := text; len(rest) > 0; {
 		var w cheerWord
 		rest = w.read(rest)
@@ -36,10 +38,12 @@ func brevityOf(text []byte, s *shape) brevity {
 			continue
 		}
 		known = append(known, w.hash)
+
 		if len(known) > 1 || w.ideographs {
 			limit = maxCheer
 		}
-		letters, weight = letters+w.letters, weight+w.weight()
+		letters += w.letters
+		weight += w.weight()
 		if weight > limit || letters > maxEmote {
 			return sentence
 		}
@@ -47,6 +51,7 @@ func brevityOf(text []byte, s *shape) brevity {
 			words++
 		}
 	}
+
 	switch {
 	case s.mayLink && nextLink(text, 0, nil).found():
 		return sentence
@@ -68,7 +73,8 @@ type cheerWord struct {
 func (w *cheerWord) read(text []byte) []byte {
 	t := classes()
 	var buffer [128]rune
-	word, previous := buffer[:0], classSpace
+	word := buffer[:0]
+	previous := classSpace
 	for len(text) > 0 {
 		r, size := utf8.DecodeRune(text)
 		text = text[size:]
@@ -79,16 +85,22 @@ func (w *cheerWord) read(text []byte) []byte {
 			}
 			break
 		}
+
 		w.alphabetic = w.alphabetic || c == classLetter || c == classCapital
 		w.ideographs = w.ideographs || c == classIdeograph
 		w.camelCase = w.camelCase || c == classCapital && previous == classLetter
-		previous, r = c, fold.Fine(r)
+		previous = c
+
+		// Equal neighbours count once.
+		r = fold.Fine(r)
 		if len(word) == 0 || word[len(word)-1] != r && len(word) < cap(word) {
 			word = append(word, r)
 		}
 	}
+
 	for _, r := range word[:period(word)] {
-		w.hash, w.letters = mix(w.hash, uint64(r)), w.letters+1
+		w.hash = mix(w.hash, uint64(r))
+		w.letters++
 		if r >= firstWide && t.of(r) == classIdeograph {
 			w.letters++
 		}

@@ -33,7 +33,8 @@ type Guard struct {
 // NewGuard returns a Guard that has seen nothing.
 func NewGuard() *Guard {
 	g := &Guard{seed: maphash.MakeSeed()}
-	g.keys.buckets, g.counts.buckets = make([]bucket, keyBuckets), make([]bucket, countBuckets)
+	g.keys.buckets = make([]bucket, keyBuckets)
+	g.counts.buckets = make([]bucket, countBuckets)
 	return g
 }
 
@@ -43,30 +44,37 @@ func (g *Guard) Check(r *Rules, m Message, now time.Time) Hit {
 	if r == nil || len(r.list) == 0 || len(m.Text) == 0 {
 		return Hit{}
 	}
+
 	var s shape
 	s.measure(m.Text)
 	if !r.CountsRepeats() {
 		return r.evaluate(m.Text, &s, 0)
 	}
+
 	ms := now.UnixMilli()
-	text, own := g.identify(m.Room, m.User, s.fingerprint)
-	key := mix(own, maphash.Bytes(g.seed, m.Key))
+	textHash, userTextHash := g.identify(m.Room, m.User, s.fingerprint)
+	key := mix(userTextHash, maphash.Bytes(g.seed, m.Key))
 	g.keys.prefetch(key, keyMS)
-	g.prefetch(r, text, own)
-	first, lock := g.keys.lock(key, ms, keyMS)
-	if first.count[checked] == 0 || len(m.Key) == 0 {
+	g.prefetch(r, textHash, userTextHash)
+
+	// The entry of the key keeps the verdict of the first attempt for its retries.
+	attempt, lock := g.keys.lock(key, ms, keyMS)
+	if attempt.count[checked] == 0 || len(m.Key) == 0 {
 		n := uint16(1)
 		if m.TooSoon {
 			n = 0
 		}
-		first.count[checked], first.count[verdict] = n, g.count(r, text, own, checked, n, ms)
+		attempt.count[verdict] = g.count(r, textHash, userTextHash, checked, n, ms)
+		attempt.count[checked] = n
 	}
+
 	// An edge may learn of raid mode only when core refuses the first attempt, so a retry may be new to this rule.
-	if r.raidCrowd != nil && first.count[verdict]&compared == 0 {
-		first.count[verdict] |= compared | g.countSimilar(r.raidCrowd, &m, &s, ms)
+	if r.raidCrowd != nil && attempt.count[verdict]&compared == 0 {
+		attempt.count[verdict] |= compared | g.countSimilar(r.raidCrowd, &m, &s, ms)
 	}
-	repeated := first.count[verdict] &^ compared
+	repeated := attempt.count[verdict] &^ compared
 	lock.Unlock()
+
 	return r.evaluate(m.Text, &s, repeated)
 }
 
@@ -75,11 +83,12 @@ func (g *Guard) Saw(r *Rules, room, user string, text []byte, now time.Time) {
 	if !r.CountsRepeats() || len(text) == 0 {
 		return
 	}
+
 	var s shape
 	s.measure(text)
-	id, own := g.identify(room, user, s.fingerprint)
-	g.prefetch(r, id, own)
-	g.count(r, id, own, seen, 1, now.UnixMilli())
+	textHash, userTextHash := g.identify(room, user, s.fingerprint)
+	g.prefetch(r, textHash, userTextHash)
+	g.count(r, textHash, userTextHash, seen, 1, now.UnixMilli())
 	if r.raidCrowd != nil {
 		g.remember(&Message{Room: room, User: user, Text: text}, &s, now.UnixMilli(), 0, 0)
 	}
@@ -102,6 +111,7 @@ func (g *Guard) remember(m *Message, s *shape, ms, windowMS int64, limit int) (o
 	if brevityOf(m.Text, s) == cheer {
 		return 0
 	}
+
 	t := recentText{room: maphash.String(g.seed, m.Room), user: maphash.String(g.seed, m.User), fingerprint: s.fingerprint, ms: ms}
 	t.sketch.read(m.Text)
 	return g.recent[t.room%recentLists].add(&t, windowMS, limit)
@@ -131,6 +141,7 @@ func (g *Guard) count(r *Rules, text, own uint64, side int, times uint16, ms int
 		hasOthers   bool
 	}
 	var windows [4]window
+
 	for i := 0; i < len(r.list) && r.list[i].kind <= crowd; i++ {
 		u := &r.list[i]
 		n := 0
@@ -139,12 +150,17 @@ func (g *Guard) count(r *Rules, text, own uint64, side int, times uint16, ms int
 		}
 		w := &windows[n]
 		if w.ms == 0 {
-			w.ms, w.own = u.windowMS, g.counts.add(own, ms, u.windowMS, side, times)
+			w.ms = u.windowMS
+			w.own = g.counts.add(own, ms, u.windowMS, side, times)
 		}
+
 		before := w.own.larger()
 		if u.kind == crowd {
 			if !w.hasOthers {
-				w.hasOthers, w.others = true, g.counts.add(text, ms, u.windowMS, side, times-min(w.own[side], times))
+				// The rule counts users, so only a user's first copy is added.
+				newUsers := times - min(w.own[side], times)
+				w.others = g.counts.add(text, ms, u.windowMS, side, newUsers)
+				w.hasOthers = true
 			}
 			before = w.others.larger() - min(before, 1) // without this user
 		}
@@ -161,17 +177,23 @@ func (g *Guard) Strike(r *Rules, m Message, now time.Time) (mute time.Duration) 
 	if r == nil || len(r.list) == 0 || r.list[len(r.list)-1].kind != hits {
 		return 0
 	}
+
 	ms := now.UnixMilli()
 	_, user := g.identify(m.Room, m.User, uint64(hits))
 	key := mix(mix(user, maphash.Bytes(g.seed, m.Text)), maphash.Bytes(g.seed, m.Key))
-	if len(m.Key) > 0 && g.keys.add(key, ms, keyMS, checked, 1)[checked] > 0 {
-		return 0
+	if len(m.Key) > 0 {
+		earlier := g.keys.add(key, ms, keyMS, checked, 1)
+		if earlier[checked] > 0 {
+			return 0
+		}
 	}
+
 	for i := range r.list {
 		u := &r.list[i]
 		if u.kind != hits {
 			continue
 		}
+
 		e, lock := g.counts.lock(mix(mix(user, uint64(u.limit)), uint64(u.bit)), ms, u.windowMS)
 		if int(e.count[checked]) == u.limit {
 			mute = max(mute, time.Duration(u.muteMS)*time.Millisecond)

@@ -52,6 +52,7 @@ func plain(text []byte, at int) (byte, int) {
 	if at >= len(text) {
 		return ' ', 0
 	}
+
 	r, size := rune(text[at]), 1
 	if r >= utf8.RuneSelf {
 		r, size = utf8.DecodeRune(text[at:])
@@ -72,6 +73,7 @@ func plain(text []byte, at int) (byte, int) {
 			return ' ', size
 		}
 	}
+
 	if r >= 'A' && r <= 'Z' {
 		r += 'a' - 'A'
 	}
@@ -82,22 +84,25 @@ func inLabel(c byte) bool {
 	return c >= 'a' && c <= 'z' || c >= '0' && c <= '9' || c == '-' || c == '_' || c == foreign
 }
 
-// nextLink returns the first link from an offset on.
+// nextLink returns the first link from an offset on, such as "https://example.org/a" or "example.com".
 func nextLink(text []byte, at int, allow []string) link {
-	var room [128]byte
+	var buffer [128]byte
 	for at < len(text) {
 		start := at
 		if c, size := plain(text, at); !inLabel(c) {
 			at += size
 			continue
 		}
-		host, end := readHost(room[:0], text, at)
+
+		host, end := readHost(buffer[:0], text, at)
 		after, scheme := skipSlashes(text, end)
 		if scheme {
-			host, end = readHost(room[:0], text, after)
+			host, end = readHost(buffer[:0], text, after)
 		}
+
 		next, _ := plain(text, end)
-		if scheme && (len(host) > 0 || next == ideograph || next == '[' || next == '%') || !scheme && isHost(host, next == '/') {
+		hasHost := len(host) > 0 || next == ideograph || next == '[' || next == '%'
+		if scheme && hasHost || !scheme && isHost(host, next == '/') {
 			end, honest := readRest(text, end, scheme)
 			return link{start, end, honest && allows(allow, host)}
 		}
@@ -108,7 +113,8 @@ func nextLink(text []byte, at int, allow []string) link {
 
 // readHost appends the labels at an offset with the dots between them, and returns where they end.
 func readHost(host, text []byte, at int) ([]byte, int) {
-	end, dot := at, false
+	end := at
+	dot := false // a dot was read; it belongs to the host only if a label follows
 	for {
 		c, size := plain(text, at)
 		at += size
@@ -119,9 +125,12 @@ func readHost(host, text []byte, at int) ([]byte, int) {
 		case !inLabel(c):
 			return bytes.TrimRight(host, "-_"), end
 		case dot:
-			host, end, dot = append(host, '.', c), at, false
+			host = append(host, '.', c)
+			end = at
+			dot = false
 		default:
-			host, end = append(host, c), at
+			host = append(host, c)
+			end = at
 		}
 	}
 }
@@ -145,7 +154,8 @@ func skipSlashes(text []byte, at int) (int, bool) {
 // another host, as for example.com@evil.io.
 func readRest(text []byte, at int, scheme bool) (end int, honest bool) {
 	end, honest = at, true
-	word, path := at, false // word: where the last run of letters begins
+	wordStart := at // where the last run of letters begins
+	inPath := false
 	for {
 		c, size := plain(text, at)
 		switch {
@@ -153,26 +163,29 @@ func readRest(text []byte, at int, scheme bool) (end int, honest bool) {
 		case c <= ' ' || c == '"' || c == '<' || c == '>':
 			return end, honest
 		case c == ideograph:
-			return end, honest && (path || !scheme || !hostGoesOn(text, at))
-		case c == ':' && word < at:
+			return end, honest && (inPath || !scheme || !hostGoesOn(text, at))
+		case c == ':' && wordStart < at:
+			// The letters before "://" are the scheme of the next link.
 			if _, another := skipSlashes(text, at); another {
-				return min(end, word), honest
+				return min(end, wordStart), honest
 			}
-		case !path && (c == '@' || c == '%'):
+		case !inPath && (c == '@' || c == '%'):
 			honest = false
 		case c == '/' || c == '?' || c == '#':
-			path = true
-		case !path && !scheme && honest && c != ':' && (c < '0' || c > '9'):
+			inPath = true
+		case !inPath && !scheme && honest && c != ':' && (c < '0' || c > '9'):
+			// Without a scheme, only a port or a path continues the link.
 			return end, honest
 		}
+
 		at += size
-		if path || !honest || inLabel(c) {
+		if inPath || !honest || inLabel(c) {
 			end = at
 		}
 		if c < 'a' || c > 'z' {
-			word = at
+			wordStart = at
 		}
-		if !path && honest && c == ',' { // a list of links
+		if !inPath && honest && c == ',' { // a list of links
 			return end, !hostGoesOn(text, at)
 		}
 	}
@@ -190,7 +203,8 @@ func hostGoesOn(text []byte, at int) bool {
 		case text[at] != c: // a full stop of Chinese ends a sentence
 			c = 0
 		}
-		last, at = c, at+size
+		last = c
+		at += size
 	}
 }
 
@@ -200,7 +214,10 @@ func isHost(host []byte, hasPath bool) bool {
 	if !dotted {
 		return false
 	}
-	labels, numbers, label := 1, 0, first
+
+	labels := 1
+	numbers := 0 // labels before the last one that may be part of an IPv4 address
+	label := first
 	for more := true; more; labels++ {
 		if isOctet(label) {
 			numbers++
@@ -210,14 +227,18 @@ func isHost(host []byte, hasPath bool) bool {
 			return true
 		}
 	}
+
 	country := len(label) == 2 && label[0] >= 'a' && label[0] <= 'z' && label[1] >= 'a' && label[1] <= 'z'
-	return hasPath && country || labels > 2 && string(first) == "www" || labels == 4 && numbers == 3 && isOctet(label)
+	startsWithWWW := labels > 2 && string(first) == "www"
+	isIPv4 := labels == 4 && numbers == 3 && isOctet(label)
+	return hasPath && country || startsWithWWW || isIPv4
 }
 
 func isOctet(label []byte) bool {
 	return len(bytes.Trim(label, "0123456789")) == 0 && (len(label) < 3 || len(label) == 3 && string(label) <= "255")
 }
 
+// allows reports whether a host is one of the allowed names, or a subdomain of one.
 func allows(allow []string, host []byte) bool {
 	for _, name := range allow {
 		if n := len(host) - len(name); n >= 0 && string(host[n:]) == name && (n == 0 || host[n-1] == '.') {

@@ -19,12 +19,14 @@ func (r *Rules) Mask(text []byte, hit Hit) []byte {
 	if hit.Action == filter.Mask && (hit.Rule == protocol.RuleRepeats || hit.Rule == protocol.RuleCrowd) {
 		return appendStars(nil, text)
 	}
+
 	var s shape
 	s.measure(text)
 	var limits [len(kinds)]int
 	for k := range limits {
 		limits[k] = math.MaxInt
 	}
+
 	for i := range r.list {
 		switch u := &r.list[i]; {
 		case u.action != filter.Mask:
@@ -34,6 +36,7 @@ func (r *Rules) Mask(text []byte, hit Hit) []byte {
 			limits[u.kind] = min(limits[u.kind], u.limit)
 		}
 	}
+
 	text = trimExcess(text, &limits)
 	if len(bytes.TrimSpace(text)) == 0 {
 		return []byte("*")
@@ -50,7 +53,9 @@ func starLinks(text []byte, allow []string) []byte {
 	at := 0
 	for l := nextLink(text, 0, allow); l.found(); l = nextLink(text, l.end, allow) {
 		if !l.allowed {
-			out, at = appendStars(append(out, text[at:l.start]...), text[l.start:l.end]), l.end
+			out = append(out, text[at:l.start]...)
+			out = appendStars(out, text[l.start:l.end])
+			at = l.end
 		}
 	}
 	return append(out, text[at:]...)
@@ -62,15 +67,19 @@ func trimExcess(text []byte, limits *[len(kinds)]int) []byte {
 	out := make([]byte, 0, len(text))
 	var s shape
 	dropped := false // the last character that takes space was left out
-	sign := 0        // where that character begins in out
+	lastStart := 0   // where that character begins in out
 	for len(text) > 0 {
 		r, size := utf8.DecodeRune(text)
-		char, c, before := text[:size], t.of(r), s
+		char := text[:size]
+		c := t.of(r)
+		before := s
 		text = text[size:]
 		s.add(r, c)
+
 		switch {
 		case c == classHidden || c == classMark:
-			if !dropped && s.piled <= limits[marks] && (s.hidden == before.hidden || limits[invisible] == math.MaxInt) {
+			excessHidden := s.hidden != before.hidden && limits[invisible] != math.MaxInt
+			if !dropped && s.piled <= limits[marks] && !excessHidden {
 				out = append(out, char...)
 			}
 			continue
@@ -80,7 +89,7 @@ func trimExcess(text []byte, limits *[len(kinds)]int) []byte {
 		case s.mention && s.mentions > limits[mentions]:
 			dropped = true
 			if s.mentions > before.mentions {
-				out = out[:sign] // the @
+				out = out[:lastStart] // the @
 			}
 			continue
 		case c == classBreak && s.lineBreaks >= limits[lines]:
@@ -89,10 +98,14 @@ func trimExcess(text []byte, limits *[len(kinds)]int) []byte {
 		case c == classCapital && limits[capitals] != math.MaxInt && utf8.RuneLen(unicode.ToLower(r)) <= size:
 			char = utf8.AppendRune(nil, unicode.ToLower(r))
 		}
+
+		// Do not leave two spaces where something was removed.
 		if dropped && c == classSpace && bytes.HasSuffix(out, []byte(" ")) {
 			continue
 		}
-		dropped, sign, out = false, len(out), append(out, char...)
+		dropped = false
+		lastStart = len(out)
+		out = append(out, char...)
 	}
 	return out
 }

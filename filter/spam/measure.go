@@ -33,44 +33,49 @@ func stepOf(r rune, c class) step {
 // measure reads a text into a zero shape.
 func (s *shape) measure(text []byte) {
 	t := classes()
-	var all, toLastLetter uint64 // hashes of the letters and digits
+	var fullHash, hashToLastLetter uint64 // hashes of the letters and digits
 	for i := 0; i < len(text); {
 		if !s.pending && !s.mention {
 			letters := s.letters
-			i, all = s.addOrdinary(t, text, i, all)
+			i, fullHash = s.addOrdinary(t, text, i, fullHash)
 			if s.letters > letters {
-				toLastLetter = all
+				hashToLastLetter = fullHash
 			}
 			if i == len(text) {
 				break
 			}
 		}
+
+		// This character needs a closer look.
 		r, size := utf8.DecodeRune(text[i:])
 		i += size
 		c := t.of(r)
 		switch {
 		case c == classDigit:
-			all = all*textPrime + uint64(fold.Fine(r))<<16
+			fullHash = fullHash*textPrime + uint64(fold.Fine(r))<<16
 		case c.inWord():
-			all = all*textPrime + uint64(fold.Coarse(r))
-			toLastLetter = all
+			fullHash = fullHash*textPrime + uint64(fold.Coarse(r))
+			hashToLastLetter = fullHash
 			s.letters++
 			if c == classCapital {
 				s.capitals++
 			}
 		case c == classVowel || c == classMark && r >= 0x900: // not accents, but the vowels of Indic scripts and Thai
-			all = all*textPrime + uint64(fold.Coarse(r))
-			toLastLetter = all
+			fullHash = fullHash*textPrime + uint64(fold.Coarse(r))
+			hashToLastLetter = fullHash
 		}
 		s.add(r, c)
 	}
+
+	// A number at the end is usually left out, so "visit my channel now 1" and "Visit my channel now 2"
+	// have the same fingerprint. Symbols count only in a text without letters and digits.
 	switch {
-	case s.letters > 0 && all != toLastLetter && brevityOf(text, s) == cheer: // in "!guess 7", the number is the message
-		s.fingerprint, s.visible = all, true
+	case s.letters > 0 && fullHash != hashToLastLetter && brevityOf(text, s) == cheer: // in "!guess 7", the number is the message
+		s.fingerprint, s.visible = fullHash, true
 	case s.letters > 0:
-		s.fingerprint, s.visible = toLastLetter, true
-	case all != 0:
-		s.fingerprint, s.visible = all, true
+		s.fingerprint, s.visible = hashToLastLetter, true
+	case fullHash != 0:
+		s.fingerprint, s.visible = fullHash, true
 	default:
 		for _, r := range string(text) {
 			if c := t.of(r); c == classSymbol || c == classEmoji {
@@ -83,24 +88,32 @@ func (s *shape) measure(text []byte) {
 // addOrdinary counts letters, spaces and most punctuation from an offset on. It returns where they end,
 // and the new hash. Nearly all of a message is read here.
 func (s *shape) addOrdinary(t *classTable, text []byte, at int, hash uint64) (int, uint64) {
-	last, letters, capitals := rune(-1), 0, 0
+	last := rune(-1)
+	var letters, capitals int
 	for at < len(text) {
 		b := rune(text[at])
 		if step := &t.steps[byte(b)]; step.factor != 0 {
 			hash = hash*step.factor + uint64(step.code)
-			last, at, letters, capitals = b, at+1, letters+int(step.letters), capitals+int(step.capital)
+			last = b
+			at++
+			letters += int(step.letters)
+			capitals += int(step.capital)
 			continue
 		}
+
+		// Decode a character of two or three bytes. For any other, r stays 0, which ends the loop.
 		r, size := rune(0), 0
 		if b&0xf0 == 0xe0 && at+2 < len(text) { // edges accept only valid UTF-8
 			r, size = b&0xf<<12|rune(text[at+1]&0x3f)<<6|rune(text[at+2]&0x3f), 3
 		} else if b&0xe0 == 0xc0 && at+1 < len(text) {
 			r, size = b&0x1f<<6|rune(text[at+1]&0x3f), 2
 		}
+
 		if r < 0x4e00 || r > 0x9fff { // Han needs no look-up, which would miss the cache
 			c := t.basic[uint16(r)]
 			if c == classSymbol && !isDot(r) && r != '＠' && r != '／' {
-				last, at = r, at+size
+				last = r
+				at += size
 				continue
 			}
 			if c < classLetter || c > classIdeograph {
@@ -110,12 +123,17 @@ func (s *shape) addOrdinary(t *classTable, text []byte, at int, hash uint64) (in
 				capitals++
 			}
 		}
+
 		hash = hash*textPrime + uint64(fold.BMP[uint16(r)])
-		last, at, letters = r, at+size, letters+1
+		last = r
+		at += size
+		letters++
 	}
+
 	if last >= 0 {
-		s.base, s.piled, s.trailing, s.joined = last, 0, 0, false
-		s.letters, s.capitals = s.letters+letters, s.capitals+capitals
+		s.setBase(last)
+		s.letters += letters
+		s.capitals += capitals
 	}
 	return at, hash
 }

@@ -44,6 +44,7 @@ func (l *recentList) add(t *recentText, windowMS int64, limit int) int {
 	if l.texts == nil {
 		l.texts = new([recentTexts]recentText)
 	}
+
 	users := make(map[uint64]bool)
 	for age := range min(l.added, recentTexts) {
 		old := &l.texts[(l.added-1-age)%recentTexts]
@@ -54,6 +55,7 @@ func (l *recentList) add(t *recentText, windowMS int64, limit int) int {
 			users[old.user] = true
 		}
 	}
+
 	l.texts[l.added%recentTexts] = *t
 	l.added++
 	return len(users)

@@ -126,6 +126,7 @@ func Compile(policy, own, raid []*wire.SpamRule, raidOn bool, words []string) *R
 	if len(raid) == 0 {
 		raid, raidOrigin = builtInRaid, fromBuiltIn
 	}
+
 	r := Rules{words: compileWords(words), minCapitals: math.MaxInt, raid: raidOn}
 	for k := range kind(len(kinds)) {
 		usual := cmp.Or(named(own, k), named(policy, k))
@@ -134,6 +135,7 @@ func Compile(policy, own, raid []*wire.SpamRule, raidOn bool, words []string) *R
 			r.add(k, named(raid, k), raidOrigin, usual.GetAllow())
 		}
 	}
+
 	if len(r.list) == 0 && r.words == nil {
 		return nil
 	}
@@ -157,14 +159,19 @@ func (r *Rules) add(k kind, from *wire.SpamRule, o origin, alsoAllow []string) {
 	if from == nil || err != nil || action == filter.Pass {
 		return
 	}
+
 	allow := slices.Concat(from.GetAllow(), alsoAllow)
 	for i, host := range allow {
 		allow[i] = strings.ToLower(strings.TrimRight(host, "."))
 	}
+
 	limit := kinds[k].limit
 	if from.Limit != nil {
 		limit = int(from.GetLimit())
 	}
+
+	// Each kind has two bits: one for its usual rule, and one for its rule in raid mode.
+	// The rule repeats gets bits 0 and 1, and crowd gets bits 2 and 3.
 	bit := uint16(1)
 	if o != fromUsual {
 		bit = 2
@@ -187,8 +194,9 @@ func (r *Rules) evaluate(text []byte, s *shape, repeated uint16) (hit Hit) {
 	if repeated == 0 && s.isPlain(r.minCapitals) {
 		return Hit{}
 	}
+
 	length := brevityOf(text, s)
-	joins := r.raid && (length != sentence || repeated&echoed != 0)
+	joinsCrowd := r.raid && (length != sentence || repeated&echoed != 0)
 	hostile := false // it is stopped for something that no cheer needs
 	for i := range r.list {
 		u := &r.list[i]
@@ -196,15 +204,17 @@ func (r *Rules) evaluate(text []byte, s *shape, repeated uint16) (hit Hit) {
 		if !broken {
 			continue
 		}
+
 		if u.action >= filter.Hold {
-			joins = joins || u.kind == crowd
+			joinsCrowd = joinsCrowd || u.kind == crowd
 			hostile = hostile || u.kind == links || u.kind == marks || u.kind == lines
 		}
 		if u.action > hit.Action {
 			hit = newHit(u.action, kinds[u.kind].name, match)
 		}
 	}
-	hit.Excused = hit.Action >= filter.Hold && joins && !hostile
+
+	hit.Excused = hit.Action >= filter.Hold && joinsCrowd && !hostile
 	return hit
 }
 

@@ -36,7 +36,8 @@ func (s *shape) addToWord(r rune, c class) {
 	if s.pending {
 		s.afterSign(c)
 	}
-	s.base, s.piled, s.trailing = r, 0, 0
+	s.base = r
+	s.piled, s.trailing = 0, 0
 }
 
 // afterSign looks at the first letter or digit after an @ or a dot.
@@ -59,7 +60,8 @@ func (s *shape) add(r rune, c class) {
 		return
 	case classMark:
 		s.piled++
-		s.tallest, s.trailing = max(s.tallest, s.piled), 0
+		s.tallest = max(s.tallest, s.piled)
+		s.trailing = 0
 		return
 	case classHidden:
 		s.trailing++
@@ -76,16 +78,27 @@ func (s *shape) add(r rune, c class) {
 		if s.continuesEmoji(r) {
 			s.parts++
 		} else {
-			s.emoji, s.parts = s.emoji+1, 1
+			s.emoji++
+			s.parts = 1
 		}
 	case classSymbol:
 		s.mayLink = s.mayLink || (r == '/' || r == '／') && s.base == r
 	case classSpace:
 	}
+
 	// The @ of an e-mail address begins no mention.
-	s.pending = c == classSymbol && (isDot(r) || (r == '@' || r == '＠') && (s.mention || !isAlphanumeric(s.base)))
+	beginsMention := (r == '@' || r == '＠') && (s.mention || !isAlphanumeric(s.base))
+	s.pending = c == classSymbol && (isDot(r) || beginsMention)
 	s.mention = s.mention && r == '_'
-	s.base, s.piled, s.trailing, s.joined = r, 0, 0, false
+	s.setBase(r)
+}
+
+// setBase records a character that takes space, and forgets what was attached to the previous one.
+func (s *shape) setBase(r rune) {
+	s.base = r
+	s.piled = 0
+	s.trailing = 0
+	s.joined = false
 }
 
 func isAlphanumeric(r rune) bool { return r >= '0' && r <= '9' || r|0x20 >= 'a' && r|0x20 <= 'z' }

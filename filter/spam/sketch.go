@@ -16,6 +16,7 @@ const (
 
 // A sketch is the set of a text's trigrams (three letters in a row), hashed into a bitmap. It ignores case, look-alikes,
 // doubled letters and everything but letters and digits. Repeating a phrase adds almost nothing to it.
+// For example, "Hello u" has the trigrams hel, elo and lou.
 type sketch struct {
 	size int // the bits that are set
 	bits [sketchBits / 64]uint64
@@ -28,11 +29,14 @@ func (k *sketch) read(text []byte) {
 	for len(text) > 0 && k.size < maxSketch {
 		r, size := utf8.DecodeRune(text)
 		text = text[size:]
-		c, letter := t.of(r), fold.Coarse(r)
+		c := t.of(r)
+		letter := fold.Coarse(r)
 		if !c.inWord() || letter == uint16(last) {
 			continue
 		}
+
 		last = last<<16 | uint64(letter)
+		// Shifting left by 48, 32 or 16 bits keeps the last one, two or three letters.
 		switch {
 		case c == classIdeograph && r >= firstWide: // counts as two letters
 			k.add(last << 48)
@@ -46,7 +50,7 @@ func (k *sketch) read(text []byte) {
 func (k *sketch) add(gram uint64) {
 	hash := mix(gram>>32, gram)
 	bit := mix(hash>>32, hash) >> (64 - sketchLog)
-	k.size += int(^k.bits[bit/64] >> (bit % 64) & 1)
+	k.size += int(^k.bits[bit/64] >> (bit % 64) & 1) // 1 if the bit is new
 	k.bits[bit/64] |= 1 << (bit % 64)
 }
 
@@ -59,6 +63,9 @@ func (k *sketch) resembles(other *sketch, minShared int) bool {
 	if both < minShared {
 		return false
 	}
+
+	// Different trigrams may hash to the same bit. Subtract an estimate of those, and compare
+	// the rest with half of the mean size.
 	byChance := (k.size - both) * (other.size - both) / (sketchBits - k.size - other.size + both)
 	return 4*(both-byChance) >= k.size+other.size
 }

@@ -48,11 +48,14 @@ func (t *table) prefetch(hash uint64, windowMS int64) {
 // and replaces a free one, or else the oldest of those with the lowest count.
 func (t *table) lock(hash uint64, ms, windowMS int64) (*entry, *sync.Mutex) {
 	at, tag := t.place(hash, windowMS)
-	b, lock := &t.buckets[at], &t.locks[at%len(t.locks)]
+	b := &t.buckets[at]
+	lock := &t.locks[at%len(t.locks)]
 	lock.Lock()
+
 	weakest, lowest := 0, int64(math.MaxInt64)
 	for i := range b {
-		e, worth := &b[i], int64(0)
+		e := &b[i]
+		worth := int64(0) // orders entries by count, then by remaining time; 0: free
 		if e.until > ms {
 			if e.tag.Load() == tag {
 				return e, lock
@@ -63,9 +66,11 @@ func (t *table) lock(hash uint64, ms, windowMS int64) (*entry, *sync.Mutex) {
 			weakest, lowest = i, worth
 		}
 	}
+
 	e := &b[weakest]
 	e.tag.Store(tag)
-	e.until, e.count = ms+windowMS, counts{}
+	e.until = ms + windowMS
+	e.count = counts{}
 	return e, lock
 }
 

@@ -18,16 +18,20 @@ func compileWords(words []string) *wordList {
 	if len(words) == 0 {
 		return nil
 	}
+
 	options := filter.Options{Engine: "folded"} // the other engine takes 4 KiB for each letter
 	entries := make([]filter.Entry, len(words))
 	for i, word := range words {
 		entries[i] = filter.NewEntry(strings.TrimSpace(word), filter.Block)
 	}
+
 	var w wordList
 	var err error
 	if w.folded, err = filter.Compile(entries, options); err == nil {
 		return &w
 	}
+
+	// Find the words that do not compile, and search for those literally.
 	var usable []filter.Entry
 	for _, e := range entries {
 		if _, err := filter.Compile([]filter.Entry{e}, options); err != nil {
@@ -47,10 +51,12 @@ func (r *Rules) Words(text []byte) Hit {
 	if r == nil || r.words == nil {
 		return Hit{}
 	}
-	var room [4]filter.Span
-	if spans := r.words.folded.Scan(room[:0], text); len(spans) > 0 {
+
+	var buffer [4]filter.Span
+	if spans := r.words.folded.Scan(buffer[:0], text); len(spans) > 0 {
 		return newHit(filter.Block, protocol.RuleWords, text[spans[0].Start:spans[0].End])
 	}
+
 	for _, word := range r.words.literal {
 		if bytes.Contains(text, word) {
 			return newHit(filter.Block, protocol.RuleWords, word)

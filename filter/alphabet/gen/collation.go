@@ -26,14 +26,19 @@ var (
 	accent   = regexp.MustCompile(`^[\x{300}-\x{36f}]$`)
 )
 
+// parseCollation reads rules such as "&N<ñ<<<Ñ". "&" names the letter to start from, and "<"
+// begins a new primary weight. "<<", "<<<" and "=" keep the weight. After an operator with "*",
+// each character is an item of its own.
 func parseCollation(rules string) *collation {
 	c := &collation{tailored: map[string]string{}}
 	var weight, previous string
 	for _, m := range relation.FindAllStringSubmatch(ignored.ReplaceAllString(rules, ""), -1) {
-		operator, items := m[1], []string{unescape(m[3])}
+		operator := m[1]
+		items := []string{unescape(m[3])}
 		if m[2] == "*" {
 			items = strings.Split(items[0], "")
 		}
+
 		for _, item := range items {
 			item = norm.NFD.String(item)
 			switch {
@@ -46,6 +51,7 @@ func parseCollation(rules string) *collation {
 			case operator == "<<<" && previous == "ı" && item == "I":
 				c.dotlessI = true
 			}
+
 			if operator != "&" {
 				c.tailored[item] = weight
 			}
@@ -60,6 +66,7 @@ func (c *collation) primary(letter string) string {
 	if weight, ok := c.tailored[letter]; ok {
 		return weight
 	}
+
 	root := rootWeight(letter)
 	runes := []rune(letter)
 	for i := len(runes) - 1; i > 0; i-- { // ặ sorts as ă

@@ -36,6 +36,7 @@ func readRules(dir string) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	rules := map[string]string{"ja": "", "ko": "", "zh": ""} // their large files are left out: these languages write no letters with marks
 	files := tar.NewReader(bytes.NewReader(data))
 	for {
@@ -46,6 +47,7 @@ func readRules(dir string) (map[string]string, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		if locale, ok := strings.CutSuffix(path.Base(h.Name), ".xml"); ok {
 			if rules[locale], err = defaultRules(files); err != nil {
 				return nil, fmt.Errorf("%s: %w", h.Name, err)
@@ -66,6 +68,7 @@ func defaultRules(r io.Reader) (string, error) {
 	if err := xml.NewDecoder(r).Decode(&file); err != nil {
 		return "", err
 	}
+
 	for _, c := range file.Collations {
 		if c.Type == cmp.Or(file.Default, "standard") && c.Alt == "" {
 			return c.Rules, nil
@@ -74,6 +77,8 @@ func defaultRules(r io.Reader) (string, error) {
 	return "", nil
 }
 
+// exemplarLine finds the locale and its letters in a line such as
+// "main/de.xml: <exemplarCharacters>[a ä b c]</exemplarCharacters>".
 var exemplarLine = regexp.MustCompile(`main/(\w+)\.xml:.*?>\[(.*)\]<`)
 
 // readExemplars returns the characters that each locale writes.
@@ -82,6 +87,7 @@ func readExemplars(dir string) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	sets := map[string]string{}
 	for _, m := range exemplarLine.FindAllStringSubmatch(string(data), -1) {
 		sets[m[1]] = unescape(m[2])

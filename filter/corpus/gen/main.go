@@ -63,6 +63,7 @@ func run() error {
 	if err != nil {
 		return err
 	}
+
 	for _, f := range []struct {
 		name         string
 		words        []entry
@@ -146,24 +147,27 @@ type rules struct {
 	ends   []string
 }
 
+// readRules reads one rule per line: "word", "start*", "*end" or "*part*".
 func readRules(path string) (rules, error) {
 	r := rules{exact: map[string]bool{}}
 	source, err := os.ReadFile(path)
 	if err != nil {
 		return r, err
 	}
+
 	for line := range strings.Lines(string(source)) {
 		line = strings.TrimSpace(line)
 		if line == "" || line[0] == '#' {
 			continue
 		}
+
 		word := strings.Trim(line, "*")
-		switch open, closed := strings.HasPrefix(line, "*"), strings.HasSuffix(line, "*"); {
-		case open && closed:
+		switch starBefore, starAfter := strings.HasPrefix(line, "*"), strings.HasSuffix(line, "*"); {
+		case starBefore && starAfter:
 			r.parts = append(r.parts, word)
-		case open:
+		case starBefore:
 			r.ends = append(r.ends, word)
-		case closed:
+		case starAfter:
 			r.starts = append(r.starts, word)
 		default:
 			r.exact[word] = true

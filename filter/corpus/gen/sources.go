@@ -18,11 +18,13 @@ var names = map[string]bool{"nr": true, "nrt": true, "nrfg": true, "nt": true, "
 // their frequency is high.
 const frequentCharacter = 5000
 
+// readChinese reads jieba's dictionary. A line has a word, its count and its part of speech: "苹果 1334 n".
 func readChinese(path string, leaveOut rules) ([]entry, error) {
 	source, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
+
 	var words []entry
 	sum := 0.0
 	for line := range strings.Lines(string(source)) {
@@ -35,14 +37,17 @@ func readChinese(path string, leaveOut rules) ([]entry, error) {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
 		sum += count
-		if f[2] == "zg" && count < frequentCharacter {
+
+		word, partOfSpeech := f[0], f[2]
+		if partOfSpeech == "zg" && count < frequentCharacter {
 			continue
 		}
-		if names[f[2]] || !isHan(f[0]) || utf8.RuneCountInString(f[0]) > 6 || leaveOut.leaveOut(f[0]) {
+		if names[partOfSpeech] || !isHan(word) || utf8.RuneCountInString(word) > 6 || leaveOut.leaveOut(word) {
 			continue
 		}
-		words = append(words, entry{f[0], count})
+		words = append(words, entry{word, count})
 	}
+
 	for i := range words {
 		words[i].count = rounded(words[i].count / sum * 1e6)
 	}
@@ -72,6 +77,7 @@ func readEnglish(folder, books string, leaveOut rules) ([]entry, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	seen := map[string]bool{}
 	var words []entry
 	for _, b := range bands {
@@ -83,6 +89,7 @@ func readEnglish(folder, books string, leaveOut rules) ([]entry, error) {
 			if err != nil {
 				return nil, err
 			}
+
 			for line := range strings.Lines(string(source)) {
 				w := strings.TrimSpace(line)
 				possessive := strings.HasSuffix(w, "'s") && kind != "english-contractions"
@@ -115,6 +122,7 @@ func countWords(folder string) (map[string]float64, error) {
 	if len(files) == 0 {
 		return nil, fmt.Errorf("%s has no .txt file", folder)
 	}
+
 	counts := map[string]float64{}
 	sum := 0.0
 	for _, file := range files {
@@ -128,6 +136,7 @@ func countWords(folder string) (map[string]float64, error) {
 			sum++
 		}
 	}
+
 	for w := range counts {
 		counts[w] *= 1e6 / sum
 	}

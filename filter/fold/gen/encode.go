@@ -24,6 +24,7 @@ func (w *writer) uint(v int) { w.b = binary.AppendUvarint(w.b, uint64(v)) }
 func (w *writer) int(v int) { w.uint(v<<1 ^ v>>63) }
 
 // runs writes sorted runes as ranges: the gap before each range and its length.
+// The runes 5, 6, 7 and 10 become the count 2 and the pairs (5, 3) and (2, 1).
 func (w *writer) runs(runes []rune) {
 	type run struct{ from, to rune } // to is not part of it
 	var all []run
@@ -34,12 +35,13 @@ func (w *writer) runs(runes []rune) {
 			all = append(all, run{r, r + 1})
 		}
 	}
+
 	w.uint(len(all))
 	at := rune(0)
-	for _, x := range all {
-		w.uint(int(x.from - at))
-		w.uint(int(x.to - x.from))
-		at = x.to
+	for _, span := range all {
+		w.uint(int(span.from - at))
+		w.uint(int(span.to - span.from))
+		at = span.to
 	}
 }
 
@@ -72,10 +74,12 @@ func (b *builder) canonicals() []rune {
 
 func (b *builder) classes() int { return 1 + len(groups) + len(b.canonicals()) + buckets }
 
+// encode returns tables.bin.
 func (b *builder) encode() ([]byte, error) {
 	if n := b.classes(); n > 1<<16 {
 		return nil, fmt.Errorf("%d classes do not fit into 16 bits", n)
 	}
+
 	w := &writer{}
 	w.runs(b.canonicals())
 	w.runs(sorted(b.fine, func(r, f rune) bool { return r == f && r > 0xFFFF }))
@@ -94,9 +98,11 @@ func (b *builder) encodeKinds(w *writer) {
 		if n := len(kinds); n > 0 && kinds[n-1] == k {
 			lengths[n-1]++
 		} else {
-			lengths, kinds = append(lengths, 1), append(kinds, k)
+			lengths = append(lengths, 1)
+			kinds = append(kinds, k)
 		}
 	}
+
 	w.uint(len(kinds))
 	for i := range kinds {
 		w.uint(lengths[i]<<3 | kinds[i])
@@ -152,6 +158,7 @@ func (b *builder) report(size int) string {
 			count["(themselves)"]++
 		}
 	}
+
 	names := slices.SortedFunc(maps.Keys(count), func(x, y string) int { return cmp.Or(count[y]-count[x], strings.Compare(x, y)) })
 	var out strings.Builder
 	for _, n := range names {

@@ -50,6 +50,7 @@ func (b *builder) syllables() (ids [lastHan - firstHan + 1]int, count int) {
 			all = append(all, plain[r])
 		}
 	}
+
 	slices.Sort(all)
 	all = slices.Compact(all)
 	for r, p := range plain {

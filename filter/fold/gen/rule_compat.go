@@ -30,6 +30,7 @@ func (b *builder) decomposed(r rune) (rune, bool) {
 	if c == nil || len(c.decomp) == 0 {
 		return 0, false
 	}
+
 	var rest []rune
 	for _, d := range b.decompose(nil, r) {
 		if b.skippedMark(d) || b.bracket(d) && len(c.decomp) > 1 {
@@ -38,6 +39,7 @@ func (b *builder) decomposed(r rune) (rune, bool) {
 		rest = append(rest, d)
 	}
 	rest = composeHangul(rest)
+
 	if len(rest) > 1 || len(rest) == 1 && !c.compat && kana(rest[0]) {
 		return 0, false
 	}
@@ -79,6 +81,8 @@ func (b *builder) bracket(r rune) bool {
 
 func kana(r rune) bool { return r >= 0x3041 && r <= 0x30FF }
 
+// byName matches a name such as "LATIN SMALL LETTER O WITH STROKE". Its groups are the case,
+// the style, the letter, and what is added to the letter.
 var byName = regexp.MustCompile(
 	`\bLATIN (CAPITAL |SMALL )?LETTER (SMALL CAPITAL |DOTLESS |INSULAR |SCRIPT )?([A-Z])( WITH .+)?$`)
 
@@ -90,10 +94,12 @@ func (b *builder) named(r rune) (rune, bool) {
 	if c == nil || r < 0x80 || !b.letter(r) && c.gc != "So" {
 		return 0, false
 	}
+
 	m := byName.FindStringSubmatch(c.name)
 	if m == nil || strings.Contains(m[4], "LETTER") {
 		return 0, false // no Latin letter in the name, or one character for two letters, such as ǅ
 	}
+
 	to := rune(m[3][0])
 	if m[1] == "SMALL " && m[2] != "SMALL CAPITAL " {
 		to += 'a' - 'A'

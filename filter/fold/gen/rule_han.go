@@ -28,6 +28,7 @@ func (b *builder) fromJapanese(r rune) (rune, bool) {
 	if !ok || b.modern[r] || b.simplified[r] != 0 || to > 0xFFFF {
 		return 0, false
 	}
+
 	for _, simple := range b.simplified {
 		if simple == r {
 			return 0, false

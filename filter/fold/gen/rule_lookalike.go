@@ -38,6 +38,7 @@ func (b *builder) lookAlike(r rune) (rune, bool) {
 	if to, ok := arabic[r]; ok {
 		return to, true
 	}
+
 	if to, ok := b.prototype(r, 0); ok {
 		return to, true
 	}
@@ -54,6 +55,7 @@ func (b *builder) prototype(r rune, depth int) (rune, bool) {
 	if notAlike[r] || !b.letter(r) || !resembling[b.script[r]] || depth > maxSteps {
 		return 0, false
 	}
+
 	to, ok := b.confusable[r]
 	if also, has := alsoAlike[r]; has {
 		to, ok = also, true
@@ -61,12 +63,14 @@ func (b *builder) prototype(r rune, depth int) (rune, bool) {
 	if !ok || to == r {
 		return 0, false
 	}
+
 	if low, ok := asciiLetter(to); ok {
 		return low, true
 	}
 	if to < 0x80 {
 		return 0, false
 	}
+
 	if c := b.chars[to]; c != nil && !strings.Contains(c.name, " WITH ") {
 		// A small capital. With a bar or hook it does not look like the letter any more:
 		// UTS #39 maps ε to ꞓ, but ε does not look like c.

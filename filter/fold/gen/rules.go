@@ -61,6 +61,7 @@ func (b *builder) canonical(r rune) (to rune, first string, capI bool, err error
 			}
 			return r, first, capI, nil
 		}
+
 		if first == "" {
 			first = name
 		}
@@ -72,6 +73,7 @@ func (b *builder) canonical(r rune) (to rune, first string, capI bool, err error
 	return 0, "", false, fmt.Errorf("the rules for %U do not end", r)
 }
 
+// once applies the first rule that fits, and returns its name. The name is empty if none fits.
 func (b *builder) once(r rune) (rune, string) {
 	if b.ignorable[r] || b.skippedMark(r) {
 		return r, ""
@@ -90,6 +92,7 @@ func (b *builder) foldAll() error {
 		if b.chars[r] == nil {
 			continue
 		}
+
 		to, first, capI, err := b.canonical(r)
 		if err != nil {
 			return err
@@ -100,6 +103,7 @@ func (b *builder) foldAll() error {
 			}
 			continue
 		}
+
 		b.fine[r] = to
 		b.why[r] = first
 		if capI && to == 'i' {

@@ -43,6 +43,7 @@ func readSources(dir string) (*sources, error) {
 		simplified: map[rune]rune{}, shinjitai: map[rune]rune{}, zVariant: map[rune][]rune{},
 		mandarin: map[rune]string{}, modern: map[rune]bool{},
 	}
+
 	for _, f := range []struct {
 		name string
 		line func(string) error
@@ -61,23 +62,26 @@ func readSources(dir string) (*sources, error) {
 			return nil, err
 		}
 	}
+
 	for l := range s.upper {
 		slices.Sort(s.upper[l])
 	}
 	return s, nil
 }
 
-// eachLine calls f for each line of a file, except comments and empty lines.
+// eachLine calls line for each line of a file, except comments and empty lines.
 func eachLine(path string, line func(string) error) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return fmt.Errorf("read the sources: %w", err)
 	}
 	defer f.Close()
+
 	var r io.Reader = f
 	if strings.HasSuffix(path, ".bz2") {
 		r = bzip2.NewReader(f)
 	}
+
 	sc := bufio.NewScanner(r)
 	n := 0
 	for ; sc.Scan(); n++ {
@@ -123,6 +127,10 @@ func hexes(s string) ([]rune, error) {
 
 // unicodeData parses UnicodeData.txt. Large blocks are written as two lines: the first
 // and the last character.
+// The fields that matter are code point (0), name (1), category (2), decomposition (5) and
+// digit value (7):
+//
+//	00B2;SUPERSCRIPT TWO;No;0;EN;<super> 0032;;2;2;N;;;;;
 func (s *sources) unicodeData() func(string) error {
 	var first rune
 	return func(line string) error {
@@ -134,13 +142,14 @@ func (s *sources) unicodeData() func(string) error {
 		if err != nil {
 			return err
 		}
+
 		c := &char{name: f[1], gc: f[2], digit: -1}
-		d := f[5]
-		if strings.HasPrefix(d, "<") {
-			_, d, _ = strings.Cut(d, ">")
+		decomposition := f[5]
+		if strings.HasPrefix(decomposition, "<") {
+			_, decomposition, _ = strings.Cut(decomposition, ">")
 			c.compat = true
 		}
-		if c.decomp, err = hexes(d); err != nil {
+		if c.decomp, err = hexes(decomposition); err != nil {
 			return err
 		}
 		if f[7] != "" {
@@ -148,12 +157,13 @@ func (s *sources) unicodeData() func(string) error {
 				return err
 			}
 		}
+
 		s.chars[r] = c
 		if strings.HasSuffix(f[1], ", First>") {
 			first = r
 		} else if strings.HasSuffix(f[1], ", Last>") {
-			for x := first; x < r; x++ {
-				s.chars[x] = c
+			for member := first; member < r; member++ {
+				s.chars[member] = c
 			}
 		}
 		return nil
@@ -167,6 +177,7 @@ func (s *sources) ranges(set func(rune, string)) func(string) error {
 		if len(f) < 2 {
 			return fmt.Errorf("%q is not a range", line)
 		}
+
 		lo, hi, found := strings.Cut(f[0], "..")
 		if !found {
 			hi = lo
@@ -179,6 +190,7 @@ func (s *sources) ranges(set func(rune, string)) func(string) error {
 		if err != nil {
 			return err
 		}
+
 		for r := from; r <= to; r++ {
 			set(r, f[1])
 		}
@@ -187,11 +199,13 @@ func (s *sources) ranges(set func(rune, string)) func(string) error {
 }
 
 // caseFolding reads the foldings from one rune to one rune (C and S).
+// A line such as "0041; C; 0061;" has the rune, the status and the folded rune.
 func (s *sources) caseFolding(line string) error {
 	f := fields(line)
 	if len(f) < 3 || f[1] != "C" && f[1] != "S" {
 		return nil
 	}
+
 	from, err := hex(f[0])
 	if err != nil {
 		return err
@@ -200,16 +214,19 @@ func (s *sources) caseFolding(line string) error {
 	if err != nil {
 		return err
 	}
+
 	s.lower[from] = to
 	s.upper[to] = append(s.upper[to], from)
 	return nil
 }
 
+// confusables reads a line such as "0430 ; 0061 ; MA": a rune, and the one that it looks like.
 func (s *sources) confusables(line string) error {
 	f := fields(line)
 	if len(f) < 2 {
 		return fmt.Errorf("%q has no prototype", line)
 	}
+
 	from, err := hexes(f[0])
 	if err != nil {
 		return err
@@ -218,6 +235,7 @@ func (s *sources) confusables(line string) error {
 	if err != nil {
 		return err
 	}
+
 	if len(from) == 1 && len(to) == 1 {
 		s.confusable[from[0]] = to[0]
 	}

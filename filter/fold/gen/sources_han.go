@@ -23,6 +23,7 @@ func (s *sources) openCC(into map[rune]rune, choose func(rune, []string) (string
 		if !found || len(from) != 1 || len(to) == 0 {
 			return fmt.Errorf("%q is not a pair of characters", line)
 		}
+
 		chosen, ok := choose(from[0], to)
 		if c := []rune(chosen); ok && len(c) == 1 && c[0] != from[0] {
 			into[from[0]] = c[0]
@@ -32,6 +33,7 @@ func (s *sources) openCC(into map[rune]rune, choose func(rune, []string) (string
 }
 
 // unihan splits a line of the Unihan database into its columns.
+// They are separated by tabs, and look like "U+4E00", "kMandarin" and "yī".
 func unihan(line string) (r rune, property, value string, err error) {
 	f := strings.Split(line, "\t")
 	if len(f) != 3 {
@@ -47,6 +49,7 @@ func (s *sources) variants(line string) error {
 	if err != nil || property != "kZVariant" {
 		return err
 	}
+
 	for _, v := range strings.Fields(value) {
 		v, _, _ = strings.Cut(v, "<") // remove the source of the statement
 		to, err := hex(strings.TrimPrefix(v, "U+"))
