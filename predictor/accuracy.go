@@ -54,6 +54,7 @@ func (a *accuracy) step(y float64, next *forecast.Forecast) {
 			}
 		}
 	}
+
 	at := a.n % horizon
 	a.valid[at] = next != nil
 	if next != nil {
@@ -73,25 +74,29 @@ func keep(dst, src *forecast.Forecast) {
 	}
 }
 
+// evaluate scores what f has forecast h+1 steps ahead against the sample y.
 func (a *accuracy) evaluate(h int, y float64, f *forecast.Forecast) {
-	j := &a.ahead[h]
-	j.count++
+	stats := &a.ahead[h]
+	stats.count++
 	if h == 0 {
 		a.done++
 	}
-	w := max(a.rate, 1/float64(j.count))
-	j.mae += w * (math.Abs(y-f.Point[h]) - j.mae)
+
+	weight := max(a.rate, 1/float64(stats.count))
+	stats.mae += weight * (math.Abs(y-f.Point[h]) - stats.mae)
+
 	loss := 0.0
 	for i, q := range a.levels {
 		d := y - f.Quantiles[h][i]
 		loss += max(q*d, (q-1)*d)
 	}
-	j.pinball += w * (loss/float64(len(a.levels)) - j.pinball)
+	stats.pinball += weight * (loss/float64(len(a.levels)) - stats.pinball)
+
 	for i, b := range a.bounds {
 		inside := 0.0
 		if f.Quantiles[h][b[0]] <= y && y <= f.Quantiles[h][b[1]] {
 			inside = 1
 		}
-		j.coverage[i] += w * (inside - j.coverage[i])
+		stats.coverage[i] += weight * (inside - stats.coverage[i])
 	}
 }

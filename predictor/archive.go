@@ -58,6 +58,7 @@ func (a *archive) sync(ctx context.Context, h *history, save bool) {
 	if a == nil {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, archiveTimeout)
 	defer cancel()
 	var damaged, tooLarge error
@@ -70,6 +71,7 @@ func (a *archive) sync(ctx context.Context, h *history, save bool) {
 		tooLarge = a.put(data, h)
 		return tooLarge == nil
 	})
+
 	if err := errors.Join(err, damaged, tooLarge); err != nil {
 		a.errors.Inc()
 		a.log.Warn("could not read or save the history; check state_config_map and the predictor's Role", "config_map", a.name, "error", err)
@@ -83,6 +85,7 @@ func (a *archive) load(packed []byte, h *history) error {
 		}
 		return nil
 	}
+
 	var plain []byte
 	r, err := gzip.NewReader(bytes.NewReader(packed))
 	if err == nil {
@@ -95,6 +98,7 @@ func (a *archive) load(packed []byte, h *history) error {
 	if err != nil {
 		return err
 	}
+
 	h.merge(stored, !a.loaded) // until now, h may have had only the seed
 	if !a.loaded {
 		a.log.Info("stored history", "config_map", a.name, "steps", stored.samples(), "until", stored.next)
@@ -108,12 +112,15 @@ func (a *archive) put(data map[string][]byte, h *history) error {
 	w := gzip.NewWriter(&packed)
 	_, _ = w.Write(h.encode(a.source)) // a Buffer does not fail
 	_ = w.Close()
+
 	own := a.key(h)
-	data[own], data[costKey] = packed.Bytes(), a.cost.encode()
+	data[own] = packed.Bytes()
+	data[costKey] = a.cost.encode()
 	size := len(data[own]) + len(data[costKey])
 	if size > maxArchive {
 		return fmt.Errorf("the history has %d bytes, but a ConfigMap holds %d; lower history, or raise step", size, maxArchive)
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(data)) {
 		switch {
 		case key == own || key == costKey:

@@ -19,7 +19,7 @@ func steadyNow() time.Time { return time.Unix(0, steady.Nano(time.Now())).UTC() 
 // samples by that clock, and the daily pattern of the load follows it.
 func (s *service) now() time.Time { return steadyNow().Add(s.ahead) }
 
-// fetchTime sends a request to the source to learn its time, which is needed to evaluate the
+// fetchTime sends a request to the source to learn its time, which is needed to compute the
 // age of a stored history.
 func (s *service) fetchTime(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Tick)
@@ -35,20 +35,28 @@ func (s *service) followClock(ctx context.Context) bool {
 	if !known {
 		return false
 	}
-	first, off := !s.clockKnown, ahead-s.ahead
+
+	firstReading := !s.clockKnown
+	correction := ahead - s.ahead
 	s.clockKnown = true
-	if off.Abs() <= maxOff {
-		if first && s.stateDeferred {
+
+	if correction.Abs() <= maxOff {
+		// Our clock was right. A stored history that seemed to be from the future has
+		// waited for this confirmation, and can be loaded now.
+		if firstReading && s.stateDeferred {
 			s.open(ctx, s.now())
 			return true
 		}
 		return false
 	}
+
 	s.mu.Lock()
 	s.ahead = ahead
 	s.mu.Unlock()
-	s.log.Warn("the source of the load has a different time of day; using it from now on", "ahead", off, "now", s.now())
-	if first { // no sample has been recorded with the wrong time
+	s.log.Warn("the source of the load has a different time of day; using it from now on", "ahead", correction, "now", s.now())
+
+	// The history must end at the new time. Keep the samples in memory, if there are any.
+	if firstReading { // no sample has been recorded with the wrong time
 		s.open(ctx, s.now())
 	} else {
 		s.continueFrom(ctx, s.now(), s.history)

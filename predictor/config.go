@@ -123,6 +123,7 @@ const (
 func (c Config) Validate() error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+
 	if c.Region == "" {
 		bad("region: set the region whose demand is forecast")
 	}
@@ -135,6 +136,7 @@ func (c Config) Validate() error {
 	if c.Forecast.Method != Ensemble && c.Forecast.Method != EMDARIMA {
 		bad("forecast.method %q: use %s or %s", c.Forecast.Method, Ensemble, EMDARIMA)
 	}
+
 	if c.Step < minTick || c.Step > maxStep || day%c.Step != 0 {
 		bad("step %s: use %s to %s, a whole number of which is a day", c.Step, minTick, maxStep)
 		return errors.Join(errs...) // the other limits are counted in steps
@@ -151,6 +153,7 @@ func (c Config) Validate() error {
 	if c.StateEvery < minStateEvery || c.StateEvery > maxStateEvery {
 		bad("state_every %s: use %s to %s", c.StateEvery, minStateEvery, maxStateEvery)
 	}
+
 	if u, err := url.Parse(c.EventsURL); c.EventsURL != "" && (err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https") {
 		bad("events_url: use a URL such as http://127.0.0.1:8090/events")
 	}
@@ -166,6 +169,7 @@ func (c Config) Validate() error {
 	if !(c.EventsShare > 0 && c.EventsShare <= 1) {
 		bad("events_share %v: use more than 0, and at most 1", c.EventsShare)
 	}
+
 	if c.Plan.Max != 0 && !(c.Plan.Max >= c.Plan.PerPod) {
 		bad("plan.max %v: it is a load, not a number of pods; use at least plan.per_pod, or 0 for no limit", c.Plan.Max)
 	}
@@ -184,6 +188,7 @@ func (c Config) Validate() error {
 	if c.Plan.Overloaded != "" && (c.Plan.PerPod == 0 || c.Plan.Ready == "" || c.Demand.Prometheus == "") {
 		bad("plan.overloaded: set plan.per_pod as the start value, plan.ready, and demand.prometheus for the queries")
 	}
+
 	errs = append(errs, c.validateCPU())
 	if c.Scale.HPA != "" && c.Lease.Name == "" {
 		bad("scale.hpa: set lease.name too, so that only one predictor adds edges")

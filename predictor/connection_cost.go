@@ -45,14 +45,19 @@ func (c *connectionCost) observe(u demand.Usage) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	f, edges := &c.fit, float64(u.Edges)
-	clients, cores := u.Connections/edges, u.Cores/edges
+
+	f := &c.fit
+	edges := float64(u.Edges)
+	clients := u.Connections / edges
+	cores := u.Cores / edges
 	if clients < idleClients && cores > 0 && cores < minUtilisation*c.cores && (f.Idle == 0 || cores < f.Idle) {
 		f.Idle = cores
 	}
+
 	if clients < minClients || max(cores/c.cores, clients/c.connections) < minUtilisation {
 		return
 	}
+
 	keep := math.Exp2(-c.tick.Seconds() / costHalfLife.Seconds())
 	f.Products = keep*f.Products + u.Connections*max(cores-f.Idle, 0)*edges
 	f.Squares = keep*f.Squares + u.Connections*u.Connections
@@ -67,6 +72,7 @@ func (c *connectionCost) weight() float64 {
 	if c.cores <= f.Idle || f.Squares <= 0 || f.Seconds < minEvidence.Seconds() {
 		return 1
 	}
+	// Products/Squares is the fitted number of cores per connection.
 	return min(max(f.Products/f.Squares*c.connections/(c.cores-f.Idle), 1), maxWeight)
 }
 

@@ -59,12 +59,15 @@ func openCPU(cfg Config, source demand.Source, cost *connectionCost, log *slog.L
 	if cfg.CPU.PerPod == 0 {
 		return c, nil
 	}
+
 	c.perCore = cfg.Plan.PerPod / cfg.CPU.PerPod
 	if edges, ok := source.(demand.CPUReader); ok {
 		c.edges = edges
 		return c, nil
 	}
-	cfg.Demand.Query, cfg.Demand.Complete = cfg.CPU.Query, ""
+
+	cfg.Demand.Query = cfg.CPU.Query
+	cfg.Demand.Complete = ""
 	c.query, err = demand.Open(cfg.Demand)
 	return c, err
 }
@@ -81,6 +84,7 @@ func (c *cpuLoad) raise(ctx context.Context, at time.Time, connections float64, 
 	if c.perCore == 0 {
 		return connections
 	}
+
 	var err error
 	u := demand.Usage{Connections: connections}
 	if !partial { // otherwise the connections are assumed, so their cost cannot be measured
@@ -93,6 +97,7 @@ func (c *cpuLoad) raise(ctx context.Context, at time.Time, connections float64, 
 		defer cancel()
 		u.Cores, err = c.query.Now(inner, at)
 	}
+
 	if err != nil {
 		c.failed(err)
 	} else if u.Edges > 0 || u.Cores > 0 {
@@ -126,6 +131,7 @@ func (c *cpuLoad) raisePast(ctx context.Context, connections []series.Point, fro
 		c.failed(err)
 		return
 	}
+
 	cores := make(map[int64]float64, len(past))
 	for _, p := range past {
 		cores[p.At.Unix()] = p.Value

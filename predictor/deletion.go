@@ -98,6 +98,7 @@ func (d *deletion) Run(ctx context.Context) error {
 func (d *deletion) look(ctx context.Context) {
 	inner, cancel := context.WithTimeout(ctx, d.cfg.Every)
 	defer cancel()
+
 	edges, errs := d.edges(inner)
 	for _, e := range recost(edges, d.cfg.Writes) {
 		switch err := d.write(inner, e); {
@@ -107,6 +108,7 @@ func (d *deletion) look(ctx context.Context) {
 			errs = append(errs, fmt.Errorf("write to pod %s: %w", e.pod, err))
 		}
 	}
+
 	if ctx.Err() != nil {
 		return
 	}
@@ -114,6 +116,7 @@ func (d *deletion) look(ctx context.Context) {
 		d.bad = 0
 		return
 	}
+
 	d.m.errors.WithLabelValues(errorDeletion).Add(float64(len(errs)))
 	d.bad++
 	if d.bad&(d.bad-1) == 0 { // log only the 1st, 2nd, 4th, 8th … failure
@@ -129,6 +132,7 @@ func (d *deletion) edges(ctx context.Context) ([]edge, []error) {
 	if err != nil {
 		return nil, []error{fmt.Errorf("list the edges: %w", err)}
 	}
+
 	var (
 		group errgroup.Group
 		mu    sync.Mutex // guards the two below
@@ -145,6 +149,7 @@ func (d *deletion) edges(ctx context.Context) ([]edge, []error) {
 		}
 		group.Go(func() error {
 			n, err := d.fetch(ctx, net.JoinHostPort(p.Status.PodIP, strconv.Itoa(d.cfg.Port)))
+
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -156,6 +161,7 @@ func (d *deletion) edges(ctx context.Context) ([]edge, []error) {
 			return nil
 		})
 	}
+
 	_ = group.Wait() // never returns an error
 	return edges, errs
 }

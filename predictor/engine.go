@@ -35,6 +35,7 @@ func newEngine(cfg Config) (*engine, error) {
 	}
 	level, _ := slices.BinarySearch(e.levels, cfg.Plan.Quantile)
 	e.accuracy = newAccuracy(cfg.horizon(), e.levels, int(day/cfg.Step))
+
 	var err error
 	if e.zone, err = cfg.zone(); err != nil {
 		return nil, err
@@ -61,7 +62,9 @@ func (e *engine) fit(h *history, s *schedule.Schedule) error {
 	if err != nil {
 		return err
 	}
-	e.f, e.made = f, false
+
+	e.f = f
+	e.made = false
 	e.habits = habit.New(h.begin(), e.zone, h.step, e.cfg.Plan.Lead)
 	e.habits.Add(h.load...)
 	if from := h.first(); from < len(h.load) {
@@ -83,10 +86,12 @@ func (e *engine) step(y float64, at time.Time, s *schedule.Schedule) {
 		e.rows = s.AppendRows(e.rows[:0], at, e.cfg.Step, e.cfg.horizon()+1)
 		known = e.rows
 	}
+
 	if e.habits == nil {
 		e.habits = habit.New(at, e.zone, e.cfg.Step, e.cfg.Plan.Lead)
 	}
 	e.habits.Add(y)
+
 	e.f.Update(y, known)
 	e.made = e.f.Forecast(&e.forecast) == nil
 	if e.made {

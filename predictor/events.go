@@ -67,7 +67,8 @@ func (c *calendar) noteFile(ok bool) (ever bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if ok {
-		c.fileRead, c.brokenSince = true, time.Time{}
+		c.fileRead = true
+		c.brokenSince = time.Time{}
 	} else if c.brokenSince.IsZero() {
 		c.brokenSince = time.Now()
 	}
@@ -95,6 +96,7 @@ func (c *calendar) look() (rules []schedule.Rule, changed bool, err error) {
 	if c.path == "" {
 		return nil, false, nil
 	}
+
 	var mark fileMark
 	switch st, err := os.Stat(c.path); {
 	case errors.Is(err, fs.ErrNotExist):
@@ -105,10 +107,12 @@ func (c *calendar) look() (rules []schedule.Rule, changed bool, err error) {
 	default:
 		mark.at, mark.size = st.ModTime(), st.Size()
 	}
+
 	if mark == c.seen {
 		return nil, false, nil
 	}
 	c.seen = mark
+
 	if mark.size == 0 && !mark.missing { // another process may be writing it
 		return nil, false, fmt.Errorf("%s is empty; for an empty schedule write: events: []", c.path)
 	}
@@ -127,6 +131,7 @@ func (s *service) readEvents() {
 			s.log.Warn("could not read the schedule; none of its events are in force", "error", err)
 		}
 	}
+
 	if changed {
 		here := s.calendar.replace(&s.calendar.fromFile, rules)
 		s.log.Info("schedule", "path", s.cfg.Events, "events", here, "of_other_regions", len(rules)-here)
@@ -145,6 +150,7 @@ func (c Config) checkEvents() (warnings []string, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("events: %w", err)
 	}
+
 	now := time.Now()
 	warnings = schedule.Warnings(rules, now)
 	if ended := schedule.Ended(rules, now); len(ended) > 0 {

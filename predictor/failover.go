@@ -47,12 +47,14 @@ func (f *failover) update(text []byte, cfg Config, log *slog.Logger) ([]byte, er
 	if json.Unmarshal(text, &members) != nil {
 		return text, nil //nolint:nilerr // the parser of the events reports it
 	}
+
 	var demands map[string]headroom.Demand
 	if raw := members["regions"]; raw != nil {
 		if err := json.Unmarshal(raw, &demands); err != nil {
 			return nil, fmt.Errorf("regions: %w", err)
 		}
 	}
+
 	f.set(demands, cfg, log)
 	delete(members, "regions")
 	return json.Marshal(members)
@@ -61,6 +63,7 @@ func (f *failover) update(text []byte, cfg Config, log *slog.Logger) ([]byte, er
 func (f *failover) set(demands map[string]headroom.Demand, cfg Config, log *slog.Logger) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	d, found := demands[cfg.Region]
 	expected := cfg.Failover == failoverReserve || cfg.Failover != failoverNone && len(demands) > 0
 	if expected && !found && !f.missing {
@@ -70,15 +73,18 @@ func (f *failover) set(demands map[string]headroom.Demand, cfg Config, log *slog
 	if demands == nil || cfg.Failover == failoverNone {
 		return
 	}
+
 	extra := d.Incoming
 	if cfg.Failover == failoverReserve {
 		extra = d.Reserve
 	}
+
 	f.recent = slices.DeleteFunc(f.recent, func(d failoverDemand) bool { return d.expired() || d.lost.undone(demands) })
 	if own, share, lost := f.lost.observe(time.Now(), demands, cfg.Region); share > 0 {
 		log.Info("another region no longer serves; adding capacity for its clients", "clients", share)
 		f.recent = append(f.recent, failoverDemand{own * cfg.EventsShare, share * cfg.EventsShare, time.Now(), lost})
 	}
+
 	if extra == 0 {
 		return
 	}

@@ -72,6 +72,7 @@ func (f *feed) Run(ctx context.Context) {
 	if f.cfg.EventsURL == "" {
 		return
 	}
+
 	// With a new connection each time, a Service's requests do not stick to one process.
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: feedTimeout}
 	tick := time.NewTicker(f.cfg.Tick)
@@ -84,6 +85,7 @@ func (f *feed) Run(ctx context.Context) {
 		if err == nil {
 			err = f.use(text, "events_url")
 		}
+
 		switch {
 		case ctx.Err() != nil:
 			return
@@ -92,6 +94,7 @@ func (f *feed) Run(ctx context.Context) {
 		default:
 			f.succeeded()
 		}
+
 		select {
 		case <-ctx.Done():
 			return
@@ -110,6 +113,7 @@ func (f *feed) get(ctx context.Context, client *http.Client) ([]byte, error) {
 		return nil, err
 	}
 	defer func() { _ = resp.Body.Close() }()
+
 	text, err := textfile.ReadAll(resp.Body, schedule.MaxBytes)
 	switch {
 	case resp.StatusCode >= http.StatusInternalServerError:
@@ -125,6 +129,7 @@ func (f *feed) use(text []byte, from string) error {
 	if f.inForce != nil && bytes.Equal(text, f.inForce) {
 		return nil
 	}
+
 	rules, skipped, err := schedule.ParseJSON(text)
 	if err != nil {
 		return err
@@ -133,6 +138,7 @@ func (f *feed) use(text []byte, from string) error {
 		f.m.errors.WithLabelValues(errorEvents).Inc()
 		f.log.Warn("events of the admin API cannot be read and are left out; see barrage event list, or upgrade the predictor", "events", len(skipped), "first", skipped[0])
 	}
+
 	f.inForce = text
 	here := f.calendar.replace(&f.calendar.fromAPI, rules)
 	f.log.Info("events of the admin API", "from", from, "events", here, "of_other_regions", len(rules)-here)
@@ -158,6 +164,7 @@ func (f *feed) succeeded() {
 	}
 	f.failures = 0
 	f.read.Store(new(time.Now()))
+
 	if f.cfg.State == "" || bytes.Equal(f.inForce, f.stored) {
 		return
 	}

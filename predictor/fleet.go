@@ -25,11 +25,14 @@ func openFleet(cfg Config) (*fleet, error) {
 	if cfg.Demand.Prometheus == "" || cfg.Plan.PerPod == 0 || cfg.Plan.Ready == "" {
 		return nil, nil
 	}
+
 	open := func(query string) (demand.Source, error) {
 		c := cfg.Demand
-		c.Query, c.Complete = query, ""
+		c.Query = query
+		c.Complete = ""
 		return demand.Open(c)
 	}
+
 	f := &fleet{}
 	var err error
 	if f.perPod, err = capacity.NewPerPod(cfg.Plan.PerPod); err != nil {
@@ -38,6 +41,7 @@ func openFleet(cfg Config) (*fleet, error) {
 	if f.ready, err = open(cfg.Plan.Ready); err != nil {
 		return nil, err
 	}
+
 	if cfg.Plan.Overloaded == "" {
 		return f, nil
 	}
@@ -68,6 +72,7 @@ func (f *fleet) look(ctx context.Context, at time.Time, load float64, complete b
 	if f.overloaded == nil || !complete {
 		return count(pods), nil
 	}
+
 	over, err := f.overloaded.Now(ctx, at)
 	if err != nil {
 		return 0, err
@@ -83,7 +88,9 @@ func (f *fleet) recall(ctx context.Context, h *history) (steps int, err error) {
 	if n == 0 {
 		return 0, nil
 	}
-	from, end := h.next.Add(-time.Duration(n)*h.step), h.next.Add(-h.step)
+
+	from := h.next.Add(-time.Duration(n) * h.step)
+	end := h.next.Add(-h.step)
 	read := func(s demand.Source) ([]float64, error) {
 		points, err := s.History(ctx, from, end, h.step)
 		if err != nil {
@@ -92,6 +99,7 @@ func (f *fleet) recall(ctx context.Context, h *history) (steps int, err error) {
 		values, _ := series.Grid(points, from, h.step, n)
 		return values, nil
 	}
+
 	pods, err := read(f.ready)
 	if err != nil {
 		return 0, err
@@ -100,6 +108,7 @@ func (f *fleet) recall(ctx context.Context, h *history) (steps int, err error) {
 	if err != nil {
 		return 0, err
 	}
+
 	before := f.perPod.Samples()
 	for i, y := range h.load[len(h.load)-n:] {
 		if !math.IsNaN(over[i]) {

@@ -44,7 +44,9 @@ func (h *history) capped(until time.Time) {
 	}
 	inputs := h.inputs()
 	n := max(len(h.load)-int(h.next.Sub(until)/h.step), 0)
-	h.load, h.known, h.next = h.load[:n], h.known[:n*inputs], until
+	h.load = h.load[:n]
+	h.known = h.known[:n*inputs]
+	h.next = until
 }
 
 // begin returns the time of the first step.
@@ -87,7 +89,8 @@ func (h *history) last() time.Time {
 
 // merge copies the samples of a history with the same step into the missing steps, or with overwrite into all steps.
 func (h *history) merge(other *history, overwrite bool) {
-	offset, n := h.place(other.begin()), h.inputs()
+	offset := h.place(other.begin())
+	n := h.inputs()
 	for i, y := range other.load {
 		at := offset + i
 		if at < 0 || at >= len(h.load) || math.IsNaN(y) || !overwrite && !math.IsNaN(h.load[at]) {

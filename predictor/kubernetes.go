@@ -44,9 +44,11 @@ func (k *kubernetes) attach(s *service) error {
 	if deletion != nil {
 		k.tasks = append(k.tasks, deletion.Run)
 	}
+
 	if err := k.attachScaler(s); err != nil {
 		return fmt.Errorf("scale.hpa: %w", err)
 	}
+
 	if cfg.StateConfigMap != "" {
 		api, err := lease.Config(cfg.Lease).Objects()
 		if err != nil {
@@ -59,7 +61,8 @@ func (k *kubernetes) attach(s *service) error {
 
 // listen opens the listener for external metrics, if one is configured.
 func (*kubernetes) listen(ctx context.Context, p *process) error {
-	s, cfg := p.service, p.service.cfg
+	s := p.service
+	cfg := p.service.cfg
 	if cfg.Adapter.Listen != "" {
 		l, err := adapter.Listen(ctx, cfg.Adapter, cfg.Region, adapter.Published{Predicted: s.published, Load: s.current}, s.log)
 		if err != nil {
@@ -78,12 +81,14 @@ func (k *kubernetes) attachScaler(s *service) error {
 	if err != nil {
 		return err
 	}
+
 	shared := k.elector.Share(func() float64 { return s.wantedLoad().load })
 	scaler := &scale.Scaler{
 		API: api, HPA: s.cfg.Scale.HPA, Load: shared.Settled, Leads: k.leads, Log: s.log,
 		Planned: s.m.planned, ScaleUps: s.m.scaleUps, Errors: s.m.errors.WithLabelValues(errorScale),
 	}
-	s.floor, s.limited = shared.Floor, scaler.Limited
+	s.floor = shared.Floor
+	s.limited = scaler.Limited
 	k.tasks = append(k.tasks, scaler.Run)
 	return nil
 }

@@ -43,32 +43,38 @@ func (l *lostRegions) observe(now time.Time, demands map[string]headroom.Demand,
 	if !active {
 		return 0, 0, nil
 	}
+
 	lost = loss{}
-	before, moving := current.Clients, uint64(0)
+	ownClients := current.Clients
+	movingClients := uint64(0)
 	vanished := false // since the previous report
 	for _, r := range l.reports {
 		if now.Sub(r.at) > demandLife {
 			continue
 		}
-		var sum, draining uint64
+
+		var lostClients, draining uint64
 		vanished = false
 		for name, d := range r.demands {
 			draining += d.Incoming
 			if _, there := demands[name]; !there {
-				sum += d.Clients
+				lostClients += d.Clients
 				lost[name] = max(lost[name], d.Clients)
 				vanished = true
 			}
 		}
-		if sum > 0 {
-			before, moving = min(before, r.demands[region].Clients), max(moving, sum+draining)
+
+		if lostClients > 0 {
+			ownClients = min(ownClients, r.demands[region].Clients)
+			movingClients = max(movingClients, lostClients+draining)
 		}
 	}
+
 	// Old reports are dropped last, because the failure may also have interrupted the reports.
 	l.reports = slices.DeleteFunc(l.reports, func(r regionReport) bool { return now.Sub(r.at) > lossWindow })
 	l.reports = append(l.reports, regionReport{now, demands})
 	if !vanished {
 		return 0, 0, nil
 	}
-	return float64(before), float64(moving) / float64(len(demands)), lost
+	return float64(ownClients), float64(movingClients) / float64(len(demands)), lost
 }

@@ -63,6 +63,7 @@ func newMetrics(reg prometheus.Registerer, s *service, leads func() bool) (*metr
 	live := func(name, help string, value func() float64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(opts(name, help), value)
 	}
+
 	m := &metrics{
 		load:      gauge("load", "The last demand that was read."),
 		point:     vec("forecast_load", "Median of the demand at this distance.", "ahead"),
@@ -88,6 +89,7 @@ func newMetrics(reg prometheus.Registerer, s *service, leads func() bool) (*metr
 		scaleUps:  counter("scale_ups_total", "How often this predictor has added edges."),
 		costs:     counter("deletion_costs_total", "Updates of the deletion cost of edges' pods."),
 	}
+
 	for _, kind := range demand.Kinds {
 		m.errors.WithLabelValues(string(kind))
 	}
@@ -95,6 +97,7 @@ func newMetrics(reg prometheus.Registerer, s *service, leads func() bool) (*metr
 		m.errors.WithLabelValues(kind)
 	}
 	m.perPod.Set(s.cfg.Plan.PerPod)
+
 	for _, c := range []prometheus.Collector{
 		m.load, m.point, m.quantile, m.maximum, m.weight, m.own, m.mae, m.pinball, m.coverage, m.finished, m.samples, m.missing,
 		m.errors, m.fits, m.fitTime, m.changes, m.scheduled, m.history, m.perPod, m.serving, m.costs, m.planned, m.scaleUps,
@@ -135,28 +138,32 @@ func (m *metrics) show(e *engine) {
 			}
 		}
 	}
+
 	if !e.made {
 		return
 	}
 	for i, level := range e.levels {
 		m.maximum.WithLabelValues(number(level)).Set(e.forecast.Maximum[e.cfg.lead()-1][i])
 	}
+
 	for h := range e.forecast.Point {
 		ahead := (time.Duration(h+1) * e.cfg.Step).String()
 		m.point.WithLabelValues(ahead).Set(e.forecast.Point[h])
 		for i, level := range e.levels {
 			m.quantile.WithLabelValues(ahead, number(level)).Set(e.forecast.Quantiles[h][i])
 		}
-		j := e.accuracy.ahead[h]
-		if j.count == 0 {
+
+		stats := e.accuracy.ahead[h]
+		if stats.count == 0 {
 			continue
 		}
-		m.mae.WithLabelValues(ahead).Set(j.mae)
-		m.pinball.WithLabelValues(ahead).Set(j.pinball)
+		m.mae.WithLabelValues(ahead).Set(stats.mae)
+		m.pinball.WithLabelValues(ahead).Set(stats.pinball)
 		for i, iv := range intervals {
-			m.coverage.WithLabelValues(ahead, iv.name).Set(j.coverage[i])
+			m.coverage.WithLabelValues(ahead, iv.name).Set(stats.coverage[i])
 		}
 	}
+
 	m.finished.Add(float64(e.accuracy.done))
 	e.accuracy.done = 0
 }

@@ -25,11 +25,13 @@ type partialReadings struct {
 // add adds a lower bound, and returns the load to assume. previous is the load before it, if known.
 func (p *partialReadings) add(now time.Time, bound, previous float64, known bool) float64 {
 	if p.n == 0 {
-		p.since, p.seeded = now, known
+		p.since = now
+		p.seeded = known
 		if known {
 			bound = max(bound, previous)
 		}
 	}
+
 	p.n++
 	p.recent = slices.DeleteFunc(p.recent, func(r series.Point) bool { return now.Sub(r.At) >= partialHold })
 	p.recent = append(p.recent, series.Point{At: now, Value: bound})
@@ -54,10 +56,12 @@ func (s *service) readLoad(ctx context.Context, at time.Time) (float64, error) {
 		s.log.Info("all edges can be read again")
 		s.partial = partialReadings{}
 	}
+
 	bound, ok := demand.LowerBound(err)
 	if !ok {
 		return y, err
 	}
+
 	previous, known := s.current()
 	y = s.partial.add(steadyNow(), bound, previous, known)
 	s.m.errors.WithLabelValues(string(demand.Partial)).Inc()

@@ -117,11 +117,13 @@ func (p *pods) Want(load, announced float64, powerless bool) float64 {
 			t.Ready = p.ready
 		}
 	}
+
 	d := p.policy.Decide(t)
 	p.wanted = append(p.wanted, d.Replicas)
 	if len(p.wanted) > lead {
 		p.wanted = p.wanted[1:]
 	}
+
 	if math.IsNaN(load) && t.Replicas == 0 && announced == 0 {
 		return 0 // the load has never been known
 	}
@@ -131,8 +133,13 @@ func (p *pods) Want(load, announced float64, powerless bool) float64 {
 // capacity returns the configuration of the capacity policy.
 func (c Config) capacity() capacity.Config {
 	p := capacity.Default()
-	p.Tick, p.Step, p.Seasons = c.Tick, c.Step, c.seasons()
-	p.Startup, p.Drain = c.Plan.Lead, c.Plan.Drain
-	p.PerPod, p.MaxShortage, p.MinReplicas = c.Plan.PerPod, c.Plan.Short/100, 1
+	p.Tick = c.Tick
+	p.Step = c.Step
+	p.Seasons = c.seasons()
+	p.Startup = c.Plan.Lead
+	p.Drain = c.Plan.Drain
+	p.PerPod = c.Plan.PerPod
+	p.MaxShortage = c.Plan.Short / 100
+	p.MinReplicas = 1
 	return p
 }

@@ -26,11 +26,13 @@ func Run(ctx context.Context, cfg Config, stdout io.Writer) error {
 		return fmt.Errorf("start ops listener: %w", err)
 	}
 	defer func() { _ = status.Close() }()
+
 	status.SetReady("predictor", errors.New("starting"))
 	p, err := start(ctx, cfg, log, status)
 	if err != nil {
 		return err
 	}
+
 	status.SetReady("predictor", errors.New("learning the history"))
 	p.service.onReady = func() { status.SetReady("predictor", nil) }
 	return p.run(ctx)
@@ -64,6 +66,7 @@ func start(ctx context.Context, cfg Config, log *slog.Logger, status *ops.Ops) (
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+
 	p := &process{monitor: watch.New(status.Registry())}
 	defer func() {
 		if err != nil {
@@ -73,6 +76,7 @@ func start(ctx context.Context, cfg Config, log *slog.Logger, status *ops.Ops) (
 	if err := p.load(cfg, log, p.monitor); err != nil {
 		return nil, preflight.Classify(err)
 	}
+
 	status.Handle("GET "+outlook.Path, p.service.report.handler(p.service, p.kubernetes.leads, p.monitor))
 	published := keda.Published{Predicted: p.service.published, Load: p.service.current}
 	if cfg.KEDA.Listen != "" {
@@ -85,6 +89,7 @@ func start(ctx context.Context, cfg Config, log *slog.Logger, status *ops.Ops) (
 	if err := p.kubernetes.listen(ctx, p); err != nil {
 		return nil, err
 	}
+
 	if cfg.Mode == ForecastOnly {
 		log.Info("mode forecast-only: autoscalers get 0; check barrage_predictor_wanted_load, then set mode to publish")
 	}
@@ -119,6 +124,7 @@ func (p *process) run(ctx context.Context) error {
 	defer p.source.Close()
 	defer p.service.fleet.Close()
 	defer p.service.cpu.Close()
+
 	group, inner := errgroup.WithContext(ctx)
 	for _, l := range p.listeners {
 		group.Go(func() error {
@@ -132,6 +138,7 @@ func (p *process) run(ctx context.Context) error {
 		})
 	}
 	group.Go(func() error { p.monitor.Run(inner, nil); return nil })
+
 	// The Lease is released last, because only the leader stores the history.
 	leading, release := context.WithCancel(context.WithoutCancel(ctx))
 	group.Go(func() error { return p.kubernetes.run(leading) })

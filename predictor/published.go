@@ -17,21 +17,25 @@ type wantedLoad struct {
 
 // wantedLoad combines the forecast, the announced events and plan.max. The floor does not wait for a
 // tick, so it also applies while the history is read or the source of the load hangs.
-func (s *service) wantedLoad() (a wantedLoad) {
+func (s *service) wantedLoad() (wanted wantedLoad) {
 	s.mu.Lock()
-	newest, ahead, more := s.newest, s.ahead, s.more
+	newest := s.newest
+	ahead := s.ahead
+	perPodRatio := s.more
 	s.mu.Unlock()
+
 	now := steadyNow()
-	a.announced = s.feed.failover.addTo(s.calendar.schedule().Peak(now.Add(ahead), s.cfg.Plan.Lead)) * s.cost.weight() * more
-	a.load, a.fresh = s.cfg.Ageing.Value(newest, now)
+	wanted.announced = s.feed.failover.addTo(s.calendar.schedule().Peak(now.Add(ahead), s.cfg.Plan.Lead)) * s.cost.weight() * perPodRatio
+	wanted.load, wanted.fresh = s.cfg.Ageing.Value(newest, now)
+
 	if limit := s.cfg.Plan.Max; limit > 0 {
-		a.capped = max(a.load, a.announced, limit) - limit
-		a.load = min(a.load, limit*a.fresh) // what fades is the load that was published
-		a.load = max(a.load, min(a.announced, limit))
-		return a
+		wanted.capped = max(wanted.load, wanted.announced, limit) - limit
+		wanted.load = min(wanted.load, limit*wanted.fresh) // what fades is the load that was published
+		wanted.load = max(wanted.load, min(wanted.announced, limit))
+		return wanted
 	}
-	a.load = max(a.load, a.announced)
-	return a
+	wanted.load = max(wanted.load, wanted.announced)
+	return wanted
 }
 
 // published returns the load that autoscalers get.
@@ -44,12 +48,12 @@ func (s *service) published() float64 {
 
 // reportCapped logs when plan.max begins and ceases to lower the load.
 func (s *service) reportCapped() {
-	a := s.wantedLoad()
-	switch cutting := a.capped > 0; {
+	wanted := s.wantedLoad()
+	switch cutting := wanted.capped > 0; {
 	case cutting == s.cutting:
 		return
 	case cutting:
-		s.log.Warn("the wanted load is above plan.max, so too few pods may be started", "wanted", s.cfg.Plan.Max+a.capped, "announced", a.announced, "max", s.cfg.Plan.Max)
+		s.log.Warn("the wanted load is above plan.max, so too few pods may be started", "wanted", s.cfg.Plan.Max+wanted.capped, "announced", wanted.announced, "max", s.cfg.Plan.Max)
 	default:
 		s.log.Info("the wanted load is within plan.max again")
 	}
@@ -79,6 +83,7 @@ func (s *service) age() float64 {
 func (s *service) publish(at time.Time, y float64) {
 	s.engine.powerless = s.cfg.Mode != Publish || s.cutting || s.limited()
 	want := s.engine.want(y, s.calendar.schedule().Peak(at, s.cfg.Plan.Lead)*s.cost.weight())
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := steadyNow()
@@ -86,6 +91,7 @@ func (s *service) publish(at time.Time, y float64) {
 		previous, _ := s.cfg.Ageing.Value(s.newest, now)
 		want = max(want, previous)
 	}
+
 	f := signal.Forecast{Load: want, At: at.Add(-s.ahead)}
 	if math.IsNaN(y) {
 		f = signal.Forecast{Load: max(want, s.newest.Load), At: s.newest.At}
@@ -94,8 +100,10 @@ func (s *service) publish(at time.Time, y float64) {
 		s.log.Error("ignored an invalid forecast", "error", err)
 		return
 	}
+
 	s.newest = f
 	if !math.IsNaN(y) {
-		s.load, s.unsure = s.connections, s.partial.unfounded(now)
+		s.load = s.connections
+		s.unsure = s.partial.unfounded(now)
 	}
 }

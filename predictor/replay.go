@@ -30,8 +30,10 @@ func (r *Replay) Tick(load float64, ready int) float64 {
 	r.ticks = append(r.ticks, load)
 	if len(r.ticks) == int(cfg.Step/cfg.Tick) {
 		r.engine.step(stat.Mean(r.ticks, nil), r.at, nil)
-		r.at, r.ticks = r.at.Add(cfg.Step), r.ticks[:0]
+		r.at = r.at.Add(cfg.Step)
+		r.ticks = r.ticks[:0]
 	}
+
 	r.engine.plan.SetFleet(cfg.Plan.PerPod, ready)
 	return r.engine.want(load, 0)
 }

@@ -29,6 +29,7 @@ func (r *report) update(h *history, e *engine) {
 			o.History = append(o.History, outlook.LoadSample{TimeMS: h.begin().Add(time.Duration(i) * h.step).UnixMilli(), Load: tenths(h.load[i])})
 		}
 	}
+
 	if e.made {
 		low, high := slices.Index(e.levels, outlook.LowQuantile), slices.Index(e.levels, outlook.HighQuantile)
 		for i, q := range e.forecast.Quantiles {
@@ -47,11 +48,15 @@ func (r *report) handler(s *service, leads func() bool, monitor *watch.Monitor) 
 			http.Error(w, "the predictor is still learning its history", http.StatusServiceUnavailable)
 			return
 		}
+
 		o := *curves
 		for _, p := range monitor.Problems() {
 			o.Conditions = append(o.Conditions, outlook.Condition{Kind: p.GetKind(), Cause: p.GetCause()})
 		}
-		o.Region, o.Mode, o.Leader, o.StepMS = s.cfg.Region, s.cfg.Mode, leads(), s.cfg.Step.Milliseconds()
+		o.Region = s.cfg.Region
+		o.Mode = s.cfg.Mode
+		o.Leader = leads()
+		o.StepMS = s.cfg.Step.Milliseconds()
 		o.WantedLoad = tenths(s.wantedLoad().load)
 		if perPod := s.cfg.Plan.PerPod; perPod > 0 {
 			o.WantedEdges = int(math.Ceil(o.WantedLoad / perPod))
@@ -59,6 +64,7 @@ func (r *report) handler(s *service, leads func() bool, monitor *watch.Monitor) 
 		if load, known := s.current(); known {
 			o.Load = &load
 		}
+
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(o) // the client may have disconnected
 	}

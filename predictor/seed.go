@@ -17,11 +17,13 @@ func readSeed(path string, log *slog.Logger) (seed, error) {
 	if path == "" {
 		return seed{}, nil
 	}
+
 	f, err := os.Open(path)
 	if err != nil {
 		return seed{}, fmt.Errorf("seed: %w", err)
 	}
 	defer f.Close()
+
 	load, repairs, notes, err := table.Read(f, table.Options{})
 	if err != nil {
 		return seed{}, fmt.Errorf("seed %s: want lines such as 2026-03-02T14:00:00Z,17: %w", path, err)
@@ -35,12 +37,14 @@ func (s seed) fill(h *history, log *slog.Logger) {
 	if len(s.Values) == 0 || h.samples() > 0 {
 		return
 	}
+
 	end := s.At(len(s.Values))
 	for i := range h.load {
 		if at := h.begin().Add(time.Duration(i) * h.step); !at.Before(s.Start) && at.Before(end) {
 			h.load[i] = s.Values[at.Sub(s.Start)/s.Step]
 		}
 	}
+
 	if h.samples() == 0 {
 		log.Warn("the seed is not used, because its times are outside the history; export a newer one, or raise history", "from", s.Start, "until", end, "history_from", h.begin())
 		return

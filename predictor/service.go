@@ -71,11 +71,13 @@ func (s *service) sourceID() string { return s.cfg.Region + " " + s.source.Strin
 
 func newService(cfg Config, source demand.Source, leads func() bool, log *slog.Logger, reg prometheus.Registerer) (*service, error) {
 	s := &service{cfg: cfg, source: source, log: log, more: 1, onReady: func() {}}
-	s.floor, s.limited = func() float64 { return 0 }, func() bool { return false }
+	s.floor = func() float64 { return 0 }
+	s.limited = func() bool { return false }
 	s.cost = &connectionCost{cores: cfg.CPU.PerPod, connections: cfg.Plan.PerPod, tick: cfg.Tick}
 	s.calendar = &calendar{path: cfg.Events, region: cfg.Region, share: cfg.EventsShare}
 	s.feed = &feed{cfg: cfg, calendar: s.calendar, log: log}
 	s.history = &history{step: cfg.Step, limit: cfg.length()}
+
 	var err error
 	if s.seed, err = readSeed(cfg.Seed, log); err != nil {
 		return nil, err
@@ -89,6 +91,7 @@ func newService(cfg Config, source demand.Source, leads func() bool, log *slog.L
 	if s.cpu, err = openCPU(cfg, source, s.cost, log, s.m); err != nil {
 		return nil, fmt.Errorf("cpu: %w", err)
 	}
+
 	s.restoreCost()
 	s.feed.m = s.m
 	s.feed.restore()
@@ -101,6 +104,7 @@ func (s *service) Run(ctx context.Context) error {
 	var feeding sync.WaitGroup
 	defer feeding.Wait()
 	feeding.Go(func() { s.feed.Run(ctx) })
+
 	s.fetchTime(ctx)
 	if !s.followClock(ctx) {
 		s.open(ctx, s.now())
@@ -109,6 +113,7 @@ func (s *service) Run(ctx context.Context) error {
 		s.tick(ctx, s.now().Truncate(s.cfg.Tick))
 	}
 	s.onReady()
+
 	for {
 		s.report.update(s.history, s.engine)
 		now := s.now()
@@ -138,16 +143,25 @@ func (s *service) dueAt(now time.Time) time.Time { return now.Truncate(s.cfg.Ste
 func (s *service) continueFrom(ctx context.Context, now time.Time, h *history) {
 	s.due = s.dueAt(now)
 	begin := s.due.Add(-time.Duration(s.cfg.length()) * s.cfg.Step)
-	s.gapFrom, s.refillAt, s.retryAt, s.learnt = begin, time.Time{}, time.Time{}, false
+	s.gapFrom = begin
+	s.refillAt = time.Time{}
+	s.retryAt = time.Time{}
+	s.learnt = false
+
 	if h != nil {
 		h.capped(s.due)
 	}
 	if h != nil && len(h.load) > 0 && h.next.After(begin) {
-		s.history.load, s.history.known, s.history.next = h.load, h.known, h.next
+		s.history.load = h.load
+		s.history.known = h.known
+		s.history.next = h.next
 		s.gapFrom = h.next
 	} else {
-		s.history.load, s.history.known, s.history.next = nil, nil, begin
+		s.history.load = nil
+		s.history.known = nil
+		s.history.next = begin
 	}
+
 	s.skip(s.due)
 	s.archive.sync(ctx, s.history, false)
 	s.seed.fill(s.history, s.log)
@@ -179,7 +193,8 @@ func (s *service) tick(ctx context.Context, at time.Time) {
 		s.publish(at, math.NaN())
 		return
 	}
-	y, of, err := s.read(ctx, at)
+
+	y, sampleTime, err := s.read(ctx, at)
 	if s.followClock(ctx) {
 		return // the sample was requested for the wrong time
 	}
@@ -191,18 +206,22 @@ func (s *service) tick(ctx context.Context, at time.Time) {
 		s.publish(at, math.NaN())
 		return
 	}
-	s.failures, s.retryAt = 0, time.Time{}
+
+	s.failures = 0
+	s.retryAt = time.Time{}
 	s.connections = y
-	y = s.cpu.raise(ctx, of, y, s.serving, s.partial.n > 0)
+	y = s.cpu.raise(ctx, sampleTime, y, s.serving, s.partial.n > 0)
 	s.m.load.Set(y)
-	if of.Equal(s.due) {
+	if sampleTime.Equal(s.due) {
 		s.step(y)
 	}
-	s.observeFleet(ctx, of, y)
+
+	s.observeFleet(ctx, sampleTime, y)
 	if !s.gapFrom.IsZero() && !at.Before(s.refillAt) {
 		s.refill(ctx, at)
 	}
-	s.publish(of, y)
+	s.publish(sampleTime, y)
+
 	s.retryArchive(ctx)
 	if at.Sub(s.stored) >= s.cfg.StateEvery {
 		s.store(ctx, at)
@@ -216,6 +235,7 @@ func (s *service) observeFleet(ctx context.Context, at time.Time, load float64) 
 	if edges, ok := s.source.(demand.EdgeCounter); ok && s.cfg.Plan.PerPod > 0 {
 		s.setFleet(s.cfg.Plan.PerPod, edges.Serving(ctx))
 	}
+
 	if s.fleet == nil {
 		return
 	}
@@ -273,15 +293,15 @@ func (s *service) recordMissed(at time.Time) {
 // read reads the demand of the step that is due, otherwise the current one. A
 // Prometheus still knows the demand at the time of the step. The edges do not, but
 // during the first half of a step their current demand is close enough.
-func (s *service) read(ctx context.Context, at time.Time) (y float64, of time.Time, err error) {
-	of = at
+func (s *service) read(ctx context.Context, at time.Time) (y float64, sampleTime time.Time, err error) {
+	sampleTime = at
 	if !at.Before(s.due) && at.Sub(s.due) < s.cfg.Step/2 {
-		of = s.due
+		sampleTime = s.due
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Tick)
 	defer cancel()
-	y, err = s.readLoad(ctx, of)
-	return y, of, err
+	y, err = s.readLoad(ctx, sampleTime)
+	return y, sampleTime, err
 }
 
 // step ends the step that is due.
@@ -295,9 +315,11 @@ func (s *service) step(y float64) {
 	default:
 		s.m.samples.Inc()
 	}
+
 	if s.partial.unfounded(steadyNow()) {
 		y = math.NaN()
 	}
+
 	s.engine.step(y, s.due, s.calendar.schedule())
 	s.history.add(sample, s.known())
 	s.m.scheduled.Set(s.calendar.schedule().At(s.due))
@@ -316,6 +338,7 @@ func (s *service) failed(at time.Time, err error) {
 	s.failures++
 	kind := demand.KindOf(err)
 	s.m.errors.WithLabelValues(string(kind)).Inc()
+
 	wait := max(min(s.cfg.Tick<<min(s.failures-1, 16), s.cfg.Step, maxBackoff), s.cfg.Tick)
 	s.retryAt = at.Add(wait - time.Duration(rand.Int64N(int64(wait/2)+1)))
 	if s.failures&(s.failures-1) == 0 { // log only the 1st, 2nd, 4th, 8th … failure
@@ -339,11 +362,13 @@ func (s *service) refill(ctx context.Context, now time.Time) {
 	if s.gapFrom.IsZero() {
 		return
 	}
+
 	begin := s.history.begin()
 	from := s.gapFrom
 	if from.Before(begin) {
 		from = begin
 	}
+
 	if !from.After(end) {
 		points, err := s.source.History(ctx, from, end, s.cfg.Step)
 		switch {
@@ -367,6 +392,7 @@ func (s *service) refill(ctx context.Context, now time.Time) {
 			}
 		}
 	}
+
 	s.gapFrom = time.Time{}
 	if !s.learnt {
 		begun := time.Now()
@@ -399,11 +425,13 @@ func (s *service) learn() {
 		s.log.Error("could not learn from the history", "error", err)
 		return
 	}
+
 	s.learnt = true
 	s.m.fits.Inc()
 	s.m.fitTime.Set(time.Since(begun).Seconds())
 	s.m.history.Set(float64(s.history.samples()))
 	s.m.show(s.engine)
+
 	s.mu.Lock()
 	nothingPublished := s.newest.At.IsZero()
 	s.mu.Unlock()

@@ -47,6 +47,7 @@ func (h *history) encode(source string) []byte {
 			rest = binary.LittleEndian.AppendUint64(rest, math.Float64bits(v))
 		}
 	}
+
 	sum := sha256.Sum256(rest)
 	return slices.Concat([]byte(snapshotMagic), sum[:], rest)
 }
@@ -59,10 +60,12 @@ func decodeHistory(b []byte, source string, step time.Duration, inputs int) (*hi
 	if !ok || len(rest) < sha256.Size {
 		return nil, fmt.Errorf("%w: it does not have the format of this version", errSnapshot)
 	}
+
 	sum, rest := rest[:sha256.Size], rest[sha256.Size:]
-	if now := sha256.Sum256(rest); !bytes.Equal(now[:], sum) {
+	if actual := sha256.Sum256(rest); !bytes.Equal(actual[:], sum) {
 		return nil, fmt.Errorf("%w: its checksum does not match", errSnapshot)
 	}
+
 	if len(rest) < 2 {
 		return nil, fmt.Errorf("%w: it is incomplete", errSnapshot)
 	}
@@ -73,19 +76,23 @@ func decodeHistory(b []byte, source string, step time.Duration, inputs int) (*hi
 	}
 	stored := string(rest[:n])
 	rest = rest[n:]
+
 	next := time.Unix(0, int64(binary.LittleEndian.Uint64(rest))).UTC()
 	h := &history{step: time.Duration(binary.LittleEndian.Uint64(rest[8:])), next: next}
-	steps, columns := int(binary.LittleEndian.Uint32(rest[16:])), int(binary.LittleEndian.Uint32(rest[20:]))
+	steps := int(binary.LittleEndian.Uint32(rest[16:]))
+	columns := int(binary.LittleEndian.Uint32(rest[20:]))
 	rest = rest[snapshotHead:]
 	if steps > series.MaxSamples || columns > forecast.MaxInputs || len(rest) != 8*steps*(1+columns) {
 		return nil, fmt.Errorf("%w: %d bytes are not %d steps of %d inputs", errSnapshot, len(rest), steps, columns)
 	}
+
 	if stored != source[:min(len(source), maxSource)] || h.step != step {
 		return nil, fmt.Errorf("%w: %q, every %s", errOther, stored, h.step)
 	}
 	if !next.Equal(next.Truncate(step)) {
 		return nil, fmt.Errorf("%w: its steps are not on the grid", errSnapshot)
 	}
+
 	for i := range steps * (1 + columns) {
 		v := math.Float64frombits(binary.LittleEndian.Uint64(rest[8*i:]))
 		switch {
@@ -99,6 +106,7 @@ func decodeHistory(b []byte, source string, step time.Duration, inputs int) (*hi
 			h.known = append(h.known, v)
 		}
 	}
+
 	if columns != inputs { // a schedule was added or removed; the loads are still valid
 		h.known = nil
 	}

@@ -19,6 +19,7 @@ func (s *service) loadStored(due time.Time) *history {
 	if s.cfg.State == "" {
 		return nil
 	}
+
 	h, err := readSnapshot(s.cfg.State, s.sourceID(), s.cfg.Step, s.cfg.inputs())
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -39,6 +40,7 @@ func (s *service) loadStored(due time.Time) *history {
 		s.log.Info("ignoring the stored state, because it is too old", "path", s.cfg.State, "until", h.next)
 		return nil
 	}
+
 	h.limit = s.cfg.length()
 	if s.cfg.inputs() > 0 && len(h.known) == 0 {
 		h.known = s.calendar.schedule().AppendRows(nil, h.begin(), h.step, len(h.load))
@@ -78,10 +80,12 @@ func (s *service) store(ctx context.Context, now time.Time) {
 	if !s.clockKnown || s.history.samples() == 0 {
 		return
 	}
+
 	s.history.trim()
 	if !s.archive.pending() {
 		s.archive.sync(ctx, s.history, true)
 	}
+
 	if s.cfg.State == "" {
 		return
 	}

@@ -66,6 +66,7 @@ func Listen(ctx context.Context, cfg Config, region string, published Published,
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+
 	secure, err := certificate(cfg, log)
 	if err != nil {
 		return nil, fmt.Errorf("external metrics: %w", err)
@@ -76,10 +77,12 @@ func Listen(ctx context.Context, cfg Config, region string, published Published,
 			return nil, fmt.Errorf("external metrics: %w", err)
 		}
 	}
+
 	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", cfg.Listen)
 	if err != nil {
 		return nil, fmt.Errorf("external metrics listener: %w", err)
 	}
+
 	var protocols http.Protocols // not HTTP/2, so that each connection has only one request at a time
 	protocols.SetHTTP1(true)
 	log.Info("external metrics listener", "address", ln.Addr().String(), "open", cfg.Open)
@@ -103,6 +106,7 @@ func (s *Server) Serve(ctx context.Context) error {
 	if s.guard != nil {
 		following.Go(func() { s.guard.follow(inner) })
 	}
+
 	served := make(chan error, 1)
 	go func() { served <- s.http.ServeTLS(s.listener, "", "") }()
 	select {
@@ -110,6 +114,7 @@ func (s *Server) Serve(ctx context.Context) error {
 		return fmt.Errorf("serve external metrics: %w", err)
 	case <-ctx.Done():
 	}
+
 	closing, stop := context.WithTimeout(context.WithoutCancel(ctx), closeWithin)
 	defer stop()
 	if s.http.Shutdown(closing) != nil {

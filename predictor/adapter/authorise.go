@@ -21,6 +21,7 @@ func (g *guard) authorise(r *http.Request, u user, namespace, metric string) err
 	if slices.Contains(u.Groups, masters) {
 		return nil
 	}
+
 	question := authorisation.SubjectAccessReviewSpec{User: u.Username, UID: u.UID, Groups: u.Groups, Extra: map[string]authorisation.ExtraValue{}}
 	for key, values := range u.Extra {
 		question.Extra[key] = authorisation.ExtraValue(values)
@@ -34,6 +35,7 @@ func (g *guard) authorise(r *http.Request, u user, namespace, metric string) err
 	} else {
 		question.NonResourceAttributes = &authorisation.NonResourceAttributes{Path: r.URL.Path, Verb: strings.ToLower(r.Method)}
 	}
+
 	status, err := g.reviewAccess(r, question)
 	switch {
 	case err != nil:
@@ -52,6 +54,7 @@ func (g *guard) reviewAccess(r *http.Request, question authorisation.SubjectAcce
 	if status, ok := g.rights.get(key, time.Now()); ok {
 		return status, nil
 	}
+
 	q := &authorisation.SubjectAccessReview{Spec: question}
 	if err := review(r.Context(), g.api.may, "subjectaccessreviews", q); err != nil {
 		return authorisation.SubjectAccessReviewStatus{}, err

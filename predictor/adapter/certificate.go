@@ -33,6 +33,7 @@ func certificate(cfg Config, log *slog.Logger) (*tls.Config, error) {
 		secure.Certificates = []tls.Certificate{own}
 		return secure, nil
 	}
+
 	cert, err := pki.OpenServing(cfg.Cert, cfg.Key, log)
 	if err != nil {
 		return nil, fmt.Errorf("cert and key: %w", err)
@@ -47,13 +48,14 @@ func selfSigned(now time.Time) (tls.Certificate, error) {
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	of := &x509.Certificate{
+
+	template := &x509.Certificate{
 		SerialNumber: big.NewInt(now.UnixNano()), Subject: pkix.Name{CommonName: "barrage predictor"},
 		NotBefore: now.Add(-time.Hour), NotAfter: now.Add(ownLasts),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 		DNSNames: []string{"localhost"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback},
 	}
-	der, err := x509.CreateCertificate(rand.Reader, of, of, &key.PublicKey, key)
+	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
 	if err != nil {
 		return tls.Certificate{}, err
 	}

@@ -36,12 +36,14 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		refuse(w, refusal(http.StatusMethodNotAllowed, metav1.StatusReasonMethodNotAllowed, "metrics are read only: use GET"))
 		return
 	}
+
 	switch r.URL.Path {
 	case "/healthz", "/livez", "/readyz": // kubelets send no credentials, and need a response even under load
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		_, _ = w.Write([]byte("ok"))
 		return
 	}
+
 	select {
 	case h.slots <- struct{}{}:
 		defer func() { <-h.slots }()
@@ -50,6 +52,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		refuse(w, refusal(http.StatusTooManyRequests, metav1.StatusReasonTooManyRequests, "%d requests are being answered; try again in a second", maxRequests))
 		return
 	}
+
 	response, err := h.respond(r)
 	if err != nil {
 		refuse(w, err)
@@ -63,12 +66,14 @@ func (h *handler) respond(r *http.Request) ([]byte, error) {
 	if len(r.RequestURI) > maxURL {
 		return nil, refusal(http.StatusRequestURITooLong, metav1.StatusReasonBadRequest, "the URL has %d bytes; at most %d", len(r.RequestURI), maxURL)
 	}
+
 	namespace, metric, isMetric := parseMetricPath(r.URL.Path)
 	if h.guard != nil {
 		if err := h.guard.admit(r, namespace, metric); err != nil {
 			return nil, err
 		}
 	}
+
 	if !takesJSON(r.Header.Values("Accept")) {
 		return nil, refusal(http.StatusNotAcceptable, metav1.StatusReasonNotAcceptable, "only application/json is served")
 	}

@@ -37,6 +37,7 @@ func (g *guard) identify(r *http.Request) (user, error) {
 		}
 		unproven = err
 	}
+
 	if token := bearer(r.Header); token != "" {
 		status, err := g.reviewToken(r, token)
 		if err != nil {
@@ -47,6 +48,7 @@ func (g *guard) identify(r *http.Request) (user, error) {
 		}
 		unproven = errors.New("the cluster does not know the token")
 	}
+
 	if unproven != nil {
 		g.strangers.Do(func() {
 			g.log.Warn("refused a request for external metrics: its certificate or token is not valid", "address", r.RemoteAddr, "error", unproven)
@@ -89,9 +91,9 @@ func bearer(h http.Header) string {
 // identify returns the user of a certificate. For the certificate of a proxy that is
 // the user in the headers, otherwise it is the certificate's owner. Headers are only
 // used with the certificate of a proxy.
-func (t *trust) identify(shown []*x509.Certificate, h http.Header) (user, error) {
-	notProxy := verify(shown, t.proxies)
-	if name := shown[0].Subject.CommonName; notProxy == nil && len(t.names) > 0 && !slices.Contains(t.names, name) {
+func (t *trust) identify(chain []*x509.Certificate, h http.Header) (user, error) {
+	notProxy := verify(chain, t.proxies)
+	if name := chain[0].Subject.CommonName; notProxy == nil && len(t.names) > 0 && !slices.Contains(t.names, name) {
 		notProxy = fmt.Errorf("%q is not allowed to act as a proxy", name)
 	}
 	if notProxy == nil {
@@ -100,29 +102,32 @@ func (t *trust) identify(shown []*x509.Certificate, h http.Header) (user, error)
 		}
 		notProxy = errors.New("it names no user")
 	}
-	if err := verify(shown, t.clients); err != nil {
+
+	if err := verify(chain, t.clients); err != nil {
 		return user{}, fmt.Errorf("certificate: not of a proxy: %w; not of a user: %w", notProxy, err)
 	}
-	owner := shown[0].Subject
+	owner := chain[0].Subject
 	if owner.CommonName == "" {
 		return user{}, errors.New("the certificate has no common name")
 	}
-	digest := sha256.Sum256(shown[0].Raw)
+
+	digest := sha256.Sum256(chain[0].Raw)
 	return user{Username: owner.CommonName, Groups: owner.Organization, Extra: map[string]authentication.ExtraValue{
 		"authentication.kubernetes.io/credential-id": {"X509SHA256=" + hex.EncodeToString(digest[:])},
 	}}, nil
 }
 
 // verify returns nil if a certificate is from the CA, otherwise the reason.
-func verify(shown []*x509.Certificate, testCA *x509.CertPool) error {
-	if testCA == nil { // without this check, Verify would use the machine's own CAs
+func verify(chain []*x509.Certificate, roots *x509.CertPool) error {
+	if roots == nil { // without this check, Verify would use the machine's own CAs
 		return errors.New("the cluster names no authority")
 	}
-	between := x509.NewCertPool()
-	for _, c := range shown[1:] {
-		between.AddCert(c)
+
+	intermediates := x509.NewCertPool()
+	for _, c := range chain[1:] {
+		intermediates.AddCert(c)
 	}
-	_, err := shown[0].Verify(x509.VerifyOptions{Roots: testCA, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
+	_, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
 	return err
 }
 
@@ -136,17 +141,19 @@ func (t *trust) named(h http.Header) user {
 		}
 		return ""
 	}
+
 	u := user{Username: first(t.user), UID: first(t.uid), Extra: map[string]authentication.ExtraValue{}}
 	for _, name := range t.group {
 		u.Groups = append(u.Groups, h.Values(name)...)
 	}
 	u.Groups = slices.DeleteFunc(u.Groups, func(group string) bool { return group == "" })
+
 	for name, values := range h {
-		for _, begin := range t.extra {
-			if len(name) <= len(begin) || !strings.EqualFold(name[:len(begin)], begin) {
+		for _, prefix := range t.extra {
+			if len(name) <= len(prefix) || !strings.EqualFold(name[:len(prefix)], prefix) {
 				continue
 			}
-			key := strings.ToLower(name[len(begin):])
+			key := strings.ToLower(name[len(prefix):])
 			if plain, err := url.PathUnescape(key); err == nil {
 				key = plain
 			}

@@ -44,12 +44,14 @@ func dial(kubeconfig string) (*kubernetes, error) {
 	if err != nil {
 		return nil, fmt.Errorf("connect to Kubernetes for permissions: run this in a cluster, or check adapter.kubeconfig: %w", err)
 	}
+
 	scheme := runtime.NewScheme()
 	if err := errors.Join(authentication.AddToScheme(scheme), authorisation.AddToScheme(scheme), core.AddToScheme(scheme)); err != nil {
 		return nil, err
 	}
 	cfg.NegotiatedSerializer = serializer.NewCodecFactory(scheme).WithoutConversion()
 	cfg.QPS, cfg.Burst = requestRate, requestBurst
+
 	client := func(path string, version schema.GroupVersion) rest.Interface {
 		one := rest.CopyConfig(cfg)
 		one.APIPath, one.GroupVersion = path, &version
@@ -70,6 +72,7 @@ func dial(kubeconfig string) (*kubernetes, error) {
 func review(ctx context.Context, client rest.Interface, resource string, question runtime.Object) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	request := func() error { return client.Post().Resource(resource).Body(question).Do(ctx).Into(question) }
 	err := request()
 	var apiStatus apierrors.APIStatus

@@ -24,11 +24,13 @@ func (m metrics) respond(name, query string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	of := labels.Set{RegionLabel: m.region}
-	if name != MetricName && name != LoadName || !selector.Matches(of) {
+
+	metricLabels := labels.Set{RegionLabel: m.region}
+	if name != MetricName && name != LoadName || !selector.Matches(metricLabels) {
 		return nil, refusal(http.StatusNotFound, metav1.StatusReasonNotFound,
-			"there is no metric %s with the labels %q; there are %s and %s with %q", name, selector.String(), MetricName, LoadName, of.String())
+			"there is no metric %s with the labels %q; there are %s and %s with %q", name, selector.String(), MetricName, LoadName, metricLabels.String())
 	}
+
 	var load float64
 	if name == MetricName {
 		load = m.published.Predicted()
@@ -39,11 +41,12 @@ func (m metrics) respond(name, query string) ([]byte, error) {
 			return nil, refusal(http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable, "the load of region %s is not known at present", m.region)
 		}
 	}
+
 	load = min(load, maxLoad)
 	return encode(v1beta1.ExternalMetricValueList{
 		TypeMeta: metav1.TypeMeta{Kind: listKind, APIVersion: v1beta1.SchemeGroupVersion.String()},
 		Items: []v1beta1.ExternalMetricValue{{
-			MetricName: name, MetricLabels: of, Timestamp: metav1.Now(),
+			MetricName: name, MetricLabels: metricLabels, Timestamp: metav1.Now(),
 			Value: *resource.NewMilliQuantity(int64(math.Ceil(load*1000)), resource.DecimalSI),
 		}},
 	}), nil

@@ -47,20 +47,20 @@ func kind() object {
 // paths describes the paths of the two metrics. The two forms differ in where a
 // schema is defined, and in how responses and parameters refer to it.
 func paths(definitions string, response func(schema object) object, text object) object {
-	parameter := func(name, in, is string) object {
-		p := object{"name": name, "in": in, "description": is, "required": in == "path"}
+	parameter := func(name, in, description string) object {
+		p := object{"name": name, "in": in, "description": description, "required": in == "path"}
 		maps.Copy(p, text)
 		return p
 	}
 	all := object{}
-	for name, is := range map[string]string{
+	for name, description := range map[string]string{
 		MetricName: "the load for which capacity is needed; 0: there is no forecast",
 		LoadName:   "the current load",
 	} {
 		ok := response(object{"$ref": definitions + schemaName})
 		ok["description"] = "OK"
 		all[groupPath+"/namespaces/{namespace}/"+name] = object{"get": object{
-			"description": is, "operationId": "list_" + name, "responses": object{"200": ok},
+			"description": description, "operationId": "list_" + name, "responses": object{"200": ok},
 			"parameters": []object{
 				parameter("namespace", "path", "any: the load is that of the region"),
 				parameter("labelSelector", "query", "labels that the metric must have: "+RegionLabel),
@@ -73,7 +73,7 @@ func paths(definitions string, response func(schema object) object, text object)
 
 // valueList is the schema of a response.
 func valueList() object {
-	text := func(is string) object { return object{"type": "string", "description": is} }
+	text := func(description string) object { return object{"type": "string", "description": description} }
 	return object{
 		"type": "object", "description": "values of an external metric", "required": []string{"items"},
 		"x-kubernetes-group-version-kind": []object{kind()},

@@ -49,6 +49,7 @@ func readTrust(data map[string]string) (*trust, error) {
 			return nil, fmt.Errorf("%s has no certificate", key)
 		}
 	}
+
 	for key, into := range map[string]*[]string{
 		"requestheader-allowed-names": &t.names, "requestheader-username-headers": &t.user, "requestheader-uid-headers": &t.uid,
 		"requestheader-group-headers": &t.group, "requestheader-extra-headers-prefix": &t.extra,
@@ -67,6 +68,7 @@ func readTrust(data map[string]string) (*trust, error) {
 func (g *guard) readMap(ctx context.Context) (version string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	var list core.ConfigMapList
 	switch err := g.api.maps.Get().Namespace(trustNamespace).Resource("configmaps").VersionedParams(selectMap(""), metav1.ParameterCodec).Do(ctx).Into(&list); {
 	case apierrors.IsForbidden(err):
@@ -108,6 +110,7 @@ func (g *guard) follow(ctx context.Context) {
 				g.log.Error("could not read the cluster's trusted authorities; still using the previous ones", "error", err)
 			})
 		}
+
 		select {
 		case <-ctx.Done():
 			return
@@ -124,6 +127,7 @@ func (g *guard) watch(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	options := selectMap(version)
 	options.Watch = true
 	changes, err := g.api.maps.Get().Namespace(trustNamespace).Resource("configmaps").VersionedParams(options, metav1.ParameterCodec).Watch(ctx)
@@ -131,6 +135,7 @@ func (g *guard) watch(ctx context.Context) error {
 		return fmt.Errorf("watch ConfigMap %s: %w", trustName, err)
 	}
 	defer changes.Stop()
+
 	for change := range changes.ResultChan() {
 		m, ok := change.Object.(*core.ConfigMap)
 		if !ok {

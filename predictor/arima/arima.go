@@ -8,6 +8,7 @@
 //
 // with phi(B) = 1 - phi_1 B - ..., theta(B) = 1 + theta_1 B + ..., e_t white noise with
 // variance sigma2, and c_t the constant: a mean if d = 0, a drift per step if d = 1.
+// B shifts a series back by one step: B y_t = y_{t-1}.
 //
 // The likelihood is that of the differenced data. If samples are missing, it is that of
 // the known samples, with a flat prior for the first d levels: the same as for a
@@ -106,7 +107,8 @@ func (m *Model) Coef() []float64 {
 	return c
 }
 
-// criteria fills in AICc.
+// criteria fills in AICc, Akaike's information criterion corrected for small samples. A lower
+// value is better. k is the number of parameters, and n that of the samples.
 func (m *Model) criteria() {
 	k := float64(len(m.Coef()) + 1)
 	n := float64(m.NObs)

@@ -22,15 +22,18 @@ func Auto(y []float64, o Options) (*Model, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	d := Differences(y[first : last+1])
 	s, err := newSeries(y, d, !o.NoConstant)
 	if err != nil {
 		return nil, err
 	}
+
 	a := &auto{s: s, base: Order{D: d}, seen: map[candidateKey]*candidate{}}
 	if s.exact(s.nconst > 0) {
 		return exactModel(y, s, a.with(0, 0), s.nconst > 0), nil
 	}
+
 	a.limits(o)
 	best := a.search()
 	if best == nil {
@@ -71,7 +74,7 @@ func (a *auto) with(p, q int) Order {
 
 // limits computes the maximum orders from the options and the number of samples.
 func (a *auto) limits(o Options) {
-	or := func(v, otherwise int) int {
+	orDefault := func(v, otherwise int) int {
 		if v <= 0 {
 			v = otherwise
 		}
@@ -79,7 +82,8 @@ func (a *auto) limits(o Options) {
 	}
 	n := a.s.nobs + len(a.s.delta) // the number of samples as R counts them
 	l := &a.limit
-	l.P, l.Q = min(or(o.MaxP, 5), n/3), min(or(o.MaxQ, 5), n/3)
+	l.P = min(orDefault(o.MaxP, 5), n/3)
+	l.Q = min(orDefault(o.MaxQ, 5), n/3)
 }
 
 func (a *auto) allowed(o Order) bool {
@@ -103,6 +107,7 @@ func (a *auto) search() *candidate {
 	if a.s.nconst > 0 {
 		constants = []bool{true, false}
 	}
+
 	l := a.limit
 	for _, c := range constants {
 		a.try(a.with(min(2, l.P), min(2, l.Q)), c, nil)
@@ -111,6 +116,7 @@ func (a *auto) search() *candidate {
 		a.try(a.with(0, min(1, l.Q)), c, nil)
 	}
 	a.sweep(constants)
+
 	for {
 		if c := a.next(); c != nil {
 			a.expand(c)
@@ -120,6 +126,7 @@ func (a *auto) search() *candidate {
 			break
 		}
 	}
+
 	if len(a.ranked) == 0 {
 		return nil
 	}
@@ -202,6 +209,7 @@ func (a *auto) try(o Order, constant bool, parent *candidate) {
 	}
 	c := &candidate{candidateKey: key, aicc: math.Inf(1)}
 	a.seen[key] = c
+
 	s := a.s
 	k := o.params() + s.nconst
 	if !constant {
@@ -210,6 +218,7 @@ func (a *auto) try(o Order, constant bool, parent *candidate) {
 	if s.nobs < k+3 { // AICc is not defined for so few samples
 		return
 	}
+
 	c.fit = newFit(s, o, constant)
 	f := c.fit
 	var starts [][]float64
@@ -225,6 +234,7 @@ func (a *auto) try(o Order, constant bool, parent *candidate) {
 	if f.cheap == nil && len(f.u) > 1 {
 		starts = append(starts, f.grid()[0].u)
 	}
+
 	if e := f.climb(starts, rough); len(e) > 0 {
 		f.keep(e[0])
 	}
@@ -235,10 +245,10 @@ func (a *auto) try(o Order, constant bool, parent *candidate) {
 // partial autocorrelations.
 func adapt(u []float64, from, to Order) []float64 {
 	out := make([]float64, to.params())
-	a, b := from.parts(u)
-	e, f := to.parts(out)
-	copy(e, a)
-	copy(f, b)
+	fromAR, fromMA := from.parts(u)
+	toAR, toMA := to.parts(out)
+	copy(toAR, fromAR)
+	copy(toMA, fromMA)
 	return out
 }
 
@@ -249,6 +259,7 @@ func (a *auto) rank(c *candidate) {
 	if math.IsInf(c.aicc, 1) || math.IsNaN(c.aicc) {
 		return
 	}
+
 	at := len(a.ranked)
 	for at > 0 && a.ranked[at-1].aicc > c.aicc {
 		at--
@@ -262,6 +273,7 @@ func (f *fitting) aicc() float64 {
 	if math.IsInf(f.value, 1) {
 		return f.value
 	}
+
 	f.lik.set(f.u)
 	ar, ma := f.ord.parts(f.lik.coef)
 	for i, c := range [][]float64{ar, ma} {
@@ -275,6 +287,8 @@ func (f *fitting) aicc() float64 {
 			return math.Inf(1)
 		}
 	}
+
+	// k is the number of parameters, and n that of the samples.
 	k := float64(len(f.u) + f.lik.ncol - f.s.nmiss)
 	n := float64(f.s.nobs)
 	return 2*f.value + 2*k + 2*k*(k+1)/(n-k-1)
@@ -289,6 +303,7 @@ func (a *auto) refine() bool {
 			todo = append(todo, c)
 		}
 	}
+
 	for _, c := range todo {
 		c.refined = true
 		f := c.fit

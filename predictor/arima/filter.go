@@ -9,6 +9,11 @@ import "math"
 // If no sample is missing, the covariance of the state converges to R R'. The filter
 // stores the excess D over it. While D is not 0, a step costs O(r^2). When D is
 // negligible, the filter drops it, and a step costs O(r).
+//
+// The symbols are those of a state-space model. T moves the state one step ahead, R is its
+// response to new noise, and Z computes the sample from it. P is the covariance of the state.
+// F (the field f) is the variance of the innovation, the error of a one-step forecast.
+// A prime transposes.
 type filter struct {
 	phi, resp []float64 // first column of T; R, with a 1 in front; both of length r
 	arAt      []int     // indexes at which phi is not 0; index i is lag i+1
@@ -43,9 +48,11 @@ func (f *filter) start(p *polys) {
 	for _, l := range p.arAt {
 		f.arAt = append(f.arAt, l-1)
 	}
+
 	clear(f.resp)
 	f.resp[0] = 1
 	copy(f.resp[1:p.r], p.th)
+
 	r, size := f.r, len(f.gain)
 	clear(f.d)
 	p.covariance(f.next[:r*r])
@@ -85,7 +92,9 @@ func (f *filter) predict() {
 	if !f.excess {
 		return
 	}
-	size, n := len(f.gain), f.active()
+
+	size := len(f.gain)
+	n := f.active()
 	for i := range n {
 		row := f.d[i*size : i*size+n]
 		v := row[0]
@@ -99,6 +108,7 @@ func (f *filter) predict() {
 		f.dz[i] = v
 		f.gain[i] += v
 	}
+
 	f.f += f.dz[0]
 	if n > f.r {
 		for j, c := range f.delta {
@@ -116,6 +126,7 @@ func (f *filter) advance(observed bool) {
 	if observed && !f.excess {
 		return
 	}
+
 	size := len(f.gain)
 	if !observed {
 		if !f.excess {
@@ -127,6 +138,7 @@ func (f *filter) advance(observed bool) {
 		}
 		f.since = 0
 	}
+
 	n := f.active()
 	// D + R R' becomes the covariance of the filtered state
 	inv := 0.0
@@ -143,6 +155,7 @@ func (f *filter) advance(observed bool) {
 			row[j] += a*f.resp[j] - b*f.gain[j]
 		}
 	}
+
 	f.transition(n)
 	if observed {
 		f.since++
@@ -165,7 +178,8 @@ func (f *filter) clearLevels() {
 
 // transition computes D = T D T' on the first n elements.
 func (f *filter) transition(n int) {
-	size, r := len(f.gain), f.r
+	size := len(f.gain)
+	r := f.r
 	// rows: next = T D
 	for i := range r {
 		dst := f.next[i*size : i*size+n]
@@ -175,6 +189,7 @@ func (f *filter) transition(n int) {
 			clear(dst)
 		}
 	}
+
 	first := f.d[:n]
 	for _, i := range f.arAt {
 		c := f.phi[i]
@@ -183,6 +198,7 @@ func (f *filter) transition(n int) {
 			dst[j] += c * v
 		}
 	}
+
 	if n > r {
 		level := f.next[r*size : r*size+n]
 		copy(level, first)
@@ -197,6 +213,7 @@ func (f *filter) transition(n int) {
 			copy(f.next[i*size:i*size+n], f.d[(i-1)*size:(i-1)*size+n])
 		}
 	}
+
 	// columns: D = next T'
 	for i := range n {
 		src, dst := f.next[i*size:i*size+n], f.d[i*size:i*size+n]
@@ -219,7 +236,8 @@ func (f *filter) transition(n int) {
 }
 
 func (f *filter) largest() float64 {
-	size, n := len(f.gain), f.active()
+	size := len(f.gain)
+	n := f.active()
 	m := 0.0
 	for i := range n { // D is positive semidefinite
 		m = max(m, math.Abs(f.d[i*size+i]))
@@ -266,6 +284,7 @@ func (s state) step(f *filter, y, v float64, observed bool) {
 	} else {
 		y = s.expect(f)
 	}
+
 	a0 := a[0]
 	copy(a[:f.r], a[1:])
 	for _, i := range f.arAt {
@@ -290,6 +309,8 @@ func (l *likelihood) gapped() (logF float64, ok bool) {
 			s.level[j] = l.s.levels[c][ds-1-j]
 		}
 	}
+
+	// Multiply the variances, and take a logarithm only before the product could overflow.
 	prod := 1.0
 	for t := range l.e[0] {
 		observed := !l.s.missing[ds+t]
@@ -306,6 +327,7 @@ func (l *likelihood) gapped() (logF float64, ok bool) {
 			}
 			l.inv[t] = 1 / f.f
 		}
+
 		for c := range l.levels {
 			s := l.levels[c]
 			y := l.s.levels[c][ds+t]
@@ -315,6 +337,7 @@ func (l *likelihood) gapped() (logF float64, ok bool) {
 		}
 		f.advance(observed)
 	}
+
 	l.settled = len(l.e[0])
 	return logF + math.Log(prod), true
 }

@@ -17,10 +17,12 @@ func Fit(y []float64, order Order, o Options) (*Model, error) {
 	if err := order.check(); err != nil {
 		return nil, err
 	}
+
 	s, err := newSeries(y, order.D, o.Constant)
 	if err != nil {
 		return nil, err
 	}
+
 	constant := s.nconst > 0
 	if need := order.params() + s.nconst + 1; s.nobs < need {
 		return nil, fmt.Errorf("%w %v: %d after differencing, at least %d", ErrShort, order, s.nobs, need)
@@ -28,6 +30,7 @@ func Fit(y []float64, order Order, o Options) (*Model, error) {
 	if s.exact(constant) {
 		return exactModel(y, s, order, constant), nil
 	}
+
 	f := newFit(s, order, constant)
 	if !f.best(nil) {
 		return nil, fmt.Errorf("%w %v: the likelihood cannot be computed", ErrShort, order)
@@ -56,6 +59,7 @@ func exactModel(y []float64, s *series, order Order, constant bool) *Model {
 	for c, col := range s.cols[1+s.nmiss : f.lik.ncol] {
 		beta[s.nmiss+c] = weighted(s.cols[0], col, nil)
 	}
+
 	m := f.assemble(y, beta, 0)
 	m.LogLik = math.Inf(1)
 	m.criteria()
@@ -126,7 +130,8 @@ func (f *fitting) best(given [][]float64) bool {
 // polish searches from u until the search converges.
 func (f *fitting) polish(u []float64) {
 	u = slices.Clone(u)
-	f.search.tol, f.search.steps = fineTol, thorough.steps
+	f.search.tol = fineTol
+	f.search.steps = thorough.steps
 	if f.cheap != nil {
 		f.search.learn(f.cheap.value, u)
 	}
@@ -149,6 +154,7 @@ func (f *fitting) climb(starts [][]float64, e effort) []end {
 		starts = distinct(ends(f.scout, starts), e.hills)
 		f.search.steps = e.steps
 	}
+
 	f.search.tol = e.tol
 	var out []end
 	for _, u := range starts {
@@ -192,6 +198,7 @@ func distinct(ends []end, count int) [][]float64 {
 	return out
 }
 
+// An end is the result of a search: parameters, and their negative log-likelihood.
 type end struct {
 	u     []float64
 	value float64
@@ -214,6 +221,7 @@ func (f *fitting) starts(given [][]float64) [][]float64 {
 	if k == 0 {
 		return [][]float64{nil}
 	}
+
 	var out [][]float64
 	if u, ok := f.s.hannanRissanen(f.ord, f.constant); ok {
 		out = append(out, u)
@@ -241,6 +249,7 @@ func (f *fitting) grid() []end {
 		}
 		at += n
 	}
+
 	var grid []end
 	for bits := range 1 << len(heads) {
 		u := make([]float64, len(f.u))
@@ -268,7 +277,9 @@ func (f *fitting) model(y []float64) *Model {
 	l := f.lik
 	l.value(f.u)
 	s := f.s
-	beta, sigma2, loglik := slices.Clone(l.beta), l.sigma2, l.loglik
+	beta := slices.Clone(l.beta)
+	sigma2 := l.sigma2
+	loglik := l.loglik
 	m := f.assemble(y, beta, sigma2*s.scale*s.scale)
 	m.LogLik = loglik - float64(s.nobs)*math.Log(s.scale)
 	m.criteria()
@@ -278,10 +289,12 @@ func (f *fitting) model(y []float64) *Model {
 // assemble makes a model from the coefficients that are set in the likelihood, and runs
 // its filter over the samples.
 func (f *fitting) assemble(y []float64, beta []float64, sigma2 float64) *Model {
-	s, l := f.s, f.lik
+	s := f.s
+	l := f.lik
 	m := &Model{Order: f.ord, HasConstant: f.constant, NObs: s.nobs, Sigma2: sigma2}
 	ar, ma := f.ord.parts(slices.Clone(l.coef))
 	m.AR, m.MA = slices.Clip(ar), ma
+
 	k := f.ord.params()
 	if f.constant {
 		m.Constant = s.unit * beta[s.nmiss] * s.scale
@@ -291,8 +304,10 @@ func (f *fitting) assemble(y []float64, beta []float64, sigma2 float64) *Model {
 	if s.nobs > k {
 		m.Sigma2Unbiased = sigma2 * float64(s.nobs) / float64(s.nobs-k)
 	}
+
 	// the first levels; missing ones are estimated and marked as open
-	first, open := make([]float64, len(s.delta)), make([]bool, len(s.delta))
+	first := make([]float64, len(s.delta))
+	open := make([]bool, len(s.delta))
 	for t := range first {
 		first[t] = s.levels[0][t]
 		for c := range s.nmiss {

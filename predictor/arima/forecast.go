@@ -19,6 +19,7 @@ func (m *Model) run(y []float64, lead int, p *polys, delta, first []float64, ope
 	f.start(p)
 	m.mean, m.ahead = newState(f), newState(f)
 	m.row = make([]float64, f.r+len(delta)+1)
+
 	lost := len(delta)
 	for t := range lost {
 		m.mean.level[lost-1-t] = first[t] - m.trend(t)
@@ -26,6 +27,7 @@ func (m *Model) run(y []float64, lead int, p *polys, delta, first []float64, ope
 			f.markUnknown(lost - 1 - t)
 		}
 	}
+
 	m.now = lost
 	for t := lead + lost; t < len(y); t++ {
 		m.Update(y[t])
@@ -51,6 +53,7 @@ func (m *Model) Update(y float64) (surprise, sd float64) {
 		y -= m.trend(m.now)
 		surprise = y - m.mean.expect(f)
 	}
+
 	m.mean.step(f, y, surprise, known)
 	f.advance(known)
 	m.now++
@@ -91,14 +94,17 @@ func (m *Model) spread(sd []float64) {
 	clear(z)
 	z[0] = 1
 	copy(z[r:], f.delta)
+
 	noise := 0.0
 	for t := range sd {
+		// psi is the effect of one step's noise on the sample t steps later. See filter for Z and T.
 		psi := 0.0
 		for i, c := range f.resp[:r] {
 			psi += c * z[i]
 		}
 		noise += psi * psi
 		v := noise
+
 		if f.excess {
 			n := f.active()
 			for i := range n {
@@ -113,6 +119,7 @@ func (m *Model) spread(sd []float64) {
 			}
 		}
 		sd[t] = math.Sqrt(m.Sigma2Unbiased * max(v, 0))
+
 		// z = z T: column i of T
 		head := 0.0
 		for _, i := range f.arAt {

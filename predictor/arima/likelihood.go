@@ -42,6 +42,7 @@ func newLikelihood(o Order, s *series, constant bool) *likelihood {
 	if !constant {
 		l.ncol -= s.nconst
 	}
+
 	l.first0 = make([]float64, l.r)
 	l.k = make([]float64, l.r)
 	l.w = make([]float64, l.r+1)
@@ -55,6 +56,7 @@ func newLikelihood(o Order, s *series, constant bool) *likelihood {
 	l.inv = make([]float64, len(s.cols[0]))
 	l.gram = make([]float64, l.ncol*l.ncol)
 	l.beta = make([]float64, l.ncol-1)
+
 	if s.sparse {
 		l.cov = newFilter(l.polys, s.delta)
 		for range l.ncol {
@@ -99,10 +101,14 @@ const vanished = 1e-11
 // complete filters all columns of a series without missing samples. It returns the sum of
 // the logarithms of the variances.
 func (l *likelihood) complete() (logF float64, ok bool) {
-	r, n := l.r, len(l.s.cols[0])
+	// f is the variance of the innovation, k the gain times f, and w the remaining change of k.
+	r := l.r
+	n := len(l.s.cols[0])
 	l.first(l.first0)
 	f := l.first0[0]
-	k, w, phi := l.k, l.w[:r+1], l.phi
+	k := l.k
+	w := l.w[:r+1]
+	phi := l.phi
 	for i := range k {
 		k[i] = phi[i] * f
 		if i+1 < r {
@@ -114,6 +120,8 @@ func (l *likelihood) complete() (logF float64, ok bool) {
 	for _, a := range l.state {
 		clear(a)
 	}
+
+	// Filter until the steady state, which is checked at every eighth step.
 	small := vanished + 1e-15*f
 	prod := 1.0
 	t := 0
@@ -121,6 +129,7 @@ func (l *likelihood) complete() (logF float64, ok bool) {
 		if l.nMA == 0 && t >= l.nAR || t&7 == 7 && quiet(w, small) {
 			break
 		}
+
 		if !(f > 0) {
 			return 0, false
 		}
@@ -129,6 +138,7 @@ func (l *likelihood) complete() (logF float64, ok bool) {
 			logF += math.Log(prod)
 			prod = 1
 		}
+
 		g := 1 / f
 		l.inv[t] = g
 		for c, a := range l.state {
@@ -138,6 +148,7 @@ func (l *likelihood) complete() (logF float64, ok bool) {
 		}
 		f = chandrasekhar(k, w, phi, f)
 	}
+
 	l.settled = t
 	logF += math.Log(prod)
 	for c := range l.state {
@@ -220,6 +231,7 @@ func arma(e, x []float64, t0 int, ar, ma lagPoly) {
 	}
 	dst, src := e[t0:], x[t0:]
 	src = src[:len(dst)]
+
 	if !short(ar, 5) || !short(ma, 5) || t0 < 5 {
 		copy(dst, src)
 		for i, lag := range ar.lag {
@@ -232,6 +244,9 @@ func arma(e, x []float64, t0 int, ar, ma lagPoly) {
 		recurse(e, t0, ma)
 		return
 	}
+
+	// a and b are the AR and MA coefficients. x0 and e0 are the previous sample and innovation,
+	// x1 and e1 those before them, and so on.
 	var a, b [5]float64
 	copy(a[:], ar.val)
 	copy(b[:], ma.val)
@@ -239,6 +254,7 @@ func arma(e, x []float64, t0 int, ar, ma lagPoly) {
 	b0, b1, b2, b3, b4 := b[0], b[1], b[2], b[3], b[4]
 	x0, x1, x2, x3, x4 := x[t0-1], x[t0-2], x[t0-3], x[t0-4], x[t0-5]
 	e0, e1, e2, e3, e4 := e[t0-1], e[t0-2], e[t0-3], e[t0-4], e[t0-5]
+
 	if short(ar, 2) && short(ma, 2) {
 		for t, v := range src {
 			w := v - (a0*x0 + a1*x1) - b1*e1
@@ -249,6 +265,7 @@ func arma(e, x []float64, t0 int, ar, ma lagPoly) {
 		}
 		return
 	}
+
 	for t, v := range src {
 		w := v - (a0*x0 + a1*x1) - (a2*x2 + a3*x3 + a4*x4)
 		w -= (b1*e1 + b2*e2) + (b3*e3 + b4*e4)
@@ -284,7 +301,9 @@ func (l *likelihood) concentrate(logF float64) bool {
 			l.gram[i*n+j] = weighted(l.e[i], l.e[j], l.inv[:l.settled])
 		}
 	}
-	det, ssq := 0.0, l.gram[0]
+
+	det := 0.0
+	ssq := l.gram[0]
 	if n > 1 { // y is the first column, and the regressors follow
 		factor, ok := lapack64.Potrf(blas64.Symmetric{Uplo: blas.Lower, N: n - 1, Stride: n, Data: l.gram[n+1:]})
 		if !ok {
@@ -304,6 +323,7 @@ func (l *likelihood) concentrate(logF float64) bool {
 	if n > 1 && ssq < 1e-6*l.gram[0] {
 		ssq = l.residual() // the difference of two large sums is no longer accurate
 	}
+
 	l.sigma2 = max(ssq, 0) / float64(l.nobs)
 	l.loglik = -0.5*float64(l.nobs)*(math.Log(2*math.Pi*l.sigma2)+1) - 0.5*logF - 0.5*det
 	return true

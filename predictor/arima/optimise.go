@@ -53,6 +53,7 @@ func (s *search) learn(g func(u []float64) float64, u []float64) {
 	for i := range u {
 		hessian.SetSym(i, i, hessian.At(i, i)+1e-3*s.curve) // limits the step in flat directions
 	}
+
 	var factors mat.Cholesky
 	var basis mat.TriDense
 	if factors.Factorize(&hessian) && basis.InverseTri(factors.RawU()) == nil {
@@ -62,11 +63,13 @@ func (s *search) learn(g func(u []float64) float64, u []float64) {
 
 // run minimises from u. It writes the result to u and returns its value.
 func (s *search) run(u []float64) float64 {
-	f, basis := s.f(u), s.learnt
+	f := s.f(u)
+	basis := s.learnt
 	s.learnt = nil
 	if math.IsInf(f, 1) || len(u) == 0 {
 		return f
 	}
+
 	for left := s.steps; left > 0; basis = nil { // BFGS begins anew where it has lost its way
 		d := descent{search: s, basis: basis, from: slices.Clone(u)}
 		if basis == nil {
@@ -105,6 +108,7 @@ func (d *descent) NextDirection(at *optimize.Location, direction []float64) floa
 func (d *descent) stepAlong(at *optimize.Location, direction []float64) float64 {
 	gain := -floats.Dot(direction, at.Gradient)
 	d.converged = gain >= 0 && gain <= d.tol
+
 	change := make([]float64, len(direction))
 	multiply(change, d.basis, direction)
 	if step := maxStep / floats.Norm(change, math.Inf(1)); step > 0 && step < 1 {
@@ -117,15 +121,17 @@ func (d *descent) stepAlong(at *optimize.Location, direction []float64) float64 
 func (d *descent) run(u []float64, f float64, limit int) (value float64, steps int) {
 	n := len(u)
 	at := &optimize.Location{X: make([]float64, n), F: f, Gradient: make([]float64, n)}
-	trial, slope := slices.Clone(u), make([]float64, n)
+	trial := slices.Clone(u)
+	slope := make([]float64, n)
 	if !d.gradient(slope, trial, f) {
 		return f, 0
 	}
 	multiply(at.Gradient, d.basis.T(), slope)
+
 	method := optimize.LinesearchMethod{NextDirectioner: d, Linesearcher: &optimize.Backtracking{}}
 	op, err := method.Init(at)
 	for trials := 0; err == nil && !d.converged && trials < maxTrials; op, err = method.Iterate(at) {
-		switch { // Backtracking requests values until one is low enough, and then for the gradient there
+		switch { // Backtracking requests values until one is low enough, and then the gradient there
 		case op&optimize.FuncEvaluation != 0:
 			multiply(trial, d.basis, at.X)
 			floats.Add(trial, d.from)
@@ -136,7 +142,9 @@ func (d *descent) run(u []float64, f float64, limit int) (value float64, steps i
 				return f, steps
 			}
 			copy(u, trial)
-			f, trials, steps = at.F, 0, steps+1
+			f = at.F
+			trials = 0
+			steps++
 			if steps == limit || !d.gradient(slope, trial, f) {
 				return f, steps
 			}

@@ -53,6 +53,7 @@ func (p *polys) set(u []float64) {
 	for i := range ma {
 		ma[i] = -ma[i]
 	}
+
 	copy(p.phi, ar)
 	copy(p.th, ma)
 	p.ar.gather(p.phi, p.arAt)
@@ -86,6 +87,7 @@ func (p *polys) moments() bool {
 				}
 			}
 		}
+
 		left := p.gu[0] // variance of the error of prediction from k-1 samples
 		for k := 1; k <= n; k++ {
 			r := row(k)[k-1]
@@ -99,6 +101,7 @@ func (p *polys) moments() bool {
 			left *= 1 - r*r
 		}
 	}
+
 	for k := n + 1; k < len(p.gu); k++ {
 		s := 0.0
 		for i, l := range p.ar.lag {
@@ -107,6 +110,7 @@ func (p *polys) moments() bool {
 		p.gu[k] = s
 	}
 
+	// Apply the moving average to get gamma, the autocovariances of the whole process.
 	clear(p.auto)
 	p.auto[0] = 1
 	for i, l := range p.ma.lag {
@@ -126,6 +130,7 @@ func (p *polys) moments() bool {
 		p.gamma[k] = s
 	}
 
+	// psi[k] is the effect of one step's noise on the sample k steps later.
 	for k := range p.psi {
 		s := 0.0
 		switch {
@@ -183,6 +188,7 @@ func (p *polys) covariance(dst []float64) {
 		}
 		return p.th[i-1]
 	}
+
 	for i := r - 1; i >= 0; i-- {
 		for j := i; j >= 0; j-- {
 			v := at(i+1, j+1) + p.phi[i]*col[j+1] + p.phi[j]*col[i+1] + p.phi[i]*p.phi[j]*col[0] + resp(i)*resp(j)

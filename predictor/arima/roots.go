@@ -13,15 +13,18 @@ func minRoot(c []float64) float64 {
 	if len(c) == 0 {
 		return math.Inf(1)
 	}
+
 	companion := mat.NewDense(len(c), len(c), nil)
 	companion.SetRow(0, c)
 	for i := range len(c) - 1 {
 		companion.Set(i+1, i, 1)
 	}
+
 	var eigen mat.Eigen
 	if !eigen.Factorize(companion, mat.EigenNone) {
 		return 0
 	}
+
 	largest := 0.0
 	for _, v := range eigen.Values(nil) {
 		largest = max(largest, cmplx.Abs(v))

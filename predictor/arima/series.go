@@ -44,6 +44,7 @@ func check(y []float64) (first, last int, err error) {
 	if len(y) > MaxLen {
 		return 0, 0, fmt.Errorf("%w: %d samples, at most %d are allowed", ErrOrder, len(y), MaxLen)
 	}
+
 	first, last = -1, -1
 	for t, v := range y {
 		if math.IsNaN(v) {
@@ -70,11 +71,13 @@ func newSeries(y []float64, d int, constant bool) (*series, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s := &series{d: d, lead: first}
 	c := difference(d)
 	for _, v := range c[1:] {
 		s.delta = append(s.delta, -v)
 	}
+
 	y = y[first : last+1]
 	lost := len(s.delta)
 	if len(y) <= lost {
@@ -92,6 +95,7 @@ func newSeries(y []float64, d int, constant bool) (*series, error) {
 		_, e := math.Frexp(size)
 		s.scale = math.Ldexp(1, min(max(e, -1000), 1000))
 	}
+
 	if err := s.fill(y); err != nil {
 		return nil, err
 	}
@@ -121,6 +125,7 @@ func (s *series) fill(y []float64) error {
 			}
 			continue
 		}
+
 		level[t] = v / s.scale
 		for u := prev + 1; u < t; u++ {
 			a := float64(u-prev) / float64(t-prev)
@@ -128,10 +133,13 @@ func (s *series) fill(y []float64) error {
 		}
 		prev = t
 	}
+
 	s.nobs = len(y) - lost - len(gaps)
 	if s.nobs < 1 {
 		return fmt.Errorf("%w: %d samples, differencing takes %d", ErrShort, len(y)-len(gaps), lost)
 	}
+
+	// With many gaps, only the early ones get a regressor: see series.
 	s.sparse = len(gaps) > 4
 	if s.sparse {
 		gaps = gaps[:early]
@@ -160,7 +168,9 @@ func (s *series) addConstant() {
 	for t := range col {
 		col[t] /= norm
 	}
-	s.levels, s.nconst, s.unit = append(s.levels, col), 1, 1/norm
+	s.levels = append(s.levels, col)
+	s.nconst = 1
+	s.unit = 1 / norm
 }
 
 func (s *series) differenced(level []float64) []float64 {
@@ -192,6 +202,7 @@ func (s *series) detrended(constant bool) []float64 {
 	if s.rest[which] != nil {
 		return s.rest[which]
 	}
+
 	out := slices.Clone(s.cols[0])
 	last := len(s.cols)
 	if !constant {

@@ -13,7 +13,7 @@ func longAR(n int) int {
 	return max(min(l, n/3), 1)
 }
 
-// laggedProducts returns the sums of w_t w_{t-k} for the lags k from 0 to most, which must
+// laggedProducts returns the sums of w_t w_{t-k} for the lags k from 0 to limit, which must
 // not be above len(w).
 func laggedProducts(w []float64, limit int) []float64 {
 	c := make([]float64, limit+1)
@@ -30,24 +30,28 @@ func (s *series) innovations(constant bool) []float64 {
 	if s.innov[which] != nil {
 		return s.innov[which]
 	}
+
 	w := s.detrended(constant)
 	n := len(w)
 	order := longAR(n)
 	c := laggedProducts(w, order)
+
+	// This is the Durbin-Levinson recursion. r is the partial autocorrelation at lag k+1.
 	phi := make([]float64, order)
-	left := c[0]
+	unexplained := c[0]
 	for k := range order {
-		if !(left > 1e-12*c[0]) {
+		if !(unexplained > 1e-12*c[0]) {
 			break
 		}
 		v := c[k+1]
 		for i := range k {
 			v -= phi[i] * c[k-i]
 		}
-		r := v / left
+		r := v / unexplained
 		stepUp(phi, k, r)
-		left *= 1 - r*r
+		unexplained *= 1 - r*r
 	}
+
 	e := make([]float64, n)
 	copy(e[order:], w[order:])
 	for i, p := range phi {
@@ -62,13 +66,15 @@ func (s *series) innovations(constant bool) []float64 {
 // hannanRissanen regresses the series on its own lags and on those of its innovations
 // (Hannan and Rissanen 1982). It returns false if there are too few samples.
 func (s *series) hannanRissanen(o Order, constant bool) ([]float64, bool) {
-	w, e := s.detrended(constant), s.innovations(constant)
+	w := s.detrended(constant)
+	e := s.innovations(constant)
 	n := len(w)
 	k := o.params()
 	from := max(longAR(n), o.P, o.Q)
 	if k == 0 || n-from < 2*k+2 {
 		return nil, false
 	}
+
 	var lagged [][]float64
 	addLags := func(x []float64, count int) {
 		for j := 1; j <= count; j++ {
@@ -78,13 +84,15 @@ func (s *series) hannanRissanen(o Order, constant bool) ([]float64, bool) {
 	addLags(w, o.P)
 	addLags(e, o.Q)
 
-	gram, rhs := mat.NewSymDense(k, nil), make([]float64, k)
+	gram := mat.NewSymDense(k, nil)
+	rhs := make([]float64, k)
 	for a := range k {
 		for b := range a + 1 {
 			gram.SetSym(a, b, weighted(lagged[a], lagged[b], nil))
 		}
 		rhs[a] = weighted(lagged[a], w[from:], nil)
 	}
+
 	var factors mat.Cholesky
 	if x := mat.NewVecDense(k, rhs); !factors.Factorize(gram) || factors.SolveVecTo(x, x) != nil {
 		return nil, false
@@ -117,6 +125,7 @@ func inside(c []float64, sign float64) {
 			break
 		}
 	}
+
 	for i, v := range work {
 		if math.IsNaN(v) {
 			v = 0

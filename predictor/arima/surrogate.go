@@ -60,12 +60,15 @@ func (q *surrogate) value(u []float64) float64 {
 // autocovariance of the model, which is the autocovariance of phi(B)/theta(B) e_t.
 func (q *surrogate) whittle() float64 {
 	// autocovariances of 1/theta(B) e_t, by the same recursion as in moments
-	nq, inv := q.nMA, q.inv
+	nq := q.nMA
+	inv := q.inv
 	var pacf, pred [MaxOrder]float64
 	c := pacf[:nq]
 	for i := range c {
 		c[i] = -q.th[i]
 	}
+
+	// Reduce the coefficients to partial autocorrelations r. first becomes the variance.
 	first := 1.0
 	for k := nq; k > 0; k-- {
 		r := c[k-1]
@@ -79,6 +82,7 @@ func (q *surrogate) whittle() float64 {
 			c[i], c[j] = (a+r*b)/d, (b+r*a)/d
 		}
 	}
+
 	inv[0] = first
 	left := first
 	for k := 1; k <= nq && k < len(inv); k++ { // c holds the partial autocorrelations; rebuild the predictors
@@ -91,6 +95,8 @@ func (q *surrogate) whittle() float64 {
 		stepUp(pred[:], k-1, r)
 		left *= 1 - r*r
 	}
+
+	// Beyond the order, each autocovariance follows from the previous ones.
 	th := q.th[:nq]
 	for k := nq + 1; k < len(inv); k++ {
 		s := 0.0
@@ -99,6 +105,7 @@ func (q *surrogate) whittle() float64 {
 		}
 		inv[k] = s
 	}
+
 	// autocorrelation of 1 - phi_1 B - ...
 	np := q.nAR
 	coef := func(i int) float64 {
@@ -107,6 +114,7 @@ func (q *surrogate) whittle() float64 {
 		}
 		return -q.phi[i-1]
 	}
+
 	total := 0.0
 	auto := q.auto
 	for l := range np + 1 {
@@ -114,6 +122,7 @@ func (q *surrogate) whittle() float64 {
 		for i := 0; i+l <= np; i++ {
 			a += coef(i) * coef(i+l)
 		}
+
 		// both sums are symmetric: use the lags l on either side of the series' lag
 		sum := weighted(auto, inv[l:l+len(auto)], nil)
 		if l == 0 {

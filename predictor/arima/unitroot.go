@@ -20,26 +20,29 @@ func KPSS(x []float64) float64 {
 	if n == 0 {
 		return 0
 	}
+
 	mean := 0.0
 	for _, v := range e {
 		mean += v
 	}
 	mean /= float64(n)
+
 	sum, paths := 0.0, 0.0
 	for t := range e {
 		e[t] -= mean
 		sum += e[t]
 		paths += sum * sum
 	}
+
 	lags := int(3 * math.Sqrt(float64(n)) / 13)
-	long := weighted(e, e, nil)
+	longRunVariance := weighted(e, e, nil)
 	for k := 1; k <= lags; k++ {
-		long += 2 * (1 - float64(k)/float64(lags+1)) * weighted(e[k:], e[:n-k], nil)
+		longRunVariance += 2 * (1 - float64(k)/float64(lags+1)) * weighted(e[k:], e[:n-k], nil)
 	}
-	if !(long > 0) {
+	if !(longRunVariance > 0) {
 		return 0
 	}
-	return paths / (float64(n) * long)
+	return paths / (float64(n) * longRunVariance)
 }
 
 // present returns a copy of the known samples.

@@ -63,22 +63,27 @@ func (c *decider) decide(b *PolicySet, t Tick) Decision {
 		c.undoubted = cmp.Or(c.undoubted, t.Replicas)
 		return c.keepPods(max(t.Replicas, c.whole(t.Load)))
 	case c.undoubted > 0: // if the load was wrong, its pods go at once
-		t.Replicas, c.undoubted = min(t.Replicas, max(c.undoubted, c.whole(t.Load))), 0
+		t.Replicas = min(t.Replicas, max(c.undoubted, c.whole(t.Load)))
+		c.undoubted = 0
 	}
+
 	c.evaluate(t)
 	need := c.need(b)
 	d := Decision{Peak: t.Load, Fresh: b.fresh}
 	if d.Fresh {
 		c.try(b, t.Load)
 		d.Peak = b.peak
-		if same := c.simulations[c.manner]; same.before == t.Replicas {
-			d.Replicas, c.allowance = same.replicas, same.allowance // this simulation has just decided for the same fleet
+		if simulated := c.simulations[c.manner]; simulated.before == t.Replicas {
+			// This simulation has just decided for the same fleet.
+			d.Replicas = simulated.replicas
+			c.allowance = simulated.allowance
 		} else {
 			d.Replicas = c.choose(b, c.manner, t.Replicas, need, &c.allowance)
 		}
 	} else {
 		d.Replicas = c.shrink(t.Replicas, need, &c.allowance)
 	}
+
 	d.High = float64(d.Replicas) * c.perPod
 	c.last = d
 	return d
@@ -91,7 +96,8 @@ func (c *decider) bound(b *PolicySet, announced float64) {
 	if !math.IsInf(maxPods, 1) {
 		announced = max(announced, settlingHeadroom*b.highest)
 	}
-	c.minPods, c.maxPods = c.whole(announced), c.whole(maxPods)
+	c.minPods = c.whole(announced)
+	c.maxPods = c.whole(maxPods)
 }
 
 // keepPods is the decision without a load to learn from: no pod is removed.
@@ -105,7 +111,8 @@ func (c *decider) keepPods(replicas int) Decision {
 // try lets each manner decide for a simulated fleet of its own, and changes to the one
 // whose pods and shortages have cost less.
 func (c *decider) try(b *PolicySet, load float64) {
-	need, keep := c.need(b), 1-c.cfg.Tick.Seconds()/recall.Seconds()
+	need := c.need(b)
+	keep := 1 - c.cfg.Tick.Seconds()/recall.Seconds()
 	for i, t := range c.simulations {
 		if t.n == 0 {
 			t.scale(need)
@@ -114,6 +121,7 @@ func (c *decider) try(b *PolicySet, load float64) {
 		t.evaluate(load/c.perPod, c.price, keep)
 		t.scale(c.choose(b, manner(i), t.replicas, need, &t.allowance))
 	}
+
 	limit := c.simulations[forecasting].cost()
 	if c.manner == forecasting {
 		limit *= 1 - savingToSwitch
@@ -147,20 +155,24 @@ func (c *decider) evaluate(t Tick) {
 	if c.cfg.ShortageCost != 0 || t.Ready < 1 || t.Powerless {
 		return
 	}
+
 	if c.usual == 0 {
 		c.usual = float64(t.Replicas)
 	}
 	c.usual += (float64(t.Replicas) - c.usual) / usualOver
+
 	c.short = c.short || t.Load > float64(t.Ready)*c.perPod
 	c.ticks++
 	if time.Duration(c.ticks)*c.cfg.Tick < time.Minute {
 		return
 	}
+
 	short := 0.0
 	if c.short {
 		short = 1
 	}
-	c.short, c.ticks = false, 0
+	c.short = false
+	c.ticks = 0
 	c.price *= math.Pow(10, priceRate*(short-c.cfg.MaxShortage))
 	c.price = max(min(c.price, maxPricePerPod*c.usual, maxPrice), minPrice)
 }

@@ -61,6 +61,7 @@ func (c *Config) Validate() error {
 	bad := func(format string, args ...any) error {
 		return fmt.Errorf("%w: "+format, append([]any{ErrConfig}, args...)...)
 	}
+
 	switch {
 	case c.Tick < minTick || c.Tick > maxTick:
 		return bad("tick %v: use %v to %v", c.Tick, minTick, maxTick)
@@ -85,6 +86,7 @@ func (c *Config) Validate() error {
 	case len(c.Seasons) > 2:
 		return bad("%d seasons: use a day and a week, or less", len(c.Seasons))
 	}
+
 	for i, m := range c.Seasons {
 		if m < 2 || m > maxSeason || i > 0 && m <= c.Seasons[i-1] {
 			return bad("seasons %v: use ascending numbers of steps, 2 to %d", c.Seasons, maxSeason)

@@ -45,10 +45,12 @@ func (c *decider) choose(b *PolicySet, m manner, have, need int, allowance *floa
 		need = max(need, min(c.maxPods, max(c.reserve(b, have), c.whole(minHeadroom*b.highest))))
 		maxPods = min(maxPods, c.whole(maxHeadroom*b.usual))
 	}
+
 	want := need
 	if want < maxPods {
 		want = max(want, min(maxPods, c.zoned(c.cheapest(&b.up, 1))))
 	}
+
 	// If fewer pods are enough, keep those that are still worth their cost until a new
 	// pod would begin to serve. Also keep those that would soon be started again.
 	if want < min(have, maxPods) {
@@ -78,11 +80,12 @@ func (c *decider) shrink(have, want int, allowance *float64) int {
 		*allowance = 0
 		return want
 	}
+
 	ticks := 60 / c.cfg.Tick.Seconds()
 	*allowance = min(*allowance+c.cfg.MaxScaleDown*float64(have)/ticks, c.cfg.MaxScaleDown*float64(have))
-	gone := min(have-want, max(1, int(*allowance)))
-	*allowance = max(0, *allowance-float64(gone))
-	return have - gone
+	removed := min(have-want, max(1, int(*allowance)))
+	*allowance = max(0, *allowance-float64(removed))
+	return have - removed
 }
 
 // cheapest is the n with the lowest n × pod + price × P(load > capacity of n pods). pod is

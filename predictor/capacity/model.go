@@ -33,8 +33,11 @@ type made struct {
 func newModel(w window, phases int) *model {
 	m := &model{window: w, made: make([]made, w.to+2), fast: 0.1, steady: 0.1}
 	for range phases {
-		m.slow, m.quick, m.size = append(m.slow, newRLS(terms)), append(m.quick, newRLS(terms)), append(m.size, newRLS(sizeTerms))
-		m.errors, m.usual = append(m.errors, counts{}), append(m.usual, 0.1)
+		m.slow = append(m.slow, newRLS(terms))
+		m.quick = append(m.quick, newRLS(terms))
+		m.size = append(m.size, newRLS(sizeTerms))
+		m.errors = append(m.errors, counts{})
+		m.usual = append(m.usual, 0.1)
 	}
 	return m
 }
@@ -46,15 +49,19 @@ func (m *model) learn(f *forecaster) {
 		return
 	}
 	q.valid = false
+
 	highest := 0.0
 	for d := m.window.from; d <= m.window.to; d++ {
 		highest = max(highest, f.at(m.window.to-d+1))
 	}
+	// y is the actual maximum relative to the level, e the error, and z the error in expected errors.
 	y := highest/q.level - 1
 	e := y - q.mean
 	z := e / q.size
 	m.errors[q.phase].add(z, keepErrors)
 	m.pool.add(z, keepErrors)
+
+	// Forecasts that were expected to be precise count more, and outliers less.
 	weight := min(1e-2/(q.size*q.size), 1e3)
 	if a := math.Abs(z); a > huber {
 		weight *= huber / a
@@ -64,6 +71,8 @@ func (m *model) learn(f *forecaster) {
 	for i, v := range [2]float64{q.slow, q.quick} {
 		m.loss[i] = keepLoss*m.loss[i] + min(math.Abs(y-v)/q.size, 5)
 	}
+
+	// Learn the size of the errors.
 	m.size[q.phase].update(q.xs[:], math.Log(math.Abs(e)+1e-3), 1, keepSize)
 	usual := &m.usual[q.phase]
 	*usual += 0.003 * (math.Abs(e) - *usual)
@@ -77,13 +86,16 @@ func (m *model) forecast(f *forecaster) {
 	q := &m.made[f.n%len(m.made)]
 	q.x = f.base
 	m.compare(f, q)
+
 	q.phase = f.n % f.perStep * f.phases / f.perStep
 	q.level = f.level
 	q.slow = max(-1, m.slow[q.phase].predict(q.x[:]))
 	q.quick = max(-1, m.quick[q.phase].predict(q.x[:]))
+	// The regression with the lower recent loss gets the larger share.
 	share := 1 / (1 + math.Exp(mixRate*(m.loss[1]-m.loss[0])))
 	q.mean = share*q.quick + (1-share)*q.slow
 
+	// Predict the size of the error from the level, the recent errors and the recent moves.
 	xs := &q.xs
 	xs[0] = 1
 	xs[1] = math.Log(q.level+1e-9) * 0.1
@@ -96,6 +108,7 @@ func (m *model) forecast(f *forecaster) {
 	}
 	xs[5] = math.Log(moves/24 + 0.005)
 	xs[6], xs[7] = f.jumps[0], f.jumps[1]
+
 	q.size = min(max(math.Exp(m.size[q.phase].predict(xs[:]))*1.5, 0.01), 3)
 	q.valid = true
 	m.now = *q
@@ -112,6 +125,7 @@ func (m *model) compare(f *forecaster, q *made) {
 	if len(f.seasons) > 1 {
 		week = f.seasons[1]
 	}
+
 	middle := f.n + (m.window.from+m.window.to)/2
 	for i, c := range [4]struct{ season, times int }{{day, 1}, {week, 1}, {day, 7}, {week, 3}} {
 		var now, then, n float64
@@ -124,6 +138,7 @@ func (m *model) compare(f *forecaster, q *made) {
 				n++
 			}
 		}
+
 		x := q.x[1+len(lags)+2*i:][:2]
 		x[0], x[1] = 0, 0
 		if n > 0 {
@@ -140,7 +155,8 @@ func (m *model) tail(t *tail) bool {
 	if m.pool.total == 0 || q.level == 0 {
 		return false
 	}
-	t.mean, t.scale = (1+q.mean)*q.level, q.size*q.level
+	t.mean = (1 + q.mean) * q.level
+	t.scale = q.size * q.level
 	t.fill(&m.errors[q.phase], &m.pool)
 	return true
 }

@@ -103,6 +103,7 @@ func (f *forecaster) observe(v float64) {
 	if !f.ready() {
 		return
 	}
+
 	for _, m := range f.models {
 		m.learn(f)
 	}
@@ -123,6 +124,7 @@ func (f *forecaster) miss() {
 	if !f.ready() {
 		return
 	}
+
 	f.look()
 	for _, m := range f.models {
 		for i := range m.made {
@@ -150,6 +152,7 @@ func (f *forecaster) before(tick, steps int) (v float64, ok bool) {
 	if i-f.half < 0 || i+1+f.half >= len(f.steps)-1 {
 		return 0, false
 	}
+
 	mean := func(i int) float64 {
 		return (f.steps[i+f.half+1] - f.steps[i-f.half]) / float64(2*f.half+1)
 	}
@@ -185,10 +188,12 @@ func (f *forecaster) look() {
 	for i, r := range lags {
 		x[1+i] = f.mean(r)/f.level - 1
 	}
+
 	// Compare the newest two ticks with those 9 to 16 ago, and the newest four with
 	// those 25 to 40 ago.
 	short := (x[1]+x[2])/2 - (x[7]+x[8])/2
 	long := (x[1]+x[2]+x[3]+x[4])/4 - x[10]
+
 	hinges := x[terms-hingeTerms:]
 	clear(hinges)
 	f.jumps = [2]float64{}
@@ -204,5 +209,6 @@ func (f *forecaster) look() {
 		}
 		f.jumps = [2]float64{math.Log(1 + hinges[0]/f.move), math.Log(1 + hinges[1]/f.move)}
 	}
+
 	f.move += 0.0005 * (min(math.Abs(short), 5*f.move+1e-3) - f.move)
 }

@@ -51,15 +51,18 @@ func (p *PerPod) Observe(load float64, ready int, overloaded bool) {
 	if ready < 1 || !usable(load) || load == 0 {
 		return
 	}
+
 	at := float64(podBins/2) + math.Log(load/float64(ready)/p.configured)/math.Log(podRatio)
 	i := int(math.Min(math.Max(math.Round(at), 0), podBins-1))
 	p.samples++
+	// Giving new samples more weight has the same effect as reducing all old ones.
 	p.unit /= keepPods
 	if overloaded {
 		p.over[i] += p.unit
 	} else {
 		p.fine[i] += p.unit
 	}
+
 	if p.unit > 1e100 {
 		for i := range p.fine {
 			p.fine[i] /= p.unit
@@ -77,6 +80,7 @@ func (p *PerPod) Load() float64 {
 	for _, w := range p.fine {
 		wrong += w
 	}
+
 	lowest, at := math.Inf(1), podBins/2
 	for i := range podBins {
 		wrong += overWeight*p.over[i] - p.fine[i]

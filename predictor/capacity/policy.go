@@ -99,11 +99,14 @@ func NewPolicySet(cfg Config, prices ...float64) (*PolicySet, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+
 	lead := cfg.ticks(cfg.Startup)
 	back := lead + cfg.ticks(cfg.Drain)
 	b := &PolicySet{f: newForecaster(int(cfg.Step/cfg.Tick), cfg.Seasons, window{lead, lead}, window{0, lead - 1}, window{0, back})}
-	b.surge, b.ceiling = habit.NewSurgeCeiling(cfg.Tick, cfg.Startup), math.Inf(1)
+	b.surge = habit.NewSurgeCeiling(cfg.Tick, cfg.Startup)
+	b.ceiling = math.Inf(1)
 	b.outliers = series.NewOutliers(cfg.Tick)
+
 	b.deciders = append(b.deciders, newDecider(cfg))
 	for _, price := range prices {
 		cfg.ShortageCost = price
@@ -125,6 +128,7 @@ func (b *PolicySet) Fit(history []float64) {
 		if i < recalled {
 			return
 		}
+
 		b.ceiling = b.surge.Observe(load)
 		b.see()
 		if b.fresh {
@@ -145,6 +149,7 @@ func (b *PolicySet) Observe(load float64) {
 		b.f.miss()
 		return
 	}
+
 	b.f.observe(load)
 	b.ceiling = b.surge.Observe(load)
 	b.see()
@@ -153,11 +158,13 @@ func (b *PolicySet) Observe(load float64) {
 // see updates the tails from the newest forecast.
 func (b *PolicySet) see() {
 	cfg := &b.deciders[0].cfg
-	b.recent, b.highest = b.f.recent(cfg.ticks(time.Minute)), b.f.highest(cfg.ticks(time.Minute))
+	b.recent = b.f.recent(cfg.ticks(time.Minute))
+	b.highest = b.f.highest(cfg.ticks(time.Minute))
 	b.fresh = b.f.models[0].tail(&b.up) && b.f.models[1].tail(&b.keepPods) && b.f.models[2].tail(&b.again)
 	if b.fresh {
 		b.f.reserve.tail(&b.reserve)
-		b.usual, b.peak = max(b.f.highest(cfg.ticks(usualWindow)), b.up.quantile(0.5)), b.again.quantile(0.5)
+		b.usual = max(b.f.highest(cfg.ticks(usualWindow)), b.up.quantile(0.5))
+		b.peak = b.again.quantile(0.5)
 	}
 }
 
@@ -167,7 +174,8 @@ func (b *PolicySet) Decide(i int, t Tick) Decision { return b.deciders[i].decide
 // repaired replaces missing values and outliers by the last value before them. Missing
 // values at the beginning are dropped.
 func repaired(y []float64, step time.Duration) []float64 {
-	out, outliers := make([]float64, 0, len(y)), series.NewOutliers(step)
+	out := make([]float64, 0, len(y))
+	outliers := series.NewOutliers(step)
 	for _, v := range y {
 		if !usable(v) || outliers.Doubts(v) {
 			if len(out) == 0 {

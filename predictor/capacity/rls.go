@@ -44,8 +44,11 @@ func (r *rls) update(x []float64, y, weight, keep float64) {
 		denominator += sum * x[i]
 		trace += row[i]
 	}
+
+	// Correct the coefficients along g, in proportion to the error, and update p.
 	err := y - r.predict(x)
-	inverse, grow := 1/denominator, 1/keep
+	inverse := 1 / denominator
+	grow := 1 / keep
 	if trace > maxTrace {
 		grow = 1
 	}

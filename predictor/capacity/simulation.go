@@ -45,11 +45,16 @@ func (t *simulation) scale(replicas int) {
 			t.wanted[i] = replicas
 		}
 	}
+
 	t.n++
 	at := t.n % len(t.wanted)
+	// The pods that serve are the fewest that were wanted in the other ticks of the ring.
 	t.wanted[at] = math.MaxInt
 	served := slices.Min(t.wanted)
 	t.wanted[at] = replicas
+
 	t.removed[t.n%len(t.removed)] = max(0, served-replicas)
-	t.before, t.replicas, t.ready = t.replicas, replicas, min(served, replicas)
+	t.before = t.replicas
+	t.replicas = replicas
+	t.ready = min(served, replicas)
 }

@@ -38,10 +38,12 @@ func (c *counts) add(z, keep float64) {
 	if c.unit == 0 {
 		c.unit = 1
 	}
+
 	b := min(max(int(bin(z)), 0), bins-1)
 	c.count[b] += c.unit
 	c.total += c.unit
 	c.unit /= keep
+
 	if c.unit > 1e100 {
 		for i := range c.count {
 			c.count[i] /= c.unit
@@ -62,18 +64,19 @@ const poolShare = 20
 
 // fill uses the errors of the phase, and to a small part those of all phases.
 func (t *tail) fill(phase, pool *counts) {
-	var a, b float64 // weights of a count
+	var phaseWeight, poolWeight float64 // weights of a count
 	if phase.total > 0 {
-		a = 1 / phase.unit
+		phaseWeight = 1 / phase.unit
 	}
 	if pool.total > 0 {
-		b = poolShare / pool.total
+		poolWeight = poolShare / pool.total
 	}
-	total := a*phase.total + b*pool.total
+
+	total := phaseWeight*phase.total + poolWeight*pool.total
 	sum := 0.0
 	t.above[bins] = 0
 	for i := bins - 1; i >= 0; i-- {
-		sum += a*phase.count[i] + b*pool.count[i]
+		sum += phaseWeight*phase.count[i] + poolWeight*pool.count[i]
 		t.above[i] = sum / total
 	}
 }

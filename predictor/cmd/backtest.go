@@ -58,6 +58,7 @@ func backtestTool(ctx context.Context, c *cli.Call, o *backtestOptions) error {
 	if len(names) > 1 && o.Plot != "" {
 		return ops.Usagef("a plot needs exactly one series: give one file")
 	}
+
 	var reports []backtestReport
 	for _, name := range names {
 		r, err := o.evaluate(ctx, c, name)
@@ -72,6 +73,7 @@ func backtestTool(ctx context.Context, c *cli.Call, o *backtestOptions) error {
 			}
 		}
 	}
+
 	switch {
 	case !c.JSON:
 		return printMeans(c.Out, reports)
@@ -86,6 +88,7 @@ func (o *backtestOptions) evaluate(ctx context.Context, c *cli.Call, name string
 	if err != nil {
 		return report, err
 	}
+
 	t := backtest.Options{Horizon: o.Horizon, Test: cmp.Or(o.Test, len(y.Values)/testShare), Clock: proc.CPUTime}
 	t.Stride = cmp.Or(o.Stride, max(1, t.Test/sparse))
 	t.Keep = shownFans * (1 + t.Horizon/t.Stride)
@@ -96,6 +99,7 @@ func (o *backtestOptions) evaluate(ctx context.Context, c *cli.Call, name string
 	if err != nil {
 		return report, err
 	}
+
 	c.Progressf("%s: testing %d methods", name, len(methods))
 	r, err := backtest.Run(y.Values, t, methods)
 	if err != nil {
@@ -124,6 +128,7 @@ func (o *backtestOptions) methods(t backtest.Options, known []float64) (list []b
 	if err != nil {
 		return nil, err
 	}
+
 	all := []backtest.Method{own, backtest.Naive(), backtest.Theta()}
 	names := []string{"day", "week"}
 	if len(t.Seasons) == 1 && o.Source.Season == "week" {
@@ -136,6 +141,7 @@ func (o *backtestOptions) methods(t backtest.Options, known []float64) (list []b
 	if len(o.Methods) == 0 {
 		return all, nil
 	}
+
 	var offered []string
 	byName := map[string]backtest.Method{predictor.Ensemble: own} // its name in the configuration
 	for _, m := range all {
@@ -162,6 +168,7 @@ func plotBacktest(file, name string, y series.Series, r *backtest.Report) error 
 			fans = slices.Insert(fans, 0, plot.Fan{Start: f.Origin, Point: f.Point, Quantiles: f.Quantiles})
 		}
 	}
+
 	end := fans[len(fans)-1].Start + r.Options.Horizon
 	from := max(0, fans[0].Start-(end-fans[0].Start)/2)
 	return plot.Forecasts(file, plot.ForecastData{

@@ -25,6 +25,7 @@ func (o *eventOptions) read(c *cli.Call) error {
 		c.Ignoref([]string{"region"}, "without --events")
 		return nil
 	}
+
 	rules, err := schedule.ReadFile(o.File)
 	if err != nil {
 		return ops.Usagef("--events: %w", err)
@@ -32,6 +33,7 @@ func (o *eventOptions) read(c *cli.Call) error {
 	for _, text := range schedule.Warnings(rules, time.Unix(0, 0)) { // also of past events
 		c.Warnf("%s", text)
 	}
+
 	o.schedule = schedule.New(rules, o.Region, 1)
 	if n := len(rules) - o.schedule.Len(); n > 0 {
 		c.Warnf("%s: %d of %d events are for other regions, and do not count; --region chooses one", o.File, n, len(rules))

@@ -31,9 +31,11 @@ func (o *simulateOptions) hpaWithForecast(t *sim.Trace, method string, perPod fl
 	if err != nil {
 		return policyResult{}, err
 	}
+
 	f.Fit(t.History, nil)
 	var next forecast.Forecast
 	known := f.Forecast(&next) == nil
+
 	var policies []sim.Policy
 	for i, target := range append([]float64{o.Target}, sim.Targets()...) {
 		policies = append(policies, sim.Predictive(s.Rules(), target*perPod, func(v sim.View) int {
@@ -41,6 +43,7 @@ func (o *simulateOptions) hpaWithForecast(t *sim.Trace, method string, perPod fl
 				f.Update(v.Step, nil)
 				known = f.Forecast(&next) == nil
 			}
+
 			load := max(v.Load, o.Events.floor(t, s, v.Tick))
 			if known {
 				load = max(load, next.Maximum[lead-1][0])

@@ -58,6 +58,7 @@ func linesTool(ctx context.Context, c *cli.Call, _ *cli.NoFlags) error {
 	in.Buffer(make([]byte, 64<<10), maxLine)
 	out := json.NewEncoder(c.Out)
 	var l lines
+
 	for in.Scan() && ctx.Err() == nil {
 		if len(bytes.TrimSpace(in.Bytes())) == 0 {
 			continue
@@ -70,6 +71,7 @@ func linesTool(ctx context.Context, c *cli.Call, _ *cli.NoFlags) error {
 			return err
 		}
 	}
+
 	if errors.Is(in.Err(), bufio.ErrTooLong) {
 		return fmt.Errorf("a line is longer than %d bytes", maxLine)
 	}
@@ -93,6 +95,7 @@ func (l *lines) respond(line []byte) (any, error) {
 	} else if err != nil {
 		return nil, err
 	}
+
 	var q lineQuestion
 	if err := decode(line, &q); err != nil {
 		return nil, err
@@ -121,11 +124,14 @@ func (l *lines) open(o lineOpening) error {
 		}
 		return err
 	}
+
 	f, err := forecast.New(forecast.Config{Horizon: o.Horizon, Quantiles: o.Quantiles, Seasons: o.Seasons})
 	if err != nil {
 		return err
 	}
-	l.forecaster, l.samples, l.policy = f, 0, nil
+	l.forecaster = f
+	l.samples = 0
+	l.policy = nil
 	return nil
 }
 
@@ -133,6 +139,7 @@ func (l *lines) forecast(q lineQuestion) (any, error) {
 	if *q.Origin != l.samples+len(q.Y) {
 		return nil, fmt.Errorf("origin %d does not match the samples: %d were sent before and %d now", *q.Origin, l.samples, len(q.Y))
 	}
+
 	y := values(q.Y)
 	if l.samples == 0 {
 		l.forecaster.Fit(y, nil)
@@ -142,6 +149,7 @@ func (l *lines) forecast(q lineQuestion) (any, error) {
 		}
 	}
 	l.samples += len(y)
+
 	if err := l.forecaster.Forecast(&l.result); err != nil {
 		return nil, err
 	}

@@ -41,10 +41,12 @@ func (o *ticksOf) next(metric float64) float64 {
 			o.four[i] = metric
 		}
 	}
+
 	i := o.n % metricTicks
 	v := max(0, o.four[i]+metricTicks*(metric-o.last))
 	v += tickDecay * (metric - v)
-	o.four[i], o.last = v, metric
+	o.four[i] = v
+	o.last = metric
 	o.n++
 	return v
 }
@@ -60,10 +62,13 @@ func prices() (list []float64) {
 // policyOf returns the configuration of the policy for a replay.
 func policyOf(t *sim.Trace, perPod float64, s sim.Settings) capacity.Config {
 	c := capacity.Default()
-	c.Tick, c.Step = sim.TickSeconds*time.Second, time.Duration(t.StepSeconds)*time.Second
+	c.Tick = sim.TickSeconds * time.Second
+	c.Step = time.Duration(t.StepSeconds) * time.Second
 	c.Seasons = t.Seasons
-	c.Startup, c.Drain = time.Duration(s.StartupSeconds)*time.Second, time.Duration(s.DrainSeconds)*time.Second
-	c.PerPod, c.MinReplicas = perPod, s.Min
+	c.Startup = time.Duration(s.StartupSeconds) * time.Second
+	c.Drain = time.Duration(s.DrainSeconds) * time.Second
+	c.PerPod = perPod
+	c.MinReplicas = s.Min
 	return c
 }
 
@@ -86,6 +91,7 @@ func newReplayedPolicies(cfg capacity.Config, start time.Time, zone *time.Locati
 	if err != nil {
 		return nil, err
 	}
+
 	p := &replayedPolicies{set: set, habits: habit.New(start, zone, cfg.Step, cfg.Startup), perStep: int(cfg.Step / cfg.Tick)}
 	set.Fit(history)
 	p.habits.Add(history...)
@@ -112,11 +118,13 @@ func (p *replayedPolicies) observe(load float64) {
 		p.begun = true
 		return
 	}
+
 	p.set.Observe(p.load)
 	p.step = append(p.step, p.load)
 	if len(p.step) == p.perStep {
 		p.habits.Add(stat.Mean(p.step, nil))
-		p.step, p.expected = p.step[:0], p.habits.Expected()
+		p.step = p.step[:0]
+		p.expected = p.habits.Expected()
 	}
 }
 
@@ -132,6 +140,7 @@ func (o *simulateOptions) own(t *sim.Trace, perPod float64, s sim.Settings, pric
 	if err != nil {
 		return policyResult{}, err
 	}
+
 	policies := make([]sim.Policy, 1+len(prices))
 	for i := range policies {
 		planned := 0
@@ -163,6 +172,7 @@ func newLinePolicy(o lineOpening) (*linePolicy, error) {
 	if zone != nil && o.Start.IsZero() {
 		return nil, errors.New("timezone without start: give the time of the history's first sample")
 	}
+
 	p, err := newReplayedPolicies(c, o.Start, zone, o.History)
 	return &linePolicy{replayedPolicies: p}, err
 }

@@ -12,7 +12,8 @@ import (
 func trimMissing(y *series.Series) int {
 	n := len(y.Values)
 	for len(y.Values) > 0 && math.IsNaN(y.Values[0]) {
-		y.Start, y.Values = y.At(1), y.Values[1:]
+		y.Start = y.At(1)
+		y.Values = y.Values[1:]
 	}
 	for len(y.Values) > 0 && math.IsNaN(y.Values[len(y.Values)-1]) {
 		y.Values = y.Values[:len(y.Values)-1]
@@ -35,6 +36,7 @@ func replayStep(step time.Duration) time.Duration {
 }
 
 // resample returns the time-weighted means of a series without gaps over another step.
+// For example, 10 20 40 in steps of 20 s become about 13 and 33 in steps of 30 s.
 func resample(y series.Series, step time.Duration) series.Series {
 	out := series.Series{Start: y.Start, Step: step, Values: make([]float64, y.At(len(y.Values)).Sub(y.Start)/step)}
 	for i := range out.Values {

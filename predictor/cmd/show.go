@@ -58,12 +58,14 @@ func showTool(c *cli.Call, o *simulateOptions) error {
 	if len(o.startups) > 1 {
 		return ops.Usagef("the show is replayed with one start-up time: give one --startup")
 	}
+
 	c.Progressf("learning from %d nights", showNights)
 	r, err := o.replayShow(o.startups[0])
 	c.Progressf("")
 	if err != nil {
 		return err
 	}
+
 	if err := r.plot(o.Plot); err != nil {
 		return err
 	}
@@ -83,6 +85,7 @@ func showTrace() (*sim.Trace, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	t, err := sim.NewTrace("show", y.Values[:showStart+showAfter], 60, showWarmUp+showBefore+showAfter, nil, 0)
 	if err != nil {
 		return nil, err
@@ -96,7 +99,9 @@ func (o *simulateOptions) replayShow(startup time.Duration) (*showReport, error)
 	if err != nil {
 		return nil, err
 	}
-	perPod, s := cmp.Or(o.Capacity, showPerPod), o.settings(startup)
+
+	perPod := cmp.Or(o.Capacity, showPerPod)
+	s := o.settings(startup)
 	policies := []sim.Policy{sim.Reactive(s.Rules(), o.Target*perPod)}
 	for _, f := range []predictor.Forecast{{Method: predictor.EMDARIMA, IgnoreShows: true}, predictor.Default().Forecast} {
 		p, err := servicePolicy(t, f, perPod, s)
@@ -105,6 +110,7 @@ func (o *simulateOptions) replayShow(startup time.Duration) (*showReport, error)
 		}
 		policies = append(policies, p)
 	}
+
 	const first = showWarmUp * ticksAMinute
 	r := &showReport{Capacity: perPod, Startup: startup.Seconds(), start: t.Start.Add((showStart - showBefore) * time.Minute), load: t.Load[t.First+first:]}
 	replays := sim.ReplayAll(t, perPod, s, policies...)
@@ -117,13 +123,16 @@ func (o *simulateOptions) replayShow(startup time.Duration) (*showReport, error)
 // servicePolicy replays the service's own engine next to the HPA.
 func servicePolicy(t *sim.Trace, f predictor.Forecast, perPod float64, s sim.Settings) (sim.Policy, error) {
 	cfg := predictor.Default()
-	cfg.Forecast, cfg.Plan.PerPod = f, perPod
-	cfg.Plan.Lead, cfg.Plan.Drain = time.Duration(s.StartupSeconds)*time.Second, time.Duration(s.DrainSeconds)*time.Second
+	cfg.Forecast = f
+	cfg.Plan.PerPod = perPod
+	cfg.Plan.Lead = time.Duration(s.StartupSeconds) * time.Second
+	cfg.Plan.Drain = time.Duration(s.DrainSeconds) * time.Second
 	cfg.Horizon = max(cfg.Horizon, cfg.Plan.Lead+cfg.Step)
 	replay, err := predictor.NewReplay(cfg, t.Start, t.History)
 	if err != nil {
 		return nil, err
 	}
+
 	return sim.Predictive(s.Rules(), perPod, func(v sim.View) int {
 		if v.Tick == 0 { // its load is the end of the history
 			return 0

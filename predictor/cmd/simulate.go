@@ -62,6 +62,7 @@ func (o *simulateOptions) Validate() error {
 	case len(o.Violated) == 0:
 		return errors.New("violated: give one level or more, in percent")
 	}
+
 	o.levels, o.startups = nil, nil
 	for _, text := range o.Startup {
 		d, err := time.ParseDuration(text)
@@ -70,6 +71,7 @@ func (o *simulateOptions) Validate() error {
 		}
 		o.startups = append(o.startups, d)
 	}
+
 	for _, text := range o.Violated {
 		v, err := strconv.ParseFloat(text, 64)
 		if err != nil || !(v > 0 && v < 100) {
@@ -77,6 +79,7 @@ func (o *simulateOptions) Validate() error {
 		}
 		o.levels = append(o.levels, v)
 	}
+
 	_, err := loadZone(o.ShowTimezone)
 	return errors.Join(err, o.Source.Validate(), plot.CheckName(o.Plot), checkForecastMethods(o.Told))
 }
@@ -102,6 +105,7 @@ func simulateTool(ctx context.Context, c *cli.Call, o *simulateOptions) error {
 	if show {
 		return showTool(c, o)
 	}
+
 	if o.Capacity > 0 {
 		c.Ignoref([]string{"pods"}, "with --capacity")
 	}
@@ -115,6 +119,7 @@ func simulateTool(ctx context.Context, c *cli.Call, o *simulateOptions) error {
 	if len(names)*len(o.startups) > 1 && o.Plot != "" {
 		return ops.Usagef("a plot needs exactly one series and one start-up time: give one file and one --startup")
 	}
+
 	var all []*simulation
 	for _, name := range names {
 		list, err := o.simulate(ctx, c, name)
@@ -123,6 +128,7 @@ func simulateTool(ctx context.Context, c *cli.Call, o *simulateOptions) error {
 		}
 		all = append(all, list...)
 	}
+
 	if c.JSON {
 		return ops.WriteJSON(c.Out, all)
 	}
@@ -135,18 +141,21 @@ func (o *simulateOptions) simulate(ctx context.Context, c *cli.Call, name string
 	if err != nil {
 		return nil, err
 	}
+
 	if n := trimMissing(&y); n > 0 {
 		_, _ = fmt.Fprintf(c.Err, "%s: %d missing samples at the start or end are not replayed\n", name, n)
 	}
 	if n := fill(y.Values); n > 0 {
 		_, _ = fmt.Fprintf(c.Err, "%s: %d missing samples were interpolated\n", name, n)
 	}
+
 	test := cmp.Or(o.Test, len(y.Values)/testShare)
 	if step := replayStep(y.Step); step != y.Step {
 		_, _ = fmt.Fprintf(c.Err, "%s: resampled from steps of %v to %v\n", name, y.Step, step)
 		test = int(math.Ceil(float64(test) * float64(y.Step) / float64(step)))
 		y = resample(y, step)
 	}
+
 	seasons, err := o.Source.seasons(y.Step, len(y.Values)-test)
 	if err != nil {
 		return nil, err
@@ -156,6 +165,7 @@ func (o *simulateOptions) simulate(ctx context.Context, c *cli.Call, name string
 		return nil, err
 	}
 	trace.Start = y.Start
+
 	zone := cmp.Or(o.ShowTimezone, o.Source.Table.Zone)
 	if zone == "" && strings.HasPrefix(name, madePrefix) {
 		zone = sim.MadeZone
@@ -163,6 +173,7 @@ func (o *simulateOptions) simulate(ctx context.Context, c *cli.Call, name string
 	if trace.Zone, err = loadZone(zone); err != nil {
 		return nil, err
 	}
+
 	o.Events.known(c, y, 0) // for its warning
 	for _, startup := range o.startups {
 		c.Progressf("%s: replaying with a start-up time of %s", name, human.Duration(startup))
@@ -173,6 +184,7 @@ func (o *simulateOptions) simulate(ctx context.Context, c *cli.Call, name string
 		}
 		r.Series = name
 		list = append(list, r)
+
 		if o.Plot != "" {
 			if err := plotSimulation(o.Plot, y, trace, r); err != nil {
 				return nil, err
@@ -283,29 +295,32 @@ func (o *simulateOptions) settings(startup time.Duration) sim.Settings {
 
 // replay compares the autoscalers on a trace. prices are the settings for the predictor's frontier.
 func (o *simulateOptions) replay(t *sim.Trace, startup time.Duration, prices ...float64) (*simulation, error) {
-	c := cmp.Or(o.Capacity, t.Capacity(o.Pods))
-	if !(c > 0) {
+	perPod := cmp.Or(o.Capacity, t.Capacity(o.Pods))
+	if !(perPod > 0) {
 		return nil, errors.New("the test has no load, so the capacity of a pod must be given with --capacity")
 	}
+
 	s := o.settings(startup)
-	r := &simulation{Capacity: c, Startup: startup.Seconds(), Oracle: sim.Oracle(t, c, s, 1)}
-	reactive := replayPolicies("hpa", t, c, s, sim.Reactive(s.Rules(), o.Target*c))
-	reactive.Frontier = sim.CheapestHPAs(t, c, s)
-	own, err := o.own(t, c, s, prices...)
+	r := &simulation{Capacity: perPod, Startup: startup.Seconds(), Oracle: sim.Oracle(t, perPod, s, 1)}
+	reactive := replayPolicies("hpa", t, perPod, s, sim.Reactive(s.Rules(), o.Target*perPod))
+	reactive.Frontier = sim.CheapestHPAs(t, perPod, s)
+	own, err := o.own(t, perPod, s, prices...)
 	if err != nil {
 		return nil, err
 	}
 	r.Policies = []policyResult{reactive, own}
 	for _, method := range o.Told {
-		p, err := o.hpaWithForecast(t, method, c, s)
+		p, err := o.hpaWithForecast(t, method, perPod, s)
 		if err != nil {
 			return nil, err
 		}
 		r.Policies = append(r.Policies, p)
 	}
+
 	for i := 1; i < len(r.Policies); i++ {
 		r.Policies[i].Matched = matchHPA(r.Policies[i].Plotted, reactive.Frontier)
 	}
+
 	for _, pct := range compared(o.levels, reactive.Frontier) {
 		level := levelResult{Violated: pct}
 		for _, p := range r.Policies {
@@ -315,6 +330,7 @@ func (o *simulateOptions) replay(t *sim.Trace, startup time.Duration, prices ...
 			}
 			level.Costs = append(level.Costs, cost)
 		}
+
 		for i, cost := range level.Costs[1:] {
 			over := overhead(cost, level.Costs[0])
 			if i == 0 {

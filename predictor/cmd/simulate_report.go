@@ -23,6 +23,7 @@ func (r *simulation) print(w io.Writer) error {
 		}
 	}
 	_, _ = fmt.Fprintln(out)
+
 	for _, l := range r.Levels {
 		_, _ = fmt.Fprintf(out, "%g %%\t%s\t%s\t%s\t", l.Violated, optional(l.Costs[0]), optional(l.Costs[1]), optional(l.Overhead))
 		for i, over := range l.Overheads {
@@ -30,6 +31,7 @@ func (r *simulation) print(w io.Writer) error {
 		}
 		_, _ = fmt.Fprintln(out)
 	}
+
 	if err := out.Flush(); err != nil {
 		return err
 	}
@@ -56,22 +58,24 @@ func (r *simulation) printShortages(w io.Writer) error {
 // printOverheads prints the means over several replays, for each start-up time.
 func printOverheads(w io.Writer, all []*simulation) error {
 	_, err := fmt.Fprintln(w, "Costs are pod hours divided by those of the cheapest plan; – means that no setting of the policy reaches this level.")
-	sums, n := map[float64]float64{}, map[float64]float64{}
+
+	logSums, counts := map[float64]float64{}, map[float64]float64{}
 	var order []float64
 	for _, r := range all {
 		over := r.headline()
 		if over == nil || *over <= 0 {
 			continue
 		}
-		if n[r.Startup] == 0 {
+		if counts[r.Startup] == 0 {
 			order = append(order, r.Startup)
 		}
-		sums[r.Startup] += math.Log(*over)
-		n[r.Startup]++
+		logSums[r.Startup] += math.Log(*over)
+		counts[r.Startup]++
 	}
-	for _, s := range order {
-		if n[s] > 1 {
-			_, _ = fmt.Fprintf(w, "pods start in %.0f s: overhead with the usual setting / the cheapest equal hpa's, geometric mean over %.0f series: %.3f\n", s, n[s], math.Exp(sums[s]/n[s]))
+
+	for _, startup := range order {
+		if counts[startup] > 1 {
+			_, _ = fmt.Fprintf(w, "pods start in %.0f s: overhead with the usual setting / the cheapest equal hpa's, geometric mean over %.0f series: %.3f\n", startup, counts[startup], math.Exp(logSums[startup]/counts[startup]))
 		}
 	}
 	return err
@@ -96,6 +100,7 @@ func plotSimulation(file string, y series.Series, t *sim.Trace, r *simulation) e
 	for _, v := range t.Load[t.First:] {
 		d.Need = append(d.Need, v/r.Capacity)
 	}
+
 	for _, p := range r.Policies {
 		d.Names = append(d.Names, p.Name)
 		ready := make([]float64, len(p.ready))
@@ -103,6 +108,7 @@ func plotSimulation(file string, y series.Series, t *sim.Trace, r *simulation) e
 			ready[i] = float64(n)
 		}
 		d.Ready = append(d.Ready, ready)
+
 		var f []plot.Point
 		for _, q := range p.Frontier {
 			f = append(f, plot.Point{Cost: q.CostVsOracle, Violated: q.ViolationPct})

@@ -65,6 +65,7 @@ func (o *sourceOptions) names(c *cli.Call) ([]string, error) {
 			c.Ignoref([]string{f.Name}, "with --prometheus")
 		}
 	}
+
 	switch {
 	case o.Prometheus != "" && len(files) > 0:
 		return nil, ops.Usagef("give files or --prometheus, not both")
@@ -83,6 +84,7 @@ func (o *sourceOptions) read(ctx context.Context, c *cli.Call, name string, even
 	if made, ok := strings.CutPrefix(name, madePrefix); ok && o.Prometheus == "" {
 		return makeLoad(made)
 	}
+
 	if o.Prometheus != "" {
 		y, repairs, err = fetchRange(ctx, o)
 	} else {
@@ -91,6 +93,7 @@ func (o *sourceOptions) read(ctx context.Context, c *cli.Call, name string, even
 	if err != nil {
 		return y, of(name, err)
 	}
+
 	if notes.AssumedUTC && events.File != "" {
 		c.Warnf("%s: the times have no zone, and are read as UTC; if they are local times, they do not match the events: set --timezone", name)
 	}
@@ -138,6 +141,7 @@ func (o *sourceOptions) seasons(step time.Duration, known int) (list []int, err 
 		if o.Season == "none" || o.Season != "auto" && o.Season != "both" && o.Season != p.name {
 			continue
 		}
+
 		n := int(p.length / step)
 		switch fits := p.length%step == 0 && n >= 2; {
 		case !fits && o.Season == "auto":

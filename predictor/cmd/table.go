@@ -35,6 +35,7 @@ func printMeans(w io.Writer, reports []backtestReport) error {
 	if len(reports) < 2 {
 		return nil
 	}
+
 	type mean struct{ mae, spl, cov80, cov95, n float64 }
 	sums := map[string]*mean{}
 	var order []string
@@ -43,6 +44,7 @@ func printMeans(w io.Writer, reports []backtestReport) error {
 		if at < 0 {
 			return nil
 		}
+
 		for _, row := range r.Rows {
 			m := sums[row.Method]
 			if m == nil {
@@ -57,6 +59,7 @@ func printMeans(w io.Writer, reports []backtestReport) error {
 			m.n++
 		}
 	}
+
 	out := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	_, _ = fmt.Fprintf(w, "%d series, geometric means relative to %s:\n\n", len(reports), meansBase)
 	_, _ = fmt.Fprintln(out, "method\tMAE\tpinball\tin 80 %\tin 95 %\t")

@@ -26,14 +26,19 @@ type clocks struct {
 // add records the Date header of a response. Without one, it uses this machine's clock.
 func (c *clocks) add(date string, requested, responded time.Time) {
 	from, to := steady.Nano(requested), steady.Nano(responded)
-	reported, count := responded, time.Unix(0, to)
+	reported := responded
+	local := time.Unix(0, to)
 	if at, err := http.ParseTime(date); err == nil {
-		reported, count = at.Add(time.Second/2), time.Unix(0, from+(to-from)/2) // a Date has whole seconds
+		// A Date has whole seconds.
+		reported = at.Add(time.Second / 2)
+		local = time.Unix(0, from+(to-from)/2)
 	}
-	ahead := reported.Round(0).Sub(count)
+
+	ahead := reported.Round(0).Sub(local)
 	if ahead.Abs() > maxAhead {
 		return
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.ahead) < maxClocks {

@@ -53,6 +53,7 @@ const (
 func (c Config) Validate() error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+
 	ways := 0
 	for _, given := range []bool{c.Prometheus != "", len(c.Edges) > 0, c.DNS != ""} {
 		if given {
@@ -62,12 +63,14 @@ func (c Config) Validate() error {
 	if ways != 1 {
 		bad("give one of prometheus, edges and dns, from which the demand is read")
 	}
+
 	if c.Prometheus != "" {
 		errs = append(errs, c.checkURL("prometheus", c.Prometheus))
 		if c.Query == "" || len(c.Query) > maxQuery || len(c.Complete) > maxQuery {
 			bad("query: want PromQL for the load, such as %s; %d bytes at most", Default().Query, maxQuery)
 		}
 	}
+
 	if len(c.Edges) > maxEdges {
 		bad("edges: %d are too many; use at most %d", len(c.Edges), maxEdges)
 	}
@@ -79,6 +82,7 @@ func (c Config) Validate() error {
 		seen[e] = true
 		errs = append(errs, c.checkURL("edges", e))
 	}
+
 	if c.DNS != "" {
 		if host, port, err := net.SplitHostPort(c.DNS); err != nil || host == "" || port == "" {
 			bad("dns %q: want name:port, such as edges.barrage.svc:8090", c.DNS)
@@ -86,6 +90,7 @@ func (c Config) Validate() error {
 			bad("token_file, password_file: edges found with dns are read without TLS, which would expose the token or password; remove it")
 		}
 	}
+
 	if (c.User == "") != (c.PasswordFile == "") || c.User != "" && c.TokenFile != "" {
 		bad("user, password_file and token_file: set user with password_file, or only token_file")
 	}
@@ -95,6 +100,7 @@ func (c Config) Validate() error {
 	if strings.ContainsFunc(c.Tenant, unicode.IsControl) || len(c.Tenant) > maxTenant {
 		bad("tenant: want a name of up to %d bytes", maxTenant)
 	}
+
 	if c.Timeout < minTimeout || c.Timeout > maxTimeout {
 		bad("timeout %s: use %s to %s", c.Timeout, minTimeout, maxTimeout)
 	}

@@ -44,8 +44,10 @@ type cpuRates struct {
 func (c *cpuRates) record(readings map[string]reading) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	byPage := make(map[string][]reading, len(readings))
 	for page, r := range readings {
+		// Readings from before a restart of the edge cannot be compared with the new one.
 		earlier := slices.DeleteFunc(c.byPage[page], func(e reading) bool { return e.started != r.started || e.cpu > r.cpu })
 		for len(earlier) > 1 && r.at.Sub(earlier[0].at) > cpuWindow {
 			earlier = earlier[1:]
@@ -70,6 +72,7 @@ func (c *cpuRates) Usage() (u Usage, err error) {
 			u.Connections += last.connections
 		}
 	}
+
 	u.Cores, err = load(u.Cores)
 	return u, err
 }

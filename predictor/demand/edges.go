@@ -61,8 +61,11 @@ func (e *edges) Now(ctx context.Context, _ time.Time) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	readings, errs := make([]reading, len(pages)), make([]error, len(pages))
+
+	readings := make([]reading, len(pages))
+	errs := make([]error, len(pages))
 	forEach(pages, func(i int, page string) { readings[i], errs[i] = e.scrape(ctx, page) })
+
 	sum := 0.0
 	byPage := map[string]reading{}
 	var responded []string
@@ -75,10 +78,12 @@ func (e *edges) Now(ctx context.Context, _ time.Time) (float64, error) {
 	}
 	e.record(byPage)
 	e.responded.Store(&responded)
+
 	sum, err = load(sum)
 	if err != nil || len(responded) == len(pages) {
 		return sum, err
 	}
+
 	err = fmt.Errorf("%d of %d edges cannot be read: %w", len(pages)-len(responded), len(pages), cmp.Or(errs...))
 	if len(responded) > 0 {
 		err = &IncompleteError{sum, err}
@@ -107,6 +112,7 @@ func (e *edges) Serving(ctx context.Context) int {
 	}
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.Timeout)
 	defer cancel()
+
 	var n atomic.Int64
 	forEach(*pages, func(_ int, page string) {
 		if !e.unready(ctx, page) {
@@ -153,6 +159,7 @@ func (e *edges) pages(ctx context.Context) ([]string, error) {
 	case len(addresses) > maxEdges:
 		return nil, errorf(TooLarge, "%s has %d addresses, but at most %d are supported", host, len(addresses), maxEdges)
 	}
+
 	pages := make([]string, 0, len(addresses))
 	for _, a := range addresses {
 		pages = append(pages, "http://"+net.JoinHostPort(a, port)+"/metrics")
@@ -167,6 +174,7 @@ func (e *edges) scrape(ctx context.Context, page string) (reading, error) {
 		return reading{}, errorf(Garbage, "%s: %w", page, err)
 	}
 	r.Header.Set("Accept", "text/plain;version=0.0.4")
+
 	response, err := e.client().Do(r)
 	if err != nil {
 		return reading{}, requestError(ctx, err, "edge "+page)
@@ -175,6 +183,7 @@ func (e *edges) scrape(ctx context.Context, page string) (reading, error) {
 	if response.StatusCode != http.StatusOK {
 		return reading{}, errorf(Refused, "edge %s answers %s; check that this is the URL of its metrics", page, response.Status)
 	}
+
 	parser := expfmt.NewTextParser(model.UTF8Validation)
 	families, err := parser.TextToMetricFamilies(response.Body)
 	if err != nil {
@@ -183,10 +192,12 @@ func (e *edges) scrape(ctx context.Context, page string) (reading, error) {
 		}
 		return reading{}, errorf(Garbage, "edge %s does not return a page of metrics: %s", page, short(err.Error()))
 	}
+
 	family := families[Metric]
 	if family == nil || len(family.GetMetric()) == 0 {
 		return reading{}, errorf(Empty, "edge %s has no %s; check that this is the ops listener of an edge", page, Metric)
 	}
+
 	sum := 0.0
 	for _, m := range family.GetMetric() {
 		n, err := load(value(m)) // check each value, because the sum could hide an invalid one

@@ -85,6 +85,7 @@ func (p *prometheus) instant(ctx context.Context, query string, at time.Time) (f
 	if err != nil {
 		return 0, p.explain(ctx, err)
 	}
+
 	switch v := value.(type) {
 	case *model.Scalar:
 		return load(float64(v.Value))
@@ -119,10 +120,12 @@ func (p *prometheus) History(ctx context.Context, start, end time.Time, step tim
 	if p.cfg.Complete == "" {
 		return points, nil
 	}
+
 	complete, err := p.queryRange(ctx, p.cfg.Complete, start, end, step)
 	if err != nil {
 		return nil, err
 	}
+
 	all := map[int64]bool{}
 	for _, c := range complete {
 		all[c.At.UnixMilli()] = c.Value >= 1
@@ -159,6 +162,7 @@ func (p *prometheus) queryPart(ctx context.Context, points []series.Point, query
 	if err != nil {
 		return nil, p.explain(ctx, err)
 	}
+
 	matrix, ok := value.(model.Matrix)
 	switch {
 	case value == nil:
@@ -174,6 +178,7 @@ func (p *prometheus) queryPart(ctx context.Context, points []series.Point, query
 	case len(matrix[0].Values) > maxPoints:
 		return nil, errorf(Garbage, "%s gives %d samples where %d were asked for", query, len(matrix[0].Values), maxPoints)
 	}
+
 	for _, v := range matrix[0].Values {
 		points = append(points, series.Point{At: v.Timestamp.Time(), Value: float64(v.Value)}) // series.Grid drops invalid loads
 	}
@@ -217,6 +222,7 @@ func (p *prometheus) explain(ctx context.Context, err error) error {
 		}
 		return requestError(ctx, err, what)
 	}
+
 	switch apiErr.Type {
 	case v1.ErrBadResponse:
 		return errorf(Garbage, "%s does not answer like its API; check the URL: %s", what, short(apiErr.Msg))

@@ -74,10 +74,12 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		r.SetBasicAuth(t.cfg.User, password)
 	}
+
 	if t.cfg.Tenant != "" {
 		r.Header.Set("X-Scope-OrgID", t.cfg.Tenant) // Mimir, Cortex
 		r.Header.Set("THANOS-TENANT", t.cfg.Tenant)
 	}
+
 	requested := time.Now()
 	response, err := t.inner.RoundTrip(r)
 	if err != nil {

@@ -71,7 +71,8 @@ func (o Options) withDefaults() Options {
 		o.MaxModes = MaxModes
 	}
 	o.MaxSifts = positiveOr(o.MaxSifts, 10)
-	o.Theta1, o.Theta2 = positiveOr(o.Theta1, 0.05), positiveOr(o.Theta2, 0.5)
+	o.Theta1 = positiveOr(o.Theta1, 0.05)
+	o.Theta2 = positiveOr(o.Theta2, 0.5)
 	o.Alpha = positiveOr(o.Alpha, 0.05)
 	return o
 }
@@ -112,6 +113,7 @@ func (w *Workspace) Decompose(x []float64, o Options) (modes [][]float64, residu
 	if err != nil {
 		return nil, nil, err
 	}
+
 	o = o.withDefaults()
 	k := 0
 	for ; k < o.MaxModes; k++ {
@@ -123,6 +125,7 @@ func (w *Workspace) Decompose(x []float64, o Options) (modes [][]float64, residu
 		if !w.sift(h, at, maxPeak*(hi-lo), o) {
 			break
 		}
+
 		mode := w.row(k)
 		copy(mode, w.work[at:])
 		rest := w.rest[:len(mode)]
@@ -130,6 +133,7 @@ func (w *Workspace) Decompose(x []float64, o Options) (modes [][]float64, residu
 			rest[i] -= v
 		}
 	}
+
 	w.finish(k, unit)
 	return w.rows[:k], w.rest, nil
 }
@@ -144,11 +148,13 @@ func (w *Workspace) start(x []float64) (span, unit float64, err error) {
 		}
 		lo, hi = min(lo, v), max(hi, v)
 	}
+
 	unit = 1
 	if size := max(-lo, hi); size > 1e100 || size < 1e-100 && size > 0 {
 		_, e := math.Frexp(size)
 		unit = math.Ldexp(1, max(e, -1000))
 	}
+
 	w.grow(len(x))
 	for i, v := range x {
 		w.rest[i] = v / unit
@@ -160,11 +166,15 @@ func (w *Workspace) grow(n int) {
 	if cap(w.rest) < n {
 		long := n + 2*room(n)
 		all := make([]float64, n+2*long)
-		w.rest, w.ext, w.work = all[:n:n], all[n:n+long:n+long], all[n+long:]
+		w.rest = all[:n:n]
+		w.ext = all[n : n+long : n+long]
+		w.work = all[n+long:]
 		w.env.grow(long)
 	}
 	long := n + 2*room(n)
-	w.rest, w.ext, w.work = w.rest[:n], w.ext[:long], w.work[:long]
+	w.rest = w.rest[:n]
+	w.ext = w.ext[:long]
+	w.work = w.work[:long]
 }
 
 // room returns the length of the longest continuation of n samples.
@@ -251,6 +261,7 @@ func (w *Workspace) sift(h []float64, at int, peak float64, o Options) bool {
 	if within(work[at:at+n], peak) {
 		return true
 	}
+
 	work = work[at : at+n]
 	copy(work, h[at:])
 	w.env.sift(work, 0, n, o)

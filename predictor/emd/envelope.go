@@ -56,19 +56,22 @@ func (e *envelope) place(h []float64) {
 	if len(turns) > 0 && !(h[turns[0]] < h[0]) {
 		turns = turns[1:] // not an extremum: h begins to rise here
 	}
+
 	e.first = pad + 1 // leave one entry for an end that counts as an extremum
-	e.last, e.crossings = e.first+len(turns)-1, 0
+	e.last = e.first + len(turns) - 1
+	e.crossings = 0
 	if len(h) == 0 {
 		return
 	}
+
 	pos, val := e.pos[e.first:][:len(turns)], e.val[e.first:][:len(turns)]
 	before := math.Float64bits(h[0])
 	crossings := uint64(0)
 	for j, t := range turns {
 		at := int(t)
-		l, v, r := h[at-1], h[at], h[at+1]
+		left, v, right := h[at-1], h[at], h[at+1]
 		p := float64(at)
-		if l == v { // the end of a plateau
+		if left == v { // the end of a plateau
 			s := at - 1
 			for h[s-1] == v {
 				s--
@@ -76,15 +79,18 @@ func (e *envelope) place(h []float64) {
 			p = float64(s+at) / 2
 		} else {
 			// Both neighbours are lower, so the shift is less than 1/2.
-			shift := 0.5 * (r - l) / ((v - l) + (v - r))
+			shift := 0.5 * (right - left) / ((v - left) + (v - right))
 			p += shift
-			v += 0.25 * (r - l) * shift
+			v += 0.25 * (right - left) * shift
 		}
+
+		// The sign bits differ if the signal has crossed zero since the previous extremum.
 		now := math.Float64bits(v)
 		crossings += (now ^ before) >> 63
 		before = now
 		pos[j], val[j] = p, v
 	}
+
 	crossings += (math.Float64bits(h[len(h)-1]) ^ before) >> 63
 	e.crossings = int(crossings)
 }
@@ -97,24 +103,25 @@ func (e *envelope) mirror(h []float64) {
 	n := len(h)
 	pos, val := e.pos, e.val
 	f, l := e.first, e.last
-	lf, ll := f, l // axes
+	leftAxis, rightAxis := f, l // axes
 	if maximum := val[f] > val[f+1]; (h[0] < val[f+1]) == maximum && h[0] != val[f+1] || !e.reaches(f, 0) {
-		lf = f - 1
-		pos[lf], val[lf] = 0, h[0]
+		leftAxis = f - 1
+		pos[leftAxis], val[leftAxis] = 0, h[0]
 	}
 	if maximum := val[l] > val[l-1]; (h[n-1] < val[l-1]) == maximum && h[n-1] != val[l-1] || !e.reaches(l, float64(n-1)) {
-		ll = l + 1
-		pos[ll], val[ll] = float64(n-1), h[n-1]
+		rightAxis = l + 1
+		pos[rightAxis], val[rightAxis] = float64(n-1), h[n-1]
 	}
+
 	// If there are fewer than pad extrema, the list is mirrored again at its other end.
 	// Entry k from the axis:
 	for k := 1; k <= pad; k++ {
-		dist, v := e.fold(lf, ll, k)
-		pos[lf-k], val[lf-k] = pos[lf]-dist, v
-		dist, v = e.fold(ll, lf, k)
-		pos[ll+k], val[ll+k] = pos[ll]+dist, v
+		dist, v := e.fold(leftAxis, rightAxis, k)
+		pos[leftAxis-k], val[leftAxis-k] = pos[leftAxis]-dist, v
+		dist, v = e.fold(rightAxis, leftAxis, k)
+		pos[rightAxis+k], val[rightAxis+k] = pos[rightAxis]+dist, v
 	}
-	e.first, e.last = lf, ll
+	e.first, e.last = leftAxis, rightAxis
 }
 
 // reaches reports whether both envelopes cover the end of the signal after mirroring across
@@ -146,8 +153,12 @@ func (e *envelope) solve() {
 	lo, hi := e.first-pad, e.last+pad
 	n := hi - lo + 1
 	pos, val := e.pos[lo:hi+1], e.val[lo:hi+1]
-	b, c, d, inv := e.b[lo:hi+1], e.c[lo:hi+1], e.d[lo:hi+1], e.inv[lo:hi+1]
+	b := e.b[lo : hi+1]
+	c := e.c[lo : hi+1]
+	d := e.d[lo : hi+1]
+	inv := e.inv[lo : hi+1]
 	_ = pos[n-1]
+
 	// q is a sixth of the second derivative: h0 q0 + 2 (h0+h2) q2 + h2 q4 = s2 - s0, with
 	// h the widths and s the slopes of the chords. c stores the upper diagonal, d the
 	// right side, b the slopes. The loop also does the work that does not depend on
@@ -167,6 +178,8 @@ func (e *envelope) solve() {
 		c[j] = h2 * w
 		d[j] = (slope - b[j-2] - h0*d[j-2]) * w
 	}
+
+	// Substitute backwards, and compute the coefficients of each cubic.
 	q1, q2 := 0.0, 0.0 // of knots j+1 and j+2
 	for j := n - 3; j >= 0; j-- {
 		q := d[j] - c[j]*q2

@@ -66,6 +66,7 @@ func (x *extension) side(buf []float64, end, dir, n, room int, spacing float64) 
 	}
 	size := min(arWindow, (n-1)/step+1)
 
+	// Thin the signal, and scale it to the range from -1 to 1 around its mean.
 	w := x.window[:size]
 	mean := 0.0
 	for i := range w {
@@ -84,6 +85,7 @@ func (x *extension) side(buf []float64, end, dir, n, room int, spacing float64) 
 	for i := range w {
 		w[i] /= scale
 	}
+
 	f := x.forecast[:steps]
 	x.predict(w, f)
 
@@ -93,6 +95,8 @@ func (x *extension) side(buf []float64, end, dir, n, room int, spacing float64) 
 		}
 		return samples
 	}
+
+	// Interpolate between the steps of the forecast with a spline.
 	known := min(knownKnots, size)
 	knots := append(append(x.knots[:0], w[size-known:]...), f...)
 	x.spline(knots)
@@ -156,6 +160,7 @@ func (x *extension) fit(w []float64, lambda float64, f []float64) {
 	} else {
 		x.leastSquares(w, lambda, a)
 	}
+
 	h := x.history[:p+len(f)]
 	copy(h, w[len(w)-p:])
 	for i := range f {
@@ -173,15 +178,18 @@ func (x *extension) fit(w []float64, lambda float64, f []float64) {
 // burg sets a to the coefficients of lags 1, 2, … by Burg's method.
 func (x *extension) burg(w, a []float64) {
 	n := len(w)
+	// f and b are the forward and backward prediction errors. k is the reflection coefficient.
 	f, b := x.fw[:n], x.bw[:n]
 	copy(f, w)
 	copy(b, w)
 	clear(a)
+
 	var num, den float64
 	for i := 1; i < n; i++ {
 		num += f[i] * b[i-1]
 		den += f[i]*f[i] + b[i-1]*b[i-1]
 	}
+
 	for m := range a {
 		if den == 0 {
 			return
@@ -191,6 +199,7 @@ func (x *extension) burg(w, a []float64) {
 			a[i], a[j] = a[i]-k*a[j], a[j]-k*a[i]
 		}
 		a[m] = k
+
 		// Compute the errors of the next order and, in the same loop, the sums for the
 		// order after it: products of each forward error with the backward error of the
 		// step before.
@@ -225,6 +234,7 @@ func (x *extension) leastSquares(w []float64, lambda float64, a []float64) {
 		f *= lambda
 		far = f
 	}
+
 	row := p + 1
 	cov := x.cov[:row*row]
 	for j := 0; j < row; j += 4 { // p is at least 16; four independent sums, because each addition waits for the one before
@@ -239,6 +249,7 @@ func (x *extension) leastSquares(w []float64, lambda float64, a []float64) {
 		}
 		cov[k], cov[k+1], cov[k+2], cov[k+3] = s0, s1, s2, s3
 	}
+
 	inv := 1 / lambda
 	for i := range p {
 		u, v := far*w[p-1-i], w[n-1-i]
@@ -249,12 +260,14 @@ func (x *extension) leastSquares(w []float64, lambda float64, a []float64) {
 			below[j] = inv * (s + u*first[k] - v*last[k])
 		}
 	}
+
 	at := func(i, j int) float64 {
 		if i > j {
 			i, j = j, i
 		}
 		return cov[i*row+j]
 	}
+	// g and a become the normal equations of both directions together.
 	g := x.chol[:p*p]
 	trace := 0.0
 	for i := range p {

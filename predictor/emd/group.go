@@ -26,6 +26,7 @@ func RunsTest(mode []float64) (runs int, z float64) {
 	if len(mode) == 0 {
 		return 0, 0
 	}
+
 	runs = Crossings(mode) + 1
 	negative := 0.0
 	for _, v := range mode {
@@ -33,6 +34,7 @@ func RunsTest(mode []float64) (runs int, z float64) {
 			negative++
 		}
 	}
+
 	n := float64(len(mode))
 	mean := 2*negative*(n-negative)/n + 1
 	variance := (mean - 1) * (mean - 2) / (n - 1)
@@ -86,6 +88,7 @@ func (g *Groups) BySeason(modes [][]float64, residue []float64, season float64) 
 func (g *Groups) ByRuns(modes [][]float64, residue []float64) {
 	g.group(modes, residue, func(mode []float64) *[]float64 {
 		switch runs, z := RunsTest(mode); {
+		// 1.96 standard deviations are the usual bound for significance at 5 %.
 		case z > -1.96 && runs > 1 || float64(len(mode)) < fastRun*float64(runs):
 			return &g.High
 		case runs >= fewRuns:
@@ -104,6 +107,7 @@ func (g *Groups) group(modes [][]float64, residue []float64, of func(mode []floa
 		*part = (*part)[:len(residue)]
 		clear(*part)
 	}
+
 	copy(g.Low, residue)
 	for _, mode := range modes {
 		part := *of(mode)

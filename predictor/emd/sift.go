@@ -10,10 +10,12 @@ func (e *envelope) sift(h []float64, from, to int, o Options) {
 	e.turns.list(h)
 	for left := sifts - 1; left >= 0; left-- {
 		e.place(h)
-		extrema, crossings := e.extrema(), e.crossings
+		extrema := e.extrema()
+		crossings := e.crossings
 		if extrema < minExtrema {
 			return
 		}
+
 		e.mirror(h)
 		e.solve()
 		// Skip the check if its result is already known or would change nothing.
@@ -56,6 +58,7 @@ func (e *envelope) subtractMean(h []float64, from, to int, stop *stopping) {
 		e.subtractBySample(h, from, to, stop)
 		return
 	}
+
 	e.turns.start()
 	for i, j := 0, e.first-pad+1; i < len(h); j++ {
 		end := len(h)
@@ -64,7 +67,9 @@ func (e *envelope) subtractMean(h []float64, from, to int, stop *stopping) {
 		} else if p < float64(end-1) {
 			end = int(p) + 1
 		}
-		m, y := e.middle(j), float64(i)-e.pos[j]
+
+		m := e.middle(j)
+		y := float64(i) - e.pos[j]
 		if stop.may && from <= i && end <= to { // ignore the few samples of a piece that is partly continuation
 			half := cubic{m.a - e.val[j], m.b - e.b[j], m.c - e.c[j], m.d - e.d[j]}
 			m.subtractWatched(h[i:end], y, &half, stop)
@@ -134,6 +139,7 @@ func (e *envelope) subtractBySample(h []float64, from, to int, stop *stopping) {
 		piece += more
 		index[i] = piece
 	}
+
 	e.subtractSamples(h, 0, from)
 	for i := from; i < to; {
 		if !stop.may {
@@ -177,6 +183,7 @@ func (e *envelope) subtractWatched(h []float64, from, to int, stop *stopping) {
 		h[i] -= m
 		m = math.Abs(m)
 		r := math.Abs(0.5 * (u - v))
+		// The sign bit is 1 if the mean m is above its share of the amplitude r.
 		above1 += math.Float64bits(stop.theta1*r-m) >> 63
 		above2 += math.Float64bits(stop.theta2*r-m) >> 63
 	}

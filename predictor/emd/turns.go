@@ -54,6 +54,7 @@ func (t *turns) listNoise(h []float64) {
 	if len(h) == 0 {
 		return
 	}
+
 	at := t.at[:len(h)]
 	n := 0
 	last := h[0]
@@ -65,6 +66,7 @@ func (t *turns) listNoise(h []float64) {
 		if d == 0 {
 			sign = falling
 		}
+		// The index is always written, but kept only if the direction has changed.
 		at[n] = int32(i - 1)
 		n += int(sign ^ falling)
 		falling = sign

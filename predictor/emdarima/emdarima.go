@@ -98,6 +98,7 @@ func (f *Forecaster) Forecast(dst []float64) bool {
 		f.fit()
 		f.carry.last = f.y[len(f.y)-1] - f.at(0)
 	}
+
 	left := f.carry.last
 	for h := range dst {
 		left *= f.carry.share()
@@ -117,6 +118,7 @@ func (f *Forecaster) fit() {
 		}
 		f.means = append(f.means, sum/float64(f.mean))
 	}
+
 	ahead := (f.horizon+f.every)/f.mean + 2
 	f.path = append(f.path[:0], f.means[len(f.means)-1])
 	season := f.season
@@ -180,15 +182,18 @@ func (p *parts) forecast(y []float64, season float64, n int) []float64 {
 	if err != nil || len(modes) == 0 {
 		return out // nothing to decompose: y is constant or monotone
 	}
+
 	if season >= 2 {
 		p.groups.BySeason(modes, residue, season)
 	} else {
 		p.groups.ByRuns(modes, residue)
 	}
+
 	if p.age == 0 {
 		clear(p.orders[:])
 	}
 	p.age = (p.age + 1) % reorder
+
 	sum := make([]float64, n)
 	for i, part := range [components][]float64{high: p.groups.High, middle: p.groups.Middle, low: p.groups.Low} {
 		mean, err := p.component(i, part, season, n)
@@ -199,6 +204,7 @@ func (p *parts) forecast(y []float64, season float64, n int) []float64 {
 			sum[h] += v
 		}
 	}
+
 	// The forecast of a component may diverge, so limit the sum to a plausible range.
 	lo, hi := slices.Min(y), slices.Max(y)
 	for h, v := range sum {
@@ -214,6 +220,7 @@ func (p *parts) component(i int, part []float64, season float64, n int) ([]float
 	if lo, hi := slices.Min(part), slices.Max(part); hi-lo <= 1e-9*max(math.Abs(lo), math.Abs(hi)) {
 		return slices.Repeat([]float64{part[len(part)-1]}, n), nil
 	}
+
 	var m *arima.Model
 	var course []float64 // the daily course, before and after the origin
 	var err error
@@ -239,6 +246,7 @@ func (p *parts) component(i int, part []float64, season float64, n int) ([]float
 	if err != nil {
 		return nil, err
 	}
+
 	mean, _ := m.Forecast(n)
 	for h, v := range course {
 		mean[h] += v

@@ -127,7 +127,9 @@ func New(cfg Config) (*Forecaster, error) {
 	if cfg.Alone && cfg.Guest == nil {
 		return nil, fmt.Errorf("%w: alone, but there is no guest", ErrConfig)
 	}
-	cfg.Quantiles, cfg.Seasons = slices.Clone(cfg.Quantiles), slices.Clone(cfg.Seasons)
+
+	cfg.Quantiles = slices.Clone(cfg.Quantiles)
+	cfg.Seasons = slices.Clone(cfg.Seasons)
 	f := &Forecaster{cfg: cfg, known: newInputs(cfg.Inputs, cfg.Horizon), ring: cfg.Horizon + 1}
 	f.build()
 	h := cfg.Horizon
@@ -135,18 +137,26 @@ func New(cfg Config) (*Forecaster, error) {
 	if cfg.Guest != nil {
 		f.guest = newGuest(cfg.Guest, cfg.Alone, h)
 	}
+
 	season, step := 1, time.Minute
 	if len(cfg.Seasons) > 0 {
 		season = cfg.Seasons[0]
 		step = 24 * time.Hour / time.Duration(season)
 	}
-	f.spread, f.doubt = newSpread(h, season), series.NewOutliers(step)
+	f.spread = newSpread(h, season)
+	f.doubt = series.NewOutliers(step)
 	levels := cfg.Quantiles
 	f.track = newTracker(h, append(slices.Clone(levels), 0.5))
 	f.peaks = newPeaks(h, levels)
+
 	f.pred = make([]float64, f.ring*h*len(f.experts))
-	f.center, f.made = make([]float64, f.ring*h), make([]bool, f.ring)
-	f.quant, f.ahead, f.apart = make([]float64, h*(len(levels)+1)), make([]float64, h), make([]float64, h)
+	f.center = make([]float64, f.ring*h)
+	f.made = make([]bool, f.ring)
+	f.quant = make([]float64, h*(len(levels)+1))
+	f.ahead = make([]float64, h)
+	f.apart = make([]float64, h)
+
+	// past returns the forecasts that were made h+1 steps before the next sample.
 	f.past = func(h int) ([]float64, float64, bool) {
 		o := f.n - 1 - h
 		if o < 0 || !f.made[o%f.ring] {
@@ -216,6 +226,7 @@ func (f *Forecaster) take(y float64, known []float64, light bool) {
 		f.learn(y)
 		f.gap = 0
 	}
+
 	for _, v := range f.views {
 		v.push(y)
 	}
@@ -226,6 +237,7 @@ func (f *Forecaster) take(y float64, known []float64, light bool) {
 	if ok {
 		f.learnExperts(light)
 	}
+
 	if light {
 		for _, r := range f.regs {
 			r.prepare()

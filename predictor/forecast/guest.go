@@ -45,10 +45,17 @@ type guest struct {
 
 func newGuest(e Expert, alone bool, horizon int) *guest {
 	g := &guest{expert: e, alone: alone, horizon: horizon, blocks: blocks(horizon), ring: horizon + 1}
-	g.others, g.own, g.ahead = make([]float64, g.ring*horizon), make([]float64, g.ring*horizon), make([]float64, horizon)
+	g.others = make([]float64, g.ring*horizon)
+	g.own = make([]float64, g.ring*horizon)
+	g.ahead = make([]float64, horizon)
 	fill(g.own, math.NaN())
+
 	n := len(g.blocks)
-	g.part, g.usual, g.gain, g.doubt, g.apart = make([]float64, n), make([]float64, n), make([]float64, n), make([]float64, n), make([]float64, n)
+	g.part = make([]float64, n)
+	g.usual = make([]float64, n)
+	g.gain = make([]float64, n)
+	g.doubt = make([]float64, n)
+	g.apart = make([]float64, n)
 	g.errors = make([]float64, n)
 	fill(g.errors, math.NaN())
 	return g
@@ -58,34 +65,41 @@ func newGuest(e Expert, alone bool, horizon int) *guest {
 func (g *guest) learn(t int, y float64) {
 	const keep = 1 - 1.0/guestMemory
 	for b, r := range g.blocks {
-		var off, own, product, square, n float64
+		var othersError, guestError, product, square, n float64
 		for h := r[0]; h < min(r[1], t); h++ {
 			at := (t-1-h)%g.ring*g.horizon + h
 			if math.IsNaN(g.own[at]) {
 				continue
 			}
-			e, d := y-g.others[at], g.own[at]-g.others[at]
-			off += math.Abs(e)
-			own += math.Abs(y - g.own[at])
+
+			e := y - g.others[at]
+			distance := g.own[at] - g.others[at]
+			othersError += math.Abs(e)
+			guestError += math.Abs(y - g.own[at])
 			if u := g.usual[b]; u > 0 {
-				e, d = max(-guestClip, min(guestClip, e/u)), max(-guestClip, min(guestClip, d/u))
-				product += e * d
-				square += d * d
+				e = max(-guestClip, min(guestClip, e/u))
+				distance = max(-guestClip, min(guestClip, distance/u))
+				product += e * distance
+				square += distance * distance
 			}
 			n++
 		}
 		if n == 0 {
 			continue
 		}
+
 		if math.IsNaN(g.errors[b]) {
-			g.errors[b], g.usual[b] = own/n, off/n
+			g.errors[b] = guestError / n
+			g.usual[b] = othersError / n
 		}
-		g.errors[b] += lossRate * (own/n - g.errors[b])
-		g.usual[b] += lossRate * (off/n - g.usual[b])
+		g.errors[b] += lossRate * (guestError/n - g.errors[b])
+		g.usual[b] += lossRate * (othersError/n - g.usual[b])
+
 		product, square = product/n, square/n
 		g.gain[b] = keep*g.gain[b] + product
 		g.doubt[b] = keep*g.doubt[b] + product*product
 		g.apart[b] = keep*g.apart[b] + square
+
 		// Errors of neighbouring origins are correlated. So as many of them as the
 		// block's distance in steps count as one.
 		proven := g.gain[b] - guestProof*math.Sqrt(g.doubt[b]*float64(r[1]))
@@ -106,6 +120,7 @@ func (g *guest) join(t int, center []float64, query bool) {
 		g.skip(t)
 		return
 	}
+
 	b := 0
 	for h, v := range g.ahead {
 		if h >= g.blocks[b][1] {

@@ -27,8 +27,10 @@ type mixer struct {
 
 func newMixer(k, horizon int) *mixer {
 	m := &mixer{k: k, blocks: blocks(horizon)}
-	m.regret, m.w = make([]float64, len(m.blocks)*k), make([]float64, len(m.blocks)*k)
-	m.loss, m.tmp = make([]float64, len(m.blocks)), make([]float64, k)
+	m.regret = make([]float64, len(m.blocks)*k)
+	m.w = make([]float64, len(m.blocks)*k)
+	m.loss = make([]float64, len(m.blocks))
+	m.tmp = make([]float64, k)
 	m.active = make([]bool, k)
 	return m
 }
@@ -38,34 +40,36 @@ func newMixer(k, horizon int) *mixer {
 func (m *mixer) learn(y float64, past func(h int) (experts []float64, center float64, ok bool)) {
 	keep := math.Exp2(-1.0 / mixHalf)
 	for b, r := range m.blocks {
-		l := m.tmp
-		clear(l)
-		mine, n := 0.0, 0.0
+		expertLoss := m.tmp
+		clear(expertLoss)
+		mixtureLoss, n := 0.0, 0.0
 		for h := r[0]; h < r[1]; h++ {
 			experts, center, ok := past(h)
 			if !ok {
 				continue
 			}
 			for i, v := range experts {
-				l[i] += math.Abs(y - v)
+				expertLoss[i] += math.Abs(y - v)
 			}
-			mine += math.Abs(y - center)
+			mixtureLoss += math.Abs(y - center)
 			n++
 		}
 		if n == 0 {
 			continue
 		}
-		mine /= n
+
+		mixtureLoss /= n
 		if m.loss[b] == 0 {
-			m.loss[b] = mine
+			m.loss[b] = mixtureLoss
 		}
-		m.loss[b] += lossRate * (mine - m.loss[b])
+		m.loss[b] += lossRate * (mixtureLoss - m.loss[b])
 		if m.loss[b] <= 0 {
 			continue
 		}
+
 		regret := m.regret[b*m.k:][:m.k]
 		for i := range regret {
-			regret[i] = keep*regret[i] + min((l[i]/n-mine)/m.loss[b], mixWorst)
+			regret[i] = keep*regret[i] + min((expertLoss[i]/n-mixtureLoss)/m.loss[b], mixWorst)
 		}
 	}
 	m.weigh()
@@ -80,14 +84,17 @@ func (m *mixer) weigh() {
 			n++
 		}
 	}
+
 	for b := range m.blocks {
-		regret, w := m.regret[b*m.k:][:m.k], m.w[b*m.k:][:m.k]
+		regret := m.regret[b*m.k:][:m.k]
+		w := m.w[b*m.k:][:m.k]
 		best := math.Inf(1)
 		for i, v := range regret {
 			if m.active[i] {
 				best = min(best, v)
 			}
 		}
+
 		sum := 0.0
 		for i, v := range regret {
 			w[i] = 0
@@ -96,6 +103,7 @@ func (m *mixer) weigh() {
 				sum += w[i]
 			}
 		}
+
 		for i := range w {
 			if m.active[i] {
 				w[i] = (1-mixShare)*w[i]/sum + mixShare/n

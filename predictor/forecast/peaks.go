@@ -15,8 +15,10 @@ type maxima struct {
 
 func newPeaks(horizon int, levels []float64) *maxima {
 	p := &maxima{horizon: horizon, track: newTracker(horizon, levels), ring: horizon + 1}
-	p.ok, p.run = make([]bool, p.ring), make([]float64, p.ring)
-	p.center, p.size = make([]float64, p.ring*horizon), make([]float64, p.ring*horizon)
+	p.ok = make([]bool, p.ring)
+	p.run = make([]float64, p.ring)
+	p.center = make([]float64, p.ring*horizon)
+	p.size = make([]float64, p.ring*horizon)
 	p.quant = make([]float64, horizon*len(levels))
 	return p
 }
@@ -50,14 +52,16 @@ func (p *maxima) predict(t int, center, size []float64) {
 	s := t % p.ring
 	p.ok[s] = true
 	p.run[s] = 0
-	c, e := 0.0, 0.0
+	maxCenter, maxError := 0.0, 0.0
 	n := len(p.track.levels)
 	for h := range p.horizon {
-		c, e = max(c, center[h]), max(e, size[h])
-		p.center[s*p.horizon+h], p.size[s*p.horizon+h] = c, e
+		maxCenter = max(maxCenter, center[h])
+		maxError = max(maxError, size[h])
+		p.center[s*p.horizon+h] = maxCenter
+		p.size[s*p.horizon+h] = maxError
 		q := p.quant[h*n:][:n]
 		for j, u := range p.track.row(h) {
-			q[j] = min(max(0, c+e*u), MaxLoad)
+			q[j] = min(max(0, maxCenter+maxError*u), MaxLoad)
 			if h > 0 {
 				q[j] = max(q[j], p.quant[(h-1)*n+j])
 			}

@@ -75,12 +75,14 @@ func newRegression(v *view, known *inputs, horizon int, o regressionOptions) *re
 	if o.inputs {
 		p += 2 * known.k
 	}
+
 	r := &regression{opt: o, view: v, known: known, p: p, horizon: horizon, ring: horizon + 1}
 	for h := 1; h < horizon; h += max(1, h/2) {
 		r.nodes = append(r.nodes, h)
 	}
 	r.nodes = append(r.nodes, horizon)
 	n := len(r.nodes)
+
 	r.node = make([]int, horizon)
 	r.frac = make([]float64, horizon)
 	for h := 1; h <= horizon && n > 1; h++ {
@@ -91,17 +93,28 @@ func newRegression(v *view, known *inputs, horizon int, o regressionOptions) *re
 		r.node[h-1] = i
 		r.frac[h-1] = float64(h-r.nodes[i]) / float64(r.nodes[i+1]-r.nodes[i])
 	}
+
 	tri := p * (p + 1) / 2
 	g := o.parts * n
-	r.a, r.b, r.w = make([]float64, g*tri), make([]float64, g*p), make([]float64, g*p)
-	r.weight, r.mass, r.solved = make([]float64, g), make([]float64, g), make([]bool, g)
+	r.a = make([]float64, g*tri)
+	r.b = make([]float64, g*p)
+	r.w = make([]float64, g*p)
+	r.weight = make([]float64, g)
+	r.mass = make([]float64, g)
+	r.solved = make([]bool, g)
 	fill(r.weight, 1)
-	r.size, r.off = make([]float64, n*p), make([]float64, n)
-	r.x, r.pred = make([]float64, r.ring*n*p), make([]float64, r.ring*n)
-	r.base, r.ok = make([]float64, r.ring), make([]bool, r.ring*n)
-	r.row, r.common = make([]float64, p), make([]float64, 0, p)
+	r.size = make([]float64, n*p)
+	r.off = make([]float64, n)
+	r.x = make([]float64, r.ring*n*p)
+	r.pred = make([]float64, r.ring*n)
+	r.base = make([]float64, r.ring)
+	r.ok = make([]bool, r.ring*n)
+	r.row = make([]float64, p)
+	r.common = make([]float64, 0, p)
 	r.l = make([]float64, p*p)
-	r.sumA, r.sumB = make([]float64, tri), make([]float64, p)
+	r.sumA = make([]float64, tri)
+	r.sumB = make([]float64, p)
+
 	r.longest = o.lags
 	for _, m := range v.seasons[:o.days] {
 		r.longest = max(r.longest, m+2)
@@ -138,27 +151,32 @@ func (r *regression) learn() {
 	tri := p * (p + 1) / 2
 	n := len(r.nodes)
 	grow := 1 / (1 - float64(r.opt.parts)/r.opt.memory)
+
 	for i, h := range r.nodes {
-		o := t - h
-		if o < 0 {
+		origin := t - h
+		if origin < 0 {
 			break
 		}
-		s := o % r.ring
-		if !r.ok[s*n+i] || !r.due(i, o) {
+		slot := origin % r.ring
+		if !r.ok[slot*n+i] || !r.due(i, origin) {
 			continue
 		}
-		x := r.x[(s*n+i)*p:][:p]
-		d := z - r.base[s]
-		e := math.Abs(z - r.pred[s*n+i])
-		wt := 1.0
+
+		x := r.x[(slot*n+i)*p:][:p]
+		change := z - r.base[slot]
+		absError := math.Abs(z - r.pred[slot*n+i])
+
+		// An outlier gets less weight (Huber).
+		weight := 1.0
 		if r.off[i] > 0 {
-			if lim := hubers * r.off[i]; e > lim {
-				wt = lim / e
+			if lim := hubers * r.off[i]; absError > lim {
+				weight = lim / absError
 			}
-			r.off[i] += errorRate * (min(e, 5*r.off[i]) - r.off[i])
+			r.off[i] += errorRate * (min(absError, 5*r.off[i]) - r.off[i])
 		} else {
-			r.off[i] = e
+			r.off[i] = absError
 		}
+
 		size := r.size[i*p:][:p]
 		for j, v := range x {
 			v = math.Abs(v)
@@ -168,31 +186,35 @@ func (r *regression) learn() {
 				size[j] += sizeRate * (min(v, 5*size[j]) - size[j])
 			}
 		}
-		g := r.part(t)*n + i
-		wt *= r.weight[g]
-		r.mass[g] += wt
-		a, b := r.a[g*tri:][:tri], r.b[g*p:][:p]
+
+		// Add the features x and the change that followed them to the normal equations.
+		equation := r.part(t)*n + i
+		weight *= r.weight[equation]
+		r.mass[equation] += weight
+		a, b := r.a[equation*tri:][:tri], r.b[equation*p:][:p]
 		k := 0
 		for j, xj := range x {
-			v := wt * xj
-			b[j] += v * d
+			v := weight * xj
+			b[j] += v * change
 			row := a[k : k+j+1]
 			for m, xm := range x[:len(row)] {
 				row[m] += v * xm
 			}
 			k += j + 1
 		}
-		r.weight[g] *= grow
-		if r.weight[g] > 1e6 {
-			c := 1 / r.weight[g]
+
+		// Scale the sums down when the weight has grown large.
+		r.weight[equation] *= grow
+		if r.weight[equation] > 1e6 {
+			c := 1 / r.weight[equation]
 			for j := range a {
 				a[j] *= c
 			}
 			for j := range b {
 				b[j] *= c
 			}
-			r.mass[g] *= c
-			r.weight[g] = 1
+			r.mass[equation] *= c
+			r.weight[equation] = 1
 		}
 	}
 }
@@ -221,7 +243,10 @@ func (r *regression) solve(i, part int) {
 	n := len(r.nodes)
 	g := part*n + i
 	a, b := r.a[g*tri:][:tri], r.b[g*p:][:p]
-	weight, mass := r.weight[g], r.mass[g]/r.weight[g]
+	weight := r.weight[g]
+	mass := r.mass[g] / r.weight[g]
+
+	// Mix in the equations of the whole day, with the weight of partLean samples.
 	if r.opt.parts > 1 {
 		clear(r.sumA)
 		clear(r.sumB)
@@ -235,6 +260,7 @@ func (r *regression) solve(i, part int) {
 		if total == 0 {
 			return
 		}
+
 		lean := partLean / total
 		for j, v := range a {
 			r.sumA[j] = lean*r.sumA[j] + v/weight
@@ -251,6 +277,7 @@ func (r *regression) solve(i, part int) {
 	} else if mass < float64(p) {
 		return
 	}
+
 	w := r.w[g*p:][:p]
 	if !ridgeSolve(a, b, r.opt.ridge/mass+1e-9, 1e-12*weight, r.l, w) {
 		return
@@ -295,6 +322,7 @@ func (r *regression) predict(dst []float64) bool {
 	if !r.begin() {
 		return false
 	}
+
 	t := r.view.n - 1
 	n := len(r.nodes)
 	s := t % r.ring
@@ -328,6 +356,7 @@ func (r *regression) begin() bool {
 	if t < r.longest {
 		return false
 	}
+
 	z := v.at(t)
 	r.base[s] = z
 	c := append(r.common[:0], v.step)
@@ -347,6 +376,7 @@ func (r *regression) features(h, node int, x []float64) {
 	t := v.n - 1
 	z := v.at(t)
 	k := copy(x, r.common)
+
 	for _, m := range v.seasons[:r.opt.days] {
 		to := v.earlier(t+h, m)
 		o := max(to-h, 1)
@@ -356,6 +386,7 @@ func (r *regression) features(h, node int, x []float64) {
 		x[k+3] = (v.at(to-1)+v.at(min(to+1, t)))/2 - v.at(to)
 		k += 4
 	}
+
 	if r.opt.both {
 		x[k], x[k+1] = 0, 0
 		if m := v.seasons[0] + v.seasons[len(v.seasons)-1]; h <= m {
@@ -364,18 +395,21 @@ func (r *regression) features(h, node int, x []float64) {
 		}
 		k += 2
 	}
+
 	for _, i := range r.opt.prof {
 		now := v.profiles[i].at(t)
 		x[k] = v.profiles[i].at(t+h) - now
 		x[k+1] = now - z
 		k += 2
 	}
+
 	if r.opt.smooth {
 		for _, a := range v.ahead {
 			x[k] = a[h-1] - z
 			k++
 		}
 	}
+
 	size := r.size[node*r.p:][:k]
 	for j, f := range x[:k] {
 		if lim := clip * size[j]; lim > 0 {
@@ -386,6 +420,7 @@ func (r *regression) features(h, node int, x []float64) {
 			}
 		}
 	}
+
 	if r.opt.inputs { // not clipped, because rare events are not outliers
 		now, then := r.known.at(0), r.known.at(h)
 		for j := range now {
@@ -396,6 +431,7 @@ func (r *regression) features(h, node int, x []float64) {
 	}
 }
 
+// eval returns the forecast for horizon h from the features x, interpolated between two nodes.
 func (r *regression) eval(h int, x []float64) float64 {
 	t := r.view.n - 1
 	g := r.part(t+h)*len(r.nodes) + r.node[h-1]

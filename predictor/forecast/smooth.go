@@ -46,24 +46,26 @@ func (m *smoother) push(z float64) {
 	if t == 0 {
 		m.level = z
 	}
+
 	off := z - m.level - m.season(t)
 	e := off - m.rates.carry*m.left
-	a := max(m.rates.level, min(0.1, 1/float64(t+1)))
-	m.level += a * e
-	m.left = off - a*e
+	levelRate := max(m.rates.level, min(0.1, 1/float64(t+1)))
+	m.level += levelRate * e
+	m.left = off - levelRate*e
+
 	for i, s := range m.s {
-		k := t % len(s)
+		slot := t % len(s)
 		n := float64(t/len(s) + 1) // samples of the slot, this one included
-		g := max(m.rates.season[i], 0.5/n)
+		seasonRate := max(m.rates.season[i], 0.5/n)
 		if n == 1 {
 			// Half of a slot's first value counts as season, the other half as
 			// chance. In the first week the deviations are assigned to the day.
 			if i > 0 {
 				continue
 			}
-			g = 0.5
+			seasonRate = 0.5
 		}
-		s[k] += g * (e + (off-e)/n)
+		s[slot] += seasonRate * (e + (off-e)/n)
 	}
 	m.t++
 }

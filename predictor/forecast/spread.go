@@ -38,11 +38,16 @@ type errorScale struct {
 
 func newSpread(horizon, season int) *errorScale {
 	s := &errorScale{horizon: horizon, ring: horizon + 1}
-	s.fast, s.slow, s.n = make([]float64, horizon), make([]float64, horizon), make([]float64, horizon)
-	s.day, s.daySeen = make([]float64, season), make([]int32, season)
+	s.fast = make([]float64, horizon)
+	s.slow = make([]float64, horizon)
+	s.n = make([]float64, horizon)
+	s.day = make([]float64, season)
+	s.daySeen = make([]int32, season)
 	s.a = make([]float64, horizon*spreadPacked)
-	s.b, s.w = make([]float64, horizon*spreadTerms), make([]float64, horizon*spreadTerms)
-	s.x, s.s = make([]float64, s.ring*horizon*spreadTerms), make([]float64, s.ring*horizon)
+	s.b = make([]float64, horizon*spreadTerms)
+	s.w = make([]float64, horizon*spreadTerms)
+	s.x = make([]float64, s.ring*horizon*spreadTerms)
+	s.s = make([]float64, s.ring*horizon)
 	for h := range horizon {
 		copy(s.w[h*spreadTerms:], spreadStart[:])
 	}
@@ -60,22 +65,27 @@ func (s *errorScale) learn(t, o, h int, e float64) {
 		s.daySeen[i] = min(s.daySeen[i]+1, 1<<20)
 		s.day[i] += max(spreadDay, 1/float64(s.daySeen[i])) * (e - s.day[i])
 	}
+
 	young := 1 / (s.n[h] + 1)
 	s.n[h] = min(s.n[h]+1, spreadMemory)
 	s.fast[h] += max(spreadFast, young) * (e - s.fast[h])
 	s.slow[h] += max(spreadSlow, young) * (e - s.slow[h])
+
 	at := (o%s.ring)*s.horizon + h
-	was := s.s[at]
-	if was <= 0 {
+	expected := s.s[at]
+	if expected <= 0 {
 		return
 	}
+
 	const keep = 1 - 1.0/spreadMemory
 	x := s.x[at*spreadTerms:][:spreadTerms]
-	w, b := s.w[h*spreadTerms:][:spreadTerms], s.b[h*spreadTerms:][:spreadTerms]
-	v := min(e/was, 5) - 1
+	w := s.w[h*spreadTerms:][:spreadTerms]
+	b := s.b[h*spreadTerms:][:spreadTerms]
+	v := min(e/expected, 5) - 1
 	for j, xj := range x {
 		v += w[j] * xj
 	}
+
 	a := s.a[h*spreadPacked:][:spreadPacked]
 	k := 0
 	for j, xj := range x {
@@ -94,6 +104,7 @@ func (s *errorScale) renew() {
 	if s.n[h] < 20 {
 		return
 	}
+
 	var a [spreadPacked]float64
 	var b [spreadTerms]float64
 	copy(a[:], s.a[h*spreadPacked:])
@@ -121,11 +132,13 @@ func (s *errorScale) expect(t, h int, center, level, apart float64) float64 {
 	if young := 1 - s.n[h]/spreadYoung; young > 0 {
 		slow = max(slow, young*0.8*math.Sqrt(math.Abs(center))) // at least the error of a random count
 	}
+
 	at := (t%s.ring)*s.horizon + h
 	s.s[at] = 0
 	if slow <= 0 {
 		return 0
 	}
+
 	eps := 0.05 * slow
 	day := slow
 	if i := (t + 1 + h) % len(s.day); s.daySeen[i] > 0 {
@@ -138,6 +151,7 @@ func (s *errorScale) expect(t, h int, center, level, apart float64) float64 {
 	x[2] = math.Log((math.Abs(center) + level*0.05) / level)
 	x[3] = math.Log((apart + eps) / slow)
 	x[4] = math.Log((day + eps) / slow)
+
 	v := 0.0
 	for j, w := range s.w[h*spreadTerms:][:spreadTerms] {
 		v += w * x[j]

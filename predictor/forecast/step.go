@@ -13,12 +13,13 @@ func (f *Forecaster) learn(y float64) {
 	if f.guest != nil {
 		f.guest.learn(t, y)
 	}
+
 	for h := range f.cfg.Horizon {
-		o := t - 1 - h
-		if o < 0 || !f.made[o%f.ring] {
+		origin := t - 1 - h
+		if origin < 0 || !f.made[origin%f.ring] {
 			continue
 		}
-		at := (o%f.ring)*f.cfg.Horizon + h
+		at := (origin%f.ring)*f.cfg.Horizon + h
 		e := y - f.center[at]
 		if s := f.spread.s[at]; s > 0 {
 			f.track.learn(h, e/s)
@@ -26,8 +27,9 @@ func (f *Forecaster) learn(y float64) {
 				changed = f.guard.learn(e / s)
 			}
 		}
-		f.spread.learn(t, o, h, math.Abs(e))
+		f.spread.learn(t, origin, h, math.Abs(e))
 	}
+
 	f.spread.renew()
 	f.peaks.learn(t, y)
 	if changed {
@@ -61,6 +63,7 @@ func (f *Forecaster) expected() float64 {
 	if f.gap <= f.cfg.Horizon && f.made[last%f.ring] {
 		return f.center[(last%f.ring)*f.cfg.Horizon+f.gap-1]
 	}
+
 	v := f.views[1]
 	for i := len(f.cfg.Seasons) - 1; i >= 0; i-- {
 		if m := f.cfg.Seasons[i]; v.n >= m {
@@ -73,10 +76,10 @@ func (f *Forecaster) expected() float64 {
 // predict makes the forecast from the newest sample.
 func (f *Forecaster) predict() {
 	t := f.n - 1
-	s := t % f.ring
+	slot := t % f.ring
 	k := len(f.experts)
 	horizon := f.cfg.Horizon
-	pred := f.pred[s*horizon*k:][:horizon*k]
+	pred := f.pred[slot*horizon*k:][:horizon*k]
 	for i := range f.experts {
 		e := &f.experts[i]
 		ready := false
@@ -90,20 +93,23 @@ func (f *Forecaster) predict() {
 		} else if !f.mix.active[i] {
 			f.mix.enter(i)
 		}
+
 		sc := e.view.scale
 		for h, z := range f.ahead {
 			pred[h*k+i] = min(sc.from(z), MaxLoad)
 		}
 	}
-	f.made[s] = f.gap == 0
+	f.made[slot] = f.gap == 0
+
+	// Mix the experts' forecasts, and measure how far apart they are.
 	level := f.views[0].levels[4]
-	center := f.center[s*horizon:][:horizon]
-	b := 0
+	center := f.center[slot*horizon:][:horizon]
+	block := 0
 	for h := range horizon {
-		if h >= f.mix.blocks[b][1] {
-			b++
+		if h >= f.mix.blocks[block][1] {
+			block++
 		}
-		w := f.mix.w[b*k:][:k]
+		w := f.mix.w[block*k:][:k]
 		p := pred[h*k:][:k]
 		c := 0.0
 		for i, v := range p {
@@ -115,9 +121,12 @@ func (f *Forecaster) predict() {
 		}
 		center[h], f.apart[h] = c, apart
 	}
+
 	if f.guest != nil {
 		f.guest.join(t, center, !f.fitting)
 	}
+
+	// Each quantile is the center plus a tracked multiple of the expected error.
 	size := f.ahead // the experts no longer need it
 	for h, c := range center {
 		// After a gap of g samples, step h is h+g steps after the last valid sample.
@@ -126,6 +135,7 @@ func (f *Forecaster) predict() {
 		if f.gap > 0 {
 			size[h] *= math.Sqrt(float64(h+f.gap+1) / float64(far+1))
 		}
+
 		n := len(f.track.levels)
 		q := f.quant[h*n:][:n]
 		for j, u := range f.track.row(far) {
@@ -133,6 +143,7 @@ func (f *Forecaster) predict() {
 		}
 		ascending(q[:n-1])
 	}
+
 	f.peaks.predict(t, center, size)
 	if f.gap > 0 {
 		f.peaks.lose()
@@ -149,6 +160,7 @@ func (f *Forecaster) Forecast(dst *Forecast) error {
 	if f.n == f.gap {
 		return ErrNoData
 	}
+
 	for h := range horizon {
 		q := f.quant[h*(n+1):][:n+1]
 		copy(dst.Quantiles[h], q[:n])

@@ -41,6 +41,7 @@ func newView(s scale, seasons []int, horizon int) *view {
 	for _, m := range seasons {
 		keep += m
 	}
+
 	v := &view{scale: s, seasons: seasons}
 	size := 1
 	for size < keep+2*horizon {
@@ -48,6 +49,7 @@ func newView(s scale, seasons []int, horizon int) *view {
 	}
 	v.z = make([]float64, size)
 	v.mask = size - 1
+
 	for i, m := range seasons {
 		for _, rate := range profileRates[i] {
 			v.profiles = append(v.profiles, profile{rate: rate, v: make([]float64, m)})
@@ -83,17 +85,20 @@ func (v *view) push(y float64) {
 	for i, a := range levelRates {
 		v.levels[i] += max(a, young) * (z - v.levels[i])
 	}
+
 	v.sinceN = min(v.sinceN+1, sinceMax)
 	v.since += (z - v.since) / v.sinceN
 	if t > 0 {
 		v.step += max(0.01, young) * (math.Abs(z-v.at(t-1)) - v.step)
 	}
+
 	for i := range v.profiles {
 		p := &v.profiles[i]
 		s := t % len(p.v)
 		n := float64(t/len(p.v) + 1) // number of samples of the slot, including this one
 		p.v[s] += max(p.rate, 1/n) * (z - p.v[s])
 	}
+
 	v.z[t&v.mask] = z
 	v.n++
 	for i, s := range v.smooth {

@@ -27,12 +27,15 @@ type Ceiling struct {
 func (c *Ceiling) Pass(tick time.Duration, load, expected float64) float64 {
 	c.left -= tick
 	if headroom*expected > load {
-		c.left, c.expected = settling, expected
+		c.left = settling
+		c.expected = expected
 	}
+
 	if c.left <= 0 || load > surprise*c.expected {
 		*c = Ceiling{}
 		return math.Inf(1)
 	}
+
 	c.highest = max(c.highest, load)
 	return max(expected, headroom*c.highest)
 }

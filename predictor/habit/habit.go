@@ -55,7 +55,9 @@ type Finder struct {
 // expected.
 func New(start time.Time, zone *time.Location, every, lead time.Duration) *Finder {
 	f := &Finder{start: start, zone: zone, every: every, outliers: series.NewOutliers(every)}
-	f.lead, f.slack = f.samples(lead)+1, f.samples(punctual) // a step may begin just after the sample before it
+	// A step may begin just after the sample before it.
+	f.lead = f.samples(lead) + 1
+	f.slack = f.samples(punctual)
 	return f
 }
 
@@ -66,6 +68,7 @@ func (f *Finder) Add(samples ...float64) {
 	if f.every > MaxStep {
 		return
 	}
+
 	need := 3 * f.samples(riseWithin)
 	for _, y := range samples {
 		f.n++
@@ -75,13 +78,16 @@ func (f *Finder) Add(samples ...float64) {
 			}
 			y = f.latest[len(f.latest)-1]
 		}
+
 		f.latest = append(f.latest, y)
 		if len(f.latest) < need {
 			continue
 		}
 		f.latest = f.latest[len(f.latest)-need:]
+
 		if s, ok := stepIn(f.latest, f.samples(halfWithin)); ok && len(f.from(f.n-need)) == 0 { // not a part of the step before
-			s.at, s.top = s.at+f.n-need, s.top+f.n-need
+			s.at = s.at + f.n - need
+			s.top = s.top + f.n - need
 			f.steps = append(f.from(f.n-f.samples(kept)), s)
 		}
 	}
@@ -124,7 +130,8 @@ func (f *Finder) Expected() (load float64) {
 // expectedAt returns the load after a step at a sample, or 0 if there is no such habit. moved is how much later the
 // habit comes than it used to.
 func (f *Finder) expectedAt(sample int, p period, moved time.Duration) float64 {
-	length, usual := int(p.length/f.every), sample-int(moved/f.every)
+	length := int(p.length / f.every)
+	usual := sample - int(moved/f.every)
 	var loads []float64 // the latest first
 	for date := 1; date <= p.dates; date++ {
 		if s, ok := f.near(usual - date*length); ok {
@@ -134,6 +141,7 @@ func (f *Finder) expectedAt(sample int, p period, moved time.Duration) float64 {
 	if !f.regular(loads, p) || moved != 0 && !f.hasMoved(usual, sample, p) {
 		return 0
 	}
+
 	loads = loads[:min(len(loads), 3)]
 	slices.Sort(loads)
 	return margin * loads[len(loads)/2]
@@ -144,13 +152,17 @@ func (f *Finder) regular(loads []float64, p period) bool {
 	if len(loads) < p.minDates {
 		return false
 	}
-	seen, small := min(f.n, f.samples(kept)), slices.Min(loads)/minRise
+
+	seen := min(f.n, f.samples(kept))
+	small := slices.Min(loads) / minRise
 	rate := 0.0 // of steps that are about as high, by sample
 	for _, s := range f.from(f.n - seen) {
 		if s.load >= small {
 			rate += 1 / float64(seen)
 		}
 	}
+
+	// Estimate how many random steps a day would recur on as many of the other dates.
 	others := distuv.Binomial{N: float64(p.dates - 1), P: min(0.9, rate*float64(2*f.slack+1))}
 	return rate*float64(f.samples(day))*others.Survival(float64(len(loads)-2)) <= byChance
 }
@@ -164,10 +176,12 @@ func (f *Finder) hasMoved(usual, sample int, p period) bool {
 	if cameThen && !cameAsUsual {
 		return true
 	}
+
 	if f.start.IsZero() || f.zone == nil {
 		_, came := f.near(usual)
 		return usual < sample && !came
 	}
+
 	at := f.start.Add(time.Duration(sample) * f.every).In(f.zone)
 	_, before := at.Add(-p.length).Zone()
 	_, after := at.Zone()

@@ -25,15 +25,21 @@ const (
 
 // stepIn reports whether a step begins after the first third of the samples, and is half done within a number of them.
 // A slower rise is not a step, nor is a part of a longer one: forecasts follow those.
+// For example, 100 100 | 300 310 | 305 300 has a step to 310.
 func stepIn(samples []float64, half int) (s step, ok bool) {
 	n := len(samples) / 3
-	before, during, after := samples[:n], samples[n:2*n], samples[2*n:]
-	base, load := slices.Max(before), slices.Max(during)
+	before := samples[:n]
+	during := samples[n : 2*n]
+	after := samples[2*n:]
+
+	base := slices.Max(before)
+	load := slices.Max(during)
 	rise := load - base
 	roseBefore := stat.Mean(before[n/2:], nil) - stat.Mean(before[:n/2], nil)
 	if !(load > minRise*base) || roseBefore > rise/8 || slices.Max(after)-load > rise {
 		return step{}, false
 	}
+
 	reaches := func(share float64) int {
 		return slices.IndexFunc(during, func(y float64) bool { return y >= base+share*rise })
 	}

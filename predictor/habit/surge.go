@@ -40,6 +40,7 @@ func (c *SurgeCeiling) Observe(load float64) float64 {
 	if higher := max(load, c.loads[0]); higher > 0 {
 		c.noise += (math.Abs(load-c.loads[0])/higher - c.noise) * c.tick.Seconds() / noiseMemory.Seconds()
 	}
+
 	c.left -= c.tick
 	if load > minRise*slices.Min(c.bases) {
 		c.left = settling
@@ -48,14 +49,18 @@ func (c *SurgeCeiling) Observe(load float64) float64 {
 		c.left, c.highest = 0, 0
 		return math.Inf(1)
 	}
+
 	c.highest = max(c.highest, load)
 	return max(headroom, 1+noiseRoom*c.noise) * max(c.highest, load+c.slope()*c.lead.Seconds())
 }
 
 // slope returns the rise per second that has lasted for two periods. A single jump has none.
 func (c *SurgeCeiling) slope() float64 {
-	n, last := c.ticks(slopeWindow), len(c.loads)-1
-	now, before, earlier := c.loads[last], c.loads[max(0, last-n)], c.loads[max(0, last-2*n)]
+	n := c.ticks(slopeWindow)
+	last := len(c.loads) - 1
+	now := c.loads[last]
+	before := c.loads[max(0, last-n)]
+	earlier := c.loads[max(0, last-2*n)]
 	return min(now-before, before-earlier) / (float64(n) * c.tick.Seconds())
 }
 

@@ -39,6 +39,7 @@ func (c *Controller) Step(now time.Duration, replicas int, metrics ...Metric) in
 	if replicas == 0 { // scaling to zero turns an autoscaler off
 		return 0
 	}
+
 	c.changes = after(c.changes, now-max(r.Up.Period, r.Down.Period))
 	want := replicas
 	if replicas >= r.Min && replicas <= r.Max {
@@ -46,6 +47,7 @@ func (c *Controller) Step(now time.Duration, replicas int, metrics ...Metric) in
 			want = c.limit(now, replicas, c.stabilize(now, replicas, proposal))
 		}
 	}
+
 	want = min(max(want, r.Min), r.Max)
 	if want != replicas {
 		c.changes = append(c.changes, record{now, want - replicas})
@@ -73,6 +75,7 @@ func (c *Controller) propose(replicas int, metrics []Metric) (pods int, ok bool)
 func (c *Controller) stabilize(now time.Duration, replicas, proposal int) int {
 	up, down := now-c.rules.Up.Window, now-c.rules.Down.Window
 	c.proposals = after(c.proposals, min(up, down))
+
 	lowest, highest := proposal, proposal
 	for _, p := range c.proposals {
 		if p.at > up {
@@ -82,6 +85,7 @@ func (c *Controller) stabilize(now time.Duration, replicas, proposal int) int {
 			highest = max(highest, p.pods)
 		}
 	}
+
 	if n := len(c.proposals); n > 0 && c.proposals[n-1].pods == proposal {
 		c.proposals = c.proposals[:n-1]
 	}

@@ -37,13 +37,17 @@ func Default(minPods, maxPods int) Rules {
 func Reactive(minPods, maxPods int) Rules {
 	r := Default(minPods, maxPods)
 	r.Up.Period = 30 * time.Second
-	r.Down.Percent, r.Down.Pods, r.Down.Period, r.Down.SelectMin = 10, 5, time.Minute, true
+	r.Down.Percent = 10
+	r.Down.Pods = 5
+	r.Down.Period = time.Minute
+	r.Down.SelectMin = true
 	return r
 }
 
 // Predictive returns the rules of the edges' autoscaler in the predictor's mode publish.
 func Predictive(minPods, maxPods int) Rules {
 	r := Reactive(minPods, maxPods)
-	r.Up.Pods, r.Up.Period = maxPods, Period
+	r.Up.Pods = maxPods
+	r.Up.Period = Period
 	return r
 }

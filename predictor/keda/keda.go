@@ -70,12 +70,14 @@ func Listen(ctx context.Context, cfg Config, region string, load Published, log 
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+
 	s := &Server{region: region, load: load, log: log, stop: make(chan struct{})}
 	s.requests = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_predictor_keda_requests_total", Help: "Requests of KEDA, by method and code."}, []string{"method", "code"})
 	s.startCounters()
 	if err := reg.Register(s.requests); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
+
 	creds := insecure.NewCredentials()
 	if cfg.Cert != "" {
 		secure, err := secured(cfg, log)
@@ -84,10 +86,12 @@ func Listen(ctx context.Context, cfg Config, region string, load Published, log 
 		}
 		creds = credentials.NewTLS(secure)
 	}
+
 	var err error
 	if s.listener, err = new(net.ListenConfig).Listen(ctx, "tcp", cfg.Listen); err != nil {
 		return nil, fmt.Errorf("KEDA listener: %w", err)
 	}
+
 	s.grpc = grpc.NewServer(
 		grpc.Creds(alive.Credentials(creds, silence)),
 		grpc.MaxRecvMsgSize(maxMessage), grpc.MaxSendMsgSize(maxMessage), grpc.MaxConcurrentStreams(maxStreams),
@@ -107,6 +111,7 @@ func secured(cfg Config, log *slog.Logger) (*tls.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cert and key: %w", err)
 	}
+
 	read := func() (*tls.Config, error) {
 		c := &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: cert.Newest, NextProtos: []string{"h2"}}
 		if cfg.ClientCA != "" {
@@ -114,10 +119,12 @@ func secured(cfg Config, log *slog.Logger) (*tls.Config, error) {
 			if err != nil {
 				return nil, fmt.Errorf("client_ca: %w", err)
 			}
-			c.ClientCAs, c.ClientAuth = roots, tls.RequireAndVerifyClientCert
+			c.ClientCAs = roots
+			c.ClientAuth = tls.RequireAndVerifyClientCert
 		}
 		return c, nil
 	}
+
 	c, err := read()
 	if err != nil {
 		return nil, err
@@ -139,6 +146,7 @@ func (s *Server) Serve(ctx context.Context) error {
 		return fmt.Errorf("serve KEDA: %w", err)
 	case <-ctx.Done():
 	}
+
 	close(s.stop) // this ends the streams
 	left := make(chan struct{})
 	go func() {
@@ -151,6 +159,7 @@ func (s *Server) Serve(ctx context.Context) error {
 		s.grpc.Stop()
 		<-left
 	}
+
 	if err := <-served; err != nil && !errors.Is(err, grpc.ErrServerStopped) {
 		return fmt.Errorf("serve KEDA: %w", err)
 	}
@@ -177,6 +186,7 @@ func (s *Server) StreamIsActive(ref *ScaledObjectRef, out grpc.ServerStreamingSe
 	if err != nil {
 		return err
 	}
+
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
 	for sent, active := false, false; ; {
@@ -187,6 +197,7 @@ func (s *Server) StreamIsActive(ref *ScaledObjectRef, out grpc.ServerStreamingSe
 			}
 			sent, active = true, now
 		}
+
 		select {
 		case <-out.Context().Done():
 			return status.FromContextError(out.Context().Err()).Err()
@@ -257,6 +268,7 @@ func (s *Server) target(ref *ScaledObjectRef) (target, error) {
 	bad := func(format string, args ...any) (target, error) {
 		return target{}, status.Errorf(codes.InvalidArgument, "ScaledObject %s/%s: "+format, append([]any{ref.GetNamespace(), ref.GetName()}, args...)...)
 	}
+
 	t := target{name: MetricName}
 	switch metric := data["metric"]; metric {
 	case "", "forecast":
@@ -269,9 +281,11 @@ func (s *Server) target(ref *ScaledObjectRef) (target, error) {
 	if !nameForm.MatchString(t.name) {
 		return bad("metricName %q: use letters, digits, _ and -, 100 at most", t.name)
 	}
+
 	if region := data["region"]; region != "" && region != s.region {
 		return bad("region %q: this predictor is for region %q; set scalerAddress to the predictor of your region", region, s.region)
 	}
+
 	text, ok := data["targetSize"]
 	if !ok {
 		return bad(`targetSize is missing: put the load that one pod carries into the trigger's metadata, such as targetSize: "2000"`)

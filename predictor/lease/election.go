@@ -51,6 +51,7 @@ func (e *Elector) Run(ctx context.Context) error {
 func (e *Elector) turn(ctx context.Context) {
 	now := time.Now()
 	e.set(now.Before(e.lapses()))
+
 	until := now.Add(e.cfg.Duration / 3)
 	if e.Leads() && e.lapses().Before(until) {
 		until = e.lapses() // it must stop leading by then, even if a request is still running
@@ -59,6 +60,7 @@ func (e *Elector) turn(ctx context.Context) {
 	defer cancel()
 	err := e.claim(inner, now)
 	e.set(time.Now().Before(e.lapses()))
+
 	if err == nil || ctx.Err() != nil {
 		e.bad = 0
 		return
@@ -78,38 +80,45 @@ func (e *Elector) claim(ctx context.Context, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	of := &lease.Spec
-	if !e.free(of, now) {
+
+	spec := &lease.Spec
+	if !e.free(spec, now) {
 		e.renewed = time.Time{}
 		e.shared.observe(lease)
 		return nil
 	}
+
 	renewed := &metav1.MicroTime{Time: now}
-	if value(of.HolderIdentity) != e.cfg.Identity {
-		of.AcquireTime, of.LeaseTransitions = renewed, new(value(of.LeaseTransitions)+1)
+	if value(spec.HolderIdentity) != e.cfg.Identity {
+		spec.AcquireTime = renewed
+		spec.LeaseTransitions = new(value(spec.LeaseTransitions) + 1)
 	}
-	of.HolderIdentity, of.RenewTime, of.LeaseDurationSeconds = &e.cfg.Identity, renewed, new(int32(math.Ceil(e.cfg.Duration.Seconds())))
+	spec.HolderIdentity = &e.cfg.Identity
+	spec.RenewTime = renewed
+	spec.LeaseDurationSeconds = new(int32(math.Ceil(e.cfg.Duration.Seconds())))
 	e.shared.annotate(lease)
+
 	switch err := e.write(ctx, lease); {
 	case apierrors.IsConflict(err), apierrors.IsAlreadyExists(err):
 		return nil // another predictor was faster; the next turn reads the new holder
 	case err != nil:
 		return err
 	}
+
 	e.renewed = now
 	e.shared.observe(lease)
 	return nil
 }
 
 // free reports whether this predictor may take over a Lease that it has just read.
-func (e *Elector) free(of *coordination.LeaseSpec, now time.Time) bool {
-	if h := value(of.HolderIdentity); h == "" || h == e.cfg.Identity {
+func (e *Elector) free(spec *coordination.LeaseSpec, now time.Time) bool {
+	if h := value(spec.HolderIdentity); h == "" || h == e.cfg.Identity {
 		return true
 	}
-	if !of.RenewTime.Equal(e.seen.renewed) {
-		e.seen = seen{of.RenewTime, now}
+	if !spec.RenewTime.Equal(e.seen.renewed) {
+		e.seen = seen{spec.RenewTime, now}
 	}
-	return now.Sub(e.seen.since) >= time.Duration(value(of.LeaseDurationSeconds))*time.Second
+	return now.Sub(e.seen.since) >= time.Duration(value(spec.LeaseDurationSeconds))*time.Second
 }
 
 // release releases the Lease, so that other predictors need not wait until it
@@ -119,6 +128,7 @@ func (e *Elector) release(ctx context.Context) {
 		return
 	}
 	e.set(false)
+
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.Duration/3)
 	defer cancel()
 	lease, err := e.read(ctx) // the last write may have been interrupted

@@ -78,12 +78,14 @@ func (s *SharedLoad) annotate(lease *coordination.Lease) {
 }
 
 // observe records the load of a Lease that is stored.
+// The annotation looks like "predictor-0 1500".
 func (s *SharedLoad) observe(lease *coordination.Lease) {
 	text, ok := strings.CutPrefix(lease.Annotations[loadAnnotation], value(lease.Spec.HolderIdentity)+" ")
 	load, err := strconv.ParseFloat(text, 64)
 	if s == nil || !ok || err != nil || math.IsNaN(load) || math.IsInf(load, 0) {
 		return
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.recent = append(slices.DeleteFunc(s.recent, s.expired), renewal{time.Now(), load})

@@ -68,15 +68,18 @@ func (s *Scaler) Run(ctx context.Context) error {
 			return nil
 		case <-tick.C:
 		}
+
 		load := s.Load()
 		if load == previous && time.Since(synced) < resyncEvery {
 			continue
 		}
+
 		err := s.sync(ctx, load)
 		if ctx.Err() != nil || apierrors.IsConflict(err) {
 			continue // decide again with the new replicas
 		}
-		previous, synced = load, time.Now()
+		previous = load
+		synced = time.Now()
 		s.report(err)
 	}
 }
@@ -114,14 +117,18 @@ func (s *Scaler) plan(ctx context.Context, load float64) (deployment string, rep
 		s.limited.Store(true)
 		return "", 0, nil
 	}
-	target, perPod := hpa.Spec.ScaleTargetRef, milliTarget(&hpa)
+
+	target := hpa.Spec.ScaleTargetRef
+	perPod := milliTarget(&hpa)
 	if target.Kind != "Deployment" {
 		return "", 0, fmt.Errorf("the HPA scales a %s, but only a Deployment is supported", target.Kind)
 	}
 	if perPod <= 0 {
 		return "", 0, fmt.Errorf("the HPA would remove them again; give it the metric %s with an AverageValue", adapter.MetricName)
 	}
-	needed, limit := math.Ceil(math.Floor(load*1000)/float64(perPod)), float64(hpa.Spec.MaxReplicas)
+
+	needed := math.Ceil(math.Floor(load*1000) / float64(perPod))
+	limit := float64(hpa.Spec.MaxReplicas)
 	s.limited.Store(needed > limit)
 	return target.Name, int32(min(needed, limit)), nil
 }
@@ -136,6 +143,7 @@ func (s *Scaler) raise(ctx context.Context, deployment string, planned int32) er
 	if err := s.API.Get(ctx, group, name, &scale); err != nil {
 		return err
 	}
+
 	current := scale.Spec.Replicas
 	switch {
 	case current == 0: // this also turns the HPA off
@@ -144,15 +152,18 @@ func (s *Scaler) raise(ctx context.Context, deployment string, planned int32) er
 	case current >= planned:
 		return nil
 	case current < s.raised:
-		s.raised, s.yieldUntil = 0, time.Now().Add(yieldFor)
+		s.raised = 0
+		s.yieldUntil = time.Now().Add(yieldFor)
 	}
 	if time.Now().Before(s.yieldUntil) {
 		return errUndone
 	}
+
 	scale.Spec.Replicas = planned
 	if err := s.API.Update(ctx, group, name, &scale); err != nil {
 		return err
 	}
+
 	s.raised = planned
 	s.ScaleUps.Inc()
 	s.Log.Info("added edges", "deployment", deployment, "from", current, "to", planned)

@@ -34,9 +34,11 @@ func (o *Outliers) Doubts(y float64) bool {
 		o.doubted++
 		return true
 	}
+
 	if o.doubted > 0 {
 		o.high *= 2 // what comes again and again is part of the load
 	}
-	o.high, o.doubted = max(y, o.keep*o.high), 0
+	o.high = max(y, o.keep*o.high)
+	o.doubted = 0
 	return false
 }

@@ -122,6 +122,7 @@ func FromPoints(points []Point) (Series, Repairs, error) {
 	if len(points) < 2 {
 		return Series{}, Repairs{}, fmt.Errorf("%d samples: at least two are needed to find the step", len(points))
 	}
+
 	var r Repairs
 	sorted := slices.Clone(points)
 	for i := 1; i < len(points); i++ {
@@ -130,10 +131,12 @@ func FromPoints(points []Point) (Series, Repairs, error) {
 		}
 	}
 	slices.SortStableFunc(sorted, func(a, b Point) int { return a.At.Compare(b.At) })
+
 	step, late, err := findStep(sorted)
 	if err != nil {
 		return Series{}, r, err
 	}
+
 	first, last := sorted[0].At, sorted[len(sorted)-1].At
 	if even := first.Round(step); late && even.Sub(first).Abs() <= step/lateShare {
 		first = even
@@ -142,6 +145,7 @@ func FromPoints(points []Point) (Series, Repairs, error) {
 	if n > MaxSamples {
 		return Series{}, r, fmt.Errorf("from %s to %s there are %d steps of %v: at most %d are allowed", first.Format(time.RFC3339), last.Format(time.RFC3339), n, step, MaxSamples)
 	}
+
 	values, more := Grid(sorted, first, step, int(n))
 	more.Unordered = r.Unordered
 	return Series{Start: first, Step: step, Values: values}, more, nil
@@ -164,6 +168,7 @@ const (
 // longest step in rounds of which nearly all distances are a multiple, within a small
 // tolerance; then late is true. If no such step fits, it returns the most frequent
 // distance after all.
+// For example, the distances 59 s, 61 s and 120 s give a step of one minute.
 func findStep(sorted []Point) (step time.Duration, late bool, err error) {
 	counts := map[time.Duration]int{}
 	all := 0
@@ -173,6 +178,7 @@ func findStep(sorted []Point) (step time.Duration, late bool, err error) {
 			all++
 		}
 	}
+
 	for d, n := range counts {
 		if step == 0 || n > counts[step] || n == counts[step] && d < step {
 			step = d
@@ -184,6 +190,7 @@ func findStep(sorted []Point) (step time.Duration, late bool, err error) {
 	if counts[step]*2 > all && step%time.Second == 0 {
 		return step, false, nil
 	}
+
 	for _, round := range slices.Backward(rounds) {
 		near, single := 0, 0
 		for d, n := range counts {

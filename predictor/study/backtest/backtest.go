@@ -85,6 +85,7 @@ func Run(y []float64, o Options, methods []Method) (*Report, error) {
 	if err := o.check(y); err != nil {
 		return nil, err
 	}
+
 	r := &Report{Samples: len(y), Missing: missing(y), Options: o}
 	origins := o.origins(len(y))
 	r.Origins = len(origins)
@@ -104,6 +105,7 @@ func evaluate(y []float64, o Options, origins []int, m Method) (Row, error) {
 	f := newForecast(o.Horizon)
 	seen := 0
 	var spent time.Duration
+
 	for i, origin := range origins {
 		begin := o.now()
 		m.Observe(slices.Clone(y[seen:origin])) // a clone, so that a method cannot read the samples after it
@@ -115,12 +117,14 @@ func evaluate(y []float64, o Options, origins []int, m Method) (Row, error) {
 		if i > 0 { // the first one also learns the whole history
 			spent += o.now() - begin
 		}
+
 		board.add(&f)
 		if i >= len(origins)-o.Keep {
 			row.Forecasts = append(row.Forecasts, f)
 			f = newForecast(o.Horizon)
 		}
 	}
+
 	row.Scores = board.scores()
 	row.Seconds = spent.Seconds() / float64(max(1, len(origins)-1))
 	return row, nil

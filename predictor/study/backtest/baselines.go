@@ -88,6 +88,7 @@ func (m *seasonalNaive) Forecast(f *Forecast) error {
 	if len(y) <= m.season {
 		return fmt.Errorf("%d samples are less than the season of %d", len(y), m.season)
 	}
+
 	sd := spread(y, m.season)
 	for h := range f.Point {
 		ago := m.season * (h/m.season + 1)
@@ -122,14 +123,17 @@ func (m *theta) Forecast(f *Forecast) error {
 func smooth(y []float64) (alpha, level, sd float64) {
 	best := math.Inf(1)
 	for a := 0.02; a <= 1; a += 0.02 {
-		l, sum := y[0], 0.0
+		l := y[0]
+		sum := 0.0
 		for _, v := range y[1:] {
 			e := v - l
 			sum += e * e
 			l += a * e
 		}
 		if sum < best {
-			best, alpha, level = sum, a, l
+			best = sum
+			alpha = a
+			level = l
 		}
 	}
 	return alpha, level, math.Sqrt(best / float64(max(1, len(y)-1)))
@@ -141,6 +145,7 @@ func slope(y []float64) float64 {
 	if n < 2 {
 		return 0
 	}
+
 	var sum, moment float64
 	for i, v := range y {
 		sum += v
@@ -178,8 +183,10 @@ func (m *autoARIMA) Forecast(f *Forecast) error {
 		if err != nil {
 			return err
 		}
-		m.model, m.age = model, 0
+		m.model = model
+		m.age = 0
 	}
+
 	m.age++
 	mean, sd := m.model.Forecast(len(f.Point))
 	for h := range f.Point {

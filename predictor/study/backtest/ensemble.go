@@ -5,6 +5,7 @@ import (
 	"github.com/barrage-im/barrage/predictor/forecast"
 )
 
+// running adapts a forecast.Forecaster to Method.
 type running struct {
 	name    string
 	f       *forecast.Forecaster
@@ -36,6 +37,7 @@ func newRunning(name string, horizon int, seasons []int, known []float64, emd, a
 	if known != nil {
 		cfg.Inputs = 1
 	}
+
 	if emd {
 		day := 0
 		if len(seasons) > 0 {
@@ -47,6 +49,7 @@ func newRunning(name string, horizon int, seasons []int, known []float64, emd, a
 		}
 		cfg.Guest = e
 	}
+
 	f, err := forecast.New(cfg)
 	if err != nil {
 		return nil, err
@@ -70,7 +73,8 @@ func (m *running) Observe(y []float64) {
 // next returns the announced load of the next n samples, and of the horizon after them.
 func (m *running) next(n int) (rows []float64) {
 	if m.known != nil {
-		rows, m.known = m.known[:n+m.horizon], m.known[n:]
+		rows = m.known[:n+m.horizon]
+		m.known = m.known[n:]
 	}
 	return rows
 }

@@ -41,10 +41,12 @@ func (m *adjusted) Forecast(f *Forecast) error {
 		}
 		m.age = 0
 	}
+
 	for ; m.known < len(m.y); m.known++ {
 		m.model.Update(m.y[m.known] - m.usual(m.known))
 	}
 	m.age++
+
 	mean, sd := m.model.Forecast(len(f.Point))
 	for h := range f.Point {
 		normal(f, h, mean[h]+m.usual(len(m.y)+h), sd[h])
@@ -56,20 +58,24 @@ func (m *adjusted) usual(t int) float64 { return m.course[(t-m.from)%m.season] }
 
 // fit computes the course and the model from the known samples.
 func (m *adjusted) fit() error {
-	n, cycles := len(m.y), min(profileCycles, len(m.y)/m.season)
+	n := len(m.y)
+	cycles := min(profileCycles, len(m.y)/m.season)
 	m.from = n - cycles*m.season
 	if cycles == 0 { // less than one season is known
-		m.course, m.from = make([]float64, m.season), 0
+		m.course = make([]float64, m.season)
+		m.from = 0
 	} else {
 		m.course = course(m.y[m.from:], m.season)
 	}
+
 	begin := max(m.from, n-window)
 	rest := make([]float64, 0, n-begin)
 	for t := begin; t < n; t++ {
 		rest = append(rest, m.y[t]-m.usual(t))
 	}
 	model, err := arima.Auto(rest, arima.Options{})
-	m.model, m.known = model, n
+	m.model = model
+	m.known = n
 	return err
 }
 
@@ -86,6 +92,7 @@ func course(y []float64, season int) []float64 {
 		slices.Sort(slot)
 		raw[i] = (slot[len(slot)/2] + slot[(len(slot)-1)/2]) / 2
 	}
+
 	half := min(profileWidth, season/48)
 	out := make([]float64, season)
 	for i := range out {

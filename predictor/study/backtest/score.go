@@ -68,6 +68,7 @@ func (b *board) add(f *Forecast) {
 		if math.IsNaN(y) {
 			continue
 		}
+
 		b.n++
 		point = max(0, point)
 		e := math.Abs(y - point)
@@ -76,6 +77,7 @@ func (b *board) add(f *Forecast) {
 		if d := math.Abs(y) + point; d > 0 {
 			b.ape += 200 * e / d
 		}
+
 		q := f.Quantiles[h]
 		for i, p := range b.levels {
 			loss := pinball(p, y, max(0, q[i]))
@@ -84,6 +86,7 @@ func (b *board) add(f *Forecast) {
 				b.pin95 += loss
 			}
 		}
+
 		within := func(lo, hi int) int {
 			if y >= max(0, q[lo]) && y <= max(0, q[hi]) {
 				return 1

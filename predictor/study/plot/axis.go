@@ -61,6 +61,7 @@ func roundTicks(lo, hi float64) (ticks []tick) {
 			break
 		}
 	}
+
 	digits := max(0, -int(power))
 	for i := math.Ceil(lo / step); i*step <= hi+step/1e6; i++ {
 		ticks = append(ticks, tick{i * step, strconv.FormatFloat(i*step+0, 'f', digits, 64)}) // + 0: no negative zero
@@ -116,6 +117,7 @@ func timeTicks(start time.Time, step time.Duration) func(lo, hi float64) []tick 
 			}
 			every = d
 		}
+
 		layout := "15:04"
 		switch {
 		case every >= day:
@@ -123,6 +125,7 @@ func timeTicks(start time.Time, step time.Duration) func(lo, hi float64) []tick 
 		case span > day:
 			layout = "2 Jan 15:04"
 		}
+
 		for t := start.Add(time.Duration(lo * float64(step))).Truncate(every); ; t = t.Add(every) {
 			x := float64(t.Sub(start)) / float64(step)
 			if x > hi {

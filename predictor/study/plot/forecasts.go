@@ -34,6 +34,7 @@ func Forecasts(file string, d ForecastData) error {
 	main := newPanel(d.Title, panelHeight*1.3)
 	main.x.ticks = timeTicks(d.Start, d.Step)
 	main.y.include(0)
+
 	for i, f := range d.Fans {
 		legend := func(s string) string {
 			if i > 0 {
@@ -41,6 +42,7 @@ func Forecasts(file string, d ForecastData) error {
 			}
 			return s
 		}
+
 		n := len(d.Levels)
 		for k := range n / 2 {
 			lo, hi := column(f.Quantiles, k), column(f.Quantiles, n-1-k)
@@ -49,11 +51,13 @@ func Forecasts(file string, d ForecastData) error {
 		}
 		main.series(legend("forecast"), f.Start, f.Point, orange, 1.3)
 	}
+
 	last := d.Fans[len(d.Fans)-1]
 	end := min(len(d.Values), last.Start+len(last.Point))
 	main.series("load", d.From, d.Values[d.From:end], black, 0.8)
 	main.x.min, main.x.max = float64(d.From), float64(end)
 	main.y.max *= 1.25 // room for the legend
+
 	panels := []*panel{main}
 	modes, err := decompose(d, last.Start)
 	if err != nil {
@@ -73,13 +77,17 @@ func decompose(d ForecastData, origin int) (panels []*panel, err error) {
 			window = append(window, v)
 		}
 	}
+
 	modes, residue, err := emd.Decompose(window, emd.Options{})
 	if err != nil {
 		return nil, fmt.Errorf("decompose: %w", err)
 	}
+
 	add := func(title string, y []float64) {
 		p := newPanel("", stripHeight)
-		p.y.label, p.x.ticks, p.y.ticks = title, noTicks, endTicks
+		p.y.label = title
+		p.x.ticks = noTicks
+		p.y.ticks = endTicks
 		p.series("", origin-len(y), y, blue, 0.7)
 		p.x.min, p.x.max = float64(origin-len(window)), float64(origin)
 		panels = append(panels, p)
@@ -88,6 +96,7 @@ func decompose(d ForecastData, origin int) (panels []*panel, err error) {
 		add(fmt.Sprintf("mode %d", i+1), m)
 	}
 	add("residue", residue)
+
 	panels[0].title = fmt.Sprintf("modes of the %d samples before the last origin", len(window))
 	panels[0].height += 0.25 * inch
 	bottom := panels[len(panels)-1]

@@ -22,11 +22,13 @@ func Heartbeats(file string, d HeartbeatData) error {
 	colors := []color.RGBA{blue, green, orange, grey}
 	search := newPanel("one client whose network forgets an idle connection after the dashed line", panelHeight)
 	search.x.label, search.y.label = "hours", "silence before a beat, s"
+
 	cost := newPanel("what the rules cost, by setting", panelHeight*1.2)
 	cost.x.label, cost.y.label = "beats an hour", "time without reach, %"
 	cost.x.log, cost.y.log = true, true
 	cost.x.ticks, cost.y.ticks = powerTicks, powerTicks
 	cost.legendRight = true
+
 	end := 0.0
 	for i, name := range d.Names {
 		c := colors[i%len(colors)]
@@ -40,6 +42,7 @@ func Heartbeats(file string, d HeartbeatData) error {
 			cost.add(shape{kind: dots, points: points(d.Beats[i], d.Dark[i]), color: c, size: 3, name: name})
 		}
 	}
+
 	search.add(shape{kind: dashes, points: []point{{0, d.Timeout}, {end, d.Timeout}}, color: black, size: 0.7})
 	search.y.include(0)
 	search.y.max *= 1.35 // room for the legend

@@ -130,6 +130,7 @@ func (p *panel) draw(on canvas, top, left float64) {
 	if len(p.x.ticks(p.x.min, p.x.max)) > 0 {
 		at.bottom -= tickSize + longTick + 2
 	}
+
 	for _, s := range p.shapes {
 		s.draw(on, at, &p.x, &p.y)
 	}
@@ -146,12 +147,14 @@ func (p *panel) axes(on canvas, at box) {
 		}
 		return longTick
 	}
+
 	on.line([]spot{{at.left, at.top}, {at.left, at.bottom}, {at.right, at.bottom}}, black, thick)
 	for _, t := range p.x.ticks(p.x.min, p.x.max) {
 		x := at.left + p.x.share(t.value)*(at.right-at.left)
 		on.line([]spot{{x, at.bottom}, {x, at.bottom + long(t)}}, black, thick)
 		on.text(t.label, spot{x, at.bottom + longTick + tickSize}, tickSize, 0.5, false)
 	}
+
 	for _, t := range p.y.ticks(p.y.min, p.y.max) {
 		y := at.bottom - p.y.share(t.value)*(at.bottom-at.top)
 		on.line([]spot{{at.left - long(t), y}, {at.left, y}}, black, thick)
@@ -165,10 +168,15 @@ func (p *panel) axes(on canvas, at box) {
 // names draws the legend.
 func (p *panel) names(on canvas, at box) {
 	const sample, row = 20, 1.25 * tickSize
-	x, anchor, text := at.left+margin, 0.0, at.left+margin+sample+4
+	x := at.left + margin
+	anchor := 0.0
+	text := at.left + margin + sample + 4
 	if p.legendRight {
-		x, anchor, text = at.right-sample, 1, at.right-sample-4
+		x = at.right - sample
+		anchor = 1
+		text = at.right - sample - 4
 	}
+
 	for i, s := range p.legend {
 		middle := at.top + row*(float64(i)+0.5)
 		switch s.kind {

@@ -20,6 +20,7 @@ func write(file string, panels []*panel) error {
 	if err := CheckName(file); err != nil {
 		return err
 	}
+
 	total, left := 0.0, 0.0
 	for _, p := range panels {
 		p.x.settle()
@@ -27,6 +28,7 @@ func write(file string, panels []*panel) error {
 		total += p.height
 		left = max(left, p.leftMargin())
 	}
+
 	on, err := newCanvas(file, total)
 	if err != nil {
 		return err
@@ -36,6 +38,7 @@ func write(file string, panels []*panel) error {
 		p.draw(on, top, left)
 		top += p.height
 	}
+
 	content, err := on.encode()
 	if err != nil {
 		return fmt.Errorf("draw %s: %w", file, err)

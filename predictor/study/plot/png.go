@@ -46,11 +46,11 @@ func (r *raster) line(through []spot, c color.RGBA, width float64) {
 	half := width / 2
 	for i := 1; i < len(through); i++ {
 		from, to := through[i-1], through[i]
-		long := distance(from, to)
-		if long == 0 {
+		length := distance(from, to)
+		if length == 0 {
 			continue
 		}
-		dx, dy := half*(to.y-from.y)/long, half*(from.x-to.x)/long
+		dx, dy := half*(to.y-from.y)/length, half*(from.x-to.x)/length
 		r.path([]spot{{from.x + dx, from.y + dy}, {to.x + dx, to.y + dy}, {to.x - dx, to.y - dy}, {from.x - dx, from.y - dy}})
 		if i+1 < len(through) {
 			r.path(disc(to, half, corners))
@@ -87,6 +87,7 @@ func (r *raster) text(s string, at spot, size, anchor float64, upright bool) {
 		r.err = err
 		return
 	}
+
 	x, y := at.x*pixels, at.y*pixels
 	d := font.Drawer{Dst: r.image, Src: image.NewUniform(black), Face: face}
 	before := anchor * float64(d.MeasureString(s)) / 64
@@ -95,6 +96,7 @@ func (r *raster) text(s string, at spot, size, anchor float64, upright bool) {
 		d.DrawString(s)
 		return
 	}
+
 	// Fonts are drawn from left to right only, so the text is drawn elsewhere and turned.
 	ascent, descent := face.Metrics().Ascent.Ceil(), face.Metrics().Descent.Ceil()
 	flat := image.NewAlpha(image.Rect(0, -ascent, d.MeasureString(s).Ceil(), descent))

@@ -9,6 +9,7 @@ func (s *shape) draw(on canvas, in box, x, y *axis) {
 	for i, p := range s.points {
 		spots[i] = spot{in.left + x.share(p.x)*(in.right-in.left), in.bottom - y.share(p.y)*(in.bottom-in.top)}
 	}
+
 	switch s.kind {
 	case line:
 		for _, part := range in.clip(spots) {
@@ -46,6 +47,7 @@ func (b box) clip(through []spot) (parts [][]spot) {
 		}
 		part = nil
 	}
+
 	for i := 1; i < len(through); i++ {
 		from, leaves, ok := b.cross(through[i-1], through[i])
 		if !ok {
@@ -80,6 +82,7 @@ func (b box) cross(from, to spot) (begin, end spot, ok bool) {
 	if enters > leaves {
 		return spot{}, spot{}, false
 	}
+
 	begin, end = from, to
 	if enters > 0 {
 		begin = spot{from.x + enters*dx, from.y + enters*dy}
@@ -99,16 +102,17 @@ func (b box) crop(border []spot) []spot {
 		func(p spot) float64 { return p.y - b.top },
 		func(p spot) float64 { return b.bottom - p.y },
 	}
+
 	for _, inside := range sides {
 		var kept []spot
 		for i, p := range border {
 			before := border[(i+len(border)-1)%len(border)]
-			was, is := inside(before), inside(p)
-			if was < 0 != (is < 0) {
-				part := was / (was - is)
+			previousDepth, depth := inside(before), inside(p)
+			if previousDepth < 0 != (depth < 0) {
+				part := previousDepth / (previousDepth - depth)
 				kept = append(kept, spot{before.x + part*(p.x-before.x), before.y + part*(p.y-before.y)})
 			}
-			if is >= 0 {
+			if depth >= 0 {
 				kept = append(kept, p)
 			}
 		}
@@ -123,12 +127,12 @@ func dashed(through []spot) (dashes [][]spot) {
 	const dash, gap = 4, 3
 	for i := 1; i < len(through); i++ {
 		from, to := through[i-1], through[i]
-		long := distance(from, to)
+		length := distance(from, to)
 		on := func(at float64) spot {
-			return spot{from.x + at/long*(to.x-from.x), from.y + at/long*(to.y-from.y)}
+			return spot{from.x + at/length*(to.x-from.x), from.y + at/length*(to.y-from.y)}
 		}
-		for at := 0.0; at < long; at += dash + gap {
-			dashes = append(dashes, []spot{on(at), on(min(at+dash, long))})
+		for at := 0.0; at < length; at += dash + gap {
+			dashes = append(dashes, []spot{on(at), on(min(at+dash, length))})
 		}
 	}
 	return dashes

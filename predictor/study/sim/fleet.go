@@ -51,17 +51,19 @@ func (f *Fleet) Tick(t int) {
 
 // Scale sets the number of replicas from tick t on.
 func (f *Fleet) Scale(t, replicas int) {
-	now := f.Replicas()
-	if replicas == now {
+	current := f.Replicas()
+	if replicas == current {
 		return
 	}
+
 	f.events++
-	if replicas > now {
-		f.starting = append(f.starting, batch{t + f.startup, replicas - now})
-		f.started += replicas - now
+	if replicas > current {
+		f.starting = append(f.starting, batch{t + f.startup, replicas - current})
+		f.started += replicas - current
 		return
 	}
-	excess := now - replicas
+
+	excess := current - replicas
 	for excess > 0 && len(f.starting) > 0 {
 		last := &f.starting[len(f.starting)-1]
 		taken := min(excess, last.pods)

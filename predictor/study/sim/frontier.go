@@ -72,13 +72,15 @@ func (f Frontier) CostAt(pct float64) (cost float64, ok bool) {
 		if i == 0 {
 			return r.CostVsOracle, true
 		}
-		a, b := math.Log(before+1e-3), math.Log(lowest+1e-3)
-		w := 1.0
-		if a > b {
-			w = (a - math.Log(pct+1e-3)) / (a - b)
+
+		logBefore := math.Log(before + 1e-3)
+		logAfter := math.Log(lowest + 1e-3)
+		share := 1.0
+		if logBefore > logAfter {
+			share = (logBefore - math.Log(pct+1e-3)) / (logBefore - logAfter)
 		}
 		from := f[i-1].CostVsOracle
-		return round(from+w*(r.CostVsOracle-from), 4), true
+		return round(from+share*(r.CostVsOracle-from), 4), true
 	}
 	return 0, false
 }

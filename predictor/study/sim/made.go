@@ -82,7 +82,8 @@ func bursts(r *rand.Rand, y []float64) {
 	}
 	for at := 0.0; ; {
 		at += 6 * anHour * r.ExpFloat64()
-		from, size := int(at), drawn(r, 4, 5)
+		from := int(at)
+		size := drawn(r, 4, 5)
 		at += drawn(r, 5, 40)
 		if int(at) >= len(y) {
 			return
@@ -131,7 +132,8 @@ func calls(r *rand.Rand, y []float64) {
 // to about eight times the usual load, then decreases slowly. There is nothing similar
 // before it.
 func festival(r *rand.Rand, y []float64) {
-	begin, size := drawn(r, 21.5, 23), drawn(r, 6, 9)
+	begin := drawn(r, 21.5, 23)
+	size := drawn(r, 6, 9)
 	for i := range y {
 		y[i] = 100 + 200*wave(i, 20)
 		if day := float64(i)/aDay - begin; day > 0 {
@@ -144,12 +146,14 @@ func festival(r *rand.Rand, y []float64) {
 // spikes are short bursts at irregular times, many of which are over before a new pod serves: 2.5 to 5 times the load
 // for 2 to 14 minutes, every 30 to 200 minutes. Each seed has its own daily pattern.
 func spikes(r *rand.Rand, y []float64) {
-	swing, peak := drawn(r, 0, 200), drawn(r, 0, 24)
+	swing := drawn(r, 0, 200)
+	peak := drawn(r, 0, 24)
 	for i := range y {
 		y[i] = 400 + swing*wave(i, peak)
 	}
 	for at := int(drawn(r, 30, 200)); at < len(y); at += int(drawn(r, 30, 200)) {
-		size, until := drawn(r, 2.5, 5), min(len(y), at+2+r.IntN(13))
+		size := drawn(r, 2.5, 5)
+		until := min(len(y), at+2+r.IntN(13))
 		for i := at; i < until; i++ {
 			y[i] *= size
 		}
@@ -159,7 +163,9 @@ func spikes(r *rand.Rand, y []float64) {
 // viewers is the smooth audience of a large site: a peak in the evening, a smaller one at noon, more towards the
 // weekend, and a random drift of about 5 % that lasts for hours.
 func viewers(r *rand.Rand, y []float64) {
-	night, noon, peak := drawn(r, 0.15, 0.4), drawn(r, 0.1, 0.3), drawn(r, 19, 22)
+	night := drawn(r, 0.15, 0.4)
+	noon := drawn(r, 0.1, 0.3)
+	peak := drawn(r, 19, 22)
 	drift := 0.0
 	for i := range y {
 		drift = 0.997*drift + 0.004*r.NormFloat64()
@@ -175,7 +181,8 @@ func raids(r *rand.Rand, y []float64) {
 		y[i] = 400 + 400*wave(i, 20)
 	}
 	for at := int(aDay * r.ExpFloat64()); at < len(y); at += anHour + int(aDay*r.ExpFloat64()) {
-		crowd, halfLife := y[at]*drawn(r, 2, 9), drawn(r, 10, 40)
+		crowd := y[at] * drawn(r, 2, 9)
+		halfLife := drawn(r, 10, 40)
 		for i := at; i < len(y); i++ {
 			y[i] += crowd * math.Exp2(-float64(i-at)/halfLife)
 		}

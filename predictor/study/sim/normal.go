@@ -37,6 +37,7 @@ func seedSequence(seed uint32) [4]uint64 {
 		initB, multB = 0x8b51f9dd, 0x58f38ded
 		mixL, mixR   = 0xca01f9dd, 0x4973f715
 	)
+
 	hashA := uint32(initA)
 	hash := func(v uint32) uint32 {
 		v ^= hashA
@@ -48,6 +49,7 @@ func seedSequence(seed uint32) [4]uint64 {
 		r := mixL*x - mixR*y
 		return r ^ r>>16
 	}
+
 	pool := [4]uint32{hash(seed), hash(0), hash(0), hash(0)}
 	for from := range pool {
 		for to := range pool {
@@ -56,6 +58,7 @@ func seedSequence(seed uint32) [4]uint64 {
 			}
 		}
 	}
+
 	var words [4]uint64
 	hashB := uint32(initB)
 	for i := range 8 {
@@ -98,6 +101,8 @@ func (n *noise) normal() float64 {
 		if mantissa < ziggurat.inside[layer] {
 			return x
 		}
+
+		// The lowest layer includes the tail of the distribution, which is sampled separately.
 		if layer == 0 {
 			for {
 				far := -math.Log1p(-n.float64()) / zigguratTail
@@ -111,6 +116,8 @@ func (n *noise) normal() float64 {
 				return zigguratTail + far
 			}
 		}
+
+		// Near the edge of a layer, accept the point only if it is under the curve.
 		top, bottom := ziggurat.density[layer-1], ziggurat.density[layer]
 		if (top-bottom)*n.float64()+bottom < math.Exp(-0.5*x*x) {
 			return x

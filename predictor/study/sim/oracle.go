@@ -20,19 +20,23 @@ func Oracle(t *Trace, capacity float64, s Settings, headroom float64) OracleResu
 		need[j] = int(math.Ceil(x / capacity / headroom))
 		highest = max(highest, need[j])
 	}
-	total, starts := 0, 0
+
+	billedTicks, starts := 0, 0
 	for pod := 1; pod <= highest; pod++ {
 		if pod <= s.Min {
-			total += len(need)
+			billedTicks += len(need)
 			continue
 		}
+
+		// The pod's current run is needed from tick from to tick last. flush bills it.
 		from, last := -1, -1
 		flush := func() {
 			if from >= 0 {
-				total += min(last+1+drain, len(need)) - max(from-startup, 0)
+				billedTicks += min(last+1+drain, len(need)) - max(from-startup, 0)
 				starts++
 			}
 		}
+
 		for j, n := range need {
 			if n < pod {
 				continue
@@ -45,7 +49,8 @@ func Oracle(t *Trace, capacity float64, s Settings, headroom float64) OracleResu
 		}
 		flush()
 	}
-	return OracleResult{BilledPodHours: round(podHours(float64(total)), 2), PodsStarted: starts}
+
+	return OracleResult{BilledPodHours: round(podHours(float64(billedTicks)), 2), PodsStarted: starts}
 }
 
 func podHours(ticks float64) float64 { return ticks * TickSeconds / 3600 }

@@ -55,6 +55,7 @@ func ReplayAll(t *Trace, capacity float64, s Settings, policies ...Policy) []Rep
 	for k := range all {
 		all[k] = Replayed{make([]int, t.Ticks()), make([]int, t.Ticks()), newFleet(begin, s.StartupSeconds/TickSeconds, s.DrainSeconds/TickSeconds)}
 	}
+
 	for i := range t.Ticks() {
 		j := t.First + i
 		v := View{Tick: i, Load: t.Load[j-1], Metric: t.Metric(j)}
@@ -78,17 +79,20 @@ func (r Replayed) Score(t *Trace, capacity float64) Result {
 
 func score(load []float64, ready, billed []int, f *Fleet, capacity float64) Result {
 	var under, over, lost, deepest, needs, paid, all float64
-	minutes, violated, bad := 0, 0, false
+	minutes := 0
+	violated := 0
+	minuteIsShort := false
 	for i, x := range load {
 		need := x / capacity
-		bad = bad || need > float64(ready[i])
+		minuteIsShort = minuteIsShort || need > float64(ready[i])
 		if i%metricTicks == metricTicks-1 {
 			minutes++
-			if bad {
+			if minuteIsShort {
 				violated++
 			}
-			bad = false
+			minuteIsShort = false
 		}
+
 		if need > float64(ready[i]) {
 			deepest = max(deepest, 1-float64(ready[i])/need)
 		}
@@ -99,6 +103,7 @@ func score(load []float64, ready, billed []int, f *Fleet, capacity float64) Resu
 		paid += float64(billed[i])
 		all += x
 	}
+
 	overload, _ := strconv.ParseFloat(strconv.FormatFloat(lost/all, 'g', 4, 64), 64)
 	return Result{
 		ViolationMinutes: violated, ViolationPct: round(100*float64(violated)/float64(minutes), 4),

@@ -41,12 +41,14 @@ func NewTrace(name string, steps []float64, stepSeconds, test int, seasons []int
 			return nil, fmt.Errorf("trace %s: step %d is %v", name, i, v)
 		}
 	}
+
 	t := &Trace{
 		Name: name, StepSeconds: stepSeconds, Seasons: seasons,
 		History: slices.Clone(steps[:len(steps)-test]),
 		Load:    make([]float64, len(steps)*per),
 		First:   (len(steps) - test) * per, PerStep: per,
 	}
+
 	random := newNoise(crc32.ChecksumIEEE([]byte(name)))
 	for j := range t.Load {
 		t.Load[j] = max(0, between(steps, float64(stepSeconds), float64(j*TickSeconds))*math.Exp(noise*random.normal()))
@@ -63,6 +65,7 @@ func between(steps []float64, step, s float64) float64 {
 	case i >= len(steps)-1:
 		return steps[len(steps)-1]
 	}
+
 	from := (float64(i) + 0.5) * step
 	slope := (steps[i+1] - steps[i]) / step
 	return slope*(s-from) + steps[i]

@@ -17,6 +17,7 @@ func openJSON(text []byte) (*sheet, error) {
 	if exceedsElements(text, maxRows) {
 		return nil, errTooLong
 	}
+
 	in := json.NewDecoder(bytes.NewReader(text))
 	in.UseNumber() // a time in nanoseconds has more digits than a float64
 	var tables []*sheet
@@ -34,6 +35,7 @@ func openJSON(text []byte) (*sheet, error) {
 		}
 		tables = findTables(value, tables, 0)
 	}
+
 	switch len(tables) {
 	case 0:
 		return nil, errors.New("the JSON has no list of times and values")
@@ -104,10 +106,12 @@ func findTables(value any, tables []*sheet, depth int) []*sheet {
 }
 
 // fromList reads a list of pairs, or of objects with simple members.
+// Examples are [[1772460000, "17"], …] and [{"time": 1772460000, "value": 17}, …].
 func fromList(list []any) *sheet {
 	if len(list) < 2 {
 		return nil
 	}
+
 	s := &sheet{separator: '{'}
 	names := map[string]int{}
 	for i, item := range list {
@@ -130,7 +134,8 @@ func fromList(list []any) *sheet {
 						header = append(header, name)
 					}
 				}
-				s.rows, s.lines = append(s.rows, header), append(s.lines, 0)
+				s.rows = append(s.rows, header)
+				s.lines = append(s.lines, 0)
 			}
 			row = make([]string, len(names))
 			for name, cell := range e {
@@ -141,11 +146,14 @@ func fromList(list []any) *sheet {
 		default:
 			return nil
 		}
+
 		if len(row) < 2 {
 			return nil
 		}
-		s.rows, s.lines = append(s.rows, row), append(s.lines, i+1)
+		s.rows = append(s.rows, row)
+		s.lines = append(s.lines, i+1)
 	}
+
 	if s.sample().plausible() > 0 {
 		return s
 	}
@@ -153,6 +161,7 @@ func fromList(list []any) *sheet {
 }
 
 // fromColumns reads an object with a list of times and a list of values.
+// An example is {"timestamps": [1772460000, 1772460060], "values": [17, 18]}.
 func fromColumns(object map[string]any) *sheet {
 	var names []string
 	length := -1
@@ -174,6 +183,7 @@ func fromColumns(object map[string]any) *sheet {
 	if len(names) < 2 {
 		return nil
 	}
+
 	s := &sheet{separator: '{', rows: [][]string{names}, lines: []int{0}}
 	for i := range length {
 		row := make([]string, len(names))
@@ -182,8 +192,10 @@ func fromColumns(object map[string]any) *sheet {
 				row[at], _ = scalarText(list[i])
 			}
 		}
-		s.rows, s.lines = append(s.rows, row), append(s.lines, i+1)
+		s.rows = append(s.rows, row)
+		s.lines = append(s.lines, i+1)
 	}
+
 	if s.sample().plausible() > 0 {
 		return s
 	}

@@ -40,23 +40,28 @@ var bare = strings.NewReplacer(" ", "", "\u00a0", "", "\u202f", "", "\u2009", ""
 // notationOf returns the notation that a number shows. grouped says that its only separator is
 // before three digits, so it may also be a thousands separator.
 func notationOf(cell string) (n notation, grouped bool) {
-	dot, com := strings.LastIndexByte(cell, '.'), strings.LastIndexByte(cell, ',')
+	lastDot := strings.LastIndexByte(cell, '.')
+	lastComma := strings.LastIndexByte(cell, ',')
 	switch {
-	case dot < 0 && com < 0:
+	case lastDot < 0 && lastComma < 0:
 		return unsure, false
-	case dot >= 0 && com >= 0 && dot > com:
+	case lastDot >= 0 && lastComma >= 0 && lastDot > lastComma:
 		return point, false
-	case dot >= 0 && com >= 0:
+	case lastDot >= 0 && lastComma >= 0:
 		return comma, false
 	}
-	mark, at, other := ".", dot, comma
-	own := point
-	if com >= 0 {
-		mark, at, own, other = ",", com, comma, point
+
+	// There is only one kind of mark. own is the notation in which it is the decimal separator.
+	mark, at := ".", lastDot
+	own, other := point, comma
+	if lastComma >= 0 {
+		mark, at = ",", lastComma
+		own, other = comma, point
 	}
 	if strings.Count(cell, mark) > 1 {
 		return other, false // 1.234.567
 	}
+
 	first := strings.TrimLeft(cell[:at], "+-")
 	if len(cell)-at-1 == 3 && len(first) >= 1 && len(first) <= 3 && first[0] != '0' && !strings.ContainsAny(cell, "eE") {
 		return own, true
@@ -71,10 +76,12 @@ var multiples = []struct {
 }{{"mil", 1e6}, {"bil", 1e9}, {"tri", 1e12}, {"k", 1e3}, {"m", 1e6}, {"g", 1e9}, {"b", 1e9}, {"t", 1e12}}
 
 // readNumber reads a number. If it is too large for a float64, the result is infinite.
+// It accepts forms such as "1,234.5", "1 234" and "1.2k".
 func readNumber(cell string, n notation) (float64, bool) {
 	if x, err := strconv.ParseFloat(cell, 64); n != comma && (err == nil || math.IsInf(x, 0)) {
 		return x, !strings.ContainsAny(cell, "xXpP_")
 	}
+
 	text := bare.Replace(cell)
 	if n == comma {
 		text = strings.ReplaceAll(strings.ReplaceAll(text, ".", ""), ",", ".")
@@ -82,6 +89,7 @@ func readNumber(cell string, n notation) (float64, bool) {
 		text = strings.ReplaceAll(text, ",", "")
 	}
 	text = strings.Replace(text, "\u2212", "-", 1)
+
 	times := 1.0
 	if last := strings.ToLower(text); last != "" && last[len(last)-1] > '9' && !strings.HasSuffix(last, "inf") {
 		for _, m := range multiples {
@@ -91,6 +99,7 @@ func readNumber(cell string, n notation) (float64, bool) {
 			}
 		}
 	}
+
 	x, err := strconv.ParseFloat(text, 64)
 	if err != nil && !math.IsInf(x, 0) || strings.ContainsAny(text, "xXpP_") {
 		return 0, false

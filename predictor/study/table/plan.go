@@ -71,12 +71,14 @@ func (s *sheet) fit(c column) fit {
 		if !ok {
 			continue
 		}
+
 		if f.first < 0 || t.Before(earliest) {
 			earliest = t
 		}
 		if t.After(latest) {
 			latest = t
 		}
+
 		if f.first < 0 {
 			f.first = row
 		} else {
@@ -85,7 +87,8 @@ func (s *sheet) fit(c column) fit {
 				f.rising++
 			}
 		}
-		f.last, before = row, t
+		f.last = row
+		before = t
 		f.read++
 	}
 	f.span = latest.Sub(earliest)
@@ -113,6 +116,7 @@ func (s *sheet) understand(o Options) (p plan, err error) {
 	for _, row := range s.sample().rows {
 		width = max(width, len(row))
 	}
+
 	best, err := s.times(o, width)
 	if err != nil {
 		return p, err
@@ -120,6 +124,7 @@ func (s *sheet) understand(o Options) (p plan, err error) {
 	if best.read == 0 {
 		return p, s.noTimes(width)
 	}
+
 	p = plan{when: best.column, first: best.first, last: best.last, read: best.read}
 	if err := s.order(&p, o); err != nil {
 		return p, err
@@ -150,7 +155,9 @@ func (s *sheet) times(o Options, width int) (best fit, err error) {
 			columns = append(columns, i)
 		}
 	}
+
 	sample := s.sample()
+	// choose sets best to the first good column. One whose time never changes is the last resort.
 	choose := func(make func(index int) column) bool {
 		var constant fit
 		for _, index := range columns {
@@ -171,6 +178,7 @@ func (s *sheet) times(o Options, width int) (best fit, err error) {
 		}
 		return best.read > 0
 	}
+
 	for _, order := range []dateOrder{dayFirst, monthFirst} {
 		clocks := func(index int) column { return column{index: index, order: order, joined: sample.clocks(index + 1)} }
 		if choose(clocks) && !best.constant {
@@ -180,6 +188,7 @@ func (s *sheet) times(o Options, width int) (best fit, err error) {
 	if best.read > 0 {
 		return best, nil
 	}
+
 	for i := range units {
 		last := i == len(units)-1
 		if last && len(columns) > 1 {
@@ -220,19 +229,21 @@ func (s *sheet) order(p *plan, o Options) error {
 	if p.when.unit != nil {
 		return nil
 	}
+
 	day, month := p.when, p.when
 	day.order, month.order = dayFirst, monthFirst
 	differs := -1
 	for row := p.first; row <= p.last && differs < 0; row++ {
-		a, read := day.time(s, row)
-		b, too := month.time(s, row)
-		if read != too || !a.Equal(b) {
+		asDay, dayOK := day.time(s, row)
+		asMonth, monthOK := month.time(s, row)
+		if dayOK != monthOK || !asDay.Equal(asMonth) {
 			differs = row
 		}
 	}
 	if differs < 0 {
 		return nil // dates such as 2026-03-02, 02.03.2026 or 2 March have only one meaning
 	}
+
 	byDay, byMonth := s.fit(day), s.fit(month)
 	best, name := byDay, "day"
 	switch {
@@ -246,7 +257,11 @@ func (s *sheet) order(p *plan, o Options) error {
 		return fmt.Errorf("line %d: %q may be %s or %s: use --dates day-first or --dates month-first",
 			s.lines[differs], s.cell(differs, p.when.index), a.Format("2 January"), b.Format("2 January"))
 	}
-	p.when, p.first, p.last, p.read = best.column, best.first, best.last, best.read
+
+	p.when = best.column
+	p.first = best.first
+	p.last = best.last
+	p.read = best.read
 	p.notes = append(p.notes, "dates are "+name+" first")
 	return nil
 }
@@ -277,6 +292,7 @@ func (s *sheet) stacked(p *plan, r series.Repairs) error {
 		if index == p.when.index || index == p.value || p.when.joined && index == p.when.index+1 {
 			continue
 		}
+
 		var names []string
 		for row := p.first; row <= p.last; row++ {
 			if cell := s.cell(row, index); cell != "" && !slices.Contains(names, cell) {

@@ -55,12 +55,14 @@ func open(text []byte) (*sheet, error) {
 	if moreLines(text, maxRows) {
 		return nil, errTooLong
 	}
+
 	// A first line such as "sep=;" sets the separator for spreadsheets.
 	if first, rest, ok := bytes.Cut(text, []byte("\n")); ok {
 		if mark, ok := bytes.CutPrefix(bytes.TrimRight(first, "\r"), []byte("sep=")); ok && len(mark) == 1 {
 			return split(rest, rune(mark[0]), -1, 1)
 		}
 	}
+
 	best, highest := ',', 0
 	for _, separator := range tried {
 		s, err := split(text, separator, sampled, 0)
@@ -89,13 +91,17 @@ func split(text []byte, separator rune, limit, before int) (*sheet, error) {
 				break
 			}
 			if cells := strings.Fields(string(each)); len(cells) > 0 { // package csv skips empty lines too
-				s.rows, s.lines = append(s.rows, cells), append(s.lines, line)
+				s.rows = append(s.rows, cells)
+				s.lines = append(s.lines, line)
 			}
 		}
 		return s, nil
 	}
+
 	in := csv.NewReader(bytes.NewReader(text))
-	in.Comma, in.FieldsPerRecord, in.LazyQuotes = separator, -1, true
+	in.Comma = separator
+	in.FieldsPerRecord = -1
+	in.LazyQuotes = true
 	for limit < 0 || len(s.rows) < limit {
 		row, err := in.Read()
 		if errors.Is(err, io.EOF) {
@@ -104,6 +110,7 @@ func split(text []byte, separator rune, limit, before int) (*sheet, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		line, _ := in.FieldPos(0)
 		if len(row) > maxColumns {
 			return nil, fmt.Errorf("line %d has %d columns, but at most %d are supported: export only the times and the load", line+before, len(row), maxColumns)
@@ -114,7 +121,8 @@ func split(text []byte, separator rune, limit, before int) (*sheet, error) {
 			}
 			row[i] = strings.TrimFunc(cell, unicode.IsSpace)
 		}
-		s.rows, s.lines = append(s.rows, row), append(s.lines, line+before)
+		s.rows = append(s.rows, row)
+		s.lines = append(s.lines, line+before)
 	}
 	return s, nil
 }

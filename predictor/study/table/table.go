@@ -63,6 +63,7 @@ func Read(r io.Reader, o Options) (load series.Series, repairs series.Repairs, n
 	if err := o.Validate(); err != nil {
 		return load, repairs, notes, err
 	}
+
 	raw, err := textfile.ReadAll(r, maxBytes)
 	if err != nil {
 		return load, repairs, notes, err
@@ -77,6 +78,7 @@ func Read(r io.Reader, o Options) (load series.Series, repairs series.Repairs, n
 	if bytes.Contains(text, []byte{0xEF, 0xBC}) { // full-width digits and signs
 		text = width.Fold.Bytes(text)
 	}
+
 	s, err := open(text)
 	if err != nil {
 		return load, repairs, notes, err
@@ -90,6 +92,7 @@ func Read(r io.Reader, o Options) (load series.Series, repairs series.Repairs, n
 			return load, repairs, notes, fmt.Errorf("timezone %w", err)
 		}
 	}
+
 	points, err := s.points(&p)
 	if err != nil {
 		return load, repairs, notes, err
@@ -101,6 +104,7 @@ func Read(r io.Reader, o Options) (load series.Series, repairs series.Repairs, n
 	if err := s.stacked(&p, repairs); err != nil {
 		return load, repairs, notes, err
 	}
+
 	if encoding != textfile.UTF8 && encoding != textfile.Unknown { // code pages differ only in letters, which occur only in names
 		p.notes = append([]string{"saved as " + string(encoding)}, p.notes...)
 	}

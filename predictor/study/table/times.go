@@ -102,6 +102,7 @@ func readTime(text string, order dateOrder) (t time.Time, zoned, ok bool) {
 	if c.rest == "" || c.rest[0] < '0' && c.rest[0] != '(' {
 		return t, false, false
 	}
+
 	var m moment
 	if !m.date(&c, order) {
 		return t, false, false
@@ -109,6 +110,7 @@ func readTime(text string, order dateOrder) (t time.Time, zoned, ok bool) {
 	if c.rest != "" && !m.clock(&c) {
 		return t, false, false
 	}
+
 	if m.month < 1 || m.month > 12 || m.day < 1 || m.day > 31 || m.hour > 24 || m.minute > 59 || m.second > 60 {
 		return t, false, false
 	}
@@ -119,6 +121,7 @@ func readTime(text string, order dateOrder) (t time.Time, zoned, ok bool) {
 	return t.Add(-time.Duration(m.offset) * time.Minute), m.zoned, true
 }
 
+// date reads a date such as "Mon, 2 Mar 2026", "2026-03-02" or "02/03/26".
 func (m *moment) date(c *cursor, order dateOrder) bool {
 	if c.rest[0] >= 'A' {
 		word := c.word()
@@ -133,6 +136,7 @@ func (m *moment) date(c *cursor, order dateOrder) bool {
 				word = ""
 			}
 		}
+
 		if word != "" { // March 2, 2026
 			m.month = month(word)
 			c.skip(". ")
@@ -149,6 +153,7 @@ func (m *moment) date(c *cursor, order dateOrder) bool {
 			return width == 4
 		}
 	}
+
 	first, width := c.digits()
 	switch width {
 	case 14, 12, 8: // 20260302140000
@@ -157,7 +162,9 @@ func (m *moment) date(c *cursor, order dateOrder) bool {
 			clock = strconv.Itoa(first)[8:]
 			first, _ = strconv.Atoi(strconv.Itoa(first)[:8])
 		}
-		m.year, m.month, m.day = first/10000, first/100%100, first%100
+		m.year = first / 10000
+		m.month = first / 100 % 100
+		m.day = first % 100
 		if clock != "" {
 			m.hour, _ = strconv.Atoi(clock[:2])
 			m.minute, _ = strconv.Atoi(clock[2:4])
@@ -176,6 +183,8 @@ func (m *moment) date(c *cursor, order dateOrder) bool {
 	default:
 		return false
 	}
+
+	// The year is last. Assume that the day is first, and swap it with the month if necessary.
 	separator := c.one("-/. ")
 	if separator == 0 {
 		return false
@@ -195,6 +204,7 @@ func (m *moment) date(c *cursor, order dateOrder) bool {
 			m.month, m.day = m.day, m.month
 		}
 	}
+
 	m.year, width = c.digits()
 	if width == 2 {
 		m.year += 2000
@@ -234,6 +244,7 @@ func (m *moment) clock(c *cursor) bool {
 	if c.rest == "" {
 		return true
 	}
+
 	if c.rest[0] >= '0' && c.rest[0] <= '9' {
 		var width int
 		m.hour, width = c.digits()
@@ -251,15 +262,16 @@ func (m *moment) clock(c *cursor) bool {
 
 // minutes reads the rest of the time of day after the hour: 14:05:06.789, 2:05 PM, 2 PM.
 func (m *moment) minutes(c *cursor) bool {
-	exact := false
+	hasMinutes := false
 	if c.one(":h.時时") != 0 {
 		var width int
 		m.minute, width = c.digits()
 		if width != 2 {
 			return false
 		}
-		exact = true
+		hasMinutes = true
 		c.one("分")
+
 		seconds := c.one(":.") != 0
 		if seconds {
 			m.second, width = c.digits()
@@ -267,6 +279,7 @@ func (m *moment) minutes(c *cursor) bool {
 				return false
 			}
 		}
+
 		if seconds && c.one(".,") != 0 {
 			part, width := c.digits()
 			for ; width < 9; width++ {
@@ -278,6 +291,8 @@ func (m *moment) minutes(c *cursor) bool {
 			m.nanosecond = part
 		}
 	}
+
+	// An hour without minutes is valid only with AM or PM.
 	after := *c
 	after.skip(" \u00a0\u202f")
 	half := strings.ToLower(strings.ReplaceAll(after.rest, ".", ""))
@@ -291,9 +306,10 @@ func (m *moment) minutes(c *cursor) bool {
 			return true
 		}
 	}
-	return exact
+	return hasMinutes
 }
 
+// zone reads the rest of a time, such as "Z", "CET", "+01:00" or "GMT-0500". It may be empty.
 func (m *moment) zone(c *cursor) bool {
 	c.skip(" \u00a0")
 	if c.rest != "" && c.rest[0] >= 'A' && c.rest[0] != '[' {
@@ -301,8 +317,10 @@ func (m *moment) zone(c *cursor) bool {
 		if !known {
 			return false
 		}
-		m.offset, m.zoned = offset, true
+		m.offset = offset
+		m.zoned = true
 	}
+
 	if sign := c.one("+-\u2212"); sign != 0 {
 		hours, width := c.digits()
 		minutes := 0
@@ -316,14 +334,17 @@ func (m *moment) zone(c *cursor) bool {
 		default:
 			return false
 		}
+
 		if hours > 14 || minutes > 59 {
 			return false
 		}
-		m.offset, m.zoned = hours*60+minutes, true
+		m.offset = hours*60 + minutes
+		m.zoned = true
 		if sign != '+' {
 			m.offset = -m.offset
 		}
 	}
+
 	if strings.HasPrefix(c.rest, "[") && strings.HasSuffix(c.rest, "]") { // Java adds [Europe/Berlin]
 		c.rest = ""
 	}

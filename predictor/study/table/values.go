@@ -19,6 +19,7 @@ func (s *sheet) values(p *plan, o Options, width int) error {
 		p.value = index
 		return err
 	}
+
 	behind := p.when.index + 1
 	if p.when.joined {
 		behind++
@@ -30,6 +31,7 @@ func (s *sheet) values(p *plan, o Options, width int) error {
 	for i := range p.when.index {
 		candidates = append(candidates, i)
 	}
+
 	p.value = -1
 	best := 0.0
 	for _, index := range candidates {
@@ -40,6 +42,7 @@ func (s *sheet) values(p *plan, o Options, width int) error {
 			}
 		}
 	}
+
 	if p.value < 0 {
 		if len(candidates) == 0 {
 			return fmt.Errorf("line %d: %s: there is only one column, but a time and a value are needed", s.lines[p.first], s.quote(p.first))
@@ -52,7 +55,9 @@ func (s *sheet) values(p *plan, o Options, width int) error {
 // numbers returns the share of rows in which a column has a number or a text for a
 // missing value. It returns 0 if the column has no number at all.
 func (s *sheet) numbers(p *plan, index int) float64 {
-	rows, good, number := 0, 0, false
+	rows := 0
+	good := 0
+	number := false
 	for row := p.first; row <= p.last && rows < sampled; row++ {
 		if s.blank(row) {
 			continue
@@ -91,6 +96,7 @@ func (s *sheet) notation(p *plan, o Options) error {
 			found[n]++
 		}
 	}
+
 	switch {
 	case o.Decimal != "":
 		p.decimal = point
@@ -105,6 +111,7 @@ func (s *sheet) notation(p *plan, o Options) error {
 		p.decimal = point
 		return nil
 	}
+
 	// Every separator stands before three digits, so it may be a thousands separator.
 	// Both readings are likely if semicolons separate the columns, or if tabs do and the
 	// time contains a dot. All other tables are read with a decimal point.
@@ -126,6 +133,7 @@ func (s *sheet) points(p *plan) ([]series.Point, error) {
 	bad := func(row int, format string, args ...any) {
 		problems = append(problems, fmt.Errorf("line %d: %w", s.lines[row], fmt.Errorf(format, args...)))
 	}
+
 	for row := p.first; row <= p.last && len(problems) < maxProblems; row++ {
 		if s.blank(row) {
 			continue
@@ -139,9 +147,12 @@ func (s *sheet) points(p *plan) ([]series.Point, error) {
 			}
 			continue
 		}
+
 		if !zoned {
-			p.noZone, at = true, p.inZone(at, points)
+			p.noZone = true
+			at = p.inZone(at, points)
 		}
+
 		cell := s.cell(row, p.value)
 		if isMissing(cell) {
 			points = append(points, series.Point{At: at, Value: math.NaN()})
@@ -203,6 +214,7 @@ func (s *sheet) describe(p *plan, width int) {
 	if p.decimal == comma {
 		note("numbers have a decimal comma")
 	}
+
 	var others []string
 	for index := range width {
 		if index != p.value && index != p.when.index && !(p.when.joined && index == p.when.index+1) && s.numbers(p, index) >= 0.95 && s.cell(p.first-1, index) != "" {
@@ -215,6 +227,7 @@ func (s *sheet) describe(p *plan, width int) {
 	case p.value < p.when.index:
 		note("the load is in %s, before the times", s.title(p, p.value))
 	}
+
 	for row := p.last + 1; row < len(s.rows); row++ {
 		if !s.blank(row) {
 			note("line %d is ignored: %s", s.lines[row], s.quote(row))
