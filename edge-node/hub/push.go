@@ -200,5 +200,4 @@ func (r *Room) pushPresence(now time.Time) {
 	r.joined, r.gone = nil, nil
 	r.lastPresence = now
 	r.push(&wire.ServerFrame{Body: &wire.ServerFrame_Presence{Presence: push}}, presencePush)
-
 }
