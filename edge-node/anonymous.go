@@ -46,7 +46,7 @@ func (a anonymous) VerifyOrAdmitGuest(ctx context.Context, raw, previousUser str
 	name = protocol.CleanName(name)
 	user := protocol.Canonical(strings.ToLower(strings.ReplaceAll(name, " ", "-")))
 	switch {
-	case protocol.CheckUser(user) == nil:
+	case protocol.CheckUser(user) == nil: // the name is a valid user id
 	case isGuest(previousUser):
 		user = previousUser
 	default:

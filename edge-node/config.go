@@ -159,12 +159,16 @@ func (c Config) Validate() error {
 	}
 
 	errs = append(errs, c.Listen.validate()...)
-	switch web := c.Listen.HTTP != "" || c.Listen.HTTPS != ""; {
-	case web || len(c.Proxy.Trusted) == 0:
-	case c.Listen.TCP == "" && c.Listen.TCPS == "":
-		bad("proxy: it does not apply to QUIC, and there is no other listener; remove it")
-	case !c.Proxy.Protocol:
-		bad("proxy.trusted: raw TCP has no X-Forwarded-For; set proxy.protocol too")
+
+	// Without an HTTP listener, a proxy can pass on the client's address only with the PROXY protocol over raw TCP.
+	hasHTTP := c.Listen.HTTP != "" || c.Listen.HTTPS != ""
+	hasRawTCP := c.Listen.TCP != "" || c.Listen.TCPS != ""
+	if len(c.Proxy.Trusted) > 0 && !hasHTTP {
+		if !hasRawTCP {
+			bad("proxy: it does not apply to QUIC, and there is no other listener; remove it")
+		} else if !c.Proxy.Protocol {
+			bad("proxy.trusted: raw TCP has no X-Forwarded-For; set proxy.protocol too")
+		}
 	}
 
 	if err := c.Filter.Validate(); err != nil {
@@ -201,7 +205,7 @@ func (l Listen) validate() (errs []error) {
 	switch host, _, err := net.SplitHostPort(l.API); {
 	case l.API == "" && l.APIPlain:
 		bad("listen.api_plain is set, but the server API is off; set listen.api too")
-	case l.API == "":
+	case l.API == "": // the server API is off, so there is no address to check
 	case err != nil:
 		bad("listen.api %q: want host:port", l.API)
 	case l.Cert == "" && !l.APIPlain && !loopback(l.API) && !net.ParseIP(host).IsPrivate(): // tokens and messages would be sent in plain text
@@ -211,7 +215,9 @@ func (l Listen) validate() (errs []error) {
 	needsCert := slices.ContainsFunc(l.ports(), port.encrypted)
 	hasCert := l.Cert != "" && l.Key != ""
 	apiUsesCert := hasCert && l.API != "" && !l.APIPlain
-	if needsCert != hasCert && !apiUsesCert {
+	certMissing := needsCert && !hasCert
+	certUnused := hasCert && !needsCert && !apiUsesCert
+	if certMissing || certUnused {
 		bad("listen: https, tcps and quic need cert and key; without these listeners, remove cert and key")
 	}
 

@@ -89,9 +89,9 @@ type Edge struct {
 	listeners  *listeners
 	once       sync.Once
 
-	outage    *outage.Switch
-	cancel    context.CancelFunc // stops the goroutines that follow drills, sweep and report; nil until they have started
-	following sync.WaitGroup
+	outage     *outage.Switch
+	cancel     context.CancelFunc // stops the goroutines that follow drills, sweep and report; nil until they have started
+	background sync.WaitGroup
 }
 
 // readyEvery is the interval between two readiness checks.
@@ -309,20 +309,20 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 func (e *Edge) startBackgroundTasks(ctx context.Context, memory *overload.MemoryMonitor, problems *watch.Monitor, opts Options) {
 	lifetime, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	e.cancel = cancel
-	e.following.Go(func() { memory.Run(lifetime) })
-	e.following.Go(func() {
+	e.background.Go(func() { memory.Run(lifetime) })
+	e.background.Go(func() {
 		changed := e.core.Watch()
 		watch := func() (*rpc.ControlState, <-chan struct{}) { return e.core.State(), changed }
 		e.outage.Follow(lifetime, e.cfg.Region, rpc.PartEdge, e.cfg.Name, watch, e.core.ControlTime, opts.Log)
 	})
-	e.following.Go(func() { e.sweep(lifetime) })
-	e.following.Go(func() { e.overload.Watch(lifetime, e.hub.Delay, opts.Log) })
+	e.background.Go(func() { e.sweep(lifetime) })
+	e.background.Go(func() { e.overload.Watch(lifetime, e.hub.Delay, opts.Log) })
 
 	figures := e.rooms.Activity()
 	figures.Clients = e.sessions.Count
 	figures.Delivered = e.hub.Deliveries()
-	e.following.Go(func() { activity.Run(lifetime, figures, e.core.ReportActivity) })
-	e.following.Go(func() { e.reportProblems(lifetime, problems, opts.Problems) })
+	e.background.Go(func() { activity.Run(lifetime, figures, e.core.ReportActivity) })
+	e.background.Go(func() { e.reportProblems(lifetime, problems, opts.Problems) })
 }
 
 // startServices starts the parts that serve clients and applications' servers.
@@ -429,9 +429,9 @@ func (e *Edge) health() api.Health {
 	}}
 }
 
-// errLost makes an edge that has lost core count as draining: for session.LostGrace, so
-// that it can still ask its clients to move, and while it has a core node, so that they can
-// still read. It cannot tell a partition from a lost quorum, in which no edge would be ready.
+// errLost makes an edge that has lost core count as draining rather than as failed. That applies in two cases:
+// during session.LostGrace, so that the edge can still ask its clients to move; and while it has an unhealthy core
+// node, so that clients can still read. If core had lost its quorum, all edges would otherwise fail at once.
 type errLost struct{ error }
 
 func (errLost) Is(target error) bool { return target == ops.ErrDraining }
@@ -451,7 +451,7 @@ func (e *Edge) RedirectsClients() error {
 func (e *Edge) Drain(ctx context.Context) {
 	e.draining.Store(true)
 	e.core.Drain()
-	e.listeners.shut()
+	e.listeners.stopAccepting()
 	e.sessions.Drain(ctx, e.cfg.Drain)
 }
 
@@ -461,7 +461,7 @@ func (e *Edge) Close() {
 		// Start also calls Close when it fails, so any part may be missing.
 		if e.cancel != nil {
 			e.cancel()
-			e.following.Wait()
+			e.background.Wait()
 		}
 
 		if e.listeners != nil {

@@ -341,8 +341,8 @@ func (l *listeners) urls() (urls []string) {
 	return urls
 }
 
-// shut stops accepting connections; the existing ones stay open.
-func (l *listeners) shut() {
+// stopAccepting stops accepting connections; the existing ones stay open.
+func (l *listeners) stopAccepting() {
 	l.shutOnce.Do(func() {
 		l.cancel()
 		for _, listener := range l.web {
@@ -361,7 +361,7 @@ func (l *listeners) shut() {
 
 // close ends every connection and waits until the listeners' goroutines have returned.
 func (l *listeners) close() {
-	l.shut()
+	l.stopAccepting()
 	if l.apiServer != nil { // requests that have their result may still be writing it
 		ctx, cancel := context.WithTimeout(context.Background(), responseGrace)
 		_ = l.apiServer.Shutdown(ctx)

@@ -38,7 +38,7 @@ func memoryBudget(configured config.Bytes, containerLimit memlimit.Provider, log
 	case err == nil && configured > config.Bytes(limit):
 		log.Warn("memory_budget exceeds the container's limit, so a lower one applies; remove it, or raise the limit", "budget_bytes", int64(derived), "limit_bytes", limit)
 		return derived
-	case configured != 0:
+	case configured != 0: // it applies as it is
 	case errors.Is(err, memlimit.ErrNoLimit), errors.Is(err, memlimit.ErrNoCgroup), errors.Is(err, memlimit.ErrCgroupsNotSupported):
 		log.Info("the process has no memory limit, so the edge has no memory budget; set memory_budget to give it one")
 	default:

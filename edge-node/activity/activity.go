@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// latencySamples is how many intervals the latency covers. In one, a quiet edge has too few
-	// publishes for a percentile.
+	// latencySamples is how many intervals the latency covers. In a single interval, a quiet edge has
+	// too few publishes for a percentile.
 	latencySamples = 5
 	// retryEvery is the time between two reports while the edge has no core node. An edge that
 	// attaches must not look silent.
@@ -78,7 +78,7 @@ func (s Sources) sample() sample {
 			out.errors += value(s.Refused.WithLabelValues(code.Name()))
 		case protocol.OK, protocol.Draining, protocol.SettingsChanged: // the client sends it again at once
 		default:
-			if code < protocol.Fenced {
+			if code < protocol.Fenced { // higher codes are internal, or end a connection
 				out.refused += value(s.Refused.WithLabelValues(code.Name()))
 			}
 		}
@@ -94,8 +94,8 @@ func (s sample) since(before sample) *rpc.EdgeActivity {
 	}
 }
 
-// buckets returns what a histogram has gained. Prometheus counts everything up to a bound, and
-// leaves out the bucket without one.
+// buckets returns the observations between two readings of a histogram, by range of latency. Prometheus's
+// counts are cumulative, so each bucket is the difference to the one below it.
 func buckets(now, before *dto.Histogram) (out []*rpc.LatencyBucket) {
 	var fromMS float64
 	var below uint64
@@ -109,6 +109,7 @@ func buckets(now, before *dto.Histogram) (out []*rpc.LatencyBucket) {
 	for i, b := range now.GetBucket() {
 		add(b.GetUpperBound()*1000, b.GetCumulativeCount()-before.GetBucket()[i].GetCumulativeCount())
 	}
+	// Prometheus omits the bucket above the highest bound, so derive it from the total.
 	add(fromMS, now.GetSampleCount()-before.GetSampleCount())
 	return out
 }

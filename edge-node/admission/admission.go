@@ -117,15 +117,15 @@ func (c *Check) Connect(ctx context.Context, q Query) *protocol.Error {
 // once, perhaps from another goroutine and perhaps before it returns, with nil or with
 // the reason for the refusal.
 func (c *Check) Join(ctx context.Context, policy string, q Query, then func(*protocol.Error)) {
-	if refusal, known := c.needless(policy); known {
+	if refusal, known := c.decideWithoutBackend(policy); known {
 		then(refusal)
 		return
 	}
 	c.request(ctx, policy, q, then)
 }
 
-// needless returns the decision if the policy requires no check, or if no back end is configured.
-func (c *Check) needless(policy string) (refusal *protocol.Error, known bool) {
+// decideWithoutBackend returns the decision if the policy requires no check, or if no back end is configured.
+func (c *Check) decideWithoutBackend(policy string) (refusal *protocol.Error, known bool) {
 	switch {
 	case policy == "", policy == Off, c == nil && policy == Open:
 		return nil, true

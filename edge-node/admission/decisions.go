@@ -10,16 +10,16 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/shrink"
 )
 
-// Every connect and every join is a new question. Other commands are far more frequent, so they
-// use the latest decision for a while.
+// The back end is asked on every connect and every join. Other commands are far more frequent, so they
+// reuse its latest decision for a while.
 const (
 	// admittedFor is how long a user who has lost access may go on writing and reading history.
 	admittedFor = time.Minute
 	// refusedFor is short, because the user may buy a ticket at any time. It is also how long
 	// a user counts as admitted because the back end did not respond.
 	refusedFor = 5 * time.Second
-	// maxDecisions bounds the decisions that an edge remembers, to about 20 MB. A further one
-	// replaces any other.
+	// maxDecisions bounds the decisions that an edge remembers, to about 20 MB. At the limit, a new
+	// decision evicts random older ones.
 	maxDecisions = 100_000
 	// questionRate and questionBurst bound the questions that one user's commands cause, so
 	// that nobody can use up Config.InFlight.
@@ -38,7 +38,7 @@ func (c *Check) ConnectPolicy() string {
 // Known returns the decision for a command under an admission policy, if the back end need not
 // be asked.
 func (c *Check) Known(policy string, q Query) (refusal *protocol.Error, known bool) {
-	refusal, known = c.needless(policy)
+	refusal, known = c.decideWithoutBackend(policy)
 	if known {
 		return refusal, true
 	}
@@ -99,7 +99,7 @@ type decisions struct {
 
 type subject struct{ user, room string }
 
-// decisionKey is all of a question that the response may depend on.
+// decisionKey has every part of a query that the back end's response may depend on.
 type decisionKey struct {
 	subject
 	facts uint64
@@ -146,7 +146,7 @@ func (d *decisions) remember(q Query, reason string, until time.Time) {
 		d.latest = make(map[subject]decision)
 	}
 
-	// Iteration begins at a random entry. Looking at two keeps the share of old ones below half.
+	// Check two random entries for eviction on each insertion. That keeps the share of expired entries below half.
 	looked := 0
 	now := time.Now()
 	for key, cached := range d.latest {

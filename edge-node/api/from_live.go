@@ -16,7 +16,7 @@ import (
 // Limits of one call that copies a live room. Beyond them it returns a cursor.
 const (
 	maxCopied = 100_000 // messages
-	// copyTime is how long it begins new pages. With the timeout of the last page's comments, the call ends well within
+	// copyTime is how long a call keeps starting new pages. With the timeout of the last page's comments, it ends well within
 	// the server's WriteTimeout.
 	copyTime = 10 * time.Second
 )
@@ -44,7 +44,7 @@ type copied struct {
 type liveCopy struct {
 	*fromLiveIn
 	out    copied
-	epochs []string // that the ids of earlier copies may have
+	epochs []string // the epochs that may appear in the ids of earlier copies
 
 	// The cursor: the messages of this epoch up to after are done, and the copy ends with head. It needs no signature,
 	// because every page is read with the caller's rights.
@@ -135,14 +135,14 @@ func (a *API) copyPage(ctx context.Context, c *liveCopy, limit uint64) *protocol
 	messages := page.GetMessages()
 	switch {
 	case err != nil && err.Code == protocol.Trimmed && err.First > c.after+1:
-		c.lose(err.First)
+		c.skipTrimmed(err.First)
 		return nil
 	case err != nil && err.Code != protocol.Future:
 		return ofSource(err, c.Source)
 	case len(messages) == 0:
 		return &protocol.Error{Code: protocol.Unavailable, Message: "a core node does not have the next messages yet; try again", RetryAfter: 250}
 	case messages[0].GetSeq() > c.after+1:
-		c.lose(messages[0].GetSeq())
+		c.skipTrimmed(messages[0].GetSeq())
 		return nil
 	}
 
@@ -189,8 +189,8 @@ func (a *API) copyPage(ctx context.Context, c *liveCopy, limit uint64) *protocol
 	return nil
 }
 
-// lose counts the messages before first, which retention has deleted during the copy.
-func (c *liveCopy) lose(first uint64) {
+// skipTrimmed counts the messages before first, which retention has deleted during the copy.
+func (c *liveCopy) skipTrimmed(first uint64) {
 	last := min(first-1, c.head)
 	c.out.Skipped.Add(comments.Cause{Name: protocol.Trimmed.Name(), Count: last - c.after, First: c.after + 1, Message: "it has left the history during the copy"})
 	c.after, c.out.MissingBefore = last, first

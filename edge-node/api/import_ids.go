@@ -15,8 +15,9 @@ import (
 
 // A track recognises a repeated comment by its id. This file finds the id that a comment had in an earlier import.
 
-// resolveSharedIDs handles sources that give one id to several texts. comments.IDSet leaves the id to the first text at each
-// position. The track may have another text under it, because the first was blocked, or an earlier file had another order.
+// resolveSharedIDs handles sources that give one id to several texts. comments.IDSet lets the first text at a position
+// keep the id, and gives variants of it to the others. But an earlier import may have stored a different text under the
+// plain id, because the first text was blocked, or the file was in another order. The ids are corrected to match the track.
 func (a *API) resolveSharedIDs(ctx context.Context, room string, list []comments.Comment) *protocol.Error {
 	keys := make([]rooms.CommentKey, len(list))
 	lastText := map[string]string{}
@@ -59,7 +60,8 @@ func (a *API) resolveSharedIDs(ctx context.Context, room string, list []comments
 	return nil
 }
 
-// copyIDPrefix and its seq are the id of a live message's copy. Release 0.3.0 used epochID, which a restore changes.
+// The id of a live message's copy is copyIDPrefix followed by the message's seq. Release 0.3.0 used the room's epoch
+// instead of the prefix (see epochID), but a restore changes the epoch.
 const copyIDPrefix = "live."
 
 // epochID converts the id of a copy to the form of 0.3.0: in epoch "2s", "live.41" becomes "2s-41".
@@ -70,14 +72,17 @@ func epochID(epoch, copyID string) string {
 // maxCopyEpochs bounds the epochs that are tried. Each restore between two copies by release 0.3.0 has added one.
 const maxCopyEpochs = 8
 
-// resolveCopyIDs gives each copy the id with an epoch, if the track has it under one.
+// resolveCopyIDs finds the messages that release 0.3.0 has already copied, and gives them their old ids, so that they
+// count as duplicates.
 func (a *API) resolveCopyIDs(ctx context.Context, c *liveCopy, list []comments.Comment) *protocol.Error {
 	if len(list) == 0 {
 		return nil
 	}
 
-	if c.epochs == nil { // the whole track, because all comments of one page may be retracted
-		if err := a.findEpochs(ctx, c, 0, 0); err != nil {
+	// The first call samples the whole track, because all comments in the range of one page may have been retracted.
+	if c.epochs == nil {
+		const trackStart, noEnd = 0, 0
+		if err := a.findEpochs(ctx, c, trackStart, noEnd); err != nil {
 			return err
 		}
 	}

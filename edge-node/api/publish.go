@@ -60,7 +60,7 @@ func (a *API) publish(ctx context.Context, in *publishIn) (*published, error) {
 		return nil, protocol.Errorf(protocol.BadArgument, "key and the header Idempotency-Key differ: send one of them")
 	}
 	in.Key = cmp.Or(in.Key, key)
-	generatedKey, err := in.complete()
+	generatedKey, err := in.checkAndAssignKey()
 	if err != nil {
 		return nil, err
 	}
@@ -74,8 +74,8 @@ func (a *API) publish(ctx context.Context, in *publishIn) (*published, error) {
 	return &published{in.Room, *storedOf(&outcome), generatedKey}, nil
 }
 
-// complete makes a key for a message without one, and returns it.
-func (c *content) complete() (generatedKey string, err error) {
+// checkAndAssignKey makes a key for a message without one, and returns it.
+func (c *content) checkAndAssignKey() (generatedKey string, err error) {
 	if c.Name != "" && c.As == "" {
 		return "", protocol.Errorf(protocol.BadArgument, "name is the display name of the user in as, so it needs as; the token's user has its name in the token")
 	}
@@ -152,11 +152,13 @@ func (a *API) publishAll(ctx context.Context, in *batchIn) (*batchOut, error) {
 			derivedKey = keyInBatch(base, i)
 			e.Key = derivedKey
 		}
-		generatedKey, err := e.complete()
+		generatedKey, err := e.checkAndAssignKey()
 
 		names := e.Rooms
+		hasNeither := e.Room == "" && len(names) == 0
+		hasBoth := e.Room != "" && len(names) > 0
 		switch {
-		case (e.Room == "") == (len(names) == 0):
+		case hasNeither || hasBoth:
 			err = protocol.Errorf(protocol.BadArgument, "message %d: set either room or rooms", i)
 			names = []string{e.Room}
 		case e.Room != "":

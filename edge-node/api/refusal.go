@@ -44,7 +44,7 @@ type errorResponse struct {
 	hint   string
 }
 
-const again = "send the same request again after retry_after_ms; with a key, a message is never stored twice"
+const hintRetry = "send the same request again after retry_after_ms; with a key, a message is never stored twice"
 
 // errorResponses has the codes that callers may get. Others are a bad request.
 var errorResponses = map[protocol.Code]errorResponse{
@@ -65,22 +65,22 @@ var errorResponses = map[protocol.Code]errorResponse{
 	protocol.SettingsConflict: {http.StatusConflict, "read the settings again, and repeat the change with their version"},
 	protocol.QueueFull:        {http.StatusConflict, "wait until moderators have decided some items of the review queue"},
 	protocol.RoomFull:         {http.StatusConflict, "raise quota_messages or quota_bytes in the room's policy"},
-	protocol.SettingsChanged:  {http.StatusServiceUnavailable, again},
+	protocol.SettingsChanged:  {http.StatusServiceUnavailable, hintRetry},
 	protocol.Trimmed:          {http.StatusGone, "read from first"},
 	protocol.Expired:          {http.StatusGone, "decide yourself whether the message is still wanted; to publish it in any case, use a new key and no sent_ms"},
 	protocol.TooLarge:         {http.StatusRequestEntityTooLarge, "send less at once: up to 1 MiB and 1000 messages in a request, and what the room's policy allows in a message"},
 	protocol.Blocked:          {http.StatusUnprocessableEntity, "change the text; moderators see why it was blocked"},
 	protocol.Held:             {http.StatusAccepted, "wait for the webhook event message.approved or message.denied, which has the key"},
-	protocol.RateLimited:      {http.StatusTooManyRequests, again},
-	protocol.SlowMode:         {http.StatusTooManyRequests, again},
-	protocol.KeysFull:         {http.StatusTooManyRequests, again},
-	protocol.Overloaded:       {http.StatusTooManyRequests, again},
+	protocol.RateLimited:      {http.StatusTooManyRequests, hintRetry},
+	protocol.SlowMode:         {http.StatusTooManyRequests, hintRetry},
+	protocol.KeysFull:         {http.StatusTooManyRequests, hintRetry},
+	protocol.Overloaded:       {http.StatusTooManyRequests, hintRetry},
 	protocol.OutOfOrder:       {http.StatusTooManyRequests, "send this message again, after the earlier ones to its room that were refused"},
-	protocol.Unavailable:      {http.StatusServiceUnavailable, again},
-	protocol.Draining:         {http.StatusServiceUnavailable, again},
-	protocol.DiskFull:         {http.StatusServiceUnavailable, again},
-	protocol.Corrupt:          {http.StatusServiceUnavailable, again},
-	protocol.Unchecked:        {http.StatusServiceUnavailable, again},
+	protocol.Unavailable:      {http.StatusServiceUnavailable, hintRetry},
+	protocol.Draining:         {http.StatusServiceUnavailable, hintRetry},
+	protocol.DiskFull:         {http.StatusServiceUnavailable, hintRetry},
+	protocol.Corrupt:          {http.StatusServiceUnavailable, hintRetry},
+	protocol.Unchecked:        {http.StatusServiceUnavailable, hintRetry},
 	protocol.Timeout:          {http.StatusGatewayTimeout, "the outcome is unknown: retry with the same key"},
 }
 
@@ -97,6 +97,7 @@ func refusalOf(e *protocol.Error) *Refusal {
 		RetryAfterMS: e.RetryAfter, Seq: e.Seq, First: e.First, Head: e.Head, Epoch: e.Epoch, Rule: e.Rule, Item: roomjson.ReviewItemOf(e.Item),
 	}
 
+	// A sanction has a code if no moderator has imposed it. It then needs other advice than to lift it.
 	if s := e.Sanction; s != nil {
 		if e.Code == protocol.Muted && s.GetCode() != 0 {
 			r.Hint = "the user's role or the room's setting writers does not allow it; publish with the verb manage, or with the role moderator"

@@ -10,23 +10,23 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// tokenTime is the precision of the time at which a token was made.
-const tokenTime = time.Second
+// issuedAtPrecision is the precision of the time at which a token was made.
+const issuedAtPrecision = time.Second
 
 // Revocations are the users that core has disconnected recently, and whose tokens may be
 // revoked. The zero value is ready to use.
 type Revocations struct {
-	mu   sync.RWMutex // guards the fields below
-	of   map[string]revocation
-	peak shrink.Peak
+	mu     sync.RWMutex // guards the fields below
+	byUser map[string]revocation
+	peak   shrink.Peak
 }
 
 type revocation struct {
-	cluster string
-	version uint64
-	made    int64     // rpc.Disconnect.made_ms
-	before  time.Time // tokens made before this are refused; zero: none are
-	until   time.Time // expires after this; by the steady clock
+	cluster      string
+	version      uint64
+	made         int64     // rpc.Disconnect.made_ms
+	issuedBefore time.Time // tokens made before this are refused; zero: none are
+	until        time.Time // expires after this; by the steady clock
 }
 
 // covers reports whether d is this entry or an earlier one. The entries of two clusters
@@ -44,7 +44,7 @@ func (r *Revocations) Learn(cluster string, news *rpc.Disconnects, now time.Time
 	r.removeExpired(now)
 	fresh := make(map[string]*rpc.Disconnect)
 	for _, d := range news.GetDisconnects() {
-		old := r.of[d.GetUser()]
+		old := r.byUser[d.GetUser()]
 		if old.covers(cluster, d) {
 			continue
 		}
@@ -52,19 +52,19 @@ func (r *Revocations) Learn(cluster string, news *rpc.Disconnects, now time.Time
 		left := time.Duration(d.GetUntilMs()-news.GetTimeMs()) * time.Millisecond
 		e := revocation{cluster: cluster, version: d.GetVersion(), made: d.GetMadeMs(), until: now.Add(left)}
 		if d.GetBeforeMs() != 0 {
-			e.before = time.UnixMilli(d.GetBeforeMs())
+			e.issuedBefore = time.UnixMilli(d.GetBeforeMs())
 		}
 
 		// A restored cluster may not know of a revocation, and must not lift it.
-		if old.before.After(e.before) {
-			e.before = old.before
+		if old.issuedBefore.After(e.issuedBefore) {
+			e.issuedBefore = old.issuedBefore
 			e.until = now.Add(max(left, old.until.Sub(now)))
 		}
 
-		if r.of == nil {
-			r.of = make(map[string]revocation)
+		if r.byUser == nil {
+			r.byUser = make(map[string]revocation)
 		}
-		r.of[d.GetUser()] = e
+		r.byUser[d.GetUser()] = e
 		fresh[d.GetUser()] = d
 	}
 	return fresh
@@ -78,9 +78,9 @@ func (r *Revocations) Sweep(now time.Time) {
 }
 
 func (r *Revocations) removeExpired(now time.Time) {
-	for user, old := range r.of {
+	for user, old := range r.byUser {
 		if now.After(old.until) {
-			shrink.Delete(&r.of, &r.peak, user)
+			shrink.Delete(&r.byUser, &r.peak, user)
 		}
 	}
 }
@@ -90,11 +90,11 @@ func (r *Revocations) removeExpired(now time.Time) {
 func (r *Revocations) Refuses(claims *Claims) bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	e, ok := r.of[claims.User]
-	if !ok || e.before.IsZero() || time.Now().After(e.until) {
+	e, ok := r.byUser[claims.User]
+	if !ok || e.issuedBefore.IsZero() || time.Now().After(e.until) {
 		return false
 	}
-	return claims.Issued.IsZero() || !claims.Issued.Add(tokenTime).After(e.before)
+	return claims.Issued.IsZero() || !claims.Issued.Add(issuedAtPrecision).After(e.issuedBefore)
 }
 
 // Check refuses the claims of a revoked token. The error has a close code that makes

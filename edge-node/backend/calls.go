@@ -28,8 +28,8 @@ const (
 	// maxCalls bounds the calls that run or wait for a place. One room's bulk work gets a fifth, which holds
 	// any request of an import.
 	maxCalls = 2 * MaxInFlight
-	// A call waits for a place for the deadline and this much longer, so that it sees the breaker open if the service
-	// hangs. Bulk work waits for half of the default publish timeout.
+	// A queued call may wait extraWait longer than the deadline of a running call. If the service hangs, the circuit
+	// breaker has opened by then. Bulk work waits for bulkWait, which is half of the default publish timeout.
 	extraWait = 500 * time.Millisecond
 	bulkWait  = 5 * time.Second
 	// minWait is the shortest time after which a client should retry.

@@ -8,7 +8,8 @@ import (
 	"github.com/barrage-im/barrage/edge-node/overload"
 )
 
-// places limits the concurrent calls to a service. Free places go to the highest class, and to its rooms in turn.
+// places is a semaphore with priorities that limits the concurrent calls to a service. Each running call holds one place.
+// A free place goes to the most important class with waiting calls, and within that class the rooms take turns.
 type places struct {
 	mu      sync.Mutex // guards the fields below
 	window  window
@@ -48,7 +49,8 @@ func (r *request) wait(ctx context.Context) bool {
 func (p *places) release(req *request) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.waiting[req.class].Remove(req.position) {
+	stillWaiting := p.waiting[req.class].Remove(req.position)
+	if !stillWaiting {
 		p.count(req, -1)
 		p.grant()
 	}

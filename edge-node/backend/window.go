@@ -3,7 +3,7 @@ package backend
 import "time"
 
 const (
-	// bulkShare divides the window: bulk work gets at most one part.
+	// Bulk work gets at most 1/bulkShare of the window.
 	bulkShare = 4
 	// fewCalls is a number of concurrent calls that any service should handle.
 	fewCalls = 4
@@ -15,11 +15,12 @@ const (
 )
 
 // A window adapts the number of concurrent calls to what the service can handle in time. Without it, a burst
-// would make a healthy service miss its deadline, and pass unchecked. It is pure code.
+// would make a healthy service miss its deadline, and messages could pass unchecked. It has no lock and no clock.
 type window struct {
-	limits    Limits
-	all, bulk int           // 1 <= bulk <= all <= limits.InFlight
-	fastest   time.Duration // of the recent responses
+	limits  Limits
+	all     int           // the limit for all concurrent calls; at most limits.InFlight
+	bulk    int           // the limit for bulk calls among them; from 1 to all
+	fastest time.Duration // of the recent responses
 
 	lastCongestion time.Time
 
@@ -41,11 +42,12 @@ func (w *window) recordResponse(bulk bool, took time.Duration, now time.Time) {
 	w.fastest = min(took, w.fastest+(took-w.fastest)/1024)
 
 	// A response counts as quick if its time is closer to that minimum than to the deadline.
+	quick := took <= (w.fastest+w.limits.Deadline)/2
 	step := -1
-	if took <= (w.fastest+w.limits.Deadline)/2 {
+	if quick {
 		step = 1
 	}
-	if step > 0 || !w.recent(w.lastCongestion, now) {
+	if quick || !w.recent(w.lastCongestion, now) {
 		w.all = min(w.all+1, w.limits.InFlight)
 	}
 	if bulk {
@@ -65,7 +67,8 @@ func (w *window) rejected(concurrent int, now time.Time) (congested bool) {
 }
 
 // recordFailure records a call that has waited for a response in vain. It reports whether the service is down, in which
-// case the breaker decides. A burst can fail before the service has shown that it works, so that takes some time.
+// case the circuit breaker takes over. A burst can overwhelm a healthy service too, so the service counts as down
+// only after calls have failed for some time.
 func (w *window) recordFailure(waited time.Duration, concurrent int, now time.Time) (down bool) {
 	if w.lastFailure.IsZero() {
 		w.failingFor = waited

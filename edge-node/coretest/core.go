@@ -23,37 +23,37 @@ import (
 type Core struct {
 	rpc.UnimplementedCoreServer
 
-	mu          sync.Mutex // guards everything below
-	changed     chan struct{}
-	state       *rpc.ControlState
-	controlTime int64
-	policy      *rpc.Policy // of the shards
-	shards      map[uint32]*shard
-	index       uint64             // of the last entry of any shard
-	generations map[laneKey]uint64 // the last accepted ones, until a reshard ends them
-	reshards    []*rpc.Cut         // that shards have carried out
-	presences   map[string]int     // number of presence commands, by room
-	attach      []*attachment
-	refuse      func(*rpc.Publish) protocol.Code
-	beat        time.Duration
-	quota       *rpc.DrainQuota
-	node        string
-	health      *rpc.Health
-	silent      bool
-	headless    bool
-	deaf        bool
-	reset       map[laneKey]uint64 // generations that were reset
-	gone        bool               // see Vanish
-	lagging     bool
-	edges       map[uint64]*rpc.Edge
-	bundles     map[string][]byte // by digest
-	disconnects []*rpc.Disconnect
-	reads       int
-	reading     func()
-	heads       int
-	publishes   int
-	faults      []string
-	broken      int // streams that ended with an error
+	mu            sync.Mutex // guards everything below
+	changed       chan struct{}
+	state         *rpc.ControlState
+	controlTime   int64
+	policy        *rpc.Policy // of the shards
+	shards        map[uint32]*shard
+	index         uint64             // of the last entry of any shard
+	generations   map[laneKey]uint64 // the last accepted ones, until a reshard ends them
+	reshards      []*rpc.Cut         // that shards have carried out
+	presences     map[string]int     // number of presence commands, by room
+	attachments   []*attachment
+	refuse        func(*rpc.Publish) protocol.Code
+	beat          time.Duration
+	quota         *rpc.DrainQuota
+	node          string
+	health        *rpc.Health
+	silent        bool
+	headless      bool
+	deaf          bool
+	reset         map[laneKey]uint64 // generations that were reset
+	gone          bool               // see Vanish
+	lagging       bool
+	edges         map[uint64]*rpc.Edge
+	bundles       map[string][]byte // by digest
+	disconnects   []*rpc.Disconnect
+	reads         int
+	duringRead    func()
+	heads         int
+	publishes     int
+	faults        []string
+	brokenStreams int // streams that ended with an error
 
 	moderated      []*rpc.Moderate
 	refuseModerate func(*rpc.Moderate) protocol.Code
@@ -112,7 +112,7 @@ func (c *Core) account(srv any, stream grpc.ServerStream, _ *grpc.StreamServerIn
 	err := handle(srv, stream)
 	if err != nil {
 		c.mu.Lock()
-		c.broken++
+		c.brokenStreams++
 		c.mu.Unlock()
 	}
 	return err
@@ -122,7 +122,7 @@ func (c *Core) account(srv any, stream grpc.ServerStream, _ *grpc.StreamServerIn
 func (c *Core) Broken() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.broken
+	return c.brokenStreams
 }
 
 // Stop breaks every stream. Commands that were applied stay applied.
@@ -172,7 +172,7 @@ func (c *Core) editState(edit func(*rpc.ControlState)) {
 		c.state = proto.CloneOf(c.state)
 		c.state.Version++
 		edit(c.state)
-		for _, a := range c.attach {
+		for _, a := range c.attachments {
 			a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_State{State: c.state}, ControlTimeMs: c.controlTime})
 		}
 	})
@@ -221,7 +221,7 @@ func (c *Core) report(limited bool, shards []uint32) {
 		for _, shard := range shards {
 			c.health.Problems = append(c.health.Problems, &rpc.ShardProblem{Shard: shard, Limited: limited, Problem: "no leader"})
 		}
-		for _, a := range c.attach {
+		for _, a := range c.attachments {
 			a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Health{Health: c.health}})
 		}
 	})
@@ -239,7 +239,7 @@ func (c *Core) Reset() {
 
 // resetLanes resets the generations that the edges have last used. Caller holds mu.
 func (c *Core) resetLanes(code protocol.Code) {
-	for _, a := range c.attach {
+	for _, a := range c.attachments {
 		for shard, generation := range a.generations {
 			a.reset(shard, generation, code)
 		}
@@ -268,7 +268,7 @@ func (c *Core) Level(level uint32) {
 }
 
 // WhileReading sets a function that runs during every read of a history page.
-func (c *Core) WhileReading(f func()) { c.change(func() { c.reading = f }) }
+func (c *Core) WhileReading(f func()) { c.change(func() { c.duringRead = f }) }
 
 // Reads returns the number of requests for pages of history and for heads.
 func (c *Core) Reads() (history, heads int) {

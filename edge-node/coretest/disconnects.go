@@ -27,7 +27,7 @@ func (c *Core) PushDisconnect(d *rpc.Disconnect) {
 	defer c.mu.Unlock()
 	d.Version = uint64(len(c.disconnects) + 1)
 	c.disconnects = append(c.disconnects, d)
-	for _, a := range c.attach {
+	for _, a := range c.attachments {
 		a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Disconnects{Disconnects: &rpc.Disconnects{TimeMs: time.Now().UnixMilli(), Disconnects: []*rpc.Disconnect{d}}}})
 	}
 }

@@ -23,7 +23,7 @@ func (c *Core) Beat(every time.Duration) { c.change(func() { c.beat = every }) }
 func (c *Core) SendShare(share *rpc.Share) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, a := range c.attach {
+	for _, a := range c.attachments {
 		a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Share{Share: share}})
 	}
 }
@@ -33,7 +33,7 @@ func (c *Core) SetDrainQuota(quota *rpc.DrainQuota) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.quota = quota
-	for _, a := range c.attach {
+	for _, a := range c.attachments {
 		a.send(&rpc.AttachResponse{DrainQuota: quota})
 	}
 }
@@ -77,14 +77,14 @@ func (c *Core) Attach(stream grpc.BidiStreamingServer[rpc.AttachRequest, rpc.Att
 		return status.Error(codes.Unavailable, "this node has too many problems")
 	}
 
-	for _, older := range c.attach {
+	for _, older := range c.attachments {
 		if older.edge == a.edge {
 			older.fenced()
 		}
 	}
 	beat := c.beat
 	c.edges[a.edge] = first.GetHello()
-	c.attach = append(c.attach, a)
+	c.attachments = append(c.attachments, a)
 	a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Welcome{Welcome: &rpc.Welcome{Node: c.node, Health: c.health, Region: "eu", State: c.state, Survive: "zone", BeatMs: uint32(beat.Milliseconds())}}})
 	a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Disconnects{Disconnects: &rpc.Disconnects{TimeMs: time.Now().UnixMilli(), Disconnects: c.disconnects}}})
 	c.mu.Unlock()
@@ -93,7 +93,7 @@ func (c *Core) Attach(stream grpc.BidiStreamingServer[rpc.AttachRequest, rpc.Att
 	defer func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.attach = slices.DeleteFunc(c.attach, func(other *attachment) bool { return other == a })
+		c.attachments = slices.DeleteFunc(c.attachments, func(other *attachment) bool { return other == a })
 	}()
 
 	ended := make(chan error, 1)

@@ -32,7 +32,7 @@ func (s *shard) ban(req readRequest) *rpc.Sanction {
 // ReadHistory implements rpc.CoreServer. It ignores time_ms, as an older core does.
 func (c *Core) ReadHistory(_ context.Context, req *rpc.HistoryRequest) (*rpc.HistoryPage, error) {
 	c.mu.Lock()
-	meanwhile := c.reading
+	meanwhile := c.duringRead
 	c.mu.Unlock()
 	if meanwhile != nil {
 		meanwhile()

@@ -67,7 +67,8 @@ func (c *Core) apply(s *shard, edge, generation, first uint64, commands []byte) 
 }
 
 func (c *Core) applyAsLeader(s *shard, command *rpc.Command) *rpc.Result {
-	return c.apply(s, 0, 0, 0, encode(command)).Results[0]
+	const noEdge, noGeneration, noOrdinal = 0, 0, 0 // the leader's own commands belong to no lane
+	return c.apply(s, noEdge, noGeneration, noOrdinal, encode(command)).Results[0]
 }
 
 // applyAsOtherEdge applies commands of an edge that is not under test. They must succeed. It returns the last result.

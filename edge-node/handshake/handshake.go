@@ -81,8 +81,9 @@ func NewGate(o Options) *Gate {
 	return g
 }
 
-// reserve takes a place until release is called. If there is none, it ends the context of the oldest handshake: that
-// client is silent, or about to give up. Rejecting the newest would bring it back at once, and leave only stale ones.
+// reserve reserves memory for a handshake until release is called. If the memory is used up, it cancels the oldest
+// handshake, whose client is silent or about to give up. If it rejected the newest instead, that client would retry at
+// once, and only stale handshakes would remain.
 func (g *Gate) reserve(ctx context.Context, bytes int64) (_ context.Context, release func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	g.mu.Lock()

@@ -90,7 +90,8 @@ func (l *plainListener) Accept() (net.Conn, error) {
 	l.accepted++
 	if l.accepted%plainBatch == 0 {
 		// A new flow waits behind the first frames of earlier arrivals, but not behind TLS handshakes.
-		l.manager.AdmitFlow(new(overload.Flow), overload.Source{Class: overload.Arrival}, plainBatch*plainCost, 0, steady.Nano(time.Now()))
+		const noTimeout = 0
+		l.manager.AdmitFlow(new(overload.Flow), overload.Source{Class: overload.Arrival}, plainBatch*plainCost, noTimeout, steady.Nano(time.Now()))
 	}
 	return l.Listener.Accept()
 }

@@ -2,12 +2,16 @@ package heartbeat
 
 import "time"
 
+// A connection's bracket is the range that contains its network's idle timeout. The lower bound, Tracker.proven,
+// is the longest silence that the connection has survived. The upper bound, Tracker.dead, is the shortest
+// silence that it has not. The bracket is closed when the two are so close that the search can stop.
+
 // Limits of a connection's search.
 const (
 	closedRatio = 1.07 // the bracket is closed when dead is less than this many times proven
-	// near is the factor for the next silence to test after one that was retested, or
+	// smallStepFactor is the factor for the next silence to test after one that was retested, or
 	// that is known only from the class.
-	near = 1.07
+	smallStepFactor = 1.07
 )
 
 // retest is the step in confirming Tracker.proven again. After a lost connection, a quarter of
@@ -24,9 +28,9 @@ const (
 // silence returns the silence to test at this step.
 func (r retest) silence(proven millis) millis { return proven >> (retestFull - r) }
 
-// ages is how long a closed bracket is used before it is tested again, because the network may
+// bracketLifetimes is how long a closed bracket is used before it is tested again, because the network may
 // now have a longer timeout. Each successful test leads to the next entry.
-var ages = [...]time.Duration{6 * time.Hour, 12 * time.Hour, 24 * time.Hour}
+var bracketLifetimes = [...]time.Duration{6 * time.Hour, 12 * time.Hour, 24 * time.Hour}
 
 // closed reports whether the search has ended below the cap.
 func (t *Tracker) closed() bool { return t.dead != 0 && t.dead <= t.proven.times(closedRatio) }
@@ -36,7 +40,7 @@ func (t *Tracker) due(now time.Time) bool {
 	if t.guess {
 		return true
 	}
-	age := ages[min(int(t.confirmations), len(ages)-1)]
+	age := bracketLifetimes[min(int(t.confirmations), len(bracketLifetimes)-1)]
 	return now.Unix()-int64(t.tested) >= int64(age/time.Second)
 }
 
@@ -45,7 +49,7 @@ func (t *Tracker) confirm(now time.Time) {
 	t.tested = unix(now)
 	t.reported = false
 	t.guess = false
-	t.confirmations = min(t.confirmations+1, uint8(len(ages)-1))
+	t.confirmations = min(t.confirmations+1, uint8(len(bracketLifetimes)-1))
 }
 
 // survived updates the bracket after an acknowledged heartbeat.
@@ -57,8 +61,9 @@ func (t *Tracker) survived(r Rules, silence millis, now time.Time) {
 		t.retest++
 	default:
 		t.retest = noRetest
+		// The retest is complete. A prober without an upper bound tries a slightly longer silence next.
 		if t.prober && t.dead == 0 && silence < longest {
-			t.dead = silence.times(near)
+			t.dead = silence.times(smallStepFactor)
 			t.guess = true
 		}
 	}
@@ -77,17 +82,17 @@ func (t *Tracker) survived(r Rules, silence millis, now time.Time) {
 		t.guess = false
 	}
 
-	survivedCap := t.proven >= longest && silence >= longest.times(shortest)
+	survivedCap := t.proven >= longest && silence >= longest.times(minJitterFactor)
 	if survivedCap && t.due(now) {
 		t.confirm(now)
 	}
 }
 
-// died updates the bracket after the network has dropped the connection. If the silence
+// narrowAfterDrop updates the bracket after the network has dropped the connection. If the silence
 // was longer than proven, one loss closes the bracket: if that is wrong, it costs a few
 // more heartbeats until the next test. If the silence was proven, two losses in a row are
 // needed, because a router that restarts has not changed its timeout.
-func (t *Tracker) died(r Rules, silence millis, now time.Time) {
+func (t *Tracker) narrowAfterDrop(r Rules, silence millis, now time.Time) {
 	floor := inMillis(r.Floor)
 	switch {
 	case silence > t.proven && t.dead != 0 && silence >= t.dead:

@@ -7,19 +7,20 @@ import (
 	"github.com/barrage-im/barrage/protocol/cluster/idle"
 )
 
-// class is what an edge knows about one class of connections.
+// class is what an edge knows about the connections from one network, which are its members. A few of them, the
+// probers, search for the network's idle timeout. The others use the interval that is estimated from the results.
 type class struct {
-	// The observations: total is what core had at the last exchange, taken was sent to
-	// core since, and own has not been sent yet. sum is their total, from which the
-	// estimate is made.
-	total, taken, own, sum idle.Counts
-	interval               time.Duration // calculated from sum
-	version                uint32
-	hour                   uint32 // the hour for which sum and interval were calculated
+	fromCore idle.Counts   // the observations that core had at the last exchange
+	sent     idle.Counts   // observations that were sent to core since then
+	unsent   idle.Counts   // observations that have not been sent yet
+	sum      idle.Counts   // all observations together
+	interval time.Duration // calculated from sum
+	version  uint32
+	hour     uint32 // the hour for which sum and interval were calculated
 
 	members int
-	used    uint32 // Unix seconds, as all below
-	elected uint32 // when a prober was last chosen
+	used    uint32 // when the class was last used, in Unix seconds
+	elected uint32 // when a prober was last chosen, in Unix seconds
 
 	recent window // how many members kept and lost their connections
 	losses recentUsers
@@ -32,9 +33,9 @@ type class struct {
 
 // How probers are chosen.
 const (
-	probers    = 0.05             // share of new members that become probers
-	electEvery = 10 * time.Minute // a search takes up to eight probes, so this is less than one a minute
-	sureEnough = 2.5              // observations; a class with fewer chooses any member
+	proberShare = 0.05             // share of new members that become probers
+	electEvery  = 10 * time.Minute // a search takes up to eight probes, so this is less than one a minute
+	sureEnough  = 2.5              // observations; a class with fewer chooses any member
 	// outvoting is the number of observations that outvote one prober behind a second NAT. A class with
 	// fewer also chooses any member, if another prober has survived disputeAbove times its estimate.
 	outvoting    = 4.5
@@ -69,16 +70,16 @@ func (k *class) disputed() bool {
 
 // vote adds the bracket that a prober has closed.
 func (k *class) vote(o Observation, now time.Time) {
-	k.own.Observe(o.Survived, false, idle.Unit, now)
+	k.unsent.Observe(o.Survived, false, idle.Unit, now)
 	if o.Dead > 0 {
-		k.own.Observe(o.Dead, true, idle.Unit, now)
+		k.unsent.Observe(o.Dead, true, idle.Unit, now)
 	}
 	k.update(now)
 }
 
 // MaxPause is the longest interval that a class takes from the pauses between messages. It is short,
 // because it rests on one member.
-const MaxPause = shown
+const MaxPause = maxVisibleInterval
 
 // unsureShare is the part of an estimate that is used while there are few observations,
 // because the networks of a class differ a little.
@@ -96,9 +97,9 @@ func (k *class) estimate(now time.Time) Estimate {
 func (k *class) update(now time.Time) {
 	k.hour = unix(now) / 3600
 	previousEpoch := k.sum.Epoch
-	k.sum = k.total.Clone()
-	k.sum.Add(k.taken, now)
-	k.sum.Add(k.own, now)
+	k.sum = k.fromCore.Clone()
+	k.sum.Add(k.sent, now)
+	k.sum.Add(k.unsent, now)
 	if k.sum.Epoch != previousEpoch {
 		k.pause = 0
 	}
@@ -133,7 +134,7 @@ func (k *class) alarmed(now time.Time) bool {
 
 // restart discards all observations, because the network has changed.
 func (k *class) restart(now time.Time) {
-	k.own = idle.Counts{Epoch: unix(now)}
+	k.unsent = idle.Counts{Epoch: unix(now)}
 	k.elected = 0
 	k.recent = window{}
 	k.update(now)
@@ -190,9 +191,9 @@ const (
 // others.
 type recentUsers [16]struct{ source, at uint32 }
 
-// counts reports whether an observation of this source counts: the source must not have
+// admit reports whether an observation of this source counts: the source must not have
 // counted within the last period of length every.
-func (v *recentUsers) counts(source uint64, now time.Time, every time.Duration) bool {
+func (v *recentUsers) admit(source uint64, now time.Time, every time.Duration) bool {
 	who := uint32(source ^ source>>32)
 	at := unix(now)
 

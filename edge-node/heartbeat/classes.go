@@ -57,10 +57,10 @@ const (
 type Classes struct {
 	limit int
 
-	mu     sync.Mutex // guards the fields below
-	known  map[idle.Class]*class
-	all    window // outcomes of the members of all classes
-	frozen uint32 // until when nothing is learnt, because the fault is at this edge; Unix seconds
+	mu          sync.Mutex // guards the fields below
+	known       map[idle.Class]*class
+	all         window // outcomes of the members of all classes
+	frozenUntil uint32 // until when nothing is learnt, because the fault is at this edge; Unix seconds
 }
 
 // NewClasses returns an empty table for at most limit classes; 0 means DefaultClasses.
@@ -120,7 +120,7 @@ func (t *Classes) Join(c idle.Class, candidate bool, now time.Time, random float
 	}
 	k.members++
 	e = k.estimate(now)
-	e.Probe = candidate && k.elect(now, random < probers)
+	e.Probe = candidate && k.elect(now, random < proberShare)
 	return e, e.Probe
 }
 
@@ -181,20 +181,20 @@ func (t *Classes) Observe(c idle.Class, source uint64, o Observation, now time.T
 		k.update(now)
 	}
 
-	if o.Kept || o.Lost && k.losses.counts(source, now, lossEvery) {
+	if o.Kept || o.Lost && k.losses.admit(source, now, lossEvery) {
 		k.recent.count(o.Lost, now)
 		t.all.count(o.Lost, now)
 	}
 	if o.Lost && k.dying() {
 		if t.all.without(k.recent).dying(0) {
-			t.frozen = unix(now.Add(freeze)) // all classes lose connections, so the fault is at this edge
+			t.frozenUntil = unix(now.Add(freeze)) // all classes lose connections, so the fault is at this edge
 			return false
 		}
 		k.restart(now)
 		return true
 	}
 
-	if o.Survived > 0 && unix(now) >= t.frozen && k.voted.counts(source, now, voteEvery) {
+	if o.Survived > 0 && unix(now) >= t.frozenUntil && k.voted.admit(source, now, voteEvery) {
 		k.vote(o, now)
 	}
 	return false

@@ -21,7 +21,7 @@ func agree(a, b millis) bool {
 	return low > 0 && (low >= high.times(agreeRatio) || high-low <= agreeTolerance)
 }
 
-// onDisconnect records that the connection was closed on its way after this silence.
+// onDisconnect records that a proxy or another device closed the connection after this silence.
 func (t *Tracker) onDisconnect(r Rules, silence time.Duration, now time.Time) (o Observation) {
 	if silence < r.MinDisconnectSilence() {
 		return o
@@ -49,7 +49,7 @@ func (t *Tracker) onDisconnect(r Rules, silence time.Duration, now time.Time) (o
 
 // A ceiling is the limit of a proxy in front of a whole class. It corrects the class's estimate at
 // once when that limit has fallen, until enough probers have reported it. If only some members are
-// behind that proxy, the next of the others that survives a longer silence removes the ceiling.
+// behind that proxy, the ceiling is removed as soon as any other member survives a longer silence.
 type ceiling struct {
 	limit time.Duration // 0: none
 	users recentUsers
@@ -60,7 +60,9 @@ func (c *ceiling) observe(source uint64, o Observation, now time.Time) bool {
 	switch {
 	case c.limit > 0 && o.Lived > c.limit:
 		c.limit = 0
-	case o.Limit > 0 && o.Limit < c.limit, o.Limit > 0 && c.limit == 0 && c.users.counts(source, now, voteEvery):
+	case o.Limit > 0 && o.Limit < c.limit: // a lower limit replaces the ceiling
+		c.limit = o.Limit
+	case o.Limit > 0 && c.limit == 0 && c.users.admit(source, now, voteEvery): // each user may rarely set a new one
 		c.limit = o.Limit
 	default:
 		return false

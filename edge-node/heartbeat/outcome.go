@@ -54,11 +54,11 @@ func (t *Tracker) Acked(r Rules, late time.Duration, now time.Time) (o Observati
 		return Observation{}
 	}
 	o.Lived = silence.duration()
-	if silence < t.proven.times(shortest) {
+	if silence < t.proven.times(minJitterFactor) {
 		return o
 	}
 
-	o.Kept = t.member()
+	o.Kept = t.representsClass()
 	_, stillSearching := t.probe(r, now)
 	if t.prober && !stillSearching && !t.reported {
 		t.reported = true
@@ -67,9 +67,9 @@ func (t *Tracker) Acked(r Rules, late time.Duration, now time.Time) (o Observati
 	return o
 }
 
-// member reports whether the connection behaves like its class, so that the class can
+// representsClass reports whether the connection behaves like its class, so that the class can
 // learn from it.
-func (t *Tracker) member() bool { return t.prober || t.dead == 0 }
+func (t *Tracker) representsClass() bool { return t.prober || t.dead == 0 }
 
 // Failed applies the verdict of a failure. A client that reconnects reports the failure
 // of its last connection: then call Begin with what the client has saved, then Failed,
@@ -81,7 +81,7 @@ func (t *Tracker) Failed(r Rules, f Failure, now time.Time) (v Verdict, o Observ
 	case !v.Dead():
 		return v, o
 	case v != Disconnected:
-		o = t.dies(r, f.Silence, now)
+		o = t.observeDrop(r, f.Silence, now)
 	case f.Unseen && f.Silence >= t.next(r, now, 0).Truncate(time.Millisecond):
 		return Suspended, o // a client that has slept past its heartbeat reports the whole interval
 	default:
@@ -103,13 +103,13 @@ func (t *Tracker) Failed(r Rules, f Failure, now time.Time) (v Verdict, o Observ
 // from another port because a heartbeat was missed, call only Failed.
 func (t *Tracker) Rebound(r Rules, silence time.Duration, now time.Time) Observation {
 	t.tried = 0
-	return t.dies(r, silence, now)
+	return t.observeDrop(r, silence, now)
 }
 
-func (t *Tracker) dies(r Rules, silence time.Duration, now time.Time) (o Observation) {
+func (t *Tracker) observeDrop(r Rules, silence time.Duration, now time.Time) (o Observation) {
 	s := inMillis(min(silence, r.Cap))
-	o.Lost = s <= t.proven && t.proven > inMillis(r.Floor) && t.member()
-	t.died(r, s, now)
+	o.Lost = s <= t.proven && t.proven > inMillis(r.Floor) && t.representsClass()
+	t.narrowAfterDrop(r, s, now)
 	return o
 }
 
@@ -137,5 +137,5 @@ func (t *Tracker) Probed(r Rules, silence time.Duration, alive bool, now time.Ti
 	case inMillis(silence) < requested:
 		return t.onDisconnect(r, silence, now)
 	}
-	return t.dies(r, silence, now)
+	return t.observeDrop(r, silence, now)
 }

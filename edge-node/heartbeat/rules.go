@@ -58,15 +58,15 @@ const (
 	SideFlow                    // silences are tested on a separate connection
 )
 
-// shown is the longest interval while users can see its effect: in an application in the
+// maxVisibleInterval is the longest interval while users can see its effect: in an application in the
 // foreground, or in a list of members, which shows a disconnected phone until its next
 // heartbeat is due.
-const shown = time.Minute
+const maxVisibleInterval = time.Minute
 
 // Limit returns the longest interval in a mode.
 func (r Rules) Limit(m Mode) time.Duration {
 	if m&(Foreground|Presence) != 0 {
-		return min(r.Cap, max(shown, r.Floor))
+		return min(r.Cap, max(maxVisibleInterval, r.Floor))
 	}
 	return r.Cap
 }

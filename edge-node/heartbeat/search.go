@@ -5,21 +5,24 @@ import (
 	"time"
 )
 
+// The search for a network's idle timeout narrows a range, the bracket, between the longest silence that the
+// connection has survived (Tracker.proven) and the shortest that it has not (Tracker.dead).
+
 // Factors of a search. While nothing has failed, each tested silence is this many times
 // the previous one. Only in few networks does the first step already exceed the timeout.
 const (
-	first = 4.0
-	grow  = 2.0
-	// lean is where the next test divides a bracket: 0 is proven, 1 is dead. It is below
+	firstStepFactor = 4.0
+	growthFactor    = 2.0
+	// splitPoint is where the next test divides a bracket: 0 is proven, 1 is dead. It is below
 	// the middle, because a lost connection costs more than a heartbeat.
-	lean = 0.45
+	splitPoint = 0.45
 )
 
 // Jitter keeps connections apart that started together. It only shortens the interval,
 // because a silence longer than the proven one is a risk.
 const (
-	shortest = 0.94
-	longest  = 0.99
+	minJitterFactor = 0.94
+	maxJitterFactor = 0.99
 )
 
 // margin is the least time between the interval and the proven silence, or 5 % of a very
@@ -38,7 +41,7 @@ func (t *Tracker) next(r Rules, now time.Time, random float64) time.Duration {
 		steady = max(t.retest.silence(t.proven), inMillis(r.Floor))
 	}
 	safe := min(steady, limit).duration()
-	jittered := time.Duration(float64(safe) * (shortest + (longest-shortest)*random))
+	jittered := time.Duration(float64(safe) * (minJitterFactor + (maxJitterFactor-minJitterFactor)*random))
 	return min(jittered, safe-min(margin, safe/20))
 }
 
@@ -53,11 +56,11 @@ func (t *Tracker) probe(r Rules, now time.Time) (silence millis, ok bool) {
 	case t.proven >= longest || !t.searches():
 		return 0, false
 	case t.dead == 0 && t.proven <= floor:
-		return min(floor.times(first), longest), true
+		return min(floor.times(firstStepFactor), longest), true
 	case t.dead == 0:
-		return min(t.proven.times(grow), longest), true
+		return min(t.proven.times(growthFactor), longest), true
 	case !t.closed():
-		part := math.Pow(float64(t.dead)/float64(t.proven), lean)
+		part := math.Pow(float64(t.dead)/float64(t.proven), splitPoint)
 		return min(t.proven.times(part), longest), true
 	case t.due(now):
 		return min(t.dead, longest), true

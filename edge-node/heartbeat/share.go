@@ -33,9 +33,9 @@ func (t *Classes) Take(limit int, now time.Time) []Entry {
 		}
 
 		// An epoch without counts tells other edges that the class has restarted.
-		restarted := k.own.Epoch > k.total.Epoch && k.own.Epoch > k.taken.Epoch
-		if alive, dead := k.own.Total(); alive+dead > 0 || restarted {
-			all = append(all, fresh{Entry{c, k.own}, alive + dead})
+		restarted := k.unsent.Epoch > k.fromCore.Epoch && k.unsent.Epoch > k.sent.Epoch
+		if alive, dead := k.unsent.Total(); alive+dead > 0 || restarted {
+			all = append(all, fresh{Entry{c, k.unsent}, alive + dead})
 		}
 	}
 
@@ -47,8 +47,8 @@ func (t *Classes) Take(limit int, now time.Time) []Entry {
 	for i := range entries {
 		entries[i] = Entry{all[i].Class, all[i].Counts.Clone()}
 		k := t.known[all[i].Class]
-		k.taken.Add(k.own, now)
-		k.own = idle.Counts{Epoch: k.own.Epoch}
+		k.sent.Add(k.unsent, now)
+		k.unsent = idle.Counts{Epoch: k.unsent.Epoch}
 	}
 	return entries
 }
@@ -59,8 +59,8 @@ func (t *Classes) Return(entries []Entry, now time.Time) {
 	defer t.mu.Unlock()
 	for _, e := range entries {
 		if k := t.known[e.Class]; k != nil {
-			k.own.Add(e.Counts, now)
-			k.taken = idle.Counts{} // counts that were delivered earlier are in the totals of the next Put
+			k.unsent.Add(e.Counts, now)
+			k.sent = idle.Counts{} // counts that were delivered earlier are in the totals of the next Put
 			k.update(now)
 		}
 	}
@@ -82,8 +82,8 @@ func (t *Classes) Put(totals []Entry, now time.Time) (alarm bool) {
 		}
 
 		epoch := k.sum.Epoch
-		k.total = e.Counts.Clone()
-		k.taken = idle.Counts{}
+		k.fromCore = e.Counts.Clone()
+		k.sent = idle.Counts{}
 		k.update(now)
 		alarm = alarm || k.members > 0 && k.sum.Epoch > epoch
 	}

@@ -8,10 +8,10 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/steady"
 )
 
-// A peak is the largest duration of the current and the previous period.
-type peak struct{ current, previous atomic.Int64 }
+// A recentMax is the largest duration of the current and the previous period.
+type recentMax struct{ current, previous atomic.Int64 }
 
-func (p *peak) observe(d time.Duration) {
+func (p *recentMax) observe(d time.Duration) {
 	for {
 		old := p.current.Load()
 		if int64(d) <= old || p.current.CompareAndSwap(old, int64(d)) {
@@ -21,20 +21,22 @@ func (p *peak) observe(d time.Duration) {
 }
 
 // rotate starts a new period.
-func (p *peak) rotate() { p.previous.Store(p.current.Swap(0)) }
+func (p *recentMax) rotate() { p.previous.Store(p.current.Swap(0)) }
 
-func (p *peak) value() time.Duration { return time.Duration(max(p.current.Load(), p.previous.Load())) }
+func (p *recentMax) value() time.Duration {
+	return time.Duration(max(p.current.Load(), p.previous.Load()))
+}
 
 // observeAge records how long messages have waited on this edge before they were written.
 func (h *Hub) observeAge(age time.Duration) {
 	h.met.age.Observe(age.Seconds())
-	h.age.observe(age)
+	h.deliveryAge.observe(age)
 }
 
 // Delay returns how far delivery is behind: the highest delivery age of the last second, or the
 // wait of the oldest task for a worker. Waiting for a slow connection does not count. The flush
 // window does, so a healthy edge reports up to about 300 ms.
-func (h *Hub) Delay() time.Duration { return max(h.age.value(), h.work.wait()) }
+func (h *Hub) Delay() time.Duration { return max(h.deliveryAge.value(), h.work.wait()) }
 
 // arrival returns when a message reached this edge (steady.Nano). For a message before the tail
 // it returns the time of the oldest one, and now if the tail does not know.

@@ -31,12 +31,12 @@ func nextBoundary(seq, span uint64) uint64 { return seq - seq%span + span }
 // tail, and encoded segments of pages and of the tail. It must see every retraction, so the room
 // drops it when the feed has a gap or a new epoch. Room.mu guards it.
 type backlog struct {
-	total *atomic.Int64 // Hub.tails
+	total *atomic.Int64 // Hub.cachedBytes
 
-	pages    []*page // in the order in which they were read
-	pageSize int
-	reads    map[uint64]*pageRead // in flight, by the boundary at which they end
-	checked  time.Time            // when core last confirmed Room.first
+	pages     []*page // in the order in which they were read
+	pageSize  int
+	reads     map[uint64]*pageRead // in flight, by the boundary at which they end
+	checkedAt time.Time            // when core last confirmed Room.first
 
 	segments    map[segmentKey]*segment
 	segmentSize int
@@ -46,7 +46,7 @@ type backlog struct {
 // A page is a run of messages from history.
 type page struct {
 	tail
-	read   time.Time
+	readAt time.Time
 	pinned bool // the members that have waited for it have not had their turn yet
 }
 
@@ -61,11 +61,11 @@ type segmentKey struct {
 
 // A segment is an encoded batch for members that catch up. It is immutable.
 type segment struct {
-	encoded []byte
-	last    uint64 // at most the key's to
-	omitted omitted
-	shadows []shadow // members that may see one of these need a segment of their own
-	made    time.Time
+	encoded   []byte
+	last      uint64 // at most the key's to
+	omitted   omitted
+	shadows   []shadow // members that may see one of these need a segment of their own
+	encodedAt time.Time
 }
 
 func (s *segment) size() int {
@@ -75,7 +75,7 @@ func (s *segment) size() int {
 // ensureBacklog returns the room's backlog, and creates it if necessary. Caller holds mu.
 func (r *Room) ensureBacklog() *backlog {
 	if r.backlog == nil {
-		r.backlog = &backlog{total: &r.hub.tails, reads: make(map[uint64]*pageRead), segments: make(map[segmentKey]*segment)}
+		r.backlog = &backlog{total: &r.hub.cachedBytes, reads: make(map[uint64]*pageRead), segments: make(map[segmentKey]*segment)}
 	}
 	return r.backlog
 }
@@ -147,15 +147,15 @@ func (b *backlog) evict(limit int) {
 
 // expire removes what was cached before a time, and reports whether the backlog is unused now.
 func (b *backlog) expire(before time.Time) (unused bool) {
-	b.removePages(func(p *page) bool { return p.read.Before(before) })
+	b.removePages(func(p *page) bool { return p.readAt.Before(before) })
 
 	for key, s := range b.segments {
-		if s.made.Before(before) {
+		if s.encodedAt.Before(before) {
 			b.removeSegment(key)
 		}
 	}
 
-	return len(b.pages)+len(b.segments)+len(b.reads) == 0 && b.checked.Before(before)
+	return len(b.pages)+len(b.segments)+len(b.reads) == 0 && b.checkedAt.Before(before)
 }
 
 // apply removes retracted messages from everything that is cached or being read.

@@ -19,9 +19,9 @@ type pageRead struct {
 	after, to uint64
 	cursor    uint64 // of the member that asked first; after <= cursor < to
 
-	// removals are the retractions after seq known. The replica may not have applied them yet.
-	known    uint64
-	removals []removal
+	// removals are the retractions after the seq in removalsAfter. The replica may not have applied them yet.
+	removalsAfter uint64
+	removals      []removal
 
 	joins, members []*Member
 }
@@ -45,7 +45,7 @@ func (r *Room) locate(cursor uint64) (*tail, *wire.Gap, *pageRead) {
 	trimmed := cursor+1 < r.first
 	if trimmed || r.hub.tooFar(cursor, r.flushed) {
 		// The gap depends on where history begins, so ask core unless it has just told us.
-		if r.hub.now().Sub(b.checked) > backlogTTL {
+		if r.hub.now().Sub(b.checkedAt) > backlogTTL {
 			return nil, nil, r.startRead(probeKey, cursor, cursor, cursor+1)
 		}
 
@@ -68,7 +68,7 @@ func (r *Room) locate(cursor uint64) (*tail, *wire.Gap, *pageRead) {
 		after = p.head
 	}
 
-	if b.checked.IsZero() || r.count <= 1 { // perhaps nobody else needs the earlier messages
+	if b.checkedAt.IsZero() || r.localMembers <= 1 { // perhaps nobody else needs the earlier messages
 		after = cursor
 	}
 
@@ -82,7 +82,7 @@ func (r *Room) startRead(key, after, cursor, to uint64) *pageRead {
 	if b.reads[key] == nil {
 		b.reads[key] = &pageRead{
 			room: r, backlog: b, epoch: r.epoch, key: key, after: after, to: to, cursor: cursor,
-			known: r.tail.base, removals: r.tail.removals(),
+			removalsAfter: r.tail.base, removals: r.tail.removals(),
 		}
 		r.hub.reads.put(job{page: b.reads[key]})
 	}
@@ -107,7 +107,7 @@ func (p *pageRead) run(ctx context.Context) {
 	delete(b.reads, p.key)
 	if err == nil && r.backlog == b && !r.closed {
 		r.first = max(r.first, first)
-		b.checked = h.now()
+		b.checkedAt = h.now()
 		if fetched != nil {
 			fetched.apply(p.removals)
 			b.addPage(fetched)
@@ -153,7 +153,7 @@ func (p *pageRead) run(ctx context.Context) {
 // begins later.
 func (p *pageRead) fetch(ctx context.Context, after uint64) (fetched *page, first uint64, err error) {
 	h := p.room.hub
-	resp, err := h.page(ctx, p.room.name, p.epoch, after, uint32(p.to-after))
+	resp, err := h.readPage(ctx, p.room.name, p.epoch, after, uint32(p.to-after))
 	switch code := protocol.Code(resp.GetCode()); {
 	case err != nil:
 		return nil, 0, err
@@ -161,11 +161,11 @@ func (p *pageRead) fetch(ctx context.Context, after uint64) (fetched *page, firs
 		return nil, 0, errRecreated
 	case code == protocol.Trimmed && resp.GetFirst() > after+1:
 		return nil, resp.GetFirst(), nil
-	case code != protocol.OK || resp.GetHead() < p.known:
+	case code != protocol.OK || resp.GetHead() < p.removalsAfter:
 		return nil, 0, errReplicaBehind
 	}
 
-	fetched = &page{tail: tail{base: after, head: after}, read: h.now(), pinned: true}
+	fetched = &page{tail: tail{base: after, head: after}, readAt: h.now(), pinned: true}
 	added, _, err := fetched.add(resp.GetStart(), int(resp.GetCount()), resp.GetRecords())
 	if added == 0 {
 		return nil, 0, cmp.Or(err, errReplicaBehind)
@@ -194,7 +194,7 @@ func (p *pageRead) failed(err error) {
 			continue
 		}
 
-		reply.Recovered = true // the member catches up when the replica has
+		reply.Recovered = true // the member gets the missed messages once the replica has them
 		h.admit(m, epoch, m.Join.Since, "history", reply, nil)
 	}
 }

@@ -50,8 +50,8 @@ func TestResumesShareReadsAndSegments(t *testing.T) {
 		r := a.hub.Room("arena")
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if r.backlog != nil || a.hub.tails.Load() != int64(r.tail.bytes) {
-			t.Errorf("%d bytes are counted, and the tail has %d", a.hub.tails.Load(), r.tail.bytes)
+		if r.backlog != nil || a.hub.cachedBytes.Load() != int64(r.tail.bytes) {
+			t.Errorf("%d bytes are counted, and the tail has %d", a.hub.cachedBytes.Load(), r.tail.bytes)
 		}
 	})
 }
@@ -132,7 +132,7 @@ func TestCatchUpOutlastsCoreAndStaysBounded(t *testing.T) {
 		a.locked(func() { a.down = false })
 		time.Sleep(retryEvery)
 		slow.wantCountBetween(400, 400)
-		if size, limit := int(a.hub.tails.Load()), (1+2*burstFactor)*a.hub.cfg.TailBytes; size > limit {
+		if size, limit := int(a.hub.cachedBytes.Load()), (1+2*burstFactor)*a.hub.cfg.TailBytes; size > limit {
 			t.Errorf("%d bytes, want at most %d", size, limit)
 		}
 		if delay := a.hub.Delay(); delay > maxWindow {
@@ -140,9 +140,9 @@ func TestCatchUpOutlastsCoreAndStaysBounded(t *testing.T) {
 		}
 
 		others := a.hub.cfg.TotalTailBytes
-		a.hub.tails.Add(others)
+		a.hub.cachedBytes.Add(others)
 		time.Sleep(2 * sweepEvery)
-		if size := int(a.hub.tails.Load() - others); size > a.hub.cfg.TailBytes/2 {
+		if size := int(a.hub.cachedBytes.Load() - others); size > a.hub.cfg.TailBytes/2 {
 			t.Errorf("%d bytes although memory is short", size)
 		}
 		a.resume("back", 300).wantCountBetween(100, 100)

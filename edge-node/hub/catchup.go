@@ -115,7 +115,7 @@ func (m *Member) advance(observeAge bool) bool {
 	// The room was unlocked during encoding, so a retraction may have made the segment stale.
 	r.mu.Lock()
 	upToDate := r.backlog == b && b.version == version
-	shareable := s != nil && r.count > 1 && !m.view().seesAny(s.shadows)
+	shareable := s != nil && r.localMembers > 1 && !m.view().seesAny(s.shadows)
 	if upToDate && shareable {
 		b.addSegment(key, s)
 		b.evict(r.backlogLimit())
@@ -136,12 +136,14 @@ func (m *Member) nextSegment(src *tail) segmentKey {
 		return key
 	}
 
+	// Sample the range if it has more messages than the member's rate allows for the time that it spans.
 	to := min(nextBoundary(m.cursor, pageSpan), flushed, src.head)
 	elapsed := src.timeOf(to).Sub(src.timeOf(m.cursor + 1)).Abs()
 	allowed := 1 + t.rate()*elapsed.Seconds()
 	if float64(to-m.cursor) > allowed+t.rate() { // a sampler allows the same burst
 		key.to = to
 		key.sampled = true
+		// Keep at most one second's worth of messages, minus the newer ones that still follow this segment.
 		key.keep = int(max(0, min(allowed, t.rate()-float64(flushed-to))))
 	}
 	return key
@@ -150,8 +152,8 @@ func (m *Member) nextSegment(src *tail) segmentKey {
 // encodeSegment encodes the records up to last as the member sees them. It returns nil if they
 // are damaged. Caller holds group.mu.
 func (m *Member) encodeSegment(key segmentKey, records []byte, shadows []shadow, last uint64) *segment {
-	s := &segment{last: last, shadows: shadows, made: m.room.hub.now()}
-	records = m.view().open(records, shadows)
+	s := &segment{last: last, shadows: shadows, encodedAt: m.room.hub.now()}
+	records = m.view().revealShadows(records, shadows)
 
 	if key.sampled {
 		sample, err := protocol.SampleRecords(records, key.keep, segmentBytes)

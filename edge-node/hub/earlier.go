@@ -14,7 +14,7 @@ import (
 
 // earlier tracks the extension of a tail with older messages. Room.mu guards it.
 type earlier struct {
-	base    uint64    // of the tail, until it is trimmed: then it has no space for older messages
+	base    uint64    // the tail's base before any trimming; if the two differ, the tail has no space for older messages
 	waiters []*Member // not empty while a read is queued or under way
 	shrunk  bool      // the tail was trimmed while memory was short, so it may have space again afterwards
 }
@@ -103,11 +103,11 @@ func (h *Hub) readEarlier(ctx context.Context, r *Room) {
 			r.earlier.shrunk = h.shortOfMemory()
 			r.earlier.base = r.tail.base
 			if older.base > max(from, max(first, 1)-1) {
-				r.earlier.base-- // readTail has trimmed it
+				r.earlier.base-- // readTail had to drop messages; a base that differs from the tail's marks it as full
 			}
 
 			r.tail.trim(r.tailLimit(size), h.cfg.TailMessages, min(base, r.flushedToAll()))
-			h.tails.Add(int64(r.tail.bytes - size))
+			h.cachedBytes.Add(int64(r.tail.bytes - size))
 		}
 	}
 
@@ -116,7 +116,7 @@ func (h *Hub) readEarlier(ctx context.Context, r *Room) {
 	r.mu.Unlock()
 
 	// Joins that arrived during the read may want even older messages, so they start over.
-	h.respondToJoins(slices.DeleteFunc(waiters[served:], (*Member).hasResponse))
+	h.queueJoinResponses(slices.DeleteFunc(waiters[served:], (*Member).hasResponse))
 	for _, m := range slices.DeleteFunc(waiters[:served], (*Member).hasResponse) {
 		h.respondFromTail(m)
 	}
@@ -130,7 +130,7 @@ func (m *Member) hasResponse() bool { return m.responded.Load() }
 func (h *Hub) readTail(ctx context.Context, room string, epoch, after, to uint64) (t *tail, first uint64) {
 	t = &tail{base: after, head: after}
 	for t.head < to {
-		page, err := h.page(ctx, room, epoch, t.head, uint32(to-t.head))
+		page, err := h.readPage(ctx, room, epoch, t.head, uint32(to-t.head))
 		if err != nil {
 			h.met.dropped.WithLabelValues("recent").Inc()
 			return nil, first

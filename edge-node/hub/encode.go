@@ -59,7 +59,7 @@ func (f *flush) encodedFor(m *Member) []byte {
 
 	encoded = f.byFormat[m.format]
 	if key.private || encoded == nil {
-		encoded, _ = encodeBatch(m.format, f.room.name, f.epoch, v.open(f.records, f.shadows), f.omitted)
+		encoded, _ = encodeBatch(m.format, f.room.name, f.epoch, v.revealShadows(f.records, f.shadows), f.omitted)
 	}
 	if key.deflate {
 		encoded = transport.Deflate(encoded)

@@ -19,7 +19,7 @@ const maxBatch = 128 << 10
 // schedule flushes the room now, or when its flush window ends. Caller holds mu, and
 // flushing is false.
 func (r *Room) schedule(now time.Time) {
-	window := r.rate.window(r.count, r.policy.Load().GetFlushWindow())
+	window := r.rate.window(r.localMembers, r.policy.Load().GetFlushWindow())
 	wait := r.lastFlush.Add(window).Sub(now)
 	if wait <= 0 {
 		r.queueFlush()
@@ -46,16 +46,16 @@ func (r *Room) queueFlush() {
 // A flush is one batch of messages, encoded once for each format, for the members whose
 // cursor is at from. The workers divide the room's member groups among themselves.
 type flush struct {
-	room      *Room
-	epoch     uint64
-	from, to  uint64
-	byFormat  [transport.AllFormats][]byte
-	head      uint64 // where members should be afterwards; if that is after to, they catch up
-	arrivedAt int64  // steady.Nano: when the batch's messages reached this edge
-	truncated bool   // more messages wait than fit into one batch: flush again immediately
-	overtakes bool   // the tail has overflowed, so the samples may reach beyond a refresh
-	groups    []*memberGroup
-	done      atomic.Int32 // groups that are finished
+	room             *Room
+	epoch            uint64
+	from, to         uint64
+	byFormat         [transport.AllFormats][]byte
+	head             uint64 // where members should be afterwards; if that is after to, they catch up
+	arrivedAt        int64  // steady.Nano: when the batch's messages reached this edge
+	truncated        bool   // more messages wait than fit into one batch: flush again immediately
+	overtakesRefresh bool   // the tail has overflowed, so messages are sent before a refresh of members' rights has finished
+	groups           []*memberGroup
+	done             atomic.Int32 // groups that are finished
 
 	// The shadow messages among the records, and the batches for the members that may see
 	// them.
@@ -83,7 +83,7 @@ func (r *Room) flush() {
 	if len(f.groups) == 0 {
 		r.flushed = r.tail.head
 		r.flushing = false
-		r.sweep = false
+		r.checkAllCursors = false
 		r.finishCarriedPush()
 		r.mu.Unlock()
 		return
@@ -91,7 +91,7 @@ func (r *Room) flush() {
 
 	head := r.flushable()
 	f.records, f.to = r.tail.read(f.from, head, maxBatch)
-	if f.to == f.from && !r.sweep {
+	if f.to == f.from && !r.checkAllCursors {
 		r.flushing = false
 		r.finishCarriedPush()
 		r.mu.Unlock()
@@ -100,7 +100,7 @@ func (r *Room) flush() {
 
 	f.shadows = r.tail.shadows(f.from, f.to)
 	f.arrivedAt = r.tail.arrival(f.from+1, now)
-	for format, n := range r.formats {
+	for format, n := range r.membersByFormat {
 		f.deflate[format] = n >= deflateMembers
 	}
 
@@ -112,13 +112,13 @@ func (r *Room) flush() {
 
 	r.flushed = f.head
 	r.lastFlush = now
-	r.sweep = false
+	r.checkAllCursors = false
 	if len(r.traced) > 0 {
-		f.delivery = r.deliver(f, now)
+		f.delivery = r.startDelivery(f, now)
 	}
 	f.truncated = f.head < head
-	f.overtakes = r.refreshing != nil && r.refreshing.head < head
-	formats := r.formats
+	f.overtakesRefresh = r.refreshing != nil && r.refreshing.head < head
+	formats := r.membersByFormat
 	r.mu.Unlock()
 
 	if f.to > f.from && !f.lazy {
@@ -175,13 +175,13 @@ func (f *flush) send(group *memberGroup) {
 
 		batch := f
 		if f.samples != nil {
-			batch = f.samples.batches[m.requested.under(f.samples.policy)]
+			batch = f.samples.batches[m.requestedTier.under(f.samples.policy)]
 		}
 		if batch == nil { // the first member of its tier has just joined
 			m.resume()
 			continue
 		}
-		if f.overtakes && m.awaitsRefresh() { // catchUp checks its rights first
+		if f.overtakesRefresh && m.awaitsRefresh() { // catchUp checks its rights first
 			m.resume()
 			continue
 		}
@@ -189,7 +189,7 @@ func (f *flush) send(group *memberGroup) {
 		// A member that is not at the start of the batch cannot use it. If it is behind, it catches up.
 		if m.cursor != batch.from || m.epoch != f.epoch || batch.from == batch.to {
 			if m.epoch != f.epoch || m.cursor < batch.head {
-				m.delayed = batch == f
+				m.delayed = batch == f // only for members that get every message, not a sample
 				m.resume()
 			}
 			continue
@@ -203,7 +203,7 @@ func (f *flush) send(group *memberGroup) {
 
 		// The totals of reactions travel in the same write.
 		var carried stale
-		if totals != nil && m.watches {
+		if totals != nil && m.watchesReactions {
 			encoded = f.withPush(encoded, totals, m.format)
 			carried = staleReactions
 		}
@@ -262,10 +262,10 @@ func (r *Room) flushDone(truncated bool) {
 		return
 	}
 
-	if r.sweep || truncated {
+	if r.checkAllCursors || truncated {
 		r.queueFlush()
 	} else if r.flushed < r.tail.head {
-		if r.count == 0 {
+		if r.localMembers == 0 {
 			r.flushed = r.tail.head
 			return
 		}

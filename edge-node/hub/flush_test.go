@@ -137,9 +137,9 @@ func TestLeftRoomsAreFreed(t *testing.T) {
 			rooms = append(rooms, weak.Make(m.Room()))
 		}
 		time.Sleep(2 * clockEvery)
-		v.hub.lateMu.Lock()
-		visited := len(v.hub.late)
-		v.hub.lateMu.Unlock()
+		v.hub.pendingMu.Lock()
+		visited := len(v.hub.pendingPresence)
+		v.hub.pendingMu.Unlock()
 		time.Sleep(v.hub.cfg.Linger + 2*sweepEvery)
 		runtime.GC()
 		kept := 0

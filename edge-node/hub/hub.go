@@ -84,24 +84,25 @@ type Hub struct {
 	guard func() *spam.Guard // made when the first spam rule needs it
 	met   *metrics
 
-	clock  atomic.Int64 // steady.Nano, up to a tick old, which is precise enough for heartbeats but not for latencies
-	tails  atomic.Int64 // bytes of all tails and backlogs
-	age    peak         // of deliveries
-	work   *queue[task]
-	reads  *queue[job]
-	window readWindow
+	clock       atomic.Int64 // steady.Nano, up to a tick old, which is precise enough for heartbeats but not for latencies
+	cachedBytes atomic.Int64 // bytes of all tails and backlogs
+
+	deliveryAge recentMax    // the longest recent wait of a message on this edge
+	work        *queue[task] // tasks for the workers
+	reads       *queue[job]  // reads from core that have not started yet
+	window      readWindow   // limits how many of those reads run at once
 
 	policies  atomic.Pointer[PolicyTable]          // nil: rooms use the policies from their feeds
 	sanctions atomic.Pointer[rpc.PatternSanctions] // for all rooms of a pattern; nil: none
 
-	mu    sync.Mutex // guards the fields below, and refs and empty of each room
-	rooms map[string]*Room
-	peak  shrink.Peak // of rooms
+	mu        sync.Mutex // guards the fields below, and Room.refs and Room.emptySince
+	rooms     map[string]*Room
+	roomsPeak shrink.Peak // the largest size of the map, which decides when to shrink it
 
-	lateMu   sync.Mutex // guards the fields below
-	late     map[*Room]struct{}
-	again    []*Member     // members whose history read has to be retried
-	fetching []waitingJoin // joins that wait for a read from core: the room's head, or a page of history
+	pendingMu       sync.Mutex         // guards the fields below
+	pendingPresence map[*Room]struct{} // rooms with a change of presence that has not been pushed yet
+	pendingRetries  []*Member          // members whose history read has to be retried
+	pendingJoins    []waitingJoin      // joins that wait for a read from core: the room's head, or a page of history
 
 	failing atomic.Bool // the last read from core failed
 
@@ -116,14 +117,14 @@ func New(cfg Config, core Core, log *slog.Logger, reg prometheus.Registerer) (*H
 
 	ctx, cancel := context.WithCancel(context.Background())
 	h := &Hub{
-		cfg:    cfg,
-		core:   core,
-		log:    log,
-		cancel: cancel,
-		window: readWindow{near: cfg.Readers, freed: make(chan struct{}, 1)},
-		rooms:  make(map[string]*Room),
-		late:   make(map[*Room]struct{}),
-		guard:  sync.OnceValue(spam.NewGuard),
+		cfg:             cfg,
+		core:            core,
+		log:             log,
+		cancel:          cancel,
+		window:          readWindow{near: cfg.Readers, freed: make(chan struct{}, 1)},
+		rooms:           make(map[string]*Room),
+		pendingPresence: make(map[*Room]struct{}),
+		guard:           sync.OnceValue(spam.NewGuard),
 	}
 	h.work = newQueue[task](&h.clock)
 	h.reads = newQueue[job](&h.clock)
@@ -202,7 +203,7 @@ func (h *Hub) now() time.Time { return time.Now() }
 type task struct {
 	room   *Room
 	flush  *flush
-	group  int // of flush
+	group  int // index of the member group that flush handles next
 	joins  []*Member
 	member *Member
 	do     func()
@@ -220,9 +221,10 @@ func (t task) run() {
 	case t.flush != nil:
 		t.flush.work(t.group)
 	case t.joins != nil:
+		// Answer only the first few joins. The rest go back into the queue first, so that other workers can help.
 		h := t.joins[0].room.hub
 		n := min(len(t.joins), joinsPerTask)
-		h.respondToJoins(t.joins[n:])
+		h.queueJoinResponses(t.joins[n:])
 		for _, m := range t.joins[:n] {
 			h.respond(m)
 		}
@@ -254,11 +256,11 @@ func (h *Hub) runTimers(ctx context.Context) {
 			return
 		case now := <-tick.C:
 			h.clock.Store(steady.Nano(now))
-			h.pushLate(now)
+			h.pushPendingPresence(now)
 			if now.Sub(retried) >= retryEvery {
 				retried = now
-				h.readAgain()
-				h.age.rotate()
+				h.queueRetries()
+				h.deliveryAge.rotate()
 			}
 			if now.Sub(swept) >= sweepEvery {
 				swept = now
@@ -268,20 +270,20 @@ func (h *Hub) runTimers(ctx context.Context) {
 	}
 }
 
-// later schedules a push of the room's presence.
-func (h *Hub) later(r *Room) {
-	h.lateMu.Lock()
-	h.late[r] = struct{}{}
-	h.lateMu.Unlock()
+// schedulePresence schedules a push of the room's presence.
+func (h *Hub) schedulePresence(r *Room) {
+	h.pendingMu.Lock()
+	h.pendingPresence[r] = struct{}{}
+	h.pendingMu.Unlock()
 }
 
-func (h *Hub) pushLate(now time.Time) {
-	h.lateMu.Lock()
-	late := h.late
-	h.late = make(map[*Room]struct{})
-	h.lateMu.Unlock()
+func (h *Hub) pushPendingPresence(now time.Time) {
+	h.pendingMu.Lock()
+	rooms := h.pendingPresence
+	h.pendingPresence = make(map[*Room]struct{})
+	h.pendingMu.Unlock()
 
-	for r := range late {
+	for r := range rooms {
 		r.pushPresence(now)
 	}
 }
@@ -290,7 +292,7 @@ func (h *Hub) pushLate(now time.Time) {
 // waited for core for longer than Config.JoinTimeout.
 func (h *Hub) sweep(now time.Time) {
 	var overdue []*Member
-	for _, m := range h.overdue(now) {
+	for _, m := range h.takeOverdueJoins(now) {
 		if m.Join.Resume {
 			overdue = append(overdue, m)
 		} else { // it waits only for recent messages, and can do without them
@@ -300,8 +302,8 @@ func (h *Hub) sweep(now time.Time) {
 
 	h.mu.Lock()
 	for name, r := range h.rooms {
-		if r.refs == 0 && now.Sub(r.empty) >= h.cfg.Linger {
-			shrink.Delete(&h.rooms, &h.peak, name)
+		if r.refs == 0 && now.Sub(r.emptySince) >= h.cfg.Linger {
+			shrink.Delete(&h.rooms, &h.roomsPeak, name)
 			r.close()
 			h.core.Unsubscribe(name)
 			continue
@@ -309,7 +311,7 @@ func (h *Hub) sweep(now time.Time) {
 
 		r.mu.Lock()
 		r.reclaim(now)
-		if len(r.waiters) > 0 && now.Sub(r.since) >= h.cfg.JoinTimeout {
+		if len(r.waiters) > 0 && now.Sub(r.waitingSince) >= h.cfg.JoinTimeout {
 			overdue = append(overdue, r.waiters...)
 			r.waiters = nil
 		}
@@ -328,7 +330,7 @@ func (r *Room) close() {
 	defer r.mu.Unlock()
 
 	r.closed = true
-	r.hub.tails.Add(-int64(r.tail.bytes))
+	r.hub.cachedBytes.Add(-int64(r.tail.bytes))
 	r.tail.reset(0)
 	r.dropBacklog()
 

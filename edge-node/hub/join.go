@@ -33,7 +33,7 @@ func (h *Hub) Join(m *Member, name string) {
 	waits := !r.joinable()
 	if waits {
 		if len(r.waiters) == 0 {
-			r.since = h.now()
+			r.waitingSince = h.now()
 		}
 		r.waiters = append(r.waiters, m)
 	}
@@ -47,9 +47,9 @@ func (h *Hub) Join(m *Member, name string) {
 	}
 }
 
-// respondToJoins queues the responses to joins that have waited. There may be thousands, so
+// queueJoinResponses queues the responses to joins that have waited. There may be thousands, so
 // the feed does not wait for them.
-func (h *Hub) respondToJoins(waiters []*Member) {
+func (h *Hub) queueJoinResponses(waiters []*Member) {
 	if len(waiters) > 0 {
 		h.work.put(task{joins: waiters})
 	}
@@ -85,7 +85,7 @@ func (h *Hub) respondFromTail(m *Member) {
 	case !req.Resume, req.Epoch != 0 && req.Epoch != r.epoch:
 		// There is no position to resume from, so the member gets the recent messages.
 		requestedBase := r.flushed - min(r.flushed, uint64(req.Recent))
-		after = max(r.tail.base, min(r.expired(), r.flushed), requestedBase)
+		after = max(r.tail.base, min(r.lastExpiredSeq(), r.flushed), requestedBase)
 		records, start = r.tail.read(after, r.flushed, maxJoined)
 		if start < r.flushed { // not all of them fit: send the newest ones
 			after, records, start = r.newest(after)
@@ -138,7 +138,7 @@ func (h *Hub) respondFromTail(m *Member) {
 	shadows := source.shadows(after, start)
 	r.mu.Unlock()
 
-	h.admit(m, epoch, start, resultLabel, reply, m.view().open(records, shadows))
+	h.admit(m, epoch, start, resultLabel, reply, m.view().revealShadows(records, shadows))
 }
 
 // admitAfterGap admits a member that cannot get the messages after its position.
@@ -173,7 +173,7 @@ func (r *Room) newest(after uint64) (from uint64, records []byte, last uint64) {
 // reply creates the common part of the response to a join. Caller holds mu.
 func (r *Room) reply() *wire.Joined {
 	return &wire.Joined{
-		Room: r.name, Epoch: protocol.FormatEpoch(r.epoch), Head: r.tail.head, First: r.first, Members: r.members, Survive: r.survive,
+		Room: r.name, Epoch: protocol.FormatEpoch(r.epoch), Head: r.tail.head, First: r.first, Members: r.totalMembers, Survive: r.survive,
 		State: r.State(),
 	}
 }
@@ -194,12 +194,12 @@ func (h *Hub) admit(m *Member, epoch, start uint64, resultLabel string, reply *w
 	m.state = joining
 
 	r.mu.Lock()
-	r.formats[m.format]++
-	r.count++
-	r.requestedTiers[m.requested]++
+	r.membersByFormat[m.format]++
+	r.localMembers++
+	r.requestedTiers[m.requestedTier]++
 	group := r.takeSeat()
-	if r.presence && r.count == 1 {
-		h.later(r)
+	if r.presenceChanged && r.localMembers == 1 {
+		h.schedulePresence(r)
 	}
 	r.mu.Unlock()
 
@@ -213,7 +213,7 @@ func (h *Hub) admit(m *Member, epoch, start uint64, resultLabel string, reply *w
 // reply was made and before m was in a group.
 func (r *Room) markMissedPushes(m *Member, reply *wire.Joined) {
 	r.mu.Lock()
-	members := r.members
+	members := r.totalMembers
 	r.mu.Unlock()
 
 	m.group.mu.Lock()
@@ -245,10 +245,10 @@ func (h *Hub) Leave(m *Member) {
 	r := m.room
 	r.mu.Lock()
 	r.freeSeat(m.group)
-	r.formats[m.format]--
-	r.count--
-	r.requestedTiers[m.requested]--
-	if r.count == 0 {
+	r.membersByFormat[m.format]--
+	r.localMembers--
+	r.requestedTiers[m.requestedTier]--
+	if r.localMembers == 0 {
 		r.sampling.restart()
 	}
 	r.mu.Unlock()
@@ -263,7 +263,7 @@ func (h *Hub) release(m *Member) {
 	h.mu.Lock()
 	m.room.refs--
 	if m.room.refs == 0 {
-		m.room.empty = h.now()
+		m.room.emptySince = h.now()
 	}
 	h.mu.Unlock()
 }

@@ -52,29 +52,29 @@ const (
 
 // A Member is one session in one room. It has a cursor, but no messages of its own.
 type Member struct {
-	conn      transport.Conn
-	format    transport.Format
-	deflate   bool          // the connection accepts compressed batches
-	requested tier          // which messages the client has requested; never changed after the join
-	sent      *atomic.Int64 // steady.Nano: when the connection was last written to, for heartbeats
+	conn          transport.Conn
+	format        transport.Format
+	deflate       bool          // the connection accepts compressed batches
+	requestedTier tier          // which messages the client has requested; never changed after the join
+	sent          *atomic.Int64 // steady.Nano: when the connection was last written to, for heartbeats
 
 	owner Owner
 	room  *Room
 	user  string        // the user of the session
-	rank  atomic.Uint32 // that of rights, for readers without the lock
+	rank  atomic.Uint32 // a copy of rights.Rank that can be read without the lock
 
 	responded atomic.Bool // the join has received a response
 
 	// Guarded by group.mu.
-	group   *memberGroup
-	index   int // in group.members
-	state   memberState
-	stale   stale  // missed pushes; their newest state is sent later
-	watches bool   // it has requested the totals of reactions
-	delayed bool   // it catches up because of the edge, not because of its connection
-	cursor  uint64 // newest seq sent
-	epoch   uint64 // epoch of cursor
-	rights  Rights
+	group            *memberGroup
+	index            int // in group.members
+	state            memberState
+	stale            stale  // missed pushes; their newest state is sent later
+	watchesReactions bool   // it has requested the totals of reactions
+	delayed          bool   // it catches up because of the edge, not because of its connection
+	cursor           uint64 // newest seq sent
+	epoch            uint64 // epoch of cursor
+	rights           Rights
 
 	// Join is the request. The hub reads it until the join is answered.
 	Join JoinRequest
@@ -226,7 +226,7 @@ func (m *Member) sendMissedPushes() {
 			frame.Body = &wire.ServerFrame_Reactions{Reactions: r.pushedReactions()}
 		default:
 			r.mu.Lock()
-			frame.Body = &wire.ServerFrame_Presence{Presence: &wire.Presence{Room: r.name, Members: r.members}}
+			frame.Body = &wire.ServerFrame_Presence{Presence: &wire.Presence{Room: r.name, Members: r.totalMembers}}
 			r.mu.Unlock()
 		}
 

@@ -13,7 +13,7 @@ const burstFactor = 4
 
 // shortOfMemory reports whether tails and backlogs must shrink.
 func (h *Hub) shortOfMemory() bool {
-	return h.tails.Load() > h.cfg.TotalTailBytes || h.cfg.Overload.MemoryPressure() >= overload.High
+	return h.cachedBytes.Load() > h.cfg.TotalTailBytes || h.cfg.Overload.MemoryPressure() >= overload.High
 }
 
 // backlogLimit returns the bytes that the room may cache in pages, and again in segments. Without
@@ -22,7 +22,7 @@ func (h *Hub) shortOfMemory() bool {
 func (r *Room) backlogLimit() int {
 	limit := burstFactor * r.hub.cfg.TailBytes
 	if r.hub.shortOfMemory() {
-		limit = min(r.count, limit/segmentBytes) * segmentBytes
+		limit = min(r.localMembers, limit/segmentBytes) * segmentBytes
 	}
 	return max(limit, 2*pageBytes)
 }
@@ -52,17 +52,17 @@ func (r *Room) trimTail(size int) {
 	if t.bytes > h.cfg.TailBytes && t.bytes > r.backlogLimit() {
 		base := t.baseWithin(r.backlogLimit() / 2)
 		r.sampling.condense(t, base)
-		t.trim(0, 0, base)
+		t.dropThrough(base)
 		if base > r.flushed {
 			h.cfg.Overload.Shed(overload.Chat, overload.Stale, int(base-r.flushed))
 			r.flushed = base
 		}
 
-		r.sweep = true
+		r.checkAllCursors = true
 		r.queueFlush()
 	}
 
-	h.tails.Add(int64(t.bytes - size))
+	h.cachedBytes.Add(int64(t.bytes - size))
 }
 
 // baseWithin returns the base at which the tail has at most limit bytes, or only one chunk.

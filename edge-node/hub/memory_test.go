@@ -21,9 +21,9 @@ func TestRecentMessagesReturnAfterAShortage(t *testing.T) {
 		for range 100 {
 			a.say(protocol.RecordMark{}, strings.Repeat("x", 1000))
 		}
-		a.hub.tails.Add(a.hub.cfg.TotalTailBytes)
+		a.hub.cachedBytes.Add(a.hub.cfg.TotalTailBytes)
 		time.Sleep(5 * sweepEvery)
-		a.hub.tails.Add(-a.hub.cfg.TotalTailBytes)
+		a.hub.cachedBytes.Add(-a.hub.cfg.TotalTailBytes)
 		for range 3 {
 			a.join("late", allMessages, JoinRequest{Recent: 100})
 		}
@@ -86,7 +86,7 @@ func TestCrowdSharesReadsDuringShortage(t *testing.T) {
 		for range groupSize {
 			a.join("fan", 5, JoinRequest{})
 		}
-		a.hub.tails.Add(a.hub.cfg.TotalTailBytes)
+		a.hub.cachedBytes.Add(a.hub.cfg.TotalTailBytes)
 		for range 3 * pageSpan {
 			a.say(protocol.RecordMark{}, strings.Repeat("x", 450))
 			time.Sleep(time.Millisecond)

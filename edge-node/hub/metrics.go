@@ -76,7 +76,7 @@ func newMetrics(reg prometheus.Registerer, h *Hub) (*metrics, error) {
 
 	all := []prometheus.Collector{
 		m.deliveries, m.omitted, m.writes, m.bytes, m.flushes, m.window, m.age, m.lagged, m.feedGaps, m.reads, m.gaps, m.dropped, m.joins, m.sanctions,
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "barrage_edge_tail_bytes", Help: "Bytes of all room tails, and of the caches for catching up."}, func() float64 { return float64(h.tails.Load()) }),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "barrage_edge_tail_bytes", Help: "Bytes of all room tails, and of the caches for catching up."}, func() float64 { return float64(h.cachedBytes.Load()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "barrage_edge_rooms", Help: "Rooms with a tail on this edge."}, func() float64 {
 			h.mu.Lock()
 			defer h.mu.Unlock()

@@ -18,7 +18,7 @@ type moderationFeed struct {
 
 // takeModeration handles the moderation in a frame of the feed. Core nodes of 0.2.0 send it
 // whole. It returns false if the changes do not fit the room's state. Caller holds mu, and
-// calls moderated after releasing it.
+// calls announceModeration after releasing it.
 func (r *Room) takeModeration(whole *rpc.Moderation, page *rpc.ModerationChanges) bool {
 	f := &r.moderationFeed
 	var current *rpc.ModerationState
@@ -81,9 +81,9 @@ func (r *Room) changesSince(old *rpc.ModerationState) changes {
 	return byUser
 }
 
-// moderated notifies the members after takeModeration, whose result is fits. old is the previous
+// announceModeration notifies the members after takeModeration, whose result is fits. old is the previous
 // state. mayHaveMembers is false for the room's first state, because joins wait for that.
-func (r *Room) moderated(old *rpc.ModerationState, mayHaveMembers, fits bool) {
+func (r *Room) announceModeration(old *rpc.ModerationState, mayHaveMembers, fits bool) {
 	switch {
 	case !fits:
 		r.hub.met.dropped.WithLabelValues("sanctions").Inc()

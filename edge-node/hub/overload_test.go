@@ -40,7 +40,7 @@ func TestSamplesSkipToTheHead(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 		}
-		if size := int(a.hub.tails.Load()); size > burstFactor*a.hub.cfg.TailBytes {
+		if size := int(a.hub.cachedBytes.Load()); size > burstFactor*a.hub.cfg.TailBytes {
 			t.Errorf("the tail has %d bytes", size)
 		}
 		waiting := a.hub.Delay()

@@ -64,7 +64,7 @@ func TestTailPurges(t *testing.T) {
 				want, _ = m.gone(want, m.record)
 			}
 		}
-		got := viewer{moderates: true}.open(tl.all(), tl.shadows(0, tl.head))
+		got := viewer{moderates: true}.revealShadows(tl.all(), tl.shadows(0, tl.head))
 		if !bytes.Equal(got, want) {
 			t.Fatalf("moderators get\n%q\nwant\n%q", got, want)
 		}

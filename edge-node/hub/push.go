@@ -23,8 +23,8 @@ const (
 
 func (k pushKind) stale() stale { return [...]stale{stalePresence, staleState, staleReactions}[k] }
 
-// A pushState tracks the pushes of one kind. They have at most one round over the room's groups at
-// a time, and each group gets the push that is the latest at its turn. Room.mu guards it.
+// A pushState tracks the pushes of one kind. They are sent in rounds that visit each of the room's member groups.
+// Only one round runs at a time, and a group gets whichever push is the latest when it is visited. Room.mu guards it.
 type pushState struct {
 	latest  *push // nil: no round is under way
 	version uint32
@@ -126,7 +126,7 @@ func (p *pushRound) work(i int) {
 }
 
 // duePush returns the latest push if a group has not had it, and marks the members that need it.
-// Caller holds s.mu.
+// Caller holds group.mu.
 func (r *Room) duePush(group *memberGroup, pushes *pushState) *push {
 	r.mu.Lock()
 	p := pushes.latest
@@ -141,14 +141,14 @@ func (r *Room) duePush(group *memberGroup, pushes *pushState) *push {
 
 	group.pushed[p.kind] = p.version
 	for _, m := range group.members {
-		if p.kind != reactionsPush || m.watches {
+		if p.kind != reactionsPush || m.watchesReactions {
 			m.stale |= p.kind.stale()
 		}
 	}
 	return p
 }
 
-// send writes the push to the members of a group that still need it. Caller holds s.mu.
+// send writes the push to the members of a group that still need it. Caller holds group.mu.
 func (p *push) send(h *Hub, group *memberGroup) {
 	clock := h.clock.Load()
 	staleBit := p.kind.stale()
@@ -184,19 +184,19 @@ const (
 func (r *Room) pushPresence(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.presence || r.count == 0 {
+	if !r.presenceChanged || r.localMembers == 0 {
 		return
 	}
 
-	interval := presenceEvery * time.Duration(max(1, r.count/presenceRoom))
+	interval := presenceEvery * time.Duration(max(1, r.localMembers/presenceRoom))
 	running := r.pushes[presencePush].latest != nil // replacing that push would lose its names
 	if running || now.Sub(r.lastPresence) < interval {
-		r.hub.later(r)
+		r.hub.schedulePresence(r)
 		return
 	}
 
-	push := &wire.Presence{Room: r.name, Members: r.members, Joined: r.joined, Left: r.gone}
-	r.presence = false
+	push := &wire.Presence{Room: r.name, Members: r.totalMembers, Joined: r.joined, Left: r.gone}
+	r.presenceChanged = false
 	r.joined, r.gone = nil, nil
 	r.lastPresence = now
 	r.push(&wire.ServerFrame{Body: &wire.ServerFrame_Presence{Presence: push}}, presencePush)

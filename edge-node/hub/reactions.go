@@ -22,7 +22,7 @@ type reactions struct {
 // changes. The owner may call it only after Joined.
 func (m *Member) WatchReactions() *wire.Reactions {
 	m.group.mu.Lock()
-	m.watches = true
+	m.watchesReactions = true
 	m.group.mu.Unlock()
 	return m.room.pushedReactions()
 }

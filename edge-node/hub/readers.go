@@ -31,22 +31,22 @@ func (h *Hub) readFor(j job) {
 
 // await notes that a join waits for a read. sweep ends the wait if core does not respond in time.
 func (h *Hub) await(m *Member) {
-	h.lateMu.Lock()
-	h.fetching = append(h.fetching, waitingJoin{m, h.now()})
-	h.lateMu.Unlock()
+	h.pendingMu.Lock()
+	h.pendingJoins = append(h.pendingJoins, waitingJoin{m, h.now()})
+	h.pendingMu.Unlock()
 }
 
-// overdue removes and returns the joins that have waited for the readers for too long. It
+// takeOverdueJoins removes and returns the joins that have waited for the readers for too long. It
 // does so only while reads from core fail. If they succeed, a long wait means that many
 // clients rejoin at once, and each is served in its turn.
-func (h *Hub) overdue(now time.Time) (list []*Member) {
-	h.lateMu.Lock()
-	defer h.lateMu.Unlock()
+func (h *Hub) takeOverdueJoins(now time.Time) (list []*Member) {
+	h.pendingMu.Lock()
+	defer h.pendingMu.Unlock()
 
-	kept := h.fetching[:0]
-	for _, waiting := range h.fetching {
+	kept := h.pendingJoins[:0]
+	for _, waiting := range h.pendingJoins {
 		switch {
-		case waiting.member.responded.Load():
+		case waiting.member.responded.Load(): // already answered, so forget it
 		case h.failing.Load() && now.Sub(waiting.since) >= h.cfg.JoinTimeout:
 			list = append(list, waiting.member)
 		default:
@@ -54,23 +54,23 @@ func (h *Hub) overdue(now time.Time) (list []*Member) {
 		}
 	}
 
-	clear(h.fetching[len(kept):])
-	h.fetching = shrink.Slice(kept)
+	clear(h.pendingJoins[len(kept):])
+	h.pendingJoins = shrink.Slice(kept)
 	return list
 }
 
 // retry lets a member catch up after a backoff, because core could not respond.
 func (h *Hub) retry(m *Member) {
-	h.lateMu.Lock()
-	h.again = append(h.again, m)
-	h.lateMu.Unlock()
+	h.pendingMu.Lock()
+	h.pendingRetries = append(h.pendingRetries, m)
+	h.pendingMu.Unlock()
 }
 
-func (h *Hub) readAgain() {
-	h.lateMu.Lock()
-	again := h.again
-	h.again = nil
-	h.lateMu.Unlock()
+func (h *Hub) queueRetries() {
+	h.pendingMu.Lock()
+	again := h.pendingRetries
+	h.pendingRetries = nil
+	h.pendingMu.Unlock()
 
 	for _, m := range again {
 		h.work.putLow(task{member: m})
@@ -88,8 +88,8 @@ func (h *Hub) serve(ctx context.Context, j job) {
 	}
 }
 
-// page reads at most limit messages of the history after seq.
-func (h *Hub) page(ctx context.Context, room string, epoch, seq uint64, limit uint32) (*rpc.HistoryPage, error) {
+// readPage reads at most limit messages of the history after seq.
+func (h *Hub) readPage(ctx context.Context, room string, epoch, seq uint64, limit uint32) (*rpc.HistoryPage, error) {
 	began := time.Now()
 	h.met.reads.Inc()
 	page, err := h.core.ReadHistory(ctx, &rpc.HistoryRequest{Room: room, Epoch: epoch, From: seq + 1, Limit: limit, MaxBytes: pageBytes})

@@ -22,7 +22,7 @@ type refresh struct {
 func (r *Room) requestRefresh(add func(*refresh)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.count == 0 { // Owner.Joined checks the rights of later members
+	if r.localMembers == 0 { // Owner.Joined checks the rights of later members
 		return
 	}
 

@@ -9,8 +9,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// A join gets no message that has left the room's history, even if the tail still has it. An erasure could not find
-// such a message.
+// A join gets no message that has left the room's history, even if the tail still has it. Erasing a user's
+// messages works on the history, so it would miss such a message.
 
 const (
 	// deliveryGrace is how long the tail keeps such messages for the members that were in the room when they arrived. A
@@ -23,17 +23,17 @@ const (
 // retainFrom notes where the history begins. first may be 0. Caller holds mu.
 func (r *Room) retainFrom(first uint64) { r.first = max(r.first, first, r.tail.deleted+1) }
 
-// expired returns the newest seq of the tail that has left the history. Caller holds mu.
-func (r *Room) expired() uint64 { return min(max(r.first, 1)-1, r.tail.head) }
+// lastExpiredSeq returns the newest seq of the tail that has left the history. Caller holds mu.
+func (r *Room) lastExpiredSeq() uint64 { return min(max(r.first, 1)-1, r.tail.head) }
 
 // dropExpired frees the chunks that have left the history. Caller holds mu, and accounts for the tail's size.
 func (r *Room) dropExpired(now time.Time) {
 	t := &r.tail
-	last := min(r.expired(), r.flushedToAll())
+	last := min(r.lastExpiredSeq(), r.flushedToAll())
 	cutoff := steady.Nano(now.Add(-deliveryGrace))
 
 	for len(t.chunks) > 0 && t.chunks[0].last() <= last && t.chunks[0].arrivedAt <= cutoff {
-		t.trim(0, 0, t.chunks[0].last())
+		t.dropThrough(t.chunks[0].last())
 	}
 }
 
@@ -41,7 +41,7 @@ func (r *Room) dropExpired(now time.Time) {
 // locate. Caller holds mu.
 func (r *Room) withheldGap(m *Member, src *tail, gap *wire.Gap) *wire.Gap {
 	req := &m.Join
-	last := r.expired()
+	last := r.lastExpiredSeq()
 
 	// A user who may not read history gets only the recent messages, unless it resumes after a short absence.
 	restricted := req.NoHistory && m.Rank() == rpc.Rank_MEMBER
@@ -58,7 +58,8 @@ func (r *Room) withheldGap(m *Member, src *tail, gap *wire.Gap) *wire.Gap {
 	return &wire.Gap{Room: r.name, First: req.Since + 1, Last: last, Reason: "trimmed", Epoch: protocol.FormatEpoch(r.epoch)}
 }
 
-// age returns how old a message of src is. It avoids this edge's time of day if it can. Caller holds mu.
+// age returns how old a message of src is. Core has set the message's timestamp, and this edge's clock may differ,
+// so core's current time is estimated from the newest message, if there is one. Caller holds mu.
 func (r *Room) age(src *tail, seq uint64) time.Duration {
 	now := r.hub.now()
 	if t := &r.tail; t.count > 0 {

@@ -20,34 +20,34 @@ type Room struct {
 	hub  *Hub
 
 	// Guarded by hub.mu.
-	refs  int       // members, including those that are joining
-	empty time.Time // since when refs is 0
+	refs       int       // members, including those that are joining
+	emptySince time.Time // since when refs is 0
 
 	policy     atomic.Pointer[rpc.Policy]
 	moderation atomic.Pointer[rpc.ModerationState] // of the room's name, replaced under mu; nil: none
-	settings   atomic.Pointer[Settings]            // the same
+	settings   atomic.Pointer[Settings]            // replaced under mu; nil: none
 	review     atomic.Pointer[wire.ReviewState]    // nil: the review queue is empty
 	state      atomic.Pointer[wire.RoomState]      // replaced under mu, never changed
 	announced  atomic.Pointer[wire.RoomState]      // the state that was last pushed
 
 	// mu guards the fields below. It is held only briefly. It may be taken while a
 	// group's lock is held, but not the other way round.
-	mu       sync.Mutex
-	live     bool // the feed has started, so tail can be used
-	closed   bool
-	epoch    uint64
-	first    uint64 // oldest seq in history, as far as this edge knows
-	members  uint64 // on all edges
-	unnamed  bool   // core keeps no names of them
-	survive  string
-	tail     tail
-	flushed  uint64 // newest seq that was sent to members; tail.base <= flushed <= tail.head
-	formats  [transport.AllFormats]int
-	count    int // members in groups
-	groups   []*memberGroup
-	waiters  []*Member // joins that wait for the feed
-	since    time.Time // when the first of them started to wait
-	joinHead uint64    // the room's head when the tail started: joins wait until the tail has reached it
+	mu              sync.Mutex
+	live            bool // the feed has started, so tail can be used
+	closed          bool
+	epoch           uint64
+	first           uint64 // oldest seq in history, as far as this edge knows
+	totalMembers    uint64 // on all edges
+	countsOnly      bool   // core counts the members, but does not keep their names
+	survive         string // which failures the room survives
+	tail            tail
+	flushed         uint64 // newest seq that was sent to members; tail.base <= flushed <= tail.head
+	membersByFormat [transport.AllFormats]int
+	localMembers    int // members in groups
+	groups          []*memberGroup
+	waiters         []*Member // joins that wait for the feed
+	waitingSince    time.Time // when the first of them started to wait
+	joinHead        uint64    // the room's head when the tail started: joins wait until the tail has reached it
 
 	earlier earlier
 	backlog *backlog // nil while nobody catches up
@@ -55,15 +55,15 @@ type Room struct {
 	refreshing, nextRefresh *refresh // nil: none
 	pushes                  [numPushKinds]pushState
 
-	rate      rateMeter
-	flushing  bool // a flush is under way, or queued
-	sweep     bool // cursors may differ from flushed: check every member
-	lastFlush time.Time
-	timer     *time.Timer // queues a flush
+	rate            rateMeter
+	flushing        bool // a flush is under way, or queued
+	checkAllCursors bool // cursors may differ from flushed: check every member
+	lastFlush       time.Time
+	timer           *time.Timer // queues a flush
 
-	presence     bool // a change has not been pushed yet
-	lastPresence time.Time
-	joined, gone []*wire.Member
+	presenceChanged bool // a change has not been pushed yet
+	lastPresence    time.Time
+	joined, gone    []*wire.Member
 
 	dropped bool // core has dropped the room, and the feed waits for the next one of this name
 
@@ -71,7 +71,7 @@ type Room struct {
 
 	reactions reactions
 
-	requestedTiers [byPolicy + 1]int32 // members in groups, by Member.requested
+	requestedTiers [byPolicy + 1]int32 // members in groups, by Member.requestedTier
 	sampling       *sampling           // nil until a member gets samples
 
 	traced []traced // messages of the tail that are traced and not flushed
@@ -112,12 +112,12 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 
 	r.live = true
 	r.dropped = false
-	if !isFirst && r.members != s.GetMembers() { // changed while the feed was disconnected; no update follows
-		r.presence = true
+	if !isFirst && r.totalMembers != s.GetMembers() { // changed while the feed was disconnected; no update follows
+		r.presenceChanged = true
 	}
 	r.retainFrom(s.GetFirst())
-	r.members = s.GetMembers()
-	r.unnamed = s.GetCountsOnly()
+	r.totalMembers = s.GetMembers()
+	r.countsOnly = s.GetCountsOnly()
 	r.survive = s.GetSurvive()
 	r.reactions.totals = s.GetReactions()
 
@@ -130,8 +130,8 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 	oldPolicy := r.choosePolicy(s.GetPolicy())
 	r.scheduleReactions()
 
-	waiters := r.ready()
-	if r.sweep && r.count > 0 {
+	waiters := r.takeReadyJoins()
+	if r.checkAllCursors && r.localMembers > 0 {
 		r.queueFlush()
 	}
 	r.mu.Unlock()
@@ -140,28 +140,28 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 	r.announcePolicy(oldPolicy)
 	r.setReview(s.GetReview())
 	r.reportCrowded()
-	r.moderated(oldModeration, moderationWasKnown, fits)
-	r.hub.respondToJoins(waiters)
+	r.announceModeration(oldModeration, moderationWasKnown, fits)
+	r.hub.queueJoinResponses(waiters)
 	r.pushPresence(r.hub.now())
 }
 
 // restartTail empties the tail, which continues after seq start. Caller holds mu.
 func (r *Room) restartTail(start uint64) {
-	r.hub.tails.Add(-int64(r.tail.bytes))
+	r.hub.cachedBytes.Add(-int64(r.tail.bytes))
 	r.tail.reset(start)
 	r.dropBacklog()
 	r.earlier.base = start
 	r.sampling.restart()
 	r.flushed = start
-	r.sweep = true
+	r.checkAllCursors = true
 }
 
 // joinable reports whether the room knows enough to respond to joins. Caller holds mu.
 func (r *Room) joinable() bool { return r.live && r.tail.head >= r.joinHead && r.moderationFeed.known }
 
-// ready removes and returns the waiting joins, if they can be answered now. Caller holds
+// takeReadyJoins removes and returns the waiting joins, if they can be answered now. Caller holds
 // mu.
-func (r *Room) ready() []*Member {
+func (r *Room) takeReadyJoins() []*Member {
 	if !r.joinable() {
 		return nil
 	}
@@ -197,11 +197,11 @@ func (r *Room) Block(b *rpc.Block) {
 	}
 
 	r.retainFrom(b.GetRetainedFrom())
-	if r.count == 0 && !r.flushing {
+	if r.localMembers == 0 && !r.flushing {
 		r.flushed = r.tail.head
 	}
 	if len(b.GetTraces()) > 0 {
-		r.follow(b.GetTraces(), now)
+		r.rememberTraced(b.GetTraces(), now)
 	}
 
 	// Retractions in the block also apply to the copies that samplers and the backlog keep.
@@ -221,14 +221,14 @@ func (r *Room) Block(b *rpc.Block) {
 	r.trimTail(size)
 	r.rate.add(added, now)
 
-	waiters := r.ready()
+	waiters := r.takeReadyJoins()
 	if r.flushed < r.tail.head && !r.flushing {
 		r.schedule(now)
 	}
 	r.countRepeats(b.GetRecords(), max(r.joinHead, r.tail.head-uint64(added)), now)
 	r.mu.Unlock()
 
-	r.hub.respondToJoins(waiters)
+	r.hub.queueJoinResponses(waiters)
 }
 
 // reject subscribes again, because a block from the feed cannot be used.
@@ -248,12 +248,12 @@ func (r *Room) Gap(g *rpc.FeedGap) {
 	}
 
 	r.restartTail(g.GetLast())
-	waiters := r.ready()
+	waiters := r.takeReadyJoins()
 	r.queueFlush()
 	r.mu.Unlock()
 
 	r.hub.met.feedGaps.Inc()
-	r.hub.respondToJoins(waiters)
+	r.hub.queueJoinResponses(waiters)
 }
 
 // Gone implements upstream.Feed. Core has dropped the room. The next presence command
@@ -263,7 +263,7 @@ func (r *Room) Gone(g *rpc.RoomGone) {
 	r.mu.Lock()
 	resubscribe := !r.closed && r.live && !r.dropped && g.GetEpoch() == r.epoch
 	if resubscribe {
-		r.members = 0
+		r.totalMembers = 0
 		r.dropped = true
 	}
 	r.mu.Unlock()
@@ -281,11 +281,11 @@ func (r *Room) Update(u *rpc.RoomUpdate) {
 		return
 	}
 
-	r.unnamed = u.GetCountsOnly()
+	r.countsOnly = u.GetCountsOnly()
 	r.retainFrom(u.GetRetainedFrom())
-	if u.GetMembers() != r.members || len(u.GetJoined())+len(u.GetLeft()) > 0 {
-		r.members = u.GetMembers()
-		r.presence = true
+	if u.GetMembers() != r.totalMembers || len(u.GetJoined())+len(u.GetLeft()) > 0 {
+		r.totalMembers = u.GetMembers()
+		r.presenceChanged = true
 		r.joined = addMembers(withoutUsers(r.joined, u.GetLeft()), u.GetJoined())
 		r.gone = addMembers(withoutUsers(r.gone, u.GetJoined()), u.GetLeft())
 	}
@@ -303,7 +303,7 @@ func (r *Room) Update(u *rpc.RoomUpdate) {
 	if u.GetModeration() != nil || u.GetModerationChanges() != nil {
 		fits = r.takeModeration(u.GetModeration(), u.GetModerationChanges())
 	}
-	waiters := r.ready()
+	waiters := r.takeReadyJoins()
 
 	oldSettings := r.takeSettings(u.GetSettings())
 	oldPolicy := r.choosePolicy(u.GetPolicy())
@@ -317,8 +317,8 @@ func (r *Room) Update(u *rpc.RoomUpdate) {
 	}
 	r.announcePolicy(oldPolicy)
 	r.reportCrowded()
-	r.moderated(oldModeration, moderationWasKnown, fits)
-	r.hub.respondToJoins(waiters)
+	r.announceModeration(oldModeration, moderationWasKnown, fits)
+	r.hub.queueJoinResponses(waiters)
 	r.pushPresence(r.hub.now())
 }
 
@@ -342,12 +342,12 @@ func withoutUsers(list []*wire.Member, users []*rpc.UserPresence) []*wire.Member
 	})
 }
 
-// reportCrowded reports to upstream whether the room has more members than its roster limit,
-// or has had and not shrunk enough since.
+// reportCrowded tells upstream whether the room has too many members to list them by name. A room that has
+// exceeded its roster limit stays crowded until core keeps names again.
 func (r *Room) reportCrowded() {
 	limit := uint64(r.policy.Load().GetRosterLimit())
 	r.mu.Lock()
-	crowded := r.unnamed || r.members > limit
+	crowded := r.countsOnly || r.totalMembers > limit
 	r.mu.Unlock()
 
 	if limit > 0 {

@@ -41,13 +41,13 @@ func (t tier) under(policy tier) tier {
 // AcceptSamples lets the member get a sample at one of protocol.DeliverRates, or with 0 at the
 // rate of the room's policy. Call it before Hub.Join.
 func (m *Member) AcceptSamples(rate uint32) {
-	m.requested = tierOf(rate)
+	m.requestedTier = tierOf(rate)
 	if rate == 0 {
-		m.requested = byPolicy
+		m.requestedTier = byPolicy
 	}
 }
 
-func (m *Member) tier() tier { return m.requested.under(m.room.policyTier()) }
+func (m *Member) tier() tier { return m.requestedTier.under(m.room.policyTier()) }
 
 func (r *Room) policyTier() tier { return tierOf(r.policy.Load().GetDeliverRate()) }
 
@@ -77,7 +77,8 @@ type samples struct {
 // sample adds a batch up to head for each tier that has members. Caller holds mu.
 func (r *Room) sample(f *flush, head uint64, now time.Time) {
 	policy := r.policyTier()
-	wait := time.Duration(math.MaxInt64)
+	const never = time.Duration(math.MaxInt64)
+	wait := never // until the next turn of a sampler that holds messages back
 	for t := everything + 1; t < byPolicy; t++ {
 		hasMembers := r.requestedTiers[t] != 0 || t == policy && r.requestedTiers[byPolicy] != 0
 		if !hasMembers {
@@ -122,7 +123,7 @@ func (r *Room) sample(f *flush, head uint64, now time.Time) {
 
 	// A sampler that holds messages back needs another flush, even if no more arrive.
 	switch {
-	case wait == math.MaxInt64:
+	case wait == never: // nothing is held back
 	case r.sampling.timer == nil:
 		r.sampling.timer = time.AfterFunc(wait, r.flushBuffered)
 	default:
@@ -190,7 +191,8 @@ func (s *sampling) condense(t *tail, base uint64) {
 			continue
 		}
 
-		sample := sampler.take(t, base, 0, maxBuffered)
+		const keepOrdinary = 0 // save only the messages that no sample may leave out
+		sample := sampler.take(t, base, keepOrdinary, maxBuffered)
 		sampler.buffered = sample.Records
 		if sample.Last < base {
 			sampler.cursor = base
@@ -216,7 +218,7 @@ func (r *Room) flushBuffered() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.closed {
-		r.sweep = true
+		r.checkAllCursors = true
 		r.queueFlush()
 	}
 }

@@ -236,6 +236,12 @@ func (t *tail) trim(maxBytes, maxCount int, keep uint64) {
 	t.chunks = t.chunks[n:]
 }
 
+// dropThrough removes all chunks that end at or before seq, whatever the size of the tail.
+func (t *tail) dropThrough(seq uint64) {
+	const maxBytes, maxCount = 0, 0
+	t.trim(maxBytes, maxCount, seq)
+}
+
 // covers reports whether the tail has all messages after seq.
 func (t *tail) covers(seq uint64) bool { return seq >= t.base }
 

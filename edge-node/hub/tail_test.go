@@ -141,7 +141,7 @@ func checkViews(t *rapid.T, tl *tail, after, last uint64, records []byte) {
 		shadows[s.seq] = true
 	}
 	for name, v := range map[string]viewer{"everybody": {user: "v"}, "sender": {user: "u"}, "moderator": {user: "v", moderates: true}} {
-		view := marks(t, v.open(records, tl.shadows(after, last)))
+		view := marks(t, v.revealShadows(records, tl.shadows(after, last)))
 		if len(view) != int(last-after) {
 			t.Fatalf("%s gets %d records of (%d, %d]", name, len(view), after, last)
 		}

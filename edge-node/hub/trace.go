@@ -28,10 +28,10 @@ type delivery struct {
 	busy     atomic.Int64 // members whose connection was busy
 }
 
-// follow stores which messages of a block are traced, if this edge has members that
+// rememberTraced stores which messages of a block are traced, if this edge has members that
 // receive them. Caller holds mu.
-func (r *Room) follow(list []*rpc.TracedMessage, now time.Time) {
-	if r.hub.cfg.Trace == nil || r.count == 0 {
+func (r *Room) rememberTraced(list []*rpc.TracedMessage, now time.Time) {
+	if r.hub.cfg.Trace == nil || r.localMembers == 0 {
 		return
 	}
 
@@ -42,13 +42,17 @@ func (r *Room) follow(list []*rpc.TracedMessage, now time.Time) {
 	}
 }
 
-// deliver moves the traced messages of a flush to a new delivery. Caller holds mu.
-func (r *Room) deliver(f *flush, now time.Time) *delivery {
+// startDelivery moves the traced messages of a flush to a new delivery. Caller holds mu.
+func (r *Room) startDelivery(f *flush, now time.Time) *delivery {
 	d := &delivery{began: now}
-	r.traced = slices.DeleteFunc(r.traced, func(t traced) bool {
+	for _, t := range r.traced {
 		if t.epoch == f.epoch && t.seq > f.from && t.seq <= f.head {
 			d.messages = append(d.messages, t)
 		}
+	}
+
+	// Keep only the messages that a later flush will send.
+	r.traced = slices.DeleteFunc(r.traced, func(t traced) bool {
 		return t.epoch != f.epoch || t.seq <= f.head
 	})
 	return d

@@ -47,10 +47,10 @@ func (v viewer) append(dst, record []byte) ([]byte, error) {
 	return protocol.AppendWithheld(dst, record)
 }
 
-// open inserts the shadow messages that the viewer may see into records from the tail.
+// revealShadows inserts the shadow messages that the viewer may see into records from the tail.
 // shadows is ascending. Errors cannot occur, because the records were checked when they
 // arrived.
-func (v viewer) open(records []byte, shadows []shadow) []byte {
+func (v viewer) revealShadows(records []byte, shadows []shadow) []byte {
 	if !v.seesAny(shadows) {
 		return records
 	}

@@ -17,13 +17,14 @@ const (
 	// maxWindow is the limit for crowds. It is no longer than sampleEvery.
 	maxWindow = 200 * time.Millisecond
 	smallRoom = 100 // up to this many members on this edge, writes cost too little to delay them further
-	crowdRate = 8   // up to this many messages per second, maxWindow would save little; two at once measure 8
-	// fullLoad is the members above smallRoom times the rate above crowdRate from which the window is
-	// maxWindow. That many writes a second take about a tenth of a CPU.
+	crowdRate = 8   // up to this many messages per second, maxWindow would save little; two simultaneous messages give this rate
+	// fullLoad is the load at which the window reaches maxWindow, where the load is
+	// (members - smallRoom) × (rate - crowdRate). That many writes a second take about a tenth of a CPU.
 	fullLoad = 10_000
 	// fullBatch bounds the messages that a crowd waits for. More would save little, and fill the tail.
 	fullBatch = 100
 
+	// rateTime is the time constant of the moving average of the rate.
 	rateTime = 250 * time.Millisecond
 )
 

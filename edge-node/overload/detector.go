@@ -11,8 +11,8 @@ const (
 	// An edge is behind if chat waits longer than maxQueueDelay for the CPU, or maxDeliveryDelay for its viewers.
 	maxQueueDelay    = 100 * time.Millisecond
 	maxDeliveryDelay = time.Second
-	// A sample that is behind adds behindScore, and any other takes 1 away. So an edge is busy after 2 s
-	// behind, and normal after 4 s without.
+	// Each sample adds behindScore to a score if the edge is behind, and subtracts 1 otherwise. The edge becomes
+	// busy at busyScore, which takes 2 s, and normal again at 0, which takes 4 s.
 	behindScore = 2
 	busyScore   = 16
 )

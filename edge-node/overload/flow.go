@@ -6,6 +6,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/steady"
 )
 
+// Asking the scheduler for every frame would cost too much. So a connection asks for a turn, which is an allowance
+// of CPU time, and handles frames without waiting until that is used up.
+
 const (
 	// maxTurn bounds the small pieces of work that a flow does in one turn. About a hundred publishes
 	// fit, whose replies then share a write. A larger piece continues the turn in a later round.
@@ -25,8 +28,8 @@ const (
 // Every connection has one, so it is small.
 type Flow struct {
 	turnAt int64 // steady.Nano: when its last turn began
-	left   int32 // of that turn, in nanoseconds
-	used   int32 // lately, in nanoseconds; <= 2*maxTurn
+	left   int32 // CPU time that is left of that turn, in nanoseconds
+	used   int32 // CPU time that it has used recently, in nanoseconds; <= 2*maxTurn
 }
 
 // AdmitFlow is Admit for a flow's next piece of work. now is from steady.Nano. It returns how long it has waited.
@@ -51,7 +54,7 @@ func (m *Manager) AdmitFlow(f *Flow, from Source, cost, timeout time.Duration, n
 	f.turnAt = steady.Nano(time.Now())
 	waited = time.Duration(f.turnAt - now)
 	if timeout > 0 && waited >= timeout {
-		f.turnAt -= int64(2 * turnTTL) // it has no turn to use or to continue
+		f.turnAt -= int64(2 * turnTTL) // the turn was not granted, so backdate it until it counts as expired
 	}
 	return waited
 }

@@ -103,7 +103,7 @@ func (mm *MemoryMonitor) Run(ctx context.Context) {
 	setsLimit := mm.opts.LimitRuntime && mm.opts.Budget > 0
 	var initial, current int64
 	if setsLimit {
-		initial = debug.SetMemoryLimit(-1)
+		initial = debug.SetMemoryLimit(-1) // a negative value only reads the limit
 		defer debug.SetMemoryLimit(initial)
 	}
 

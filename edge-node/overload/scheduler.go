@@ -49,7 +49,9 @@ func (s *scheduler) close() {
 
 // take admits work at once if the round has some time left.
 func (s *scheduler) take(cost time.Duration) bool {
-	return s.budget.Add(-int64(cost))+int64(cost) > 0
+	remaining := s.budget.Add(-int64(cost))
+	before := remaining + int64(cost)
+	return before > 0
 }
 
 // wait queues work, and reports whether it was admitted before cancel was closed.
@@ -70,7 +72,8 @@ func (s *scheduler) wait(cancel <-chan struct{}, t turn) (admitted bool) {
 	}
 
 	s.mu.Lock()
-	if !s.queues.remove(w) {
+	stillQueued := s.queues.remove(w)
+	if !stillQueued { // a round has admitted it, and now it has started
 		s.starting--
 	}
 	s.unlockAndRequestRound()

@@ -5,6 +5,9 @@ import (
 	"slices"
 )
 
+// An edge with too many clients asks some to move, during a period called a round. This file decides which clients
+// are asked, and keeps the same client from being moved again and again.
+
 const (
 	// Cooldown is how long a client is left alone after a move, or after a request that it has
 	// ignored, in seconds.

@@ -18,22 +18,22 @@ const StepEvery = time.Second
 
 // Durations, in seconds.
 const (
-	startDelay = 8  // how long an excess must last before a round begins; the other edges' numbers are newer than this
-	notice     = 2  // time for all edges to learn that a round has begun, so that they recognise moved clients
-	window     = 10 // period over which moves are counted, and within which an asked client should move
-	verdict    = 15 // time for the emptier edges to report the clients of a trial
-	firstRest  = 15 // after a trial that has failed; it doubles each time
-	maxRest    = 600
+	startDelay    = 8  // how long an excess must last before a round begins; the other edges' numbers are newer than this
+	announceDelay = 2  // time for all edges to learn that a round has begun, so that they recognise moved clients
+	window        = 10 // period over which moves are counted, and within which an asked client should move
+	trialTimeout  = 15 // time for the emptier edges to report the clients of a trial
+	firstRest     = 15 // after a trial that has failed; it doubles each time
+	maxRest       = 600
 )
 
 // The pace, in clients.
 const (
-	trialSize = 24 // may leave before there is proof that moving helps
-	trialPace = 8  // a second, during the trial
-	minPace   = 20 // a second, after it
-	maxPace   = 500
-	pacePart  = 0.03 // of the edge's clients a second, within these bounds
-	slowDown  = 5    // at most a fifth of the excess a second, because moves take time to show
+	trialSize = 24   // clients that may leave before there is proof that moving helps
+	trialPace = 8    // clients per second during the trial
+	minPace   = 20   // clients per second after the trial, at least
+	maxPace   = 500  // and at most
+	pacePart  = 0.03 // share of the edge's clients that move per second, between minPace and maxPace
+	slowDown  = 5    // at most a fifth of the excess moves per second, because moves take time to show
 	// backlog bounds the unfinished moves, in seconds of the pace. Moves take longer when the
 	// region is overloaded, and more of them would make that worse.
 	backlog = 2
@@ -163,12 +163,12 @@ func (p *Planner) pace(now Time, share *rpc.Share, sessions int) int {
 		r.unproven = 0
 	}
 
-	if now-r.requestedAt >= verdict {
+	if now-r.requestedAt >= trialTimeout {
 		p.endRound(now, sessions <= stopAt(fair))
 		return 0
 	}
 
-	allEdgesKnow := r.announced != 0 && now >= r.announced+notice
+	allEdgesKnow := r.announced != 0 && now >= r.announced+announceDelay
 	shouldMove := sessions > stopAt(fair) && len(share.Targets) > 0
 	awaitsProof := r.unproven >= trialSize
 	if !allEdgesKnow || !shouldMove || awaitsProof {

@@ -109,6 +109,9 @@ func (a *access) bestCase() *access {
 // needsSettings reports whether the user's role depends on settings that are not known.
 func (a *access) needsSettings() bool { return a.bestCase().standing().Role != a.standing().Role }
 
+// newestSettings, as the argument fresh of load, rules out a stale read.
+const newestSettings = true
+
 // load reads the settings from core if they are needed. A moderator's action waits for the newest ones. Other reads
 // accept the lag of the nearest replica, as they do on an edge that follows the room.
 func (a *access) load(ctx context.Context, fresh bool) *protocol.Error {
@@ -166,11 +169,11 @@ func (a *access) require(action rights.Action) *protocol.Error {
 	return err
 }
 
-// maxConfinedName is the longest name that is a part of the name of its moderation feed, in bytes.
+// maxConfinedName is the longest room name, in bytes, that still fits into the name of its moderation feed.
 var maxConfinedName = protocol.MaxRoomName - len(protocol.FeedRoom(""))
 
-// checkConfinable refuses to write to a room that must be kept in named regions, if its moderation feed
-// cannot follow it there. What the room already has can still be read and moderated.
+// checkConfinable refuses writes to a room that must be stored in certain regions, if its name exceeds maxConfinedName:
+// its moderation feed could not be kept in those regions. The room's messages can still be read and moderated.
 func (a *access) checkConfinable(action rights.Action) *protocol.Error {
 	creates := action == rights.Join || action == rights.Publish || action == rights.Speak || action == rights.Report
 	if len(a.name) <= maxConfinedName || a.room.Feed || !creates {

@@ -43,9 +43,9 @@ func (b Backend) Sanctions(ctx context.Context, claims *auth.Claims, in *wire.Sa
 	return b.svc.Sanctions(ctx, request{claims}, in)
 }
 
-// outFor is how long a user who was taken out of a room cannot come back. Every edge is
+// kickDuration is how long a user who was taken out of a room cannot come back. Every edge is
 // notified within that time, unless it has no connection to core.
-const outFor = 10 * time.Second
+const kickDuration = 10 * time.Second
 
 // History returns a page of a room's messages.
 func (b Backend) History(ctx context.Context, claims *auth.Claims, h *wire.History) (*wire.Messages, *protocol.Error) {
@@ -82,7 +82,7 @@ func (b Backend) Moderate(ctx context.Context, claims *auth.Claims, m *wire.Mode
 	return command.Run(ctx)
 }
 
-// TakeOut removes a user from a room, on all edges. The user may come back after outFor. The
+// TakeOut removes a user from a room, on all edges. The user may come back after kickDuration. The
 // reply has no end if the user is banned.
 func (b Backend) TakeOut(ctx context.Context, claims *auth.Claims, room, user, reason string) (*wire.Moderated, *protocol.Error) {
 	a, err := b.svc.access(request{claims}, room)
@@ -90,16 +90,16 @@ func (b Backend) TakeOut(ctx context.Context, claims *auth.Claims, room, user, r
 		return nil, err
 	}
 
-	command := &Command{access: a, caller: request{claims}, in: &wire.Moderate{
-		Room: room, Action: protocol.Ban, User: user, DurationMs: uint64(outFor.Milliseconds()), Reason: reason,
+	command := &Command{access: a, caller: request{claims}, fromClient: &wire.Moderate{
+		Room: room, Action: protocol.Ban, User: user, DurationMs: uint64(kickDuration.Milliseconds()), Reason: reason,
 	}}
 	if err := command.prepare(rights.Kick); err != nil {
 		return nil, err
 	}
 
 	defer b.svc.admission.Invalidate(user, room)
-	if command.m.GetRank() == uint32(rpc.Rank_BACK_END) {
-		command.m.Action = rpc.ActionOut
+	if command.forCore.GetRank() == uint32(rpc.Rank_BACK_END) {
+		command.forCore.Action = rpc.ActionOut
 		return command.Run(ctx)
 	}
 

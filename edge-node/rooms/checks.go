@@ -25,13 +25,13 @@ func hasHook(p *rpc.Policy) bool { return p.GetHook() == hookOpen || p.GetHook()
 
 // checkAdmission asks the admission check whether the sender may use the room.
 func (j *queuedPublish) checkAdmission() (waits bool) {
-	svc := j.from.svc
+	svc := j.sender.svc
 	ctx, cancel := context.WithCancel(j.trace.Into(svc.ctx))
 	j.cancel = cancel
 
 	waits = svc.start(func() {
 		defer cancel()
-		refusal := svc.awaitAdmission(ctx, j.from.caller, j.out.Room)
+		refusal := svc.awaitAdmission(ctx, j.sender.caller, j.out.Room)
 		j.resume(func() { j.err = refusal }) //nolint:contextcheck // the next step has a context of its own
 	})
 	if !waits {
@@ -43,7 +43,7 @@ func (j *queuedPublish) checkAdmission() (waits bool) {
 
 // callHook sends the message to the moderation hook, unless that cannot be queried now.
 func (j *queuedPublish) callHook() (waits bool) {
-	svc := j.from.svc
+	svc := j.sender.svc
 	if svc.hook == nil {
 		j.onHookResponse(rules.HookResponse{}, backend.Failed)
 		return false
@@ -72,7 +72,7 @@ func (j *queuedPublish) callHook() (waits bool) {
 
 // tags returns the tags of the author's token. It returns nil if a back end speaks for the author.
 func (j *queuedPublish) tags() []string {
-	if claims := j.from.caller.Claims(); claims.User == j.message.User {
+	if claims := j.sender.caller.Claims(); claims.User == j.message.User {
 		return claims.Tags
 	}
 	return nil
@@ -88,9 +88,9 @@ func (j *queuedPublish) onHookResponse(response rules.HookResponse, outcome back
 
 	applied := outcome == backend.Responded && j.verdict.apply(response, int(j.policy.GetMessageBytes()))
 	if !applied && j.policy.GetHook() == hookClosed && !j.verdict.Report {
-		j.err = j.from.svc.unchecked()
+		j.err = j.sender.svc.unchecked()
 	}
 }
 
 // Flush implements upstream.Owner.
-func (j *queuedPublish) Flush() { j.from.Flush() }
+func (j *queuedPublish) Flush() { j.sender.Flush() }

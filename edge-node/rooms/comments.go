@@ -70,7 +70,7 @@ func importKey(d *wire.Danmaku) []byte {
 }
 
 // Import is Post for comments that were written elsewhere. Each needs As, Text and a Danmaku with an id.
-// These two and the position identify it for as long as the track has it, so a repeated one is a duplicate
+// The author, the id and the position identify a comment for as long as the track has it, so a repeated one is a duplicate
 // even if its text differs. The filter and sanctions apply. The rates of the room and of users do not, and
 // all comments count as one call.
 func (b Backend) Import(ctx context.Context, claims *auth.Claims, room string, comments []Post) ([]Outcome, *protocol.Error) {

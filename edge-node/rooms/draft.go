@@ -23,11 +23,11 @@ type draft struct {
 	rateKey     string // of the caller in the room
 	message     upstream.Message
 	newKey      bool // this edge has made the key, so the message is no retry
-	roleUnknown bool // settings that this edge lacks may appoint the sender of a request
+	roleUnknown bool // the sender may be a moderator according to room settings that this edge does not have
 	policy      *rpc.Policy
 	settings    *hub.Settings
 	class       overload.Class
-	waited      time.Duration // unread, because of backpressure
+	waited      time.Duration // how long the message has waited unread, because of backpressure
 	role        role          // of the author
 	backEnd     bool          // the application's back end publishes it
 	profile     []byte
@@ -56,12 +56,12 @@ func (s *Sender) admit(p *protocol.Publish, as author) (d draft, err *protocol.E
 		return d, err
 	}
 
-	a, err := s.svc.accessByValidName(s.to, d.room)
+	a, err := s.svc.accessByValidName(s.publisher, d.room)
 	if err != nil {
 		return d, err
 	}
 	if !a.loaded {
-		d.roleUnknown = s.request && a.needsSettings()
+		d.roleUnknown = s.isRequest && a.needsSettings()
 		a.useSettings(s.svc.settings.lastKnown(d.room))
 	}
 	a.useSanctions()
@@ -116,7 +116,7 @@ func (s *Sender) admit(p *protocol.Publish, as author) (d draft, err *protocol.E
 	size := len(p.Text) + len(p.Data)
 	limit := int(d.policy.GetMessageBytes())
 	switch {
-	case denied != nil:
+	case denied != nil: // missing rights take precedence over the other refusals
 	case misplaced != nil:
 		d.refusal = misplaced
 	case size > limit:
@@ -169,14 +169,14 @@ func checkFields(p *protocol.Publish) *protocol.Error {
 // limitRate counts a message, also one that will be refused. An application's server speaks for
 // many users, so the limits of a single user do not apply to it.
 func (s *Sender) limitRate(d *draft, now time.Time) *protocol.Error {
-	claims := s.to.Claims()
+	claims := s.publisher.Claims()
 	key := d.rateKey
 	switch {
 	case claims.Service && d.message.Reserved:
 		return s.svc.rates.allowService(claims, overload.Site)
 	case claims.Service:
 		return s.svc.rates.allowService(claims, overload.Chat)
-	case d.forbidden(), d.mutedByRole(): // otherwise every new name of a room would have a new limit
+	case d.forbidden(), d.mutedByRole(): // one limit for all rooms, or the user could evade it by varying the room's name
 		key = rateKey(claims.User, "")
 	}
 	return s.svc.rates.allowPublish(key, d.policy, now)

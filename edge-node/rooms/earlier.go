@@ -19,10 +19,10 @@ const (
 	// maxSearches is how many rooms a request searches at the same time, and how many masked
 	// texts an edge reads.
 	maxSearches = 16
-	// searchAgain and searchFor say how long a search waits for a room's leader: an election
+	// searchRetryDelay and searchTimeout say how long a search waits for a room's leader: an election
 	// takes about a second.
-	searchAgain = 100 * time.Millisecond
-	searchFor   = 5 * time.Second
+	searchRetryDelay = 100 * time.Millisecond
+	searchTimeout    = 5 * time.Second
 )
 
 // oldestMade is the earliest possible Post.Made. A time in seconds would be before it.
@@ -110,7 +110,7 @@ func (r *posts) findIn(ctx context.Context, room string, list []*post) {
 
 // findKeys queries core, and retries while the room has no leader.
 func findKeys(ctx context.Context, core *upstream.Client, req *rpc.FindKeysRequest) (*rpc.FindKeysResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, searchFor)
+	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
 	for {
 		found, err := core.FindKeys(ctx, req)
@@ -123,7 +123,7 @@ func findKeys(ctx context.Context, core *upstream.Client, req *rpc.FindKeysReque
 		select {
 		case <-ctx.Done():
 			return found, err
-		case <-time.After(searchAgain):
+		case <-time.After(searchRetryDelay):
 		}
 	}
 }

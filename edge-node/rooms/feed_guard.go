@@ -91,7 +91,7 @@ func (g *FeedGuard) check(ctx context.Context, claims *auth.Claims) *protocol.Er
 	defer cancel()
 
 	a := g.access(claims)
-	if err := a.load(ctx, true); err != nil {
+	if err := a.load(ctx, newestSettings); err != nil {
 		return err
 	}
 	g.settings.Store(a.settings)
@@ -104,6 +104,7 @@ func (g *FeedGuard) check(ctx context.Context, claims *auth.Claims) *protocol.Er
 
 // fetchBan returns the refusal for a user who is banned from the room. It also refuses if core does not respond.
 func (a *access) fetchBan(ctx context.Context) *protocol.Error {
+	// Core checks bans when it lists members, so request an empty page on the user's behalf.
 	// The cursor is after all users, so core has no list to sort.
 	page, err := a.svc.core.ListMembers(ctx, &rpc.MembersRequest{
 		Room: a.room.Name, Cursor: string(utf8.MaxRune), Limit: 1, User: a.claims.User, Rank: uint32(a.standing().Immunity),

@@ -15,10 +15,10 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// stop is the last step of a queuedPublish. It refuses a message that is blocked or held, and writes it to the room's
+// blockOrHold is the last step of a queuedPublish. It refuses a message that is blocked or held, and writes it to the room's
 // moderation feed. A held one enters the review queue first, and waits until both have stored it.
-func (j *queuedPublish) stop() (waits bool) {
-	svc := j.from.svc
+func (j *queuedPublish) blockOrHold() (waits bool) {
+	svc := j.sender.svc
 	room := j.out.Room
 	m := &j.message
 
@@ -86,11 +86,11 @@ func (j *heldPublish) command(text []byte, shadow bool) *rpc.Moderate {
 
 // queued continues with the response of the review queue.
 func (j *heldPublish) queued(r *rpc.Result) {
-	defer j.from.guard()
-	j.from.mu.Lock()
-	defer j.from.mu.Unlock()
+	defer j.sender.recoverPanic()
+	j.sender.mu.Lock()
+	defer j.sender.mu.Unlock()
 
-	svc := j.from.svc
+	svc := j.sender.svc
 	code := protocol.Code(r.GetCode())
 	item := r.GetItem()
 
@@ -128,7 +128,7 @@ func (j *heldPublish) queued(r *rpc.Result) {
 
 // tellFeed publishes the held message in the room's moderation feed. OnResult gets the outcome.
 func (j *heldPublish) tellFeed() *protocol.Error {
-	svc := j.from.svc
+	svc := j.sender.svc
 	room := j.out.Room
 	publish := upstream.Publish{Room: protocol.FeedRoom(room), Deadline: j.out.Deadline, Owner: j, Class: overload.Chat}
 	return svc.core.Publish(publish, svc.moderationFeed.item(room, &j.message, &j.verdict, j.item.GetId()))
@@ -144,11 +144,11 @@ func (j *heldPublish) OnResult(_ *upstream.Publish, r *rpc.Result) {
 
 	switch {
 	case code == protocol.OK || code == protocol.KeyConflict: // a conflict means that it was stored earlier, under other rules
-		j.from.svc.met.items.WithLabelValues(protocol.KindHeld).Inc()
+		j.sender.svc.met.items.WithLabelValues(protocol.KindHeld).Inc()
 	case code.Temporary() || code >= firstInternalCode || code == protocol.Expired:
 		err = publishError(code, r)
 	default:
-		j.from.svc.moderationFeed.lost(code)
+		j.sender.svc.moderationFeed.lost(code)
 		if j.item == nil { // no moderator will see it, so it is not "held"
 			err = j.verdict.blocked()
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/barrage-im/barrage/edge-node/auth"
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rights"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -14,7 +15,7 @@ import (
 func (b Backend) LookAtRooms(ctx context.Context, claims *auth.Claims, names []string) ([]*rpc.RoomGlance, *protocol.Error) {
 	s := b.svc
 	caller := request{claims}
-	slot := slotFor("", true)
+	slot := overload.Source{Class: overload.Moderation}
 	if err := s.rates.allowCall(caller, slot.Class); err != nil {
 		return nil, err
 	}
@@ -62,8 +63,8 @@ func (b Backend) LookAtRooms(ctx context.Context, claims *auth.Claims, names []s
 	return list, nil
 }
 
-// mayLookAt checks what core's response will not tell. For a moderation feed that is everything, because rights there
-// depend on another room.
+// mayLookAt makes the checks that do not depend on core's response to LookAtRooms. A moderation feed is checked
+// completely here, because the rights in it depend on another room.
 func (b Backend) mayLookAt(ctx context.Context, caller request, name string) (access, *protocol.Error) {
 	if protocol.IsFeed(name) {
 		call, err := b.svc.begin(ctx, caller, rights.Members, name)

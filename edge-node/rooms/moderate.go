@@ -19,9 +19,9 @@ import (
 // A Command is a command of a moderator, or one that members may send too.
 type Command struct {
 	access
-	caller Caller
-	in     *wire.Moderate
-	m      *rpc.Moderate // nil until the command has been checked
+	caller     Caller
+	fromClient *wire.Moderate
+	forCore    *rpc.Moderate // nil until the command has been checked
 	// Below rpc.LevelSettings, an approval has the message that it publishes.
 	held *upstream.Message
 }
@@ -29,7 +29,7 @@ type Command struct {
 // Moderate checks a command, as far as that is possible without waiting.
 func (s *Service) Moderate(caller Caller, m *wire.Moderate) (*Command, *protocol.Error) {
 	a, err := s.access(caller, m.GetRoom())
-	c := &Command{access: a, caller: caller, in: m}
+	c := &Command{access: a, caller: caller, fromClient: m}
 	if err == nil && !a.needsSettings() {
 		err = c.prepare(rights.ActionOf(m.GetAction()))
 	}
@@ -37,21 +37,21 @@ func (s *Service) Moderate(caller Caller, m *wire.Moderate) (*Command, *protocol
 }
 
 // Waits reports whether the command needs Run. All others can use Send.
-func (c *Command) Waits() bool { return c.m == nil || rpc.NeedsLeader(c.m.GetAction()) }
+func (c *Command) Waits() bool { return c.forCore == nil || rpc.NeedsLeader(c.forCore.GetAction()) }
 
 // Run carries out the command, and waits for the outcome.
 func (c *Command) Run(ctx context.Context) (*wire.Moderated, *protocol.Error) {
-	slot := slotFor(c.name, c.m.GetRank() != uint32(rpc.Rank_MEMBER))
+	slot := slotFor(c.name, c.forCore.GetRank() != uint32(rpc.Rank_MEMBER))
 	if err := c.svc.rates.allowCall(c.caller, slot.Class); err != nil {
 		return nil, err
 	}
 
 	// Moderate could not check the command without the room's settings.
-	if c.m == nil {
-		if err := c.load(ctx, true); err != nil {
+	if c.forCore == nil {
+		if err := c.load(ctx, newestSettings); err != nil {
 			return nil, err
 		}
-		if err := c.prepare(rights.ActionOf(c.in.GetAction())); err != nil {
+		if err := c.prepare(rights.ActionOf(c.fromClient.GetAction())); err != nil {
 			return nil, err
 		}
 	}
@@ -68,7 +68,7 @@ func (c *Command) Run(ctx context.Context) (*wire.Moderated, *protocol.Error) {
 // prepare checks the rights and the arguments of the command, and converts it for core.
 func (c *Command) prepare(needs rights.Action) *protocol.Error {
 	s := c.svc
-	in := c.in
+	in := c.fromClient
 
 	if in.GetAction() == protocol.Retract && !c.may(needs) && c.may(rights.RetractOwn) {
 		needs = rights.RetractOwn
@@ -120,15 +120,15 @@ func (c *Command) prepare(needs rights.Action) *protocol.Error {
 		m.Action = rpc.ActionRetractOwn
 	}
 
-	c.m = m
+	c.forCore = m
 	return nil
 }
 
-// checkPrefix refuses a request of a confined issuer whose user id lacks the prefix, because the command would miss
-// its user. Guests have no prefix.
+// checkPrefix applies to token issuers that are confined to user ids with a prefix. It refuses a request whose target
+// lacks that prefix, because the command would not reach the intended user. Guests have no prefix.
 func (c *Command) checkPrefix(needs rights.Action) *protocol.Error {
 	_, isRequest := c.caller.(request)
-	user := c.in.GetUser()
+	user := c.fromClient.GetUser()
 	if !isRequest || needs == rights.Moderate || user == "" || c.claims.Reaches(user) || strings.HasPrefix(user, auth.GuestPrefix) {
 		return nil
 	}
@@ -159,13 +159,17 @@ func (s *Service) checkModerate(claims *auth.Claims, m *wire.Moderate) *protocol
 	if (m.GetPurge() || m.GetAction() == protocol.Purge) && s.core.State().GetLevel() < rpc.LevelPurge {
 		return protocol.Errorf(protocol.Unsupported, "not all servers can remove everything that a user wrote, because they are being upgraded; retract single messages until then")
 	}
+
 	a, _ := rpc.ActionOf(m.GetAction())
 	if !a.NeedsLeader { // core checks the level of the others
 		if err := s.require(rpc.ActionFeature(a.Name)); err != nil {
 			return err
 		}
 	}
-	if a.Lifts != "" && claims.Reaches(m.GetUser()) { // the refusal would tell of another application's user
+
+	// A sanction that covers a pattern of rooms cannot be lifted in one room. This is checked only for the caller's
+	// own users, because the refusal would reveal the sanction of another application's user.
+	if a.Lifts != "" && claims.Reaches(m.GetUser()) {
 		switch covering := s.core.State().GetSanctions().Covering(m.GetRoom(), m.GetUser(), a.Lifts); {
 		case covering.GetRank() == uint32(rpc.Rank_BACK_END):
 			return protocol.Errorf(protocol.Forbidden, "the application has given this %s, for all rooms of %s; it can only be lifted for all of them", a.Lifts, covering.GetRooms())
@@ -180,7 +184,7 @@ func (s *Service) checkModerate(claims *auth.Claims, m *wire.Moderate) *protocol
 // must not block.
 func (c *Command) Send(done func(*wire.Moderated, *protocol.Error)) *protocol.Error {
 	s := c.svc
-	m := c.m
+	m := c.forCore
 	deadline := time.Now().Add(s.limits.PublishTimeout)
 
 	onResult := func(r *rpc.Result) {
@@ -208,7 +212,7 @@ func (c *Command) Send(done func(*wire.Moderated, *protocol.Error)) *protocol.Er
 
 // purgeFeed repeats a purge in the moderation feed, and passes on the result of both. r is that of the command.
 func (c *Command) purgeFeed(r *rpc.Result, done func(*rpc.Result)) {
-	purge := rpc.FeedPurge(c.m, protocol.Code(r.GetCode()))
+	purge := rpc.FeedPurge(c.forCore, protocol.Code(r.GetCode()))
 	if purge == nil {
 		done(r)
 		return
@@ -246,7 +250,7 @@ func (c *Command) await(ctx context.Context) (*wire.Moderated, *protocol.Error) 
 func (c *Command) refusal(r *rpc.Result) *protocol.Error {
 	code := protocol.Code(r.GetCode())
 	if c.held == nil && r.GetSanction() != nil {
-		return sanctionError(c.m.GetRoom(), r)
+		return sanctionError(c.forCore.GetRoom(), r)
 	}
 	if c.held == nil || code == protocol.Timeout || code == protocol.Unavailable {
 		return moderateError(code, r)

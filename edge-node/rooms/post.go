@@ -43,9 +43,9 @@ type posts struct {
 	done   chan struct{} // closed when every outcome is known
 
 	// Guarded by sender.mu.
-	list  []post
-	open  int             // outcomes that are awaited, and 1 while messages are being sent
-	stuck map[string]bool // rooms in which a message was refused temporarily
+	list      []post
+	unsettled int             // outcomes that are awaited, and 1 while messages are being sent
+	stuck     map[string]bool // rooms in which a message was refused temporarily
 }
 
 // settingsWaits are the backoffs before messages are sent again because their rooms' settings have changed.
@@ -96,8 +96,8 @@ func refusedForSettings(list []Post, outcomes []Outcome) (retries []Post, indexe
 
 // post makes one attempt to publish the messages.
 func (b Backend) post(ctx context.Context, claims *auth.Claims, list []Post) []Outcome {
-	r := &posts{request: request{claims: claims}, now: time.Now(), done: make(chan struct{}), list: make([]post, len(list)), open: 1}
-	r.sender = Sender{svc: b.svc, to: r, caller: r.request, request: true, maxWaiting: maxWaitingPosts}
+	r := &posts{request: request{claims: claims}, now: time.Now(), done: make(chan struct{}), list: make([]post, len(list)), unsettled: 1}
+	r.sender = Sender{svc: b.svc, publisher: r, caller: r.request, isRequest: true, maxWaiting: maxWaitingPosts}
 
 	for i := range list {
 		p := &r.list[i]
@@ -183,8 +183,8 @@ func (r *posts) store(p *post, o Outcome) {
 
 // countResponse counts an outcome, and wakes Post after the last one. Caller holds sender.mu.
 func (r *posts) countResponse() {
-	r.open--
-	if r.open == 0 {
+	r.unsettled--
+	if r.unsettled == 0 {
 		close(r.done)
 	}
 }
@@ -198,7 +198,7 @@ func (r *posts) Expect(room string, _ uint64) *protocol.Error {
 }
 
 // Sent implements Publisher.
-func (r *posts) Sent(string, uint64) { r.open++ }
+func (r *posts) Sent(string, uint64) { r.unsettled++ }
 
 // Settled implements Publisher.
 func (r *posts) Settled(id uint64, _ string, _ uint64, o Outcome) {
@@ -213,8 +213,8 @@ func (r *posts) Flush() {}
 func (r *posts) Abort() {
 	r.sender.mu.Lock()
 	defer r.sender.mu.Unlock()
-	if r.open > 0 {
-		r.open = 0
+	if r.unsettled > 0 {
+		r.unsettled = 0
 		close(r.done)
 	}
 }

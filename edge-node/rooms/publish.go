@@ -60,10 +60,10 @@ type Outcome struct {
 type Sender struct {
 	// Set when made, never changed.
 	svc        *Service
-	to         Publisher
-	caller     Caller // to, or the request that it belongs to
-	request    bool   // the publisher is a request, not a connection
-	maxWaiting int    // bounds waiting
+	publisher  Publisher
+	caller     Caller // publisher, or the request that it belongs to
+	isRequest  bool   // the publisher is a request, not a connection
+	maxWaiting int    // the limit of waitingBytes
 
 	// The room of the last message, because publishers rarely change rooms. Owned by Publish.
 	room    string // a valid name, or empty
@@ -72,17 +72,18 @@ type Sender struct {
 
 	// mu is held from the check of a message's order until the message is in its lane, or in the
 	// room's check queue. Upstream continues with a room's later publishes only after OnResult has
-	// returned for a refused one, so no publish can overtake that one.
-	mu      sync.Mutex
-	queued  []*checkQueue // of those rooms in which messages wait
-	waiting int           // bytes in queued
-	// pending counts the publishes in lanes by their Overtakes. No later one may have a higher value.
+	// returned for a refused one, so no publish can overtake a refused publish.
+	mu           sync.Mutex
+	queued       []*checkQueue // of those rooms in which messages wait
+	waitingBytes int           // bytes in queued
+	// pending counts this sender's unanswered publishes by priority (upstream.Publish.Overtakes).
+	// A new publish must not get a higher priority than any of them.
 	pending [rpc.PriorityReserved + 1]int
 }
 
 // NewSender returns the Sender for a connection.
 func (s *Service) NewSender(p Publisher) *Sender {
-	return &Sender{svc: s, to: p, caller: p, maxWaiting: maxWaiting, class: overload.Chat}
+	return &Sender{svc: s, publisher: p, caller: p, maxWaiting: maxWaiting, class: overload.Chat}
 }
 
 // Class returns the class of the last message, as a guess for the next one.
@@ -102,7 +103,7 @@ func (s *Sender) Room(name []byte) (string, *protocol.Error) {
 			return "", AsError(err)
 		}
 		s.room = room
-		s.rateKey = rateKey(s.to.Claims().User, room)
+		s.rateKey = rateKey(s.publisher.Claims().User, room)
 	}
 	return s.room, nil
 }
@@ -128,7 +129,7 @@ func (s *Sender) Publish(p *protocol.Publish, waited time.Duration) *protocol.Er
 // send applies the filter rules to a message, and forwards it. The message arrived at now.
 func (s *Sender) send(p *protocol.Publish, d *draft, now time.Time) *protocol.Error {
 	svc := s.svc
-	claims := s.to.Claims()
+	claims := s.publisher.Claims()
 
 	var tooSoon *protocol.Error // from rpc.LevelSlowMode on, this only predicts core's response
 	if d.refusal == nil && !claims.Service {
@@ -152,13 +153,13 @@ func (s *Sender) send(p *protocol.Publish, d *draft, now time.Time) *protocol.Er
 	if tooSoon != nil {
 		out.Class = overload.Bulk // core will probably refuse it
 	}
-	if p.Order != 0 || s.request {
+	if p.Order != 0 || s.isRequest {
 		out.Line = s
 	}
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.to.Expect(d.room, p.Order); err != nil {
+	if err := s.publisher.Expect(d.room, p.Order); err != nil {
 		return err
 	}
 
@@ -174,7 +175,7 @@ func (s *Sender) send(p *protocol.Publish, d *draft, now time.Time) *protocol.Er
 		svc.tracer.end(&out, nil, err.Code, time.Since(now))
 		return err
 	}
-	s.to.Sent(d.room, p.Order)
+	s.publisher.Sent(d.room, p.Order)
 	return nil
 }
 
@@ -235,7 +236,7 @@ func (s *Sender) push(out *upstream.Publish, m *upstream.Message) *protocol.Erro
 
 // OnResult implements upstream.Owner: core has responded.
 func (s *Sender) OnResult(p *upstream.Publish, r *rpc.Result) {
-	defer s.guard()
+	defer s.recoverPanic()
 	s.svc.noteSlowMode(p.Room, r.GetSlowModeMs())
 	s.svc.settings.learn(p.Room, r.GetSettings())
 
@@ -262,7 +263,7 @@ func (s *Sender) acknowledgeLocked(p *upstream.Publish, r *rpc.Result) {
 
 	o := Outcome{Seq: r.GetSeq(), TimeMS: r.GetTimeMs(), Epoch: r.GetEpoch(), Survive: svc.survive(p.Room), Duplicate: r.GetDuplicate(), Masked: p.Masked, Rule: p.Rule}
 	shadowed := r.GetShadow() || p.Shadow && !o.Duplicate
-	o.Shadow = shadowed && s.to.Claims().Service
+	o.Shadow = shadowed && s.publisher.Claims().Service
 
 	if o.Duplicate && svc.reached(rpc.LevelLookUp) { // the rules may have changed since the first copy
 		if !r.GetMasked() {
@@ -272,12 +273,12 @@ func (s *Sender) acknowledgeLocked(p *upstream.Publish, r *rpc.Result) {
 		}
 	}
 
-	s.to.Settled(p.ID, p.Room, p.Order, o)
+	s.publisher.Settled(p.ID, p.Room, p.Order, o)
 }
 
 // refuseLocked reports that this edge or core has refused a message after Sent. Caller holds mu.
 func (s *Sender) refuseLocked(p *upstream.Publish, err *protocol.Error) {
-	if s.request && err.Code == protocol.Expired {
+	if s.isRequest && err.Code == protocol.Expired {
 		// A request sets no timeout, so it is not too late for another try. To its caller
 		// "expired" means that the message may have been stored long ago.
 		err = &protocol.Error{Code: protocol.Unavailable, Message: "the message could not be stored in time; send it again", RetryAfter: 1000}
@@ -285,7 +286,7 @@ func (s *Sender) refuseLocked(p *upstream.Publish, err *protocol.Error) {
 
 	s.svc.CountRefusal(err)
 	s.svc.tracer.end(p, nil, err.Code, time.Since(p.Taken))
-	s.to.Settled(p.ID, p.Room, p.Order, Outcome{Err: err})
+	s.publisher.Settled(p.ID, p.Room, p.Order, Outcome{Err: err})
 	if err.Code.Temporary() {
 		s.refuseQueue(p.Room)
 	}
@@ -293,8 +294,8 @@ func (s *Sender) refuseLocked(p *upstream.Publish, err *protocol.Error) {
 
 // Flush implements upstream.Owner.
 func (s *Sender) Flush() {
-	defer s.guard()
-	s.to.Flush()
+	defer s.recoverPanic()
+	s.publisher.Flush()
 }
 
 // Close drops the messages that are still being checked, because the publisher is gone. A client
@@ -310,11 +311,11 @@ func (s *Sender) Close() {
 	s.queued = nil
 }
 
-// guard recovers from a panic, and ends only this publisher.
-func (s *Sender) guard() {
+// recoverPanic recovers from a panic, and ends only this publisher.
+func (s *Sender) recoverPanic() {
 	if p := recover(); p != nil {
 		s.svc.ReportPanic(p)
-		s.to.Abort()
+		s.publisher.Abort()
 	}
 }
 

@@ -102,7 +102,7 @@ func TestLateRetryIsNotPublishedInDoubt(t *testing.T) {
 			fields := protocol.Publish{Room: []byte(lobby), Key: message.Key, Text: message.Text}
 
 			retry := &posts{request: request{tc.claims}, now: message.Made.Add(time.Hour)}
-			retry.sender = Sender{svc: f.svc, to: retry}
+			retry.sender = Sender{svc: f.svc, publisher: retry}
 			admitted, err := retry.sender.admit(&fields, author{})
 			f.wantCode(err, protocol.OK)
 			retry.list = []post{{Post: &message, draft: admitted}}
@@ -203,7 +203,7 @@ func TestClosedChecksLetNothingPass(t *testing.T) {
 
 	withService(t, "the edge stops before the admission check", func(f *fixture) {
 		f.svc.Close()
-		queued := &queuedPublish{from: &Sender{svc: f.svc}}
+		queued := &queuedPublish{sender: &Sender{svc: f.svc}}
 		queued.checkAdmission()
 		f.wantCode(queued.err, protocol.Unavailable)
 	})
@@ -399,7 +399,7 @@ func TestSenderKeepsTheOrderOfItsMessages(t *testing.T) {
 	})
 
 	withService(t, "a check that ends late is ignored", func(f *fixture) {
-		removed := &queuedPublish{from: f.svc.NewSender(newConnection(member())), gone: true}
+		removed := &queuedPublish{sender: f.svc.NewSender(newConnection(member())), gone: true}
 		removed.resume(func() { f.t.Error("a message that was already refused goes on") })
 	})
 }
@@ -428,7 +428,7 @@ func TestHookGetsOnlyTheTagsOfTheAuthor(t *testing.T) {
 	sender := &Sender{caller: request{&auth.Claims{User: "ann", Tags: []string{"vip"}}}}
 
 	for user, want := range map[string][]string{"ann": {"vip"}, "eve": nil} {
-		queued := &queuedPublish{from: sender, message: upstream.Message{User: user}}
+		queued := &queuedPublish{sender: sender, message: upstream.Message{User: user}}
 		if got := queued.tags(); !slices.Equal(got, want) {
 			t.Errorf("a message of %s has the tags %q, want %q", user, got, want)
 		}

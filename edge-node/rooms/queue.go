@@ -38,7 +38,7 @@ type checkQueue struct {
 // A queuedPublish is a publish in a checkQueue.
 type queuedPublish struct {
 	// Set when made, never changed.
-	from    *Sender
+	sender  *Sender
 	queue   *checkQueue
 	policy  *rpc.Policy
 	role    string // of the author
@@ -112,19 +112,19 @@ func (s *Sender) forward(out *upstream.Publish, d *draft, v *verdict, needsAdmis
 
 // reserve counts a publish as waiting, if there is room for it. Caller holds the sender's mu.
 func (j *queuedPublish) reserve() *protocol.Error {
-	s := j.from
-	if s.waiting+j.size > s.maxWaiting || !s.svc.overload.Reserve(&s.svc.waitingBytes, j.source, j.size) {
+	s := j.sender
+	if s.waitingBytes+j.size > s.maxWaiting || !s.svc.overload.Reserve(&s.svc.waitingBytes, j.source, j.size) {
 		return overloaded("too many messages are being checked; wait for their answers", 200)
 	}
 
-	s.waiting += j.size
+	s.waitingBytes += j.size
 	s.svc.waitingPublishes.Add(1)
 	return nil
 }
 
 func (s *Sender) newQueued(out *upstream.Publish, d *draft, v *verdict) *queuedPublish {
 	j := &queuedPublish{
-		from:        s,
+		sender:      s,
 		policy:      d.policy,
 		role:        string(d.role),
 		backEnd:     d.backEnd,
@@ -174,7 +174,7 @@ func (j *queuedPublish) proceed() (decided bool) {
 			}
 		case stepFeed:
 			if j.err == nil {
-				waits = j.stop()
+				waits = j.blockOrHold()
 			}
 		case stepNone:
 			return true
@@ -185,9 +185,9 @@ func (j *queuedPublish) proceed() (decided bool) {
 
 // resume continues after a step that had to wait. onResult stores the step's result.
 func (j *queuedPublish) resume(onResult func()) {
-	defer j.from.guard()
-	j.from.mu.Lock()
-	defer j.from.mu.Unlock()
+	defer j.sender.recoverPanic()
+	j.sender.mu.Lock()
+	defer j.sender.mu.Unlock()
 	if j.gone {
 		return
 	}
@@ -205,8 +205,8 @@ func (j *queuedPublish) passes() bool { return j.err == nil && j.verdict.Action 
 // its queue. Caller holds the sender's mu.
 func (j *queuedPublish) release() {
 	// A draining edge must not seem idle while a publish moves from the queue to its lane.
-	j.from.svc.waitingPublishes.Add(1)
-	defer j.from.svc.waitingPublishes.Add(-1)
+	j.sender.svc.waitingPublishes.Add(1)
+	defer j.sender.svc.waitingPublishes.Add(-1)
 
 	j.ready = true
 	queue := j.queue
@@ -215,23 +215,23 @@ func (j *queuedPublish) release() {
 		first.remove()
 		queue.publishes = queue.publishes[1:]
 		if first.stored != nil {
-			j.from.acknowledgeLocked(&first.out, first.stored)
+			j.sender.acknowledgeLocked(&first.out, first.stored)
 			continue
 		}
 
 		err := first.err
 		if err == nil {
-			err = j.from.sendToCore(&first.out, &first.message, &first.verdict)
+			err = j.sender.sendToCore(&first.out, &first.message, &first.verdict)
 		}
 		if err != nil {
-			j.from.refuseLocked(&first.out, err)
+			j.sender.refuseLocked(&first.out, err)
 		}
 	}
 
 	if len(queue.publishes) == 0 {
-		j.from.removeQueue(queue)
+		j.sender.removeQueue(queue)
 	}
-	j.from.to.Flush()
+	j.sender.publisher.Flush()
 }
 
 // refuseQueue refuses the publishes that wait in a room behind one that was refused
@@ -274,7 +274,7 @@ func (j *queuedPublish) remove() {
 		j.cancel()
 	}
 
-	j.from.waiting -= j.size
-	j.from.svc.waitingPublishes.Add(-1)
-	j.from.svc.waitingBytes.Remove(j.source, j.size)
+	j.sender.waitingBytes -= j.size
+	j.sender.svc.waitingPublishes.Add(-1)
+	j.sender.svc.waitingBytes.Remove(j.source, j.size)
 }

@@ -59,7 +59,7 @@ func (s *Service) Sweep(now time.Time) {
 // have limits of their own, so that the chat that it relays cannot use them up.
 func (r *rates) allowService(claims *auth.Claims, class overload.Class) *protocol.Error {
 	key := claims.User
-	if class < overload.Chat {
+	if class < overload.Chat { // more urgent than chat
 		key = rateKey(key, class.String())
 	}
 
@@ -116,7 +116,8 @@ func (r *rates) allowPublish(key string, policy *rpc.Policy, now time.Time) *pro
 // not apply it: held ones, and all of them below rpc.LevelSlowMode. key is from rateKey.
 func (r *rates) allowSlow(key, room string, m *upstream.Message, policy *rpc.Policy, now time.Time) *protocol.Error {
 	if slow := r.slow.of(room, policy); slow > 0 && rpc.Rank(m.Rank) < rpc.Rank_MODERATOR {
-		if ok, wait := r.table(rate{1000 / float64(slow), 1}).Allow(key, now); !ok {
+		onePerInterval := rate{perSecond: 1000 / float64(slow), burst: 1}
+		if ok, wait := r.table(onePerInterval).Allow(key, now); !ok {
 			return publishError(protocol.SlowMode, &rpc.Result{RetryAfterMs: uint64(ceilMS(wait))})
 		}
 	}
@@ -126,7 +127,7 @@ func (r *rates) allowSlow(key, room string, m *upstream.Message, policy *rpc.Pol
 // slowRooms are rooms without members here whose slow mode was set by moderators. It is
 // not in the table of policies, but core's response to every publish includes it.
 type slowRooms struct {
-	some atomic.Bool // set is not empty; lets publishes skip the lock
+	nonEmpty atomic.Bool // set is not empty; lets publishes skip the lock
 
 	mu  sync.Mutex // guards the field below
 	set map[string]uint32
@@ -149,12 +150,12 @@ func (l *slowRooms) note(room string, ms uint32) {
 		}
 		l.set[room] = ms
 	}
-	l.some.Store(len(l.set) > 0)
+	l.nonEmpty.Store(len(l.set) > 0)
 }
 
 // of returns the time that must pass between two messages of a user, in milliseconds.
 func (l *slowRooms) of(room string, policy *rpc.Policy) uint32 {
-	if !l.some.Load() {
+	if !l.nonEmpty.Load() {
 		return policy.GetSlowModeMs()
 	}
 
@@ -166,7 +167,7 @@ func (l *slowRooms) of(room string, policy *rpc.Policy) uint32 {
 // noteSlowMode stores the slow mode from core's response. A room with members here gets it from
 // its feed instead.
 func (s *Service) noteSlowMode(room string, ms uint32) {
-	if ms == 0 && !s.rates.slow.some.Load() {
+	if ms == 0 && !s.rates.slow.nonEmpty.Load() {
 		return
 	}
 	if r := s.hub.Room(room); r != nil && r.Policy() != nil {

@@ -11,14 +11,14 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// Core recognises a retry before it evaluates it. This file does the same for messages that an edge
-// would refuse: see docs/adr/0045-a-refusal-asks-core-first.md.
+// A message that the edge would refuse may be the retry of one that was stored under earlier rules. Its sender must then
+// get an acknowledgement. So the edge asks core before it refuses: see docs/adr/0045-a-refusal-asks-core-first.md.
 
 // lookUp asks core whether a message that this edge refuses is stored. It sends only the key and a
 // hash, on the lane of the room, behind a first copy that may still be there. Core also reports
 // whether the settings behind the refusal still hold. Caller holds the sender's mu.
 func (j *queuedPublish) lookUp() (waits bool) {
-	svc := j.from.svc
+	svc := j.sender.svc
 	certain := j.final && j.message.Settings == 0 && j.verdict.Action != filter.Hold // unknown settings may block a held message
 	unsupported := svc.core.State() != nil && !svc.reached(rpc.LevelLookUp)
 	if certain || unsupported {
@@ -43,7 +43,7 @@ type keyLookUp struct{ *queuedPublish }
 
 // OnResult implements upstream.Owner.
 func (j keyLookUp) OnResult(p *upstream.Publish, r *rpc.Result) {
-	j.from.svc.settings.learn(p.Room, r.GetSettings())
+	j.sender.svc.settings.learn(p.Room, r.GetSettings())
 	j.resume(func() {
 		switch code := protocol.Code(r.GetCode()); code {
 		case protocol.NotFound: // the refusal stands
@@ -81,7 +81,7 @@ func (s *Sender) settleMasked(p *upstream.Publish, o Outcome) bool {
 	svc.waitingPublishes.Add(1)
 	started := svc.start(func() {
 		defer svc.waitingPublishes.Add(-1)
-		defer s.guard()
+		defer s.recoverPanic()
 		o.Masked = cmp.Or(svc.readMasked(svc.ctx, req), o.Masked)
 		if o.Masked == sent { // only the display name was masked
 			o.Masked = ""
@@ -89,8 +89,8 @@ func (s *Sender) settleMasked(p *upstream.Publish, o Outcome) bool {
 
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.to.Settled(id, room, order, o)
-		s.to.Flush()
+		s.publisher.Settled(id, room, order, o)
+		s.publisher.Flush()
 	})
 	if !started {
 		svc.waitingPublishes.Add(-1)
@@ -100,7 +100,7 @@ func (s *Sender) settleMasked(p *upstream.Publish, o Outcome) bool {
 
 // readMasked returns the text of a masked message, or "" if it cannot be read in time.
 func (s *Service) readMasked(ctx context.Context, req *rpc.FindKeysRequest) string {
-	ctx, cancel := context.WithTimeout(ctx, searchFor)
+	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
 
 	select {

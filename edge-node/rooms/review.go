@@ -108,7 +108,7 @@ func (s *Service) callLeader(ctx context.Context, m *rpc.Moderate) (*rpc.Result,
 // runAtLeader carries out a command of rpc.NeedsLeader.
 func (c *Command) runAtLeader(ctx context.Context) (*wire.Moderated, *protocol.Error) {
 	s := c.svc
-	m := c.m
+	m := c.forCore
 
 	slot := slotFor(m.GetRoom(), m.GetRank() != uint32(rpc.Rank_MEMBER))
 	if err := s.reserve(ctx, c.caller, slot); err != nil {

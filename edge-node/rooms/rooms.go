@@ -139,7 +139,8 @@ func (s *Service) reached(level uint32) bool { return s.core.State().GetLevel() 
 // require returns the refusal if the cluster is not known to have a feature.
 func (s *Service) require(feature rpc.Feature) *protocol.Error {
 	state := s.core.State()
-	if state == nil && feature.Require(1) != nil {
+	const lowestLevel = 1
+	if state == nil && feature.Require(lowestLevel) != nil {
 		return feature.Refusal()
 	}
 	return feature.Require(state.GetLevel())
@@ -159,7 +160,7 @@ func (s *Service) Idle() bool { return s.waitingPublishes.Load() == 0 && s.core.
 // CountRefusal counts a command that the caller has refused. A Sender counts the outcomes that
 // it reports to its Publisher itself.
 func (s *Service) CountRefusal(err *protocol.Error) {
-	if err.Code == protocol.Overloaded { // looking up the label would be a tenth of such a rejection
+	if err.Code == protocol.Overloaded { // a cached counter: looking up the label would take a tenth of a rejection's CPU time
 		s.met.overloaded.Inc()
 		return
 	}

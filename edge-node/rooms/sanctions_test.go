@@ -164,7 +164,7 @@ func TestCommandCarriesTheLimitsOfItsSender(t *testing.T) {
 		f.wantCode(err, protocol.OK)
 		f.wantCode(errorOf(command.Run(f.t.Context())), protocol.OK)
 
-		if !command.m.GetReadOnly() {
+		if !command.forCore.GetReadOnly() {
 			f.t.Error("it counts like that of a writer")
 		}
 	})

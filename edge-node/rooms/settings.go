@@ -13,24 +13,24 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// maxRemembered bounds the rooms without members here whose settings an edge remembers. A publish to another
-// one that has settings is sent twice.
+// maxRemembered bounds how many rooms' settings an edge remembers, besides those of rooms with members here. If a room's
+// settings are not remembered, core refuses the first publish and supplies them, and the publish is sent again.
 const maxRemembered = 4096
 
 // roomSettings finds the settings of rooms. A room with members on this edge has them from its feed. For the
 // others, core sends them when it refuses a message that was evaluated without them.
 type roomSettings struct {
-	hub  *hub.Hub
-	some atomic.Bool // remembered is not empty; lets publishes skip the lock
+	hub      *hub.Hub
+	nonEmpty atomic.Bool // remembered is not empty; lets publishes skip the lock
 
 	mu         sync.Mutex // guards the field below
 	remembered map[string]*hub.Settings
 }
 
-// lastKnown returns the settings of a room that this edge does not follow. They may be out of date, so they are only
-// for messages, for which core checks that.
+// lastKnown returns the settings of a room that this edge does not follow. They may be out of date, so use them
+// only for publishing: core refuses a message that was checked against outdated settings.
 func (s *roomSettings) lastKnown(room string) *hub.Settings {
-	if !s.some.Load() {
+	if !s.nonEmpty.Load() {
 		return nil
 	}
 	s.mu.Lock()
@@ -65,7 +65,7 @@ func (s *roomSettings) learn(room string, stored *rpc.RoomSettings) {
 		}
 		s.remembered[room] = hub.NewSettings(stored)
 	}
-	s.some.Store(len(s.remembered) > 0)
+	s.nonEmpty.Store(len(s.remembered) > 0)
 }
 
 // Configure changes a room's settings, or reads them.

@@ -26,7 +26,8 @@ var spamAdvice = map[string]string{
 }
 
 // evaluate applies the word lists, the room's own words and the spam rules to a message, and masks its sender's name.
-// Moderators pass all but the lists. A back end passes the spam rules, but the text that it sends may be a user's.
+// Only the word lists apply to moderators. A back end is exempt from the spam rules, but not from the room's words,
+// because it may relay a user's text.
 func (s *Service) evaluate(d *draft, tooSoon bool, now time.Time) (v verdict) {
 	m := &d.message
 	roomRules := s.policies.table().Spam(d.policy, d.settings)

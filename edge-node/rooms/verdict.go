@@ -106,7 +106,7 @@ type reportedPublish struct {
 func (w *reportedPublish) OnResult(p *upstream.Publish, r *rpc.Result) {
 	w.Sender.OnResult(p, r)
 	if protocol.Code(r.GetCode()) == protocol.OK {
-		defer w.guard()
+		defer w.recoverPanic()
 		w.svc.moderationFeed.report(w.room, w.item)
 	}
 }

@@ -126,7 +126,7 @@ type routes struct {
 	mustLeave bool     // the clients must move to other regions
 	draining  bool     // they move only as far as there is room
 	own       []string // URLs of other edges in this region
-	waiting   []string // the same if it is not active; they accept clients while its drain is limited
+	waiting   []string // URLs of other edges in this region while it is not active; they accept clients while its drain is limited
 	others    []string // URLs of edges in other regions
 	balanced  bool     // this edge shares a URL with others, so it is behind a load balancer
 

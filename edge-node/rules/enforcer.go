@@ -38,9 +38,9 @@ const (
 	reportInterval = time.Second
 	// maxCovers bounds the rooms for which the matching sets are cached.
 	maxCovers = 16 << 10
-	// timedOf: one of this many scans is timed, because reading the clock costs as much
+	// timeEveryNth: one of this many scans is timed, because reading the clock costs as much
 	// as scanning a short message.
-	timedOf = 16
+	timeEveryNth = 16
 )
 
 // A Source provides the rules, and receives reports on them.

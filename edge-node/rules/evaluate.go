@@ -56,7 +56,7 @@ func (s *Enforcer) Evaluate(room string, policy *rpc.Policy, text []byte) (o Out
 	}
 	o.severity = uint8(min(policy.GetFilterSeverity(), filter.MaxSeverity+1))
 
-	timed := s.evaluated.Add(1)%timedOf == 0
+	timed := s.evaluated.Add(1)%timeEveryNth == 0
 	var began time.Time
 	if timed {
 		began = time.Now()

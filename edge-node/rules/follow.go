@@ -22,10 +22,10 @@ const (
 // A setState is one rule set: what the cluster's state wants, and how far this edge has
 // loaded it.
 type setState struct {
-	name  string
-	want  *rpc.FilterSet   // nil: only known from its copy, because core has not been reached yet
-	stage *rpc.FilterStage // the stage for this region; nil: none
-	force *set             // the rules in force; nil: none
+	name    string
+	want    *rpc.FilterSet   // nil: only known from its copy, because core has not been reached yet
+	stage   *rpc.FilterStage // the stage for this region; nil: none
+	inForce *set             // the rules in force; nil: none
 
 	// State of the attempts to load stage.
 	refused *rpc.FilterStage // the stage that was refused; nil: none
@@ -36,7 +36,7 @@ type setState struct {
 
 // missing reports whether the wanted stage has to be loaded.
 func (w *setState) missing() bool {
-	if w.stage == nil || w.force.hasBundle(w.stage) {
+	if w.stage == nil || w.inForce.hasBundle(w.stage) {
 		return false
 	}
 	// If an operator has accepted the hits of a refused stage, it is tried again.
@@ -68,7 +68,7 @@ func (s *Enforcer) follow(state *rpc.ControlState) {
 			continue
 		}
 		s.abandon(ruleSet)
-		changed = changed || ruleSet.force != nil
+		changed = changed || ruleSet.inForce != nil
 		delete(s.sets, name)
 		s.drop(ruleSet)
 	}
@@ -91,24 +91,24 @@ func (s *Enforcer) followSet(ruleSet *setState, want *rpc.FilterSet) (changed bo
 
 	ruleSet.want, ruleSet.stage = want, stage
 	if stage == nil {
-		changed = ruleSet.force != nil
+		changed = ruleSet.inForce != nil
 		s.drop(ruleSet)
 		return changed
 	}
 
-	if !ruleSet.force.hasBundle(stage) {
+	if !ruleSet.inForce.hasBundle(stage) {
 		return false
 	}
 	ruleSet.refused, ruleSet.problem = nil, ""
 
 	// The wanted bundle is in force, but its rooms or its mode may have changed.
-	updated := ruleSet.force.with(want.GetRooms(), stage)
-	if updated == ruleSet.force {
+	updated := ruleSet.inForce.with(want.GetRooms(), stage)
+	if updated == ruleSet.inForce {
 		return false
 	}
 	s.log.Info("filter rules changed", "set", ruleSet.name, "version", updated.version(), "mode", updated.mode(), "rooms", updated.rooms)
-	ruleSet.force = updated
-	s.keep(ruleSet.force, nil)
+	ruleSet.inForce = updated
+	s.saveCopy(ruleSet.inForce, nil)
 	return true
 }
 
@@ -121,9 +121,9 @@ func (s *Enforcer) abandon(ruleSet *setState) {
 
 // drop removes the rules of a set that are in force, and their copy.
 func (s *Enforcer) drop(ruleSet *setState) {
-	if ruleSet.force != nil {
-		s.log.Info("filter rules removed", "set", ruleSet.name, "version", ruleSet.force.version())
-		ruleSet.force = nil
+	if ruleSet.inForce != nil {
+		s.log.Info("filter rules removed", "set", ruleSet.name, "version", ruleSet.inForce.version())
+		ruleSet.inForce = nil
 	}
 	s.met.remove(ruleSet.name)
 	if s.copies != nil {
@@ -138,9 +138,9 @@ func (s *Enforcer) enforce() {
 	var list []*set
 	bytes := 0
 	for _, ruleSet := range s.sorted() {
-		if ruleSet.force != nil {
-			list = append(list, ruleSet.force)
-			bytes += ruleSet.force.filter.MemBytes()
+		if ruleSet.inForce != nil {
+			list = append(list, ruleSet.inForce)
+			bytes += ruleSet.inForce.filter.MemBytes()
 		}
 	}
 
@@ -165,7 +165,7 @@ func (s *Enforcer) report(now time.Time) {
 	refused := 0
 	for _, ruleSet := range s.sorted() {
 		r := &rpc.FilterReport{Name: ruleSet.name, Problem: ruleSet.problem}
-		if f := ruleSet.force; f != nil {
+		if f := ruleSet.inForce; f != nil {
 			r.Version = f.version()
 			r.Mode = f.mode()
 			r.Engine = f.filter.Engine()

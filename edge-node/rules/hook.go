@@ -73,7 +73,7 @@ func NewHook(cfg HookConfig, m *overload.Manager, log *slog.Logger, reg promethe
 
 	h := &Hook{cfg: cfg, service: service, log: log.With("address", name), complaint: rate.Sometimes{Interval: logInterval}}
 	h.calls = backend.NewCalls(backend.Limits{Deadline: cfg.Deadline, InFlight: cfg.InFlight}, h, m)
-	if err := h.measure(reg); err != nil {
+	if err := h.registerMetrics(reg); err != nil {
 		return nil, errors.Join(fmt.Errorf("register metrics of the hook: %w", err), service.Close())
 	}
 	return h, nil
@@ -97,7 +97,7 @@ func newService(cfg HookConfig, log *slog.Logger) (service checkService, name st
 	return &httpService{client}, client.Name(), nil
 }
 
-func (h *Hook) measure(reg prometheus.Registerer) error {
+func (h *Hook) registerMetrics(reg prometheus.Registerer) error {
 	responses := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_filter_hook_answers_total", Help: "Responses of the moderation hook, by verdict."}, []string{"verdict"})
 	h.met = hookMetrics{
 		failures: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_filter_hook_failures_total", Help: "Messages that the moderation hook did not answer, by reason."}, []string{"reason"}),

@@ -68,7 +68,7 @@ func (s *Enforcer) load(ctx context.Context, ruleSet *setState) {
 	name := ruleSet.name
 	rooms := ruleSet.want.GetRooms()
 	stage := ruleSet.stage
-	before := ruleSet.force
+	before := ruleSet.inForce
 
 	s.done.Go(func() {
 		defer cancel()
@@ -148,9 +148,10 @@ func (s *Enforcer) checkHitRate(loaded, before *set) error {
 		100*loaded.hits, 100*maximum)
 }
 
-// warnOfGuard logs what the hit rate does not show. It is no reason for a refusal: rules that are
-// in force must load on a newer edge too, and the other languages have too few messages for the limit.
-func (s *Enforcer) warnOfGuard(r *set) {
+// logCorpusWarnings warns of entries that could not be tested, and of high hit rates in languages other than the baseline's.
+// Neither leads to a refusal: rules that are in force must load on a newer edge too, and the samples of those
+// languages are too small to apply the limit.
+func (s *Enforcer) logCorpusWarnings(r *set) {
 	if gaps := r.guard.Gaps; len(gaps) > 0 {
 		s.log.Warn("some filter entries were not tested, because there are no ordinary messages for them; use barrage filter check --against",
 			"set", r.name, "version", r.version(), "untested", gaps.String())
@@ -177,19 +178,19 @@ func (s *Enforcer) finish(r loadResult) {
 		ruleSet.refused = nil
 		ruleSet.problem = ""
 		ruleSet.tries = 0
-		ruleSet.force = r.set.with(ruleSet.want.GetRooms(), ruleSet.stage)
-		s.keep(ruleSet.force, r.data)
+		ruleSet.inForce = r.set.with(ruleSet.want.GetRooms(), ruleSet.stage)
+		s.saveCopy(ruleSet.inForce, r.data)
 		s.enforce()
-		s.met.describe(ruleSet.force)
-		s.log.Info("filter rules are in force", "set", ruleSet.name, "version", ruleSet.force.version(), "mode", ruleSet.force.mode(), "words", ruleSet.force.filter.Len(),
-			"engine", ruleSet.force.filter.Engine(), "built_in", ruleSet.force.built.Round(time.Millisecond), "canary_hits", ruleSet.force.hits)
-		s.warnOfGuard(ruleSet.force)
+		s.met.describe(ruleSet.inForce)
+		s.log.Info("filter rules are in force", "set", ruleSet.name, "version", ruleSet.inForce.version(), "mode", ruleSet.inForce.mode(), "words", ruleSet.inForce.filter.Len(),
+			"engine", ruleSet.inForce.filter.Engine(), "built_in", ruleSet.inForce.built.Round(time.Millisecond), "canary_hits", ruleSet.inForce.hits)
+		s.logCorpusWarnings(ruleSet.inForce)
 	case errors.As(r.err, &refused):
 		ruleSet.refused = ruleSet.stage
 		ruleSet.problem = brief(r.err)
 		s.met.refused.WithLabelValues(refused.reason).Inc()
-		log := s.log.With("set", ruleSet.name, "version", ruleSet.stage.GetVersion(), "in_force", ruleSet.force.version(), "reason", refused.reason, "error", r.err)
-		if ruleSet.force == nil {
+		log := s.log.With("set", ruleSet.name, "version", ruleSet.stage.GetVersion(), "in_force", ruleSet.inForce.version(), "reason", refused.reason, "error", r.err)
+		if ruleSet.inForce == nil {
 			log.Error("refused new filter rules; this edge has no earlier version, so it does not filter these words")
 		} else {
 			log.Error("refused new filter rules; the previous ones stay in force")

@@ -48,16 +48,16 @@ func (s *Enforcer) restoreOne(path string) error {
 		return err
 	}
 
-	s.sets[restored.name] = &setState{name: restored.name, force: restored}
+	s.sets[restored.name] = &setState{name: restored.name, inForce: restored}
 	s.met.describe(restored)
 	s.log.Info("filter rules are in force, restored from a copy", "set", restored.name, "version", restored.version(), "mode", restored.mode(), "words", restored.filter.Len())
-	s.warnOfGuard(restored)
+	s.logCorpusWarnings(restored)
 	return nil
 }
 
-// keep writes the copy of a set. If data is nil, it keeps the bundle on disk and replaces
+// saveCopy writes the copy of a set. If data is nil, it keeps the bundle on disk and replaces
 // only the stage.
-func (s *Enforcer) keep(ruleSet *set, data []byte) {
+func (s *Enforcer) saveCopy(ruleSet *set, data []byte) {
 	if s.copies == nil {
 		return
 	}

@@ -9,6 +9,10 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
+// When the edge is short of CPU, each frame waits for a turn from the overload scheduler, and its connection is not
+// read meanwhile. The frames that pile up in the socket are the connection's backlog. Publishes that have been there
+// for too long are rejected, which is cheaper than handling them.
+
 // Estimates of CPU time. They divide the CPU among the classes, and do not limit its use.
 const (
 	rejectionCost = 3 * time.Microsecond
@@ -23,7 +27,7 @@ const (
 	// backlog ends with the overload. A short timeout lowers it, down to minBacklog.
 	maxBacklog = 2 * time.Second
 	minBacklog = 100 * time.Millisecond
-	// The first turn of a backlog pays for shortBacklog rejections, and the second for longBacklog.
+	// Rejections are scheduled in batches: one turn for the first shortBacklog of them, and one for the next longBacklog.
 	shortBacklog, longBacklog = 64, protocol.MaxOutstanding
 	// fullLaneBackoff is how long a connection is not read after core's lane had no room for its publish.
 	fullLaneBackoff = 5 * time.Millisecond
@@ -109,23 +113,23 @@ func (s *Session) drains() uint32 {
 }
 
 // A backlog estimates how long backpressure has kept a connection's current frame waiting. It adds up the
-// waits in the current and the previous period, and a period ends when transport.Drains advances. The
+// waits in the current and the previous period. A period ends when the socket has been read empty (transport.Drains). The
 // estimate is an upper bound, and up to twice the true time.
 type backlog struct {
-	drains         uint32
-	earlier, later time.Duration // the waits before and after the last advance
-	resumed        int64         // steady.Nano: when the last frame had its turn
-	rejected       int           // in a row
+	drains                      uint32
+	previousWaits, currentWaits time.Duration // the waits before and after the last advance
+	resumed                     int64         // steady.Nano: when the last frame had its turn
+	rejected                    int           // in a row
 }
 
 // next is called for each frame, before it waits.
 func (b *backlog) next(drains uint32, now int64) {
 	switch idle := time.Duration(now-b.resumed) > maxBacklog/8; {
-	case drains == b.drains:
-	case drains == b.drains+1 && !idle:
-		b.earlier = b.later
-		b.later = 0
-	default:
+	case drains == b.drains: // still the same period
+	case drains == b.drains+1 && !idle: // the next period has begun
+		b.previousWaits = b.currentWaits
+		b.currentWaits = 0
+	default: // the connection has caught up
 		*b = backlog{}
 	}
 
@@ -134,14 +138,14 @@ func (b *backlog) next(drains uint32, now int64) {
 }
 
 func (b *backlog) add(waited time.Duration, now int64) {
-	b.later += waited
+	b.currentWaits += waited
 	b.resumed = now + int64(waited)
 }
 
-func (b *backlog) age() time.Duration { return b.earlier + b.later }
+func (b *backlog) age() time.Duration { return b.previousWaits + b.currentWaits }
 
-// rejectionTurn returns the cost of the turn that the next rejection waits for; 0: none. Two turns cover all small
-// publishes of a backlog. If it took longer, what the client sends in their place would become stale too.
+// rejectionTurn returns the cost of the turn that the next rejection waits for; 0: it need not wait. All small
+// publishes of a backlog are rejected in two turns. With more turns, the client's retries would become stale too.
 func (b *backlog) rejectionTurn(sizeCost time.Duration) time.Duration {
 	switch {
 	case b.rejected == shortBacklog:
@@ -157,7 +161,7 @@ func (b *backlog) rejectionTurn(sizeCost time.Duration) time.Duration {
 func (b *backlog) reject(outstanding int) {
 	b.rejected++
 	if b.rejected >= outstanding {
-		b.earlier, b.later = 0, 0
+		b.previousWaits, b.currentWaits = 0, 0
 		b.rejected = 0
 	}
 }

@@ -26,7 +26,7 @@ func (s *Server) Drain(ctx context.Context, window time.Duration) {
 	s.Log.Info("draining", "sessions", s.Count(), "window", window)
 
 	s.requestMoves(ctx, all, window)
-	until(ctx, responseGrace, func() bool { return s.Rooms.Idle() || s.Count() == 0 })
+	waitUntil(ctx, responseGrace, func() bool { return s.Rooms.Idle() || s.Count() == 0 })
 	s.endAll(ctx, errStopping())
 }
 
@@ -39,7 +39,7 @@ func (s *Server) endAll(ctx context.Context, err *protocol.Error) {
 	for _, c := range s.wheel.all() {
 		c.end(err)
 	}
-	until(ctx, goneGrace, func() bool { return s.Count() == 0 })
+	waitUntil(ctx, goneGrace, func() bool { return s.Count() == 0 })
 }
 
 // requestMoves asks all the clients to move, spread evenly over the window.
@@ -80,8 +80,8 @@ func (s *Session) move() {
 	s.sendReconnect("draining", 0, routing.MinWait, endpoints(s.udp))
 }
 
-// until waits until done returns true, for at most limit.
-func until(ctx context.Context, limit time.Duration, done func() bool) {
+// waitUntil waits until done returns true, for at most limit.
+func waitUntil(ctx context.Context, limit time.Duration, done func() bool) {
 	deadline := time.NewTimer(limit)
 	defer deadline.Stop()
 	tick := time.NewTicker(drainStep / 5)
@@ -160,11 +160,11 @@ func (s *Server) moveQuota() {
 	defer cancel()
 	s.done.Go(func() {
 		defer cancel()
-		until(ctx, forever, func() bool { return ended() || len(s.Core.DrainQuota().GetTargets()) == 0 })
+		waitUntil(ctx, forever, func() bool { return ended() || len(s.Core.DrainQuota().GetTargets()) == 0 })
 	})
 
 	s.requestMoves(ctx, all, s.RegionDrain)
-	until(s.ctx, reportDelay, ended)
+	waitUntil(s.ctx, reportDelay, ended)
 }
 
 // drainRegion asks the clients to move, over the same time as when this edge stops. Later
@@ -175,17 +175,17 @@ func (s *Server) drainRegion() {
 	defer cancel()
 	s.done.Go(func() {
 		defer cancel()
-		until(ctx, forever, func() bool { return !s.Router.RedirectsClients() || s.draining.Load() })
+		waitUntil(ctx, forever, func() bool { return !s.Router.RedirectsClients() || s.draining.Load() })
 	})
 
 	s.requestMoves(ctx, s.wheel.all(), s.RegionDrain)
-	until(ctx, moveGrace, func() bool { return s.Count() == 0 })
-	until(ctx, responseGrace, func() bool { return s.Rooms.Idle() || s.Count() == 0 })
+	waitUntil(ctx, moveGrace, func() bool { return s.Count() == 0 })
+	waitUntil(ctx, responseGrace, func() bool { return s.Rooms.Idle() || s.Count() == 0 })
 	if ctx.Err() == nil {
-		s.endAll(ctx, errLeft())
+		s.endAll(ctx, errRegionDraining())
 	}
 }
 
-func errLeft() *protocol.Error {
+func errRegionDraining() *protocol.Error {
 	return protocol.Errorf(protocol.CloseDraining, "this region is being drained; connect to another region")
 }

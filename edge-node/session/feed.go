@@ -24,9 +24,9 @@ func (r feedReader) Present() bool {
 // Expel implements rooms.FeedReader. A member that is still joining is left to the next call.
 func (r feedReader) Expel(ban *protocol.Error) {
 	s := r.session
-	defer s.guard()
-	s.rights.Lock()
-	defer s.rights.Unlock()
+	defer s.recoverPanic()
+	s.rightsMu.Lock()
+	defer s.rightsMu.Unlock()
 	if seat, ok := s.seatOf(r.member); ok && seat.joined {
 		s.expel(r.member, ban.Sanction)
 	}

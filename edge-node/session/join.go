@@ -96,7 +96,7 @@ func (s *Session) enter(m *hub.Member, room string, policy *rpc.Policy) {
 
 // enterHub continues a join after a check that had to wait.
 func (s *Session) enterHub(m *hub.Member, room string, refusal *protocol.Error) {
-	defer s.guard()
+	defer s.recoverPanic()
 	if refusal != nil {
 		s.JoinFailed(m, refusal)
 		return
@@ -160,9 +160,9 @@ func (s *Session) showIn(room string) {
 // Joined implements hub.Owner. The member is in the room by now, so every change of its rights
 // after this check is followed by RefreshRights.
 func (s *Session) Joined(m *hub.Member, reply *wire.Joined, records []byte) {
-	defer s.guard()
-	s.rights.Lock()
-	defer s.rights.Unlock()
+	defer s.recoverPanic()
+	s.rightsMu.Lock()
+	defer s.rightsMu.Unlock()
 
 	seat, ok := s.seatOf(m)
 	if !ok {
@@ -192,14 +192,14 @@ func (s *Session) Joined(m *hub.Member, reply *wire.Joined, records []byte) {
 		s.showIn(seat.room)
 	}
 
-	stillJoined := s.admitted(m, reply, records)
+	stillJoined := s.sendJoined(m, reply, records)
 	if !stillJoined {
 		s.srv.Hub.Leave(m) // the client has disconnected or left in the meantime
 	}
 }
 
-// admitted sends the reply, and reports whether the session is still in the room.
-func (s *Session) admitted(m *hub.Member, reply *wire.Joined, records []byte) bool {
+// sendJoined sends the reply, and reports whether the session is still in the room.
+func (s *Session) sendJoined(m *hub.Member, reply *wire.Joined, records []byte) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -218,14 +218,14 @@ func (s *Session) admitted(m *hub.Member, reply *wire.Joined, records []byte) bo
 	s.pushLarge(out)
 	s.rooms[i].joined = true
 	s.beat.Wake(s.srv.now().Add(s.srv.cfg.Heartbeat)) // the room may need a shorter interval
-	s.admit = append(s.admit, m)
+	s.awaitingActivation = append(s.awaitingActivation, m)
 	s.flush()
 	return true
 }
 
 // JoinFailed implements hub.Owner.
 func (s *Session) JoinFailed(m *hub.Member, err *protocol.Error) {
-	defer s.guard()
+	defer s.recoverPanic()
 	s.mu.Lock()
 	if i := s.memberIndex(m); i >= 0 {
 		s.removeRoom(i)

@@ -42,13 +42,13 @@ func callInOrder[T any](s *Session, id uint64, call rooms.Read[T], frame func(T)
 	}
 
 	// The calls form a chain: each waits until the previous one has closed its channel.
-	p := s.publishing()
+	p := s.ensurePublisher()
 	done := make(chan struct{})
 	earlier := p.lastCall
 	p.lastCall = done
 
 	s.srv.done.Go(func() {
-		defer s.guard()
+		defer s.recoverPanic()
 		defer close(done)
 		defer s.countResponse()
 
@@ -73,7 +73,7 @@ func (s *Session) sendCommand(id uint64, command *rooms.Command) {
 	}
 
 	onResult := func(reply *wire.Moderated, err *protocol.Error) {
-		defer s.guard()
+		defer s.recoverPanic()
 		s.countResponse()
 		if err != nil {
 			s.refuse(id, err)
@@ -90,15 +90,15 @@ func (s *Session) sendCommand(id uint64, command *rooms.Command) {
 func (s *Session) countCommand() *protocol.Error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.open >= int32(s.srv.cfg.Outstanding) {
+	if s.unanswered >= int32(s.srv.cfg.Outstanding) {
 		return &protocol.Error{Code: protocol.Overloaded, Message: "too many commands are unanswered; wait for their answers", RetryAfter: 100}
 	}
-	s.open++
+	s.unanswered++
 	return nil
 }
 
 func (s *Session) countResponse() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.open--
+	s.unanswered--
 }

@@ -29,7 +29,7 @@ func (s *Session) pushLocked(frame *wire.ServerFrame) {
 // be larger than Config.Outbox, so they do not count against it: their callers bound them.
 // Caller holds mu.
 func (s *Session) pushLarge(encoded []byte) {
-	s.large += int32(len(encoded))
+	s.largeBytes += int32(len(encoded))
 	if len(s.out) == 0 {
 		s.out = encoded
 		return
@@ -59,17 +59,17 @@ func (s *Session) flush() {
 	switch {
 	case err == nil:
 		s.out = nil // the connection now owns the buffer
-		s.large = 0
+		s.largeBytes = 0
 		s.beat.Flushed(began, steady.Nano(s.srv.now()))
 
-		admit := s.admit
-		s.admit = nil
+		admit := s.awaitingActivation
+		s.awaitingActivation = nil
 		for _, m := range admit {
 			m.Activate()
 		}
 		s.startPages()
 	case errors.Is(err, transport.ErrBusy):
-		if len(s.out)-int(s.large) > 2*s.srv.cfg.Outbox {
+		if len(s.out)-int(s.largeBytes) > 2*s.srv.cfg.Outbox {
 			s.srv.met.outbox.Inc()
 			s.endLocked(protocol.Errorf(protocol.CloseSlow, "this connection does not read its replies"))
 		}
@@ -80,7 +80,7 @@ func (s *Session) flush() {
 func (s *Session) full() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.out)-int(s.large) > s.srv.cfg.Outbox
+	return len(s.out)-int(s.largeBytes) > s.srv.cfg.Outbox
 }
 
 // backedUp reports whether there is no room for the reply to a join, which may have many messages.

@@ -12,7 +12,7 @@ import (
 )
 
 // Faults that the end-to-end tests must detect. They exist only in builds with the tag
-// plantedbugs, and BARRAGE_PLANT selects one. All act between a session and its connection, so
+// plantedbugs, and BARRAGE_PLANT selects one. They all act between a session and its connection, so
 // the real code has no hooks for them.
 func init() {
 	switch os.Getenv("BARRAGE_PLANT") {

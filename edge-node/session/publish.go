@@ -28,8 +28,8 @@ type order struct {
 	skip uint64 // 0 or 1
 }
 
-// publishing returns the session's publisher. Only OnFrame may call it.
-func (s *Session) publishing() *publisher {
+// ensurePublisher returns the session's publisher. Only OnFrame may call it.
+func (s *Session) ensurePublisher() *publisher {
 	if s.publisher == nil {
 		s.publisher = &publisher{Session: s, backlog: backlog{drains: s.drains()}}
 		s.publisher.sender = s.srv.Rooms.NewSender(s.publisher)
@@ -40,7 +40,7 @@ func (s *Session) publishing() *publisher {
 // publish sends a message to core. The client gets its reply when core has responded.
 func (s *Session) publish(m *protocol.Publish, now int64) {
 	s.published.Store(uint32(seconds(s.beat.HeardAt())))
-	p := s.publishing()
+	p := s.ensurePublisher()
 	err := p.submit(m, now)
 	if err == nil {
 		return
@@ -150,7 +150,7 @@ func (p *publisher) Expect(room string, number uint64) *protocol.Error {
 	if err := p.checkOrderLocked(room, number); err != nil {
 		return err
 	}
-	if p.open >= int32(p.srv.cfg.Outstanding) {
+	if p.unanswered >= int32(p.srv.cfg.Outstanding) {
 		return &protocol.Error{Code: protocol.Overloaded, Message: "too many messages are unanswered; wait for their answers", RetryAfter: 100}
 	}
 	return nil
@@ -160,7 +160,7 @@ func (p *publisher) Expect(room string, number uint64) *protocol.Error {
 func (p *publisher) Sent(room string, number uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.open++
+	p.unanswered++
 	if o := p.order(room); o != nil && number != 0 {
 		o.next, o.skip = number+1, 0
 	}
@@ -171,7 +171,7 @@ func (p *publisher) Settled(id uint64, room string, number uint64, result rooms.
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	p.open--
+	p.unanswered--
 	if p.phase != connected {
 		return
 	}

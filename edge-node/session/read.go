@@ -55,7 +55,7 @@ func (s *Session) startPages() {
 		q.reading++
 
 		s.srv.done.Go(func() {
-			defer s.guard()
+			defer s.recoverPanic()
 			page := s.readPage(f)
 
 			s.mu.Lock()
@@ -126,7 +126,7 @@ func goRead[T any](s *Session, id uint64, read rooms.Read[T], err *protocol.Erro
 	}
 
 	s.srv.done.Go(func() {
-		defer s.guard()
+		defer s.recoverPanic()
 		ctx, cancel := context.WithTimeout(s.srv.ctx, readTimeout)
 		defer cancel()
 		result, err := read(ctx)

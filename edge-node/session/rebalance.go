@@ -30,8 +30,8 @@ func seconds(nano int64) rebalance.Time { return rebalance.Time(nano / int64(tim
 
 func (s *Server) seconds() rebalance.Time { return seconds(steady.Nano(s.now())) }
 
-// plan calls f with the planner.
-func (s *Server) plan(f func(*rebalance.Planner)) {
+// withPlanner calls f with the planner.
+func (s *Server) withPlanner(f func(*rebalance.Planner)) {
 	s.balance.mu.Lock()
 	defer s.balance.mu.Unlock()
 	f(&s.balance.planner)
@@ -102,11 +102,11 @@ func (s *Server) logRebalancing(old, current rpc.EdgeLoad_State, share *rpc.Shar
 func (s *Server) rebalance(share *rpc.Share) (load *rpc.EdgeLoad) {
 	in := rebalance.Input{Now: s.seconds(), Share: share, Sessions: s.Count()}
 	var wanted bool
-	s.plan(func(p *rebalance.Planner) { wanted = p.WantsClients(in.Now) })
+	s.withPlanner(func(p *rebalance.Planner) { wanted = p.WantsClients(in.Now) })
 	in.Movable = wanted && len(s.choose(1, in.Now, s.Router.Targets(share.GetTargets()))) > 0
 
 	var moves int
-	s.plan(func(p *rebalance.Planner) {
+	s.withPlanner(func(p *rebalance.Planner) {
 		moves = p.Step(in)
 		load = p.Load()
 	})
@@ -116,7 +116,7 @@ func (s *Server) rebalance(share *rpc.Share) (load *rpc.EdgeLoad) {
 
 	targets := s.Router.Targets(share.GetTargets())
 	for i, session := range s.choose(moves, in.Now, targets) {
-		s.plan(func(p *rebalance.Planner) { p.Requested(in.Now) })
+		s.withPlanner(func(p *rebalance.Planner) { p.Requested(in.Now) })
 		s.met.rebalanced.Inc()
 
 		session.mu.Lock()
@@ -132,7 +132,7 @@ func (s *Server) rebalance(share *rpc.Share) (load *rpc.EdgeLoad) {
 // choose returns up to n sessions that should be asked to move.
 func (s *Server) choose(n int, now rebalance.Time, targets routing.Targets) []*Session {
 	var chooser rebalance.Chooser
-	s.plan(func(p *rebalance.Planner) { chooser = p.Chooser(now) })
+	s.withPlanner(func(p *rebalance.Planner) { chooser = p.Chooser(now) })
 
 	all := s.wheel.all()
 	return rebalance.Choose(chooser, n, func(yield func(*Session, rebalance.Client) bool) {
@@ -156,7 +156,8 @@ func (s *Server) choose(n int, now rebalance.Time, targets routing.Targets) []*S
 	})
 }
 
-// onConnect returns the mark of a new connection, and the resume for the client's next one.
+// onConnect reads a client's recent moves from the resume token that it has brought. It returns them as the new
+// connection's mark, together with the resume token for the client's next connection.
 func (s *Server) onConnect(last resume) (mark rebalance.Mark, next resume) {
 	next.edge = uint32(s.Core.Incarnation())
 	if last.session == "" {
@@ -170,7 +171,7 @@ func (s *Server) onConnect(last resume) (mark rebalance.Mark, next resume) {
 		mark = rebalance.Mark{At: now - rebalance.Time(max(controlNow-last.moved, 0)), Moves: last.moves}
 	}
 
-	s.plan(func(p *rebalance.Planner) { mark = p.Arrived(now, mark, last.edge != next.edge) })
+	s.withPlanner(func(p *rebalance.Planner) { mark = p.Arrived(now, mark, last.edge != next.edge) })
 	if mark.At != 0 {
 		next.moves = mark.Moves
 		next.moved = controlNow - int64(now-mark.At)
@@ -178,8 +179,8 @@ func (s *Server) onConnect(last resume) (mark rebalance.Mark, next resume) {
 	return mark, next
 }
 
-// followed notes that a client has left because it was asked. Call it before the session leaves its rooms.
-func (s *Server) followed(mark rebalance.Mark, claims *auth.Claims, seats []joinedRoom) {
+// recordMove notes that a client has left because it was asked. Call it before the session leaves its rooms.
+func (s *Server) recordMove(mark rebalance.Mark, claims *auth.Claims, seats []joinedRoom) {
 	// An extra Enter keeps the user in the member list until endLingering.
 	var stays []lingerer
 	for _, seat := range seats {
@@ -191,7 +192,7 @@ func (s *Server) followed(mark rebalance.Mark, claims *auth.Claims, seats []join
 
 	s.balance.mu.Lock()
 	defer s.balance.mu.Unlock()
-	if mark == rebalance.RequestedAt(mark.At) {
+	if mark == rebalance.RequestedAt(mark.At) { // the planner asked for this move; it was no redirect of a busy edge
 		s.balance.planner.Left(mark.At)
 	}
 	s.balance.lingering[0] = append(s.balance.lingering[0], stays...)

@@ -8,15 +8,15 @@ import (
 )
 
 const (
-	// rejectionWindow is how long a rejection may wait for others. A write costs more than ten of them.
+	// rejectionWindow is how long a rejection may wait for others. One write costs more CPU than ten rejections.
 	rejectionWindow = time.Millisecond
-	// rejectionBytes is how many bytes of them are written together: one TLS record.
+	// rejectionBytes is how many bytes of rejections are written together: one TLS record.
 	rejectionBytes = 16 << 10
 )
 
-// rejections lets a publisher's rejections in a row share a write.
+// rejections batches the replies to consecutive rejected publishes into one write.
 type rejections struct {
-	last     int64 // steady.Nano: the frame of the last one; owned by OnFrame
+	last     int64 // steady.Nano: when the last rejected publish arrived; owned by OnFrame
 	deferred bool  // a timer will flush them; guarded by Session.mu
 }
 
@@ -51,7 +51,7 @@ func (p *publisher) reject(id uint64, err *protocol.Error, now int64) {
 }
 
 func (p *publisher) flushRejections() {
-	defer p.guard()
+	defer p.recoverPanic()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.rejections.deferred = false

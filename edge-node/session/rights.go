@@ -30,7 +30,7 @@ func (s *Server) watchPolicies() {
 		if state != nil {
 			s.Hub.SetSanctions(state.GetSanctions())
 		}
-		if state != nil && state.GetLevel() != level { // reactions need a level
+		if state != nil && state.GetLevel() != level { // some rights, such as reacting, depend on the cluster's level
 			level = state.GetLevel()
 			s.Hub.RefreshRights()
 		}
@@ -45,9 +45,9 @@ func (s *Server) watchPolicies() {
 
 // RefreshRights implements hub.Owner.
 func (s *Session) RefreshRights(m *hub.Member) {
-	defer s.guard()
-	s.rights.Lock()
-	defer s.rights.Unlock()
+	defer s.recoverPanic()
+	s.rightsMu.Lock()
+	defer s.rightsMu.Unlock()
 	if seat, ok := s.seatOf(m); ok {
 		s.updateRights(seat)
 	}
@@ -55,8 +55,8 @@ func (s *Session) RefreshRights(m *hub.Member) {
 
 // refreshAllRights checks the client's rights in all its rooms, after its token has changed.
 func (s *Session) refreshAllRights() {
-	s.rights.Lock()
-	defer s.rights.Unlock()
+	s.rightsMu.Lock()
+	defer s.rightsMu.Unlock()
 
 	s.mu.Lock()
 	seats := slices.Clone(s.rooms)
@@ -68,7 +68,7 @@ func (s *Session) refreshAllRights() {
 }
 
 // updateRights compares the client's rights in a room with those that it was last told, and
-// tells it the difference. Caller holds rights.
+// tells it the difference. Caller holds rightsMu.
 func (s *Session) updateRights(seat joinedRoom) {
 	if !seat.joined {
 		return // Joined checks them
@@ -83,7 +83,7 @@ func (s *Session) updateRights(seat joinedRoom) {
 	case err != nil:
 		s.expel(m, &wire.Sanction{Room: seat.room, Action: protocol.Ban, Reason: noEntry, Code: uint32(err.Code)})
 		return
-	case current.SameMute(m.Rights()):
+	case current.SameMute(m.Rights()): // no change of the mute to announce
 	case current.Mute != nil:
 		s.pushSanction(hub.WireSanction(seat.room, current.Mute))
 	default:
@@ -117,6 +117,6 @@ func (s *Session) pushSanction(notice *wire.Sanction) {
 
 // Denied implements hub.Owner.
 func (s *Session) Denied(notice *wire.Denied) {
-	defer s.guard()
+	defer s.recoverPanic()
 	s.reply(&wire.ServerFrame{Body: &wire.ServerFrame_Denied{Denied: notice}})
 }

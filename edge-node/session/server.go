@@ -148,7 +148,7 @@ func (s *Server) Accept(conn transport.Conn) transport.Handler {
 	case s.draining.Load():
 		err = errStopping()
 	case s.Router.RedirectsClients():
-		err = errLeft()
+		err = errRegionDraining()
 	case s.Overload.MemoryPressure() >= overload.High:
 		s.Overload.Shed(overload.Arrival, overload.Memory, 1)
 		err = errNoMemory()

@@ -48,25 +48,25 @@ type Session struct {
 
 	published atomic.Uint32 // rebalance.Time of the last publish
 
-	// rights is held while the client's rights are checked. A token, a policy and a
+	// rightsMu is held while the client's rights are checked. A token, a policy and a
 	// sanction may change at the same time, and the last check must see all changes. It is
 	// taken before mu.
-	rights sync.Mutex
+	rightsMu sync.Mutex
 
-	mu        sync.Mutex // guards the fields below
-	phase     phase
-	greeted   bool // the reply to connect has been queued
-	throttled bool // the edge does not read the connection, so its silence proves nothing
-	mark      rebalance.Mark
-	open      int32 // publishes and moderators' commands that await core's response
-	large     int32 // how many bytes of out came from pushLarge
-	claims    *auth.Claims
-	beat      monitor.Conn
-	id        string
-	out       []byte        // frames that wait for the connection
-	pages     *pageQueue    // nil unless pages have been requested
-	admit     []*hub.Member // members whose joined reply is in out
-	rooms     []joinedRoom  // rooms joined or being joined
+	mu                 sync.Mutex // guards the fields below
+	phase              phase
+	greeted            bool // the reply to connect has been queued
+	throttled          bool // the edge does not read the connection, so its silence proves nothing
+	mark               rebalance.Mark
+	unanswered         int32 // publishes and moderators' commands that await core's response
+	largeBytes         int32 // how many bytes of out came from pushLarge
+	claims             *auth.Claims
+	beat               monitor.Conn
+	id                 string
+	out                []byte        // frames that wait for the connection
+	pages              *pageQueue    // nil unless pages have been requested
+	awaitingActivation []*hub.Member // members whose joined reply is in out
+	rooms              []joinedRoom  // rooms joined or being joined
 }
 
 // A joinedRoom is a room that the session has joined or is joining.
@@ -79,7 +79,7 @@ type joinedRoom struct {
 
 // OnFrame handles one frame of the client.
 func (s *Session) OnFrame(frame []byte) {
-	defer s.guard()
+	defer s.recoverPanic()
 	if s.srv.Outage.Active() {
 		return
 	}
@@ -153,7 +153,7 @@ func (s *Session) malformed(f *wire.ClientFrame, err error) {
 
 	if f.GetId() != 0 && s.is(connected) { // only this command is refused
 		if p := f.GetPublish(); p != nil {
-			e = s.publishing().skipUnreadable(p, e)
+			e = s.ensurePublisher().skipUnreadable(p, e)
 		}
 		s.refuse(f.GetId(), e)
 		return
@@ -164,7 +164,7 @@ func (s *Session) malformed(f *wire.ClientFrame, err error) {
 
 // OnWritable sends the frames that the connection did not accept before.
 func (s *Session) OnWritable() {
-	defer s.guard()
+	defer s.recoverPanic()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -184,7 +184,7 @@ func (s *Session) OnWritable() {
 
 // OnClose ends the session after its connection has closed.
 func (s *Session) OnClose(err error) {
-	defer s.guard()
+	defer s.recoverPanic()
 	closed, hasCode := errors.AsType[*protocol.Error](err)
 
 	s.mu.Lock()
@@ -201,7 +201,7 @@ func (s *Session) OnClose(err error) {
 	seats := s.rooms
 	mark := s.mark
 	s.out = nil
-	s.admit = nil
+	s.awaitingActivation = nil
 	s.rooms = nil
 	s.pages = nil
 	s.beat.Close(s.srv.now())
@@ -219,7 +219,7 @@ func (s *Session) OnClose(err error) {
 	s.srv.met.sessions.WithLabelValues(s.conn.Info().Transport).Dec()
 
 	if mark.MovePending(s.srv.seconds()) {
-		s.srv.followed(mark, claims, seats)
+		s.srv.recordMove(mark, claims, seats)
 	}
 	for _, seat := range seats {
 		// A room that is still being joined is left when the hub responds.
@@ -237,8 +237,8 @@ func (s *Session) OnClose(err error) {
 	s.srv.count.Add(-1)
 }
 
-// guard recovers from a panic and closes only the session that caused it.
-func (s *Session) guard() {
+// recoverPanic recovers from a panic and closes only the session that caused it.
+func (s *Session) recoverPanic() {
 	if p := recover(); p != nil {
 		s.srv.Rooms.ReportPanic(p)
 		s.abort()
@@ -281,7 +281,7 @@ func (s *Session) endLocked(err *protocol.Error) {
 // visit does the work that is due, and returns when the next visit is due; zero if the
 // session has ended.
 func (s *Session) visit(now time.Time) (next time.Time) {
-	defer s.guard()
+	defer s.recoverPanic()
 	cfg := &s.srv.cfg
 	s.mu.Lock()
 	defer s.mu.Unlock()

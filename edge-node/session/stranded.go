@@ -65,7 +65,8 @@ func (s *Server) watchCore() {
 		}
 
 		// Moving helps only if there is another edge that core may serve.
-		if core.Everywhere || len(s.Router.OtherEndpoints(true)) == 0 {
+		const withUDP, withoutUDP = true, false
+		if core.Everywhere || len(s.Router.OtherEndpoints(withUDP)) == 0 {
 			continue
 		}
 
@@ -75,7 +76,7 @@ func (s *Server) watchCore() {
 			s.Log.Warn("core does not serve this edge; asking its clients to move", "sessions", len(due), "reason", core.Problem)
 		}
 
-		hasTCPTarget := len(s.Router.OtherEndpoints(false)) > 0
+		hasTCPTarget := len(s.Router.OtherEndpoints(withoutUDP)) > 0
 		balanced := s.Router.Balanced()
 		for _, c := range due {
 			if c.udp && balanced {

@@ -15,7 +15,7 @@ const responseTime = 2 * time.Second
 
 // users lists the connections of each user.
 type users struct {
-	limit int // connections of one user; 0: no limit, and of stays empty
+	limit int // connections of one user; 0: no limit, and connections are not listed
 
 	mu   sync.Mutex // guards the fields below
 	of   map[string][]*Session

@@ -23,8 +23,8 @@ type cache struct {
 	met      *metrics
 
 	mu      sync.Mutex              // guards the fields below
-	entries map[query]*list.Element // of recent
-	recent  list.List               // of *entry; the front was used last
+	entries map[query]*list.Element // the elements of the list below
+	recent  list.List               // of *entry; the most recently used one first
 	bytes   int                     // of entries, at most maxBytes
 	flights map[query]*flight       // at most maxReads+spareReads
 }
@@ -38,7 +38,7 @@ type entry struct {
 	version   uint64
 	head      uint64
 	fetchedAt time.Time // when the last read began that returned or confirmed the response
-	fresh     time.Duration
+	freshFor  time.Duration
 }
 
 // A flight is a read from core. The other fields are set when done is closed.
@@ -60,23 +60,23 @@ func newCache(read readFunc, maxBytes int, rates *limit.Table, met *metrics) *ca
 func (c *cache) get(ctx context.Context, q query, caller func() string) (*response, *protocol.Error) {
 	c.mu.Lock()
 	old := c.find(q)
-	if old != nil && time.Since(old.fetchedAt) < old.fresh {
+	if old != nil && time.Since(old.fetchedAt) < old.freshFor {
 		c.mu.Unlock()
 		return old.response, nil
 	}
 
-	f, begun := c.flights[q]
+	f, alreadyReading := c.flights[q]
 	var callerKey string
 	var err *protocol.Error
-	if !begun {
+	if !alreadyReading {
 		callerKey = caller()
 		f, err = c.begin(q, callerKey)
 	}
 	c.mu.Unlock()
 
 	if err == nil {
-		if !begun {
-			c.fly(context.WithoutCancel(ctx), f, q, old, callerKey) // others wait for it too; the read has its own timeout
+		if !alreadyReading {
+			c.fetch(context.WithoutCancel(ctx), f, q, old, callerKey) // others wait for it too; the read has its own timeout
 		}
 		<-f.done
 		if f.entry != nil {
@@ -99,6 +99,7 @@ func (c *cache) begin(q query, callerKey string) (*flight, *protocol.Error) {
 		c.met.reads.WithLabelValues(readLimited).Inc()
 		return nil, err
 	}
+	// The error is preset, so that waiters get one even if the read panics.
 	f := &flight{done: make(chan struct{}), err: rooms.AsError(nil)}
 	c.flights[q] = f
 	return f, nil
@@ -131,8 +132,8 @@ func (c *cache) admit(room, callerKey string) *protocol.Error {
 	return nil
 }
 
-// fly reads from core, and ends the flight. old may be nil.
-func (c *cache) fly(ctx context.Context, f *flight, q query, old *entry, callerKey string) {
+// fetch reads from core, and ends the flight. old may be nil.
+func (c *cache) fetch(ctx context.Context, f *flight, q query, old *entry, callerKey string) {
 	defer c.end(f, q, callerKey)
 	req := q.request()
 	if old != nil {
@@ -147,7 +148,7 @@ func (c *cache) fly(ctx context.Context, f *flight, q query, old *entry, callerK
 		f.err = err
 	case old != nil && page.GetUnchanged():
 		c.met.reads.WithLabelValues(readUnchanged).Inc()
-		f.entry = &entry{old.response, q, old.version, max(old.head, page.GetHead()), fetchedAt, old.fresh}
+		f.entry = &entry{old.response, q, old.version, max(old.head, page.GetHead()), fetchedAt, old.freshFor}
 		if q.format == commentsJSON && f.entry.head != old.head {
 			f.entry.response = newResponse(replaceHead(old.body(), old.head, f.entry.head))
 		}

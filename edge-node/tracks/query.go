@@ -35,12 +35,12 @@ func parseQuery(r *http.Request, f *format) (q query, token string, _ *protocol.
 	for name, all := range values {
 		var err *protocol.Error
 		switch text := all[0]; {
-		case name == "_":
+		case name == "_": // ignored
 		case name != "token" && !slices.Contains(f.parameters, name):
 			err = protocol.Errorf(protocol.BadArgument, "unknown parameter %.40q; use %s or token", name, strings.Join(f.parameters, ", "))
 		case len(all) > 1:
 			err = protocol.Errorf(protocol.BadArgument, "%s is given more than once; remove the others", name)
-		case text == "":
+		case text == "": // the default applies
 		case name == "token":
 			token = text
 		case name == "id":

@@ -11,7 +11,7 @@ var version = ops.Version().Version
 
 // ReportActivity gives the core node this edge's live figures. An older node returns codes.Unimplemented.
 func (c *Client) ReportActivity(ctx context.Context, figures *rpc.EdgeActivity) error {
-	l := c.reading()
+	l := c.acquireLink()
 	if l == nil {
 		return unavailable()
 	}
@@ -27,7 +27,7 @@ func (c *Client) ReportActivity(ctx context.Context, figures *rpc.EdgeActivity) 
 
 // ReportProblems gives the core node this edge's current problems. An older node returns codes.Unimplemented.
 func (c *Client) ReportProblems(ctx context.Context, problems []*rpc.Problem) error {
-	l := c.reading()
+	l := c.acquireLink()
 	if l == nil {
 		return unavailable()
 	}

@@ -51,7 +51,7 @@ func (c *Client) sendLanes(ctx context.Context, l *link, stream grpc.BidiStreami
 		case <-helloAllowed:
 			hello = l.hello
 		case <-hello:
-			if err := stream.Send(c.edge()); err != nil {
+			if err := stream.Send(c.helloRequest()); err != nil {
 				return fmt.Errorf("send to core: %w", err)
 			}
 			// Further requests during the interval are combined into one hello.
@@ -70,15 +70,16 @@ func (c *Client) receiveLanes(ctx context.Context, l *link) error {
 			return fmt.Errorf("receive from core: %w", err)
 		}
 
-		l.hears()
+		l.recordFrame()
 		c.control.set(m.GetControlTimeMs(), time.Now())
-		if m.GetFrame() == nil || m.GetShare() != nil { // a beat
+		isHeartbeat := m.GetFrame() == nil || m.GetShare() != nil
+		if isHeartbeat {
 			c.load.setQuota(m.GetDrainQuota())
 		}
 
 		switch f := m.GetFrame().(type) {
 		case *rpc.AttachResponse_Health:
-			l.hearsHealth(f.Health, time.Now())
+			l.recordHealth(f.Health, time.Now())
 		case *rpc.AttachResponse_Share:
 			c.load.setShare(f.Share)
 		default:
@@ -127,7 +128,7 @@ func (c *Client) runTimers(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			c.running(time.Now())
+			c.recordAlive(time.Now())
 			notify(c.lanes.expiry)
 			c.lanes.queuePresence()
 		case <-react.C:

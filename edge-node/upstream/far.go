@@ -31,7 +31,7 @@ type waitingReads struct {
 
 // beginRead admits a read of a room. The caller calls end with the outcome, unless there is an error.
 func (r *reader) beginRead(room string, track bool) (end func(responded bool), _ error) {
-	if room == "" || !r.core.spread() {
+	if room == "" || !r.core.shardsMayBeSpread() {
 		return func(bool) {}, nil
 	}
 

@@ -153,8 +153,8 @@ func TestCloseReportsWhichOutcomesAreUnknown(t *testing.T) {
 
 func TestCommandsFromBeforeAPauseAreRefused(t *testing.T) {
 	inCluster(t, "a", nil, func(f *fakeCluster) {
-		f.running(time.Now())
-		f.standstills.ran.Add(-int64(time.Minute))
+		f.recordAlive(time.Now())
+		f.standstills.lastAlive.Add(-int64(time.Minute))
 		deadline := time.Now().Add(10 * time.Second)
 
 		if f.Publish(Publish{Room: "lobby", Deadline: deadline, Owner: named("")}, &Message{}) == nil {
@@ -229,7 +229,7 @@ func TestBlocksMoveWithTheirRoom(t *testing.T) {
 	from.restart([]byte("lease"), t0)
 	to := opened(t)
 
-	from.deal(to, func(room string) bool { return room == "moves" }, false)
+	from.transferRooms(to, func(room string) bool { return room == "moves" }, false)
 
 	for room, l := range map[string]*lane{"stays": from, "moves": to} {
 		if push(l, room, "third") == nil {
@@ -287,7 +287,7 @@ func TestReshardMovesOnlyItsRooms(t *testing.T) {
 	mustPush(t, from, "moves", "a")
 	mustPush(t, from, "stays", "b")
 
-	from.deal(to, func(room string) bool { return room != "stays" }, false)
+	from.transferRooms(to, func(room string) bool { return room != "stays" }, false)
 
 	want(t, sends(from, t0), "1/1: lease b")
 	want(t, sends(to, t0), "1/1: lease a")
@@ -297,7 +297,7 @@ func TestUnknownShardsAreIgnored(t *testing.T) {
 	c := newClient(Config{}, nil, nil)
 
 	c.lanes.results(&rpc.ProposalResults{Shard: 9})
-	c.lanes.follow(&rpc.Cut{From: 9, To: 10, Split: true}, t0)
+	c.lanes.applyReshard(&rpc.Cut{From: 9, To: 10, Split: true}, t0)
 
 	if len(c.lanes.byShard) > 0 {
 		t.Errorf("got the lanes %v, want none", c.lanes.byShard)
@@ -372,11 +372,11 @@ func TestMembersAreSentToTheRoomsNewShard(t *testing.T) {
 	c.lanes.byShard[1] = opened(t)
 	c.learn(withReshards())
 	c.Enter("lobby", "ann", "", nil)
-	c.lanes.queueStatement(1)
+	c.lanes.queuePresenceCommand(1)
 
 	c.learn(withReshards(&rpc.Cut{Id: 1, From: 1, To: 2, Rules: []*rpc.CutRule{{Pattern: "*", Moves: true}}}))
 
-	if got := c.lanes.roster.statement(2, c.lanes.roster.dirty[2]); len(got) != 1 {
+	if got := c.lanes.roster.takeChanges(2, c.lanes.roster.dirty[2]); len(got) != 1 {
 		t.Errorf("shard 2 is sent %v, want the members of the lobby", got)
 	}
 }

@@ -17,15 +17,15 @@ const (
 	// problemLimit is how long a node may report problems before the edge looks for a better
 	// one. An ordinary change of leader is over sooner.
 	problemLimit = 1500 * time.Millisecond
-	// responseTimeout is the same for a lane without a response, whatever the node reports.
+	// responseTimeout is how long a shard may leave commands unanswered before the edge looks for a better node.
 	responseTimeout = 3 * time.Second
 	// searchEvery is the shortest interval between two searches for a better node.
 	searchEvery = time.Second
 	// uselessAfter is how long the search may take before the edge counts as lost.
 	uselessAfter = 2 * time.Second
-	// noticedLate bounds how much of the time before a link's end counts as lost, if the node was
-	// silent or useless then. The search for another node must still have its turn.
-	noticedLate = 2500 * time.Millisecond
+	// maxBackdating limits how far an outage is backdated when a link ends whose node was already silent or
+	// unhealthy. The limit leaves time to find another node before clients are asked to move.
+	maxBackdating = 2500 * time.Millisecond
 	// noBetterLasts is how long the edge relies on having found a node unable to serve.
 	noBetterLasts = 15 * time.Second
 	// avoidLasts is how long a node that the edge has left is tried after the others.
@@ -50,8 +50,8 @@ type verdict struct {
 	unhealthy error // why clients are not served; nil: they are
 }
 
-// hearsHealth stores what the node has reported.
-func (l *link) hearsHealth(h *rpc.Health, now time.Time) {
+// recordHealth stores what the node has reported.
+func (l *link) recordHealth(h *rpc.Health, now time.Time) {
 	before := l.reported()
 	var next []problem
 	for _, p := range h.GetProblems() {
@@ -87,7 +87,9 @@ func (c *Client) evaluate(l *link, now time.Time) verdict {
 	for _, shard := range c.lanes.silentShards(l.inbox.handledUntil(now)) {
 		err := fmt.Errorf("shard %d has not answered through core node %s for %v", shard, l.welcome.GetNode(), responseTimeout)
 		i := slices.IndexFunc(reported, func(p problem) bool { return p.shard == shard })
-		if v.unhealthy == nil && (i < 0 || !reported[i].limited) {
+		isReported := i >= 0
+		onlyThisShard := isReported && reported[i].limited
+		if v.unhealthy == nil && !onlyThisShard {
 			v.unhealthy = err
 		}
 
@@ -97,7 +99,7 @@ func (c *Client) evaluate(l *link, now time.Time) verdict {
 		if v.leave == nil {
 			v.leave = err
 		}
-		if i < 0 {
+		if !isReported {
 			v.problems++
 		}
 	}
@@ -128,7 +130,8 @@ func (t *trouble) recordVerdict(node string, unhealthy error, now time.Time) {
 	}
 }
 
-// served records that a node serves every shard. So most nodes work, whatever the edge has found before.
+// served records that a node serves every shard. That needs a working majority of nodes, so
+// the earlier findings about unhealthy nodes are discarded.
 func (t *trouble) served() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -142,7 +145,7 @@ func (t *trouble) ended(silent time.Duration, now time.Time) {
 	if t.unhealthy != nil {
 		silent = max(silent, now.Sub(t.since))
 	}
-	t.unserved = min(silent, noticedLate)
+	t.unserved = min(silent, maxBackdating)
 }
 
 // refusedBy records that a node has too many problems to take this edge.

@@ -82,8 +82,10 @@ func (o *op) waitsFor(key string) bool {
 	return key == rpc.UserInRoom(o.room, o.user)
 }
 
-// owned reports whether an owner still waits for the outcome.
-func (o *op) owned() bool { return !o.ownerNotified && (o.kind == opPublish || o.kind == opModerate) }
+// ownerWaits reports whether an owner still waits for the outcome.
+func (o *op) ownerWaits() bool {
+	return !o.ownerNotified && (o.kind == opPublish || o.kind == opModerate)
+}
 
 // due returns the op's deadline; zero: none.
 func (o *op) due() time.Time {
@@ -116,51 +118,52 @@ type response struct {
 // Commands are numbered from 1 within a generation. queue[0] has the ordinal base.
 // queue[:sent] was sent in this generation; sent <= len(queue).
 type lane struct {
-	shard      uint32
-	generation uint64
-	base       uint64
-	queue      []*op
-	sent       int
-	shares     *overload.Shares // of queue
-	inFlight   []uint64         // the last ordinal of each proposal in flight
-	lastSend   time.Time        // when a proposal was last sent in this generation
-	progress   time.Time        // the last response, or the first proposal after an idle time
-	waiting    time.Time        // like progress, but a new generation does not renew it; zero: no response is awaited
-	open       bool             // a generation has started on the current stream
-	resumeAt   time.Time        // if not open: when the next generation may start
-	stalled    time.Time        // if not open: since when
-	time       shardTime
-	lease      laneLease
-	reactions  laneReactions
+	shard        uint32
+	generation   uint64
+	base         uint64
+	queue        []*op
+	sent         int
+	shares       *overload.Shares // of queue
+	inFlight     []uint64         // the last ordinal of each proposal in flight
+	lastSend     time.Time        // when a proposal was last sent in this generation
+	lastProgress time.Time        // the last response, or the first proposal after an idle time
+	waitingSince time.Time        // like lastProgress, but a new generation does not renew it; zero: no response is awaited
+	open         bool             // a generation has started on the current stream
+	resumeAt     time.Time        // if not open: when the next generation may start
+	stoppedAt    time.Time        // if not open: when the lane stopped
+	time         shardTime
+	lease        laneLease
+	reactions    laneReactions
 	// blocked has the rooms in which core refuses this lane's publishes temporarily, with
 	// the number of publishes whose refusal has not arrived yet. Further publishes to
 	// such a room are refused here until all refusals have arrived, the owners have
 	// received them, and the Release command is queued. The key is rpc.HoldKey, or rpc.UserInRoom
 	// for slow mode, which blocks only one user.
 	blocked map[string]int
-	// reconfigured has those of blocked whose settings have changed. They accept publishes again in a moment.
+	// reconfigured marks the keys in blocked that are there because the room's settings have changed.
+	// Such rooms accept publishes again in a moment.
 	reconfigured map[string]bool
 	// dropping is true while publishes have been given up and their owners have not been
 	// notified yet. New publishes are refused until then.
 	dropping bool
-	late     []response // responses for the commands that restart gave up; expire returns them
+	givenUp  []response // responses for the commands that restart gave up; expire returns them
 	// undelivered counts the responses that results and expire have returned, until their
 	// owners have received them.
 	undelivered int
 
-	presence     int  // bytes of the presence commands in queue, with their overhead
-	morePresence bool // further changes of members wait until there is room for them
+	presenceBytes int  // bytes of the presence commands in queue, with their overhead
+	morePresence  bool // further changes of members wait until there is room for them
 }
 
 func newLane(shard uint32, now time.Time) *lane {
-	return &lane{shard: shard, stalled: now, shares: &overload.Shares{Limit: maxLaneBytes}}
+	return &lane{shard: shard, stoppedAt: now, shares: &overload.Shares{Limit: maxLaneBytes}}
 }
 
 // push appends a command. Commands of clients may be refused.
 func (l *lane) push(o *op) *protocol.Error {
 	blocked := l.blockedBy(o)
 	switch {
-	case !o.owned(): // the edge's own commands are always accepted
+	case !o.ownerWaits(): // the edge's own commands are always accepted
 	case o.kind == opPublish && l.dropping:
 		return unavailable()
 	case slices.ContainsFunc(blocked, func(key string) bool { return l.reconfigured[key] }):
@@ -184,7 +187,7 @@ func (l *lane) add(o *op) {
 func (l *lane) enqueue(o *op) {
 	l.queue = append(l.queue, o)
 	if o.kind == opPresence {
-		l.presence += len(o.data) + opOverhead
+		l.presenceBytes += len(o.data) + opOverhead
 	}
 	if o.kind == opReact {
 		l.reactions.queued++
@@ -194,8 +197,9 @@ func (l *lane) enqueue(o *op) {
 // restart starts the next generation: first the lease, then all unanswered commands, in
 // order. Commands that were sent before and have expired are not sent again, nor are blocked ones.
 func (l *lane) restart(lease []byte, now time.Time) {
-	l.late = append(l.late, l.giveUp(now, 0)...)
-	l.late = append(l.late, l.giveUpBlocked()...)
+	const noGrace = 0 // responses of the old generation will be ignored
+	l.givenUp = append(l.givenUp, l.giveUp(now, noGrace)...)
+	l.givenUp = append(l.givenUp, l.giveUpBlocked()...)
 
 	kept := make([]*op, 1, len(l.queue)+1)
 	kept[0] = &op{kind: opLease, data: lease}
@@ -213,18 +217,18 @@ func (l *lane) restart(lease []byte, now time.Time) {
 	l.sent = 0
 	l.inFlight = l.inFlight[:0]
 	l.lastSend = time.Time{}
-	l.progress = now
+	l.lastProgress = now
 
 	l.open = true
 	l.resumeAt = time.Time{}
-	l.stalled = time.Time{}
+	l.stoppedAt = time.Time{}
 }
 
 // stop ends the generation, because the stream broke or core sent LaneReset.
 func (l *lane) stop(resumeAt, now time.Time) {
 	if l.open {
 		l.open = false
-		l.stalled = now
+		l.stoppedAt = now
 	}
 	l.resumeAt = resumeAt
 }
@@ -262,7 +266,8 @@ func (l *lane) take(now time.Time) (*rpc.Proposal, time.Time) {
 			p.Traces = append(p.Traces, o.traced(p.GetFirst()+uint64(i), now))
 		}
 		if o.kind == opLease {
-			l.lease.sent(now, p.GetFirst() == 1 && i == 0)
+			opensGeneration := p.GetFirst() == 1 && i == 0
+			l.lease.sent(now, opensGeneration)
 		}
 		o.tried = true
 
@@ -273,10 +278,10 @@ func (l *lane) take(now time.Time) (*rpc.Proposal, time.Time) {
 	}
 
 	if l.sent == 0 {
-		l.progress = now
+		l.lastProgress = now
 	}
-	if l.waiting.IsZero() {
-		l.waiting = now
+	if l.waitingSince.IsZero() {
+		l.waitingSince = now
 	}
 	l.sent += n
 	l.lastSend = now
@@ -300,10 +305,10 @@ func (l *lane) results(r *rpc.ProposalResults, now time.Time) (responses []respo
 	l.sent -= n
 	l.queue = l.queue[n:]
 
-	l.progress = now
-	l.waiting = now
+	l.lastProgress = now
+	l.waitingSince = now
 	if l.sent == 0 {
-		l.waiting = time.Time{}
+		l.waitingSince = time.Time{}
 	}
 	for len(l.inFlight) > 0 && l.inFlight[0] < l.base {
 		l.inFlight = l.inFlight[1:]
@@ -315,10 +320,10 @@ func (l *lane) results(r *rpc.ProposalResults, now time.Time) (responses []respo
 		l.shares.Remove(o.share())
 		switch o.kind {
 		case opLease:
-			fresh = fresh || res.GetSeq() == 1
+			fresh = fresh || res.GetSeq() == 1 // in the result of a lease, seq 1 means that the lane was unknown
 			l.lease.confirmed(now)
 		case opPresence:
-			l.presence -= len(o.data) + opOverhead
+			l.presenceBytes -= len(o.data) + opOverhead
 		case opReact:
 			l.reactions.queued--
 		case opRelease:
@@ -397,7 +402,7 @@ func (l *lane) blockedBy(o *op) (keys []string) {
 
 // responsesDelivered is called after the owners have received all responses so far.
 func (l *lane) responsesDelivered() {
-	l.dropping = len(l.late) > 0
+	l.dropping = len(l.givenUp) > 0
 	l.undelivered = 0
 	l.release()
 }
@@ -422,14 +427,14 @@ func blocks(c protocol.Code) bool { return c.Temporary() }
 // expire responds to clients' commands whose deadline has passed. If the lane has been down
 // for longer than bufferTimeout, it also responds to those that were never sent.
 func (l *lane) expire(now time.Time, bufferTimeout time.Duration) []response {
-	down := !l.open && now.Sub(l.stalled) >= bufferTimeout
+	down := !l.open && now.Sub(l.stoppedAt) >= bufferTimeout
 	grace := responseGrace
 	if !l.open {
 		grace = 0 // no response can arrive
 	}
 
-	responses := append(l.late, l.giveUp(now, grace)...)
-	l.late = nil
+	responses := append(l.givenUp, l.giveUp(now, grace)...)
+	l.givenUp = nil
 
 	// Only commands that this generation has not sent can be removed. The others have ordinals.
 	kept := l.queue[l.sent:l.sent]
@@ -438,7 +443,7 @@ func (l *lane) expire(now time.Time, bufferTimeout time.Duration) []response {
 		case o.ownerNotified:
 			l.drop(o)
 			continue
-		case !o.owned() || o.tried: // kept; giveUp handles those that an earlier generation has sent
+		case !o.ownerWaits() || o.tried: // kept; giveUp handles those that an earlier generation has sent
 		case o.expired(now):
 			responses = append(responses, o.response(&rpc.Result{Code: uint32(protocol.Expired)}))
 			l.drop(o)
@@ -477,11 +482,11 @@ func (l *lane) unblock(o *op) bool {
 // pending reports whether the lane has had no result for longer than limit, however
 // often it was reset in that time.
 func (l *lane) pending(now time.Time, limit time.Duration) bool {
-	return !l.waiting.IsZero() && now.Sub(l.waiting) >= limit
+	return !l.waitingSince.IsZero() && now.Sub(l.waitingSince) >= limit
 }
 
 // stuck reports whether a sent command has waited for longer than limit without any
 // response from core.
 func (l *lane) stuck(now time.Time, limit time.Duration) bool {
-	return l.open && l.sent > 0 && now.Sub(l.progress) >= limit
+	return l.open && l.sent > 0 && now.Sub(l.lastProgress) >= limit
 }

@@ -50,8 +50,8 @@ func (s *laneSet) push(o *op) *protocol.Error {
 	}
 
 	l := s.lane(shard, now)
-	laneDown := !l.open && now.Sub(l.stalled) >= s.cfg.Hold
-	shardSilent := l.pending(now, silenceLimit) && s.core.spread()
+	laneDown := !l.open && now.Sub(l.stoppedAt) >= s.cfg.Hold
+	shardSilent := l.pending(now, silenceLimit) && s.core.shardsMayBeSpread()
 	if laneDown || shardSilent {
 		s.mu.Unlock()
 		return unavailable()
@@ -114,7 +114,7 @@ func (s *laneSet) takeProposals(proposals []*rpc.Proposal) ([]*rpc.Proposal, tim
 				continue
 			}
 			ln.restart(s.lease(), now)
-			if len(ln.late) > 0 {
+			if len(ln.givenUp) > 0 {
 				notify(s.expiry)
 			}
 		}
@@ -138,7 +138,7 @@ func (s *laneSet) reset(r *rpc.LaneReset) {
 		wait := max(time.Duration(r.GetRetryAfterMs())*time.Millisecond, minResetWait)
 		l.stop(now.Add(min(wait, maxBackoff)), now)
 		if code := protocol.Code(r.GetCode()); code == protocol.DiskFull || code == protocol.Overloaded {
-			l.waiting = time.Time{} // the leader has responded, and would say the same through any node
+			l.waitingSince = time.Time{} // the leader has responded, and would say the same through any node
 		}
 	}
 	s.mu.Unlock()
@@ -207,7 +207,7 @@ func (s *laneSet) stuck(now time.Time) bool {
 		if !ln.stuck(now, silenceLimit) {
 			continue
 		}
-		if !s.core.spread() {
+		if !s.core.shardsMayBeSpread() {
 			return true
 		}
 		ln.stop(now, now)
@@ -223,9 +223,9 @@ func (s *laneSet) pending() int {
 
 	n := 0
 	for _, l := range s.byShard {
-		n += len(l.reactions.rooms) + l.reactions.queued + len(l.late) + l.undelivered
+		n += len(l.reactions.rooms) + l.reactions.queued + len(l.givenUp) + l.undelivered
 		for _, o := range l.queue {
-			if o.owned() {
+			if o.ownerWaits() {
 				n++
 			}
 		}

@@ -30,25 +30,26 @@ type sequence struct {
 // Commands that have an ordinal stay in the queue, because core's response may still
 // arrive. It is ignored then.
 func (l *lane) giveUp(now time.Time, grace time.Duration) (responses []response) {
-	var broken map[sequence]bool
+	var timedOut map[sequence]bool
 	for _, o := range l.queue {
-		if !o.owned() {
+		if !o.ownerWaits() {
 			continue
 		}
 
 		key := sequence{o.publish.Line, o.room}
 		code := protocol.Timeout
 		switch {
+		// This command has timed out. Remember its sequence, so that the later publishes fail too.
 		case o.tried && o.expired(now.Add(-grace)):
 			if o.publish.Line != nil {
-				if broken == nil {
-					broken = make(map[sequence]bool)
+				if timedOut == nil {
+					timedOut = make(map[sequence]bool)
 				}
-				broken[key] = true
+				timedOut[key] = true
 			}
-		case !broken[key]:
+		case !timedOut[key]: // neither this command nor an earlier one of its sequence has timed out
 			continue
-		case !o.tried:
+		case !o.tried: // it follows a timed-out publish, and was never sent
 			code = protocol.OutOfOrder
 		}
 
@@ -59,11 +60,11 @@ func (l *lane) giveUp(now time.Time, grace time.Duration) (responses []response)
 	return responses
 }
 
-// giveUpBlocked responds to the publishes that wait behind a temporarily rejected one. Core drops
-// its blocks in a new generation, so they would overtake the retry of that one.
+// giveUpBlocked responds to the publishes that wait behind a temporarily rejected one. In a new
+// generation core would no longer refuse them, so they would overtake the retry of the rejected publish.
 func (l *lane) giveUpBlocked() (responses []response) {
 	for _, o := range l.queue {
-		if !o.owned() || len(l.blockedBy(o)) == 0 {
+		if !o.ownerWaits() || len(l.blockedBy(o)) == 0 {
 			continue
 		}
 

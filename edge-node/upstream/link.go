@@ -28,7 +28,7 @@ const (
 	watchEvery     = 250 * time.Millisecond // how often both are checked
 	helloInterval  = 50 * time.Millisecond  // between two hellos; requests in between are combined
 	minBackoff     = 50 * time.Millisecond  // between two attempts to connect
-	maxBackoff     = time.Second            // the same, after many
+	maxBackoff     = time.Second            // between two attempts, after many have failed
 	homeEvery      = 30 * time.Second       // how often an edge that is connected to another region tries its own
 	handoverRetry  = 10 * time.Second       // until the next attempt, if the next link could not be opened
 	logEvery       = 10 * time.Second       // how often the log repeats that core cannot be reached
@@ -63,8 +63,8 @@ type link struct {
 	leave    chan struct{}             // has a value when a better node should be looked for
 }
 
-// hears records that a frame has arrived.
-func (l *link) hears() { l.heard.Store(int64(time.Since(l.since))) }
+// recordFrame records that a frame has arrived.
+func (l *link) recordFrame() { l.heard.Store(int64(time.Since(l.since))) }
 
 // silence returns how long no frame has arrived.
 func (l *link) silence(now time.Time) time.Duration {
@@ -132,15 +132,15 @@ func (c *Client) nodes() []string {
 		return nodes
 	}
 
-	for _, own := range []bool{true, false} {
+	addNodes := func(matches func(region string) bool) {
 		for _, n := range c.state.Load().GetNodes() {
-			inOwnRegion := n.GetRegion() == c.cfg.Region
-			if n.GetRemoved() || inOwnRegion != own || slices.Contains(nodes, n.GetAddress()) {
-				continue
+			if !n.GetRemoved() && matches(n.GetRegion()) && !slices.Contains(nodes, n.GetAddress()) {
+				nodes = append(nodes, n.GetAddress())
 			}
-			nodes = append(nodes, n.GetAddress())
 		}
 	}
+	addNodes(func(region string) bool { return region == c.cfg.Region })
+	addNodes(func(region string) bool { return region != c.cfg.Region })
 	return nodes
 }
 
@@ -203,7 +203,7 @@ func (c *Client) attach(ctx context.Context, l *link, maxProblems int) (err erro
 		return err
 	}
 
-	hello := c.edge()
+	hello := c.helloRequest()
 	hello.StateChanges = true
 	if maxProblems != anyProblems {
 		hello.MostProblems = proto.Uint32(uint32(maxProblems))
@@ -232,10 +232,10 @@ func (c *Client) attach(ctx context.Context, l *link, maxProblems int) (err erro
 	if q := first.GetDrainQuota(); q != nil { // a node that has just started has none yet
 		c.load.setQuota(q)
 	}
-	l.hears()
+	l.recordFrame()
 	l.state = l.welcome.GetState()
 	l.welcomed = time.Now()
-	l.hearsHealth(l.welcome.GetHealth(), l.welcomed)
+	l.recordHealth(l.welcome.GetHealth(), l.welcomed)
 	return nil
 }
 
@@ -347,8 +347,8 @@ func (c *Client) end() {
 	c.met.connected.Set(0)
 }
 
-// edge returns the hello, which describes this edge.
-func (c *Client) edge() *rpc.AttachRequest {
+// helloRequest returns the hello, which describes this edge.
+func (c *Client) helloRequest() *rpc.AttachRequest {
 	return &rpc.AttachRequest{Frame: &rpc.AttachRequest_Hello{Hello: c.load.addTo(&rpc.Edge{
 		Incarnation: c.cfg.Incarnation, Name: c.cfg.Edge, Region: c.cfg.Region, Endpoints: c.cfg.Endpoints,
 		TtlMs: uint32(c.cfg.TTL.Milliseconds()), Draining: c.draining.Load() || c.redirecting.Load(), Sessions: uint32(c.cfg.Sessions()),

@@ -10,8 +10,8 @@ import (
 const (
 	// shareTTL is how long a share is used. Core sends one every second.
 	shareTTL = 5 * time.Second
-	// loadAge is how old core's numbers of this edge may be if they have changed much. With the
-	// default lease, its renewals bring them sooner.
+	// loadAge is the longest time before a large change of this edge's load is reported to core. With the
+	// default lease, the next renewal reports it sooner.
 	loadAge = 5500 * time.Millisecond
 )
 

@@ -28,22 +28,22 @@ type standstill struct{ from, until int64 }
 // A command's timeout starts when the edge reads it. After a pause that is too late: the
 // client may have given up long ago, and sent its next messages through another edge.
 type standstills struct {
-	ran   atomic.Int64 // when the process was last seen running; 0: never
-	until atomic.Int64 // of the newest pause
+	lastAlive atomic.Int64 // when the process was last seen running; 0: never
+	until     atomic.Int64 // of the newest pause
 
 	mu     sync.Mutex   // guards the field below, and changes of the fields above
 	recent []standstill // oldest first
 }
 
-// running records a sign of life. It returns the length of the pause that this has ended,
+// recordAlive records a sign of life. It returns the length of the pause that this has ended,
 // or 0.
-func (s *standstills) running(at time.Time) time.Duration {
+func (s *standstills) recordAlive(at time.Time) time.Duration {
 	now := steady.Nano(at)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	ran := s.ran.Load()
-	defer s.ran.Store(max(ran, now)) // last, because deadline reads it first
+	ran := s.lastAlive.Load()
+	defer s.lastAlive.Store(max(ran, now)) // last, because deadline reads it first
 	gap := now - ran
 	if ran == 0 || gap < int64(minStandstill) {
 		return 0
@@ -85,9 +85,9 @@ func (s *standstills) waited(read time.Time) time.Duration {
 	return 0
 }
 
-// running records a sign of life, and logs the end of a pause.
-func (c *Client) running(now time.Time) {
-	if gap := c.standstills.running(now); gap > 0 {
+// recordAlive records a sign of life, and logs the end of a pause.
+func (c *Client) recordAlive(now time.Time) {
+	if gap := c.standstills.recordAlive(now); gap > 0 {
 		c.log.Warn("this process has stood still; commands that may have waited for too long are refused", "for", gap.Round(time.Millisecond))
 	}
 }
@@ -103,8 +103,8 @@ func (c *Client) deadline(read, deadline time.Time) (time.Time, *protocol.Error)
 		read = time.Now()
 	}
 
-	if steady.Nano(read)-c.standstills.ran.Load() >= int64(minStandstill) {
-		c.running(read) // this goroutine has woken before runTimers
+	if steady.Nano(read)-c.standstills.lastAlive.Load() >= int64(minStandstill) {
+		c.recordAlive(read) // this goroutine has woken before runTimers
 	}
 
 	waited := c.standstills.waited(read)

@@ -15,10 +15,10 @@ func pausable() (c *Client, run func(time.Duration)) {
 	c = newClient(Config{Hold: time.Hour}.withDefaults(), slog.New(slog.DiscardHandler), nil)
 	c.link.Store(&link{})
 	c.state.Store(&rpc.ControlState{Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1}}}})
-	c.running(time.Now())
+	c.recordAlive(time.Now())
 	return c, func(d time.Duration) {
 		for range d / timerEvery {
-			c.running(time.Now())
+			c.recordAlive(time.Now())
 			time.Sleep(timerEvery)
 		}
 	}
@@ -45,7 +45,7 @@ func TestTimeoutsCountFromTheStartOfAPause(t *testing.T) {
 				c, run := pausable()
 				time.Sleep(8 * time.Second)
 				if timersFirst {
-					c.running(time.Now())
+					c.recordAlive(time.Now())
 				}
 				if short, long := timeLeft(t, c, 2*time.Second), timeLeft(t, c, time.Minute); short != 0 || long != 52*time.Second {
 					t.Errorf("after a pause of 8 s, %v are left of 2 s and %v of a minute", short, long)

@@ -45,25 +45,25 @@ type roster struct {
 }
 
 type roomRoster struct {
-	name     string
-	sessions uint32
-	stated   uint32 // the number of sessions that was last sent to core
-	users    map[string]*userRoster
-	changed  map[string]*userRoster
-	peaks    struct{ users, changed shrink.Peak }
-	unsent   bool // no presence command has considered this room yet
-	full     bool // core knows nothing of this room: send all users
-	again    bool // send the number of sessions, even if it has not changed
+	name             string
+	sessions         uint32
+	reportedSessions uint32 // the number of sessions that was last sent to core
+	users            map[string]*userRoster
+	changed          map[string]*userRoster
+	peaks            struct{ users, changed shrink.Peak }
+	unsent           bool // no presence command has considered this room yet
+	replaceAll       bool // core knows nothing of this room: send all users
+	mustResend       bool // send the number of sessions, even if it has not changed
 	// countsOnly: the room is above its roster limit, so core ignores names.
 	countsOnly bool
 }
 
 type userRoster struct {
-	name     string
-	profile  []byte
-	sessions uint32
-	stated   uint32
-	renamed  bool // core has another name or profile
+	name             string
+	profile          []byte
+	sessions         uint32
+	reportedSessions uint32
+	renamed          bool // core has another name or profile
 }
 
 // show sets what others see of a user, and reports whether it has changed.
@@ -71,7 +71,7 @@ func (u *userRoster) show(name string, profile []byte) bool {
 	changed := u.name != name || !bytes.Equal(u.profile, profile)
 	u.name = name
 	u.profile = profile
-	if changed && u.stated > 0 {
+	if changed && u.reportedSessions > 0 {
 		u.renamed = true
 	}
 	return changed
@@ -176,10 +176,10 @@ func (s *laneSet) exit(room, user string) {
 
 	// What core has never heard of is dropped at once, so nothing piles up while core is away.
 	rr.changed[user] = u
-	if u.sessions == 0 && u.stated == 0 {
+	if u.sessions == 0 && u.reportedSessions == 0 {
 		rr.settle(user, u)
 	}
-	if rr.sessions == 0 && rr.stated == 0 {
+	if rr.sessions == 0 && rr.reportedSessions == 0 {
 		if rr.unsent {
 			r.unsent--
 		}
@@ -198,12 +198,12 @@ func (rr *roomRoster) settle(name string, u *userRoster) {
 	}
 }
 
-// restate has all members sent again. Unlike full it removes nobody, so no member of a room that needs several commands
-// seems to leave.
+// restate has all members sent again. Unlike replaceAll, it does not clear core's list first. Otherwise, in
+// a room that needs several commands, the members in the later commands would seem to leave for a moment.
 func (rr *roomRoster) restate() {
-	rr.again = true
+	rr.mustResend = true
 	for name, u := range rr.users {
-		u.renamed = u.stated > 0
+		u.renamed = u.reportedSessions > 0
 		rr.changed[name] = u
 	}
 }
@@ -222,8 +222,8 @@ func (s *laneSet) setCrowded(room string, crowded bool) {
 	}
 
 	rr.countsOnly = crowded
-	rr.full = rr.full || !crowded
-	if rr.full && known {
+	rr.replaceAll = rr.replaceAll || !crowded
+	if rr.replaceAll && known {
 		r.mark(shard, rr)
 	}
 }
@@ -280,14 +280,14 @@ func (s *laneSet) queuePresence() {
 
 	for _, shard := range shards {
 		for more := true; more; {
-			more = s.queueStatement(shard)
+			more = s.queuePresenceCommand(shard)
 		}
 	}
 }
 
-// queueStatement queues one presence command, and reports whether another one should follow.
+// queuePresenceCommand queues one presence command, and reports whether another one should follow.
 // It holds the locks only for that one, so that joins and publishes continue.
-func (s *laneSet) queueStatement(shard uint32) bool {
+func (s *laneSet) queuePresenceCommand(shard uint32) bool {
 	r := &s.roster
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -299,21 +299,21 @@ func (s *laneSet) queueStatement(shard uint32) bool {
 	}
 
 	l := s.lane(shard, time.Now())
-	l.morePresence = l.presence >= maxPresenceBytes
+	l.morePresence = l.presenceBytes >= maxPresenceBytes
 	if l.morePresence || !l.open {
 		return false
 	}
 
-	if statement := r.statement(shard, r.dirty[shard]); len(statement) > 0 {
+	if statement := r.takeChanges(shard, r.dirty[shard]); len(statement) > 0 {
 		_ = l.push(&op{kind: opPresence, data: encodePresence(statement)}) // only clients' commands are refused
 		s.signal()
 	}
 	return len(r.dirty[shard]) > 0
 }
 
-// statement returns the changes in one shard, up to the limits of one command. Caller
+// takeChanges returns the changes in one shard, up to the limits of one command. Caller
 // holds mu.
-func (r *roster) statement(shard uint32, rooms map[string]*roomRoster) []*rpc.RoomPresence {
+func (r *roster) takeChanges(shard uint32, rooms map[string]*roomRoster) []*rpc.RoomPresence {
 	var out []*rpc.RoomPresence
 	users := 0
 	for name, rr := range rooms {
@@ -326,7 +326,7 @@ func (r *roster) statement(shard uint32, rooms map[string]*roomRoster) []*rpc.Ro
 			r.unsent--
 		}
 
-		p, all := rr.state(maxPresenceUsers - users)
+		p, all := rr.takeChanges(maxPresenceUsers - users)
 		if p != nil {
 			out = append(out, p)
 			users += len(p.GetUsers())
@@ -343,19 +343,19 @@ func (r *roster) statement(shard uint32, rooms map[string]*roomRoster) []*rpc.Ro
 	return out
 }
 
-// state returns one room's part of a presence command, with at most limit users; nil if
+// takeChanges returns one room's part of a presence command, with at most limit users; nil if
 // nothing has changed. all is false if more changes remain.
-func (rr *roomRoster) state(limit int) (p *rpc.RoomPresence, all bool) {
+func (rr *roomRoster) takeChanges(limit int) (p *rpc.RoomPresence, all bool) {
 	p = &rpc.RoomPresence{Room: rr.name, Sessions: rr.sessions}
-	if rr.full {
+	if rr.replaceAll {
 		p.Replace = true
 		for name, u := range rr.users {
-			u.stated = 0
+			u.reportedSessions = 0
 			rr.changed[name] = u
 		}
 	}
 
-	changed := rr.full || rr.again || rr.sessions != rr.stated
+	changed := rr.replaceAll || rr.mustResend || rr.sessions != rr.reportedSessions
 	if rr.countsOnly {
 		for name, u := range rr.changed {
 			rr.settle(name, u)
@@ -366,18 +366,18 @@ func (rr *roomRoster) state(limit int) (p *rpc.RoomPresence, all bool) {
 		if len(p.Users) == limit {
 			break
 		}
-		if u.sessions != u.stated || u.renamed {
+		if u.sessions != u.reportedSessions || u.renamed {
 			p.Users = append(p.Users, &rpc.UserPresence{User: name, Name: u.name, Sessions: u.sessions, Profile: u.profile})
-			u.stated = u.sessions
+			u.reportedSessions = u.sessions
 			u.renamed = false
 			changed = true
 		}
 		rr.settle(name, u)
 	}
 
-	rr.full = false
-	rr.again = false
-	rr.stated = rr.sessions
+	rr.replaceAll = false
+	rr.mustResend = false
+	rr.reportedSessions = rr.sessions
 	if !changed {
 		return nil, len(rr.changed) == 0
 	}

@@ -46,7 +46,7 @@ func (rr *roomRoster) exit(user string) {
 }
 
 func stated(rr *roomRoster, limit int) string {
-	p, _ := rr.state(limit)
+	p, _ := rr.takeChanges(limit)
 	return say(p)
 }
 
@@ -76,7 +76,7 @@ func TestLargeStatementsComeInPieces(t *testing.T) {
 	}
 	seen := 0
 	for more := true; more; {
-		p, all := rr.state(2)
+		p, all := rr.takeChanges(2)
 		if p.GetSessions() != 5 || len(p.GetUsers()) > 2 {
 			t.Errorf("got %s", say(p))
 		}
@@ -97,7 +97,7 @@ func TestCrowdedRoomsStateCountsAndLaterNames(t *testing.T) {
 	if got := stated(rr, 10); got != "2" {
 		t.Errorf("crowded: %s", got)
 	}
-	rr.countsOnly, rr.full = false, true
+	rr.countsOnly, rr.replaceAll = false, true
 	if got := stated(rr, 10); got != "2 ann=1 ben=1 replace" {
 		t.Errorf("no longer crowded: %s", got)
 	}
@@ -109,7 +109,7 @@ func TestFreshLaneGetsFullState(t *testing.T) {
 	rr.enter("ben")
 	stated(rr, 10)
 	rr.exit("ben")
-	rr.full = true
+	rr.replaceAll = true
 	if got := stated(rr, 10); got != "1 ann=1 replace" {
 		t.Errorf("got %s", got)
 	}
@@ -129,7 +129,7 @@ func TestNewRoomsAreSentSoonAndTogether(t *testing.T) {
 			c.lanes.mu.Lock()
 			defer c.lanes.mu.Unlock()
 			l := c.lanes.lane(1, time.Now())
-			l.presence = 0
+			l.presenceBytes = 0
 			if got := len(l.queue) - 1; got != want { // the first is the lease
 				t.Errorf("%s: %d presence commands, want %d", when, got, want)
 			}
@@ -158,15 +158,15 @@ func TestPresenceIsBoundedAndContinuesWithTheResponses(t *testing.T) {
 	c.link.Store(&link{})
 	c.lanes.queuePresence()
 	l := c.lanes.byShard[1]
-	if l.presence < maxPresenceBytes || l.presence > maxPresenceBytes+maxProposalBytes {
-		t.Fatalf("%d bytes are queued", l.presence)
+	if l.presenceBytes < maxPresenceBytes || l.presenceBytes > maxPresenceBytes+maxProposalBytes {
+		t.Fatalf("%d bytes are queued", l.presenceBytes)
 	}
 	for len(l.queue) > 0 {
 		p, _ := l.take(time.Now())
 		c.lanes.results(&rpc.ProposalResults{Shard: 1, Generation: p.GetGeneration(), First: p.GetFirst(), Results: make([]*rpc.Result, l.sent)})
 	}
-	if left := len(c.lanes.roster.dirty[1]); left > 0 || l.presence != 0 {
-		t.Errorf("%d rooms were not sent, %d bytes are counted", left, l.presence)
+	if left := len(c.lanes.roster.dirty[1]); left > 0 || l.presenceBytes != 0 {
+		t.Errorf("%d rooms were not sent, %d bytes are counted", left, l.presenceBytes)
 	}
 }
 

@@ -20,9 +20,9 @@ type reader struct {
 	reads shardReads
 }
 
-// reading returns the current link, or nil if there is none. The caller must release the
+// acquireLink returns the current link, or nil if there is none. The caller must release the
 // link's connection, which stays open until then.
-func (r *reader) reading() *link {
+func (r *reader) acquireLink() *link {
 	if r.core == nil {
 		return nil
 	}
@@ -38,7 +38,7 @@ func (r *reader) reading() *link {
 // request calls a method of the current core node, with a timeout. what describes the request
 // in errors.
 func request[Req, Resp any](ctx context.Context, r *reader, what string, method func(rpc.CoreClient, context.Context, *Req, ...grpc.CallOption) (*Resp, error), req *Req) (*Resp, error) {
-	l := r.reading()
+	l := r.acquireLink()
 	if l == nil {
 		return nil, unavailable()
 	}
@@ -67,7 +67,7 @@ func request[Req, Resp any](ctx context.Context, r *reader, what string, method 
 // ReadHistory reads from the region's replica. If the page's checksum is wrong, it
 // returns a protocol.Corrupt error. The caller has to check the page's own code.
 func (r *reader) ReadHistory(ctx context.Context, req *rpc.HistoryRequest) (*rpc.HistoryPage, error) {
-	l := r.reading()
+	l := r.acquireLink()
 	if l == nil {
 		return nil, unavailable()
 	}

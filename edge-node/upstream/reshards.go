@@ -25,17 +25,17 @@ func (s *laneSet) reroute(old, state *rpc.ControlState) {
 	now := time.Now()
 	if reshards, ok := newReshards(old, state); ok {
 		for _, reshard := range reshards {
-			s.follow(reshard, now)
+			s.applyReshard(reshard, now)
 		}
 	} else {
-		s.dealAgain(state, now)
+		s.redistribute(state, now)
 	}
 
 	// Unsent changes of members are indexed by shard, so the index must be rebuilt.
 	r := &s.roster
 	clear(r.dirty)
 	for name, rr := range r.rooms {
-		hasChanges := rr.again || rr.full || rr.unsent || rr.sessions != rr.stated || len(rr.changed) > 0
+		hasChanges := rr.mustResend || rr.replaceAll || rr.unsent || rr.sessions != rr.reportedSessions || len(rr.changed) > 0
 		if shard, ok := rpc.ShardOf(state, name); ok && hasChanges {
 			r.mark(shard, rr)
 		}
@@ -63,8 +63,8 @@ func newReshards(old, state *rpc.ControlState) (reshards []*rpc.Cut, ok bool) {
 	return added, continues
 }
 
-// follow carries out one reshard. Caller holds the locks of reroute.
-func (s *laneSet) follow(reshard *rpc.Cut, now time.Time) {
+// applyReshard carries out one reshard. Caller holds the locks of reroute.
+func (s *laneSet) applyReshard(reshard *rpc.Cut, now time.Time) {
 	from := s.byShard[reshard.GetFrom()]
 	if from == nil {
 		return // the shard knows nothing of this edge
@@ -76,11 +76,11 @@ func (s *laneSet) follow(reshard *rpc.Cut, now time.Time) {
 		child := from.child(reshard.GetTo(), now)
 		s.byShard[child.shard] = child
 		child.restart(s.lease(), now)
-		from.deal(child, reshard.Moves, true)
+		from.transferRooms(child, reshard.Moves, inheritsReactionCount)
 		return
 	}
 
-	from.deal(s.lane(reshard.GetTo(), now), reshard.Moves, false)
+	from.transferRooms(s.lane(reshard.GetTo(), now), reshard.Moves, ownReactionCount)
 	for name, rr := range s.roster.rooms {
 		if shard, _ := s.core.shard(name); shard != reshard.GetFrom() && reshard.Moves(name) {
 			rr.restate() // the shard had nothing of the room, perhaps because this edge's lease had expired
@@ -88,8 +88,8 @@ func (s *laneSet) follow(reshard *rpc.Cut, now time.Time) {
 	}
 }
 
-// dealAgain follows routes that have nothing to do with the earlier ones. Caller holds the locks of reroute.
-func (s *laneSet) dealAgain(state *rpc.ControlState, now time.Time) {
+// redistribute follows routes that have nothing to do with the earlier ones. Caller holds the locks of reroute.
+func (s *laneSet) redistribute(state *rpc.ControlState, now time.Time) {
 	shards := rpc.RoomShards(state)
 	for _, from := range slices.Collect(maps.Values(s.byShard)) {
 		from.restart(s.lease(), now)
@@ -99,7 +99,7 @@ func (s *laneSet) dealAgain(state *rpc.ControlState, now time.Time) {
 					owner, _ := rpc.ShardOf(state, room)
 					return owner == shard
 				}
-				from.deal(s.lane(shard, now), movesToShard, false)
+				from.transferRooms(s.lane(shard, now), movesToShard, ownReactionCount)
 			}
 		}
 
@@ -109,7 +109,7 @@ func (s *laneSet) dealAgain(state *rpc.ControlState, now time.Time) {
 	}
 
 	for _, rr := range s.roster.rooms {
-		rr.full = true
+		rr.replaceAll = true
 	}
 }
 
@@ -123,20 +123,24 @@ func (l *lane) child(shard uint32, now time.Time) *lane {
 	return child
 }
 
-// deal passes everything about the rooms that move to another lane, in order. l must just have restarted.
-// inherited says that the other shard continues l's count of reactions; otherwise it has counted none of
-// these.
-func (l *lane) deal(to *lane, moves func(room string) bool, inherited bool) {
+// Values for the argument inherited of transferRooms.
+const (
+	inheritsReactionCount = true  // the target shard was split off, and continues the source's count of reactions
+	ownReactionCount      = false // the target shard keeps its own count, so waiting reactions are numbered again
+)
+
+// transferRooms passes the commands and the state of the rooms that move to another lane, in order. l must just have restarted.
+func (l *lane) transferRooms(to *lane, moves func(room string) bool, inherited bool) {
 	queue := l.queue
 	l.queue = nil
-	l.presence = 0
+	l.presenceBytes = 0
 	l.reactions.queued = 0
 
 	for _, o := range queue {
 		l.shares.Remove(o.share())
 		switch {
 		case o.kind == opPresence:
-			dealPresence(o, l, to, moves)
+			splitPresence(o, l, to, moves)
 		case o.kind == opLease || !moves(roomOfKey(o.room)):
 			l.add(o)
 		case o.kind == opReact && !inherited:
@@ -150,23 +154,22 @@ func (l *lane) deal(to *lane, moves func(room string) bool, inherited bool) {
 	moveKeys(l.blocked, &to.blocked, moves)
 	moveKeys(l.reconfigured, &to.reconfigured, moves)
 
-	l.late = slices.DeleteFunc(l.late, func(resp response) bool {
-		if !moves(resp.room) {
-			return false
+	for _, resp := range l.givenUp {
+		if moves(resp.room) {
+			to.givenUp = append(to.givenUp, resp)
+			to.dropping = true
 		}
-		to.late = append(to.late, resp)
-		to.dropping = true
-		return true
-	})
+	}
+	l.givenUp = slices.DeleteFunc(l.givenUp, func(resp response) bool { return moves(resp.room) })
 
-	l.dropping = len(l.late) > 0
+	l.dropping = len(l.givenUp) > 0
 	if !to.dropping {
 		to.release()
 	}
 }
 
-// dealPresence divides a presence command. No part may be dropped, because the roster no longer knows who has left.
-func dealPresence(o *op, from, to *lane, moves func(room string) bool) {
+// splitPresence divides a presence command. No part may be dropped, because the roster no longer knows who has left.
+func splitPresence(o *op, from, to *lane, moves func(room string) bool) {
 	parts := map[*lane][]*rpc.RoomPresence{}
 	for _, p := range decode(o.data).GetPresence().GetRooms() {
 		l := from
@@ -196,6 +199,7 @@ func moveKeys[V any](from map[string]V, to *map[string]V, moves func(room string
 
 // roomOfKey returns the room of a key of lane.blocked: rpc.HoldKey or rpc.UserInRoom.
 func roomOfKey(key string) string {
-	room, _, _ := strings.Cut(key, rpc.UserInRoom("", ""))
+	separator := rpc.UserInRoom("", "")
+	room, _, _ := strings.Cut(key, separator)
 	return room
 }

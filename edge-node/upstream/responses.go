@@ -33,7 +33,7 @@ func (s *laneSet) results(r *rpc.ProposalResults) {
 
 	// If the lease has expired, core has dropped our members, so we must resend them.
 	if laneWasUnknown {
-		s.markShardRooms(r.GetShard(), func(rr *roomRoster) { rr.full = true })
+		s.markShardRooms(r.GetShard(), func(rr *roomRoster) { rr.replaceAll = true })
 	} else if leaseInDoubt {
 		s.markShardRooms(r.GetShard(), (*roomRoster).restate)
 	}
@@ -120,9 +120,9 @@ func (s *laneSet) close() {
 	s.mu.Lock()
 	var responses []response
 	for _, l := range s.byShard {
-		responses = append(responses, l.late...)
+		responses = append(responses, l.givenUp...)
 		for _, o := range l.queue {
-			if !o.owned() {
+			if !o.ownerWaits() {
 				continue
 			}
 			code := protocol.Unavailable
@@ -133,7 +133,7 @@ func (s *laneSet) close() {
 		}
 		l.queue = nil
 		l.sent = 0
-		l.late = nil
+		l.givenUp = nil
 	}
 	s.mu.Unlock()
 

@@ -40,7 +40,7 @@ var errDamaged = errors.New("the received data is not the requested bundle")
 // FetchFilter fetches the bundle with this SHA-256 and size from the current core node.
 // If that node does not have it yet, it tries the others.
 func (c *Client) FetchFilter(ctx context.Context, digest []byte, size int) ([]byte, error) {
-	l := c.reading()
+	l := c.acquireLink()
 	if l == nil {
 		return nil, unavailable()
 	}

@@ -51,7 +51,7 @@ func (t *shardTime) hear(ms int64, now time.Time) {
 	}
 }
 
-// follow is hear for a time that core has just read. It also notices if the shard's time has gone back.
+// follow updates the estimate with a time that core has just read. Unlike hear, it starts over if the shard's time has gone back.
 func (t *shardTime) follow(ms int64, now time.Time) {
 	if t.outdated || t.at(now, now)-ms > maxResponseTime.Milliseconds() {
 		*t = shardTime{}
@@ -95,7 +95,7 @@ func (c *controlClock) welcome(l *link) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.time = shardTime{}
-	c.time.welcome(0, l)
+	c.time.welcome(controlShard, l)
 }
 
 // set takes the time of a frame, which is 0 if it has none.

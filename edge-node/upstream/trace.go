@@ -25,7 +25,7 @@ func (o *op) traced(ordinal uint64, now time.Time) *rpc.Trace {
 
 // KeepSpans sends spans to the core node, which stores them for operators.
 func (r *reader) KeepSpans(ctx context.Context, spans *rpc.Spans) error {
-	l := r.reading()
+	l := r.acquireLink()
 	if l == nil {
 		return unavailable()
 	}

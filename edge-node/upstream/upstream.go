@@ -178,7 +178,7 @@ func Start(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Client, er
 	c := newClient(cfg, log, met)
 	c.cancel = cancel
 	c.down.Store(steady.Nano(time.Now()))
-	c.running(time.Now())
+	c.recordAlive(time.Now())
 
 	c.done.Go(func() { c.run(ctx) })
 	c.done.Go(func() { c.runTimers(ctx) })

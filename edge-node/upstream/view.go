@@ -23,8 +23,8 @@ func (v *coreView) shard(room string) (uint32, bool) {
 	return rpc.ShardOf(state, room)
 }
 
-// spread reports whether the shards may stand on different nodes.
-func (v *coreView) spread() bool {
+// shardsMayBeSpread reports whether the shards may stand on different nodes.
+func (v *coreView) shardsMayBeSpread() bool {
 	state := v.state.Load()
 	return len(state.GetPlacements()) > 1 || state.GetRoutes() != nil
 }

@@ -36,16 +36,16 @@ type Conn struct {
 
 	// Sent is when bytes were last sent to the client, as steady.Nano. Anyone who writes to the
 	// connection sets it.
-	Sent   atomic.Int64
-	seen   atomic.Int64 // steady.Nano: when the last frame arrived
-	longer atomic.Int64 // nanoseconds beyond the fixed interval for which the client may be silent
-	before int64        // steady.Nano: when the frame before the last one arrived; owned by the reader
+	Sent          atomic.Int64
+	lastHeard     atomic.Int64 // steady.Nano: when the last frame arrived
+	extraSilence  atomic.Int64 // nanoseconds beyond the fixed interval for which the client may be silent
+	previousHeard int64        // steady.Nano: when the frame before the last one arrived; owned by the reader
 
-	sentAt   int64         // when the unacknowledged heartbeat was sent; 0: there is none
-	adaptive *adaptive     // nil: heartbeats have the fixed interval
-	probe    time.Duration // the silence that this connection tests; 0: an ordinary connection
-	queued   bool          // a heartbeat waits for the connection
-	udp      bool          // never changed
+	beatSentAt int64         // when the unacknowledged heartbeat was sent; 0: there is none
+	adaptive   *adaptive     // nil: heartbeats have the fixed interval
+	probe      time.Duration // the silence that this connection tests; 0: an ordinary connection
+	beatQueued bool          // a heartbeat waits for the connection
+	udp        bool          // never changed
 }
 
 // Init prepares c for a connection that was accepted at now, which is a steady.Nano.
@@ -53,31 +53,31 @@ func (c *Conn) Init(m *Monitor, owner Owner, udp bool, now int64) {
 	c.mon = m
 	c.owner = owner
 	c.udp = udp
-	c.seen.Store(now)
+	c.lastHeard.Store(now)
 	c.Sent.Store(now)
 }
 
 // Heard records a frame from the client. The reader calls it without the lock. If it returns
 // true, the frame has ended a silence, and the reader must call SilenceEnded.
 func (c *Conn) Heard(now int64) bool {
-	c.before = c.seen.Swap(now)
-	return c.udp && now-c.before >= int64(time.Second)
+	c.previousHeard = c.lastHeard.Swap(now)
+	return c.udp && now-c.previousHeard >= int64(time.Second)
 }
 
 // HeardAt returns the time of the client's last frame, as steady.Nano. It needs no lock.
-func (c *Conn) HeardAt() int64 { return c.seen.Load() }
+func (c *Conn) HeardAt() int64 { return c.lastHeard.Load() }
 
 // HeardUntil returns the time of the client's last frame, plus the extra silence that this
 // client is allowed, as steady.Nano. It needs no lock.
-func (c *Conn) HeardUntil() int64 { return c.seen.Load() + c.longer.Load() }
+func (c *Conn) HeardUntil() int64 { return c.lastHeard.Load() + c.extraSilence.Load() }
 
 // Flushed records that all queued frames were sent by a write between two times, as steady.Nano.
 // A heartbeat counts from the beginning, because its ack may be heard before the write returns.
 // A silence counts from the end, so that it never seems longer than it was.
 func (c *Conn) Flushed(began, ended int64) {
 	c.Sent.Store(ended)
-	if c.queued {
-		c.queued, c.sentAt = false, began
+	if c.beatQueued {
+		c.beatQueued, c.beatSentAt = false, began
 	}
 }
 
@@ -96,9 +96,9 @@ func (c *Conn) Visit(now time.Time) (next time.Time) {
 // visitFixed does the work of Visit for a client that does not support the adaptive
 // heartbeat.
 func (c *Conn) visitFixed(now time.Time) (next time.Time) {
-	seen, sent := c.seen.Load(), c.Sent.Load()
-	if c.sentAt != 0 && seen >= c.sentAt {
-		c.sentAt = 0
+	seen, sent := c.lastHeard.Load(), c.Sent.Load()
+	if c.beatSentAt != 0 && seen >= c.beatSentAt {
+		c.beatSentAt = 0
 	}
 
 	// A heartbeat is due when either side has been silent. Only frames from the client
@@ -107,17 +107,17 @@ func (c *Conn) visitFixed(now time.Time) (next time.Time) {
 	// alive.
 	quiet := now.Sub(steady.Time(min(seen, sent)))
 	switch {
-	case c.sentAt != 0 && now.Sub(steady.Time(c.sentAt)) >= c.mon.timeout:
+	case c.beatSentAt != 0 && now.Sub(steady.Time(c.beatSentAt)) >= c.mon.timeout:
 		c.owner.End(protocol.Errorf(protocol.CloseHeartbeat, "no answer to the heartbeat within %v", c.mon.timeout))
-	case c.sentAt == 0 && !c.queued && quiet >= c.mon.interval:
+	case c.beatSentAt == 0 && !c.beatQueued && quiet >= c.mon.interval:
 		c.sendHeartbeat(&wire.Heartbeat{IntervalMs: ms(c.mon.interval)})
 		quiet = 0
 	}
 
 	switch {
-	case c.sentAt != 0:
-		return steady.Time(c.sentAt).Add(c.mon.timeout)
-	case c.queued: // the heartbeat is not sent yet; the transport closes connections that accept no bytes
+	case c.beatSentAt != 0:
+		return steady.Time(c.beatSentAt).Add(c.mon.timeout)
+	case c.beatQueued: // the heartbeat is not sent yet; the transport closes connections that accept no bytes
 		return now.Add(c.mon.timeout)
 	}
 	return now.Add(c.mon.interval - quiet)
@@ -125,7 +125,7 @@ func (c *Conn) visitFixed(now time.Time) (next time.Time) {
 
 // sendHeartbeat sends a heartbeat of any kind: fixed, adaptive or that of a probe.
 func (c *Conn) sendHeartbeat(h *wire.Heartbeat) {
-	c.queued = true
+	c.beatQueued = true
 	c.owner.Push(&wire.ServerFrame{Body: &wire.ServerFrame_Heartbeat{Heartbeat: h}})
 	c.mon.met.heartbeats.Inc()
 }

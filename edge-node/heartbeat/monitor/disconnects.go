@@ -11,9 +11,10 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// A client can only guess when its connection ended: a locked phone is told when it wakes up. So the edge
-// remembers how connections ended, and checks the reports of clients against that. It also fills in the
-// reports that the SDKs of 0.2.0 leave out. Nothing counts until the client comes back and continues.
+// A client that reconnects reports how its last connection ended, and the heartbeat interval is adapted to that.
+// But the client may be wrong: a locked phone notices the loss only when it wakes up. So the edge keeps its own
+// record of each disconnect, and checks the report against it. The record also replaces the reports that the
+// SDKs of 0.2.0 leave out. A record has no effect unless its client reconnects.
 
 const (
 	// maxDisconnects is the number of disconnects that are remembered. Reports about older ones are
@@ -39,14 +40,14 @@ const (
 
 // A disconnect is what the edge saw of the end of a connection.
 type disconnect struct {
-	user    uint64 // hash, or probeKey
-	session uint64 // hash of its id
+	user    uint64 // hash of the user, or probeKey for a probe connection
+	session uint64 // hash of the session's id
 	network uint64 // see Monitor.networkOf
 	at      time.Time
-	silence time.Duration // in both directions
-	unheard time.Duration // since the client's last frame
+	silence time.Duration // time since the last frame in either direction
+	unheard time.Duration // time since the client's last frame
 	end     End
-	state   uint32 // of the memory that the client was given
+	state   uint32 // heartbeat.Saved.State, which the client stores for its next connection
 	unacked bool   // a heartbeat was waiting for its ack
 	hidden  bool   // the application was in the background
 }
@@ -87,8 +88,8 @@ func (c *disconnects) take(user uint64) (record disconnect, ok bool) {
 // Ended records how the connection has ended. Call it before Close.
 func (c *Conn) Ended(end End, user, session string, now time.Time) {
 	record := disconnect{
-		at: now, end: end, unacked: c.sentAt != 0,
-		silence: now.Sub(steady.Time(max(c.seen.Load(), c.Sent.Load()))), unheard: now.Sub(steady.Time(c.seen.Load())),
+		at: now, end: end, unacked: c.beatSentAt != 0,
+		silence: now.Sub(steady.Time(max(c.lastHeard.Load(), c.Sent.Load()))), unheard: now.Sub(steady.Time(c.lastHeard.Load())),
 	}
 	switch a := c.adaptive; {
 	case a != nil:
@@ -97,7 +98,7 @@ func (c *Conn) Ended(end End, user, session string, now time.Time) {
 		record.network = c.mon.networkOf(a.class)
 		record.hidden = !a.foreground
 		record.state = a.tracker.Saved(*a.rules, now).State
-		c.vacate()
+		c.releaseProberRole()
 	case c.probe > 0:
 		record.user = c.mon.probeKey(user)
 	default:
@@ -113,43 +114,50 @@ func (c *Conn) Ended(end End, user, session string, now time.Time) {
 // broke reports whether the connection ended during a silence, although neither side had closed it.
 func (d disconnect) broke() bool { return d.end == Broken && !d.unacked }
 
-// lastFailure returns how the last connection of a client has failed, if it has. class is that of the new one.
-// If the client has changed networks without noticing, its memory of the old one is removed from hello.
+// lastFailure returns how a client's previous connection failed, and whether it failed at all. class belongs to the
+// new connection. If the client has changed networks without noticing, the measurements that it has stored for
+// the old network (hello.Memory) are removed.
 func (m *Monitor) lastFailure(hello *wire.HeartbeatHello, who Client, class idle.Class, now time.Time) (heartbeat.Failure, bool) {
 	failure, reported := m.failureOf(hello.GetLost())
 	record, found := m.disconnects.take(m.hash(who.User))
-	since := now.Sub(record.at)
+	recordAge := now.Sub(record.at)
 	visible := !hello.GetBackground()
-	seen := found && record.session == m.hash(who.Resumes)
-	cut := record.broke() && record.silence >= m.rules[0].MinDisconnectSilence() && who.Resumes != ""
+	endedHere := found && record.session == m.hash(who.Resumes)
+	cutWhileIdle := record.broke() && record.silence >= m.rules[0].MinDisconnectSilence() && who.Resumes != ""
 
-	// A phone that leaves a network cannot close its socket there. After a cut, the new address is that of another proxy.
-	moved := record.network != m.networkOf(class) && (!cut || since > noticeTime)
+	// A new address usually means a new network. But a client that returns right after its idle connection was
+	// cut has only come through another proxy: a phone that leaves a network cannot close its socket there.
+	returnedAtOnce := cutWhileIdle && recordAge <= noticeTime
+	changedNetwork := record.network != m.networkOf(class) && !returnedAtOnce
 
-	// A load balancer may have sent the client to other edges since, where it was cut in the same way.
-	detour := cut && record.hidden != visible && since >= record.silence*9/10 && since <= record.silence*maxDetours
+	// The record may describe an older connection. A load balancer may have sent the client to other edges
+	// since, where each connection was cut after the same silence. That takes about one silence for each edge.
+	sameVisibility := record.hidden == hello.GetBackground()
+	ageFitsDetour := recordAge >= record.silence*9/10 && recordAge <= record.silence*maxDetours
+	cutElsewhereToo := cutWhileIdle && sameVisibility && ageFitsDetour
 
-	remembersOldNetwork := reported && !failure.OtherNetwork || hello.GetMemory().GetState() == record.state
-	if seen && moved && remembersOldNetwork {
+	remembersOldNetwork := (reported && !failure.OtherNetwork) || hello.GetMemory().GetState() == record.state
+	if endedHere && changedNetwork && remembersOldNetwork {
 		hello.Memory = nil
 	}
 
 	switch {
-	case reported && seen:
-		failure.OtherNetwork = failure.OtherNetwork || moved
-		return m.correct(failure, record, visible, since), true
+	case reported && endedHere:
+		failure.OtherNetwork = failure.OtherNetwork || changedNetwork
+		return m.correct(failure, record, visible, recordAge), true
 	case reported:
-		failure.Unseen = !detour || (failure.Silence-record.silence).Abs() > record.silence/20
-		// A phone is visible when it has just been unlocked. A client that was visible all along has no long silences.
+		failure.Unseen = !cutElsewhereToo || !sameSilence(failure.Silence, record.silence)
+		// An application that is visible now may have just been woken, so its report is doubtful. It must have been
+		// suspended if it reports a longer silence than the heartbeats of a visible application allow.
 		failure.Doubtful = failure.Unseen && visible
 		failure.Suspended = failure.Doubtful && failure.Silence > m.rules[0].Limit(heartbeat.Foreground)
 		return failure, true
 	case hello.GetMemory() == nil: // a page that was reloaded resumes too, but has no memory
 		return failure, false
-	case seen:
-		return heartbeat.Failure{Silence: record.silence, Reconnect: since}, cut
+	case endedHere:
+		return heartbeat.Failure{Silence: record.silence, Reconnect: recordAge}, cutWhileIdle
 	}
-	return heartbeat.Failure{Silence: record.silence}, detour
+	return heartbeat.Failure{Silence: record.silence}, cutElsewhereToo
 }
 
 // correct checks a client's report against what this edge saw of the same connection. since is the time since it ended.
@@ -160,20 +168,20 @@ func (m *Monitor) correct(failure heartbeat.Failure, record disconnect, visible 
 		failure.Suspended = true
 	case record.end == Abandoned:
 		failure.Unseen = true
-	case !record.unacked && record.unheard < m.rules[0].MinDisconnectSilence():
+	case !record.unacked && record.unheard < m.rules[0].MinDisconnectSilence(): // too soon for an idle timeout
 		failure.Suspended = true
-	case failure.Ping != heartbeat.NoPing:
+	case failure.Ping != heartbeat.NoPing: // the client's watchdog has found the loss, but perhaps too late
 		failure.Doubtful = unnoticed > failure.Silence+timerDelay
-	case unnoticed > noticeTime:
+	case unnoticed > noticeTime: // a running client would have reconnected sooner
 		failure.Suspended = true
-	case !record.unacked:
+	case !record.unacked: // the report is plausible, but the silence was no longer than the edge has measured
 		failure.Silence = min(failure.Silence, record.silence)
 	}
 	return failure
 }
 
-// probeDisconnect returns the silence that ended the probe connection which a client reports as lost
-// after silence. It returns silence if this edge has not seen that.
+// probeDisconnect corrects the silence after which a client claims to have lost its probe connection.
+// If this edge saw the connection break sooner, it returns the edge's own measurement.
 func (m *Monitor) probeDisconnect(user string, silence time.Duration) time.Duration {
 	if record, ok := m.disconnects.take(m.probeKey(user)); ok && record.broke() {
 		return min(record.silence, silence)

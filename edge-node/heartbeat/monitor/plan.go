@@ -39,7 +39,7 @@ func (c *Conn) Begin(connect *wire.Connect, who Client, connections int, now tim
 		return
 	}
 
-	a := &adaptive{foreground: !hello.GetBackground(), probes: hello.GetTrials(), source: c.mon.hash(who.Source), at: c.remote()}
+	a := &adaptive{foreground: !hello.GetBackground(), probes: hello.GetTrials(), source: c.mon.hash(who.Source), address: c.remote()}
 	c.adaptive = a
 	access := accessOf(connect.GetNetwork())
 	f, failed := c.mon.lastFailure(hello, who, c.classOf(access), now)
@@ -48,13 +48,13 @@ func (c *Conn) Begin(connect *wire.Connect, who Client, connections int, now tim
 		Proven: fromMS(known.GetProvenMs()), Dead: fromMS(known.GetDeadMs()), State: known.GetState(),
 	}, now)
 	if failed {
-		c.failed(f, now)
+		c.recordFailure(f, now)
 	}
 
 	c.resignIfUnable()
 	c.plan(estimate, now)
-	a.early = c.mon.phase(a.tracker.Interval(), connections, now)
-	c.owner.Schedule(now.Add(a.early))
+	a.nextSilenceLimit = c.mon.phase(a.tracker.Interval(), connections, now)
+	c.owner.Schedule(now.Add(a.nextSilenceLimit))
 }
 
 // enterNetwork starts to measure the network that the client is in.
@@ -69,12 +69,12 @@ func (c *Conn) enterNetwork(access idle.Access, saved heartbeat.Saved, now time.
 
 	a.class = c.classOf(access)
 	a.class.Network = unique.Make(a.class.Network).Value() // all sessions share one string, which stays in the CPU cache
-	a.granted = c.mon.met.intervals.WithLabelValues(c.mon.networks.label(a.class)...)
+	a.intervalMetric = c.mon.met.intervals.WithLabelValues(c.mon.networks.label(a.class)...)
 
 	a.mode = c.mode()
 	estimate, prober := c.mon.classes.Join(a.class, a.rules.CanProbe(a.mode) && !saved.Apart(), now, c.mon.random())
 	if prober {
-		a.place = &place{elected: now}
+		a.prober = &proberState{elected: now}
 	}
 	a.tracker = heartbeat.Begin(*a.rules, estimate, saved, prober, now)
 	a.tracker.SetMode(a.mode)
@@ -82,7 +82,7 @@ func (c *Conn) enterNetwork(access idle.Access, saved heartbeat.Saved, now time.
 }
 
 func (c *Conn) classOf(access idle.Access) idle.Class {
-	return c.mon.networks.class(idle.TransportNamed(c.owner.Transport().Info().Kind().Class), c.adaptive.at.ip, access)
+	return c.mon.networks.class(idle.TransportNamed(c.owner.Transport().Info().Kind().Class), c.adaptive.address.ip, access)
 }
 
 // estimate returns the class's estimate. Call plan if it asks the connection to probe.
@@ -90,7 +90,7 @@ func (c *Conn) estimate(now time.Time) heartbeat.Estimate {
 	a := c.adaptive
 	e := c.mon.classes.Estimate(a.class, a.tracker.Candidate(*a.rules), now)
 	if e.Probe {
-		a.place = &place{elected: now}
+		a.prober = &proberState{elected: now}
 	}
 	return e
 }
@@ -98,7 +98,7 @@ func (c *Conn) estimate(now time.Time) heartbeat.Estimate {
 // Close removes the connection from its class.
 func (c *Conn) Close(now time.Time) {
 	if c.adaptive != nil {
-		c.vacate()
+		c.releaseProberRole()
 		c.mon.classes.Leave(c.adaptive.class, now)
 		c.adaptive = nil
 	}
@@ -147,7 +147,7 @@ func (c *Conn) setMode() bool {
 // have changed.
 func (c *Conn) Wake(at time.Time) {
 	if c.adaptive != nil {
-		c.adaptive.rests = false
+		c.adaptive.skipChecks = false
 		c.owner.Schedule(at)
 	}
 }
@@ -157,11 +157,11 @@ func (c *Conn) Wake(at time.Time) {
 func (c *Conn) applyChanges(now time.Time) heartbeat.Estimate {
 	a := c.adaptive
 	changed := c.setMode()
-	if at := c.currentAddress(); at != a.at {
+	if at := c.currentAddress(); at != a.address {
 		c.changeAddress(at, now)
 		changed = true
 	}
-	a.wake = 0
+	a.endedSilence = 0
 
 	estimate := c.estimate(now)
 	if !changed && !estimate.Probe && estimate.Version == a.version {
@@ -173,8 +173,8 @@ func (c *Conn) applyChanges(now time.Time) heartbeat.Estimate {
 	// client knows.
 	reported := a.tracker.Interval()
 	c.plan(estimate, now)
-	if a.early == 0 && a.tracker.Interval() > reported {
-		a.early = reported
+	if a.nextSilenceLimit == 0 && a.tracker.Interval() > reported {
+		a.nextSilenceLimit = reported
 	}
 	return estimate
 }
@@ -182,16 +182,16 @@ func (c *Conn) applyChanges(now time.Time) heartbeat.Estimate {
 // changeAddress handles a client whose packets now come from another address.
 func (c *Conn) changeAddress(at address, now time.Time) {
 	a := c.adaptive
-	sameIP := at.ip == a.at.ip
-	a.at = at
+	sameIP := at.ip == a.address.ip
+	a.address = at
 
 	switch {
 	case !sameIP: // the client may be in another network, so its measurements start again
-		c.vacate()
+		c.releaseProberRole()
 		c.mon.classes.Leave(a.class, now)
 		c.enterNetwork(a.class.Access, heartbeat.Saved{}, now)
-	case a.wake > 0: // a new port after a silence means that the NAT had dropped the connection's state
-		o := a.tracker.Rebound(*a.rules, a.wake, now)
+	case a.endedSilence > 0: // a new port after a silence means that the NAT had dropped the connection's state
+		o := a.tracker.Rebound(*a.rules, a.endedSilence, now)
 		c.mon.met.losses.WithLabelValues("rebound").Inc()
 		c.mon.observe(a, o, now)
 	}
@@ -200,7 +200,7 @@ func (c *Conn) changeAddress(at address, now time.Time) {
 // currentAddress returns the client's address. It can change only over UDP.
 func (c *Conn) currentAddress() address {
 	if !c.udp {
-		return c.adaptive.at
+		return c.adaptive.address
 	}
 	return c.remote()
 }
@@ -220,11 +220,11 @@ func (c *Conn) SilenceEnded(now int64) {
 	if c.adaptive == nil {
 		return
 	}
-	silence := time.Duration(now - max(c.before, c.Sent.Load()))
-	if c.sentAt != 0 {
+	silence := time.Duration(now - max(c.previousHeard, c.Sent.Load()))
+	if c.beatSentAt != 0 {
 		silence = c.adaptive.silence // the heartbeat and frames after it may have been lost
 	}
-	c.adaptive.wake = max(c.adaptive.wake, silence)
+	c.adaptive.endedSilence = max(c.adaptive.endedSilence, silence)
 	if silence >= c.adaptive.rules.Floor {
 		c.owner.Schedule(steady.Time(now).Add(time.Second))
 	}

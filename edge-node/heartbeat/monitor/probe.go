@@ -18,14 +18,14 @@ func (c *Conn) IsProbe() bool { return c.probe > 0 }
 // visitProbe does the work of Visit for a probe connection.
 func (c *Conn) visitProbe(now time.Time) (next time.Time) {
 	timeout := c.mon.timeout
-	silence := now.Sub(steady.Time(max(c.seen.Load(), c.Sent.Load())))
+	silence := now.Sub(steady.Time(max(c.lastHeard.Load(), c.Sent.Load())))
 	switch {
-	case c.queued:
-	case c.sentAt != 0 && now.Sub(steady.Time(c.sentAt)) >= timeout:
+	case c.beatQueued: // the heartbeat has not been written yet, so keep waiting
+	case c.beatSentAt != 0 && now.Sub(steady.Time(c.beatSentAt)) >= timeout:
 		c.owner.End(protocol.Errorf(protocol.CloseHeartbeat, "the probe has ended"))
-	case c.sentAt == 0 && silence < c.probe:
+	case c.beatSentAt == 0 && silence < c.probe:
 		return now.Add(c.probe - silence)
-	case c.sentAt == 0:
+	case c.beatSentAt == 0:
 		c.sendHeartbeat(&wire.Heartbeat{IntervalMs: ms(c.probe), Seq: 1})
 	}
 	return now.Add(timeout)

@@ -79,7 +79,7 @@ func (sh *sharing) exchange(ctx context.Context, now time.Time) error {
 
 		more = known.GetMore() || len(fresh) == rpc.MaxHeartbeatShare
 		if coreReset {
-			if err := sh.remind(ctx); err != nil {
+			if err := sh.restoreCoreTotals(ctx); err != nil {
 				return err
 			}
 		}
@@ -122,9 +122,9 @@ func (sh *sharing) learn(known *rpc.HeartbeatShare, now time.Time) ([]heartbeat.
 	return news, nil
 }
 
-// remind sends all known totals to a core node that has lost its own. The node keeps the
+// restoreCoreTotals sends all known totals to a core node that has lost its own. The node keeps the
 // higher value of each.
-func (sh *sharing) remind(ctx context.Context) error {
+func (sh *sharing) restoreCoreTotals(ctx context.Context) error {
 	all := make([]heartbeat.Entry, 0, len(sh.totals))
 	for class, total := range sh.totals {
 		all = append(all, heartbeat.Entry{Class: class, Counts: *total})
