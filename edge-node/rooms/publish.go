@@ -222,7 +222,7 @@ func (s *Sender) sendToCore(out *upstream.Publish, m *upstream.Message, v *verdi
 func (s *Sender) push(out *upstream.Publish, m *upstream.Message) *protocol.Error {
 	// A message may overtake blocked ones of a lower priority, but never this sender's own earlier messages.
 	priority := rpc.PriorityOf(rpc.Rank(m.Rank), m.Reserved)
-	mayOvertake := out.Class != overload.Bulk && s.svc.reached(rpc.LevelOverload)
+	mayOvertake := out.Overtakes < priority && out.Class != overload.Bulk && s.svc.reached(rpc.LevelOverload)
 	for mayOvertake && out.Overtakes < priority && s.pending[out.Overtakes] == 0 {
 		out.Overtakes++
 	}

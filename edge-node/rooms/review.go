@@ -82,7 +82,7 @@ func readRefusal(room string, refusal *rpc.Refusal, err error) *protocol.Error {
 
 // callLeader has core carry out an action of rpc.NeedsLeader.
 func (s *Service) callLeader(ctx context.Context, m *rpc.Moderate) (*rpc.Result, *protocol.Error) {
-	if err := s.requireIfKnown(rpc.FeatureSettings); err != nil {
+	if err := s.requireIfKnown(rpc.ActionFeature(m.GetAction())); err != nil {
 		return nil, err
 	}
 	response, err := s.core.ModerateRoom(ctx, m)
