@@ -109,6 +109,7 @@ func currentCluster(states []*rpc.ControlState) (newest *rpc.ControlState, _ err
 		replaces := func(other *rpc.ControlState) bool { return slices.Contains(other.GetRenewedFrom(), s.GetCluster()) }
 		switch {
 		case slices.ContainsFunc(states, replaces):
+			// Another seed's cluster has replaced this one, so skip it.
 		case newest != nil && newest.GetCluster() != s.GetCluster():
 			return nil, fmt.Errorf("the nodes in join belong to two clusters, %s and %s: stop the nodes of the wrong one", newest.GetCluster(), s.GetCluster())
 		case newest == nil || s.GetVersion() > newest.GetVersion():

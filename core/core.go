@@ -51,22 +51,22 @@ type Options struct {
 
 // A Core is a running core node. Close ends it.
 type Core struct {
-	cfg     Config
-	log     *slog.Logger
-	address string
-	member  *datadir.Member
-	disk    func() (free, total uint64)
-	level   uint32 // the level that this node supports
-	server  *api.Server
-	node    *replica.Node
-	secure  *pki.Credentials
+	cfg         Config
+	log         *slog.Logger
+	address     string
+	member      *datadir.Member
+	disk        func() (free, total uint64)
+	level       uint32 // the level that this node supports
+	server      *api.Server
+	node        *replica.Node
+	credentials *pki.Credentials
 
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
-	work   chan struct{} // capacity 1: the store begins to write or merge files
-	fatal  chan error    // capacity 1: the first fatal error
-	once   sync.Once
-	closed error
+	cancel   context.CancelFunc
+	wg       sync.WaitGroup
+	work     chan struct{} // capacity 1: the store begins to write or merge files
+	fatal    chan error    // capacity 1: the first fatal error
+	once     sync.Once
+	closeErr error
 }
 
 // Run runs a core node until ctx ends or a fatal error occurs.
@@ -111,7 +111,7 @@ func runOnce(ctx context.Context, cfg Config, reload <-chan os.Signal, log *slog
 			status.SetReady("core", c.Ready())
 		case <-reload:
 			log.Info("SIGHUP received: reading the certificates again")
-			c.secure.Reload()
+			c.credentials.Reload()
 		case <-ctx.Done():
 			status.SetReady("core", errors.New("stopping"))
 			log.Info("stopping")
@@ -172,7 +172,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 	ln = socket.Listener(ln)
 
 	c := &Core{
-		cfg: cfg, disk: opts.disk, member: member, level: cmp.Or(opts.level, rpc.Level), log: opts.Log, secure: opts.Credentials,
+		cfg: cfg, disk: opts.disk, member: member, level: cmp.Or(opts.level, rpc.Level), log: opts.Log, credentials: opts.Credentials,
 		fatal: make(chan error, 1), work: make(chan struct{}, 1), cancel: func() {},
 	}
 	defer func() {
@@ -415,10 +415,10 @@ func (c *Core) Kill() error {
 		}
 		c.wg.Wait()
 		if c.node != nil {
-			c.closed = c.node.Close()
+			c.closeErr = c.node.Close()
 		}
 	})
-	return c.closed
+	return c.closeErr
 }
 
 // advertised returns the address at which the other nodes reach this node.

@@ -35,8 +35,8 @@ func (m *Mismatch) Replaced() bool { return errors.Is(m.Err, port.ErrReplaced) }
 // ExitCode returns 4.
 func (m *Mismatch) ExitCode() int { return 4 }
 
-// classify marks the errors that a restart cannot fix. A disk that stalls or fails is not among them: operators move a
-// directory away after exit code 3, and that one may be whole.
+// classify marks the errors that a restart cannot fix. A disk that stalls or fails is not among them, because exit code 3
+// tells operators to discard the data directory, which may be intact.
 func classify(err error) error {
 	switch {
 	case machine.IsNewer(err), errors.Is(err, replica.ErrOtherCluster):

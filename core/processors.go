@@ -13,11 +13,11 @@ import (
 // These values decide when a node changes between one CPU and all of them.
 const (
 	loadEvery = 500 * time.Millisecond
-	// Above highUse of a CPU, a node takes all. Below lowUse it returns to one.
+	// A node switches to all CPUs when it uses more than highUse of one CPU, and back to one CPU below lowUse.
 	highUse = 0.75
 	lowUse  = 0.6
-	// A node also takes all if more than lateShare of its goroutines have waited lateWait to run. That can happen at
-	// low CPU use, when goroutines block on the disk.
+	// A node also switches to all CPUs if more than lateShare of its goroutines' waits for a CPU last lateWait or longer.
+	// That can happen at low CPU use, when goroutines block on the disk.
 	lateWait  = 4 * time.Millisecond
 	lateShare = 0.25
 	// lateSamples is the smallest number of waits from which a share is calculated.
@@ -28,8 +28,9 @@ const (
 
 // load describes the time between two checks.
 type load struct {
-	use         float64 // in CPUs
-	waits, late uint64  // sampled waits of goroutines for a CPU, and those of lateWait or more
+	use       float64 // in CPUs
+	waits     uint64  // sampled waits of goroutines for a CPU
+	lateWaits uint64  // the waits that lasted lateWait or longer
 }
 
 // A governor decides whether a node runs on one CPU. An entry passes a dozen goroutines, one after the other.
@@ -40,12 +41,13 @@ type governor struct {
 }
 
 func (g *governor) check(l load) {
-	queued := l.waits >= lateSamples && float64(l.late) > lateShare*float64(l.waits)
+	queued := l.waits >= lateSamples && float64(l.lateWaits) > lateShare*float64(l.waits)
 	switch {
 	case g.single && (l.use > highUse || queued):
 		g.single = false
 		g.cooldown = cooldownChecks
 	case g.single || l.use > lowUse || queued:
+		// The current number of CPUs suits the load.
 	case g.cooldown > 0:
 		g.cooldown--
 	default:
@@ -94,9 +96,9 @@ func governProcessors(ctx context.Context, work <-chan struct{}) {
 
 // A loadMeter holds the process's totals at its last reading.
 type loadMeter struct {
-	at          time.Time
-	cpu         time.Duration
-	waits, late uint64
+	at               time.Time
+	cpu              time.Duration
+	waits, lateWaits uint64
 }
 
 // read returns the load since the last call.
@@ -111,8 +113,8 @@ func (m *loadMeter) read() load {
 	for i, n := range waits.Counts {
 		m.waits += n
 		if waits.Buckets[i] >= lateWait.Seconds() {
-			m.late += n
+			m.lateWaits += n
 		}
 	}
-	return load{use: float64(m.cpu-last.cpu) / float64(m.at.Sub(last.at)), waits: m.waits - last.waits, late: m.late - last.late}
+	return load{use: float64(m.cpu-last.cpu) / float64(m.at.Sub(last.at)), waits: m.waits - last.waits, lateWaits: m.lateWaits - last.lateWaits}
 }

@@ -21,8 +21,8 @@ func TestNodeTakesAllProcessorsWhenOneIsTooLittle(t *testing.T) {
 		"and has caught up":       {[]load{high, low}, true},
 		"one is just enough":      {[]load{low, between}, true},
 		"one is too little":       {[]load{low, high}, false},
-		"goroutines queue":        {[]load{low, {use: 0.1, waits: 100, late: 30}}, false},
-		"a few waits say nothing": {[]load{low, {use: 0.1, waits: 3, late: 3}}, true},
+		"goroutines queue":        {[]load{low, {use: 0.1, waits: 100, lateWaits: 30}}, false},
+		"a few waits say nothing": {[]load{low, {use: 0.1, waits: 3, lateWaits: 3}}, true},
 		"a pause in the load":     {append([]load{low, high}, slices.Repeat([]load{low}, cooldownChecks)...), false},
 		"the load is over":        {append([]load{low, high}, slices.Repeat([]load{low}, cooldownChecks+1)...), true},
 	} {

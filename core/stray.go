@@ -7,15 +7,15 @@ import (
 	"github.com/barrage-im/barrage/core/replica"
 )
 
-// strayHeartbeats is for how many heartbeats a node that must join waits for its own cluster, while it finds another
-// one. That is enough for several elections.
+// strayHeartbeats is how long, in heartbeats, a joining node keeps looking for its own cluster while it finds only a
+// different one. That is enough for several elections.
 const strayHeartbeats = 30
 
 // A strayTimer decides when a joining node gives up because its data belongs to another cluster than its seeds. That
 // ends the process for good, so it must not happen while the node's own peers are only starting or restarting.
 type strayTimer struct {
 	timeout time.Duration
-	since   time.Time // every later attempt has found another cluster, and no leader
+	since   time.Time // since this time, all attempts have found a different cluster and no leader
 }
 
 func newStrayTimer(heartbeat time.Duration, now time.Time) *strayTimer {

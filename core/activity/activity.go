@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	maxReports = 2048    // twice the edges that a cluster is made for
-	maxReport  = 1 << 10 // bytes; with all latency buckets a report has about half of it
+	maxReports     = 2048    // twice the edges that a cluster is made for
+	maxReportBytes = 1 << 10 // bytes; with all latency buckets a report has about half of it
 )
 
 var edgeLimits = limits{capacity: maxReports, ttl: rpc.ActivityStale}
@@ -27,8 +27,8 @@ type Edges struct {
 
 // Record replaces an edge's report. Its error is a gRPC status.
 func (e *Edges) Record(figures *rpc.EdgeActivity, now time.Time) error {
-	if proto.Size(figures) > maxReport {
-		return status.Errorf(codes.InvalidArgument, "a report has at most %d bytes", maxReport)
+	if proto.Size(figures) > maxReportBytes {
+		return status.Errorf(codes.InvalidArgument, "a report has at most %d bytes", maxReportBytes)
 	}
 
 	report := entry[*rpc.EdgeActivity]{report: figures, cost: 1, received: now}

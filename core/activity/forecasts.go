@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	maxForecasts = 100      // together they fit into one response
-	maxForecast  = 32 << 10 // bytes; twice the size with the longest horizon
+	maxForecasts     = 100      // together they fit into one response
+	maxForecastBytes = 32 << 10 // bytes; twice the size with the longest horizon
 	// forecastTTL is how long the last forecast of a predictor that has gone is still shown.
 	forecastTTL = time.Hour
 )
@@ -26,8 +26,8 @@ type Forecasts struct {
 
 // Record replaces a predictor's report. Its error is a gRPC status.
 func (f *Forecasts) Record(in *rpc.Forecast, now time.Time) error {
-	if in.GetRegion() == "" || proto.Size(in) > maxForecast {
-		return status.Errorf(codes.InvalidArgument, "a forecast needs a region, and must have at most %d bytes", maxForecast)
+	if in.GetRegion() == "" || proto.Size(in) > maxForecastBytes {
+		return status.Errorf(codes.InvalidArgument, "a forecast needs a region, and must have at most %d bytes", maxForecastBytes)
 	}
 
 	source := [2]string{in.GetRegion(), in.GetCluster()}

@@ -11,7 +11,7 @@ import (
 func TestForecastsAreBoundedAndExpire(t *testing.T) {
 	var f Forecasts
 	now := time.Unix(1000, 0)
-	if f.Record(&rpc.Forecast{Region: "eu", Report: make([]byte, maxForecast)}, now) == nil {
+	if f.Record(&rpc.Forecast{Region: "eu", Report: make([]byte, maxForecastBytes)}, now) == nil {
 		t.Error("an oversized forecast was kept")
 	}
 	for i := range maxForecasts + 1 {

@@ -19,14 +19,14 @@ const (
 // Rooms finds the busiest rooms of one shard in bounded memory, with the summary of Misra and Gries. It goes by the
 // shard's time, so a replica that catches up counts old messages as old. The zero value is ready to use.
 type Rooms struct {
-	mu              sync.Mutex // guards the fields below
-	window          int64      // number of the current one
-	current, before map[string]tally
+	mu                sync.Mutex // guards the fields below
+	window            int64      // the number of the current window
+	current, previous map[string]tally
 }
 
 type tally struct {
 	messages uint64 // since the room entered the window
-	weight   uint64 // falls when there is no place for another room; at 0 this one leaves
+	weight   uint64 // decreases when another room needs a place; at 0, this room is evicted
 }
 
 // Applied counts the messages of a log entry. It takes constant time for each message, on average.
@@ -55,7 +55,8 @@ func (r *Rooms) Applied(e *room.Effects) {
 	}
 }
 
-// evict lowers all weights for the sake of a room with n messages, and reports whether a room has left.
+// evict tries to make space for a room with n messages. It lowers all weights by n, or by the lowest weight if that is
+// less, and removes the rooms that reach 0. It reports whether there is space now.
 func (r *Rooms) evict(n uint64) bool {
 	for _, t := range r.current {
 		n = min(n, t.weight)
@@ -73,12 +74,12 @@ func (r *Rooms) evict(n uint64) bool {
 
 func (r *Rooms) advance(nowMS int64) {
 	if r.current == nil {
-		r.current, r.before = map[string]tally{}, map[string]tally{}
+		r.current, r.previous = map[string]tally{}, map[string]tally{}
 	}
 
 	// After two steps, both windows are empty.
 	for range min(nowMS/windowMS-r.window, 2) {
-		r.current, r.before = r.before, r.current
+		r.current, r.previous = r.previous, r.current
 		clear(r.current)
 	}
 	r.window = max(r.window, nowMS/windowMS)
@@ -93,9 +94,9 @@ func (r *Rooms) Busiest(nowMS int64) []*rpc.RoomActivity {
 	seconds := float64(windowMS+max(nowMS-r.window*windowMS, 0)) / 1000
 	var all []*rpc.RoomActivity
 	for name, t := range r.current {
-		all = append(all, &rpc.RoomActivity{Room: name, MessagesPerS: float64(t.messages+r.before[name].messages) / seconds})
+		all = append(all, &rpc.RoomActivity{Room: name, MessagesPerS: float64(t.messages+r.previous[name].messages) / seconds})
 	}
-	for name, t := range r.before {
+	for name, t := range r.previous {
 		if _, listed := r.current[name]; !listed {
 			all = append(all, &rpc.RoomActivity{Room: name, MessagesPerS: float64(t.messages) / seconds})
 		}

@@ -35,6 +35,7 @@ func (a *activityService) Read(context.Context, *rpc.ActivityRequest) (*rpc.Node
 	}
 
 	state := a.s.shards.State()
+	// The first replica is that of the control shard, which has no rooms.
 	for _, shard := range a.s.shards.Served()[1:] {
 		now, _ := shard.Time()
 		out.Rooms = append(out.Rooms, slices.DeleteFunc(a.rooms.Of(shard.ID()).Busiest(now), func(r *rpc.RoomActivity) bool {

@@ -17,12 +17,18 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
+// Limits of the endpoints in an edge's hello.
+const (
+	maxEndpoints     = 16
+	maxEndpointBytes = 512
+)
+
 // An edge is one call of Attach. One goroutine reads, the handler writes, and a third one renews the edge's lease.
 type edge struct {
 	lanes  *lane.Edge
 	hellos chan *rpc.Edge
 
-	// From the first hello; set before that is passed on.
+	// These come from the first hello. The reading goroutine sets them before it sends that hello to hellos.
 	maxProblems  *uint32
 	stateChanges bool
 }
@@ -51,7 +57,8 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 	if s.shards.State().GetCluster() == "" {
 		return status.Error(codes.Unavailable, "this node is not a member of a cluster yet; attach to another one")
 	}
-	problems, err := s.admit(stream, e.maxProblems, hello.GetRegion()) // before attach, which ends the edge's older stream
+	// Admit the edge before attaching it, because attaching ends the edge's previous stream.
+	problems, err := s.admit(stream, e.maxProblems, hello.GetRegion())
 	if err != nil {
 		return err
 	}
@@ -67,8 +74,8 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 	lease := task.StartLease(s.ctx, s.control, s.log, hello, call.Actor(ctx))
 	defer lease.Stop()
 
-	state := stateCursor{changes: e.stateChanges}
-	state.sent, state.moved = s.shards.ForEdges()
+	state := stateCursor{acceptsChanges: e.stateChanges}
+	state.sent, state.newerState = s.shards.ForEdges()
 	survive := s.directory.PlacementSurvives(state.sent.State)
 	err = stream.Send(withQuota(s.welcome(state.sent.State, survive, problems), s.headroom.Load(), hello))
 	disconnects := disconnectCursor{moved: ready}
@@ -81,18 +88,18 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 			if err = s.reportHealth(stream, &reported); err == nil {
 				err = stream.Send(s.withTime(withQuota(s.beat(hello.GetIncarnation()), s.headroom.Load(), hello)))
 			}
-			if now := s.directory.PlacementSurvives(state.sent.State); err == nil && now != survive {
-				survive = now
+			if current := s.directory.PlacementSurvives(state.sent.State); err == nil && current != survive {
+				survive = current
 				err = stream.Send(s.welcome(state.sent.State, survive, reported.sent))
 			}
 		case <-reported.recheck:
 			err = s.reportHealth(stream, &reported)
 		case <-e.lanes.Responded():
 			err = e.lanes.Flush(stream)
-		case <-state.moved:
+		case <-state.newerState:
 			err = s.sendState(stream, &state)
-		case <-state.backoff:
-			state.moved = state.changed
+		case <-state.pauseEnd:
+			state.newerState = state.afterPause
 		case <-disconnects.moved:
 			err = s.sendDisconnects(stream, &disconnects)
 		case h := <-e.hellos:
@@ -112,7 +119,8 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 	return err
 }
 
-// welcome is the first frame. It is sent again when survive changes, which edges of all versions understand.
+// welcome returns the first frame of a stream. It is sent again when the kind of outage that the rooms survive changes,
+// because edges of all versions understand a repeated welcome.
 func (s *Server) welcome(state *rpc.ControlState, survive string, problems *rpc.Health) *rpc.AttachResponse {
 	return &rpc.AttachResponse{Frame: &rpc.AttachResponse_Welcome{Welcome: &rpc.Welcome{
 		Node: s.cfg.Self.GetId(), Region: s.cfg.Self.GetRegion(), State: state, Survive: survive,
@@ -173,9 +181,9 @@ func checkHello(h *rpc.Edge, incarnation uint64) error {
 		return status.Error(codes.InvalidArgument, "an edge needs an incarnation other than 0")
 	case incarnation != 0 && h.GetIncarnation() != incarnation:
 		return status.Error(codes.InvalidArgument, "the incarnation of an attach cannot change; attach again")
-	case len(h.GetName()) > protocol.MaxName || len(h.GetRegion()) > protocol.MaxName || len(h.GetEndpoints()) > 16:
+	case len(h.GetName()) > protocol.MaxName || len(h.GetRegion()) > protocol.MaxName || len(h.GetEndpoints()) > maxEndpoints:
 		return status.Error(codes.InvalidArgument, "an edge's name, region or endpoints are too long")
-	case slices.ContainsFunc(h.GetEndpoints(), func(u string) bool { return len(u) > 512 }):
+	case slices.ContainsFunc(h.GetEndpoints(), func(u string) bool { return len(u) > maxEndpointBytes }):
 		return status.Error(codes.InvalidArgument, "an edge's endpoint is too long")
 	}
 	return nil

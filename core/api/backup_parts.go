@@ -34,8 +34,8 @@ func closeParts(parts []backupPart) {
 	}
 }
 
-// freezeAll freezes all shards, control first in the list. Every room shard has carried out exactly the reshards of the
-// routes in control.
+// freezeAll takes a snapshot of every shard, and returns them with control first. If a reshard happens meanwhile, it
+// starts again, so that the rooms are where the routes in control's snapshot say they are.
 func (s *Server) freezeAll(ctx context.Context, req *rpc.BackupRequest) (parts []backupPart, _ error) {
 	if s.shards.State().GetCluster() == "" {
 		return nil, errors.New("this node is not a member of a cluster yet; ask another one")
@@ -66,7 +66,8 @@ func (s *Server) freezeAll(ctx context.Context, req *rpc.BackupRequest) (parts [
 		freezing.Wait()
 
 		err := cmp.Or(errs...)
-		if err == nil { // control last, so that it knows what the others refer to
+		// Freeze control last, so that it has everything that the room shards refer to.
+		if err == nil {
 			err = s.freeze(ctx, s.shards.Control(), req, &parts[0])
 		}
 		if err == nil && rpc.NewestReshard(currentState()) != rpc.NewestReshard(state) {
@@ -105,7 +106,8 @@ func (s *Server) freeze(ctx context.Context, shard *replica.Shard, req *rpc.Back
 	return nil
 }
 
-// freezeThere has another node freeze a shard, and sets part. opening bounds the wait for that, and ctx the whole copy.
+// freezeThere asks another node to freeze a shard, and sets part. The context opening limits only the wait for the
+// snapshot, whereas ctx limits the whole copy.
 func freezeThere(ctx, opening context.Context, conn *grpc.ClientConn, q *rpc.ShardQuery, part *backupPart) error {
 	ctx, cancel := context.WithCancel(ctx)
 	part.close = cancel

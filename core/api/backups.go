@@ -64,7 +64,8 @@ func (p peerService) CopyShard(q *rpc.ShardQuery, stream rpc.Peer_CopyShardServe
 		return err
 	}
 
-	// A backup file begins with control, which is empty here. The caller reads other shards first, however long that takes.
+	// A backup file must begin with control, so the header names an empty control shard. There is no stall timeout,
+	// because the caller may spend any time reading other shards first.
 	return p.s.sendBackup(ctx, cancel, stream, backup.Header{Content: backup.All, Shards: []backup.Shard{{ID: shards.ControlID}}}, []backupPart{own}, math.MaxInt64)
 }
 
@@ -96,6 +97,7 @@ func sendChunks(stream rpc.Backups_TakeServer, chunks <-chan []byte) error {
 		chunk, open := &rpc.BackupChunk{}, true
 		select {
 		case chunk.Data, open = <-chunks:
+			// While there is no data, an empty chunk tells the caller that this node is alive.
 		case <-beat.C:
 		}
 		if !open {
@@ -111,7 +113,8 @@ type chunkWriter struct {
 	chunks chan<- []byte
 	stop   <-chan struct{}
 	stall  time.Duration // how long the receiver may take nothing
-	// When the receiver takes a chunk, it has sent the one before. So two buffers are enough.
+	// The two buffers alternate. When the receiver takes a chunk, it has finished sending the previous one, whose buffer
+	// is then free.
 	sending, free []byte
 }
 

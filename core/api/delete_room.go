@@ -79,7 +79,8 @@ func (d roomDeleter) deleteInShard(ctx context.Context, name string) (*rpc.RoomD
 	switch code := protocol.Code(res.GetResult().GetCode()); code {
 	case protocol.OK:
 		return proto.CloneOf(res.GetResult().GetDeletion()), nil
-	case protocol.Expired, protocol.Overloaded, protocol.BadArgument: // the last one: its level is about to rise
+		// Here BadArgument means that the shard has not reached the cluster's level yet, which it soon will.
+	case protocol.Expired, protocol.Overloaded, protocol.BadArgument:
 		return nil, protocol.Errorf(protocol.Unavailable, "the room's shard cannot delete it at the moment; try again")
 	default:
 		return nil, &protocol.Error{Code: code, Message: res.GetMessage()}

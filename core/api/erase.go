@@ -20,9 +20,12 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// eraseFor is how long one call of EraseUser searches rooms, and how long it then purges. That leaves enough of
-// call.Timeout for the last purge.
-const eraseFor = call.Timeout / 8
+// eraseStepTime is how long one call of EraseUser may search rooms, and also how long it may then purge them. That leaves
+// enough of call.Timeout to finish the last purge.
+const eraseStepTime = call.Timeout / 8
+
+// minSearchedRooms is how many rooms a shard searches even if time has run out: one room and its moderation feed.
+const minSearchedRooms = 2
 
 // EraseUser erases a user for an operator.
 func (o operatorService) EraseUser(ctx context.Context, req *rpc.EraseUserRequest) (*rpc.EraseUserResponse, error) {
@@ -54,7 +57,8 @@ func (e userEraser) run(ctx context.Context, req *rpc.EraseUserRequest) *rpc.Era
 		return &rpc.EraseUserResponse{Code: uint32(protocol.BadArgument), Message: err.Error()}
 	}
 
-	// The replicas must have the purges of earlier pages, or a moderation feed would be found again.
+	// The query is Fresh so that the replicas have applied the purges of earlier pages. Otherwise a moderation feed that
+	// is already purged would be found again.
 	rooms, err := s.listRooms(ctx, &rpc.ShardQuery{Fresh: true, Query: &rpc.ShardQuery_Names{
 		Names: &rpc.ListRoomsRequest{Pattern: pattern, Cursor: req.GetCursor(), Limit: maxRoomPage},
 	}})
@@ -100,8 +104,8 @@ func (s *Server) recordErasure(ctx context.Context, e *rpc.Erasure) *rpc.Control
 	return s.control.Change(ctx, &rpc.ControlCommand{Actor: call.Actor(ctx), Op: &rpc.ControlCommand_Erasure{Erasure: e}})
 }
 
-// withModFeed returns the rooms to search for a name. The name of a long room's moderation feed does not contain the
-// room's name, so a pattern misses it.
+// withModFeed returns a room's name, followed by the name of its moderation feed if that is hashed. A listing by pattern
+// finds ordinary feeds, but a hashed name does not match the pattern.
 func withModFeed(name string) []string {
 	if modFeed := protocol.FeedRoom(name); !protocol.IsFeed(name) && isHashedFeed(modFeed) {
 		return []string{name, modFeed}
@@ -109,14 +113,16 @@ func withModFeed(name string) []string {
 	return []string{name}
 }
 
-// isHashedFeed reports whether name is the moderation feed of a long name.
+// isHashedFeed reports whether name is a moderation feed with a hashed name. A feed's name normally contains the name of
+// its room. If the room's name is too long for that, the feed's name contains a hash instead.
 func isHashedFeed(name string) bool {
 	_, named := protocol.FeedOf(name)
 	return protocol.IsFeed(name) && !named
 }
 
-// recordsAbout returns the filter for the records of a name that a pattern covers, or nil for all. A moderation feed
-// may outlast its room, and then only its records tell a long name.
+// recordsAbout returns a filter that selects the records to search in the room called name, or nil to search them all.
+// Only a hashed moderation feed needs a filter. Its name does not show whether its room matches the pattern, and that room
+// may no longer exist. So the filter reads the room's name from each record.
 func recordsAbout(name, pattern string) func(record []byte) bool {
 	if !isHashedFeed(name) || protocol.MatchPattern(cmp.Or(pattern, "*"), name) {
 		return nil
@@ -135,7 +141,7 @@ func (e userEraser) erasePage(ctx context.Context, req *rpc.EraseUserRequest, pa
 	for _, r := range page {
 		names = append(names, withModFeed(r.GetRoom())...)
 	}
-	wrote, refusals, err := e.s.findAuthor(ctx, req, names)
+	search, err := e.s.findAuthor(ctx, req, names)
 	if err != nil {
 		return &rpc.Refusal{Code: uint32(protocol.Unavailable), Message: status.Convert(err).Message()}
 	}
@@ -143,22 +149,22 @@ func (e userEraser) erasePage(ctx context.Context, req *rpc.EraseUserRequest, pa
 	began := time.Now()
 	for _, listed := range page {
 		// Each call finishes at least one room, so that the cursor advances.
-		if out.Searched > 0 && time.Since(began) >= eraseFor {
+		if out.Searched > 0 && time.Since(began) >= eraseStepTime {
 			break
 		}
 
 		for _, name := range withModFeed(listed.GetRoom()) {
-			found, searched := wrote[name]
-			refusal := refusals[name]
-			if found {
+			refusal := search.refusals[name]
+			if search.hasMessages[name] {
 				refusal = e.purge(ctx, name, req, out)
-				wrote[name] = false // a moderation feed may be on the page itself, and also come with its room
+				// A moderation feed can come up twice, by itself and with its room. Purge it only once.
+				delete(search.hasMessages, name)
 			}
 			if refusal != nil {
 				return &rpc.Refusal{Code: refusal.GetCode(), Message: fmt.Sprintf("room %s: %s", name, refusal.GetMessage())}
 			}
-			if !searched {
-				return nil
+			if !search.searched[name] {
+				return nil // the search ran out of time, so the next call continues with this room
 			}
 		}
 
@@ -176,15 +182,22 @@ func (e userEraser) purge(ctx context.Context, name string, req *rpc.EraseUserRe
 	switch code := protocol.Code(res.GetResult().GetCode()); {
 	case code != protocol.OK && code != protocol.NotFound:
 		return &rpc.Refusal{Code: uint32(code), Message: res.GetMessage()}
-	case code == protocol.OK: // also a duplicate: a purge is sent again if the leader changes before it responds
+	case code == protocol.OK: // this includes a duplicate, because a purge is sent again if the leader changes
 		out.Rooms = append(out.Rooms, name)
 	}
 	return nil
 }
 
-// findAuthor has the shards search rooms for a user's messages. A room is in neither map if there was no time for it.
-func (s *Server) findAuthor(ctx context.Context, req *rpc.EraseUserRequest, rooms []string) (wrote map[string]bool, refusals map[string]*rpc.Refusal, _ error) {
-	wrote, refusals = map[string]bool{}, map[string]*rpc.Refusal{}
+// An authorSearch is the result of searching rooms for a user's messages. The keys of its maps are room names.
+type authorSearch struct {
+	searched    map[string]bool         // the rooms that were searched before time ran out
+	hasMessages map[string]bool         // whether the user has written in a room
+	refusals    map[string]*rpc.Refusal // why a room could not be searched
+}
+
+// findAuthor asks the shards to search rooms for a user's messages.
+func (s *Server) findAuthor(ctx context.Context, req *rpc.EraseUserRequest, rooms []string) (authorSearch, error) {
+	result := authorSearch{searched: map[string]bool{}, hasMessages: map[string]bool{}, refusals: map[string]*rpc.Refusal{}}
 	err := s.reroute(ctx, func(state *rpc.ControlState) error {
 		requests := byShard(state, rooms, func(names []string) *rpc.ShardQuery {
 			search := &rpc.AuthorSearch{User: req.GetUser(), Rooms: names, Pattern: req.GetRooms()}
@@ -196,23 +209,27 @@ func (s *Server) findAuthor(ctx context.Context, req *rpc.EraseUserRequest, room
 
 		for _, request := range requests {
 			for i, found := range request.response.GetWrote() {
-				wrote[request.rooms[i]] = found
+				result.searched[request.rooms[i]] = true
+				result.hasMessages[request.rooms[i]] = found
 			}
 			if refusal := request.response.GetRefusal(); refusal != nil {
-				refusals[request.rooms[len(request.response.GetWrote())]] = refusal
+				// A shard stops at the room that it cannot search, which is therefore the first one without a result.
+				refusedRoom := request.rooms[len(request.response.GetWrote())]
+				result.refusals[refusedRoom] = refusal
 			}
 		}
 		return nil
 	})
-	return wrote, refusals, err
+	return result, err
 }
 
-// searchAuthor searches the rooms of one replica for eraseFor, and at least the first one and its moderation feed.
+// searchAuthor searches rooms of one replica for a user's messages, in the order given. It stops after eraseStepTime, so
+// the answer may cover only the first rooms.
 func (s *Server) searchAuthor(ctx context.Context, shard *replica.Shard, search *rpc.AuthorSearch) (*rpc.ShardAnswer, error) {
 	out := &rpc.ShardAnswer{}
 	began := time.Now()
 	for i, name := range search.GetRooms() {
-		if i >= 2 && time.Since(began) > eraseFor {
+		if i >= minSearchedRooms && time.Since(began) > eraseStepTime {
 			break
 		}
 

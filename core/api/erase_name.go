@@ -21,10 +21,11 @@ func (p peerService) EraseName(ctx context.Context, req *rpc.EraseNameRequest) (
 	return shards.SubmitHere(ctx, shard, &rpc.Command{Op: &rpc.Command_EraseName{EraseName: req.GetErase()}})
 }
 
-// eraseName erases a user's name in the events of some rooms, and the user's pinned and reviewed texts. note says why
-// the name remains in some.
+// eraseName erases a user's name from the webhook events of some rooms, and the user's texts from their pins and review
+// queues. If a shard's level is too low for that, note has a warning for the caller.
 func (s *Server) eraseName(ctx context.Context, erase *rpc.EraseName) (note string, _ *protocol.Error) {
-	hasWebhooks := len(s.shards.State().GetWebhooks().GetWebhooks()) > 0 // a later webhook gets no earlier events
+	// Without webhooks no warning is needed, because a webhook that is added later gets no earlier events.
+	hasWebhooks := len(s.shards.State().GetWebhooks().GetWebhooks()) > 0
 	ctx, cancel := context.WithTimeout(ctx, call.Timeout/2)
 	defer cancel()
 
@@ -73,7 +74,7 @@ func (s *Server) eraseNameIn(ctx context.Context, req *rpc.EraseNameRequest) *pr
 		}
 		if !backoff(ctx, nil) {
 			return protocol.Errorf(protocol.Unavailable, "%s has no leader that responds, so events for webhooks, pins and review queues may still have the user's name or texts; %s",
-				nameShard(s.shards.State(), req.GetShard()), withoutShard)
+				nameShard(s.shards.State(), req.GetShard()), shardDownRemedy)
 		}
 	}
 }

@@ -33,7 +33,7 @@ func (o operatorService) PushFilter(stream rpc.Operator_PushFilterServer) error 
 
 	ctx, cancel := context.WithTimeout(stream.Context(), pushTimeout)
 	defer cancel()
-	p := &pushed{}
+	p := &filterPush{}
 	received := make(chan error, 1)
 	s.wg.Go(func() { received <- p.receive(stream.Recv) })
 	select {
@@ -53,14 +53,14 @@ func (o operatorService) PushFilter(stream rpc.Operator_PushFilterServer) error 
 	return stream.SendAndClose(s.push(ctx, p))
 }
 
-// pushed is a filter push as it was received.
-type pushed struct {
+// filterPush is a filter push as it was received.
+type filterPush struct {
 	put  *rpc.PutFilter
 	data []byte
 }
 
 // receive reads the whole push and checks it against its stated digest and size.
-func (p *pushed) receive(recv func() (*rpc.PushFilterRequest, error)) error {
+func (p *filterPush) receive(recv func() (*rpc.PushFilterRequest, error)) error {
 	for {
 		m, err := recv()
 		if errors.Is(err, io.EOF) {
@@ -90,7 +90,7 @@ func (p *pushed) receive(recv func() (*rpc.PushFilterRequest, error)) error {
 	}
 }
 
-func (p *pushed) check() error {
+func (p *filterPush) check() error {
 	if p.put == nil || p.put.Stage == nil || len(p.data) == 0 {
 		return protocol.Errorf(protocol.BadArgument, "a push needs a stage and a bundle")
 	}
@@ -112,7 +112,7 @@ func (p *pushed) check() error {
 }
 
 // push proposes the bundle to control, unless a set already uses it, and then the set.
-func (s *Server) push(ctx context.Context, p *pushed) *rpc.ControlResult {
+func (s *Server) push(ctx context.Context, p *filterPush) *rpc.ControlResult {
 	actor := call.Actor(ctx)
 	used := false
 	s.shards.ViewControl(func(c *control.Control) { _, _, used = c.Bundle(p.put.Stage.Digest) })

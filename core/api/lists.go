@@ -32,12 +32,12 @@ func (o operatorService) ListRooms(ctx context.Context, req *rpc.ListRoomsReques
 	return &rpc.ListRoomsResponse{Rooms: rooms}, err
 }
 
-// listRooms sends a query for a list to the shards that can have its rooms, and sorts these by name.
+// listRooms sends a list query to every shard that can have matching rooms, and returns the rooms sorted by name.
 func (s *Server) listRooms(ctx context.Context, query *rpc.ShardQuery) (rooms []*rpc.RoomDetail, _ error) {
 	err := s.reroute(ctx, func(state *rpc.ControlState) error {
 		var requests []*shardRequest
 		ids := plan.ShardsFor(state, cmp.Or(query.GetList(), query.GetNames()).GetPattern())
-		if names := query.GetNames(); names != nil { // with their moderation feeds
+		if names := query.GetNames(); names != nil { // a query for names also covers the rooms' moderation feeds
 			ids = append(ids, plan.ShardsFor(state, protocol.FeedRoom("")+names.GetPattern())...)
 			slices.Sort(ids)
 		}
@@ -54,7 +54,7 @@ func (s *Server) listRooms(ctx context.Context, query *rpc.ShardQuery) (rooms []
 		return nil
 	})
 
-	slices.SortFunc(rooms, func(request, b *rpc.RoomDetail) int { return cmp.Compare(request.GetRoom(), b.GetRoom()) })
+	slices.SortFunc(rooms, func(a, b *rpc.RoomDetail) int { return cmp.Compare(a.GetRoom(), b.GetRoom()) })
 	return rooms, err
 }
 
@@ -71,7 +71,8 @@ func (c coreService) LookAtRooms(ctx context.Context, req *rpc.LookAtRoomsReques
 		}
 	}
 
-	_ = c.s.reroute(ctx, func(state *rpc.ControlState) error { // what is missing afterwards is unavailable
+	// The error is ignored, because every room without a result is reported as unavailable below.
+	_ = c.s.reroute(ctx, func(state *rpc.ControlState) error {
 		missing := slices.DeleteFunc(slices.Clone(req.GetRooms()), func(name string) bool { return glances[name] != nil })
 		requests := byShard(state, missing, func(names []string) *rpc.ShardQuery {
 			return &rpc.ShardQuery{Query: &rpc.ShardQuery_Look{Look: &rpc.LookAtRoomsRequest{Rooms: names, User: req.GetUser()}}}
@@ -95,7 +96,7 @@ func (c coreService) LookAtRooms(ctx context.Context, req *rpc.LookAtRoomsReques
 // A shardRequest is a query to one shard, and its response.
 type shardRequest struct {
 	query    *rpc.ShardQuery
-	rooms    []string         // that the query names
+	rooms    []string         // the rooms that the query names
 	response *rpc.ShardAnswer // nil after an error
 }
 
@@ -135,7 +136,7 @@ func (s *Server) queryShards(ctx context.Context, state *rpc.ControlState, reque
 			}
 			if code := status.Code(errs[i]); code == codes.Unavailable || code == codes.DeadlineExceeded {
 				errs[i] = status.Errorf(code, "%s cannot be read, so the result would be incomplete (%s); %s",
-					nameShard(state, request.query.GetShard()), status.Convert(errs[i]).Message(), withoutShard)
+					nameShard(state, request.query.GetShard()), status.Convert(errs[i]).Message(), shardDownRemedy)
 			}
 		})
 	}
@@ -143,8 +144,8 @@ func (s *Server) queryShards(ctx context.Context, state *rpc.ControlState, reque
 	return cmp.Or(errs...)
 }
 
-// withoutShard is the remedy if a call for many rooms needs a shard that is down.
-const withoutShard = "try again when its nodes are back, or give a pattern that matches only rooms of other placements"
+// shardDownRemedy is the remedy if a call for many rooms needs a shard that is down.
+const shardDownRemedy = "try again when its nodes are back, or give a pattern that matches only rooms of other placements"
 
 func nameShard(state *rpc.ControlState, id uint32) string {
 	return fmt.Sprintf("shard %d of placement %s", id, rpc.PlacementOf(state, id).GetName())
@@ -213,7 +214,8 @@ func (s *Server) listIn(shard *replica.Shard, q *rpc.ShardQuery) (*rpc.ShardAnsw
 	var infos []room.Info
 	shards.ViewRooms(shard, func(rooms *room.Shard) {
 		infos = rooms.List(req.GetCursor(), int(min(req.GetLimit(), maxRoomPage+1)), func(name string) bool {
-			// A query for names also finds the moderation feeds of its rooms. A hashed feed may belong to any room.
+			// A query for names also finds the moderation feeds of its rooms. If a feed's name has only a hash of its
+			// room's name, it may belong to any room.
 			feedOf, isModFeed := protocol.FeedOf(name)
 			feedMatches := isModFeed && protocol.MatchPattern(req.GetPattern(), feedOf)
 			feedMayMatch := isHashedFeed(name) && state.GetLevel() >= rpc.LevelModeration

@@ -29,7 +29,7 @@ func (p peerService) ModerateRoom(ctx context.Context, m *rpc.Moderate) (*rpc.Re
 // ModerateRoom sends a moderation to the leader of the room's shard, with the rank of an operator.
 func (o operatorService) ModerateRoom(ctx context.Context, req *rpc.Moderate) (*rpc.ModerateResponse, error) {
 	if err := rpc.CheckModerate(req); err != nil {
-		return moderated(&rpc.Result{Code: uint32(protocol.BadArgument)}, err.Error()), nil
+		return moderateResponse(&rpc.Result{Code: uint32(protocol.BadArgument)}, err.Error()), nil
 	}
 
 	m := proto.CloneOf(req)
@@ -46,12 +46,12 @@ func (o operatorService) ModerateRoom(ctx context.Context, req *rpc.Moderate) (*
 	return o.s.moderate(ctx, m), nil
 }
 
-// ModerateRoom does the same for the user of an edge.
+// ModerateRoom sends a moderation from an edge's user or back end to the leader of the room's shard.
 func (c coreService) ModerateRoom(ctx context.Context, m *rpc.Moderate) (*rpc.ModerateResponse, error) {
 	fromBackEnd := m.GetRank() == uint32(rpc.Rank_BACK_END)
 	if fromBackEnd && rpc.IsPattern(m.GetRoom()) && c.s.shards.State().GetLevel() >= rpc.LevelModeration {
 		if err := rpc.CheckRoomPattern(m.GetRoom()); err != nil {
-			return moderated(&rpc.Result{Code: uint32(protocol.BadArgument)}, err.Error()), nil
+			return moderateResponse(&rpc.Result{Code: uint32(protocol.BadArgument)}, err.Error()), nil
 		}
 		return c.s.moderatePattern(ctx, m)
 	}
@@ -76,10 +76,11 @@ func (s *Server) moderate(ctx context.Context, m *rpc.Moderate) *rpc.ModerateRes
 
 	// The moderation feed may have copies of the purged messages.
 	if purge := rpc.FeedPurge(m, protocol.Code(res.GetResult().GetCode())); purge != nil {
-		ctx, cancel := context.WithTimeout(ctx, call.Timeout/2) // so that the caller learns which half is done
+		// Time out before the caller does, so that it learns that the room was purged even if the feed was not.
+		ctx, cancel := context.WithTimeout(ctx, call.Timeout/2)
 		defer cancel()
 		combined := rpc.PurgeResult(res.GetResult(), s.callLeader(ctx, purge).GetResult())
-		return moderated(combined, explainRefusal(combined, m))
+		return moderateResponse(combined, explainRefusal(combined, m))
 	}
 	return res
 }
@@ -95,7 +96,7 @@ func (s *Server) callLeader(ctx context.Context, m *rpc.Moderate) *rpc.ModerateR
 		state := s.shards.State()
 		id, ok := rpc.ShardOf(state, m.GetRoom())
 		if !ok {
-			return moderated(&rpc.Result{Code: uint32(protocol.Unavailable)}, "this node does not know the cluster's placements yet; try another node")
+			return moderateResponse(&rpc.Result{Code: uint32(protocol.Unavailable)}, "this node does not know the cluster's placements yet; try another node")
 		}
 		if own := s.shards.Serving(id); own != nil {
 			changed = own.LeaderChanges()
@@ -103,7 +104,7 @@ func (s *Server) callLeader(ctx context.Context, m *rpc.Moderate) *rpc.ModerateR
 
 		if level, known := s.directory.Level(id); known {
 			if err := feature.Require(level); err != nil {
-				return moderated(&rpc.Result{Code: uint32(err.Code)}, err.Message)
+				return moderateResponse(&rpc.Result{Code: uint32(err.Code)}, err.Message)
 			}
 		}
 
@@ -122,12 +123,12 @@ func (s *Server) callLeader(ctx context.Context, m *rpc.Moderate) *rpc.ModerateR
 		retryable := status.Code(err) == codes.Unavailable || status.Code(err) == codes.Aborted
 		switch {
 		case err == nil && !misrouted:
-			return moderated(res, explainRefusal(res, m))
+			return moderateResponse(res, explainRefusal(res, m))
 		case err != nil && !retryable:
-			return moderated(&rpc.Result{Code: uint32(protocol.Unavailable)}, "the outcome is unknown; it is safe to repeat the command: "+err.Error())
+			return moderateResponse(&rpc.Result{Code: uint32(protocol.Unavailable)}, "the outcome is unknown; it is safe to repeat the command: "+err.Error())
 		}
 		if !backoff(ctx, changed) {
-			return moderated(&rpc.Result{Code: uint32(protocol.Unavailable)}, "the room's shard has no leader that responds; try again")
+			return moderateResponse(&rpc.Result{Code: uint32(protocol.Unavailable)}, "the room's shard has no leader that responds; try again")
 		}
 	}
 }
@@ -142,13 +143,14 @@ func featureOf(m *rpc.Moderate) rpc.Feature {
 		return rpc.FeatureDuration
 	case rpc.Purges(m) && action.Level <= rpc.LevelPurge:
 		return rpc.FeaturePurge
-	case action.Name == rpc.ActionNote: // nobody repeats a note, so stale knowledge of the level must not drop it
+		// A note is never retried, so it must not be refused because this node's idea of the level is outdated.
+	case action.Name == rpc.ActionNote:
 		return rpc.Feature{}
 	}
 	return rpc.ActionFeature(action.Name)
 }
 
-func moderated(res *rpc.Result, message string) *rpc.ModerateResponse {
+func moderateResponse(res *rpc.Result, message string) *rpc.ModerateResponse {
 	return &rpc.ModerateResponse{Result: res, Message: message}
 }
 
@@ -166,7 +168,8 @@ func (s *Server) moderateHere(ctx context.Context, m *rpc.Moderate) (*rpc.Result
 		return &rpc.Result{Code: uint32(protocol.NotLeader)}, nil
 	}
 
-	// Both the sender and this node have routed the command, so the older routes count.
+	// Cut is the newest reshard that was known when the command was routed. Both the sender and this node have routed it,
+	// so use the older of their two values.
 	m.Cut = min(m.GetCut(), rpc.NewestReshard(state))
 
 	code, err := s.copyMessage(ctx, shard, m)

@@ -12,10 +12,10 @@ import (
 // moderatePattern gives or lifts a sanction for all rooms of a pattern, through control.
 func (s *Server) moderatePattern(ctx context.Context, m *rpc.Moderate) (*rpc.ModerateResponse, error) {
 	if err := rpc.FeaturePatternSanctions.Require(s.shards.State().GetLevel()); err != nil {
-		return moderated(&rpc.Result{Code: uint32(err.Code)}, err.Message), nil
+		return moderateResponse(&rpc.Result{Code: uint32(err.Code)}, err.Message), nil
 	}
 	if now := s.cfg.Clock.Day().UnixMilli(); m.DeadlineMs != 0 && now > m.DeadlineMs {
-		return moderated(&rpc.Result{Code: uint32(protocol.Expired)}, explainRefusal(&rpc.Result{Code: uint32(protocol.Expired)}, m)), nil
+		return moderateResponse(&rpc.Result{Code: uint32(protocol.Expired)}, explainRefusal(&rpc.Result{Code: uint32(protocol.Expired)}, m)), nil
 	}
 
 	res, err := s.change(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_Moderate{Moderate: m}})
@@ -27,7 +27,7 @@ func (s *Server) moderatePattern(ctx context.Context, m *rpc.Moderate) (*rpc.Mod
 	if out.Code == 0 {
 		out.TimeMs = s.cfg.Clock.Day().UnixMilli()
 	}
-	return moderated(out, res.GetMessage()), nil
+	return moderateResponse(out, res.GetMessage()), nil
 }
 
 // stillSanctioned refuses to lift a sanction in one room if the user has the same one for a pattern of rooms. Otherwise
@@ -38,11 +38,12 @@ func (s *Server) stillSanctioned(m *rpc.Moderate) *rpc.ModerateResponse {
 	if !lift || sanction == nil {
 		return nil
 	}
-	return moderated(&rpc.Result{Code: uint32(protocol.Forbidden)}, fmt.Sprintf(
+	return moderateResponse(&rpc.Result{Code: uint32(protocol.Forbidden)}, fmt.Sprintf(
 		"the %s of %s is for all rooms of %s; lift it there: barrage room %s '%[3]s' %[2]s", action, m.GetUser(), sanction.GetRooms(), m.GetAction()))
 }
 
-// sanctionsOfPatterns returns the sanctions whose pattern matches another one. A star matches all.
+// sanctionsOfPatterns returns the sanctions whose own pattern of rooms, read as a name, matches pattern. So "*" returns
+// all of them.
 func sanctionsOfPatterns(p *rpc.PatternSanctions, pattern string) *rpc.Moderation {
 	out := &rpc.Moderation{}
 	for _, sanction := range p.GetSanctions() {

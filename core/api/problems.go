@@ -12,7 +12,8 @@ import (
 // knownProblems returns this node's part of the cluster's list of problems.
 func (s *Server) knownProblems(notReady error, warnings []*rpc.Problem) *rpc.KnownProblems {
 	own := kindOf(notReady).FromErrors(notReady)
-	seen := map[problem.Kind]bool{kindOf(notReady): true, problem.CoreHasNoLeader: true} // the list finds leaderless shards itself
+	// Report each kind only once. Missing leaders are left out, because the cluster's list detects them by itself.
+	seen := map[problem.Kind]bool{kindOf(notReady): true, problem.CoreHasNoLeader: true}
 	for _, shard := range s.shards.Served() {
 		if err := shard.Problem(); err != nil && !seen[kindOf(err)] {
 			seen[kindOf(err)] = true

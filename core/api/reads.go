@@ -102,7 +102,8 @@ func (c coreService) ListMembers(_ context.Context, req *rpc.MembersRequest) (*r
 
 func (s *Server) listMembers(req *rpc.MembersRequest) *rpc.MembersResponse {
 	shard, info, code := s.info(req.GetRoom())
-	if code == protocol.NotFound { // a ban outlasts its room, and edges request it here on behalf of moderation feeds
+	// A ban remains after its room is dropped, and edges use this call to check bans for the room's moderation feed.
+	if code == protocol.NotFound {
 		info.Room = req.GetRoom()
 		shards.ViewRooms(shard, func(rooms *room.Shard) { info.Moderation = rooms.Moderation(info.Room) })
 	}

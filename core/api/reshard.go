@@ -77,7 +77,8 @@ func (o operatorService) SetLayoutPaused(ctx context.Context, req *rpc.PauseLayo
 	return o.s.changeLayout(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_PauseLayout{PauseLayout: proto.CloneOf(req)}})
 }
 
-// changeLayout is change for the commands at which older replicas would stop.
+// changeLayout proposes a change of the layout. It checks the level first, because older replicas would stop at the
+// command.
 func (s *Server) changeLayout(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.ControlResult, error) {
 	if err := rpc.FeaturePlacements.Require(s.shards.Control().Level()); err != nil {
 		return call.Refusal(err.Code, err.Message), nil
@@ -88,6 +89,7 @@ func (s *Server) changeLayout(ctx context.Context, cmd *rpc.ControlCommand) (*rp
 // changeAndCatchUp makes a change, and waits until this node has applied it, because the caller reads the progress here next.
 func (s *Server) changeAndCatchUp(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.ControlResult, error) {
 	res, err := s.change(ctx, cmd)
+	// Without a layout, new policies move no rooms, so there is no progress to wait for.
 	if err == nil && res.GetCode() == 0 && (cmd.GetPutPolicies() == nil || s.shards.State().GetLayout() != nil) {
 		_ = s.catchUpWithControl(ctx) // the change is made in any case
 	}

@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	// noteFor bounds the wait for the moderation feed, which may be on a shard without a leader.
-	noteFor = 2 * time.Second
+	// noteTimeout bounds the wait for the moderation feed, which may be on a shard without a leader.
+	noteTimeout = 2 * time.Second
 	// maxNoteText bounds the text of a reported message in the moderation feed, in bytes. The queue has all of it.
 	maxNoteText = 1 << 10
 )
@@ -61,7 +61,8 @@ func (s *Server) readReview(ctx context.Context, req *rpc.RoomRequest, reader rp
 	return res, err
 }
 
-// copyMessage adds the message that a moderation pins, reports or retracts for its author.
+// copyMessage reads the message that a moderation refers to, and stores it in m. That is needed for pins, for reports, and
+// when authors retract their own messages.
 func (s *Server) copyMessage(ctx context.Context, shard *replica.Shard, m *rpc.Moderate) (protocol.Code, error) {
 	seq := rpc.CopiedSeq(m)
 	if seq == 0 {
@@ -75,6 +76,7 @@ func (s *Server) copyMessage(ctx context.Context, shard *replica.Shard, m *rpc.M
 	var err error
 	switch {
 	case code != protocol.OK:
+		// The room does not exist, so there is nothing to read.
 	case seq < info.First && (m.GetAction() != protocol.Report || !shard.Allows(rpc.LevelModeration)):
 		code = protocol.Trimmed
 	default:
@@ -98,7 +100,8 @@ func (s *Server) copyMessage(ctx context.Context, shard *replica.Shard, m *rpc.M
 func (s *Server) noteInFeed(ctx context.Context, m *rpc.Moderate, item *wire.ReviewItem) {
 	reviewed := item.GetMessage()
 	note := &wire.Message{Sender: item.GetDecidedBy(), Kind: item.GetState()}
-	if m.GetRank() == uint32(rpc.Rank_OPERATOR) { // the item is the operator's view
+	// An operator's copy of the item names the operator. The feed shows only the role.
+	if m.GetRank() == uint32(rpc.Rank_OPERATOR) {
 		note.Sender = rights.RoleOf(rpc.Rank_OPERATOR)
 	}
 	if m.GetAction() == protocol.Report {
@@ -112,7 +115,7 @@ func (s *Server) noteInFeed(ctx context.Context, m *rpc.Moderate, item *wire.Rev
 		Seq  uint64 `json:"seq,omitempty"`
 	}{m.GetRoom(), item.GetId(), reviewed.GetSeq()})
 
-	ctx, cancel := context.WithTimeout(ctx, noteFor)
+	ctx, cancel := context.WithTimeout(ctx, noteTimeout)
 	defer cancel()
 	res := s.callLeader(ctx, &rpc.Moderate{
 		Room: protocol.FeedRoom(m.GetRoom()), Actor: m.GetActor(), Rank: uint32(rpc.Rank_OPERATOR), Action: rpc.ActionNote, Item: item.GetId(), Message: note,
@@ -133,6 +136,7 @@ func explainReview(res *rpc.Result, m *rpc.Moderate) string {
 
 	switch {
 	case !rpc.NeedsLeader(action):
+		// The action concerns neither settings nor the review queue.
 	case code == protocol.Decided:
 		return fmt.Sprintf("%s has already %s this message; the first decision stands", cmp.Or(item.GetDecidedBy(), "somebody"), item.GetState())
 	case code == protocol.QueueFull:

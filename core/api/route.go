@@ -18,9 +18,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// rerouteFor is how long a call waits for newer routes, or for a replica or a leader to become known. A split or a
+// rerouteTimeout is how long a call waits for newer routes, or for a replica or a leader to become known. A split or a
 // change of leader is over sooner.
-const rerouteFor = 3 * time.Second
+const rerouteTimeout = 3 * time.Second
 
 // errReroute says that a read may have gone to the wrong shard, and must be repeated with newer routes.
 var errReroute = status.Error(codes.Aborted, "rooms are being moved between shards; try again")
@@ -55,7 +55,8 @@ func (s *Server) route(ctx context.Context, method string, req any, handle grpc.
 
 		return s.atReplica(ctx, state, id, func(*replica.Shard) (err error) {
 			res, err = handle(ctx, req)
-			if rpc.NewestReshard(s.shards.State()) != rpc.NewestReshard(state) { // the handler has looked up the shard by itself
+			// The handler looks up the shard by itself, so after a reshard it may have read another one.
+			if rpc.NewestReshard(s.shards.State()) != rpc.NewestReshard(state) {
 				return errReroute
 			}
 			return err
@@ -101,7 +102,7 @@ func unavailable(empty proto.Message, err error) proto.Message {
 	return &rpc.SanctionsResponse{Refusal: refusal}
 }
 
-// reroute calls read with the newest control state, and repeats that for at most rerouteFor while its error is Aborted or
+// reroute calls read with the newest control state, and repeats that for at most rerouteTimeout while its error is Aborted or
 // Unavailable. A call that another node has passed on is repeated by that node.
 func (s *Server) reroute(ctx context.Context, read func(*rpc.ControlState) error) error {
 	for began := time.Now(); ; {
@@ -112,7 +113,7 @@ func (s *Server) reroute(ctx context.Context, read func(*rpc.ControlState) error
 		if !retryable || call.Forwarded(ctx) {
 			return err
 		}
-		if time.Since(began) > rerouteFor || !backoff(ctx, changed) {
+		if time.Since(began) > rerouteTimeout || !backoff(ctx, changed) {
 			return status.Error(codes.Unavailable, status.Convert(err).Message())
 		}
 	}
@@ -183,7 +184,7 @@ func atLeader[R coded](ctx context.Context, s *Server, room string, local func()
 
 		res, code, err = callLeaderOnce(s, id, local, remote)
 		missedLeader := code != protocol.OK || protocol.Code(res.GetCode()) == protocol.NotLeader
-		if !missedLeader || state.GetLayout() == nil || time.Since(began) > rerouteFor || !backoff(ctx, changed) {
+		if !missedLeader || state.GetLayout() == nil || time.Since(began) > rerouteTimeout || !backoff(ctx, changed) {
 			return res, code, err
 		}
 	}

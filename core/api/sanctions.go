@@ -54,7 +54,9 @@ func (s *Server) moderation(req *rpc.HeadRequest, patterns *rpc.PatternSanctions
 	shards.ViewRooms(shard, func(rooms *room.Shard) { state = rooms.Moderation(req.GetRoom()) })
 	own := &rpc.Moderation{SlowModeMs: state.SlowModeMs()}
 	for _, sanction := range state.Since(nil, &rpc.Sanction{User: req.GetCursor()}) {
-		if limit := int(req.GetLimit()); limit > 0 && len(own.Sanctions) > limit+1 { // enough to complete the last user, and to know of more
+		// Collect two sanctions beyond the limit: one may belong to the page's last user, and the other shows that there
+		// is a next page.
+		if limit := int(req.GetLimit()); limit > 0 && len(own.Sanctions) > limit+1 {
 			break
 		}
 		if sanction.GetUser() != req.GetCursor() && sanction.GetAction() != rpc.ActionOut {
@@ -67,6 +69,7 @@ func (s *Server) moderation(req *rpc.HeadRequest, patterns *rpc.PatternSanctions
 // pageOf returns one page of sanctions that are sorted by user. All sanctions of a user are on the same page.
 func pageOf(m *rpc.Moderation, req *rpc.HeadRequest) *rpc.Moderation {
 	m.Sanctions = slices.DeleteFunc(m.Sanctions, func(sanction *rpc.Sanction) bool { return sanction.GetUser() <= req.GetCursor() })
+	// Starting at the limit, cut the list at the first place where the user changes. A limit of 0 means no limit.
 	for n := int(req.GetLimit()); n > 0 && n < len(m.Sanctions); n++ {
 		if last := m.Sanctions[n-1].GetUser(); m.Sanctions[n].GetUser() != last {
 			m.Sanctions = m.Sanctions[:n]

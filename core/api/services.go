@@ -145,7 +145,8 @@ func (o operatorService) TraceMessage(ctx context.Context, q *rpc.TraceRequest) 
 
 // ShareHeartbeats adds an edge's report, and returns what all edges have reported.
 func (c coreService) ShareHeartbeats(_ context.Context, share *rpc.HeartbeatShare) (*rpc.HeartbeatShare, error) {
-	if err := c.s.networks.Add(share, true, time.Now()); err != nil {
+	const fromEdge = true
+	if err := c.s.networks.Add(share, fromEdge, time.Now()); err != nil {
 		return nil, err
 	}
 	return c.s.networks.Since(share.GetMemory(), share.GetVersion(), rpc.MaxHeartbeatShare), nil
@@ -153,10 +154,12 @@ func (c coreService) ShareHeartbeats(_ context.Context, share *rpc.HeartbeatShar
 
 // ShareHeartbeats adds what the edges of another node have reported.
 func (p peerService) ShareHeartbeats(_ context.Context, share *rpc.HeartbeatShare) (*rpc.HeartbeatShare, error) {
-	return &rpc.HeartbeatShare{}, p.s.networks.Add(share, false, time.Now())
+	const fromEdge = false
+	return &rpc.HeartbeatShare{}, p.s.networks.Add(share, fromEdge, time.Now())
 }
 
 // HeartbeatClasses returns all classes that this node knows, for operators.
 func (o operatorService) HeartbeatClasses(context.Context, *rpc.StatusRequest) (*rpc.HeartbeatShare, error) {
+	// Without an earlier run and version, Since returns everything.
 	return o.s.networks.Since(0, 0, networks.MaxClasses), nil
 }

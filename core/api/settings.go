@@ -14,9 +14,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// catchUpFor is how long a read of settings, a review queue or sanctions waits for what the leader has acknowledged. A
+// catchUpTimeout is how long a read of settings, a review queue or sanctions waits for what the leader has acknowledged. A
 // moderator then sees its own change. Without a leader, the replica responds with what it has.
-const catchUpFor = time.Second
+const catchUpTimeout = time.Second
 
 // shardToRead returns the shard of a request's room, or why its user gets no response.
 func (s *Server) shardToRead(ctx context.Context, req *rpc.RoomRequest) (*replica.Shard, *rpc.Refusal) {
@@ -28,9 +28,9 @@ func (s *Server) shardToRead(ctx context.Context, req *rpc.RoomRequest) (*replic
 		return nil, &rpc.Refusal{Code: uint32(protocol.Unavailable), Message: "this node does not know the cluster's placements yet; try again"}
 	}
 	if !req.GetStale() {
-		ctx, cancel := context.WithTimeout(ctx, catchUpFor)
+		ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 		defer cancel()
-		_ = s.catchUp(ctx, []*replica.Shard{shard}) // see catchUpFor
+		_ = s.catchUp(ctx, []*replica.Shard{shard}) // see catchUpTimeout
 	}
 
 	info := room.Info{View: msglog.View{Room: req.GetRoom()}}

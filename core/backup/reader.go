@@ -16,6 +16,14 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
+// The sizes of a frame's fields.
+const (
+	kindBytes     = 1
+	lengthBytes   = 4
+	checksumBytes = 4
+	shardIDBytes  = 4
+)
+
 // Damage says where a backup is not as it was written. In an encrypted file, the places are those after decryption.
 type Damage struct {
 	From, To int64 // the first and the last byte that may be wrong
@@ -30,10 +38,10 @@ func (d *Damage) Error() string {
 type Reader struct {
 	Header Header
 
-	from         io.Reader
-	zstd         *zstd.Decoder
-	sum          uint32
-	start, count int64 // where the part that was read last begins, and ends
+	from               io.Reader
+	zstd               *zstd.Decoder
+	sum                uint32
+	readStart, readEnd int64 // the file offsets of the last read
 
 	kind         byte // of the frame that was read last
 	content, kvs []byte
@@ -97,33 +105,33 @@ func (r *Reader) Each(shard uint32, visit func(key, value []byte) error) error {
 }
 
 func (r *Reader) eachKV(visit func(key, value []byte) error) (err error) {
-	if r.kvs, err = r.zstd.DecodeAll(r.content[4:], r.kvs[:0]); err != nil {
+	if r.kvs, err = r.zstd.DecodeAll(r.content[shardIDBytes:], r.kvs[:0]); err != nil {
 		return r.damage(err.Error())
 	}
 	for rest := r.kvs; len(rest) > 0; {
-		key, n := protowire.ConsumeBytes(rest)
-		value, m := protowire.ConsumeBytes(rest[max(n, 0):])
-		if len(key) == 0 || m < 0 {
+		key, keySize := protowire.ConsumeBytes(rest)
+		value, valueSize := protowire.ConsumeBytes(rest[max(keySize, 0):])
+		if len(key) == 0 || valueSize < 0 {
 			return r.damage("a record is invalid")
 		}
 		if err := visit(key, value); err != nil {
 			return err
 		}
-		rest = rest[n+m:]
+		rest = rest[keySize+valueSize:]
 	}
 	return nil
 }
 
 // next reads a frame.
 func (r *Reader) next() error {
-	if err := r.readChecked(1 + 4); err != nil {
+	if err := r.readChecked(kindBytes + lengthBytes); err != nil {
 		return err
 	}
 	kind := r.content[0]
-	size := binary.BigEndian.Uint32(r.content[1:])
+	size := binary.BigEndian.Uint32(r.content[kindBytes:])
 
 	isFirstHeader := kind == kindHeader && r.kind == 0
-	hasKVs := kind == kindKVs && size > 4 // more than the shard's number
+	hasKVs := kind == kindKVs && size > shardIDBytes
 	valid := isFirstHeader || hasKVs || kind == kindEnd
 	if !valid || size > maxFrame {
 		return r.damage("a frame is invalid")
@@ -135,7 +143,7 @@ func (r *Reader) next() error {
 	if kind == kindEnd {
 		switch n, err := io.ReadFull(r.from, make([]byte, 1)); {
 		case n > 0:
-			return &Damage{r.count, r.count, "the file goes on after the end of the backup"}
+			return &Damage{r.readEnd, r.readEnd, "the file goes on after the end of the backup"}
 		case !errors.Is(err, io.EOF):
 			return err
 		}
@@ -145,7 +153,7 @@ func (r *Reader) next() error {
 }
 
 func (r *Reader) readChecked(size int) error {
-	if err := r.read(size + 4); err != nil {
+	if err := r.read(size + checksumBytes); err != nil {
 		return err
 	}
 	r.sum = crc32.Update(r.sum, castagnoli, r.content[:size])
@@ -159,12 +167,12 @@ func (r *Reader) readChecked(size int) error {
 func (r *Reader) read(size int) error {
 	r.content = slices.Grow(r.content[:0], size)[:size]
 	n, err := io.ReadFull(r.from, r.content)
-	r.start = r.count
-	r.count += int64(size)
+	r.readStart = r.readEnd
+	r.readEnd += int64(size)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return r.damage(fmt.Sprintf("the backup is incomplete: it ends after %d bytes", r.start+int64(n)))
+		return r.damage(fmt.Sprintf("the backup is incomplete: it ends after %d bytes", r.readStart+int64(n)))
 	}
 	return err
 }
 
-func (r *Reader) damage(what string) error { return &Damage{r.start, r.count - 1, what} }
+func (r *Reader) damage(what string) error { return &Damage{r.readStart, r.readEnd - 1, what} }

@@ -39,7 +39,7 @@ func defaultBackupOptions() backupOptions {
 
 func (o *backupOptions) Validate() error {
 	switch {
-	case (o.Out == "") == (o.OutFrom == ""):
+	case o.Out == "" && o.OutFrom == "", o.Out != "" && o.OutFrom != "":
 		return errors.New("name the target with either --out or --out-from")
 	case o.Only != "" && o.Only != string(backup.Settings):
 		return fmt.Errorf("--only %q: use settings, or leave the flag out for everything", o.Only)

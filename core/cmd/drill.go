@@ -71,23 +71,23 @@ func drillRestore(ctx context.Context, c *cli.Call, o *drillOptions) error {
 		if err != nil {
 			return err
 		}
-		written := time.Since(began)
+		restoreTime := time.Since(began)
 		c.Progressf("starting a node")
 		ready, err := serveOnce(ctx, r.Data, ln)
 		if err != nil {
 			return fmt.Errorf("start a node on the restored data: %w", err)
 		}
-		took := ready.Sub(began)
-		err = reportDrill(c, r, written, took)
-		if err == nil && o.Recovery > 0 && took > o.Recovery {
+		totalTime := ready.Sub(began)
+		err = reportDrill(c, r, restoreTime, totalTime)
+		if err == nil && o.Recovery > 0 && totalTime > o.Recovery {
 			err = fmt.Errorf("the restore took longer than --recovery %s", o.Recovery)
 		}
 		return err
 	})
 }
 
-// reportDrill prints the result of a drill that took written to restore, and took in all.
-func reportDrill(c *cli.Call, r *job.Restored, written, took time.Duration) error {
+// reportDrill prints the result of a drill. totalTime includes both restoreTime and the start of the node.
+func reportDrill(c *cli.Call, r *job.Restored, restoreTime, totalTime time.Duration) error {
 	var rooms, messages uint64
 	for _, s := range r.Plan.Shards {
 		rooms += s.Rooms
@@ -106,13 +106,14 @@ func reportDrill(c *cli.Call, r *job.Restored, written, took time.Duration) erro
 
 	result := map[string]any{
 		"rooms": rooms, "messages": messages, "retractions_repeated": r.Repeated, "room_deletions_repeated": r.Deleted,
-		"restore_seconds": written.Seconds(), "seconds": took.Seconds(), "plan": r.Plan,
+		"restore_seconds": restoreTime.Seconds(), "seconds": totalTime.Seconds(), "plan": r.Plan,
 	}
 	return c.Printf(result, "%s, %s and all settings %sa node served the result after %s: %s to restore, %s to start",
-		human.Count(rooms, "room", "rooms"), human.Count(messages, "message", "messages"), outcome, seconds(took), seconds(written), seconds(took-written))
+		human.Count(rooms, "room", "rooms"), human.Count(messages, "message", "messages"), outcome, seconds(totalTime), seconds(restoreTime), seconds(totalTime-restoreTime))
 }
 
-// serveOnce starts a node that no other process can talk to, and returns when it was ready.
+// serveOnce starts a node that no other process can talk to, and stops it again. It returns the time at which the node
+// became ready.
 func serveOnce(ctx context.Context, dir string, ln net.Listener) (ready time.Time, _ error) {
 	ca, err := pki.NewCA(drillNode, time.Now())
 	if err != nil {
@@ -134,6 +135,7 @@ func serveOnce(ctx context.Context, dir string, ln net.Listener) (ready time.Tim
 	}
 	ctx, cancel := context.WithTimeout(ctx, drillReady)
 	defer cancel()
-	err, ready = node.WaitReady(ctx), time.Now()
+	err = node.WaitReady(ctx)
+	ready = time.Now()
 	return ready, errors.Join(err, node.Kill())
 }

@@ -92,7 +92,10 @@ func printSources(w io.Writer, list []*restore.Source) error {
 		}
 		fmt.Fprintf(t, "%s: %s, from node %s of cluster %s, level %d\n%s\nSHARD\tTERM\tINDEX\tUP TO\tAGE\tROOMS\tMESSAGES\tCHECK\n", s.Name, kind, s.Node, s.Cluster, s.Level, describeContents(s))
 		for _, p := range s.Shards {
-			check := map[bool]string{false: "ok", true: "differed from the other replicas"}[p.Differs]
+			check := "ok"
+			if p.Differs {
+				check = "differed from the other replicas"
+			}
 			if p.Problem != "" {
 				fmt.Fprintf(t, "%d\t-\t-\t-\t-\t-\t-\tcannot be used\n", p.ID)
 				continue

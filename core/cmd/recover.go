@@ -78,9 +78,9 @@ func recoverShard(ctx context.Context, c *cli.Call, o *recoverOptions) error {
 }
 
 func (o *recoverOptions) fromBackup(ctx context.Context, c *cli.Call, conn *grpc.ClientConn, req *rpc.RecoveryRequest, scratch string) error {
-	short, cancel := context.WithTimeout(ctx, o.Timeout)
+	callCtx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
-	st, err := rpc.NewOperatorClient(conn).ClusterStatus(short, &rpc.StatusRequest{})
+	st, err := rpc.NewOperatorClient(conn).ClusterStatus(callCtx, &rpc.StatusRequest{})
 	if err != nil {
 		return err
 	}
@@ -88,20 +88,20 @@ func (o *recoverOptions) fromBackup(ctx context.Context, c *cli.Call, conn *grpc
 		return err
 	}
 
-	all, err := job.NewSources(o.Identity, scratch, c.In, c)
+	sources, err := job.NewSources(o.Identity, scratch, c.In, c)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = all.Close() }() // only copies were written to
+	defer func() { _ = sources.Close() }() // only copies were written to
 	for _, name := range o.From {
 		c.Progressf("checking %s", location.Public(name))
-		if err := all.Add(ctx, name); err != nil {
+		if err := sources.Add(ctx, name); err != nil {
 			return err
 		}
 	}
 	c.Progressf("")
 
-	data, err := restore.ChooseShard(ctx, st.GetState(), req.Shard, all.List)
+	data, err := restore.ChooseShard(ctx, st.GetState(), req.Shard, sources.List)
 	if err != nil {
 		return err
 	}
@@ -113,11 +113,12 @@ func (o *recoverOptions) fromBackup(ctx context.Context, c *cli.Call, conn *grpc
 	return o.run(ctx, c, conn, req, func(send func(*rpc.RecoveryChunk) error) error { return recovery.Send(data, send) })
 }
 
-func (o *recoverOptions) run(ctx context.Context, c *cli.Call, conn *grpc.ClientConn, req *rpc.RecoveryRequest, data func(func(*rpc.RecoveryChunk) error) error) error {
-	short, cancel := context.WithTimeout(ctx, o.Timeout)
+// run shows the plan, asks for confirmation, and recovers the shard. sendBackup is nil unless the source is a backup.
+func (o *recoverOptions) run(ctx context.Context, c *cli.Call, conn *grpc.ClientConn, req *rpc.RecoveryRequest, sendBackup func(func(*rpc.RecoveryChunk) error) error) error {
+	callCtx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
 	client := rpc.NewRecoveryClient(conn)
-	plan, err := rpc.DescribeRecovery(client.Plan(short, req))
+	plan, err := rpc.DescribeRecovery(client.Plan(callCtx, req))
 	if err != nil {
 		return err
 	}
@@ -138,7 +139,7 @@ func (o *recoverOptions) run(ctx context.Context, c *cli.Call, conn *grpc.Client
 	}
 
 	req.Node = plan.Node
-	if plan, err = rpc.DescribeRecovery(rpc.Recover(ctx, client, req, data)); err != nil {
+	if plan, err = rpc.DescribeRecovery(rpc.Recover(ctx, client, req, sendBackup)); err != nil {
 		return err
 	}
 	return c.Printf(plan, "shard %d has replaced shard %d, with %s as its only voter so far; barrage placement show %s says when it has the others",

@@ -123,14 +123,17 @@ func readErasures(path string) (list []*rpc.Erasure, _ error) {
 
 	for i, line := range strings.Split(text, "\n") {
 		words := strings.Fields(line)
-		if comment := slices.IndexFunc(words, func(w string) bool { return w[0] == '#' }); comment >= 0 { // no id or room begins with it
+		if comment := slices.IndexFunc(words, func(w string) bool { return w[0] == '#' }); comment >= 0 { // no user or room begins with #
 			words = words[:comment]
 		}
 		if len(words) == 0 {
 			continue
 		}
 
-		e := &rpc.Erasure{User: words[0], Rooms: append(words, "*")[1]}
+		e := &rpc.Erasure{User: words[0], Rooms: "*"}
+		if len(words) > 1 {
+			e.Rooms = words[1]
+		}
 		if bad, ok := errors.AsType[*protocol.Error](protocol.CheckUser(e.User)); ok {
 			return nil, fmt.Errorf("%s:%d: %s", path, i+1, bad.Message)
 		}

@@ -79,6 +79,7 @@ func (c *Control) expireAnnouncements() {
 	for name, a := range c.announcements {
 		switch {
 		case a.UntilMs == 0:
+			// The event never expires.
 		case c.time > a.UntilMs:
 			expired = append(expired, name)
 		default:

@@ -36,7 +36,7 @@ func (c *Control) noteBackup(actor string, in *rpc.BackupStored) *protocol.Error
 }
 
 func (c *Control) loadBackups(content []byte) bool {
-	if len(content) != 16 {
+	if len(content) != 16 { // two times of 8 bytes each
 		return false
 	}
 	c.backups = Backups{int64(binary.BigEndian.Uint64(content)), int64(binary.BigEndian.Uint64(content[8:]))}
@@ -59,18 +59,18 @@ func (c *Control) noteErasure(actor string, in *rpc.Erasure) *protocol.Error {
 		c.recordModeration(actor, m, strings.TrimSuffix(fmt.Sprintf("rooms %s, user %s: %s", in.Rooms, in.User, m.Reason), ": "))
 	}
 
-	c.erasures++
-	c.putMessage(erasureKey(c.erasures), &rpc.Erasure{User: in.User, Rooms: in.Rooms, TimeMs: c.day.Of(c.time)})
-	if c.erasures > MaxErasures {
-		c.batch.Delete(erasureKey(c.erasures - MaxErasures))
+	c.lastErasure++
+	c.putMessage(erasureKey(c.lastErasure), &rpc.Erasure{User: in.User, Rooms: in.Rooms, TimeMs: c.day.Of(c.time)})
+	if c.lastErasure > MaxErasures {
+		c.batch.Delete(erasureKey(c.lastErasure - MaxErasures))
 	}
 	return nil
 }
 
 func (c *Control) loadErasure(key []byte) bool {
-	if len(key) != 9 {
+	if len(key) != 9 { // keyErasure and a number of 8 bytes
 		return false
 	}
-	c.erasures = binary.BigEndian.Uint64(key[1:])
+	c.lastErasure = binary.BigEndian.Uint64(key[1:])
 	return true
 }

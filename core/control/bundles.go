@@ -31,17 +31,17 @@ const (
 
 // bundle is the information about a stored bundle that is kept in memory. Its chunks are only in the key space.
 type bundle struct {
-	digest   []byte
-	size     uint32
-	received uint32 // <= size
-	last     int64  // when its last chunk arrived
-	refs     int    // number of stages that use it; derived
+	digest      []byte
+	size        uint32
+	received    uint32 // <= size
+	lastChunkMS int64  // when its last chunk arrived
+	refs        int    // number of stages that use it; derived
 }
 
 func (b *bundle) complete() bool { return b.received == b.size }
 
 // until returns when a bundle that no set uses expires.
-func (b *bundle) until() int64 { return b.last + uploadTTL }
+func (b *bundle) until() int64 { return b.lastChunkMS + uploadTTL }
 
 func (c *Control) findBundle(digest []byte) (int, bool) {
 	return slices.BinarySearchFunc(c.bundles, digest, func(b *bundle, d []byte) int { return bytes.Compare(b.digest, d) })
@@ -57,9 +57,9 @@ func (c *Control) putChunk(in *rpc.PutChunk) *protocol.Error {
 		return protocol.Errorf(protocol.BadArgument, "a bundle's digest must be a SHA-256 of %d bytes", digestBytes)
 	case size == 0 || size > MaxBundle:
 		return protocol.Errorf(protocol.TooLarge, "the bundle has %d bytes; it must have 1 to %d", size, MaxBundle)
-	case in.Offset >= size || in.Offset%c.chunk != 0 || chunkSize != min(c.chunk, size-in.Offset):
+	case in.Offset >= size || in.Offset%c.chunkSize != 0 || chunkSize != min(c.chunkSize, size-in.Offset):
 		return protocol.Errorf(protocol.BadArgument,
-			"a chunk has %d bytes at offset %d; every chunk except the last one must have %d bytes, in a bundle of %d", chunkSize, in.Offset, c.chunk, size)
+			"a chunk has %d bytes at offset %d; every chunk except the last one must have %d bytes, in a bundle of %d", chunkSize, in.Offset, c.chunkSize, size)
 	}
 
 	i, ok := c.findBundle(in.Digest)
@@ -82,7 +82,7 @@ func (c *Control) putChunk(in *rpc.PutChunk) *protocol.Error {
 		return nil // a bundle in use does not expire
 	}
 
-	b.last = c.time
+	b.lastChunkMS = c.time
 	c.nextExpiry = min(c.nextExpiry, b.until())
 	c.storeBundle(b)
 	return nil
@@ -114,12 +114,12 @@ func (c *Control) beginUpload(i int, in *rpc.PutChunk) *protocol.Error {
 	return nil
 }
 
-// addRefs adds by to the reference counts of the bundles that a set uses. Call dropUnused after all changes, to
+// addRefs adds delta to the reference counts of the bundles that a filter set uses. Call dropUnused after all changes, to
 // delete bundles without references.
-func (c *Control) addRefs(set *rpc.FilterSet, by int) {
+func (c *Control) addRefs(set *rpc.FilterSet, delta int) {
 	for _, s := range set.GetStages() {
 		if i, ok := c.findBundle(s.Digest); ok {
-			c.bundles[i].refs += by
+			c.bundles[i].refs += delta
 		}
 	}
 }
@@ -187,7 +187,7 @@ func chunkKey(digest []byte, offset uint32) []byte {
 func (c *Control) storeBundle(b *bundle) {
 	content := binary.AppendUvarint(nil, uint64(b.size))
 	content = binary.AppendUvarint(content, uint64(b.received))
-	c.put(bundleKey(b.digest), binary.AppendUvarint(content, uint64(b.last)))
+	c.put(bundleKey(b.digest), binary.AppendUvarint(content, uint64(b.lastChunkMS)))
 }
 
 // loadBundle reads a record of storeBundle.
@@ -203,7 +203,7 @@ func (c *Control) loadBundle(key, content []byte) bool {
 	}
 
 	size, received, last := v[0], v[1], v[2]
-	b := &bundle{digest: bytes.Clone(key[1:]), size: uint32(size), received: uint32(received), last: int64(last)}
+	b := &bundle{digest: bytes.Clone(key[1:]), size: uint32(size), received: uint32(received), lastChunkMS: int64(last)}
 	c.bundles = append(c.bundles, b)
 
 	inRange := size <= MaxBundle && received <= size && last <= maxTime

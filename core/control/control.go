@@ -54,25 +54,25 @@ type Effects struct {
 // Control is a machine.Machine. While Apply or Load runs, no other method may run. The other methods may overlap.
 type Control struct {
 	// MaxAudit and MaxChunk, except in tests.
-	maxAudit int
-	chunk    uint32
+	maxAudit  int
+	chunkSize uint32
 
 	// Stored.
-	time    int64       // never decreases
-	day     machine.Day // converts the log's time to the time of day
-	version uint64
-	level   uint32    // 0 means 1
-	init    *rpc.Init // nil until the cluster is initialised
-	nodes   []*rpc.Node
-	table   *rpc.Policies
-	routes  *rpc.Routes // replaced, never changed; nil, as layout, until the first of the shards is to move
-	layout  *rpc.Layout // replaced, never changed
-	edges   []*edge
-	regions []*rpc.Region // by name; only those with a record, see putRegion
-	drill   *rpc.Drill    // the newest one; nil: there was none
-	filters []*rpc.FilterSet
-	bundles []*bundle
-	hooks   *rpc.Webhooks // replaced, never changed
+	time     int64       // never decreases
+	day      machine.Day // converts the log's time to the time of day
+	version  uint64
+	level    uint32    // 0 means 1
+	init     *rpc.Init // nil until the cluster is initialised
+	nodes    []*rpc.Node
+	policies *rpc.Policies
+	routes   *rpc.Routes // replaced, never changed; routes and layout are nil until a shard first has to move
+	layout   *rpc.Layout // replaced, never changed
+	edges    []*edge
+	regions  []*rpc.Region // by name; only those with a record, see putRegion
+	drill    *rpc.Drill    // the newest one; nil: there was none
+	filters  []*rpc.FilterSet
+	bundles  []*bundle
+	hooks    *rpc.Webhooks // replaced, never changed
 	// sanctions of patterns of rooms. It is replaced, never changed, because State shares it; nil: there were none.
 	sanctions *rpc.PatternSanctions
 	audit     auditlog.Log
@@ -80,7 +80,7 @@ type Control struct {
 	disconnects   disconnects
 	announcements map[string]*rpc.Announcement // by name; each is replaced, never changed
 	backups       Backups
-	erasures      uint64 // number of the newest one
+	lastErasure   uint64 // the number of the newest erasure
 	deletions     deletionLog
 
 	policyVersions policyVersions
@@ -95,7 +95,7 @@ type Control struct {
 	// State of the entry that is being applied.
 	batch   machine.Batch
 	changed bool // whether State needs a new version
-	rebuild bool
+	rebuild bool // whether State must be built again, even without a new version
 }
 
 // edge is an attached edge. Its message is replaced, never changed, because State shares it.
@@ -108,13 +108,13 @@ var _ machine.Machine = (*Control)(nil)
 
 // New creates the state of a cluster that is not initialised yet.
 func New() *Control {
-	c := &Control{maxAudit: MaxAudit, chunk: MaxChunk}
+	c := &Control{maxAudit: MaxAudit, chunkSize: MaxChunk}
 	c.reset()
 	return c
 }
 
 func (c *Control) reset() {
-	*c = Control{maxAudit: c.maxAudit, chunk: c.chunk, table: &rpc.Policies{}, hooks: &rpc.Webhooks{}, nextExpiry: never}
+	*c = Control{maxAudit: c.maxAudit, chunkSize: c.chunkSize, policies: &rpc.Policies{}, hooks: &rpc.Webhooks{}, nextExpiry: never}
 	c.announcements = map[string]*rpc.Announcement{}
 	c.build()
 }
@@ -143,7 +143,7 @@ func (c *Control) Apply(index uint64, payload []byte, b machine.Batch) (any, err
 		} else if cmd.GetPutDrill() != nil {
 			res.Drill = c.drill.GetId()
 		}
-		res.Version = c.table.Version
+		res.Version = c.policies.Version
 		effects.Results = append(effects.Results, res)
 	}
 
@@ -311,23 +311,23 @@ func (c *Control) initialise(actor string, in *rpc.Init) *protocol.Error {
 }
 
 func (c *Control) putPolicies(actor string, in *rpc.PutPolicies) *protocol.Error {
-	before := &rpc.ControlState{Policies: c.table, Level: c.Level(), Placements: c.init.Placements}
+	before := &rpc.ControlState{Policies: c.policies, Level: c.Level(), Placements: c.init.Placements}
 	if err := cmp.Or(CheckPolicies(before, in), checkBasis(before, in.GetBasis())); err != nil {
 		return err
 	}
 
-	c.table = &rpc.Policies{Version: c.table.Version + 1, Policies: in.Policies}
+	c.policies = &rpc.Policies{Version: c.policies.Version + 1, Policies: in.Policies}
 	c.patternsChanged(before)
 	if c.Level() >= rpc.LevelPolicyVersions {
-		c.policyVersions.replace(c.batch, before.Policies, c.table, actor, c.day.Of(c.time))
+		c.policyVersions.replace(c.batch, before.Policies, c.policies, actor, c.day.Of(c.time))
 	}
-	c.putMessage([]byte{keyPolicies}, c.table)
+	c.putMessage([]byte{keyPolicies}, c.policies)
 
 	patterns := make([]string, 0, len(in.Policies))
 	for _, p := range in.Policies {
 		patterns = append(patterns, p.Pattern)
 	}
-	c.record(actor, "put_policies", fmt.Sprintf("version %d%s: %s", c.table.Version, acceptedNote(c.Level(), in.AcceptLoss), strings.Join(patterns, " ")))
+	c.record(actor, "put_policies", fmt.Sprintf("version %d%s: %s", c.policies.Version, acceptedNote(c.Level(), in.AcceptLoss), strings.Join(patterns, " ")))
 	return nil
 }
 
@@ -350,7 +350,7 @@ func (c *Control) State() *rpc.ControlState { return c.state }
 func (c *Control) build() {
 	c.state = &rpc.ControlState{
 		Cluster: c.init.GetCluster(), Version: c.version, Placements: c.init.GetPlacements(),
-		Nodes: slices.Clone(c.nodes), Policies: c.table, Filters: slices.Clone(c.filters),
+		Nodes: slices.Clone(c.nodes), Policies: c.policies, Filters: slices.Clone(c.filters),
 		Regions: slices.Clone(c.regions), Drill: c.drill, Level: c.Level(), Sanctions: c.sanctions,
 		RenewedFrom: c.init.GetRenewedFrom(), Routes: c.routes, Layout: c.layout, Machines: c.machines,
 	}

@@ -34,7 +34,7 @@ func (l *deletionLog) add(c *Control, d *rpc.RoomDeletion) *protocol.Error {
 }
 
 func (l *deletionLog) load(key []byte) bool {
-	if len(key) != 9 {
+	if len(key) != 9 { // keyDeletion and a number of 8 bytes
 		return false
 	}
 	l.newest = binary.BigEndian.Uint64(key[1:])

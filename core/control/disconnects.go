@@ -31,11 +31,11 @@ const (
 // edges receive only those that they do not know yet.
 type disconnects struct {
 	// Stored. The entries are replaced, never changed.
-	list []*rpc.Disconnect // by version
-	last uint64            // the newest version, even if it has expired
+	list        []*rpc.Disconnect // by version
+	lastVersion uint64            // the newest version, even if it has expired
 
 	// Derived.
-	of      map[string]*rpc.Disconnect // by user
+	byUser  map[string]*rpc.Disconnect // by user
 	peak    shrink.Peak
 	revoked int // entries with before_ms
 }
@@ -46,10 +46,10 @@ func (d *disconnects) add(e *rpc.Disconnect) {
 }
 
 func (d *disconnects) index(e *rpc.Disconnect) {
-	if d.of == nil {
-		d.of = make(map[string]*rpc.Disconnect)
+	if d.byUser == nil {
+		d.byUser = make(map[string]*rpc.Disconnect)
 	}
-	d.of[e.User] = e
+	d.byUser[e.User] = e
 	if e.BeforeMs != 0 {
 		d.revoked++
 	}
@@ -75,7 +75,7 @@ func (d *disconnects) remove(e *rpc.Disconnect) {
 }
 
 func (d *disconnects) unindex(e *rpc.Disconnect) {
-	shrink.Delete(&d.of, &d.peak, e.User)
+	shrink.Delete(&d.byUser, &d.peak, e.User)
 	if e.BeforeMs != 0 {
 		d.revoked--
 	}
@@ -100,7 +100,7 @@ func (c *Control) disconnectUser(actor string, in *rpc.DisconnectUser) *protocol
 	}
 
 	table := &c.disconnects
-	old := c.disconnects.of[in.User]
+	old := c.disconnects.byUser[in.User]
 	switch {
 	case revokedBeforeMS != 0 && old.GetBeforeMs() == 0 && table.revoked >= MaxRevoked:
 		return protocol.Errorf(protocol.Overloaded,
@@ -113,10 +113,10 @@ func (c *Control) disconnectUser(actor string, in *rpc.DisconnectUser) *protocol
 	if revokedBeforeMS != 0 {
 		keep = rpc.RevokeFor
 	}
-	table.last++
+	table.lastVersion++
 	// The new entry replaces the user's old one, and must not undo or shorten its revocation.
 	entry := &rpc.Disconnect{
-		User: in.User, Reason: in.Reason, Version: table.last, MadeMs: c.time,
+		User: in.User, Reason: in.Reason, Version: table.lastVersion, MadeMs: c.time,
 		BeforeMs: max(revokedBeforeMS, old.GetBeforeMs()), UntilMs: max(expiresAt(c.time, keep), old.GetUntilMs()),
 	}
 
@@ -124,7 +124,7 @@ func (c *Control) disconnectUser(actor string, in *rpc.DisconnectUser) *protocol
 	table.add(entry)
 	c.nextExpiry = min(c.nextExpiry, entry.UntilMs)
 	c.putMessage(disconnectKey(entry.User), entry)
-	c.put([]byte{keyUser}, binary.AppendUvarint(nil, table.last))
+	c.put([]byte{keyUser}, binary.AppendUvarint(nil, table.lastVersion))
 
 	if in.Audit {
 		detail := entry.User
@@ -158,11 +158,13 @@ func (c *Control) revokedBefore(in *rpc.DisconnectUser) (int64, *protocol.Error)
 	return max(now-int64(in.LeewayMs), 1), nil
 }
 
-// expiresAt returns when an entry expires.
+// expiresAt returns now plus keep, rounded up to a multiple of expireEvery.
 func expiresAt(now int64, keep time.Duration) int64 {
 	return (now + keep.Milliseconds() + expireEvery - 1) / expireEvery * expireEvery
 }
 
+// expireDisconnects removes each expired entry from the list, the index and the store. It also schedules the expiry of the
+// remaining entries.
 func (c *Control) expireDisconnects() {
 	c.disconnects.list = slices.DeleteFunc(c.disconnects.list, func(e *rpc.Disconnect) bool {
 		if c.time <= e.UntilMs {
@@ -183,19 +185,20 @@ func (c *Control) Disconnects(version uint64, limit int) []*rpc.Disconnect {
 }
 
 // LastDisconnect returns the version of the newest entry, even if it has expired.
-func (c *Control) LastDisconnect() uint64 { return c.disconnects.last }
+func (c *Control) LastDisconnect() uint64 { return c.disconnects.lastVersion }
 
 func disconnectKey(user string) []byte { return append([]byte{keyUser}, user...) }
 
 func (c *Control) loadDisconnect(key, content []byte) bool {
+	// The key without a user holds the newest version.
 	if len(key) == 1 {
 		last, n := binary.Uvarint(content)
-		c.disconnects.last = last
+		c.disconnects.lastVersion = last
 		return n > 0
 	}
 
 	e := &rpc.Disconnect{}
-	if proto.Unmarshal(content, e) != nil || e.User != string(key[1:]) || e.Version > c.disconnects.last {
+	if proto.Unmarshal(content, e) != nil || e.User != string(key[1:]) || e.Version > c.disconnects.lastVersion {
 		return false
 	}
 	c.disconnects.add(e)

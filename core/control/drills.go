@@ -15,7 +15,7 @@ const drillLead = int64(rpc.DrillLead / time.Millisecond)
 
 // putDrill starts a drill. It refuses one that would stop the cluster: a quorum of the voters and at least one edge
 // for the clients must remain. With a layout, not every voter votes everywhere, and only Raft knows who does. Then the
-// node that proposes the drill has checked the majorities: see layout.CheckDrill.
+// node that proposes the drill has checked the majorities: see plan.CheckDrill.
 func (c *Control) putDrill(actor string, in *rpc.Drill) *protocol.Error {
 	if in.GetName() == "" || tooLong(in.Name, in.Reason) {
 		return protocol.Errorf(protocol.BadArgument, "a drill needs a name; the name and the reason must have at most %d bytes each", maxText)
@@ -42,14 +42,14 @@ func (c *Control) putDrill(actor string, in *rpc.Drill) *protocol.Error {
 		return c.putLinkDrill(actor, next)
 	}
 
-	found := false
+	targetExists := false
 	var voters, votersLeft int
 	for _, n := range c.nodes {
 		if n.Removed {
 			continue
 		}
 		hit := rpc.DrillHits(next, n.Region, rpc.PartCore, n.Id)
-		found = found || hit
+		targetExists = targetExists || hit
 		if n.Voter {
 			voters++
 			if !hit && !c.regionLost(n.Region) {
@@ -61,7 +61,7 @@ func (c *Control) putDrill(actor string, in *rpc.Drill) *protocol.Error {
 	edgesLeft := 0
 	for _, e := range c.edges {
 		if rpc.DrillHits(next, e.Region, rpc.PartEdge, e.Name) {
-			found = true
+			targetExists = true
 		} else if !e.Draining {
 			edgesLeft++
 		}
@@ -70,7 +70,7 @@ func (c *Control) putDrill(actor string, in *rpc.Drill) *protocol.Error {
 	switch {
 	case !slices.Contains([]string{rpc.PartRegion, rpc.PartCore, rpc.PartEdge}, next.Part):
 		return protocol.Errorf(protocol.BadArgument, "part %.80q: use %s, %s or %s", next.Part, rpc.PartRegion, rpc.PartCore, rpc.PartEdge)
-	case !found:
+	case !targetExists:
 		return protocol.Errorf(protocol.NotFound, "unknown %s %.80q", next.Part, next.Name)
 	case c.layout == nil && votersLeft <= voters/2:
 		return protocol.Errorf(protocol.Forbidden, "without %s %s, only %d of %d voting core nodes would remain. That is no majority, so every room would stop", next.Part, next.Name, votersLeft, voters)
@@ -99,7 +99,7 @@ func (c *Control) putLinkDrill(actor string, d *rpc.Drill) *protocol.Error {
 	switch {
 	case d.Name == d.Other:
 		return protocol.Errorf(protocol.BadArgument, "name two different regions")
-	case (delay > 0) != (d.Part == rpc.PartSlow) || delay > rpc.MaxDrillDelay:
+	case d.Part == rpc.PartSlow && delay <= 0, d.Part != rpc.PartSlow && delay > 0, delay > rpc.MaxDrillDelay:
 		return protocol.Errorf(protocol.BadArgument, "a slow link needs a delay from 1ms to %v, and a partition has none", rpc.MaxDrillDelay)
 	case c.layout == nil && !c.servesWithout(d.Name) && !c.servesWithout(d.Other): // a long delay works like a partition
 		return protocol.Errorf(protocol.Forbidden, "neither without %s nor without %s would a majority of the voting core nodes and an edge remain, so every room could stop", d.Name, d.Other)

@@ -25,7 +25,7 @@ func AppendEntry(dst []byte, timeMS int64, commands ...*rpc.ControlCommand) ([]b
 func (c *Control) SetMaxAudit(n int) { c.maxAudit = n }
 
 // SetChunk sets the size of chunks, so that tests can use small bundles.
-func (c *Control) SetChunk(n uint32) { c.chunk = n }
+func (c *Control) SetChunk(n uint32) { c.chunkSize = n }
 
 // Unexported limits, for tests.
 const (
@@ -112,15 +112,15 @@ func (c *Control) Check() error {
 func (c *Control) checkDisconnects() error {
 	d, revoked := &c.disconnects, 0
 	for i, e := range d.list {
-		if i > 0 && d.list[i-1].Version >= e.Version || e.Version > d.last || d.of[e.User] != e || e.UntilMs < c.time || e.UntilMs < c.nextExpiry {
+		if i > 0 && d.list[i-1].Version >= e.Version || e.Version > d.lastVersion || d.byUser[e.User] != e || e.UntilMs < c.time || e.UntilMs < c.nextExpiry {
 			return fmt.Errorf("disconnect %v at %d", e, c.time)
 		}
 		if e.BeforeMs != 0 {
 			revoked++
 		}
 	}
-	if len(d.of) != len(d.list) || revoked != d.revoked {
-		return fmt.Errorf("%d disconnects of %d users, %d revoked, counted as %d", len(d.list), len(d.of), revoked, d.revoked)
+	if len(d.byUser) != len(d.list) || revoked != d.revoked {
+		return fmt.Errorf("%d disconnects of %d users, %d revoked, counted as %d", len(d.list), len(d.byUser), revoked, d.revoked)
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ func (c *Control) putFilter(actor string, in *rpc.PutFilter) *protocol.Error {
 		return err
 	}
 
-	next := &rpc.FilterSet{Name: in.Name, Rooms: cmp.Or(in.Rooms, old.Rooms), Stages: append(without(old.Stages, in.Stage), in.Stage)}
+	next := &rpc.FilterSet{Name: in.Name, Rooms: cmp.Or(in.Rooms, old.Rooms), Stages: append(remainingStages(old.Stages, in.Stage), in.Stage)}
 	totalSize := proto.Size(next)
 	for _, f := range c.filters {
 		if f != old {
@@ -113,8 +113,8 @@ func CheckFilter(in *rpc.PutFilter) *protocol.Error {
 
 func validSetName(name string) bool {
 	for _, r := range []byte(name) {
-		letter := r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9'
-		if !letter && !strings.ContainsRune("-_.", rune(r)) {
+		alphanumeric := r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9'
+		if !alphanumeric && !strings.ContainsRune("-_.", rune(r)) {
 			return false
 		}
 	}
@@ -164,9 +164,9 @@ func overlap(a, b []string) bool {
 	return len(a) == 0 || len(b) == 0 || slices.ContainsFunc(a, func(r string) bool { return slices.Contains(b, r) })
 }
 
-// without returns the stages that still apply to a region after stage s is added. Stages are shared with State, so a
+// remainingStages returns the stages that still apply to a region after stage s is added. Stages are shared with State, so a
 // changed one is copied first.
-func without(stages []*rpc.FilterStage, s *rpc.FilterStage) []*rpc.FilterStage {
+func remainingStages(stages []*rpc.FilterStage, s *rpc.FilterStage) []*rpc.FilterStage {
 	var out []*rpc.FilterStage
 	if len(s.Regions) == 0 {
 		return out
@@ -174,7 +174,7 @@ func without(stages []*rpc.FilterStage, s *rpc.FilterStage) []*rpc.FilterStage {
 	for _, existing := range stages {
 		left := slices.DeleteFunc(slices.Clone(existing.Regions), func(r string) bool { return slices.Contains(s.Regions, r) })
 		switch {
-		case len(left) == len(existing.Regions): // t is for all regions, or only for other ones
+		case len(left) == len(existing.Regions): // the existing stage is for all regions, or shares no region with s
 			out = append(out, existing)
 		case len(left) > 0:
 			existing = proto.CloneOf(existing)

@@ -59,14 +59,16 @@ func (c *Control) changeDesiredLayout(change func(*rpc.Layout)) {
 	})
 }
 
-// cancelReshard marks the planned reshard, if there is one and it is concerned. If it is still needed, it is planned again.
-func cancelReshard(l *rpc.Layout, concerned bool) {
-	if l.Planned != nil && concerned {
+// cancelReshard marks the planned reshard as cancelled, if there is one and the caller's change affects it. If the reshard
+// is still needed, it is planned again.
+func cancelReshard(l *rpc.Layout, affected bool) {
+	if l.Planned != nil && affected {
 		l.Planned.Cancelled = true
 	}
 }
 
-// nodeChanged follows a node's new record. A removed node cannot confirm anything, so it leaves all lists at once.
+// nodeChanged updates the layout after a node's record has changed. A removed node cannot confirm that it has deleted its
+// replicas, so it is taken off all lists at once.
 func (c *Control) nodeChanged(n *rpc.Node) {
 	if c.layout == nil {
 		return

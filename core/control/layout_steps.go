@@ -56,7 +56,7 @@ func (c *Control) layoutStep(in *rpc.LayoutStep) *protocol.Error {
 	case *rpc.LayoutStep_Settled:
 		return c.changeReplicas(step.Settled, func(r *rpc.Replicas) {
 			r.Settled = true
-			r.Deleting = sorted(r.Deleting, r.Leaving)
+			r.Deleting = sortedUnion(r.Deleting, r.Leaving)
 			r.Leaving = nil
 		})
 	case *rpc.LayoutStep_Deleted:
@@ -77,7 +77,7 @@ func (c *Control) layoutStep(in *rpc.LayoutStep) *protocol.Error {
 	return nil
 }
 
-func sorted[T cmp.Ordered](lists ...[]T) []T {
+func sortedUnion[T cmp.Ordered](lists ...[]T) []T {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(lists...))))
 }
 
@@ -92,7 +92,7 @@ func (c *Control) planReshard(plan *rpc.PlannedCut) *protocol.Error {
 		return errBadStep
 	}
 
-	// Without a split, the names go to another shard that the placement already has.
+	// Without a split, the reshard is a handover: the room names go to another shard that the placement already has.
 	validHandover := reshard.To != reshard.From && rpc.PlacementOf(c.state, reshard.To).GetName() == plan.Placement
 	switch {
 	case !reshard.Split && !validHandover:
@@ -129,8 +129,9 @@ func reserveShard(l *rpc.Layout) {
 	l.Planned.Cut.To = l.LastShard
 }
 
-// reshardDecided publishes the route of a reshard that its shard has carried out. That may be the handover that was tried
-// first, and a reshard that was cancelled too late.
+// reshardDecided records a shard's decision about the planned reshard, and publishes the route if the shard has carried it
+// out. The decision may differ from the plan: the shard may have done a handover that was since changed to a split, or a
+// reshard that was cancelled too late.
 func (c *Control) reshardDecided(d *rpc.CutShard) *protocol.Error {
 	planned := c.layout.Planned
 	reshard := d.GetCut()
@@ -152,13 +153,13 @@ func (c *Control) reshardDecided(d *rpc.CutShard) *protocol.Error {
 				continue
 			}
 			if m.Voter {
-				r.Voters = sorted(r.Voters, []string{m.Id})
+				r.Voters = sortedUnion(r.Voters, []string{m.Id})
 			} else {
-				r.Learners = sorted(r.Learners, []string{m.Id})
+				r.Learners = sortedUnion(r.Learners, []string{m.Id})
 			}
 		}
 
-		l.Replicas = append(l.Replicas, r) // it has the highest number
+		l.Replicas = append(l.Replicas, r) // the list stays sorted, because the new shard has the highest number
 		if reshard.Share != 0 {
 			l.Splits = except(l.Splits, reshard.From)
 		}
@@ -186,21 +187,21 @@ func (c *Control) reassign(in *rpc.Reassign) *protocol.Error {
 
 	c.changeLayout(func(*rpc.Layout) {}) // only a new revision
 	c.editPlacement(from.Name, func(p *rpc.Placement) { p.Shards = except(p.Shards, in.Shard) })
-	c.editPlacement(in.Placement, func(p *rpc.Placement) { p.Shards = sorted(p.Shards, []uint32{in.Shard}) })
+	c.editPlacement(in.Placement, func(p *rpc.Placement) { p.Shards = sortedUnion(p.Shards, []uint32{in.Shard}) })
 	c.record("control", "reassign_shard", fmt.Sprintf("shard %d goes from %s to %s", in.Shard, from.Name, in.Placement))
 	return nil
 }
 
-// wantReplicas refuses a node that may be deleting its replica at this moment.
+// wantReplicas records which nodes should have a shard. It refuses a node that may be deleting its replica at this moment.
 func (c *Control) wantReplicas(in *rpc.Replicas) *protocol.Error {
 	if len(in.GetVoters()) == 0 || slices.ContainsFunc(rpc.ReplicasOf(c.state, in.Shard).GetDeleting(), in.Wants) {
 		return errBadStep
 	}
 
 	err := c.changeReplicas(in.Shard, func(r *rpc.Replicas) {
-		r.Leaving = slices.DeleteFunc(sorted(r.Voters, r.Learners, r.Leaving), in.Wants)
-		r.Voters = sorted(in.Voters)
-		r.Learners = sorted(in.Learners)
+		r.Leaving = slices.DeleteFunc(sortedUnion(r.Voters, r.Learners, r.Leaving), in.Wants)
+		r.Voters = sortedUnion(in.Voters)
+		r.Learners = sortedUnion(in.Learners)
 		r.Revision = c.layout.Revision + 1
 		r.Settled = false
 	})

@@ -14,9 +14,10 @@ import (
 // MaxMachines bounds the records of machines, because every read from an edge searches them.
 const MaxMachines = 1000
 
-// machines handles the records of the machines that have joined with a token. The record of a core machine only makes
-// its token single-use, so it ends once the token has expired and the machine is a node. That of an edge is its membership.
-// A removal is remembered until all certificates have expired.
+// machines handles the records of the machines that have joined with a token. A core machine's record only prevents a
+// second use of its token, so it is dropped once the token has expired and the machine has become a node. An edge's record
+// is kept, because it is the proof that the edge is a member. The record of a removed machine is kept until all its
+// certificates have expired.
 type machines struct{ *Control }
 
 func (c machines) change(actor string, in *rpc.ChangeMachine) *protocol.Error {
@@ -66,12 +67,12 @@ func (c machines) join(actor string, m *rpc.Machine) *protocol.Error {
 
 	const remedy = "create a new one with barrage serve invite"
 	list := c.current()
-	used := slices.IndexFunc(list, func(other *rpc.Machine) bool { return other.Token == m.Token })
+	sameToken := slices.IndexFunc(list, func(other *rpc.Machine) bool { return other.Token == m.Token })
 	switch {
-	case used >= 0 && proto.Equal(list[used], m) && !c.tokenExpired(m): // its response was lost
+	case sameToken >= 0 && proto.Equal(list[sameToken], m) && !c.tokenExpired(m): // a retry after a lost response
 		return nil
-	case used >= 0 && !proto.Equal(list[used], m):
-		return protocol.Errorf(protocol.Forbidden, "the join token was already used by %s; %s", list[used].Name, remedy)
+	case sameToken >= 0 && !proto.Equal(list[sameToken], m):
+		return protocol.Errorf(protocol.Forbidden, "the join token was already used by %s; %s", list[sameToken].Name, remedy)
 	case c.tokenExpired(m):
 		return protocol.Errorf(protocol.Expired, "the join token has expired; %s", remedy)
 	case c.member(m.Name) != nil || rpc.NodeNamed(c.nodes, m.Name) != nil:
@@ -81,7 +82,11 @@ func (c machines) join(actor string, m *rpc.Machine) *protocol.Error {
 	}
 
 	c.store(append(list, m))
-	c.record(actor, "join_machine", m.Name+map[bool]string{true: " as core", false: " as an edge"}[m.Core])
+	role := " as an edge"
+	if m.Core {
+		role = " as core"
+	}
+	c.record(actor, "join_machine", m.Name+role)
 	return nil
 }
 

@@ -125,8 +125,8 @@ func (c *Control) putEdge(actor string, e *rpc.Edge) *protocol.Error {
 	return nil
 }
 
-// RenewalWait returns how long a PutEdge may wait at control's time now. It is 0 unless the command only renews a lease.
-// Operators wait for the number of sessions of a draining edge.
+// RenewalWait returns how long a PutEdge may be delayed, given control's current time. It is 0 unless the command only
+// renews a lease. A draining edge is never delayed, because operators are watching its number of sessions.
 func (c *Control) RenewalWait(e *rpc.Edge, now int64) time.Duration {
 	i, ok := c.findEdge(e.GetIncarnation())
 	if !ok || e.Draining || !sameEdge(c.edges[i].Edge, e) || !sameReports(c.edges[i].Filters, e.Filters) {

@@ -37,6 +37,7 @@ func ChangedPlacement(state *rpc.ControlState, in *rpc.ChangePlacement) (*rpc.Pl
 	case in.GetRemove():
 		return nil, checkUnused(state, old)
 	case old != nil:
+		// An existing placement is changed below.
 	case !placementName.MatchString(in.GetName()):
 		return nil, protocol.Errorf(protocol.BadArgument, `placement %.80q: a name has 1 to 63 ASCII letters, digits and "._-", and begins with a letter or digit`, in.GetName())
 	case len(state.GetPlacements()) >= maxPlacements:
@@ -63,7 +64,8 @@ func ChangedPlacement(state *rpc.ControlState, in *rpc.ChangePlacement) (*rpc.Pl
 	if regionsChanged {
 		p.ConfinedMs = 0
 	}
-	if p.Voters == 0 && (regionsChanged || p.Survive != old.GetSurvive() || p.Learners > 0) { // on every node, these would mean nothing
+	// 0 voters means that all nodes vote. These settings would have no effect then, so choose a number of voters.
+	if p.Voters == 0 && (regionsChanged || p.Survive != old.GetSurvive() || p.Learners > 0) {
 		p.Voters = defaultVoters
 	}
 	setIfGiven(&p.Voters, in.Voters)
@@ -200,7 +202,7 @@ func (c *Control) editPlacements(change func(*rpc.Init)) {
 // patternsChanged notes which placements may have other rooms than in an earlier state.
 func (c *Control) patternsChanged(before *rpc.ControlState) {
 	old := rpc.PlacementPolicies(before)
-	next := rpc.PlacementPolicies(&rpc.ControlState{Policies: c.table, Placements: c.init.Placements})
+	next := rpc.PlacementPolicies(&rpc.ControlState{Policies: c.policies, Placements: c.init.Placements})
 	var changed []string
 	for _, p := range c.init.Placements {
 		if !slices.EqualFunc(rpc.PlacementRules(old, p.Name), rpc.PlacementRules(next, p.Name), func(a, b *rpc.CutRule) bool { return proto.Equal(a, b) }) {
@@ -223,7 +225,8 @@ func (c *Control) patternsChanged(before *rpc.ControlState) {
 	})
 }
 
-// regionChanged follows a node that has taken its files to another region.
+// regionChanged is called when a node has moved to another region with its files. A placement that does not allow the new
+// region no longer counts as confined.
 func (c *Control) regionChanged(from, to string) {
 	for _, p := range c.init.Placements {
 		if slices.Contains(p.Regions, from) && !slices.Contains(p.Regions, to) {

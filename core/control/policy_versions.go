@@ -30,13 +30,14 @@ func versionOf(table *rpc.Policies) *rpc.PolicyVersion {
 // PolicyVersions returns the known versions of the policies, the oldest first. The last one is in force.
 func PolicyVersions(c *Control) []*rpc.PolicyVersion {
 	all := slices.Clone(c.policyVersions)
-	if !all.endsWith(c.table) {
-		all = append(all, versionOf(c.table))
+	if !all.endsWith(c.policies) {
+		all = append(all, versionOf(c.policies))
 	}
 	return all
 }
 
-// endsWith is false for a table that was set below the level, or that a restore has taken from a room shard.
+// endsWith reports whether table is the newest stored version. It is not if it was set before the cluster's level allowed
+// storing versions, or if a restore took it from a room shard.
 func (h *policyVersions) endsWith(table *rpc.Policies) bool {
 	return len(*h) > 0 && (*h)[len(*h)-1].Version == table.GetVersion()
 }

@@ -32,7 +32,7 @@ func (c *Control) putRegion(actor string, in *rpc.PutRegion) *protocol.Error {
 		return err
 	}
 
-	// A pause must not keep the record of a region that is gone.
+	// Clear the pause of a region without nodes and edges, so that the pause does not prevent deleting its record.
 	next.RebalancingPaused = old.RebalancingPaused && slices.Contains(c.populatedRegions(), next.Name)
 	if next.State == old.State {
 		next.SinceMs = old.SinceMs

@@ -55,7 +55,7 @@ func truncate(s string, n int) string {
 	return strings.ToValidUTF8(s[:n], "")
 }
 
-// reportSize returns the size that a report adds to an edge's message.
+// reportSize returns the size that a report adds to an edge's message, including 3 bytes for its tag and length.
 func reportSize(r *rpc.FilterReport) int { return proto.Size(r) + 3 }
 
 func reportsSize(reports []*rpc.FilterReport) (n int) {

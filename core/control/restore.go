@@ -22,7 +22,7 @@ type Counts struct {
 	Deletions Deletions
 	Restores  []string // the details of the audit records that Renew has added
 	Audit     uint64
-	Sum       uint64 // of hashes of the KVs; it can be compared within one process
+	Sum       uint64 // the sum of the KVs' hashes; comparable only within one process
 
 	control *Control
 }
@@ -76,7 +76,7 @@ func (c *Counts) State() (state *rpc.ControlState, dayMS int64) {
 // Day returns how the log's time relates to the time of day.
 func (c *Counts) Day() machine.Day { return c.control.day }
 
-// A Renewal makes the state of an old cluster that of a new one.
+// A Renewal describes how to turn the state of an old cluster into the state of a new one.
 type Renewal struct {
 	Cluster     string
 	RenewedFrom []string
@@ -84,7 +84,8 @@ type Renewal struct {
 	DayMS       int64  // the time of day now
 	ResumeMS    int64  // as in room.Restore
 	Detail      string // for the audit log
-	// Tables are the room shards' copies. Control may be older than they are, and they would then ignore its next changes.
+	// Tables are the room shards' copies of the policies, sanctions and webhooks. Control adopts any that are newer than
+	// its own, because the shards would otherwise ignore its next versions.
 	Tables []*rpc.ControlState
 	// Unpublished is the planned reshard, if its shard has carried it out.
 	Unpublished *rpc.CutShard
@@ -110,9 +111,9 @@ func Renew(store machine.Store, r Renewal) error {
 		}
 	}
 
-	store.Delete([]byte{keyDrill}) // one that was under way must not begin again
+	store.Delete([]byte{keyDrill}) // a drill that was running must not begin again
 	for _, t := range r.Tables {
-		keepNewer(c, keyPolicies, &c.table, t.GetPolicies())
+		keepNewer(c, keyPolicies, &c.policies, t.GetPolicies())
 		keepNewer(c, keySanction, &c.sanctions, t.GetSanctions())
 		keepNewer(c, keyWebhooks, &c.hooks, t.GetWebhooks())
 	}

@@ -53,7 +53,7 @@ func (c *Control) moderate(actor string, m *rpc.Moderate) *protocol.Error {
 	if !lift && m.DurationMs != 0 {
 		sanction.OverMs = c.time + int64(m.DurationMs)
 		sanction.UntilMs = c.day.Of(sanction.OverMs)
-		c.endsAt(sanction)
+		c.scheduleExpiry(sanction)
 		detail += ", for " + ms(int64(m.DurationMs)).String()
 	}
 	if m.Reason != "" {
@@ -80,8 +80,8 @@ func (c *Control) setSanctions(list []*rpc.Sanction) {
 	c.changed = true
 }
 
-// endsAt schedules expire for the end of a sanction.
-func (c *Control) endsAt(sanction *rpc.Sanction) {
+// scheduleExpiry schedules expire for the end of a sanction.
+func (c *Control) scheduleExpiry(sanction *rpc.Sanction) {
 	if sanction.OverMs != 0 {
 		c.nextExpiry = min(c.nextExpiry, sanction.OverMs-1)
 	}
@@ -93,6 +93,6 @@ func (c *Control) expireSanctions() {
 		c.setSanctions(slices.DeleteFunc(slices.Clone(c.sanctions.Sanctions), ended))
 	}
 	for _, sanction := range c.sanctions.GetSanctions() {
-		c.endsAt(sanction)
+		c.scheduleExpiry(sanction)
 	}
 }

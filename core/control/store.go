@@ -149,7 +149,7 @@ func (c *Control) loaded() error {
 	}
 	c.disconnectsLoaded()
 	for _, s := range c.sanctions.GetSanctions() {
-		c.endsAt(s)
+		c.scheduleExpiry(s)
 	}
 
 	for _, f := range c.filters {
@@ -192,7 +192,7 @@ func (c *Control) load(key, content []byte) bool {
 		c.init = &rpc.Init{}
 		return proto.Unmarshal(content, c.init) == nil
 	case keyPolicies:
-		return proto.Unmarshal(content, c.table) == nil
+		return proto.Unmarshal(content, c.policies) == nil
 	case keyPolicyVersion:
 		return c.policyVersions.load(key, content)
 	case keyRoutes:

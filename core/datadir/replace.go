@@ -76,7 +76,8 @@ func checkEmpty(dir string) error {
 
 // Finish moves the new data into place.
 func (r *Restore) Finish() error {
-	if err := checkEmpty(r.dir); err != nil { // a node that is looking for its cluster holds no lock
+	// Check again, because a node may have started meanwhile: it holds no lock while it looks for its cluster.
+	if err := checkEmpty(r.dir); err != nil {
 		return err
 	}
 
@@ -96,7 +97,7 @@ func (r *Restore) Close() (err error) {
 	}
 	if r.created && !r.moving {
 		_ = os.Remove(filepath.Join(r.dir, replica.LockFile))
-		_ = os.Remove(r.dir) // unless somebody has put something there
+		_ = os.Remove(r.dir) // fails harmlessly if somebody has put a file there
 	}
 	return errors.Join(err, r.lock.Close())
 }

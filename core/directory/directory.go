@@ -35,7 +35,7 @@ func New(set *shards.Set, pool *peers.Pool) *Directory {
 // layout, that does not include changes of leaders.
 func (d *Directory) Changes() <-chan struct{} { return d.changed.Next() }
 
-// Settled reports whether every other node has once either reported or failed to, since this node started.
+// Settled reports whether this node, since it started, has either heard from every other node or found it unreachable.
 func (d *Directory) Settled() bool { return d.settled.Load() }
 
 // Leader returns a shard's leader, as far as this node knows. It may be this node.
@@ -104,7 +104,7 @@ func (d *Directory) Level(shard uint32) (level uint32, ok bool) {
 	return r.GetLevel(), r != nil
 }
 
-// Survives returns the loss that a shard's acknowledged messages survive.
+// Survives returns the kind of outage, zone or region, that a shard's acknowledged messages survive.
 func (d *Directory) Survives(shard uint32) string {
 	if own := d.shards.Serving(shard); own != nil {
 		return d.shards.Survives(own)
@@ -157,7 +157,8 @@ func (d *Directory) Time(shard uint32) (ms int64, sure bool) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 
-	// The newest leader decides. A replica that it cannot reach may have counted an outage that it has left out.
+	// Prefer the time of the newest leader. A leader leaves outages out of the shard's time, so a replica that it cannot
+	// reach may be ahead.
 	var leadsTerm uint64
 	for _, n := range d.nodes {
 		report := n.reports[shard]
@@ -169,7 +170,7 @@ func (d *Directory) Time(shard uint32) (ms int64, sure bool) {
 			leadsTerm = report.GetLeadsTerm()
 			ms = 0
 		}
-		ms = max(ms, report.GetTimeMs()+time.Since(n.heard).Milliseconds())
+		ms = max(ms, report.GetTimeMs()+time.Since(n.reportedAt).Milliseconds())
 	}
 	return ms, ms != 0
 }

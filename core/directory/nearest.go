@@ -40,8 +40,8 @@ const (
 	troubled
 )
 
-// Local returns this node's replica if reads of a shard should use it, or nil. A replica that is about to be deleted
-// hands over as soon as a wanted one is ready.
+// Local returns this node's replica if reads of a shard should use it, or nil. A replica that is about to be deleted is
+// used only until another node has a healthy replica that will stay.
 func (d *Directory) Local(shard uint32) *replica.Shard {
 	own := d.shards.Serving(shard)
 	if listed := rpc.ReplicasOf(d.shards.State(), shard); own == nil || listed == nil || listed.Wants(d.shards.Self().GetId()) {
@@ -83,7 +83,7 @@ func (d *Directory) Nearest(shard uint32, current string) (best Remote, ok bool)
 			r.grade += troubled
 		}
 		if id == current {
-			distance = -1
+			distance = -1 // nearer than any other node, so that the caller stays where it is
 		}
 
 		if !ok || r.grade < best.grade || r.grade == best.grade && distance < minDistance {
@@ -95,5 +95,6 @@ func (d *Directory) Nearest(shard uint32, current string) (best Remote, ok bool)
 	return best, ok
 }
 
-// regionSpread is more than the round trips to the nodes of one region differ.
+// regionSpread bounds the offset that spreads readers over replicas. It is larger than the differences between the
+// round-trip times to the nodes of one region.
 const regionSpread = 5 * time.Millisecond

@@ -24,11 +24,11 @@ type node struct {
 	*rpc.Node
 	stop context.CancelFunc
 
-	reports   map[uint32]*rpc.ReplicaReport // nil: it cannot be reached
-	heard     time.Time
-	roundTrip time.Duration
-	lost      <-chan struct{} // closed when the stream of the reports ends
-	tried     bool            // it has reported or failed to
+	reports    map[uint32]*rpc.ReplicaReport // nil: it cannot be reached
+	reportedAt time.Time
+	roundTrip  time.Duration
+	lost       <-chan struct{} // closed when the stream of the reports ends
+	tried      bool            // whether the node has reported, or was found unreachable, at least once
 }
 
 // Run follows the other nodes until ctx ends.
@@ -38,7 +38,7 @@ func (d *Directory) Run(ctx context.Context) {
 
 	var seen *rpc.ControlState
 	standing := d.shards.StandingChanges()
-	d.changed.Wake() // for the changes before the line above
+	d.changed.Wake() // covers the changes from before this goroutine began to watch
 	for {
 		state, changed := d.shards.Watch()
 		if state.GetLayout() != nil {
@@ -67,7 +67,7 @@ func (d *Directory) Run(ctx context.Context) {
 	}
 }
 
-// syncNodes makes the list of nodes that of the state, and returns the new ones.
+// syncNodes updates d.nodes to match the nodes in the state, and returns those that it has added.
 func (d *Directory) syncNodes(state *rpc.ControlState) (added []*node) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -100,7 +100,7 @@ func (d *Directory) settleLocked() {
 func (d *Directory) watch(ctx context.Context, n *node) {
 	for {
 		d.listen(ctx, n)
-		d.hear(n, nil, nil)
+		d.storeReports(n, nil, nil) // the stream has ended, so the node counts as lost
 		select {
 		case <-ctx.Done():
 			return
@@ -109,7 +109,8 @@ func (d *Directory) watch(ctx context.Context, n *node) {
 	}
 }
 
-// listen takes a node's reports until its stream breaks or falls silent. The callers of that node report the reason.
+// listen receives a node's reports until its stream breaks or falls silent. It ignores errors, because other calls to that
+// node report them.
 func (d *Directory) listen(ctx context.Context, n *node) {
 	conn, err := d.peers.Conn(n.GetAddress())
 	if err != nil {
@@ -144,18 +145,18 @@ func (d *Directory) listen(ctx context.Context, n *node) {
 		for _, r := range m.GetReplicas() {
 			reports[r.GetShard()] = r
 		}
-		d.hear(n, reports, ctx.Done())
+		d.storeReports(n, reports, ctx.Done())
 	}
 }
 
-// hear stores a node's reports, and wakes the watchers if they change a route. Nil reports mean that the node is lost.
-func (d *Directory) hear(n *node, reports map[uint32]*rpc.ReplicaReport, lost <-chan struct{}) {
+// storeReports stores a node's reports, and wakes the watchers if they change a route. Nil reports mean that the node is lost.
+func (d *Directory) storeReports(n *node, reports map[uint32]*rpc.ReplicaReport, lost <-chan struct{}) {
 	d.mu.Lock()
 	same := n.tried && maps.EqualFunc(n.reports, reports, func(a, b *rpc.ReplicaReport) bool {
 		return a.GetServes() == b.GetServes() && a.GetTroubled() == b.GetTroubled() && a.GetLeadsTerm() == b.GetLeadsTerm()
 	})
 	n.reports = reports
-	n.heard = time.Now()
+	n.reportedAt = time.Now()
 	n.lost = lost
 	n.tried = true
 	if !same {

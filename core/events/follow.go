@@ -43,7 +43,7 @@ func (s *Server) Follow(stream rpc.Events_FollowServer) error {
 	}
 
 	f := &eventStream{s: s, stream: stream, acks: acks, broken: broken, webhook: start.GetWebhook(), at: eventQueue{start.GetShard(), start.GetQueue()}}
-	if err := s.elsewhere(start.GetShard()); err != nil {
+	if err := s.checkLocal(start.GetShard()); err != nil {
 		return err
 	}
 	f.shard = s.shards.RoomShard(start.GetShard())
@@ -86,7 +86,8 @@ func receiveAcks(ctx context.Context, recv func() (*rpc.FollowRequest, error), s
 	}
 }
 
-// An eventStream is one call of Follow.
+// An eventStream is one call of Follow. The queue that it reads holds numbered references to events, and a cursor is such
+// a number.
 type eventStream struct {
 	s       *Server
 	stream  rpc.Events_FollowServer
@@ -98,10 +99,10 @@ type eventStream struct {
 	reader  *eventReader
 	round   round
 
-	read    uint64            // the number up to which references were read
-	pending []*rpc.RoomEvents // read, but not sent yet
-	sent    []uint64          // cursors that were sent and are not acknowledged
-	last    uint64            // the highest cursor that was sent
+	readCursor uint64            // the number up to which references were read
+	pending    []*rpc.RoomEvents // read, but not sent yet
+	unacked    []uint64          // cursors that were sent and are not acknowledged
+	lastSent   uint64            // the highest cursor that was sent
 }
 
 func (f *eventStream) run(ctx context.Context) error {
@@ -130,9 +131,9 @@ func (f *eventStream) run(ctx context.Context) error {
 	// This node may know of acknowledgements that are not in the log yet.
 	_, cursor, replays := f.hook()
 	f.round = round{f.webhook, replays}
-	f.read = max(cursor, f.s.readers.cursor(f.at, f.round))
-	f.last = f.read
-	if err := f.stream.Send(&rpc.FollowResponse{Frame: &rpc.FollowResponse_Admitted{Admitted: &rpc.FollowAdmitted{Cursor: f.read, Replays: replays}}}); err != nil {
+	f.readCursor = max(cursor, f.s.readers.cursor(f.at, f.round))
+	f.lastSent = f.readCursor
+	if err := f.stream.Send(&rpc.FollowResponse{Frame: &rpc.FollowResponse_Admitted{Admitted: &rpc.FollowAdmitted{Cursor: f.readCursor, Replays: replays}}}); err != nil {
 		return err
 	}
 
@@ -167,7 +168,7 @@ func (f *eventStream) awaitWebhook(ctx context.Context) error {
 		}
 		known := slices.ContainsFunc(f.s.shards.State().GetWebhooks().GetWebhooks(), func(w *rpc.Webhook) bool { return w.GetName() == f.webhook && w.GetOff() == "" })
 		if !known {
-			return f.checkRemoved()
+			return f.notFoundError()
 		}
 		select {
 		case <-time.After(call.RetryBackoff):
@@ -177,7 +178,7 @@ func (f *eventStream) awaitWebhook(ctx context.Context) error {
 	}
 }
 
-func (f *eventStream) checkRemoved() error {
+func (f *eventStream) notFoundError() error {
 	return status.Errorf(codes.NotFound, "there is no webhook %.80q, or it is off", f.webhook)
 }
 
@@ -197,7 +198,7 @@ func (f *eventStream) follow(ctx context.Context, leaderChanged <-chan struct{})
 			if err := f.send(); err != nil {
 				return err
 			}
-			if !more || len(f.sent) >= maxOpenEvents {
+			if !more || len(f.unacked) >= maxOpenEvents {
 				break
 			}
 
@@ -221,8 +222,8 @@ func (f *eventStream) follow(ctx context.Context, leaderChanged <-chan struct{})
 				return nil
 			}
 		case cursor := <-f.acks:
-			if cursor > f.last {
-				return status.Errorf(codes.InvalidArgument, "cursor %d was acknowledged, but the last one that was sent is %d", cursor, f.last)
+			if cursor > f.lastSent {
+				return status.Errorf(codes.InvalidArgument, "cursor %d was acknowledged, but the last one that was sent is %d", cursor, f.lastSent)
 			}
 			f.acknowledge(cursor)
 		case <-wake:
@@ -251,7 +252,7 @@ func untilNextRead(now time.Time) time.Duration {
 }
 
 // holdsEvents reports whether events were read and are not acknowledged yet.
-func (f *eventStream) holdsEvents() bool { return len(f.pending) > 0 || len(f.sent) > 0 }
+func (f *eventStream) holdsEvents() bool { return len(f.pending) > 0 || len(f.unacked) > 0 }
 
 // holdsErased reports whether text was erased since the last call, and unacknowledged events may have it.
 func (f *eventStream) holdsErased() bool {
@@ -268,7 +269,8 @@ func (f *eventStream) firstRetained(name string) (uint64, *protocol.Error) {
 	var info room.Info
 	var exists bool
 	shards.ViewRooms(f.shard, func(rooms *room.Shard) { info, exists = rooms.Info(name) })
-	if !exists { // its events keep a room, so it has just moved or lost them
+	// A room is not dropped while it has queued events. So it has just moved, or its events were just deleted.
+	if !exists {
 		return 0, protocol.Errorf(protocol.Unavailable, "room %s has left shard %d; try again", name, f.at.shard)
 	}
 
@@ -282,7 +284,7 @@ func (f *eventStream) firstRetained(name string) (uint64, *protocol.Error) {
 func (f *eventStream) readMore(ctx context.Context) (more bool, err error) {
 	w, _, replays := f.hook()
 	if w == nil {
-		return false, f.checkRemoved()
+		return false, f.notFoundError()
 	}
 	if replays != f.round.replays {
 		return false, errReplayed
@@ -292,21 +294,21 @@ func (f *eventStream) readMore(ctx context.Context) (more bool, err error) {
 	var tail outbox.Tail
 	shards.ViewRooms(f.shard, func(rooms *room.Shard) {
 		retention.Replayed = rooms.Replayed(f.webhook, f.at.queue)
-		tail = rooms.EventTail(f.at.queue, f.read)
+		tail = rooms.EventTail(f.at.queue, f.readCursor)
 	})
 
 	var batches []*rpc.RoomEvents
-	var passed uint64
+	var readUpTo uint64
 	var refusal *protocol.Error
 	if tail.InMemory {
-		batches, passed, refusal = tail.Events(w, retention)
+		batches, readUpTo, refusal = tail.Events(w, retention)
 	} else {
 		if err := f.s.reads.Acquire(ctx); err != nil {
 			return false, err
 		}
 		defer f.s.reads.Release()
 		store, closer := f.shard.Reader()
-		batches, passed, refusal = outbox.Events(store, f.at.shard, w, f.at.queue, f.read, retention)
+		batches, readUpTo, refusal = outbox.Events(store, f.at.shard, w, f.at.queue, f.readCursor, retention)
 		if err := closer.Close(); err != nil {
 			return false, status.Error(codes.Internal, err.Error())
 		}
@@ -319,22 +321,22 @@ func (f *eventStream) readMore(ctx context.Context) (more bool, err error) {
 		return false, status.Error(codes.Unavailable, refusal.Message)
 	}
 
-	more = passed != f.read && passed+1 < tail.Next
-	f.read = passed
+	more = readUpTo != f.readCursor && readUpTo+1 < tail.Next
+	f.readCursor = readUpTo
 	f.pending = batches
 	return more, nil
 }
 
 // send sends the events that were read, up to the limit of unacknowledged ones.
 func (f *eventStream) send() error {
-	for len(f.pending) > 0 && len(f.sent) < maxOpenEvents {
+	for len(f.pending) > 0 && len(f.unacked) < maxOpenEvents {
 		b := f.pending[0]
-		if len(f.sent) == 0 {
+		if len(f.unacked) == 0 {
 			f.s.readers.setUnacked(f.reader, true)
 		}
 		f.pending = f.pending[1:]
-		f.sent = append(f.sent, b.GetCursor())
-		f.last = b.GetCursor()
+		f.unacked = append(f.unacked, b.GetCursor())
+		f.lastSent = b.GetCursor()
 		if err := f.stream.Send(&rpc.FollowResponse{Frame: &rpc.FollowResponse_Events{Events: b}}); err != nil {
 			return err
 		}
@@ -344,9 +346,9 @@ func (f *eventStream) send() error {
 }
 
 func (f *eventStream) acknowledge(cursor uint64) {
-	f.sent = slices.DeleteFunc(f.sent, func(c uint64) bool { return c <= cursor })
+	f.unacked = slices.DeleteFunc(f.unacked, func(c uint64) bool { return c <= cursor })
 	f.s.readers.receive(f.at, f.round, cursor)
-	f.s.readers.setUnacked(f.reader, len(f.sent) > 0)
+	f.s.readers.setUnacked(f.reader, len(f.unacked) > 0)
 	f.settle()
 }
 
@@ -354,6 +356,6 @@ func (f *eventStream) acknowledge(cursor uint64) {
 // cursor past references that the webhook does not want.
 func (f *eventStream) settle() {
 	if !f.holdsEvents() {
-		f.s.readers.receive(f.at, f.round, f.read)
+		f.s.readers.receive(f.at, f.round, f.readCursor)
 	}
 }

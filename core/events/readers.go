@@ -20,7 +20,7 @@ type round struct {
 // eventReaders holds the streams that read events on this node, one for each webhook and queue, and how far webhooks
 // have received their queues.
 type eventReaders struct {
-	mu       sync.Mutex // guards the fields below, and unacked of every reader
+	mu       sync.Mutex // guards the fields below, and unackedSince of every reader
 	active   map[eventQueue]map[string]*eventReader
 	received map[eventQueue]map[round]uint64 // removed when the shard's log has it
 	logged   map[uint32]time.Time            // by shard: when cursors were last written to its log
@@ -33,7 +33,7 @@ type eventReader struct {
 	evicted chan struct{} // closed when this stream must end, usually because another one replaces it
 	ended   chan struct{} // closed when this one has ended
 
-	unacked time.Time // since when events are sent and nothing is acknowledged; zero: all are acknowledged
+	unackedSince time.Time // when the wait for an acknowledgement began; zero if none is awaited
 }
 
 func newEventReaders() *eventReaders {
@@ -42,8 +42,8 @@ func newEventReaders() *eventReaders {
 	}
 }
 
-// admit waits until no other stream reads the queue for this webhook, or until that one has acknowledged nothing for
-// takeOverAfter although it has events. It returns no reader and no error when leaderChanged is closed.
+// admit waits until no other stream reads the queue for this webhook. It replaces a stream that has left its events
+// unacknowledged for takeOverAfter. It returns no reader and no error when leaderChanged is closed.
 func (e *eventReaders) admit(ctx context.Context, at eventQueue, webhook string, leaderChanged <-chan struct{}) (*eventReader, error) {
 	for {
 		r, other, wait := e.tryAdmit(at, webhook, time.Now())
@@ -69,8 +69,8 @@ func (e *eventReaders) tryAdmit(at eventQueue, webhook string, now time.Time) (r
 	other = e.active[at][webhook]
 	if other != nil {
 		wait = takeOverAfter
-		if !other.unacked.IsZero() {
-			wait -= now.Sub(other.unacked)
+		if !other.unackedSince.IsZero() {
+			wait -= now.Sub(other.unackedSince)
 		}
 		if wait > 0 {
 			return nil, other, wait
@@ -100,9 +100,9 @@ func (e *eventReaders) leave(at eventQueue, webhook string, r *eventReader) {
 func (e *eventReaders) setUnacked(r *eventReader, unacked bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	r.unacked = time.Time{}
+	r.unackedSince = time.Time{}
 	if unacked {
-		r.unacked = time.Now()
+		r.unackedSince = time.Now()
 	}
 }
 

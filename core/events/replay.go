@@ -14,7 +14,7 @@ import (
 
 // Replay moves the cursors of a webhook back, in a shard that this node leads.
 func (s *Server) Replay(ctx context.Context, req *rpc.ReplayRequest) (*rpc.ReplayResponse, error) {
-	if err := s.elsewhere(req.GetShard()); err != nil {
+	if err := s.checkLocal(req.GetShard()); err != nil {
 		return nil, err
 	}
 	shard := s.shards.RoomShard(req.GetShard())
@@ -41,9 +41,10 @@ func (s *Server) Replay(ctx context.Context, req *rpc.ReplayRequest) (*rpc.Repla
 	case err != nil:
 		return nil, err
 	case code == protocol.NotFound:
-		return nil, f.checkRemoved()
+		return nil, f.notFoundError()
 	case code != protocol.OK:
 		return nil, status.Errorf(codes.Unavailable, "%s cannot write to shard %d: %s", s.shards.Self().GetId(), req.GetShard(), code)
 	}
+	// The result of a replay uses Seq as a flag: 1 means that the replay is complete.
 	return &rpc.ReplayResponse{SinceMs: res.GetTimeMs(), Complete: res.GetSeq() == 1}, nil
 }

@@ -55,8 +55,8 @@ func (s *Server) Wait() { s.wg.Wait() }
 // Restored ends the streams of a shard whose state a snapshot or a split has replaced.
 func (s *Server) Restored(shard uint32) { s.readers.evict(shard) }
 
-// elsewhere returns an error for a shard that only other nodes may have. This node may not even know of it yet.
-func (s *Server) elsewhere(shard uint32) error {
+// checkLocal returns an error for a shard that only other nodes may have. This node may not even know of it yet.
+func (s *Server) checkLocal(shard uint32) error {
 	if shard == shards.ControlID || s.shards.Get(shard) != nil || s.shards.State().GetLayout() == nil {
 		return nil
 	}
@@ -90,7 +90,9 @@ func (s *Server) LogDelivered(shard *replica.Shard) {
 		cursors = s.readers.unlogged(shard.ID(), func(r round, queue uint32) uint64 {
 			w, cursor := rooms.Webhook(r.webhook, queue)
 			if w == nil || rooms.Replays(r.webhook) != r.replays {
-				return 1<<64 - 1 // it was removed, or the round is over
+				// The webhook was removed or replayed. The highest possible cursor makes unlogged discard the outdated
+				// one.
+				return 1<<64 - 1
 			}
 			return cursor
 		})

@@ -26,26 +26,26 @@ type cursor struct {
 	request         rpc.Subscribe // the edge's request
 	routes          *routes       // the newest ones that lead to source
 	responded       bool          // whether Subscribed was sent for epoch
-	early           bool          // subscribed before the room existed: send all messages
+	fromStart       bool          // subscribed before the room existed: send all messages
 	origin          origin        // whether the epoch in request belongs to this cluster
 	originRequested time.Time     // when origin was first needed
 	reportedAbsent  bool          // a mirror was told that the room does not exist
 	updated         time.Time     // when the last update was sent
 	delayedUntil    time.Time     // do not send an update before this time
-	corrupt         int           // consecutive reads that found damaged records
+	corruptReads    int           // consecutive reads that found damaged records
 	members         uint64        // as last sent
-	countsOnly      bool          // the same
-	survive         string        // the same
+	countsOnly      bool          // as last sent
+	survive         string        // as last sent
 	moderation      moderationCursor
-	postponed       bool // it is in feedWriter.bulk
-	behind          bool // it is in feedWriter.behind, or its page is being read
+	postponed       bool // the cursor is in feedWriter.bulk
+	behind          bool // the cursor is waiting for a page from a store
 
 	// Guarded by tails.mu. The sender writes epoch and next, the tail cache writes update.
 	epoch  uint64
 	next   uint64 // the seq to be sent next
 	update update
 
-	leaderOrigin atomic.Int32 // an origin, for the room of a mirror
+	leaderOrigin atomic.Int32 // only with a mirror: the origin that the leader has reported
 
 	// Guarded by feed.mu.
 	dirty bool
@@ -55,9 +55,9 @@ type cursor struct {
 // A feed is one edge's subscriptions. Serve owns it: one goroutine reads subscriptions, the handler sends. A
 // slow edge blocks only its own sender, and its cursors wait.
 type feed struct {
-	s       *Server
-	wake    chan struct{} // capacity 1: dirty is not empty
-	mirrors bool          // the subscriber is another node's mirror
+	s         *Server
+	wake      chan struct{} // capacity 1: dirty is not empty
+	forMirror bool          // the subscriber is another node's mirror
 
 	// From the hello; set before the sender starts.
 	packs             bool
@@ -96,7 +96,7 @@ func (f *feed) read(recv func() (*rpc.FeedRequest, error), greeted chan<- struct
 
 		switch r := m.GetFrame().(type) {
 		case *rpc.FeedRequest_Hello:
-			if gotHello || r.Hello.GetIncarnation() == 0 && !f.mirrors {
+			if gotHello || r.Hello.GetIncarnation() == 0 && !f.forMirror {
 				return status.Error(codes.InvalidArgument, "send exactly one hello, with the edge's incarnation")
 			}
 			gotHello = true
@@ -130,7 +130,7 @@ func (f *feed) subscribe(request *rpc.Subscribe) error {
 	}
 
 	limit := maxSubscriptions
-	if f.mirrors {
+	if f.forMirror {
 		limit = maxMirrored
 	}
 	f.mu.Lock()
@@ -162,21 +162,22 @@ func (f *feed) newCursor(name string, request *rpc.Subscribe, r *routes) *cursor
 	return c
 }
 
-// put makes c the cursor of its room. If replaces is not nil, it does so only while that is the room's cursor.
-func (f *feed) put(c, replaces *cursor) {
+// put makes c the cursor of its room, and releases the previous one. If expected is not nil and is no longer the room's
+// cursor, put releases c instead.
+func (f *feed) put(c, expected *cursor) {
 	f.mu.Lock()
-	drop := f.cursors[c.room]
-	if replaces != nil && replaces != drop {
-		drop = c
+	discarded := f.cursors[c.room]
+	if expected != nil && expected != discarded {
+		discarded = c
 	} else {
 		f.cursors[c.room] = c
 	}
-	if drop != nil {
-		drop.gone = true
+	if discarded != nil {
+		discarded.gone = true
 	}
 	f.mu.Unlock()
 
-	f.release(drop)
+	f.release(discarded)
 	f.mark(c)
 }
 
@@ -216,7 +217,8 @@ func (f *feed) close() {
 	}
 }
 
-// take returns the dirty cursors, in the order in which they were marked.
+// take returns the dirty cursors in the order in which they were marked, and clears their marks. It leaves out those that
+// are gone. The slice empty is reused for the next dirty cursors.
 func (f *feed) take(empty []*cursor) []*cursor {
 	f.mu.Lock()
 	defer f.mu.Unlock()

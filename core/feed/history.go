@@ -28,19 +28,19 @@ type storeRead struct {
 
 // readNext starts reads for the next cursors that are behind their tails: one from the store, and some from other nodes.
 func (w *feedWriter) readNext(ctx context.Context) {
-	for !w.reading && len(w.behind) > 0 {
-		if c := w.behind.pop(); !w.feed.isGone(c) {
-			w.reading = true
+	for !w.readingStore && len(w.storeQueue) > 0 {
+		if c := w.storeQueue.pop(); !w.feed.isGone(c) {
+			w.readingStore = true
 			epoch, next := c.epoch, c.next
-			w.s.wg.Go(func() { w.read <- w.s.readStore(ctx, c, epoch, next) })
+			w.s.wg.Go(func() { w.finishedReads <- w.s.readStore(ctx, c, epoch, next) })
 		}
 	}
 
-	for w.remoteReads < maxRemoteReads && len(w.remote) > 0 {
-		if c := w.remote.pop(); !w.feed.isGone(c) {
+	for w.remoteReads < maxRemoteReads && len(w.remoteQueue) > 0 {
+		if c := w.remoteQueue.pop(); !w.feed.isGone(c) {
 			w.remoteReads++
 			epoch, next := c.epoch, c.next
-			w.s.wg.Go(func() { w.read <- w.s.readRemote(ctx, c, epoch, next) })
+			w.s.wg.Go(func() { w.finishedReads <- w.s.readRemote(ctx, c, epoch, next) })
 		}
 	}
 }
@@ -48,8 +48,9 @@ func (w *feedWriter) readNext(ctx context.Context) {
 func (s *Server) readStore(ctx context.Context, c *cursor, epoch, next uint64) storeRead {
 	r := storeRead{cursor: c}
 	reshard := shards.LastReshard(c.shard)
-	if info, _ := c.lookup(c.room, reshard, false); info.exists && info.Epoch == epoch {
-		r.page, r.refusal, r.err = shards.ReadHistory(ctx, s.reads, c.shard, info.Info, next, protocol.MaxHistory, feedRound, false)
+	if info, _ := c.lookup(c.room, reshard, memoryOnly); info.exists && info.Epoch == epoch {
+		const reverse = false
+		r.page, r.refusal, r.err = shards.ReadHistory(ctx, s.reads, c.shard, info.Info, next, protocol.MaxHistory, feedRound, reverse)
 	}
 	if shards.Closed(c.shard) || shards.LastReshard(c.shard) != reshard { // messages that have moved would look trimmed
 		return storeRead{cursor: c}
@@ -61,7 +62,7 @@ func (s *Server) readStore(ctx context.Context, c *cursor, epoch, next uint64) s
 func (s *Server) readRemote(ctx context.Context, c *cursor, epoch, next uint64) storeRead {
 	r := storeRead{cursor: c}
 	if _, ok := s.cfg.Directory.Nearest(c.mirror.shard, ""); !ok {
-		return r // at once, because the rooms of other shards wait for this turn
+		return r // do not wait for a replica, because rooms of other shards need this read slot
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
@@ -69,6 +70,7 @@ func (s *Server) readRemote(ctx context.Context, c *cursor, epoch, next uint64) 
 	page, err := s.cfg.History(ctx, &rpc.HistoryRequest{Room: c.room, Epoch: epoch, From: next, Limit: protocol.MaxHistory, MaxBytes: feedRound})
 	switch code := protocol.Code(page.GetCode()); {
 	case err != nil:
+		// The page stays empty, so the cursor tries again later.
 	case code == protocol.OK:
 		r.page = msglog.Page{Start: page.GetStart(), Count: page.GetCount(), Records: page.GetRecords(), CRC: page.GetCrc(), First: page.GetFirst()}
 	case code == protocol.Trimmed:
@@ -85,7 +87,7 @@ func (w *feedWriter) sendHistory(r storeRead) error {
 	c := r.cursor
 	c.behind = false
 	if c.mirror == nil {
-		w.reading = false
+		w.readingStore = false
 	} else {
 		w.remoteReads--
 		if r.page.Count == 0 && r.refusal == nil {
@@ -105,8 +107,8 @@ func (w *feedWriter) sendHistory(r storeRead) error {
 	case r.refusal != nil && r.refusal.Code == protocol.Trimmed:
 		return w.skipTrimmed(c, r.refusal.First)
 	case r.refusal != nil:
-		c.corrupt++
-		if c.corrupt >= maxCorruptReads {
+		c.corruptReads++
+		if c.corruptReads >= maxCorruptReads {
 			return status.Errorf(codes.DataLoss, "feed of a room from %d: %v", c.next, r.refusal)
 		}
 		return nil
@@ -114,7 +116,7 @@ func (w *feedWriter) sendHistory(r storeRead) error {
 		return nil
 	}
 
-	c.corrupt = 0
+	c.corruptReads = 0
 	w.s.metrics.fedFromStore.Add(float64(r.page.Count))
 	return w.sendBlock(c, &rpc.Block{
 		Room: c.room, Epoch: c.epoch, First: r.page.Start, Count: r.page.Count, Records: r.page.Records, Crc: r.page.CRC, RetainedFrom: r.page.First,

@@ -21,8 +21,9 @@ const (
 	// millisecond of work. A page of sanctions counts as sanctionsCost more.
 	bulkRound     = 64
 	sanctionsCost = 16
-	// A room that minPacedFeeds edges of this node have is sent to them once per paceEvery, after a burst of paceBurst.
-	// An edge's flush window is longer at that rate. With fewer edges, there is little to save.
+	// If at least minPacedFeeds edges of this node subscribe to a room, its messages are sent in batches: after paceBurst
+	// immediate sends, there is one per paceEvery. In such a busy room, an edge waits longer than that before it flushes
+	// anyway. With fewer edges, batching would save little.
 	minPacedFeeds = 4
 	paceEvery     = 25 * time.Millisecond
 	paceBurst     = 4

@@ -22,16 +22,16 @@ type mirror struct {
 	once  sync.Once
 	s     *Server
 	shard uint32
-	wake  chan struct{} // capacity 1: request is not empty
+	wake  chan struct{} // capacity 1: pendingRooms is not empty
 
 	tails tailCache
 
-	mu      sync.Mutex // guards the fields below, and the rooms. It is never held together with another lock
-	rooms   map[string]*mirrored
-	peak    shrink.Peak         // of rooms
-	request map[string]struct{} // rooms whose subscription, or its end, has to be sent
-	running bool                // whether run has been started and will look at rooms again
-	survive string
+	mu           sync.Mutex // guards the fields below, and the rooms. It is never held together with another lock
+	rooms        map[string]*mirrored
+	peak         shrink.Peak         // of rooms
+	pendingRooms map[string]struct{} // rooms for which a Subscribe or an Unsubscribe must be sent
+	running      bool                // whether run has been started and will look at rooms again
+	survive      string
 }
 
 func (s *Server) mirrorOf(shard uint32) *mirror {
@@ -74,8 +74,8 @@ func (m *mirror) release(name string) {
 }
 
 func (m *mirror) requestLocked(name string) {
-	if m.request != nil { // nil without a stream; a new one requests all rooms
-		m.request[name] = struct{}{}
+	if m.pendingRooms != nil { // nil without a stream; a new one requests all rooms
+		m.pendingRooms[name] = struct{}{}
 	}
 	signal(m.wake)
 }
@@ -90,7 +90,7 @@ func (m *mirror) run(ctx context.Context) {
 
 		m.mu.Lock()
 		idle := len(m.rooms) == 0
-		m.request = nil
+		m.pendingRooms = nil
 		m.running = !idle
 		m.mu.Unlock()
 		if idle {
@@ -157,14 +157,14 @@ func (m *mirror) stream(ctx context.Context, from directory.Remote) {
 	}
 }
 
-// requests returns what the stream has to be sent. needed is false if no room is mirrored.
+// requests returns the Subscribe and Unsubscribe frames that are due. needed is false if no room is mirrored.
 func (m *mirror) requests() (requests []*rpc.FeedRequest, needed bool) {
 	state := m.s.shards.State()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	names := maps.Keys(m.request)
-	if m.request == nil {
+	names := maps.Keys(m.pendingRooms)
+	if m.pendingRooms == nil {
 		names = maps.Keys(m.rooms)
 	}
 	for name := range names {
@@ -178,7 +178,7 @@ func (m *mirror) requests() (requests []*rpc.FeedRequest, needed bool) {
 		requests = append(requests, &rpc.FeedRequest{Frame: &rpc.FeedRequest_Subscribe{Subscribe: request}})
 	}
 
-	m.request = map[string]struct{}{}
+	m.pendingRooms = map[string]struct{}{}
 	return requests, len(m.rooms) > 0
 }
 
@@ -197,13 +197,13 @@ func (m *mirror) receive(stream rpc.Peer_FeedClient) bool {
 		if b := frame.GetBlock(); b != nil && protocol.CRC(b.GetRecords()) != b.GetCrc() {
 			return false
 		}
-		m.take(frame)
+		m.applyFrame(frame)
 	}
 	return true
 }
 
-// take changes a room first and its tail afterwards, as a replica does.
-func (m *mirror) take(frame *rpc.FeedResponse) {
+// applyFrame updates the frame's room first and its tail afterwards, in the same order as a replica does.
+func (m *mirror) applyFrame(frame *rpc.FeedResponse) {
 	name := cmp.Or(frame.GetBlock().GetRoom(), frame.GetUpdate().GetRoom(), frame.GetSubscribed().GetRoom(), frame.GetGap().GetRoom(), frame.GetGone().GetRoom())
 	var effects room.Effects
 	restart := false
@@ -211,9 +211,9 @@ func (m *mirror) take(frame *rpc.FeedResponse) {
 	m.mu.Lock()
 	m.survive = cmp.Or(frame.GetSubscribed().GetSurvive(), frame.GetUpdate().GetSurvive(), m.survive)
 	if r := m.rooms[name]; r != nil {
-		var fits bool
-		restart, fits = r.take(frame, &effects)
-		if !fits {
+		var consistent bool
+		restart, consistent = r.applyFrame(frame, &effects)
+		if !consistent {
 			m.requestLocked(name)
 		}
 	}

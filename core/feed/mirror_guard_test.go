@@ -27,12 +27,12 @@ func TestMirrorTakesGapsAndRemovalsOnlyOfItsEpoch(t *testing.T) {
 		r.exists = true
 		r.Epoch = 5
 
-		r.take(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Gap{Gap: &rpc.FeedGap{Epoch: epoch, Last: 9}}}, &room.Effects{})
+		r.applyFrame(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Gap{Gap: &rpc.FeedGap{Epoch: epoch, Last: 9}}}, &room.Effects{})
 		if taken := r.Head == 9; taken != wantTaken {
 			t.Errorf("a gap of epoch %d: taken is %t, want %t", epoch, taken, wantTaken)
 		}
 
-		r.take(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Gone{Gone: &rpc.RoomGone{Epoch: epoch}}}, &room.Effects{})
+		r.applyFrame(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Gone{Gone: &rpc.RoomGone{Epoch: epoch}}}, &room.Effects{})
 		if taken := !r.exists; taken != wantTaken {
 			t.Errorf("a removal of epoch %d: taken is %t, want %t", epoch, taken, wantTaken)
 		}

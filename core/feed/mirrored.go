@@ -12,12 +12,13 @@ import (
 type mirrored struct {
 	roomView
 	cursors int
-	pages   []*rpc.ModerationChanges // of an unfinished series
+	pages   []*rpc.ModerationChanges // moderation changes that are collected until their last page arrives
 }
 
-// take applies a frame, and adds what the room's tail needs to effects. restart: the cursors must look at the room again.
-// If fits is false, the room must be subscribed to again.
-func (r *mirrored) take(frame *rpc.FeedResponse, effects *room.Effects) (restart, fits bool) {
+// applyFrame applies a frame, and adds what the room's tail needs to effects. If restart is true, the cursors must look at
+// the room again. If consistent is false, the frame's moderation changes do not match the mirror's state, and the room
+// must be subscribed to again.
+func (r *mirrored) applyFrame(frame *rpc.FeedResponse, effects *room.Effects) (restart, consistent bool) {
 	switch f := frame.GetFrame().(type) {
 	case *rpc.FeedResponse_Subscribed:
 		return true, r.subscribed(f.Subscribed)
@@ -39,9 +40,9 @@ func (r *mirrored) take(frame *rpc.FeedResponse, effects *room.Effects) (restart
 		}
 	case *rpc.FeedResponse_Update:
 		if r.exists && f.Update.GetEpoch() == r.Epoch {
-			known := r.known
-			fits = r.update(f.Update, effects)
-			return r.known != known, fits
+			wasKnown := r.known
+			consistent = r.update(f.Update, effects)
+			return r.known != wasKnown, consistent
 		}
 	case *rpc.FeedResponse_Gone:
 		if epoch := f.Gone.GetEpoch(); epoch == r.Epoch || epoch == 0 {
@@ -56,7 +57,7 @@ func (r *mirrored) take(frame *rpc.FeedResponse, effects *room.Effects) (restart
 // trim notes where the history begins. first may be 0.
 func (r *mirrored) trim(first uint64) { r.First = max(r.First, min(first, r.Head+1)) }
 
-func (r *mirrored) subscribed(s *rpc.Subscribed) (fits bool) {
+func (r *mirrored) subscribed(s *rpc.Subscribed) (consistent bool) {
 	if s.GetEpoch() != r.Epoch {
 		r.Head = 0
 		r.known = false
@@ -81,11 +82,11 @@ func (r *mirrored) subscribed(s *rpc.Subscribed) (fits bool) {
 		r.known = true
 		return true
 	}
-	_, fits = r.moderate(s.GetModerationChanges())
-	return fits
+	_, consistent = r.moderate(s.GetModerationChanges())
+	return consistent
 }
 
-func (r *mirrored) update(m *rpc.RoomUpdate, effects *room.Effects) (fits bool) {
+func (r *mirrored) update(m *rpc.RoomUpdate, effects *room.Effects) (consistent bool) {
 	u := room.Update{
 		Room: m.GetRoom(), Epoch: r.Epoch, Members: m.GetMembers(), CountsOnly: m.GetCountsOnly(), Joined: m.GetJoined(), Left: m.GetLeft(),
 		Policy: m.GetPolicy(), Reactions: m.GetReactions(), Settings: m.GetSettings(), Review: m.GetReview(),
@@ -102,24 +103,24 @@ func (r *mirrored) update(m *rpc.RoomUpdate, effects *room.Effects) (fits bool) 
 		r.Reactions = u.Reactions
 	}
 
-	fits = true
+	consistent = true
 	if m.GetModerationChanges() != nil {
-		u.Moderation, fits = r.moderate(m.GetModerationChanges())
+		u.Moderation, consistent = r.moderate(m.GetModerationChanges())
 	}
 	effects.Updates = append(effects.Updates, u)
-	return fits
+	return consistent
 }
 
 // moderate adds a page of changes. With the last page of a series, it returns the new moderation.
-func (r *mirrored) moderate(page *rpc.ModerationChanges) (_ *rpc.ModerationState, fits bool) {
+func (r *mirrored) moderate(page *rpc.ModerationChanges) (_ *rpc.ModerationState, consistent bool) {
 	r.pages = append(r.pages, page)
 	if page.GetMore() {
 		return nil, true
 	}
 
-	moderation, fits := r.Moderation.Apply(r.pages)
+	moderation, consistent := r.Moderation.Apply(r.pages)
 	r.pages = nil
-	if !fits {
+	if !consistent {
 		return nil, false
 	}
 	r.Moderation = moderation

@@ -4,14 +4,15 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A moderationCursor is what one edge has of a room's moderation. The feed's sender owns it.
+// A moderationCursor tracks how much of a room's moderation was sent to one edge. The changes from one state to the next
+// are sent as a series of pages. The feed's sender owns the cursor.
 type moderationCursor struct {
 	sent *rpc.ModerationState // what the edge has, apart from the pages of an unfinished series
 
 	// While a series of pages is unfinished.
 	more   bool
 	target *rpc.ModerationState
-	last   *rpc.Sanction // of the previous page
+	last   *rpc.Sanction // the last sanction of the previous page
 }
 
 // start returns the first page for a new subscription, or nil if the room has no moderation. digest is of the

@@ -11,14 +11,15 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// An origin says which cluster an epoch is from. It is needed for an epoch that this replica has not reached yet.
+// An origin says which cluster an epoch is from. A room's epoch is the log index at which it was created. If an edge
+// requests an epoch beyond this replica's log, either the replica is behind or the epoch is from another cluster.
 type origin int
 
 const (
 	originUnknown  origin = iota
 	thisCluster           // this replica will reach it
 	otherCluster          // the edge has it from another cluster, or from an earlier room of this name in another shard
-	originFetching        // only in cursor.leaderOrigin
+	originFetching        // the leader is being asked; used only in cursor.leaderOrigin
 )
 
 // maxLag is the largest number of entries that a replica can be behind: about one month of them. It says nothing
@@ -28,14 +29,14 @@ const maxLag = 1 << 32
 // frontiers hold the last log index of each shard, as its leader reported it. An epoch that an edge already had
 // when the leader was asked, and that is above this index, must be from another cluster.
 type frontiers struct {
-	mu sync.Mutex // guards the field below
-	by map[uint32]frontier
+	mu      sync.Mutex // guards the field below
+	byShard map[uint32]frontier
 }
 
 type frontier struct {
-	index    uint64    // 0: unknown
-	since    time.Time // when the leader that reported index was asked
-	fetching time.Time // when a leader was last queried
+	index        uint64    // 0: unknown
+	indexAskedAt time.Time // when the leader that reported index was asked
+	lastAskedAt  time.Time // when a leader was last queried
 }
 
 // originOf reports whether the epoch that a cursor requests belongs to this cluster. If only the shard's leader can
@@ -53,17 +54,17 @@ func (s *Server) originOf(c *cursor) origin {
 
 	s.frontiers.mu.Lock()
 	defer s.frontiers.mu.Unlock()
-	known := s.frontiers.by[c.shard.ID()]
+	known := s.frontiers.byShard[c.shard.ID()]
 	switch {
 	case !c.shard.Allows(rpc.LevelPlacements) && epoch > c.shard.AppliedIndex()+maxLag:
 		return otherCluster
 	case epoch <= known.index:
 		return thisCluster
-	case known.index > 0 && !known.since.Before(c.originRequested): // the leader was asked after the edge had the epoch
+	case known.index > 0 && !known.indexAskedAt.Before(c.originRequested): // the leader was asked after the edge had the epoch
 		return otherCluster
-	case now.Sub(known.fetching) >= updateEvery: // at most one request per updateEvery, however many cursors need it
-		known.fetching = now
-		s.frontiers.by[c.shard.ID()] = known
+	case now.Sub(known.lastAskedAt) >= updateEvery: // at most one request per updateEvery, however many cursors need it
+		known.lastAskedAt = now
+		s.frontiers.byShard[c.shard.ID()] = known
 		s.wg.Go(func() { s.fetchFrontier(c.shard, c.room, now) })
 	}
 	return originUnknown
@@ -82,11 +83,11 @@ func (s *Server) fetchFrontier(shard *replica.Shard, room string, now time.Time)
 
 	s.frontiers.mu.Lock()
 	defer s.frontiers.mu.Unlock()
-	known := s.frontiers.by[shard.ID()]
-	if known.since.Before(now) {
+	known := s.frontiers.byShard[shard.ID()]
+	if known.indexAskedAt.Before(now) {
 		known.index = max(known.index, head.GetIndex())
-		known.since = now
-		s.frontiers.by[shard.ID()] = known
+		known.indexAskedAt = now
+		s.frontiers.byShard[shard.ID()] = known
 	}
 }
 

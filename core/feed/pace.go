@@ -6,30 +6,33 @@ import (
 	"github.com/barrage-im/barrage/core/room/msglog"
 )
 
-// A pace spaces the wake-ups of a busy room's cursors. A message to an edge costs the same whether it has one block or
-// many, and in a busy room the edge waits for more anyway. tailCache.mu guards it.
+// A pace limits how often the cursors of a busy room are woken, by holding new blocks back for a moment. A frame to an
+// edge costs the same whether it has one block or many, and in a busy room the edge waits for more anyway. tailCache.mu
+// guards it.
 type pace struct {
-	due   time.Time   // when the room will have been quiet for long enough to allow a whole burst
-	from  uint64      // the first seq that cursors do not see yet; 0: they see all
-	bytes int         // of the blocks from there on
-	timer *time.Timer // shows them; nil: nothing is held
+	burstReadyAt time.Time   // when the room will have been quiet for long enough to allow a whole burst
+	heldFrom     uint64      // the first seq that cursors do not see yet; 0: they see all
+	heldBytes    int         // the size of the blocks that are held back
+	timer        *time.Timer // releases those blocks; nil if there are none
 }
 
 // offerLocked wakes the cursors for a tail's newest block, now or after at most paceEvery.
 func (tc *tailCache) offerLocked(t *tail, b *msglog.Block) {
 	p := &t.pace
-	if p.from == 0 && len(t.subs) < minPacedFeeds {
+	if p.heldFrom == 0 && len(t.cursors) < minPacedFeeds {
 		t.wakeLocked()
 		return
 	}
 
 	now := time.Now()
-	wait := max(p.due.Sub(now), 0) - (paceBurst-1)*paceEvery
-	p.bytes += len(b.Records)
+	// Each wake-up moves burstReadyAt ahead by paceEvery. Waiting begins once a whole burst is used up.
+	wait := max(p.burstReadyAt.Sub(now), 0) - (paceBurst-1)*paceEvery
+	p.heldBytes += len(b.Records)
 	switch {
-	case wait <= 0 || p.bytes >= maxBlock || tc.bytes > maxTailsBytes: // the tail must not drop what it holds back
+	// Release early if much is held back, because the tail must not drop blocks that no cursor has seen.
+	case wait <= 0 || p.heldBytes >= maxBlock || tc.bytes > maxTailsBytes:
 		t.showLocked(now)
-	case p.from == 0:
+	case p.heldFrom == 0:
 		var timer *time.Timer
 		timer = time.AfterFunc(wait, func() {
 			tc.mu.Lock()
@@ -38,7 +41,7 @@ func (tc *tailCache) offerLocked(t *tail, b *msglog.Block) {
 				t.showLocked(time.Now())
 			}
 		})
-		p.from = b.First
+		p.heldFrom = b.First
 		p.timer = timer
 	}
 }
@@ -47,7 +50,7 @@ func (tc *tailCache) offerLocked(t *tail, b *msglog.Block) {
 func (t *tail) showLocked(now time.Time) {
 	p := &t.pace
 	p.stop()
-	p.due = now.Add(min(max(p.due.Sub(now), 0)+paceEvery, paceBurst*paceEvery))
+	p.burstReadyAt = now.Add(min(max(p.burstReadyAt.Sub(now), 0)+paceEvery, paceBurst*paceEvery))
 	t.wakeLocked()
 }
 
@@ -56,10 +59,10 @@ func (p *pace) stop() {
 	if p.timer != nil {
 		p.timer.Stop()
 	}
-	p.from = 0
-	p.bytes = 0
+	p.heldFrom = 0
+	p.heldBytes = 0
 	p.timer = nil
 }
 
 // hides reports whether a message is held back.
-func (p *pace) hides(seq uint64) bool { return p.from != 0 && seq >= p.from }
+func (p *pace) hides(seq uint64) bool { return p.heldFrom != 0 && seq >= p.heldFrom }

@@ -8,9 +8,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/shrink"
 )
 
-// send owns the sending side of the stream. Each round serves all cursors that have new messages in their tails, and
-// then a small part of the bulk work: new subscriptions and pages of sanctions. The store is read beside the rounds. So
-// a live room never waits for more than that part.
+// send owns the sending side of the stream. Each round serves all cursors that have new messages in their tails, and then
+// does a limited amount of bulk work: new subscriptions and pages of sanctions. Other goroutines read the store. So a live
+// room waits for at most one round's bulk work.
 func (w *feedWriter) send(ctx context.Context, broken <-chan error) error {
 	f := w.feed
 	var round []*cursor
@@ -44,7 +44,7 @@ func (w *feedWriter) send(ctx context.Context, broken <-chan error) error {
 		select {
 		case <-f.wake:
 		case <-due:
-		case r := <-w.read:
+		case r := <-w.finishedReads:
 			if err := w.sendHistory(r); err != nil {
 				return err
 			}
@@ -65,16 +65,16 @@ func (w *feedWriter) serveRound(round []*cursor) error {
 		}
 	}
 
-	for left := bulkRound; left > 0 && len(w.bulk) > 0; left-- {
+	for budget := bulkRound; budget > 0 && len(w.bulk) > 0; budget-- {
 		c := w.bulk.pop()
 		c.postponed = false
 		var err error
 		switch {
 		case w.feed.isGone(c):
 		case c.responded && c.moderation.more:
-			left -= sanctionsCost
+			budget -= sanctionsCost
 			err = w.sendSanctions(c)
-			w.feed.mark(c) // its step postpones the next page
+			w.feed.mark(c) // the cursor's next step queues the following page
 		default:
 			err = w.step(c)
 		}

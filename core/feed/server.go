@@ -55,7 +55,7 @@ type Server struct {
 	wg        sync.WaitGroup
 	frontiers frontiers
 	routes    atomic.Pointer[routes]
-	waiting   tailCache // of the cursors without a source; it stays empty
+	waiting   tailCache // holds the cursors that have no source; it never gets blocks
 	mirrors   shards.Each[mirror]
 	heads     call.Slots
 	tails     shards.Each[tailCache] // of this node's replicas
@@ -68,7 +68,7 @@ type Server struct {
 func NewServer(ctx context.Context, cfg Config, set *shards.Set, reg prometheus.Registerer) *Server {
 	s := &Server{
 		ctx: ctx, cfg: cfg, shards: set, reads: make(call.Slots, maxStoreReads), metrics: newMetrics(reg),
-		heads: make(call.Slots, maxRemoteReads), frontiers: frontiers{by: map[uint32]frontier{}}, feeds: map[*feed]*watchedFeed{},
+		heads: make(call.Slots, maxRemoteReads), frontiers: frontiers{byShard: map[uint32]frontier{}}, feeds: map[*feed]*watchedFeed{},
 	}
 	s.routes.Store(&routes{})
 	return s
@@ -96,11 +96,11 @@ func (s *Server) Serve(stream rpc.Core_FeedServer) error { return s.serve(stream
 // ServeMirror serves the mirror of another node until the stream ends.
 func (s *Server) ServeMirror(stream rpc.Peer_FeedServer) error { return s.serve(stream, true) }
 
-func (s *Server) serve(stream rpc.Core_FeedServer, mirrors bool) error {
+func (s *Server) serve(stream rpc.Core_FeedServer, forMirror bool) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
 
-	f := &feed{s: s, mirrors: mirrors, wake: make(chan struct{}, 1), cursors: map[string]*cursor{}}
+	f := &feed{s: s, forMirror: forMirror, wake: make(chan struct{}, 1), cursors: map[string]*cursor{}}
 	greeted := make(chan struct{})
 	broken := make(chan error, 2) // for the reader and for Sweep
 	s.wg.Go(func() {              // ends at the latest when the handler has returned
@@ -118,7 +118,7 @@ func (s *Server) serve(stream rpc.Core_FeedServer, mirrors bool) error {
 		return call.ErrClosing
 	}
 
-	if err := s.cfg.DisconnectEdges(); err != nil && !mirrors {
+	if err := s.cfg.DisconnectEdges(); err != nil && !forMirror {
 		return err
 	}
 	s.watch(f, broken)
@@ -132,14 +132,14 @@ func (s *Server) serve(stream rpc.Core_FeedServer, mirrors bool) error {
 
 	s.metrics.feeds.Inc()
 	defer s.metrics.feeds.Dec()
-	w := &feedWriter{s: s, feed: f, stream: feedPacker{send: stream.Send, packs: f.packs}, read: make(chan storeRead, 1+maxRemoteReads)}
+	w := &feedWriter{s: s, feed: f, stream: feedPacker{send: stream.Send, packs: f.packs}, finishedReads: make(chan storeRead, 1+maxRemoteReads)}
 	return w.send(ctx, broken)
 }
 
 // A watchedFeed is an open feed that Sweep may end.
 type watchedFeed struct {
-	end   chan<- error // has room for one error
-	stray time.Time    // since when it has been a stray feed on a node with problems; zero: it is not
+	end        chan<- error // has room for one error
+	straySince time.Time    // when the feed was first found stray on a node with problems, or zero
 }
 
 // Sweep ends all feeds of a node that is unfit, and the stray feeds of a node with problems. A feed is stray if a
@@ -153,14 +153,15 @@ func (s *Server) Sweep(now time.Time) {
 	for f, w := range s.feeds {
 		err := unfitErr
 		switch {
-		case f.mirrors: // the other node evaluates each replica by its report
+		case f.forMirror: // the other node evaluates each replica by its report
 			continue
 		case err != nil:
+			// The node is unfit, so the feed is ended below.
 		case !troubled || s.cfg.Attached(f.incarnation):
-			w.stray = time.Time{}
-		case w.stray.IsZero():
-			w.stray = now
-		case now.Sub(w.stray) >= strayFeedLasts:
+			w.straySince = time.Time{}
+		case w.straySince.IsZero():
+			w.straySince = now
+		case now.Sub(w.straySince) >= strayFeedLasts:
 			err = status.Errorf(codes.Unavailable, "core node %s may lack new messages; subscribe at another one", s.shards.Self().GetId())
 		}
 		if err != nil {

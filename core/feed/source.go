@@ -30,8 +30,9 @@ type source struct {
 // routes are all that the sources of rooms depend on. They are never changed.
 type routes struct {
 	state *rpc.ControlState
-	// By shard: the replicas for edges, and for the mirrors of other nodes.
-	local, serving map[uint32]*replica.Shard
+	// The maps are keyed by shard.
+	local   map[uint32]*replica.Shard // the replicas that edges read
+	serving map[uint32]*replica.Shard // the replicas that the mirrors of other nodes read
 }
 
 // Reroute has every cursor check whether its room is still read from the right source. Call it after each change of the
@@ -60,11 +61,12 @@ func (s *Server) Reroute() {
 	}
 }
 
-// sourceOf returns where a feed is to read a room. needs is a reshard that the subscriber knows.
-func (f *feed) sourceOf(r *routes, name string, needs uint64) source {
+// sourceOf returns where a feed should read a room. minReshard is a reshard that the subscriber already knows of.
+func (f *feed) sourceOf(r *routes, name string, minReshard uint64) source {
 	switch id, ok := rpc.ShardOf(r.state, name); {
-	case !ok || rpc.NewestReshard(r.state) < needs:
-	case f.mirrors: // without a replica here, the other node soon asks elsewhere
+	case !ok || rpc.NewestReshard(r.state) < minReshard:
+		// This node's routes are missing or older than the subscriber's, so the cursor waits.
+	case f.forMirror: // without a replica here, the other node soon asks elsewhere
 		if r.serving[id] != nil {
 			return source{shard: r.serving[id], tails: f.s.tails.Of(id)}
 		}
@@ -77,9 +79,9 @@ func (f *feed) sourceOf(r *routes, name string, needs uint64) source {
 	return source{tails: &f.s.waiting}
 }
 
-// follow replaces a cursor whose room has another source by a new one at the same position. The edge only gets another
-// Subscribed.
-func (w *feedWriter) follow(c *cursor) (moved bool, err error) {
+// switchSource checks whether a cursor's room now has another source. If so, it replaces the cursor with a new one at the
+// same position. The edge sees only a second Subscribed frame.
+func (w *feedWriter) switchSource(c *cursor) (moved bool, err error) {
 	r := w.s.routes.Load()
 	if r == c.routes {
 		return false, nil
@@ -99,7 +101,7 @@ func (w *feedWriter) follow(c *cursor) (moved bool, err error) {
 	}
 
 	next := w.feed.newCursor(c.room, request, r)
-	next.early = c.early && !c.responded
+	next.fromStart = c.fromStart && !c.responded
 	w.feed.put(next, c)
 	return true, err
 }
@@ -114,9 +116,15 @@ type roomView struct {
 	review   *wire.ReviewState
 }
 
-// lookup reads a cursor's room. With stored, that includes what a replica has only in the store. reshard is the newest one
-// of the routes.
-func (s source) lookup(name string, reshard uint64, stored bool) (v roomView, err error) {
+// The values of lookup's parameter readStore.
+const (
+	memoryOnly   = false
+	includeStore = true
+)
+
+// lookup reads a room. If readStore is true, it also reads the settings and the review state, which a replica does not
+// keep in memory. reshard is the newest reshard in the caller's routes.
+func (s source) lookup(name string, reshard uint64, readStore bool) (v roomView, err error) {
 	switch {
 	case s.mirror != nil:
 		return s.mirror.lookup(name), nil
@@ -129,7 +137,7 @@ func (s source) lookup(name string, reshard uint64, stored bool) (v roomView, er
 		rooms := m.(*room.Shard)
 		v.Info, v.exists = rooms.Info(name)
 		v.known = v.exists || !rooms.ReshardedSince(reshard) // otherwise the room may be in another shard
-		if stored && (v.Configured || v.Reviewed) {
+		if readStore && (v.Configured || v.Reviewed) {
 			if v.settings, err = settings.Read(r, name); err == nil && v.Reviewed {
 				v.review, err = review.ReadState(r, name)
 			}

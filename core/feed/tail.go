@@ -21,18 +21,21 @@ type tailCache struct {
 	peak  shrink.Peak // of rooms
 	bytes int         // size of all tails
 
-	survive string // as last set
+	survive string // the kind of outage that the shard survives: see setSurvive
 }
+
+// unknownEpoch is the epoch of a tail or a cursor that must look at its room again.
+const unknownEpoch = 0
 
 // A tail holds the newest blocks of one room. The blocks are consecutive: each one begins after the previous one.
 type tail struct {
-	epoch  uint64
-	blocks []msglog.Block
-	bytes  int
-	head   uint64 // newest known seq of epoch; the blocks may end before it
-	subs   map[*cursor]struct{}
-	woken  int // cursors that were woken and have not reached the head since, roughly
-	pace   pace
+	epoch   uint64
+	blocks  []msglog.Block
+	bytes   int
+	head    uint64 // newest known seq of epoch; the blocks may end before it
+	cursors map[*cursor]struct{}
+	woken   int // cursors that were woken and have not reached the head since, roughly
+	pace    pace
 }
 
 // watch adds a cursor.
@@ -44,10 +47,10 @@ func (tc *tailCache) watch(c *cursor) {
 	}
 	t := tc.rooms[c.room]
 	if t == nil {
-		t = &tail{subs: map[*cursor]struct{}{}}
+		t = &tail{cursors: map[*cursor]struct{}{}}
 		tc.rooms[c.room] = t
 	}
-	t.subs[c] = struct{}{}
+	t.cursors[c] = struct{}{}
 }
 
 // unwatch removes a cursor. The tail is removed with its last cursor.
@@ -59,9 +62,9 @@ func (tc *tailCache) unwatch(c *cursor) {
 		return
 	}
 
-	delete(t.subs, c)
+	delete(t.cursors, c)
 	t.woken--
-	if len(t.subs) == 0 {
+	if len(t.cursors) == 0 {
 		tc.bytes -= t.bytes
 		t.pace.stop()
 		shrink.Delete(&tc.rooms, &tc.peak, c.room)
@@ -82,7 +85,7 @@ func (tc *tailCache) applied(e *room.Effects) {
 
 	for _, g := range e.Gone {
 		if t := tc.rooms[g.Room]; t != nil {
-			tc.beginLocked(t, 0)
+			tc.resetLocked(t, unknownEpoch)
 			t.wakeLocked()
 		}
 	}
@@ -98,7 +101,7 @@ func (tc *tailCache) applied(e *room.Effects) {
 	for i := range e.Updates {
 		u := &e.Updates[i]
 		if t := tc.rooms[u.Room]; t != nil {
-			for c := range t.subs {
+			for c := range t.cursors {
 				alreadyQueued := c.update.pending && c.update.epoch == u.Epoch // then the sender will come back to it
 				c.update.add(u)
 				if !alreadyQueued || u.RetainedFrom != 0 {
@@ -119,7 +122,7 @@ func (tc *tailCache) restored() {
 	}
 }
 
-// restoredRoom is restored for one room of a mirror.
+// restoredRoom does what restored does, but only for one room of a mirror.
 func (tc *tailCache) restoredRoom(name string) {
 	tc.mu.Lock()
 	defer tc.mu.Unlock()
@@ -129,8 +132,8 @@ func (tc *tailCache) restoredRoom(name string) {
 }
 
 func (tc *tailCache) restartLocked(t *tail) {
-	tc.beginLocked(t, 0)
-	for c := range t.subs {
+	tc.resetLocked(t, unknownEpoch)
+	for c := range t.cursors {
 		c.update.pending = true
 		c.update.all = true
 		c.update.surviveOnly = false
@@ -138,8 +141,8 @@ func (tc *tailCache) restartLocked(t *tail) {
 	t.wakeLocked()
 }
 
-// beginLocked empties a tail and sets its epoch; 0: unknown.
-func (tc *tailCache) beginLocked(t *tail, epoch uint64) {
+// resetLocked empties a tail and sets its epoch.
+func (tc *tailCache) resetLocked(t *tail, epoch uint64) {
 	tc.bytes -= t.bytes
 	t.pace.stop()
 	clear(t.blocks)
@@ -151,7 +154,7 @@ func (tc *tailCache) beginLocked(t *tail, epoch uint64) {
 
 func (tc *tailCache) appendLocked(t *tail, b *msglog.Block) {
 	if n := len(t.blocks); b.Epoch != t.epoch || n > 0 && end(&t.blocks[n-1]) != b.First {
-		tc.beginLocked(t, b.Epoch)
+		tc.resetLocked(t, b.Epoch)
 	}
 
 	t.blocks = append(t.blocks, *b)
@@ -170,8 +173,8 @@ func (tc *tailCache) appendLocked(t *tail, b *msglog.Block) {
 }
 
 func (t *tail) wakeLocked() {
-	t.woken = len(t.subs)
-	for c := range t.subs {
+	t.woken = len(t.cursors)
+	for c := range t.cursors {
 		c.feed.mark(c)
 	}
 }
@@ -200,8 +203,9 @@ func (tc *tailCache) read(c *cursor, to []msglog.Block) ([]msglog.Block, tailPos
 		return to, otherEpoch
 	case c.next > t.head || t.pace.hides(c.next):
 		t.woken--
-		if t.woken <= 0 && len(t.blocks) > 0 { // it looks at all cursors, so only the last one does it
-			tc.passLocked(t)
+		// Dropping blocks means looking at every cursor, so only the last cursor to reach the head does it.
+		if t.woken <= 0 && len(t.blocks) > 0 {
+			tc.dropPassedLocked(t)
 		}
 		return to, atHead
 	case len(t.blocks) == 0 || c.next < t.blocks[0].First || c.next >= end(&t.blocks[len(t.blocks)-1]):
@@ -223,10 +227,10 @@ func (tc *tailCache) read(c *cursor, to []msglog.Block) ([]msglog.Block, tailPos
 	return to, inTail
 }
 
-// passLocked removes the blocks that all cursors have passed.
-func (tc *tailCache) passLocked(t *tail) {
+// dropPassedLocked removes the blocks that all cursors have passed.
+func (tc *tailCache) dropPassedLocked(t *tail) {
 	minNext := t.head + 1
-	for c := range t.subs {
+	for c := range t.cursors {
 		if c.epoch == t.epoch {
 			minNext = min(minNext, c.next)
 		}
@@ -248,11 +252,11 @@ func (tc *tailCache) seek(c *cursor, epoch, next, head uint64) {
 	c.epoch, c.next = epoch, next
 
 	t := tc.rooms[c.room]
-	if t == nil || epoch == 0 {
+	if t == nil || epoch == unknownEpoch {
 		return
 	}
 	if t.epoch < epoch { // if the tail's epoch is newer, it is from a block that the cursor will reach
-		tc.beginLocked(t, epoch)
+		tc.resetLocked(t, epoch)
 	}
 	if t.epoch == epoch {
 		t.head = max(t.head, head)
@@ -266,8 +270,8 @@ func (tc *tailCache) advance(c *cursor, next uint64) {
 	c.next = next
 }
 
-// message encodes a block for a feed, without the messages before a seq.
-func message(b *msglog.Block, from uint64) (*rpc.Block, error) {
+// encodeBlock encodes a block for a feed, without the messages before a seq.
+func encodeBlock(b *msglog.Block, from uint64) (*rpc.Block, error) {
 	m := &rpc.Block{Room: b.Room, Epoch: b.Epoch, First: b.First, Count: b.Count, Records: b.Records, Crc: b.CRC, RetainedFrom: b.RetainedFrom}
 	if from > b.First {
 		_, rest, err := protocol.SplitAtSeq(b.Records, from)

@@ -51,7 +51,7 @@ func TestTailIsKeptAsLongAsCursorNeedsIt(t *testing.T) {
 	if r != inTail || len(got) != 2 {
 		t.Fatalf("%v, %d blocks", r, len(got))
 	}
-	m, err := message(&got[0], slow.next)
+	m, err := encodeBlock(&got[0], slow.next)
 	mustEqual(t, "error", err, nil)
 	mustEqual(t, "first seq", m.GetFirst(), 3)
 	mustEqual(t, "count", m.GetCount(), 1)

@@ -91,15 +91,16 @@ func (tc *tailCache) hasUpdate(c *cursor) bool {
 	return c.update.pending
 }
 
-// hasUrgentUpdate reports whether the settings have changed, or messages have expired. Until the edge knows, its
-// messages are refused, or it serves the expired ones.
+// hasUrgentUpdate reports whether the settings have changed, or messages have expired. Both are urgent: an edge with old
+// settings has its publishes refused, and an edge that has missed an expiry keeps serving expired messages.
 func (tc *tailCache) hasUrgentUpdate(c *cursor) bool {
 	tc.mu.Lock()
 	defer tc.mu.Unlock()
 	return c.update.settings != nil || c.update.retainedFrom != 0
 }
 
-// setSurvive gives every cursor an update if the shard now survives another loss than before.
+// setSurvive stores the kind of outage, zone or region, that the shard survives. If that has changed, every cursor gets an
+// update.
 func (tc *tailCache) setSurvive(survive string) {
 	tc.mu.Lock()
 	defer tc.mu.Unlock()
@@ -109,7 +110,7 @@ func (tc *tailCache) setSurvive(survive string) {
 
 	tc.survive = survive
 	for _, t := range tc.rooms {
-		for c := range t.subs {
+		for c := range t.cursors {
 			if !c.update.pending {
 				c.update = update{pending: true, surviveOnly: true}
 			}

@@ -20,19 +20,19 @@ type feedWriter struct {
 	stream feedPacker
 	blocks []msglog.Block
 
-	delayed     cursorQueue // cursors that wait for delayedUntil, in the order in which they were delayed; no delay is longer than updateEvery
-	bulk        cursorQueue // cursors that wait for their response, or for their next page of sanctions
-	behind      cursorQueue // cursors that wait for a read from the store
-	reading     bool
-	remote      cursorQueue // the same for reads from other nodes
-	remoteReads int
-	read        chan storeRead // the reads that have ended; it has space for all
+	delayed       cursorQueue // cursors that wait for delayedUntil, in the order in which they were delayed; no delay is longer than updateEvery
+	bulk          cursorQueue // cursors that wait for their response, or for their next page of sanctions
+	storeQueue    cursorQueue // cursors that wait for a read from the store
+	readingStore  bool
+	remoteQueue   cursorQueue // cursors that wait for a read from another node
+	remoteReads   int
+	finishedReads chan storeRead // buffered for all reads that can run at once
 }
 
-// serve sends the next part of one cursor's data. again: there is more to send. delay: an update has to wait until
-// delayedUntil.
+// serve sends the next part of one cursor's data. If again is true, there is more to send at once. If delay is true, the
+// cursor must be served again at its delayedUntil.
 func (w *feedWriter) serve(c *cursor) (again, delay bool, err error) {
-	moved, err := w.follow(c)
+	moved, err := w.switchSource(c)
 	if moved || c.behind {
 		return false, false, err
 	}
@@ -73,7 +73,7 @@ func (w *feedWriter) serveFromSource(c *cursor) (again, delay bool, err error) {
 		droppedEpoch := c.epoch
 		c.responded = false
 		c.awaitNewRoom()
-		c.tails.seek(c, 0, 0, 0)
+		c.tails.seek(c, unknownEpoch, 0, 0) // no position and no head
 		return info.exists, false, w.sendGone(c, droppedEpoch)
 	}
 
@@ -88,9 +88,9 @@ func (w *feedWriter) serveFromSource(c *cursor) (again, delay bool, err error) {
 	// The next message is only in a store: see readNext.
 	c.behind = true
 	if c.mirror != nil {
-		w.remote = append(w.remote, c)
+		w.remoteQueue = append(w.remoteQueue, c)
 	} else {
-		w.behind = append(w.behind, c)
+		w.storeQueue = append(w.storeQueue, c)
 	}
 	return false, false, nil
 }
@@ -121,9 +121,9 @@ func (w *feedWriter) serveNew(c *cursor, info *roomView) (again, delay bool, err
 
 	// The tail cache marks the cursor when the room is created. Only a mirror is told that it does not exist yet.
 	if !info.exists && requestedEpoch == 0 {
-		c.early = true
+		c.fromStart = true
 	}
-	if c.early && c.feed.mirrors && !c.reportedAbsent {
+	if c.fromStart && c.feed.forMirror && !c.reportedAbsent {
 		c.reportedAbsent = true
 		return false, false, w.sendGone(c, 0)
 	}
@@ -132,7 +132,7 @@ func (w *feedWriter) serveNew(c *cursor, info *roomView) (again, delay bool, err
 
 // awaitNewRoom forgets the requested position, so that the next room of this name is sent from its first message.
 func (c *cursor) awaitNewRoom() {
-	c.early = true
+	c.fromStart = true
 	c.request.Epoch = 0
 	c.request.After = 0
 }
@@ -145,14 +145,15 @@ func (w *feedWriter) sendGone(c *cursor, epoch uint64) error {
 func (w *feedWriter) respond(c *cursor, info *roomView) error {
 	request := &c.request
 
-	// The feed begins after the message start.
+	// start is the seq of the last message that is not sent.
 	start := request.GetAfter()
 	switch {
-	case c.early:
+	case c.fromStart:
 		start = info.First - 1
 	case request.GetEpoch() == 0:
 		recent := uint64(request.GetRecent())
 		if r := request.GetResume(); r != nil && (r.GetEpoch() == 0 || r.GetEpoch() == info.Epoch) {
+			// Also send what a resuming client has missed, up to MaxRecent messages.
 			recent = max(recent, min(info.Head-min(info.Head, r.GetAfter()), protocol.MaxRecent))
 		}
 		start = max(info.Head-min(info.Head, recent), info.First-1)
@@ -173,7 +174,7 @@ func (w *feedWriter) respond(c *cursor, info *roomView) error {
 	}
 	if c.feed.moderationChanges {
 		m.ModerationChanges = c.moderation.start(info.Moderation, request.GetSanctions())
-		request.Sanctions = 0 // it says nothing about a later epoch
+		request.Sanctions = 0 // the edge's digest of the sanctions does not apply to a later epoch
 	} else if info.Moderation != nil {
 		m.Moderation = info.Moderation.Whole()
 	}
@@ -184,6 +185,7 @@ func (w *feedWriter) respond(c *cursor, info *roomView) error {
 
 	switch {
 	case request.GetEpoch() != info.Epoch:
+		// The end of the old epoch is unknown, so the gap's last seq is 0.
 		return w.sendGap(c, request.GetEpoch(), request.GetAfter()+1, 0, "epoch")
 	case request.GetAfter() < start:
 		return w.sendGap(c, info.Epoch, request.GetAfter()+1, start, "trimmed")
@@ -201,7 +203,7 @@ func (w *feedWriter) sendGap(c *cursor, epoch, first, last uint64, reason string
 // sendBlocks sends blocks from the tail, and merges small ones.
 func (w *feedWriter) sendBlocks(c *cursor, blocks []msglog.Block) error {
 	for len(blocks) > 0 {
-		m, err := message(&blocks[0], c.next)
+		m, err := encodeBlock(&blocks[0], c.next)
 		if err != nil {
 			return status.Error(codes.DataLoss, err.Error())
 		}
@@ -273,7 +275,7 @@ func (w *feedWriter) sendUpdate(c *cursor) (delay bool, err error) {
 	}
 
 	if u.all {
-		info, err := c.lookup(c.room, rpc.NewestReshard(c.routes.state), true)
+		info, err := c.lookup(c.room, rpc.NewestReshard(c.routes.state), includeStore)
 		if err != nil || !info.exists || info.Epoch != c.epoch {
 			return false, err // the room was dropped or moved meanwhile, and the cursor is marked for that
 		}

@@ -99,7 +99,8 @@ func (m *Monitor) Check(ctx context.Context) {
 	var leaderless []uint32
 	all := m.shards.All()
 	if m.shards.State().GetLayout() != nil {
-		all = all[:1] // the groups of room shards drop nodes that remain members of the cluster
+		// Check only control. With a layout, a node can leave a room shard and still be a member of the cluster.
+		all = all[:1]
 	}
 	for _, shard := range all {
 		if _, _, hasLeader := shard.Leader(); !hasLeader {
@@ -117,9 +118,9 @@ func (m *Monitor) Check(ctx context.Context) {
 	}
 }
 
-// checkRemoved asks the other nodes, because a leader stops sending its log to a node that it removes. So the node's
-// own replica may never say it. A removal or replacement that was interrupted counts too: the control state still
-// has the node then, but the leaders of some shards do not.
+// checkRemoved asks the other nodes whether this one was removed. Its own replica may never learn that, because a leader
+// stops sending its log to a node that it removes. An interrupted removal or replacement counts too: the control state
+// still lists the node then, but the leaders of some shards do not.
 func (m *Monitor) checkRemoved(ctx context.Context, leaderless []uint32) {
 	self := m.shards.Self().GetId()
 	state := m.shards.State()

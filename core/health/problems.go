@@ -32,7 +32,7 @@ func (m *Monitor) problems() (list []problem) {
 		case id == shards.ControlID:
 			controlWorks = true
 		default:
-			regionWorks = regionWorks || votesIn(state, id, m.shards.Self().GetRegion())
+			regionWorks = regionWorks || allVotersIn(state, id, m.shards.Self().GetRegion())
 		}
 	}
 
@@ -41,13 +41,15 @@ func (m *Monitor) problems() (list []problem) {
 		p := &list[i]
 		switch {
 		case state.GetLayout() == nil, !m.directory.Settled(), !controlWorks && !regionWorks:
+			// In these cases, every problem makes the node unready.
 		case m.directory.Local(p.shard) == nil:
 			p.limited = true
 		case errors.Is(p.err, replica.ErrNoLeader) && !m.directory.LedElsewhere(p.shard):
 			p.limited = true
 		case errors.Is(p.err, replica.ErrNoLeader), errors.Is(p.err, replica.ErrBehind), errors.Is(p.err, errNoRelay):
-			// After an outage, all nodes of a region catch up at once. After a restart, a rollout must wait for that.
-			p.limited = regionWorks && m.wasFit.Load() && !votesIn(state, p.shard, m.shards.Self().GetRegion())
+			// After an outage, all nodes of a region catch up at once, so they stay ready. A node that has just restarted
+			// does not (wasFit is false), so that a rollout waits for it.
+			p.limited = regionWorks && m.wasFit.Load() && !allVotersIn(state, p.shard, m.shards.Self().GetRegion())
 		}
 	}
 
@@ -73,8 +75,8 @@ func (m *Monitor) problem(shard uint32) error {
 	return nil
 }
 
-// votesIn reports whether the layout has all voters of a shard in one region.
-func votesIn(state *rpc.ControlState, shard uint32, region string) bool {
+// allVotersIn reports whether the layout has all voters of a shard in one region.
+func allVotersIn(state *rpc.ControlState, shard uint32, region string) bool {
 	voters := rpc.ReplicasOf(state, shard).GetVoters()
 	return len(voters) > 0 && !slices.ContainsFunc(voters, func(id string) bool { return shards.NodeOf(state, id).GetRegion() != region })
 }
@@ -88,14 +90,15 @@ func (m *Monitor) Problems() *rpc.Health {
 	return h
 }
 
-// Objection returns the problem because of which an edge that accepts at most so many should use another node, or nil.
-// An edge of another region must not come here at the cost of its own region's rooms, or of control's quorum.
+// Objection returns the problem because of which an edge should use another node, or nil. The edge accepts up to
+// maxProblems problems. An edge from another region is also turned away if this node has a problem with control, or with a
+// shard whose voters are all in the edge's region.
 func (m *Monitor) Objection(h *rpc.Health, maxProblems uint32, region string) *rpc.ShardProblem {
 	state := m.shards.State()
 	foreign := state.GetLayout() != nil && region != m.shards.Self().GetRegion()
 	tooMany := uint32(len(h.GetProblems())) > maxProblems
 	for _, p := range h.GetProblems() {
-		essential := foreign && (p.GetShard() == shards.ControlID || votesIn(state, p.GetShard(), region))
+		essential := foreign && (p.GetShard() == shards.ControlID || allVotersIn(state, p.GetShard(), region))
 		if tooMany || essential {
 			return p
 		}

@@ -16,7 +16,8 @@ import (
 const minStartupBackoff, maxStartupBackoff = 5 * time.Millisecond, 250 * time.Millisecond
 
 // A Startup keeps a node unready until it votes in the shards that need it, because automation stops the next node when
-// this one is ready. It passes once: later moves must not take serving nodes out of their load balancers.
+// this one is ready. Once the check has passed, it is never repeated: later moves must not take serving nodes out of their
+// load balancers.
 type Startup struct {
 	Shards *shards.Set
 	Peers  *peers.Pool
@@ -41,7 +42,9 @@ func (s *Startup) Run(ctx context.Context, empty bool) {
 	id := s.Shards.Self().GetId()
 	for backoff := minStartupBackoff; ; {
 		if s.Joined() {
-			err := s.check(ctx, empty && shards.BaseName(id) != id)
+			// A node that has lost its data joins again with a number after its name.
+			replacesOldID := empty && shards.BaseName(id) != id
+			err := s.check(ctx, replacesOldID)
 			s.result.Store(&err)
 			if err == nil {
 				return

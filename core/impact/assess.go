@@ -19,10 +19,10 @@ type Counter func(shards []uint32) map[uint32][]*rpc.PolicyEffect
 
 // A possibility is an effect that the patterns allow, whether or not such rooms exist.
 type possibility struct {
-	effect *rpc.PolicyEffect
-	shards []uint32
-	risky  bool // a room's history may make it need confirmation
-	listed bool // it matters for future rooms too
+	effect             *rpc.PolicyEffect
+	shards             []uint32
+	risky              bool // a room's history may make it need confirmation
+	affectsFutureRooms bool // it matters for future rooms too
 }
 
 // Assess returns the impact of the change. A shard that is not counted is assumed to have every room that it could have.
@@ -55,7 +55,7 @@ func (c *Change) Assess(count Counter) *rpc.PolicyImpact {
 		e := p.effect
 		e.Incomplete = slices.ContainsFunc(p.shards, func(shard uint32) bool { return slices.Contains(out.UncountedShards, shard) })
 		e.NeedsConfirmation = e.NeedsConfirmation || e.Incomplete && p.risky
-		if e.Incomplete || p.listed {
+		if e.Incomplete || p.affectsFutureRooms {
 			tally.add(e)
 		}
 	}
@@ -113,10 +113,12 @@ func (c *Change) possibilities() (all []possibility, complete bool) {
 	}
 
 	for name, shards := range samples {
+		// Try each name as an ordinary room, and as one that is marked to be kept forever. The second case adds an effect
+		// only if the change ends that retention.
 		for _, kept := range []bool{false, true} {
 			if e, t := c.effectOn(name, kept); e != nil && (!kept || e.EndsForever && !protocol.IsFeed(name)) {
 				listed := !kept && (e.ToPlacement != "" || t.changesPolicyOf(name))
-				all = append(all, possibility{effect: e, shards: shards, risky: t.mayNeedConfirmation(e), listed: listed})
+				all = append(all, possibility{effect: e, shards: shards, risky: t.mayNeedConfirmation(e), affectsFutureRooms: listed})
 			}
 		}
 	}
@@ -134,7 +136,8 @@ func (c *Change) changesConfinedPatterns() bool {
 // unreachable returns a warning for each policy that no room can get.
 func unreachable(policies []*rpc.Policy) (warnings []string) {
 	for i, p := range policies {
-		// Only a star matches a star, so a pattern covers another one exactly if it matches its text.
+		// One pattern covers another exactly if it matches the other's text, because a * in that text can be matched only
+		// by a *.
 		if earlier := rpc.MatchPolicy(policies[:i], p.GetPattern()); earlier != nil {
 			warnings = append(warnings, fmt.Sprintf("the policy %q is unreachable, because %q comes first and matches all its rooms; move it up", p.GetPattern(), earlier.GetPattern()))
 		} else if !rpc.CanMatchRoom(p.GetPattern()) {

@@ -60,10 +60,10 @@ func (c *Change) Query() *rpc.PlanQuery {
 	return &rpc.PlanQuery{Before: strip(c.before.state), After: strip(c.after.state)}
 }
 
-// spellsOut reports whether the operator has deliberately set a value for the rooms that go from one policy to another.
-// That is so in the rooms' own policy, and in a new policy for some of its rooms. Other rooms reach a policy by accident:
-// their pattern is gone or hidden, or the pattern of that policy was edited.
-func spellsOut[T comparable](c *Change, from, to *rpc.Policy, value func(*rpc.Policy) T) bool {
+// isExplicit reports whether the operator has deliberately set a value for the rooms that go from one policy to another. A
+// value is deliberate if it is set in the policy that the rooms already had, or in a new, narrower policy for some of
+// them. Otherwise the rooms may have reached the policy by accident, because a pattern was removed, hidden or edited.
+func isExplicit[T comparable](c *Change, from, to *rpc.Policy, value func(*rpc.Policy) T) bool {
 	var unset T
 	if value(to) == unset {
 		return false
@@ -82,17 +82,18 @@ func spellsOut[T comparable](c *Change, from, to *rpc.Policy, value func(*rpc.Po
 	return !rpc.IsPattern(to.GetPattern()) || !slices.ContainsFunc(c.removed, func(p *rpc.Policy) bool { return value(p) == value(to) })
 }
 
-// effectOn returns the effect on a room, without numbers, or nil if there is none. kept is the room's stored flag. The
-// effect needs confirmation here only for reasons that do not depend on the room's history.
+// effectOn returns the effect on a room, without numbers, or nil if there is none. kept says whether the room is marked to
+// be kept forever. NeedsConfirmation is set here only for reasons that do not depend on the room's history.
 func (c *Change) effectOn(name string, kept bool) (*rpc.PolicyEffect, *transition) {
 	t := c.transition(rpc.MatchPolicy(c.before.policies, name), rpc.MatchPolicy(c.after.policies, name))
 	e := &rpc.PolicyEffect{FromPattern: t.from.GetPattern(), ToPattern: t.to.GetPattern()}
 	switch {
 	case rpc.KeepsForever(t.to, name, kept):
+		// The room keeps all its messages, so lower limits do not affect it.
 	case rpc.KeepsForever(t.from, name, kept):
 		e.EndsForever = true
 	default:
-		e.LowerLimits = t.lowered
+		e.LowerLimits = t.loweredLimits
 	}
 
 	if !protocol.IsFeed(name) { // users cannot write to a moderation feed, and it follows its room
@@ -116,12 +117,13 @@ func (c *Change) addMove(e *rpc.PolicyEffect, t *transition, name string) {
 
 	oldRegions := rpc.FindPlacement(c.before.state, from).GetRegions()
 	newRegions := rpc.FindPlacement(c.after.state, to).GetRegions()
+	// The move is harmless if the room was not confined to regions, or stays within them.
 	if len(oldRegions) == 0 || len(newRegions) > 0 && !hasOthers(newRegions, oldRegions) {
 		return
 	}
 
 	e.LeavesRegions = oldRegions
-	explicit := t.to.GetPlacement() == to && t.from.GetPlacement() != to && spellsOut(c, t.from, t.to, (*rpc.Policy).GetPlacement)
+	explicit := t.to.GetPlacement() == to && t.from.GetPlacement() != to && isExplicit(c, t.from, t.to, (*rpc.Policy).GetPlacement)
 	e.NeedsConfirmation = !explicit
 }
 

@@ -51,14 +51,15 @@ func (t *transition) countLoss(e *rpc.PolicyEffect, retained History) error {
 
 	switch {
 	case !t.mayNeedConfirmation(e):
-	case e.EndsForever || t.fallsThrough(): // what is not lost now is lost later
+		// The operator has explicitly requested any loss.
+	case e.EndsForever || t.fallsThrough(): // even if nothing is lost now, messages will expire later
 		e.NeedsConfirmation = true
 	case e.LostMessages > 0:
-		requested, err := retained(t.requested)
+		retainedAsRequested, err := retained(t.requested)
 		if err != nil {
 			return err
 		}
-		e.NeedsConfirmation = e.NeedsConfirmation || retainedAfter < requested
+		e.NeedsConfirmation = e.NeedsConfirmation || retainedAfter < retainedAsRequested
 	}
 	return nil
 }

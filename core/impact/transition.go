@@ -8,15 +8,15 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// A transition is what the rooms have in common that go from one policy to another.
+// A transition describes what changes for all rooms that go from one policy to another.
 type transition struct {
-	from, to   *rpc.Policy // as written; nil: the built-in one
-	old, next  *rpc.Policy // with defaults
-	requested  *rpc.Policy // the retention if only the limits that were spelled out went down
-	lowered    []string    // the limits that go down
-	implied    int         // how many of them were not spelled out
-	lostChecks []string
-	changes    []*rpc.KeyChange
+	from, to       *rpc.Policy // the policies as written; nil means the built-in one
+	old, next      *rpc.Policy // the same policies, with defaults filled in
+	requested      *rpc.Policy // the old limits, lowered only where the operator did so explicitly
+	loweredLimits  []string    // the limits that go down
+	implicitLimits int         // how many limits go down without an explicit request
+	lostChecks     []string
+	changes        []*rpc.KeyChange
 }
 
 func (c *Change) transition(from, to *rpc.Policy) *transition {
@@ -52,11 +52,11 @@ func (t *transition) changesPolicyOf(room string) bool {
 // compareLimit notes a limit that goes down, and returns its value for transition.requested.
 func compareLimit[T uint32 | uint64](c *Change, t *transition, key string, limit func(*rpc.Policy) T) T {
 	if limit(t.next) < limit(t.old) {
-		t.lowered = append(t.lowered, key)
-		if spellsOut(c, t.from, t.to, limit) {
+		t.loweredLimits = append(t.loweredLimits, key)
+		if isExplicit(c, t.from, t.to, limit) {
 			return limit(t.next)
 		}
-		t.implied++
+		t.implicitLimits++
 	}
 	return limit(t.old)
 }
@@ -66,12 +66,12 @@ func (t *transition) mayNeedConfirmation(e *rpc.PolicyEffect) bool {
 	if e.GetEndsForever() {
 		return t.to.GetKeep() != rpc.KeepRetention || rpc.IsPattern(t.to.GetPattern())
 	}
-	return len(e.GetLowerLimits()) > 0 && t.implied > 0
+	return len(e.GetLowerLimits()) > 0 && t.implicitLimits > 0
 }
 
 // fallsThrough reports whether the retention gets shorter only because the rooms match another pattern.
 func (t *transition) fallsThrough() bool {
-	return t.from.GetPattern() != t.to.GetPattern() && t.implied == len(t.lowered)
+	return t.from.GetPattern() != t.to.GetPattern() && t.implicitLimits == len(t.loweredLimits)
 }
 
 // lostChecks returns the keys by which the next policy protects a room less than the old one. They only add a warning:

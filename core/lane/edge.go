@@ -17,7 +17,8 @@ type Edge struct {
 
 // NewEdge returns an edge that is not attached yet. identity is from its certificate.
 func (r *Router) NewEdge(identity string) *Edge {
-	return &Edge{identity: identity, lanes: newLanes(r, true, maxEdgeBytes), fenced: make(chan struct{})}
+	const forward = true // relay proposals if another node leads their shard
+	return &Edge{identity: identity, lanes: newLanes(r, forward, maxEdgeBytes), fenced: make(chan struct{})}
 }
 
 // Propose passes a proposal on to its shard's leader. It blocks while too many commands are unanswered. After an error

@@ -39,7 +39,7 @@ type pendingProposal struct {
 type lane struct {
 	pending          []pendingProposal // oldest first, without gaps
 	closedGeneration uint64            // the highest generation that was reset or replaced; its responses no longer count
-	used             time.Time         // when it last had a proposal
+	lastUsed         time.Time         // when the lane last had a proposal
 }
 
 // lanes are all lanes of one stream: of an edge's attach, or of another node's relay. Only the stream's reader may
@@ -98,7 +98,7 @@ func (l *lanes) propose(ctx context.Context, edge uint64, p *rpc.Proposal) error
 		return nil
 	}
 	if k := len(ln.pending); k > 0 && ln.pending[k-1].generation < p.GetGeneration() {
-		l.leaveLocked(ln, p.GetGeneration()-1) // the edge has started a new generation by itself
+		l.closeGenerationLocked(ln, p.GetGeneration()-1) // the edge has started a new generation by itself
 	}
 
 	// Proposals must stay in order, so a lane cannot change its route while some are pending.
@@ -186,7 +186,8 @@ func checkProposal(edge uint64, p *rpc.Proposal, shard *replica.Shard) (n, cost 
 		if !room.Known(command) {
 			return 0, 0, status.Error(codes.InvalidArgument, "this version does not support a command: upgrade the core nodes before the edges")
 		}
-		if shard != nil && !shard.Allows(rpc.Level) && !shard.Allows(room.LevelOf(command)) { // older replicas would stop
+		// Older replicas would stop at a command above the shard's level. At the highest level, no command needs checking.
+		if shard != nil && !shard.Allows(rpc.Level) && !shard.Allows(room.LevelOf(command)) {
 			return 0, 0, errLevel
 		}
 	}
@@ -227,10 +228,11 @@ func (l *lanes) release(cost int) {
 func (l *lanes) laneLocked(key laneKey) *lane {
 	ln := l.byKey[key]
 	now := time.Now()
-	if full := ln == nil && len(l.byKey) >= maxLanes; full || now.Sub(l.swept) > laneLasts {
+	// Normally only long-unused lanes are removed. At the limit, all lanes without pending proposals are.
+	if full := ln == nil && len(l.byKey) >= maxLanes; full || now.Sub(l.swept) > idleLaneTTL {
 		l.swept = now
 		maps.DeleteFunc(l.byKey, func(k laneKey, old *lane) bool {
-			return k != key && len(old.pending) == 0 && (full || now.Sub(old.used) > laneLasts)
+			return k != key && len(old.pending) == 0 && (full || now.Sub(old.lastUsed) > idleLaneTTL)
 		})
 	}
 
@@ -238,13 +240,13 @@ func (l *lanes) laneLocked(key laneKey) *lane {
 		ln = &lane{}
 		l.byKey[key] = ln
 	}
-	ln.used = now
+	ln.lastUsed = now
 	return ln
 }
 
 // applied is called by the shard's apply goroutine when a section that was submitted on this node has been applied,
 // or has failed.
-func (l *lanes) applied(key laneKey, generation, first uint64, count, i int, effects any, err error) {
+func (l *lanes) applied(key laneKey, generation, first uint64, count, sectionIndex int, effects any, err error) {
 	if err != nil {
 		code := protocol.NoLeader
 		wait := resetWait()
@@ -263,10 +265,10 @@ func (l *lanes) applied(key laneKey, generation, first uint64, count, i int, eff
 
 	entry := effects.(*room.Effects)
 	sections := entry.Sections
-	if i >= len(sections) {
+	if sectionIndex >= len(sections) {
 		panic("lane: an entry's effects have fewer sections than the entry")
 	}
-	section := &sections[i]
+	section := &sections[sectionIndex]
 	if section.Reset != protocol.OK || len(section.Results) != count {
 		l.reset(key, generation, section.Reset, resetWait())
 		return
@@ -281,7 +283,7 @@ func (l *lanes) respond(key laneKey, r *rpc.ProposalResults) {
 	defer l.mu.Unlock()
 	ln := l.byKey[key]
 	if ln == nil || len(ln.pending) == 0 || ln.pending[0].generation != r.GetGeneration() || ln.pending[0].first != r.GetFirst() {
-		return // of a generation that was reset
+		return // the results belong to a generation that was reset
 	}
 
 	unmatched := len(r.GetResults())
@@ -320,7 +322,7 @@ func (l *lanes) refuse(key laneKey, generation uint64, code protocol.Code) {
 }
 
 func (l *lanes) resetLocked(key laneKey, ln *lane, generation uint64, code protocol.Code, wait time.Duration) {
-	l.leaveLocked(ln, generation)
+	l.closeGenerationLocked(ln, generation)
 	l.bytes += resetCost
 	l.router.metrics.resets.WithLabelValues(code.Name()).Inc()
 	l.out.put(response{edge: key.edge, cost: resetCost, reset: &rpc.LaneReset{
@@ -328,8 +330,8 @@ func (l *lanes) resetLocked(key laneKey, ln *lane, generation uint64, code proto
 	}})
 }
 
-// leaveLocked drops the pending proposals of generations up to the given one.
-func (l *lanes) leaveLocked(ln *lane, generation uint64) {
+// closeGenerationLocked drops the pending proposals of generations up to the given one.
+func (l *lanes) closeGenerationLocked(ln *lane, generation uint64) {
 	n := 0
 	for n < len(ln.pending) && ln.pending[n].generation <= generation {
 		l.bytes -= ln.pending[n].cost
@@ -340,13 +342,15 @@ func (l *lanes) leaveLocked(ln *lane, generation uint64) {
 	signal(l.freed)
 }
 
-// resetVia resets every lane whose pending proposals went over a lost relay. shard, if not 0, restricts it to one
-// shard.
+// allShards makes resetVia look at the lanes of every shard.
+const allShards = 0
+
+// resetVia resets the lanes of a shard whose pending proposals went over a lost relay.
 func (l *lanes) resetVia(lost func(via *relay) bool, shard uint32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for key, ln := range l.byKey {
-		if n := len(ln.pending); n > 0 && (shard == 0 || key.shard == shard) && lost(ln.pending[n-1].via) {
+		if n := len(ln.pending); n > 0 && (shard == allShards || key.shard == shard) && lost(ln.pending[n-1].via) {
 			l.resetLocked(key, ln, ln.pending[n-1].generation, protocol.NoLeader, resetWait())
 		}
 	}

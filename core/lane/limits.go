@@ -20,8 +20,8 @@ const (
 	// maxLanes is the number of lanes per stream above which idle ones expire. The state machine still
 	// remembers them.
 	maxLanes = 16 << 10
-	// laneLasts is how long a relay remembers a lane without proposals. An edge that still runs renews its lease sooner.
-	laneLasts = 10 * time.Minute
+	// idleLaneTTL is how long a relay remembers a lane without proposals. An edge that still runs renews its lease sooner.
+	idleLaneTTL = 10 * time.Minute
 	// resetWaitMin and resetWaitMax bound the time that an edge is asked to wait after a lane has lost its leader.
 	resetWaitMin = 50 * time.Millisecond
 	resetWaitMax = 200 * time.Millisecond

@@ -18,14 +18,14 @@ type relay struct {
 	router  *Router
 	address string
 	wake    chan struct{} // capacity 1: queue is not empty
-	freed   chan struct{} // capacity 1: queued has decreased
+	freed   chan struct{} // capacity 1: queuedBytes has decreased
 
 	failing atomic.Bool // the last attempt to open a stream has failed
 
-	mu     sync.Mutex // guards the fields below
-	queue  []relayed
-	queued int       // bytes in queue; <= maxRelayBytes, unless it is a single proposal
-	down   time.Time // do not connect before this time
+	mu          sync.Mutex // guards the fields below
+	queue       []relayed
+	queuedBytes int       // bytes in queue; <= maxRelayBytes, unless it is a single proposal
+	downUntil   time.Time // do not connect before this time
 }
 
 type relayed struct {
@@ -61,11 +61,11 @@ func (r *Router) relayTo(shard uint32) *relay {
 func (l *relay) send(ctx context.Context, r relayed) bool {
 	for {
 		l.mu.Lock()
-		if time.Now().Before(l.down) {
+		if time.Now().Before(l.downUntil) {
 			l.mu.Unlock()
 			return false
 		}
-		if l.queued == 0 || l.queued+r.bytes <= maxRelayBytes {
+		if l.queuedBytes == 0 || l.queuedBytes+r.bytes <= maxRelayBytes {
 			break
 		}
 		l.mu.Unlock()
@@ -78,7 +78,7 @@ func (l *relay) send(ctx context.Context, r relayed) bool {
 	}
 
 	// The loop has left l.mu locked.
-	l.queued += r.bytes
+	l.queuedBytes += r.bytes
 	if !l.mergeLocked(r) {
 		l.queue = append(l.queue, r)
 	}
@@ -114,7 +114,8 @@ func (l *relay) mergeLocked(r relayed) bool {
 // run opens a stream whenever there are proposals, until ctx ends.
 func (l *relay) run(ctx context.Context) {
 	for {
-		var retry <-chan time.Time // edges leave a node whose relay fails, so no proposal would make it try again
+		// A failing relay retries on a timer. Edges leave a node whose relay fails, so no new proposal would wake it.
+		var retry <-chan time.Time
 		wasFailing := l.failing.Load()
 		if wasFailing {
 			retry = time.After(resetWaitMax)
@@ -144,11 +145,11 @@ func (l *relay) run(ctx context.Context) {
 		// The edges send their unanswered commands again after the reset, so the queue is dropped.
 		l.mu.Lock()
 		l.queue = nil
-		l.queued = 0
-		l.down = time.Now().Add(resetWaitMin)
+		l.queuedBytes = 0
+		l.downUntil = time.Now().Add(resetWaitMin)
 		l.mu.Unlock()
 		signal(l.freed)
-		l.router.eachEdge(func(e *Edge) { e.lanes.resetVia(func(via *relay) bool { return via == l }, 0) })
+		l.router.eachEdge(func(e *Edge) { e.lanes.resetVia(func(via *relay) bool { return via == l }, allShards) })
 	}
 }
 
@@ -183,7 +184,7 @@ func (l *relay) stream(ctx context.Context) error {
 				return <-broken // Recv returns the reason
 			}
 			l.mu.Lock()
-			l.queued -= r.bytes
+			l.queuedBytes -= r.bytes
 			l.mu.Unlock()
 			signal(l.freed)
 		}
@@ -224,7 +225,8 @@ func (l *relay) receive(recv func() (*rpc.RelayResponse, error)) error {
 
 // ServeRelay serves the relay of another node, on the leader's side.
 func (r *Router) ServeRelay(stream rpc.Peer_RelayServer) error {
-	l := newLanes(r, false, maxRelayBytes)
+	const forward = false // a proposal is relayed only once
+	l := newLanes(r, forward, maxRelayBytes)
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
 

@@ -61,10 +61,12 @@ func (m *Manager) join(ctx context.Context, node *rpc.Node, actor string) error 
 	}
 	defer m.changing.Unlock()
 
-	if err := m.reach(ctx, node); err != nil {
+	if err := m.checkReachable(ctx, node); err != nil {
 		return err
 	}
-	for _, old := range m.predecessors(node) { // the node may only have missed its volume
+	// The node may merely have started without its volume, so replace its old ID only if the shards can do without that
+	// data.
+	for _, old := range m.predecessors(node) {
 		nodes, _ := m.cfg.Statuses(ctx)
 		if err := safeToDrop(m.shards.State(), nodes, &rpc.RemoveNode{Id: old}, nil); err != nil {
 			return fmt.Errorf("%s cannot replace %s yet: %w", node.GetId(), old, err)
@@ -108,9 +110,9 @@ func (m *Manager) join(ctx context.Context, node *rpc.Node, actor string) error 
 	return nil
 }
 
-// reach returns an error unless a node responds at its address. With a wrong address, a voter that restarts would
+// checkReachable returns an error unless a node responds at its address. With a wrong address, a voter that restarts would
 // take itself out of the quorum, and perhaps leave too few voters to correct that.
-func (m *Manager) reach(ctx context.Context, node *rpc.Node) error {
+func (m *Manager) checkReachable(ctx context.Context, node *rpc.Node) error {
 	if node.GetId() == m.shards.Self().GetId() || shards.NodeOf(m.shards.State(), node.GetId()).GetAddress() == node.GetAddress() {
 		return nil
 	}

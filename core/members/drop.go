@@ -37,7 +37,7 @@ func (m *Manager) Drop(ctx context.Context, req *rpc.RemoveNode) (*rpc.ControlRe
 	defer m.changing.Unlock()
 
 	nodes, _ := m.cfg.Statuses(ctx)
-	if err := cmp.Or(refilled(m.shards.State(), nodes, id), safeToDrop(m.shards.State(), nodes, req, m.drill())); err != nil {
+	if err := cmp.Or(checkRefilled(m.shards.State(), nodes, id), safeToDrop(m.shards.State(), nodes, req, m.drill())); err != nil {
 		return call.Refusal(protocol.Forbidden, err.Error()), nil
 	}
 
@@ -56,7 +56,8 @@ func (m *Manager) Drop(ctx context.Context, req *rpc.RemoveNode) (*rpc.ControlRe
 
 	// The node itself first transfers the leadership of its shards, and then the leaders remove it. Leadership may
 	// change again meanwhile, so there are up to three rounds.
-	for round := range 3 {
+	const rounds = 3
+	for round := range rounds {
 		err := m.onEveryNode(ctx, "", drop, func() error { return m.dropHere(ctx, id) })
 		if err != nil {
 			return call.Refusal(protocol.Unavailable, err.Error()), nil
@@ -64,7 +65,7 @@ func (m *Manager) Drop(ctx context.Context, req *rpc.RemoveNode) (*rpc.ControlRe
 		if m.isGone(id, req.GetLost()) {
 			break
 		}
-		if round == 2 {
+		if round == rounds-1 {
 			return call.Refusal(protocol.Unavailable, "the node is still a member of some shards; try again"), nil
 		}
 		select {
@@ -138,9 +139,9 @@ func (m *Manager) isGone(id string, lost bool) bool {
 	return true
 }
 
-// refilled returns an error if a node that responds has a shard that is still being copied to replace another voter. A
-// script that removes several nodes would otherwise leave one copy of it.
-func refilled(state *rpc.ControlState, responded []*rpc.NodeStatus, id string) error {
+// checkRefilled refuses to remove a running node while one of its shards is still short of voters after an earlier
+// removal. Otherwise a script that removes several nodes could leave only one copy of that shard.
+func checkRefilled(state *rpc.ControlState, responded []*rpc.NodeStatus, id string) error {
 	if !slices.ContainsFunc(responded, func(n *rpc.NodeStatus) bool { return n.GetNode().GetId() == id }) {
 		return nil
 	}
@@ -155,8 +156,8 @@ func refilled(state *rpc.ControlState, responded []*rpc.NodeStatus, id string) e
 	return nil
 }
 
-// safeToDrop returns an error if a node cannot be removed safely. Each of its shards needs a quorum now, and another one
-// without the node and without those that the drill hits. drill may be nil.
+// safeToDrop returns an error if a node cannot be removed safely. Each of its shards must have a quorum now, and must keep
+// one without this node and without the nodes that the drill cuts off. drill may be nil.
 func safeToDrop(state *rpc.ControlState, responded []*rpc.NodeStatus, req *rpc.RemoveNode, drill *rpc.Drill) error {
 	id := req.GetId()
 	isNode := func(n *rpc.NodeStatus) bool { return n.GetNode().GetId() == id }
@@ -164,7 +165,7 @@ func safeToDrop(state *rpc.ControlState, responded []*rpc.NodeStatus, req *rpc.R
 		return fmt.Errorf("%s responds, so it is not lost: check the id, or remove it without --lost", id)
 	}
 
-	spared := slices.DeleteFunc(slices.Clone(responded), func(n *rpc.NodeStatus) bool {
+	stillUp := slices.DeleteFunc(slices.Clone(responded), func(n *rpc.NodeStatus) bool {
 		_, partitioned := rpc.DrillFarEnd(drill, n.GetNode().GetRegion())
 		return isNode(n) || partitioned || rpc.DrillHits(drill, n.GetNode().GetRegion(), rpc.PartCore, n.GetNode().GetId())
 	})
@@ -172,7 +173,7 @@ func safeToDrop(state *rpc.ControlState, responded []*rpc.NodeStatus, req *rpc.R
 	for _, shard := range rpc.AllShards(state, responded) {
 		number := shard.GetShard()
 		votersLeft := len(shard.GetVoters())
-		votersUp := len(plan.UpVoters(shard, spared))
+		votersUp := len(plan.UpVoters(shard, stillUp))
 		if slices.Contains(shard.GetVoters(), id) {
 			votersLeft--
 		} else if !slices.Contains(shard.GetNonvoters(), id) && !rpc.ReplicasOf(state, number).Holds(id) {
@@ -183,6 +184,7 @@ func safeToDrop(state *rpc.ControlState, responded []*rpc.NodeStatus, req *rpc.R
 		case !quorum && number == shards.ControlID:
 			return errors.New("the control shard has no quorum: start its other nodes first, or if they are lost follow the runbook lost-majority")
 		case !quorum && req.GetLost():
+			// The operator has declared the node's data lost, so there is no copy to protect.
 		case !quorum:
 			return fmt.Errorf("shard %d has no quorum, and %s may hold its last copy: start its nodes with their data, or if that is lost follow the runbook lost-zone", number, id)
 		case votersLeft == 0:

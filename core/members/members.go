@@ -95,8 +95,8 @@ func (m *Manager) Member() bool {
 // failed after it added the new one.
 func (m *Manager) Joined() bool { return m.Member() && len(m.predecessors(m.shards.Self())) == 0 }
 
-// missing returns the entry for a node that a shard's members lack. With a layout, joining only adds a node to control,
-// and corrects its address.
+// missing returns the entry that a node should have among a shard's members, and whether that entry still has to be
+// written. With a layout, joining adds a node only to control. In room shards it merely corrects the node's address.
 func (m *Manager) missing(shard *replica.Shard, node *rpc.Node) (_ replica.Peer, missing bool) {
 	want := replica.Peer{ID: node.GetId(), Address: node.GetAddress(), Voter: node.GetVoter()}
 	peers := shard.Peers()
@@ -105,6 +105,7 @@ func (m *Manager) missing(shard *replica.Shard, node *rpc.Node) (_ replica.Peer,
 
 	switch {
 	case state.GetLayout() == nil:
+		// Without a layout, every node belongs to every shard.
 	case shard.ID() != shards.ControlID && (i < 0 || !rpc.ReplicasOf(state, shard.ID()).Wants(want.ID)):
 		return want, false
 	case i >= 0:
@@ -168,8 +169,9 @@ func (m *Manager) Join(ctx context.Context, cluster string, seeds []string) (err
 		errs = append(errs, err)
 	}
 
-	// Then the data directory is right, and only a seed is wrong. Config.OtherCluster has reported that one.
-	// But the nodes that are left of a replaced cluster must not keep each other alive.
+	// If a peer of this node's cluster has responded, the data directory is right and a seed of another cluster is only a
+	// mistake, which Config.OtherCluster has reported. The exception is a cluster that a restore has replaced: its
+	// remaining nodes must stop even though they reach each other.
 	if peerResponded && !replaced {
 		errs = slices.DeleteFunc(errs, func(err error) bool { return errors.Is(err, replica.ErrOtherCluster) })
 	}

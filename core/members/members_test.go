@@ -50,7 +50,7 @@ func TestDropKeepsTheLastCopies(t *testing.T) {
 		Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1}, Voters: 3}},
 		Layout:     &rpc.Layout{Replicas: []*rpc.Replicas{{Shard: 1}}},
 	}
-	if refilled(state, onlyA(1, "a", "b"), "a") == nil {
+	if checkRefilled(state, onlyA(1, "a", "b"), "a") == nil {
 		t.Error("a second voter can be dropped before the first one is replaced")
 	}
 }

@@ -36,7 +36,7 @@ type Store struct {
 	mu      sync.Mutex // guards the fields below
 	version uint64     // of the newest change
 	classes map[string]*network
-	fresh   map[string]*idle.Counts // reported by this node's edges, not yet sent to the other nodes
+	unsent  map[string]*idle.Counts // reported by this node's edges, not yet sent to the other nodes
 }
 
 type network struct {
@@ -46,11 +46,12 @@ type network struct {
 
 // New returns an empty store.
 func New() *Store {
-	return &Store{run: rand.Uint64() | 1, classes: map[string]*network{}, fresh: map[string]*idle.Counts{}}
+	// The run is never 0, which callers of Since use for "none".
+	return &Store{run: rand.Uint64() | 1, classes: map[string]*network{}, unsent: map[string]*idle.Counts{}}
 }
 
 // Add adds a report. If it is from an edge, it will also be sent to the other nodes.
-func (n *Store) Add(share *rpc.HeartbeatShare, edge bool, now time.Time) error {
+func (n *Store) Add(share *rpc.HeartbeatShare, fromEdge bool, now time.Time) error {
 	if len(share.GetClasses()) > maxNetworkShare {
 		return status.Errorf(codes.InvalidArgument, "the message has %d classes of networks; send at most %d at a time", len(share.GetClasses()), maxNetworkShare)
 	}
@@ -80,6 +81,7 @@ func (n *Store) Add(share *rpc.HeartbeatShare, edge bool, now time.Time) error {
 			n.classes[c.GetClass()] = stored
 		}
 
+		// Known marks totals that an edge has received earlier. Adding them would count them twice.
 		if share.GetKnown() {
 			if !stored.counts.Raise(counts[i], now) {
 				continue
@@ -90,13 +92,13 @@ func (n *Store) Add(share *rpc.HeartbeatShare, edge bool, now time.Time) error {
 		n.version++
 		stored.version = n.version
 
-		if !edge || share.GetKnown() {
+		if !fromEdge || share.GetKnown() {
 			continue
 		}
-		if n.fresh[c.GetClass()] == nil {
-			n.fresh[c.GetClass()] = &idle.Counts{}
+		if n.unsent[c.GetClass()] == nil {
+			n.unsent[c.GetClass()] = &idle.Counts{}
 		}
-		n.fresh[c.GetClass()].Add(counts[i], now)
+		n.unsent[c.GetClass()].Add(counts[i], now)
 	}
 	return nil
 }
@@ -134,8 +136,8 @@ func (n *Store) Since(run, version uint64, limit int) *rpc.HeartbeatShare {
 	return out
 }
 
-// news returns the reports that the other nodes have not received yet, and deletes expired classes.
-func (n *Store) news(now time.Time) (shares []*rpc.HeartbeatShare) {
+// takeUnsent returns the reports that the other nodes have not received yet, and deletes expired classes.
+func (n *Store) takeUnsent(now time.Time) (shares []*rpc.HeartbeatShare) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for class, stored := range n.classes {
@@ -145,14 +147,14 @@ func (n *Store) news(now time.Time) (shares []*rpc.HeartbeatShare) {
 	}
 
 	share := &rpc.HeartbeatShare{}
-	for class, counts := range n.fresh {
+	for class, counts := range n.unsent {
 		share.Classes = append(share.Classes, &rpc.HeartbeatClass{Class: class, Counts: counts.Append(nil)})
 		if len(share.Classes) == maxNetworkShare {
 			shares = append(shares, share)
 			share = &rpc.HeartbeatShare{}
 		}
 	}
-	clear(n.fresh)
+	clear(n.unsent)
 	if len(share.Classes) > 0 {
 		shares = append(shares, share)
 	}
@@ -168,7 +170,7 @@ func (n *Store) Spread(ctx context.Context, pool *peers.Pool) {
 			return
 		case <-time.After(networksEvery + rand.N(networksEvery)):
 		}
-		for _, share := range n.news(time.Now()) {
+		for _, share := range n.takeUnsent(time.Now()) {
 			peers.CallOthers(ctx, pool, func(ctx context.Context, peer rpc.PeerClient) (*rpc.HeartbeatShare, error) {
 				return peer.ShareHeartbeats(ctx, share)
 			})

@@ -44,7 +44,7 @@ func TestReportsOfEdgesReachTheOtherNodes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for _, share := range here.news(noon) {
+	for _, share := range here.takeUnsent(noon) {
 		if err := there.Add(share, false, noon); err != nil {
 			t.Fatal(err)
 		}
@@ -54,7 +54,7 @@ func TestReportsOfEdgesReachTheOtherNodes(t *testing.T) {
 			t.Errorf("%s knows of %v silences, want 6", name, got)
 		}
 	}
-	if again := append(here.news(noon), there.news(noon)...); len(again) > 0 {
+	if again := append(here.takeUnsent(noon), there.takeUnsent(noon)...); len(again) > 0 {
 		t.Errorf("a report was sent again, or forwarded: %v", again)
 	}
 }
@@ -67,10 +67,10 @@ func TestLaterEdgesReceiveAnAlarm(t *testing.T) {
 	if err := n.Add(&rpc.HeartbeatShare{Classes: []*rpc.HeartbeatClass{{Class: class, Counts: alarm.Append(nil)}}}, true, noon); err != nil {
 		t.Fatal(err)
 	}
-	if news := n.news(noon); len(news) != 1 {
+	if news := n.takeUnsent(noon); len(news) != 1 {
 		t.Errorf("the other nodes receive %v, want one share", news)
 	}
-	n.news(noon.Add(time.Hour))
+	n.takeUnsent(noon.Add(time.Hour))
 	if s := n.Since(0, 0, 10); len(s.GetClasses()) != 1 {
 		t.Errorf("an hour later an edge receives %v, want one class", s)
 	}
@@ -118,7 +118,7 @@ func TestKnownTotalsAreNotAddedTwice(t *testing.T) {
 	if got := outlived(t, n.Since(0, 0, 10), "quic/v6/any/x"); got != 9 {
 		t.Errorf("the node knows %v silences, want 9", got)
 	}
-	if news := n.news(noon); len(news) > 0 {
+	if news := n.takeUnsent(noon); len(news) > 0 {
 		t.Errorf("the other nodes, which already know the class, receive %v", news)
 	}
 }
@@ -145,7 +145,7 @@ func TestKnownNetworksAreBounded(t *testing.T) {
 	if len(n.classes) != MaxClasses {
 		t.Errorf("%d classes, the limit is %d", len(n.classes), MaxClasses)
 	}
-	n.news(noon.AddDate(0, 3, 0))
+	n.takeUnsent(noon.AddDate(0, 3, 0))
 	if len(n.classes) > 0 {
 		t.Errorf("after three months, %d classes are left", len(n.classes))
 	}

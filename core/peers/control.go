@@ -65,6 +65,7 @@ func (c *Control) Propose(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.Co
 			}
 			return nil, fmt.Errorf("propose to control: %w", err)
 		}
+		// Of the calls that have failed, only those to an unavailable leader are retried.
 		if err != nil && status.Code(err) != codes.Unavailable {
 			return nil, fmt.Errorf("propose to control: %w", err)
 		}

@@ -9,7 +9,8 @@ import (
 )
 
 // CheckDrill returns an error that names what a drill would stop, given the voters that control and the shards have now.
-// When a link is down, each of them may go on at either end. Control needs an edge on its side.
+// A broken link is checked as two outages, one of each region, and a shard has to survive only one of them. Control also
+// needs an edge on the side where it survives.
 func CheckDrill(state *rpc.ControlState, shards []*rpc.ShardStatus, d *rpc.Drill) error {
 	outages := []*rpc.Drill{d}
 	during := fmt.Sprintf("without %s %s", d.GetPart(), d.GetName())
@@ -22,7 +23,7 @@ func CheckDrill(state *rpc.ControlState, shards []*rpc.ShardStatus, d *rpc.Drill
 	for _, s := range shards {
 		survived := slices.DeleteFunc(slices.Clone(outages), func(o *rpc.Drill) bool { return !hasQuorum(state, s.GetVoters(), o) })
 		switch placement := rpc.PlacementOf(state, s.GetShard()); {
-		case !hasQuorum(state, s.GetVoters(), nil): // it has stopped already
+		case !hasQuorum(state, s.GetVoters(), nil): // the shard has no quorum even without the drill
 		case len(survived) == 0 && placement == nil:
 			stopped = append(stopped, "control")
 		case len(survived) == 0:

@@ -21,17 +21,18 @@ var ErrTooComplex = errors.New("the patterns that choose placements can be combi
 // The search is breadth-first. It extends a name byte by byte, and tracks how far the name has got in each pattern. Two
 // names with the same positions behave alike from there on, so only the first is extended.
 func samples(patterns []string) ([]string, error) {
-	// A position in text stands for the rest of its pattern. Each pattern ends with end, which no name contains.
-	const end = 0
-	const other = 1 // stands for every byte that no pattern expects next
+	// All patterns are joined into text, so one index identifies both a pattern and a position in it. Each pattern is
+	// followed by a terminator, which no name contains.
+	const terminator = 0
+	const otherByte = 1 // stands for every byte that no pattern expects next
 	text := strings.Join(patterns, "\x00") + "\x00"
 
 	// A star may match nothing, so the position after it is reached too.
-	addPosition := func(to []int32, at int) []int32 {
+	addPosition := func(nextPositions []int32, at int) []int32 {
 		for ; text[at] == '*'; at++ {
-			to = append(to, int32(at))
+			nextPositions = append(nextPositions, int32(at))
 		}
-		return append(to, int32(at))
+		return append(nextPositions, int32(at))
 	}
 
 	type state struct {
@@ -40,7 +41,7 @@ func samples(patterns []string) ([]string, error) {
 	}
 	var first state
 	for at := range len(text) {
-		if at == 0 || text[at-1] == end {
+		if at == 0 || text[at-1] == terminator {
 			first.at = addPosition(first.at, at)
 		}
 	}
@@ -51,9 +52,9 @@ func samples(patterns []string) ([]string, error) {
 	combinations := map[string]bool{}
 	for queue := []state{first}; len(queue) > 0; queue = queue[1:] {
 		current := queue[0]
-		nextBytes := []byte{other}
+		nextBytes := []byte{otherByte}
 		for _, at := range current.at {
-			if b := text[at]; b != end && b != '*' && !slices.Contains(nextBytes, b) {
+			if b := text[at]; b != terminator && b != '*' && !slices.Contains(nextBytes, b) {
 				nextBytes = append(nextBytes, b)
 			}
 		}
@@ -64,24 +65,24 @@ func samples(patterns []string) ([]string, error) {
 				return nil, ErrTooComplex
 			}
 
-			var to []int32
+			var nextPositions []int32
 			for _, at := range current.at {
 				switch text[at] {
 				case '*':
-					to = addPosition(to, int(at))
+					nextPositions = addPosition(nextPositions, int(at))
 				case b:
-					to = addPosition(to, int(at)+1)
+					nextPositions = addPosition(nextPositions, int(at)+1)
 				}
 			}
-			slices.Sort(to)
-			to = slices.Compact(to)
-			if !visit(visited, to) {
+			slices.Sort(nextPositions)
+			nextPositions = slices.Compact(nextPositions)
+			if !visit(visited, nextPositions) {
 				continue
 			}
 
 			name := current.name + string([]byte{b})
-			queue = append(queue, state{name, to})
-			matched := slices.DeleteFunc(slices.Clone(to), func(at int32) bool { return text[at] != end })
+			queue = append(queue, state{name, nextPositions})
+			matched := slices.DeleteFunc(slices.Clone(nextPositions), func(at int32) bool { return text[at] != terminator })
 			if visit(combinations, matched) {
 				names = append(names, name)
 			}

@@ -8,8 +8,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// Samples returns names that stand for all rooms and moderation feeds, as far as some patterns and the routes tell them
-// apart. Each comes with the shards that can have such rooms. The error is ErrTooComplex.
+// Samples returns one example name for each group of rooms or moderation feeds that the patterns and the routes treat
+// alike. It maps each name to the shards that can have rooms of its group. The error is ErrTooComplex.
 func Samples(state *rpc.ControlState, patterns []string) (map[string][]uint32, error) {
 	set := map[string]bool{"*": true, feedPrefix + "*": true}
 	for _, pattern := range patterns {
@@ -29,34 +29,36 @@ func Samples(state *rpc.ControlState, patterns []string) (map[string][]uint32, e
 	return all, err
 }
 
-// checkOverlaps rejects a placement's pattern that takes rooms for which another placement is named, unless it is an
-// exception from a wider pattern. Otherwise one of the two would be ignored.
+// checkOverlaps returns an error if a placement's pattern matches rooms that another pattern or policy assigns to a
+// different placement, because one of the two would be ignored. A strictly narrower pattern is allowed, as a deliberate
+// exception.
 func checkOverlaps(state *rpc.ControlState) error {
-	own := rpc.PlacementPatterns(state)
-	if len(own) == 0 {
+	placementPatterns := rpc.PlacementPatterns(state)
+	if len(placementPatterns) == 0 {
 		return nil
 	}
 
-	named := slices.DeleteFunc(rpc.PlacementPolicies(state), func(p *rpc.Policy) bool { return p.GetPlacement() == "" || protocol.IsFeed(p.GetPattern()) })
+	assignments := slices.DeleteFunc(rpc.PlacementPolicies(state), func(p *rpc.Policy) bool { return p.GetPlacement() == "" || protocol.IsFeed(p.GetPattern()) })
 	var patterns []string
-	for _, p := range named {
+	for _, p := range assignments {
 		patterns = append(patterns, p.GetPattern())
 	}
 
 	names, err := samples(patterns)
 	for _, name := range names {
-		winner := rpc.MatchPolicy(own, name)
+		winner := rpc.MatchPolicy(placementPatterns, name)
 		if winner == nil {
 			continue
 		}
 
-		for i, p := range named {
+		for i, p := range assignments {
 			if p.GetPlacement() == winner.GetPlacement() || !protocol.MatchPattern(p.GetPattern(), name) || narrower(winner.GetPattern(), p.GetPattern()) {
 				continue
 			}
 
+			// The list begins with the placements' patterns, and the policies follow.
 			kind := "policy"
-			if i < len(own) {
+			if i < len(placementPatterns) {
 				kind = "pattern"
 			}
 			return fmt.Errorf("the pattern %q of the placement %s overlaps the %s %q, which chooses the placement %s: remove one of the two choices, or add a narrower pattern with barrage placement set --rooms",

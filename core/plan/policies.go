@@ -10,8 +10,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// CheckPolicies returns an error if no reshards could be planned for the policies of a state, or if a policy that is silent
-// about placements would take rooms out of the regions to which a later one confines them.
+// CheckPolicies returns an error if no reshards could be planned for the policies of a state. It also rejects a policy
+// without a placement that hides a later policy whose placement is confined to regions, because rooms would leave those
+// regions unnoticed.
 func CheckPolicies(state *rpc.ControlState) error {
 	if _, err := Changes(state); err != nil {
 		return err
@@ -59,7 +60,8 @@ func Preview(state *rpc.ControlState) (*rpc.PolicyPlan, error) {
 	plan := &rpc.PolicyPlan{}
 	shards := rpc.RoomShards(state)
 	policies := rpc.PlacementPolicies(state)
-	parts := map[string]uint32{} // by placement: the shards that have names for it. Each part may become a shard
+	// For each placement, count the shards that hold some of its rooms. Each such part may become a shard of its own.
+	parts := map[string]uint32{}
 	for _, shard := range shards {
 		own := rpc.PlacementOf(state, shard).GetName()
 		wanted := map[string]bool{}

@@ -28,7 +28,9 @@ func ShardsFor(state *rpc.ControlState, pattern string) (shards []uint32) {
 	for _, name := range names {
 		for subject := range subjects {
 			if protocol.MatchPattern(subject, name) {
-				shards = append(shards, shardsLike(state, feedPrefix+name)...) // a reshard removes the prefix, and no more
+				// A reshard strips one feed prefix before it matches a name. Adding one here makes it match exactly this
+				// name.
+				shards = append(shards, shardsLike(state, feedPrefix+name)...)
 			}
 		}
 	}
@@ -38,8 +40,8 @@ func ShardsFor(state *rpc.ControlState, pattern string) (shards []uint32) {
 
 var feedPrefix = protocol.FeedRoom("")
 
-// subjectsOf returns patterns for the names by which reshards evaluate those of a pattern. A moderation feed is evaluated by the
-// name of its room.
+// subjectsOf translates a pattern of rooms into patterns of subjects. A subject is the name that a reshard matches against
+// its rules: a room's own name, or for a moderation feed the name of its room.
 func subjectsOf(pattern string) map[string]bool {
 	for strings.Contains(pattern, "**") {
 		pattern = strings.ReplaceAll(pattern, "**", "*")
@@ -69,7 +71,8 @@ func samplesWithReshards(state *rpc.ControlState, patterns map[string]bool) ([]s
 	return samples(slices.Sorted(maps.Keys(patterns)))
 }
 
-// shardsLike returns the shards of the names that a sample stands for. A hash leaves some of them on both sides.
+// shardsLike returns the shards that can hold the names that a sample stands for. After a split by hash, such names are in
+// both the old and the new shard.
 func shardsLike(state *rpc.ControlState, sample string) []uint32 {
 	holders := map[uint32]bool{}
 	for _, shard := range rpc.FirstShards(state) {

@@ -76,8 +76,8 @@ func MayStore(p *rpc.Placement, n *rpc.Node) bool {
 	return !n.GetRemoved() && (len(p.GetRegions()) == 0 || slices.Contains(p.GetRegions(), n.GetRegion()))
 }
 
-// Needed returns the nodes that a shard's placement requests, or nil if the shard has them. While the placement lacks
-// nodes, the shard keeps voters that should go.
+// Needed returns the nodes that a shard should have by its placement, or nil if it already has them. If there are too few
+// suitable nodes, the shard keeps some of its current voters.
 func (c *Chooser) Needed(current *rpc.Replicas) *rpc.Replicas {
 	p := rpc.PlacementOf(c.state, current.GetShard())
 	next := c.choose(p, current)
@@ -94,7 +94,8 @@ func (c *Chooser) Needed(current *rpc.Replicas) *rpc.Replicas {
 	return next
 }
 
-// Balanced returns the nodes of a shard after one replica has gone to a node with at least two fewer, or nil.
+// Balanced returns the nodes of a shard after moving one replica to a node that has at least two replicas fewer. It
+// returns nil if there is no such move.
 func (c *Chooser) Balanced(current *rpc.Replicas) *rpc.Replicas {
 	p := rpc.PlacementOf(c.state, current.GetShard())
 	members := slices.Concat(current.GetVoters(), current.GetLearners())
@@ -161,16 +162,22 @@ func (c *Chooser) ranked(p *rpc.Placement, current *rpc.Replicas) []*rpc.Node {
 	// Voters come before learners, leaving nodes and all others. Then nodes that are up come first, then those with less load.
 	rank := func(n *rpc.Node) []int {
 		id := n.GetId()
+		// The role is the index of the first list that has the node. The last list catches all other nodes.
 		role := slices.IndexFunc([][]string{current.GetVoters(), current.GetLearners(), current.GetLeaving(), {id}}, func(l []string) bool { return slices.Contains(l, id) })
-		return []int{role, min(slices.Index(c.down, id)+1, 1), c.load[id]}
+		downRank := 0
+		if slices.Contains(c.down, id) {
+			downRank = 1
+		}
+		return []int{role, downRank, c.load[id]}
 	}
 	slices.SortStableFunc(nodes, func(a, b *rpc.Node) int { return slices.Compare(rank(a), rank(b)) })
 	return nodes
 }
 
-// Control returns the roles of all nodes in control, given its voters now. Each node has its own role, unless one region
-// would then have half of the votes, as it may with the nodes that a zone placement needs. Then only some nodes vote:
-// spread over the regions if there are three, or else in the home of the default placement.
+// Control returns the voters and learners that the control shard should have, given its current voters. Normally each node
+// has its configured role. But one region may then have half of the votes or more, for example because of the extra nodes
+// of a zone placement. In that case only some nodes vote: they are spread over the regions if there are three, and
+// otherwise are all in the home of the default placement.
 func Control(state *rpc.ControlState, voters []string) *rpc.Replicas {
 	c := NewChooser(state, nil)
 	current := &rpc.Replicas{Voters: voters}

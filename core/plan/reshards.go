@@ -11,7 +11,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A Change gives names of a shard to a placement.
+// A Change moves some or all room names of a shard to a placement.
 type Change struct {
 	Shard     uint32
 	Placement string
@@ -37,7 +37,7 @@ func Changes(state *rpc.ControlState) (changes []Change, _ error) {
 	// A placement with too few shards splits its largest one.
 	for _, p := range state.GetPlacements() {
 		lacksShards := len(p.GetShards()) > 0 && len(p.GetShards()) < int(p.GetMinShards())
-		// Names that are still to come may bring shards with them.
+		// Wait for rooms that are still moving to this placement, because those moves may add shards to it.
 		awaitsNames := slices.ContainsFunc(changes, func(c Change) bool { return c.Placement == p.GetName() })
 		if !lacksShards || awaitsNames {
 			continue
@@ -48,13 +48,15 @@ func Changes(state *rpc.ControlState) (changes []Change, _ error) {
 			total += weights[shard]
 		}
 		largest := slices.MaxFunc(p.GetShards(), func(a, b uint32) int { return cmp.Compare(weights[a], weights[b]) })
-		// The shards should end up equal. One that is to become three first gives away a third.
+		// The shards should end up equal in size. For example, a shard that must become three first splits off a third.
 		parts := max(math.Round(weights[largest]/total*float64(p.GetMinShards())), 2)
 		changes = append(changes, splitOff(state, largest, math.Floor(parts/2)/parts))
 	}
 	return changes, nil
 }
 
+// splitOff returns the change that moves a share (0 to 1) of a shard's rooms to a new shard. rpc.Cut stores the share as a
+// fraction of 2^32.
 func splitOff(state *rpc.ControlState, shard uint32, share float64) Change {
 	return Change{shard, rpc.PlacementOf(state, shard).GetName(), &rpc.Cut{From: shard, Split: true, Share: uint32(share * (1 << 32))}}
 }
@@ -108,7 +110,9 @@ func strayNames(state *rpc.ControlState, shard uint32, names []string, weights m
 	for _, p := range state.GetPlacements() {
 		switch name := p.GetName(); {
 		case name == own || !wanted[name]:
+			// No rooms have to move to this placement.
 		case !wanted[own]:
+			// No rooms stay in the shard's current placement, so the whole shard is reassigned.
 			return []Change{{Shard: shard, Placement: name}}
 		default:
 			reshard := &rpc.Cut{From: shard, Split: len(p.GetShards()) == 0, Rules: neededRules(rpc.PlacementRules(policies, name), names)}

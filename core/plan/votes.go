@@ -48,16 +48,16 @@ func HasQuorum(shard *rpc.ShardStatus, nodes []*rpc.NodeStatus) bool {
 	return len(UpVoters(shard, nodes)) > len(shard.GetVoters())/2
 }
 
-// MissingVote returns an error if a shard still needs the vote of the node self. The target of a move is not needed
-// while the old voters remain. If self replaces an earlier id, that id's shards may be copied to other nodes instead, so
-// it waits for every shard that lacks voters.
+// MissingVote returns an error if a shard still needs the vote of the node self. A node that a shard is moving to is not
+// needed while the old voters remain. replaces says that self has lost its data and replaces its earlier ID. The shards of
+// that ID may be copied to other nodes, so self then waits for every shard that lacks voters.
 func MissingVote(state *rpc.ControlState, self *rpc.NodeStatus, others []*rpc.NodeStatus, replaces bool) error {
 	id := self.GetNode().GetId()
 	removed := func(voter string) bool {
 		return slices.ContainsFunc(state.GetNodes(), func(n *rpc.Node) bool { return n.GetId() == voter && n.GetRemoved() })
 	}
 
-	// A replica that is being filled goes through old lists of voters, such as those from before a move.
+	// Ignore this node's replicas that cannot vote yet. While they replay the log, they report outdated lists of voters.
 	current := &rpc.NodeStatus{Node: self.GetNode(), Shards: slices.DeleteFunc(slices.Clone(self.GetShards()), func(s *rpc.ShardStatus) bool {
 		return rpc.ReplicasOf(state, s.GetShard()) != nil && !HasVote(self, s.GetShard())
 	})}
@@ -65,14 +65,15 @@ func MissingVote(state *rpc.ControlState, self *rpc.NodeStatus, others []*rpc.No
 	for _, shard := range rpc.AllShards(state, append(slices.Clip(others), current)) {
 		planned := PlannedVoters(state, shard)
 		voters := slices.DeleteFunc(slices.Clone(shard.GetVoters()), removed)
-		refilled := replaces && !rpc.ReplicasOf(state, shard.GetShard()).GetSettled()
+		beingRefilled := replaces && !rpc.ReplicasOf(state, shard.GetShard()).GetSettled()
 		switch needed := slices.Contains(planned, id); {
 		case HasVote(self, shard.GetShard()):
+			// The node already votes in this shard.
 		case needed && slices.Contains(voters, id):
 			return fmt.Errorf("shard %d: this node does not have all its data yet", shard.GetShard())
-		case (needed || refilled) && len(voters) < len(planned):
+		case (needed || beingRefilled) && len(voters) < len(planned):
 			return fmt.Errorf("shard %d has %d of its %d voters: see barrage placement list", shard.GetShard(), len(voters), len(planned))
-		case refilled && shard.GetLeader() == "" && len(planned) > 0:
+		case beingRefilled && shard.GetLeader() == "" && len(planned) > 0:
 			return fmt.Errorf("shard %d is being copied, and no leader of it responds: see barrage core status", shard.GetShard())
 		}
 	}

@@ -29,7 +29,7 @@ import (
 type Cluster struct {
 	ID          string
 	RenewedFrom []string // the clusters whose data this one was made from
-	Level       uint32   // when this node joined; 0: unknown
+	Level       uint32   // the cluster's level when this node joined; 0: unknown
 	Members     []string // the names of the members when this node joined; nil: unknown
 }
 
@@ -62,8 +62,9 @@ func (p *Port) CheckCall(ctx context.Context, from pki.Identity, method string) 
 
 	named := metadata.ValueFromIncomingContext(ctx, clusterid.Key)
 	if len(named) == 0 {
-		// The level does not wait for federation processes, so those of an older release must keep working. A
-		// command may be run with a core node's certificate; a node that forwards a command names an actor.
+		// Two kinds of callers need not name their cluster. Federation processes of an older release must keep working,
+		// because the level rises without waiting for their upgrade. And an operator may run a command with a core node's
+		// certificate; unlike a call that a node forwards, it names no actor.
 		command := strings.HasPrefix(method, "/"+rpc.Operator_ServiceDesc.ServiceName+"/") && rpc.NamedActor(ctx) == ""
 		if from.Role == pki.Federation || command {
 			return nil

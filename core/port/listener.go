@@ -40,7 +40,7 @@ type listener struct {
 	extension *Extension // may be nil
 
 	rpc        chan net.Conn // finished handshakes for gRPC
-	handshakes chan struct{} // tokens
+	handshakes chan struct{} // a semaphore that limits concurrent handshakes
 	conns      atomic.Int64
 	closed     chan struct{}
 	closeOnce  sync.Once
@@ -134,7 +134,9 @@ func (l *listener) admit(raw net.Conn) {
 	}
 
 	verified := &verifiedConn{Conn: conn, id: id}
-	if id.Role == pki.Edge && l.removed != nil && !l.removed(id.Name) { // otherwise its calls get the reason
+	// Cut an edge off if its machine is removed later. An edge that is already removed stays connected, so that its calls
+	// can be refused with the reason.
+	if id.Role == pki.Edge && l.removed != nil && !l.removed(id.Name) {
 		verified.removed = l.removed
 	}
 	select {

@@ -161,7 +161,9 @@ func (p *Port) Dial(ctx context.Context, address string) (net.Conn, error) {
 // DialRaft opens a Raft connection to a peer, for replica.Config.
 func (p *Port) DialRaft(ctx context.Context, address string) (net.Conn, error) {
 	conn, err := p.dialRaft(ctx, address)
-	if errors.Is(err, ErrReplaced) { // only here: a restored copy elsewhere must not end the cluster that it came from
+	// Stop only if the successor is at a member's address. A restored copy that runs elsewhere must not stop the original
+	// cluster.
+	if errors.Is(err, ErrReplaced) {
 		p.cfg.Replaced(err)
 	}
 	return conn, err

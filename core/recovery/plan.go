@@ -32,7 +32,7 @@ func makePlan(state *rpc.ControlState, nodes []*rpc.NodeStatus, backupMS int64, 
 	}
 
 	placement := rpc.PlacementOf(state, id)
-	p := &rpc.RecoveryPlan{Shard: id, Placement: placement.GetName(), Source: req.GetSource(), Node: target(placement, nodes, req.GetNode())}
+	p := &rpc.RecoveryPlan{Shard: id, Placement: placement.GetName(), Source: req.GetSource(), Node: chooseNode(placement, nodes, req.GetNode())}
 	holder, survivor := bestReplica(state, nodes, id)
 
 	switch backup := req.GetBackup(); {
@@ -61,12 +61,12 @@ func makePlan(state *rpc.ControlState, nodes []*rpc.NodeStatus, backupMS int64, 
 		return nil, protocol.Errorf(protocol.EpochChanged, "the plan was for %.80s, but now %s would be used: request a new plan", req.GetNode(), p.Node)
 	case survivor != nil && p.Source != rpc.FromReplica:
 		p.Lost = append(p.Lost, fmt.Sprintf("the replica on %s, which has %s up to %s and could be the source instead",
-			holder, human.Count(survivor.GetRooms(), "room", "rooms"), day(survivor.GetAppliedMs())))
+			holder, human.Count(survivor.GetRooms(), "room", "rooms"), formatTime(survivor.GetAppliedMs())))
 	}
 
 	backupIsNewer := p.Source == rpc.FromEmpty && backupMS > 0 || p.Source == rpc.FromReplica && backupMS > survivor.GetAppliedMs()
 	if backupIsNewer {
-		p.Lost = append(p.Lost, fmt.Sprintf("what only the backup of %s has; it is newer, and could be the source instead", day(backupMS)))
+		p.Lost = append(p.Lost, fmt.Sprintf("what only the backup of %s has; it is newer, and could be the source instead", formatTime(backupMS)))
 	}
 	p.Lost = append(p.Lost, "the old replicas: they are deleted when the new shard has all its voters"+earlierCopies(state, id))
 	return p, nil
@@ -82,16 +82,16 @@ func earlierCopies(state *rpc.ControlState, shard uint32) string {
 	return ""
 }
 
-func day(ms int64) string { return human.Time(time.UnixMilli(ms).UTC()) }
+func formatTime(ms int64) string { return human.Time(time.UnixMilli(ms).UTC()) }
 
 func lostAfter(historyMS, settingsMS int64) []string {
 	messages := "all messages and waiting webhook events: the source has only settings"
 	if historyMS != 0 {
-		messages = "messages after " + day(historyMS) + ", even if they were acknowledged"
+		messages = "messages after " + formatTime(historyMS) + ", even if they were acknowledged"
 	}
 	return []string{
 		messages,
-		"sanctions, room settings and retractions after " + day(settingsMS) + "; erasures and room deletions are repeated",
+		"sanctions, room settings and retractions after " + formatTime(settingsMS) + "; erasures and room deletions are repeated",
 		"messages and sanctions that have expired since then: the shard resumes at the present time",
 	}
 }
@@ -110,8 +110,9 @@ func bestReplica(state *rpc.ControlState, nodes []*rpc.NodeStatus, shard uint32)
 	return node, best
 }
 
-// target returns a node that may store a placement, or "". It prefers the confirmed one, then the home, then free space.
-func target(p *rpc.Placement, nodes []*rpc.NodeStatus, confirmed string) string {
+// chooseNode returns a node that may store a placement, or "". It prefers the node that the operator has confirmed, then a
+// node in the placement's home region, then the node with the most free space.
+func chooseNode(p *rpc.Placement, nodes []*rpc.NodeStatus, confirmed string) string {
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n *rpc.NodeStatus) bool { return !plan.MayStore(p, n.GetNode()) || n.GetDiskSpareBytes() == 0 })
 	slices.SortStableFunc(nodes, func(a, b *rpc.NodeStatus) int { return cmp.Compare(b.GetDiskSpareBytes(), a.GetDiskSpareBytes()) })
 	for _, fits := range []func(*rpc.Node) bool{

@@ -208,7 +208,7 @@ func (s *Server) fill(ctx context.Context, draft *replica.Draft, reshard *rpc.Cu
 	rebuild.ResumeMS = s.Now(ctx).UnixMilli()
 
 	if known := counts.Deletions; known.Dropped && rebuild.OldIndex != 0 && data.Info.GetHistoryMs() < known.Records[0].GetTimeMs() {
-		s.Log.Warn("the source is older than the recorded room deletions, so deleted rooms may come back", "shard", reshard.From, "recorded_since", day(known.Records[0].GetTimeMs()))
+		s.Log.Warn("the source is older than the recorded room deletions, so deleted rooms may come back", "shard", reshard.From, "recorded_since", formatTime(known.Records[0].GetTimeMs()))
 	}
 	return rebuild.Finish(counts.Erasures, counts.Deletions.Records)
 }

@@ -103,7 +103,8 @@ func (c *Coordinator) lead(ctx context.Context) {
 	defer c.steps.Reset()
 	defer c.blocked.Reset()
 
-	for c.shards.Control().Verify(ctx) != nil { // from then on, the state has the steps of earlier leaders
+	// Once the leadership is verified, the state includes all steps that earlier leaders have recorded.
+	for c.shards.Control().Verify(ctx) != nil {
 		if !sleep(ctx, minBackoff, nil) {
 			return
 		}
@@ -116,12 +117,12 @@ func (c *Coordinator) lead(ctx context.Context) {
 	jobs.Go(func() { c.repeat(ctx, confineJob, c.confine) })
 	jobs.Go(func() { c.repeat(ctx, controlJob, c.spreadControl) })
 
-	moving := map[uint32]bool{}
+	hasMover := map[uint32]bool{}
 	chooser := chooser{Coordinator: c}
 	c.repeat(ctx, "choose", func(ctx context.Context, state *rpc.ControlState) *note {
 		for _, shard := range rpc.RoomShards(state) {
-			if !moving[shard] {
-				moving[shard] = true
+			if !hasMover[shard] {
+				hasMover[shard] = true
 				jobs.Go(func() { c.repeat(ctx, moveJob(shard), (&mover{Coordinator: c, shard: shard}).move) })
 			}
 		}
@@ -138,9 +139,9 @@ func (c *Coordinator) state() (state *rpc.ControlState) {
 
 // A note says what a job is waiting for.
 type note struct {
-	text    string
-	blocked bool      // it needs an operator
-	failing time.Time // since when the step has failed; zero: it has not
+	text         string
+	blocked      bool      // it needs an operator
+	failingSince time.Time // since when the step has failed; zero: it has not
 }
 
 func waiting(res *rpc.StepResult) *note {
@@ -151,7 +152,7 @@ func failed(err error) *note {
 	if err == nil {
 		return nil
 	}
-	return &note{text: err.Error(), failing: time.Now()}
+	return &note{text: err.Error(), failingSince: time.Now()}
 }
 
 // repeat does a job whenever the layout changes, and again and again while it returns a note.
@@ -162,9 +163,9 @@ func (c *Coordinator) repeat(ctx context.Context, name string, job func(context.
 
 		// A step that keeps failing counts from its first failure.
 		c.mu.Lock()
-		if old := c.notes[name]; n != nil && old != nil && !n.failing.IsZero() && !old.failing.IsZero() {
-			n.failing = old.failing
-			n.blocked = time.Since(old.failing) > blockedTimeout
+		if old := c.notes[name]; n != nil && old != nil && !n.failingSince.IsZero() && !old.failingSince.IsZero() {
+			n.failingSince = old.failingSince
+			n.blocked = time.Since(old.failingSince) > blockedTimeout
 		}
 		c.notes[name] = n
 		c.mu.Unlock()
@@ -201,7 +202,8 @@ func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 	return ctx.Err() == nil
 }
 
-// record proposes the step that next makes of the newest state, unless that is nil.
+// record calls next with the newest state, and proposes the step that it returns. A nil step means that there is nothing
+// to do.
 func (c *Coordinator) record(ctx context.Context, next func(*rpc.ControlState) *rpc.LayoutStep) error {
 	c.recording.Lock()
 	defer c.recording.Unlock()
@@ -225,7 +227,7 @@ func (c *Coordinator) record(ctx context.Context, next func(*rpc.ControlState) *
 				c.log.Info("recorded a step of the placements", "step", step.String())
 			}
 			return nil
-		case code != protocol.EpochChanged: // otherwise an operator was quicker
+		case code != protocol.EpochChanged: // EpochChanged means that the layout has changed meanwhile, so try again
 			return errors.New(res.GetMessage())
 		}
 	}
@@ -258,7 +260,7 @@ func (c *Coordinator) report(ctx context.Context) *note {
 	}
 
 	if err == nil && len(progress.Placements) > 0 {
-		return &note{} // the notes of the other jobs may change
+		return &note{} // an empty note repeats this job soon, because the other jobs' notes may change
 	}
 	return failed(err)
 }

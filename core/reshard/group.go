@@ -57,14 +57,16 @@ func move(ctx context.Context, shard *replica.Shard, state *rpc.ControlState, wa
 	return removeMembers(ctx, shard, wanted)
 }
 
-// addMembers returns a result unless all wanted nodes are members, and the voters among them vote. It fills one voter at a
-// time. A node that is down or lacks space does not delay the others.
+// addMembers adds the wanted nodes to a shard, and copies the data to one voter at a time. It returns nil once all are
+// members and the voters can vote, and otherwise what it is waiting for. A node that is down or lacks space does not delay
+// the others.
 func addMembers(ctx context.Context, shard *replica.Shard, wanted []replica.Peer, space *spaceCheck) (blocked *rpc.StepResult, _ error) {
 	peers := shard.Peers()
 	index := func(p replica.Peer) int {
 		return slices.IndexFunc(peers, func(have replica.Peer) bool { return have.ID == p.ID })
 	}
-	order := func(p replica.Peer) int { return 2*rank(!p.Voter) + rank(index(p) < 0) } // voters first, and what has begun
+	// Voters come before learners. Within each group, nodes that are already members come first.
+	order := func(p replica.Peer) int { return 2*rank(!p.Voter) + rank(index(p) < 0) }
 
 	for _, p := range slices.SortedStableFunc(slices.Values(wanted), func(a, b replica.Peer) int { return order(a) - order(b) }) {
 		i := index(p)
@@ -74,7 +76,7 @@ func addMembers(ctx context.Context, shard *replica.Shard, wanted []replica.Peer
 				continue
 			}
 		} else {
-			p.Voter = p.Voter || peers[i].Voter // removeMembers takes votes
+			p.Voter = p.Voter || peers[i].Voter // never demote a voter here: removeMembers does that
 			if p == peers[i] {
 				continue
 			}
@@ -105,7 +107,7 @@ func silent(p replica.Peer) *rpc.StepResult {
 	return &rpc.StepResult{Waiting: p.ID + " does not answer: start it, or remove it with barrage core remove", Blocked: true}
 }
 
-// removeMembers takes the vote or the membership from those that are not to have it.
+// removeMembers removes the members that are not wanted, and demotes the voters that should be learners.
 func removeMembers(ctx context.Context, shard *replica.Shard, wanted []replica.Peer) (*rpc.StepResult, error) {
 	extra := slices.DeleteFunc(shard.Peers(), func(p replica.Peer) bool { return slices.Contains(wanted, p) })
 	if len(extra) == 0 {
@@ -130,7 +132,7 @@ func removeMembers(ctx context.Context, shard *replica.Shard, wanted []replica.P
 		return &rpc.StepResult{Waiting: fmt.Sprintf("%s takes over as leader", to.ID)}, nil
 	}
 
-	// Those that are down go first: every voter that goes then leaves a quorum that is up.
+	// Remove the nodes that are down first, so that the running voters form a quorum after every step.
 	slices.SortStableFunc(extra, func(a, b replica.Peer) int { return rank(shard.Responds(a.ID)) - rank(shard.Responds(b.ID)) })
 	for _, p := range extra {
 		var err error

@@ -17,15 +17,15 @@ import (
 const (
 	// maxBalancing bounds the shards that are copied at the same time only to even out the nodes.
 	maxBalancing = 2
-	// downFor is how long it is remembered which nodes are down.
-	downFor = 3 * time.Second
+	// downListTTL is how long the list of unreachable nodes is reused.
+	downListTTL = 3 * time.Second
 )
 
 // A chooser records which nodes the shards are to have. One goroutine owns it.
 type chooser struct {
 	*Coordinator
-	down      []string
-	requested time.Time
+	down          []string
+	downCheckedAt time.Time
 }
 
 func (c *chooser) choose(ctx context.Context, state *rpc.ControlState) {
@@ -33,17 +33,18 @@ func (c *chooser) choose(ctx context.Context, state *rpc.ControlState) {
 		return
 	}
 
-	if time.Since(c.requested) > downFor {
+	if time.Since(c.downCheckedAt) > downListTTL {
 		_, c.down = c.pool.Statuses(ctx)
-		c.requested = time.Now()
+		c.downCheckedAt = time.Now()
 	}
 	if err := c.record(ctx, func(state *rpc.ControlState) *rpc.LayoutStep { return c.nextMove(state, c.down) }); err != nil && ctx.Err() == nil {
 		c.log.Warn("could not record where a shard is to move; retrying", "error", err)
 	}
 }
 
-// nextMove returns the first shard that should have other nodes. A shard is resharded before it moves, unless it waits for
-// nodes anyway: its parts may have different ways to go.
+// nextMove returns the step for the first shard that should move to other nodes, or nil. A shard with a pending reshard is
+// resharded first, because its parts may belong on different nodes. The exception is a shard that is already leaving some
+// nodes.
 func (c *Coordinator) nextMove(state *rpc.ControlState, down []string) *rpc.LayoutStep {
 	layout := state.GetLayout()
 	changes, _ := c.changes(state)
@@ -95,7 +96,8 @@ type mover struct {
 	checked time.Time // when the Raft group was last found to be right
 }
 
-// move does the next step. It also repairs a group that was changed otherwise, as by a removal that has failed.
+// move does the next step. It also repairs a Raft group that differs from the layout for another reason, such as a failed
+// removal of a node.
 func (m *mover) move(ctx context.Context, state *rpc.ControlState) *note {
 	layout := state.GetLayout()
 	r := rpc.ReplicasOf(state, m.shard)
@@ -112,8 +114,9 @@ func (m *mover) move(ctx context.Context, state *rpc.ControlState) *note {
 		switch {
 		case err != nil:
 			return failed(err)
-		case res.GetBlocked(): // for now: a node that does not respond may be restarting
-			return &note{text: res.GetWaiting(), failing: time.Now()}
+			// Count this as failing rather than blocked at first, because a node that does not respond may only be restarting.
+		case res.GetBlocked():
+			return &note{text: res.GetWaiting(), failingSince: time.Now()}
 		case res.GetWaiting() != "":
 			return waiting(res)
 		}
@@ -159,11 +162,15 @@ func (c *Coordinator) spreadControl(ctx context.Context, state *rpc.ControlState
 	return failed(err)
 }
 
-// controlIsSpread ignores the nodes that are joining or being removed.
+// controlIsSpread reports whether every member of control has the role that it should have. It ignores the nodes that are
+// joining or being removed.
 func (c *Coordinator) controlIsSpread(state *rpc.ControlState) bool {
 	shard := c.shards.Control()
 	want := plan.Control(state, votersOf(shard))
-	return !slices.ContainsFunc(shard.Peers(), func(p replica.Peer) bool { return p.Voter != slices.Contains(want.GetVoters(), p.ID) })
+	return !slices.ContainsFunc(shard.Peers(), func(p replica.Peer) bool {
+		shouldVote := slices.Contains(want.GetVoters(), p.ID)
+		return p.Voter != shouldVote
+	})
 }
 
 func votersOf(shard *replica.Shard) (ids []string) {

@@ -114,8 +114,9 @@ func callLeader[T any](ctx context.Context, c *Coordinator, state *rpc.ControlSt
 // electionPoll is the longest time between two requests to a follower that may become the leader.
 const electionPoll = 250 * time.Millisecond
 
-// followElection returns a request for callEach that asks followers again while another of the nodes has not responded.
-// That one may be a leader that was cut off. Rooms that it has begun to hand over would wait for the call's timeout.
+// followElection wraps a request for callEach, so that followers are asked again as long as some node has not responded.
+// The silent node may be a leader that was cut off, and a follower may be elected in its place. Without the retries, rooms
+// in the middle of a handover would wait for the call's timeout.
 func followElection(nodes int, request func(context.Context, Peer) error) func(context.Context, int, Peer) error {
 	var pending atomic.Int64
 	pending.Store(int64(nodes))

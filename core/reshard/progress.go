@@ -53,7 +53,7 @@ func (c *Coordinator) noteOf(job string) note {
 
 // annotate appends the note to the description of a step.
 func (n note) annotate(step string) string {
-	if n.text == "" || !n.failing.IsZero() && time.Since(n.failing) < failureGrace {
+	if n.text == "" || !n.failingSince.IsZero() && time.Since(n.failingSince) < failureGrace {
 		return step
 	}
 	return step + ": " + n.text
@@ -126,7 +126,7 @@ func (c *Coordinator) stepsOf(state *rpc.ControlState, p *rpc.Placement) (steps 
 
 // confine records when a placement has come to be stored only in its regions: its shards are there, and no node
 // elsewhere has anything left of them.
-func (c *Coordinator) confine(ctx context.Context, state *rpc.ControlState) (n *note) {
+func (c *Coordinator) confine(ctx context.Context, state *rpc.ControlState) (firstPending *note) {
 	for _, p := range state.GetPlacements() {
 		if len(p.GetRegions()) == 0 || p.GetConfinedMs() != 0 || state.GetLayout().GetPaused() {
 			continue
@@ -147,23 +147,24 @@ func (c *Coordinator) confine(ctx context.Context, state *rpc.ControlState) (n *
 		scrub := func(ctx context.Context, peer Peer) (*rpc.StepResult, error) {
 			return peer.CleanUp(ctx, &rpc.CleanUpRequest{Revision: state.GetLayout().GetRevision(), Scrub: true})
 		}
-		// A leader inside would send its old log, with the rooms that were split off, to the next node that joins.
+		// Scrub the nodes inside the regions first. Otherwise a leader there could send its old log, which still has the
+		// rooms that were split off, to the next node that joins.
 		_, pending := c.callAll(ctx, inside, scrub)
 		if pending == nil {
 			_, pending = c.callAll(ctx, outside, scrub)
 		}
 
 		if pending == nil {
-			pending = failed(c.record(ctx, func(now *rpc.ControlState) *rpc.LayoutStep {
-				if now.GetLayout().GetWish() != state.GetLayout().GetWish() {
+			pending = failed(c.record(ctx, func(current *rpc.ControlState) *rpc.LayoutStep {
+				if current.GetLayout().GetWish() != state.GetLayout().GetWish() {
 					return nil
 				}
 				return &rpc.LayoutStep{Step: &rpc.LayoutStep_Confined{Confined: p.GetName()}}
 			}))
 		}
-		n = cmp.Or(n, pending)
+		firstPending = cmp.Or(firstPending, pending)
 	}
-	return n
+	return firstPending
 }
 
 func hasReshardedShard(state *rpc.ControlState, node string) bool {

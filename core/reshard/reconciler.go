@@ -16,7 +16,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A Reconciler opens and deletes the replicas of its node as the layout says, and does the node's part of a move.
+// A Reconciler opens and deletes the replicas of its node as the layout says, and does the node's part of a move. On
+// request it also scrubs: it rewrites the node's files, so that no deleted data remains in them.
 type Reconciler struct {
 	// Set by NewReconciler, never changed.
 	node    *replica.Node
@@ -26,19 +27,19 @@ type Reconciler struct {
 	log     *slog.Logger
 	scrubs  chan struct{} // capacity 1: the coordinator has requested a scrub
 
-	closed []uint32 // replaced shards whose data is still kept; owned by Run
+	closedShards []uint32 // replaced shards whose data is still kept; owned by Run
 
-	mu       sync.Mutex // guards the fields below
-	clean    uint64     // the revision of the layout up to which all replicas that it does not want are deleted
-	changes  uint64     // counts the start, deletions and reshards: each may leave something in the files
-	reshard  uint64     // the newest one that changes has counted
-	scrubbed uint64     // changes when the last scrub began that has succeeded
-	why      error      // of the last deletion or scrub, if it has failed
+	mu              sync.Mutex // guards the fields below
+	cleanRevision   uint64     // the newest layout revision whose unwanted replicas are all deleted
+	filesVersion    uint64     // increases whenever deleted data may remain: at the start, a deletion or a reshard
+	countedReshard  uint64     // the newest reshard that has increased filesVersion
+	scrubbedVersion uint64     // filesVersion at the start of the last successful scrub
+	lastErr         error      // the error of the last deletion or scrub, or nil
 }
 
 // NewReconciler returns a Reconciler. catchUp waits until this node has all that control has committed.
 func NewReconciler(node *replica.Node, set *shards.Set, pool *peers.Pool, catchUp func(context.Context) error, log *slog.Logger) *Reconciler {
-	return &Reconciler{node: node, shards: set, space: newSpaceCheck(pool), catchUp: catchUp, log: log, scrubs: make(chan struct{}, 1), changes: 1}
+	return &Reconciler{node: node, shards: set, space: newSpaceCheck(pool), catchUp: catchUp, log: log, scrubs: make(chan struct{}, 1), filesVersion: 1}
 }
 
 // Run follows the layout until ctx ends.
@@ -113,24 +114,25 @@ func (rec *Reconciler) unwanted(state *rpc.ControlState) (ids []uint32) {
 	return ids
 }
 
-// deleteUnwanted asks control's leader first. After a loss of power, this node's state may be from before it was given a shard.
+// deleteUnwanted deletes the replicas that the layout does not give this node. It first catches up with control's leader,
+// because after a power loss this node's state may be from before it was given a shard.
 func (rec *Reconciler) deleteUnwanted(ctx context.Context, state *rpc.ControlState) (err error) {
 	defer func() {
 		rec.mu.Lock()
 		defer rec.mu.Unlock()
-		rec.why = err
+		rec.lastErr = err
 		if err == nil {
-			rec.clean = state.GetLayout().GetRevision()
+			rec.cleanRevision = state.GetLayout().GetRevision()
 		}
 	}()
 
 	// The replicas that were kept for a recovery can go once their successors have all voters.
-	for i, id := range slices.Backward(rec.closed) {
+	for i, id := range slices.Backward(rec.closedShards) {
 		if !awaitsSuccessor(state, id) {
-			if _, err := rec.node.OpenShard(id); err != nil { // a deletion needs its term
+			if _, err := rec.node.OpenShard(id); err != nil { // deleting a shard needs its Raft term, so it must be open
 				return fmt.Errorf("open shard %d: %w", id, err)
 			}
-			rec.closed = slices.Delete(rec.closed, i, i+1)
+			rec.closedShards = slices.Delete(rec.closedShards, i, i+1)
 		}
 	}
 
@@ -147,7 +149,7 @@ func (rec *Reconciler) deleteUnwanted(ctx context.Context, state *rpc.ControlSta
 			if err := rec.node.CloseShard(id); err != nil {
 				return fmt.Errorf("close shard %d: %w", id, err)
 			}
-			rec.closed = append(rec.closed, id)
+			rec.closedShards = append(rec.closedShards, id)
 			rec.log.Info("stopped a replica of a recovered shard; its data is kept until the new shard has all its voters", "shard", id)
 			continue
 		}
@@ -156,14 +158,15 @@ func (rec *Reconciler) deleteUnwanted(ctx context.Context, state *rpc.ControlSta
 			return fmt.Errorf("delete shard %d: %w", id, err)
 		}
 		rec.mu.Lock()
-		rec.changes++
+		rec.filesVersion++
 		rec.mu.Unlock()
 		rec.log.Info("deleted a replica that has moved to other nodes or was replaced", "shard", id)
 	}
 	return nil
 }
 
-// awaitsSuccessor reports whether a recovery has replaced a shard by one that lacks voters. That may still be lost.
+// awaitsSuccessor reports whether a recovery has replaced a shard with a new one that does not have all its voters yet.
+// Until it has, the new shard could be lost too, so the old data is kept.
 func awaitsSuccessor(state *rpc.ControlState, shard uint32) bool {
 	next := rpc.Successor(state, shard)
 	r := rpc.ReplicasOf(state, next)
@@ -177,16 +180,16 @@ func (rec *Reconciler) CleanUp(_ context.Context, req *rpc.CleanUpRequest) (*rpc
 	defer rec.mu.Unlock()
 
 	state := rec.shards.State()
-	if reshard := rpc.NewestReshard(state); reshard != rec.reshard {
-		rec.reshard = reshard
-		rec.changes = rec.changes + 1
+	if reshard := rpc.NewestReshard(state); reshard != rec.countedReshard {
+		rec.countedReshard = reshard
+		rec.filesVersion = rec.filesVersion + 1
 	}
 
 	res := &rpc.StepResult{}
 	switch {
-	case rec.clean < req.GetRevision() || state.GetLayout().GetRevision() < req.GetRevision() || len(rec.unwanted(state)) > 0:
+	case rec.cleanRevision < req.GetRevision() || state.GetLayout().GetRevision() < req.GetRevision() || len(rec.unwanted(state)) > 0:
 		res.Waiting = "deleting"
-	case req.GetScrub() && rec.scrubbed != rec.changes:
+	case req.GetScrub() && rec.scrubbedVersion != rec.filesVersion:
 		res.Waiting = "rewriting its files"
 		select {
 		case rec.scrubs <- struct{}{}:
@@ -196,9 +199,9 @@ func (rec *Reconciler) CleanUp(_ context.Context, req *rpc.CleanUpRequest) (*rpc
 		return res, nil
 	}
 
-	if rec.why != nil {
-		res.Waiting = rec.why.Error()
-		res.Blocked = errors.Is(rec.why, replica.ErrDiskFull)
+	if rec.lastErr != nil {
+		res.Waiting = rec.lastErr.Error()
+		res.Blocked = errors.Is(rec.lastErr, replica.ErrDiskFull)
 	}
 	return res, nil
 }
@@ -212,8 +215,8 @@ func (rec *Reconciler) scrubOnRequest(ctx context.Context) {
 		}
 
 		rec.mu.Lock()
-		changes := rec.changes
-		needed := rec.scrubbed != rec.changes
+		version := rec.filesVersion
+		needed := rec.scrubbedVersion != rec.filesVersion
 		rec.mu.Unlock()
 		if !needed {
 			continue
@@ -221,9 +224,9 @@ func (rec *Reconciler) scrubOnRequest(ctx context.Context) {
 
 		err := rec.scrub(ctx, rec.shards.State())
 		rec.mu.Lock()
-		rec.why = err
+		rec.lastErr = err
 		if err == nil {
-			rec.scrubbed = changes
+			rec.scrubbedVersion = version
 		}
 		rec.mu.Unlock()
 	}

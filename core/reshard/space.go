@@ -36,7 +36,9 @@ func newSpaceCheck(pool *peers.Pool) *spaceCheck {
 
 // objection returns why a shard cannot be copied to a node now, or nil.
 func (c *spaceCheck) objection(ctx context.Context, shard *replica.Shard, to replica.Peer) *rpc.StepResult {
-	var unreachable *rpc.StepResult // a learner that is down must not delay the move; it checks its disk while it receives
+	// Only an unreachable voter is an objection. A learner that is down must not delay the move, and checks its own disk
+	// when it receives the copy.
+	var unreachable *rpc.StepResult
 	if to.Voter {
 		unreachable = silent(to)
 	}
@@ -57,10 +59,11 @@ func (c *spaceCheck) objection(ctx context.Context, shard *replica.Shard, to rep
 		return &rpc.StepResult{Waiting: err.Error(), Blocked: true}
 	}
 	spare := st.GetDiskSpareBytes()
-	if st.DiskSpareBytes == nil { // release 0.3.0
+	if st.DiskSpareBytes == nil { // release 0.3.0 does not report it
 		spare = st.GetDiskFreeBytes()
 	}
-	if need := 2 * size; need > spare { // the copy is a file before it is loaded
+	// The copy needs its space twice: as the received file, and in the store that it is loaded into.
+	if need := 2 * size; need > spare {
 		return &rpc.StepResult{Blocked: true, Waiting: fmt.Sprintf("%s needs %s of disk space for the copy, and can spare %s: enlarge its disk, or change the placement",
 			to.ID, human.Size(int64(need)), human.Size(int64(spare)))}
 	}

@@ -79,7 +79,8 @@ func (b *Build) Run(ctx context.Context, dir string) error {
 	m := &datadir.Member{Node: b.Node.ID, Cluster: b.Cluster, Members: []string{shards.BaseName(b.Node.ID)}, RenewedFrom: b.Plan.clusters}
 	for _, id := range b.Replaces {
 		if !slices.Contains(m.RenewedFrom, id) {
-			m.RenewedFrom = append([]string{id}, m.RenewedFrom...) // as the oldest, so that its backups never win
+			// List it as the oldest ancestor, so that a later restore never prefers its backups.
+			m.RenewedFrom = append([]string{id}, m.RenewedFrom...)
 		}
 	}
 	for _, c := range b.Plan.Shards[1:] {
@@ -172,8 +173,8 @@ func compare(store machine.Reader, c Choice) error {
 		return err
 	}
 
-	sameSettings := found.settings == c.settings.settings
-	sameHistory := c.history == nil || found.history == c.history.history
+	sameSettings := found.settingsSum == c.settings.settingsSum
+	sameHistory := c.history == nil || found.historySum == c.history.historySum
 	if found.Counts != c.Counts || !sameSettings || !sameHistory {
 		return errors.New("the restored data differs from its source: check that the source is not being changed, and check the disk")
 	}

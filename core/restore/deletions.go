@@ -10,7 +10,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// Removals are the records from which a restore removes text from older history again.
+// Removals are recorded erasures of users and deletions of rooms. A restore repeats them, so that an older backup does not
+// bring the removed text back.
 type Removals struct {
 	Erasures  []*rpc.Erasure      `json:"erasures,omitempty"`
 	Deletions []*rpc.RoomDeletion `json:"room_deletions,omitempty"`
@@ -77,8 +78,9 @@ func (r *Removals) Describe(limit int) (lines []string) {
 	return lines
 }
 
-// chooseRemovals decides what is removed again. A cluster inherits its ancestors' records up to the restore, so
-// an ancestor's backup that merely lies in the folder could only add a deletion that that restore has undone.
+// chooseRemovals decides which removals are repeated. Erasures are taken from all sources. Deletions are not taken from an
+// earlier cluster's backup that was only found in a folder and is not used. The current cluster inherited that cluster's
+// records when it was restored, so any further deletion is one that the earlier restore has undone.
 func (p *Plan) chooseRemovals(sources []*Source) {
 	relevant := slices.DeleteFunc(slices.Clone(sources), func(s *Source) bool {
 		return s.listed && s.Cluster != p.clusters.last() && !p.uses(s)

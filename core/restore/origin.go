@@ -120,8 +120,8 @@ func readOrigins(sources []*Source) origins {
 func settingsOf(o origin) position { return o.settings }
 func historyOf(o origin) position  { return o.history }
 
-// inherits reports whether a cluster is known to have begun with all settings or all history that an ancestor's source
-// has, perhaps through several restores. content is settingsOf or historyOf.
+// inherits reports whether a cluster is known to have started with everything in s, a source from one of its ancestors.
+// content selects what is compared: settingsOf or historyOf. The loop follows the chain of restores back to that ancestor.
 func (known origins) inherits(cluster string, content func(origin) position, s *Source) bool {
 	for range len(known) {
 		from := content(known[cluster])

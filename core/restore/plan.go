@@ -28,9 +28,9 @@ type Plan struct {
 	Repeats  *Removals `json:"repeats"`
 
 	clusters    lineage
-	ids         []uint32      // of the room shards
-	reshards    []*rpc.Cut    // of the new cluster's routes
-	unpublished *rpc.CutShard // the last of them, if control does not know that it was carried out
+	ids         []uint32      // the IDs of the room shards
+	reshards    []*rpc.Cut    // the reshards in the new cluster's routes
+	unpublished *rpc.CutShard // the last reshard, if control does not know that it was carried out
 }
 
 // A Choice names the sources of one shard.
@@ -168,9 +168,11 @@ func (p *Plan) add(c Choice, problems []string) {
 	p.Shards = append(p.Shards, c)
 }
 
-// better reports whether a has more than b, which may be nil. Within a cluster, that is the rule of Raft's elections, so
-// clocks decide only between equal parts. The last reshard comes first, because a part may be from the log of the shard's parent.
+// better reports whether a is a better source than b, which may be nil. Parts of one cluster are compared by term and
+// index, as in a Raft election, and clocks only break ties. The last reshard is compared before those, because a part may
+// come from the log of the shard's parent.
 func (p *Plan) better(a, b *Part) bool {
+	// A part that agreed with the other replicas always beats one that differed from them.
 	if b == nil || a.Differs != b.Differs {
 		return b == nil || b.Differs
 	}

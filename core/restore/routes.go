@@ -13,8 +13,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// The new cluster has the routes of the newest control. A source may be from before some of their reshards. Then these are
-// carried out on its shards while they are read.
+// The new cluster takes its routes from the newest copy of the control shard. A source may be older than some reshards in
+// those routes. The missing reshards are then applied to the source's shards while they are read.
 
 // findRoutes sets the routes. A reshard that one of its two shards has gone through counts, even if control has not
 // published it.
@@ -58,7 +58,8 @@ func (p *Plan) lastReshard(shard uint32) *rpc.Cut {
 	return nil
 }
 
-// partOf returns what a source has of a shard's names, perhaps from the shard that it was split off; nil if nothing.
+// partOf returns the data that a source has for a shard's rooms, or nil if it has none. The data may come from the parent
+// from which the shard was later split off.
 func (p *Plan) partOf(s *Source, shard uint32) *Part {
 	part := s.part(shard)
 	if part != nil && part.Problem == "" && !p.fits(part) {
@@ -101,7 +102,8 @@ func (p *Plan) fits(part *Part) bool {
 	return part.LastReshard <= p.lastReshard(part.ID).GetId() && (part.carriedOut() == nil || known(part.carriedOut()))
 }
 
-// divided returns the side of a reshard that belongs to a shard. Its counts are missing until recount.
+// divided applies a reshard to a part, and returns the rooms that end up in the given shard. The result's counts are not
+// valid until recount is called.
 func (p *Part) divided(reshard *rpc.Cut, shard uint32) *Part {
 	side := *p
 	side.ID = shard

@@ -50,20 +50,20 @@ type Part struct {
 	Problem     string    `json:"problem,omitempty"`  // why this part of a directory cannot be used
 	Stopped     string    `json:"stopped,omitempty"`  // why it lacks the end of its log
 	Differs     bool      `json:"differs,omitempty"`  // a majority of the replicas had another state
-	LastReshard uint64    `json:"last_cut,omitempty"` // that the shard had carried out
+	LastReshard uint64    `json:"last_cut,omitempty"` // the last reshard that the shard had carried out
 	Counts
 
-	read              func(visitor) error
-	uncounted         bool          // see divided
-	decided           *rpc.CutShard // the shard's newest decision
-	source            *Source
-	day               machine.Day
-	policies          *rpc.Policies     // a room shard's copy
-	state             *rpc.ControlState // of control
-	erasures          []*rpc.Erasure    // of control
-	deletions         control.Deletions // of control
-	restores          []string          // of control: see parseOrigin
-	history, settings uint64            // as in room.Counts
+	read                    func(visitor) error
+	uncounted               bool          // see divided
+	decided                 *rpc.CutShard // the shard's newest decision about a reshard
+	source                  *Source
+	day                     machine.Day
+	policies                *rpc.Policies     // a room shard's copy
+	state                   *rpc.ControlState // only for the control shard
+	erasures                []*rpc.Erasure    // only for the control shard
+	deletions               control.Deletions // only for the control shard
+	restores                []string          // only for the control shard: see parseOrigin
+	historySum, settingsSum uint64            // checksums: see room.Counts
 }
 
 // Counts say how much a shard holds.
@@ -139,42 +139,43 @@ func (all *Sources) addBackup(ctx context.Context, file location.File) error {
 		return backup.NewReader(content)
 	}
 
-	// One pass checks, one counts what expires, and one restores. All are opened now,
-	// because a scheduled backup may replace the file meanwhile.
-	first, err := open()
+	// The file is read three times: to check it, to count what expires, and to restore it. All three readers are opened
+	// now, because a scheduled backup may replace the file meanwhile.
+	checkReader, err := open()
 	if err != nil {
 		return err
 	}
-	r, err := open()
+	reader, err := open()
 	if err != nil {
 		return err
 	}
-	spare, err := open()
-	if err != nil {
-		return err
-	}
-
-	s, err := Check(ctx, first)
+	spareReader, err := open()
 	if err != nil {
 		return err
 	}
 
-	next := uint32(0) // the lowest shard that r can still read
+	s, err := Check(ctx, checkReader)
+	if err != nil {
+		return err
+	}
+
+	// A reader only moves forward. Going back to a shard below nextShard needs a new reader.
+	nextShard := uint32(0)
 	for _, p := range s.Shards {
 		id := p.ID
 		p.read = func(visit visitor) (err error) {
-			if id < next && spare != nil {
-				r, spare = spare, nil
-			} else if id < next { // a shard that was split later is read for each side
-				if r, err = open(); err != nil {
+			if id < nextShard && spareReader != nil {
+				reader, spareReader = spareReader, nil
+			} else if id < nextShard { // a shard that was split after the backup is read once for each half
+				if reader, err = open(); err != nil {
 					return err
 				}
-				if !r.Header.Time.Equal(first.Header.Time) {
+				if !reader.Header.Time.Equal(checkReader.Header.Time) {
 					return errors.New("the backup was replaced while it was read; restore from a copy")
 				}
 			}
-			next = id + 1
-			return r.Each(id, visit)
+			nextShard = id + 1
+			return reader.Each(id, visit)
 		}
 	}
 
@@ -216,7 +217,8 @@ func (all *Sources) addDirectory(ctx context.Context, dir string) error {
 
 	s := &Source{Name: dir, Directory: true, Content: backup.All, Cluster: m.Cluster, RenewedFrom: m.RenewedFrom, Node: m.Node}
 	for next := uint32(shards.ControlID); ; {
-		stored, err := offline.Shards() // again, because a replay may meet a split
+		// List the shards again in each round, because replaying a log may carry out a split, which adds a shard.
+		stored, err := offline.Shards()
 		if err != nil {
 			return fmt.Errorf("%s: %w", dir, err)
 		}
@@ -277,8 +279,8 @@ func (p *Part) count(each func(visitor) error) error {
 		err := each(c.Add)
 		p.Counts = Counts{Rooms: c.Rooms, Messages: c.Messages, Sanctions: c.Sanctions, Audit: c.Audit}
 		p.Time = time.UnixMilli(c.DayMS).UTC()
-		p.history = c.History
-		p.settings = c.Settings
+		p.historySum = c.History
+		p.settingsSum = c.Settings
 		p.LastReshard = c.LastReshard
 		p.decided = c.Decided
 		p.day = c.Day
@@ -298,7 +300,7 @@ func (p *Part) count(each func(visitor) error) error {
 	p.Time = time.UnixMilli(day).UTC()
 	p.state = state
 	p.erasures = c.Erasures
-	p.settings = c.Sum
+	p.settingsSum = c.Sum
 	p.deletions = c.Deletions
 	p.day = c.Day()
 	p.restores = c.Restores

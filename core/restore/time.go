@@ -120,7 +120,8 @@ func (p *Plan) DescribeTime() string {
 		"To keep that, restore with --time backup (barrage serve: --restore-time backup)."
 }
 
-// describeTimeOfSources is DescribeTime if no time passes. A shard has one time, and that of its history expires nothing.
+// describeTimeOfSources is DescribeTime for a cluster that resumes at the time of its sources. If a shard's history and
+// settings have different times, it resumes at the time of the history, so that no message expires.
 func (p *Plan) describeTimeOfSources() string {
 	var newerBy time.Duration
 	for _, choice := range p.Shards {

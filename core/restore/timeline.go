@@ -26,7 +26,7 @@ func (l lineage) compare(a, b *Source) int {
 // See docs/adr/0079-a-restore-follows-one-timeline.md.
 func (l lineage) timeline(sources []*Source) (timeline []*Source) {
 	known := readOrigins(sources)
-	historyCluster := "" // whose messages a restore would use
+	historyCluster := "" // the cluster whose messages a restore would use
 
 	for _, s := range slices.Backward(slices.SortedFunc(slices.Values(sources), l.compare)) {
 		if s.Cluster != l.last() && !known.inherits(l.last(), settingsOf, s) {
@@ -106,8 +106,8 @@ func (p *Plan) warnOfAncestors(sources []*Source) {
 	}
 }
 
-// dropOtherTimelines returns the sources without those that a folder has of other timelines. It is for a running cluster,
-// whose operator need not choose.
+// dropOtherTimelines leaves out the sources that were found in a folder and belong to another timeline. It is used for a
+// running cluster, whose timeline is known, so the operator need not choose one.
 func (p *Plan) dropOtherTimelines(sources []*Source) ([]*Source, error) {
 	foreign := without(sources, p.clusters.timeline(sources))
 	foreign = slices.DeleteFunc(foreign, func(s *Source) bool { return !s.listed })

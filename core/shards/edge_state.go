@@ -36,7 +36,7 @@ func (s *state) ForEdges() (*EdgeState, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.briefStale {
-		s.brief = s.brief.next(briefState(s.current, s.reached))
+		s.brief = s.brief.next(briefState(s.current, s.reachedLevel))
 		s.briefStale = false
 	}
 	return s.brief, s.changed

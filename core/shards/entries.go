@@ -40,10 +40,15 @@ func NewCodec(shard uint32) replica.Codec {
 
 // LeaderSection makes a section with one command of the shard's own leader.
 func LeaderSection(cmd *rpc.Command) []byte {
-	return room.AppendSection(nil, 0, 0, 1, rpc.PackCommands(encode(cmd)))
+	const (
+		noEdge       = 0
+		noGeneration = 0
+		firstOrdinal = 1
+	)
+	return room.AppendSection(nil, noEdge, noGeneration, firstOrdinal, rpc.PackCommands(encode(cmd)))
 }
 
-// ControlSection encodes one command of the control shard with its field tag in rpc.ControlEntry.
+// ControlSection encodes one command of the control shard, as field 2 of rpc.ControlEntry.
 func ControlSection(cmd *rpc.ControlCommand) []byte {
 	return protowire.AppendBytes(protowire.AppendTag(nil, 2, protowire.BytesType), encode(cmd))
 }

@@ -11,9 +11,9 @@ const (
 	priorityNone = 0 // the region is being drained or is lost, the node is unknown, or the shard is to leave it
 	priorityAny  = 2 // the region is active
 	priorityHome = 4 // the region is active, and is the home of the shard's placement
-	// priorityCounts is added for a version that counts a shard's time itself. The first release uses the time of
+	// priorityNewVersion is added for a version that counts a shard's time itself. The first release uses the time of
 	// day, so a shard that it leads follows a clock that jumps.
-	priorityCounts = 1
+	priorityNewVersion = 1
 )
 
 // LeaderPriority is for replica.Config. It keeps leaders out of regions that are not active, and in the home region
@@ -35,7 +35,7 @@ func leaderPriority(state *rpc.ControlState, shard uint32, node string) int {
 		priority = priorityHome
 	}
 	if n.GetLevel() > 1 { // the first release reports no level
-		priority += priorityCounts
+		priority += priorityNewVersion
 	}
 	return priority
 }

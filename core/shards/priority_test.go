@@ -26,8 +26,8 @@ func TestHomeCountsOnlyWhileItIsActive(t *testing.T) {
 	// If some nodes run the first release, nodes of newer versions are preferred as leaders, but the home region is
 	// still more important.
 	state.Nodes = append(state.Nodes, &rpc.Node{Id: "e2", Region: "eu", Level: 2}, &rpc.Node{Id: "u2", Region: "us", Level: 2}, &rpc.Node{Id: "a2", Region: "ap", Level: 2})
-	check(1, map[string]int{"e": priorityHome, "e2": priorityHome + priorityCounts, "u2": priorityAny + priorityCounts, "a2": priorityNone})
-	check(2, map[string]int{"u": priorityAny, "u2": priorityAny + priorityCounts})
+	check(1, map[string]int{"e": priorityHome, "e2": priorityHome + priorityNewVersion, "u2": priorityAny + priorityNewVersion, "a2": priorityNone})
+	check(2, map[string]int{"u": priorityAny, "u2": priorityAny + priorityNewVersion})
 	for _, left := range []string{rpc.RegionDraining, rpc.RegionDrained, rpc.RegionLost} {
 		state.Regions = []*rpc.Region{{Name: "eu", State: left}}
 		check(1, map[string]int{"e": priorityNone, "u": priorityAny, "a": priorityAny})

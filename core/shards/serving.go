@@ -21,8 +21,8 @@ const (
 
 // standings are what Track has last found out about the open replicas.
 type standings struct {
-	by      sync.Map // *replica.Shard → *rpc.ReplicaReport, which is never changed
-	changed Signal
+	byReplica sync.Map // *replica.Shard → *rpc.ReplicaReport, which is never changed
+	changed   Signal
 }
 
 // Serving returns this node's replica of a shard if reads may use it, or nil. In a cluster with a layout, an open replica
@@ -44,7 +44,7 @@ func (s *Set) Served() []*replica.Shard {
 }
 
 func (s *Set) standing(shard *replica.Shard) *rpc.ReplicaReport {
-	v, _ := s.standings.by.Load(shard)
+	v, _ := s.standings.byReplica.Load(shard)
 	report, _ := v.(*rpc.ReplicaReport)
 	return report
 }
@@ -70,8 +70,10 @@ func (s *Set) StandingChanges() <-chan struct{} { return s.standings.changed.Nex
 // Track decides whether a replica serves, until ctx ends or the replica is closed.
 func (s *Set) Track(ctx context.Context, shard *replica.Shard) {
 	defer s.standings.changed.Wake()
-	defer s.standings.by.Delete(shard)
-	filled := shard.AppliedIndex() > 0 // by a split, or before a restart: then Problem says how far behind it is
+	defer s.standings.byReplica.Delete(shard)
+	// A replica that already has data, from a split or from before a restart, counts as filled even if it is behind. An
+	// empty one must catch up first.
+	filled := shard.AppliedIndex() > 0
 
 	for {
 		leaderChanged := shard.LeaderChanges()
@@ -79,7 +81,7 @@ func (s *Set) Track(ctx context.Context, shard *replica.Shard) {
 		filled = filled || shard.AppliedIndex() > 0 && (state.GetLayout() == nil || shard.Problem() == nil)
 		report := s.evaluate(state, shard, filled)
 		if !proto.Equal(report, s.standing(shard)) {
-			s.standings.by.Store(shard, report)
+			s.standings.byReplica.Store(shard, report)
 			s.standings.changed.Wake()
 		}
 
@@ -105,14 +107,15 @@ func (s *Set) Track(ctx context.Context, shard *replica.Shard) {
 func (s *Set) evaluate(state *rpc.ControlState, shard *replica.Shard, filled bool) *rpc.ReplicaReport {
 	r := &rpc.ReplicaReport{Shard: shard.ID(), Serves: filled}
 	if state.GetLayout() == nil {
-		return r // Serves is for the moment at which the cluster gets a layout
+		return r // Serves must be right as soon as the cluster gets a layout
 	}
 
 	self := s.self.GetId()
 	listed := rpc.ReplicasOf(state, shard.ID())
 	problem := shard.Problem()
 	member := slices.ContainsFunc(shard.Peers(), func(p replica.Peer) bool { return p.ID == self })
-	// A replica may never learn that it was removed. It only loses its leader.
+	// A replica that is leaving serves only while it has a leader, because losing the leader may be the only sign that it
+	// was removed.
 	wanted := listed == nil || listed.Wants(self) || listed.Holds(self) && !errors.Is(problem, replica.ErrNoLeader)
 
 	r.Serves = filled && member && wanted && !errors.Is(problem, replica.ErrDiffers)

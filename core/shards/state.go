@@ -8,10 +8,10 @@ import (
 
 // state holds the newest control state. The value is shared and never changed.
 type state struct {
-	mu      sync.Mutex // guards the fields below
-	current *rpc.ControlState
-	reached uint32        // the level that all shards have reached on this node
-	changed chan struct{} // closed at the next change
+	mu           sync.Mutex // guards the fields below
+	current      *rpc.ControlState
+	reachedLevel uint32        // the level that all shards have reached on this node
+	changed      chan struct{} // closed at the next change
 
 	brief      *EdgeState // built when an edge requests it
 	briefStale bool
@@ -38,8 +38,8 @@ func (s *state) Watch() (*rpc.ControlState, <-chan struct{}) {
 func (s *state) SetLevelReached(level uint32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if level != s.reached {
-		s.reached = level
+	if level != s.reachedLevel {
+		s.reachedLevel = level
 		s.renew()
 	}
 }

@@ -18,8 +18,8 @@ const (
 	zoneRecovery = 15 * time.Minute
 )
 
-// Survives returns the loss that a shard's acknowledged messages survive. It depends only on the regions of the
-// shard's voters.
+// Survives returns the kind of outage, zone or region, that a shard's acknowledged messages survive. It depends only on
+// the regions of the shard's voters.
 func (s *Set) Survives(shard *replica.Shard) string {
 	state := s.State()
 	var regions []string
@@ -38,14 +38,16 @@ func (s *Set) Survives(shard *replica.Shard) string {
 
 // Objectives say what the loss of a region would cost a room now.
 type Objectives struct {
-	Source      string // of the data afterwards: see rpc.RoomDetail
-	Point, Time time.Duration
+	Source string        // where the data would be recovered from: see rpc.RoomDetail
+	Point  time.Duration // the recovery point: how much recent data would be lost
+	Time   time.Duration // the recovery time: how long the room would be unavailable
 }
 
-// Objectives follows from the regions of a shard's current members and from the last backup. created is that of the room.
+// Objectives computes a room's objectives from the regions of its shard's members and from the last backup. current
+// reports whether a member keeps up with the shard, and created is when the room was created.
 func (s *Set) Objectives(shard *replica.Shard, current func(*replica.Shard, string) bool, created, now time.Time) Objectives {
 	regions := map[string]bool{}
-	_, _, hasLeader := shard.Leader() // without a leader, this replica is what is left
+	_, _, hasLeader := shard.Leader() // without a leader, all members are counted
 	for _, p := range shard.Peers() {
 		if n := NodeOf(s.State(), p.ID); n != nil && (!hasLeader || current(shard, p.ID)) {
 			regions[n.GetRegion()] = true

@@ -118,13 +118,13 @@ func (c *Clocks) fetchClock(ctx context.Context, n *rpc.Node) (ahead time.Durati
 	return time.UnixMicro(res.GetDayUs()).Sub(day.Add(-took / 2)), nil
 }
 
-// ownOffset returns by how much this node's clock is ahead, given by how much those of the others are ahead of it. Two
-// clocks have no middle one, and either may be the wrong one, so both nodes report the whole difference.
+// ownOffset returns how far this node's clock is ahead of the median of all clocks. others has the offsets of the other
+// clocks from this one. With only two nodes, either clock may be wrong, so both report the whole difference.
 func ownOffset(others []time.Duration) time.Duration {
 	if len(others) == 1 {
 		return -others[0]
 	}
-	return -median(append(slices.Clone(others), 0))
+	return -median(append(slices.Clone(others), 0)) // 0 is the offset of this node's own clock
 }
 
 func median(of []time.Duration) time.Duration {

@@ -19,8 +19,8 @@ import (
 const (
 	// compareEvery is how often the replicas of a shard are compared. Each one reads all of its state for that.
 	compareEvery = 6 * time.Hour
-	// compareFor bounds the wait for the checksums of the other replicas.
-	compareFor = 30 * time.Minute
+	// compareTimeout bounds the wait for the checksums of the other replicas.
+	compareTimeout = 30 * time.Minute
 	// maxCompareBackoff bounds the interval between two requests for them.
 	maxCompareBackoff = 30 * time.Second
 )
@@ -52,7 +52,7 @@ func (c *Comparer) Check(ctx context.Context) {
 	shard := c.shard
 	if own := shard.Checksum(); own.Index != c.index {
 		c.cancel()
-		ctx, cancel := context.WithTimeout(ctx, compareFor)
+		ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 		c.index = own.Index
 		c.began = time.Now()
 		c.cancel = cancel
@@ -119,13 +119,17 @@ func evaluate(self *rpc.Node, members []*rpc.Node, others []*rpc.NodeStatus, sha
 	for sum, n := range votes {
 		switch {
 		case n <= replicas/2:
+			// This checksum has no majority.
 		case sum == string(own.Sum[:]):
 			return replica.Agrees, true, true
 		default:
 			return replica.Differs, true, true
 		}
 	}
-	return replica.Disputed, len(votes) > 1, responded >= replicas
+
+	known = len(votes) > 1
+	final = responded >= replicas
+	return replica.Disputed, known, final
 }
 
 // BeginChecksum has the replicas of a shard that this node leads calculate their checksums. shard may be nil.

@@ -24,19 +24,19 @@ const (
 // A Lease keeps one attached edge in the control state. It is renewed whenever the edge's hello changes, and after
 // every third of its time to live.
 type Lease struct {
-	control *peers.Control
-	log     *slog.Logger
-	actor   string
-	hello   *rpc.Edge
-	news    chan *rpc.Edge
-	cancel  context.CancelFunc
-	done    chan struct{}
+	control   *peers.Control
+	log       *slog.Logger
+	actor     string
+	hello     *rpc.Edge
+	newHellos chan *rpc.Edge
+	cancel    context.CancelFunc
+	done      chan struct{}
 }
 
 // StartLease renews an edge's lease until ctx ends, or Stop or Leave is called.
 func StartLease(ctx context.Context, proposer *peers.Control, log *slog.Logger, hello *rpc.Edge, actor string) *Lease {
 	ctx, cancel := context.WithCancel(ctx)
-	l := &Lease{control: proposer, log: log, actor: actor, hello: clamp(hello), news: make(chan *rpc.Edge, 1), cancel: cancel, done: make(chan struct{})}
+	l := &Lease{control: proposer, log: log, actor: actor, hello: clamp(hello), newHellos: make(chan *rpc.Edge, 1), cancel: cancel, done: make(chan struct{})}
 	go func() {
 		defer close(l.done)
 		l.keepAlive(ctx)
@@ -56,16 +56,16 @@ func (l *Lease) keepAlive(ctx context.Context) {
 	hello := l.hello
 	for {
 		ttl := time.Duration(hello.GetTtlMs()) * time.Millisecond
-		backoff := ttl / 3
+		wait := ttl / 3
 		if err := l.put(ctx, hello, ttl/3); err != nil && ctx.Err() == nil {
 			l.log.Warn("could not renew the edge's lease", "edge", hello.GetName(), "error", err)
-			backoff = call.RetryBackoff
+			wait = call.RetryBackoff
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case hello = <-l.news:
-		case <-time.After(backoff):
+		case hello = <-l.newHellos:
+		case <-time.After(wait):
 		}
 	}
 }
@@ -81,10 +81,10 @@ func (l *Lease) put(ctx context.Context, hello *rpc.Edge, timeout time.Duration)
 func (l *Lease) Renew(hello *rpc.Edge) {
 	hello = clamp(hello)
 	select {
-	case <-l.news:
+	case <-l.newHellos:
 	default:
 	}
-	l.news <- hello
+	l.newHellos <- hello
 }
 
 // Stop ends the renewals and waits for the goroutine. The lease then expires.

@@ -57,11 +57,11 @@ type Level struct {
 	requested sync.Map // has a shard's number while a level is being written to its log
 
 	// Owned by the goroutine that checks control.
-	wait  levelWait
-	check time.Time // when to ask the nodes next
+	wait      levelWait
+	nextCheck time.Time // when to ask the nodes next
 
-	mu     sync.Mutex // guards the field below
-	newest *rpc.LevelDecision
+	mu             sync.Mutex // guards the field below
+	newestDecision *rpc.LevelDecision
 }
 
 // NewLevel returns the task for all shards of a node.
@@ -118,8 +118,8 @@ func (t *levelWait) soon(after time.Duration, now time.Time) bool {
 func (l *Level) decision() *rpc.LevelDecision {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.newest = rpc.NewerDecision(l.newest, rpc.NewestDecision(l.shards.State().GetNodes()))
-	return l.newest
+	l.newestDecision = rpc.NewerDecision(l.newestDecision, rpc.NewestDecision(l.shards.State().GetNodes()))
+	return l.newestDecision
 }
 
 // Record returns this node's record as it should be. Only this node writes it.
@@ -181,7 +181,7 @@ func (l *Level) Decide(ctx context.Context, req *rpc.LevelDecision) *rpc.Control
 	res := l.control.Change(ctx, members.PutNode(auditActor, n))
 	if res.GetCode() == 0 {
 		l.mu.Lock()
-		l.newest = rpc.NewerDecision(l.newest, decision)
+		l.newestDecision = rpc.NewerDecision(l.newestDecision, decision)
 		l.mu.Unlock()
 		l.awaitDecision(ctx, decision)
 	}
@@ -229,13 +229,13 @@ func (l *Level) raiseLevel(ctx context.Context, shard *replica.Shard) {
 	}
 
 	if l.wait.begin(next, time.Now()) {
-		l.check = time.Time{}
+		l.nextCheck = time.Time{}
 		l.log.Info("every core node and edge understands the next level", "level", next, "used_after", l.cfg.After)
 	}
-	if time.Now().Before(l.check) {
+	if time.Now().Before(l.nextCheck) {
 		return
 	}
-	l.check = time.Now().Add(checkInterval / 2) // the state may change thousands of times a second
+	l.nextCheck = time.Now().Add(checkInterval / 2) // the state may change thousands of times a second
 
 	ready, pinned := l.allReady(ctx, next)
 	waited := l.wait.over(pinned, l.cfg.After, time.Now())

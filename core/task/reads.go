@@ -47,7 +47,8 @@ func NewReads(change func(context.Context, *rpc.ControlCommand) *rpc.ControlResu
 	return &Reads{change: change, day: day, log: log, waiting: make(chan waitingRead, maxReads), recent: map[Read]time.Time{}}
 }
 
-// Record returns when the read is in the audit log, or else in this node's own log.
+// Record adds a read to the audit log, and waits briefly until it is stored. If that takes too long, it writes the read to
+// this node's own log and returns.
 func (r *Reads) Record(ctx context.Context, read Read) {
 	stored := r.enqueue(read)
 	if stored == nil {

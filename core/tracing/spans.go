@@ -38,6 +38,7 @@ func (r *Recorder) Record(_ context.Context, list *rpc.Spans) error {
 	for _, s := range list.GetSpans() {
 		switch {
 		case len(s.GetData())+len(s.GetRoom())+len(s.GetTrace()) > maxSpanBytes:
+			// The span is too large, and is dropped.
 		case len(kept.ring) < maxSpans:
 			kept.ring = append(kept.ring, s)
 		default:
@@ -76,17 +77,17 @@ func (r *Recorder) Find(q *rpc.TraceRequest) *rpc.Spans {
 // Search queries every node twice: first for the traces of the message, and then for all spans of these traces.
 // The second round is needed because the span of a failed commit does not name the message.
 func (r *Recorder) Search(ctx context.Context, q *rpc.TraceRequest) *rpc.Spans {
-	named := r.findAll(ctx, q)
-	again := &rpc.TraceRequest{}
-	for _, s := range named.GetSpans() {
-		if !slices.ContainsFunc(again.Traces, func(id []byte) bool { return string(id) == string(s.GetTrace()) }) {
-			again.Traces = append(again.Traces, s.GetTrace())
+	messageSpans := r.findAll(ctx, q)
+	byTrace := &rpc.TraceRequest{}
+	for _, s := range messageSpans.GetSpans() {
+		if !slices.ContainsFunc(byTrace.Traces, func(id []byte) bool { return string(id) == string(s.GetTrace()) }) {
+			byTrace.Traces = append(byTrace.Traces, s.GetTrace())
 		}
 	}
-	if len(again.Traces) == 0 {
-		return named
+	if len(byTrace.Traces) == 0 {
+		return messageSpans
 	}
-	return r.findAll(ctx, again)
+	return r.findAll(ctx, byTrace)
 }
 
 // findAll queries all nodes at the same time, and waits at most call.StatusTimeout.

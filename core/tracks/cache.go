@@ -32,7 +32,7 @@ type Cache struct {
 	mu      sync.Mutex // guards the fields below
 	entries map[key]*entry
 	idle    list.List // of the *entry without users; the front was used last
-	bytes   int       // of idle
+	bytes   int       // the size of the idle catalogs
 }
 
 type key struct {
@@ -50,8 +50,8 @@ type entry struct {
 	idle  *list.Element // nil while there are users
 }
 
-// NewCache returns a cache that lets so many reads use the store at once. maxBytes bounds the catalogs that are not in
-// use, but the most recent one is kept whatever its size.
+// NewCache returns a cache. reads is the number of reads that may use the store at once. maxBytes bounds the catalogs that
+// are not in use, but the most recent one is kept whatever its size.
 func NewCache(reads, maxBytes int) *Cache {
 	return &Cache{slots: make(call.Slots, reads), maxBytes: maxBytes, entries: map[key]*entry{}}
 }

@@ -13,8 +13,14 @@ import (
 	"github.com/barrage-im/barrage/core/machine"
 )
 
-// A turn at the store ends after turnBytes, which take a few milliseconds. A key and a seek count as so many bytes.
-const turnBytes, keyBytes, seekBytes = 2 << 20, 128, 8 << 10
+const (
+	// turnBytes is how much one turn at the store may read. That takes a few milliseconds.
+	turnBytes = 2 << 20
+	// keyBytes is what each visited key is charged, in addition to its value.
+	keyBytes = 128
+	// seekBytes is what each seek is charged.
+	seekBytes = 8 << 10
+)
 
 // A fairReader reads a snapshot in turns. After each turn, it passes its slot to the read that has waited longest, and
 // stops if its caller has left.
@@ -23,17 +29,17 @@ type fairReader struct {
 	shard Shard
 	slots call.Slots
 
-	snapshot machine.Reader // nil before the first turn
-	closer   io.Closer
-	hasSlot  bool
-	left     int   // bytes of this turn
-	err      error // why it has stopped
+	snapshot  machine.Reader // nil before the first turn
+	closer    io.Closer
+	hasSlot   bool
+	bytesLeft int   // what remains of this turn
+	err       error // why it has stopped
 }
 
 // spend counts work, and waits for the next turn if this one is over. It reports whether the read may continue.
 func (r *fairReader) spend(bytes int) bool {
-	r.left -= bytes
-	if r.left > 0 {
+	r.bytesLeft -= bytes
+	if r.bytesLeft > 0 {
 		return true
 	}
 
@@ -54,7 +60,7 @@ func (r *fairReader) spend(bytes int) bool {
 	if r.snapshot == nil {
 		r.snapshot, r.closer = r.shard.Reader()
 	}
-	r.left = turnBytes
+	r.bytesLeft = turnBytes
 	return true
 }
 

@@ -22,8 +22,8 @@ import (
 // DefaultTimeout is how long a node or a target may make no progress.
 const DefaultTimeout = 2 * time.Minute
 
-// cleanUpFor is how long a backup that has failed may take to remove its file. Its target may hang.
-const cleanUpFor = time.Second
+// cleanUpTimeout is how long a backup that has failed may take to remove its file. Its target may hang.
+const cleanUpTimeout = time.Second
 
 // A Backup says which backup to take, and where to store it.
 type Backup struct {
@@ -74,8 +74,8 @@ func (b Backup) Take(ctx context.Context) (*Stored, error) {
 type attempt struct {
 	Backup
 
-	begun  atomic.Bool // whether the target may have got something
-	inRecv atomic.Bool // whether the node is being waited for, and not the target
+	begun  atomic.Bool // whether the target may have received data
+	inRecv atomic.Bool // whether the attempt is waiting for the node rather than the target
 
 	stream rpc.Backups_TakeClient
 	unread []byte
@@ -84,8 +84,8 @@ type attempt struct {
 	result Stored
 }
 
-// run gives up when nothing has moved for the timeout. Writes to files and pipes cannot be interrupted, so it may leave
-// one behind.
+// run takes the backup, and gives up if there is no progress within the timeout. Writes to files and pipes cannot be
+// interrupted, so a goroutine may still be blocked in one when run returns.
 func (a *attempt) run(ctx context.Context) error {
 	began := time.Now()
 	conn, err := a.Core.Dial(a.Log)
@@ -122,7 +122,7 @@ func (a *attempt) run(ctx context.Context) error {
 	cancel()
 	select {
 	case <-done: // it only says that it was cancelled
-	case <-time.After(cleanUpFor):
+	case <-time.After(cleanUpTimeout):
 	}
 	return err
 }

@@ -114,8 +114,8 @@ func within(path, dir string) bool {
 	return strings.HasPrefix(path, dir+string(filepath.Separator))
 }
 
-// plan reads the sources, and calls then while they are open.
-func (r Restore) plan(ctx context.Context, scratch string, then func(*restore.Build) error) (err error) {
+// plan reads the sources, and calls use with the planned build while they are still open.
+func (r Restore) plan(ctx context.Context, scratch string, use func(*restore.Build) error) (err error) {
 	resumeAt, err := restore.ParseTime(r.Time, time.Now())
 	if err != nil {
 		return ops.Usagef("--time: %v", err)
@@ -152,7 +152,7 @@ func (r Restore) plan(ctx context.Context, scratch string, then func(*restore.Bu
 	}
 
 	r.Reporter.Progressf("")
-	return then(b)
+	return use(b)
 }
 
 func (r Restore) confirm(ctx context.Context, b *restore.Build) error {
@@ -187,8 +187,9 @@ func PrintPlan(w io.Writer, b *restore.Build) error {
 	}
 	fmt.Fprintf(t, "All rooms get new epochs, so clients get a gap. The first node will be %s at %s.\n", shards.BaseName(b.Node.ID), b.Node.Address)
 
-	listed := map[string]int{} // by pattern
+	listed := map[string]int{} // the number of users on the operator's list, by pattern of rooms
 	for _, e := range b.Erasures {
+		// Recorded erasures have a time. Those from the operator's list have none.
 		if e.GetTimeMs() == 0 {
 			listed[e.GetRooms()]++
 		}

@@ -57,6 +57,7 @@ func (b *bucketClient) upload(ctx context.Context, key string, write func(io.Wri
 		return b.explain("upload", key, err)
 	}}
 
+	// If sending a part has failed, flush returns that error below.
 	if err := write(w); err != nil && w.err == nil {
 		return err
 	}

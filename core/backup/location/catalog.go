@@ -16,7 +16,8 @@ const TimeLayout = "20060102T150405Z"
 // concurrentWithin is how much later another backup may have begun while one is being stored.
 const concurrentWithin = time.Hour
 
-// A catalog has the paths of the backups in a folder or under a prefix, by series.
+// A catalog has the paths of the backups in a folder or under a prefix, by series. A series is all backups of one cluster
+// with the same content (everything, or only settings).
 type catalog map[string][]string
 
 // add ignores names that barrage does not give.
@@ -57,7 +58,8 @@ func (c catalog) expired(h backup.Header, path string, keep int) []string {
 	}
 
 	paths := slices.Sorted(slices.Values(c[seriesOf(fileName(h))]))
-	paths = slices.DeleteFunc(paths, func(other string) bool { return other == path }) // a clock may have gone back
+	// The new backup never expires, even if a clock was set back and it looks like the oldest.
+	paths = slices.DeleteFunc(paths, func(other string) bool { return other == path })
 	return paths[:max(0, len(paths)+1-keep)]
 }
 

@@ -14,12 +14,14 @@ import (
 const (
 	// partialFiles is the pattern of files that are being written.
 	partialFiles = ".barrage-*.partial"
-	// abandonedAfter is for how long such a file must be unchanged until it counts as that of a killed process.
+	// abandonedAfter is how long a partial file must be unchanged before it is assumed to be left over from a killed
+	// process.
 	abandonedAfter = time.Hour
 )
 
-// The name of a backup has its cluster, so that backups of a cluster that has lost everything and begun anew never push
-// out those that are needed. The files may be encrypted, so only names can tell.
+// backupName matches the name of a backup, and captures its content and its cluster. The cluster is recorded so that the
+// backups of a new, empty cluster never make those of a lost cluster expire. It is in the name because the file may be
+// encrypted.
 var backupName = regexp.MustCompile(`^barrage-([a-z]+)-\d{8}T\d{6}Z-(\w+)\.backup$`)
 
 func fileName(h backup.Header) string {
