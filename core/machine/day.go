@@ -24,8 +24,9 @@ func (d *Day) Update(timeMS, dayMS int64) {
 // Of returns the time of day for a time of the log.
 func (d Day) Of(timeMS int64) int64 { return max(timeMS-d.ahead, 0) }
 
-// LogTime returns the time that the log would have at a time of day, if it had gone on. It is never later than the time
-// of day: a log also seems to be ahead if the clock of its last leader was behind, and that must not delete anything.
+// LogTime returns the time that the log would have at a time of day, if it had kept running. The result is never
+// later than the time of day. A log may only seem to be ahead because its last leader's clock was behind, and that
+// must not make anything expire early.
 func (d Day) LogTime(dayMS int64) int64 { return dayMS + min(d.ahead, 0) }
 
 // Append appends d to a stored clock. At level 1, it appends nothing.

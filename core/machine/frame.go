@@ -12,7 +12,7 @@ type NewerError string
 
 func (e NewerError) Error() string { return string(e) }
 
-// ExitCode returns 4, whichever command has met the data.
+// ExitCode returns the exit status of every command that finds such data.
 func (NewerError) ExitCode() int { return 4 }
 
 // IsNewer reports whether err wraps a NewerError.

@@ -2,7 +2,7 @@ package machine
 
 import "time"
 
-// renewalShare is the part of a lease for which its renewal may wait: half a second of the default 15 s.
+// A renewal may wait for 1/renewalShare of its lease: half a second of the default 15 s.
 const renewalShare = 30
 
 // RenewalWait returns how long the renewal of a lease may wait, so that the renewals of all edges share a log entry. It

@@ -114,7 +114,7 @@ type Store interface {
 // Each visits the KVs with lo <= key < hi in order, up to the first error.
 func Each(r Reader, lo, hi byte, visit func(key, value []byte) error) error {
 	var visitErr error
-	err := r.Scan([]byte{lo}, []byte{hi}, false, func(key, value []byte) bool {
+	err := r.Scan([]byte{lo}, []byte{hi}, false /* reverse */, func(key, value []byte) bool {
 		visitErr = visit(key, value)
 		return visitErr == nil
 	})

@@ -27,8 +27,8 @@ type abstention struct {
 	flagFile
 	upTo atomic.Uint64 // an earlier incarnation of this replica may have had the entries up to this index
 
-	heard sync.Mutex // guards the field below
-	ends  map[string]election.LogEnd
+	endsMu  sync.Mutex // guards the field below
+	logEnds map[string]election.LogEnd
 }
 
 // Abstains returns the reason why this replica gives no vote, or "".
@@ -45,8 +45,9 @@ func (s *Shard) abstain(why string) error {
 	return s.abstention.set(why)
 }
 
-// abstainIfEmpty covers a replica that was deleted, and a data directory from before this node got the shard. Raft would
-// grant any vote. A new replica loses nothing by this, because it begins as a learner.
+// abstainIfEmpty makes a replica without data abstain, because Raft would let it vote for any candidate. It may have
+// had entries before it was deleted, or before its data directory was replaced by an older copy. A replica that is
+// really new loses nothing by this, because it begins as a learner.
 func (s *Shard) abstainIfEmpty() error {
 	last, err := s.logs.LastIndex()
 	if err != nil || last > 0 || s.snaps.index() > 0 || plantedForgottenVotes {
@@ -80,16 +81,16 @@ func (s *Shard) mayElect(candidate []byte, end election.LogEnd) bool {
 		return true
 	}
 
-	a.heard.Lock()
-	defer a.heard.Unlock()
+	a.endsMu.Lock()
+	defer a.endsMu.Unlock()
 
 	// Only members are recorded, which bounds the map.
 	group := s.group(s.Term())
 	if slices.ContainsFunc(group.Members, hasID(string(candidate))) {
-		a.ends[string(candidate)] = end
+		a.logEnds[string(candidate)] = end
 	}
 
-	return group.MayElect(end, a.ends)
+	return group.MayElect(end, a.logEnds)
 }
 
 // reachesEnd reports whether a request goes up to the end of the leader's log. Raft fills a request if there are more

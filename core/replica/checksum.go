@@ -28,8 +28,8 @@ type checksums struct {
 	differs  flagFile    // a quorum had another checksum
 	disputed atomic.Bool // another replica had another checksum, and there was no quorum
 
-	wanted atomic.Uint64 // index of the newest checksumEntry; an earlier calculation ends
-	newest atomic.Pointer[Checksum]
+	wantedIndex atomic.Uint64 // index of the newest checksumEntry; an earlier calculation ends
+	newest      atomic.Pointer[Checksum]
 }
 
 // BeginChecksum has all replicas calculate a Checksum, and returns its index. Leader only. The caller checks the level.
@@ -56,16 +56,16 @@ func (s *Shard) calculateChecksum(at store.Position) error {
 	}
 
 	snap := s.node.store.Snapshot()
-	s.wanted.Store(at.Index)
+	s.wantedIndex.Store(at.Index)
 
 	started := s.run(func(ctx context.Context) {
-		wanted := func() bool { return ctx.Err() == nil && s.wanted.Load() == at.Index }
+		wanted := func() bool { return ctx.Err() == nil && s.wantedIndex.Load() == at.Index }
 		hash := sha256.New()
 		_, err := store.WriteStream(writerWhile{wanted, hash}, store.StreamHeader{Shard: s.id}, snap.Reader(s.space(at.Generation)))
 		err = errors.Join(err, snap.Close())
 
 		switch {
-		case !wanted():
+		case !wanted(): // the result is outdated, or the replica is closing
 		case err != nil:
 			s.log.Error("could not calculate the checksum of the state", "shard", s.id, "error", err)
 		default:

@@ -16,6 +16,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
+// A split divides a shard, the parent, and creates a new one, the child. This file reserves the child's keys in the
+// store, and starts its Raft group once the split has written its state.
+
 // probeEvery is how often a new shard's first candidate asks whether the other voters have opened it.
 const probeEvery = 15 * time.Millisecond
 
@@ -116,7 +119,7 @@ func (s *Shard) bootstrapChild(child *pendingChild) error {
 	return s.bootstrap(peers)
 }
 
-// afterSplit is called by the apply goroutine, without view.
+// afterSplit opens a child in the background. The apply goroutine calls it, without holding the view lock.
 func (s *Shard) afterSplit(id uint32) {
 	n := s.node
 	leads := s.IsLeader()

@@ -46,14 +46,14 @@ type shardClock struct {
 	clock   Clock
 	changed chan<- struct{} // gets a value when the clock should be saved
 
-	mu       sync.Mutex // guards the fields below
-	known    bool       // false until the shard has a time
-	sure     bool       // whether it agrees with the leader of term; otherwise it may be far behind
-	leads    bool       // whether this node is that leader
-	term     uint64     // the newest term whose time this replica has seen
-	zero     int64      // the shard's time when the counter was at 0, in microseconds
-	observed int64      // counter value at the last comparison with another node's time, in microseconds
-	saved    savedClock // what the previous process has left
+	mu         sync.Mutex // guards the fields below
+	known      bool       // false until the shard has a time
+	sure       bool       // whether it agrees with the leader of term; otherwise it may be far behind
+	leads      bool       // whether this node is that leader
+	term       uint64     // the newest term whose time this replica has seen
+	zero       int64      // the shard's time when the counter was at 0, in microseconds
+	observedAt int64      // counter value at the last comparison with another node's time, in microseconds
+	saved      savedClock // what the previous process has left
 }
 
 func (c *shardClock) count() int64 { return c.clock.Count().Microseconds() }
@@ -109,12 +109,13 @@ func (c *shardClock) observeLocked(term uint64, ms int64) bool {
 	count := c.count()
 	zero := ms*1000 - count
 
-	// The leader's counter may be slower than this node's.
-	if slack := (count - c.observed) / clockDrift; slack > 0 {
+	// The leader's counter may be slower than this node's. So a follower sets its clock back by the largest possible
+	// drift since the last comparison. If that was too much, the last step below corrects it.
+	if slack := (count - c.observedAt) / clockDrift; slack > 0 {
 		if !c.leads {
 			c.zero -= slack
 		}
-		c.observed = count
+		c.observedAt = count
 	}
 
 	if term > c.term {

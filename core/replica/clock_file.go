@@ -128,7 +128,8 @@ func (c *shardClock) save() (saved savedClock, ok bool) {
 		return c.saved, c.saved.term == c.term && c.term != 0
 	}
 
-	// If the time of day is the earlier one, it may be wrong now and corrected by the reboot. That is no outage.
+	// A time of day that is behind the shard's time may be wrong, and a reboot may correct it. That jump must not look
+	// like an outage, so a negative difference is not saved.
 	behindMS := max(c.clock.Day().UnixMilli()-c.nowLocked(), 0)
 	return savedClock{term: c.term, zero: c.zero, behindMS: behindMS}, true
 }

@@ -8,11 +8,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// commitNotifier holds the followers that are being notified of a commit. The value is true if there has been another
-// commit since.
+// commitNotifier tracks the goroutines that notify followers of a commit.
 type commitNotifier struct {
 	mu   sync.Mutex
-	busy map[raft.ServerID]bool
+	busy map[raft.ServerID]notification // a follower is in this map while its goroutine runs
+}
+
+// A notification is the state of one follower's goroutine.
+type notification struct {
+	hasNewerCommit bool // if so, it must send again
 }
 
 // notifyCommit sends the commit index to the followers. Raft itself sends it only with the next entry, or within two
@@ -35,7 +39,7 @@ func (s *Shard) notifyCommit() {
 		// Each follower has at most one goroutine. If that is running, it is told to send again.
 		s.notifier.mu.Lock()
 		_, busy := s.notifier.busy[peer.ID]
-		s.notifier.busy[peer.ID] = busy
+		s.notifier.busy[peer.ID] = notification{hasNewerCommit: busy}
 		s.notifier.mu.Unlock()
 		if !busy {
 			s.run(func(ctx context.Context) { s.notifyPeer(ctx, peer) })
@@ -50,11 +54,11 @@ func (s *Shard) notifyPeer(ctx context.Context, peer raft.Server) {
 		accepted, err := s.sendCommitIndex(peer)
 
 		s.notifier.mu.Lock()
-		hasNewerCommit := s.notifier.busy[peer.ID]
+		hasNewerCommit := s.notifier.busy[peer.ID].hasNewerCommit
 		worthRetrying := !accepted && backoff < commitTimeout/2
 		again = err == nil && (hasNewerCommit || worthRetrying)
 		if again {
-			s.notifier.busy[peer.ID] = false
+			s.notifier.busy[peer.ID] = notification{}
 		} else {
 			delete(s.notifier.busy, peer.ID)
 		}

@@ -112,7 +112,7 @@ func (n *Node) finishDeletion(id uint32) (lastTerm uint64, deleted bool, _ error
 		return lastTerm, true, nil
 	}
 
-	err = n.watched(func() error {
+	err = n.runUntilFatal(func() error {
 		return errors.Join(
 			n.discardShard(id),
 			n.store.DeleteMetadata(id),

@@ -17,13 +17,14 @@ import (
 // When there is space again, it asks to be reopened.
 type diskGuard struct {
 	node        *Node
-	opened      os.FileInfo // the data directory; nil if os.Stat failed
+	openedDir   os.FileInfo // the data directory; nil if os.Stat failed
 	free, total atomic.Uint64
-	refuse      atomic.Bool
+	nearlyFull  atomic.Bool
 	stopped     atomic.Bool // this node no longer votes
 	reopen      sync.Once
 }
 
+// ballastFile only takes up space. It is removed when the disk is nearly full, which gives the node room to work.
 const ballastFile = "BALLAST"
 
 // errSpaceFreed ends a node that has stopped voting, because a Raft instance cannot be started twice.
@@ -42,11 +43,11 @@ func RemoveBallast(dir string) {
 
 func newDiskGuard(n *Node) *diskGuard {
 	d := &diskGuard{node: n}
-	d.opened, _ = os.Stat(n.cfg.Dir)
+	d.openedDir, _ = os.Stat(n.cfg.Dir)
 	d.measure()
 
 	// A ballast that does not fit would stop the node, be removed, and be created again at the restart.
-	if n.cfg.Disk.Ballast > 0 && d.lacks(uint64(n.cfg.Disk.Ballast)) == 0 {
+	if n.cfg.Disk.Ballast > 0 && d.missingBytes(uint64(n.cfg.Disk.Ballast)) == 0 {
 		if err := d.layBallast(); err != nil {
 			n.log.Warn("could not create the ballast file", "error", err)
 		}
@@ -54,7 +55,7 @@ func newDiskGuard(n *Node) *diskGuard {
 	return d
 }
 
-func (d *diskGuard) refusing() bool { return d.refuse.Load() }
+func (d *diskGuard) refusing() bool { return d.nearlyFull.Load() }
 
 // NearlyFull reports whether this node's disk has no space for new content. Submit accepts everything until the node
 // stops voting, because expiry and the remedies need entries too. So its callers must leave new content out.
@@ -81,8 +82,8 @@ func (l DiskLimits) midpoint(total uint64) uint64 {
 	return (l.floor(total) + l.reserve(total)) / 2
 }
 
-// lacks returns how many bytes must be freed before size bytes can be written without reaching the first limit.
-func (d *diskGuard) lacks(size uint64) uint64 {
+// missingBytes returns how many bytes must be freed so that writing size bytes leaves the reserve untouched.
+func (d *diskGuard) missingBytes(size uint64) uint64 {
 	need := size + d.node.cfg.Disk.reserve(d.total.Load())
 	return need - min(need, d.free.Load())
 }
@@ -129,14 +130,14 @@ func (d *diskGuard) measure() (stop bool) {
 	d.node.metrics.diskTotal.Set(float64(total))
 
 	refuse := free < d.node.cfg.Disk.reserve(total)
-	if refuse != d.refuse.Load() {
+	if refuse != d.nearlyFull.Load() {
 		if refuse {
 			RemoveBallast(d.node.cfg.Dir) // before the first message is rejected
 			d.node.log.Error("disk nearly full: rejecting new messages", "free", free, "total", total)
 		} else {
 			d.node.log.Info("the disk has free space again: accepting messages", "free", free, "total", total)
 		}
-		d.refuse.Store(refuse)
+		d.nearlyFull.Store(refuse)
 	}
 
 	return free < d.node.cfg.Disk.floor(total)
@@ -162,7 +163,11 @@ func (d *diskGuard) check() {
 		})
 	}
 
-	if !full || d.stopped.Swap(true) {
+	if !full {
+		return
+	}
+	alreadyStopped := d.stopped.Swap(true)
+	if alreadyStopped {
 		return
 	}
 	d.node.log.Error("disk full: this node has stopped voting; free some space, and it restarts by itself", "free", free, "needed", needed)
@@ -179,7 +184,7 @@ func (d *diskGuard) checkDir() error {
 	switch {
 	case os.IsNotExist(err):
 		return fmt.Errorf("the data directory %s is gone: mount its volume again, or remove this node with barrage core remove", dir)
-	case err == nil && d.opened != nil && !os.SameFile(d.opened, current):
+	case err == nil && d.openedDir != nil && !os.SameFile(d.openedDir, current):
 		return fmt.Errorf("the data directory %s has been replaced since this node was started: mount its volume again", dir)
 	}
 	return nil // other errors do not mean that the directory is gone

@@ -71,13 +71,17 @@ func (s *Shard) awaitCaughtUp(ctx context.Context, wanted func(election.Member) 
 
 	waitCtx, cancel := context.WithTimeout(ctx, 2*s.node.unit())
 	defer cancel()
-	defer s.trans.HurryHeartbeats()()
+	stopHurrying := s.trans.HurryHeartbeats()
+	defer stopHurrying()
 
 	err = s.awaitFollowers(waitCtx, term, func() bool {
-		return slices.ContainsFunc(s.group(term).Members, func(m election.Member) bool {
+		for _, m := range s.group(term).Members {
 			found = peerOf(m)
-			return wanted(m) && m.CaughtUp(committed, began)
-		})
+			if wanted(m) && m.CaughtUp(committed, began) {
+				return true
+			}
+		}
+		return false
 	})
 
 	// Only this function's own timeout means that the member is too slow.

@@ -14,7 +14,7 @@ const (
 	scanBurst = 250 * time.Microsecond
 	scanPause = 2  // times the length of the burst
 	scanCheck = 16 // KVs between two looks at the clock
-	// maxScanPause bounds a pause, because a long burst has waited for its visitor and not worked.
+	// maxScanPause bounds a pause. A very long burst was blocked in the visitor, and has not used the CPU.
 	maxScanPause = 10 * time.Millisecond
 )
 

@@ -127,7 +127,7 @@ func (s *Shard) applyLocked(logs []*raft.Log, responses []any) (appliedEntries [
 
 		pos.Index, pos.Term = entry.Index, entry.Term
 		switch {
-		case entry.Type != raft.LogCommand:
+		case entry.Type != raft.LogCommand: // Raft's own entries only advance the position
 		case string(entry.Data) == checksumEntry:
 			if err := s.calculateChecksum(pos); err != nil {
 				return nil, err
@@ -158,7 +158,7 @@ func (s *Shard) applyLocked(logs []*raft.Log, responses []any) (appliedEntries [
 	if pos == before {
 		return nil, nil
 	}
-	s.unstored.entries = true
+	s.unstored.hasEntries = true
 	s.setPosition(pos)
 	s.noteTime(timeTerm)
 	return appliedEntries, s.storeIfFull()

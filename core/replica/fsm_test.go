@@ -414,7 +414,7 @@ func TestReplacedDataDirectoryIsNoticed(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	guard := &diskGuard{node: &Node{cfg: Config{Dir: t.TempDir()}}, opened: opened}
+	guard := &diskGuard{node: &Node{cfg: Config{Dir: t.TempDir()}}, openedDir: opened}
 	if guard.checkDir() == nil {
 		t.Error("another directory is accepted")
 	}

@@ -63,8 +63,9 @@ func (s *Shard) intercept(ctx context.Context, to chan<- raft.RPC) {
 	}
 }
 
-// hasSnapshot reports whether this replica has the entry at which a snapshot ends. It asks Raft, so that the response
-// includes the requests that Raft is still working on.
+// hasSnapshot reports whether this replica has the entry at which a snapshot ends. It sends the local Raft a probe:
+// an empty AppendEntries, which succeeds only if that entry exists. The probe queues behind the requests that Raft
+// is still working on, so the answer takes them into account.
 func (s *Shard) hasSnapshot(ctx context.Context, to chan<- raft.RPC, req *raft.InstallSnapshotRequest) bool {
 	if req.LastLogIndex == 0 {
 		return false

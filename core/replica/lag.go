@@ -10,9 +10,9 @@ const maxLagSamples = 256
 
 // lag measures for how long a replica has lacked an entry that its leader has applied. It needs no common clock.
 type lag struct {
-	mu      sync.Mutex // guards the fields below
-	waiting []lagSample
-	once    bool // whether the replica has reached a position of its leader since it started, or since it last had no leader
+	mu          sync.Mutex  // guards the fields below
+	waiting     []lagSample // the leader's positions that this replica has not reached, the oldest first
+	hasCaughtUp bool        // whether the replica has reached a position of its leader since it started, or since it last had no leader
 }
 
 type lagSample struct {
@@ -31,19 +31,19 @@ func (l *lag) observe(index, applied uint64, now time.Time) {
 	l.drop(applied)
 }
 
-// lostLeader ends the time that a lag may last unnoticed. A replica whose responses are lost hears a heartbeat now and
-// then, and must not look healthy after each one.
+// lostLeader makes the replica count as starting again, until it has reached a position of a leader. A replica whose
+// responses are lost still hears a heartbeat now and then, and must not look healthy after each one.
 func (l *lag) lostLeader() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.once = false
+	l.hasCaughtUp = false
 }
 
 // drop is called with mu held.
 func (l *lag) drop(applied uint64) {
 	for len(l.waiting) > 0 && l.waiting[0].index <= applied {
 		l.waiting = l.waiting[1:]
-		l.once = true
+		l.hasCaughtUp = true
 	}
 }
 
@@ -57,5 +57,5 @@ func (l *lag) at(applied uint64, now time.Time) (d time.Duration, starting bool)
 	if len(l.waiting) == 0 {
 		return 0, false
 	}
-	return max(now.Sub(l.waiting[0].heard), 0), !l.once
+	return max(now.Sub(l.waiting[0].heard), 0), !l.hasCaughtUp
 }

@@ -16,13 +16,13 @@ import (
 
 // leadership is what this node knows about the leader of a shard.
 type leadership struct {
-	leading   atomic.Bool  // this node leads, and has applied the first entry of its term
-	elected   atomic.Bool  // this node leads, according to Raft
-	transfers sync.Mutex   // held during a transfer that this node has started: one at a time
-	stuck     atomic.Int64 // steady.Nano since when Raft has refused entries because of a transfer; 0: it does not
+	leading    atomic.Bool  // this node leads, and has applied the first entry of its term
+	elected    atomic.Bool  // this node leads, according to Raft
+	transfers  sync.Mutex   // held during a transfer that this node has started: one at a time
+	stuckSince atomic.Int64 // steady.Nano since when Raft has refused entries because of a transfer; 0: it does not
 
 	misaddressed atomic.Bool // the latest result of checkAddress
-	nextHandOver time.Time   // the earliest one of leaveIfUseless; owned by lead
+	nextHandOver time.Time   // leaveIfUseless does nothing before this time; owned by the goroutine lead
 
 	mu      sync.Mutex // guards the field below
 	changed chan struct{}
@@ -122,7 +122,7 @@ func (s *Shard) setLeading(lead bool) {
 	s.elected.Store(lead)
 	if !lead {
 		s.leading.Store(false)
-		s.stuck.Store(0)
+		s.stuckSince.Store(0)
 		s.metrics.leader.Set(0)
 		s.proposer.follow(ErrNotLeader)
 	} else {
@@ -167,7 +167,7 @@ func (s *Shard) termStarted(term uint64) {
 // tick proposes an entry when the machine is due and no other entry moves its clock, or when the log has been silent
 // for too long. It also proposes a term's first section again if a transfer has refused it.
 func (s *Shard) tick() {
-	if !s.leading.Load() && s.stuck.Load() != 0 {
+	if !s.leading.Load() && s.stuckSince.Load() != 0 {
 		s.startTerm(s.raft.CurrentTerm())
 		return
 	}
@@ -185,15 +185,15 @@ func (s *Shard) tick() {
 func (p *proposer) idle() (silent time.Duration, idle bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return time.Since(p.last), !p.urgent() && p.inFlight == 0
+	return time.Since(p.lastProposed), !p.urgent() && p.inFlight == 0
 }
 
 // transferSeen records whether Raft refuses entries because of a transfer.
 func (s *Shard) transferSeen(err error) {
 	if errors.Is(err, raft.ErrLeadershipTransferInProgress) {
-		s.stuck.CompareAndSwap(0, steady.Nano(time.Now()))
+		s.stuckSince.CompareAndSwap(0, steady.Nano(time.Now()))
 	} else {
-		s.stuck.Store(0)
+		s.stuckSince.Store(0)
 	}
 }
 
@@ -201,7 +201,7 @@ func (s *Shard) transferSeen(err error) {
 // bug in hashicorp/raft, a failed transfer can leave Raft refusing entries for ever, and only a restart helps. If the
 // other voters could not elect a leader without this node, checkStuck first waits longer for the transfer's target.
 func (s *Shard) checkStuck(ctx context.Context) {
-	since := s.stuck.Load()
+	since := s.stuckSince.Load()
 	if since == 0 {
 		return
 	}
@@ -239,7 +239,9 @@ func (s *Shard) Verify(ctx context.Context) error {
 		return ErrNotLeader
 	}
 
-	defer s.trans.HurryHeartbeats()()
+	stopHurrying := s.trans.HurryHeartbeats()
+	defer stopHurrying()
+
 	term := s.raft.CurrentTerm()
 	began := time.Now()
 	err := s.await(ctx, s.raft.VerifyLeader())

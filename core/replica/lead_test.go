@@ -148,7 +148,7 @@ func TestTransfersDoNotOverlap(t *testing.T) {
 func TestLeaderStuckInTransferEnds(t *testing.T) {
 	t.Parallel()
 	_, m := one(t, nil)
-	m.Shard(1).stuck.Store(steady.Nano(time.Now().Add(-time.Minute)))
+	m.Shard(1).stuckSince.Store(steady.Nano(time.Now().Add(-time.Minute)))
 	err := <-m.fatal
 	if !strings.Contains(err.Error(), "transfer has been stuck") {
 		t.Fatal(err)
@@ -162,8 +162,8 @@ func TestLeaderWithoutReplacementGetsMoreTime(t *testing.T) {
 	t.Parallel()
 	const stuckFor = stuckAlone / 4
 	_, alone := one(t, nil)
-	alone.Shard(1).stuck.Store(steady.Nano(time.Now().Add(-stuckFor)))
-	eventually(t, "the node to notice that Raft accepts entries again", func() bool { return alone.Shard(1).stuck.Load() == 0 })
+	alone.Shard(1).stuckSince.Store(steady.Nano(time.Now().Add(-stuckFor)))
+	eventually(t, "the node to notice that Raft accepts entries again", func() bool { return alone.Shard(1).stuckSince.Load() == 0 })
 	select {
 	case err := <-alone.fatal:
 		t.Fatal(err)
@@ -171,7 +171,7 @@ func TestLeaderWithoutReplacementGetsMoreTime(t *testing.T) {
 	}
 	leader := three(t, steadyLeader).leader(1)
 	eventually(t, "the replaceable leader to end", func() bool {
-		leader.Shard(1).stuck.CompareAndSwap(0, steady.Nano(time.Now().Add(-stuckFor))) // repeat it, in case the others were too busy to respond
+		leader.Shard(1).stuckSince.CompareAndSwap(0, steady.Nano(time.Now().Add(-stuckFor))) // repeat it, in case the others were too busy to respond
 		select {
 		case err := <-leader.fatal:
 			return strings.Contains(err.Error(), "transfer has been stuck")

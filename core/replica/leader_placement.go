@@ -34,7 +34,7 @@ func (s *Shard) placeLeader(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case s.node.settling <- struct{}{}:
+		case s.node.transferSlot <- struct{}{}:
 		}
 		if s.transferToPreferred(ctx) {
 			backoff = 0
@@ -42,7 +42,7 @@ func (s *Shard) placeLeader(ctx context.Context) {
 			backoff = min(2*backoff+1, settleWaits)
 		}
 		checksToSkip = backoff
-		<-s.node.settling
+		<-s.node.transferSlot
 	}
 }
 

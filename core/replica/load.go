@@ -53,7 +53,7 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 		return nil, fmt.Errorf("shard %d has no codec", id)
 	}
 
-	s.abstention.ends = map[string]election.LogEnd{}
+	s.abstention.logEnds = map[string]election.LogEnd{}
 	if err := errors.Join(s.abstention.open(filepath.Join(dir, abstainFile)), s.differs.open(filepath.Join(dir, differsFile))); err != nil {
 		return nil, err
 	}

@@ -33,8 +33,8 @@ type logDedup struct {
 	at map[string]time.Time
 }
 
-// again reports whether msg was logged less than repeatEvery ago. If not, it records that msg is logged now.
-func (t *logDedup) again(msg string) bool {
+// isRepeat reports whether msg was logged less than repeatEvery ago. If not, it records that msg is logged now.
+func (t *logDedup) isRepeat(msg string) bool {
 	if t == nil {
 		return false
 	}
@@ -64,7 +64,7 @@ func (l hcLog) Log(level hclog.Level, msg string, args ...any) {
 	if harmless {
 		slogLevel = slog.LevelDebug
 	}
-	if slogLevel > slog.LevelDebug && l.dedup.again(msg) {
+	if slogLevel > slog.LevelDebug && l.dedup.isRepeat(msg) {
 		slogLevel = slog.LevelDebug
 	}
 

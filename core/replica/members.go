@@ -75,7 +75,7 @@ func (s *Shard) RemovePeer(ctx context.Context, id string) error {
 	return s.change(ctx, s.raft.RemoveServer(raft.ServerID(id), 0, rpcTimeout))
 }
 
-// change waits for an entry that the proposer did not write.
+// change waits for an entry that bypasses the proposer, such as a change of members, and announces its commit.
 func (s *Shard) change(ctx context.Context, f raft.Future) error {
 	err := s.await(ctx, f)
 	if err == nil {
@@ -156,7 +156,7 @@ func (s *Shard) AwaitCaughtUp(ctx context.Context, id string) (err error) {
 	return err
 }
 
-// Preferred returns the one of some voters that should lead. Among equals, it differs from shard to shard.
+// Preferred returns the voter with the highest leader priority. Each shard breaks ties differently.
 func (s *Shard) Preferred(voters []Peer) Peer {
 	first := int(s.id) % len(voters)
 	rotated := slices.Concat(voters[first:], voters[:first])

@@ -40,22 +40,22 @@ type Node struct {
 	ctx    context.Context //nolint:containedctx // the node's lifetime, for callbacks of Raft that have no context
 	cancel context.CancelFunc
 
-	shards   atomic.Pointer[[]*Shard] // by number; replaced, never changed
-	changing sync.Mutex               // held while a replica is opened or deleted
-	writes   writeTimes
-	running  sync.WaitGroup // goroutines of the node
-	writing  sync.WaitGroup // closeStore, which may be abandoned
-	dead     chan struct{}  // closed by the first fatal error
-	settling chan struct{}  // capacity 1: held while a shard's leadership is transferred to the preferred node
-	inFlight atomic.Int32   // entries of all shards that were proposed and have no outcome yet
+	shards       atomic.Pointer[[]*Shard] // by number; replaced, never changed
+	changing     sync.Mutex               // held while a replica is opened or deleted
+	writes       writeTimes
+	running      sync.WaitGroup // goroutines of the node
+	writing      sync.WaitGroup // closeStore, which may be abandoned
+	dead         chan struct{}  // closed by the first fatal error
+	transferSlot chan struct{}  // capacity 1: held while a shard's leadership is transferred to the preferred node
+	inFlight     atomic.Int32   // entries of all shards that were proposed and have no outcome yet
 
 	children  children
-	leftovers flagFile
+	leftovers flagFile // set while the store's files may still contain deleted shards
 	scrubbing job
 
-	mu     sync.Mutex // guards the fields below
-	closed bool
-	why    error // the first fatal error
+	mu         sync.Mutex // guards the fields below
+	closed     bool
+	firstFatal error // the first fatal error
 }
 
 // Open opens the data directory and starts the replicas of Config.Shards and those that it has stored. It
@@ -77,8 +77,8 @@ func Open(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, err
 	}
 
 	// A replica may meet a split while it replays its log. So repeat this until no further shard appears.
-	for openBefore := -1; openBefore < len(n.Shards()); {
-		openBefore = len(n.Shards())
+	for {
+		openBefore := len(n.Shards())
 		ids, err := n.stored()
 		if err != nil {
 			return nil, err
@@ -87,6 +87,9 @@ func Open(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, err
 			if _, err := n.OpenShard(id); err != nil {
 				return nil, err
 			}
+		}
+		if len(n.Shards()) <= openBefore {
+			break
 		}
 	}
 
@@ -108,7 +111,7 @@ func openDir(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, 
 		cfg:          cfg,
 		log:          log,
 		dead:         make(chan struct{}),
-		settling:     make(chan struct{}, 1),
+		transferSlot: make(chan struct{}, 1),
 		clockChanged: make(chan struct{}, 1),
 	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
@@ -161,7 +164,7 @@ func openDir(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, 
 		OnWork:        cfg.announceWork,
 	}
 	var opened *store.Store
-	err = n.watched(func() (err error) {
+	err = n.runUntilFatal(func() (err error) {
 		opened, err = store.Open(opts)
 		return err
 	})
@@ -227,9 +230,9 @@ func (n *Node) fatal(err error) {
 	}
 
 	n.mu.Lock()
-	first := n.why == nil
+	first := n.firstFatal == nil
 	if first {
-		n.why = err
+		n.firstFatal = err
 	}
 	n.mu.Unlock()
 	if !first {
@@ -244,11 +247,11 @@ func (n *Node) fatal(err error) {
 func (n *Node) fatalErr() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.why
+	return n.firstFatal
 }
 
-// watched calls f, and abandons it at a fatal error. On a full disk, the store would wait for ever.
-func (n *Node) watched(f func() error) error {
+// runUntilFatal calls f, and abandons it at a fatal error. On a full disk, the store would wait for ever.
+func (n *Node) runUntilFatal(f func() error) error {
 	if err := n.fatalErr(); err != nil {
 		return err
 	}

@@ -62,7 +62,7 @@ func Create(cfg Config, log *slog.Logger) (*Offline, error) {
 }
 
 func openOffline(cfg Config, log *slog.Logger) (*Offline, error) {
-	cfg.Fatal = func(error) {} // see watched
+	cfg.Fatal = func(error) {} // Node.runUntilFatal returns the error instead
 	cfg.Dial = func(context.Context, string) (net.Conn, error) { return nil, errors.ErrUnsupported }
 	cfg.CacheBytes = 2 * offlineMemTableBytes
 	cfg.memTableBytes = offlineMemTableBytes
@@ -72,7 +72,7 @@ func openOffline(cfg Config, log *slog.Logger) (*Offline, error) {
 
 // Close closes the directory.
 func (o *Offline) Close() error {
-	err := o.node.watched(o.node.Close)
+	err := o.node.runUntilFatal(o.node.Close)
 	if o.source != nil {
 		err = errors.Join(err, o.source.Close())
 	}
@@ -101,7 +101,7 @@ func (o *Offline) Replay(id uint32) (*Replayed, error) {
 
 func (o *Offline) replay(id uint32, upTo uint64) (*Replayed, error) {
 	r := &Replayed{}
-	return r, o.node.watched(func() error {
+	return r, o.node.runUntilFatal(func() error {
 		s, err := loadShard(o.node, id)
 		if err != nil {
 			return err
@@ -136,7 +136,7 @@ type Draft struct {
 // NewShard creates an empty shard.
 func (o *Offline) NewShard(id uint32) (*Draft, error) {
 	d := &Draft{}
-	return d, o.node.watched(func() error {
+	return d, o.node.runUntilFatal(func() error {
 		s, err := loadShard(o.node, id)
 		if err != nil {
 			return err
@@ -157,7 +157,7 @@ func (d *Draft) Commit() error {
 	if d.hasSpace != nil && !d.hasSpace() {
 		return fmt.Errorf("%w: free space on %s for a copy of the shard", ErrDiskFull, d.node.cfg.Node)
 	}
-	return d.node.watched(d.writes.Commit)
+	return d.node.runUntilFatal(d.writes.Commit)
 }
 
 // Put is Set, and commits from time to time.

@@ -26,29 +26,29 @@ import (
 //
 // Its two goroutines run from start until wait returns.
 type proposer struct {
-	shard *Shard
-	made  time.Time
+	shard     *Shard
+	createdAt time.Time
 
-	mu         sync.Mutex // guards the fields below
-	wake       sync.Cond  // queue, inFlight or closed changed
-	queue      []section
-	bytes      int // size of queue
-	inFlight   int // entries that were proposed and have no outcome yet
-	leading    bool
-	closed     bool
-	last       time.Time // when an entry was last proposed
-	arrived    time.Time // when a section was last queued
-	pacer      pacer
-	delayed    waiting
-	busy       bool          // whether the last entry had busyBytes or more
-	large      bool          // whether it had paceBytes or more
-	ended      time.Time     // when the last entry had its outcome
-	avgCommit  time.Duration // average duration of a commit, smoothed
-	bestCommit time.Duration // shortest duration of a commit; it slowly increases again
-	others     float64       // entries that the node's other shards have in flight when one of this shard ends, smoothed
-	notifyAt   time.Time     // when to notify the followers of the last commit; zero: not necessary
-	timer      *time.Timer   // wakes propose when a wait ends
-	timerAt    time.Time     // when timer fires; zero: it does not run
+	mu             sync.Mutex // guards the fields below
+	wake           sync.Cond  // queue, inFlight or closed changed
+	queue          []section
+	bytes          int // size of queue
+	inFlight       int // entries that were proposed and have no outcome yet
+	leading        bool
+	closed         bool
+	lastProposed   time.Time // when an entry was last proposed
+	lastArrival    time.Time // when a section was last queued
+	pacer          pacer
+	delayed        waiting
+	busy           bool          // whether the last entry had busyBytes or more
+	large          bool          // whether it had paceBytes or more
+	lastOutcome    time.Time     // when the last entry had its outcome
+	avgCommit      time.Duration // average duration of a commit, smoothed
+	bestCommit     time.Duration // shortest duration of a commit; it slowly increases again
+	othersInFlight float64       // entries that the node's other shards have in flight when one of this shard ends, smoothed
+	notifyAt       time.Time     // when to notify the followers of the last commit; zero: not necessary
+	timer          *time.Timer   // wakes propose when a wait ends
+	timerAt        time.Time     // when timer fires; zero: it does not run
 
 	flight chan proposal // in order; capacity maxInFlight
 	done   sync.WaitGroup
@@ -68,7 +68,7 @@ type proposal struct {
 }
 
 func newProposer(s *Shard) *proposer {
-	p := &proposer{shard: s, made: time.Now(), flight: make(chan proposal, maxInFlight)}
+	p := &proposer{shard: s, createdAt: time.Now(), flight: make(chan proposal, maxInFlight)}
 	p.wake.L = &p.mu
 	p.timer = time.AfterFunc(time.Hour, func() {
 		p.mu.Lock()
@@ -155,7 +155,7 @@ func (p *proposer) enqueue(sec section) {
 	}
 
 	p.queue = append(p.queue, sec)
-	p.arrived = time.Now()
+	p.lastArrival = time.Now()
 	p.grow(len(sec.bytes))
 	p.wakeIfReady()
 }
@@ -172,18 +172,18 @@ func (p *proposer) due() time.Duration {
 	case p.bytes >= entryBytes:
 		return 0
 	case p.inFlight > 0 && p.bestCommit < farCommit:
-		return max(0, batchDelayNear-time.Since(p.last))
+		return max(0, batchDelayNear-time.Since(p.lastProposed))
 	case p.inFlight > 0:
-		return max(0, batchDelayFar-time.Since(p.last))
+		return max(0, batchDelayFar-time.Since(p.lastProposed))
 	}
 
 	var wait time.Duration
 	if p.paced() {
-		wait = max(wait, paceEvery-time.Since(p.last))
+		wait = max(wait, paceEvery-time.Since(p.lastProposed))
 	}
 	if p.busy {
 		gatherFor := min(max(p.avgCommit/2, gatherMin), gatherMax) + p.contention()
-		wait = max(wait, gatherFor-time.Since(p.ended))
+		wait = max(wait, gatherFor-time.Since(p.lastOutcome))
 	}
 	return wait
 }
@@ -195,16 +195,16 @@ func (p *proposer) contention() time.Duration {
 	if p.bestCommit >= farCommit {
 		return 0
 	}
-	return min(time.Duration(p.others*float64(p.avgCommit)), contentionMax)
+	return min(time.Duration(p.othersInFlight*float64(p.avgCommit)), contentionMax)
 }
 
-// countOthers notes that other shards have n entries in flight when an entry ends that was proposed at began. Call it
-// before committed.
+// countOthers is called when an entry ends, before recordCommit. n is the number of entries that other shards have
+// in flight, and began is when the entry was proposed.
 func (p *proposer) countOthers(n int, began time.Time) {
-	if began.Sub(p.ended) > contentionLasts {
-		p.others = 0
+	if began.Sub(p.lastOutcome) > contentionLasts {
+		p.othersInFlight = 0
 	}
-	p.others += (float64(n) - p.others) / 8
+	p.othersInFlight += (float64(n) - p.othersInFlight) / 8 // a moving average
 }
 
 // paced reports whether the next entry waits for the pacer.
@@ -212,9 +212,9 @@ func (p *proposer) paced() bool {
 	return p.pacer.on() && p.inFlight == 0 && p.bytes < paceBytes && !p.large
 }
 
-// committed updates the durations of a commit.
-func (p *proposer) committed(took time.Duration) {
-	p.ended = time.Now()
+// recordCommit updates the durations of a commit.
+func (p *proposer) recordCommit(took time.Duration) {
+	p.lastOutcome = time.Now()
 	p.avgCommit += (took - p.avgCommit) / 8
 
 	// bestCommit grows slowly, so that it follows when the voters move further away.
@@ -351,10 +351,10 @@ func (p *proposer) next() ([]section, bool) {
 
 	p.inFlight++
 	p.shard.node.inFlight.Add(1)
-	p.last = time.Now()
+	p.lastProposed = time.Now()
 	p.busy = size >= busyBytes
 	p.large = size >= paceBytes
-	p.pacer.proposed(count, p.last.Sub(p.arrived))
+	p.pacer.proposed(count, p.lastProposed.Sub(p.lastArrival))
 	return batch, true
 }
 
@@ -409,9 +409,10 @@ func (p *proposer) finish() {
 		hasPeers := s.hasPeers()
 		p.mu.Lock()
 		p.inFlight--
-		p.countOthers(int(s.node.inFlight.Add(-1))-p.inFlight, entry.began)
+		nodeInFlight := int(s.node.inFlight.Add(-1))
+		p.countOthers(nodeInFlight-p.inFlight, entry.began)
 		if err == nil { // an immediate error says nothing about the distance to the other nodes
-			p.committed(took)
+			p.recordCommit(took)
 		}
 
 		// No further entry will tell the followers of this commit, so schedule a notification. If another entry is
@@ -419,7 +420,7 @@ func (p *proposer) finish() {
 		if err == nil && hasPeers && p.quiet() {
 			p.notifyAt = time.Now()
 			if p.paced() {
-				p.notifyAt = p.last.Add(paceEvery + paceSlack)
+				p.notifyAt = p.lastProposed.Add(paceEvery + paceSlack)
 			} else if p.busy {
 				p.notifyAt = p.notifyAt.Add(quietFor + p.contention())
 			}

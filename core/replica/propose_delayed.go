@@ -3,8 +3,8 @@ package replica
 import "time"
 
 // SubmitDelayed is Submit for a section that is in no hurry, such as the renewal of a lease. It causes no entry of its
-// own: it goes into the next entry that has other sections, and after wait at the latest. Waits end at their multiples,
-// so there is at most one entry per wait, however many sections come.
+// own: it goes into the next entry that has other sections, and after wait at the latest. All deadlines are aligned
+// to multiples of wait, so any number of such sections causes at most one entry in that time.
 func (s *Shard) SubmitDelayed(wait time.Duration, bytes []byte, done Done) {
 	if err := s.proposer.submit(section{bytes: bytes, done: done, wait: wait}); err != nil {
 		s.refuse(err, done)
@@ -24,7 +24,7 @@ func (p *proposer) urgent() bool { return len(p.queue) > p.delayed.sections }
 // delay notes that a section may wait. mu is held.
 func (p *proposer) delay(wait time.Duration) {
 	now := time.Now()
-	until := now.Add(wait - now.Sub(p.made)%wait)
+	until := now.Add(wait - now.Sub(p.createdAt)%wait)
 
 	w := &p.delayed
 	w.sections++

@@ -22,11 +22,11 @@ func TestSectionsWaitOnlyForTheirTimeOrAnotherSection(t *testing.T) {
 			p.mu.Lock()
 			quiet := p.quiet()
 			p.mu.Unlock()
-			if quiet != (at > time.Since(p.made)) {
+			if quiet != (at > time.Since(p.createdAt)) {
 				t.Error("waiting sections must not keep the followers from hearing of a commit")
 			}
-			if take, _ := p.next(); len(take) != sections || time.Since(p.made) != at {
-				t.Errorf("an entry with %d sections after %v, want %d after %v", len(take), time.Since(p.made), sections, at)
+			if take, _ := p.next(); len(take) != sections || time.Since(p.createdAt) != at {
+				t.Errorf("an entry with %d sections after %v, want %d after %v", len(take), time.Since(p.createdAt), sections, at)
 			}
 			p.inFlight--
 		}

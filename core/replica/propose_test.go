@@ -24,12 +24,12 @@ func testEntryWaits(t *testing.T) {
 	} {
 		p := &proposer{}
 		for range 20 {
-			p.committed(c.commit)
+			p.recordCommit(c.commit)
 		}
 		if p.far() != (c.commit >= farCommit) {
 			t.Errorf("%s: far is %t", c.name, p.far())
 		}
-		p.inFlight, p.last = 1, time.Now()
+		p.inFlight, p.lastProposed = 1, time.Now()
 		if due := p.due(); due < c.least || due > c.most+time.Millisecond {
 			t.Errorf("%s: the next entry is due in %s; want %s to %s", c.name, due, c.least, c.most)
 		}
@@ -58,8 +58,8 @@ func TestBusyShardGathersLongerWhileOthersAreBusy(t *testing.T) {
 		{name: "a quiet shard beside busy ones", commit: 4 * ms, others: 2, quiet: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			p := &proposer{others: c.others, busy: !c.quiet, avgCommit: c.commit, last: time.Now().Add(-c.commit)}
-			p.committed(c.commit)
+			p := &proposer{othersInFlight: c.others, busy: !c.quiet, avgCommit: c.commit, lastProposed: time.Now().Add(-c.commit)}
+			p.recordCommit(c.commit)
 			if c.paced {
 				p.pacer.overlap()
 			}
@@ -72,10 +72,10 @@ func TestBusyShardGathersLongerWhileOthersAreBusy(t *testing.T) {
 
 func TestContentionExpiresWhenIdle(t *testing.T) {
 	for backoff, want := range map[time.Duration]float64{gatherMax + contentionMax: 7, time.Second: 0} {
-		p := &proposer{others: 8, ended: time.Now()}
-		p.countOthers(0, p.ended.Add(backoff))
-		if p.others != want {
-			t.Errorf("after a pause of %s, it counts %g entries of others; want %g", backoff, p.others, want)
+		p := &proposer{othersInFlight: 8, lastOutcome: time.Now()}
+		p.countOthers(0, p.lastOutcome.Add(backoff))
+		if p.othersInFlight != want {
+			t.Errorf("after a pause of %s, it counts %g entries of others; want %g", backoff, p.othersInFlight, want)
 		}
 	}
 }
@@ -91,16 +91,16 @@ func testResponseBringsForward(t *testing.T) {
 	p.mu.Lock() // blocks the timer's function
 	defer p.mu.Unlock()
 	defer p.timer.Stop()
-	p.committed(2 * time.Millisecond)
-	p.leading, p.busy, p.inFlight, p.last = true, true, 1, time.Now()
+	p.recordCommit(2 * time.Millisecond)
+	p.leading, p.busy, p.inFlight, p.lastProposed = true, true, 1, time.Now()
 	p.queue, p.bytes = []section{{bytes: make([]byte, busyBytes)}}, busyBytes
 	p.wakeIfReady()
-	if after := p.timerAt.Sub(p.last); after < batchDelayFar {
+	if after := p.timerAt.Sub(p.lastProposed); after < batchDelayFar {
 		t.Fatalf("while an entry is in flight, the next one is due after %s; want %s or more", after, batchDelayFar)
 	}
-	p.inFlight, p.ended = 0, time.Now()
+	p.inFlight, p.lastOutcome = 0, time.Now()
 	p.wakeIfReady()
-	if after := p.timerAt.Sub(p.ended); after > gatherMax {
+	if after := p.timerAt.Sub(p.lastOutcome); after > gatherMax {
 		t.Errorf("after the entry in flight has ended, the next one is due in %s; want at most %s", after, gatherMax)
 	}
 }

@@ -65,15 +65,15 @@ func (d *diskGuard) fitsFlush() bool {
 
 // fitsCompaction reports whether the disk has space to compact a range.
 func (d *diskGuard) fitsCompaction(r store.Range) bool {
-	if !d.refusing() && d.lacks(d.node.store.Size()) == 0 {
+	if !d.refusing() && d.missingBytes(d.node.store.Size()) == 0 {
 		return true
 	}
 	r, inputs, err := d.node.store.CompactionInputs(r)
 	return err == nil && d.fits(r, inputs)
 }
 
-// fits reports whether a range can be rewritten above the floor. The output is no larger than the inputs, nor than the
-// live data, which decides after most has expired.
+// fits reports whether a range can be rewritten without reaching the floor, at which the node stops voting. It is
+// enough that either the input files or the live data fit, because the output is no larger than either.
 func (d *diskGuard) fits(r store.Range, inputs uint64) bool {
 	free, total, err := d.statfs()
 	budget := free - min(free, d.node.cfg.Disk.floor(total))

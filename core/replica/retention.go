@@ -7,9 +7,10 @@ import (
 	"github.com/barrage-im/barrage/core/replica/raftlog"
 )
 
-// Raft truncates the log to a fixed number of entries, which may be those of a few seconds. Then every restart would
-// need a snapshot, and a snapshot that takes longer than that would never be enough. So whole files of the log are kept
-// for longer: for Config.LogAge, and up to maxLogAge while a follower needs them, within Config.LogBytes.
+// Raft truncates the log to a fixed number of entries, which may cover only a few seconds. Then every restarted
+// follower would need a snapshot, and after a slow transfer it would need the next one at once. So whole files of
+// the log are kept for longer: for Config.LogAge, and up to maxLogAge while a follower needs them, within
+// Config.LogBytes.
 
 // retainFrom returns the first index of the oldest file to keep. files are sorted, the newest one first. need is the
 // first index that a follower needs.
@@ -66,7 +67,7 @@ func (s *Shard) logBudget() int64 {
 	}
 	budget := s.node.cfg.LogBytes
 	if _, total := s.node.Disk(); total > 0 {
-		budget = min(budget, int64(total/10))
+		budget = min(budget, int64(total/10)) // at most a tenth of the disk
 	}
 	return budget / int64(s.node.roomShards())
 }

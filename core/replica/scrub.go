@@ -42,7 +42,7 @@ func (n *Node) compact(ctx context.Context, r store.Range) (skipped error) {
 	if !n.disk.fitsFlush() {
 		return ErrDiskFull
 	}
-	if err := n.watched(n.store.Flush); err != nil {
+	if err := n.runUntilFatal(n.store.Flush); err != nil {
 		return err
 	}
 

@@ -30,7 +30,7 @@ func (n *Node) SeedShard(id uint32, fill func(*Draft) error) error {
 		return errors.Join(err, n.abandonChild(id))
 	}
 
-	err = n.watched(func() error {
+	err = n.runUntilFatal(func() error {
 		return errors.Join(n.store.SetOrigin(id, members), n.store.SwitchTo(id, position))
 	})
 	if err == nil {

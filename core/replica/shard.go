@@ -25,22 +25,22 @@ import (
 // A Shard is this node's replica of one Raft group.
 type Shard struct {
 	// Set by openShard, never changed.
-	id      uint32
-	node    *Node
-	log     *slog.Logger
-	codec   Codec
-	machine machine.Machine
-	metrics *shardMetrics
-	raft    *raft.Raft
-	start   uint64 // the last index in the log when raft started
-	logs    *raftlog.Log
-	snaps   *snapshots
-	trans   *raftnet.Transport
-	inbound chan raft.RPC      // requests for Raft: see intercept.go
-	notify  chan bool          // whether this node leads, from Raft
-	halted  chan struct{}      // closed when Raft is asked to stop
-	halt    func() raft.Future // stops Raft; its future is done when Raft has stopped
-	beating sync.RWMutex       // read-locked while Raft handles a heartbeat
+	id          uint32
+	node        *Node
+	log         *slog.Logger
+	codec       Codec
+	machine     machine.Machine
+	metrics     *shardMetrics
+	raft        *raft.Raft
+	start       uint64 // the last index in the log when raft started
+	logs        *raftlog.Log
+	snaps       *snapshots
+	trans       *raftnet.Transport
+	inbound     chan raft.RPC      // requests for Raft: see intercept.go
+	notify      chan bool          // whether this node leads, from Raft
+	halted      chan struct{}      // closed when Raft is asked to stop
+	halt        func() raft.Future // stops Raft; its future is done when Raft has stopped
+	heartbeatMu sync.RWMutex       // read-locked while Raft handles a heartbeat
 
 	lifetime
 	proposer   *proposer
@@ -89,7 +89,7 @@ func openShard(n *Node, id uint32) (*Shard, error) {
 	s.splits = nil // Open finds them in the store
 
 	s.proposer = newProposer(s)
-	s.notifier.busy = map[raft.ServerID]bool{}
+	s.notifier.busy = map[raft.ServerID]notification{}
 	if err := s.startRaft(); err != nil {
 		return nil, errors.Join(err, s.logs.Close())
 	}
@@ -219,8 +219,8 @@ func (s *Shard) shutdown() error {
 	go func() {
 		err := s.halt().Error()
 		// Raft does not wait for the heartbeats that it is handling, and one of them may still store a term.
-		s.beating.Lock()
-		defer s.beating.Unlock()
+		s.heartbeatMu.Lock()
+		defer s.heartbeatMu.Unlock()
 		_ = s.logs.AwaitAll() // a failure has been reported as fatal
 		done <- err
 	}()

@@ -44,6 +44,7 @@ func (t shardTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 	began := time.Now()
 	err := t.Transport.AppendEntries(id, target, args, resp)
 
+	// Shrink the limit after a slow or failed request, and grow it after a fast one that was shortened.
 	took := time.Since(began)
 	switch {
 	case err != nil || took > rpcTimeout/2:
@@ -72,8 +73,8 @@ func shorten(req *raft.AppendEntriesRequest, limit int) bool {
 
 func (t shardTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	t.Transport.SetHeartbeatHandler(func(call raft.RPC) {
-		t.shard.beating.RLock()
-		defer t.shard.beating.RUnlock()
+		t.shard.heartbeatMu.RLock()
+		defer t.shard.heartbeatMu.RUnlock()
 
 		responses := make(chan raft.RPCResponse, 1)
 		handle(raft.RPC{Command: call.Command, RespChan: responses})

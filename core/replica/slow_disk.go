@@ -25,7 +25,8 @@ func (w *writeTimes) add(took time.Duration, now time.Time) {
 	w.ended = now
 }
 
-// slow reports whether one write takes twice the unit of time, or each of the latest three has taken 0.4 of it.
+// slow reports whether the current or the latest write has taken more than twice unit, or each of the latest three
+// more than 0.4 times unit. running is the age of the current write. Writes that ended long ago are ignored.
 func (w *writeTimes) slow(running, unit time.Duration, now time.Time) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -42,7 +43,8 @@ func (n *Node) WriteTime() time.Duration {
 	return n.writes.latest[0]
 }
 
-// unit is the time by which a replica is considered slow. An operator who sets a longer heartbeat expects longer delays.
+// unit is the base of all thresholds for a slow replica. An operator who sets a longer heartbeat expects longer
+// delays.
 func (n *Node) unit() time.Duration { return max(n.cfg.Heartbeat, time.Second) }
 
 func (s *Shard) slowDisk(now time.Time) bool {

@@ -232,7 +232,7 @@ func (k *sink) Write(p []byte) (int, error) {
 			return 0, err
 		}
 		k.f = f
-		k.checked = -spaceCheckEvery
+		k.checked = -spaceCheckEvery // so that the first write checks the free space
 	}
 
 	if k.meta.Size-k.checked >= spaceCheckEvery {

@@ -24,18 +24,18 @@ func (s *Shard) lastReshard() uint64 {
 	return 0
 }
 
-// splitIfDecided carries out the split of the entry that was just applied, if it has one, and moves at to the new
-// generation. before is lastReshard before the entry. view is held to write.
-func (s *Shard) splitIfDecided(before uint64, at *store.Position) error {
+// splitIfDecided carries out the split of the entry that was just applied, if it has one, and advances position to
+// the new generation. previousReshard is the result of lastReshard before the entry. view is held to write.
+func (s *Shard) splitIfDecided(previousReshard uint64, position *store.Position) error {
 	m, ok := s.machine.(machine.Splitting)
-	if !ok || m.LastReshard() == before || !m.Decision().GetCut().GetSplit() {
+	if !ok || m.LastReshard() == previousReshard || !m.Decision().GetCut().GetSplit() {
 		return nil
 	}
 
 	began := time.Now()
 	cmd := m.Decision()
-	at.Generation++
-	if err := s.node.watched(func() error { return s.split(m, cmd, *at) }); err != nil {
+	position.Generation++
+	if err := s.node.runUntilFatal(func() error { return s.split(m, cmd, *position) }); err != nil {
 		return fmt.Errorf("shard %d: split off shard %d: %w", s.id, cmd.GetCut().GetTo(), err)
 	}
 
@@ -133,7 +133,7 @@ func (s *Shard) divide(m machine.Splitting, reshard *rpc.Cut) error {
 	}
 	u.batch.Reset()
 	u.writer = nil
-	u.entries = false
+	u.hasEntries = false
 
 	child := divided.child
 	if !divided.writesChild {

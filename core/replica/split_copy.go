@@ -17,8 +17,9 @@ import (
 const (
 	// copyChunk is how many bytes a split copies in one step. The shard cannot store entries meanwhile.
 	copyChunk = 128 << 10
-	// copyPause is how long an early copy rests after a step, in times the step's length. Flushing and merging what it
-	// writes cost twice as much again. On a busy node steps take longer, so the copy slows down.
+	// After each step, a background copy pauses copyPause times as long as the step took. That allows for flushing and
+	// merging its writes, which cost twice as much as the step. On a busy node steps take longer, so the copy slows
+	// down.
 	copyPause    = 9
 	maxCopyPause = 250 * time.Millisecond
 	// copyLasts is how long an early copy is kept after the last call of PrepareSplit.
@@ -41,10 +42,10 @@ type splitCopy struct {
 
 	source, parentSpace, childSpace store.Space
 
-	next      []byte // the keys before it are copied
-	complete  bool   // all keys are copied
-	flushed   bool   // and the copy is on the disk, so that the split has little to wait for
-	requested time.Time
+	next        []byte // the keys before it are copied
+	complete    bool   // all keys are copied
+	flushed     bool   // and the copy is on the disk, so that the split has little to wait for
+	requestedAt time.Time
 }
 
 // PrepareSplit copies the state in the background, so that the entry with the reshard has little left to do. It returns at
@@ -84,7 +85,7 @@ func (s *Shard) PrepareSplit(reshard *rpc.Cut) (*rpc.StepResult, error) {
 		}
 
 		// The copy is compressed only when the store merges it.
-		if lacks := s.node.disk.lacks(2 * size); lacks > 0 {
+		if lacks := s.node.disk.missingBytes(2 * size); lacks > 0 {
 			why := fmt.Sprintf("the disk needs %d MiB more free space for a second copy of shard %d; free some space, or enlarge the disk", lacks>>20+1, s.id)
 			return &rpc.StepResult{Waiting: why, Blocked: true}, nil
 		}
@@ -99,7 +100,7 @@ func (s *Shard) PrepareSplit(reshard *rpc.Cut) (*rpc.StepResult, error) {
 		}
 	}
 
-	u.copy.requested = time.Now()
+	u.copy.requestedAt = time.Now()
 	if u.copy.flushed {
 		return &rpc.StepResult{}, nil
 	}
@@ -108,7 +109,7 @@ func (s *Shard) PrepareSplit(reshard *rpc.Cut) (*rpc.StepResult, error) {
 	return &rpc.StepResult{Waiting: fmt.Sprintf("copying, %d %%", percent)}, err
 }
 
-// isOf reports whether there is a copy, and it is for a reshard.
+// isOf reports whether c is a copy for the given reshard, ignoring the reshard's Split flag. c may be nil.
 func (c *splitCopy) isOf(reshard *rpc.Cut) bool {
 	if c == nil {
 		return false
@@ -199,7 +200,7 @@ func (s *Shard) continueCopy(c *splitCopy) (delay time.Duration, wanted bool, er
 	defer u.mu.Unlock()
 	began := time.Now()
 	switch {
-	case u.copy != c || decided || began.Sub(c.requested) > copyLasts:
+	case u.copy != c || decided || began.Sub(c.requestedAt) > copyLasts:
 		return 0, false, nil
 	case s.node.disk.refusing():
 		return 0, false, ErrDiskFull
@@ -210,7 +211,7 @@ func (s *Shard) continueCopy(c *splitCopy) (delay time.Duration, wanted bool, er
 	case !c.flushed:
 		// The shard must be able to store entries during the flush.
 		u.mu.Unlock()
-		err = s.node.watched(s.node.store.Flush)
+		err = s.node.runUntilFatal(s.node.store.Flush)
 		u.mu.Lock()
 		c.flushed = true
 	}
@@ -221,7 +222,7 @@ func (s *Shard) continueCopy(c *splitCopy) (delay time.Duration, wanted bool, er
 func (c *splitCopy) step() error {
 	from := c.next
 	c.complete = true
-	err := c.shard.node.store.Reader(c.source).Scan(from, nil, false, func(key, value []byte) bool {
+	err := c.shard.node.store.Reader(c.source).Scan(from, nil, false /* reverse */, func(key, value []byte) bool {
 		if c.batch.Len() >= copyChunk {
 			c.next = bytes.Clone(key)
 			c.complete = false

@@ -14,11 +14,11 @@ import (
 //
 // Use it while view is held to write, or while view is held to read and mu is held.
 type unstored struct {
-	mu      sync.Mutex
-	batch   *store.Batch
-	writer  machine.Batch // adds to batch, in the current generation
-	entries bool          // whether an entry was applied since the last commit
-	err     error         // why the store stays behind the machine
+	mu         sync.Mutex
+	batch      *store.Batch
+	writer     machine.Batch // adds to batch, in the current generation
+	hasEntries bool          // whether an entry was applied since the last commit
+	err        error         // why the store stays behind the machine
 
 	// These two need only mu.
 	copy      *splitCopy // nil: no split is prepared
@@ -65,7 +65,7 @@ func (s *Shard) storeIfFull() error {
 
 // storeUpTo stores the writes in the middle of a batch of entries. view is held to write.
 func (s *Shard) storeUpTo(at store.Position) error {
-	s.unstored.entries = true
+	s.unstored.hasEntries = true
 	s.setPosition(at)
 	return s.storeLocked()
 }
@@ -82,7 +82,7 @@ func (s *Shard) storeLocked() error {
 	u := &s.unstored
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.err != nil || !u.entries {
+	if u.err != nil || !u.hasEntries {
 		return u.err
 	}
 
@@ -108,7 +108,7 @@ func (s *Shard) storeLocked() error {
 
 	// The next entry may belong to another generation.
 	u.writer = nil
-	u.entries = false
+	u.hasEntries = false
 	return nil
 }
 

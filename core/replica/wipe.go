@@ -12,10 +12,10 @@ import (
 )
 
 // Data that has left a node is still in its files: in the log until that is truncated, and in the store until it merges
-// its tables. Wipe and Scrub do both at once, for placements that confine their rooms.
+// its tables. Wipe and Scrub force both steps, for placements whose rooms must not be stored anywhere else.
 
 const (
-	// wipedFile has the id of the last reshard whose names are in no file any more.
+	// wipedFile has the id of the last reshard whose moved rooms have been removed from all files.
 	wipedFile = "forgotten"
 	// leftoversFile exists while the store's tables may have KVs of shards that this node does not have.
 	leftoversFile = "LEFTOVERS"
@@ -25,8 +25,8 @@ const (
 	jobPoll = 50 * time.Millisecond
 )
 
-// Wipe returns nil when no log file and no table of the store has what the shard had stored for the names that its
-// reshards took away. Until then it works in the background, and returns an error that says what it is doing.
+// Wipe removes from the disk the data of the rooms that reshards have moved away. It returns nil when no file has
+// any of it. Until then it works in the background, and returns an error that says what it is doing.
 func (s *Shard) Wipe(ctx context.Context) error {
 	for {
 		s.view.RLock()
@@ -194,7 +194,7 @@ func (n *Node) eachUnused(visit func(store.Range) error) error {
 	return err
 }
 
-// wipe removes from the disk what has been deleted in some ranges. ranges returns them. It should delete them once more:
+// wipe removes deleted data from the disk. The callback returns the ranges to rewrite, and should delete them again:
 // the store rewrites a table of its lowest level only if something newer overlaps it.
 func (n *Node) wipe(ctx context.Context, j *job, ranges func() ([]store.Range, error)) error {
 	readersClosed, err := n.store.WatchSnapshots()

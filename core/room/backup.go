@@ -63,7 +63,7 @@ func (c *Counts) Add(key, value []byte) error {
 	case keyspace.Reshard:
 		var rs resharder
 		if rs.load(nil, content) {
-			c.LastReshard = rs.last
+			c.LastReshard = rs.lastID
 			c.Decided = rs.decided
 		}
 	case keyspace.Room:
@@ -73,6 +73,7 @@ func (c *Counts) Add(key, value []byte) error {
 		}
 		c.Rooms++
 		c.Messages += l.Head() + 1 - l.First()
+		// The record begins with the epoch, which is left out of the hash.
 		_, epochLen := binary.Uvarint(content)
 		c.History += keyspace.Hash(key, content[epochLen:])
 	case keyspace.Sanction:

@@ -59,8 +59,9 @@ func checkRaise(body []byte) error {
 	return nil // an invalid command gets BadCommand
 }
 
-// levelKey is among the clock's keys, and its record is empty. The first release reads every record there as a clock,
-// and refuses one without a time, so it stops. It would ignore a record with an unknown kind of key.
+// levelKey returns the key whose presence records a level. It has the clock's prefix and an empty value on purpose:
+// the first release reads it as an invalid clock, and so refuses a store that it cannot understand. It would ignore
+// a key with a new prefix.
 func levelKey(level uint32) []byte { return []byte{keyspace.Clock, byte(level)} }
 
 // readLevel returns the level of a store, from the key of its record. The error is ErrNewer if this version does not

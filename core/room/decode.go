@@ -209,7 +209,7 @@ func (d *decoder) decodeSection(b []byte) error {
 		case num > fieldTraces:
 			return fmt.Errorf("section field %d: %w", num, ErrNewer)
 		default:
-			n = -1
+			n = -1 // a known field with the wrong type; protowire also reports errors as negative lengths
 		}
 		if n < 0 {
 			sec.bad = true

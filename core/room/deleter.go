@@ -40,6 +40,8 @@ func (h *deleter) deleteRoom(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	deletion := &rpc.RoomDeletion{Room: m.Room, TimeMs: h.tx.Day(), ShardTimeMs: h.tx.Time, Found: h.exists(m.Room)}
 	deletion.KeepsLocks = m.Rank != uint32(rpc.Rank_OPERATOR) || m.Repeats.GetKeepsLocks()
 
+	// m.Repeats is set when a restore repeats an earlier deletion. m.Seq is then the first message that was written
+	// after that deletion, and must stay.
 	hadHistory := false
 	if r := h.rooms.get(m.Room); r != nil && !r.log.Emptied() {
 		first := max(r.log.View(nil).First, r.log.Cleared()+1)
@@ -74,7 +76,8 @@ func (h *deleter) deleteRoom(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	return protocol.OK
 }
 
-// clearSettings reports whether there were any. A back end cannot lift an operator's restrictions this way.
+// clearSettings removes a room's settings, and reports whether that changed anything. With keepLocks, the settings
+// that an operator has locked stay, so that a back end cannot lift them by deleting the room.
 func (h *deleter) clearSettings(m *rpc.Moderate, keepLocks bool) bool {
 	old := h.settings.Get(m.Room)
 	kept := &wire.Settings{}

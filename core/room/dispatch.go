@@ -19,7 +19,7 @@ func (s *Shard) applySection(sec *section, effects *Effects) SectionResult {
 	var lane *lanes.Lane
 	isNewLane := false
 	if sec.edge != 0 {
-		lane, isNewLane, out.Reset = s.lanes.Accept(sec.header(), s.resharder.last)
+		lane, isNewLane, out.Reset = s.lanes.Accept(sec.header(), s.resharder.lastID)
 		if out.Reset != protocol.OK {
 			return out
 		}
@@ -40,7 +40,7 @@ func (s *Shard) applySection(sec *section, effects *Effects) SectionResult {
 		}
 	}
 
-	// The result of the lease tells the edge that the shard did not know its lane.
+	// The first command of a new lane is its lease. A Seq of 1 in that result tells the edge that the lane was unknown.
 	if isNewLane {
 		results[0].Seq = 1
 	}
@@ -97,9 +97,9 @@ func (s *Shard) leaderCommand(c command, res *rpc.Result) protocol.Code {
 		}
 		return code
 	case opModerate:
-		return s.moderator.apply(c.body, rpc.Rank_OPERATOR, s.resharder.last, res)
+		return s.moderator.apply(c.body, rpc.Rank_OPERATOR, s.resharder.lastID, res)
 	case opEraseName:
-		return s.moderator.deleter.eraseUser(c.body, s.resharder.last)
+		return s.moderator.deleter.eraseUser(c.body, s.resharder.lastID)
 	case opPatterns:
 		return s.sanctions.SetPatterns(c.body)
 	case opWebhooks:

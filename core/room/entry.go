@@ -21,7 +21,7 @@ var (
 func AppendEntry(dst []byte, timeMS int64, sections []byte) []byte {
 	start := len(dst)
 	dst = machine.BeginEntry(dst)
-	dst = protowire.AppendTag(dst, 1, protowire.VarintType)
+	dst = protowire.AppendTag(dst, 1, protowire.VarintType) // the entry's time
 	dst = protowire.AppendVarint(dst, uint64(timeMS))
 	dst = append(dst, sections...)
 	return machine.EndEntry(dst, start)
@@ -37,6 +37,7 @@ func AppendSection(dst []byte, edge, generation, first uint64, commands []byte) 
 	dst = protowire.AppendTag(dst, 2, protowire.BytesType)
 	dst = protowire.AppendVarint(dst, uint64(size))
 
+	// Fields 1 to 3 of the section precede its commands.
 	dst = protowire.AppendTag(dst, 1, protowire.Fixed64Type)
 	dst = protowire.AppendFixed64(dst, edge)
 	dst = protowire.AppendTag(dst, 2, protowire.VarintType)

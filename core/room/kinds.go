@@ -10,9 +10,9 @@ import (
 // A kind says how the keys that begin with one byte are treated. Rows have no field names, so that none can be left out.
 type kind struct {
 	prefix byte
-	load   loadFunc
-	split  splitFunc
-	rebase rebaseFunc
+	load   loadFunc   // how it is read into memory
+	split  splitFunc  // which shard gets it in a split
+	rebase rebaseFunc // how a restore shifts the log indexes in it
 	class  class
 }
 

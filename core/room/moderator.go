@@ -129,8 +129,8 @@ func (mod *moderator) mayUse(maxRank rpc.Rank, rank uint32) bool {
 	return rank == uint32(maxRank) || rank <= uint32(rpc.Rank_OWNER) || forBackEnd
 }
 
-// roomOfCopy returns the room of the message that the leader has read for a command. It returns nil unless that message
-// is still in the room, and visible to all.
+// roomOfCopy checks m.Message, the copy of a message that the leader has attached to a command. It returns the
+// message's room if the message is still there and visible to all, and nil otherwise.
 func (mod *moderation) roomOfCopy(m *rpc.Moderate) *room {
 	r := mod.rooms.get(m.Room)
 	copied := m.Message

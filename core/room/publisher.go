@@ -42,13 +42,13 @@ type publisher struct {
 	cooldowns *slowmode.Table
 	settings  *settings.Store
 
-	view    rpc.PublishView // the last command
-	last    *room           // its room, or nil; saves a lookup
-	scratch []byte
+	view     rpc.PublishView // the last command
+	lastRoom *room           // its room, or nil; saves a lookup
+	scratch  []byte
 }
 
 // endEntry drops the references to the entry's payload, and to a room that may be gone.
-func (pb *publisher) endEntry() { pb.view, pb.last = rpc.PublishView{}, nil }
+func (pb *publisher) endEntry() { pb.view, pb.lastRoom = rpc.PublishView{}, nil }
 
 // apply applies an encoded rpc.Publish command.
 func (pb *publisher) apply(l *lanes.Lane, body []byte, res *rpc.Result) protocol.Code {
@@ -92,10 +92,10 @@ func (pb *publisher) publish(l *lanes.Lane, p *rpc.PublishView, res *rpc.Result)
 	storedHash := protocol.BodyHash(p.Body)
 	sentHash := cmp.Or(p.Origin, storedHash) // differs if the filter has masked the text
 
-	if pb.last == nil || pb.last.log.Name() != string(p.Room) {
-		pb.last = pb.rooms.byName[string(p.Room)]
+	if pb.lastRoom == nil || pb.lastRoom.log.Name() != string(p.Room) {
+		pb.lastRoom = pb.rooms.byName[string(p.Room)]
 	}
-	r := pb.last
+	r := pb.lastRoom
 	if r != nil {
 		pb.rooms.touch(r)
 		res.Epoch = r.log.Epoch()

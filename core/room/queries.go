@@ -104,12 +104,12 @@ func (s *Shard) Replayed(webhook string, queue uint32) uint64 {
 
 // LastReshard returns the id of the last reshard that the shard has carried out, or 0. A new shard begins with the id of the
 // split that made it.
-func (s *Shard) LastReshard() uint64 { return s.resharder.last }
+func (s *Shard) LastReshard() uint64 { return s.resharder.lastID }
 
 // ReshardedSince reports whether the shard has carried out a newer reshard than a reader's routes have. Then a room that it lacks
 // may have moved.
 func (s *Shard) ReshardedSince(reshard uint64) bool {
-	return s.resharder.last > reshard && !plantDropped
+	return s.resharder.lastID > reshard && !plantDropped
 }
 
 // Decision returns the command that has decided the newest reshard, or nil. It is shared and never changed.

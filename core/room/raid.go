@@ -2,7 +2,8 @@ package room
 
 import "github.com/barrage-im/barrage/protocol/rpc"
 
-// A raidCache has the setting raid for one digest of a room's settings, so that a publish need not read them.
+// A raidCache remembers whether raid mode is on, so that a publish need not read the room's settings. It is valid as
+// long as the settings have the same digest.
 type raidCache struct {
 	digest uint64
 	on     bool

@@ -25,7 +25,7 @@ func (mod *moderation) comparesRanks(m *rpc.Moderate) bool {
 	return mod.tx.Level >= rpc.LevelModeration && !protocol.IsFeed(m.Room)
 }
 
-// checkRank returns Forbidden if the shard knows that a user is out of the actor's reach.
+// checkRank returns Forbidden if the user's rank, as far as the shard knows it, protects the user from the actor.
 func (mod *moderation) checkRank(m *rpc.Moderate, right rights.Action, user string, res *rpc.Result) protocol.Code {
 	if !mod.comparesRanks(m) || user == "" || user == m.Actor {
 		return protocol.OK
@@ -86,7 +86,7 @@ func (mod *moderation) notice(m *rpc.Moderate, r *room) *rpc.Moderate {
 	}
 
 	if rank := rpc.Rank(m.Rank); r.policy.HideModerators && (rank == rpc.Rank_MODERATOR || rank == rpc.Rank_OWNER) {
-		// A room has one owner, so that role would be a name.
+		// The owner is shown as a moderator too. A room has only one owner, so that role would identify the person.
 		shown.Actor = protocol.RoleModerator
 		shown.Name = ""
 	}

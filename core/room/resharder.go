@@ -22,7 +22,7 @@ type resharder struct {
 	lanes  *lanes.Table
 	owners []roomOwner
 
-	last    uint64        // id of the last reshard that was carried out
+	lastID  uint64        // id of the last reshard that was carried out
 	decided *rpc.CutShard // the newest decision; nil: there was none
 
 	// Of the current entry.
@@ -77,14 +77,14 @@ func (rs *resharder) decide(body []byte, res *rpc.Result) protocol.Code {
 		// Names with state can move only in a split, so nothing is decided.
 		return protocol.OK
 	default:
-		rs.last = reshard.Id
+		rs.lastID = reshard.Id
 		rs.carriedOut = in
 		rs.lanes.EndGenerations()
 	}
 
 	rs.decided = in
 	res.Cut = in
-	storeReshard(rs.tx.Batch, rs.last, body)
+	storeReshard(rs.tx.Batch, rs.lastID, body)
 	return protocol.OK
 }
 
@@ -108,7 +108,7 @@ func storeReshard(b machine.Batch, last uint64, decided []byte) {
 
 func (rs *resharder) load(_, v []byte) bool {
 	f := keyspace.Fields{Rest: v}
-	rs.last = f.Uvarint()
+	rs.lastID = f.Uvarint()
 	rs.decided = &rpc.CutShard{}
 	return !f.Bad && proto.Unmarshal(f.Rest, rs.decided) == nil
 }

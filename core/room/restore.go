@@ -49,8 +49,8 @@ type Restore struct {
 	// clock has the time of the newest source.
 	clock txn.Tx
 
-	shard *Shard
-	later []*rpc.Moderate // deletions, retractions and purges that the history lacks
+	shard           *Shard
+	pendingRemovals []*rpc.Moderate // deletions, retractions and purges that the history lacks
 }
 
 // AddHistory takes a key-value entry of a whole state. All rooms get new epochs, because clients may have read further.
@@ -126,9 +126,9 @@ func (rs *Restore) noteRetraction(key, value []byte) error {
 	}
 
 	if key[0] == keyspace.Purge {
-		rs.later = append(rs.later, &rpc.Moderate{Room: l.Name(), Action: protocol.Purge, User: string(rest)})
+		rs.pendingRemovals = append(rs.pendingRemovals, &rpc.Moderate{Room: l.Name(), Action: protocol.Purge, User: string(rest)})
 	} else if len(rest) == 8 {
-		rs.later = append(rs.later, &rpc.Moderate{Room: l.Name(), Action: protocol.Retract, Seq: binary.BigEndian.Uint64(rest)})
+		rs.pendingRemovals = append(rs.pendingRemovals, &rpc.Moderate{Room: l.Name(), Action: protocol.Retract, Seq: binary.BigEndian.Uint64(rest)})
 	}
 	return nil
 }
@@ -149,7 +149,7 @@ func (rs *Restore) Finish(erasures []*rpc.Erasure, deletions []*rpc.RoomDeletion
 	}
 
 	planDeletions := func() error { return rs.planDeletions(deletions) }
-	steps := []func() error{rs.readTables, rs.storeShifts, rs.adoptTables, rs.endLeases, planDeletions, rs.retractLater}
+	steps := []func() error{rs.readTables, rs.storeShifts, rs.adoptTables, rs.endLeases, planDeletions, rs.applyRemovals}
 	for _, step := range steps {
 		if err := step(); err != nil {
 			return err
@@ -212,7 +212,7 @@ func (rs *Restore) adoptTables() error {
 			continue
 		}
 
-		res, err := rs.apply(0, table.command)
+		res, err := rs.apply(0 /* afterMS */, table.command)
 		if err != nil || res.GetCode() != 0 {
 			return cmp.Or(err, fmt.Errorf("copy the cluster's settings: %s", protocol.Code(res.GetCode())))
 		}
@@ -235,14 +235,14 @@ func (rs *Restore) endLeases() error {
 		return nil
 	}
 	rs.shard.lanes.RevokeAll()
-	_, err := rs.apply(0, &rpc.Command{Op: &rpc.Command_Tick{Tick: &rpc.Tick{}}})
+	_, err := rs.apply(0 /* afterMS */, &rpc.Command{Op: &rpc.Command_Tick{Tick: &rpc.Tick{}}})
 	return err
 }
 
-// retractLater applies the commands in later, and empties that list.
-func (rs *Restore) retractLater() error {
-	for wait := uint64(0); len(rs.later) > 0; {
-		m := rs.later[0]
+// applyRemovals applies the commands in pendingRemovals, and empties that list.
+func (rs *Restore) applyRemovals() error {
+	for wait := uint64(0); len(rs.pendingRemovals) > 0; {
+		m := rs.pendingRemovals[0]
 		if m.Action == protocol.Purge && rs.shard.Level() < rpc.LevelPurge {
 			return fmt.Errorf("data of level 1 cannot erase user %q: restore without the list and without newer settings, and use barrage room erase once the level has risen", m.User)
 		}
@@ -270,7 +270,7 @@ func (rs *Restore) retractLater() error {
 			return fmt.Errorf("%s in room %s: %s", m.Action, m.Room, code)
 		}
 
-		rs.later = rs.later[1:]
+		rs.pendingRemovals = rs.pendingRemovals[1:]
 		wait = 0
 	}
 	return nil
@@ -288,7 +288,7 @@ func (rs *Restore) erase(erasures []*rpc.Erasure) error {
 			continue
 		}
 
-		res, err := rs.apply(0, &rpc.Command{Op: &rpc.Command_EraseName{EraseName: &rpc.EraseName{User: e.User, Rooms: e.Rooms, Cut: s.LastReshard()}}})
+		res, err := rs.apply(0 /* afterMS */, &rpc.Command{Op: &rpc.Command_EraseName{EraseName: &rpc.EraseName{User: e.User, Rooms: e.Rooms, Cut: s.LastReshard()}}})
 		if code := protocol.Code(res.GetCode()); err != nil || code != protocol.OK {
 			return cmp.Or(err, fmt.Errorf("erase the name of user %q in events: %s", e.User, code))
 		}
@@ -313,13 +313,13 @@ func (rs *Restore) erase(erasures []*rpc.Erasure) error {
 		user := string(sender)
 		if !queued[[2]string{name, user}] && seq > max(r.log.PurgedBy(user), r.log.Cleared()) {
 			queued[[2]string{name, user}] = true
-			rs.later = append(rs.later, &rpc.Moderate{Room: name, Action: protocol.Purge, User: user, Erasure: true})
+			rs.pendingRemovals = append(rs.pendingRemovals, &rpc.Moderate{Room: name, Action: protocol.Purge, User: user, Erasure: true})
 		}
 	})
 	if err = cmp.Or(err, s.tx.Err()); err != nil {
 		return err
 	}
-	return rs.retractLater()
+	return rs.applyRemovals()
 }
 
 // apply applies a command as the leader's, afterMS after the last entry.

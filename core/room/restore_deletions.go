@@ -25,13 +25,13 @@ func (rs *Restore) planDeletions(records []*rpc.RoomDeletion) error {
 			commands = append(commands, m)
 		}
 	}
-	rs.later = append(commands, rs.later...)
+	rs.pendingRemovals = append(commands, rs.pendingRemovals...)
 
 	if s.tx.Err() != nil || len(commands) == 0 || s.tx.Level >= rpc.LevelDeleteRoom {
 		return s.tx.Err()
 	}
 
 	// The history is from before an upgrade. The records show that the cluster has reached this level since.
-	_, err := rs.apply(0, &rpc.Command{Op: &rpc.Command_RaiseLevel{RaiseLevel: &rpc.RaiseLevel{Level: rpc.LevelDeleteRoom}}})
+	_, err := rs.apply(0 /* afterMS */, &rpc.Command{Op: &rpc.Command_RaiseLevel{RaiseLevel: &rpc.RaiseLevel{Level: rpc.LevelDeleteRoom}}})
 	return err
 }

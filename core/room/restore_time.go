@@ -26,7 +26,7 @@ func (rs *Restore) noteClock(key, value []byte) error {
 func (rs *Restore) resume() error {
 	// That entry comes before control's tables, so an outdated retention would delete too much.
 	if rs.Policies.GetVersion() > rs.shard.policies.Version() {
-		result, err := rs.apply(0, &rpc.Command{Op: &rpc.Command_Policies{Policies: rs.Policies}})
+		result, err := rs.apply(0 /* afterMS */, &rpc.Command{Op: &rpc.Command_Policies{Policies: rs.Policies}})
 		if err != nil {
 			return err
 		}

@@ -136,8 +136,9 @@ func (h *retractor) purge(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	return protocol.OK
 }
 
-// retractCopies removes the copies of a retracted message from view. A moderator's retraction decides its reports. Its
-// author's does not, or nobody could be held to account for a message that was deleted in time.
+// retractCopies removes the copies of a retracted message from view. If a moderator has retracted it, that also
+// decides its reports. If its author has, the reports keep waiting: otherwise authors could escape review by
+// deleting a message.
 func (h *retractor) retractCopies(r *room, m *rpc.Moderate) {
 	h.settings.Unpin(r.log.Name(), func(pin *wire.Message, createdIn int64) bool { return pin.Seq == m.Seq && createdIn == r.log.Created })
 	if r.reviewed && m.Action != rpc.ActionRetractOwn {

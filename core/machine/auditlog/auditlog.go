@@ -197,7 +197,8 @@ func (rs records) upTo(index uint64) int {
 	return sort.Search(len(rs), func(i int) bool { return rs[i].Index > index })
 }
 
-// larger breaks ties by age, so that the order of a map does not matter. rs must not be empty.
+// larger reports whether rs has more records than other. In a tie the older list wins, so that the order of a map
+// does not matter. rs must not be empty.
 func (rs records) larger(other records) bool {
 	return len(rs) > len(other) || len(rs) == len(other) && rs[0].Index < other[0].Index
 }

@@ -111,7 +111,7 @@ func (m *Memory) Same(other *Memory) bool { return m.Diff(other) == nil }
 
 // Keys returns the keys of r that begin with kind, in order. It panics if r returns an error.
 func Keys(r machine.Reader, kind byte) (keys [][]byte) {
-	err := r.Scan([]byte{kind}, []byte{kind + 1}, false, func(key, _ []byte) bool {
+	err := r.Scan([]byte{kind}, []byte{kind + 1}, false /* reverse */, func(key, _ []byte) bool {
 		keys = append(keys, bytes.Clone(key))
 		return true
 	})

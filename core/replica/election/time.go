@@ -43,7 +43,8 @@ func StartTime(readings []Reading, voters int) (ms int64, complete bool) {
 		return ms, true
 	}
 
-	// Nobody has counted, so only the time of day can tell. One clock is never enough to delete messages.
+	// No voter has measured the outage, so its length can only be estimated from the time of day. At least two clocks
+	// must agree, because a single wrong one could make messages expire early.
 	quorum := max(voters/2+1, 2)
 	for _, reading := range newest {
 		if agreeing := estimatesNear(readings, reading.EstimateMS); len(agreeing) >= quorum {

@@ -30,8 +30,9 @@ type Log struct {
 
 	sealing atomic.Bool // set: the next entry is the last one of its file
 
-	// steady.Nano when the current write of entries began, and the current other write; 0: none.
-	storing, writing atomic.Int64
+	// When the writes in progress began, as steady.Nano; 0: there is none.
+	storingSince atomic.Int64 // a write of entries
+	writingSince atomic.Int64 // a truncation, or a write of the term or the vote
 
 	// preceding is the entry just before the log, if a snapshot at that index was sent. Raft needs its term to send
 	// the entries after it, but forgets the term at its next snapshot.
@@ -60,7 +61,7 @@ func (g *Log) write(what string, began *atomic.Int64, f func() error) error {
 
 // Hung returns for how long the oldest current write has been running.
 func (g *Log) Hung(now time.Time) (longest time.Duration) {
-	for _, began := range []int64{g.storing.Load(), g.writing.Load()} {
+	for _, began := range []int64{g.storingSince.Load(), g.writingSince.Load()} {
 		if began != 0 {
 			longest = max(longest, now.Sub(steady.Time(began)))
 		}
@@ -75,13 +76,14 @@ func (g *Log) StoreLogs(logs []*raft.Log) error {
 		return err
 	}
 
+	// An entry without a checksum was created by this node. All others come from the leader, and are verified.
 	created := false
 	for _, l := range logs {
 		created = len(l.Extensions) == 0
 		if created { // this node is the leader
 			l.Extensions = encodeChecksum(l)
 		} else if err := Verify(l); err != nil {
-			return g.write("write log", &g.storing, func() error { return fmt.Errorf("from the leader: %w", err) })
+			return g.write("write log", &g.storingSince, func() error { return fmt.Errorf("from the leader: %w", err) })
 		}
 	}
 
@@ -94,7 +96,7 @@ func (g *Log) StoreLogs(logs []*raft.Log) error {
 
 // store returns when the entries, which have their checksums, are on disk.
 func (g *Log) store(logs []*raft.Log) error {
-	return g.write("write log", &g.storing, func() error {
+	return g.write("write log", &g.storingSince, func() error {
 		start := time.Now()
 		if g.opts.BeforeWrite != nil {
 			if err := g.opts.BeforeWrite(); err != nil {
@@ -156,7 +158,7 @@ func (g *Log) DeleteRange(lo, hi uint64) error {
 	if err := g.AwaitAll(); err != nil {
 		return err
 	}
-	return g.write("truncate log", &g.writing, func() error {
+	return g.write("truncate log", &g.writingSince, func() error {
 		first, errFirst := g.FirstIndex()
 		last, err := g.LastIndex()
 		err = errors.Join(err, errFirst)
@@ -184,11 +186,11 @@ func (g *Log) DeleteRange(lo, hi uint64) error {
 }
 
 func (g *Log) Set(key, val []byte) error {
-	return g.write("write vote", &g.writing, func() error { return g.wal.Set(key, val) })
+	return g.write("write vote", &g.writingSince, func() error { return g.wal.Set(key, val) })
 }
 
 func (g *Log) SetUint64(key []byte, val uint64) error {
-	return g.write("write term", &g.writing, func() error {
+	return g.write("write term", &g.writingSince, func() error {
 		if hook := g.opts.BeforeTerm; hook != nil {
 			hook(val)
 		}
@@ -212,7 +214,7 @@ func (g *Log) DeleteUpTo(index uint64) error {
 	}
 
 	g.preceding.Store(&EntryID{l.Term, l.Index})
-	return g.write("truncate log", &g.writing, func() error { return g.wal.DeleteRange(0, index) })
+	return g.write("truncate log", &g.writingSince, func() error { return g.wal.DeleteRange(0, index) })
 }
 
 // SetTerm stores the current term, before Raft starts.

@@ -27,9 +27,9 @@ const (
 type progress struct {
 	f *os.File
 
-	mu  sync.Mutex // guards the fields below
-	now progressRecord
-	buf []byte
+	mu     sync.Mutex // guards the fields below
+	record progressRecord
+	buf    []byte
 }
 
 // progressRecord is the content of the file. It is followed by a CRC-32C.
@@ -53,8 +53,8 @@ func openProgress(path string) (_ *progress, suspicion string, err error) {
 	}
 
 	p := &progress{f: f}
-	size := binary.Size(p.now)
-	b, err := io.ReadAll(io.LimitReader(f, int64(size+4)))
+	size := binary.Size(p.record)
+	b, err := io.ReadAll(io.LimitReader(f, int64(size+crc32.Size)))
 	id, idErr := identify(f)
 	if err := errors.Join(err, idErr); err != nil {
 		return nil, "", errors.Join(err, f.Close())
@@ -62,42 +62,42 @@ func openProgress(path string) (_ *progress, suspicion string, err error) {
 
 	switch {
 	case len(b) == 0: // the file is new
-	case len(b) != size+4,
+	case len(b) != size+crc32.Size,
 		b[0] != progressSchema,
 		binary.BigEndian.Uint32(b[size:]) != crc32.Checksum(b[:size], integrity.Castagnoli):
 		suspicion = path + " cannot be read"
 	default:
-		_, _ = binary.Decode(b, binary.BigEndian, &p.now) // b is long enough
-		if p.now.File != id {
+		_, _ = binary.Decode(b, binary.BigEndian, &p.record) // b is long enough
+		if p.record.File != id {
 			suspicion = "the data directory is a copy, which may be older than what this node has confirmed"
 		}
 	}
 
-	p.now.Schema = progressSchema
-	p.now.File = id
+	p.record.Schema = progressSchema
+	p.record.File = id
 	return p, suspicion, nil
 }
 
 func (p *progress) get() progressRecord {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.now
+	return p.record
 }
 
 // stored records the last entry on the disk.
 func (p *progress) stored(end EntryID) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.now.Synced = end
+	p.record.Synced = end
 	return p.write()
 }
 
-// applied records the last applied entry. If there are later entries, the write is left to them.
+// applied records the last applied entry. If the log has later entries, writing the file is postponed.
 func (p *progress) applied(index uint64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.now.Applied = index
-	if index < p.now.Synced.Index {
+	p.record.Applied = index
+	if index < p.record.Synced.Index {
 		return nil
 	}
 	return p.write()
@@ -107,7 +107,7 @@ func (p *progress) applied(index uint64) error {
 func (p *progress) enteredTerm(term uint64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.now.Term = term
+	p.record.Term = term
 	return p.write()
 }
 
@@ -116,7 +116,7 @@ func (p *progress) beforeTruncate() error { return errors.Join(p.stored(EntryID{
 
 // write is called with mu held.
 func (p *progress) write() error {
-	r := &p.now
+	r := &p.record
 	b := append(p.buf[:0], r.Schema)
 	for _, v := range [...]uint64{r.File.Inode, r.File.Born, r.Synced.Term, r.Synced.Index, r.Applied, r.Term} {
 		b = binary.BigEndian.AppendUint64(b, v)

@@ -21,8 +21,8 @@ import (
 )
 
 // logFiles are the files of a log, in raft-wal's format, with three changes. A file is sealed when it is old, even if it
-// is not full, because only whole files are deleted. A log survives a crash between two files. And damage is
-// told from a torn end.
+// is not full, because only whole files are deleted. A log survives a crash between sealing one file and creating
+// the next. And damage is distinguished from an incomplete last write.
 type logFiles struct {
 	*segment.Filer
 	dir     string

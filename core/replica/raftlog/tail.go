@@ -19,7 +19,7 @@ import (
 const (
 	fileHeaderLen  = 32
 	frameHeaderLen = 8
-	// maxTailSearch bounds the places at which a complete write is sought behind an unreadable one.
+	// maxTailSearch bounds the offsets that hasLaterWrite tries.
 	maxTailSearch = 4096
 )
 
@@ -42,7 +42,7 @@ func (c tailCheck) run(path string, base uint64) error {
 	validEnd := 0
 	nextIndex := base
 	for {
-		after, entries, ok := readWrite(content, validEnd)
+		after, entries, ok := parseWrite(content, validEnd)
 		if !ok {
 			break
 		}
@@ -59,7 +59,7 @@ func (c tailCheck) run(path string, base uint64) error {
 	// Only a write that was never synced can be torn. Anything else is damage.
 	why := fmt.Sprintf("%s cannot be read from entry %d on", path, nextIndex)
 	switch {
-	case c.salvage:
+	case c.salvage: // a salvage accepts damage, and keeps what precedes it
 	case c.synced >= nextIndex:
 		return fmt.Errorf("%s, but entry %d was on the disk: %w", why, c.synced, integrity.ErrCorrupt)
 	case hasLaterWrite(content[:min(len(content), validEnd+unreadableBytes+frameHeaderLen)], validEnd):
@@ -78,8 +78,8 @@ func (c tailCheck) run(path string, base uint64) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// readWrite checks the write that begins at from. It returns where the next one begins, and its number of entries.
-func readWrite(b []byte, from int) (end int, entries uint64, ok bool) {
+// parseWrite checks the write that begins at from. It returns where the next one begins, and its number of entries.
+func parseWrite(b []byte, from int) (end int, entries uint64, ok bool) {
 	for at := max(from, fileHeaderLen); at+frameHeaderLen <= len(b); {
 		value := binary.LittleEndian.Uint32(b[at+4:]) // a length, or the checksum
 		switch binary.LittleEndian.Uint32(b[at:]) {
@@ -98,13 +98,14 @@ func readWrite(b []byte, from int) (end int, entries uint64, ok bool) {
 	return 0, 0, false
 }
 
-// hasLaterWrite reports whether a complete write follows the unreadable one at from. If so, that one had been synced.
+// hasLaterWrite reports whether a complete write follows the unreadable write at from. If so, the unreadable write
+// had been synced, and was damaged afterwards.
 func hasLaterWrite(b []byte, from int) bool {
 	for at, tried := from+frameHeaderLen, 0; at+frameHeaderLen <= len(b) && tried < maxTailSearch; at += frameHeaderLen {
 		if binary.LittleEndian.Uint32(b[at:]) != uint32(segment.FrameEntry) {
 			continue
 		}
-		if _, _, ok := readWrite(b, at); ok {
+		if _, _, ok := parseWrite(b, at); ok {
 			return true
 		}
 		tried++

@@ -29,10 +29,10 @@ func TestTailCheckDetectsEveryChangedByte(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range entries - 1 {
-		lastWrite, _, _ = readWrite(whole, lastWrite)
+		lastWrite, _, _ = parseWrite(whole, lastWrite)
 	}
 	errTorn := errors.New("torn")
-	end, _, _ := readWrite(whole, lastWrite)
+	end, _, _ := parseWrite(whole, lastWrite)
 	for at := range end {
 		changed := bytes.Clone(whole)
 		changed[at] ^= 1 << (at % 8)

@@ -30,11 +30,11 @@ type streamLayer struct {
 	accepted chan net.Conn
 	done     chan struct{}
 
-	mu      sync.Mutex // guards the fields below
-	conns   map[*raftConn]struct{}
-	in      int            // accepted connections in conns
-	dialing map[string]int // current attempts to connect, by address
-	closed  bool
+	mu           sync.Mutex // guards the fields below
+	conns        map[*raftConn]struct{}
+	inboundCount int            // accepted connections in conns
+	dialing      map[string]int // current attempts to connect, by address
+	closed       bool
 }
 
 var _ raft.StreamLayer = (*streamLayer)(nil)
@@ -56,13 +56,13 @@ type raftConn struct {
 	net.Conn
 	r            *bufio.Reader
 	layer        *streamLayer
-	in           bool         // whether the connection was accepted
+	inbound      bool         // whether the connection was accepted
 	to           string       // the address that was dialled
 	lastResponse atomic.Int64 // steady.Nano of the last response; only for dialled connections
 
 	// Owned by the goroutine of Raft's transport that reads and writes.
-	budget int64 // bytes that the current request may still have
-	fresh  bool  // whether the next byte begins a request
+	budget         int64 // bytes that the current request may still have
+	atRequestStart bool  // whether the next byte begins a request
 }
 
 var errRequestTooLarge = errors.New("the Raft request is too large")
@@ -72,7 +72,7 @@ var errRequestTooLarge = errors.New("the Raft request is too large")
 const rpcInstallSnapshot = 2
 
 func (c *raftConn) Read(p []byte) (int, error) {
-	if !c.in {
+	if !c.inbound {
 		n, err := c.Conn.Read(p)
 		if n > 0 {
 			c.lastResponse.Store(steady.Nano(time.Now()))
@@ -88,7 +88,7 @@ func (c *raftConn) Read(p []byte) (int, error) {
 	// Raft reads a snapshot on its main goroutine, so a peer that stops in the middle of one must not block the
 	// shard.
 	var deadline time.Time
-	if !c.fresh {
+	if !c.atRequestStart {
 		deadline = time.Now().Add(c.layer.network.cfg.MaxStall)
 	}
 	if err := c.Conn.SetReadDeadline(deadline); err != nil {
@@ -100,10 +100,10 @@ func (c *raftConn) Read(p []byte) (int, error) {
 		c.layer.network.cfg.Refused("stalled")
 	}
 	if n > 0 {
-		if c.fresh && p[0] == rpcInstallSnapshot {
+		if c.atRequestStart && p[0] == rpcInstallSnapshot {
 			c.budget = 1<<63 - 1
 		}
-		c.fresh = false
+		c.atRequestStart = false
 		c.budget -= int64(n)
 	}
 	return n, err
@@ -112,7 +112,7 @@ func (c *raftConn) Read(p []byte) (int, error) {
 func (c *raftConn) Write(p []byte) (int, error) {
 	// A response ends its request, so the next one gets a new budget.
 	c.budget = c.layer.network.cfg.MaxRequest
-	c.fresh = true
+	c.atRequestStart = true
 	return c.Conn.Write(p)
 }
 
@@ -126,8 +126,8 @@ func (l *streamLayer) untrack(c *raftConn) {
 	defer l.mu.Unlock()
 	if _, ok := l.conns[c]; ok {
 		delete(l.conns, c)
-		if c.in {
-			l.in--
+		if c.inbound {
+			l.inboundCount--
 		}
 	}
 }
@@ -138,11 +138,11 @@ func (l *streamLayer) track(c *raftConn) error {
 	if l.closed {
 		return ErrClosed
 	}
-	if c.in {
-		if l.in >= maxConns {
+	if c.inbound {
+		if l.inboundCount >= maxConns {
 			return errors.New("too many Raft connections")
 		}
-		l.in++
+		l.inboundCount++
 	}
 	l.conns[c] = struct{}{}
 	return nil

@@ -60,7 +60,7 @@ func (f *Followers) record(id raft.ServerID, req *raft.AppendEntriesRequest, res
 		}
 
 		switch {
-		case err != nil:
+		case err != nil: // without a response, nothing new is known about its log
 		case resp.Success:
 			follower.Match = max(follower.Match, req.PrevLogEntry+uint64(len(req.Entries)))
 			if sent.After(follower.Confirmed) {

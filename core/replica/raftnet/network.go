@@ -69,8 +69,8 @@ func (n *Network) Accept(conn net.Conn, lookup func(shard uint32) *Transport) er
 	if err := conn.SetReadDeadline(time.Now().Add(headerTimeout)); err != nil {
 		return err
 	}
-	// Closing the node must not wait for a peer that sends nothing. This comes second, or the deadline above could
-	// replace the one that interrupts the read.
+	// Closing the node must not wait for a peer that sends nothing, so a deadline in the past interrupts the read. This
+	// is set up after the deadline above, which could otherwise overwrite it.
 	stopInterrupting := context.AfterFunc(n.ctx, func() { _ = conn.SetReadDeadline(time.Unix(1, 0)) })
 	defer stopInterrupting()
 
@@ -106,7 +106,7 @@ func (n *Network) Accept(conn net.Conn, lookup func(shard uint32) *Transport) er
 		return ErrClosed
 	}
 
-	c := &raftConn{Conn: conn, r: r, layer: transport.layer, in: true, budget: n.cfg.MaxRequest, fresh: true}
+	c := &raftConn{Conn: conn, r: r, layer: transport.layer, inbound: true, budget: n.cfg.MaxRequest, atRequestStart: true}
 	if err := transport.layer.track(c); err != nil {
 		n.cfg.Refused("too_many")
 		return err

@@ -12,6 +12,10 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
+// Pebble stores its data in immutable files, called tables, which are arranged in levels. Deleted data stays on the
+// disk until a compaction rewrites the tables that contain it. This file runs compactions, and estimates the space
+// that they need.
+
 // Size returns the bytes of all files.
 func (s *Store) Size() uint64 { return s.db.Metrics().DiskSpaceUsage() }
 
@@ -23,7 +27,7 @@ func (s *Store) DiskUsage(r Range) (uint64, error) { return s.db.EstimateDiskUsa
 
 // Compact merges a range into the lowest level, which drops deleted records.
 func (s *Store) Compact(ctx context.Context, r Range) error {
-	return s.db.Compact(ctx, r.lo, r.hi, false)
+	return s.db.Compact(ctx, r.lo, r.hi, false /* parallelize */)
 }
 
 // CompactionSteps divides a range into one part for each file of the lowest level.
@@ -51,25 +55,31 @@ func (s *Store) CompactionInputs(r Range) (Range, uint64, error) {
 		return r, 0, err
 	}
 
-	var inputs uint64
+	var inputBytes uint64
 	for _, tables := range levels {
 		// The tables of the top level overlap each other, so repeat this until the range has stopped growing.
-		for before := -1; len(tables) != before; {
-			before = len(tables)
-			tables = slices.DeleteFunc(tables, func(t pebble.SSTableInfo) bool {
-				lo, hi := t.Smallest.UserKey, t.Largest.UserKey
-				if bytes.Compare(lo, r.hi) > 0 || bytes.Compare(hi, r.lo) < 0 {
-					return false
+		for slices.ContainsFunc(tables, r.overlaps) {
+			remaining := tables[:0]
+			for _, table := range tables {
+				if !r.overlaps(table) {
+					remaining = append(remaining, table)
+					continue
 				}
 
-				r.lo = slices.MinFunc([][]byte{lo, r.lo}, bytes.Compare)
-				r.hi = slices.MaxFunc([][]byte{hi, r.hi}, bytes.Compare)
-				inputs += t.Size
-				return true
-			})
+				// Widen the range to cover the table.
+				r.lo = slices.MinFunc([][]byte{table.Smallest.UserKey, r.lo}, bytes.Compare)
+				r.hi = slices.MaxFunc([][]byte{table.Largest.UserKey, r.hi}, bytes.Compare)
+				inputBytes += table.Size
+			}
+			tables = remaining
 		}
 	}
-	return r, inputs, nil
+	return r, inputBytes, nil
+}
+
+// overlaps reports whether a table may have keys in r. As in a compaction, r.hi counts as part of the range.
+func (r Range) overlaps(table pebble.SSTableInfo) bool {
+	return bytes.Compare(table.Smallest.UserKey, r.hi) <= 0 && bytes.Compare(table.Largest.UserKey, r.lo) >= 0
 }
 
 // LiveDataFits reports whether a compaction of r would certainly keep less than budget bytes.
@@ -78,7 +88,9 @@ func (s *Store) LiveDataFits(r Range, budget uint64) bool {
 		return false
 	}
 
-	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: r.lo, UpperBound: append(slices.Clip(r.hi), 0)})
+	// A compaction includes r.hi, but an iterator excludes its upper bound. Appending a zero byte gives the next key.
+	keyAfterRange := append(slices.Clip(r.hi), 0)
+	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: r.lo, UpperBound: keyAfterRange})
 	if err != nil {
 		return false
 	}
@@ -107,22 +119,24 @@ func (s *Store) WatchSnapshots() (closed func() bool, _ error) {
 // WatchObsoleteTables returns a function that reports whether the tables that compactions have replaced so far are
 // deleted. That happens in the background, and only when nobody reads them.
 func (s *Store) WatchObsoleteTables() (deleted func() (bool, error), _ error) {
-	replaced, err := filepath.Glob(filepath.Join(s.dir, "*.sst"))
+	// Begin with all table files. Each check stops watching those that are still in use or already gone.
+	watchedFiles, err := filepath.Glob(filepath.Join(s.dir, "*.sst"))
 	if err != nil {
 		return nil, err
 	}
 
 	return func() (bool, error) {
 		levels, err := s.db.SSTables()
-		live := map[string]bool{}
+		inUse := map[string]bool{}
 		for _, table := range slices.Concat(levels...) {
-			live[fmt.Sprintf("%s.sst", table.BackingSSTNum)] = true
+			inUse[fmt.Sprintf("%s.sst", table.BackingSSTNum)] = true
 		}
 
-		replaced = slices.DeleteFunc(replaced, func(path string) bool {
+		watchedFiles = slices.DeleteFunc(watchedFiles, func(path string) bool {
 			_, statErr := os.Stat(path)
-			return live[filepath.Base(path)] || statErr != nil
+			gone := statErr != nil
+			return inUse[filepath.Base(path)] || gone
 		})
-		return len(replaced) == 0, err
+		return len(watchedFiles) == 0, err
 	}, nil
 }

@@ -43,10 +43,12 @@ const (
 	// storeFormat is a fixed version, not FormatNewest, because an older Pebble cannot open a newer format. Raise it
 	// only one release after the first release whose Pebble can read the new format. Then a rollback can still open
 	// the store.
-	storeFormat     = pebble.FormatValueSeparation
-	storeL0Stop     = 24
-	storeL0Compact  = 12 // with many rooms each flush overlaps all files, so merge six at once; Pebble counts each twice
-	storeMemStopAll = 4
+	storeFormat = pebble.FormatValueSeparation
+	storeL0Stop = 24 // writes stop at this depth of the top level
+	// storeL0Compact is the depth of the top level at which it is compacted. With many rooms, each flush overlaps all
+	// files, so six flushes are merged at once. Pebble counts each of them twice.
+	storeL0Compact  = 12
+	storeMemStopAll = 4 // writes stop when this many memtables wait for a flush
 	// storeTombstoneShare is the share of a file's blocks that must be mostly deletions before it is compacted for that
 	// reason alone. Full rooms delete a key for each new one, so Pebble's default of a tenth matches ordinary files.
 	storeTombstoneShare = 0.5

@@ -103,7 +103,7 @@ func WriteStream(w io.Writer, h StreamHeader, r machine.Reader) (n int64, err er
 	}
 
 	var writeErr error
-	err = r.Scan(nil, nil, false, func(key, value []byte) bool {
+	err = r.Scan(nil, nil, false /* reverse */, func(key, value []byte) bool {
 		chunk = append(binary.AppendUvarint(chunk, uint64(len(key))), key...)
 		chunk = append(binary.AppendUvarint(chunk, uint64(len(value))), value...)
 		kvs++
@@ -119,6 +119,7 @@ func WriteStream(w io.Writer, h StreamHeader, r machine.Reader) (n int64, err er
 		return out.n, err
 	}
 
+	// A length of 0 marks the end. The totals follow it.
 	end := binary.BigEndian.AppendUint32(nil, 0)
 	end = binary.BigEndian.AppendUint64(end, kvs)
 	end = binary.BigEndian.AppendUint64(end, bytes)

@@ -51,7 +51,7 @@ func (r *Ranks) Observe(tx *txn.Tx, p *rpc.PublishView) {
 	switch {
 	case i < 0 && rank >= rpc.Rank_OWNER && len(*r) < Max:
 		*r = append(*r, author{string(p.User), rank})
-	case i < 0 || (*r)[i].rank == rank:
+	case i < 0 || (*r)[i].rank == rank: // the author is not to be added, or nothing has changed
 		return
 	case rank >= rpc.Rank_OWNER:
 		(*r)[i].rank = rank

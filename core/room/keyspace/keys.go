@@ -5,7 +5,7 @@ import (
 	"unicode/utf8"
 )
 
-// RoomPath returns the room key of a room.
+// RoomPath returns the room key: the part of a stored key that identifies a room, by its epoch and its name.
 func RoomPath(epoch uint64, name string) string {
 	path := binary.BigEndian.AppendUint64(nil, epoch)
 	return string(append(path, byte(len(name)))) + name

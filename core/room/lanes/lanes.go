@@ -25,7 +25,7 @@ const (
 	maxTTL = 600_000 // ms; members of a dead edge stay visible for this long
 )
 
-// ended is the next ordinal of a generation that a reshard has ended.
+// ended is the value of Lane.nextOrdinal after a reshard has ended the lane's generation. Real ordinals begin at 1.
 const ended = 0
 
 // A Lane is what the shard knows about one edge incarnation. The zero Lane stands for the shard's leader.
@@ -33,9 +33,9 @@ type Lane struct {
 	edge         uint64
 	name, region string
 	ttl          int64 // ms
-	until        int64 // the lease is valid while time <= until
+	leaseEnd     int64 // the lease is valid while time <= leaseEnd
 	generation   uint64
-	next         uint64              // ordinal of the generation's next command; >= 2, or ended
+	nextOrdinal  uint64              // ordinal of the generation's next command; >= 2, or ended
 	suspended    map[string]struct{} // rooms in which a publish was refused temporarily, and users in rooms (slow mode)
 
 	rooms map[string]struct{} // rooms in which the edge has sessions
@@ -94,7 +94,7 @@ func (t *Table) Accept(sec Section, lastReshard uint64) (l *Lane, fresh bool, re
 	switch {
 	case startsGeneration && lease.Cut < lastReshard:
 		// The edge's routes are from before the last reshard, so its rooms may have moved.
-		if l != nil && l.next == ended {
+		if l != nil && l.nextOrdinal == ended {
 			t.extend(l) // the edge is alive, and waits for the route
 		}
 		return nil, false, protocol.Fenced
@@ -110,7 +110,7 @@ func (t *Table) Accept(sec Section, lastReshard uint64) (l *Lane, fresh bool, re
 		return nil, false, protocol.Fenced
 	case sec.Generation > l.generation && !startsGeneration:
 		return nil, false, protocol.Fenced
-	case sec.Generation == l.generation && (sec.First != l.next || l.next == ended):
+	case sec.Generation == l.generation && (sec.First != l.nextOrdinal || l.nextOrdinal == ended):
 		// The section repeats or skips commands, or a reshard has ended its generation.
 		return nil, false, protocol.Fenced
 	case sec.Generation == l.generation && len(l.suspended)+sec.Commands > t.SuspendLimit:
@@ -119,12 +119,12 @@ func (t *Table) Accept(sec Section, lastReshard uint64) (l *Lane, fresh bool, re
 
 	if fresh || sec.Generation > l.generation {
 		l.generation = sec.Generation
-		l.next = 1
+		l.nextOrdinal = 1
 		t.releaseAll(l)
 		l.renew(lease)
 	}
 
-	l.next += uint64(sec.Commands)
+	l.nextOrdinal += uint64(sec.Commands)
 	t.extend(l)
 	return l, fresh, protocol.OK
 }
@@ -136,7 +136,7 @@ func (t *Table) sorted() []*Lane {
 // EndGenerations makes every edge begin again with a Lease. The members stay.
 func (t *Table) EndGenerations() {
 	for _, l := range t.sorted() {
-		l.next = ended
+		l.nextOrdinal = ended
 		t.releaseAll(l)
 		t.extend(l)
 	}

@@ -35,11 +35,11 @@ func (l *Lane) renew(lease *rpc.Lease) {
 
 // extend renews a lane's lease for its ttl, from now on.
 func (t *Table) extend(l *Lane) {
-	l.until = t.tx.Time + l.ttl
-	if l.next == ended {
-		l.until = max(l.until, t.tx.Time+reshardTTL)
+	l.leaseEnd = t.tx.Time + l.ttl
+	if l.nextOrdinal == ended {
+		l.leaseEnd = max(l.leaseEnd, t.tx.Time+reshardTTL)
 	}
-	t.nextLeaseEnd = min(t.nextLeaseEnd, l.until)
+	t.nextLeaseEnd = min(t.nextLeaseEnd, l.leaseEnd)
 
 	if !l.dirty {
 		l.dirty = true
@@ -53,7 +53,7 @@ func (t *Table) RenewalWait(edge uint64, now int64) time.Duration {
 	if l == nil {
 		return 0
 	}
-	return machine.RenewalWait(l.ttl, l.until-now)
+	return machine.RenewalWait(l.ttl, l.leaseEnd-now)
 }
 
 // Expire removes the lanes whose lease has expired. It calls leave for each of their rooms, by name.
@@ -65,8 +65,8 @@ func (t *Table) Expire(leave func(l *Lane, room string)) {
 	t.nextLeaseEnd = txn.Never
 	for _, edge := range slices.Sorted(maps.Keys(t.byEdge)) {
 		l := t.byEdge[edge]
-		if t.tx.Time <= l.until {
-			t.nextLeaseEnd = min(t.nextLeaseEnd, l.until)
+		if t.tx.Time <= l.leaseEnd {
+			t.nextLeaseEnd = min(t.nextLeaseEnd, l.leaseEnd)
 			continue
 		}
 
@@ -100,7 +100,7 @@ func (t *Table) Renew(l *Lane, body []byte) protocol.Code {
 // RevokeAll makes all leases expire with the next entry.
 func (t *Table) RevokeAll() {
 	for _, l := range t.byEdge {
-		l.until = 0
+		l.leaseEnd = 0
 		t.nextLeaseEnd = 0
 	}
 }

@@ -30,7 +30,7 @@ func (t *Table) storeLane(b machine.Batch, l *Lane) {
 	k = binary.BigEndian.AppendUint64(k, l.edge)
 
 	v := keyspace.AppendText(keyspace.AppendText(machine.BeginValue(t.tx.Value), l.name), l.region)
-	for _, n := range []uint64{uint64(l.ttl), uint64(l.until), l.generation, l.next} {
+	for _, n := range []uint64{uint64(l.ttl), uint64(l.leaseEnd), l.generation, l.nextOrdinal} {
 		v = binary.AppendUvarint(v, n)
 	}
 
@@ -50,12 +50,12 @@ func (t *Table) Load(k, v []byte) bool {
 	l.name = f.Text()
 	l.region = f.Text()
 	l.ttl = int64(f.Uvarint())
-	l.until = int64(f.Uvarint())
+	l.leaseEnd = int64(f.Uvarint())
 	l.generation = f.Uvarint()
-	l.next = f.Uvarint()
+	l.nextOrdinal = f.Uvarint()
 
 	t.byEdge[l.edge] = l
-	t.nextLeaseEnd = min(t.nextLeaseEnd, l.until)
+	t.nextLeaseEnd = min(t.nextLeaseEnd, l.leaseEnd)
 	return !f.Bad
 }
 
@@ -79,8 +79,8 @@ func (t *Table) LoadSuspended(k, _ []byte) bool {
 // CheckInvariants is for tests. present reports whether a room has sessions on an edge.
 func (t *Table) CheckInvariants(present func(room string, edge uint64) bool) error {
 	for _, l := range t.byEdge {
-		validOrdinal := l.next >= 2 || l.next == ended
-		if l.edge == 0 || !validOrdinal || l.until < t.nextLeaseEnd || len(l.suspended) > t.SuspendLimit || l.dirty {
+		validOrdinal := l.nextOrdinal >= 2 || l.nextOrdinal == ended
+		if l.edge == 0 || !validOrdinal || l.leaseEnd < t.nextLeaseEnd || len(l.suspended) > t.SuspendLimit || l.dirty {
 			return fmt.Errorf("lane %d: %+v", l.edge, l)
 		}
 		for room := range l.rooms {

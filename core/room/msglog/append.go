@@ -91,7 +91,7 @@ func (l *Log) closeBlock() Block {
 
 	l.blocks.Push(b)
 	l.addBlock(b, l.first)
-	l.set.window += b.memory()
+	l.set.windowBytes += b.memory()
 
 	closed := Block{
 		Room:    l.name,

@@ -9,12 +9,13 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A backlog names the oldest messages of a room that retention has removed, and that trim has not read yet. Readers skip
-// them, and a later, higher retention does not bring them back. It is zero unless an entry has used up its budget.
+// A backlog describes the oldest messages of a room that are beyond its retention, but not trimmed yet. One log
+// entry may trim only so much, and the backlog is what it had to leave. Readers skip these messages, and raising the
+// retention later does not bring them back.
 type backlog struct {
-	first uint64 // the messages before this seq
-	time  int64  // those before this time of the shard
-	bytes uint64 // as many as it takes to free this size
+	first      uint64 // the messages before this seq
+	cutoffTime int64  // those before this time of the shard
+	bytes      uint64 // as many as it takes to free this size
 }
 
 // extendBacklog adds what the room's policy no longer retains.
@@ -26,20 +27,20 @@ func (l *Log) extendBacklog(p *rpc.Policy, now int64) {
 
 func (b *backlog) extend(p *rpc.Policy, head, bytes uint64, now int64) {
 	b.first = max(b.first, head+1-min(head, uint64(p.RetainMessages)))
-	b.time = max(b.time, now-int64(p.RetainAgeMs))
+	b.cutoffTime = max(b.cutoffTime, now-int64(p.RetainAgeMs))
 	b.bytes = max(b.bytes, bytes-min(bytes, p.RetainBytes))
 }
 
 // mustTrim reports whether the oldest message is in the backlog.
 func (l *Log) mustTrim() bool {
 	b := &l.backlog
-	return l.first <= l.head && (l.first < b.first || l.frontTime < b.time || b.bytes > 0)
+	return l.first <= l.head && (l.first < b.first || l.frontTime < b.cutoffTime || b.bytes > 0)
 }
 
 // encode appends nothing if there is no backlog.
 func (b backlog) encode(dst []byte) []byte {
 	if b != (backlog{}) {
-		for _, n := range []uint64{b.first, uint64(b.time), b.bytes} {
+		for _, n := range []uint64{b.first, uint64(b.cutoffTime), b.bytes} {
 			dst = binary.AppendUvarint(dst, n)
 		}
 	}
@@ -50,11 +51,11 @@ func decodeBacklog(f *keyspace.Fields) backlog {
 	if len(f.Rest) == 0 {
 		return backlog{}
 	}
-	return backlog{first: f.Uvarint(), time: int64(f.Uvarint()), bytes: f.Uvarint()}
+	return backlog{first: f.Uvarint(), cutoffTime: int64(f.Uvarint()), bytes: f.Uvarint()}
 }
 
-// skipBacklog returns view with First after the backlog. If that is at lowest or earlier, First may stay too low: a
-// backlog of bytes ends where the newer messages fill the retention, so they must be read to find it.
+// skipBacklog returns view with First moved past the backlog. To apply a limit on bytes, it reads backward from the
+// newest message. It stops early at lowest, the oldest seq that the caller needs, and First may then stay too low.
 func skipBacklog(r machine.Reader, view View, lowest uint64) (View, *protocol.Error) {
 	b := view.backlog
 	if b == (backlog{}) {
@@ -63,7 +64,7 @@ func skipBacklog(r machine.Reader, view View, lowest uint64) (View, *protocol.Er
 
 	// Skip the messages that are too old.
 	view.backlog = backlog{}
-	first, err := search(r, withStoredFirst(r, view), func(found blockInfo) bool { return found.time >= b.time })
+	first, err := search(r, withStoredFirst(r, view), func(found blockInfo) bool { return found.time >= b.cutoffTime })
 	view.First = first
 	if err != nil || b.bytes == 0 {
 		return view, err
@@ -73,7 +74,7 @@ func skipBacklog(r machine.Reader, view View, lowest uint64) (View, *protocol.Er
 	bytesLeft := int64(view.Bytes - b.bytes)
 	next := view.Head
 	var sizes []int64
-	err = scan(r, view, 0, view.Head, true, func(found block) (bool, *protocol.Error) {
+	err = scan(r, view, 0, view.Head, true /* reverse */, func(found block) (bool, *protocol.Error) {
 		if found.last() != next {
 			return false, view.Damaged(next)
 		}

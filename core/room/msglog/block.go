@@ -110,8 +110,9 @@ func (b *block) hashes(i uint32) (KeyHash, uint64) {
 	return KeyHash(h[:16]), binary.LittleEndian.Uint64(h[16:])
 }
 
-// maskedText returns the text of a record, and whether the record's body is not the one that was sent.
-func maskedText(record []byte, sent uint64) (text []byte, masked bool) {
+// maskedText returns the text of a record, and whether a filter has changed its body. sentHash is the hash of the
+// body that the client sent.
+func maskedText(record []byte, sentHash uint64) (text []byte, masked bool) {
 	body, text := protocol.RecordBody(record)
-	return text, protocol.BodyHash(body) != sent
+	return text, protocol.BodyHash(body) != sentHash
 }

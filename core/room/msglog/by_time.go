@@ -57,7 +57,7 @@ func search(r machine.Reader, view View, lateEnough func(blockInfo) bool) (uint6
 	for low < high {
 		middle := low + (high-low)/2
 		var found blockInfo
-		err := scan(r, view, 0, middle, true, func(b block) (bool, *protocol.Error) {
+		err := scan(r, view, 0, middle, true /* reverse */, func(b block) (bool, *protocol.Error) {
 			found = b.blockInfo
 			return false, nil
 		})

@@ -11,7 +11,7 @@ func (l *Log) Clear(m *rpc.Moderate, p *rpc.Policy) {
 	seq := l.appendPurge(m, protocol.RecordMark{Retracts: l.head + 1, Purge: protocol.PurgeAll})
 
 	// The history now consists of the notice alone.
-	l.deleted = seq
+	l.deletionSeq = seq
 	l.first = seq
 	l.backlog = backlog{}
 	l.bytes = uint64(*l.sizes.At(l.sizes.Len() - 1))
@@ -25,13 +25,13 @@ func (l *Log) Clear(m *rpc.Moderate, p *rpc.Policy) {
 }
 
 // Emptied reports whether the room was deleted, and nothing was written since.
-func (l *Log) Emptied() bool { return l.deleted != 0 && l.deleted == l.head }
+func (l *Log) Emptied() bool { return l.deletionSeq != 0 && l.deletionSeq == l.head }
 
 // expires reports whether retention applies. The notice in a deleted track expires, so that the room can be dropped.
 func (l *Log) expires() bool { return !l.kept || l.Emptied() }
 
 // Cleared returns the seq of the latest notice of Clear, or 0.
-func (l *Log) Cleared() uint64 { return l.deleted }
+func (l *Log) Cleared() uint64 { return l.deletionSeq }
 
 // TrimBefore removes the messages before a seq from the history, without a notice.
 func (l *Log) TrimBefore(seq uint64) {

@@ -2,8 +2,9 @@ package msglog
 
 import "github.com/barrage-im/barrage/protocol/rpc"
 
-// Memory has only the blocks of the key window. Older blocks are cold. Retention needs their times and sizes, which it
-// takes from an outline, or else from the store. Every replica has the same bytes there, so all come to the same result.
+// Memory has only the recent blocks whose message keys are still remembered: the key window. Older blocks are cold.
+// Retention needs their times and sizes. It takes them from an outline, a compact summary in memory, or else from
+// the store. Every replica has the same bytes there, so all come to the same result.
 // See docs/adr/0052-history-stays-on-disk.md.
 
 const (
@@ -37,7 +38,7 @@ func (l *Log) blockFrom(first uint64) sizedBlock {
 		return sizedBlock{*b, l.sizes.Items()[first-firstInMemory:][:b.count]}
 	}
 
-	b := &l.set.found
+	b := &l.set.scratchBlock
 	if !l.cooled.find(first, b) && !l.readAheadFrom(first, firstInMemory-1).find(first, b) {
 		l.tx.Fail(missingBlock(l.name, first))
 		return sizedBlock{blockInfo: blockInfo{first: first}}
@@ -75,8 +76,8 @@ func (l *Log) readAheadFrom(first, last uint64) *outline {
 func (l *Log) readOutline(lo, hi uint64, limit int) (o *outline) {
 	next := lo
 	size := 0
-	found := &l.set.found
-	l.tx.Fail(scanBlocks(l.tx.Store, l.path, lo, hi, false, func(b block) (bool, error) {
+	found := &l.set.scratchBlock
+	l.tx.Fail(scanBlocks(l.tx.Store, l.path, lo, hi, false /* reverse */, func(b block) (bool, error) {
 		if b.first != next {
 			return false, missingBlock(l.name, next)
 		}
@@ -112,7 +113,7 @@ func (l *Log) outlineCooled(b sizedBlock) {
 	switch {
 	case l.oldest == 0 || b.first < l.oldest:
 		return
-	case l.set.outlines >= l.set.OutlineLimit || before >= maxRoomOutline:
+	case l.set.outlineBytes >= l.set.OutlineLimit || before >= maxRoomOutline:
 		return
 	case o == nil:
 		l.cooled = newOutline(b.blockInfo)
@@ -121,18 +122,18 @@ func (l *Log) outlineCooled(b sizedBlock) {
 	}
 
 	l.cooled.add(b)
-	l.set.outlines += l.cooled.memory() - before
+	l.set.outlineBytes += l.cooled.memory() - before
 }
 
 // dropOutlines removes the blocks before a seq from all outlines.
 func (l *Log) dropOutlines(before uint64) {
-	l.set.outlines -= l.cooled.memory()
-	l.cooled = l.cooled.from(before, &l.set.found)
-	l.set.outlines += l.cooled.memory()
+	l.set.outlineBytes -= l.cooled.memory()
+	l.cooled = l.cooled.from(before, &l.set.scratchBlock)
+	l.set.outlineBytes += l.cooled.memory()
 
 	if a := l.ahead; a != nil {
-		a.front = a.front.from(before, &l.set.found)
-		a.oldest = a.oldest.from(before, &l.set.found)
+		a.front = a.front.from(before, &l.set.scratchBlock)
+		a.oldest = a.oldest.from(before, &l.set.scratchBlock)
 	}
 }
 

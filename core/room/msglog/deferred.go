@@ -17,7 +17,7 @@ type deferred struct {
 	blocks []deferredBlock
 	values []byte // of the blocks
 
-	written int64 // the shard's time at the last write
+	writtenAt int64 // the shard's time at the last write
 }
 
 // deferredRoom is a room that has changed. Its blocks are a linked list; positions count from 1, and 0 is the end.
@@ -33,16 +33,18 @@ type deferredBlock struct {
 	next     int32
 }
 
+func (b *deferredBlock) hasValue() bool { return b.from < b.to }
+
 // deferredOverhead is roughly what a key and a room's record need in a batch, in bytes.
 const deferredOverhead = 64
 
 // markDirty records that a room has changed. The result is valid until the next call.
 func (d *deferred) markDirty(l *Log) *deferredRoom {
-	if l.deferred == 0 {
+	if l.deferredPosition == 0 {
 		d.rooms = append(d.rooms, deferredRoom{log: l})
-		l.deferred = int32(len(d.rooms))
+		l.deferredPosition = int32(len(d.rooms))
 	}
-	return &d.rooms[l.deferred-1]
+	return &d.rooms[l.deferredPosition-1]
 }
 
 // drop notes that a room is gone. Unless it has blocks to delete, it is evicted now: an idle shard may not write for
@@ -56,10 +58,10 @@ func (d *deferred) drop(l *Log) {
 	// Move the last room into the free position.
 	last := len(d.rooms) - 1
 	*changed = d.rooms[last]
-	changed.log.deferred = l.deferred
+	changed.log.deferredPosition = l.deferredPosition
 	d.rooms[last] = deferredRoom{}
 	d.rooms = shrink.Slice(d.rooms[:last])
-	l.deferred = 0
+	l.deferredPosition = 0
 }
 
 // setBlock notes the block that begins with seq. Its value, still without the checksum, is values[from:].
@@ -80,13 +82,13 @@ func (d *deferred) deleteBlock(l *Log, seq uint64) { d.setBlock(l, seq, len(d.va
 
 // find returns the block with a seq as it will be stored. The key is nil unless the block is deferred.
 func (d *deferred) find(l *Log, seq uint64) (key, value []byte) {
-	if l.deferred == 0 {
+	if l.deferredPosition == 0 {
 		return nil, nil
 	}
 
 	var found *deferredBlock
-	for at := d.rooms[l.deferred-1].first; at != 0; at = d.blocks[at-1].next {
-		if b := &d.blocks[at-1]; b.from < b.to && b.seq <= seq {
+	for at := d.rooms[l.deferredPosition-1].first; at != 0; at = d.blocks[at-1].next {
+		if b := &d.blocks[at-1]; b.hasValue() && b.seq <= seq {
 			found = b
 		}
 	}
@@ -114,13 +116,13 @@ func (s *Set) WriteDeferred(b machine.Batch) {
 
 	slices.SortFunc(d.rooms, func(x, y deferredRoom) int { return strings.Compare(x.log.name, y.log.name) })
 	for _, changed := range d.rooms {
-		changed.log.deferred = 0
+		changed.log.deferredPosition = 0
 		if !changed.log.dropped {
 			changed.log.storeRecord(b)
 		}
 	}
 
-	d.written = s.tx.Time
+	d.writtenAt = s.tx.Time
 	clear(d.rooms)
 	d.rooms = d.rooms[:0]
 	d.blocks = d.blocks[:0]
@@ -136,14 +138,14 @@ func (s *Set) storeBlocks(b machine.Batch, changed deferredRoom) {
 	seq := s.tx.Key[len(s.tx.Key)-8:]
 
 	for at := changed.first; at != 0; at = d.blocks[at-1].next {
-		if block := &d.blocks[at-1]; block.from < block.to {
+		if block := &d.blocks[at-1]; block.hasValue() {
 			binary.BigEndian.PutUint64(seq, block.seq)
 			b.Set(s.tx.Key, machine.EndValue(s.tx.Key, d.values[block.from:block.to]))
 		}
 	}
 
 	for at := changed.first; at != 0; at = d.blocks[at-1].next {
-		if block := &d.blocks[at-1]; block.from == block.to {
+		if block := &d.blocks[at-1]; !block.hasValue() {
 			binary.BigEndian.PutUint64(seq, block.seq)
 			b.Delete(s.tx.Key)
 		}

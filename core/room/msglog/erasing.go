@@ -21,13 +21,14 @@ const (
 	eraseBytes = 1 << 20
 )
 
-// erasing holds the passes of a room. New retractions do not change the one that runs, so it ends even if they never stop.
+// erasing holds the passes of a room. New retractions join the waiting pass, so the running pass always comes to an
+// end.
 type erasing struct{ running, waiting pass }
 
-// A pass visits the messages from … to, once the shard's time is at. It is zero if there is none.
+// A pass visits the messages with the seqs from … to. It is zero if there is none.
 type pass struct {
 	from, to uint64
-	at       int64
+	at       int64 // the shard time at which it begins or continues
 }
 
 // due returns when there is something to do.
@@ -103,7 +104,7 @@ func (l *Log) rewriteBlocks(from, to uint64, budget int) (uint64, int) {
 
 	var blocks []block
 	next := from
-	l.tx.Fail(scanBlocks(l.tx.Store, l.path, from, to, false, func(b block) (bool, error) {
+	l.tx.Fail(scanBlocks(l.tx.Store, l.path, from, to, false /* reverse */, func(b block) (bool, error) {
 		if b.first != next {
 			return false, missingBlock(l.name, next)
 		}

@@ -5,16 +5,16 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// An ExpiryCounter counts the messages that are past their retention at a time of the shard. Unlike Retained, it needs
-// no store: it reads the blocks and then the rooms, in the order of a backup.
+// An ExpiryCounter counts the messages in a backup that will be older than their retention at a given shard time.
+// Call AddBlock for all blocks of messages first, and then CountRoom for each room. A backup has them in that order.
 type ExpiryCounter struct {
 	now         int64
 	policyOf    func(room string) *rpc.Policy
-	lastExpired map[string]uint64 // by the path of a room
+	lastExpired map[string]uint64 // the seq of the newest expired message, by keyspace.RoomPath
 
-	// The room of the previous block, and its limits.
-	room   string
-	limits backlog
+	// The blocks of a room are adjacent, so its policy is looked up only once.
+	room       string // the room of the previous block
+	cutoffTime int64  // its blocks from before this time have expired
 }
 
 // NewExpiryCounter returns a counter. policyOf returns the effective policy of a room.
@@ -32,11 +32,10 @@ func (c *ExpiryCounter) AddBlock(key, value []byte) error {
 	epoch, name, _, _ := keyspace.ParsePath(key[1:])
 	if string(name) != c.room {
 		c.room = string(name)
-		c.limits = backlog{}
-		c.limits.extend(c.policyOf(c.room), 0, 0, c.now)
+		c.cutoffTime = max(c.now-int64(c.policyOf(c.room).RetainAgeMs), 0)
 	}
 
-	if stored.time < c.limits.time {
+	if stored.time < c.cutoffTime {
 		c.lastExpired[keyspace.RoomPath(epoch, c.room)] = stored.last()
 	}
 	return nil

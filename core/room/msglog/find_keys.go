@@ -14,7 +14,7 @@ const MaxSearched = 16 << 20
 type SoughtKey struct {
 	User, Key string
 	SinceMS   int64  // it was not published before this time of day
-	Seq       uint64 // in place of the other fields, if the message is known; only for a search for one message
+	Seq       uint64 // if not 0, the message is read by this seq instead; it must then be the only SoughtKey
 }
 
 // A FoundKey is the result for a SoughtKey.
@@ -22,21 +22,21 @@ type FoundKey struct {
 	Seq    uint64 // 0: the history does not have it
 	TimeMS int64  // time of day
 	Body   uint64 // protocol.BodyHash of what was published
-	Lost   bool   // not found, but the history may have had it since SinceMS
+	Lost   bool   // not found, but the search could not cover all messages since SinceMS
 	Masked string // the stored text, if it is not the one that was sent
 	Shadow bool
 }
 
 // FindKeys searches a room's history for publishes by their keys, from the newest message backward. A shard remembers
 // keys for protocol.KeyWindow; this is for publishes that are repeated later. All keys are searched for in one pass.
-// view is of the time of the reader's snapshot, or later.
+// view must not be older than the reader's snapshot.
 func FindKeys(r machine.Reader, view View, sought []SoughtKey) ([]FoundKey, *protocol.Error) {
 	if len(sought) == 1 && sought[0].Seq != 0 {
 		return findSeq(r, view, sought[0].Seq)
 	}
 
 	found := make([]FoundKey, len(sought))
-	wanted := make(map[KeyHash][]int, len(sought))
+	wanted := make(map[KeyHash][]int, len(sought)) // the positions in sought of the keys that are not found yet
 	since := int64(txn.MaxTime)
 	var hasher Set
 	for i, k := range sought {
@@ -48,7 +48,7 @@ func FindKeys(r machine.Reader, view View, sought []SoughtKey) ([]FoundKey, *pro
 	coveredSince := view.ActiveMS // the search has seen all messages from this time of day on
 	searchedBytes := 0
 	withinLimits := true
-	err := scan(r, view, 0, view.Head, true, func(b block) (bool, *protocol.Error) {
+	err := scan(r, view, 0, view.Head, true /* reverse */, func(b block) (bool, *protocol.Error) {
 		for i := range b.count {
 			h, _ := b.hashes(i)
 			for _, at := range wanted[h] {
@@ -84,7 +84,7 @@ func FindKeys(r machine.Reader, view View, sought []SoughtKey) ([]FoundKey, *pro
 // findSeq reads one message. Its block is kept as long as its key, even if it has left the history.
 func findSeq(r machine.Reader, view View, seq uint64) ([]FoundKey, *protocol.Error) {
 	found := FoundKey{Lost: true}
-	err := scan(r, view, 0, min(seq, view.Head), true, func(b block) (bool, *protocol.Error) {
+	err := scan(r, view, 0, min(seq, view.Head), true /* reverse */, func(b block) (bool, *protocol.Error) {
 		if seq <= b.last() {
 			found = b.found(uint32(seq - b.first))
 		}

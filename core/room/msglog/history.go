@@ -122,7 +122,7 @@ func Blocks(r machine.Reader, view View) ([]byte, *protocol.Error) {
 func readFromBlock(r machine.Reader, view View, start, from uint64, limit, maxBytes int) (Page, *protocol.Error) {
 	page := Page{Start: from}
 	next := from
-	err := scan(r, view, start, view.Head, false, func(b block) (bool, *protocol.Error) {
+	err := scan(r, view, start, view.Head, false /* reverse */, func(b block) (bool, *protocol.Error) {
 		if page.Count > 0 && b.first != next {
 			return false, view.Damaged(next)
 		}
@@ -168,7 +168,7 @@ func readBackward(r machine.Reader, view View, from uint64, limit, maxBytes int)
 	var page Page
 	size := 0
 	next := from // the next seq to read
-	err := scan(r, view, 0, from, true, func(b block) (bool, *protocol.Error) {
+	err := scan(r, view, 0, from, true /* reverse */, func(b block) (bool, *protocol.Error) {
 		if b.last() < next {
 			return false, missing(r, view, next)
 		}
@@ -244,7 +244,7 @@ func missing(r machine.Reader, view View, seq uint64) *protocol.Error {
 // blockAt returns the first seq of the block that contains seq.
 func blockAt(r machine.Reader, view View, seq uint64) (uint64, *protocol.Error) {
 	first := seq
-	err := scan(r, view, 0, seq, true, func(b block) (bool, *protocol.Error) {
+	err := scan(r, view, 0, seq, true /* reverse */, func(b block) (bool, *protocol.Error) {
 		first = b.first
 		return false, nil
 	})

@@ -45,7 +45,7 @@ func (l *Log) deleteIndex(b blockInfo) int {
 func EachMessage(r machine.Reader, view View, seqs []uint64, visit func(*wire.Message)) *protocol.Error {
 	for len(seqs) > 0 {
 		wanted := seqs[0]
-		err := scan(r, view, 0, wanted, true, func(b block) (bool, *protocol.Error) {
+		err := scan(r, view, 0, wanted, true /* reverse */, func(b block) (bool, *protocol.Error) {
 			rest := b.records
 			for seq := b.first; len(seqs) > 0 && seqs[0] <= b.last(); seq++ {
 				_, encoded, after, ok := protocol.NextRecord(rest)
@@ -85,7 +85,7 @@ func EachRecord(r machine.Reader, view View, from uint64, visit func(seq uint64,
 		return err
 	}
 
-	err = scan(r, view, start, view.Head, false, func(b block) (bool, *protocol.Error) {
+	err = scan(r, view, start, view.Head, false /* reverse */, func(b block) (bool, *protocol.Error) {
 		recordErr := b.eachRecord(func(seq uint64, mark protocol.RecordMark, record []byte) {
 			if seq == from && seq <= view.Head {
 				visit(seq, mark, record)

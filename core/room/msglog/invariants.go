@@ -18,11 +18,11 @@ func (s *Set) CheckInvariants(logs iter.Seq[*Log]) error {
 		outlines += l.cooled.memory()
 	}
 
-	if outlines != s.outlines {
-		return fmt.Errorf("the outlines have %d bytes, counted %d", s.outlines, outlines)
+	if outlines != s.outlineBytes {
+		return fmt.Errorf("the outlines have %d bytes, counted %d", s.outlineBytes, outlines)
 	}
-	if window != s.window {
-		return fmt.Errorf("the key window has %d bytes, counted %d", s.window, window)
+	if window != s.windowBytes {
+		return fmt.Errorf("the key window has %d bytes, counted %d", s.windowBytes, window)
 	}
 	return nil
 }
@@ -60,7 +60,7 @@ func (l *Log) CheckInvariants(store machine.Reader, p *rpc.Policy) error {
 func (l *Log) checkStored(store machine.Reader) error {
 	var found extent
 	windowBlocks := 0
-	err := scanBlocks(store, l.path, 0, protocol.MaxSeq, false, func(b block) (bool, error) {
+	err := scanBlocks(store, l.path, 0, protocol.MaxSeq, false /* reverse */, func(b block) (bool, error) {
 		if err := found.measure(b, l.first); err != nil {
 			return true, err
 		}
@@ -84,7 +84,7 @@ func (l *Log) checkStored(store machine.Reader) error {
 	if windowBlocks != l.blocks.Len() || found != l.extent || !l.extentFits() {
 		return fmt.Errorf("%d of %d blocks of the key window are stored; the extent is %+v, want %+v", windowBlocks, l.blocks.Len(), l.extent, found)
 	}
-	return store.Scan(tombstoneKey(l.path, 0), tombstoneKey(l.path, l.unretracted), false, func(k, _ []byte) bool {
+	return store.Scan(tombstoneKey(l.path, 0), tombstoneKey(l.path, l.unretracted), false /* reverse */, func(k, _ []byte) bool {
 		panic(fmt.Sprintf("tombstone %q is before %d", k, l.unretracted))
 	})
 }

@@ -35,13 +35,14 @@ const (
 	minSlots     = 8
 )
 
-// The queue must not be longer than the number of seqs that a slot can distinguish.
+// This fails to compile if MaxKeys exceeds the number of seqs that a slot can distinguish.
 const _ = uint(1<<slotSeqBits - MaxKeys)
 
 // seed makes the hashes different in every process, as in a Go map, so that nobody can choose keys that collide.
 // Nothing else depends on it.
 var seed = maphash.MakeSeed()
 
+// slotHash returns the slot for a key, without the bits of the seq.
 func slotHash(h *KeyHash) uint64 {
 	return slotUsed | maphash.Bytes(seed, h[:])&(1<<slotHashBits-1)<<slotSeqBits
 }

@@ -16,8 +16,8 @@ import (
 // A blockLoader reads the blocks that Load needs, in the order of their keys. A seek costs as much as reading many
 // blocks, so one scan continues from room to room until it meets a block that is not needed.
 type blockLoader struct {
-	logs   []*Log // whose blocks are not complete yet; the fields below are about the first
-	lo, hi []byte // the range of its keys that is needed
+	logs   []*Log // the logs whose blocks are not all read; logs[0] is the current one
+	lo, hi []byte // the range of keys that the current log needs
 	next   uint64 // where its next block begins; 0: anywhere
 }
 
@@ -35,7 +35,7 @@ func (s *Set) LoadBlocks(logs iter.Seq[*Log]) error {
 	for len(ld.logs) > 0 {
 		var visitErr error
 		more := true
-		err := s.tx.Store.Scan(ld.lo, []byte{keyspace.Block + 1}, false, func(key, value []byte) bool {
+		err := s.tx.Store.Scan(ld.lo, []byte{keyspace.Block + 1}, false /* reverse */, func(key, value []byte) bool {
 			more, visitErr = ld.visit(key, value)
 			return more && visitErr == nil
 		})
@@ -52,7 +52,7 @@ func (s *Set) LoadBlocks(logs iter.Seq[*Log]) error {
 	return nil
 }
 
-// begin turns to the first room.
+// begin prepares to read the blocks of the current log.
 func (ld *blockLoader) begin() {
 	if len(ld.logs) == 0 {
 		return
@@ -66,7 +66,7 @@ func (ld *blockLoader) begin() {
 	ld.lo, ld.hi = blockKey(l.path, ld.next), blockKey(l.path, l.head+1)
 }
 
-// finish checks that the first room is complete, and turns to the next one.
+// finish checks that the current log is complete, and moves on to the next one.
 func (ld *blockLoader) finish() error {
 	l := ld.logs[0]
 	reachedHead := ld.next == 0 || ld.next == l.head+1
@@ -80,7 +80,7 @@ func (ld *blockLoader) finish() error {
 	return nil
 }
 
-// visit reports whether the block was needed.
+// visit loads a block if it is needed. Otherwise it returns false, which ends the scan.
 func (ld *blockLoader) visit(key, value []byte) (bool, error) {
 	for bytes.Compare(key, ld.hi) >= 0 {
 		if err := ld.finish(); err != nil || len(ld.logs) == 0 {
@@ -110,7 +110,7 @@ func (ld *blockLoader) visit(key, value []byte) (bool, error) {
 	if b.first < l.keys.first {
 		return true, nil
 	}
-	l.set.window += b.memory()
+	l.set.windowBytes += b.memory()
 	return true, l.loadKeys(b)
 }
 

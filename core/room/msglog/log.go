@@ -36,7 +36,7 @@ type Log struct {
 	//	first and keys.first never decrease
 	first, head uint64
 	trimmedDay  int64  // time of day of message first-1; 0: unknown, or there is none
-	deleted     uint64 // seq of the latest notice that the room was deleted, <= first; 0: none
+	deletionSeq uint64 // seq of the latest notice that the room was deleted, <= first; 0: none
 	extent
 	backlog     backlog
 	keys        keys                       // keys of records keys.first … head
@@ -51,11 +51,11 @@ type Log struct {
 	pins       int // while there are any, the blocks from pinnedFrom on are kept
 	pinnedFrom uint64
 
-	kept         bool // whether retention is off: see rpc.KeepsForever
-	indexed      bool // whether it has ever had a message with an index entry
-	storesExtent bool // whether the record has the extent
-	dropped      bool
-	deferred     int32 // position in deferred.rooms; 0: everything is written
+	kept             bool // whether retention is off: see rpc.KeepsForever
+	indexed          bool // whether it has ever had a message with an index entry
+	storesExtent     bool // whether the record has the extent
+	dropped          bool
+	deferredPosition int32 // position in deferred.rooms; 0: everything is written
 
 	entry pending
 }

@@ -41,7 +41,7 @@ func ReadMessage(r machine.Reader, view View, seq uint64, now int64) (*wire.Mess
 		return nil, outside(protocol.Future, view, "message %d does not exist yet", seq)
 	}
 
-	page, err := History(r, View{Room: view.Room, Epoch: view.Epoch, First: seq, Head: seq}, seq, 1, 0, false)
+	page, err := History(r, View{Room: view.Room, Epoch: view.Epoch, First: seq, Head: seq}, seq, 1 /* limit */, 0 /* maxBytes */, false /* reverse */)
 	if err != nil {
 		return nil, err
 	}

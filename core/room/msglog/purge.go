@@ -14,6 +14,7 @@ import (
 
 // Purge appends the message that retracts all earlier ones of m.User, and returns its seq.
 func (l *Log) Purge(m *rpc.Moderate) uint64 {
+	// A purge may also name one message to retract. If that is not possible, it names its own seq instead.
 	mark := protocol.RecordMark{Retracts: m.Seq, Purge: m.User}
 	if m.Seq < l.Retractable() || m.Seq > l.head || l.RetractedBy(m.Seq) != 0 || l.IsRetraction(m.Seq) {
 		mark.Retracts = l.head + 1 // itself: see protocol.RecordMark
@@ -65,7 +66,7 @@ func readPurged(r machine.Reader, view View, path string) (purged, *protocol.Err
 	var rules purged
 	var damage *protocol.Error
 	prefix := append([]byte{keyspace.Purge}, path...)
-	err := r.Scan(prefix, machine.PrefixEnd(prefix), false, func(k, v []byte) bool {
+	err := r.Scan(prefix, machine.PrefixEnd(prefix), false /* reverse */, func(k, v []byte) bool {
 		content, err := machine.OpenValue(k, v)
 		f := keyspace.Fields{Rest: content}
 		purgeSeq := f.Uvarint()
@@ -96,7 +97,7 @@ func Wrote(r machine.Reader, view View, user string, match func(record []byte) b
 	}
 
 	from := max(rules[user], rules[protocol.PurgeAll]) + 1
-	err = scan(r, view, 0, view.Head, true, func(b block) (bool, *protocol.Error) {
+	err = scan(r, view, 0, view.Head, true /* reverse */, func(b block) (bool, *protocol.Error) {
 		if b.last() < from {
 			return false, nil
 		}

@@ -34,7 +34,7 @@ func (l *Log) freeQuota(purged bool) {
 	}
 	l.freed++
 	if !purged {
-		l.freed++ // its retraction
+		l.freed++ // the message that retracted it no longer counts either
 	}
 }
 

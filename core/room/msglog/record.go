@@ -32,7 +32,7 @@ const (
 
 func (l *Log) flags() (flags byte) {
 	// The order is that of the constants.
-	for i, set := range [...]bool{l.CountsOnly, l.kept, l.indexed, l.erasure != nil, l.deleted != 0, l.freed != 0} {
+	for i, set := range [...]bool{l.CountsOnly, l.kept, l.indexed, l.erasure != nil, l.deletionSeq != 0, l.freed != 0} {
 		if set {
 			flags |= 1 << i
 		}
@@ -55,8 +55,8 @@ func (l *Log) storeRecord(b machine.Batch) {
 
 	v = append(v, l.flags())
 	v = l.erasure.encode(v)
-	if l.deleted != 0 {
-		v = binary.AppendUvarint(v, l.deleted)
+	if l.deletionSeq != 0 {
+		v = binary.AppendUvarint(v, l.deletionSeq)
 	}
 	if l.freed != 0 {
 		v = binary.AppendUvarint(v, l.freed)
@@ -102,7 +102,7 @@ func (l *Log) decodeRecord(name string, v []byte) bool {
 		l.erasure = decodeErasing(&f)
 	}
 	if flags&flagDeleted != 0 {
-		l.deleted = f.Uvarint()
+		l.deletionSeq = f.Uvarint()
 	}
 	if flags&flagFreed != 0 {
 		l.freed = f.Uvarint()

@@ -32,7 +32,7 @@ func (h Retained) Under(store machine.Reader, p *rpc.Policy, now int64) (uint64,
 	}
 	view.First = max(view.First, view.backlog.first)
 
-	exceedsAgeOrSize := h.frontTime < view.backlog.time || view.backlog.bytes > 0
+	exceedsAgeOrSize := h.frontTime < view.backlog.cutoffTime || view.backlog.bytes > 0
 	if view.First <= view.Head && exceedsAgeOrSize {
 		trimmed, err := skipBacklog(store, view, 0)
 		if err != nil {

@@ -22,7 +22,11 @@ const (
 const sweepBlocks = 1024
 
 // A Budget bounds the work of Maintain in one entry, for all logs together.
-type Budget struct{ trim, sweep, erase int }
+type Budget struct {
+	trim  int // bytes of messages that may leave the history
+	sweep int // blocks that may be evicted or deleted
+	erase int // bytes of blocks that may be read to erase texts
+}
 
 // NewBudget returns the budget of one entry.
 func (s *Set) NewBudget() Budget {
@@ -76,7 +80,8 @@ func (l *Log) NextDue(p *rpc.Policy, at int64) int64 {
 }
 
 // trim advances first as far as the retention requires and the budget allows. The rest stays in the room's backlog.
-// Readers get neither from then on; sweep deletes the records. It returns the rest of the budget.
+// Readers skip both the trimmed messages and the backlog; sweep deletes the records. It returns the rest of the
+// budget.
 func (l *Log) trim(p *rpc.Policy, budget int) int {
 	l.extendBacklog(p, l.tx.Time)
 	for l.tx.Err() == nil && l.mustTrim() {
@@ -155,9 +160,9 @@ func (l *Log) coolDown(p *rpc.Policy) {
 	for l.blocks.Len() > 0 && l.blocks.At(0).first < l.keys.first {
 		b := l.blocks.At(0)
 		// From now on the block is read from the store, so it must be written before the next entry.
-		l.tx.Urgent = l.tx.Urgent || b.time >= l.set.deferred.written
+		l.tx.Urgent = l.tx.Urgent || b.time >= l.set.deferred.writtenAt
 
-		l.set.window -= b.memory()
+		l.set.windowBytes -= b.memory()
 		if l.nearLimit(p) {
 			l.outlineCooled(sizedBlock{*b, l.sizes.Items()[:b.count]})
 		}

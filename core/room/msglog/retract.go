@@ -136,7 +136,7 @@ func (l *Log) deleteRetractions(b blockInfo) {
 	}
 
 	var seqs []uint64 // the block's tombstones, and at least the next one after them
-	l.tx.Fail(l.tx.Store.Scan(tombstoneKey(l.path, b.first), tombstoneKey(l.path, l.head+1), false, func(k, _ []byte) bool {
+	l.tx.Fail(l.tx.Store.Scan(tombstoneKey(l.path, b.first), tombstoneKey(l.path, l.head+1), false /* reverse */, func(k, _ []byte) bool {
 		seqs = append(seqs, binary.BigEndian.Uint64(k[len(k)-8:]))
 		return seqs[len(seqs)-1] <= b.last()
 	}))
@@ -197,7 +197,7 @@ func applyTombstones(r machine.Reader, view View, page *Page) *protocol.Error {
 
 // readTombstones returns the seqs of a page's messages that were retracted one by one; nil: none.
 func readTombstones(r machine.Reader, view View, path string, page *Page) (retracted map[uint64]bool, failure *protocol.Error) {
-	err := r.Scan(tombstoneKey(path, page.Start), tombstoneKey(path, page.Start+uint64(page.Count)), false, func(k, v []byte) bool {
+	err := r.Scan(tombstoneKey(path, page.Start), tombstoneKey(path, page.Start+uint64(page.Count)), false /* reverse */, func(k, v []byte) bool {
 		seq := binary.BigEndian.Uint64(k[len(k)-8:])
 		if _, err := machine.OpenValue(k, v); err != nil {
 			failure = view.Damaged(seq)

@@ -25,7 +25,7 @@ func (l *Log) readRecords(seq uint64, visit func(seq uint64, mark protocol.Recor
 	}
 
 	found := false
-	l.tx.Fail(scanBlocks(l.tx.Store, l.path, l.oldest, seq, true, func(b block) (bool, error) {
+	l.tx.Fail(scanBlocks(l.tx.Store, l.path, l.oldest, seq, true /* reverse */, func(b block) (bool, error) {
 		found = seq <= b.last()
 		return false, b.eachRecord(visit)
 	}))

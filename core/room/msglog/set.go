@@ -12,20 +12,22 @@ import (
 
 // A Set holds what the logs of a shard share: limits, buffers, and the writes that are deferred.
 type Set struct {
-	KeyLimit, WindowLimit, OutlineLimit int // MaxKeys, MaxWindowBytes and MaxOutlineBytes, except in tests
+	KeyLimit     int // MaxKeys, except in tests
+	WindowLimit  int // MaxWindowBytes, except in tests
+	OutlineLimit int // MaxOutlineBytes, except in tests
 
-	tx         *txn.Tx
-	indexer    Indexer
-	window     int                   // memory of all key windows
-	outlines   int                   // memory of all Log.cooled
-	oldRecords container.Queue[*Log] // may still lack the extent; by name
-	deferred   deferred
+	tx           *txn.Tx
+	indexer      Indexer
+	windowBytes  int                   // memory of all key windows
+	outlineBytes int                   // memory of all Log.cooled
+	oldRecords   container.Queue[*Log] // logs whose records may have the old format without an extent, sorted by name
+	deferred     deferred
 
-	appended   []*Log // by the current entry, in the order of the first append
-	spare      []*blockBuilder
-	spareBytes int
-	scratch    []byte
-	found      sizedBlock // for decoding outlines
+	appended     []*Log // by the current entry, in the order of the first append
+	spare        []*blockBuilder
+	spareBytes   int
+	scratch      []byte
+	scratchBlock sizedBlock // for decoding outlines
 }
 
 // NewSet returns a set without logs.
@@ -59,16 +61,16 @@ func (s *Set) Adopt(l *Log) {
 	l.set = s
 	l.ahead = nil
 	l.pins = 0
-	s.outlines += l.cooled.memory()
+	s.outlineBytes += l.cooled.memory()
 	for _, b := range l.blocks.Items() {
-		s.window += b.memory()
+		s.windowBytes += b.memory()
 	}
 }
 
 // EndLoad is called after all logs are loaded or adopted. logs are sorted by name.
 func (s *Set) EndLoad(logs iter.Seq[*Log]) {
 	s.LevelRaised(logs)
-	s.deferred.written = s.tx.Time
+	s.deferred.writtenAt = s.tx.Time
 	plantReusedSeq(logs)
 }
 

@@ -35,23 +35,23 @@ func Verify(store machine.Reader, indexer Indexer, derived []byte) error {
 			return err
 		}
 	}
-	if v.implied != 0 {
+	if v.hashBalance != 0 {
 		return fmt.Errorf("the stored tombstones, purges and positions of comments do not match the messages: %w", machine.ErrCorrupt)
 	}
 	return nil
 }
 
-// verifier reads each kind of key in one pass. It adds what one kind implies and subtracts what the other kind has, so
-// that it needs memory for only one room.
+// verifier reads each kind of key in one pass. So that it needs memory for only one room, it compares the kinds
+// through two balances, which both end at 0 if the store is intact.
 type verifier struct {
-	store   machine.Reader
-	indexer Indexer
-	rooms   int    // that must have blocks
-	implied uint64 // sum of keyspace.Hash
+	store       machine.Reader
+	indexer     Indexer
+	rooms       int    // rooms that must have blocks, minus those whose blocks were found
+	hashBalance uint64 // hashes of the keys that the blocks imply, minus those of the stored keys
 
 	log    *Log // whose blocks are being read
 	found  extent
-	next   uint64            // seq
+	next   uint64            // the seq at which the next block must begin
 	purges map[string]uint64 // the latest one, by user
 }
 
@@ -80,11 +80,11 @@ func (v *verifier) block(key, value []byte) error {
 	recordErr := b.eachRecord(func(seq uint64, mark protocol.RecordMark, record []byte) {
 		if l.indexed {
 			if key, content := v.indexer(l.path, seq, mark, record); key != nil {
-				v.implied += keyspace.Hash(key, content)
+				v.hashBalance += keyspace.Hash(key, content)
 			}
 		}
 		if mark.Retracts >= v.found.oldest && mark.Retracts != seq {
-			v.implied += keyspace.Hash(tombstoneKey(l.path, mark.Retracts), keyspace.Uvarints(seq))
+			v.hashBalance += keyspace.Hash(tombstoneKey(l.path, mark.Retracts), keyspace.Uvarints(seq))
 		}
 		if mark.Purge != "" {
 			v.purges[strings.Clone(mark.Purge)] = seq
@@ -129,7 +129,7 @@ func (v *verifier) endRoom() error {
 		v.rooms--
 	}
 	for user, by := range v.purges {
-		v.implied += keyspace.Hash(purgeKey(l.path, user), keyspace.Uvarints(by))
+		v.hashBalance += keyspace.Hash(purgeKey(l.path, user), keyspace.Uvarints(by))
 	}
 	return nil
 }
@@ -146,6 +146,6 @@ func (v *verifier) record(key, value []byte) error {
 
 func (v *verifier) derivedEntry(key, value []byte) error {
 	content, err := machine.OpenValue(key, value)
-	v.implied -= keyspace.Hash(key, content)
+	v.hashBalance -= keyspace.Hash(key, content)
 	return err
 }

@@ -79,7 +79,7 @@ func (l *Log) CheckSpace() (code protocol.Code, wait int64) {
 
 // WindowFull reports whether the keys of all logs have reached their memory limit.
 func (s *Set) WindowFull() bool {
-	return s.window >= s.WindowLimit && s.tx.Level >= rpc.LevelColdHistory
+	return s.windowBytes >= s.WindowLimit && s.tx.Level >= rpc.LevelColdHistory
 }
 
 // memory returns what a block of the key window counts for MaxWindowBytes.

@@ -28,7 +28,7 @@ func newBlockReader(store machine.Reader, records []record) blockReader {
 	for i, size := 0, 0; i < len(records) && size < 2*maxEventsSize; i++ {
 		rec := &records[i]
 		switch run := r.runs[rec.room]; {
-		case rec.count == 0:
+		case rec.count == 0: // the record has no messages
 		case run == nil:
 			r.runs[rec.room] = runOf(rec)
 		case run.view.Head+1 == rec.first:

@@ -126,6 +126,6 @@ func (o *Outbox) takeSanctions(wanted kinds, rec *record) {
 		if c.given && wanted&kindGiven != 0 || !c.given && wanted&kindEnded != 0 {
 			rec.sanctions = append(rec.sanctions, *c)
 		}
-		c.room = ""
+		c.room = "" // marks the change as taken
 	}
 }

@@ -14,8 +14,11 @@ import (
 type decision struct {
 	event               string // its type
 	user, actor, reason string
-	detail              string // the names of settings; or the source of an item, maybe shadowSuffix, and maybe a space and its key
-	number, seq         uint64 // the id of an item and the place of its message, or the version of settings
+
+	// For settings, detail lists their names. For a review item, it has the form "source[+shadow][ key]".
+	detail string
+	number uint64 // the version of the settings, or the id of the item
+	seq    uint64 // the seq of the item's message
 }
 
 const shadowSuffix = "+shadow"

@@ -111,7 +111,7 @@ func (d departures) report(rec *record) {
 		switch {
 		case user == everybody && d.wanted&kindVacated != 0:
 			rec.vacated = true
-			rec.since = absent.day
+			rec.vacatedAt = absent.day
 		case user != everybody && d.wanted&kindLeft != 0:
 			rec.left = append(rec.left, person{user, absent.name, absent.day})
 		}

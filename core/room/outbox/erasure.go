@@ -113,7 +113,7 @@ func (e *eventReader) eraseNames(rec *record) *protocol.Error {
 		}
 
 		prefix := erasurePrefix(event.User)
-		err := e.store.Scan(prefix, machine.PrefixEnd(prefix), false, func(k, _ []byte) bool {
+		err := e.store.Scan(prefix, machine.PrefixEnd(prefix), false /* reverse */, func(k, _ []byte) bool {
 			f := keyspace.Fields{Rest: k[len(prefix):]}
 			if until := int64(f.Uvarint()); rec.time <= until && protocol.MatchPattern(string(f.Rest), event.Room) {
 				event.Name, event.Profile = "", nil

@@ -13,7 +13,8 @@ type loss struct {
 	references      uint64 // how many records before this one are affected; 0: the events were never stored
 }
 
-// noteLosses stores the losses that a new table of webhooks causes. before and stopped are those of the previous table.
+// noteLosses stores the losses that a new table of webhooks causes. before has the webhooks that were on or paused
+// in the previous table, and stopped the names of the others.
 func (o *Outbox) noteLosses(before []*hook, stopped []string) {
 	note := func(queue int, l loss) {
 		o.add(queue, &record{time: o.tx.Time, day: o.tx.Day(), bytes: 2 * recordOverhead, loss: &l}, nil)
@@ -32,7 +33,7 @@ func (o *Outbox) noteLosses(before []*hook, stopped []string) {
 
 		// A wider filter wants events that were not stored so far.
 		if !previous.covers(current) {
-			current.changed = o.tx.Time
+			current.widenedAt = o.tx.Time
 			o.storeCursors(current)
 		}
 
@@ -67,10 +68,10 @@ func (e *eventReader) readLoss(rec *record) {
 		return
 	}
 
-	number := e.done + 1
+	number := e.lastRead + 1
 	event := &rpc.RoomEvent{Id: e.id(), Type: rpc.EventLost, TimeMs: rec.day, Seq: number, Last: number, Reason: rec.loss.reason}
 	if rec.loss.references > 0 {
 		event.Seq, event.Last = number-rec.loss.references, number-1
 	}
-	e.find(event)
+	e.keepIfWanted(event)
 }

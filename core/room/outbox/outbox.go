@@ -46,15 +46,16 @@ type Outbox struct {
 	hooks         []*hook  // those that are on or paused, by name
 	stopped       []string // names of the others
 	queues        [rpc.EventQueues]eventQueue
-	lost          int64 // when a record was last deleted before all webhooks had received it; time of day
+	lastLossAt    int64 // when a record was last deleted before all webhooks had received it; time of day
 	bytes         int64 // of all records
 	completeSince int64 // all records from this time on are still kept; the shard's time
 
 	erasures container.Queue[erasure] // the oldest first
 
 	// From the table of webhooks.
-	keepBytes, replayMS int64  // the most that a webhook asks for
-	regionChange        uint64 // number of the newest one
+	keepBytes    int64  // the largest size of events that any webhook asks to keep
+	replayMS     int64  // the longest time for replays that any webhook asks for
+	regionChange uint64 // the number of the newest change of a region
 
 	delivered [rpc.EventQueues]uint64 // the number up to which all webhooks have received a queue
 
@@ -93,7 +94,7 @@ func (o *Outbox) HasRoom(match func(string) bool) bool {
 type eventQueue struct {
 	first  uint64
 	refs   container.Queue[reference]
-	recent recentRecords // of the last ones of refs
+	recent recentRecords // a cache of the newest records
 }
 
 // reference is the in-memory part of a stored record.

@@ -65,10 +65,10 @@ func Events(r machine.Reader, shard uint32, w *rpc.Webhook, queue uint32, after 
 			Type: rpc.EventLost, TimeMs: lost, Seq: after + 1, Last: from - 1,
 			Reason: rpc.LostBehind,
 		})
-		e.done = from - 1
+		e.lastRead = from - 1
 	}
 
-	records, err := e.scan(e.done)
+	records, err := e.scan(e.lastRead)
 	e.blocks = newBlockReader(r, records)
 	return e.expand(records, err)
 }
@@ -81,15 +81,15 @@ func newEventReader(r machine.Reader, shard uint32, w *rpc.Webhook, queue uint32
 		hook:      newHook(w),
 		retention: retention,
 		firsts:    map[string]uint64{},
-		done:      after,
+		lastRead:  after,
 		batch:     &rpc.RoomEvents{Cursor: after},
 	}
 }
 
 // expand returns the results of Events for the next records, or for the error of reading them.
 func (e *eventReader) expand(records []record, err *protocol.Error) ([]*rpc.RoomEvents, uint64, *protocol.Error) {
-	after := e.done
-	for i := 0; i < len(records) && err == nil && e.count < readEvents && e.bytes < maxEventsSize; i++ {
+	after := e.lastRead
+	for i := 0; i < len(records) && err == nil && e.count < readEvents && e.totalBytes < maxEventsSize; i++ {
 		e.found = e.found[:0]
 		e.index = 0
 		err = e.read(&records[i])
@@ -97,17 +97,17 @@ func (e *eventReader) expand(records []record, err *protocol.Error) ([]*rpc.Room
 			for _, event := range e.found {
 				e.add(event)
 			}
-			e.done++
+			e.lastRead++
 		}
 	}
 
-	if err != nil && e.done == after && e.count == 0 {
+	if err != nil && e.lastRead == after && e.count == 0 {
 		return nil, after, err
 	}
 	if len(e.batch.Events) > 0 { // the events before an error are complete; the next call returns the error
-		e.close()
+		e.closeBatch()
 	}
-	return e.batches, e.done, nil
+	return e.batches, e.lastRead, nil
 }
 
 // eventReader expands records to events.
@@ -123,14 +123,14 @@ type eventReader struct {
 	retention Retention
 	firsts    map[string]uint64 // results of retention.First
 
-	done    uint64           // number of the last record that was read completely
-	index   int              // of the next event in its record
-	found   []*rpc.RoomEvent // in the record that is being read
-	batches []*rpc.RoomEvents
-	batch   *rpc.RoomEvents // the last one, which is not in batches yet
-	size    int             // bytes of batch
-	count   int             // of all events
-	bytes   int             // of all events
+	lastRead   uint64           // number of the last record that was read completely
+	index      int              // of the next event in its record
+	found      []*rpc.RoomEvent // in the record that is being read
+	batches    []*rpc.RoomEvents
+	batch      *rpc.RoomEvents // the last one, which is not in batches yet
+	batchBytes int             // bytes of batch
+	count      int             // of all events
+	totalBytes int             // of all events
 }
 
 func readNumbers(r machine.Reader) (first [rpc.EventQueues]uint64, lost int64, _ *protocol.Error) {
@@ -154,7 +154,7 @@ func readNumbers(r machine.Reader) (first [rpc.EventQueues]uint64, lost int64, _
 
 // scan reads the records after a number.
 func (e *eventReader) scan(after uint64) (records []record, damage *protocol.Error) {
-	err := e.store.Scan(eventKey(e.queue, after+1), []byte{keyspace.Event, byte(e.queue) + 1}, false, func(k, v []byte) bool {
+	err := e.store.Scan(eventKey(e.queue, after+1), []byte{keyspace.Event, byte(e.queue) + 1}, false /* reverse */, func(k, v []byte) bool {
 		content, err := machine.OpenValue(k, v)
 		rec := record{}
 		ok := false
@@ -183,20 +183,20 @@ func (e *eventReader) scan(after uint64) (records []record, damage *protocol.Err
 // add appends an event to the last batch, or to a new one if that is full.
 func (e *eventReader) add(event *rpc.RoomEvent) {
 	size := proto.Size(event)
-	if n := len(e.batch.Events); n == maxEvents || n > 0 && e.size+size > maxEventsSize {
-		e.close()
+	if n := len(e.batch.Events); n == maxEvents || n > 0 && e.batchBytes+size > maxEventsSize {
+		e.closeBatch()
 	}
 	e.batch.Events = append(e.batch.Events, event)
-	e.size += size
-	e.bytes += size
+	e.batchBytes += size
+	e.totalBytes += size
 	e.count++
 }
 
-func (e *eventReader) close() {
-	e.batch.Cursor = e.done
+func (e *eventReader) closeBatch() {
+	e.batch.Cursor = e.lastRead
 	e.batches = append(e.batches, e.batch)
 	e.batch = &rpc.RoomEvents{}
-	e.size = 0
+	e.batchBytes = 0
 }
 
 // read finds the events of one record. Every event counts for the index, whether the webhook wants it or not.
@@ -217,7 +217,7 @@ func (e *eventReader) read(rec *record) *protocol.Error {
 
 	addEvent := func(kind string, day int64) *rpc.RoomEvent {
 		event := &rpc.RoomEvent{Id: e.id(), Type: kind, TimeMs: day, Room: about, Epoch: rec.epoch, Members: rec.members}
-		e.find(event)
+		e.keepIfWanted(event)
 		return event
 	}
 
@@ -264,13 +264,13 @@ func (e *eventReader) read(rec *record) *protocol.Error {
 		addEvent(rpc.EventMembersUnknown, rec.day)
 	}
 	if rec.vacated {
-		addEvent(rpc.EventRoomVacated, rec.since)
+		addEvent(rpc.EventRoomVacated, rec.vacatedAt)
 	}
 	return e.eraseNames(rec)
 }
 
-// find keeps an event of the current record, if the webhook wants its type.
-func (e *eventReader) find(event *rpc.RoomEvent) {
+// keepIfWanted keeps an event of the current record, if the webhook wants its type.
+func (e *eventReader) keepIfWanted(event *rpc.RoomEvent) {
 	if e.hook.kinds&kindOf(event.Type) != 0 {
 		e.found = append(e.found, event)
 	}
@@ -280,8 +280,8 @@ func (e *eventReader) find(event *rpc.RoomEvent) {
 // For example, "1-7-1042-0" is the first event of record 1042 in queue 7 of shard 1.
 func (e *eventReader) id() string {
 	e.index++
-	id := strconv.AppendUint(make([]byte, 0, 64), uint64(e.origins.shardOf(e.shard, e.queue, e.done+1)), 10)
-	for _, n := range [...]uint64{uint64(e.queue), e.shifts.original(e.queue, e.done+1), uint64(e.index - 1)} {
+	id := strconv.AppendUint(make([]byte, 0, 64), uint64(e.origins.shardOf(e.shard, e.queue, e.lastRead+1)), 10)
+	for _, n := range [...]uint64{uint64(e.queue), e.shifts.original(e.queue, e.lastRead+1), uint64(e.index - 1)} {
 		id = strconv.AppendUint(append(id, '-'), n, 10)
 	}
 	return string(id)
@@ -335,13 +335,13 @@ func (e *eventReader) message(rec *record, about string, m *wire.Message, encode
 		event.Type = rpc.EventMessagePublished
 		event.Message = encoded
 	}
-	e.find(event)
+	e.keepIfWanted(event)
 }
 
 // author returns the author of a message that was retracted. It returns nothing if the message is no longer
 // stored.
 func (e *eventReader) author(rec *record, seq uint64) (user, name string, shadow bool) {
-	page, err := msglog.History(e.store, msglog.View{Room: rec.room, Epoch: rec.epoch, First: seq, Head: seq}, seq, 1, 0, false)
+	page, err := msglog.History(e.store, msglog.View{Room: rec.room, Epoch: rec.epoch, First: seq, Head: seq}, seq, 1 /* limit */, 0 /* maxBytes */, false /* reverse */)
 	if err != nil || page.Count != 1 {
 		return "", "", false
 	}

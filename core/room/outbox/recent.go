@@ -23,7 +23,10 @@ type recentRecords struct {
 // The slices of a recentRecord are shared, and never changed.
 type recentRecord struct{ encoded, messages []byte }
 
-func (r recentRecord) memory() int { return 48 + cap(r.encoded) + cap(r.messages) }
+func (r recentRecord) memory() int {
+	const structBytes = 48
+	return structBytes + cap(r.encoded) + cap(r.messages)
+}
 
 func (c *recentRecords) add(encoded, messages []byte) {
 	r := recentRecord{bytes.Clone(encoded), messages}

@@ -24,7 +24,7 @@ type record struct {
 	left      []person
 	unknown   bool // the names of the members are unknown from here on
 	vacated   bool
-	since     int64 // when the last member left, time of day
+	vacatedAt int64 // when the last member left, time of day
 
 	region *regionChange // set for a change of a region; the fields about a room are then empty
 	loss   *loss         // the same for a loss of events
@@ -83,7 +83,7 @@ func (rec *record) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, rec.epoch) // first, so that RebaseRecord finds it
 	dst = keyspace.AppendText(dst, rec.room)
 	for _, n := range []uint64{
-		uint64(rec.time), uint64(rec.day), rec.members, uint64(rec.bytes), rec.flags(), rec.first, uint64(rec.count), uint64(rec.since),
+		uint64(rec.time), uint64(rec.day), rec.members, uint64(rec.bytes), rec.flags(), rec.first, uint64(rec.count), uint64(rec.vacatedAt),
 	} {
 		dst = binary.AppendUvarint(dst, n)
 	}
@@ -139,7 +139,7 @@ func decodeRecord(v []byte) (rec record, ok bool) {
 	rec.vacated = flags&hasVacated != 0
 	rec.first = f.Uvarint()
 	rec.count = uint32(f.Uvarint())
-	rec.since = int64(f.Uvarint())
+	rec.vacatedAt = int64(f.Uvarint())
 
 	if flags&hasRegion != 0 {
 		rec.region = &regionChange{name: f.Text(), state: f.Text(), previous: f.Text(), reason: f.Text()}

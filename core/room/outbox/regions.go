@@ -46,9 +46,9 @@ func (e *eventReader) readRegion(rec *record) {
 	}
 	if change.name == "" {
 		event.Type = rpc.EventLost
-		event.Seq = e.done + 1
-		event.Last = e.done + 1
+		event.Seq = e.lastRead + 1
+		event.Last = e.lastRead + 1
 		event.Reason = rpc.LostBehind
 	}
-	e.find(event)
+	e.keepIfWanted(event)
 }

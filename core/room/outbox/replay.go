@@ -23,7 +23,7 @@ func (o *Outbox) Replay(body []byte, res *rpc.Result) protocol.Code {
 	}
 
 	requested := o.tx.Time - int64(in.LastMs)
-	since := max(requested, h.began, o.completeSince)
+	since := max(requested, h.enabledAt, o.completeSince)
 	for q := range o.queues {
 		queue := &o.queues[q]
 		older := sort.Search(queue.refs.Len(), func(i int) bool { return queue.refs.At(i).time >= since })
@@ -39,7 +39,7 @@ func (o *Outbox) Replay(body []byte, res *rpc.Result) protocol.Code {
 	o.effects.Queues = 1<<rpc.EventQueues - 1 // readers must begin again
 	o.audit.AddStaff(in.Actor, "replay_webhook", fmt.Sprintf("%s: the last %d s of shard %d", h.Name, (o.tx.Time-since)/1000, o.tx.Shard))
 
-	since = max(since, h.changed) // earlier events were stored for another filter, so some may be missing
+	since = max(since, h.widenedAt) // earlier events were stored for another filter, so some may be missing
 	res.TimeMs = o.tx.Clock.Of(since)
 	if since == requested {
 		// This tells the caller that the replay covers all of the requested time.

@@ -15,7 +15,8 @@ import (
 // shifts has one element for each restore whose records may still be stored, the oldest first.
 type shifts []shift
 
-// A shift says that the numbers below next are higher than they were when their records were stored.
+// A shift records one restore. In each queue, the records numbered below next existed before it, and their numbers
+// have been raised by the amount by since they were stored.
 type shift struct {
 	by   uint64
 	next [rpc.EventQueues]uint64
@@ -31,7 +32,7 @@ func (all shifts) original(queue int, number uint64) uint64 {
 	return number
 }
 
-// encodeAfter returns the stored form after a further restore, which has already moved the outbox.
+// encodeAfter encodes the shifts together with one for a new restore, which has already raised the numbers in o.
 func (all shifts) encodeAfter(by uint64, o *Outbox) (content []byte) {
 	newest := shift{}
 	for q := range o.queues {

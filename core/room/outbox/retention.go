@@ -27,7 +27,7 @@ func (o *Outbox) Replayed(webhook string, queue uint32) uint64 {
 
 // expire removes the content of expired messages from the events that were found in a replayed record.
 func (e *eventReader) expire(rec *record) *protocol.Error {
-	if e.done >= e.retention.Replayed || len(e.found) == 0 {
+	if e.lastRead >= e.retention.Replayed || len(e.found) == 0 {
 		return nil
 	}
 

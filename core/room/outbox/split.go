@@ -9,8 +9,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// SplitRecord gives one shard a record without events, because the numbers of a queue must have no holes. Events
-// that are about no room stay with the parent.
+// SplitRecord gives a record to the shard that gets its room. The other shard gets an empty placeholder, because the
+// numbers of a queue must have no gaps. Events that are about no room stay with the parent.
 func SplitRecord(split *rpc.Cut, key, value, content []byte) (parent, child []byte, err error) {
 	rec, ok := decodeRecord(content)
 	if !ok {

@@ -16,7 +16,7 @@ func eventKey(queue int, number uint64) []byte {
 
 // storeNumbers stores the first number of each queue, and when something was lost.
 func (o *Outbox) storeNumbers() {
-	v := keyspace.Uvarints(uint64(o.lost))
+	v := keyspace.Uvarints(uint64(o.lastLossAt))
 	for q := range o.queues {
 		v = binary.AppendUvarint(v, o.queues[q].first)
 	}
@@ -27,7 +27,7 @@ func (o *Outbox) storeNumbers() {
 func (o *Outbox) LoadNumbers(_, v []byte) bool {
 	first, lost, completeSince, ok := decodeNumbers(v)
 	o.enabled = true
-	o.lost = lost
+	o.lastLossAt = lost
 	o.completeSince = completeSince
 	for q := range first {
 		o.queues[q].first = first[q]
@@ -73,15 +73,15 @@ func (o *Outbox) storeCursors(h *hook) {
 	for _, c := range h.cursors {
 		v = binary.AppendUvarint(v, c)
 	}
-	v = binary.AppendUvarint(binary.AppendUvarint(v, uint64(h.began)), h.replays)
+	v = binary.AppendUvarint(binary.AppendUvarint(v, uint64(h.enabledAt)), h.replays)
 
 	var ahead [rpc.EventQueues]uint64 // relative to the cursors, so that a restore need not shift them
 	for q, c := range h.cursors {
 		ahead[q] = max(h.acknowledged[q], c) - c
 	}
 	replaying := ahead != [rpc.EventQueues]uint64{}
-	if h.changed != 0 || replaying {
-		v = binary.AppendUvarint(v, uint64(h.changed))
+	if h.widenedAt != 0 || replaying {
+		v = binary.AppendUvarint(v, uint64(h.widenedAt))
 	}
 	if replaying {
 		v = append(v, keyspace.Uvarints(ahead[:]...)...)
@@ -112,9 +112,9 @@ func (o *Outbox) LoadCursors(k, v []byte) bool {
 	for q := range h.cursors {
 		h.cursors[q] = f.Uvarint()
 	}
-	h.began = int64(f.Optional())
+	h.enabledAt = int64(f.Optional())
 	h.replays = f.Optional()
-	h.changed = int64(f.Optional())
+	h.widenedAt = int64(f.Optional())
 	if len(f.Rest) > 0 {
 		for q, c := range h.cursors {
 			h.acknowledged[q] = c + f.Uvarint()

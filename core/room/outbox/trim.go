@@ -20,7 +20,7 @@ func (o *Outbox) Trim(unpinned func(room string)) {
 		firstBefore[q] = queue.first
 		for ; budget > 0 && o.expiry(q) <= o.tx.Time; budget-- {
 			if queue.first > o.delivered[q] {
-				o.lost = o.tx.Day()
+				o.lastLossAt = o.tx.Day()
 				o.effects.Expired++
 			}
 			o.popReference(queue, unpinned)
@@ -29,10 +29,10 @@ func (o *Outbox) Trim(unpinned func(room string)) {
 
 	// Then remove the oldest ones until the rest fits the byte limit.
 	for ; budget > 0 && o.overLimit(); budget-- {
-		queue := o.oldest(true) // events that are kept only for a replay never displace undelivered ones
+		queue := o.oldest(true /* received */) // events that are kept only for a replay never displace undelivered ones
 		if queue == nil {
-			queue = o.oldest(false)
-			o.lost = o.tx.Day()
+			queue = o.oldest(false /* received */)
+			o.lastLossAt = o.tx.Day()
 			o.effects.Overflowed++
 		}
 		o.popReference(queue, unpinned)
@@ -56,7 +56,7 @@ func (o *Outbox) Trim(unpinned func(room string)) {
 // makes them undelivered, and new events must not push them out before they are sent.
 func (o *Outbox) overLimit() bool {
 	limit := min(o.keepBytes, o.ByteLimit)
-	return o.bytes > limit || o.bytes > limit/4*3 && o.oldest(true) != nil
+	return o.bytes > limit || o.bytes > limit/4*3 && o.oldest(true /* received */) != nil
 }
 
 func (o *Outbox) deleteRecords(queue int, from, to uint64) {
@@ -83,8 +83,8 @@ func (o *Outbox) expiry(q int) int64 {
 	return ((queue.refs.At(0).time+o.replayMS)/1000 + 1) * 1000 // a full second, so that one entry deletes many
 }
 
-// oldest returns the queue with the oldest record that all webhooks have received, or that some have not. It returns
-// nil if there is none.
+// oldest returns the queue whose first record is the oldest, or nil. If received is true, it considers only records
+// that all webhooks have received; otherwise only those that some webhook still lacks.
 func (o *Outbox) oldest(received bool) (found *eventQueue) {
 	for q := range o.queues {
 		queue := &o.queues[q]

@@ -33,12 +33,12 @@ var (
 // hook is a webhook that is on or paused. The shard keeps nothing for the other ones.
 type hook struct {
 	*rpc.Webhook
-	kinds   kinds
-	cursors [rpc.EventQueues]uint64 // the number of the last record that it has received, by queue
-	began   int64                   // since when it is on; the shard's time
-	replays uint64                  // how often its cursors were moved back
-	changed int64                   // when its filter was last widened; the shard's time. 0 below rpc.LevelWebhookPause
-	dirty   bool
+	kinds     kinds
+	cursors   [rpc.EventQueues]uint64 // the number of the last record that it has received, by queue
+	enabledAt int64                   // since when it is on; the shard's time
+	replays   uint64                  // how often its cursors were moved back
+	widenedAt int64                   // when its filter was last widened; the shard's time. 0 below rpc.LevelWebhookPause
+	dirty     bool
 
 	acknowledged [rpc.EventQueues]uint64 // the highest cursors before any replay. 0 below rpc.LevelModeration
 }
@@ -118,14 +118,14 @@ func (o *Outbox) SetWebhooks(body []byte) protocol.Code {
 		i := slices.IndexFunc(previousHooks, func(previous *hook) bool { return previous.Name == h.Name })
 		if i >= 0 {
 			h.cursors = previousHooks[i].cursors
-			h.began = previousHooks[i].began
+			h.enabledAt = previousHooks[i].enabledAt
 			h.replays = previousHooks[i].replays
-			h.changed = previousHooks[i].changed
+			h.widenedAt = previousHooks[i].widenedAt
 			h.acknowledged = previousHooks[i].acknowledged
 			continue
 		}
 
-		h.began = o.tx.Time
+		h.enabledAt = o.tx.Time
 		for q := range o.queues {
 			h.cursors[q] = o.queues[q].next() - 1
 		}

@@ -2,8 +2,9 @@ package policy
 
 import "github.com/barrage-im/barrage/protocol/rpc"
 
-// A room at its publish rate has an allowance for messages with priority: a share of its rate and burst, and at least
-// these minimums. Moderators may use only half of the burst, so that the rest is left for reserved kinds.
+// A room that has reached its publish rate still has an allowance for messages with priority. It is 1/allowanceShare
+// of the room's rate and burst, but at least these minimums. Moderators may use only half of the allowance's burst,
+// so that the rest is left for reserved kinds.
 const (
 	allowanceShare    = 4
 	minAllowanceRate  = 5

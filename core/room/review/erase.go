@@ -19,7 +19,7 @@ const sweepItems = 64
 // undecided is the reason for the denial of a held message that has expired.
 const undecided = "no moderator decided in time"
 
-// Expire applies the rooms' retention. A decision stays; an item that nobody has decided goes with its text.
+// Expire applies the rooms' retention. A decided item only loses its text. An undecided item is deleted.
 func (q *Queues) Expire() {
 	if q.totals.due == 0 || q.tx.Time < q.totals.due {
 		return
@@ -28,6 +28,7 @@ func (q *Queues) Expire() {
 	// Read one key more than may be swept, to learn when the next text is due.
 	q.totals.due = 0
 	for i, key := range q.tx.KeysAfter([]byte{keyspace.TextUntil}, sweepItems+1) {
+		// The key has the time of expiry and the item's id, in 8 bytes each, and then the room.
 		until := int64(binary.BigEndian.Uint64(key))
 		id := binary.BigEndian.Uint64(key[8:])
 		name := string(key[16:])
@@ -73,7 +74,8 @@ func (q *Queues) PurgeAll(user, pattern string) {
 // erasureActor denies the waiting items of an erased user. It is not a valid user id.
 const erasureActor = "an erasure"
 
-// eraseText removes what m.User has written from an item. If that is its message, and it waits, it is denied.
+// eraseText removes what m.User has written from an item: the reason of a report, or the message itself. A waiting
+// item that loses its message is denied.
 func (q *Queues) eraseText(m *rpc.Moderate, old *rpc.StoredReview) {
 	switch {
 	case old.Item.Message.Sender != m.User:

@@ -13,8 +13,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// readOnlyShare divides the limit on waiting reports for users who may not publish. Sites give
-// such tokens to every visitor, so the limit for one user does not bound them.
+// Users who may not publish can fill only 1/readOnlyShare of a queue's reports. Sites give such tokens to every
+// visitor, so the limit for one user does not bound them.
 const readOnlyShare = 10
 
 // Report adds a reported message. Further reports of it only add their names. created is the room's creation time,
@@ -75,7 +75,7 @@ func (q *Queues) Withdraw(room, user string, keep func(author string) bool) {
 	for _, id := range q.tx.KeysAfter(keyspace.NameKey(keyspace.Waiting, room), math.MaxInt) {
 		old := q.itemOf(room, binary.BigEndian.Uint64(id))
 		switch i := slices.Index(old.GetItem().GetReporters(), user); {
-		case i < 0 || keep(old.Item.Message.Sender):
+		case i < 0 || keep(old.Item.Message.Sender): // the user has not reported it, or the report must stay
 		case len(old.Item.Reporters) == 1:
 			q.replaceItem(room, old, nil)
 		default:

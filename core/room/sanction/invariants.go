@@ -32,7 +32,8 @@ func (t *Table) CheckInvariants(store machine.Reader, stored int) error {
 			}
 		}
 
-		if due != m.due || (due == txn.Never) == m.InHeap() {
+		shouldBeInHeap := due != txn.Never
+		if due != m.due || m.InHeap() != shouldBeInHeap {
 			return fmt.Errorf("moderation of %s is due at %d, not %d", name, due, m.due)
 		}
 		if m.InHeap() {

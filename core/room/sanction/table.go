@@ -37,7 +37,9 @@ type Observer interface {
 
 // A Table holds the sanctions of a shard.
 type Table struct {
-	RoomLimit, ShardLimit, NameLimit int // MaxSanctions, MaxShardSanctions and MaxModerated, except in tests
+	RoomLimit  int // MaxSanctions, except in tests
+	ShardLimit int // MaxShardSanctions, except in tests
+	NameLimit  int // MaxModerated, except in tests
 
 	tx       *txn.Tx
 	observer Observer
@@ -136,7 +138,7 @@ func (t *Table) Lift(m *rpc.Moderate) (changed bool, _ protocol.Code) {
 	return true, protocol.OK
 }
 
-// SetSlowMode stores the slow mode of a name. It returns false if the shard has MaxModerated.
+// SetSlowMode stores the slow mode of a name. It returns false if that would exceed MaxModerated names.
 func (t *Table) SetSlowMode(name string, ms uint32) bool {
 	if t.byName[name].slow() == ms {
 		return true

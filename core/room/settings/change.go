@@ -61,7 +61,7 @@ func (s *Store) Plan(m *rpc.Moderate, old *rpc.RoomSettings, slowModeMS uint32, 
 
 	// The slow mode is stored with the sanctions, so it does not count for the limit on names.
 	next.Settings.SlowModeMs = 0
-	if old.Empty() && !next.Empty() && s.names >= s.Limit {
+	if old.Empty() && !next.Empty() && s.nameCount >= s.Limit {
 		return Change{}, protocol.Overloaded
 	}
 	return Change{Fields: changed, Next: next, SlowModeMS: nextSlowModeMS}, protocol.OK

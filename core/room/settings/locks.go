@@ -31,7 +31,8 @@ func checkLocks(m *rpc.Moderate, old, next *wire.Settings, changed []string) str
 	return ""
 }
 
-// isLocked also covers the tags of locked writers, because other tags would lift that restriction.
+// isLocked reports whether an operator has locked a setting. If writers is locked to users with certain tags, the
+// tags are locked too, because changing them would lift that restriction.
 func isLocked(settings *wire.Settings, name string) bool {
 	return slices.Contains(settings.Locked, name) || name == "tags" && settings.Writers == protocol.WritersTags && isLocked(settings, "writers")
 }

@@ -33,10 +33,10 @@ type Observer interface {
 type Store struct {
 	Limit int // MaxNames, except in tests
 
-	tx       *txn.Tx
-	observer Observer
-	names    int    // that have settings
-	version  uint64 // the newest of all names, so that one whose settings were removed does not repeat a version
+	tx        *txn.Tx
+	observer  Observer
+	nameCount int    // that have settings
+	version   uint64 // the newest of all names, so that one whose settings were removed does not repeat a version
 }
 
 // New returns an empty store.
@@ -57,7 +57,7 @@ func Read(r machine.Reader, name string) (*rpc.RoomSettings, error) {
 // Get returns a copy of the settings of a name. Without any, it has only the shard's newest version.
 func (s *Store) Get(name string) *rpc.RoomSettings {
 	settings := &rpc.RoomSettings{}
-	if s.names == 0 || !s.tx.ReadMessage(settingsKey(name), settings) {
+	if s.nameCount == 0 || !s.tx.ReadMessage(settingsKey(name), settings) {
 		settings.Settings = &wire.Settings{Version: s.version}
 	}
 	return settings
@@ -65,7 +65,7 @@ func (s *Store) Get(name string) *rpc.RoomSettings {
 
 // Digest returns the digest of a name's settings, and whether it has any.
 func (s *Store) Digest(name string) (digest uint64, configured bool) {
-	if s.names == 0 {
+	if s.nameCount == 0 {
 		return 0, false
 	}
 	content := s.tx.Read(digestKey(name))
@@ -109,13 +109,13 @@ func (s *Store) Set(name string, old, next *rpc.RoomSettings, actor string, chan
 	}
 
 	if !old.Empty() {
-		s.names--
+		s.nameCount--
 	}
 	if next.Empty() {
 		s.tx.Remove(settingsKey(name))
 		s.tx.Remove(digestKey(name))
 	} else {
-		s.names++
+		s.nameCount++
 		s.tx.WriteMessage(settingsKey(name), next)
 		s.tx.Write(digestKey(name), keyspace.Uvarints(next.Digest))
 	}
@@ -163,7 +163,7 @@ func (s *Store) Load(name, content []byte) (digest uint64, ok bool) {
 	if len(name) == 0 {
 		s.version = n
 	} else {
-		s.names++
+		s.nameCount++
 	}
 	return n, !f.Bad
 }

@@ -48,9 +48,10 @@ type segment struct {
 }
 
 type entry struct {
-	seq      uint64
-	author   uint64 // a hash of the sender
-	at, rank uint32
+	seq    uint64
+	author uint64 // a hash of the sender
+	at     uint32 // the position in the video, in ms
+	rank   uint32 // see rankOf
 }
 
 // entries are ordered by position.
@@ -75,7 +76,7 @@ func (s *segment) add(e entry, shadow, hidden bool) {
 		list = &s.shadowed
 	case hidden:
 		list = &s.removed
-		s.version += mix(^e.seq)
+		s.version += mix(^e.seq) // inverted, so that removing a comment changes the version
 	default:
 		s.version += mix(e.seq)
 	}
@@ -181,7 +182,7 @@ func (c *Catalog) scan(r machine.Reader, hidden msglog.Hidden, from, to uint32) 
 
 	path := keyspace.RoomPath(c.view.Epoch, c.view.Room)
 	damaged := false
-	err := r.Scan(appendPosition(nil, path, from*segmentMS), appendPosition(nil, path, to*segmentMS), false, func(key, value []byte) bool {
+	err := r.Scan(appendPosition(nil, path, from*segmentMS), appendPosition(nil, path, to*segmentMS), false /* reverse */, func(key, value []byte) bool {
 		value, err := machine.OpenValue(key, value)
 		damaged = err != nil || len(value) == 0 || len(key) != 1+len(path)+commentKey
 		if damaged {

@@ -49,7 +49,7 @@ func (idx *Index) FindImported(l *msglog.Log, h msglog.KeyHash, place protocol.P
 		return 0, 0
 	}
 	lo, hi := comment{place, from, sender}, comment{place, to, sender}
-	idx.tx.Fail(idx.tx.Store.Scan(lo.appendKey(nil, l.Path()), hi.appendKey(nil, l.Path()), false, func(key, _ []byte) bool {
+	idx.tx.Fail(idx.tx.Store.Scan(lo.appendKey(nil, l.Path()), hi.appendKey(nil, l.Path()), false /* reverse */, func(key, _ []byte) bool {
 		seq = binary.BigEndian.Uint64(key[len(key)-8:])
 		return false
 	}))
@@ -88,6 +88,7 @@ func commentOf(seq uint64, body []byte) (comment, bool) {
 // appendKey appends the comment's key. The id of a comment that was not imported is its seq, as in an export. So an
 // import of a track's own export adds nothing.
 func (c *comment) appendKey(dst []byte, path string) []byte {
+	// The identity is the sender, a zero byte as a separator, and the id.
 	identity := append(append(make([]byte, 0, 256), c.sender...), 0)
 	identity = append(identity, c.ID...)
 	if len(c.ID) == 0 {

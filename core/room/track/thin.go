@@ -6,6 +6,9 @@ import (
 	"slices"
 )
 
+// A video may have more comments than a response can hold. Thinning chooses a sample that is spread over the video,
+// and changes little when comments are added.
+
 const (
 	// perStretch is the average number of comments that are chosen from a stretch: a part of a segment that is thinned out by itself.
 	perStretch = 2
@@ -169,5 +172,5 @@ func shareOut(stretches []int, limit int) []int {
 	return shares
 }
 
-// takes reports whether element i is one of some that are spread evenly over all.
-func takes(i, some, all int) bool { return ((i+1)*some+all/2)/all > (i*some+all/2)/all }
+// takes reports whether element i is kept when keep of total elements are chosen at even distances.
+func takes(i, keep, total int) bool { return ((i+1)*keep+total/2)/total > (i*keep+total/2)/total }

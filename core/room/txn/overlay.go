@@ -12,6 +12,9 @@ import (
 	"github.com/barrage-im/barrage/core/room/keyspace"
 )
 
+// The store does not show the writes of the entry that is being applied. So this file also keeps them in Tx.written,
+// and its reads look there first.
+
 // Write stores a value that is not kept in memory. Unlike Put, it is visible at once to the methods below.
 func (tx *Tx) Write(key, content []byte) {
 	if tx.written == nil {
@@ -51,11 +54,11 @@ func (tx *Tx) ReadMessage(key []byte, m proto.Message) bool {
 	return content != nil
 }
 
-// KeysAfter returns what follows a prefix in the first keys that have it, in order, at most limit of them.
+// KeysAfter returns the first limit keys that begin with prefix, in order and without the prefix.
 func (tx *Tx) KeysAfter(prefix []byte, limit int) [][]byte {
 	// For the keys that this entry has written or removed, written counts instead of the store.
 	found := map[string]bool{}
-	tx.Fail(tx.Store.Scan(prefix, machine.PrefixEnd(prefix), false, func(key, _ []byte) bool {
+	tx.Fail(tx.Store.Scan(prefix, machine.PrefixEnd(prefix), false /* reverse */, func(key, _ []byte) bool {
 		if _, changed := tx.written[string(key)]; !changed {
 			found[string(key)] = true
 		}
@@ -89,7 +92,7 @@ func (tx *Tx) HasKey(kind byte, match func(string) bool) (found bool) {
 		}
 	}
 
-	tx.Fail(tx.Store.Scan([]byte{kind}, machine.PrefixEnd([]byte{kind}), false, func(key, _ []byte) bool {
+	tx.Fail(tx.Store.Scan([]byte{kind}, machine.PrefixEnd([]byte{kind}), false /* reverse */, func(key, _ []byte) bool {
 		_, changed := tx.written[string(key)]
 		found = !changed && match(string(key[1:]))
 		return !found
