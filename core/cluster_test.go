@@ -25,6 +25,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/ports"
 )
 
 // A cluster is a set of core nodes in this process, on loopback.
@@ -137,11 +138,13 @@ func (c *cluster) start(n *node) {
 // prepare opens a node's port, and returns the function that starts the node.
 func (c *cluster) prepare(n *node) (start func(context.Context) error) {
 	c.t.Helper()
+	if n.cfg.Listen == "127.0.0.1:0" { // a port of the kernel's choice could be taken while the node is down
+		n.cfg.Listen = ports.Reserve(c.t)
+	}
 	ln, err := net.Listen("tcp", n.cfg.Listen)
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	n.cfg.Listen = ln.Addr().String() // use the same address after a restart
 	n.cfg.Advertise = n.cfg.Listen
 	log := slog.New(slog.DiscardHandler)
 	if os.Getenv("CORE_TEST_LOG") != "" {

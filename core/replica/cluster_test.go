@@ -24,6 +24,7 @@ import (
 	"github.com/barrage-im/barrage/core/replica/internal/integrity"
 	"github.com/barrage-im/barrage/core/replica/store"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/ports"
 )
 
 // tally is a machine that counts sections and calculates a checksum over them. Two tallies are equal only if they
@@ -198,7 +199,7 @@ func (f *freezable) Write(p []byte) (int, error) {
 
 // open starts a node in dir; "" creates a directory.
 func (c *cluster) open(id, dir string, tune func(*Config)) (*member, error) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := net.Listen("tcp", ports.Reserve(c.t))
 	if err != nil {
 		c.t.Fatal(err)
 	}
