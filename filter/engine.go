@@ -13,12 +13,12 @@ import (
 // uses the prefilter first, then the trie. It is immutable and consists of flat slices
 // without pointers.
 type engine struct {
-	filter  prefilter
-	trie    trie
-	ones    []uint64 // bitmap of the classes that are a whole sequence by themselves; nil: there are none
-	owners  []uint32 // the patterns of all sequences, in the order of the sequences
-	first   []uint32 // the patterns of sequence i are owners[first[i]:first[i+1]]
-	longest int      // number of classes in the longest sequence
+	filter        prefilter
+	trie          trie
+	singleClasses []uint64 // bitmap of the classes that are a whole sequence by themselves; nil: there are none
+	owners        []uint32 // the patterns of all sequences, in the order of the sequences
+	firstOwner    []uint32 // the patterns of sequence i are owners[firstOwner[i]:firstOwner[i+1]]
+	longest       int      // number of classes in the longest sequence
 
 	rules *rules // the entries of the patterns
 	sound bool   // the classes are pinyin syllables
@@ -90,17 +90,17 @@ func newEngine(sequences [][]uint16, left []bool, c *classes) *engine {
 	for i, owner := range order {
 		if i == 0 || !slices.Equal(sequences[owner], distinct[len(distinct)-1]) {
 			distinct = append(distinct, sequences[owner])
-			e.first = append(e.first, uint32(i))
+			e.firstOwner = append(e.firstOwner, uint32(i))
 			e.longest = max(e.longest, len(sequences[owner]))
 		}
 	}
 	e.owners = order
-	e.first = append(e.first, uint32(len(order)))
+	e.firstOwner = append(e.firstOwner, uint32(len(order)))
 
 	begins := make([]bool, len(distinct)) // all patterns of the sequence must begin at the start of a word
 	for i := range begins {
 		begins[i] = left != nil
-		for _, owner := range e.owners[e.first[i]:e.first[i+1]] {
+		for _, owner := range e.owners[e.firstOwner[i]:e.firstOwner[i+1]] {
 			begins[i] = begins[i] && left[owner]
 		}
 	}
@@ -108,16 +108,16 @@ func newEngine(sequences [][]uint16, left []bool, c *classes) *engine {
 	e.filter = newPrefilter(distinct, begins)
 	e.trie = newTrie(distinct)
 	for _, o := range e.trie.ones {
-		if e.ones == nil {
-			e.ones = make([]uint64, (c.count+63)/64)
+		if e.singleClasses == nil {
+			e.singleClasses = make([]uint64, (c.count+63)/64)
 		}
-		e.ones[o.class>>6] |= 1 << (o.class & 63)
+		e.singleClasses[o.class>>6] |= 1 << (o.class & 63)
 	}
 	return e
 }
 
 func (e *engine) bytes() int {
-	return e.filter.bytes() + e.trie.bytes() + 8*len(e.ones) + 4*len(e.owners) + 4*len(e.first)
+	return e.filter.bytes() + e.trie.bytes() + 8*len(e.singleClasses) + 4*len(e.owners) + 4*len(e.firstOwner)
 }
 
 // classOf returns the class of the rune at a byte offset, and the rune's size in bytes. A
@@ -144,28 +144,28 @@ func (c *classes) rawClass(text []byte, at int, bmp *[1 << 16]uint16) (class uin
 // candidates are the sequences that begin at one place, the shortest first. They are not
 // verified yet.
 type candidates struct {
-	n    int
-	term [MaxWordRunes]uint32 // the numbers of the first n sequences
+	n         int
+	sequences [MaxWordRunes]uint32 // the numbers of the first n sequences
 }
 
 // findAt finds the sequences that begin at letter i of the scanner's window.
 func (e *engine) findAt(s *scanner, i int, out *candidates) {
 	out.n = 0
 	// A sequence of one class is not in the prefilter, but in a bitmap.
-	if a := s.letter(i); e.ones != nil && e.ones[a>>6]>>(a&63)&1 != 0 {
-		out.term[0], _ = e.trie.one(a)
+	if a := s.letter(i); e.singleClasses != nil && e.singleClasses[a>>6]>>(a&63)&1 != 0 {
+		out.sequences[0], _ = e.trie.one(a)
 		out.n = 1
 	}
 
 	// Near the end of the text a longer head may equal a shorter one, which must not be entered twice.
 	head, has := e.heads(s, i)
 	if has&hasTwo != 0 {
-		e.enter(s, i+2, head&two, out)
+		e.enter(s, i+2, head&firstTwoMask, out)
 	}
-	if has&hasThree != 0 && head&three != head&two {
-		e.enter(s, i+3, head&three, out)
+	if has&hasThree != 0 && head&firstThreeMask != head&firstTwoMask {
+		e.enter(s, i+3, head&firstThreeMask, out)
 	}
-	if has&hasFour != 0 && head != head&three {
+	if has&hasFour != 0 && head != head&firstThreeMask {
 		e.enter(s, i+4, head, out)
 	}
 }
@@ -175,7 +175,7 @@ func (e *engine) findAt(s *scanner, i int, out *candidates) {
 func (e *engine) heads(s *scanner, i int) (head, has uint64) {
 	a, b, c, d := s.letter(i), s.letter(i+1), s.letter(i+2), s.letter(i+3)
 	head = uint64(a) | uint64(b)<<16 | uint64(c)<<32 | uint64(d)<<48
-	return head, e.filter.has(a, b, c, d, s.letter(i+4), s.letter(i+5), s.startMark(i))
+	return head, e.filter.possibleLengths(a, b, c, d, s.letter(i+4), s.letter(i+5), s.startMark(i))
 }
 
 // filterStarts keeps only the starts at which a word's head was found. It checks all
@@ -221,7 +221,7 @@ func (e *engine) enter(s *scanner, i int, head uint64, out *candidates) {
 		}
 
 		if n.term != 0 {
-			out.term[out.n] = n.term - 1
+			out.sequences[out.n] = n.term - 1
 			out.n++
 		}
 

@@ -90,8 +90,8 @@ func (b *builder) build(name string, r *rules, c *classes) (matcher, error) {
 		return matcher{}, err
 	case m.small == nil:
 		m.engine = newEngine(b.sequences, b.left, c)
-		b.place(&m, m.engine.first, m.engine.owners, r)
-		m.engine.first, m.engine.owners = nil, nil
+		b.place(&m, m.engine.firstOwner, m.engine.owners, r)
+		m.engine.firstOwner, m.engine.owners = nil, nil
 	default:
 		m.engine = &engine{classes: c} // an empty engine, for its tables of classes
 		b.place(&m, m.small.first, m.small.owners, r)
@@ -250,7 +250,7 @@ func (m *matcher) confirm(dst []Span, text []byte, bmp *[1 << 16]uint16, at int3
 	for i := found.n - 1; i >= 0; i-- {
 		before := len(dst)
 		single := false // a match begins with a class run of one letter
-		next, patternsEnd := m.at[found.term[i]], m.at[found.term[i]+1]
+		next, patternsEnd := m.at[found.sequences[i]], m.at[found.sequences[i]+1]
 		for next < patternsEnd {
 			info, p := m.owner(next)
 			runCount, severity := info.class, info.count // see header

@@ -11,6 +11,8 @@ package filter
 //
 // For example, "scam" sets its bucket's bit for "sc" at place 0, "ca" at place 1, "am" at
 // place 2, and every pair at place 3. A text passes where four pairs in a row have these bits.
+//
+// The head of a word is its first four classes, packed into a uint64.
 type prefilter struct {
 	table []uint64 // by hash of two classes; bits 16*k to 16*k+15 are for place k
 	heads []uint64 // Bloom filter of the words' heads
@@ -32,9 +34,9 @@ const (
 	spread32 = 0x9e3779b1
 )
 
-// twoLetters hashes two classes to maxTable bits. The later class is in the low half of
+// hashPair hashes two classes to maxTable bits. The later class is in the low half of
 // k.
-func twoLetters(k uint32) uint64 { return uint64(k) * spread64 >> (64 - maxTable) }
+func hashPair(k uint32) uint64 { return uint64(k) * spread64 >> (64 - maxTable) }
 
 // newPrefilter returns a prefilter of class sequences. begins[i] says that all patterns of
 // sequence i must begin at the start of a word.
@@ -76,7 +78,7 @@ func (p *prefilter) add(s []uint16, begins bool) (always uint64) {
 	pairs := min(len(s)-1, places)
 	bucket := bucketOf(s)
 	for i := range pairs {
-		h := twoLetters(uint32(s[i])<<16 | uint32(s[i+1]))
+		h := hashPair(uint32(s[i])<<16 | uint32(s[i+1]))
 		p.table[int(h)&(len(p.table)-1)] |= 1 << (buckets*i + bucket)
 	}
 	for i := pairs; i < places; i++ {
@@ -85,7 +87,7 @@ func (p *prefilter) add(s []uint16, begins bool) (always uint64) {
 
 	head := headOf(s)
 	if len(s) >= longClasses {
-		head = longer(head, s[4], s[5])
+		head = extendHead(head, s[4], s[5])
 	}
 	p.addHead(head)
 	if !begins {
@@ -118,15 +120,15 @@ func (p *prefilter) hasHead(head uint64) bool {
 // because many words of an alphabet share the first four.
 const longClasses = 6
 
-// longer mixes the fifth and sixth class, e and f, into a head.
-func longer(head uint64, e, f uint16) uint64 {
+// extendHead mixes the fifth and sixth class, e and f, into a head.
+func extendHead(head uint64, e, f uint16) uint64 {
 	return head ^ uint64(uint32(e)|uint32(f)<<16)*spread32
 }
 
-// two and three are masks for the first two and three classes of a head.
+// These masks select the first two or three classes of a head.
 const (
-	two   = 1<<32 - 1
-	three = 1<<48 - 1
+	firstTwoMask   = 1<<32 - 1
+	firstThreeMask = 1<<48 - 1
 )
 
 // Lengths of the words that may begin at a place, in classes.
@@ -146,23 +148,23 @@ const (
 
 // row returns the table's bits for two neighbouring letters.
 func (p *prefilter) row(a, b uint16) uint64 {
-	return p.table[twoLetters(uint32(a)<<16|uint32(b))&uint64(len(p.table)-1)]
+	return p.table[hashPair(uint32(a)<<16|uint32(b))&uint64(len(p.table)-1)]
 }
 
-// has returns the lengths of the words that may begin with the six letters a to f. It
+// possibleLengths returns the lengths of the words that may begin with the six letters a to f. It
 // checks the pairs first, then the heads; this rejects most of the places that run
 // returns. mark is midWord or 0.
-func (p *prefilter) has(a, b, c, d, e, f uint16, mark uint64) (has uint64) {
+func (p *prefilter) possibleLengths(a, b, c, d, e, f uint16, mark uint64) (has uint64) {
 	liveBuckets := p.row(a, b) & (p.row(b, c) >> buckets) & (p.row(c, d) >> (2 * buckets)) & (p.row(d, e) >> (3 * buckets))
 	head := uint64(a) | uint64(b)<<16 | uint64(c)<<32 | uint64(d)<<48
 
-	if liveBuckets&bucketsTwo != 0 && p.hasHead(head&two^mark) {
+	if liveBuckets&bucketsTwo != 0 && p.hasHead(head&firstTwoMask^mark) {
 		has = hasTwo
 	}
-	if liveBuckets&bucketsThree != 0 && p.hasHead(head&three^mark) {
+	if liveBuckets&bucketsThree != 0 && p.hasHead(head&firstThreeMask^mark) {
 		has |= hasThree
 	}
-	if liveBuckets&bucketsFour != 0 && p.hasHead(head^mark) || liveBuckets&bucketsFive != 0 && p.hasHead(longer(head, e, f)^mark) {
+	if liveBuckets&bucketsFour != 0 && p.hasHead(head^mark) || liveBuckets&bucketsFive != 0 && p.hasHead(extendHead(head, e, f)^mark) {
 		has |= hasFour
 	}
 	return has
@@ -203,7 +205,7 @@ func (p *prefilter) run(class []uint16, last uint16, state uint64) (starts uint6
 	for _, c := range class {
 		pair = pair<<16 | uint32(c)
 		// Move each bucket to its next place, start all buckets at place 0, and keep those that have the pair.
-		state = (state<<buckets | (1<<buckets - 1)) & table[twoLetters(pair)&uint64(len(table)-1)]
+		state = (state<<buckets | (1<<buckets - 1)) & table[hashPair(pair)&uint64(len(table)-1)]
 		// The sum carries into bit 16 if any bucket has reached the last place.
 		starts = starts<<1 | (state>>(buckets*(places-1))+(1<<buckets-1))>>buckets
 	}

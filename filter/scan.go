@@ -95,10 +95,10 @@ func (s *scanner) next() bool {
 	}
 
 	// The prefilter works on pairs, so it does not know the sequences of one class.
-	if s.e.ones != nil {
+	if s.e.singleClasses != nil {
 		for i := carried; i < s.n; i++ {
 			c := s.class[i]
-			s.starts |= s.e.ones[c>>6] >> (c & 63) & 1 << i
+			s.starts |= s.e.singleClasses[c>>6] >> (c & 63) & 1 << i
 		}
 	}
 	return true

@@ -165,7 +165,7 @@ func (m *matcher) passSmall(dst []Span, s *scanner, options matchOptions) (_ []S
 		var found candidates
 		at := t.places[i].at
 		for ; i < len(t.places) && t.places[i].at == at; i++ {
-			found.term[found.n] = t.places[i].term
+			found.sequences[found.n] = t.places[i].term
 			found.n++
 		}
 		dst = m.confirm(dst, s.text, s.bmp, at, &found, options)

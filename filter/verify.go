@@ -48,12 +48,12 @@ type classRun struct {
 
 // reader reads a text one class run at a time.
 type reader struct {
-	e     *engine
-	text  []byte
-	bmp   *[1 << 16]uint16
-	at    int
-	gap   gapContent // skipped since the last letter
-	after int32      // end of the letter before the gap
+	e        *engine
+	text     []byte
+	bmp      *[1 << 16]uint16
+	at       int
+	gap      gapContent // skipped since the last letter
+	gapStart int32      // end of the letter before the gap
 }
 
 // read reads the letters of class c. It stops at another class, or at a gap that is too
@@ -91,7 +91,7 @@ func (rd *reader) read(c uint16, out *classRun, first bool) {
 			out.n++
 		}
 		out.end = end
-		rd.after = end
+		rd.gapStart = end
 		rd.at = int(end)
 		rd.gap = gapContent{}
 	}
@@ -184,7 +184,7 @@ func (m *match) findAll(dst []Span, text []byte, bmp *[1 << 16]uint16, at int32)
 // verify checks a pattern of several class runs. It returns the match that begins first,
 // and of these the longest.
 func (m *match) verify(text []byte, bmp *[1 << 16]uint16, at int32) (Span, bool) {
-	rd := reader{e: m.e, text: text, bmp: bmp, at: int(at), after: at}
+	rd := reader{e: m.e, text: text, bmp: bmp, at: int(at), gapStart: at}
 	m.spacing = spacing{}
 	m.genuine = false
 	letterRuns, gaps := m.p.letterRuns, m.p.gaps
@@ -201,7 +201,7 @@ func (m *match) verify(text []byte, bmp *[1 << 16]uint16, at int32) (Span, bool)
 		if len(letterRuns) == 0 {
 			textRun = &m.last
 		}
-		gapStart := rd.after
+		gapStart := rd.gapStart
 		rd.read(wordRuns[0].class, textRun, false)
 		if textRun.n == 0 {
 			return Span{}, false
@@ -228,7 +228,7 @@ func (m *match) verify(text []byte, bmp *[1 << 16]uint16, at int32) (Span, bool)
 		if !split(wordRuns, textRun.letters[:textRun.n]) {
 			return Span{}, false
 		}
-		m.matchMiddle(wordRuns, textRun.letters[:textRun.n])
+		m.recordLetters(wordRuns, textRun.letters[:textRun.n])
 	}
 }
 
@@ -243,9 +243,9 @@ func popRun(letterRuns *[]letterRun) []letterRun {
 	return wordRuns
 }
 
-// matchMiddle updates spacing and genuine with the letters that match one class run of
+// recordLetters updates spacing and genuine with the letters that match one class run of
 // the pattern.
-func (m *match) matchMiddle(wordRuns []letterRun, letters []letter) {
+func (m *match) recordLetters(wordRuns []letterRun, letters []letter) {
 	for i := range letters {
 		if i > 0 && wordRuns[0].flags&spacedOut != 0 && !(letters[i].gap.space && hasInterior(wordRuns)) {
 			m.spacing.add(letters[i].gap)
@@ -340,8 +340,8 @@ func (m *match) findEnds(text []byte, firstWordRuns, lastWordRuns []letterRun) (
 			// Each attempt starts from what the class runs in the middle have shown.
 			m.spacing = middleSpacing
 			m.genuine = middleGenuine
-			m.matchMiddle(firstWordRuns, first.letters[from:first.n])
-			m.matchMiddle(lastWordRuns, last.letters[:to])
+			m.recordLetters(firstWordRuns, first.letters[from:first.n])
+			m.recordLetters(lastWordRuns, last.letters[:to])
 			if m.readsAsWord() && m.e.spelled(text, first.letters[from].at, end, m.flags, m.entry) {
 				return Span{Start: first.letters[from].at, End: end}, true
 			}
@@ -352,7 +352,7 @@ func (m *match) findEnds(text []byte, firstWordRuns, lastWordRuns []letterRun) (
 
 // findRepeated is findAll for a pattern of one class run, such as "xxx".
 func (m *match) findRepeated(dst []Span, text []byte, bmp *[1 << 16]uint16, at int32) []Span {
-	rd := reader{e: m.e, text: text, bmp: bmp, at: int(at), after: at}
+	rd := reader{e: m.e, text: text, bmp: bmp, at: int(at), gapStart: at}
 	textRun := &m.first
 	for {
 		rd.read(m.p.letterRuns[0].class, textRun, false)
@@ -399,7 +399,7 @@ func (m *match) inOneRun(text []byte) (_ Span, used int, ok bool) {
 
 			m.spacing = spacing{}
 			m.genuine = false
-			m.matchMiddle(wordRuns, textRun.letters[from:to])
+			m.recordLetters(wordRuns, textRun.letters[from:to])
 			if m.readsAsWord() && m.e.spelled(text, textRun.letters[from].at, end, m.flags, m.entry) {
 				return Span{Start: textRun.letters[from].at, End: end}, to, true
 			}

@@ -25,7 +25,7 @@ func (e *engine) verifyFast(text []byte, bmp *[1 << 16]uint16, start int32, p pa
 		return 0, false, undecided
 	}
 
-	rd := fastReader{reader: reader{e: e, text: text, bmp: bmp, at: int(start), after: start}}
+	rd := fastReader{reader: reader{e: e, text: text, bmp: bmp, at: int(start), gapStart: start}}
 	if flags&metaLeft != 0 && !startsWord(text, int(start)) && !afterPrefix(text, int(start), p, flags) {
 		return 0, false, rd.insideWord()
 	}
@@ -65,7 +65,7 @@ func (e *engine) verifyFast(text []byte, bmp *[1 << 16]uint16, start int32, p pa
 		case run.flags&startsRun == 0:
 			ok = rd.acceptGap(run)
 		case len(gaps) > 0 && gaps[0].run == classRuns:
-			ok = rd.gap.canCross(int(gaps[0].size)) && containsSymbols(text[rd.after:rd.at], gaps[0].symbols)
+			ok = rd.gap.canCross(int(gaps[0].size)) && containsSymbols(text[rd.gapStart:rd.at], gaps[0].symbols)
 			gaps = gaps[1:]
 		default:
 			ok = rd.gap.canCross(0)
@@ -92,7 +92,7 @@ func (e *engine) verifyFast(text []byte, bmp *[1 << 16]uint16, start int32, p pa
 		previousFlags = run.flags
 	}
 
-	end = rd.after
+	end = rd.gapStart
 	partlySpaced := rd.spaces.with > 0 && rd.spaces.without > 0
 	if !rd.genuine || len(gaps) > 0 || classRuns < 2 || partlySpaced || rd.runContinues(letterRuns[len(letterRuns)-1].class) {
 		return 0, false, undecided
@@ -138,7 +138,7 @@ func (rd *fastReader) accept(run *letterRun, r rune, size int) bool {
 		rd.genuine = rd.genuine || !leet
 	}
 	rd.at += size
-	rd.after = int32(rd.at)
+	rd.gapStart = int32(rd.at)
 	rd.gap = gapContent{}
 	return true
 }

@@ -11,14 +11,14 @@ import (
 // for each number of steps ahead. It keeps the forecasts of the newest steps. A
 // missing sample is skipped.
 type accuracy struct {
-	levels []float64
-	made   []forecast.Forecast // ring buffer, by step
-	valid  []bool
-	n      int     // steps so far
-	rate   float64 // weight of the newest value in a running mean
-	ahead  []horizonStats
-	done   int       // forecasts evaluated one step ahead since the metrics were last updated
-	bounds [2][2]int // for each interval, the indexes of its ends in levels
+	levels         []float64
+	forecasts      []forecast.Forecast // ring buffer, by step
+	valid          []bool
+	n              int     // steps so far
+	rate           float64 // weight of the newest value in a running mean
+	ahead          []horizonStats
+	newlyEvaluated int       // forecasts evaluated one step ahead since the metrics were last updated
+	bounds         [2][2]int // for each interval, the indexes of its ends in levels
 }
 
 // horizonStats has the running means for one number of steps ahead.
@@ -37,7 +37,7 @@ var intervals = [2]struct {
 
 // newAccuracy returns an accuracy whose means cover about the given number of steps.
 func newAccuracy(horizon int, levels []float64, over int) *accuracy {
-	a := &accuracy{levels: levels, made: make([]forecast.Forecast, horizon), valid: make([]bool, horizon), rate: 1 / float64(over), ahead: make([]horizonStats, horizon)}
+	a := &accuracy{levels: levels, forecasts: make([]forecast.Forecast, horizon), valid: make([]bool, horizon), rate: 1 / float64(over), ahead: make([]horizonStats, horizon)}
 	for i, iv := range intervals {
 		a.bounds[i] = [2]int{slices.Index(levels, iv.low), slices.Index(levels, iv.high)}
 	}
@@ -46,11 +46,11 @@ func newAccuracy(horizon int, levels []float64, over int) *accuracy {
 
 // step adds the sample of one step, and the forecast that was made after it.
 func (a *accuracy) step(y float64, next *forecast.Forecast) {
-	horizon := len(a.made)
+	horizon := len(a.forecasts)
 	if !math.IsNaN(y) {
 		for h := 1; h <= min(horizon, a.n); h++ {
 			if at := (a.n - h) % horizon; a.valid[at] {
-				a.evaluate(h-1, y, &a.made[at])
+				a.evaluate(h-1, y, &a.forecasts[at])
 			}
 		}
 	}
@@ -58,13 +58,13 @@ func (a *accuracy) step(y float64, next *forecast.Forecast) {
 	at := a.n % horizon
 	a.valid[at] = next != nil
 	if next != nil {
-		keep(&a.made[at], next)
+		copyForecast(&a.forecasts[at], next)
 	}
 	a.n++
 }
 
-// keep copies a forecast, and reuses the memory of dst.
-func keep(dst, src *forecast.Forecast) {
+// copyForecast copies a forecast, and reuses the memory of dst.
+func copyForecast(dst, src *forecast.Forecast) {
 	dst.Point = append(dst.Point[:0], src.Point...)
 	if len(dst.Quantiles) != len(src.Quantiles) {
 		dst.Quantiles = make([][]float64, len(src.Quantiles))
@@ -79,7 +79,7 @@ func (a *accuracy) evaluate(h int, y float64, f *forecast.Forecast) {
 	stats := &a.ahead[h]
 	stats.count++
 	if h == 0 {
-		a.done++
+		a.newlyEvaluated++
 	}
 
 	weight := max(a.rate, 1/float64(stats.count))

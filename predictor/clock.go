@@ -7,9 +7,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/steady"
 )
 
-// maxOff is the largest difference from the source's clock that is not corrected.
+// maxClockError is the largest difference from the source's clock that is not corrected.
 // Requests can take a few seconds, and synchronised clocks differ by less.
-const maxOff = 30 * time.Second
+const maxClockError = 30 * time.Second
 
 // steadyNow returns the start time of this process plus the time that has passed since.
 // Setting the machine's clock does not affect it.
@@ -17,7 +17,7 @@ func steadyNow() time.Time { return time.Unix(0, steady.Nano(time.Now())).UTC() 
 
 // now returns the time of day by the clock of the load's source. Prometheus stores its
 // samples by that clock, and the daily pattern of the load follows it.
-func (s *service) now() time.Time { return steadyNow().Add(s.ahead) }
+func (s *service) now() time.Time { return steadyNow().Add(s.clockOffset) }
 
 // fetchTime sends a request to the source to learn its time, which is needed to compute the
 // age of a stored history.
@@ -37,10 +37,10 @@ func (s *service) followClock(ctx context.Context) bool {
 	}
 
 	firstReading := !s.clockKnown
-	correction := ahead - s.ahead
+	correction := ahead - s.clockOffset
 	s.clockKnown = true
 
-	if correction.Abs() <= maxOff {
+	if correction.Abs() <= maxClockError {
 		// Our clock was right. A stored history that seemed to be from the future has
 		// waited for this confirmation, and can be loaded now.
 		if firstReading && s.stateDeferred {
@@ -51,7 +51,7 @@ func (s *service) followClock(ctx context.Context) bool {
 	}
 
 	s.mu.Lock()
-	s.ahead = ahead
+	s.clockOffset = ahead
 	s.mu.Unlock()
 	s.log.Warn("the source of the load has a different time of day; using it from now on", "ahead", correction, "now", s.now())
 

@@ -65,7 +65,7 @@ func TestWrongClockAtStart(t *testing.T) {
 						defer stop()
 						if down {
 							pass(2 * time.Minute)
-							if got := s.published(); off > maxOff && got != 0 {
+							if got := s.published(); off > maxClockError && got != 0 {
 								t.Errorf("published %v before the source reported its time", got)
 							}
 							source.set(func() { source.err = nil })

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// Below these, an edge's CPU time says more about its own upkeep, or about single clients, than about a crowd.
-	minClients     = 100 // of the average edge
-	minUtilisation = 0.1 // of its CPU time or its connections
+	// Readings below these minimums are ignored: their CPU time is mostly the edge's fixed overhead, or due to single clients.
+	minClients     = 100 // on the average edge
+	minUtilisation = 0.1 // share of an edge's CPU time or connections that is in use
 	idleClients    = 10  // an edge with fewer counts as idle
 
 	minEvidence  = 2 * time.Minute // longer than a burst of handshakes
@@ -23,8 +23,9 @@ const (
 // A connectionCost measures the CPU time of a connection. It is a least-squares fit, so the largest crowds count most.
 // It is safe for concurrent use.
 type connectionCost struct {
-	cores, connections float64 // that fill one edge; cores is 0 if CPU time does not count
-	tick               time.Duration
+	cores       float64 // cores that fill one edge; 0 if CPU time does not count
+	connections float64 // connections that fill one edge
+	tick        time.Duration
 
 	mu  sync.Mutex
 	fit costFit

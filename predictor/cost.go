@@ -57,13 +57,13 @@ type edge struct {
 	cost        int64 // deletion cost in the pod's annotation; 0 if there is none, as in Kubernetes
 }
 
-// off is how much the cost differs from the number of connections.
-func (e edge) off() int64 { return max(e.connections-e.cost, e.cost-e.connections) }
+// costError is how much the cost differs from the number of connections.
+func (e edge) costError() int64 { return max(e.connections-e.cost, e.cost-e.connections) }
 
-// An edge's cost may differ from its connections by 1/coarse. Writing more often would be
+// An edge's cost may differ from its connections by a quarter. Writing more often would be
 // expensive: connections change all the time, and each write is sent to every process
 // that watches pods.
-const coarse = 4
+const toleranceDivisor = 4
 
 // recost sets the cost of edges to their connections, if the difference is too large,
 // and returns these edges to be written. It returns at most the given number, those
@@ -72,11 +72,11 @@ const coarse = 4
 func recost(edges []edge, limit int) []edge {
 	var wrong []edge
 	for _, e := range edges {
-		if e.off() > max(e.connections, e.cost)/coarse {
+		if e.costError() > max(e.connections, e.cost)/toleranceDivisor {
 			wrong = append(wrong, e)
 		}
 	}
-	slices.SortStableFunc(wrong, func(a, b edge) int { return cmp.Compare(b.off(), a.off()) })
+	slices.SortStableFunc(wrong, func(a, b edge) int { return cmp.Compare(b.costError(), a.costError()) })
 	wrong = wrong[:min(limit, len(wrong))]
 	for i := range wrong {
 		wrong[i].cost = wrong[i].connections

@@ -39,10 +39,10 @@ func (c Config) validateCPU() error {
 // A cpuLoad converts the edges' CPU time to the connections that would fill as many edges. So the history and the
 // autoscaler's target have one unit, whichever runs out first.
 type cpuLoad struct {
-	perCore float64 // load; 0: CPU time does not count
+	perCore float64 // the load that one core counts as; 0 if CPU time does not count
 	timeout time.Duration
 	edges   demand.CPUReader // nil with Prometheus
-	query   demand.Source    // nil without
+	query   demand.Source    // nil without Prometheus
 	cost    *connectionCost
 	log     *slog.Logger
 	errors  prometheus.Counter
@@ -111,6 +111,7 @@ func (c *cpuLoad) raise(ctx context.Context, at time.Time, connections float64, 
 	return max(connections, c.held(at))
 }
 
+// held returns the newest load by CPU time, or 0 if it is older than cpuHold.
 func (c *cpuLoad) held(at time.Time) float64 {
 	if at.Sub(c.last.At) > cpuHold {
 		return 0

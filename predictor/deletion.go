@@ -52,7 +52,7 @@ type deletion struct {
 	log   *slog.Logger
 	m     *metrics
 
-	bad int // failed readings in a row
+	failures int // failed readings in a row
 }
 
 // openDeletion returns nil if deletion_cost.pods is not set.
@@ -87,15 +87,15 @@ func (d *deletion) Run(ctx context.Context) error {
 			return nil
 		case <-tick.C:
 			if d.leads() {
-				d.look(ctx)
+				d.updateCosts(ctx)
 			}
 		}
 	}
 }
 
-// look reads all edges and writes the costs that are wrong. After an error the old
+// updateCosts reads all edges and writes the costs that are wrong. After an error the old
 // cost stays, and the next reading tries again.
-func (d *deletion) look(ctx context.Context) {
+func (d *deletion) updateCosts(ctx context.Context) {
 	inner, cancel := context.WithTimeout(ctx, d.cfg.Every)
 	defer cancel()
 
@@ -113,14 +113,14 @@ func (d *deletion) look(ctx context.Context) {
 		return
 	}
 	if len(errs) == 0 {
-		d.bad = 0
+		d.failures = 0
 		return
 	}
 
 	d.m.errors.WithLabelValues(errorDeletion).Add(float64(len(errs)))
-	d.bad++
-	if d.bad&(d.bad-1) == 0 { // log only the 1st, 2nd, 4th, 8th … failure
-		d.log.Warn("could not update the deletion cost of some edges", "looks", d.bad, "failures", len(errs), "error", errs[0])
+	d.failures++
+	if d.failures&(d.failures-1) == 0 { // log only the 1st, 2nd, 4th, 8th … failure
+		d.log.Warn("could not update the deletion cost of some edges", "looks", d.failures, "failures", len(errs), "error", errs[0])
 	}
 }
 

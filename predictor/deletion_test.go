@@ -138,7 +138,7 @@ func TestDeletionCostsAreFetchedFromEdges(t *testing.T) {
 	}
 	const want = "busy:9000 calm:12 core: deaf:500 ending:7 odd:3 starting:"
 	for range 2 { // the second time nothing has to be written
-		c.look(t.Context())
+		c.updateCosts(t.Context())
 		if got, writes := c.costs(); got != want || writes != 3 {
 			t.Errorf("%s after %d writes, want %s after 3", got, writes, want)
 		}
@@ -193,7 +193,7 @@ func TestDeletionCostsSurviveFailures(t *testing.T) {
 		{"", "a:100 b:100 c:100", 5},
 	} {
 		c.refuse(step.refused)
-		c.look(t.Context())
+		c.updateCosts(t.Context())
 		if got, _ := c.costs(); got != step.want || c.failures() != step.failures {
 			t.Errorf("%q refused: %s, %v failures; want %s, %v", step.refused, got, c.failures(), step.want, step.failures)
 		}

@@ -14,16 +14,16 @@ var levels = []float64{0.025, 0.05, 0.1, 0.25, 0.5, 0.75, 0.9, 0.95, 0.975, 0.99
 
 // An engine forecasts the demand of one region. It has no clock and does no I/O.
 type engine struct {
-	cfg      Config
-	zone     *time.Location // nil: not configured
-	levels   []float64
-	f        *forecast.Forecaster
-	forecast forecast.Forecast
-	made     bool          // forecast is valid
-	habits   *habit.Finder // nil before the first sample
-	plan     planner
-	accuracy *accuracy
-	rows     []float64
+	cfg         Config
+	zone        *time.Location // nil: not configured
+	levels      []float64
+	model       *forecast.Forecaster
+	forecast    forecast.Forecast
+	hasForecast bool          // forecast is valid
+	habits      *habit.Finder // nil before the first sample
+	plan        planner
+	accuracy    *accuracy
+	rows        []float64
 
 	powerless bool // wanting more would not bring more pods
 }
@@ -40,15 +40,15 @@ func newEngine(cfg Config) (*engine, error) {
 	if e.zone, err = cfg.zone(); err != nil {
 		return nil, err
 	}
-	if e.plan, err = newPlanner(cfg, &e.forecast, &e.made, level); err != nil {
+	if e.plan, err = newPlanner(cfg, &e.forecast, &e.hasForecast, level); err != nil {
 		return nil, err
 	}
-	e.f, err = e.forecaster()
+	e.model, err = e.newForecaster()
 	return e, err
 }
 
-// forecaster returns a forecaster without any samples.
-func (e *engine) forecaster() (*forecast.Forecaster, error) {
+// newForecaster returns a forecaster without any samples.
+func (e *engine) newForecaster() (*forecast.Forecaster, error) {
 	cfg, err := e.cfg.forecaster(e.levels)
 	if err != nil {
 		return nil, err
@@ -58,24 +58,24 @@ func (e *engine) forecaster() (*forecast.Forecaster, error) {
 
 // fit learns a whole history from the beginning.
 func (e *engine) fit(h *history, s *schedule.Schedule) error {
-	f, err := e.forecaster()
+	f, err := e.newForecaster()
 	if err != nil {
 		return err
 	}
 
-	e.f = f
-	e.made = false
+	e.model = f
+	e.hasForecast = false
 	e.habits = habit.New(h.begin(), e.zone, h.step, e.cfg.Plan.Lead)
 	e.habits.Add(h.load...)
 	if from := h.first(); from < len(h.load) {
 		var known []float64
 		if e.cfg.inputs() > 0 {
-			known = s.AppendRows(slices.Clone(h.known[from:]), h.next, h.step, e.cfg.horizon())
+			known = s.AppendRows(slices.Clone(h.scheduled[from:]), h.next, h.step, e.cfg.horizon())
 		}
-		e.f.Fit(h.load[from:], known)
+		e.model.Fit(h.load[from:], known)
 		e.plan.Fit(h.load[from:])
 	}
-	e.made = e.f.Forecast(&e.forecast) == nil
+	e.hasForecast = e.model.Forecast(&e.forecast) == nil
 	return nil
 }
 
@@ -92,9 +92,9 @@ func (e *engine) step(y float64, at time.Time, s *schedule.Schedule) {
 	}
 	e.habits.Add(y)
 
-	e.f.Update(y, known)
-	e.made = e.f.Forecast(&e.forecast) == nil
-	if e.made {
+	e.model.Update(y, known)
+	e.hasForecast = e.model.Forecast(&e.forecast) == nil
+	if e.hasForecast {
 		e.accuracy.step(y, &e.forecast)
 	} else {
 		e.accuracy.step(y, nil)

@@ -21,11 +21,11 @@ type calendar struct {
 	path, region string
 	share        float64
 
-	seen fileMark // owned by the caller of look
+	seen fileMark // the file at its last reading; owned by the caller of readIfChanged
 
 	mu                sync.Mutex // guards the fields below
 	fromFile, fromAPI []schedule.Rule
-	both              *schedule.Schedule
+	combined          *schedule.Schedule
 	fileRead          bool      // whether the file has been read since the start
 	brokenSince       time.Time // zero: the file can be read
 }
@@ -40,7 +40,7 @@ type fileMark struct {
 func (c *calendar) schedule() *schedule.Schedule {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.both
+	return c.combined
 }
 
 // replace replaces the events of one source, and returns how many of them are for this region.
@@ -48,7 +48,7 @@ func (c *calendar) replace(source *[]schedule.Rule, rules []schedule.Rule) (here
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	*source = rules
-	c.both = schedule.New(slices.Concat(c.fromFile, c.fromAPI), c.region, c.share)
+	c.combined = schedule.New(slices.Concat(c.fromFile, c.fromAPI), c.region, c.share)
 	return schedule.New(rules, c.region, c.share).Len()
 }
 
@@ -91,8 +91,8 @@ func (c *calendar) fileAge() float64 {
 // eventsAge returns the age of the source of events that is most out of date.
 func (s *service) eventsAge() float64 { return max(s.feed.age(), s.calendar.fileAge()) }
 
-// look reads the file again if it has changed, so an error in it is reported once.
-func (c *calendar) look() (rules []schedule.Rule, changed bool, err error) {
+// readIfChanged reads the file again if it has changed, so an error in it is reported once.
+func (c *calendar) readIfChanged() (rules []schedule.Rule, changed bool, err error) {
 	if c.path == "" {
 		return nil, false, nil
 	}
@@ -122,7 +122,7 @@ func (c *calendar) look() (rules []schedule.Rule, changed bool, err error) {
 
 // readEvents reads the file of events if it has changed.
 func (s *service) readEvents() {
-	rules, changed, err := s.calendar.look()
+	rules, changed, err := s.calendar.readIfChanged()
 	if err != nil {
 		s.m.errors.WithLabelValues(errorEvents).Inc()
 		if s.calendar.noteFile(false) {
@@ -143,7 +143,7 @@ func (s *service) readEvents() {
 // checkEvents reads the file of events. A predictor starts without it, but "barrage config check"
 // reports it.
 func (c Config) checkEvents() (warnings []string, err error) {
-	rules, _, err := (&calendar{path: c.Events}).look()
+	rules, _, err := (&calendar{path: c.Events}).readIfChanged()
 	if errors.Is(err, os.ErrNotExist) {
 		return []string{fmt.Sprintf("events: %v; the predictor starts without them", err)}, nil
 	}

@@ -31,10 +31,11 @@ type feed struct {
 	m        *metrics
 
 	// Owned by Run.
-	inForce, stored []byte // responses
-	failures        int    // in a row
+	inForce  []byte // the response whose events are in the calendar
+	stored   []byte // the response that is on disk
+	failures int    // consecutive failed requests
 
-	read     atomic.Pointer[time.Time] // when the last good response came
+	readAt   atomic.Pointer[time.Time] // when the last good response came
 	failover failover
 }
 
@@ -43,7 +44,7 @@ func (f *feed) age() float64 {
 	if f.cfg.EventsURL == "" {
 		return 0
 	}
-	if at := f.read.Load(); at != nil {
+	if at := f.readAt.Load(); at != nil {
 		return time.Since(*at).Seconds()
 	}
 	return math.Inf(1)
@@ -163,7 +164,7 @@ func (f *feed) succeeded() {
 		f.log.Info("the events of the admin API can be read again")
 	}
 	f.failures = 0
-	f.read.Store(new(time.Now()))
+	f.readAt.Store(new(time.Now()))
 
 	if f.cfg.State == "" || bytes.Equal(f.inForce, f.stored) {
 		return

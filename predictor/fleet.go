@@ -62,28 +62,28 @@ func (f *fleet) Close() {
 	}
 }
 
-// look learns from the current state. load is the demand at that time; nothing is learnt
+// observe learns from the current state. load is the demand at that time; nothing is learnt
 // unless it is complete. ready is the number of pods that serve; 0 if it is not known.
-func (f *fleet) look(ctx context.Context, at time.Time, load float64, complete bool) (ready int, err error) {
+func (f *fleet) observe(ctx context.Context, at time.Time, load float64, complete bool) (ready int, err error) {
 	pods, err := f.ready.Now(ctx, at)
 	if err != nil {
 		return 0, err
 	}
 	if f.overloaded == nil || !complete {
-		return count(pods), nil
+		return podCount(pods), nil
 	}
 
 	over, err := f.overloaded.Now(ctx, at)
 	if err != nil {
 		return 0, err
 	}
-	ready = count(pods)
+	ready = podCount(pods)
 	f.perPod.Observe(load, ready, over >= 1)
 	return ready, nil
 }
 
-// recall learns from the history, as far as all values are known.
-func (f *fleet) recall(ctx context.Context, h *history) (steps int, err error) {
+// learnFromHistory learns from the history, as far as all values are known.
+func (f *fleet) learnFromHistory(ctx context.Context, h *history) (steps int, err error) {
 	n := min(len(h.load), int(maxRecall/h.step))
 	if n == 0 {
 		return 0, nil
@@ -112,14 +112,14 @@ func (f *fleet) recall(ctx context.Context, h *history) (steps int, err error) {
 	before := f.perPod.Samples()
 	for i, y := range h.load[len(h.load)-n:] {
 		if !math.IsNaN(over[i]) {
-			f.perPod.Observe(y, count(pods[i]), over[i] >= 1)
+			f.perPod.Observe(y, podCount(pods[i]), over[i] >= 1)
 		}
 	}
 	return f.perPod.Samples() - before, nil
 }
 
-// count converts a value to a number of pods; 0 if it is invalid.
-func count(v float64) int {
+// podCount converts a value to a number of pods; 0 if it is invalid.
+func podCount(v float64) int {
 	if !(v >= 1 && v <= maxPods) {
 		return 0
 	}

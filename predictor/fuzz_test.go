@@ -52,7 +52,7 @@ func FuzzSchedule(f *testing.F) {
 // bytes. Otherwise there must be an error that reports whether the file is damaged or
 // from another source. With sealed, the checksum is right.
 func FuzzSnapshot(f *testing.F) {
-	h := &history{step: time.Minute, next: time.Unix(60000, 0), load: []float64{1, math.NaN(), 3}, known: []float64{0, 0, 5}}
+	h := &history{step: time.Minute, next: time.Unix(60000, 0), load: []float64{1, math.NaN(), 3}, scheduled: []float64{0, 0, 5}}
 	good := h.encode("x")
 	f.Add(good, false, 1)
 	f.Add(good, true, 0)
@@ -61,7 +61,7 @@ func FuzzSnapshot(f *testing.F) {
 	for _, v := range []float64{-1, math.Inf(1), 2 * forecast.MaxLoad, math.Copysign(0, -1)} {
 		f.Add((&history{step: time.Minute, next: time.Unix(60000, 0), load: []float64{v}}).encode("x"), false, 0)
 	}
-	f.Add((&history{step: time.Minute, next: time.Unix(60000, 0), load: []float64{1}, known: []float64{math.NaN()}}).encode("x"), false, 1)
+	f.Add((&history{step: time.Minute, next: time.Unix(60000, 0), load: []float64{1}, scheduled: []float64{math.NaN()}}).encode("x"), false, 1)
 	f.Fuzz(func(t *testing.T, b []byte, sealed bool, inputs int) {
 		inputs &= 1
 		if sealed {
@@ -74,7 +74,7 @@ func FuzzSnapshot(f *testing.F) {
 			}
 			return
 		}
-		if got.step != time.Minute || len(got.load) > series.MaxSamples || len(got.known) != 0 && len(got.known) != inputs*len(got.load) {
+		if got.step != time.Minute || len(got.load) > series.MaxSamples || len(got.scheduled) != 0 && len(got.scheduled) != inputs*len(got.load) {
 			t.Fatalf("taken: %+v", got)
 		}
 		for i, v := range got.load {
@@ -82,13 +82,13 @@ func FuzzSnapshot(f *testing.F) {
 				t.Fatalf("load %d is %v", i, v)
 			}
 		}
-		for i, v := range got.known {
+		for i, v := range got.scheduled {
 			if !(v >= 0 && v <= forecast.MaxLoad) {
 				t.Fatalf("input %d is %v", i, v)
 			}
 		}
 		again := got.encode("x")
-		if len(got.known) == len(got.load)*columnsOf(b) && !bytes.Equal(again, b) {
+		if len(got.scheduled) == len(got.load)*columnsOf(b) && !bytes.Equal(again, b) {
 			t.Fatalf("%+v is stored as other bytes than it was read from", got)
 		}
 		back, err := decodeHistory(again, "x", time.Minute, inputs)
@@ -144,7 +144,7 @@ func FuzzPlacedHistory(f *testing.F) {
 				Value: math.Float64frombits(binary.LittleEndian.Uint64(b[2:])),
 			})
 		}
-		filled := s.place(points, from, from.Add((steps-1)*time.Minute))
+		filled := s.fillMissing(points, from, from.Add((steps-1)*time.Minute))
 		if got := s.history.samples(); got != filled+1 || s.history.load[knownAt] != known || len(s.history.load) != steps {
 			t.Fatalf("%d filled, %d samples of %d, %v where %v was", filled, got, len(s.history.load), s.history.load[knownAt], known)
 		}

@@ -7,15 +7,15 @@ import (
 
 // A history has the demand of the last steps, and the scheduled load of these steps.
 type history struct {
-	step  time.Duration
-	limit int       // steps that are kept
-	next  time.Time // time of the next step; zero if there is no step yet
-	load  []float64 // NaN: missing
-	known []float64 // scheduled load at that time, one row for each step; empty without inputs
+	step      time.Duration
+	limit     int       // steps that are kept
+	next      time.Time // time of the next step; zero if there is no step yet
+	load      []float64 // NaN: missing
+	scheduled []float64 // scheduled load at that time, one row for each step; empty without inputs
 }
 
-// inputs returns the length of a row of known.
-func (h *history) inputs() int { return len(h.known) / max(len(h.load), 1) }
+// inputs returns the length of a row of scheduled.
+func (h *history) inputs() int { return len(h.scheduled) / max(len(h.load), 1) }
 
 // add appends the step at h.next.
 func (h *history) add(y float64, known []float64) {
@@ -23,7 +23,7 @@ func (h *history) add(y float64, known []float64) {
 		h.trim()
 	}
 	h.load = append(h.load, y)
-	h.known = append(h.known, known...)
+	h.scheduled = append(h.scheduled, known...)
 	h.next = h.next.Add(h.step)
 }
 
@@ -34,26 +34,26 @@ func (h *history) trim() {
 	}
 	inputs := h.inputs()
 	h.load = append(h.load[:0], h.load[drop:]...)
-	h.known = append(h.known[:0], h.known[drop*inputs:]...)
+	h.scheduled = append(h.scheduled[:0], h.scheduled[drop*inputs:]...)
 }
 
-// capped removes the step at the given time and all later ones.
-func (h *history) capped(until time.Time) {
+// truncateAt removes the step at the given time and all later ones.
+func (h *history) truncateAt(until time.Time) {
 	if !h.next.After(until) {
 		return
 	}
 	inputs := h.inputs()
 	n := max(len(h.load)-int(h.next.Sub(until)/h.step), 0)
 	h.load = h.load[:n]
-	h.known = h.known[:n*inputs]
+	h.scheduled = h.scheduled[:n*inputs]
 	h.next = until
 }
 
 // begin returns the time of the first step.
 func (h *history) begin() time.Time { return h.next.Add(-time.Duration(len(h.load)) * h.step) }
 
-// place returns the index of a time. It may be outside the history.
-func (h *history) place(at time.Time) int { return int(at.Sub(h.begin()) / h.step) }
+// indexOf returns the index of a time. It may be outside the history.
+func (h *history) indexOf(at time.Time) int { return int(at.Sub(h.begin()) / h.step) }
 
 // samples counts the steps that are not missing.
 func (h *history) samples() (n int) {
@@ -89,7 +89,7 @@ func (h *history) last() time.Time {
 
 // merge copies the samples of a history with the same step into the missing steps, or with overwrite into all steps.
 func (h *history) merge(other *history, overwrite bool) {
-	offset := h.place(other.begin())
+	offset := h.indexOf(other.begin())
 	n := h.inputs()
 	for i, y := range other.load {
 		at := offset + i
@@ -98,7 +98,7 @@ func (h *history) merge(other *history, overwrite bool) {
 		}
 		h.load[at] = y
 		if other.inputs() == n {
-			copy(h.known[at*n:], other.known[i*n:(i+1)*n])
+			copy(h.scheduled[at*n:], other.scheduled[i*n:(i+1)*n])
 		}
 	}
 }

@@ -36,8 +36,9 @@ func (l loss) undone(demands map[string]headroom.Demand) bool {
 	return len(l) > 0
 }
 
-// observe returns the clients that a region had before others were lost, and its share of theirs and of those that
-// were being drained. It returns each loss once.
+// observe adds a report, and detects regions that have vanished since the previous one. own is the number
+// of clients that the given region had before. share is how many more it must expect: the clients of the lost
+// regions and those being drained, divided equally among the remaining regions. Each loss is returned once.
 func (l *lostRegions) observe(now time.Time, demands map[string]headroom.Demand, region string) (own, share float64, lost loss) {
 	current, active := demands[region]
 	if !active {
@@ -54,7 +55,7 @@ func (l *lostRegions) observe(now time.Time, demands map[string]headroom.Demand,
 		}
 
 		var lostClients, draining uint64
-		vanished = false
+		vanished = false // only the newest report decides this
 		for name, d := range r.demands {
 			draining += d.Incoming
 			if _, there := demands[name]; !there {

@@ -81,7 +81,7 @@ func TestMethodIsChosen(t *testing.T) {
 		if (weight == 1) != alone || !(weight >= 0) || !(own > 0) {
 			t.Errorf("%s: emd-arima has %v of the forecast, and an error of %v", method, weight, own)
 		}
-		if _, policy := s.engine.plan.(*pods); policy == alone {
+		if _, policy := s.engine.plan.(*podPlanner); policy == alone {
 			t.Errorf("%s: the capacity policy, which forecasts by itself, decides: %v", method, policy)
 		}
 	}
@@ -95,7 +95,7 @@ func TestMethodIsChosen(t *testing.T) {
 // If a pod can carry less than configured, the quantile requests more load.
 func TestQuantileKnowsWhatPodCarries(t *testing.T) {
 	made := false
-	p := &peak{made: &made, perPod: 100, more: 1, surge: habit.NewSurgeCeiling(time.Minute, time.Minute)}
+	p := &quantilePlanner{hasForecast: &made, perPod: 100, loadFactor: 1, surge: habit.NewSurgeCeiling(time.Minute, time.Minute)}
 	if got := p.Want(1000, 0, false); got != 1000 {
 		t.Errorf("wanted %v for a load of 1000", got)
 	}

@@ -125,8 +125,8 @@ func newMetrics(reg prometheus.Registerer, s *service, leads func() bool) (*metr
 
 // show updates the metrics of the forecast.
 func (m *metrics) show(e *engine) {
-	m.changes.Set(float64(e.f.Stats().Changes))
-	for _, w := range e.f.Weights() {
+	m.changes.Set(float64(e.model.Stats().Changes))
+	for _, w := range e.model.Weights() {
 		for b, share := range w.Share {
 			if b < len(blocks) {
 				m.weight.WithLabelValues(w.Expert, blocks[b]).Set(share)
@@ -139,7 +139,7 @@ func (m *metrics) show(e *engine) {
 		}
 	}
 
-	if !e.made {
+	if !e.hasForecast {
 		return
 	}
 	for i, level := range e.levels {
@@ -164,8 +164,8 @@ func (m *metrics) show(e *engine) {
 		}
 	}
 
-	m.finished.Add(float64(e.accuracy.done))
-	e.accuracy.done = 0
+	m.finished.Add(float64(e.accuracy.newlyEvaluated))
+	e.accuracy.newlyEvaluated = 0
 }
 
 func number(v float64) string { return strconv.FormatFloat(v, 'g', -1, 64) }

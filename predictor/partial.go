@@ -16,15 +16,15 @@ const partialHold = 5 * time.Minute
 // partialReadings turns a run of lower bounds into a load that rises at once, and falls only after partialHold. The
 // zero value means that the newest reading was complete.
 type partialReadings struct {
-	n      int
-	since  time.Time
+	count  int            // consecutive partial readings
+	since  time.Time      // time of the first of them
 	seeded bool           // the load was known when the run began
 	recent []series.Point // within partialHold
 }
 
 // add adds a lower bound, and returns the load to assume. previous is the load before it, if known.
 func (p *partialReadings) add(now time.Time, bound, previous float64, known bool) float64 {
-	if p.n == 0 {
+	if p.count == 0 {
 		p.since = now
 		p.seeded = known
 		if known {
@@ -32,7 +32,7 @@ func (p *partialReadings) add(now time.Time, bound, previous float64, known bool
 		}
 	}
 
-	p.n++
+	p.count++
 	p.recent = slices.DeleteFunc(p.recent, func(r series.Point) bool { return now.Sub(r.At) >= partialHold })
 	p.recent = append(p.recent, series.Point{At: now, Value: bound})
 	for _, r := range p.recent {
@@ -43,16 +43,16 @@ func (p *partialReadings) add(now time.Time, bound, previous float64, known bool
 
 // holding reports whether the run is too short for anything to be lowered.
 func (p *partialReadings) holding(now time.Time) bool {
-	return p.n > 0 && now.Sub(p.since) < partialHold
+	return p.count > 0 && now.Sub(p.since) < partialHold
 }
 
-// unfounded reports whether there is no earlier load to hold, so that the bound may be far too low.
-func (p *partialReadings) unfounded(now time.Time) bool { return p.holding(now) && !p.seeded }
+// lacksBaseline reports whether there is no earlier load to hold, so that the bound may be far too low.
+func (p *partialReadings) lacksBaseline(now time.Time) bool { return p.holding(now) && !p.seeded }
 
 // readLoad reads the demand. For a partial reading, it returns the load to assume and no error.
 func (s *service) readLoad(ctx context.Context, at time.Time) (float64, error) {
 	y, err := s.source.Now(ctx, at)
-	if err == nil && s.partial.n > 0 {
+	if err == nil && s.partial.count > 0 {
 		s.log.Info("all edges can be read again")
 		s.partial = partialReadings{}
 	}
@@ -65,7 +65,7 @@ func (s *service) readLoad(ctx context.Context, at time.Time) (float64, error) {
 	previous, known := s.current()
 	y = s.partial.add(steadyNow(), bound, previous, known)
 	s.m.errors.WithLabelValues(string(demand.Partial)).Inc()
-	if n := s.partial.n; n&(n-1) == 0 { // log only the 1st, 2nd, 4th, 8th … reading
+	if n := s.partial.count; n&(n-1) == 0 { // log only the 1st, 2nd, 4th, 8th … reading
 		s.log.Warn("some edges cannot be read; using the load of the others as a lower bound", "readings", n, "error", err)
 	}
 	return y, nil

@@ -91,7 +91,7 @@ func TestPolicyCountsServingEdges(t *testing.T) {
 	s := serviceOf(t, cfg, source)
 	s.open(t.Context(), s.now())
 	s.tick(t.Context(), s.now())
-	if ready := s.engine.plan.(*pods).ready; ready != 2 || s.load != 300 {
+	if ready := s.engine.plan.(*podPlanner).ready; ready != 2 || s.load != 300 {
 		t.Errorf("%d edges serve a load of %v, want 2 and 300", ready, s.load)
 	}
 }

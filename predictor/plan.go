@@ -26,57 +26,58 @@ type planner interface {
 // newPlanner returns the capacity policy if the load per pod is configured, otherwise
 // a quantile of the maximum. The policy makes its own forecasts, so another forecast
 // method always uses the quantile.
-func newPlanner(cfg Config, f *forecast.Forecast, made *bool, level int) (planner, error) {
+func newPlanner(cfg Config, f *forecast.Forecast, forecastValid *bool, level int) (planner, error) {
 	if cfg.Plan.PerPod == 0 || cfg.Forecast.Method != Ensemble {
-		return &peak{
-			forecast: f, made: made, step: cfg.lead() - 1, level: level, perPod: cfg.Plan.PerPod, more: 1, tick: cfg.Tick,
+		return &quantilePlanner{
+			forecast: f, hasForecast: forecastValid, step: cfg.lead() - 1, level: level, perPod: cfg.Plan.PerPod, loadFactor: 1, tick: cfg.Tick,
 			surge: habit.NewSurgeCeiling(cfg.Tick, cfg.Plan.Lead),
 		}, nil
 	}
-	p := &pods{cfg: cfg.capacity()}
-	return p, p.renew()
+	p := &podPlanner{cfg: cfg.capacity()}
+	return p, p.resetPolicy()
 }
 
-// peak requests a quantile of the highest load within the lead.
-type peak struct {
-	forecast *forecast.Forecast
-	made     *bool // whether forecast is valid
-	step     int   // lead in steps, less 1
-	level    int
-	perPod   float64 // as configured; 0: not known
-	more     float64 // configured load per pod / learnt load per pod
-	tick     time.Duration
-	ceiling  habit.Ceiling
-	surge    *habit.SurgeCeiling
+// quantilePlanner requests a quantile of the highest load within the lead.
+type quantilePlanner struct {
+	forecast    *forecast.Forecast
+	hasForecast *bool   // whether forecast is valid
+	step        int     // index of the forecast's step at the end of the lead
+	level       int     // index of the planned quantile
+	perPod      float64 // as configured; 0: not known
+	loadFactor  float64 // configured load per pod / learnt load per pod
+	tick        time.Duration
+	ceiling     habit.Ceiling
+	surge       *habit.SurgeCeiling
 }
 
-func (*peak) Fit([]float64) {}
+func (*quantilePlanner) Fit([]float64) {}
 
 // SetFleet increases the load if a pod can carry less than configured, because the
 // autoscaler divides by the configured value.
-func (p *peak) SetFleet(perPod float64, _ int) {
+func (p *quantilePlanner) SetFleet(perPod float64, _ int) {
 	if perPod > 0 && p.perPod > 0 {
-		p.more = p.perPod / perPod
+		p.loadFactor = p.perPod / perPod
 	}
 }
 
 // Want is never below the current load.
-func (p *peak) Want(load, announced float64, _ bool) float64 {
+func (p *quantilePlanner) Want(load, announced float64, _ bool) float64 {
 	want := announced
-	if *p.made {
+	if *p.hasForecast {
 		want = max(want, p.forecast.Maximum[p.step][p.level])
 	}
 	if !math.IsNaN(load) {
+		// Cover the current load, but stay under the ceilings that prevent overshooting after a sudden rise.
 		want = min(max(want, load), p.ceiling.Pass(p.tick, load, announced), max(announced, p.surge.Observe(load)))
 	}
-	return want * p.more
+	return want * p.loadFactor
 }
 
-// pods requests the number of pods that the capacity policy has chosen, converted to
+// podPlanner requests the number of pods that the capacity policy has chosen, converted to
 // a load. An autoscaler with an AverageValue of per_pod converts it back to that
-// number. If the number of ready pods is not known, pods assumes that pods serve one
+// number. If the number of ready pods is not known, it assumes that pods serve one
 // lead after they were wanted.
-type pods struct {
+type podPlanner struct {
 	cfg    capacity.Config
 	policy *capacity.Policy
 	wanted []int   // by tick, for one lead; the oldest pods are ready
@@ -85,12 +86,12 @@ type pods struct {
 }
 
 // SetFleet sets what is known about the fleet.
-func (p *pods) SetFleet(perPod float64, ready int) {
+func (p *podPlanner) SetFleet(perPod float64, ready int) {
 	p.perPod, p.ready = perPod, ready
 	p.policy.SetPerPod(perPod)
 }
 
-func (p *pods) renew() (err error) {
+func (p *podPlanner) resetPolicy() (err error) {
 	p.policy, err = capacity.New(p.cfg)
 	p.wanted = nil
 	if err == nil && p.perPod > 0 {
@@ -99,13 +100,13 @@ func (p *pods) renew() (err error) {
 	return err
 }
 
-func (p *pods) Fit(history []float64) {
-	if p.renew() == nil { // the same configuration was valid before
+func (p *podPlanner) Fit(history []float64) {
+	if p.resetPolicy() == nil { // the same configuration was valid before
 		p.policy.Fit(history)
 	}
 }
 
-func (p *pods) Want(load, announced float64, powerless bool) float64 {
+func (p *podPlanner) Want(load, announced float64, powerless bool) float64 {
 	t := capacity.Tick{Load: load, Announced: announced, Powerless: powerless}
 	lead := int((p.cfg.Startup + p.cfg.Tick - 1) / p.cfg.Tick)
 	if n := len(p.wanted); n > 0 {

@@ -11,7 +11,7 @@ import (
 type wantedLoad struct {
 	load      float64
 	fresh     float64 // share of the forecast that still counts at its age
-	announced float64 // the floor
+	announced float64 // the load of announced events and failovers, which is a floor for the forecast
 	capped    float64 // by how much plan.max has lowered the load
 }
 
@@ -20,8 +20,8 @@ type wantedLoad struct {
 func (s *service) wantedLoad() (wanted wantedLoad) {
 	s.mu.Lock()
 	newest := s.newest
-	ahead := s.ahead
-	perPodRatio := s.more
+	ahead := s.clockOffset
+	perPodRatio := s.loadFactor
 	s.mu.Unlock()
 
 	now := steadyNow()
@@ -30,7 +30,7 @@ func (s *service) wantedLoad() (wanted wantedLoad) {
 
 	if limit := s.cfg.Plan.Max; limit > 0 {
 		wanted.capped = max(wanted.load, wanted.announced, limit) - limit
-		wanted.load = min(wanted.load, limit*wanted.fresh) // what fades is the load that was published
+		wanted.load = min(wanted.load, limit*wanted.fresh) // an ageing forecast fades from the limit, not from its uncapped value
 		wanted.load = max(wanted.load, min(wanted.announced, limit))
 		return wanted
 	}
@@ -50,14 +50,14 @@ func (s *service) published() float64 {
 func (s *service) reportCapped() {
 	wanted := s.wantedLoad()
 	switch cutting := wanted.capped > 0; {
-	case cutting == s.cutting:
+	case cutting == s.cappedByMax:
 		return
 	case cutting:
 		s.log.Warn("the wanted load is above plan.max, so too few pods may be started", "wanted", s.cfg.Plan.Max+wanted.capped, "announced", wanted.announced, "max", s.cfg.Plan.Max)
 	default:
 		s.log.Info("the wanted load is within plan.max again")
 	}
-	s.cutting = !s.cutting
+	s.cappedByMax = !s.cappedByMax
 }
 
 // current returns the load of the newest sample. known is true while that sample is
@@ -65,7 +65,7 @@ func (s *service) reportCapped() {
 func (s *service) current() (load float64, known bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.load, !s.unsure && !s.newest.At.IsZero() && steadyNow().Sub(s.newest.At) < s.cfg.Ageing.Fresh
+	return s.load, !s.isLowerBound && !s.newest.At.IsZero() && steadyNow().Sub(s.newest.At) < s.cfg.Ageing.Fresh
 }
 
 // age returns the age of the newest sample, in seconds.
@@ -81,7 +81,7 @@ func (s *service) age() float64 {
 // publish updates the load for autoscalers after a sample. If the sample is missing, the
 // load is not lowered; it only ages.
 func (s *service) publish(at time.Time, y float64) {
-	s.engine.powerless = s.cfg.Mode != Publish || s.cutting || s.limited()
+	s.engine.powerless = s.cfg.Mode != Publish || s.cappedByMax || s.limited()
 	want := s.engine.want(y, s.calendar.schedule().Peak(at, s.cfg.Plan.Lead)*s.cost.weight())
 
 	s.mu.Lock()
@@ -92,7 +92,7 @@ func (s *service) publish(at time.Time, y float64) {
 		want = max(want, previous)
 	}
 
-	f := signal.Forecast{Load: want, At: at.Add(-s.ahead)}
+	f := signal.Forecast{Load: want, At: at.Add(-s.clockOffset)}
 	if math.IsNaN(y) {
 		f = signal.Forecast{Load: max(want, s.newest.Load), At: s.newest.At}
 	}
@@ -104,6 +104,6 @@ func (s *service) publish(at time.Time, y float64) {
 	s.newest = f
 	if !math.IsNaN(y) {
 		s.load = s.connections
-		s.unsure = s.partial.unfounded(now)
+		s.isLowerBound = s.partial.lacksBaseline(now)
 	}
 }

@@ -30,7 +30,7 @@ func (r *report) update(h *history, e *engine) {
 		}
 	}
 
-	if e.made {
+	if e.hasForecast {
 		low, high := slices.Index(e.levels, outlook.LowQuantile), slices.Index(e.levels, outlook.HighQuantile)
 		for i, q := range e.forecast.Quantiles {
 			o.Forecast = append(o.Forecast, outlook.ForecastStep{

@@ -46,31 +46,31 @@ type service struct {
 	engine        *engine
 	history       *history
 	partial       partialReadings
-	due           time.Time // the next step that needs a sample
+	dueStep       time.Time // the next step that needs a sample
 	gapFrom       time.Time // first step that was not read, but may be read later; zero: none
 	refillAt      time.Time // do not try that before this time
 	connections   float64   // the newest reading, without CPU time
 	serving       int       // edges; 0: not known
 	failures      int       // failed readings in a row
 	retryAt       time.Time // do not read the demand before this time
-	fleetBad      int       // failed readings of the fleet in a row
-	stored        time.Time // when the state was last stored
+	fleetFailures int       // failed readings of the fleet in a row
+	storedAt      time.Time // when the state was last stored
 	learnt        bool      // the history has been fitted
-	cutting       bool      // plan.max lowers the load
+	cappedByMax   bool      // plan.max lowers the load
 
-	mu     sync.Mutex      // guards the fields below
-	newest signal.Forecast // newest forecast for autoscalers; At is by the clock of steadyNow
-	load   float64         // connections of its sample
-	unsure bool            // load is only a lower bound, which could make an autoscaler scale down
-	ahead  time.Duration   // the time of day minus the time of steadyNow; Run may read it without mu
-	more   float64         // configured load per pod / learnt load per pod
+	mu           sync.Mutex      // guards the fields below
+	newest       signal.Forecast // newest forecast for autoscalers; At is by the clock of steadyNow
+	load         float64         // connections of its sample
+	isLowerBound bool            // load is only a lower bound, which could make an autoscaler scale down
+	clockOffset  time.Duration   // the time of day minus the time of steadyNow; Run may read it without mu
+	loadFactor   float64         // configured load per pod / learnt load per pod
 }
 
 // sourceID identifies the source of a stored history.
 func (s *service) sourceID() string { return s.cfg.Region + " " + s.source.String() }
 
 func newService(cfg Config, source demand.Source, leads func() bool, log *slog.Logger, reg prometheus.Registerer) (*service, error) {
-	s := &service{cfg: cfg, source: source, log: log, more: 1, onReady: func() {}}
+	s := &service{cfg: cfg, source: source, log: log, loadFactor: 1, onReady: func() {}}
 	s.floor = func() float64 { return 0 }
 	s.limited = func() bool { return false }
 	s.cost = &connectionCost{cores: cfg.CPU.PerPod, connections: cfg.Plan.PerPod, tick: cfg.Tick}
@@ -141,44 +141,44 @@ func (s *service) dueAt(now time.Time) time.Time { return now.Truncate(s.cfg.Ste
 
 // continueFrom takes over a history, which may be nil, and reads the missing part up to now.
 func (s *service) continueFrom(ctx context.Context, now time.Time, h *history) {
-	s.due = s.dueAt(now)
-	begin := s.due.Add(-time.Duration(s.cfg.length()) * s.cfg.Step)
+	s.dueStep = s.dueAt(now)
+	begin := s.dueStep.Add(-time.Duration(s.cfg.length()) * s.cfg.Step)
 	s.gapFrom = begin
 	s.refillAt = time.Time{}
 	s.retryAt = time.Time{}
 	s.learnt = false
 
 	if h != nil {
-		h.capped(s.due)
+		h.truncateAt(s.dueStep)
 	}
 	if h != nil && len(h.load) > 0 && h.next.After(begin) {
 		s.history.load = h.load
-		s.history.known = h.known
+		s.history.scheduled = h.scheduled
 		s.history.next = h.next
 		s.gapFrom = h.next
 	} else {
 		s.history.load = nil
-		s.history.known = nil
+		s.history.scheduled = nil
 		s.history.next = begin
 	}
 
-	s.skip(s.due)
+	s.skip(s.dueStep)
 	s.archive.sync(ctx, s.history, false)
 	s.seed.fill(s.history, s.log)
 	s.refill(ctx, now)
-	s.recall(ctx)
-	s.stored = now
+	s.learnPastLoadPerPod(ctx)
+	s.storedAt = now
 }
 
 // skip adds missing steps up to a time.
 func (s *service) skip(until time.Time) {
 	for s.history.next.Before(until) {
-		s.history.add(math.NaN(), s.known())
+		s.history.add(math.NaN(), s.scheduledInputs())
 	}
 }
 
-// known returns the scheduled load of the history's next step.
-func (s *service) known() []float64 {
+// scheduledInputs returns the scheduled load of the history's next step.
+func (s *service) scheduledInputs() []float64 {
 	if s.cfg.inputs() == 0 {
 		return nil
 	}
@@ -210,9 +210,9 @@ func (s *service) tick(ctx context.Context, at time.Time) {
 	s.failures = 0
 	s.retryAt = time.Time{}
 	s.connections = y
-	y = s.cpu.raise(ctx, sampleTime, y, s.serving, s.partial.n > 0)
+	y = s.cpu.raise(ctx, sampleTime, y, s.serving, s.partial.count > 0)
 	s.m.load.Set(y)
-	if sampleTime.Equal(s.due) {
+	if sampleTime.Equal(s.dueStep) {
 		s.step(y)
 	}
 
@@ -223,7 +223,7 @@ func (s *service) tick(ctx context.Context, at time.Time) {
 	s.publish(sampleTime, y)
 
 	s.retryArchive(ctx)
-	if at.Sub(s.stored) >= s.cfg.StateEvery {
+	if at.Sub(s.storedAt) >= s.cfg.StateEvery {
 		s.store(ctx, at)
 	}
 }
@@ -239,11 +239,11 @@ func (s *service) observeFleet(ctx context.Context, at time.Time, load float64) 
 	if s.fleet == nil {
 		return
 	}
-	ready, err := s.fleet.look(ctx, at, load, s.partial.n == 0)
+	ready, err := s.fleet.observe(ctx, at, load, s.partial.count == 0)
 	if err != nil {
 		s.fleetFailed(err)
 	} else {
-		s.fleetBad = 0
+		s.fleetFailures = 0
 	}
 	s.setFleet(s.fleet.perPod.Load(), ready)
 }
@@ -255,15 +255,15 @@ func (s *service) setFleet(perPod float64, ready int) {
 	s.engine.plan.SetFleet(perPod, ready)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.more = s.cfg.Plan.PerPod / perPod
+	s.loadFactor = s.cfg.Plan.PerPod / perPod
 }
 
-// recall learns the load per pod from the time before this process started.
-func (s *service) recall(ctx context.Context) {
+// learnPastLoadPerPod learns the load per pod from the time before this process started.
+func (s *service) learnPastLoadPerPod(ctx context.Context) {
 	if s.fleet == nil || s.fleet.overloaded == nil {
 		return
 	}
-	steps, err := s.fleet.recall(ctx, s.history)
+	steps, err := s.fleet.learnFromHistory(ctx, s.history)
 	if err != nil {
 		s.fleetFailed(err)
 	}
@@ -273,17 +273,17 @@ func (s *service) recall(ctx context.Context) {
 
 func (s *service) fleetFailed(err error) {
 	s.m.errors.WithLabelValues(errorFleet).Inc()
-	s.fleetBad++
-	if s.fleetBad&(s.fleetBad-1) == 0 { // log only the 1st, 2nd, 4th, 8th … failure
-		s.log.Warn("cannot read the state of the pods; check plan.ready and plan.overloaded", "failures", s.fleetBad, "error", err)
+	s.fleetFailures++
+	if s.fleetFailures&(s.fleetFailures-1) == 0 { // log only the 1st, 2nd, 4th, 8th … failure
+		s.log.Warn("cannot read the state of the pods; check plan.ready and plan.overloaded", "failures", s.fleetFailures, "error", err)
 	}
 }
 
 // recordMissed records a missing sample for each step whose successor is already due.
 func (s *service) recordMissed(at time.Time) {
-	for !at.Before(s.due.Add(s.cfg.Step)) {
+	for !at.Before(s.dueStep.Add(s.cfg.Step)) {
 		if s.gapFrom.IsZero() {
-			s.gapFrom = s.due
+			s.gapFrom = s.dueStep
 		}
 		s.m.missing.Inc()
 		s.step(math.NaN())
@@ -295,8 +295,8 @@ func (s *service) recordMissed(at time.Time) {
 // during the first half of a step their current demand is close enough.
 func (s *service) read(ctx context.Context, at time.Time) (y float64, sampleTime time.Time, err error) {
 	sampleTime = at
-	if !at.Before(s.due) && at.Sub(s.due) < s.cfg.Step/2 {
-		sampleTime = s.due
+	if !at.Before(s.dueStep) && at.Sub(s.dueStep) < s.cfg.Step/2 {
+		sampleTime = s.dueStep
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Tick)
 	defer cancel()
@@ -309,21 +309,21 @@ func (s *service) step(y float64) {
 	sample := y
 	switch {
 	case math.IsNaN(y):
-	case s.partial.n > 0: // the forecast follows the assumed load, but the history keeps only measurements
+	case s.partial.count > 0: // the forecast follows the assumed load, but the history keeps only measurements
 		s.m.missing.Inc()
 		sample = math.NaN()
 	default:
 		s.m.samples.Inc()
 	}
 
-	if s.partial.unfounded(steadyNow()) {
+	if s.partial.lacksBaseline(steadyNow()) {
 		y = math.NaN()
 	}
 
-	s.engine.step(y, s.due, s.calendar.schedule())
-	s.history.add(sample, s.known())
-	s.m.scheduled.Set(s.calendar.schedule().At(s.due))
-	s.due = s.due.Add(s.cfg.Step)
+	s.engine.step(y, s.dueStep, s.calendar.schedule())
+	s.history.add(sample, s.scheduledInputs())
+	s.m.scheduled.Set(s.calendar.schedule().At(s.dueStep))
+	s.dueStep = s.dueStep.Add(s.cfg.Step)
 	s.m.show(s.engine)
 }
 
@@ -387,7 +387,7 @@ func (s *service) refill(ctx context.Context, now time.Time) {
 			return
 		default:
 			s.cpu.raisePast(ctx, points, from, end, s.cfg.Step)
-			if s.place(points, from, end) > 0 {
+			if s.fillMissing(points, from, end) > 0 {
 				s.learnt = false
 			}
 		}
@@ -401,12 +401,12 @@ func (s *service) refill(ctx context.Context, now time.Time) {
 	}
 }
 
-// place fills missing steps with the samples that were read, and returns how many it
+// fillMissing fills missing steps with the samples that were read, and returns how many it
 // has filled.
-func (s *service) place(points []series.Point, from, end time.Time) (filled int) {
+func (s *service) fillMissing(points []series.Point, from, end time.Time) (filled int) {
 	n := int(end.Sub(from)/s.cfg.Step) + 1
 	values, repairs := series.Grid(points, from, s.cfg.Step, n)
-	at := s.history.place(from)
+	at := s.history.indexOf(from)
 	for i, y := range values {
 		if !math.IsNaN(y) && math.IsNaN(s.history.load[at+i]) {
 			s.history.load[at+i] = y
@@ -436,11 +436,11 @@ func (s *service) learn() {
 	nothingPublished := s.newest.At.IsZero()
 	s.mu.Unlock()
 	if last := s.history.last(); nothingPublished && !last.IsZero() { // after a restart, continue with the last known load
-		s.connections = s.history.load[s.history.place(last)]
+		s.connections = s.history.load[s.history.indexOf(last)]
 		s.cpu.resume(last, s.connections)
 		s.publish(last, s.connections)
 		s.mu.Lock()
-		s.unsure = s.unsure || s.cfg.Seed != "" || s.cfg.CPU.PerPod > 0 // the sample may not be a reading of the connections
+		s.isLowerBound = s.isLowerBound || s.cfg.Seed != "" || s.cfg.CPU.PerPod > 0 // the sample may not be a reading of the connections
 		s.mu.Unlock()
 	}
 }

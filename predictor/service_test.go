@@ -406,8 +406,8 @@ func TestScheduleIsInput(t *testing.T) {
 			t.Errorf("after nonsense: %v is scheduled, %v errors", got, errs)
 		}
 		stop() // the fields that Run owns can be read after this
-		if last := s.history.known[len(s.history.known)-1]; last != 5000 || len(s.history.known) != len(s.history.load) {
-			t.Errorf("the history has %v, %d rows for %d steps", last, len(s.history.known), len(s.history.load))
+		if last := s.history.scheduled[len(s.history.scheduled)-1]; last != 5000 || len(s.history.scheduled) != len(s.history.load) {
+			t.Errorf("the history has %v, %d rows for %d steps", last, len(s.history.scheduled), len(s.history.load))
 		}
 	})
 }

@@ -42,7 +42,7 @@ func (h *history) encode(source string) []byte {
 	rest = binary.LittleEndian.AppendUint64(rest, uint64(h.step))
 	rest = binary.LittleEndian.AppendUint32(rest, uint32(len(h.load)))
 	rest = binary.LittleEndian.AppendUint32(rest, uint32(h.inputs()))
-	for _, column := range [][]float64{h.load, h.known} {
+	for _, column := range [][]float64{h.load, h.scheduled} {
 		for _, v := range column {
 			rest = binary.LittleEndian.AppendUint64(rest, math.Float64bits(v))
 		}
@@ -103,12 +103,12 @@ func decodeHistory(b []byte, source string, step time.Duration, inputs int) (*hi
 		case math.IsNaN(v):
 			return nil, fmt.Errorf("%w: an input is missing", errSnapshot)
 		default:
-			h.known = append(h.known, v)
+			h.scheduled = append(h.scheduled, v)
 		}
 	}
 
 	if columns != inputs { // a schedule was added or removed; the loads are still valid
-		h.known = nil
+		h.scheduled = nil
 	}
 	return h, nil
 }

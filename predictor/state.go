@@ -29,11 +29,11 @@ func (s *service) loadStored(due time.Time) *history {
 		s.m.errors.WithLabelValues(errorState).Inc()
 		s.log.Warn("could not use the stored state; reading the history again", "path", s.cfg.State, "error", err)
 		return nil
-	case h.next.Sub(due) > maxOff && !s.clockKnown:
+	case h.next.Sub(due) > maxClockError && !s.clockKnown:
 		s.stateDeferred = true
 		s.log.Warn("the stored state is from the future; keeping it until the source of the load has reported the time of day", "path", s.cfg.State, "until", h.next)
 		return nil
-	case h.next.Sub(due) > maxOff:
+	case h.next.Sub(due) > maxClockError:
 		s.m.errors.WithLabelValues(errorState).Inc()
 		s.log.Warn("ignoring the part of the stored state that is from the future; check the clock", "path", s.cfg.State, "until", h.next)
 	case due.Sub(h.next) >= time.Duration(s.cfg.length())*s.cfg.Step:
@@ -42,8 +42,8 @@ func (s *service) loadStored(due time.Time) *history {
 	}
 
 	h.limit = s.cfg.length()
-	if s.cfg.inputs() > 0 && len(h.known) == 0 {
-		h.known = s.calendar.schedule().AppendRows(nil, h.begin(), h.step, len(h.load))
+	if s.cfg.inputs() > 0 && len(h.scheduled) == 0 {
+		h.scheduled = s.calendar.schedule().AppendRows(nil, h.begin(), h.step, len(h.load))
 	}
 	s.log.Info("stored state", "path", s.cfg.State, "steps", len(h.load), "until", h.next)
 	return h
@@ -76,7 +76,7 @@ func (s *service) retryArchive(ctx context.Context) {
 
 // store writes the history to its ConfigMap and its file.
 func (s *service) store(ctx context.Context, now time.Time) {
-	s.stored = now
+	s.storedAt = now
 	if !s.clockKnown || s.history.samples() == 0 {
 		return
 	}

@@ -107,9 +107,9 @@ func (m *Model) Coef() []float64 {
 	return c
 }
 
-// criteria fills in AICc, Akaike's information criterion corrected for small samples. A lower
+// setAICc fills in AICc, Akaike's information criterion corrected for small samples. A lower
 // value is better. k is the number of parameters, and n that of the samples.
-func (m *Model) criteria() {
+func (m *Model) setAICc() {
 	k := float64(len(m.Coef()) + 1)
 	n := float64(m.NObs)
 	m.AICc = math.Inf(1)

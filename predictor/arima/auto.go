@@ -29,18 +29,18 @@ func Auto(y []float64, o Options) (*Model, error) {
 		return nil, err
 	}
 
-	a := &auto{s: s, base: Order{D: d}, seen: map[candidateKey]*candidate{}}
+	a := &auto{series: s, base: Order{D: d}, seen: map[candidateKey]*candidate{}}
 	if s.exact(s.nconst > 0) {
-		return exactModel(y, s, a.with(0, 0), s.nconst > 0), nil
+		return exactModel(y, s, a.order(0, 0), s.nconst > 0), nil
 	}
 
-	a.limits(o)
+	a.setLimits(o)
 	best := a.search()
 	if best == nil {
 		return nil, fmt.Errorf("%w: no order can be fitted", ErrShort)
 	}
-	if best.fit.cheap != nil {
-		best.fit.polish(best.fit.u)
+	if best.fit.surrogate != nil {
+		best.fit.polish(best.fit.params)
 	}
 	return best.fit.model(y), nil
 }
@@ -58,29 +58,30 @@ type candidate struct {
 	refined  bool // fitted from several starts
 }
 
+// auto is the state of the search for the best order.
 type auto struct {
-	s      *series
+	series *series
 	base   Order
 	limit  Order // of p and q
 	seen   map[candidateKey]*candidate
 	ranked []*candidate // the candidates that can be fitted, sorted by AICc
 }
 
-func (a *auto) with(p, q int) Order {
+func (a *auto) order(p, q int) Order {
 	o := a.base
 	o.P, o.Q = p, q
 	return o
 }
 
-// limits computes the maximum orders from the options and the number of samples.
-func (a *auto) limits(o Options) {
+// setLimits computes the maximum orders from the options and the number of samples.
+func (a *auto) setLimits(o Options) {
 	orDefault := func(v, otherwise int) int {
 		if v <= 0 {
 			v = otherwise
 		}
 		return min(v, MaxOrder)
 	}
-	n := a.s.nobs + len(a.s.delta) // the number of samples as R counts them
+	n := a.series.nobs + len(a.series.delta) // the number of samples as R counts them
 	l := &a.limit
 	l.P = min(orDefault(o.MaxP, 5), n/3)
 	l.Q = min(orDefault(o.MaxQ, 5), n/3)
@@ -93,27 +94,27 @@ func (a *auto) allowed(o Order) bool {
 
 // Limits of the search.
 const (
-	beam       = 6   // number of best models whose neighbours are all tried
-	narrowBeam = 3   // the same if the likelihood is expensive
-	maxModels  = 300 // candidates
-	worth      = 4.0 // a candidate is fitted from several starts if its AICc is at most this much above the best
-	nearCircle = 1.001
-	cheapSweep = 5000 // all small orders are tried if samples times states is at most this
-	maxWork    = 6e7  // maximum work of the search, in samples times states times evaluations
+	beam         = 6   // number of best models whose neighbours are all tried
+	narrowBeam   = 3   // the same if the likelihood is expensive
+	maxModels    = 300 // candidates
+	refineWithin = 4.0 // a candidate is fitted from several starts if its AICc is at most this much above the best
+	nearCircle   = 1.001
+	cheapSweep   = 5000 // all small orders are tried if samples times states is at most this
+	maxWork      = 6e7  // maximum work of the search, in samples times states times evaluations
 )
 
 func (a *auto) search() *candidate {
 	constants := []bool{false}
-	if a.s.nconst > 0 {
+	if a.series.nconst > 0 {
 		constants = []bool{true, false}
 	}
 
 	l := a.limit
 	for _, c := range constants {
-		a.try(a.with(min(2, l.P), min(2, l.Q)), c, nil)
-		a.try(a.with(0, 0), c, nil)
-		a.try(a.with(min(1, l.P), 0), c, nil)
-		a.try(a.with(0, min(1, l.Q)), c, nil)
+		a.try(a.order(min(2, l.P), min(2, l.Q)), c, nil)
+		a.try(a.order(0, 0), c, nil)
+		a.try(a.order(min(1, l.P), 0), c, nil)
+		a.try(a.order(0, min(1, l.Q)), c, nil)
 	}
 	a.sweep(constants)
 
@@ -137,14 +138,14 @@ func (a *auto) search() *candidate {
 func (a *auto) sweep(constants []bool) {
 	const limit = 5
 	l := a.limit
-	largest := a.with(min(l.P, limit), min(l.Q, limit)).states()
-	if a.s.nobs*largest > cheapSweep {
+	largest := a.order(min(l.P, limit), min(l.Q, limit)).states()
+	if a.series.nobs*largest > cheapSweep {
 		return
 	}
 	for p := range min(l.P, limit) + 1 {
 		for q := range min(l.Q, limit-p) + 1 {
 			for _, c := range constants {
-				a.try(a.with(p, q), c, nil)
+				a.try(a.order(p, q), c, nil)
 			}
 		}
 	}
@@ -166,12 +167,12 @@ func (a *auto) next() *candidate {
 // work returns the cost of the search so far. It counts operations instead of time, so
 // that the result does not depend on the machine.
 func (a *auto) work() float64 {
-	n := float64(a.s.nobs)
+	n := float64(a.series.nobs)
 	sum := 0.0
 	for _, c := range a.ranked {
 		sum += float64(c.fit.lik.evals) * n * float64(c.fit.lik.r)
-		if c.fit.cheap != nil {
-			sum += float64(c.fit.cheap.evals) * min(n, whittleLags) * 5
+		if c.fit.surrogate != nil {
+			sum += float64(c.fit.surrogate.evals) * min(n, whittleLags) * 5
 		}
 	}
 	return sum
@@ -180,7 +181,7 @@ func (a *auto) work() float64 {
 // beam returns the width of the beam. It is smaller if the likelihood is expensive.
 func (a *auto) beam() int {
 	for _, c := range a.ranked {
-		if c.fit.cheap != nil {
+		if c.fit.surrogate != nil {
 			return narrowBeam
 		}
 	}
@@ -189,7 +190,7 @@ func (a *auto) beam() int {
 
 func (a *auto) expand(c *candidate) {
 	c.expanded = true
-	if a.s.nconst > 0 {
+	if a.series.nconst > 0 {
 		a.try(c.order, !c.constant, c)
 	}
 	for _, step := range [][2]int{{1, 0}, {0, 1}, {-1, 0}, {0, -1}, {1, 1}, {-1, -1}, {1, -1}, {-1, 1}} {
@@ -210,7 +211,7 @@ func (a *auto) try(o Order, constant bool, parent *candidate) {
 	c := &candidate{candidateKey: key, aicc: math.Inf(1)}
 	a.seen[key] = c
 
-	s := a.s
+	s := a.series
 	k := o.params() + s.nconst
 	if !constant {
 		k -= s.nconst
@@ -223,20 +224,20 @@ func (a *auto) try(o Order, constant bool, parent *candidate) {
 	f := c.fit
 	var starts [][]float64
 	if parent != nil {
-		starts = append(starts, adapt(parent.fit.u, parent.order, o))
+		starts = append(starts, adapt(parent.fit.params, parent.order, o))
 	}
 	if u, ok := s.hannanRissanen(o, constant); ok {
 		starts = append(starts, u)
 	}
 	if len(starts) == 0 {
-		starts = append(starts, make([]float64, len(f.u)))
+		starts = append(starts, make([]float64, len(f.params)))
 	}
-	if f.cheap == nil && len(f.u) > 1 {
-		starts = append(starts, f.grid()[0].u)
+	if f.surrogate == nil && len(f.params) > 1 {
+		starts = append(starts, f.grid()[0].params)
 	}
 
 	if e := f.climb(starts, rough); len(e) > 0 {
-		f.keep(e[0])
+		f.keepIfBetter(e[0])
 	}
 	a.rank(c)
 }
@@ -274,11 +275,11 @@ func (f *fitting) aicc() float64 {
 		return f.value
 	}
 
-	f.lik.set(f.u)
+	f.lik.set(f.params)
 	ar, ma := f.ord.parts(f.lik.coef)
 	for i, c := range [][]float64{ar, ma} {
 		c = slices.Clone(c)
-		if i == 1 {
+		if i == 1 { // theta(B) has plus signs, but minRoot expects minus signs
 			for j := range c {
 				c[j] = -c[j]
 			}
@@ -289,7 +290,7 @@ func (f *fitting) aicc() float64 {
 	}
 
 	// k is the number of parameters, and n that of the samples.
-	k := float64(len(f.u) + f.lik.ncol - f.s.nmiss)
+	k := float64(len(f.params) + f.lik.ncol - f.s.nmiss)
 	n := float64(f.s.nobs)
 	return 2*f.value + 2*k + 2*k*(k+1)/(n-k-1)
 }
@@ -299,7 +300,7 @@ func (f *fitting) aicc() float64 {
 func (a *auto) refine() bool {
 	var todo []*candidate
 	for _, c := range a.ranked[:min(a.beam(), len(a.ranked))] {
-		if c.aicc < a.ranked[0].aicc+worth && !c.refined {
+		if c.aicc < a.ranked[0].aicc+refineWithin && !c.refined {
 			todo = append(todo, c)
 		}
 	}
@@ -307,11 +308,11 @@ func (a *auto) refine() bool {
 	for _, c := range todo {
 		c.refined = true
 		f := c.fit
-		if f.cheap == nil {
-			f.best([][]float64{slices.Clone(f.u)})
+		if f.surrogate == nil {
+			f.searchThoroughly([][]float64{slices.Clone(f.params)})
 		} else {
-			for _, e := range f.climb(f.starts([][]float64{slices.Clone(f.u)}), serious) {
-				f.keep(e)
+			for _, e := range f.climb(f.starts([][]float64{slices.Clone(f.params)}), serious) {
+				f.keepIfBetter(e)
 			}
 		}
 		a.rank(c)

@@ -12,20 +12,22 @@ import "math"
 //
 // The symbols are those of a state-space model. T moves the state one step ahead, R is its
 // response to new noise, and Z computes the sample from it. P is the covariance of the state.
-// F (the field f) is the variance of the innovation, the error of a one-step forecast.
+// F (the field variance) is the variance of the innovation, the error of a one-step forecast.
 // A prime transposes.
 type filter struct {
-	phi, resp []float64 // first column of T; R, with a 1 in front; both of length r
-	arAt      []int     // indexes at which phi is not 0; index i is lag i+1
-	delta     []float64 // y_t = a_0 + sum delta_j level_j
-	r         int
+	phi   []float64 // first column of T, of length r
+	resp  []float64 // R: a 1, followed by the MA coefficients
+	arAt  []int     // indexes at which phi is not 0; index i is lag i+1
+	delta []float64 // y_t = a_0 + sum delta_j level_j
+	r     int
 
-	d, next []float64 // excess, full rows of size r+len(delta); next is scratch
-	gain    []float64 // (R + D Z) of the current step; on the r+len(delta) elements
-	dz      []float64
-	excess  bool // D is not 0
-	since   int  // steps since the last missing sample
-	f       float64
+	d            []float64 // the excess D, in rows of length r+len(delta)
+	next         []float64 // scratch for the next D
+	gain         []float64 // (R + D Z) of the current step; on the r+len(delta) elements
+	dz           []float64 // the product D Z
+	hasExcess    bool      // D is not 0
+	sinceMissing int       // steps since the last missing sample
+	variance     float64
 }
 
 func newFilter(p *polys, delta []float64) *filter {
@@ -45,13 +47,13 @@ func newFilter(p *polys, delta []float64) *filter {
 func (f *filter) start(p *polys) {
 	copy(f.phi, p.phi)
 	f.arAt = f.arAt[:0]
-	for _, l := range p.arAt {
+	for _, l := range p.arLags {
 		f.arAt = append(f.arAt, l-1)
 	}
 
 	clear(f.resp)
 	f.resp[0] = 1
-	copy(f.resp[1:p.r], p.th)
+	copy(f.resp[1:p.r], p.theta)
 
 	r, size := f.r, len(f.gain)
 	clear(f.d)
@@ -61,24 +63,24 @@ func (f *filter) start(p *polys) {
 			f.d[i*size+j] = f.next[i*r+j] - f.resp[i]*f.resp[j]
 		}
 	}
-	f.excess = true
-	f.since = len(f.delta)
+	f.hasExcess = true
+	f.sinceMissing = len(f.delta)
 }
 
-// vague is the variance of an unknown level, in units of sigma2.
-const vague = 1e8
+// unknownVariance is the variance of an unknown level, in units of sigma2.
+const unknownVariance = 1e8
 
 // markUnknown marks level j as unknown; level 0 is the newest.
 func (f *filter) markUnknown(j int) {
 	i := f.r + j
-	f.d[i*len(f.gain)+i] = vague
-	f.since = min(f.since, j)
+	f.d[i*len(f.gain)+i] = unknownVariance
+	f.sinceMissing = min(f.sinceMissing, j)
 }
 
 // active returns how many elements of the state are uncertain: only the ARMA part, unless
 // one of the last levels was missing.
 func (f *filter) active() int {
-	if f.since >= len(f.delta) {
+	if f.sinceMissing >= len(f.delta) {
 		return f.r
 	}
 	return len(f.gain)
@@ -87,9 +89,9 @@ func (f *filter) active() int {
 // predict computes the variance of the next innovation and the gain. They do not depend
 // on the observed values.
 func (f *filter) predict() {
-	f.f = 1
+	f.variance = 1
 	copy(f.gain, f.resp)
-	if !f.excess {
+	if !f.hasExcess {
 		return
 	}
 
@@ -109,41 +111,41 @@ func (f *filter) predict() {
 		f.gain[i] += v
 	}
 
-	f.f += f.dz[0]
+	f.variance += f.dz[0]
 	if n > f.r {
 		for j, c := range f.delta {
-			f.f += c * f.dz[f.r+j]
+			f.variance += c * f.dz[f.r+j]
 		}
 	}
 }
 
-// An excess below small counts as 0.
-const small = 1e-13
+// An excess below negligibleExcess counts as 0.
+const negligibleExcess = 1e-13
 
 // advance updates the covariance by one step: P = T (P - P Z Z'P/F) T' + R R' if the
 // sample is known, P = T P T' + R R' if it is missing.
 func (f *filter) advance(observed bool) {
-	if observed && !f.excess {
+	if observed && !f.hasExcess {
 		return
 	}
 
 	size := len(f.gain)
 	if !observed {
-		if !f.excess {
+		if !f.hasExcess {
 			clear(f.d)
-			f.excess = true
+			f.hasExcess = true
 		}
-		if f.since >= len(f.delta) {
+		if f.sinceMissing >= len(f.delta) {
 			f.clearLevels()
 		}
-		f.since = 0
+		f.sinceMissing = 0
 	}
 
 	n := f.active()
 	// D + R R' becomes the covariance of the filtered state
 	inv := 0.0
 	if observed {
-		inv = 1 / f.f
+		inv = 1 / f.variance
 	}
 	for i := range n {
 		row := f.d[i*size : i*size+n]
@@ -158,10 +160,10 @@ func (f *filter) advance(observed bool) {
 
 	f.transition(n)
 	if observed {
-		f.since++
-		f.excess = f.largest() > small
-		if !f.excess {
-			f.since = len(f.delta)
+		f.sinceMissing++
+		f.hasExcess = f.largestExcess() > negligibleExcess
+		if !f.hasExcess {
+			f.sinceMissing = len(f.delta)
 		}
 	}
 }
@@ -235,7 +237,7 @@ func (f *filter) transition(n int) {
 	}
 }
 
-func (f *filter) largest() float64 {
+func (f *filter) largestExcess() float64 {
 	size := len(f.gain)
 	n := f.active()
 	m := 0.0
@@ -248,8 +250,8 @@ func (f *filter) largest() float64 {
 // A state is the mean of a filter's state. If several columns of a series go through one
 // filter, each has its own state.
 type state struct {
-	a     []float64 // r, and a zero
-	level []float64
+	a     []float64 // the r elements of the ARMA state, followed by a zero
+	level []float64 // the last d samples, the newest first
 }
 
 func newState(f *filter) state {
@@ -272,11 +274,11 @@ func (s state) expect(f *filter) float64 {
 func (s state) step(f *filter, y, v float64, observed bool) {
 	a := s.a
 	if observed {
-		g := v / f.f
+		g := v / f.variance
 		for i, k := range f.gain[:f.r] {
 			a[i] += k * g
 		}
-		if f.since < len(f.delta) {
+		if f.sinceMissing < len(f.delta) {
 			for j, k := range f.gain[f.r:] {
 				s.level[j] += k * g
 			}
@@ -296,48 +298,48 @@ func (s state) step(f *filter, y, v float64, observed bool) {
 	}
 }
 
-// gapped filters all columns of a series with missing samples. It returns the sum of the
+// filterWithGaps filters all columns of a series with missing samples. It returns the sum of the
 // logarithms of the variances.
-func (l *likelihood) gapped() (logF float64, ok bool) {
-	f := l.cov
+func (l *likelihood) filterWithGaps() (logF float64, ok bool) {
+	f := l.gapFilter
 	f.start(l.polys)
 	ds := len(f.delta)
-	for c := range l.levels {
-		s := l.levels[c]
+	for c := range l.gapStates {
+		s := l.gapStates[c]
 		clear(s.a)
 		for j := range s.level {
-			s.level[j] = l.s.levels[c][ds-1-j]
+			s.level[j] = l.series.levels[c][ds-1-j]
 		}
 	}
 
 	// Multiply the variances, and take a logarithm only before the product could overflow.
 	prod := 1.0
-	for t := range l.e[0] {
-		observed := !l.s.missing[ds+t]
+	for t := range l.innovations[0] {
+		observed := !l.series.missing[ds+t]
 		f.predict()
-		l.inv[t] = 0
+		l.invVariance[t] = 0
 		if observed {
-			if !(f.f > 0) {
+			if !(f.variance > 0) {
 				return 0, false
 			}
-			prod *= f.f
+			prod *= f.variance
 			if prod > 1e100 {
 				logF += math.Log(prod)
 				prod = 1
 			}
-			l.inv[t] = 1 / f.f
+			l.invVariance[t] = 1 / f.variance
 		}
 
-		for c := range l.levels {
-			s := l.levels[c]
-			y := l.s.levels[c][ds+t]
+		for c := range l.gapStates {
+			s := l.gapStates[c]
+			y := l.series.levels[c][ds+t]
 			v := y - s.expect(f)
-			l.e[c][t] = v
+			l.innovations[c][t] = v
 			s.step(f, y, v, observed)
 		}
 		f.advance(observed)
 	}
 
-	l.settled = len(l.e[0])
+	l.steadyFrom = len(l.innovations[0])
 	return logF + math.Log(prod), true
 }

@@ -32,7 +32,7 @@ func Fit(y []float64, order Order, o Options) (*Model, error) {
 	}
 
 	f := newFit(s, order, constant)
-	if !f.best(nil) {
+	if !f.searchThoroughly(nil) {
 		return nil, fmt.Errorf("%w %v: the likelihood cannot be computed", ErrShort, order)
 	}
 	return f.model(y), nil
@@ -52,43 +52,44 @@ func (s *series) exact(constant bool) bool {
 
 func exactModel(y []float64, s *series, order Order, constant bool) *Model {
 	f := newFit(s, order, constant)
-	f.lik.set(f.u)
+	f.lik.set(f.params)
 	// least squares on the differenced data; all coefficients explain the samples equally
 	// well
 	beta := make([]float64, len(f.lik.beta))
 	for c, col := range s.cols[1+s.nmiss : f.lik.ncol] {
-		beta[s.nmiss+c] = weighted(s.cols[0], col, nil)
+		beta[s.nmiss+c] = weightedDot(s.cols[0], col, nil)
 	}
 
 	m := f.assemble(y, beta, 0)
 	m.LogLik = math.Inf(1)
-	m.criteria()
+	m.setAICc()
 	return m
 }
 
-// A fitting is the search for the parameters of one order on one series.
+// A fitting is the search for the parameters of one order on one series. The parameters, called
+// u in this file, are the arcsines of partial autocorrelations, so any real values are valid.
 type fitting struct {
-	s        *series
-	ord      Order
-	constant bool
-	lik      *likelihood
-	search   *search
-	cheap    *surrogate // faster approximation of the likelihood; nil: not needed
-	scout    *search    // search on cheap
-	u        []float64  // best parameters so far
-	value    float64    // negative log-likelihood of u
+	s               *series
+	ord             Order
+	constant        bool
+	lik             *likelihood
+	search          *search
+	surrogate       *surrogate // faster approximation of the likelihood; nil: not needed
+	surrogateSearch *search    // nil if there is no surrogate
+	params          []float64  // best parameters so far
+	value           float64    // negative log-likelihood of params
 }
 
 func newFit(s *series, o Order, constant bool) *fitting {
 	f := &fitting{s: s, ord: o, constant: constant, lik: newLikelihood(o, s, constant), value: math.Inf(1)}
-	f.u = make([]float64, o.params())
+	f.params = make([]float64, o.params())
 	f.search = newSearch(f.lik.value)
-	f.search.curve = float64(s.nobs)
-	f.cheap = newSurrogate(f.lik, constant)
-	if f.cheap != nil {
-		f.scout = newSearch(f.cheap.value)
-		f.scout.curve = f.search.curve
-		f.scout.tol = roughTol
+	f.search.curvature = float64(s.nobs)
+	f.surrogate = newSurrogate(f.lik, constant)
+	if f.surrogate != nil {
+		f.surrogateSearch = newSearch(f.surrogate.value)
+		f.surrogateSearch.curvature = f.search.curvature
+		f.surrogateSearch.tol = roughTol
 	}
 	return f
 }
@@ -101,30 +102,30 @@ const (
 
 // An effort limits a search.
 type effort struct {
-	hills int     // number of local optima of the surrogate from which the likelihood is searched
-	scout int     // maximum iterations on the surrogate
-	steps int     // maximum iterations on the likelihood
-	tol   float64 // the search ends if a step gains less
+	optima         int     // number of local optima of the surrogate from which the likelihood is searched
+	surrogateSteps int     // maximum iterations on the surrogate
+	steps          int     // maximum iterations on the likelihood
+	tol            float64 // the search ends if a step gains less
 }
 
 var (
-	thorough = effort{hills: 3, scout: 100, steps: 100, tol: roughTol}
-	serious  = effort{hills: 2, scout: 40, steps: 12, tol: roughTol}
-	rough    = effort{hills: 1, scout: 25, steps: 2, tol: 10 * roughTol}
+	thorough = effort{optima: 3, surrogateSteps: 100, steps: 100, tol: roughTol}
+	serious  = effort{optima: 2, surrogateSteps: 40, steps: 12, tol: roughTol}
+	rough    = effort{optima: 1, surrogateSteps: 25, steps: 2, tol: 10 * roughTol}
 )
 
-// best searches from several starts, including the given ones. It returns false if none
+// searchThoroughly searches from several starts, including the given ones. It returns false if none
 // of them has a likelihood.
-func (f *fitting) best(given [][]float64) bool {
-	ends := f.climb(f.starts(given), thorough)
+func (f *fitting) searchThoroughly(given [][]float64) bool {
+	optima := f.climb(f.starts(given), thorough)
 	// results close to the best may be different local optima, or the same one
-	for i, e := range ends {
-		if i > 0 && (e.value > ends[0].value+10*roughTol || near(e.u, ends[0].u)) {
+	for i, e := range optima {
+		if i > 0 && (e.value > optima[0].value+10*roughTol || near(e.params, optima[0].params)) {
 			continue
 		}
-		f.polish(e.u)
+		f.polish(e.params)
 	}
-	return len(ends) > 0
+	return len(optima) > 0
 }
 
 // polish searches from u until the search converges.
@@ -132,46 +133,46 @@ func (f *fitting) polish(u []float64) {
 	u = slices.Clone(u)
 	f.search.tol = fineTol
 	f.search.steps = thorough.steps
-	if f.cheap != nil {
-		f.search.learn(f.cheap.value, u)
+	if f.surrogate != nil {
+		f.search.learnCurvature(f.surrogate.value, u)
 	}
-	f.keep(end{u, f.search.run(u)})
+	f.keepIfBetter(optimum{u, f.search.run(u)})
 }
 
-func (f *fitting) keep(e end) {
+func (f *fitting) keepIfBetter(e optimum) {
 	if e.value < f.value {
 		f.value = e.value
-		copy(f.u, e.u)
+		copy(f.params, e.params)
 	}
 }
 
 // climb searches roughly from all starts and returns the results, best first. If there is
 // a surrogate, all starts use it, and only its best optima are improved on the
 // likelihood.
-func (f *fitting) climb(starts [][]float64, e effort) []end {
-	if f.cheap != nil {
-		f.scout.steps = e.scout
-		starts = distinct(ends(f.scout, starts), e.hills)
+func (f *fitting) climb(starts [][]float64, e effort) []optimum {
+	if f.surrogate != nil {
+		f.surrogateSearch.steps = e.surrogateSteps
+		starts = distinct(searchFromEach(f.surrogateSearch, starts), e.optima)
 		f.search.steps = e.steps
 	}
 
 	f.search.tol = e.tol
-	var out []end
+	var out []optimum
 	for _, u := range starts {
-		if f.cheap != nil {
-			f.search.learn(f.cheap.value, u)
+		if f.surrogate != nil {
+			f.search.learnCurvature(f.surrogate.value, u)
 		}
-		out = append(out, ends(f.search, [][]float64{u})...)
+		out = append(out, searchFromEach(f.search, [][]float64{u})...)
 	}
 	return sorted(out)
 }
 
-// ends returns the results of a search from each start, best first.
-func ends(s *search, starts [][]float64) []end {
-	var out []end
+// searchFromEach returns the results of a search from each start, best first.
+func searchFromEach(s *search, starts [][]float64) []optimum {
+	var out []optimum
 	for _, u := range starts {
-		e := end{u: slices.Clone(u)}
-		e.value = s.run(e.u)
+		e := optimum{params: slices.Clone(u)}
+		e.value = s.run(e.params)
 		if !math.IsInf(e.value, 1) {
 			out = append(out, e)
 		}
@@ -179,31 +180,32 @@ func ends(s *search, starts [][]float64) []end {
 	return sorted(out)
 }
 
-func sorted(e []end) []end {
-	slices.SortStableFunc(e, func(a, b end) int { return cmp.Compare(a.value, b.value) })
+func sorted(e []optimum) []optimum {
+	slices.SortStableFunc(e, func(a, b optimum) int { return cmp.Compare(a.value, b.value) })
 	return e
 }
 
 // distinct returns the parameters of the best results that are not close to each other:
 // at most count, without the hopeless ones.
-func distinct(ends []end, count int) [][]float64 {
+func distinct(optima []optimum, count int) [][]float64 {
 	const hopeless = 20 // difference of log-likelihood to the best result, on the surrogate
 	var out [][]float64
-	for _, e := range ends {
-		same := func(u []float64) bool { return near(u, e.u) }
-		if len(out) < count && e.value < ends[0].value+hopeless && !slices.ContainsFunc(out, same) {
-			out = append(out, e.u)
+	for _, e := range optima {
+		same := func(u []float64) bool { return near(u, e.params) }
+		if len(out) < count && e.value < optima[0].value+hopeless && !slices.ContainsFunc(out, same) {
+			out = append(out, e.params)
 		}
 	}
 	return out
 }
 
-// An end is the result of a search: parameters, and their negative log-likelihood.
-type end struct {
-	u     []float64
-	value float64
+// An optimum is the result of a search: parameters, and their negative log-likelihood.
+type optimum struct {
+	params []float64
+	value  float64
 }
 
+// near reports whether two sets of parameters have almost the same partial autocorrelations.
 func near(a, b []float64) bool {
 	for i, v := range a {
 		if math.Abs(math.Sin(v)-math.Sin(b[i])) > 0.02 {
@@ -233,14 +235,14 @@ func (f *fitting) starts(given [][]float64) [][]float64 {
 		return out // with one parameter, the search finds the optimum from any start
 	}
 	for _, g := range f.grid()[:2] {
-		out = append(out, g.u)
+		out = append(out, g.params)
 	}
 	return out
 }
 
 // grid tries both signs of the first parameter of each group and returns the points, best
 // first. There are at least two points if there is a parameter.
-func (f *fitting) grid() []end {
+func (f *fitting) grid() []optimum {
 	var heads []int
 	at := 0
 	for _, n := range []int{f.ord.P, f.ord.Q} {
@@ -250,24 +252,24 @@ func (f *fitting) grid() []end {
 		at += n
 	}
 
-	var grid []end
+	var grid []optimum
 	for bits := range 1 << len(heads) {
-		u := make([]float64, len(f.u))
+		u := make([]float64, len(f.params))
 		for i, h := range heads {
 			u[h] = 0.7
 			if bits>>i&1 == 1 {
 				u[h] = -0.7
 			}
 		}
-		grid = append(grid, end{u, f.quick(u)})
+		grid = append(grid, optimum{u, f.quickValue(u)})
 	}
 	return sorted(grid)
 }
 
-// quick evaluates the surrogate or, if there is none, the likelihood.
-func (f *fitting) quick(u []float64) float64 {
-	if f.cheap != nil {
-		return f.cheap.value(u)
+// quickValue evaluates the surrogate or, if there is none, the likelihood.
+func (f *fitting) quickValue(u []float64) float64 {
+	if f.surrogate != nil {
+		return f.surrogate.value(u)
 	}
 	return f.lik.value(u)
 }
@@ -275,14 +277,14 @@ func (f *fitting) quick(u []float64) float64 {
 // model returns the model with the best parameters.
 func (f *fitting) model(y []float64) *Model {
 	l := f.lik
-	l.value(f.u)
+	l.value(f.params)
 	s := f.s
 	beta := slices.Clone(l.beta)
 	sigma2 := l.sigma2
 	loglik := l.loglik
 	m := f.assemble(y, beta, sigma2*s.scale*s.scale)
 	m.LogLik = loglik - float64(s.nobs)*math.Log(s.scale)
-	m.criteria()
+	m.setAICc()
 	return m
 }
 
@@ -305,19 +307,19 @@ func (f *fitting) assemble(y []float64, beta []float64, sigma2 float64) *Model {
 		m.Sigma2Unbiased = sigma2 * float64(s.nobs) / float64(s.nobs-k)
 	}
 
-	// the first levels; missing ones are estimated and marked as open
+	// Collect the first d levels. Missing ones are estimated from their regressors.
 	first := make([]float64, len(s.delta))
-	open := make([]bool, len(s.delta))
+	missing := make([]bool, len(s.delta))
 	for t := range first {
 		first[t] = s.levels[0][t]
 		for c := range s.nmiss {
 			if s.levels[1+c][t] != 0 {
 				first[t] -= beta[c]
-				open[t] = true
+				missing[t] = true
 			}
 		}
 		first[t] *= s.scale
 	}
-	m.run(y, s.lead, l.polys, s.delta, first, open)
+	m.run(y, s.lead, l.polys, s.delta, first, missing)
 	return m
 }

@@ -47,7 +47,7 @@ func (m *Model) Update(y float64) (surprise, sd float64) {
 	f := &m.filter
 	known := math.Abs(y) <= maxSample
 	f.predict()
-	sd = math.Sqrt(m.Sigma2Unbiased * f.f)
+	sd = math.Sqrt(m.Sigma2Unbiased * f.variance)
 	surprise = math.NaN()
 	if known {
 		y -= m.trend(m.now)
@@ -105,7 +105,7 @@ func (m *Model) spread(sd []float64) {
 		noise += psi * psi
 		v := noise
 
-		if f.excess {
+		if f.hasExcess {
 			n := f.active()
 			for i := range n {
 				if z[i] == 0 {

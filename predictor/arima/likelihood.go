@@ -16,51 +16,55 @@ import (
 // from two vectors (Chandrasekhar recursions; Morf, Sidhu and Kailath 1974), which start
 // from the first column of the state's covariance. When the second vector is negligible,
 // the filter is in its steady state, and the difference equation of the model is enough.
+//
+// An innovation is the error of a one-step forecast. "Concentrated" means that sigma2 and the
+// regression coefficients beta are not searched for, but computed from the innovations.
 type likelihood struct {
 	*polys
-	s    *series
-	ncol int // number of columns in use: y, missing samples, the constant
+	series *series
+	ncol   int // number of columns in use: y, missing samples, the constant
 
-	first0  []float64   // first column of the covariance of the state
-	k, w    []float64   // gain (times the variance), and its remaining change
-	state   [][]float64 // of each column
-	e       [][]float64 // innovations of each column
-	inv     []float64   // 1/variance while it is not 1
-	gram    []float64   // normal equations, ncol by ncol
-	levels  []state     // states of the filter for missing samples, one for each column
-	cov     *filter     // filter that is used if many samples are missing
-	sigma2  float64
-	beta    []float64 // coefficients of the columns after y
-	loglik  float64
-	nobs    int
-	evals   int
-	settled int // step at which the steady state was reached
+	firstColumn []float64   // first column of the covariance of the state
+	gain        []float64   // Kalman gain times the variance of the innovation
+	gainChange  []float64   // the second vector, from which the next change of gain follows
+	state       [][]float64 // of each column
+	innovations [][]float64 // innovations of each column
+	invVariance []float64   // 1/variance of each innovation before steadyFrom; later ones have the variance 1
+	gram        []float64   // normal equations, ncol by ncol
+	gapStates   []state     // states of the filter for missing samples, one for each column
+	gapFilter   *filter     // filter that is used if many samples are missing
+	sigma2      float64
+	beta        []float64 // coefficients of the columns after y
+	loglik      float64
+	nobs        int
+	evals       int
+	steadyFrom  int // step at which the steady state was reached
 }
 
 func newLikelihood(o Order, s *series, constant bool) *likelihood {
-	l := &likelihood{polys: newPolys(o), s: s, ncol: 1 + s.nmiss + s.nconst}
+	l := &likelihood{polys: newPolys(o), series: s, ncol: 1 + s.nmiss + s.nconst}
 	if !constant {
 		l.ncol -= s.nconst
 	}
 
-	l.first0 = make([]float64, l.r)
-	l.k = make([]float64, l.r)
-	l.w = make([]float64, l.r+1)
+	l.firstColumn = make([]float64, l.r)
+	l.gain = make([]float64, l.r)
+	l.gainChange = make([]float64, l.r+1)
 	l.nobs = s.nobs
 	l.state = make([][]float64, l.ncol)
-	l.e = make([][]float64, l.ncol)
+	l.innovations = make([][]float64, l.ncol)
 	for c := range l.state {
 		l.state[c] = make([]float64, l.r+1)
-		l.e[c] = make([]float64, len(s.cols[c]))
+		l.innovations[c] = make([]float64, len(s.cols[c]))
 	}
-	l.inv = make([]float64, len(s.cols[0]))
+	l.invVariance = make([]float64, len(s.cols[0]))
 	l.gram = make([]float64, l.ncol*l.ncol)
 	l.beta = make([]float64, l.ncol-1)
 
-	if s.sparse {
-		l.cov = newFilter(l.polys, s.delta)
+	if s.manyGaps {
+		l.gapFilter = newFilter(l.polys, s.delta)
 		for range l.ncol {
-			l.levels = append(l.levels, newState(l.cov))
+			l.gapStates = append(l.gapStates, newState(l.gapFilter))
 		}
 	}
 	return l
@@ -82,82 +86,84 @@ func (l *likelihood) compute() bool {
 	if !l.moments() {
 		return false
 	}
-	var logF float64
+	var logVariances float64
 	var ok bool
-	if l.s.sparse {
-		logF, ok = l.gapped()
+	if l.series.manyGaps {
+		logVariances, ok = l.filterWithGaps()
 	} else {
-		logF, ok = l.complete()
+		logVariances, ok = l.filterComplete()
 	}
 	if !ok {
 		return false
 	}
-	return l.concentrate(logF)
+	return l.concentrate(logVariances)
 }
 
-// The steady state begins if the remaining changes are below vanished.
-const vanished = 1e-11
+// The steady state begins when all remaining changes of the gain are below steadyTolerance.
+const steadyTolerance = 1e-11
 
-// complete filters all columns of a series without missing samples. It returns the sum of
+// filterComplete filters all columns of a series without missing samples. It returns the sum of
 // the logarithms of the variances.
-func (l *likelihood) complete() (logF float64, ok bool) {
-	// f is the variance of the innovation, k the gain times f, and w the remaining change of k.
+func (l *likelihood) filterComplete() (logVariances float64, ok bool) {
+	// Start from the stationary covariance of the state.
 	r := l.r
-	n := len(l.s.cols[0])
-	l.first(l.first0)
-	f := l.first0[0]
-	k := l.k
-	w := l.w[:r+1]
+	n := len(l.series.cols[0])
+	l.first(l.firstColumn)
+	variance := l.firstColumn[0]
+	gain := l.gain
+	gainChange := l.gainChange[:r+1]
 	phi := l.phi
-	for i := range k {
-		k[i] = phi[i] * f
+	for i := range gain {
+		gain[i] = phi[i] * variance
 		if i+1 < r {
-			k[i] += l.first0[i+1]
+			gain[i] += l.firstColumn[i+1]
 		}
-		w[i] = k[i]
+		gainChange[i] = gain[i]
 	}
-	w[r] = 0
+	gainChange[r] = 0
 	for _, a := range l.state {
 		clear(a)
 	}
 
-	// Filter until the steady state, which is checked at every eighth step.
-	small := vanished + 1e-15*f
-	prod := 1.0
+	// Filter until the steady state. A pure autoregression reaches it after nAR steps.
+	// Otherwise the change of the gain is checked at every eighth step.
+	tolerance := steadyTolerance + 1e-15*variance
+	product := 1.0
 	t := 0
 	for ; t < n; t++ {
-		if l.nMA == 0 && t >= l.nAR || t&7 == 7 && quiet(w, small) {
+		if l.nMA == 0 && t >= l.nAR || t&7 == 7 && allNegligible(gainChange, tolerance) {
 			break
 		}
 
-		if !(f > 0) {
+		if !(variance > 0) {
 			return 0, false
 		}
-		prod *= f
-		if prod > 1e100 {
-			logF += math.Log(prod)
-			prod = 1
+		// Multiply the variances, and take a logarithm only before the product could overflow.
+		product *= variance
+		if product > 1e100 {
+			logVariances += math.Log(product)
+			product = 1
 		}
 
-		g := 1 / f
-		l.inv[t] = g
+		inverse := 1 / variance
+		l.invVariance[t] = inverse
 		for c, a := range l.state {
-			v := l.s.cols[c][t] - a[0]
-			l.e[c][t] = v
-			propagate(a, phi, k, v*g)
+			innovation := l.series.cols[c][t] - a[0]
+			l.innovations[c][t] = innovation
+			propagate(a, phi, gain, innovation*inverse)
 		}
-		f = chandrasekhar(k, w, phi, f)
+		variance = chandrasekhar(gain, gainChange, phi, variance)
 	}
 
-	l.settled = t
-	logF += math.Log(prod)
+	l.steadyFrom = t
+	logVariances += math.Log(product)
 	for c := range l.state {
-		l.steady(l.s.cols[c], l.e[c], l.state[c], t)
+		l.filterSteady(l.series.cols[c], l.innovations[c], l.state[c], t)
 	}
-	return logF, true
+	return logVariances, true
 }
 
-func quiet(w []float64, small float64) bool {
+func allNegligible(w []float64, small float64) bool {
 	for _, v := range w {
 		if v > small || v < -small {
 			return false
@@ -180,23 +186,23 @@ func propagate(a, phi, k []float64, g float64) {
 
 // chandrasekhar advances the gain and its change by one step, and returns the next
 // variance. In Schur's algorithm, rho is the next partial autocorrelation of the process.
-func chandrasekhar(k, w, phi []float64, f float64) float64 {
-	n := len(k)
-	w0 := w[0]
-	rho := w0 / f
+func chandrasekhar(gain, gainChange, phi []float64, variance float64) float64 {
+	n := len(gain)
+	w0 := gainChange[0]
+	rho := w0 / variance
 	phi = phi[:n]
-	w = w[:n+1]
-	for i, v := range k {
-		b := w[i+1] + phi[i]*w0
-		k[i] = v - rho*b
-		w[i] = b - rho*v
+	gainChange = gainChange[:n+1]
+	for i, v := range gain {
+		b := gainChange[i+1] + phi[i]*w0
+		gain[i] = v - rho*b
+		gainChange[i] = b - rho*v
 	}
-	return f * (1 - rho*rho)
+	return variance * (1 - rho*rho)
 }
 
-// steady computes the innovations of x from step t0 on by e_t = x_t - sum phi_j x_{t-j} -
+// filterSteady computes the innovations of x from step t0 on by e_t = x_t - sum phi_j x_{t-j} -
 // sum theta_j e_{t-j}. a is the state of the filter at t0.
-func (l *likelihood) steady(x, e, a []float64, t0 int) {
+func (l *likelihood) filterSteady(x, e, a []float64, t0 int) {
 	n := len(x)
 	mid := min(t0+l.r, n)
 	for t := t0; t < mid; t++ { // the state has the contribution of the samples before t0
@@ -225,6 +231,7 @@ func (l *likelihood) steady(x, e, a []float64, t0 int) {
 // lags must be available. Short lags stay in registers, so a step costs the time of one
 // multiplication and one subtraction, whatever the order.
 func arma(e, x []float64, t0 int, ar, ma lagPoly) {
+	// short reports whether p has only consecutive lags from 1 up to at most limit.
 	short := func(p lagPoly, limit int) bool {
 		q := len(p.lag)
 		return q == 0 || q <= limit && p.lag[q-1] == q
@@ -232,6 +239,7 @@ func arma(e, x []float64, t0 int, ar, ma lagPoly) {
 	dst, src := e[t0:], x[t0:]
 	src = src[:len(dst)]
 
+	// The general case takes one pass for each AR lag. The cases after it are unrolled for speed.
 	if !short(ar, 5) || !short(ma, 5) || t0 < 5 {
 		copy(dst, src)
 		for i, lag := range ar.lag {
@@ -241,7 +249,7 @@ func arma(e, x []float64, t0 int, ar, ma lagPoly) {
 				dst[t] -= c * from[t]
 			}
 		}
-		recurse(e, t0, ma)
+		subtractMA(e, t0, ma)
 		return
 	}
 
@@ -276,8 +284,8 @@ func arma(e, x []float64, t0 int, ar, ma lagPoly) {
 	}
 }
 
-// recurse replaces e_t by e_t - sum theta_j e_{t-j}, from step t0 on.
-func recurse(e []float64, t0 int, ma lagPoly) {
+// subtractMA replaces e_t by e_t - sum theta_j e_{t-j}, from step t0 on.
+func subtractMA(e []float64, t0 int, ma lagPoly) {
 	val := ma.val
 	lag := ma.lag[:len(val)]
 	if len(val) == 0 {
@@ -294,16 +302,16 @@ func recurse(e []float64, t0 int, ma lagPoly) {
 
 // concentrate solves the normal equations for beta, and sets sigma2 and the
 // log-likelihood.
-func (l *likelihood) concentrate(logF float64) bool {
+func (l *likelihood) concentrate(logVariances float64) bool {
 	n := l.ncol
 	for i := range n {
 		for j := range i + 1 {
-			l.gram[i*n+j] = weighted(l.e[i], l.e[j], l.inv[:l.settled])
+			l.gram[i*n+j] = weightedDot(l.innovations[i], l.innovations[j], l.invVariance[:l.steadyFrom])
 		}
 	}
 
-	det := 0.0
-	ssq := l.gram[0]
+	logDeterminant := 0.0
+	sumSquares := l.gram[0]
 	if n > 1 { // y is the first column, and the regressors follow
 		factor, ok := lapack64.Potrf(blas64.Symmetric{Uplo: blas.Lower, N: n - 1, Stride: n, Data: l.gram[n+1:]})
 		if !ok {
@@ -311,50 +319,52 @@ func (l *likelihood) concentrate(logF float64) bool {
 		}
 		for j := 1; j < n; j++ {
 			l.beta[j-1] = l.gram[j*n]
-			if j <= l.s.nmiss {
-				det += 2 * math.Log(l.gram[j*n+j])
+			if j <= l.series.nmiss {
+				logDeterminant += 2 * math.Log(l.gram[j*n+j])
 			}
 		}
 		beta := blas64.Vector{N: n - 1, Inc: 1, Data: l.beta}
 		blas64.Trsv(blas.NoTrans, factor, beta)
-		ssq -= blas64.Dot(beta, beta)
+		sumSquares -= blas64.Dot(beta, beta)
 		blas64.Trsv(blas.Trans, factor, beta)
 	}
-	if n > 1 && ssq < 1e-6*l.gram[0] {
-		ssq = l.residual() // the difference of two large sums is no longer accurate
+	if n > 1 && sumSquares < 1e-6*l.gram[0] {
+		sumSquares = l.residual() // the difference of two large sums is no longer accurate
 	}
 
-	l.sigma2 = max(ssq, 0) / float64(l.nobs)
-	l.loglik = -0.5*float64(l.nobs)*(math.Log(2*math.Pi*l.sigma2)+1) - 0.5*logF - 0.5*det
+	l.sigma2 = max(sumSquares, 0) / float64(l.nobs)
+	l.loglik = -0.5*float64(l.nobs)*(math.Log(2*math.Pi*l.sigma2)+1) - 0.5*logVariances - 0.5*logDeterminant
 	return true
 }
 
 // residual returns the weighted sum of squares of y minus its regression.
 func (l *likelihood) residual() float64 {
-	ssq := 0.0
-	for t := range l.e[0] {
-		v := l.e[0][t]
+	sumSquares := 0.0
+	for t := range l.innovations[0] {
+		v := l.innovations[0][t]
 		for c, b := range l.beta {
-			v -= b * l.e[c+1][t]
+			v -= b * l.innovations[c+1][t]
 		}
-		if t < l.settled {
-			v *= v * l.inv[t]
+		if t < l.steadyFrom {
+			v *= v * l.invVariance[t]
 		} else {
 			v *= v
 		}
-		ssq += v
+		sumSquares += v
 	}
-	return ssq
+	return sumSquares
 }
 
-// weighted returns the sum of a_t b_t w_t. After the end of w, the weight is 1.
-func weighted(a, b, w []float64) float64 {
+// weightedDot returns the sum of a_t b_t w_t. After the end of w, the weight is 1.
+func weightedDot(a, b, w []float64) float64 {
 	s := 0.0
 	for t, v := range w {
 		s += a[t] * b[t] * v
 	}
 	a, b = a[len(w):], b[len(w):]
 	b = b[:len(a)]
+
+	// Four independent sums let the CPU overlap the additions.
 	var s0, s1, s2, s3 float64
 	for len(a) >= 4 {
 		s0 += a[0] * b[0]

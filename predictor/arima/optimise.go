@@ -13,15 +13,15 @@ import (
 // A search minimises a smooth function of a few parameters by BFGS, with forward-difference gradients. It works in
 // coordinates in which the function is expected to have the curvature 1, so that its first step is already a good one.
 type search struct {
-	f     func(u []float64) float64
-	tol   float64 // stop if a Newton step would gain less
-	steps int     // maximum number of iterations
-	curve float64 // typical second derivative
+	f         func(u []float64) float64
+	tol       float64 // stop if a Newton step would gain less
+	steps     int     // maximum number of iterations
+	curvature float64 // typical second derivative
 
-	learnt mat.Matrix // basis of the next run; nil: from curve
+	nextBasis mat.Matrix // basis of the next run; if nil, it is derived from curvature
 }
 
-func newSearch(f func([]float64) float64) *search { return &search{f: f, steps: 100, curve: 1} }
+func newSearch(f func([]float64) float64) *search { return &search{f: f, steps: 100, curvature: 1} }
 
 const (
 	// diffStep is the step for the differences. It is this large because the values have noise of about 1e-10.
@@ -46,34 +46,35 @@ func (s *search) gradient(dst, u []float64, f float64) bool {
 	return !math.IsInf(floats.Norm(dst, 1), 0) && !floats.HasNaN(dst)
 }
 
-// learn makes the next run start with the curvature of g at u, if that is positive definite.
-func (s *search) learn(g func(u []float64) float64, u []float64) {
+// learnCurvature makes the next run start with the curvature of g at u, if that is positive definite.
+func (s *search) learnCurvature(g func(u []float64) float64, u []float64) {
 	var hessian mat.SymDense
 	fd.Hessian(&hessian, g, u, &fd.Settings{Step: 1e-3})
 	for i := range u {
-		hessian.SetSym(i, i, hessian.At(i, i)+1e-3*s.curve) // limits the step in flat directions
+		hessian.SetSym(i, i, hessian.At(i, i)+1e-3*s.curvature) // limits the step in flat directions
 	}
 
 	var factors mat.Cholesky
 	var basis mat.TriDense
 	if factors.Factorize(&hessian) && basis.InverseTri(factors.RawU()) == nil {
-		s.learnt = &basis
+		s.nextBasis = &basis
 	}
 }
 
 // run minimises from u. It writes the result to u and returns its value.
 func (s *search) run(u []float64) float64 {
 	f := s.f(u)
-	basis := s.learnt
-	s.learnt = nil
+	basis := s.nextBasis
+	s.nextBasis = nil
 	if math.IsInf(f, 1) || len(u) == 0 {
 		return f
 	}
 
-	for left := s.steps; left > 0; basis = nil { // BFGS begins anew where it has lost its way
+	// If BFGS stalls before it converges, restart it with the default basis.
+	for left := s.steps; left > 0; basis = nil {
 		d := descent{search: s, basis: basis, from: slices.Clone(u)}
 		if basis == nil {
-			d.basis = mat.NewDiagDense(len(u), slices.Repeat([]float64{1 / math.Sqrt(s.curve)}, len(u)))
+			d.basis = mat.NewDiagDense(len(u), slices.Repeat([]float64{1 / math.Sqrt(s.curvature)}, len(u)))
 		}
 		var steps int
 		f, steps = d.run(u, f, left)
@@ -104,7 +105,7 @@ func (d *descent) NextDirection(at *optimize.Location, direction []float64) floa
 	return d.stepAlong(at, direction)
 }
 
-// stepAlong returns the first step to try, and notes whether it is worth it.
+// stepAlong returns the first step to try. It sets converged if the expected gain is within the tolerance.
 func (d *descent) stepAlong(at *optimize.Location, direction []float64) float64 {
 	gain := -floats.Dot(direction, at.Gradient)
 	d.converged = gain >= 0 && gain <= d.tol
@@ -117,7 +118,7 @@ func (d *descent) stepAlong(at *optimize.Location, direction []float64) float64 
 	return 1
 }
 
-// run takes at most so many steps from u, whose value is f. It updates u, and returns its value.
+// run takes at most limit steps from u, whose value is f. It updates u, and returns its value.
 func (d *descent) run(u []float64, f float64, limit int) (value float64, steps int) {
 	n := len(u)
 	at := &optimize.Location{X: make([]float64, n), F: f, Gradient: make([]float64, n)}

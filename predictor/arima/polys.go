@@ -3,40 +3,40 @@ package arima
 // polys has the polynomials of an order for one set of parameters, dense and
 // sparse, and their second moments. All values are in units of sigma2 = 1.
 type polys struct {
-	ord  Order
-	r    int // length of the ARMA state
-	nAR  int // longest lag of phi(B)
-	nMA  int // longest lag of theta(B)
-	phi  []float64
-	th   []float64
-	ar   lagPoly
-	ma   lagPoly
-	arAt []int
-	maAt []int
+	ord    Order
+	r      int // length of the ARMA state
+	nAR    int // longest lag of phi(B)
+	nMA    int // longest lag of theta(B)
+	phi    []float64
+	theta  []float64
+	ar     lagPoly
+	ma     lagPoly
+	arLags []int
+	maLags []int
 
 	coef []float64 // AR, MA side by side
 
 	// scratch of the second moments
-	tri   []float64 // Levinson's predictors of every order up to nAR
-	gu    []float64 // autocovariances of 1/phi(B) e_t
-	gamma []float64 // of the process, lags 0..nAR
-	psi   []float64 // responses to e_t, lags 0..r-1
-	auto  []float64 // autocorrelation of the MA coefficients, lags 0..nMA
-	col   []float64 // first column of the state's covariance, and a zero
+	predictors []float64 // Levinson's predictors of every order up to nAR
+	arAutocov  []float64 // autocovariances of 1/phi(B) e_t
+	gamma      []float64 // of the process, lags 0..nAR
+	psi        []float64 // responses to e_t, lags 0..r-1
+	maAutocorr []float64 // autocorrelation of the MA coefficients, lags 0..nMA
+	col        []float64 // first column of the state's covariance, and a zero
 }
 
 func newPolys(o Order) *polys {
 	p := &polys{ord: o, r: o.states(), nAR: o.P, nMA: o.Q}
 	p.phi = make([]float64, p.r)
-	p.th = make([]float64, p.r)
-	p.arAt = structure(o.P)
-	p.maAt = structure(o.Q)
+	p.theta = make([]float64, p.r)
+	p.arLags = structure(o.P)
+	p.maLags = structure(o.Q)
 	p.coef = make([]float64, o.params())
-	p.tri = make([]float64, p.nAR*(p.nAR+1)/2)
-	p.gu = make([]float64, p.nAR+p.nMA+1)
+	p.predictors = make([]float64, p.nAR*(p.nAR+1)/2)
+	p.arAutocov = make([]float64, p.nAR+p.nMA+1)
 	p.gamma = make([]float64, p.nAR+1)
 	p.psi = make([]float64, p.r)
-	p.auto = make([]float64, p.nMA+1)
+	p.maAutocorr = make([]float64, p.nMA+1)
 	p.col = make([]float64, p.r+1)
 	return p
 }
@@ -55,9 +55,9 @@ func (p *polys) set(u []float64) {
 	}
 
 	copy(p.phi, ar)
-	copy(p.th, ma)
-	p.ar.gather(p.phi, p.arAt)
-	p.ma.gather(p.th, p.maAt)
+	copy(p.theta, ma)
+	p.ar.gather(p.phi, p.arLags)
+	p.ma.gather(p.theta, p.maLags)
 }
 
 // moments computes gamma and psi. It returns false if the process is not stationary
@@ -68,9 +68,9 @@ func (p *polys) set(u []float64) {
 // Solving for the covariance of the state would not be accurate there.
 func (p *polys) moments() bool {
 	n := p.nAR
-	p.gu[0] = 1
+	p.arAutocov[0] = 1
 	if n > 0 {
-		row := func(k int) []float64 { return p.tri[k*(k-1)/2 : k*(k-1)/2+k] } // predictor of order k
+		row := func(k int) []float64 { return p.predictors[k*(k-1)/2 : k*(k-1)/2+k] } // predictor of order k
 		copy(row(n), p.phi[:n])
 		for k := n; k > 0; k-- {
 			c := row(k)
@@ -79,7 +79,7 @@ func (p *polys) moments() bool {
 			if !(d > 0) {
 				return false
 			}
-			p.gu[0] /= d
+			p.arAutocov[0] /= d
 			if k > 1 {
 				down, f := row(k-1), 1/d
 				for i := range down {
@@ -88,43 +88,43 @@ func (p *polys) moments() bool {
 			}
 		}
 
-		left := p.gu[0] // variance of the error of prediction from k-1 samples
+		left := p.arAutocov[0] // variance of the error of prediction from k-1 samples
 		for k := 1; k <= n; k++ {
 			r := row(k)[k-1]
 			s := r * left
 			if k > 1 {
 				for i, v := range row(k - 1) {
-					s += v * p.gu[k-1-i]
+					s += v * p.arAutocov[k-1-i]
 				}
 			}
-			p.gu[k] = s
+			p.arAutocov[k] = s
 			left *= 1 - r*r
 		}
 	}
 
-	for k := n + 1; k < len(p.gu); k++ {
+	for k := n + 1; k < len(p.arAutocov); k++ {
 		s := 0.0
 		for i, l := range p.ar.lag {
-			s += p.ar.val[i] * p.gu[k-l]
+			s += p.ar.val[i] * p.arAutocov[k-l]
 		}
-		p.gu[k] = s
+		p.arAutocov[k] = s
 	}
 
 	// Apply the moving average to get gamma, the autocovariances of the whole process.
-	clear(p.auto)
-	p.auto[0] = 1
+	clear(p.maAutocorr)
+	p.maAutocorr[0] = 1
 	for i, l := range p.ma.lag {
 		v := p.ma.val[i]
-		p.auto[l] += v
+		p.maAutocorr[l] += v
 		for j, k := range p.ma.lag[:i+1] {
-			p.auto[l-k] += v * p.ma.val[j]
+			p.maAutocorr[l-k] += v * p.ma.val[j]
 		}
 	}
 	for k := range p.gamma {
-		s := p.auto[0] * p.gu[k]
+		s := p.maAutocorr[0] * p.arAutocov[k]
 		for l := 1; l <= p.nMA; l++ {
-			if c := p.auto[l]; c != 0 {
-				s += c * (p.gu[k+l] + p.gu[max(k-l, l-k)])
+			if c := p.maAutocorr[l]; c != 0 {
+				s += c * (p.arAutocov[k+l] + p.arAutocov[max(k-l, l-k)])
 			}
 		}
 		p.gamma[k] = s
@@ -137,7 +137,7 @@ func (p *polys) moments() bool {
 		case k == 0:
 			s = 1
 		case k <= p.nMA:
-			s = p.th[k-1]
+			s = p.theta[k-1]
 		}
 		for i, l := range p.ar.lag {
 			if l > k {
@@ -186,7 +186,7 @@ func (p *polys) covariance(dst []float64) {
 		if i == 0 {
 			return 1
 		}
-		return p.th[i-1]
+		return p.theta[i-1]
 	}
 
 	for i := r - 1; i >= 0; i-- {

@@ -20,18 +20,19 @@ type series struct {
 	scale float64   // samples are divided by it, a power of two
 	lead  int       // number of missing samples at the beginning, which have no information
 
-	levels  [][]float64 // columns for y, the missing samples, the constant
-	missing []bool      // samples that the filter for gaps leaves out
-	cols    [][]float64 // levels, differenced
-	sparse  bool        // use the filter for gaps
+	levels   [][]float64 // columns for y, the missing samples, the constant
+	missing  []bool      // samples that the filter for gaps leaves out
+	cols     [][]float64 // levels, differenced
+	manyGaps bool        // use the filter for gaps
 
-	nmiss, nconst int // numbers of columns
-	nobs          int
-	unit          float64 // the constant is unit times the coefficient of its column
+	nmiss  int     // number of columns for missing samples
+	nconst int     // number of columns for the constant: 0 or 1
+	nobs   int     // number of known samples minus d
+	unit   float64 // the constant is unit times the coefficient of its column
 
-	rest  [2][]float64 // differenced y minus its regression, without and with the constant
-	innov [2][]float64 // innovations of a long autoregression of rest
-	auto  [2][]float64 // autocovariances of rest
+	residuals [2][]float64 // differenced y minus its regression, without and with the constant
+	innov     [2][]float64 // innovations of a long autoregression of residuals
+	autocov   [2][]float64 // autocovariances of residuals
 }
 
 // maxSample is the largest sample: the squares of larger ones would
@@ -140,8 +141,8 @@ func (s *series) fill(y []float64) error {
 	}
 
 	// With many gaps, only the early ones get a regressor: see series.
-	s.sparse = len(gaps) > 4
-	if s.sparse {
+	s.manyGaps = len(gaps) > 4
+	if s.manyGaps {
 		gaps = gaps[:early]
 	}
 	s.levels = append(s.levels, level)
@@ -188,7 +189,7 @@ func (s *series) differenced(level []float64) []float64 {
 	return out
 }
 
-// slot is the index of a result in rest, innov and auto.
+// slot is the index of a cached result in residuals, innov and autocov.
 func slot(constant bool) int {
 	if constant {
 		return 1
@@ -199,8 +200,8 @@ func slot(constant bool) int {
 // detrended returns y after differencing and regression by least squares.
 func (s *series) detrended(constant bool) []float64 {
 	which := slot(constant)
-	if s.rest[which] != nil {
-		return s.rest[which]
+	if s.residuals[which] != nil {
+		return s.residuals[which]
 	}
 
 	out := slices.Clone(s.cols[0])
@@ -209,11 +210,11 @@ func (s *series) detrended(constant bool) []float64 {
 		last -= s.nconst
 	}
 	for _, col := range s.cols[1+s.nmiss : last] { // the constant, with a norm of 1
-		p := weighted(out, col, nil)
+		p := weightedDot(out, col, nil)
 		for t, v := range col {
 			out[t] -= p * v
 		}
 	}
-	s.rest[which] = out
+	s.residuals[which] = out
 	return out
 }

@@ -18,7 +18,7 @@ func longAR(n int) int {
 func laggedProducts(w []float64, limit int) []float64 {
 	c := make([]float64, limit+1)
 	for k := range c {
-		c[k] = weighted(w[k:], w[:len(w)-k], nil)
+		c[k] = weightedDot(w[k:], w[:len(w)-k], nil)
 	}
 	return c
 }
@@ -88,9 +88,9 @@ func (s *series) hannanRissanen(o Order, constant bool) ([]float64, bool) {
 	rhs := make([]float64, k)
 	for a := range k {
 		for b := range a + 1 {
-			gram.SetSym(a, b, weighted(lagged[a], lagged[b], nil))
+			gram.SetSym(a, b, weightedDot(lagged[a], lagged[b], nil))
 		}
-		rhs[a] = weighted(lagged[a], w[from:], nil)
+		rhs[a] = weightedDot(lagged[a], w[from:], nil)
 	}
 
 	var factors mat.Cholesky
@@ -98,8 +98,8 @@ func (s *series) hannanRissanen(o Order, constant bool) ([]float64, bool) {
 		return nil, false
 	}
 	ar, ma := o.parts(rhs)
-	inside(ar, 1)
-	inside(ma, -1)
+	toUnconstrained(ar, 1)
+	toUnconstrained(ma, -1)
 	return rhs, true
 }
 
@@ -107,9 +107,9 @@ func (s *series) hannanRissanen(o Order, constant bool) ([]float64, bool) {
 // 0.985.
 const maxStart = 1.4
 
-// inside converts coefficients to unconstrained parameters. It first shrinks them until
+// toUnconstrained converts coefficients to unconstrained parameters. It first shrinks them until
 // their roots are outside the unit circle.
-func inside(c []float64, sign float64) {
+func toUnconstrained(c []float64, sign float64) {
 	work := make([]float64, len(c))
 	for f := 1.0; ; f *= 0.95 {
 		g := sign

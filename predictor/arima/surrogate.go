@@ -13,8 +13,8 @@ type surrogate struct {
 	n     int
 	evals int
 
-	auto []float64 // autocovariances of the detrended series, times n
-	inv  []float64 // of 1/theta(B)
+	autocov []float64 // autocovariances of the detrended series, times n
+	inv     []float64 // of 1/theta(B)
 }
 
 const (
@@ -24,25 +24,25 @@ const (
 
 // newSurrogate returns nil if the likelihood is cheap.
 func newSurrogate(l *likelihood, constant bool) *surrogate {
-	s := l.s
+	s := l.series
 	n := len(s.cols[0])
 	if len(l.coef) == 0 || n < whittleFrom {
 		return nil
 	}
 	q := &surrogate{polys: l.polys, n: s.nobs}
-	q.auto = s.autocovariances(constant)
-	q.inv = make([]float64, len(q.auto)+l.nAR)
+	q.autocov = s.autocovariances(constant)
+	q.inv = make([]float64, len(q.autocov)+l.nAR)
 	return q
 }
 
 // autocovariances returns those of the detrended series, times n.
 func (s *series) autocovariances(constant bool) []float64 {
 	which := slot(constant)
-	if s.auto[which] == nil {
+	if s.autocov[which] == nil {
 		w := s.detrended(constant)
-		s.auto[which] = laggedProducts(w, min(whittleLags, len(w)/4))
+		s.autocov[which] = laggedProducts(w, min(whittleLags, len(w)/4))
 	}
-	return s.auto[which]
+	return s.autocov[which]
 }
 
 func (q *surrogate) value(u []float64) float64 {
@@ -65,7 +65,7 @@ func (q *surrogate) whittle() float64 {
 	var pacf, pred [MaxOrder]float64
 	c := pacf[:nq]
 	for i := range c {
-		c[i] = -q.th[i]
+		c[i] = -q.theta[i]
 	}
 
 	// Reduce the coefficients to partial autocorrelations r. first becomes the variance.
@@ -97,7 +97,7 @@ func (q *surrogate) whittle() float64 {
 	}
 
 	// Beyond the order, each autocovariance follows from the previous ones.
-	th := q.th[:nq]
+	th := q.theta[:nq]
 	for k := nq + 1; k < len(inv); k++ {
 		s := 0.0
 		for j := nq - 1; j >= 0; j-- {
@@ -116,7 +116,7 @@ func (q *surrogate) whittle() float64 {
 	}
 
 	total := 0.0
-	auto := q.auto
+	auto := q.autocov
 	for l := range np + 1 {
 		a := 0.0
 		for i := 0; i+l <= np; i++ {
@@ -124,11 +124,11 @@ func (q *surrogate) whittle() float64 {
 		}
 
 		// both sums are symmetric: use the lags l on either side of the series' lag
-		sum := weighted(auto, inv[l:l+len(auto)], nil)
+		sum := weightedDot(auto, inv[l:l+len(auto)], nil)
 		if l == 0 {
 			sum = 2*sum - auto[0]*inv[0]
 		} else {
-			sum += weighted(auto[l:], inv[:len(auto)-l], nil)
+			sum += weightedDot(auto[l:], inv[:len(auto)-l], nil)
 			for k := 1; k < l; k++ {
 				sum += auto[k] * inv[l-k]
 			}

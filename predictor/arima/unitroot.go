@@ -35,9 +35,9 @@ func KPSS(x []float64) float64 {
 	}
 
 	lags := int(3 * math.Sqrt(float64(n)) / 13)
-	longRunVariance := weighted(e, e, nil)
+	longRunVariance := weightedDot(e, e, nil)
 	for k := 1; k <= lags; k++ {
-		longRunVariance += 2 * (1 - float64(k)/float64(lags+1)) * weighted(e[k:], e[:n-k], nil)
+		longRunVariance += 2 * (1 - float64(k)/float64(lags+1)) * weightedDot(e[k:], e[:n-k], nil)
 	}
 	if !(longRunVariance > 0) {
 		return 0

@@ -29,18 +29,19 @@ const (
 // A decider decides for one policy. It has what that policy has learnt in addition to
 // the forecast.
 type decider struct {
-	cfg       Config
-	perPod    float64
-	price     float64
-	allowance float64 // pods that may be removed now, see shrink
-	ticks     int     // ticks of the current minute so far
-	short     bool    // the current minute had too few pods in some tick
-	usual     float64 // usual number of pods
-	last      Decision
-	undoubted int // replicas before the load came into doubt; 0: it is not in doubt
+	cfg                 Config
+	perPod              float64
+	price               float64
+	allowance           float64 // pods that may be removed now, see shrink
+	ticks               int     // ticks of the current minute so far
+	hadShortage         bool    // the current minute had too few pods in some tick
+	usualPods           float64 // usual number of pods
+	last                Decision
+	replicasBeforeDoubt int // replicas before the load came into doubt; 0: it is not in doubt
 
-	ceiling          habit.Ceiling
-	minPods, maxPods int // pods for what is announced, and the most that are worth it
+	ceiling habit.Ceiling
+	minPods int // pods that the announced load needs
+	maxPods int // pods for the ceiling; more would be wasted
 
 	manner      manner // the one in use
 	simulations [manners]*simulation
@@ -54,31 +55,31 @@ func newDecider(cfg Config) *decider {
 	return c
 }
 
-func (c *decider) decide(b *PolicySet, t Tick) Decision {
-	c.bound(b, t.Announced)
+func (c *decider) decide(set *PolicySet, t Tick) Decision {
+	c.setPodLimits(set, t.Announced)
 	switch {
 	case !usable(t.Load):
 		return c.keepPods(t.Replicas)
-	case b.doubted:
-		c.undoubted = cmp.Or(c.undoubted, t.Replicas)
-		return c.keepPods(max(t.Replicas, c.whole(t.Load)))
-	case c.undoubted > 0: // if the load was wrong, its pods go at once
-		t.Replicas = min(t.Replicas, max(c.undoubted, c.whole(t.Load)))
-		c.undoubted = 0
+	case set.doubted:
+		c.replicasBeforeDoubt = cmp.Or(c.replicasBeforeDoubt, t.Replicas)
+		return c.keepPods(max(t.Replicas, c.podsFor(t.Load)))
+	case c.replicasBeforeDoubt > 0: // if the load was wrong, its pods go at once
+		t.Replicas = min(t.Replicas, max(c.replicasBeforeDoubt, c.podsFor(t.Load)))
+		c.replicasBeforeDoubt = 0
 	}
 
-	c.evaluate(t)
-	need := c.need(b)
-	d := Decision{Peak: t.Load, Fresh: b.fresh}
+	c.adjustPrice(t)
+	need := c.need(set)
+	d := Decision{Peak: t.Load, Fresh: set.fresh}
 	if d.Fresh {
-		c.try(b, t.Load)
-		d.Peak = b.peak
-		if simulated := c.simulations[c.manner]; simulated.before == t.Replicas {
+		c.compareManners(set, t.Load)
+		d.Peak = set.peak
+		if simulated := c.simulations[c.manner]; simulated.previousReplicas == t.Replicas {
 			// This simulation has just decided for the same fleet.
 			d.Replicas = simulated.replicas
 			c.allowance = simulated.allowance
 		} else {
-			d.Replicas = c.choose(b, c.manner, t.Replicas, need, &c.allowance)
+			d.Replicas = c.choose(set, c.manner, t.Replicas, need, &c.allowance)
 		}
 	} else {
 		d.Replicas = c.shrink(t.Replicas, need, &c.allowance)
@@ -89,15 +90,15 @@ func (c *decider) decide(b *PolicySet, t Tick) Decision {
 	return d
 }
 
-// bound sets the limits that follow from an announced load. For a while after it has come, the forecasts are too high
-// or too low.
-func (c *decider) bound(b *PolicySet, announced float64) {
-	maxPods := c.ceiling.Pass(c.cfg.Tick, b.highest, announced)
-	if !math.IsInf(maxPods, 1) {
-		announced = max(announced, settlingHeadroom*b.highest)
+// setPodLimits sets minPods and maxPods from an announced load. They are needed because the forecasts
+// are too high or too low for a while after that load has arrived.
+func (c *decider) setPodLimits(set *PolicySet, announced float64) {
+	ceilingLoad := c.ceiling.Pass(c.cfg.Tick, set.highest, announced)
+	if !math.IsInf(ceilingLoad, 1) {
+		announced = max(announced, settlingHeadroom*set.highest)
 	}
-	c.minPods = c.whole(announced)
-	c.maxPods = c.whole(maxPods)
+	c.minPods = c.podsFor(announced)
+	c.maxPods = c.podsFor(ceilingLoad)
 }
 
 // keepPods is the decision without a load to learn from: no pod is removed.
@@ -108,18 +109,18 @@ func (c *decider) keepPods(replicas int) Decision {
 	return c.last
 }
 
-// try lets each manner decide for a simulated fleet of its own, and changes to the one
+// compareManners lets each manner decide for a simulated fleet of its own, and changes to the one
 // whose pods and shortages have cost less.
-func (c *decider) try(b *PolicySet, load float64) {
-	need := c.need(b)
-	keep := 1 - c.cfg.Tick.Seconds()/recall.Seconds()
-	for i, t := range c.simulations {
-		if t.n == 0 {
-			t.scale(need)
+func (c *decider) compareManners(set *PolicySet, load float64) {
+	need := c.need(set)
+	keep := 1 - c.cfg.Tick.Seconds()/comparisonPeriod.Seconds()
+	for i, fleet := range c.simulations {
+		if fleet.ticks == 0 {
+			fleet.scale(need)
 			continue
 		}
-		t.evaluate(load/c.perPod, c.price, keep)
-		t.scale(c.choose(b, manner(i), t.replicas, need, &t.allowance))
+		fleet.evaluate(load/c.perPod, c.price, keep)
+		fleet.scale(c.choose(set, manner(i), fleet.replicas, need, &fleet.allowance))
 	}
 
 	limit := c.simulations[forecasting].cost()
@@ -133,46 +134,46 @@ func (c *decider) try(b *PolicySet, load float64) {
 }
 
 // need is the number of pods for the load of the last minute, or for what is announced.
-func (c *decider) need(b *PolicySet) int { return max(c.minPods, c.whole(b.recent)) }
+func (c *decider) need(set *PolicySet) int { return max(c.minPods, c.podsFor(set.recent)) }
 
-// whole is the number of pods for a load, within the limits.
-func (c *decider) whole(load float64) int {
+// podsFor is the number of pods for a load, within the limits.
+func (c *decider) podsFor(load float64) int {
 	n := math.Ceil(load / c.perPod)
-	return c.zoned(int(min(n, maxReplicas)))
+	return c.withZoneReserve(int(min(n, maxReplicas)))
 }
 
-// zoned adds pods, so that enough remain if a zone is lost.
-func (c *decider) zoned(n int) int {
+// withZoneReserve adds pods, so that enough remain if a zone is lost.
+func (c *decider) withZoneReserve(n int) int {
 	if z := c.cfg.Zones; z > 1 {
 		n = (n*z + z - 2) / (z - 1)
 	}
 	return min(max(n, c.cfg.MinReplicas), maxReplicas)
 }
 
-// evaluate adjusts the price after each minute, depending on whether it had too few
+// adjustPrice adjusts the price after each minute, depending on whether it had too few
 // pods.
-func (c *decider) evaluate(t Tick) {
+func (c *decider) adjustPrice(t Tick) {
 	if c.cfg.ShortageCost != 0 || t.Ready < 1 || t.Powerless {
 		return
 	}
 
-	if c.usual == 0 {
-		c.usual = float64(t.Replicas)
+	if c.usualPods == 0 {
+		c.usualPods = float64(t.Replicas)
 	}
-	c.usual += (float64(t.Replicas) - c.usual) / usualOver
+	c.usualPods += (float64(t.Replicas) - c.usualPods) / usualOver
 
-	c.short = c.short || t.Load > float64(t.Ready)*c.perPod
+	c.hadShortage = c.hadShortage || t.Load > float64(t.Ready)*c.perPod
 	c.ticks++
 	if time.Duration(c.ticks)*c.cfg.Tick < time.Minute {
 		return
 	}
 
 	short := 0.0
-	if c.short {
+	if c.hadShortage {
 		short = 1
 	}
-	c.short = false
+	c.hadShortage = false
 	c.ticks = 0
 	c.price *= math.Pow(10, priceRate*(short-c.cfg.MaxShortage))
-	c.price = max(min(c.price, maxPricePerPod*c.usual, maxPrice), minPrice)
+	c.price = max(min(c.price, maxPricePerPod*c.usualPods, maxPrice), minPrice)
 }

@@ -18,11 +18,11 @@ const (
 )
 
 const (
-	// bridge: a pod is kept if it is needed again, with at least this probability,
+	// keepProbability: a pod is kept if it is needed again, with at least this probability,
 	// before it could be removed and replaced by a new one.
-	bridge = 0.25
-	// recall is the past period for which the costs of the manners are compared.
-	recall = 3 * 24 * time.Hour
+	keepProbability = 0.25
+	// comparisonPeriod is the past period for which the costs of the manners are compared.
+	comparisonPeriod = 3 * 24 * time.Hour
 	// savingToSwitch is the share of the cost that the reactive manner must save before it is used.
 	savingToSwitch = 0.05
 	// usualWindow is the period whose highest load counts as the current one. A
@@ -37,27 +37,27 @@ const (
 
 // choose returns how many pods a fleet should have, if it has "have" pods now and
 // needs at least "need".
-func (c *decider) choose(b *PolicySet, m manner, have, need int, allowance *float64) int {
-	ceiling := min(c.maxPods, c.whole(b.ceiling))
+func (c *decider) choose(set *PolicySet, m manner, have, need int, allowance *float64) int {
+	ceiling := min(c.maxPods, c.podsFor(set.ceiling))
 	maxPods := ceiling
 	if m == reactive {
 		// The reserve is for the next burst, so the height of the last one does not limit it.
-		need = max(need, min(c.maxPods, max(c.reserve(b, have), c.whole(minHeadroom*b.highest))))
-		maxPods = min(maxPods, c.whole(maxHeadroom*b.usual))
+		need = max(need, min(c.maxPods, max(c.reserve(set, have), c.podsFor(minHeadroom*set.highest))))
+		maxPods = min(maxPods, c.podsFor(maxHeadroom*set.usual))
 	}
 
 	want := need
 	if want < maxPods {
-		want = max(want, min(maxPods, c.zoned(c.cheapest(&b.up, 1))))
+		want = max(want, min(maxPods, c.withZoneReserve(c.cheapest(&set.atStartup, 1))))
 	}
 
 	// If fewer pods are enough, keep those that are still worth their cost until a new
 	// pod would begin to serve. Also keep those that would soon be started again.
 	if want < min(have, maxPods) {
-		want = max(want, min(have, maxPods, c.zoned(c.cheapest(&b.keepPods, 1))))
+		want = max(want, min(have, maxPods, c.withZoneReserve(c.cheapest(&set.beforeStartup, 1))))
 	}
 	for n := min(have, ceiling); n > want; n-- {
-		if b.again.exceeds(float64(n-1)*c.perPod) >= bridge {
+		if set.untilReplaced.exceeds(float64(n-1)*c.perPod) >= keepProbability {
 			want = n
 		}
 	}
@@ -65,12 +65,12 @@ func (c *decider) choose(b *PolicySet, m manner, have, need int, allowance *floa
 }
 
 // reserve returns the number of pods that are worth their cost at any time.
-func (c *decider) reserve(b *PolicySet, have int) int {
-	kept := c.zoned(c.cheapest(&b.reserve, 1/reserveMargin))
+func (c *decider) reserve(set *PolicySet, have int) int {
+	kept := c.withZoneReserve(c.cheapest(&set.reserve, 1/reserveMargin))
 	if kept <= have {
 		return kept
 	}
-	return max(have, c.zoned(c.cheapest(&b.reserve, reserveMargin)))
+	return max(have, c.withZoneReserve(c.cheapest(&set.reserve, reserveMargin)))
 }
 
 // shrink limits how many pods are removed in a tick. allowance is the number of pods
@@ -93,9 +93,9 @@ func (c *decider) shrink(have, want int, allowance *float64) int {
 func (c *decider) cheapest(t *tail, pod float64) int {
 	first := max(0, int(t.mean/c.perPod))
 	best, at := math.Inf(1), first
-	more := ascent{t: t}
+	ascending := ascent{t: t}
 	for n := first; pod*float64(n-first) < best && n < maxReplicas; n++ {
-		above := more.exceeds(float64(n) * c.perPod)
+		above := ascending.exceeds(float64(n) * c.perPod)
 		if cost := pod*float64(n-first) + c.price*above; cost < best-1e-12 {
 			best, at = cost, n
 		}

@@ -5,119 +5,122 @@ import "math"
 // A model forecasts the maximum load in one window.
 type model struct {
 	window window
-	slow   []rls // by phase, like quick, size, errors and usual
-	quick  []rls
-	size   []rls
-	errors []counts
-	usual  []float64  // usual size of the errors
-	pool   counts     // errors of all phases
-	loss   [2]float64 // of the slow and the quick regression
-	fast   float64    // running error, relative to the usual one
-	steady float64    // like fast, over ten times as many ticks
-	made   []made     // ring of unfinished forecasts, by tick
-	now    made
+
+	// These have one entry for each phase, which is the position of a tick within a step.
+	slow       []rls     // regression of the maximum, with a long memory
+	quick      []rls     // regression of the maximum, with a short memory
+	size       []rls     // regression of the logarithm of the absolute error
+	errors     []counts  // histogram of the errors
+	usualError []float64 // running absolute error
+
+	pool          counts       // errors of all phases
+	loss          [2]float64   // of the slow and the quick regression
+	recentError   float64      // running error, relative to the usual one
+	longTermError float64      // like recentError, over ten times as many ticks
+	pending       []prediction // ring of unfinished forecasts, by tick
+	latest        prediction
 }
 
-// made is a forecast whose window has not ended yet.
-type made struct {
-	x           [terms]float64
-	xs          [sizeTerms]float64
+// prediction is a forecast whose window has not ended yet.
+type prediction struct {
+	inputs      [terms]float64
+	sizeInputs  [sizeTerms]float64
 	level       float64
 	mean        float64 // forecast of maximum / level - 1
 	slow, quick float64
-	size        float64
+	errorSize   float64
 	phase       int
 	valid       bool
 }
 
 func newModel(w window, phases int) *model {
-	m := &model{window: w, made: make([]made, w.to+2), fast: 0.1, steady: 0.1}
+	m := &model{window: w, pending: make([]prediction, w.to+2), recentError: 0.1, longTermError: 0.1}
 	for range phases {
 		m.slow = append(m.slow, newRLS(terms))
 		m.quick = append(m.quick, newRLS(terms))
 		m.size = append(m.size, newRLS(sizeTerms))
 		m.errors = append(m.errors, counts{})
-		m.usual = append(m.usual, 0.1)
+		m.usualError = append(m.usualError, 0.1)
 	}
 	return m
 }
 
 // learn learns from the forecast whose window ended with the newest tick.
 func (m *model) learn(f *forecaster) {
-	q := &m.made[(f.n-1-m.window.to+len(m.made)*ringTicks)%len(m.made)]
-	if !q.valid {
+	predicted := &m.pending[(f.n-1-m.window.to+len(m.pending)*ringTicks)%len(m.pending)]
+	if !predicted.valid {
 		return
 	}
-	q.valid = false
+	predicted.valid = false
 
 	highest := 0.0
 	for d := m.window.from; d <= m.window.to; d++ {
 		highest = max(highest, f.at(m.window.to-d+1))
 	}
 	// y is the actual maximum relative to the level, e the error, and z the error in expected errors.
-	y := highest/q.level - 1
-	e := y - q.mean
-	z := e / q.size
-	m.errors[q.phase].add(z, keepErrors)
+	y := highest/predicted.level - 1
+	e := y - predicted.mean
+	z := e / predicted.errorSize
+	m.errors[predicted.phase].add(z, keepErrors)
 	m.pool.add(z, keepErrors)
 
 	// Forecasts that were expected to be precise count more, and outliers less.
-	weight := min(1e-2/(q.size*q.size), 1e3)
+	weight := min(1e-2/(predicted.errorSize*predicted.errorSize), 1e3)
 	if a := math.Abs(z); a > huber {
 		weight *= huber / a
 	}
-	m.slow[q.phase].update(q.x[:], y, weight, keepSlow)
-	m.quick[q.phase].update(q.x[:], y, weight, keepQuick)
-	for i, v := range [2]float64{q.slow, q.quick} {
-		m.loss[i] = keepLoss*m.loss[i] + min(math.Abs(y-v)/q.size, 5)
+	m.slow[predicted.phase].update(predicted.inputs[:], y, weight, keepSlow)
+	m.quick[predicted.phase].update(predicted.inputs[:], y, weight, keepQuick)
+	for i, v := range [2]float64{predicted.slow, predicted.quick} {
+		m.loss[i] = keepLoss*m.loss[i] + min(math.Abs(y-v)/predicted.errorSize, 5)
 	}
 
 	// Learn the size of the errors.
-	m.size[q.phase].update(q.xs[:], math.Log(math.Abs(e)+1e-3), 1, keepSize)
-	usual := &m.usual[q.phase]
+	m.size[predicted.phase].update(predicted.sizeInputs[:], math.Log(math.Abs(e)+1e-3), 1, keepSize)
+	usual := &m.usualError[predicted.phase]
 	*usual += 0.003 * (math.Abs(e) - *usual)
 	relative := math.Abs(e) / (*usual + 1e-4)
-	m.fast += 0.05 * (relative - m.fast)
-	m.steady += 0.005 * (relative - m.steady)
+	m.recentError += 0.05 * (relative - m.recentError)
+	m.longTermError += 0.005 * (relative - m.longTermError)
 }
 
 // forecast makes a forecast at the newest tick.
 func (m *model) forecast(f *forecaster) {
-	q := &m.made[f.n%len(m.made)]
-	q.x = f.base
-	m.compare(f, q)
+	predicted := &m.pending[f.n%len(m.pending)]
+	predicted.inputs = f.sharedInputs
+	m.addSeasonInputs(f, predicted)
 
-	q.phase = f.n % f.perStep * f.phases / f.perStep
-	q.level = f.level
-	q.slow = max(-1, m.slow[q.phase].predict(q.x[:]))
-	q.quick = max(-1, m.quick[q.phase].predict(q.x[:]))
+	predicted.phase = f.n % f.perStep * f.phases / f.perStep
+	predicted.level = f.level
+	predicted.slow = max(-1, m.slow[predicted.phase].predict(predicted.inputs[:]))
+	predicted.quick = max(-1, m.quick[predicted.phase].predict(predicted.inputs[:]))
 	// The regression with the lower recent loss gets the larger share.
 	share := 1 / (1 + math.Exp(mixRate*(m.loss[1]-m.loss[0])))
-	q.mean = share*q.quick + (1-share)*q.slow
+	predicted.mean = share*predicted.quick + (1-share)*predicted.slow
 
 	// Predict the size of the error from the level, the recent errors and the recent moves.
-	xs := &q.xs
-	xs[0] = 1
-	xs[1] = math.Log(q.level+1e-9) * 0.1
-	xs[2] = math.Log(m.fast + 0.05)
-	xs[3] = math.Log(m.steady + 0.05)
-	xs[4] = math.Log(math.Abs(q.x[1]-q.x[9]) + 0.01)
+	sizeInputs := &predicted.sizeInputs
+	sizeInputs[0] = 1
+	sizeInputs[1] = math.Log(predicted.level+1e-9) * 0.1
+	sizeInputs[2] = math.Log(m.recentError + 0.05)
+	sizeInputs[3] = math.Log(m.longTermError + 0.05)
+	sizeInputs[4] = math.Log(math.Abs(predicted.inputs[1]-predicted.inputs[9]) + 0.01)
 	moves := 0.0
 	for i := 1; i <= 24; i++ {
 		moves += math.Abs(f.at(i)-f.at(i+4)) / f.level
 	}
-	xs[5] = math.Log(moves/24 + 0.005)
-	xs[6], xs[7] = f.jumps[0], f.jumps[1]
+	sizeInputs[5] = math.Log(moves/24 + 0.005)
+	sizeInputs[6], sizeInputs[7] = f.jumps[0], f.jumps[1]
 
-	q.size = min(max(math.Exp(m.size[q.phase].predict(xs[:]))*1.5, 0.01), 3)
-	q.valid = true
-	m.now = *q
+	predicted.errorSize = min(max(math.Exp(m.size[predicted.phase].predict(sizeInputs[:]))*1.5, 0.01), 3)
+	predicted.valid = true
+	m.latest = *predicted
 }
 
-// compare adds how the load changed between the same times in earlier seasons, from
+// addSeasonInputs adds how the load changed between the same times in earlier seasons, from
 // now to the middle of the window: on the last day and in the last week, and on
 // average over seven days and three weeks.
-func (m *model) compare(f *forecaster, q *made) {
+func (m *model) addSeasonInputs(f *forecaster, predicted *prediction) {
 	day, week := 0, 0
 	if len(f.seasons) > 0 {
 		day = f.seasons[0]
@@ -139,7 +142,7 @@ func (m *model) compare(f *forecaster, q *made) {
 			}
 		}
 
-		x := q.x[1+len(lags)+2*i:][:2]
+		x := predicted.inputs[1+len(lags)+2*i:][:2]
 		x[0], x[1] = 0, 0
 		if n > 0 {
 			x[0] = min(5, then/n/f.level) - 1
@@ -151,12 +154,12 @@ func (m *model) compare(f *forecaster, q *made) {
 // tail fills in the distribution of the maximum in the window. It returns false while
 // too little is known.
 func (m *model) tail(t *tail) bool {
-	q := &m.now
-	if m.pool.total == 0 || q.level == 0 {
+	predicted := &m.latest
+	if m.pool.total == 0 || predicted.level == 0 {
 		return false
 	}
-	t.mean = (1 + q.mean) * q.level
-	t.scale = q.size * q.level
-	t.fill(&m.errors[q.phase], &m.pool)
+	t.mean = (1 + predicted.mean) * predicted.level
+	t.scale = predicted.errorSize * predicted.level
+	t.fill(&m.errors[predicted.phase], &m.pool)
 	return true
 }

@@ -50,17 +50,17 @@ type forecaster struct {
 	seasons []int // steps
 	phases  int
 
-	ring    [ringTicks]float64
-	n       int       // number of ticks so far
-	steps   []float64 // prefix sums of complete steps
-	sum     float64   // of the unfinished step
-	half    int       // steps in each direction over which earlier seasons are smoothed
-	level   float64
-	move    float64 // typical size of a move
-	base    [terms]float64
-	jumps   [2]float64 // inputs for the size of the error
-	models  []*model
-	reserve reserve
+	ring         [ringTicks]float64
+	n            int       // number of ticks so far
+	stepSums     []float64 // prefix sums of complete steps
+	sum          float64   // of the unfinished step
+	smoothSteps  int       // steps in each direction over which earlier seasons are smoothed
+	level        float64
+	usualMove    float64 // typical size of a move
+	sharedInputs [terms]float64
+	jumps        [2]float64 // inputs for the size of the error
+	models       []*model
+	reserve      reserve
 }
 
 // A window is a range of ticks from now, including both ends. 0 is the tick that
@@ -68,7 +68,7 @@ type forecaster struct {
 type window struct{ from, to int }
 
 func newForecaster(perStep int, seasons []int, windows ...window) *forecaster {
-	f := &forecaster{perStep: perStep, seasons: seasons, phases: min(perStep, maxPhases), half: max(1, smoothOver/perStep), steps: []float64{0}}
+	f := &forecaster{perStep: perStep, seasons: seasons, phases: min(perStep, maxPhases), smoothSteps: max(1, smoothOver/perStep), stepSums: []float64{0}}
 	for _, w := range windows {
 		f.models = append(f.models, newModel(w, f.phases))
 	}
@@ -107,7 +107,7 @@ func (f *forecaster) observe(v float64) {
 	for _, m := range f.models {
 		m.learn(f)
 	}
-	f.look()
+	f.updateInputs()
 	for _, m := range f.models {
 		m.forecast(f)
 	}
@@ -125,13 +125,13 @@ func (f *forecaster) miss() {
 		return
 	}
 
-	f.look()
+	f.updateInputs()
 	for _, m := range f.models {
-		for i := range m.made {
-			m.made[i].valid = false
+		for i := range m.pending {
+			m.pending[i].valid = false
 		}
 		m.forecast(f)
-		m.made[f.n%len(m.made)].valid = false
+		m.pending[f.n%len(m.pending)].valid = false
 	}
 }
 
@@ -140,7 +140,7 @@ func (f *forecaster) push(v float64) {
 	f.n++
 	f.sum += v
 	if f.n%f.perStep == 0 {
-		f.steps = append(f.steps, f.steps[len(f.steps)-1]+f.sum/float64(f.perStep))
+		f.stepSums = append(f.stepSums, f.stepSums[len(f.stepSums)-1]+f.sum/float64(f.perStep))
 		f.sum = 0
 	}
 }
@@ -149,12 +149,12 @@ func (f *forecaster) push(v float64) {
 func (f *forecaster) before(tick, steps int) (v float64, ok bool) {
 	at := float64(tick)/float64(f.perStep) - 0.5 - float64(steps)
 	i := int(math.Floor(at))
-	if i-f.half < 0 || i+1+f.half >= len(f.steps)-1 {
+	if i-f.smoothSteps < 0 || i+1+f.smoothSteps >= len(f.stepSums)-1 {
 		return 0, false
 	}
 
 	mean := func(i int) float64 {
-		return (f.steps[i+f.half+1] - f.steps[i-f.half]) / float64(2*f.half+1)
+		return (f.stepSums[i+f.smoothSteps+1] - f.stepSums[i-f.smoothSteps]) / float64(2*f.smoothSteps+1)
 	}
 	lo, hi := mean(i), mean(i+1)
 	return lo + (hi-lo)*(at-float64(i)), true
@@ -180,10 +180,10 @@ func (f *forecaster) highest(ticks int) float64 {
 	return peak
 }
 
-// look updates the inputs that all windows share.
-func (f *forecaster) look() {
+// updateInputs updates the inputs that all windows share.
+func (f *forecaster) updateInputs() {
 	f.level = max(f.mean([2]int{1, levelOver}), 0.1*f.mean([2]int{1, longOver})) + 1e-9
-	x := &f.base
+	x := &f.sharedInputs
 	x[0] = 1
 	for i, r := range lags {
 		x[1+i] = f.mean(r)/f.level - 1
@@ -197,8 +197,8 @@ func (f *forecaster) look() {
 	hinges := x[terms-hingeTerms:]
 	clear(hinges)
 	f.jumps = [2]float64{}
-	if f.move > 0 {
-		limit := hingeAt * f.move
+	if f.usualMove > 0 {
+		limit := hingeAt * f.usualMove
 		for i, d := range [2]float64{short, long} {
 			over := min(math.Abs(d)-limit, 5)
 			if over > 0 && d > 0 {
@@ -207,8 +207,8 @@ func (f *forecaster) look() {
 				hinges[2*i+1] = over
 			}
 		}
-		f.jumps = [2]float64{math.Log(1 + hinges[0]/f.move), math.Log(1 + hinges[1]/f.move)}
+		f.jumps = [2]float64{math.Log(1 + hinges[0]/f.usualMove), math.Log(1 + hinges[1]/f.usualMove)}
 	}
 
-	f.move += 0.0005 * (min(math.Abs(short), 5*f.move+1e-3) - f.move)
+	f.usualMove += 0.0005 * (min(math.Abs(short), 5*f.usualMove+1e-3) - f.usualMove)
 }

@@ -19,10 +19,10 @@ import (
 // overloaded, it is not known how much more a pod could carry. The estimate then only
 // grows to loads that were observed.
 type PerPod struct {
-	configured float64
-	fine, over [podBins]float64
-	unit       float64
-	samples    int
+	configured       float64
+	good, overloaded [podBins]float64
+	sampleWeight     float64
+	samples          int
 }
 
 const (
@@ -38,9 +38,9 @@ func NewPerPod(configured float64) (*PerPod, error) {
 	if !(configured > 0 && configured <= maxLoad) {
 		return nil, fmt.Errorf("capacity: per pod %v: use the load that one pod carries, above 0 and at most %v", configured, maxLoad)
 	}
-	p := &PerPod{configured: configured, unit: 1}
+	p := &PerPod{configured: configured, sampleWeight: 1}
 	mid := podBins / 2
-	p.fine[mid], p.over[mid+1] = priorPods, priorPods/overWeight
+	p.good[mid], p.overloaded[mid+1] = priorPods, priorPods/overWeight
 	return p, nil
 }
 
@@ -56,19 +56,19 @@ func (p *PerPod) Observe(load float64, ready int, overloaded bool) {
 	i := int(math.Min(math.Max(math.Round(at), 0), podBins-1))
 	p.samples++
 	// Giving new samples more weight has the same effect as reducing all old ones.
-	p.unit /= keepPods
+	p.sampleWeight /= keepPods
 	if overloaded {
-		p.over[i] += p.unit
+		p.overloaded[i] += p.sampleWeight
 	} else {
-		p.fine[i] += p.unit
+		p.good[i] += p.sampleWeight
 	}
 
-	if p.unit > 1e100 {
-		for i := range p.fine {
-			p.fine[i] /= p.unit
-			p.over[i] /= p.unit
+	if p.sampleWeight > 1e100 {
+		for i := range p.good {
+			p.good[i] /= p.sampleWeight
+			p.overloaded[i] /= p.sampleWeight
 		}
-		p.unit = 1
+		p.sampleWeight = 1
 	}
 }
 
@@ -77,13 +77,13 @@ func (p *PerPod) Load() float64 {
 	// If a pod can carry bins up to i, good samples above i and overloaded ones up to
 	// i contradict this.
 	wrong := 0.0
-	for _, w := range p.fine {
+	for _, w := range p.good {
 		wrong += w
 	}
 
 	lowest, at := math.Inf(1), podBins/2
 	for i := range podBins {
-		wrong += overWeight*p.over[i] - p.fine[i]
+		wrong += overWeight*p.overloaded[i] - p.good[i]
 		// If several bins are equally good, use the nearest to the configured load.
 		if wrong < lowest || wrong == lowest && i <= podBins/2 {
 			lowest, at = wrong, i

@@ -76,18 +76,22 @@ func (p *Policy) SetPerPod(load float64) {
 // A PolicySet is several policies that share one forecast. Studies use it to compare
 // many prices.
 type PolicySet struct {
-	f *forecaster
-	// The three windows of the package comment: the tick in which a new pod begins to
-	// serve, the ticks before it, and the ticks until a removed pod could be replaced.
-	up, keepPods, again tail
-	reserve             tail
-	// Loads that all deciders need: the mean and the highest of the last minute, the one that a reactive autoscaler
-	// would provide for, and the median of again.
-	recent, highest, usual, peak float64
-	fresh                        bool // the tails are up to date
-	outliers                     series.Outliers
-	doubted                      bool // the newest load may be wrong, so nothing was learnt from it
-	deciders                     []*decider
+	forecaster *forecaster
+
+	// These are the distributions of the maximum load in the three windows of the package comment.
+	atStartup     tail // the tick in which a new pod begins to serve
+	beforeStartup tail // the ticks before it
+	untilReplaced tail // the ticks until a removed pod could be replaced
+
+	reserve  tail    // distribution of the load around its calm level
+	recent   float64 // mean load of the last minute
+	highest  float64 // highest load of the last minute
+	usual    float64 // the load that a reactive autoscaler would provide for
+	peak     float64 // median of untilReplaced
+	fresh    bool    // the tails are up to date
+	outliers series.Outliers
+	doubted  bool // the newest load may be wrong, so nothing was learnt from it
+	deciders []*decider
 
 	surge   *habit.SurgeCeiling
 	ceiling float64 // the newest result of surge
@@ -102,7 +106,7 @@ func NewPolicySet(cfg Config, prices ...float64) (*PolicySet, error) {
 
 	lead := cfg.ticks(cfg.Startup)
 	back := lead + cfg.ticks(cfg.Drain)
-	b := &PolicySet{f: newForecaster(int(cfg.Step/cfg.Tick), cfg.Seasons, window{lead, lead}, window{0, lead - 1}, window{0, back})}
+	b := &PolicySet{forecaster: newForecaster(int(cfg.Step/cfg.Tick), cfg.Seasons, window{lead, lead}, window{0, lead - 1}, window{0, back})}
 	b.surge = habit.NewSurgeCeiling(cfg.Tick, cfg.Startup)
 	b.ceiling = math.Inf(1)
 	b.outliers = series.NewOutliers(cfg.Tick)
@@ -122,22 +126,22 @@ func NewPolicySet(cfg Config, prices ...float64) (*PolicySet, error) {
 func (b *PolicySet) Fit(history []float64) {
 	cfg := b.deciders[0].cfg
 	steps := repaired(history, cfg.Step)
-	recalled := len(steps)*b.f.perStep - int(recall/cfg.Tick)
-	b.f.seed(steps, cfg.Noise, func(i int, load float64) {
+	compareFrom := len(steps)*b.forecaster.perStep - int(comparisonPeriod/cfg.Tick)
+	b.forecaster.seed(steps, cfg.Noise, func(i int, load float64) {
 		b.outliers.Doubts(load)
-		if i < recalled {
+		if i < compareFrom {
 			return
 		}
 
 		b.ceiling = b.surge.Observe(load)
-		b.see()
+		b.updateTails()
 		if b.fresh {
 			for _, c := range b.deciders {
-				c.try(b, load)
+				c.compareManners(b, load)
 			}
 		}
 	})
-	b.see()
+	b.updateTails()
 }
 
 // Observe adds the load of the tick that has just ended. Call it before the Decide
@@ -146,25 +150,25 @@ func (b *PolicySet) Observe(load float64) {
 	b.doubted = usable(load) && b.outliers.Doubts(load)
 	b.fresh = usable(load) && !b.doubted
 	if !b.fresh {
-		b.f.miss()
+		b.forecaster.miss()
 		return
 	}
 
-	b.f.observe(load)
+	b.forecaster.observe(load)
 	b.ceiling = b.surge.Observe(load)
-	b.see()
+	b.updateTails()
 }
 
-// see updates the tails from the newest forecast.
-func (b *PolicySet) see() {
+// updateTails updates the tails from the newest forecast.
+func (b *PolicySet) updateTails() {
 	cfg := &b.deciders[0].cfg
-	b.recent = b.f.recent(cfg.ticks(time.Minute))
-	b.highest = b.f.highest(cfg.ticks(time.Minute))
-	b.fresh = b.f.models[0].tail(&b.up) && b.f.models[1].tail(&b.keepPods) && b.f.models[2].tail(&b.again)
+	b.recent = b.forecaster.recent(cfg.ticks(time.Minute))
+	b.highest = b.forecaster.highest(cfg.ticks(time.Minute))
+	b.fresh = b.forecaster.models[0].tail(&b.atStartup) && b.forecaster.models[1].tail(&b.beforeStartup) && b.forecaster.models[2].tail(&b.untilReplaced)
 	if b.fresh {
-		b.f.reserve.tail(&b.reserve)
-		b.usual = max(b.f.highest(cfg.ticks(usualWindow)), b.up.quantile(0.5))
-		b.peak = b.again.quantile(0.5)
+		b.forecaster.reserve.tail(&b.reserve)
+		b.usual = max(b.forecaster.highest(cfg.ticks(usualWindow)), b.atStartup.quantile(0.5))
+		b.peak = b.untilReplaced.quantile(0.5)
 	}
 }
 

@@ -8,15 +8,15 @@ import (
 // A simulation is a fleet that always follows one manner, with its costs in the
 // recent past.
 type simulation struct {
-	wanted    []int // by tick, from one start-up ago until now
-	removed   []int // ready pods that were removed, by tick of a drain
-	n         int   // ticks
-	before    int   // replicas before the last change
-	replicas  int
-	ready     int
-	allowance float64
-	paid      float64 // pods × ticks; older ones count less
-	missed    float64 // ticks with too few pods, at their price; older ones count less
+	wanted           []int // by tick, from one start-up ago until now
+	removed          []int // ready pods that were removed, by tick of a drain
+	ticks            int   // ticks
+	previousReplicas int   // replicas before the last change
+	replicas         int
+	ready            int
+	allowance        float64
+	podCost          float64 // pods × ticks; older ones count less
+	shortageCost     float64 // ticks with too few pods, at their price; older ones count less
 }
 
 func newSimulation(startup, drain int) *simulation {
@@ -25,36 +25,36 @@ func newSimulation(startup, drain int) *simulation {
 
 // evaluate adds the load of the tick that has ended, in pods. A shortage costs up to twice the price, by its depth.
 func (t *simulation) evaluate(load, price, keep float64) {
-	t.paid = keep*t.paid + float64(t.replicas)
+	t.podCost = keep*t.podCost + float64(t.replicas)
 	for _, n := range t.removed {
-		t.paid += float64(n)
+		t.podCost += float64(n)
 	}
-	t.missed *= keep
+	t.shortageCost *= keep
 	if load > float64(t.ready) {
-		t.missed += price * (2 - float64(t.ready)/load)
+		t.shortageCost += price * (2 - float64(t.ready)/load)
 	}
 }
 
-func (t *simulation) cost() float64 { return t.paid + t.missed }
+func (t *simulation) cost() float64 { return t.podCost + t.shortageCost }
 
 // scale sets the number of pods from now on. A pod serves after it has been wanted
 // for a whole start-up. Pods that do not serve yet are removed first.
 func (t *simulation) scale(replicas int) {
-	if t.n == 0 { // the fleet existed before
+	if t.ticks == 0 { // the fleet existed before
 		for i := range t.wanted {
 			t.wanted[i] = replicas
 		}
 	}
 
-	t.n++
-	at := t.n % len(t.wanted)
+	t.ticks++
+	at := t.ticks % len(t.wanted)
 	// The pods that serve are the fewest that were wanted in the other ticks of the ring.
 	t.wanted[at] = math.MaxInt
 	served := slices.Min(t.wanted)
 	t.wanted[at] = replicas
 
-	t.removed[t.n%len(t.removed)] = max(0, served-replicas)
-	t.before = t.replicas
+	t.removed[t.ticks%len(t.removed)] = max(0, served-replicas)
+	t.previousReplicas = t.replicas
 	t.replicas = replicas
 	t.ready = min(served, replicas)
 }

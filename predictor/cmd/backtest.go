@@ -20,10 +20,10 @@ import (
 )
 
 const (
-	shownFans  = 6   // forecasts in a plot
-	sparse     = 200 // default number of origins
-	testShare  = 4   // by default, the test is a quarter of the series
-	decomposed = 512 // samples before the last origin that are decomposed for the plot
+	shownFans         = 6   // forecasts in a plot
+	defaultOrigins    = 200 // default number of origins
+	testShare         = 4   // by default, the test is a quarter of the series
+	decomposedSamples = 512 // samples before the last origin that are decomposed for the plot
 )
 
 type backtestOptions struct {
@@ -90,7 +90,7 @@ func (o *backtestOptions) evaluate(ctx context.Context, c *cli.Call, name string
 	}
 
 	t := backtest.Options{Horizon: o.Horizon, Test: cmp.Or(o.Test, len(y.Values)/testShare), Clock: proc.CPUTime}
-	t.Stride = cmp.Or(o.Stride, max(1, t.Test/sparse))
+	t.Stride = cmp.Or(o.Stride, max(1, t.Test/defaultOrigins))
 	t.Keep = shownFans * (1 + t.Horizon/t.Stride)
 	if t.Seasons, err = o.Source.seasons(y.Step, len(y.Values)-t.Test); err != nil {
 		return report, err
@@ -172,23 +172,23 @@ func plotBacktest(file, name string, y series.Series, r *backtest.Report) error 
 	end := fans[len(fans)-1].Start + r.Options.Horizon
 	from := max(0, fans[0].Start-(end-fans[0].Start)/2)
 	return plot.Forecasts(file, plot.ForecastData{
-		Title: fmt.Sprintf("%s: %s, %d steps of %s ahead", base(name), row.Method, r.Options.Horizon, short(y.Step)),
+		Title: fmt.Sprintf("%s: %s, %d steps of %s ahead", displayName(name), row.Method, r.Options.Horizon, shortDuration(y.Step)),
 		Start: y.Start, Step: y.Step, Values: y.Values, From: from,
 		Levels: backtest.Levels(), Fans: fans,
-		Window: min(decomposed, fans[len(fans)-1].Start),
+		Window: min(decomposedSamples, fans[len(fans)-1].Start),
 	})
 }
 
-// base returns the name of a file without its folders, or a query unchanged.
-func base(name string) string {
+// displayName returns the name of a file without its folders, or a query unchanged.
+func displayName(name string) string {
 	if strings.HasSuffix(name, ".csv") {
 		return filepath.Base(name)
 	}
 	return name
 }
 
-// short formats a duration without the units that are 0.
-func short(d time.Duration) string {
+// shortDuration formats a duration without the units that are 0.
+func shortDuration(d time.Duration) string {
 	s := d.String()
 	if strings.HasSuffix(s, "m0s") {
 		s = strings.TrimSuffix(s, "0s")

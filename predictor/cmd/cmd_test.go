@@ -293,7 +293,7 @@ func TestTicksOfAMean(t *testing.T) {
 	for i := range load {
 		load[i] = 100 + 20*random.Float64()
 	}
-	var o ticksOf
+	var o tickEstimator
 	worst := 0.0
 	for j := 4; j < len(load); j++ {
 		v := o.next((load[j-1] + load[j-2] + load[j-3] + load[j-4]) / 4)
@@ -313,7 +313,7 @@ func FuzzLines(f *testing.F) {
 		if len(in) > 4096 {
 			return
 		}
-		var l lines
+		var l conversation
 		for line := range strings.Lines(in) {
 			response, err := l.respond([]byte(line))
 			if err == nil {

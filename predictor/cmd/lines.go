@@ -57,7 +57,7 @@ func linesTool(ctx context.Context, c *cli.Call, _ *cli.NoFlags) error {
 	in := bufio.NewScanner(c.In)
 	in.Buffer(make([]byte, 64<<10), maxLine)
 	out := json.NewEncoder(c.Out)
-	var l lines
+	var l conversation
 
 	for in.Scan() && ctx.Err() == nil {
 		if len(bytes.TrimSpace(in.Bytes())) == 0 {
@@ -78,8 +78,8 @@ func linesTool(ctx context.Context, c *cli.Call, _ *cli.NoFlags) error {
 	return errors.Join(in.Err(), ctx.Err())
 }
 
-// lines is the state of the conversation.
-type lines struct {
+// conversation is the state of the conversation.
+type conversation struct {
 	forecaster *forecast.Forecaster
 	samples    int
 	result     forecast.Forecast
@@ -88,7 +88,7 @@ type lines struct {
 
 var errOpening = errors.New(`the first line is {"series": …, "step_s": 60, "seasons": [1440, 10080], "h": 15, "quantiles": […]} or {"trace": …, "capacity": …, "startup_s": 90, …}`)
 
-func (l *lines) respond(line []byte) (any, error) {
+func (l *conversation) respond(line []byte) (any, error) {
 	var opening lineOpening
 	if err := decode(line, &opening); err == nil && (opening.Series != nil || opening.Trace != nil) {
 		return map[string]bool{"ok": true}, l.open(opening)
@@ -116,7 +116,7 @@ func decode(line []byte, into any) error {
 	return nil
 }
 
-func (l *lines) open(o lineOpening) error {
+func (l *conversation) open(o lineOpening) error {
 	if o.Trace != nil {
 		policy, err := newLinePolicy(o)
 		if err == nil {
@@ -135,7 +135,7 @@ func (l *lines) open(o lineOpening) error {
 	return nil
 }
 
-func (l *lines) forecast(q lineQuestion) (any, error) {
+func (l *conversation) forecast(q lineQuestion) (any, error) {
 	if *q.Origin != l.samples+len(q.Y) {
 		return nil, fmt.Errorf("origin %d does not match the samples: %d were sent before and %d now", *q.Origin, l.samples, len(q.Y))
 	}

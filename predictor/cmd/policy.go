@@ -17,36 +17,36 @@ import (
 // metricTicks is the number of ticks over which the metric of serve-lines is averaged.
 const metricTicks = 4
 
-// ticksOf computes the load of each tick from the running mean of four ticks: the new
+// tickEstimator computes the load of each tick from the running mean of four ticks: the new
 // tick is the tick that left the mean plus four times the change of the mean. Errors in
 // the assumed first ticks decrease slowly.
-type ticksOf struct {
-	last float64
-	four [metricTicks]float64
-	n    int
+type tickEstimator struct {
+	lastMetric  float64
+	recentTicks [metricTicks]float64
+	n           int
 }
 
 // tickDecay is the share by which each tick is moved towards the mean, so that errors
 // decrease.
 const tickDecay = 0.05
 
-// afresh is the factor by which the metric must fall for the ticks to be assumed anew. The errors from such a high
-// load would be larger than the load that is left.
-const afresh = 10
+// If the metric falls by more than resetFactor, the estimates start again. The errors left over from the
+// high load would otherwise be larger than the new load.
+const resetFactor = 10
 
-func (o *ticksOf) next(metric float64) float64 {
-	if o.n == 0 || metric < o.last/afresh {
-		o.last = metric
-		for i := range o.four {
-			o.four[i] = metric
+func (o *tickEstimator) next(metric float64) float64 {
+	if o.n == 0 || metric < o.lastMetric/resetFactor {
+		o.lastMetric = metric
+		for i := range o.recentTicks {
+			o.recentTicks[i] = metric
 		}
 	}
 
 	i := o.n % metricTicks
-	v := max(0, o.four[i]+metricTicks*(metric-o.last))
+	v := max(0, o.recentTicks[i]+metricTicks*(metric-o.lastMetric))
 	v += tickDecay * (metric - v)
-	o.four[i] = v
-	o.last = metric
+	o.recentTicks[i] = v
+	o.lastMetric = metric
 	o.n++
 	return v
 }
@@ -132,8 +132,8 @@ func (p *replayedPolicies) decide(i, replicas, ready int) capacity.Decision {
 	return p.set.Decide(i, capacity.Tick{Load: p.load, Replicas: replicas, Ready: ready, Announced: max(p.expected, p.announced)})
 }
 
-// own replays the default predictor next to the HPA, and one with each fixed price.
-func (o *simulateOptions) own(t *sim.Trace, perPod float64, s sim.Settings, prices ...float64) (policyResult, error) {
+// replayPredictor replays the default predictor next to the HPA, and one with each fixed price.
+func (o *simulateOptions) replayPredictor(t *sim.Trace, perPod float64, s sim.Settings, prices ...float64) (policyResult, error) {
 	cfg := policyOf(t, perPod, s)
 	cfg.MinReplicas = 1 // as in the service: the HPA has the minimum
 	all, err := newReplayedPolicies(cfg, t.Start, t.Zone, t.History, prices...)
@@ -159,7 +159,7 @@ func (o *simulateOptions) own(t *sim.Trace, perPod float64, s sim.Settings, pric
 // linePolicy answers the lines of a conversation with Trace.
 type linePolicy struct {
 	*replayedPolicies
-	ticks ticksOf
+	ticks tickEstimator
 }
 
 func newLinePolicy(o lineOpening) (*linePolicy, error) {

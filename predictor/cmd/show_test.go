@@ -50,7 +50,7 @@ func TestReplayDecidesLikeTheService(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	own, err := new(simulateOptions).own(trace, perPod, s)
+	own, err := new(simulateOptions).replayPredictor(trace, perPod, s)
 	if err != nil {
 		t.Fatal(err)
 	}

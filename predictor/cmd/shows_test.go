@@ -28,7 +28,7 @@ func replayMade(t *testing.T, kind string, seed uint64, startup int) (need []flo
 		t.Fatal(err)
 	}
 	trace.Start, trace.Zone = sim.MadeStart(kind), zone
-	p, err := new(simulateOptions).own(trace, perPod, s)
+	p, err := new(simulateOptions).replayPredictor(trace, perPod, s)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -145,7 +145,7 @@ func (o *simulateOptions) simulate(ctx context.Context, c *cli.Call, name string
 	if n := trimMissing(&y); n > 0 {
 		_, _ = fmt.Fprintf(c.Err, "%s: %d missing samples at the start or end are not replayed\n", name, n)
 	}
-	if n := fill(y.Values); n > 0 {
+	if n := interpolateMissing(y.Values); n > 0 {
 		_, _ = fmt.Fprintf(c.Err, "%s: %d missing samples were interpolated\n", name, n)
 	}
 
@@ -202,11 +202,11 @@ func (o *simulateOptions) simulate(ctx context.Context, c *cli.Call, name string
 // traceName returns the name of a trace, which is the seed for the noise of its ticks. It
 // has no folder and no .csv, so a public trace gets the same noise as in the tests.
 func traceName(file string) string {
-	return strings.TrimSuffix(base(file), ".csv")
+	return strings.TrimSuffix(displayName(file), ".csv")
 }
 
-// fill interpolates missing samples linearly, and returns their number. The first and the last sample must exist.
-func fill(y []float64) (n int) {
+// interpolateMissing interpolates missing samples linearly, and returns their number. The first and the last sample must exist.
+func interpolateMissing(y []float64) (n int) {
 	last := -1
 	for i, v := range y {
 		if math.IsNaN(v) {
@@ -278,12 +278,12 @@ type levelResult struct {
 	Overheads []*float64 `json:"further_overheads_to_hpa,omitempty"`
 }
 
-// bar is the predictor's default percentage of minutes with too few pods.
-const bar = 0.5
+// defaultShortagePercent is the predictor's default percentage of minutes with too few pods.
+const defaultShortagePercent = 0.5
 
-// compared returns the requested levels, and the level of the best HPAs if none reaches the bar.
-func compared(levels []float64, hpas sim.Frontier) []float64 {
-	if _, ok := hpas.CostAt(bar); ok || slices.Contains(levels, hpas.Matching(0)) {
+// levelsToCompare returns the requested levels. If no HPA reaches defaultShortagePercent, it adds the level of the best HPAs.
+func levelsToCompare(levels []float64, hpas sim.Frontier) []float64 {
+	if _, ok := hpas.CostAt(defaultShortagePercent); ok || slices.Contains(levels, hpas.Matching(0)) {
 		return levels
 	}
 	return append(slices.Clone(levels), hpas.Matching(0))
@@ -304,7 +304,7 @@ func (o *simulateOptions) replay(t *sim.Trace, startup time.Duration, prices ...
 	r := &simulation{Capacity: perPod, Startup: startup.Seconds(), Oracle: sim.Oracle(t, perPod, s, 1)}
 	reactive := replayPolicies("hpa", t, perPod, s, sim.Reactive(s.Rules(), o.Target*perPod))
 	reactive.Frontier = sim.CheapestHPAs(t, perPod, s)
-	own, err := o.own(t, perPod, s, prices...)
+	own, err := o.replayPredictor(t, perPod, s, prices...)
 	if err != nil {
 		return nil, err
 	}
@@ -321,7 +321,7 @@ func (o *simulateOptions) replay(t *sim.Trace, startup time.Duration, prices ...
 		r.Policies[i].Matched = matchHPA(r.Policies[i].Plotted, reactive.Frontier)
 	}
 
-	for _, pct := range compared(o.levels, reactive.Frontier) {
+	for _, pct := range levelsToCompare(o.levels, reactive.Frontier) {
 		level := levelResult{Violated: pct}
 		for _, p := range r.Policies {
 			var cost *float64

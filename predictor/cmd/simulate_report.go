@@ -94,7 +94,7 @@ func optional(v *float64) string {
 func plotSimulation(file string, y series.Series, t *sim.Trace, r *simulation) error {
 	const tick = sim.TickSeconds * time.Second
 	d := plot.ReplicaData{
-		Title: fmt.Sprintf("%s: pods that start in %.0f s", base(r.Series), r.Startup),
+		Title: fmt.Sprintf("%s: pods that start in %.0f s", displayName(r.Series), r.Startup),
 		Start: y.At(len(t.History)), Step: tick,
 	}
 	for _, v := range t.Load[t.First:] {

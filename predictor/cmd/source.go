@@ -91,7 +91,7 @@ func (o *sourceOptions) read(ctx context.Context, c *cli.Call, name string, even
 		y, repairs, notes, err = o.readFile(c, name)
 	}
 	if err != nil {
-		return y, of(name, err)
+		return y, prefixErrors(name, err)
 	}
 
 	if notes.AssumedUTC && events.File != "" {
@@ -118,8 +118,8 @@ func (o *sourceOptions) readFile(c *cli.Call, name string) (series.Series, serie
 	return table.Read(f, o.Table)
 }
 
-// of puts the name of the file before each error.
-func of(name string, err error) error {
+// prefixErrors puts the name of the file before each error.
+func prefixErrors(name string, err error) error {
 	several, ok := err.(interface{ Unwrap() []error }) // several errors that were joined
 	if !ok {
 		return fmt.Errorf("%s: %w", name, err)
@@ -144,7 +144,7 @@ func (o *sourceOptions) seasons(step time.Duration, known int) (list []int, err 
 
 		n := int(p.length / step)
 		switch fits := p.length%step == 0 && n >= 2; {
-		case !fits && o.Season == "auto":
+		case !fits && o.Season == "auto": // auto leaves out an unusable season without an error
 		case !fits:
 			return nil, ops.Usagef("season %s is not a multiple of the step of %v: use --season none", p.name, step)
 		case 2*n > known && o.Season == "auto":

@@ -13,11 +13,11 @@ import (
 
 func (r backtestReport) print(w io.Writer) error {
 	out := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	_, _ = fmt.Fprintf(w, "%s: %d samples of %s from %s, %d of them missing\n", base(r.Series), r.Samples, r.Step, human.Time(r.Start), r.Missing)
-	_, _ = fmt.Fprintf(w, "the last %d are the test: %d origins, each %d steps ahead; seasons of %s steps\n\n", r.Test, r.Origins, r.Horizon, list(r.Seasons))
+	_, _ = fmt.Fprintf(w, "%s: %d samples of %s from %s, %d of them missing\n", displayName(r.Series), r.Samples, r.Step, human.Time(r.Start), r.Missing)
+	_, _ = fmt.Fprintf(w, "the last %d are the test: %d origins, each %d steps ahead; seasons of %s steps\n\n", r.Test, r.Origins, r.Horizon, formatSeasons(r.Seasons))
 	_, _ = fmt.Fprintln(out, "method\tMASE\tsMAPE\tpinball\tpinball95\tin 80 %\tin 95 %\tCPU\t")
 	for _, row := range r.Rows {
-		_, _ = fmt.Fprintf(out, "%s\t%.3f\t%.2f\t%.4f\t%.4f\t%.3f\t%.3f\t%s\t\n", row.Method, row.MASE, row.SMAPE, row.SPL, row.SPL95, row.Cov80, row.Cov95, cost(row.Microseconds/1e6))
+		_, _ = fmt.Fprintf(out, "%s\t%.3f\t%.2f\t%.4f\t%.4f\t%.3f\t%.3f\t%s\t\n", row.Method, row.MASE, row.SMAPE, row.SPL, row.SPL95, row.Cov80, row.Cov95, formatCPUTime(row.Microseconds/1e6))
 	}
 	if err := out.Flush(); err != nil {
 		return err
@@ -72,7 +72,7 @@ func printMeans(w io.Writer, reports []backtestReport) error {
 	return out.Flush()
 }
 
-func cost(seconds float64) string {
+func formatCPUTime(seconds float64) string {
 	switch {
 	case seconds < 1e-3:
 		return fmt.Sprintf("%.0f µs", seconds*1e6)
@@ -82,7 +82,7 @@ func cost(seconds float64) string {
 	return fmt.Sprintf("%.2f s", seconds)
 }
 
-func list(n []int) string {
+func formatSeasons(n []int) string {
 	if len(n) == 0 {
 		return "no"
 	}

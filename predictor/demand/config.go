@@ -46,7 +46,7 @@ const (
 	maxTimeout = time.Minute
 	maxQuery   = 8 << 10 // bytes
 	maxTenant  = 150     // the limit of Mimir
-	maxEdges   = 10_000  // atOnce limits how many of them are read at the same time
+	maxEdges   = 10_000  // maxConcurrentScrapes limits how many of them are read at the same time
 )
 
 // Validate returns an error if the configuration cannot work.

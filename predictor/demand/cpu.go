@@ -73,6 +73,6 @@ func (c *cpuRates) Usage() (u Usage, err error) {
 		}
 	}
 
-	u.Cores, err = load(u.Cores)
+	u.Cores, err = checkLoad(u.Cores)
 	return u, err
 }

@@ -16,7 +16,7 @@ func TestUsageLeavesOutStartedEdges(t *testing.T) {
 			t.Errorf("reading %d: %v, %v, want %v", i, got, err, c.want)
 		}
 	}
-	rates.record(map[string]reading{"a": {cpu: only(nil)}})
+	rates.record(map[string]reading{"a": {cpu: singleValue(nil)}})
 	if _, err := rates.Usage(); err == nil {
 		t.Error("no error without the metric")
 	}

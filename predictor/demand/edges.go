@@ -19,8 +19,8 @@ import (
 	"github.com/barrage-im/barrage/predictor/series"
 )
 
-// atOnce is how many edges are read at the same time.
-const atOnce = 64
+// maxConcurrentScrapes is how many edges are read at the same time.
+const maxConcurrentScrapes = 64
 
 // edges reads the connections of every edge.
 type edges struct {
@@ -79,7 +79,7 @@ func (e *edges) Now(ctx context.Context, _ time.Time) (float64, error) {
 	e.record(byPage)
 	e.responded.Store(&responded)
 
-	sum, err = load(sum)
+	sum, err = checkLoad(sum)
 	if err != nil || len(responded) == len(pages) {
 		return sum, err
 	}
@@ -94,7 +94,7 @@ func (e *edges) Now(ctx context.Context, _ time.Time) (float64, error) {
 // forEach calls f concurrently for all pages, and waits for it.
 func forEach(pages []string, f func(i int, page string)) {
 	var group errgroup.Group
-	group.SetLimit(atOnce)
+	group.SetLimit(maxConcurrentScrapes)
 	for i, page := range pages {
 		group.Go(func() error {
 			f(i, page)
@@ -190,7 +190,7 @@ func (e *edges) scrape(ctx context.Context, page string) (reading, error) {
 		if KindOf(err) == TooLarge || ctx.Err() != nil {
 			return reading{}, requestError(ctx, err, "edge "+page)
 		}
-		return reading{}, errorf(Garbage, "edge %s does not return a page of metrics: %s", page, short(err.Error()))
+		return reading{}, errorf(Garbage, "edge %s does not return a page of metrics: %s", page, truncateText(err.Error()))
 	}
 
 	family := families[Metric]
@@ -200,17 +200,17 @@ func (e *edges) scrape(ctx context.Context, page string) (reading, error) {
 
 	sum := 0.0
 	for _, m := range family.GetMetric() {
-		n, err := load(value(m)) // check each value, because the sum could hide an invalid one
+		n, err := checkLoad(value(m)) // check each value, because the sum could hide an invalid one
 		if err != nil {
 			return reading{}, &Error{Garbage, fmt.Errorf("edge %s: %w", page, err)}
 		}
 		sum += n
 	}
-	return reading{at: time.Now(), connections: sum, cpu: only(families[CPUMetric]), started: only(families["process_start_time_seconds"])}, nil
+	return reading{at: time.Now(), connections: sum, cpu: singleValue(families[CPUMetric]), started: singleValue(families["process_start_time_seconds"])}, nil
 }
 
-// only returns the value of a metric with one series, otherwise -1.
-func only(family *dto.MetricFamily) float64 {
+// singleValue returns the value of a metric with one series, otherwise -1.
+func singleValue(family *dto.MetricFamily) float64 {
 	metrics := family.GetMetric()
 	if len(metrics) != 1 {
 		return -1

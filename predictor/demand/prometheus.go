@@ -80,7 +80,7 @@ func (p *prometheus) instant(ctx context.Context, query string, at time.Time) (f
 	defer cancel()
 	value, warnings, _, err := p.api.Query(ctx, query, at)
 	if err == nil {
-		err = partial(warnings)
+		err = warningError(warnings)
 	}
 	if err != nil {
 		return 0, p.explain(ctx, err)
@@ -88,22 +88,22 @@ func (p *prometheus) instant(ctx context.Context, query string, at time.Time) (f
 
 	switch v := value.(type) {
 	case *model.Scalar:
-		return load(float64(v.Value))
+		return checkLoad(float64(v.Value))
 	case model.Vector:
 		if len(v) > 1 {
-			return 0, several(query, len(v))
+			return 0, severalSeriesError(query, len(v))
 		}
 		switch {
 		case len(v) == 0:
-			return 0, p.nothing(query)
+			return 0, p.noResultError(query)
 		case v[0] == nil: // null instead of a series
 			return 0, errorf(Garbage, "%s returns an invalid series; check that %s is a Prometheus", query, p.cfg.Prometheus)
 		case v[0].Histogram != nil:
 			return 0, errorf(Garbage, "%s gives a histogram; want one number, such as sum(…)", query)
 		}
-		return load(float64(v[0].Value))
+		return checkLoad(float64(v[0].Value))
 	case nil:
-		return 0, p.nothing(query)
+		return 0, p.noResultError(query)
 	}
 	return 0, errorf(Garbage, "%s gives a %s; want one number, such as sum(…)", query, value.Type())
 }
@@ -115,7 +115,7 @@ func (p *prometheus) History(ctx context.Context, start, end time.Time, step tim
 		return nil, err
 	}
 	if len(points) == 0 {
-		return nil, p.nothing(p.cfg.Query)
+		return nil, p.noResultError(p.cfg.Query)
 	}
 	if p.cfg.Complete == "" {
 		return points, nil
@@ -157,7 +157,7 @@ func (p *prometheus) queryPart(ctx context.Context, points []series.Point, query
 	defer cancel()
 	value, warnings, _, err := p.api.QueryRange(ctx, query, r)
 	if err == nil {
-		err = partial(warnings)
+		err = warningError(warnings)
 	}
 	if err != nil {
 		return nil, p.explain(ctx, err)
@@ -170,7 +170,7 @@ func (p *prometheus) queryPart(ctx context.Context, points []series.Point, query
 	case !ok:
 		return nil, errorf(Garbage, "%s gives a %s over a range; want a matrix", query, value.Type())
 	case len(matrix) > 1:
-		return nil, several(query, len(matrix))
+		return nil, severalSeriesError(query, len(matrix))
 	case len(matrix) == 0:
 		return points, nil
 	case matrix[0] == nil: // null instead of a series
@@ -185,28 +185,28 @@ func (p *prometheus) queryPart(ctx context.Context, points []series.Point, query
 	return points, nil
 }
 
-func load(v float64) (float64, error) {
+func checkLoad(v float64) (float64, error) {
 	if !(v >= 0 && v <= series.MaxLoad) { // NaN too
 		return 0, errorf(Garbage, "the query gives %v, which is not a valid load: want a number from 0 to %g", v, series.MaxLoad)
 	}
 	return v, nil
 }
 
-func several(query string, n int) error {
+func severalSeriesError(query string, n int) error {
 	return errorf(Several, "%s gives %d series: aggregate them to one, such as sum(%s)", query, n, query)
 }
 
-func (p *prometheus) nothing(query string) error {
+func (p *prometheus) noResultError(query string) error {
 	return errorf(Empty, "%s gives no result; check that %s scrapes the edges, and that the metric's name is right", query, p.cfg.Prometheus)
 }
 
-// partial turns a warning into an error. It means that only some of the stores have
+// warningError turns a warning into an error. It means that only some of the stores have
 // responded, so a part of the load is missing. PromQL's remarks about names are not
 // such warnings.
-func partial(warnings v1.Warnings) error {
+func warningError(warnings v1.Warnings) error {
 	for _, w := range warnings {
 		if !strings.HasPrefix(w, "PromQL info:") {
-			return errorf(Partial, "the answer may be incomplete: %s", short(w))
+			return errorf(Partial, "the answer may be incomplete: %s", truncateText(w))
 		}
 	}
 	return nil
@@ -218,26 +218,26 @@ func (p *prometheus) explain(ctx context.Context, err error) error {
 	var apiErr *v1.Error
 	if !errors.As(err, &apiErr) {
 		if strings.Contains(err.Error(), "JSON") || strings.Contains(err.Error(), "json") || strings.Contains(err.Error(), "unmarshal") {
-			return errorf(Garbage, "%s does not return the JSON of its API; check the URL: %s", what, short(err.Error()))
+			return errorf(Garbage, "%s does not return the JSON of its API; check the URL: %s", what, truncateText(err.Error()))
 		}
 		return requestError(ctx, err, what)
 	}
 
 	switch apiErr.Type {
 	case v1.ErrBadResponse:
-		return errorf(Garbage, "%s does not answer like its API; check the URL: %s", what, short(apiErr.Msg))
+		return errorf(Garbage, "%s does not answer like its API; check the URL: %s", what, truncateText(apiErr.Msg))
 	case v1.ErrTimeout, v1.ErrCanceled:
-		return errorf(Slow, "%s has cancelled the query: %s", what, short(apiErr.Msg))
+		return errorf(Slow, "%s has cancelled the query: %s", what, truncateText(apiErr.Msg))
 	case v1.ErrBadData, v1.ErrExec:
-		return errorf(Refused, "%s refuses the query: %s %s", what, short(apiErr.Msg), short(apiErr.Detail))
+		return errorf(Refused, "%s refuses the query: %s %s", what, truncateText(apiErr.Msg), truncateText(apiErr.Detail))
 	case v1.ErrClient:
-		return errorf(Refused, "%s refuses the request (%s); check token_file, user, password_file and tenant", what, short(apiErr.Msg))
+		return errorf(Refused, "%s refuses the request (%s); check token_file, user, password_file and tenant", what, truncateText(apiErr.Msg))
 	case v1.ErrServer:
 		kind := Refused
 		if strings.Contains(apiErr.Detail, `"errorType":"timeout"`) || strings.Contains(apiErr.Detail, `"errorType":"canceled"`) {
 			kind = Slow
 		}
-		return errorf(kind, "%s has an internal error: %s %s", what, short(apiErr.Msg), short(apiErr.Detail))
+		return errorf(kind, "%s has an internal error: %s %s", what, truncateText(apiErr.Msg), truncateText(apiErr.Detail))
 	}
-	return errorf(Refused, "%s: %s", what, short(apiErr.Msg))
+	return errorf(Refused, "%s: %s", what, truncateText(apiErr.Msg))
 }

@@ -86,7 +86,7 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	t.add(response.Header.Get("Date"), requested, time.Now())
-	response.Body = &limited{response.Body, maxResponse}
+	response.Body = &limitedBody{response.Body, maxResponse}
 	return response, nil
 }
 
@@ -102,15 +102,15 @@ func readSecret(path string) (string, error) {
 	return token, nil
 }
 
-// limited is a body that returns an error if it is too long.
-type limited struct {
+// limitedBody is a body that returns an error if it is too long.
+type limitedBody struct {
 	io.ReadCloser
 	left int
 }
 
 var errTooLarge = &Error{TooLarge, fmt.Errorf("the answer has more than %d bytes: aggregate in the query, such as sum(…)", maxResponse)}
 
-func (l *limited) Read(p []byte) (int, error) {
+func (l *limitedBody) Read(p []byte) (int, error) {
 	if l.left <= 0 {
 		var one [1]byte
 		if n, err := l.ReadCloser.Read(one[:]); n == 0 {
@@ -136,7 +136,7 @@ func requestError(ctx context.Context, err error, what string) error {
 	return errorf(Unreachable, "%s cannot be reached; check that it is running, and the address: %w", what, err)
 }
 
-func short(text string) string {
+func truncateText(text string) string {
 	if len(text) > maxError {
 		text = strings.ToValidUTF8(text[:maxError], "") + "…"
 	}

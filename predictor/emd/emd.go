@@ -117,7 +117,7 @@ func (w *Workspace) Decompose(x []float64, o Options) (modes [][]float64, residu
 	o = o.withDefaults()
 	k := 0
 	for ; k < o.MaxModes; k++ {
-		lo, hi, ok := w.more(span)
+		lo, hi, ok := w.hasAnotherMode(span)
 		if !ok {
 			break
 		}
@@ -209,9 +209,9 @@ func (w *Workspace) finish(modes int, unit float64) {
 	}
 }
 
-// more reports whether rest has another mode. It finds the extrema of rest, and its smallest
+// hasAnotherMode reports whether rest has another mode. It finds the extrema of rest, and its smallest
 // and largest value. span is the range of the whole signal.
-func (w *Workspace) more(span float64) (lo, hi float64, ok bool) {
+func (w *Workspace) hasAnotherMode(span float64) (lo, hi float64, ok bool) {
 	if len(w.rest) < minSamples {
 		return 0, 0, false
 	}

@@ -44,14 +44,14 @@ func (e *envelope) extrema() int { return e.last - e.first + 1 }
 // find lists the extrema of h.
 func (e *envelope) find(h []float64) {
 	e.turns.list(h)
-	e.place(h)
+	e.locateExtrema(h)
 }
 
-// place finds the extrema of h; its turns must be listed. A plateau is one extremum at
+// locateExtrema finds the extrema of h; its turns must be listed. A plateau is one extremum at
 // its middle. The top of a single sample is that of the parabola through it and its
 // neighbours. Without this, the envelope of an oscillation with 12 samples per period is
 // 3 % too low.
-func (e *envelope) place(h []float64) {
+func (e *envelope) locateExtrema(h []float64) {
 	turns := e.turns.at[:e.turns.n]
 	if len(turns) > 0 && !(h[turns[0]] < h[0]) {
 		turns = turns[1:] // not an extremum: h begins to rise here
@@ -103,7 +103,10 @@ func (e *envelope) mirror(h []float64) {
 	n := len(h)
 	pos, val := e.pos, e.val
 	f, l := e.first, e.last
-	leftAxis, rightAxis := f, l // axes
+	leftAxis, rightAxis := f, l
+
+	// An end becomes the axis if it lies beyond the value of the second extremum from it (below a
+	// minimum, or above a maximum), or if the mirrored extrema would not reach it.
 	if maximum := val[f] > val[f+1]; (h[0] < val[f+1]) == maximum && h[0] != val[f+1] || !e.reaches(f, 0) {
 		leftAxis = f - 1
 		pos[leftAxis], val[leftAxis] = 0, h[0]
@@ -114,7 +117,7 @@ func (e *envelope) mirror(h []float64) {
 	}
 
 	// If there are fewer than pad extrema, the list is mirrored again at its other end.
-	// Entry k from the axis:
+	// k counts the entries from each axis.
 	for k := 1; k <= pad; k++ {
 		dist, v := e.fold(leftAxis, rightAxis, k)
 		pos[leftAxis-k], val[leftAxis-k] = pos[leftAxis]-dist, v
@@ -190,9 +193,9 @@ func (e *envelope) solve() {
 	}
 }
 
-// middle returns the mean of both splines between knots j and j+1, by the distance from
-// knot j: half the sum of the one that begins there and the one before moved by s.
-func (e *envelope) middle(j int) cubic {
+// meanCubic returns the mean of both splines between knots j and j+1, as a function of the distance
+// from knot j. One spline's piece begins at knot j. The other's begins s samples earlier, and is shifted.
+func (e *envelope) meanCubic(j int) cubic {
 	k := j - 1
 	s := e.pos[j] - e.pos[k]
 	b, c, d := e.b[k], e.c[k], e.d[k]

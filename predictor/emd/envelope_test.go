@@ -39,7 +39,7 @@ func TestSplinesMatchGonum(t *testing.T) {
 		}
 	}
 	for j := e.first; j < e.last; j++ {
-		c, y := e.middle(j), (e.pos[j+1]-e.pos[j])/3
+		c, y := e.meanCubic(j), (e.pos[j+1]-e.pos[j])/3
 		got, want := c.a+y*(c.b+y*(c.c+y*c.d)), (splines[0].Predict(e.pos[j]+y)+splines[1].Predict(e.pos[j]+y))/2
 		if math.Abs(got-want) > 1e-9 {
 			t.Fatalf("the mean after knot %d is %v, want %v", j, got, want)

@@ -8,23 +8,26 @@ import (
 	"gonum.org/v1/gonum/lapack/lapack64"
 )
 
-// Parameters of the continuation beyond the ends. They are in extrema, and in steps of a
-// signal that is thinned to about perExtremum steps between extrema. So fast and slow
-// modes are treated alike.
+// Envelopes need extrema beyond the ends of a signal, so this file forecasts the signal at both
+// ends. It thins the signal, fits an autoregression, forecasts, and interpolates the forecast.
+// A step is the distance between two samples of the thinned signal.
+//
+// For example, if extrema are 20 samples apart, a step has 4 samples, and 160 samples are added.
+// The parameters count extrema or steps, so that fast and slow modes are treated alike.
 const (
-	extendBy    = 8   // extrema; one that is so far away has no influence on the envelopes
+	extendBy    = 8   // extrema to add; more distant ones would not influence the envelopes
 	spacingOver = 16  // extrema at an end from which their mean distance is computed
-	perExtremum = 5   // steps
+	perExtremum = 5   // steps between two extrema, approximately
 	arWindow    = 128 // steps to which the model is fitted
 	arOrder     = 32
-	holdOut     = 16 // last steps, which the candidates forecast so that they can be compared
+	holdOut     = 16 // last steps, which the candidate models forecast so that they can be compared
 	arRidge     = 1e-4
-	clampAt     = 2.0 // limit of a forecast: times the largest deviation from the mean in the window
+	clampAt     = 2.0 // limit of a forecast, as a multiple of the largest deviation from the mean in the window
 	knownKnots  = 8   // steps before the end that are part of the interpolation
 	maxSteps    = 2*perExtremum*extendBy + 4
 )
 
-// forgetting has the candidates' weights of a step relative to the next one. 0 means
+// forgetting lists the candidate models by the weight of a step relative to the next one. 0 means
 // Burg's method, whose forecasts never grow. The others are weighted least squares,
 // forward and backward, which continue a trend or a sum of tones almost exactly.
 var forgetting = [...]float64{0, 0.95, 0.98, 1}
@@ -35,13 +38,16 @@ type extension struct {
 	forecast [maxSteps]float64
 
 	// Scratch memory of the fit.
-	a       [arOrder]float64
-	history [arOrder + maxSteps]float64
-	cov     [(arOrder + 1) * (arOrder + 1)]float64
-	chol    [arOrder * arOrder]float64
-	fw, bw  [arWindow]float64
+	coefficients      [arOrder]float64
+	history           [arOrder + maxSteps]float64
+	cov               [(arOrder + 1) * (arOrder + 1)]float64
+	chol              [arOrder * arOrder]float64
+	forward, backward [arWindow]float64
 
-	knots, bend, upper [knownKnots + maxSteps]float64
+	// Scratch memory of the spline.
+	knots [knownKnots + maxSteps]float64 // values through which it passes
+	bend  [knownKnots + maxSteps]float64 // a sixth of its second derivative at each knot
+	upper [knownKnots + maxSteps]float64 // upper diagonal of its tridiagonal system
 }
 
 // extend continues the n samples buf[room:room+n] at both ends. e must have their
@@ -49,48 +55,49 @@ type extension struct {
 func (x *extension) extend(buf []float64, room, n int, e *envelope) (left, right int) {
 	k := min(spacingOver, e.extrema()-1)
 	spacing := func(from, to int) float64 { return (e.pos[to] - e.pos[from]) / float64(to-from) }
-	right = x.side(buf, room+n-1, 1, n, room, spacing(e.last-k, e.last))
-	left = x.side(buf, room, -1, n, room, spacing(e.first, e.first+k))
+	right = x.extendSide(buf, room+n-1, 1, n, room, spacing(e.last-k, e.last))
+	left = x.extendSide(buf, room, -1, n, room, spacing(e.first, e.first+k))
 	return left, right
 }
 
-// side continues the signal of n samples that ends at buf[end] in direction dir. It
-// returns the number of samples that were added, at most room.
-func (x *extension) side(buf []float64, end, dir, n, room int, spacing float64) int {
-	step := max(1, int(spacing/perExtremum))
+// extendSide continues the signal of n samples that ends at buf[end], to the right if dir is 1
+// and to the left if it is -1. spacing is the mean distance of the extrema at that end.
+// It returns the number of samples that were added, at most room.
+func (x *extension) extendSide(buf []float64, end, dir, n, room int, spacing float64) int {
+	stride := max(1, int(spacing/perExtremum))
 	samples := min(room, int(math.Ceil(extendBy*spacing)))
-	steps := (samples+step-1)/step + 2
+	steps := (samples+stride-1)/stride + 2
 	if steps > maxSteps { // not possible, because spacing is less than 2*perExtremum steps
 		steps = maxSteps
-		samples = min(samples, (steps-2)*step)
+		samples = min(samples, (steps-2)*stride)
 	}
-	size := min(arWindow, (n-1)/step+1)
+	size := min(arWindow, (n-1)/stride+1)
 
 	// Thin the signal, and scale it to the range from -1 to 1 around its mean.
-	w := x.window[:size]
+	window := x.window[:size]
 	mean := 0.0
-	for i := range w {
-		w[i] = buf[end-dir*step*(size-1-i)]
-		mean += w[i]
+	for i := range window {
+		window[i] = buf[end-dir*stride*(size-1-i)]
+		mean += window[i]
 	}
 	mean /= float64(size)
 	scale := 0.0
-	for i := range w {
-		w[i] -= mean
-		scale = max(scale, math.Abs(w[i]))
+	for i := range window {
+		window[i] -= mean
+		scale = max(scale, math.Abs(window[i]))
 	}
 	if scale == 0 {
 		return 0
 	}
-	for i := range w {
-		w[i] /= scale
+	for i := range window {
+		window[i] /= scale
 	}
 
-	f := x.forecast[:steps]
-	x.predict(w, f)
+	forecast := x.forecast[:steps]
+	x.predict(window, forecast)
 
-	if step == 1 {
-		for i, v := range f[:samples] {
+	if stride == 1 {
+		for i, v := range forecast[:samples] {
 			buf[end+dir*(i+1)] = mean + scale*v
 		}
 		return samples
@@ -98,13 +105,14 @@ func (x *extension) side(buf []float64, end, dir, n, room int, spacing float64) 
 
 	// Interpolate between the steps of the forecast with a spline.
 	known := min(knownKnots, size)
-	knots := append(append(x.knots[:0], w[size-known:]...), f...)
+	knots := append(append(x.knots[:0], window[size-known:]...), forecast...)
 	x.spline(knots)
+	// j is the knot at which a piece of the spline begins, and i the next sample to add.
 	for j, i := known-1, 0; i < samples; j++ {
 		v0, v1, b0, b1 := knots[j], knots[j+1], x.bend[j], x.bend[j+1]
-		first := step * (j + 1 - known)
-		for ; i < samples && i+1 < first+step; i++ {
-			at := float64(i+1) / float64(step)
+		first := stride * (j + 1 - known)
+		for ; i < samples && i+1 < first+stride; i++ {
+			at := float64(i+1) / float64(stride)
 			t := at - float64(j+1-known)
 			u := 1 - t
 			v := u*v0 + t*v1 - u*t*((1+u)*b0+(1+t)*b1)
@@ -131,47 +139,47 @@ func (x *extension) spline(v []float64) {
 
 // predict continues w with the candidate that forecasts the last steps of w best from the
 // steps before them.
-func (x *extension) predict(w, f []float64) {
+func (x *extension) predict(w, forecast []float64) {
 	best := 0
 	if size := len(w); size >= 4*holdOut {
 		lowest := math.Inf(1)
-		k := min(holdOut, len(f))
+		heldOut := min(holdOut, len(forecast))
 		for i, lambda := range forgetting {
-			x.fit(w[:size-k], lambda, f[:k])
-			sum := 0.0
-			for j, v := range f[:k] {
-				d := v - w[size-k+j]
-				sum += d * d
+			x.fit(w[:size-heldOut], lambda, forecast[:heldOut])
+			squaredError := 0.0
+			for j, v := range forecast[:heldOut] {
+				d := v - w[size-heldOut+j]
+				squaredError += d * d
 			}
-			if sum < lowest {
-				lowest, best = sum, i
+			if squaredError < lowest {
+				lowest, best = squaredError, i
 			}
 		}
 	}
-	x.fit(w, forgetting[best], f)
+	x.fit(w, forgetting[best], forecast)
 }
 
 // fit fits an autoregression to w and forecasts.
-func (x *extension) fit(w []float64, lambda float64, f []float64) {
-	p := min(arOrder, len(w)/3)
-	a := x.a[:p]
+func (x *extension) fit(w []float64, lambda float64, forecast []float64) {
+	order := min(arOrder, len(w)/3)
+	coefficients := x.coefficients[:order]
 	if lambda == 0 {
-		x.burg(w, a)
+		x.burg(w, coefficients)
 	} else {
-		x.leastSquares(w, lambda, a)
+		x.leastSquares(w, lambda, coefficients)
 	}
 
-	h := x.history[:p+len(f)]
-	copy(h, w[len(w)-p:])
-	for i := range f {
-		past := h[i : i+p]
-		s := 0.0
-		for k, v := range a {
-			s += v * past[p-1-k]
+	history := x.history[:order+len(forecast)]
+	copy(history, w[len(w)-order:])
+	for i := range forecast {
+		past := history[i : i+order]
+		next := 0.0
+		for k, v := range coefficients {
+			next += v * past[order-1-k]
 		}
-		s = max(-clampAt, min(clampAt, s))
-		h[p+i] = s
-		f[i] = s
+		next = max(-clampAt, min(clampAt, next))
+		history[order+i] = next
+		forecast[i] = next
 	}
 }
 
@@ -179,7 +187,7 @@ func (x *extension) fit(w []float64, lambda float64, f []float64) {
 func (x *extension) burg(w, a []float64) {
 	n := len(w)
 	// f and b are the forward and backward prediction errors. k is the reflection coefficient.
-	f, b := x.fw[:n], x.bw[:n]
+	f, b := x.forward[:n], x.backward[:n]
 	copy(f, w)
 	copy(b, w)
 	clear(a)
@@ -225,21 +233,22 @@ func (x *extension) burg(w, a []float64) {
 // small, which would otherwise make forecasts grow.
 func (x *extension) leastSquares(w []float64, lambda float64, a []float64) {
 	n, p := len(w), len(a)
-	// Entry i, j of cov is the weighted sum over t = p..n-1 of w[t-i] w[t-j]. One step
-	// down the diagonal moves that sum by one.
-	weighted := x.fw[:n]
-	far := 1.0 // lambda^(n-p)
+	// Entry i, j of cov is the weighted sum over t = p..n-1 of w[t-i] w[t-j].
+	weighted := x.forward[:n]
+	oldestWeight := 1.0 // lambda^(n-p)
 	for t, f := n-1, 1.0; t >= p; t-- {
 		weighted[t] = w[t] * f
 		f *= lambda
-		far = f
+		oldestWeight = f
 	}
 
-	row := p + 1
-	cov := x.cov[:row*row]
-	for j := 0; j < row; j += 4 { // p is at least 16; four independent sums, because each addition waits for the one before
+	width := p + 1
+	cov := x.cov[:width*width]
+	// Compute the first row, four entries at a time so that the CPU can overlap the additions.
+	// There are always enough entries, because p is at least 16.
+	for j := 0; j < width; j += 4 {
 		var s0, s1, s2, s3 float64
-		k := min(j, row-4)
+		k := min(j, width-4)
 		for t, v := range weighted[p:] {
 			past := w[p-k-3+t:][:4]
 			s0 += v * past[3]
@@ -250,10 +259,12 @@ func (x *extension) leastSquares(w []float64, lambda float64, a []float64) {
 		cov[k], cov[k+1], cov[k+2], cov[k+3] = s0, s1, s2, s3
 	}
 
+	// Every other entry is the sum above and to the left of it, moved one step into the past:
+	// it gains an older term and loses the newest one.
 	inv := 1 / lambda
 	for i := range p {
-		u, v := far*w[p-1-i], w[n-1-i]
-		above, below := cov[i*row+i:][:p-i], cov[(i+1)*row+i+1:][:p-i]
+		u, v := oldestWeight*w[p-1-i], w[n-1-i]
+		above, below := cov[i*width+i:][:p-i], cov[(i+1)*width+i+1:][:p-i]
 		first, last := w[:p-i], w[n-p:][:p-i]
 		for j, s := range above {
 			k := p - i - 1 - j
@@ -265,14 +276,14 @@ func (x *extension) leastSquares(w []float64, lambda float64, a []float64) {
 		if i > j {
 			i, j = j, i
 		}
-		return cov[i*row+j]
+		return cov[i*width+j]
 	}
 	// g and a become the normal equations of both directions together.
 	g := x.chol[:p*p]
 	trace := 0.0
 	for i := range p {
 		for j := range i + 1 {
-			g[i*p+j] = cov[(j+1)*row+i+1] + cov[(p-1-i)*row+p-1-j]
+			g[i*p+j] = cov[(j+1)*width+i+1] + cov[(p-1-i)*width+p-1-j]
 		}
 		trace += g[i*p+i]
 		a[i] = at(i+1, 0) + at(p-1-i, p)

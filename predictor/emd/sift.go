@@ -9,7 +9,7 @@ func (e *envelope) sift(h []float64, from, to int, o Options) {
 	sifts := positiveOr(o.Sifts, o.MaxSifts)
 	e.turns.list(h)
 	for left := sifts - 1; left >= 0; left-- {
-		e.place(h)
+		e.locateExtrema(h)
 		extrema := e.extrema()
 		crossings := e.crossings
 		if extrema < minExtrema {
@@ -20,12 +20,12 @@ func (e *envelope) sift(h []float64, from, to int, o Options) {
 		e.solve()
 		// Skip the check if its result is already known or would change nothing.
 		stop := stopping{
-			may:    o.Sifts <= 0 && left > 0 && -1 <= extrema-crossings && extrema-crossings <= 1,
-			theta1: o.Theta1, theta2: o.Theta2,
-			highest: o.Alpha * float64(to-from),
+			possible: o.Sifts <= 0 && left > 0 && -1 <= extrema-crossings && extrema-crossings <= 1,
+			theta1:   o.Theta1, theta2: o.Theta2,
+			maxAbove: o.Alpha * float64(to-from),
 		}
 		e.subtractMean(h, from, to, &stop)
-		if stop.may {
+		if stop.possible {
 			return // the small mean is already subtracted
 		}
 	}
@@ -34,16 +34,16 @@ func (e *envelope) sift(h []float64, from, to int, o Options) {
 // stopping is the state of evaluating Rilling's criterion. Most sifts fail it within a
 // few samples. The rest of the samples then needs only the mean of the envelopes.
 type stopping struct {
-	may            bool // the criterion can still be met
+	possible       bool // the criterion can still be met
 	theta1, theta2 float64
-	highest        float64 // limit for above
+	maxAbove       float64 // limit for above
 	above          uint64  // samples with a mean above theta1 times the amplitude
 }
 
 // add adds the counts of samples with a mean above theta1 and theta2 times the amplitude.
 func (s *stopping) add(above1, above2 uint64) {
 	s.above += above1
-	s.may = above2 == 0 && float64(s.above) < s.highest
+	s.possible = above2 == 0 && float64(s.above) < s.maxAbove
 }
 
 // If there are more than dense extrema per sample, the envelopes are evaluated sample by
@@ -68,11 +68,11 @@ func (e *envelope) subtractMean(h []float64, from, to int, stop *stopping) {
 			end = int(p) + 1
 		}
 
-		m := e.middle(j)
+		m := e.meanCubic(j)
 		y := float64(i) - e.pos[j]
-		if stop.may && from <= i && end <= to { // ignore the few samples of a piece that is partly continuation
+		if stop.possible && from <= i && end <= to { // ignore the few samples of a piece that is partly continuation
 			half := cubic{m.a - e.val[j], m.b - e.b[j], m.c - e.c[j], m.d - e.d[j]}
-			m.subtractWatched(h[i:end], y, &half, stop)
+			m.subtractAndCheck(h[i:end], y, &half, stop)
 			e.turns.add(h[i:end], i)
 		} else {
 			m.subtract(h[i:end], y, i, &e.turns)
@@ -100,9 +100,9 @@ func (m *cubic) subtract(h []float64, y float64, i int, t *turns) {
 	t.last, t.rising = last, rising
 }
 
-// subtractWatched is subtract with the stopping criterion. half is half the distance
+// subtractAndCheck is subtract with the stopping criterion. half is half the distance
 // between the envelopes, or its negative.
-func (m *cubic) subtractWatched(h []float64, y float64, half *cubic, stop *stopping) {
+func (m *cubic) subtractAndCheck(h []float64, y float64, half *cubic, stop *stopping) {
 	a, b, c, d := m.a, m.b, m.c, m.d
 	t := stop.theta1
 	ra, rb, rc, rd := t*half.a, t*half.b, t*half.c, t*half.d
@@ -135,25 +135,27 @@ func (e *envelope) subtractBySample(h []float64, from, to int, stop *stopping) {
 		index[int(p)+1]++
 	}
 	piece := int32(e.first - 1)
-	for i, more := range index {
-		piece += more
+	for i, extremaPassed := range index {
+		piece += extremaPassed
 		index[i] = piece
 	}
 
 	e.subtractSamples(h, 0, from)
 	for i := from; i < to; {
-		if !stop.may {
+		if !stop.possible {
 			e.subtractSamples(h, i, to)
 			break
 		}
 		end := min(i+256, to)
-		e.subtractWatched(h, i, end, stop)
+		e.subtractAndCheck(h, i, end, stop)
 		i = end
 	}
 	e.subtractSamples(h, to, len(h))
 	e.turns.list(h)
 }
 
+// subtractSamples subtracts the mean of the envelopes from h[from:to]. At each sample, u is the
+// envelope through the preceding knot j, and v the other envelope, through knot k.
 func (e *envelope) subtractSamples(h []float64, from, to int) {
 	n := len(e.pos)
 	pos, val, b, c, d := e.pos[:n], e.val[:n], e.b[:n], e.c[:n], e.d[:n]
@@ -168,7 +170,8 @@ func (e *envelope) subtractSamples(h []float64, from, to int) {
 	}
 }
 
-func (e *envelope) subtractWatched(h []float64, from, to int, stop *stopping) {
+// subtractAndCheck is subtractSamples, but also evaluates the stopping criterion.
+func (e *envelope) subtractAndCheck(h []float64, from, to int, stop *stopping) {
 	n := len(e.pos)
 	pos, val, b, c, d := e.pos[:n], e.val[:n], e.b[:n], e.c[:n], e.d[:n]
 	var above1, above2 uint64

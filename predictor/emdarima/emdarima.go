@@ -44,17 +44,17 @@ var ErrSize = errors.New("emdarima: out of range")
 
 // A Forecaster receives samples one at a time. Only one goroutine may use it at a time.
 type Forecaster struct {
-	horizon int
-	mean    int     // samples per mean
-	every   int     // samples between fits
-	season  float64 // means per day; 0: no daily season
-	parts   parts
+	horizon        int
+	samplesPerMean int     // samples per mean
+	fitEvery       int     // samples between fits
+	season         float64 // means per day; 0: no daily season
+	parts          parts
 
-	y     []float64 // the newest samples, as many as needed
-	means []float64
-	path  []float64 // the last mean, then the forecast means
-	since int       // samples since the last fit; -1: there was no fit
-	carry carry
+	samples  []float64 // the newest samples, as many as needed
+	means    []float64
+	path     []float64 // the last mean, then the forecast means
+	sinceFit int       // samples since the last fit; -1: there was no fit
+	carry    carry
 }
 
 // New returns a forecaster for the next horizon samples. day is the number of samples per
@@ -66,9 +66,9 @@ func New(horizon, day int) (*Forecaster, error) {
 	if day < 0 || day > MaxDay {
 		return nil, fmt.Errorf("%w: a day of %d samples is not 0 to %d", ErrSize, day, MaxDay)
 	}
-	f := &Forecaster{horizon: horizon, mean: max(1, (2*day+Window-1)/Window), every: max(1, (day+fitsADay-1)/fitsADay), since: -1}
+	f := &Forecaster{horizon: horizon, samplesPerMean: max(1, (2*day+Window-1)/Window), fitEvery: max(1, (day+fitsADay-1)/fitsADay), sinceFit: -1}
 	if day >= 2 {
-		f.season = float64(day) / float64(f.mean)
+		f.season = float64(day) / float64(f.samplesPerMean)
 	}
 	return f, nil
 }
@@ -78,31 +78,31 @@ func (*Forecaster) Name() string { return "emd-arima" }
 
 // Observe adds the next sample, which must be a finite number.
 func (f *Forecaster) Observe(y float64) {
-	if limit := Window * f.mean; len(f.y) >= 2*limit {
-		f.y = append(f.y[:0], f.y[len(f.y)-limit:]...)
+	if limit := Window * f.samplesPerMean; len(f.samples) >= 2*limit {
+		f.samples = append(f.samples[:0], f.samples[len(f.samples)-limit:]...)
 	}
-	f.y = append(f.y, y)
-	if f.since >= 0 {
-		f.since++
-		f.carry.learn(y - f.at(f.since))
+	f.samples = append(f.samples, y)
+	if f.sinceFit >= 0 {
+		f.sinceFit++
+		f.carry.learn(y - f.at(f.sinceFit))
 	}
 }
 
 // Forecast writes the forecast of the next samples into dst, whose length must be the
 // horizon. It returns false if there are too few samples.
 func (f *Forecaster) Forecast(dst []float64) bool {
-	if f.since < 0 || f.since >= f.every {
-		if len(f.y) < minMeans*f.mean {
+	if f.sinceFit < 0 || f.sinceFit >= f.fitEvery {
+		if len(f.samples) < minMeans*f.samplesPerMean {
 			return false
 		}
 		f.fit()
-		f.carry.last = f.y[len(f.y)-1] - f.at(0)
+		f.carry.lastError = f.samples[len(f.samples)-1] - f.at(0)
 	}
 
-	left := f.carry.last
+	left := f.carry.lastError
 	for h := range dst {
 		left *= f.carry.share()
-		dst[h] = f.at(f.since+h+1) + left
+		dst[h] = f.at(f.sinceFit+h+1) + left
 	}
 	return true
 }
@@ -111,28 +111,28 @@ func (f *Forecaster) Forecast(dst []float64) bool {
 // the next fit, and the horizon after them.
 func (f *Forecaster) fit() {
 	f.means = f.means[:0]
-	for end := len(f.y) - min(Window, len(f.y)/f.mean)*f.mean + f.mean; end <= len(f.y); end += f.mean {
+	for end := len(f.samples) - min(Window, len(f.samples)/f.samplesPerMean)*f.samplesPerMean + f.samplesPerMean; end <= len(f.samples); end += f.samplesPerMean {
 		sum := 0.0
-		for _, v := range f.y[end-f.mean : end] {
+		for _, v := range f.samples[end-f.samplesPerMean : end] {
 			sum += v
 		}
-		f.means = append(f.means, sum/float64(f.mean))
+		f.means = append(f.means, sum/float64(f.samplesPerMean))
 	}
 
-	ahead := (f.horizon+f.every)/f.mean + 2
+	ahead := (f.horizon+f.fitEvery)/f.samplesPerMean + 2
 	f.path = append(f.path[:0], f.means[len(f.means)-1])
 	season := f.season
 	if 2*season > float64(len(f.means)) {
 		season = 0 // fewer than two days are known
 	}
 	f.path = append(f.path, f.parts.forecast(f.means, season, ahead)...)
-	f.since = 0
+	f.sinceFit = 0
 }
 
 // at returns the forecast for the given number of samples after the fit. It interpolates
 // linearly between the middles of two means.
 func (f *Forecaster) at(after int) float64 {
-	x := min((float64(after)+float64(f.mean-1)/2)/float64(f.mean), float64(len(f.path)-1))
+	x := min((float64(after)+float64(f.samplesPerMean-1)/2)/float64(f.samplesPerMean), float64(len(f.path)-1))
 	i := min(int(x), len(f.path)-2)
 	return f.path[i] + (x-float64(i))*(f.path[i+1]-f.path[i])
 }
@@ -140,31 +140,31 @@ func (f *Forecaster) at(after int) float64 {
 // carry is the share of a forecast's error that is still there one sample later. It
 // corrects the forecast, because the means do not show the newest deviations.
 type carry struct {
-	last        float64
-	both, alone float64 // sums of the products of consecutive errors, and of squared errors
+	lastError               float64
+	sumProducts, sumSquares float64 // sums of the products of consecutive errors, and of squared errors
 }
 
 const keepCarry = 0.998
 
 func (c *carry) learn(e float64) {
-	c.both = keepCarry*c.both + c.last*e
-	c.alone = keepCarry*c.alone + c.last*c.last
-	c.last = e
+	c.sumProducts = keepCarry*c.sumProducts + c.lastError*e
+	c.sumSquares = keepCarry*c.sumSquares + c.lastError*c.lastError
+	c.lastError = e
 }
 
 func (c *carry) share() float64 {
-	if c.alone == 0 {
+	if c.sumSquares == 0 {
 		return 0
 	}
-	return min(max(c.both/c.alone, 0), 1)
+	return min(max(c.sumProducts/c.sumSquares, 0), 1)
 }
 
 // parts decomposes a series and forecasts its components.
 type parts struct {
-	space  emd.Workspace
-	groups emd.Groups
-	orders [components]*arima.Model // the chosen orders; nil: choose them again
-	age    int
+	space     emd.Workspace
+	groups    emd.Groups
+	orders    [components]*arima.Model // the chosen orders; nil: choose them again
+	ordersAge int
 }
 
 // The components.
@@ -189,10 +189,10 @@ func (p *parts) forecast(y []float64, season float64, n int) []float64 {
 		p.groups.ByRuns(modes, residue)
 	}
 
-	if p.age == 0 {
+	if p.ordersAge == 0 {
 		clear(p.orders[:])
 	}
-	p.age = (p.age + 1) % reorder
+	p.ordersAge = (p.ordersAge + 1) % reorder
 
 	sum := make([]float64, n)
 	for i, part := range [components][]float64{high: p.groups.High, middle: p.groups.Middle, low: p.groups.Low} {

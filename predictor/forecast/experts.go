@@ -17,40 +17,42 @@ func (f *Forecaster) build() {
 	rawView := newView(raw, seasons, h)
 	rootView := newView(root, seasons, h)
 	logView := newView(logs, seasons, h)
-	f.views = []*view{rawView, rootView, logView}
+	f.views = []*view{rawView, rootView, logView} // indexed by scale
 	rootView.addSmoothers(h)
 
 	reg := func(name string, v *view, o regressionOptions) {
 		r := newRegression(v, f.known, h, o)
 		f.experts = append(f.experts, expert{name: name, view: v, reg: r})
-		f.regs = append(f.regs, r)
+		f.regressions = append(f.regressions, r)
 	}
 	point := func(name string, v *view, p func(dst []float64) bool) {
 		f.experts = append(f.experts, expert{name: name, view: v, point: p})
 	}
 
+	// levels and profiles are indexes into those of a view. Each season has two profiles.
 	levels := []int{1, 2, 3}
 	if n := len(seasons); n > 0 {
 		logView.addSmoothers(h)
 		day, week := seasons[0], 0
 		thin := min(4, max(1, day/96))
 		start := day + 10
-		prof := []int{0, 1}
+		profiles := []int{0, 1}
 		if n == 2 {
 			week = seasons[1]
 			start += week
-			prof = []int{0, 1, 2, 3}
+			profiles = []int{0, 1, 2, 3}
 		}
 
-		reg("season", rootView, regressionOptions{lags: 3, levels: levels, days: n, both: n == 2, prof: prof, smooth: true, memory: 4000, ridge: 0.3, start: start, thin: thin})
-		reg("season-log", logView, regressionOptions{lags: 3, levels: levels, days: n, both: n == 2, prof: prof[n-1 : n+1], smooth: true, memory: 1500, ridge: 0.3, start: start, thin: thin})
+		reg("season", rootView, regressionOptions{lags: 3, levels: levels, seasons: n, weekAndDay: n == 2, profiles: profiles, smooth: true, memory: 4000, ridge: 0.3, start: start, thin: thin})
+		reg("season-log", logView, regressionOptions{lags: 3, levels: levels, seasons: n, weekAndDay: n == 2, profiles: profiles[n-1 : n+1], smooth: true, memory: 1500, ridge: 0.3, start: start, thin: thin})
 		parts := max(1, min(day/8, 6))
-		reg("parts", rootView, regressionOptions{lags: 3, days: n, both: n == 2, prof: prof, smooth: true, memory: 6000, ridge: 0.3, start: start, thin: thin, parts: parts})
-		reg("parts-raw", rawView, regressionOptions{lags: 3, days: n, both: n == 2, prof: prof, memory: 6000, ridge: 0.3, start: start, thin: thin, parts: parts})
+		reg("parts", rootView, regressionOptions{lags: 3, seasons: n, weekAndDay: n == 2, profiles: profiles, smooth: true, memory: 6000, ridge: 0.3, start: start, thin: thin, parts: parts})
+		reg("parts-raw", rawView, regressionOptions{lags: 3, seasons: n, weekAndDay: n == 2, profiles: profiles, memory: 6000, ridge: 0.3, start: start, thin: thin, parts: parts})
 		if n == 2 {
-			reg("day-log", logView, regressionOptions{lags: 3, levels: levels, days: 1, smooth: true, memory: 3000, ridge: 0.3, start: day + 10, thin: thin})
+			reg("day-log", logView, regressionOptions{lags: 3, levels: levels, seasons: 1, smooth: true, memory: 3000, ridge: 0.3, start: day + 10, thin: thin})
 		}
 
+		// These experts repeat the load of a day or a week ago.
 		for i, name := range []string{"naive-day", "naive-week"}[:n] {
 			m := seasons[i]
 			point(name, rootView, func(dst []float64) bool {
@@ -71,8 +73,9 @@ func (f *Forecaster) build() {
 		}
 	}
 
+	// The remaining experts need no season.
 	reg("recent", rootView, regressionOptions{lags: 5, levels: []int{1, 2, 3, 4}, memory: 1500, ridge: 1})
-	if f.known.k > 0 {
+	if f.known.perStep > 0 {
 		reg("known", rootView, regressionOptions{lags: 3, levels: levels, inputs: true, memory: 6000, ridge: 1})
 		reg("known-raw", rawView, regressionOptions{lags: 3, levels: levels, inputs: true, memory: 6000, ridge: 1})
 	}
@@ -81,7 +84,7 @@ func (f *Forecaster) build() {
 	for i, name := range []string{"level-2", "level-4", "level-10"} {
 		point(name, rootView, func(dst []float64) bool { fill(dst, rootView.levels[i]); return rootView.n >= 3 })
 	}
-	point("regime", rootView, func(dst []float64) bool { fill(dst, rootView.since); return rootView.sinceN >= 5 })
+	point("regime", rootView, func(dst []float64) bool { fill(dst, rootView.regimeMean); return rootView.regimeSamples >= 5 })
 }
 
 func fill(dst []float64, v float64) {

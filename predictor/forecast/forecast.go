@@ -72,26 +72,28 @@ type Stats struct {
 
 // A Forecaster gets one sample after another. It is not safe for concurrent use.
 type Forecaster struct {
-	cfg     Config
-	known   *inputs
-	views   []*view
-	experts []expert
-	regs    []*regression
-	mix     *mixer
-	guest   *guest // nil: no guest
-	spread  *errorScale
-	track   *tracker
-	peaks   *maxima
-	guard   changeDetector
-	doubt   series.Outliers
+	cfg         Config
+	known       *inputs
+	views       []*view
+	experts     []expert
+	regressions []*regression
+	mix         *mixer
+	guest       *guest // nil: no guest
+	spread      *errorScale
+	track       *tracker
+	peaks       *maxima
+	guard       changeDetector
+	outliers    series.Outliers
 
-	ring   int
-	pred   []float64 // origin × horizon × expert
-	center []float64 // origin × horizon
-	made   []bool    // origin: pred and center are valid
-	quant  []float64 // horizon × level, from the newest sample
-	ahead  []float64 // horizon: scratch
-	apart  []float64 // horizon: scratch
+	// Recent forecasts wait in a ring until the samples that they predict arrive. The origin of a
+	// forecast is the newest sample that it uses. Tables are flat slices, indexed in the order given.
+	ringSize        int
+	expertForecasts []float64 // origin × horizon × expert
+	center          []float64 // origin × horizon: the weighted mean of the experts' forecasts
+	hasForecast     []bool    // origin: expertForecasts and center are valid
+	quantiles       []float64 // horizon × level, from the newest sample
+	ahead           []float64 // horizon: scratch
+	disagreement    []float64 // horizon: scratch
 
 	n       int // number of samples, including missing ones
 	missing int
@@ -130,7 +132,7 @@ func New(cfg Config) (*Forecaster, error) {
 
 	cfg.Quantiles = slices.Clone(cfg.Quantiles)
 	cfg.Seasons = slices.Clone(cfg.Seasons)
-	f := &Forecaster{cfg: cfg, known: newInputs(cfg.Inputs, cfg.Horizon), ring: cfg.Horizon + 1}
+	f := &Forecaster{cfg: cfg, known: newInputs(cfg.Inputs, cfg.Horizon), ringSize: cfg.Horizon + 1}
 	f.build()
 	h := cfg.Horizon
 	f.mix = newMixer(len(f.experts), h)
@@ -144,30 +146,30 @@ func New(cfg Config) (*Forecaster, error) {
 		step = 24 * time.Hour / time.Duration(season)
 	}
 	f.spread = newSpread(h, season)
-	f.doubt = series.NewOutliers(step)
+	f.outliers = series.NewOutliers(step)
 	levels := cfg.Quantiles
 	f.track = newTracker(h, append(slices.Clone(levels), 0.5))
 	f.peaks = newPeaks(h, levels)
 
-	f.pred = make([]float64, f.ring*h*len(f.experts))
-	f.center = make([]float64, f.ring*h)
-	f.made = make([]bool, f.ring)
-	f.quant = make([]float64, h*(len(levels)+1))
+	f.expertForecasts = make([]float64, f.ringSize*h*len(f.experts))
+	f.center = make([]float64, f.ringSize*h)
+	f.hasForecast = make([]bool, f.ringSize)
+	f.quantiles = make([]float64, h*(len(levels)+1))
 	f.ahead = make([]float64, h)
-	f.apart = make([]float64, h)
+	f.disagreement = make([]float64, h)
 
 	// past returns the forecasts that were made h+1 steps before the next sample.
 	f.past = func(h int) ([]float64, float64, bool) {
 		o := f.n - 1 - h
-		if o < 0 || !f.made[o%f.ring] {
+		if o < 0 || !f.hasForecast[o%f.ringSize] {
 			return nil, 0, false
 		}
-		at := (o%f.ring)*f.cfg.Horizon + h
+		at := (o%f.ringSize)*f.cfg.Horizon + h
 		mixed := f.center[at]
 		if f.guest != nil {
 			mixed = f.guest.others[at]
 		}
-		return f.pred[at*len(f.experts):][:len(f.experts)], mixed, true
+		return f.expertForecasts[at*len(f.experts):][:len(f.experts)], mixed, true
 	}
 	return f, nil
 }
@@ -193,7 +195,7 @@ func (f *Forecaster) Fit(y, known []float64) {
 		if from := i * k; k > 0 && from < len(known) {
 			rows = known[from:]
 		}
-		f.take(v, rows, len(y)-i > fullTail)
+		f.addSample(v, rows, len(y)-i > fullTail)
 	}
 }
 
@@ -203,14 +205,14 @@ func (f *Forecaster) Fit(y, known []float64) {
 // as wide as those of a forecast from the last valid sample.
 // known has the known inputs of the sample's step and of the steps after it, row by row.
 // Missing rows repeat the last one. Update does not allocate memory.
-func (f *Forecaster) Update(y float64, known []float64) { f.take(y, known, false) }
+func (f *Forecaster) Update(y float64, known []float64) { f.addSample(y, known, false) }
 
-// take is Update. If light is true, only the experts learn, as they do from old
-// samples.
-func (f *Forecaster) take(y float64, known []float64, light bool) {
+// addSample implements Update. If expertsOnly is true, the experts learn from the sample, but no
+// forecast is made. Fit uses this for old samples.
+func (f *Forecaster) addSample(y float64, known []float64, expertsOnly bool) {
 	f.known.set(known)
-	ok := y >= 0 && y <= MaxLoad && !f.doubt.Doubts(y)
-	if !ok {
+	valid := y >= 0 && y <= MaxLoad && !f.outliers.Doubts(y)
+	if !valid {
 		f.missing++
 		if f.n == f.gap { // there has been no valid sample yet
 			f.n++
@@ -234,15 +236,15 @@ func (f *Forecaster) take(y float64, known []float64, light bool) {
 		f.guest.expert.Observe(y)
 	}
 	f.n++
-	if ok {
-		f.learnExperts(light)
+	if valid {
+		f.learnExperts(expertsOnly)
 	}
 
-	if light {
-		for _, r := range f.regs {
-			r.prepare()
+	if expertsOnly {
+		for _, r := range f.regressions {
+			r.storeFeatures()
 		}
-		f.made[(f.n-1)%f.ring] = false
+		f.hasForecast[(f.n-1)%f.ringSize] = false
 		if f.guest != nil {
 			f.guest.skip(f.n - 1)
 		}

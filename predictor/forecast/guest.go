@@ -29,35 +29,38 @@ type guest struct {
 	alone   bool // it makes the whole forecast
 	horizon int
 	blocks  [][2]int
-	part    []float64 // block
+	share   []float64 // the guest's share of the forecast, for each block
 
-	ring   int
-	others []float64 // origin × horizon: forecasts of the other experts
-	own    []float64 // origin × horizon: its own forecasts; NaN: none
-	ahead  []float64
+	ringSize int
+	others   []float64 // origin × horizon: forecasts of the other experts
+	own      []float64 // origin × horizon: its own forecasts; NaN: none
+	ahead    []float64
 
-	// For each block: usual is the other experts' usual error. gain, doubt and apart
-	// are sums in units of it. gain sums their error times the guest's distance from
-	// their forecast, doubt the squares of these products, and apart the squared
-	// distances. errors is the guest's usual error.
-	usual, gain, doubt, apart, errors []float64
+	// The remaining fields have one entry for each block.
+	othersError []float64 // usual absolute error of the other experts
+	ownError    []float64 // usual absolute error of the guest
+
+	// These sums are in units of othersError. The distance is the guest's forecast minus that of the others.
+	gain            []float64 // sum of the others' error times the distance
+	gainSquares     []float64 // sum of the squares of those products
+	distanceSquares []float64 // sum of the squared distances
 }
 
 func newGuest(e Expert, alone bool, horizon int) *guest {
-	g := &guest{expert: e, alone: alone, horizon: horizon, blocks: blocks(horizon), ring: horizon + 1}
-	g.others = make([]float64, g.ring*horizon)
-	g.own = make([]float64, g.ring*horizon)
+	g := &guest{expert: e, alone: alone, horizon: horizon, blocks: blocks(horizon), ringSize: horizon + 1}
+	g.others = make([]float64, g.ringSize*horizon)
+	g.own = make([]float64, g.ringSize*horizon)
 	g.ahead = make([]float64, horizon)
 	fill(g.own, math.NaN())
 
 	n := len(g.blocks)
-	g.part = make([]float64, n)
-	g.usual = make([]float64, n)
+	g.share = make([]float64, n)
+	g.othersError = make([]float64, n)
 	g.gain = make([]float64, n)
-	g.doubt = make([]float64, n)
-	g.apart = make([]float64, n)
-	g.errors = make([]float64, n)
-	fill(g.errors, math.NaN())
+	g.gainSquares = make([]float64, n)
+	g.distanceSquares = make([]float64, n)
+	g.ownError = make([]float64, n)
+	fill(g.ownError, math.NaN())
 	return g
 }
 
@@ -67,7 +70,7 @@ func (g *guest) learn(t int, y float64) {
 	for b, r := range g.blocks {
 		var othersError, guestError, product, square, n float64
 		for h := r[0]; h < min(r[1], t); h++ {
-			at := (t-1-h)%g.ring*g.horizon + h
+			at := (t-1-h)%g.ringSize*g.horizon + h
 			if math.IsNaN(g.own[at]) {
 				continue
 			}
@@ -76,7 +79,7 @@ func (g *guest) learn(t int, y float64) {
 			distance := g.own[at] - g.others[at]
 			othersError += math.Abs(e)
 			guestError += math.Abs(y - g.own[at])
-			if u := g.usual[b]; u > 0 {
+			if u := g.othersError[b]; u > 0 {
 				e = max(-guestClip, min(guestClip, e/u))
 				distance = max(-guestClip, min(guestClip, distance/u))
 				product += e * distance
@@ -88,32 +91,32 @@ func (g *guest) learn(t int, y float64) {
 			continue
 		}
 
-		if math.IsNaN(g.errors[b]) {
-			g.errors[b] = guestError / n
-			g.usual[b] = othersError / n
+		if math.IsNaN(g.ownError[b]) {
+			g.ownError[b] = guestError / n
+			g.othersError[b] = othersError / n
 		}
-		g.errors[b] += lossRate * (guestError/n - g.errors[b])
-		g.usual[b] += lossRate * (othersError/n - g.usual[b])
+		g.ownError[b] += lossRate * (guestError/n - g.ownError[b])
+		g.othersError[b] += lossRate * (othersError/n - g.othersError[b])
 
 		product, square = product/n, square/n
 		g.gain[b] = keep*g.gain[b] + product
-		g.doubt[b] = keep*g.doubt[b] + product*product
-		g.apart[b] = keep*g.apart[b] + square
+		g.gainSquares[b] = keep*g.gainSquares[b] + product*product
+		g.distanceSquares[b] = keep*g.distanceSquares[b] + square
 
-		// Errors of neighbouring origins are correlated. So as many of them as the
-		// block's distance in steps count as one.
-		proven := g.gain[b] - guestProof*math.Sqrt(g.doubt[b]*float64(r[1]))
-		g.part[b] = min(max(0, proven/(g.apart[b]+guestRidge)), 1)
+		// Errors of neighbouring origins are correlated. If the block ends 8 steps ahead,
+		// 8 errors therefore count as one independent error.
+		proven := g.gain[b] - guestProof*math.Sqrt(g.gainSquares[b]*float64(r[1]))
+		g.share[b] = min(max(0, proven/(g.distanceSquares[b]+guestRidge)), 1)
 	}
 }
 
 // skip records that origin t has no forecast to learn from.
-func (g *guest) skip(t int) { fill(g.own[t%g.ring*g.horizon:][:g.horizon], math.NaN()) }
+func (g *guest) skip(t int) { fill(g.own[t%g.ringSize*g.horizon:][:g.horizon], math.NaN()) }
 
 // join adds the guest's share to the forecast from origin t. If query is false, the
 // guest makes no forecast.
 func (g *guest) join(t int, center []float64, query bool) {
-	s := t % g.ring * g.horizon
+	s := t % g.ringSize * g.horizon
 	own := g.own[s:][:g.horizon]
 	copy(g.others[s:], center)
 	if !query || !g.expert.Forecast(g.ahead) {
@@ -128,8 +131,8 @@ func (g *guest) join(t int, center []float64, query bool) {
 		}
 		own[h] = min(max(0, v), MaxLoad)
 		if g.alone {
-			g.part[b] = 1
+			g.share[b] = 1
 		}
-		center[h] += g.part[b] * (own[h] - center[h])
+		center[h] += g.share[b] * (own[h] - center[h])
 	}
 }

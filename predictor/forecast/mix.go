@@ -16,21 +16,21 @@ const (
 // with fixed share (Herbster and Warmuth 1998). The loss is the pinball loss of the
 // median, up to a factor of 2.
 type mixer struct {
-	k      int
-	blocks [][2]int
-	regret []float64 // block × expert
-	w      []float64 // block × expert, over those that are active
-	loss   []float64 // block: of the mixture
-	tmp    []float64
-	active []bool // the expert has made a forecast before
+	numExperts int
+	blocks     [][2]int
+	regret     []float64 // block × expert
+	weights    []float64 // block × expert, over those that are active
+	loss       []float64 // block: of the mixture
+	scratch    []float64
+	active     []bool // the expert has made a forecast before
 }
 
 func newMixer(k, horizon int) *mixer {
-	m := &mixer{k: k, blocks: blocks(horizon)}
+	m := &mixer{numExperts: k, blocks: blocks(horizon)}
 	m.regret = make([]float64, len(m.blocks)*k)
-	m.w = make([]float64, len(m.blocks)*k)
+	m.weights = make([]float64, len(m.blocks)*k)
 	m.loss = make([]float64, len(m.blocks))
-	m.tmp = make([]float64, k)
+	m.scratch = make([]float64, k)
 	m.active = make([]bool, k)
 	return m
 }
@@ -40,7 +40,7 @@ func newMixer(k, horizon int) *mixer {
 func (m *mixer) learn(y float64, past func(h int) (experts []float64, center float64, ok bool)) {
 	keep := math.Exp2(-1.0 / mixHalf)
 	for b, r := range m.blocks {
-		expertLoss := m.tmp
+		expertLoss := m.scratch
 		clear(expertLoss)
 		mixtureLoss, n := 0.0, 0.0
 		for h := r[0]; h < r[1]; h++ {
@@ -67,7 +67,7 @@ func (m *mixer) learn(y float64, past func(h int) (experts []float64, center flo
 			continue
 		}
 
-		regret := m.regret[b*m.k:][:m.k]
+		regret := m.regret[b*m.numExperts:][:m.numExperts]
 		for i := range regret {
 			regret[i] = keep*regret[i] + min((expertLoss[i]/n-mixtureLoss)/m.loss[b], mixWorst)
 		}
@@ -86,8 +86,8 @@ func (m *mixer) weigh() {
 	}
 
 	for b := range m.blocks {
-		regret := m.regret[b*m.k:][:m.k]
-		w := m.w[b*m.k:][:m.k]
+		regret := m.regret[b*m.numExperts:][:m.numExperts]
+		w := m.weights[b*m.numExperts:][:m.numExperts]
 		best := math.Inf(1)
 		for i, v := range regret {
 			if m.active[i] {
@@ -112,11 +112,11 @@ func (m *mixer) weigh() {
 	}
 }
 
-// enter makes an expert active. It starts with the same regret as the mixture.
-func (m *mixer) enter(i int) {
+// activate makes an expert active. It starts with the same regret as the mixture.
+func (m *mixer) activate(i int) {
 	m.active[i] = true
 	for b := range m.blocks {
-		m.regret[b*m.k+i] = 0
+		m.regret[b*m.numExperts+i] = 0
 	}
 	m.weigh()
 }

@@ -18,24 +18,24 @@ type smootherRates struct {
 // A smoother is exponential smoothing with up to two seasons and autocorrelated errors (Taylor, Short-term electricity demand
 // forecasting using double seasonal exponential smoothing, 2003).
 type smoother struct {
-	rates smootherRates
-	level float64
-	left  float64 // error of level and seasons at the newest sample
-	s     [][]float64
-	t     int
+	rates    smootherRates
+	level    float64
+	residual float64 // error of level and seasons at the newest sample
+	seasons  [][]float64
+	t        int
 }
 
 func newSmoother(o smootherRates, seasons []int) *smoother {
 	m := &smoother{rates: o}
 	for _, p := range seasons {
-		m.s = append(m.s, make([]float64, p))
+		m.seasons = append(m.seasons, make([]float64, p))
 	}
 	return m
 }
 
 func (m *smoother) season(t int) float64 {
 	v := 0.0
-	for _, s := range m.s {
+	for _, s := range m.seasons {
 		v += s[t%len(s)]
 	}
 	return v
@@ -48,12 +48,12 @@ func (m *smoother) push(z float64) {
 	}
 
 	off := z - m.level - m.season(t)
-	e := off - m.rates.carry*m.left
+	e := off - m.rates.carry*m.residual
 	levelRate := max(m.rates.level, min(0.1, 1/float64(t+1)))
 	m.level += levelRate * e
-	m.left = off - levelRate*e
+	m.residual = off - levelRate*e
 
-	for i, s := range m.s {
+	for i, s := range m.seasons {
 		slot := t % len(s)
 		n := float64(t/len(s) + 1) // samples of the slot, this one included
 		seasonRate := max(m.rates.season[i], 0.5/n)
@@ -72,7 +72,7 @@ func (m *smoother) push(z float64) {
 
 // predict writes forecasts of the steps after the newest sample.
 func (m *smoother) predict(dst []float64) {
-	left := m.left
+	left := m.residual
 	for h := range dst {
 		left *= m.rates.carry
 		dst[h] = m.level + m.season(m.t+h) + left

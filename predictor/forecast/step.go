@@ -16,12 +16,12 @@ func (f *Forecaster) learn(y float64) {
 
 	for h := range f.cfg.Horizon {
 		origin := t - 1 - h
-		if origin < 0 || !f.made[origin%f.ring] {
+		if origin < 0 || !f.hasForecast[origin%f.ringSize] {
 			continue
 		}
-		at := (origin%f.ring)*f.cfg.Horizon + h
+		at := (origin%f.ringSize)*f.cfg.Horizon + h
 		e := y - f.center[at]
-		if s := f.spread.s[at]; s > 0 {
+		if s := f.spread.expected[at]; s > 0 {
 			f.track.learn(h, e/s)
 			if h == 0 {
 				changed = f.guard.learn(e / s)
@@ -30,28 +30,31 @@ func (f *Forecaster) learn(y float64) {
 		f.spread.learn(t, origin, h, math.Abs(e))
 	}
 
-	f.spread.renew()
+	f.spread.refit()
 	f.peaks.learn(t, y)
 	if changed {
 		f.mix.decay()
 		for _, v := range f.views {
-			v.sinceN = 0
+			v.regimeSamples = 0
 		}
 	}
 }
 
-// learnExperts lets the regressions learn from the newest sample. Two of them solve
-// their equations in each step; during the first 400 steps all do.
-func (f *Forecaster) learnExperts(light bool) {
-	n := len(f.regs)
+// warmUpSteps is the number of steps at the start in which every regression solves its equations.
+const warmUpSteps = 400
+
+// learnExperts lets the regressions learn from the newest sample. After the warm-up they take turns to
+// solve their equations: two in each step, or one in every second step for the old samples of Fit.
+func (f *Forecaster) learnExperts(oldSample bool) {
+	n := len(f.regressions)
 	t := f.n
-	for i, r := range f.regs {
+	for i, r := range f.regressions {
 		r.learn()
-		turn := i == t%n || i == (t+n/2)%n || t < 400
-		if light && t >= 400 {
-			turn = t%(2*n) == 2*i
+		hasTurn := i == t%n || i == (t+n/2)%n || t < warmUpSteps
+		if oldSample && t >= warmUpSteps {
+			hasTurn = t%(2*n) == 2*i
 		}
-		r.renew(turn)
+		r.refit(hasTurn)
 	}
 }
 
@@ -60,11 +63,11 @@ func (f *Forecaster) learnExperts(light bool) {
 // usual level.
 func (f *Forecaster) expected() float64 {
 	last := f.n - f.gap
-	if f.gap <= f.cfg.Horizon && f.made[last%f.ring] {
-		return f.center[(last%f.ring)*f.cfg.Horizon+f.gap-1]
+	if f.gap <= f.cfg.Horizon && f.hasForecast[last%f.ringSize] {
+		return f.center[(last%f.ringSize)*f.cfg.Horizon+f.gap-1]
 	}
 
-	v := f.views[1]
+	v := f.views[root]
 	for i := len(f.cfg.Seasons) - 1; i >= 0; i-- {
 		if m := f.cfg.Seasons[i]; v.n >= m {
 			return v.scale.from(v.at(v.n - m))
@@ -76,10 +79,10 @@ func (f *Forecaster) expected() float64 {
 // predict makes the forecast from the newest sample.
 func (f *Forecaster) predict() {
 	t := f.n - 1
-	slot := t % f.ring
-	k := len(f.experts)
+	slot := t % f.ringSize
+	numExperts := len(f.experts)
 	horizon := f.cfg.Horizon
-	pred := f.pred[slot*horizon*k:][:horizon*k]
+	pred := f.expertForecasts[slot*horizon*numExperts:][:horizon*numExperts]
 	for i := range f.experts {
 		e := &f.experts[i]
 		ready := false
@@ -91,26 +94,26 @@ func (f *Forecaster) predict() {
 		if !ready {
 			fill(f.ahead, e.view.at(t))
 		} else if !f.mix.active[i] {
-			f.mix.enter(i)
+			f.mix.activate(i)
 		}
 
 		sc := e.view.scale
 		for h, z := range f.ahead {
-			pred[h*k+i] = min(sc.from(z), MaxLoad)
+			pred[h*numExperts+i] = min(sc.from(z), MaxLoad)
 		}
 	}
-	f.made[slot] = f.gap == 0
+	f.hasForecast[slot] = f.gap == 0
 
 	// Mix the experts' forecasts, and measure how far apart they are.
-	level := f.views[0].levels[4]
+	level := f.views[raw].levels[4] // the slowest of the running averages
 	center := f.center[slot*horizon:][:horizon]
 	block := 0
 	for h := range horizon {
 		if h >= f.mix.blocks[block][1] {
 			block++
 		}
-		w := f.mix.w[block*k:][:k]
-		p := pred[h*k:][:k]
+		w := f.mix.weights[block*numExperts:][:numExperts]
+		p := pred[h*numExperts:][:numExperts]
 		c := 0.0
 		for i, v := range p {
 			c += w[i] * v
@@ -119,7 +122,7 @@ func (f *Forecaster) predict() {
 		for i, v := range p {
 			apart += w[i] * math.Abs(v-c)
 		}
-		center[h], f.apart[h] = c, apart
+		center[h], f.disagreement[h] = c, apart
 	}
 
 	if f.guest != nil {
@@ -127,26 +130,27 @@ func (f *Forecaster) predict() {
 	}
 
 	// Each quantile is the center plus a tracked multiple of the expected error.
-	size := f.ahead // the experts no longer need it
+	expectedError := f.ahead // the experts no longer need it
 	for h, c := range center {
 		// After a gap of g samples, step h is h+g steps after the last valid sample.
-		far := min(h+f.gap, horizon-1)
-		size[h] = f.spread.expect(t, far, c, level, f.apart[h])
+		stepsAhead := min(h+f.gap, horizon-1)
+		expectedError[h] = f.spread.expect(t, stepsAhead, c, level, f.disagreement[h])
 		if f.gap > 0 {
-			size[h] *= math.Sqrt(float64(h+f.gap+1) / float64(far+1))
+			expectedError[h] *= math.Sqrt(float64(h+f.gap+1) / float64(stepsAhead+1))
 		}
 
 		n := len(f.track.levels)
-		q := f.quant[h*n:][:n]
-		for j, u := range f.track.row(far) {
-			q[j] = min(max(0, c+size[h]*u), MaxLoad)
+		q := f.quantiles[h*n:][:n]
+		for j, u := range f.track.row(stepsAhead) {
+			q[j] = min(max(0, c+expectedError[h]*u), MaxLoad)
 		}
-		ascending(q[:n-1])
+		// The last entry is the median, which is tracked in addition to the configured levels.
+		insertionSort(q[:n-1])
 	}
 
-	f.peaks.predict(t, center, size)
+	f.peaks.predict(t, center, expectedError)
 	if f.gap > 0 {
-		f.peaks.lose()
+		f.peaks.dropUnfinished()
 	}
 }
 
@@ -162,10 +166,10 @@ func (f *Forecaster) Forecast(dst *Forecast) error {
 	}
 
 	for h := range horizon {
-		q := f.quant[h*(n+1):][:n+1]
+		q := f.quantiles[h*(n+1):][:n+1]
 		copy(dst.Quantiles[h], q[:n])
 		dst.Point[h] = q[n]
-		copy(dst.Maximum[h], f.peaks.quant[h*n:][:n])
+		copy(dst.Maximum[h], f.peaks.quantiles[h*n:][:n])
 	}
 	return nil
 }
@@ -186,15 +190,15 @@ func (f *Forecaster) Weights() []Weight {
 	for i, e := range f.experts {
 		w[i].Expert = e.name
 		for b := range f.mix.blocks {
-			share := f.mix.w[b*len(w)+i]
+			share := f.mix.weights[b*len(w)+i]
 			if f.guest != nil {
-				share *= 1 - f.guest.part[b]
+				share *= 1 - f.guest.share[b]
 			}
 			w[i].Share = append(w[i].Share, share)
 		}
 	}
 	if g := f.guest; g != nil {
-		w = append(w, Weight{Expert: g.expert.Name(), Share: slices.Clone(g.part), Error: slices.Clone(g.errors)})
+		w = append(w, Weight{Expert: g.expert.Name(), Share: slices.Clone(g.share), Error: slices.Clone(g.ownError)})
 	}
 	return w
 }

@@ -12,26 +12,26 @@ const (
 // down for each sample below it. In the long run the shares are therefore right for
 // any distribution of errors (Gibbs and Candès 2021, Angelopoulos et al. 2023).
 type tracker struct {
-	levels []float64
-	step   []float64 // per level
-	c      []float64 // row × level
+	levels    []float64
+	step      []float64 // per level
+	quantiles []float64 // row × level
 }
 
 func newTracker(rows int, levels []float64) *tracker {
-	t := &tracker{levels: levels, c: make([]float64, 0, rows*len(levels))}
+	t := &tracker{levels: levels, quantiles: make([]float64, 0, rows*len(levels))}
 	for _, p := range levels {
 		t.step = append(t.step, laplace/(trackMemory*distuv.UnitNormal.Prob(distuv.UnitNormal.Quantile(p))))
 	}
 	for range rows {
 		for _, p := range levels {
-			t.c = append(t.c, laplace*distuv.UnitNormal.Quantile(p))
+			t.quantiles = append(t.quantiles, laplace*distuv.UnitNormal.Quantile(p))
 		}
 	}
 	return t
 }
 
 // row returns the current quantiles.
-func (t *tracker) row(i int) []float64 { return t.c[i*len(t.levels):][:len(t.levels)] }
+func (t *tracker) row(i int) []float64 { return t.quantiles[i*len(t.levels):][:len(t.levels)] }
 
 // learn adds an error of row i.
 func (t *tracker) learn(i int, u float64) {
@@ -45,8 +45,8 @@ func (t *tracker) learn(i int, u float64) {
 	}
 }
 
-// ascending sorts q, which is nearly sorted already.
-func ascending(q []float64) {
+// insertionSort sorts q, which is nearly sorted already.
+func insertionSort(q []float64) {
 	for i := 1; i < len(q); i++ {
 		for j := i; j > 0 && q[j] < q[j-1]; j-- {
 			q[j], q[j-1] = q[j-1], q[j]

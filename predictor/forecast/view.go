@@ -8,33 +8,33 @@ var levelRates = [...]float64{0.5, 0.25, 0.1, 0.03, 0.01}
 // A view is the series in one scale, with the values that all experts of that scale
 // share.
 type view struct {
-	scale    scale
-	seasons  []int // ascending
-	z        []float64
-	mask     int
-	n        int // number of samples; the newest has index n-1
-	levels   [len(levelRates)]float64
-	since    float64 // mean since the last change of regime, over at most sinceMax samples
-	sinceN   float64
-	step     float64 // running size of z[t]-z[t-1]; the intercept of a regression is in units of it
-	profiles []profile
-	smooth   []*smoother
-	ahead    [][]float64 // forecasts of smooth from the newest sample
+	scale         scale
+	seasons       []int     // ascending
+	samples       []float64 // ring of the newest samples in this scale, called z in formulas
+	mask          int       // len(samples)-1; the length is a power of two
+	n             int       // number of samples; the newest has index n-1
+	levels        [len(levelRates)]float64
+	regimeMean    float64 // mean since the last change of regime, over at most maxRegimeSamples samples
+	regimeSamples float64
+	usualChange   float64 // running size of z[t]-z[t-1]; the intercept of a regression is in units of it
+	profiles      []profile
+	smoothers     []*smoother
+	ahead         [][]float64 // each smoother's forecasts from the newest sample
 }
 
-const sinceMax = 2000
+const maxRegimeSamples = 2000
 
 // A profile is an exponential average for each slot of a season.
 type profile struct {
-	rate float64
-	v    []float64
+	rate     float64
+	averages []float64
 }
 
 // profileRates are the rates of the profiles: for the first season and for the last
 // one.
 var profileRates = [2][2]float64{{0.1, 0.3}, {0.1, 0.45}}
 
-func (p *profile) at(t int) float64 { return p.v[t%len(p.v)] }
+func (p *profile) at(t int) float64 { return p.averages[t%len(p.averages)] }
 
 func newView(s scale, seasons []int, horizon int) *view {
 	keep := 64
@@ -47,12 +47,12 @@ func newView(s scale, seasons []int, horizon int) *view {
 	for size < keep+2*horizon {
 		size <<= 1
 	}
-	v.z = make([]float64, size)
+	v.samples = make([]float64, size)
 	v.mask = size - 1
 
 	for i, m := range seasons {
 		for _, rate := range profileRates[i] {
-			v.profiles = append(v.profiles, profile{rate: rate, v: make([]float64, m)})
+			v.profiles = append(v.profiles, profile{rate: rate, averages: make([]float64, m)})
 		}
 	}
 	return v
@@ -61,13 +61,13 @@ func newView(s scale, seasons []int, horizon int) *view {
 // addSmoothers adds the seasonal smoothers to the view.
 func (v *view) addSmoothers(horizon int) {
 	for _, o := range smootherBank {
-		v.smooth = append(v.smooth, newSmoother(o, v.seasons))
+		v.smoothers = append(v.smoothers, newSmoother(o, v.seasons))
 		v.ahead = append(v.ahead, make([]float64, horizon))
 	}
 }
 
 // at returns sample i in this scale. The sample must still be stored.
-func (v *view) at(i int) float64 { return v.z[i&v.mask] }
+func (v *view) at(i int) float64 { return v.samples[i&v.mask] }
 
 // earlier goes back from index i by whole seasons, until it is not after the newest
 // sample. The result is negative if the series is too short.
@@ -81,27 +81,28 @@ func (v *view) earlier(i, season int) int {
 func (v *view) push(y float64) {
 	z := v.scale.to(y)
 	t := v.n
-	young := 1 / float64(t+1)
-	for i, a := range levelRates {
-		v.levels[i] += max(a, young) * (z - v.levels[i])
+	// While there are few samples, the running averages are plain means.
+	meanRate := 1 / float64(t+1)
+	for i, rate := range levelRates {
+		v.levels[i] += max(rate, meanRate) * (z - v.levels[i])
 	}
 
-	v.sinceN = min(v.sinceN+1, sinceMax)
-	v.since += (z - v.since) / v.sinceN
+	v.regimeSamples = min(v.regimeSamples+1, maxRegimeSamples)
+	v.regimeMean += (z - v.regimeMean) / v.regimeSamples
 	if t > 0 {
-		v.step += max(0.01, young) * (math.Abs(z-v.at(t-1)) - v.step)
+		v.usualChange += max(0.01, meanRate) * (math.Abs(z-v.at(t-1)) - v.usualChange)
 	}
 
 	for i := range v.profiles {
 		p := &v.profiles[i]
-		s := t % len(p.v)
-		n := float64(t/len(p.v) + 1) // number of samples of the slot, including this one
-		p.v[s] += max(p.rate, 1/n) * (z - p.v[s])
+		s := t % len(p.averages)
+		n := float64(t/len(p.averages) + 1) // number of samples of the slot, including this one
+		p.averages[s] += max(p.rate, 1/n) * (z - p.averages[s])
 	}
 
-	v.z[t&v.mask] = z
+	v.samples[t&v.mask] = z
 	v.n++
-	for i, s := range v.smooth {
+	for i, s := range v.smoothers {
 		s.push(z)
 		s.predict(v.ahead[i])
 	}

@@ -10,28 +10,28 @@ const (
 	settling = time.Hour
 	// headroom is the most that is provided meanwhile, as a multiple of the load.
 	headroom = 1.2
-	// surprise is the multiple of the expected load from which the forecasts know better.
+	// surprise is the multiple of the expected load above which the ceiling is lifted.
 	surprise = 1.5
 )
 
-// A Ceiling keeps a plan from overshooting after a step that was expected. A forecast takes the step for the
-// beginning of a much larger rise.
+// A Ceiling keeps a plan from overshooting after an expected step, which is a sudden rise of the
+// load. A forecast would mistake the step for the beginning of a much larger rise.
 type Ceiling struct {
-	left     time.Duration
+	timeLeft time.Duration
 	expected float64 // the latest expectation that explained the load
 	highest  float64 // load since the ceiling applies
 }
 
-// Pass lets a tick pass, in which a load was seen and another one expected. It returns the highest load worth
+// Pass advances by one tick, given its actual and its expected load. It returns the highest load worth
 // providing for, which may be +Inf.
 func (c *Ceiling) Pass(tick time.Duration, load, expected float64) float64 {
-	c.left -= tick
+	c.timeLeft -= tick
 	if headroom*expected > load {
-		c.left = settling
+		c.timeLeft = settling
 		c.expected = expected
 	}
 
-	if c.left <= 0 || load > surprise*c.expected {
+	if c.timeLeft <= 0 || load > surprise*c.expected {
 		*c = Ceiling{}
 		return math.Inf(1)
 	}

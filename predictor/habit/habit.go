@@ -18,14 +18,14 @@ const (
 	week = 7 * day
 	// MaxStep is the longest time between two samples with which habits are found.
 	MaxStep = 5 * time.Minute
-	// punctual is how much the times of a habit may differ.
-	punctual = 3 * time.Minute
-	// byChance is how often a day it may be that steps which come at random are taken for a habit.
-	byChance = 0.025
+	// timeTolerance is how much the times of a habit may differ.
+	timeTolerance = 3 * time.Minute
+	// maxFalseHabitsPerDay limits how often random steps may be mistaken for a habit.
+	maxFalseHabitsPerDay = 0.025
 	// margin allows for a step that is a little higher than usual.
 	margin = 1.08
-	// kept is how long a step is remembered.
-	kept = 4*week + 2*time.Hour
+	// stepRetention is how long a step is remembered.
+	stepRetention = 4*week + 2*time.Hour
 )
 
 // A period is how often a habit comes, and how many of its dates are looked at.
@@ -41,11 +41,11 @@ var periods = [...]period{{day, 7, 3}, {week, 4, 2}}
 type Finder struct {
 	start    time.Time      // of the first sample; zero: not known
 	zone     *time.Location // of the audience; nil: not known
-	every    time.Duration
+	interval time.Duration
 	lead     int // samples
-	slack    int // punctual, in samples
+	slack    int // timeTolerance, in samples
 	outliers series.Outliers
-	latest   []float64 // what stepIn needs
+	latest   []float64 // the newest samples, in which stepIn looks for a step
 	n        int       // samples so far
 	steps    []step    // by time
 }
@@ -54,18 +54,18 @@ type Finder struct {
 // clock changes of zone; if it is nil, a change is only noticed from the load. lead is how long before a step it is
 // expected.
 func New(start time.Time, zone *time.Location, every, lead time.Duration) *Finder {
-	f := &Finder{start: start, zone: zone, every: every, outliers: series.NewOutliers(every)}
+	f := &Finder{start: start, zone: zone, interval: every, outliers: series.NewOutliers(every)}
 	// A step may begin just after the sample before it.
 	f.lead = f.samples(lead) + 1
-	f.slack = f.samples(punctual)
+	f.slack = f.samples(timeTolerance)
 	return f
 }
 
-func (f *Finder) samples(d time.Duration) int { return int((d + f.every - 1) / f.every) }
+func (f *Finder) samples(d time.Duration) int { return int((d + f.interval - 1) / f.interval) }
 
 // Add adds the next samples. NaN means missing.
 func (f *Finder) Add(samples ...float64) {
-	if f.every > MaxStep {
+	if f.interval > MaxStep {
 		return
 	}
 
@@ -85,23 +85,23 @@ func (f *Finder) Add(samples ...float64) {
 		}
 		f.latest = f.latest[len(f.latest)-need:]
 
-		if s, ok := stepIn(f.latest, f.samples(halfWithin)); ok && len(f.from(f.n-need)) == 0 { // not a part of the step before
+		if s, ok := stepIn(f.latest, f.samples(halfWithin)); ok && len(f.stepsFrom(f.n-need)) == 0 { // not a part of the step before
 			s.at = s.at + f.n - need
 			s.top = s.top + f.n - need
-			f.steps = append(f.from(f.n-f.samples(kept)), s)
+			f.steps = append(f.stepsFrom(f.n-f.samples(stepRetention)), s)
 		}
 	}
 }
 
-// from returns the steps that began at a sample or later.
-func (f *Finder) from(sample int) []step {
+// stepsFrom returns the steps that began at a sample or later.
+func (f *Finder) stepsFrom(sample int) []step {
 	i, _ := slices.BinarySearchFunc(f.steps, sample, func(s step, at int) int { return cmp.Compare(s.at, at) })
 	return f.steps[i:]
 }
 
-// near returns the step that began at about a sample.
-func (f *Finder) near(sample int) (step, bool) {
-	if later := f.from(sample - f.slack); len(later) > 0 && later[0].at <= sample+f.slack {
+// stepNear returns the step that began at about a sample.
+func (f *Finder) stepNear(sample int) (step, bool) {
+	if later := f.stepsFrom(sample - f.slack); len(later) > 0 && later[0].at <= sample+f.slack {
 		return later[0], true
 	}
 	return step{}, false
@@ -109,11 +109,12 @@ func (f *Finder) near(sample int) (step, bool) {
 
 // Expected returns the load after a step that is due within the lead, or is under way. It is 0 without one.
 func (f *Finder) Expected() (load float64) {
+	// Project the steps of earlier days and weeks to today. A change of clocks may have moved them by an hour.
 	for _, p := range periods {
 		for _, moved := range []time.Duration{0, -time.Hour, time.Hour} {
 			for date := 1; date <= p.dates; date++ {
-				ago := int((time.Duration(date)*p.length + moved) / f.every)
-				for _, s := range f.from(f.n - ago - f.slack - f.samples(riseWithin)) {
+				ago := int((time.Duration(date)*p.length + moved) / f.interval)
+				for _, s := range f.stepsFrom(f.n - ago - f.slack - f.samples(riseWithin)) {
 					if s.at+ago > f.n+f.lead {
 						break
 					}
@@ -130,11 +131,11 @@ func (f *Finder) Expected() (load float64) {
 // expectedAt returns the load after a step at a sample, or 0 if there is no such habit. moved is how much later the
 // habit comes than it used to.
 func (f *Finder) expectedAt(sample int, p period, moved time.Duration) float64 {
-	length := int(p.length / f.every)
-	usual := sample - int(moved/f.every)
+	length := int(p.length / f.interval)
+	usual := sample - int(moved/f.interval)
 	var loads []float64 // the latest first
 	for date := 1; date <= p.dates; date++ {
-		if s, ok := f.near(usual - date*length); ok {
+		if s, ok := f.stepNear(usual - date*length); ok {
 			loads = append(loads, s.load)
 		}
 	}
@@ -153,10 +154,10 @@ func (f *Finder) regular(loads []float64, p period) bool {
 		return false
 	}
 
-	seen := min(f.n, f.samples(kept))
+	seen := min(f.n, f.samples(stepRetention))
 	small := slices.Min(loads) / minRise
 	rate := 0.0 // of steps that are about as high, by sample
-	for _, s := range f.from(f.n - seen) {
+	for _, s := range f.stepsFrom(f.n - seen) {
 		if s.load >= small {
 			rate += 1 / float64(seen)
 		}
@@ -164,26 +165,26 @@ func (f *Finder) regular(loads []float64, p period) bool {
 
 	// Estimate how many random steps a day would recur on as many of the other dates.
 	others := distuv.Binomial{N: float64(p.dates - 1), P: min(0.9, rate*float64(2*f.slack+1))}
-	return rate*float64(f.samples(day))*others.Survival(float64(len(loads)-2)) <= byChance
+	return rate*float64(f.samples(day))*others.Survival(float64(len(loads)-2)) <= maxFalseHabitsPerDay
 }
 
 // hasMoved reports whether there is a sign that a habit comes at another sample than the usual one, as after a change
 // of clocks.
 func (f *Finder) hasMoved(usual, sample int, p period) bool {
-	length := int(p.length / f.every)
-	_, cameThen := f.near(sample - length)
-	_, cameAsUsual := f.near(usual - length)
+	length := int(p.length / f.interval)
+	_, cameThen := f.stepNear(sample - length)
+	_, cameAsUsual := f.stepNear(usual - length)
 	if cameThen && !cameAsUsual {
 		return true
 	}
 
 	if f.start.IsZero() || f.zone == nil {
-		_, came := f.near(usual)
+		_, came := f.stepNear(usual)
 		return usual < sample && !came
 	}
 
-	at := f.start.Add(time.Duration(sample) * f.every).In(f.zone)
+	at := f.start.Add(time.Duration(sample) * f.interval).In(f.zone)
 	_, before := at.Add(-p.length).Zone()
 	_, after := at.Zone()
-	return time.Duration(before-after)*time.Second == time.Duration(sample-usual)*f.every
+	return time.Duration(before-after)*time.Second == time.Duration(sample-usual)*f.interval
 }

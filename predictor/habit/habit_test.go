@@ -106,7 +106,7 @@ func TestEndedShowExpires(t *testing.T) {
 	if _, inVain := watch(f, start, 21, never, 1); inVain > 90 { // three of its weekdays have had it twice
 		t.Errorf("it was expected for %d more minutes", inVain)
 	}
-	if _, inVain := watch(f, start, 7, never, 1); inVain > 0 || len(f.from(f.n-f.samples(week))) > 0 {
+	if _, inVain := watch(f, start, 7, never, 1); inVain > 0 || len(f.stepsFrom(f.n-f.samples(week))) > 0 {
 		t.Errorf("it was still expected for %d minutes", inVain)
 	}
 }

@@ -24,7 +24,7 @@ type SurgeCeiling struct {
 	loads      []float64 // by tick, for baseWindow
 	bases      []float64 // the maximum of loads by tick, for riseWithin
 	noise      float64   // usual change within baseWindow, as a share of the load
-	left       time.Duration
+	timeLeft   time.Duration
 	highest    float64 // load since the ceiling applies
 }
 
@@ -41,12 +41,12 @@ func (c *SurgeCeiling) Observe(load float64) float64 {
 		c.noise += (math.Abs(load-c.loads[0])/higher - c.noise) * c.tick.Seconds() / noiseMemory.Seconds()
 	}
 
-	c.left -= c.tick
+	c.timeLeft -= c.tick
 	if load > minRise*slices.Min(c.bases) {
-		c.left = settling
+		c.timeLeft = settling
 	}
-	if c.left <= 0 {
-		c.left, c.highest = 0, 0
+	if c.timeLeft <= 0 {
+		c.timeLeft, c.highest = 0, 0
 		return math.Inf(1)
 	}
 

@@ -48,7 +48,7 @@ type Scaler struct {
 	limited atomic.Bool
 
 	// Owned by Run.
-	raised     int32 // replicas that were written, as far as they have been planned ever since
+	raised     int32 // the replicas last written, or the lowest plan since; fewer means that another writer removed edges
 	yieldUntil time.Time
 	failures   int // in a row
 }

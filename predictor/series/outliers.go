@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// absurd is the multiple of the highest load so far from which a sample is in doubt.
-	absurd = 10
+	// outlierFactor is the multiple of the highest load so far from which a sample is in doubt.
+	outlierFactor = 10
 	// confirmAfter is how long such samples must last to be believed. One wrong scrape is read several times.
 	confirmAfter = 2 * time.Minute
 	// highHalfLife is how fast the highest load decays.
@@ -28,15 +28,16 @@ func NewOutliers(every time.Duration) Outliers {
 	return Outliers{maxDoubted: max(1, int(confirmAfter/every)), keep: math.Exp2(-float64(every) / float64(highHalfLife))}
 }
 
-// Doubts adds a valid sample. It reports whether it is far above all earlier ones, and has not lasted yet.
+// Doubts adds a valid sample. It reports whether the sample is far above all earlier ones, unless such
+// samples have already lasted for confirmAfter.
 func (o *Outliers) Doubts(y float64) bool {
-	if o.high > 0 && y > absurd*o.high && o.doubted < o.maxDoubted {
+	if o.high > 0 && y > outlierFactor*o.high && o.doubted < o.maxDoubted {
 		o.doubted++
 		return true
 	}
 
 	if o.doubted > 0 {
-		o.high *= 2 // what comes again and again is part of the load
+		o.high *= 2 // raise the threshold, so that recurring spikes are eventually believed
 	}
 	o.high = max(y, o.keep*o.high)
 	o.doubted = 0

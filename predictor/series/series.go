@@ -146,26 +146,26 @@ func FromPoints(points []Point) (Series, Repairs, error) {
 		return Series{}, r, fmt.Errorf("from %s to %s there are %d steps of %v: at most %d are allowed", first.Format(time.RFC3339), last.Format(time.RFC3339), n, step, MaxSamples)
 	}
 
-	values, more := Grid(sorted, first, step, int(n))
-	more.Unordered = r.Unordered
-	return Series{Start: first, Step: step, Values: values}, more, nil
+	values, repairs := Grid(sorted, first, step, int(n))
+	repairs.Unordered = r.Unordered
+	return Series{Start: first, Step: step, Values: values}, repairs, nil
 }
 
-// rounds are common steps of collectors and exports.
-var rounds = []time.Duration{
+// commonSteps are common steps of collectors and exports.
+var commonSteps = []time.Duration{
 	time.Second, 2 * time.Second, 5 * time.Second, 10 * time.Second, 15 * time.Second, 20 * time.Second, 30 * time.Second,
 	time.Minute, 2 * time.Minute, 3 * time.Minute, 5 * time.Minute, 10 * time.Minute, 15 * time.Minute, 20 * time.Minute, 30 * time.Minute,
 	time.Hour, 2 * time.Hour, 3 * time.Hour, 4 * time.Hour, 6 * time.Hour, 8 * time.Hour, 12 * time.Hour, 24 * time.Hour, 7 * 24 * time.Hour,
 }
 
 const (
-	lateShare = 10  // a sample may be late by a tenth of the step
-	explained = 0.9 // share of the distances that the step must explain
+	lateShare         = 10  // a sample may be late by a tenth of the step
+	minExplainedShare = 0.9 // share of the distances that the step must explain
 )
 
 // findStep returns the most frequent distance between sorted points, if most distances
 // are equal; of several equally frequent ones, the shortest. Otherwise it returns the
-// longest step in rounds of which nearly all distances are a multiple, within a small
+// longest of commonSteps of which nearly all distances are a multiple, within a small
 // tolerance; then late is true. If no such step fits, it returns the most frequent
 // distance after all.
 // For example, the distances 59 s, 61 s and 120 s give a step of one minute.
@@ -191,19 +191,19 @@ func findStep(sorted []Point) (step time.Duration, late bool, err error) {
 		return step, false, nil
 	}
 
-	for _, round := range slices.Backward(rounds) {
-		near, single := 0, 0
+	for _, candidate := range slices.Backward(commonSteps) {
+		multiples, oneStepApart := 0, 0
 		for d, n := range counts {
-			times := nearest(d, round)
-			if times >= 1 && (d-time.Duration(times)*round).Abs() <= round/lateShare {
-				near += n
+			times := nearest(d, candidate)
+			if times >= 1 && (d-time.Duration(times)*candidate).Abs() <= candidate/lateShare {
+				multiples += n
 				if times == 1 {
-					single += n
+					oneStepApart += n
 				}
 			}
 		}
-		if float64(near) >= explained*float64(all) && single*2 >= all {
-			return round, true, nil
+		if float64(multiples) >= minExplainedShare*float64(all) && oneStepApart*2 >= all {
+			return candidate, true, nil
 		}
 	}
 	return step, false, nil

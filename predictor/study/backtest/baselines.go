@@ -13,14 +13,14 @@ const (
 	// window is the number of past samples that the methods without seasons use: more
 	// than a day of minutes, or five days of five-minute samples.
 	window = 1500
-	// reorder is the number of origins after which the order of an ARIMA model is chosen
+	// reorderEvery is the number of origins after which the order of an ARIMA model is chosen
 	// again. In between, its coefficients do not change, and only its state follows the
 	// samples.
-	reorder = 8
+	reorderEvery = 8
 )
 
-// normal fills in the quantiles of normal distributions.
-func normal(f *Forecast, h int, point, sd float64) {
+// setNormalForecast fills in the quantiles of normal distributions.
+func setNormalForecast(f *Forecast, h int, point, sd float64) {
 	f.Point[h] = point
 	for i, p := range Levels() {
 		f.Quantiles[h][i] = point + sd*distuv.UnitNormal.Quantile(p)
@@ -66,7 +66,7 @@ func (m *naive) Forecast(f *Forecast) error {
 	y := m.tail(window)
 	sd := spread(y, 1)
 	for h := range f.Point {
-		normal(f, h, y[len(y)-1], sd*math.Sqrt(float64(h+1)))
+		setNormalForecast(f, h, y[len(y)-1], sd*math.Sqrt(float64(h+1)))
 	}
 	return nil
 }
@@ -92,7 +92,7 @@ func (m *seasonalNaive) Forecast(f *Forecast) error {
 	sd := spread(y, m.season)
 	for h := range f.Point {
 		ago := m.season * (h/m.season + 1)
-		normal(f, h, y[len(y)+h-ago], sd*math.Sqrt(float64(h/m.season+1)))
+		setNormalForecast(f, h, y[len(y)+h-ago], sd*math.Sqrt(float64(h/m.season+1)))
 	}
 	return nil
 }
@@ -113,7 +113,7 @@ func (m *theta) Forecast(f *Forecast) error {
 	for h := range f.Point {
 		// The amount by which the smoothing lags behind the trend line.
 		lag := (1 - math.Pow(1-alpha, float64(len(y)))) / alpha
-		normal(f, h, level+drift*(float64(h)+lag), sd*math.Sqrt(1+float64(h)*alpha*alpha))
+		setNormalForecast(f, h, level+drift*(float64(h)+lag), sd*math.Sqrt(1+float64(h)*alpha*alpha))
 	}
 	return nil
 }
@@ -178,7 +178,7 @@ func (m *autoARIMA) Observe(y []float64) {
 }
 
 func (m *autoARIMA) Forecast(f *Forecast) error {
-	if m.model == nil || m.age == reorder {
+	if m.model == nil || m.age == reorderEvery {
 		model, err := arima.Auto(m.tail(window), arima.Options{})
 		if err != nil {
 			return err
@@ -190,7 +190,7 @@ func (m *autoARIMA) Forecast(f *Forecast) error {
 	m.age++
 	mean, sd := m.model.Forecast(len(f.Point))
 	for h := range f.Point {
-		normal(f, h, mean[h], sd[h])
+		setNormalForecast(f, h, mean[h], sd[h])
 	}
 	return nil
 }

@@ -5,8 +5,8 @@ import (
 	"github.com/barrage-im/barrage/predictor/forecast"
 )
 
-// running adapts a forecast.Forecaster to Method.
-type running struct {
+// forecasterMethod adapts a forecast.Forecaster to Method.
+type forecasterMethod struct {
 	name    string
 	f       *forecast.Forecaster
 	known   []float64 // from the next sample on
@@ -19,20 +19,20 @@ type running struct {
 // for a series with these seasons. known is the announced load of each sample, and of the
 // horizon after the last one; nil if there is no schedule.
 func Ensemble(horizon int, seasons []int, known []float64) (Method, error) {
-	return newRunning("barrage", horizon, seasons, known, true, false)
+	return newForecasterMethod("barrage", horizon, seasons, known, true, false)
 }
 
 // EnsembleWithoutEMD is Ensemble without the forecasts of package emdarima.
 func EnsembleWithoutEMD(horizon int, seasons []int, known []float64) (Method, error) {
-	return newRunning("barrage without emd-arima", horizon, seasons, known, false, false)
+	return newForecasterMethod("barrage without emd-arima", horizon, seasons, known, false, false)
 }
 
 // EMDARIMA uses only package emdarima, like the service with forecast.method emd-arima.
 func EMDARIMA(horizon int, seasons []int, known []float64) (Method, error) {
-	return newRunning("emd-arima", horizon, seasons, known, true, true)
+	return newForecasterMethod("emd-arima", horizon, seasons, known, true, true)
 }
 
-func newRunning(name string, horizon int, seasons []int, known []float64, emd, alone bool) (Method, error) {
+func newForecasterMethod(name string, horizon int, seasons []int, known []float64, emd, alone bool) (Method, error) {
 	cfg := forecast.Config{Horizon: horizon, Quantiles: Levels(), Seasons: seasons, Alone: alone}
 	if known != nil {
 		cfg.Inputs = 1
@@ -54,12 +54,12 @@ func newRunning(name string, horizon int, seasons []int, known []float64, emd, a
 	if err != nil {
 		return nil, err
 	}
-	return &running{name: name, f: f, known: known, horizon: horizon}, nil
+	return &forecasterMethod{name: name, f: f, known: known, horizon: horizon}, nil
 }
 
-func (m *running) Name() string { return m.name }
+func (m *forecasterMethod) Name() string { return m.name }
 
-func (m *running) Observe(y []float64) {
+func (m *forecasterMethod) Observe(y []float64) {
 	if !m.started {
 		m.started = true
 		m.f.Fit(y, m.next(len(y)))
@@ -71,7 +71,7 @@ func (m *running) Observe(y []float64) {
 }
 
 // next returns the announced load of the next n samples, and of the horizon after them.
-func (m *running) next(n int) (rows []float64) {
+func (m *forecasterMethod) next(n int) (rows []float64) {
 	if m.known != nil {
 		rows = m.known[:n+m.horizon]
 		m.known = m.known[n:]
@@ -79,7 +79,7 @@ func (m *running) next(n int) (rows []float64) {
 	return rows
 }
 
-func (m *running) Forecast(f *Forecast) error {
+func (m *forecasterMethod) Forecast(f *Forecast) error {
 	if err := m.f.Forecast(&m.result); err != nil {
 		return err
 	}

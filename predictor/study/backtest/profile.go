@@ -35,7 +35,7 @@ type adjusted struct {
 func (m *adjusted) Name() string { return m.name }
 
 func (m *adjusted) Forecast(f *Forecast) error {
-	if m.model == nil || m.age == reorder {
+	if m.model == nil || m.age == reorderEvery {
 		if err := m.fit(); err != nil {
 			return err
 		}
@@ -49,7 +49,7 @@ func (m *adjusted) Forecast(f *Forecast) error {
 
 	mean, sd := m.model.Forecast(len(f.Point))
 	for h := range f.Point {
-		normal(f, h, mean[h]+m.usual(len(m.y)+h), sd[h])
+		setNormalForecast(f, h, mean[h]+m.usual(len(m.y)+h), sd[h])
 	}
 	return nil
 }

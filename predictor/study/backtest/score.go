@@ -23,26 +23,26 @@ const (
 	at025, at10, at90, at95, at975 = 1, 3, 7, 8, 9
 )
 
-// board sums up the scores of forecasts of y.
-type board struct {
-	y             []float64
-	scale, square float64
+// scoreboard sums up the scores of forecasts of y.
+type scoreboard struct {
+	y                   []float64
+	scale, squaredScale float64
 
-	n                         int
-	abs, sq, ape, pin, pin95  float64
-	inside80, inside95, below int
-	levels                    []float64
+	n                                                                   int
+	absErrors, squaredErrors, percentErrors, pinballLoss, pinballLoss95 float64
+	inside80, inside95, below                                           int
+	levels                                                              []float64
 }
 
 // newBoard computes the units of the scores from the samples before the first origin.
-func newBoard(y []float64, first int, seasons []int) *board {
+func newBoard(y []float64, first int, seasons []int) *scoreboard {
 	lag := 1
 	if len(seasons) > 0 && seasons[0] < first {
 		lag = seasons[0]
 	}
-	b := &board{y: y, levels: Levels()}
+	b := &scoreboard{y: y, levels: Levels()}
 	b.scale = mean(y[:first], lag, math.Abs)
-	b.square = mean(y[:first], 1, func(d float64) float64 { return d * d })
+	b.squaredScale = mean(y[:first], 1, func(d float64) float64 { return d * d })
 	return b
 }
 
@@ -62,7 +62,7 @@ func mean(y []float64, lag int, f func(float64) float64) float64 {
 	return sum / float64(n)
 }
 
-func (b *board) add(f *Forecast) {
+func (b *scoreboard) add(f *Forecast) {
 	for h, point := range f.Point {
 		y := b.y[f.Origin+h]
 		if math.IsNaN(y) {
@@ -72,18 +72,18 @@ func (b *board) add(f *Forecast) {
 		b.n++
 		point = max(0, point)
 		e := math.Abs(y - point)
-		b.abs += e
-		b.sq += e * e
+		b.absErrors += e
+		b.squaredErrors += e * e
 		if d := math.Abs(y) + point; d > 0 {
-			b.ape += 200 * e / d
+			b.percentErrors += 200 * e / d
 		}
 
 		q := f.Quantiles[h]
 		for i, p := range b.levels {
 			loss := pinball(p, y, max(0, q[i]))
-			b.pin += loss / float64(len(b.levels))
+			b.pinballLoss += loss / float64(len(b.levels))
 			if i == at95 {
-				b.pin95 += loss
+				b.pinballLoss95 += loss
 			}
 		}
 
@@ -104,11 +104,11 @@ func (b *board) add(f *Forecast) {
 // pinball is the loss that is minimal if the forecast is the quantile p.
 func pinball(p, y, q float64) float64 { return max(p*(y-q), (p-1)*(y-q)) }
 
-func (b *board) scores() Scores {
+func (b *scoreboard) scores() Scores {
 	n := float64(b.n)
 	return Scores{
-		N: b.n, MAE: b.abs / n, MASE: b.abs / n / b.scale, RMSSE: math.Sqrt(b.sq / n / b.square), SMAPE: b.ape / n,
-		SPL: b.pin / n / b.scale, SPL95: b.pin95 / n / b.scale,
+		N: b.n, MAE: b.absErrors / n, MASE: b.absErrors / n / b.scale, RMSSE: math.Sqrt(b.squaredErrors / n / b.squaredScale), SMAPE: b.percentErrors / n,
+		SPL: b.pinballLoss / n / b.scale, SPL95: b.pinballLoss95 / n / b.scale,
 		Cov80: float64(b.inside80) / n, Cov95: float64(b.inside95) / n, Below: float64(b.below) / n, Scale: b.scale,
 	}
 }

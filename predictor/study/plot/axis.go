@@ -29,8 +29,8 @@ func (a *axis) include(v float64) {
 	}
 }
 
-// settle makes sure that the range has a length.
-func (a *axis) settle() {
+// ensureRange makes sure that the range has a length.
+func (a *axis) ensureRange() {
 	if a.min > a.max {
 		a.min, a.max = 0, 1
 	}

@@ -18,8 +18,8 @@ const (
 	margin      = 5
 	rightMargin = 20 // half a label of the horizontal axis
 	longTick    = 4
-	// letter is the width of an average character, as a part of the size of its font.
-	letter = 0.55
+	// letterWidth is the width of an average character, as a part of the size of its font.
+	letterWidth = 0.55
 )
 
 // A panel is one of several plots, one below the other.
@@ -108,7 +108,7 @@ func (p *panel) leftMargin() float64 {
 	for _, t := range p.y.ticks(p.y.min, p.y.max) {
 		widest = max(widest, utf8.RuneCountInString(t.label))
 	}
-	space := 2*margin + longTick + letter*tickSize*float64(widest)
+	space := 2*margin + longTick + letterWidth*tickSize*float64(widest)
 	if p.y.label != "" {
 		space += labelSize + margin
 	}
@@ -134,12 +134,12 @@ func (p *panel) draw(on canvas, top, left float64) {
 	for _, s := range p.shapes {
 		s.draw(on, at, &p.x, &p.y)
 	}
-	p.axes(on, at)
-	p.names(on, at)
+	p.drawAxes(on, at)
+	p.drawLegend(on, at)
 }
 
-// axes draws the axes with their ticks.
-func (p *panel) axes(on canvas, at box) {
+// drawAxes draws the axes with their ticks.
+func (p *panel) drawAxes(on canvas, at box) {
 	const thick = 0.5
 	long := func(t tick) float64 {
 		if t.label == "" {
@@ -165,8 +165,8 @@ func (p *panel) axes(on canvas, at box) {
 	}
 }
 
-// names draws the legend.
-func (p *panel) names(on canvas, at box) {
+// drawLegend draws the legend.
+func (p *panel) drawLegend(on canvas, at box) {
 	const sample, row = 20, 1.25 * tickSize
 	x := at.left + margin
 	anchor := 0.0

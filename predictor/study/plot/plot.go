@@ -23,8 +23,8 @@ func write(file string, panels []*panel) error {
 
 	total, left := 0.0, 0.0
 	for _, p := range panels {
-		p.x.settle()
-		p.y.settle()
+		p.x.ensureRange()
+		p.y.ensureRange()
 		total += p.height
 		left = max(left, p.leftMargin())
 	}

@@ -17,8 +17,8 @@ import (
 	"golang.org/x/image/vector"
 )
 
-// pixels is the number of pixels per point.
-const pixels = 110.0 / 72
+// pixelsPerPoint is the number of pixels per point.
+const pixelsPerPoint = 110.0 / 72
 
 // A raster is a canvas of pixels.
 type raster struct {
@@ -33,7 +33,7 @@ func newRaster(width, height float64) (*raster, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the font: %w", err)
 	}
-	w, h := int(math.Round(width*pixels)), int(math.Round(height*pixels))
+	w, h := int(math.Round(width*pixelsPerPoint)), int(math.Round(height*pixelsPerPoint))
 	r := &raster{image: image.NewRGBA(image.Rect(0, 0, w, h)), pen: vector.NewRasterizer(w, h), font: f}
 	draw.Draw(r.image, r.image.Bounds(), image.White, image.Point{}, draw.Src)
 	return r, nil
@@ -66,7 +66,7 @@ func (r *raster) area(border []spot, c color.RGBA) {
 
 func (r *raster) path(border []spot) {
 	for i, p := range border {
-		x, y := float32(p.x*pixels), float32(p.y*pixels)
+		x, y := float32(p.x*pixelsPerPoint), float32(p.y*pixelsPerPoint)
 		if i == 0 {
 			r.pen.MoveTo(x, y)
 		} else {
@@ -82,13 +82,13 @@ func (r *raster) fill(c color.RGBA) {
 }
 
 func (r *raster) text(s string, at spot, size, anchor float64, upright bool) {
-	face, err := opentype.NewFace(r.font, &opentype.FaceOptions{Size: size * pixels, DPI: 72, Hinting: font.HintingNone})
+	face, err := opentype.NewFace(r.font, &opentype.FaceOptions{Size: size * pixelsPerPoint, DPI: 72, Hinting: font.HintingNone})
 	if err != nil {
 		r.err = err
 		return
 	}
 
-	x, y := at.x*pixels, at.y*pixels
+	x, y := at.x*pixelsPerPoint, at.y*pixelsPerPoint
 	d := font.Drawer{Dst: r.image, Src: image.NewUniform(black), Face: face}
 	before := anchor * float64(d.MeasureString(s)) / 64
 	if !upright {

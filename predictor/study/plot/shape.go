@@ -108,7 +108,7 @@ func (b box) crop(border []spot) []spot {
 		for i, p := range border {
 			before := border[(i+len(border)-1)%len(border)]
 			previousDepth, depth := inside(before), inside(p)
-			if previousDepth < 0 != (depth < 0) {
+			if crossesSide := (previousDepth < 0) != (depth < 0); crossesSide {
 				part := previousDepth / (previousDepth - depth)
 				kept = append(kept, spot{before.x + part*(p.x-before.x), before.y + part*(p.y-before.y)})
 			}

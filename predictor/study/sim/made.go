@@ -17,9 +17,9 @@ const (
 	anHour   = 60
 )
 
-// made has the generators of loads for which no public trace exists. A forecast may have
+// generators has the generators of loads for which no public trace exists. A forecast may have
 // no advantage on them.
-var made = map[string]func(r *rand.Rand, y []float64){
+var generators = map[string]func(r *rand.Rand, y []float64){
 	"bursts":   bursts,
 	"square":   square,
 	"calls":    calls,
@@ -32,7 +32,7 @@ var made = map[string]func(r *rand.Rand, y []float64){
 
 // MadeKinds returns the kinds of load that Made generates.
 func MadeKinds() []string {
-	return slices.Sorted(maps.Keys(made))
+	return slices.Sorted(maps.Keys(generators))
 }
 
 // MadeZone is the time zone whose clock changes the generated loads follow.
@@ -49,19 +49,21 @@ func MadeStart(kind string) time.Time {
 // Made generates four weeks of load in steps of a minute, starting on a Monday. The same
 // seed gives the same load.
 func Made(kind string, seed uint64) ([]float64, error) {
-	fill := made[kind]
+	fill := generators[kind]
 	if fill == nil {
 		return nil, fmt.Errorf("unknown kind of load %.40q: use one of %s", kind, strings.Join(MadeKinds(), ", "))
 	}
+
 	r := rand.New(rand.NewPCG(seed, 20))
 	y := make([]float64, madeDays*aDay)
 	fill(r, y)
-	groups := 0.02
+
+	groupNoise := 0.02
 	if kind == "viewers" {
-		groups = 0 // it has its own, slower noise
+		groupNoise = 0 // it has its own, slower noise
 	}
 	for i, v := range y { // users arrive independently, and sometimes in small groups
-		y[i] = math.Round(max(0, v*math.Exp(groups*r.NormFloat64())+math.Sqrt(v)*r.NormFloat64()))
+		y[i] = math.Round(max(0, v*math.Exp(groupNoise*r.NormFloat64())+math.Sqrt(v)*r.NormFloat64()))
 	}
 	return y, nil
 }
@@ -71,8 +73,8 @@ func wave(minute int, peak float64) float64 {
 	return 0.5 + 0.5*math.Cos(2*math.Pi*(float64(minute%aDay)/anHour-peak)/24)
 }
 
-// drawn returns a random number between the two.
-func drawn(r *rand.Rand, from, to float64) float64 { return from + (to-from)*r.Float64() }
+// uniform returns a random number between the two.
+func uniform(r *rand.Rand, from, to float64) float64 { return from + (to-from)*r.Float64() }
 
 // bursts occur at random times, six hours apart on average, and last 5 to 40 minutes, for
 // example because a link was shared widely.
@@ -83,8 +85,8 @@ func bursts(r *rand.Rand, y []float64) {
 	for at := 0.0; ; {
 		at += 6 * anHour * r.ExpFloat64()
 		from := int(at)
-		size := drawn(r, 4, 5)
-		at += drawn(r, 5, 40)
+		size := uniform(r, 4, 5)
+		at += uniform(r, 5, 40)
 		if int(at) >= len(y) {
 			return
 		}
@@ -97,9 +99,9 @@ func bursts(r *rand.Rand, y []float64) {
 // square switches between the usual load and three times as much, like jobs that run in
 // turn. The lengths are not related to the day and vary by a tenth.
 func square(r *rand.Rand, y []float64) {
-	length := [2]float64{drawn(r, 40, 240), drawn(r, 40, 240)}
+	length := [2]float64{uniform(r, 40, 240), uniform(r, 40, 240)}
 	for i, high := 0, 0; i < len(y); high = 1 - high {
-		until := min(len(y), i+int(length[high]*drawn(r, 0.9, 1.1)))
+		until := min(len(y), i+int(length[high]*uniform(r, 0.9, 1.1)))
 		for ; i < until; i++ {
 			y[i] = 400 * float64(1+2*high)
 		}
@@ -118,7 +120,7 @@ func calls(r *rand.Rand, y []float64) {
 		if day%7 >= 5 {
 			size /= 3
 		}
-		late := drawn(r, -0.25, 0.25) // hours
+		late := uniform(r, -0.25, 0.25) // hours
 		for i := range aDay {
 			hour := float64(i)/anHour - late
 			open := 1 / (1 + math.Exp(-8*(hour-8))) / (1 + math.Exp(4*(hour-20)))
@@ -132,8 +134,8 @@ func calls(r *rand.Rand, y []float64) {
 // to about eight times the usual load, then decreases slowly. There is nothing similar
 // before it.
 func festival(r *rand.Rand, y []float64) {
-	begin := drawn(r, 21.5, 23)
-	size := drawn(r, 6, 9)
+	begin := uniform(r, 21.5, 23)
+	size := uniform(r, 6, 9)
 	for i := range y {
 		y[i] = 100 + 200*wave(i, 20)
 		if day := float64(i)/aDay - begin; day > 0 {
@@ -146,13 +148,13 @@ func festival(r *rand.Rand, y []float64) {
 // spikes are short bursts at irregular times, many of which are over before a new pod serves: 2.5 to 5 times the load
 // for 2 to 14 minutes, every 30 to 200 minutes. Each seed has its own daily pattern.
 func spikes(r *rand.Rand, y []float64) {
-	swing := drawn(r, 0, 200)
-	peak := drawn(r, 0, 24)
+	swing := uniform(r, 0, 200)
+	peak := uniform(r, 0, 24)
 	for i := range y {
 		y[i] = 400 + swing*wave(i, peak)
 	}
-	for at := int(drawn(r, 30, 200)); at < len(y); at += int(drawn(r, 30, 200)) {
-		size := drawn(r, 2.5, 5)
+	for at := int(uniform(r, 30, 200)); at < len(y); at += int(uniform(r, 30, 200)) {
+		size := uniform(r, 2.5, 5)
 		until := min(len(y), at+2+r.IntN(13))
 		for i := at; i < until; i++ {
 			y[i] *= size
@@ -163,9 +165,9 @@ func spikes(r *rand.Rand, y []float64) {
 // viewers is the smooth audience of a large site: a peak in the evening, a smaller one at noon, more towards the
 // weekend, and a random drift of about 5 % that lasts for hours.
 func viewers(r *rand.Rand, y []float64) {
-	night := drawn(r, 0.15, 0.4)
-	noon := drawn(r, 0.1, 0.3)
-	peak := drawn(r, 19, 22)
+	night := uniform(r, 0.15, 0.4)
+	noon := uniform(r, 0.1, 0.3)
+	peak := uniform(r, 19, 22)
 	drift := 0.0
 	for i := range y {
 		drift = 0.997*drift + 0.004*r.NormFloat64()
@@ -181,8 +183,8 @@ func raids(r *rand.Rand, y []float64) {
 		y[i] = 400 + 400*wave(i, 20)
 	}
 	for at := int(aDay * r.ExpFloat64()); at < len(y); at += anHour + int(aDay*r.ExpFloat64()) {
-		crowd := y[at] * drawn(r, 2, 9)
-		halfLife := drawn(r, 10, 40)
+		crowd := y[at] * uniform(r, 2, 9)
+		halfLife := uniform(r, 10, 40)
 		for i := at; i < len(y); i++ {
 			y[i] += crowd * math.Exp2(-float64(i-at)/halfLife)
 		}
@@ -206,9 +208,9 @@ func shows(r *rand.Rand, y []float64) {
 		if day >= summerTime {
 			midnight -= anHour
 		}
-		show(midnight+20*anHour, 2*anHour, 72_000*drawn(r, 0.95, 1.05))
+		show(midnight+20*anHour, 2*anHour, 72_000*uniform(r, 0.95, 1.05))
 		if day%7 == 5 {
-			show(midnight+12*anHour, anHour, 32_000*drawn(r, 0.95, 1.05))
+			show(midnight+12*anHour, anHour, 32_000*uniform(r, 0.95, 1.05))
 		}
 	}
 }

@@ -50,10 +50,11 @@ type Replayed struct {
 // ReplayAll replays the test part of the trace with several policies at the same time,
 // tick by tick, so that they can share computations.
 func ReplayAll(t *Trace, capacity float64, s Settings, policies ...Policy) []Replayed {
-	begin := max(s.Min, int(math.Ceil(t.Load[t.First]/capacity/0.7)))
+	const initialUtilisation = 0.7
+	initialPods := max(s.Min, int(math.Ceil(t.Load[t.First]/capacity/initialUtilisation)))
 	all := make([]Replayed, len(policies))
 	for k := range all {
-		all[k] = Replayed{make([]int, t.Ticks()), make([]int, t.Ticks()), newFleet(begin, s.StartupSeconds/TickSeconds, s.DrainSeconds/TickSeconds)}
+		all[k] = Replayed{make([]int, t.Ticks()), make([]int, t.Ticks()), newFleet(initialPods, s.StartupSeconds/TickSeconds, s.DrainSeconds/TickSeconds)}
 	}
 
 	for i := range t.Ticks() {
@@ -78,7 +79,7 @@ func (r Replayed) Score(t *Trace, capacity float64) Result {
 }
 
 func score(load []float64, ready, billed []int, f *Fleet, capacity float64) Result {
-	var under, over, lost, deepest, needs, paid, all float64
+	var missingPods, sparePods, unservedLoad, deepest, neededPods, billedPods, totalLoad float64
 	minutes := 0
 	violated := 0
 	minuteIsShort := false
@@ -96,20 +97,21 @@ func score(load []float64, ready, billed []int, f *Fleet, capacity float64) Resu
 		if need > float64(ready[i]) {
 			deepest = max(deepest, 1-float64(ready[i])/need)
 		}
-		under += max(0, need-float64(ready[i]))
-		lost += max(0, x-float64(ready[i])*capacity)
-		over += max(0, float64(billed[i])-math.Ceil(need))
-		needs += need
-		paid += float64(billed[i])
-		all += x
+		missingPods += max(0, need-float64(ready[i]))
+		unservedLoad += max(0, x-float64(ready[i])*capacity)
+		sparePods += max(0, float64(billed[i])-math.Ceil(need))
+		neededPods += need
+		billedPods += float64(billed[i])
+		totalLoad += x
 	}
 
-	overload, _ := strconv.ParseFloat(strconv.FormatFloat(lost/all, 'g', 4, 64), 64)
+	// Round the share to four significant digits.
+	overload, _ := strconv.ParseFloat(strconv.FormatFloat(unservedLoad/totalLoad, 'g', 4, 64), 64)
 	return Result{
 		ViolationMinutes: violated, ViolationPct: round(100*float64(violated)/float64(minutes), 4),
-		UnderPodSeconds: round(under*TickSeconds, 1), Overload: overload, Deepest: round(deepest, 4),
-		BilledPodHours: round(podHours(paid), 2), OverPodSeconds: round(over*TickSeconds, 0),
-		MeanUtil: round(needs/paid, 4), ScaleEvents: f.events, PodsStarted: f.started,
+		UnderPodSeconds: round(missingPods*TickSeconds, 1), Overload: overload, Deepest: round(deepest, 4),
+		BilledPodHours: round(podHours(billedPods), 2), OverPodSeconds: round(sparePods*TickSeconds, 0),
+		MeanUtil: round(neededPods/billedPods, 4), ScaleEvents: f.events, PodsStarted: f.started,
 	}
 }
 

@@ -154,7 +154,7 @@ func fromList(list []any) *sheet {
 		s.lines = append(s.lines, i+1)
 	}
 
-	if s.sample().plausible() > 0 {
+	if s.sample().readableRows() > 0 {
 		return s
 	}
 	return nil
@@ -196,7 +196,7 @@ func fromColumns(object map[string]any) *sheet {
 		s.lines = append(s.lines, i+1)
 	}
 
-	if s.sample().plausible() > 0 {
+	if s.sample().readableRows() > 0 {
 		return s
 	}
 	return nil

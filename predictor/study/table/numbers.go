@@ -33,9 +33,9 @@ func (n notation) String() string {
 	return "point"
 }
 
-// bare removes the thousands separators that cannot be a decimal separator: spaces,
+// groupingRemover removes the thousands separators that cannot be a decimal separator: spaces,
 // apostrophes and underscores.
-var bare = strings.NewReplacer(" ", "", "\u00a0", "", "\u202f", "", "\u2009", "", "'", "", "’", "", "_", "")
+var groupingRemover = strings.NewReplacer(" ", "", "\u00a0", "", "\u202f", "", "\u2009", "", "'", "", "’", "", "_", "")
 
 // notationOf returns the notation that a number shows. grouped says that its only separator is
 // before three digits, so it may also be a thousands separator.
@@ -78,11 +78,12 @@ var multiples = []struct {
 // readNumber reads a number. If it is too large for a float64, the result is infinite.
 // It accepts forms such as "1,234.5", "1 234" and "1.2k".
 func readNumber(cell string, n notation) (float64, bool) {
+	// ParseFloat also accepts Go's hexadecimal notation and underscores, which are refused here.
 	if x, err := strconv.ParseFloat(cell, 64); n != comma && (err == nil || math.IsInf(x, 0)) {
 		return x, !strings.ContainsAny(cell, "xXpP_")
 	}
 
-	text := bare.Replace(cell)
+	text := groupingRemover.Replace(cell)
 	if n == comma {
 		text = strings.ReplaceAll(strings.ReplaceAll(text, ".", ""), ",", ".")
 	} else {
@@ -90,11 +91,11 @@ func readNumber(cell string, n notation) (float64, bool) {
 	}
 	text = strings.Replace(text, "\u2212", "-", 1)
 
-	times := 1.0
-	if last := strings.ToLower(text); last != "" && last[len(last)-1] > '9' && !strings.HasSuffix(last, "inf") {
+	factor := 1.0
+	if lower := strings.ToLower(text); lower != "" && lower[len(lower)-1] > '9' && !strings.HasSuffix(lower, "inf") {
 		for _, m := range multiples {
-			if rest, ok := strings.CutSuffix(last, m.suffix); ok {
-				text, times = rest, m.times
+			if rest, ok := strings.CutSuffix(lower, m.suffix); ok {
+				text, factor = rest, m.times
 				break
 			}
 		}
@@ -104,5 +105,5 @@ func readNumber(cell string, n notation) (float64, bool) {
 	if err != nil && !math.IsInf(x, 0) || strings.ContainsAny(text, "xXpP_") {
 		return 0, false
 	}
-	return x * times, true
+	return x * factor, true
 }

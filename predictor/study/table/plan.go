@@ -12,15 +12,15 @@ import (
 
 // A plan says how to read a table.
 type plan struct {
-	when    column
-	value   int
-	decimal notation
-	first   int // first row with data
-	last    int
-	read    int // number of rows with a readable time
-	notes   []string
-	zone    *time.Location // of times that have none; nil: UTC
-	noZone  bool           // whether some time has none
+	timeColumn  column
+	valueColumn int
+	decimal     notation
+	first       int // first row with data
+	last        int
+	timeRows    int // number of rows with a readable time
+	notes       []string
+	zone        *time.Location // of times that have none; nil: UTC
+	noZone      bool           // whether some time has none
 }
 
 // A column with times.
@@ -57,10 +57,11 @@ func (c column) zonedTime(s *sheet, row int) (t time.Time, zoned, ok bool) {
 // A fit says how well a column can be read as times.
 type fit struct {
 	column
-	first, last, read int
-	constant          bool
-	rising            int // rows with a later time than the row before
-	span              time.Duration
+	first, last int  // first and last row with a readable time; first is -1 if there is none
+	timeRows    int  // number of rows with a readable time
+	constant    bool // all times are equal
+	rising      int  // rows with a later time than the row before
+	span        time.Duration
 }
 
 func (s *sheet) fit(c column) fit {
@@ -89,16 +90,16 @@ func (s *sheet) fit(c column) fit {
 		}
 		f.last = row
 		before = t
-		f.read++
+		f.timeRows++
 	}
 	f.span = latest.Sub(earliest)
 	return f
 }
 
-// good reports whether at least 80 % of the rows between the first and the last time have
+// isGoodFit reports whether at least 80 % of the rows between the first and the last time have
 // a time. Blank rows do not count.
-func (s *sheet) good(f fit) bool {
-	if f.read == 0 {
+func (s *sheet) isGoodFit(f fit) bool {
+	if f.timeRows == 0 {
 		return false
 	}
 	rows := 0
@@ -107,45 +108,45 @@ func (s *sheet) good(f fit) bool {
 			rows++
 		}
 	}
-	return f.read*100 >= rows*80
+	return f.timeRows*100 >= rows*80
 }
 
-// understand detects how to read a table.
-func (s *sheet) understand(o Options) (p plan, err error) {
+// detectPlan detects how to read a table.
+func (s *sheet) detectPlan(o Options) (p plan, err error) {
 	width := 0
 	for _, row := range s.sample().rows {
 		width = max(width, len(row))
 	}
 
-	best, err := s.times(o, width)
+	best, err := s.chooseTimeColumn(o, width)
 	if err != nil {
 		return p, err
 	}
-	if best.read == 0 {
+	if best.timeRows == 0 {
 		return p, s.noTimes(width)
 	}
 
-	p = plan{when: best.column, first: best.first, last: best.last, read: best.read}
-	if err := s.order(&p, o); err != nil {
+	p = plan{timeColumn: best.column, first: best.first, last: best.last, timeRows: best.timeRows}
+	if err := s.detectDateOrder(&p, o); err != nil {
 		return p, err
 	}
-	if err := s.values(&p, o, width); err != nil {
+	if err := s.chooseValueColumn(&p, o, width); err != nil {
 		return p, err
 	}
-	if err := s.notation(&p, o); err != nil {
+	if err := s.detectNotation(&p, o); err != nil {
 		return p, err
 	}
 	s.describe(&p, width)
 	return p, nil
 }
 
-// times chooses the column with the times. It prefers written dates to numbers. Among
+// chooseTimeColumn chooses the column with the times. It prefers written dates to numbers. Among
 // numbers it tries the units in their order, so those that give a time near the present
 // come first. Among equal columns it takes the leftmost.
-func (s *sheet) times(o Options, width int) (best fit, err error) {
+func (s *sheet) chooseTimeColumn(o Options, width int) (best fit, err error) {
 	columns := make([]int, 0, width)
 	if o.Time != "" {
-		index, err := s.named("time_column", o.Time, width)
+		index, err := s.findColumn("time_column", o.Time, width)
 		if err != nil {
 			return best, err
 		}
@@ -158,14 +159,14 @@ func (s *sheet) times(o Options, width int) (best fit, err error) {
 
 	sample := s.sample()
 	// choose sets best to the first good column. One whose time never changes is the last resort.
-	choose := func(make func(index int) column) bool {
+	choose := func(columnAt func(index int) column) bool {
 		var constant fit
 		for _, index := range columns {
-			f := sample.fit(make(index))
+			f := sample.fit(columnAt(index))
 			switch {
-			case !sample.good(f):
-			case f.constant && f.read > 1:
-				if constant.read == 0 {
+			case !sample.isGoodFit(f):
+			case f.constant && f.timeRows > 1:
+				if constant.timeRows == 0 {
 					constant = f
 				}
 			default:
@@ -173,31 +174,37 @@ func (s *sheet) times(o Options, width int) (best fit, err error) {
 				return true
 			}
 		}
-		if constant.read > 0 {
+		if constant.timeRows > 0 {
 			best = s.fit(constant.column)
 		}
-		return best.read > 0
+		return best.timeRows > 0
 	}
 
+	// Try written dates first.
 	for _, order := range []dateOrder{dayFirst, monthFirst} {
-		clocks := func(index int) column { return column{index: index, order: order, joined: sample.clocks(index + 1)} }
-		if choose(clocks) && !best.constant {
+		dateColumn := func(index int) column {
+			return column{index: index, order: order, joined: sample.hasTimesOfDay(index + 1)}
+		}
+		if choose(dateColumn) && !best.constant {
 			return best, nil
 		}
 	}
-	if best.read > 0 {
+	if best.timeRows > 0 {
 		return best, nil
 	}
 
+	// Then try numbers. The last unit accepts almost any number, so it is tried only on the first column.
 	for i := range units {
 		last := i == len(units)-1
 		if last && len(columns) > 1 {
 			columns = columns[:1]
 		}
 		if choose(func(index int) column { return column{index: index, unit: &units[i]} }) {
-			// A load of 40,000 could also be a date of a spreadsheet, but times always
-			// increase.
-			if (units[i].each != 0 && !last) || best.rising*10 >= (best.read-1)*8 || o.Time != "" || last {
+			// A load of 40,000 could also be a date of a spreadsheet. Such a column counts
+			// only if at least 80 % of its values rise, or if the user has named it.
+			spreadsheetDays := units[i].each == 0
+			mostlyRising := best.rising*10 >= (best.timeRows-1)*8
+			if !spreadsheetDays || mostlyRising || o.Time != "" || last {
 				return best, nil
 			}
 			best = fit{}
@@ -206,9 +213,9 @@ func (s *sheet) times(o Options, width int) (best fit, err error) {
 	return best, nil
 }
 
-// clocks reports whether a column has times of day, which belong to the dates in the column
+// hasTimesOfDay reports whether a column has times of day, which belong to the dates in the column
 // before it.
-func (s *sheet) clocks(index int) bool {
+func (s *sheet) hasTimesOfDay(index int) bool {
 	n, rows := 0, 0
 	for row := range s.rows {
 		cell := s.cell(row, index)
@@ -223,55 +230,57 @@ func (s *sheet) clocks(index int) bool {
 	return n > 1 && n*100 >= rows*80
 }
 
-// order decides whether a date means 3 April or 4 March. With the wrong order, some dates
+// detectDateOrder decides whether a date means 3 April or 4 March. With the wrong order, some dates
 // are invalid, and neighbouring days are months apart.
-func (s *sheet) order(p *plan, o Options) error {
-	if p.when.unit != nil {
+func (s *sheet) detectDateOrder(p *plan, o Options) error {
+	if p.timeColumn.unit != nil {
 		return nil
 	}
 
-	day, month := p.when, p.when
+	day, month := p.timeColumn, p.timeColumn
 	day.order, month.order = dayFirst, monthFirst
-	differs := -1
-	for row := p.first; row <= p.last && differs < 0; row++ {
+	ambiguousRow := -1
+	for row := p.first; row <= p.last && ambiguousRow < 0; row++ {
 		asDay, dayOK := day.time(s, row)
 		asMonth, monthOK := month.time(s, row)
 		if dayOK != monthOK || !asDay.Equal(asMonth) {
-			differs = row
+			ambiguousRow = row
 		}
 	}
-	if differs < 0 {
+	if ambiguousRow < 0 {
 		return nil // dates such as 2026-03-02, 02.03.2026 or 2 March have only one meaning
 	}
 
+	// The option decides. Without it, the order that reads more rows wins, and then the one with a
+	// much shorter time span. The empty cases keep the day first.
 	byDay, byMonth := s.fit(day), s.fit(month)
 	best, name := byDay, "day"
 	switch {
 	case o.Dates == "day-first":
-	case o.Dates == "month-first", byMonth.read > byDay.read, byMonth.read == byDay.read && byMonth.span < byDay.span/apart:
+	case o.Dates == "month-first", byMonth.timeRows > byDay.timeRows, byMonth.timeRows == byDay.timeRows && byMonth.span < byDay.span/wrongOrderFactor:
 		best, name = byMonth, "month"
-	case byDay.read > byMonth.read, byDay.span < byMonth.span/apart:
+	case byDay.timeRows > byMonth.timeRows, byDay.span < byMonth.span/wrongOrderFactor:
 	default:
-		a, _ := day.time(s, differs)
-		b, _ := month.time(s, differs)
+		a, _ := day.time(s, ambiguousRow)
+		b, _ := month.time(s, ambiguousRow)
 		return fmt.Errorf("line %d: %q may be %s or %s: use --dates day-first or --dates month-first",
-			s.lines[differs], s.cell(differs, p.when.index), a.Format("2 January"), b.Format("2 January"))
+			s.lines[ambiguousRow], s.cell(ambiguousRow, p.timeColumn.index), a.Format("2 January"), b.Format("2 January"))
 	}
 
-	p.when = best.column
+	p.timeColumn = best.column
 	p.first = best.first
 	p.last = best.last
-	p.read = best.read
+	p.timeRows = best.timeRows
 	p.notes = append(p.notes, "dates are "+name+" first")
 	return nil
 }
 
-// apart is the factor by which the table must seem longer in the wrong order.
-const apart = 3
+// wrongOrderFactor is the factor by which the table must seem longer in the wrong order.
+const wrongOrderFactor = 3
 
-// named returns the column with this name in one of the rows above the data, or with this
+// findColumn returns the column with this name in one of the rows above the data, or with this
 // number.
-func (s *sheet) named(option, name string, width int) (int, error) {
+func (s *sheet) findColumn(option, name string, width int) (int, error) {
 	for _, row := range s.sample().rows {
 		if i := slices.IndexFunc(row, func(cell string) bool { return strings.EqualFold(cell, name) }); i >= 0 {
 			return i, nil
@@ -283,13 +292,14 @@ func (s *sheet) named(option, name string, width int) (int, error) {
 	return 0, fmt.Errorf("%s %.40q: there is no such column; give its name as it is in the table, or its number from 1 to %d", option, name, width)
 }
 
-// stacked refuses a table with several series one below the other.
-func (s *sheet) stacked(p *plan, r series.Repairs) error {
-	if r.Duplicate*5 < p.read {
+// checkSingleSeries refuses a table with several series one below the other.
+func (s *sheet) checkSingleSeries(p *plan, r series.Repairs) error {
+	// The signs are that a fifth of the times are duplicates, and that another column has several names.
+	if r.Duplicate*5 < p.timeRows {
 		return nil
 	}
 	for index := range s.rows[p.first] {
-		if index == p.when.index || index == p.value || p.when.joined && index == p.when.index+1 {
+		if index == p.timeColumn.index || index == p.valueColumn || p.timeColumn.joined && index == p.timeColumn.index+1 {
 			continue
 		}
 

@@ -20,13 +20,16 @@ type sheet struct {
 	separator rune  // ' ' for any white space, '{' for JSON
 }
 
-// tried are the separators. If two of them fit equally well, the first one is used.
-var tried = []rune{'\t', ';', '|', ',', ' '}
+// separators are tried in this order. If two of them fit equally well, the first one is used.
+var separators = []rune{'\t', ';', '|', ',', ' '}
 
 var separatorNames = map[rune]string{'\t': "tabs", ';': "semicolons", '|': "bars", ' ': "spaces", '{': "JSON"}
 
-// sampled is the number of rows that are read to detect the format.
-const sampled = 400
+// sampleRows is the number of rows that are read to detect the format.
+const sampleRows = 400
+
+// allRows is the limit with which split reads the whole text.
+const allRows = -1
 
 var errTooLong = fmt.Errorf("the table has more than %d rows: export a shorter time, or use longer steps", series.MaxSamples)
 
@@ -59,24 +62,24 @@ func open(text []byte) (*sheet, error) {
 	// A first line such as "sep=;" sets the separator for spreadsheets.
 	if first, rest, ok := bytes.Cut(text, []byte("\n")); ok {
 		if mark, ok := bytes.CutPrefix(bytes.TrimRight(first, "\r"), []byte("sep=")); ok && len(mark) == 1 {
-			return split(rest, rune(mark[0]), -1, 1)
+			return split(rest, rune(mark[0]), allRows, 1)
 		}
 	}
 
 	best, highest := ',', 0
-	for _, separator := range tried {
-		s, err := split(text, separator, sampled, 0)
+	for _, separator := range separators {
+		s, err := split(text, separator, sampleRows, 0)
 		if err != nil && separator != ',' {
 			continue // the quotes do not match with this separator
 		}
 		if err != nil {
 			return nil, err
 		}
-		if n := s.plausible(); n > highest {
+		if n := s.readableRows(); n > highest {
 			best, highest = separator, n
 		}
 	}
-	return split(text, best, -1, 0)
+	return split(text, best, allRows, 0)
 }
 
 // split reads up to limit rows, or all if limit is negative. before is the number of lines
@@ -129,7 +132,7 @@ func split(text []byte, separator rune, limit, before int) (*sheet, error) {
 
 // sample returns the first rows, from which the format is detected.
 func (s *sheet) sample() *sheet {
-	return &sheet{rows: s.rows[:min(len(s.rows), sampled)], lines: s.lines, separator: s.separator}
+	return &sheet{rows: s.rows[:min(len(s.rows), sampleRows)], lines: s.lines, separator: s.separator}
 }
 
 // cell returns the cell of a column, or "" if the row has no such column.
@@ -147,11 +150,11 @@ func (s *sheet) blank(row int) bool {
 	return !slices.ContainsFunc(s.rows[row], func(cell string) bool { return cell != "" })
 }
 
-// plausible returns the number of rows with a time, if the table also has numbers.
-func (s *sheet) plausible() (rows int) {
+// readableRows returns the number of rows with a time, if the table also has numbers.
+func (s *sheet) readableRows() (rows int) {
 	for _, dates := range []string{"day-first", "month-first"} {
-		if p, err := s.understand(Options{Dates: dates, Decimal: "point"}); err == nil {
-			rows = max(rows, p.read)
+		if p, err := s.detectPlan(Options{Dates: dates, Decimal: "point"}); err == nil {
+			rows = max(rows, p.timeRows)
 		}
 	}
 	return rows
@@ -160,8 +163,8 @@ func (s *sheet) plausible() (rows int) {
 // quote returns a shortened row for a message.
 func (s *sheet) quote(row int) string {
 	text := []rune(strings.Join(s.rows[row], " "))
-	if len(text) > shown {
-		text = append(text[:shown], '…')
+	if len(text) > maxQuoted {
+		text = append(text[:maxQuoted], '…')
 	}
 	return fmt.Sprintf("%q", strings.TrimSpace(string(text)))
 }

@@ -51,11 +51,11 @@ func (o Options) Validate() error {
 
 // Limits of a table.
 const (
-	maxBytes    = 256 << 20                   // 2 million samples with long times need 80 MiB
-	maxRows     = series.MaxSamples + sampled // with room for headers and totals
+	maxBytes    = 256 << 20                      // 2 million samples with long times need 80 MiB
+	maxRows     = series.MaxSamples + sampleRows // with room for headers and totals
 	maxColumns  = 200
 	maxProblems = 10 // reported at once
-	shown       = 40 // letters of a cell in a message
+	maxQuoted   = 40 // letters of a cell in a message
 )
 
 // Read reads a table.
@@ -83,7 +83,7 @@ func Read(r io.Reader, o Options) (load series.Series, repairs series.Repairs, n
 	if err != nil {
 		return load, repairs, notes, err
 	}
-	p, err := s.understand(o)
+	p, err := s.detectPlan(o)
 	if err != nil {
 		return load, repairs, notes, err
 	}
@@ -101,7 +101,7 @@ func Read(r io.Reader, o Options) (load series.Series, repairs series.Repairs, n
 	if err != nil {
 		return load, repairs, notes, err
 	}
-	if err := s.stacked(&p, repairs); err != nil {
+	if err := s.checkSingleSeries(&p, repairs); err != nil {
 		return load, repairs, notes, err
 	}
 

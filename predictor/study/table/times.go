@@ -32,9 +32,9 @@ func (c *cursor) skip(chars string) bool {
 	return len(c.rest) < before
 }
 
-// one consumes one of some characters. It returns 0 if the next character is not one of
+// takeOneOf consumes one of some characters. It returns 0 if the next character is not one of
 // them.
-func (c *cursor) one(chars string) rune {
+func (c *cursor) takeOneOf(chars string) rune {
 	r, n := utf8.DecodeRuneInString(c.rest)
 	if n == 0 || !strings.ContainsRune(chars, r) {
 		return 0
@@ -173,31 +173,31 @@ func (m *moment) date(c *cursor, order dateOrder) bool {
 		return m.year >= 1900 && m.year <= 2200
 	case 4: // 2026-03-02
 		m.year = first
-		if c.one("-/._年 ") == 0 || !m.monthNamed(c) || c.one("-/._月 ") == 0 {
+		if c.takeOneOf("-/._年 ") == 0 || !m.readMonth(c) || c.takeOneOf("-/._月 ") == 0 {
 			return false
 		}
 		m.day, width = c.digits()
-		c.one("日")
+		c.takeOneOf("日")
 		return width == 1 || width == 2
-	case 1, 2:
+	case 1, 2: // 02/03/26, which is read below
 	default:
 		return false
 	}
 
 	// The year is last. Assume that the day is first, and swap it with the month if necessary.
-	separator := c.one("-/. ")
+	separator := c.takeOneOf("-/. ")
 	if separator == 0 {
 		return false
 	}
 	m.day = first
 	if c.rest != "" && c.rest[0] >= 'A' { // 2-Mar-2026
-		if !m.monthNamed(c) {
+		if !m.readMonth(c) {
 			return false
 		}
 		c.skip("-/., ")
 	} else {
 		m.month, width = c.digits()
-		if width == 0 || width > 2 || c.one("-/.") != separator {
+		if width == 0 || width > 2 || c.takeOneOf("-/.") != separator {
 			return false
 		}
 		if order == monthFirst && separator != '.' {
@@ -212,7 +212,7 @@ func (m *moment) date(c *cursor, order dateOrder) bool {
 	return width == 2 || width == 4
 }
 
-func (m *moment) monthNamed(c *cursor) bool {
+func (m *moment) readMonth(c *cursor) bool {
 	if c.rest != "" && c.rest[0] >= 'A' && c.rest[0] <= 'z' {
 		m.month = month(c.word())
 		return m.month > 0
@@ -238,7 +238,7 @@ func (m *moment) unixDate(c *cursor) bool {
 
 // clock reads the time of day and the zone after a date.
 func (m *moment) clock(c *cursor) bool {
-	if !c.skip(" \u00a0\u202f,_") && c.one("Tt-") == 0 && c.rest[0] != '[' {
+	if !c.skip(" \u00a0\u202f,_") && c.takeOneOf("Tt-") == 0 && c.rest[0] != '[' {
 		return m.zone(c)
 	}
 	if c.rest == "" {
@@ -263,16 +263,16 @@ func (m *moment) clock(c *cursor) bool {
 // minutes reads the rest of the time of day after the hour: 14:05:06.789, 2:05 PM, 2 PM.
 func (m *moment) minutes(c *cursor) bool {
 	hasMinutes := false
-	if c.one(":h.時时") != 0 {
+	if c.takeOneOf(":h.時时") != 0 {
 		var width int
 		m.minute, width = c.digits()
 		if width != 2 {
 			return false
 		}
 		hasMinutes = true
-		c.one("分")
+		c.takeOneOf("分")
 
-		seconds := c.one(":.") != 0
+		seconds := c.takeOneOf(":.") != 0
 		if seconds {
 			m.second, width = c.digits()
 			if width != 2 {
@@ -280,7 +280,7 @@ func (m *moment) minutes(c *cursor) bool {
 			}
 		}
 
-		if seconds && c.one(".,") != 0 {
+		if seconds && c.takeOneOf(".,") != 0 {
 			part, width := c.digits()
 			for ; width < 9; width++ {
 				part *= 10
@@ -321,12 +321,12 @@ func (m *moment) zone(c *cursor) bool {
 		m.zoned = true
 	}
 
-	if sign := c.one("+-\u2212"); sign != 0 {
+	if sign := c.takeOneOf("+-\u2212"); sign != 0 {
 		hours, width := c.digits()
 		minutes := 0
 		switch width {
 		case 1, 2:
-			if c.one(":") != 0 {
+			if c.takeOneOf(":") != 0 {
 				minutes, _ = c.digits()
 			}
 		case 4:

@@ -11,54 +11,58 @@ import (
 	"github.com/barrage-im/barrage/protocol/format/schedule"
 )
 
-// values chooses the column with the load: the first one with numbers after the times, or
+// minNumericShare is the share of readable cells from which a column clearly holds numbers.
+const minNumericShare = 0.95
+
+// chooseValueColumn chooses the column with the load: the first one with numbers after the times, or
 // else the first one before them.
-func (s *sheet) values(p *plan, o Options, width int) error {
+func (s *sheet) chooseValueColumn(p *plan, o Options, width int) error {
 	if o.Value != "" {
-		index, err := s.named("value_column", o.Value, width)
-		p.value = index
+		index, err := s.findColumn("value_column", o.Value, width)
+		p.valueColumn = index
 		return err
 	}
 
-	behind := p.when.index + 1
-	if p.when.joined {
-		behind++
+	afterTimes := p.timeColumn.index + 1
+	if p.timeColumn.joined {
+		afterTimes++
 	}
 	candidates := make([]int, 0, width)
-	for i := behind; i < width; i++ {
+	for i := afterTimes; i < width; i++ {
 		candidates = append(candidates, i)
 	}
-	for i := range p.when.index {
+	for i := range p.timeColumn.index {
 		candidates = append(candidates, i)
 	}
 
-	p.value = -1
+	// If no column reaches minNumericShare, the first one with any number is used.
+	p.valueColumn = -1
 	best := 0.0
 	for _, index := range candidates {
-		if share := s.numbers(p, index); share > best && (share >= 0.95 || p.value < 0) {
-			p.value, best = index, share
-			if share >= 0.95 {
+		if share := s.numericShare(p, index); share > best && (share >= minNumericShare || p.valueColumn < 0) {
+			p.valueColumn, best = index, share
+			if share >= minNumericShare {
 				break
 			}
 		}
 	}
 
-	if p.value < 0 {
+	if p.valueColumn < 0 {
 		if len(candidates) == 0 {
 			return fmt.Errorf("line %d: %s: there is only one column, but a time and a value are needed", s.lines[p.first], s.quote(p.first))
 		}
-		p.value = candidates[0]
+		p.valueColumn = candidates[0]
 	}
 	return nil
 }
 
-// numbers returns the share of rows in which a column has a number or a text for a
+// numericShare returns the share of rows in which a column has a number or a text for a
 // missing value. It returns 0 if the column has no number at all.
-func (s *sheet) numbers(p *plan, index int) float64 {
+func (s *sheet) numericShare(p *plan, index int) float64 {
 	rows := 0
 	good := 0
 	number := false
-	for row := p.first; row <= p.last && rows < sampled; row++ {
+	for row := p.first; row <= p.last && rows < sampleRows; row++ {
 		if s.blank(row) {
 			continue
 		}
@@ -78,19 +82,19 @@ func (s *sheet) numbers(p *plan, index int) float64 {
 	return float64(good) / float64(rows)
 }
 
-// notation detects whether the point in 1.234 is a decimal point or a thousands
+// detectNotation detects whether the point in 1.234 is a decimal point or a thousands
 // separator.
-func (s *sheet) notation(p *plan, o Options) error {
-	grouped := -1
+func (s *sheet) detectNotation(p *plan, o Options) error {
+	ambiguousRow := -1
 	var found [3]int
 	for row := p.first; row <= p.last; row++ {
-		cell := s.cell(row, p.value)
+		cell := s.cell(row, p.valueColumn)
 		if isMissing(cell) {
 			continue
 		}
 		n, ambiguous := notationOf(cell)
-		if ambiguous && grouped < 0 {
-			grouped = row
+		if ambiguous && ambiguousRow < 0 {
+			ambiguousRow = row
 		}
 		if !ambiguous {
 			found[n]++
@@ -107,7 +111,7 @@ func (s *sheet) notation(p *plan, o Options) error {
 	case found[comma] > 0 && found[point] == 0:
 		p.decimal = comma
 		return nil
-	case found[point] > 0 || grouped < 0:
+	case found[point] > 0 || ambiguousRow < 0:
 		p.decimal = point
 		return nil
 	}
@@ -115,20 +119,20 @@ func (s *sheet) notation(p *plan, o Options) error {
 	// Every separator stands before three digits, so it may be a thousands separator.
 	// Both readings are likely if semicolons separate the columns, or if tabs do and the
 	// time contains a dot. All other tables are read with a decimal point.
-	cell := s.cell(grouped, p.value)
-	if s.separator != ';' && !(s.separator == '\t' && strings.Contains(s.cell(grouped, p.when.index), ".")) {
+	cell := s.cell(ambiguousRow, p.valueColumn)
+	if s.separator != ';' && !(s.separator == '\t' && strings.Contains(s.cell(ambiguousRow, p.timeColumn.index), ".")) {
 		p.decimal = point
 		return nil
 	}
 	a, _ := readNumber(cell, point)
 	b, _ := readNumber(cell, comma)
-	return fmt.Errorf("line %d: %q may be %v or %v: use --decimal point or --decimal comma", s.lines[grouped], cell, a, b)
+	return fmt.Errorf("line %d: %q may be %v or %v: use --decimal point or --decimal comma", s.lines[ambiguousRow], cell, a, b)
 }
 
 // points reads the samples. Rows above the first time and below the last time are not
 // data. A row between them that cannot be read is an error.
 func (s *sheet) points(p *plan) ([]series.Point, error) {
-	points := make([]series.Point, 0, p.read)
+	points := make([]series.Point, 0, p.timeRows)
 	var problems []error
 	bad := func(row int, format string, args ...any) {
 		problems = append(problems, fmt.Errorf("line %d: %w", s.lines[row], fmt.Errorf(format, args...)))
@@ -138,9 +142,9 @@ func (s *sheet) points(p *plan) ([]series.Point, error) {
 		if s.blank(row) {
 			continue
 		}
-		at, zoned, ok := p.when.zonedTime(s, row)
+		at, zoned, ok := p.timeColumn.zonedTime(s, row)
 		if !ok {
-			if cell := s.cell(row, p.when.index); len(s.rows[row]) < 2 {
+			if cell := s.cell(row, p.timeColumn.index); len(s.rows[row]) < 2 {
 				bad(row, "%s: a time and a value are needed", s.quote(row))
 			} else {
 				bad(row, "%.40q cannot be read as a time; the lines around it can", cell)
@@ -153,7 +157,7 @@ func (s *sheet) points(p *plan) ([]series.Point, error) {
 			at = p.inZone(at, points)
 		}
 
-		cell := s.cell(row, p.value)
+		cell := s.cell(row, p.valueColumn)
 		if isMissing(cell) {
 			points = append(points, series.Point{At: at, Value: math.NaN()})
 			continue
@@ -208,7 +212,7 @@ func (s *sheet) describe(p *plan, width int) {
 			note("columns are separated by %s", name)
 		}
 	}
-	if u := p.when.unit; u != nil && u.perSecond != 1 {
+	if u := p.timeColumn.unit; u != nil && u.perSecond != 1 {
 		note("times are %s", u.name)
 	}
 	if p.decimal == comma {
@@ -217,15 +221,15 @@ func (s *sheet) describe(p *plan, width int) {
 
 	var others []string
 	for index := range width {
-		if index != p.value && index != p.when.index && !(p.when.joined && index == p.when.index+1) && s.numbers(p, index) >= 0.95 && s.cell(p.first-1, index) != "" {
+		if index != p.valueColumn && index != p.timeColumn.index && !(p.timeColumn.joined && index == p.timeColumn.index+1) && s.numericShare(p, index) >= minNumericShare && s.cell(p.first-1, index) != "" {
 			others = append(others, s.title(p, index))
 		}
 	}
 	switch {
 	case len(others) > 0:
-		note("the load is in %s, not in %s", s.title(p, p.value), strings.Join(others[:min(len(others), 3)], ", "))
-	case p.value < p.when.index:
-		note("the load is in %s, before the times", s.title(p, p.value))
+		note("the load is in %s, not in %s", s.title(p, p.valueColumn), strings.Join(others[:min(len(others), 3)], ", "))
+	case p.valueColumn < p.timeColumn.index:
+		note("the load is in %s, before the times", s.title(p, p.valueColumn))
 	}
 
 	for row := p.last + 1; row < len(s.rows); row++ {
