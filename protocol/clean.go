@@ -53,25 +53,25 @@ func flagTags(s string) int {
 
 // A cleaner builds a name, one code point at a time.
 type cleaner struct {
-	out    []byte
-	begin  int    // start of the last visible character in out
-	space  bool   // white space has followed it
-	joiner string // a joiner has followed it; kept only between two characters
-	marks  int    // combining marks in a row
-	region bool   // the last code point is the first half of a flag
-	full   bool
+	out            []byte
+	characterStart int    // start of the last visible character in out
+	pendingSpace   bool   // white space has followed it
+	pendingJoiner  string // a joiner has followed it; kept only between two characters
+	marks          int    // combining marks in a row
+	halfFlag       bool   // the last code point is the first half of a flag
+	full           bool
 }
 
 // take appends the code point r, whose bytes are text. Spaces and joiners wait for the next visible character.
 func (c *cleaner) take(r rune, text string) {
 	switch {
 	case unicode.IsSpace(r):
-		c.space = len(c.out) > 0
-		c.joiner = ""
+		c.pendingSpace = len(c.out) > 0
+		c.pendingJoiner = ""
 		return
 	case r == zeroWidthJoiner || r == zeroWidthNonJoiner:
-		if len(c.out) > 0 && !c.space {
-			c.joiner = text
+		if len(c.out) > 0 && !c.pendingSpace {
+			c.pendingJoiner = text
 		}
 		return
 	case !unicode.IsPrint(r) || r == utf8.RuneError: // RuneError replaces text that was already lost
@@ -83,45 +83,45 @@ func (c *cleaner) take(r rune, text string) {
 		return
 	}
 
-	startsCharacter := c.begins(r)
-	if c.space {
+	startsCharacter := c.beginsCharacter(r)
+	if c.pendingSpace {
 		text = " " + text
 	} else {
-		text = c.joiner + text
+		text = c.pendingJoiner + text
 	}
 
 	if len(c.out)+len(text) > MaxName {
 		// Do not leave a part of a character at the end.
-		if !startsCharacter && c.begin > 0 {
-			c.out = []byte(strings.TrimSuffix(string(c.out[:c.begin]), " "))
+		if !startsCharacter && c.characterStart > 0 {
+			c.out = []byte(strings.TrimSuffix(string(c.out[:c.characterStart]), " "))
 		}
 		c.full = true
 		return
 	}
 
 	if startsCharacter {
-		c.begin = len(c.out)
+		c.characterStart = len(c.out)
 	}
 	c.out = append(c.out, text...)
-	c.space = false
-	c.joiner = ""
+	c.pendingSpace = false
+	c.pendingJoiner = ""
 }
 
-// begins reports whether people see r as a new character and not as a part of the
+// beginsCharacter reports whether people see r as a new character and not as a part of the
 // previous one. This approximates the grapheme clusters of Unicode (UAX #29).
-func (c *cleaner) begins(r rune) bool {
+func (c *cleaner) beginsCharacter(r rune) bool {
 	// A country's flag is a pair of regional indicators.
 	isIndicator := r >= '\U0001f1e6' && r <= '\U0001f1ff'
-	followsFirstHalf := c.region && !c.space
-	c.region = isIndicator && !followsFirstHalf
+	followsFirstHalf := c.halfFlag && !c.pendingSpace
+	c.halfFlag = isIndicator && !followsFirstHalf
 
 	switch {
-	case c.space:
+	case c.pendingSpace:
 		return true
 	case isIndicator:
 		return !followsFirstHalf
 	case r >= '\U0001f3fb' && r <= '\U0001f3ff': // skin tones
 		return false
 	}
-	return c.marks == 0 && c.joiner != string(zeroWidthJoiner)
+	return c.marks == 0 && c.pendingJoiner != string(zeroWidthJoiner)
 }

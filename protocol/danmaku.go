@@ -49,6 +49,16 @@ const (
 
 const danmakuTag = "\x82\x01" // 16<<3 | 2
 
+// Protobuf tags of the fields of a Danmaku: the field number, shifted left by 3, and the wire type.
+const (
+	danmakuPositionTag = 1 << 3
+	danmakuModeTag     = 2<<3 | 2
+	danmakuColorTag    = 3<<3 | 2
+	danmakuSizeTag     = 4 << 3
+	danmakuWrittenTag  = 5 << 3
+	danmakuIDTag       = 6<<3 | 2
+)
+
 // CheckDanmaku checks the fields of a comment. An error is BadArgument.
 func CheckDanmaku(d *wire.Danmaku) error {
 	switch mode, size := d.GetMode(), d.GetSize(); {
@@ -84,17 +94,18 @@ func AppendDanmaku(dst []byte, d *wire.Danmaku) []byte {
 	}
 
 	b := make([]byte, 0, MaxDanmaku)
-	b = appendNumber(b, 1<<3, uint64(d.AtMs))
+	b = appendNumber(b, danmakuPositionTag, uint64(d.AtMs))
 	if d.Mode != ModeScroll {
-		b = appendField(b, 2<<3|2, d.Mode)
+		b = appendField(b, danmakuModeTag, d.Mode)
 	}
 	if color := strings.ToLower(d.Color); color != DefaultColor {
-		b = appendField(b, 3<<3|2, color)
+		b = appendField(b, danmakuColorTag, color)
 	}
 	if d.Size != DefaultSize {
-		b = appendNumber(b, 4<<3, uint64(d.Size))
+		b = appendNumber(b, danmakuSizeTag, uint64(d.Size))
 	}
-	b = appendField(appendNumber(b, 5<<3, uint64(d.WrittenMs)), 6<<3|2, d.Id)
+	b = appendNumber(b, danmakuWrittenTag, uint64(d.WrittenMs))
+	b = appendField(b, danmakuIDTag, d.Id)
 	return protowire.AppendBytes(append(dst, danmakuTag...), b)
 }
 
@@ -143,9 +154,9 @@ func PlaceOf(body []byte) (p Place, ok bool) {
 
 	eachField(encoded, func(tag byte, number uint64, bytes []byte) {
 		switch tag {
-		case 1 << 3:
+		case danmakuPositionTag:
 			p.AtMS = uint32(number)
-		case 6<<3 | 2:
+		case danmakuIDTag:
 			p.ID = bytes
 		}
 	})

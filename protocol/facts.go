@@ -4,9 +4,9 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// A record's facts are what the edge vouches for: fields 14 and 15 of barrage.v1.Message, back_end
-// and profile. They lie between mark and body. They are no part of the body, because a retry with
-// a new token is still the same message.
+// The facts of a message are the fields that the edge sets from the sender's token: back_end and
+// profile, fields 14 and 15 of barrage.v1.Message. A stored record has them between its moderation mark
+// and its body. They are not part of the body, because a retry with a new token is still the same message.
 const (
 	backEndTag = 14 << 3
 	profileTag = 15<<3 | 2
@@ -57,7 +57,7 @@ func appendProfileJSON(dst, profile []byte) ([]byte, bool) {
 	dst = append(dst, '{')
 	for number, name := range [...]string{`"badges":[`, `"color":`, `"avatar":`} {
 		tag := byte(protowire.EncodeTag(protowire.Number(number+1), protowire.BytesType))
-		repeated := number == 0
+		repeated := number == 0 // only badges is a list
 		values := 0
 		for ; len(profile) > 0 && profile[0] == tag && (repeated || values == 0); values++ {
 			text, rest, ok := consumeText(profile)

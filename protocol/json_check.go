@@ -9,24 +9,32 @@ import (
 // has.
 const maxMembers = 32
 
+// The ranges of UTF-16 surrogates.
+const (
+	minHighSurrogate = 0xd800
+	maxHighSurrogate = 0xdbff
+	minLowSurrogate  = 0xdc00
+	maxLowSurrogate  = 0xdfff
+)
+
 // checkJSON checks that all JSON parsers read a frame in the same way. It must be one
 // object in UTF-8, without byte order mark, nested to maxDepth at most, without repeated
 // members or escapes in member names. Integers must have no fraction or exponent and be
 // no larger than MaxSeq, and strings must have no escaped lone surrogate. An error is
-// Malformed. whole reports that only the last two rules are broken, so that every parser
+// Malformed. wellFormed reports that at most the last two rules are broken, so that every parser
 // finds the same members in the frame.
-func checkJSON(frame []byte) (whole bool, err error) {
+func checkJSON(frame []byte) (wellFormed bool, err error) {
 	if !utf8.Valid(frame) {
 		return false, Errorf(Malformed, "a JSON frame must be valid UTF-8")
 	}
 
 	c := jsonChecker{in: frame}
-	c.space()
+	c.skipSpace()
 	if c.peek() != '{' {
 		return false, Errorf(Malformed, "a JSON frame must be one object")
 	}
 	c.value(0)
-	c.space()
+	c.skipSpace()
 	if c.err == "" && c.at < len(c.in) {
 		c.err = "a JSON frame must be one object on a line of its own"
 	}
@@ -56,7 +64,7 @@ func (c *jsonChecker) peek() byte {
 	return 0
 }
 
-func (c *jsonChecker) space() {
+func (c *jsonChecker) skipSpace() {
 	for c.at < len(c.in) {
 		switch c.in[c.at] {
 		case ' ', '\t', '\r', '\n':
@@ -113,13 +121,13 @@ func (c *jsonChecker) object(depth int) {
 	c.at++
 	var nameBuffer [8][]byte
 	names := nameBuffer[:0]
-	c.space()
+	c.skipSpace()
 	if c.take('}') {
 		return
 	}
 
 	for c.err == "" {
-		c.space()
+		c.skipSpace()
 		if c.peek() != '"' {
 			c.fail("a field name must be a string")
 			return
@@ -138,15 +146,15 @@ func (c *jsonChecker) object(depth int) {
 		}
 		names = append(names, name)
 
-		c.space()
+		c.skipSpace()
 		if !c.take(':') {
 			c.fail("a colon must follow a field name")
 			return
 		}
-		c.space()
+		c.skipSpace()
 		c.value(depth + 1)
 
-		c.space()
+		c.skipSpace()
 		if c.take('}') {
 			return
 		}
@@ -158,15 +166,15 @@ func (c *jsonChecker) object(depth int) {
 
 func (c *jsonChecker) array(depth int) {
 	c.at++
-	c.space()
+	c.skipSpace()
 	if c.take(']') {
 		return
 	}
 
 	for c.err == "" {
-		c.space()
+		c.skipSpace()
 		c.value(depth + 1)
-		c.space()
+		c.skipSpace()
 		if c.take(']') {
 			return
 		}
@@ -216,22 +224,22 @@ func (c *jsonChecker) escape() bool {
 		return false
 	}
 
-	r, ok := c.unit()
-	if !ok || r < 0xd800 || r > 0xdfff {
+	r, ok := c.readCodeUnit()
+	if !ok || r < minHighSurrogate || r > maxLowSurrogate {
 		return ok
 	}
 
 	// A surrogate must be a high one that is followed by a low one.
 	afterFirstUnit := c.at
-	if low, ok := c.unit(); r > 0xdbff || !ok || low < 0xdc00 || low > 0xdfff {
+	if low, ok := c.readCodeUnit(); r > maxHighSurrogate || !ok || low < minLowSurrogate || low > maxLowSurrogate {
 		c.at = afterFirstUnit
 		c.noteFlaw("an escape is half of a surrogate pair; cut texts between whole characters")
 	}
 	return true
 }
 
-// unit reads \uXXXX.
-func (c *jsonChecker) unit() (uint64, bool) {
+// readCodeUnit reads \uXXXX.
+func (c *jsonChecker) readCodeUnit() (uint64, bool) {
 	if c.at+6 > len(c.in) || c.in[c.at] != '\\' || c.in[c.at+1] != 'u' {
 		return 0, false
 	}

@@ -210,6 +210,7 @@ func appendRecordJSON(dst, message []byte) ([]byte, bool) {
 	return append(appendDanmakuJSON(dst, body), '}'), ok
 }
 
+// bodyNames has the JSON member names of a body's text fields, by protobuf field number.
 var bodyNames = [8]string{3: `,"sender":`, 4: `,"name":`, 5: `,"kind":`, 6: `,"text":`}
 
 func appendBatchJSON(dst []byte, room, epoch string, merged, dropped uint64, records []byte) ([]byte, error) {
@@ -226,7 +227,9 @@ func appendBatchJSON(dst []byte, room, epoch string, merged, dropped uint64, rec
 		dst = append(dst, `,"dropped":`...)
 		dst = strconv.AppendUint(dst, dropped, 10)
 	}
-	return endWithRecords(dst, start, true, records)
+
+	const hasMembers = true
+	return endWithRecords(dst, start, hasMembers, records)
 }
 
 func appendReplyJSON(dst []byte, id uint64, name string, reply proto.Message, records []byte) ([]byte, error) {
@@ -246,9 +249,9 @@ func appendReplyJSON(dst []byte, id uint64, name string, reply proto.Message, re
 }
 
 // endWithRecords adds the member "messages" and closes body, frame and line.
-func endWithRecords(dst []byte, start int, comma bool, records []byte) ([]byte, error) {
+func endWithRecords(dst []byte, start int, hasMembers bool, records []byte) ([]byte, error) {
 	if len(records) > 0 {
-		if comma {
+		if hasMembers {
 			dst = append(dst, ',')
 		}
 		dst = append(dst, `"messages":[`...)

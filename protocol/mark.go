@@ -15,6 +15,9 @@ const (
 	moderatorTag = 13 << 3
 )
 
+// flagSize is the encoded size of a bool field that is true: its tag, and the byte 1.
+const flagSize = 2
+
 // Why a record has no content: Message.gone.
 const (
 	GoneRetracted = "retracted" // a moderator or its sender retracted it
@@ -45,13 +48,13 @@ type RecordMark struct {
 func (m *RecordMark) size() int {
 	n := numberLen(m.Retracts) + fieldLen(len(m.Gone)) + fieldLen(len(m.Purge))
 	if m.Reserved {
-		n += 2
+		n += flagSize
 	}
 	if m.Shadow {
-		n += 2
+		n += flagSize
 	}
 	if m.Moderator {
-		n += 2
+		n += flagSize
 	}
 	return n
 }

@@ -117,6 +117,9 @@ func CheckModerate(action, user string, seq, durationMS uint64, reason string) e
 	a, _ := actions.Lookup(action)
 	targetsUser := a.Target == actions.User
 	limit := maxDurationMS(a)
+	missingSeq := needsSeq(a) && seq == 0
+	unexpectedSeq := !needsSeq(a) && seq != 0
+
 	switch {
 	case !a.FromClient():
 		return Errorf(BadArgument, "the action must be %s", actions.List("or", actions.Action.FromClient))
@@ -124,7 +127,7 @@ func CheckModerate(action, user string, seq, durationMS uint64, reason string) e
 		return Errorf(BadArgument, "%s needs a user id, as in the claim sub of a token, not %.70q", action, user)
 	case !targetsUser && user != "":
 		return Errorf(BadArgument, "%s takes no user", action)
-	case needsSeq(a) != (seq != 0) && !a.OptionalSeq:
+	case (missingSeq || unexpectedSeq) && !a.OptionalSeq:
 		return Errorf(BadArgument, "%s need the seq of a message; other actions take none", actions.List("and", needsSeq))
 	case seq > MaxSeq:
 		return Errorf(BadArgument, "seq must be at most 2^53-1")
@@ -163,6 +166,8 @@ func CheckModeration(action, user string, purge bool, seq, durationMS uint64, re
 	if a, _ := actions.Lookup(action); !a.PurgeOption {
 		return Errorf(BadArgument, "%v", actions.ErrPurgeOption)
 	}
+
+	// Check it as two commands: a purge, which has the seq, and a ban, which has the duration.
 	if err := CheckModerate(Purge, user, seq, 0, reason); err != nil {
 		return err
 	}
@@ -174,10 +179,13 @@ func CheckModeration(action, user string, purge bool, seq, durationMS uint64, re
 func CheckModerateCommand(m *wire.Moderate) error {
 	seq := m.GetSeq()
 	a, _ := actions.Lookup(m.GetAction())
+	namesBoth := m.GetItem() != 0 && seq != 0
+	namesNeither := m.GetItem() == 0 && seq == 0
+
 	switch {
 	case m.GetItem() != 0 && !takesItem(a):
 		return Errorf(BadArgument, "only %s take an item", actions.List("and", takesItem))
-	case takesItem(a) && (m.GetItem() == 0) == (seq == 0):
+	case takesItem(a) && (namesBoth || namesNeither):
 		return Errorf(BadArgument, "%s needs either the id of an item of the review queue, or the seq of a held message in the moderation feed", m.GetAction())
 	case m.GetItem() != 0:
 		seq = m.GetItem()

@@ -84,6 +84,9 @@ func CheckName(name string) error {
 // zeroWidthJoiner joins the parts of an emoji.
 const zeroWidthJoiner = '\u200d'
 
+// lowerCaseBit turns an upper-case ASCII letter into the lower-case one.
+const lowerCaseBit = 0x20
+
 // CheckKey checks a publish key: 1 to MaxKey bytes of printable ASCII without
 // the space. An error is BadKey.
 func CheckKey[T string | []byte](key T) error {
@@ -106,7 +109,7 @@ func CheckKind[T string | []byte](kind T) error {
 	}
 	for i := range len(kind) {
 		c := kind[i]
-		letter := c|0x20 >= 'a' && c|0x20 <= 'z'
+		letter := c|lowerCaseBit >= 'a' && c|lowerCaseBit <= 'z'
 		if !letter && (c < '0' || c > '9') && strings.IndexByte("-_.:/", c) < 0 {
 			return Errorf(BadArgument, `a kind must be made of ASCII letters, digits and "-_.:/"`)
 		}
@@ -129,18 +132,18 @@ func checkName(name string, limit int, punctuation, begins string) string {
 
 	marks := 0
 	for i, r := range name {
-		letter := r < utf8.RuneSelf && (r|0x20 >= 'a' && r|0x20 <= 'z' || r >= '0' && r <= '9') ||
+		alphanumeric := r < utf8.RuneSelf && (r|lowerCaseBit >= 'a' && r|lowerCaseBit <= 'z' || r >= '0' && r <= '9') ||
 			r >= utf8.RuneSelf && (unicode.IsLetter(r) || unicode.IsDigit(r))
 		marks = countMarks(marks, r)
 		switch {
-		case i == 0 && !letter && !strings.ContainsRune(begins, r):
+		case i == 0 && !alphanumeric && !strings.ContainsRune(begins, r):
 			if begins != "" {
 				return "must begin with a letter, a digit or one of " + begins
 			}
 			return "must begin with a letter or a digit"
 		case marks > maxMarks:
 			return "must not have more than 4 combining marks in a row"
-		case !letter && marks == 0 && !strings.ContainsRune(punctuation, r):
+		case !alphanumeric && marks == 0 && !strings.ContainsRune(punctuation, r):
 			return "may only contain letters, digits and " + punctuation
 		}
 	}

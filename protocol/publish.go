@@ -70,9 +70,9 @@ type field struct {
 // fields iterates over a message. Each field must occur once at most and have a number
 // below 16; otherwise the iteration ends with ok false.
 type fields struct {
-	rest []byte
-	seen uint16
-	ok   bool
+	rest []byte // the part of the message that is not read yet
+	seen uint16 // a bit for each field number that has occurred
+	ok   bool   // the end of the message was reached without a fault
 }
 
 func (w *fields) next() (f field, more bool) {
@@ -256,7 +256,7 @@ func AppendPublished(
 	size := fieldLen(len(room)) + numberLen(seq) + numberLen(uint64(timeMS)) + fieldLen(len(survive)) + fieldLen(len(epochText)) +
 		fieldLen(len(verdict)) + fieldLen(len(text))
 	if duplicate {
-		size += 2
+		size += flagSize
 	}
 
 	dst = appendFrameHead(dst, id, publishedTag, size)

@@ -37,7 +37,7 @@ func (p *Publish) DecodeJSON(frame []byte) bool {
 		}
 	}
 
-	r.space()
+	r.skipSpace()
 	return hasBody && p.ID != 0 && r.at == len(frame) && r.err == "" && r.flaw == ""
 }
 
@@ -84,34 +84,38 @@ func (p *Publish) readMembers(r *jsonReader) {
 // the results mean nothing.
 type jsonReader struct{ jsonChecker }
 
+// require rejects the frame unless usual is true. It reports whether the frame is still acceptable.
 func (r *jsonReader) require(usual bool) bool {
 	if !usual {
 		r.fail("unusual")
 	}
-	return r.err == "" && r.flaw == ""
+	return r.ok()
 }
+
+// ok reports whether everything so far had the usual form.
+func (r *jsonReader) ok() bool { return r.err == "" && r.flaw == "" }
 
 // open reads the start of an object, which must have members.
 func (r *jsonReader) open() bool {
-	r.space()
+	r.skipSpace()
 	return r.require(r.take('{'))
 }
 
 // next reads what follows a member, and reports whether there is another one.
 func (r *jsonReader) next() bool {
-	r.space()
+	r.skipSpace()
 	return !r.take('}') && r.require(r.take(','))
 }
 
 // name reads everything before the value of a member. It does not resolve escapes.
 func (r *jsonReader) name() (name []byte) {
-	r.space()
+	r.skipSpace()
 	if r.require(r.peek() == '"') {
 		name, _ = r.str()
 	}
-	r.space()
+	r.skipSpace()
 	r.require(r.take(':'))
-	r.space()
+	r.skipSpace()
 	return name
 }
 
@@ -127,7 +131,7 @@ func (r *jsonReader) text() []byte {
 		return nil
 	}
 	raw, escaped := r.str()
-	if escaped && r.require(true) {
+	if escaped && r.ok() {
 		return unescape(raw)
 	}
 	return raw
@@ -153,16 +157,17 @@ func unescape(raw []byte) []byte {
 		out = append(out, raw[:i]...)
 		raw = raw[i:]
 		if raw[1] != 'u' {
-			out = append(out, "\"\\/\b\f\n\r\t"[strings.IndexByte(`"\/bfnrt`, raw[1])])
+			const letters, meanings = `"\/bfnrt`, "\"\\/\b\f\n\r\t"
+			out = append(out, meanings[strings.IndexByte(letters, raw[1])])
 			raw = raw[2:]
 			continue
 		}
 
 		c := jsonChecker{in: raw}
-		unit, _ := c.unit()
+		unit, _ := c.readCodeUnit()
 		char := rune(unit)
 		if utf16.IsSurrogate(char) {
-			low, _ := c.unit()
+			low, _ := c.readCodeUnit()
 			char = utf16.DecodeRune(char, rune(low))
 		}
 		out = utf8.AppendRune(out, char)

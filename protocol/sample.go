@@ -20,12 +20,13 @@ func CheckDeliverRate(rate uint32) error {
 	return nil
 }
 
-// A Sample is a part of a run of records, and counts what it leaves out up to Last.
+// A Sample is a selection from a run of records, for clients that cannot show every message of a busy room.
+// Its counts cover the records up to Last.
 type Sample struct {
 	Records []byte
-	Last    uint64 // seq of the last of Records
-	Merged  uint64 // left out, with the same kind, text and data as an ordinary message of Records
-	Dropped uint64 // all others that are left out
+	Last    uint64 // the seq of the last record in Records
+	Merged  uint64 // omitted messages with the same kind, text and data as an ordinary message in Records
+	Dropped uint64 // all other omitted messages
 	// Ordinary counts the records that were kept for being the newest.
 	Ordinary int
 }
@@ -51,7 +52,7 @@ func SampleRecords(records []byte, keep, size int) (Sample, error) {
 	var kept [][]byte // contents of the ordinary messages
 	var skipped uint64
 	at := 0
-	firstKeptAt := 0 // offset in records of the first of kept
+	firstKeptAt := 0 // the offset in records of the first ordinary message that is kept
 	err = ForEachMarkedRecord(records, func(seq uint64, mark RecordMark, record []byte) bool {
 		at += len(record)
 		if mark.ordinary() {

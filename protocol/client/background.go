@@ -21,7 +21,7 @@ type IdleLimits struct {
 func (c *Client) IdleLimits() IdleLimits {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.known
+	return c.idleLimits
 }
 
 // SetBackground tells the client whether the application is in the background. While it
@@ -56,7 +56,7 @@ func (c *Client) ChangeNetwork(network string, known IdleLimits) {
 	defer c.mu.Unlock()
 
 	c.network = strings.ToValidUTF8(network, "\ufffd")
-	c.known = known
+	c.idleLimits = known
 	c.networkChanged = time.Now()
 
 	if c.current != nil && c.next == nil && !c.dialing {

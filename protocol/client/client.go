@@ -90,29 +90,29 @@ type Client struct {
 
 	user       string // of the current connection, or of the last one
 	reconnects uint64 // calls of Reconnect
-	userSince  uint64 // reconnects, when that connection became the current one
+	userSince  uint64 // the value of reconnects when the current or last connection took over
 
-	routes     routes
-	retry      backoff
-	brief      int         // consecutive connections that ended before they were stable
-	resume     string      // resume token of the last connection
-	current    *connection // sends publishes and calls; nil while disconnected
-	next       *connection // being prepared to take over (make before break)
-	dialing    bool        // a dial is running; there is only one at a time
-	dialAt     time.Time   // when to dial next; zero: no need
-	hedging    bool        // the dial is a precaution, because the current connection may be broken
-	draining   bool        // next is waiting only for current's outstanding replies
-	takeOverAt time.Time   // when next takes over even if current has replies outstanding
-	renewAt    time.Time   // when to refresh current's token; zero: never
-	home       string      // region of the first endpoint; empty: not known yet
-	homeAt     time.Time   // when to try to return home; zero: already there, or disconnected
-	wakeAt     time.Time   // when the timer of manage fires; zero: never
+	routes           routes
+	retry            backoff
+	shortConnections int         // consecutive connections that ended before they were stable
+	resume           string      // resume token of the last connection
+	current          *connection // sends publishes and calls; nil while disconnected
+	next             *connection // being prepared to take over (make before break)
+	dialing          bool        // a dial is running; there is only one at a time
+	dialAt           time.Time   // when to dial next; zero: no need
+	hedging          bool        // the dial is a precaution, because the current connection may be broken
+	draining         bool        // next is waiting only for current's outstanding replies
+	takeOverAt       time.Time   // when next takes over even if current has replies outstanding
+	renewAt          time.Time   // when to refresh current's token; zero: never
+	home             string      // region of the first endpoint; empty: not known yet
+	homeAt           time.Time   // when to try to return home; zero: already there, or disconnected
+	wakeAt           time.Time   // when the timer of manage fires; zero: never
 
 	network        string     // hint; see Config.Network
 	background     bool       // the application is in the background
-	known          IdleLimits // of the current network
+	idleLimits     IdleLimits // of the current network
 	networkChanged time.Time  // when the network changed last
-	lost           *loss      // how the last connection ended, for the server; nil: already reported, or of no interest
+	unreportedLoss *loss      // how the last connection ended, for the server; nil: already reported, or of no interest
 	stall          stallDetector
 	probing        bool      // a probe connection is open
 	tryingSince    time.Time // when the first attempt after the last connection began
@@ -120,13 +120,13 @@ type Client struct {
 	rooms map[string]*Room
 	calls map[*call]struct{}
 
-	roomQueues map[string]*roomQueue
-	sendable   []*roomQueue  // room queues with unsent publishes
-	backingOff []*roomQueue  // room queues that wait after a temporary refusal
-	pending    int           // publishes without a final result
-	limited    uint64        // publishes refused by a rate limit; each was retried
-	space      chan struct{} // closed when pending falls below the limit; nil if no publish waits for that
-	deadlines  deadlines
+	roomQueues       map[string]*roomQueue
+	sendable         []*roomQueue  // room queues with unsent publishes
+	backingOff       []*roomQueue  // room queues that wait after a temporary refusal
+	pending          int           // publishes without a final result
+	rateLimitedCount uint64        // publishes refused by a rate limit; each was retried
+	spaceFreed       chan struct{} // closed when pending falls below the limit; nil if no publish waits for that
+	deadlines        deadlines
 }
 
 // Dial returns when the client is connected, when ctx ends, or with a *protocol.Error if
@@ -154,7 +154,7 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 		dialAt:     time.Now(),
 		network:    cfg.Network,
 		background: cfg.Background,
-		known:      cfg.IdleLimits,
+		idleLimits: cfg.IdleLimits,
 	}
 	c.wg.Go(c.manage)
 	c.wg.Go(c.queue.run)
@@ -243,7 +243,7 @@ func (c *Client) Session() Info {
 func (c *Client) RateLimited() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.limited
+	return c.rateLimitedCount
 }
 
 // Ping sends a request to the server and returns the round-trip time.

@@ -59,8 +59,8 @@ type connection struct {
 	pingedAt     time.Time     // when the last ping was sent
 	stalledAt    time.Time     // when the stall detector last sent a ping
 	hedgeAt      time.Time     // when that ping times out; zero once it has
-	epoch        string        // of the last acknowledgement
-	survive      string        // likewise
+	epoch        string        // Ack.Epoch of the last acknowledgement
+	survive      string        // Ack.Survive of the last acknowledgement
 	interval     time.Duration // interval of the server's heartbeats
 	heartbeat    heartbeatState
 	skew         time.Duration // our clock minus the server's
@@ -69,12 +69,12 @@ type connection struct {
 // response says what to do with the reply to a command. One of publish, call and room is
 // set.
 type response struct {
-	publish *publish
-	order   uint64 // of publish
-	call    *call
-	room    *Room // of a join or leave
-	since   bool  // the join named a position
-	leaving bool  // the command is a leave, not a join
+	publish       *publish
+	order         uint64 // of publish
+	call          *call
+	room          *Room // of a join or leave
+	namedPosition bool  // the join named a position
+	leaving       bool  // the command is a leave, not a join
 }
 
 // startLocked starts the goroutines of an accepted connection.

@@ -23,9 +23,12 @@ type deadlines struct {
 	head int
 }
 
+// sweepSlack is how many more finished publishes are tolerated, so that a short list is not swept all the time.
+const sweepSlack = 64
+
 // add appends p. It removes the finished publishes when they outnumber the pending ones.
 func (d *deadlines) add(p *publish, pending int) {
-	if len(d.list) >= 2*pending+64 {
+	if len(d.list) >= 2*pending+sweepSlack {
 		kept := d.list[:0]
 		for _, queued := range d.list[d.head:] {
 			if !queued.done {

@@ -70,7 +70,7 @@ func (c *Client) applyTermsLocked(conn *connection, t terms) {
 	if t.GetWatchdogMs() > 0 {
 		conn.heartbeat.watchdog = milliseconds(t.GetWatchdogMs())
 		memory := t.GetMemory()
-		c.known = IdleLimits{Proven: milliseconds(memory.GetProvenMs()), Dead: milliseconds(memory.GetDeadMs()), State: memory.GetState()}
+		c.idleLimits = IdleLimits{Proven: milliseconds(memory.GetProvenMs()), Dead: milliseconds(memory.GetDeadMs()), State: memory.GetState()}
 	}
 
 	c.startProbeLocked(conn, milliseconds(t.GetTrialMs()))
@@ -150,7 +150,7 @@ func (c *Client) recordLossLocked(conn *connection, err error) {
 	default:
 		return
 	}
-	c.lost = lost
+	c.unreportedLoss = lost
 }
 
 // errOurs is wrapped by the error of every connection that the client itself ended.
@@ -164,12 +164,12 @@ var (
 // helloLocked returns the heartbeat part of the connect command.
 func (c *Client) helloLocked(now time.Time) *wire.HeartbeatHello {
 	hello := &wire.HeartbeatHello{Background: c.background, Trials: !c.cfg.SingleConnection}
-	if c.known != (IdleLimits{}) {
-		hello.Memory = &wire.HeartbeatMemory{ProvenMs: toMS(c.known.Proven), DeadMs: toMS(c.known.Dead), State: c.known.State}
+	if c.idleLimits != (IdleLimits{}) {
+		hello.Memory = &wire.HeartbeatMemory{ProvenMs: toMS(c.idleLimits.Proven), DeadMs: toMS(c.idleLimits.Dead), State: c.idleLimits.State}
 	}
 
 	// A connection that is still open counts as lost if it has missed a heartbeat and does not answer the ping.
-	lost := c.lost
+	lost := c.unreportedLoss
 	if conn := c.current; lost == nil && conn != nil && conn.pingedAfterMiss() {
 		lost = &loss{how: lossSilent, interval: conn.interval, server: conn.heartbeat.server, lastReceived: conn.lastReceived}
 	}
@@ -187,7 +187,7 @@ func (c *Client) helloLocked(now time.Time) *wire.HeartbeatHello {
 
 // startHeartbeatLocked starts the adaptive heartbeat of an accepted connection.
 func (c *Client) startHeartbeatLocked(conn *connection) {
-	c.lost = nil // the connect command has reported it
+	c.unreportedLoss = nil // the connect command has reported it
 	c.tryingSince = time.Time{}
 	if conn.policy.GetWatchdogMs() == 0 {
 		return

@@ -8,8 +8,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// enterLocked sends the join on the newest connection, unless it was sent there already.
-func (r *Room) enterLocked() {
+// sendJoinLocked sends the join on the newest connection, unless it was sent there already.
+func (r *Room) sendJoinLocked() {
 	conn := r.c.next
 	if conn == nil {
 		conn = r.c.current
@@ -22,12 +22,12 @@ func (r *Room) enterLocked() {
 	r.retryAt = time.Time{}
 
 	join := &wire.Join{Room: r.name, Recent: uint32(r.recent), Samples: r.samples, DeliverRate: r.rate}
-	if r.known && !r.restart {
+	if r.hasPosition && !r.restart {
 		since := r.pos.Seq
 		join.Epoch = r.pos.Epoch
 		join.Since = &since // the server uses recent only if the epoch has changed
 	}
-	r.c.sendLocked(conn, &wire.ClientFrame{Command: &wire.ClientFrame_Join{Join: join}}, response{room: r, since: join.Since != nil})
+	r.c.sendLocked(conn, &wire.ClientFrame{Command: &wire.ClientFrame_Join{Join: join}}, response{room: r, namedPosition: join.Since != nil})
 }
 
 // detachLocked updates the room after conn has ended.
@@ -63,7 +63,7 @@ func (c *Client) joinedLocked(conn *connection, awaited response, f *wire.Server
 	}
 
 	if e := f.GetError(); e != nil {
-		r.refusedLocked(conn, protocol.FromWire(e), awaited.since)
+		r.refusedLocked(conn, protocol.FromWire(e), awaited.namedPosition)
 		c.promoteLocked(time.Now()) // the move may have waited only for this room
 		return nil
 	}
@@ -77,10 +77,10 @@ func (c *Client) joinedLocked(conn *connection, awaited response, f *wire.Server
 	}
 	r.owner = conn
 	r.tries = 0
-	r.shutOut = 0
+	r.rejoinRefusals = 0
 
 	state := r.joinedStateLocked(conn, joined)
-	gap, lost := r.beginLocked(joined, awaited.since)
+	gap, lost := r.beginLocked(joined, awaited.namedPosition)
 	if lost {
 		state.Missed = gap.Count()
 	}
@@ -92,9 +92,9 @@ func (c *Client) joinedLocked(conn *connection, awaited response, f *wire.Server
 	r.watchReactionsLocked(conn)
 
 	// Let Join return.
-	if r.first != nil {
-		r.first <- nil
-		r.first = nil
+	if r.joinResult != nil {
+		r.joinResult <- nil
+		r.joinResult = nil
 	}
 
 	if err := r.deliverLocked(joined.GetMessages(), 0, size); err != nil {
@@ -107,8 +107,8 @@ func (c *Client) joinedLocked(conn *connection, awaited response, f *wire.Server
 }
 
 // beginLocked sets the position at which a join begins. It returns the gap between the
-// previous position and this one, if there is any. since says whether the join named a position.
-func (r *Room) beginLocked(joined *wire.Joined, since bool) (gap Gap, lost bool) {
+// previous position and this one, if there is any. namedPosition says whether the join asked to resume.
+func (r *Room) beginLocked(joined *wire.Joined, namedPosition bool) (gap Gap, lost bool) {
 	start := joined.GetHead()
 	if messages := joined.GetMessages(); len(messages) > 0 {
 		start = messages[0].GetSeq() - 1
@@ -116,13 +116,13 @@ func (r *Room) beginLocked(joined *wire.Joined, since bool) (gap Gap, lost bool)
 	begin := func() {
 		r.pos = Position{Epoch: joined.GetEpoch(), Seq: start}
 		r.startUnknown = len(joined.GetMessages()) == 0
-		r.known = true
+		r.hasPosition = true
 		r.restart = false
 	}
 
 	previous := r.pos
 	switch {
-	case !r.known:
+	case !r.hasPosition:
 		begin()
 		return Gap{}, false
 	case joined.GetEpoch() != previous.Epoch:
@@ -137,7 +137,7 @@ func (r *Room) beginLocked(joined *wire.Joined, since bool) (gap Gap, lost bool)
 			r.startUnknown = false
 		}
 		return gap, true
-	case !since:
+	case !namedPosition:
 		begin()
 		r.startUnknown = false
 		// Earlier messages were delivered already. If head is lower than the old
@@ -153,7 +153,7 @@ func (r *Room) beginLocked(joined *wire.Joined, since bool) (gap Gap, lost bool)
 
 // refusedLocked handles a refused join: it retries, restarts at the head, or gives up on
 // the room.
-func (r *Room) refusedLocked(conn *connection, e *protocol.Error, since bool) {
+func (r *Room) refusedLocked(conn *connection, e *protocol.Error, namedPosition bool) {
 	replicaBehind := e.Code == protocol.Future && r.tries < futureTries
 	leaveUnfinished := e.Code == protocol.AlreadyJoined && r.tries < leftTries
 	positionLost := e.Code == protocol.Trimmed || e.Code == protocol.EpochChanged || e.Code == protocol.Future
@@ -163,9 +163,9 @@ func (r *Room) refusedLocked(conn *connection, e *protocol.Error, since bool) {
 		r.tries++
 		r.retryAt = time.Now().Add(r.c.retryWait(e, r.tries))
 		r.c.wake()
-	case since && positionLost:
+	case namedPosition && positionLost:
 		r.restart = true
-		r.enterLocked()
+		r.sendJoinLocked()
 	default:
 		r.shutOutLocked(conn, e)
 	}

@@ -21,12 +21,12 @@ func (r *Room) loseLocked(err error) {
 		return
 	}
 
-	if r.first == nil || r.state.Rejoining {
+	if r.joinResult == nil || r.state.Rejoining {
 		r.stateLocked(r.lostStateLocked(err))
 	}
-	if r.first != nil {
-		r.first <- err
-		r.first = nil
+	if r.joinResult != nil {
+		r.joinResult <- err
+		r.joinResult = nil
 	}
 	r.removeLocked()
 }
@@ -62,13 +62,13 @@ func (r *Room) shutOutLocked(conn *connection, e *protocol.Error) {
 	}
 
 	// The wait is shortened at random, because one policy can shut out a whole audience.
-	longest := min(rejoinMin<<min(r.shutOut, 4), rejoinMax)
+	longest := min(rejoinMin<<min(r.rejoinRefusals, 4), rejoinMax)
 	wait := within(longest*3/4, longest, r.c.cfg.Rand)
 	if e.RetryAfter > 0 && e.RetryAfter < wait.Milliseconds() {
 		wait = time.Duration(e.RetryAfter) * time.Millisecond
 	}
 
-	r.shutOut++
+	r.rejoinRefusals++
 	r.tries = 0
 	r.retryAt = time.Now().Add(wait)
 	r.c.wake()
@@ -78,8 +78,8 @@ func (r *Room) shutOutLocked(conn *connection, e *protocol.Error) {
 func (c *Client) rejoinAllLocked() {
 	for _, r := range c.rooms {
 		if r.state.Rejoining {
-			r.shutOut = 0
-			r.enterLocked()
+			r.rejoinRefusals = 0
+			r.sendJoinLocked()
 		}
 	}
 }

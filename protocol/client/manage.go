@@ -61,7 +61,7 @@ func (c *Client) tickLocked(now time.Time) {
 	for _, r := range c.rooms {
 		if due(r.retryAt, now) {
 			r.retryAt = time.Time{}
-			r.enterLocked()
+			r.sendJoinLocked()
 		}
 	}
 
@@ -114,7 +114,8 @@ func (c *Client) dialIfDueLocked(now time.Time) {
 		c.homeAt = c.returnTimeLocked(now)
 		if !c.replacingLocked() {
 			c.hedging = true
-			c.dialLocked(c.cfg.Endpoints[0], false, 1)
+			const roundOver, attempts = false, 1 // only the first endpoint is tried
+			c.dialLocked(c.cfg.Endpoints[0], roundOver, attempts)
 		}
 	}
 
@@ -236,7 +237,7 @@ func (c *Client) adoptLocked(conn *connection) {
 
 	c.rejoinAllLocked()
 	for _, r := range c.rooms {
-		r.enterLocked()
+		r.sendJoinLocked()
 	}
 }
 
@@ -292,7 +293,7 @@ func (c *Client) moveLocked(conn *connection, hint *wire.Reconnect) {
 
 	c.routes.avoid(conn.endpoint)
 	c.routes.prefer(hint.GetEndpoints()...)
-	c.dialAt = time.Now().Add(c.hinted(hint))
+	c.dialAt = time.Now().Add(c.hintedWait(hint))
 	c.log.Debug("asked to move", "reason", hint.GetReason(), "at", c.dialAt)
 	c.wake()
 }
@@ -310,8 +311,8 @@ func (c *Client) hedgeLocked(conn *connection, now time.Time) {
 	c.log.Debug("no answer; trying another edge", "endpoint", conn.endpoint)
 }
 
-// hinted returns a random wait within the bounds of the server's hint.
-func (c *Client) hinted(hint *wire.Reconnect) time.Duration {
+// hintedWait returns a random wait within the bounds of the server's hint.
+func (c *Client) hintedWait(hint *wire.Reconnect) time.Duration {
 	low := time.Duration(hint.GetWaitMinMs()) * time.Millisecond
 	return within(low, time.Duration(hint.GetWaitMaxMs())*time.Millisecond, c.cfg.Rand)
 }
@@ -363,7 +364,7 @@ func (c *Client) wasStableLocked(conn *connection) bool {
 	stable := time.Since(conn.since) >= stableAfter
 	if stable {
 		c.retry.rounds = 0
-		c.brief = 0
+		c.shortConnections = 0
 		c.routes.unstable = nil
 	}
 	return stable
@@ -399,8 +400,8 @@ func (c *Client) lostLocked(conn *connection) {
 		}
 
 		if !c.wasStableLocked(conn) {
-			c.brief++
-			if c.brief > shortLived {
+			c.shortConnections++
+			if c.shortConnections > shortLived {
 				c.routes.markUnstable(conn.endpoint)
 			}
 		}
@@ -421,6 +422,7 @@ func (c *Client) redialLocked(endpoint string, err error, atOnce bool) {
 	wait := time.Duration(-1) // negative until a wait is chosen
 	if closed, ok := errors.AsType[*closedError](err); ok {
 		code := closed.Err.Code
+		// protocol.Code documents these ranges of codes.
 		permanent := !code.Reconnect() || code < 200
 		tryAnotherEdge := code >= 4100 && code < 4200
 		switch {
@@ -436,7 +438,7 @@ func (c *Client) redialLocked(endpoint string, err error, atOnce bool) {
 		c.routes.prefer(closed.hint.GetEndpoints()...)
 		switch {
 		case closed.hint.GetWaitMaxMs() > 0:
-			wait = c.hinted(closed.hint)
+			wait = c.hintedWait(closed.hint)
 		case closed.Err.RetryAfter > 0:
 			wait = c.jittered(time.Duration(closed.Err.RetryAfter) * time.Millisecond)
 		}

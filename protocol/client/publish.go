@@ -23,14 +23,14 @@ type publish struct {
 	responded  chan struct{}
 
 	// Guarded by Client.mu until done, then never changed.
-	id      uint64 // frame id of the latest attempt
-	order   uint64 // order of that attempt; 0 while unsent
-	open    int    // attempts on the current connection without a response
-	lost    bool   // an earlier attempt's outcome is unknown
-	refusal error  // the last temporary refusal
-	done    bool   // ack or err is the final result
-	ack     Ack
-	err     error
+	id             uint64 // frame id of the latest attempt
+	order          uint64 // order of that attempt; 0 while unsent
+	openAttempts   int    // attempts on the current connection without a response
+	outcomeUnknown bool   // an earlier attempt's outcome is unknown
+	refusal        error  // the last temporary refusal
+	done           bool   // ack or err is the final result
+	ack            Ack
+	err            error
 }
 
 // Publish sends a message to a room, joined or not, and waits for the result: an Ack, a
@@ -134,10 +134,10 @@ func (c *Client) enqueue(room string, m Message, storeBy time.Time, callback fun
 		return nil, nil, fmt.Errorf("%w: %w", ErrNotSent, c.err)
 	}
 	if c.pending >= c.cfg.MaxPending {
-		if c.space == nil {
-			c.space = make(chan struct{})
+		if c.spaceFreed == nil {
+			c.spaceFreed = make(chan struct{})
 		}
-		return nil, c.space, nil
+		return nil, c.spaceFreed, nil
 	}
 
 	rq := c.roomQueues[room]
@@ -155,7 +155,7 @@ func (c *Client) enqueue(room string, m Message, storeBy time.Time, callback fun
 		c.wake()
 	}
 
-	c.listLocked(rq)
+	c.markSendableLocked(rq)
 	c.sendPublishesLocked()
 	return p, nil, nil
 }
@@ -216,13 +216,13 @@ func (c *Client) publishErrorLocked(id uint64, awaited response, e *protocol.Err
 
 	switch {
 	case !e.Code.Temporary():
-		c.finishLocked(p, Ack{}, p.verdict(e))
+		c.finishLocked(p, Ack{}, p.refusalError(e))
 	case id == p.id && p.order != 0: // otherwise a later attempt was sent already
 		if unknownAfter(e.Code) {
-			p.lost = true
+			p.outcomeUnknown = true
 		}
 		if e.Code == protocol.RateLimited {
-			c.limited++
+			c.rateLimitedCount++
 		}
 		p.refusal = e
 		c.refusedLocked(rq, awaited.order, e)
@@ -232,14 +232,14 @@ func (c *Client) publishErrorLocked(id uint64, awaited response, e *protocol.Err
 
 // closeLocked counts an attempt as answered.
 func (awaited response) closeLocked() {
-	awaited.publish.open--
+	awaited.publish.openAttempts--
 	awaited.publish.queue.open--
 }
 
 // settleLocked lets a room queue continue after a response.
 func (c *Client) settleLocked(rq *roomQueue) {
 	rq.trim()
-	c.listLocked(rq)
+	c.markSendableLocked(rq)
 	if c.next != nil {
 		c.promoteLocked(time.Now())
 	}
@@ -261,9 +261,9 @@ func (c *Client) finishLocked(p *publish, ack Ack, err error) {
 	p.ack = ack
 	p.err = err
 	c.pending--
-	if c.space != nil {
-		close(c.space)
-		c.space = nil
+	if c.spaceFreed != nil {
+		close(c.spaceFreed)
+		c.spaceFreed = nil
 	}
 
 	if p.callback != nil {
@@ -273,14 +273,14 @@ func (c *Client) finishLocked(p *publish, ack Ack, err error) {
 	}
 }
 
-// verdict returns the error for a permanent refusal. The outcome is unknown if another
+// refusalError returns the error for a permanent refusal. The outcome is unknown if another
 // attempt may have been accepted.
-func (p *publish) verdict(e *protocol.Error) error {
+func (p *publish) refusalError(e *protocol.Error) error {
 	var err error = e
 	if e.Code == protocol.Expired {
 		err = fmt.Errorf("%w: %w", ErrTimeout, e)
 	}
-	if p.lost || p.open > 0 {
+	if p.outcomeUnknown || p.openAttempts > 0 {
 		return fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
 	}
 	return err
@@ -291,7 +291,7 @@ func (p *publish) giveUp(reason error) error {
 	if p.refusal != nil {
 		reason = fmt.Errorf("%w; last refused with %w", reason, p.refusal)
 	}
-	if p.lost || p.open > 0 {
+	if p.outcomeUnknown || p.openAttempts > 0 {
 		return fmt.Errorf("%w: %w", ErrOutcomeUnknown, reason)
 	}
 	return fmt.Errorf("%w: %w", ErrNotSent, reason)

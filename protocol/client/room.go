@@ -32,21 +32,21 @@ type Room struct {
 	rejoin  bool
 
 	// Guarded by Client.mu.
-	gone         bool        // left, or lost permanently
-	leaveRefused bool        // the server refused the leave, because the join was not finished
-	pos          Position    // everything up to here was delivered or is in the event queue
-	known        bool        // pos is set
-	startUnknown bool        // the first message may have a seq below pos
-	restart      bool        // the server cannot continue from pos: begin at the head and report the gap
-	owner        *connection // the connection that the room's messages come from: the latest on which it was joined
-	joining      *connection // a join was sent there and not answered yet
-	retryAt      time.Time
-	tries        int
-	shutOut      int          // refusals since the room was lost; see JoinOptions.Rejoin
-	state        RoomState    // as it was last reported, with the newest number of members
-	guessed      *wire.Rights // nil if the edge sends rights
-	liveAfter    uint64       // messages up to this seq are older than the join
-	first        chan error   // receives the result of the first join; nil afterwards
+	gone           bool        // left, or lost permanently
+	leaveRefused   bool        // the server refused the leave, because the join was not finished
+	pos            Position    // everything up to here was delivered or is in the event queue
+	hasPosition    bool        // pos is set
+	startUnknown   bool        // the first message may have a seq below pos
+	restart        bool        // the server cannot continue from pos: begin at the head and report the gap
+	owner          *connection // the connection that the room's messages come from: the latest on which it was joined
+	joining        *connection // a join was sent there and not answered yet
+	retryAt        time.Time
+	tries          int
+	rejoinRefusals int          // refusals since the room was lost; see JoinOptions.Rejoin
+	state          RoomState    // as it was last reported, with the newest number of members
+	guessedRights  *wire.Rights // derived from the role, for an older edge; nil if the edge sends rights
+	liveAfter      uint64       // messages up to this seq are older than the join
+	joinResult     chan error   // receives the result of the first join; nil afterwards
 
 	reactions reactionTotals // guarded by Client.mu
 	settings  *wire.Settings // guarded by Client.mu; nil before the first join
@@ -68,14 +68,14 @@ func (c *Client) Join(ctx context.Context, room string, o JoinOptions, events Ev
 
 	first := make(chan error, 1)
 	r := &Room{
-		c:       c,
-		name:    room,
-		recent:  max(0, min(o.Recent, protocol.MaxRecent)),
-		events:  events,
-		first:   first,
-		samples: o.Samples,
-		rate:    o.DeliverRate,
-		rejoin:  o.Rejoin,
+		c:          c,
+		name:       room,
+		recent:     max(0, min(o.Recent, protocol.MaxRecent)),
+		events:     events,
+		joinResult: first,
+		samples:    o.Samples,
+		rate:       o.DeliverRate,
+		rejoin:     o.Rejoin,
 	}
 	if o.Since != nil {
 		if err := checkOpaque("epoch", o.Since.Epoch); err != nil {
@@ -83,7 +83,7 @@ func (c *Client) Join(ctx context.Context, room string, o JoinOptions, events Ev
 		}
 		r.pos = *o.Since
 		r.delivered = *o.Since
-		r.known = true
+		r.hasPosition = true
 	}
 
 	if err := c.addRoom(r); err != nil {
@@ -119,7 +119,7 @@ func (c *Client) addRoom(r *Room) error {
 	}
 
 	c.rooms[r.name] = r
-	r.enterLocked()
+	r.sendJoinLocked()
 	return nil
 }
 

@@ -28,8 +28,8 @@ type roomQueue struct {
 	listed       bool      // in Client.sendable
 }
 
-// listLocked adds rq to Client.sendable if it has publishes that may be sent now.
-func (c *Client) listLocked(rq *roomQueue) {
+// markSendableLocked adds rq to Client.sendable if it has publishes that may be sent now.
+func (c *Client) markSendableLocked(rq *roomQueue) {
 	if !rq.listed && rq.sent < len(rq.queue) && rq.backoffUntil.IsZero() && !rq.full() {
 		rq.listed = true
 		c.sendable = append(c.sendable, rq)
@@ -63,7 +63,7 @@ func (c *Client) sendPublishesLocked() {
 				c.sendPublishLocked(conn, p, now)
 			}
 		}
-		c.listLocked(rq)
+		c.markSendableLocked(rq)
 	}
 
 	if len(conn.out) > 0 {
@@ -78,7 +78,7 @@ func (c *Client) sendPublishLocked(conn *connection, p *publish, now time.Time) 
 	if size := len(out) - len(conn.out); size > conn.frameBytes() {
 		// JSON may encode one byte as six. A server would close the connection for a
 		// frame above its limit.
-		c.finishLocked(p, Ack{}, p.verdict(protocol.Errorf(protocol.TooLarge, "the encoded message is %d bytes; the limit is %d", size, conn.frameBytes())))
+		c.finishLocked(p, Ack{}, p.refusalError(protocol.Errorf(protocol.TooLarge, "the encoded message is %d bytes; the limit is %d", size, conn.frameBytes())))
 		return
 	}
 
@@ -87,7 +87,7 @@ func (c *Client) sendPublishLocked(conn *connection, p *publish, now time.Time) 
 	rq.order++
 	p.id = conn.lastID
 	p.order = rq.order
-	p.open++
+	p.openAttempts++
 	rq.open++
 	conn.inFlight++
 	c.expectLocked(conn, p.id, response{publish: p, order: p.order}, now)
@@ -122,7 +122,7 @@ func (c *Client) resumeLocked(now time.Time) {
 			continue
 		}
 		rq.backoffUntil = time.Time{}
-		c.listLocked(rq)
+		c.markSendableLocked(rq)
 	}
 
 	clear(c.backingOff[len(kept):])
@@ -135,8 +135,8 @@ func (c *Client) resumeLocked(now time.Time) {
 func (c *Client) unsendLocked(conn *connection) {
 	for _, awaited := range conn.responses {
 		if p := awaited.publish; p != nil {
-			p.lost = true
-			p.open = 0
+			p.outcomeUnknown = true
+			p.openAttempts = 0
 		}
 	}
 	conn.inFlight = 0
@@ -195,14 +195,14 @@ func (rq *roomQueue) widen() {
 // connections.
 func (c *Client) restartQueuesLocked() {
 	for _, rq := range c.roomQueues {
-		c.listLocked(rq)
+		c.markSendableLocked(rq)
 	}
 }
 
 // trim removes publishes from the head of the queue if they are finished and await no
 // response.
 func (rq *roomQueue) trim() {
-	for rq.head < len(rq.queue) && rq.queue[rq.head].done && rq.queue[rq.head].open == 0 {
+	for rq.head < len(rq.queue) && rq.queue[rq.head].done && rq.queue[rq.head].openAttempts == 0 {
 		rq.queue[rq.head] = nil
 		rq.head++
 	}

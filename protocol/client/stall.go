@@ -2,6 +2,10 @@ package client
 
 import "time"
 
+// A client that only reads expects no replies, so it would notice a dead edge only at the next heartbeat.
+// But if a busy room suddenly goes silent, that is a hint. The client then sends a ping, and tries
+// another edge if there is no response.
+
 const (
 	// A client is busy after three batches within busyWindow. Batches less than busyStep apart count as one.
 	busyWindow = 5 * time.Second

@@ -75,7 +75,7 @@ func (r *Room) joinedStateLocked(conn *connection, m *wire.Joined) RoomState {
 		Review:    toReviewState(m.GetState().GetReview()),
 	}
 
-	r.guessed = nil
+	r.guessedRights = nil
 	r.setRightsLocked(&s, cmp.Or(m.GetRole(), protocol.RoleMember), m.GetRights())
 	return s
 }
@@ -111,10 +111,10 @@ func (c *Client) roomStateLocked(conn *connection, m *wire.RoomState) {
 func (r *Room) setRightsLocked(s *RoomState, role string, rights *wire.Rights) {
 	// An older edge sends only a role, so the rights are guessed from it.
 	if rights == nil && role != "" {
-		r.guessed = cmp.Or(r.guessed, &wire.Rights{Role: protocol.RoleMember})
+		r.guessedRights = cmp.Or(r.guessedRights, &wire.Rights{Role: protocol.RoleMember})
 	}
-	if rights == nil && r.guessed != nil {
-		rights = guessRights(r.guessed, role)
+	if rights == nil && r.guessedRights != nil {
+		rights = guessRights(r.guessedRights, role)
 	}
 	if rights == nil {
 		return // they are as before
@@ -162,13 +162,13 @@ func guessRights(rights *wire.Rights, role string) *wire.Rights {
 
 // guessMuteLocked applies a mute or its end on an edge that sends no rights after it.
 func (r *Room) guessMuteLocked(m *wire.Sanction) {
-	if r.guessed == nil {
+	if r.guessedRights == nil {
 		return
 	}
 
-	r.guessed.Mute = nil
+	r.guessedRights.Mute = nil
 	if m.GetAction() == protocol.Mute {
-		r.guessed.Mute = m
+		r.guessedRights.Mute = m
 	}
 
 	s := r.changedStateLocked()

@@ -31,7 +31,7 @@ var (
 )
 
 // Message is one message of a room, received or to be published. Only Key, Kind, Text,
-// Data and Traceparent are used for a publish; the server sets the rest.
+// Data, Danmaku and Traceparent are used for a publish; the server sets the rest.
 type Message struct {
 	Seq    uint64
 	Epoch  string    // of the room; seq is unique within an epoch

@@ -13,18 +13,18 @@ type place struct {
 
 // message collects the events of one message.
 type message struct {
-	id     string
-	send   *Event // the first send
-	sends  int
-	ack    *Event
-	refuse *Event
-	log    *Event // its first occurrence in the final log
-	seen   *Event // the first delivery
+	id       string
+	send     *Event // the first send
+	sends    int
+	ack      *Event
+	refusal  *Event
+	logEntry *Event // its first occurrence in the final log
+	delivery *Event // the first delivery
 }
 
 // where returns the message's place; ok is false if no event names it.
 func (m *message) where() (place, bool) {
-	for _, e := range []*Event{m.log, m.ack, m.seen} {
+	for _, e := range []*Event{m.logEntry, m.ack, m.delivery} {
 		if e != nil {
 			return place{e.Epoch, e.Seq}, true
 		}
@@ -34,26 +34,26 @@ func (m *message) where() (place, bool) {
 
 // room is the history of one room.
 type room struct {
-	name     string
-	messages map[string]*message // by ID
-	all      []*message          // in the order of their first mention
-	at       map[place]*Event    // the first event that named the message at this place
-	acked    []*message
-	sent     []*message
-	readers  map[string]*reader
-	log      *Event // the log as read last
-	logged   map[place]*Event
-	members  *membership
+	name         string
+	messages     map[string]*message // by ID
+	all          []*message          // in the order of their first mention
+	firstEventAt map[place]*Event    // the first event that named the message at this place
+	acked        []*message
+	sent         []*message
+	readers      map[string]*reader
+	log          *Event // the log as read last
+	logged       map[place]*Event
+	members      *membership
 }
 
 // reader is one client's view of a room.
 type reader struct {
-	started bool
-	lost    bool // it was notified of a gap whose end is not known
-	pos     place
-	last    *Event
-	ids     map[string]*Event
-	epochs  map[string]bool // epochs that the reader has left
+	started       bool
+	lost          bool // it was notified of a gap whose end is not known
+	pos           place
+	last          *Event
+	deliveredByID map[string]*Event
+	pastEpochs    map[string]bool // epochs that the reader has left
 }
 
 // Check checks C1 to C4 for a history. For messages it takes linear time, apart from one
@@ -81,12 +81,12 @@ func gather(report *Report, events []Event) (map[string]*room, []string) {
 		r := rooms[e.Room]
 		if r == nil {
 			r = &room{
-				name:     e.Room,
-				messages: map[string]*message{},
-				at:       map[place]*Event{},
-				readers:  map[string]*reader{},
-				logged:   map[place]*Event{},
-				members:  newMembership(e.Room),
+				name:         e.Room,
+				messages:     map[string]*message{},
+				firstEventAt: map[place]*Event{},
+				readers:      map[string]*reader{},
+				logged:       map[place]*Event{},
+				members:      newMembership(e.Room),
 			}
 			rooms[e.Room] = r
 			names = append(names, e.Room)
@@ -106,7 +106,7 @@ func gather(report *Report, events []Event) (map[string]*room, []string) {
 			r.ack(report, e)
 		case Refused:
 			report.Refused++
-			r.message(e.ID).refuse = e
+			r.message(e.ID).refusal = e
 		case Unknown:
 			report.Unknown++
 		case Join:
@@ -150,13 +150,13 @@ func (r *room) message(id string) *message {
 	return m
 }
 
-// agree records the place of e's message, and reports a violation if earlier events
+// checkAgreement records the place of e's message, and reports a violation if earlier events
 // contradict it.
-func (r *room) agree(report *Report, promise Promise, e *Event) {
+func (r *room) checkAgreement(report *Report, promise Promise, e *Event) {
 	p := place{e.Epoch, e.Seq}
-	first := r.at[p]
+	first := r.firstEventAt[p]
 	if first == nil {
-		r.at[p] = e
+		r.firstEventAt[p] = e
 		return
 	}
 	if first.ID != e.ID {
@@ -169,7 +169,7 @@ func (r *room) agree(report *Report, promise Promise, e *Event) {
 
 func (r *room) ack(report *Report, e *Event) {
 	m := r.message(e.ID)
-	r.agree(report, C1b, e)
+	r.checkAgreement(report, C1b, e)
 	if m.ack == nil {
 		m.ack = e
 		r.acked = append(r.acked, m)
@@ -189,7 +189,7 @@ func (r *room) checkSent(report *Report) {
 		if m.send != nil {
 			continue
 		}
-		for _, e := range []*Event{m.ack, m.seen, m.log} {
+		for _, e := range []*Event{m.ack, m.delivery, m.logEntry} {
 			if e != nil {
 				report.add(C1b, r.name, []Event{*e}, "%s was never sent", m.id)
 				break
@@ -222,7 +222,7 @@ func (r *room) checkRealTime(report *Report) {
 				"%s was sent after %s had been acknowledged, and has seq %d before %d", m.send.ID, h.ack.ID, p.seq, h.ack.Seq)
 		}
 
-		for _, e := range []*Event{m.seen, m.ack} {
+		for _, e := range []*Event{m.delivery, m.ack} {
 			if e != nil && e.At < m.send.At {
 				report.add(C1c, r.name, []Event{*e, *m.send}, "%s was seen before it was sent", e.ID)
 			}

@@ -67,15 +67,15 @@ func (r *room) operations() []porcupine.Operation {
 		switch {
 		case m.ack != nil:
 			seq, returnedAt = m.ack.Seq, m.ack.At
-		case m.log != nil:
-			seq = m.log.Seq
+		case m.logEntry != nil:
+			seq = m.logEntry.Seq
 		default:
 			continue // not acknowledged and not in the log: treat it as not appended
 		}
 
 		add(operation{append: true, seq: seq}, m.send.At, returnedAt)
-		if m.seen != nil {
-			add(operation{seq: m.seen.Seq}, math.MinInt64, m.seen.At)
+		if m.delivery != nil {
+			add(operation{seq: m.delivery.Seq}, math.MinInt64, m.delivery.At)
 		}
 	}
 	return ops

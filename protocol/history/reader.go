@@ -1,7 +1,7 @@
 package history
 
 func newReader() *reader {
-	return &reader{ids: map[string]*Event{}, epochs: map[string]bool{}}
+	return &reader{deliveredByID: map[string]*Event{}, pastEpochs: map[string]bool{}}
 }
 
 func (r *room) reader(client string) *reader {
@@ -15,23 +15,23 @@ func (r *room) reader(client string) *reader {
 
 // deliver checks the delivery of a message to a reader.
 func (r *room) deliver(report *Report, e *Event) {
-	r.agree(report, C1b, e)
-	if m := r.message(e.ID); m.seen == nil {
-		m.seen = e
+	r.checkAgreement(report, C1b, e)
+	if m := r.message(e.ID); m.delivery == nil {
+		m.delivery = e
 	}
 
 	view := r.reader(e.Client)
-	if first := view.ids[e.ID]; first != nil {
+	if first := view.deliveredByID[e.ID]; first != nil {
 		report.add(C2Twice, r.name, []Event{*first, *e}, "%s got %s twice", e.Client, e.ID)
 	} else {
-		view.ids[e.ID] = e
+		view.deliveredByID[e.ID] = e
 	}
 
 	switch {
-	case !view.started:
-	case e.Epoch != view.pos.epoch && view.epochs[e.Epoch]:
+	case !view.started: // the first delivery may have any position
+	case e.Epoch != view.pos.epoch && view.pastEpochs[e.Epoch]:
 		report.add(C2Epoch, r.name, []Event{*view.last, *e}, "%s moved back from epoch %s to %s", e.Client, view.pos.epoch, e.Epoch)
-	case view.lost && (e.Epoch != view.pos.epoch || e.Seq > view.pos.seq):
+	case view.lost && (e.Epoch != view.pos.epoch || e.Seq > view.pos.seq): // after a reported loss, any step forward is valid
 	case e.Epoch != view.pos.epoch:
 		report.add(C2Epoch, r.name, []Event{*view.last, *e}, "%s moved from epoch %s to %s without a gap event", e.Client, view.pos.epoch, e.Epoch)
 	case e.Seq > view.pos.seq+1:
@@ -54,7 +54,7 @@ func (view *reader) gap(e *Event) {
 
 func (view *reader) move(e *Event, seq uint64) {
 	if view.started && e.Epoch != view.pos.epoch {
-		view.epochs[view.pos.epoch] = true
+		view.pastEpochs[view.pos.epoch] = true
 	}
 	view.started = true
 	view.lost = false
@@ -72,7 +72,7 @@ func (r *room) checkTail(report *Report, end *Event) {
 	switch {
 	case view == nil || !view.started:
 		// It joined at the head, and no message followed.
-	case view.lost:
+	case view.lost: // it was told that it has lost messages
 	case view.pos.epoch != r.log.Epoch:
 		report.add(C2Tail, r.name, []Event{*view.last, *r.log}, "%s ended in epoch %s; the log is at epoch %s", end.Client, view.pos.epoch, r.log.Epoch)
 	case view.pos.seq < r.log.Last:
@@ -82,12 +82,12 @@ func (r *room) checkTail(report *Report, end *Event) {
 
 // final checks one message of the log that was read after the run.
 func (r *room) final(report *Report, e *Event) {
-	r.agree(report, C1b, e)
+	r.checkAgreement(report, C1b, e)
 	m := r.message(e.ID)
-	if m.log != nil {
-		report.add(C2Twice, r.name, []Event{*m.log, *e}, "%s is in the log twice, as %d and %d", e.ID, m.log.Seq, e.Seq)
+	if m.logEntry != nil {
+		report.add(C2Twice, r.name, []Event{*m.logEntry, *e}, "%s is in the log twice, as %d and %d", e.ID, m.logEntry.Seq, e.Seq)
 	} else {
-		m.log = e
+		m.logEntry = e
 	}
 	r.logged[place{e.Epoch, e.Seq}] = e
 }
@@ -95,12 +95,12 @@ func (r *room) final(report *Report, e *Event) {
 // checkLog compares the log with the responses that publishers got and with all deliveries.
 func (r *room) checkLog(report *Report) {
 	for _, m := range r.all {
-		if m.refuse == nil {
+		if m.refusal == nil {
 			continue
 		}
-		for _, e := range []*Event{m.log, m.ack, m.seen} {
+		for _, e := range []*Event{m.logEntry, m.ack, m.delivery} {
 			if e != nil {
-				report.add(C4Refused, r.name, []Event{*m.refuse, *e}, "%s was refused permanently but has seq %d", m.id, e.Seq)
+				report.add(C4Refused, r.name, []Event{*m.refusal, *e}, "%s was refused permanently but has seq %d", m.id, e.Seq)
 				break
 			}
 		}
@@ -121,7 +121,7 @@ func (r *room) checkLog(report *Report) {
 
 	for _, m := range r.acked {
 		trimmed := m.ack.Epoch == r.log.Epoch && m.ack.Seq < r.log.First
-		if m.log == nil && !trimmed {
+		if m.logEntry == nil && !trimmed {
 			report.add(C4Lost, r.name, []Event{*m.ack, *r.log}, "%s was acknowledged with seq %d but is not in the log", m.ack.ID, m.ack.Seq)
 		}
 	}

@@ -29,6 +29,7 @@ func WriteJSONLine(w io.Writer, v any) error {
 	return writeEscaped(w, text)
 }
 
+// writeEscaped writes JSON and a newline. It escapes DEL, the C1 controls and the controls of the writing direction.
 func writeEscaped(w io.Writer, text []byte) error {
 	for {
 		i := bytes.IndexFunc(text, func(r rune) bool { return r >= 0x7f && (r <= 0x9f || unicode.Is(unicode.Bidi_Control, r)) })

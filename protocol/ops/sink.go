@@ -26,12 +26,12 @@ type sink struct {
 	own  *slog.Logger // writes to out directly
 	lost atomic.Uint64
 
-	mu      sync.Mutex // guards the fields below
-	lines   []logLine  // to be written, oldest first
-	bytes   int        // in lines and in the lines being written
-	missing int        // lines lost since the last one in lines
-	done    chan struct{}
-	stalled bool // the reader has stalled: callers do not wait for done
+	mu      sync.Mutex    // guards the fields below
+	lines   []logLine     // to be written, oldest first
+	bytes   int           // in lines and in the lines being written
+	missing int           // lines lost since the last one in lines
+	done    chan struct{} // closed when the writing goroutine ends; nil if none is running
+	stalled bool          // the reader has stalled: callers do not wait for done
 }
 
 type logLine struct {
@@ -71,7 +71,8 @@ func (s *sink) Write(line []byte) (int, error) {
 	case <-done:
 	case <-timer.C:
 		s.mu.Lock()
-		s.stalled = s.done == done
+		sameWriterStillRuns := s.done == done
+		s.stalled = sameWriterStillRuns
 		s.mu.Unlock()
 	}
 	return len(line), nil

@@ -31,7 +31,7 @@ const (
 // A rule says what an action needs.
 type rule struct {
 	verbs    []string // any of them
-	missing  string   // the refusal without them
+	refusal  string   // the refusal without them
 	writes   bool     // a mute forbids it
 	inFeed   bool     // moderators may also do it in the moderation feed
 	ownUsers bool     // its target must be a user of the caller's issuer
@@ -39,13 +39,13 @@ type rule struct {
 
 var rules = func() [numActions]rule {
 	table := [numActions]rule{
-		0:            {missing: "nobody may do this"},
+		0:            {refusal: "nobody may do this"},
 		Join:         {verbs: []string{token.Join}, inFeed: true},
 		History:      {verbs: []string{token.History}, inFeed: true},
 		Members:      {verbs: []string{token.Members}, inFeed: true},
 		ReadSettings: {verbs: []string{token.Join, token.Moderate}, inFeed: true},
 		Publish:      {verbs: []string{token.Publish, token.Speak}, writes: true},
-		Speak:        {verbs: []string{token.Speak}, writes: true, ownUsers: true, missing: "the token does not allow speak in this room, so it can only publish as its own user"},
+		Speak:        {verbs: []string{token.Speak}, writes: true, ownUsers: true, refusal: "the token does not allow speak in this room, so it can only publish as its own user"},
 		Report:       {verbs: []string{token.Join, token.Moderate}},
 		RetractOwn:   {verbs: []string{token.Join}},
 		Moderate:     {verbs: []string{token.Moderate}},
@@ -54,11 +54,11 @@ var rules = func() [numActions]rule {
 		Sanction:     {verbs: []string{token.Moderate}},
 		Kick:         {verbs: []string{token.Manage}},
 		DeleteRoom:   {verbs: []string{token.DeleteRoom}},
-		ManageUser:   {verbs: []string{token.Manage}, ownUsers: true, missing: "the token does not allow manage in all rooms that this would affect"},
+		ManageUser:   {verbs: []string{token.Manage}, ownUsers: true, refusal: "the token does not allow manage in all rooms that this would affect"},
 	}
 	for i := range table {
-		if r := &table[i]; r.missing == "" {
-			r.missing = "the token does not allow " + r.verbs[0] + " in this room"
+		if r := &table[i]; r.refusal == "" {
+			r.refusal = "the token does not allow " + r.verbs[0] + " in this room"
 		}
 	}
 	return table

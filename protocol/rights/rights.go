@@ -117,24 +117,24 @@ func Decide(c Caller, a Action, t Target, r Room) Decision {
 type question struct {
 	Caller
 	Decision
-	room  Room
-	named rpc.Rank // by the policy or the settings
+	room      Room
+	namedRank rpc.Rank // by the policy or the settings
 }
 
 // identify sets the caller's role and ranks, and the mute that follows from them.
 func (q *question) identify() {
 	r := &q.room
-	q.named = NamedRank(q.User, r.Policy, nil)
-	if appointed := NamedRank(q.User, nil, r.Settings); appointed > q.named && q.has(token.Join) {
-		q.named = appointed
+	q.namedRank = NamedRank(q.User, r.Policy, nil)
+	if appointed := NamedRank(q.User, nil, r.Settings); appointed > q.namedRank && q.hasVerb(token.Join) {
+		q.namedRank = appointed
 	}
 
 	role := token.Role(q.Grants, r.Name)
-	q.Rank = max(q.named, rankOf(role))
+	q.Rank = max(q.namedRank, rankOf(role))
 	q.Role = RoleOf(q.Rank)
 	q.Authority = q.Rank
 
-	manages := q.Service && q.has(token.Manage)
+	manages := q.Service && q.hasVerb(token.Manage)
 	if manages {
 		q.Rank = rpc.Rank_OWNER
 		q.Authority = rpc.Rank_BACK_END
@@ -142,11 +142,12 @@ func (q *question) identify() {
 	q.Immunity = Immunity(q.Rank, q.Service)
 
 	switch writers := r.Settings.GetWriters(); {
-	case q.Moderates():
+	case q.Moderates(): // moderators may always publish
 	case role == protocol.RoleMuted, r.Policy.GetRole() == protocol.RoleMuted && !manages:
 		q.Role = protocol.RoleMuted
 		q.Mute = MuteByRole
-	case writers == "" || q.Service || !q.has(token.Publish):
+	case writers == "" || q.Service || !q.hasVerb(token.Publish):
+		// The setting writers is off, or does not apply: services are exempt, and users without the verb are refused anyway.
 	case writers == protocol.WritersModerators:
 		q.Mute = MuteByModerators
 	case !slices.ContainsFunc(r.Settings.GetTags(), func(tag string) bool { return slices.Contains(q.Tags, tag) }):
@@ -154,10 +155,10 @@ func (q *question) identify() {
 	}
 }
 
-// has reports whether the token, the policy or the settings give the caller a verb.
-func (q *question) has(verb string) bool {
+// hasVerb reports whether the token, the policy or the settings give the caller a verb.
+func (q *question) hasVerb(verb string) bool {
 	return token.May(q.Grants, verb, q.room.Name) || slices.Contains(q.room.Policy.GetVerbs(), verb) ||
-		q.named > rpc.Rank_MEMBER && slices.Contains(token.Implied(RoleOf(q.named)), verb)
+		q.namedRank > rpc.Rank_MEMBER && slices.Contains(token.Implied(RoleOf(q.namedRank)), verb)
 }
 
 // checkAction returns why the action is forbidden, whatever its target, or "".
@@ -169,11 +170,11 @@ func (q *question) checkAction(a Action) string {
 		return "clients cannot publish to a moderation feed; publish to the room instead"
 	case q.room.Feed && !rule.inFeed:
 		return "a moderation feed cannot be moderated; moderate the room instead"
-	case q.room.Feed:
-	case !slices.ContainsFunc(rule.verbs, q.has):
-		return rule.missing
+	case q.room.Feed: // a moderator needs no further verb to read the feed
+	case !slices.ContainsFunc(rule.verbs, q.hasVerb):
+		return rule.refusal
 	case a == RetractOwn && !q.room.Policy.GetRetractOwn():
-		return rules[Moderate].missing
+		return rules[Moderate].refusal
 	}
 	return ""
 }
@@ -183,7 +184,7 @@ func (q *question) checkTarget(a Action, t Target) string {
 	switch rule := &rules[a]; {
 	case t.Reserved && !q.Service:
 		return "only the application's back end may publish messages of this kind in this room"
-	case t.User == "":
+	case t.User == "": // the remaining checks are about a target user
 	case rule.ownUsers && !strings.HasPrefix(t.User, q.Prefix):
 		return q.confinedTo("users")
 	case a == Remove, a == Sanction:

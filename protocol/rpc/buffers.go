@@ -9,6 +9,7 @@ import (
 // clears that each time. gRPC's encoder can only use the process-wide pool, so this
 // replaces it. gRPC allows that only in an init function: the call is not thread-safe.
 func init() {
+	// The sizes are powers of two, from 256 bytes to 1 MiB.
 	pool, err := mem.NewBinaryTieredBufferPool(8, 10, 12, 13, 14, 15, 16, 17, 18, 20)
 	if err != nil {
 		panic("rpc: " + err.Error()) // the sizes above are wrong

@@ -111,14 +111,15 @@ func FeedPurge(m *Moderate, code protocol.Code) *Moderate {
 		Actor:       m.GetActor(),
 		Rank:        m.GetRank(),
 		Application: m.GetApplication(),
-		FollowsRoom: code == protocol.OK, // without a room, only this one is audited
+		FollowsRoom: code == protocol.OK, // if the room does not exist, the feed's purge is audited instead
 	}
 }
 
 // PurgeResult combines the results of a purge in a room and of its FeedPurge.
 func PurgeResult(room, feed *Result) *Result {
 	switch code := protocol.Code(feed.GetCode()); {
-	case code == protocol.OK && room.GetCode() == uint32(protocol.NotFound): // all of its messages were stopped
+	case code == protocol.OK && room.GetCode() == uint32(protocol.NotFound):
+		// The room does not exist, because the filter has stopped all messages to it. Only the feed has them.
 		return &Result{TimeMs: feed.GetTimeMs()}
 	case code == protocol.OK || code == protocol.NotFound:
 		return room
@@ -129,7 +130,8 @@ func PurgeResult(room, feed *Result) *Result {
 	}
 }
 
-// CopiedSeq returns the seq of the message that the leader adds to a command, or 0.
+// CopiedSeq returns the seq of the message that the leader must read and copy into a command, such as a
+// reported or a pinned message. It returns 0 if there is none.
 func CopiedSeq(m *Moderate) uint64 {
 	if a, _ := ActionOf(m.GetAction()); a.NeedsLeader && a.Target == action.Message {
 		return m.GetSeq()

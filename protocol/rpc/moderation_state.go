@@ -9,10 +9,10 @@ import (
 // A ModerationState is a room's sanctions and slow mode; nil has none. It is never changed,
 // so it may be shared. A search or a change costs the logarithm of the number of sanctions.
 type ModerationState struct {
-	tree   *sanctionTree
-	count  int
-	digest uint64
-	slow   uint32
+	tree       *sanctionTree
+	count      int
+	digest     uint64
+	slowModeMS uint32
 }
 
 // NewModerationState converts a whole moderation. Of two sanctions with the same user and
@@ -24,7 +24,7 @@ func NewModerationState(m *Moderation) *ModerationState {
 	}
 	list = slices.CompactFunc(slices.Clone(list), func(a, b *Sanction) bool { return compareKeys(a, b) == 0 })
 
-	out := &ModerationState{tree: buildTree(list), count: len(list), slow: m.GetSlowModeMs()}
+	out := &ModerationState{tree: buildTree(list), count: len(list), slowModeMS: m.GetSlowModeMs()}
 	for _, s := range list {
 		out.digest += s.hash()
 	}
@@ -42,7 +42,7 @@ func (m *ModerationState) value() ModerationState {
 func (m *ModerationState) Len() int { return m.value().count }
 
 // SlowModeMs returns the time between two messages of a user; 0: the policy decides.
-func (m *ModerationState) SlowModeMs() uint32 { return m.value().slow }
+func (m *ModerationState) SlowModeMs() uint32 { return m.value().slowModeMS }
 
 // Digest returns a checksum of the sanctions that is the same in all processes; 0 if there
 // are none.
@@ -84,13 +84,13 @@ func (m *ModerationState) Without(s *Sanction) *ModerationState {
 		return m
 	}
 	before, after := m.tree.split(old)
-	return &ModerationState{tree: before.join(after), count: m.count - 1, digest: m.digest - old.hash(), slow: m.slow}
+	return &ModerationState{tree: before.join(after), count: m.count - 1, digest: m.digest - old.hash(), slowModeMS: m.slowModeMS}
 }
 
 // WithSlowMode returns m with another slow mode.
 func (m *ModerationState) WithSlowMode(ms uint32) *ModerationState {
 	out := m.value()
-	out.slow = ms
+	out.slowModeMS = ms
 	return &out
 }
 
@@ -105,10 +105,11 @@ func (m *ModerationState) NextEnd() int64 {
 // Ended returns the sanctions that are over at the shard's time now, by user and action.
 func (m *ModerationState) Ended(now int64) []*Sanction { return m.value().tree.appendEnded(nil, now) }
 
-// Since returns the sanctions that differ from an earlier state, as they were and as they
-// are, by user and action. One of the two may be nil. It begins behind the user and action of
-// after, or at the start if that is nil. If m was made from the earlier state, the cost
-// depends on the number of differences, not on the number of sanctions.
+// Since yields the old and the new version of each sanction that differs from an earlier state, sorted
+// by user and action. The old version is nil for a new sanction, and the new one is nil for a removed sanction.
+// after is a cursor: if it is not nil, only sanctions that sort after it are yielded.
+//
+// If m was derived from the earlier state, the cost depends on the number of differences, not of sanctions.
 func (m *ModerationState) Since(earlier *ModerationState, after *Sanction) iter.Seq2[*Sanction, *Sanction] {
 	return func(yield func(prev, next *Sanction) bool) {
 		diffTrees(earlier.value().tree, m.value().tree, after, yield)
@@ -124,8 +125,8 @@ func (m *ModerationState) Whole() *Moderation {
 	return out
 }
 
-// Page returns at most limit of the changes since an earlier state, behind after as in Since.
-// last is where the next page continues.
+// Page returns at most limit of the changes since an earlier state. after is a cursor, as in Since,
+// and last is the cursor for the next page.
 func (m *ModerationState) Page(earlier *ModerationState, after *Sanction, limit int) (page *ModerationChanges, last *Sanction) {
 	page = &ModerationChanges{SlowModeMs: m.SlowModeMs(), Digest: m.Digest()}
 	for prev, next := range m.Since(earlier, after) {

@@ -63,7 +63,8 @@ func (p *PatternSanctions) Covering(room, user, action string) (found *Sanction)
 	return found
 }
 
-// InForce returns the sanction that In lists for a user and an action, or nil.
+// InForce returns the sanction with an action that applies to a user in a room, or nil. It chooses between
+// the room's own sanction and those of patterns by the same rule as the method In.
 func (p *PatternSanctions) InForce(room, user, action string, own *ModerationState) *Sanction {
 	ofPattern := p.Covering(room, user, action)
 	s := FindSanction(own, user, action)
@@ -78,6 +79,7 @@ func replaces(s, earlier *Sanction) bool {
 	return !Outranks(earlier.GetRank(), s.GetRank()) && endsLater(s, earlier)
 }
 
+// endsLater reports whether a ends after b. An UntilMs of 0 means that a sanction never ends.
 func endsLater(a, b *Sanction) bool {
 	return b.GetUntilMs() != 0 && (a.GetUntilMs() == 0 || a.GetUntilMs() > b.GetUntilMs())
 }

@@ -21,6 +21,8 @@ func PlacementPatterns(state *ControlState) (all []*Policy) {
 			all = append(all, &Policy{Pattern: pattern, Placement: p.GetName()})
 		}
 	}
+
+	// The most specific pattern comes first: the one with more literal characters, or else with fewer stars.
 	literals := func(p *Policy) int { return len(p.Pattern) - strings.Count(p.Pattern, "*") }
 	slices.SortStableFunc(all, func(a, b *Policy) int {
 		return cmp.Or(cmp.Compare(literals(b), literals(a)), cmp.Compare(len(a.Pattern), len(b.Pattern)))
@@ -39,6 +41,7 @@ func PlacementRoomsAllowed(level uint32, change *ChangePlacement) *protocol.Erro
 
 // CanMatchRoom reports whether a pattern matches some valid room name.
 func CanMatchRoom(pattern string) bool {
+	// Try each star as an empty text, and as one letter.
 	return slices.ContainsFunc([]string{"", "a"}, func(star string) bool {
 		_, err := protocol.CanonicalRoom(strings.ReplaceAll(pattern, "*", star))
 		return err == nil

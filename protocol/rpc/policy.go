@@ -48,9 +48,9 @@ func EffectivePolicy(p *Policy) *Policy {
 
 	m := e.ProtoReflect()
 	for _, r := range policyRules {
-		if r.zero > 0 {
+		if r.defaultValue > 0 {
 			f := r.field(m)
-			setNumber(m, f, min(cmp.Or(m.Get(f).Uint(), r.zero), r.maximum))
+			setNumber(m, f, min(cmp.Or(m.Get(f).Uint(), r.defaultValue), r.maximum))
 		}
 	}
 	return e
@@ -61,27 +61,27 @@ type policyRule struct {
 	name protoreflect.Name // in the schema
 	// level is the level of the cluster from which bad values are refused; 0: always. A new
 	// field needs a new level, because older nodes accept every value and replicas must agree.
-	level   uint32
-	zero    uint64              // the default of a number, which 0 stands for; requires maximum
-	maximum uint64              // the limit of a number
-	oneOf   []string            // the values of a text, besides ""
-	check   func(*Policy) error // for all other fields
+	level        uint32
+	defaultValue uint64              // the default of a number, which 0 stands for; requires maximum
+	maximum      uint64              // the limit of a number
+	oneOf        []string            // the values of a text, besides ""
+	check        func(*Policy) error // for all other fields
 }
 
 // policyRules has a row for each field with a default or with values that are refused.
 // docs/reference/policies.md explains the fields.
 var policyRules = []policyRule{
-	{name: "retain_messages", zero: 1000, maximum: MaxRetainMessages},
-	{name: "retain_bytes", zero: 1 << 20, maximum: MaxRetainBytes},
-	{name: "retain_age_ms", zero: millis(24 * time.Hour), maximum: millis(MaxRetainAge)},
-	{name: "roster_limit", zero: 500, maximum: MaxRosterLimit},
-	{name: "message_bytes", zero: 4 << 10, maximum: protocol.MaxMessage},
-	{name: "publish_rate", zero: 500, maximum: MaxPublishRate},
-	{name: "publish_burst", zero: 1000, maximum: MaxPublishRate},
-	{name: "user_rate", zero: 10, maximum: MaxPublishRate},
-	{name: "user_burst", zero: 20, maximum: MaxPublishRate},
+	{name: "retain_messages", defaultValue: 1000, maximum: MaxRetainMessages},
+	{name: "retain_bytes", defaultValue: 1 << 20, maximum: MaxRetainBytes},
+	{name: "retain_age_ms", defaultValue: millis(24 * time.Hour), maximum: millis(MaxRetainAge)},
+	{name: "roster_limit", defaultValue: 500, maximum: MaxRosterLimit},
+	{name: "message_bytes", defaultValue: 4 << 10, maximum: protocol.MaxMessage},
+	{name: "publish_rate", defaultValue: 500, maximum: MaxPublishRate},
+	{name: "publish_burst", defaultValue: 1000, maximum: MaxPublishRate},
+	{name: "user_rate", defaultValue: 10, maximum: MaxPublishRate},
+	{name: "user_burst", defaultValue: 20, maximum: MaxPublishRate},
 	{name: "slow_mode_ms", maximum: MaxSlowMode},
-	{name: "idle_ms", zero: millis(10 * time.Minute), maximum: millis(MaxIdle)},
+	{name: "idle_ms", defaultValue: millis(10 * time.Minute), maximum: millis(MaxIdle)},
 	{name: "filter_severity", maximum: maxSeverity},
 	{name: "verbs", check: checkVerbs},
 	{name: "owners", check: func(p *Policy) error { return checkUsers("owners", p.Owners) }},

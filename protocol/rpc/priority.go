@@ -21,7 +21,9 @@ func PriorityOf(rank Rank, reserved bool) Priority {
 	return PriorityChat
 }
 
-// HoldKey returns what a lane holds after a publish to a room was rejected temporarily. That stops the publishes whose
-// Publish.overtakes is the same or lower, because only those can be later ones of the same publisher. For chat it is
-// the room's name.
+// HoldKey returns the key under which an edge's stream of commands (its lane) is blocked, after a publish to
+// a room was rejected temporarily. The block keeps each publisher's messages in order. It stops the publishes whose
+// Publish.overtakes is the same or lower, because only those can be later messages of the same publisher.
+//
+// The key is the room's name, followed by one zero byte for each step of priority above PriorityChat.
 func HoldKey(room string, overtakes Priority) string { return room + "\x00\x00"[:overtakes] }

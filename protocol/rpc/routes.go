@@ -41,8 +41,9 @@ func NewestCut(state *ControlState) uint64 { return NewestReshard(state) }
 
 // Moves reports whether a name of the shard From goes to the shard To. A moderation feed goes where its room goes.
 func (c *Cut) Moves(room string) bool {
-	room = subject(room)
+	room = withoutFeedPrefix(room)
 	if c.GetShare() != 0 {
+		// A split moves a share of the rooms, given as a fraction of 2^32. The id makes each split choose differently.
 		return uint32(mix(hashName(room)+mix(c.GetId()))>>32) < c.GetShare()
 	}
 	for _, rule := range c.GetRules() {
@@ -56,7 +57,7 @@ func (c *Cut) Moves(room string) bool {
 // WantedPlacement returns the name of the placement that the policies choose for a room. A moderation feed has that of
 // its room, so the policies for feeds do not count.
 func WantedPlacement(policies []*Policy, room string) string {
-	room = subject(room)
+	room = withoutFeedPrefix(room)
 	for _, p := range policies {
 		if !protocol.IsFeed(p.GetPattern()) && protocol.MatchPattern(p.GetPattern(), room) {
 			return cmp.Or(p.GetPlacement(), DefaultPlacement)
@@ -82,7 +83,8 @@ func PlacementRules(policies []*Policy, placement string) (rules []*CutRule) {
 
 var feedPrefix = protocol.FeedRoom("")
 
-func subject(room string) string { return strings.TrimPrefix(room, feedPrefix) }
+// withoutFeedPrefix returns the room that a moderation feed belongs to. Other names are returned unchanged.
+func withoutFeedPrefix(room string) string { return strings.TrimPrefix(room, feedPrefix) }
 
 func hashName(room string) uint64 {
 	h := fnv.New64a()

@@ -35,9 +35,9 @@ func (t *sanctionTree) above(other *sanctionTree) bool {
 	return t.priority > other.priority || t.priority == other.priority && compareKeys(t.sanction, other.sanction) < 0
 }
 
-// over returns t's root with other children.
-func (t *sanctionTree) over(left, right *sanctionTree) *sanctionTree {
-	if left == t.left && right == t.right && t.end != 0 {
+// withChildren returns t's root with other children.
+func (t *sanctionTree) withChildren(left, right *sanctionTree) *sanctionTree {
+	if left == t.left && right == t.right && t.end != 0 { // a new leaf has no end yet
 		return t
 	}
 	out := &sanctionTree{sanction: t.sanction, priority: t.priority, left: left, right: right}
@@ -64,10 +64,10 @@ func (t *sanctionTree) split(key *Sanction) (before, after *sanctionTree) {
 	switch order := compareKeys(key, t.sanction); {
 	case order < 0:
 		before, after = t.left.split(key)
-		return before, t.over(after, t.right)
+		return before, t.withChildren(after, t.right)
 	case order > 0:
 		before, after = t.right.split(key)
-		return t.over(t.left, before), after
+		return t.withChildren(t.left, before), after
 	}
 	return t.left, t.right
 }
@@ -78,28 +78,28 @@ func (t *sanctionTree) join(later *sanctionTree) *sanctionTree {
 	case t == nil || later == nil:
 		return cmp.Or(t, later)
 	case t.above(later):
-		return t.over(t.left, t.right.join(later))
+		return t.withChildren(t.left, t.right.join(later))
 	}
-	return later.over(t.join(later.left), later.right)
+	return later.withChildren(t.join(later.left), later.right)
 }
 
 // put returns t with a new leaf, which replaces the one with the same key.
 func (t *sanctionTree) put(leaf *sanctionTree) *sanctionTree {
 	switch {
 	case t == nil || !t.above(leaf):
-		return leaf.over(t.split(leaf.sanction))
+		return leaf.withChildren(t.split(leaf.sanction))
 	case compareKeys(leaf.sanction, t.sanction) < 0:
-		return t.over(t.left.put(leaf), t.right)
+		return t.withChildren(t.left.put(leaf), t.right)
 	}
-	return t.over(t.left, t.right.put(leaf))
+	return t.withChildren(t.left, t.right.put(leaf))
 }
 
 // buildTree makes a tree in linear time. list is sorted, and no key is there twice.
 func buildTree(list []*Sanction) *sanctionTree {
 	var spine []*sanctionTree // from the root down its right side
 	// finish pops the nodes that belong under a new node, or all for nil, and returns the highest of them.
-	finish := func(below *sanctionTree) (top *sanctionTree) {
-		for len(spine) > 0 && (below == nil || below.above(spine[len(spine)-1])) {
+	finish := func(newNode *sanctionTree) (top *sanctionTree) {
+		for len(spine) > 0 && (newNode == nil || newNode.above(spine[len(spine)-1])) {
 			top = spine[len(spine)-1]
 			spine = spine[:len(spine)-1]
 			top.setEnd()
@@ -118,8 +118,8 @@ func buildTree(list []*Sanction) *sanctionTree {
 	return finish(nil)
 }
 
-// diffTrees calls yield for the keys behind after whose sanctions differ, in order, until it
-// returns false. It skips the nodes that the trees share. after may be nil.
+// diffTrees calls yield, in order, for each key whose sanctions differ, until yield returns false. It skips
+// the nodes that the trees share. If the cursor after is not nil, it also skips the keys up to and including it.
 func diffTrees(prev, next *sanctionTree, after *Sanction, yield func(prev, next *Sanction) bool) bool {
 	if prev == next {
 		return true

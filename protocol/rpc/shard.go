@@ -37,8 +37,8 @@ func NewestShards(nodes []*NodeStatus) []*ShardStatus {
 	return slices.SortedFunc(maps.Values(newest), func(a, b *ShardStatus) int { return cmp.Compare(a.GetShard(), b.GetShard()) })
 }
 
-// AllShards is NewestShards, and also has the shards of which no answering node has a replica with data. Those have no
-// leader, and the members that they are meant to have.
+// AllShards is like NewestShards, but also lists the shards whose data is on none of the responding nodes.
+// Such a shard is listed without a leader, and with the members that the layout assigns to it.
 func AllShards(state *ControlState, nodes []*NodeStatus) []*ShardStatus {
 	all := slices.DeleteFunc(NewestShards(nodes), func(s *ShardStatus) bool {
 		return Obsolete(state, s.GetShard()) || s.GetShard() != 0 && s.GetShard() == state.GetLayout().GetRecovering()
@@ -62,7 +62,7 @@ func AllShards(state *ControlState, nodes []*NodeStatus) []*ShardStatus {
 }
 
 func newer(a, b *ShardStatus) bool {
-	knowsLeader := func(s *ShardStatus) int { return min(1, len(s.GetLeader())) }
+	knowsLeader := func(s *ShardStatus) int { return min(1, len(s.GetLeader())) } // 1 for yes, 0 for no
 	leads := func(s *ShardStatus) int {
 		if s.GetState() == "leader" {
 			return 1

@@ -36,7 +36,8 @@ func DiffStates(from, to *ControlState) *StateChange {
 		copyField(change.Values.ProtoReflect(), next, f)
 	}
 
-	if len(change.Fields) == 1 && len(change.Edges)+len(change.EdgesGone) == 0 && change.SanctionsVersion == 0 {
+	onlyVersion := len(change.Fields) == 1
+	if onlyVersion && len(change.Edges)+len(change.EdgesGone) == 0 && change.SanctionsVersion == 0 {
 		return nil
 	}
 	return change

@@ -57,7 +57,7 @@ func readProfile(text json.RawMessage) (_ *Profile, leftOut error) {
 	var p Profile
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		value := members[name]
-		next := p
+		candidate := p
 		var err error
 		switch word, isString := value.(string); {
 		case value == nil:
@@ -68,14 +68,15 @@ func readProfile(text json.RawMessage) (_ *Profile, leftOut error) {
 		case !isString:
 			err = fmt.Errorf("%s is %s; it must be a string", name, kind(value))
 		default:
+			// Try the value on a copy, so that an invalid one leaves the rest of the profile usable.
 			if name == "color" {
-				next.Color = word
+				candidate.Color = word
 			} else {
-				next.Avatar = word
+				candidate.Avatar = word
 			}
-			err = next.check()
+			err = candidate.check()
 			if err == nil {
-				p = next
+				p = candidate
 			}
 		}
 

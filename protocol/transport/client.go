@@ -37,9 +37,9 @@ type ClientConn struct {
 	br  *bufio.Reader // byte stream only
 
 	// Owned by the reader.
-	buf    []byte // of the frame returned last, on a byte stream
-	rest   []byte // of the message read last, on WebSocket
-	closed error  // the error in the server's close frame
+	buf      []byte // of the frame returned last, on a byte stream
+	rest     []byte // of the message read last, on WebSocket
+	closeErr error  // the error in the server's close frame
 
 	mu sync.Mutex // held while writing
 }
@@ -141,23 +141,23 @@ func (c *ClientConn) SetReadDeadline(t time.Time) error { return c.nc.SetReadDea
 func (c *ClientConn) ReadFrame() ([]byte, error) {
 	frame, err := c.next()
 	if err != nil {
-		return nil, c.why(err)
+		return nil, c.closeCause(err)
 	}
 	if c.isClose(frame) {
 		if f, err := protocol.DecodeServer(c.enc, frame); err == nil && f.GetClose() != nil {
-			c.closed = &protocol.Error{Code: protocol.Code(f.GetClose().Code), Message: f.GetClose().Message}
+			c.closeErr = &protocol.Error{Code: protocol.Code(f.GetClose().Code), Message: f.GetClose().Message}
 		}
 	}
 	return frame, nil
 }
 
-// why returns the error from the server's close frame if there was one, and err
+// closeCause returns the error from the server's close frame if there was one, and err
 // otherwise.
-func (c *ClientConn) why(err error) error {
+func (c *ClientConn) closeCause(err error) error {
 	var status *websocket.CloseError
 	switch {
-	case c.closed != nil:
-		return c.closed
+	case c.closeErr != nil:
+		return c.closeErr
 	case errors.As(err, &status) && status.Code >= 4000:
 		return &protocol.Error{Code: protocol.Code(status.Code), Message: status.Text}
 	}
@@ -169,7 +169,7 @@ func (c *ClientConn) isClose(frame []byte) bool {
 	if c.enc == JSON {
 		return bytes.HasPrefix(frame, []byte(`{"close":`))
 	}
-	return bytes.HasPrefix(frame, []byte{0xb2, 0x01})
+	return bytes.HasPrefix(frame, []byte{0xb2, 0x01}) // the varint of field 22 with wire type 2
 }
 
 func (c *ClientConn) next() ([]byte, error) {

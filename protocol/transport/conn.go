@@ -31,19 +31,19 @@ type conn struct {
 
 	closing atomic.Bool // set under mu; the reading goroutine reads it without mu
 
-	// For Held, in bytes.
-	writing    atomic.Int32 // what was left to the background goroutine
-	incomplete atomic.Int32 // the reads that the incomplete frame came with
+	// The memory that Held reports, in bytes.
+	writing    atomic.Int32 // the size of the write that the background goroutine is doing
+	incomplete atomic.Int32 // the total size of the reads that contained a part of the incomplete frame
 
-	mu      sync.Mutex // guards the fields below
-	handler Handler    // nil until accepted; the reading goroutine reads it without mu
-	missed  bool       // OnWritable was due before there was a handler
-	closed  bool       // the socket is closed: nothing is written or started
-	cause   *protocol.Error
-	busy    bool   // a background goroutine is writing; see writers
-	pong    []byte // newest pong, to be written after the current write
-	last    []byte // last frames, to be written after that; then the write side closes
-	try     rawWrite
+	mu              sync.Mutex // guards the fields below
+	handler         Handler    // nil until accepted; the reading goroutine reads it without mu
+	writablePending bool       // OnWritable was due before there was a handler
+	closed          bool       // the socket is closed: nothing is written or started
+	cause           *protocol.Error
+	busy            bool   // a background goroutine is writing; see writers
+	pong            []byte // newest pong, to be written after the current write
+	lastFrames      []byte // last frames, to be written after that; then the write side closes
+	rawWriter       rawWrite
 	// writers counts the goroutine that busy refers to. OnClose is called after it has
 	// ended.
 	writers sync.WaitGroup
@@ -82,7 +82,7 @@ func (c *conn) write(encoded []byte) error {
 func (c *conn) writeNow(b []byte) (int, error) {
 	switch {
 	case c.raw != nil:
-		return c.try.write(c.raw, b)
+		return c.rawWriter.write(c.raw, b)
 	case c.secure != nil:
 		return c.encrypt(b)
 	}
@@ -111,7 +111,7 @@ func (c *conn) drain(encoded []byte, next [][]byte) {
 	// and may have started another goroutine for its write.
 	ending := false
 	for more := true; more; {
-		if err := c.push(encoded); err != nil {
+		if err := c.writeAll(encoded); err != nil {
 			c.mu.Lock()
 			// The reader gets any other error itself.
 			if errors.Is(err, os.ErrDeadlineExceeded) && c.cause == nil {
@@ -131,9 +131,9 @@ func (c *conn) drain(encoded []byte, next [][]byte) {
 		case c.pong != nil:
 			encoded = c.pong
 			c.pong = nil
-		case c.last != nil:
-			encoded = c.last
-			c.last = nil
+		case c.lastFrames != nil:
+			encoded = c.lastFrames
+			c.lastFrames = nil
 		default:
 			more = false
 			c.busy = false
@@ -146,7 +146,7 @@ func (c *conn) drain(encoded []byte, next [][]byte) {
 
 	if ending {
 		c.endWrites()
-		_ = c.push(nil) // TLS ends with an alert, which may not have fitted
+		_ = c.writeAll(nil) // TLS ends with an alert, which may not have fitted
 	}
 	if c.closing.Load() {
 		return
@@ -154,7 +154,7 @@ func (c *conn) drain(encoded []byte, next [][]byte) {
 
 	c.mu.Lock()
 	handler := c.handler
-	c.missed = handler == nil
+	c.writablePending = handler == nil
 	c.mu.Unlock()
 	if handler != nil {
 		handler.OnWritable()
@@ -165,7 +165,7 @@ func (c *conn) drain(encoded []byte, next [][]byte) {
 func (c *conn) setHandler(handler Handler) {
 	c.mu.Lock()
 	c.handler = handler
-	missed := c.missed
+	missed := c.writablePending
 	c.mu.Unlock()
 	if missed {
 		handler.OnWritable()
@@ -177,8 +177,8 @@ func (c *conn) setHandler(handler Handler) {
 // progress.
 const writeChunk = 16 << 10
 
-// push writes all bytes. It gives up only if there is no progress.
-func (c *conn) push(encoded []byte) error {
+// writeAll writes all bytes. It gives up only if there is no progress.
+func (c *conn) writeAll(encoded []byte) error {
 	for len(encoded) > 0 || c.secure.backedUp() {
 		limit := c.opts.WriteStall
 		if c.closing.Load() {
@@ -261,7 +261,7 @@ func (c *conn) closeWith(encoded []byte, status uint16, cause *protocol.Error) {
 	_ = c.nc.SetReadDeadline(time.Now().Add(c.opts.CloseWait))
 	defer c.wake() // a parked connection would not notice the deadline
 	if c.busy {
-		c.last = encoded
+		c.lastFrames = encoded
 		// The current write gets only this long to finish.
 		_ = c.nc.SetWriteDeadline(time.Now().Add(c.opts.CloseWait))
 		return
@@ -291,8 +291,8 @@ func (c *conn) endWrites() {
 	c.abort()
 }
 
-// arm sets the read deadline; 0 removes it.
-func (c *conn) arm(after time.Duration) {
+// setReadTimeout sets the read deadline; 0 removes it.
+func (c *conn) setReadTimeout(after time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closing.Load() || c.closed {

@@ -93,7 +93,7 @@ func (s *connSet) wake(id uint64) {
 
 func (s *connSet) run(c *conn, accept Accept, ready func(*conn) error) {
 	_ = c.nc.SetReadDeadline(c.info.Since.Add(s.opts.HandshakeTimeout))
-	c.in.armed = 1
+	c.in.deadlineFrame = 1 // that deadline is for the first frame
 	if ready != nil {
 		if err := ready(c); err != nil {
 			_ = c.shut()

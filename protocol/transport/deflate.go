@@ -98,11 +98,11 @@ func inflate(compressed []byte, limit int) ([]byte, error) {
 
 	switch {
 	case err == nil:
-		return nil, broken(protocol.CloseTooLarge, 0, "the WebSocket message is larger than the frame limit when it is decompressed")
+		return nil, newFault(protocol.CloseTooLarge, statusFromCode, "the WebSocket message is larger than the frame limit when it is decompressed")
 	case !errors.Is(err, io.EOF):
-		return nil, broken(protocol.CloseMalformed, statusBadPayload, "a compressed message is damaged, or refers to an earlier one; compress each message by itself")
+		return nil, newFault(protocol.CloseMalformed, statusBadPayload, "a compressed message is damaged, or refers to an earlier one; compress each message by itself")
 	case z.in.Len() > 1+2*len(syncMarker)+1: // a final block may be followed by one byte (section 7.2.3.4)
-		return nil, broken(protocol.CloseMalformed, statusBadPayload, "a compressed message continues after its final block")
+		return nil, newFault(protocol.CloseMalformed, statusBadPayload, "a compressed message continues after its final block")
 	}
 	return bytes.Clone(z.out.Bytes()), nil // a handler may block, and the inflater has 40 KB
 }

@@ -5,10 +5,12 @@ import (
 	"syscall"
 )
 
-// Drains returns a counter that advances when everything has been read that the connection's socket held at
-// its previous advance. So the current frame has arrived after the last but one advance, and a handler that
-// blocks can bound how long it has waited. The counter wraps around. Only the Handler may call it, inside
-// OnFrame.
+// Drains returns a counter with which a handler can bound how long a frame has waited in the socket.
+//
+// Whenever the counter advances, the connection notes how many bytes are waiting in the socket. It advances
+// again when these bytes have been read. So if the counter is n, the current frame arrived after it became n-1.
+//
+// The counter wraps around. Only the Handler may call Drains, inside OnFrame.
 func Drains(c Conn) uint32 {
 	own, ok := c.(*conn)
 	switch {
@@ -25,16 +27,17 @@ type drainCounter struct {
 	left  int32 // bytes until the next advance
 }
 
-// read records a read of n bytes into a buffer of some size. Without a socket to ask, only short reads count.
+// read records a read of n bytes into a buffer of the given size. If raw is nil, the number of waiting
+// bytes is unknown, and only a read that does not fill the buffer shows that the socket is drained.
 func (d *drainCounter) read(raw syscall.RawConn, n, size int) {
 	d.left -= int32(n)
 	switch {
-	case n < size || n == 0:
-		d.count = d.count + 1
+	case n < size || n == 0: // the socket is empty
+		d.count++
 		d.left = 0
-	case d.left <= 0:
-		d.count = d.count + 1
-		d.left = math.MaxInt32
+	case d.left <= 0: // the bytes that were waiting at the last advance have been read
+		d.count++
+		d.left = math.MaxInt32 // unless the kernel reports the real number
 		if queued, ok := notRead(raw); ok {
 			d.left = int32(queued)
 		}

@@ -43,6 +43,7 @@ func openEvents() *events {
 func (e *events) watch(socket syscall.RawConn, id uint64) error {
 	var refused error
 	err := socket.Control(func(fd uintptr) {
+		// Fd and Pad together are the 64 bits of user data that the kernel returns with each event.
 		event := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLRDHUP | unix.EPOLLET, Fd: int32(id), Pad: int32(id >> 32)}
 		refused = unix.EpollCtl(e.fd, unix.EPOLL_CTL_ADD, int(fd), &event)
 	})
@@ -67,7 +68,7 @@ func (e *events) report(wake func(id uint64)) {
 				wake(uint64(uint32(event.Pad))<<32 | uint64(uint32(event.Fd)))
 			}
 			if n < maxEvents {
-				return false
+				return false // makes raw.Read wait for more events, and then call this function again
 			}
 			runtime.Gosched()
 		}

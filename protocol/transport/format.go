@@ -20,12 +20,20 @@ const (
 	maskBit = 0x80
 )
 
+// Lengths of WebSocket frames (RFC 6455, sections 5.2 and 5.5).
+const (
+	length16Follows = 126 // in place of a length: the length is in the next 2 bytes
+	length64Follows = 127 // in place of a length: the length is in the next 8 bytes
+	maxCloseReason  = 123 // bytes; a control frame has at most 125, and the status takes 2
+)
+
 // ImageOverhead bounds what AppendImage adds to the frames, in bytes. It does not apply to Events.
 const ImageOverhead = 10
 
-// AppendImage appends an image, which is frames in the format's envelope, ready to write: unchanged on a stream, as one
-// message on WebSocket, converted for Events. frames is one or more frames as the appenders of package protocol
-// write them. The result can be sent to every connection with this format.
+// AppendImage appends an image: the bytes that are written to a connection to send some frames. On a stream
+// these are the frames themselves, on WebSocket one message that contains them, and for Events the
+// corresponding Server-Sent Events. frames is the output of the appenders of package protocol.
+// The result can be sent to every connection with this format.
 func (f Format) AppendImage(dst, frames []byte) []byte {
 	switch f {
 	case Stream:
@@ -80,9 +88,9 @@ func TextFrames(messages []byte, f func(frame []byte) error) error {
 func splitMessage(messages []byte) (payload, rest []byte) {
 	header, size := 2, int(messages[1])
 	switch size {
-	case 126:
+	case length16Follows:
 		header, size = 4, int(binary.BigEndian.Uint16(messages[2:]))
-	case 127:
+	case length64Follows:
 		header, size = 10, int(binary.BigEndian.Uint64(messages[2:]))
 	}
 	return messages[header : header+size], messages[header+size:]
@@ -92,12 +100,12 @@ func splitMessage(messages []byte) (payload, rest []byte) {
 func appendWSHeader(dst []byte, opcode byte, size int) []byte {
 	dst = append(dst, finBit|opcode)
 	switch {
-	case size < 126:
+	case size < length16Follows:
 		return append(dst, byte(size))
 	case size < 1<<16:
-		return binary.BigEndian.AppendUint16(append(dst, 126), uint16(size))
+		return binary.BigEndian.AppendUint16(append(dst, length16Follows), uint16(size))
 	default:
-		return binary.BigEndian.AppendUint64(append(dst, 127), uint64(size))
+		return binary.BigEndian.AppendUint64(append(dst, length64Follows), uint64(size))
 	}
 }
 
@@ -108,7 +116,7 @@ func (f Format) CloseImage(err *protocol.Error) []byte {
 
 // appendWSClose appends a WebSocket close frame.
 func appendWSClose(dst []byte, status uint16, reason string) []byte {
-	reason = reason[:min(len(reason), 123)]
+	reason = reason[:min(len(reason), maxCloseReason)]
 	dst = appendWSHeader(dst, opClose, 2+len(reason))
 	dst = binary.BigEndian.AppendUint16(dst, status)
 	return append(dst, reason...)

@@ -29,7 +29,7 @@ const (
 
 // sendsKeepAlives reports whether the program with this User-Agent sends TCP keep-alives. Chromium does
 // every 45 s, except on phones; Firefox and the WebSocket of Node.js do at longer intervals. Any other
-// browser on a desktop is assumed to: that error only costs heartbeats, and the opposite one messages.
+// desktop browser is assumed to send them: a wrong yes only costs extra heartbeats, but a wrong no costs messages.
 func sendsKeepAlives(agent string) bool {
 	if !strings.HasPrefix(agent, "Mozilla/") {
 		return agent == "node" || agent == "undici"

@@ -17,12 +17,12 @@ import (
 // cookies. This check additionally keeps a foreign page from using a token that it has
 // obtained in its visitor's browser.
 type origins struct {
-	exact    []origin
-	below    []origin // these match all hosts that end with origin.host, which begins with a dot
-	sameHost bool
-	loopback bool
-	any      bool
-	required bool
+	exact     []origin
+	wildcards []origin // these match all hosts that end with origin.host, which begins with a dot
+	sameHost  bool
+	loopback  bool
+	any       bool
+	required  bool
 }
 
 // An origin as browsers send it: in lower case, the host in ASCII, and without the
@@ -62,7 +62,7 @@ func parseOrigins(list []string) (origins, error) {
 				return o, fmt.Errorf("allowed origin %q: an address has no subdomains; write the address alone", entry)
 			}
 			parsed.host = "." + parsed.host
-			o.below = append(o.below, parsed)
+			o.wildcards = append(o.wildcards, parsed)
 			continue
 		}
 		o.exact = append(o.exact, parsed)
@@ -119,7 +119,8 @@ func canonicalHost(host string) (string, error) {
 
 	lastLabel := strings.TrimSuffix(host, ".")
 	lastLabel = lastLabel[strings.LastIndexByte(lastLabel, '.')+1:]
-	if host == "" || strings.Contains(host, "..") || lastLabel != "" && strings.Trim(lastLabel, "0123456789") == "" {
+	endsInNumber := lastLabel != "" && strings.Trim(lastLabel, "0123456789") == "" // such as 127.1
+	if host == "" || strings.Contains(host, "..") || endsInNumber {
 		return "", errors.New("the host is neither a name nor an address as browsers write it, such as 127.0.0.1 or [::1]")
 	}
 	return host, nil
@@ -168,7 +169,7 @@ func (o *origins) allow(r *http.Request, comparePorts bool) bool {
 	under := func(b origin) bool {
 		return from.scheme == b.scheme && from.port == b.port && len(from.host) > len(b.host) && strings.HasSuffix(from.host, b.host)
 	}
-	return slices.Contains(o.exact, from) || slices.ContainsFunc(o.below, under) ||
+	return slices.Contains(o.exact, from) || slices.ContainsFunc(o.wildcards, under) ||
 		o.loopback && onLoopback(from.host) || o.sameHost && sameHost(from, r.Host, comparePorts)
 }
 

@@ -41,7 +41,7 @@ func (p *parking) parks() bool { return p.poller != nil && !p.refused }
 // beginRead precedes every read. It reports whether the read must wait for bytes.
 func (c *conn) beginRead() (wait bool) {
 	c.parking.state.Store(reading)
-	return !c.parking.parks() || c.in.armed != 0 || c.closing.Load()
+	return !c.parking.parks() || c.in.deadlineFrame != 0 || c.closing.Load()
 }
 
 // park follows a read that found no bytes. It returns errParked, or nil if the caller

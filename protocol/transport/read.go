@@ -14,13 +14,13 @@ import (
 // inbound is the read side of a connection. It stores the part of an incomplete frame
 // that was received, and nothing between frames.
 type inbound struct {
-	parser parser
-	raw    rawRead
-	more   bool // the last read filled its buffer
-	drains drainCounter
-	frames uint64        // number of frames passed to the handler
-	armed  uint64        // number of the frame that the read deadline is for, from 1; 0: no deadline
-	delay  time.Duration // how long to wait before the next frame, set by the handler
+	parser        parser
+	raw           rawRead
+	filledBuffer  bool // the last read filled its buffer
+	drains        drainCounter
+	frames        uint64        // number of frames passed to the handler
+	deadlineFrame uint64        // number of the frame that the read deadline is for, from 1; 0: no deadline
+	delay         time.Duration // how long to wait before the next frame, set by the handler
 }
 
 // A parser extracts frames from the bytes of a connection. It stores at most the bytes
@@ -42,7 +42,10 @@ type fault struct {
 
 func (f *fault) Error() string { return f.cause.Error() }
 
-func broken(code protocol.Code, status uint16, message string) *fault {
+// statusFromCode, as the status of a fault, makes its protocol code the WebSocket close code too.
+const statusFromCode = 0
+
+func newFault(code protocol.Code, status uint16, message string) *fault {
 	return &fault{cause: &protocol.Error{Code: code, Message: message}, status: status}
 }
 
@@ -125,7 +128,7 @@ const idleBuffer = 64
 // readLayered reads once through TLS or QUIC.
 func (c *conn) readLayered(wait bool) error {
 	var buf []byte
-	if wait && !c.in.more {
+	if wait && !c.in.filledBuffer {
 		buf = make([]byte, idleBuffer)
 	} else {
 		pooled := layeredBuffers.Get().(*layeredBuffer)
@@ -140,7 +143,7 @@ func (c *conn) readLayered(wait bool) error {
 	}
 
 	n, err := c.nc.Read(buf)
-	c.in.more = n == len(buf)
+	c.in.filledBuffer = n == len(buf)
 	c.in.drains.read(nil, n, len(buf))
 	if n > 0 {
 		if err := c.consume(buf[:n]); err != nil {
@@ -171,7 +174,7 @@ func (c *conn) consume(b []byte) error {
 	switch {
 	case !partial:
 		c.incomplete.Store(0)
-	case c.in.armed == nextFrame:
+	case c.in.deadlineFrame == nextFrame:
 		c.incomplete.Add(int32(len(b)))
 	default:
 		c.incomplete.Store(int32(len(b)))
@@ -179,12 +182,12 @@ func (c *conn) consume(b []byte) error {
 
 	switch {
 	case c.in.frames == 0: // the deadline is HandshakeTimeout
-	case partial && c.in.armed != nextFrame:
-		c.arm(c.opts.FrameTimeout)
-		c.in.armed = nextFrame
-	case !partial && c.in.armed != 0:
-		c.arm(0)
-		c.in.armed = 0
+	case partial && c.in.deadlineFrame != nextFrame:
+		c.setReadTimeout(c.opts.FrameTimeout)
+		c.in.deadlineFrame = nextFrame
+	case !partial && c.in.deadlineFrame != 0:
+		c.setReadTimeout(0)
+		c.in.deadlineFrame = 0
 	}
 	return nil
 }
@@ -199,7 +202,7 @@ func (c *conn) finish(err error) error {
 	case errors.As(err, &f):
 		c.fail(f)
 	case errors.Is(err, os.ErrDeadlineExceeded) && !c.closing.Load():
-		c.fail(c.late())
+		c.fail(c.timeoutFault())
 	}
 
 	if c.closing.Load() && !errors.Is(err, io.EOF) { // otherwise the client has closed its side already
@@ -217,12 +220,12 @@ func (c *conn) fail(f *fault) {
 	c.closeWith(c.opts.Close(c.info.Format, f.cause), status, f.cause)
 }
 
-// late returns the fault for the deadline that has passed.
-func (c *conn) late() *fault {
+// timeoutFault returns the fault for the deadline that has passed.
+func (c *conn) timeoutFault() *fault {
 	if c.in.frames == 0 {
-		return broken(protocol.CloseHandshakeTimeout, 0, "the first frame did not arrive in time; send connect immediately")
+		return newFault(protocol.CloseHandshakeTimeout, statusFromCode, "the first frame did not arrive in time; send connect immediately")
 	}
-	return broken(protocol.CloseMalformed, 0, "the rest of a frame did not arrive in time")
+	return newFault(protocol.CloseMalformed, statusFromCode, "the rest of a frame did not arrive in time")
 }
 
 // linger discards what the client still sends, until the client closes its side too.

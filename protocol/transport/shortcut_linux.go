@@ -14,6 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// The shortcut upgrades a connection to WebSocket directly in Accept, without net/http's server, if its whole
+// handshake has already arrived and is valid. All other connections are passed on to the HTTP server unread.
+
 const (
 	// maxShortcut bounds a handshake that takes the shortcut, in bytes. Browsers send
 	// about 600, plus their cookies.

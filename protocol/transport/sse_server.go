@@ -9,8 +9,8 @@ import (
 )
 
 // EventStreams turns HTTP/1 requests into connections of the format Events. Such a connection
-// writes the bytes of Send unchanged, so they must begin with the header of a response. It is the
-// last one on the connection. OnFrame is never called.
+// writes the bytes of Send unchanged, so they must begin with the header of a response. No other
+// response follows on that connection. OnFrame is never called.
 type EventStreams struct{ set *connSet }
 
 // NewEventStreams returns an empty set of streams. Options.Close does not apply to them.
@@ -28,8 +28,10 @@ func (e *EventStreams) Hijack(w http.ResponseWriter, r *http.Request, accept Acc
 	}
 	info := Info{Transport: "events", Format: Events, Remote: e.set.opts.ClientOf(r), Origin: r.Header.Get("Origin"), Since: time.Now()}
 	e.set.start(nc, info, accept, func(c *conn) error {
-		c.in.frames, c.in.armed = 1, 0 // the request was the first frame
-		c.arm(0)
+		// The request counts as the first frame, so remove the deadline of the handshake.
+		c.in.frames = 1
+		c.in.deadlineFrame = 0
+		c.setReadTimeout(0)
 		return nil
 	})
 	return nil
@@ -49,7 +51,7 @@ func (*discardParser) partial() bool { return false }
 func (p *discardParser) parse(_ *conn, b []byte) error {
 	p.discarded += len(b)
 	if p.discarded > MaxHeader {
-		return broken(protocol.CloseFlood, 0, "a reader of events must send nothing after its request")
+		return newFault(protocol.CloseFlood, statusFromCode, "a reader of events must send nothing after its request")
 	}
 	return nil
 }

@@ -36,9 +36,9 @@ type tlsSocket struct {
 	room   int32
 	drains drainCounter // owned by the reading goroutine
 
-	mu     sync.Mutex // guards the fields below; never held while waiting
-	try    rawWrite
-	unsent []byte // nil if the socket has accepted everything
+	mu        sync.Mutex // guards the fields below; never held while waiting
+	rawWriter rawWrite
+	unsent    []byte // nil if the socket has accepted everything
 }
 
 // serverTLS is tls.Server for a connection that can be parked.
@@ -127,7 +127,7 @@ func (s *tlsSocket) Write(b []byte) (n int, err error) {
 	defer s.mu.Unlock()
 	switch {
 	case s.unsent == nil:
-		if n, err = s.try.write(s.raw, b); err != nil {
+		if n, err = s.rawWriter.write(s.raw, b); err != nil {
 			return 0, err
 		}
 	case len(s.unsent)+len(b) > maxUnsent:

@@ -17,8 +17,15 @@ const (
 	statusBadPayload = 1007
 )
 
-// maxWSHeader is the longest header of a frame from a client.
-const maxWSHeader = 2 + 8 + 4
+// The parts of the header of a frame from a client.
+const (
+	opcodeBits   = 0x0f // in the first byte
+	reservedBits = 0x70 // in the first byte
+
+	fixedHeaderSize = 2
+	maskSize        = 4
+	maxWSHeader     = fixedHeaderSize + 8 + maskSize // with a length of 8 bytes
+)
 
 // wsParser parses messages from a WebSocket stream, and frames out of messages. The
 // stream may arrive in pieces of any size. It copies only frames that are split between
@@ -31,18 +38,18 @@ type wsParser struct {
 	head   [maxWSHeader]byte
 	headN  uint8 // bytes of head received
 
-	deflated  bool // the message in progress is compressed
-	inPayload bool
-	frame     wsFrame
-	left      int // payload bytes of the frame that are still missing
-	at        int // payload bytes of the frame received so far
+	deflated    bool // the message in progress is compressed
+	inPayload   bool
+	frame       wsFrame
+	payloadLeft int // payload bytes of the frame that are still missing
+	payloadRead int // payload bytes of the frame received so far
 
 	message   []byte // payload of the message so far, unmasked
 	control   []byte // payload of a control frame, which may arrive between fragments
 	fragments int
 
-	controls int // control frames since the start of the window
-	window   time.Time
+	controls    int // control frames since the start of the window
+	windowStart time.Time
 }
 
 type wsFrame struct {
@@ -67,12 +74,12 @@ func (p *wsParser) parse(c *conn, b []byte) error {
 			}
 		}
 
-		n := min(len(b), p.left)
+		n := min(len(b), p.payloadLeft)
 		piece := b[:n]
-		unmask(piece, p.frame.mask, p.at)
+		unmask(piece, p.frame.mask, p.payloadRead)
 		b = b[n:]
-		p.left = p.left - n
-		p.at = p.at + n
+		p.payloadLeft = p.payloadLeft - n
+		p.payloadRead = p.payloadRead + n
 		if err := p.payload(c, piece); err != nil {
 			return err
 		}
@@ -88,10 +95,10 @@ func (p *wsParser) header(b []byte, c *conn) (taken int, done bool, err error) {
 		p.headN++
 		taken++
 
-		if p.headN < 2 {
+		if p.headN < fixedHeaderSize {
 			continue
 		}
-		if p.headN == 2 {
+		if p.headN == fixedHeaderSize {
 			if err := p.checkStart(c.info.Deflate); err != nil {
 				return taken, false, err
 			}
@@ -110,21 +117,21 @@ func (p *wsParser) header(b []byte, c *conn) (taken int, done bool, err error) {
 
 func (p *wsParser) headerSize() int {
 	switch p.head[1] &^ maskBit {
-	case 126:
-		return 2 + 2 + 4
-	case 127:
-		return 2 + 8 + 4
+	case length16Follows:
+		return fixedHeaderSize + 2 + maskSize
+	case length64Follows:
+		return fixedHeaderSize + 8 + maskSize
 	default:
-		return 2 + 4
+		return fixedHeaderSize + maskSize
 	}
 }
 
 // checkStart checks the first two bytes of a header, except for the length.
 func (p *wsParser) checkStart(deflate bool) error {
 	fin := p.head[0]&finBit != 0
-	opcode := p.head[0] & 0x0f
+	opcode := p.head[0] & opcodeBits
 	size := p.head[1] &^ maskBit
-	switch reserved := p.head[0] & 0x70; {
+	switch reserved := p.head[0] & reservedBits; {
 	case reserved != 0 && (reserved != deflateBit || !deflate):
 		return wsFault("a reserved bit is set without an extension")
 	case reserved != 0 && opcode != opText && opcode != opBinary:
@@ -156,17 +163,17 @@ func (p *wsParser) checkStart(deflate bool) error {
 func (p *wsParser) begin(o *Options) error {
 	size := uint64(p.head[1] &^ maskBit)
 	switch size {
-	case 126:
+	case length16Follows:
 		size = uint64(binary.BigEndian.Uint16(p.head[2:]))
-	case 127:
+	case length64Follows:
 		size = binary.BigEndian.Uint64(p.head[2:])
 		if size>>63 != 0 {
 			return wsFault("the length's top bit is set")
 		}
 	}
 
-	f := wsFrame{fin: p.head[0]&finBit != 0, opcode: p.head[0] & 0x0f}
-	copy(f.mask[:], p.head[p.headN-4:p.headN])
+	f := wsFrame{fin: p.head[0]&finBit != 0, opcode: p.head[0] & opcodeBits}
+	copy(f.mask[:], p.head[p.headN-maskSize:p.headN])
 	p.headN = 0
 
 	// A data frame counts towards the limits of its message.
@@ -181,7 +188,7 @@ func (p *wsParser) begin(o *Options) error {
 			limit = uint64(maxDeflated(o.maxMessage()))
 		}
 		if size > limit || uint64(len(p.message))+size > limit {
-			return broken(protocol.CloseTooLarge, 0, "the WebSocket message is larger than the frame limit")
+			return newFault(protocol.CloseTooLarge, statusFromCode, "the WebSocket message is larger than the frame limit")
 		}
 
 		p.fragments++
@@ -191,8 +198,8 @@ func (p *wsParser) begin(o *Options) error {
 	}
 
 	p.frame = f
-	p.left = int(size)
-	p.at = 0
+	p.payloadLeft = int(size)
+	p.payloadRead = 0
 	p.inPayload = true
 	return nil
 }
@@ -202,11 +209,11 @@ func (p *wsParser) begin(o *Options) error {
 func (p *wsParser) payload(c *conn, piece []byte) error {
 	f := p.frame
 	if f.opcode >= opClose {
-		if p.left > 0 || len(p.control) > 0 {
+		if p.payloadLeft > 0 || len(p.control) > 0 {
 			p.control = append(p.control, piece...)
 			piece = p.control
 		}
-		if p.left > 0 {
+		if p.payloadLeft > 0 {
 			return nil
 		}
 		p.inPayload = false
@@ -215,12 +222,12 @@ func (p *wsParser) payload(c *conn, piece []byte) error {
 	}
 
 	// A message that arrives in one piece is not copied.
-	endsMessage := p.left == 0 && f.fin
+	endsMessage := p.payloadLeft == 0 && f.fin
 	if !endsMessage || len(p.message) > 0 {
 		p.message = append(p.message, piece...)
 		piece = p.message
 	}
-	p.inPayload = p.left > 0
+	p.inPayload = p.payloadLeft > 0
 	if !endsMessage {
 		return nil
 	}
@@ -245,17 +252,17 @@ func (p *wsParser) payload(c *conn, piece []byte) error {
 func onMessage(c *conn, opcode byte, b []byte) error {
 	if c.info.Format == WSText {
 		if opcode != opText {
-			return broken(protocol.CloseWrongEncoding, 0, "barrage.v1.json is sent in text messages")
+			return newFault(protocol.CloseWrongEncoding, statusFromCode, "barrage.v1.json is sent in text messages")
 		}
 		return deliverLines(c, b)
 	}
 
 	if opcode != opBinary {
-		return broken(protocol.CloseWrongEncoding, 0, "barrage.v1.proto is sent in binary messages")
+		return newFault(protocol.CloseWrongEncoding, statusFromCode, "barrage.v1.proto is sent in binary messages")
 	}
 	rest, err := deliverFrames(c, b)
 	if err == nil && len(rest) > 0 {
-		err = broken(protocol.CloseMalformed, 0, "a WebSocket message must end where a frame ends")
+		err = newFault(protocol.CloseMalformed, statusFromCode, "a WebSocket message must end where a frame ends")
 	}
 	return err
 }
@@ -263,7 +270,7 @@ func onMessage(c *conn, opcode byte, b []byte) error {
 // deliverLines passes every line that is not empty to the handler.
 func deliverLines(c *conn, b []byte) error {
 	if !utf8.Valid(b) {
-		return broken(protocol.CloseMalformed, statusBadPayload, "a text message must be valid UTF-8")
+		return newFault(protocol.CloseMalformed, statusBadPayload, "a text message must be valid UTF-8")
 	}
 	for len(b) > 0 {
 		line, rest, _ := bytes.Cut(b, []byte{'\n'})
@@ -280,13 +287,13 @@ func deliverLines(c *conn, b []byte) error {
 
 func (p *wsParser) onControl(c *conn, payload []byte) error {
 	now := time.Now()
-	if now.Sub(p.window) > ControlWindow {
-		p.window = now
+	if now.Sub(p.windowStart) > ControlWindow {
+		p.windowStart = now
 		p.controls = 0
 	}
 	p.controls++
 	if p.controls > c.opts.MaxControl {
-		return broken(protocol.CloseFlood, 0, "too many WebSocket pings")
+		return newFault(protocol.CloseFlood, statusFromCode, "too many WebSocket pings")
 	}
 
 	switch p.frame.opcode {
@@ -317,7 +324,7 @@ func validClose(b []byte) bool {
 }
 
 func wsFault(message string) *fault {
-	return broken(protocol.CloseMalformed, statusProtocol, message)
+	return newFault(protocol.CloseMalformed, statusProtocol, message)
 }
 
 // unmask undoes the mask on b. at is the offset of b in the payload.
@@ -327,6 +334,7 @@ func unmask(b []byte, mask [4]byte, at int) {
 		key[i] = mask[(at+i)&3]
 	}
 
+	// Unmask eight bytes at a time, and then the rest one by one.
 	wide := uint64(binary.LittleEndian.Uint32(key[:]))
 	wide |= wide << 32
 	for len(b) >= 8 {

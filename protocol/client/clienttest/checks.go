@@ -10,7 +10,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// Each check returns the frame that refuses a command, or nil.
+// This file has the checks with which the fake server validates commands, as an edge would.
+// Each check returns the error frame that refuses a command, or nil if the command is allowed.
+// So cmp.Or of several checks returns the first refusal.
 
 func refuse(code protocol.Code, message string) *wire.ServerFrame {
 	return Refusal(&protocol.Error{Code: code, Message: message})
@@ -44,6 +46,7 @@ func checkRoom(name string) *wire.ServerFrame {
 	return refuseIf(err)
 }
 
+// checkReaderLocked checks that the user may read a room. Only moderators may read its moderation feed.
 func (sess *session) checkReaderLocked(name string) *wire.ServerFrame {
 	if moderated, ok := protocol.FeedOf(name); ok {
 		return sess.checkModeratorLocked(moderated)
@@ -51,6 +54,7 @@ func (sess *session) checkReaderLocked(name string) *wire.ServerFrame {
 	return cmp.Or(checkRoom(name), sess.server.sanctionedLocked(name, sess.user, protocol.Ban))
 }
 
+// checkModeratorLocked checks that the user moderates a room, and is not banned from it.
 func (sess *session) checkModeratorLocked(name string) *wire.ServerFrame {
 	if !moderates(sess.roleLocked(name)) {
 		return cmp.Or(checkRoom(name), notAModerator())
@@ -118,6 +122,8 @@ func (sess *session) checkModerateLocked(m *wire.Moderate) *wire.ServerFrame {
 	action := m.GetAction()
 	r := sess.server.roomLocked(name)
 	role := sess.roleLocked(name)
+
+	// If the server allows it, users who are not moderators may retract their own messages.
 	retractsOwn := sess.server.RetractOwn && action == protocol.Retract && !moderates(role)
 
 	checkRights := sess.checkModeratorLocked
@@ -128,22 +134,15 @@ func (sess *session) checkModerateLocked(m *wire.Moderate) *wire.ServerFrame {
 		return refusal
 	}
 
-	target := r.message(m.GetSeq())
-	existingSanction := r.given[sanctionKey(strings.TrimPrefix(action, "un"), m.GetUser())]
+	if action == protocol.Retract {
+		return sess.checkRetractLocked(r, m, role, retractsOwn)
+	}
+
+	sanctionKind := strings.TrimPrefix(action, "un") // unmute refers to a mute, and unban to a ban
+	existingSanction := r.given[sanctionKey(sanctionKind, m.GetUser())]
 	switch {
-	case retractsOwn && m.GetReason() != "":
-		return refuse(protocol.BadArgument, "only moderators can give a reason for a retraction")
-	case retractsOwn && target != nil && target.GetSender() != sess.user:
-		return notAModerator()
-	case action == protocol.Retract && target.GetRetracts() != 0:
-		return refuse(protocol.BadArgument, "a retraction cannot be retracted")
-	case !retractsOwn && action == protocol.Retract && target != nil && outranks(sess.server.roleLocked(name, target.GetSender()), role),
-		action == protocol.Purge && outranks(sess.server.roleLocked(name, m.GetUser()), role):
+	case action == protocol.Purge && outranks(sess.server.roleLocked(name, m.GetUser()), role):
 		return outranked()
-	case action == protocol.Retract && !retractsOwn && m.GetSeq() < r.first:
-		return nil // a moderator may retract a message that has left the history
-	case action == protocol.Retract:
-		return r.checkSeq(m.GetSeq())
 	case action == protocol.Report:
 		return r.checkVisible(m.GetSeq())
 	case action == protocol.Purge && !r.exists:
@@ -156,11 +155,32 @@ func (sess *session) checkModerateLocked(m *wire.Moderate) *wire.ServerFrame {
 	return nil
 }
 
+// checkRetractLocked checks that a user with the given role may retract the message that m names.
+// ownOnly is set if the user is not a moderator.
+func (sess *session) checkRetractLocked(r *room, m *wire.Moderate, role string, ownOnly bool) *wire.ServerFrame {
+	target := r.message(m.GetSeq())
+	switch {
+	case ownOnly && m.GetReason() != "":
+		return refuse(protocol.BadArgument, "only moderators can give a reason for a retraction")
+	case ownOnly && target != nil && target.GetSender() != sess.user:
+		return notAModerator()
+	case target.GetRetracts() != 0:
+		return refuse(protocol.BadArgument, "a retraction cannot be retracted")
+	case !ownOnly && target != nil && outranks(sess.server.roleLocked(m.GetRoom(), target.GetSender()), role):
+		return outranked()
+	case !ownOnly && m.GetSeq() < r.first:
+		return nil // a moderator may retract a message that has left the history
+	}
+	return r.checkSeq(m.GetSeq())
+}
+
 // knownRoleLocked returns the role of a sanction's target. An edge sees the role in a token only while its user is in the room.
 func (sess *session) knownRoleLocked(room, user string) string {
 	known := user == sess.user || slices.Contains(sess.server.roomLocked(room).settings.GetModerators(), user)
 	for other := range sess.server.sessions {
-		known = known || other.user == user && other.joined[room]
+		if other.user == user && other.joined[room] {
+			known = true
+		}
 	}
 
 	if !known {

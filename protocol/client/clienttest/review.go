@@ -50,7 +50,8 @@ func (s *Server) enqueueLocked(room string, item *wire.ReviewItem) uint64 {
 
 func (s *Server) queueChangedLocked(room string) {
 	s.roomLocked(room).queue.version++
-	s.pushStateLocked(room, true)
+	const onlyModerators = true
+	s.pushStateLocked(room, onlyModerators)
 }
 
 func (sess *session) reportLocked(m *wire.Moderate) {

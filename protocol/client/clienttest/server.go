@@ -160,7 +160,7 @@ func (s *Server) Delay(endpoint string, late bool) {
 	defer s.mu.Unlock()
 	for sess := range s.sessions {
 		if sess.endpoint == endpoint {
-			sess.late = late
+			sess.delayed = late
 			sess.cond.Signal()
 		}
 	}

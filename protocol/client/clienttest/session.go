@@ -34,7 +34,7 @@ type session struct {
 	out     []byte                // to the client
 	broken  bool
 	mute    bool // nothing is sent or received
-	late    bool // frames to the client are delayed
+	delayed bool // frames to the client are delayed
 
 	// Owned by the reader.
 	reading []byte
@@ -44,7 +44,7 @@ type session struct {
 func (sess *session) ReadFrame() ([]byte, error) {
 	if len(sess.reading) == 0 {
 		sess.server.mu.Lock()
-		for (len(sess.out) == 0 || sess.late) && !sess.broken {
+		for (len(sess.out) == 0 || sess.delayed) && !sess.broken {
 			sess.cond.Wait()
 		}
 		sess.reading = sess.out

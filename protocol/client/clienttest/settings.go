@@ -77,7 +77,8 @@ func (s *Server) changeLocked(c *wire.Configure) {
 	r := s.roomLocked(c.GetRoom())
 	r.settings = r.patchedSettings(c)
 	r.settings.Version++
-	s.pushStateLocked(c.GetRoom(), false)
+	const onlyModerators = false
+	s.pushStateLocked(c.GetRoom(), onlyModerators)
 }
 
 // unpinLocked removes the pin if its message was retracted.

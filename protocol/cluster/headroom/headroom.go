@@ -17,15 +17,15 @@ const (
 	unlimitedWeight = 100_000
 )
 
-// A Balance compares the clients that would have to move without a region with the room for them.
+// A Balance compares the clients that would have to move if a region were lost with the spare capacity elsewhere.
 type Balance struct {
-	Clients   uint64 // of the region, and of all other regions that are draining
-	Edges     int    // that accept clients in the other active regions
-	Free      uint64 // connections that those with a limit can still accept
-	Unlimited int    // those that have no limit, or are too old to report it
+	Clients   uint64 // clients of the region, and of all other regions that are draining
+	Edges     int    // edges that accept clients in the other active regions
+	Free      uint64 // connections that the edges with a limit can still accept
+	Unlimited int    // edges that have no limit, or are too old to report it
 
-	Overloaded int // edges that have no room because they are busy
-	NotReady   int // edges that have no room because they are starting, or cut off from core
+	Overloaded int // edges that have no spare capacity because they are busy
+	NotReady   int // edges that have no spare capacity because they are starting, or cut off from core
 }
 
 // Missing returns the number of clients for which there is no room.
@@ -42,8 +42,8 @@ type Table struct {
 	drainBalance Balance         // the clients of the draining regions, and the room in the active ones
 	leaving      map[uint64]span // the edges of the draining regions, by incarnation
 
-	targets []uint64 // incarnations of the edges that have room
-	weights []uint64 // room of the targets up to this index together
+	targets           []uint64 // incarnations of the edges that have spare capacity
+	cumulativeWeights []uint64 // element i is the total spare capacity of targets 0 to i
 }
 
 type region struct {
@@ -79,7 +79,7 @@ func New(state *rpc.ControlState) *Table {
 		t.drainBalance.addEdge(own)
 		if own.Free > 0 || own.Unlimited > 0 {
 			t.targets = append(t.targets, e.GetIncarnation())
-			t.weights = append(t.weights, t.drainBalance.Free+uint64(t.drainBalance.Unlimited)*unlimitedWeight)
+			t.cumulativeWeights = append(t.cumulativeWeights, t.drainBalance.Free+uint64(t.drainBalance.Unlimited)*unlimitedWeight)
 		}
 	}
 	return t
@@ -139,7 +139,7 @@ func (t *Table) Quota(region string, incarnation uint64, random *rand.Rand) *rpc
 
 	// Draw targets at random, in proportion to their spare capacity.
 	for range maxTargets {
-		i, _ := slices.BinarySearch(t.weights, 1+random.Uint64N(t.weights[len(t.weights)-1]))
+		i, _ := slices.BinarySearch(t.cumulativeWeights, 1+random.Uint64N(t.cumulativeWeights[len(t.cumulativeWeights)-1]))
 		q.Targets = append(q.Targets, t.targets[i])
 	}
 	return q

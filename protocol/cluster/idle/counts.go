@@ -111,8 +111,8 @@ func merge(a, b []Bin, combine func(x, y uint32) uint32) []Bin {
 // Counts fade in steps of whole hours, so the result does not depend on how often Fade is
 // called.
 const (
-	fadeHour = 63670 // 2^(-1/24) in 65536ths: HalfLife
-	fadeOut  = 24 * 40
+	hourlyFadeFactor = 63670   // 2^(-1/24) in 65536ths, which halves a weight in HalfLife
+	maxFadeHours     = 24 * 40 // after this many hours, every weight is 0
 )
 
 // Fade reduces the weights by the time that has passed until now. It corrects time stamps
@@ -124,7 +124,7 @@ func (c *Counts) Fade(now time.Time) {
 
 	elapsedHours := 0
 	if hour > c.Hour {
-		elapsedHours = int(min(hour-c.Hour, fadeOut))
+		elapsedHours = int(min(hour-c.Hour, maxFadeHours))
 	}
 	c.Hour = hour
 	if elapsedHours == 0 || len(c.Bins) == 0 {
@@ -149,7 +149,7 @@ func (c *Counts) Spent(now time.Time) bool {
 
 func fade(n uint32, hours int) uint32 {
 	for ; hours > 0 && n > 0; hours-- {
-		n = uint32(uint64(n) * fadeHour >> 16)
+		n = uint32(uint64(n) * hourlyFadeFactor >> 16)
 	}
 	return n
 }

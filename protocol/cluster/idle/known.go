@@ -4,12 +4,11 @@ import "time"
 
 // The estimate of a class.
 const (
-	// exceptions is the share of connections that may break after a shorter silence than
-	// the estimate of their class. Some are behind a second NAT, at home or at work;
-	// clients detect that themselves.
-	exceptions = 4 // one in four
-	// enough is the weight that an estimate needs: a quarter of a new observation.
-	enough = Unit / 4
+	// One in exceptionRatio connections may break after a shorter silence than the estimate of
+	// its class. Some are behind a second NAT, at home or at work; clients detect that themselves.
+	exceptionRatio = 4
+	// minWeight is the weight that an estimate needs: a quarter of a new observation.
+	minWeight = Unit / 4
 )
 
 // Known returns the longest silence that at least three quarters of the connections
@@ -23,11 +22,14 @@ func (c *Counts) Known() time.Duration {
 	for _, b := range c.Bins {
 		dead += uint64(b.Dead)
 	}
+
+	// Go from the longest silence down. alive counts the survivors of this or a longer silence,
+	// and dead the connections that broke after a shorter one.
 	for i := len(c.Bins) - 1; i >= 0; i-- {
 		b := c.Bins[i]
 		alive += uint64(b.Alive)
 		dead -= uint64(b.Dead) // they may have survived the bin's shortest silence: do not count them
-		if b.Alive > 0 && alive >= enough && dead*exceptions <= alive+dead {
+		if b.Alive > 0 && alive >= minWeight && dead*exceptionRatio <= alive+dead {
 			return Silence(b.At)
 		}
 	}

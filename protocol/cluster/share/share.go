@@ -21,20 +21,22 @@ type Table struct {
 
 // A pool is the edges of a region that serve the same transports.
 type pool struct {
-	members       []*member
-	id            uint64
-	hold, moving  bool
-	left, arrived uint32
+	members []*member
+	id      uint64 // the sum of the members' incarnations, so it changes when the members do
+	hold    bool   // rebalancing is paused in the region
+	moving  bool   // a member is moving clients
+	left    uint32 // the sum of EdgeLoad.Left of all members
+	arrived uint32 // the sum of EdgeLoad.Arrived of the targets
 
-	targets []uint64 // incarnations of the members below their share
-	lack    []uint64 // sessions that the targets up to this index lack together
-	spare   []uint64 // incarnations of the members that are neither busy nor full
+	targets           []uint64 // incarnations of the members below their share
+	cumulativeDeficit []uint64 // element i is the total number of sessions that targets 0 to i lack
+	spare             []uint64 // incarnations of the members that are neither busy nor full
 }
 
 type member struct {
 	*rpc.Edge
-	pool *pool
-	fair uint32
+	pool      *pool
+	fairShare uint32
 }
 
 // New calculates the shares.
@@ -96,9 +98,9 @@ func (p *pool) divide() {
 		weights += weight(m)
 	}
 
-	var lack uint64
+	var deficit uint64
 	for _, m := range p.members {
-		m.fair = uint32(sessions * weight(m) / weights)
+		m.fairShare = uint32(sessions * weight(m) / weights)
 		p.id += m.GetIncarnation()
 		p.moving = p.moving || m.GetLoad().GetState() == rpc.EdgeLoad_MOVING
 		p.left += m.GetLoad().GetLeft()
@@ -109,10 +111,10 @@ func (p *pool) divide() {
 		if limit := m.GetLoad().GetCapacity(); limit == 0 || m.GetSessions() < limit {
 			p.spare = append(p.spare, m.GetIncarnation())
 		}
-		if wanted := min(m.fair, cmp.Or(m.GetLoad().GetCapacity(), m.fair)); m.GetSessions() < wanted {
-			lack += uint64(wanted - m.GetSessions())
+		if wanted := min(m.fairShare, cmp.Or(m.GetLoad().GetCapacity(), m.fairShare)); m.GetSessions() < wanted {
+			deficit += uint64(wanted - m.GetSessions())
 			p.targets = append(p.targets, m.GetIncarnation())
-			p.lack = append(p.lack, lack)
+			p.cumulativeDeficit = append(p.cumulativeDeficit, deficit)
 			p.arrived += m.GetLoad().GetArrived()
 		}
 	}
@@ -127,7 +129,7 @@ func (t *Table) Of(incarnation uint64, random *rand.Rand) *rpc.Share {
 
 	p := m.pool
 	s := &rpc.Share{
-		Fair:     m.fair,
+		Fair:     m.fairShare,
 		Sessions: m.GetSessions(),
 		Pool:     p.id,
 		Hold:     p.hold,
@@ -139,7 +141,7 @@ func (t *Table) Of(incarnation uint64, random *rand.Rand) *rpc.Share {
 	// Draw targets at random, in proportion to the sessions that they lack.
 	if s.Sessions > s.Fair && len(p.targets) > 0 {
 		for range maxTargets {
-			i, _ := slices.BinarySearch(p.lack, 1+random.Uint64N(p.lack[len(p.lack)-1]))
+			i, _ := slices.BinarySearch(p.cumulativeDeficit, 1+random.Uint64N(p.cumulativeDeficit[len(p.cumulativeDeficit)-1]))
 			s.Targets = append(s.Targets, p.targets[i])
 		}
 	}

@@ -15,16 +15,16 @@ func Level(st *rpc.ClusterStatusResponse) string {
 	used := rpc.AsLevel(state.GetLevel())
 
 	// Find the levels that the processes support, and those that support nothing above the one in use.
-	lowest := ^uint32(0)
-	highest := uint32(0)
+	lowestSupported := ^uint32(0)
+	highestSupported := uint32(0)
 	var oldNodes []string
 	for _, n := range state.GetNodes() {
 		if n.GetRemoved() {
 			continue
 		}
 		level := rpc.AsLevel(n.GetLevel())
-		lowest = min(lowest, level)
-		highest = max(highest, level)
+		lowestSupported = min(lowestSupported, level)
+		highestSupported = max(highestSupported, level)
 		if level <= used {
 			oldNodes = append(oldNodes, n.GetId())
 		}
@@ -35,7 +35,7 @@ func Level(st *rpc.ClusterStatusResponse) string {
 		if rpc.EdgeLevel(e) <= used {
 			oldEdges = append(oldEdges, operator.Printable(e.GetName()))
 		} else {
-			lowest = min(lowest, rpc.EdgeLevel(e))
+			lowestSupported = min(lowestSupported, rpc.EdgeLevel(e))
 		}
 	}
 
@@ -48,18 +48,18 @@ func Level(st *rpc.ClusterStatusResponse) string {
 		if decision.GetReason() != "" {
 			text += ": " + operator.Printable(decision.GetReason())
 		}
-	case highest <= used:
-	case lowest <= used:
-		text += fmt.Sprintf("; level %d needs a newer version on %s", highest, strings.Join(oldNodes, " "))
+	case highestSupported <= used: // no node supports a higher level, so there is nothing to explain
+	case lowestSupported <= used:
+		text += fmt.Sprintf("; level %d needs a newer version on %s", highestSupported, strings.Join(oldNodes, " "))
 	case len(oldEdges) > 0:
-		text += fmt.Sprintf("; level %d needs a newer version on the edges %s", lowest, someOf(oldEdges))
+		text += fmt.Sprintf("; level %d needs a newer version on the edges %s", lowestSupported, someOf(oldEdges))
 	case pinningNode >= 0:
 		n := st.GetNodes()[pinningNode]
-		text += fmt.Sprintf("; level %d is pinned by %s: %s", lowest, n.GetNode().GetId(), operator.Printable(n.GetHoldsLevel()))
-	case lowest <= decision.GetLevel():
-		text += fmt.Sprintf("; level %d follows as soon as every core node responds", lowest)
+		text += fmt.Sprintf("; level %d is pinned by %s: %s", lowestSupported, n.GetNode().GetId(), operator.Printable(n.GetHoldsLevel()))
+	case lowestSupported <= decision.GetLevel():
+		text += fmt.Sprintf("; level %d follows as soon as every core node responds", lowestSupported)
 	default:
-		text += fmt.Sprintf("; level %d follows when all core nodes and edges have run the new version for long enough, or at once with barrage core level release", lowest)
+		text += fmt.Sprintf("; level %d follows when all core nodes and edges have run the new version for long enough, or at once with barrage core level release", lowestSupported)
 	}
 	return text
 }

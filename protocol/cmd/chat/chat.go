@@ -120,7 +120,7 @@ func run(ctx context.Context, o options, dialer client.Dialer, in io.Reader, out
 		Client:    "barrage-chat/" + ops.Version().Version,
 		TLS:       tlsConfig,
 		Dialer:    dialer,
-		OnState:   t.connection,
+		OnState:   t.onConnectionState,
 	})
 	if err != nil {
 		return explain(o, err)

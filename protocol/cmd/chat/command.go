@@ -32,8 +32,8 @@ moderators:   /retract N [REASON]  /mute USER [10m] [REASON]  /unmute USER  /ban
               /purge USER [REASON] removes all of a user's messages
               /unban USER  /slow 5s  /slow off  /approve N (in the room mod:NAME)`
 
-// typed handles one line of input: a command, or text to send.
-func (t *talk) typed(ctx context.Context, line string) error {
+// handleLine handles one line of input: a command, or text to send.
+func (t *talk) handleLine(ctx context.Context, line string) error {
 	line = strings.TrimSpace(line)
 	switch {
 	case line == "":

@@ -24,23 +24,26 @@ const kindAction = "action"
 // goroutine, the commands on another.
 type talk struct {
 	screen *screen
-	json   io.Writer // see options
+	json   io.Writer // receives the messages as JSON lines; if nil, they appear on the screen
 
-	acked, received atomic.Uint64 // the highest seqs; only the callbacks change them
-	client          *client.Client
-	stop            context.CancelFunc
+	// Only the callbacks change these two.
+	acked    atomic.Uint64 // the highest seq that was acknowledged
+	received atomic.Uint64 // the seq of the last message that was received
+
+	client *client.Client
+	stop   context.CancelFunc
 
 	sending sync.WaitGroup // publishes without a result
 
-	mu       sync.Mutex // guards the fields below
-	room     *client.Room
-	name     string // of the room
-	members  uint64
-	away     bool   // the loss of the connection was shown
-	greeted  bool   // the room's first state was shown
-	own      string // user id
-	mod      bool   // the user moderates the room and sees the numbers of messages
-	gapShown bool   // the next gap was announced already
+	mu          sync.Mutex // guards the fields below
+	room        *client.Room
+	roomName    string // of the room
+	members     uint64
+	lossShown   bool   // the loss of the connection was shown
+	greeted     bool   // the room's first state was shown
+	ownUser     string // user id
+	isModerator bool   // the user moderates the room and sees the numbers of messages
+	gapShown    bool   // the next gap was announced already
 }
 
 // enter joins a room and leaves the previous one.
@@ -48,9 +51,9 @@ func (t *talk) enter(ctx context.Context, name string) error {
 	t.mu.Lock()
 	previousRoom := t.room
 	t.room = nil
-	t.name = name
+	t.roomName = name
 	t.greeted = false
-	t.own = t.client.Session().User
+	t.ownUser = t.client.Session().User
 	t.mu.Unlock()
 
 	if previousRoom != nil {
@@ -86,7 +89,7 @@ func (t *talk) converse(ctx context.Context, lines <-chan string) error {
 				t.finish(ctx)
 				return nil
 			}
-			if err := t.typed(ctx, line); errors.Is(err, errQuit) {
+			if err := t.handleLine(ctx, line); errors.Is(err, errQuit) {
 				t.finish(ctx)
 				return nil
 			} else if err != nil && ctx.Err() == nil {
@@ -131,7 +134,7 @@ func (t *talk) finish(ctx context.Context) {
 // say publishes a message.
 func (t *talk) say(kind, text string) error {
 	t.mu.Lock()
-	name := t.name
+	name := t.roomName
 	t.mu.Unlock()
 
 	t.sending.Add(1)
@@ -142,7 +145,7 @@ func (t *talk) say(kind, text string) error {
 			t.screen.note("the room's filter replaced words: %q", shorten(clean(ack.Text)))
 		}
 		if err != nil {
-			t.screen.note("%s: %q", unsent(err), shorten(clean(text)))
+			t.screen.note("%s: %q", describeFailure(err), shorten(clean(text)))
 		}
 	})
 	if err != nil {
@@ -151,8 +154,8 @@ func (t *talk) say(kind, text string) error {
 	return err
 }
 
-// unsent describes what happened to a message that was not acknowledged.
-func unsent(err error) string {
+// describeFailure describes what happened to a message that was not acknowledged.
+func describeFailure(err error) string {
 	var e *protocol.Error
 	switch {
 	case errors.Is(err, client.ErrOutcomeUnknown):
@@ -179,8 +182,8 @@ func (t *talk) messages(ms []client.Message) {
 		defer t.received.Store(ms[len(ms)-1].Seq)
 	}
 	t.mu.Lock()
-	own := t.own
-	mod := t.mod
+	ownUser := t.ownUser
+	isModerator := t.isModerator
 	t.mu.Unlock()
 
 	now := time.Now()
@@ -196,7 +199,7 @@ func (t *talk) messages(ms []client.Message) {
 			t.screen.note("message %d was retracted by %s%s", m.Retracts, clean(cmp.Or(m.Name, m.Sender)), because(m.Text))
 		case m.Gone == protocol.GoneWithheld:
 		default:
-			t.screen.print(t.line(m, own, mod, now))
+			t.screen.print(t.formatMessage(m, ownUser, isModerator, now))
 		}
 	}
 }
@@ -218,13 +221,13 @@ func (t *talk) printJSON(m client.Message) {
 		Purge    string    `json:"purge,omitempty"`
 		Gone     string    `json:"gone,omitempty"`
 		Shadow   bool      `json:"shadow,omitempty"`
-	}{t.name, m.Seq, m.Time.UTC(), m.Sender, m.Name, m.Kind, m.Text, m.Data, m.Retracts, m.Purge, m.Gone, m.Shadow})
+	}{t.roomName, m.Seq, m.Time.UTC(), m.Sender, m.Name, m.Kind, m.Text, m.Data, m.Retracts, m.Purge, m.Gone, m.Shadow})
 }
 
-// line formats one message: 14:05 alice: hello. Moderators see its number too.
-func (t *talk) line(m client.Message, own string, mod bool, now time.Time) string {
+// formatMessage formats one message: 14:05 alice: hello. Moderators see its number too.
+func (t *talk) formatMessage(m client.Message, ownUser string, isModerator bool, now time.Time) string {
 	name := cmp.Or(clean(m.Name), clean(m.Sender))
-	mine := m.Sender == own && own != ""
+	mine := m.Sender == ownUser && ownUser != ""
 	mark := " "
 	if mine {
 		mark = "›"
@@ -242,7 +245,7 @@ func (t *talk) line(m client.Message, own string, mod bool, now time.Time) strin
 	}
 
 	at := t.screen.dim(clock(m.Time, now))
-	if mod {
+	if isModerator {
 		at += t.screen.dim(fmt.Sprintf(" #%d", m.Seq))
 	}
 	if m.Kind == kindAction {
@@ -283,27 +286,27 @@ func (t *talk) presence(p client.Presence) {
 }
 
 func (t *talk) promptLocked() string {
-	return fmt.Sprintf("%s (%d)> ", clean(t.name), t.members)
+	return fmt.Sprintf("%s (%d)> ", clean(t.roomName), t.members)
 }
 
-// connection shows that the connection is lost. It shows later attempts to connect only
+// onConnectionState shows that the connection is lost. It shows later attempts to connect only
 // if the wait is noticeable.
-func (t *talk) connection(s client.State) {
+func (t *talk) onConnectionState(s client.State) {
 	switch s.Phase {
 	case client.Waiting:
 		t.mu.Lock()
-		shown := t.away
-		t.away = true
+		shown := t.lossShown
+		t.lossShown = true
 		greeted := t.greeted
 		t.mu.Unlock()
 
 		switch {
 		case !greeted && !shown:
-			t.screen.note("cannot connect: %s; retrying %s", clean(s.Err.Error()), brief(s.Retry))
+			t.screen.note("cannot connect: %s; retrying %s", clean(s.Err.Error()), formatWait(s.Retry))
 		case !shown:
-			t.screen.note("connection lost, retrying %s", brief(s.Retry))
+			t.screen.note("connection lost, retrying %s", formatWait(s.Retry))
 		case s.Retry >= time.Second:
-			t.screen.note("still no connection, retrying %s", brief(s.Retry))
+			t.screen.note("still no connection, retrying %s", formatWait(s.Retry))
 		}
 	case client.Closed:
 		if !errors.Is(s.Err, context.Canceled) {
@@ -328,12 +331,12 @@ func (t *talk) roomState(s client.RoomState) {
 	t.mu.Lock()
 	t.members = s.Members
 	first := !t.greeted
-	reconnected := t.away
+	reconnected := t.lossShown
 	t.greeted = true
-	t.away = false
+	t.lossShown = false
 	t.gapShown = !first && reconnected && s.Missed > 0
-	t.mod = s.Can.Moderate
-	name := clean(t.name)
+	t.isModerator = s.Can.Moderate
+	name := clean(t.roomName)
 	prompt := t.promptLocked()
 	t.mu.Unlock()
 

@@ -47,8 +47,8 @@ func clock(t, now time.Time) string {
 	return t.Format("Jan 2 15:04")
 }
 
-// brief formats a wait: "in 2 s", "now".
-func brief(d time.Duration) string {
+// formatWait formats a wait: "in 2 s", "now".
+func formatWait(d time.Duration) string {
 	switch {
 	case d < 500*time.Millisecond:
 		return "now"

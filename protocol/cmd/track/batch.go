@@ -36,11 +36,13 @@ type batch struct {
 	starts  []int    // of each comment in encoded
 	lines   []uint64 // of each comment in the file
 
-	unit             string // what lines counts
-	read             uint64 // bytes of the file
-	skipped, changed comments.Causes
-	last, truncated  bool
-	err              error // why the rest of the file cannot be read
+	unit      string          // what the numbers in lines count: "line" or "entry"
+	bytesRead uint64          // bytes of the file that were read so far
+	skipped   comments.Causes // entries that were left out so far
+	changed   comments.Causes // entries that were repaired so far
+	last      bool            // no batch follows
+	truncated bool            // the end of the file is missing
+	err       error           // why the rest of the file cannot be read
 }
 
 // A counter counts the bytes that are read.
@@ -58,7 +60,7 @@ func (c *counter) Read(p []byte) (int, error) {
 // readBatches sends batches until the last one, or until ctx ends.
 func (p *importPlan) readBatches(ctx context.Context, file *counter, out chan<- *batch) {
 	send := func(b *batch) bool {
-		b.read = file.n
+		b.bytesRead = file.n
 		select {
 		case out <- b:
 			return true

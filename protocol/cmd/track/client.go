@@ -53,9 +53,9 @@ type client struct {
 	http *http.Client
 	path string // of the room
 
-	reached bool          // the edge has responded once, so a failure to connect may pass
-	stalled time.Time     // since when there was no progress; zero: the last request has made some
-	backoff time.Duration // before the last retry
+	reached      bool          // the edge has responded once, so a failure to connect may pass
+	stalledSince time.Time     // since when there was no progress; zero: the last request has made some
+	backoff      time.Duration // before the last retry
 }
 
 // connect checks the flags, and returns a client for a track. The caller closes it.
@@ -201,8 +201,8 @@ var errInterrupted = errors.New("interrupted")
 
 // wait pauses before a retry. It returns an error if the refusal is final, or has lasted too long.
 func (c *client) wait(ctx context.Context, r *refusal) error {
-	if c.stalled.IsZero() {
-		c.stalled = time.Now()
+	if c.stalledSince.IsZero() {
+		c.stalledSince = time.Now()
 		c.backoff = 0
 	}
 	switch {
@@ -210,7 +210,7 @@ func (c *client) wait(ctx context.Context, r *refusal) error {
 		return errInterrupted
 	case !r.Temporary:
 		return r
-	case time.Since(c.stalled) >= c.Timeout:
+	case time.Since(c.stalledSince) >= c.Timeout:
 		return fmt.Errorf("no progress for %s: %w", human.Duration(c.Timeout), r)
 	}
 
@@ -225,4 +225,4 @@ func (c *client) wait(ctx context.Context, r *refusal) error {
 }
 
 // progressed restarts the timeout.
-func (c *client) progressed() { c.stalled = time.Time{} }
+func (c *client) progressed() { c.stalledSince = time.Time{} }

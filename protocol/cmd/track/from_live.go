@@ -25,9 +25,9 @@ type liveOptions struct {
 	To   string `yaml:"to" value:"TIME" help:"end before this time (default: after the newest message)"`
 }
 
-// moment returns a flag's time in Unix milliseconds, or 0 if it is empty. It takes no duration such as 2h: that would
+// parseTimeFlag returns a flag's time in Unix milliseconds, or 0 if it is empty. It takes no duration such as 2h: that would
 // give other positions whenever a copy is repeated, and so double the comments.
-func moment(flag, text string) (int64, error) {
+func parseTimeFlag(flag, text string) (int64, error) {
 	if ms, err := strconv.ParseInt(text, 10, 64); text == "" || err == nil && ms >= comments.MinWrittenMS {
 		return ms, nil
 	}
@@ -40,9 +40,9 @@ func moment(flag, text string) (int64, error) {
 }
 
 func fromLive(ctx context.Context, call *cli.Call, o *liveOptions) error {
-	zero, badZero := moment("--zero", o.Zero)
-	from, badFrom := moment("--from", o.From)
-	to, badTo := moment("--to", o.To)
+	zero, badZero := parseTimeFlag("--zero", o.Zero)
+	from, badFrom := parseTimeFlag("--from", o.From)
+	to, badTo := parseTimeFlag("--to", o.To)
 	if err := cmp.Or(badZero, badFrom, badTo); err != nil {
 		return err
 	}
@@ -56,7 +56,7 @@ func fromLive(ctx context.Context, call *cli.Call, o *liveOptions) error {
 	}
 	defer c.close()
 
-	r := &report{place: "message"}
+	r := &report{positionUnit: "message"}
 	err = c.copy(ctx, map[string]any{"source": protocol.Canonical(call.Args[1]), "zero_ms": zero, "from_ms": from, "to_ms": to, "limit": perCall}, r)
 	if r.MissingBefore != 0 {
 		call.Warnf("a part of the span may be missing: the messages before %d have left the history of %s; raise its retention before the next stream", r.MissingBefore, call.Args[1])

@@ -62,8 +62,8 @@ func importFile(ctx context.Context, call *cli.Call, o *importOptions) error {
 		return fmt.Errorf("%s: %w", name, comments.ErrTooLarge)
 	}
 
-	// One batch is on its way while the next is read. With several on their way, the track would not have the
-	// file's order. Nothing waits for the reader, because a read of standard input cannot be cancelled.
+	// One batch is sent while the next is read. Concurrent requests would not keep the file's order.
+	// Nothing waits for the reading goroutine, because a read of standard input cannot be cancelled.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	batches := make(chan *batch)
@@ -76,7 +76,7 @@ func importFile(ctx context.Context, call *cli.Call, o *importOptions) error {
 	for !b.last && err == nil {
 		select {
 		case b = <-batches:
-			r.place = b.unit
+			r.positionUnit = b.unit
 			if b.track != "" {
 				c.path = roomPath(b.track)
 				tracks[b.track] = true
@@ -84,13 +84,14 @@ func importFile(ctx context.Context, call *cli.Call, o *importOptions) error {
 			}
 
 			// For an empty file, one request checks the token and the track.
-			if len(b.starts) > 0 || b.err == nil && !c.reached && !strings.Contains(call.Args[0], idPlaceholder) {
+			needsCheck := b.err == nil && !c.reached && !strings.Contains(call.Args[0], idPlaceholder)
+			if len(b.starts) > 0 || needsCheck {
 				err = c.send(ctx, b, r)
 			}
 			if err != nil && b.track != "" {
 				err = fmt.Errorf("%s: %w", b.track, err)
 			}
-			r.progress(call, b.read, size)
+			r.progress(call, b.bytesRead, size)
 		case <-ctx.Done():
 			err = errInterrupted
 		}

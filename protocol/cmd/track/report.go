@@ -24,7 +24,7 @@ type report struct {
 	Tracks        int             `json:"tracks,omitempty"` // that a dump was imported into
 	Complete      bool            `json:"complete"`         // the command has come to the end
 
-	place string // what Cause.First counts
+	positionUnit string // what Cause.First counts
 }
 
 // progress shows a bar, or only the count if total is 0.
@@ -75,7 +75,7 @@ func (r *report) write(w io.Writer) error {
 
 	list := func(verb string, causes comments.Causes) {
 		for _, c := range causes {
-			fmt.Fprintf(&b, "%s %d (%s): %s\n  first at %s %d", verb, c.Count, printable(c.Name), printable(c.Message), r.place, c.First)
+			fmt.Fprintf(&b, "%s %d (%s): %s\n  first at %s %d", verb, c.Count, printable(c.Name), printable(c.Message), r.positionUnit, c.First)
 			if c.Excerpt != "" {
 				b.WriteString(": " + printable(c.Excerpt))
 			}

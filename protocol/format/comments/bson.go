@@ -17,32 +17,33 @@ const (
 
 // bsonFormat reads the file that mongodump writes for the collection of DPlayer's server: one document after the other.
 type bsonFormat struct {
-	midway bool // the last piece did not reach the end of its document
-	rest   bool // it continued such a document
+	insideDocument bool // the last piece ended before the end of its document
+	isContinuation bool // the last piece was the continuation of a damaged document, which is counted already
 }
 
 func isBSON(data []byte) bool {
 	return len(data) > bsonLengthLen && begins(data[bsonLengthLen:], bsonID)
 }
 
-func (f *bsonFormat) complete() bool { return !f.midway }
+func (f *bsonFormat) complete() bool { return !f.insideDocument }
 
 // split follows a document's length if the document is valid. Otherwise it looks for the next _id.
+// It returns the length of the next piece, or 0 if it needs more data.
 func (f *bsonFormat) split(data []byte, final bool) int {
-	f.rest = f.midway
+	f.isContinuation = f.insideDocument
 	if len(data) > bsonLengthLen {
 		n := int64(binary.LittleEndian.Uint32(data))
 		if n > int64(len(data)) && n <= MaxEntry && !final {
 			return 0
 		}
 		if n <= int64(len(data)) && bsonAsJSON(data[:n]) != nil {
-			f.midway = false
-			f.rest = false
+			f.insideDocument = false
+			f.isContinuation = false
 			return int(n)
 		}
 
 		if next := bytes.Index(data[bsonLengthLen+1:], []byte(bsonID)); next >= 0 {
-			f.midway = false
+			f.insideDocument = false
 			return next + 1
 		}
 	}
@@ -50,7 +51,7 @@ func (f *bsonFormat) split(data []byte, final bool) int {
 	if !final {
 		return 0
 	}
-	f.midway = true
+	f.insideDocument = true
 	return len(data)
 }
 
@@ -58,7 +59,7 @@ func (f *bsonFormat) read(piece []byte) (entry, bool) {
 	if e, ok := decodeDocument(bsonAsJSON(piece)); ok {
 		return e, true
 	}
-	return entry{skip: malformed}, !f.rest
+	return entry{skip: malformed}, !f.isContinuation
 }
 
 // bsonAsJSON returns a document as mongoexport would write it, or nil if it is damaged.
@@ -67,7 +68,8 @@ func bsonAsJSON(document []byte) []byte {
 		return nil
 	}
 	defer func() { _ = recover() }() // package bson panics on some invalid lengths
-	text, err := bson.MarshalExtJSON(bson.Raw(document), false, false)
+	const canonical, escapeHTML = false, false
+	text, err := bson.MarshalExtJSON(bson.Raw(document), canonical, escapeHTML)
 	if err != nil {
 		return nil
 	}

@@ -54,6 +54,7 @@ func detect(sample []byte) (format, error) {
 		}
 	}
 
+	// DPlayer's entries are arrays or objects. The match includes the first character inside their list.
 	header := dplayerResponse.Find(sample)
 	isResponse := header != nil
 	if !isResponse {
@@ -63,9 +64,9 @@ func detect(sample []byte) (format, error) {
 	case firstBracket == '<':
 		return &xmlFormat{}, nil
 	case header != nil && header[len(header)-1] != '{':
-		return &dplayerFormat{header: len(header) - 1, list: true, rows: true}, nil
+		return &dplayerFormat{headerBytes: len(header) - 1, list: true, rows: true}, nil
 	case has(`"time"`) && has(`"text"`) && (has(`"player"`) || has(`"author"`) && has(`"type"`)):
-		return &dplayerFormat{header: max(len(header)-1, 0), list: header != nil, dump: !isResponse && has(`"player"`)}, nil
+		return &dplayerFormat{headerBytes: max(len(header)-1, 0), list: header != nil, dump: !isResponse && has(`"player"`)}, nil
 	case firstBracket == '{':
 		return &linesFormat{}, nil
 	}

@@ -18,17 +18,18 @@ import (
 // Either may be one long line. After a damaged entry, it continues where the next one seems to begin.
 // A response is like {"code":0,"data":[[12.5,0,16777215,"ann","hello"]]}.
 type dplayerFormat struct {
-	header int  // bytes before the first entry that are not split off yet
-	list   bool // the entries are in an array
-	rows   bool // they are [time, type, color, author, text], not objects
-	dump   bool // they belong to many videos
+	headerBytes int  // bytes before the first entry that are not split off yet
+	list        bool // the entries are in an array
+	rows        bool // they are [time, type, color, author, text], not objects
+	dump        bool // they belong to many videos
 
-	closed  bool // the array has ended
-	damaged bool // the last entry could not be decoded
-	midway  bool // its end is not found yet
+	closed        bool // the array has ended
+	damaged       bool // the last entry could not be decoded
+	insideDamaged bool // the end of the damaged entry has not been found yet
 
-	last    entry // of the last piece
-	isEntry bool
+	// split has to decode a piece to find its end, so it keeps the result for read.
+	lastEntry entry
+	isEntry   bool // false for a piece such as a separator
 }
 
 var (
@@ -38,13 +39,14 @@ var (
 
 func (f *dplayerFormat) complete() bool { return f.closed || !f.list && !f.damaged }
 
-func (f *dplayerFormat) read([]byte) (entry, bool) { return f.last, f.isEntry }
+func (f *dplayerFormat) read([]byte) (entry, bool) { return f.lastEntry, f.isEntry }
 
+// split returns the length of the next piece of data, or 0 if it needs more data.
 func (f *dplayerFormat) split(data []byte, final bool) int {
 	f.isEntry = false
 	// Skip what is not an entry: the header, separators, and the end of the list.
-	if n := min(f.header, len(data)); n > 0 {
-		f.header -= n
+	if n := min(f.headerBytes, len(data)); n > 0 {
+		f.headerBytes -= n
 		return n
 	}
 	if n := len(data) - len(bytes.TrimLeft(data, space+",\ufeff")); n > 0 {
@@ -65,11 +67,11 @@ func (f *dplayerFormat) split(data []byte, final bool) int {
 	if f.rows {
 		decode, start = decodeRow, rowStart
 	}
-	f.last, f.isEntry = decode(value)
+	f.lastEntry, f.isEntry = decode(value)
 	if f.isEntry {
 		f.closed = false
 		f.damaged = false
-		f.midway = false
+		f.insideDamaged = false
 		return len(value)
 	}
 
@@ -82,13 +84,13 @@ func (f *dplayerFormat) split(data []byte, final bool) int {
 		return 0
 	}
 
-	f.last = entry{skip: malformed}
-	f.isEntry = !f.closed && !f.midway // a response may have more members after its list
+	f.lastEntry = entry{skip: malformed}
+	f.isEntry = !f.closed && !f.insideDamaged // a response may have more members after its list
 	if n >= MaxEntry {
-		f.last.skip = hugeEntry
+		f.lastEntry.skip = hugeEntry
 	}
 	f.damaged = true
-	f.midway = next == nil
+	f.insideDamaged = next == nil
 	return n
 }
 
@@ -107,7 +109,7 @@ func (v *mongoValue) UnmarshalJSON(value []byte) error {
 	var list []mongoValue
 	var object map[string]mongoValue
 	switch {
-	case len(value) > maxWrapped:
+	case len(value) > maxWrapped: // too long to unwrap
 	case value[0] == '[' && json.Unmarshal(value, &list) == nil && len(list) == 1:
 		*v = list[0]
 		return nil
@@ -133,7 +135,8 @@ func decodeRow(value []byte) (e entry, ok bool) {
 	if !e.decodeJSON(value, &row) || len(row) < 5 {
 		return e, false
 	}
-	e.setDPlayer(&document{Time: row[0], Type: row[1], Color: row[2], Author: row[3], Text: row[4]}, true)
+	const htmlEscaped = true
+	e.setDPlayer(&document{Time: row[0], Type: row[1], Color: row[2], Author: row[3], Text: row[4]}, htmlEscaped)
 	return e, true
 }
 
@@ -144,7 +147,7 @@ func decodeDocument(value []byte) (e entry, ok bool) {
 	}
 
 	// The old server stored types as names, and escaped texts before it stored them. The current one does neither.
-	_, numeric := number(string(d.Type))
+	_, numeric := parseNumber(string(d.Type))
 	e.setDPlayer(&d, d.Type != "" && !numeric)
 
 	const objectIDLen = 24
@@ -182,13 +185,13 @@ func (e *entry) setDPlayer(d *document, escaped bool) {
 	case "2", "bottom":
 		e.mode = protocol.ModeBottom
 	default:
-		e.change(otherMode)
+		e.noteChange(otherMode)
 	}
 }
 
 // plainNumber turns 1.0 and 1E+00 into 1, and leaves other text as it is. MongoDB may store any number as a double.
 func plainNumber(v mongoValue) string {
-	if n, ok := number(string(v)); ok {
+	if n, ok := parseNumber(string(v)); ok {
 		return strconv.FormatFloat(n, 'f', -1, 64)
 	}
 	return string(v)

@@ -59,7 +59,7 @@ type entry struct {
 	changes []*reason
 }
 
-func (e *entry) change(how *reason) {
+func (e *entry) noteChange(how *reason) {
 	if !slices.Contains(e.changes, how) {
 		e.changes = append(e.changes, how)
 	}
@@ -71,7 +71,7 @@ func (e *entry) repair(text []byte) []byte {
 	if !textfile.MostlyUTF8(text) {
 		e.skip = notUTF8
 	}
-	e.change(badCharacters)
+	e.noteChange(badCharacters)
 	return bytes.ToValidUTF8(text, nil)
 }
 
@@ -87,7 +87,7 @@ func (e *entry) comment(offset time.Duration) Comment {
 		ID:        e.id,
 	}
 
-	positionMS, ok := number(e.position)
+	positionMS, ok := parseNumber(e.position)
 	positionMS = math.Round(positionMS*e.unitMS) + float64(offset.Milliseconds())
 	switch {
 	case e.skip != nil:
@@ -107,7 +107,7 @@ func (e *entry) comment(offset time.Duration) Comment {
 	return c
 }
 
-func number(text string) (float64, bool) {
+func parseNumber(text string) (float64, bool) {
 	n, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
 	return n, err == nil && !math.IsNaN(n) && !math.IsInf(n, 0)
 }
@@ -123,21 +123,21 @@ func (e *entry) readMode() string {
 	case "7", "8", "9":
 		e.skip = specialMode
 	default: // such as 6, which scrolls from left to right
-		e.change(otherMode)
+		e.noteChange(otherMode)
 	}
 	return ""
 }
 
 func (e *entry) readSize() uint32 {
-	n, ok := number(e.size)
+	n, ok := parseNumber(e.size)
 	switch {
 	case e.size == "" || ok && (n == 0 || n == protocol.DefaultSize):
 		return 0
 	case !ok:
-		e.change(badSize)
+		e.noteChange(badSize)
 		return 0
 	case n < protocol.MinSize || n > protocol.MaxSize:
-		e.change(badSize)
+		e.noteChange(badSize)
 	}
 	return uint32(min(max(math.Round(n), protocol.MinSize), protocol.MaxSize))
 }
@@ -159,7 +159,7 @@ func (e *entry) readColor() string {
 	}
 	n, err := strconv.ParseInt(digits, base, 33)
 	if err != nil || hex && (len(digits) != 6 || n < 0) {
-		e.change(badColor)
+		e.noteChange(badColor)
 		return ""
 	}
 
@@ -173,7 +173,7 @@ func (e *entry) readColor() string {
 // readDate takes Unix time in seconds or in milliseconds.
 func (e *entry) readDate() int64 {
 	const year3000 = 32_503_680_000_000
-	n, ok := number(e.date)
+	n, ok := parseNumber(e.date)
 	if e.date == "" || ok && n == 0 {
 		return 0
 	}
@@ -182,7 +182,7 @@ func (e *entry) readDate() int64 {
 		n *= 1000
 	}
 	if !ok || n < MinWrittenMS || n > year3000 {
-		e.change(badDate)
+		e.noteChange(badDate)
 		return 0
 	}
 	return int64(math.Round(n))
@@ -195,7 +195,7 @@ func (e *entry) readUser() string {
 		return user
 	}
 
-	e.change(badUser)
+	e.noteChange(badUser)
 	if user+e.name == "" {
 		return mappedUser + "unknown"
 	}

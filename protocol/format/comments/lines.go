@@ -13,9 +13,9 @@ const positionMember = `"at_ms"`
 // linesFormat reads JSON Lines.
 // A line is like {"at_ms":12500,"text":"hello","user":"ann"}.
 type linesFormat struct {
-	midLine   bool // the last piece did not end its line
-	truncated bool // an export has said so in its last line
-	placed    bool // a line had a position
+	midLine     bool // the last piece did not end its line
+	truncated   bool // the last line is incomplete, or is the error with which an export ended
+	sawPosition bool // at least one line had a position in the video
 }
 
 // A line is a Comment, or a message of a track as the export of a room has it.
@@ -70,7 +70,7 @@ func (*linesFormat) split(data []byte, final bool) int {
 
 func (f *linesFormat) read(piece []byte) (e entry, ok bool) {
 	continuesLine := f.midLine
-	f.placed = f.placed || bytes.Contains(piece, []byte(positionMember))
+	f.sawPosition = f.sawPosition || bytes.Contains(piece, []byte(positionMember))
 	f.midLine = piece[len(piece)-1] != '\n'
 
 	text := bytes.TrimSpace(bytes.TrimPrefix(piece, []byte("\ufeff"))) // files that were joined have several marks
@@ -95,7 +95,7 @@ func (f *linesFormat) read(piece []byte) (e entry, ok bool) {
 			f.truncated = f.truncated || f.midLine
 			return entry{skip: malformed}, true
 		}
-		e.change(unknownMember)
+		e.noteChange(unknownMember)
 	}
 
 	if l.Error != "" && l.Text == "" {
@@ -109,9 +109,9 @@ func (f *linesFormat) read(piece []byte) (e entry, ok bool) {
 	e.mode = string(p.Mode)
 	e.size = string(p.Size)
 	e.color = string(p.Color)
-	f.placed = f.placed || e.position != "" // the member's name may have another case
+	f.sawPosition = f.sawPosition || e.position != "" // the member's name may have another case
 	if e.mode == "1" || e.mode == "2" {
-		e.change(numericMode)
+		e.noteChange(numericMode)
 	}
 	e.date = string(cmp.Or(p.WrittenMS, l.TimeMS))
 	e.id = string(cmp.Or(p.ID, l.Seq))

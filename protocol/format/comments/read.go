@@ -27,7 +27,7 @@ const (
 var ErrTooLarge = fmt.Errorf("the file is larger than the limit of %d GiB; split it", MaxFile>>30)
 
 // A Reader takes the comments out of a file, as a stream. It is used like a bufio.Scanner. A faulty
-// entry does not stop it: it is repaired or skipped, and counted. In these counts, First is as Line.
+// entry does not stop it: it is repaired or skipped, and counted. Cause.First is the Line of the first such entry.
 type Reader struct {
 	// Set by NewReader.
 	Dump bool   // the file has the comments of many videos
@@ -46,14 +46,14 @@ type Reader struct {
 	// Truncated is set at the end if the file is not complete.
 	Truncated bool
 
-	source   *limited
-	pieces   *bufio.Scanner
-	format   format
-	ids      IDSet
-	section  uint64 // the line on which the last XML comment or CDATA section begins
-	entries  uint64
-	nextLine uint64
-	foreign  bool // the end has shown that the format is unknown
+	source        *limited
+	pieces        *bufio.Scanner
+	format        format
+	ids           IDSet
+	sectionLine   uint64 // the line on which the last XML comment or CDATA section begins
+	entries       uint64
+	nextLine      uint64
+	unknownFormat bool // the end has shown that the format is unknown
 }
 
 // A format splits a file into pieces, and reads them. Every byte is in a piece.
@@ -177,7 +177,7 @@ func (r *Reader) Scan() bool {
 		e, ok := r.format.read(piece)
 		if !ok {
 			if begins(piece, "<!--") || begins(piece, beginCDATA) {
-				r.section = r.Line
+				r.sectionLine = r.Line
 			}
 			continue
 		}
@@ -188,7 +188,8 @@ func (r *Reader) Scan() bool {
 		}
 
 		r.Video = e.video
-		if r.OnlyVideo != "" && e.video != r.OnlyVideo && (e.video != "" || e.skip == nil) { // a damaged entry may be of any video
+		unknownVideo := e.video == "" && e.skip != nil // a damaged entry may belong to any video
+		if r.OnlyVideo != "" && e.video != r.OnlyVideo && !unknownVideo {
 			continue
 		}
 
@@ -217,16 +218,16 @@ func (r *Reader) Scan() bool {
 // finish notes what only the end of the file shows.
 func (r *Reader) finish() {
 	r.Truncated = r.source.truncated || !r.format.complete()
-	r.foreign = r.Truncated && r.entries == 0
+	r.unknownFormat = r.Truncated && r.entries == 0
 	switch f := r.format.(type) {
 	case *xmlFormat:
-		if f.hidden > 0 {
-			r.Skipped.Add(Cause{Name: unclosed.name, Count: f.hidden, First: r.section, Message: unclosed.message})
-			r.foreign = false
+		if f.hiddenElements > 0 {
+			r.Skipped.Add(Cause{Name: unclosed.name, Count: f.hiddenElements, First: r.sectionLine, Message: unclosed.message})
+			r.unknownFormat = false
 		}
 	case *linesFormat:
-		if r.entries > 0 && !f.placed {
-			r.foreign = true
+		if r.entries > 0 && !f.sawPosition {
+			r.unknownFormat = true
 			r.Skipped = nil
 		}
 	}
@@ -250,7 +251,7 @@ func Excerpt(entry []byte) string {
 
 // Err returns why Scan has stopped, or nil at the end of the file.
 func (r *Reader) Err() error {
-	if r.pieces.Err() == nil && r.foreign {
+	if r.pieces.Err() == nil && r.unknownFormat {
 		return errFormat
 	}
 	return r.pieces.Err()

@@ -32,25 +32,26 @@ const (
 //	<d p="12.5,1,25,16777215,1700000000,0,ann,42">hello &amp; welcome</d>
 //	</i>
 type xmlFormat struct {
-	until  string // inside an XML comment or a CDATA section: what ends it
-	inside bool   // the last piece was a part of one
-	hidden uint64 // elements <d> in it so far
-	closed bool   // </i> has followed the last entry
+	// A section is an XML comment or a CDATA section.
+	sectionEnd     string // the text that ends the current section; empty outside a section
+	inSection      bool   // the last piece was a part of a section
+	hiddenElements uint64 // the number of elements <d> in the current section so far
+	closed         bool   // </i> has followed the last entry
 }
 
 func (x *xmlFormat) complete() bool { return x.closed }
 
 // splitSection returns the length of the next piece inside an XML comment or a CDATA section.
 func (x *xmlFormat) splitSection(data []byte, final bool) int {
-	if at := bytes.Index(data, []byte(x.until)); at >= 0 {
-		end := at + len(x.until)
-		x.until = ""
-		x.hidden = 0
+	if at := bytes.Index(data, []byte(x.sectionEnd)); at >= 0 {
+		end := at + len(x.sectionEnd)
+		x.sectionEnd = ""
+		x.hiddenElements = 0
 		return end
 	}
 
 	// Count the elements, so that they can be reported if the section is never closed.
-	x.hidden += uint64(bytes.Count(data, []byte(beginElement)))
+	x.hiddenElements += uint64(bytes.Count(data, []byte(beginElement)))
 
 	// Keep the last bytes for the next piece: they may begin an element, or the section's end.
 	if n := len(data) - (len(beginElement) - 1); n > 0 || !final {
@@ -59,19 +60,20 @@ func (x *xmlFormat) splitSection(data []byte, final bool) int {
 	return len(data)
 }
 
+// split returns the length of the next piece of data, or 0 if it needs more data.
 func (x *xmlFormat) split(data []byte, final bool) int {
-	x.inside = x.until != ""
-	if x.inside {
+	x.inSection = x.sectionEnd != ""
+	if x.inSection {
 		return x.splitSection(data, final)
 	}
 
 	n := 0
 	switch {
 	case begins(data, "<!--"):
-		x.until = "-->"
+		x.sectionEnd = "-->"
 		return len("<!--")
 	case begins(data, beginCDATA):
-		x.until = endCDATA
+		x.sectionEnd = endCDATA
 		return len(beginCDATA)
 	case begins(data, "<!ENTITY"): // its value may look like comments
 		n = readTag(data, nil)
@@ -184,7 +186,7 @@ func readTag(data []byte, each func(name, value []byte)) int {
 
 func (x *xmlFormat) read(piece []byte) (e entry, ok bool) {
 	switch {
-	case x.inside:
+	case x.inSection:
 	case isElement(piece, "d"):
 		x.closed = false
 		return readElement(piece), true
@@ -237,7 +239,7 @@ func (e *entry) setAttributeP(p string) {
 		values[i] = strings.TrimSpace(fields[i])
 	}
 	if len(fields) < xmlFields {
-		e.change(fewFields)
+		e.noteChange(fewFields)
 	}
 
 	e.position = values[0]
@@ -247,7 +249,7 @@ func (e *entry) setAttributeP(p string) {
 	e.user = values[6]
 	e.id = values[7]
 
-	third, _ := number(values[2])
+	third, _ := parseNumber(values[2])
 	switch {
 	case len(fields) == 4 && third > 255: // dandanplay writes position, mode, color and user
 		e.color = values[2]
@@ -263,14 +265,17 @@ func (e *entry) setAttributeP(p string) {
 
 // isColorField reports whether the third field of a short attribute p is a color and not a size.
 func isColorField(third, fourth string) bool {
-	n, ok := number(third)
+	n, ok := parseNumber(third)
 	if n >= protocol.MinSize && n < 2*protocol.MaxSize {
 		return false
 	}
-	next := entry{color: fourth}
-	next.readColor()
-	noOtherColor := fourth == "" || len(next.changes) > 0
-	return n >= 2*protocol.MaxSize || noOtherColor && (ok && n <= 0 || strings.HasPrefix(third, "#"))
+
+	probe := entry{color: fourth}
+	probe.readColor() // notes a change if the color is invalid
+	noOtherColor := fourth == "" || len(probe.changes) > 0
+	tooLargeForSize := n >= 2*protocol.MaxSize
+	looksLikeColor := ok && n <= 0 || strings.HasPrefix(third, "#")
+	return tooLargeForSize || noOtherColor && looksLikeColor
 }
 
 var (
@@ -318,7 +323,7 @@ func unescape(raw []byte, e *entry) string {
 
 		raw = raw[n:]
 		if notInXML(r) && r != '\r' {
-			e.change(badCharacters)
+			e.noteChange(badCharacters)
 		} else {
 			text = utf8.AppendRune(text, r)
 		}
@@ -343,6 +348,6 @@ func resolve(raw []byte, e *entry) (rune, int) {
 	if r, ok := entities[string(match[3])]; ok {
 		return r, len(match[0])
 	}
-	e.change(unknownEntity)
+	e.noteChange(unknownEntity)
 	return '&', 1
 }

@@ -45,16 +45,16 @@ type Details struct {
 type Rule struct {
 	region      string
 	size        float64
-	once        Span    // if it does not repeat
-	repeats     *repeat // nil: it does not
-	label       string  // names it in warnings
-	sizeWarning error   // why its size may be a mistake
+	firstSpan   Span    // start and end as written; the only occurrence unless the event repeats
+	repeats     *repeat // nil if the event does not repeat
+	label       string  // the name of the event in warnings
+	sizeWarning error   // why the size may be a mistake, or nil
 }
 
 // A Span is one occurrence of an event. It does not include End.
 type Span struct{ Start, End time.Time }
 
-// Rule checks an event. The error names the key, and says what to write.
+// Rule validates an event and converts it to a Rule. An error names the invalid key, and says what to write instead.
 func (e Details) Rule() (Rule, error) {
 	if e.Start == "" || e.End == "" {
 		return Rule{}, errors.New("set start and end, such as 2026-03-04T20:00:00Z")
@@ -75,17 +75,21 @@ func (e Details) Rule() (Rule, error) {
 		}
 	}
 
+	// A time of day such as "20:00+01:00" must not compete with the zone that is given elsewhere.
+	startHasSecondZone := !start.hasDate && start.zone != nil && e.Timezone != ""
+	endHasSecondZone := !end.hasDate && end.zone != nil && end.zone.String() != cmp.Or(start.zone, zone).String()
+
 	repeats := e.Repeat != "" || len(e.Days) > 0
 	switch {
 	case zone == nil:
 		return Rule{}, fmt.Errorf("start %q has no time zone: set timezone, such as Europe/Berlin or UTC, or add an offset such as Z or +01:00", e.Start)
-	case !start.timed || !end.timed:
+	case !start.hasTime || !end.hasTime:
 		return Rule{}, errors.New("start and end need a time of day, such as 2026-03-04 20:00")
-	case !start.dated && !repeats:
+	case !start.hasDate && !repeats:
 		return Rule{}, fmt.Errorf("start %q has no date: add one, or set repeat", e.Start)
-	case !start.dated && end.dated:
+	case !start.hasDate && end.hasDate:
 		return Rule{}, fmt.Errorf("end %q has a date, but start has none: write only the time of day, and the last date in until", e.End)
-	case !start.dated && start.zone != nil && e.Timezone != "", !end.dated && end.zone != nil && end.zone.String() != cmp.Or(start.zone, zone).String():
+	case startHasSecondZone || endHasSecondZone:
 		return Rule{}, errors.New("a time without a date has a second time zone: keep only timezone")
 	case repeats && start.endOfDay:
 		return Rule{}, fmt.Errorf("start %q is on the next day: write 00:00, and that day in start, days, until and except", e.Start)
@@ -93,42 +97,55 @@ func (e Details) Rule() (Rule, error) {
 		return Rule{}, errors.New("every, until and except need repeat: set it to daily, weekly or monthly")
 	}
 
-	// An end without a date is the next such time of day after the start.
-	if !end.dated {
-		if start.zone == nil {
-			end.zone = nil
-		} else if end.zone == nil {
-			end.zone = zone
-		}
-		from := start.wallIn(cmp.Or(end.zone, zone))
-		end.wall = from.Truncate(day).Add(end.wall.Sub(firstDate))
-		if end.wall.Before(from) {
-			end.wall = end.wall.Add(day)
-		}
+	if !end.hasDate {
+		end = addDateToEnd(start, end, zone)
 	}
 
-	r := Rule{region: e.Region, size: e.Size, once: Span{start.in(zone), end.in(zone)}}
+	r := Rule{region: e.Region, size: e.Size, firstSpan: Span{start.in(zone), end.in(zone)}}
 	if start.zone == nil && end.zone == nil {
-		r.once = span(start.wall, end.wall.Sub(start.wall), zone)
+		// Both are wall clock times. If a change to summer time skips the start, the end must move with it.
+		r.firstSpan = wallClockSpan(start.wall, end.wall.Sub(start.wall), zone)
 	}
-	if length := r.once.End.Sub(r.once.Start); length <= 0 || length > maxLength {
+
+	if length := r.firstSpan.End.Sub(r.firstSpan.Start); length <= 0 || length > maxLength {
 		return Rule{}, fmt.Errorf("end %q: use a time after the start, and at most %d days later", e.End, maxLength/day)
 	}
-	if !(e.Size > 0 && e.Size <= MaxSize) {
+	validSize := e.Size > 0 && e.Size <= MaxSize // false for NaN
+	if !validSize {
 		return Rule{}, fmt.Errorf("size %v: use the load that is expected, above 0", e.Size)
 	}
 
 	if repeats {
-		r.repeats, err = newRepeat(e, start.wallIn(zone), end.wallIn(zone), start.dated, zone)
+		r.repeats, err = newRepeat(e, start.wallIn(zone), end.wallIn(zone), start.hasDate, zone)
 	}
 	return r, err
 }
 
+// addDateToEnd completes an end that is only a time of day: it is the next such time after the start.
+// For example, an event from Friday 23:00 to 01:00 ends on Saturday.
+func addDateToEnd(start, end moment, zone *time.Location) moment {
+	// Either both times have a zone of their own, or neither has.
+	if start.zone == nil {
+		end.zone = nil
+	} else if end.zone == nil {
+		end.zone = zone
+	}
+
+	startWall := start.wallIn(cmp.Or(end.zone, zone))
+	sinceMidnight := end.wall.Sub(firstDate) // a time without a date is parsed as a time on firstDate
+	end.wall = startWall.Truncate(day).Add(sinceMidnight)
+	if end.wall.Before(startWall) {
+		end.wall = end.wall.Add(day)
+	}
+	return end
+}
+
 // Next returns the first occurrence that has not ended at a time. ok is false if there is none.
 func (r Rule) Next(now time.Time) (next Span, ok bool) {
+	// Search up to longestGap beyond now, or beyond the first start if that is still ahead.
 	from := now
-	if r.once.Start.After(now) {
-		from = r.once.Start
+	if r.firstSpan.Start.After(now) {
+		from = r.firstSpan.Start
 	}
 	for s := range r.spans(now, from.Add(longestGap)) {
 		return s, true
@@ -139,7 +156,9 @@ func (r Rule) Next(now time.Time) (next Span, ok bool) {
 // Over returns a time by which the last occurrence has ended. ok is false if the event repeats for ever.
 func (r Rule) Over() (at time.Time, ok bool) {
 	if r.repeats == nil {
-		return r.once.End, true
+		return r.firstSpan.End, true
 	}
-	return r.repeats.on(r.repeats.until).End, r.repeats.until != lastDate
+
+	// An event without a last date has until == lastDate.
+	return r.repeats.occurrenceOn(r.repeats.until).End, r.repeats.until != lastDate
 }

@@ -126,7 +126,7 @@ func ParseJSON(text []byte) (rules []Rule, skipped []error, err error) {
 // only fixes the first start, so such an event still follows the list's summer time.
 func (e Details) inZone(name string) Details {
 	start, _ := parseTime("start", e.Start) // Rule reports the error
-	if own := start.named || start.zone != nil && !start.dated; !own {
+	if own := start.hasZoneName || start.zone != nil && !start.hasDate; !own {
 		e.Timezone = cmp.Or(e.Timezone, name)
 	}
 	return e

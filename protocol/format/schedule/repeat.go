@@ -22,19 +22,21 @@ const longestGap = 5 * 366 * day
 
 // A repeat says on which dates an event starts. Its times are those of the zone's wall clock.
 type repeat struct {
-	unit         string
-	every        int
-	days         []weekday // empty: any
-	first, until time.Time // dates
-	except       []time.Time
-	at, length   time.Duration // at is the time since midnight
-	zone         *time.Location
+	unit      string        // daily, weekly or monthly
+	every     int           // the interval, in units
+	days      []weekday     // empty if the day of the week does not matter
+	first     time.Time     // the first date on which the event may start
+	until     time.Time     // the last date on which it may start
+	except    []time.Time   // dates on which it does not start
+	startTime time.Duration // the start, as the time since midnight
+	length    time.Duration // the length of one occurrence
+	zone      *time.Location
 }
 
 // A weekday is a day of every week, or of one week of the month.
 type weekday struct {
 	day  time.Weekday
-	week int // 0: every; 1 to 4; lastWeek
+	week int // the week of the month: 1 to 4, or lastWeek; 0 means every week
 }
 
 const lastWeek = 5
@@ -43,13 +45,13 @@ var weeks = []string{"", "first", "second", "third", "fourth", lastWeek: "last"}
 
 func newRepeat(e Details, start, end time.Time, dated bool, zone *time.Location) (*repeat, error) {
 	r := &repeat{
-		unit:   cmp.Or(strings.ToLower(e.Repeat), weekly),
-		every:  cmp.Or(e.Every, 1),
-		first:  start.Truncate(day),
-		until:  lastDate,
-		at:     start.Sub(start.Truncate(day)),
-		length: end.Sub(start),
-		zone:   zone,
+		unit:      cmp.Or(strings.ToLower(e.Repeat), weekly),
+		every:     cmp.Or(e.Every, 1),
+		first:     start.Truncate(day),
+		until:     lastDate,
+		startTime: start.Sub(start.Truncate(day)),
+		length:    end.Sub(start),
+		zone:      zone,
 	}
 	switch {
 	case r.unit != daily && r.unit != weekly && r.unit != monthly:
@@ -142,10 +144,10 @@ func dayNamed(name string) time.Weekday {
 
 func (r *repeat) parseDate(key, text string) (time.Time, error) {
 	m, err := parseTime(key, text)
-	if err != nil || !m.dated {
+	if err != nil || !m.hasDate {
 		return time.Time{}, fmt.Errorf("%s %.60q is not a date: write the year first, as in 2026-12-31", key, text)
 	}
-	if !m.timed {
+	if !m.hasTime {
 		return m.wall, nil
 	}
 	return m.wallIn(r.zone).Truncate(day), nil
@@ -173,10 +175,12 @@ func (r *repeat) check() error {
 
 // startsOn reports whether the event starts on a date from first to until.
 func (r *repeat) startsOn(date time.Time) bool {
+	// Count the days since the first date, and convert them to the event's unit.
 	unitsSinceFirst := int((date.Unix() - r.first.Unix()) / int64(day/time.Second))
 	switch r.unit {
 	case weekly: // weeks begin on Monday
-		unitsSinceFirst = (unitsSinceFirst + int(r.first.Weekday()+6)%7) / 7
+		daysAfterMonday := int(r.first.Weekday()+6) % 7
+		unitsSinceFirst = (unitsSinceFirst + daysAfterMonday) / 7
 	case monthly:
 		unitsSinceFirst = 12*(date.Year()-r.first.Year()) + int(date.Month()-r.first.Month())
 	}
@@ -191,29 +195,39 @@ func (r *repeat) startsOn(date time.Time) bool {
 		if w.week == lastWeek {
 			return w.day == date.Weekday() && date.Add(7*day).Month() != date.Month()
 		}
-		return w.day == date.Weekday() && (w.week == 0 || w.week == (date.Day()+6)/7)
+		weekOfMonth := (date.Day() + 6) / 7
+		return w.day == date.Weekday() && (w.week == 0 || w.week == weekOfMonth)
 	})
 }
 
-// on returns the occurrence that starts on a date.
-func (r *repeat) on(date time.Time) Span { return span(date.Add(r.at), r.length, r.zone) }
+// occurrenceOn returns the occurrence that starts on a date.
+func (r *repeat) occurrenceOn(date time.Time) Span {
+	return wallClockSpan(date.Add(r.startTime), r.length, r.zone)
+}
 
 // spans returns the occurrences that end after from and start until to, in order.
 func (r Rule) spans(from, to time.Time) iter.Seq[Span] {
 	return func(yield func(Span) bool) {
-		offer := func(s Span) bool { return !s.End.After(from) || s.Start.After(to) || yield(s) }
-		p := r.repeats
-		if p == nil {
-			offer(r.once)
+		// offer yields an occurrence if it is in the range, and reports whether to continue.
+		offer := func(s Span) bool {
+			if !s.End.After(from) || s.Start.After(to) {
+				return true
+			}
+			return yield(s)
+		}
+
+		repeats := r.repeats
+		if repeats == nil {
+			offer(r.firstSpan)
 			return
 		}
 
-		date := from.UTC().Add(-p.length - day).Truncate(day) // no zone is more than a day from UTC
-		if date.Before(p.first) {
-			date = p.first
+		date := from.UTC().Add(-repeats.length - day).Truncate(day) // no zone is more than a day from UTC
+		if date.Before(repeats.first) {
+			date = repeats.first
 		}
-		for ; !date.After(p.until) && !date.After(to.Add(day)); date = date.Add(day) {
-			if p.startsOn(date) && !offer(p.on(date)) {
+		for ; !date.After(repeats.until) && !date.After(to.Add(day)); date = date.Add(day) {
+			if repeats.startsOn(date) && !offer(repeats.occurrenceOn(date)) {
 				return
 			}
 		}

@@ -16,19 +16,30 @@ var (
 
 // A moment is a time as it was written.
 type moment struct {
-	wall         time.Time
-	zone         *time.Location // nil: none was written
-	dated, timed bool           // whether a date, and a time of day, were written
-	named        bool           // whether the zone is a name, and not only an offset
-	endOfDay     bool           // 24:00
+	wall        time.Time
+	zone        *time.Location // nil: none was written
+	hasDate     bool           // whether a date was written
+	hasTime     bool           // whether a time of day was written
+	hasZoneName bool           // whether the zone is a name, and not only an offset
+	endOfDay    bool           // 24:00
 }
 
 // spelling matches a date, a time of day, an offset and the name of a zone. Each may be missing.
-// In "2026-03-04 20:00 +01:00 Europe/Berlin", the groups 1 to 3 are the date, 4 is the time of day,
-// 6 is the offset (5 if it is Z), and 7 is the name.
+// An example with all four is "2026-03-04 20:00 +01:00 Europe/Berlin".
 var spelling = regexp.MustCompile(`^(?:(\d{4})([-/.]\d\d?[-/.]|\d\d)(\d\d?))??` +
 	`(?:(?:^|[Tt]|,? +)(\d\d?(?::\d\d(?::\d\d(?:[.,]\d+)?)?)?(?: ?[AaPp][Mm]\b)?|\d{6}))?` +
 	` *(?:([Zz])|(?:UTC|GMT)?([-+]\d\d?(?::?\d\d)?))? *(?:\[?([A-Za-z][-+\w/]+)\]?)?$`)
+
+// The capture groups of spelling.
+const (
+	yearGroup  = iota + 1
+	monthGroup // includes the separators around the month
+	dayGroup
+	clockGroup
+	utcGroup // the offset Z
+	offsetGroup
+	zoneGroup
+)
 
 var clocks = []string{"15:04:05", "15:04", "3:04:05PM", "3:04PM", "3PM", "150405"}
 
@@ -44,24 +55,24 @@ func parseTime(key, text string) (m moment, err error) {
 	}
 
 	part := spelling.FindStringSubmatch(text)
-	if part == nil || part[1]+part[4] == "" {
+	if part == nil || part[yearGroup]+part[clockGroup] == "" {
 		return m, errNotATime
 	}
 
-	m = moment{wall: firstDate, dated: part[1] != "", timed: part[4] != ""}
-	if m.dated {
+	m = moment{wall: firstDate, hasDate: part[yearGroup] != "", hasTime: part[clockGroup] != ""}
+	if m.hasDate {
 		layout := "20060102"
-		if month := strings.Trim(part[2], "-/."); month != part[2] {
+		if month := strings.Trim(part[monthGroup], "-/."); month != part[monthGroup] {
 			layout = "2006-1-2"
-			part[2] = "-" + month + "-"
+			part[monthGroup] = "-" + month + "-"
 		}
-		if m.wall, err = time.Parse(layout, strings.Join(part[1:4], "")); err != nil {
+		if m.wall, err = time.Parse(layout, strings.Join(part[yearGroup:dayGroup+1], "")); err != nil {
 			return m, fmt.Errorf("%s %q: there is no such date; write the year, the month, then the day", key, text)
 		}
 	}
 
-	if m.timed {
-		since, ok := parseClock(part[4])
+	if m.hasTime {
+		since, ok := parseClock(part[clockGroup])
 		if !ok {
 			return m, errNotATime
 		}
@@ -70,22 +81,22 @@ func parseTime(key, text string) (m moment, err error) {
 	}
 
 	switch {
-	case part[5] != "":
+	case part[utcGroup] != "":
 		m.zone = time.UTC
-	case part[6] != "":
-		m.zone = parseOffset(part[6])
+	case part[offsetGroup] != "":
+		m.zone = parseOffset(part[offsetGroup])
 		if m.zone == nil {
 			return m, errNotATime
 		}
 	}
-	if part[7] != "" {
-		named, err := LoadZone(part[7])
+	if part[zoneGroup] != "" {
+		named, err := LoadZone(part[zoneGroup])
 		if err != nil {
 			return m, fmt.Errorf("%s: time zone %w", key, err)
 		}
 		m.wall = m.wallIn(named)
 		m.zone = named
-		m.named = true
+		m.hasZoneName = true
 	}
 	return m, nil
 }
@@ -148,9 +159,9 @@ func Instant(wall time.Time, zone *time.Location) time.Time {
 	return before.In(zone)
 }
 
-// span returns the occurrence that starts at a time and has a length, both by the wall clock. If
+// wallClockSpan returns the occurrence that starts at a time and has a length, both by the wall clock. If
 // the clocks skip its start, it moves as a whole.
-func span(wall time.Time, length time.Duration, zone *time.Location) Span {
+func wallClockSpan(wall time.Time, length time.Duration, zone *time.Location) Span {
 	start := Instant(wall, zone)
 	return Span{start, Instant(wallAt(start, zone).Add(length), zone)}
 }

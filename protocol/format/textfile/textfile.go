@@ -71,7 +71,7 @@ func detect(raw []byte) (Encoding, []byte) {
 			return m.encoding, rest
 		}
 	}
-	if kind := unmarked(raw); kind != Unknown {
+	if kind := detectUnmarkedUTF16(raw); kind != Unknown {
 		return kind, raw
 	}
 	if utf8.Valid(raw) {
@@ -83,21 +83,24 @@ func detect(raw []byte) (Encoding, []byte) {
 // sampleBytes is how many bytes of a file are searched for zeros.
 const sampleBytes = 4096
 
-// unmarked recognises UTF-16 without a byte-order mark: in digits, Latin letters and line
+// detectUnmarkedUTF16 recognises UTF-16 without a byte-order mark: in digits, Latin letters and line
 // ends every other byte is 0. Text in UTF-8 contains no 0.
-func unmarked(raw []byte) Encoding {
-	sample := raw[:min(len(raw), sampleBytes)&^1]
-	var zeros [2]int
+func detectUnmarkedUTF16(raw []byte) Encoding {
+	sample := raw[:min(len(raw), sampleBytes)&^1] // an even number of bytes
+	var zeros [2]int                              // at even and at odd offsets
 	for i, b := range sample {
 		if b == 0 {
 			zeros[i%2]++
 		}
 	}
-	switch half := len(sample) / 2; {
-	case half < 2:
-	case zeros[1] > half/4 && zeros[0] <= half/50:
+
+	// One byte of a code unit must often be zero (over 25%), and the other almost never (up to 2%).
+	switch codeUnits := len(sample) / 2; {
+	case codeUnits < 2:
+		// The sample is too short to tell.
+	case zeros[1] > codeUnits/4 && zeros[0] <= codeUnits/50:
 		return UTF16LE
-	case zeros[0] > half/4 && zeros[1] <= half/50:
+	case zeros[0] > codeUnits/4 && zeros[1] <= codeUnits/50:
 		return UTF16BE
 	}
 	return Unknown

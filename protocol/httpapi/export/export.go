@@ -25,8 +25,8 @@ const (
 	// year2000 tells a time in milliseconds from one in seconds.
 	year2000 = 946_684_800_000
 	year9999 = 253_402_300_800_000
-	// newest is how many of a room's last messages show whether it has become a track.
-	newest = 100
+	// trackProbeMessages is how many of a room's last messages are read to find out whether it has become a track.
+	trackProbeMessages = 100
 )
 
 // Read returns a page of history. A refusal is a *protocol.Error; any other error counts as temporary.
@@ -95,8 +95,8 @@ func Open(ctx context.Context, read Read, q Query) (*Export, error) {
 	e.MissingBefore = MissingBefore(page)
 
 	// The room may have become a track later, so look at its newest messages too.
-	if e.format.comments && onlyChat(page) {
-		last, err := read(ctx, &wire.History{Room: q.Room, From: max(page.GetHead()-min(page.GetHead(), newest), page.GetFirst()), Epoch: page.GetEpoch()})
+	if e.format.commentsOnly && onlyChat(page) {
+		last, err := read(ctx, &wire.History{Room: q.Room, From: max(page.GetHead()-min(page.GetHead(), trackProbeMessages), page.GetFirst()), Epoch: page.GetEpoch()})
 		if err != nil {
 			return nil, err
 		}
@@ -130,26 +130,26 @@ func onlyChat(page *wire.Messages) bool {
 func (e *Export) Write(ctx context.Context, w io.Writer) error {
 	head := e.page.GetHead()
 	epoch := e.page.GetEpoch()
-	end := int64(cmp.Or(e.query.ToMS, math.MaxInt64))
+	endMS := int64(cmp.Or(e.query.ToMS, math.MaxInt64))
 	out := []byte(e.format.header)
 	page := e.page
-	last := max(page.GetFirst(), page.GetTimeSeq(), 1) - 1
+	lastSeq := max(page.GetFirst(), page.GetTimeSeq(), 1) - 1
 	done := false
 	e.page = nil
 
 	for ; ; out = out[:0] {
 		for _, m := range page.GetMessages() {
-			last = m.GetSeq()
-			if last > head || m.GetTimeMs() >= end {
+			lastSeq = m.GetSeq()
+			if lastSeq > head || m.GetTimeMs() >= endMS {
 				done = true
 				break
 			}
-			if visible(m) && (m.GetDanmaku() != nil || !e.format.comments) {
+			if visible(m) && (m.GetDanmaku() != nil || !e.format.commentsOnly) {
 				out = e.format.message(out, m)
 			}
 		}
 
-		done = done || last >= head
+		done = done || lastSeq >= head
 		if done {
 			out = append(out, e.format.footer...)
 		}
@@ -158,8 +158,8 @@ func (e *Export) Write(ctx context.Context, w io.Writer) error {
 		}
 
 		var err error
-		if page, err = e.next(ctx, last, epoch); err != nil {
-			err = fmt.Errorf("the export is incomplete: it ends after message %d, because %w", last, err)
+		if page, err = e.next(ctx, lastSeq, epoch); err != nil {
+			err = fmt.Errorf("the export is incomplete: it ends after message %d, because %w", lastSeq, err)
 			_, _ = w.Write(e.format.truncated(nil, err.Error())) // the first error says more
 			return err
 		}

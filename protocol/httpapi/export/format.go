@@ -29,13 +29,13 @@ const (
 
 // A format appends lines to a buffer.
 type format struct {
-	mediaType string
-	extension string
-	comments  bool // messages without a position are left out
-	header    string
-	footer    string // not written if the export is truncated
-	message   func([]byte, *wire.Message) []byte
-	truncated func(out []byte, why string) []byte
+	mediaType    string
+	extension    string
+	commentsOnly bool // messages without a position are left out
+	header       string
+	footer       string // not written if the export is truncated
+	message      func([]byte, *wire.Message) []byte
+	truncated    func(out []byte, why string) []byte
 }
 
 var formats = map[string]*format{
@@ -45,12 +45,12 @@ var formats = map[string]*format{
 		truncated: appendError,
 	},
 	Comments: {
-		mediaType: "application/x-ndjson", extension: "jsonl", comments: true,
+		mediaType: "application/x-ndjson", extension: "jsonl", commentsOnly: true,
 		message:   func(out []byte, m *wire.Message) []byte { return appendJSON(out, comments.Of(m)) },
 		truncated: appendError,
 	},
 	XML: {
-		mediaType: "application/xml", extension: "xml", comments: true, header: comments.XMLHeader, footer: comments.XMLFooter,
+		mediaType: "application/xml", extension: "xml", commentsOnly: true, header: comments.XMLHeader, footer: comments.XMLFooter,
 		message: func(out []byte, m *wire.Message) []byte { return comments.AppendXML(out, comments.Of(m)) },
 		truncated: func(out []byte, why string) []byte {
 			return append(out, "<error>"+html.EscapeString(why)+"</error>\n"...)

@@ -16,8 +16,8 @@ import (
 const (
 	maxDownloads = 32 // at once; each holds a page of history, which is up to 1 MB as text
 	maxOfUser    = 8
-	// stall is how long a reader may take for one page.
-	stall = 30 * time.Second
+	// pageWriteTimeout is how long a reader may take for one page.
+	pageWriteTimeout = 30 * time.Second
 )
 
 // HeaderMissing is the header of a response that has Export.MissingBefore.
@@ -107,7 +107,7 @@ func (d *Download) Send(w http.ResponseWriter, r *http.Request) {
 	if e.Write(r.Context(), out) != nil {
 		panic(http.ErrAbortHandler)
 	}
-	_ = out.control.SetWriteDeadline(time.Now().Add(stall)) // for the end of the body
+	_ = out.control.SetWriteDeadline(time.Now().Add(pageWriteTimeout)) // for the end of the body
 }
 
 // fileName returns a name that needs no escaping in a header, a shell or a file system.
@@ -121,7 +121,7 @@ func (e *Export) fileName() string {
 	if e.MissingBefore != 0 {
 		room += fmt.Sprint("-from-message-", e.MissingBefore)
 	}
-	if e.format.comments {
+	if e.format.commentsOnly {
 		return "comments-" + room + "." + e.format.extension
 	}
 	return "messages-" + room + "." + e.format.extension
@@ -134,7 +134,7 @@ type pacedWriter struct {
 }
 
 func (p pacedWriter) Write(page []byte) (int, error) {
-	_ = p.control.SetWriteDeadline(time.Now().Add(stall)) // a writer without deadlines has none to lift
+	_ = p.control.SetWriteDeadline(time.Now().Add(pageWriteTimeout)) // a writer without deadlines has none to lift
 	n, err := p.w.Write(page)
 	if err == nil {
 		err = p.control.Flush()

@@ -118,17 +118,18 @@ func (f *fields) decode(r *http.Request, in any) error {
 // take removes a parameter from a query, and returns its values. PHP and axios write a list as
 // name[]=a&name[]=b, or as name[0]=a&name[1]=b.
 func (p *parameter) take(query url.Values) (values []string) {
-	found := func(key string) bool {
+	// takeKey moves the values of one key to the result, and reports whether there were any.
+	takeKey := func(key string) bool {
 		more := query[key]
 		values = append(values, more...)
 		delete(query, key)
 		return more != nil
 	}
 
-	found(p.name)
+	takeKey(p.name)
 	if p.field.Type.Kind() == reflect.Slice {
-		found(p.name + "[]")
-		for i := 0; found(p.name + "[" + strconv.Itoa(i) + "]"); {
+		takeKey(p.name + "[]")
+		for i := 0; takeKey(p.name + "[" + strconv.Itoa(i) + "]"); {
 			i++
 		}
 	}

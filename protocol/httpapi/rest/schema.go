@@ -112,7 +112,10 @@ func (s *schemas) response(t reflect.Type) object {
 		}
 		key, always := jsonName(f)
 		properties[key] = s.field(f, inResponse)
-		if embedder := t.Field(f.Index[0]); always && (len(f.Index) == 1 || embedder.Type.Kind() != reflect.Pointer) {
+
+		// The members of an embedded pointer are missing when it is nil.
+		inEmbeddedPointer := len(f.Index) > 1 && t.Field(f.Index[0]).Type.Kind() == reflect.Pointer
+		if always && !inEmbeddedPointer {
 			required = append(required, key)
 		}
 	}

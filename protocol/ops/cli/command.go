@@ -141,7 +141,16 @@ func (c *Command) All() iter.Seq[Path] {
 }
 
 func (p Path) walk(yield func(Path) bool) bool {
-	return yield(p) && !slices.ContainsFunc(p.Command().Commands, func(c *Command) bool { return !p.child(c.Name).walk(yield) })
+	if !yield(p) {
+		return false
+	}
+
+	for _, c := range p.Command().Commands {
+		if !p.child(c.Name).walk(yield) {
+			return false
+		}
+	}
+	return true
 }
 
 // Flags returns the flags that the command's help shows.

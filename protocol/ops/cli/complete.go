@@ -115,11 +115,12 @@ func (c *Command) candidates(before []string, current string) map[string]string 
 		found["table"] = "for people"
 		found["json"] = "for scripts"
 	case flagAwaitingValue >= 0 && flags[flagAwaitingValue].Name == contextFlag.Name, strings.HasPrefix(p.String(), Program+" context ") && last == p.Command().Name:
+		// The name of a saved context follows --context, and commands such as "barrage context use".
 		saved, _ := readContexts() // a broken file has no names
 		for name, values := range saved.Contexts {
 			found[name] = values.Server
 		}
-	case flagAwaitingValue >= 0:
+	case flagAwaitingValue >= 0: // without candidates, the shell completes file names
 	case strings.HasPrefix(current, "-"):
 		found["--help"] = "show the help"
 		for _, f := range flags {

@@ -152,14 +152,15 @@ func clusterInEnvironment() bool {
 // variables, and any of them replaces the current context.
 func chooseContext(flags []config.Flag, given config.Given) (name string, saved savedContext, err error) {
 	requested := given[contextFlag.Name]
-	switch missing := func(f config.Flag) bool { return f.Tag.Get("context") != "" && given[f.Name] == nil }; {
+	needsContext := func(f config.Flag) bool { return f.Tag.Get("context") != "" && given[f.Name] == nil }
+	switch {
 	case len(requested) > 1:
 		return "", saved, errors.New("--context is given more than once")
 	case len(requested) == 1 && requested[0] == "":
 		return "", saved, errors.New("--context is empty; name a context, or leave the flag out")
 	case len(requested) == 1:
 		name = requested[0]
-	case !slices.ContainsFunc(flags, missing):
+	case !slices.ContainsFunc(flags, needsContext):
 		return "", saved, nil
 	default:
 		name = os.Getenv(contextVariable)
@@ -194,7 +195,7 @@ func (c *Call) withFallbacks(flags []config.Flag, given config.Given) (config.Gi
 		}
 
 		switch {
-		case given[f.Name] != nil:
+		case given[f.Name] != nil: // the command line takes precedence
 		case name != "" && key == "token-file" && !slices.Equal(given["api"], []string{saved.API}):
 			// A token goes only to the address that it was saved with.
 		case value != "":

@@ -124,7 +124,9 @@ func writeSections(b *strings.Builder, sections []section) {
 		for _, row := range s.rows {
 			line := "  " + row[0]
 			for i, word := range strings.Fields(row[1]) {
-				if i == 0 && len(line) >= column || i > 0 && len(line)+len(word) >= helpWidth {
+				nameTooWide := i == 0 && len(line) >= column
+				lineFull := i > 0 && len(line)+len(word) >= helpWidth
+				if nameTooWide || lineFull {
 					fmt.Fprintln(b, line)
 					line = ""
 				}

@@ -137,7 +137,7 @@ func (c *Command) find(args []string) (p Path, rest []string, err error) {
 func (p Path) subcommandAmong(args []string) int {
 	var flags []config.Flag
 	for below := range p.Command().All() {
-		flags = append(flags, append(slices.Clip(p[:len(p)-1]), below...).Accepted()...)
+		flags = append(flags, p.extend(below).Accepted()...)
 	}
 
 	for i := 0; i < len(args) && args[i] != "--"; i++ {
@@ -150,12 +150,17 @@ func (p Path) subcommandAmong(args []string) int {
 		known := slices.IndexFunc(flags, func(f config.Flag) bool { return f.Name == name || f.Short == name })
 		switch {
 		case known >= 0 && flags[known].Value != "":
-			i++
+			i++ // skip the flag's value
 		case known < 0 && !strings.Contains(name, "=") && p.Command().Action.run != nil:
 			return -1 // what follows may be the value of this unknown flag
 		}
 	}
 	return -1
+}
+
+// extend returns the full path for a path that begins at p's command.
+func (p Path) extend(below Path) Path {
+	return append(slices.Clip(p[:len(p)-1]), below...)
 }
 
 func (p Path) unknown(word string) error {
@@ -165,7 +170,7 @@ func (p Path) unknown(word string) error {
 	}
 	for below := range p.Command().All() { // such as "barrage mute"
 		if len(below) > 1 && below.Command().Name == word {
-			return syntaxError{fmt.Errorf("unknown command %.80q; did you mean \"%s\"?", word, append(slices.Clip(p[:len(p)-1]), below...))}
+			return syntaxError{fmt.Errorf("unknown command %.80q; did you mean \"%s\"?", word, p.extend(below))}
 		}
 	}
 	return syntaxError{fmt.Errorf("unknown command %.80q; use %s", word, oneOf(names))}
@@ -299,6 +304,7 @@ func (p Path) chooseFormat(call *Call, own []config.Flag, given config.Given) er
 	case !call.JSON && p.Command().OnlyJSON:
 		call.Warnf("--output %s has no effect on this command, which always prints JSON", formats[0])
 	case p.Command().Action.server:
+		// For a server, -o chooses the format of the log, where "table" is called "text".
 		given["log-format"] = append(given["log-format"], cmp.Or(map[string]string{"table": "text"}[formats[0]], formats[0]))
 	}
 	return nil

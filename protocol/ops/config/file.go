@@ -224,7 +224,8 @@ func (d *decoder) anything(n *yaml.Node, v reflect.Value, key string) {
 	}
 
 	typed := reflect.ValueOf(into).Elem()
-	d.value(n, typed, key, true)
+	const allowNegative = true
+	d.value(n, typed, key, allowNegative)
 	v.Set(typed)
 }
 

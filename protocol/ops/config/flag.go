@@ -125,7 +125,7 @@ func Parse(flags []Flag, args []string) (given Given, rest []string, err error) 
 		case !known:
 			flag, _, _ := strings.Cut(arg, "=")
 			return nil, nil, fmt.Errorf("unknown flag %s", flag)
-		case hasValue:
+		case hasValue: // as in --name=value
 		case boolean:
 			value = "true"
 		case i+1 < len(args) && isFlag(args[i+1], names):

@@ -21,9 +21,13 @@ func Duration(d time.Duration) string {
 
 // Size formats a number of bytes with at most one decimal: 512 B, 64 KiB, 1.5 GiB.
 func Size[N int | int64 | uint32 | uint64](bytes N) string {
-	value, units := float64(bytes), []string{"B", "KiB", "MiB", "GiB", "TiB"}
-	for value >= 1023.95 && len(units) > 1 {
-		value, units = value/1024, units[1:]
+	const roundsTo1024 = 1023.95 // with one decimal
+
+	value := float64(bytes)
+	units := []string{"B", "KiB", "MiB", "GiB", "TiB"}
+	for value >= roundsTo1024 && len(units) > 1 {
+		value /= 1024
+		units = units[1:]
 	}
 	return strings.TrimSuffix(fmt.Sprintf("%.1f", value), ".0") + " " + units[0]
 }

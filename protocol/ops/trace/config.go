@@ -34,25 +34,25 @@ func (c Config) Validate() error {
 // that slow messages can be examined.
 const SlowAfter = time.Second
 
-// A cause is why a message is traced. Each has its own budget, because random traces use up theirs just when an edge
-// is busy, and the others are needed.
+// A cause is why a message is traced. Each cause has its own rate limit. Otherwise random traces would use up
+// the whole limit on a busy edge, which is when traces of slow messages are needed.
 type cause int
 
 const (
 	random cause = iota
 	slow
 	requested
-	causes
+	numCauses
 )
 
 // A sampler chooses messages at random. A choice takes a few nanoseconds and no memory.
 type sampler struct {
-	below   uint64 // a message is chosen if a random number below 2^63 is less than this
-	budgets [causes]*rate.Limiter
+	threshold uint64 // a message is chosen if a random number below 2^63 is less than this
+	budgets   [numCauses]*rate.Limiter
 }
 
 func newSampler(c Config) sampler {
-	s := sampler{below: uint64(c.Share * (1 << 63))}
+	s := sampler{threshold: uint64(c.Share * (1 << 63))}
 	for i := range s.budgets {
 		s.budgets[i] = rate.NewLimiter(rate.Limit(c.Rate), int(math.Ceil(max(c.Rate, 1))))
 	}
@@ -60,11 +60,11 @@ func newSampler(c Config) sampler {
 }
 
 // on reports whether anything is traced at all.
-func (s *sampler) on() bool { return s.below > 0 }
+func (s *sampler) on() bool { return s.threshold > 0 }
 
 // choose decides at random whether to trace a message.
 func (s *sampler) choose(now time.Time) bool {
-	return s.on() && rand.Uint64()>>1 < s.below && s.take(random, now)
+	return s.on() && rand.Uint64()>>1 < s.threshold && s.take(random, now)
 }
 
 // take reports whether the rate allows one more trace, and counts it.

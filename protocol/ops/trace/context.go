@@ -22,7 +22,17 @@ const (
 	parentChars  = 2 + 1 + 32 + 1 + 16 + 1 + 2
 )
 
-const sampledFlag = 1
+// The layout of a context between processes.
+const (
+	binaryVersion = 0
+
+	traceOffset = 1
+	spanOffset  = traceOffset + 16
+	flagsOffset = spanOffset + 8
+
+	noFlags     = 0
+	sampledFlag = 1
+)
 
 // Valid reports whether there is a trace. An id of zeros means none.
 func (c Context) Valid() bool { return c.Trace != [16]byte{} && c.Span != [8]byte{} }
@@ -32,12 +42,12 @@ func (c Context) ID() string { return hex.EncodeToString(c.Trace[:]) }
 
 // Bytes encodes the context for other processes.
 func (c Context) Bytes() []byte {
-	b := append(make([]byte, 0, contextBytes), 0)
+	b := append(make([]byte, 0, contextBytes), binaryVersion)
 	b = append(append(b, c.Trace[:]...), c.Span[:]...)
 	if c.Sampled {
 		return append(b, sampledFlag)
 	}
-	return append(b, 0)
+	return append(b, noFlags)
 }
 
 // Read decodes the output of Bytes. Later versions may append more fields.
@@ -45,9 +55,9 @@ func Read(b []byte) (c Context, ok bool) {
 	if len(b) < contextBytes {
 		return Context{}, false
 	}
-	copy(c.Trace[:], b[1:])
-	copy(c.Span[:], b[17:])
-	c.Sampled = b[25]&sampledFlag != 0
+	copy(c.Trace[:], b[traceOffset:])
+	copy(c.Span[:], b[spanOffset:])
+	c.Sampled = b[flagsOffset]&sampledFlag != 0
 	return c, c.Valid()
 }
 

@@ -14,7 +14,7 @@ func TestCountersStartAtZero(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := &outlet{to: "collector", size: 1, every: time.Second}
+	o := &outlet{destination: "collector", batchSize: 1, batchInterval: time.Second}
 	o.open(1, met)
 	defer func() { o.cancel(); <-o.done }()
 	if n, err := testutil.GatherAndCount(registry); n != 4 || err != nil {

@@ -49,9 +49,9 @@ func (f source) wrap(spans ...*otlp.Span) *otlp.ResourceSpans {
 	return &otlp.ResourceSpans{Resource: f.resource, ScopeSpans: []*otlp.ScopeSpans{{Scope: f.scope, Spans: spans}}}
 }
 
-// all encodes a batch for a collector. TracesData has the same encoding as the request of
+// encodeForCollector encodes a batch for a collector. TracesData has the same encoding as the request of
 // OTLP's TraceService.
-func (f source) all(spans []*Span, names bool) *otlp.TracesData {
+func (f source) encodeForCollector(spans []*Span, names bool) *otlp.TracesData {
 	list := make([]*otlp.Span, 0, len(spans))
 	for _, s := range spans {
 		out := s.out
@@ -64,8 +64,8 @@ func (f source) all(spans []*Span, names bool) *otlp.TracesData {
 	return &otlp.TracesData{ResourceSpans: []*otlp.ResourceSpans{f.wrap(list...)}}
 }
 
-// each encodes a batch for a core node, which stores the spans one by one.
-func (f source) each(spans []*Span) *rpc.Spans {
+// encodeForCore encodes a batch for a core node, which stores the spans one by one.
+func (f source) encodeForCore(spans []*Span) *rpc.Spans {
 	out := &rpc.Spans{}
 	for _, s := range spans {
 		data, err := proto.Marshal(f.wrap(s.out))

@@ -14,22 +14,22 @@ import (
 // An outlet sends spans in batches to a receiver that may be slow or down. Spans wait in
 // a queue of limited size; those that do not fit are counted and dropped.
 type outlet struct {
-	to           string
-	size         int           // spans in a batch
-	every        time.Duration // how long spans are collected for a batch
-	batchTimeout time.Duration // for one batch, with all its attempts
-	attempt      time.Duration // for one attempt
-	send         func(context.Context, []*Span) error
-	close        func()
-	log          *slog.Logger
+	destination    string        // the label in metrics: "collector" or "core"
+	batchSize      int           // spans in a batch
+	batchInterval  time.Duration // how long spans are collected for a batch
+	batchTimeout   time.Duration // for one batch, with all its attempts
+	attemptTimeout time.Duration // for one attempt
+	send           func(context.Context, []*Span) error
+	close          func()
+	log            *slog.Logger
 
-	queue   chan *Span
-	met     *metrics
-	cancel  context.CancelFunc
-	done    chan struct{} // closed when run has returned
-	down    bool          // the last batch could not be sent; owned by run
-	resume  time.Time     // the receiver wants no request before; owned by run
-	remarks rate.Sometimes
+	queue    chan *Span
+	met      *metrics
+	cancel   context.CancelFunc
+	done     chan struct{}  // closed when run has returned
+	down     bool           // the last batch could not be sent; owned by run
+	resumeAt time.Time      // the receiver wants no request before this time; owned by run
+	remarks  rate.Sometimes // limits the log lines about rejected spans
 }
 
 const (
@@ -50,10 +50,10 @@ func (o *outlet) open(queue int, met *metrics) {
 	o.queue = make(chan *Span, queue)
 	o.met = met
 	o.done = make(chan struct{})
-	met.sent.WithLabelValues(o.to) // the counters start at 0, so that the first loss is an increase
-	met.dropped.WithLabelValues(o.to, "full")
-	met.dropped.WithLabelValues(o.to, "failed")
-	met.dropped.WithLabelValues(o.to, "rejected")
+	met.sent.WithLabelValues(o.destination) // the counters start at 0, so that the first loss is an increase
+	met.dropped.WithLabelValues(o.destination, "full")
+	met.dropped.WithLabelValues(o.destination, "failed")
+	met.dropped.WithLabelValues(o.destination, "rejected")
 	o.remarks.Interval = remarkEvery
 
 	ctx, cancel := context.WithCancel(context.Background())
@@ -71,17 +71,18 @@ func (o *outlet) put(s *Span) {
 	select {
 	case o.queue <- s:
 	default:
-		o.met.dropped.WithLabelValues(o.to, "full").Inc()
+		o.met.dropped.WithLabelValues(o.destination, "full").Inc()
 	}
 }
 
 func (o *outlet) run(ctx context.Context) {
-	batch := make([]*Span, 0, o.size)
+	batch := make([]*Span, 0, o.batchSize)
 	for {
 		ended := ctx.Err() != nil
 		batch = o.gather(ctx, batch[:0])
 		o.deliver(ctx, batch)
-		if ended && (len(batch) < o.size || o.down) {
+		// After ctx has ended, continue until the queue is empty or the receiver fails.
+		if ended && (len(batch) < o.batchSize || o.down) {
 			return
 		}
 		clear(batch)
@@ -96,9 +97,9 @@ func (o *outlet) gather(ctx context.Context, batch []*Span) []*Span {
 	case <-ctx.Done():
 	}
 
-	timer := time.NewTimer(o.every)
+	timer := time.NewTimer(o.batchInterval)
 	defer timer.Stop()
-	for len(batch) < o.size {
+	for len(batch) < o.batchSize {
 		// Take a queued span first, even if the time is up.
 		select {
 		case s := <-o.queue:
@@ -126,53 +127,54 @@ func (o *outlet) deliver(ctx context.Context, batch []*Span) {
 		return
 	}
 
-	err := o.try(ctx, batch)
+	err := o.sendWithRetries(ctx, batch)
 	n := float64(len(batch))
 	if remark, ok := errors.AsType[remarkError](err); ok {
 		rejected := min(float64(remark.rejected), n)
-		o.met.dropped.WithLabelValues(o.to, "rejected").Add(rejected)
+		o.met.dropped.WithLabelValues(o.destination, "rejected").Add(rejected)
 		o.remarks.Do(func() {
-			o.log.Warn("the receiver of traces objects", "to", o.to, "rejected_spans", rejected, "reason", remark)
+			o.log.Warn("the receiver of traces objects", "to", o.destination, "rejected_spans", rejected, "reason", remark)
 		})
 		n = n - rejected
 		err = nil
 	}
 
 	if err == nil {
-		o.met.sent.WithLabelValues(o.to).Add(n)
+		o.met.sent.WithLabelValues(o.destination).Add(n)
 		if o.down {
-			o.log.Info("traces can be sent again", "to", o.to)
+			o.log.Info("traces can be sent again", "to", o.destination)
 		}
 		o.down = false
 		return
 	}
 
-	o.met.dropped.WithLabelValues(o.to, "failed").Add(n)
+	o.met.dropped.WithLabelValues(o.destination, "failed").Add(n)
 	if !o.down {
-		o.log.Warn("could not send traces; they are dropped until sending works again. Messages are not affected", "to", o.to, "error", err)
+		o.log.Warn("could not send traces; they are dropped until sending works again. Messages are not affected", "to", o.destination, "error", err)
 	}
 	o.down = true
 }
 
-func (o *outlet) try(ctx context.Context, batch []*Span) error {
-	if !sleepUntil(ctx, o.resume) {
+func (o *outlet) sendWithRetries(ctx context.Context, batch []*Span) error {
+	if !sleepUntil(ctx, o.resumeAt) {
 		return errors.New("the process stops while the receiver wants a pause")
 	}
 
 	// When the process stops, sending may continue for closeWait.
 	sending, cancel := context.WithTimeout(context.WithoutCancel(ctx), o.batchTimeout)
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(closeWait, cancel) })()
+	stopWatching := context.AfterFunc(ctx, func() { time.AfterFunc(closeWait, cancel) })
+	defer stopWatching()
 
 	deadline, _ := sending.Deadline()
 	for wait := retryFirst; ; wait *= 2 {
-		attemptCtx, cancelAttempt := context.WithTimeout(sending, o.attempt)
+		attemptCtx, cancelAttempt := context.WithTimeout(sending, o.attemptTimeout)
 		err := o.send(attemptCtx, batch)
 		cancelAttempt()
 
 		backoff := wait
 		if t, ok := errors.AsType[throttledError](err); ok {
-			o.resume = time.Now().Add(min(t.wait, maxThrottle))
+			o.resumeAt = time.Now().Add(min(t.wait, maxThrottle))
 			backoff = max(wait, min(t.wait, maxThrottle))
 		}
 		if _, taken := errors.AsType[remarkError](err); taken || err == nil || errors.Is(err, ErrRefused) || o.down {

@@ -27,7 +27,7 @@ func TestCollectorOutageLogsOnce(t *testing.T) {
 		}
 		arrived := 0
 		o := &outlet{
-			to: "collector", size: 10, every: time.Second, batchTimeout: 30 * time.Second, attempt: time.Second, log: slog.New(slog.NewTextHandler(&log, nil)),
+			destination: "collector", batchSize: 10, batchInterval: time.Second, batchTimeout: 30 * time.Second, attemptTimeout: time.Second, log: slog.New(slog.NewTextHandler(&log, nil)),
 			send: func(_ context.Context, spans []*Span) error {
 				if !back.Load() {
 					return errors.New("connection refused")
@@ -78,7 +78,7 @@ func TestShutdownIsPromptWhenCollectorHangs(t *testing.T) {
 			t.Fatal(err)
 		}
 		o := &outlet{
-			to: "collector", size: 10, every: time.Second, batchTimeout: time.Hour, attempt: time.Hour, log: slog.New(slog.DiscardHandler),
+			destination: "collector", batchSize: 10, batchInterval: time.Second, batchTimeout: time.Hour, attemptTimeout: time.Hour, log: slog.New(slog.DiscardHandler),
 			send: func(ctx context.Context, _ []*Span) error { <-ctx.Done(); return ctx.Err() },
 		}
 		o.open(100, met)

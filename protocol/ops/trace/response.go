@@ -31,12 +31,20 @@ type throttledError struct {
 	wait time.Duration
 }
 
-// readSuccess returns the remark in an ExportTraceServiceResponse, or nil. The package with that message would link a
-// gateway for HTTP.
+// Field numbers of OTLP's ExportTraceServiceResponse, and of the ExportTracePartialSuccess in it.
+const (
+	partialSuccessField = 1
+
+	rejectedSpansField = 1
+	errorMessageField  = 2
+)
+
+// readSuccess returns the remark in an ExportTraceServiceResponse, or nil. It decodes the message by hand,
+// because importing the generated code would link an HTTP gateway into the program.
 func readSuccess(response []byte) error {
-	_, partial := field(response, 1)
-	rejected, _ := field(partial, 1)
-	_, reason := field(partial, 2)
+	_, partial := field(response, partialSuccessField)
+	rejected, _ := field(partial, rejectedSpansField)
+	_, reason := field(partial, errorMessageField)
 	if int64(rejected) <= 0 && len(reason) == 0 {
 		return nil
 	}
@@ -50,11 +58,11 @@ func field(message []byte, wanted protowire.Number) (number uint64, bytes []byte
 		if size < 0 {
 			break
 		}
-		_, _, tag := protowire.ConsumeTag(message)
+		_, _, tagSize := protowire.ConsumeTag(message)
 		if id == wanted && kind == protowire.VarintType {
-			number, _ = protowire.ConsumeVarint(message[tag:])
+			number, _ = protowire.ConsumeVarint(message[tagSize:])
 		} else if id == wanted && kind == protowire.BytesType {
-			bytes, _ = protowire.ConsumeBytes(message[tag:])
+			bytes, _ = protowire.ConsumeBytes(message[tagSize:])
 		}
 		message = message[size:]
 	}
@@ -76,6 +84,7 @@ func readHTTP(res *http.Response, body []byte) error {
 		reason = s.GetMessage()
 	}
 	err := fmt.Errorf("the collector answered %s: %.300q", res.Status, reason)
+	// OTLP allows a retry only after 429, 502, 503 and 504.
 	if res.StatusCode != http.StatusTooManyRequests && (res.StatusCode < 502 || res.StatusCode > 504) {
 		return fmt.Errorf("%w: %w", ErrRefused, err)
 	}
@@ -102,6 +111,7 @@ func readGRPC(err error) error {
 
 	switch s.Code() {
 	case codes.Canceled, codes.DeadlineExceeded, codes.Aborted, codes.OutOfRange, codes.Unavailable, codes.DataLoss:
+		// OTLP allows a retry after these.
 	case codes.ResourceExhausted:
 		if retry == nil { // the batch may be too large
 			return fmt.Errorf("%w: %w", ErrRefused, err)

@@ -68,13 +68,13 @@ func Start(o Options, log *slog.Logger, reg prometheus.Registerer) (*Tracer, err
 	from := resource(o, s)
 	if o.Keep != nil {
 		t.add(&outlet{
-			to:           "core",
-			size:         keepBatch,
-			every:        keepEvery,
-			batchTimeout: keepWait,
-			attempt:      keepWait,
-			log:          log,
-			send:         func(ctx context.Context, spans []*Span) error { return o.Keep(ctx, from.each(spans)) },
+			destination:    "core",
+			batchSize:      keepBatch,
+			batchInterval:  keepEvery,
+			batchTimeout:   keepWait,
+			attemptTimeout: keepWait,
+			log:            log,
+			send:           func(ctx context.Context, spans []*Span) error { return o.Keep(ctx, from.encodeForCore(spans)) },
 		}, keepQueue, met)
 	}
 
@@ -86,14 +86,16 @@ func Start(o Options, log *slog.Logger, reg prometheus.Registerer) (*Tracer, err
 			return t, nil
 		}
 		t.add(&outlet{
-			to:           "collector",
-			size:         s.batch,
-			every:        s.every,
-			batchTimeout: s.batchTimeout,
-			attempt:      s.timeout,
-			log:          log.With("endpoint", e.where),
-			send:         func(ctx context.Context, spans []*Span) error { return e.send(ctx, from.all(spans, o.Names)) },
-			close:        e.close,
+			destination:    "collector",
+			batchSize:      s.batch,
+			batchInterval:  s.every,
+			batchTimeout:   s.batchTimeout,
+			attemptTimeout: s.timeout,
+			log:            log.With("endpoint", e.where),
+			send: func(ctx context.Context, spans []*Span) error {
+				return e.send(ctx, from.encodeForCollector(spans, o.Names))
+			},
+			close: e.close,
 		}, s.queue, met)
 		log.Info("exporting traces", "endpoint", e.where)
 	}

@@ -63,22 +63,22 @@ func (w watching) Clone() credentials.TransportCredentials {
 // A conn carries HTTP/2 and sends a PING when its peer has been silent.
 type conn struct {
 	net.Conn
-	limits Limits
-	timer  *time.Timer  // calls checkPeer
-	heard  atomic.Int64 // when the last bytes arrived, as steady.Nano
-	closed atomic.Bool
-	silent atomic.Bool // closed because the peer was silent
+	limits     Limits
+	timer      *time.Timer  // calls checkPeer
+	lastReadAt atomic.Int64 // when the last bytes arrived, as steady.Nano
+	closed     atomic.Bool
+	silent     atomic.Bool // closed because the peer was silent
 
 	pingedAt time.Time // when the last PING was due; owned by checkPeer; zero: the peer has been heard since
 
-	mu   sync.Mutex // held while something is written; guards the fields below
-	sent frames
-	owed bool // a PING must be sent at the end of the current frame
+	mu          sync.Mutex // held while something is written; guards the fields below
+	sent        frames
+	pingPending bool // a PING must be sent at the end of the current frame
 }
 
 func watch(inner net.Conn, limits Limits, preface int) *conn {
-	c := &conn{Conn: inner, limits: limits, sent: frames{rest: preface}}
-	c.heard.Store(steady.Nano(time.Now()))
+	c := &conn{Conn: inner, limits: limits, sent: frames{remaining: preface}}
+	c.lastReadAt.Store(steady.Nano(time.Now()))
 	c.timer = time.AfterFunc(Never, c.checkPeer)
 	c.timer.Reset(limits.Quiet)
 	return c
@@ -87,7 +87,7 @@ func watch(inner net.Conn, limits Limits, preface int) *conn {
 func (c *conn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if n > 0 {
-		c.heard.Store(steady.Nano(time.Now()))
+		c.lastReadAt.Store(steady.Nano(time.Now()))
 	}
 	if err != nil && c.silent.Load() {
 		err = fmt.Errorf("the peer process hangs or is down: no answer for %v", c.limits.Wait)
@@ -99,7 +99,7 @@ func (c *conn) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	end := c.sent.follow(p)
-	if !c.owed || end < 0 {
+	if !c.pingPending || end < 0 {
 		return c.Conn.Write(p)
 	}
 
@@ -116,7 +116,7 @@ func (c *conn) Write(p []byte) (int, error) {
 
 // ping sends a PING. It is called with mu held, between two frames.
 func (c *conn) ping() error {
-	c.owed = false
+	c.pingPending = false
 	_, err := c.Conn.Write(pingFrame[:])
 	return err
 }
@@ -134,7 +134,7 @@ func (c *conn) checkPeer() {
 	}
 
 	now := time.Now()
-	heard := steady.Time(c.heard.Load())
+	heard := steady.Time(c.lastReadAt.Load())
 	if !heard.Before(c.pingedAt) { // a response may arrive within the same clock tick
 		c.pingedAt = time.Time{}
 		if left := c.limits.Quiet - now.Sub(heard); left > 0 {
@@ -162,8 +162,8 @@ func (c *conn) checkPeer() {
 func (c *conn) sendPing() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.sent.between() {
-		c.owed = true
+	if !c.sent.atBoundary() {
+		c.pingPending = true
 		return
 	}
 	_ = c.ping() // Read returns any error

@@ -29,12 +29,12 @@ func TestFrameBoundaries(t *testing.T) {
 		{"headers in two frames", 0, [][]byte{frame(0, settings, 0), frame(2, typeHeaders, 0), frame(2, typeContinuation, flagEndHeaders)}, []int{9, 0, 11}},
 		{"nothing", 0, [][]byte{nil, frame(0, settings, 0), nil}, []int{-1, 9, 0}},
 	} {
-		f := frames{rest: c.preface}
+		f := frames{remaining: c.preface}
 		for i, b := range c.sent {
 			if got := f.follow(b); got != c.places[i] {
 				t.Errorf("%s, part %d: %d, want %d", c.what, i, got, c.places[i])
 			}
-			if got := f.between(); got != (c.places[i] == len(b)) {
+			if got := f.atBoundary(); got != (c.places[i] == len(b)) {
 				t.Errorf("%s, part %d: between two frames: %v", c.what, i, got)
 			}
 		}

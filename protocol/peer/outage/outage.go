@@ -23,10 +23,10 @@ type Switch struct {
 	outages atomic.Uint64             // begun so far
 	link    atomic.Pointer[linkFault] // nil: all links are sound
 
-	mu    sync.Mutex // guards the fields below
-	conns map[*conn]struct{}
-	back  chan struct{} // closed when the outage ends; nil before the first outage
-	after []func()
+	mu          sync.Mutex // guards the fields below
+	conns       map[*conn]struct{}
+	outageEnded chan struct{} // closed when the outage ends; nil before the first outage
+	afterOutage []func()
 }
 
 // Active reports whether there is an outage. A nil Switch never has one.
@@ -37,30 +37,30 @@ func (s *Switch) Active() bool { return s != nil && s.active.Load() }
 func (s *Switch) After(f func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.after = append(s.after, f)
+	s.afterOutage = append(s.afterOutage, f)
 }
 
-// off begins an outage, unless there is one already.
-func (s *Switch) off() {
+// beginOutage begins an outage, unless there is one already.
+func (s *Switch) beginOutage() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.active.Load() {
 		return
 	}
-	s.back = make(chan struct{})
+	s.outageEnded = make(chan struct{})
 	s.outages.Add(1)
 	s.active.Store(true)
 }
 
-// on ends the outage, if there is one.
-func (s *Switch) on() {
+// endOutage ends the outage, if there is one.
+func (s *Switch) endOutage() {
 	s.mu.Lock()
 	if !s.active.Load() {
 		s.mu.Unlock()
 		return
 	}
 	s.active.Store(false)
-	close(s.back)
+	close(s.outageEnded)
 
 	var partitioned []*conn
 	for c := range s.conns {
@@ -69,7 +69,7 @@ func (s *Switch) on() {
 			delete(s.conns, c)
 		}
 	}
-	after := s.after
+	after := s.afterOutage
 	s.mu.Unlock()
 
 	for _, c := range partitioned {
@@ -90,7 +90,7 @@ type Watch func() (*rpc.ControlState, <-chan struct{})
 // ctx ends. now returns core's time in Unix milliseconds. The process cannot hear from
 // core during an outage, so it measures the duration with its own clock.
 func (s *Switch) Follow(ctx context.Context, region, part, name string, watch Watch, now func() int64, log *slog.Logger) {
-	defer s.on()
+	defer s.endOutage()
 	var lastBeginMS int64 // start of the last drill that included this process
 	for ctx.Err() == nil {
 		state, changed := watch()
@@ -111,7 +111,7 @@ func (s *Switch) Follow(ctx context.Context, region, part, name string, watch Wa
 		lead := min(ms(lastBeginMS-nowMS), maxLead)
 		length := min(ms(rpc.DrillEnd(drill)-max(nowMS, lastBeginMS)), ms(int64(drill.GetForMs()))) // a slow clock must not make the outage longer
 
-		begin, end := s.off, s.on
+		begin, end := s.beginOutage, s.endOutage
 		if link != nil {
 			begin = func() { s.link.Store(link) }
 			end = func() { s.restoreLink(link) }
@@ -176,7 +176,7 @@ func (s *Switch) Dial(dial dialer.Dial) dialer.Dial {
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		s.mu.Lock()
 		active := s.active.Load()
-		back := s.back
+		back := s.outageEnded
 		s.mu.Unlock()
 
 		to := dialer.Wanted(ctx, address)
@@ -203,9 +203,9 @@ func (s *Switch) Dial(dial dialer.Dial) dialer.Dial {
 func (s *Switch) conn(c net.Conn, to string) net.Conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	wrapped := &conn{Conn: c, s: s, to: to, earlier: s.outages.Load()}
+	wrapped := &conn{Conn: c, s: s, to: to, outagesBefore: s.outages.Load()}
 	if s.active.Load() {
-		wrapped.earlier-- // so that this outage applies to it too
+		wrapped.outagesBefore-- // so that this outage applies to it too
 	}
 
 	if s.conns == nil {
@@ -219,16 +219,17 @@ func (s *Switch) conn(c net.Conn, to string) net.Conn {
 // discarded, and the conn is closed when the outage ends.
 type conn struct {
 	net.Conn
-	s       *Switch
-	earlier uint64      // number of outages before it was opened
-	to      string      // the address that was dialled; "": it was accepted
-	severed atomic.Bool // its link was partitioned while it was open
-	later   delay.Line
+	s             *Switch
+	outagesBefore uint64      // number of outages before it was opened
+	to            string      // the address that was dialled; "": it was accepted
+	severed       atomic.Bool // its link was partitioned while it was open
+	delayedWrites delay.Line  // queues the writes while the link is delayed
 }
 
 func (c *conn) partitioned() bool {
 	f := c.s.faultOf(c.to)
-	return f != nil && f.delay == 0 || c.severed.Load() || c.s.outages.Load() != c.earlier
+	linkIsCut := f != nil && f.delay == 0
+	return linkIsCut || c.severed.Load() || c.s.outages.Load() != c.outagesBefore
 }
 
 func (c *conn) Read(p []byte) (int, error) {
@@ -245,17 +246,17 @@ func (c *conn) Write(p []byte) (int, error) {
 		return len(p), nil
 	}
 	if f := c.s.faultOf(c.to); f != nil {
-		return c.later.Write(c.Conn, p, f.delay)
+		return c.delayedWrites.Write(c.Conn, p, f.delay)
 	}
-	if c.later.Pending() {
-		return c.later.Write(c.Conn, p, 0)
+	if c.delayedWrites.Pending() {
+		return c.delayedWrites.Write(c.Conn, p, 0)
 	}
 	return c.Conn.Write(p)
 }
 
 // Close discards delayed writes. During an outage it hides the end from the peer, as a
 // loss of power would.
-func (c *conn) Close() error { return c.later.Stop(c.end) }
+func (c *conn) Close() error { return c.delayedWrites.Stop(c.end) }
 
 func (c *conn) end() error {
 	c.s.mu.Lock()

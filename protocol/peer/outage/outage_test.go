@@ -79,8 +79,8 @@ func TestOutageIsSilent(t *testing.T) {
 	transfer(t, peer, before, true)
 	transfer(t, there, dialled, true)
 
-	s.off()
-	s.off() // must not begin a second outage
+	s.beginOutage()
+	s.beginOutage() // must not begin a second outage
 	transfer(t, before, peer, false)
 	transfer(t, peer, before, false)
 	transfer(t, dialled, there, false)
@@ -96,8 +96,8 @@ func TestOutageIsSilent(t *testing.T) {
 		t.Errorf("a dial during an outage should wait: %v", err)
 	}
 
-	s.on()
-	s.on()
+	s.endOutage()
+	s.endOutage()
 	for name, c := range map[string]net.Conn{"accepted": peer, "dialled": there, "accepted during the outage": knocks} {
 		if err := c.SetReadDeadline(time.Now().Add(waitTimeout)); err != nil {
 			t.Fatal(err)

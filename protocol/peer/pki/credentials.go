@@ -27,10 +27,10 @@ type Credentials struct {
 	log *slog.Logger
 	now func() time.Time
 
-	mu      sync.Mutex // guards the fields below
-	current *material
-	checked time.Time
-	tried   string // stamp of the files read last, valid or not
+	mu        sync.Mutex // guards the fields below
+	current   *material
+	checkedAt time.Time
+	lastStamp string // stamp of the files read last, valid or not
 }
 
 // material is the content of the files, read together; it never changes.
@@ -49,13 +49,13 @@ func Load(dir string, log *slog.Logger) (*Credentials, error) {
 	}
 
 	c := &Credentials{dir: dir, log: log, now: time.Now}
-	c.tried = c.stamp() // before reading, so that no change is missed
+	c.lastStamp = c.stamp() // before reading, so that no change is missed
 	m, err := readMaterial(dir)
 	if err != nil {
 		return nil, fmt.Errorf("load credentials %s: %w", dir, err)
 	}
 	c.current = m
-	c.checked = c.now()
+	c.checkedAt = c.now()
 	return c, nil
 }
 
@@ -84,13 +84,13 @@ func (c *Credentials) get() *material {
 		return c.current
 	}
 	now := c.now()
-	if now.Sub(c.checked) < reloadEvery {
+	if now.Sub(c.checkedAt) < reloadEvery {
 		return c.current
 	}
 
-	c.checked = now
-	if s := c.stamp(); s != c.tried {
-		c.tried = s
+	c.checkedAt = now
+	if s := c.stamp(); s != c.lastStamp {
+		c.lastStamp = s
 		c.read()
 	}
 	return c.current
@@ -101,8 +101,8 @@ func (c *Credentials) Reload() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.dir != "" {
-		c.checked = c.now()
-		c.tried = c.stamp()
+		c.checkedAt = c.now()
+		c.lastStamp = c.stamp()
 		c.read()
 	}
 }

@@ -19,10 +19,10 @@ type ServingCertificate struct {
 	cert, key string
 	log       *slog.Logger
 
-	mu      sync.Mutex // guards the fields below
-	current *tls.Certificate
-	checked time.Time
-	tried   string // stamp of the files read last, valid or not
+	mu        sync.Mutex // guards the fields below
+	current   *tls.Certificate
+	checkedAt time.Time
+	lastStamp string // stamp of the files read last, valid or not
 }
 
 // OpenServing reads a certificate and its key.
@@ -63,8 +63,8 @@ func (c *ServingCertificate) Reload() {
 func (c *ServingCertificate) Newest(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	before := c.tried
-	if err := c.read(time.Now(), stamp(c.cert, c.key)); c.tried != before {
+	before := c.lastStamp
+	if err := c.read(time.Now(), stamp(c.cert, c.key)); c.lastStamp != before {
 		c.report(err)
 	}
 	return c.current, nil
@@ -74,9 +74,9 @@ func (c *ServingCertificate) Newest(*tls.ClientHelloInfo) (*tls.Certificate, err
 func (c *ServingCertificate) at(now time.Time) *tls.Certificate {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if now.Sub(c.checked) >= servingEvery {
-		c.checked = now
-		if s := stamp(c.cert, c.key); s != c.tried {
+	if now.Sub(c.checkedAt) >= servingEvery {
+		c.checkedAt = now
+		if s := stamp(c.cert, c.key); s != c.lastStamp {
 			c.report(c.read(now, s))
 		}
 	}
@@ -85,7 +85,7 @@ func (c *ServingCertificate) at(now time.Time) *tls.Certificate {
 
 // read replaces the certificate if the files are valid. It is called with mu held.
 func (c *ServingCertificate) read(now time.Time, s string) error {
-	c.checked, c.tried = now, s
+	c.checkedAt, c.lastStamp = now, s
 	pair, err := tls.LoadX509KeyPair(c.cert, c.key)
 	if err == nil {
 		c.current = &pair

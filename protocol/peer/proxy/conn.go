@@ -42,7 +42,7 @@ func (c *conn) Inspect(b []byte) {
 	if len(b) == 0 || c.inspected.Swap(true) || !hasMark(b) {
 		return
 	}
-	c.proxies.unexpected.Do(func() {
+	c.proxies.warnUnexpected.Do(func() {
 		log := c.proxies.log.With("remote", c.TCPConn.RemoteAddr().String(), "listener", c.LocalAddr().String())
 		if c.expectsHeader() {
 			log.Warn("refused a second PROXY header on one connection; if you have a chain of proxies, let each one accept the header of the one before it")
@@ -81,12 +81,12 @@ func (c *conn) readHeader() bool {
 
 	switch {
 	case errors.Is(err, errNoHeader):
-		p.missing.Do(func() {
+		p.warnMissing.Do(func() {
 			p.log.Warn("no PROXY header from a trusted address, which now counts as the client; if that is your proxy, turn on the PROXY protocol there, or clients can forge their address",
 				"remote", c.RemoteAddr().String(), "listener", c.LocalAddr().String())
 		})
 	case err != nil:
-		p.invalid.Do(func() {
+		p.warnInvalid.Do(func() {
 			p.log.Warn("refused an invalid PROXY header; let the proxy send version 1 or 2", "remote", c.RemoteAddr().String(), "error", err)
 		})
 		return false

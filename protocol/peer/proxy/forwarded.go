@@ -13,8 +13,8 @@ const forwardedFor = "X-Forwarded-For"
 // Client returns the address of the client that sent r. The port is 0 if the proxy does not report it.
 //
 // Each proxy appends its peer to X-Forwarded-For, so the client is the last address that is not
-// trusted; it may have written all before that itself. A balancer that uses the PROXY protocol passes
-// the client's headers on unread, so then they are ignored.
+// trusted. The client may have forged all addresses before that one. With the PROXY protocol the header
+// is ignored, because such a balancer passes the client's headers on without reading them.
 func (p *Proxies) Client(r *http.Request) netip.AddrPort {
 	peer := parseHop(r.RemoteAddr)
 	if p.protocol || len(p.trusted) == 0 {
@@ -22,7 +22,7 @@ func (p *Proxies) Client(r *http.Request) netip.AddrPort {
 	}
 	if !p.trusted.Contains(peer.Addr()) {
 		if r.Header.Get(forwardedFor) != "" {
-			p.unexpected.Do(func() {
+			p.warnUnexpected.Do(func() {
 				p.log.Warn("ignored X-Forwarded-For from an address that is not trusted; if that is your proxy, add its network to proxy.trusted", "remote", r.RemoteAddr)
 			})
 		}
@@ -39,7 +39,7 @@ func (p *Proxies) Client(r *http.Request) netip.AddrPort {
 		return client
 	}
 
-	p.missing.Do(func() {
+	p.warnMissing.Do(func() {
 		p.log.Warn("no address in X-Forwarded-For from a trusted address, which now counts as the client; if that is your proxy, let it append this header, or use proxy.protocol", "remote", r.RemoteAddr)
 	})
 	return peer

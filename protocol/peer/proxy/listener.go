@@ -82,7 +82,10 @@ func (l *headerListener) run(ctx context.Context) {
 	// waiting is a ring with the cancel functions of the newest connections.
 	waiting := make([]context.CancelFunc, maxWaiting)
 	next := 0
-	for l.offer(accepted{}) { // while the server does not accept, connections stay in the kernel's queue
+
+	// Offering an empty result blocks until the server calls Accept. So while the server does not
+	// accept, new connections stay in the kernel's queue.
+	for l.offer(accepted{}) {
 		nc, err := l.listener.Accept()
 		c, _ := nc.(*conn)
 		if err != nil || !c.expectsHeader() {
@@ -90,8 +93,8 @@ func (l *headerListener) run(ctx context.Context) {
 			continue
 		}
 
-		if oldest := waiting[next]; oldest != nil {
-			oldest()
+		if cancelOldest := waiting[next]; cancelOldest != nil {
+			cancelOldest()
 		}
 		wait, cancel := context.WithCancel(ctx)
 		waiting[next] = cancel

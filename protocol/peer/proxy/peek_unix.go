@@ -12,7 +12,8 @@ import (
 
 const canPeek = true
 
-// peek waits until enough accepts the first bytes of a connection, and leaves them in the socket.
+// peek calls enough with the first bytes of a connection whenever more arrive, until it returns true.
+// The bytes stay in the socket.
 func peek(tcp *net.TCPConn, enough func([]byte) bool) error {
 	raw, err := tcp.SyscallConn()
 	if err != nil {
@@ -27,7 +28,11 @@ func peek(tcp *net.TCPConn, enough func([]byte) bool) error {
 		if err == nil && n == 0 {
 			err = io.EOF
 		}
-		return !errors.Is(err, syscall.EAGAIN) && (err != nil || enough(b[:n]))
+
+		if errors.Is(err, syscall.EAGAIN) {
+			return false // wait for bytes
+		}
+		return err != nil || enough(b[:n])
 	})
 	return cmp.Or(ended, err)
 }

@@ -52,7 +52,7 @@ type Proxies struct {
 	protocol bool
 	log      *slog.Logger
 
-	unexpected, missing, invalid rate.Sometimes // warnings about headers
+	warnUnexpected, warnMissing, warnInvalid rate.Sometimes // warnings about headers
 }
 
 // New checks the configuration. Headers that contradict it are reported to log.
@@ -62,9 +62,9 @@ func New(c Config, log *slog.Logger) (*Proxies, error) {
 		return nil, fmt.Errorf("proxy: %w", err)
 	}
 	p := &Proxies{trusted: trusted, protocol: c.Protocol, log: log}
-	p.unexpected.Interval = warnEvery
-	p.missing.Interval = warnEvery
-	p.invalid.Interval = warnEvery
+	p.warnUnexpected.Interval = warnEvery
+	p.warnMissing.Interval = warnEvery
+	p.warnInvalid.Interval = warnEvery
 	return p, nil
 }
 

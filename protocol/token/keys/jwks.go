@@ -126,6 +126,12 @@ func parseKey(raw json.RawMessage, secrets bool) (Key, error) {
 	return Key{j.ID, algorithm, material}, nil
 }
 
+const (
+	anySize            = 0  // for decode
+	p256CoordinateSize = 32 // bytes
+	uncompressedPoint  = 4  // the first byte of a point with both coordinates (SEC 1)
+)
+
 // material decodes the key. Its errors contain no part of the key.
 func (j *jwk) material() (any, error) {
 	switch {
@@ -133,21 +139,21 @@ func (j *jwk) material() (any, error) {
 		x, err := decode(j.X, ed25519.PublicKeySize)
 		return ed25519.PublicKey(x), err
 	case j.Type == "EC" && j.Curve == "P-256":
-		x, errX := decode(j.X, 32)
-		y, errY := decode(j.Y, 32)
+		x, errX := decode(j.X, p256CoordinateSize)
+		y, errY := decode(j.Y, p256CoordinateSize)
 		if err := errors.Join(errX, errY); err != nil {
 			return nil, err
 		}
 
-		point := append(append([]byte{4}, x...), y...)
+		point := append(append([]byte{uncompressedPoint}, x...), y...)
 		k, err := ecdsa.ParseUncompressedPublicKey(elliptic.P256(), point)
 		if err != nil {
 			return nil, errors.New("its point is not on the curve")
 		}
 		return k, nil
 	case j.Type == "RSA":
-		n, errN := decode(j.N, 0)
-		e, errE := decode(j.E, 0)
+		n, errN := decode(j.N, anySize)
+		e, errE := decode(j.E, anySize)
 		if err := errors.Join(errN, errE); err != nil {
 			return nil, err
 		}
@@ -159,7 +165,7 @@ func (j *jwk) material() (any, error) {
 		}
 		return &rsa.PublicKey{N: new(big.Int).SetBytes(n), E: int(exponent.Int64())}, nil
 	case j.Type == "oct":
-		k, err := decode(j.K, 0)
+		k, err := decode(j.K, anySize)
 		if err == nil && len(k) < token.MinSecret {
 			err = fmt.Errorf("a secret needs at least %d bytes", token.MinSecret)
 		}

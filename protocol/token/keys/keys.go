@@ -77,7 +77,8 @@ func Read(files []string, set string, log *slog.Logger) ([]Key, error) {
 	if err != nil {
 		return nil, fmt.Errorf("key file: %w", err)
 	}
-	more, skipped, err := ParseSet(content, true)
+	const allowSecrets = true // a local file may hold shared secrets, unlike a set from a URL
+	more, skipped, err := ParseSet(content, allowSecrets)
 	if err != nil {
 		return all, fmt.Errorf("key set %s: %w", set, err)
 	}

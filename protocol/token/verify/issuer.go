@@ -16,9 +16,9 @@ var errUnknownKey = errors.New("unknown key")
 
 // An issuer has the settings and the keys of one issuer of tokens.
 type issuer struct {
-	cfg    keys.Issuer
-	fixed  atomic.Pointer[[]keys.Key] // from files
-	remote *remoteSet                 // nil: no key set URL
+	cfg      keys.Issuer
+	fileKeys atomic.Pointer[[]keys.Key] // from files
+	remote   *remoteSet                 // nil: no key set URL
 }
 
 func newIssuer(cfg keys.Issuer, o Options, log *slog.Logger) (*issuer, error) {
@@ -28,7 +28,7 @@ func newIssuer(cfg keys.Issuer, o Options, log *slog.Logger) (*issuer, error) {
 	}
 
 	i := &issuer{cfg: cfg}
-	i.fixed.Store(&fixed)
+	i.fileKeys.Store(&fixed)
 	if cfg.JWKSURL == "" {
 		return i, nil
 	}
@@ -49,22 +49,22 @@ func (i *issuer) reload(log *slog.Logger) {
 	fixed, err := keys.Read(i.cfg.Keys, i.cfg.JWKSFile, log)
 	switch {
 	case err == nil:
-		i.fixed.Store(&fixed)
+		i.fileKeys.Store(&fixed)
 	case errors.Is(err, keys.ErrNoKeys):
-		i.fixed.Store(&fixed)
+		i.fileKeys.Store(&fixed)
 		log.Error("the key set cannot be used; tokens that need it are refused", "issuer", i.cfg.Issuer, "error", err)
 	default:
 		log.Error("could not reload the keys of a token issuer; still using the old ones", "issuer", i.cfg.Issuer, "error", err)
 	}
 
 	if i.remote != nil {
-		i.remote.again()
+		i.remote.refetch()
 	}
 }
 
 // keys returns the known keys that may have signed a token, and the version of the fetched ones.
 func (i *issuer) keys(name KeyName) (set jwt.VerificationKeySet, version uint64, err error) {
-	set.Keys = keys.Match(*i.fixed.Load(), name.Algorithm, name.ID)
+	set.Keys = keys.Match(*i.fileKeys.Load(), name.Algorithm, name.ID)
 	if i.remote != nil {
 		var fetched []jwt.VerificationKey
 		fetched, version = i.remote.match(name)

@@ -36,16 +36,16 @@ type remoteSet struct {
 	done    chan struct{} // closed when run has returned
 	wanted  chan struct{} // capacity 1: has a value when a fetch was requested
 
-	mu       sync.Mutex           // guards the fields below
-	keys     []keys.Key           // from the last successful fetch
-	fetched  time.Time            // time of that fetch; zero: none yet
-	version  uint64               // counts the successful fetches
-	tried    time.Time            // when the last fetch was requested
-	failure  error                // why it failed; nil: it did not
-	fetching bool                 // a fetch was requested or is running
-	outdated bool                 // again was called after the running fetch began
-	round    chan struct{}        // closed when that fetch has ended, and is not outdated
-	unknown  map[string]time.Time // key ids that the last fetch did not return, and until when each is refused
+	mu          sync.Mutex           // guards the fields below
+	keys        []keys.Key           // from the last successful fetch
+	fetchedAt   time.Time            // time of that fetch; zero: none yet
+	version     uint64               // counts the successful fetches
+	requestedAt time.Time            // when the last fetch was requested
+	failure     error                // why it failed; nil: it did not
+	fetching    bool                 // a fetch was requested or is running
+	outdated    bool                 // refetch was called after the running fetch began
+	round       chan struct{}        // closed when a fetch has ended that is not outdated
+	unknown     map[string]time.Time // key ids that the last fetch did not return, and until when each is refused
 }
 
 func newRemoteSet(f *keys.Remote, refresh, maxAge time.Duration, now func() time.Time, log *slog.Logger) *remoteSet {
@@ -74,13 +74,13 @@ func (r *remoteSet) begin() {
 func (r *remoteSet) beginLocked() {
 	if !r.fetching {
 		r.fetching = true
-		r.tried = r.now()
+		r.requestedAt = r.now()
 	}
 }
 
-// again requests a fetch that begins after this call. A fetch that is already running
+// refetch requests a fetch that begins after this call. A fetch that is already running
 // does not count: it may have read the key set before the change that the caller knows of.
-func (r *remoteSet) again() {
+func (r *remoteSet) refetch() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.outdated = true
@@ -168,13 +168,13 @@ func (r *remoteSet) fetchOnce(ctx context.Context) error {
 // replace uses a new set, and remembers the ids that it withdraws. Caller holds mu.
 func (r *remoteSet) replace(found []keys.Key) {
 	for _, k := range r.keys {
-		r.remember(k.ID)
+		r.rememberUnknown(k.ID)
 	}
 	for _, k := range found {
 		delete(r.unknown, k.ID)
 	}
 	r.keys = found
-	r.fetched = r.now()
+	r.fetchedAt = r.now()
 	r.version++
 }
 
@@ -193,18 +193,20 @@ func (r *remoteSet) match(name KeyName) ([]jwt.VerificationKey, uint64) {
 // It returns a refusal if it cannot tell now whether the issuer has the token's key.
 func (r *remoteSet) update(ctx context.Context, name KeyName, version uint64) (bool, *Refusal) {
 	round, retryAfter := r.requestFor(name.ID)
-	fresh := round != nil && r.wait(ctx, round)
+	justFetched := round != nil && r.wait(ctx, round)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	_, absent := r.unknown[name.ID]
+	_, knownAbsent := r.unknown[name.ID]
 	switch {
 	case !r.usable():
-		return false, r.unusable(retryAfter)
-	case name.ID == "" || len(keys.Match(r.keys, name.Algorithm, name.ID)) > 0: // the signature decides
-	case fresh && r.failure == nil:
-		r.remember(name.ID)
-	case !absent:
+		return false, r.noKeysRefusal(retryAfter)
+	case name.ID == "" || len(keys.Match(r.keys, name.Algorithm, name.ID)) > 0:
+		// The token names no key, or a known one. The caller's check of the signature decides.
+	case justFetched && r.failure == nil:
+		// The issuer does not have this key.
+		r.rememberUnknown(name.ID)
+	case !knownAbsent:
 		return false, unavailable(retryAfter, "the token's key id (kid) is unknown, and the issuer's keys cannot be fetched again now; try again later")
 	}
 	return r.version != version, nil
@@ -221,7 +223,7 @@ func (r *remoteSet) requestFor(id string) (round <-chan struct{}, retryAfter tim
 	}
 
 	if !r.fetching {
-		if gap := r.tried.Add(minFetchGap).Sub(now); gap > 0 {
+		if gap := r.requestedAt.Add(minFetchGap).Sub(now); gap > 0 {
 			return nil, gap
 		}
 		r.request()
@@ -243,11 +245,11 @@ func (r *remoteSet) wait(ctx context.Context, round <-chan struct{}) bool {
 
 // usable reports whether there are keys that are not too old. Caller holds mu.
 func (r *remoteSet) usable() bool {
-	return len(r.keys) > 0 && r.now().Before(r.fetched.Add(r.maxAge))
+	return len(r.keys) > 0 && r.now().Before(r.fetchedAt.Add(r.maxAge))
 }
 
-// remember refuses a key id for unknownFor without another fetch. Caller holds mu.
-func (r *remoteSet) remember(id string) {
+// rememberUnknown refuses a key id for unknownFor without another fetch. Caller holds mu.
+func (r *remoteSet) rememberUnknown(id string) {
 	now := r.now()
 	if len(r.unknown) >= maxUnknown {
 		for old, until := range r.unknown {
@@ -261,9 +263,9 @@ func (r *remoteSet) remember(id string) {
 	}
 }
 
-// unusable tells a client why there are no keys. Network errors are left out, because they name
+// noKeysRefusal tells a client why there are no keys. Network errors are left out, because they name
 // internal addresses. Caller holds mu.
-func (r *remoteSet) unusable(retryAfter time.Duration) *Refusal {
+func (r *remoteSet) noKeysRefusal(retryAfter time.Duration) *Refusal {
 	const subject = "the token issuer's key set (auth.jwks_url) "
 	switch {
 	case errors.Is(r.failure, keys.ErrNoKeys), errors.Is(r.failure, keys.ErrWrongFormat):

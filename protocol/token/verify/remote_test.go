@@ -14,7 +14,7 @@ import (
 func TestUnknownKeyIDsAreBounded(t *testing.T) {
 	r := newRemoteSet(&keys.Remote{}, time.Hour, time.Hour, time.Now, slog.New(slog.DiscardHandler))
 	for i := range 2 * maxUnknown {
-		r.remember(strconv.Itoa(i))
+		r.rememberUnknown(strconv.Itoa(i))
 	}
 	if n := len(r.unknown); n != maxUnknown {
 		t.Errorf("%d unknown key ids are remembered, want %d", n, maxUnknown)

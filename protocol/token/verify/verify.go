@@ -97,8 +97,8 @@ func (v *Verifier) Verify(ctx context.Context, raw string) (*token.Payload, *Ref
 	}
 
 	a := v.parse(raw)
-	if a.needsOtherKey() && a.from.remote != nil {
-		changed, r := a.from.remote.update(ctx, a.key, a.version)
+	if a.needsOtherKey() && a.issuer.remote != nil {
+		changed, r := a.issuer.remote.update(ctx, a.key, a.version)
 		if r != nil {
 			return nil, r
 		}
@@ -110,7 +110,7 @@ func (v *Verifier) Verify(ctx context.Context, raw string) (*token.Payload, *Ref
 		return nil, classify(a.err, a.parsed, raw)
 	}
 
-	if r := a.from.checkRecipient(&a.claims); r != nil {
+	if r := a.issuer.checkRecipient(&a.claims); r != nil {
 		return nil, r
 	}
 	if err := a.claims.Check(); err != nil {
@@ -135,27 +135,27 @@ type attempt struct {
 	claims  token.Payload
 	parsed  *jwt.Token
 	err     error
-	from    *issuer // nil: the check ended before an issuer was found
+	issuer  *issuer // nil: the check ended before an issuer was found
 	key     KeyName
 	version uint64 // of the issuer's fetched keys
 }
 
 func (a *attempt) needsOtherKey() bool {
-	return a.from != nil && (errors.Is(a.err, errUnknownKey) || errors.Is(a.err, jwt.ErrTokenSignatureInvalid))
+	return a.issuer != nil && (errors.Is(a.err, errUnknownKey) || errors.Is(a.err, jwt.ErrTokenSignatureInvalid))
 }
 
 func (v *Verifier) parse(raw string) *attempt {
 	a := &attempt{}
 	a.parsed, a.err = v.parser.ParseWithClaims(raw, &a.claims, func(t *jwt.Token) (found any, err error) {
 		// The token is not verified yet: use it only to select keys.
-		a.from = v.issuers[a.claims.Issuer]
-		if a.from == nil {
+		a.issuer = v.issuers[a.claims.Issuer]
+		if a.issuer == nil {
 			return nil, unknownIssuer(a.claims.Issuer)
 		}
 		if a.key, err = KeyOf(t); err != nil {
 			return nil, err
 		}
-		found, a.version, err = a.from.keys(a.key)
+		found, a.version, err = a.issuer.keys(a.key)
 		return found, err
 	})
 	return a

@@ -26,7 +26,7 @@ type Rule struct {
 func (r Rule) causes(w window) (causes []string) {
 	first := series{window: w, name: r.Metrics[0]}
 	var groups []string
-	for _, m := range first.in(first.newest()) {
+	for _, m := range first.metricsIn(first.newest()) {
 		if group := labelValue(m, r.by); !slices.Contains(r.except, group) {
 			groups = append(groups, group)
 		}

@@ -18,27 +18,27 @@ type window []sample
 
 // A series selects values of one metric from a window. Its methods add up all that is selected.
 type series struct {
-	window window
-	name   string
-	label  string // empty: all are selected
-	values []string
+	window      window
+	name        string
+	label       string // empty: all are selected
+	labelValues []string
 }
 
 // where selects the series whose label has one of the values.
 func (s series) where(label string, values ...string) series {
-	s.label, s.values = label, values
+	s.label, s.labelValues = label, values
 	return s
 }
 
 func (s series) newest() sample { return s.window[len(s.window)-1] }
 
-func (s series) in(from sample) (selected []*dto.Metric) {
+func (s series) metricsIn(from sample) (selected []*dto.Metric) {
 	for _, f := range from.families {
 		if f.GetName() != s.name {
 			continue
 		}
 		for _, m := range f.GetMetric() {
-			if s.label == "" || slices.Contains(s.values, labelValue(m, s.label)) {
+			if s.label == "" || slices.Contains(s.labelValues, labelValue(m, s.label)) {
 				selected = append(selected, m)
 			}
 		}
@@ -55,28 +55,28 @@ func labelValue(m *dto.Metric, name string) string {
 	return ""
 }
 
-// at returns the value of a gauge or a counter, or the sum of a histogram.
-func (s series) at(from sample) (sum float64) {
-	for _, m := range s.in(from) {
+// valueAt returns the value of a gauge or a counter, or the sum of a histogram.
+func (s series) valueAt(from sample) (sum float64) {
+	for _, m := range s.metricsIn(from) {
 		sum += m.GetGauge().GetValue() + m.GetCounter().GetValue() + m.GetHistogram().GetSampleSum()
 	}
 	return sum
 }
 
-func (s series) value() float64 { return s.at(s.newest()) }
+func (s series) value() float64 { return s.valueAt(s.newest()) }
 
-func (s series) increase() float64 { return s.value() - s.at(s.window[0]) }
+func (s series) increase() float64 { return s.value() - s.valueAt(s.window[0]) }
 
 func (s series) mean() (mean float64) {
 	for _, from := range s.window {
-		mean += s.at(from) / float64(len(s.window))
+		mean += s.valueAt(from) / float64(len(s.window))
 	}
 	return mean
 }
 
 func (s series) peak() (peak float64) {
 	for _, from := range s.window {
-		peak = max(peak, s.at(from))
+		peak = max(peak, s.valueAt(from))
 	}
 	return peak
 }
@@ -84,7 +84,7 @@ func (s series) peak() (peak float64) {
 // above returns how many new observations of a histogram exceed the bound of a bucket, and how many there are in all.
 func (s series) above(bound float64) (above, total float64) {
 	add := func(from sample, sign float64) {
-		for _, m := range s.in(from) {
+		for _, m := range s.metricsIn(from) {
 			count := m.GetHistogram().GetSampleCount()
 			var within uint64
 			for _, b := range m.GetHistogram().GetBucket() {
