@@ -90,7 +90,7 @@ func (c Config) Validate() error {
 	switch {
 	case err != nil:
 		bad("listen %q: want host:port", c.Listen)
-	case (c.Cert == "") != (c.Key == ""):
+	case c.Cert == "" && c.Key != "", c.Cert != "" && c.Key == "":
 		bad("cert, key: set both or neither")
 	case c.Cert == "" && !c.BehindProxy && !isLoopback:
 		bad("listen %s: tokens would be sent unencrypted: set cert and key, or behind_proxy if a proxy terminates TLS", c.Listen)

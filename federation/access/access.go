@@ -100,6 +100,7 @@ func (v *Verifier) Verify(ctx context.Context, raw string) (*Caller, error) {
 		return nil, refused
 	}
 
+	// AdminRoles lists the names from Viewer on. An unknown name has the index -1, which gives NoRole.
 	role := Role(slices.Index(token.AdminRoles(), c.Admin) + 1)
 	if role == NoRole {
 		return nil, verify.Refuse("role", "the token gives no role here: its claim admin must be one of %s", strings.Join(token.AdminRoles(), ", "))

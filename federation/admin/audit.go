@@ -26,7 +26,7 @@ type auditPage struct {
 func (a *API) audit(ctx context.Context, in *auditIn) (*auditPage, error) {
 	q := service.AuditQuery{
 		Room: in.Room, User: in.User, Actor: in.Actor, Actions: slices.DeleteFunc(in.Actions, func(action string) bool { return action == "" }),
-		BeforeMS: int64(min(in.BeforeMS, math.MaxInt64)), Limit: int(page(in.Limit)), Paged: true,
+		BeforeMS: int64(min(in.BeforeMS, math.MaxInt64)), Limit: int(pageSize(in.Limit)), Paged: true,
 	}
 	if err := q.Check(); err != nil {
 		return nil, err
@@ -36,7 +36,8 @@ func (a *API) audit(ctx context.Context, in *auditIn) (*auditPage, error) {
 	}
 
 	s := a.cluster.Latest()
-	if len(s.State.GetPlacements()) == 0 || s.State.GetLayout() != nil { // then the shards may have changed just now
+	// The cached list of shards may be out of date if the cluster has no placement yet, or if shards can be split.
+	if len(s.State.GetPlacements()) == 0 || s.State.GetLayout() != nil {
 		s = a.cluster.Refresh(ctx)
 		if s.Err != nil {
 			return nil, noStatus(s)

@@ -80,15 +80,15 @@ func (r *route) statuses() map[int]string {
 		all[http.StatusForbidden] = "The token's role is too low."
 	}
 
-	changes := r.Method() != http.MethodGet
-	named := strings.Contains(r.Path(), "{")
-	if changes {
+	isChange := r.Method() != http.MethodGet
+	hasPathParameter := strings.Contains(r.Path(), "{")
+	if isChange {
 		all[http.StatusRequestEntityTooLarge] = "The request is too large."
 	}
-	if named || r.Pattern == startDrillPattern {
+	if hasPathParameter || r.Pattern == startDrillPattern {
 		all[http.StatusNotFound] = "It does not exist, or no longer."
 	}
-	if changes || named {
+	if isChange || hasPathParameter {
 		all[http.StatusConflict] = "The cluster's state does not allow it, or has changed."
 	}
 	return all

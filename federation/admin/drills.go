@@ -52,7 +52,7 @@ func (a *API) startDrill(ctx context.Context, in *service.Drill) (*drillStatus, 
 	a.await(ctx, rpc.MaxReplicationLag, func(current *rpc.ClusterStatusResponse) bool {
 		return current.GetState().GetDrill().GetBeginsMs() != st.GetState().GetDrill().GetBeginsMs()
 	})
-	return &drillStatus{true, in.ForMS, in}, nil
+	return &drillStatus{Running: true, LeftMS: in.ForMS, Drill: in}, nil
 }
 
 // endDrill may be repeated: without a running drill, it only returns the last one.

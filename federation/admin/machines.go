@@ -18,7 +18,7 @@ type nodeList struct {
 
 func (a *API) listNodes(_ context.Context, in *placeIn) (*nodeList, error) {
 	out := &nodeList{Nodes: []region.Node{}}
-	return out, a.each(in.Region, func(r *region.Region) { out.Nodes = append(out.Nodes, r.Nodes...) })
+	return out, a.eachRegion(in.Region, func(r *region.Region) { out.Nodes = append(out.Nodes, r.Nodes...) })
 }
 
 type nodeIn struct {
@@ -54,11 +54,11 @@ type edgeList struct {
 
 func (a *API) listEdges(_ context.Context, in *placeIn) (*edgeList, error) {
 	out := &edgeList{Edges: []region.Edge{}}
-	return out, a.each(in.Region, func(r *region.Region) { out.Edges = append(out.Edges, r.Edges...) })
+	return out, a.eachRegion(in.Region, func(r *region.Region) { out.Edges = append(out.Edges, r.Edges...) })
 }
 
-// each calls do for every region, or only for the given one.
-func (a *API) each(name string, do func(*region.Region)) error {
+// eachRegion calls do for every region, or only for the given one.
+func (a *API) eachRegion(name string, do func(*region.Region)) error {
 	s := a.cluster.Latest()
 	if s.View == nil {
 		return noStatus(s)

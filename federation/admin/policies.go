@@ -101,7 +101,7 @@ type policyDiffIn struct {
 }
 
 func (a *API) diffPolicies(ctx context.Context, in *policyDiffIn) (*service.PolicyDiff, error) {
-	var versions [2]*uint64 // 0 is a version too
+	var versions [2]*uint64 // from and to; nil if absent, because 0 is a valid version
 	for i, text := range []string{in.From, in.To} {
 		if n, err := strconv.ParseUint(text, 10, 64); err == nil {
 			versions[i] = &n

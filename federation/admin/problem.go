@@ -32,7 +32,7 @@ func writeProblem(w http.ResponseWriter, err error) {
 	if e, ok := errors.AsType[*protocol.Error](err); ok {
 		p.Item = roomjson.ReviewItemOf(e.Item)
 		if e.RetryAfter > 0 {
-			w.Header().Set("Retry-After", fmt.Sprint((e.RetryAfter+999)/1000))
+			w.Header().Set("Retry-After", fmt.Sprint((e.RetryAfter+999)/1000)) // milliseconds, rounded up to seconds
 		}
 	}
 	p.Name = p.Code
@@ -125,7 +125,9 @@ func problemOfCall(err error) *Problem {
 		p.Message = "the outcome is unknown; it is safe to repeat the command: " + rpc.Detail(err)
 		p.Hint = "check whether the change was made before you try again"
 	case code == codes.Unimplemented, code == codes.PermissionDenied && strings.Contains(rpc.Detail(err), " may not call "):
-		p = coreTooOld() // this process has checked its own role when it started
+		// This process checked its certificate's role when it started. So if core denies
+		// the call, core is too old to allow it to that role.
+		p = coreTooOld()
 	case code == codes.PermissionDenied, code == codes.Unauthenticated:
 		p.Code = "misconfigured"
 		p.Message = "core refuses connections of this process: " + rpc.Detail(err)

@@ -131,14 +131,14 @@ func (a *API) changeRegion(ctx context.Context, name string, change func(service
 	if err != nil {
 		return nil, err
 	}
-	return a.changed(ctx, wanted.GetName(), func(current *rpc.Region) bool {
+	return a.awaitRegion(ctx, wanted.GetName(), func(current *rpc.Region) bool {
 		return current.GetState() == wanted.GetState() && current.GetReason() == wanted.GetReason() && slices.Equal(current.GetEndpoints(), wanted.GetEndpoints())
 	})
 }
 
-// changed returns a region after a change. The core node that responds may be behind the
+// awaitRegion returns a region after a change. The core node that responds may be behind the
 // leader, so it waits until the change has arrived there.
-func (a *API) changed(ctx context.Context, name string, arrived func(*rpc.Region) bool) (*region.Region, error) {
+func (a *API) awaitRegion(ctx context.Context, name string, arrived func(*rpc.Region) bool) (*region.Region, error) {
 	began := time.Now()
 	for {
 		s := a.cluster.Refresh(ctx)
@@ -189,5 +189,5 @@ func (a *API) setRebalancing(ctx context.Context, in *setRebalancingIn) (*region
 	if err := service.PauseRebalancing(ctx, a.core, in.Region, *in.Paused, in.Reason); err != nil {
 		return nil, err
 	}
-	return a.changed(ctx, in.Region, func(current *rpc.Region) bool { return current.GetRebalancingPaused() == *in.Paused })
+	return a.awaitRegion(ctx, in.Region, func(current *rpc.Region) bool { return current.GetRebalancingPaused() == *in.Paused })
 }

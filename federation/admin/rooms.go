@@ -18,8 +18,8 @@ const (
 	maxPage     = 500 // maximum number of rooms, members or records in one response
 )
 
-// page returns how many items to request.
-func page(limit uint32) uint32 { return min(cmp.Or(limit, defaultPage), maxPage) }
+// pageSize returns how many items to request.
+func pageSize(limit uint32) uint32 { return min(cmp.Or(limit, defaultPage), maxPage) }
 
 type roomsIn struct {
 	Pattern string `query:"pattern" doc:"pattern of room names; * matches any characters"`
@@ -28,7 +28,7 @@ type roomsIn struct {
 }
 
 func (a *API) listRooms(ctx context.Context, in *roomsIn) (*service.RoomPage, error) {
-	out, err := service.ListRooms(ctx, a.core, in.Pattern, in.Cursor, page(in.Limit))
+	out, err := service.ListRooms(ctx, a.core, in.Pattern, in.Cursor, pageSize(in.Limit))
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +75,7 @@ type membersIn struct {
 }
 
 func (a *API) members(ctx context.Context, in *membersIn) (*service.MemberPage, error) {
-	members, err := service.ListMembers(ctx, a.core, in.Room, in.Cursor, page(in.Limit))
+	members, err := service.ListMembers(ctx, a.core, in.Room, in.Cursor, pageSize(in.Limit))
 	return members, explainRead(in.Room, err)
 }
 
@@ -93,7 +93,7 @@ func (a *API) history(ctx context.Context, in *historyIn) (*historyPage, error) 
 	if in.From != 0 && in.TimeMS != 0 {
 		return nil, rest.Invalid("give either from or time_ms, not both")
 	}
-	history, err := service.ReadHistory(ctx, a.core, in.Room, in.From, in.TimeMS, page(in.Limit))
+	history, err := service.ReadHistory(ctx, a.core, in.Room, in.From, in.TimeMS, pageSize(in.Limit))
 	return (*historyPage)(history), explainRead(in.Room, err)
 }
 
@@ -107,7 +107,7 @@ func (a *API) moderation(ctx context.Context, in *moderationIn) (*service.Modera
 	if in.Limit == 0 {
 		return service.ReadModeration(ctx, a.core, in.Room, in.Cursor)
 	}
-	return service.ReadModerationPage(ctx, a.core, in.Room, in.Cursor, page(in.Limit))
+	return service.ReadModerationPage(ctx, a.core, in.Room, in.Cursor, pageSize(in.Limit))
 }
 
 type moderateIn struct {

@@ -29,13 +29,14 @@ func notAMember() *Problem {
 // await waits until a change shows in the status, because the node that responds may be behind
 // the leader. The change has been made, so reaching the limit is not an error.
 func (a *API) await(ctx context.Context, limit time.Duration, shows func(*rpc.ClusterStatusResponse) bool) {
-	for end := time.After(limit); ; {
+	timeout := time.After(limit)
+	for {
 		if st, err := a.status(ctx); err == nil && shows(st) {
 			return
 		}
 		select {
 		case <-time.After(awaitInterval):
-		case <-end:
+		case <-timeout:
 			return
 		case <-ctx.Done():
 			return

@@ -21,8 +21,8 @@ const (
 	activityTimeout = 800 * time.Millisecond
 	// activityShared is how long callers get the same figures, so that many consoles cost no more than one.
 	activityShared = 500 * time.Millisecond
-	// statusStale is the age from which a status says nothing about health. A reading that has to
-	// leave one node and wait for another takes less.
+	// statusStale is the age from which a status says nothing about health. It allows for a reading
+	// that times out on one node and then waits for a second one.
 	statusStale = pollInterval + 2*readTimeout
 )
 
@@ -54,14 +54,14 @@ func (w *Watcher) Activity(ctx context.Context) *region.Activity {
 	for _, r := range nodes {
 		responded = responded || r.Figures != nil || r.Old
 	}
-	lost := s.Err
-	if lost == nil && (!responded || began.Sub(s.At) > statusStale) {
-		lost = errors.New("no core node answers in time")
+	statusErr := s.Err
+	if statusErr == nil && (!responded || began.Sub(s.At) > statusStale) {
+		statusErr = errors.New("no core node answers in time")
 	}
 
-	last.figures = s.View.Activity(s.State, nodes, lost)
+	last.figures = s.View.Activity(s.State, nodes, statusErr)
 	last.at = time.Now()
-	if lost == nil {
+	if statusErr == nil {
 		last.figures.AddProblems(problem.List(s.Response, began))
 	}
 	last.figures.TimeMS = began.UnixMilli()

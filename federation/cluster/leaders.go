@@ -104,7 +104,7 @@ func (l *Leaders) acquire(address string) (*leaderConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &leaderConn{conn, 1}
+	c := &leaderConn{ClientConn: conn, streams: 1}
 	l.conns[address] = append(l.conns[address], c)
 	return c, nil
 }

@@ -52,7 +52,7 @@ func TestStreamsShareConnections(t *testing.T) {
 }
 
 func TestLeadersFindShardLeader(t *testing.T) {
-	status := Status{Err: errNothing}
+	status := Status{Err: errNotAskedYet}
 	l := &Leaders{latest: func() Status { return status }, addressOf: new(Nodes).address}
 	if _, err := l.address(1); err == nil {
 		t.Error("a leader was found before the first look")

@@ -36,9 +36,9 @@ const (
 	maxResponseBytes = 8 << 20
 )
 
-// silence says when a connection to a node that hangs is closed. Core allows one keepalive ping
+// keepaliveLimits says when a connection to a node that hangs is closed. Core allows one keepalive ping
 // every 5 s.
-var silence = alive.Limits{Quiet: 10 * time.Second, Wait: 5 * time.Second}
+var keepaliveLimits = alive.Limits{Quiet: 10 * time.Second, Wait: 5 * time.Second}
 
 // Nodes are connections to several core nodes that are used like one. Calls go to the
 // node that responded last, and to the next one if it does not respond.
@@ -47,10 +47,10 @@ type Nodes struct {
 	Aliases map[string]string
 
 	secure     *pki.Credentials
-	configured int // these come first in conns
+	configured int // the number of nodes from the configuration; they come first in conns
 	conns      atomic.Pointer[[]*grpc.ClientConn]
-	current    atomic.Int32
-	pin        clusterid.Pin // the Watcher sets it
+	current    atomic.Int32  // the index in conns of the node to try first
+	pin        clusterid.Pin // the id of the cluster that the nodes must belong to; the Watcher sets it
 }
 
 // Dial prepares the connections. They are opened when they are needed.
@@ -98,7 +98,7 @@ const scheme = "passthrough:///"
 // connect prepares a connection to one node.
 func connect(address string, secure *pki.Credentials, pin *clusterid.Pin) (*grpc.ClientConn, error) {
 	return grpc.NewClient(scheme+address,
-		grpc.WithTransportCredentials(alive.Credentials(credentials.NewTLS(secure.ClientConfig(pki.Core, "h2")), silence)),
+		grpc.WithTransportCredentials(alive.Credentials(credentials.NewTLS(secure.ClientConfig(pki.Core, "h2")), keepaliveLimits)),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithNoProxy(),
 		pin.DialOption(),
@@ -109,7 +109,7 @@ func connect(address string, secure *pki.Credentials, pin *clusterid.Pin) (*grpc
 		// With this Time, gRPC never sends keepalive pings. The setting is here for its Timeout:
 		// the kernel closes a connection whose peer acknowledges nothing for that long
 		// (TCP_USER_TIMEOUT). That is sooner than package alive would notice the silence.
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: alive.Never - 1, Timeout: silence.Wait}),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: alive.Never - 1, Timeout: keepaliveLimits.Wait}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponseBytes)))
 }
 
@@ -125,9 +125,9 @@ func (n *Nodes) Close() error {
 // Skip makes the next call go to another node.
 func (n *Nodes) Skip() { n.current.Store((n.current.Load() + 1) % int32(len(*n.conns.Load()))) }
 
-// changes are the calls that are not repeated, because a node that does not respond
+// changingMethods are the calls that are not repeated, because a node that does not respond
 // may have made the change.
-var changes = map[string]bool{
+var changingMethods = map[string]bool{
 	rpc.Operator_SetRegion_FullMethodName:      true,
 	rpc.Operator_SetPolicies_FullMethodName:    true,
 	rpc.Operator_ModerateRoom_FullMethodName:   true,
@@ -157,7 +157,7 @@ func (n *Nodes) Invoke(ctx context.Context, method string, args, reply any, opts
 		reached, err = n.invokeOn(ctx, conns[index], method, args, reply, opts)
 
 		code := status.Code(err)
-		mayHaveChanged := reached && changes[method]
+		mayHaveChanged := reached && changingMethods[method]
 		if code == codes.Unavailable && mayHaveChanged {
 			return status.Error(codes.Aborted, "the core node closed the connection: "+rpc.Detail(err))
 		}
@@ -175,7 +175,7 @@ func (n *Nodes) Invoke(ctx context.Context, method string, args, reply any, opts
 
 // invokeOn makes a call to one node, and returns whether the request reached the node.
 func (n *Nodes) invokeOn(ctx context.Context, conn *grpc.ClientConn, method string, args, reply any, opts []grpc.CallOption) (reached bool, err error) {
-	if !changes[method] {
+	if !changingMethods[method] {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, readTimeout)
 		defer cancel()

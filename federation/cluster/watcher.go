@@ -55,8 +55,8 @@ type Watcher struct {
 	activity lastActivity
 }
 
-// errNothing is the state before the first reading.
-var errNothing = errors.New("no core node has been asked yet")
+// errNotAskedYet is the state before the first reading.
+var errNotAskedYet = errors.New("no core node has been asked yet")
 
 // NewWatcher makes a watcher; Run starts it.
 func NewWatcher(nodes *Nodes, ready func(error), log *slog.Logger, registry prometheus.Registerer) *Watcher {
@@ -66,12 +66,13 @@ func NewWatcher(nodes *Nodes, ready func(error), log *slog.Logger, registry prom
 			Name: "barrage_federation_looks_total", Help: "Requests to core for the cluster's status, by outcome: ok or failed.",
 		}, []string{"outcome"}),
 	}
-	for _, outcome := range []string{"ok", "failed"} { // the first value of a series does not count as an increase
+	// Create both series at zero, because Prometheus does not count a series' first value as an increase.
+	for _, outcome := range []string{"ok", "failed"} {
 		w.polls.WithLabelValues(outcome)
 	}
 	registry.MustRegister(w.polls)
-	w.latest.Store(&Status{Err: errNothing})
-	ready(errNothing)
+	w.latest.Store(&Status{Err: errNotAskedYet})
+	ready(errNotAskedYet)
 	return w
 }
 
@@ -119,7 +120,7 @@ func (w *Watcher) Refresh(ctx context.Context) Status {
 	defer cancel()
 	response, err := w.core.ClusterStatus(ctx, &rpc.StatusRequest{})
 	if state := response.GetState(); state.GetCluster() != "" {
-		// A core node of an older release responds, whatever cluster the caller names.
+		// Check the cluster's id here, because core nodes of older releases also answer calls meant for another cluster.
 		if err = w.nodes.pin.Accept(state.GetCluster(), state.GetRenewedFrom()); err != nil {
 			w.nodes.Skip()
 		}
@@ -134,7 +135,7 @@ func (w *Watcher) Refresh(ctx context.Context) Status {
 		next.At = previous.At
 		next.Err = fmt.Errorf("no core node answers: %s", rpc.Detail(err))
 		w.polls.WithLabelValues("failed").Inc()
-		if previous.Err == nil || errors.Is(previous.Err, errNothing) {
+		if previous.Err == nil || errors.Is(previous.Err, errNotAskedYet) {
 			w.log.Warn("core cannot be reached; still using the last known cluster state", "error", next.Err)
 		}
 	default:

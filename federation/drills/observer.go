@@ -37,10 +37,10 @@ type Observer struct {
 	Log     *slog.Logger
 
 	// Owned by Run.
-	before  *region.View // the last view without a new drill; nil: there was none yet
-	newest  int64        // when the newest drill that was seen began; ids can repeat after a restore
-	current *timeline    // nil: no drill is being watched
-	unsent  []*rpc.DrillReport
+	previousView  *region.View // the last view without a new drill; nil: there was none yet
+	newestStartMS int64        // when the newest drill that was seen began; ids can repeat after a restore
+	current       *timeline    // nil: no drill is being watched
+	unsent        []*rpc.DrillReport
 }
 
 // Run watches until ctx ends. Between drills, it makes no calls.
@@ -65,17 +65,17 @@ func (o *Observer) observe(ctx context.Context) {
 	}
 
 	d := s.State.GetDrill()
-	if d.GetDayMs() > o.newest {
+	if d.GetDayMs() > o.newestStartMS {
 		if o.current != nil {
 			o.finish(o.current.report(service.VerdictUnknown, "the next drill began before the cluster was seen to recover"))
 		}
-		// A process that has just started, or was cut off throughout, has nothing to report.
-		if next := newTimeline(d, o.before); o.before != nil && time.Since(next.end()) < lateStart {
+		// Watch the new drill, unless this process has no view from before it, or learns of it too late.
+		if next := newTimeline(d, o.previousView); o.previousView != nil && time.Since(next.end()) < lateStart {
 			o.current = next
 		}
 	}
-	o.before = s.View
-	o.newest = max(o.newest, d.GetDayMs())
+	o.previousView = s.View
+	o.newestStartMS = max(o.newestStartMS, d.GetDayMs())
 
 	if o.current == nil {
 		return

@@ -20,12 +20,12 @@ type timeline struct {
 	before *region.View
 	events []*rpc.DrillEvent
 
-	last    map[string]string // the newest text about each subject
-	clients time.Time         // when their numbers were last noted
+	lastText       map[string]string // the newest text about each subject
+	clientsNotedAt time.Time         // when the numbers of clients were last noted
 }
 
 func newTimeline(d *rpc.Drill, before *region.View) *timeline {
-	return &timeline{drill: d, before: before, last: map[string]string{}}
+	return &timeline{drill: d, before: before, lastText: map[string]string{}}
 }
 
 func (t *timeline) length() time.Duration {
@@ -36,10 +36,10 @@ func (t *timeline) end() time.Time { return time.UnixMilli(t.drill.GetDayMs()).A
 
 // note adds an event if the text about a subject has changed. initial is the text before the drill.
 func (t *timeline) note(now time.Time, subject, initial, text string) bool {
-	if text == cmp.Or(t.last[subject], initial) {
+	if text == cmp.Or(t.lastText[subject], initial) {
 		return false
 	}
-	t.last[subject] = text
+	t.lastText[subject] = text
 	t.events = append(t.events, &rpc.DrillEvent{AtMs: now.UnixMilli() - t.drill.GetDayMs(), Text: text})
 	return true
 }
@@ -66,11 +66,11 @@ func (t *timeline) observe(s cluster.Status, live *region.Activity, now time.Tim
 	t.note(now, "leaders", leaders(t.before), leaders(s.View))
 
 	// The numbers of clients change all the time, so a drill gets about five samples.
-	sampleDue := now.Before(t.end()) && now.Sub(t.clients) >= t.length()/5
+	sampleDue := now.Before(t.end()) && now.Sub(t.clientsNotedAt) >= t.length()/5
 	if sampleDue {
 		changed := t.note(now, "clients", "", clients(live))
 		if changed {
-			t.clients = now
+			t.clientsNotedAt = now
 		}
 	}
 

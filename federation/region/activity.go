@@ -68,19 +68,19 @@ type Reading struct {
 	Old     bool              // its version has no figures
 }
 
-// Activity combines the view with the readings of its nodes, by their ids. lost says why the view
+// Activity combines the view with the readings of its nodes, by their ids. statusErr says why the view
 // may be out of date; nil if it is not.
-func (v *View) Activity(state *rpc.ControlState, nodes map[string]Reading, lost error) *Activity {
+func (v *View) Activity(state *rpc.ControlState, nodes map[string]Reading, statusErr error) *Activity {
 	out := &Activity{Regions: []RegionActivity{}, Edges: []EdgeActivity{}, Rooms: []RoomActivity{}}
 
 	reports := map[uint64]*rpc.EdgeActivity{} // by the edge's incarnation
 	rooms := map[string]*rpc.RoomActivity{}
-	someOld := false
+	hasOldNodes := false
 	for _, r := range v.Regions {
 		for _, n := range r.Nodes {
 			reading := nodes[n.ID]
-			someOld = someOld || reading.Old
-			if lost != nil || isPartitioned(n, reading) {
+			hasOldNodes = hasOldNodes || reading.Old
+			if statusErr != nil || isPartitioned(n, reading) {
 				continue
 			}
 
@@ -102,10 +102,10 @@ func (v *View) Activity(state *rpc.ControlState, nodes map[string]Reading, lost 
 
 	for _, r := range v.Regions {
 		activity := RegionActivity{Name: r.Name, Health: Unknown}
-		if lost != nil {
-			activity.Problems = []string{lost.Error()}
+		if statusErr != nil {
+			activity.Problems = []string{statusErr.Error()}
 		} else {
-			activity.evaluate(&r, state.GetEdges(), nodes, reports, someOld)
+			activity.evaluate(&r, state.GetEdges(), nodes, reports, hasOldNodes)
 		}
 		out.Regions = append(out.Regions, activity)
 	}
@@ -145,15 +145,15 @@ func (a *Activity) AddProblems(list []problem.Item) {
 	}
 }
 
-// isPartitioned reports whether a node takes no part in the cluster. A node that serves its edges does,
-// even if the link to the one that gave the status is down.
+// isPartitioned reports whether a node is cut off from the cluster. A node that reports no problem
+// to us is not, even if the node that supplied the cluster's status cannot reach it.
 func isPartitioned(n Node, r Reading) bool {
 	return !n.Reachable && (r.Figures == nil || r.Figures.GetProblem() != "")
 }
 
-// evaluate sets the health and the figures of a region. During an upgrade (someOld), an edge may
+// evaluate sets the health and the figures of a region. During an upgrade (hasOldNodes), an edge may
 // be silent only because its core node takes no reports.
-func (a *RegionActivity) evaluate(r *Region, edges []*rpc.Edge, nodes map[string]Reading, reports map[uint64]*rpc.EdgeActivity, someOld bool) {
+func (a *RegionActivity) evaluate(r *Region, edges []*rpc.Edge, nodes map[string]Reading, reports map[uint64]*rpc.EdgeActivity, hasOldNodes bool) {
 	a.Problems = []string{}
 	report := func(format string, args ...any) { a.Problems = append(a.Problems, fmt.Sprintf(format, args...)) }
 
@@ -173,7 +173,8 @@ func (a *RegionActivity) evaluate(r *Region, edges []*rpc.Edge, nodes map[string
 	for _, e := range edges {
 		switch {
 		case e.GetRegion() != r.Name, reports[e.GetIncarnation()] != nil:
-		case someOld || rpc.EdgeLevel(e) < rpc.LevelSettings:
+			// The edge is in another region, or has reported.
+		case hasOldNodes || rpc.EdgeLevel(e) < rpc.LevelSettings:
 			oldEdges++
 		default:
 			silentEdges++

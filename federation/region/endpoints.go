@@ -18,9 +18,10 @@ const (
 // its own region, if that is active, then those of the others. Edges of a region, and
 // equally good regions, are in random order, so that the clients of a lost edge or
 // region do not all move to the same place. Regions whose drain waits for room come last.
-func (v *View) Endpoints(from string, random *rand.Rand) []string {
+func (v *View) Endpoints(clientRegion string, random *rand.Rand) []string {
+	// Shuffle the regions, and then move the client's own region to the front.
 	order := random.Perm(len(v.Regions))
-	if i := slices.IndexFunc(v.Regions, func(r Region) bool { return r.Name == from }); i >= 0 {
+	if i := slices.IndexFunc(v.Regions, func(r Region) bool { return r.Name == clientRegion }); i >= 0 {
 		at := slices.Index(order, i)
 		order = slices.Insert(slices.Delete(order, at, at+1), 0, i)
 	}

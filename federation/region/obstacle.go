@@ -86,10 +86,10 @@ func (v *View) shardObstacles(r *Region, regionOf map[string]*Region, reachable 
 		list = append(list, Obstacle{Kind: NoLeader, Placement: name, Message: "placement " + name + " has all its voters in this region, so its leaders cannot leave and its rooms stop with the region; give it another home with barrage placement first"})
 	}
 	if len(leaderless) > 0 {
-		list = append(list, Obstacle{Kind: NoLeader, Message: names(leaderless) + " cannot have a leader in another active region, because their voters are here or cannot be reached; start voters in other regions first"})
+		list = append(list, Obstacle{Kind: NoLeader, Message: describeShards(leaderless) + " cannot have a leader in another active region, because their voters are here or cannot be reached; start voters in other regions first"})
 	}
 	if len(withoutQuorum) > 0 {
-		list = append(list, Obstacle{Kind: NoQuorum, Message: names(withoutQuorum) + " would have no majority without this region and the inactive ones: clients can move away, but its core nodes must keep running"})
+		list = append(list, Obstacle{Kind: NoQuorum, Message: describeShards(withoutQuorum) + " would have no majority without this region and the inactive ones: clients can move away, but its core nodes must keep running"})
 	}
 	return list
 }
@@ -104,8 +104,8 @@ func (r *Region) liveEdges() (n int) {
 	return n
 }
 
-// names describes a sorted list of shards. For example, 0, 1, 2, 3, 7 becomes "control and shards 1-3, 7".
-func names(shards []uint32) string {
+// describeShards describes a sorted list of shards. For example, 0, 1, 2, 3, 7 becomes "control and shards 1-3, 7".
+func describeShards(shards []uint32) string {
 	var ranges []string
 	hasControl := false
 	for i := 0; i < len(shards); i++ {

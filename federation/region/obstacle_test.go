@@ -11,7 +11,7 @@ func TestShardsAreNamedInRuns(t *testing.T) {
 		"shards 1-2, 5, 7-9":       {1, 2, 5, 7, 8, 9},
 		"control and shards 2, 40": {0, 2, 40},
 	} {
-		if got := names(shards); got != want {
+		if got := describeShards(shards); got != want {
 			t.Errorf("%v: %s, want %s", shards, got, want)
 		}
 	}

@@ -80,7 +80,7 @@ func ReadAudit(ctx context.Context, core rpc.OperatorClient, state *rpc.ControlS
 			return nil, false, protocol.Errorf(protocol.Unavailable, "the core node does not know yet which shard holds %s; try again", q.Room)
 		}
 		if state.GetLevel() >= rpc.LevelModeration {
-			shards = append(shards, 0) // control has staff's reads
+			shards = append(shards, 0) // the control shard records when staff have read a room
 		}
 	}
 
@@ -117,7 +117,9 @@ func ReadAudit(ctx context.Context, core rpc.OperatorClient, state *rpc.ControlS
 	}
 
 	from := max(len(kept)-q.Limit, 0)
-	if q.Paged && from > 0 { // the limit falls within the oldest millisecond
+	if q.Paged && from > 0 {
+		// The limit would split the oldest millisecond. Leave all of that millisecond
+		// to the next page, unless it is the only one.
 		from = max(slices.IndexFunc(kept, func(r *rpc.AuditRecord) bool { return r.GetTimeMs() != kept[0].GetTimeMs() }), 0)
 	}
 
@@ -138,7 +140,7 @@ func shardsEver(state *rpc.ControlState, room string) []uint32 {
 		return nil
 	}
 
-	shards := []uint32{rpc.Successor(state, shard)} // a recovery takes the records along
+	shards := []uint32{rpc.Successor(state, shard)} // after a recovery, the shard's successor has its records
 	for _, reshard := range state.GetRoutes().GetCuts() {
 		if reshard.GetFrom() == shard && reshard.Moves(room) {
 			shard = reshard.GetTo()

@@ -40,14 +40,17 @@ func (d Drill) wire() *rpc.Drill {
 
 // Check validates the arguments, as StartDrill does.
 func (d Drill) Check() error {
+	isLink := rpc.IsLinkDrill(d.wire())
+	isSlow := d.Part == rpc.PartSlow
+
 	switch length := time.Duration(d.ForMS) * time.Millisecond; {
 	case !slices.Contains(DrillParts, d.Part):
 		return ops.Usagef("part %.80q: use one of %s", d.Part, strings.Join(DrillParts, ", "))
 	case length < rpc.MinDrill || length > rpc.MaxDrill:
 		return ops.Usagef("for_ms: use %d to %d", rpc.MinDrill.Milliseconds(), rpc.MaxDrill.Milliseconds())
-	case rpc.IsLinkDrill(d.wire()) != (d.Other != ""):
+	case isLink && d.Other == "", !isLink && d.Other != "":
 		return ops.Usagef("other: partition and slow need a second region, and the other parts have none")
-	case (d.Part == rpc.PartSlow) != (d.DelayMS > 0):
+	case isSlow && d.DelayMS == 0, !isSlow && d.DelayMS > 0:
 		return ops.Usagef("delay_ms: slow needs a delay, and the other parts have none")
 	case d.Force && d.Part != rpc.PartRegion:
 		return ops.Usagef("force: only the drill of a region can be forced")

@@ -104,7 +104,9 @@ func sendModerate(ctx context.Context, core rpc.OperatorClient, m *rpc.Moderate)
 	}
 
 	code := protocol.Code(res.GetResult().GetCode())
-	if code == protocol.BadArgument && rpc.NeedsLeader(m.GetAction()) { // an older node says that it knows no such action
+	if code == protocol.BadArgument && rpc.NeedsLeader(m.GetAction()) {
+		// An older core node rejects these actions as unknown. Such a node also lacks
+		// ReadSettings, so try that call in order to report the real cause.
 		if _, err := core.ReadSettings(ctx, &rpc.RoomRequest{Room: m.GetRoom()}); status.Code(err) == codes.Unimplemented {
 			return nil, readFailure(nil, err)
 		}

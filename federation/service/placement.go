@@ -143,7 +143,8 @@ func (v *Placement) add(state *rpc.ControlState, s PlacedShard) {
 	}
 }
 
-// patterns returns the patterns that choose a placement. A moderation feed follows its room, so those of feeds do not.
+// patterns returns the patterns of the policies that choose a placement. It leaves out the patterns
+// of moderation feeds, because a feed is always stored with its room.
 func patterns(policies []*rpc.Policy, placement string) []string {
 	all := []string{}
 	for i, p := range policies {

@@ -33,7 +33,8 @@ func SetPlacement(ctx context.Context, core rpc.OperatorClient, change *rpc.Chan
 	return res.GetPlan(), planError(res, err)
 }
 
-// SplitShard requests a split. state is from before the request, and visible reports whether a later one has it.
+// SplitShard requests a split. state is the control state from before the request. The returned
+// function reports whether a later state shows the split, either pending or done.
 func SplitShard(ctx context.Context, core rpc.OperatorClient, state *rpc.ControlState, shard uint32) (visible func(*rpc.ControlState) bool, err error) {
 	if err := callError(core.RequestSplit(ctx, &rpc.SplitShard{Shard: shard})); err != nil {
 		return nil, err

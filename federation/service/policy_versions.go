@@ -114,20 +114,20 @@ func DiffPolicyVersions(ctx context.Context, core rpc.OperatorClient, from, to *
 // DiffPolicies compares two lists of policies by pattern.
 func DiffPolicies(old, next []*rpc.Policy) []PolicyDifference {
 	all := []PolicyDifference{}
-	var common []int // indexes in old of the policies that stay, and that are not compared yet
+	var uncompared []int // indexes in old of the policies that stay, and that are not compared yet
 	for i, p := range old {
 		if indexOfPattern(next, p.GetPattern()) >= 0 {
-			common = append(common, i)
+			uncompared = append(uncompared, i)
 		} else {
 			all = append(all, PolicyDifference{Pattern: p.GetPattern(), Change: "removed", FromPosition: i + 1, Keys: diffKeys(p, nil)})
 		}
 	}
 
-	// A policy has kept its order if it is the first one that is left in common.
+	// A policy is new if it is not in uncompared, and has kept its order if it is the first one there.
 	for j, p := range next {
 		i := indexOfPattern(old, p.GetPattern())
 		d := PolicyDifference{Pattern: p.GetPattern(), FromPosition: i + 1, ToPosition: j + 1}
-		switch slices.Index(common, i) {
+		switch slices.Index(uncompared, i) {
 		case -1:
 			d.Change, d.Keys = "added", diffKeys(nil, p)
 		case 0:
@@ -136,7 +136,7 @@ func DiffPolicies(old, next []*rpc.Policy) []PolicyDifference {
 			d.Change, d.Keys = "moved", diffKeys(old[i], p)
 		}
 
-		common = slices.DeleteFunc(common, func(k int) bool { return k == i })
+		uncompared = slices.DeleteFunc(uncompared, func(k int) bool { return k == i })
 		if d.Change != "changed" || len(d.Keys) > 0 {
 			all = append(all, d)
 		}

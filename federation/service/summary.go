@@ -147,6 +147,7 @@ func parseDetail(r *rpc.AuditRecord) (d detail) {
 				d.duration = human.Duration(exact)
 			}
 		case "as":
+			// The actor's rank is left out of the summary.
 		default:
 			d.others = append(d.others, part)
 		}

@@ -20,7 +20,7 @@ const maxListed = 30
 type claims map[string]any
 
 // find returns a claim, or nil. A dot leads into an object, unless it is part of a name, as in
-// https://example.com/groups. An address that the provider has not verified does not count,
+// https://example.com/groups. An e-mail address that the provider calls unverified does not count,
 // because the user may have typed somebody else's.
 func (c claims) find(path string) any {
 	if path == "email" && c.saysVerified(false) {
@@ -76,10 +76,12 @@ func (c claims) saysVerified(value bool) bool {
 	return slices.ContainsFunc(emailProofs, func(name string) bool { return c[name] == value || c[name] == strconv.FormatBool(value) })
 }
 
-// merge adds userinfo to the claims of an ID token, which rank higher. It changes both.
+// merge combines the claims of an ID token with userinfo. Where both have a claim, the token's wins. It changes both maps.
 func (c claims) merge(info claims, groupsClaim string) claims {
+	// A verification is valid only for the address that came with it. So if the two addresses differ,
+	// drop the one that will not be used, together with its verification.
 	tokenEmail, _ := c["email"].(string)
-	if infoEmail, _ := info["email"].(string); tokenEmail != infoEmail { // a verification is valid only for the address beside it
+	if infoEmail, _ := info["email"].(string); tokenEmail != infoEmail {
 		unused := info
 		if tokenEmail == "" {
 			unused = c

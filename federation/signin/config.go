@@ -50,6 +50,7 @@ func (c Config) Validate() error {
 	mapped := c.Roles.all()
 	switch {
 	case c.Issuer == "" && c.ClientID+c.SecretFile+c.CA+c.UserClaim == "" && len(mapped)+len(c.TrustedAudiences) == 0:
+		// Sign-in is not configured at all.
 		return nil
 	case !safeURL(c.Issuer):
 		return errors.New("oidc.issuer: set the provider's issuer, such as https://id.example.com/realms/staff; http is allowed only on loopback")

@@ -42,9 +42,9 @@ func (b *budget) grow(now time.Time) {
 // A suspect is an event that the receiver has refused alone, with a status that may be about
 // its content.
 type suspect struct {
-	id       string
-	last     time.Time // when it was last refused
-	refusals int       // in a row
+	id        string
+	refusedAt time.Time // when it was last refused
+	refusals  int       // in a row
 }
 
 // deliver sends the events of a batch until the receiver has accepted all of them, or an
@@ -59,12 +59,12 @@ func (s *sender) deliver(lifetime, stream context.Context, b readEvents) error {
 		}
 	}
 
-	defer s.waiting.Store(0)
+	defer s.waitingEvents.Store(0)
 	for len(events) > 0 {
-		s.waiting.Store(int64(len(events)))
-		s.oldest.Store(events[0].Time.UnixMilli())
+		s.waitingEvents.Store(int64(len(events)))
+		s.oldestEventMS.Store(events[0].Time.UnixMilli())
 
-		if err := s.target.turn(stream, s); err != nil {
+		if err := s.target.awaitTurn(stream, s); err != nil {
 			return err
 		}
 		if time.Since(b.at) > freshFor {
@@ -125,14 +125,14 @@ func (s *sender) try(ctx context.Context, events []Event) (done int, _ error) {
 	}
 
 	s.failures++
-	s.notBefore = time.Now().Add(wait(s.failures, s.target.service.chance()))
+	s.notBefore = time.Now().Add(retryDelay(s.failures, s.target.service.chance()))
 	return 0, ctx.Err()
 }
 
 // skipReason returns why an event that has failed alone should be skipped, or "" if it must be kept.
 // A receiver that is down, overloaded or at another address says nothing about the event.
 func (s *sender) skipReason(e *Event, out outcome) (reason string) {
-	before := s.suspect
+	previous := s.suspect
 	s.suspect = suspect{}
 	switch out.status {
 	case http.StatusRequestEntityTooLarge:
@@ -140,15 +140,15 @@ func (s *sender) skipReason(e *Event, out outcome) (reason string) {
 			return rpc.LostTooLarge
 		}
 	case http.StatusBadRequest, http.StatusForbidden, http.StatusNotAcceptable, http.StatusUnprocessableEntity, http.StatusInternalServerError:
-		if before.id != e.ID {
-			before = suspect{}
+		if previous.id != e.ID {
+			previous = suspect{}
 		}
-		s.suspect = suspect{e.ID, time.Now(), before.refusals + 1}
+		s.suspect = suspect{e.ID, time.Now(), previous.refusals + 1}
 
 		// A receiver whose database is down may return 500 for all events that it stores, and
 		// still accept events.lost. So it must have accepted another event of this type
 		// since the previous refusal.
-		eventIsCause := out.status != http.StatusInternalServerError || s.target.acceptedAt(e.Type).After(before.last)
+		eventIsCause := out.status != http.StatusInternalServerError || s.target.acceptedAt(e.Type).After(previous.refusedAt)
 		if s.suspect.refusals >= skipAfter && eventIsCause {
 			return rpc.LostRefused
 		}
@@ -161,7 +161,7 @@ func (s *sender) skipReason(e *Event, out outcome) (reason string) {
 // everything loses nothing.
 func (s *sender) skip(ctx context.Context, e *Event, reason string, bytes int) bool {
 	if e.Type == rpc.EventLost {
-		return false // nothing can stand for it
+		return false // an events.lost cannot be replaced by another one
 	}
 	lost := []Event{e.lost(reason)}
 	id, body, err := encode(s.shard, lost)

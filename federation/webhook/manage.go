@@ -17,7 +17,7 @@ import (
 func (s *Service) List() ([]service.Webhook, error) {
 	state := s.cluster.Latest()
 	if state.View == nil {
-		return nil, unknown(state)
+		return nil, stateUnknownError(state)
 	}
 	list := []service.Webhook{}
 	for _, w := range state.State.GetWebhooks().GetWebhooks() {
@@ -107,7 +107,7 @@ func (s *Service) find(ctx context.Context, name string) (*rpc.Webhook, error) {
 
 	state = s.cluster.Refresh(ctx)
 	if state.View == nil {
-		return nil, unknown(state)
+		return nil, stateUnknownError(state)
 	}
 	if w := find(state, name); w != nil {
 		return w, nil
@@ -124,7 +124,7 @@ func find(state cluster.Status, name string) *rpc.Webhook {
 	return nil
 }
 
-func unknown(state cluster.Status) error {
+func stateUnknownError(state cluster.Status) error {
 	return protocol.Errorf(protocol.Unavailable, "the cluster's state is not known now: %v", state.Err)
 }
 

@@ -40,7 +40,7 @@ func (s *Service) Put(ctx context.Context, name string, c Change) (*service.Webh
 
 	state := s.cluster.Refresh(ctx)
 	if state.Err != nil { // the number of the current key must not be guessed
-		return nil, unknown(state)
+		return nil, stateUnknownError(state)
 	}
 	previous := cmp.Or(find(state, name), &rpc.Webhook{ReplayMs: defaultReplayMS})
 	level := rpc.AsLevel(state.State.GetLevel())
@@ -51,7 +51,7 @@ func (s *Service) Put(ctx context.Context, name string, c Change) (*service.Webh
 		MaxBodyBytes: *cmp.Or(c.MaxBodyBytes, &previous.MaxBodyBytes),
 	}
 	if hook.MaxBodyBytes == rpc.DefaultBodyBytes {
-		hook.MaxBodyBytes = 0 // which needs no higher level
+		hook.MaxBodyBytes = 0 // 0 means the default and, unlike an explicit size, needs no higher cluster level
 	}
 
 	if c.Headers == nil {
@@ -115,7 +115,7 @@ func expand(events []string, level uint32) (out []string) {
 	return out
 }
 
-// restoreSecrets replaces rpc.Redacted in w by the secrets of its previous version. They never
+// restoreSecrets replaces rpc.Redacted in hook by the secrets of its previous version. They never
 // go to another origin, where the caller could read them.
 func restoreSecrets(hook, previous *rpc.Webhook) error {
 	if previous.GetUrl() != "" && hook.GetUrl() == previous.WithoutSecrets().GetUrl() {

@@ -36,7 +36,7 @@ func (s *Service) Replay(ctx context.Context, name string, lastMS uint64) (*serv
 
 	state := s.cluster.Refresh(ctx) // for the current leaders
 	if state.View == nil {
-		return nil, unknown(state)
+		return nil, stateUnknownError(state)
 	}
 	w, err := s.find(ctx, name)
 	if err != nil {

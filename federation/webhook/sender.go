@@ -15,6 +15,8 @@ const (
 	// events.
 	firstWait   = time.Second
 	longestWait = 5 * time.Minute
+	// firstBackoff is the initial time between two attempts to read events from core.
+	firstBackoff = firstWait / 4
 	// maxBackoff limits the time between two attempts to read events from core.
 	maxBackoff = 5 * time.Second
 	// readAhead is more than the batches that core sends without an acknowledgement.
@@ -24,11 +26,11 @@ const (
 	freshFor = time.Minute
 )
 
-// wait returns how long to wait after some failures in a row. chance is in [0, 1). It
+// retryDelay returns how long to wait after some failures in a row. chance is in [0, 1). It
 // spreads the attempts of many queues.
-func wait(failures int, chance float64) time.Duration {
+func retryDelay(failures int, chance float64) time.Duration {
 	d := longestWait
-	if doublings := failures - 1; doublings < 9 {
+	if doublings := failures - 1; doublings < 9 { // nine doublings exceed longestWait, and many more would overflow
 		d = min(firstWait<<doublings, longestWait)
 	}
 	return spread(d, chance)
@@ -51,42 +53,43 @@ type sender struct {
 	// Owned by run.
 	failures  int       // in a row
 	notBefore time.Time // of the next attempt
-	delivered recent
+	delivered recentIDs
 	budget    budget
 	suspect   suspect
 	replays   uint64 // the webhook's number of replays when the delivered events were read
 
-	waiting atomic.Int64 // events that were read and not delivered
-	oldest  atomic.Int64 // time of the first of them, in Unix milliseconds
+	waitingEvents atomic.Int64 // events that were read and not delivered
+	oldestEventMS atomic.Int64 // time of the first of them, in Unix milliseconds
 }
 
-// recent has the ids of delivered events that core may send again. Core continues after a
+// recentIDs has the ids of delivered events that core may send again. Core continues after a
 // cursor, and all events of a room in one log entry share a cursor. So several batches may have
 // the same cursor, and core repeats all of them if the stream ends between them.
-type recent struct {
-	cursor       uint64
-	same, before map[string]bool // of the batches with this cursor, and with the previous one
+type recentIDs struct {
+	cursor   uint64
+	current  map[string]bool // ids from the batches with this cursor
+	previous map[string]bool // ids from the batches with the previous cursor
 }
 
-func (r *recent) has(id string) bool { return r.same[id] || r.before[id] }
+func (r *recentIDs) has(id string) bool { return r.current[id] || r.previous[id] }
 
-func (r *recent) add(cursor uint64, events []Event) {
-	if cursor != r.cursor || r.same == nil {
+func (r *recentIDs) add(cursor uint64, events []Event) {
+	if cursor != r.cursor || r.current == nil {
 		r.cursor = cursor
-		r.before = r.same
-		r.same = make(map[string]bool, len(events))
+		r.previous = r.current
+		r.current = make(map[string]bool, len(events))
 	}
 	for _, e := range events {
-		r.same[e.ID] = true
+		r.current[e.ID] = true
 	}
 }
 
 // run reads and delivers until ctx ends.
 func (s *sender) run(ctx context.Context) {
-	for backoff := firstWait / 4; ctx.Err() == nil; backoff = min(2*backoff, maxBackoff) {
+	for backoff := firstBackoff; ctx.Err() == nil; backoff = min(2*backoff, maxBackoff) {
 		admitted, err := s.follow(ctx)
 		if admitted {
-			backoff = firstWait / 4
+			backoff = firstBackoff
 		}
 		s.target.service.log.Debug("stopped reading events", "webhook", s.target.name, "shard", s.shard, "queue", s.queue, "error", err)
 		if !errors.Is(err, errStale) {
@@ -144,7 +147,7 @@ func (s *sender) follow(lifetime context.Context) (admitted bool, err error) {
 
 	if replays := first.GetAdmitted().GetReplays(); replays != s.replays {
 		s.replays = replays
-		s.delivered = recent{} // after a replay, delivered events must be sent again
+		s.delivered = recentIDs{} // after a replay, delivered events must be sent again
 	}
 
 	// The stream is read all the time, even while a receiver fails. Otherwise the end of the

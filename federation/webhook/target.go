@@ -25,7 +25,7 @@ type target struct {
 	hook    atomic.Pointer[rpc.Webhook] // its newest settings; the URL stays the same
 	closing atomic.Bool                 // a sender is switching the webhook off
 	running sync.WaitGroup
-	senders map[place]*sender // owned by Service.Run
+	senders map[shardQueue]*sender // owned by Service.Run
 
 	mu        sync.Mutex           // guards the fields below
 	notBefore time.Time            // the receiver has requested a delay
@@ -33,12 +33,12 @@ type target struct {
 	accepted  map[string]time.Time // by type of event: when the receiver last accepted one
 }
 
-// A place is one queue of a shard.
-type place struct{ shard, queue uint32 }
+// A shardQueue is one queue of a shard.
+type shardQueue struct{ shard, queue uint32 }
 
 func newTarget(ctx context.Context, s *Service, w *rpc.Webhook) *target {
 	t := &target{
-		service: s, name: w.GetName(), url: w.GetUrl(), slots: make(chan struct{}, maxPosts), senders: map[place]*sender{}, retry: make(chan struct{}),
+		service: s, name: w.GetName(), url: w.GetUrl(), slots: make(chan struct{}, maxPosts), senders: map[shardQueue]*sender{}, retry: make(chan struct{}),
 		accepted: map[string]time.Time{},
 	}
 	t.hook.Store(w)
@@ -49,7 +49,7 @@ func newTarget(ctx context.Context, s *Service, w *rpc.Webhook) *target {
 // follow starts the senders of a shard that are not running yet.
 func (t *target) follow(shard uint32) {
 	for queue := range uint32(rpc.EventQueues) {
-		at := place{shard, queue}
+		at := shardQueue{shard, queue}
 		if t.senders[at] == nil {
 			s := &sender{target: t, shard: shard, queue: queue}
 			t.senders[at] = s
@@ -58,8 +58,8 @@ func (t *target) follow(shard uint32) {
 	}
 }
 
-// turn waits until a sender may make its next request, or until ctx ends.
-func (t *target) turn(ctx context.Context, s *sender) error {
+// awaitTurn waits until a sender may make its next request, or until ctx ends.
+func (t *target) awaitTurn(ctx context.Context, s *sender) error {
 	for {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -145,12 +145,12 @@ func (t *target) acceptedAt(kind string) time.Time {
 // of the oldest.
 func (t *target) backlog() (events int64, oldest time.Time) {
 	for _, s := range t.senders {
-		n := s.waiting.Load()
+		n := s.waitingEvents.Load()
 		if n == 0 {
 			continue
 		}
 		events += n
-		if at := time.UnixMilli(s.oldest.Load()); oldest.IsZero() || at.Before(oldest) {
+		if at := time.UnixMilli(s.oldestEventMS.Load()); oldest.IsZero() || at.Before(oldest) {
 			oldest = at
 		}
 	}

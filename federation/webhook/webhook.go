@@ -110,7 +110,7 @@ func (s *Service) Run(ctx context.Context) error {
 				warned = true
 			}
 			if s.keys != nil {
-				s.compare(ctx, state)
+				s.syncSenders(ctx, state)
 			}
 		}
 
@@ -122,8 +122,8 @@ func (s *Service) Run(ctx context.Context) error {
 	}
 }
 
-// compare starts and stops senders, so that they match the cluster's webhooks.
-func (s *Service) compare(ctx context.Context, state cluster.Status) {
+// syncSenders starts and stops senders, so that they match the cluster's webhooks.
+func (s *Service) syncSenders(ctx context.Context, state cluster.Status) {
 	webhooks := state.State.GetWebhooks().GetWebhooks()
 	enabled := map[string]*rpc.Webhook{}
 	for _, w := range webhooks {

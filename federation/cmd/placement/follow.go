@@ -22,7 +22,7 @@ const (
 // A change has been accepted by control, and is being carried out.
 type change struct {
 	placement string
-	shard     uint32                       // that is split; 0: none
+	shard     uint32                       // the shard that is being split; 0: the change is not a split
 	undo      string                       // the command that takes it back; empty: there is none
 	arrived   func(*rpc.ControlState) bool // whether the node that responds has the change
 }
@@ -30,7 +30,7 @@ type change struct {
 // follow prints the steps of a change until it is complete, and then the placement.
 func follow(ctx context.Context, c operator.Call, ch change, noWait bool) error {
 	began := time.Now()
-	shown := ""
+	lastPrinted := ""
 	arrived := false
 	remaining := "this core node does not have the change yet"
 
@@ -63,11 +63,11 @@ func follow(ctx context.Context, c operator.Call, ch change, noWait bool) error 
 			}
 		}
 
-		if remaining != shown && !c.JSON && (arrived || time.Since(began) > time.Second) {
+		if remaining != lastPrinted && !c.JSON && (arrived || time.Since(began) > time.Second) {
 			if _, err := fmt.Fprintf(c.Out, "%6s  %s\n", human.Duration(time.Since(began).Round(time.Second)), operator.Printable(remaining)); err != nil {
 				return err
 			}
-			shown = remaining
+			lastPrinted = remaining
 		}
 
 		select {

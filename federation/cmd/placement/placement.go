@@ -74,7 +74,8 @@ func Command() *cli.Command {
 	}
 }
 
-// readStatus does not wait for the long timeout of a change if the node hangs.
+// readStatus reads the cluster's status. It has a short timeout of its own, so that a node that hangs
+// does not use up the long timeout of a change.
 func readStatus(ctx context.Context, c operator.Call) (*rpc.ClusterStatusResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -161,6 +162,7 @@ func (o *changeOptions) request(c operator.Call) (*rpc.ChangePlacement, error) {
 	return req, nil
 }
 
+// given returns a pointer to a flag's value, or nil if the user has not given the flag.
 func given[T any](c operator.Call, flag string, value T) *T {
 	if !c.Given(flag) {
 		return nil
@@ -169,7 +171,7 @@ func given[T any](c operator.Call, flag string, value T) *T {
 }
 
 func add(ctx context.Context, c operator.Call, o *changeOptions) error {
-	return o.apply(ctx, c, true, false)
+	return o.apply(ctx, c, applyMode{create: true})
 }
 
 type setOptions struct {
@@ -182,10 +184,17 @@ func set(ctx context.Context, c operator.Call, o *setOptions) error {
 	if !o.Create && !slices.ContainsFunc([]string{"rooms", "home", "survive", "regions", "voters", "learners", "shards"}, c.Given) {
 		return ops.Usagef("say what to change, with --home, --survive, --regions, --voters, --learners, --shards or --rooms")
 	}
-	return o.apply(ctx, c, o.Create, true)
+	return o.apply(ctx, c, applyMode{create: o.Create, mayExist: true})
 }
 
-func (o *changeOptions) apply(ctx context.Context, c operator.Call, create, mayExist bool) error {
+// applyMode has the differences between the commands add and set.
+type applyMode struct {
+	create   bool // add the placement if it is missing
+	mayExist bool // change an existing placement instead of failing
+}
+
+// apply sends the change to core, and follows its progress.
+func (o *changeOptions) apply(ctx context.Context, c operator.Call, mode applyMode) error {
 	req, err := o.request(c)
 	if err != nil {
 		return err
@@ -197,8 +206,8 @@ func (o *changeOptions) apply(ctx context.Context, c operator.Call, create, mayE
 	old := rpc.FindPlacement(st.GetState(), req.GetName())
 
 	var plan *rpc.PolicyPlan
-	if mayExist {
-		req.Create = create
+	if mode.mayExist {
+		req.Create = mode.create
 		plan, err = service.SetPlacement(ctx, c.Core, req)
 	} else {
 		plan, err = service.AddPlacement(ctx, c.Core, st.GetState(), req)

@@ -83,7 +83,7 @@ func waitEmpty(ctx context.Context, c operator.Call, o *drainOptions, view regio
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 
-	shown := ""
+	lastPrinted := ""
 	for {
 		current, err := find(ctx, c, view.Region)
 		if err == nil {
@@ -101,20 +101,21 @@ func waitEmpty(ctx context.Context, c operator.Call, o *drainOptions, view regio
 				return view, nil
 			}
 
-			pinned := slices.IndexFunc(view.Obstacles, func(o regions.Obstacle) bool { return o.Placement != "" })
+			// Stop waiting if all that is left are leaders that a placement keeps in the region.
+			placementObstacle := slices.IndexFunc(view.Obstacles, func(o regions.Obstacle) bool { return o.Placement != "" })
 			onlyLeadersRemain := remaining == remains(regionView{Leads: view.Leads, Bound: view.Bound})
 			noLeaderCanMove := len(view.Leads) == len(view.Bound)
-			if pinned >= 0 && onlyLeadersRemain && noLeaderCanMove {
+			if placementObstacle >= 0 && onlyLeadersRemain && noLeaderCanMove {
 				return view, fmt.Errorf("the clients have left %s, but it cannot become empty: %s. It is still being drained; to cancel the drain, run barrage region return %[1]s",
-					view.Region, operator.Printable(view.Obstacles[pinned].Message))
+					view.Region, operator.Printable(view.Obstacles[placementObstacle].Message))
 			}
 
-			if remaining != shown && !c.JSON {
+			if remaining != lastPrinted && !c.JSON {
 				c.Progressf("")
 				if _, err := fmt.Fprintf(c.Out, "%6s  %s\n", human.Duration(time.Since(began).Round(time.Second)), remaining); err != nil {
 					return view, err
 				}
-				shown = remaining
+				lastPrinted = remaining
 			}
 		}
 

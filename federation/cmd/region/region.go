@@ -21,7 +21,7 @@ func Command() *cli.Command {
 	plain, waiting := operator.Defaults(), operator.Defaults()
 	waiting.Timeout = drainTimeout
 
-	// Releases parsed these flags on every command of the group. New commands do not get them.
+	// Earlier releases accepted these flags on every command of the group. New commands do not get them.
 	former := []cli.FormerFlag{
 		{Name: "no-wait", Switch: true, Neutral: []string{"", "0", "false"}},
 		{Name: "reason", Neutral: []string{""}},

@@ -17,7 +17,8 @@ var formerFlags = []cli.FormerFlag{
 	{Name: "room"},
 }
 
-// narrowingFlags are the former flags that seem to limit an action to some time, messages or rooms.
+// narrowingFlags are the former flags that a user would expect to limit an action to some time, messages
+// or rooms. A destructive command must not ignore them, because it would then do more than was meant.
 var narrowingFlags = []string{"for", "from", "limit", "n", "room"}
 
 // refusedFlags has the commands of those releases, each with the former flags that it refuses.

@@ -25,9 +25,9 @@ If a user id begins with -, write -- before it and put both after all flags.`
 // Command returns the command "barrage room".
 func Command() *cli.Command {
 	plain := operator.Defaults()
-	limited := limitOptions{plain, 100}
-	reasoned := reasonOptions{Options: plain}
-	timed := muteOptions{reasonOptions: reasoned}
+	withLimit := limitOptions{Options: plain, Limit: 100}
+	withReason := reasonOptions{Options: plain}
+	withDuration := muteOptions{reasonOptions: withReason}
 
 	group := &cli.Command{
 		Name: "room", Summary: "Inspect and moderate rooms, and set their policies", About: operator.About,
@@ -35,13 +35,13 @@ func Command() *cli.Command {
 			{
 				Name: "list", Args: "[PATTERN]", Summary: "List rooms by name",
 				Examples: "barrage room list\nbarrage room list 'live:*' --limit 1000",
-				Action:   operator.Do(limited, list),
+				Action:   operator.Do(withLimit, list),
 			},
 			{Name: "show", Args: "ROOM", Summary: "Show a room and its effective policy", Examples: "barrage room show lobby", Action: operator.Do(plain, show)},
 			{
 				Name: "history", Args: "ROOM", Summary: "Print the messages of a room",
 				Examples: "barrage room history lobby\nbarrage room history lobby --from 1 --limit 20\nbarrage room history lobby --since 15m",
-				Action:   operator.Do(historyOptions{limitOptions: limited}, history),
+				Action:   operator.Do(historyOptions{limitOptions: withLimit}, history),
 			},
 			{
 				Name: "export", Args: "ROOM", Summary: "Export a room's messages in a time range, as JSON Lines or CSV",
@@ -85,7 +85,7 @@ func Command() *cli.Command {
 			{
 				Name: "audit", Summary: "Show who changed what",
 				Examples: "barrage room audit --room lobby",
-				Action:   operator.Do(auditOptions{limitOptions: limited}, audit),
+				Action:   operator.Do(auditOptions{limitOptions: withLimit}, audit),
 			},
 			{
 				Name: "settings", Args: "ROOM", Summary: "Show or change a room's own settings", Group: moderation,
@@ -96,22 +96,22 @@ func Command() *cli.Command {
 			{
 				Name: "review", Args: "ROOM", Summary: "List the messages that wait for a moderator", Group: moderation,
 				Examples: "barrage room review lobby\nbarrage room review lobby --decided",
-				Action:   operator.Do(reviewOptions{limitOptions: limited}, review),
+				Action:   operator.Do(reviewOptions{limitOptions: withLimit}, review),
 			},
 			{
 				Name: "approve", Args: "ROOM ITEM", Summary: "Publish a held message, or keep a reported one", Group: moderation,
 				Examples: "barrage room approve lobby 7",
-				Action:   operator.Do(reasoned, decide(protocol.Approve)),
+				Action:   operator.Do(withReason, decide(protocol.Approve)),
 			},
 			{
 				Name: "deny", Args: "ROOM ITEM", Summary: "Refuse a held message, or retract a reported one", Group: moderation,
 				Examples: "barrage room deny lobby 7 --reason advertising",
-				Action:   operator.Do(reasoned, decide(protocol.Deny)),
+				Action:   operator.Do(withReason, decide(protocol.Deny)),
 			},
 			{
 				Name: "mute", Args: "ROOM USER", Summary: "Stop a user from publishing", About: patternNote, Group: moderation,
 				Examples: "barrage room mute lobby ann --for 10m --reason spam",
-				Action:   operator.Do(timed, mute),
+				Action:   operator.Do(withDuration, mute),
 			},
 			{
 				Name: "unmute", Args: "ROOM USER", Summary: "Let a muted user publish again", About: patternNote, Group: moderation,
@@ -121,7 +121,7 @@ func Command() *cli.Command {
 			{
 				Name: "ban", Args: "ROOM USER", Summary: "Remove a user from a room, and keep them out", About: patternNote, Group: moderation,
 				Examples: "barrage room ban lobby eve --purge --reason spam\nbarrage room ban 'live:*' eve --for 24h",
-				Action:   operator.Do(banOptions{muteOptions: timed}, ban),
+				Action:   operator.Do(banOptions{muteOptions: withDuration}, ban),
 			},
 			{
 				Name: "unban", Args: "ROOM USER", Summary: "Let a banned user join again", About: patternNote, Group: moderation,
@@ -142,18 +142,18 @@ func Command() *cli.Command {
 			{
 				Name: "retract", Args: "ROOM SEQ", Summary: "Remove one message", Group: moderation,
 				Examples: "barrage room retract lobby 42 --reason 'off topic'",
-				Action:   operator.Do(reasoned, retract),
+				Action:   operator.Do(withReason, retract),
 			},
 			{
 				Name: "purge", Args: "ROOM USER", Summary: "Remove all of a user's messages from a room", Group: moderation,
 				Examples: "barrage room purge lobby eve --reason spam",
-				Action:   operator.Do(reasoned, purge),
+				Action:   operator.Do(withReason, purge),
 			},
 			{
 				Name: "erase", Args: "USER [PATTERN]", Summary: "Remove all of a user's messages from every room", Group: moderation,
 				About:    "PATTERN limits the rooms. --timeout applies to each batch of rooms. If the command is\ninterrupted, it is safe to repeat.",
 				Examples: "barrage room erase eve --reason 'account deleted'\nbarrage room erase eve 'live:*'",
-				Action:   cli.Do(func() reasonOptions { return reasoned }, erase),
+				Action:   cli.Do(func() reasonOptions { return withReason }, erase),
 			},
 			{
 				Name: "delete", Args: "ROOM", Summary: "Delete a room or a track", Group: moderation,

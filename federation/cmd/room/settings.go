@@ -35,7 +35,7 @@ type settingsOptions struct {
 	IfVersion  uint64             `yaml:"if_version" help:"change nothing unless the settings have this version"`
 }
 
-func flagged[T any](c operator.Call, flag string, value T) rest.Patch[T] {
+func patchFromFlag[T any](c operator.Call, flag string, value T) rest.Patch[T] {
 	return rest.Patch[T]{Given: c.Given(flag), Value: value}
 }
 
@@ -53,10 +53,10 @@ func settings(ctx context.Context, c operator.Call, o *settingsOptions) error {
 	}
 
 	patch := roomjson.SettingsPatch{
-		Writers: flagged(c, "writers", o.Writers), Tags: flagged(c, "tags", o.Tags), SlowModeMS: flagged(c, "slow", uint32(o.Slow.Milliseconds())),
-		Pinned: flagged(c, "pin", o.Pin), Data: flagged(c, "data", append([]byte(nil), o.Data...)), Raid: flagged(c, "raid", o.Raid),
-		Moderators: flagged(c, "moderators", o.Moderators), Words: flagged(c, "words", o.Words), Spam: flagged(c, "spam", o.Spam),
-		DurationMS: flagged(c, "duration", uint32(o.Duration.Milliseconds())),
+		Writers: patchFromFlag(c, "writers", o.Writers), Tags: patchFromFlag(c, "tags", o.Tags), SlowModeMS: patchFromFlag(c, "slow", uint32(o.Slow.Milliseconds())),
+		Pinned: patchFromFlag(c, "pin", o.Pin), Data: patchFromFlag(c, "data", append([]byte(nil), o.Data...)), Raid: patchFromFlag(c, "raid", o.Raid),
+		Moderators: patchFromFlag(c, "moderators", o.Moderators), Words: patchFromFlag(c, "words", o.Words), Spam: patchFromFlag(c, "spam", o.Spam),
+		DurationMS: patchFromFlag(c, "duration", uint32(o.Duration.Milliseconds())),
 	}
 
 	var shown *roomjson.Settings
@@ -70,7 +70,7 @@ func settings(ctx context.Context, c operator.Call, o *settingsOptions) error {
 		if c.Given("if-version") {
 			patch.IfVersion = &o.IfVersion
 		}
-		shown, err = service.Configure(ctx, c.Core, room, service.SettingsChange{SettingsPatch: patch, Locked: flagged(c, "lock", o.Lock)})
+		shown, err = service.Configure(ctx, c.Core, room, service.SettingsChange{SettingsPatch: patch, Locked: patchFromFlag(c, "lock", o.Lock)})
 	}
 	if err != nil {
 		return err

@@ -65,13 +65,15 @@ func showTrace(ctx context.Context, c operator.Call, _ *operator.Options) error 
 // the trace, and use the clocks of the machines.
 func writeTrace(w io.Writer, parts []trace.Part) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	began, last := time.Time{}, ""
+	var traceStart time.Time
+	currentTrace := ""
 	for _, p := range parts {
-		if p.Trace != last {
-			began, last = p.Start, p.Trace
+		if p.Trace != currentTrace {
+			traceStart = p.Start
+			currentTrace = p.Trace
 			_, _ = fmt.Fprintf(t, "trace %s, %s\nAT\tTOOK\tNODE\tREGION\tWHAT\n", p.Trace, human.Time(p.Start)) // Flush returns any error
 		}
-		_, _ = fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", short(p.Start.Sub(began)), short(p.End.Sub(p.Start)),
+		_, _ = fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", short(p.Start.Sub(traceStart)), short(p.End.Sub(p.Start)),
 			operator.Printable(p.Node), operator.Printable(p.Region), operator.Printable(describe(p)))
 	}
 	return t.Flush()

@@ -110,7 +110,8 @@ func writePolicyRows(row func(name, format string, args ...any), room string, p 
 	}
 	row("  filter", "%s, from severity %d; moderation hook %s", cmp.Or(p.Filter, "enforce"), max(p.FilterSeverity, 1), cmp.Or(p.Hook, "off"))
 
-	pastHook := false // the rows above cover the fields up to hook
+	// The rows above cover the policy's fields up to "hook". Later fields are listed by name, if they are set.
+	pastHook := false
 	p.Each(func(name string, v reflect.Value) {
 		if rules, ok := v.Interface().([]service.SpamRule); ok {
 			for _, r := range rules {

@@ -25,8 +25,8 @@ import (
 )
 
 const (
-	// remembered is how many ids of events are kept, to recognise an event that comes again.
-	remembered    = 10_000
+	// maxSeenIDs is how many ids of events are kept, to recognise an event that comes again.
+	maxSeenIDs    = 10_000
 	headerTimeout = 5 * time.Second
 	closeTimeout  = time.Second
 )
@@ -176,7 +176,7 @@ func (r *receiver) print(raw json.RawMessage) error {
 	if r.seen[id] {
 		line = append(line, "(again)")
 	}
-	if len(r.seen) >= remembered {
+	if len(r.seen) >= maxSeenIDs {
 		clear(r.seen)
 	}
 	r.seen[id] = true
