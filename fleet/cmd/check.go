@@ -33,7 +33,7 @@ func checkFleet(ctx context.Context, c *cli.Call, o *checkFlags) error {
 	if err != nil {
 		return err
 	}
-	rendered, err := files(f)
+	rendered, err := renderFiles(f)
 	if err != nil {
 		return err
 	}

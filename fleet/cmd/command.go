@@ -20,7 +20,7 @@ import (
 
 // Command returns the command.
 func Command() *cli.Command {
-	here := func() target { return target{Out: "."} }
+	here := func() renderFlags { return renderFlags{Out: "."} }
 	return &cli.Command{
 		Name: "fleet", Summary: "Deploy Barrage to Kubernetes clusters with Flux, and roll out new versions",
 		About: "FILE is the fleet file, one YAML file for all clusters. Everything below clusters/ in the Git\nrepository is rendered from it.",
@@ -166,7 +166,7 @@ func validate(_ context.Context, call *cli.Call, _ *cli.NoFlags) error {
 	if err != nil {
 		return err
 	}
-	if _, err := files(f); err != nil {
+	if _, err := renderFiles(f); err != nil {
 		return err
 	}
 
@@ -192,15 +192,15 @@ func validate(_ context.Context, call *cli.Call, _ *cli.NoFlags) error {
 		human.Count(voters, "votes", "vote"), human.Count(edges, "edge", "edges"), human.Count(len(f.Waves), "wave", "waves"))
 }
 
-// target has the flags of render and diff.
-type target struct {
+// renderFlags has the flags of render and diff.
+type renderFlags struct {
 	Out   string `yaml:"out" value:"DIR" help:"the repository's directory"`
 	Prune bool   `yaml:"prune" help:"remove files below clusters/ that are not rendered any more"`
 	Fresh bool   `yaml:"fresh" help:"no cluster runs the earlier files: allow changes that would harm a running fleet"`
 }
 
-// files renders a fleet file, including Flux's own components.
-func files(f *spec.Fleet) (render.Files, error) {
+// renderFiles renders a fleet file, including Flux's own components.
+func renderFiles(f *spec.Fleet) (render.Files, error) {
 	components, err := controller.Validate(f)
 	if err != nil {
 		return nil, err
@@ -213,7 +213,7 @@ func files(f *spec.Fleet) (render.Files, error) {
 }
 
 // compared renders the fleet file, and compares the files with those in o.Out.
-func (o *target) compared(call *cli.Call) (*comparison, error) {
+func (o *renderFlags) compared(call *cli.Call) (*comparison, error) {
 	f, err := read(call)
 	if err != nil {
 		return nil, err
@@ -232,7 +232,7 @@ func (o *target) compared(call *cli.Call) (*comparison, error) {
 	}
 	layout.KeepSelectors(f)
 
-	rendered, err := files(f)
+	rendered, err := renderFiles(f)
 	if err != nil {
 		return nil, err
 	}
@@ -250,7 +250,7 @@ func (o *target) compared(call *cli.Call) (*comparison, error) {
 	return c, nil
 }
 
-func write(_ context.Context, call *cli.Call, o *target) error {
+func write(_ context.Context, call *cli.Call, o *renderFlags) error {
 	c, err := o.compared(call)
 	if err != nil {
 		return err
@@ -269,7 +269,7 @@ func write(_ context.Context, call *cli.Call, o *target) error {
 	return call.Printf(c.view(), "%d files, %d new, %d changed, %d removed", len(c.rendered), len(c.added), len(c.changed), len(c.stale))
 }
 
-func diff(_ context.Context, call *cli.Call, o *target) error {
+func diff(_ context.Context, call *cli.Call, o *renderFlags) error {
 	c, err := o.compared(call)
 	if err != nil {
 		return err

@@ -26,7 +26,7 @@ func defaultConnect() connectFlags { return connectFlags{Listen: operator.Defaul
 
 func (o *connectFlags) core(call *cli.Call) (*reach.Core, error) {
 	switch {
-	case (o.Release == "") == (len(call.Args) == 0):
+	case o.Release == "" && len(call.Args) == 0, o.Release != "" && len(call.Args) > 0:
 		return nil, ops.Usagef("name either a fleet file, or a Helm release with --release")
 	case o.Release != "" && o.Cluster != "":
 		return nil, ops.Usagef("--cluster is for a fleet; choose the cluster of a release with --kube-context")

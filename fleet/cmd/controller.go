@@ -20,7 +20,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 )
 
-// controllerFlags are rendered by the previous version, so a new flag must not be required.
+// controllerFlags are the flags of the controller. During an upgrade, the previous version renders
+// the new one's command line, so a new flag must never be required.
 type controllerFlags struct {
 	Cluster      string            `yaml:"cluster" value:"NAME" help:"cluster that this process runs in; required"`
 	Branch       string            `yaml:"branch" value:"NAME" help:"branch that Flux reads; required"`

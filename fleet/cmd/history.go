@@ -36,7 +36,7 @@ func history(ctx context.Context, c *cli.Call, o *remote) error {
 		return err
 	}
 
-	return o.with(ctx, f, func(repo *rollout.Repo) error {
+	return o.withRepo(ctx, f, func(repo *rollout.Repo) error {
 		records, err := repo.Rollouts()
 		if err != nil {
 			return err
@@ -104,7 +104,7 @@ func pause(ctx context.Context, c *cli.Call, o *remote) error {
 	if err != nil {
 		return err
 	}
-	return o.with(ctx, f, func(repo *rollout.Repo) error {
+	return o.withRepo(ctx, f, func(repo *rollout.Repo) error {
 		commit, err := repo.Pause(ctx, why)
 		return printResult(c, commit, err, "rollouts are already paused for this reason", "rollouts are paused by %s; nothing is moved or rolled back until: barrage fleet resume")
 	})
@@ -115,7 +115,7 @@ func resume(ctx context.Context, c *cli.Call, o *remote) error {
 	if err != nil {
 		return err
 	}
-	return o.with(ctx, f, func(repo *rollout.Repo) error {
+	return o.withRepo(ctx, f, func(repo *rollout.Repo) error {
 		commit, err := repo.Resume(ctx)
 		return printResult(c, commit, err, "rollouts are not paused", "rollouts are resumed by %s")
 	})

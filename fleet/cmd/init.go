@@ -21,7 +21,7 @@ var beginning string
 //go:embed clouds
 var clouds embed.FS
 
-// endOfCluster is the last line of each cluster in beginning.
+// endOfCluster is the last line of each cluster in the example.
 const endOfCluster = "        max: 20\n"
 
 type initFlags struct {

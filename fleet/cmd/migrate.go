@@ -30,7 +30,7 @@ func migrate(ctx context.Context, c *cli.Call, o *migrateFlags) error {
 		return err
 	}
 
-	return o.Remote.with(ctx, f, func(repo *rollout.Repo) error {
+	return o.Remote.withRepo(ctx, f, func(repo *rollout.Repo) error {
 		_, reshape, err := repo.UnderWay()
 		if err != nil {
 			return err
@@ -121,6 +121,7 @@ func withTwoBranches(text []byte, branch string) ([]byte, error) {
 		keys = append(keys, "source_branch: "+scalar(f.Git.Branch))
 	}
 
+	// Insert the new keys in front of git.url, in the style of that line.
 	line := &lines[max(keyLines["git.url"]-1, 0)]
 	if match := urlKey.FindStringSubmatch(*line); match != nil {
 		before := match[1]

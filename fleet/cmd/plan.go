@@ -70,7 +70,7 @@ func (o *showPlanFlags) makePlan(ctx context.Context, call *cli.Call) (plan *cha
 		return nil, err
 	}
 
-	err = o.Plan.Remote.with(ctx, f, func(repo *rollout.Repo) error {
+	err = o.Plan.Remote.withRepo(ctx, f, func(repo *rollout.Repo) error {
 		s, err := o.Plan.access().Survey(repo, f)
 		if err != nil {
 			return err
@@ -83,7 +83,9 @@ func (o *showPlanFlags) makePlan(ctx context.Context, call *cli.Call) (plan *cha
 				plan.Notes = append(plan.Notes, warning.Error())
 			}
 		}
-		if err := controller.CheckConflicts(ctx, f, o.Plan.Kubeconfig, func(string, error) {}); err != nil { // the plan names silent clusters
+
+		// Clusters that cannot be checked need no warning, because the plan already lists them.
+		if err := controller.CheckConflicts(ctx, f, o.Plan.Kubeconfig, func(string, error) {}); err != nil {
 			plan.Refused = append(plan.Refused, change.Refusal{Key: "regions.clusters", Cause: errors.Unwrap(err).Error(), Remedy: "see barrage fleet check"})
 		}
 		return nil

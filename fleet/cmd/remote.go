@@ -21,8 +21,8 @@ type remote struct {
 	Signers     string `yaml:"signers" value:"FILE" help:"file or directory with the public SSH and PGP keys of git.signers; refuses to commit on top of unsigned changes, except for a new version of the image"`
 }
 
-// with calls use with the repository of a fleet file.
-func (o remote) with(ctx context.Context, f *spec.Fleet, use func(*rollout.Repo) error) error {
+// withRepo calls use with the repository of a fleet file.
+func (o remote) withRepo(ctx context.Context, f *spec.Fleet, use func(*rollout.Repo) error) error {
 	return o.open(ctx, f.Git, use)
 }
 

@@ -154,7 +154,7 @@ func flagFile(flag, path string) ([]byte, error) {
 
 func (o *restoreFlags) clusters(call *cli.Call) (clusters []*restore.Cluster, _ error) {
 	switch {
-	case (o.Release == "") == (len(call.Args) == 0):
+	case o.Release == "" && len(call.Args) == 0, o.Release != "" && len(call.Args) > 0:
 		return nil, errors.New("name either a fleet file, or a Helm release with --release")
 	case o.Release != "" && len(o.Without) > 0:
 		return nil, errors.New("--without is for a fleet; a release has one cluster")

@@ -34,7 +34,7 @@ func rollback(ctx context.Context, c *cli.Call, o *rollbackFlags) error {
 		Progressf:    func(format string, args ...any) { fmt.Fprintf(c.Err, format+"\n", args...) },
 		Warnf:        c.Warnf,
 	}
-	return o.Plan.Remote.with(ctx, f, func(repo *rollout.Repo) error {
+	return o.Plan.Remote.withRepo(ctx, f, func(repo *rollout.Repo) error {
 		result, err := back.Run(ctx, repo, f, why)
 		if err != nil || result.Reshaped {
 			return err

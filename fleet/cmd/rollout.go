@@ -78,7 +78,7 @@ func roll(ctx context.Context, c *cli.Call, o *rolloutFlags) error {
 		c.Ignoref([]string{"ops-listen"}, "without --watch")
 	}
 
-	return o.Plan.Remote.with(ctx, f, func(repo *rollout.Repo) error {
+	return o.Plan.Remote.withRepo(ctx, f, func(repo *rollout.Repo) error {
 		if o.Watch {
 			return o.watch(ctx, repo, c)
 		}

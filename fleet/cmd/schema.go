@@ -19,7 +19,8 @@ func schema(_ context.Context, c *cli.Call, _ *cli.NoFlags) error {
 
 	ofCluster := s.Properties["regions"].Items.Properties["clusters"].Items.Properties["processes"]
 	for part, cfg := range controller.ProcessDefaults() {
-		keys := config.SchemaOf(reflect.New(reflect.TypeOf(cfg).Elem()).Interface()) // a fleet has other defaults
+		// Use an empty configuration of the same type, because a fleet does not use the process's own defaults.
+		keys := config.SchemaOf(reflect.New(reflect.TypeOf(cfg).Elem()).Interface())
 		keys.Description = s.Properties[part].Properties["config"].Description
 		s.Properties[part].Properties["config"] = keys
 		ofCluster.Properties[part].Properties["config"] = keys

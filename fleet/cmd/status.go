@@ -98,7 +98,9 @@ func status(ctx context.Context, c *cli.Call, o *statusFlags) error {
 func mainProblem(r *controller.ClusterStatus) string {
 	problem := cmp.Or(r.Source, r.Conflict)
 	for _, p := range r.Parts {
-		if !controller.IsReady(p) && problem == "" || p.NoAddress { // other parts often just wait for that address
+		// A missing address overrides earlier problems, because other parts often just wait for it.
+		isFirstProblem := !controller.IsReady(p) && problem == ""
+		if isFirstProblem || p.NoAddress {
 			problem = p.Name + ": " + p.Message
 		}
 		if p.Suspended {

@@ -37,59 +37,59 @@ type Input struct {
 // A Change leads from one commit of the repository to a fleet file.
 type Change struct {
 	in      Input
-	have    Layout // of the repository
-	want    Layout // of the fleet file
+	have    Layout // what the files in the repository run
+	want    Layout // what the new fleet file would run
 	refused Refusals
 
-	all     *spec.Fleet  // the fleet file, with the clusters that leave
-	leaving []string     // clusters; the folders of some may be emptied already
-	final   render.Files // at the end
+	withLeaving *spec.Fleet  // the new fleet file, plus the clusters that leave
+	leaving     []string     // names of the clusters that leave; the folders of some may be emptied already
+	finalFiles  render.Files // the rendered files once the whole change is complete
 
-	now      *spec.Fleet // the new settings, with the nodes and disks that exist
-	nowFiles render.Files
+	waveFleet *spec.Fleet  // what the waves roll out: the new settings, with the nodes and disks that exist
+	waveFiles render.Files // waveFleet, rendered
 }
 
 // New compares a fleet file with the repository.
 func New(in Input) (c *Change, err error) {
 	in.Want = clone(in.Want)
-	c = &Change{in: in, all: clone(in.Want), now: in.Want}
+	c = &Change{in: in, withLeaving: clone(in.Want), waveFleet: in.Want}
 	if c.have, err = Read(in.Files); err != nil {
 		return nil, err
 	}
 
 	c.have.KeepSelectors(in.Want)
-	if c.final, err = render.Render(in.Want, in.Components); err != nil {
+	if c.finalFiles, err = render.Render(in.Want, in.Components); err != nil {
 		return nil, err
 	}
-	if c.want, err = Read(c.final); err != nil {
+	if c.want, err = Read(c.finalFiles); err != nil {
 		return nil, err
 	}
 
 	c.refused = refusals(c.have, c.want, in.Want)
-	c.nowFiles = maps.Clone(c.final)
+	c.waveFiles = maps.Clone(c.finalFiles)
 	c.findLeaving()
 	if len(c.refused) > 0 || !c.reshapes() {
 		return c, nil
 	}
 
 	// The waves must keep the nodes and disks that exist, so they get files of their own.
-	c.now = c.between(false, false)
-	if c.nowFiles, err = render.Render(c.now, in.Components); err != nil {
+	c.waveFleet = c.intermediateFleet(growth{})
+	if c.waveFiles, err = render.Render(c.waveFleet, in.Components); err != nil {
 		return nil, err
 	}
-	now, err := Read(c.nowFiles)
-	if err != nil || !now.SameShape(c.have) {
+	waveLayout, err := Read(c.waveFiles)
+	if err != nil || !waveLayout.SameShape(c.have) {
 		c.refused.addf("patches", "use voters, learners and core.storage instead", "a patch changes the number of core nodes or their disks")
 		return c, err
 	}
-	c.refused.nodeServices(c.have, now) // leaving nodes still vote during the waves
+	c.refused.checkNodeServices(c.have, waveLayout) // leaving nodes still vote during the waves
 
 	for _, name := range c.leaving {
-		emptied, err := render.Emptied(c.all, name, in.Components)
+		emptied, err := render.Emptied(c.withLeaving, name, in.Components)
 		if err != nil {
 			return nil, err
 		}
-		maps.Copy(c.final, emptied)
+		maps.Copy(c.finalFiles, emptied)
 	}
 	return c, nil
 }
@@ -106,16 +106,16 @@ func (c *Change) backupGrowsFrom() config.Bytes {
 		return 0
 	}
 
-	currentSize := requested(c.have[cluster].objects[backupClaim]["spec"])
-	wantedSize := requested(c.want[cluster].objects[backupClaim]["spec"])
+	currentSize := requestedBytes(c.have[cluster].objects[backupClaim]["spec"])
+	wantedSize := requestedBytes(c.want[cluster].objects[backupClaim]["spec"])
 	if currentSize < wantedSize {
 		return config.Bytes(currentSize)
 	}
 	return 0
 }
 
-// earlier returns the newest earlier fleet file that fits; nil if there is none.
-func (c *Change) earlier(fits func(*spec.Fleet) bool) *spec.Fleet {
+// earlierFleet returns the newest earlier fleet file that fits; nil if there is none.
+func (c *Change) earlierFleet(fits func(*spec.Fleet) bool) *spec.Fleet {
 	for _, text := range c.in.Earlier {
 		if f, err := spec.Parse("an earlier fleet file", text); err == nil && fits(f) {
 			return f
@@ -124,9 +124,9 @@ func (c *Change) earlier(fits func(*spec.Fleet) bool) *spec.Fleet {
 	return nil
 }
 
-// findLeaving adds the clusters that the fleet file no longer has to c.all.
+// findLeaving finds the clusters that the fleet file no longer has, and adds them to c.leaving and c.withLeaving.
 func (c *Change) findLeaving() {
-	for _, file := range sorted(c.in.Files) {
+	for _, file := range sortedKeys(c.in.Files) {
 		dir, ok := strings.CutSuffix(file, "/barrage.yaml")
 		name := path.Base(dir)
 		justEmptied := c.in.Began != nil && !bytes.Equal(c.in.Began[file], c.in.Files[file])
@@ -135,55 +135,59 @@ func (c *Change) findLeaving() {
 			continue
 		}
 
-		old := c.earlier(func(f *spec.Fleet) bool { r, _ := f.Cluster(name); return r != nil })
+		old := c.earlierFleet(func(f *spec.Fleet) bool { r, _ := f.Cluster(name); return r != nil })
 		if old == nil {
 			c.refused.addf("regions", "commit a fleet/fleet.yaml that has it, and then remove it", "no fleet file in the repository says how to reach %s", name)
 			continue
 		}
 		c.leaving = append(c.leaving, name)
-		c.keep(old, name)
+		c.keepCluster(old, name)
 	}
 
 	for _, name := range c.in.Lost {
-		hasFolder := slices.ContainsFunc(sorted(c.in.Files), func(file string) bool { return strings.HasSuffix(file, "/"+name+"/barrage.yaml") })
+		hasFolder := slices.ContainsFunc(sortedKeys(c.in.Files), func(file string) bool { return strings.HasSuffix(file, "/"+name+"/barrage.yaml") })
 		if c.want[name] != nil || !hasFolder {
 			c.refused.addf("--lost", "name a cluster that you have removed from the fleet file", "%s does not leave the fleet", name)
 		}
 	}
 }
 
-// keep copies a cluster into c.all. It gets its old place, because lists of addresses follow the order.
-func (c *Change) keep(old *spec.Fleet, name string) {
+// keepCluster copies a cluster from an old fleet file into c.withLeaving. The cluster gets its old
+// position, because rendered lists of addresses follow the order of the clusters.
+func (c *Change) keepCluster(old *spec.Fleet, name string) {
 	region, cluster := old.Cluster(name)
 	for _, other := range c.in.Want.Clusters() {
 		if other.Context == cluster.Context {
-			c.refused.fixed("regions.clusters.name", name, other.Name)
+			c.refused.checkUnchanged("regions.clusters.name", name, other.Name)
 		}
 	}
 
-	if c.all.Region(region.Name) == nil {
-		c.all.Regions = append(c.all.Regions, spec.Region{Name: region.Name, Endpoints: region.Endpoints})
-		c.all.Waves = append(c.all.Waves, spec.Wave{Regions: []string{region.Name}})
+	if c.withLeaving.Region(region.Name) == nil {
+		c.withLeaving.Regions = append(c.withLeaving.Regions, spec.Region{Name: region.Name, Endpoints: region.Endpoints})
+		c.withLeaving.Waves = append(c.withLeaving.Waves, spec.Wave{Regions: []string{region.Name}})
 	}
 
 	place := func(cl spec.Cluster) uint { // as a uint, the index -1 of a new cluster sorts last
 		return uint(slices.IndexFunc(old.Clusters(), func(o *spec.Cluster) bool { return o.Name == cl.Name }))
 	}
 
-	r := c.all.Region(region.Name)
+	r := c.withLeaving.Region(region.Name)
 	r.Clusters = append(r.Clusters, *cluster)
 	slices.SortStableFunc(r.Clusters, func(a, b spec.Cluster) int { return cmp.Compare(place(a), place(b)) })
-	slices.SortStableFunc(c.all.Regions, func(a, b spec.Region) int { return cmp.Compare(place(a.Clusters[0]), place(b.Clusters[0])) })
+	slices.SortStableFunc(c.withLeaving.Regions, func(a, b spec.Region) int { return cmp.Compare(place(a.Clusters[0]), place(b.Clusters[0])) })
 }
 
-// between returns an intermediate fleet file: the new settings with the nodes and disks that exist.
-// With enlarged, it already has the larger disks, and with grown, the new nodes.
-func (c *Change) between(enlarged, grown bool) *spec.Fleet {
-	f := only(c.all, func(name string) bool { return c.have[name] != nil || grown && c.want[name] != nil })
+// growth says which parts of the reshaping an intermediate fleet file already includes.
+type growth struct{ largerDisks, newNodes bool }
+
+// intermediateFleet returns an intermediate fleet file: the new settings with the nodes and disks that
+// exist, plus the given growth.
+func (c *Change) intermediateFleet(with growth) *spec.Fleet {
+	f := filterClusters(c.withLeaving, func(name string) bool { return c.have[name] != nil || with.newNodes && c.want[name] != nil })
 	f.Partial = true
 
 	// These settings keep their old values until the last step.
-	anyCluster := c.have[sorted(c.have)[0]]
+	anyCluster := c.have[sortedKeys(c.have)[0]]
 	f.Core.Home = anyCluster.fixed["core.home"]
 	f.Core.Bootstrap = anyCluster.fixed["core.bootstrap_node"]
 	f.WaveOrder = text(anyCluster.objects["ConfigMap/waves"], "data", "waves")
@@ -200,10 +204,10 @@ func (c *Change) between(enlarged, grown bool) *spec.Fleet {
 		cl.Voters = have.voters
 		cl.Learner = have.learners
 		cl.Storage = config.Bytes(have.storage)
-		if enlarged {
+		if with.largerDisks {
 			cl.Storage = config.Bytes(want.storage)
 		}
-		if grown {
+		if with.newNodes {
 			cl.Voters = max(have.voters, want.voters)
 			cl.Learner = max(have.learners, want.learners)
 		}
@@ -211,20 +215,21 @@ func (c *Change) between(enlarged, grown bool) *spec.Fleet {
 		cl.Core = nil
 		for _, n := range f.Nodes() {
 			if n.Cluster == cl.Name {
-				c.address(cl, n.Name)
+				c.addNodeAddress(cl, n.Name)
 			}
 		}
 	}
 	return f
 }
 
-// address gives a cluster the address of its next node. One that leaves also keeps its Service's settings.
-func (c *Change) address(cl *spec.Cluster, node string) {
+// addNodeAddress appends a node's address to the cluster's core addresses, if the node has one of its own.
+// A node that leaves is not in the new fleet file, so the settings of its Service are copied from an earlier one.
+func (c *Change) addNodeAddress(cl *spec.Cluster, node string) {
 	n := c.want.node(node)
 	if n.Name == "" {
 		n = c.have.node(node)
 		named := func(o spec.Node) bool { return o.Name == node }
-		if old := c.earlier(func(f *spec.Fleet) bool { return slices.ContainsFunc(f.Nodes(), named) }); old != nil {
+		if old := c.earlierFleet(func(f *spec.Fleet) bool { return slices.ContainsFunc(f.Nodes(), named) }); old != nil {
 			_, oldCluster := old.Cluster(cl.Name)
 			services := map[string]spec.Service{node: old.Service(oldCluster, "core", node)}
 			maps.Copy(services, cl.Services)
@@ -240,18 +245,19 @@ func (c *Change) address(cl *spec.Cluster, node string) {
 	}
 }
 
-// Waves returns the clusters and files of the first half.
+// Waves returns the fleet file and the rendered files that the waves roll out, without lost clusters.
 func (c *Change) Waves() (*spec.Fleet, render.Files) {
-	f := only(c.now, c.responds)
-	return f, within(c.nowFiles, Folders(f)...)
+	f := filterClusters(c.waveFleet, c.responds)
+	return f, within(c.waveFiles, Folders(f)...)
 }
 
 // Clusters returns a fleet file with all clusters that have to be read.
-func (c *Change) Clusters() *spec.Fleet { return only(c.all, c.responds) }
+func (c *Change) Clusters() *spec.Fleet { return filterClusters(c.withLeaving, c.responds) }
 
 func (c *Change) responds(cluster string) bool { return !slices.Contains(c.in.Lost, cluster) }
 
-// MayQuery reports whether a core node can speak for the cluster. One that was removed has an old state.
+// MayQuery reports whether a core node may be asked for core's status. Nodes that leave are avoided
+// if possible, because their state is out of date once they have been removed.
 func (c *Change) MayQuery(node string) bool {
 	allNodesAreNew := len(c.want.without(c.have)) == len(c.want.nodes())
 	return c.want.has(node) || allNodesAreNew
@@ -269,14 +275,14 @@ func Folders(f *spec.Fleet) (dirs []string) {
 
 // startFlux says how an operator starts a new cluster.
 func (c *Change) startFlux(name string) string {
-	_, cl := c.all.Cluster(name)
+	_, cl := c.withLeaving.Cluster(name)
 	return fmt.Sprintf("git pull, then: kubectl --context %s apply --server-side -k %s/flux-system (twice, if it installs Flux)", cl.Context, c.want[name].dir)
 }
 
-func clone(f *spec.Fleet) *spec.Fleet { return only(f, func(string) bool { return true }) }
+func clone(f *spec.Fleet) *spec.Fleet { return filterClusters(f, func(string) bool { return true }) }
 
-// only returns a copy of a fleet file with some of its clusters.
-func only(f *spec.Fleet, keep func(cluster string) bool) *spec.Fleet {
+// filterClusters returns a copy of a fleet file with some of its clusters.
+func filterClusters(f *spec.Fleet, keep func(cluster string) bool) *spec.Fleet {
 	out := *f
 	out.Regions = nil
 	out.Waves = nil

@@ -56,7 +56,7 @@ func input(edits ...string) Input {
 // healthy is a fleet that runs what its repository has, apart from the nodes that are down.
 func healthy(c *Change, down ...string) Live {
 	l := Live{Core: &rpc.ClusterStatusResponse{State: &rpc.ControlState{}}, Clusters: map[string]Cluster{}}
-	for _, cl := range c.all.Clusters() {
+	for _, cl := range c.withLeaving.Clusters() {
 		l.Clusters[cl.Name] = Cluster{Storage: &Storage{Claims: map[string]Claim{}}}
 	}
 	shard := &rpc.ShardStatus{State: "leader"}
@@ -175,7 +175,7 @@ func TestReshapingRestartsNothing(t *testing.T) {
 				t.Errorf("%s: %q restarts %v, want nothing", step, s.Do, s.Restarts)
 			}
 		}
-		contains(t, must(ForRender(c.have, c.in.Want, c.final)), "use barrage fleet rollout")
+		contains(t, must(ForRender(c.have, c.in.Want, c.finalFiles)), "use barrage fleet rollout")
 	}
 }
 

@@ -29,7 +29,7 @@ func (f *folder) readConfigs(files render.Files, workloads map[string]object) er
 		}
 	}
 
-	for _, name := range sorted(within(files, f.dir)) {
+	for _, name := range sortedKeys(within(files, f.dir)) {
 		if !strings.HasPrefix(path.Base(name), render.PreviousConfig) {
 			continue
 		}

@@ -21,8 +21,9 @@ type Key struct {
 
 const noEffect = "no effect, because it changes no rendered object; it may need another key, or be overridden by one"
 
-// changedKeys leaves out clusters that come or go, and keys that can be refused. Steps and
-// refusals name those.
+// changedKeys returns the keys whose values differ from the previous fleet file, each with its effect.
+// It leaves out added and removed clusters, and keys whose change can be refused, because the
+// plan's steps and refusals already report those.
 func (c *Change) changedKeys(previous *spec.Fleet) []Key {
 	before := map[string]reflect.Value{}
 	eachKey(reflect.ValueOf(*previous), "", "", func(_, place string, value reflect.Value) { before[place] = value })
@@ -55,7 +56,7 @@ func (c *Change) changedKeys(previous *spec.Fleet) []Key {
 func (c *Change) rendersAlike(key string, candidate *spec.Fleet) bool {
 	dirs := Folders(candidate)
 	alike := func(files render.Files) bool {
-		return maps.EqualFunc(within(files, dirs...), within(c.final, dirs...), bytes.Equal)
+		return maps.EqualFunc(within(files, dirs...), within(c.finalFiles, dirs...), bytes.Equal)
 	}
 
 	switch key {

@@ -17,7 +17,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/config"
 )
 
-// A Layout is what rendered files make run, by cluster. It is read from the objects, so it
+// A Layout describes what a set of rendered files runs in each cluster. It is read from the objects, so it
 // includes patches, and does not depend on the release that rendered them.
 type Layout map[string]*folder
 
@@ -43,8 +43,9 @@ const (
 // Read returns the layout of rendered files.
 func Read(files render.Files) (Layout, error) {
 	l := Layout{}
-	for _, name := range sorted(files) {
+	for _, name := range sortedKeys(files) {
 		dir, ok := strings.CutSuffix(name, coreFile)
+		// A cluster's folder is clusters/REGION/CLUSTER.
 		if !ok || strings.Count(dir, "/") != 2 {
 			continue
 		}
@@ -72,7 +73,7 @@ func IsEmptied(files render.Files, name string) bool {
 func (f *folder) read(files render.Files) error {
 	cluster := path.Base(f.dir)
 	workloads := map[string]object{}
-	for _, name := range sorted(within(files, f.dir)) {
+	for _, name := range sortedKeys(within(files, f.dir)) {
 		if base := path.Base(name); base != "objects.yaml" && base != "gotk-sync.yaml" {
 			continue
 		}
@@ -127,14 +128,14 @@ func (f *folder) readSet(set *appsv1.StatefulSet) error {
 	settings := f.config(f.objects["StatefulSet/"+set.Name])
 	for i := range *cmp.Or(set.Spec.Replicas, new(int32(1))) {
 		n := spec.Node{Name: fmt.Sprint(set.Name, "-", i), Region: f.region, Cluster: path.Base(f.dir)}
-		own := text(settings, "data", n.Name+".yaml")
+		nodeConfig := text(settings, "data", n.Name+".yaml")
 		var conf object
-		if err := yaml.Unmarshal([]byte(cmp.Or(own, text(settings, "data", "core.yaml"))), &conf); err != nil {
+		if err := yaml.Unmarshal([]byte(cmp.Or(nodeConfig, text(settings, "data", "core.yaml"))), &conf); err != nil {
 			return err
 		}
 
 		n.Address = strings.ReplaceAll(setting(set, conf, "advertise"), "$(POD_NAME)", n.Name)
-		n.Balanced = own != "" // only a node with its own address has its own file
+		n.Balanced = nodeConfig != "" // only a node with its own address has its own file
 		n.Votes = setting(set, conf, "learner") != "true"
 		if n.Votes {
 			f.voters++
@@ -182,6 +183,7 @@ func setting(set *appsv1.StatefulSet, conf object, key string) string {
 		for i, arg := range c.Args {
 			switch flag, flagValue, hasValue := strings.Cut(arg, "="); {
 			case flag != "--"+strings.ReplaceAll(key, "_", "-"):
+				// This is another flag.
 			case hasValue:
 				value = flagValue
 			case key == "learner":
@@ -232,7 +234,7 @@ func (l Layout) without(other Layout) []spec.Node {
 }
 
 func (l Layout) nodes() (all []spec.Node) {
-	for _, name := range sorted(l) {
+	for _, name := range sortedKeys(l) {
 		all = append(all, l[name].nodes...)
 	}
 	return all
@@ -276,7 +278,7 @@ func text(v any, keys ...string) string {
 	return fmt.Sprint(v)
 }
 
-func sorted[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
+func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
 func names(nodes []spec.Node) string {
 	var list []string

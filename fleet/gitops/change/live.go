@@ -11,7 +11,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// Live is what runs.
+// Live is the observed state of the running fleet: core's status, and that of each cluster.
 type Live struct {
 	Core     *rpc.ClusterStatusResponse
 	NoCore   string // why Core is nil
@@ -48,13 +48,13 @@ type Claim struct {
 	Leaving             string // id of the member that a rollout was about to remove
 }
 
-// shards includes those of which no replica has answered.
+// shards returns the status of all shards, including those for which no replica has answered.
 func (l Live) shards() []*rpc.ShardStatus {
 	return rpc.AllShards(l.Core.GetState(), l.Core.GetNodes())
 }
 
-// noCore says why core's response cannot be relied on; empty if it can.
-func (l Live) noCore() string {
+// whyCoreUnknown says why core's response cannot be relied on; empty if it can.
+func (l Live) whyCoreUnknown() string {
 	shards := l.shards()
 	if len(shards) == 0 {
 		return cmp.Or(l.NoCore, "the node that answered belongs to no cluster")
@@ -67,7 +67,7 @@ func (l Live) noCore() string {
 
 		state := l.Core.GetState()
 		if s.GetShard() != 0 && state.GetLayout() != nil && rpc.PlacementOf(state, s.GetShard()) == nil {
-			continue // a split has made it, and control does not have it yet
+			continue // a split has just created this shard, and the control state does not list it yet
 		}
 		return fmt.Sprintf("shard %d has no leader that answers", s.GetShard())
 	}
@@ -131,8 +131,8 @@ func (l Live) status(node string) *rpc.NodeStatus {
 	return nil
 }
 
-// unready says why a node is not a working member of the shards that every node has.
-func (l Live) unready(n spec.Node) string {
+// whyUnready says why a node is not a working member of the shards that every node has.
+func (l Live) whyUnready(n spec.Node) string {
 	s := l.status(n.Name)
 	switch {
 	case !l.isMember(n.Name):
@@ -171,14 +171,15 @@ func (l Live) inUse(region string) bool {
 // podName matches a name such as core-eu-1-0, and captures the cluster.
 var podName = regexp.MustCompile(`^(?:core|learner)-(.+)-\d+$`)
 
-// surplus returns the members that have to leave, first those that do not respond. foreign are
+// surplusMembers returns the members that have to leave, first those that do not respond. foreign are
 // members outside the fleet's clusters, which are left alone.
-func (c *Change) surplus(l Live) (ids, foreign []string) {
+func (c *Change) surplusMembers(l Live) (ids, foreign []string) {
 	for _, id := range l.members() {
 		match := podName.FindStringSubmatch(nameOf(id))
 		inFleet := match != nil && (c.want[match[1]] != nil || slices.Contains(c.leaving, match[1]))
 		switch {
 		case c.want.has(nameOf(id)):
+			// The member stays.
 		case !inFleet:
 			foreign = append(foreign, id)
 		case l.status(nameOf(id)) == nil:
@@ -206,7 +207,7 @@ func (c *Change) needsCore() bool {
 
 // leavingRegions returns the regions whose last cluster leaves.
 func (c *Change) leavingRegions() (list []string) {
-	for _, r := range c.all.Regions {
+	for _, r := range c.withLeaving.Regions {
 		if c.in.Want.Region(r.Name) == nil {
 			list = append(list, r.Name)
 		}
@@ -214,8 +215,8 @@ func (c *Change) leavingRegions() (list []string) {
 	return list
 }
 
-// returning returns the regions that a rollout has drained, and that stay after all.
-func (c *Change) returning(l Live) []*rpc.Region {
+// returningRegions returns the regions that a rollout has drained, and that stay after all.
+func (c *Change) returningRegions(l Live) []*rpc.Region {
 	return slices.DeleteFunc(slices.Clone(l.Core.GetState().GetRegions()), func(r *rpc.Region) bool {
 		return r.GetReason() != drainReason || c.in.Want.Region(r.GetName()) == nil
 	})

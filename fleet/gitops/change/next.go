@@ -54,9 +54,9 @@ func waitf(format string, args ...any) *Action {
 // Next returns what to do after the waves. Each phase is reached only if the earlier ones have
 // nothing left to do.
 func (c *Change) Next(l Live) *Action {
-	phases := []func(Live) *Action{c.visible, c.disks, c.adopted, c.place, c.placed, c.shrink, c.settled}
+	phases := []func(Live) *Action{c.awaitReadable, c.enlargeDisks, c.awaitStatefulSets, c.changePlacement, c.awaitPlacements, c.shrink, c.awaitSettled}
 	if c.needsCore() {
-		phases = []func(Live) *Action{c.visible, c.disks, c.grow, c.adopted, c.joined, c.place, c.drain, c.drop, c.placed, c.shrink, c.settled, c.removeRegions}
+		phases = []func(Live) *Action{c.awaitReadable, c.enlargeDisks, c.grow, c.awaitStatefulSets, c.awaitJoined, c.changePlacement, c.drain, c.drop, c.awaitPlacements, c.shrink, c.awaitSettled, c.removeRegions}
 	}
 
 	for _, phase := range phases {
@@ -72,8 +72,8 @@ func (c *Change) Next(l Live) *Action {
 	return &Action{Kind: Done, Text: text}
 }
 
-// visible waits until every cluster can be read.
-func (c *Change) visible(l Live) *Action {
+// awaitReadable waits until every cluster can be read.
+func (c *Change) awaitReadable(l Live) *Action {
 	for _, cl := range c.Clusters().Clusters() {
 		if seen := l.Clusters[cl.Name]; seen.Foreign || seen.Storage == nil {
 			return waitf("%s cannot be read: %s", cl.Name, cmp.Or(seen.NoStorage, seen.Unknown))
@@ -82,15 +82,16 @@ func (c *Change) visible(l Live) *Action {
 	return nil
 }
 
-// disks enlarges the volumes. It does not need a healthy core, because a full disk may be the reason for the change.
-func (c *Change) disks(l Live) (wait *Action) {
+// enlargeDisks enlarges the volumes. It does not need a healthy core, because a full disk may be the reason for the change.
+func (c *Change) enlargeDisks(l Live) (wait *Action) {
 	// The claims grow first. Only then is the new size committed.
-	larger := growing(c.have, c.want)
-	for _, name := range larger {
+	growingClusters := growing(c.have, c.want)
+	for _, name := range growingClusters {
 		wantedSize := c.want[name].storage
 		for _, n := range c.want[name].nodes {
 			switch claim := l.Clusters[name].Storage.Claims[n.Name]; {
 			case !c.have.has(n.Name) || claim.Capacity == 0 || claim.Capacity >= wantedSize:
+				// The node is new, its claim is not bound, or its volume is large enough.
 			case claim.Requested < wantedSize:
 				return &Action{Kind: Enlarge, Cluster: name, Name: n.Name, Size: wantedSize, Text: fmt.Sprintf("enlarge the volume of %s to %s", n.Name, size(wantedSize))}
 			default:
@@ -98,16 +99,17 @@ func (c *Change) disks(l Live) (wait *Action) {
 			}
 		}
 	}
-	if len(larger) > 0 {
-		return cmp.Or(wait, c.commit(false, "use the larger disks in "+strings.Join(larger, ", ")))
+	if len(growingClusters) > 0 {
+		return cmp.Or(wait, c.commit(growth{largerDisks: true}, "use the larger disks in "+strings.Join(growingClusters, ", ")))
 	}
 
 	// Kubernetes refuses to change a StatefulSet's claim template, so the set is replaced.
-	for _, name := range sorted(c.have) {
+	for _, name := range sortedKeys(c.have) {
 		for _, set := range c.have[name].sets {
 			seen := l.Clusters[name]
 			switch wantedSize, _ := Disk(set); {
 			case seen.Storage == nil || seen.Storage.Sets[set.Name] == 0 || seen.Storage.Sets[set.Name] >= wantedSize:
+				// The set cannot be read, does not exist, or already has the new size.
 			case !seen.Fetched: // Flux would create the old one again
 				wait = waitf("the Flux of %s has not fetched the larger disks, or is suspended", name)
 			default:
@@ -118,13 +120,14 @@ func (c *Change) disks(l Live) (wait *Action) {
 	return wait
 }
 
-func (c *Change) commit(grown bool, text string) *Action {
-	return &Action{Kind: Commit, Text: text, Files: func() (render.Files, error) { return render.Render(c.between(true, grown), c.in.Components) }}
+// commit returns the action that commits the files of an intermediate fleet file.
+func (c *Change) commit(with growth, text string) *Action {
+	return &Action{Kind: Commit, Text: text, Files: func() (render.Files, error) { return render.Render(c.intermediateFleet(with), c.in.Components) }}
 }
 
 // grow starts all new nodes at once. Core admits one at a time, and gives it a vote when it has caught up.
 func (c *Change) grow(l Live) *Action {
-	if why := l.noCore(); why != "" {
+	if why := l.whyCoreUnknown(); why != "" {
 		return waitf("core's members are not known: %s", why)
 	}
 
@@ -142,14 +145,15 @@ func (c *Change) grow(l Live) *Action {
 	}
 
 	if added := c.want.without(c.have); len(added) > 0 {
-		return c.commit(true, "start "+names(added))
+		return c.commit(growth{largerDisks: true, newNodes: true}, "start "+names(added))
 	}
 	return nil
 }
 
-// adopted waits for replaced StatefulSets. Nothing would stop the pods of one that is not there.
-func (c *Change) adopted(l Live) *Action {
-	for _, name := range sorted(c.have) {
+// awaitStatefulSets waits until Flux has recreated the StatefulSets that were deleted without their pods.
+// Until then those pods have no owner, so no later step could stop them.
+func (c *Change) awaitStatefulSets(l Live) *Action {
+	for _, name := range sortedKeys(c.have) {
 		for _, set := range c.have[name].sets {
 			if s := l.Clusters[name].Storage; s != nil && s.Sets[set.Name] == 0 && slices.Contains(s.Pods, set.Name+"-0") {
 				return waitf("Flux has not created the StatefulSet %s again", set.Name)
@@ -159,8 +163,8 @@ func (c *Change) adopted(l Live) *Action {
 	return nil
 }
 
-// joined waits until everything that stays can carry the load.
-func (c *Change) joined(l Live) *Action {
+// awaitJoined waits until everything that stays can carry the load.
+func (c *Change) awaitJoined(l Live) *Action {
 	for _, n := range c.want.nodes() {
 		if why := l.Clusters[n.Cluster].Unknown; why != "" && !l.isMember(n.Name) {
 			return &Action{Kind: WaitForUser, Text: fmt.Sprintf("waiting for the Flux of %s: %s", n.Cluster, c.startFlux(n.Cluster))}
@@ -168,16 +172,16 @@ func (c *Change) joined(l Live) *Action {
 	}
 
 	for _, n := range c.want.nodes() {
-		if why := l.unready(n); why != "" {
+		if why := l.whyUnready(n); why != "" {
 			return waitf("%s", why)
 		}
 	}
 
-	if all := c.returning(l); len(all) > 0 {
+	if all := c.returningRegions(l); len(all) > 0 {
 		return setRegion(all[0], &rpc.Region{Name: all[0].GetName(), State: rpc.RegionActive, Endpoints: all[0].GetEndpoints()}, "return region %s to service")
 	}
 
-	for _, name := range sorted(c.want) {
+	for _, name := range sortedKeys(c.want) {
 		// The pod of a removed member is not ready, so a cluster that loses nodes cannot settle yet.
 		if why := l.Clusters[name].Unsettled; why != "" && len(c.have[name].nodes) == len(c.want[name].nodes) && len(c.leaving) > 0 {
 			return waitf("%s", why)
@@ -211,15 +215,16 @@ func (c *Change) drain(l Live) *Action {
 
 // drop removes one surplus member. It first marks the member's volume, so that a rollback can tell it from a new one.
 func (c *Change) drop(l Live) *Action {
-	ids, _ := c.surplus(l)
+	ids, _ := c.surplusMembers(l)
 	if len(ids) == 0 {
 		return nil
 	}
 	id := ids[0]
 	n := c.have.node(nameOf(id))
 
-	// Its shards need their quorum again before the next node goes. One that is down may be what they wait for.
-	if wait := c.placed(l); wait != nil && l.status(nameOf(id)) != nil && !l.removed(id) {
+	// Wait for the replicas to be in place before removing another working node. A node that is down
+	// is removed without waiting, because it may be what blocks the placements.
+	if wait := c.awaitPlacements(l); wait != nil && l.status(nameOf(id)) != nil && !l.removed(id) {
 		return wait
 	}
 
@@ -233,7 +238,7 @@ func (c *Change) drop(l Live) *Action {
 
 // shrink commits the final files, which stops the pods of removed members.
 func (c *Change) shrink(Live) *Action {
-	if maps.EqualFunc(within(c.in.Files, FoldersOf(c.final)...), c.final, bytes.Equal) {
+	if maps.EqualFunc(within(c.in.Files, FoldersOf(c.finalFiles)...), c.finalFiles, bytes.Equal) {
 		return nil
 	}
 
@@ -241,12 +246,12 @@ func (c *Change) shrink(Live) *Action {
 	if gone := c.have.without(c.want); len(gone) > 0 {
 		text = "stop " + names(gone)
 	}
-	return &Action{Kind: Commit, Text: text, Files: func() (render.Files, error) { return c.final, nil }}
+	return &Action{Kind: Commit, Text: text, Files: func() (render.Files, error) { return c.finalFiles, nil }}
 }
 
 // FoldersOf returns the clusters' folders among rendered files.
 func FoldersOf(files render.Files) (dirs []string) {
-	for _, name := range sorted(files) {
+	for _, name := range sortedKeys(files) {
 		if path.Base(name) == "barrage.yaml" {
 			dirs = append(dirs, path.Dir(name))
 		}
@@ -254,8 +259,8 @@ func FoldersOf(files render.Files) (dirs []string) {
 	return dirs
 }
 
-// settled waits until the clusters that stay are ready, and all removed pods have stopped.
-func (c *Change) settled(l Live) *Action {
+// awaitSettled waits until the clusters that stay are ready, and all removed pods have stopped.
+func (c *Change) awaitSettled(l Live) *Action {
 	for _, cl := range c.Clusters().Clusters() {
 		seen := l.Clusters[cl.Name]
 		stays := c.want[cl.Name] != nil
@@ -272,7 +277,8 @@ func (c *Change) settled(l Live) *Action {
 	return nil
 }
 
-// removeRegions deletes the records of regions that have left: core keeps none that only says "active".
+// removeRegions deletes the records of regions that have left. It does so by making them active
+// without any settings, because core stores no record for such a region.
 func (c *Change) removeRegions(l Live) *Action {
 	for _, name := range c.leavingRegions() {
 		if l.inUse(name) {

@@ -31,7 +31,7 @@ func (c *Change) describes(placement string) bool {
 
 // home returns core.home, including patches.
 func (l Layout) home() string {
-	for _, name := range sorted(l) {
+	for _, name := range sortedKeys(l) {
 		if len(l[name].nodes) > 0 {
 			return l[name].fixed["core.home"]
 		}
@@ -41,24 +41,25 @@ func (l Layout) home() string {
 
 func (c *Change) movesHome() bool { return len(c.have) > 0 && c.have.home() != c.want.home() }
 
-// A wish is a change of a placement that core does not have yet.
-type wish struct {
+// A placementChange is a change of a placement that core does not have yet.
+type placementChange struct {
 	change *rpc.ChangePlacement
 	text   string
 }
 
-func (c *Change) wishes(l Live) (all []wish) {
+// placementChanges returns the changes that would give core the placements and the home of the fleet file.
+func (c *Change) placementChanges(l Live) (all []placementChange) {
 	state := l.Core.GetState()
 	defaultPlacement := rpc.FindPlacement(state, rpc.DefaultPlacement)
 	if defaultPlacement == nil {
 		return nil
 	}
 
-	// Below the level, a home whose region has left stays in core, where it has no effect.
+	// Below LevelPlacements, core's home cannot be changed. If its region has left the fleet, it has no effect and may stay.
 	stale := c.want.home() == "" && c.in.Want.Region(defaultPlacement.GetHome()) == nil && state.GetLevel() < rpc.LevelPlacements
 	if home := c.want.home(); home != defaultPlacement.GetHome() && !c.describes(rpc.DefaultPlacement) && !stale {
 		text := fmt.Sprintf("change the placement default: home %s", cmp.Or(home, "none"))
-		all = append(all, wish{&rpc.ChangePlacement{Name: rpc.DefaultPlacement, Home: &home}, text})
+		all = append(all, placementChange{&rpc.ChangePlacement{Name: rpc.DefaultPlacement, Home: &home}, text})
 	}
 
 	for _, p := range c.placements() {
@@ -74,7 +75,7 @@ func (c *Change) wishes(l Live) (all []wish) {
 				Voters: &p.Voters, Learners: &p.Learners, MinShards: &p.MinShards,
 			}
 			text := fmt.Sprintf("%s the placement %s: %s", verb, p.Name, strings.Join(differences, ", "))
-			all = append(all, wish{request, text})
+			all = append(all, placementChange{request, text})
 		}
 	}
 	return all
@@ -100,7 +101,7 @@ func (c *Change) checkPlacements(p *Plan, l Live) {
 	for _, n := range c.want.nodes() {
 		future.Nodes = append(future.Nodes, &rpc.Node{Id: n.Name, Region: n.Region, Voter: n.Votes})
 	}
-	_, foreign := c.surplus(l)
+	_, foreign := c.surplusMembers(l)
 	for _, n := range state.GetNodes() {
 		if slices.Contains(foreign, n.GetId()) {
 			future.Nodes = append(future.Nodes, n)
@@ -131,18 +132,18 @@ func (c *Change) checkPlacements(p *Plan, l Live) {
 	}
 
 	// If core cannot be read, only the previous fleet file shows whether anything has to change.
-	previous := c.earlier(func(*spec.Fleet) bool { return true })
+	previous := c.earlierFleet(func(*spec.Fleet) bool { return true })
 	edited := previous != nil && len(c.in.Want.Placements) > 0 && !reflect.DeepEqual(previous.FullPlacements(), c.in.Want.FullPlacements())
 	changed := c.movesHome() || edited
 
-	switch wishes := c.wishes(l); {
+	switch changes := c.placementChanges(l); {
 	case len(c.have) == 0 && len(c.in.Want.Placements) > 0:
 		p.Notes = append(p.Notes, "the placements are applied by the next rollout, when core runs")
 	case l.Core == nil && changed && !p.Members:
 		p.Refused.addf("placements", "this needs a core with a majority, and an operator's certificate in --tls", "a placement or core.home has to change, but core cannot be read: %s", l.NoCore)
 	case l.Core == nil && len(c.in.Want.Placements) > 0:
 		p.Unseen = append(p.Unseen, "whether core has the placements: "+l.NoCore)
-	case len(wishes) > 0 && state.GetLevel() < rpc.LevelPlacements:
+	case len(changes) > 0 && state.GetLevel() < rpc.LevelPlacements:
 		p.Refused.addf("placements", "first roll out only the new version, and see barrage core level",
 			"placements and core.home can change from level %d on, and the cluster uses level %d", rpc.LevelPlacements, rpc.AsLevel(state.GetLevel()))
 	}
@@ -154,20 +155,20 @@ func (c *Change) checkPlacements(p *Plan, l Live) {
 	}
 }
 
-// place sends core the next change of a placement. It comes after new nodes have joined, and before old ones leave.
-func (c *Change) place(l Live) *Action {
-	if why := l.noCore(); why != "" && (len(c.in.Want.Placements) > 0 || c.movesHome()) {
+// changePlacement sends core the next change of a placement. It comes after new nodes have joined, and before old ones leave.
+func (c *Change) changePlacement(l Live) *Action {
+	if why := l.whyCoreUnknown(); why != "" && (len(c.in.Want.Placements) > 0 || c.movesHome()) {
 		return waitf("core's placements are not known: %s", why)
 	}
 
-	if all := c.wishes(l); len(all) > 0 {
+	if all := c.placementChanges(l); len(all) > 0 {
 		return &Action{Kind: SetPlacement, Placement: all[0].change, Text: all[0].text}
 	}
 	return nil
 }
 
-// placed waits until core has moved all rooms and replicas. That takes as long as the data needs.
-func (c *Change) placed(l Live) (wait *Action) {
+// awaitPlacements waits until core has moved all rooms and replicas. That takes as long as the data needs.
+func (c *Change) awaitPlacements(l Live) (wait *Action) {
 	state := l.Core.GetState()
 	for _, p := range state.GetPlacements() {
 		work := rpc.Work(state, p.GetName())

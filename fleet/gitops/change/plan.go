@@ -38,24 +38,24 @@ type Step struct {
 // Plan compares the change with what runs.
 func (c *Change) Plan(l Live) (*Plan, error) {
 	p := &Plan{Keys: []Key{}, Steps: []Step{}, Notes: []string{}, Unseen: []string{}, Refused: append(Refusals{}, c.refused...)}
-	surplus, foreign := c.surplus(l)
+	surplus, foreign := c.surplusMembers(l)
 
 	// A new fleet has nothing to compare with.
 	if len(c.have) > 0 {
-		p.Members = c.needsCore() || len(surplus) > 0 && l.noCore() == ""
-		p.Reshapes = p.Members || c.NeedsStorage() || len(c.wishes(l)) > 0
-		p.Placements = c.movesHome() || len(c.wishes(l)) > 0
+		p.Members = c.needsCore() || len(surplus) > 0 && l.whyCoreUnknown() == ""
+		p.Reshapes = p.Members || c.NeedsStorage() || len(c.placementChanges(l)) > 0
+		p.Placements = c.movesHome() || len(c.placementChanges(l)) > 0
 
-		// A change of members waits for core anyway.
+		// Skip this check if a change of members is under way and core cannot be read: that change waits for core anyway.
 		if actual := l.placement(); actual != nil || !p.Members || c.in.Began == nil {
-			p.Refused.placement(c.have, c.want, c.in.Want, actual)
+			p.Refused.checkCreationKeys(c.have, c.want, c.in.Want, actual)
 		}
 
-		if previous := c.earlier(func(*spec.Fleet) bool { return true }); previous == nil {
+		if previous := c.earlierFleet(func(*spec.Fleet) bool { return true }); previous == nil {
 			p.Unseen = append(p.Unseen, "the earlier fleet file: the repository has no valid fleet/fleet.yaml, so only the rendered files are compared")
 		} else {
 			p.Keys = c.changedKeys(previous)
-			p.Refused.fixed("name", cmp.Or(c.have[sorted(c.have)[0]].fixed["name"], previous.Name), c.in.Want.Name)
+			p.Refused.checkUnchanged("name", cmp.Or(c.have[sortedKeys(c.have)[0]].fixed["name"], previous.Name), c.in.Want.Name)
 		}
 	}
 
@@ -65,14 +65,14 @@ func (c *Change) Plan(l Live) (*Plan, error) {
 	}
 
 	if len(p.Refused) == 0 {
-		now, err := Read(c.nowFiles)
+		waveLayout, err := Read(c.waveFiles)
 		if err != nil {
 			return nil, err
 		}
-		p.Notes = append(p.Notes, firstServices(c.have, now)...)
-		c.planWaves(p, now, l)
+		p.Notes = append(p.Notes, firstServices(c.have, waveLayout)...)
+		c.planWaves(p, waveLayout, l)
 		if p.Reshapes {
-			c.planReshape(p, now, l, surplus)
+			c.planReshape(p, waveLayout, l, surplus)
 		}
 	}
 
@@ -94,7 +94,7 @@ func restarts(from, to Layout, cluster string) (list []string) {
 		return nil
 	}
 
-	for _, id := range sorted(to[cluster].objects) {
+	for _, id := range sortedKeys(to[cluster].objects) {
 		oldTemplate := at(from[cluster].objects[id], "spec", "template")
 		newTemplate := at(to[cluster].objects[id], "spec", "template")
 		if oldTemplate != nil && !reflect.DeepEqual(oldTemplate, newTemplate) {
@@ -105,41 +105,41 @@ func restarts(from, to Layout, cluster string) (list []string) {
 	return list
 }
 
-func (c *Change) planWaves(p *Plan, now Layout, l Live) {
+func (c *Change) planWaves(p *Plan, waveLayout Layout, l Live) {
 	f, files := c.Waves()
-	voters := Voters(c.have, now, l)
+	voters := Voters(c.have, waveLayout, l)
 
 	for i, w := range f.Waves {
 		var step Step
-		var changed, voting, notice []string
+		var changedClusters, restartingVoters, notice []string
 		for _, region := range w.Regions {
 			for _, cl := range f.Region(region).Clusters {
 				dir := render.Dir(region, cl.Name)
-				replaced := restarts(c.have, now, cl.Name)
+				restartedWorkloads := restarts(c.have, waveLayout, cl.Name)
 				unchanged := maps.EqualFunc(within(c.in.Files, dir), within(files, dir), bytes.Equal)
 
 				// A half-added node would block a wave. So a reshaping that is under way
 				// takes along the changes that restart nothing.
-				leftToReshaping := c.in.Began != nil && len(replaced) == 0
+				leftToReshaping := c.in.Began != nil && len(restartedWorkloads) == 0
 				if unchanged || leftToReshaping {
 					continue
 				}
 
-				changed = append(changed, cl.Name)
-				step.Restarts = append(step.Restarts, replaced...)
-				notice = append(notice, losses(cl.Name, c.have[cl.Name], now[cl.Name])...)
-				if slices.Contains(replaced, cl.Name+"/edge") {
+				changedClusters = append(changedClusters, cl.Name)
+				step.Restarts = append(step.Restarts, restartedWorkloads...)
+				notice = append(notice, losses(cl.Name, c.have[cl.Name], waveLayout[cl.Name])...)
+				if slices.Contains(restartedWorkloads, cl.Name+"/edge") {
 					notice = append(notice, "those of "+cl.Name+" reconnect and resume")
 				}
-				if slices.Contains(replaced, cl.Name+"/core-"+cl.Name) {
-					voting = append(voting, cl.Name)
+				if slices.Contains(restartedWorkloads, cl.Name+"/core-"+cl.Name) {
+					restartingVoters = append(restartingVoters, cl.Name)
 				}
 			}
 		}
 
-		if len(changed) > 0 {
-			notice = append(notice, c.planRestarts(p, voters, voting)...)
-			step.Do = fmt.Sprintf("wave %d: update %s, and soak for %s", i+1, strings.Join(changed, ", "), w.Soak)
+		if len(changedClusters) > 0 {
+			notice = append(notice, c.planRestarts(p, voters, restartingVoters)...)
+			step.Do = fmt.Sprintf("wave %d: update %s, and soak for %s", i+1, strings.Join(changedClusters, ", "), w.Soak)
 			step.Clients = strings.Join(slices.Compact(slices.Sorted(slices.Values(notice))), "; ")
 			p.Steps = append(p.Steps, step)
 			p.Waves = true
@@ -148,7 +148,7 @@ func (c *Change) planWaves(p *Plan, now Layout, l Live) {
 }
 
 // planReshape lists the steps that Next will take: disks grow, nodes join, placements change, and nodes leave.
-func (c *Change) planReshape(p *Plan, now Layout, l Live, surplus []string) {
+func (c *Change) planReshape(p *Plan, waveLayout Layout, l Live, surplus []string) {
 	stepf := func(clients, format string, args ...any) {
 		p.Steps = append(p.Steps, Step{Do: fmt.Sprintf(format, args...), Clients: clients})
 	}
@@ -157,7 +157,7 @@ func (c *Change) planReshape(p *Plan, now Layout, l Live, surplus []string) {
 		stepf("", "enlarge the volumes of %s from %s to %s, and replace its StatefulSets without their pods", name, size(c.have[name].storage), size(c.want[name].storage))
 	}
 
-	for _, name := range sorted(c.want) {
+	for _, name := range sortedKeys(c.want) {
 		if c.have[name] == nil {
 			stepf("", "add the folder of %s; it needs its Secrets, and unless its Flux runs: %s", name, c.startFlux(name))
 		}
@@ -173,10 +173,10 @@ func (c *Change) planReshape(p *Plan, now Layout, l Live, surplus []string) {
 		}
 	}
 
-	for _, r := range c.returning(l) {
+	for _, r := range c.returningRegions(l) {
 		stepf("they come back within ten minutes", "return region %s to service", r.GetName())
 	}
-	for _, w := range c.wishes(l) {
+	for _, w := range c.placementChanges(l) {
 		stepf("publishes wait for a moment when a leader changes or a shard is split", "%s", w.text)
 	}
 
@@ -209,21 +209,22 @@ func (c *Change) planReshape(p *Plan, now Layout, l Live, surplus []string) {
 	}
 
 	last := Step{Do: "wait until every cluster is ready"}
-	for _, name := range sorted(c.want) {
-		last.Restarts = append(last.Restarts, restarts(now, c.want, name)...)
+	for _, name := range sortedKeys(c.want) {
+		last.Restarts = append(last.Restarts, restarts(waveLayout, c.want, name)...)
 	}
 	p.Steps = append(p.Steps, last)
 }
 
+// checkCore notes problems of the core nodes, and refuses a change of members if core cannot be read.
 func (c *Change) checkCore(p *Plan, l Live) {
-	switch why := l.noCore(); {
+	switch why := l.whyCoreUnknown(); {
 	case why != "" && p.Members && (c.in.Began == nil || l.Core == nil):
 		p.Refused.addf("regions", "this needs a core with a majority, and an operator's certificate in --tls", "the members have to change, but cannot be read: %s", why)
 	case why != "":
 		p.Unseen = append(p.Unseen, "core's members: "+why)
 	default:
 		for _, n := range c.have.nodes() {
-			if why := l.unready(n); why != "" {
+			if why := l.whyUnready(n); why != "" {
 				p.Notes = append(p.Notes, why)
 			}
 			if !c.responds(n.Cluster) && l.status(n.Name) != nil {
@@ -233,6 +234,7 @@ func (c *Change) checkCore(p *Plan, l Live) {
 	}
 }
 
+// checkCluster adds the notes and refusals that follow from the state of one cluster and its volumes.
 func (c *Change) checkCluster(p *Plan, name string, l Live) {
 	seen := l.Clusters[name]
 	have, want := c.have[name], c.want[name]
@@ -247,10 +249,11 @@ func (c *Change) checkCluster(p *Plan, name string, l Live) {
 		}
 		p.Refused.addf("regions.clusters.context", remedy, "the volumes of %s cannot be read: %s", name, seen.NoStorage)
 	case have == nil:
+		// The cluster is new, so there is nothing to compare.
 	case seen.Unknown != "":
 		p.Unseen = append(p.Unseen, name+": "+seen.Unknown)
 		if !seen.Foreign {
-			p.Refused.sameFlux(have, want)
+			p.Refused.checkSameFlux(have, want)
 		}
 	default:
 		if seen.Unsettled != "" {
@@ -287,7 +290,7 @@ func (c *Change) checkBackupClaim(p *Plan, name string, seen Cluster) {
 	case seen.Storage == nil:
 		p.Unseen = append(p.Unseen, "whether "+name+" has a claim backups from before: "+seen.NoStorage)
 	case seen.Storage.Backups != nil:
-		p.Refused.retained(name, *seen.Storage.Backups, c.want[name].objects[backupClaim])
+		p.Refused.checkRetainedClaim(name, *seen.Storage.Backups, c.want[name].objects[backupClaim])
 	}
 }
 

@@ -37,8 +37,8 @@ func (all *Refusals) addf(key, remedy, format string, args ...any) {
 	}
 }
 
-// fixed refuses another value of a key that cannot change.
-func (all *Refusals) fixed(key, oldValue, newValue string) {
+// checkUnchanged refuses another value of a key that cannot change.
+func (all *Refusals) checkUnchanged(key, oldValue, newValue string) {
 	if r := rules[key]; oldValue != newValue {
 		all.addf(key, r.remedy, "%q cannot become %q: %s", oldValue, newValue, r.effect)
 	}
@@ -53,9 +53,9 @@ func ForRender(have Layout, f *spec.Fleet, files render.Files) (Refusals, error)
 
 	// A move to another repository is made with render.
 	all := slices.DeleteFunc(refusals(have, want, f), func(r Refusal) bool { return strings.HasPrefix(r.Key, "git.") })
-	all.placement(have, want, f, nil)
-	for _, name := range sorted(want) {
-		all.sameFlux(have[name], want[name])
+	all.checkCreationKeys(have, want, f, nil)
+	for _, name := range sortedKeys(want) {
+		all.checkSameFlux(have[name], want[name])
 	}
 	if slices.ContainsFunc(all, func(r Refusal) bool { return r.Key == "patches" }) {
 		return all, nil // a rollout would refuse it too
@@ -79,9 +79,9 @@ func ForRender(have Layout, f *spec.Fleet, files render.Files) (Refusals, error)
 
 // refusals returns what is wrong with a change, as far as the files show it.
 func refusals(have, want Layout, f *spec.Fleet) (all Refusals) {
-	for _, name := range sorted(want) {
+	for _, name := range sortedKeys(want) {
 		oldFolder, newFolder := have[name], want[name]
-		all.keepsData(oldFolder, newFolder)
+		all.checkKeepsData(oldFolder, newFolder)
 
 		_, c := f.Cluster(name)
 		patched := newFolder.voters != c.Voters || newFolder.learners != c.Learner
@@ -93,57 +93,58 @@ func refusals(have, want Layout, f *spec.Fleet) (all Refusals) {
 		keys := []string{"name", "namespace", "git.url", "git.branch"}
 		if oldFolder != nil {
 			keys = append(keys, "core.storage_class")
-			all.fixed("regions.name", oldFolder.fixed["core.region"], newFolder.fixed["core.region"])
-			all.immutable(oldFolder, newFolder)
+			all.checkUnchanged("regions.name", oldFolder.fixed["core.region"], newFolder.fixed["core.region"])
+			all.checkImmutable(oldFolder, newFolder)
 		} else if len(have) > 0 {
 			// A new cluster must agree with the existing ones.
-			oldFolder = have[sorted(have)[0]]
+			oldFolder = have[sortedKeys(have)[0]]
 		} else {
 			continue
 		}
 
 		for _, key := range keys {
 			if value, known := oldFolder.fixed[key]; known {
-				all.fixed(key, value, newFolder.fixed[key])
+				all.checkUnchanged(key, value, newFolder.fixed[key])
 			}
 		}
 	}
 
-	all.addresses(have, want)
-	all.nodeServices(have, want)
+	all.checkAddresses(have, want)
+	all.checkNodeServices(have, want)
 	return all
 }
 
-// sameFlux is for clusters that cannot be asked which Flux applies the fleet.
-func (all *Refusals) sameFlux(oldFolder, newFolder *folder) {
+// checkSameFlux refuses a switch to another Flux installation, judging by the files alone. It is used
+// for clusters that cannot be asked which Flux applies the fleet.
+func (all *Refusals) checkSameFlux(oldFolder, newFolder *folder) {
 	for _, key := range []string{"flux.existing", "flux.namespace"} {
 		if oldFolder != nil && newFolder != nil {
-			all.fixed(key, oldFolder.fixed[key], newFolder.fixed[key])
+			all.checkUnchanged(key, oldFolder.fixed[key], newFolder.fixed[key])
 		}
 	}
 }
 
-// placement compares the keys that only count when core is created. actual is what core
+// checkCreationKeys compares the keys that only count when core is created. actual is what core
 // itself says; without it, the earlier files have to do.
-func (all *Refusals) placement(have, want Layout, f *spec.Fleet, actual map[string]string) {
-	for _, name := range sorted(want) {
+func (all *Refusals) checkCreationKeys(have, want Layout, f *spec.Fleet, actual map[string]string) {
+	for _, name := range sortedKeys(want) {
 		if len(want[name].nodes) == 0 {
 			continue // a patch has removed them, and with them these keys
 		}
 
 		current := actual
 		if current == nil {
-			current = cmp.Or(have[name], have[sorted(have)[0]]).fixed
+			current = cmp.Or(have[name], have[sortedKeys(have)[0]]).fixed
 		}
-		all.fixed("core.shards", current["core.shards"], want[name].fixed["core.shards"])
+		all.checkUnchanged("core.shards", current["core.shards"], want[name].fixed["core.shards"])
 		if !slices.ContainsFunc(f.Placements, func(p spec.Placement) bool { return p.Name == spec.DefaultPlacement }) {
-			all.fixed("core.survive", current["core.survive"], want[name].fixed["core.survive"])
+			all.checkUnchanged("core.survive", current["core.survive"], want[name].fixed["core.survive"])
 		}
 	}
 }
 
-// addresses allows a node another address only while the old one keeps working.
-func (all *Refusals) addresses(have, want Layout) {
+// checkAddresses allows a node another address only while the old one keeps working.
+func (all *Refusals) checkAddresses(have, want Layout) {
 	const key = "regions.clusters.core"
 	for _, oldNode := range have.nodes() {
 		newNode := want.node(oldNode.Name)
@@ -151,10 +152,11 @@ func (all *Refusals) addresses(have, want Layout) {
 		case newFolder != nil && len(newFolder.nodes) > 0 && newNode.Name == "" && newFolder.nodes[0].Balanced != oldNode.Balanced:
 			all.addf(key, "use two rollouts", "%s changes its addresses and loses nodes", oldNode.Cluster)
 		case newNode.Name == "" || newNode.Address == oldNode.Address:
+			// The node leaves, or keeps its address.
 		case oldNode.Balanced:
 			all.addf(key, "list the voters first, and keep each node's address; "+rules[key].remedy, "%s would move from %s to %s: %s", oldNode.Name, oldNode.Address, newNode.Address, rules[key].effect)
 		case !newNode.Balanced && len(have) > 1 && newFolder.fixed["namespace"] == have[oldNode.Cluster].fixed["namespace"]:
-			all.fixed("regions.clusters.domain", oldNode.Address, newNode.Address)
+			all.checkUnchanged("regions.clusters.domain", oldNode.Address, newNode.Address)
 		}
 
 		for _, n := range want.without(have) {
@@ -172,13 +174,13 @@ var immutableFields = map[string][]string{
 	"PersistentVolumeClaim": {"storageClassName", "accessModes"},
 }
 
-// immutable refuses what Kubernetes would refuse, or what takes a node from its data.
-func (all *Refusals) immutable(oldFolder, newFolder *folder) {
+// checkImmutable refuses changes that Kubernetes would reject, or that would start a node without its data.
+func (all *Refusals) checkImmutable(oldFolder, newFolder *folder) {
 	if oldFolder.fixed["core.data"] != newFolder.fixed["core.data"] {
 		all.addf("patches", "remove the patch", "core nodes would start without their data in %s", oldFolder.fixed["core.data"])
 	}
 
-	for _, id := range sorted(newFolder.objects) {
+	for _, id := range sortedKeys(newFolder.objects) {
 		oldSpec, newSpec := at(oldFolder.objects[id], "spec"), at(newFolder.objects[id], "spec")
 		if oldSpec == nil {
 			continue
@@ -200,7 +202,7 @@ func (all *Refusals) immutable(oldFolder, newFolder *folder) {
 		if otherClass(oldFolder.objects[id], newFolder.objects[id]) && !slices.ContainsFunc(oldFolder.nodes, func(n spec.Node) bool { return n.Name == name }) {
 			all.addf("services", "drain the region, roll out type: ClusterIP, and then the new class", "Kubernetes refuses another class for %s", id)
 		}
-		if from, to := requested(oldSpec), requested(newSpec); to < from {
+		if from, to := requestedBytes(oldSpec), requestedBytes(newSpec); to < from {
 			all.addf(id, remedy, "a volume cannot shrink from %s to %s", size(from), size(to))
 		}
 	}
@@ -228,16 +230,16 @@ func (all *Refusals) immutable(oldFolder, newFolder *folder) {
 	}
 }
 
-// keepsData refuses files with which Flux or Kubernetes could delete data. oldFolder may be nil.
-func (all *Refusals) keepsData(oldFolder, newFolder *folder) {
-	exposed := func(o object) bool {
+// checkKeepsData refuses files with which Flux or Kubernetes could delete data. oldFolder may be nil.
+func (all *Refusals) checkKeepsData(oldFolder, newFolder *folder) {
+	canLoseData := func(o object) bool {
 		retention := at(o, "spec", "persistentVolumeClaimRetentionPolicy")
 		mayBePruned := render.StoresData(text(o, "kind")) && text(o, "metadata", "annotations", render.PruneAnnotation) != "disabled"
 		return mayBePruned || text(retention, "whenDeleted") == "Delete" || text(retention, "whenScaled") == "Delete"
 	}
 
-	for _, id := range sorted(newFolder.objects) {
-		if exposed(newFolder.objects[id]) {
+	for _, id := range sortedKeys(newFolder.objects) {
+		if canLoseData(newFolder.objects[id]) {
 			all.addf("patches", "keep prune: disabled and the retention policy Retain", "the data of %s could be deleted", id)
 		}
 	}
@@ -245,17 +247,17 @@ func (all *Refusals) keepsData(oldFolder, newFolder *folder) {
 	if oldFolder == nil || oldFolder.fixed["namespace"] != newFolder.fixed["namespace"] {
 		return
 	}
-	for _, id := range sorted(oldFolder.objects) {
-		if exposed(oldFolder.objects[id]) && newFolder.objects[id] == nil {
+	for _, id := range sortedKeys(oldFolder.objects) {
+		if canLoseData(oldFolder.objects[id]) && newFolder.objects[id] == nil {
 			all.addf("objects", "keep it for one more rollout, which protects it", "Flux would delete %s with its data", id)
 		}
 	}
 }
 
-// retained refuses a claim for backups that does not fit the one that the cluster has kept.
-func (all *Refusals) retained(cluster string, old Claim, want object) {
+// checkRetainedClaim refuses a claim for backups that does not fit the one that the cluster has kept.
+func (all *Refusals) checkRetainedClaim(cluster string, old Claim, want object) {
 	const remedy = "set backup.claim: backups instead of backup.storage to use it as it is, or " + ownClaim
-	wantedSize := requested(want["spec"])
+	wantedSize := requestedBytes(want["spec"])
 	class := text(want, "spec", "storageClassName")
 
 	switch {
@@ -270,10 +272,10 @@ func (all *Refusals) retained(cluster string, old Claim, want object) {
 
 // growing returns the clusters that get larger disks.
 func growing(have, want Layout) []string {
-	return slices.DeleteFunc(sorted(have), func(name string) bool { return want[name] == nil || want[name].storage <= have[name].storage })
+	return slices.DeleteFunc(sortedKeys(have), func(name string) bool { return want[name] == nil || want[name].storage <= have[name].storage })
 }
 
-func requested(claimSpec any) int64 {
+func requestedBytes(claimSpec any) int64 {
 	q, _ := resource.ParseQuantity(text(claimSpec, "resources", "requests", "storage")) // zero for other kinds
 	return q.Value()
 }

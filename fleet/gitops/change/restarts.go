@@ -15,7 +15,8 @@ const (
 
 // planRestarts notes what the voters of a wave's clusters wait for, and returns what clients notice.
 func (c *Change) planRestarts(p *Plan, now quorum.State, clusters []string) (notice []string) {
-	// A node that stays may recover, but waiting for one that leaves would never end.
+	// recovered is the best state that waiting can bring: every voter is up, except those that are
+	// down and leave the fleet. A restart that is blocked even then is refused.
 	recovered := quorum.State{Voters: slices.Clone(now.Voters), Shards: now.Shards}
 	var leaving []string
 	for i, v := range now.Voters {

@@ -26,8 +26,8 @@ func otherClass(oldService, newService object) bool {
 	return staysLoadBalancer && text(oldSpec, "loadBalancerClass") != text(newSpec, "loadBalancerClass")
 }
 
-// nodeServices refuses to take from a core node the Service behind its address.
-func (all *Refusals) nodeServices(have, want Layout) {
+// checkNodeServices refuses changes that would remove or break the Service through which a core node is reached.
+func (all *Refusals) checkNodeServices(have, want Layout) {
 	const remedy = "keep its Service, and change only those of new nodes, under their names in services; or " + addAgain
 	for _, n := range have.nodes() {
 		oldFolder, newFolder := have[n.Cluster], want[n.Cluster]
@@ -35,7 +35,7 @@ func (all *Refusals) nodeServices(have, want Layout) {
 
 		switch {
 		case want.node(n.Name).Address != n.Address:
-			// The node leaves, or gets a new address, which Refusals.addresses checks.
+			// The node leaves, or gets a new address, which checkAddresses handles.
 		case newFolder.exposure(n.Name) < oldFolder.exposure(n.Name):
 			all.addf("services", remedy, "%s would lose the %s behind its address %s, which can cost core its majority", n.Name, text(oldFolder.objects[id], "spec", "type"), n.Address)
 		case otherClass(oldFolder.objects[id], newFolder.objects[id]):
@@ -71,6 +71,7 @@ func losses(cluster string, oldFolder, newFolder *folder) (list []string) {
 	for _, s := range services {
 		switch exposure := newFolder.exposure(s.name); {
 		case exposure >= oldFolder.exposure(s.name):
+			// The Service can be reached at least as widely as before.
 		case exposure == 0:
 			list = append(list, fmt.Sprintf("they lose %s in %s", s.serves, cluster))
 		default:

@@ -86,7 +86,7 @@ func (l Live) hasControl() bool {
 }
 
 // health combines core's view of a node with that of Kubernetes, which is slower.
-func (l Live) health(node string, pod quorum.Health, stopping bool) quorum.Health {
+func (l Live) health(node string, podHealth quorum.Health, stopping bool) quorum.Health {
 	status := l.status(node)
 	serves := func(s *rpc.ShardStatus) bool { return s.GetProblem() == "" }
 
@@ -94,8 +94,8 @@ func (l Live) health(node string, pod quorum.Health, stopping bool) quorum.Healt
 	case stopping:
 		return quorum.Down
 	case len(l.shards()) == 0:
-		return pod
-	case status == nil && (pod == quorum.Down || pod == quorum.Unknown && l.hasControl()):
+		return podHealth
+	case status == nil && (podHealth == quorum.Down || podHealth == quorum.Unknown && l.hasControl()):
 		return quorum.Down
 	case status == nil: // perhaps only the node that answered cannot reach it
 		return quorum.Unknown

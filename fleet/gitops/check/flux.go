@@ -20,6 +20,7 @@ const applier = "kustomize-controller"
 // oldestApplier is the kustomize-controller of Flux 2.5.
 var oldestApplier = version.MajorMinor(1, 5)
 
+// flux checks the cluster's Flux, and sets c.started if the fleet already runs there.
 func (c *cluster) flux(ctx context.Context) error {
 	if err := c.observed.FluxConflict(ctx); err != nil {
 		c.started = errors.As(err, new(*observe.Conflict))
@@ -28,7 +29,8 @@ func (c *cluster) flux(ctx context.Context) error {
 
 	applied, err := c.observed.Applied(ctx)
 	// A Flux that applies another folder is somebody else's, which ownFlux reports.
-	if foreign := !c.Flux.Existing && errors.As(err, new(*observe.Conflict)); !foreign && unlessMissing(err) != nil {
+	foreign := !c.Flux.Existing && errors.As(err, new(*observe.Conflict))
+	if !foreign && unlessMissing(err) != nil {
 		return err
 	}
 
@@ -130,10 +132,10 @@ var controllerOf = map[string]string{
 
 // running checks the controllers that the rendered objects need.
 func (c *cluster) running(ctx context.Context) error {
-	queried := map[string]bool{"": true}
+	queried := map[string]bool{}
 	for _, o := range c.rendered {
 		name := controllerOf[o.GetKind()]
-		if queried[name] || !strings.Contains(o.GetAPIVersion(), "fluxcd.io") {
+		if name == "" || queried[name] || !strings.Contains(o.GetAPIVersion(), "fluxcd.io") {
 			continue
 		}
 		queried[name] = true
@@ -166,10 +168,11 @@ func (c *cluster) tenant(ctx context.Context, fallback string) error {
 		return nil
 	}
 
-	// The parts have objects of the whole cluster; the Namespace is the first of them.
+	// The fleet has cluster-scoped objects. The right to create its Namespace stands for all of them.
 	allowed, err := c.allowed(ctx, cmp.Or(account, fallback), access{verb: "create", resource: "namespaces"})
 	switch {
 	case err != nil || allowed:
+		// There is nothing to report; an error is returned below.
 	case account == "":
 		c.add(Problem, "Flux restricts tenants to the ServiceAccount "+fallback+", which may not apply the fleet", "set flux.service_account to an account in "+namespace+" with the ClusterRole cluster-admin")
 	default:

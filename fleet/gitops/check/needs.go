@@ -136,6 +136,7 @@ func (c *cluster) secrets(ctx context.Context) error {
 	for _, o := range c.rendered {
 		switch prefix := o.GetNamespace() + "/"; {
 		case prefix == "/":
+			// Objects without a namespace are skipped.
 		case o.GetKind() == "Certificate":
 			created[prefix+observe.Text(o, "spec", "secretName")] = true
 		case strings.HasSuffix(o.GetKind(), "Secret"): // also ExternalSecret and SealedSecret

@@ -42,8 +42,8 @@ func QueryRegistry(ctx context.Context, v spec.Version, plain bool) (ref name.Di
 	return ref, status, err
 }
 
-// pullable returns an error unless the registry has the image.
-func pullable(ctx context.Context, v spec.Version, plain bool) error {
+// checkPullable returns an error unless the registry has the image.
+func checkPullable(ctx context.Context, v spec.Version, plain bool) error {
 	ref, status, err := QueryRegistry(ctx, v, plain)
 	switch {
 	case err == nil:

@@ -18,7 +18,7 @@ import (
 
 // job returns the waves that bring the rendered files to the observer's clusters.
 func (o Options) job(repo *rollout.Repo, obs *observer, files render.Files, logf func(string, ...any)) *rollout.Job {
-	f := obs.f
+	f := obs.fleet
 	pinReason := "the rollout of " + cmp.Or(f.Version.Tag, f.Version.Digest) + " is under way"
 	j := &rollout.Job{
 		Fleet:     o.fleet(repo, obs, logf),
@@ -51,7 +51,7 @@ func (o Options) job(repo *rollout.Repo, obs *observer, files render.Files, logf
 
 // fleet returns the observer's clusters for a rollout or a rollback.
 func (o Options) fleet(repo *rollout.Repo, obs *observer, logf func(string, ...any)) rollout.Fleet {
-	f := obs.f
+	f := obs.fleet
 	return rollout.Fleet{
 		Repo:    repo,
 		Timeout: waveTimeout(f),

@@ -14,7 +14,7 @@ import (
 // observer reads the state of a fleet file's clusters. It evaluates the clusters that a
 // rollout has moved by the metrics of their edges.
 type observer struct {
-	f          *spec.Fleet
+	fleet      *spec.Fleet
 	kubeconfig string
 	canary     messageCheck       // nil: no wave wants one
 	windows    map[string]*window // by cluster
@@ -29,7 +29,7 @@ type messageCheck interface {
 }
 
 func (o Options) observer(ctx context.Context, f *spec.Fleet) (*observer, error) {
-	obs := &observer{f: f, kubeconfig: o.Kubeconfig, windows: map[string]*window{}}
+	obs := &observer{fleet: f, kubeconfig: o.Kubeconfig, windows: map[string]*window{}}
 	canary, err := o.Canary.start(ctx, f)
 	if canary != nil {
 		obs.canary = canary
@@ -48,15 +48,15 @@ func (obs *observer) close() {
 // stays between one and two times windowSpan behind, so that an hour without errors
 // cannot hide a minute with errors.
 type window struct {
-	commit    string    // the commit that moved the cluster
-	opened    time.Time // when it was first evaluated; the beginning until the counters could be read
-	from      counted   // the beginning
-	next      counted   // the next beginning
-	disturbed bool      // by a rollout step in another cluster
+	commit    string          // the commit that moved the cluster
+	opened    time.Time       // of the first evaluation; it serves as the beginning until counters have been read
+	from      counterSnapshot // the counters at the beginning of the window
+	next      counterSnapshot // the counters that will become the beginning when the window moves
+	disturbed bool            // a cluster was being updated during the window, so it has to start again
 }
 
-// counted has the counters of all edges at one time.
-type counted struct {
+// counterSnapshot has the counters of all edges at one time.
+type counterSnapshot struct {
 	at    time.Time
 	edges map[string]rollout.Sample
 }
@@ -65,7 +65,7 @@ const windowSpan = 10 * time.Minute
 
 // observe reads the clusters for a rollout. moved are the waves that it has moved.
 func (obs *observer) observe(ctx context.Context, moved []rollout.Moved) map[string]rollout.Observation {
-	rows := ReadClusters(ctx, obs.f, obs.kubeconfig)
+	rows := ReadClusters(ctx, obs.fleet, obs.kubeconfig)
 	obs.rows = rows
 
 	moveIndex := func(r ClusterStatus) int {
@@ -93,7 +93,7 @@ func (obs *observer) observe(ctx context.Context, moved []rollout.Moved) map[str
 			obs.windows[r.Cluster] = w
 		}
 
-		gate := obs.f.Waves[r.Wave-1].Gate
+		gate := obs.fleet.Waves[r.Wave-1].Gate
 		switch {
 		case moving:
 			// A room's leader can be in any region. While one cluster is updated,
@@ -132,10 +132,10 @@ func (obs *observer) evaluate(ctx context.Context, region, cluster string, gate 
 
 // evaluateMetrics reads the counters of the edges, and moves the window.
 func (obs *observer) evaluateMetrics(ctx context.Context, cluster string, gate spec.Gate, w *window) rollout.Gate {
-	now := counted{at: time.Now()}
+	now := counterSnapshot{at: time.Now()}
 	bounds := rollout.Bounds{Errors: gate.Errors, Latency: gate.Latency, Reconnects: gate.Reconnects}
 	var err error
-	now.edges, err = obs.count(ctx, cluster)
+	now.edges, err = obs.readCounters(ctx, cluster)
 	if err != nil && bounds != (rollout.Bounds{}) { // without bounds, the right to read edges is optional
 		return rollout.Gate{Figures: err.Error()}
 	}
@@ -156,8 +156,8 @@ func (obs *observer) evaluateMetrics(ctx context.Context, cluster string, gate s
 	return g
 }
 
-// canaryWait is how long a bound that the metrics have broken waits for the canary's
-// verdict. The canary needs 15 seconds, unless it cannot connect.
+// canaryWait is how long we wait for the canary's verdict before reporting that the metrics
+// have broken a bound. The canary needs 15 seconds, unless it cannot connect.
 const canaryWait = time.Minute
 
 // combine joins the results of the metrics and of the canary, after a window of this
@@ -177,8 +177,8 @@ func combine(metrics, canary rollout.Gate, window time.Duration) rollout.Gate {
 	}
 }
 
-func (obs *observer) count(ctx context.Context, cluster string) (map[string]rollout.Sample, error) {
-	api, err := OpenCluster(obs.f, obs.kubeconfig, cluster)
+func (obs *observer) readCounters(ctx context.Context, cluster string) (map[string]rollout.Sample, error) {
+	api, err := OpenCluster(obs.fleet, obs.kubeconfig, cluster)
 	if err != nil {
 		return nil, err
 	}

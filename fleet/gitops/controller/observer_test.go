@@ -47,7 +47,7 @@ func (c *losingCanary) Account(_ string, since time.Time) (known bool, figures s
 func TestCanaryCountsWhileMetricsCannotBeRead(t *testing.T) {
 	c := &losingCanary{}
 	f := &spec.Fleet{Regions: []spec.Region{{Name: "eu", Clusters: []spec.Cluster{{Name: "eu-1", Context: "eu-1"}}}}}
-	e := &observer{f: f, kubeconfig: filepath.Join(t.TempDir(), "missing"), canary: c}
+	e := &observer{fleet: f, kubeconfig: filepath.Join(t.TempDir(), "missing"), canary: c}
 	w, began := &window{}, time.Now()
 	for range 2 {
 		if g := e.evaluate(t.Context(), "eu", "eu-1", spec.Gate{Errors: 1, Canary: true}, w); !g.Known || len(g.Broken) != 1 {
@@ -61,7 +61,7 @@ func TestCanaryCountsWhileMetricsCannotBeRead(t *testing.T) {
 
 func TestGateWithoutBoundsReportsUnreadEdges(t *testing.T) {
 	f := &spec.Fleet{Regions: []spec.Region{{Name: "eu", Clusters: []spec.Cluster{{Name: "eu-1", Context: "eu-1"}}}}}
-	e := &observer{f: f, kubeconfig: filepath.Join(t.TempDir(), "missing")}
+	e := &observer{fleet: f, kubeconfig: filepath.Join(t.TempDir(), "missing")}
 	if g := e.evaluate(t.Context(), "eu", "eu-1", spec.Gate{}, &window{}); !g.Known || !strings.Contains(g.Figures, "not checked") {
 		t.Errorf("the gate is %+v", g)
 	}

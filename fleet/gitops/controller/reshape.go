@@ -45,15 +45,15 @@ func (r *Runner) reshape(ctx context.Context) (waits string, err error) {
 	recordedWithoutMembers := ours && (s.reshape.Title == titleDisks || s.reshape.Title == titlePlacements)
 	switch {
 	case s.paused != "":
-		r.progress = time.Now()
+		r.lastProgress = time.Now()
 		return r.note("paused: " + s.paused + " (barrage fleet resume)"), nil
-	case s.waves != nil, r.begun && !ours:
+	case s.waves != nil, r.reshapeBegun && !ours:
 		return "", errors.New("another process has taken over or ended this rollout; see barrage fleet history")
 	case !ours, recordedWithoutMembers && r.plan.Members:
 		return r.begin(ctx)
-	case !r.begun:
-		r.begun = true
-		r.progress = time.Now()
+	case !r.reshapeBegun:
+		r.reshapeBegun = true
+		r.lastProgress = time.Now()
 	}
 
 	action := s.Next(s.readLive(ctx))
@@ -70,10 +70,10 @@ func (r *Runner) reshape(ctx context.Context) (waits string, err error) {
 		return "", nil
 	case action.Kind == change.WaitForUser, isNewAction:
 		r.lastAction = action.Text
-		r.progress = time.Now()
+		r.lastProgress = time.Now()
 	}
 
-	if limit := waveTimeout(r.Fleet); time.Since(r.progress) > limit {
+	if limit := waveTimeout(r.Fleet); time.Since(r.lastProgress) > limit {
 		return "", fmt.Errorf("no progress for %s: %s\nNothing was undone. Run the same command to continue, or barrage fleet rollback", limit, action.Text)
 	}
 	return r.note(action.Text), nil
@@ -99,6 +99,7 @@ func (r *Runner) begin(ctx context.Context) (waits string, err error) {
 	return c.Subject, r.commit(ctx, c, false)
 }
 
+// commit records a step of the reshaping in the repository. If last is true, the commit ends the reshaping.
 func (r *Runner) commit(ctx context.Context, c rollout.Change, last bool) error {
 	c.Version = r.version()
 	c.Title = titleDisks

@@ -82,7 +82,8 @@ func (b *Rollback) Run(ctx context.Context, repo *rollout.Repo, f *spec.Fleet, w
 	}, nil
 }
 
-// checkNotMoved refuses old files that would send Flux to its former branch, which sends it back here.
+// checkNotMoved refuses to undo a rollout from before the fleet moved to another branch or repository.
+// The old files would point Flux at the former branch, whose files point it back at this one.
 func checkNotMoved(repo *rollout.Repo, rec *rollout.Record) error {
 	text, _ := repo.Show(repo.Head(), rollout.FleetFile) // without a valid one, there is nothing to compare
 	current, currentErr := spec.Parse(rollout.FleetFile, text)
@@ -97,14 +98,15 @@ func checkNotMoved(repo *rollout.Repo, rec *rollout.Record) error {
 	return nil
 }
 
-// restore runs a rollback in the clusters that the repository has, which the fleet file may add to or lack.
+// restore runs a rollback until it ends. It acts on the clusters that the repository has files for,
+// which may differ from those in the fleet file.
 func (b *Rollback) restore(ctx context.Context, repo *rollout.Repo, f *spec.Fleet, back *rollout.Rollback) error {
 	s, err := b.Survey(repo, f)
 	if err != nil {
 		return err
 	}
 	f, _ = s.Waves()
-	fleet := Options{Access: b.Access, IgnoreQuorum: b.IgnoreQuorum}.fleet(repo, &observer{f: f, kubeconfig: b.Kubeconfig}, b.Progressf)
+	fleet := Options{Access: b.Access, IgnoreQuorum: b.IgnoreQuorum}.fleet(repo, &observer{fleet: f, kubeconfig: b.Kubeconfig}, b.Progressf)
 	back.Fleet = &fleet
 
 	isKnown := func(r ClusterStatus) bool { return r.Known }

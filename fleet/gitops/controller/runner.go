@@ -29,16 +29,16 @@ type Runner struct {
 	watching       bool   // a Watcher runs it
 	rollbackReason string // set if it undoes a reshaping
 
-	plan     *change.Plan // nil: a new one is needed
-	shown    string       // the plan that was printed last
-	observer *observer
-	job      *rollout.Job // nil: no waves are left
-	checked  bool         // the clusters and the registry are ready for the first wave
+	plan             *change.Plan // nil: a new one is needed
+	printedSteps     string       // the plan that was printed last
+	observer         *observer
+	job              *rollout.Job // nil: no waves are left
+	firstWaveChecked bool         // the clusters and the registry are ready for the first wave
 
-	begun      bool      // the repository has the reshaping towards this fleet file
-	lastLine   string    // the last line of the reshaping
-	lastAction string    // its last action
-	progress   time.Time // when that was done first
+	reshapeBegun bool      // the repository has recorded a reshaping towards this fleet file
+	lastLine     string    // the line that note printed last
+	lastAction   string    // the text of the reshaping's latest action
+	lastProgress time.Time // when the reshaping last made progress
 }
 
 // Run takes steps until the fleet file is rolled out.
@@ -79,7 +79,8 @@ func (r *Runner) Step(ctx context.Context) (waits string, err error) {
 		}
 	}
 
-	if err == nil && len(r.plan.Refused) > 0 { // refuse has let only the unfinished waves pass
+	// A plan with refusals was accepted only to finish the waves that were under way.
+	if err == nil && len(r.plan.Refused) > 0 {
 		r.plan = nil
 		return r.note("the waves have ended; planning again"), nil
 	}
@@ -112,8 +113,8 @@ func (r *Runner) prepare(ctx context.Context) error {
 	}
 
 	// A watcher plans often, so a plan is printed only if its steps have changed.
-	if steps := fmt.Sprint(plan.Steps); steps != r.shown {
-		r.shown = steps
+	if steps := fmt.Sprint(plan.Steps); steps != r.printedSteps {
+		r.printedSteps = steps
 		for _, line := range plan.Lines() {
 			r.Logf("%s", line)
 		}
@@ -137,21 +138,23 @@ func (r *Runner) prepare(ctx context.Context) error {
 	}
 
 	r.plan = plan
-	r.begun = false
-	r.checked = false
+	r.reshapeBegun = false
+	r.firstWaveChecked = false
 	return nil
 }
 
 // refuse returns why a plan cannot be carried out.
 func (r *Runner) refuse(ctx context.Context, plan *change.Plan) error {
 	switch {
-	case r.continues(): // it may have to be rolled back; permit stops its waves
+	case r.continues():
+		// An unfinished rollout is never refused here, because it may have to be rolled back.
+		// If the plan has refusals, permit keeps further waves from moving.
 	case len(plan.Refused) > 0:
 		return fmt.Errorf("nothing was rolled out: %w", plan.Refused)
 	case r.rollbackReason != "" && plan.Waves:
 		return errors.New("the rollout also changed versions or settings, which have to go back in waves: restore the earlier fleet file (git log fleet/fleet.yaml), and roll it out")
 	case plan.Reshapes:
-		return CheckConflicts(ctx, r.Fleet, r.Options.Kubeconfig, func(string, error) {}) // the plan names silent clusters
+		return CheckConflicts(ctx, r.Fleet, r.Options.Kubeconfig, func(string, error) {}) // the plan already lists unreachable clusters
 	}
 	return nil
 }
@@ -167,8 +170,8 @@ func (r *Runner) continues() bool {
 }
 
 // permit returns why the next wave must not be moved. It is the job's Permit.
-func (r *Runner) permit(ctx context.Context, first bool) error {
-	if first && r.Survey.heads[0] != r.Repo.Head() {
+func (r *Runner) permit(ctx context.Context, firstWave bool) error {
+	if firstWave && r.Survey.heads[0] != r.Repo.Head() {
 		return errOldPlan
 	}
 
@@ -184,12 +187,12 @@ func (r *Runner) permit(ctx context.Context, first bool) error {
 		}
 	}
 
-	if !first || r.checked {
+	if !firstWave || r.firstWaveChecked {
 		return nil
 	}
 
 	warned := map[string]bool{} // by cluster
-	err := CheckConflicts(ctx, r.observer.f, r.Options.Kubeconfig, func(cluster string, err error) {
+	err := CheckConflicts(ctx, r.observer.fleet, r.Options.Kubeconfig, func(cluster string, err error) {
 		if !warned[cluster] {
 			r.Logf("%s is not checked for conflicts: %v", cluster, err)
 		}
@@ -197,9 +200,9 @@ func (r *Runner) permit(ctx context.Context, first bool) error {
 	})
 
 	if err == nil && !r.Options.SkipImageCheck {
-		err = pullable(ctx, r.Fleet.Version, r.Options.PlainHTTP)
+		err = checkPullable(ctx, r.Fleet.Version, r.Options.PlainHTTP)
 	}
-	r.checked = err == nil
+	r.firstWaveChecked = err == nil
 	return err
 }
 

@@ -25,11 +25,12 @@ const coreTimeout = time.Minute
 // A Survey compares a fleet file with one commit of the repository, and reads what runs.
 type Survey struct {
 	*change.Change
-	access         Access
-	heads          [2]string                // of the repository, when the survey was made
-	paused         string                   // why rollouts are paused; empty: they are not
-	waves, reshape *rollout.Record          // under way, or nil
-	current        map[string]rollout.Moved // the last change of each cluster's folder
+	access  Access
+	heads   [2]string                // of the repository, when the survey was made
+	paused  string                   // why rollouts are paused; empty: they are not
+	waves   *rollout.Record          // the rollout of waves that is under way, or nil
+	reshape *rollout.Record          // the reshaping that is under way, or nil
+	current map[string]rollout.Moved // the last change of each cluster's folder
 }
 
 // Survey compares a fleet file with the repository's newest commit. It reads no cluster yet.
@@ -124,7 +125,8 @@ func (s *Survey) cluster(ctx context.Context, r *ClusterStatus) change.Cluster {
 		Replicas:  map[string]int64{},
 	}
 
-	// A failed part says more than a missing revision, and an unreadable or blocked cluster still more.
+	// Report the most useful reason: a failed part overrides a missing revision, and an unreadable
+	// or blocked cluster overrides both.
 	if i := slices.IndexFunc(r.Parts, func(p rollout.Part) bool { return p.Failed }); i >= 0 {
 		c.Unsettled = fmt.Sprintf("%s: %s has failed: %s", r.Cluster, r.Parts[i].Name, r.Parts[i].Message)
 	}

@@ -18,13 +18,13 @@ type Watcher struct {
 	Repo    *rollout.Repo
 	Logf    func(format string, args ...any)
 	Metrics *Metrics // gets the state after each step of Run
-	Cluster string   // in which it runs as the controller; empty: none
-	CanSign bool     // as the controller, it has a key for commits
+	Cluster string   // the cluster in which this process runs as the controller; empty: it is not the controller
+	CanSign bool     // the controller has a key to sign commits with
 
-	runner  *Runner   // of the current fleet file
-	settled [2]string // heads at which there was nothing left to do
-	verdict error     // why the fleet file at settled is not rolled out
-	idle    time.Time // when it last waited for nothing, or was paused
+	runner       *Runner   // of the current fleet file
+	settledHeads [2]string // the repository's heads when there was last nothing left to do
+	verdict      error     // why the fleet file at settledHeads is not rolled out
+	lastIdle     time.Time // when the watcher last had nothing to wait for, or was paused
 }
 
 // Run runs until ctx ends. It logs errors once, and retries.
@@ -60,7 +60,7 @@ func (w *Watcher) Reset() {
 		w.Options.Again = w.runner.Options.Again
 	}
 	w.runner = nil
-	w.settled = [2]string{}
+	w.settledHeads = [2]string{}
 }
 
 // Step fetches the repository and acts once. It returns what it waits for; empty: nothing.
@@ -82,14 +82,14 @@ func (w *Watcher) Step(ctx context.Context) (waits string, err error) {
 
 	// Once there is nothing left to do, only a new commit can change that.
 	heads := w.Repo.Heads()
-	if heads == w.settled {
+	if heads == w.settledHeads {
 		return "", cmp.Or(rejected, w.verdict)
 	}
 
 	waits, err = w.runner.Step(ctx)
 	finished := err == nil && waits == ""
 	if finished || isVerdict(err) {
-		w.settled = heads // a commit by this step changes the heads, so one more step follows
+		w.settledHeads = heads // a commit by this step changes the heads, so one more step follows
 		w.verdict = err
 	}
 	return waits, cmp.Or(err, rejected)
@@ -121,7 +121,9 @@ func (w *Watcher) load(text []byte) error {
 
 	w.Reset()
 	w.runner = &Runner{Options: w.Options, Repo: w.Repo, Fleet: f, Text: text, Logf: w.Logf, watching: true}
-	if w.Cluster != "" && f.Controller.SkipImageCheck { // its flag comes only with a rollout, which the check may refuse
+	// Take this setting straight from the fleet file. The controller's own flag changes only
+	// through a rollout, and the image check might refuse that very rollout.
+	if w.Cluster != "" && f.Controller.SkipImageCheck {
 		w.runner.Options.SkipImageCheck = true
 	}
 	return nil
@@ -145,13 +147,13 @@ func (w *Watcher) Report(ctx context.Context, waits string, err error) (s State)
 	}
 
 	// Time in which the watcher is paused or has nothing to do does not count as being stuck.
-	if s.Paused || !s.Newest.UnderWay() && (waits == "" || w.idle.IsZero()) {
-		w.idle = time.Now()
+	if s.Paused || !s.Newest.UnderWay() && (waits == "" || w.lastIdle.IsZero()) {
+		w.lastIdle = time.Now()
 	}
 	if w.runner == nil {
 		return s
 	}
-	s.Stuck = min(time.Since(w.idle), time.Since(updated)) > stuckAfter(w.runner.Fleet, s.Newest)
+	s.Stuck = min(time.Since(w.lastIdle), time.Since(updated)) > stuckAfter(w.runner.Fleet, s.Newest)
 
 	// The runner may have an older fleet file, but the clusters are compared with the newest.
 	s.Clusters = w.runner.rows(ctx)

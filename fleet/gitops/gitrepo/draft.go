@@ -14,10 +14,11 @@ import (
 
 // A Draft is the files of a new commit. Commit returns the first error of its edits.
 type Draft struct {
-	clone        *Clone
-	parent       string
-	before, root object.TreeEntry
-	err          error
+	clone  *Clone
+	parent string
+	before object.TreeEntry // the parent's root folder
+	root   object.TreeEntry // the root folder with the edits so far
+	err    error
 }
 
 // Draft begins a commit with the files of its parent.

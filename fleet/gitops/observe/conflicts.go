@@ -64,6 +64,7 @@ func (c *Cluster) FluxConflict(ctx context.Context) error {
 		namespace := cmp.Or(k.GetNamespace(), c.place.FluxNamespace)
 		switch {
 		case source == c.place.Source && namespace == c.place.FluxNamespace:
+			// The part is applied as the fleet file describes.
 		case source == fluxSystem:
 			return &Conflict{"the fleet runs with its own Flux there, and flux.existing would delete that Flux", "set flux: {existing: false} for this cluster"}
 		default:
@@ -80,7 +81,8 @@ func (c *Cluster) FluxConflict(ctx context.Context) error {
 	return nil
 }
 
-// kustomizationsIn returns those that can be read, also with an error.
+// kustomizationsIn lists the Kustomizations of some namespaces. If one namespace cannot be read,
+// it returns those of the others together with the error.
 func (c *Cluster) kustomizationsIn(ctx context.Context, namespaces ...string) (all []unstructured.Unstructured, failed error) {
 	for _, namespace := range namespaces {
 		list, err := c.client.Resource(kustomizations).Namespace(namespace).List(ctx, metav1.ListOptions{})

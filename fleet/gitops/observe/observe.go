@@ -120,7 +120,7 @@ func (c *Cluster) Status(ctx context.Context) Status {
 
 	s := Status{Replicas: map[string]Pods{}}
 	err := c.read(ctx, &s)
-	if len(s.Parts) == 0 { // they may be elsewhere
+	if len(s.Parts) == 0 { // another Flux in this cluster may be applying them
 		if conflict := c.FluxConflict(ctx); errors.As(conflict, new(*Conflict)) {
 			err = conflict
 		}
@@ -129,7 +129,7 @@ func (c *Cluster) Status(ctx context.Context) Status {
 		return Status{Why: c.explain(err), Foreign: errors.As(err, new(*Conflict))}
 	}
 
-	// The role view cannot read APIServices, and is enough for everything else.
+	// Kubernetes' role "view" is enough for everything but APIServices, so failing to read those is only noted.
 	if err := c.MetricsConflict(ctx); errors.As(err, new(*Conflict)) {
 		s.Conflict = err.Error()
 	} else if err != nil {
@@ -205,14 +205,14 @@ func (c *Cluster) read(ctx context.Context, s *Status) error {
 	return err
 }
 
-// transient are the reasons for which a part is not ready for a short time.
+// transientReasons are the reasons for which a part is not ready for a short time.
 // ArtifactFailed is one of them: the repository's files are missing for a moment when
 // Flux's source controller moves to another node.
-var transient = []string{"ArtifactFailed", "Progressing", "ProgressingWithRetry", "DependencyNotReady", "HealthCheckCanceled", "Suspended", ""}
+var transientReasons = []string{"ArtifactFailed", "Progressing", "ProgressingWithRetry", "DependencyNotReady", "HealthCheckCanceled", "Suspended", ""}
 
-// retried are the reasons that Flux also gives when one request fails, for example to a
+// retriedReasons are the reasons that Flux also gives when one request fails, for example to a
 // webhook or a key service.
-var retried = []string{"ReconciliationFailed", "PruneFailed", "BuildFailed"}
+var retriedReasons = []string{"ReconciliationFailed", "PruneFailed", "BuildFailed"}
 
 func part(k *unstructured.Unstructured, services map[string]Service) rollout.Part {
 	p := rollout.Part{Name: k.GetName(), Namespace: k.GetNamespace(), Generation: k.GetGeneration()}
@@ -223,8 +223,8 @@ func part(k *unstructured.Unstructured, services map[string]Service) rollout.Par
 
 	var reason string
 	p.Ready, reason, p.Message = condition(k)
-	p.Failed = !p.Ready && !slices.Contains(transient, reason)
-	p.MayPass = p.Failed && slices.Contains(retried, reason)
+	p.Failed = !p.Ready && !slices.Contains(transientReasons, reason)
+	p.MayPass = p.Failed && slices.Contains(retriedReasons, reason)
 
 	for _, name := range slices.Sorted(maps.Keys(services)) {
 		// Flux calls a Service ready even if its load balancer does not exist.

@@ -131,7 +131,7 @@ func (s State) votersOf(shard Shard) []Voter {
 // absences returns one reason for each other vote that may be missing during a restart.
 func absences(voters []Voter, restarting Voter, shards []uint32, busy []string) (reasons []string) {
 	// A group restarts one voter at a time, so a busy group costs only one vote.
-	counted := map[string]bool{restarting.Group: true}
+	countedGroups := map[string]bool{restarting.Group: true}
 	for _, v := range voters {
 		switch {
 		case v.Name == restarting.Name:
@@ -141,8 +141,8 @@ func absences(voters []Voter, restarting Voter, shards []uint32, busy []string) 
 			reasons = append(reasons, v.Name+" is not known to be ready")
 		case v.Health == Degraded && !v.covers(restarting, shards):
 			reasons = append(reasons, v.Name+" is not ready")
-		case !counted[v.Group] && slices.Contains(busy, v.Group):
-			counted[v.Group] = true
+		case !countedGroups[v.Group] && slices.Contains(busy, v.Group):
+			countedGroups[v.Group] = true
 			reasons = append(reasons, v.Group+" is being updated")
 		}
 	}

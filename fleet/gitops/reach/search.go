@@ -32,7 +32,7 @@ type finding struct {
 
 // search sends hello to one pod after the other, and returns the first that responds. Without
 // a hello, it returns the first to which a port may be forwarded. Ready pods come first.
-// Whatever is silent is not given up, but the next pod is tried beside it.
+// An attempt that gets no answer keeps running, while the next pod is tried in parallel.
 //
 // The caller must cancel ctx, which ends the link. Attempts that lost are cancelled at once,
 // but not waited for: client-go cannot interrupt all of its steps.
@@ -68,9 +68,9 @@ func (c *Core) search(ctx context.Context, hello []byte) (*link, error) {
 		})
 	}
 
-	var waiting []pod
+	var untriedPods []pod
 	seen := map[string]bool{}
-	newest := "" // the source of the newest attempt
+	newestAttempt := "" // the source of the newest attempt
 	timeout := time.After(searchTimeout)
 	tick := time.NewTicker(c.hedgeDelay)
 	defer tick.Stop()
@@ -90,7 +90,7 @@ func (c *Core) search(ctx context.Context, hello []byte) (*link, error) {
 			for _, p := range f.pods {
 				if !seen[p.name] { // two contexts may lead to one cluster
 					seen[p.name] = true
-					waiting = append(waiting, p)
+					untriedPods = append(untriedPods, p)
 				}
 			}
 		case <-tick.C:
@@ -101,19 +101,19 @@ func (c *Core) search(ctx context.Context, hello []byte) (*link, error) {
 			return nil, noPod(problems)
 		}
 
-		if len(waiting) == 0 {
+		if len(untriedPods) == 0 {
 			continue
 		}
 
 		// A ready pod is tried as soon as the previous attempt has ended. Any other pod
 		// waits, because a cluster that is still being listed may have a ready one.
-		next := max(0, slices.IndexFunc(waiting, func(p pod) bool { return p.ready }))
-		p := waiting[next]
-		previousEnded := running[newest] == nil
+		next := max(0, slices.IndexFunc(untriedPods, func(p pod) bool { return p.ready })) // the first ready pod, or else the first pod
+		p := untriedPods[next]
+		previousEnded := running[newestAttempt] == nil
 		if overdue || len(running) == 0 || p.ready && previousEnded {
-			waiting = slices.Delete(waiting, next, next+1)
-			newest = "pod " + p.name
-			start(newest, func(ctx context.Context) finding { return p.greet(ctx, hello) })
+			untriedPods = slices.Delete(untriedPods, next, next+1)
+			newestAttempt = "pod " + p.name
+			start(newestAttempt, func(ctx context.Context) finding { return p.greet(ctx, hello) })
 			tick.Reset(c.hedgeDelay)
 		}
 	}

@@ -14,21 +14,32 @@ import (
 // cpuTarget is the share of its CPU request that an edge should use, in percent.
 const cpuTarget = 70
 
+// A scalingPace limits how fast an autoscaler adds or removes pods.
+type scalingPace struct {
+	windowSeconds int32 // the stabilization window
+	percent       int32 // of the pods, in each period
+	pods          int32 // in each period
+	periodSeconds int32
+}
+
+// rules returns the pace as Kubernetes' rules. choose says whether the larger or the smaller of its two limits applies.
+func (p scalingPace) rules(choose autoscalingv2.ScalingPolicySelect) *autoscalingv2.HPAScalingRules {
+	return &autoscalingv2.HPAScalingRules{StabilizationWindowSeconds: &p.windowSeconds, SelectPolicy: &choose, Policies: []autoscalingv2.HPAScalingPolicy{
+		{Type: autoscalingv2.PercentScalingPolicy, Value: p.percent, PeriodSeconds: p.periodSeconds},
+		{Type: autoscalingv2.PodsScalingPolicy, Value: p.pods, PeriodSeconds: p.periodSeconds},
+	}}
+}
+
 // scaler is the autoscaler of the edges. It adds edges at once and removes them
 // slowly, because every removed edge forces its clients to reconnect.
 func (c *cluster) scaler() object {
-	rules := func(window, percent, pods, period int32, choose autoscalingv2.ScalingPolicySelect) *autoscalingv2.HPAScalingRules {
-		return &autoscalingv2.HPAScalingRules{StabilizationWindowSeconds: &window, SelectPolicy: &choose, Policies: []autoscalingv2.HPAScalingPolicy{
-			{Type: autoscalingv2.PercentScalingPolicy, Value: percent, PeriodSeconds: period},
-			{Type: autoscalingv2.PodsScalingPolicy, Value: pods, PeriodSeconds: period},
-		}}
-	}
-
 	behaviour := &autoscalingv2.HorizontalPodAutoscalerBehavior{
-		ScaleUp: rules(0, 100, 4, 30, autoscalingv2.MaxChangePolicySelect), ScaleDown: rules(300, 10, 5, 60, autoscalingv2.MinChangePolicySelect),
+		ScaleUp:   scalingPace{percent: 100, pods: 4, periodSeconds: 30}.rules(autoscalingv2.MaxChangePolicySelect),
+		ScaleDown: scalingPace{windowSeconds: 300, percent: 10, pods: 5, periodSeconds: 60}.rules(autoscalingv2.MinChangePolicySelect),
 	}
-	if c.fleet.Predictor.Mode == "publish" { // the lead has time for one start of pods, not for several doublings
-		behaviour.ScaleUp = rules(0, 100, int32(c.spec.Max), 15, autoscalingv2.MaxChangePolicySelect)
+	if c.fleet.Predictor.Mode == "publish" {
+		// A forecast comes early enough to start pods once, but not to double their number several times.
+		behaviour.ScaleUp = scalingPace{percent: 100, pods: int32(c.spec.Max), periodSeconds: 15}.rules(autoscalingv2.MaxChangePolicySelect)
 	}
 	if c.fleet.Options.ExactScaling {
 		behaviour.ScaleUp.Tolerance = new(resource.MustParse("0"))

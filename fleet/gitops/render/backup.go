@@ -55,7 +55,7 @@ func (c *cluster) backup() part {
 		p.objects = append(p.objects, c.reachBucket())
 	}
 	if b.URLSecret != "" { // to all ports, because the URL is not known here
-		p.objects = append(p.objects, allow("backup", "target", networkingv1.NetworkPolicyEgressRule{Ports: ports(corev1.ProtocolTCP, 0)}))
+		p.objects = append(p.objects, allow("backup", "target", networkingv1.NetworkPolicyEgressRule{Ports: ports(corev1.ProtocolTCP, allPorts)}))
 	}
 
 	if b.Storage > 0 {

@@ -84,14 +84,14 @@ func nameConfig(part string, unpatched, stream []byte) (named []byte, name strin
 	patched := maps.Clone(after)
 	maps.DeleteFunc(patched, func(file string, content any) bool { return content == before[file] })
 	shared := after[part+".yaml"] != nil // otherwise each pod has its own file
-	name = part + "-" + sum(original.hash, shared, patched, p.config["binaryData"])
+	name = part + "-" + shortHash(original.hash, shared, patched, p.config["binaryData"])
 	p.config["metadata"].(object)["name"] = name
 
 	// Point the workloads to the new name.
 	for i, o := range p.parsed {
 		renameConfig(o["spec"], part, name)
 		if annotations := podAnnotations(o); o["kind"] == "StatefulSet" && annotations != nil {
-			annotations[TemplateAnnotation] = sum(lookUp(o, "spec.template"))
+			annotations[TemplateAnnotation] = shortHash(lookUp(o, "spec.template"))
 		}
 		p.documents[i] = bytes.TrimSuffix(text(o), []byte("\n"))
 	}

@@ -93,7 +93,7 @@ func (c *cluster) controllerEgress(p *process) (out []networkingv1.NetworkPolicy
 	for _, r := range c.fleet.Regions {
 		addresses = append(addresses, r.Endpoints...)
 	}
-	for _, proxy := range p.called()["proxy"] {
+	for _, proxy := range p.outboundAddresses()["proxy"] {
 		addresses = append(addresses, fmt.Sprint(proxy))
 	}
 
@@ -129,7 +129,7 @@ func (c *cluster) trustCanaries(edge *process, dir string) {
 		return
 	}
 
-	issuer, files := verify(dir+filePrefix, spec.Tokens{Signer: spec.Signer{Issuer: spec.CanaryIssuer, Keys: c.fleet.Controller.CanaryKeys}})
+	issuer, files := authConfig(dir+filePrefix, spec.Tokens{Signer: spec.Signer{Issuer: spec.CanaryIssuer, Keys: c.fleet.Controller.CanaryKeys}})
 	issuer["prefix"] = spec.CanaryPrefix
 	for name, key := range files {
 		edge.files[filePrefix+name] = key

@@ -16,10 +16,11 @@ import (
 
 // coreProcess returns the settings of the cluster's core nodes.
 func (c *cluster) coreProcess() *process {
+	cacheMiB := max(int64(c.fleet.Core.Memory)>>22, 64) // a quarter of the memory
 	conf := object{
 		"region": c.region.Name, "data": "/var/lib/barrage/core", "listen": listenOn(spec.CorePort),
 		"join": c.addresses(), "shards": c.fleet.Core.Shards, "survive": c.fleet.Core.Survive,
-		"storage": object{"cache": fmt.Sprintf("%dMiB", max(int64(c.fleet.Core.Memory)>>22, 64)), "ballast": "256MiB"},
+		"storage": object{"cache": fmt.Sprintf("%dMiB", cacheMiB), "ballast": "256MiB"},
 	}
 	if c.takesBackups() {
 		conf["backup"] = c.backupAges()
@@ -29,7 +30,9 @@ func (c *cluster) coreProcess() *process {
 
 	p := c.process("core", conf, c.environment(int64(c.fleet.Core.Memory)))
 	for _, n := range c.nodes() {
-		if n.Balanced { // pods of a StatefulSet differ only in their names
+		// Pods of a StatefulSet differ only in their names, so a node with an
+		// address of its own reads a configuration file named after its pod.
+		if n.Balanced {
 			p.files[n.Name+".yaml"] = string(text(spec.Merge(p.conf, object{"advertise": n.Address})))
 		}
 	}
@@ -47,7 +50,7 @@ func (c *cluster) nodes() []spec.Node {
 // core has a StatefulSet of the cluster's voters, and one of its learners.
 func (c *cluster) core() (part, error) {
 	process := c.coreProcess()
-	p := part{name: "core", after: []string{"base"}, objects: process.objects(), beside: map[string]object{levelPinFile: levelPin(c.fleet.Namespace, "")}}
+	p := part{name: "core", after: []string{"base"}, objects: process.objects(), separateFiles: map[string]object{levelPinFile: levelPin(c.fleet.Namespace, "")}}
 	for _, n := range c.nodes() {
 		if n.Balanced {
 			p.objects = append(p.objects, c.nodeService(n))
@@ -63,6 +66,7 @@ func (c *cluster) core() (part, error) {
 		claim.StorageClassName = &c.spec.StorageClass
 	}
 
+	// addSet patches the StatefulSet called base into a set of voters or of learners, and renames it.
 	addSet := func(base, name string, replicas int, learner bool) {
 		pod := corev1.PodSpec{
 			Containers: []corev1.Container{{
@@ -72,7 +76,7 @@ func (c *cluster) core() (part, error) {
 			Volumes: []corev1.Volume{{Name: "tls", VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{DefaultMode: new(int32(0o440)), Sources: certificates(name)}}}},
 		}
 
-		meta := c.annotated("core", []int{spec.OpsPort}, process.confWithout("join", "bootstrap_node", "home", "shards", "survive"))
+		meta := c.podMetadata("core", []int{spec.OpsPort}, process.confWithout("join", "bootstrap_node", "home", "shards", "survive"))
 		setSpec := object{
 			"replicas": replicas, "volumeClaimTemplates": list{object{"metadata": object{"name": "data"}, "spec": claim}},
 			"template": object{"metadata": meta, "spec": process.pod(pod)},
@@ -91,7 +95,7 @@ func (c *cluster) core() (part, error) {
 		addSet("core", "core-"+c.spec.Name, c.spec.Voters, false)
 	case c.spec.Voters == 0:
 		addSet("core", "learner-"+c.spec.Name, c.spec.Learner, true)
-	default: // the base has one StatefulSet
+	default: // the base has only one StatefulSet, so the learners need a copy of it
 		second, err := learners()
 		if err != nil {
 			return part{}, err

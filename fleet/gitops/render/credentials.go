@@ -17,7 +17,8 @@ import (
 // solverPort is where cert-manager's pods answer HTTP-01 challenges.
 const solverPort = 8089
 
-// certificate requests an identity from cert-manager, or from the cluster's job, which needs no object.
+// certificate records that a process needs a certificate. With cert-manager, it returns the Certificate
+// object. Otherwise it returns nothing; the cluster's renewal job, if there is one, works from c.holders.
 func (c *cluster) certificate(secret, role, name string) []object {
 	c.holders = append(c.holders, holder{secret, role, name})
 	if c.fleet.Secrets.Certificates != spec.ByCertManager {
@@ -63,9 +64,9 @@ func (c *cluster) publicCertificate() []object {
 	return []object{newObject("cert-manager.io/v1", "Certificate", "edge-public-tls", certificateSpec), solver}
 }
 
-// verify returns a process's configuration for verifying tokens, and the files with
+// authConfig returns a process's configuration for verifying tokens, and the files with
 // the keys, which are mounted in dir.
-func verify(dir string, t spec.Tokens) (auth object, files map[string]string) {
+func authConfig(dir string, t spec.Tokens) (auth object, files map[string]string) {
 	files = map[string]string{}
 	signer := func(s spec.Signer) object {
 		var paths []string

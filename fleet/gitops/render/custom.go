@@ -42,7 +42,7 @@ func (c *cluster) extra() (part, error) {
 	var objects []object
 	for _, a := range c.additions() {
 		for i, o := range a.Objects {
-			o, err := c.own(o)
+			o, err := c.userObject(o)
 			if err != nil {
 				return part{}, c.fleet.Errorf(fmt.Sprintf("%sobjects[%d]", a.prefix, i), "%v", err)
 			}
@@ -62,8 +62,8 @@ func StoresData(kind string) bool {
 	return slices.Contains([]string{"Namespace", "PersistentVolumeClaim", "PersistentVolume", "VolumeSnapshot", "VolumeSnapshotContent"}, kind)
 }
 
-// own checks an object of the user. Without a namespace, it gets the fleet's.
-func (c *cluster) own(o object) (object, error) {
+// userObject checks an object of the user. Without a namespace, it gets the fleet's.
+func (c *cluster) userObject(o object) (object, error) {
 	parsed, err := parseObjects(text(o))
 	if err != nil {
 		return nil, err

@@ -19,7 +19,7 @@ const affinity = time.Hour
 func (c *cluster) edgeProcess() *process {
 	const dir = "/etc/barrage/edge/"
 	e := c.fleet.Edge
-	own := c.fleet.Process(c.spec, "edge").Config
+	userConfig := c.fleet.Process(c.spec, "edge").Config
 
 	listen := object{"http": listenOn(spec.HTTPPort), "tcp": listenOn(spec.TCPPort)}
 	limits := object{"max_connections": 2 * e.PerPod}
@@ -28,7 +28,7 @@ func (c *cluster) edgeProcess() *process {
 			"http": "", "https": listenOn(spec.HTTPSPort), "tcps": listenOn(spec.TCPSPort),
 			"cert": "/etc/barrage/public/tls.crt", "key": "/etc/barrage/public/tls.key",
 		}
-	} else if lookUp(own, "proxy.trusted") == nil {
+	} else if lookUp(userConfig, "proxy.trusted") == nil {
 		limits["per_address"] = 0 // all clients have the proxy's address
 	}
 	if c.region.OverUDP() {
@@ -42,7 +42,7 @@ func (c *cluster) edgeProcess() *process {
 	}
 	setList(listen, "origins", e.Origins)
 
-	auth, files := verify(dir, e.Tokens)
+	auth, files := authConfig(dir, e.Tokens)
 	filter := object{"dir": "/var/lib/barrage/filter"}
 	var signers []string
 	for i, key := range e.FilterKeys {
@@ -71,7 +71,7 @@ func (c *cluster) edgeProcess() *process {
 
 	p := c.process("edge", conf, c.environment(int64(e.Memory)))
 	p.files = files
-	p.own.Secrets = append(secrets, p.own.Secrets...)
+	p.user.Secrets = append(secrets, p.user.Secrets...)
 	c.trustCanaries(p, dir)
 	return p
 }
@@ -84,11 +84,11 @@ func (c *cluster) edge() part {
 	p.objects = slices.Concat(process.objects(), c.certificate("edge-tls", "edge", "edge"), c.publicCertificate(), c.reachOthers("edge"))
 
 	tcp := process.listeners(
-		listener{key: "listen.https", name: "https-ws", outside: 443}, listener{key: "listen.tcps", name: "tls-barrage", outside: spec.TCPSPort},
-		listener{key: "listen.http", name: "http-ws", outside: spec.HTTPPort}, listener{key: "listen.tcp", name: "tcp-barrage", outside: spec.TCPPort},
+		listener{key: "listen.https", name: "https-ws", servicePort: 443}, listener{key: "listen.tcps", name: "tls-barrage", servicePort: spec.TCPSPort},
+		listener{key: "listen.http", name: "http-ws", servicePort: spec.HTTPPort}, listener{key: "listen.tcp", name: "tcp-barrage", servicePort: spec.TCPPort},
 	)
-	udp := process.listeners(listener{key: "listen.quic", name: "quic", outside: 443, protocol: corev1.ProtocolUDP})
-	api := process.listeners(listener{key: "listen.api", name: "tcp-api", outside: spec.APIPort})
+	udp := process.listeners(listener{key: "listen.quic", name: "quic", servicePort: 443, protocol: corev1.ProtocolUDP})
+	api := process.listeners(listener{key: "listen.api", name: "tcp-api", servicePort: spec.APIPort})
 
 	p.objects = append(p.objects, c.clientService("edge", tcp, corev1.ServiceSpec{})...)
 	// Many load balancers support only one protocol for each Service. All datagrams of a client
@@ -103,9 +103,9 @@ func (c *cluster) edge() part {
 		ingress = append(ingress, networkingv1.NetworkPolicyIngressRule{Ports: public.policyPorts()})
 	}
 	if len(api) > 0 {
-		own := c.fleet.Service(c.spec, "edge-api")
-		p.objects = append(p.objects, c.service("edge", "edge-api", own, corev1.ServiceSpec{Ports: api.servicePorts()}))
-		ingress = append(ingress, networkingv1.NetworkPolicyIngressRule{From: callers(own, "barrage.im/api"), Ports: api.policyPorts()})
+		settings := c.fleet.Service(c.spec, "edge-api")
+		p.objects = append(p.objects, c.service("edge", "edge-api", settings, corev1.ServiceSpec{Ports: api.servicePorts()}))
+		ingress = append(ingress, networkingv1.NetworkPolicyIngressRule{From: callers(settings, "barrage.im/api"), Ports: api.policyPorts()})
 	}
 	p.objects = append(p.objects, c.scaler())
 
@@ -116,16 +116,16 @@ func (c *cluster) edge() part {
 	}
 
 	// These ports bypass the mesh's proxy.
-	var direct []int
+	var directPorts []int
 	for _, l := range tcp {
-		direct = append(direct, l.port)
+		directPorts = append(directPorts, l.port)
 	}
 	if len(api) > 0 && !c.apiInMesh() {
-		direct = append(direct, api[0].port)
+		directPorts = append(directPorts, api[0].port)
 	}
 
 	deployment := newObject("apps/v1", "Deployment", "edge", object{
-		"template": object{"metadata": c.annotated("edge", append(direct, spec.OpsPort), process.confWithout("core"), process.files), "spec": process.pod(pod)},
+		"template": object{"metadata": c.podMetadata("edge", append(directPorts, spec.OpsPort), process.confWithout("core"), process.files), "spec": process.pod(pod)},
 	})
 	if c.fleet.Options.Istio && len(udp) > 0 {
 		// Istio's analyzers report a conflict because two Services use port 443,
@@ -145,12 +145,12 @@ func (c *cluster) clientService(name string, on listeners, s corev1.ServiceSpec)
 		return nil
 	}
 
-	own := c.fleet.Service(c.spec, name)
+	settings := c.fleet.Service(c.spec, name)
 	s.Ports = on.servicePorts()
-	if own.Type == spec.NodePort && c.fleet.Edge.Port > 0 {
+	if settings.Type == spec.NodePort && c.fleet.Edge.Port > 0 {
 		for i := range s.Ports {
 			s.Ports[i].NodePort = int32(c.fleet.Edge.Port + i)
 		}
 	}
-	return []object{c.service("edge", name, own, s)}
+	return []object{c.service("edge", name, settings, s)}
 }

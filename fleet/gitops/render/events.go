@@ -52,6 +52,7 @@ func (c *cluster) reachForecasts() []object {
 	return c.reachOps("federation", "predictor", "forecasts", forecastService, corev1.ClusterIPNone)
 }
 
+// reachOps returns a Service for the ops listeners of the part to, and the policies that let the part from connect to them.
 func (c *cluster) reachOps(from, to, purpose, service, clusterIP string) []object {
 	if c.fleet.Federation.Replicas == 0 {
 		return nil

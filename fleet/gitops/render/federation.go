@@ -13,7 +13,7 @@ import (
 // federationProcess returns the settings of the cluster's federation processes.
 func (c *cluster) federationProcess() *process {
 	f := c.fleet.Federation
-	auth, keys := verify("/etc/barrage/federation/", f.Tokens)
+	auth, keys := authConfig("/etc/barrage/federation/", f.Tokens)
 	conf := object{"region": c.region.Name, "core": c.addresses(), "tls": "/etc/barrage/tls", "listen": listenOn(spec.AdminPort), "behind_proxy": true, "auth": auth}
 	if f.Webhooks != "" {
 		conf["webhooks"] = object{"secret": "/etc/barrage/webhooks/webhooks.secret", "private": f.Webhooks == spec.PrivateWebhooks}
@@ -33,19 +33,19 @@ func (c *cluster) federationProcess() *process {
 // federation is the admin API and the console. A proxy in front of them terminates TLS.
 func (c *cluster) federation() part {
 	process := c.federationProcess()
-	own := c.fleet.Service(c.spec, "federation")
-	admin := process.listeners(listener{key: "listen", name: "http-admin", outside: 80})
+	serviceSettings := c.fleet.Service(c.spec, "federation")
+	admin := process.listeners(listener{key: "listen", name: "http-admin", servicePort: 80})
 
 	p := part{name: "federation", after: []string{"core"}}
 	p.objects = slices.Concat(process.objects(), c.certificate("federation-tls", "federation", "federation"), c.reachOthers("federation"))
-	p.objects = append(p.objects, c.service("federation", "federation", own, corev1.ServiceSpec{Ports: admin.servicePorts()}))
+	p.objects = append(p.objects, c.service("federation", "federation", serviceSettings, corev1.ServiceSpec{Ports: admin.servicePorts()}))
 
 	// The waves are not in the configuration, so that a new region restarts no pod.
 	p.objects = append(p.objects, object{"apiVersion": "v1", "kind": "ConfigMap", "metadata": object{"name": "waves"}, "data": object{"waves": c.fleet.WaveOrder}})
 
-	var direct []int
+	var directPorts []int
 	if !c.consoleInMesh() {
-		direct = []int{process.port("listen")}
+		directPorts = []int{process.port("listen")}
 	}
 
 	pod := c.balancedPod(corev1.Container{Name: "federation", Ports: admin.containerPorts()}, 0)
@@ -53,14 +53,14 @@ func (c *cluster) federation() part {
 		mount(&pod, "webhooks", "federation-webhooks", "/etc/barrage/webhooks")
 	}
 	if process.text("webhooks.secret") != "" { // to all addresses, because the process itself restricts where it connects
-		p.objects = append(p.objects, allow("federation", "webhooks", networkingv1.NetworkPolicyEgressRule{Ports: ports(corev1.ProtocolTCP, 0)}))
+		p.objects = append(p.objects, allow("federation", "webhooks", networkingv1.NetworkPolicyEgressRule{Ports: ports(corev1.ProtocolTCP, allPorts)}))
 	}
 
 	p.patches = append(p.patches,
-		admit("federation", networkingv1.NetworkPolicyIngressRule{From: callers(own, "barrage.im/ingress"), Ports: admin.policyPorts()}),
+		admit("federation", networkingv1.NetworkPolicyIngressRule{From: callers(serviceSettings, "barrage.im/ingress"), Ports: admin.policyPorts()}),
 		patch{"Deployment", "federation", newObject("apps/v1", "Deployment", "federation", object{
 			"replicas": c.fleet.Federation.Replicas,
-			"template": object{"metadata": c.annotated("federation", append(direct, spec.OpsPort), process.confWithout("core"), process.files), "spec": process.pod(pod)},
+			"template": object{"metadata": c.podMetadata("federation", append(directPorts, spec.OpsPort), process.confWithout("core"), process.files), "spec": process.pod(pod)},
 		})},
 	)
 	return p

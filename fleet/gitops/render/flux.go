@@ -22,8 +22,8 @@ const (
 // receiverPort is where Flux receives webhooks. Not every network plugin resolves the port's name.
 const receiverPort = 9292
 
-// sum returns a short hash of values.
-func sum(of ...any) string {
+// shortHash returns a short hash of values.
+func shortHash(of ...any) string {
 	h := sha256.New()
 	for _, o := range of {
 		h.Write(text(o))
@@ -36,17 +36,17 @@ func (c *cluster) flux(parts []part, components []byte) {
 	dir := Dir(c.region.Name, c.spec.Name)
 	c.put(path.Join(dir, "kustomization.yaml"), kustomizeFile("flux-system", "barrage.yaml"))
 
-	// Beside another team's objects, the fleet's have names that say whose they are.
+	// In an existing Flux, which other teams may share, our objects are named after Barrage.
 	name := "barrage"
 	source := c.spec.Flux.Source()
-	own := kustomizeFile("gotk-sync.yaml")
+	systemKustomization := kustomizeFile("gotk-sync.yaml")
 	if !c.spec.Flux.Existing {
 		name = "fleet"
-		own = kustomizeFile("gotk-components.yaml", "gotk-sync.yaml")
-		own["patches"] = lockdown()
+		systemKustomization = kustomizeFile("gotk-components.yaml", "gotk-sync.yaml")
+		systemKustomization["patches"] = lockdown()
 		c.files[path.Join(dir, "flux-system/gotk-components.yaml")] = components
 	}
-	c.put(path.Join(dir, "flux-system/kustomization.yaml"), own)
+	c.put(path.Join(dir, "flux-system/kustomization.yaml"), systemKustomization)
 
 	git := object{"url": c.fleet.Git.URL, "ref": object{"branch": c.fleet.Git.Branch}, "interval": c.fleet.Git.Interval.String(), "timeout": "60s"}
 	if c.fleet.Git.Secret != "" {
@@ -63,7 +63,7 @@ func (c *cluster) flux(parts []part, components []byte) {
 
 	if c.fleet.Flux.Webhook != "" {
 		notified := list{object{"apiVersion": "source.toolkit.fluxcd.io/v1", "kind": "GitRepository", "name": source}}
-		if c.watches() { // the registry may call the webhook too
+		if c.watchesImages() { // the registry may call the webhook too
 			notified = append(notified, object{"apiVersion": "image.toolkit.fluxcd.io/v1", "kind": "ImageRepository", "name": "barrage"})
 		}
 		sync = append(sync, c.fluxObject("notification.toolkit.fluxcd.io/v1", "Receiver", name, object{
@@ -97,7 +97,7 @@ func (c *cluster) flux(parts []part, components []byte) {
 		)
 	}
 
-	if c.watches() {
+	if c.watchesImages() {
 		sync = append(sync, c.images()...)
 	}
 	c.put(path.Join(dir, "flux-system/gotk-sync.yaml"), sync...)
@@ -165,9 +165,9 @@ func (c *cluster) kustomization(name, folder string, after []string, overrides o
 	return c.fluxObject("kustomize.toolkit.fluxcd.io/v1", "Kustomization", name, s)
 }
 
-// watches reports whether this cluster looks for new images. At most one cluster
+// watchesImages reports whether this cluster looks for new images. At most one cluster
 // does, because there is only one fleet file to write them into.
-func (c *cluster) watches() bool {
+func (c *cluster) watchesImages() bool {
 	return c.fleet.Flux.Images && c.spec.Name == c.fleet.Regions[0].Clusters[0].Name
 }
 
@@ -209,10 +209,10 @@ func lockdown() list {
 		return object{"patch": string(text(ops)), "target": object{"kind": "Deployment", "name": name}}
 	}
 
-	const crossed = "--no-cross-namespace-refs=true"
+	const noCrossNamespaceRefs = "--no-cross-namespace-refs=true"
 	return list{
-		add("kustomize-controller", crossed, "--no-remote-bases=true", "--requeue-dependency=1s", "--feature-gates=CancelHealthCheckOnNewRevision=true,AdditiveCELDependencyCheck=true"),
-		add("(notification|image-reflector|image-automation)-controller", crossed),
+		add("kustomize-controller", noCrossNamespaceRefs, "--no-remote-bases=true", "--requeue-dependency=1s", "--feature-gates=CancelHealthCheckOnNewRevision=true,AdditiveCELDependencyCheck=true"),
+		add("(notification|image-reflector|image-automation)-controller", noCrossNamespaceRefs),
 	}
 }
 

@@ -28,7 +28,7 @@ func (c *cluster) jobPod(part string, needs corev1.ResourceRequirements) corev1.
 	return pod
 }
 
-// outsideMesh is the metadata of a Job's pod. With a proxy, it might never end.
+// outsideMesh returns the metadata that keeps a Job's pod out of service meshes. With a mesh's proxy, the pod might never end.
 func outsideMesh(labels object) object {
 	return object{
 		"labels":      spec.Merge(labels, object{"sidecar.istio.io/inject": "false", "istio.io/dataplane-mode": "none"}),

@@ -14,6 +14,9 @@ import (
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
 )
 
+// This file renders what the fleet needs in an Istio mesh, with sidecars or in ambient mode.
+// A "direct" port is one that callers reach without the mesh's TLS, such as the clients' ports.
+
 // tunnelPort carries all traffic between the pods of an ambient mesh, and from them to sidecars.
 const tunnelPort = 15008
 
@@ -23,7 +26,7 @@ var probeSources = []string{"169.254.7.127/32", "fd16:9254:7127:1337:ffff:ffff:f
 // joinMesh returns the metadata that puts a part's pods into the mesh, and records its direct ports.
 // Ambient mode is chosen by pod, because a label on the namespace would move all running pods at once.
 func (c *cluster) joinMesh(part string, direct []int) object {
-	c.direct[part] = direct
+	c.directPorts[part] = direct
 	switch {
 	case c.fleet.Options.Sidecars():
 		return object{"labels": object{"sidecar.istio.io/inject": "true"}, "annotations": object{
@@ -48,7 +51,7 @@ func (c *cluster) joinMesh(part string, direct []int) object {
 // ones, so that old and new pods work while the mode changes. docs/reference/kubernetes.md gives the reasons.
 func (c *cluster) istio() part {
 	p := part{name: "istio", after: []string{"base"}, objects: c.otherNodes()}
-	for _, part := range slices.Sorted(maps.Keys(c.direct)) {
+	for _, part := range slices.Sorted(maps.Keys(c.directPorts)) {
 		p.objects = append(p.objects, tunnelPolicy(part))
 		if part != "core" { // the base has its objects
 			p.objects = append(p.objects, c.authenticate(part), c.authorize(part))
@@ -91,7 +94,7 @@ func (c *cluster) authenticate(part string) object {
 	}
 
 	byPort := object{}
-	for _, port := range portTexts(c.direct[part]) {
+	for _, port := range portTexts(c.directPorts[part]) {
 		byPort[port] = object{"mode": mode}
 	}
 	return newObject("security.istio.io/v1", "PeerAuthentication", part, object{
@@ -105,7 +108,7 @@ func (c *cluster) authorize(part string) object {
 		return object{"to": list{object{"operation": object{"ports": portTexts(ports)}}}}
 	}
 
-	rules := list{to(c.direct[part]...)}
+	rules := list{to(c.directPorts[part]...)}
 	switch api := c.edgeProcess().port("listen.api"); {
 	case part == "federation" && c.consoleInMesh():
 		rules = append(rules, to(c.federationProcess().port("listen")))
@@ -122,7 +125,8 @@ func (c *cluster) authorize(part string) object {
 	})
 }
 
-// tunnelPolicy opens the tunnel to all who may call any private port, because a policy cannot see into it.
+// tunnelPolicy opens the tunnel port to everyone who may call any private port, because a NetworkPolicy
+// cannot tell which port the traffic inside the tunnel is for.
 func tunnelPolicy(part string) object {
 	tunnel := ports(corev1.ProtocolTCP, tunnelPort)
 	from := []networkingv1.NetworkPolicyPeer{{PodSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"app.kubernetes.io/part-of": "barrage"}}}}

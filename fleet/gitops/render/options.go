@@ -34,12 +34,12 @@ func (c *cluster) monitoring(running []part) (part, error) {
 	}}}, nil
 }
 
-// annotated is the metadata of a pod. It has a hash of the configuration, so that a
+// podMetadata is the metadata of a pod. It has a hash of the configuration, so that a
 // new configuration replaces the pods. direct are ports that bypass the mesh's proxy.
 // Clients' ports do, because edges must see the clients' addresses and connections
 // must outlive a proxy. Ports for callers outside any mesh do too.
-func (c *cluster) annotated(part string, direct []int, conf ...any) object {
-	annotations := object{ConfigAnnotation: sum(conf...)}
+func (c *cluster) podMetadata(part string, direct []int, conf ...any) object {
+	annotations := object{ConfigAnnotation: shortHash(conf...)}
 	if c.fleet.Options.ServiceMonitor { // otherwise Prometheus would scrape every pod twice
 		for _, k := range []string{"scrape", "port", "path"} {
 			annotations["prometheus.io/"+k] = nil

@@ -16,11 +16,11 @@ import (
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
 )
 
-// others returns the networks of the other clusters; nil if there are no other clusters.
+// otherClusterPeers returns the networks of the other clusters; nil if there are no other clusters.
 // If one of them has no peers, the list is empty, which allows every peer. A block of all
 // addresses would not do: a mesh of clusters such as Cilium's identifies pods by name,
 // and no block matches them.
-func (c *cluster) others() []networkingv1.NetworkPolicyPeer {
+func (c *cluster) otherClusterPeers() []networkingv1.NetworkPolicyPeer {
 	var blocks []networkingv1.NetworkPolicyPeer
 	for _, r := range c.fleet.Regions {
 		for _, o := range r.Clusters {
@@ -36,7 +36,10 @@ func (c *cluster) others() []networkingv1.NetworkPolicyPeer {
 	return blocks
 }
 
-// ports is one port of a NetworkPolicy, or all ports if number is 0.
+// allPorts stands for every port in a call of ports.
+const allPorts = 0
+
+// ports returns one port of a NetworkPolicy, or all ports if number is allPorts.
 func ports(protocol corev1.Protocol, number int) []networkingv1.NetworkPolicyPort {
 	p := networkingv1.NetworkPolicyPort{Protocol: &protocol}
 	if number > 0 {
@@ -89,7 +92,7 @@ func (c *cluster) toNodes() (out []networkingv1.NetworkPolicyEgressRule) {
 		if _, port := spec.HostPort(n.Address); n.Balanced {
 			balanced = append(balanced, port)
 		} else if n.Cluster != c.spec.Name {
-			out = []networkingv1.NetworkPolicyEgressRule{{To: c.others(), Ports: ports(corev1.ProtocolTCP, port)}}
+			out = []networkingv1.NetworkPolicyEgressRule{{To: c.otherClusterPeers(), Ports: ports(corev1.ProtocolTCP, port)}}
 		}
 	}
 
@@ -119,8 +122,9 @@ func (c *cluster) corePolicy() []object {
 	exposed := slices.ContainsFunc(c.nodes(), func(n spec.Node) bool {
 		return n.Balanced && c.fleet.Service(c.spec, "core", n.Name).Type != spec.ClusterIP
 	})
+	// Behind an exposed Service, pods do not see the callers' addresses, so these cannot be restricted.
 	if !exposed {
-		in.From = c.others() // otherwise the pods do not see the callers' addresses
+		in.From = c.otherClusterPeers()
 	}
 
 	s.PolicyTypes = []networkingv1.PolicyType{networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress}
@@ -155,5 +159,5 @@ func toAddress(address, namespace string) []networkingv1.NetworkPolicyEgressRule
 	if len(labels) > 1 {
 		namespace = labels[1]
 	}
-	return append(out, networkingv1.NetworkPolicyEgressRule{To: namespacesWith(corev1.LabelMetadataName, namespace), Ports: ports(corev1.ProtocolTCP, 0)})
+	return append(out, networkingv1.NetworkPolicyEgressRule{To: namespacesWith(corev1.LabelMetadataName, namespace), Ports: ports(corev1.ProtocolTCP, allPorts)})
 }

@@ -61,7 +61,7 @@ func (c *cluster) predictor() part {
 	p := part{name: "predictor", after: []string{"base"}, objects: slices.Concat(process.objects(), c.reachEvents(), c.reachForecasts(), c.scalingRole())}
 
 	served := process.listeners(
-		listener{key: "keda.listen", name: "grpc-keda", outside: spec.KEDAPort}, listener{key: "adapter.listen", name: "https-metrics", outside: spec.MetricsPort},
+		listener{key: "keda.listen", name: "grpc-keda", servicePort: spec.KEDAPort}, listener{key: "adapter.listen", name: "https-metrics", servicePort: spec.MetricsPort},
 	)
 	if len(served) > 0 { // to anyone: the API server has no fixed address, and KEDA no fixed namespace
 		p.objects = append(p.objects, c.service("predictor", "predictor", spec.Service{}, corev1.ServiceSpec{Ports: served.servicePorts()}))
@@ -79,7 +79,7 @@ func (c *cluster) predictor() part {
 
 	p.outside = append(p.outside, c.annotationsOnly()...)
 	p.patches = append(p.patches, patch{"Deployment", "predictor", newObject("apps/v1", "Deployment", "predictor", object{"template": object{
-		"metadata": c.annotated("predictor", direct, process.conf),
+		"metadata": c.podMetadata("predictor", direct, process.conf),
 		"spec":     process.pod(corev1.PodSpec{Containers: []corev1.Container{{Name: "predictor", Ports: served.containerPorts()}}}),
 	}})})
 	return p

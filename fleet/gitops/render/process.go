@@ -18,20 +18,20 @@ import (
 // secretsDir is where the user's Secrets are mounted.
 const secretsDir = "/etc/barrage/secrets/"
 
-// A process has the settings of a part's processes in one cluster, with those of the user. Ports
-// and policies follow from it, so they also fit what the user has changed.
+// A process has the settings of a part's processes in one cluster, merged with the user's settings.
+// Ports and network policies are derived from it, so they match whatever the user has changed.
 type process struct {
 	part, namespace string
-	own             spec.Process
-	conf            object
-	file            string            // of conf; empty if each pod has its own among files
-	files           map[string]string // beside it
+	user            spec.Process      // the user's settings from the fleet file
+	conf            object            // the merged configuration
+	file            string            // the name of conf in the ConfigMap; empty if each pod has its own configuration in files
+	files           map[string]string // the other files of the ConfigMap, by name
 	env             []corev1.EnvVar
 }
 
 // process adds the user's settings to a configuration and to variables.
 func (c *cluster) process(part string, conf object, env []corev1.EnvVar) *process {
-	own := c.fleet.Process(c.spec, part)
+	user := c.fleet.Process(c.spec, part)
 	conf["log"] = object{"format": "json"}
 
 	// The user's variables replace ours of the same name.
@@ -39,17 +39,17 @@ func (c *cluster) process(part string, conf object, env []corev1.EnvVar) *proces
 	for _, e := range env {
 		byName[e.Name] = e
 	}
-	for name, value := range own.Env {
+	for name, value := range user.Env {
 		byName[name] = corev1.EnvVar{Name: name, Value: value}
 	}
-	for name, from := range own.SecretEnv {
+	for name, from := range user.SecretEnv {
 		secret, entry, _ := strings.Cut(from, "/")
 		ref := &corev1.SecretKeySelector{LocalObjectReference: corev1.LocalObjectReference{Name: secret}, Key: entry}
 		byName[name] = corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{SecretKeyRef: ref}}
 	}
 
 	return &process{
-		part: part, namespace: c.fleet.Namespace, own: own, conf: spec.Merge(conf, own.Config), file: part + ".yaml", files: map[string]string{},
+		part: part, namespace: c.fleet.Namespace, user: user, conf: spec.Merge(conf, user.Config), file: part + ".yaml", files: map[string]string{},
 		env: slices.SortedFunc(maps.Values(byName), func(a, b corev1.EnvVar) int { return cmp.Compare(a.Name, b.Name) }),
 	}
 }
@@ -65,11 +65,11 @@ func (c *cluster) variables(part string, settings object) (env []corev1.EnvVar) 
 	return env
 }
 
-// confWithout returns the settings whose change restarts the pods. It leaves out keys that only
-// lead a process to its cluster, unless the user has set them: core tells it about other nodes.
+// confWithout returns the configuration without some keys, for the hash whose change restarts the pods.
+// Callers leave out keys that a process needs only to find its cluster at the start. A key that the user has set is kept.
 func (p *process) confWithout(keys ...string) object {
 	conf := maps.Clone(p.conf)
-	maps.DeleteFunc(conf, func(key string, _ any) bool { return slices.Contains(keys, key) && p.own.Config[key] == nil })
+	maps.DeleteFunc(conf, func(key string, _ any) bool { return slices.Contains(keys, key) && p.user.Config[key] == nil })
 	return conf
 }
 
@@ -116,7 +116,7 @@ func (p *process) objects() []object {
 	}
 	objects := []object{{"apiVersion": "v1", "kind": "ConfigMap", "metadata": object{"name": p.part}, "data": data}}
 
-	called := p.called()
+	called := p.outboundAddresses()
 	for _, what := range slices.Sorted(maps.Keys(called)) {
 		var out []networkingv1.NetworkPolicyEgressRule
 		for _, value := range called[what] {
@@ -130,11 +130,11 @@ func (p *process) objects() []object {
 	return objects
 }
 
-// called returns the addresses that the process connects to, by the name of their policy.
-func (p *process) called() map[string]list {
+// outboundAddresses returns the addresses that the process connects to, by the name of their policy.
+func (p *process) outboundAddresses() map[string]list {
 	called := map[string]list{
 		"keys": {p.text("auth.jwks_url")}, "admission": {p.text("admission.address")}, "hook": {p.text("filter.hook.address")},
-		"prometheus": {p.text("demand.prometheus")}, "events-url": {p.own.Config["events_url"]}, "sign-in": {p.text("oidc.issuer")},
+		"prometheus": {p.text("demand.prometheus")}, "events-url": {p.user.Config["events_url"]}, "sign-in": {p.text("oidc.issuer")},
 	}
 
 	issuers, _ := lookUp(p.conf, "auth.issuers").(list)
@@ -156,13 +156,13 @@ func (p *process) called() map[string]list {
 // pod adds the variables, Secrets and scheduling keys to a patch of the process's pod.
 func (p *process) pod(pod corev1.PodSpec) any {
 	pod.Containers[0].Env = p.env
-	pod.NodeSelector = p.own.NodeSelector
+	pod.NodeSelector = p.user.NodeSelector
 
-	for i, name := range slices.Compact(slices.Sorted(slices.Values(p.own.Secrets))) {
+	for i, name := range slices.Compact(slices.Sorted(slices.Values(p.user.Secrets))) {
 		mount(&pod, fmt.Sprint("secret-", i), name, secretsDir+name)
 	}
 
-	for i, t := range p.own.Tolerations {
+	for i, t := range p.user.Tolerations {
 		pod.Tolerations = append(pod.Tolerations, corev1.Toleration{Key: t.Key, Operator: corev1.TolerationOperator(t.Operator), Value: t.Value, Effect: corev1.TaintEffect(t.Effect)})
 		if t.Seconds > 0 {
 			pod.Tolerations[i].TolerationSeconds = &t.Seconds

@@ -72,7 +72,7 @@ func Emptied(f *spec.Fleet, name string, components Components) (Files, error) {
 func clusters(f *spec.Fleet) (list []*cluster) {
 	for _, c := range f.Clusters() {
 		region, _ := f.Cluster(c.Name)
-		list = append(list, &cluster{fleet: f, region: region, spec: c, direct: map[string][]int{}})
+		list = append(list, &cluster{fleet: f, region: region, spec: c, directPorts: map[string][]int{}})
 	}
 	return list
 }
@@ -92,9 +92,9 @@ type cluster struct {
 	patched map[string]bool // whether a patch of the user has matched an object, by its key
 	ids     []resid.ResId   // of the objects rendered so far
 
-	holders []holder         // of the certificates that the parts so far need from the cluster's job
-	direct  map[string][]int // the ports without the mesh's TLS, by part
-	mistake error            // in the fleet file, found while a part was put together
+	holders     []holder         // the processes that have requested a certificate so far
+	directPorts map[string][]int // the ports without the mesh's TLS, by part
+	mistake     error            // an error in the fleet file, found while a part was put together
 }
 
 func (c *cluster) render(components Components) error {
@@ -152,7 +152,7 @@ func (c *cluster) render(components Components) error {
 		parts = append(parts, p)
 	}
 
-	if c.watches() {
+	if c.watchesImages() {
 		c.flux(parts, components.Images)
 	} else {
 		c.flux(parts, components.Usual)
@@ -183,17 +183,17 @@ func (c *cluster) base() part {
 
 // A part is a base of the manifests with patches and additional objects.
 type part struct {
-	name    string
-	objects []object          // in addition to the base
-	patches []patch           // of the base
-	outside []object          // in other namespaces
-	beside  map[string]object // in separate files, by name
-	after   []string          // parts that must be ready first
+	name          string
+	objects       []object          // in addition to the base
+	patches       []patch           // of the base
+	outside       []object          // in other namespaces
+	separateFiles map[string]object // in separate files, by name
+	after         []string          // parts that must be ready first
 }
 
 type patch struct {
 	kind, name string
-	of         object
+	body       object
 }
 
 // build completes a base, and writes the part's folder.
@@ -233,7 +233,7 @@ func (c *cluster) build(p part) error {
 	var patches list
 	for i, basePatch := range p.patches {
 		file := fmt.Sprintf("patch-%d.yaml", i)
-		if err := mem.WriteFile(workDir+"/"+file, text(basePatch.of)); err != nil {
+		if err := mem.WriteFile(workDir+"/"+file, text(basePatch.body)); err != nil {
 			return err
 		}
 		patches = append(patches, object{"path": file, "target": object{"kind": basePatch.kind, "name": basePatch.name}, "options": object{"allowNameChange": true}})
@@ -266,7 +266,7 @@ func (c *cluster) write(p part, objects []byte) error {
 	}
 
 	beside := c.previousConfigs(p.name, config)
-	maps.Copy(beside, p.beside)
+	maps.Copy(beside, p.separateFiles)
 
 	dir := path.Join(Dir(c.region.Name, c.spec.Name), p.name)
 	c.files[path.Join(dir, "objects.yaml")] = objects

@@ -35,7 +35,7 @@ func (c *cluster) renewal() part {
 	mount(&pod, "ca", spec.CASecret, caDir)
 
 	core := c.fleet.Process(c.spec, "core") // the key stays on the machines that are trusted with the data
-	scheduling := process{own: spec.Process{NodeSelector: core.NodeSelector, Tolerations: core.Tolerations}}
+	scheduling := process{user: spec.Process{NodeSelector: core.NodeSelector, Tolerations: core.Tolerations}}
 	job := object{
 		"backoffLimit": math.MaxInt32, // Flux would never retry a failed Job
 		"template":     object{"metadata": outsideMesh(object{"app.kubernetes.io/name": name}), "spec": scheduling.pod(pod)},
@@ -51,7 +51,7 @@ func (c *cluster) renewal() part {
 	}
 
 	// A Job cannot be changed, so its name has a hash. After a change by a patch, Flux replaces it.
-	first := newObject("batch/v1", "Job", name+"-"+sum(job, c.fleet.Version.Image, c.fleet.Version.Digest), job)
+	first := newObject("batch/v1", "Job", name+"-"+shortHash(job, c.fleet.Version.Image, c.fleet.Version.Digest), job)
 	return part{name: name, after: []string{"base"}, objects: []object{
 		role,
 		annotate(first, "kustomize.toolkit.fluxcd.io/force", "enabled"),

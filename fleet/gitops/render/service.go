@@ -15,10 +15,11 @@ import (
 
 // A listener is a port of a process.
 type listener struct {
-	key, name string // in the configuration, and in Kubernetes
-	outside   int    // port of the Service
-	port      int    // of the pod
-	protocol  corev1.Protocol
+	key         string // its key in the process's configuration
+	name        string // the port's name in Kubernetes
+	servicePort int    // the port of the Service
+	port        int    // the port of the pod
+	protocol    corev1.Protocol
 }
 
 type listeners []listener
@@ -37,7 +38,7 @@ func (p *process) listeners(possible ...listener) (on listeners) {
 
 func (all listeners) servicePorts() (list []corev1.ServicePort) {
 	for _, l := range all {
-		list = append(list, corev1.ServicePort{Name: l.name, Port: int32(l.outside), TargetPort: intstr.FromString(l.name), Protocol: l.protocol})
+		list = append(list, corev1.ServicePort{Name: l.name, Port: int32(l.servicePort), TargetPort: intstr.FromString(l.name), Protocol: l.protocol})
 	}
 	return list
 }
@@ -62,12 +63,12 @@ func (all listeners) policyPorts() (list []networkingv1.NetworkPolicyPort) {
 
 // service is a Service of a part, with the user's settings. By default it selects all of the part's
 // pods, and keeps the addresses of callers from outside.
-func (c *cluster) service(part, name string, own spec.Service, s corev1.ServiceSpec) object {
-	s.Type = corev1.ServiceType(cmp.Or(own.Type, spec.ClusterIP))
+func (c *cluster) service(part, name string, settings spec.Service, s corev1.ServiceSpec) object {
+	s.Type = corev1.ServiceType(cmp.Or(settings.Type, spec.ClusterIP))
 	if s.Type == spec.ClusterIP {
 		s.ExternalTrafficPolicy = ""
 	} else {
-		s.ExternalTrafficPolicy = cmp.Or(corev1.ServiceExternalTrafficPolicy(own.ExternalTrafficPolicy), s.ExternalTrafficPolicy, corev1.ServiceExternalTrafficPolicyLocal)
+		s.ExternalTrafficPolicy = cmp.Or(corev1.ServiceExternalTrafficPolicy(settings.ExternalTrafficPolicy), s.ExternalTrafficPolicy, corev1.ServiceExternalTrafficPolicyLocal)
 	}
 
 	if s.Selector == nil {
@@ -75,21 +76,21 @@ func (c *cluster) service(part, name string, own spec.Service, s corev1.ServiceS
 	}
 
 	if s.Type == spec.LoadBalancer {
-		s.LoadBalancerIP = own.IP
-		s.LoadBalancerSourceRanges = own.Sources
-		if own.Class != "" {
-			s.LoadBalancerClass = &own.Class
+		s.LoadBalancerIP = settings.IP
+		s.LoadBalancerSourceRanges = settings.Sources
+		if settings.Class != "" {
+			s.LoadBalancerClass = &settings.Class
 		}
 	}
-	if own.IPFamilyPolicy != "" {
-		s.IPFamilyPolicy = new(corev1.IPFamilyPolicy(own.IPFamilyPolicy))
+	if settings.IPFamilyPolicy != "" {
+		s.IPFamilyPolicy = new(corev1.IPFamilyPolicy(settings.IPFamilyPolicy))
 	}
-	c.setAppProtocols(name, s.Ports, own.AppProtocol)
+	c.setAppProtocols(name, s.Ports, settings.AppProtocol)
 
 	labels := map[string]string{"app.kubernetes.io/name": part, "app.kubernetes.io/part-of": "barrage"}
-	maps.Copy(labels, own.Labels)
+	maps.Copy(labels, settings.Labels)
 	o := newObject("v1", "Service", name, s)
-	o["metadata"] = plain(object{"name": name, "annotations": own.Annotations, "labels": labels})
+	o["metadata"] = plain(object{"name": name, "annotations": settings.Annotations, "labels": labels})
 	return o
 }
 
@@ -111,27 +112,27 @@ func (c *cluster) setAppProtocols(service string, ports []corev1.ServicePort, by
 // nodeService is how other clusters reach one core node. Every machine forwards to the pod, so the
 // load balancer need not notice when it moves.
 func (c *cluster) nodeService(n spec.Node) object {
-	own := c.fleet.Service(c.spec, "core", n.Name)
+	settings := c.fleet.Service(c.spec, "core", n.Name)
 	host, number := spec.HostPort(n.Address)
-	for key, value := range own.Annotations {
-		own.Annotations[key] = strings.ReplaceAll(value, "{host}", host)
+	for key, value := range settings.Annotations {
+		settings.Annotations[key] = strings.ReplaceAll(value, "{host}", host)
 	}
 
 	// The sources are restricted if the user asks for it, or if the networks of all clusters are known.
 	all := c.fleet.Clusters()
 	allHavePeers := !slices.ContainsFunc(all, func(o *spec.Cluster) bool { return len(o.Peers) == 0 })
-	if own.Sources != nil || allHavePeers {
+	if settings.Sources != nil || allHavePeers {
 		for _, o := range all {
-			own.Sources = slices.Concat(own.Sources, o.Peers)
+			settings.Sources = slices.Concat(settings.Sources, o.Peers)
 		}
-		own.Sources = slices.Compact(slices.Sorted(slices.Values(own.Sources)))
+		settings.Sources = slices.Compact(slices.Sorted(slices.Values(settings.Sources)))
 	}
 
 	port := corev1.ServicePort{Name: "tls-core", Port: int32(number), TargetPort: intstr.FromString("core"), Protocol: corev1.ProtocolTCP}
-	if own.Type == spec.NodePort {
+	if settings.Type == spec.NodePort {
 		port.NodePort = port.Port
 	}
-	return c.service("core", n.Name, own, corev1.ServiceSpec{
+	return c.service("core", n.Name, settings, corev1.ServiceSpec{
 		Selector: map[string]string{"statefulset.kubernetes.io/pod-name": n.Name}, Ports: []corev1.ServicePort{port},
 		ExternalTrafficPolicy:    corev1.ServiceExternalTrafficPolicyCluster,
 		PublishNotReadyAddresses: true, // nodes must find each other to become ready

@@ -15,7 +15,7 @@ type Settings struct {
 	Cluster *spec.Cluster
 	Part    string
 	File    []byte
-	// Conflicts are the user's settings that the other objects cannot follow. Like a process's own
+	// Conflicts are the user's settings that would not match the other rendered objects. Like a process's own
 	// errors, each begins with its key or variable.
 	Conflicts []error
 }
@@ -48,7 +48,8 @@ var fixed = map[string]map[string]string{
 	},
 }
 
-// Ports follow from listenerKeys, and policies and grace periods from followedKeys.
+// Other objects are rendered from these keys: ports from listenerKeys, and network policies and
+// grace periods from followedKeys. So the keys must be set under config, not in the environment.
 var (
 	listenerKeys = []string{"listen", "listen.http", "listen.https", "listen.tcp", "listen.tcps", "listen.quic", "listen.api", "keda.listen", "adapter.listen"}
 	followedKeys = []string{"drain", "auth.jwks_url", "auth.issuers", "admission.address", "filter.hook.address", "demand.prometheus", "events_url", "webhooks.secret"}
@@ -57,13 +58,13 @@ var (
 func (p *process) conflicts() (errs []error) {
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	inEnv := func(key string) bool {
-		_, ok := p.own.Env[config.Variable(key)]
-		return ok || p.own.SecretEnv[config.Variable(key)] != ""
+		_, ok := p.user.Env[config.Variable(key)]
+		return ok || p.user.SecretEnv[config.Variable(key)] != ""
 	}
 
 	for _, keys := range []map[string]string{fixed[""], fixed[p.part]} {
 		for _, key := range slices.Sorted(maps.Keys(keys)) {
-			if lookUp(p.own.Config, key) != nil {
+			if lookUp(p.user.Config, key) != nil {
 				bad("%s: the fleet sets this key; %s", key, keys[key])
 			} else if inEnv(key) {
 				bad("%s: the fleet sets this key; %s", config.Variable(key), keys[key])
@@ -93,9 +94,9 @@ func (p *process) conflicts() (errs []error) {
 	}
 
 	// A path such as /etc/barrage/secrets/NAME/ENTRY needs the Secret NAME.
-	eachText(p.own.Config, "", func(key, value string) {
+	eachText(p.user.Config, "", func(key, value string) {
 		_, file, ok := strings.Cut(value, secretsDir)
-		if name, _, _ := strings.Cut(file, "/"); ok && !slices.Contains(p.own.Secrets, name) {
+		if name, _, _ := strings.Cut(file, "/"); ok && !slices.Contains(p.user.Secrets, name) {
 			bad("%s: the Secret %s is not mounted; add it to %s.secrets", key, name, p.part)
 		}
 	})

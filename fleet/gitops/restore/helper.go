@@ -160,7 +160,7 @@ func (r *Restore) removeOldHelpers(ctx context.Context) error {
 	if err := r.eachPod(ctx, helperPart, func(c *Cluster, p *corev1.Pod) error { return c.remove(ctx, pods, p.Name) }); err != nil {
 		return err
 	}
-	return r.await(ctx, func() error { return r.gone(ctx, helperPart) })
+	return r.await(ctx, func() error { return r.checkPodsGone(ctx, helperPart) })
 }
 
 // run runs barrage in the pod. The error has the command's own message.

@@ -105,7 +105,7 @@ func (r *Restore) stop(ctx context.Context) error {
 		if err := r.eachPod(ctx, "core", func(c *Cluster, p *corev1.Pod) error { return c.remove(ctx, pods, p.Name) }); err != nil {
 			return err
 		}
-		return r.gone(ctx, "core")
+		return r.checkPodsGone(ctx, "core")
 	})
 }
 
@@ -158,7 +158,7 @@ func (r *Restore) eachPod(ctx context.Context, parts string, do func(*Cluster, *
 	return errors.Join(errs...)
 }
 
-func (r *Restore) gone(ctx context.Context, part string) error {
+func (r *Restore) checkPodsGone(ctx context.Context, part string) error {
 	return r.eachPod(ctx, part, func(*Cluster, *corev1.Pod) error {
 		return errors.New("it has not stopped; if its machine is off, use kubectl delete pod --force")
 	})

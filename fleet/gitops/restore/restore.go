@@ -21,12 +21,12 @@ type Restore struct {
 	Out      io.Writer                   // gets the steps, and what will be missing
 	Confirm  func(question string) error // returns nil if the operator agrees
 
-	nodes   []*node
-	target  *node // gets the restored data
-	journal journal
-	helpers []*helper
-	backups *helper // on the volume of the scheduled backups, if that is used
-	chosen  Files   // on that volume
+	nodes         []*node
+	target        *node // gets the restored data
+	journal       journal
+	helpers       []*helper
+	backups       *helper // on the volume of the scheduled backups, if that is used
+	chosenBackups Files   // on that volume
 }
 
 // Run restores, and returns when the service works again.
@@ -181,10 +181,13 @@ func (r *Restore) stopSurvivor(ctx context.Context) error {
 		}
 	}
 
-	if err := r.stop(ctx); err != nil || r.journal.step != changing {
+	if err := r.stop(ctx); err != nil {
 		return err
 	}
-	return r.setAside(ctx) // an earlier run may have moved only a part
+	if r.journal.step == changing {
+		return r.setAside(ctx) // an earlier run may have set only a part of the data aside
+	}
+	return nil
 }
 
 func (r *Restore) setAside(ctx context.Context) error {
@@ -209,7 +212,7 @@ func (r *Restore) undo(ctx context.Context) error {
 	return r.journal.remove(ctx)
 }
 
-// warnIfHealthy warns if a node was ready at the start, for which all shards need a quorum.
+// warnIfHealthy warns if a node was ready when the restore began. That means that every shard had a quorum.
 func (r *Restore) warnIfHealthy() {
 	if !slices.ContainsFunc(r.nodes, func(n *node) bool { return ready(&n.pod) }) {
 		return

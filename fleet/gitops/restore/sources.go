@@ -61,8 +61,8 @@ func (r *Restore) chooseBackups(ctx context.Context) error {
 	}
 
 	if len(r.Sources.Backups) == 0 {
-		r.chosen = slices.DeleteFunc(files, func(f File) bool { return !f.Newest })
-		if len(r.chosen) == 0 {
+		r.chosenBackups = slices.DeleteFunc(files, func(f File) bool { return !f.Newest })
+		if len(r.chosenBackups) == 0 {
 			return errors.New("no file on the volume has the name of a scheduled backup; name files with --backup")
 		}
 	}
@@ -72,7 +72,7 @@ func (r *Restore) chooseBackups(ctx context.Context) error {
 		if i < 0 {
 			return fmt.Errorf("the volume %s has no backup %s; --list shows the names", r.backups.claim, name)
 		}
-		r.chosen = append(r.chosen, files[i])
+		r.chosenBackups = append(r.chosenBackups, files[i])
 	}
 	return nil
 }
@@ -100,7 +100,7 @@ func (r *Restore) withSources(ctx context.Context, run func(stdin io.Reader, arg
 	if r.Sources.Time != "" { // the image of an older release lacks the flag
 		args = append(args, "--time="+r.Sources.Time)
 	}
-	if len(r.chosen)+len(r.Sources.Files) == 0 {
+	if len(r.chosenBackups)+len(r.Sources.Files) == 0 {
 		return run(nil, append(args, "--from="+from[0]))
 	}
 
@@ -131,7 +131,7 @@ func (r *Restore) withSources(ctx context.Context, run func(stdin io.Reader, arg
 // pack writes the backups as a tar archive. That also checks their sizes.
 func (r *Restore) pack(ctx context.Context, to io.Writer) error {
 	w := tar.NewWriter(to)
-	for _, f := range r.chosen {
+	for _, f := range r.chosenBackups {
 		err := w.WriteHeader(tarHeader(f.Name, f.Bytes, len(r.Sources.Backups) == 0))
 		if err == nil {
 			err = r.backups.run(ctx, nil, w, "fleet", "volume", "read", path.Join(volumeDir, f.Name))
@@ -158,7 +158,8 @@ func (r *Restore) pack(ctx context.Context, to io.Writer) error {
 	return w.Close()
 }
 
-// tarHeader describes a backup. Its name is the one to type, because core restore may suggest it.
+// tarHeader describes a backup. name must be what the user would type, because core restore may suggest it.
+// listed is true if the backup was found by listing a location, and false if the user named it.
 func tarHeader(name string, size int64, listed bool) *tar.Header {
 	header := &tar.Header{Name: name, Size: size}
 	if !listed {

@@ -28,7 +28,7 @@ type Wave struct {
 	Soak     time.Duration // how long the wave must stay healthy
 }
 
-// clusters returns those that a commit has moved.
+// clusters returns the clusters that a commit has moved.
 func (p Plan) clusters(m Moved) []string {
 	return slices.DeleteFunc(slices.Clone(p.Waves[m.Wave].Clusters), func(c string) bool { return !m.Has(m.Wave, c) })
 }
@@ -147,11 +147,12 @@ func Decide(p Plan, moved []Moved, seen map[string]Observation, healthySince, no
 	}
 
 	// Every moved wave must be ready. If Flux is only checking one again, its soak goes on.
-	recheck := Action{HealthySince: healthySince}
+	recheck := Action{Kind: Wait, HealthySince: healthySince}
 	for _, m := range moved {
 		for _, c := range p.clusters(m) {
 			switch why, rechecking := unready(c, m, seen[c]); {
 			case why == "":
+				// The cluster is ready.
 			case !rechecking:
 				return Action{Kind: Wait, Wave: m.Wave, Reason: why}
 			case recheck.Reason == "":
@@ -165,42 +166,42 @@ func Decide(p Plan, moved []Moved, seen map[string]Observation, healthySince, no
 	}
 
 	// A wave that was moved in part is completed first. A complete one soaks before the next.
-	next := 0
+	nextWave := 0
 	if len(moved) > 0 {
-		next = moved[len(moved)-1].Wave
+		nextWave = moved[len(moved)-1].Wave
 	}
-	if len(moved) > 0 && len(p.unmoved(next, moved)) == 0 {
+	if len(moved) > 0 && len(p.unmoved(nextWave, moved)) == 0 {
 		m := moved[len(moved)-1]
-		next = m.Wave + 1
+		nextWave = m.Wave + 1
 
 		if healthySince.IsZero() || healthySince.Before(m.At) {
 			healthySince = now
 		}
-		if left := p.Waves[m.Wave].Soak - now.Sub(healthySince); left > 0 {
-			reason := fmt.Sprintf("wave %d is healthy; soaking for another %s, until %s", m.Wave+1, p.Waves[m.Wave].Soak, now.Add(left).Format(time.RFC3339))
+		if soakLeft := p.Waves[m.Wave].Soak - now.Sub(healthySince); soakLeft > 0 {
+			reason := fmt.Sprintf("wave %d is healthy; soaking for another %s, until %s", m.Wave+1, p.Waves[m.Wave].Soak, now.Add(soakLeft).Format(time.RFC3339))
 			return Action{Kind: Wait, Wave: m.Wave, HealthySince: healthySince, Reason: reason}
 		}
 	}
 
-	if next == len(p.Waves) {
-		return Action{Kind: Done, Wave: next - 1, HealthySince: healthySince, Reason: "every wave runs it and is healthy"}
+	if nextWave == len(p.Waves) {
+		return Action{Kind: Done, Wave: nextWave - 1, HealthySince: healthySince, Reason: "every wave runs it and is healthy"}
 	}
 
 	// A cluster in an unknown state may already be unhealthy, so it is not moved.
-	left := p.unmoved(next, moved)
-	for _, c := range left {
+	unmovedClusters := p.unmoved(nextWave, moved)
+	for _, c := range unmovedClusters {
 		o := seen[c]
 		if !o.Known {
-			return Action{Kind: Wait, Wave: next, HealthySince: healthySince, Reason: fmt.Sprintf("%s is unknown: %s", c, o.Why)}
+			return Action{Kind: Wait, Wave: nextWave, HealthySince: healthySince, Reason: fmt.Sprintf("%s is unknown: %s", c, o.Why)}
 		}
 		for _, part := range o.Parts {
 			if part.Suspended {
-				return Action{Kind: Wait, Wave: next, HealthySince: healthySince, Reason: c + ": " + part.SuspendedText()}
+				return Action{Kind: Wait, Wave: nextWave, HealthySince: healthySince, Reason: c + ": " + part.SuspendedText()}
 			}
 		}
 	}
 
-	return Action{Kind: Move, Wave: next, Clusters: left, HealthySince: healthySince, Reason: "wave " + fmt.Sprint(next+1) + ": " + strings.Join(left, ", ")}
+	return Action{Kind: Move, Wave: nextWave, Clusters: unmovedClusters, HealthySince: healthySince, Reason: "wave " + fmt.Sprint(nextWave+1) + ": " + strings.Join(unmovedClusters, ", ")}
 }
 
 // failures returns the reasons to roll back, if there are any.
@@ -209,22 +210,23 @@ func failures(cluster string, m Moved, o Observation, timeout time.Duration, now
 		return nil // neither healthy nor failed
 	}
 
-	from := m.At
-	if o.UnsuspendedSince.After(from) {
-		from = o.UnsuspendedSince
+	timeoutStart := m.At
+	if o.UnsuspendedSince.After(timeoutStart) {
+		timeoutStart = o.UnsuspendedSince
 	}
-	late := now.Sub(from) > timeout
+	timedOut := now.Sub(timeoutStart) > timeout
 
 	for _, p := range o.Parts {
 		failedHere := slices.Contains(m.Revisions, p.Attempted) && p.Failed && p.Observed == p.Generation
-		retryMayHelp := p.MayPass && p.failingFor(from, now) < applyTimeout
+		retryMayHelp := p.MayPass && p.failingFor(timeoutStart, now) < applyTimeout
 		switch {
 		case p.Suspended:
+			// A part that was suspended by hand is waited for, and never causes a rollback.
 		case failedHere && !retryMayHelp:
 			reasons = append(reasons, fmt.Sprintf("%s: %s failed at %s: %s", cluster, p.Name, p.Attempted, p.Message))
-		case p.NoAddress && p.failingFor(from, now) > timeout:
+		case p.NoAddress && p.failingFor(timeoutStart, now) > timeout:
 			reasons = append(reasons, fmt.Sprintf("%s: %s is not ready after %s: %s", cluster, p.Name, timeout, p.Message))
-		case late && !slices.Contains(m.Revisions, p.Applied): // Flux sets Applied only after the part was ready
+		case timedOut && !slices.Contains(m.Revisions, p.Applied): // Flux sets Applied only after the part was ready
 			reasons = append(reasons, fmt.Sprintf("%s: %s is not ready %s after its move: has applied %s, tried %s: %s", cluster, p.Name, now.Sub(m.At).Round(time.Second), cmp.Or(p.Applied, "nothing"), cmp.Or(p.Attempted, "nothing"), p.Message))
 		}
 	}

@@ -24,23 +24,24 @@ func (r *Repo) FleetFiles(commit string) (texts [][]byte, err error) {
 		return nil, err
 	}
 
-	for _, changed := range []string{clusters, FleetFile} {
-		at := commit
-		for n := 0; at != "" && n < gitrepo.MaxHistory; n++ {
-			last, err := r.git.LastChange(at, changed)
+	// Walk back through the commits that changed the rendered files, and then through those that changed the fleet file.
+	for _, watchedPath := range []string{clusters, FleetFile} {
+		searchFrom := commit
+		for n := 0; searchFrom != "" && n < gitrepo.MaxHistory; n++ {
+			lastChange, err := r.git.LastChange(searchFrom, watchedPath)
 			if err != nil {
 				return nil, err
 			}
 
-			text, err := r.Show(last.Hash, FleetFile)
+			text, err := r.Show(lastChange.Hash, FleetFile)
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return nil, err
 			}
 			listed := slices.ContainsFunc(texts, func(t []byte) bool { return bytes.Equal(t, text) })
-			if err == nil && !listed && r.approved(last.Hash) {
+			if err == nil && !listed && r.approved(lastChange.Hash) {
 				texts = append(texts, text)
 			}
-			at = last.Parent()
+			searchFrom = lastChange.Parent()
 		}
 	}
 	return texts, nil
@@ -54,8 +55,8 @@ func (r *Repo) reshapedWithoutFiles(commit string) (texts [][]byte, err error) {
 		return nil, err
 	}
 
-	afterRendering := r.after(rendered.Hash)
-	afterCommit := r.after(commit)
+	afterRendering := r.commitsAfter(rendered.Hash)
+	afterCommit := r.commitsAfter(commit)
 	for _, rec := range r.records {
 		step := rec.Moved[len(rec.Moved)-1].Commit
 		completed := rec.Reshapes && rec.Done != "" && !slices.Contains(afterCommit, rec.Done)
@@ -69,7 +70,7 @@ func (r *Repo) reshapedWithoutFiles(commit string) (texts [][]byte, err error) {
 
 // approved reports whether a commit is trusted, or a later one with the same fleet file.
 func (r *Repo) approved(commit string) bool {
-	return r.trusted(commit) || slices.ContainsFunc(r.after(commit), func(later string) bool {
+	return r.trusted(commit) || slices.ContainsFunc(r.commitsAfter(commit), func(later string) bool {
 		same, err := r.git.Same(commit, later, FleetFile)
 		return err == nil && same && r.trusted(later)
 	})
@@ -89,7 +90,7 @@ func (r *Repo) Current(folder string) (m Moved, err error) {
 
 // Revisions returns a commit and the later ones at which folders are the same, as Flux names them.
 func (r *Repo) Revisions(commit string, folders []string) (list []string, err error) {
-	for _, c := range append([]string{commit}, r.after(commit)...) {
+	for _, c := range append([]string{commit}, r.commitsAfter(commit)...) {
 		same, err := r.git.Same(commit, c, folders...)
 		if err != nil {
 			return nil, err
@@ -101,8 +102,8 @@ func (r *Repo) Revisions(commit string, folders []string) (list []string, err er
 	return list, nil
 }
 
-// after returns the commits of the branch that are not in the history of a commit, the oldest first.
-func (r *Repo) after(commit string) (later []string) {
+// commitsAfter returns the commits of the branch that are not in the history of a commit, the oldest first.
+func (r *Repo) commitsAfter(commit string) (later []string) {
 	earlier := map[string]bool{commit: true}
 	for _, c := range r.log() {
 		if !earlier[c.Hash] {
@@ -122,19 +123,19 @@ func (r *Repo) after(commit string) (later []string) {
 // rollout were made. With one branch, the last commit before it may already have the new fleet file.
 func (r *Repo) describedBefore() (string, error) {
 	for i := 0; ; i++ {
-		touched, err := r.git.LastChange(r.records[i].Base, clusters)
+		lastRendering, err := r.git.LastChange(r.records[i].Base, clusters)
 		if err != nil || i+1 == len(r.records) {
-			return touched.Hash, err
+			return lastRendering.Hash, err
 		}
 
 		// If the previous rollout was rolled back, its fleet file does not run, and the search goes on.
-		switch before := r.records[i+1]; {
-		case slices.Contains(r.after(before.Newest), touched.Hash): // rendered by hand since then
-			return touched.Hash, nil
-		case before.Reshapes:
-			return cmp.Or(before.Reverted, before.Moved[len(before.Moved)-1].Commit), nil
-		case before.Reverting == "":
-			return before.Moved[0].Commit, nil
+		switch previous := r.records[i+1]; {
+		case slices.Contains(r.commitsAfter(previous.Newest), lastRendering.Hash): // rendered by hand since then
+			return lastRendering.Hash, nil
+		case previous.Reshapes:
+			return cmp.Or(previous.Reverted, previous.Moved[len(previous.Moved)-1].Commit), nil
+		case previous.Reverting == "":
+			return previous.Moved[0].Commit, nil
 		}
 	}
 }

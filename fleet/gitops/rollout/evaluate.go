@@ -68,7 +68,7 @@ func evaluateBounds(b Bounds, before, after map[string]Sample, elapsed time.Dura
 
 	// Add up what all edges have counted between the two times.
 	var published, refused, ended, connected float64
-	var sums [][]Bucket
+	var histograms [][]Bucket
 	for name, current := range after {
 		previous := before[name]
 		if previous.Published > current.Published {
@@ -83,9 +83,9 @@ func evaluateBounds(b Bounds, before, after map[string]Sample, elapsed time.Dura
 		for _, r := range serverCloses {
 			ended += max(current.Closed[r]-previous.Closed[r], 0)
 		}
-		sums = addBuckets(sums, current.Latency, previous.Latency)
+		histograms = addBuckets(histograms, current.Latency, previous.Latency)
 	}
-	latency := busiest(sums)
+	latency := busiest(histograms)
 
 	// A percentage of only a few publishes says nothing.
 	g := Gate{Known: len(after) > 0 && elapsed > 0}
@@ -148,8 +148,8 @@ func sameBuckets(a, b []Bucket) bool {
 	return slices.EqualFunc(a, b, func(a, b Bucket) bool { return a.UpTo == b.UpTo })
 }
 
-// busiest returns the sum with the highest count. The edges of a version that is being
-// replaced have little traffic.
+// busiest returns the histogram with the most acknowledgements. The others can be ignored, because
+// they come from edges of a version that is being replaced, which have little traffic.
 func busiest(sums [][]Bucket) (sum []Bucket) {
 	for _, s := range sums {
 		if len(sum) == 0 || s[len(s)-1].Count > sum[len(sum)-1].Count {

@@ -63,7 +63,7 @@ func (f *Fleet) run(ctx context.Context, step StepFunc) (waits string, err error
 	for range maxConflicts {
 		err = f.Repo.Fetch(ctx)
 		if err == nil {
-			err = f.Repo.invalid
+			err = f.Repo.recordsErr
 		}
 		if err == nil {
 			waits, err = step(ctx)

@@ -54,8 +54,8 @@ func (m Manifests) differences(r *Repo, folders []string) (service, controller b
 	return !maps.EqualFunc(have, m.Files, bytes.Equal), controller, nil
 }
 
-// wave returns the change that moves some clusters.
-func (m Manifests) wave(r *Repo, folders []string) (Change, error) {
+// waveChange returns the change that moves some clusters.
+func (m Manifests) waveChange(r *Repo, folders []string) (Change, error) {
 	c := Change{Folders: folders, Files: within(m.Files, folders...), Copies: map[string]string{}}
 	for name, pin := range m.LevelPins {
 		if _, ok := c.Files[name]; ok {
@@ -76,8 +76,9 @@ func (m Manifests) wave(r *Repo, folders []string) (Change, error) {
 	return c, nil
 }
 
-// final returns the change that ends a rollout. It lets core nodes use the level of the new version.
-func (m Manifests) final(folders []string, healthy bool) (c Change) {
+// finalChange returns the change that ends a rollout. It lets core nodes use the level of the new version.
+// If the rollout was healthy, the change also updates the controller.
+func (m Manifests) finalChange(folders []string, healthy bool) (c Change) {
 	for name := range within(m.LevelPins, folders...) {
 		c.Folders = append(c.Folders, name)
 	}

@@ -19,14 +19,16 @@ type Record struct {
 	// a Rollback must not be used: it would stop nodes that vote.
 	Reshapes bool
 
-	// The commits that ended the rollout and kept the version, that began a rollback, and that
-	// completed it. All three may exist; empty: there is none.
-	Done, Reverting, Reverted string
-	Restored                  bool   // the rollback has restored all files
-	Failed                    bool   // the version was unhealthy, or was rolled back by hand
-	Evidence                  string // from the message of Reverting, or else of Done
+	// Each of these commits is empty if there is none. A rollout may have all three.
+	Done      string // the commit that ended the rollout and kept the version
+	Reverting string // the commit that began a rollback
+	Reverted  string // the commit that completed the rollback
 
-	Newest  string    // commit
+	Restored bool   // the rollback has restored all files
+	Failed   bool   // the version was unhealthy, or was rolled back by hand
+	Evidence string // from the message of Reverting, or else of Done
+
+	Newest  string    // the rollout's newest commit
 	Updated time.Time // of that commit
 }
 
@@ -51,7 +53,7 @@ func (r *Record) ending(end, cause string) Trailers {
 }
 
 // Rollouts returns the rollouts in the repository's history, the newest first.
-func (r *Repo) Rollouts() ([]*Record, error) { return r.records, r.invalid }
+func (r *Repo) Rollouts() ([]*Record, error) { return r.records, r.recordsErr }
 
 // Unfinished returns the newest rollout if its waves or their rollback have not ended, or else nil.
 func (r *Repo) Unfinished() *Record {

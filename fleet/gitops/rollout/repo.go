@@ -41,8 +41,8 @@ type Repo struct {
 	signers *gitrepo.Signers            // nil without Signers
 
 	// Of Branch, the newest first.
-	records []*Record
-	invalid error // why records cannot be read
+	records    []*Record
+	recordsErr error // why records cannot be read
 }
 
 // Open fetches a repository.
@@ -79,7 +79,7 @@ func (r *Repo) Fetch(ctx context.Context) error {
 		}
 		if !signers.Equal(r.signers) {
 			r.signers = signers
-			r.records, r.invalid = readRecords(r.log(), r.trusted)
+			r.records, r.recordsErr = readRecords(r.log(), r.trusted)
 		}
 	}
 
@@ -116,17 +116,19 @@ func (r *Repo) setHead(branch, head string) error {
 	r.heads[branch] = head
 	r.logs[branch] = log
 	if branch == r.Branch {
-		r.records, r.invalid = readRecords(log, r.trusted)
+		r.records, r.recordsErr = readRecords(log, r.trusted)
 	}
 	return nil
 }
 
 // A Change is the content of a commit.
 type Change struct {
-	Folders []string          // or files; files in them that are not in Files are removed
-	Files   map[string][]byte // by path
-	Copies  map[string]string // paths that then become as they are in these commits; inner ones last
-	Edits   map[string][]byte // files that are written after that
+	// These four fields are applied in order.
+	Folders []string          // folders or files to remove
+	Files   map[string][]byte // files to write, by path; they must be inside Folders
+	Copies  map[string]string // for each path, the commit to copy it from; outer paths are copied first
+	Edits   map[string][]byte // more files to write, by path
+
 	Subject string
 	Body    string
 	Trailers
@@ -137,8 +139,8 @@ func (r *Repo) Commit(ctx context.Context, c Change) (commit string, err error) 
 	return r.commit(ctx, c, r.Branch)
 }
 
-// commit makes a commit on top of a branch. It pushes it to the branches in first, and then to that one.
-func (r *Repo) commit(ctx context.Context, c Change, branch string, first ...string) (commit string, err error) {
+// commit makes a commit on top of branch. It pushes the commit to otherBranches first, and then to branch.
+func (r *Repo) commit(ctx context.Context, c Change, branch string, otherBranches ...string) (commit string, err error) {
 	draft := r.git.Draft(r.heads[branch])
 	unsigned, err := r.unsigned(branch)
 	if err != nil {
@@ -171,7 +173,7 @@ func (r *Repo) commit(ctx context.Context, c Change, branch string, first ...str
 		return "", errors.New("the signers would not accept this commit; sign it (--sign), and add that key's public half to --signers")
 	}
 
-	for _, to := range append(first, branch) {
+	for _, to := range append(otherBranches, branch) {
 		if err := r.git.Push(ctx, commit, to); err != nil {
 			return "", err
 		}

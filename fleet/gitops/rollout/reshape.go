@@ -11,6 +11,7 @@ func (r *Repo) UnderWay() (waves, reshape *Record, err error) {
 	for i, rec := range records {
 		switch {
 		case !rec.UnderWay(), rec.Restored:
+			// This rollout has no files left to change.
 		case rec.Reshapes && reshape == nil:
 			reshape = rec
 		case i == 0:

@@ -28,11 +28,12 @@ const quorumRemedy = "; all other files are restored. If a voter is gone for goo
 
 // A restoration has the files of the folders that a rollback restores.
 type restoration struct {
-	signed        string            // the newest commit that needs no review
-	now           map[string][]byte // at that commit
-	old, restored map[string][]byte // before the rollout; without and with the edits of Pods.Keep
-	left          []string          // clusters whose core has not gone back
-	cores         map[string]string // their core folders
+	signedCommit    string            // the newest commit that needs no review
+	currentFiles    map[string][]byte // the files at signedCommit
+	oldFiles        map[string][]byte // the files before the rollout
+	restoredFiles   map[string][]byte // oldFiles with the edits of Pods.Keep
+	pendingClusters []string          // the clusters whose core folder has not been restored yet
+	coreFolders     map[string]string // the core folder of each of pendingClusters
 }
 
 func (b *Rollback) restoration(rec *Record, folders []string) (*restoration, error) {
@@ -48,20 +49,20 @@ func (b *Rollback) restoration(rec *Record, folders []string) (*restoration, err
 		return nil, err
 	}
 
-	r := &restoration{signed: unsigned.since, now: now, old: old, restored: maps.Clone(old), cores: map[string]string{}}
+	r := &restoration{signedCommit: unsigned.since, currentFiles: now, oldFiles: old, restoredFiles: maps.Clone(old), coreFolders: map[string]string{}}
 	if b.Pods != nil {
 		edits, err := b.Pods.Keep(old, newer)
 		if err != nil {
 			return nil, err
 		}
-		maps.Copy(r.restored, edits)
+		maps.Copy(r.restoredFiles, edits)
 	}
 
 	for _, folder := range slices.Backward(folders) { // the last one that moved is the likeliest to be broken
-		if core := path.Join(folder, coreFolder); !r.has(core, r.restored) && !r.has(core, old) {
+		if core := path.Join(folder, coreFolder); !r.has(core, r.restoredFiles) && !r.has(core, old) {
 			cluster := path.Base(folder)
-			r.left = append(r.left, cluster)
-			r.cores[cluster] = core
+			r.pendingClusters = append(r.pendingClusters, cluster)
+			r.coreFolders[cluster] = core
 		}
 	}
 	return r, nil
@@ -69,7 +70,7 @@ func (b *Rollback) restoration(rec *Record, folders []string) (*restoration, err
 
 // has reports whether a folder is now as it is in files.
 func (r *restoration) has(folder string, files map[string][]byte) bool {
-	return maps.EqualFunc(within(r.now, folder), within(files, folder), bytes.Equal)
+	return maps.EqualFunc(within(r.currentFiles, folder), within(files, folder), bytes.Equal)
 }
 
 // restore commits as many of the old files as the quorums allow.
@@ -78,25 +79,26 @@ func (b *Rollback) restore(ctx context.Context, rec *Record, folders []string, s
 	if err != nil {
 		return "", err
 	}
-	g, err := b.guard(ctx, r.left, r.old, seen)
+	g, err := b.guard(ctx, r.pendingClusters, r.oldFiles, seen)
 	if err != nil {
 		return "", err
 	}
 
 	// A held cluster gets its old core files, but Kubernetes restarts none of its pods (see Pods.Hold).
 	// Where a rolling update could stall, that lets us replace the broken voters first.
-	canHold := func(cluster string) bool { return b.Pods != nil && len(within(r.old, r.cores[cluster])) > 0 }
+	canHold := func(cluster string) bool { return b.Pods != nil && len(within(r.oldFiles, r.coreFolders[cluster])) > 0 }
 	mustHold := func(cluster string) bool { return canHold(cluster) && g.mayStall(cluster) }
-	admitted, why := g.admit(slices.DeleteFunc(slices.Clone(r.left), mustHold))
+	admitted, why := g.admit(slices.DeleteFunc(slices.Clone(r.pendingClusters), mustHold))
 
 	// The core of each cluster is either restored, held, or left as it is for now.
-	c := Change{Copies: map[string]string{}, Edits: maps.Clone(r.restored)}
+	c := Change{Copies: map[string]string{}, Edits: maps.Clone(r.restoredFiles)}
 	var held, newlyHeld []string
-	for _, cluster := range r.left {
-		switch core := r.cores[cluster]; {
+	for _, cluster := range r.pendingClusters {
+		switch core := r.coreFolders[cluster]; {
 		case slices.Contains(admitted, cluster):
+			// Its core folder is restored along with the other files.
 		case mustHold(cluster), canHold(cluster) && g.hasUnready(cluster):
-			edits, err := b.Pods.Hold(core, r.restored, r.now)
+			edits, err := b.Pods.Hold(core, r.restoredFiles, r.currentFiles)
 			if err != nil {
 				return "", err
 			}
@@ -106,7 +108,7 @@ func (b *Rollback) restore(ctx context.Context, rec *Record, folders []string, s
 				newlyHeld = append(newlyHeld, cluster)
 			}
 		default:
-			c.Copies[core] = r.signed
+			c.Copies[core] = r.signedCommit
 			maps.DeleteFunc(c.Edits, func(name string, _ []byte) bool { return inside([]string{core}, name) })
 		}
 	}
@@ -119,7 +121,7 @@ func (b *Rollback) restore(ctx context.Context, rec *Record, folders []string, s
 		if err := b.restoreFleetFile(rec, c.Copies); err != nil {
 			return "", err
 		}
-	case len(admitted) > 0 || len(r.left) == 0:
+	case len(admitted) > 0 || len(r.pendingClusters) == 0:
 		c.Subject = fmt.Sprintf("fleet: roll back the core nodes of %s from %s", clusterNames(admitted), rec.Title)
 		waits = "restored the core nodes' files of " + clusterNames(admitted)
 	case len(newlyHeld) > 0:
@@ -134,8 +136,8 @@ func (b *Rollback) restore(ctx context.Context, rec *Record, folders []string, s
 	for _, folder := range folders {
 		c.Copies[folder] = rec.Base
 	}
-	maps.DeleteFunc(c.Edits, func(name string, content []byte) bool { return bytes.Equal(content, r.old[name]) })
-	allRestored := len(admitted) == len(r.left)
+	maps.DeleteFunc(c.Edits, func(name string, content []byte) bool { return bytes.Equal(content, r.oldFiles[name]) })
+	allRestored := len(admitted) == len(r.pendingClusters)
 	return waits, b.commit(ctx, rec, progress(allRestored), c)
 }
 
@@ -171,7 +173,7 @@ func (b *Rollback) complete(ctx context.Context, rec *Record, folders []string) 
 
 	c := Change{Subject: fmt.Sprintf("fleet: %s was rolled back from %s", rec.Title, clusterNames(folders)), Copies: map[string]string{}}
 	for _, folder := range folders {
-		if r.has(folder, r.restored) { // a repair by hand stays
+		if r.has(folder, r.restoredFiles) { // a repair by hand stays
 			c.Copies[folder] = rec.Base
 		}
 	}

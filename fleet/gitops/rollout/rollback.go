@@ -18,11 +18,11 @@ var ErrIncomplete = errors.New("the rollback is not complete")
 // the core nodes goes back at once. They follow as their quorums allow.
 type Rollback struct {
 	*Fleet
-	ID        string // of the rollout
-	Evidence  string // why, unless the rollback has begun
-	Withdrawn bool   // nothing is wrong with the version
+	ID        string // of the rollout to undo
+	Evidence  string // the reason for the rollback; one that has already begun keeps its recorded reason
+	Withdrawn bool   // the version has not failed, but is no longer wanted
 
-	began time.Time // in this process
+	began time.Time // when this process took its first step
 }
 
 // Step acts once, and returns what it waits for; empty: the clusters run the old version.
@@ -77,7 +77,7 @@ func progress(restored bool) string {
 	return endReverting
 }
 
-// folders returns those of the clusters that a rollout has changed, in its order.
+// folders returns the folders of the clusters that a rollout has changed, in the order of the changes.
 func (b *Rollback) folders(rec *Record) (folders []string, err error) {
 	for _, commit := range slices.Backward(b.Repo.log()) {
 		if commit.Hash != rec.Done && !slices.ContainsFunc(rec.Moved, func(m Moved) bool { return m.Commit == commit.Hash }) {

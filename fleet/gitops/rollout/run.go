@@ -80,7 +80,7 @@ func (j *Job) step(ctx context.Context) (waits string, err error) {
 	case rec == nil, rec.Restored && (j.Again || !j.owns(rec)):
 		return j.begin(ctx, rec)
 	case rec.Reverting != "":
-		return j.rollBack(ctx, rec, "", false)
+		return j.continueRollback(ctx, rec)
 	}
 
 	// The waves of a rollout are under way. They go on only if Git still asks for it, and it is ours.
@@ -112,7 +112,7 @@ func (j *Job) begin(ctx context.Context, restored *Record) (waits string, err er
 	}
 	switch {
 	case restored != nil && (refused != nil || !serviceDiffers):
-		return j.rollBack(ctx, restored, "", false)
+		return j.continueRollback(ctx, restored)
 	case refused != nil:
 		return "", refused
 	}
@@ -217,7 +217,7 @@ func (j *Job) move(ctx context.Context, rec *Record, act Action, seen map[string
 		return why, nil
 	}
 
-	c, err := j.wave(j.Repo, j.folders(admitted))
+	c, err := j.waveChange(j.Repo, j.folders(admitted))
 	if err != nil {
 		return "", err
 	}
@@ -264,7 +264,7 @@ func (j *Job) addFleetFile(c *Change) {
 func (j *Job) commitWithoutWaves(ctx context.Context, controller bool) error {
 	c := Change{Subject: "fleet: update the fleet file without changing any workload", Files: map[string][]byte{}}
 	if controller {
-		c = j.final(j.folders(j.clusters()), true)
+		c = j.finalChange(j.folders(j.clusters()), true)
 		c.Subject = "fleet: update the controller"
 		j.Logf("only the controller changes")
 	} else {
@@ -280,7 +280,7 @@ func (j *Job) commitWithoutWaves(ctx context.Context, controller bool) error {
 
 // done records in the repository that every wave is healthy, with the figures.
 func (j *Job) done(ctx context.Context, rec *Record, act Action, seen map[string]Observation) error {
-	c := j.final(j.folders(j.clusters()), true)
+	c := j.finalChange(j.folders(j.clusters()), true)
 	c.Subject = fmt.Sprintf("fleet: %s runs everywhere and is healthy", j.Title)
 	c.Trailers = rec.ending(endDone, "")
 
@@ -300,7 +300,13 @@ func (j *Job) done(ctx context.Context, rec *Record, act Action, seen map[string
 	return nil
 }
 
-// rollBack begins or continues the rollback of rec.
+// continueRollback takes the next step of a rollback that has begun, and so has its reason recorded.
+func (j *Job) continueRollback(ctx context.Context, rec *Record) (waits string, err error) {
+	return j.rollBack(ctx, rec, "", false)
+}
+
+// rollBack begins or continues the rollback of rec. evidence is the reason. withdrawn is true if
+// the version has not failed, but is no longer wanted.
 func (j *Job) rollBack(ctx context.Context, rec *Record, evidence string, withdrawn bool) (waits string, err error) {
 	// If it is not known which level the previous version understands, roll back
 	// anyway: the level does not rise before the last wave has soaked.
@@ -319,6 +325,7 @@ func (j *Job) rollBack(ctx context.Context, rec *Record, evidence string, withdr
 	case err != nil:
 		return "", err
 	case !j.owns(rec) && (waits == "" || updated.Restored != rec.Restored):
+		// Another fleet file's rollback has ended or has just restored its files, so this job's plan is out of date.
 		return "", ErrStale
 	case waits == "":
 		return "", fmt.Errorf("%w by %s:\n%s", ErrReverted, short(updated.Reverting), updated.Evidence)
@@ -333,7 +340,7 @@ func (j *Job) keep(ctx context.Context, rec *Record, why error, withdrawn bool) 
 		return err
 	}
 
-	c := j.final(folders, false)
+	c := j.finalChange(folders, false)
 	c.Subject = fmt.Sprintf("fleet: %s stays, because it cannot be rolled back", rec.Title)
 	c.Body = why.Error()
 	c.Trailers = rec.ending(endDone, cause(withdrawn))
@@ -341,7 +348,7 @@ func (j *Job) keep(ctx context.Context, rec *Record, why error, withdrawn bool) 
 	return cmp.Or(err, why)
 }
 
-// clusters returns those of all waves.
+// clusters returns the clusters of all waves.
 func (j *Job) clusters() (list []string) {
 	for _, w := range j.Waves {
 		list = append(list, w.Clusters...)

@@ -20,10 +20,12 @@ func (r *Repo) trusted(commit string) bool {
 
 // unsignedChanges are the files that have changed since a branch's newest signed commit, and need a signature.
 type unsignedChanges struct {
-	since, head string
-	names       []string
+	since string   // the newest signed commit
+	head  string   // the newest commit
+	names []string // the changed files
 }
 
+// unsigned returns the changes of a branch that no signed commit has approved.
 func (r *Repo) unsigned(branch string) (u unsignedChanges, err error) {
 	u.head = r.heads[branch]
 	u.since = u.head
@@ -33,7 +35,7 @@ func (r *Repo) unsigned(branch string) (u unsignedChanges, err error) {
 
 	bases, err := r.newestSigned(branch)
 	for i, base := range bases {
-		lacksRollout := i > 0 && len(r.records) > 0 && slices.Contains(r.after(u.since), r.records[0].Newest)
+		lacksRollout := i > 0 && len(r.records) > 0 && slices.Contains(r.commitsAfter(u.since), r.records[0].Newest)
 		if i == 0 || lacksRollout {
 			u.since = base // a rollback builds on the side that has the rollout
 		}

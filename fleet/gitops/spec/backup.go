@@ -47,6 +47,7 @@ const day = 24 * time.Hour
 func Cron(every time.Duration, minute int) string {
 	switch minutes := int(every / time.Minute); {
 	case every <= 0 || every%time.Minute != 0:
+		// Cron cannot express this interval.
 	case every < time.Hour && time.Hour%every == 0:
 		return fmt.Sprintf("%d-59/%d * * * *", minute%minutes, minutes)
 	case every == day:

@@ -92,7 +92,7 @@ func (c *checker) label(key, name, value string) {
 // additions checks the Services and objects that apply to some clusters. Patches are checked when
 // they are applied.
 func (c *checker) additions(prefix string, custom Custom, clusters ...*Cluster) {
-	types := map[string][]string{} // that a Service has in these clusters
+	types := map[string][]string{} // for each key under services, the types of its Services in these clusters
 	for _, cl := range clusters {
 		for _, names := range c.f.services(cl) {
 			for _, name := range names {
@@ -167,7 +167,8 @@ func (c *checker) serviceFields(key string, s Service, types []string) {
 	}
 }
 
-// services returns the keys of each Service of a cluster that takes settings.
+// services returns, for each configurable Service of a cluster, the keys under services that apply to it.
+// For example, the edges' Service has {"edge"}, and that of a core node has {"core", "core-eu-1-0"}.
 func (f *Fleet) services(c *Cluster) [][]string {
 	list := [][]string{{"edge"}}
 	listen, _ := f.Process(c, "edge").Config["listen"].(map[string]any)

@@ -166,7 +166,7 @@ func (c *checker) fleet() {
 	c.controller()
 
 	if len(c.errs) == 0 { // these need valid clusters
-		c.joined()
+		c.connectivity()
 		c.balancers()
 		c.readinessGates()
 		c.custom()
@@ -258,7 +258,7 @@ func (c *checker) core() {
 		c.bad("core.survive", "%q: use region or zone", core.Survive)
 	}
 	if core.Home != "" && c.f.Region(core.Home) == nil {
-		c.bad("core.home", "there is no region %q%s", core.Home, c.near(core.Home))
+		c.bad("core.home", "there is no region %q%s", core.Home, c.suggestRegion(core.Home))
 	}
 
 	if core.Storage < 1<<30 {
@@ -388,6 +388,7 @@ func (c *checker) autoscaler(key, value string) {
 
 func (c *checker) tracing() {
 	t := c.f.Tracing
+	// The ranges are negated so that NaN is refused too.
 	if !(t.Share >= 0 && t.Share <= 1) {
 		c.bad("tracing.share", "%v: use 0 to 1, such as 0.001 for one message in a thousand", t.Share)
 	}

@@ -57,7 +57,7 @@ func (c *checker) placements() {
 		case p.Name == DefaultPlacement && written.Home+written.Survive != "":
 			c.bad(key, "the home and the goal of default are core.home and core.survive: set them there")
 		case p.Home != "" && c.f.Region(p.Home) == nil:
-			c.bad(key+".home", "there is no region %q%s", p.Home, c.near(p.Home))
+			c.bad(key+".home", "there is no region %q%s", p.Home, c.suggestRegion(p.Home))
 		case p.Home != "" && len(p.Regions) > 0 && !slices.Contains(p.Regions, p.Home):
 			c.bad(key+".regions", "the home %s must be one of them", p.Home)
 		case p.Survive != "region" && p.Survive != "zone":
@@ -66,7 +66,7 @@ func (c *checker) placements() {
 
 		for j, r := range p.Regions {
 			if c.f.Region(r) == nil {
-				c.bad(fmt.Sprintf("%s.regions[%d]", key, j), "there is no region %q%s", r, c.near(r))
+				c.bad(fmt.Sprintf("%s.regions[%d]", key, j), "there is no region %q%s", r, c.suggestRegion(r))
 			}
 		}
 

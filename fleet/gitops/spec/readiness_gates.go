@@ -16,6 +16,7 @@ func (f *Fleet) ReadinessGates(c *Cluster) (labels []string) {
 		s := f.Service(c, names...)
 		switch target := s.Annotations["service.beta.kubernetes.io/aws-load-balancer-nlb-target-type"]; {
 		case s.Type != LoadBalancer || target == "instance":
+			// No load balancer addresses the pods directly.
 		case s.Class == "eks.amazonaws.com/nlb": // Auto Mode
 			labels = append(labels, "eks.amazonaws.com/pod-readiness-gate-inject")
 		case target == "ip":

@@ -90,8 +90,8 @@ func (c *checker) cluster(key string, cl Cluster) {
 	}
 }
 
-// joined checks that clusters can reach each other. Mistakes that work in a few networks are warnings.
-func (c *checker) joined() {
+// connectivity checks that clusters can reach each other. Settings that work only in unusual networks get a warning.
+func (c *checker) connectivity() {
 	f := c.f
 	clusters := f.Clusters()
 	restricted := slices.ContainsFunc(f.Nodes(), func(n Node) bool {
@@ -105,6 +105,7 @@ func (c *checker) joined() {
 		const remedy = "list an address for each core node, such as core: [core-eu.example.com:7000]"
 		switch {
 		case len(cl.Core) > 0 || len(clusters) == 1:
+			// Its nodes have addresses, or there is no other cluster.
 		case cl.Domain == "":
 			c.bad(cl.Key+".core", "other clusters cannot reach its core nodes: %s", remedy)
 		case domains[cl.Domain]:
@@ -164,7 +165,7 @@ func (c *checker) waves() {
 		for j, r := range w.Regions {
 			at := fmt.Sprintf("%s.regions[%d]", key, j)
 			if f.Region(r) == nil {
-				c.bad(at, "there is no region %q%s", r, c.near(r))
+				c.bad(at, "there is no region %q%s", r, c.suggestRegion(r))
 				continue
 			}
 			if first, twice := waveOfRegion[r]; twice {
@@ -194,8 +195,8 @@ func (c *checker) waves() {
 	}
 }
 
-// near suggests a region with a similar name.
-func (c *checker) near(name string) string {
+// suggestRegion suggests a region with a similar name.
+func (c *checker) suggestRegion(name string) string {
 	var names []string
 	for _, r := range c.f.Regions {
 		names = append(names, r.Name)

@@ -223,7 +223,7 @@ type Region struct {
 type Cluster struct {
 	Key string // its place in the fleet file, such as regions[0].clusters[0]
 
-	// These follow the StatefulSets that exist, in which Kubernetes refuses to change them.
+	// These are taken from the existing StatefulSets, because Kubernetes refuses to change them there.
 	Storage       config.Bytes // 0: core.storage
 	LabelLearners bool         // the learners' selector has a label of its own
 
@@ -322,12 +322,12 @@ func Defaults() Fleet {
 	}
 }
 
-// parts is the largest number of parts that wait for each other, each with Flux's
+// maxSequentialParts is the largest number of parts that wait for each other, each with Flux's
 // timeout.
-const parts = 4
+const maxSequentialParts = 4
 
 // Settles returns how long a moved wave may take to be ready.
-func (f *Fleet) Settles() time.Duration { return f.Git.Interval + parts*f.Flux.Timeout }
+func (f *Fleet) Settles() time.Duration { return f.Git.Interval + maxSequentialParts*f.Flux.Timeout }
 
 // Cluster returns a cluster and its region, by the cluster's name.
 func (f *Fleet) Cluster(name string) (*Region, *Cluster) {
