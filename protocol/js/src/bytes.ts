@@ -5,9 +5,10 @@ const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+
 export function toBase64(bytes: Uint8Array): string {
   let text = "";
   for (let i = 0; i < bytes.length; i += 3) {
+    // Three bytes make 24 bits, which are written as four letters of 6 bits.
     const group = (bytes[i]! << 16) | ((bytes[i + 1] ?? 0) << 8) | (bytes[i + 2] ?? 0);
-    const used = bytes.length - i + 1; // n bytes fill n + 1 letters
-    for (let k = 0; k < 4; k++) text += k < used ? letters[(group >> (18 - 6 * k)) & 63] : "=";
+    const usedLetters = bytes.length - i + 1; // n bytes fill n + 1 letters
+    for (let k = 0; k < 4; k++) text += k < usedLetters ? letters[(group >> (18 - 6 * k)) & 63] : "=";
   }
   return text;
 }
@@ -15,17 +16,19 @@ export function toBase64(bytes: Uint8Array): string {
 export function fromBase64(padded: string): Uint8Array {
   const text = padded.replace(/=+$/, "");
   const bytes = new Uint8Array(Math.floor((text.length * 6) / 8));
+
   let bits = 0;
-  let unread = 0; // low bits not yet written to a byte
+  let pendingBits = 0; // low bits not yet written to a byte
   let length = 0;
   for (const letter of text) {
     bits = (bits << 6) | letters.indexOf(letter);
-    unread += 6;
-    if (unread >= 8) {
-      unread -= 8;
-      bytes[length++] = bits >> unread;
+    pendingBits += 6;
+    if (pendingBits >= 8) {
+      pendingBits -= 8;
+      bytes[length++] = bits >> pendingBits;
     }
   }
+
   return bytes;
 }
 

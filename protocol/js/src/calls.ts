@@ -18,19 +18,22 @@ interface Call {
   /** Who made the call, if that is known yet. */
   user?: string;
   inFlight: boolean;
+  /** An earlier attempt may have reached the server. */
   maybeSent: boolean;
-  /** After a request to slow down: the earliest time for the next attempt, and how often that has happened. */
+  /** The earliest time for the next attempt, after the server has asked the client to slow down. */
   retryAt: number;
+  /** How often the server has asked for that. */
   refusals: number;
   lastError?: string;
   settle(result: { reply: Frame } | { error: BarrageError }): void;
 }
 
 /** Errors that only ask a reader to slow down. */
-const tooMany: readonly string[] = ["overloaded", "rate_limited"];
+const slowDownCodes: readonly string[] = ["overloaded", "rate_limited"];
 
 const nameOf = ({ command }: Call) => `${Object.keys(command)[0]} call`;
 
+/** Whether the call only reads a page of a list. */
 const isPage = ({ command }: Call) => !!(command.history ?? command.members ?? command.review ?? command.sanctions);
 
 export class Calls {
@@ -62,6 +65,7 @@ export class Calls {
           else reject(result.error);
         },
       };
+
       this.pending.add(call);
       if (this.link.endedBy) this.giveUp(call, this.link.endedBy);
       this.link.tick();
@@ -99,20 +103,24 @@ export class Calls {
   private send(session: Session, call: Call): void {
     call.inFlight = true;
     if (isPage(call)) this.pagesInFlight++;
+
     session.send(call.command, (error, reply) => {
       call.inFlight = false;
       if (isPage(call)) this.pagesInFlight--;
-      if (error && isPage(call) && tooMany.includes(error.code)) this.retryLater(call, error);
+
+      if (error && isPage(call) && slowDownCodes.includes(error.code)) this.retryLater(call, error);
       else if (error) call.settle({ error });
       else if (reply || call.once) call.settle({ reply: reply ?? {} });
-      else call.maybeSent = true;
+      else call.maybeSent = true; // the connection broke, so `flush` will send it again
       this.link.tick();
     });
   }
 
   private retryLater(call: Call, error: BarrageError): void {
     call.lastError = `The last error was: ${error.message}`;
-    call.retryAt = after(error.retryAfter ?? backOff(minRetryBackoff, maxRetryBackoff, call.refusals++));
+    const wait = error.retryAfter ?? backOff(minRetryBackoff, maxRetryBackoff, call.refusals);
+    if (error.retryAfter === undefined) call.refusals++;
+    call.retryAt = after(wait);
   }
 
   private giveUp(call: Call, error: BarrageError): void {

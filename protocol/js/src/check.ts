@@ -4,6 +4,7 @@ import { BarrageError, warn } from "./errors.js";
 import { maxPosition } from "./limits.js";
 import type { CallOptions, Danmaku, Draft, HistoryOptions, Moderation, RoomOptions, SettingsChange } from "./types.js";
 
+/** The name of a value's built-in type, such as `Array` from `[object Array]`. */
 const kindOf = (value: unknown) => Object.prototype.toString.call(value).slice(8, -1);
 
 const describe = (value: unknown) => (typeof value === "number" ? `${value}` : `a value of type ${kindOf(value)}`);
@@ -20,7 +21,7 @@ function checkObject(what: string, value: unknown): asserts value is object {
   if (!value || typeof value !== "object") throw badArgument(`Expected an object as ${what}, but got ${describe(value)}`);
 }
 
-/** For calls that would do something else without the field, such as a ban without its duration. */
+/** Throws on an unknown field. For calls where a misspelt field is harmful: a ban without its duration would never end. */
 function checkFields(what: string, value: unknown, known: readonly string[]): void {
   checkObject(what, value);
   const problem = unknownField(what, value, known);
@@ -38,6 +39,7 @@ export function checkCallOptions(options: CallOptions, ...more: string[]): void 
   checkObject("the options", options);
   const problem = unknownField("the options", options, [...more, "timeout", "signal"]);
   if (problem) warn(badArgument(problem));
+
   const { timeout = 0, signal } = options;
   if (typeof timeout !== "number" || !(timeout >= 0)) {
     throw badArgument(`"timeout" must be a number of milliseconds, but is ${describe(timeout)}`);
@@ -52,6 +54,7 @@ export function checkHistoryOptions(options: HistoryOptions): void {
   checkFields("the options", options, [...counts, "timeout", "signal"]);
   checkCallOptions(options, ...counts);
   for (const name of counts) checkCount(name, options[name]);
+
   if (options.before !== undefined && options.from) throw badArgument('Pass either "before" or "from", not both');
   if (options.time !== undefined && (options.before !== undefined || options.from)) {
     throw badArgument('Pass "time" without "before" and "from"');
@@ -76,17 +79,20 @@ export function checkSeq(name: string, value: unknown): void {
 export function checkSettingsChange(change: SettingsChange): void {
   const lists = ["tags", "moderators", "words", "spam"] as const;
   checkFields("the settings", change, ["writers", "slowMode", "pinned", "data", "raid", ...lists]);
+
   const isGiven = (value: unknown) => value !== undefined && value !== null;
   const expect = (name: keyof SettingsChange, what: string, fits: (value: unknown) => boolean) => {
     if (isGiven(change[name]) && !fits(change[name]))
       throw badArgument(`"${name}" must be ${what} or null, but is ${describe(change[name])}`);
   };
+
   expect("writers", '"everybody", "tags", "moderators"', (value) => typeof value === "string" && value !== "");
   expect("raid", "true, false", (value) => typeof value === "boolean");
   expect("data", "a Uint8Array", isBytes);
   for (const name of lists) expect(name, "an array", Array.isArray);
   checkCount("slowMode", change.slowMode ?? undefined);
   if (isGiven(change.pinned)) checkSeq("pinned", change.pinned);
+
   for (const rule of change.spam ?? []) {
     checkFields("a spam rule", rule, ["rule", "action", "limit", "window", "allow", "mute"]);
     for (const name of ["limit", "window", "mute"] as const) checkCount(name, rule[name]);
@@ -121,6 +127,7 @@ export function checkedDraft(message: string | Draft): Draft {
   if (kindOf(message) !== "Object") {
     throw new BarrageError("malformed", `A message must be a string or an object, but is ${describe(message)}`);
   }
+
   const received = "seq" in message && "epoch" in message; // a message of a room, which the application forwards
   const problem = !received && unknownField("the message", message, ["text", "kind", "data", "danmaku", "traceparent"]);
   if (problem) warn(new BarrageError("malformed", problem, { hint: "It is not sent. Put your own fields into data." }));
@@ -133,6 +140,7 @@ export function checkedDraft(message: string | Draft): Draft {
     }
     draft[name] = value;
   }
+
   const data = message.data ?? undefined;
   if (data !== undefined && !isBytes(data)) {
     throw new BarrageError("malformed", `Message data must be a Uint8Array, but is ${describe(data)}`, {
@@ -140,6 +148,7 @@ export function checkedDraft(message: string | Draft): Draft {
     });
   }
   draft.data = data && Uint8Array.from(data);
+
   if (message.danmaku) draft.danmaku = checkedDanmaku(message.danmaku);
   return draft;
 }

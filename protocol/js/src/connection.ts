@@ -83,7 +83,7 @@ export class Connection implements Link {
     this.stop({ phase: "idle" });
   }
 
-  /** Replaces the connection even if it still works, because it would keep learning about the previous network. */
+  /** Replaces the connection even if it still works, because its heartbeat would keep adapting to the previous network. */
   changeNetwork(): void {
     this.heartbeat.networkChanged();
     if (this.endedBy || this.state.phase === "idle") return;
@@ -135,8 +135,8 @@ export class Connection implements Link {
     this.outbox.flush(due);
     this.calls.flush(due);
 
-    const needed = this.rooms.size > 0 || this.outbox.pending.size > 0 || this.calls.size > 0 || this.session?.waitingSince;
-    if (!needed) {
+    const isInUse = this.rooms.size > 0 || this.outbox.pending.size > 0 || this.calls.size > 0 || this.session?.waitingSince;
+    if (!isInUse) {
       if (this.state.phase !== "idle") this.stop({ phase: "idle" });
       return;
     }
@@ -249,6 +249,7 @@ export class Connection implements Link {
 
   private disconnected(session: Session, error?: BarrageError): void {
     this.session = undefined;
+    // An error without a status did not come from the server, so the connection itself broke.
     this.heartbeat.broken = error && !error.status ? session : undefined;
     this.dialer.disconnected(session);
     for (const room of this.rooms.values()) room.disconnected();

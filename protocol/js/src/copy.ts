@@ -33,7 +33,7 @@ export interface MessageCopy {
 export const profileOf = (profile: Read<wire.Profile>): Profile => ({ badges: [], ...profile });
 
 export function copyOf(message: Read<wire.Message> = {}): MessageCopy {
-  const { seq = 0, time = 0, sender = "", name = sender, kind = "", text = "", data, profile, ...marks } = message;
+  const { seq = 0, time = 0, sender = "", name = sender, kind = "", text = "", data, profile, ...otherFields } = message;
   const optional = { ...(data && { data: fromBase64(data) }), ...(profile && { profile: profileOf(profile) }) };
-  return { ...marks, ...optional, seq, time, sender, name, kind, text };
+  return { ...otherFields, ...optional, seq, time, sender, name, kind, text };
 }

@@ -33,14 +33,17 @@ export interface DialerHost {
 export class Dialer {
   /** The endpoints in the order to try them. */
   private urls: readonly string[] = [];
-  /** The endpoint that the application prefers, its region, and when to try it again. */
+  /** The endpoint that the application prefers. */
   private preferred?: string;
+  /** The region of the preferred endpoint. */
   private homeRegion?: string;
+  /** When to try the preferred endpoint again, while connected to another region. */
   private homeAt = never;
   /** The newest attempt. It has no endpoint until the token is available. */
   private newest?: Session;
-  /** Earlier attempts that are still pending, and how many there were since the last success or failure. */
+  /** Earlier attempts that are still pending. */
   private slower: Session[] = [];
+  /** How many attempts were so slow that another was started, since the last success or failure. */
   private overtaken = 0;
   /** The earliest time for the next attempt, and whether the server chose it. */
   private dialAt = 0;

@@ -24,6 +24,7 @@ export function follow<T>(room: Room<T>, clock: () => Date | number | null | und
   if (typeof clock !== "function")
     throw new TypeError("follow needs a function that returns the date, such as () => hls.playingDate");
   if (!Number.isFinite(offset)) throw new TypeError("The offset of follow must be a number of milliseconds");
+
   const follower = new Follower(room, new Player(clock, offset), attach);
   return () => follower.stop();
 }

@@ -47,11 +47,16 @@ export class Heartbeat {
     this.policy.memory = undefined;
   }
 
+  /** Describes how a session was lost. Returns undefined if the loss says nothing about the network's idle timeout. */
   private lossOf({ pingedAt, lastAt, receivedAt, endedAt }: Session): wire.HeartbeatLoss | undefined {
     const { interval = 0, timeout = 0, server, cut } = this.policy;
     const quiet = (endedAt || now()) - lastAt;
     const common = { server, away_ms: endedAt ? now() - endedAt : 0, moved: this.networkChangedAt >= receivedAt };
+
+    // The session had an unanswered ping. An end before the timeout is reported as a reset.
     if (pingedAt) return { ...common, how: endedAt && quiet < timeout ? "reset" : "silent", interval_ms: interval };
+
+    // Any other end matters only after a change of network, or after a long idle time.
     const matters = common.moved || quiet >= (cut || interval / 2);
     if (endedAt && matters) return { ...common, how: "closed", interval_ms: Math.min(quiet, interval) };
     return undefined;

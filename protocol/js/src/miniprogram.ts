@@ -24,6 +24,7 @@ const closeCodes = { normal: 1000, abnormal: 1006 };
 export function miniProgramSocket(platform: MiniProgram): WebSocketLike {
   if (typeof platform?.connectSocket !== "function")
     throw new TypeError("miniProgramSocket needs an object with connectSocket: pass wx or uni");
+
   return class extends TaskSocket {
     constructor(url: string, protocol: string) {
       super(platform, url, protocol);
@@ -47,6 +48,7 @@ class TaskSocket implements SocketLike {
       this.fail("connectSocket returned no SocketTask");
       return;
     }
+
     this.task = task;
     task.onOpen(() => {
       // Closing can fail while the task connects, and WeChat allows only five sockets.
@@ -79,6 +81,7 @@ class TaskSocket implements SocketLike {
   private async finish(code: number, reason = "", error?: string): Promise<void> {
     if (this.readyState === states.closed) return;
     this.readyState = states.closed;
+
     await Promise.resolve();
     if (error) this.onerror?.({ message: error });
     this.onclose?.({ code, reason });

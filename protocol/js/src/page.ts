@@ -31,10 +31,12 @@ export const watchPage = ({ wake, background, suspend, offline }: PageClient): O
     resume: wake,
     pageshow: (event) => event.persisted && wake(), // ignore the initial page load
   };
+
   // Document events pass through the window in the capture phase.
   const listen = (how: "addEventListener" | "removeEventListener") => {
     for (const name in calls) globals()[how]?.(name, calls[name]!, { capture: true });
   };
+
   listen("addEventListener");
   if (globals().document?.hidden) background(true);
   return () => listen("removeEventListener");

@@ -21,10 +21,10 @@ const envelope = 99;
 const defaultOutstanding = 64;
 
 /** Temporary errors after which the message may still have been stored. */
-const inconclusive: readonly string[] = ["unavailable", "timeout", "draining"];
+const inconclusiveCodes: readonly string[] = ["unavailable", "timeout", "draining"];
 
 /** Temporary errors that say exactly how long to wait. */
-const limits: readonly string[] = ["slow_mode", "rate_limited"];
+const rateLimitCodes: readonly string[] = ["slow_mode", "rate_limited"];
 
 /** The most milliseconds of jitter that are added to a wait that the server names. */
 const maxJitter = 500;
@@ -114,7 +114,7 @@ function pauseSequence(sequence: Sequence, order: number, retryAfter?: number) {
 
   if (sequence.open === 0) sequence.refusals++;
   sequence.order = Math.min(sequence.order, order - 1);
-  sequence.maxOpen = 1 - sequence.open;
+  sequence.maxOpen = 1 - sequence.open; // reaches 1 only when no publish is in flight
   sequence.pausedUntil = Math.max(sequence.pausedUntil, now() + pause + jitter);
 }
 
@@ -190,7 +190,8 @@ export class Outbox {
   }
 
   private send(session: Session, sequence: Sequence, publish: Publish): void {
-    const order = ++sequence.order;
+    sequence.order++;
+    const { order } = sequence;
     sequence.open++;
     publish.inFlight = true;
 
@@ -212,10 +213,10 @@ export class Outbox {
 
   /** No error means that the connection was lost. */
   private delay(publish: Publish, sequence: Sequence, order: number, error?: BarrageError): void {
-    publish.maybeSent ||= !error || inconclusive.includes(error.code);
+    publish.maybeSent ||= !error || inconclusiveCodes.includes(error.code);
 
     // If a limit outlasts the deadline, the user should hear of it now.
-    const wait = error && limits.includes(error.code) ? error.retryAfter : undefined;
+    const wait = error && rateLimitCodes.includes(error.code) ? error.retryAfter : undefined;
     if (error && wait && now() + wait >= publish.deadline.at) {
       pauseSequence(sequence, order, 0);
       return publish.fail(error, "refused");

@@ -49,6 +49,7 @@ function roomStore<T>(client: Client, name: string | undefined, options: RoomOpt
   function withRoom<R>(call: (room: Room<T>) => Promise<R>): Promise<R> {
     if (view.room) return call(view.room);
     if (name === undefined) return unnamed();
+
     const room = client.room(name, options);
     const result = call(room);
     result.then(room.leave, room.leave);
@@ -75,6 +76,7 @@ function roomStore<T>(client: Client, name: string | undefined, options: RoomOpt
 
   function subscribe(changed: () => void) {
     if (name === undefined) return () => {};
+
     const room = client.room(name, options);
     const update = () => {
       const { messages, state } = room;
@@ -82,6 +84,7 @@ function roomStore<T>(client: Client, name: string | undefined, options: RoomOpt
       view = { ...view, room, messages, state };
       changed();
     };
+
     const listeners = [room.on("messages", update), room.on("state", update)];
     update();
     return () => {

@@ -35,6 +35,7 @@ export function react<T>(room: Room<T>, kind: string, count = 1, options?: CallO
       throw error;
     }
   };
+
   const outcome = send();
   outcome.catch(() => {}); // callers may ignore the promise
   return outcome;
@@ -52,15 +53,20 @@ export function watchReactions<T>(room: Room<T>, call: (reactions: readonly Reac
 
   const take = ({ reactions }: Frame) => {
     if (!reactions || stopped || room.state.phase === "left") return;
-    const was = epoch === reactions.epoch ? known : undefined;
+
+    const previous = epoch === reactions.epoch ? known : undefined;
     epoch = reactions.epoch;
     known = (reactions.totals ?? []).map(({ kind = "", total = 0 }) => {
-      const before = was?.find((other) => other.kind === kind)?.total ?? total;
+      const before = previous?.find((other) => other.kind === kind)?.total ?? total;
       const added = Math.max(0, total - before); // this edge may be behind the previous one
       return { kind, total: before + added, added };
     });
-    if (was?.length !== known.length || known.some(({ kind, added }, i) => added || kind !== was[i]?.kind)) call(known);
+
+    const hasChanged =
+      previous?.length !== known.length || known.some(({ kind, added }, i) => added || kind !== previous[i]?.kind);
+    if (hasChanged) call(known);
   };
+
   // The reply arrives like a push. An edge that refuses has no totals to report, and the next join asks again.
   const watch = () => extended._sendOnce({ watch_reactions: { room: room.name } }).catch(() => {});
   const off = extended._onPush((frame) => (frame.joined ? watch() : take(frame)));

@@ -7,6 +7,7 @@ import type { ClientOptions } from "./types.js";
 /** Expands a configured endpoint, which may be just a path or just an origin, to a WebSocket URL. */
 function address(endpoint: string): string {
   const url = endpoint.startsWith("/") && globals().location ? location.origin + endpoint : endpoint;
+  // For example, https://chat.example.com becomes wss://chat.example.com/v1/ws.
   return url.replace(/^http/, "ws").replace(/^(\w+:\/\/[^/]+)\/?$/, "$1/v1/ws");
 }
 
@@ -26,6 +27,7 @@ async function discovered(url: string): Promise<string[]> {
   } catch (error) {
     throw discoveryError(`No response from ${url}: ${error}`);
   }
+
   const endpoints: unknown = (await response.json().catch(() => undefined))?.endpoints;
   if (!Array.isArray(endpoints)) throw discoveryError(`${url} returned status ${response.status} without a list of endpoints`);
   return endpoints;
@@ -37,6 +39,7 @@ export async function endpointsOf(
   known: readonly string[],
 ): Promise<readonly string[]> {
   let found = merge([], [...[endpoints].flat().map(address), ...known]);
+
   if (discover && typeof fetch !== "function") {
     const error = new BarrageError("bad_endpoint", "The discover option needs fetch, which this runtime lacks", {
       hint: "Use only the endpoints option. An edge tells its clients about the other edges.",
@@ -51,6 +54,7 @@ export async function endpointsOf(
     }
     if (!found.length) throw discoveryError(`${discover} returned no WebSocket endpoints`);
   }
+
   if (!found.length) throw new BarrageError("bad_endpoint", "No server is configured: set the endpoints or discover option");
   return found;
 }

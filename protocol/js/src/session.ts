@@ -14,8 +14,9 @@ export type Answer = (refused?: BarrageError, reply?: Frame) => void;
 export interface Sequence {
   /** The last order number assigned. */
   order: number;
-  /** Publishes in flight, and the window: it drops to one after a temporary error and grows by one with each reply. */
+  /** How many publishes are in flight. */
   open: number;
+  /** The limit of `open`. It drops to one after a temporary error, and grows by one with each reply. */
   maxOpen: number;
   /** Nothing is sent before this time. */
   pausedUntil: number;
@@ -38,8 +39,9 @@ export class Session {
   openedInBackground = false;
   /** When the handshake completed or, until then, when the socket was opened. */
   startedAt = now();
-  /** When the last frame was sent or received, and the idle time before the last one received. */
+  /** When the last frame was sent or received. */
   lastAt = now();
+  /** How long the connection had been idle when the last frame arrived. */
   quiet = 0;
   /** Since when the edge has been silent with replies outstanding; 0 if none are. */
   waitingSince = 0;
@@ -65,12 +67,14 @@ export class Session {
   open(Socket: WebSocketLike | undefined, endpoint: string, connect: wire.Connect): void {
     if (this.endedAt) return;
     if (!Socket) throw new BarrageError("no_websocket", "This runtime has no WebSocket");
+
     this.endpoint = endpoint;
     this.openedInBackground = !!connect.heartbeat?.background;
     this.startedAt = now();
     this.owner.log?.(`connecting to ${endpoint}`);
     const socket = new Socket(endpoint, "barrage.v1.json");
     this.socket = socket;
+
     let opened = false;
     let cause = "";
     socket.onopen = () => {
@@ -91,7 +95,9 @@ export class Session {
   send(command: wire.ClientFrame, answer?: Answer): void {
     // This also covers React Native, which opens sockets even if they were closed while connecting.
     if (this.endedAt) return answer?.();
+
     this.lastAt = now();
+    // The edge replies to every command except `heartbeat_ack`, which therefore needs no id.
     const id = command.heartbeat_ack ? undefined : ++this.lastId;
     if (id) {
       this.answers.set(id, answer);
@@ -104,7 +110,8 @@ export class Session {
   pingStalled(): void {
     this.stall = "pinged";
     this.lastAt = now();
-    this.write({ id: ++this.lastId, ping: {} });
+    this.lastId++;
+    this.write({ id: this.lastId, ping: {} });
   }
 
   ping(): void {
@@ -116,18 +123,22 @@ export class Session {
   checkSilence(due: Due, policy: Read<wire.HeartbeatPolicy>): void {
     const { interval, timeout = defaultPingTimeout } = policy;
     const watchdog = policy.watchdog ?? (interval ? interval + timeout : Infinity);
+
     if (!this.pingedAt) {
       const replyIsLate = this.waitingSince > 0 && due(this.waitingSince + pingAfter);
       if (replyIsLate || due(this.lastAt + watchdog)) this.ping();
     }
+
     if (this.pingedAt && due(this.pingedAt + timeout)) this.end(temporary("unreachable", `${this.endpoint} stopped responding`));
   }
 
   end(error?: BarrageError, hint?: Frame["reconnect"]): void {
     if (this.endedAt) return;
+
     this.endedAt = now();
     if (this.socket) this.owner.log?.(`closed the connection to ${this.endpoint}${error ? `: ${error.message}` : ""}`);
     this.socket?.close();
+
     this.owner.ended(this, error, hint);
     for (const answer of this.answers.values()) answer?.();
     this.answers.clear();
@@ -145,12 +156,14 @@ export class Session {
 
   private receive(text: string): void {
     if (this.endedAt) return;
+
     this.quiet = now() - this.lastAt;
     this.lastAt = now();
     this.receivedAt = this.lastAt;
     this.pingedAt = 0;
     this.stall = undefined;
     if (this.waitingSince) this.waitingSince = this.lastAt;
+
     for (const line of text.split("\n")) if (line && !this.endedAt) this.receiveLine(line);
   }
 
@@ -162,10 +175,12 @@ export class Session {
       return this.end(temporary("not_barrage", `${this.endpoint} sent something that is not a Barrage frame`));
     }
     this.owner.log?.(`received ${describeFrame(frame)}`);
+
     const { id = 0 } = frame;
     const answer = this.answers.get(id);
     this.answers.delete(id);
     if (this.answers.size === 0) this.waitingSince = 0;
+
     this.owner.receive(this, frame);
     answer?.(frame.error && refusal(frame.error), frame);
   }

@@ -13,10 +13,11 @@ const maxSilence = 2500;
 /** A token bucket limits these pings to about the rate of heartbeats. */
 const pingBurst = 5;
 const pingInterval = 30_000;
-/** After batches without a pause of minSilence for this long, the bucket has at least one token. */
+/** If batches flow for this long, with no pause as long as `minSilence`, an empty bucket is given one token. */
 const steadyFlow = 10_000;
 /** The timeout of a ping doubles each time it runs out, so that clients do not keep moving between slow edges. */
 const maxTimeout = 32_000;
+/** The timeout returns to its initial value after this long without running out. */
 const timeoutReset = 120_000;
 
 export class StallDetector {
@@ -36,11 +37,16 @@ export class StallDetector {
   batch(): boolean {
     const [older, newer] = this.batches;
     if (now() - newer < busyStep) return false;
+
     this.batches = [newer, now()];
     if (now() - newer >= minSilence) this.flowSince = now();
-    const granted = now() - this.flowSince >= steadyFlow && this.allowedAt() > now();
-    if (granted) this.refilledAt -= this.allowedAt() - now();
-    if (this.silence || now() - older > busyWindow) return granted;
+
+    // A steady flow earns a token.
+    const earnedToken = now() - this.flowSince >= steadyFlow && this.allowedAt() > now();
+    if (earnedToken) this.refilledAt -= this.allowedAt() - now();
+
+    // The client becomes busy now, unless it already is, or the last three batches span more than the window.
+    if (this.silence || now() - older > busyWindow) return earnedToken;
     this.silence = between(minSilence, maxSilence);
     return true;
   }
@@ -51,6 +57,7 @@ export class StallDetector {
       this.silence = 0;
       if (!hidden && !session.pingedAt) this.ping(session);
     }
+
     if (session.stall === "pinged" && due(this.deadline)) {
       session.stall = "timedOut";
       this.timedOutAt = now();
@@ -58,7 +65,7 @@ export class StallDetector {
     }
   }
 
-  /** Returns from when the bucket has a token. */
+  /** Returns the earliest time at which the bucket has a token. */
   private allowedAt(): number {
     return this.refilledAt - (pingBurst - 1) * pingInterval;
   }

@@ -34,16 +34,21 @@ export function restore(options: ClientOptions, connection: Connection): void {
     const text = storage.getItem(name);
     if (!text) return;
     storage.removeItem(name);
+
     const [user, resume, publishes] = JSON.parse(text) as Saved;
     if (!Array.isArray(publishes)) return;
+
     connection.resume = resume ?? undefined;
     connection.state = { ...connection.state, user: user ?? undefined };
+
     for (const [{ room = "", key, text, kind, data, danmaku, traceparent }, until] of publishes) {
       const timeout = until - Date.now();
       if (!(timeout > 0)) continue; // after the timeout, the server may have forgotten the key
+
       const { at_ms: at = 0, ...style } = danmaku ?? {};
       const draft: Draft = { text, kind, traceparent, data: data ? fromBase64(data) : undefined };
       if (danmaku) draft.danmaku = { at, ...style } as Danmaku;
+
       const publish = connection.outbox.add(room, draft, { key, timeout }, { maybeSent: true });
       publish.user = user ?? undefined;
     }

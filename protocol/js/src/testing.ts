@@ -124,15 +124,16 @@ const somebody = "somebody";
 
 export function createServer(options: ServerOptions = {}): FakeServer {
   const service = new Service({ outstanding: 1024, rooms: 256, connections: 20, ...options, ...normalizeEndpoints(options) });
-  const at = (endpoint?: string) =>
-    [...service.sessions].filter((s) => endpoint === undefined || s.wire.url.href === href(endpoint));
+  const sessionsAt = (endpoint?: string) =>
+    [...service.sessions].filter((session) => endpoint === undefined || session.wire.url.href === href(endpoint));
+
   return {
     WebSocket: socketClass(edges(service)),
     room: (name) => fakeRoom(service, service.room(name)),
     sent: service.sent,
     dials: service.dials,
     get connections() {
-      return at().map((s) => s.wire.url.href);
+      return sessionsAt().map((session) => session.wire.url.href);
     },
     get latency() {
       return service.latency;
@@ -168,29 +169,29 @@ export function createServer(options: ServerOptions = {}): FakeServer {
     lose: (command) => void service.losses.push(command),
 
     cut: (endpoint) => {
-      for (const s of at(endpoint)) s.cut();
+      for (const session of sessionsAt(endpoint)) session.cut();
     },
     down(endpoint) {
       service.away.set(href(endpoint), "down");
-      for (const s of at(endpoint)) s.cut();
+      for (const session of sessionsAt(endpoint)) session.cut();
     },
     up: (endpoint) => void service.away.delete(href(endpoint)),
     freeze: (endpoint) => {
-      for (const s of at(endpoint)) s.freeze();
+      for (const session of sessionsAt(endpoint)) session.freeze();
     },
     drain(endpoint, to = [], within = 0) {
       const reconnect = { reason: "draining", wait_max_ms: within, endpoints: [...to] };
       service.away.set(href(endpoint), reconnect);
-      for (const s of at(endpoint)) s.send({ reconnect });
+      for (const session of sessionsAt(endpoint)) session.send({ reconnect });
     },
     close: (code, message = "closed by the test") => {
-      for (const s of at()) s.end(closing(numberOf(code, "close"), message));
+      for (const session of sessionsAt()) session.end(closing(numberOf(code, "close"), message));
     },
     expire: (user) => {
-      for (const s of at().filter((s) => s.user?.id === user)) s.expireToken();
+      for (const session of sessionsAt().filter((session) => session.user?.id === user)) session.expireToken();
     },
     push: (frame, user) => {
-      for (const s of at()) if (user === undefined || s.user?.id === user) s.send(frame);
+      for (const session of sessionsAt()) if (user === undefined || session.user?.id === user) session.send(frame);
     },
   };
 }
@@ -201,9 +202,10 @@ function fakeRoom(service: Service, room: Room): FakeRoom {
     const stored: Stored = { ...signed(typeof by === "string" ? { id: by } : by), ...marks, kind, text };
     if (marks.back_end && room.reservedKinds.includes(kind)) stored.reserved = true;
     if (data) stored.data = btoa(String.fromCharCode(...data));
-    const full = room.append(stored);
-    service.deliver(room, [full]);
-    return full.seq ?? 0;
+
+    const appended = room.append(stored);
+    service.deliver(room, [appended]);
+    return appended.seq ?? 0;
   }
 
   return {
@@ -214,7 +216,7 @@ function fakeRoom(service: Service, room: Room): FakeRoom {
       return room.epoch;
     },
     get members() {
-      return [...new Set(service.members(room).map((s) => s.user?.id ?? ""))];
+      return [...new Set(service.members(room).map((session) => session.user?.id ?? ""))];
     },
     publish: (message, by = somebody) => publish(message, by, {}),
     publishAsBackEnd: (message, as = somebody) => publish(message, as, { back_end: true }),
@@ -239,17 +241,18 @@ function fakeRoom(service: Service, room: Room): FakeRoom {
     },
     react: (kind, count = 1) => addReactions(service, room, kind, count),
     role(user, role) {
-      const was = room.roles.get(user) ?? "member";
+      const previousRole = room.roles.get(user) ?? "member";
       room.roles.set(user, role);
-      if (was === role) return;
-      const action = role === "muted" ? "mute" : was === "muted" ? "unmute" : "";
-      const because = action === "mute" ? { reason: "your role does not allow it", code: 121 } : {};
+      if (previousRole === role) return;
+
+      const action = role === "muted" ? "mute" : previousRole === "muted" ? "unmute" : "";
+      const because = action === "mute" ? { reason: "your role does not allow it", code: numberOf("forbidden", "error") } : {};
       if (action) service.broadcast(room, { sanction: { room: room.name, action, ...because } }, user);
       service.tellState(room, user);
     },
     revoke(user) {
       room.revoked.add(user);
-      service.expel(room, user, { reason: "your rights do not allow it any more", code: 121 });
+      service.expel(room, user, { reason: "your rights do not allow it any more", code: numberOf("forbidden", "error") });
     },
     admit: (user) => void room.revoked.delete(user),
     trim: (first) => room.trim(first),

@@ -68,6 +68,7 @@ export class Tokens {
         session.send({ refresh: { token } }, (error, reply) => (error ? reject(error) : resolve(reply))),
       );
       if (!reply) return false; // the next connection has its own token
+
       const { expires = never } = reply.refreshed ?? {};
       // A token that expires no later than the previous one may come from the application's cache.
       const stale = expires <= this.expires;
@@ -78,17 +79,21 @@ export class Tokens {
       const error = thrown as BarrageError;
       if (session.endedAt) return false;
       if (error.code === "token_refused") throw error;
-      this.refused = !!error.status;
-      this.renewAt = after(backOff(minRenewalBackoff, maxRenewalBackoff, this.failedRenewals++));
+
+      this.refused = !!error.status; // only errors from the server have a status
+      this.renewAt = after(backOff(minRenewalBackoff, maxRenewalBackoff, this.failedRenewals));
+      this.failedRenewals++;
       return false;
     }
   }
 
   private async fetch(): Promise<string> {
     const { option, drops } = this;
+
     // Some runtimes lack AbortController.
     this.controller = globals().AbortController && new AbortController();
     const signal = this.controller?.signal as AbortSignal;
+
     try {
       await Promise.resolve(); // let `get` set `pending` first
       const token: unknown = typeof option === "function" ? await option({ signal, refused: this.refused }) : option;

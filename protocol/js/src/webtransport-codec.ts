@@ -44,6 +44,7 @@ export const encodeFrame = <T extends keyof Frames>(type: T, frame: Frames[T]): 
 function varint(value: number): Uint8Array {
   const bytes = [];
   let rest = BigInt.asUintN(64, BigInt(value));
+  // Each byte holds seven bits, the lowest first. Its top bit says that another byte follows.
   for (; rest > 127; rest >>= BigInt(7)) bytes.push(Number(BigInt.asUintN(7, rest)) | 128);
   return Uint8Array.of(...bytes, Number(rest));
 }
@@ -56,6 +57,8 @@ function encode(messageType: string, message: object): Uint8Array {
     const [name, type, label] = field;
     const value = (message as Record<string, unknown>)[name];
     if (value === undefined || value === null) continue;
+
+    // A tag is the field's number, followed by three bits for its wire type.
     const tag = varint(Number(number) * 8 + (type === "bool" || integers[type] ? wireType.varint : wireType.delimited));
     for (const item of label === "repeated" ? (value as unknown[]) : [value]) {
       const encoded = encodeValue(field, item);
@@ -74,6 +77,7 @@ function encodeValue([name, type]: Field, value: unknown): Uint8Array {
       throw invalid(`an integer from ${min} to ${max}`);
     return varint(value);
   }
+
   switch (type) {
     case "bool":
       if (typeof value !== "boolean") throw invalid("true or false");
@@ -109,7 +113,10 @@ class Reader {
 
   take(length: number): Uint8Array {
     if (length < 0 || length > this.remaining) throw new Error("a field is longer than its frame");
-    return this.bytes.subarray(this.at, (this.at += length));
+
+    const start = this.at;
+    this.at += length;
+    return this.bytes.subarray(start, this.at);
   }
 
   varint(): number {
@@ -138,6 +145,7 @@ function decode(messageType: string, bytes: Uint8Array, utf8: TextDecoder): obje
     const raw = reader.field(tag % 8);
     const field = schema[messageType]![Math.floor(tag / 8)];
     if (!field) continue; // from a newer edge
+
     const [name, , label] = field;
     const value = decodeValue(field, raw, utf8);
     if (label === "repeated") ((message[name] ??= []) as unknown[]).push(value);
@@ -182,8 +190,10 @@ export function frameDecoder<T extends keyof Frames>(type: T): (chunk: Uint8Arra
     chunks.push(chunk);
     buffered += chunk.length;
     if (buffered < frameLength) return [];
+
     const reader = new Reader(concat(chunks));
     const frames: Frames[T][] = [];
+    // The stream alternates between a length and a frame. Continue while the next of these has arrived completely.
     while (frameLength ? reader.remaining >= frameLength : !reader.varintIsPartial) {
       if (frameLength) {
         frames.push(decode(type, reader.take(frameLength), utf8));
@@ -194,6 +204,7 @@ export function frameDecoder<T extends keyof Frames>(type: T): (chunk: Uint8Arra
           throw new Error(`a frame has ${frameLength} bytes, not 1 to ${maxServerFrame}`);
       }
     }
+
     buffered = reader.remaining;
     chunks = [reader.take(buffered)];
     return frames;

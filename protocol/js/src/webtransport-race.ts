@@ -34,6 +34,7 @@ export class RacingSocket implements SocketLike {
 
   /** The sockets that are connecting or, once the race is decided, the winner alone. */
   private readonly sockets = new Set<SocketLike>();
+  /** The WebTransport socket, if that transport is tried. */
   private session: WebTransportSocket | undefined;
   private winner: SocketLike | undefined;
   /** Runs while WebSocket waits for its turn. */
@@ -48,6 +49,7 @@ export class RacingSocket implements SocketLike {
     } catch (error) {
       this.sessionError = `${error}`;
     }
+
     if (this.session) {
       this.enter(this.session);
       this.timer = setTimeout(() => this.startWebSocket(), headStart);
@@ -66,8 +68,10 @@ export class RacingSocket implements SocketLike {
   close(): void {
     if (this.readyState === readyStates.closed) return;
     if (!this.winner) this.race.unreachable();
+
     const waited = now() - (this.session?.unansweredSince ?? Infinity);
     this.judgeSession(waited >= silentAfter ? "the edge stopped responding" : undefined);
+
     this.stop();
     queueMicrotask(() => this.onclose?.({ code: closeCodes.normal, reason: "" }));
   }
@@ -82,6 +86,7 @@ export class RacingSocket implements SocketLike {
     }
   }
 
+  /** Adds a socket to the race. Its events are ignored once it has left `sockets`. */
   private enter(socket: SocketLike): void {
     const handler = (handle: (event: any) => void) => (event: unknown) => this.sockets.has(socket) && handle(event);
     this.sockets.add(socket);
@@ -97,6 +102,7 @@ export class RacingSocket implements SocketLike {
     this.winner = socket;
     this.readyState = readyStates.open;
     this.openedAt = now();
+
     if (socket !== this.session && this.race.openWebTransport) this.race.webTransportFailed(this.sessionError);
     this.onopen?.({});
   }
@@ -104,6 +110,7 @@ export class RacingSocket implements SocketLike {
   private lose(socket: SocketLike, reason = ""): void {
     this.sockets.delete(socket);
     if (socket === this.session) this.sessionError = reason;
+
     if (this.timer !== undefined) this.startWebSocket();
     else if (!this.sockets.size) this.giveUp(reason);
   }
@@ -132,6 +139,7 @@ export class RacingSocket implements SocketLike {
   /** Reports a session that has won the race and then did not work. `problem` is absent if the client simply closed it. */
   private judgeSession(problem: string | undefined): void {
     if (!this.session || this.winner !== this.session || now() - this.openedAt >= provenAfter) return;
+
     const { closeFrame } = this.session;
     if (!closeFrame) {
       if (problem) this.race.webTransportFailed(problem);

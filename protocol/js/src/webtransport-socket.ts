@@ -53,11 +53,13 @@ export class WebTransportSocket implements SocketLike {
     await this.transport.ready;
     this.writer = (await this.transport.createUnidirectionalStream()).getWriter();
     if (this.readyState === readyStates.closed) return;
+
     this.readyState = readyStates.open;
     this.emit(() => this.onopen?.({}));
 
     const { value: stream } = await this.transport.incomingUnidirectionalStreams.getReader().read();
     if (!stream) return;
+
     const reader = (stream as ReadableStream<Uint8Array>).getReader();
     const decode = frameDecoder("ServerFrame");
     for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
@@ -74,6 +76,7 @@ export class WebTransportSocket implements SocketLike {
       this.refuse(frame, { ...malformed, message: (error as Error).message });
       return;
     }
+
     if (frame.id) this.unansweredSince ??= now();
     this.bufferedAmount += bytes.length;
     this.writer!.write(bytes).then(
@@ -83,8 +86,9 @@ export class WebTransportSocket implements SocketLike {
   }
 
   /**
-   * Answers a command that has no binary form with the error that an edge gives for its JSON form. A refused publish uses up its
-   * `order`, and the edge would wait for that number forever. So it gets a placeholder without a key, which it refuses.
+   * Answers a command that cannot be encoded, with the error that an edge would give for its JSON form. A publish has already
+   * taken an `order` number, for which the edge would wait forever. So a placeholder with that number is sent instead. It has no
+   * key, so the edge refuses it.
    */
   private refuse({ id, publish }: wire.ClientFrame, error: wire.Error): void {
     if (publish?.order && !this.unencodable.has(id)) {
@@ -101,16 +105,19 @@ export class WebTransportSocket implements SocketLike {
       // After a temporary error the order is not used up, and the client sends the publish again.
       if (error && !frame.error?.temporary) frame.error = error;
     }
+
     const data = frames.map((frame) => JSON.stringify(frame)).join("\n");
     if (data) this.emit(() => this.onmessage?.({ data }));
   }
 
   private end(code: number, reason: string): void {
     if (this.readyState === readyStates.closed) return;
+
     this.readyState = readyStates.closed;
     try {
       this.transport.close();
     } catch {} // some browsers throw during the handshake
+
     const event = { code: this.closeFrame?.code ?? code, reason: this.closeFrame?.message ?? reason };
     this.emit(() => this.onclose?.(event));
   }

@@ -42,6 +42,7 @@ export function webTransport(options: TransportOptions = {}): WebSocketLike {
     throw new TypeError(`The port option must be a number from 1 to 65535, not ${JSON.stringify(port)}`);
   if (options.url !== undefined && (typeof options.url !== "function" || port))
     throw new TypeError("The url option must be a function from a WebSocket URL to a WebTransport URL, and replaces port");
+
   const serverCertificateHashes = parseHashes(options.certificateHashes);
   if (!WebSocket) return WebSocket; // the client reports `no_websocket`
 
@@ -79,12 +80,14 @@ export function webTransport(options: TransportOptions = {}): WebSocketLike {
 
 function urlOf(endpoint: string, { port, url: custom }: TransportOptions): string | undefined {
   if (!/^wss?:/.test(endpoint)) return undefined; // WebSocket reports the mistake
+
   if (custom) {
     const url = custom(endpoint);
     if (url && !`${url}`.startsWith("https://"))
       throw new TypeError(`The url option returned ${url}; return a URL such as https://chat.example.com:8445/v1/wt`);
     return url;
   }
+
   const { hostname, port: samePort } = new URL(endpoint);
   return new URL(`https://${hostname}:${port ?? samePort}/v1/wt`).href;
 }
@@ -93,6 +96,7 @@ function parseHashes(hashes: readonly string[] | undefined): WebTransportHash[] 
   if (hashes === undefined) return undefined;
   if (!Array.isArray(hashes) || !hashes.every((hash) => /^[0-9a-f]{64}$/i.test(hash)))
     throw new TypeError("The certificateHashes option must be a list of SHA-256 hashes, each with 64 hexadecimal digits");
+
   return hashes.map((hash: string) => ({
     algorithm: "sha-256",
     value: Uint8Array.from(hash.match(/../g)!, (digits) => parseInt(digits, 16)),

@@ -56,28 +56,34 @@ let lastId = 0;
 export function attachArtPlayer(track: Track, art: ArtPlayerLike): Off {
   const plugin = (art.plugins as { artplayerPluginDanmuku?: Plugin }).artplayerPluginDanmuku;
   if (!plugin) throw new TypeError("Create the ArtPlayer with plugins: [artplayerPluginDanmuku({ danmuku: [] })]");
+
   /** The ids of the comments that the plugin has and may show, by seq. */
   const ids = new Map<number, string>();
   /** The scales of their fonts, by id. */
-  const allowed = new Map<string, number>();
-  /** Each attachment has its own, because the check of an earlier one stays in place. */
-  const prefix = `barrage-${++lastId}-`;
+  const fontScales = new Map<string, number>();
+  // Each attachment has its own prefix, because the `beforeVisible` hook of an earlier attachment stays installed.
+  lastId++;
+  const prefix = `barrage-${lastId}-`;
   const sent = new WeakSet<Item>();
 
-  // `plugin.config` ignores a change of functions alone.
+  // The hooks are assigned directly, because `plugin.config` ignores an update that changes only functions.
   const { filter, beforeEmit, beforeVisible } = plugin.option;
   plugin.option.beforeVisible = (item) => {
     if (!item.id?.startsWith(prefix)) return beforeVisible(item);
-    const scale = allowed.get(item.id);
-    const late = art.video.currentTime - (item.time ?? 0);
-    if (!scale || late < -2 * showWithin || late > maxWait) return false;
+
+    const scale = fontScales.get(item.id);
+    const secondsLate = art.video.currentTime - (item.time ?? 0);
+    if (!scale || secondsLate < -2 * showWithin || secondsLate > maxWait) return false;
+
     // The viewer can change the size at any time.
     if (scale !== 1) item.style = { ...item.style, fontSize: `${Math.round(scale * fontSizeOf(plugin, art))}px` };
     return beforeVisible(item);
   };
+
   plugin.option.filter = (item) => !sent.has(item) && filter(item); // the track shows the user's comment, as it was stored
   plugin.option.beforeEmit = async (item) => {
     if ((await beforeEmit(item)) !== true) return false;
+
     try {
       await track.send({ text: item.text, at: (item.time ?? 0) * 1000, mode: modes[item.mode ?? 0], color: item.color });
     } catch (error) {
@@ -91,18 +97,22 @@ export function attachArtPlayer(track: Track, art: ArtPlayerLike): Off {
   const remove = ({ seq }: { seq: number }) => {
     const id = ids.get(seq);
     if (!id) return;
+
     ids.delete(seq);
-    allowed.delete(id);
+    fontScales.delete(id);
     for (const element of art.template.$danmuku.children) {
       if ((element as HTMLElement).dataset.id === id) element.textContent = "";
     }
   };
+
   const stop = attachRenderer(track, art.video, {
     show({ seq, text, mode, color, size, own }) {
       if (ids.has(seq)) return;
-      const id = `${prefix}${++lastId}`;
+
+      lastId++;
+      const id = `${prefix}${lastId}`;
       ids.set(seq, id);
-      allowed.set(id, scaleOf(size));
+      fontScales.set(id, scaleOf(size));
       plugin.emit({
         id,
         text: oneLine(text),
@@ -115,6 +125,7 @@ export function attachArtPlayer(track: Track, art: ArtPlayerLike): Off {
     remove,
   });
   const stopHeatMap = plugin.option.heatmap ? feedHeatMap(track, art) : undefined;
+
   const detach = () => {
     stop();
     stopHeatMap?.();
@@ -143,19 +154,22 @@ function feedHeatMap(track: Track, art: ArtPlayerLike): Off {
   const draw = async () => {
     const duration = art.duration * 1000;
     if (!duration) return;
+
     try {
       loaded ??= track.counts(Math.ceil(duration / heatMapPoints / 1000) * 1000, duration);
       const { counts, step } = await loaded;
+
       const width = (art.controls as { heatmap?: HTMLElement }).heatmap?.offsetWidth ?? 0;
       const shown = Array.from({ length: Math.ceil(duration / step) }, (_, i) => counts[i] ?? 0);
-      const most = Math.max(1, ...shown);
-      const points = shown.map((count, i) => [(width * i * step) / duration, (heatMapHeight * count) / most]);
+      const maxCount = Math.max(1, ...shown);
+      const points = shown.map((count, i) => [(width * i * step) / duration, (heatMapHeight * count) / maxCount]);
       art.emit("artplayerPluginDanmuku:points", points);
     } catch (error) {
       loaded = undefined;
       warn(error as BarrageError);
     }
   };
+
   const events = ["ready", "resize", "artplayerPluginDanmuku:loaded"];
   for (const event of events) art.on(event, draw);
   draw();

@@ -29,14 +29,16 @@ export class Comments {
   /** The seq of each author's last purge. */
   private readonly purges = new Map<string, number>();
   /** The seq of the notice that the track was deleted. */
-  private deleted = 0;
+  private deletedBefore = 0;
 
-  constructor(private readonly removed: (comment: TrackComment) => void) {}
+  constructor(private readonly onRemoved: (comment: TrackComment) => void) {}
 
   /** Does nothing if the comment's segment already has `limit` comments. */
   add(comment: TrackComment, limit = Infinity): void {
     const { seq, at, author } = comment;
-    if (seq < this.deleted || this.retracted.has(seq) || seq < (this.purges.get(author) ?? 0)) return;
+    const wasRemoved = seq < this.deletedBefore || this.retracted.has(seq) || seq < (this.purges.get(author) ?? 0);
+    if (wasRemoved) return;
+
     const segment = this.segments.get(segmentOf(at)) ?? new Map<number, TrackComment>();
     this.segments.set(segmentOf(at), segment);
     if (segment.size < limit) segment.set(seq, comment);
@@ -56,7 +58,7 @@ export class Comments {
     for (const segment of this.segments.values()) {
       const comment = segment.get(seq);
       segment.delete(seq);
-      if (comment) this.removed(comment);
+      if (comment) this.onRemoved(comment);
     }
   }
 
@@ -66,7 +68,7 @@ export class Comments {
   }
 
   deleteBefore(seq: number): void {
-    this.deleted = Math.max(seq, this.deleted);
+    this.deletedBefore = Math.max(seq, this.deletedBefore);
     this.remove((comment) => comment.seq < seq);
   }
 
@@ -75,7 +77,7 @@ export class Comments {
       for (const comment of segment.values()) {
         if (!matches(comment)) continue;
         segment.delete(comment.seq);
-        this.removed(comment);
+        this.onRemoved(comment);
       }
     }
   }
@@ -91,6 +93,6 @@ export class Comments {
     this.remove(() => true);
     this.retracted.clear();
     this.purges.clear();
-    this.deleted = 0;
+    this.deletedBefore = 0;
   }
 }

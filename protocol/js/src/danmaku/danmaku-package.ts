@@ -23,6 +23,7 @@ export function attachDanmaku(track: Track, danmaku: DanmakuLike): Off {
   const internals = danmaku as DanmakuLike & Internals;
   const { media, engine } = internals;
   if (!media) throw new TypeError("Create the Danmaku with the option media, which is the video element");
+
   /** By seq. The package copies a comment but not its style, so the style identifies the copy. */
   const styles = new Map<number, object>();
 
@@ -31,13 +32,16 @@ export function attachDanmaku(track: Track, danmaku: DanmakuLike): Off {
     const copy = style && internals.comments?.find((comment) => comment.style === style);
     styles.delete(seq);
     if (!copy) return;
+
     copy.text = "";
     if (copy.node) copy.node.textContent = "";
     copy.canvas?.getContext("2d")?.clearRect(0, 0, copy.canvas.width, copy.canvas.height);
   };
+
   const stop = attachRenderer(track, media, {
     show({ seq, text, mode, color, size, own }) {
       if (styles.has(seq) || !internals.comments) return;
+
       const font = `${Math.round(defaultSize * scaleOf(size))}px sans-serif`;
       const style =
         engine === "canvas"
@@ -48,6 +52,7 @@ export function attachDanmaku(track: Track, danmaku: DanmakuLike): Off {
     },
     remove,
   });
+
   return () => {
     stop();
     for (const seq of styles.keys()) remove({ seq });

@@ -38,8 +38,10 @@ const colorOf = (color: number | string) => (typeof color === "string" ? color :
 async function readAddition(url: string, signal: AbortSignal) {
   const response = await fetch(url, { signal });
   if (!response.ok) throw new Error(`status ${response.status}`);
+
   const { code, msg, data } = (await response.json()) as { code: number; msg?: string; data?: unknown[][] };
   if (code !== 0 || !data) throw new Error(msg ?? "the response is not in DPlayer's format");
+
   return data.map(([time, type, color, author, text]) => ({
     time,
     type,
@@ -57,10 +59,13 @@ function showAdditions(player: DPlayerLike): Off {
     if (!loading.signal.aborted) player.notice(`Cannot load additional comments: ${error.message}`, noticeTime, noticeOpacity);
     return [];
   };
+
   const urls: string[] = layer.options?.api?.addition ?? [];
   Promise.all(urls.map((url) => readAddition(url, loading.signal).catch(failed))).then((lists) => {
     if (loading.signal.aborted || lists.length === 0) return;
+
     const items = lists.flat().sort((a, b) => Number(a.time) - Number(b.time));
+    // `dan` is DPlayer's list of comments by time, and `danIndex` is the next one to show.
     layer.dan = items;
     layer.danIndex = items.filter(({ time }) => Number(time) < player.video.currentTime).length;
   });
@@ -78,6 +83,7 @@ export function attachDPlayer(track: Track, player: DPlayerLike): Off {
   layer.send = ({ text, color, type }: Item, sent?: () => void) => {
     const mode = modes[Number(type)] ?? modes.find((name) => name === type);
     const time = player.video.currentTime;
+
     track.send({ text, at: time * 1000, mode, color: colorOf(color) }).then(
       (stored) => {
         sent?.();
@@ -93,6 +99,7 @@ export function attachDPlayer(track: Track, player: DPlayerLike): Off {
       const before = container.lastElementChild;
       const rgb = Number.parseInt(color.slice(1), 16) || 1; // DPlayer draws 0 in white
       layer.draw({ text: escapeHtml(oneLine(text)), color: rgb, type: modes.indexOf(mode), border: own && "2px solid" });
+      // If DPlayer has added an element, tag it so that `remove` can find it.
       if (container.lastElementChild !== before) container.lastElementChild?.setAttribute("data-seq", `${seq}`);
     },
     remove({ seq }) {
@@ -102,6 +109,7 @@ export function attachDPlayer(track: Track, player: DPlayerLike): Off {
     seek: () => layer.clear(),
   });
   const stopAdditions = showAdditions(player);
+
   const detach = () => {
     stopAdditions();
     stop();

@@ -72,10 +72,12 @@ class Layer implements FlyingLayer {
   private readonly context: CanvasRenderingContext2D;
   private readonly reducedMotion = matchMedia("(prefers-reduced-motion: reduce)");
   private queue = new WaitingList();
-  private air: Airborne[] = [];
+  private flights: Airborne[] = [];
+  /** The id of the requested animation frame; 0 while there is nothing to draw. */
   private frame = 0;
   private width = 0;
   private height = 0;
+  /** Canvas pixels per CSS pixel. */
   private ratio = 1;
   private top = 0;
 
@@ -94,12 +96,12 @@ class Layer implements FlyingLayer {
 
   remove(seq: number): void {
     this.queue.remove(({ message }) => message.seq === seq);
-    this.air = this.air.filter((flight) => flight.seq !== seq);
+    this.flights = this.flights.filter((flight) => flight.seq !== seq);
   }
 
   clear(): void {
     this.queue = new WaitingList();
-    this.air = [];
+    this.flights = [];
   }
 
   close(): void {
@@ -126,9 +128,10 @@ class Layer implements FlyingLayer {
     this.measure();
     this.launch(now);
     this.draw(now);
-    const count = `${this.air.length}`;
+
+    const count = `${this.flights.length}`;
     if (this.canvas.dataset.flying !== count) this.canvas.dataset.flying = count;
-    this.frame = this.air.length + this.queue.length > 0 ? requestAnimationFrame(this.step) : 0;
+    this.frame = this.flights.length + this.queue.length > 0 ? requestAnimationFrame(this.step) : 0;
   };
 
   private measure(): void {
@@ -136,9 +139,13 @@ class Layer implements FlyingLayer {
     const ratio = Math.min(2, devicePixelRatio || 1);
     this.top = this.options.top?.() ?? 0;
     if (canvas.clientWidth === this.width && canvas.clientHeight === this.height && ratio === this.ratio) return;
-    [this.width, this.height, this.ratio] = [canvas.clientWidth, canvas.clientHeight, ratio];
+
+    this.width = canvas.clientWidth;
+    this.height = canvas.clientHeight;
+    this.ratio = ratio;
     canvas.width = Math.round(this.width * ratio);
     canvas.height = Math.round(this.height * ratio);
+
     // Without a size from CSS, the canvas would now be larger, and grow again with each frame.
     if (canvas.clientWidth !== this.width) canvas.style.width = `${this.width}px`;
     if (canvas.clientHeight !== this.height) canvas.style.height = `${this.height}px`;
@@ -146,14 +153,14 @@ class Layer implements FlyingLayer {
 
   private launch(now: number): void {
     // No message overtakes an earlier one of its mode.
-    const full = new Set<FlyingMessage["mode"]>();
+    const fullModes = new Set<FlyingMessage["mode"]>();
 
     this.queue.offer(now, (waiting) => {
       const { mode: wanted = "scroll" } = waiting.message;
       const mode = wanted === "scroll" && this.reducedMotion.matches ? "top" : wanted;
 
-      const launched = !full.has(mode) && this.enterLane(waiting, mode, now);
-      if (!launched) full.add(mode);
+      const launched = !fullModes.has(mode) && this.enterLane(waiting, mode, now);
+      if (!launched) fullModes.add(mode);
       return launched;
     });
   }
@@ -168,18 +175,19 @@ class Layer implements FlyingLayer {
     const speed = mode === "scroll" ? (this.width + width) / flightTime : 0;
 
     const lanes = Math.max(2, Math.floor(((this.height - this.top) * area) / this.laneHeight));
-    const inTheWay = blockers(this.air, speed, this.width, now).filter((flight) => flight.mode === mode);
+    const inTheWay = blockers(this.flights, speed, this.width, now).filter((flight) => flight.mode === mode);
     let lane = freeLane(inTheWay, lanes);
 
     // On a small screen, all lanes can stay taken for longer than a message may wait.
+    // The viewer's own message then takes a lane, and removes the messages of others that are in its way.
     if (lane < 0 && own && now - waiting.since >= maxOwnWait) {
       const ownInTheWay = inTheWay.filter((flight) => flight.own);
       lane = freeLane(ownInTheWay, lanes);
-      this.air = this.air.filter((flight) => flight.lane !== lane || !inTheWay.includes(flight));
+      this.flights = this.flights.filter((flight) => flight.lane !== lane || !inTheWay.includes(flight));
     }
     if (lane < 0) return false;
 
-    this.air.push({ seq, own, mode, sprite, width, height: sprite.height / this.ratio, speed, lane, startedAt: now });
+    this.flights.push({ seq, own, mode, sprite, width, height: sprite.height / this.ratio, speed, lane, startedAt: now });
     return true;
   }
 
@@ -187,10 +195,14 @@ class Layer implements FlyingLayer {
     const { context, ratio, laneHeight } = this;
     context.setTransform(ratio, 0, 0, ratio, 0, 0);
     context.clearRect(0, 0, this.width, this.height);
-    this.air = this.air.filter(({ mode, sprite, width, height, speed, lane, startedAt }) => {
+
+    // Draw each flight, and drop those that have ended. A flight without speed stays in the centre and fades out.
+    this.flights = this.flights.filter(({ mode, sprite, width, height, speed, lane, startedAt }) => {
       const age = now - startedAt;
       const x = speed ? this.width - age * speed : Math.max(6, (this.width - width) / 2);
-      if (speed ? x < -width : age > stayTime) return false;
+      const hasEnded = speed ? x < -width : age > stayTime;
+      if (hasEnded) return false;
+
       const y = mode === "bottom" ? this.height - (lane + 1) * laneHeight : this.top + lane * laneHeight;
       context.globalAlpha = speed ? 1 : Math.min(1, (stayTime - age) / fadeTime);
       context.drawImage(sprite, x, y, width, height);

@@ -34,6 +34,7 @@ export class TrackRoutes {
     const aborted = new Promise<never>((_, reject) => {
       request.signal.onabort = () => reject(temporary("timeout", `No response from ${url}`, { hint: unreachableHint }));
     });
+
     this.requests.add(request);
     try {
       return await Promise.race([aborted, this.fetch<T>(url, request.signal)]);
@@ -52,12 +53,14 @@ export class TrackRoutes {
     const response = await fetch(url, { signal, headers: token ? { Authorization: `Bearer ${token}` } : {} }).catch((error) => {
       throw temporary("unreachable", `No response from ${url}: ${error}`, { hint: unreachableHint });
     });
+
     const { ok, status } = response;
     const body: (T & Refusal) | undefined = await response.json().catch(() => undefined);
     this.tokenRefused = status === 401;
     if (ok && body) return body;
-    const { name, message, hint: served } = body ?? ({} as Refusal);
-    const hint = status === 401 && !token ? "Pass the option token to openTrack()." : served;
+
+    const { name, message, hint: serverHint } = body ?? ({} as Refusal);
+    const hint = status === 401 && !token ? "Pass the option token to openTrack()." : serverHint;
     const isTemporary = status === 429 || status >= 500;
     if (name) throw new BarrageError(name, message, { temporary: isTemporary, ...(hint && { hint }) });
     throw new BarrageError("not_barrage", `${url} returned status ${status} without a track`, {

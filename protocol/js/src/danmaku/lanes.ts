@@ -16,10 +16,14 @@ export interface Flight {
 
 /** The flights that a new message of this speed would meet in their lanes. */
 export function blockers<F extends Flight>(flights: readonly F[], speed: number, stageWidth: number, now: number): F[] {
-  return flights.filter((before) => {
-    if (!before.speed) return true;
-    const tail = stageWidth - (now - before.startedAt) * before.speed + before.width + gap;
-    return tail > stageWidth || (speed > before.speed && stageWidth / speed < tail / before.speed);
+  return flights.filter((ahead) => {
+    if (!ahead.speed) return true;
+
+    // Messages fly from right to left. `tail` is the x of the right end of the message ahead, including the gap.
+    const tail = stageWidth - (now - ahead.startedAt) * ahead.speed + ahead.width + gap;
+    const isStillEntering = tail > stageWidth;
+    const wouldCatchUp = speed > ahead.speed && stageWidth / speed < tail / ahead.speed;
+    return isStillEntering || wouldCatchUp;
   });
 }
 

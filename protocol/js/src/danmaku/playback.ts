@@ -36,12 +36,15 @@ export function attachRenderer(track: Track, video: VideoLike | (() => VideoLike
     frame = requestAnimationFrame(step);
     const { currentTime, playbackRate } = typeof video === "function" ? video() : video;
     const at = Math.round(currentTime * 1000);
+
+    // The first frame begins a new run of playback, and so does a jump in either direction.
     if (!run || at < run.last - tolerance || at > run.last + maxStep * Math.max(1, playbackRate)) {
       if (run) renderer.seek?.();
       run = { start: at - tolerance, last: at };
       shown.clear();
     }
     run.last = at;
+
     track.load(at);
     for (const comment of track.between(Math.max(run.start, at - maxLate), at)) {
       if (shown.has(comment.seq)) continue;
@@ -49,6 +52,7 @@ export function attachRenderer(track: Track, video: VideoLike | (() => VideoLike
       renderer.show(comment);
     }
   });
+
   const off = track.on("remove", (comment) => {
     shown.delete(comment.seq);
     renderer.remove(comment);

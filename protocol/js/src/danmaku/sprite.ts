@@ -4,6 +4,8 @@ import { scaleOf } from "./appearance.js";
 /** Longer texts and names are cut. */
 const maxLetters = 60;
 const maxName = 18;
+/** A generous allowance of UTF-16 code units for one letter, so that only the start of a long text is segmented. */
+const unitsPerLetter = 16;
 
 const family = 'system-ui, -apple-system, "Segoe UI", Roboto, "Noto Sans", "PingFang SC", "Microsoft YaHei", sans-serif';
 
@@ -26,12 +28,13 @@ export interface FlyingMessage {
 type Segmenter = new () => { segment(text: string): Iterable<{ segment: string }> };
 
 /** Cuts between letters as a reader sees them, where the browser can. */
-function shorten(text: string, most: number): string {
-  if (text.length <= most) return text;
+function shorten(text: string, limit: number): string {
+  if (text.length <= limit) return text;
+
   const { Segmenter } = Intl as { Segmenter?: Segmenter };
-  const start = text.slice(0, most * 16);
+  const start = text.slice(0, limit * unitsPerLetter);
   const letters = Segmenter ? Array.from(new Segmenter().segment(start), ({ segment }) => segment) : [...start];
-  return letters.length <= most ? start : `${letters.slice(0, most - 1).join("")}…`;
+  return letters.length <= limit ? start : `${letters.slice(0, limit - 1).join("")}…`;
 }
 
 /** A small name, then the text with a dark outline that is readable on any background. `base` is the default font size. */
@@ -39,42 +42,50 @@ export function paint(message: FlyingMessage, base: number, ratio: number): HTML
   const { name = "", text, color = "#ffffff", own } = message;
   const size = base * scaleOf(message.size);
   const sprite = document.createElement("canvas");
-  const c = sprite.getContext("2d") as CanvasRenderingContext2D;
-  const who = shorten(name, maxName);
-  const words = shorten(text.replace(/\s+/g, " "), maxLetters);
+  const context = sprite.getContext("2d") as CanvasRenderingContext2D;
+
+  const shortName = shorten(name, maxName);
+  const shortText = shorten(text.replace(/\s+/g, " "), maxLetters);
   const nameFont = `600 ${Math.round(base * 0.55)}px ${family}`;
   const textFont = `700 ${size}px ${family}`;
   const pad = own ? base * 0.6 : 6;
-  c.font = nameFont;
-  const nameWidth = who ? c.measureText(who).width + base * 0.4 : 0;
-  c.font = textFont;
-  const width = nameWidth + c.measureText(words).width + 2 * pad;
+
+  // Measure the name and the text to find the size of the sprite.
+  context.font = nameFont;
+  const nameWidth = shortName ? context.measureText(shortName).width + base * 0.4 : 0;
+  context.font = textFont;
+  const width = nameWidth + context.measureText(shortText).width + 2 * pad;
   const height = base * 1.6;
+
   sprite.width = Math.ceil(width * ratio);
   sprite.height = Math.ceil(height * ratio);
-  c.scale(ratio, ratio);
-  c.textBaseline = "middle";
-  c.lineJoin = "round";
+  context.scale(ratio, ratio);
+  context.textBaseline = "middle";
+  context.lineJoin = "round";
+
+  // The viewer's own message gets a frame with round ends.
   if (own) {
-    c.fillStyle = "rgba(12, 8, 36, .42)";
-    c.strokeStyle = color;
-    c.lineWidth = 1.6;
-    c.beginPath();
-    c.arc(height / 2, height / 2, height / 2 - 1, Math.PI / 2, -Math.PI / 2);
-    c.arc(width - height / 2, height / 2, height / 2 - 1, -Math.PI / 2, Math.PI / 2);
-    c.closePath();
-    c.fill();
-    c.stroke();
+    context.fillStyle = "rgba(12, 8, 36, .42)";
+    context.strokeStyle = color;
+    context.lineWidth = 1.6;
+    context.beginPath();
+    context.arc(height / 2, height / 2, height / 2 - 1, Math.PI / 2, -Math.PI / 2);
+    context.arc(width - height / 2, height / 2, height / 2 - 1, -Math.PI / 2, Math.PI / 2);
+    context.closePath();
+    context.fill();
+    context.stroke();
   }
+
   const write = (line: string, font: string, x: number, y: number, fill: string, outline: number) => {
-    c.font = font;
-    c.lineWidth = outline;
-    c.strokeStyle = "rgba(6, 3, 24, .8)";
-    c.strokeText(line, x, y);
-    c.fillStyle = fill;
-    c.fillText(line, x, y);
+    context.font = font;
+    context.lineWidth = outline;
+    context.strokeStyle = "rgba(6, 3, 24, .8)";
+    context.strokeText(line, x, y);
+    context.fillStyle = fill;
+    context.fillText(line, x, y);
   };
-  write(who, nameFont, pad, height / 2 + base * 0.12, "rgba(255, 255, 255, .82)", 3);
-  write(words, textFont, pad + nameWidth, height / 2 + 1, color, size * 0.16);
+
+  write(shortName, nameFont, pad, height / 2 + base * 0.12, "rgba(255, 255, 255, .82)", 3);
+  write(shortText, textFont, pad + nameWidth, height / 2 + 1, color, size * 0.16);
   return sprite;
 }

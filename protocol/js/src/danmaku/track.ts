@@ -25,15 +25,15 @@ const cacheTime = 60_000;
 /** Milliseconds until a request is repeated after a temporary error, before jitter. */
 const retryDelay = 2000;
 
-/** Messages within `cacheTime`. More mean an import, which is cheaper to load as segments than to read from the stream. */
+/** The most messages to stream within `cacheTime`. More suggest a bulk import, which is cheaper to load as segments. */
 const maxStreamed = 10_000;
 
 interface Answer {
   epoch: string;
   head: number;
-  /** Before thinning. */
+  /** How many comments the segment has. If they exceed the requested maximum, the server thins them out. */
   total: number;
-  /** Seqs. Only a thinned answer has them. */
+  /** The seqs of removed comments. Only a thinned answer has them. */
   removed?: number[];
   comments: (Omit<Danmaku, "at"> & { seq: number; at_ms: number; text: string; author: string })[];
 }
@@ -68,7 +68,7 @@ class OpenTrack implements Track {
   private readonly segments = { comments: new Map<number, Segment>(), own: new Map<number, Segment>() };
   private readonly routes: Record<Route, TrackRoutes>;
   private readonly clientToken: () => string;
-  /** False once the server has said that it lacks the route. */
+  /** False once the server has said that it lacks the route for the user's own comments. */
   private servesOwn = true;
   /** Empty until the room exists. */
   private epoch = "";
@@ -91,7 +91,7 @@ class OpenTrack implements Track {
     };
 
     this.room = options.client?.room(name, options.roomOptions ?? { recent: 0 });
-    // The stream may be stopped, for example by a gap just before the notice.
+    // Deletion is also handled here, because the stream may be stopped when the notice arrives, for example after a gap.
     this.room?.on("purge", ({ user, seq }) => {
       if (user === allUsers) this.comments.deleteBefore(seq);
     });
@@ -183,7 +183,9 @@ class OpenTrack implements Track {
     this.enterEpoch(epoch);
 
     const listed = new Set(comments.map(({ seq }) => seq));
-    const upTo = epoch || this.room ? head : Infinity; // a deleted track is dropped in the end, and has no head then
+    // An answer covers the seqs up to its head. Once the server has dropped a deleted track, answers have no epoch or head.
+    const upTo = epoch || this.room ? head : Infinity;
+    // The shared route covers the user's comments only if those are not loaded separately.
     const isOfRoute = (own: boolean) => (route === "own" ? own : !(own && this.loadsOwn));
     const missing = ({ seq, at, own }: TrackComment) =>
       segmentOf(at) === index && seq <= upTo && !listed.has(seq) && isOfRoute(own);
@@ -237,13 +239,14 @@ class OpenTrack implements Track {
     if (retracts) this.comments.retract(retracts);
     else if (gone === "retracted") this.comments.retract(seq);
     else if (danmaku && !gone && (own || !shadow)) {
-      this.comments.add(commentOf(seq, text, danmaku, authorOf(this.name, sender), own), own ? Infinity : 2 * this.max);
+      const segmentLimit = own ? Infinity : 2 * this.max;
+      this.comments.add(commentOf(seq, text, danmaku, authorOf(this.name, sender), own), segmentLimit);
     }
   }
 
   private takeGap({ reason, epoch }: Gap): void {
     if (reason === "epoch") this.enterEpoch(epoch);
-    else if (reason !== "merged") this.stopStream(cacheTime); // only samples keep all retractions
+    else if (reason !== "merged") this.stopStream(cacheTime); // a gap may hide retractions, unless it comes from sampling
   }
 
   /** The room was created, or deleted and created again. */

@@ -25,16 +25,19 @@ export class Follower<T> implements Delayer<T> {
   private readonly screen: Screen<T>;
   private readonly timer = setInterval(() => this.poll(), pollInterval);
   private queue: Delivery<T>[] = [];
-  /** The last seq that is queued or shown, and the newest seq in the room. */
+  /** The last seq that is queued or shown. */
   private queuedUpTo: number;
+  /** The newest seq in the room. */
   private head: number;
   /** The player's time at the last poll. */
-  private moment = notStarted;
+  private playerTime = notStarted;
   /** The viewer has chosen a time in the past. Otherwise a player that falls behind holds chat back for a minute at most. */
-  private recorded = false;
+  private playsRecording = false;
+  /** The queue must be loaded again from history, around the player's time. */
   private seekWanted = false;
-  /** The seek that is wanted must bring messages that are neither shown nor queued. */
-  private incomplete = false;
+  /** Some messages are neither shown nor queued, and only the wanted seek will bring them. */
+  private lacksMessages = false;
+  /** The list must be topped up with older messages. */
   private fillWanted = true;
   /** Cancels the history request in progress, if there is one. */
   private loading?: AbortController;
@@ -80,7 +83,7 @@ export class Follower<T> implements Delayer<T> {
     if (!early) return undefined;
 
     if (!this.seekWanted) this.wantSeek();
-    this.incomplete = true;
+    this.lacksMessages = true;
     return early.seq;
   }
 
@@ -89,8 +92,8 @@ export class Follower<T> implements Delayer<T> {
     this.queue = [];
     this.queuedUpTo = seq;
     this.head = seq;
-    this.moment = notStarted;
-    this.recorded = false;
+    this.playerTime = notStarted;
+    this.playsRecording = false;
     this.seekWanted = false;
     this.fillWanted = true;
   }
@@ -98,7 +101,7 @@ export class Follower<T> implements Delayer<T> {
   reload(): void {
     if (this.queue.length === 0 && !this.loading) return;
     this.wantSeek();
-    this.incomplete = true;
+    this.lacksMessages = true;
   }
 
   stop(): void {
@@ -109,7 +112,7 @@ export class Follower<T> implements Delayer<T> {
     this.cancelLoading();
     this.screen.release();
 
-    const queueHasHoles = this.queuedUpTo < this.head || (this.seekWanted && this.incomplete);
+    const queueHasHoles = this.queuedUpTo < this.head || (this.seekWanted && this.lacksMessages);
     if (queueHasHoles) this.screen.showNewest();
     else this.screen.show(this.queue.map((delivery) => ({ ...delivery, live: false })));
   }
@@ -131,7 +134,7 @@ export class Follower<T> implements Delayer<T> {
     } else if (message && message.sender === this.screen.user()) {
       this.screen.showEarly(delivery);
     } else if (isNext || isNewEpoch) {
-      this.queue.push({ ...delivery, live: delivery.live || (!!message && message.time > this.moment) });
+      this.queue.push({ ...delivery, live: delivery.live || (!!message && message.time > this.playerTime) });
     }
   }
 
@@ -140,12 +143,12 @@ export class Follower<T> implements Delayer<T> {
 
     this.readPlayer();
     const isBehind = this.queuedUpTo < this.head;
-    const isBackAtLive = !isBehind && !this.seekWanted && this.moment > this.liveEdge();
-    if (isBackAtLive) this.recorded = false;
+    const isBackAtLive = !isBehind && !this.seekWanted && this.playerTime > this.liveEdge();
+    if (isBackAtLive) this.playsRecording = false;
 
     if (this.canLoad()) {
-      if (this.seekWanted) this.load(true);
-      else if (isBehind && this.queue.length <= lowWater) this.load(false);
+      if (this.seekWanted) this.load({ seek: true });
+      else if (isBehind && this.queue.length <= lowWater) this.load({ seek: false });
     }
 
     // A seek that is being loaded will replace the queue.
@@ -158,53 +161,54 @@ export class Follower<T> implements Delayer<T> {
   }
 
   private canLoad(): boolean {
-    if (this.loading || this.moment === notStarted) return false;
+    if (this.loading || this.playerTime === notStarted) return false;
     return this.room.state.phase === "joined" && this.screen.now() >= this.loadAt;
   }
 
   /** Takes the player's time, and reacts if it has jumped. */
   private readPlayer(): void {
-    const previous = this.moment;
-    this.moment = this.player.read();
-    if (this.moment === previous) return;
+    const previous = this.playerTime;
+    this.playerTime = this.player.read();
+    if (this.playerTime === previous) return;
 
-    if (this.moment === noDate) {
-      if (this.recorded) this.wantSeek();
+    if (this.playerTime === noDate) {
+      if (this.playsRecording) this.wantSeek();
       return this.markLive();
     }
 
     const isFirstDate = !Number.isFinite(previous);
-    const jumpedBack = !isFirstDate && this.moment < previous - seekBack;
-    const jumpedForward = !isFirstDate && this.moment > previous + seekForward;
-    const leftLive = !this.recorded && this.moment < this.liveEdge();
+    const jumpedBack = !isFirstDate && this.playerTime < previous - seekBack;
+    const jumpedForward = !isFirstDate && this.playerTime > previous + seekForward;
+    const leftLive = !this.playsRecording && this.playerTime < this.liveEdge();
 
     // The screen may show messages that the player has not reached.
-    if (isFirstDate || jumpedBack || leftLive) this.queue = [...this.screen.withdraw(this.moment), ...this.queue];
+    if (isFirstDate || jumpedBack || leftLive) this.queue = [...this.screen.withdraw(this.playerTime), ...this.queue];
 
     if (isFirstDate || jumpedForward) this.markLive();
-    else if (this.moment > previous + maxSceneDelay) this.markSkipped();
+    else if (this.playerTime > previous + maxSceneDelay) this.markSkipped();
 
     // The messages of the new position may be only in the history.
-    if (jumpedBack || leftLive || (this.recorded && (jumpedForward || isFirstDate))) this.wantSeek();
+    if (jumpedBack || leftLive || (this.playsRecording && (jumpedForward || isFirstDate))) this.wantSeek();
   }
 
   /** Only the messages that are still to come will be live. */
   private markLive(): void {
-    this.queue = this.queue.map((waiting) => ({ ...waiting, live: !!waiting.message && waiting.message.time > this.moment }));
+    this.queue = this.queue.map((waiting) => ({ ...waiting, live: !!waiting.message && waiting.message.time > this.playerTime }));
   }
 
   /** After a short skip, or a late timer in a hidden tab, the messages about scenes that have passed are not live. */
   private markSkipped(): void {
-    const sceneStart = this.moment - maxSceneDelay;
+    const sceneStart = this.playerTime - maxSceneDelay;
     const isSkipped = ({ message }: Delivery<T>) => !!message && message.time < sceneStart;
     this.queue = this.queue.map((waiting) => (isSkipped(waiting) ? { ...waiting, live: false } : waiting));
   }
 
   private wantSeek(): void {
     this.cancelLoading();
-    this.incomplete &&= this.seekWanted;
+    // Keep the flag only if it belongs to a seek that is still pending.
+    this.lacksMessages &&= this.seekWanted;
     this.seekWanted = true;
-    this.recorded = true;
+    this.playsRecording = true;
   }
 
   private cancelLoading(): void {
@@ -212,13 +216,16 @@ export class Follower<T> implements Delayer<T> {
     this.loading = undefined;
   }
 
-  private async load(seek: boolean): Promise<void> {
+  /** Reads one page of history: around the player's time for a seek, and otherwise after the end of the queue. */
+  private async load({ seek }: { seek: boolean }): Promise<void> {
     const loading = new AbortController();
     const { signal } = loading;
     this.loading = loading;
 
     try {
-      const page = await (seek ? pageAround(this.room, this.moment, signal) : pageFrom(this.room, this.queuedUpTo + 1, signal));
+      const page = await (seek
+        ? pageAround(this.room, this.playerTime, signal)
+        : pageFrom(this.room, this.queuedUpTo + 1, signal));
       if (signal.aborted) return;
       if (seek) this.seekTo(page);
       this.append(page);
@@ -264,10 +271,10 @@ export class Follower<T> implements Delayer<T> {
 
   /** Retractions are left out: they were reported when they arrived, and history has applied them. */
   private fromHistory(messages: readonly Message<T>[]): Delivery<T>[] {
-    return messages.filter(({ retracts }) => !retracts).map((message) => ({ message, live: message.time > this.moment }));
+    return messages.filter(({ retracts }) => !retracts).map((message) => ({ message, live: message.time > this.playerTime }));
   }
 
-  /** Puts consecutive messages in their place. The queue may reach back further than a list that is full of the user's own. */
+  /** Inserts consecutive messages into the queue by seq, replacing any that it has. The queue may also hold earlier ones. */
   private enqueue(messages: readonly Message<T>[]): void {
     const [first] = messages;
     if (!first) return;
@@ -298,7 +305,7 @@ export class Follower<T> implements Delayer<T> {
 
   /** The time up to which messages are due. */
   private dueUntil(): number {
-    return this.recorded || this.moment === notStarted ? this.moment : Math.max(this.moment, this.liveEdge());
+    return this.playsRecording || this.playerTime === notStarted ? this.playerTime : Math.max(this.playerTime, this.liveEdge());
   }
 
   /** A player that is further behind than this time is not live. */

@@ -32,7 +32,7 @@ export class Player {
       this.moment = date + this.offset;
       this.datedAt = now();
     } else if (now() - this.datedAt >= dateTimeout) {
-      // A player that has had a date may have been destroyed. One that never had any is probably the wrong thing to ask.
+      // Warn only if there never was a date, which suggests a wrong clock function. Otherwise the player may just be destroyed.
       if (this.moment === notStarted && value !== null && value !== undefined) warnOf(value);
       this.moment = noDate;
     }

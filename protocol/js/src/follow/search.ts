@@ -2,7 +2,7 @@
 import type { BarrageError, Page, Room } from "../types.js";
 
 /** How many messages from before the moment are shown. */
-const context = 50;
+const contextMessages = 50;
 const pageSize = 200;
 /** How often a read is repeated because the oldest messages have just left the history. */
 const trimmedTries = 3;
@@ -24,7 +24,7 @@ export async function pageFrom<T>(room: Room<T>, seq: number, signal: AbortSigna
 /** Reads a page that starts a little before the moment. */
 export async function pageAround<T>(room: Room<T>, moment: number, signal: AbortSignal): Promise<Page<T>> {
   try {
-    return await room.history({ time: Math.max(Math.floor(moment) + 1, 0), earlier: context, limit: pageSize, signal });
+    return await room.history({ time: Math.max(Math.floor(moment) + 1, 0), earlier: contextMessages, limit: pageSize, signal });
   } catch (thrown) {
     if (!["unsupported", "bad_argument"].includes((thrown as BarrageError).code)) throw thrown;
     return searchAround(room, moment, signal);
@@ -35,8 +35,9 @@ export async function pageAround<T>(room: Room<T>, moment: number, signal: Abort
 async function searchAround<T>(room: Room<T>, moment: number, signal: AbortSignal): Promise<Page<T>> {
   const newest = await room.history({ limit: 1, signal });
   if (newest.messages.length === 0) return newest;
+
   // The first message after the moment is in low…high. The search leaves out the start, which the context covers anyway.
-  let low = newest.first + context;
+  let low = newest.first + contextMessages;
   let high = newest.head + 1;
   while (low < high) {
     const middle = Math.floor((low + high) / 2);
@@ -44,5 +45,6 @@ async function searchAround<T>(room: Room<T>, moment: number, signal: AbortSigna
     if (message && message.time > moment) high = middle;
     else low = middle + 1;
   }
-  return pageFrom(room, low - context, signal);
+
+  return pageFrom(room, low - contextMessages, signal);
 }

@@ -37,6 +37,7 @@ const defaultOlder = 50;
 export function openRoom<T>(connection: Connection, name: string, options: RoomOptions<T>): Room<T> {
   const problem = unknownField("the room's options", options, optionNames);
   if (problem) warn(new BarrageError("bad_argument", problem));
+
   try {
     checkRoom(name, options);
   } catch (error) {
@@ -48,6 +49,7 @@ export function openRoom<T>(connection: Connection, name: string, options: RoomO
     if (open.state.phase === "lost") open.membership.join();
     return newHandle(open);
   }
+
   open?.close();
   const room = new SharedRoom(connection, name, options);
   room.open();
@@ -66,7 +68,9 @@ function refusedRoom<T>(connection: Connection, name: string, error: BarrageErro
 function canShare<T>(room: SharedRoom<T>, options: RoomOptions<T>): boolean {
   // Functions are compared by their text, since an inline `decode` is a new function each time.
   const differing = optionNames.filter((name) => `${options[name]}` !== `${room.options[name]}`);
+  // A room without handles is about to close, and can be replaced. One that is in use must be shared.
   if (room.handles === 0) return differing.length === 0 && room.state.phase !== "lost";
+
   const ignored = differing.filter((name) => options[name] !== undefined);
   if (ignored.length > 0) {
     const hint = "All handles of a room use the options of the first one. Pass the same options everywhere.";
@@ -79,12 +83,12 @@ function newHandle<T>(room: SharedRoom<T>): Room<T> {
   const { name, connection, view } = room;
   const { lines } = view.list;
   /** The state at the time when the handle was left. */
-  let left: RoomState | undefined;
+  let stateAtLeave: RoomState | undefined;
   const listeners = new Set<Off>();
   room.handles++;
 
   const listen: typeof room.events.on = (event, call) => {
-    if (left) return () => {};
+    if (stateAtLeave) return () => {};
     const off = room.events.on(event, call);
     listeners.add(off);
     return () => {
@@ -96,7 +100,7 @@ function newHandle<T>(room: SharedRoom<T>): Room<T> {
   const handle: Room<T> & Delayable<T> & Extended = {
     name,
     get state() {
-      return left ?? room.state;
+      return stateAtLeave ?? room.state;
     },
     get messages() {
       return view.list.entries;
@@ -122,13 +126,15 @@ function newHandle<T>(room: SharedRoom<T>): Room<T> {
     },
     async join(options = {}) {
       checkCallOptions(options);
-      if (left) throw new BarrageError("not_joined", `This handle has left ${name}`, { hint: "Call client.room() again." });
+      if (stateAtLeave)
+        throw new BarrageError("not_joined", `This handle has left ${name}`, { hint: "Call client.room() again." });
       await room.membership.wait(deadlineOf(options));
     },
     async older(limit = defaultOlder, options = {}) {
       checkCount("limit", limit);
       checkCallOptions(options);
       const deadline = deadlineOf(options);
+
       if (room.state.phase === "lost") throw room.state.error;
       if (!room.receiver) await room.membership.wait(deadline);
       return room.pager.older(Math.min(limit || maxHistory, maxHistory), deadline);
@@ -148,20 +154,23 @@ function newHandle<T>(room: SharedRoom<T>): Room<T> {
         cursor = page?.cursor;
       } while (cursor);
     },
-    stream: (options = {}) => streamOf(room, options, () => !!left),
+    stream: (options = {}) => streamOf(room, options, () => !!stateAtLeave),
     leave() {
-      if (left) return;
-      left = { ...room.state, phase: "left", can: noPermissions, review: undefined };
+      if (stateAtLeave) return;
+
+      stateAtLeave = { ...room.state, phase: "left", can: noPermissions, review: undefined };
       for (const off of listeners) off();
       room.wakeStreams();
-      if (--room.handles > 0) return;
+
+      room.handles--;
+      if (room.handles > 0) return;
       handle.resume();
       setTimeout(() => closeIfUnused(room), linger);
     },
     _onPush: (call) => listen("push", call),
     async _sendOnce(command, options = {}) {
       checkCallOptions(options);
-      if (left || !room.membership.isJoined) return {};
+      if (stateAtLeave || !room.membership.isJoined) return {};
       return connection.calls.add(command, deadlineOf(options), { once: true });
     },
     [delay]: (delayer) => screenOf(room, delayer),
@@ -186,6 +195,7 @@ function streamOf<T>(room: SharedRoom<T>, { since, signal }: StreamOptions, hasL
         resolve(received);
       });
     });
+
   return stream(
     {
       ended: () => hasLeft() || !!signal?.aborted,

@@ -20,6 +20,7 @@ export class History<T> {
     if (query.time_ms && !reply.messages?.timeSeq) {
       throw new BarrageError("unsupported", 'This server cannot read history by time. Upgrade it, or use "from"');
     }
+
     const { epoch = "", first = 0, head = 0, more = false, messages = [] } = reply.messages ?? {};
     return { epoch, first, head, more, messages: messages.map((message) => messageOf(message, epoch, this.decode)) };
   }
@@ -40,6 +41,7 @@ export class History<T> {
     if (from) return this.page({ from, limit }, deadline);
     if (before === undefined) return this.page({ limit, reverse: true }, deadline);
     if (before > 1) return this.page({ from: before - 1, limit, reverse: true }, deadline);
+
     // Nothing precedes the first message, but the page still needs the room's epoch and bounds.
     return { ...(await this.page({ limit: 1, reverse: true }, deadline)), more: false, messages: [] };
   }

@@ -31,8 +31,9 @@ interface Pause {
   readonly after: Place;
   /** The last hidden line that did not fit. */
   droppedUpTo?: Place;
-  /** The first messages that did not fit, and the number of further ones. */
+  /** The first messages that did not fit. */
   dropped: Dropped[];
+  /** How many more did not fit after `dropped` was full. */
   moreDropped: number;
 }
 
@@ -41,7 +42,9 @@ export class Lines<T> {
   /** The lowest seq of this era that the list covers, with a line or without one. Older history ends just before it. */
   cursor = 1;
   private lines: Line<T>[] = [];
+  /** How many lines are kept at present. It exceeds `keep` after the user has scrolled back. */
   private limit: number;
+  /** The cached result of `entries`; undefined after a change. */
   private shown?: readonly Entry<T>[] = [];
   private pause?: Pause;
 

@@ -20,7 +20,7 @@ export interface ListOptions<T> {
   incomplete?(): void;
 }
 
-/** Calls `call` a little after the result was called, however often that was. */
+/** Returns a function that schedules `call` for the next render. Requests that come before then are combined. */
 function throttled(call: () => void): () => void {
   let scheduled = false;
   const run = () => {
@@ -122,7 +122,7 @@ export class MessageList<T> {
 
     if (!this.hasPending()) this.pendingAfter = this.lines.end();
     const message = this.byUser({ ...this.blank(), kind, text, data, ...(danmaku && { danmaku }) });
-    this.lines.add({ era: Infinity, seq: 0, rank: ++this.lastRank }, { ...message, id: key, key, status: "pending", own: true });
+    this.lines.add({ era: Infinity, seq: 0, rank: this.nextRank() }, { ...message, id: key, key, status: "pending", own: true });
   }
 
   delayed(key: string, retryAt: number): void {
@@ -156,7 +156,7 @@ export class MessageList<T> {
   failed(key: string, error: BarrageError): void {
     const unsent = this.takeUnsent(key);
     if (unsent)
-      this.lines.add({ ...this.lines.end(), rank: ++this.lastRank }, { ...unsent, status: "failed", error, retryAt: undefined });
+      this.lines.add({ ...this.lines.end(), rank: this.nextRank() }, { ...unsent, status: "failed", error, retryAt: undefined });
     this.decide();
   }
 
@@ -255,8 +255,9 @@ export class MessageList<T> {
     this.enterEpoch(gap.epoch);
     if (gap.reason === "epoch") this.lines.cursor = (gap.last ?? 0) + 1;
     if (gap.reason === "merged") return; // very busy rooms merge messages constantly
+
     const seq = gap.last ? gap.first : 0;
-    const place = { ...this.lines.placeOf(Math.max(0, seq - 1)), rank: ++this.lastRank };
+    const place = { ...this.lines.placeOf(Math.max(0, seq - 1)), rank: this.nextRank() };
     this.lines.add(place, { ...this.blank(), seq, id: `${gap.epoch} ${seq}-`, status: "gap", own: false, gap });
   }
 
@@ -278,6 +279,10 @@ export class MessageList<T> {
   /** Tries the undecided messages again. */
   private decide(): void {
     for (const message of this.undecided.splice(0)) this.add(message);
+  }
+
+  private nextRank(): number {
+    return ++this.lastRank;
   }
 
   private hasPending(): boolean {

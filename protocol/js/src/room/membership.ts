@@ -1,6 +1,6 @@
 // Keeps the connection in a room: joins on each new session, retries after errors, and returns to a lost room when it may. No push
 // tells of the end of a ban or of new rights, so only another join finds that out.
-import { backOff, between, type Due, Ticker } from "../clock.js";
+import { backOff, between, type Due, Ticker, withJitter } from "../clock.js";
 import { aborted, type Deadline, onAbort, timedOut } from "../deadline.js";
 import type { BarrageError } from "../errors.js";
 import type * as wire from "../frames.js";
@@ -10,10 +10,10 @@ import type { Session } from "../session.js";
 import { maxRejoinDelay, maxRetryBackoff, minJoinBackoff, minRejoinDelay } from "../times.js";
 
 /** How often a join is retried while the edge's replica is behind this client. The retries take at most 15 s. */
-const futureTries = 8;
+const maxFutureErrors = 8;
 
 /** Errors whose cause can end without the application doing anything. */
-const passingErrors: readonly string[] = ["forbidden", "banned"];
+const rejoinableCodes: readonly string[] = ["forbidden", "banned"];
 
 /** How much a rejoin may be late, as a factor. Users who lost a room together should not return together. */
 const rejoinJitter = 1.25;
@@ -35,17 +35,20 @@ interface Waiter {
 }
 
 export class Membership {
-  /** The session on which a join is in flight, and the one on which the room is joined. */
+  /** The session on which a join is in flight. */
   private sentOn?: Session;
+  /** The session on which the room is joined. */
   private joinedOn?: Session;
   /** Something has changed since the join in flight was sent, so its refusal would be out of date. */
   private outdated = false;
   private closedBy?: BarrageError;
   private timer?: ReturnType<typeof setTimeout>;
-  /** Consecutive temporary errors, how many of those were `future`, and consecutive final errors. */
-  private delays = 0;
-  private futures = 0;
-  private refusals = 0;
+  /** Consecutive temporary errors that named no delay. Each doubles the wait before the retry. */
+  private temporaryErrors = 0;
+  /** How often the edge has answered `future`, which means that it lacks messages that this client has seen. */
+  private futureErrors = 0;
+  /** Consecutive errors that lost the room. Each doubles the wait before the rejoin. */
+  private finalErrors = 0;
   private lastError?: BarrageError;
   private readonly waiters = new Set<Waiter>();
   private readonly ticker = new Ticker((due) => this.expireWaiters(due));
@@ -65,13 +68,16 @@ export class Membership {
     const { session } = this.link;
     if (!session || this.closedBy || this.isJoined) return;
 
-    // Only one join is in flight at a time. If that one is refused, `refused` tries again.
-    this.outdated = this.sentOn === session;
-    if (this.outdated) return;
+    // Only one join is in flight at a time. If the join in flight is refused, `refused` sends another.
+    if (this.sentOn === session) {
+      this.outdated = true;
+      return;
+    }
 
     clearTimeout(this.timer);
+    this.outdated = false;
     this.sentOn = session;
-    const rewind = this.futures > futureTries;
+    const rewind = this.futureErrors > maxFutureErrors;
     session.send({ join: this.member.joinRequest(rewind) }, (error, reply) => {
       // The application has left the room while the join was in flight.
       if (this.closedBy && reply?.joined) session.send({ leave: { room: this.room } });
@@ -112,10 +118,10 @@ export class Membership {
   /** The edge has refused the join or removed the user, or the client has stopped. */
   lose(error: BarrageError): void {
     this.joinedOn = undefined;
-    this.delays = 0;
+    this.temporaryErrors = 0;
     clearTimeout(this.timer);
 
-    if (passingErrors.includes(error.code) && !this.link.endedBy) this.joinIn(this.rejoinDelay(error));
+    if (rejoinableCodes.includes(error.code) && !this.link.endedBy) this.joinIn(this.rejoinDelay(error));
     this.member.lost(error);
     this.settleWaiters(error);
   }
@@ -130,9 +136,9 @@ export class Membership {
 
   private accepted(session: Session, reply: Read<wire.Joined>, rewind: boolean): void {
     this.joinedOn = session;
-    this.delays = 0;
-    this.futures = 0;
-    this.refusals = 0;
+    this.temporaryErrors = 0;
+    this.futureErrors = 0;
+    this.finalErrors = 0;
     this.lastError = undefined;
 
     this.member.joined(reply, rewind);
@@ -143,22 +149,28 @@ export class Membership {
     // `future`: the edge is lagging, or the room has lost its newest messages. Only waiting tells which.
     // `already_joined`: the previous leave is still in flight.
     if (error.temporary || error.code === "future" || error.code === "already_joined") {
-      if (error.code === "future") this.futures++;
+      if (error.code === "future") this.futureErrors++;
       this.lastError = error;
-      this.joinIn(between(error.retryAfter ?? backOff(minJoinBackoff, maxRetryBackoff, this.delays++)));
+
+      const wait = error.retryAfter ?? backOff(minJoinBackoff, maxRetryBackoff, this.temporaryErrors);
+      if (error.retryAfter === undefined) this.temporaryErrors++;
+      this.joinIn(withJitter(wait));
       this.member.delayed(error);
     } else if (this.outdated) this.join();
     else this.lose(error);
   }
 
-  /** A ban may be lifted early, so its end is only the latest time to try. */
+  /** Backs off even during a ban, since it may be lifted early. If the ban ends before the next try, waits only for its end. */
   private rejoinDelay({ sanction }: BarrageError): number {
-    const delay = backOff(minRejoinDelay, maxRejoinDelay / rejoinJitter, this.refusals++);
-    const untilEnd = (sanction?.until ?? Infinity) - this.link.time();
-    if (untilEnd <= 0 || untilEnd > delay * rejoinJitter) return between(delay, delay * rejoinJitter);
+    const minDelay = backOff(minRejoinDelay, maxRejoinDelay / rejoinJitter, this.finalErrors);
+    const maxDelay = minDelay * rejoinJitter;
+    this.finalErrors++;
 
-    this.refusals = 0; // if the edge's clock is a little behind, the next try follows soon
-    return untilEnd + between(minJoinBackoff / 2);
+    const banTimeLeft = (sanction?.until ?? Infinity) - this.link.time();
+    if (banTimeLeft <= 0 || banTimeLeft > maxDelay) return between(minDelay, maxDelay);
+
+    this.finalErrors = 0; // if the edge's clock is a little behind, the next try follows soon
+    return banTimeLeft + between(minJoinBackoff / 2, minJoinBackoff);
   }
 
   private joinIn(delay: number): void {

@@ -26,21 +26,45 @@ const danmakuOf = (danmaku: Read<wire.Danmaku>) => ({ at: 0, ...danmaku }) as Da
 
 export function messageOf<T>(received: Read<wire.Message>, epoch: string, decode: Decode<T>): Message<T> {
   const { seq = 0, time = 0, sender = "", name, kind = "", text = "", data, profile, danmaku, ...rest } = received;
-  const marks = { ...rest, ...(profile && { profile: profileOf(profile) }), ...(danmaku && { danmaku: danmakuOf(danmaku) }) };
+
+  // Optional fields that the server has left out stay absent, instead of being set to undefined.
+  const optionalFields = {
+    ...rest,
+    ...(profile && { profile: profileOf(profile) }),
+    ...(danmaku && { danmaku: danmakuOf(danmaku) }),
+  };
   const bytes = data === undefined ? undefined : fromBase64(data);
-  const message = { ...marks, epoch, seq, time, sender, name: name ?? sender, kind, text, data: bytes, value: undefined };
+  const message = {
+    ...optionalFields,
+    epoch,
+    seq,
+    time,
+    sender,
+    name: name ?? sender,
+    kind,
+    text,
+    data: bytes,
+    value: undefined,
+  };
+
   return message.gone ? tombstone(message, message.gone) : { ...message, value: decode(message) };
 }
 
-/**
- * The message without its content. It keeps the display name, but a user id does not stand in for a missing one: a purge removes
- * the name, and the id would show instead. A retraction stays in force when its own text is removed.
- */
+/** Returns the message without its content. `gone` says why the content was removed. */
 export function tombstone<T>(message: Message<unknown>, gone = "retracted"): Message<T> {
   const { epoch, seq, time, sender, name, shadow, retracts, purge } = message;
-  const marks = { ...(shadow && { shadow }), ...(retracts && { retracts }), ...(purge && { purge }) };
-  const empty = { kind: "", text: "", data: undefined, value: noValue };
-  return { ...marks, ...empty, epoch, seq, time, sender, name: name === sender ? "" : name, gone };
+
+  // These fields are kept if present, so that a retraction stays in force when its own text is removed.
+  const moderationFields = {
+    ...(shadow && { shadow }),
+    ...(retracts && { retracts }),
+    ...(purge && { purge }),
+  };
+  const emptyContent = { kind: "", text: "", data: undefined, value: noValue };
+
+  // `messageOf` uses the user id if there is no display name. Undo that, or a purged message would show its author's id.
+  const displayName = name === sender ? "" : name;
+  return { ...moderationFields, ...emptyContent, epoch, seq, time, sender, name: displayName, gone };
 }
 
 /** Returns the message as it is after a retraction or a purge. That is the same object if it is not affected. */

@@ -13,38 +13,46 @@ export function moderationCalls(calls: Calls, room: string): ModerationCalls {
     async moderate(moderation, options = {}) {
       checkModeration(moderation);
       checkCallOptions(options);
+
       const { for: duration, ...action } = moderation as { action: string; for?: number };
       const reply = await calls.add({ moderate: { ...action, room, duration_ms: duration } }, deadlineOf(options));
       const { item, ...result } = reply.moderated ?? {};
       return { ...result, ...(item && { item: itemOf(item) }) };
     },
+
     async retract(seq, options) {
       checkSeq("seq", seq);
       await self.moderate({ action: "retract", seq }, options);
     },
+
     async report(seq, reason = "", options = {}) {
       checkSeq("seq", seq);
       checkString("reason", reason);
       checkCallOptions(options);
       await calls.add({ moderate: { room, action: "report", seq, reason } }, deadlineOf(options));
     },
+
     async settings(options = {}) {
       checkCallOptions(options);
       const reply = await calls.add({ configure: { room } }, deadlineOf(options));
       return settingsOf(reply.configured?.settings);
     },
+
     async configure(change, options = {}) {
       checkSettingsChange(change);
       checkCallOptions(options, "ifVersion");
       checkCount("ifVersion", options.ifVersion);
+
       const configure = { room, ...encodeChange(change), if_version: options.ifVersion };
       const reply = await calls.add({ configure }, deadlineOf(options));
       return settingsOf(reply.configured?.settings);
     },
+
     async pin(seq, options) {
       if (seq !== null) checkSeq("seq", seq);
       return self.configure({ pinned: seq }, options);
     },
+
     async *review(options = {}) {
       checkCallOptions(options, "state");
       let cursor: string | undefined;
@@ -54,6 +62,7 @@ export function moderationCalls(calls: Calls, room: string): ModerationCalls {
         cursor = page?.cursor;
       } while (cursor);
     },
+
     async *sanctions(options = {}) {
       checkCallOptions(options);
       let cursor: string | undefined;

@@ -1,6 +1,6 @@
 // Completes a room's list from history: scrolling back, the messages behind a wave of spam, and what a gap may have changed.
 import { maxHeldBack, maxPagesPerSearch } from "../bounds.js";
-import { backOff, between } from "../clock.js";
+import { backOff, between, withJitter } from "../clock.js";
 import { type Deadline, deadlineOf } from "../deadline.js";
 import type { BarrageError } from "../errors.js";
 import { maxHistory } from "../limits.js";
@@ -22,9 +22,9 @@ export class Pager<T> {
   private fillTimer?: ReturnType<typeof setTimeout>;
   private recheckTimer?: ReturnType<typeof setTimeout>;
   /** The list may be out of date, and a check is due as soon as the room is joined. */
-  private doubtful = false;
+  private needsRecheck = false;
   /** The list has lost lines, and is to be filled as soon as that is possible. */
-  private thinned = false;
+  private needsFill = false;
   private failures = 0;
   private scrolledBack = false;
 
@@ -52,21 +52,24 @@ export class Pager<T> {
     // The user's own messages may be ahead of the video, and are no substitute for those of its moment.
     const missing = wanted - readable.filter(({ entry }) => !this.view.delayer?.isEarly(entry)).length;
     if (missing <= wanted / 2 || lines.paused || this.received() === undefined) return;
+
     try {
       await this.readOlder(missing, missing, deadlineOf());
     } catch (error) {
       this.link.log?.(`could not fill the list: ${(error as BarrageError).message}`);
     }
+
     if (!this.scrolledBack) lines.stopGrowing();
   }
 
   /** Fills the list after a random delay, since all viewers have lost the same lines. */
   fillSoon(): void {
     clearTimeout(this.fillTimer);
-    this.thinned = true;
+    this.needsFill = true;
+
     const run = () => {
       if (!this.mayRead() || this.view.list.lines.paused || this.received() === undefined) return;
-      this.thinned = false;
+      this.needsFill = false;
       this.fill();
     };
     this.fillTimer = setTimeout(run, between(0, maxRecheckDelay));
@@ -74,7 +77,7 @@ export class Pager<T> {
 
   /** Reads the list's messages again, after a random delay or at once. */
   recheck(delay = between(0, maxRecheckDelay)): void {
-    this.doubtful = true;
+    this.needsRecheck = true;
     if (this.recheckTimer && delay > 0) return;
     clearTimeout(this.recheckTimer);
     this.recheckTimer = setTimeout(() => this.runRecheck(), delay);
@@ -82,8 +85,8 @@ export class Pager<T> {
 
   /** The room is joined again, the user's rights have changed, or a pause has ended. */
   resume(): void {
-    if (this.thinned) this.fillSoon();
-    if (this.doubtful) this.recheck();
+    if (this.needsFill) this.fillSoon();
+    if (this.needsRecheck) this.recheck();
   }
 
   stop(): void {
@@ -98,21 +101,27 @@ export class Pager<T> {
   private async readOlder(limit: number, atLeast: number, deadline: Deadline): Promise<boolean> {
     const { view } = this;
     const { lines } = view.list;
+
     let found = 0;
     let heldBack = 0;
     for (let pages = 0; pages < maxPagesPerSearch && found < atLeast && heldBack < maxHeldBack; pages++) {
       if (lines.cursor <= 1 || lines.full) return false;
       lines.grow(0); // in a busy room, the oldest lines would leave while the page is read
+
+      // Each page is twice as large as the one before, to get past a long run of removed messages.
       const { version } = view;
       const before = lines.cursor;
       const query = { from: before - 1, limit: Math.min(limit * 2 ** pages, maxHistory), reverse: true, epoch: view.list.epoch };
       const page = await this.history.pageIfKept(query, deadline);
       if (version !== view.version || before !== lines.cursor) continue; // the page no longer adjoins the list
       if (!page?.messages[0]) return false;
+
+      // `follow` keeps the messages that are ahead of the video. If it keeps them all, the search continues before the page.
       const due = view.delayer?.holdBack(page.messages) ?? page.messages;
       const messages = newest(due, limit - found);
       const hasSpace = view.addPage(messages);
       if (due.length === 0) lines.cursor = page.messages[0].seq;
+
       if (!hasSpace || (!page.more && messages.length === due.length)) return false;
       found += messages.filter(hasContent).length;
       heldBack += page.messages.length - due.length;
@@ -123,22 +132,27 @@ export class Pager<T> {
   private async runRecheck(): Promise<void> {
     this.recheckTimer = undefined;
     if (this.received() === undefined) return;
-    this.doubtful = false;
+
+    this.needsRecheck = false;
     try {
       await this.readAgain();
       this.failures = 0;
     } catch (thrown) {
       const error = thrown as BarrageError;
       this.link.log?.(`could not check the list: ${error.message}`);
-      this.doubtful = true;
-      const mayPass = (error.temporary || error.code === "future") && this.received() !== undefined;
-      if (mayPass) this.recheck(between(backOff(maxRecheckDelay, maxRejoinDelay, this.failures++)));
+      this.needsRecheck = true;
+
+      const canRetry = (error.temporary || error.code === "future") && this.received() !== undefined;
+      if (!canRetry) return;
+      this.recheck(withJitter(backOff(maxRecheckDelay, maxRejoinDelay, this.failures)));
+      this.failures++;
     }
   }
 
   private async readAgain(): Promise<void> {
     const { view } = this;
     const { lines } = view.list;
+
     let from: number | undefined = lines.cursor;
     for (let pages = 0; pages < maxPagesPerSearch && from !== undefined; pages++) {
       const { version } = view;
@@ -146,13 +160,14 @@ export class Pager<T> {
       const last = page?.messages[page.messages.length - 1]?.seq;
       if (!page || !last) return;
       if (version !== view.version) return this.recheck();
+
       view.catchUp(page.messages);
       view.addPage(view.reached(page.messages));
       from = this.nextToCheck(last);
     }
   }
 
-  /** Continues right after a page if little is left, and otherwise at the next line. */
+  /** The seq to read next: the one after `checked` if the rest fits into one page, and otherwise that of the list's next line. */
   private nextToCheck(checked: number): number | undefined {
     const { lines } = this.view.list;
     if ((this.received() ?? 0) - checked <= maxHistory) return checked + 1;
@@ -163,6 +178,7 @@ export class Pager<T> {
   private async pageFrom(from: number): Promise<Page<T> | undefined> {
     const limit = Math.min((this.received() ?? 0) - from + 1, maxHistory);
     if (limit <= 0) return undefined;
+
     const { epoch } = this.view.list;
     const page = await this.history.pageIfKept({ from, limit, epoch }, deadlineOf());
     return page ?? this.history.pageIfKept({ from: 0, limit, epoch }, deadlineOf());

@@ -47,7 +47,9 @@ export class Receiver<T> {
   }
 
   batch({ epoch = this.position.epoch, messages, merged, dropped }: Read<wire.Batch>): Arrival<T>[] {
-    return [...this.skipTo({ epoch, seq: 0 }, "epoch"), ...this.accept(messages, !!(merged || dropped))];
+    // If the batch is of the current epoch, `skipTo` does nothing.
+    const sampled = !!(merged || dropped);
+    return [...this.skipTo({ epoch, seq: 0 }, "epoch"), ...this.accept(messages, sampled)];
   }
 
   gap({ epoch = this.position.epoch, last = 0, reason = "" }: Read<wire.Gap>): Arrival<T>[] {
@@ -59,6 +61,7 @@ export class Receiver<T> {
     const from = this.position;
     const { epoch, seq } = to;
     if (epoch === from.epoch && seq <= from.seq) return [];
+
     this.position = to;
     if (epoch !== from.epoch) return [{ gap: { first: 1, last: seq || undefined, reason: "epoch", epoch } }];
     return [{ gap: { first: from.seq + 1, last: seq, reason, epoch } }];
@@ -74,6 +77,7 @@ export class Receiver<T> {
         this.broken(`message ${seq} followed message ${previous}`);
         break;
       }
+
       arrivals.push(...this.skipTo({ epoch, seq: seq - 1 }, "merged"), { message: messageOf(received, epoch, this.decode) });
       this.position = { epoch, seq };
     }

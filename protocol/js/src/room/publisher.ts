@@ -13,9 +13,11 @@ export class Publisher<T> {
 
   /** With `refusal`, the publish fails at once. */
   publish(message: string | Draft, options: PublishOptions, refusal?: BarrageError): Promise<Ack> {
+    // A retry reuses the key of a failed entry, whose message may have reached the server.
     const isInDoubt = ({ key, error }: { key?: string; error?: BarrageError }) =>
       key === options.key && error?.outcome === "unknown";
     const maybeSent = this.list.lines.all.some(({ entry }) => isInDoubt(entry));
+
     const publish = this.outbox.add(this.room, message, options, { maybeSent, refusal });
     this.show(publish);
     return publish.outcome;
@@ -31,6 +33,7 @@ export class Publisher<T> {
     const { key, draft } = publish;
     list.pending(key, draft);
     publish.onDelayed = (retryAt) => list.delayed(key, retryAt);
+
     publish.outcome.then(
       (ack) => list.accepted(key, ack),
       (error: BarrageError) => {
@@ -38,7 +41,7 @@ export class Publisher<T> {
         const wasWithdrawn = error.code === "aborted" && error.outcome === "not_sent";
         if (isEmpty || wasWithdrawn) list.discard(key);
         else list.failed(key, error);
-        if (isEmpty && error.code === "malformed") warn(error); // no entry tells of it
+        if (isEmpty && error.code === "malformed") warn(error); // the list has no entry that would show the error
       },
     );
   }

@@ -33,6 +33,7 @@ export class Retractions {
   /** Returns the message as the server would send it now. That is the same object if nothing has changed. */
   apply<T>(message: Message<T>): Message<T> {
     if (message.retracts || message.gone === "withheld") return message;
+
     // A purge also erases the display name, which is user content too.
     const purged = this.hasPurge(message.sender, message.seq) || this.hasPurge(allUsers, message.seq);
     if (purged && (message.name || !message.gone)) return tombstone({ ...message, name: "" });

@@ -90,7 +90,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
   }
 
   publish(message: string | Draft, options: PublishOptions): Promise<Ack> {
-    // The user would write without hearing anybody.
+    // A lost room refuses publishes, since the user could not see any replies.
     const refusal = this.state.phase === "lost" && !this.expectsNewToken ? this.state.error : undefined;
     return this.publisher.publish(message, options, refusal);
   }
@@ -119,7 +119,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
 
   receive(frame: Frame): void {
     const { receiver, rights } = this;
-    // Otherwise the frame is left over from before the room was left and opened again.
+    // Ignore frames that are left over from before the room was left and opened again.
     if (!receiver || !rights || !this.membership.isJoined) return;
 
     const after = receiver.position;

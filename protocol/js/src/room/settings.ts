@@ -34,6 +34,7 @@ export function encodeChange({ slowMode, pinned, data, spam, ...plain }: Setting
     data: data && toBase64(data),
     spam: spam && spam.map(({ window, mute, ...rule }) => ({ ...rule, window_ms: window, mute_ms: mute })),
   }).filter(([, value]) => value !== undefined);
+
   const set = fields.filter(([, value]) => !isEmpty(value));
   return {
     set: set.length > 0 ? Object.fromEntries(set) : undefined,

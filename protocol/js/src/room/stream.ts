@@ -26,7 +26,7 @@ export interface Source<T> {
 const isBehind = (at: Position, other: Position) => at.epoch !== other.epoch || at.seq < other.seq;
 
 /**
- * Yields everything after `at`. While the consumer is waiting, arrivals come from `next`. Those that arrive while it is busy are
+ * Yields everything after `start`. While the consumer is waiting, arrivals come from `next`. Those that arrive while it is busy are
  * fetched from history later, so nothing is buffered.
  */
 export async function* stream<T>(source: Source<T>, start?: Position): AsyncGenerator<Arrival<T>> {
@@ -40,6 +40,7 @@ export async function* stream<T>(source: Source<T>, start?: Position): AsyncGene
       if (received.rewound) at = received.after;
       arrivals = following(at, received);
     }
+
     for (const arrival of arrivals) {
       if (source.ended()) return;
       at = positionAfter(arrival);
@@ -56,6 +57,7 @@ function following<T>(at: Position | undefined, { after, arrivals }: Received<T>
 
 async function fetchMissed<T>(source: Source<T>, at: Position, { epoch, seq }: Position): Promise<Arrival<T>[]> {
   if (epoch !== at.epoch) return [{ gap: { first: 1, reason: "epoch", epoch } }];
+
   const first = at.seq + 1;
   const trimmed = (last: number) => [{ gap: { first, last, reason: "trimmed", epoch } }];
   try {
@@ -65,6 +67,7 @@ async function fetchMissed<T>(source: Source<T>, at: Position, { epoch, seq }: P
     const error = thrown as BarrageError;
     if (source.ended()) return [];
     if (error.code === "trimmed") return trimmed(error.first ? error.first - 1 : seq);
+
     // `future`: the edge does not have these messages yet.
     if (!error.temporary && error.code !== "future") throw error;
     await new Promise((resolve) => setTimeout(resolve, error.retryAfter ?? maxRetryBackoff));

@@ -27,9 +27,9 @@ export class View<T> {
   delayer?: Delayer<T>;
   /** Whether the user may see the shadowed messages of others. */
   seesShadows = false;
-  /** The last seq that was shown in its turn. */
+  /** The last seq that was shown in room order. Messages that were shown early do not count. */
   shownUpTo = 0;
-  /** Grows whenever the pages that are being read become void. */
+  /** Incremented to invalidate the pages of history that are being read. */
   version = 0;
   private delivered = new Delivered();
   private deliveredEpoch = "";
@@ -177,7 +177,8 @@ export class View<T> {
 
   private add(message: Message<T>, live: boolean): void {
     const wasListed = !!this.list.lines.find(message.seq);
-    // While `follow` held the message, the user's own may have moved the list past it. Its line would stand above a hole.
+    // While `follow` held the message, the user's own messages may have pushed the start of the list beyond it.
+    // Adding it then would leave a hole between it and the rest of the list.
     const isPassed = message.epoch === this.list.epoch && message.seq < this.list.lines.cursor;
     if (wasListed || !isPassed) this.list.arrive([{ message }]);
     if (this.list.retractions.apply(message).gone) return;
@@ -188,7 +189,7 @@ export class View<T> {
   }
 
   private retract(seq: number, retraction: Message<T>): void {
-    // A purge that names no message names itself.
+    // If a purge has no particular message as its target, `retracts` is its own seq, which is not reported.
     if (seq !== retraction.seq) this.retracted.add(seq);
     if (retraction.purge) this.purge(retraction.purge, retraction);
     else this.list.arrive([{ message: retraction }]);
@@ -209,7 +210,7 @@ export class View<T> {
     this.retracted.clear();
   }
 
-  /** A message may have been sent while the user was still a moderator. */
+  /** Hides what only moderators may see. The edge may have sent the message while the user was still a moderator. */
   private permitted(message: Message<T>): Message<T> {
     if (!message.shadow || this.seesShadows) return message;
     return message.sender === this.options.link.state.user ? withoutShadow(message) : tombstone(message, "withheld");

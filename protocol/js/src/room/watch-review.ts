@@ -17,13 +17,17 @@ export function watchReview(room: Room<any>, call: (queue: ReviewQueue) => void)
 
   async function read(): Promise<ReviewItem[]> {
     const found = [];
-    for await (const item of room.review()) if (found.push(item) === maxItems) break;
+    for await (const item of room.review()) {
+      found.push(item);
+      if (found.length === maxItems) break;
+    }
     return found;
   }
 
   async function update(): Promise<void> {
     const { review } = room.state;
     if (stopped || busy || review === reported) return;
+
     busy = true;
     let error: BarrageError | undefined;
     try {
@@ -33,6 +37,8 @@ export function watchReview(room: Room<any>, call: (queue: ReviewQueue) => void)
       error = thrown as BarrageError;
     }
     if (stopped || room.state.phase === "left") return;
+
+    // Stay busy for a while, then check whether the queue has changed in the meantime.
     setTimeout(
       () => {
         busy = false;

@@ -22,12 +22,12 @@ export class Multiplexer {
   private readonly joining = new Map<string, (() => void)[]>();
   private readonly answers = new Map<number | undefined, Answer | undefined>();
   /** What tabs did before the handshake completed. */
-  private readonly early: (() => void)[] = [];
+  private readonly earlyActions: (() => void)[] = [];
   private hello?: wire.Connected;
   /** The server's clock minus this device's. */
   private clockOffset = 0;
   private lastId = 0;
-  private received = 0;
+  private receivedCount = 0;
 
   /**
    * Connects on behalf of the tab `own`, using its connect frame. `forward` sends a frame to tabs. The caller sets
@@ -41,7 +41,7 @@ export class Multiplexer {
   ) {
     socket.onopen = () => socket.send(connect);
     socket.onmessage = ({ data }) => {
-      this.received++;
+      this.receivedCount++;
       for (const line of `${data}`.split("\n")) if (line) this.fromServer(line);
     };
     this.fromTab(own, connect);
@@ -49,11 +49,11 @@ export class Multiplexer {
 
   fromTab(tab: string, text: string): void {
     if (this.hello) this.command(tab, JSON.parse(text));
-    else this.early.push(() => this.fromTab(tab, text));
+    else this.earlyActions.push(() => this.fromTab(tab, text));
   }
 
   tabClosed(tab: string): void {
-    if (!this.hello) return void this.early.push(() => this.tabClosed(tab));
+    if (!this.hello) return void this.earlyActions.push(() => this.tabClosed(tab));
     this.tabs.delete(tab);
     for (const [name, room] of this.rooms) if (room.tabs.has(tab)) this.leave(tab, name);
   }
@@ -62,15 +62,17 @@ export class Multiplexer {
     const answer: Answer = (reply) => this.forward([tab], JSON.stringify({ ...reply, id: frame.id }));
     if (frame.connect) return this.greet(tab, frame.connect, answer);
     if (!this.tabs.has(tab) || frame.heartbeat_ack) return;
+
     if (frame.join) this.join(tab, frame.join, answer);
     else if (frame.leave) this.leave(tab, frame.leave.room ?? "", answer);
     // It is safe for the server to treat a background app as foreground, but not the reverse.
     else if (frame.heartbeat_mode?.background) answer({ heartbeat_policy: {} });
-    else this.pass(frame, answer);
+    else this.passToServer(frame, answer);
   }
 
   private greet(tab: string, connect: wire.Connect, answer: Answer): void {
     if (this.tabs.has(tab)) return; // a tab repeats its greeting when it hears of a new owner
+
     // Tabs cannot share an order counter, so each sends one publish at a time.
     const limits = { ...this.hello?.limits, outstanding: 1 };
     answer({ connected: { ...this.hello, time_ms: Date.now() + this.clockOffset, limits } });
@@ -78,19 +80,23 @@ export class Multiplexer {
     if (!connect.heartbeat?.background) this.request({ heartbeat_mode: {} });
   }
 
-  private pass(frame: wire.ClientFrame, answer: Answer): void {
+  private passToServer(frame: wire.ClientFrame, answer: Answer): void {
     delete frame.publish?.order;
     this.request(frame, (reply) => {
       if (reply.refreshed) this.hello = { ...this.hello, expires_ms: reply.refreshed.expires_ms };
       answer(reply);
     });
+
     if (!frame.ping) return;
-    const before = this.received;
-    setTimeout(() => before === this.received && this.socket.onclose?.({ code: abnormalClosure, reason: "" }), pingTimeout);
+    const receivedAtPing = this.receivedCount;
+    setTimeout(() => {
+      if (this.receivedCount === receivedAtPing) this.socket.onclose?.({ code: abnormalClosure, reason: "" });
+    }, pingTimeout);
   }
 
   private join(tab: string, join: wire.Join, answer: Answer): void {
     if (!this.tabs.has(tab)) return;
+
     const name = join.room ?? "";
     const room = this.rooms.get(name);
     const waiting = this.joining.get(name);
@@ -108,12 +114,14 @@ export class Multiplexer {
     const since = join.since === undefined ? undefined : Math.max(0, join.since - resumeBacklog);
     const waiting: (() => void)[] = [];
     this.joining.set(name, waiting);
+
     this.request({ join: { ...join, since } }, (reply) => {
       this.joining.delete(name);
       if (reply.joined) {
         this.rooms.set(name, new JoinedRoom(reply.joined, since));
         this.join(tab, join, answer);
       } else answer(reply);
+
       for (const retry of waiting) retry();
       if (this.rooms.get(name)?.tabs.size === 0) this.leave(tab, name); // the tab has closed
     });
@@ -122,7 +130,9 @@ export class Multiplexer {
   private leave(tab: string, name: string, answer?: Answer): void {
     const room = this.rooms.get(name);
     room?.tabs.delete(tab);
+    // The connection stays in the room while other tabs need it.
     if (room?.tabs.size || this.joining.has(name)) return answer?.({ left: { room: name } });
+
     this.rooms.delete(name);
     this.request({ leave: { room: name } }, answer);
   }
@@ -138,7 +148,7 @@ export class Multiplexer {
     if (frame.connected && !this.hello) {
       this.hello = frame.connected;
       this.clockOffset = (frame.connected.time_ms ?? Date.now()) - Date.now();
-      for (const act of this.early.splice(0)) act();
+      for (const act of this.earlyActions.splice(0)) act();
     } else if (!this.hello) {
       this.forward([this.own], line); // the error of this tab's token may not apply to the tokens of other tabs
     } else if (this.answers.has(frame.id)) {
@@ -155,6 +165,7 @@ export class Multiplexer {
       if (frame.heartbeat) this.socket.send(JSON.stringify({ heartbeat_ack: { seq: frame.heartbeat.seq } }));
       return this.forward([...this.tabs], line);
     }
+
     const room = this.rooms.get(name);
     if (!room) return;
     room.apply(frame);

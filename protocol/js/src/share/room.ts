@@ -20,7 +20,9 @@ export class JoinedRoom {
   constructor({ messages = [], gap, recovered, ...joined }: wire.Joined, since?: number) {
     this.joined = joined;
     this.log = messages;
-    this.head = messages[messages.length - 1]?.seq ?? (recovered ? since : (gap?.last ?? joined.head)) ?? 0;
+
+    const headWithoutMessages = recovered ? since : (gap?.last ?? joined.head);
+    this.head = messages[messages.length - 1]?.seq ?? headWithoutMessages ?? 0;
   }
 
   replyTo({ room, epoch, since = 0, recent = 0 }: wire.Join): wire.Joined {
@@ -29,6 +31,8 @@ export class JoinedRoom {
     const resumes = epoch === joined.epoch;
     const messages = log.filter(({ seq = 0 }) => seq > (resumes ? since : head - recent));
     const reply = { ...joined, head, messages: messages.length > 0 ? messages : undefined };
+
+    // A first join names no epoch. A tab that resumes either recovers all that it has missed, or gets a gap.
     if (!epoch) return reply;
     if (!resumes) return { ...reply, gap: { room, first: since + 1, reason: "epoch", epoch: joined.epoch } };
     if (first <= since + 1) return { ...reply, recovered: true };
@@ -44,7 +48,7 @@ export class JoinedRoom {
     }
     if (presence) this.joined.members = presence.members;
     if (room) this.changeState(room);
-    // An edge that sends no rights has no other way to say this.
+    // An older edge sends no rights, so this push is the only sign that the mute has ended.
     if (sanction?.action === "unmute" && !this.joined.rights && this.joined.role === "muted") this.joined.role = "member";
   }
 
@@ -59,6 +63,7 @@ export class JoinedRoom {
     this.log = this.log.map((message) => {
       const { seq = 0, time_ms, sender, name, shadow } = message;
       if (message.retracts || message.gone === "withheld") return message;
+
       if (purge && (sender === purge || purge === allUsers) && seq < retraction)
         return { seq, time_ms, sender, shadow, gone: "retracted" };
       return seq === retracts ? { seq, time_ms, sender, name, shadow, gone: "retracted" } : message;
@@ -67,11 +72,12 @@ export class JoinedRoom {
 
   private changeState({ role, rights, ...state }: wire.RoomState): void {
     const { joined } = this;
-    const moderated = moderates(joined);
+    const wasModerator = moderates(joined);
     joined.state = { review: rights ? undefined : joined.state?.review, ...state }; // the review queue comes only with rights
     joined.role = role ?? joined.role;
     joined.rights = rights ?? joined.rights;
+
     // The log lacks the shadowed messages that a moderator sees, or has those that a member must not see.
-    if (moderates(joined) !== moderated) this.log = [];
+    if (moderates(joined) !== wasModerator) this.log = [];
   }
 }

@@ -35,13 +35,15 @@ type TabMessage =
 const ownerTimeout = 3000;
 
 /** The close code for a connection that ended with its tab. The network is fine, so the client reconnects. */
-const moved = firstCloseCode;
+const movedCode = firstCloseCode;
 
 /** The version of the protocol between tabs. Tabs with different versions do not share. */
 const version = 2;
 
+const readyStates = { open: 1, closed: 3 };
+
 export class SharedSocket implements SocketLike {
-  readyState = 1;
+  readyState = readyStates.open;
   readonly bufferedAmount = 0;
   onopen: SocketLike["onopen"] = null;
   onmessage: SocketLike["onmessage"] = null;
@@ -54,7 +56,7 @@ export class SharedSocket implements SocketLike {
   /** The tab whose connection this one uses. */
   private owner?: string;
   /** This tab's own connection. It serves other tabs only while it holds the lock. */
-  private own?: { socket: SocketLike; multiplexer: Multiplexer };
+  private ownConnection?: { socket: SocketLike; multiplexer: Multiplexer };
   private serving = false;
   private timer?: ReturnType<typeof setTimeout>;
 
@@ -68,8 +70,10 @@ export class SharedSocket implements SocketLike {
   }
 
   send(frame: string): void {
-    if (this.own) return this.own.multiplexer.fromTab(this.me, frame);
-    this.timer ??= setTimeout(() => (this.owner ? this.end(moved) : this.dial()), ownerTimeout);
+    if (this.ownConnection) return this.ownConnection.multiplexer.fromTab(this.me, frame);
+
+    // If no owner responds in time, give up on the current one, or connect directly if there was none.
+    this.timer ??= setTimeout(() => (this.owner ? this.end(movedCode) : this.dial()), ownerTimeout);
     if (this.owner) this.post({ type: "command", from: this.me, owner: this.owner, frame });
     else if (!this.connectFrame) this.findOwner(frame);
   }
@@ -84,6 +88,8 @@ export class SharedSocket implements SocketLike {
     const group = JSON.stringify([version, this.name, this.url, client, identityOf(token)]);
     this.channel = new this.browser.BroadcastChannel(group);
     this.channel.onmessage = ({ data }) => (this.serving ? this.serve(data) : this.listen(data));
+
+    // The lock with this tab's id shows that the tab is alive. Whoever holds the group's lock owns the connection.
     this.lock(this.me, () => this.greet());
     this.lock(group, () => this.becomeOwner());
   }
@@ -94,6 +100,7 @@ export class SharedSocket implements SocketLike {
 
   private becomeOwner(): void {
     if (this.owner) return this.handOver(this.owner); // the owner has crashed
+
     this.dial();
     this.serving = true;
     this.post({ type: "new owner", from: this.me });
@@ -103,22 +110,24 @@ export class SharedSocket implements SocketLike {
   private serve(message: TabMessage): void {
     const isForMe = message.type === "hello" || (message.type === "command" && message.owner === this.me);
     if (!isForMe) return;
+
     const { from, frame } = message;
     this.post({ type: "deliver", from: this.me, tabs: [from] });
     // A tab holds the lock with its own name, so the owner gets that lock once the tab is gone.
-    if (message.type === "hello") this.lock(from, () => this.own?.multiplexer.tabClosed(from));
-    this.own?.multiplexer.fromTab(from, frame);
+    if (message.type === "hello") this.lock(from, () => this.ownConnection?.multiplexer.tabClosed(from));
+    this.ownConnection?.multiplexer.fromTab(from, frame);
   }
 
   /** Handles a message as any other tab. */
   private listen(message: TabMessage): void {
     if (message.type === "new owner") {
-      if (this.owner || this.own) this.end(moved);
+      if (this.owner || this.ownConnection) this.end(movedCode);
       else this.greet();
     } else if (message.type === "closed") {
       if (message.from === this.owner) this.end(message.code);
     } else if (message.type === "deliver" && message.tabs.includes(this.me)) {
-      if (this.own) return this.end(moved); // the owner was only busy
+      if (this.ownConnection) return this.end(movedCode); // the owner was only busy
+
       clearTimeout(this.timer);
       this.timer = undefined;
       this.owner = message.from;
@@ -127,34 +136,37 @@ export class SharedSocket implements SocketLike {
   }
 
   private dial(): void {
-    if (this.own) return;
+    if (this.ownConnection) return;
+
     const { me } = this;
     const socket = new this.browser.WebSocket(this.url, this.protocol);
     socket.onclose = ({ code, reason }) => {
       this.post({ type: "closed", from: me }); // the other tabs already got the server's reason in a frame
       this.end(code, reason);
     };
+
     const multiplexer = new Multiplexer(socket, me, this.connectFrame, (tabs, frame) => {
       if (tabs.includes(me)) this.fire("onmessage", { data: frame });
       if (tabs.some((tab) => tab !== me)) this.post({ type: "deliver", from: me, tabs, frame });
     });
-    this.own = { socket, multiplexer };
+    this.ownConnection = { socket, multiplexer };
   }
 
   /** An owner is gone: makes every tab that used it reconnect. */
   private handOver(owner: string): void {
-    this.post({ type: "closed", from: owner, code: moved });
-    this.end(moved);
+    this.post({ type: "closed", from: owner, code: movedCode });
+    this.end(movedCode);
   }
 
-  private end(code = abnormalClosure, reason = code === moved ? "The shared connection has moved to another tab" : ""): void {
+  private end(code = abnormalClosure, reason = code === movedCode ? "The shared connection has moved to another tab" : ""): void {
     if (this.closed.signal.aborted) return;
-    this.readyState = 3;
+
+    this.readyState = readyStates.closed;
     clearTimeout(this.timer);
     this.channel?.close();
     this.channel = undefined;
     this.closed.abort();
-    this.own?.socket.close();
+    this.ownConnection?.socket.close();
     this.fire("onclose", { code, reason });
   }
 

@@ -19,6 +19,7 @@ export interface Claims {
  */
 export function readToken(token: string): Claims {
   let claims: Claims = { user: token.replace(/\/.*/s, "") };
+
   const payload = /^[\w-]+\.([\w-]+)\.[\w-]*$/.exec(token)?.[1];
   if (payload) {
     const raw = atob(payload.replace(/-/g, "+").replace(/_/g, "/"));
@@ -26,6 +27,7 @@ export function readToken(token: string): Claims {
     const { sub = "", name, profile, tags, exp } = decoded;
     claims = { user: String(sub), name, profile, tags, expires: exp && exp * 1000 };
   }
+
   const invalid = badUser(claims.user);
   if (invalid) throw new Error(`the token's user id ${invalid}`);
   return claims;

@@ -20,6 +20,7 @@ export function startHeartbeat(
   const timeout = 10_000;
   const policy: HeartbeatPolicy = { interval_ms: interval, timeout_ms: timeout };
   if (adaptive) Object.assign(policy, { watchdog_ms: interval + 5000, server: "fake" });
+
   let received = Date.now();
   let sent = received;
   let pingedAt = 0;
@@ -28,25 +29,31 @@ export function startHeartbeat(
 
   const check = () => {
     const now = Date.now();
+    // The previous heartbeat was not answered in time.
     if (pingedAt) {
       silent();
       return;
     }
+
     const quietSince = adaptive ? received : Math.min(received, sent);
     if (now - quietSince < interval) {
       wait(quietSince + interval - now);
       return;
     }
+
     pingedAt = now;
     const { watchdog_ms } = policy;
-    send({ heartbeat: adaptive ? { interval_ms: interval, watchdog_ms, seq: ++seq } : { interval_ms: interval } });
+    seq++;
+    send({ heartbeat: adaptive ? { interval_ms: interval, watchdog_ms, seq } : { interval_ms: interval } });
     wait(timeout);
   };
+
   const wait = (ms: number) => {
     clearTimeout(timer);
     timer = setTimeout(check, ms);
     (timer as { unref?: () => void }).unref?.(); // do not keep a Node test process alive
   };
+
   wait(interval);
   return {
     policy,

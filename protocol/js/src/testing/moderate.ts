@@ -12,60 +12,80 @@ import { after } from "./timer.js";
 
 export type SanctionOf = "mute" | "unmute" | "ban" | "unban";
 
-const ofUser = ["mute", "unmute", "ban", "unban", "purge"];
+const userActions = ["mute", "unmute", "ban", "unban", "purge"];
 
-export function moderate(session: Session, m: Moderate): ServerFrame {
+export function moderate(session: Session, command: Moderate): ServerFrame {
   const { service, user = { id: "" } } = session;
-  const { room: name = "", action = "", user: target = "", seq = 0, duration_ms = 0, reason = "" } = m;
+  const { room: name = "", action = "", user: target = "", seq = 0, duration_ms = 0, reason = "" } = command;
   const room = service.room(name);
-  const own = action === "retract" && room.retractOwn && !service.moderates(user.id, room);
-  const refused = own || action === "report" ? readError(session, name) : moderateError(session, name);
+
+  const retractsOwn = action === "retract" && room.retractOwn && !service.moderates(user.id, room);
+  const refused = retractsOwn || action === "report" ? readError(session, name) : moderateError(session, name);
   if (refused) return refused;
-  if (own && reason) return refusal(108, "only moderators can give a reason for a retraction; leave it out");
-  const invalid = validate(m);
-  if (invalid) return refusal(108, invalid);
+  if (retractsOwn && reason) return refusal("bad_argument", "only moderators can give a reason for a retraction; leave it out");
+  const invalid = validate(command);
+  if (invalid) return refusal("bad_argument", invalid);
+
   const moderated = { room: name, action };
   switch (action) {
     case "retract": {
       const message = room.message(seq);
-      if (own && message && message.sender !== user.id) return refusal(121, "only moderators can retract the messages of others");
-      if (message?.retracts) return refusal(108, "a retraction cannot be retracted");
-      const refused = (own || seq >= room.first ? room.seqError(seq) : undefined) ?? room.rankError(user, message?.sender);
+      if (retractsOwn && message && message.sender !== user.id)
+        return refusal("forbidden", "only moderators can retract the messages of others");
+      if (message?.retracts) return refusal("bad_argument", "a retraction cannot be retracted");
+      const refused =
+        (retractsOwn || seq >= room.first ? room.seqError(seq) : undefined) ?? room.rankError(user, message?.sender);
       return refused ?? { moderated: { ...moderated, seq: retract(service, room, seq, user, reason) } };
     }
     case "approve":
     case "deny":
-      return decide(service, room, user, m);
+      return decide(service, room, user, command);
     case "report":
-      return report(service, room, user, m);
+      return report(service, room, user, command);
     case "purge":
       if (!room.exists) return notFound();
-      return room.rankError(user, target) ?? { moderated: { ...moderated, seq: purge(service, room, m, user) } };
+      return room.rankError(user, target) ?? { moderated: { ...moderated, seq: purge(service, room, command, user) } };
     case "slow":
       slow(service, room, duration_ms);
       return { moderated };
   }
+
+  // The remaining actions are mute, ban, unmute and unban.
   const role = room.roleOf(user.id);
   if (!action.startsWith("un") && !outranks(role, room.roleOf(target)))
-    return refusal(121, "sanctions reach only users of a lower role");
+    return refusal("forbidden", "sanctions reach only users of a lower role");
+
   const earlier = room.storedSanction(target, action.replace("un", ""));
-  if (earlier?.role && outranks(earlier.role, role)) return refusal(121, "a user with a higher role has given this sanction");
+  if (earlier?.role && outranks(earlier.role, role))
+    return refusal("forbidden", "a user with a higher role has given this sanction");
+
   const until_ms = sanction(service, room, action as SanctionOf, target, duration_ms, reason, user.id, role);
-  return { moderated: { ...moderated, until_ms, ...(m.purge && room.exists && { seq: purge(service, room, m, user) }) } };
+  return {
+    moderated: { ...moderated, until_ms, ...(command.purge && room.exists && { seq: purge(service, room, command, user) }) },
+  };
 }
 
 function validate({ action = "", user = "", seq = 0, duration_ms = 0, reason = "", purge, item }: Moderate): string | undefined {
   const decides = action === "approve" || action === "deny";
-  if (decides ? !item === !seq : item) return "approve and deny need either an item or a seq; other actions take no item";
-  const ofMessage = decides || action === "retract" || action === "report";
+  const hasOneTarget = [item, seq].filter(Boolean).length === 1;
+  const hasWrongTarget = decides ? !hasOneTarget : !!item;
+  if (hasWrongTarget) return "approve and deny need either an item or a seq; other actions take no item";
+
+  const targetsMessage = decides || action === "retract" || action === "report";
   const limit = action === "slow" ? maxSlowMode : action === "mute" || action === "ban" ? maxSanction : 0;
+
   if (bytes(reason) > maxReason) return `a reason must have at most ${maxReason} bytes`;
-  if (!ofUser.includes(action) && !ofMessage && action !== "slow") {
+  if (!userActions.includes(action) && !targetsMessage && action !== "slow") {
     return "the action must be retract, mute, unmute, ban, unban, slow, approve, deny, report or purge";
   }
-  if (ofUser.includes(action) ? badUser(user) : user) return `${action} ${user ? "takes no such user" : "needs a user id"}`;
+
+  if (userActions.includes(action) ? badUser(user) : user) return `${action} ${user ? "takes no such user" : "needs a user id"}`;
   if (purge && action !== "ban") return "purge can only be combined with the action ban";
-  if (ofMessage !== !!(seq || item) && !purge && action !== "purge")
+
+  const namesMessage = !!(seq || item);
+  const hasWrongSeq = targetsMessage ? !namesMessage : namesMessage;
+  const isSeqOptional = purge || action === "purge";
+  if (hasWrongSeq && !isSeqOptional)
     return "retract, report, approve and deny need the seq of a message; other actions take none";
   return duration_ms > limit ? `duration_ms must be at most ${limit} for ${action}` : undefined;
 }
@@ -87,16 +107,18 @@ export function sanction(
   role?: Role,
 ): number {
   const until = ms ? Date.now() + ms : 0;
-  const what = action.replace("un", "");
-  const key = `${what} ${user}`;
+  const kind = action.replace("un", "");
+  const key = `${kind} ${user}`;
+
   clearTimeout(room.sanctions.get(key)?.timer);
-  if (action !== what) room.sanctions.delete(key);
+  if (action.startsWith("un")) room.sanctions.delete(key);
   else {
     const timer = action === "mute" && ms ? after(ms, () => sanction(service, room, "unmute", user, 0, "")) : undefined;
     room.sanctions.set(key, { user, action, by, role, until, reason, timer });
   }
+
   if (action === "ban") service.expel(room, user, { until_ms: until, reason });
-  if (what === "mute") {
+  if (kind === "mute") {
     service.broadcast(room, { sanction: { room: room.name, action, until_ms: until, reason } }, user);
     service.tellState(room, user);
   }

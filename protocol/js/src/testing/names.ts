@@ -21,7 +21,7 @@ function fault(name: string, form: RegExp): string | undefined {
 
 export function badRoom(name: string): Refusal | undefined {
   const invalid = fault(name, roomName);
-  return invalid ? refusal(102, `a room name ${invalid}`) : undefined;
+  return invalid ? refusal("bad_room", `a room name ${invalid}`) : undefined;
 }
 
 export function badUser(id: string): string | undefined {
@@ -29,13 +29,17 @@ export function badUser(id: string): string | undefined {
 }
 
 export function badKey(key: string): Refusal | undefined {
-  return /^[!-~]{1,64}$/.test(key) ? undefined : refusal(104, "a key is 1 to 64 printable ASCII characters without spaces");
+  return /^[!-~]{1,64}$/.test(key) ? undefined : refusal("bad_key", "a key is 1 to 64 printable ASCII characters without spaces");
 }
 
 export function badKind(kind: string): Refusal | undefined {
-  return /^[\w\-.:/]{0,32}$/.test(kind) ? undefined : refusal(108, 'a kind must be made of ASCII letters, digits and "-_.:/"');
+  return /^[\w\-.:/]{0,32}$/.test(kind)
+    ? undefined
+    : refusal("bad_argument", 'a kind must be made of ASCII letters, digits and "-_.:/"');
 }
 
 export function badEpoch(epoch = ""): Refusal | undefined {
-  return /^(0|[1-9a-z][0-9a-z]*)?$/.test(epoch) ? undefined : refusal(108, "send the epoch exactly as the server sent it");
+  return /^(0|[1-9a-z][0-9a-z]*)?$/.test(epoch)
+    ? undefined
+    : refusal("bad_argument", "send the epoch exactly as the server sent it");
 }

@@ -1,5 +1,5 @@
 // Publish ordering on the fake server: docs/reference/protocol.md, section 5.
-import { type Refusal, refusal } from "./refusal.js";
+import { firstTemporaryCode, type Refusal, refusal } from "./refusal.js";
 
 /** Tracks the order number that a connection must use next in each room. */
 export class Orders {
@@ -7,9 +7,8 @@ export class Orders {
 
   unexpected(room: string, order: number): Refusal | undefined {
     const { next, skip } = this.of(room);
-    return !order || order === next || (skip && order === next + 1)
-      ? undefined
-      : refusal(202, `expected order ${next}, got ${order}`);
+    const isExpected = !order || order === next || (skip && order === next + 1);
+    return isExpected ? undefined : refusal("out_of_order", `expected order ${next}, got ${order}`);
   }
 
   accepted(room: string, order: number): void {
@@ -18,7 +17,7 @@ export class Orders {
 
   /** After a permanent error, the client may either reuse the number or skip it. */
   refused(room: string, order: number, code: number): void {
-    if (order) this.rooms.set(room, { next: order, skip: code < 200 });
+    if (order) this.rooms.set(room, { next: order, skip: code < firstTemporaryCode });
   }
 
   private of(room: string): { next: number; skip: boolean } {

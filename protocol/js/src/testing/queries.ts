@@ -10,25 +10,33 @@ import type { Session } from "./service.js";
 export function history(session: Session, query: History): ServerFrame {
   const { room: name = "", from = 0, limit = 0, reverse, epoch, time_ms: time = 0, earlier = 0 } = query;
   const count = limit || maxHistory;
+
   const refused = readError(session, name) ?? badEpoch(epoch);
   if (refused) return refused;
-  if (limit > maxHistory) return refusal(108, `limit must be at most ${maxHistory}`);
-  if (time && from) return refusal(108, "give either from or time_ms, not both");
-  if (earlier && (!time || reverse)) return refusal(108, "earlier needs a time_ms above 0, and does not work with reverse");
-  if (earlier >= count) return refusal(108, `earlier must be less than limit, which is ${count}`);
+  if (limit > maxHistory) return refusal("bad_argument", `limit must be at most ${maxHistory}`);
+  if (time && from) return refusal("bad_argument", "give either from or time_ms, not both");
+  if (earlier && (!time || reverse))
+    return refusal("bad_argument", "earlier needs a time_ms above 0, and does not work with reverse");
+  if (earlier >= count) return refusal("bad_argument", `earlier must be less than limit, which is ${count}`);
+
   const { service, user } = session;
   const id = user?.id ?? "";
   const room = service.room(name);
   if (!room.exists) return notFound();
+
   const { first, head } = room;
-  if (epoch && epoch !== room.epoch) return refusal(133, "the room has been re-created since then", { epoch: room.epoch });
+  if (epoch && epoch !== room.epoch)
+    return refusal("epoch_changed", "the room has been re-created since then", { epoch: room.epoch });
   if (from && from < first)
-    return refusal(131, "history no longer has these messages; first is the oldest one that it has", { first, head });
-  if (from > head + 1) return refusal(132, "no message with this number has been published yet", { first, head });
+    return refusal("trimmed", "history no longer has these messages; first is the oldest one that it has", { first, head });
+  if (from > head + 1) return refusal("future", "no message with this number has been published yet", { first, head });
+
+  // The page has the seqs from `low` to `high`. `timeSeq` is the first message at or after the requested time.
   const timeSeq = time ? (room.log.find((message) => (message.time_ms ?? 0) >= time)?.seq ?? head + 1) : 0;
-  const end = time ? timeSeq - 1 : Math.min(from || head, head);
-  const low = Math.max(first, reverse ? end - count + 1 : from || timeSeq - earlier);
-  const high = reverse ? end : Math.min(head, low + count - 1);
+  const reverseStart = time ? timeSeq - 1 : Math.min(from || head, head);
+  const low = Math.max(first, reverse ? reverseStart - count + 1 : from || timeSeq - earlier);
+  const high = reverse ? reverseStart : Math.min(head, low + count - 1);
+
   const messages = room.read(low, high, id, service.moderates(id, room));
   const more = reverse ? low > first : high < head;
   return { messages: { room: name, epoch: room.epoch, first, head, more, ...(time ? { time_seq: timeSeq } : {}), messages } };
@@ -37,9 +45,11 @@ export function history(session: Session, query: History): ServerFrame {
 export function members(session: Session, { room: name = "", cursor = "", limit = 0 }: Members): ServerFrame {
   const refused = readError(session, name);
   if (refused) return refused;
-  if (limit > maxMembers) return refusal(108, `limit must be at most ${maxMembers}`);
+  if (limit > maxMembers) return refusal("bad_argument", `limit must be at most ${maxMembers}`);
+
   const room = session.service.room(name);
   if (!room.exists) return notFound();
+
   const byUser = new Map<string, Member>();
   const sessions = session.service.members(room);
   for (const { user } of sessions) {
@@ -47,6 +57,7 @@ export function members(session: Session, { room: name = "", cursor = "", limit 
     const member = byUser.get(user.id) ?? { user: user.id, name: user.name ?? "", profile: user.profile, sessions: 0 };
     byUser.set(user.id, { ...member, sessions: (member.sessions ?? 0) + 1 });
   }
+
   const rest = [...byUser.keys()].sort().filter((id) => id > cursor);
   const ids = rest.slice(0, limit || maxMembers);
   const next = ids.length < rest.length ? ids[ids.length - 1] : "";

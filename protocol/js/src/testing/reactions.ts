@@ -5,17 +5,22 @@ import { refusal } from "./refusal.js";
 import type { Room } from "./room.js";
 import type { Service, Session } from "./service.js";
 
-const notJoined = () => refusal(106, "this connection is not in the room; join it first");
+const notJoined = () => refusal("not_joined", "this connection is not in the room; join it first");
 
 export function react({ service, rooms, user }: Session, { room: name, kind = "", count = 0 }: React): ServerFrame {
   const room = [...rooms].find((r) => r.name === name);
   if (!room || !user) return notJoined();
+
   const sanctioned = room.sanctioned(user, "ban", "mute");
   if (sanctioned) return sanctioned;
   if (!room.reactions.has(kind)) {
-    return refusal(108, `this room does not allow that kind of reaction; use one of: ${[...room.reactions.keys()].join(", ")}`);
+    return refusal(
+      "bad_argument",
+      `this room does not allow that kind of reaction; use one of: ${[...room.reactions.keys()].join(", ")}`,
+    );
   }
-  if (count > maxReactionCount) return refusal(108, `count must be at most ${maxReactionCount}`);
+  if (count > maxReactionCount) return refusal("bad_argument", `count must be at most ${maxReactionCount}`);
+
   addReactions(service, room, kind, count || 1);
   return { reacted: {} };
 }

@@ -1,4 +1,5 @@
 // Parses client frames as strictly as docs/reference/protocol.md, section 1.2, requires.
+import type { Code } from "../codes.js";
 import { maxClientFrame } from "../limits.js";
 
 type Field = "text" | "bytes" | "number" | "flag" | Fields | readonly [Field];
@@ -94,7 +95,7 @@ export interface Read {
 /** A protocol violation, which closes the connection with `code`. */
 export class ProtocolError extends Error {
   constructor(
-    readonly code: number,
+    readonly code: Code,
     message: string,
   ) {
     super(message);
@@ -102,9 +103,10 @@ export class ProtocolError extends Error {
 }
 
 export function readFrames(message: unknown): Read[] {
-  if (typeof message !== "string") throw new ProtocolError(4306, "expected a text frame, got a binary frame");
+  if (typeof message !== "string") throw new ProtocolError("wrong_encoding", "expected a text frame, got a binary frame");
   const size = new TextEncoder().encode(message).length;
-  if (size > maxClientFrame) throw new ProtocolError(4302, `the message is ${size} bytes; the limit is ${maxClientFrame}`);
+  if (size > maxClientFrame) throw new ProtocolError("too_large", `the message is ${size} bytes; the limit is ${maxClientFrame}`);
+
   return message
     .split("\n")
     .filter((line) => line.trim())
@@ -116,20 +118,23 @@ function readFrame(line: string): Read {
   try {
     frame = JSON.parse(line);
   } catch {
-    throw new ProtocolError(4300, `not JSON: ${line.slice(0, 80)}`);
+    throw new ProtocolError("malformed", `not JSON: ${line.slice(0, 80)}`);
   }
   if (!frame || typeof frame !== "object" || Array.isArray(frame))
-    throw new ProtocolError(4300, "a frame must be one JSON object");
+    throw new ProtocolError("malformed", "a frame must be one JSON object");
+
   let invalid = inspect(line);
   const names = (Object.keys(commands) as Command[]).filter((name) => name in frame);
   const command = names[0];
   const id = frame.id ?? 0;
   if (names.length > 1) invalid ??= `a frame must contain one command, not ${names.join(" and ")}`;
   if (command) invalid ??= schemaError(frame[command], commands[command], command);
-  const usable = Number.isSafeInteger(id) && id > 0;
-  if (!usable && (invalid || command !== "heartbeat_ack")) {
-    throw new ProtocolError(4300, invalid ?? "a command must have an integer id from 1 to 2^53-1");
+
+  const hasValidId = Number.isSafeInteger(id) && id > 0;
+  if (!hasValidId && (invalid || command !== "heartbeat_ack")) {
+    throw new ProtocolError("malformed", invalid ?? "a command must have an integer id from 1 to 2^53-1");
   }
+
   const read: Read = { id, body: command && frame[command] };
   if (command) read.command = command;
   if (invalid) read.invalid = invalid;
@@ -140,27 +145,29 @@ const tokens = /"(?:[^"\\]|\\.)*"|[{}[\],:]|[^\s"{}[\],:]+/g;
 
 /** Checks what JSON.parse tolerates. Throws errors that close the connection; returns errors that only fail the command. */
 function inspect(line: string): string | undefined {
-  const around: (Set<string> | undefined)[] = []; // the keys of each enclosing object; undefined for an array
+  const enclosingKeys: (Set<string> | undefined)[] = []; // the keys of each enclosing object; undefined for an array
   let invalid: string | undefined;
-  let named = false; // the next string is a key
+  let expectsKey = false; // the next string is a key
+
   for (const token of line.match(tokens) ?? []) {
-    const names = around[around.length - 1];
+    const names = enclosingKeys[enclosingKeys.length - 1];
     if (token === "}" || token === "]") {
-      around.pop();
-      named = false;
+      enclosingKeys.pop();
+      expectsKey = false;
     } else if (token === ",") {
-      named = !!names;
+      expectsKey = !!names;
     } else if (token === ":") {
-      named = false;
-    } else if (around.length > 16) {
-      throw new ProtocolError(4300, "JSON nested more than 16 levels deep");
+      expectsKey = false;
+    } else if (enclosingKeys.length > 16) {
+      throw new ProtocolError("malformed", "JSON nested more than 16 levels deep");
     } else if (token === "{" || token === "[") {
-      named = token === "{";
-      around.push(named ? new Set() : undefined);
-    } else if (named && names) {
-      if (token.includes("\\")) throw new ProtocolError(4300, `escape sequence in a member name: ${token}`);
-      if (names.has(token)) throw new ProtocolError(4300, `the member ${token} appears twice`);
-      if (names.add(token).size > 32) throw new ProtocolError(4300, "more than 32 members in an object");
+      expectsKey = token === "{";
+      enclosingKeys.push(expectsKey ? new Set() : undefined);
+    } else if (expectsKey && names) {
+      if (token.includes("\\")) throw new ProtocolError("malformed", `escape sequence in a member name: ${token}`);
+      if (names.has(token)) throw new ProtocolError("malformed", `the member ${token} appears twice`);
+      names.add(token);
+      if (names.size > 32) throw new ProtocolError("malformed", "more than 32 members in an object");
     } else if (token[0] === '"') {
       if (/\p{Surrogate}/u.test(JSON.parse(token)))
         invalid ??= "unpaired surrogate (half of an emoji); truncate text between characters";
@@ -177,6 +184,7 @@ function schemaError(value: unknown, field: Field, path: string): string | undef
     if (!Array.isArray(value)) return `${path} must be an array`;
     return value.map((element, i) => schemaError(element, field[0], `${path}[${i}]`)).find(Boolean);
   }
+
   if (typeof field === "object") {
     if (!value || typeof value !== "object" || Array.isArray(value)) return `${path} must be an object`;
     for (const [name, inner] of Object.entries(field)) {
@@ -185,13 +193,13 @@ function schemaError(value: unknown, field: Field, path: string): string | undef
     }
     return undefined;
   }
+
   const fits = {
     text: () => typeof value === "string",
     flag: () => typeof value === "boolean",
     number: () => typeof value === "number" && value >= 0,
     bytes: () => typeof value === "string" && /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/.test(value),
   }[field];
-  return fits()
-    ? undefined
-    : `${path} must be ${{ text: "a string", flag: "true or false", number: "a number", bytes: "base64 with padding" }[field]}`;
+  const expected = { text: "a string", flag: "true or false", number: "a number", bytes: "base64 with padding" }[field];
+  return fits() ? undefined : `${path} must be ${expected}`;
 }

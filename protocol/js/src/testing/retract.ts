@@ -9,9 +9,12 @@ export function retract(service: Service, room: Room, seq: number, by: User, rea
   const earlier = room.retractedBy(seq);
   if (earlier) return earlier;
   if (seq < 1 || seq > room.head) return 0;
+
   room.tombstone(seq);
   const result = room.append({ sender: by.id, name: by.name ?? "", text: reason, retracts: seq });
   service.deliver(room, [result]);
+
+  // Reports of the message are settled too, unless its own author has retracted it.
   const reports = room.log[seq - room.first]?.sender === by.id ? [] : room.queue.filter(({ item }) => item.message?.seq === seq);
   settle(service, room, reports, by, room.settings.pinned?.seq === seq);
   return result.seq ?? 0;
@@ -22,10 +25,12 @@ export function purge(service: Service, room: Room, { user, seq = 0, reason = ""
   const repeated = room.message(room.head)?.purge === user;
   if (!repeated) {
     const target = room.message(seq);
+    // The purge names the selected message if that can still be retracted, and otherwise its own seq.
     const retracts = target && !target.retracts && !room.retractedBy(seq) ? seq : room.head + 1;
-    for (const m of room.log) if (m.sender === user) room.tombstone(m.seq!, false);
+    for (const message of room.log) if (message.sender === user) room.tombstone(message.seq!, { keepName: false });
     service.deliver(room, [room.append({ sender: by.id, name: by.name ?? "", text: reason, retracts, purge: user })]);
   }
+
   const queued = room.queue.filter(({ item }) => item.message?.sender === user);
   for (const { item } of queued) item.message = { seq: item.message?.seq, sender: user, gone: "retracted" };
   settle(service, room, queued, by, room.settings.pinned?.sender === user);
@@ -34,10 +39,13 @@ export function purge(service: Service, room: Room, { user, seq = 0, reason = ""
 
 /** Deletes the room's content. Returns the seq of the notice. */
 export function deleteRoom(service: Service, room: Room, reason: string): number {
-  room.first += room.log.splice(0).length;
+  room.first += room.log.length;
+  room.log.length = 0;
   const seq = room.first;
   service.deliver(room, [room.append({ sender: "operator", text: reason, retracts: seq, purge: allUsers })]);
-  room.queueVersion += room.queue.splice(0).length;
+
+  room.queueVersion += room.queue.length;
+  room.queue.length = 0;
   room.settings = {};
   service.tellState(room);
   return seq;
@@ -55,6 +63,7 @@ export function settleItem(service: Service, room: Room, queued: Queued, state: 
 function settle(service: Service, room: Room, items: Queued[], by: User, unpins: boolean): void {
   const { pinned, version = 0, ...settings } = room.settings;
   if (unpins) room.settings = { ...settings, version: version + 1 };
+
   for (const queued of items) if (queued.item.state === "waiting") settleItem(service, room, queued, "denied", by);
   room.queueVersion += items.length;
   if (unpins || items.length > 0) service.tellState(room);

@@ -10,7 +10,8 @@ import type { Service, Session } from "./service.js";
 const maxReviewPage = 100;
 const maxSanctionsPage = 200;
 
-const badLimit = ({ limit = 0 }, max: number) => (limit > max ? refusal(108, `limit must be at most ${max}`) : undefined);
+const badLimit = ({ limit = 0 }, max: number) =>
+  limit > max ? refusal("bad_argument", `limit must be at most ${max}`) : undefined;
 
 function changed(service: Service, room: Room): void {
   room.queueVersion++;
@@ -26,6 +27,7 @@ function add(service: Service, room: Room, item: ReviewItem, held?: Queued["held
 export function hold(service: Service, room: Room, author: User, publish: Publish): void {
   const { key, kind, data, text = "" } = publish;
   if (room.queue.some(({ held }) => held?.author.id === author.id && held.publish.key === key)) return;
+
   const about = JSON.stringify({ room: room.name, key, kind, data, action: "hold", item: room.queue.length + 1 });
   const feed = service.room(feedPrefix + room.name);
   const note = feed.append({
@@ -35,6 +37,7 @@ export function hold(service: Service, room: Room, author: User, publish: Publis
     data: btoa(String.fromCharCode(...new TextEncoder().encode(about))),
   });
   service.deliver(feed, [note]);
+
   add(
     service,
     room,
@@ -46,6 +49,7 @@ export function hold(service: Service, room: Room, author: User, publish: Publis
 export function report(service: Service, room: Room, user: User, { seq = 0, reason }: Moderate): ServerFrame {
   const refused = room.contentError(seq);
   if (refused) return refused;
+
   const message = room.message(seq);
   const known = room.queue.find(({ item }) => item.source === "report" && item.message?.seq === seq)?.item;
   if (!known) add(service, room, { source: "report", message, reason, reporters: [user.id] });
@@ -58,11 +62,13 @@ export function report(service: Service, room: Room, user: User, { seq = 0, reas
 
 export function decide(service: Service, room: Room, user: User, { action, item: id, seq, reason = "" }: Moderate): ServerFrame {
   const queued = room.queue.find(({ item, held }) => (id ? item.id === id : held?.feedSeq === seq));
-  if (!queued && id) return refusal(130, `the review queue has no item ${id}`);
-  if (!queued) return refusal(108, `message ${seq} of the moderation feed was not held`);
+  if (!queued && id) return refusal("not_found", `the review queue has no item ${id}`);
+  if (!queued) return refusal("bad_argument", `message ${seq} of the moderation feed was not held`);
+
   const { item, held } = queued;
   const state = action === "approve" ? "approved" : "denied";
   if (item.state === "waiting") {
+    // A message cannot be approved while its author is banned or muted.
     if (held && state === "approved") {
       const given = (["ban", "mute"] as const).filter((kind) => room.storedSanction(held.author.id, kind));
       const refused = room.sanctioned(held.author, ...given);
@@ -70,7 +76,9 @@ export function decide(service: Service, room: Room, user: User, { action, item:
     }
     const outranked = !held && state === "denied" && room.rankError(user, item.message?.sender);
     if (outranked) return outranked;
+
     settleItem(service, room, queued, state, user, reason);
+    // Approval publishes a held message, and denial retracts a reported one.
     if (held && state === "approved") {
       item.message = room.publish(held.author, held.publish, {});
       service.deliver(room, [item.message]);
@@ -78,7 +86,8 @@ export function decide(service: Service, room: Room, user: User, { action, item:
     if (!held && state === "denied") retract(service, room, item.message?.seq ?? 0, user, reason);
     changed(service, room);
   }
-  if (item.state !== state) return refusal(142, `${item.decided_by} has already ${item.state} this message`, { item });
+
+  if (item.state !== state) return refusal("decided", `${item.decided_by} has already ${item.state} this message`, { item });
   return { moderated: { room: room.name, action, seq: state === "approved" ? item.message?.seq : 0, item } };
 }
 
@@ -94,8 +103,9 @@ export function review(session: Session, query: Review): ServerFrame {
   const room = session.service.room(name);
   const refused = moderateError(session, room.name) ?? badLimit(query, maxReviewPage);
   if (refused) return refused;
-  if (state !== "waiting" && state !== "decided") return refusal(108, `state "${state}": use waiting or decided`);
-  const matching = room.queue.filter(({ item }) => (item.state === "waiting") === (state === "waiting"));
+  if (state !== "waiting" && state !== "decided") return refusal("bad_argument", `state "${state}": use waiting or decided`);
+
+  const matching = room.queue.filter(({ item }) => (state === "waiting" ? item.state === "waiting" : item.state !== "waiting"));
   const [page, cursor] = pageOf(
     matching.sort((a, b) => (b.decision ?? 0) - (a.decision ?? 0)),
     query,
@@ -108,12 +118,14 @@ export function sanctions(session: Session, query: Sanctions): ServerFrame {
   const room = session.service.room(query.room ?? "");
   const refused = moderateError(session, room.name) ?? badLimit(query, maxSanctionsPage);
   if (refused) return refused;
+
   const inForce = [...room.sanctions.values()].filter(({ until }) => !until || until > Date.now());
   const [page, cursor] = pageOf(
     inForce.sort((a, b) => (a.user < b.user ? -1 : 1)),
     query,
     maxSanctionsPage,
   );
+
   const listed = page.map(({ user, action, until, reason, by }) => {
     const role = room.roleOf(by) === "owner" ? "owner" : "moderator";
     return { user, action, until_ms: until, reason, by, role };

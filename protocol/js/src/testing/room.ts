@@ -28,7 +28,7 @@ const ranks: readonly Role[] = ["moderator", "owner"];
 
 export const outranks = (role: Role, other: Role) => ranks.indexOf(role) > ranks.indexOf(other);
 
-export const notFound = () => refusal(130, "the room does not exist at the moment");
+export const notFound = () => refusal("not_found", "the room does not exist at the moment");
 
 export interface Sanctioned {
   user: string;
@@ -44,9 +44,10 @@ export interface Sanctioned {
 }
 
 /** How many messages a room's history keeps. */
-const kept = 10_000;
+const maxLogLength = 10_000;
 
-interface Known {
+/** What the room remembers about a publish under its idempotency key. */
+interface KnownPublish {
   seq: number;
   content: string;
   at: number;
@@ -74,9 +75,9 @@ export class Room {
   readonly revoked = new Set<string>();
   /** Keyed by action and user. */
   readonly sanctions = new Map<string, Sanctioned>();
-  private readonly keys = new Map<string, Known>();
+  private readonly keys = new Map<string, KnownPublish>();
   /** The time of each user's last message, and the slow mode at that time. */
-  private readonly lastOf = new Map<string, { at: number; slowMode: number }>();
+  private readonly lastPublishes = new Map<string, { at: number; slowMode: number }>();
 
   constructor(
     readonly name: string,
@@ -109,7 +110,8 @@ export class Room {
 
   decide(queued: Queued, state: string, by: string, reason = ""): void {
     Object.assign(queued.item, { state, decided_by: by, decided_ms: Date.now(), decision_reason: reason });
-    queued.decision = ++this.queueVersion;
+    this.queueVersion++;
+    queued.decision = this.queueVersion;
   }
 
   roleOf(user: string): Role {
@@ -128,20 +130,22 @@ export class Room {
   /** Returns an error if the history does not have this seq. */
   seqError(seq: number): Refusal | undefined {
     if (!this.exists) return notFound();
-    if (seq > this.head) return refusal(132, "there is no message with this seq yet");
-    return seq < this.first ? refusal(131, "the room's history no longer has this message") : undefined;
+    if (seq > this.head) return refusal("future", "there is no message with this seq yet");
+    return seq < this.first ? refusal("trimmed", "the room's history no longer has this message") : undefined;
   }
 
   /** Returns an error if a user cannot remove the messages of an author. */
   rankError(user: User, author?: string): Refusal | undefined {
     if (!author || !outranks(this.roleOf(author), this.roleOf(user.id))) return undefined;
-    return refusal(121, "you cannot remove the messages of a user with a higher role than yours");
+    return refusal("forbidden", "you cannot remove the messages of a user with a higher role than yours");
   }
 
   /** Returns an error if the message cannot be pinned or reported. */
   contentError(seq: number): Refusal | undefined {
     const { gone, retracts, shadow } = this.message(seq) ?? {};
-    return gone || retracts || shadow ? refusal(130, "the room has no such message, or it was retracted") : this.seqError(seq);
+    return gone || retracts || shadow
+      ? refusal("not_found", "the room has no such message, or it was retracted")
+      : this.seqError(seq);
   }
 
   /** The seq of the message that has retracted this one. */
@@ -156,15 +160,18 @@ export class Room {
   }
 
   /** Looks up an earlier publish with the same key. */
-  known(user: string, p: Publish): Known | Refusal | undefined {
+  known(user: string, command: Publish): KnownPublish | Refusal | undefined {
     const now = Date.now();
     for (const [name, key] of this.keys) {
       if (key.at + keyWindow > now) break; // keys are in chronological order
       this.keys.delete(name);
     }
-    const was = this.keys.get(`${user} ${p.key}`);
-    if (!was || was.content === content(p)) return was;
-    return refusal(105, "this key was used for a different message; use a new key for each message", { seq: was.seq });
+
+    const earlier = this.keys.get(`${user} ${command.key}`);
+    if (!earlier || earlier.content === content(command)) return earlier;
+    return refusal("key_conflict", "this key was used for a different message; use a new key for each message", {
+      seq: earlier.seq,
+    });
   }
 
   append(message: Message): Message {
@@ -172,22 +179,23 @@ export class Room {
     this.exists = true;
     const full = { ...message, seq, time_ms: message.time_ms ?? Date.now() };
     if (this.moderatedBy(message.sender ?? "") && !message.retracts && !message.shadow) full.moderator = true;
+
     this.log.push(full);
-    if (this.log.length > kept) this.trim(this.first + 1);
+    if (this.log.length > maxLogLength) this.trim(this.first + 1);
     return full;
   }
 
-  publish(user: User, p: Publish, as: Partial<Message>): Message {
-    const { kind, text, data, danmaku } = p;
-    const message = this.append({ ...signed(user), kind, text, data, ...(danmaku && { danmaku }), ...as } as Message);
-    this.keys.set(`${user.id} ${p.key}`, { seq: message.seq ?? 0, content: content(p), at: message.time_ms ?? 0 });
-    this.lastOf.set(user.id, { at: Date.now(), slowMode: this.slowMode });
+  publish(user: User, command: Publish, overrides: Partial<Message>): Message {
+    const { kind, text, data, danmaku } = command;
+    const message = this.append({ ...signed(user), kind, text, data, ...(danmaku && { danmaku }), ...overrides } as Message);
+    this.keys.set(`${user.id} ${command.key}`, { seq: message.seq ?? 0, content: content(command), at: message.time_ms ?? 0 });
+    this.lastPublishes.set(user.id, { at: Date.now(), slowMode: this.slowMode });
     return message;
   }
 
   /** Milliseconds until the user may publish again. A longer slow mode applies from the next message on. */
   wait(user: string): number {
-    const last = this.lastOf.get(user);
+    const last = this.lastPublishes.get(user);
     return last === undefined ? 0 : Math.max(0, last.at + Math.min(last.slowMode, this.slowMode) - Date.now());
   }
 
@@ -195,6 +203,7 @@ export class Room {
   private whyNoWriter({ id, tags }: User): string | undefined {
     if (this.roleOf(id) === "muted") return "your role does not allow it";
     if (this.moderatedBy(id)) return undefined;
+
     const { writers, tags: needed = [] } = this.settings;
     if (writers === "moderators") return "only moderators may write in this room";
     if (writers === "tags" && !needed.some((tag) => tags?.includes(tag)))
@@ -207,6 +216,7 @@ export class Room {
     const room = this.name;
     const reason = action === "mute" && this.whyNoWriter(user);
     if (reason) return { room, action, reason, code: numberOf("forbidden", "error") };
+
     const sanction = this.storedSanction(user.id, action);
     if (!sanction || (sanction.role && !outranks(sanction.role, this.roleOf(user.id)))) return undefined;
     return { room, action, until_ms: sanction.until, reason: sanction.reason };
@@ -216,22 +226,24 @@ export class Room {
   sanctioned(user: User, ...actions: ("ban" | "mute")[]): Refusal | undefined {
     const sanction = actions.map((action) => this.sanctionOf(user, action)).find(Boolean);
     if (!sanction) return undefined;
+
     const { action, until_ms, reason } = sanction;
     const details = `${until_ms ? ` until ${new Date(until_ms).toISOString()}` : ""}${reason && `: ${reason}`}`;
     const more = { sanction, retry_after_ms: until_ms && until_ms - Date.now() };
     return action === "ban"
-      ? refusal(124, `you are banned from this room${details}`, more)
-      : refusal(123, `you are muted in this room${details}`, more);
+      ? refusal("banned", `you are banned from this room${details}`, more)
+      : refusal("muted", `you are muted in this room${details}`, more);
   }
 
   /** Replaces a message with a tombstone. */
-  tombstone(seq: number, named = true): boolean {
-    const at = seq - this.first;
-    const was = this.log[at];
-    if (!was) return false;
-    const { time_ms, sender, name, shadow, retracts, purge } = was;
-    const marks = { ...(shadow && { shadow }), ...(retracts && { retracts }), ...(purge && { purge }) };
-    this.log[at] = { seq, time_ms, sender, ...(named && { name }), ...marks, gone: "retracted" } as Message;
+  tombstone(seq: number, { keepName = true } = {}): boolean {
+    const index = seq - this.first;
+    const original = this.log[index];
+    if (!original) return false;
+
+    const { time_ms, sender, name, shadow, retracts, purge } = original;
+    const moderationFields = { ...(shadow && { shadow }), ...(retracts && { retracts }), ...(purge && { purge }) };
+    this.log[index] = { seq, time_ms, sender, ...(keepName && { name }), ...moderationFields, gone: "retracted" } as Message;
     return true;
   }
 
@@ -263,6 +275,6 @@ export function view(message: Message, reader: string, moderates: boolean): Mess
   return { seq: message.seq, time_ms: message.time_ms, gone: "withheld" } as Message;
 }
 
-function content(p: Publish): string {
-  return JSON.stringify([p.kind ?? "", p.text ?? "", p.data ?? "", p.danmaku]);
+function content(command: Publish): string {
+  return JSON.stringify([command.kind ?? "", command.text ?? "", command.data ?? "", command.danmaku]);
 }

@@ -11,10 +11,14 @@ const essential = (m: Message) => m.retracts || m.moderator || m.reserved;
 export function sample(batch: Batch, rate: number): Batch {
   const { messages: all = [] } = batch;
   if (!rate || all.length <= rate) return batch;
+
   const ordinary = all.filter((m) => !m.gone && !essential(m));
-  const newest = ordinary.splice(-rate);
-  const contents = new Set(newest.map(content));
+  const newest = ordinary.slice(-rate);
+  const omitted = ordinary.slice(0, -rate);
   const messages = all.filter((m) => essential(m) || newest.includes(m) || m === all[all.length - 1]);
-  const merged = ordinary.filter((m) => contents.has(content(m))).length;
+
+  // An omitted message counts as merged if the sample has one with the same content, and otherwise as dropped.
+  const contents = new Set(newest.map(content));
+  const merged = omitted.filter((m) => contents.has(content(m))).length;
   return { ...batch, messages, merged, dropped: all.length - messages.length - merged };
 }

@@ -75,7 +75,9 @@ export class Service {
   readonly resumes = new Map<string, string>();
   readonly expiredTokens = new Set<string>();
   readonly refusals: { command: Command; reply: Refusal | Closing }[] = [];
+  /** The commands whose next reply is lost, because the connection drops. */
   readonly losses: Command[] = [];
+  /** For each kind of command that the test has paused, the commands that wait. */
   readonly gates = new Map<Command, (() => void)[]>();
   readonly listeners = new Set<(sent: Sent) => void>();
   private readonly rooms = new Map<string, Room>();
@@ -109,6 +111,7 @@ export class Service {
     if (room.name.startsWith(feedPrefix)) {
       return { role: this.rights(user, this.room(room.name.slice(feedPrefix.length))).role, can: ["history", "members"] };
     }
+
     const moderates = this.moderates(user.id, room);
     const mute = room.sanctionOf(user, "mute");
     const can = [...(mute ? [] : ["publish", "react"]), "history", "members", ...(moderates ? ["moderate"] : [])];
@@ -135,41 +138,44 @@ export class Service {
   }
 
   note(sent: Sent): void {
-    if (this.sent.push(sent) > maxSent) this.sent.shift();
+    this.sent.push(sent);
+    if (this.sent.length > maxSent) this.sent.shift();
     for (const listener of [...this.listeners]) listener(sent);
   }
 
   members(room: Room): Session[] {
-    return [...this.sessions].filter((s) => s.rooms.has(room));
+    return [...this.sessions].filter((session) => session.rooms.has(room));
   }
 
   /** Sends a frame to everyone in a room, or to one user in it. */
   broadcast(room: Room, frame: ServerFrame, user?: string): void {
-    for (const s of this.members(room)) if (user === undefined || s.user?.id === user) s.send(frame);
+    for (const session of this.members(room)) if (user === undefined || session.user?.id === user) session.send(frame);
   }
 
   deliver(room: Room, messages: Message[]): void {
-    for (const s of this.members(room)) {
-      const id = s.user?.id ?? "";
+    for (const session of this.members(room)) {
+      const id = session.user?.id ?? "";
       const seen = messages.map((m) => view(m, id, this.moderates(id, room)));
-      s.send({ batch: { room: room.name, epoch: room.epoch, messages: seen } });
+      session.send({ batch: { room: room.name, epoch: room.epoch, messages: seen } });
     }
   }
 
   presence(room: Room, change: "joined" | "left", user: User, except?: Session): void {
     const members = this.members(room);
     const { id, name, profile } = user;
-    for (const s of members) {
-      if (s !== except)
-        s.send({ presence: { room: room.name, members: members.length, [change]: [{ user: id, name, profile, sessions: 1 }] } });
+    for (const session of members) {
+      if (session !== except)
+        session.send({
+          presence: { room: room.name, members: members.length, [change]: [{ user: id, name, profile, sessions: 1 }] },
+        });
     }
   }
 
   /** Removes a user from a room and sends the reason. */
   expel(room: Room, user: string, sanction: { until_ms?: number; reason: string; code?: number }): void {
-    for (const s of this.members(room).filter((s) => s.user?.id === user)) {
-      s.depart(room);
-      s.send({ sanction: { room: room.name, action: "ban", ...sanction } });
+    for (const session of this.members(room).filter((session) => session.user?.id === user)) {
+      session.depart(room);
+      session.send({ sanction: { room: room.name, action: "ban", ...sanction } });
     }
   }
 

@@ -29,11 +29,13 @@ export const edges = (service: Service): Edges => ({
   accept(wire) {
     service.dials.push(wire.url.href);
     if (wire.url.pathname !== "/v1/ws") return `404: an edge listens at /v1/ws, not at ${wire.url.pathname}`;
+
     const away = service.away.get(wire.url.href);
     if (away === "down") return undefined;
+
     const session = new EdgeSession(service, wire);
     service.sessions.add(session);
-    if (away) session.end(closing(4000, "this edge is shutting down; connect to another one", away));
+    if (away) session.end(closing("draining", "this edge is shutting down; connect to another one", away));
     return session;
   },
 });
@@ -48,7 +50,7 @@ class EdgeSession implements Session, Peer {
   readonly afterReply: ServerFrame[] = [];
   private token = "";
   private closed = false;
-  private out: ServerFrame[] = [];
+  private outgoing: ServerFrame[] = [];
   private heartbeat: Heartbeat | undefined;
   private timers: ReturnType<typeof setTimeout>[] = [];
 
@@ -56,7 +58,7 @@ class EdgeSession implements Session, Peer {
     readonly service: Service,
     readonly wire: Wire,
   ) {
-    this.after(handshakeTimeout, () => this.user || this.end(closing(4005, "connect did not come in time")));
+    this.after(handshakeTimeout, () => this.user || this.end(closing("handshake_timeout", "connect did not come in time")));
   }
 
   take(message: unknown): void {
@@ -82,7 +84,9 @@ class EdgeSession implements Session, Peer {
 
   send(frame: ServerFrame): void {
     if (this.closed) return;
-    const last = this.out[this.out.length - 1]?.batch;
+
+    // Consecutive batches of one room are combined. A batch that will be sampled may grow without limit.
+    const last = this.outgoing[this.outgoing.length - 1]?.batch;
     const { batch } = frame;
     if (
       last?.messages &&
@@ -94,7 +98,9 @@ class EdgeSession implements Session, Peer {
       last.messages.push(...batch.messages);
       return;
     }
-    if (this.out.push(frame) === 1) void Promise.resolve().then(() => this.flush());
+
+    this.outgoing.push(frame);
+    if (this.outgoing.length === 1) void Promise.resolve().then(() => this.flush());
   }
 
   end(last: Closing): void {
@@ -106,7 +112,7 @@ class EdgeSession implements Session, Peer {
   }
 
   cut(): void {
-    this.out = [];
+    this.outgoing = [];
     this.wire.cut();
   }
 
@@ -117,7 +123,7 @@ class EdgeSession implements Session, Peer {
 
   expireToken(): void {
     this.service.expiredTokens.add(this.token);
-    this.end(closing(4200, "the token has expired"));
+    this.end(closing("token_expired", "the token has expired"));
   }
 
   depart(room: Room): void {
@@ -132,11 +138,11 @@ class EdgeSession implements Session, Peer {
   }
 
   private flush(): void {
-    if (!this.out.length) return;
+    if (!this.outgoing.length) return;
     this.heartbeat?.sent();
-    const frames = this.out.map((f) => (f.batch ? { ...f, batch: sample(f.batch, this.rate(f.batch.room)) } : f));
+    const frames = this.outgoing.map((f) => (f.batch ? { ...f, batch: sample(f.batch, this.rate(f.batch.room)) } : f));
     this.wire.send(frames.map((frame) => JSON.stringify(frame, omitDefaults)).join("\n"));
-    this.out = [];
+    this.outgoing = [];
   }
 
   private after(ms: number, act: () => void): void {
@@ -154,10 +160,12 @@ class EdgeSession implements Session, Peer {
       endpoint: this.wire.url.href,
       at: Date.now(),
     });
+
     if (!this.user && command !== "connect") {
-      this.end(closing(4303, "the first frame of a connection must be connect"));
+      this.end(closing("not_connected", "the first frame of a connection must be connect"));
       return;
     }
+
     const gate = command && service.gates.get(command);
     if (command === "publish") this.inFlight++;
     if (gate) gate.push(() => this.answer(read));
@@ -166,8 +174,10 @@ class EdgeSession implements Session, Peer {
 
   private answer(read: Read): void {
     const { command, id } = read;
-    if (this.closed && command !== "publish" && command !== "moderate" && command !== "configure") return; // writes already in flight still take effect
-    const before = this.out.length;
+    const isWrite = command === "publish" || command === "moderate" || command === "configure";
+    if (this.closed && !isWrite) return; // writes already in flight still take effect
+
+    const queuedBefore = this.outgoing.length;
     const reply = this.execute(read);
     if (command === "publish") this.inFlight--;
     if (command && this.service.loses(command)) {
@@ -175,30 +185,32 @@ class EdgeSession implements Session, Peer {
       return;
     }
     if (!reply || this.closed) return;
+
     // A client's own message may arrive before or after `published`, so alternate between the two.
-    if (reply.published?.seq && reply.published.seq % 2 && this.out.length > before) this.out.splice(before, 0, { id, ...reply });
+    const repliesFirst = (reply.published?.seq ?? 0) % 2 === 1;
+    if (repliesFirst && this.outgoing.length > queuedBefore) this.outgoing.splice(queuedBefore, 0, { id, ...reply });
     else this.send({ id, ...reply });
     for (const frame of this.afterReply.splice(0)) this.send(frame);
   }
 
   private execute({ command, body, invalid }: Read): ServerFrame | undefined {
     if (command === "publish") return publish(this, body, invalid);
-    if (invalid) return refusal(100, invalid);
-    if (!command) return refusal(101, "this server does not support the command");
+    if (invalid) return refusal("malformed", invalid);
+    if (!command) return refusal("unsupported", "this server does not support the command");
     const injected = this.service.refusal(command);
     if (injected && "close" in injected) return this.end(injected) as undefined;
     return injected ?? this.handlers[command](body);
   }
 
   private readonly handlers: Record<Exclude<Command, "publish">, (body: any) => ServerFrame | undefined> = {
-    connect: (c) => this.connect(c),
+    connect: (command) => this.connect(command),
     refresh: ({ token = "" }) => this.refresh(token),
     join: (j) => join(this, j),
     leave: (l) => leave(this, l),
     history: (h) => history(this, h),
     members: (m) => members(this, m),
     moderate: (m) => moderate(this, m),
-    configure: (c) => configure(this, c),
+    configure: (command) => configure(this, command),
     review: (r) => review(this, r),
     sanctions: (s) => sanctions(this, s),
     react: (r) => react(this, r),
@@ -209,24 +221,32 @@ class EdgeSession implements Session, Peer {
     heartbeat_trial: () => ({ heartbeat_policy: this.heartbeat?.policy ?? {} }),
   };
 
-  private connect(c: Connect): ServerFrame | undefined {
+  private connect(command: Connect): ServerFrame | undefined {
     const { service } = this;
     const { settings } = service;
-    if (this.user) return refusal(109, "this connection has sent connect already; use refresh for a new token");
-    if ((c.version ?? 0) > 1)
-      return this.end(closing(4304, `protocol version ${c.version} is not supported; use version 1`)) as undefined;
-    const claims = this.verify(c.token ?? "", c.resume);
+    if (this.user) return refusal("already_connected", "this connection has sent connect already; use refresh for a new token");
+    if ((command.version ?? 0) > 1)
+      return this.end(
+        closing("unsupported_version", `protocol version ${command.version} is not supported; use version 1`),
+      ) as undefined;
+
+    const claims = this.verify(command.token ?? "", command.resume);
     if ("close" in claims) return this.end(claims) as undefined;
     if ([...service.sessions].filter((s) => s.user?.id === claims.user).length >= settings.connections) {
-      return this.end(closing(4102, "this user has too many connections on this edge; close one first")) as undefined;
+      return this.end(
+        closing("user_connections", "this user has too many connections on this edge; close one first"),
+      ) as undefined;
     }
+
     this.user = { id: claims.user, name: claims.name, profile: claims.profile, tags: claims.tags };
-    this.token = c.token ?? "";
-    this.expire(claims);
+    this.token = command.token ?? "";
+    this.scheduleExpiry(claims);
+
     if (settings.heartbeat) {
-      const silent = () => this.end(closing(4002, "no answer to the heartbeat"));
-      this.heartbeat = startHeartbeat(settings.heartbeat, !!c.heartbeat, (frame) => this.send(frame), silent);
+      const silent = () => this.end(closing("heartbeat_timeout", "no answer to the heartbeat"));
+      this.heartbeat = startHeartbeat(settings.heartbeat, !!command.heartbeat, (frame) => this.send(frame), silent);
     }
+
     const session = `s${service.next()}`;
     service.resumes.set(session, claims.user);
     const { outstanding, rooms } = settings;
@@ -240,6 +260,7 @@ class EdgeSession implements Session, Peer {
       frame_rate: 1000,
       frame_burst: 4000,
     };
+
     const { href, host } = this.wire.url;
     return {
       connected: {
@@ -259,31 +280,34 @@ class EdgeSession implements Session, Peer {
   }
 
   private verify(token: string, resume = ""): Claims | Closing {
-    if (new TextEncoder().encode(token).length > maxToken) return closing(4301, `a token has at most ${maxToken} bytes`);
-    if (this.service.expiredTokens.has(token)) return closing(4200, "the token has expired");
+    if (new TextEncoder().encode(token).length > maxToken)
+      return closing("unauthenticated", `a token has at most ${maxToken} bytes`);
+    if (this.service.expiredTokens.has(token)) return closing("token_expired", "the token has expired");
     if (!token) return { user: this.service.resumes.get(resume) ?? `guest-${this.service.next()}` };
     try {
       const claims = this.service.claims(token);
-      return claims.expires && claims.expires <= Date.now() ? closing(4200, "the token has expired") : claims;
+      return claims.expires && claims.expires <= Date.now() ? closing("token_expired", "the token has expired") : claims;
     } catch (error) {
-      return closing(4301, `the token is not accepted: ${error instanceof Error ? error.message : error}`);
+      return closing("unauthenticated", `the token is not accepted: ${error instanceof Error ? error.message : error}`);
     }
   }
 
-  private expire({ expires }: Claims): void {
+  private scheduleExpiry({ expires }: Claims): void {
     for (const timer of this.timers.splice(0)) clearTimeout(timer);
-    if (expires) this.after(expires - Date.now(), () => this.end(closing(4200, "the token has expired")));
+    if (expires) this.after(expires - Date.now(), () => this.end(closing("token_expired", "the token has expired")));
   }
 
   private refresh(token: string): ServerFrame {
     const claims = this.verify(token);
-    if ("close" in claims) return refusal(122, claims.close.message ?? "");
-    if (claims.user !== this.user?.id) return refusal(122, "the new token is for another user; connect again instead");
+    if ("close" in claims) return refusal("token_invalid", claims.close.message ?? "");
+    if (claims.user !== this.user?.id)
+      return refusal("token_invalid", "the new token is for another user; connect again instead");
+
     this.token = token;
     const retagged = `${claims.tags}` !== `${this.user.tags}`;
     this.user = { ...this.user, profile: claims.profile, tags: claims.tags };
     if (retagged) for (const room of this.rooms) this.service.tellState(room, claims.user);
-    this.expire(claims);
+    this.scheduleExpiry(claims);
     return { refreshed: { expires_ms: claims.expires ?? 0 } };
   }
 }

@@ -24,15 +24,17 @@ export function configure(session: Session, command: Configure): ServerFrame {
   const { service, user = { id: "" } } = session;
   const refused = readError(session, name);
   if (refused) return refused;
+
   const room = service.room(name);
   const moderates = service.moderates(user.id, room);
   const changed = [...Object.keys(set ?? {}), ...clear];
-  if (set && changed.length === 0) return refusal(108, "set has no value; to switch a setting off, name it in clear");
+  if (set && changed.length === 0) return refusal("bad_argument", "set has no value; to switch a setting off, name it in clear");
   if (changed.length > 0) {
-    if (!moderates) return refusal(121, "the token does not allow moderate in this room");
+    if (!moderates) return refusal("forbidden", "the token does not allow moderate in this room");
     const failed = change(service, room, command, room.roleOf(user.id) === "owner");
     if (failed) return failed;
   }
+
   return { configured: { room: name, settings: moderates ? room.wholeSettings : room.publicSettings } };
 }
 
@@ -40,20 +42,23 @@ export function configure(session: Session, command: Configure): ServerFrame {
 export function change(service: Service, room: Room, command: Configure, mayAppoint = true): Refusal | undefined {
   const { set = {}, clear = [], if_version } = command;
   const { version = 0 } = room.settings;
-  if (set.version) return refusal(108, "the version cannot be set; give it as if_version");
-  if (set.locked?.length) return refusal(108, "locked cannot be set here; only operators lock settings");
+  if (set.version) return refusal("bad_argument", "the version cannot be set; give it as if_version");
+  if (set.locked?.length) return refusal("bad_argument", "locked cannot be set here; only operators lock settings");
+
   const unknown = clear.find((name) => !names.some((known) => known === name));
-  if (unknown) return refusal(108, `clear: there is no setting "${unknown}"; use some of ${names.join(", ")}`);
+  if (unknown) return refusal("bad_argument", `clear: there is no setting "${unknown}"; use some of ${names.join(", ")}`);
   const both = clear.find((name) => name in set);
-  if (both) return refusal(108, `${both} is both set and cleared; leave one out`);
-  if ((set.slow_mode_ms ?? 0) > maxSlowMode) return refusal(108, `slow_mode_ms must be at most ${maxSlowMode}`);
-  if ((set.duration_ms ?? 0) > maxPosition) return refusal(108, `duration_ms must be at most ${maxPosition}`);
+  if (both) return refusal("bad_argument", `${both} is both set and cleared; leave one out`);
+  if ((set.slow_mode_ms ?? 0) > maxSlowMode) return refusal("bad_argument", `slow_mode_ms must be at most ${maxSlowMode}`);
+  if ((set.duration_ms ?? 0) > maxPosition) return refusal("bad_argument", `duration_ms must be at most ${maxPosition}`);
 
   const next: Settings = { ...room.wholeSettings, ...set, version: version + 1 };
   for (const name of clear) delete next[name as keyof Settings];
   if (!["everybody", "tags", "moderators"].includes(next.writers ?? "everybody"))
-    return refusal(108, `writers "${next.writers}": use everybody, tags or moderators`);
-  if (next.writers === "tags" && !next.tags?.length) return refusal(108, "writers is tags, so tags must name at least one");
+    return refusal("bad_argument", `writers "${next.writers}": use everybody, tags or moderators`);
+  if (next.writers === "tags" && !next.tags?.length)
+    return refusal("bad_argument", "writers is tags, so tags must name at least one");
+
   if (set.pinned) {
     const { seq = 0 } = set.pinned;
     const refused = room.contentError(seq);
@@ -65,16 +70,19 @@ export function change(service: Service, room: Room, command: Configure, mayAppo
   const changed = names.filter((name) => JSON.stringify(next[name] || null) !== JSON.stringify(room.wholeSettings[name] || null));
   if (changed.length === 0) return undefined; // a repeated command is no conflict
   if (if_version !== undefined && if_version !== version)
-    return refusal(143, `the settings have version ${version}; read them again`);
-  if (changed.includes("moderators") && !mayAppoint) return refusal(121, "only an owner may change the moderators");
+    return refusal("settings_conflict", `the settings have version ${version}; read them again`);
+  if (changed.includes("moderators") && !mayAppoint) return refusal("forbidden", "only an owner may change the moderators");
 
   const { slow_mode_ms = 0, ...settings } = next;
   const mutes = service.members(room).map((session) => ({ session, before: service.rights(session.user!, room).mute }));
   room.slowMode = slow_mode_ms;
   room.settings = settings;
+
+  // Tell the members whom the new settings have muted or unmuted.
   for (const { session, before } of mutes) {
     const { mute } = service.rights(session.user!, room);
-    if (!mute !== !before) session.send({ sanction: mute ?? { room: room.name, action: "unmute" } });
+    if (mute && !before) session.send({ sanction: mute });
+    else if (!mute && before) session.send({ sanction: { room: room.name, action: "unmute" } });
   }
   service.tellState(room);
   return undefined;

@@ -30,6 +30,7 @@ export interface Edges {
 
 const subprotocol = "barrage.v1.json";
 const [connecting, open, closing, closed] = [0, 1, 2, 3] as const;
+const closeCodes = { noStatus: 1005, abnormal: 1006 };
 
 export function socketClass(edges: Edges): WebSocketLike {
   return class FakeWebSocket implements SocketLike {
@@ -49,37 +50,40 @@ export function socketClass(edges: Edges): WebSocketLike {
 
     private peer: Peer | undefined;
     private frozen = false;
-    private arrived: Promise<unknown> = Promise.resolve();
+    private lastEvent: Promise<unknown> = Promise.resolve();
 
     constructor(address: string, protocols: string | readonly string[] = []) {
       const url = new URL(address); // throws as a browser does
       if (!/^wss?:$/.test(url.protocol))
         throw new SyntaxError(`a WebSocket URL must start with ws: or wss:, not ${url.protocol}`);
       this.url = url.href;
+
       const wire: Wire = {
         url,
-        send: (text) => this.later(() => this.readyState === open && this.onmessage?.({ data: text })),
-        end: (code, reason) => this.later(() => this.finish(code, reason, true)),
+        send: (text) => this.afterLatency(() => this.readyState === open && this.onmessage?.({ data: text })),
+        end: (code, reason) => this.afterLatency(() => this.finish({ code, reason, wasClean: true })),
         cut: () => {
-          this.arrived = Promise.resolve();
+          this.lastEvent = Promise.resolve();
           if (this.readyState < closing) this.readyState = closing; // discard anything in flight
           this.peer?.gone();
-          void this.arrived.then(() => this.finish(1006, "", false));
+          void this.lastEvent.then(() => this.finish({ code: closeCodes.abnormal, reason: "", wasClean: false }));
         },
         freeze: () => {
           this.frozen = true;
         },
       };
+
       const offered = typeof protocols === "string" ? [protocols] : protocols;
-      this.later(() => {
+      this.afterLatency(() => {
         if (this.readyState !== connecting) return;
         const answer = offered.includes(subprotocol)
           ? edges.accept(wire, offered)
           : `400: the fake server supports only the subprotocol ${subprotocol}`;
         if (typeof answer !== "object") {
-          this.finish(1006, "", false, answer ?? "connection refused");
+          this.finish({ code: closeCodes.abnormal, reason: "", wasClean: false }, answer ?? "connection refused");
           return;
         }
+
         this.peer = answer;
         this.protocol = subprotocol;
         this.readyState = open;
@@ -90,6 +94,7 @@ export function socketClass(edges: Edges): WebSocketLike {
     send(data: unknown): void {
       if (this.readyState === connecting) throw new Error("InvalidStateError: the connection is not open yet; wait for onopen");
       if (this.readyState !== open) return;
+
       const size = typeof data === "string" ? data.length : 0;
       this.bufferedAmount += size;
       void Promise.resolve().then(() => {
@@ -104,31 +109,32 @@ export function socketClass(edges: Edges): WebSocketLike {
         throw new Error(`InvalidAccessError: the close code must be 1000 or 3000 to 4999, not ${code}`);
       }
       if (this.readyState >= closing) return;
+
       this.readyState = closing;
       if (this.frozen) return; // a browser would wait a long time for the close handshake
       void Promise.resolve().then(() => {
         this.peer?.gone();
-        this.finish(code ?? 1005, reason, true);
+        this.finish({ code: code ?? closeCodes.noStatus, reason, wasClean: true });
       });
     }
 
-    private finish(code: number, reason: string, wasClean: boolean, message = "the connection was dropped"): void {
+    private finish(event: { code: number; reason: string; wasClean: boolean }, message = "the connection was dropped"): void {
       if (this.readyState === closed || this.frozen) return;
       this.readyState = closed;
-      if (!wasClean) this.onerror?.({ type: "error", message });
-      this.onclose?.({ code, reason, wasClean });
+      if (!event.wasClean) this.onerror?.({ type: "error", message });
+      this.onclose?.(event);
     }
 
     /** Runs `act` after the latency, and after all earlier events. */
-    private later(act: () => void): void {
+    private afterLatency(act: () => void): void {
       const ms = edges.latency;
-      const taken = ms > 0 ? new Promise<void>((done) => setTimeout(done, ms)) : undefined;
-      const before = this.arrived;
-      this.arrived = (async () => {
-        await before;
-        await taken;
+      const latencyPassed = ms > 0 ? new Promise<void>((done) => setTimeout(done, ms)) : undefined;
+      const earlierEvents = this.lastEvent;
+      this.lastEvent = (async () => {
+        await earlierEvents;
+        await latencyPassed;
       })();
-      void this.arrived.then(() => this.frozen || act());
+      void this.lastEvent.then(() => this.frozen || act());
     }
   };
 }
