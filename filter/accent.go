@@ -92,8 +92,8 @@ func (f *Filter) dropWithoutAccents(spans []Span, text []byte) []Span {
 	return kept
 }
 
-// withAccents returns a word in lower case with its accents, without the skipped
-// characters. Equal neighbours count once.
+// withAccents returns a word in lower case with its accents, and without the characters that
+// a scan skips. A letter that is repeated in a row is written only once.
 func withAccents(word string) string {
 	last := rune(-1)
 	return strings.Map(func(r rune) rune {

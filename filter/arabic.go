@@ -10,7 +10,7 @@ import (
 // Arabic writes its article and some particles as one word with what follows. This map
 // has them, alone and combined, with the fewest letters that a word needs to be found
 // after them: one letter before a short word often spells another word.
-var prefixes = map[string]int{
+var minLettersAfterPrefix = map[string]int{
 	"ال": 2, "وال": 2, "فال": 2, "بال": 2, "كال": 2, "لل": 2, "وبال": 2, "ولل": 2, // the, and the, with the, …
 	"هال": 2, "عال": 2, // this, on the: Levantine
 	"يا": 2, "ويا": 2, // said before a name or an insult
@@ -61,7 +61,7 @@ func afterPrefix(text []byte, at int, p pattern, flags uint8) bool {
 	for i := range p.letterRuns {
 		letters += int(p.letterRuns[i].count)
 	}
-	fewest, ok := prefixes[string(prefix[from:])]
+	fewest, ok := minLettersAfterPrefix[string(prefix[from:])]
 	return ok && letters >= fewest
 }
 

@@ -19,12 +19,17 @@ const (
 	voiced, semivoiced         = '\u3099', '\u309A' // follow a kana
 	halfVoiced, halfSemivoiced = '\uFF9E', '\uFF9F'
 
-	firstLead, leads    = 0x1100, 19 // the letters of a Korean syllable
-	firstVowel, vowels  = 0x1161, 21
-	firstTail, tails    = 0x11A7, 28 // the first one stands for "no tail"
-	firstSyllable       = 0xAC00
+	// A Korean syllable has a leading consonant, a vowel, and perhaps a trailing consonant.
+	firstLead     = 0x1100
+	leadCount     = 19
+	firstVowel    = 0x1161
+	vowelCount    = 21
+	firstTail     = 0x11A7 // stands for "no tail"
+	tailCount     = 28
+	firstSyllable = 0xAC00
+
 	firstKana, lastKana = 0x3041, 0x30FF
-	firstHalf, lastHalf = 0xFF66, 0xFF9D
+	firstHalf, lastHalf = 0xFF66, 0xFF9D // half-width kana
 )
 
 // filler is a character that the scan skips. It has three bytes, like the Korean and
@@ -76,16 +81,17 @@ func uncomposed(text []byte, seen uint64) bool {
 		}
 	}
 	return seen&seenE1 != 0 && uncomposedFrom(text, 0xE1) || seen&seenE3 != 0 && uncomposedFrom(text, 0xE3) ||
-		seen&seenEF != 0 && halfKana(text) && uncomposedFrom(text, 0xEF)
+		seen&seenEF != 0 && mayHaveHalfWidthMarks(text) && uncomposedFrom(text, 0xEF)
 }
 
-// halfKana reports whether a text may have the half-width voicing marks: it searches for
+// mayHaveHalfWidthMarks reports whether a text may have the half-width voicing marks: it searches for
 // their first two bytes. About half of all Chinese messages have a full-width comma,
 // which has the same first byte. Searching for that byte from one comma to the next is
-// slow, because the processor mispredicts where they are. So halfKana compares eight
+// slow, because the processor mispredicts where they are. So this function compares eight
 // places at a time.
-func halfKana(text []byte) bool {
+func mayHaveHalfWidthMarks(text []byte) bool {
 	const ones, tops = 0x0101010101010101, 0x8080808080808080
+	// Comparing two bytes at eight places takes nine bytes.
 	if len(text) < 9 {
 		return true
 	}
@@ -158,7 +164,7 @@ func compose(dst, text []byte) []byte {
 			copy(dst[at:], "ss")
 		case r == 'ẞ':
 			copy(dst[at:], "SS\x01") // a control character is skipped too
-		case r >= firstLead && r < firstLead+leads:
+		case r >= firstLead && r < firstLead+leadCount:
 			size = composeSyllable(dst, at)
 		case r >= firstKana && r <= lastKana, r >= firstHalf && r <= lastHalf:
 			size = composeKana(dst, at, r)
@@ -173,14 +179,14 @@ func compose(dst, text []byte) []byte {
 func composeSyllable(text []byte, at int) int {
 	lead, size := utf8.DecodeRune(text[at:])
 	vowel, more := utf8.DecodeRune(text[at+size:])
-	if vowel < firstVowel || vowel >= firstVowel+vowels {
+	if vowel < firstVowel || vowel >= firstVowel+vowelCount {
 		return size
 	}
 	size += more
 
 	// Unicode orders the syllables by lead, then by vowel, then by tail.
-	whole := firstSyllable + ((lead-firstLead)*vowels+vowel-firstVowel)*tails
-	if tail, more := utf8.DecodeRune(text[at+size:]); tail > firstTail && tail < firstTail+tails {
+	whole := firstSyllable + ((lead-firstLead)*vowelCount+vowel-firstVowel)*tailCount
+	if tail, more := utf8.DecodeRune(text[at+size:]); tail > firstTail && tail < firstTail+tailCount {
 		whole += tail - firstTail
 		size += more
 	}

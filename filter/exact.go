@@ -11,8 +11,8 @@ import (
 )
 
 // asWritten reports whether a match is spelled like the word. Only these may differ: case,
-// the kind and number of spaces, characters without a visible form, and whether an accent
-// is a character of its own.
+// the kind and number of spaces, invisible characters, and whether an accented letter is
+// composed or decomposed.
 func asWritten(text []byte, start, end int, word string) bool {
 	for marks := 0; marks < maxInvisible; marks++ { // a match ends before the accents of its last letter
 		r, size := utf8.DecodeRune(text[end:])

@@ -262,6 +262,7 @@ func (f *Filter) verdict(spans []Span, text []byte, options matchOptions) (v Ver
 		}
 	}
 
+	// If no word matches, search by sound. Such a match only flags the message.
 	if v.Action == Pass && f.sounds.count > 0 {
 		var buffer [16]Span
 		options.composable = 0

@@ -7,7 +7,9 @@ import (
 // Korean attaches endings to its words, so an entry matches inside a word. But it puts spaces
 // between words, so the end of one and the start of the next are no match.
 
-func syllable(r rune) bool { return r >= firstSyllable && r < firstSyllable+leads*vowels*tails }
+func syllable(r rune) bool {
+	return r >= firstSyllable && r < firstSyllable+leadCount*vowelCount*tailCount
+}
 
 // hangul reports whether a folded letter is a Korean syllable or a part of one.
 func hangul(r rune) bool { return syllable(r) || r>>8 == firstLead>>8 }

@@ -9,8 +9,8 @@ import (
 	"github.com/barrage-im/barrage/filter/fold"
 )
 
-// letterRules says how an entry's word is told from other words that fold to the same. The zero
-// value tells none apart.
+// letterRules selects the checks that distinguish an entry's word from other words with the same
+// folded form. The zero value selects no checks.
 type letterRules struct {
 	alphabet alphabet.Alphabet
 	checks   uint8
@@ -54,6 +54,7 @@ func newLetterRules(e *Entry, word string) (l letterRules) {
 
 // otherWord reports whether a verified match is ordinary writing of something else.
 func (l letterRules) otherWord(text []byte, start, end int, word string) bool {
+	// A very long match is a disguise, unless its tail is one byte that is repeated.
 	if limit := start + 2*len(word) + maxPadding; end > limit {
 		if tail := text[limit-len(word) : end]; bytes.Count(tail, tail[:1]) < len(tail) {
 			return false // a disguise
@@ -76,8 +77,9 @@ func (l letterRules) otherWord(text []byte, start, end int, word string) bool {
 	return !l.alphabet.SameWord(text[start:], end-start, append(buf[:0], word...))
 }
 
-// realL reports whether a match differs from the word only by an l that is no disguised i. It is
-// either in a short word ("pls", "pis") or beside the i ("silkmek", "sikmek").
+// realL reports whether a match differs from the word only by an "l" that is meant as an "l", and not
+// as a disguised "i". That is assumed if it replaces the "i" of a short word ("pls" is not "pis"),
+// or if it is added beside the "i" ("silkmek" is not "sikmek").
 func realL(found []byte, word string) bool {
 	extra := len(found) - len(word)
 	if extra != 1 && (extra != 0 || len(word) >= shortWord) {

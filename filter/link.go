@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// The path of a link often has random letters, and masking them breaks the link. So an
-// entry that is Normal or Exact matches in a link only inside one label of the host name,
-// unless it has a dot or a slash itself, as the address of a site has.
+// The path of a link often has random letters, and masking them breaks the link. So within a
+// link, a Normal or Exact entry matches only inside one label of the host name. Entries that
+// contain a dot or a slash, such as the address of a site, match anywhere in a link.
 
 // mayHaveLink is false for most texts without a link, and quick.
 func mayHaveLink(text []byte) bool {
@@ -29,8 +29,9 @@ func (r *rules) outsideLinks(spans []Span, text []byte) []Span {
 
 		m := &r.meta[s.Entry]
 		inLink := s.Start >= l.start && s.End <= l.end
-		notInOneLabel := inLink && (s.End > l.path || bytes.ContainsAny(text[s.Start:s.End], "./"))
-		if !notInOneLabel || m.flags&metaChecked == 0 || strings.ContainsAny(r.word(s.Entry), "./") {
+		outsideHostLabel := inLink && (s.End > l.path || bytes.ContainsAny(text[s.Start:s.End], "./"))
+		ignored := outsideHostLabel && m.flags&metaChecked != 0 && !strings.ContainsAny(r.word(s.Entry), "./")
+		if !ignored {
 			kept = append(kept, s)
 		}
 	}

@@ -30,10 +30,10 @@ const MaxLicense = 256
 // The words share the memory of one copy of the source.
 func ParseList(name string, source []byte) (*List, []Problem) {
 	p := &listParser{
-		list:     &List{Name: name},
-		base:     builtin,
-		fallback: builtin,
-		options:  map[string]lineOptions{},
+		list:        &List{Name: name},
+		base:        builtin,
+		defaults:    builtin,
+		optionCache: map[string]lineOptions{},
 	}
 	if len(source) > MaxSource {
 		p.fatal("the list has %d bytes, and at most %d are allowed: split it", len(source), MaxSource)
@@ -41,7 +41,7 @@ func ParseList(name string, source []byte) (*List, []Problem) {
 	}
 
 	source = bytes.TrimPrefix(source, []byte("\ufeff"))
-	p.first = make(map[string]int32, min(bytes.Count(source, []byte("\n"))+1, MaxEntries))
+	p.entryIndex = make(map[string]int32, min(bytes.Count(source, []byte("\n"))+1, MaxEntries))
 	for text := string(source); text != "" && !p.stop; {
 		var line string
 		line, text, _ = strings.Cut(text, "\n")
@@ -55,17 +55,17 @@ func ParseList(name string, source []byte) (*List, []Problem) {
 }
 
 type listParser struct {
-	list      *List
-	line      int // current line; 0: the problem is about the whole list
-	stop      bool
-	seen      map[string]int // line of each directive that may occur only once
-	began     bool           // a directive or an entry was read
-	defaulted bool           // a %default line was read
-	base      lineOptions    // builtin, with the list's %match
-	fallback  lineOptions    // of %default
-	options   map[string]lineOptions
-	first     map[string]int32 // sameWord of an entry → its index in list.Entries
-	problems  problems
+	list           *List
+	line           int // current line; 0: the problem is about the whole list
+	stop           bool
+	directiveLines map[string]int         // line of each directive that may occur only once
+	began          bool                   // a directive or an entry was read
+	defaulted      bool                   // a %default line was read
+	base           lineOptions            // the built-in options, with the list's %match applied
+	defaults       lineOptions            // base, with the last %default line applied
+	optionCache    map[string]lineOptions // parsed options by their text
+	entryIndex     map[string]int32       // the index in list.Entries for each key that sameWord returns
+	problems       problems
 }
 
 func (p *listParser) fatal(format string, args ...any) {
@@ -148,7 +148,7 @@ func (p *listParser) parseEntry(line string) {
 		p.warn("%.40q has %U, which changes the text direction: editors show the word differently from how it is read", w.text, r)
 	}
 
-	o := p.fallback
+	o := p.defaults
 	if hasOptions {
 		o, problem = p.parseOptions(options)
 		if problem != "" {
@@ -162,7 +162,7 @@ func (p *listParser) parseEntry(line string) {
 		e.Language = *o.language
 	}
 	if e.Allow {
-		if o.own {
+		if o.hasVerdictOption {
 			p.fatal("%.40q is an allowed word: the only options that it can have are language and match", e.Word)
 			return
 		}
@@ -188,7 +188,7 @@ func bidiControl(text string) (rune, bool) {
 
 func (p *listParser) addEntry(e Entry) {
 	key := sameWord(e.Word)
-	if at, ok := p.first[key]; ok {
+	if at, ok := p.entryIndex[key]; ok {
 		other := &p.list.Entries[at]
 		if difference := contradiction(other, &e); difference != "" {
 			p.fatal("%.40q contradicts line %d: %s; keep one of the two", e.Word, other.Line, difference)
@@ -204,7 +204,7 @@ func (p *listParser) addEntry(e Entry) {
 		return
 	}
 
-	p.first[key] = int32(len(p.list.Entries))
+	p.entryIndex[key] = int32(len(p.list.Entries))
 	p.list.Entries = append(p.list.Entries, e)
 }
 

@@ -68,14 +68,14 @@ func (p *listParser) parseDirective(line string) {
 		return
 	}
 
-	if line, ok := p.seen[name]; ok {
+	if line, ok := p.directiveLines[name]; ok {
 		p.fatal("%%%s is already on line %d", name, line)
 		return
 	}
-	if p.seen == nil {
-		p.seen = map[string]int{}
+	if p.directiveLines == nil {
+		p.directiveLines = map[string]int{}
 	}
-	p.seen[name] = p.line
+	p.directiveLines[name] = p.line
 
 	if len(p.list.Entries) > 0 {
 		p.fatal("%%%s must be before the first entry", name)
@@ -116,7 +116,7 @@ func (p *listParser) setMetadata(name, value string) {
 		} else if problem := p.base.set(name, value); problem != "" {
 			p.fatal("%%%s", problem)
 		}
-		p.fallback = p.base
+		p.defaults = p.base
 	}
 }
 
@@ -124,15 +124,15 @@ func (p *listParser) setMetadata(name, value string) {
 // values, not those of an earlier %default line. So the meaning of a line does not depend
 // on the lines before it.
 func (p *listParser) setDefault(value string) {
-	p.fallback = p.base
+	p.defaults = p.base
 	p.defaulted = true
-	clear(p.options) // the cached options include the previous defaults
+	clear(p.optionCache) // the cached options include the previous defaults
 
 	o, problem := p.parseOptions(value)
 	if problem != "" {
 		p.fatal("%%default: %s", problem)
 		return
 	}
-	o.own = false
-	p.fallback = o
+	o.hasVerdictOption = false
+	p.defaults = o
 }

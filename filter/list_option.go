@@ -8,13 +8,13 @@ import (
 
 // lineOptions are the options after an entry's tab, or in a %default line.
 type lineOptions struct {
-	severity   uint8
-	action     Action
-	categories []string // sorted, each once; shared by many entries
-	strict     bool
-	match      Match
-	language   *string // nil: the language of the list
-	own        bool    // the line itself has an option other than language and match
+	severity         uint8
+	action           Action
+	categories       []string // sorted, each once; shared by many entries
+	strict           bool
+	match            Match
+	language         *string // nil: the language of the list
+	hasVerdictOption bool    // the line itself has an option other than language and match
 }
 
 // builtin has the options before the first %default line.
@@ -28,11 +28,11 @@ const maxOptionTexts = 4096
 // parseOptions reads options such as "severity=3 category=spam,ads # a comment". Those that are not
 // given have their defaults. Many lines of a list have the same options, so the results are cached.
 func (p *listParser) parseOptions(text string) (o lineOptions, problem string) {
-	if o, ok := p.options[text]; ok {
+	if o, ok := p.optionCache[text]; ok {
 		return o, ""
 	}
 
-	o = p.fallback
+	o = p.defaults
 	var given []string
 	for field := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ' ' || r == '\t' }) {
 		if field[0] == '#' {
@@ -51,14 +51,14 @@ func (p *listParser) parseOptions(text string) (o lineOptions, problem string) {
 		}
 	}
 
-	if len(p.options) < maxOptionTexts {
-		p.options[text] = o
+	if len(p.optionCache) < maxOptionTexts {
+		p.optionCache[text] = o
 	}
 	return o, ""
 }
 
 func (o *lineOptions) set(name, value string) (problem string) {
-	o.own = o.own || name != "language" && name != "match"
+	o.hasVerdictOption = o.hasVerdictOption || name != "language" && name != "match"
 
 	switch name {
 	case "severity":

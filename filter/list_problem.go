@@ -37,8 +37,8 @@ func Fatal(problems []Problem) bool {
 // error.
 type problems struct {
 	fatal, warnings []Problem
-	more            int
-	moreFatal       bool
+	omitted         int
+	omittedFatal    bool
 }
 
 func (p *problems) add(line int, fatal bool, format string, args ...any) {
@@ -50,8 +50,8 @@ func (p *problems) add(line int, fatal bool, format string, args ...any) {
 		*kind = append(*kind, Problem{Line: line, Fatal: fatal, Message: fmt.Sprintf(format, args...)})
 		return
 	}
-	p.more++
-	p.moreFatal = p.moreFatal || fatal
+	p.omitted++
+	p.omittedFatal = p.omittedFatal || fatal
 }
 
 // all returns at most MaxProblems problems, sorted by line, and a last one that says how
@@ -60,13 +60,13 @@ func (p *problems) all() []Problem {
 	maxWarnings := MaxProblems - len(p.fatal)
 	if excess := len(p.warnings) - maxWarnings; excess > 0 {
 		p.warnings = p.warnings[:maxWarnings]
-		p.more += excess
+		p.omitted += excess
 	}
 
 	all := slices.Concat(p.fatal, p.warnings)
 	slices.SortStableFunc(all, func(a, b Problem) int { return cmp.Compare(a.Line, b.Line) })
-	if p.more > 0 {
-		all = append(all, Problem{Fatal: p.moreFatal, Message: fmt.Sprintf("and %d more", p.more)})
+	if p.omitted > 0 {
+		all = append(all, Problem{Fatal: p.omittedFatal, Message: fmt.Sprintf("and %d more", p.omitted)})
 	}
 	return all
 }

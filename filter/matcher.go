@@ -20,11 +20,11 @@ type matcher struct {
 	small  *smallEngine // used instead of engine; nil: not used
 	// patterns holds the patterns in the order of the engine's sequences, so that the
 	// data for verifying a candidate is in one place. Those of sequence i are
-	// patterns[at[i]:at[i+1]]. Each pattern is a header followed by its letter runs.
-	patterns []letterRun
-	at       []uint32
-	gaps     map[uint32][]gap // of the few patterns that have gaps, by index in patterns
-	symbols  symbolWords      // words without a letter
+	// patterns[sequenceStart[i]:sequenceStart[i+1]]. Each pattern is a header followed by its letter runs.
+	patterns      []letterRun
+	sequenceStart []uint32
+	gaps          map[uint32][]gap // of the few patterns that have gaps, by index in patterns
+	symbols       symbolWords      // words without a letter
 }
 
 // header makes the element before a pattern's letter runs. It is not a letter run but uses
@@ -103,14 +103,15 @@ func (b *builder) build(name string, r *rules, c *classes) (matcher, error) {
 	return m, nil
 }
 
-// place copies the patterns into the order of the engine's sequences.
+// place copies the patterns into the order of the engine's sequences. The patterns that
+// have sequence i are those with the numbers owners[first[i]:first[i+1]].
 func (b *builder) place(m *matcher, first, owners []uint32, r *rules) {
 	b.first = append(b.first, uint32(len(b.letterRuns)))
 	m.patterns = make([]letterRun, 0, len(b.letterRuns)+len(owners))
-	m.at = make([]uint32, 0, len(first))
+	m.sequenceStart = make([]uint32, 0, len(first))
 
 	for i := 1; i < len(first); i++ {
-		m.at = append(m.at, uint32(len(m.patterns)))
+		m.sequenceStart = append(m.sequenceStart, uint32(len(m.patterns)))
 		for _, p := range owners[first[i-1]:first[i]] {
 			if g := b.gaps[int(p)]; g != nil {
 				if m.gaps == nil {
@@ -124,7 +125,7 @@ func (b *builder) place(m *matcher, first, owners []uint32, r *rules) {
 			m.patterns = append(m.patterns, letterRuns...)
 		}
 	}
-	m.at = append(m.at, uint32(len(m.patterns)))
+	m.sequenceStart = append(m.sequenceStart, uint32(len(m.patterns)))
 }
 
 // owner returns the header at an index of patterns, and the pattern that follows it.
@@ -145,7 +146,7 @@ func (m *matcher) name() string {
 }
 
 func (m *matcher) bytes() int {
-	n := 8*len(m.patterns) + 4*len(m.at)
+	n := 8*len(m.patterns) + 4*len(m.sequenceStart)
 	if m.engine != nil {
 		n += m.engine.bytes()
 	}
@@ -234,6 +235,7 @@ func (m *matcher) pass(dst []Span, s *scanner, options matchOptions) (_ []Span, 
 			options.composable &^= seen // uncomposed has searched the whole text for these letters
 		}
 
+		// Each set bit marks a letter at which a word may begin.
 		for starts := s.starts; starts != 0; starts &= starts - 1 {
 			i := bits.TrailingZeros64(starts)
 			m.engine.findAt(s, i, &found)
@@ -249,8 +251,8 @@ func (m *matcher) pass(dst []Span, s *scanner, options matchOptions) (_ []Span, 
 func (m *matcher) confirm(dst []Span, text []byte, bmp *[1 << 16]uint16, at int32, found *candidates, options matchOptions) []Span {
 	for i := found.n - 1; i >= 0; i-- {
 		before := len(dst)
-		single := false // a match begins with a class run of one letter
-		next, patternsEnd := m.at[found.sequences[i]], m.at[found.sequences[i]+1]
+		hasSingleStart := false // a match begins with a class run of one letter
+		next, patternsEnd := m.sequenceStart[found.sequences[i]], m.sequenceStart[found.sequences[i]+1]
 		for next < patternsEnd {
 			info, p := m.owner(next)
 			runCount, severity := info.class, info.count // see header
@@ -268,11 +270,13 @@ func (m *matcher) confirm(dst []Span, text []byte, bmp *[1 << 16]uint16, at int3
 			case undecided:
 				dst, singleStart = m.engine.verifyFull(dst, text, bmp, at, p, info.flags, entry)
 			}
-			single = single || singleStart
+			hasSingleStart = hasSingleStart || singleStart
 		}
 
-		if options.longest && single && dst[before].Start == at {
-			break // shorter candidates begin here too; if the first letter is repeated, they may begin later
+		// Shorter candidates would begin here too, so they cannot win. That does not hold if the text
+		// repeats the first letter, because a shorter match may then begin later.
+		if options.longest && hasSingleStart && dst[before].Start == at {
+			break
 		}
 	}
 	return dst

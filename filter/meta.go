@@ -15,6 +15,7 @@ type rules struct {
 	kinds []kind // each combination of language and categories once
 }
 
+// meta is the packed form of one Entry.
 type meta struct {
 	at             uint32 // offset in rules.text
 	line           uint32
@@ -123,4 +124,7 @@ func (r *rules) entry(i uint32) Entry {
 	}
 }
 
-func (r *rules) bytes() int { return len(r.text) + 20*len(r.meta) + 40*len(r.kinds) }
+func (r *rules) bytes() int {
+	const metaBytes, kindBytes = 20, 40
+	return len(r.text) + metaBytes*len(r.meta) + kindBytes*len(r.kinds)
+}

@@ -106,6 +106,7 @@ func newPattern(word string) (pattern, error) {
 	}
 
 	p.allowRepeats(letters)
+	// A number may follow a long word that ends with a letter of an alphabet.
 	if last := &p.letterRuns[len(p.letterRuns)-1]; letters >= shortWord && last.flags&(exactCount|spacedOut) == spacedOut {
 		last.flags |= numbered
 	}
@@ -186,6 +187,7 @@ func (b *letterRun) allowsCount(count int) bool {
 	case count < listedCount || b.flags&exactCount != 0:
 		return false
 	}
+	// Doubling a letter may make another word, but tripling it does not.
 	return b.flags&moreAllowed != 0 || count >= 3
 }
 

@@ -6,16 +6,18 @@ import (
 	"github.com/barrage-im/barrage/filter/fold"
 )
 
-// broken reports whether a match has ordinary punctuation that the word does not have, and no
+// splitByPunctuation reports whether a match has ordinary punctuation that the word does not have, and no
 // other symbols. Punctuation between all of three or more letters is a disguise.
 // So "he'll" is not "hell", but "h'e'l'l" is.
-func broken(found []byte, word string) bool {
+func splitByPunctuation(found []byte, word string) bool {
 	// Each pair of neighbouring letters counts as at most one of these.
 	var breaks int // ordinary punctuation is between them
 	var others int // another symbol is between them
 	var joined int // nothing is between them, or a mark that the word has too
 
-	var before, mark, last rune // the previous letter, and the first and the last punctuation after it
+	var before rune // the previous letter
+	var mark rune   // the first punctuation mark since that letter
+	var last rune   // the most recent character that is not a letter
 	gap := false
 	for len(found) > 0 {
 		var r rune
@@ -32,7 +34,7 @@ func broken(found []byte, word string) bool {
 			last = r
 		default:
 			switch {
-			case before == 0:
+			case before == 0: // the first letter ends no pair
 			case !gap || mark != 0 && strings.ContainsRune(word, mark):
 				joined++
 			case separates(before, mark, r):

@@ -448,7 +448,7 @@ func (w *naiveWord) reads(text []byte, letters []naiveLetter, a, end int, parts 
 	}
 	return genuine && (with == 0 || without == 0) &&
 		!newLetterRules(w.e, w.e.Word).otherWord(text, at, end+len(w.trailing), w.e.Word) &&
-		(w.e.Match > Exact || counts(text, at, end+len(w.trailing), w.e.Word, w.e.Match, w.e.Allow, w.sound))
+		(w.e.Match > Exact || countsAsWord(text, at, end+len(w.trailing), w.e.Word, w.e.Match, w.e.Allow, w.sound))
 }
 
 func (w *naiveWord) afterPrefix(text []byte, at int) bool {

@@ -12,22 +12,32 @@ import (
 // These checks of spelling.go are for characters that fold alike but belong to different
 // scripts or words.
 
+// The results of lookAlikeScript.
+const (
+	otherScript = iota
+	latinScript
+	greekScript
+	cyrillicScript
+	armenianScript
+	scriptCount
+)
+
 // lookAlikeScript numbers the alphabets that have look-alikes of each other's everyday letters.
-// It returns 0 for all other characters.
+// It returns otherScript for all other characters.
 func lookAlikeScript(r rune) int {
 	switch {
 	case !unicode.IsLetter(r):
-		return 0
+		return otherScript
 	case r < 0x180, r < 0x370 && strings.ContainsRune(likeN+likeH+likeY, r):
-		return 1 // Latin
+		return latinScript
 	case r >= 0x386 && r <= 0x3ce:
-		return 2 // Greek
+		return greekScript
 	case r >= 0x400 && r <= 0x45f:
-		return 3 // Cyrillic
+		return cyrillicScript
 	case r >= 0x531 && r <= 0x587:
-		return 4 // Armenian
+		return armenianScript
 	}
-	return 0
+	return otherScript
 }
 
 // maxForeign is the longest word that looks like a word of another alphabet by chance.
@@ -49,17 +59,18 @@ func foreign(found []byte, word string) bool {
 
 		script := lookAlikeScript(r)
 		letters++
-		if script == 0 || matchScript != 0 && script != matchScript || letters > maxForeign {
+		if script == otherScript || matchScript != 0 && script != matchScript || letters > maxForeign {
 			return false
 		}
 		matchScript = script
 	}
 
-	wordHasScript := [5]bool{}
+	wordHasScript := [scriptCount]bool{}
 	for _, r := range word {
 		wordHasScript[lookAlikeScript(r)] = true
 	}
-	return !wordHasScript[matchScript] && (wordHasScript[1] || wordHasScript[2] || wordHasScript[3] || wordHasScript[4])
+	return !wordHasScript[matchScript] &&
+		(wordHasScript[latinScript] || wordHasScript[greekScript] || wordHasScript[cyrillicScript] || wordHasScript[armenianScript])
 }
 
 const (
@@ -110,6 +121,7 @@ func otherKana(text []byte, start, end int, word string, allow bool) bool {
 		if !hiragana(r) && !katakana(r) {
 			continue
 		}
+		// Skip a kana that the word has in the same kind.
 		if strings.ContainsFunc(word, func(w rune) bool { return fold.Fine(w) == fold.Fine(r) && hiragana(w) == hiragana(r) }) {
 			continue
 		}

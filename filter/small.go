@@ -31,10 +31,10 @@ const (
 type smallEngine struct {
 	ac     *ahocorasick.Matcher
 	words  [][]byte
-	owners []uint32 // as in engine
-	first  []uint32
-	size   int
-	byteOf []byte // by class, up to one after the highest in the words; 0: no word has it
+	owners []uint32 // numbers of patterns, grouped by their word
+	first  []uint32 // the patterns of words[i] are owners[first[i]:first[i+1]]
+	size   int      // the memory of ac, in bytes
+	byteOf []byte   // the byte for each class, or 0 if no word has it; the last element serves all higher classes
 }
 
 // numberClasses gives each class of the words a byte. Beyond 255 classes they share bytes,
@@ -109,10 +109,11 @@ type foldedText struct {
 	places  []place
 }
 
+// A place is an occurrence of one of the engine's words in a text.
 type place struct {
-	at   int32
-	term uint32
-	size int
+	at   int32  // offset in the text
+	term uint32 // index in smallEngine.words
+	size int    // length of the word
 }
 
 var foldedTexts = sync.Pool{New: func() any { return new(foldedText) }}

@@ -26,6 +26,7 @@ func (e *engine) spelled(text []byte, start, end int32, flags uint8, entry uint3
 
 	m := &e.rules.meta[entry]
 	word := e.rules.word(entry)
+	// The usual case: the text has exactly the listed word, and no combining mark changes its last letter.
 	if m.match == Normal && string(text[start:end]) == word && (m.letters.checks&checkMarks == 0 || !alphabet.StartsWithMark(text[end:])) {
 		return true
 	}
@@ -33,12 +34,12 @@ func (e *engine) spelled(text []byte, start, end int32, flags uint8, entry uint3
 	if m.letters.checks&^checkUnmarked != 0 && m.letters.otherWord(text, int(start), int(end), word) {
 		return false
 	}
-	return counts(text, int(start), int(end), word, m.match, flags&metaAllow != 0, e.sound)
+	return countsAsWord(text, int(start), int(end), word, m.match, flags&metaAllow != 0, e.sound)
 }
 
-// counts reports whether a match counts for a word that is Normal or Exact. sound says that the
+// countsAsWord reports whether a match counts for a word that is Normal or Exact. sound says that the
 // match has the word's syllables instead of its letters.
-func counts(text []byte, start, end int, word string, match Match, allow, sound bool) bool {
+func countsAsWord(text []byte, start, end int, word string, match Match, allow, sound bool) bool {
 	found := text[start:end]
 	exact := match == Exact && !sound
 	if len(found) > 2*len(word)+maxPadding {
@@ -58,12 +59,12 @@ func counts(text []byte, start, end int, word string, match Match, allow, sound 
 		has |= hints[b]
 	}
 	switch {
-	case (has&hintMark != 0 || has&hintSeparator != 0 && has&(hintDigit|hintWide) != 0) && broken(found, word):
+	case (has&hintMark != 0 || has&hintSeparator != 0 && has&(hintDigit|hintWide) != 0) && splitByPunctuation(found, word):
 		return false
 	case sound:
 		return true
-	case hints[found[0]]&hintDigit != 0 && measure(found, word),
-		len(found) > len(word) && (camelCase(found, word) || len(found) <= len(word)+2 && doubled(found, word)),
+	case hints[found[0]]&hintDigit != 0 && isNumberWithUnit(found, word),
+		len(found) > len(word) && (camelCase(found, word) || len(found) <= len(word)+2 && hasDoubledLetter(found, word)),
 		(hints[found[0]]|hints[word[0]])&hintAlphabet != 0 && foreign(found, word),
 		has&hintHan != 0 && otherHan(found, word),
 		has&hintKana != 0 && otherKana(text, start, end, word, allow):
@@ -120,10 +121,10 @@ func nextRune(text []byte) (rune, []byte) {
 	return r, text[size:]
 }
 
-// doubled reports whether a match differs from the word by one doubled letter, as "rapping"
-// does from "raping". Few words double their first letter, and few letters are doubled at
-// the end of a word, so the others are stretched on purpose.
-func doubled(found []byte, word string) bool {
+// hasDoubledLetter reports whether a match differs from the word by one doubled letter, as "rapping"
+// does from "raping". Only a doubling that could be ordinary spelling counts: never that of the
+// first letter, and that of the last letter only if words often end with it doubled.
+func hasDoubledLetter(found []byte, word string) bool {
 	extra, plausible := 0, false
 	var last, beforeLast rune
 	for len(found) > 0 {
@@ -156,9 +157,9 @@ func camelCase(found []byte, word string) bool {
 // units are what follows a number in chat, besides single letters and ideographs.
 var units = []string{"am", "pm", "ms", "sec", "min", "hr", "st", "nd", "rd", "th", "mm", "cm", "km", "mg", "kg", "ml", "kb", "mb", "gb", "tb", "hp", "xp"}
 
-// measure reports whether a match is a number with a unit, while the word begins with a
+// isNumberWithUnit reports whether a match is a number with a unit, while the word begins with a
 // letter: "45s" for "ass", and 9点 for g点.
-func measure(found []byte, word string) bool {
+func isNumberWithUnit(found []byte, word string) bool {
 	digits := 0
 	for digits < len(found) && (found[digits] >= '0' && found[digits] <= '9' || digits > 0 && strings.IndexByte(".,: ", found[digits]) >= 0) {
 		digits++

@@ -55,7 +55,7 @@ func (s *symbolWords) bytes() (n int) {
 }
 
 // collect appends all matches, overlapping ones included.
-func (s *symbolWords) collect(dst []Span, text []byte, w matchOptions) []Span {
+func (s *symbolWords) collect(dst []Span, text []byte, options matchOptions) []Span {
 	if len(s.words) == 0 {
 		return dst
 	}
@@ -70,8 +70,8 @@ func (s *symbolWords) collect(dst []Span, text []byte, w matchOptions) []Span {
 		i, _ := slices.BinarySearchFunc(s.words, r, func(w symbolWord, r rune) int { return cmp.Compare(w.runes[0], r) })
 		for ; i < len(s.words) && s.words[i].runes[0] == r; i++ {
 			word := &s.words[i]
-			meta := &w.f.rules.meta[word.entry]
-			if meta.severity < w.severity && meta.flags&metaAllow == 0 {
+			meta := &options.f.rules.meta[word.entry]
+			if meta.severity < options.severity && meta.flags&metaAllow == 0 {
 				continue
 			}
 			if end, ok := word.matchRest(text, at+size); ok {

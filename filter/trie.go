@@ -17,9 +17,9 @@ import (
 type trie struct {
 	roots []root // hash table by head
 	nodes []node
-	class []uint16 // class that leads from the parent to the node, parallel to nodes
-	pool  []uint16 // labels
-	ones  []one    // sequences of a single class, ascending
+	class []uint16      // class that leads from the parent to the node, parallel to nodes
+	pool  []uint16      // labels
+	ones  []singleClass // sequences of a single class, ascending
 }
 
 type root struct { // 16 bytes, so an entry never crosses a cache line
@@ -40,14 +40,14 @@ func headOf(s []uint16) (head uint64) {
 }
 
 type node struct { // 16 bytes
-	label uint32 // index in pool
-	first uint32 // index of the first child; the children are consecutive and ascend by class
-	term  uint32 // 1 + number of the sequence that ends here; 0: none
-	size  uint16 // of the label
-	kids  uint16
+	label      uint32 // index in pool
+	firstChild uint32 // index of the first child; the children are consecutive and ascend by class
+	term       uint32 // 1 + number of the sequence that ends here; 0: none
+	size       uint16 // of the label
+	kids       uint16 // number of children
 }
 
-type one struct {
+type singleClass struct {
 	class uint16
 	term  uint32
 }
@@ -67,7 +67,7 @@ func newTrie(sequences [][]uint16) trie {
 	for lo := 0; lo < len(sequences); {
 		s := sequences[lo]
 		if len(s) == 1 {
-			t.ones = append(t.ones, one{s[0], uint32(lo)})
+			t.ones = append(t.ones, singleClass{s[0], uint32(lo)})
 			lo++
 			continue
 		}
@@ -110,7 +110,7 @@ func (t *trie) expand(below []pendingNode, pending pendingNode, sequences [][]ui
 	depth := int(pending.depth)
 
 	// The sequences are sorted, so all of them share what the first and the last share.
-	common := shared(group[0], group[len(group)-1], depth)
+	common := commonPrefixLen(group[0], group[len(group)-1], depth)
 	n := node{label: uint32(len(t.pool)), size: uint16(common - depth)}
 	t.pool = append(t.pool, group[0][depth:common]...)
 
@@ -121,7 +121,7 @@ func (t *trie) expand(below []pendingNode, pending pendingNode, sequences [][]ui
 	}
 
 	// The others get one child for each class that follows the label.
-	n.first = uint32(len(t.nodes))
+	n.firstChild = uint32(len(t.nodes))
 	for len(group) > 0 {
 		class := group[0][common]
 		count := 1
@@ -157,9 +157,9 @@ func (t *trie) indexHeads(heads []pendingNode, sequences [][]uint16) {
 	}
 }
 
-// shared returns the length of the common prefix of two sequences that are equal up to
+// commonPrefixLen returns the length of the common prefix of two sequences that are equal up to
 // depth.
-func shared(a, b []uint16, depth int) int {
+func commonPrefixLen(a, b []uint16, depth int) int {
 	for depth < len(a) && depth < len(b) && a[depth] == b[depth] {
 		depth++
 	}
@@ -184,7 +184,8 @@ func (t *trie) root(head uint64) uint32 {
 
 // child returns the child for a class, or 0.
 func (t *trie) child(n *node, c uint16) uint32 {
-	lo, hi := int(n.first), int(n.first)+int(n.kids)
+	lo, hi := int(n.firstChild), int(n.firstChild)+int(n.kids)
+	// Use a binary search until few children are left, and then a linear one.
 	for hi-lo > 8 {
 		if mid := (lo + hi) / 2; t.class[mid] <= c {
 			lo = mid
@@ -202,7 +203,7 @@ func (t *trie) child(n *node, c uint16) uint32 {
 
 // one returns the sequence that consists of a single class.
 func (t *trie) one(c uint16) (term uint32, ok bool) {
-	i, ok := slices.BinarySearchFunc(t.ones, c, func(o one, c uint16) int { return cmp.Compare(o.class, c) })
+	i, ok := slices.BinarySearchFunc(t.ones, c, func(o singleClass, c uint16) int { return cmp.Compare(o.class, c) })
 	if !ok {
 		return 0, false
 	}

@@ -61,18 +61,18 @@ func (a *archive) sync(ctx context.Context, h *history, save bool) {
 
 	ctx, cancel := context.WithTimeout(ctx, archiveTimeout)
 	defer cancel()
-	var damaged, tooLarge error
+	var loadErr, sizeErr error
 	err := a.api.EditConfigMap(ctx, a.name, func(data map[string][]byte) bool {
-		damaged = errors.Join(a.load(data[a.key(h)], h), a.cost.restore(data[costKey]))
+		loadErr = errors.Join(a.load(data[a.key(h)], h), a.cost.restore(data[costKey]))
 		a.loaded = true
 		if !save || !a.leads() {
 			return false
 		}
-		tooLarge = a.put(data, h)
-		return tooLarge == nil
+		sizeErr = a.put(data, h)
+		return sizeErr == nil
 	})
 
-	if err := errors.Join(err, damaged, tooLarge); err != nil {
+	if err := errors.Join(err, loadErr, sizeErr); err != nil {
 		a.errors.Inc()
 		a.log.Warn("could not read or save the history; check state_config_map and the predictor's Role", "config_map", a.name, "error", err)
 	}
@@ -99,7 +99,7 @@ func (a *archive) load(packed []byte, h *history) error {
 		return err
 	}
 
-	h.merge(stored, !a.loaded) // until now, h may have had only the seed
+	h.merge(stored, !a.loaded) // at the first load, the stored samples take precedence, because h may hold only the seed
 	if !a.loaded {
 		a.log.Info("stored history", "config_map", a.name, "steps", stored.samples(), "until", stored.next)
 	}
@@ -113,17 +113,17 @@ func (a *archive) put(data map[string][]byte, h *history) error {
 	_, _ = w.Write(h.encode(a.source)) // a Buffer does not fail
 	_ = w.Close()
 
-	own := a.key(h)
-	data[own] = packed.Bytes()
+	ownKey := a.key(h)
+	data[ownKey] = packed.Bytes()
 	data[costKey] = a.cost.encode()
-	size := len(data[own]) + len(data[costKey])
+	size := len(data[ownKey]) + len(data[costKey])
 	if size > maxArchive {
 		return fmt.Errorf("the history has %d bytes, but a ConfigMap holds %d; lower history, or raise step", size, maxArchive)
 	}
 
 	for _, key := range slices.Sorted(maps.Keys(data)) {
 		switch {
-		case key == own || key == costKey:
+		case key == ownKey || key == costKey:
 		case size+len(data[key]) <= maxArchive:
 			size += len(data[key])
 		default:

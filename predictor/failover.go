@@ -31,9 +31,10 @@ type failover struct {
 	missing bool // the last response had no demand for this region
 }
 
+// A failoverDemand is one report of how much capacity is needed for other regions.
 type failoverDemand struct {
-	own   float64 // clients of these edges
-	extra float64 // clients that they should have room for besides; > 0
+	own   float64 // the clients that are connected to this predictor's edges
+	extra float64 // the clients of other regions for which these edges need capacity too; > 0
 	at    time.Time
 	lost  loss // nil for a drain or a reserve
 }
@@ -79,6 +80,7 @@ func (f *failover) set(demands map[string]headroom.Demand, cfg Config, log *slog
 		extra = d.Reserve
 	}
 
+	// Forget the demands that no longer apply, and add one if another region has just been lost.
 	f.recent = slices.DeleteFunc(f.recent, func(d failoverDemand) bool { return d.expired() || d.lost.undone(demands) })
 	if own, share, lost := f.lost.observe(time.Now(), demands, cfg.Region); share > 0 {
 		log.Info("another region no longer serves; adding capacity for its clients", "clients", share)
@@ -94,7 +96,8 @@ func (f *failover) set(demands map[string]headroom.Demand, cfg Config, log *slog
 	f.recent = append(f.recent, failoverDemand{float64(d.Clients) * cfg.EventsShare, float64(extra) * cfg.EventsShare, time.Now(), nil})
 }
 
-// addTo raises the load of the announced events, which includes the region's own clients.
+// addTo returns the load of the announced events plus the clients expected from other regions.
+// An announced load already includes the region's own clients, so only the larger of the two counts.
 func (f *failover) addTo(announced float64) float64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -102,6 +102,7 @@ func start(ctx context.Context, cfg Config, log *slog.Logger, status *ops.Ops) (
 
 // abandon closes everything that was opened, if the start fails.
 func (p *process) abandon(ctx context.Context) {
+	// A listener has no Close method. Serving with a cancelled context closes it.
 	ended, cancel := context.WithCancel(ctx)
 	cancel()
 	for _, l := range p.listeners {

@@ -10,8 +10,8 @@ import (
 // mean of its readings.
 type Replay struct {
 	engine *engine
-	at     time.Time // of the unfinished step
-	ticks  []float64 // of that step
+	at     time.Time // when the current step began
+	ticks  []float64 // the readings of the current step so far
 }
 
 // NewReplay learns from the steps of a history that begins at start.
@@ -35,5 +35,6 @@ func (r *Replay) Tick(load float64, ready int) float64 {
 	}
 
 	r.engine.plan.SetFleet(cfg.Plan.PerPod, ready)
-	return r.engine.want(load, 0)
+	const announcedLoad = 0 // a replay has no events
+	return r.engine.want(load, announcedLoad)
 }

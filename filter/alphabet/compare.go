@@ -35,13 +35,15 @@ func sameLetters(found, listed reader) bool {
 				foundTones, listedTones = 0, 0
 			}
 
+			// If either character has no weight in this alphabet, its tones are taken to match.
 			if c.primary == 0 || want.primary == 0 {
 				c.tones = want.tones
 			}
 			listedTones |= want.tones
 			previous = want
 			want = listed.next()
-		case c.primary == 0 || c.plainASCII(): // a repeat without marks, or a symbol
+		case c.primary == 0 || c.plainASCII():
+			// Skip a symbol, or a repeated letter without marks.
 		case !found.standsFor(c, previous):
 			return false
 		}
@@ -54,11 +56,11 @@ func sameLetters(found, listed reader) bool {
 // inOneLanguage reports whether some language writes all letters of a text.
 func inOneLanguage(rd reader) bool {
 	rd.leet = false
-	common := rd.writers[rd.next().letter]
+	common := rd.repertoiresOf[rd.next().letter]
 	for c := rd.next(); c.r != 0; c = rd.next() {
-		common = common.intersect(rd.writers[c.letter])
+		common = common.intersect(rd.repertoiresOf[c.letter])
 	}
-	return common != writers{}
+	return common != repertoireSet{}
 }
 
 // A char is a character that a scan does not skip, with the combining marks after it.
@@ -126,7 +128,7 @@ func (rd *reader) standsFor(c, want char) bool {
 
 	base := fold.Fine(want.r)
 	if fold.Fine(c.r) != base {
-		if c.primary != 0 && !c.plainASCII() && script(c.r) == 'a' {
+		if c.primary != 0 && !c.plainASCII() && script(c.r) == latinScript {
 			return false // I may stand for l, but Ì does not
 		}
 		ok, _ := fold.StandsFor(c.r, base)
@@ -139,19 +141,26 @@ func (rd *reader) standsFor(c, want char) bool {
 	return rd.alphabet == Unknown && (script(c.r) != script(want.r) || capitalOf(c, want) || capitalOf(want, c))
 }
 
-// capitalOf reports whether a capital may have lost what sets another letter apart. I is also the
-// capital of ı, and Greek in capitals has no accents.
+// capitalOf reports whether c is a capital that may stand for other, although their weights differ.
+// I is also the capital of ı, and Greek is written without accents in capitals.
 func capitalOf(c, other char) bool {
 	return c.bare && (c.r == 'I' && other.r == 'ı' || c.r >= 'Α' && c.r <= 'Ω')
 }
 
-// script returns the first letter of a letter's script: Greek, Cyrillic or Latin.
+// Each script is identified by its first letter.
+const (
+	latinScript    = 'a'
+	greekScript    = 'α'
+	cyrillicScript = 'а'
+)
+
+// script returns the script of a letter.
 func script(r rune) rune {
 	switch {
 	case r >= 0x370 && r < 0x400:
-		return 'α'
+		return greekScript
 	case r >= 0x400 && r < 0x530:
-		return 'а'
+		return cyrillicScript
 	}
-	return 'a'
+	return latinScript
 }

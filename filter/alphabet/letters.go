@@ -20,14 +20,14 @@ const firstStyled = 0x2000
 
 // A weight is what a letter means in one alphabet.
 type weight struct {
-	primary letter // the first form of the letter; 0: it differs from no letter
-	tones   uint8  // one bit for each
+	primary letter // equal for all forms of one letter; 0 if the alphabet does not tell it from similar letters
+	tones   uint8  // one bit for each tone mark of the language that the letter carries
 }
 
-// writers has a bit for each repertoire that has a letter.
-type writers [(len(repertoires) + 63) / 64]uint64
+// repertoireSet is a bit set of repertoires. A repertoire is the letters that a language writes.
+type repertoireSet [(len(repertoires) + 63) / 64]uint64
 
-func (w writers) intersect(other writers) writers {
+func (w repertoireSet) intersect(other repertoireSet) repertoireSet {
 	for i := range w {
 		w[i] &= other[i]
 	}
@@ -36,10 +36,10 @@ func (w writers) intersect(other writers) writers {
 
 // An index is the generated tables in a form for look-ups.
 type index struct {
-	ofRune   [firstStyled]letter
-	withMark map[[2]rune]letter           // by letter and combining mark
-	weights  [len(languages) + 1][]weight // by alphabet and letter; may end early
-	writers  []writers                    // by letter
+	ofRune        [firstStyled]letter
+	withMark      map[[2]rune]letter           // by letter and combining mark
+	weights       [len(languages) + 1][]weight // by alphabet and letter; letters beyond the end of a slice have the zero weight
+	repertoiresOf []repertoireSet              // for each letter, the repertoires that contain it
 }
 
 func (x *index) weight(a Alphabet, l letter) weight {
@@ -56,7 +56,7 @@ type indexBuilder struct {
 }
 
 var loadIndex = sync.OnceValue(func() *index {
-	b := indexBuilder{&index{withMark: map[[2]rune]letter{}, writers: make([]writers, 1)}, map[string]letter{}}
+	b := indexBuilder{&index{withMark: map[[2]rune]letter{}, repertoiresOf: make([]repertoireSet, 1)}, map[string]letter{}}
 	for i := range languages {
 		b.addLanguage(Alphabet(i+1), &languages[i])
 	}
@@ -97,7 +97,7 @@ func (b indexBuilder) addRepertoire(i int, letters string) {
 	for form := range strings.FieldsSeq(norm.NFD.String(letters)) {
 		l := b.number(strings.ReplaceAll(form, "ς", "σ")) // they have one capital
 		b.setWeight(Unknown, l, weight{primary: l})
-		b.writers[l][i/64] |= 1 << (i % 64)
+		b.repertoiresOf[l][i/64] |= 1 << (i % 64)
 	}
 }
 
@@ -114,9 +114,9 @@ func (b indexBuilder) number(form string) letter {
 		return l
 	}
 
-	l := letter(len(b.writers))
+	l := letter(len(b.repertoiresOf))
 	b.numbers[form] = l
-	b.writers = append(b.writers, writers{})
+	b.repertoiresOf = append(b.repertoiresOf, repertoireSet{})
 
 	// It may be written as one character, in any case.
 	if composed := []rune(norm.NFC.String(form)); len(composed) == 1 {

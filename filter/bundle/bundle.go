@@ -106,15 +106,17 @@ func (b *Bundle) List(entry uint32) *filter.List {
 }
 
 const (
-	magic     = "brgrules"
-	format    = 2  // the newest
-	fixed     = 22 // bytes before the header
-	unsigned  = 0
-	signed    = 1 // Ed25519
-	maxHeader = 64 << 10
+	magic        = "brgrules"
+	newestFormat = 2
+	preambleSize = 22 // bytes before the header
+	maxHeader    = 64 << 10
 
 	checksumSize = 4
 	kindSize     = 1 // the byte that says unsigned or signed
+
+	// The values of that byte.
+	unsigned = 0
+	signed   = 1 // Ed25519
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -146,7 +148,7 @@ func Make(m Manifest, lists []*filter.List, key ed25519.PrivateKey) ([]byte, err
 		return nil, err
 	}
 
-	b := make([]byte, 0, fixed+len(header)+len(packed)+checksumSize+kindSize+ed25519.SignatureSize)
+	b := make([]byte, 0, preambleSize+len(header)+len(packed)+checksumSize+kindSize+ed25519.SignatureSize)
 	b = append(b, magic...)
 	b = binary.BigEndian.AppendUint16(b, formatOf(lists))
 	for _, n := range []int{len(header), len(packed), len(plain)} {
@@ -215,7 +217,7 @@ func Is(data []byte) bool { return bytes.HasPrefix(data, []byte(magic)) }
 type parts struct {
 	manifest  Manifest
 	packed    []byte
-	plain     int    // size of the lists before compression
+	plainSize int    // size of the lists before compression
 	body      []byte // the bytes that are signed
 	signature []byte // nil: not signed
 }
@@ -228,11 +230,11 @@ func split(data []byte) (p parts, err error) {
 	if !Is(data) {
 		return p, fmt.Errorf("%w: it does not begin like a bundle", ErrCorrupt)
 	}
-	if len(data) < fixed+checksumSize+kindSize {
+	if len(data) < preambleSize+checksumSize+kindSize {
 		return p, fmt.Errorf("%w: it is cut off", ErrCorrupt)
 	}
-	if v := binary.BigEndian.Uint16(data[8:]); v > format {
-		return p, fmt.Errorf("%w: version %d instead of %d", ErrNewer, v, format)
+	if v := binary.BigEndian.Uint16(data[8:]); v > newestFormat {
+		return p, fmt.Errorf("%w: version %d instead of %d", ErrNewer, v, newestFormat)
 	} else if v == 0 {
 		return p, fmt.Errorf("%w: format version 0", ErrCorrupt)
 	}
@@ -244,7 +246,7 @@ func split(data []byte) (p parts, err error) {
 		return p, fmt.Errorf("%w: a header of %d bytes, lists of %d; at most %d and %d are allowed", ErrTooLarge, headerSize, plainSize, maxHeader, filter.MaxSource)
 	}
 
-	end := fixed + headerSize + packedSize // end of the part that the checksum covers
+	end := preambleSize + headerSize + packedSize // end of the part that the checksum covers
 	signatureStart := end + checksumSize + kindSize
 	signatureSize := int64(len(data)) - signatureStart
 	if signatureSize < 0 {
@@ -263,11 +265,13 @@ func split(data []byte) (p parts, err error) {
 	}
 
 	p.body = data[:signatureStart]
-	p.packed = data[fixed+headerSize : end]
-	p.plain = int(plainSize)
-	if p.manifest, err = parseHeader(data[fixed : fixed+headerSize]); err != nil {
+	p.packed = data[preambleSize+headerSize : end]
+	p.plainSize = int(plainSize)
+	if p.manifest, err = parseHeader(data[preambleSize : preambleSize+headerSize]); err != nil {
 		return p, err
 	}
+
+	// The manifest must name a key if the bundle is signed, and only then.
 	if (p.signature == nil) != (p.manifest.KeyID == "") {
 		return p, fmt.Errorf("%w: key %q, but a signature of %d bytes", ErrCorrupt, p.manifest.KeyID, len(p.signature))
 	}
@@ -275,7 +279,7 @@ func split(data []byte) (p parts, err error) {
 }
 
 func (p *parts) open(data []byte) (*Bundle, error) {
-	plain, err := inflate(p.packed, p.plain)
+	plain, err := inflate(p.packed, p.plainSize)
 	if err != nil {
 		return nil, err
 	}

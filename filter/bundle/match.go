@@ -20,7 +20,7 @@ const matchComment = "\n#match "
 // before the other one, which release 0.3 requires to be last.
 const alphabetComment = "\n#alphabets"
 
-// ignoresAlphabet reports whether a list is from a bundle of these releases.
+// ignoresAlphabet reports whether a list's entries have IgnoreAlphabet, as in bundles of releases up to 0.3.
 func ignoresAlphabet(l *filter.List) (bool, error) {
 	ignores := len(l.Entries) > 0 && l.Entries[0].IgnoreAlphabet
 	if slices.ContainsFunc(l.Entries, func(e filter.Entry) bool { return e.IgnoreAlphabet != ignores }) {

@@ -59,7 +59,7 @@ func (s *set) against(ctx context.Context, c *cli.Call, f *filter.Filter, o *che
 	var damaged, validNonASCII int // numbers of messages
 	chat := chatReader{field: o.Field}
 	chat.each = func(message []byte) error {
-		if !utf8.Valid(message) || chat.invalid && bytes.ContainsRune(message, utf8.RuneError) { // JSON replaces invalid bytes
+		if !utf8.Valid(message) || chat.invalidUTF8 && bytes.ContainsRune(message, utf8.RuneError) { // JSON replaces invalid bytes
 			damaged++
 		} else if utf8.RuneCount(message) < len(message) {
 			validNonASCII++
@@ -75,7 +75,7 @@ func (s *set) against(ctx context.Context, c *cli.Call, f *filter.Filter, o *che
 	c.Progressf("")
 
 	mostlyDamaged := damaged > validNonASCII && damaged*100 > tally.Messages*maxDamaged
-	unreadable := chat.invalid && tally.Messages == 0 && err != nil
+	unreadable := chat.invalidUTF8 && tally.Messages == 0 && err != nil
 	if mostlyDamaged || unreadable {
 		err = errors.Join(errors.New("it is not UTF-8, and its encoding cannot be told; "+saveAsUTF8), err)
 	}

@@ -22,7 +22,7 @@ const (
 	benchDirty    = 0.02 // share of the messages with a listed word
 	benchClean    = 100_000
 	benchReload   = 100_000 // words of the list that is compiled during the latency measurement
-	benchEvaded   = 5000    // random words that are evaded, in addition to the evaluation list
+	benchEvaded   = 5000    // random words to which the evasions are applied, in addition to the evaluation list
 	maxBenchWords = 200_000
 )
 
@@ -81,10 +81,10 @@ type benchResult struct {
 	Messages int       `json:"messages"`
 	Bytes    int       `json:"bytes"`
 
-	Lists    []listResult `json:"lists"`
-	Evaded   string       `json:"evaded"` // the list for the evasions
-	Evasions []evasionOf  `json:"evasions"`
-	False    falseResult  `json:"false_hits"`
+	Lists    []listResult    `json:"lists"`
+	Evaded   string          `json:"evaded"` // the list for the evasions
+	Evasions []evasionResult `json:"evasions"`
+	False    falseResult     `json:"false_hits"`
 }
 
 type listResult struct {
@@ -93,7 +93,7 @@ type listResult struct {
 	Chosen  string        `json:"chosen"` // the engine that Compile chooses for the list
 	Engines []*contestant `json:"engines"`
 	Latency latency       `json:"latency"`
-	Worst   []worstOf     `json:"worst"`
+	Worst   []worstCase   `json:"worst"`
 }
 
 type falseResult struct {
@@ -222,7 +222,7 @@ func measureList(ctx context.Context, c *cli.Call, o benchOptions, l benchList, 
 
 	reloadEntries := l.entries
 	if len(reloadEntries) < benchReload {
-		if reloadEntries, err = builtinList(o.reload()); err != nil {
+		if reloadEntries, err = builtinList(o.reloadWords()); err != nil {
 			return out, err
 		}
 	}
@@ -235,9 +235,9 @@ func measureList(ctx context.Context, c *cli.Call, o benchOptions, l benchList, 
 	return out, err
 }
 
-// reload returns the number of words in the list that is compiled during the latency
+// reloadWords returns the number of words in the list that is compiled during the latency
 // measurement. It is lower only for a quick run with small lists.
-func (o *benchOptions) reload() int {
+func (o *benchOptions) reloadWords() int {
 	if o.Seconds == 0 {
 		return slices.Max(o.sizes)
 	}

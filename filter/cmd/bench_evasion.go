@@ -8,8 +8,8 @@ import (
 	"github.com/barrage-im/barrage/filter/corpus"
 )
 
-// evasionOf is the number of words that are found in spite of one evasion.
-type evasionOf struct {
+// evasionResult is the number of words that are found in spite of one evasion.
+type evasionResult struct {
 	Name     string `json:"name"`
 	OneToOne bool   `json:"one_to_one"`
 	Tried    int    `json:"tried"`
@@ -18,7 +18,9 @@ type evasionOf struct {
 	Missed   string `json:"missed,omitempty"` // the first word that was missed
 }
 
-func (e evasionOf) percent(found int) float64 { return 100 * float64(found) / float64(max(1, e.Tried)) }
+func (e evasionResult) percent(found int) float64 {
+	return 100 * float64(found) / float64(max(1, e.Tried))
+}
 
 // maxEvaded is the maximum number of words for each evasion.
 const maxEvaded = 2000
@@ -26,7 +28,7 @@ const maxEvaded = 2000
 // evasions applies each evasion to the listed words, puts them into sentences, and counts
 // the words that are found. Words that are not found even in their original spelling,
 // because an allowed word covers them, are left out.
-func evasions(ctx context.Context, f *filter.Filter, entries []filter.Entry) ([]evasionOf, error) {
+func evasions(ctx context.Context, f *filter.Filter, entries []filter.Entry) ([]evasionResult, error) {
 	found := func(text string) bool { return f.Judge([]byte(text), filter.MinSeverity).Action != filter.Pass }
 
 	entries = slices.Clone(entries)
@@ -45,9 +47,9 @@ func evasions(ctx context.Context, f *filter.Filter, entries []filter.Entry) ([]
 		}
 	}
 
-	var out []evasionOf
+	var out []evasionResult
 	for _, evasion := range corpus.Evasions() {
-		result := evasionOf{Name: evasion.Name, OneToOne: evasion.OneToOne}
+		result := evasionResult{Name: evasion.Name, OneToOne: evasion.OneToOne}
 		for i, word := range words {
 			if err := ctx.Err(); err != nil {
 				return nil, err

@@ -6,17 +6,17 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
-// watch measures the CPU time of this process. Unlike wall-clock time, it does not
-// include the time of other processes. If the system does not report it, watch uses
+// stopwatch measures the CPU time of this process. Unlike wall-clock time, it does not
+// include the time of other processes. If the system does not report it, a stopwatch uses
 // wall-clock time.
-type watch struct {
+type stopwatch struct {
 	cpu  time.Duration
 	wall time.Time
 }
 
-func startWatch() watch { return watch{proc.CPUTime(), time.Now()} }
+func startWatch() stopwatch { return stopwatch{proc.CPUTime(), time.Now()} }
 
-func (w watch) elapsed() time.Duration {
+func (w stopwatch) elapsed() time.Duration {
 	if w.cpu == 0 {
 		return time.Since(w.wall)
 	}

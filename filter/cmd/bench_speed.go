@@ -35,11 +35,11 @@ type contestant struct {
 	Hits        int     `json:"hits"`
 	Allocations float64 `json:"allocations_message"`
 
-	filter *filter.Filter // nil for engines that are not in package filter
-	texts  []string       // of benchDecode
-	scan   func(dst []filter.Span, text []byte) []filter.Span
-	best   time.Duration // best time of a pass over all texts
-	judge  time.Duration
+	filter        *filter.Filter // nil for engines that are not in package filter
+	texts         []string       // the texts as strings; set only for benchDecode
+	scan          func(dst []filter.Span, text []byte) []filter.Span
+	bestScanTime  time.Duration // best time of a pass over all texts
+	bestJudgeTime time.Duration
 }
 
 // decodeOnly only decodes UTF-8. This shows how fast the machine is.
@@ -71,7 +71,7 @@ func build(engine string, entries []filter.Entry, seconds float64) *contestant {
 	heapBefore := liveHeap()
 	var keepAlive any
 	var err error
-	c.BuildMS, err = quickest(engine, func() (err error) {
+	c.BuildMS, err = bestBuildTime(engine, func() (err error) {
 		if engine == benchReference {
 			var r *reference
 			if r, err = newReference(lower); err == nil {
@@ -102,9 +102,9 @@ func build(engine string, entries []filter.Entry, seconds float64) *contestant {
 	return c
 }
 
-// quickest returns the shortest build time. It builds the engine folded several times, and
+// bestBuildTime returns the shortest build time. It builds the engine folded several times, and
 // the others only once, because they are slow.
-func quickest(engine string, once func() error) (ms float64, err error) {
+func bestBuildTime(engine string, once func() error) (ms float64, err error) {
 	const builds = 5
 	for i := range builds {
 		runtime.GC() // free the previous build, so that it does not slow this one
@@ -172,24 +172,24 @@ func race(ctx context.Context, all []*contestant, texts [][]byte, seconds float6
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			c.best = shorter(c.best, texts, c.pass)
+			c.bestScanTime = bestPassTime(c.bestScanTime, texts, c.pass)
 			if c.filter != nil {
-				c.judge = shorter(c.judge, texts, c.judgeAll)
+				c.bestJudgeTime = bestPassTime(c.bestJudgeTime, texts, c.judgeAll)
 			}
 		}
 	}
 
 	for _, c := range all {
-		c.MBs = float64(totalBytes(texts)) / c.best.Seconds() / 1e6
-		c.Nanoseconds = float64(c.best.Nanoseconds()) / float64(len(texts))
-		c.JudgeNS = float64(c.judge.Nanoseconds()) / float64(len(texts))
+		c.MBs = float64(totalBytes(texts)) / c.bestScanTime.Seconds() / 1e6
+		c.Nanoseconds = float64(c.bestScanTime.Nanoseconds()) / float64(len(texts))
+		c.JudgeNS = float64(c.bestJudgeTime.Nanoseconds()) / float64(len(texts))
 	}
 	return nil
 }
 
-// shorter returns the shortest of the previous best (0: none) and two passes. The first
+// bestPassTime returns the shortest of the previous best (0: none) and two passes. The first
 // pass also loads the engine's tables into the CPU's caches.
-func shorter(best time.Duration, texts [][]byte, pass func([][]byte)) time.Duration {
+func bestPassTime(best time.Duration, texts [][]byte, pass func([][]byte)) time.Duration {
 	for range 2 {
 		start := startWatch()
 		pass(texts)

@@ -28,7 +28,7 @@ func (r *benchResult) write(w io.Writer, format string) error {
 	fmt.Fprintf(&b, "\n%d messages of %.0f bytes on average, %g %% of them with a listed word. MB are 10^6 bytes, times are CPU time.\n",
 		r.Messages, float64(r.Bytes)/float64(r.Messages), 100*benchDirty)
 
-	for _, sh := range []sheet{r.speed(), r.weight(), r.latencies(), r.worst(), r.evasions()} {
+	for _, sh := range []sheet{r.speed(), r.memory(), r.latencies(), r.worst(), r.evasions()} {
 		if format == "markdown" {
 			sh.markdown(&b)
 		} else {
@@ -74,7 +74,7 @@ func (r *benchResult) speed() sheet {
 	return sh
 }
 
-func (r *benchResult) weight() sheet {
+func (r *benchResult) memory() sheet {
 	sh := sheet{
 		title: "Memory and building",
 		note: "Heap: additional heap memory that the Go runtime reports. Build: includes garbage collection. Collection: additional time of a garbage\n" +
@@ -93,6 +93,7 @@ func (r *benchResult) weight() sheet {
 			row := []string{fmt.Sprint(l.Words), c.Engine, megabytes(c.Bytes)}
 			switch {
 			case c.Engine == benchDecode:
+				// It builds nothing, so it has no row.
 			case c.Refused != "" && c.Bytes > 0:
 				row[2] += " (calculated)"
 				sh.rows = append(sh.rows, append(row, "refused: "+c.Refused, "", "", chosen))

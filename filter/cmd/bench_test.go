@@ -155,7 +155,7 @@ func TestReferenceHasALimit(t *testing.T) {
 }
 
 func TestTimesAreSummedUp(t *testing.T) {
-	var s times
+	var s histogram
 	for i := range 1000 {
 		s.add(uint64(i + 1))
 	}
@@ -183,11 +183,11 @@ func BenchmarkFoldedAgainstReference(b *testing.B) {
 			texts := corpus.Messages(benchMessages, benchSeed, benchWordsOf(entries), benchDirty)
 			folded, plain := build(benchFolded, entries, 0), build(benchReference, entries, 0)
 			for b.Loop() {
-				folded.best = shorter(folded.best, texts, folded.pass)
-				plain.best = shorter(plain.best, texts, plain.pass)
+				folded.bestScanTime = bestPassTime(folded.bestScanTime, texts, folded.pass)
+				plain.bestScanTime = bestPassTime(plain.bestScanTime, texts, plain.pass)
 			}
-			b.ReportMetric(float64(plain.best)/float64(folded.best), "×")
-			b.ReportMetric(float64(folded.best.Nanoseconds())/benchMessages, "ns/message")
+			b.ReportMetric(float64(plain.bestScanTime)/float64(folded.bestScanTime), "×")
+			b.ReportMetric(float64(folded.bestScanTime.Nanoseconds())/benchMessages, "ns/message")
 			b.ReportMetric(0, "ns/op")
 		})
 	}

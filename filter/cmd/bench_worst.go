@@ -23,29 +23,29 @@ type family struct {
 
 var families = []family{
 	{"listed words", func(dst []byte, w string) []byte { return append(dst, w...) }},
-	{"listed words without their last letter", func(dst []byte, w string) []byte { return append(dst, beginning(w)...) }},
-	{"the same, three times each", func(dst []byte, w string) []byte { return append(dst, strings.Repeat(beginning(w), 3)...) }},
+	{"listed words without their last letter", func(dst []byte, w string) []byte { return append(dst, withoutLastLetter(w)...) }},
+	{"the same, three times each", func(dst []byte, w string) []byte { return append(dst, strings.Repeat(withoutLastLetter(w), 3)...) }},
 	{"three letters of listed words", func(dst []byte, w string) []byte {
 		letters := []rune(w)
 		return append(dst, string(letters[:min(3, len(letters))])...)
 	}},
 	{"listed words with symbols inserted", func(dst []byte, w string) []byte {
-		for _, r := range beginning(w) {
+		for _, r := range withoutLastLetter(w) {
 			dst = append(utf8.AppendRune(dst, r), "-.-"...)
 		}
 		return dst
 	}},
 	{"listed words with each letter three times", func(dst []byte, w string) []byte {
-		for _, r := range beginning(w) {
+		for _, r := range withoutLastLetter(w) {
 			dst = append(dst, strings.Repeat(string(r), 3)...)
 		}
 		return dst
 	}},
-	{"leetspeak", func(dst []byte, w string) []byte { return append(dst, "@$!|"+beginning(w)+"l33t!"...) }},
+	{"leetspeak", func(dst []byte, w string) []byte { return append(dst, "@$!|"+withoutLastLetter(w)+"l33t!"...) }},
 	{"one letter", func(dst []byte, _ string) []byte { return append(dst, 'a') }},
 	{"combining marks", func(dst []byte, _ string) []byte { return append(dst, "a\u0301\u0308\u0336\u0332\u0301\u0308"...) }},
 	{"characters without width", func(dst []byte, w string) []byte {
-		for _, r := range beginning(w) {
+		for _, r := range withoutLastLetter(w) {
 			dst = append(utf8.AppendRune(dst, r), "\u200b"...)
 		}
 		return dst
@@ -54,8 +54,8 @@ var families = []family{
 	{"bytes that are not UTF-8", func(dst []byte, _ string) []byte { return append(dst, 0xe4, 0xff, 0x80) }},
 }
 
-// beginning returns a word without its last letter.
-func beginning(word string) string {
+// withoutLastLetter returns a word without its last letter.
+func withoutLastLetter(word string) string {
 	_, size := utf8.DecodeLastRuneInString(word)
 	return word[:len(word)-size]
 }
@@ -65,8 +65,8 @@ var worstLengths = []int{100, 4096}
 
 const worstTexts = 64 // texts for each family and length
 
-// worstOf is the cost of a byte in the texts of a family, relative to ordinary chat.
-type worstOf struct {
+// worstCase is the cost of a byte in the texts of a family, relative to ordinary chat.
+type worstCase struct {
 	Family string  `json:"family"`
 	Bytes  int     `json:"bytes"` // of a text
 	MBs    float64 `json:"mb_s"`
@@ -75,17 +75,17 @@ type worstOf struct {
 
 // worstCases measures all families, in turns with ordinary chat. For each family it
 // returns the length with the higher cost per byte.
-func worstCases(ctx context.Context, f *filter.Filter, words []string, clean [][]byte, seconds float64) ([]worstOf, error) {
+func worstCases(ctx context.Context, f *filter.Filter, words []string, clean [][]byte, seconds float64) ([]worstCase, error) {
 	// Index 0 of all and texts is ordinary chat, so out[i] belongs to their index i+1.
 	chat := &contestant{scan: f.Scan, filter: f}
 	all := []*contestant{chat}
-	out := []worstOf{}
+	out := []worstCase{}
 	texts := [][][]byte{clean}
 	for _, fam := range families {
 		for _, n := range worstLengths {
 			all = append(all, &contestant{scan: f.Scan, filter: f})
 			texts = append(texts, fam.texts(words, n))
-			out = append(out, worstOf{Family: fam.name, Bytes: n})
+			out = append(out, worstCase{Family: fam.name, Bytes: n})
 		}
 	}
 
@@ -95,12 +95,12 @@ func worstCases(ctx context.Context, f *filter.Filter, words []string, clean [][
 			if err := ctx.Err(); err != nil {
 				return nil, err
 			}
-			c.best = shorter(c.best, texts[i], c.pass)
+			c.bestScanTime = bestPassTime(c.bestScanTime, texts[i], c.pass)
 		}
 	}
 
 	perByte := func(i int) float64 {
-		return float64(all[i].best.Nanoseconds()) / float64(totalBytes(texts[i]))
+		return float64(all[i].bestScanTime.Nanoseconds()) / float64(totalBytes(texts[i]))
 	}
 	for i := range out {
 		out[i].MBs = 1e3 / perByte(i+1)
@@ -108,9 +108,9 @@ func worstCases(ctx context.Context, f *filter.Filter, words []string, clean [][
 	}
 
 	// Keep the slowest result of each family.
-	slices.SortStableFunc(out, func(a, b worstOf) int { return cmp.Compare(b.Ratio, a.Ratio) })
+	slices.SortStableFunc(out, func(a, b worstCase) int { return cmp.Compare(b.Ratio, a.Ratio) })
 	seen := map[string]bool{}
-	return slices.DeleteFunc(out, func(w worstOf) bool {
+	return slices.DeleteFunc(out, func(w worstCase) bool {
 		again := seen[w.Family]
 		seen[w.Family] = true
 		return again
@@ -133,11 +133,11 @@ func (fam family) texts(words []string, n int) (texts [][]byte) {
 
 // latency has the times of single calls of Scan.
 type latency struct {
-	Idle   latencyOf `json:"idle"`
-	Reload latencyOf `json:"reload"` // while another list is compiled
+	Idle   latencyQuantiles `json:"idle"`
+	Reload latencyQuantiles `json:"reload"` // while another list is compiled
 }
 
-type latencyOf struct {
+type latencyQuantiles struct {
 	P50  float64 `json:"p50_us"`
 	P999 float64 `json:"p999_us"`
 }
@@ -149,7 +149,7 @@ const reloadRounds = 5
 // measureLatency measures every call: when the machine is idle, and while another
 // goroutine compiles a large list.
 func measureLatency(ctx context.Context, f *filter.Filter, texts [][]byte, large []filter.Entry) (l latency, err error) {
-	keepBest := func(best *latencyOf, o latencyOf) {
+	keepBest := func(best *latencyQuantiles, o latencyQuantiles) {
 		if best.P999 == 0 || o.P999 < best.P999 {
 			*best = o
 		}
@@ -165,7 +165,7 @@ func measureLatency(ctx context.Context, f *filter.Filter, texts [][]byte, large
 			_, err := filter.Compile(large, filter.Options{})
 			compiled <- err
 		}()
-		var whileCompiling times
+		var whileCompiling histogram
 		for done := false; !done; {
 			whileCompiling.measure(f, texts)
 			select {
@@ -179,7 +179,7 @@ func measureLatency(ctx context.Context, f *filter.Filter, texts [][]byte, large
 		}
 		keepBest(&l.Reload, whileCompiling.summary())
 
-		var idle times
+		var idle histogram
 		for idle.n < whileCompiling.n {
 			idle.measure(f, texts)
 		}
@@ -188,15 +188,16 @@ func measureLatency(ctx context.Context, f *filter.Filter, texts [][]byte, large
 	return l, nil
 }
 
-// times is a histogram of durations with 8 steps for each doubling.
-type times struct {
-	count [64 << timeSteps]int
+// A histogram counts durations, with 8 steps for each doubling.
+type histogram struct {
+	count [64 << subBucketBits]int
 	n     int
 }
 
-const timeSteps = 3
+// subBucketBits is the number of bits that select one of the 8 steps.
+const subBucketBits = 3
 
-func (t *times) measure(f *filter.Filter, texts [][]byte) {
+func (t *histogram) measure(f *filter.Filter, texts [][]byte) {
 	var buffer [256]filter.Span
 	for _, text := range texts {
 		start := time.Now()
@@ -206,24 +207,25 @@ func (t *times) measure(f *filter.Filter, texts [][]byte) {
 }
 
 // add counts a duration. Its bucket depends on its magnitude and on its four highest bits.
-func (t *times) add(ns uint64) {
-	shift := max(0, bits.Len64(ns)-1-timeSteps)
-	t.count[min(shift<<timeSteps+int(ns>>shift), len(t.count)-1)]++
+func (t *histogram) add(ns uint64) {
+	shift := max(0, bits.Len64(ns)-1-subBucketBits)
+	t.count[min(shift<<subBucketBits+int(ns>>shift), len(t.count)-1)]++
 	t.n++
 }
 
-func (t *times) summary() latencyOf {
-	return latencyOf{P50: t.quantile(0.5), P999: t.quantile(0.999)}
+func (t *histogram) summary() latencyQuantiles {
+	return latencyQuantiles{P50: t.quantile(0.5), P999: t.quantile(0.999)}
 }
 
 // quantile returns microseconds.
-func (t *times) quantile(q float64) float64 {
+func (t *histogram) quantile(q float64) float64 {
 	rest := int(float64(t.n) * (1 - q))
 	for i := len(t.count) - 1; i >= 0; i-- {
 		rest -= t.count[i]
 		if rest < 0 {
-			shift := max(0, i>>timeSteps-1)
-			return float64(uint64(i-shift<<timeSteps)<<shift) / 1e3
+			// Return the lower bound of bucket i. This is the inverse of the calculation in add.
+			shift := max(0, i>>subBucketBits-1)
+			return float64(uint64(i-shift<<subBucketBits)<<shift) / 1e3
 		}
 	}
 	return 0

@@ -18,9 +18,9 @@ var (
 
 var nameGaps = strings.NewReplacer("_", "", "-", "", " ", "")
 
-// named returns the index of the cell that has the earliest of the names, or -1. It ignores
+// indexOfName returns the index of the cell that has the earliest of the names, or -1. It ignores
 // case, spaces, "_" and "-", so the cell "Bad Word" has the name "badword".
-func named(cells, names []string) int {
+func indexOfName(cells, names []string) int {
 	plain := func(name string) string { return strings.ToLower(nameGaps.Replace(name)) }
 
 	best, rank := -1, len(names)

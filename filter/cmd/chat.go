@@ -38,11 +38,11 @@ type chatReader struct {
 	field string // name of the column or member; "": one of textNames
 	each  func(message []byte) error
 
-	format   string
-	warnings []string
-	invalid  bool // the sample is not UTF-8
-	source   io.Reader
-	pending  int // bytes that were read since the last record
+	format      string
+	warnings    []string
+	invalidUTF8 bool // the sample is not UTF-8
+	source      io.Reader
+	recordBytes int // bytes that were read since the last record
 }
 
 func (c *chatReader) warnf(format string, args ...any) {
@@ -51,17 +51,17 @@ func (c *chatReader) warnf(format string, args ...any) {
 
 // Read bounds what a parser can buffer for one record.
 func (c *chatReader) Read(p []byte) (int, error) {
-	if c.pending > maxLine {
+	if c.recordBytes > maxLine {
 		return 0, errLongRecord
 	}
 	n, err := c.source.Read(p[:min(len(p), chatSample)])
-	c.pending += n
+	c.recordBytes += n
 	return n, err
 }
 
 // record passes on a message, unless it is empty.
 func (c *chatReader) record(message []byte) error {
-	c.pending = 0
+	c.recordBytes = 0
 	if len(bytes.TrimSpace(message)) == 0 {
 		return nil
 	}
@@ -81,11 +81,11 @@ func (c *chatReader) read(r io.Reader) error {
 	}
 	c.source = buffered
 
-	partial := 0
+	toleratedBytes := 0
 	if len(sample) == chatSample {
-		partial = utf8.UTFMax - 1 // it may end inside a character
+		toleratedBytes = utf8.UTFMax - 1 // it may end inside a character
 	}
-	c.invalid = len(sample)-len(bytes.ToValidUTF8(sample, nil)) > partial
+	c.invalidUTF8 = len(sample)-len(bytes.ToValidUTF8(sample, nil)) > toleratedBytes
 
 	err = c.parse(string(sample))
 	if encoding != string(textfile.UTF8) {
@@ -111,7 +111,7 @@ func (c *chatReader) parse(sample string) error {
 			if c.field == "" && (len(header) < 2 || !sameWidth(lines[skip:], separator)) {
 				continue
 			}
-			column := named(header, c.names())
+			column := indexOfName(header, c.names())
 			rightSeparator := len(header) > 1 || !strings.ContainsAny(line, "\t,;")
 			if column >= 0 && rightSeparator {
 				c.format = fmt.Sprintf("table, column %q", header[column])
@@ -142,7 +142,7 @@ func (c *chatReader) names() []string {
 	return textNames
 }
 
-// sameWidth reports whether most lines have as many cells as the first, and more than one.
+// sameWidth reports whether the first line has several cells, and at least two thirds of the lines have as many.
 func sameWidth(lines []string, separator rune) bool {
 	width := len(cells(lines[0], separator))
 	var same, all int
@@ -162,7 +162,7 @@ func (c *chatReader) lines(each func([]byte) error) error {
 	lines := bufio.NewScanner(c)
 	lines.Buffer(nil, 2*maxLine) // Read has the limit
 	for lines.Scan() && lines.Err() == nil {
-		c.pending = 0
+		c.recordBytes = 0
 		if err := each(lines.Bytes()); err != nil {
 			return err
 		}
@@ -174,10 +174,11 @@ func (c *chatReader) lines(each func([]byte) error) error {
 func (c *chatReader) readTable(skip int, separator rune, column, width int) error {
 	skipped, firstSkippedLine := 0, 0
 	addRow := func(line int, cells []string) error {
-		c.pending = 0
+		c.recordBytes = 0
 		blank := len(cells) == 1 && width > 1 && strings.TrimSpace(cells[0]) == ""
 		switch {
 		case line <= skip, blank:
+			// The title, the header and blank rows have no message.
 		case len(cells) <= column:
 			skipped++
 			firstSkippedLine = cmp.Or(firstSkippedLine, line)
@@ -241,15 +242,16 @@ func (c *chatReader) readJSON() error {
 	c.format = "JSON"
 	for {
 		err := walkJSON(d, func(path []string, value json.Token) error {
-			c.pending = 0
+			c.recordBytes = 0
 			text, ok := value.(string)
 			// The last element of the path is the member's name. It is empty in an array.
 			name := strings.Join(path[max(0, len(path)-1):], "")
+			// A string in an array counts only at the top level, and only without --field.
 			if !ok || name == "" && (len(path) > 1 || c.field != "") {
 				return nil
 			}
 
-			if member == "" && name != "" && named([]string{name}, names) == 0 {
+			if member == "" && name != "" && indexOfName([]string{name}, names) == 0 {
 				member = name
 				c.format = fmt.Sprintf("JSON, member %q", name)
 			}

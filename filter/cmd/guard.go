@@ -21,10 +21,10 @@ type report struct {
 	corpus.Findings
 }
 
-// tooMany reports the languages in which a set matches more ordinary messages than allowed. A
-// list that matches nearly everything is a mistake, even if it is signed. remedy says how to
-// go on anyway; if it is empty, there are only warnings.
-func (s *set) tooMany(trials []corpus.LanguageResult, limit float64, remedy string) {
+// reportExcessHits reports the languages in which a set matches more ordinary messages than allowed. A
+// list that matches nearly everything is a mistake, even if it is signed. remedy tells the user how to
+// override the limit. If remedy is empty, exceeding the limit is only a warning.
+func (s *set) reportExcessHits(trials []corpus.LanguageResult, limit float64, remedy string) {
 	for _, t := range trials {
 		if t.Percent() <= limit {
 			continue
@@ -43,8 +43,8 @@ func (s *set) tooMany(trials []corpus.LanguageResult, limit float64, remedy stri
 	}
 }
 
-// untested warns of the entries about which the ordinary messages say nothing.
-func (s *set) untested(gaps corpus.Gaps) {
+// warnUntested warns of entries in languages or scripts that have no built-in ordinary messages.
+func (s *set) warnUntested(gaps corpus.Gaps) {
 	if len(gaps) > 0 {
 		s.problems = append(s.problems, fmt.Sprintf("warning: there are no built-in ordinary messages for the entries in %s; "+
 			"try them on your own chat with barrage filter check --against FILE", gaps))
@@ -56,7 +56,7 @@ func (s *set) untested(gaps corpus.Gaps) {
 func (s *set) guardPush(refuse bool) {
 	f, err := filter.Compile(s.entries, filter.Options{})
 	if err != nil {
-		s.uncompilable(err)
+		s.reportUncompilable(err)
 		return
 	}
 
@@ -65,9 +65,9 @@ func (s *set) guardPush(refuse bool) {
 		remedy = "push with --accept-hits"
 	}
 	found := corpus.Guard(f, s.entries)
-	s.onlyExceptions()
-	s.tooMany(found.Languages[1:], corpus.MaxPercent, remedy)
-	s.untested(found.Gaps)
+	s.warnIfOnlyExceptions()
+	s.reportExcessHits(found.Languages[1:], corpus.MaxPercent, remedy)
+	s.warnUntested(found.Gaps)
 }
 
 // write prints the report.

@@ -31,15 +31,15 @@ func (s *set) compileSet(maxHits float64) *report {
 	f, err := filter.Compile(s.entries, filter.Options{})
 	r := &report{filter: f, built: time.Since(start)}
 	if err != nil {
-		s.uncompilable(err)
+		s.reportUncompilable(err)
 		return nil
 	}
 
 	s.checkOwnMatches(f)
-	s.onlyExceptions()
+	s.warnIfOnlyExceptions()
 	r.Findings = corpus.Guard(f, s.entries)
-	s.tooMany(r.Languages, maxHits, "raise --max-hits")
-	s.untested(r.Gaps)
+	s.reportExcessHits(r.Languages, maxHits, "raise --max-hits")
+	s.warnUntested(r.Gaps)
 	return r
 }
 
@@ -48,15 +48,15 @@ func (s *set) compileSet(maxHits float64) *report {
 func (s *set) compileOnly(problems io.Writer) (f *filter.Filter, err error) {
 	if s.fatal == 0 {
 		if f, err = filter.Compile(s.entries, filter.Options{}); err != nil {
-			s.uncompilable(err)
+			s.reportUncompilable(err)
 		}
 	}
 	return f, s.writeProblems(problems)
 }
 
-// uncompilable reports each entry that cannot be compiled. It compiles halves of the
+// reportUncompilable reports each entry that cannot be compiled. It compiles halves of the
 // list: usually there are few such entries, so most halves need no further search.
-func (s *set) uncompilable(setErr error) {
+func (s *set) reportUncompilable(setErr error) {
 	reported := 0
 	var bisect func(from, to int)
 	bisect = func(from, to int) {

@@ -66,15 +66,16 @@ func walkJSON(d *json.Decoder, visit func(path []string, value json.Token) error
 
 // A node is a JSON value in a list.
 type node struct {
-	name, text string
-	kind       byte // one of [ { " and 0 for other scalars
-	line       int  // index
-	children   []*node
+	name     string // the member's name, if the parent is an object
+	text     string // the value of a string or a number
+	kind     byte   // '[' for an array, '{' for an object, '"' for a string, and 0 for other scalars
+	line     int    // the index of its line in the file
+	children []*node
 }
 
-// readNode reads the value at the start of text, which is on a line. It returns the line and
-// the offset of its end, or of the mistake.
-func readNode(text string, line int) (root *node, last, end int, err error) {
+// readNode reads the JSON value at the start of text. line is the index of the line on which text begins.
+// It also returns the line and the byte offset at which the value ends, or at which it is invalid.
+func readNode(text string, line int) (root *node, lastLine, end int, err error) {
 	d := json.NewDecoder(strings.NewReader(text))
 	values := 0
 	var open []*node // the nodes from the root to the current one

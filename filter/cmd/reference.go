@@ -7,7 +7,7 @@ import (
 	"github.com/barrage-im/barrage/filter"
 )
 
-// reference is the automaton with which "filter bench" compares: Aho and Corasick's, with
+// reference is the baseline of "filter bench". It is Aho and Corasick's automaton, with
 // a transition for each state and byte (CACM 1975). It is the fastest simple way to
 // search for words in bytes. It does less than the engines: it does not fold and does not
 // remove overlapping matches.
@@ -15,11 +15,11 @@ type reference struct {
 	class [256]uint32 // class of each byte; 0: no word has it
 	next  []uint32    // transitions by state and class; a state's number is a multiple of width
 	size  []uint16    // length in bytes of the longest word that ends in state i; 0: no word ends there
-	width uint32      // classes
+	width uint32      // the number of classes
 }
 
-// ends is a flag on a transition: a word ends in its target state.
-const ends = 1 << 31
+// wordEndFlag is a flag on a transition: a word ends in its target state.
+const wordEndFlag = 1 << 31
 
 // maxReference is the maximum size of its table in bytes. 100,000 words take about 0.4
 // GB.
@@ -112,7 +112,7 @@ func (r *reference) complete() {
 
 	for i, to := range r.next {
 		if r.size[to/r.width] > 0 {
-			r.next[i] |= ends
+			r.next[i] |= wordEndFlag
 		}
 	}
 }
@@ -123,9 +123,9 @@ func (r *reference) bytes() int { return 4*len(r.next) + 2*len(r.size) }
 func (r *reference) scan(dst []filter.Span, text []byte) []filter.Span {
 	state := uint32(0)
 	for i, b := range text {
-		state = r.next[state&^ends+r.class[b]]
-		if state&ends != 0 {
-			dst = append(dst, filter.Span{Start: int32(i + 1 - int(r.size[state&^ends/r.width])), End: int32(i + 1)})
+		state = r.next[state&^wordEndFlag+r.class[b]]
+		if state&wordEndFlag != 0 {
+			dst = append(dst, filter.Span{Start: int32(i + 1 - int(r.size[state&^wordEndFlag/r.width])), End: int32(i + 1)})
 		}
 	}
 	return dst

@@ -38,9 +38,9 @@ func (s *set) addList(path string, data []byte) error {
 	l, problems := filter.ParseList(listName(path), source)
 	s.add(l, path)
 	for _, p := range problems {
-		s.problem(path, p)
+		s.addProblem(path, p)
 	}
-	s.useless(path, l)
+	s.warnIfUseless(path, l)
 	return nil
 }
 
@@ -88,8 +88,8 @@ func load(paths []string, pub string) (*set, error) {
 	return s, nil
 }
 
-// problem adds a problem of a list. "line 3: what" becomes "file:3: what".
-func (s *set) problem(file string, p filter.Problem) {
+// addProblem adds a problem of a list. "line 3: what" becomes "file:3: what".
+func (s *set) addProblem(file string, p filter.Problem) {
 	text := p.String()
 	if p.Line > 0 {
 		text = fmt.Sprintf("%d: %s", p.Line, strings.TrimPrefix(text, fmt.Sprintf("line %d: ", p.Line)))
@@ -103,8 +103,8 @@ func (s *set) problem(file string, p filter.Problem) {
 	}
 }
 
-// of returns the list of an entry, and the name of its file.
-func (s *set) of(entry uint32) (*filter.List, string) {
+// listOf returns the list of an entry, and the name of its file.
+func (s *set) listOf(entry uint32) (*filter.List, string) {
 	i := int(entry)
 	for n, l := range s.lists {
 		if i < len(l.Entries) {
@@ -118,7 +118,7 @@ func (s *set) of(entry uint32) (*filter.List, string) {
 // where returns file:line of an entry. For a list in a bundle, the line is the one that
 // "barrage filter show --list" prints.
 func (s *set) where(entry uint32) string {
-	_, file := s.of(entry)
+	_, file := s.listOf(entry)
 	return fmt.Sprintf("%s:%d", file, s.entries[entry].Line)
 }
 

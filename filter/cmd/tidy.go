@@ -44,6 +44,7 @@ func tidy(path string, data []byte) (source []byte, notes []string, err error) {
 		notes = append(notes, "read as "+string(encoding))
 	}
 
+	// Exactly two fences mean that the list is one block of code. A third is searched for to rule out more.
 	if bytes.Contains(text, []byte("\n```")) && len(fence.FindAllIndex(text, 3)) == 2 {
 		text = fence.ReplaceAll(text, nil)
 		notes = append(notes, "the Markdown fence is ignored")
@@ -59,19 +60,19 @@ func tidy(path string, data []byte) (source []byte, notes []string, err error) {
 	}
 
 	s := newDraft(lines)
-	if note := s.framed(); note != "" {
+	if note := s.readTable(); note != "" {
 		notes = append(notes, note)
 	} else {
 		// Each step gets the indexes of the lines with words, and returns a note if it changes them.
-		steps := []func([]int) string{s.allInOne, s.bulleted, s.numbered, s.separated, s.quoted, s.columned}
+		steps := []func([]int) string{s.splitLongLines, s.removeBullets, s.removeNumbers, s.removeSeparators, s.removeQuotes, s.keepFirstColumn}
 		if ext := strings.ToLower(filepath.Ext(path)); ext == ".csv" || ext == ".tsv" {
-			steps = append(steps, s.headed)
+			steps = append(steps, s.removeHeader)
 		}
-		words := s.entries()
+		wordLines := s.entries()
 		for _, step := range steps {
-			if note := step(words); note != "" {
+			if note := step(wordLines); note != "" {
 				notes = append(notes, note)
-				words = s.entries()
+				wordLines = s.entries()
 			}
 		}
 	}
@@ -89,8 +90,8 @@ var fence = regexp.MustCompile("(?m)^```[a-z]*\r?$")
 // saveAsUTF8 is the remedy for a file in an unknown encoding.
 const saveAsUTF8 = `save it as UTF-8 (in a spreadsheet: "CSV UTF-8")`
 
-// nearly reports whether n is almost all of the lines, and at least two.
-func nearly(n, all int) bool { return n >= 2 && n*10 >= all*9 }
+// nearlyAll reports whether n is at least 90 % of all, and at least two.
+func nearlyAll(n, all int) bool { return n >= 2 && n*10 >= all*9 }
 
 // separators of words, in several scripts.
 const separators = ",;、，；،"
@@ -99,22 +100,22 @@ const separators = ",;、，；،"
 // table row.
 const manyInOne = 20
 
-// allInOne splits lines that hold many words, such as "one, two, three".
-func (s *draft) allInOne(words []int) string {
+// splitLongLines splits lines that hold many words, such as "one, two, three".
+func (s *draft) splitLongLines(wordLines []int) string {
 	lines := s.lines
-	words = slices.DeleteFunc(slices.Clone(words), func(i int) bool {
-		return s.exception(i) || s.own(i) && !strings.ContainsAny(lines[i], separators)
+	wordLines = slices.DeleteFunc(slices.Clone(wordLines), func(i int) bool {
+		return s.isException(i) || s.isNative(i) && !strings.ContainsAny(lines[i], separators)
 	})
 
 	// Several lines may be the rows of a table, and a line with options may be a phrase.
 	// They are split only if they have many parts.
 	minParts := 3
-	if len(words) > 1 || len(words) == 1 && s.own(words[0]) {
+	if len(wordLines) > 1 || len(wordLines) == 1 && s.isNative(wordLines[0]) {
 		minParts = manyInOne
 	}
 
 	splitWords := 0
-	for _, i := range words[:min(len(words), manyInOne)] {
+	for _, i := range wordLines[:min(len(wordLines), manyInOne)] {
 		for _, separator := range separators {
 			if parts := strings.Split(lines[i], string(separator)); len(parts) >= minParts {
 				lines[i] = strings.Join(parts, "\n")
@@ -130,22 +131,22 @@ func (s *draft) allInOne(words []int) string {
 	return fmt.Sprintf("%d words in one line were split", splitWords)
 }
 
-// marked puts a backslash before characters that have a meaning in a list.
-var marked = strings.NewReplacer(`\`, `\\`, "#", `\#`, "%", `\%`, "!", `\!`, "*", `\*`, "|", `\|`, "=", `\=`)
+// markEscaper puts a backslash before characters that have a meaning in a list.
+var markEscaper = strings.NewReplacer(`\`, `\\`, "#", `\#`, "%", `\%`, "!", `\!`, "*", `\*`, "|", `\|`, "=", `\=`)
 
-// bulleted removes the bullet from lines such as "- word".
-func (s *draft) bulleted(words []int) string {
+// removeBullets removes the bullet from lines such as "- word".
+func (s *draft) removeBullets(wordLines []int) string {
 	lines := s.lines
-	withBullet, all := s.share(words, func(i int) bool {
+	withBullet, all := s.countFramed(wordLines, func(i int) bool {
 		after, _, ok := bullet(lines[i])
 		return ok && after != ""
 	})
-	if !nearly(withBullet, all) {
+	if !nearlyAll(withBullet, all) {
 		return ""
 	}
 
 	var mark string
-	for _, i := range words {
+	for _, i := range wordLines {
 		if after, m, ok := bullet(lines[i]); ok {
 			lines[i], mark = after, m
 		}
@@ -166,14 +167,14 @@ func bullet(line string) (after, mark string, ok bool) {
 // rowNumber splits a line such as "12. word" into the number, the mark after it, and the word.
 var rowNumber = regexp.MustCompile(`^\s*[(（]?(\d+)(?:\s*([.):．）、：]|-\s)\s*|\s+)(\S.*)`)
 
-// numbered removes the numbers of a numbered list. Without a mark and a space after them
+// removeNumbers removes the numbers of a numbered list. Without a mark and a space after them
 // they could be parts of words, so they must count up.
-func (s *draft) numbered(words []int) string {
+func (s *draft) removeNumbers(wordLines []int) string {
 	lines := s.lines
 	previousNumber := 0
 	mark := ""
 	spacedOut := 0 // lines with a mark and a space after the number
-	n, all := s.share(words, func(i int) bool {
+	n, all := s.countFramed(wordLines, func(i int) bool {
 		m := rowNumber.FindStringSubmatch(lines[i])
 		if m == nil {
 			return false
@@ -192,33 +193,33 @@ func (s *draft) numbered(words []int) string {
 		return fits
 	})
 
-	if !nearly(n, all) || n == 2 && spacedOut < 2 {
+	if !nearlyAll(n, all) || n == 2 && spacedOut < 2 {
 		return ""
 	}
 
-	for _, i := range words {
-		if m := rowNumber.FindStringSubmatch(lines[i]); m != nil && (!s.own(i) || m[2] == mark) {
+	for _, i := range wordLines {
+		if m := rowNumber.FindStringSubmatch(lines[i]); m != nil && (!s.isNative(i) || m[2] == mark) {
 			lines[i] = strings.TrimSpace(m[3])
 		}
 	}
 	return "the numbers before the words are ignored"
 }
 
-// headed removes the header of a table that has one column.
-func (s *draft) headed(words []int) string {
+// removeHeader removes the header of a table that has one column.
+func (s *draft) removeHeader(wordLines []int) string {
 	lines := s.lines
-	if len(words) < 2 || s.own(words[0]) || named([]string{strings.TrimSpace(lines[words[0]])}, wordNames) < 0 {
+	if len(wordLines) < 2 || s.isNative(wordLines[0]) || indexOfName([]string{strings.TrimSpace(lines[wordLines[0]])}, wordNames) < 0 {
 		return ""
 	}
-	lines[words[0]] = ""
-	return fmt.Sprintf("the header on line %d is ignored", words[0]+1)
+	lines[wordLines[0]] = ""
+	return fmt.Sprintf("the header on line %d is ignored", wordLines[0]+1)
 }
 
-// separated removes separators at the ends of lines.
-func (s *draft) separated(words []int) string {
+// removeSeparators removes separators at the ends of lines.
+func (s *draft) removeSeparators(wordLines []int) string {
 	lines := s.lines
 	var mark rune
-	n, all := s.share(words, func(i int) bool {
+	n, all := s.countFramed(wordLines, func(i int) bool {
 		r, _ := utf8.DecodeLastRuneInString(strings.TrimSpace(lines[i]))
 		if !strings.ContainsRune(separators, r) {
 			return false
@@ -227,11 +228,11 @@ func (s *draft) separated(words []int) string {
 		return true
 	})
 
-	if n < 2 || !nearly(n+1, all) { // the last word often has none
+	if n < 2 || !nearlyAll(n+1, all) { // the last word often has none
 		return ""
 	}
 
-	for _, i := range words {
+	for _, i := range wordLines {
 		lines[i] = strings.TrimRight(lines[i], separators+" \r")
 	}
 	return fmt.Sprintf("%q after %d words is ignored", mark, n)
@@ -251,40 +252,40 @@ func unquote(cell string) (string, bool) {
 	return cell[size : len(cell)-end], true
 }
 
-// quoted removes the quotes around the words, if nearly all have them.
-func (s *draft) quoted(words []int) string {
+// removeQuotes removes the quotes around the words, if nearly all have them.
+func (s *draft) removeQuotes(wordLines []int) string {
 	lines := s.lines
-	withQuotes, all := s.share(words, func(i int) bool {
+	withQuotes, all := s.countFramed(wordLines, func(i int) bool {
 		word, ok := unquote(lines[i])
 		return ok && !strings.Contains(word, `"`)
 	})
-	if !nearly(withQuotes, all) {
+	if !nearlyAll(withQuotes, all) {
 		return ""
 	}
 
-	for _, i := range words {
+	for _, i := range wordLines {
 		lines[i], _ = unquote(lines[i])
 	}
 	return "quotes around the words are ignored"
 }
 
-// columned keeps the first column of a table without a header, with rows such as "word,insult,3".
-func (s *draft) columned(words []int) string {
+// keepFirstColumn keeps the first column of a table without a header, with rows such as "word,insult,3".
+func (s *draft) keepFirstColumn(wordLines []int) string {
 	lines := s.lines
 	for _, separator := range separators + "|" {
 		var rows []int
 		rowsByWidth := map[int]int{}
 		sampleByWidth := map[int]string{}
-		for _, i := range words {
+		for _, i := range wordLines {
 			hasSeparator := strings.Contains(strings.Trim(lines[i], "| \r"), string(separator)) // | at the ends is a mark
-			if s.exception(i) || s.own(i) && !hasSeparator {
+			if s.isException(i) || s.isNative(i) && !hasSeparator {
 				continue
 			}
 			rows = append(rows, i)
 			if hasSeparator {
 				width := len(cells(lines[i], separator))
 				rowsByWidth[width]++
-				if !s.own(i) { // lines that all have options are phrases
+				if !s.isNative(i) { // lines that all have options are phrases
 					sampleByWidth[width] = lines[i]
 				}
 			}
@@ -293,11 +294,11 @@ func (s *draft) columned(words []int) string {
 		// It is a table if nearly all rows have the same number of cells, and more than one.
 		delete(sampleByWidth, 1)
 		for width, row := range sampleByWidth {
-			if !nearly(rowsByWidth[width], len(rows)) || !lastColumnRepeats(lines, rows, separator) {
+			if !nearlyAll(rowsByWidth[width], len(rows)) || !lastColumnRepeats(lines, rows, separator) {
 				continue
 			}
-			for _, i := range words {
-				if !s.phrase(i, separator, row) {
+			for _, i := range wordLines {
+				if !s.isPhrase(i, separator, row) {
 					lines[i] = asEntry(cells(lines[i], separator)[0])
 				}
 			}
@@ -309,10 +310,10 @@ func (s *draft) columned(words []int) string {
 
 // lastColumnRepeats reports whether the texts in the last column are repeated or numbers. That is
 // typical of columns with severities and categories, but not of phrases with a comma.
-func lastColumnRepeats(lines []string, words []int, separator rune) bool {
+func lastColumnRepeats(lines []string, wordLines []int, separator rune) bool {
 	seen := map[string]bool{}
 	numbers := 0
-	for _, i := range words {
+	for _, i := range wordLines {
 		row := cells(lines[i], separator)
 		cell := row[len(row)-1]
 		seen[cell] = true
@@ -320,7 +321,7 @@ func lastColumnRepeats(lines []string, words []int, separator rune) bool {
 			numbers++
 		}
 	}
-	return len(seen)*2 <= len(words) || nearly(numbers, len(words))
+	return len(seen)*2 <= len(wordLines) || nearlyAll(numbers, len(wordLines))
 }
 
 // plainEnds are characters that are probably not part of a word if they are at its ends.

@@ -13,8 +13,8 @@ type draft struct {
 	options map[int]string // by the index of the line; with their tab, and a comment
 }
 
-// ownOptions splits a line before its options or its comment. In a row with tabs between
-// its cells, only the name of an option tells them from a cell.
+// ownOptions splits a line before its options or its comment. If the line is a row of a table with
+// tabs between its cells, the options are recognised by their names, such as "severity=".
 var ownOptions = regexp.MustCompile(`^([^\t]*)(\t\s*(?:#|[a-z]+=).*)|^(.*?)(\t *(?:severity|action|category|strict|match|language)=.*)`)
 
 // savedDirective finds a directive that a spreadsheet has saved as a row.
@@ -63,35 +63,35 @@ func (s *draft) entries() (places []int) {
 	return places
 }
 
-func (s *draft) exception(i int) bool { return strings.HasPrefix(strings.TrimSpace(s.lines[i]), "!") }
+func (s *draft) isException(i int) bool { return strings.HasPrefix(strings.TrimSpace(s.lines[i]), "!") }
 
-// own reports whether a line is in this program's format, so that it may lack the frame.
-func (s *draft) own(i int) bool { return s.options[i] != "" || s.exception(i) }
+// isNative reports whether a line uses this program's own syntax. Such a line may lack the frame.
+func (s *draft) isNative(i int) bool { return s.options[i] != "" || s.isException(i) }
 
-// share returns how many lines have a frame, and how many should have it. Own lines without
-// it are not counted, unless only own lines have it.
-func (s *draft) share(words []int, hasFrame func(i int) bool) (n, all int) {
-	ownWithoutFrame := 0
+// countFramed returns how many lines have a frame, and how many are expected to have it. Native lines
+// without the frame are not expected to, provided that at least one line that is not native has it.
+func (s *draft) countFramed(wordLines []int, hasFrame func(i int) bool) (framed, expected int) {
+	nativeWithoutFrame := 0
 	otherHasFrame := false
-	for _, i := range words {
+	for _, i := range wordLines {
 		if hasFrame(i) {
-			n++
-			otherHasFrame = otherHasFrame || !s.own(i)
-		} else if s.own(i) {
-			ownWithoutFrame++
+			framed++
+			otherHasFrame = otherHasFrame || !s.isNative(i)
+		} else if s.isNative(i) {
+			nativeWithoutFrame++
 		}
 	}
 
 	if !otherHasFrame {
-		return n, len(words)
+		return framed, len(wordLines)
 	}
-	return n, len(words) - ownWithoutFrame
+	return framed, len(wordLines) - nativeWithoutFrame
 }
 
-// phrase reports whether a line is an exception that does not look like model, a row of the table.
+// isPhrase reports whether a line is an exception that does not look like model, a row of the table.
 // Among rows such as "word,3", the comma of "!well, well" is part of the phrase.
-func (s *draft) phrase(i int, separator rune, model string) bool {
-	if !s.exception(i) {
+func (s *draft) isPhrase(i int, separator rune, model string) bool {
+	if !s.isException(i) {
 		return false
 	}
 

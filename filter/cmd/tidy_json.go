@@ -15,10 +15,11 @@ import (
 func fromJSON(text string, lines []string) (words map[int][]string, note string, err error) {
 	found := jsonWords{byLine: map[int][]string{}}
 	first := true
-	for i, at := 0, 0; i < len(lines); i, at = i+1, at+1 {
+	// offset is the position of line i in text. The loop's own increment skips the line break.
+	for i, offset := 0, 0; i < len(lines); i, offset = i+1, offset+1 {
 		line := strings.TrimSpace(lines[i])
-		rest := strings.TrimLeft(text[at:], " \t") // from this line to the end of the file
-		at += len(lines[i])
+		rest := strings.TrimLeft(text[offset:], " \t") // from this line to the end of the file
+		offset += len(lines[i])
 		if line == "" || line[0] == '#' || line[0] == '%' {
 			continue
 		}
@@ -46,14 +47,14 @@ func fromJSON(text string, lines []string) (words map[int][]string, note string,
 		lines[i] = ""
 		for i < last {
 			i++
-			at += 1 + len(lines[i])
+			offset += 1 + len(lines[i])
 			lines[i] = ""
 		}
-		found.values++
+		found.valueCount++
 	}
 
-	if found.values > 0 {
-		note = "read as JSON: " + human.Count(found.count, "word", "words")
+	if found.valueCount > 0 {
+		note = "read as JSON: " + human.Count(found.wordCount, "word", "words")
 	}
 	if len(found.sources) > 0 {
 		note += ", from " + clip(strings.Join(found.sources, ", "), 200) + "; the rest is ignored"
@@ -66,20 +67,20 @@ var allowNames = regexp.MustCompile(`(?i)^(white.?list|allow|except|exclu|ignore
 
 // jsonWords finds the words in JSON values.
 type jsonWords struct {
-	byLine        map[int][]string
-	values, count int
-	sources       []string // for the note
+	byLine                map[int][]string
+	valueCount, wordCount int
+	sources               []string // for the note
 }
 
-func (w *jsonWords) word(text string, line int) {
+func (w *jsonWords) addWord(text string, line int) {
 	text = strings.Join(strings.Fields(text), " ")
 	if text != "" {
-		w.byLine[line] = append(w.byLine[line], marked.Replace(text))
-		w.count++
+		w.byLine[line] = append(w.byLine[line], markEscaper.Replace(text))
+		w.wordCount++
 	}
 }
 
-func (w *jsonWords) from(source string) {
+func (w *jsonWords) noteSource(source string) {
 	if len(w.sources) < maxReported && !slices.Contains(w.sources, source) {
 		w.sources = append(w.sources, source)
 	}
@@ -88,15 +89,15 @@ func (w *jsonWords) from(source string) {
 func (w *jsonWords) add(n *node) error {
 	switch n.kind {
 	case '{':
-		return w.object(n, false)
+		return w.addObject(n, false)
 	case '[':
 		for _, element := range n.children {
 			var err error
 			switch {
 			case element.kind == '{':
-				err = w.object(element, true)
+				err = w.addObject(element, true)
 			case element.kind == '[' && len(element.children) > 0: // a row, such as ["word", 3]
-				w.from("the first text of each inner array")
+				w.noteSource("the first text of each inner array")
 				if i := slices.IndexFunc(element.children, func(c *node) bool { return c.kind == '"' }); i >= 0 {
 					err = w.add(element.children[i])
 				}
@@ -108,13 +109,14 @@ func (w *jsonWords) add(n *node) error {
 			}
 		}
 	default:
-		w.word(n.text, n.line)
+		w.addWord(n.text, n.line)
 	}
 	return nil
 }
 
-// object finds the words of an object, or refuses to guess. A record is an element of an array.
-func (w *jsonWords) object(n *node, record bool) error {
+// addObject finds the words of an object, or returns an error if it is not clear where they are.
+// record says that the object is an element of an array.
+func (w *jsonWords) addObject(n *node, record bool) error {
 	var names []string
 	byKind := map[byte][]*node{}
 	texts := map[string]bool{} // the distinct strings in the members and their children
@@ -160,10 +162,11 @@ func (w *jsonWords) object(n *node, record bool) error {
 		// {"en": ["a"], "de": ["b"]}
 		members = arrays // words by language or category
 	case len(arrays) == 0 && !slices.ContainsFunc(byKind['{'], hasNoScalar) && (len(byKind['"']) == 0 || len(texts) < len(byKind['"']) || maskedValues == memberCount):
-		// {"a": 2, "b": 3}
-		w.from("the names of the fields") // the values are severities, categories or replacements
+		// The names are the words if the values are not strings, or repeat, or are all masked:
+		// {"a": 2, "b": 3}, {"a": "insult", "b": "insult"} or {"ab": "a*"}
+		w.noteSource("the names of the fields") // the values are severities, categories or replacements
 		for _, c := range n.children {
-			w.word(c.name, c.line)
+			w.addWord(c.name, c.line)
 		}
 		return nil
 	}
@@ -175,7 +178,7 @@ func (w *jsonWords) object(n *node, record bool) error {
 
 	for _, c := range members {
 		if !isNumber(c.name) && c.kind != '{' {
-			w.from(fmt.Sprintf("%q", c.name))
+			w.noteSource(fmt.Sprintf("%q", c.name))
 		}
 		if err := w.add(c); err != nil {
 			return err
@@ -196,7 +199,7 @@ func wordMember(n *node) *node {
 			names[i] = c.name
 		}
 	}
-	if i := named(names, wordNames); i >= 0 {
+	if i := indexOfName(names, wordNames); i >= 0 {
 		return n.children[i]
 	}
 	return nil

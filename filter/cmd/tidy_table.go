@@ -28,6 +28,10 @@ func (r row) cell(column int) string {
 	return r.cells[column]
 }
 
+func (r row) isBlank() bool {
+	return len(r.cells) > 1 && strings.Trim(strings.Join(r.cells, ""), "-: ") == ""
+}
+
 // rowsOf reads the lines as a table. It returns nil if nearly none of them has the separator.
 func (s *draft) rowsOf(separator rune) (rows []row) {
 	lines := s.lines
@@ -38,8 +42,9 @@ func (s *draft) rowsOf(separator rune) (rows []row) {
 		case len(rows) == manyInOne && withSeparator < 2:
 			return nil
 		case line == "" || line[0] == '%' || line[0] == '#' && !strings.HasPrefix(line, "#"+string(separator)):
+			// Skip blank lines, directives and comments. A lone # is the name of a column.
 			continue
-		case s.exception(i), s.own(i) && !strings.Contains(strings.Trim(line, "|"), string(separator)):
+		case s.isException(i), s.isNative(i) && !strings.Contains(strings.Trim(line, "|"), string(separator)):
 			continue
 		}
 
@@ -67,12 +72,12 @@ func (s *draft) rowsOf(separator rune) (rows []row) {
 	return rows
 }
 
-// framed reads a table that has a header, or numbers its rows. It keeps the column of the words.
+// readTable reads a table that has a header, or numbers its rows. It keeps the column of the words.
 // It returns a note for the user, or "" if the lines are not such a table. For example:
 //
 //	id,word,category
 //	1,idiot,insult
-func (s *draft) framed() string {
+func (s *draft) readTable() string {
 	lines := s.lines
 	for _, separator := range "\t" + separators + "|" {
 		rows := s.rowsOf(separator)
@@ -80,18 +85,18 @@ func (s *draft) framed() string {
 			continue
 		}
 
-		var empty []row // rows without text, such as the "---|---" of a Markdown table
-		rows = slices.DeleteFunc(rows, func(r row) bool {
-			blank := len(r.cells) > 1 && strings.Trim(strings.Join(r.cells, ""), "-: ") == ""
-			if blank {
+		// Rows without text, such as the "---|---" of a Markdown table, are set aside.
+		var empty []row
+		for _, r := range rows {
+			if r.isBlank() {
 				empty = append(empty, r)
 			}
-			return blank
-		})
+		}
+		rows = slices.DeleteFunc(rows, row.isBlank)
 
 		header, column := findHeader(rows)
 		if header < 0 {
-			column = afterNumbers(rows)
+			column = columnAfterNumbers(rows)
 		}
 		if column < 0 {
 			continue
@@ -110,7 +115,7 @@ func (s *draft) framed() string {
 		// rowsOf has left out the exceptions, but they may be rows too.
 		model := lines[rows[max(header, 0)].first]
 		for i := range lines {
-			if s.exception(i) && !s.phrase(i, separator, model) {
+			if s.isException(i) && !s.isPhrase(i, separator, model) {
 				lines[i] = asEntry(row{cells: cells(lines[i], separator)}.cell(column))
 			}
 		}
@@ -161,26 +166,31 @@ func findHeader(rows []row) (header, column int) {
 			overNumbers = overNumbers || name != "" && len(below) > 1 && !slices.ContainsFunc(below, func(b row) bool { return !isNumber(b.cell(c)) })
 		}
 
-		column = named(r.cells, wordNames)
-		hasOtherName := named(r.cells, otherNames) >= 0
+		column = indexOfName(r.cells, wordNames)
+		hasOtherName := indexOfName(r.cells, otherNames) >= 0
 		switch {
-		case fits*3 < len(below)*2: // too few rows fit
-		case len(below) == 0 && (i > 0 || column < 0 || !hasOtherName): // without rows, only a clear header counts
+		case fits*3 < len(below)*2:
+			continue // fewer than two thirds of the rows fit
+		case len(below) == 0 && (i > 0 || column < 0 || !hasOtherName):
+			continue // without rows below it, a header must be the first row and have two known names
 		case column >= 0 && (hasOtherName || overNumbers || i == 0 && !repeated && strings.Join(r.cells, "") != r.cells[column]):
+			// A cell has a name such as "word", and something else confirms that the row is a header.
 			return i, column
 		case i == 0 && !repeated && (overNumbers || hasOtherName):
-			return i, firstText(r, below)
+			// The row is a header, but does not say which column has the words.
+			return i, firstTextColumn(r, below)
 		}
 	}
 	return -1, -1
 }
 
-// firstText returns the first column that has no other name, and different texts in most rows.
-// Failing that, it returns the first one without another name, or else the number of columns.
-func firstText(header row, rows []row) int {
+// firstTextColumn guesses the column of the words, among those whose header is not one of otherNames.
+// It prefers the first with different texts in most rows. If there is no candidate at all, it returns
+// the number of columns.
+func firstTextColumn(header row, rows []row) int {
 	first := len(header.cells)
 	for column, name := range header.cells {
-		if named([]string{name}, otherNames) >= 0 {
+		if indexOfName([]string{name}, otherNames) >= 0 {
 			continue
 		}
 		if distinctTexts(rows, column)*2 > len(rows) {
@@ -201,9 +211,9 @@ func distinctTexts(rows []row, column int) int {
 	return len(seen)
 }
 
-// afterNumbers returns 1 if the first column has rising numbers and the second has words, or -1.
-// Listed numbers with a category are not such a table, because categories repeat.
-func afterNumbers(rows []row) int {
+// columnAfterNumbers returns column 1 if column 0 has rising numbers and column 1 has distinct words.
+// Otherwise it returns -1, as for a list of forbidden numbers with their categories, which repeat.
+func columnAfterNumbers(rows []row) int {
 	rising, previous := 0, -1
 	for _, r := range rows {
 		if n, err := strconv.Atoi(r.cell(0)); err == nil && n > previous {
@@ -211,7 +221,7 @@ func afterNumbers(rows []row) int {
 			previous = n
 		}
 	}
-	if nearly(rising, len(rows)) && nearly(distinctTexts(rows, 1), len(rows)) {
+	if nearlyAll(rising, len(rows)) && nearlyAll(distinctTexts(rows, 1), len(rows)) {
 		return 1
 	}
 	return -1
@@ -220,8 +230,8 @@ func afterNumbers(rows []row) int {
 // innerMarks finds escapes, and the marks that need one inside a word.
 var innerMarks = regexp.MustCompile(`\\[#%!*|=\\]|[*|\\]`)
 
-// asEntry writes a cell as an entry. Marks at its ends and escapes keep their meaning. Inside
-// it, and several in a row as in f***, they are ordinary characters.
+// asEntry converts a cell to the syntax of a list. A * or | at either end keeps its special meaning,
+// and so do existing escapes. Marks inside the cell, and repeated ones as in f***, are escaped.
 func asEntry(cell string) string {
 	cell, _ = unquote(strings.Join(strings.Fields(cell), " "))
 	var b strings.Builder

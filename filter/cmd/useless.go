@@ -21,10 +21,10 @@ var leftovers = regexp.MustCompile(`[,;，；、：<>"={}(\[]|:[^/]|\s[-–]\s|\
 // phrase, and must go on doing so for rules that are in force.
 var wideOption = regexp.MustCompile(`[^\PZ ][a-z]+=\S`)
 
-// useless warns of a list that is valid, but would not find what its author means.
-func (s *set) useless(path string, l *filter.List) {
-	s.idleMarks(path, l)
-	s.unknownAlphabet(path, l)
+// warnIfUseless warns of a list that is valid, but would not find what its author means.
+func (s *set) warnIfUseless(path string, l *filter.List) {
+	s.warnOfUselessMarks(path, l)
+	s.warnOfUnknownAlphabets(path, l)
 
 	var rowLike []*filter.Entry
 	numbered, options := 0, 0
@@ -42,30 +42,31 @@ func (s *set) useless(path string, l *filter.List) {
 		if wideOption.MatchString(e.Word) {
 			options++
 			if options <= maxReported {
-				s.problem(path, filter.Problem{Line: e.Line, Message: fmt.Sprintf("%q is searched as one phrase; options need a tab before them", clip(e.Word, 40))})
+				s.addProblem(path, filter.Problem{Line: e.Line, Message: fmt.Sprintf("%q is searched as one phrase; options need a tab before them", clip(e.Word, 40))})
 			}
 		}
 
+		// Look for a number, a mark and a space before the word, as in "12. word".
 		if m := rowNumber.FindStringSubmatch(e.Word); m != nil && m[2] != "" && strings.Contains(m[0], m[2]+" ") {
 			numbered++
 			if numbered <= maxReported {
-				s.problem(path, filter.Problem{Line: e.Line, Message: fmt.Sprintf("%q is found only with its number; write only the word itself", clip(e.Word, 40))})
+				s.addProblem(path, filter.Problem{Line: e.Line, Message: fmt.Sprintf("%q is found only with its number; write only the word itself", clip(e.Word, 40))})
 			}
 		}
 	}
 
 	if len(rowLike)*2 > len(l.Entries) {
-		s.problem(path, filter.Problem{Line: rowLike[0].Line, Message: fmt.Sprintf("%d of %d entries look like rows or code, such as %q. Each is searched as one phrase, "+
+		s.addProblem(path, filter.Problem{Line: rowLike[0].Line, Message: fmt.Sprintf("%d of %d entries look like rows or code, such as %q. Each is searched as one phrase, "+
 			"so the list may find nothing; write one word per line, or call a table's column with the words \"word\"", len(rowLike), len(l.Entries), clip(rowLike[0].Word, 40))})
 	}
 
-	if len(l.Entries) > 1 && named([]string{l.Entries[0].Word}, wordNames) == 0 {
-		s.problem(path, filter.Problem{Line: l.Entries[0].Line, Message: fmt.Sprintf("%q is read as an entry; if it is a header, remove it", l.Entries[0].Word)})
+	if len(l.Entries) > 1 && indexOfName([]string{l.Entries[0].Word}, wordNames) == 0 {
+		s.addProblem(path, filter.Problem{Line: l.Entries[0].Line, Message: fmt.Sprintf("%q is read as an entry; if it is a header, remove it", l.Entries[0].Word)})
 	}
 }
 
-// unknownAlphabet warns once of each language that selects no alphabet, such as vn for vi.
-func (s *set) unknownAlphabet(path string, l *filter.List) {
+// warnOfUnknownAlphabets warns once of each language that selects no alphabet, such as vn for vi.
+func (s *set) warnOfUnknownAlphabets(path string, l *filter.List) {
 	reported := map[string]bool{}
 	for i := range l.Entries {
 		e := &l.Entries[i]
@@ -73,22 +74,22 @@ func (s *set) unknownAlphabet(path string, l *filter.List) {
 			continue
 		}
 		reported[e.Language] = true
-		s.problem(path, filter.Problem{Line: e.Line, Message: fmt.Sprintf("the alphabet of language %q is not known, so every accent makes a different word; "+
+		s.addProblem(path, filter.Problem{Line: e.Line, Message: fmt.Sprintf("the alphabet of language %q is not known, so every accent makes a different word; "+
 			"check the tag, or list each spelling", e.Language)})
 	}
 }
 
-// idleMarks warns of marks that do not do what their author expects.
-func (s *set) idleMarks(path string, l *filter.List) {
-	bars, wide := 0, 0
+// warnOfUselessMarks warns of marks that do not do what their author expects.
+func (s *set) warnOfUselessMarks(path string, l *filter.List) {
+	uselessBars, fullWidthMarks := 0, 0
 	for i := range l.Entries {
 		e := &l.Entries[i]
 		first, _ := utf8.DecodeRuneInString(e.Word)
 		last, _ := utf8.DecodeLastRuneInString(e.Word)
 		if e.Left && fold.KindOf(first) == fold.Ideograph || e.Right && fold.KindOf(last) == fold.Ideograph {
-			bars++
-			if bars == 1 { // one is enough: they are harmless, and may be meant
-				s.problem(path, filter.Problem{Line: e.Line, Message: fmt.Sprintf("| does not keep %q from matching inside a longer word of its script; "+
+			uselessBars++
+			if uselessBars == 1 { // one is enough: they are harmless, and may be meant
+				s.addProblem(path, filter.Problem{Line: e.Line, Message: fmt.Sprintf("| does not keep %q from matching inside a longer word of its script; "+
 					"list the longer words as exceptions (!word)", clip(e.Word, 40))})
 			}
 		}
@@ -99,17 +100,17 @@ func (s *set) idleMarks(path string, l *filter.List) {
 		}
 		looksLikeMark := mark == first && strings.ContainsRune("！＃％", mark) || mark == '＊' || mark == '｜'
 		if looksLikeMark && strings.ContainsFunc(e.Word, unicode.IsLetter) {
-			wide++
-			if wide <= maxReported {
-				s.problem(path, filter.Problem{Line: e.Line, Message: fmt.Sprintf("the full-width %c is searched as a part of %q; if it is meant as a mark, write %c",
+			fullWidthMarks++
+			if fullWidthMarks <= maxReported {
+				s.addProblem(path, filter.Problem{Line: e.Line, Message: fmt.Sprintf("the full-width %c is searched as a part of %q; if it is meant as a mark, write %c",
 					mark, clip(e.Word, 40), mark-'！'+'!')})
 			}
 		}
 	}
 }
 
-// onlyExceptions warns of a set without a listed word.
-func (s *set) onlyExceptions() {
+// warnIfOnlyExceptions warns of a set without a listed word.
+func (s *set) warnIfOnlyExceptions() {
 	if len(s.entries) > 0 && !slices.ContainsFunc(s.entries, func(e filter.Entry) bool { return !e.Allow }) {
 		s.problems = append(s.problems, `warning: all entries are exceptions, so nothing would match; for a word that begins with !, write \!`)
 	}

@@ -29,9 +29,9 @@ var englishData []byte
 
 // A vocabulary has words and their frequencies.
 type vocabulary struct {
-	common []string
-	upTo   []float64 // sum of the frequencies of common[:i+1]
-	rare   []string
+	common     []string
+	cumulative []float64 // sum of the frequencies of common[:i+1]
+	rare       []string
 }
 
 var (
@@ -76,7 +76,7 @@ func unpack(name string, data []byte) *vocabulary {
 		for _, word := range fields[1:] {
 			sum += count
 			v.common = append(v.common, word)
-			v.upTo = append(v.upTo, sum)
+			v.cumulative = append(v.cumulative, sum)
 		}
 	}
 	return v
@@ -84,6 +84,6 @@ func unpack(name string, data []byte) *vocabulary {
 
 // draw returns a random common word, according to the frequencies.
 func (v *vocabulary) draw(r *random) string {
-	x := r.float() * v.upTo[len(v.upTo)-1]
-	return v.common[sort.SearchFloat64s(v.upTo, x)]
+	x := r.float() * v.cumulative[len(v.cumulative)-1]
+	return v.common[sort.SearchFloat64s(v.cumulative, x)]
 }

@@ -67,8 +67,8 @@ func insertions() []Evasion {
 
 var symbols = []string{".", "-", "_", "*", "·", "~", "|", "+", "^", "。", "、", "•", "/"}
 
-// inserted puts low to high of chars between every two letters of a word. A space in the
-// word is not changed.
+// inserted returns an evasion that puts random elements of chars between every two letters
+// of a word: at least low, and at most high. A space in the word is not changed.
 func inserted(chars []string, low, high int) func(string, uint64) (string, bool) {
 	return func(word string, seed uint64) (string, bool) {
 		r := seeded(seed, word)

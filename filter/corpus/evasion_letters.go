@@ -43,7 +43,8 @@ func mapped(word string, to func(rune) rune) (string, bool) {
 	return w, w != word
 }
 
-// circled has letters in circles, parentheses and squares.
+// circled writes a word in circles, parentheses or squares. These series of digits begin
+// with 1, so that is what the field zero holds here.
 func circled(word string, seed uint64) (string, bool) {
 	s := pick(seeded(seed, word), []style{
 		{'Ⓐ', 'ⓐ', '①'},
@@ -88,8 +89,8 @@ func mixCase(word string, seed uint64) (string, bool) {
 	return w, changed
 }
 
-// swapped replaces characters with the help of table, each with probability p and at
-// least one.
+// swapped returns an evasion that replaces characters according to table. It always replaces
+// the first one that it can, and each later one with probability p.
 func swapped(table func() map[rune][]rune, p float64) func(string, uint64) (string, bool) {
 	return func(word string, seed uint64) (string, bool) {
 		r := seeded(seed, word)

@@ -30,7 +30,7 @@ type language struct {
 	messages func() [][]byte
 }
 
-// languages begins with the canary corpus.
+// languages are all languages with built-in messages. The first has the messages of Canary.
 var languages = []language{
 	{"Chinese and English", []string{"zh", "en"}, []string{"Han", "Latin"}, sync.OnceValue(Canary)},
 	{"German", []string{"de"}, []string{"Latin"}, messagesOf("de")},
@@ -105,8 +105,8 @@ func (gaps Gaps) String() string {
 	return strings.Join(names, ", ")
 }
 
-// Guard tries a filter on the built-in ordinary messages, and finds the entries about which
-// they can say nothing. entries are those that f was compiled from.
+// Guard tries a filter on the built-in ordinary messages. It also reports the entries in scripts
+// and languages that have no such messages. entries are those that f was compiled from.
 func Guard(f *filter.Filter, entries []filter.Entry) Findings {
 	kinds := map[kind]int{}
 	var scripts scriptFinder
@@ -140,8 +140,7 @@ func Guard(f *filter.Filter, entries []filter.Entry) Findings {
 	return found
 }
 
-// blame returns LanguageResult.Blamed. It excuses entries that are marked as another language, and
-// the worst of those that have no language and may be Chinese or English.
+// blame returns LanguageResult.Blamed: the percentage of messages with a hit that is not excused.
 func (l language) blame(t *Tally, entries []filter.Entry) float64 {
 	var scripts scriptFinder
 	blamed := map[uint32]bool{}
@@ -149,7 +148,9 @@ func (l language) blame(t *Tally, entries []filter.Entry) float64 {
 	for _, h := range t.Entries() {
 		switch k := scripts.kindOf(&entries[h.Entry]); {
 		case k.tag != "" && !slices.Contains(l.tags, k.tag):
+			// Excused: the entry is marked as a word of another language.
 		case k.tag == "" && !excused && languages[0].covers(k):
+			// One entry that may be Chinese or English is excused too: the one with the most hits.
 			excused = true
 		default:
 			blamed[h.Entry] = true

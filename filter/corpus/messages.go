@@ -11,8 +11,8 @@ const (
 	meanOverrun = 4  // average excess because the last word is not truncated; part of the mean
 )
 
-// Messages returns n chat messages. The share dirty of them contains one of words at a
-// random place.
+// Messages returns n chat messages. dirty is the fraction of them, from 0 to 1, into which
+// one of words is inserted at a random place.
 func Messages(n int, seed uint64, words []string, dirty float64) [][]byte {
 	r := seeded(seed, "messages")
 	out := make([][]byte, n)
@@ -92,7 +92,8 @@ func length(r *random) int {
 	return n + r.below(step)
 }
 
-// truncate shortens a message to the maximum length, between two characters.
+// truncate shortens a message to the maximum length, between two characters. It also pads
+// a message that is too short.
 func truncate(message []byte) []byte {
 	for len(message) < minMessage {
 		message = append(message, '~')

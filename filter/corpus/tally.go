@@ -60,7 +60,7 @@ func (t *Tally) Add(message []byte) {
 	t.Hits++
 	t.Verdicts[verdict.Action]++
 	t.spans = t.filter.Scan(t.spans[:0], message)
-	if len(t.spans) == 0 { // by sound
+	if len(t.spans) == 0 { // only the sound of a word matches, which Scan does not report
 		t.spans = append(t.spans, filter.Span{Entry: verdict.Entry})
 	}
 

@@ -6,15 +6,17 @@ const (
 	firstFar = 0x10000
 	endFar   = 0x40000 // all characters with a class are below it
 
-	pageSkip = 0 // all are skipped: emoji and unassigned code points
-	pageSelf = 1 // all count as themselves
+	pageSkip       = 0 // all are skipped: emoji and unassigned code points
+	pageSelf       = 1 // all count as themselves
+	firstMixedPage = 2 // this and higher values refer to a table in farPages
 )
 
 var (
-	farPage  [(endFar - firstFar) >> 8]uint8 // pageSkip, pageSelf, or 2 + index into farPages
+	farPage  [(endFar - firstFar) >> 8]uint8 // pageSkip, pageSelf, or firstMixedPage + index into farPages
 	farPages = make([][256]uint16, 0, 136)
 )
 
+// far returns the class of a rune beyond the basic plane, or 0 if the rune is skipped.
 func far(r rune) uint16 {
 	if uint32(r)-firstFar >= endFar-firstFar {
 		return 0
@@ -25,7 +27,7 @@ func far(r rune) uint16 {
 	case pageSelf:
 		return bucket(r)
 	default:
-		return farPages[p-2][r&0xFF]
+		return farPages[p-firstMixedPage][r&0xFF]
 	}
 }
 
@@ -37,7 +39,7 @@ func bucket(r rune) uint16 { return firstBucket + uint16(r%buckets) }
 func setFar(r rune, class uint16) {
 	p := &farPage[(r-firstFar)>>8]
 	// A page whose characters were all treated alike now needs a table of its own.
-	if *p < 2 {
+	if *p < firstMixedPage {
 		var page [256]uint16
 		if *p == pageSelf {
 			for i := range page {
@@ -45,7 +47,7 @@ func setFar(r rune, class uint16) {
 			}
 		}
 		farPages = append(farPages, page)
-		*p = uint8(len(farPages) + 1)
+		*p = uint8(firstMixedPage + len(farPages) - 1)
 	}
-	farPages[*p-2][r&0xFF] = class
+	farPages[*p-firstMixedPage][r&0xFF] = class
 }

@@ -4,10 +4,12 @@ package fold
 // many fonts I and l look alike, in some also 1 and !.
 var leetGroups = [leetClasses]string{"o0", "il1|!", "e3", "a4@", "s5$", "t7", "b8", "g9"}
 
-// StandsFor reports whether r, a rune of a text, may stand for p, a rune of a listed word (p
-// = Fine(p)). leet says that this is only possible as leetspeak: a digit or symbol stands
-// for a letter, or O, I or l for a digit. l for i, and a capital I for l, are look-alikes
-// and not leetspeak.
+// StandsFor reports whether r, a rune of a text, may stand for p, a rune of a listed word.
+// p must already be folded with Fine.
+//
+// leet says that this is only possible as leetspeak: a digit or symbol stands for a letter, or
+// "O", "I" or "l" stands for a digit. Writing "l" for "i", or "I" for "l", counts as a
+// look-alike and not as leetspeak.
 func StandsFor(r, p rune) (ok, leet bool) {
 	class := Coarse(r)
 	if class == 0 || class != Coarse(p) {

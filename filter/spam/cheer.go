@@ -7,6 +7,8 @@ import (
 	"github.com/barrage-im/barrage/filter/fold"
 )
 
+// A cheer is a short text that many viewers type at once, such as "GG". The rules against
+// repetition treat it more leniently than a sentence. These limits define it.
 const (
 	maxCheer      = 13 // letters, as in "happy birthday"; an ideograph counts as two
 	maxEmote      = 25 // letters of a cheer that is one word, or has emotes
@@ -39,7 +41,7 @@ func brevityOf(text []byte, s *shape) brevity {
 		}
 		known = append(known, w.hash)
 
-		if len(known) > 1 || w.ideographs {
+		if len(known) > 1 || w.ideographs { // only a single word without ideographs has the higher limit
 			limit = maxCheer
 		}
 		letters += w.letters

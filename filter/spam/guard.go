@@ -60,15 +60,16 @@ func (g *Guard) Check(r *Rules, m Message, now time.Time) Hit {
 	// The entry of the key keeps the verdict of the first attempt for its retries.
 	attempt, lock := g.keys.lock(key, ms, keyMS)
 	if attempt.count[checked] == 0 || len(m.Key) == 0 {
-		n := uint16(1)
+		increment := uint16(1)
 		if m.TooSoon {
-			n = 0
+			increment = 0
 		}
-		attempt.count[verdict] = g.count(r, textHash, userTextHash, checked, n, ms)
-		attempt.count[checked] = n
+		attempt.count[verdict] = g.count(r, textHash, userTextHash, checked, increment, ms)
+		attempt.count[checked] = increment
 	}
 
-	// An edge may learn of raid mode only when core refuses the first attempt, so a retry may be new to this rule.
+	// A retry may not have been checked for similar texts yet, because an edge may learn of
+	// raid mode only when core refuses the first attempt.
 	if r.raidCrowd != nil && attempt.count[verdict]&compared == 0 {
 		attempt.count[verdict] |= compared | g.countSimilar(r.raidCrowd, &m, &s, ms)
 	}
@@ -90,12 +91,14 @@ func (g *Guard) Saw(r *Rules, room, user string, text []byte, now time.Time) {
 	g.prefetch(r, textHash, userTextHash)
 	g.count(r, textHash, userTextHash, seen, 1, now.UnixMilli())
 	if r.raidCrowd != nil {
+		// The window and the limit are 0, so the text is only stored, and not compared with others.
 		g.remember(&Message{Room: room, User: user, Text: text}, &s, now.UnixMilli(), 0, 0)
 	}
 }
 
-// countSimilar counts a message for the rule crowd of raid mode. It returns echoed, and the rule's bit,
-// if they apply. A message that is too soon counts as well: that is only a prediction, and each user counts once.
+// countSimilar counts a message for the crowd rule of raid mode. The result has the flag echoed if
+// another user has sent a similar text, and also the rule's bit if their number reaches its limit.
+// A message with TooSoon counts as well, because slow mode may still accept it, and no user counts twice.
 func (g *Guard) countSimilar(u *rule, m *Message, s *shape, ms int64) uint16 {
 	switch g.remember(m, s, ms, u.windowMS, u.limit) {
 	case 0:
@@ -117,23 +120,24 @@ func (g *Guard) remember(m *Message, s *shape, ms, windowMS int64, limit int) (o
 	return g.recent[t.room%recentLists].add(&t, windowMS, limit)
 }
 
-func (g *Guard) prefetch(r *Rules, text, own uint64) {
-	g.counts.prefetch(own, r.list[0].windowMS)
+func (g *Guard) prefetch(r *Rules, textHash, userTextHash uint64) {
+	g.counts.prefetch(userTextHash, r.list[0].windowMS)
 	for i := 0; i < len(r.list) && r.list[i].kind <= crowd; i++ {
 		if u := &r.list[i]; u.kind == crowd {
-			g.counts.prefetch(text, u.windowMS)
+			g.counts.prefetch(textHash, u.windowMS)
 		}
 	}
 }
 
 // identify returns hashes for a text in a room, and for that text from one user.
-func (g *Guard) identify(room, user string, fingerprint uint64) (text, own uint64) {
-	text = mix(maphash.String(g.seed, room), fingerprint)
-	return text, mix(text, maphash.String(g.seed, user))
+func (g *Guard) identify(room, user string, fingerprint uint64) (textHash, userTextHash uint64) {
+	textHash = mix(maphash.String(g.seed, room), fingerprint)
+	return textHash, mix(textHash, maphash.String(g.seed, user))
 }
 
-// count adds a message 0 or 1 times to one side of its counts, and returns the bits of the rules whose limits it passes.
-func (g *Guard) count(r *Rules, text, own uint64, side int, times uint16, ms int64) (repeated uint16) {
+// count adds a message to its counts, and returns the bits of the rules whose limits it exceeds.
+// side selects the counter, checked or seen. times is 1, or 0 to read the counts without changing them.
+func (g *Guard) count(r *Rules, textHash, userTextHash uint64, side int, times uint16, ms int64) (repeated uint16) {
 	// Rules with the same window share their counts, which must grow only once.
 	type window struct {
 		ms          int64
@@ -144,6 +148,7 @@ func (g *Guard) count(r *Rules, text, own uint64, side int, times uint16, ms int
 
 	for i := 0; i < len(r.list) && r.list[i].kind <= crowd; i++ {
 		u := &r.list[i]
+		// Find the slot of this rule's window, or the first free one.
 		n := 0
 		for windows[n].ms != 0 && windows[n].ms != u.windowMS {
 			n++
@@ -151,7 +156,7 @@ func (g *Guard) count(r *Rules, text, own uint64, side int, times uint16, ms int
 		w := &windows[n]
 		if w.ms == 0 {
 			w.ms = u.windowMS
-			w.own = g.counts.add(own, ms, u.windowMS, side, times)
+			w.own = g.counts.add(userTextHash, ms, u.windowMS, side, times)
 		}
 
 		before := w.own.larger()
@@ -159,7 +164,7 @@ func (g *Guard) count(r *Rules, text, own uint64, side int, times uint16, ms int
 			if !w.hasOthers {
 				// The rule counts users, so only a user's first copy is added.
 				newUsers := times - min(w.own[side], times)
-				w.others = g.counts.add(text, ms, u.windowMS, side, newUsers)
+				w.others = g.counts.add(textHash, ms, u.windowMS, side, newUsers)
 				w.hasOthers = true
 			}
 			before = w.others.larger() - min(before, 1) // without this user
@@ -174,6 +179,7 @@ func (g *Guard) count(r *Rules, text, own uint64, side int, times uint16, ms int
 // Strike counts a message that was stopped, for the rule hits. A retry is not counted. It returns for how long to
 // mute the user if this message passes the limit, and otherwise 0.
 func (g *Guard) Strike(r *Rules, m Message, now time.Time) (mute time.Duration) {
+	// The rules are sorted by kind, and hits is the last kind.
 	if r == nil || len(r.list) == 0 || r.list[len(r.list)-1].kind != hits {
 		return 0
 	}

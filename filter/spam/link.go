@@ -103,8 +103,8 @@ func nextLink(text []byte, at int, allow []string) link {
 		next, _ := plain(text, end)
 		hasHost := len(host) > 0 || next == ideograph || next == '[' || next == '%'
 		if scheme && hasHost || !scheme && isHost(host, next == '/') {
-			end, honest := readRest(text, end, scheme)
-			return link{start, end, honest && allows(allow, host)}
+			end, isRealHost := readRest(text, end, scheme)
+			return link{start, end, isRealHost && allows(allow, host)}
 		}
 		at = end
 	}
@@ -150,10 +150,10 @@ func skipSlashes(text []byte, at int) (int, bool) {
 	}
 }
 
-// readRest returns the end of the link whose host ends at an offset. honest is false if a browser would go to
+// readRest returns the end of the link whose host ends at an offset. isRealHost is false if a browser would go to
 // another host, as for example.com@evil.io.
-func readRest(text []byte, at int, scheme bool) (end int, honest bool) {
-	end, honest = at, true
+func readRest(text []byte, at int, scheme bool) (end int, isRealHost bool) {
+	end, isRealHost = at, true
 	wordStart := at // where the last run of letters begins
 	inPath := false
 	for {
@@ -161,31 +161,31 @@ func readRest(text []byte, at int, scheme bool) (end int, honest bool) {
 		switch {
 		case c == ignored:
 		case c <= ' ' || c == '"' || c == '<' || c == '>':
-			return end, honest
+			return end, isRealHost
 		case c == ideograph:
-			return end, honest && (inPath || !scheme || !hostGoesOn(text, at))
+			return end, isRealHost && (inPath || !scheme || !hostGoesOn(text, at))
 		case c == ':' && wordStart < at:
 			// The letters before "://" are the scheme of the next link.
 			if _, another := skipSlashes(text, at); another {
-				return min(end, wordStart), honest
+				return min(end, wordStart), isRealHost
 			}
 		case !inPath && (c == '@' || c == '%'):
-			honest = false
+			isRealHost = false
 		case c == '/' || c == '?' || c == '#':
 			inPath = true
-		case !inPath && !scheme && honest && c != ':' && (c < '0' || c > '9'):
+		case !inPath && !scheme && isRealHost && c != ':' && (c < '0' || c > '9'):
 			// Without a scheme, only a port or a path continues the link.
-			return end, honest
+			return end, isRealHost
 		}
 
 		at += size
-		if inPath || !honest || inLabel(c) {
+		if inPath || !isRealHost || inLabel(c) {
 			end = at
 		}
 		if c < 'a' || c > 'z' {
 			wordStart = at
 		}
-		if !inPath && honest && c == ',' { // a list of links
+		if !inPath && isRealHost && c == ',' { // a list of links
 			return end, !hostGoesOn(text, at)
 		}
 	}
@@ -200,7 +200,7 @@ func hostGoesOn(text []byte, at int) bool {
 			return false
 		case inLabel(c) && (last == '@' || last == '.'):
 			return true
-		case text[at] != c: // a full stop of Chinese ends a sentence
+		case text[at] != c: // a character beyond ASCII, such as the Chinese full stop, does not continue the host
 			c = 0
 		}
 		last = c

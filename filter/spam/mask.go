@@ -79,14 +79,14 @@ func trimExcess(text []byte, limits *[len(kinds)]int) []byte {
 		switch {
 		case c == classHidden || c == classMark:
 			excessHidden := s.hidden != before.hidden && limits[invisible] != math.MaxInt
-			if !dropped && s.piled <= limits[marks] && !excessHidden {
+			if !dropped && s.marksOnBase <= limits[marks] && !excessHidden {
 				out = append(out, char...)
 			}
 			continue
 		case c == classEmoji && s.emoji > limits[emoji]:
 			dropped = true
 			continue
-		case s.mention && s.mentions > limits[mentions]:
+		case s.inMention && s.mentions > limits[mentions]:
 			dropped = true
 			if s.mentions > before.mentions {
 				out = out[:lastStart] // the @

@@ -21,9 +21,9 @@ func stepOf(r rune, c class) step {
 	switch {
 	case r >= utf8.RuneSelf:
 	case c == classLetter:
-		return step{textPrime, fold.Coarse(r), 1, 0}
+		return step{factor: textPrime, code: fold.Coarse(r), letters: 1}
 	case c == classCapital:
-		return step{textPrime, fold.Coarse(r), 1, 1}
+		return step{factor: textPrime, code: fold.Coarse(r), letters: 1, capital: 1}
 	case c == classSpace, c == classSymbol && r != '.' && r != '@' && r != '/':
 		return step{factor: 1}
 	}
@@ -35,7 +35,7 @@ func (s *shape) measure(text []byte) {
 	t := classes()
 	var fullHash, hashToLastLetter uint64 // hashes of the letters and digits
 	for i := 0; i < len(text); {
-		if !s.pending && !s.mention {
+		if !s.afterDotOrAt && !s.inMention {
 			letters := s.letters
 			i, fullHash = s.addOrdinary(t, text, i, fullHash)
 			if s.letters > letters {
@@ -88,7 +88,7 @@ func (s *shape) measure(text []byte) {
 // addOrdinary counts letters, spaces and most punctuation from an offset on. It returns where they end,
 // and the new hash. Nearly all of a message is read here.
 func (s *shape) addOrdinary(t *classTable, text []byte, at int, hash uint64) (int, uint64) {
-	last := rune(-1)
+	last := rune(-1) // the last character read; -1 until there is one
 	var letters, capitals int
 	for at < len(text) {
 		b := rune(text[at])

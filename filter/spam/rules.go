@@ -92,7 +92,8 @@ const (
 	fromBuiltIn               // builtInRaid
 )
 
-// Flags that follow the bits of the rules repeats and crowd.
+// The result of counting a message is a bit mask. Bits 0 to 3 say which of the repeats and crowd
+// rules it breaks (see Rules.add). These flags use the next bits.
 const (
 	echoed   = 1 << 4 // another user has just sent a similar text
 	compared = 1 << 5 // the message has been compared with the recent texts
@@ -102,7 +103,7 @@ type rule struct {
 	origin   origin
 	kind     kind
 	action   filter.Action
-	bit      uint16 // tells apart the four rules repeats and crowd, and the two rules hits
+	bit      uint16 // identifies a repeats, crowd or hits rule, and whether it belongs to raid mode
 	limit    int
 	windowMS int64
 	muteMS   int64
@@ -197,7 +198,7 @@ func (r *Rules) evaluate(text []byte, s *shape, repeated uint16) (hit Hit) {
 
 	length := brevityOf(text, s)
 	joinsCrowd := r.raid && (length != sentence || repeated&echoed != 0)
-	hostile := false // it is stopped for something that no cheer needs
+	hostile := false // the message is stopped for links, marks or lines, which joining a cheer does not excuse
 	for i := range r.list {
 		u := &r.list[i]
 		broken, match := u.brokenBy(text, s, length, repeated)
@@ -222,8 +223,10 @@ func (r *Rules) evaluate(text []byte, s *shape, repeated uint16) (hit Hit) {
 func (u *rule) brokenBy(text []byte, s *shape, length brevity, repeated uint16) (broken bool, match []byte) {
 	switch {
 	case u.kind == repeats:
+		// The built-in raid rules let a user repeat a cheer.
 		return repeated&u.bit != 0 && (length != cheer || u.origin != fromBuiltIn), nil
 	case u.kind == crowd:
+		// A crowd may always share a cheer. Only the rules of raid mode stop a shared slogan.
 		return repeated&u.bit != 0 && (length == sentence || length == slogan && u.origin != fromUsual), nil
 	case u.kind == links && s.mayLink:
 		match = u.excessLink(text)

@@ -8,7 +8,7 @@ type shape struct {
 	emoji, mentions   int
 	lineBreaks        int
 	hidden            int // invisible characters that no script or emoji needs
-	tallest           int // the most combining marks on one character
+	maxMarks          int // the most combining marks on one character
 	visible           bool
 	mayLink           bool
 
@@ -17,13 +17,13 @@ type shape struct {
 	fingerprint uint64
 
 	// The state between two characters.
-	base     rune // the last character that takes space
-	piled    int  // marks on base
-	trailing int  // invisible characters since base, or since its last mark
-	parts    int  // of the emoji that ends with base
-	joined   bool // a joiner has followed base
-	mention  bool // base is in a mention
-	pending  bool // base is a dot, or an @ that may begin a mention
+	base           rune // the last character that takes space
+	marksOnBase    int  // marks on base
+	trailingHidden int  // invisible characters since base, or since its last mark
+	emojiParts     int  // of the emoji that ends with base
+	joined         bool // a joiner has followed base
+	inMention      bool // base is in a mention
+	afterDotOrAt   bool // base is a dot, or an @ that may begin a mention
 }
 
 // maxEmojiParts is the length of the longest emoji: a kiss of two people with skin tones.
@@ -33,11 +33,11 @@ func mix(h, v uint64) uint64 { return ((h<<5 | h>>59) ^ v) * 0x9e3779b97f4a7c15 
 
 // addToWord is add for a letter or a digit.
 func (s *shape) addToWord(r rune, c class) {
-	if s.pending {
+	if s.afterDotOrAt {
 		s.afterSign(c)
 	}
 	s.base = r
-	s.piled, s.trailing = 0, 0
+	s.marksOnBase, s.trailingHidden = 0, 0
 }
 
 // afterSign looks at the first letter or digit after an @ or a dot.
@@ -47,9 +47,9 @@ func (s *shape) afterSign(c class) {
 		s.mayLink = s.mayLink || c != classIdeograph
 	case s.base == '@' || s.base == '＠':
 		s.mentions++
-		s.mention = true
+		s.inMention = true
 	}
-	s.pending = false
+	s.afterDotOrAt = false
 }
 
 // add counts one character, except as a letter or a capital.
@@ -59,12 +59,12 @@ func (s *shape) add(r rune, c class) {
 		s.addToWord(r, c)
 		return
 	case classMark:
-		s.piled++
-		s.tallest = max(s.tallest, s.piled)
-		s.trailing = 0
+		s.marksOnBase++
+		s.maxMarks = max(s.maxMarks, s.marksOnBase)
+		s.trailingHidden = 0
 		return
 	case classHidden:
-		s.trailing++
+		s.trailingHidden++
 		s.joined = r == joiner
 		if !s.needs(r) {
 			s.hidden++
@@ -76,10 +76,10 @@ func (s *shape) add(r rune, c class) {
 		}
 	case classEmoji:
 		if s.continuesEmoji(r) {
-			s.parts++
+			s.emojiParts++
 		} else {
 			s.emoji++
-			s.parts = 1
+			s.emojiParts = 1
 		}
 	case classSymbol:
 		s.mayLink = s.mayLink || (r == '/' || r == '／') && s.base == r
@@ -87,17 +87,17 @@ func (s *shape) add(r rune, c class) {
 	}
 
 	// The @ of an e-mail address begins no mention.
-	beginsMention := (r == '@' || r == '＠') && (s.mention || !isAlphanumeric(s.base))
-	s.pending = c == classSymbol && (isDot(r) || beginsMention)
-	s.mention = s.mention && r == '_'
+	beginsMention := (r == '@' || r == '＠') && (s.inMention || !isAlphanumeric(s.base))
+	s.afterDotOrAt = c == classSymbol && (isDot(r) || beginsMention)
+	s.inMention = s.inMention && r == '_'
 	s.setBase(r)
 }
 
 // setBase records a character that takes space, and forgets what was attached to the previous one.
 func (s *shape) setBase(r rune) {
 	s.base = r
-	s.piled = 0
-	s.trailing = 0
+	s.marksOnBase = 0
+	s.trailingHidden = 0
 	s.joined = false
 }
 
@@ -105,30 +105,30 @@ func isAlphanumeric(r rune) bool { return r >= '0' && r <= '9' || r|0x20 >= 'a' 
 
 func (s *shape) continuesEmoji(r rune) bool {
 	if isFlagLetter(r) {
-		return isFlagLetter(s.base) && s.parts == 1
+		return isFlagLetter(s.base) && s.emojiParts == 1
 	}
-	return (s.joined || isSkinTone(r) && !isSkinTone(s.base)) && s.parts < maxEmojiParts && classes().of(s.base) == classEmoji
+	return (s.joined || isSkinTone(r) && !isSkinTone(s.base)) && s.emojiParts < maxEmojiParts && classes().of(s.base) == classEmoji
 }
 
 // needs reports whether the invisible character r is a usual part of writing at this place.
 func (s *shape) needs(r rune) bool {
 	switch c := classes().of(s.base); {
 	case isTag(r):
-		return s.base == blackFlag && s.trailing <= 7
+		return s.base == blackFlag && s.trailingHidden <= 7
 	case isSelector(r):
-		return s.trailing == 1 && c != classSpace && c != classHidden && (s.base >= utf8.RuneSelf || c == classDigit || c == classSymbol)
+		return s.trailingHidden == 1 && c != classSpace && c != classHidden && (s.base >= utf8.RuneSelf || c == classDigit || c == classSymbol)
 	case c == classEmoji:
-		return r == joiner && s.trailing <= 2
+		return r == joiner && s.trailingHidden <= 2
 	case r >= 0x200b && r <= 0x200f, r == 0x61c, r >= 0x180b && r <= 0x180f:
 		// Joiners, word breaks and direction marks, in the scripts from Hebrew to Mongolian.
-		return s.trailing == 1 && s.base >= 0x590 && s.base < 0x1b00
+		return s.trailingHidden == 1 && s.base >= 0x590 && s.base < 0x1b00
 	}
 	return false
 }
 
 // isPlain reports whether the text has nothing that a rule counts, except capitals up to a limit.
 func (s *shape) isPlain(capitals int) bool {
-	return s.visible && !s.mayLink && s.capitals <= capitals && s.emoji|s.mentions|s.lineBreaks|s.hidden|s.tallest == 0
+	return s.visible && !s.mayLink && s.capitals <= capitals && s.emoji|s.mentions|s.lineBreaks|s.hidden|s.maxMarks == 0
 }
 
 // breaks reports whether the text breaks a rule that only counts characters.
@@ -137,14 +137,14 @@ func (s *shape) breaks(u *rule) bool {
 	case invisible:
 		return s.hidden > u.limit || !s.visible
 	case marks:
-		return s.tallest > u.limit
+		return s.maxMarks > u.limit
 	case lines:
 		return s.lineBreaks >= u.limit
 	case mentions:
 		return s.mentions > u.limit
 	case emoji:
 		return s.emoji > u.limit
-	case capitals: // a long text may have many names in it
+	case capitals: // at least 70 % must be capitals too, since a long text may have many names in it
 		return s.capitals > u.limit && s.capitals*10 >= s.letters*7
 	default:
 		return false

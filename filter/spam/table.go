@@ -22,11 +22,11 @@ type entry struct {
 
 type counts [2]uint16
 
-// The places in counts.
+// The indexes in counts. The second element has a different use in each of a Guard's two tables.
 const (
-	checked = 0 // by Check, on this edge
-	seen    = 1 // by Saw, from all edges
-	verdict = 1 // of a key: the bits of the rules that its first attempt broke
+	checked = 0 // the messages that Guard.Check has counted on this edge
+	seen    = 1 // in Guard.counts: the committed messages that Guard.Saw has counted, from all edges
+	verdict = 1 // in Guard.keys: the bits of the rules that the key's first attempt broke
 )
 
 const maxCount = math.MaxUint16 - 1

@@ -51,14 +51,14 @@ func (g *guard) authorise(r *http.Request, u user, namespace, metric string) err
 // reviewAccess asks the cluster whether a user has a permission.
 func (g *guard) reviewAccess(r *http.Request, question authorisation.SubjectAccessReviewSpec) (authorisation.SubjectAccessReviewStatus, error) {
 	key := encode(question)
-	if status, ok := g.rights.get(key, time.Now()); ok {
+	if status, ok := g.accessCache.get(key, time.Now()); ok {
 		return status, nil
 	}
 
 	q := &authorisation.SubjectAccessReview{Spec: question}
-	if err := review(r.Context(), g.api.may, "subjectaccessreviews", q); err != nil {
+	if err := review(r.Context(), g.api.accessReviews, "subjectaccessreviews", q); err != nil {
 		return authorisation.SubjectAccessReviewStatus{}, err
 	}
-	g.rights.put(key, q.Status, time.Now())
+	g.accessCache.put(key, q.Status, time.Now())
 	return q.Status, nil
 }

@@ -16,9 +16,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
-// ownLasts is how long a generated certificate is valid. It is longer than any
+// selfSignedLifetime is how long a generated certificate is valid. It is longer than any
 // process runs.
-const ownLasts = 10 * 365 * 24 * time.Hour
+const selfSignedLifetime = 10 * 365 * 24 * time.Hour
 
 // certificate returns the TLS configuration of the server. Clients may present a
 // certificate. It is verified at each request and not in the handshake, because the
@@ -51,7 +51,7 @@ func selfSigned(now time.Time) (tls.Certificate, error) {
 
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(now.UnixNano()), Subject: pkix.Name{CommonName: "barrage predictor"},
-		NotBefore: now.Add(-time.Hour), NotAfter: now.Add(ownLasts),
+		NotBefore: now.Add(-time.Hour), NotAfter: now.Add(selfSignedLifetime),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 		DNSNames: []string{"localhost"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback},
 	}

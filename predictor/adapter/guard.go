@@ -24,10 +24,10 @@ type guard struct {
 	trust atomic.Pointer[trust] // never nil
 	log   *slog.Logger
 
-	known  *cache[authentication.TokenReviewStatus]
-	rights *cache[authorisation.SubjectAccessReviewStatus]
+	tokenCache  *cache[authentication.TokenReviewStatus]
+	accessCache *cache[authorisation.SubjectAccessReviewStatus]
 
-	outage, strangers rate.Sometimes // limit the number of log lines
+	outageLog, badCredentialLog rate.Sometimes // limit the number of log lines
 }
 
 // newGuard reads which CAs the cluster trusts. follow keeps that up to date.
@@ -37,8 +37,8 @@ func newGuard(ctx context.Context, kubeconfig string, log *slog.Logger) (*guard,
 		return nil, err
 	}
 	g := &guard{
-		api: api, log: log, known: newCache[authentication.TokenReviewStatus](), rights: newCache[authorisation.SubjectAccessReviewStatus](),
-		outage: rate.Sometimes{Interval: complainEvery}, strangers: rate.Sometimes{Interval: complainEvery},
+		api: api, log: log, tokenCache: newCache[authentication.TokenReviewStatus](), accessCache: newCache[authorisation.SubjectAccessReviewStatus](),
+		outageLog: rate.Sometimes{Interval: complainEvery}, badCredentialLog: rate.Sometimes{Interval: complainEvery},
 	}
 	g.trust.Store(&trust{})
 	if _, err := g.readMap(ctx); err != nil {
@@ -64,7 +64,7 @@ func (g *guard) admit(r *http.Request, namespace, metric string) error {
 
 // unavailable returns the refusal for the case that the Kubernetes API does not respond.
 func (g *guard) unavailable(err error) error {
-	g.outage.Do(func() {
+	g.outageLog.Do(func() {
 		g.log.Error("refusing requests for external metrics, because the Kubernetes API does not answer who may read them", "error", err)
 	})
 	return refusal(http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable, "the Kubernetes API does not answer whether this is allowed; try again")

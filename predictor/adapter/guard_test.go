@@ -174,7 +174,7 @@ func TestBrokenConnectionIsNoRefusal(t *testing.T) {
 
 // Contradictory responses, responses without a name and errors allow nothing.
 func TestGuardRefusesOddResponses(t *testing.T) {
-	g := &guard{log: slog.New(slog.DiscardHandler), known: newCache[authentication.TokenReviewStatus](), rights: newCache[authorisation.SubjectAccessReviewStatus]()}
+	g := &guard{log: slog.New(slog.DiscardHandler), tokenCache: newCache[authentication.TokenReviewStatus](), accessCache: newCache[authorisation.SubjectAccessReviewStatus]()}
 	u := user{Username: "ann"}
 	r := request(t, load)
 	spec := authorisation.SubjectAccessReviewSpec{User: "ann", Extra: map[string]authorisation.ExtraValue{}, ResourceAttributes: &authorisation.ResourceAttributes{
@@ -188,14 +188,14 @@ func TestGuardRefusesOddResponses(t *testing.T) {
 		{authorisation.SubjectAccessReviewStatus{Allowed: true, Denied: true}, false},
 		{authorisation.SubjectAccessReviewStatus{EvaluationError: "no"}, false},
 	} {
-		g.rights.put(encode(spec), test.status, time.Now())
+		g.accessCache.put(encode(spec), test.status, time.Now())
 		if err := g.authorise(r, u, "live", "barrage_load"); (err == nil) != test.allowed {
 			t.Errorf("%+v: %v", test.status, err)
 		}
 	}
 	g.trust.Store(&trust{})
 	r.Header.Set("Authorization", "Bearer t")
-	g.known.put([]byte("t"), authentication.TokenReviewStatus{Authenticated: true}, time.Now())
+	g.tokenCache.put([]byte("t"), authentication.TokenReviewStatus{Authenticated: true}, time.Now())
 	if u, err := g.identify(r); err == nil {
 		t.Errorf("a token without a user is %+v", u)
 	}

@@ -29,13 +29,13 @@ type user = authentication.UserInfo
 // identify returns the user who sent a request, by a certificate or a token. Without
 // either, the user is anonymous. An invalid certificate or token is refused.
 func (g *guard) identify(r *http.Request) (user, error) {
-	var unproven error
+	var credentialErr error
 	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 {
 		u, err := g.trust.Load().identify(r.TLS.PeerCertificates, r.Header)
 		if err == nil {
 			return withAuthenticated(u), nil
 		}
-		unproven = err
+		credentialErr = err
 	}
 
 	if token := bearer(r.Header); token != "" {
@@ -46,12 +46,12 @@ func (g *guard) identify(r *http.Request) (user, error) {
 		if status.Authenticated && status.User.Username != "" {
 			return withAuthenticated(status.User), nil
 		}
-		unproven = errors.New("the cluster does not know the token")
+		credentialErr = errors.New("the cluster does not know the token")
 	}
 
-	if unproven != nil {
-		g.strangers.Do(func() {
-			g.log.Warn("refused a request for external metrics: its certificate or token is not valid", "address", r.RemoteAddr, "error", unproven)
+	if credentialErr != nil {
+		g.badCredentialLog.Do(func() {
+			g.log.Warn("refused a request for external metrics: its certificate or token is not valid", "address", r.RemoteAddr, "error", credentialErr)
 		})
 		return user{}, refusal(http.StatusUnauthorized, metav1.StatusReasonUnauthorized, "this cluster does not accept the certificate or token")
 	}
@@ -68,14 +68,14 @@ func withAuthenticated(u user) user {
 
 // reviewToken queries the cluster for the user of a token.
 func (g *guard) reviewToken(r *http.Request, token string) (authentication.TokenReviewStatus, error) {
-	if status, ok := g.known.get([]byte(token), time.Now()); ok {
+	if status, ok := g.tokenCache.get([]byte(token), time.Now()); ok {
 		return status, nil
 	}
 	question := &authentication.TokenReview{Spec: authentication.TokenReviewSpec{Token: token}}
-	if err := review(r.Context(), g.api.who, "tokenreviews", question); err != nil {
+	if err := review(r.Context(), g.api.tokenReviews, "tokenreviews", question); err != nil {
 		return authentication.TokenReviewStatus{}, err
 	}
-	g.known.put([]byte(token), question.Status, time.Now())
+	g.tokenCache.put([]byte(token), question.Status, time.Now())
 	return question.Status, nil
 }
 
@@ -92,19 +92,19 @@ func bearer(h http.Header) string {
 // the user in the headers, otherwise it is the certificate's owner. Headers are only
 // used with the certificate of a proxy.
 func (t *trust) identify(chain []*x509.Certificate, h http.Header) (user, error) {
-	notProxy := verify(chain, t.proxies)
-	if name := chain[0].Subject.CommonName; notProxy == nil && len(t.names) > 0 && !slices.Contains(t.names, name) {
-		notProxy = fmt.Errorf("%q is not allowed to act as a proxy", name)
+	proxyErr := verify(chain, t.proxies)
+	if name := chain[0].Subject.CommonName; proxyErr == nil && len(t.proxyNames) > 0 && !slices.Contains(t.proxyNames, name) {
+		proxyErr = fmt.Errorf("%q is not allowed to act as a proxy", name)
 	}
-	if notProxy == nil {
-		if u := t.named(h); u.Username != "" {
+	if proxyErr == nil {
+		if u := t.userFromHeaders(h); u.Username != "" {
 			return u, nil
 		}
-		notProxy = errors.New("it names no user")
+		proxyErr = errors.New("it names no user")
 	}
 
 	if err := verify(chain, t.clients); err != nil {
-		return user{}, fmt.Errorf("certificate: not of a proxy: %w; not of a user: %w", notProxy, err)
+		return user{}, fmt.Errorf("certificate: not of a proxy: %w; not of a user: %w", proxyErr, err)
 	}
 	owner := chain[0].Subject
 	if owner.CommonName == "" {
@@ -131,8 +131,8 @@ func verify(chain []*x509.Certificate, roots *x509.CertPool) error {
 	return err
 }
 
-// named returns the user in a proxy's headers. The name is empty if there is none.
-func (t *trust) named(h http.Header) user {
+// userFromHeaders returns the user in a proxy's headers. The name is empty if there is none.
+func (t *trust) userFromHeaders(h http.Header) user {
 	first := func(names []string) string {
 		for _, name := range names {
 			if v := h.Get(name); v != "" {
@@ -142,14 +142,14 @@ func (t *trust) named(h http.Header) user {
 		return ""
 	}
 
-	u := user{Username: first(t.user), UID: first(t.uid), Extra: map[string]authentication.ExtraValue{}}
-	for _, name := range t.group {
+	u := user{Username: first(t.userHeaders), UID: first(t.uidHeaders), Extra: map[string]authentication.ExtraValue{}}
+	for _, name := range t.groupHeaders {
 		u.Groups = append(u.Groups, h.Values(name)...)
 	}
 	u.Groups = slices.DeleteFunc(u.Groups, func(group string) bool { return group == "" })
 
 	for name, values := range h {
-		for _, prefix := range t.extra {
+		for _, prefix := range t.extraHeaderPrefixes {
 			if len(name) <= len(prefix) || !strings.EqualFold(name[:len(prefix)], prefix) {
 				continue
 			}

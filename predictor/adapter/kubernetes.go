@@ -29,7 +29,9 @@ const (
 // for the trusted CAs. Each kind of request has its own rate limit, so that
 // unknown tokens do not delay known users.
 type kubernetes struct {
-	who, may, maps rest.Interface // for TokenReviews, SubjectAccessReviews and ConfigMaps
+	tokenReviews  rest.Interface
+	accessReviews rest.Interface
+	configMaps    rest.Interface
 }
 
 // dial creates the clients, without sending a request. They only know the types that

@@ -26,12 +26,12 @@ func openAPI2() object {
 
 // openAPI3 describes the metrics in the newer form, which kubectl explain reads.
 func openAPI3() object {
-	text := object{"schema": object{"type": "string"}}
+	stringType := object{"schema": object{"type": "string"}}
 	return object{
 		"openapi": "3.0.0", "info": info(),
 		"paths": paths("#/components/schemas/", func(schema object) object {
 			return object{"content": object{"application/json": object{"schema": schema}}}
-		}, text),
+		}, stringType),
 		"components": object{"schemas": object{schemaName: valueList()}},
 	}
 }
@@ -46,12 +46,13 @@ func kind() object {
 
 // paths describes the paths of the two metrics. The two forms differ in where a
 // schema is defined, and in how responses and parameters refer to it.
-func paths(definitions string, response func(schema object) object, text object) object {
+func paths(definitions string, response func(schema object) object, stringType object) object {
 	parameter := func(name, in, description string) object {
 		p := object{"name": name, "in": in, "description": description, "required": in == "path"}
-		maps.Copy(p, text)
+		maps.Copy(p, stringType)
 		return p
 	}
+
 	all := object{}
 	for name, description := range map[string]string{
 		MetricName: "the load for which capacity is needed; 0: there is no forecast",

@@ -29,11 +29,15 @@ const (
 // A trust is the content of the map at one time. It is never changed. The zero trust
 // accepts no certificates.
 type trust struct {
-	clients *x509.CertPool // CAs of users' certificates; nil: none
-	proxies *x509.CertPool // CAs of proxies, which may act for users; nil: none
-	names   []string       // of the certificates of proxies; empty: any
+	clients    *x509.CertPool // CAs of users' certificates; nil: none
+	proxies    *x509.CertPool // CAs of proxies, which may act for users; nil: none
+	proxyNames []string       // the common names that a proxy's certificate may have; empty: any
 
-	user, uid, group, extra []string // names of the headers in which proxies send the user; extra are prefixes
+	// The HTTP headers in which a proxy describes the user.
+	userHeaders         []string
+	uidHeaders          []string
+	groupHeaders        []string
+	extraHeaderPrefixes []string
 }
 
 // readTrust parses the map's data. If it has no CA for a purpose, no
@@ -51,8 +55,8 @@ func readTrust(data map[string]string) (*trust, error) {
 	}
 
 	for key, into := range map[string]*[]string{
-		"requestheader-allowed-names": &t.names, "requestheader-username-headers": &t.user, "requestheader-uid-headers": &t.uid,
-		"requestheader-group-headers": &t.group, "requestheader-extra-headers-prefix": &t.extra,
+		"requestheader-allowed-names": &t.proxyNames, "requestheader-username-headers": &t.userHeaders, "requestheader-uid-headers": &t.uidHeaders,
+		"requestheader-group-headers": &t.groupHeaders, "requestheader-extra-headers-prefix": &t.extraHeaderPrefixes,
 	} {
 		if data[key] == "" {
 			continue
@@ -70,7 +74,7 @@ func (g *guard) readMap(ctx context.Context) (version string, err error) {
 	defer cancel()
 
 	var list core.ConfigMapList
-	switch err := g.api.maps.Get().Namespace(trustNamespace).Resource("configmaps").VersionedParams(selectMap(""), metav1.ParameterCodec).Do(ctx).Into(&list); {
+	switch err := g.api.configMaps.Get().Namespace(trustNamespace).Resource("configmaps").VersionedParams(selectMap(""), metav1.ParameterCodec).Do(ctx).Into(&list); {
 	case apierrors.IsForbidden(err):
 		return "", fmt.Errorf("bind this service account to the Role extension-apiserver-authentication-reader in %s: %w", trustNamespace, err)
 	case err != nil:
@@ -106,7 +110,7 @@ func (g *guard) follow(ctx context.Context) {
 			return
 		}
 		if err != nil {
-			g.outage.Do(func() {
+			g.outageLog.Do(func() {
 				g.log.Error("could not read the cluster's trusted authorities; still using the previous ones", "error", err)
 			})
 		}
@@ -130,7 +134,7 @@ func (g *guard) watch(ctx context.Context) error {
 
 	options := selectMap(version)
 	options.Watch = true
-	changes, err := g.api.maps.Get().Namespace(trustNamespace).Resource("configmaps").VersionedParams(options, metav1.ParameterCodec).Watch(ctx)
+	changes, err := g.api.configMaps.Get().Namespace(trustNamespace).Resource("configmaps").VersionedParams(options, metav1.ParameterCodec).Watch(ctx)
 	if err != nil {
 		return fmt.Errorf("watch ConfigMap %s: %w", trustName, err)
 	}

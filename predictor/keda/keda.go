@@ -34,11 +34,11 @@ const (
 
 // Limits of a client.
 const (
-	maxMessage  = 64 << 10 // bytes
-	maxStreams  = 256      // for each connection
-	maxTarget   = 1e12
-	lookEvery   = time.Second // how often a stream checks for a change
-	closeWithin = 3 * time.Second
+	maxMessage   = 64 << 10 // bytes
+	maxStreams   = 256      // for each connection
+	maxTarget    = 1e12
+	pollInterval = time.Second // how often a stream checks for a change
+	closeWithin  = 3 * time.Second
 )
 
 // silence sets when the connection of an unresponsive KEDA is closed. KEDA keeps its
@@ -80,7 +80,7 @@ func Listen(ctx context.Context, cfg Config, region string, load Published, log 
 
 	creds := insecure.NewCredentials()
 	if cfg.Cert != "" {
-		secure, err := secured(cfg, log)
+		secure, err := tlsConfig(cfg, log)
 		if err != nil {
 			return nil, err
 		}
@@ -97,16 +97,16 @@ func Listen(ctx context.Context, cfg Config, region string, load Published, log 
 		grpc.MaxRecvMsgSize(maxMessage), grpc.MaxSendMsgSize(maxMessage), grpc.MaxConcurrentStreams(maxStreams),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: alive.Never}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 10 * time.Second, PermitWithoutStream: true}),
-		grpc.UnaryInterceptor(s.count), grpc.StreamInterceptor(s.countStream),
+		grpc.UnaryInterceptor(s.countUnary), grpc.StreamInterceptor(s.countStream),
 	)
 	RegisterExternalScalerServer(s.grpc, s)
 	log.Info("KEDA listener", "address", s.listener.Addr().String(), "tls", cfg.Cert != "")
 	return s, nil
 }
 
-// secured returns the TLS configuration. It reads the files again for every connection,
+// tlsConfig returns the TLS configuration. It reads the files again for every connection,
 // so that renewed certificates and CAs are used.
-func secured(cfg Config, log *slog.Logger) (*tls.Config, error) {
+func tlsConfig(cfg Config, log *slog.Logger) (*tls.Config, error) {
 	cert, err := pki.OpenServing(cfg.Cert, cfg.Key, log)
 	if err != nil {
 		return nil, fmt.Errorf("cert and key: %w", err)
@@ -148,16 +148,16 @@ func (s *Server) Serve(ctx context.Context) error {
 	}
 
 	close(s.stop) // this ends the streams
-	left := make(chan struct{})
+	stopped := make(chan struct{})
 	go func() {
-		defer close(left)
+		defer close(stopped)
 		s.grpc.GracefulStop()
 	}()
 	select {
-	case <-left:
+	case <-stopped:
 	case <-time.After(closeWithin):
 		s.grpc.Stop()
-		<-left
+		<-stopped
 	}
 
 	if err := <-served; err != nil && !errors.Is(err, grpc.ErrServerStopped) {
@@ -187,15 +187,15 @@ func (s *Server) StreamIsActive(ref *ScaledObjectRef, out grpc.ServerStreamingSe
 		return err
 	}
 
-	tick := time.NewTicker(lookEvery)
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
-	for sent, active := false, false; ; {
-		load, unknown := s.value(t)
-		if now := load > 0; unknown == nil && (!sent || now != active) {
-			if err := out.Send(&IsActiveResponse{Result: now}); err != nil {
+	for hasSent, lastSent := false, false; ; {
+		load, loadErr := s.value(t)
+		if isActive := load > 0; loadErr == nil && (!hasSent || isActive != lastSent) {
+			if err := out.Send(&IsActiveResponse{Result: isActive}); err != nil {
 				return err
 			}
-			sent, active = true, now
+			hasSent, lastSent = true, isActive
 		}
 
 		select {
@@ -298,19 +298,19 @@ func (s *Server) target(ref *ScaledObjectRef) (target, error) {
 	return t, nil
 }
 
-func (s *Server) count(ctx context.Context, r any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+func (s *Server) countUnary(ctx context.Context, r any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 	response, err := handle(ctx, r)
-	s.counted(info.FullMethod, err)
+	s.recordRequest(info.FullMethod, err)
 	return response, err
 }
 
 func (s *Server) countStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
 	err := handle(srv, stream)
-	s.counted(info.FullMethod, err)
+	s.recordRequest(info.FullMethod, err)
 	return err
 }
 
-func (s *Server) counted(method string, err error) {
+func (s *Server) recordRequest(method string, err error) {
 	s.requests.WithLabelValues(method[len("/"+ExternalScaler_ServiceDesc.ServiceName+"/"):], status.Code(err).String()).Inc()
 	if status.Code(err) == codes.InvalidArgument {
 		s.log.Warn("refused an invalid request of KEDA", "error", err)
@@ -322,7 +322,7 @@ func (c Config) Check(log *slog.Logger) error {
 	if c.Listen == "" || c.Cert == "" {
 		return nil
 	}
-	if _, err := secured(c, log); err != nil {
+	if _, err := tlsConfig(c, log); err != nil {
 		return fmt.Errorf("keda: %w", err)
 	}
 	return nil

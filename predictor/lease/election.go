@@ -21,8 +21,8 @@ import (
 // long it has seen no change. The leader counts from before its write, and stops
 // leading after two thirds of the time that the others wait.
 
-// seen is the Lease of another predictor, and since when it has not changed.
-type seen struct {
+// observedRenewal is the last renewal of another predictor's Lease, and when this predictor first saw it.
+type observedRenewal struct {
 	renewed *metav1.MicroTime
 	since   time.Time
 }
@@ -34,6 +34,7 @@ func (e *Elector) Run(ctx context.Context) error {
 		<-ctx.Done()
 		return nil
 	}
+
 	tick := time.NewTicker(e.cfg.Duration / 8)
 	defer tick.Stop()
 	for {
@@ -50,29 +51,29 @@ func (e *Elector) Run(ctx context.Context) error {
 // turn renews the Lease, or tries to acquire it.
 func (e *Elector) turn(ctx context.Context) {
 	now := time.Now()
-	e.set(now.Before(e.lapses()))
+	e.setLeads(now.Before(e.leadsUntil()))
 
 	until := now.Add(e.cfg.Duration / 3)
-	if e.Leads() && e.lapses().Before(until) {
-		until = e.lapses() // it must stop leading by then, even if a request is still running
+	if e.Leads() && e.leadsUntil().Before(until) {
+		until = e.leadsUntil() // it must stop leading by then, even if a request is still running
 	}
 	inner, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
 	err := e.claim(inner, now)
-	e.set(time.Now().Before(e.lapses()))
+	e.setLeads(time.Now().Before(e.leadsUntil()))
 
 	if err == nil || ctx.Err() != nil {
-		e.bad = 0
+		e.failedTurns = 0
 		return
 	}
-	e.bad++
-	if e.bad&(e.bad-1) == 0 { // log only the 1st, 2nd, 4th, 8th … failure
-		e.log.Warn("could not read or write the Lease", "lease", e.cfg.Name, "turns", e.bad, "error", err)
+	e.failedTurns++
+	if e.failedTurns&(e.failedTurns-1) == 0 { // log only the 1st, 2nd, 4th, 8th … failure
+		e.log.Warn("could not read or write the Lease", "lease", e.cfg.Name, "turns", e.failedTurns, "error", err)
 	}
 }
 
-// lapses returns until when this predictor leads if it does not renew the Lease.
-func (e *Elector) lapses() time.Time { return e.renewed.Add(e.cfg.Duration * 2 / 3) }
+// leadsUntil returns until when this predictor leads if it does not renew the Lease.
+func (e *Elector) leadsUntil() time.Time { return e.renewed.Add(e.cfg.Duration * 2 / 3) }
 
 // claim writes this predictor's name to the Lease, unless another predictor holds it.
 func (e *Elector) claim(ctx context.Context, now time.Time) error {
@@ -82,7 +83,7 @@ func (e *Elector) claim(ctx context.Context, now time.Time) error {
 	}
 
 	spec := &lease.Spec
-	if !e.free(spec, now) {
+	if !e.mayClaim(spec, now) {
 		e.renewed = time.Time{}
 		e.shared.observe(lease)
 		return nil
@@ -110,15 +111,15 @@ func (e *Elector) claim(ctx context.Context, now time.Time) error {
 	return nil
 }
 
-// free reports whether this predictor may take over a Lease that it has just read.
-func (e *Elector) free(spec *coordination.LeaseSpec, now time.Time) bool {
+// mayClaim reports whether this predictor may take over a Lease that it has just read.
+func (e *Elector) mayClaim(spec *coordination.LeaseSpec, now time.Time) bool {
 	if h := value(spec.HolderIdentity); h == "" || h == e.cfg.Identity {
 		return true
 	}
-	if !spec.RenewTime.Equal(e.seen.renewed) {
-		e.seen = seen{spec.RenewTime, now}
+	if !spec.RenewTime.Equal(e.observed.renewed) {
+		e.observed = observedRenewal{spec.RenewTime, now}
 	}
-	return now.Sub(e.seen.since) >= time.Duration(value(spec.LeaseDurationSeconds))*time.Second
+	return now.Sub(e.observed.since) >= time.Duration(value(spec.LeaseDurationSeconds))*time.Second
 }
 
 // release releases the Lease, so that other predictors need not wait until it
@@ -127,7 +128,7 @@ func (e *Elector) release(ctx context.Context) {
 	if !e.Leads() {
 		return
 	}
-	e.set(false)
+	e.setLeads(false)
 
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.Duration/3)
 	defer cancel()

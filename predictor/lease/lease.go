@@ -48,9 +48,9 @@ type Elector struct {
 	shared *SharedLoad // nil: no load is shared
 
 	// Owned by Run.
-	renewed time.Time // when it started its last successful write to the Lease; zero if another predictor holds the Lease
-	seen    seen
-	bad     int // failed turns in a row
+	renewed     time.Time // when it started its last successful write to the Lease; zero if another predictor holds the Lease
+	observed    observedRenewal
+	failedTurns int // failed turns in a row
 }
 
 // Open prepares an election without sending a request.
@@ -60,9 +60,11 @@ func Open(cfg Config, log *slog.Logger) (*Elector, error) {
 		e.leads.Store(true)
 		return e, nil
 	}
+
 	if err := kubeconf.Lease(cfg).Validate(); err != nil {
 		return nil, err
 	}
+
 	var err error
 	if e.api, err = cfg.leases(); err != nil {
 		return nil, err
@@ -81,7 +83,7 @@ func Open(cfg Config, log *slog.Logger) (*Elector, error) {
 // Leads reports whether this predictor leads.
 func (e *Elector) Leads() bool { return e.leads.Load() }
 
-func (e *Elector) set(leads bool) {
+func (e *Elector) setLeads(leads bool) {
 	if e.leads.Swap(leads) != leads {
 		e.log.Info("leadership", "leads", leads, "lease", e.cfg.Name)
 	}

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// loadAnnotation has the leader's name and load. The name tells apart a leader of an older version, which
-	// leaves the annotation as it is.
+	// loadAnnotation has the leader's name and load. A leader of an older version does not update the
+	// annotation, so the load is used only if the name is that of the current holder.
 	loadAnnotation = "barrage.im/load"
 	// hold is how long a shared load applies. It is longer than the 15 s between an HPA's decisions, so the HPA
 	// sees a load at least once after edges were added for it.
@@ -26,8 +26,8 @@ const (
 // A SharedLoad passes the leader's load to the followers, so that an autoscaler gets at least that load from every
 // predictor. It is safe for concurrent use.
 type SharedLoad struct {
-	own  func() float64
-	hold time.Duration
+	ownLoad func() float64
+	hold    time.Duration
 
 	mu     sync.Mutex
 	recent []renewal // the oldest first
@@ -40,7 +40,7 @@ type renewal struct {
 
 // Share writes the result of own to the Lease while this predictor leads. Call it before Run.
 func (e *Elector) Share(own func() float64) *SharedLoad {
-	e.shared = &SharedLoad{own: own, hold: max(hold, e.cfg.Duration)}
+	e.shared = &SharedLoad{ownLoad: own, hold: max(hold, e.cfg.Duration)}
 	return e.shared
 }
 
@@ -73,7 +73,7 @@ func (s *SharedLoad) expired(r renewal) bool { return time.Since(r.at) >= s.hold
 func (s *SharedLoad) annotate(lease *coordination.Lease) {
 	delete(lease.Annotations, loadAnnotation)
 	if s != nil {
-		metav1.SetMetaDataAnnotation(&lease.ObjectMeta, loadAnnotation, value(lease.Spec.HolderIdentity)+" "+strconv.FormatFloat(s.own(), 'f', -1, 64))
+		metav1.SetMetaDataAnnotation(&lease.ObjectMeta, loadAnnotation, value(lease.Spec.HolderIdentity)+" "+strconv.FormatFloat(s.ownLoad(), 'f', -1, 64))
 	}
 }
 

@@ -105,6 +105,7 @@ func (b *builder) encodeKinds(w *writer) {
 
 	w.uint(len(kinds))
 	for i := range kinds {
+		// The low three bits hold the kind.
 		w.uint(lengths[i]<<3 | kinds[i])
 	}
 }

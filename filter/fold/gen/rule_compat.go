@@ -65,9 +65,14 @@ func (b *builder) decompose(dst []rune, r rune) []rune {
 
 // composeHangul composes a syllable from its letters, because ㉮ decomposes to two.
 func composeHangul(r []rune) []rune {
-	const leads, vowels, first = 0x1100, 0x1161, 0xAC00
-	if len(r) == 2 && r[0] >= leads && r[0] < leads+19 && r[1] >= vowels && r[1] < vowels+21 {
-		return []rune{first + ((r[0]-leads)*21+r[1]-vowels)*28}
+	const (
+		firstLead, leadCount   = 0x1100, 19
+		firstVowel, vowelCount = 0x1161, 21
+		tailCount              = 28
+		firstSyllable          = 0xAC00
+	)
+	if len(r) == 2 && r[0] >= firstLead && r[0] < firstLead+leadCount && r[1] >= firstVowel && r[1] < firstVowel+vowelCount {
+		return []rune{firstSyllable + ((r[0]-firstLead)*vowelCount+r[1]-firstVowel)*tailCount}
 	}
 	return r
 }
