@@ -39,17 +39,17 @@ type member struct {
 
 // A session is one connection of a member, from its join to its end.
 type session struct {
-	m         *member
-	websocket bool
-	resumes   bool
-	joined    bool          // Owned by Consume
-	in        chan struct{} // closed when the join is answered
-	head      uint64        // live once all messages up to here have arrived. Owned by Consume
-	live      chan struct{} // closed when the member has caught up
-	isLive    bool          // Owned by Consume
-	ended     chan struct{} // closed after the last byte
-	err       error         // why it ended; set before ended is closed
-	expected  atomic.Bool   // the connection was closed by this side
+	m             *member
+	websocket     bool
+	resumes       bool
+	joined        bool          // Owned by Consume
+	joinAnswered  chan struct{} // closed when the join is answered
+	head          uint64        // live once all messages up to here have arrived. Owned by Consume
+	live          chan struct{} // closed when the member has caught up
+	isLive        bool          // Owned by Consume
+	ended         chan struct{} // closed after the last byte
+	err           error         // why it ended; set before ended is closed
+	closeExpected atomic.Bool   // the connection was closed by this side
 }
 
 // connect opens a connection and joins.
@@ -57,6 +57,7 @@ func (m *member) connect(ctx context.Context) error {
 	opt := &m.run.opt
 	target := opt.servers[m.number%len(opt.servers)]
 	if opt.Scatter {
+		// Members are assigned to the rooms in turn. Consecutive members of one room go to consecutive edges.
 		room := m.number % opt.Rooms
 		place := m.number / opt.Rooms
 		target = opt.servers[(room+place)%len(opt.servers)]
@@ -66,7 +67,7 @@ func (m *member) connect(ctx context.Context) error {
 		return err
 	}
 
-	s := &session{m: m, websocket: isWebSocket(target), in: make(chan struct{}), live: make(chan struct{}), ended: make(chan struct{})}
+	s := &session{m: m, websocket: isWebSocket(target), joinAnswered: make(chan struct{}), live: make(chan struct{}), ended: make(chan struct{})}
 	token, err := m.run.tokens.Issue(fmt.Sprintf("bench-m%d", m.number))
 	if err != nil {
 		nc.Close()
@@ -93,7 +94,7 @@ func (m *member) connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.await(ctx, s.in)
+	return s.await(ctx, s.joinAnswered)
 }
 
 // catchUp waits until the member has everything up to the room's head at its join. In a
@@ -117,7 +118,7 @@ func (s *session) await(ctx context.Context, event <-chan struct{}) error {
 // disconnect ends the member's connection from this side and waits until it has ended.
 func (m *member) disconnect() {
 	s := m.session.Load()
-	s.expected.Store(true)
+	s.closeExpected.Store(true)
 	m.conn.Disconnect()
 	<-s.ended
 }
@@ -145,9 +146,9 @@ func (s *session) Consume(c *lean.Conn, data []byte) (int, error) {
 	if s.websocket {
 		used, err = lean.Messages(data, c.Write, func(payload []byte) error {
 			if s.m.run.opt.encoding == protocol.JSON {
-				return s.lines(c, payload)
+				return s.handleLines(c, payload)
 			}
-			rest, err := s.stream(c, payload)
+			rest, err := s.handleFrames(c, payload)
 			if err == nil && len(rest) > 0 {
 				err = errors.New("a WebSocket message ends inside a frame")
 			}
@@ -155,7 +156,7 @@ func (s *session) Consume(c *lean.Conn, data []byte) (int, error) {
 		})
 	} else {
 		var rest []byte
-		rest, err = s.stream(c, data)
+		rest, err = s.handleFrames(c, data)
 		used = len(data) - len(rest)
 	}
 
@@ -167,8 +168,8 @@ func (s *session) Consume(c *lean.Conn, data []byte) (int, error) {
 	return used, err
 }
 
-// stream handles the whole frames at the front of data.
-func (s *session) stream(c *lean.Conn, data []byte) ([]byte, error) {
+// handleFrames handles the whole frames at the front of data.
+func (s *session) handleFrames(c *lean.Conn, data []byte) ([]byte, error) {
 	for len(data) > 0 {
 		frame, rest, err := protocol.NextFrame(data, protocol.MaxServerFrame)
 		if err != nil || frame == nil {
@@ -219,14 +220,14 @@ func (s *session) deliver(field []byte) error {
 			return errBatch
 		}
 		batch = batch[n:]
-		if err := s.message(message); err != nil {
+		if err := s.decodeMessage(message); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *session) message(m []byte) error {
+func (s *session) decodeMessage(m []byte) error {
 	var seq uint64
 	var text []byte
 	for len(m) > 0 {
@@ -278,7 +279,7 @@ func (s *session) control(c *lean.Conn, frame []byte) error {
 
 func (s *session) onJoined(j *wire.Joined) {
 	if !s.joined {
-		defer close(s.in)
+		defer close(s.joinAnswered)
 	}
 	s.joined = true
 	s.head = j.GetHead()
@@ -308,7 +309,7 @@ func (s *session) checkLive() {
 // Closed implements lean.Handler.
 func (s *session) Closed(err error) {
 	s.err = err
-	if !s.expected.Load() && s.isLive {
+	if !s.closeExpected.Load() && s.isLive {
 		s.m.run.lostConnection(err)
 	}
 	close(s.ended)
@@ -319,6 +320,6 @@ func (s *session) Closed(err error) {
 func (m *member) leave() {
 	s := m.session.Load()
 	if s != nil {
-		s.expected.Store(true)
+		s.closeExpected.Store(true)
 	}
 }

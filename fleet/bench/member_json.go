@@ -7,8 +7,8 @@ import (
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
 )
 
-// lines handles the JSON frames of a WebSocket message.
-func (s *session) lines(c *lean.Conn, payload []byte) error {
+// handleLines handles the JSON frames of a WebSocket message.
+func (s *session) handleLines(c *lean.Conn, payload []byte) error {
 	for line := range bytes.Lines(payload) {
 		line = bytes.TrimSpace(line)
 		if bytes.HasPrefix(line, []byte(`{"batch":`)) {

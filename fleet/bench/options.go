@@ -168,6 +168,7 @@ func (o *options) check() error {
 		return fmt.Errorf("--rate %v: must be above 0", o.Rate)
 	case o.Size < ledger.MarkerSize || o.Size > protocol.MaxMessage:
 		return fmt.Errorf("--size %d: between %d and %d, since every message carries a marker", o.Size, ledger.MarkerSize, protocol.MaxMessage)
+	// A marker has four hexadecimal digits for the number of its publisher.
 	case o.Rooms*o.Publishers > 0xffff:
 		return fmt.Errorf("%d publishers: at most %d", o.Rooms*o.Publishers, 0xffff)
 	case o.Compress && slices.ContainsFunc(o.servers, func(u *url.URL) bool { return !isWebSocket(u) }):

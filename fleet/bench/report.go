@@ -84,7 +84,8 @@ func (r *run) report() Report {
 	if delivered > 0 {
 		rep.CPUPerDelivery = rep.ServerCPUSeconds * 1e6 / delivered
 	}
-	if n := r.after.messages - r.before.messages; n > 0 && o.mode != "storm" { // its first connections are gone
+	// After a storm, the byte counts of the members' first connections are no longer available.
+	if n := r.after.messages - r.before.messages; n > 0 && o.mode != "storm" {
 		rep.BytesPerDelivery = (float64(r.after.bytes) - float64(r.before.bytes)) / float64(n)
 	}
 
@@ -95,8 +96,8 @@ func (r *run) report() Report {
 	}
 
 	r.mu.Lock()
-	rep.LostConnections = r.lost
-	rep.FirstLost = r.why
+	rep.LostConnections = r.lostConnections
+	rep.FirstLost = r.firstLossReason
 	r.mu.Unlock()
 	if rep.LostConnections > 0 {
 		rep.Problems = append(rep.Problems, fmt.Sprintf("%d connections broke, the first with: %s", rep.LostConnections, rep.FirstLost))

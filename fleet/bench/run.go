@@ -46,9 +46,9 @@ type run struct {
 	joinCPU  []float64 // µs for each member, by server process
 	recovery *Recovery
 
-	mu   sync.Mutex // guards the fields below
-	lost uint64     // connections that broke
-	why  string     // the error of the first of them
+	mu              sync.Mutex // guards the fields below
+	lostConnections uint64     // connections that broke
+	firstLossReason string     // the error of the first of them
 }
 
 // A reading has the values that are read at the start and the end of the measured period.
@@ -105,6 +105,7 @@ func (r *run) open(ctx context.Context) error {
 		r.members = append(r.members, &member{run: r, number: n, room: r.roomName(room), track: r.ledger.Member(room)})
 	}
 	for i, p := range r.publishers {
+		// With --read-back, only the first publisher of each room reads the messages.
 		if r.opt.publishersJoin() || r.opt.ReadBack && i < r.opt.Rooms {
 			p.track = r.ledger.Member(i % r.opt.Rooms)
 		}
@@ -115,7 +116,7 @@ func (r *run) open(ctx context.Context) error {
 	}
 
 	for first := 0; first < len(r.publishers); {
-		n := r.nextClient(first)
+		n := r.publishersOfNextClient(first)
 		rooms := make([]string, n)
 		for i := range rooms {
 			rooms[i] = r.roomName((first + i) % r.opt.Rooms)
@@ -128,8 +129,8 @@ func (r *run) open(ctx context.Context) error {
 	return nil
 }
 
-// nextClient returns how many publishers, from first on, share the next connection.
-func (r *run) nextClient(first int) int {
+// publishersOfNextClient returns how many publishers, from first on, share the next connection.
+func (r *run) publishersOfNextClient(first int) int {
 	switch {
 	case r.opt.Connections > 0:
 		return (len(r.publishers) - first) / (r.opt.Connections - len(r.clients))
@@ -287,8 +288,8 @@ func (r *run) showProgress(ctx context.Context) <-chan struct{} {
 func (r *run) lostConnection(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.lost++
-	if r.lost == 1 {
-		r.why = err.Error()
+	r.lostConnections++
+	if r.lostConnections == 1 {
+		r.firstLossReason = err.Error()
 	}
 }

@@ -30,15 +30,15 @@ const (
 	// lossTimeout is how long a message may take before it counts as lost. The SDK
 	// retries it in the meantime.
 	lossTimeout = protocol.MaxPublishTimeout
-	// late is the delivery time above which users would consider the service broken.
-	late = 10 * time.Second
-	// maxLate is the tolerated percentage of late messages, and of refused ones:
+	// lateAfter is the delivery time above which users would consider the service broken.
+	lateAfter = 10 * time.Second
+	// maxLatePercent is the tolerated percentage of late messages, and of refused ones:
 	// networks have short faults.
-	maxLate = 1
-	// keep is how long the results of a message are kept.
-	keep = 30 * time.Minute
-	// enough is how many messages must be delivered before there is a verdict.
-	enough = 10
+	maxLatePercent = 1
+	// resultRetention is how long the results of a message are kept.
+	resultRetention = 30 * time.Minute
+	// minDelivered is how many messages must be delivered before there is a verdict.
+	minDelivered = 10
 )
 
 // Config says where the clients connect, and with which tokens.
@@ -64,22 +64,22 @@ type Canary struct {
 
 // regionClient is the client of one region, with the messages that it has sent.
 type regionClient struct {
-	region   string
-	err      error          // why it has not connected yet; nil after the first connection
-	heard    time.Time      // when it sent the newest message that it has received back
-	messages []*sentMessage // sent messages; the first one has the number first
-	first    int
+	region         string
+	err            error          // why it has not connected yet; nil after the first connection
+	lastEchoSentAt time.Time      // when it sent the newest message that it has received back
+	messages       []*sentMessage // oldest first
+	firstNumber    int            // the number of messages[0]
 }
 
 // sentMessage records the delivery of one message.
 type sentMessage struct {
-	sent   time.Time
-	err    error           // why it was refused; nil if it was not
-	home   time.Duration   // time until its own region received it; 0: not yet
-	away   time.Duration   // time until another region received it; 0: not yet
-	got    map[string]bool // regions that have received it
-	viewed time.Time       // when its own region's viewer received it; zero: not yet
-	twice  bool            // a region has received it twice
+	sent        time.Time
+	err         error           // why it was refused; nil if it was not
+	localDelay  time.Duration   // time until its own region received it; 0: not yet
+	remoteDelay time.Duration   // time until another region received it; 0: not yet
+	receivedBy  map[string]bool // regions that have received it
+	viewed      time.Time       // when its own region's viewer received it; zero: not yet
+	twice       bool            // a region has received it twice
 }
 
 var errStarting = errors.New("no connection yet")
@@ -112,7 +112,7 @@ func (c *Canary) Close() {
 func (c *Canary) run(ctx context.Context, region string) {
 	user := c.cfg.Prefix + "canary-" + region
 	cfg := client.Config{
-		Endpoints: c.cfg.Regions[region], PublishTimeout: lossTimeout, Dialer: stay{c.cfg.Dialer, c.cfg.Regions[region]},
+		Endpoints: c.cfg.Regions[region], PublishTimeout: lossTimeout, Dialer: regionDialer{c.cfg.Dialer, c.cfg.Regions[region]},
 	}
 	if c.cfg.Token != nil {
 		cfg.Token = func(context.Context) (string, error) { return c.cfg.Token(user, c.room) }
@@ -121,6 +121,7 @@ func (c *Canary) run(ctx context.Context, region string) {
 	for ctx.Err() == nil {
 		err := c.runClient(ctx, region, cfg)
 		c.mu.Lock()
+		// Only a client that has never connected reports its error.
 		if sender := c.clients[region]; sender.err != nil && err != nil {
 			sender.err = err
 		}
@@ -128,7 +129,7 @@ func (c *Canary) run(ctx context.Context, region string) {
 
 		select { // a token or a room may be refused until an operator corrects the configuration
 		case <-ctx.Done():
-		case <-time.After(late):
+		case <-time.After(lateAfter):
 		}
 	}
 }
@@ -136,7 +137,7 @@ func (c *Canary) run(ctx context.Context, region string) {
 // runClient connects a region's clients and sends messages until one of them is closed
 // permanently.
 func (c *Canary) runClient(ctx context.Context, region string, cfg client.Config) error {
-	dialing, cancel := context.WithTimeout(ctx, late)
+	dialing, cancel := context.WithTimeout(ctx, lateAfter)
 	defer cancel()
 	viewer, err := c.dialViewer(dialing, region, cfg)
 	if err != nil {
@@ -177,7 +178,7 @@ func (c *Canary) runClient(ctx context.Context, region string, cfg client.Config
 			}
 		}
 
-		number, message := c.send(sender)
+		number, message := c.recordSend(sender)
 		settle := func(_ client.Ack, err error) {
 			c.mu.Lock()
 			defer c.mu.Unlock()
@@ -189,21 +190,21 @@ func (c *Canary) runClient(ctx context.Context, region string, cfg client.Config
 	}
 }
 
-// send records a new message, and drops the messages that are older than keep.
-func (c *Canary) send(sender *regionClient) (number int, message *sentMessage) {
+// recordSend records a new message, and drops the messages that are older than resultRetention.
+func (c *Canary) recordSend(sender *regionClient) (number int, message *sentMessage) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	now := time.Now()
-	for len(sender.messages) > 0 && now.Sub(sender.messages[0].sent) > keep {
+	for len(sender.messages) > 0 && now.Sub(sender.messages[0].sent) > resultRetention {
 		sender.messages[0] = nil
 		sender.messages = sender.messages[1:]
-		sender.first = sender.first + 1
+		sender.firstNumber++
 	}
 
-	message = &sentMessage{sent: now, got: map[string]bool{}}
+	message = &sentMessage{sent: now, receivedBy: map[string]bool{}}
 	sender.messages = append(sender.messages, message)
-	return sender.first + len(sender.messages) - 1, message
+	return sender.firstNumber + len(sender.messages) - 1, message
 }
 
 // findLocked returns the sender and the record of a message, or nil if it has none.
@@ -214,10 +215,10 @@ func (c *Canary) findLocked(m client.Message) (*regionClient, *sentMessage) {
 	_, err := fmt.Sscanf(m.Text, "%s %d", &from, &number)
 
 	sender := c.clients[from]
-	if err != nil || sender == nil || number < sender.first || number >= sender.first+len(sender.messages) {
+	if err != nil || sender == nil || number < sender.firstNumber || number >= sender.firstNumber+len(sender.messages) {
 		return nil, nil
 	}
-	return sender, sender.messages[number-sender.first]
+	return sender, sender.messages[number-sender.firstNumber]
 }
 
 func (c *Canary) receive(region string, list []client.Message) {
@@ -231,15 +232,15 @@ func (c *Canary) receive(region string, list []client.Message) {
 
 		took := max(time.Since(message.sent), 1) // 0 would mean that it has not arrived
 		switch {
-		case message.got[region]:
+		case message.receivedBy[region]:
 			message.twice = true
 		case region == sender.region:
-			message.home = took
-			sender.heard = message.sent
-		case message.away == 0:
-			message.away = took
+			message.localDelay = took
+			sender.lastEchoSentAt = message.sent
+		case message.remoteDelay == 0:
+			message.remoteDelay = took
 		}
-		message.got[region] = true
+		message.receivedBy[region] = true
 	}
 }
 
@@ -268,24 +269,24 @@ func (c *Canary) Account(region string, since time.Time) (known bool, figures st
 
 		sent++
 		age := now.Sub(message.sent)
-		delivered := message.home > 0 && (message.away > 0 || len(c.clients) == 1)
+		delivered := message.localDelay > 0 && (message.remoteDelay > 0 || len(c.clients) == 1)
 		switch {
 		case message.twice:
 			twice++
 		case message.err != nil:
-			refused = refused + 1
+			refused++
 			lastRefusal = message.err
 		case delivered:
-			if max(message.home, message.away) > late {
+			if max(message.localDelay, message.remoteDelay) > lateAfter {
 				slow++
 			} else {
 				inTime++
 			}
-		case age > lossTimeout && (message.home == 0 || c.missing(region, message, lossTimeout)):
+		case age > lossTimeout && (message.localDelay == 0 || c.missedElsewhere(region, message, lossTimeout)):
 			lost++
 		case age > lossTimeout:
 			inTime++ // no other region was able to receive it
-		case age > late && (message.home == 0 || c.missing(region, message, late)):
+		case age > lateAfter && (message.localDelay == 0 || c.missedElsewhere(region, message, lateAfter)):
 			slow++
 		}
 	}
@@ -297,27 +298,27 @@ func (c *Canary) Account(region string, since time.Time) (known bool, figures st
 	}{
 		{lost, 0, "were lost"},
 		{twice, 0, "arrived twice"},
-		{refused, sent * maxLate / 100, fmt.Sprintf("were refused: %v", lastRefusal)},
-		{slow, sent * maxLate / 100, fmt.Sprintf("took more than %s", late)},
+		{refused, sent * maxLatePercent / 100, fmt.Sprintf("were refused: %v", lastRefusal)},
+		{slow, sent * maxLatePercent / 100, fmt.Sprintf("took more than %s", lateAfter)},
 	} {
 		if failure.n > failure.tolerated {
 			broken = append(broken, fmt.Sprintf("%d of %d canary messages %s", failure.n, sent, failure.what))
 		}
 	}
 
-	if silence := sender.viewerSilence(since, now); silence > late {
-		broken = append(broken, fmt.Sprintf("the canary's viewer waited %.1f s for a message; the limit is %s", silence.Seconds(), late))
+	if silence := sender.viewerSilence(since, now); silence > lateAfter {
+		broken = append(broken, fmt.Sprintf("the canary's viewer waited %.1f s for a message; the limit is %s", silence.Seconds(), lateAfter))
 	}
-	return inTime >= enough || len(broken) > 0, figures, broken
+	return inTime >= minDelivered || len(broken) > 0, figures, broken
 }
 
-// missing reports whether another region should have received the message by now. All
+// missedElsewhere reports whether another region should have received the message by now. All
 // messages of a room have one order, so a region that has received a later message of
 // its own must have received this one too. A region that does not receive its own
 // messages either says nothing about this one.
-func (c *Canary) missing(region string, message *sentMessage, after time.Duration) bool {
+func (c *Canary) missedElsewhere(region string, message *sentMessage, after time.Duration) bool {
 	for _, other := range c.clients {
-		if other.region != region && other.heard.Sub(message.sent) > after {
+		if other.region != region && other.lastEchoSentAt.Sub(message.sent) > after {
 			return true
 		}
 	}

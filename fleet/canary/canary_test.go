@@ -49,7 +49,7 @@ func TestAccount(t *testing.T) {
 		"the other region is away":  {during: func(s *clienttest.Server) { s.Down(us) }, region: "eu", known: true},
 		"its edges are away":        {during: func(s *clienttest.Server) { s.Down(eu) }, region: "eu", known: true, wantText: "canary messages were refused"},
 		"a restart of an edge":      {during: func(s *clienttest.Server) { s.Down(eu); time.Sleep(time.Second); s.Up(eu) }, region: "eu", known: true},
-		"away for longer than late": {during: func(s *clienttest.Server) { s.Down(eu); time.Sleep(2 * late); s.Up(eu) }, region: "eu", known: true, wantText: "took more than 10s"},
+		"away for longer than late": {during: func(s *clienttest.Server) { s.Down(eu); time.Sleep(2 * lateAfter); s.Up(eu) }, region: "eu", known: true, wantText: "took more than 10s"},
 		"one is lost in each region": {service: func(s *clienttest.Server) {
 			changed(s, func(x string) string { return strings.Replace(x, "eu 7", "x", 1) })
 		}, region: "eu", known: true, wantText: "canary messages were lost"},
@@ -151,7 +151,7 @@ func TestAccountReportsFrozenViewer(t *testing.T) {
 		began := time.Now()
 		all := start(t.Context(), Config{Regions: map[string][]string{"eu": {eu}}, Dialer: &splitDialer{first: clienttest.New(), rest: clienttest.New()}})
 		defer all.Close()
-		time.Sleep(late + time.Second)
+		time.Sleep(lateAfter + time.Second)
 		_, _, broken := all.Account("eu", began)
 		if len(broken) != 1 || !strings.Contains(broken[0], "viewer waited") {
 			t.Errorf("broken: %q; want only the viewer's wait", broken)

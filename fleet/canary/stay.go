@@ -11,14 +11,14 @@ import (
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
-// stay refuses connections to other regions. An edge in trouble redirects its clients
+// regionDialer refuses connections to other regions. An edge in trouble redirects its clients
 // to them, and a client that follows would no longer notice the problem.
-type stay struct {
+type regionDialer struct {
 	client.Dialer
 	endpoints []string
 }
 
-func (s stay) Dial(ctx context.Context, endpoint string) (client.Conn, error) {
+func (s regionDialer) Dial(ctx context.Context, endpoint string) (client.Conn, error) {
 	if !slices.ContainsFunc(s.endpoints, func(e string) bool { return host(e) == host(endpoint) }) {
 		return nil, fmt.Errorf("%s is not in this region", endpoint)
 	}

@@ -44,7 +44,7 @@ func (c *Canary) view(region string, list []client.Message) {
 // had already received. Delays that affect both count as late messages instead.
 func (b *regionClient) viewerSilence(since, now time.Time) (longest time.Duration) {
 	for _, message := range b.messages {
-		if message.sent.Before(since) || message.home == 0 {
+		if message.sent.Before(since) || message.localDelay == 0 {
 			continue
 		}
 
@@ -52,7 +52,7 @@ func (b *regionClient) viewerSilence(since, now time.Time) (longest time.Duratio
 		if until.IsZero() {
 			until = now
 		}
-		longest = max(longest, until.Sub(message.sent)-message.home)
+		longest = max(longest, until.Sub(message.sent)-message.localDelay)
 	}
 	return longest
 }

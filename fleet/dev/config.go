@@ -111,9 +111,9 @@ func (c Config) Validate() error {
 	return errors.Join(append(errs, rules.Config{Hook: c.Hook}.Validate())...)
 }
 
-// closed reports whether visitors need an access token: either other machines can
+// needsAccessToken reports whether visitors need an access token: either other machines can
 // connect, or the user has set a token.
-func (c Config) closed() bool {
+func (c Config) needsAccessToken() bool {
 	return c.Access != "" || !isLoopback(c.HTTP) || !isLoopback(c.TCP)
 }
 

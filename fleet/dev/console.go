@@ -81,11 +81,11 @@ func (f *federation) startConsole(ctx context.Context) error {
 	}
 
 	f.consoleURL = "http://" + service.Addr().String()
-	f.console, err = stack.SignInLink(f.consoleURL, "you", key, certificateLife)
+	f.signInLink, err = stack.SignInLink(f.consoleURL, "you", key, certificateLife)
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(f.operatorDir(), stack.ConsoleLink), []byte(f.console+"\n"), 0o600)
+	return os.WriteFile(filepath.Join(f.operatorDir(), stack.ConsoleLink), []byte(f.signInLink+"\n"), 0o600)
 }
 
 // newAdminKey returns a key that lasts for this run, and writes its public key.

@@ -19,7 +19,7 @@ import (
 const (
 	// folderDemo also marks a data directory as that of a demo. No region can have this name.
 	folderDemo = "_demo"
-	// minDemoRegions keep a quorum without one of them.
+	// minDemoRegions is the fewest regions that keep a quorum when one of them is down.
 	minDemoRegions = 3
 )
 

@@ -35,7 +35,7 @@ type federation struct {
 	ports atomic.Pointer[[]regionPort] // nil until all regions are running
 
 	consoleURL  string // without a token
-	console     string // link that signs in to the console
+	signInLink  string // link that signs in to the console
 	serverToken string // for the API for applications' servers
 	fingerprint string // SHA-256 of the certificate of QUIC, in hexadecimal
 }
@@ -79,7 +79,7 @@ func start(ctx context.Context, cfg Config, ca *pki.CA, log *slog.Logger) (_ *fe
 		}
 	}
 
-	f.gate, err = openGate(filepath.Join(cfg.Data, folderVisitors), cfg.Access.Reveal(), cfg.closed())
+	f.gate, err = openGate(filepath.Join(cfg.Data, folderVisitors), cfg.Access.Reveal(), cfg.needsAccessToken())
 	if err != nil {
 		return nil, fmt.Errorf("the keys of visitors: %w", err)
 	}
@@ -91,7 +91,7 @@ func start(ctx context.Context, cfg Config, ca *pki.CA, log *slog.Logger) (_ *fe
 		return nil, fmt.Errorf("the operator's directory: %w", err)
 	}
 	if cfg.QUIC != "" {
-		f.fingerprint, err = f.makePublic()
+		f.fingerprint, err = f.createQUICCertificate()
 		if err != nil {
 			return nil, fmt.Errorf("a certificate for --quic: %w", err)
 		}
@@ -238,7 +238,7 @@ func (f *federation) startEdge(ctx context.Context, s *site) error {
 	cfg := edgenode.Default()
 	cfg.Name = name
 	cfg.Region = s.region
-	cfg.Anonymous = !f.cfg.closed()
+	cfg.Anonymous = !f.cfg.needsAccessToken()
 	cfg.Auth.Keys = []string{token.EdDSA + ":" + f.gate.publicKey()}
 	cfg.Tracing = f.cfg.Tracing
 	cfg.Admission = f.cfg.Admission

@@ -80,11 +80,11 @@ func openGate(dir, access string, closed bool) (*gate, error) {
 	if err != nil {
 		return nil, err
 	}
-	return g, os.WriteFile(g.ownToken(), []byte(ownerToken+"\n"), 0o600)
+	return g, os.WriteFile(g.ownerTokenPath(), []byte(ownerToken+"\n"), 0o600)
 }
 
-func (g *gate) publicKey() string { return filepath.Join(g.dir, fileTokenPub) }
-func (g *gate) ownToken() string  { return filepath.Join(g.dir, fileOwnToken) }
+func (g *gate) publicKey() string      { return filepath.Join(g.dir, fileTokenPub) }
+func (g *gate) ownerTokenPath() string { return filepath.Join(g.dir, fileOwnToken) }
 
 func (g *gate) sign(user, name, role string, life time.Duration) (string, error) {
 	return g.signClaims(user, token.Claims{Name: name, Rooms: everywhere(role, token.Trace)}, life)

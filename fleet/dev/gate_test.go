@@ -140,8 +140,8 @@ func TestGateTokenRequirement(t *testing.T) {
 	} {
 		cfg := Default()
 		cfg.HTTP = address
-		if err := cfg.Validate(); err != nil || cfg.closed() != want {
-			t.Errorf("%s: closed %t, %v", address, cfg.closed(), err)
+		if err := cfg.Validate(); err != nil || cfg.needsAccessToken() != want {
+			t.Errorf("%s: closed %t, %v", address, cfg.needsAccessToken(), err)
 		}
 	}
 	for address, want := range map[string]string{

@@ -17,7 +17,7 @@ func greet(w io.Writer, cfg Config, f *federation, temporary bool) {
 	program := ops.ShellWord(os.Args[0]) // as the user typed it, so that the printed commands can be copied
 	if cfg.json {
 		_ = ops.WriteJSON(w, map[string]string{ // the server runs even if nobody reads this
-			"url": "http://" + localAddress(first.http) + "/" + f.gate.fragment(), "tcp": localAddress(first.tcp), "console": f.console,
+			"url": "http://" + localAddress(first.http) + "/" + f.gate.fragment(), "tcp": localAddress(first.tcp), "console": f.signInLink,
 			"server": first.address, "tls": f.operatorDir(), "server_token": f.serverToken, "data": cfg.Data,
 		})
 		return
@@ -43,7 +43,7 @@ func greet(w io.Writer, cfg Config, f *federation, temporary bool) {
 		if len(f.sites) > 1 {
 			region = "  " + s.region
 		}
-		for _, host := range visible(s.http) {
+		for _, host := range browserAddresses(s.http) {
 			line(label, "http://%s/%s%s", host, f.gate.fragment(), region)
 			label = ""
 		}
@@ -57,8 +57,8 @@ func greet(w io.Writer, cfg Config, f *federation, temporary bool) {
 
 	tcp := localAddress(first.tcp)
 	web := localAddress(first.http)
-	if cfg.closed() {
-		line("chat", "%s chat --server tcp://%s --token-file %s %s", program, tcp, ops.ShellWord(f.gate.ownToken()), room)
+	if cfg.needsAccessToken() {
+		line("chat", "%s chat --server tcp://%s --token-file %s %s", program, tcp, ops.ShellWord(f.gate.ownerTokenPath()), room)
 		line("load test", "%s bench fanout --server ws://%s/v1/ws --token-key %s", program, web, ops.ShellWord(filepath.Join(f.gate.dir, fileTokenKey)))
 	} else {
 		line("chat", "%s chat --server tcp://%s %s", program, tcp, room)
@@ -75,7 +75,7 @@ func greet(w io.Writer, cfg Config, f *federation, temporary bool) {
 
 	line("back end", "export TOKEN=%s", f.serverToken)
 	line("", `curl -H "Authorization: Bearer $TOKEN" -d '{"text":"hello"}' http://%s/v1/rooms/%s/messages`, web, room)
-	line("console", "%s", f.console)
+	line("console", "%s", f.signInLink)
 	line("operate", "export BARRAGE_CORE_SERVER=%s BARRAGE_OPERATOR_TLS=%s; %s room list", first.address, ops.ShellWord(f.operatorDir()), program)
 
 	if temporary {
@@ -85,7 +85,7 @@ func greet(w io.Writer, cfg Config, f *federation, temporary bool) {
 	}
 
 	accessNote := "Every user of this machine can connect."
-	if cfg.closed() {
+	if cfg.needsAccessToken() {
 		accessNote = "Everyone who has the address above can connect: keep the token in it secret."
 	}
 	fmt.Fprintf(w, "\n  %s Ctrl-C stops it.\n\n", accessNote)
@@ -109,9 +109,9 @@ func localAddress(address string) string {
 	return address
 }
 
-// visible returns the addresses under which browsers reach a listener: on this
+// browserAddresses returns the addresses under which browsers reach a listener: on this
 // machine and, if it accepts them, on other machines of the same network.
-func visible(address string) []string {
+func browserAddresses(address string) []string {
 	list := []string{localAddress(address)}
 	_, port, err := net.SplitHostPort(address)
 	if err != nil || list[0] == address || inContainer() {

@@ -10,8 +10,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// addHomes adds a placement for each of several regions, and returns the policies that choose them by a prefix of the
-// room's name. Their shards are made while the server already runs.
+// addHomes adds a placement for each region, if there are several. It returns policies that assign rooms to them by
+// prefix, such as eu-* to eu. It does not wait until the placements have their shards.
 func (f *federation) addHomes(ctx context.Context, core rpc.OperatorClient) (policies []*rpc.Policy, err error) {
 	for _, s := range f.sites {
 		if len(f.sites) == 1 || s.region == rpc.DefaultPlacement {

@@ -16,9 +16,9 @@ import (
 //go:embed page
 var files embed.FS
 
-// policy prevents the page from loading anything from other hosts and from running
+// contentSecurityPolicy prevents the page from loading anything from other hosts and from running
 // inline scripts.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; media-src 'self'; " +
+const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; media-src 'self'; " +
 	"connect-src 'self' ws: wss:; base-uri 'none'; form-action 'self'; frame-ancestors 'none'"
 
 // A page is the web page of a region. Its edge serves it beside WebSocket.
@@ -74,7 +74,7 @@ func (p *page) handler() http.Handler {
 
 	protected := http.NewCrossOriginProtection().Handler(mux) // pages of other origins may read, but not change anything
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Security-Policy", policy)
+		w.Header().Set("Content-Security-Policy", contentSecurityPolicy)
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		w.Header().Set("Referrer-Policy", "no-referrer")
 		w.Header().Set("Cache-Control", "no-cache")

@@ -17,10 +17,10 @@ const publicLife = 10 * 24 * time.Hour
 
 func (f *federation) publicDir() string { return filepath.Join(f.cfg.Data, "public") }
 
-// makePublic creates the certificate of QUIC and WebTransport, and returns its
+// createQUICCertificate creates the certificate of QUIC and WebTransport, and returns its
 // fingerprint. With the fingerprint, browsers accept it although they do not know the
 // CA.
-func (f *federation) makePublic() (fingerprint string, err error) {
+func (f *federation) createQUICCertificate() (fingerprint string, err error) {
 	certificate, err := f.ca.Issue(pki.Public, "dev", []string{"127.0.0.1", "localhost"}, publicLife)
 	if err != nil {
 		return "", err

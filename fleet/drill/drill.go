@@ -114,18 +114,18 @@ type report struct {
 // A drill is one invocation.
 type drill struct {
 	options
-	Delay    time.Duration // of a slow link
-	force    bool          // skip the check for room in the other regions
-	rpc      rpc.OperatorClient
-	part     string
-	name     string
-	other    string     // for a link: its second region
-	regions  []string   // of the clients
-	urls     [][]string // endpoints of their edges
-	votes    bool       // the part includes a core node that votes, or the link carries a room's log
-	warnings []string   // about regions without clients
-	began    time.Time
-	record   record
+	Delay              time.Duration // of a slow link
+	force              bool          // skip the check for spare capacity in the other regions
+	rpc                rpc.OperatorClient
+	part               string
+	name               string
+	other              string     // for a link: its second region
+	regions            []string   // of the clients
+	urls               [][]string // endpoints of their edges
+	affectsReplication bool       // the part includes a core node that votes, or the link carries a room's log
+	warnings           []string   // about regions without clients
+	began              time.Time
+	record             record
 
 	mu   sync.Mutex // held while printing to call
 	call *cli.Call
@@ -192,7 +192,7 @@ func start(ctx context.Context, c *cli.Call, d *drill) error {
 	return d.run(ctx)
 }
 
-func (d *drill) ofLink() bool { return rpc.IsLinkDrill(&rpc.Drill{Part: d.part}) }
+func (d *drill) isLinkDrill() bool { return rpc.IsLinkDrill(&rpc.Drill{Part: d.part}) }
 
 func (d *drill) run(ctx context.Context) error {
 	if err := d.prepare(ctx); err != nil {
@@ -264,7 +264,7 @@ func (d *drill) prepare(ctx context.Context) error {
 		return fmt.Errorf("%w; see barrage core status", err)
 	}
 
-	if err := d.known(clusterStatus.GetState()); err != nil {
+	if err := d.checkNames(clusterStatus.GetState()); err != nil {
 		return err
 	}
 	planned := service.Drill{Part: d.part, Name: d.name, Force: d.force}
@@ -272,14 +272,15 @@ func (d *drill) prepare(ctx context.Context) error {
 		return fmt.Errorf("%w; add edges in other regions, or use --force to run the drill anyway", err)
 	}
 
-	d.votes = d.hitsVoter(clusterStatus) || d.hitsReplication(clusterStatus)
+	d.affectsReplication = d.hitsVoter(clusterStatus) || d.hitsReplication(clusterStatus)
 	return d.findEndpoints(clusterStatus.GetState())
 }
 
-// known returns an error that lists the existing names if there is no part with this
+// checkNames returns an error that lists the existing names if there is no part with this
 // name.
-func (d *drill) known(state *rpc.ControlState) error {
+func (d *drill) checkNames(state *rpc.ControlState) error {
 	var names []string
+	// add collects what the user could have named: regions, or the processes of the drill's kind.
 	add := func(part, region, name string) {
 		switch d.part {
 		case rpc.PartRegion, rpc.PartPartition, rpc.PartSlow:
@@ -302,7 +303,7 @@ func (d *drill) known(state *rpc.ControlState) error {
 
 	kind := d.part
 	wanted := []string{d.name}
-	if d.ofLink() {
+	if d.isLinkDrill() {
 		kind = rpc.PartRegion
 		wanted = append(wanted, d.other)
 	}
@@ -392,7 +393,7 @@ func (d *drill) evaluate(account *soak.Report) error {
 	}
 	if !r.Touched {
 		d.record.inconclusive = len(reasons) == 0
-		reasons = append(reasons, d.untouched())
+		reasons = append(reasons, d.explainUntouched())
 	}
 	return fmt.Errorf("%w: %s", ErrMissed, strings.Join(reasons, "\n"))
 }

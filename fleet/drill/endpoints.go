@@ -46,10 +46,14 @@ func (d *drill) findEndpoints(state *rpc.ControlState) error {
 
 		// Clients connect to the first URL. Put those of the edge that will be isolated first, so
 		// that the clients notice the outage.
-		slices.SortStableFunc(urls, func(a, b string) int {
-			// The rank is 0 for a URL of that edge, and -1 for any other.
-			return cmp.Compare(min(slices.Index(isolatedURLs, b), 0), min(slices.Index(isolatedURLs, a), 0))
-		})
+		rank := func(url string) int {
+			if slices.Contains(isolatedURLs, url) {
+				return 0
+			}
+			return 1
+		}
+		slices.SortStableFunc(urls, func(a, b string) int { return cmp.Compare(rank(a), rank(b)) })
+
 		if len(urls) > 0 {
 			d.regions = append(d.regions, region)
 			urlsByRegion[region] = urls

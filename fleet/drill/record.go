@@ -16,7 +16,7 @@ import (
 // A record collects what core will keep of a drill.
 type record struct {
 	id           uint64    // 0: the cluster keeps no drills
-	outage       time.Time // when it began
+	outageStart  time.Time // when it began
 	steps        []step
 	inconclusive bool // nothing went wrong, but the outage affected no client
 }
@@ -28,7 +28,7 @@ type step struct {
 
 func (r *record) begin(id uint64, accepted time.Time) {
 	r.id = id
-	r.outage = accepted.Add(rpc.DrillLead)
+	r.outageStart = accepted.Add(rpc.DrillLead)
 }
 
 func (r *record) note(at time.Time, text string) { r.steps = append(r.steps, step{at, text}) }
@@ -54,7 +54,7 @@ func (d *drill) result(account *soak.Report, outcome error) *rpc.DrillReport {
 	r.Findings = append(r.Findings, "longest silence of a viewer: "+strings.Join(silences, ", "))
 
 	for _, s := range d.record.steps {
-		r.Events = append(r.Events, &rpc.DrillEvent{AtMs: s.at.Sub(d.record.outage).Milliseconds(), Text: s.text})
+		r.Events = append(r.Events, &rpc.DrillEvent{AtMs: s.at.Sub(d.record.outageStart).Milliseconds(), Text: s.text})
 	}
 	return r
 }

@@ -52,20 +52,20 @@ func (d *drill) aimsAtEdges() bool {
 	return d.part == rpc.PartEdge || d.part == rpc.PartRegion && slices.Contains(d.regions, d.name)
 }
 
-// touched reports whether the clients depended on the part that was isolated. No
-// connection to an edge survives its outage. A voter takes part in every message, even
-// if the others hide its loss completely.
+// touched reports whether the clients depended on the part that was isolated. If it had edges, the
+// only evidence is that a client reconnected or moved. Otherwise a noticeable wait is evidence too.
+// So is the loss of a voter, which takes part in every message even if clients notice nothing.
 func (d *drill) touched(account *soak.Report) bool {
 	if account.Reconnects+account.Moves > 0 {
 		return true
 	}
 	waited := account.Max >= float64(min(noticeable, d.For/2).Milliseconds())
-	return !d.aimsAtEdges() && (d.votes || waited)
+	return !d.aimsAtEdges() && (d.affectsReplication || waited)
 }
 
-// untouched says why the drill proved nothing, and what to change.
-func (d *drill) untouched() string {
-	if d.ofLink() {
+// explainUntouched says why the drill proved nothing, and what to change.
+func (d *drill) explainUntouched() string {
+	if d.isLinkDrill() {
 		return fmt.Sprintf("no message crossed the link between %q and %q, so the drill proved nothing; name a region that leads rooms: see barrage core status", d.name, d.other)
 	}
 	if d.aimsAtEdges() {

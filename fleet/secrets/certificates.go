@@ -86,16 +86,17 @@ func (r Release) newCA(now time.Time) (*corev1.Secret, error) {
 }
 
 // renewed returns the holder's Secret with a new certificate, or nil if the present one is good.
-// Certificates follow changes of the CA, as long as old and new ones accept each other.
+// A certificate is also renewed when the list of CAs has changed, provided that processes with the
+// old and the new certificate would accept each other.
 func (h holder) renewed(ca *pki.CA, caSecret string, newSecret func(string, entries) *corev1.Secret, now time.Time) (*corev1.Secret, error) {
 	var old pki.Certificate
 	if h.secret != nil {
 		old = pki.Certificate{CA: h.secret.Data[pki.FileCA], Cert: h.secret.Data[pki.FileCert], Key: h.secret.Data[pki.FileKey]}
 	}
 	credentials, err := old.Credentials()
-	valid := err == nil
+	oldIsValid := err == nil
 	name := h.name
-	if valid { // it may have been issued by hand, and a running process refuses another name
+	if oldIsValid { // it may have been issued by hand, and a running process refuses another name
 		name = credentials.Identity().Name
 	}
 
@@ -109,10 +110,10 @@ func (h holder) renewed(ca *pki.CA, caSecret string, newSecret func(string, entr
 	}
 
 	// Processes with the old and the new certificate must accept each other.
-	if !trusted(*fresh, old.CA) || valid && !trusted(old, fresh.CA) {
+	if !trusted(*fresh, old.CA) || oldIsValid && !trusted(old, fresh.CA) {
 		return nil, fmt.Errorf("the Secrets %s and %s have different authorities; restore the one that was changed, or delete the first to get a new certificate", h.secret.Name, caSecret)
 	}
-	if valid && bytes.Equal(old.CA, fresh.CA) && credentials.Expires().Sub(now) > renewBefore {
+	if oldIsValid && bytes.Equal(old.CA, fresh.CA) && credentials.Expires().Sub(now) > renewBefore {
 		return nil, nil
 	}
 	maps.Copy(h.secret.Data, data)

@@ -77,9 +77,10 @@ func (r Release) Ensure(ctx context.Context, store Store, now time.Time) ([]stri
 // missingKeys returns a new Secret for each key that has none.
 func (r Release) missingKeys(ctx context.Context, store Store) (missing []*corev1.Secret, err error) {
 	keys := []struct {
-		suffix           string
-		private, mounted string // pods need only the second entry, so users may take the first away
-		generate         func() (private, mounted []byte, err error)
+		suffix   string
+		private  string // entry with the private key; pods do not need it, so users may remove it
+		mounted  string // entry that pods read
+		generate func() (private, mounted []byte, err error)
 	}{
 		{"-tokens", "tokens.pem", "tokens.pub.pem", tokenKey},
 		{"-admin", "admin.pem", "admin.pub.pem", tokenKey},

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// lastBackupFile names the target of the last backup, and has its time. So restarts neither delay backups, nor push
-	// older ones out.
+	// lastBackupFile contains the target of the last backup, and its modification time is that of the backup. With it, a
+	// restart neither delays the next backup nor takes an extra one, which would cause an older one to be deleted.
 	lastBackupFile = "last-backup"
 	// backupRetry is the wait after a first failure. It doubles with each further one, up to backup.every.
 	backupRetry = time.Minute
@@ -148,7 +148,7 @@ func (b backupSchedule) take(ctx context.Context, log *slog.Logger) (stored bool
 		return false, fmt.Errorf("the backup to %s failed: %w", c.To, err)
 	}
 
-	// Each warning needs an operator, who may never read the log.
+	// Return warnings as an error, so that they appear among the cluster's problems. Nobody may be reading the log.
 	err = result.PruneErr
 	if warnings.Len() > 0 {
 		err = errors.Join(err, fmt.Errorf("the backup to %s is complete, but needs attention: %s", c.To, strings.TrimSpace(warnings.String())))

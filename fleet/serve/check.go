@@ -34,6 +34,7 @@ func (p parts) warnings() (warnings []string) {
 		section, _, _ := strings.Cut(setting.Key, ".")
 		switch {
 		case setting.Value == defaults[i].Value:
+			// The user has not changed this setting.
 		case p.m.Role == pki.Edge && slices.Contains(coreSections, section):
 			warnings = append(warnings, setting.Key+" has no effect, because this machine is only an edge")
 		case section == "acme" && p.cfg.tlsMode() != tlsACME:
@@ -118,7 +119,7 @@ func checkKeys(m machine) error {
 
 	_, err = pki.LoadCA(m.path(keysDir))
 	for _, name := range signingKeys {
-		_, keyErr := stack.ReadKey(m.key(name))
+		_, keyErr := stack.ReadKey(m.keyPath(name))
 		err = errors.Join(err, keyErr)
 	}
 	return err
@@ -159,7 +160,7 @@ func (p parts) checkPorts(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w; %s", key, err, portRemedy(key, err))
 		}
-		defer listener.Close() // all stay open, which finds two keys with one port
+		defer listener.Close() // keep all open until the end, to detect two settings with the same port
 	}
 	return nil
 }

@@ -62,7 +62,7 @@ barrage serve --domain chat.example.com --tls proxy --backup-to s3://backups/cha
 }
 
 func run(ctx context.Context, c *cli.Call, cfg *Config) error {
-	// A script whose variable is empty would create an empty cluster.
+	// Reject a flag with an empty value, as from an unset variable in a script. Ignoring it would create an empty cluster.
 	for key, value := range map[string]string{"join": cfg.Join, "adopt": cfg.Adopt, "restore": strings.Join(cfg.Restore, "")} {
 		if value == "" && c.Origins[key] != "default" {
 			return ops.Usagef("%s is empty; give it a value, or leave it out to create an empty cluster", key)
@@ -182,7 +182,8 @@ func removeMachine(ctx context.Context, c operator.Call, _ *operator.Options) er
 	}
 	node := rpc.NodeNamed(status.GetState().GetNodes(), name)
 
-	// The record goes first, because the node may be the one that responds. It has no effect while the node is a member.
+	// Mark the machine as removed before dropping its core node, because that node may be the one that serves these
+	// requests. The mark has no effect while the node is still a member.
 	res, err := c.Core.SetMachine(ctx, &rpc.ChangeMachine{Op: &rpc.ChangeMachine_Remove{Remove: name}})
 	if err == nil && res.Err() == nil && node != nil {
 		res, err = c.Core.DropNode(ctx, &rpc.RemoveNode{Id: node.GetId()})
@@ -200,12 +201,12 @@ type consoleOptions struct {
 
 func printConsoleLink(_ context.Context, c *cli.Call, o *consoleOptions) error {
 	m := machine{dir: cli.DataDir()}
-	key, err := stack.ReadKey(m.key(adminKey))
+	key, err := stack.ReadKey(m.keyPath(adminKey))
 	if err != nil {
 		return notOnCoreMachine(err)
 	}
 
-	saved, err := os.ReadFile(filepath.Join(m.certificate(pki.Operator), stack.ConsoleLink))
+	saved, err := os.ReadFile(filepath.Join(m.certificateDir(pki.Operator), stack.ConsoleLink))
 	if err != nil {
 		return notOnCoreMachine(err)
 	}

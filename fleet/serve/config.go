@@ -85,7 +85,7 @@ type Shared struct {
 	Log       ops.LogConfig    `yaml:"log"`
 }
 
-// CoreConfig has the keys of a core node whose names an edge uses too, and those of its membership.
+// CoreConfig has a core node's membership settings, and those whose names would collide with an edge's.
 type CoreConfig struct {
 	Listen     string        `yaml:"listen" value:"HOST:PORT" help:"address for other machines and for commands"`
 	Advertise  string        `yaml:"advertise" value:"HOST:PORT" help:"address at which other machines reach this one; empty: core.listen, with the domain if that has no host"`
@@ -144,7 +144,7 @@ func (c Config) Validate() error {
 	var errs []error
 	reject := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 
-	if name := c.firstName(); !machineName.MatchString(name) || rpc.NodeName(name) != name {
+	if name := c.initialName(); !machineName.MatchString(name) || rpc.NodeName(name) != name {
 		reject("name %.80q: set one of up to 63 letters, digits and ._- that does not end in a dot and a number", name)
 	}
 
@@ -188,6 +188,7 @@ func (c Config) Validate() error {
 		return errors.Join(errs...)
 	}
 
+	// The ACME certificate may not exist yet, so a placeholder stands for the name of its file.
 	p := parts{c, c.newMachine()}
 	return errors.Join(p.edge("certificate of ACME").Validate(), inSection("core", p.core().Validate()), inSection("console", p.console().Validate()))
 }
@@ -203,7 +204,8 @@ func (c Config) dir() string { return cmp.Or(c.Data, cli.DataDir()) }
 
 func (c Config) imports() bool { return c.Adopt != "" || len(c.Restore) > 0 }
 
-func (c Config) firstName() string {
+// initialName returns the name that the machine gets at its first start.
+func (c Config) initialName() string {
 	if net.ParseIP(c.Domain) != nil {
 		return cmp.Or(c.Name, strings.ReplaceAll(c.Domain, ".", "-"))
 	}

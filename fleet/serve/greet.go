@@ -29,7 +29,7 @@ func greet(w io.Writer, p parts) {
 	step("check", "barrage status")
 	if !p.cfg.Auth.Configured() {
 		step("try a token", "barrage token sign --user ann --room '*=member'")
-		step("sign tokens", "give your back end "+p.m.key(tokensKey)+" (EdDSA)")
+		step("sign tokens", "give your back end "+p.m.keyPath(tokensKey)+" (EdDSA)")
 	}
 	step("console", "barrage serve console")
 	step("add a machine", "barrage serve invite")

@@ -50,21 +50,23 @@ func (c Config) importID() string {
 // begin marks the machine as importing, and creates the core node's data. If that fails, it removes the mark, so that
 // the machine can still start as before.
 func (x importer) begin(ctx context.Context) error {
-	before, missing := readMachine(x.m.dir)
-	if err := x.checkNotLeftOver(ctx, before); err != nil {
+	previous, readErr := readMachine(x.m.dir)
+	if err := x.checkNotLeftOver(ctx, previous); err != nil {
 		return err
 	}
 
 	if err := x.m.save(); err != nil {
 		return err
 	}
+
 	switch err := x.restore(ctx); {
 	case err == nil || x.m.hasCoreData():
 		return err
-	case missing != nil:
+	case readErr != nil:
+		// There was no readable machine file before, so leave none behind.
 		return errors.Join(err, os.Remove(x.m.path(machineFile)))
 	default:
-		return errors.Join(err, before.save())
+		return errors.Join(err, previous.save())
 	}
 }
 
@@ -151,7 +153,7 @@ func splitSources(items []string) (sources []string) {
 
 // adapt makes the restored state fit this cluster, before any client can connect.
 func (x importer) adapt(ctx context.Context, conn *grpc.ClientConn, state *rpc.ControlState) error {
-	key, err := stack.ReadKey(x.m.key(stack.FilterKey))
+	key, err := stack.ReadKey(x.m.keyPath(stack.FilterKey))
 	if err != nil {
 		return err
 	}
@@ -160,6 +162,7 @@ func (x importer) adapt(ctx context.Context, conn *grpc.ClientConn, state *rpc.C
 			return fmt.Errorf("import the word lists %s: %w", set.GetName(), err)
 		}
 	}
+
 	core := rpc.NewOperatorClient(conn)
 	switch {
 	case x.cfg.Adopt != "":
@@ -175,6 +178,7 @@ func (x importer) removeMachines(ctx context.Context, core rpc.OperatorClient, s
 	if state.GetLevel() < rpc.LevelMachines { // the source is from separate processes
 		return nil
 	}
+
 	names := map[string]bool{}
 	for _, n := range state.GetNodes() {
 		names[rpc.NodeName(n.GetId())] = true
@@ -183,12 +187,14 @@ func (x importer) removeMachines(ctx context.Context, core rpc.OperatorClient, s
 	for _, m := range state.GetMachines() {
 		names[m.GetName()] = true
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		res, err := core.SetMachine(ctx, &rpc.ChangeMachine{Op: &rpc.ChangeMachine_Remove{Remove: name}})
 		if err := cmp.Or(err, res.Err()); err != nil && protocol.Code(res.GetCode()) != protocol.NotFound {
 			return fmt.Errorf("remove the machine %s: %w", name, err)
 		}
 	}
+
 	fmt.Fprintln(x.out, "The restored cluster has only this machine. Any others, including edges, must join again: see barrage serve invite.")
 	return nil
 }
@@ -200,9 +206,11 @@ func (x importer) undoDevSettings(ctx context.Context, core rpc.OperatorClient, 
 			fmt.Fprintf(x.out, "Warning: the placement %s keeps its home; change it with barrage placement set: %v\n", p.GetName(), err)
 		}
 	}
+
 	if len(state.GetWebhooks().GetWebhooks()) > 0 {
 		fmt.Fprintln(x.out, "The webhooks have new secrets, and cannot reach this machine or private networks: see barrage webhook list.")
 	}
+
 	old := state.GetPolicies()
 	res, err := core.SetPolicies(ctx, &rpc.PutPolicies{Expect: old.GetVersion(), Policies: dev.WithoutOpenAccess(old.GetPolicies())})
 	return inSection("close the dev server's public tracks", cmp.Or(err, res.Err()))
@@ -234,10 +242,11 @@ func signAgain(ctx context.Context, conn *grpc.ClientConn, set *rpc.FilterSet, b
 		version = max(version, stage.GetVersion())
 	}
 
-	own := bundle.KeyID(key.Public().(ed25519.PublicKey))
-	if !slices.ContainsFunc(bundles, func(b *bundle.Bundle) bool { return b.KeyID != own }) {
+	ownKeyID := bundle.KeyID(key.Public().(ed25519.PublicKey))
+	if !slices.ContainsFunc(bundles, func(b *bundle.Bundle) bool { return b.KeyID != ownKeyID }) {
 		return nil
 	}
+
 	for i, b := range bundles {
 		version++
 		stage := proto.CloneOf(set.GetStages()[i])

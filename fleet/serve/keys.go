@@ -39,18 +39,18 @@ func createKeys(m machine) error {
 		return err
 	}
 	for _, name := range signingKeys {
-		if _, err := stack.EnsureKey(m.key(name)); err != nil {
+		if _, err := stack.EnsureKey(m.keyPath(name)); err != nil {
 			return err
 		}
 	}
-	return stack.EnsureSecret(m.key(webhookSecret))
+	return stack.EnsureSecret(m.keyPath(webhookSecret))
 }
 
 // checkKeyPairs returns an error if createKeys cannot complete the files that exist.
 func checkKeyPairs(m machine) error {
 	err := stack.CheckCA(m.path(keysDir))
 	for _, name := range signingKeys {
-		err = errors.Join(err, stack.CheckKey(m.key(name)))
+		err = errors.Join(err, stack.CheckKey(m.keyPath(name)))
 	}
 	return err
 }
@@ -59,7 +59,7 @@ func checkKeyPairs(m machine) error {
 func checkNoOtherKeys(m machine, files map[string][]byte) error {
 	var differing []string
 	for _, name := range keyFiles(m.Role) {
-		own, err := os.ReadFile(m.key(name))
+		own, err := os.ReadFile(m.keyPath(name))
 		switch {
 		case errors.Is(err, os.ErrNotExist):
 		case err != nil:
@@ -78,7 +78,7 @@ func checkNoOtherKeys(m machine, files map[string][]byte) error {
 func readKeys(m machine, role pki.Role) (map[string][]byte, error) {
 	files := map[string][]byte{}
 	for _, name := range keyFiles(role) {
-		text, err := os.ReadFile(m.key(name))
+		text, err := os.ReadFile(m.keyPath(name))
 		if err != nil {
 			return nil, fmt.Errorf("%w; copy the file from a core machine, or from your copy of %s", err, keysDir)
 		}
@@ -95,7 +95,7 @@ func writeKeys(m machine, files map[string][]byte) error {
 		if len(files[name]) == 0 {
 			return fmt.Errorf("the core machine has sent no %s; check that file there", name)
 		}
-		if err := durable.Write(m.key(name), 0o600, files[name]); err != nil {
+		if err := durable.Write(m.keyPath(name), 0o600, files[name]); err != nil {
 			return err
 		}
 	}

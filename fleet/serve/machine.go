@@ -52,10 +52,10 @@ type machine struct {
 	dir string
 }
 
-func (m machine) path(name string) string { return filepath.Join(m.dir, name) }
-func (m machine) key(name string) string  { return filepath.Join(m.dir, keysDir, name) }
+func (m machine) path(name string) string    { return filepath.Join(m.dir, name) }
+func (m machine) keyPath(name string) string { return filepath.Join(m.dir, keysDir, name) }
 
-func (m machine) certificate(role pki.Role) string {
+func (m machine) certificateDir(role pki.Role) string {
 	if role == pki.Operator {
 		return m.path(stack.OperatorDir)
 	}
@@ -104,7 +104,7 @@ func readMachine(dir string) (machine, error) {
 
 // newMachine returns the machine of an empty directory.
 func (c Config) newMachine() machine {
-	m := machine{Name: c.firstName(), Region: cmp.Or(c.Region, "local"), Role: pki.Core, dir: c.dir()}
+	m := machine{Name: c.initialName(), Region: cmp.Or(c.Region, "local"), Role: pki.Core, dir: c.dir()}
 	if t, err := enroll.ParseToken(c.Join); err == nil {
 		m.Role = t.Role
 		m.Stage = stageJoining

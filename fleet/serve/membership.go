@@ -25,7 +25,7 @@ const refreshEvery = 10 * time.Minute
 // A membership keeps a machine's keys, certificates and list of peers current. It alone writes machineFile.
 type membership struct {
 	parts
-	life time.Duration // of its certificates; an edge learns it from them
+	life time.Duration // lifetime of its certificates; an edge derives it from the one that core offers
 }
 
 // prepare creates or fetches what the parts need to start.
@@ -64,7 +64,7 @@ func (ms *membership) join(ctx context.Context) error {
 	if err := checkNoOtherKeys(ms.m, grant.Keys); err != nil {
 		return err
 	}
-	if err := errors.Join(writeKeys(ms.m, grant.Keys), grant.Edge.Write(ms.m.certificate(pki.Edge))); err != nil {
+	if err := errors.Join(writeKeys(ms.m, grant.Keys), grant.Edge.Write(ms.m.certificateDir(pki.Edge))); err != nil {
 		return err
 	}
 
@@ -80,19 +80,20 @@ func (ms *membership) finish() error {
 
 // remaining returns for how long a certificate is still valid; 0 if it is missing, expired or half written.
 func (ms *membership) remaining(role pki.Role) time.Duration {
-	credentials, err := pki.Load(ms.m.certificate(role), nil)
+	credentials, err := pki.Load(ms.m.certificateDir(role), nil)
 	if err != nil {
 		return 0
 	}
 	return time.Until(credentials.Expires())
 }
 
-func (ms *membership) due(role pki.Role) bool { return ms.remaining(role) < ms.life*2/3 }
+// renewalDue reports whether a third of a certificate's lifetime has passed.
+func (ms *membership) renewalDue(role pki.Role) bool { return ms.remaining(role) < ms.life*2/3 }
 
 // renewCore issues the certificates of a core machine, if they are due or force is set.
 func (ms *membership) renewCore(force bool) error {
 	roles := []pki.Role{pki.Core, pki.Edge, pki.Federation, pki.Operator}
-	if !force && !slices.ContainsFunc(roles, ms.due) {
+	if !force && !slices.ContainsFunc(roles, ms.renewalDue) {
 		return nil
 	}
 
@@ -105,7 +106,7 @@ func (ms *membership) renewCore(force bool) error {
 		if err != nil {
 			return err
 		}
-		if err := certificate.Write(ms.m.certificate(role)); err != nil {
+		if err := certificate.Write(ms.m.certificateDir(role)); err != nil {
 			return err
 		}
 	}
@@ -113,7 +114,7 @@ func (ms *membership) renewCore(force bool) error {
 }
 
 func (ms *membership) writeOperatorFiles() error {
-	admin, err := stack.ReadKey(ms.m.key(adminKey))
+	admin, err := stack.ReadKey(ms.m.keyPath(adminKey))
 	if err != nil {
 		return err
 	}
@@ -122,12 +123,12 @@ func (ms *membership) writeOperatorFiles() error {
 		return err
 	}
 
-	filterKey, err := os.ReadFile(ms.m.key(stack.FilterKey))
+	filterKey, err := os.ReadFile(ms.m.keyPath(stack.FilterKey))
 	if err != nil {
 		return err
 	}
 
-	dir := ms.m.certificate(pki.Operator)
+	dir := ms.m.certificateDir(pki.Operator)
 	return errors.Join(
 		durable.Write(filepath.Join(dir, stack.ConsoleLink), 0o600, []byte(link+"\n")),
 		durable.Write(filepath.Join(dir, stack.FilterKey), 0o600, filterKey),
@@ -140,7 +141,7 @@ func (ms *membership) renewEdge(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	ca, err := os.ReadFile(ms.m.key(pki.FileCA))
+	ca, err := os.ReadFile(ms.m.keyPath(pki.FileCA))
 	if err != nil {
 		return err
 	}
@@ -155,8 +156,8 @@ func (ms *membership) renewEdge(ctx context.Context) error {
 	}
 
 	ms.life = max(time.Until(offered.Expires()), minCertificateLife)
-	if ms.due(pki.Edge) {
-		err = grant.Edge.Write(ms.m.certificate(pki.Edge))
+	if ms.renewalDue(pki.Edge) {
+		err = grant.Edge.Write(ms.m.certificateDir(pki.Edge))
 	}
 	return errors.Join(err, writeKeys(ms.m, grant.Keys), ms.setPeers(grant.Cores))
 }
@@ -219,7 +220,7 @@ func (ms *membership) refreshCore(state *rpc.ControlState) error {
 	if rpc.NodeNamed(state.GetNodes(), ms.m.Name) != nil {
 		return errors.Join(ms.renewCore(false), ms.setPeers(enroll.Addresses(state)))
 	}
-	if ms.due(pki.Core) {
+	if ms.renewalDue(pki.Core) {
 		return errors.New("this machine is not a member; see barrage core status on another one")
 	}
 	return nil

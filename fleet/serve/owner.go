@@ -34,6 +34,7 @@ func returnToOwner(dir string) error {
 		top, _, _ := strings.Cut(path, "/")
 		switch {
 		case err != nil || path == ".":
+			// The error is handled below, and the directory itself already has the right owner.
 		case slices.Contains(ownNames, top):
 			err = root.Lchown(path, int(owner.Uid), int(owner.Gid))
 		case entry.IsDir():

@@ -29,7 +29,7 @@ func (p parts) core() core.Config {
 	node.Node = p.m.Name
 	node.Region = p.m.Region
 	node.Data = p.m.path(coreDir)
-	node.TLS = p.m.certificate(pki.Core)
+	node.TLS = p.m.certificateDir(pki.Core)
 
 	node.Listen = settings.Listen
 	node.Advertise = p.advertisedCore()
@@ -62,7 +62,7 @@ func (p parts) cores() []string {
 }
 
 func (p parts) operator() operator.Options {
-	return operator.Options{Server: p.localCore(), TLS: p.m.certificate(pki.Operator)}
+	return operator.Options{Server: p.localCore(), TLS: p.m.certificateDir(pki.Operator)}
 }
 
 // edge returns the edge's configuration. acmeFile has the certificate and its key, if they come from ACME.
@@ -73,7 +73,7 @@ func (p parts) edge(acmeFile string) edgenode.Config {
 	edge.Name = p.m.Name
 	edge.Region = p.m.Region
 	edge.Core = p.cores()
-	edge.TLS = p.m.certificate(pki.Edge)
+	edge.TLS = p.m.certificateDir(pki.Edge)
 
 	edge.Listen = p.listen()
 	edge.Advertise = p.endpoints()
@@ -97,10 +97,10 @@ func (p parts) edge(acmeFile string) edgenode.Config {
 	}
 
 	if !edge.Auth.Configured() {
-		edge.Auth.Keys = []string{token.EdDSA + ":" + p.m.key(tokensPublic)}
+		edge.Auth.Keys = []string{token.EdDSA + ":" + p.m.keyPath(tokensPublic)}
 	}
 	edge.Filter.Dir = cmp.Or(edge.Filter.Dir, p.m.path(rulesDir))
-	edge.Filter.Keys = append(slices.Clip(edge.Filter.Keys), p.m.key(stack.FilterPublic))
+	edge.Filter.Keys = append(slices.Clip(edge.Filter.Keys), p.m.keyPath(stack.FilterPublic))
 	return edge
 }
 
@@ -152,7 +152,7 @@ func (p parts) console() federation.Config {
 	console.Name = p.m.Name
 	console.Region = p.m.Region
 	console.Core = p.cores()
-	console.TLS = p.m.certificate(pki.Federation)
+	console.TLS = p.m.certificateDir(pki.Federation)
 
 	console.Listen = settings.Listen
 	console.Cert = settings.Cert
@@ -160,10 +160,10 @@ func (p parts) console() federation.Config {
 	console.BehindProxy = settings.BehindProxy
 	console.CoreAliases = map[string]string{p.advertisedCore(): p.localCore()}
 
-	console.Auth.Keys = []string{token.EdDSA + ":" + p.m.key(adminPublic)}
+	console.Auth.Keys = []string{token.EdDSA + ":" + p.m.keyPath(adminPublic)}
 	console.OIDC = p.cfg.OIDC
 	console.Webhooks = p.cfg.Webhooks
-	console.Webhooks.Secret = cmp.Or(console.Webhooks.Secret, p.m.key(webhookSecret))
+	console.Webhooks.Secret = cmp.Or(console.Webhooks.Secret, p.m.keyPath(webhookSecret))
 	return console
 }
 

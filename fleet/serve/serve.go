@@ -126,7 +126,7 @@ func (s *server) returnFiles() {
 // start starts the parts. It does not wait for other machines, because viewers can read without a quorum.
 func (s *server) start(ctx context.Context) (err error) {
 	if s.m.Stage == stageImporting {
-		s.importer = importer{s.parts, s.out, !stack.Exists(s.m.key(pki.FileCAKey))}
+		s.importer = importer{s.parts, s.out, !stack.Exists(s.m.keyPath(pki.FileCAKey))}
 		if err := s.importer.begin(ctx); err != nil {
 			return err
 		}

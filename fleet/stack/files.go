@@ -64,7 +64,8 @@ func ReadOrCreate(path string, content func() ([]byte, error)) ([]byte, error) {
 	return text, durable.Write(path, 0o600, text)
 }
 
-// pendingCA has the certificate of a new CA until its key is written. It tells an interrupted start from a lost file.
+// pendingCA holds the certificate of a new CA until its key is written. If the key exists without the certificate,
+// this file shows that a start was interrupted, and not that the certificate was lost.
 const pendingCA = pki.FileCA + ".pending"
 
 // EnsureCA loads the CA in a folder, or creates it. It replaces neither of its files.
@@ -121,6 +122,7 @@ func CheckCA(dir string) error {
 // CheckKey returns an error if only the public half of a signing key exists, which EnsureKey cannot complete.
 func CheckKey(path string) error { return checkPair(PublicPath(path), path) }
 
+// checkPair returns an error if file exists without its counterpart.
 func checkPair(file, counterpart string) error {
 	if Exists(file) && !Exists(counterpart) {
 		return fmt.Errorf("%s is missing; put it back, or move %s away to get a new pair", counterpart, file)

@@ -22,7 +22,7 @@ const (
 	WaveRate = 4000
 	// orderlyJoins is how many clients connect at a time, unless they arrive as a wave.
 	orderlyJoins = 32
-	// observerShare says that one viewer in so many decodes its messages.
+	// observerShare is the number of viewers for each observer. Only observers decode their messages.
 	observerShare = 50
 )
 
@@ -44,11 +44,13 @@ type View struct {
 // and backoff. A viewer that is disconnected afterwards does not return.
 type Audience struct {
 	load
-	Connects, Retries atomic.Int64 // attempts that were accepted, and that failed before the join
-	Joined, Dropped   atomic.Int64 // viewers
+	Connects atomic.Int64 // connection attempts that were accepted
+	Retries  atomic.Int64 // attempts that failed before the viewer had joined
+	Joined   atomic.Int64 // viewers that have joined
+	Dropped  atomic.Int64 // viewers that were disconnected after they had joined
 
 	// Only the observers, which decode their messages, count these.
-	Messages, Gaps atomic.Int64 // of Barrage
+	Messages, Gaps atomic.Int64 // counted only if the server is Barrage
 	Skipped        atomic.Int64 // messages that are missing without a gap or a sample
 	Delays         Delays       // from publish to delivery
 
@@ -57,12 +59,12 @@ type Audience struct {
 }
 
 type viewer struct {
-	audience *Audience
-	observer bool
-	conn     atomic.Pointer[conn] // nil unless it is in the room
-	heard    atomic.Int64         // when the last message or gap arrived
-	newest   atomic.Int64         // when the newest message was published
-	position atomic.Uint64
+	audience     *Audience
+	observer     bool
+	conn         atomic.Pointer[conn] // nil unless it is in the room
+	lastHeardAt  atomic.Int64         // when the last message or gap arrived
+	newestSentAt atomic.Int64         // when the newest message was published
+	position     atomic.Uint64
 }
 
 // Watch starts an audience, and does not wait for it. The caller must close it.
@@ -83,6 +85,7 @@ func Watch(ctx context.Context, s Server, view View) *Audience {
 	return a
 }
 
+// arrive starts the viewers: at WaveRate for a wave, and otherwise orderlyJoins at a time.
 func (a *Audience) arrive(ctx context.Context, s Server) {
 	slots := make(chan struct{}, orderlyJoins)
 	began := time.Now()
@@ -119,7 +122,7 @@ func (v *viewer) run(ctx context.Context, s Server, connected func()) {
 			return
 		}
 
-		a.note(err)
+		a.recordError(err)
 		if v.conn.Swap(nil) != nil {
 			a.Dropped.Add(1)
 			return
@@ -172,7 +175,7 @@ func (v *viewer) watchEvents(c *conn) error {
 	v.enter(c)
 	for buffer := make([]byte, 2048); err == nil; {
 		_, err = io.ReadFull(res.Body, buffer)
-		v.heard.Store(ledger.Now())
+		v.lastHeardAt.Store(ledger.Now())
 	}
 	return err
 }
@@ -182,15 +185,17 @@ func (v *viewer) enter(c *conn) {
 	v.audience.Joined.Add(1)
 }
 
+// handle records a line from the server. An observer also checks the seqs and measures the delays.
 func (v *viewer) handle(k kind, line []byte) {
 	if k == delivery || k == gap {
-		v.heard.Store(ledger.Now())
+		v.lastHeardAt.Store(ledger.Now())
 	}
 	if !v.observer || k == other || k == rejected {
 		return
 	}
 
 	a := v.audience
+	// A gap arrives either as a frame of its own or inside the response to a join.
 	if k == gap || k == accepted && bytes.Contains(line, []byte(`"gap":{`)) {
 		a.Gaps.Add(1)
 		v.position.Store(field(line, "last"))
@@ -211,7 +216,7 @@ func (v *viewer) handle(k kind, line []byte) {
 		marker := message[max(0, bytes.IndexByte(message, '~')):]
 		if _, _, sent, ok := ledger.ParseMarker(marker); ok {
 			a.Delays.Since(sent)
-			v.newest.Store(max(sent, v.newest.Load()))
+			v.newestSentAt.Store(max(sent, v.newestSentAt.Load()))
 		}
 	}
 }
@@ -223,7 +228,7 @@ func (a *Audience) Complete() bool { return a.Joined.Load() == int64(len(a.viewe
 // has no message, it counts from start, which is a result of ledger.Now.
 func (a *Audience) Age(start int64) (age time.Duration) {
 	for i := 0; i < len(a.viewers); i += observerShare {
-		age = max(age, time.Duration(ledger.Now()-max(start, a.viewers[i].newest.Load())))
+		age = max(age, time.Duration(ledger.Now()-max(start, a.viewers[i].newestSentAt.Load())))
 	}
 	return age
 }
@@ -231,7 +236,7 @@ func (a *Audience) Age(start int64) (age time.Duration) {
 // Served counts the connected viewers that got a message or a gap within the last d.
 func (a *Audience) Served(d time.Duration) int {
 	since := max(0, ledger.Now()-int64(d))
-	return a.count(func(v *viewer) bool { return v.conn.Load() != nil && v.heard.Load() > since })
+	return a.count(func(v *viewer) bool { return v.conn.Load() != nil && v.lastHeardAt.Load() > since })
 }
 
 // Reached counts the observers whose position is at least seq.

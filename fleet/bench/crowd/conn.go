@@ -46,7 +46,7 @@ type Server struct {
 	Token   func(user string) (string, error)
 }
 
-// users makes each client a user of its own.
+// users counts the clients, so that each gets a different user name.
 var users atomic.Int64
 
 // A conn is a client's connection. One goroutine reads it, and any may write.
@@ -77,6 +77,7 @@ func (s Server) dial(ctx context.Context, v View, failures int) (*conn, error) {
 	}
 
 	c := &conn{dialect: s.Dialect, user: "fan" + strconv.FormatInt(users.Add(1), 10)}
+	// The timeout grows with each failure, up to twice its initial value.
 	attemptCtx, cancel := context.WithTimeout(ctx, connectTimeout+min(time.Duration(failures)*connectTimeoutStep, connectTimeout))
 	defer cancel()
 	nc, err := newDialer(v.ReadRate > 0).DialContext(attemptCtx, "tcp", s.Address)
@@ -87,6 +88,7 @@ func (s Server) dial(ctx context.Context, v View, failures int) (*conn, error) {
 	c.socket = &socket{Conn: nc}
 	c.tls = tls.Client(c.socket, s.TLS)
 
+	// A timeout interrupts the handshake by closing the socket. cancelAbort returns false if that has happened.
 	abort := func() { nc.Close() }
 	cancelAbort := context.AfterFunc(attemptCtx, abort)
 	err = c.handshake(attemptCtx, s, v)
@@ -212,14 +214,15 @@ func (c *conn) read(handle func(kind, []byte)) error {
 	if c.skim {
 		split = lean.Skim
 	}
-	used, err := split(c.buffer, c.write, func(payload []byte) error { return c.lines(payload, handle) })
+	used, err := split(c.buffer, c.write, func(payload []byte) error { return c.handleLines(payload, handle) })
 	if used > 0 {
 		c.buffer = append(c.buffer[:0], c.buffer[used:]...)
 	}
 	return errors.Join(err, readErr)
 }
 
-func (c *conn) lines(payload []byte, handle func(kind, []byte)) error {
+// handleLines processes the lines of one WebSocket message.
+func (c *conn) handleLines(payload []byte, handle func(kind, []byte)) error {
 	if payload == nil { // skimmed; only batches are compressed
 		handle(delivery, nil)
 	}

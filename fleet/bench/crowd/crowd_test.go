@@ -59,7 +59,7 @@ func TestStreamLinesSpanMessages(t *testing.T) {
 	c := &conn{dialect: NATS}
 	var got []kind
 	for _, payload := range []string{"+OK\r\n+", "O", "K\r\nMSG a 1 1\r\n~\r\n"} {
-		if err := c.lines([]byte(payload), func(k kind, _ []byte) { got = append(got, k) }); err != nil {
+		if err := c.handleLines([]byte(payload), func(k kind, _ []byte) { got = append(got, k) }); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -122,7 +122,8 @@ func classifyResponse(line []byte) kind {
 
 func hasPrefix(line []byte, prefix string) bool { return bytes.HasPrefix(line, []byte(prefix)) }
 
-// field returns the first JSON number with a name, or 0. A decoder would cost more than the server.
+// field returns the value of the first numeric JSON field with this name, or 0. With a real
+// decoder, the generator would need more CPU time than the server that it measures.
 func field(line []byte, name string) uint64 {
 	_, rest, _ := bytes.Cut(line, []byte(`"`+name+`":`))
 	return leadingNumber(rest)

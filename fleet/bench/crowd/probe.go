@@ -78,6 +78,7 @@ func Paid(ctx context.Context, api, token, room string) *Probe {
 	return p
 }
 
+// probeSocket starts a probe that sends its requests over one WebSocket connection.
 func probeSocket(ctx context.Context, s Server, request func(id uint64) string) (*Probe, error) {
 	p := &Probe{}
 	ctx, p.cancel = context.WithCancel(ctx)
@@ -91,7 +92,7 @@ func probeSocket(ctx context.Context, s Server, request func(id uint64) string) 
 	p.running.Go(func() {
 		defer c.close()
 		id := uint64(setupID)
-		p.note(c.serve(func(k kind, line []byte) {
+		p.recordError(c.serve(func(k kind, line []byte) {
 			var err error
 			if k == rejected {
 				err = fmt.Errorf("rejected: %s", line)
@@ -99,8 +100,9 @@ func probeSocket(ctx context.Context, s Server, request func(id uint64) string) 
 				return
 			}
 
-			id++ // a stream's responses have no ids, but are in order
-			if !s.Dialect.stream {
+			if s.Dialect.stream {
+				id++ // these responses have no ids, but arrive in the order of the requests
+			} else {
 				id = field(line, "id")
 			}
 			if response, ok := waiting.LoadAndDelete(id); ok {
@@ -181,7 +183,8 @@ func (p *Probe) Between(from, to time.Time) (o Outcome) {
 	return o
 }
 
-// Recovery returns how long after from the last request began that failed or took longer than limit.
+// Recovery returns the time between from and the start of the last bad request. A request is bad
+// if it failed or took longer than limit.
 func (p *Probe) Recovery(from time.Time, limit time.Duration) (d time.Duration) {
 	for _, a := range p.finished(from, time.Now()) {
 		if a.err != nil || a.took > limit {

@@ -59,7 +59,7 @@ func Connect(ctx context.Context, s Server, n int, rooms ...string) (*Publishers
 			defer func() { <-slots }()
 			c, err := s.connect(ctx)
 			if err != nil {
-				p.note(err)
+				p.recordError(err)
 				return
 			}
 			p.all[i] = &publisher{conn: c, room: rooms[i%len(rooms)], lastID: setupID}
@@ -83,7 +83,7 @@ func (p *Publishers) receive(ctx context.Context, c *publisher) {
 			p.Acked.Add(1)
 		case rejected:
 			if p.Rejected.Add(1) == 1 {
-				p.note(fmt.Errorf("rejected: %s", line))
+				p.recordError(fmt.Errorf("rejected: %s", line))
 			}
 		default:
 			return
@@ -94,13 +94,13 @@ func (p *Publishers) receive(ctx context.Context, c *publisher) {
 	c.broken.Store(true)
 	if ctx.Err() == nil {
 		p.Dropped.Add(1)
-		p.note(err)
+		p.recordError(err)
 	}
 }
 
 // Offer publishes at a total rate per second, whatever the server returns, until stop or Close is
-// called. A connection drops the messages that are due while its socket is full, or while it has
-// window unanswered ones.
+// called. window is the most unanswered messages of a connection. A connection drops the messages
+// that are due while its window or its socket is full.
 func (p *Publishers) Offer(rate float64, window int) (stop func()) {
 	var stopped atomic.Bool
 	began := time.Now()
@@ -110,11 +110,11 @@ func (p *Publishers) Offer(rate float64, window int) (stop func()) {
 		phase := float64(i) / float64(len(p.all)) // so that the connections take turns
 		p.running.Go(func() {
 			time.Sleep(time.Duration(phase * float64(tick)))
-			for done := 0; !stopped.Load() && !c.broken.Load(); time.Sleep(tick) {
+			for previouslyDue := 0; !stopped.Load() && !c.broken.Load(); time.Sleep(tick) {
 				due := int(time.Since(began).Seconds()*ratePerConn + phase)
 				maxBurst := int(maxLate.Seconds()*ratePerConn) + 1
-				p.publish(c, min(due-done, maxBurst), window)
-				done = due
+				p.publish(c, min(due-previouslyDue, maxBurst), window)
+				previouslyDue = due
 			}
 		})
 	}

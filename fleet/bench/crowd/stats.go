@@ -10,9 +10,9 @@ import (
 
 // A load owns the goroutines of a set of clients.
 type load struct {
-	cancel  context.CancelFunc
-	running sync.WaitGroup
-	first   atomic.Pointer[error]
+	cancel   context.CancelFunc
+	running  sync.WaitGroup
+	firstErr atomic.Pointer[error]
 }
 
 // Close disconnects the clients, and waits for them.
@@ -23,13 +23,13 @@ func (l *load) Close() {
 
 // Err returns the first error of any client. Under overload, errors are expected.
 func (l *load) Err() error {
-	if err := l.first.Load(); err != nil {
+	if err := l.firstErr.Load(); err != nil {
 		return *err
 	}
 	return nil
 }
 
-func (l *load) note(err error) { l.first.CompareAndSwap(nil, &err) }
+func (l *load) recordError(err error) { l.firstErr.CompareAndSwap(nil, &err) }
 
 // Delays is a histogram that is safe for concurrent use. The zero value is empty.
 type Delays struct {

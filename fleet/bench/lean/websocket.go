@@ -92,6 +92,8 @@ func Upgrade(nc net.Conn, target *url.URL, subprotocol string, compress bool) ([
 // AppendFrame appends a client's frame. The masking key is 0, which is allowed and leaves
 // the payload unchanged.
 func AppendFrame(dst []byte, op byte, payload []byte) []byte {
+	// 0x80 marks the final fragment in the first byte, and a masked payload in the second.
+	// parseFrame describes the lengths 126 and 127.
 	dst = append(dst, 0x80|op)
 	switch n := len(payload); {
 	case n < 126:
@@ -177,7 +179,7 @@ func messages(data []byte, decompress func([]byte) ([]byte, error), write, each 
 		case opPing:
 			err = write(AppendFrame(nil, opPong, payload))
 		case opClose:
-			code := uint16(1005)
+			code := uint16(1005) // "no status received"
 			text := ""
 			if len(payload) >= 2 {
 				code = binary.BigEndian.Uint16(payload)

@@ -19,19 +19,19 @@ var ErrDelivery = errors.New("messages were lost, duplicated, reordered or never
 
 // A Ledger records one run. All methods may be called by any goroutine.
 type Ledger struct {
-	mu         sync.Mutex // guards the fields below
-	publishers []*publisher
-	tracks     []*Track
-	refusals   map[string]uint64
-	sent       uint64
-	acked      uint64
-	refused    uint64
-	unknown    uint64
-	delivered  uint64
-	gaps       uint64
-	ack        *Latency
-	delivery   *Latency
-	since      int64 // latencies of messages sent earlier are not recorded
+	mu          sync.Mutex // guards the fields below
+	publishers  []*publisher
+	tracks      []*Track
+	refusals    map[string]uint64
+	sent        uint64
+	acked       uint64
+	refused     uint64
+	unknown     uint64
+	delivered   uint64
+	gaps        uint64
+	ack         *Latency
+	delivery    *Latency
+	measureFrom int64 // latencies of messages sent earlier are not recorded
 }
 
 // publisher is what one publisher has sent to one room.
@@ -66,7 +66,7 @@ func (l *Ledger) Member(room int) *Track {
 	t := &Track{ledger: l, room: room}
 	for i, p := range l.publishers {
 		if p.room == room {
-			t.from = append(t.from, stretch{publisher: i})
+			t.ranges = append(t.ranges, receivedRange{publisher: i})
 		}
 	}
 	l.tracks = append(l.tracks, t)
@@ -78,7 +78,7 @@ func (l *Ledger) Member(room int) *Track {
 func (l *Ledger) MeasureFrom(now int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.since = now
+	l.measureFrom = now
 }
 
 // Sent records a message that is about to be sent and returns its number.
@@ -104,7 +104,7 @@ func (l *Ledger) Acked(id int, n uint32, sent, now int64) {
 	p.acked[n/64] |= 1 << (n % 64)
 
 	l.acked++
-	if sent >= l.since {
+	if sent >= l.measureFrom {
 		l.ack.Record(now - sent)
 	}
 }

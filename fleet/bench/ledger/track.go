@@ -9,18 +9,18 @@ type Track struct {
 	room   int
 
 	// The fields below are guarded by ledger.mu.
-	from       []stretch
+	ranges     []receivedRange
 	duplicated uint64
 	outOfOrder uint64
 
-	epoch string // epoch of the room
-	seq   uint64 // seq of the last message
-	known bool   // seq is set, because the member has received a message or joined
+	epoch  string // epoch of the room
+	seq    uint64 // seq of the last message
+	hasSeq bool   // seq is set, because the member has received a message or joined
 }
 
-// stretch is what a member has received from one publisher: all messages up to last
+// receivedRange is what a member has received from one publisher: all messages up to last
 // except the skipped ones.
-type stretch struct {
+type receivedRange struct {
 	publisher int
 	last      uint32
 	skipped   map[uint32]bool
@@ -41,22 +41,23 @@ func (t *Track) Deliver(messages []Delivery, now int64) {
 	defer l.mu.Unlock()
 
 	for _, m := range messages {
+		// A jump in the room's seqs is a gap that the server has not announced.
 		if m.Seq != 0 {
-			if t.known && m.Seq > t.seq+1 {
+			if t.hasSeq && m.Seq > t.seq+1 {
 				l.gaps++
 			}
 			t.seq = max(t.seq, m.Seq)
-			t.known = true
+			t.hasSeq = true
 		}
 
-		s := t.stretch(m.Publisher)
+		s := t.rangeOf(m.Publisher)
 		if s == nil {
 			continue
 		}
 		isNew := s.deliver(t, m.N)
 		if isNew {
 			l.delivered++
-			if m.Sent >= l.since {
+			if m.Sent >= l.measureFrom {
 				l.delivery.Record(now - m.Sent)
 			}
 		}
@@ -84,20 +85,20 @@ func (t *Track) Begin(epoch string, seq uint64) {
 	defer t.ledger.mu.Unlock()
 	t.epoch = epoch
 	t.seq = seq
-	t.known = true
+	t.hasSeq = true
 }
 
-func (t *Track) stretch(publisher int) *stretch {
-	for i := range t.from {
-		if t.from[i].publisher == publisher {
-			return &t.from[i]
+func (t *Track) rangeOf(publisher int) *receivedRange {
+	for i := range t.ranges {
+		if t.ranges[i].publisher == publisher {
+			return &t.ranges[i]
 		}
 	}
 	return nil // a message of another run in the same room
 }
 
 // deliver reports whether n is new to the member.
-func (s *stretch) deliver(t *Track, n uint32) bool {
+func (s *receivedRange) deliver(t *Track, n uint32) bool {
 	switch {
 	case n == s.last+1:
 		s.last = n
@@ -121,7 +122,7 @@ func (s *stretch) deliver(t *Track, n uint32) bool {
 
 func (t *Track) expected(publishers []*publisher) uint64 {
 	var n uint64
-	for _, s := range t.from {
+	for _, s := range t.ranges {
 		for _, word := range publishers[s.publisher].acked {
 			n += uint64(bits.OnesCount64(word))
 		}
@@ -132,7 +133,7 @@ func (t *Track) expected(publishers []*publisher) uint64 {
 // missing returns how many acknowledged messages the member has not received.
 func (t *Track) missing(publishers []*publisher) uint64 {
 	var n uint64
-	for _, s := range t.from {
+	for _, s := range t.ranges {
 		p := publishers[s.publisher]
 		for k := range s.skipped {
 			if p.isAcked(k) {
@@ -151,7 +152,7 @@ func (t *Track) missing(publishers []*publisher) uint64 {
 // phantoms returns how many messages the member has received although they were refused.
 func (t *Track) phantoms(publishers []*publisher) uint64 {
 	var n uint64
-	for _, s := range t.from {
+	for _, s := range t.ranges {
 		p := publishers[s.publisher]
 		for k := uint32(1); k <= s.last; k++ {
 			if !p.isAcked(k) && !p.unknown[k] && !s.skipped[k] {

@@ -188,7 +188,8 @@ func storm(ctx context.Context, loop *lean.Loop, members []*member) (ms float64,
 
 func roomName(i int) string { return fmt.Sprintf("room%d", i) }
 
-// fanout measures the members of all rooms, with one publisher on each server.
+// fanout connects the members of all rooms and one publisher for each server. It publishes to the
+// rooms in turn, and fills in result with what the joins and deliveries cost the servers.
 func fanout(ctx context.Context, o options, d dialect, servers []*process, result *Result) error {
 	loop, err := lean.NewLoop()
 	if err != nil {
@@ -198,7 +199,7 @@ func fanout(ctx context.Context, o options, d dialect, servers []*process, resul
 
 	l := ledger.New()
 	for room := range o.rooms {
-		l.Publisher(room) // it gets the number of its room
+		l.Publisher(room) // the ledger numbers publishers from 0, so a publisher's id equals its room
 	}
 
 	scheme := "ws"
@@ -217,15 +218,20 @@ func fanout(ctx context.Context, o options, d dialect, servers []*process, resul
 		return err
 	}
 
+	// The first len(servers) members are the publishers, in the order of their servers.
 	var lost atomic.Uint64
-	var members []*member // the publishers come first
-	add := func(server int, room string, track *ledger.Track) {
+	var members []*member
+	addMember := func(server int, room string, track *ledger.Track) {
 		target := &url.URL{Scheme: scheme, Host: loopback(servers[server%len(servers)].config.Port), Path: d.path}
 		members = append(members, &member{d: d, dialer: dialer, target: target, room: room, track: track, lost: &lost})
 	}
+
 	for server := range servers {
-		add(server, "publisher", nil) // a room without messages, so that the publisher receives nothing
+		addMember(server, "publisher", nil) // a room without messages, so that the publisher receives nothing
 	}
+
+	// By default, a member connects to the server of its room's publisher. With --scatter, the
+	// members of a room take the servers in turn. With --remote, they all use the next server.
 	for i := range o.rooms * o.members {
 		room := i % o.rooms
 		server := room
@@ -234,7 +240,7 @@ func fanout(ctx context.Context, o options, d dialect, servers []*process, resul
 		} else if o.remote {
 			server++
 		}
-		add(server, roomName(room), l.Member(room))
+		addMember(server, roomName(room), l.Member(room))
 	}
 
 	if err := connectAll(ctx, loop, members); err != nil {
@@ -251,6 +257,7 @@ func fanout(ctx context.Context, o options, d dialect, servers []*process, resul
 		}
 	}
 
+	// A storm begins after a quarter of the measurement, and leaves the publishers connected.
 	var storming errgroup.Group
 	if o.storm {
 		storming.Go(func() (err error) {
@@ -268,17 +275,17 @@ func fanout(ctx context.Context, o options, d dialect, servers []*process, resul
 			return
 		}
 		ledger.Pace(ctx, o.rate, func(i int, due int64) {
-			id := i % o.rooms
-			n := l.Sent(id)
-			text := ledger.AppendMessage(nil, id, n, due, o.size)
-			if err := members[id%len(servers)].conn.Write(d.frame(d.publish(roomName(id), text))); err != nil {
+			room := i % o.rooms
+			messageNumber := l.Sent(room)
+			text := ledger.AppendMessage(nil, room, messageNumber, due, o.size)
+			if err := members[room%len(servers)].conn.Write(d.frame(d.publish(roomName(room), text))); err != nil {
 				publishErr = err
-				l.Refused(id, err.Error())
+				l.Refused(room, err.Error())
 				return
 			}
 			// This protocol has no acknowledgements: all messages sent are expected to
 			// arrive.
-			l.Acked(id, n, due, ledger.Now())
+			l.Acked(room, messageNumber, due, ledger.Now())
 		})
 	})
 	err = errors.Join(err, storming.Wait())
@@ -287,7 +294,7 @@ func fanout(ctx context.Context, o options, d dialect, servers []*process, resul
 		result.BytesPerDelivery = (float64(loop.Received()) - float64(bytesBefore)) / float64(result.Delivered)
 	}
 	result.Rate = o.rate
-	result.CPUPerAck = 0
+	result.CPUPerAck = 0 // the acknowledgements in the ledger did not come from the server
 	result.CPUPerJoin = []float64{(joinedUsage.CPU - emptyUsage.CPU).Seconds() * 1e6 / float64(len(members))}
 	result.RSSPerConnection = (float64(result.ServerRSS) - float64(emptyUsage.RSS)) / float64(len(members))
 

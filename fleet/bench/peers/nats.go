@@ -84,6 +84,7 @@ func serveNATS(ctx context.Context, c serverConfig, ready func()) error {
 // measureNATS measures fan-out over WebSocket.
 func measureNATS(ctx context.Context, o options) (Result, error) {
 	result := Result{Peer: "nats-server WebSocket", Version: server.VERSION, Note: "core NATS: no order across publishers, no history, no acknowledgement"}
+	// The first half of the ports is for clients, and the second half for routes between the servers.
 	ports, err := freePorts(ctx, 2*o.servers)
 	if err != nil {
 		return result, err
@@ -106,7 +107,7 @@ func measureNATS(ctx context.Context, o options) (Result, error) {
 
 	err = fanout(ctx, o, dialect{
 		path: "/",
-		op:   0x2,
+		op:   0x2, // binary WebSocket frames
 		hello: func(room string) []byte {
 			return []byte("CONNECT {\"verbose\":false,\"pedantic\":false,\"echo\":false,\"protocol\":1}\r\nSUB " + room + " 1\r\nPING\r\n")
 		},
@@ -135,6 +136,8 @@ func measureJetStream(ctx context.Context, o options) (Result, error) {
 		return result, err
 	}
 	defer os.RemoveAll(dir)
+
+	// Three ports for clients, then three for routes, then three for monitoring.
 	ports, err := freePorts(ctx, 9)
 	if err != nil {
 		return result, err

@@ -118,13 +118,15 @@ func measureRaft(ctx context.Context, o options) (Result, error) {
 		return result, err
 	}
 	defer os.RemoveAll(dir)
+
+	// Three ports are for Raft, and the fourth is for the leader's client.
 	ports, err := freePorts(ctx, 4)
 	if err != nil {
 		return result, err
 	}
 
 	var servers []*process
-	for i, port := range []int{0, 0, ports[3]} { // the leader needs the others
+	for i, port := range []int{0, 0, ports[3]} { // the leader starts last, because it needs the others' votes
 		name := fmt.Sprintf("n%d", i+1)
 		s, err := startServer(ctx, "raft", serverConfig{Name: name, Dir: filepath.Join(dir, name), Port: port, Route: ports[i], Routes: ports[:3]})
 		if err != nil {
@@ -190,12 +192,14 @@ func (p *raftPublisher) send(messages int, due int64) {
 	_, _ = p.conn.Write(out)
 }
 
+// readResponses records acknowledgements. A response is a number of committed bytes, which may end
+// in the middle of a message. The remainder is carried over to the next response.
 func (p *raftPublisher) readResponses() {
-	var committed, acked, bytes uint32
-	for binary.Read(p.conn, binary.BigEndian, &bytes) == nil {
-		committed += bytes
-		messages := int(committed) / p.size
-		committed %= uint32(p.size)
+	var uncountedBytes, acked, committedBytes uint32
+	for binary.Read(p.conn, binary.BigEndian, &committedBytes) == nil {
+		uncountedBytes += committedBytes
+		messages := int(uncountedBytes) / p.size
+		uncountedBytes %= uint32(p.size)
 
 		p.mu.Lock()
 		for _, due := range p.due[:messages] {

@@ -64,7 +64,7 @@ func runCommand(ctx context.Context, opt options, stdout, stderr io.Writer) erro
 		return &ops.UsageError{Err: err}
 	}
 
-	report, err := account(ctx, opt, stderr)
+	report, err := runAndReport(ctx, opt, stderr)
 	if err != nil {
 		return err
 	}

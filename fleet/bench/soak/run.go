@@ -28,7 +28,7 @@ func Run(ctx context.Context, cfg Config, beside func()) (*Report, error) {
 		Duration: cfg.Duration, ConnectTimeout: defaultTimeout, tls: cfg.TLS, issuer: cfg.Tokens, beside: beside,
 		Viewers: cfg.Viewers * len(cfg.Regions),
 	}
-	return account(ctx, opt, io.Discard)
+	return runAndReport(ctx, opt, io.Discard)
 }
 
 // defaultTimeout is how long the first connections may take.

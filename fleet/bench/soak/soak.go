@@ -76,7 +76,7 @@ type Region struct {
 	Ends []string `json:"ends"`
 }
 
-// A run is the state of one run.
+// A run holds the clients of one soak test, and what they have observed.
 type run struct {
 	opt    options
 	stderr io.Writer
@@ -94,23 +94,23 @@ type run struct {
 type home struct {
 	server string
 
-	mu      sync.Mutex // guards the fields below
-	times   *hdrhistogram.Histogram
-	last    time.Time // of an acknowledgement
-	silence time.Duration
+	mu             sync.Mutex // guards the fields below
+	ackLatencies   *hdrhistogram.Histogram
+	lastAckAt      time.Time // of an acknowledgement
+	longestSilence time.Duration
 }
 
 // maxErrors is how many errors the report contains in full.
 const maxErrors = 20
 
-// account runs the clients until the time is over or ctx ends, and reports.
-func account(ctx context.Context, opt options, stderr io.Writer) (*Report, error) {
+// runAndReport runs the clients until the time is over or ctx ends, and reports.
+func runAndReport(ctx context.Context, opt options, stderr io.Writer) (*Report, error) {
 	r := &run{opt: opt, stderr: stderr, group: checked.NewGroup(checked.Options{Padding: opt.filler})}
 	defer r.group.Close()
 	for _, urls := range opt.Regions.urls {
-		r.homes = append(r.homes, &home{server: urls[0], times: hdrhistogram.New(1, int64(time.Hour/time.Microsecond), 3)})
+		r.homes = append(r.homes, &home{server: urls[0], ackLatencies: hdrhistogram.New(1, int64(time.Hour/time.Microsecond), 3)})
 	}
-	if err := r.enter(ctx); err != nil {
+	if err := r.joinAll(ctx); err != nil {
 		return nil, err
 	}
 	fmt.Fprintf(stderr, "%6.1fs  %d clients send messages in %d rooms over %d servers\n", r.age(), opt.Clients, opt.Rooms, len(opt.Regions.urls))
@@ -122,7 +122,7 @@ func account(ctx context.Context, opt options, stderr io.Writer) (*Report, error
 	}
 
 	startedAt := time.Now()
-	r.talk(ctx)
+	r.publish(ctx)
 	elapsed := time.Since(startedAt)
 
 	// Wait for pending messages even if ctx has ended.
@@ -142,8 +142,8 @@ func account(ctx context.Context, opt options, stderr io.Writer) (*Report, error
 
 func (r *run) age() float64 { return time.Since(r.group.Begin).Seconds() }
 
-// enter connects every client and joins it to its room.
-func (r *run) enter(ctx context.Context) error {
+// joinAll connects every client and joins it to its room.
+func (r *run) joinAll(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, r.opt.ConnectTimeout)
 	defer cancel()
 	members := make([]checked.MemberConfig, r.opt.Clients+r.opt.Viewers)
@@ -155,6 +155,7 @@ func (r *run) enter(ctx context.Context) error {
 
 // regionOf returns the region of client i. Consecutive clients are in consecutive rooms and regions.
 // One region is skipped whenever the pairs would repeat, so that each room gets clients of all regions.
+// With 2 rooms and 2 regions, clients 0 to 3 are in the rooms 0, 1, 0, 1 and the regions 0, 1, 1, 0.
 func (r *run) regionOf(i int) int {
 	n := len(r.opt.Regions.urls)
 	period := r.opt.Rooms // the least common multiple
@@ -170,6 +171,7 @@ func (r *run) memberConfig(i int) checked.MemberConfig {
 	region := r.regionOf(i)
 	name := fmt.Sprintf("soak-%d", i)
 	room := fmt.Sprintf("%s%d", r.opt.Prefix, i%r.opt.Rooms)
+	// The client's own region comes first.
 	endpoints := slices.Concat(r.opt.Regions.urls[region:], r.opt.Regions.urls[:region])
 
 	return checked.MemberConfig{
@@ -213,14 +215,14 @@ func (r *run) noteError(format string, args ...any) {
 	}
 }
 
-// talk publishes at the configured rate until the time is over.
-func (r *run) talk(ctx context.Context) {
+// publish publishes at the configured rate until the time is over.
+func (r *run) publish(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, r.opt.Duration)
 	defer cancel()
 
 	now := time.Now()
 	for _, h := range r.homes {
-		h.last = now
+		h.lastAckAt = now
 	}
 
 	progress := time.NewTicker(time.Second)
@@ -249,9 +251,9 @@ func (h *home) acknowledged(began time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	now := time.Now()
-	h.silence = max(h.silence, now.Sub(h.last))
-	h.last = now
-	_ = h.times.RecordValue(max(now.Sub(began).Microseconds(), 1)) // values above an hour are dropped
+	h.longestSilence = max(h.longestSilence, now.Sub(h.lastAckAt))
+	h.lastAckAt = now
+	_ = h.ackLatencies.RecordValue(max(now.Sub(began).Microseconds(), 1)) // values above an hour are dropped
 }
 
 // finish waits for pending results, lets all clients catch up, and reads the logs.
@@ -291,8 +293,8 @@ func (r *run) report(elapsed time.Duration) *Report {
 	allTimes := hdrhistogram.New(1, int64(time.Hour/time.Microsecond), 3)
 	for i, h := range r.homes {
 		h.mu.Lock()
-		allTimes.Merge(h.times)
-		region := Region{Server: h.server, Acknowledged: h.times.TotalCount(), P50: ms(h.times, 50), P99: ms(h.times, 99), Silence: float64(h.silence.Microseconds()) / 1e3}
+		allTimes.Merge(h.ackLatencies)
+		region := Region{Server: h.server, Acknowledged: h.ackLatencies.TotalCount(), P50: ms(h.ackLatencies, 50), P99: ms(h.ackLatencies, 99), Silence: float64(h.longestSilence.Microseconds()) / 1e3}
 		h.mu.Unlock()
 
 		for j, m := range r.group.Members {

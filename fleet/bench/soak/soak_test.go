@@ -49,7 +49,7 @@ func TestRunEndsAtMessageLimit(t *testing.T) {
 		var out strings.Builder
 		r := run{opt: options{Rate: 10, Rooms: 1, Duration: 2 * time.Second}, stderr: &out, group: checked.NewGroup(checked.Options{})}
 		r.group.Sent.Store(maxSent)
-		r.talk(t.Context())
+		r.publish(t.Context())
 		if r.age() > 1 || !strings.Contains(out.String(), "stopping early") {
 			t.Errorf("ended after %g s:\n%s", r.age(), &out)
 		}

@@ -29,8 +29,8 @@ type setup struct {
 }
 
 var (
-	usual = setup{shards: 1, edges: nodes}
-	fresh = setup{shards: 1, edges: nodes, fresh: true}
+	sharedCluster = setup{shards: 1, edges: nodes}
+	freshCluster  = setup{shards: 1, edges: nodes, fresh: true}
 )
 
 // A cluster is three core nodes in the regions r1, r2 and r3, with the leaders in r1, and

@@ -32,13 +32,14 @@ func (s *suite) everyday(ctx context.Context) {
 	}
 
 	var f figures
-	for load, perSecond := range everydayRates {
+	for rateIndex, perSecond := range everydayRates {
 		f.column(count(perSecond, "message") + "/s")
 		for i, b := range builds {
 			var shares, changes []float64
 			for _, round := range rounds {
-				shares = append(shares, round[load][i])
-				changes = append(changes, 100*(round[load][0]/round[load][i]-1))
+				shares = append(shares, round[rateIndex][i])
+				// Build 0 is this tree.
+				changes = append(changes, 100*(round[rateIndex][0]/round[rateIndex][i]-1))
 			}
 
 			cell := number(median(shares), 1)
@@ -89,6 +90,7 @@ func (s *suite) everydayRound(ctx context.Context, round int, builds []build) (a
 
 // measurePaced returns the percent of a CPU that core needs at a fixed rate.
 func (s *suite) measurePaced(ctx context.Context, b *testbed, perSecond int, offset time.Duration) (share float64, err error) {
+	// Warm up, and then wait for this cluster's turn.
 	start := time.Now().Add(3*warmup + offset)
 	if err := errors.Join(b.sender.pace(ctx, float64(perSecond), 2*warmup), ledger.Wait(ctx, time.Until(start))); err != nil {
 		return 0, err
@@ -102,11 +104,11 @@ func (s *suite) measurePaced(ctx context.Context, b *testbed, perSecond int, off
 	if err != nil {
 		return 0, err
 	}
-	sent := b.sender.sent
+	sentBefore := b.sender.sent
 	if err := b.sender.pace(ctx, float64(perSecond), s.periods(3)); err != nil {
 		return 0, err
 	}
-	sent = b.sender.sent - sent
+	sent := b.sender.sent - sentBefore
 	after, err := b.usage()
 
 	// Divide by the messages, not by the time, so that a cluster that falls behind does not look cheaper.

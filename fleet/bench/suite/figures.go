@@ -49,7 +49,7 @@ func (f *figures) text(name, value string) {
 
 // cpus shows whether the server or the generator was the bottleneck.
 func (f *figures) cpus(prefix string, p period) {
-	f.text(prefix+"CPUs of the server; of the generator", fmt.Sprintf("%.2f; %.2f", p.server, p.generator))
+	f.text(prefix+"CPUs of the server; of the generator", fmt.Sprintf("%.2f; %.2f", p.serverCPUs, p.generatorCPUs))
 }
 
 func (f *figures) print(w io.Writer, title string) {

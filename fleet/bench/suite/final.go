@@ -20,7 +20,8 @@ import (
 // checkedPrefix begins the names of the rooms and users whose history is checked.
 const checkedPrefix = "checked-"
 
-// final is "make test-final". It overloads an edge with random loads, and checks counts and bounds.
+// final is "make test-final", which imitates the audience of a cup final. It overloads an edge with
+// random loads, and checks that the edge stays up, keeps to its memory limit and loses no message.
 func (s *suite) final(ctx context.Context) {
 	seed := cmp.Or(s.seed, 1+rand.Uint64N(1e6))
 	length := time.Duration(s.minutes * float64(time.Minute))
@@ -29,18 +30,18 @@ func (s *suite) final(ctx context.Context) {
 
 	var f figures
 	f.column(barrage.name)
-	ok := s.withLimited(ctx, barrage, s.memoryMiB<<20, func(l *limited) {
+	ok := s.withLimited(ctx, barrage, s.memoryMiB<<20, func(l *limitedServer) {
 		checked := rig.StartLoad(l.t, l.cluster, rig.LoadOptions{
 			Rooms: 3, PerRoom: 6, Interval: 500 * time.Millisecond, Seed: seed, Prefix: checkedPrefix,
 			Configure: func(c *client.Config) { c.JSON, c.Dialer = true, pinnedDialer{c.Endpoints[0], l.server.TLS} },
 		})
 		probes := l.probes()
-		links := l.links()
+		reconnectsBefore := l.coreReconnects()
 
 		l.must(l.group.LimitCPU(s.cpus))
 		episodes := drawEpisodes(seed, length, s.factor)
 		finish := l.startEpisodes(episodes)
-		measured := l.during(func() { l.supervise(&f, length, s.memoryMiB<<20) })
+		measured := l.measureDuring(func() { l.supervise(&f, length, s.memoryMiB<<20) })
 		f.cpus("", measured)
 		l.checkEpisodes(&f, episodes, finish())
 
@@ -53,8 +54,8 @@ func (s *suite) final(ctx context.Context) {
 		}
 
 		l.checkHistory(&f, checked)
-		l.fill(crowd.View{Room: quietRoom, Viewers: 10}) // the edge accepts clients again
-		l.wantZero(&f, "links to core that were lost", int64(l.links()-links))
+		l.joinAudience(crowd.View{Room: quietRoom, Viewers: 10}) // the edge accepts clients again
+		l.wantZero(&f, "links to core that were lost", int64(l.coreReconnects()-reconnectsBefore))
 
 		budget := int64(l.metric("barrage_edge_memory_budget_bytes")) >> 20
 		f.count("memory budget that the edge has derived, MiB", budget)
@@ -85,7 +86,7 @@ func (d pinnedDialer) Dial(ctx context.Context, _ string) (client.Conn, error) {
 }
 
 // startEpisodes runs each episode at its time. finish ends them, and returns their tallies.
-func (l *limited) startEpisodes(episodes []episode) (finish func() []tally) {
+func (l *limitedServer) startEpisodes(episodes []episode) (finish func() []tally) {
 	ctx, cancel := context.WithCancel(l.t.Context())
 	tallies := make([]tally, len(episodes))
 	var running sync.WaitGroup
@@ -115,7 +116,7 @@ func (l *limited) startEpisodes(episodes []episode) (finish func() []tally) {
 }
 
 // supervise checks that the edge stays alive, ready and within its memory limit.
-func (l *limited) supervise(f *figures, length time.Duration, limit int64) {
+func (l *limitedServer) supervise(f *figures, length time.Duration, limit int64) {
 	var peak, sockets, unready int64
 	for began := time.Now(); time.Since(began) < length; {
 		m := l.peakMemory(time.Second)
@@ -145,7 +146,7 @@ func (l *limited) supervise(f *figures, length time.Duration, limit int64) {
 	l.wantZero(f, "failed readiness checks", unready)
 }
 
-func (l *limited) checkEpisodes(f *figures, episodes []episode, tallies []tally) {
+func (l *limitedServer) checkEpisodes(f *figures, episodes []episode, tallies []tally) {
 	var skipped int64
 	for i, load := range finalLoads {
 		var sum tally
@@ -167,7 +168,7 @@ func (l *limited) checkEpisodes(f *figures, episodes []episode, tallies []tally)
 	l.wantZero(f, "messages that viewers missed without a gap", skipped)
 }
 
-func (l *limited) checkHistory(f *figures, checked *rig.Load) {
+func (l *limitedServer) checkHistory(f *figures, checked *rig.Load) {
 	report := checked.Finish(l.t)
 	sent := checked.Sent.Load()
 	acked := checked.Acked.Load()
@@ -178,7 +179,7 @@ func (l *limited) checkHistory(f *figures, checked *rig.Load) {
 	}
 }
 
-func (l *limited) wantZero(f *figures, name string, n int64) {
+func (l *limitedServer) wantZero(f *figures, name string, n int64) {
 	f.count(name, n)
 	if n != 0 {
 		l.t.Errorf("%s: %d, want 0", name, n)

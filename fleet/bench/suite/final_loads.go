@@ -11,30 +11,30 @@ import (
 	"github.com/barrage-im/barrage/fleet/bench/crowd"
 )
 
-// A finalLoad is a kind of load in a final. Different kinds overlap, but one kind never overlaps
-// itself. Together they stay below 20,000 connections.
+// A finalLoad is a kind of load in "make test-final". Different kinds run at the same time, but one
+// kind never overlaps itself. Together they stay below 20,000 connections.
 type finalLoad struct {
 	name string
 	size int // the most clients; for publishers, messages per second
 	// run returns when ctx ends. It must not use l.t, because loads run concurrently.
-	run func(ctx context.Context, l *limited, e episode) tally
+	run func(ctx context.Context, l *limitedServer, e episode) tally
 }
 
 var finalLoads = []finalLoad{
-	{"publishers", 150_000, func(ctx context.Context, l *limited, e episode) tally {
+	{"publishers", 150_000, func(ctx context.Context, l *limitedServer, e episode) tally {
 		return offer(ctx, l.server, float64(e.size), floodRooms(maxPublishers)...)
 	}},
-	{"sampled viewers", 6000, func(ctx context.Context, l *limited, e episode) tally {
+	{"sampled viewers", 6000, func(ctx context.Context, l *limitedServer, e episode) tally {
 		a := crowd.Watch(ctx, l.server, crowd.View{Room: sampledRoom, Viewers: e.size, Wave: true, Samples: true, Reactions: reactionRate})
 		offer(ctx, l.feeder, sampledRate, sampledRoom)
 		return tallyOf(ctx, a)
 	}},
-	{"slow readers", 5000, func(ctx context.Context, l *limited, e episode) tally {
+	{"slow readers", 5000, func(ctx context.Context, l *limitedServer, e episode) tally {
 		a := crowd.Watch(ctx, l.server, crowd.View{Room: liveRoom, Viewers: e.size, Wave: true, ReadRate: phoneRate})
 		offer(ctx, l.feeder, liveRate, liveRoom)
 		return tallyOf(ctx, a)
 	}},
-	{"resumes", 1500, func(ctx context.Context, l *limited, e episode) tally {
+	{"resumes", 1500, func(ctx context.Context, l *limitedServer, e episode) tally {
 		room := fmt.Sprint("resume-", e.start.Milliseconds())
 		feed, err := crowd.Connect(ctx, l.feeder, 1, room)
 		if err != nil {
@@ -48,7 +48,7 @@ var finalLoads = []finalLoad{
 		}
 		return tallyOf(ctx, crowd.Watch(ctx, l.server, crowd.View{Room: room, Viewers: e.size, Since: resumeFrom, Wave: true}))
 	}},
-	{"arrivals", 6000, func(ctx context.Context, l *limited, e episode) tally {
+	{"arrivals", 6000, func(ctx context.Context, l *limitedServer, e episode) tally {
 		// They share a room with checked clients.
 		return tallyOf(ctx, crowd.Watch(ctx, l.server, crowd.View{Room: checkedPrefix + "room-0", Viewers: e.size, Wave: true}))
 	}},
@@ -56,9 +56,12 @@ var finalLoads = []finalLoad{
 
 // A tally is what a load has achieved.
 type tally struct {
-	served, rejected, dropped int64 // joins or publishes; attempts; connections
-	messages, skipped         int64
-	err                       error // the first one
+	served   int64 // successful joins or publishes
+	rejected int64 // failed attempts
+	dropped  int64 // lost connections
+	messages int64 // messages that were stored or delivered
+	skipped  int64 // messages that viewers missed without being told of a gap
+	err      error // the first error of any client
 }
 
 func offer(ctx context.Context, at crowd.Server, rate float64, rooms ...string) tally {
@@ -93,6 +96,7 @@ func drawEpisodes(seed uint64, length time.Duration, scale float64) (episodes []
 	for i, load := range finalLoads {
 		source := rand.New(rand.NewPCG(seed, uint64(i)))
 		upTo := func(seconds int) time.Duration { return time.Duration(source.IntN(seconds)) * time.Second }
+		// An episode lasts 20 to 70 s, has 50 to 100 % of the load's size, and is followed by a pause of 5 to 65 s.
 		for at := upTo(40); at+shortest <= length; at += 5*time.Second + upTo(60) {
 			size := float64(load.size) * scale * (1 + source.Float64()) / 2
 			e := episode{load: i, start: at, length: min(shortest+upTo(50), length-at), size: max(1, int(size))}

@@ -68,8 +68,8 @@ var (
 	nats               = system{"nats-server", crowd.NATS, "--server nats"}
 )
 
-// A limited is a server in a cgroup, with the loads that it is under. All end with t.
-type limited struct {
+// A limitedServer is a server in a cgroup, with the loads that it is under. All end with t.
+type limitedServer struct {
 	t       rig.T
 	system  system
 	version string // of a peer
@@ -83,7 +83,7 @@ type limited struct {
 }
 
 // withLimited starts a server with a memory limit, calls f, and stops the server.
-func (s *suite) withLimited(ctx context.Context, sys system, memory int64, f func(*limited)) (ok bool) {
+func (s *suite) withLimited(ctx context.Context, sys system, memory int64, f func(*limitedServer)) (ok bool) {
 	if ctx.Err() != nil {
 		return false
 	}
@@ -98,9 +98,9 @@ func (s *suite) withLimited(ctx context.Context, sys system, memory int64, f fun
 	return err == nil
 }
 
-func (s *suite) startLimited(t rig.T, sys system, memory int64) *limited {
+func (s *suite) startLimited(t rig.T, sys system, memory int64) *limitedServer {
 	group, err := cgroup.New(memory)
-	l := &limited{t: t, system: sys, group: group, cluster: rig.NewCluster(t, s.barrage)}
+	l := &limitedServer{t: t, system: sys, group: group, cluster: rig.NewCluster(t, s.barrage)}
 	l.must(err)
 	t.Cleanup(func() {
 		if err := group.Close(); err != nil {
@@ -126,9 +126,9 @@ func (s *suite) startLimited(t rig.T, sys system, memory int64) *limited {
 	return l
 }
 
-func (l *limited) startBarrage(webTLS string, env []string) {
+func (l *limitedServer) startBarrage(webTLS string, env []string) {
 	t := l.t
-	c := &cluster{Cluster: l.cluster, setup: usual}
+	c := &cluster{Cluster: l.cluster, setup: sharedCluster}
 	ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
 	defer cancel()
 
@@ -154,7 +154,7 @@ func (l *limited) startBarrage(webTLS string, env []string) {
 	rig.WaitReady(t, c.Edges...)
 }
 
-func (l *limited) startPeer(program, webTLS string, env []string) {
+func (l *limitedServer) startPeer(program, webTLS string, env []string) {
 	key := l.cluster.Key.(ed25519.PrivateKey).Public().(ed25519.PublicKey)
 	args := []string{"serve", "--port", rig.Port(l.server.Address), "--tls", webTLS, "--token-key", hex.EncodeToString(key)}
 	l.start(rig.NewProcess(l.t, l.system.name, program, "", append(args, strings.Fields(l.system.flags)...)...), env)
@@ -167,23 +167,23 @@ func (l *limited) startPeer(program, webTLS string, env []string) {
 	})
 }
 
-func (l *limited) start(p *rig.Process, env []string) {
+func (l *limitedServer) start(p *rig.Process, env []string) {
 	p.Program, p.Args = l.group.Command(p.Program, p.Args)
 	l.process = p
 	p.Env = env
 	p.Start(l.t)
 }
 
-func (l *limited) must(err error) {
+func (l *limitedServer) must(err error) {
 	if err != nil {
 		l.t.Fatalf("%v", err)
 	}
 }
 
-func (l *limited) wait(d time.Duration) { l.must(ledger.Wait(l.t.Context(), d)) }
+func (l *limitedServer) wait(d time.Duration) { l.must(ledger.Wait(l.t.Context(), d)) }
 
-// until reports whether done has returned true within the timeout.
-func (l *limited) until(timeout time.Duration, done func() bool) bool {
+// pollUntil reports whether done has returned true within the timeout.
+func (l *limitedServer) pollUntil(timeout time.Duration, done func() bool) bool {
 	for deadline := time.Now().Add(timeout); !done(); l.wait(20 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			return false
@@ -192,37 +192,40 @@ func (l *limited) until(timeout time.Duration, done func() bool) bool {
 	return true
 }
 
-func (l *limited) require(what string, done func() bool) {
-	if !l.until(startTimeout, done) {
+func (l *limitedServer) require(what string, done func() bool) {
+	if !l.pollUntil(startTimeout, done) {
 		l.t.Fatalf("timed out waiting until %s", what)
 	}
 }
 
 // watch starts an audience.
-func (l *limited) watch(view crowd.View) *crowd.Audience {
+func (l *limitedServer) watch(view crowd.View) *crowd.Audience {
 	a := crowd.Watch(l.t.Context(), l.server, view)
 	l.t.Cleanup(func() { a.Close(); l.logError("viewers of "+view.Room, a.Err()) })
 	return a
 }
 
-// fill starts an audience, and waits until all have joined.
-func (l *limited) fill(view crowd.View) *crowd.Audience {
+// joinAudience starts an audience, and waits until all have joined.
+func (l *limitedServer) joinAudience(view crowd.View) *crowd.Audience {
 	a := l.watch(view)
 	l.require("all viewers have joined", a.Complete)
 	return a
 }
 
-func (l *limited) publishers(at crowd.Server, n int, rooms ...string) *crowd.Publishers {
+func (l *limitedServer) publishers(at crowd.Server, n int, rooms ...string) *crowd.Publishers {
+	// The timeout applies only to connecting. The connections keep using ctx afterwards.
 	ctx, cancel := context.WithCancel(l.t.Context())
-	defer time.AfterFunc(startTimeout, cancel).Stop()
+	timeout := time.AfterFunc(startTimeout, cancel)
+	defer timeout.Stop()
+
 	p, err := crowd.Connect(ctx, at, n, rooms...)
 	l.must(err)
 	l.t.Cleanup(func() { p.Close(); l.logError("publishers in "+rooms[0], p.Err()) })
 	return p
 }
 
-// feed publishes in a room, from so many senders that a batch repeats few of them.
-func (l *limited) feed(room string, rate float64) *crowd.Publishers {
+// feed publishes in a room. It uses at least 20 senders, so that most messages of a batch have different ones.
+func (l *limitedServer) feed(room string, rate float64) *crowd.Publishers {
 	p := l.publishers(l.feeder, max(20, crowd.ConnectionsFor(rate)), room)
 	p.Offer(rate, crowd.MaxUnanswered)
 	return p
@@ -234,7 +237,7 @@ type namedProbe struct {
 	name string
 }
 
-func (l *limited) quietProbe() namedProbe {
+func (l *limitedServer) quietProbe() namedProbe {
 	p, err := crowd.Chat(l.t.Context(), l.server, quietRoom)
 	l.must(err)
 	l.t.Cleanup(p.Close)
@@ -243,7 +246,7 @@ func (l *limited) quietProbe() namedProbe {
 
 // probes starts the probes that the system supports. Mutes and paid messages go to a room whose
 // viewers write four times as much as it accepts.
-func (l *limited) probes() []namedProbe {
+func (l *limitedServer) probes() []namedProbe {
 	if l.system != barrage {
 		return []namedProbe{l.quietProbe()}
 	}
@@ -265,27 +268,27 @@ func (l *limited) probes() []namedProbe {
 	return []namedProbe{l.quietProbe(), {mutes, "mutes"}, {paid, "paid messages"}}
 }
 
-func (l *limited) logError(who string, err error) {
+func (l *limitedServer) logError(who string, err error) {
 	if err != nil {
 		l.t.Logf("%s, %s: first error: %s", l.system.name, who, strings.TrimSpace(err.Error()))
 	}
 }
 
-func (l *limited) memory() cgroup.Memory {
+func (l *limitedServer) memory() cgroup.Memory {
 	m, err := l.group.Memory()
 	l.must(err)
 	return m
 }
 
 // metrics returns the lines of the edge's metrics that begin with prefix.
-func (l *limited) metrics(prefix string) []string {
+func (l *limitedServer) metrics(prefix string) []string {
 	var page strings.Builder
 	l.must(l.process.Get(l.t.Context(), "/metrics", &page))
 	return slices.DeleteFunc(strings.Split(page.String(), "\n"), func(line string) bool { return !strings.HasPrefix(line, prefix) })
 }
 
 // metric returns the sum of a metric over its labels. A missing metric is a failure, not 0.
-func (l *limited) metric(name string) (sum float64) {
+func (l *limitedServer) metric(name string) (sum float64) {
 	lines := l.metrics(name)
 	if len(lines) == 0 {
 		l.t.Fatalf("the edge has no metric %s", name)
@@ -301,16 +304,17 @@ func (l *limited) metric(name string) (sum float64) {
 
 // A period is a time of measurement, with the CPUs that were used on average.
 type period struct {
-	from, to          time.Time
-	server, generator float64
+	from, to                  time.Time
+	serverCPUs, generatorCPUs float64
 }
 
 func (p period) seconds() float64 { return p.to.Sub(p.from).Seconds() }
 
-// during measures the call of f.
-func (l *limited) during(f func()) period {
+// measureDuring measures the call of f.
+func (l *limitedServer) measureDuring(f func()) period {
 	serverCPU := func() time.Duration {
 		usage, err := proc.Read([]int{l.process.PID()})
+		// If the server has ended, its exit status has its CPU time.
 		if err != nil && l.process.Wait(time.Second) {
 			return l.process.State().UserTime() + l.process.State().SystemTime()
 		}
@@ -323,12 +327,12 @@ func (l *limited) during(f func()) period {
 	generatorBefore := proc.CPUTime()
 	f()
 	p.to = time.Now()
-	p.server = (serverCPU() - serverBefore).Seconds() / p.seconds()
-	p.generator = (proc.CPUTime() - generatorBefore).Seconds() / p.seconds()
+	p.serverCPUs = (serverCPU() - serverBefore).Seconds() / p.seconds()
+	p.generatorCPUs = (proc.CPUTime() - generatorBefore).Seconds() / p.seconds()
 	return p
 }
 
-func (l *limited) newPacer() *overload.Manager {
+func (l *limitedServer) newPacer() *overload.Manager {
 	m, err := overload.New(prometheus.NewRegistry())
 	l.must(err)
 	l.t.Cleanup(m.Close)

@@ -33,21 +33,21 @@ import (
 )
 
 type options struct {
-	dir      string
-	barrage  string
-	released string
-	earlier  string
-	peers    string
-	only     string
-	seconds  int
-	members  int
-	idle     int
-	rounds   int
-	rooms    int
-	retain   int
-	cores    int
-	profiles string
-	duration time.Duration
+	dir             string
+	barrage         string
+	released        string
+	earlier         string
+	peers           string
+	only            string
+	seconds         int
+	members         int
+	idleConnections int
+	rounds          int
+	rooms           int
+	retain          int
+	cores           int
+	profiles        string
+	duration        time.Duration
 
 	factor    float64 // --scale
 	cpus      float64
@@ -73,22 +73,22 @@ var tables = []struct {
 }{
 	{"publish", (*suite).publish},
 	{"steady", (*suite).steady},
-	{"busy", (*suite).busy},
-	{"shards", (*suite).shards},
-	{"single", (*suite).single},
-	{"writer", (*suite).writer},
-	{"pace", (*suite).pace},
-	{"quiet", (*suite).quiet},
-	{"small", (*suite).small},
-	{"fanout", (*suite).fanout},
-	{"bytes", (*suite).bytes},
-	{"udp", (*suite).udp},
-	{"large", (*suite).large},
-	{"scale", (*suite).scale},
-	{"join", (*suite).join},
+	{"busy", (*suite).busyRoomTable},
+	{"shards", (*suite).shardsTable},
+	{"single", (*suite).singleCPUTable},
+	{"writer", (*suite).oneWriterTable},
+	{"pace", (*suite).ordinaryPaceTable},
+	{"quiet", (*suite).quietRoomTable},
+	{"small", (*suite).smallRoomsTable},
+	{"fanout", (*suite).fanoutTable},
+	{"bytes", (*suite).wireBytesTable},
+	{"udp", (*suite).udpTable},
+	{"large", (*suite).largeEdgeTable},
+	{"scale", (*suite).scaleTable},
+	{"join", (*suite).joinTable},
 	{"idle", (*suite).idleMemory},
-	{"quic", (*suite).quic},
-	{"storm", (*suite).storm},
+	{"quic", (*suite).quicMemoryTable},
+	{"storm", (*suite).stormTable},
 	{"rooms", (*suite).manyRooms},
 	{"overload/publishers", (*suite).overloadPublishers},
 	{"overload/sampled", (*suite).overloadSampled},
@@ -149,7 +149,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 	flags.StringVar(&o.only, "only", "all", "tables to measure, separated by commas: all (except long and final), overload, release, "+strings.Join(tableNames(), ", "))
 	flags.IntVar(&o.seconds, "seconds", 5, "length of a measurement")
 	flags.IntVar(&o.members, "members", 1000, "members of fanout and storm; rooms of small")
-	flags.IntVar(&o.idle, "idle", 5000, "connections of idle, and up to 2000 of them for join")
+	flags.IntVar(&o.idleConnections, "idle", 5000, "connections of idle, and up to 2000 of them for join")
 	flags.IntVar(&o.rounds, "rounds", 3, "measurements of each row; the rows of a table take turns")
 	flags.IntVar(&o.rooms, "rooms", 600_000, "rooms on the node that is killed")
 	flags.IntVar(&o.retain, "retain", 25, "messages in each of 5,000 full rooms; a round of steady or publish replaces them all")
@@ -217,8 +217,8 @@ func (o *options) check() error {
 	if o.cpus < 0.05 || o.minutes < 1 || o.memoryMiB < 64 {
 		return errors.New("--cpus must be at least 0.05, --minutes at least 1, and --memory at least 64")
 	}
-	if o.idle < 1000 || o.idle%1000 != 0 {
-		return fmt.Errorf("--idle %d: give a multiple of 1000, the size of a room", o.idle)
+	if o.idleConnections < 1000 || o.idleConnections%1000 != 0 {
+		return fmt.Errorf("--idle %d: give a multiple of 1000, the size of a room", o.idleConnections)
 	}
 	return nil
 }

@@ -11,6 +11,9 @@ import (
 	"github.com/barrage-im/barrage/fleet/test/rig/cgroup"
 )
 
+// The tables in this file run a server under a CPU limit, give it more load than it can handle, and
+// report what its users notice. The last argument of figures.add is the number of decimals.
+
 const (
 	sampledRate  = 5000   // messages per second in sampledRoom
 	liveRate     = 450    // messages per second in liveRoom, just below the default limit
@@ -19,7 +22,8 @@ const (
 	resumeFrom   = 100    // the position of resuming clients
 	resumeBehind = 500    // the messages that they have missed
 
-	// maxPublishers bounds the connections of a flood. Only the peers, which have no frame rate, reach it.
+	// maxPublishers bounds the connections of a flood. Only the floods for other servers reach it,
+	// because those servers do not limit the frame rate of a connection.
 	maxPublishers = 400
 	// drainTimeout bounds the wait for the responses to a flood that has ended.
 	drainTimeout = 15 * time.Second
@@ -32,7 +36,7 @@ func (s *suite) scaled(n int) int { return max(1, int(float64(n)*s.factor)) }
 func (s *suite) periods(n int) time.Duration { return time.Duration(n*s.seconds) * time.Second }
 
 // compare measures a new server of each system, and prints one table.
-func (s *suite) compare(ctx context.Context, title string, measure func(*limited, *figures), systems ...system) {
+func (s *suite) compare(ctx context.Context, title string, measure func(*limitedServer, *figures), systems ...system) {
 	var f figures
 	for _, sys := range systems {
 		if sys == barrage || s.peers != "none" {
@@ -42,18 +46,18 @@ func (s *suite) compare(ctx context.Context, title string, measure func(*limited
 	f.print(s.stdout, title)
 }
 
-func (s *suite) measureColumn(ctx context.Context, f *figures, head string, sys system, measure func(*limited, *figures)) {
+func (s *suite) measureColumn(ctx context.Context, f *figures, head string, sys system, measure func(*limitedServer, *figures)) {
 	f.column(head)
-	ok := s.withLimited(ctx, sys, chartMemory, func(l *limited) {
+	ok := s.withLimited(ctx, sys, chartMemory, func(l *limitedServer) {
 		f.annotate(l.version)
-		links := l.links()
+		reconnectsBefore := l.coreReconnects()
 		measure(l, f)
 
 		if !l.process.Running() {
 			f.annotate(fmt.Sprintf("(%v)", l.process.State()))
 		}
 		if sys == barrage {
-			f.add("links to core that were lost", l.links()-links, 0)
+			f.add("links to core that were lost", l.coreReconnects()-reconnectsBefore, 0)
 			l.logShed()
 		}
 	})
@@ -62,15 +66,16 @@ func (s *suite) measureColumn(ctx context.Context, f *figures, head string, sys 
 	}
 }
 
-// links returns how often an edge has reconnected to core.
-func (l *limited) links() float64 {
+// coreReconnects returns how often an edge has reconnected to core.
+func (l *limitedServer) coreReconnects() float64 {
 	if l.system != barrage {
 		return 0
 	}
 	return l.metric("barrage_edge_core_reconnects_total")
 }
 
-func (l *limited) logShed() {
+// logShed logs the edge's non-zero counters of shed work and closed connections.
+func (l *limitedServer) logShed() {
 	for _, line := range append(l.metrics("barrage_edge_shed_total"), l.metrics("barrage_edge_closed_total")...) {
 		if !strings.HasSuffix(line, " 0") {
 			l.t.Logf("%s", line)
@@ -86,31 +91,34 @@ func floodRooms(n int) (rooms []string) {
 	return rooms
 }
 
+// overloadPublishers finds a server's peak rate of acknowledged messages (its goodput), and then
+// offers three and ten times as much.
 func (s *suite) overloadPublishers(ctx context.Context) {
 	cpus := s.cpus / 5 // so that the generator can offer ten times the capacity
 	title := fmt.Sprintf("Publishers beyond the capacity of %.2g CPUs, and other users meanwhile. The peers store nothing.", cpus)
-	s.compare(ctx, title, func(l *limited, f *figures) {
+	s.compare(ctx, title, func(l *limitedServer, f *figures) {
 		probes := l.probes()
-		peak, p := s.peakGoodput(l, cpus)
+		peak, peakPeriod := s.peakGoodput(l, cpus)
 		f.add("peak goodput, messages/s", peak, 0)
-		f.cpus("peak: ", p)
+		f.cpus("peak: ", peakPeriod)
 
 		// A latency is normal up to twice the idle median, or up to 100 ms if that is more.
-		idle := l.during(func() { l.wait(time.Second) })
-		normal := max(100*time.Millisecond, time.Duration(2e6*probes[0].Between(idle.from, idle.to).Latency.P50))
+		idle := l.measureDuring(func() { l.wait(time.Second) })
+		idleMedianMS := probes[0].Between(idle.from, idle.to).Latency.P50
+		normalLatency := max(100*time.Millisecond, time.Duration(2*float64(time.Millisecond)*idleMedianMS))
 
-		for _, times := range []float64{3, 10} {
-			prefix := fmt.Sprintf("%.0f ×: ", times)
-			p, goodput := s.flood(l, f, prefix, cpus, times*peak)
+		for _, multiple := range []float64{3, 10} {
+			prefix := fmt.Sprintf("%.0f ×: ", multiple)
+			floodPeriod, goodput := s.flood(l, f, prefix, cpus, multiple*peak)
 			f.add(prefix+"goodput, % of the peak", 100*goodput/peak, 0)
 
 			var recovery time.Duration
 			for _, probe := range probes {
-				o := probe.Between(p.from, p.to)
-				l.logError(prefix+probe.name, o.Err)
-				f.add(prefix+probe.name+", % at the first try", o.Percent(), 0)
-				f.add(prefix+probe.name+", p99 ms", o.Latency.P99, 0)
-				recovery = max(recovery, probe.Recovery(p.to, normal))
+				outcome := probe.Between(floodPeriod.from, floodPeriod.to)
+				l.logError(prefix+probe.name, outcome.Err)
+				f.add(prefix+probe.name+", % at the first try", outcome.Percent(), 0)
+				f.add(prefix+probe.name+", p99 ms", outcome.Latency.P99, 0)
+				recovery = max(recovery, probe.Recovery(floodPeriod.to, normalLatency))
 			}
 			f.add(prefix+"s until these are normal again", recovery.Seconds(), 1)
 		}
@@ -118,24 +126,25 @@ func (s *suite) overloadPublishers(ctx context.Context) {
 }
 
 // connectFlood connects publishers at full speed, and then limits the server.
-func (l *limited) connectFlood(n int, cpus float64) *crowd.Publishers {
+func (l *limitedServer) connectFlood(n int, cpus float64) *crowd.Publishers {
 	l.must(l.group.LimitCPU(1))
 	p := l.publishers(l.server, n, floodRooms(n)...)
 	l.must(l.group.LimitCPU(cpus))
 	return p
 }
 
-// peakGoodput returns the best rate of publishers that wait for their responses, over several windows.
-func (s *suite) peakGoodput(l *limited, cpus float64) (peak float64, best period) {
+// peakGoodput returns the highest rate of acknowledged messages, and the period in which it was
+// reached. It tries two limits for the unanswered messages of a publisher.
+func (s *suite) peakGoodput(l *limitedServer, cpus float64) (peak float64, best period) {
 	const unlimited = 1e8
 	pubs := l.connectFlood(64, cpus)
 	defer pubs.Close()
 
-	for _, window := range []int{16, 128} {
-		stop := pubs.Offer(unlimited, window)
+	for _, maxUnanswered := range []int{16, 128} {
+		stop := pubs.Offer(unlimited, maxUnanswered)
 		l.wait(warmup)
 		before := pubs.Acked.Load()
-		p := l.during(func() { l.wait(s.periods(1) * 3 / 5) })
+		p := l.measureDuring(func() { l.wait(s.periods(1) * 3 / 5) })
 		if rate := float64(pubs.Acked.Load()-before) / p.seconds(); rate > peak {
 			peak = rate
 			best = p
@@ -151,7 +160,7 @@ func (s *suite) peakGoodput(l *limited, cpus float64) (peak float64, best period
 }
 
 // flood offers a rate, and then leaves the server time to recover.
-func (s *suite) flood(l *limited, f *figures, prefix string, cpus, rate float64) (p period, goodput float64) {
+func (s *suite) flood(l *limitedServer, f *figures, prefix string, cpus, rate float64) (p period, goodput float64) {
 	n := min(crowd.ConnectionsFor(rate), maxPublishers)
 	pubs := l.connectFlood(n, cpus)
 	defer pubs.Close()
@@ -159,43 +168,49 @@ func (s *suite) flood(l *limited, f *figures, prefix string, cpus, rate float64)
 	began := time.Now()
 	stop := pubs.Offer(rate, crowd.MaxUnanswered)
 	l.wait(warmup)
-	acked := pubs.Acked.Load()
-	rejected := pubs.Rejected.Load()
-	p = l.during(func() { l.wait(s.periods(2)) })
+	ackedBefore := pubs.Acked.Load()
+	rejectedBefore := pubs.Rejected.Load()
+	p = l.measureDuring(func() { l.wait(s.periods(2)) })
 	stop()
 
-	goodput = float64(pubs.Acked.Load()-acked) / p.seconds()
+	goodput = float64(pubs.Acked.Load()-ackedBefore) / p.seconds()
 	f.text(prefix+"offered/s; connections", number(rate, 0)+"; "+number(n, 0))
 	f.add(prefix+"sent/s", float64(pubs.Sent.Load())/time.Since(began).Seconds(), 0)
-	f.add(prefix+"rejected/s", float64(pubs.Rejected.Load()-rejected)/p.seconds(), 0)
+	f.add(prefix+"rejected/s", float64(pubs.Rejected.Load()-rejectedBefore)/p.seconds(), 0)
 	f.count(prefix+"publishers disconnected", pubs.Dropped.Load())
 	f.cpus(prefix, p)
 
 	drained := "over " + number(drainTimeout.Seconds(), 0)
-	if l.until(drainTimeout, func() bool { return pubs.Unanswered() == 0 }) {
+	if l.pollUntil(drainTimeout, func() bool { return pubs.Unanswered() == 0 }) {
 		drained = number(time.Since(p.to).Seconds(), 1)
 	}
 	f.text(prefix+"s until the publishers have all answers", drained)
+
+	// Let the probes observe the recovery, until at least 3 s after the flood.
 	l.wait(max(time.Second, time.Until(p.to.Add(3*time.Second))))
 	return p, goodput
 }
 
+// overloadSampled measures how far viewers fall behind in a room that delivers a sample of its messages.
 func (s *suite) overloadSampled(ctx context.Context) {
 	viewers := s.scaled(12_000)
 	title := fmt.Sprintf("%s with reactions, %s messages/s and `deliver_rate: 20`, on %.2g CPUs. The peers do not sample.",
 		count(viewers, "viewer"), number(sampledRate, 0), s.cpus)
-	s.compare(ctx, title, func(l *limited, f *figures) {
-		audience := l.fill(crowd.View{Room: sampledRoom, Viewers: viewers, Samples: true, Reactions: reactionRate})
+	s.compare(ctx, title, func(l *limitedServer, f *figures) {
+		audience := l.joinAudience(crowd.View{Room: sampledRoom, Viewers: viewers, Samples: true, Reactions: reactionRate})
 		l.must(l.group.LimitCPU(s.cpus))
 		feed := l.feed(sampledRoom, sampledRate)
 		start := ledger.Now()
-		reactions := l.metric("barrage_edge_reactions_total")
+		reactionsBefore := l.metric("barrage_edge_reactions_total")
 
 		var ages []string
-		p := l.during(func() {
+		p := l.measureDuring(func() {
 			for range 5 {
 				var worst time.Duration
-				l.until(s.periods(1), func() bool { worst = max(worst, audience.Age(start)); return false })
+				l.pollUntil(s.periods(1), func() bool {
+					worst = max(worst, audience.Age(start))
+					return false // keep sampling for the whole period
+				})
 				ages = append(ages, number(worst.Seconds(), 1))
 			}
 		})
@@ -203,37 +218,41 @@ func (s *suite) overloadSampled(ctx context.Context) {
 		f.add("messages stored/s", float64(feed.Acked.Load())/p.seconds(), 0)
 		f.text(fmt.Sprintf("highest age of a viewer's newest message in each %d s, s", s.seconds), strings.Join(ages, ", "))
 		f.add("age on delivery, p99 s", audience.Delays.Take().P99/1e3, 1)
-		f.add("reactions/s", (l.metric("barrage_edge_reactions_total")-reactions)/p.seconds(), 0)
+		f.add("reactions/s", (l.metric("barrage_edge_reactions_total")-reactionsBefore)/p.seconds(), 0)
 		f.count("viewers disconnected", audience.Dropped.Load())
 		f.cpus("", p)
 	}, barrage)
 }
 
+// overloadSlow measures the memory that slow readers cost, and their effect on healthy readers.
 func (s *suite) overloadSlow(ctx context.Context) {
-	// With fewer, the slow readers would lengthen the flush window merely by being members.
+	// The flush window grows with a room's members. With fewer healthy readers, the slow ones would
+	// lengthen it merely by joining.
 	const healthyReaders = 400
 	readers := s.scaled(5000)
 	title := fmt.Sprintf("%s at %d KB/s and %d healthy ones, %d messages/s, on %.2g CPUs. centrifuge has `WriteDelay` 200ms.",
 		count(readers, "slow reader"), phoneRate/1000, healthyReaders, liveRate, s.cpus)
-	s.compare(ctx, title, func(l *limited, f *figures) {
-		healthy := l.fill(crowd.View{Room: liveRoom, Viewers: healthyReaders})
+	s.compare(ctx, title, func(l *limitedServer, f *figures) {
+		// First measure the healthy readers alone.
+		healthy := l.joinAudience(crowd.View{Room: liveRoom, Viewers: healthyReaders})
 		l.must(l.group.LimitCPU(s.cpus))
 		feed := l.feed(liveRoom, liveRate)
 		l.wait(2 * warmup)
-		healthy.Delays.Take()
+		healthy.Delays.Take() // discard the delays of the warm-up
 		l.wait(s.periods(1) * 3 / 5)
-		alone := healthy.Delays.Take()
+		delaysAlone := healthy.Delays.Take()
 		before := l.memory()
 		feed.Close()
 
+		// Let the slow readers join while the server has a whole CPU, and measure again.
 		l.must(l.group.LimitCPU(1))
-		slow := l.fill(crowd.View{Room: liveRoom, Viewers: readers, ReadRate: phoneRate})
+		slow := l.joinAudience(crowd.View{Room: liveRoom, Viewers: readers, ReadRate: phoneRate})
 		l.must(l.group.LimitCPU(s.cpus))
 		idle := l.memory()
 		healthy.Delays.Take()
 		feed = l.feed(liveRoom, liveRate)
 		var peak cgroup.Memory
-		p := l.during(func() { peak = l.peakMemory(s.periods(8)) }) // by default, longer than a heartbeat and its timeout
+		p := l.measureDuring(func() { peak = l.peakMemory(s.periods(8)) }) // by default, longer than a heartbeat and its timeout
 
 		kbPerReader := func(bytes int64) float64 { return float64(bytes) / 1e3 / float64(readers) }
 		f.add("messages accepted/s", float64(feed.Acked.Load())/p.seconds(), 0)
@@ -244,9 +263,9 @@ func (s *suite) overloadSlow(ctx context.Context) {
 		f.add("% with a message or a gap in the last 10 s", 100*float64(slow.Served(10*time.Second))/float64(readers), 1)
 		f.add("age of their newest message, s", slow.Age(ledger.Now()-int64(time.Since(p.from))).Seconds(), 0)
 
-		beside := healthy.Delays.Take()
-		f.text("healthy readers alone, p50; p99 ms", number(alone.P50, 0)+"; "+number(alone.P99, 0))
-		f.text("healthy readers meanwhile, p50; p99 ms", number(beside.P50, 0)+"; "+number(beside.P99, 0))
+		delaysMeanwhile := healthy.Delays.Take()
+		f.text("healthy readers alone, p50; p99 ms", number(delaysAlone.P50, 0)+"; "+number(delaysAlone.P99, 0))
+		f.text("healthy readers meanwhile, p50; p99 ms", number(delaysMeanwhile.P50, 0)+"; "+number(delaysMeanwhile.P99, 0))
 		f.count("healthy readers disconnected", healthy.Dropped.Load())
 		f.cpus("", p)
 		if l.system == barrage { // a slow reader notices late that it was disconnected
@@ -257,8 +276,8 @@ func (s *suite) overloadSlow(ctx context.Context) {
 }
 
 // peakMemory returns the highest usage within d, or until the server is killed.
-func (l *limited) peakMemory(d time.Duration) (peak cgroup.Memory) {
-	l.until(d, func() bool {
+func (l *limitedServer) peakMemory(d time.Duration) (peak cgroup.Memory) {
+	l.pollUntil(d, func() bool {
 		if m := l.memory(); m.Total > peak.Total {
 			peak = m
 		}
@@ -267,7 +286,7 @@ func (l *limited) peakMemory(d time.Duration) (peak cgroup.Memory) {
 	return peak
 }
 
-func (l *limited) checkComplete(audiences ...*crowd.Audience) {
+func (l *limitedServer) checkComplete(audiences ...*crowd.Audience) {
 	for _, audience := range audiences {
 		if n := audience.Skipped.Load(); n > 0 {
 			l.t.Errorf("viewers have missed %d messages without a gap", n)
@@ -275,11 +294,12 @@ func (l *limited) checkComplete(audiences ...*crowd.Audience) {
 	}
 }
 
+// overloadResume measures many clients that ask for the same missed messages at once.
 func (s *suite) overloadResume(ctx context.Context) {
 	clients := s.scaled(1500)
 	title := fmt.Sprintf("%s resume %d messages behind, on an edge with %.2g CPUs that does not have the room. The peers have no separate store.",
 		count(clients, "client"), resumeBehind, s.cpus)
-	s.compare(ctx, title, func(l *limited, f *figures) {
+	s.compare(ctx, title, func(l *limitedServer, f *figures) {
 		const head = resumeFrom + resumeBehind
 		feed := l.publishers(l.feeder, 1, liveRoom)
 		feed.Burst(head)
@@ -290,7 +310,7 @@ func (s *suite) overloadResume(ctx context.Context) {
 		l.require("all have connected", func() bool { return audience.Connects.Load() >= int64(clients) })
 
 		l.must(l.group.LimitCPU(s.cpus))
-		p := l.during(func() {
+		p := l.measureDuring(func() {
 			close(start)
 			l.require("all have caught up", func() bool { return audience.Complete() && audience.Reached(head) == clients })
 		})
@@ -305,37 +325,38 @@ func (s *suite) overloadResume(ctx context.Context) {
 	}, barrage)
 }
 
+// overloadArrivals compares the rate of joins in a wave of clients with the rate without overload.
 func (s *suite) overloadArrivals(ctx context.Context) {
 	clients := s.scaled(12_000)
-	few := s.scaled(1500)
+	orderlyClients := s.scaled(1500)
 	title := fmt.Sprintf("%s arrive within %.1f s, on %.2g CPUs. nats-server checks no token.", count(clients, "client"), float64(clients)/crowd.WaveRate, s.cpus)
-	s.compare(ctx, title, func(l *limited, f *figures) {
+	s.compare(ctx, title, func(l *limitedServer, f *figures) {
 		probe := l.quietProbe()
-		readers := l.fill(crowd.View{Room: quietRoom, Viewers: 1})
+		readers := l.joinAudience(crowd.View{Room: quietRoom, Viewers: 1})
 		l.must(l.group.LimitCPU(s.cpus))
 
 		var orderly, wave *crowd.Audience
-		p := l.during(func() { orderly = l.fill(crowd.View{Room: liveRoom + "-before", Viewers: few}) })
-		unloaded := float64(few) / p.seconds()
-		f.add("unloaded: joins/s, 32 at a time", unloaded, 0)
+		p := l.measureDuring(func() { orderly = l.joinAudience(crowd.View{Room: liveRoom + "-before", Viewers: orderlyClients}) })
+		unloadedRate := float64(orderlyClients) / p.seconds()
+		f.add("unloaded: joins/s, 32 at a time", unloadedRate, 0)
 		f.cpus("unloaded: ", p)
 		orderly.Close()
 		l.wait(warmup)
 
-		readers.Delays.Take()
-		p = l.during(func() {
+		readers.Delays.Take() // discard the delays before the wave
+		p = l.measureDuring(func() {
 			wave = l.watch(crowd.View{Room: liveRoom, Viewers: clients, Wave: true})
 			began := time.Now()
-			timeout := time.Duration(1.5*float64(clients)/unloaded+10) * time.Second
-			l.until(timeout, func() bool { return wave.Joined.Load() >= int64(clients)*9/10 })
-			f.add("joins/s until 90 % have joined, % of unloaded", 100*float64(wave.Joined.Load())/time.Since(began).Seconds()/unloaded, 0)
-			l.until(timeout, wave.Complete) // the last ones are in the SDK's longest backoff
+			timeout := time.Duration(1.5*float64(clients)/unloadedRate+10) * time.Second
+			l.pollUntil(timeout, func() bool { return wave.Joined.Load() >= int64(clients)*9/10 })
+			f.add("joins/s until 90 % have joined, % of unloaded", 100*float64(wave.Joined.Load())/time.Since(began).Seconds()/unloadedRate, 0)
+			l.pollUntil(timeout, wave.Complete) // the last ones are in the SDK's longest backoff
 		})
 
 		joined := float64(wave.Joined.Load() - wave.Dropped.Load())
 		f.add("% joined", 100*joined/float64(clients), 2)
 		f.add("after s", p.seconds(), 1)
-		f.add("joins/s, % of unloaded", 100*joined/p.seconds()/unloaded, 0)
+		f.add("joins/s, % of unloaded", 100*joined/p.seconds()/unloadedRate, 0)
 		f.count("failed attempts", wave.Retries.Load())
 
 		o := probe.Between(p.from, p.to)

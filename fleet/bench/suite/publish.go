@@ -12,7 +12,7 @@ import (
 // messages to be read back.
 const saturateSeconds = 7
 
-const saturated = "128 B, 256 outstanding in all, on disk on a majority of three before the acknowledgement; CPU time of the three servers together."
+const saturatedCaption = "128 B, 256 outstanding in all, on disk on a majority of three before the acknowledgement; CPU time of the three servers together."
 
 // toCores sends through the edge of the leaders' region, and measures the core nodes.
 func toCores(c *cluster) []string { return c.flags(c.tcp[:1], c.Cores) }
@@ -21,19 +21,20 @@ func toCores(c *cluster) []string { return c.flags(c.tcp[:1], c.Cores) }
 // rooms. 5,000 rooms need this many, because a connection may publish to 256.
 const connections = 20
 
+// saturate makes a trial in which clients publish to Barrage at full speed.
 func (s *suite) saturate(on setup, rooms, clients int) *trial {
 	publishers := 1 // per room; chosen so that every connection has the same number
 	for rooms*publishers%clients != 0 {
 		publishers++
 	}
 
-	return s.own("Barrage, "+count(rooms, "room")+", "+count(clients, "connection"), on, fmt.Sprintf(
+	return s.barrageTrial("Barrage, "+count(rooms, "room")+", "+count(clients, "connection"), on, fmt.Sprintf(
 		"publish --rooms %d --publishers %d --connections %d --outstanding 256 --read-back --duration %ds",
 		rooms, publishers, clients, min(s.seconds, saturateSeconds)), toCores)
 }
 
 func (s *suite) jetStream(processors, streams int) *trial {
-	return s.peer("JetStream, "+count(streams, "stream")+", 16 connections", processors, fmt.Sprintf(
+	return s.peerTrial("JetStream, "+count(streams, "stream")+", 16 connections", processors, fmt.Sprintf(
 		"jetstream --streams %d --rooms %[1]d --publishers 16 --outstanding 256 --duration %ds", streams, min(s.seconds, saturateSeconds)))
 }
 
@@ -45,48 +46,48 @@ func (s *suite) overRooms(on setup) []*trial {
 	return trials
 }
 
-// busy is one room with so many outstanding messages that entries are full.
-func (s *suite) busy(ctx context.Context) {
+// busyRoomTable measures one room with so many outstanding messages that Raft entries are full.
+func (s *suite) busyRoomTable(ctx context.Context) {
 	const outstanding = 2048
 	limits := fmt.Sprintf(" --outstanding %d --duration %ds", outstanding, min(s.seconds, saturateSeconds))
 	load := fmt.Sprintf("publish --rooms 1 --publishers %d --read-back", connections) + limits
-	trials := []*trial{s.own("Barrage", fresh, load, toCores)}
+	trials := []*trial{s.barrageTrial("Barrage", freshCluster, load, toCores)}
 	if s.released != "none" {
-		trials = append(trials, s.own("Barrage, the last release", setup{shards: 1, edges: nodes, fresh: true, program: s.released}, load, toCores))
+		trials = append(trials, s.barrageTrial("Barrage, the last release", setup{shards: 1, edges: nodes, fresh: true, program: s.released}, load, toCores))
 	}
-	trials = append(trials, s.peer("hashicorp/raft, alone", 0, "raft"+limits))
+	trials = append(trials, s.peerTrial("hashicorp/raft, alone", allCPUs, "raft"+limits))
 
-	s.inTurnsAlone(ctx, trials...)
-	s.table("Durable publish in one new, busy room: 128 B, "+number(outstanding, 0)+" outstanding; CPU time of the three servers together. "+raftAlone,
+	s.runInTurnsAlone(ctx, trials...)
+	s.printTable("Durable publish in one new, busy room: 128 B, "+number(outstanding, 0)+" outstanding; CPU time of the three servers together. "+raftCaption,
 		trials, rate, perMessage, ackP50, ackP99)
 }
 
-const raftAlone = "hashicorp/raft has raft-wal as its log, no TLS and no state, and puts all waiting messages into one entry."
+const raftCaption = "hashicorp/raft has raft-wal as its log, no TLS and no state, and puts all waiting messages into one entry."
 
-func (s *suite) shards(ctx context.Context) {
+func (s *suite) shardsTable(ctx context.Context) {
 	own := s.overRooms(setup{shards: 8, edges: nodes})
-	oneShard := s.saturate(usual, 200, connections)
+	oneShard := s.saturate(sharedCluster, 200, connections)
 	oneShard.name += ", one shard"
-	trials := slices.Concat(own, []*trial{oneShard, s.jetStream(0, 8)})
+	trials := slices.Concat(own, []*trial{oneShard, s.jetStream(allCPUs, 8)})
 
-	s.inTurnsAlone(ctx, trials...)
-	s.table("Durable publish in new rooms with eight shards: "+saturated+" A stream is one Raft group, as a shard is.",
+	s.runInTurnsAlone(ctx, trials...)
+	s.printTable("Durable publish in new rooms with eight shards: "+saturatedCaption+" A stream is one Raft group, as a shard is.",
 		trials, rate, perMessage, ackP50, ackP99)
 }
 
-func (s *suite) single(ctx context.Context) {
+func (s *suite) singleCPUTable(ctx context.Context) {
 	own := s.saturate(setup{shards: 1, edges: nodes, processors: 1}, 1, 1)
 	peer := s.jetStream(1, 1)
-	s.inTurns(ctx, own, peer)
-	s.table("Durable publish in a new room with `GOMAXPROCS=1` for each process: "+saturated, []*trial{own, peer}, rate, perMessage, ackP50, ackP99)
+	s.runInTurns(ctx, own, peer)
+	s.printTable("Durable publish in a new room with `GOMAXPROCS=1` for each process: "+saturatedCaption, []*trial{own, peer}, rate, perMessage, ackP50, ackP99)
 }
 
-func (s *suite) writer(ctx context.Context) {
-	own := s.own("Barrage", usual, "publish --rooms 1 --outstanding 1 --read-back", toCores)
+func (s *suite) oneWriterTable(ctx context.Context) {
+	own := s.barrageTrial("Barrage", sharedCluster, "publish --rooms 1 --outstanding 1 --read-back", toCores)
 	disk := &trial{name: "two syncs of this disk", run: s.twoSyncs}
-	trials := []*trial{own, disk, s.peer("JetStream", 0, "jetstream --outstanding 1 --publishers 1")}
-	s.inTurns(ctx, trials...)
-	s.table("One writer that waits for each acknowledgement.", trials, ackP50, ackP99, perMessage)
+	trials := []*trial{own, disk, s.peerTrial("JetStream", allCPUs, "jetstream --outstanding 1 --publishers 1")}
+	s.runInTurns(ctx, trials...)
+	s.printTable("One writer that waits for each acknowledgement.", trials, ackP50, ackP99, perMessage)
 }
 
 // twoSyncs times two small appends with a sync after each: the leader's, then a follower's.
@@ -118,7 +119,7 @@ func (s *suite) twoSyncs(context.Context) (r result, err error) {
 	return r, nil
 }
 
-func (s *suite) pace(ctx context.Context) {
+func (s *suite) ordinaryPaceTable(ctx context.Context) {
 	var trials []*trial
 	for _, perSecond := range append([]int{0}, everydayRates...) {
 		name := "nobody speaks"
@@ -127,12 +128,12 @@ func (s *suite) pace(ctx context.Context) {
 			name = count(perSecond, "message") + "/s"
 			load = fmt.Sprintf("fanout --rooms %d --members 1 --publish-only --rate %g", everydayRooms, float64(perSecond)/everydayRooms)
 		}
-		trials = append(trials, s.own("Barrage, "+name, fresh, load, toCores),
-			s.peer("JetStream, "+name, 0, fmt.Sprintf("jetstream --rooms 1000 --outstanding 0 --rate %d", perSecond)),
-			s.peer("hashicorp/raft, "+name, 0, fmt.Sprintf("raft --outstanding 0 --rate %d", perSecond)))
+		trials = append(trials, s.barrageTrial("Barrage, "+name, freshCluster, load, toCores),
+			s.peerTrial("JetStream, "+name, allCPUs, fmt.Sprintf("jetstream --rooms 1000 --outstanding 0 --rate %d", perSecond)),
+			s.peerTrial("hashicorp/raft, "+name, allCPUs, fmt.Sprintf("raft --outstanding 0 --rate %d", perSecond)))
 	}
 
-	s.inTurnsAlone(ctx, trials...)
-	s.table("An ordinary pace over 1,000 rooms with one member each: the three servers together, and the time until the acknowledgement. "+
-		"JetStream has one stream of 1,000 subjects, and no consumer. "+raftAlone, trials, cpuShare, ackP50, ackP99)
+	s.runInTurnsAlone(ctx, trials...)
+	s.printTable("An ordinary pace over 1,000 rooms with one member each: the three servers together, and the time until the acknowledgement. "+
+		"JetStream has one stream of 1,000 subjects, and no consumer. "+raftCaption, trials, cpuShare, ackP50, ackP99)
 }

@@ -41,10 +41,10 @@ func (s *suite) publish(ctx context.Context) {
 		defer stop()
 	}
 
-	s.inTurns(ctx, trials...)
-	s.table(fmt.Sprintf("Durable publish with one shard and %s: %s The rooms of a row together retain %s, which are past the key window. "+
+	s.runInTurns(ctx, trials...)
+	s.printTable(fmt.Sprintf("Durable publish with one shard and %s: %s The rooms of a row together retain %s, which are past the key window. "+
 		"A round replaces them all. JetStream has the same limit for each subject, message ids, and the same duplicate window.",
-		count(connections, "connection"), saturated, count(s.retainedBy(1), "message")), trials, rate, perMessage, ackP50, ackP99)
+		count(connections, "connection"), saturatedCaption, count(s.retainedBy(1), "message")), trials, rate, perMessage, ackP50, ackP99)
 }
 
 // retainedBy returns the retention with which any number of rooms has as much data as the full

@@ -18,7 +18,7 @@ type comparison struct {
 func (s *suite) comparisons() []comparison {
 	publish := "fanout --rooms 100 --members 1 --rate 20" + asBrowsers
 	return []comparison{
-		{load: "idle --settle 0s --duration 13s --encoding json --compress " + crowdFlags(min(s.idle, 3000), 1000), columns: []column{
+		{load: "idle --settle 0s --duration 13s --encoding json --compress " + crowdFlags(min(s.idleConnections, 3000), 1000), columns: []column{
 			{"connect and join, CPU-µs", 0, func(r result) float64 { return r.CPUPerJoin[0] }},
 			{"idle connection, resident KB", 1, func(r result) float64 { return r.RSSPerConnection / 1e3 }},
 		}},
@@ -74,6 +74,7 @@ func (s *suite) release(ctx context.Context) {
 
 func (s *suite) releaseRound(ctx context.Context, round int, list []comparison, trials [][2]trial) error {
 	var clusters [2]*cluster
+	// Side 0 is the release, and side 1 is this tree. They take turns at starting first.
 	order := []int{round % 2, 1 - round%2}
 	for _, side := range order {
 		c, err := s.startCluster(ctx, setup{shards: 1, edges: 1, program: []string{s.released, s.barrage}[side]})
@@ -108,7 +109,7 @@ func (s *suite) measureComparison(ctx context.Context, comp comparison, c *clust
 		measured = c.Cores
 	}
 
-	r, err := s.measure(ctx, 0, s.barrage, slices.Concat([]string{"bench"}, s.timed(comp.load), c.flags(c.wss, measured)))
+	r, err := s.measure(ctx, allCPUs, s.barrage, slices.Concat([]string{"bench"}, s.timed(comp.load), c.flags(c.wss, measured)))
 	if err == nil && r.Refused+r.Unknown > 0 {
 		err = fmt.Errorf("%d messages were not acknowledged: %v", r.Refused+r.Unknown, r.Refusals)
 	}

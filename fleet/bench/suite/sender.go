@@ -131,6 +131,7 @@ func (s *sender) checkRetained(ctx context.Context, retain int) error {
 		return err
 	}
 
+	// The message before the first retained one must have been trimmed.
 	_, err := s.clients[0].History(ctx, room, client.HistoryOptions{From: first - 1, Limit: 1})
 	if e, ok := errors.AsType[*protocol.Error](err); ok && e.Code == protocol.Trimmed {
 		return nil

@@ -30,7 +30,7 @@ func (s *suite) sizing(ctx context.Context) {
 		{name: "busy room", rate: liveRate},
 		{name: "busy room, slow readers", rate: liveRate, view: crowd.View{ReadRate: phoneRate}},
 	} {
-		s.measureColumn(ctx, &table, variant.name, barrage, func(l *limited, f *figures) {
+		s.measureColumn(ctx, &table, variant.name, barrage, func(l *limitedServer, f *figures) {
 			if variant.profiles {
 				l.feeder.Token = l.tokenWithProfile
 			}
@@ -43,9 +43,9 @@ func (s *suite) sizing(ctx context.Context) {
 	table.print(s.stdout, fmt.Sprintf("The cost of a viewer: one room of %s, JSON over TLS, texts of %d B, no CPU limit.", number(viewers, 0), crowd.TextSize))
 }
 
-func (s *suite) measureViewers(l *limited, f *figures, view crowd.View, rate float64) {
+func (s *suite) measureViewers(l *limitedServer, f *figures, view crowd.View, rate float64) {
 	empty := l.memory()
-	audience := l.fill(view)
+	audience := l.joinAudience(view)
 	feed := l.feed(view.Room, rate)
 	l.wait(s.periods(1))
 
@@ -53,7 +53,7 @@ func (s *suite) measureViewers(l *limited, f *figures, view crowd.View, rate flo
 	ackedBefore := feed.Acked.Load()
 	writesBefore := l.metric("barrage_edge_writes_total")
 	var peak cgroup.Memory
-	p := l.during(func() { peak = l.peakMemory(s.periods(2)) })
+	p := l.measureDuring(func() { peak = l.peakMemory(s.periods(2)) })
 
 	viewers := float64(view.Viewers)
 	bytes := float64(audience.Received()) - float64(receivedBefore)
@@ -63,7 +63,7 @@ func (s *suite) measureViewers(l *limited, f *figures, view crowd.View, rate flo
 	}
 
 	f.add("messages/s", messages/p.seconds(), 0)
-	f.add("CPU-µs a viewer and second", 1e6*p.server/viewers, 0)
+	f.add("CPU-µs a viewer and second", 1e6*p.serverCPUs/viewers, 0)
 	f.add("writes of messages a viewer and second", (l.metric("barrage_edge_writes_total")-writesBefore)/viewers/p.seconds(), 1)
 	f.add("bytes a viewer and second", bytes/viewers/p.seconds(), 0)
 	if view.ReadRate == 0 {
@@ -77,7 +77,7 @@ func (s *suite) measureViewers(l *limited, f *figures, view crowd.View, rate flo
 	l.checkComplete(audience)
 }
 
-func (l *limited) tokenWithProfile(user string) (string, error) {
+func (l *limitedServer) tokenWithProfile(user string) (string, error) {
 	return token.Sign(token.Claims{
 		RegisteredClaims: jwt.RegisteredClaims{Subject: user, ExpiresAt: jwt.NewNumericDate(time.Now().Add(time.Hour))},
 		Rooms:            []token.Grant{{Pattern: "*", Role: "member"}},

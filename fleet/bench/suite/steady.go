@@ -27,15 +27,15 @@ type steadyRow struct {
 // steadyRows returns the selected rows. Those that need no wait come first, and so run while the
 // others wait for the key window.
 func (s *suite) steadyRows() (rows []*steadyRow) {
-	n := steadyRooms * s.retain
+	messagesPerRound := steadyRooms * s.retain
 	add := func(title string, base *steadyRow, w workload) *steadyRow {
 		rows = append(rows, &steadyRow{title: count(w.rooms, "room") + ", " + title, load: w, base: base})
 		return rows[len(rows)-1]
 	}
 
 	if s.selected("steady/webhook") {
-		plain := add("no webhook", nil, workload{name: "plain", rooms: webhookRooms, messages: n})
-		add("a webhook", plain, workload{name: "webhook", rooms: webhookRooms, messages: n, webhook: true})
+		plain := add("no webhook", nil, workload{name: "plain", rooms: webhookRooms, messages: messagesPerRound})
+		add("a webhook", plain, workload{name: "webhook", rooms: webhookRooms, messages: messagesPerRound, webhook: true})
 	}
 
 	full := s.selected("steady/full")
@@ -44,12 +44,12 @@ func (s *suite) steadyRows() (rows []*steadyRow) {
 		return rows
 	}
 
-	young := add("new", nil, workload{name: "new", rooms: steadyRooms, messages: n})
+	newRooms := add("new", nil, workload{name: "new", rooms: steadyRooms, messages: messagesPerRound})
 	if full {
-		add("full at "+count(s.retain, "message"), young, workload{name: "full", rooms: steadyRooms, retain: s.retain, messages: n})
+		add("full at "+count(s.retain, "message"), newRooms, workload{name: "full", rooms: steadyRooms, retain: s.retain, messages: messagesPerRound})
 	}
 	if large { // its compactions are larger and rarer, so it gets more messages
-		add("full at "+count(10*s.retain, "message"), young, workload{name: "large", rooms: steadyRooms, retain: 10 * s.retain, messages: 3 * n})
+		add("full at "+count(10*s.retain, "message"), newRooms, workload{name: "large", rooms: steadyRooms, retain: 10 * s.retain, messages: 3 * messagesPerRound})
 	}
 	return rows
 }
@@ -98,6 +98,7 @@ func (s *suite) measureSteady(ctx context.Context, rows []*steadyRow, builds []b
 		row.beds = make([]*testbed, len(builds))
 		row.results = make([][]result, len(builds))
 		defer stopAll(row.beds)
+		// Full rooms are filled once, and kept for all rounds.
 		if row.load.retain > 0 {
 			if err := s.startRow(ctx, row, builds); err != nil {
 				return err
@@ -132,6 +133,7 @@ func (s *suite) measureRow(ctx context.Context, row *steadyRow, builds []build) 
 		}
 	}
 
+	// All builds start together, when the last one is ready.
 	start := slices.MaxFunc(row.beds, func(a, b *testbed) int { return a.readyAt.Compare(b.readyAt) }).readyAt
 	if wait := time.Until(start); wait > 0 {
 		fmt.Fprintf(s.stderr, "%s: waiting %.0f s for the key window\n", row.load.name, wait.Seconds())

@@ -25,8 +25,8 @@ var (
 	deliveryP99 = column{"p99 ms", 1, func(r result) float64 { return r.Delivery.P99 }}
 )
 
-// table prints a row for each trial, in Markdown.
-func (s *suite) table(title string, trials []*trial, columns ...column) {
+// printTable prints a row for each trial, in Markdown.
+func (s *suite) printTable(title string, trials []*trial, columns ...column) {
 	head := []string{""}
 	for _, c := range columns {
 		head = append(head, c.head)

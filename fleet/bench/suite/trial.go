@@ -67,30 +67,30 @@ func median(values []float64) float64 {
 	return (values[(n-1)/2] + values[n/2]) / 2
 }
 
-// inTurns runs each trial once in each round.
-func (s *suite) inTurns(ctx context.Context, trials ...*trial) {
+// runInTurns runs each trial once in each round.
+func (s *suite) runInTurns(ctx context.Context, trials ...*trial) {
 	for range s.rounds {
 		for _, t := range trials {
-			s.once(ctx, t)
+			s.runOnce(ctx, t)
 		}
 	}
 }
 
-// inTurnsAlone is inTurns for loads that write a lot. It stops the cluster before a peer
+// runInTurnsAlone is runInTurns for loads that write a lot. It stops the cluster before a peer
 // runs, because the cluster's compactions would slow the peer.
-func (s *suite) inTurnsAlone(ctx context.Context, trials ...*trial) {
+func (s *suite) runInTurnsAlone(ctx context.Context, trials ...*trial) {
 	for range s.rounds {
 		for _, t := range trials {
 			if t.peer {
 				s.stopCluster()
 			}
-			s.once(ctx, t)
+			s.runOnce(ctx, t)
 		}
 	}
 }
 
-// once runs a trial. Trials of peers may run at the same time as others.
-func (s *suite) once(ctx context.Context, t *trial) {
+// runOnce runs a trial. Trials of peers may run at the same time as others.
+func (s *suite) runOnce(ctx context.Context, t *trial) {
 	if t.run == nil || t.failed {
 		return
 	}
@@ -120,9 +120,9 @@ func (s *suite) fail(name string, err error) {
 	fmt.Fprintf(s.stderr, "FAILED: %s: %v\n", name, err)
 }
 
-// own makes a trial of "barrage bench". load is the mode and its flags; where adds the
+// barrageTrial makes a trial of "barrage bench". load is the mode and its flags; where adds the
 // flags that depend on the cluster.
-func (s *suite) own(name string, on setup, load string, where func(*cluster) []string) *trial {
+func (s *suite) barrageTrial(name string, on setup, load string, where func(*cluster) []string) *trial {
 	return &trial{name: name, run: func(ctx context.Context) (result, error) {
 		c, err := s.use(ctx, on)
 		if err != nil {
@@ -132,8 +132,11 @@ func (s *suite) own(name string, on setup, load string, where func(*cluster) []s
 	}}
 }
 
-// peer makes a trial of another server.
-func (s *suite) peer(name string, processors int, load string, more ...string) *trial {
+// allCPUs is the number of processors that leaves GOMAXPROCS unchanged.
+const allCPUs = 0
+
+// peerTrial makes a trial of another server.
+func (s *suite) peerTrial(name string, processors int, load string, more ...string) *trial {
 	t := &trial{name: name, peer: true}
 	if s.peers != "none" {
 		t.run = func(ctx context.Context) (result, error) {

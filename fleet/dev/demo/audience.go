@@ -30,18 +30,20 @@ type audience struct {
 func (a *audience) run(ctx context.Context, home int) {
 	every(ctx, time.Second, func() { a.adjust(ctx, home) })
 	var closing sync.WaitGroup
-	for _, v := range a.of(home) {
+	for _, v := range a.viewersFrom(home) {
 		closing.Go(v.leave)
 	}
 	closing.Wait()
 }
 
-func (a *audience) of(home int) []*viewer {
+func (a *audience) viewersFrom(home int) []*viewer {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return slices.Clone(a.viewers[home])
 }
 
+// adjust brings a region's audience to its current sample size. It also replaces a few viewers
+// who have moved to another region or were removed from the room.
 func (a *audience) adjust(ctx context.Context, home int) {
 	region := a.cfg.Regions[home]
 	if !region.accepts() {
@@ -49,13 +51,15 @@ func (a *audience) adjust(ctx context.Context, home int) {
 	}
 
 	want := sampleViewers(home, time.Now())
-	replaced := 0
+	departures := 0
 	var staying []*viewer
-	for _, v := range a.of(home) {
+	for _, v := range a.viewersFrom(home) {
 		away := v.client.Session().Region != region.Name
 		removed := v.client.State().Phase == client.Closed || v.room.State().Err != nil // as by a ban
-		if len(staying) == want || (away || removed) && replaced < turnover {
-			replaced++
+		surplus := len(staying) == want
+		dueForReplacement := (away || removed) && departures < turnover
+		if surplus || dueForReplacement {
+			departures++
 			v.leave()
 		} else {
 			staying = append(staying, v)
@@ -93,7 +97,7 @@ func (a *audience) add(ctx context.Context, home int) {
 func (a *audience) connectedTo(region string) [][]*viewer {
 	connected := make([][]*viewer, len(a.cfg.Regions))
 	for home := range connected {
-		connected[home] = slices.DeleteFunc(a.of(home), func(v *viewer) bool { return !v.connectedTo(region) })
+		connected[home] = slices.DeleteFunc(a.viewersFrom(home), func(v *viewer) bool { return !v.connectedTo(region) })
 	}
 	return connected
 }

@@ -34,7 +34,8 @@ func addComments(ctx context.Context, cfg Config) error {
 		return nil // the user has replaced the dev server's policies
 	}
 
-	author, err := joinViewer(ctx, cfg, 0, 1, cfg.Samples.Video)
+	const homeRegion, viewerNumber = 0, 1
+	author, err := joinViewer(ctx, cfg, homeRegion, viewerNumber, cfg.Samples.Video)
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,8 @@ import (
 	"github.com/barrage-im/barrage/predictor"
 )
 
-// The sample is small, so that real clients can continue it, and fast, so that a visitor sees it change.
+// The size of a region's audience follows a sine wave with noise. It is small enough to be played by
+// real clients, and changes fast enough for a visitor to see.
 const (
 	meanViewers  = 24
 	swing        = 12
@@ -38,7 +39,8 @@ func sampleHistory(region int, now time.Time) []byte {
 	return csv
 }
 
-// runPredictor stores no state, so every start has a history without a gap.
+// runPredictor runs a region's predictor on a newly generated history. The predictor stores no state,
+// so a restart leaves no gap in that history.
 func runPredictor(ctx context.Context, demo Config, region int) error {
 	r := demo.Regions[region]
 	cfg := predictor.Default()

@@ -73,7 +73,7 @@ func (o *outages) drill(ctx context.Context, region int) ([]byte, error) {
 	err := drill.Command().Run(ctx, []string{
 		"region", o.cfg.Regions[region].Name, "--for", outageLength.String(), "--clients", "1", "--reason", "started on the demo page",
 		"--server", survivor.Core, "--tls", o.cfg.Operator, "--token-key", o.cfg.TokenKey, "--json",
-		"--force", // the edges report no room in their first second, and while this machine is busy
+		"--force", // the edges report no spare capacity in their first second, and while this machine is busy
 	}, &out, io.Discard)
 	return out.Bytes(), err
 }

@@ -159,6 +159,7 @@ func (c *component) readTexts(root string, folders []string) error {
 					}
 				}
 			case e.IsDir() || otherFile.MatchString(name):
+				// Neither a licence nor a notice, whatever its name.
 			case licenseFile.MatchString(e.Name()):
 				names = append(names, name)
 				hasRootLicense = hasRootLicense || dir == root

@@ -58,6 +58,7 @@ func (b *backoff) fail(err error, now time.Time) (mustStore bool) {
 		delay = duplicateDelay
 	}
 
+	// Without a delay so far, the failure counted against no limit of the CA, and a restart may retry at once.
 	mustStore = delay > 0
 	if !mustStore {
 		b.failures++

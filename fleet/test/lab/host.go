@@ -96,7 +96,7 @@ func (l *Lab) own() (release func(), err error) {
 		return nil, err
 	}
 	owner := strings.TrimSpace(string(b))
-	if left, _ := network.Left(); owner != "" && owner != l.state && len(left) > 0 {
+	if namespaces, _ := network.Left(); owner != "" && owner != l.state && len(namespaces) > 0 {
 		release()
 		return nil, fmt.Errorf("another lab is up on this machine: take it down with: lab --state %s down", owner)
 	}
@@ -158,6 +158,7 @@ func prepareHost(file string) error {
 		return err
 	}
 
+	// Raise the limits, but never lower one that was already higher.
 	for key, value := range parameters {
 		if value != "" && atLeast(before.Parameters[key], value) {
 			value = before.Parameters[key]

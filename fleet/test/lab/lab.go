@@ -168,7 +168,8 @@ func (l *Lab) services(ctx context.Context, lab plan.Lab) error {
 		return err
 	}
 
-	for { // the router keeps its earlier rules
+	// Wait until the router responds. It remembers which regions were cut off, so set their uplinks to match.
+	for {
 		status, err := wan.Get(ctx, l.state)
 		if err == nil {
 			for _, r := range lab.Regions {
@@ -435,6 +436,7 @@ func (l *Lab) Heal(ctx context.Context) error {
 	return errors.Join(err, each(lab.Regions, func(r plan.Region) error { return network.Uplink(r, true) }))
 }
 
+// change reads the router's table, lets edit modify it, and sends it back.
 func (l *Lab) change(ctx context.Context, edit func(*wan.Table)) error {
 	if _, err := l.load(); err != nil {
 		return err
@@ -502,11 +504,11 @@ func (l *Lab) Exec(ctx context.Context, place string, s streams, args ...string)
 
 // plan returns the plan of the existing lab, or stores a new one.
 func (l *Lab) plan(names []string, nodes int) (plan.Lab, error) {
-	existing, err := l.load()
-	if err != nil && !errors.Is(err, ErrDown) {
-		return plan.Lab{}, err
+	existing, loadErr := l.load()
+	if loadErr != nil && !errors.Is(loadErr, ErrDown) {
+		return plan.Lab{}, loadErr
 	}
-	if err == nil && len(names) == 0 {
+	if loadErr == nil && len(names) == 0 {
 		return existing, nil
 	}
 
@@ -518,10 +520,11 @@ func (l *Lab) plan(names []string, nodes int) (plan.Lab, error) {
 		return plan.Lab{}, fmt.Errorf("%w: %w", errUsage, planErr)
 	}
 
-	if err == nil && !requested.Equal(existing) {
+	// If a lab exists, the request must match it.
+	if loadErr == nil && !requested.Equal(existing) {
 		return plan.Lab{}, fmt.Errorf("the lab is up with other regions or nodes (%s): take it down first", summary(existing))
 	}
-	if err == nil {
+	if loadErr == nil {
 		return existing, nil
 	}
 	return requested, writeJSON(l.path("lab.json"), requested)
@@ -544,6 +547,7 @@ func (l *Lab) load() (plan.Lab, error) {
 	return lab, err
 }
 
+// built returns the paths of the binaries and images that the lab was started with.
 func (l *Lab) built() (out build.Output, err error) { return out, readJSON(l.path("built.json"), &out) }
 
 func (l *Lab) plane(region string) (control.Plane, error) {

@@ -103,6 +103,7 @@ func status(ctx context.Context, lab *Lab, args []string, s streams) error {
 		if r.Cut {
 			name += " (cut)"
 		}
+		// A complete control plane has four processes: etcd, API server, controller manager and scheduler.
 		fmt.Fprintf(w, "%s\tcontrol plane\t%s\t%s\t%s\n", name, r.Server, word(len(r.Running) == 4, "on", fmt.Sprint("only ", r.Running)), word(r.Error == "", "yes", "no"))
 		for _, n := range r.Nodes {
 			fmt.Fprintf(w, "\t%s\t%s\t%s\t%s\n", n.Name, n.IP, word(n.Power, "on", "off"), word(n.Ready, "yes", "no"))
@@ -117,6 +118,7 @@ func status(ctx context.Context, lab *Lab, args []string, s streams) error {
 	return w.Flush()
 }
 
+// word returns yes if b is true, and otherwise no.
 func word(b bool, yes, no string) string {
 	if b {
 		return yes

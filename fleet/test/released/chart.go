@@ -53,6 +53,7 @@ func (s *valuesSchema) values(t *testing.T, at string, definitions map[string]*v
 		return lines
 	}
 
+	// A value without members or an enum is described by its type.
 	switch kinds := s.Type.(type) {
 	case string:
 		return []string{at + " " + kinds}

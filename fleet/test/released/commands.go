@@ -34,7 +34,8 @@ func (p Program) commands(t *testing.T) (lines []string) {
 			lines = append(lines, p.variables(t, name)...)
 		}
 
-		// Some groups used to list the flags of the commands below them.
+		// In earlier releases, some command groups listed the flags of their subcommands. Such a
+		// promise still holds if a subcommand accepts the flag.
 		for _, sub := range path.Command().Commands {
 			for _, line := range flagsOf(name, append(slices.Clip(path), sub)) {
 				if path.Flags() == nil && slices.Contains(promised, line) {

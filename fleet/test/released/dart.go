@@ -20,19 +20,25 @@ var (
 
 func dartAPI(t *testing.T) []string { return dartExports(t, os.DirFS("protocol/dart/lib")) }
 
-// dartExports lists what the library barrage.dart exports. An addition leaves the other lines true,
-// unless it breaks apps: the lines with "nothing but" then change.
+// dartExports lists what the library barrage.dart exports, as one fact per line. A compatible addition
+// only adds lines. Where an addition would break apps, as with a new enum value, a line names the
+// complete set after "nothing but", so that the addition changes that line.
 func dartExports(t *testing.T, lib fs.FS) (lines []string) {
 	library, err := fs.ReadFile(lib, "barrage.dart")
 	check(t, err)
 
+	// The groups of a match are the file, the word show or hide if there is one, and the names after it.
 	for _, export := range dartExport.FindAllStringSubmatch(string(library), -1) {
 		source, err := fs.ReadFile(lib, export[1])
 		check(t, err)
 
 		for name, described := range dartFile(t, string(source)) {
 			isNamed := slices.Contains(dartList(export[3]), name)
-			if isNamed == (export[2] == "show") && !isPrivate(name) {
+			exported := !isNamed
+			if export[2] == "show" {
+				exported = isNamed
+			}
+			if exported && !isPrivate(name) {
 				lines = append(lines, described...)
 			}
 		}

@@ -31,13 +31,16 @@ func indexOutside(code, brackets string, matches func(rest string) bool) int {
 	depth := 0
 	for i := range len(code) {
 		bracket := strings.IndexByte(brackets, code[i])
-		if bracket%2 == 1 {
+		opens := bracket >= 0 && bracket%2 == 0
+		closes := bracket >= 0 && bracket%2 == 1
+
+		if closes {
 			depth--
 		}
 		if depth == 0 && matches(code[i:]) {
 			return i
 		}
-		if bracket%2 == 0 {
+		if opens {
 			depth++
 		}
 	}

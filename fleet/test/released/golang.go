@@ -66,6 +66,8 @@ func (w goWriter) noteAlias(o types.Object) {
 		return
 	}
 
+	// The target is listed under the alias's name, unless users can name the target themselves:
+	// because it is built in, from another module, or in a public package.
 	from := types.TypeString(target, w.qualifier)
 	to := types.TypeString(alias, w.qualifier)
 	if p := target.Obj().Pkg(); p == nil || !strings.HasPrefix(p.Path(), module) || slices.Contains(w.public, w.qualifier(p)) {
@@ -129,6 +131,7 @@ func (w goWriter) structure(o *types.TypeName) []string {
 	case *types.Interface:
 		var names []string
 		for m := range u.Methods() {
+			// Others cannot implement an interface with an unexported method. Generated interfaces may grow too.
 			if !m.Exported() || strings.HasSuffix(w.positions.Position(o.Pos()).Filename, ".pb.go") {
 				return []string{head + "interface"}
 			}

@@ -15,7 +15,8 @@ const (
 	inYAML format = "yaml"
 )
 
-// shapes lists, for each title of a list, the members of the type that fits it best.
+// shapes takes promised lines of the form "title: member". For each title, it finds the candidate type
+// that has most of those members, and lists all members of that type.
 func (f format) shapes(promised []string, candidates []types.Type) []string {
 	var all [][]string
 	for _, t := range candidates {
@@ -73,6 +74,7 @@ func (f format) fields(at string, s *types.Struct, enclosing []types.Type) (line
 		name, options, _ := strings.Cut(tag.Get(string(f)), ",")
 		switch {
 		case name == "-", !field.Exported() && !field.Embedded():
+			// The field is not encoded.
 		case options == "inline", field.Embedded() && name == "" && f == inJSON:
 			lines = append(lines, f.members(at, field.Type(), enclosing)...)
 		case name != "":

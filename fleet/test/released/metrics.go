@@ -125,18 +125,19 @@ func registered(t *testing.T, registry *prometheus.Registry) []string {
 
 	for _, d := range all {
 		// A description does not have the metric's type. Registering it again reveals its collector.
-		taken, _ := errors.AsType[prometheus.AlreadyRegisteredError](registry.Register(twin{d}))
-		kind := vectorType.FindStringSubmatch(fmt.Sprintf("%T", taken.ExistingCollector))
+		duplicate, _ := errors.AsType[prometheus.AlreadyRegisteredError](registry.Register(twin{d}))
+		kind := vectorType.FindStringSubmatch(fmt.Sprintf("%T", duplicate.ExistingCollector))
 		parts := description.FindStringSubmatch(d.String())
 		if kind == nil || parts == nil {
 			continue
 		}
 
+		name, constLabels, variableLabels := parts[1], parts[2], parts[3]
 		var labels []string
-		for _, l := range labelName.FindAllStringSubmatch(parts[2]+","+parts[3], -1) {
+		for _, l := range labelName.FindAllStringSubmatch(constLabels+","+variableLabels, -1) {
 			labels = append(labels, l[1])
 		}
-		lines = append(lines, metric(kind[1], parts[1], labels)...)
+		lines = append(lines, metric(kind[1], name, labels)...)
 	}
 	return lines
 }

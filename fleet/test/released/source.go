@@ -34,7 +34,7 @@ func inSource(t *testing.T) []string {
 	})
 }
 
-// files returns the texts of the repository's files whose names end so, by their paths.
+// files returns the texts of the repository's files whose names end in suffix, by their paths.
 func files(t *testing.T, suffix string) map[string]string {
 	texts := map[string]string{}
 	check(t, fs.WalkDir(os.DirFS("."), ".", func(name string, entry fs.DirEntry, err error) error {

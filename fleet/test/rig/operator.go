@@ -73,7 +73,7 @@ func KeepEverything() *rpc.Policy {
 	}
 }
 
-// SetPolicies replaces the room policies, and accepts any loss. Edges and shards get them a moment later.
+// SetPolicies replaces the room policies, even if that deletes messages. Edges and shards get them a moment later.
 func (c *Cluster) SetPolicies(t T, policies ...*rpc.Policy) {
 	t.Helper()
 	c.MustCall(t, "set the policies", func(ctx context.Context, op rpc.OperatorClient) error {
@@ -98,13 +98,13 @@ func (c *Cluster) LeaderOf(t T, room string) (leader int) {
 			return err
 		}
 
-		shard, ok := rpc.ShardOf(s.GetState(), room)
+		shard, hasShard := rpc.ShardOf(s.GetState(), room)
 		for _, n := range s.GetNodes() {
 			leader = slices.IndexFunc(c.Cores, func(p *Process) bool { return IsNode(n.GetNode().GetId(), p) })
 			leadsShard := slices.ContainsFunc(n.GetShards(), func(sh *rpc.ShardStatus) bool {
 				return sh.GetShard() == shard && sh.GetState() == "leader"
 			})
-			if ok && leader >= 0 && leadsShard {
+			if hasShard && leader >= 0 && leadsShard {
 				return nil
 			}
 		}
@@ -116,25 +116,26 @@ func (c *Cluster) LeaderOf(t T, room string) (leader int) {
 // Leader returns the index of the core that leads most room shards.
 func (c *Cluster) Leader(t T) int {
 	t.Helper()
-	best := -1
+	var best int
 	c.MustCall(t, "find a leader", func(ctx context.Context, op rpc.OperatorClient) error {
 		s, err := op.ClusterStatus(ctx, &rpc.StatusRequest{})
 		if err != nil {
 			return err
 		}
 
-		led := make([]int, len(c.Cores))
+		// Count the shards that each core leads. Shard 0 is the control shard, which has no rooms.
+		shardsLed := make([]int, len(c.Cores))
 		for _, n := range s.GetNodes() {
 			i := slices.IndexFunc(c.Cores, func(p *Process) bool { return IsNode(n.GetNode().GetId(), p) })
 			for _, shard := range n.GetShards() {
 				if i >= 0 && shard.GetShard() > 0 && shard.GetState() == "leader" {
-					led[i]++
+					shardsLed[i]++
 				}
 			}
 		}
 
-		best = slices.Index(led, slices.Max(led))
-		if led[best] == 0 {
+		best = slices.Index(shardsLed, slices.Max(shardsLed))
+		if shardsLed[best] == 0 {
 			return errors.New("no core leads a shard")
 		}
 		return nil
@@ -172,6 +173,8 @@ func (c *Cluster) MoveLeaders(t T, node *Process) {
 				return fmt.Errorf("shard %d: code %d: %s", shard, res.GetCode(), res.GetMessage())
 			}
 		}
+
+		// The error makes MustCall try again, which verifies that the transfers have taken effect.
 		return fmt.Errorf("shards led elsewhere: %v", elsewhere)
 	})
 }

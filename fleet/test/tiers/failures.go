@@ -20,7 +20,7 @@ type event struct {
 // repetition that passes must mean that every test has passed.
 type failures struct {
 	noSkips  bool // a skipped test counts as failed
-	hasSkips bool // and there was one
+	hasSkips bool // a test was skipped although noSkips is set
 
 	tests    map[testID]bool // top-level tests that failed
 	packages map[string]bool // packages that failed as a whole

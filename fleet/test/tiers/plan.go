@@ -17,7 +17,8 @@ type selection struct {
 	race  raceMode
 }
 
-// tests returns the selected tests of a package that run with the race detector, or those that run without it.
+// tests returns the selected tests of a package for one kind of run: with the race detector if race
+// is true, and otherwise without it. No test belongs to both kinds.
 func (s selection) tests(p *pkg, race bool) []test {
 	if s.race == raceOnly && !race {
 		return nil

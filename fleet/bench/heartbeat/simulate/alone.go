@@ -56,10 +56,10 @@ func (o *Options) random(client int) *rand.Rand {
 type Rule struct {
 	Name  string
 	Every time.Duration // fixed interval; the client sends the heartbeats
-	Mars  bool
+	Mars  bool          // use the adaptive rule of Tencent's Mars library
 	// If Every and Mars are not set: Barrage's rule, within these limits.
 	Floor, Cap time.Duration
-	SideFlow   bool
+	SideFlow   bool // test longer intervals on a second connection
 }
 
 // longest returns the longest interval of the rule.
@@ -87,7 +87,7 @@ func (r Rule) connections(n *network, t idle.Transport) (main, side rule) {
 		return l, nil
 	}
 	l.mode = heartbeat.SideFlow
-	return l, &probing{learnt: l}
+	return l, &sideFlow{learnt: l}
 }
 
 // Alone has the results of clients that have no other clients to learn from. Counts are
@@ -98,12 +98,13 @@ type Alone struct {
 	Deaths  float64 `json:"deaths"`      // connections that the network had dropped and that the client replaced
 	Revived float64 `json:"revived"`     // connections that the client's ping restored
 	Wrong   float64 `json:"wrong"`       // connections that were given up although the network still had them
-	// How long clients needed to survive a silence within 10 % of the longest possible
-	// one.
-	Right      float64          `json:"right"`       // share of clients that achieved it
-	RightBeats [2]int           `json:"right_beats"` // median, 90th percentile
-	RightAfter [2]time.Duration `json:"right_after"`
-	// MinLeft is the smallest part of a proven silence that a client used afterwards.
+
+	// A client has converged once its connection has survived a silence within 10 % of the longest possible one.
+	Right      float64          `json:"right"`       // share of clients that converged
+	RightBeats [2]int           `json:"right_beats"` // heartbeats until then: median, 90th percentile
+	RightAfter [2]time.Duration `json:"right_after"` // time until then: median, 90th percentile
+
+	// MinLeft is the lowest ratio of any client's proven interval to the best that it had proven before.
 	MinLeft float64 `json:"least_left"`
 }
 
@@ -126,16 +127,16 @@ func (o *Options) Alone(t idle.Transport, nat NAT, rule Rule) Alone {
 		q.play(o.Span)
 
 		result.Beats += float64(counts.beats)
-		result.Dark += counts.dark.Seconds()
+		result.Dark += counts.unreachable.Seconds()
 		result.Deaths += float64(counts.deaths)
 		result.Revived += float64(counts.revived)
-		result.Wrong += float64(counts.wrong)
-		if counts.right > 0 {
-			beatsToConverge = append(beatsToConverge, counts.right)
-			timesToConverge = append(timesToConverge, counts.rightAfter)
+		result.Wrong += float64(counts.falseDisconnects)
+		if counts.beatsToConverge > 0 {
+			beatsToConverge = append(beatsToConverge, counts.beatsToConverge)
+			timesToConverge = append(timesToConverge, counts.timeToConverge)
 		}
 		if l, ok := main.(*learnt); ok {
-			result.MinLeft = min(result.MinLeft, l.minLeft)
+			result.MinLeft = min(result.MinLeft, l.minProvenRatio)
 		}
 	}
 

@@ -11,15 +11,15 @@ import (
 // A habit is how some users use their phones. They go through the states in turn.
 type habit struct {
 	name  string
-	stays [states]time.Duration // mean time in each state; 0: skipped
+	stays [stateCount]time.Duration // mean time in each state; 0: skipped
 }
 
 // The assumed audience. Each entry of habitOf is a tenth of the phones.
 var (
 	habits = [...]habit{
-		{"viewers", [states]time.Duration{visible: 10 * time.Minute, locked: 10 * time.Minute, gone: 10 * time.Minute}},
-		{"listeners", [states]time.Duration{visible: 5 * time.Minute, hidden: 30 * time.Minute, locked: 10 * time.Minute}},
-		{"standby", [states]time.Duration{visible: 2 * time.Minute, hidden: 2 * time.Hour}},
+		{"viewers", [stateCount]time.Duration{visible: 10 * time.Minute, locked: 10 * time.Minute, gone: 10 * time.Minute}},
+		{"listeners", [stateCount]time.Duration{visible: 5 * time.Minute, hidden: 30 * time.Minute, locked: 10 * time.Minute}},
+		{"standby", [stateCount]time.Duration{visible: 2 * time.Minute, hidden: 2 * time.Hour}},
 	}
 	habitOf = [...]int{0, 0, 0, 0, 0, 0, 1, 1, 1, 2}
 	// roomPauses are the mean times between two messages, each for a third of the phones.
@@ -82,11 +82,12 @@ func (o *Options) Audience(ctx context.Context, rule Rule) (Audience, error) {
 }
 
 // playNeighbours simulates the phones of one edge, and adds their counts to a.
-func (o *Options) playNeighbours(a *Audience, rule Rule, first int) error {
-	r := o.random(-1 - first)
+func (o *Options) playNeighbours(a *Audience, rule Rule, firstPhone int) error {
+	// The phones use the random sources from 0 upwards, so the shared networks take a negative one.
+	r := o.random(-1 - firstPhone)
 	var networks [2]network
 	for i := range networks {
-		networks[i] = network{nat: NAT(r.IntN(int(nats))), timeout: o.TCP.draw(r)}
+		networks[i] = network{nat: NAT(r.IntN(int(natCount))), timeout: o.TCP.draw(r)}
 	}
 
 	edge, err := startEdge(rule, r)
@@ -96,9 +97,9 @@ func (o *Options) playNeighbours(a *Audience, rule Rule, first int) error {
 	defer edge.Close()
 
 	var phones []*phone
-	for i := first; i < min(first+neighbours, o.Clients); i++ {
+	for i := firstPhone; i < min(firstPhone+neighbours, o.Clients); i++ {
 		p := &phone{rand: o.random(i), networks: &networks, habit: habitOf[i%len(habitOf)], room: i % len(roomPauses), state: gone}
-		p.on = p.rand.IntN(2)
+		p.networkIndex = p.rand.IntN(2)
 		p.changeAt = p.after(10 * time.Minute)
 		p.switchAt = p.after(switchEvery)
 		p.keeper = &clientKeeper{phone: p, every: rule.Every, mars: [2]*mars{newMars(&networks[0]), newMars(&networks[1])}}

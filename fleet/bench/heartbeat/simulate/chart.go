@@ -18,10 +18,11 @@ func (o *Options) chart(r *Report) (p plot.HeartbeatData) {
 	p.Timeout = shownTimeout.Seconds()
 	groups := []struct {
 		name  string
-		fits  func(Rule) bool
-		shown Rule
+		fits  func(Rule) bool // selects the rules of the group
+		shown Rule            // the rule whose search is plotted; zero: none
 	}{
-		{"Barrage", func(r Rule) bool { return r.Cap > 0 && !r.SideFlow }, r.TCP[len(others())].rule},
+		// The first of Barrage's rules follows the baseline rules in the report.
+		{"Barrage", func(r Rule) bool { return r.Cap > 0 && !r.SideFlow }, r.TCP[len(baselineRules())].rule},
 		{"Barrage, side flow", func(r Rule) bool { return r.SideFlow }, Rule{}},
 		{"Mars", func(r Rule) bool { return r.Mars }, Rule{Mars: true}},
 		{"fixed", func(r Rule) bool { return r.Every > 0 }, Rule{Every: 270 * time.Second}},
@@ -32,7 +33,7 @@ func (o *Options) chart(r *Report) (p plot.HeartbeatData) {
 		for _, l := range r.TCP {
 			if g.fits(l.rule) {
 				beats = append(beats, l.NATs[0].Beats)
-				unreachable = append(unreachable, dark(l.NATs))
+				unreachable = append(unreachable, worstUnreachable(l.NATs))
 			}
 		}
 
@@ -50,13 +51,13 @@ func (o *Options) chart(r *Report) (p plot.HeartbeatData) {
 	return p
 }
 
-// search returns the silences of one client.
+// search simulates one client. For each silence, it returns when it ended, in hours, and its length, in seconds.
 func (o *Options) search(r Rule) (hours, seconds []float64) {
 	n := &network{timeout: shownTimeout, rand: o.random(0)}
 	rule, _ := r.connections(n, idle.TCP)
 	for now := time.Duration(0); now < shownSpan; {
 		s := rule.idle(now)
-		now += s.lasts
+		now += s.total
 		hours = append(hours, now.Hours())
 		seconds = append(seconds, s.length.Seconds())
 		rule.done(now, s)

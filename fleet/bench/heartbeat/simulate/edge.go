@@ -44,8 +44,8 @@ func (k *edgeKeeper) time() time.Time { return origin.Add(k.now) }
 func (k *edgeKeeper) connect() {
 	k.end(monitor.Abandoned)
 
-	hello := &wire.HeartbeatHello{Background: k.state == hidden, Memory: k.policy.GetMemory(), Lost: k.report()}
-	s := &edgeSession{network: byte(k.on), visitAt: k.time()}
+	hello := &wire.HeartbeatHello{Background: k.state == hidden, Memory: k.policy.GetMemory(), Lost: k.lossReport()}
+	s := &edgeSession{network: byte(k.networkIndex), visitAt: k.time()}
 	s.beat.Init(k.edge, s, false, steady.Nano(k.time()))
 	s.beat.Begin(&wire.Connect{Heartbeat: hello}, monitor.Client{User: k.user, Source: k.user, Resumes: k.id}, neighbours, k.time())
 
@@ -54,19 +54,21 @@ func (k *edgeKeeper) connect() {
 	k.policy = s.beat.Policy(k.time())
 	k.lost = ""
 
+	// Count a false limit if the phone believes that an interval fails which is over 10 % below the real timeout.
 	saved := heartbeat.Saved{Dead: fromMS(k.policy.GetMemory().GetDeadMs()), State: k.policy.GetMemory().GetState()}
-	if saved.Dead > 0 && !saved.Guessed() && saved.Dead < k.networks[k.on].timeout*9/10 {
+	if saved.Dead > 0 && !saved.Guessed() && saved.Dead < k.networks[k.networkIndex].timeout*9/10 {
 		k.result.FalseLimits++
 	}
 }
 
-func (k *edgeKeeper) report() *wire.HeartbeatLoss {
+// lossReport returns what the phone tells the edge about the end of its last connection, or nil.
+func (k *edgeKeeper) lossReport() *wire.HeartbeatLoss {
 	lost := &wire.HeartbeatLoss{How: k.lost, IntervalMs: k.policy.GetIntervalMs(), Server: k.policy.GetServer()}
 	if k.lost != "" {
 		return lost
 	}
 
-	quiet := uint32((k.now - k.last).Milliseconds())
+	quiet := uint32((k.now - k.lastPacketAt).Milliseconds())
 	if k.policy == nil || quiet < k.policy.GetCutMs() {
 		return nil
 	}
@@ -93,7 +95,7 @@ func (k *edgeKeeper) changed() {
 	case k.state == locked:
 		k.end(monitor.Broken)
 	case k.connected:
-		k.say()
+		k.sendToEdge()
 		if k.connected {
 			k.session.beat.SwitchMode(&wire.HeartbeatMode{Background: k.state == hidden}, k.time())
 			k.policy = k.session.beat.Policy(k.time())
@@ -101,8 +103,8 @@ func (k *edgeKeeper) changed() {
 	}
 }
 
-// say sends a frame to the edge.
-func (k *edgeKeeper) say() ending {
+// sendToEdge sends a frame to the edge.
+func (k *edgeKeeper) sendToEdge() ending {
 	end := k.send()
 	k.connected = k.connected && k.session != nil
 	if k.connected {
@@ -113,9 +115,9 @@ func (k *edgeKeeper) say() ending {
 
 func (k *edgeKeeper) tick(message bool) {
 	// The phone pings when its watchdog expires.
-	if k.now-k.last >= fromMS(k.policy.GetWatchdogMs()) {
+	if k.now-k.lastPacketAt >= fromMS(k.policy.GetWatchdogMs()) {
 		k.usage.Beats++
-		end := k.say()
+		end := k.sendToEdge()
 		switch {
 		case k.connected:
 			k.session.beat.Pinged(k.time())
@@ -154,7 +156,7 @@ func (k *edgeKeeper) tick(message bool) {
 }
 
 func (k *edgeKeeper) receive(f *wire.ServerFrame) {
-	k.packet()
+	k.recordPacket()
 	b := f.GetHeartbeat()
 	if b == nil {
 		k.policy = f.GetHeartbeatPolicy()
@@ -165,7 +167,7 @@ func (k *edgeKeeper) receive(f *wire.ServerFrame) {
 	k.policy.IntervalMs = b.GetIntervalMs()
 	k.policy.WatchdogMs = b.GetWatchdogMs()
 	k.policy.Memory = b.GetMemory()
-	k.say()
+	k.sendToEdge()
 	k.session.beat.Acked(&wire.HeartbeatAck{Seq: b.GetSeq()}, k.time())
 }
 

@@ -25,13 +25,14 @@ func (f *fixed) done(time.Duration, silence)    {}
 // interval grows by a minute; two unanswered ones in a row end the search. As in the
 // original, the third heartbeat after a reconnect resets that count.
 type mars struct {
-	net      *network
-	interval time.Duration // the learnt interval
-	last     time.Duration // the interval in use
-	stable   bool
-	first    int // answered beats of this connection
-	ok, bad  int
-	changed  time.Duration // when interval was last changed
+	net               *network
+	interval          time.Duration // the learnt interval
+	usedInterval      time.Duration // the interval in use
+	stable            bool
+	beatsSinceConnect int           // answered beats of this connection
+	successes         int           // answered beats that count towards the next increase
+	failures          int           // unanswered beats in a row
+	changedAt         time.Duration // when interval was last changed
 }
 
 // Constants of Mars' config.h.
@@ -46,52 +47,53 @@ const (
 	marsAge      = 7 * 24 * time.Hour
 )
 
-func newMars(n *network) *mars { return &mars{net: n, interval: marsMin, last: marsMin} }
+func newMars(n *network) *mars { return &mars{net: n, interval: marsMin, usedInterval: marsMin} }
 
 func (m *mars) idle(now time.Duration) silence {
-	m.last = m.interval
-	if m.first < marsFirst {
-		m.last = marsMin
+	m.usedInterval = m.interval
+	if m.beatsSinceConnect < marsFirst {
+		m.usedInterval = marsMin
 	}
-	return m.net.clientBeats(now, m.last)
+	return m.net.clientBeats(now, m.usedInterval)
 }
 
 func (m *mars) done(now time.Duration, s silence) {
 	gotAnswer := s.ending == answered || s.ending == revived // the client cannot distinguish the two
 	if gotAnswer {
-		m.first++
+		m.beatsSinceConnect++
 	}
-	pastFirstBeats := m.first >= marsFirst
+	pastFirstBeats := m.beatsSinceConnect >= marsFirst
 	if !gotAnswer {
-		m.first = 0
+		m.beatsSinceConnect = 0
 	}
 	if !pastFirstBeats {
 		return
 	}
 
 	if gotAnswer {
-		m.ok++
-		m.bad = 0
+		m.successes++
+		m.failures = 0
 	} else {
-		m.bad++
+		m.failures++
 	}
 
 	switch {
 	case gotAnswer && m.stable:
 		// After a week, the search starts again.
-		if m.interval < marsMax && now-m.changed >= marsAge {
+		if m.interval < marsMax && now-m.changedAt >= marsAge {
 			m.interval = min(m.interval+marsMargin, marsMax)
-			m.ok = 0
-			m.bad = 0
+			m.successes = 0
+			m.failures = 0
 			m.stable = false
 		}
-	case m.last != m.interval:
-	case gotAnswer && m.ok >= marsAnswered:
-		m.ok = 0
-		m.changed = now
+	case m.usedInterval != m.interval:
+		// The beat did not use the learnt interval, so it says nothing about it.
+	case gotAnswer && m.successes >= marsAnswered:
+		m.successes = 0
+		m.changedAt = now
 		m.stable = m.interval >= marsMax
 		m.interval = min(m.interval+marsStep, marsMax)
-	case !gotAnswer && m.last > marsMin && m.bad >= marsFailed:
+	case !gotAnswer && m.usedInterval > marsMin && m.failures >= marsFailed:
 		// A search steps back and settles. An interval that had settled starts again from the minimum.
 		m.interval -= marsStep + marsMargin
 		if m.stable {
@@ -99,8 +101,8 @@ func (m *mars) done(now time.Duration, s silence) {
 		}
 		m.interval = max(m.interval, marsMin)
 		m.stable = !m.stable
-		m.ok = 0
-		m.bad = 0
-		m.changed = now
+		m.successes = 0
+		m.failures = 0
+		m.changedAt = now
 	}
 }

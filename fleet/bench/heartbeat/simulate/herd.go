@@ -12,7 +12,7 @@ func (o *Options) Herd(clients int, interval time.Duration, spread bool) float64
 	r := o.random(0)
 	rules := heartbeat.Rules{Floor: interval, Cap: interval}
 	var stagger heartbeat.Stagger
-	beats := make([]int, int(interval/time.Second)+1)
+	beats := make([]int, int(interval/time.Second)+1) // heartbeats in each second
 
 	for i := range clients {
 		now := time.Duration(i) * time.Second / time.Duration(clients)

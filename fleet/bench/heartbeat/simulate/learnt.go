@@ -14,16 +14,16 @@ var origin = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 // learnt is Barrage's rule: the server sends a heartbeat after a silence whose length it
 // learns.
 type learnt struct {
-	net     *network
-	rules   heartbeat.Rules
-	mode    heartbeat.Mode
-	rand    *rand.Rand
-	classes *heartbeat.Classes
-	class   idle.Class
-	user    uint64
-	alarm   func(now time.Duration) // called when this client raises its class's alarm
-	joins   time.Duration
-	leaves  time.Duration // 0: never
+	net      *network
+	rules    heartbeat.Rules
+	mode     heartbeat.Mode
+	rand     *rand.Rand
+	classes  *heartbeat.Classes
+	class    idle.Class
+	user     uint64
+	alarm    func(now time.Duration) // called when this client raises its class's alarm
+	joinsAt  time.Duration
+	leavesAt time.Duration // 0: never
 
 	joined  bool
 	tracker heartbeat.Tracker
@@ -31,10 +31,11 @@ type learnt struct {
 	// From the last heartbeat or connect.
 	interval, watchdog time.Duration
 
-	best    time.Duration // the longest silence that was ever proven
-	minLeft float64       // the smallest later value of proven, as a part of best
+	longestProven  time.Duration // the longest silence that was ever proven
+	minProvenRatio float64       // the lowest ratio of the proven silence to longestProven
 }
 
+// never is a time beyond the end of every simulation.
 const never = 1000 * 24 * time.Hour
 
 // connect starts a connection. f is the failure of the previous one, if it failed.
@@ -67,24 +68,24 @@ func (l *learnt) plan(at time.Time, classEstimate heartbeat.Estimate) {
 	l.watchdog = l.tracker.Watchdog()
 	l.saved = l.tracker.Saved(l.rules, at)
 
-	l.best = max(l.best, l.saved.Proven)
-	if left := float64(l.saved.Proven) / float64(l.best); l.minLeft == 0 || left < l.minLeft {
-		l.minLeft = left
+	l.longestProven = max(l.longestProven, l.saved.Proven)
+	if left := float64(l.saved.Proven) / float64(l.longestProven); l.minProvenRatio == 0 || left < l.minProvenRatio {
+		l.minProvenRatio = left
 	}
 }
 
 func (l *learnt) idle(now time.Duration) silence {
 	switch {
-	case !l.joined && now < l.joins:
-		return silence{lasts: l.joins - now}
+	case !l.joined && now < l.joinsAt:
+		return silence{total: l.joinsAt - now}
 	case !l.joined:
 		l.joined = true
 		l.connect(now, heartbeat.Failure{})
-	case l.leaves > 0 && now >= l.leaves:
+	case l.leavesAt > 0 && now >= l.leavesAt:
 		l.classes.Leave(l.class, origin.Add(now))
 		l.joined = false
-		l.joins = never
-		return silence{lasts: never}
+		l.joinsAt = never
+		return silence{total: never}
 	}
 	return l.net.serverBeats(now, l.interval, l.tracker.Repeat(), l.watchdog)
 }
@@ -106,10 +107,10 @@ func (l *learnt) done(now time.Duration, s silence) {
 		l.plan(at, l.estimate(at))
 	case idleDisconnect:
 		l.classes.Leave(l.class, at)
-		l.connect(now, heartbeat.Failure{Silence: s.length, Reconnect: reconnect})
+		l.connect(now, heartbeat.Failure{Silence: s.length, Reconnect: reconnectDelay})
 	case refused, expired, broken:
 		l.classes.Leave(l.class, at)
-		f := heartbeat.Failure{Silence: l.interval, Ping: heartbeat.Silent, Reconnect: reconnect}
+		f := heartbeat.Failure{Silence: l.interval, Ping: heartbeat.Silent, Reconnect: reconnectDelay}
 		if s.ending == refused {
 			f.Ping = heartbeat.Reset
 		}
@@ -117,30 +118,30 @@ func (l *learnt) done(now time.Duration, s silence) {
 	}
 }
 
-// probing is the side flow of a client: a separate connection on which longer silences
+// sideFlow is the side flow of a client: a separate connection on which longer silences
 // are tested.
-type probing struct {
+type sideFlow struct {
 	*learnt
 
-	tries time.Duration // the silence being tested; 0: none
+	testedSilence time.Duration // the silence being tested; 0: none
 }
 
-// rest is how long a client waits before it asks again whether there is a silence to
+// probePause is how long a client waits before it asks again whether there is a silence to
 // test.
-const rest = 10 * time.Minute
+const probePause = 10 * time.Minute
 
-func (p *probing) idle(now time.Duration) silence {
+func (p *sideFlow) idle(now time.Duration) silence {
 	var ok bool
-	p.tries, ok = p.tracker.Probe(p.rules, origin.Add(now))
+	p.testedSilence, ok = p.tracker.Probe(p.rules, origin.Add(now))
 	if !ok {
-		p.tries = 0
-		return silence{lasts: rest}
+		p.testedSilence = 0
+		return silence{total: probePause}
 	}
-	return p.net.serverBeats(now, p.tries, p.tracker.Repeat(), p.tries+pingTimeout)
+	return p.net.serverBeats(now, p.testedSilence, p.tracker.Repeat(), p.testedSilence+pingTimeout)
 }
 
-func (p *probing) done(now time.Duration, s silence) {
-	if p.tries > 0 {
+func (p *sideFlow) done(now time.Duration, s silence) {
+	if p.testedSilence > 0 {
 		at := origin.Add(now)
 		p.observe(p.tracker.Probed(p.rules, s.length, s.ending == answered, at), at)
 	}

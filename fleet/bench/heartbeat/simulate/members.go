@@ -11,18 +11,18 @@ import (
 // Parameters of simulated classes. The networks of a class differ a little, and some
 // members are behind a second NAT, at home or at work.
 const (
-	classCount  = 150
-	classSize   = 30
-	newcomers   = 5 // the first members of a class, which are not counted in the results
-	joinEvery   = 20 * time.Minute
-	memberStays = 8 * time.Hour
-	alike       = 0.03 // a member's timeout differs from that of its class by up to this part
-	secondNAT   = 0.1  // share of the members
+	classCount       = 150
+	classSize        = 30
+	newcomers        = 5 // the first members of a class, which are not counted in the results
+	joinEvery        = 20 * time.Minute
+	memberStays      = 8 * time.Hour
+	timeoutVariation = 0.03 // a member's timeout differs from that of its class by up to this part
+	secondNAT        = 0.1  // share of the members
 )
 
 // memberTimeout returns the timeout of a member's network.
 func memberTimeout(r *rand.Rand, class time.Duration, others Timeouts) time.Duration {
-	own := time.Duration(float64(class) * (1 - alike + 2*alike*r.Float64()))
+	own := time.Duration(float64(class) * (1 - timeoutVariation + 2*timeoutVariation*r.Float64()))
 	if r.Float64() < secondNAT {
 		return min(own, others.draw(r))
 	}
@@ -53,7 +53,7 @@ func (o *Options) Members(t idle.Transport, rules heartbeat.Rules) (m Members) {
 			net := &network{quic: t == idle.QUIC, loss: o.Loss, timeout: memberTimeout(memberRand, timeout, o.timeouts(t)), rand: memberRand}
 			joins := time.Duration(float64(joinEvery) * (float64(i) + memberRand.Float64()))
 			a := &actor{
-				rule:  &learnt{net: net, rand: memberRand, rules: rules, classes: classes, user: memberRand.Uint64(), joins: joins, leaves: joins + memberStays},
+				rule:  &learnt{net: net, rand: memberRand, rules: rules, classes: classes, user: memberRand.Uint64(), joinsAt: joins, leavesAt: joins + memberStays},
 				tally: &tally{began: joins, longest: min(net.timeout, rules.Cap)},
 			}
 			q.begin(a)
@@ -66,10 +66,10 @@ func (o *Options) Members(t idle.Transport, rules heartbeat.Rules) (m Members) {
 		for _, a := range latecomers {
 			counts := a.tally
 			counted++
-			if counts.near(counts.first) {
+			if counts.isNearLongest(counts.firstSilence) {
 				m.RightAtOnce++
 			}
-			m.Dark += counts.dark.Hours() / memberStays.Hours()
+			m.Dark += counts.unreachable.Hours() / memberStays.Hours()
 			m.Deaths += float64(counts.deaths+counts.revived) * 24 / memberStays.Hours()
 			m.Beats += float64(counts.beats) / memberStays.Hours()
 			if l, ok := a.rule.(*learnt); ok && l.tracker.Prober() {

@@ -19,14 +19,14 @@ const (
 	Reviving             // the client's next packet creates the same mapping again
 	Rebinding            // the client's next packet creates another mapping: the server resets TCP, and QUIC continues
 	Resetting            // responds with a reset; QUIC continues
-	nats
+	natCount
 )
 
 // NATs returns all kinds.
 func NATs() []NAT { return []NAT{Silent, Reviving, Rebinding, Resetting} }
 
 func (n NAT) String() string {
-	return [nats]string{"silent", "reviving", "rebinding", "reset"}[n]
+	return [natCount]string{"silent", "reviving", "rebinding", "reset"}[n]
 }
 
 // Timeouts is a distribution of the time after which networks drop an idle connection:
@@ -101,33 +101,32 @@ func spread(r *rand.Rand, from, to time.Duration) time.Duration {
 
 // Delays of clients.
 const (
-	pingTimeout = 8 * time.Second // until an unanswered ping is given up
-	reconnect   = 2 * time.Second
-	roundTrip   = 300 * time.Millisecond // at most; a client sees a disconnect this much later
+	pingTimeout    = 8 * time.Second // until an unanswered ping is given up
+	reconnectDelay = 2 * time.Second
+	roundTrip      = 300 * time.Millisecond // at most; a client sees a disconnect this much later
 )
 
 // A network is the path between one client and the server.
 type network struct {
-	nat     NAT
-	quic    bool
-	loss    float64 // share of exchanges in which a packet is lost and not retransmitted
-	timeout time.Duration
-	proxy   bool          // timeout is that of a proxy, which closes the connection at that moment
-	restart time.Duration // when the proxy restarts, which closes all connections; 0: never
+	nat        NAT
+	quic       bool
+	loss       float64 // share of exchanges in which a packet is lost and not retransmitted
+	timeout    time.Duration
+	proxy      bool          // timeout is that of a proxy, which closes the connection at that moment
+	restartsAt time.Duration // when the proxy restarts, which closes all connections; 0: never
 	// keepAlive is the interval of the client's own keep-alives; 0: none. A NAT sees them, a proxy
 	// ignores them.
-	keepAlive time.Duration
-	// changed is when the timeout changes (0: never), and then is its new value.
-	changed time.Duration
-	then    time.Duration
-	rand    *rand.Rand
+	keepAlive  time.Duration
+	changesAt  time.Duration // when the timeout changes; 0: never
+	newTimeout time.Duration // the timeout after that change
+	rand       *rand.Rand
 }
 
-// memory returns for how long the network keeps a connection whose last packet is sent
+// timeoutAt returns for how long the network keeps a connection whose last packet is sent
 // now.
-func (n *network) memory(now time.Duration) time.Duration {
-	if n.changed > 0 && now >= n.changed {
-		return n.then
+func (n *network) timeoutAt(now time.Duration) time.Duration {
+	if n.changesAt > 0 && now >= n.changesAt {
+		return n.newTimeout
 	}
 	return n.timeout
 }
@@ -141,66 +140,66 @@ func (n *network) ping() (end ending, takes time.Duration) {
 	case n.quic || n.nat == Reviving:
 		return revived, 0
 	case n.nat == Silent:
-		return expired, pingTimeout + reconnect
+		return expired, pingTimeout + reconnectDelay
 	}
-	return refused, reconnect
+	return refused, reconnectDelay
 }
 
 // ending is how a silence ended.
 type ending uint8
 
 const (
-	answered ending = iota // a heartbeat arrived in time
-	missed                 // two heartbeats were lost, and the client's ping was answered
-	broken                 // the client's ping was lost too, so it reconnected without need
-	revived                // the network had dropped the connection: see NAT
-	refused
-	expired
-	idleDisconnect // a proxy closed the connection
+	answered       ending = iota // a heartbeat arrived in time
+	missed                       // two heartbeats were lost, and the client's ping was answered
+	broken                       // the client's ping was lost too, so it reconnected without need
+	revived                      // the network had dropped the connection, and the client's ping restored it
+	refused                      // the network had dropped the connection, and the ping got a reset
+	expired                      // the network had dropped the connection, and the ping timed out
+	idleDisconnect               // a proxy closed the connection
 )
 
 // A silence is the time from a connection's last packet until it works again.
 type silence struct {
-	length time.Duration // until the heartbeat
-	lasts  time.Duration // until the connection works again
-	dark   time.Duration // the part of lasts in which the server could not reach the client
-	beats  int
-	ending ending
+	length      time.Duration // until the heartbeat
+	total       time.Duration // until the connection works again
+	unreachable time.Duration // the part of total in which the server could not reach the client
+	beats       int
+	ending      ending
 }
 
 // serverBeats simulates a silence that the server ends after length. The server repeats
 // an unanswered heartbeat. The client sends a ping if nothing has arrived for watchdog.
 func (n *network) serverBeats(now, length, repeat, watchdog time.Duration) silence {
-	s := silence{length: length, lasts: length, beats: 1}
-	memory := n.memory(now)
+	s := silence{length: length, total: length, beats: 1}
+	idleTimeout := n.timeoutAt(now)
 	switch {
 	case n.proxy:
-		if n.restart > now {
-			memory = min(memory, n.restart-now)
+		if n.restartsAt > now {
+			idleTimeout = min(idleTimeout, n.restartsAt-now)
 		}
-		if length >= memory {
-			measured := memory + time.Duration(n.rand.Int64N(int64(roundTrip)))
-			return silence{length: min(measured, length), lasts: memory + reconnect, dark: reconnect, beats: 1, ending: idleDisconnect}
+		if length >= idleTimeout {
+			measured := idleTimeout + time.Duration(n.rand.Int64N(int64(roundTrip)))
+			return silence{length: min(measured, length), total: idleTimeout + reconnectDelay, unreachable: reconnectDelay, beats: 1, ending: idleDisconnect}
 		}
-	case n.keepAlive > 0 && n.keepAlive < memory:
-		memory = never
+	case n.keepAlive > 0 && n.keepAlive < idleTimeout:
+		idleTimeout = never
 	}
 
 	// While the network has the connection, the heartbeat, its repetition or the client's ping can end the silence.
-	if length < memory {
+	if length < idleTimeout {
 		if !n.lost() {
 			return s
 		}
 
 		s.beats++
-		if length+repeat < memory && !n.lost() {
-			s.lasts = length + repeat
-			s.dark = repeat
+		if length+repeat < idleTimeout && !n.lost() {
+			s.total = length + repeat
+			s.unreachable = repeat
 			return s
 		}
-		if watchdog < memory {
-			s.lasts = watchdog
-			s.dark = watchdog - length
+		if watchdog < idleTimeout {
+			s.total = watchdog
+			s.unreachable = watchdog - length
 			s.ending = missed
 			return s
 		}
@@ -210,25 +209,25 @@ func (n *network) serverBeats(now, length, repeat, watchdog time.Duration) silen
 	end, takes := n.ping()
 	s.beats = 2
 	s.ending = end
-	s.lasts = max(watchdog, length) + takes
-	s.dark = s.lasts - min(memory, length)
+	s.total = max(watchdog, length) + takes
+	s.unreachable = s.total - min(idleTimeout, length)
 	return s
 }
 
 // clientBeats simulates a silence that the client ends after length.
 func (n *network) clientBeats(now, length time.Duration) silence {
-	s := silence{length: length, lasts: length, beats: 1}
-	memory := n.memory(now)
+	s := silence{length: length, total: length, beats: 1}
+	idleTimeout := n.timeoutAt(now)
 	switch {
-	case length >= memory:
+	case length >= idleTimeout:
 		end, takes := n.ping()
 		s.ending = end
-		s.lasts = length + takes
-		s.dark = length + takes - memory
+		s.total = length + takes
+		s.unreachable = length + takes - idleTimeout
 	case n.lost():
 		s.ending = broken
-		s.dark = pingTimeout + reconnect
-		s.lasts += s.dark
+		s.unreachable = pingTimeout + reconnectDelay
+		s.total += s.unreachable
 	}
 	return s
 }

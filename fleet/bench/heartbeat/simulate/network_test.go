@@ -64,7 +64,7 @@ func TestMarsSettlesAtItsCapOnly(t *testing.T) {
 		m := newMars(&network{timeout: test.timeout})
 		for now := time.Duration(0); now < 12*time.Hour; {
 			s := m.idle(now)
-			now += s.lasts
+			now += s.total
 			m.done(now, s)
 		}
 		if m.stable != test.stable || m.interval != test.interval {

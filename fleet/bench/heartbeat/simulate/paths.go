@@ -12,7 +12,7 @@ import (
 const (
 	clientsPerLimit  = 5 // one limit between the floor and the cap is tried for this many Options.Clients
 	pathClients      = 20
-	pathLearns       = 5 * time.Hour    // less than the time until brackets are tested again
+	pathLearningTime = 5 * time.Hour    // less than the time until brackets are tested again
 	pathSteady       = 26 * time.Hour   // more than the longest time between two tests
 	desktopKeepAlive = 45 * time.Second // Chromium's
 )
@@ -22,11 +22,11 @@ const (
 type Paths struct {
 	Learn int `json:"learn"` // connections that a client loses until it has learnt a proxy's limit
 	Fall  int `json:"fall"`  // the same after that limit has fallen
-	// Used is the smallest part of the proxy's limit that the interval is then.
+	// Used is the lowest ratio of a learnt interval to the proxy's limit.
 	Used float64 `json:"used"`
 	// Kept is the smallest part of their interval that clients keep after the proxy has restarted.
 	Kept float64 `json:"kept"`
-	// The connections that all clients that do not probe lose together, once a limit is learnt.
+	// These count the connections lost after a limit was learnt, summed over the clients that do not probe.
 	BehindProxy int `json:"behind_proxy"`
 	AfterFall   int `json:"after_fall"`
 	BehindNAT   int `json:"behind_nat"`
@@ -50,12 +50,20 @@ type guest struct {
 	*tally
 }
 
+// Arguments of path.join.
+const (
+	inBackground heartbeat.Mode = 0
+
+	onPhone   = false
+	onDesktop = true
+)
+
 // join adds a client that connects within a minute.
 func (p *path) join(mode heartbeat.Mode, desktop bool) guest {
 	net := p.net
 	r := p.net.rand
 	l := &learnt{net: &net, rand: r, rules: p.rules, mode: mode, classes: p.classes, user: r.Uint64()}
-	l.joins = p.now + 1 + time.Duration(r.Int64N(int64(time.Minute)))
+	l.joinsAt = p.now + 1 + time.Duration(r.Int64N(int64(time.Minute)))
 	if desktop {
 		net.keepAlive = desktopKeepAlive
 		l.rules = heartbeat.RulesFor(idle.WebSocket, true, p.rules.Floor, p.rules.Cap)
@@ -66,10 +74,10 @@ func (p *path) join(mode heartbeat.Mode, desktop bool) guest {
 	return g
 }
 
-// crowd adds hidden and visible pages, on phones and desktops.
+// crowd adds pathClients clients. Every third is a visible page, and every fourth is on a desktop.
 func (p *path) crowd() (all []guest) {
 	for i := range pathClients {
-		all = append(all, p.join([]heartbeat.Mode{0, 0, heartbeat.Foreground}[i%3], i%4 == 0))
+		all = append(all, p.join([]heartbeat.Mode{inBackground, inBackground, heartbeat.Foreground}[i%3], i%4 == 0))
 	}
 	return all
 }
@@ -79,8 +87,8 @@ func (p *path) play(d time.Duration) {
 	p.q.play(p.now)
 }
 
-// followersLose adds a crowd, and returns how many connections its members lose, without the probers.
-func (p *path) followersLose() (n int) {
+// followerLosses adds a crowd, and returns how many connections its members lose, without the probers.
+func (p *path) followerLosses() (n int) {
 	all := p.crowd()
 	p.play(pathSteady)
 	for _, g := range all {
@@ -104,63 +112,68 @@ func (o *Options) Paths(rules heartbeat.Rules) Paths {
 			return &path{net: n, rules: rules, classes: heartbeat.NewClasses(0)}
 		}
 
-		result.proxy(open(network{proxy: true, timeout: limit}))
-		falls := network{proxy: true, timeout: higher, changed: pathLearns, then: limit}
-		result.fall(open(falls), false)
-		result.fall(open(falls), true)
-		result.restart(open(network{proxy: true, timeout: higher, restart: spread(r, time.Minute, pathLearns/2)}))
-		result.nat(open(network{nat: NATs()[i%int(nats)], timeout: limit}))
+		result.measureProxy(open(network{proxy: true, timeout: limit}))
+		falls := network{proxy: true, timeout: higher, changesAt: pathLearningTime, newTimeout: limit}
+		result.measureFall(open(falls), false)
+		result.measureFall(open(falls), true)
+		result.measureRestart(open(network{proxy: true, timeout: higher, restartsAt: spread(r, time.Minute, pathLearningTime/2)}))
+		result.measureNAT(open(network{nat: NATs()[i%int(natCount)], timeout: limit}))
 	}
 	return result
 }
 
-func (s *Paths) proxy(p *path) {
-	first := p.join(0, false)
-	p.play(pathLearns)
+// measureProxy lets one client learn a proxy's limit before the others join.
+func (s *Paths) measureProxy(p *path) {
+	first := p.join(inBackground, onPhone)
+	p.play(pathLearningTime)
 	s.Learn = max(s.Learn, len(first.failures))
 	s.Used = min(s.Used, float64(first.interval)/float64(p.net.timeout))
-	s.BehindProxy += p.followersLose()
+	s.BehindProxy += p.followerLosses()
 }
 
-func (s *Paths) fall(p *path, crowded bool) {
-	all := []guest{p.join(0, false)}
-	p.play(pathLearns / 2)
+// measureFall counts the connections that clients lose after a proxy's limit has fallen.
+func (s *Paths) measureFall(p *path, crowded bool) {
+	all := []guest{p.join(inBackground, onPhone)}
+	p.play(pathLearningTime / 2)
 	if crowded {
 		all = append(all, p.crowd()...)
 	}
-	p.play(pathLearns / 2)
+	p.play(pathLearningTime / 2)
 
 	// The limit falls now, so only later failures count.
 	for _, g := range all {
 		g.failures = nil
 	}
 
-	p.play(pathLearns)
+	p.play(pathLearningTime)
 	for _, g := range all {
 		s.Fall = max(s.Fall, len(g.failures))
 	}
-	s.AfterFall += p.followersLose()
+	s.AfterFall += p.followerLosses()
 }
 
-func (s *Paths) restart(p *path) {
+// measureRestart checks that clients do not mistake a proxy's restart for a short limit.
+func (s *Paths) measureRestart(p *path) {
 	all := p.crowd()
-	p.play(pathLearns)
+	p.play(pathLearningTime)
 	for _, g := range all {
-		if g.mode == 0 {
+		if g.mode == inBackground {
 			s.Kept = min(s.Kept, float64(g.interval)/float64(min(p.net.timeout, p.rules.Cap)))
 		}
 	}
 }
 
-func (s *Paths) nat(p *path) {
-	p.join(0, true)
-	p.join(heartbeat.Foreground, false)
+// measureNAT checks that a phone learns at least 80 % of a NAT's timeout, although a desktop
+// browser and a visible page have connected first.
+func (s *Paths) measureNAT(p *path) {
+	p.join(inBackground, onDesktop)
+	p.join(heartbeat.Foreground, onPhone)
 	p.play(time.Minute)
 
-	phone := p.join(0, false)
-	p.play(pathLearns)
+	phone := p.join(inBackground, onPhone)
+	p.play(pathLearningTime)
 	if phone.interval < p.net.timeout*8/10 || !phone.tracker.Prober() {
 		s.Unlearnt++
 	}
-	s.BehindNAT += p.followersLose()
+	s.BehindNAT += p.followerLosses()
 }

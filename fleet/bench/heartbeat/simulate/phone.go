@@ -13,7 +13,7 @@ const (
 	hidden        // it runs in the background
 	locked        // the system has closed its socket, and tells it on waking
 	gone          // the user has closed it
-	states
+	stateCount
 )
 
 // radioTail is how long a phone's radio stays awake after a packet.
@@ -30,19 +30,24 @@ type keeper interface {
 
 // A phone is a user, a room and a path to the server, simulated second by second.
 type phone struct {
-	rand        *rand.Rand // only for the user and the room, so that they do not depend on the rule
-	keeper      keeper
-	networks    *[2]network // Wi-Fi and cellular
-	habit, room int
+	rand     *rand.Rand // only for the user and the room, so that they do not depend on the rule
+	keeper   keeper
+	networks *[2]network // Wi-Fi and cellular
+	habit    int         // index in habits
+	room     int         // index in roomPauses
 
-	now, changeAt, switchAt, messageAt, connectAt time.Duration
+	now       time.Duration
+	changeAt  time.Duration // when it enters its next state
+	switchAt  time.Duration // when it switches to the other network
+	messageAt time.Duration // when its room has the next message
+	connectAt time.Duration // the earliest time at which it reconnects
 
-	state       state
-	on          int // index in networks
-	connected   bool
-	last        time.Duration // when it last sent or received a packet
-	usage       Usage         // totals
-	connections int
+	state        state
+	networkIndex int // index in networks
+	connected    bool
+	lastPacketAt time.Duration // when it last sent or received a packet
+	usage        Usage         // totals
+	connections  int
 }
 
 // after returns the time of the next event of a Poisson process.
@@ -50,13 +55,14 @@ func (p *phone) after(mean time.Duration) time.Duration {
 	return p.now + time.Duration(p.rand.ExpFloat64()*float64(mean))
 }
 
+// step simulates one second.
 func (p *phone) step() {
 	p.now += time.Second
 	if p.now >= p.changeAt {
 		stays := habits[p.habit].stays
-		p.state = (p.state + 1) % states
+		p.state = (p.state + 1) % stateCount
 		for stays[p.state] == 0 {
-			p.state = (p.state + 1) % states
+			p.state = (p.state + 1) % stateCount
 		}
 		p.changeAt = p.after(stays[p.state])
 		p.keeper.changed()
@@ -64,30 +70,31 @@ func (p *phone) step() {
 	}
 
 	if p.now >= p.switchAt { // the system ends the socket, and nobody tells the server
-		p.on = 1 - p.on
+		p.networkIndex = 1 - p.networkIndex
 		p.switchAt = p.after(switchEvery)
 		p.connected = false
-		p.connectAt = p.now + reconnect
+		p.connectAt = p.now + reconnectDelay
 	}
 
 	message := p.now >= p.messageAt
 	if message {
 		p.messageAt = p.after(roomPauses[p.room])
 	}
+	// An application that is locked or gone does not run.
 	if p.state >= locked {
 		return
 	}
 
 	if p.connected {
 		if message && p.reachable() {
-			p.packet()
+			p.recordPacket()
 		}
 		p.keeper.tick(message)
 	} else if p.now >= p.connectAt {
 		p.connected = true
 		p.connections++
 		p.keeper.connect()
-		p.packet()
+		p.recordPacket()
 	}
 
 	p.usage.seconds++
@@ -96,24 +103,26 @@ func (p *phone) step() {
 	}
 }
 
-func (p *phone) reachable() bool { return p.connected && p.now-p.last <= p.networks[p.on].timeout }
+func (p *phone) reachable() bool {
+	return p.connected && p.now-p.lastPacketAt <= p.networks[p.networkIndex].timeout
+}
 
-func (p *phone) packet() {
-	if p.now-p.last > radioTail {
+func (p *phone) recordPacket() {
+	if p.now-p.lastPacketAt > radioTail {
 		p.usage.WakeUps++
 	}
-	p.last = p.now
+	p.lastPacketAt = p.now
 }
 
 // send sends a frame. The phone reconnects if the network has dropped the connection for good.
 func (p *phone) send() (end ending) {
 	if !p.reachable() {
 		var takes time.Duration
-		end, takes = p.networks[p.on].ping()
+		end, takes = p.networks[p.networkIndex].ping()
 		p.connected = end == revived
 		p.connectAt = p.now + takes
 	}
-	p.packet()
+	p.recordPacket()
 	return end
 }
 
@@ -127,7 +136,7 @@ type clientKeeper struct {
 }
 
 func (k *clientKeeper) connect() {
-	k.mars[k.on].first = 0
+	k.mars[k.networkIndex].beatsSinceConnect = 0
 	k.plan()
 }
 
@@ -140,7 +149,7 @@ func (k *clientKeeper) plan() {
 	case k.state == visible:
 		k.due = k.now + marsMin
 	default:
-		k.due = k.now + k.mars[k.on].idle(k.now).length
+		k.due = k.now + k.mars[k.networkIndex].idle(k.now).length
 	}
 }
 
@@ -152,7 +161,7 @@ func (k *clientKeeper) tick(bool) {
 	k.usage.Beats++
 	end := k.send()
 	if k.every == 0 && k.state == hidden {
-		k.mars[k.on].done(k.now, silence{ending: end})
+		k.mars[k.networkIndex].done(k.now, silence{ending: end})
 	}
 	k.plan()
 }

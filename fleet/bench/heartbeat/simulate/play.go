@@ -16,7 +16,7 @@ type actor struct {
 	place   int           // index in the queue
 }
 
-func (a *actor) ends() time.Duration { return a.from + a.silence.lasts }
+func (a *actor) ends() time.Duration { return a.from + a.silence.total }
 
 // queue orders actors by the time of their next event.
 type queue []*actor

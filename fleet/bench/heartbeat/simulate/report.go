@@ -40,8 +40,8 @@ type Floor struct {
 // shortCap is for systems that end idle processes earlier.
 const shortCap = 580 * time.Second
 
-// others returns the rules that Barrage's rule is compared with.
-func others() []Rule {
+// baselineRules returns the rules that Barrage's rule is compared with.
+func baselineRules() []Rule {
 	return []Rule{{Every: 30 * time.Second}, {Every: 60 * time.Second}, {Every: 270 * time.Second}, {Mars: true}}
 }
 
@@ -62,8 +62,8 @@ func (r Rule) String() string {
 
 // Run simulates everything, with each of the floors. It reports each step to progress.
 func (o *Options) Run(ctx context.Context, floors []time.Duration, progress func(format string, args ...any)) (r Report, err error) {
-	tcp := others()
-	quic := others()
+	tcp := baselineRules()
+	quic := baselineRules()
 	for _, side := range []bool{false, true} {
 		quic = append(quic, Rule{Floor: heartbeat.DefaultFloor, Cap: heartbeat.QUICCap, SideFlow: side})
 		for _, floor := range floors {
@@ -109,7 +109,7 @@ func (o *Options) Run(ctx context.Context, floors []time.Duration, progress func
 		r.Floors = append(r.Floors, f)
 	}
 
-	for _, rule := range append(others(), Rule{Floor: heartbeat.DefaultFloor, Cap: heartbeat.DefaultCap}) {
+	for _, rule := range append(baselineRules(), Rule{Floor: heartbeat.DefaultFloor, Cap: heartbeat.DefaultCap}) {
 		progress("simulating a mix of phones: %v", rule)
 		a, err := o.Audience(ctx, rule)
 		if err != nil {

@@ -10,21 +10,21 @@ type tally struct {
 	began   time.Duration
 	longest time.Duration // the longest interval that works: the network's timeout, or the cap if that is shorter
 
-	beats   int
-	dark    time.Duration // how long the server could not reach the client
-	deaths  int           // connections that the network had dropped and that the client replaced
-	revived int           // connections that the client's ping restored
-	wrong   int           // connections that were given up although the network still had them
+	beats            int
+	unreachable      time.Duration // how long the server could not reach the client
+	deaths           int           // connections that the network had dropped and that the client replaced
+	revived          int           // connections that the client's ping restored
+	falseDisconnects int           // connections that were given up although the network still had them
 
-	first      time.Duration // the silence before the first heartbeat
-	right      int           // heartbeats until a silence within 10 % of the longest was survived; 0: not yet
-	rightAfter time.Duration
+	firstSilence    time.Duration // the silence before the first heartbeat
+	beatsToConverge int           // heartbeats until a silence within 10 % of the longest was survived; 0: not yet
+	timeToConverge  time.Duration
 
 	failures []time.Duration // when the client was connected again after the network had dropped a connection
 }
 
-// near reports whether a silence is as long as the longest that works, or up to 10 % shorter.
-func (t *tally) near(silence time.Duration) bool {
+// isNearLongest reports whether a silence is as long as the longest that works, or up to 10 % shorter.
+func (t *tally) isNearLongest(silence time.Duration) bool {
 	return silence <= t.longest && silence >= t.longest*9/10
 }
 
@@ -35,21 +35,21 @@ func (t *tally) count(a *actor, now time.Duration) {
 	}
 
 	t.beats += s.beats
-	if t.first == 0 {
-		t.first = s.length
+	if t.firstSilence == 0 {
+		t.firstSilence = s.length
 	}
-	if s.ending == answered && t.right == 0 && t.near(s.length) {
-		t.right = t.beats
-		t.rightAfter = now - t.began
+	if s.ending == answered && t.beatsToConverge == 0 && t.isNearLongest(s.length) {
+		t.beatsToConverge = t.beats
+		t.timeToConverge = now - t.began
 	}
 	if a.side {
 		return
 	}
 
-	t.dark += s.dark
+	t.unreachable += s.unreachable
 	switch s.ending {
 	case missed, broken:
-		t.wrong++
+		t.falseDisconnects++
 	case revived:
 		t.revived++
 		t.failures = append(t.failures, now)

@@ -121,6 +121,7 @@ type balancer struct {
 	running  sync.WaitGroup    // of the proxies
 }
 
+// address returns the IP address of a Service's load balancer, or "" if it has none yet.
 func address(s corev1.Service) string {
 	if ingress := s.Status.LoadBalancer.Ingress; len(ingress) > 0 {
 		return ingress[0].IP
@@ -135,7 +136,7 @@ func (l *balancer) look(ctx context.Context) error {
 		return err
 	}
 
-	free := slices.DeleteFunc(l.region.Balancers(), func(ip string) bool {
+	freeAddresses := slices.DeleteFunc(l.region.Balancers(), func(ip string) bool {
 		return slices.ContainsFunc(list.Items, func(s corev1.Service) bool { return address(s) == ip })
 	})
 
@@ -144,14 +145,14 @@ func (l *balancer) look(ctx context.Context) error {
 		switch {
 		case address(s) != "":
 			l.services = append(l.services, s)
-		case len(free) == 0:
+		case len(freeAddresses) == 0:
 			err = errors.Join(err, fmt.Errorf("no address is left for the Service %s/%s", s.Namespace, s.Name))
 		default:
 			// In this mode, the cluster's own pods also go through the balancer.
-			s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: free[0], IPMode: new(corev1.LoadBalancerIPModeProxy)}}
-			free = free[1:]
-			_, e := l.client.CoreV1().Services(s.Namespace).UpdateStatus(ctx, &s, metav1.UpdateOptions{})
-			err = errors.Join(err, e)
+			s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: freeAddresses[0], IPMode: new(corev1.LoadBalancerIPModeProxy)}}
+			freeAddresses = freeAddresses[1:]
+			_, updateErr := l.client.CoreV1().Services(s.Namespace).UpdateStatus(ctx, &s, metav1.UpdateOptions{})
+			err = errors.Join(err, updateErr)
 		}
 	}
 	return err
@@ -172,8 +173,8 @@ func (l *balancer) set(ctx context.Context) (err error) {
 	}
 
 	if rules := udpRules(udp); rules != l.rules {
-		if e := netns.NFT(l.region.Namespace(), rules); e != nil {
-			return errors.Join(err, e)
+		if nftErr := netns.NFT(l.region.Namespace(), rules); nftErr != nil {
+			return errors.Join(err, nftErr)
 		}
 		l.rules = rules
 	}
@@ -182,6 +183,7 @@ func (l *balancer) set(ctx context.Context) (err error) {
 
 // routes checks the nodes, and returns where each port leads now.
 func (l *balancer) routes(ctx context.Context) (tcp map[string]*route, udp []route) {
+	// The map of pools is built anew, which drops those of deleted Services.
 	tcp, pools := map[string]*route{}, map[types.UID]pool{}
 	for _, s := range l.services {
 		p := l.pools[s.UID]

@@ -66,19 +66,21 @@ func (r *route) forward(ctx context.Context, client net.Conn) {
 		}
 	}
 
-	pass := func(to, from net.Conn) {
+	// relay copies one direction, and passes a half-close on. An error ends both directions.
+	relay := func(to, from net.Conn) {
 		if _, err := io.Copy(to, from); err != nil || to.(*net.TCPConn).CloseWrite() != nil {
 			abort()
 		}
 	}
-	var back sync.WaitGroup
-	back.Go(func() { pass(client, node) })
-	pass(node, client)
-	back.Wait()
+	var responses sync.WaitGroup
+	responses.Go(func() { relay(client, node) })
+	relay(node, client)
+	responses.Wait()
 }
 
 // header is that of the PROXY protocol, version 2, for TCP over IPv4.
 func header(from, to *net.TCPAddr) []byte {
+	// After the signature: version 2 and PROXY (0x21), TCP over IPv4 (0x11), and 12 bytes of addresses and ports.
 	b := []byte("\r\n\r\n\x00\r\nQUIT\n\x21\x11\x00\x0c")
 	b = append(append(b, from.IP.To4()...), to.IP.To4()...)
 	return binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint16(b, uint16(from.Port)), uint16(to.Port))

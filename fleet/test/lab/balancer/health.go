@@ -25,7 +25,8 @@ type nodeHealth struct {
 	confirmed time.Time // when a check last agreed
 }
 
-// record takes the result of a check. The first one applies at once.
+// record notes the result of a health check. A node's first result applies at once. After that, its
+// state changes only when all checks have disagreed with it for healthChangeDelay.
 func (p pool) record(node string, healthy bool, now time.Time) {
 	if previous, known := p[node]; !known || previous.healthy == healthy || now.Sub(previous.confirmed) >= healthChangeDelay {
 		p[node] = nodeHealth{healthy, now}

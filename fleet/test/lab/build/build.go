@@ -61,9 +61,9 @@ var targets = []target{
 var istiod = target{"istiod", "istio.io/istio/pilot/cmd/pilot-discovery", ""}
 
 // unused are libraries that Flux's controllers import and never call in the lab: clients of
-// clouds, code hosts and signing services. They are half of the controllers' source, and
-// compile in three quarters of the time without inlining. Barrage must
-// import none of them, or they would be compiled twice.
+// clouds, code hosts and signing services. They are half of the controllers' source. We compile
+// them without inlining, which saves a quarter of their compile time. Barrage must import none
+// of them, or they would be compiled twice: with and without inlining.
 var unused = []string{
 	"cloud.google.com/go/auth", "cloud.google.com/go/iam", "cloud.google.com/go/kms", "cloud.google.com/go/monitoring",
 	"cloud.google.com/go/pubsub", "cloud.google.com/go/storage", "github.com/Azure/", "github.com/DataDog/datadog-api-client-go",
@@ -109,8 +109,8 @@ func All(ctx context.Context, dir, cache string, log io.Writer) (Output, error) 
 
 		layout := filepath.Join(filepath.Dir(binaries[t.name]), "image")
 		if _, err := os.Stat(layout); err != nil {
-			// Their manifests limit their memory. CPU time is scarce, because three
-			// regions share it.
+			// Let the controllers collect garbage less often. Their manifests limit their
+			// memory anyway, and CPU time is scarce, because three regions share it.
 			if err := image.Layout(layout, binaries[t.name], "GOGC=400"); err != nil {
 				return Output{}, fmt.Errorf("image of %s: %w", t.name, err)
 			}

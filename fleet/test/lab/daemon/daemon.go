@@ -90,6 +90,7 @@ func PID(dir, name string) int {
 	// The first thread may be dead while others are still exiting. The process's sockets
 	// stay open until the last one has exited.
 	state, threads, start := stat(pid)
+	// In /proc, X means dead and Z means zombie.
 	dead := state == "X" || state == "Z" && threads <= 1
 	if start == "" || start != recordedStart || dead {
 		return 0

@@ -29,7 +29,8 @@ func runPolicies() int {
 	flags.StringVar(&config.Kubeconfig, "kubeconfig", "", "file")
 	flags.StringVar(&config.HostnameOverride, "hostname-override", "", "name of the node")
 	flags.StringVar(&config.ClusterIPCIDRs[0], "services", "", "network (CIDR) of the services' addresses")
-	_ = flags.Parse(os.Args[1:]) // exits
+	_ = flags.Parse(os.Args[1:]) // it exits the process on an error
+
 	if err := enforce(config); err != nil {
 		fmt.Fprintln(os.Stderr, "network policies:", err)
 		return 1
@@ -37,55 +38,61 @@ func runPolicies() int {
 	return 0
 }
 
+// enforce runs kube-router's controller of NetworkPolicies until the process ends.
 func enforce(config *options.KubeRouterConfig) error {
-	rest, err := clientcmd.BuildConfigFromFlags("", config.Kubeconfig)
+	restConfig, err := clientcmd.BuildConfigFromFlags("", config.Kubeconfig)
 	if err != nil {
 		return err
 	}
-	client, err := kubernetes.NewForConfig(rest)
+	client, err := kubernetes.NewForConfig(restConfig)
 	if err != nil {
 		return err
 	}
+
 	stop := make(chan struct{}) // never closed: this process ends with the node
 	factory := informers.NewSharedInformerFactory(client, 0)
 	pods, policies, namespaces := factory.Core().V1().Pods().Informer(), factory.Networking().V1().NetworkPolicies().Informer(), factory.Core().V1().Namespaces().Informer()
 	factory.Start(stop)
 	factory.WaitForCacheSync(stop)
-	rules, sets, err := netpol.NewIPTablesHandlers(config)
+
+	iptables, ipsets, err := netpol.NewIPTablesHandlers(config)
 	if err != nil {
 		return err
 	}
-	for family, r := range rules {
-		rules[family] = &remembered{IPTablesHandler: r}
+	for family, handler := range iptables {
+		iptables[family] = &remembered{IPTablesHandler: handler}
 	}
-	c, err := netpol.NewNetworkPolicyController(client, config, pods, policies, namespaces, &sync.Mutex{}, rules, sets)
+
+	controller, err := netpol.NewNetworkPolicyController(client, config, pods, policies, namespaces, &sync.Mutex{}, iptables, ipsets)
 	if err != nil {
 		return err
 	}
-	_, podErr := pods.AddEventHandler(c.PodEventHandler)
-	_, namespaceErr := namespaces.AddEventHandler(c.NamespaceEventHandler)
-	_, policyErr := policies.AddEventHandler(c.NetworkPolicyEventHandler)
+	_, podErr := pods.AddEventHandler(controller.PodEventHandler)
+	_, namespaceErr := namespaces.AddEventHandler(controller.NamespaceEventHandler)
+	_, policyErr := policies.AddEventHandler(controller.NetworkPolicyEventHandler)
 	if err := errors.Join(podErr, namespaceErr, policyErr); err != nil {
 		return err
 	}
-	beats := make(chan *healthcheck.ControllerHeartbeat)
+
+	heartbeats := make(chan *healthcheck.ControllerHeartbeat)
 	go func() {
-		for range beats { //nolint:revive // the heartbeats are not used
+		for range heartbeats { //nolint:revive // the heartbeats are not used
 		}
 	}()
+
 	var running sync.WaitGroup
 	running.Add(1)
-	c.Run(beats, stop, &running)
+	controller.Run(heartbeats, stop, &running)
 	return nil
 }
 
-// remembered caches the responses about permanent rules. The controller checks these rules
-// whenever a pod changes, and each check starts a process. Without the cache, this takes
-// a quarter of the machine's time during a rollout.
+// remembered is an iptables handler that caches the results of queries. The controller checks its
+// permanent rules whenever a pod changes, and each check starts a process. Without the cache, this
+// takes a quarter of the machine's time during a rollout.
 type remembered struct {
 	utils.IPTablesHandler
-	known map[string][]string
-	until time.Time // responses expire, because other programs change the table too
+	known map[string][]string // responses, by query
+	until time.Time           // when the cache expires, because other programs change the table too
 }
 
 // once returns the cached response, or requests a new one. An empty response is not cached.
@@ -93,10 +100,12 @@ func (r *remembered) once(fetch func() ([]string, error), question ...string) ([
 	if now := time.Now(); now.After(r.until) {
 		r.known, r.until = map[string][]string{}, now.Add(time.Minute)
 	}
+
 	key := strings.Join(question, "\x00")
 	if known := r.known[key]; known != nil {
 		return known, nil
 	}
+
 	response, err := fetch()
 	if err == nil && len(response) > 0 {
 		r.known[key] = response
@@ -104,8 +113,9 @@ func (r *remembered) once(fetch func() ([]string, error), question ...string) ([
 	return response, err
 }
 
-func yes(is bool, err error) ([]string, error) {
-	if is && err == nil {
+// yes converts a boolean result to a response for once. false becomes nil, so it is not cached.
+func yes(exists bool, err error) ([]string, error) {
+	if exists && err == nil {
 		return []string{"yes"}, nil
 	}
 	return nil, err
@@ -126,18 +136,18 @@ func (r *remembered) List(table, chain string) ([]string, error) {
 }
 
 func (r *remembered) AppendUnique(table, chain string, rule ...string) error {
-	if is, err := r.Exists(table, chain, rule...); is || err != nil {
+	if exists, err := r.Exists(table, chain, rule...); exists || err != nil {
 		return err
 	}
 	return r.Append(table, chain, rule...)
 }
 
 func (r *remembered) Insert(table, chain string, at int, rule ...string) error {
-	r.until = time.Time{}
+	r.until = time.Time{} // invalidate the cache
 	return r.IPTablesHandler.Insert(table, chain, at, rule...)
 }
 
 func (r *remembered) Delete(table, chain string, rule ...string) error {
-	r.until = time.Time{}
+	r.until = time.Time{} // invalidate the cache
 	return r.IPTablesHandler.Delete(table, chain, rule...)
 }

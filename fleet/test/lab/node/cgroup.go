@@ -56,7 +56,8 @@ func makeCgroup(name string) error {
 			return err
 		}
 
-		// A v1 cpuset begins empty, and nothing may run in an empty one.
+		// In v1, a new cpuset has no CPUs or memory nodes, so nothing could run in it. Copy those of
+		// the root. Other controllers lack these files, and v2 (root == cgroups) needs no copy.
 		for _, f := range []string{"cpuset.cpus", "cpuset.mems"} {
 			all, err := os.ReadFile(filepath.Join(root, f))
 			if err != nil || root == cgroups {

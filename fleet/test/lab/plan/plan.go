@@ -106,6 +106,7 @@ func (l Lab) At(addr netip.Addr) (Region, bool) {
 		return Region{}, false
 	}
 
+	// Region I has its nodes and router in 10.200.I.x, and its pods in 10.(100+I).x.x.
 	b := addr.As4()
 	index := 0
 	switch {

@@ -34,14 +34,17 @@ func main() {
 		time.Sleep(*sleep)
 		return
 	}
+
 	http.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
 		name, err := os.Hostname()
 		respond(w, name, err)
 	})
+
 	http.HandleFunc("/resolve", func(w http.ResponseWriter, r *http.Request) {
 		addrs, err := net.DefaultResolver.LookupHost(r.Context(), r.FormValue("name"))
 		respond(w, strings.Join(addrs, "\n"), err)
 	})
+
 	client := &http.Client{Timeout: timeout}
 	http.HandleFunc("/fetch", func(w http.ResponseWriter, r *http.Request) {
 		req, err := http.NewRequestWithContext(r.Context(), http.MethodGet, r.FormValue("url"), nil)
@@ -49,15 +52,18 @@ func main() {
 			respond(w, "", err)
 			return
 		}
+
 		resp, err := client.Do(req)
 		if err != nil {
 			respond(w, "", err)
 			return
 		}
 		defer resp.Body.Close()
+
 		body, err := io.ReadAll(io.LimitReader(resp.Body, maxBody))
 		respond(w, strings.TrimSpace(string(body)), err)
 	})
+
 	server := &http.Server{Addr: ":8080", ReadHeaderTimeout: timeout}
 	log.Fatal(server.ListenAndServe())
 }

@@ -95,7 +95,8 @@ func (d disks) provide(ctx context.Context) error {
 
 	for _, claim := range claims.Items {
 		switch {
-		case claim.Annotations["volume.kubernetes.io/storage-provisioner"] != provisioner: // set when its first pod has a node
+		case claim.Annotations["volume.kubernetes.io/storage-provisioner"] != provisioner:
+			// The claim is not ours, or not yet: Kubernetes sets this when its first pod has a node.
 		case claim.Spec.VolumeName == "":
 			err = errors.Join(err, d.create(ctx, &claim))
 		case claim.Status.Phase == corev1.ClaimBound && claim.Status.Capacity.Storage().Cmp(*claim.Spec.Resources.Requests.Storage()) < 0:
@@ -108,7 +109,7 @@ func (d disks) provide(ctx context.Context) error {
 func (d disks) create(ctx context.Context, claim *corev1.PersistentVolumeClaim) error {
 	volume := "pvc-" + string(claim.UID)
 	path := filepath.Join(d.dir, volume)
-	// A new file system is not empty.
+	// Like a new file system on a real disk, the volume begins with a folder lost+found.
 	if err := errors.Join(os.MkdirAll(path, 0o755), os.MkdirAll(filepath.Join(path, "lost+found"), 0o700)); err != nil {
 		return err
 	}

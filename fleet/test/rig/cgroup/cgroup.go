@@ -156,6 +156,7 @@ func (g *Group) Command(program string, args []string) (string, []string) {
 
 // LimitCPU limits the group to a number of CPUs, such as 0.5.
 func (g *Group) LimitCPU(cpus float64) error {
+	// If the quota has to be raised to the kernel's minimum, the period grows in proportion.
 	quota := max(time.Duration(cpus*float64(period)), minQuota).Microseconds()
 	quotaPeriod := int64(float64(quota) / cpus)
 	if g.v2 {
