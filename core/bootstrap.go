@@ -39,6 +39,8 @@ func search(ctx context.Context, cfg Config, opts Options, ln net.Listener, addr
 	var waitReason atomic.Pointer[error]
 	waitReason.Store(new(errors.New("this node has no data, and is looking for its cluster")))
 	stop := port.ServeEmpty(ctx, ln, opts.Credentials, cfg.bootstraps(), func() error { return *waitReason.Load() }, opts.Log)
+
+	// This replaces the nil listener in each return statement below.
 	defer func() { next = stop() }()
 
 	var logged time.Time

@@ -152,6 +152,8 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 	if opts.Registry == nil {
 		opts.Registry = prometheus.NewRegistry()
 	}
+
+	// The monitor wraps the registry, so that it can search all of this node's metrics for problems.
 	monitor := watch.New(opts.Registry)
 	opts.Registry = monitor
 
@@ -275,6 +277,7 @@ func (c *Core) becomeMember(ctx context.Context) {
 			err = c.server.Members().Join(ctx, c.member.Cluster, c.seeds())
 		}
 
+		// A node is stray if, for a long time, it has had no leader and has found only another cluster. Then it gives up.
 		_, _, hasLeader := c.node.Shard(shards.ControlID).Leader()
 		stray := strayTimer.observe(err, hasLeader, time.Now())
 		switch {
@@ -323,6 +326,7 @@ func (c *Core) backoff(ctx context.Context, timeout time.Duration) bool {
 	return true
 }
 
+// makeCluster initialises the control state, if this node is the cluster's first one and has not done that yet.
 func (c *Core) makeCluster(ctx context.Context) error {
 	state, _ := c.server.State()
 	if !c.member.Bootstrap || state.GetCluster() != "" {
@@ -371,8 +375,8 @@ func (c *Core) ShardTime(shard uint32) (ms int64, sure bool) {
 // Ready returns the reason why this node cannot serve edges yet, or nil if it can.
 func (c *Core) Ready() error { return c.server.Ready() }
 
-// AtFirstLevel returns an error until a new cluster uses all that its first node understands. With several nodes, that
-// is a moment after they are ready.
+// AtFirstLevel returns an error until a new cluster has reached the level of the node that created it. With several
+// nodes, that happens a moment after they are ready.
 func (c *Core) AtFirstLevel() error {
 	if c.server.BelowFirstLevel() {
 		return errors.New("the new cluster has not reached its first level yet")
@@ -392,7 +396,7 @@ func (c *Core) WaitReady(ctx context.Context) error {
 		select {
 		case <-tick.C:
 		case fault := <-c.fatal:
-			c.fail(fault)
+			c.fail(fault) // put the error back, so that Failed still delivers it
 			return fault
 		case <-ctx.Done():
 			return fmt.Errorf("core node %s is not ready: %w", c.member.Node, err)

@@ -49,14 +49,15 @@ func initOf(m *datadir.Member, cfg Config, level uint32) *rpc.Init {
 	}}, Level: level}
 }
 
-// warnOfUnusedKeys reports the keys for a new cluster that are set, although this cluster has other values.
+// warnOfUnusedKeys warns of configuration keys that apply only when a cluster is created, if they are set to other values
+// than the existing cluster has.
 func warnOfUnusedKeys(cfg Config, state *rpc.ControlState, log *slog.Logger) {
 	for _, p := range state.GetPlacements() {
 		if p.GetName() != rpc.DefaultPlacement {
 			continue
 		}
-		check := func(key string, configured, unset, used any, remedy string) {
-			if configured != unset && configured != used {
+		check := func(key string, configured, defaultValue, used any, remedy string) {
+			if configured != defaultValue && configured != used {
 				log.Warn("this key has no effect, because the cluster already exists", "key", key, "configured", configured, "used", used, "remedy", remedy)
 			}
 		}

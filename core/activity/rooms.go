@@ -72,6 +72,7 @@ func (r *Rooms) evict(n uint64) bool {
 	return len(r.current) < maxCounted
 }
 
+// advance moves on to the window that contains nowMS. It never moves back.
 func (r *Rooms) advance(nowMS int64) {
 	if r.current == nil {
 		r.current, r.previous = map[string]tally{}, map[string]tally{}
@@ -91,6 +92,7 @@ func (r *Rooms) Busiest(nowMS int64) []*rpc.RoomActivity {
 	defer r.mu.Unlock()
 	r.advance(nowMS)
 
+	// The counts cover the whole previous window, and the part of the current one that has passed.
 	seconds := float64(windowMS+max(nowMS-r.window*windowMS, 0)) / 1000
 	var all []*rpc.RoomActivity
 	for name, t := range r.current {

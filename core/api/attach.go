@@ -29,8 +29,8 @@ type edge struct {
 	hellos chan *rpc.Edge
 
 	// These come from the first hello. The reading goroutine sets them before it sends that hello to hellos.
-	maxProblems  *uint32
-	stateChanges bool
+	maxProblems  *uint32 // the edge accepts a node that has problems with at most this many shards; nil: any number
+	stateChanges bool    // the edge can read changes of the control state, so it does not need the whole state each time
 }
 
 // Attach serves one edge until its stream ends.
@@ -78,6 +78,8 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 	state.sent, state.newerState = s.shards.ForEdges()
 	survive := s.directory.PlacementSurvives(state.sent.State)
 	err = stream.Send(withQuota(s.welcome(state.sent.State, survive, problems), s.headroom.Load(), hello))
+
+	// The channel ready is already closed, so the loop begins to send the existing disconnects at once.
 	disconnects := disconnectCursor{moved: ready}
 	beat := time.NewTicker(beatEvery)
 	defer beat.Stop()
@@ -88,6 +90,7 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 			if err = s.reportHealth(stream, &reported); err == nil {
 				err = stream.Send(s.withTime(withQuota(s.beat(hello.GetIncarnation()), s.headroom.Load(), hello)))
 			}
+
 			if current := s.directory.PlacementSurvives(state.sent.State); err == nil && current != survive {
 				survive = current
 				err = stream.Send(s.welcome(state.sent.State, survive, reported.sent))
@@ -107,6 +110,7 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 		case <-e.lanes.Fenced():
 			return nil // a newer attach of this incarnation has taken over
 		case err := <-broken:
+			// The edge has closed the stream on purpose. In all other cases it keeps its lease, and may attach again.
 			if err == io.EOF { //nolint:errorlint // Recv returns it bare
 				lease.Leave(s.ctx)
 				s.log.Info("edge detached", "edge", hello.GetName(), "incarnation", hello.GetIncarnation())
@@ -175,6 +179,7 @@ func (e *edge) read(ctx context.Context, recv func() (*rpc.AttachRequest, error)
 	}
 }
 
+// checkHello validates a hello. incarnation is that of the stream's earlier hellos, or 0 if this is the first one.
 func checkHello(h *rpc.Edge, incarnation uint64) error {
 	switch {
 	case h.GetIncarnation() == 0:

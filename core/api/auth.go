@@ -131,6 +131,7 @@ var allowed = map[string][]pki.Role{
 	rpc.Operator_TraceMessage_FullMethodName:    {pki.Operator, pki.Federation},
 }
 
+// authorise returns a gRPC status error if the caller may not call the method, or if the call has already expired.
 func (s *Server) authorise(ctx context.Context, method string) error {
 	id, ok := call.Caller(ctx)
 	if !ok {
@@ -172,6 +173,8 @@ type foreignError struct{ error }
 func (e foreignError) Unwrap() error              { return e.error }
 func (e foreignError) GRPCStatus() *status.Status { return status.New(codes.Unavailable, e.Error()) }
 
+// unary is the interceptor of all unary calls. It authorises a call, limits its duration, routes a read to a node
+// that has the shard, and counts refusals.
 func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 	if err := s.authorise(ctx, info.FullMethod); err != nil {
 		if errors.Is(err, port.ErrUnnamed) && info.FullMethod == rpc.Peer_Join_FullMethodName {
@@ -215,6 +218,7 @@ func (s *Server) mayRespond(ctx context.Context, method string) error {
 	asksForStatus := method == rpc.Operator_ClusterStatus_FullMethodName || method == rpc.Operator_GetNode_FullMethodName
 	switch {
 	case service == rpc.Core_ServiceDesc.ServiceName && !call.Forwarded(ctx):
+		// DisconnectEdges only checks: it returns an error if this node is unfit to serve edges.
 		return s.health.DisconnectEdges()
 	case service != rpc.Operator_ServiceDesc.ServiceName, asksForStatus:
 		return nil
@@ -235,6 +239,7 @@ func refusedWith(res any) protocol.Code {
 	return protocol.OK
 }
 
+// stream is the interceptor of all streaming calls.
 func (s *Server) stream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
 	if err := s.authorise(ss.Context(), info.FullMethod); err != nil {
 		return err

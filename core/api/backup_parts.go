@@ -49,7 +49,7 @@ func (s *Server) freezeAll(ctx context.Context, req *rpc.BackupRequest) (parts [
 	err := s.reroute(ctx, func(*rpc.ControlState) error {
 		state := currentState()
 		ids := rpc.RoomShards(state)
-		parts = make([]backupPart, 1+len(ids))
+		parts = make([]backupPart, 1+len(ids)) // parts[0] is for the control shard
 		errs := make([]error, len(parts))
 
 		var freezing sync.WaitGroup
@@ -58,8 +58,8 @@ func (s *Server) freezeAll(ctx context.Context, req *rpc.BackupRequest) (parts [
 			freezing.Go(func() {
 				errs[1+i] = s.atReplica(ctx, state, id,
 					func(shard *replica.Shard) error { return s.freeze(ctx, shard, req, &parts[1+i]) },
-					func(bound context.Context, conn *grpc.ClientConn) error {
-						return freezeThere(ctx, bound, conn, q, &parts[1+i])
+					func(opening context.Context, conn *grpc.ClientConn) error {
+						return freezeThere(ctx, opening, conn, q, &parts[1+i])
 					})
 			})
 		}
@@ -111,6 +111,7 @@ func (s *Server) freeze(ctx context.Context, shard *replica.Shard, req *rpc.Back
 func freezeThere(ctx, opening context.Context, conn *grpc.ClientConn, q *rpc.ShardQuery, part *backupPart) error {
 	ctx, cancel := context.WithCancel(ctx)
 	part.close = cancel
+	// The end of opening cancels the stream only until this function returns: the deferred call stops the AfterFunc.
 	defer context.AfterFunc(opening, cancel)()
 
 	stream, err := rpc.NewPeerClient(conn).CopyShard(ctx, q)
@@ -128,6 +129,7 @@ func freezeThere(ctx, opening context.Context, conn *grpc.ClientConn, q *rpc.Sha
 	return nil
 }
 
+// A chunkReader turns the stream of CopyShard into an io.Reader.
 type chunkReader struct {
 	stream rpc.Peer_CopyShardClient
 	rest   []byte

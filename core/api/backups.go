@@ -97,8 +97,8 @@ func sendChunks(stream rpc.Backups_TakeServer, chunks <-chan []byte) error {
 		chunk, open := &rpc.BackupChunk{}, true
 		select {
 		case chunk.Data, open = <-chunks:
-			// While there is no data, an empty chunk tells the caller that this node is alive.
 		case <-beat.C:
+			// While there is no data, an empty chunk tells the caller that this node is alive.
 		}
 		if !open {
 			return nil
@@ -109,6 +109,7 @@ func sendChunks(stream rpc.Backups_TakeServer, chunks <-chan []byte) error {
 	}
 }
 
+// A chunkWriter is an io.Writer that splits its input into chunks, and passes copies of them to sendChunks.
 type chunkWriter struct {
 	chunks chan<- []byte
 	stop   <-chan struct{}
@@ -150,7 +151,8 @@ func writeBackup(h backup.Header, parts []backupPart, to io.Writer) error {
 	return w.End()
 }
 
-// Confirm checks the level first, because older replicas would stop at the command.
+// Confirm records in control that a backup was stored. It checks the level first, because older replicas would stop at
+// the command.
 func (b backupService) Confirm(ctx context.Context, req *rpc.BackupStored) (*rpc.ControlResult, error) {
 	if err := rpc.FeatureBackupRecords.Require(b.s.shards.Control().Level()); err != nil {
 		return call.Refusal(err.Code, err.Message), nil

@@ -69,7 +69,8 @@ func (s *Server) appliedByLeader(ctx context.Context, shard *replica.Shard) (uin
 	return head.GetIndex(), nil
 }
 
-// appliedHere responds only if this node leads the shard. shard may be nil.
+// appliedHere returns the log index that this node has applied, if it leads the shard. Otherwise the response has an
+// error code. shard is nil if this node has no replica.
 func appliedHere(ctx context.Context, shard *replica.Shard) (*rpc.HeadResponse, error) {
 	if shard == nil {
 		return &rpc.HeadResponse{Code: uint32(protocol.Unavailable)}, nil

@@ -40,8 +40,9 @@ func (d roomDeleter) respond(ctx context.Context) *rpc.DeleteRoomResponse {
 	return &rpc.DeleteRoomResponse{Found: deletion.GetFound() || deletion.GetFeed().GetFound(), Messages: deletion.GetMessages()}
 }
 
-// run records the deletion last: the record needs the shards' times, and a restore must not repeat a rejected deletion.
-// An unknown name is recorded too, because a backup may still have its room.
+// run deletes the room, then its moderation feed, and then records the deletion in control, so that a restore repeats it.
+// The record comes last because it needs the shards' times, and because a restore must not repeat a rejected deletion.
+// The deletion of a room that does not exist is recorded too, because a backup may still have that room.
 func (d roomDeleter) run(ctx context.Context) (*rpc.RoomDeletion, *protocol.Error) {
 	if err := d.req.Check(); err != nil {
 		return nil, err
@@ -54,6 +55,8 @@ func (d roomDeleter) run(ctx context.Context) (*rpc.RoomDeletion, *protocol.Erro
 	if err != nil {
 		return nil, err
 	}
+
+	// The room is already gone, so its deletion is recorded even if this fails. The error is checked afterwards.
 	deletion.Feed, err = d.deleteInShard(ctx, protocol.FeedRoom(d.req.GetRoom()))
 
 	ctx, cancel := context.WithTimeout(ctx, deleteStepTimeout)
@@ -79,8 +82,8 @@ func (d roomDeleter) deleteInShard(ctx context.Context, name string) (*rpc.RoomD
 	switch code := protocol.Code(res.GetResult().GetCode()); code {
 	case protocol.OK:
 		return proto.CloneOf(res.GetResult().GetDeletion()), nil
-		// Here BadArgument means that the shard has not reached the cluster's level yet, which it soon will.
 	case protocol.Expired, protocol.Overloaded, protocol.BadArgument:
+		// Here BadArgument means that the shard has not reached the cluster's level yet, which it soon will.
 		return nil, protocol.Errorf(protocol.Unavailable, "the room's shard cannot delete it at the moment; try again")
 	default:
 		return nil, &protocol.Error{Code: code, Message: res.GetMessage()}

@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// ready is a closed channel.
+// ready is a closed channel, so a select that waits for it continues at once.
 var ready = func() <-chan struct{} {
 	c := make(chan struct{})
 	close(c)
@@ -49,7 +49,7 @@ func (c coreService) Disconnect(ctx context.Context, req *rpc.DisconnectUser) (*
 	return c.s.disconnect(ctx, req, false)
 }
 
-// DropUser is Disconnect for operators.
+// DropUser ends a user's connections for an operator. Unlike Disconnect, it is recorded in the audit log.
 func (o operatorService) DropUser(ctx context.Context, req *rpc.DisconnectUser) (*rpc.ControlResult, error) {
 	return o.s.disconnect(ctx, req, true)
 }

@@ -50,6 +50,8 @@ type userEraser struct {
 func (e userEraser) run(ctx context.Context, req *rpc.EraseUserRequest) *rpc.EraseUserResponse {
 	s := e.s
 	pattern := cmp.Or(req.GetRooms(), "*")
+
+	// Validate the user and the reason as for a purge. "any" is only a placeholder for the room's name.
 	if err := rpc.CheckModerate(&rpc.Moderate{Room: "any", Action: protocol.Purge, User: req.GetUser(), Reason: req.GetReason()}); err != nil {
 		return &rpc.EraseUserResponse{Code: uint32(protocol.BadArgument), Message: err.Error()}
 	}
@@ -135,7 +137,8 @@ func recordsAbout(name, pattern string) func(record []byte) bool {
 	}
 }
 
-// erasePage purges what the user has written in as many of the rooms as there is time for, and notes them in out.
+// erasePage purges what the user has written in as many of the rooms as there is time for. It adds the purged rooms to
+// out.Rooms, and advances out.Searched and out.Cursor with each room that it finishes.
 func (e userEraser) erasePage(ctx context.Context, req *rpc.EraseUserRequest, page []*rpc.RoomDetail, out *rpc.EraseUserResponse) *rpc.Refusal {
 	var names []string
 	for _, r := range page {

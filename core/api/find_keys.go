@@ -15,8 +15,8 @@ import (
 // maxSoughtKeys bounds the keys of one search: a back end's largest request.
 const maxSoughtKeys = 1000
 
-// FindKeys searches the history of the room's leader, on this node or another one. A replica may lack the newest
-// messages, and a message that is missing there would be published twice.
+// FindKeys looks up message keys in a room's history, to find the messages that were already published. It asks the
+// shard's leader, because another replica may lack the newest messages, which would then be published twice.
 func (c coreService) FindKeys(ctx context.Context, req *rpc.FindKeysRequest) (*rpc.FindKeysResponse, error) {
 	s := c.s
 	if _, err := protocol.CanonicalRoom(req.GetRoom()); err != nil || len(req.GetKeys()) > maxSoughtKeys {
@@ -45,6 +45,7 @@ func (p peerService) FindKeys(ctx context.Context, req *rpc.FindKeysRequest) (re
 }
 
 func (s *Server) findKeysIn(ctx context.Context, shard *replica.Shard, req *rpc.FindKeysRequest) (*rpc.FindKeysResponse, error) {
+	// Fail early for an unknown room, without waiting for a read slot. The room is looked up again after the wait.
 	if _, _, code := s.info(req.GetRoom()); code != protocol.OK {
 		return &rpc.FindKeysResponse{Code: uint32(code)}, nil
 	}

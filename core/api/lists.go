@@ -24,6 +24,8 @@ import (
 // ListRooms lists rooms by name. It fails if a shard that can have some of them cannot be reached.
 func (o operatorService) ListRooms(ctx context.Context, req *rpc.ListRoomsRequest) (*rpc.ListRoomsResponse, error) {
 	limit := cmp.Or(int(min(req.GetLimit(), maxRoomPage)), defaultPage)
+
+	// Request one room more than the limit, to learn whether there is a next page.
 	list := &rpc.ListRoomsRequest{Pattern: cmp.Or(req.GetPattern(), "*"), Cursor: req.GetCursor(), Limit: uint32(limit + 1)}
 	rooms, err := o.s.listRooms(ctx, &rpc.ShardQuery{Query: &rpc.ShardQuery_List{List: list}})
 	if len(rooms) > limit {
@@ -58,7 +60,8 @@ func (s *Server) listRooms(ctx context.Context, query *rpc.ShardQuery) (rooms []
 	return rooms, err
 }
 
-// LookAtRooms reads from the nearest replicas. The rooms of a shard that cannot be reached are unavailable.
+// LookAtRooms returns a short summary (a glance) of each room, from the nearest replicas. The rooms of a shard that
+// cannot be reached get the code Unavailable.
 func (c coreService) LookAtRooms(ctx context.Context, req *rpc.LookAtRoomsRequest) (*rpc.LookAtRoomsResponse, error) {
 	if len(req.GetRooms()) > maxLookedAt {
 		return nil, status.Errorf(codes.InvalidArgument, "%d rooms; the limit is %d", len(req.GetRooms()), maxLookedAt)
@@ -204,9 +207,12 @@ func (s *Server) glance(shard *replica.Shard, name, user string) *rpc.RoomGlance
 	return out
 }
 
+// listIn lists the matching rooms of one replica. A List query gets their details, and a Names query only their names.
 func (s *Server) listIn(shard *replica.Shard, q *rpc.ShardQuery) (*rpc.ShardAnswer, error) {
 	req := cmp.Or(q.GetList(), q.GetNames())
 	state := s.shards.State()
+
+	// Cut is the newest reshard that the caller knows. If this node's differs, they disagree on which rooms the shard has.
 	if rpc.NewestReshard(state) != q.GetCut() {
 		return nil, errReroute
 	}

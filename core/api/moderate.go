@@ -143,8 +143,9 @@ func featureOf(m *rpc.Moderate) rpc.Feature {
 		return rpc.FeatureDuration
 	case rpc.Purges(m) && action.Level <= rpc.LevelPurge:
 		return rpc.FeaturePurge
-		// A note is never retried, so it must not be refused because this node's idea of the level is outdated.
 	case action.Name == rpc.ActionNote:
+		// A note for the moderation feed is never retried, so it must not be refused because this node has an outdated
+		// level. The zero Feature is allowed at every level.
 		return rpc.Feature{}
 	}
 	return rpc.ActionFeature(action.Name)

@@ -31,8 +31,9 @@ func (s *Server) moderatePattern(ctx context.Context, m *rpc.Moderate) (*rpc.Mod
 }
 
 // stillSanctioned refuses to lift a sanction in one room if the user has the same one for a pattern of rooms. Otherwise
-// the operator would believe that the user may come back.
+// the operator would believe that the user may come back. It returns nil if the command may proceed.
 func (s *Server) stillSanctioned(m *rpc.Moderate) *rpc.ModerateResponse {
+	// "unban" lifts a "ban", and "unmute" lifts a "mute".
 	action, lift := strings.CutPrefix(m.GetAction(), "un")
 	sanction := s.shards.State().GetSanctions().Covering(m.GetRoom(), m.GetUser(), action)
 	if !lift || sanction == nil {

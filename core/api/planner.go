@@ -33,6 +33,7 @@ const (
 // planner makes the plans for changes of policies and of placements' patterns.
 type planner struct{ s *Server }
 
+// policies returns what replacing the policy table would do. If the table is invalid, the plan's Result is the refusal.
 func (p planner) policies(ctx context.Context, state *rpc.ControlState, req *rpc.PutPolicies) *rpc.PolicyPlan {
 	if err := cmp.Or(rpc.PoliciesAllowed(state.GetLevel(), req.GetPolicies()), control.CheckPolicies(state, req)); err != nil {
 		return &rpc.PolicyPlan{Result: call.Refusal(err.Code, err.Message)}
@@ -42,6 +43,7 @@ func (p planner) policies(ctx context.Context, state *rpc.ControlState, req *rpc
 	return p.preview(ctx, state, after)
 }
 
+// placement returns what a changed placement would do. If it is invalid, the plan's Result is the refusal.
 func (p planner) placement(ctx context.Context, state *rpc.ControlState, changed *rpc.Placement) *rpc.PolicyPlan {
 	for _, pattern := range changed.GetRooms() { // control cannot check this, because it depends on the version of Unicode
 		if !rpc.CanMatchRoom(pattern) {
@@ -55,6 +57,7 @@ func (p planner) placement(ctx context.Context, state *rpc.ControlState, changed
 	return p.preview(ctx, state, after)
 }
 
+// preview compares the control states before and after a change, and has the shards count the affected rooms.
 func (p planner) preview(ctx context.Context, before, after *rpc.ControlState) *rpc.PolicyPlan {
 	preview := &rpc.PolicyPlan{}
 	if after.GetLayout() != nil || len(after.GetPlacements()) > 1 {
@@ -64,23 +67,24 @@ func (p planner) preview(ctx context.Context, before, after *rpc.ControlState) *
 		}
 	}
 
-	timeout := countTimeout
+	// All attempts share one time budget. It leaves at least half of the call's time for the change itself.
+	timeLeft := countTimeout
 	if deadline, ok := ctx.Deadline(); ok {
-		timeout = min(timeout, time.Until(deadline)/2)
+		timeLeft = min(timeLeft, time.Until(deadline)/2)
 	}
 
 	for range planAttempts {
 		change := impact.New(before, after)
 		preview.Impact = change.Assess(func(ids []uint32) map[uint32][]*rpc.PolicyEffect {
 			began := time.Now()
-			defer func() { timeout -= time.Since(began) }()
-			return p.count(ctx, timeout, before, change.Query(), ids)
+			defer func() { timeLeft -= time.Since(began) }()
+			return p.count(ctx, timeLeft, before, change.Query(), ids)
 		})
 
 		// Count again only if a split has kept shards from being counted, and there is time left.
 		current := p.s.shards.State()
-		split := rpc.NewestReshard(current) > rpc.NewestReshard(before) && control.Basis(current) == control.Basis(before)
-		if len(preview.Impact.UncountedShards) == 0 || !split || timeout <= 0 {
+		onlyResharded := rpc.NewestReshard(current) > rpc.NewestReshard(before) && control.Basis(current) == control.Basis(before)
+		if len(preview.Impact.UncountedShards) == 0 || !onlyResharded || timeLeft <= 0 {
 			break
 		}
 		before = current
@@ -109,6 +113,7 @@ func (p planner) count(ctx context.Context, timeout time.Duration, state *rpc.Co
 			}
 		}
 
+		// Retrying with outdated routes cannot succeed. Returning nil ends the retries, and preview can start again.
 		if rpc.NewestReshard(current) > rpc.NewestReshard(state) {
 			return nil
 		}
@@ -161,7 +166,8 @@ func (r cancelableReader) Scan(lo, hi []byte, reverse bool, visit func(key, valu
 	return cmp.Or(err, r.err())
 }
 
-// rejection returns the response to a change that must not be made, or nil. Its message is all that older clients show.
+// rejection returns the refusal of a change that is invalid, or that causes a loss which the caller has not accepted.
+// Otherwise it returns nil. The message describes the loss, because older clients do not show the plan.
 func rejection(preview *rpc.PolicyPlan, accepted bool) *rpc.ControlResult {
 	found := preview.GetImpact()
 	if accepted || !found.GetNeedsConfirmation() {

@@ -24,7 +24,9 @@ func (o operatorService) PlanPolicies(ctx context.Context, req *rpc.PutPolicies)
 // SetPolicies replaces the policy table, unless the plan needs a confirmation that the request lacks.
 func (o operatorService) SetPolicies(ctx context.Context, req *rpc.PutPolicies) (*rpc.ControlResult, error) {
 	state := o.s.shards.State()
-	// Control rejects a change that was planned for another version, so a node that seems current need not ask the leader.
+	// This node's state may be behind. Catch up with the leader before refusing the request because of that state, and
+	// always if the cluster has a layout. Otherwise the local state will do, because control rejects a change that was
+	// planned for another version of the policies.
 	if state.GetLayout() != nil || control.CheckPolicies(state, req) != nil || rpc.PoliciesAllowed(state.GetLevel(), req.GetPolicies()) != nil {
 		state = o.s.newestState(ctx)
 	}

@@ -163,6 +163,7 @@ func (s *Server) headHere(ctx context.Context, req *rpc.HeadRequest) (res *rpc.H
 
 // Head responds only if this node leads the room's shard. It does not forward the request.
 func (p peerService) Head(ctx context.Context, req *rpc.HeadRequest) (*rpc.HeadResponse, error) {
+	// A request without a room asks how far a shard's log is applied. The shard may be 0, which is control.
 	if id := req.GetShard(); id != 0 || req.GetRoom() == "" {
 		return appliedHere(ctx, p.s.shards.Get(id))
 	}

@@ -14,8 +14,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// followShares calculates the shares and the headroom once for all edges, until ctx ends. It has its own goroutine,
-// because a beat must not wait for the control replica.
+// followShares keeps two tables up to date until ctx ends: each edge's fair share of its region's clients, and the
+// headroom, which says whether a region's clients fit into the other regions. The beats to all edges read these tables.
+// It has its own goroutine, because a beat must not wait for the control replica.
 func (s *Server) followShares(ctx context.Context) {
 	tick := time.NewTicker(beatEvery / 2)
 	defer tick.Stop()

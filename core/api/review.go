@@ -38,7 +38,7 @@ func (o operatorService) ReadReview(ctx context.Context, req *rpc.RoomRequest) (
 	return o.s.readReview(ctx, req, rpc.Rank_OPERATOR)
 }
 
-func (s *Server) readReview(ctx context.Context, req *rpc.RoomRequest, reader rpc.Rank) (*rpc.ReviewResponse, error) {
+func (s *Server) readReview(ctx context.Context, req *rpc.RoomRequest, readerRank rpc.Rank) (*rpc.ReviewResponse, error) {
 	shard, refusal := s.shardToRead(ctx, req)
 	if refusal == nil {
 		// An empty page would hide the messages that wait in the feed.
@@ -52,10 +52,10 @@ func (s *Server) readReview(ctx context.Context, req *rpc.RoomRequest, reader rp
 	}
 
 	err := shards.Read(ctx, s.historyReads, shard, func(r machine.Reader) {
-		var refused *protocol.Error
-		res.Page, refused = review.ReadPage(r, req, reader)
-		if refused != nil {
-			res.Refusal = &rpc.Refusal{Code: uint32(refused.Code), Message: refused.Message}
+		var readErr *protocol.Error
+		res.Page, readErr = review.ReadPage(r, req, readerRank)
+		if readErr != nil {
+			res.Refusal = &rpc.Refusal{Code: uint32(readErr.Code), Message: readErr.Message}
 		}
 	})
 	return res, err
@@ -78,6 +78,7 @@ func (s *Server) copyMessage(ctx context.Context, shard *replica.Shard, m *rpc.M
 	case code != protocol.OK:
 		// The room does not exist, so there is nothing to read.
 	case seq < info.First && (m.GetAction() != protocol.Report || !shard.Allows(rpc.LevelModeration)):
+		// The message has left the history. Only a report goes on to read it, because it may still be in the store.
 		code = protocol.Trimmed
 	default:
 		err = shards.Read(ctx, s.historyReads, shard, func(r machine.Reader) {

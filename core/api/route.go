@@ -72,6 +72,7 @@ func (s *Server) route(ctx context.Context, method string, req any, handle grpc.
 	return res, err
 }
 
+// shardOfRequest returns the room shard that a request reads. ok is false if it names no valid room or room shard.
 func shardOfRequest(state *rpc.ControlState, req any) (shard uint32, ok bool) {
 	switch r := req.(type) {
 	case *rpc.AuditRequest:
@@ -154,15 +155,16 @@ func (s *Server) atReplica(ctx context.Context, state *rpc.ControlState, id uint
 	return err
 }
 
-// fenced calls read with this node's replica. It returns errReroute if the result must not be used, because the shard
-// has carried out a newer reshard or has left this node.
-func (s *Server) fenced(id uint32, reshard uint64, read func(*replica.Shard) error) error {
+// fenced calls read with this node's replica of a room shard. knownReshard is the newest reshard in the routes that led to
+// the shard. If the shard has carried out a newer one, or has left this node, the result must not be used, and fenced
+// returns errReroute.
+func (s *Server) fenced(id uint32, knownReshard uint64, read func(*replica.Shard) error) error {
 	shard := s.shards.Serving(id)
 	if shard == nil || id == shards.ControlID {
 		return status.Errorf(codes.Unavailable, "core node %s does not serve shard %d", s.cfg.Self.GetId(), id)
 	}
 	err := read(shard)
-	if shards.Closed(shard) || shards.LastReshard(shard) > reshard {
+	if shards.Closed(shard) || shards.LastReshard(shard) > knownReshard {
 		return errReroute
 	}
 	return err
@@ -190,7 +192,8 @@ func atLeader[R coded](ctx context.Context, s *Server, room string, local func()
 	}
 }
 
-// callLeaderOnce calls the leader of a shard. code is NoLeader if this node knows none.
+// callLeaderOnce calls local if this node leads the shard, and otherwise remote, with a client for the leader. code is
+// NoLeader if no leader is known, and otherwise OK, even if the call fails with err.
 func callLeaderOnce[R any](s *Server, shard uint32, local func() (R, error), remote func(rpc.PeerClient) (R, error)) (res R, code protocol.Code, err error) {
 	if own := s.shards.Get(shard); own != nil && own.IsLeader() {
 		res, err = local()
@@ -209,8 +212,8 @@ func callLeaderOnce[R any](s *Server, shard uint32, local func() (R, error), rem
 	return res, protocol.OK, err
 }
 
-// asLeader calls read if this node leads a room's shard, and has applied all that was acknowledged. What it has read
-// counts only if code is OK.
+// asLeader calls read if this node leads a room's shard, and has applied all that was acknowledged. The caller may use
+// what was read only if code is OK and the error is nil.
 func (s *Server) asLeader(ctx context.Context, room string, read func(*replica.Shard) error) (code protocol.Code, _ error) {
 	state := s.shards.State()
 	id, ok := rpc.ShardOf(state, room)

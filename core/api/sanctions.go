@@ -21,7 +21,7 @@ func (o operatorService) RoomModeration(_ context.Context, req *rpc.HeadRequest)
 	return o.s.moderation(req, o.s.shards.State().GetSanctions())
 }
 
-// ReadSanctions is RoomModeration for a room's own moderators.
+// ReadSanctions returns a page of a room's sanctions for the room's own moderators.
 func (c coreService) ReadSanctions(ctx context.Context, req *rpc.RoomRequest) (*rpc.SanctionsResponse, error) {
 	if _, refusal := c.s.shardToRead(ctx, req); refusal != nil {
 		return &rpc.SanctionsResponse{Refusal: refusal}, nil
@@ -37,6 +37,7 @@ func (c coreService) ReadSanctions(ctx context.Context, req *rpc.RoomRequest) (*
 	return &rpc.SanctionsResponse{Page: page}, err
 }
 
+// moderation returns a page that merges a room's own sanctions with those of the patterns that cover the room.
 func (s *Server) moderation(req *rpc.HeadRequest, patterns *rpc.PatternSanctions) (*rpc.Moderation, error) {
 	if rpc.IsPattern(req.GetRoom()) {
 		return pageOf(sanctionsOfPatterns(patterns, req.GetRoom()), req), nil
@@ -53,12 +54,16 @@ func (s *Server) moderation(req *rpc.HeadRequest, patterns *rpc.PatternSanctions
 	var state *rpc.ModerationState
 	shards.ViewRooms(shard, func(rooms *room.Shard) { state = rooms.Moderation(req.GetRoom()) })
 	own := &rpc.Moderation{SlowModeMs: state.SlowModeMs()}
+
+	// Without an earlier state to compare with, Since yields all sanctions from the cursor on.
 	for _, sanction := range state.Since(nil, &rpc.Sanction{User: req.GetCursor()}) {
 		// Collect two sanctions beyond the limit: one may belong to the page's last user, and the other shows that there
 		// is a next page.
 		if limit := int(req.GetLimit()); limit > 0 && len(own.Sanctions) > limit+1 {
 			break
 		}
+
+		// The cursor's user was on the previous page. ActionOut is a kick, which is stored like a ban but is not listed.
 		if sanction.GetUser() != req.GetCursor() && sanction.GetAction() != rpc.ActionOut {
 			own.Sanctions = append(own.Sanctions, sanction)
 		}

@@ -108,6 +108,7 @@ type Server struct {
 
 	tracks *tracks.Cache
 
+	// These limit the concurrent reads of history, downloads and uploads of filter bundles, and backups.
 	historyReads, fetches, pushes, backups call.Slots
 }
 
@@ -324,7 +325,7 @@ func (s *Server) State() (*rpc.ControlState, <-chan struct{}) { return s.shards.
 // Members returns the part that joins the cluster and gives up leadership.
 func (s *Server) Members() *members.Manager { return s.members }
 
-// BelowFirstLevel reports whether a new cluster does not use all that its first node understands yet.
+// BelowFirstLevel reports whether a new cluster has yet to reach the level of the node that created it.
 func (s *Server) BelowFirstLevel() bool { return s.level.BelowFirst() }
 
 // problem returns why this node is not ready, apart from the level of a new cluster.

@@ -125,6 +125,9 @@ func (o operatorService) CompareReplicas(ctx context.Context, req *rpc.BeginChec
 	case !hasLeader && shard == nil && rpc.PlacementOf(o.s.shards.State(), req.GetShard()) != nil:
 		return &rpc.BeginChecksumResponse{Code: uint32(protocol.NoLeader), Message: "this node reaches no leader of the shard; try again when it has one"}, nil
 	}
+
+	// Either this node leads the shard, or BeginChecksum gives the reason for refusing: the shard is unknown, its level is
+	// too low, or it has no leader.
 	return task.BeginChecksum(ctx, o.s.shards.Get(req.GetShard())), nil
 }
 
@@ -149,6 +152,7 @@ func (c coreService) ShareHeartbeats(_ context.Context, share *rpc.HeartbeatShar
 	if err := c.s.networks.Add(share, fromEdge, time.Now()); err != nil {
 		return nil, err
 	}
+	// Memory identifies the run of the store that the edge has last read, and Version says how far it has read.
 	return c.s.networks.Since(share.GetMemory(), share.GetVersion(), rpc.MaxHeartbeatShare), nil
 }
 

@@ -48,7 +48,8 @@ func (c coreService) ReadTrack(ctx context.Context, req *rpc.TrackRequest) (*rpc
 	return page, nil
 }
 
-// readCatalog looks the room up again, because other reads may have advanced the catalog while this one waited.
+// readCatalog reads a page of comments through the track's catalog, its index in memory. It looks the room up again,
+// because other reads may have advanced the catalog while this one waited.
 func readCatalog(shard *replica.Shard, catalog *track.Catalog, r machine.Reader, req *rpc.TrackRequest) (*rpc.TrackPage, *protocol.Error) {
 	info, code := infoIn(shard, req.GetRoom())
 	if code != protocol.OK {

@@ -71,8 +71,10 @@ type Shard struct {
 type Writer struct {
 	to   io.Writer
 	zstd *zstd.Encoder
-	sum  uint32
+	sum  uint32 // the running checksum of the file
 
+	// kvs collects the KVs of the next frame, which all belong to shard. packed is the buffer for their compressed form,
+	// and out has the bytes of the next write.
 	shard            uint32
 	kvs, packed, out []byte
 }
@@ -126,6 +128,7 @@ func (w *Writer) flush() error {
 	return w.frame(kindKVs, w.packed)
 }
 
+// frame writes one frame. It has two parts, each followed by a checksum: the kind with the length, and the content.
 func (w *Writer) frame(kind byte, content []byte) error {
 	for _, part := range [][]byte{binary.BigEndian.AppendUint32([]byte{kind}, uint32(len(content))), content} {
 		w.sum = crc32.Update(w.sum, castagnoli, part)

@@ -81,8 +81,8 @@ func NewReader(from io.Reader) (*Reader, error) {
 	return r, err
 }
 
-// Each visits the KVs of a shard, and skips those before. Shards must be read in the order of the header. With the last
-// one, the end is checked. The slices are valid only during the call.
+// Each visits the KVs of a shard, and skips any unread shards before it. Shards must be read in the order of the header.
+// Reading the last shard also checks the end of the file. The slices are valid only during the call of visit.
 func (r *Reader) Each(shard uint32, visit func(key, value []byte) error) error {
 	for r.kind != kindEnd {
 		if r.kind == kindKVs {
@@ -109,6 +109,7 @@ func (r *Reader) eachKV(visit func(key, value []byte) error) (err error) {
 		return r.damage(err.Error())
 	}
 	for rest := r.kvs; len(rest) > 0; {
+		// ConsumeBytes returns a negative size for invalid input.
 		key, keySize := protowire.ConsumeBytes(rest)
 		value, valueSize := protowire.ConsumeBytes(rest[max(keySize, 0):])
 		if len(key) == 0 || valueSize < 0 {
@@ -152,6 +153,7 @@ func (r *Reader) next() error {
 	return nil
 }
 
+// readChecked reads size bytes into r.content, and verifies the checksum that follows them.
 func (r *Reader) readChecked(size int) error {
 	if err := r.read(size + checksumBytes); err != nil {
 		return err

@@ -60,6 +60,7 @@ func Actor(ctx context.Context) string {
 	switch {
 	case named == "":
 	case id.Role == pki.Core:
+		// A core node is passing on a call, and names the original caller.
 		return named
 	case id.Role == pki.Federation && protocol.CheckUser(named) == nil:
 		return id.String() + "/" + named
@@ -67,7 +68,8 @@ func Actor(ctx context.Context) string {
 	return id.String()
 }
 
-// ActorName returns the caller's name without cluster and role, for the audit log of a shard.
+// ActorName returns the caller's name without cluster and role, for the audit log of a shard. If the caller acts on
+// behalf of a person, it returns only that person's name.
 func ActorName(ctx context.Context) string {
 	// The format is spiffe://barrage/CLUSTER/ROLE/NAME. NAME may be followed by the name of a person, which may
 	// contain slashes.

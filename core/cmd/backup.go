@@ -91,6 +91,7 @@ func takeBackup(ctx context.Context, c *cli.Call, o *backupOptions) error {
 		return ops.Usagef("%v", err)
 	}
 	if target.Name == location.Pipe {
+		// The backup itself goes to standard output, so the report must go to standard error.
 		c.Out = c.Err
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // a closed pipe is then an error with a message
 	}

@@ -72,11 +72,13 @@ func drillRestore(ctx context.Context, c *cli.Call, o *drillOptions) error {
 			return err
 		}
 		restoreTime := time.Since(began)
+
 		c.Progressf("starting a node")
 		ready, err := serveOnce(ctx, r.Data, ln)
 		if err != nil {
 			return fmt.Errorf("start a node on the restored data: %w", err)
 		}
+
 		totalTime := ready.Sub(began)
 		err = reportDrill(c, r, restoreTime, totalTime)
 		if err == nil && o.Recovery > 0 && totalTime > o.Recovery {
@@ -94,7 +96,7 @@ func reportDrill(c *cli.Call, r *job.Restored, restoreTime, totalTime time.Durat
 		messages += s.Messages
 	}
 
-	// The comparison comes before anything is removed.
+	// The restore compares its result with the sources before it removes anything, so the removals are listed separately.
 	removals := describeRemovals(r)
 	if expired := r.Plan.Expired; expired.Messages+expired.Sanctions > 0 {
 		removals += fmt.Sprintf("let %s and %s expire\n", human.Count(expired.Messages, "message", "messages"), human.Count(expired.Sanctions, "sanction", "sanctions"))
@@ -123,16 +125,19 @@ func serveOnce(ctx context.Context, dir string, ln net.Listener) (ready time.Tim
 	if err != nil {
 		return ready, err
 	}
+
 	opts := core.Options{Listener: ln, Dial: func(context.Context, string) (net.Conn, error) { return nil, errors.ErrUnsupported }}
 	if opts.Credentials, err = certificate.Credentials(); err != nil {
 		return ready, err
 	}
+
 	cfg := core.Default()
 	cfg.Node, cfg.Data = drillNode, dir
 	node, err := core.Start(ctx, cfg, opts)
 	if err != nil {
 		return ready, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, drillReady)
 	defer cancel()
 	err = node.WaitReady(ctx)

@@ -46,32 +46,37 @@ type inspectOptions struct {
 // inspect is "barrage core inspect".
 func inspect(ctx context.Context, c *cli.Call, o *inspectOptions) error {
 	return job.InScratch("", func(scratch string) error {
-		all, err := job.NewSources(o.Identity, scratch, c.In, c)
+		sources, err := job.NewSources(o.Identity, scratch, c.In, c)
 		if err != nil {
 			return err
 		}
+
 		var errs []error
 		for _, name := range c.Args {
 			c.Progressf("checking %s", location.Public(name))
-			errs = append(errs, all.Add(ctx, name))
+			errs = append(errs, sources.Add(ctx, name))
 		}
-		for _, s := range all.List {
+
+		for _, s := range sources.List {
 			for _, p := range s.Shards {
 				if p.Problem != "" {
 					errs = append(errs, fmt.Errorf("%s: shard %d cannot be used: %s", s.Name, p.ID, p.Problem))
 				}
 			}
 		}
+
 		if o.Erasures {
-			return errors.Join(append(errs, printErasures(c, all), all.Close())...)
+			return errors.Join(append(errs, printErasures(c, sources), sources.Close())...)
 		}
-		printed := c.Print(map[string]any{"sources": append([]*restore.Source{}, all.List...)}, func(w io.Writer) error { return printSources(w, all.List) })
-		return errors.Join(append(errs, printed, all.Close())...)
+
+		// Appending to an empty slice makes the JSON [] instead of null if there are no sources.
+		printErr := c.Print(map[string]any{"sources": append([]*restore.Source{}, sources.List...)}, func(w io.Writer) error { return printSources(w, sources.List) })
+		return errors.Join(append(errs, printErr, sources.Close())...)
 	})
 }
 
-func printErasures(c *cli.Call, all *restore.Sources) error {
-	list := append([]*rpc.Erasure{}, all.Erasures()...)
+func printErasures(c *cli.Call, sources *restore.Sources) error {
+	list := append([]*rpc.Erasure{}, sources.Erasures()...)
 	return c.Print(map[string]any{"erasures": list}, func(w io.Writer) (err error) {
 		for i := 0; i < len(list) && err == nil; i++ {
 			_, err = fmt.Fprintln(w, list[i].GetUser(), operator.Printable(list[i].GetRooms()), "#", human.Time(time.UnixMilli(list[i].GetTimeMs())))

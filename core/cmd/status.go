@@ -59,6 +59,8 @@ func showStatus(ctx context.Context, c operator.Call, o *operator.Options, secti
 	}
 
 	printReplicas(w, st.GetNodes())
+
+	// A shard has no state if none of the responding nodes has its data. Add a row that says so.
 	for _, s := range rpc.AllShards(st.GetState(), st.GetNodes()) {
 		if s.GetState() == "" && s.GetProblem() != "" {
 			fmt.Fprintf(w, "%s\t%s\n", survey.ShardName(s.GetShard()), s.GetProblem())
@@ -121,6 +123,7 @@ func votes(st *rpc.ClusterStatusResponse, n *rpc.Node) string {
 	i := slices.IndexFunc(st.GetNodes(), func(s *rpc.NodeStatus) bool { return s.GetNode().GetId() == n.GetId() })
 	var hasVote, awaitsVote bool
 	for _, s := range rpc.AllShards(st.GetState(), st.GetNodes()) {
+		// If the node has responded (i >= 0), its own replica must confirm that it votes.
 		voter := slices.Contains(s.GetVoters(), n.GetId()) && (i < 0 || plan.HasVote(st.GetNodes()[i], s.GetShard()))
 		if voter {
 			hasVote = true

@@ -12,7 +12,7 @@ import (
 // lateReadMS is the delay from which the record of a read also says when the read happened.
 const lateReadMS = 5000
 
-// Audit is auditlog.Log.List.
+// Audit returns the audit records with an index above after, the oldest first, at most limit of them (0: all).
 func (c *Control) Audit(after uint64, limit int) []*rpc.AuditRecord {
 	return c.audit.List(after, limit)
 }
@@ -23,13 +23,14 @@ func (c *Control) record(actor, action, detail string) {
 	c.addRecord(auditlog.Owner{}, actor, action, detail)
 }
 
-// recordEdge is record for what an edge reports about itself.
+// recordEdge adds what an edge reports about itself to the audit log, and marks the state as changed.
 func (c *Control) recordEdge(actor, action, detail string) {
 	c.changed = true
 	c.addRecord(auditlog.Owner{Pool: auditlog.Edges}, actor, action, detail)
 }
 
-// recordModeration is record for a sanction. The record names a back end, not the edge that it has called.
+// recordModeration adds a moderation to the audit log, and marks the state as changed. If it came from a back end, the
+// record names that back end as the actor, not the edge that passed it on.
 func (c *Control) recordModeration(actor string, m *rpc.Moderate, detail string) {
 	var owner auditlog.Owner
 	if m.Rank == uint32(rpc.Rank_BACK_END) && c.Level() >= rpc.LevelModeration {
@@ -39,7 +40,8 @@ func (c *Control) recordModeration(actor string, m *rpc.Moderate, detail string)
 	c.addRecord(owner, actor, m.Action, detail)
 }
 
-// recordRead does not mark the state as changed, because that would send it to all edges.
+// recordRead adds a staff member's read of a room to the audit log. It does not mark the state as changed, because that
+// would send the state to all edges.
 func (c *Control) recordRead(actor string, in *rpc.StaffRead) *protocol.Error {
 	if err := rpc.FeatureStaffReads.Require(c.Level()); err != nil {
 		return err

@@ -23,6 +23,7 @@ func (c *Control) noteBackup(actor string, in *rpc.BackupStored) *protocol.Error
 		return err
 	}
 
+	// Every backup includes the settings. c.day.Of converts the log's time to the time of day.
 	c.backups.Settings = c.day.Of(c.time)
 	if !in.GetSettingsOnly() { // hourly backups of the settings would fill the audit log
 		c.backups.All = c.backups.Settings

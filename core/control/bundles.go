@@ -79,7 +79,7 @@ func (c *Control) putChunk(in *rpc.PutChunk) *protocol.Error {
 		c.put(chunkKey(b.digest, in.Offset), in.Data)
 		b.received += uint32(len(in.Data))
 	case b.refs > 0:
-		return nil // a bundle in use does not expire
+		return nil // the chunk is a repeat, and a bundle in use has no expiry to postpone
 	}
 
 	b.lastChunkMS = c.time
@@ -88,7 +88,7 @@ func (c *Control) putChunk(in *rpc.PutChunk) *protocol.Error {
 	return nil
 }
 
-// beginUpload adds a bundle without any chunks.
+// beginUpload adds a bundle without any chunks, at index i of c.bundles.
 func (c *Control) beginUpload(i int, in *rpc.PutChunk) *protocol.Error {
 	uploads := 0
 	total := uint64(in.Size)

@@ -36,8 +36,8 @@ type disconnects struct {
 
 	// Derived.
 	byUser  map[string]*rpc.Disconnect // by user
-	peak    shrink.Peak
-	revoked int // entries with before_ms
+	peak    shrink.Peak                // the largest size of byUser, by which shrink.Delete decides to release its memory
+	revoked int                        // the number of entries that revoke tokens, which are those with a BeforeMs
 }
 
 func (d *disconnects) add(e *rpc.Disconnect) {
@@ -155,6 +155,8 @@ func (c *Control) revokedBefore(in *rpc.DisconnectUser) (int64, *protocol.Error)
 	case in.BeforeMs != 0:
 		return in.BeforeMs, nil
 	}
+
+	// Default to now, minus how far the issuer's clock may be behind. The result is at least 1, because 0 revokes nothing.
 	return max(now-int64(in.LeewayMs), 1), nil
 }
 

@@ -68,7 +68,8 @@ func (l *drillRecords) edit(b machine.Batch, id uint64, change func(*rpc.DrillRe
 	return true
 }
 
-// report keeps the first report of each kind, because every federation process sends one.
+// report adds a report to a drill's record. Every federation process sends one, so only the first report with test
+// clients and the first one without them are kept.
 func (l *drillRecords) report(b machine.Batch, level uint32, in *rpc.DrillReport) *protocol.Error {
 	if err := CheckDrillReport(level, in); err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
+// drillLead is the delay before a drill begins, in milliseconds. It lets all processes hear of the drill first.
 const drillLead = int64(rpc.DrillLead / time.Millisecond)
 
 // putDrill starts a drill. It refuses one that would stop the cluster: a quorum of the voters and at least one edge
@@ -20,6 +21,8 @@ func (c *Control) putDrill(actor string, in *rpc.Drill) *protocol.Error {
 	if in.GetName() == "" || tooLong(in.Name, in.Reason) {
 		return protocol.Errorf(protocol.BadArgument, "a drill needs a name; the name and the reason must have at most %d bytes each", maxText)
 	}
+
+	// A duration of 0 asks to end the running drill of a link.
 	if in.ForMs == 0 && rpc.IsLinkDrill(in) && c.Level() >= rpc.LevelLinkDrills {
 		return c.endLinkDrill(actor, in)
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// changeLayout stores a changed copy of the layout, because State shares it. The first call creates the layout and the
-// routes, as they have been implied so far.
+// changeLayout applies change to a copy of the layout, and stores the copy, because State shares the original. The layout
+// says which nodes have which shards. A new cluster has none, so the first call creates it, together with the routes.
 func (c *Control) changeLayout(change func(*rpc.Layout)) {
 	l := proto.CloneOf(c.layout)
 	if l == nil {
@@ -90,6 +90,7 @@ func (c *Control) nodeChanged(n *rpc.Node) {
 	})
 }
 
+// except removes x from list, in place.
 func except[T comparable](list []T, x T) []T {
 	return slices.DeleteFunc(list, func(y T) bool { return x == y })
 }
@@ -99,7 +100,7 @@ func (c *Control) requestSplit(actor string, in *rpc.SplitShard) *protocol.Error
 		return err
 	}
 
-	c.build()
+	c.build() // so that c.state includes the earlier commands of this entry
 	shard := in.GetShard()
 	switch requested := slices.Contains(c.layout.GetSplits(), shard); {
 	case rpc.PlacementOf(c.state, shard) == nil:

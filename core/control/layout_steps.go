@@ -29,12 +29,13 @@ func (c *Control) layoutStep(in *rpc.LayoutStep) *protocol.Error {
 		return protocol.Errorf(protocol.EpochChanged, "the layout has revision %d, not %d", c.layout.GetRevision(), in.GetRevision())
 	}
 
-	c.build()
+	c.build() // so that c.state includes the earlier commands of this entry
 	planned := c.layout.Planned
 	switch step := in.Step.(type) {
 	case *rpc.LayoutStep_Plan:
 		return c.planReshard(step.Plan)
 	case *rpc.LayoutStep_MustSplit:
+		// A handover was planned, but the shard has data for those room names. Only a split can move data.
 		if planned == nil || planned.Cut.Split {
 			return errBadStep
 		}
@@ -54,6 +55,7 @@ func (c *Control) layoutStep(in *rpc.LayoutStep) *protocol.Error {
 	case *rpc.LayoutStep_Want:
 		return c.wantReplicas(step.Want)
 	case *rpc.LayoutStep_Settled:
+		// The Raft group now has exactly the wanted members, so the nodes that have left it may delete their replicas.
 		return c.changeReplicas(step.Settled, func(r *rpc.Replicas) {
 			r.Settled = true
 			r.Deleting = sortedUnion(r.Deleting, r.Leaving)
@@ -87,8 +89,8 @@ func (c *Control) editPlacement(name string, change func(*rpc.Placement)) {
 
 func (c *Control) planReshard(plan *rpc.PlannedCut) *protocol.Error {
 	reshard := plan.GetCut()
-	endsExist := rpc.PlacementOf(c.state, reshard.GetFrom()) != nil && rpc.FindPlacement(c.state, plan.GetPlacement()) != nil
-	if c.layout.Planned != nil || !endsExist {
+	sourceAndTargetExist := rpc.PlacementOf(c.state, reshard.GetFrom()) != nil && rpc.FindPlacement(c.state, plan.GetPlacement()) != nil
+	if c.layout.Planned != nil || !sourceAndTargetExist {
 		return errBadStep
 	}
 
@@ -160,6 +162,8 @@ func (c *Control) reshardDecided(d *rpc.CutShard) *protocol.Error {
 		}
 
 		l.Replicas = append(l.Replicas, r) // the list stays sorted, because the new shard has the highest number
+
+		// A reshard with a Share divides the rooms by hash, not by pattern. That fulfils a request to split the shard.
 		if reshard.Share != 0 {
 			l.Splits = except(l.Splits, reshard.From)
 		}
@@ -202,7 +206,7 @@ func (c *Control) wantReplicas(in *rpc.Replicas) *protocol.Error {
 		r.Leaving = slices.DeleteFunc(sortedUnion(r.Voters, r.Learners, r.Leaving), in.Wants)
 		r.Voters = sortedUnion(in.Voters)
 		r.Learners = sortedUnion(in.Learners)
-		r.Revision = c.layout.Revision + 1
+		r.Revision = c.layout.Revision + 1 // the revision that this change creates
 		r.Settled = false
 	})
 	if err == nil {

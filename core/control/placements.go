@@ -62,7 +62,7 @@ func ChangedPlacement(state *rpc.ControlState, in *rpc.ChangePlacement) (*rpc.Pl
 
 	regionsChanged := !slices.Equal(p.Regions, old.GetRegions())
 	if regionsChanged {
-		p.ConfinedMs = 0
+		p.ConfinedMs = 0 // it is no longer known that the rooms are stored only in the allowed regions
 	}
 	// 0 voters means that all nodes vote. These settings would have no effect then, so choose a number of voters.
 	if p.Voters == 0 && (regionsChanged || p.Survive != old.GetSurvive() || p.Learners > 0) {
@@ -141,7 +141,7 @@ func checkUnused(state *rpc.ControlState, p *rpc.Placement) *protocol.Error {
 
 // changePlacement stores what operators want. Control's leader then makes it true: see layoutStep.
 func (c *Control) changePlacement(actor string, in *rpc.ChangePlacement) *protocol.Error {
-	c.build() // earlier commands of this entry count
+	c.build() // so that c.state includes the earlier commands of this entry
 	old := rpc.FindPlacement(c.state, in.GetName())
 	p, err := ChangedPlacement(c.state, in)
 	if err := cmp.Or(err, checkBasis(c.state, in.GetBasis())); err != nil {
@@ -151,6 +151,7 @@ func (c *Control) changePlacement(actor string, in *rpc.ChangePlacement) *protoc
 		return nil
 	}
 
+	// old is nil if the placement is new, and p is nil if it is being removed.
 	rehomed := proto.CloneOf(old)
 	if old != nil {
 		rehomed.Home = p.GetHome()
@@ -199,7 +200,8 @@ func (c *Control) editPlacements(change func(*rpc.Init)) {
 	c.changed = true
 }
 
-// patternsChanged notes which placements may have other rooms than in an earlier state.
+// patternsChanged finds the placements whose patterns select other rooms than in the state before. They no longer count
+// as confined to their regions, and control's leader must plan again.
 func (c *Control) patternsChanged(before *rpc.ControlState) {
 	old := rpc.PlacementPolicies(before)
 	next := rpc.PlacementPolicies(&rpc.ControlState{Policies: c.policies, Placements: c.init.Placements})
@@ -214,6 +216,7 @@ func (c *Control) patternsChanged(before *rpc.ControlState) {
 	}
 
 	c.changeDesiredLayout(func(l *rpc.Layout) {
+		// A reshard without a Share selects its rooms by the old patterns. One with a Share uses a hash, so it stays valid.
 		cancelReshard(l, l.GetPlanned().GetCut().GetShare() == 0 && slices.Contains(changed, l.GetPlanned().GetPlacement()))
 	})
 	c.editPlacements(func(init *rpc.Init) {

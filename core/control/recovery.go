@@ -23,7 +23,7 @@ func CheckRecovery(state *rpc.ControlState, shard uint32) *protocol.Error {
 		return err
 	}
 
-	// Reshards are published in order.
+	// A recovery is a reshard too, and reshards are published in order. So it cannot overtake that of another shard.
 	planned := state.GetLayout().GetPlanned().GetCut()
 	if planned != nil && planned.GetFrom() != shard {
 		return protocol.Errorf(protocol.Forbidden, "shard %d is being split: wait, or run barrage placement pause; if that shard is lost too, recover it first", planned.GetFrom())
@@ -36,7 +36,8 @@ func NextShard(state *rpc.ControlState) uint32 {
 	return slices.Max(append(rpc.RoomShards(state), state.GetLayout().GetLastShard())) + 1
 }
 
-// recoveries applies the steps by which a new shard replaces one that has lost its quorum.
+// recoveries applies the steps by which a new shard replaces one that has lost its quorum. Reserve sets a number aside for
+// the new shard. Then either Commit routes the rooms to it, or Abort ends the reservation.
 type recoveries struct{ *Control }
 
 var errConcurrentReshard = protocol.Errorf(protocol.EpochChanged, "a split or another recovery began meanwhile, so nothing was changed: run barrage placement pause, and try again")
@@ -46,7 +47,7 @@ func (c recoveries) step(actor string, in *rpc.RecoveryStep) *protocol.Error {
 		return errBadStep
 	}
 
-	c.build()
+	c.build() // so that c.state includes the earlier commands of this entry
 	switch step := in.GetStep().(type) {
 	case *rpc.RecoveryStep_Reserve:
 		if step.Reserve != NextShard(c.state) {

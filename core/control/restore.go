@@ -16,7 +16,7 @@ const (
 	restoreAction = "restore"
 )
 
-// Counts collects what the stored KVs of control hold.
+// Counts summarises the key-value entries (KVs) of a control shard, as they are read from a backup or a data directory.
 type Counts struct {
 	Erasures  []*rpc.Erasure // the oldest first
 	Deletions Deletions
@@ -54,6 +54,7 @@ func (c *Counts) Add(key, value []byte) error {
 		c.Erasures = append(c.Erasures, &rpc.Erasure{})
 		return proto.Unmarshal(content, c.Erasures[len(c.Erasures)-1])
 	case keyDeletion:
+		// Deletions are numbered from 1. If the first stored one has a higher number, older records were dropped.
 		if len(c.Deletions.Records) == 0 {
 			c.Deletions.Dropped = !bytes.Equal(key, deletionKey(1))
 		}
@@ -61,6 +62,7 @@ func (c *Counts) Add(key, value []byte) error {
 		c.Deletions.Records = append(c.Deletions.Records, d)
 		return proto.Unmarshal(content, d)
 	case keyChunk:
+		// The chunks of filter bundles are not part of the state in memory.
 	default:
 		return c.control.loadKV(key, content)
 	}
@@ -82,7 +84,7 @@ type Renewal struct {
 	RenewedFrom []string
 	Node        string // the only member. The others count as removed, so that their ids are not used again
 	DayMS       int64  // the time of day now
-	ResumeMS    int64  // as in room.Restore
+	ResumeMS    int64  // the time of day at which the cluster resumes, which decides what has expired
 	Detail      string // for the audit log
 	// Tables are the room shards' copies of the policies, sanctions and webhooks. Control adopts any that are newer than
 	// its own, because the shards would otherwise ignore its next versions.
@@ -121,7 +123,8 @@ func Renew(store machine.Store, r Renewal) error {
 	c.time = max(c.time, c.day.LogTime(r.ResumeMS))
 	c.storeMeta()
 
-	c.day.Update(c.time, r.DayMS) // only for the audit record: level 1 cannot store it
+	// The audit record needs the current time of day. This comes after storeMeta, because level 1 cannot store c.day.
+	c.day.Update(c.time, r.DayMS)
 	if err := c.renewLayout(r); err != nil {
 		return err
 	}

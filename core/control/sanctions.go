@@ -51,6 +51,7 @@ func (c *Control) moderate(actor string, m *rpc.Moderate) *protocol.Error {
 
 	detail := fmt.Sprintf("rooms %s, user %s", m.Room, m.User)
 	if !lift && m.DurationMs != 0 {
+		// OverMs is the end in the log's time, which decides the expiry. UntilMs is the same moment as a time of day.
 		sanction.OverMs = c.time + int64(m.DurationMs)
 		sanction.UntilMs = c.day.Of(sanction.OverMs)
 		c.scheduleExpiry(sanction)
@@ -83,6 +84,7 @@ func (c *Control) setSanctions(list []*rpc.Sanction) {
 // scheduleExpiry schedules expire for the end of a sanction.
 func (c *Control) scheduleExpiry(sanction *rpc.Sanction) {
 	if sanction.OverMs != 0 {
+		// expire runs once the time is past nextExpiry, and the sanction must already be gone at OverMs. Hence the -1.
 		c.nextExpiry = min(c.nextExpiry, sanction.OverMs-1)
 	}
 }

@@ -29,7 +29,10 @@ func (c *Control) putWebhook(actor string, w *rpc.Webhook) *protocol.Error {
 		return protocol.Errorf(protocol.BadArgument, "%v", err)
 	}
 
+	// Off is the reason why the webhook is switched off. From LevelWebhookPause on, such a webhook is only paused: its
+	// events are kept.
 	w.Paused = w.Off != "" && c.Level() >= rpc.LevelWebhookPause
+
 	hooks := slices.Clone(c.hooks.Webhooks) // State shares the old ones
 	i, ok := findWebhook(hooks, w.Name)
 	switch {

@@ -22,6 +22,7 @@ const (
 	asidePrefix = "set-aside-"
 )
 
+// unfinished returns an error if dir contains one of the marker folders.
 func unfinished(dir string, markers ...string) error {
 	for _, marker := range markers {
 		if exists(filepath.Join(dir, marker)) {
@@ -52,6 +53,7 @@ func BeginRestore(dir string) (_ *Restore, err error) {
 		return nil, err
 	}
 
+	// An interrupted restore may have moved only a part of its data into place. Set that part aside.
 	if exists(filepath.Join(dir, restoring)) {
 		_, err = setAside(dir, "interrupted")
 	}

@@ -55,6 +55,7 @@ func (d *Directory) LedElsewhere(shard uint32) bool {
 	return n != nil
 }
 
+// leading returns the other node that reports leading a shard in the highest Raft term, and its report, or nil for both.
 func (d *Directory) leading(shard uint32) (leader *node, report *rpc.ReplicaReport) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -79,7 +80,7 @@ func (d *Directory) Current(shard *replica.Shard, member string) bool {
 	return n != nil && n.reports[shard.ID()].GetServes() && !n.reports[shard.ID()].GetTroubled()
 }
 
-// Leads reports whether the node at an address leads a shard.
+// Leads reports whether the node at an address leads any room shard.
 func (d *Directory) Leads(address string) bool {
 	return slices.ContainsFunc(rpc.RoomShards(d.shards.State()), func(shard uint32) bool {
 		_, leader, _ := d.Leader(shard)
@@ -122,7 +123,8 @@ func (d *Directory) Survives(shard uint32) string {
 	return rpc.Survives(regions)
 }
 
-// PlacementSurvives returns the largest loss that all shards of the default placement survive.
+// PlacementSurvives returns the kind of outage that all shards of the default placement survive. If one shard survives
+// only the loss of a zone, that is the result.
 func (d *Directory) PlacementSurvives(state *rpc.ControlState) (survive string) {
 	for _, shard := range rpc.FindPlacement(state, rpc.DefaultPlacement).GetShards() {
 		survive = d.Survives(shard)

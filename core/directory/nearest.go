@@ -34,10 +34,11 @@ func (r Remote) Bind(ctx context.Context) (context.Context, context.CancelFunc) 
 // A grade is the sum of the drawbacks of a replica; lower is better.
 type grade int
 
+// Each drawback outweighs all earlier ones together.
 const (
-	otherRegion grade = 1 << iota
-	leaving
-	troubled
+	otherRegion grade = 1 << iota // the replica is outside this node's region
+	leaving                       // the layout no longer wants the replica on its node
+	troubled                      // its node reports a problem with it
 )
 
 // Local returns this node's replica if reads of a shard should use it, or nil. A replica that is about to be deleted is

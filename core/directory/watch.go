@@ -36,11 +36,11 @@ func (d *Directory) Run(ctx context.Context) {
 	var watching sync.WaitGroup
 	defer watching.Wait()
 
-	var seen *rpc.ControlState
-	standing := d.shards.StandingChanges()
+	var previous *rpc.ControlState
+	ownReplicasChanged := d.shards.StandingChanges()
 	d.changed.Wake() // covers the changes from before this goroutine began to watch
 	for {
-		state, changed := d.shards.Watch()
+		state, stateChanged := d.shards.Watch()
 		if state.GetLayout() != nil {
 			for _, n := range d.syncNodes(state) {
 				ctx, stop := context.WithCancel(ctx)
@@ -49,19 +49,19 @@ func (d *Directory) Run(ctx context.Context) {
 			}
 		}
 
-		layoutChanged := state.GetLayout().GetRevision() != seen.GetLayout().GetRevision()
-		routesChanged := rpc.NewestReshard(state) != rpc.NewestReshard(seen)
-		if state.GetCluster() != seen.GetCluster() || layoutChanged || routesChanged {
+		layoutChanged := state.GetLayout().GetRevision() != previous.GetLayout().GetRevision()
+		routesChanged := rpc.NewestReshard(state) != rpc.NewestReshard(previous)
+		if state.GetCluster() != previous.GetCluster() || layoutChanged || routesChanged {
 			d.changed.Wake()
 		}
-		seen = state
+		previous = state
 
 		select {
 		case <-ctx.Done():
 			return
-		case <-changed:
-		case <-standing:
-			standing = d.shards.StandingChanges()
+		case <-stateChanged:
+		case <-ownReplicasChanged:
+			ownReplicasChanged = d.shards.StandingChanges()
 			d.changed.Wake()
 		}
 	}
@@ -88,6 +88,7 @@ func (d *Directory) syncNodes(state *rpc.ControlState) (added []*node) {
 	return added
 }
 
+// settleLocked marks the directory as settled once every other node has reported or was found unreachable.
 func (d *Directory) settleLocked() {
 	for _, n := range d.nodes {
 		if !n.tried {

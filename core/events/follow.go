@@ -18,8 +18,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// Follow reads one queue of a shard for one webhook. It ends without an error when this node no longer leads the shard,
-// after a replay, a purge, an erasure or a reshard, and when another reader has taken over: a service mesh would count an error against the node.
+// Follow reads one queue of a shard for one webhook. The stream ends when this node no longer leads the shard, when another
+// reader has taken over, and after a replay, a purge, an erasure or a reshard. None of these returns an error, because a
+// service mesh would count it against the node.
 func (s *Server) Follow(stream rpc.Events_FollowServer) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
@@ -146,7 +147,8 @@ func (f *eventStream) run(ctx context.Context) error {
 // errReplayed ends a stream, so that the next one begins at the earlier cursor.
 var errReplayed = errors.New("the webhook's cursors were moved back")
 
-// hook returns the webhook as the shard has it; nil: it is off, or was removed.
+// hook returns the webhook as the shard has it, its stored cursor in this queue, and how often it has been replayed. w is
+// nil if the webhook is off or was removed.
 func (f *eventStream) hook() (w *rpc.Webhook, cursor, replays uint64) {
 	shards.ViewRooms(f.shard, func(rooms *room.Shard) {
 		w, cursor = rooms.Webhook(f.webhook, f.at.queue)
@@ -321,6 +323,7 @@ func (f *eventStream) readMore(ctx context.Context) (more bool, err error) {
 		return false, status.Error(codes.Unavailable, refusal.Message)
 	}
 
+	// There is more if this read has made progress, and has not reached the newest reference, which is tail.Next-1.
 	more = readUpTo != f.readCursor && readUpTo+1 < tail.Next
 	f.readCursor = readUpTo
 	f.pending = batches

@@ -162,7 +162,8 @@ func (e *eventReaders) cursors(shard uint32, r round) (cursors []*rpc.EventsCurs
 	return cursors
 }
 
-// unlogged returns the cursors of a shard that its log does not have yet, at most once in cursorsEvery.
+// unlogged returns the cursors of a shard that its log does not have yet, at most once in cursorsEvery. stored returns the
+// cursor that the log has. The cursors that the log has caught up with are removed from memory.
 func (e *eventReaders) unlogged(shard uint32, stored func(r round, queue uint32) uint64) (cursors []*rpc.EventsCursor) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -65,6 +65,7 @@ func (s *Server) checkLocal(shard uint32) error {
 
 // Applied wakes readers, and counts what was lost.
 func (s *Server) Applied(shard uint32, e *room.Effects) {
+	// Both are bit masks of queues: those with new events, and those in which text was erased.
 	if e.Events|e.Erased != 0 {
 		s.readers.notify(shard, e.Events, e.Erased)
 	}
@@ -79,7 +80,7 @@ func (s *Server) Applied(shard uint32, e *room.Effects) {
 	}
 }
 
-// LogDelivered logs how far webhooks have received a shard's events, if this node leads the shard.
+// LogDelivered writes to a shard's Raft log how far webhooks have received its events, if this node leads the shard.
 func (s *Server) LogDelivered(shard *replica.Shard) {
 	if !shard.IsLeader() {
 		s.readers.removeShard(shard.ID())

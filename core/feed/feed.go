@@ -24,7 +24,7 @@ type cursor struct {
 
 	// Owned by the feed's sender.
 	request         rpc.Subscribe // the edge's request
-	routes          *routes       // the newest ones that lead to source
+	routes          *routes       // the routes with which source was last checked
 	responded       bool          // whether Subscribed was sent for epoch
 	fromStart       bool          // subscribed before the room existed: send all messages
 	origin          origin        // whether the epoch in request belongs to this cluster
@@ -48,7 +48,7 @@ type cursor struct {
 	leaderOrigin atomic.Int32 // only with a mirror: the origin that the leader has reported
 
 	// Guarded by feed.mu.
-	dirty bool
+	dirty bool // the cursor is queued in feed.dirty, because it may have something to send
 	gone  bool // unsubscribed, or replaced by a newer subscription
 }
 
@@ -60,8 +60,8 @@ type feed struct {
 	forMirror bool          // the subscriber is another node's mirror
 
 	// From the hello; set before the sender starts.
-	packs             bool
-	moderationChanges bool
+	packs             bool // the subscriber accepts several frames in one gRPC message
+	moderationChanges bool // the subscriber accepts changes of the moderation, in place of the whole state
 	incarnation       uint64
 
 	mu      sync.Mutex // guards the fields below, and dirty and gone of every cursor
@@ -144,7 +144,7 @@ func (f *feed) subscribe(request *rpc.Subscribe) error {
 	return nil
 }
 
-// newCursor returns a cursor that its source already knows. It must be passed to put.
+// newCursor creates a cursor, and registers it with its source. The caller must then pass it to put.
 func (f *feed) newCursor(name string, request *rpc.Subscribe, r *routes) *cursor {
 	c := &cursor{feed: f, room: name, source: f.sourceOf(r, name, request.GetCut()), routes: r}
 	c.request.Epoch = request.GetEpoch()

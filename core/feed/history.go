@@ -45,6 +45,8 @@ func (w *feedWriter) readNext(ctx context.Context) {
 	}
 }
 
+// readStore reads the page that begins at seq next from this node's replica. The page is empty if the room has been
+// dropped or moved meanwhile.
 func (s *Server) readStore(ctx context.Context, c *cursor, epoch, next uint64) storeRead {
 	r := storeRead{cursor: c}
 	reshard := shards.LastReshard(c.shard)
@@ -98,6 +100,7 @@ func (w *feedWriter) sendHistory(r storeRead) error {
 		}
 	}
 
+	// Whatever the outcome, the sender serves the cursor again. That also retries an empty or damaged read.
 	w.feed.mark(c)
 	switch {
 	case r.err != nil:

@@ -31,7 +31,7 @@ type mirror struct {
 	peak         shrink.Peak         // of rooms
 	pendingRooms map[string]struct{} // rooms for which a Subscribe or an Unsubscribe must be sent
 	running      bool                // whether run has been started and will look at rooms again
-	survive      string
+	survive      string              // the kind of outage that the shard survives, as the other node has last reported it
 }
 
 func (s *Server) mirrorOf(shard uint32) *mirror {
@@ -73,6 +73,7 @@ func (m *mirror) release(name string) {
 	}
 }
 
+// requestLocked queues a request for a room: a Subscribe if the room is still mirrored by then, or else an Unsubscribe.
 func (m *mirror) requestLocked(name string) {
 	if m.pendingRooms != nil { // nil without a stream; a new one requests all rooms
 		m.pendingRooms[name] = struct{}{}
@@ -163,6 +164,7 @@ func (m *mirror) requests() (requests []*rpc.FeedRequest, needed bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
+	// pendingRooms is nil on a new stream, which must subscribe to all rooms.
 	names := maps.Keys(m.pendingRooms)
 	if m.pendingRooms == nil {
 		names = maps.Keys(m.rooms)
@@ -204,6 +206,7 @@ func (m *mirror) receive(stream rpc.Peer_FeedClient) bool {
 
 // applyFrame updates the frame's room first and its tail afterwards, in the same order as a replica does.
 func (m *mirror) applyFrame(frame *rpc.FeedResponse) {
+	// A frame is of only one kind, so at most one of these names is set.
 	name := cmp.Or(frame.GetBlock().GetRoom(), frame.GetUpdate().GetRoom(), frame.GetSubscribed().GetRoom(), frame.GetGap().GetRoom(), frame.GetGone().GetRoom())
 	var effects room.Effects
 	restart := false

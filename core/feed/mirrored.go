@@ -11,7 +11,7 @@ import (
 // mirrored is what a mirror has received of one room. Head is the last message that has arrived or was skipped.
 type mirrored struct {
 	roomView
-	cursors int
+	cursors int                      // how many of this node's cursors read the room
 	pages   []*rpc.ModerationChanges // moderation changes that are collected until their last page arrives
 }
 
@@ -45,6 +45,7 @@ func (r *mirrored) applyFrame(frame *rpc.FeedResponse, effects *room.Effects) (r
 			return r.known != wasKnown, consistent
 		}
 	case *rpc.FeedResponse_Gone:
+		// Epoch 0 means that the room does not exist yet.
 		if epoch := f.Gone.GetEpoch(); epoch == r.Epoch || epoch == 0 {
 			r.roomView = roomView{known: true}
 			r.pages = nil
@@ -57,6 +58,8 @@ func (r *mirrored) applyFrame(frame *rpc.FeedResponse, effects *room.Effects) (r
 // trim notes where the history begins. first may be 0.
 func (r *mirrored) trim(first uint64) { r.First = max(r.First, min(first, r.Head+1)) }
 
+// subscribed takes over the room's values from a Subscribed frame. A new room counts as known only once all pages of its
+// moderation have arrived.
 func (r *mirrored) subscribed(s *rpc.Subscribed) (consistent bool) {
 	if s.GetEpoch() != r.Epoch {
 		r.Head = 0
@@ -65,7 +68,7 @@ func (r *mirrored) subscribed(s *rpc.Subscribed) (consistent bool) {
 
 	r.exists = true
 	r.Epoch = s.GetEpoch()
-	r.index = s.GetEpoch()
+	r.index = s.GetEpoch() // an epoch is the log index of the room's creation, so the source has applied that much
 	r.First = s.GetFirst()
 	r.Head = max(r.Head, s.GetStart())
 

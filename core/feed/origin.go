@@ -70,7 +70,8 @@ func (s *Server) originOf(c *cursor) origin {
 	return originUnknown
 }
 
-func (s *Server) fetchFrontier(shard *replica.Shard, room string, now time.Time) {
+// fetchFrontier asks the leader of the room's shard for its last log index, and stores that as the shard's frontier.
+func (s *Server) fetchFrontier(shard *replica.Shard, room string, askedAt time.Time) {
 	ctx, cancel := context.WithTimeout(s.ctx, call.StatusTimeout)
 	defer cancel()
 	head, err := s.cfg.Head(ctx, &rpc.HeadRequest{Room: room})
@@ -84,9 +85,9 @@ func (s *Server) fetchFrontier(shard *replica.Shard, room string, now time.Time)
 	s.frontiers.mu.Lock()
 	defer s.frontiers.mu.Unlock()
 	known := s.frontiers.byShard[shard.ID()]
-	if known.indexAskedAt.Before(now) {
+	if known.indexAskedAt.Before(askedAt) {
 		known.index = max(known.index, head.GetIndex())
-		known.indexAskedAt = now
+		known.indexAskedAt = askedAt
 		s.frontiers.byShard[shard.ID()] = known
 	}
 }

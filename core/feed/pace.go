@@ -33,10 +33,12 @@ func (tc *tailCache) offerLocked(t *tail, b *msglog.Block) {
 	case wait <= 0 || p.heldBytes >= maxBlock || tc.bytes > maxTailsBytes:
 		t.showLocked(now)
 	case p.heldFrom == 0:
+		// This is the first block to be held back. Later ones wait for the same timer.
 		var timer *time.Timer
 		timer = time.AfterFunc(wait, func() {
 			tc.mu.Lock()
 			defer tc.mu.Unlock()
+			// The blocks may have been released early while this function waited for the lock.
 			if p.timer == timer {
 				t.showLocked(time.Now())
 			}

@@ -14,7 +14,7 @@ import (
 func (w *feedWriter) send(ctx context.Context, broken <-chan error) error {
 	f := w.feed
 	var round []*cursor
-	timer := time.NewTimer(time.Hour)
+	timer := time.NewTimer(time.Hour) // the duration does not matter: the timer is reset before each use
 	defer timer.Stop()
 
 	for {
@@ -35,7 +35,7 @@ func (w *feedWriter) send(ctx context.Context, broken <-chan error) error {
 
 		var due <-chan time.Time
 		if len(w.bulk) > 0 {
-			signal(f.wake)
+			signal(f.wake) // bulk work remains, so the select below must not wait
 		} else if len(w.delayed) > 0 {
 			timer.Reset(time.Until(w.delayed[0].delayedUntil))
 			due = timer.C
@@ -56,6 +56,8 @@ func (w *feedWriter) send(ctx context.Context, broken <-chan error) error {
 	}
 }
 
+// serveRound serves the established subscriptions of a round, and queues the new ones as bulk work. Then it does bulk
+// work within a budget: each cursor costs 1, and a page of sanctions costs sanctionsCost more.
 func (w *feedWriter) serveRound(round []*cursor) error {
 	for _, c := range round {
 		if !c.responded {
@@ -100,6 +102,7 @@ func (w *feedWriter) step(c *cursor) error {
 	return err
 }
 
+// postpone adds a cursor to the queue of bulk work, unless it is already there.
 func (w *feedWriter) postpone(c *cursor) {
 	if !c.postponed {
 		c.postponed = true

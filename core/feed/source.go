@@ -27,7 +27,7 @@ type source struct {
 	tails  *tailCache
 }
 
-// routes are all that the sources of rooms depend on. They are never changed.
+// routes is a snapshot of everything that decides the source of a room. It is replaced, never changed.
 type routes struct {
 	state *rpc.ControlState
 	// The maps are keyed by shard.
@@ -94,8 +94,9 @@ func (w *feedWriter) switchSource(c *cursor) (moved bool, err error) {
 	request := proto.CloneOf(&c.request)
 	if c.responded {
 		if !c.moderation.more {
-			c.updated = time.Time{}
-			_, err = w.sendUpdate(c) // Subscribed does not say who has come and gone
+			// Send the pending update first, because Subscribed does not say who has joined and left.
+			c.updated = time.Time{} // so that sendUpdate does not delay it
+			_, err = w.sendUpdate(c)
 		}
 		request = &rpc.Subscribe{Epoch: c.epoch, After: c.next - 1, Sanctions: c.moderation.sent.Digest(), Cut: request.GetCut()}
 	}

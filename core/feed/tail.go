@@ -104,6 +104,8 @@ func (tc *tailCache) applied(e *room.Effects) {
 			for c := range t.cursors {
 				alreadyQueued := c.update.pending && c.update.epoch == u.Epoch // then the sender will come back to it
 				c.update.add(u)
+
+				// RetainedFrom is set when messages have expired. That is urgent, so even a delayed cursor is woken.
 				if !alreadyQueued || u.RetainedFrom != 0 {
 					c.feed.mark(c)
 				}
@@ -112,8 +114,8 @@ func (tc *tailCache) applied(e *room.Effects) {
 	}
 }
 
-// restored is called after a snapshot has replaced the state. The tails are emptied because they do not continue.
-// Every cursor gets a full update because the changes are unknown.
+// restored is called after a snapshot has replaced the state. The tails are emptied, because the next blocks may not
+// follow on from theirs. Every cursor gets a full update, because the changes are unknown.
 func (tc *tailCache) restored() {
 	tc.mu.Lock()
 	defer tc.mu.Unlock()
@@ -153,6 +155,7 @@ func (tc *tailCache) resetLocked(t *tail, epoch uint64) {
 }
 
 func (tc *tailCache) appendLocked(t *tail, b *msglog.Block) {
+	// A tail's blocks must be consecutive, so it starts anew after a change of epoch or a gap.
 	if n := len(t.blocks); b.Epoch != t.epoch || n > 0 && end(&t.blocks[n-1]) != b.First {
 		tc.resetLocked(t, b.Epoch)
 	}
@@ -212,17 +215,17 @@ func (tc *tailCache) read(c *cursor, to []msglog.Block) ([]msglog.Block, tailPos
 		return to, belowTail
 	}
 
-	left := feedRound
+	bytesLeft := feedRound
 	for i := range t.blocks {
 		b := &t.blocks[i]
 		if end(b) <= c.next {
 			continue
 		}
-		if left <= 0 || t.pace.hides(b.First) {
+		if bytesLeft <= 0 || t.pace.hides(b.First) {
 			break
 		}
 		to = append(to, *b)
-		left -= len(b.Records)
+		bytesLeft -= len(b.Records)
 	}
 	return to, inTail
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// maxDenials bounds the denials that wait for one cursor: those of a full review queue. Later ones are dropped.
+// maxDenials bounds the denials (of messages in the review queue) that wait to be sent to one cursor. It is enough for a
+// full queue. Further ones are dropped.
 const maxDenials = review.MaxWaiting
 
 // update holds the changes of a room, apart from messages, that were not sent to a cursor yet.
@@ -76,7 +77,7 @@ func without(users []*rpc.UserPresence, user string) []*rpc.UserPresence {
 	return users
 }
 
-// takeUpdate returns a cursor's pending update and clears it.
+// takeUpdate returns a cursor's update and clears it. It returns false if none is pending, or if it is for another epoch.
 func (tc *tailCache) takeUpdate(c *cursor) (update, bool) {
 	tc.mu.Lock()
 	defer tc.mu.Unlock()

@@ -55,11 +55,14 @@ func (w *feedWriter) serve(c *cursor) (again, delay bool, err error) {
 	return position == inTail, delay, err
 }
 
-// serveFromSource is serve for a cursor that must look at the room itself: it is new, or the tail lacks its next message.
+// serveFromSource serves a cursor that must look at the room itself, because the cursor is new or the tail lacks its next
+// message. The results mean the same as those of serve.
 func (w *feedWriter) serveFromSource(c *cursor) (again, delay bool, err error) {
 	if !c.responded {
 		_, _ = c.tails.takeUpdate(c) // Subscribed will contain the newest values
 	}
+
+	// Only a new cursor needs the settings and the review state, which lookup must read from the store.
 	info, err := c.lookup(c.room, rpc.NewestReshard(c.routes.state), !c.responded)
 	if err != nil || !info.known {
 		return false, false, err
@@ -95,7 +98,8 @@ func (w *feedWriter) serveFromSource(c *cursor) (again, delay bool, err error) {
 	return false, false, nil
 }
 
-// serveNew is serve for a cursor that has not sent Subscribed yet.
+// serveNew answers a new subscription: with Subscribed if the room exists, or with Gone if the requested epoch is over.
+// Otherwise the cursor waits. The results mean the same as those of serve.
 func (w *feedWriter) serveNew(c *cursor, info *roomView) (again, delay bool, err error) {
 	// An epoch beyond this replica's log means that the replica is behind, or that the epoch is from another cluster.
 	requestedEpoch := c.request.Epoch
@@ -151,6 +155,7 @@ func (w *feedWriter) respond(c *cursor, info *roomView) error {
 	case c.fromStart:
 		start = info.First - 1
 	case request.GetEpoch() == 0:
+		// The edge has no position in the room, so it gets the most recent messages.
 		recent := uint64(request.GetRecent())
 		if r := request.GetResume(); r != nil && (r.GetEpoch() == 0 || r.GetEpoch() == info.Epoch) {
 			// Also send what a resuming client has missed, up to MaxRecent messages.
@@ -158,6 +163,7 @@ func (w *feedWriter) respond(c *cursor, info *roomView) error {
 		}
 		start = max(info.Head-min(info.Head, recent), info.First-1)
 	case request.GetEpoch() != info.Epoch, start < info.First-1:
+		// The edge's position is not in the history. Start at the oldest message, and report the gap below.
 		start = info.First - 1
 	}
 
@@ -245,6 +251,7 @@ func (w *feedWriter) sendBlock(c *cursor, m *rpc.Block) error {
 }
 
 // sendUpdate sends member counts, policy, moderation and reactions, at most once per updateEvery. Urgent updates do not wait.
+// If delay is true, the caller must add the cursor to w.delayed.
 func (w *feedWriter) sendUpdate(c *cursor) (delay bool, err error) {
 	if !c.tails.hasUpdate(c) {
 		return false, nil
@@ -274,6 +281,8 @@ func (w *feedWriter) sendUpdate(c *cursor) (delay bool, err error) {
 		u.countsOnly = c.countsOnly
 	}
 
+	// The changes are unknown, so send all current values. A nil field means "unchanged", so what the room lacks is sent
+	// as an empty value.
 	if u.all {
 		info, err := c.lookup(c.room, rpc.NewestReshard(c.routes.state), includeStore)
 		if err != nil || !info.exists || info.Epoch != c.epoch {

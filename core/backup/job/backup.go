@@ -127,12 +127,14 @@ func (a *attempt) run(ctx context.Context) error {
 	return err
 }
 
+// store copies the node's stream to the target, and checks the backup in the same pass.
 func (a *attempt) store(ctx context.Context, core rpc.BackupsClient) (err error) {
 	if a.stream, err = core.Take(ctx, &rpc.BackupRequest{SettingsOnly: a.SettingsOnly}); err != nil {
 		return err
 	}
 
-	var head bytes.Buffer // the header decides the file's name
+	// The file's name depends on the header, so the first bytes are buffered until the target is open.
+	var head bytes.Buffer
 	a.copyTo = &head
 	r, err := backup.NewReader(a)
 	if err != nil {
@@ -142,6 +144,7 @@ func (a *attempt) store(ctx context.Context, core rpc.BackupsClient) (err error)
 	a.begun.Store(true)
 	name, err := a.Target.Store(ctx, r.Header, func(w io.Writer) (err error) {
 		if _, err = head.WriteTo(w); err == nil {
+			// Check reads the rest of the backup through a.Read, which copies every byte to the target.
 			a.copyTo = w
 			a.result.Source, err = restore.Check(ctx, r)
 		}
@@ -157,7 +160,7 @@ func (a *attempt) store(ctx context.Context, core rpc.BackupsClient) (err error)
 	return err
 }
 
-// Read reads the node's stream, and copies it.
+// Read implements io.Reader for the node's stream. It also writes all that it receives to a.copyTo.
 func (a *attempt) Read(p []byte) (int, error) {
 	for len(a.unread) == 0 {
 		a.inRecv.Store(true)

@@ -70,6 +70,7 @@ type Restored struct {
 
 // DryRun checks the sources, and calls show with what Run would build.
 func (r Restore) DryRun(ctx context.Context, show func(*restore.Build) error) error {
+	// Put temporary files into the data directory if it exists, and otherwise into the system's temporary directory.
 	parent := r.Data // a pod may have no other place to write to
 	if _, err := os.Stat(parent); err != nil {
 		parent = ""

@@ -32,6 +32,7 @@ func ParseRecipients(keys []string) (all Recipients, _ error) {
 	return all, nil
 }
 
+// encrypting wraps write so that its output is encrypted. Without recipients, it returns write unchanged.
 func (r Recipients) encrypting(write func(io.Writer) error) func(io.Writer) error {
 	if len(r) == 0 {
 		return write
@@ -74,7 +75,7 @@ func (ids Identities) decrypt(from io.Reader) (io.Reader, error) {
 	return &decrypted{from: r}, nil
 }
 
-// decrypted adds the place to the errors of age.
+// decrypted reads the output of age, and turns an error into a backup.Damage with the range of bytes that is affected.
 type decrypted struct {
 	from  io.Reader
 	count int64

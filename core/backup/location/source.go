@@ -99,6 +99,7 @@ func spool(name string, from io.Reader, scratch string) (files []File, _ error) 
 		case err != nil:
 			return nil, fmt.Errorf("%s has neither a backup nor a whole tar archive of backups", name)
 		case h.Typeflag == tar.TypeReg:
+			// The name will be printed, so its control characters are escaped.
 			file := File{Name: strings.Trim(fmt.Sprintf("%q", h.Name), `"`), Listed: h.PAXRecords[NamedRecord] == ""}
 			if err := add(file, archive); err != nil {
 				return nil, err

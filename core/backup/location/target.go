@@ -53,8 +53,8 @@ func (t Target) isFolder() bool {
 	return !isURL(t.Name) && (strings.HasSuffix(t.Name, "/") || err == nil && info.IsDir())
 }
 
-// Store stores what write writes, and returns where, without secrets. After an error other than ErrNotPruned, no file
-// has changed.
+// Store calls write with a writer to the target. It returns the backup's location, without any secrets of a URL. After
+// an error other than ErrNotPruned, no file has changed.
 func (t Target) Store(ctx context.Context, h backup.Header, write func(io.Writer) error) (string, error) {
 	write = t.Recipients.encrypting(write)
 	switch info, err := os.Stat(t.Name); {
@@ -76,6 +76,7 @@ func (t Target) Store(ctx context.Context, h backup.Header, write func(io.Writer
 		return "", fmt.Errorf("%s exists, and is never overwritten: choose another name, or a folder with --keep", t.Name)
 	}
 
+	// Follow a symbolic link, because the rename in storeFile would replace the link itself.
 	if linked, err := filepath.EvalSymlinks(t.Name); err == nil {
 		return t.Name, t.storeFile(linked, write)
 	}
@@ -94,15 +95,16 @@ func (t Target) storeFile(path string, write func(io.Writer) error) error {
 		return err
 	}
 
-	written, read := sha256.New(), sha256.New()
-	if err = write(io.MultiWriter(sparingReserve(f), written)); err == nil {
+	writtenHash, readHash := sha256.New(), sha256.New()
+	if err = write(io.MultiWriter(sparingReserve(f), writtenHash)); err == nil {
 		err = f.Sync()
 	}
 	if err == nil {
-		_, err = io.Copy(read, progressReader{io.NewSectionReader(f, 0, 1<<62), t.Progress})
+		// Read the whole file back. The length 1<<62 stands for "up to the end".
+		_, err = io.Copy(readHash, progressReader{io.NewSectionReader(f, 0, 1<<62), t.Progress})
 	}
 	err = errors.Join(err, f.Close())
-	if err == nil && !bytes.Equal(written.Sum(nil), read.Sum(nil)) {
+	if err == nil && !bytes.Equal(writtenHash.Sum(nil), readHash.Sum(nil)) {
 		err = fmt.Errorf("%s returns other bytes than were written: check its disk", dir)
 	}
 

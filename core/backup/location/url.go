@@ -96,8 +96,10 @@ func download(ctx context.Context, address string, read func(io.Reader) error) e
 // errorCode finds the cause in a response of object storage. The rest of the response may repeat the signature.
 var errorCode = regexp.MustCompile(`<Code>(\w+)</Code>`)
 
+// request sends req, and passes the body of a successful response to read.
 func request(client *http.Client, req *http.Request, read func(io.Reader) error) (err error) {
 	defer func() {
+		// A url.Error has the whole URL, including its secret signature, so keep only the cause.
 		if withURL, ok := errors.AsType[*url.Error](err); ok {
 			err = withURL.Err
 		}

@@ -44,6 +44,7 @@ func Start(t *testing.T) *Server {
 		"-master.volumeSizeLimitMB=256", "-volume.max=32", "-volume.minFreeSpace=0", "-filer.localSocket=filer.sock",
 		"-s3", "-s3.port.iceberg=0", "-s3.localSocket=s3.sock",
 	}, ports...)...)
+
 	keys := []string{"AWS_ACCESS_KEY_ID=" + AccessKey, "AWS_SECRET_ACCESS_KEY=" + SecretKey, "AWS_EC2_METADATA_DISABLED=true"}
 	var log strings.Builder
 	cmd.Dir, cmd.Env, cmd.Stderr = dir, append([]string{"HOME=" + dir, "WEED_MASTER_VOLUME_GROWTH_COPY_1=1"}, keys...), &log
@@ -62,7 +63,9 @@ func Start(t *testing.T) *Server {
 		t.Fatal(err)
 	}
 	await.Success(t, "SeaweedFS to create a bucket", func() error { return client.MakeBucket(t.Context(), Bucket, minio.MakeBucketOptions{}) })
+
 	s := &Server{URL: "http://" + address, Client: client}
+	// Override every inherited AWS variable with an empty value.
 	for _, variable := range os.Environ() {
 		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "AWS_") {
 			s.Env = append(s.Env, name+"=")
@@ -87,7 +90,7 @@ func portFlags(t *testing.T) (flags []string, s3Address string) {
 			port := ln.Addr().(*net.TCPAddr).Port
 			flags = append(flags, fmt.Sprintf("-%s.%s=%d", service, flag, port))
 			t.Cleanup(func() { _ = os.Remove(fmt.Sprintf("/tmp/seaweedfs-%s-grpc-%d.sock", service, port)) }) // no flag moves these
-			s3Address = ln.Addr().String()
+			s3Address = ln.Addr().String()                                                                    // the last listener is the one for -s3.port
 		}
 	}
 	return flags, s3Address
