@@ -100,7 +100,7 @@ func (m *Monitor) Check(ctx context.Context) {
 	all := m.shards.All()
 	if m.shards.State().GetLayout() != nil {
 		// Check only control. With a layout, a node can leave a room shard and still be a member of the cluster.
-		all = all[:1]
+		all = all[:1] // control is the first shard
 	}
 	for _, shard := range all {
 		if _, _, hasLeader := shard.Leader(); !hasLeader {
@@ -108,6 +108,7 @@ func (m *Monitor) Check(ctx context.Context) {
 		}
 	}
 
+	// A removed node no longer hears from any leader, so the other nodes are asked only while a shard has none.
 	if len(leaderless) == 0 {
 		m.removed.Store(false)
 	} else if !m.removed.Load() && m.checking.CompareAndSwap(false, true) {
@@ -125,7 +126,8 @@ func (m *Monitor) checkRemoved(ctx context.Context, leaderless []uint32) {
 	self := m.shards.Self().GetId()
 	state := m.shards.State()
 
-	// A node that is still joining has no members in its replica.
+	// Ignore the shards that this node is still joining, because their leaders may not list it yet. Such a replica knows
+	// no members.
 	joined := slices.DeleteFunc(leaderless, func(id uint32) bool {
 		shard := m.shards.Get(id)
 		return shard == nil || len(shard.Peers()) == 0
@@ -133,11 +135,11 @@ func (m *Monitor) checkRemoved(ctx context.Context, leaderless []uint32) {
 
 	responses, _ := m.peers.Statuses(ctx)
 	for _, other := range responses {
-		dropped := slices.ContainsFunc(other.GetShards(), func(sh *rpc.ShardStatus) bool {
+		droppedByLeader := slices.ContainsFunc(other.GetShards(), func(sh *rpc.ShardStatus) bool {
 			return sh.GetLeader() == other.GetNode().GetId() && slices.Contains(joined, sh.GetShard()) &&
 				!slices.Contains(sh.GetVoters(), self) && !slices.Contains(sh.GetNonvoters(), self)
 		})
-		if other.GetCluster() == state.GetCluster() && (dropped || slices.Contains(other.GetRemoved(), self)) {
+		if other.GetCluster() == state.GetCluster() && (droppedByLeader || slices.Contains(other.GetRemoved(), self)) {
 			m.removed.Store(true)
 			m.log.Error("this node was removed from the cluster, and sends its edges away; stop it", "told_by", other.GetNode().GetId())
 			return

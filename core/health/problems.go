@@ -19,11 +19,13 @@ type problem struct {
 
 // problems lists the shards that this node cannot serve well, control first.
 //
-// Without a layout, every problem makes the node unready. With one, shards fail independently: a region that is partitioned
-// goes on with the shards whose voters it has, and the other regions with the rest. So a node that is on a working side
-// stays ready, whatever it cannot reach.
+// Without a layout, every node has every shard, and every problem makes the node unready. With a layout, shards have
+// different nodes and fail independently: a region that is partitioned goes on with the shards whose voters it has, and the
+// other regions with the rest. So a node on a working side of a partition stays ready, although it cannot reach some shards.
 func (m *Monitor) problems() (list []problem) {
 	state := m.shards.State()
+
+	// regionWorks means that this node can serve at least one shard whose voters are all in its own region.
 	var controlWorks, regionWorks bool
 	for _, id := range append([]uint32{shards.ControlID}, rpc.RoomShards(state)...) {
 		switch err := m.problem(id); {
@@ -41,10 +43,13 @@ func (m *Monitor) problems() (list []problem) {
 		p := &list[i]
 		switch {
 		case state.GetLayout() == nil, !m.directory.Settled(), !controlWorks && !regionWorks:
-			// In these cases, every problem makes the node unready.
+			// Every problem makes the node unready if there is no layout, if the node has not yet tried to reach all other
+			// nodes since its start, or if it is not on a working side.
 		case m.directory.Local(p.shard) == nil:
+			// This node has no usable replica of the shard, and only forwards its requests.
 			p.limited = true
 		case errors.Is(p.err, replica.ErrNoLeader) && !m.directory.LedElsewhere(p.shard):
+			// No reachable node leads the shard, so the problem is not specific to this node.
 			p.limited = true
 		case errors.Is(p.err, replica.ErrNoLeader), errors.Is(p.err, replica.ErrBehind), errors.Is(p.err, errNoRelay):
 			// After an outage, all nodes of a region catch up at once, so they stay ready. A node that has just restarted
@@ -59,6 +64,7 @@ func (m *Monitor) problems() (list []problem) {
 	return list
 }
 
+// problem returns the reason why this node cannot serve a shard well, or nil if it can.
 func (m *Monitor) problem(shard uint32) error {
 	_, address, hasLeader := m.directory.Leader(shard)
 	switch own := m.directory.Local(shard); {

@@ -37,13 +37,13 @@ func (s *Startup) Err() error {
 	return errStarting
 }
 
-// Run checks until the node has its votes, or ctx ends. empty says that the node has started without data.
-func (s *Startup) Run(ctx context.Context, empty bool) {
+// Run repeats the check until the node votes in all shards that need it, or ctx ends.
+func (s *Startup) Run(ctx context.Context, startedWithoutData bool) {
 	id := s.Shards.Self().GetId()
 	for backoff := minStartupBackoff; ; {
 		if s.Joined() {
 			// A node that has lost its data joins again with a number after its name.
-			replacesOldID := empty && shards.BaseName(id) != id
+			replacesOldID := startedWithoutData && shards.BaseName(id) != id
 			err := s.check(ctx, replacesOldID)
 			s.result.Store(&err)
 			if err == nil {
@@ -60,19 +60,20 @@ func (s *Startup) Run(ctx context.Context, empty bool) {
 	}
 }
 
-// check queries the other nodes only if necessary, because one that is down delays the response.
-func (s *Startup) check(ctx context.Context, replaces bool) error {
+// check returns an error if a shard still needs this node's vote. It first decides from this node's own replicas. Only if
+// that fails does it decide again with the statuses of the other nodes, because a node that is down delays that query.
+func (s *Startup) check(ctx context.Context, replacesOldID bool) error {
 	state := s.Shards.State()
 	self := &rpc.NodeStatus{Node: s.Shards.Self()}
 	for _, shard := range s.Shards.All() {
 		self.Shards = append(self.Shards, shard.Status())
 	}
 
-	err := plan.MissingVote(state, self, nil, replaces)
+	err := plan.MissingVote(state, self, nil, replacesOldID)
 	if err == nil || state.GetLayout() == nil {
 		return err
 	}
 
 	others, _ := s.Peers.Statuses(ctx)
-	return plan.MissingVote(state, self, others, replaces)
+	return plan.MissingVote(state, self, others, replacesOldID)
 }

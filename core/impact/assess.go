@@ -20,9 +20,9 @@ type Counter func(shards []uint32) map[uint32][]*rpc.PolicyEffect
 // A possibility is an effect that the patterns allow, whether or not such rooms exist.
 type possibility struct {
 	effect             *rpc.PolicyEffect
-	shards             []uint32
-	risky              bool // a room's history may make it need confirmation
-	affectsFutureRooms bool // it matters for future rooms too
+	shards             []uint32 // the shards that can have such rooms
+	risky              bool     // the effect may need confirmation, depending on the history of the rooms
+	affectsFutureRooms bool     // the plan lists the effect even if no such room exists yet
 }
 
 // Assess returns the impact of the change. A shard that is not counted is assumed to have every room that it could have.
@@ -85,7 +85,7 @@ func (c *Change) addChanges(effects []*rpc.PolicyEffect) {
 	for _, e := range effects {
 		e.Changes = c.transition(c.before.policy(e.FromPattern), c.after.policy(e.ToPattern)).changes
 
-		// Nodes of 0.4.0 count only the rooms that lose something or move.
+		// During an upgrade the count may be too low: nodes of 0.4.0 count only the rooms that lose something or move.
 		if len(versions) > 1 && !losesOrMoves(e) {
 			e.Incomplete = true
 		}
@@ -101,7 +101,8 @@ func (c *Change) possibilities() (all []possibility, complete bool) {
 
 	samples, err := plan.Samples(c.before.state, patterns)
 	if err != nil {
-		// If the patterns stay the same, so does each room's policy, and one name for each pattern finds all effects.
+		// The patterns are too complex, so use the text of each pattern as a sample name, on all shards. That still finds
+		// all effects if the change keeps the patterns and their placements, because each room then keeps its policy.
 		complete = slices.EqualFunc(c.before.placing, c.after.placing, func(a, b *rpc.Policy) bool {
 			return a.GetPattern() == b.GetPattern() && a.GetPlacement() == b.GetPlacement()
 		})
@@ -115,9 +116,9 @@ func (c *Change) possibilities() (all []possibility, complete bool) {
 	for name, shards := range samples {
 		// Try each name as an ordinary room, and as one that is marked to be kept forever. The second case adds an effect
 		// only if the change ends that retention.
-		for _, kept := range []bool{false, true} {
-			if e, t := c.effectOn(name, kept); e != nil && (!kept || e.EndsForever && !protocol.IsFeed(name)) {
-				listed := !kept && (e.ToPlacement != "" || t.changesPolicyOf(name))
+		for _, keptForever := range []bool{false, true} {
+			if e, t := c.effectOn(name, keptForever); e != nil && (!keptForever || e.EndsForever && !protocol.IsFeed(name)) {
+				listed := !keptForever && (e.ToPlacement != "" || t.changesPolicyOf(name))
 				all = append(all, possibility{effect: e, shards: shards, risky: t.mayNeedConfirmation(e), affectsFutureRooms: listed})
 			}
 		}
@@ -125,6 +126,8 @@ func (c *Change) possibilities() (all []possibility, complete bool) {
 	return all, complete || err == nil
 }
 
+// changesConfinedPatterns reports whether the change alters the rules that assign rooms to a placement that is confined to
+// regions. The rules are wrapped in an rpc.Cut only so that proto.Equal can compare them.
 func (c *Change) changesConfinedPatterns() bool {
 	return slices.ContainsFunc(c.before.state.GetPlacements(), func(p *rpc.Placement) bool {
 		old := rpc.PlacementRules(c.before.placing, p.GetName())

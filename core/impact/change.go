@@ -21,8 +21,8 @@ type Change struct {
 type side struct {
 	state    *rpc.ControlState
 	policies []*rpc.Policy
-	placing  []*rpc.Policy  // see rpc.PlacementPolicies
-	index    map[string]int // in policies, by pattern
+	placing  []*rpc.Policy  // decides the placement of a room: the placements' own patterns, followed by policies
+	index    map[string]int // the position of each pattern in policies
 }
 
 // New returns the change between two valid states.
@@ -78,19 +78,20 @@ func isExplicit[T comparable](c *Change, from, to *rpc.Policy, value func(*rpc.P
 		return false
 	}
 
-	// If a removed policy had the same value, the new one may be that policy with an edited pattern.
+	// The new policy is narrower than the old one. That is deliberate if it names a single room. But if it has a wildcard
+	// and a removed policy had the same value, it may be that policy with an edited pattern.
 	return !rpc.IsPattern(to.GetPattern()) || !slices.ContainsFunc(c.removed, func(p *rpc.Policy) bool { return value(p) == value(to) })
 }
 
-// effectOn returns the effect on a room, without numbers, or nil if there is none. kept says whether the room is marked to
-// be kept forever. NeedsConfirmation is set here only for reasons that do not depend on the room's history.
-func (c *Change) effectOn(name string, kept bool) (*rpc.PolicyEffect, *transition) {
+// effectOn returns the effect on a room, or nil if there is none, and the transition between the room's policies. The
+// effect has no counts yet, and NeedsConfirmation is set only for reasons that do not depend on the room's history.
+func (c *Change) effectOn(name string, keptForever bool) (*rpc.PolicyEffect, *transition) {
 	t := c.transition(rpc.MatchPolicy(c.before.policies, name), rpc.MatchPolicy(c.after.policies, name))
 	e := &rpc.PolicyEffect{FromPattern: t.from.GetPattern(), ToPattern: t.to.GetPattern()}
 	switch {
-	case rpc.KeepsForever(t.to, name, kept):
+	case rpc.KeepsForever(t.to, name, keptForever):
 		// The room keeps all its messages, so lower limits do not affect it.
-	case rpc.KeepsForever(t.from, name, kept):
+	case rpc.KeepsForever(t.from, name, keptForever):
 		e.EndsForever = true
 	default:
 		e.LowerLimits = t.loweredLimits
@@ -107,6 +108,8 @@ func (c *Change) effectOn(name string, kept bool) (*rpc.PolicyEffect, *transitio
 	return e, t
 }
 
+// addMove records in e that the room moves to another placement, if it does. A move out of the regions to which the room
+// was confined needs confirmation, unless the operator has explicitly named the new placement in its policy.
 func (c *Change) addMove(e *rpc.PolicyEffect, t *transition, name string) {
 	from := rpc.WantedPlacement(c.before.placing, name)
 	to := rpc.WantedPlacement(c.after.placing, name)

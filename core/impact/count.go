@@ -15,9 +15,9 @@ const maxExamples = 10
 // A History returns how many of a room's messages an effective policy retains. A nil policy has no limits.
 type History func(*rpc.Policy) (uint64, error)
 
-// Count adds the effect on one room to a tally. kept is the room's stored flag: see rpc.KeepsForever.
-func (c *Change) Count(tally Tally, name string, kept bool, retained History) error {
-	e, t := c.effectOn(name, kept)
+// Count adds the effect on one room to a tally. keptForever says whether retention has been off in the room until now.
+func (c *Change) Count(tally Tally, name string, keptForever bool, retained History) error {
+	e, t := c.effectOn(name, keptForever)
 	if e == nil {
 		return nil
 	}
@@ -33,10 +33,11 @@ func (c *Change) Count(tally Tally, name string, kept bool, retained History) er
 	return nil
 }
 
+// countLoss sets how many messages a room loses through e, and whether the operator must confirm that.
 func (t *transition) countLoss(e *rpc.PolicyEffect, retained History) error {
 	old := t.old
 	if e.EndsForever {
-		old = nil
+		old = nil // no limits have applied to the room so far
 	}
 
 	retainedBefore, err := retained(old)
@@ -55,6 +56,7 @@ func (t *transition) countLoss(e *rpc.PolicyEffect, retained History) error {
 	case e.EndsForever || t.fallsThrough(): // even if nothing is lost now, messages will expire later
 		e.NeedsConfirmation = true
 	case e.LostMessages > 0:
+		// Confirmation is needed if the room loses more than the explicitly lowered limits alone would delete.
 		retainedAsRequested, err := retained(t.requested)
 		if err != nil {
 			return err
@@ -67,7 +69,7 @@ func (t *transition) countLoss(e *rpc.PolicyEffect, retained History) error {
 // A Tally sums up the effects of the same kind.
 type Tally map[string]*rpc.PolicyEffect
 
-// add takes ownership of e.
+// add adds e to the sum of the effects that differ from it only in their rooms. It takes ownership of e.
 func (t Tally) add(e *rpc.PolicyEffect) {
 	kind := slices.Concat([]string{e.FromPattern, e.ToPattern, e.FromPlacement, e.ToPlacement}, e.LowerLimits, e.LostChecks)
 	if e.EndsForever {

@@ -49,7 +49,8 @@ func (t *transition) changesPolicyOf(room string) bool {
 	return from != to || len(t.changes) > 0
 }
 
-// compareLimit notes a limit that goes down, and returns its value for transition.requested.
+// compareLimit records in t whether the limit with this key goes down. It returns the new value if the operator has lowered
+// it explicitly, and the old value otherwise.
 func compareLimit[T uint32 | uint64](c *Change, t *transition, key string, limit func(*rpc.Policy) T) T {
 	if limit(t.next) < limit(t.old) {
 		t.loweredLimits = append(t.loweredLimits, key)
@@ -64,6 +65,7 @@ func compareLimit[T uint32 | uint64](c *Change, t *transition, key string, limit
 // mayNeedConfirmation reports whether an effect can delete messages although nobody has requested that.
 func (t *transition) mayNeedConfirmation(e *rpc.PolicyEffect) bool {
 	if e.GetEndsForever() {
+		// Only a policy that names a single room and turns its retention on counts as a request to stop keeping it forever.
 		return t.to.GetKeep() != rpc.KeepRetention || rpc.IsPattern(t.to.GetPattern())
 	}
 	return len(e.GetLowerLimits()) > 0 && t.implicitLimits > 0
@@ -77,6 +79,7 @@ func (t *transition) fallsThrough() bool {
 // lostChecks returns the keys by which the next policy protects a room less than the old one. They only add a warning:
 // changedKeys decides what the plan lists.
 func lostChecks(old, next *rpc.Policy) (keys []string) {
+	// These maps rank the values of a key. A value that is not listed has rank 0.
 	strength := map[string]int{"open": 1, "closed": 2}
 	laxity := map[string]int{"report": 1, "off": 2}
 	for _, check := range []struct {

@@ -29,9 +29,9 @@ type laneKey struct {
 
 // pendingProposal is a proposal that has no response yet.
 type pendingProposal struct {
-	generation, first uint64
-	count             int
-	cost              int
+	generation, first uint64 // first is the ordinal of its first command
+	count             int    // the number of commands
+	cost              int    // the bytes that it takes from the budget
 	via               *relay // nil: submitted on this node
 }
 
@@ -47,7 +47,7 @@ type lane struct {
 type lanes struct {
 	router  *Router
 	forward bool // whether to relay proposals to the leader's node
-	limit   int
+	limit   int  // the memory budget, in bytes
 	out     *outbox
 
 	mu    sync.Mutex // guards the fields below
@@ -73,7 +73,7 @@ func (l *lanes) propose(ctx context.Context, edge uint64, p *rpc.Proposal) error
 		// The edge may have learned the level from another node, and this replica is still catching up.
 		l.refuse(key, p.GetGeneration(), protocol.Unavailable)
 		return nil
-	case l.forward:
+	case l.forward: // this is the edge's own stream, so ending it affects no other edge
 		return err
 	default: // a relay also carries other edges' lanes, so reset only this lane
 		l.router.log.Warn("proposal from another node refused", "error", err)
@@ -94,6 +94,7 @@ func (l *lanes) propose(ctx context.Context, edge uint64, p *rpc.Proposal) error
 	l.mu.Lock()
 	ln := l.laneLocked(key)
 	if p.GetGeneration() <= ln.closedGeneration {
+		// The edge sent this proposal before it learned of a reset. It sends the commands again in the next generation.
 		l.mu.Unlock()
 		return nil
 	}
@@ -128,9 +129,11 @@ func (l *lanes) propose(ctx context.Context, edge uint64, p *rpc.Proposal) error
 	first := p.GetFirst()
 	done := func(i int, effects any, err error) { l.applied(key, generation, first, count, i, effects, err) }
 
+	// On a nearly full disk, publishes lose their bodies and the shard rejects them, so that the lane's other commands keep
+	// working. A shard below rpc.LevelDiskFull cannot do that, so the whole proposal fails.
 	if shard.NearlyFull() {
-		stripped, found := stripContent(p.GetCommands())
-		if found && !shard.Allows(rpc.LevelDiskFull) {
+		stripped, hasPublish := stripContent(p.GetCommands())
+		if hasPublish && !shard.Allows(rpc.LevelDiskFull) {
 			done(0, nil, replica.ErrDiskFull)
 			return nil
 		}
@@ -145,7 +148,8 @@ func (l *lanes) propose(ctx context.Context, edge uint64, p *rpc.Proposal) error
 	return nil
 }
 
-// renewalWait returns how long a proposal may wait for other ones. It is 0 unless the proposal only renews a lease.
+// renewalWait returns how long a proposal may be delayed, so that the lease renewals of many edges share one log entry.
+// It is 0 unless the proposal only renews a lease, and always for the first command of a generation.
 func renewalWait(shard *replica.Shard, edge uint64, p *rpc.Proposal) (wait time.Duration) {
 	command, rest, _ := rpc.NextCommand(p.GetCommands())
 	onlyRenews := p.GetFirst() != 1 && len(rest) == 0 && room.IsLease(command)
@@ -286,6 +290,7 @@ func (l *lanes) respond(key laneKey, r *rpc.ProposalResults) {
 		return // the results belong to a generation that was reset
 	}
 
+	// Match the results to the oldest pending proposals. Each command has one result, so they must cover whole proposals.
 	unmatched := len(r.GetResults())
 	cost := 0
 	answered := 0

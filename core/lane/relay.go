@@ -28,6 +28,7 @@ type relay struct {
 	downUntil   time.Time // do not connect before this time
 }
 
+// relayed is an edge's proposal in the queue of a relay.
 type relayed struct {
 	edge     uint64
 	proposal *rpc.Proposal
@@ -125,6 +126,7 @@ func (l *relay) run(ctx context.Context) {
 			return
 		case <-l.wake:
 		case <-retry:
+			// A node that no longer leads any shard needs no relay, so stop retrying.
 			if !l.router.cfg.Shards.Leads(l.address) {
 				l.failing.Store(false)
 				continue
@@ -179,7 +181,7 @@ func (l *relay) stream(ctx context.Context) error {
 
 		for i := range batch {
 			r := batch[i]
-			batch[i] = relayed{}
+			batch[i] = relayed{} // the slice is reused, and must not keep the proposal in memory
 			if err := stream.Send(&rpc.RelayRequest{Edge: r.edge, Proposal: r.proposal}); err != nil {
 				return <-broken // Recv returns the reason
 			}

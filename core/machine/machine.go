@@ -50,8 +50,8 @@ func CheckLevel(level uint64) error {
 
 // Deferring is a Machine that can leave writes for later, and so combine those of many entries.
 type Deferring interface {
-	// ApplyDeferred is Apply, but the key space is complete only after WriteDeferred. It must then be the same as after
-	// Apply, whenever WriteDeferred is called. The replica stores both kinds of writes atomically.
+	// ApplyDeferred applies an entry like Apply, but may hold back some writes until WriteDeferred. No matter when that is
+	// called, the key space must then be the same as after Apply. The replica stores the writes of both methods atomically.
 	ApplyDeferred(index uint64, payload []byte, b Batch) (effects any, err error)
 	// WriteDeferred writes what was left for later. It may overlap with readers of the machine, but with nothing else.
 	WriteDeferred(b Batch)
@@ -63,8 +63,8 @@ type Deferring interface {
 
 // Verifying is a Machine whose Load does not read the whole key space.
 type Verifying interface {
-	// Verify checks the rest of r, which does not change meanwhile. It uses no state, so it may overlap with everything.
-	// Like Load, it reads the level first.
+	// Verify checks the records that Load does not read. r does not change meanwhile. Verify uses none of the machine's
+	// state, so it may run concurrently with any other method. Like Load, it reads the level first.
 	Verify(r Reader) error
 }
 
@@ -75,13 +75,15 @@ type Splitting interface {
 	LastReshard() uint64
 	// Decision returns the command that has decided the newest reshard, or nil.
 	Decision() *rpc.CutShard
-	// Divide returns the values that the two shards store under a key; nil: none. It uses no state, so it may overlap
-	// with everything, and may be called before the entry.
+	// Divide returns the values that the parent and the child store under a key, or nil for a shard that does not get the
+	// key. It uses none of the machine's state, so it may run concurrently with any other method, and may be called before
+	// the split's entry is applied.
 	Divide(reshard *rpc.Cut, key, value []byte) (parent, child []byte, err error)
 	// FinishSplit writes what depends on more than one KV. divided has the parent's KVs from Divide. The machine
 	// still has the whole state.
 	FinishSplit(divided Reader, parent, child Batch) error
-	// LoadDivided is Load for both results. It may use what this machine has in memory. child is a new machine, or nil.
+	// LoadDivided loads the two states after a split: this machine from parent, and the new machine child from ofChild.
+	// It may reuse what this machine has in memory. child is nil if this node does not create the new shard.
 	LoadDivided(parent Reader, child Machine, ofChild Reader) error
 }
 

@@ -27,6 +27,7 @@ func (m *Manager) Add(ctx context.Context, req *rpc.JoinRequest) (*rpc.JoinRespo
 		return nil, status.Errorf(codes.PermissionDenied, "%s may not join as node %q", from, node.GetId())
 	}
 
+	// A forwarded request comes from control's leader, which has already recorded the node.
 	if isForwarded {
 		return m.joinResponse(m.addHere(ctx, node)), nil
 	}
@@ -99,6 +100,7 @@ func (m *Manager) join(ctx context.Context, node *rpc.Node, actor string) error 
 		}
 	}
 
+	// The node is now a member under its new ID, so its earlier IDs can leave the control state.
 	for _, old := range m.predecessors(node) {
 		res, err := m.control.ProposeHere(ctx, &rpc.ControlCommand{
 			Actor: actor, Op: &rpc.ControlCommand_RemoveNode{RemoveNode: &rpc.RemoveNode{Id: old}},
@@ -149,23 +151,24 @@ func otherIDs(state *rpc.ControlState, node *rpc.Node) (ids []string) {
 
 // addHere adds a node to the shards that this node leads.
 func (m *Manager) addHere(ctx context.Context, node *rpc.Node) error {
-	old := m.predecessors(node)
+	oldIDs := m.predecessors(node)
 	for _, shard := range m.shards.All() {
 		if !shard.IsLeader() {
 			continue
 		}
-		if err := m.addTo(ctx, shard, node, old); err != nil {
+		if err := m.addTo(ctx, shard, node, oldIDs); err != nil {
 			return fmt.Errorf("add %s to shard %d: %w", node.GetId(), shard.ID(), err)
 		}
 	}
 	return nil
 }
 
-func (m *Manager) addTo(ctx context.Context, shard *replica.Shard, node *rpc.Node, old []string) error {
+// addTo removes a node's earlier IDs from a shard that this node leads, and then adds the node if the shard should have it.
+func (m *Manager) addTo(ctx context.Context, shard *replica.Shard, node *rpc.Node, oldIDs []string) error {
 	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
 	for _, p := range shard.Peers() {
-		if slices.Contains(old, p.ID) {
+		if slices.Contains(oldIDs, p.ID) {
 			if err := shard.RemovePeer(ctx, p.ID); err != nil {
 				return err
 			}

@@ -21,6 +21,7 @@ import (
 // Drop removes a node from every shard and from the control state. It refuses if a shard would lose its quorum.
 func (m *Manager) Drop(ctx context.Context, req *rpc.RemoveNode) (*rpc.ControlResult, error) {
 	id := req.GetId()
+	// A forwarded request comes from the node that coordinates the removal, which has already made the checks below.
 	if call.Forwarded(ctx) {
 		if err := m.dropHere(ctx, id); err != nil {
 			return call.Refusal(protocol.Unavailable, err.Error()), nil
@@ -46,7 +47,7 @@ func (m *Manager) Drop(ctx context.Context, req *rpc.RemoveNode) (*rpc.ControlRe
 		return m.dropSelf(ctx, nodes, req)
 	}
 
-	drop := func(ctx context.Context, _ rpc.PeerClient, op rpc.OperatorClient) error {
+	dropRemotely := func(ctx context.Context, _ rpc.PeerClient, op rpc.OperatorClient) error {
 		res, err := op.DropNode(call.Forwarding(ctx, actor), req)
 		if err == nil && res.GetCode() != 0 {
 			err = errors.New(res.GetMessage())
@@ -58,7 +59,7 @@ func (m *Manager) Drop(ctx context.Context, req *rpc.RemoveNode) (*rpc.ControlRe
 	// change again meanwhile, so there are up to three rounds.
 	const rounds = 3
 	for round := range rounds {
-		err := m.onEveryNode(ctx, "", drop, func() error { return m.dropHere(ctx, id) })
+		err := m.onEveryNode(ctx, "", dropRemotely, func() error { return m.dropHere(ctx, id) })
 		if err != nil {
 			return call.Refusal(protocol.Unavailable, err.Error()), nil
 		}
@@ -177,7 +178,7 @@ func safeToDrop(state *rpc.ControlState, responded []*rpc.NodeStatus, req *rpc.R
 		if slices.Contains(shard.GetVoters(), id) {
 			votersLeft--
 		} else if !slices.Contains(shard.GetNonvoters(), id) && !rpc.ReplicasOf(state, number).Holds(id) {
-			continue
+			continue // the node has no replica of this shard
 		}
 
 		switch quorum := plan.HasQuorum(shard, responded); {

@@ -52,7 +52,8 @@ type Config struct {
 	IsSuccessor func(ctx context.Context, address string) bool
 	// CatchUp waits until this node has all that control has committed.
 	CatchUp func(context.Context) error
-	// DialRaft connects to a member as Raft does. It stops this node if it finds such a cluster there.
+	// DialRaft connects to a member as Raft does. It stops this node if the address now belongs to a cluster that was
+	// restored from this one.
 	DialRaft func(ctx context.Context, address string) (net.Conn, error)
 }
 
@@ -107,8 +108,10 @@ func (m *Manager) missing(shard *replica.Shard, node *rpc.Node) (_ replica.Peer,
 	case state.GetLayout() == nil:
 		// Without a layout, every node belongs to every shard.
 	case shard.ID() != shards.ControlID && (i < 0 || !rpc.ReplicasOf(state, shard.ID()).Wants(want.ID)):
+		// The node is not a member of this room shard, or is about to leave it.
 		return want, false
 	case i >= 0:
+		// The layout decides who votes, so joining leaves the member's vote as it is.
 		want.Voter = peers[i].Voter
 	}
 	return want, !slices.Contains(peers, want)
@@ -144,8 +147,8 @@ func (m *Manager) Join(ctx context.Context, cluster string, seeds []string) (err
 	}
 
 	var errs []error
-	peerResponded := false
-	replaced := false
+	peerResponded := false // another node of this node's cluster has responded
+	replaced := false      // a seed belongs to a cluster that was restored from this one
 	for i := 0; i < len(addresses) && i < maxSeeds; i++ {
 		id, err := m.identify(ctx, addresses[i], cluster)
 		if errors.Is(err, replica.ErrOtherCluster) && m.cfg.IsSuccessor(ctx, addresses[i]) {
@@ -163,6 +166,7 @@ func (m *Manager) Join(ctx context.Context, cluster string, seeds []string) (err
 		if err == nil && leader == "" {
 			return nil
 		}
+		// A node that does not lead control names the leader, which is tried next.
 		if leader != "" && !slices.Contains(addresses, leader) {
 			addresses = slices.Insert(addresses, i+1, leader)
 		}

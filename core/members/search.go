@@ -31,16 +31,18 @@ func Search(ctx context.Context, seeds []string, creds *pki.Credentials, dial di
 	defer cancel()
 
 	responses := make([]SeedResponse, len(seeds))
+
+	// The timer starts with the full timeout. The first seed that names a cluster resets it to searchGrace.
 	grace := time.AfterFunc(call.HandshakeTimeout, cancel)
 	defer grace.Stop()
-	found := sync.OnceFunc(func() { grace.Reset(searchGrace) })
+	startGrace := sync.OnceFunc(func() { grace.Reset(searchGrace) })
 
 	var wg sync.WaitGroup
 	for i, address := range seeds {
 		wg.Go(func() {
 			responses[i] = querySeed(ctx, address, creds, dial)
 			if responses[i].State != nil {
-				found()
+				startGrace()
 			}
 		})
 	}

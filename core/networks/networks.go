@@ -31,7 +31,7 @@ const (
 // connection open. It exists only in memory. Each report of an edge is sent to every other node once. A node that was
 // down at that time has less data for a day; a node that restarts gets everything again from its edges.
 type Store struct {
-	run uint64 // random, so that it differs between nodes and between restarts
+	run uint64 // a random ID of this store; versions are comparable only within one run
 
 	mu      sync.Mutex // guards the fields below
 	version uint64     // of the newest change
@@ -81,7 +81,8 @@ func (n *Store) Add(share *rpc.HeartbeatShare, fromEdge bool, now time.Time) err
 			n.classes[c.GetClass()] = stored
 		}
 
-		// Known marks totals that an edge has received earlier. Adding them would count them twice.
+		// A report with Known has totals that the edge received from core earlier, and that this node seems to lack.
+		// Adding them would count them twice, so Raise keeps the larger of the stored and the reported counts.
 		if share.GetKnown() {
 			if !stored.counts.Raise(counts[i], now) {
 				continue
@@ -103,8 +104,9 @@ func (n *Store) Add(share *rpc.HeartbeatShare, fromEdge bool, now time.Time) err
 	return nil
 }
 
-// Since returns the totals that have changed after a version. If that version is of another run, it returns all
-// totals.
+// Since returns the totals of up to limit classes that have changed after a version, the oldest change first. run and
+// version are the Memory and the Version of the caller's previous response. If that came from another node or from before
+// a restart, all classes count as changed.
 func (n *Store) Since(run, version uint64, limit int) *rpc.HeartbeatShare {
 	if run != n.run {
 		version = 0

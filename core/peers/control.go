@@ -23,15 +23,16 @@ type Control struct {
 	shards *shards.Set
 	peers  *Pool
 
-	// registering is read-locked while a node's record is being proposed, and locked while a higher level is. So when
-	// the level rises, no node record is pending that the new level would not allow.
+	// registering keeps a node from registering while the cluster's level is being raised, because the node may not support
+	// the new level. ProposeHere holds the read lock while a node's record is pending. BlockRegistration takes the write lock.
 	registering sync.RWMutex
 }
 
 // NewControl returns a Control that reaches the leader through pool.
 func NewControl(set *shards.Set, pool *Pool) *Control { return &Control{shards: set, peers: pool} }
 
-// Change is Propose for a gRPC handler: every failure is a refusal.
+// Change calls Propose for a gRPC handler. It returns no error: an unknown outcome becomes a result with the code
+// Unavailable, and a command that control has refused keeps its own code.
 func (c *Control) Change(ctx context.Context, cmd *rpc.ControlCommand) *rpc.ControlResult {
 	res, err := c.Propose(ctx, cmd)
 	if !OutcomeKnown(err) {
@@ -56,6 +57,7 @@ func (c *Control) Propose(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.Co
 			return res, &protocol.Error{Code: code, Message: res.GetMessage()}
 		}
 
+		// There is no leader at the moment, or the attempt has failed.
 		select {
 		case <-leaderChanged:
 		case <-time.After(call.RetryBackoff):
@@ -65,7 +67,8 @@ func (c *Control) Propose(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.Co
 			}
 			return nil, fmt.Errorf("propose to control: %w", err)
 		}
-		// Of the calls that have failed, only those to an unavailable leader are retried.
+
+		// Retry after an error only if the leader was unavailable.
 		if err != nil && status.Code(err) != codes.Unavailable {
 			return nil, fmt.Errorf("propose to control: %w", err)
 		}
@@ -78,6 +81,8 @@ func OutcomeKnown(err error) bool {
 	return err == nil || refused
 }
 
+// proposeOnce makes one attempt, on this node if it leads control and otherwise on the leader's node. If no leader is known,
+// the result has the code NoLeader.
 func (c *Control) proposeOnce(ctx context.Context, shard *replica.Shard, cmd *rpc.ControlCommand) (*rpc.ControlResult, error) {
 	id, address, ok := shard.Leader()
 	switch {
@@ -94,7 +99,8 @@ func (c *Control) proposeOnce(ctx context.Context, shard *replica.Shard, cmd *rp
 	return rpc.NewPeerClient(conn).Propose(ctx, cmd)
 }
 
-// ProposeHere submits a command on this node.
+// ProposeHere submits a command to this node's replica of control, and waits for the result. If this node is not the
+// leader, the result has the code NotLeader.
 func (c *Control) ProposeHere(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.ControlResult, error) {
 	type outcome struct {
 		res *rpc.ControlResult
@@ -102,21 +108,25 @@ func (c *Control) ProposeHere(ctx context.Context, cmd *rpc.ControlCommand) (*rp
 	}
 	done := make(chan outcome, 1)
 
+	// A node's record holds the read lock until its outcome is known, even if ctx ends earlier. So the callback unlocks it.
 	unlock := func() {}
 	if cmd.GetPutNode() != nil {
 		if !c.registering.TryRLock() {
+			// NoLeader makes Propose retry.
 			return &rpc.ControlResult{Code: uint32(protocol.NoLeader), Message: "the level of the cluster is being raised; try again"}, nil
 		}
 		unlock = c.registering.RUnlock
 	}
 
-	var wait time.Duration
-	if e := cmd.GetPutEdge().GetEdge(); e != nil {
+	// A command that only renews an edge's lease is delayed, so that the renewals of all edges share one log entry.
+	// For every other command, the delay is 0.
+	var delay time.Duration
+	if edge := cmd.GetPutEdge().GetEdge(); edge != nil {
 		now, _ := c.shards.Control().Time()
-		c.shards.ViewControl(func(state *control.Control) { wait = state.RenewalWait(e, now) })
+		c.shards.ViewControl(func(state *control.Control) { delay = state.RenewalWait(edge, now) })
 	}
 
-	c.shards.Control().SubmitDelayed(wait, shards.ControlSection(cmd), func(i int, effects any, err error) {
+	c.shards.Control().SubmitDelayed(delay, shards.ControlSection(cmd), func(sectionIndex int, effects any, err error) {
 		unlock()
 		switch {
 		case errors.Is(err, replica.ErrNotLeader):
@@ -126,7 +136,7 @@ func (c *Control) ProposeHere(ctx context.Context, cmd *rpc.ControlCommand) (*rp
 		case err != nil:
 			done <- outcome{err: err}
 		default:
-			done <- outcome{res: effects.(*control.Effects).Results[i]}
+			done <- outcome{res: effects.(*control.Effects).Results[sectionIndex]}
 		}
 	})
 

@@ -19,24 +19,25 @@ func CheckDrill(state *rpc.ControlState, shards []*rpc.ShardStatus, d *rpc.Drill
 		during = fmt.Sprintf("without the link between %s and %s", d.GetName(), d.GetOther())
 	}
 
-	var stopped, placements []string
+	// Collect what would lose its quorum. Control is the shard whose placement is nil.
+	var stopped, stoppedPlacements []string
 	for _, s := range shards {
-		survived := slices.DeleteFunc(slices.Clone(outages), func(o *rpc.Drill) bool { return !hasQuorum(state, s.GetVoters(), o) })
+		survivedOutages := slices.DeleteFunc(slices.Clone(outages), func(o *rpc.Drill) bool { return !hasQuorum(state, s.GetVoters(), o) })
 		switch placement := rpc.PlacementOf(state, s.GetShard()); {
 		case !hasQuorum(state, s.GetVoters(), nil): // the shard has no quorum even without the drill
-		case len(survived) == 0 && placement == nil:
+		case len(survivedOutages) == 0 && placement == nil:
 			stopped = append(stopped, "control")
-		case len(survived) == 0:
-			if !slices.Contains(placements, placement.GetName()) {
-				placements = append(placements, placement.GetName())
+		case len(survivedOutages) == 0:
+			if !slices.Contains(stoppedPlacements, placement.GetName()) {
+				stoppedPlacements = append(stoppedPlacements, placement.GetName())
 			}
-		case placement == nil && rpc.IsLinkDrill(d) && !slices.ContainsFunc(survived, func(o *rpc.Drill) bool { return hasEdge(state, o) }):
+		case placement == nil && rpc.IsLinkDrill(d) && !slices.ContainsFunc(survivedOutages, func(o *rpc.Drill) bool { return hasEdge(state, o) }):
 			return fmt.Errorf("%s, the side with control's majority would have no edge for the clients: start one there first", during)
 		}
 	}
 
-	if len(placements) > 0 {
-		stopped = append(stopped, "the rooms of placement "+strings.Join(placements, ", "))
+	if len(stoppedPlacements) > 0 {
+		stopped = append(stopped, "the rooms of placement "+strings.Join(stoppedPlacements, ", "))
 	}
 	if len(stopped) > 0 {
 		return fmt.Errorf("%s, %s would stop, because too few voters would remain: barrage core status lists the voters", during, strings.Join(stopped, " and "))
@@ -46,16 +47,17 @@ func CheckDrill(state *rpc.ControlState, shards []*rpc.ShardStatus, d *rpc.Drill
 
 // hasQuorum reports whether most voters are neither in a lost region nor hit by an outage, which may be nil.
 func hasQuorum(state *rpc.ControlState, voters []string, outage *rpc.Drill) bool {
-	left := 0
+	votersUp := 0
 	for _, n := range state.GetNodes() {
 		lost := slices.ContainsFunc(state.GetRegions(), func(r *rpc.Region) bool { return r.GetName() == n.GetRegion() && r.GetState() == rpc.RegionLost })
 		if slices.Contains(voters, n.GetId()) && !lost && !rpc.DrillHits(outage, n.GetRegion(), rpc.PartCore, n.GetId()) {
-			left++
+			votersUp++
 		}
 	}
-	return left > len(voters)/2
+	return votersUp > len(voters)/2
 }
 
+// hasEdge reports whether an edge would still accept clients during an outage.
 func hasEdge(state *rpc.ControlState, outage *rpc.Drill) bool {
 	return slices.ContainsFunc(state.GetEdges(), func(e *rpc.Edge) bool {
 		return !e.GetDraining() && !rpc.DrillHits(outage, e.GetRegion(), rpc.PartEdge, e.GetName())

@@ -37,8 +37,10 @@ func samples(patterns []string) ([]string, error) {
 
 	type state struct {
 		name string
-		at   []int32
+		at   []int32 // the positions in text that the name has reached
 	}
+
+	// The search begins with the empty name, at the start of every pattern.
 	var first state
 	for at := range len(text) {
 		if at == 0 || text[at-1] == terminator {
@@ -47,9 +49,9 @@ func samples(patterns []string) ([]string, error) {
 	}
 
 	var names []string
-	var searched int
-	visited := map[string]bool{}
-	combinations := map[string]bool{}
+	var searched int                  // the positions examined so far
+	visited := map[string]bool{}      // the sets of positions that some name has reached
+	combinations := map[string]bool{} // the sets of matching patterns that already have a sample
 	for queue := []state{first}; len(queue) > 0; queue = queue[1:] {
 		current := queue[0]
 		nextBytes := []byte{otherByte}
@@ -82,6 +84,8 @@ func samples(patterns []string) ([]string, error) {
 
 			name := current.name + string([]byte{b})
 			queue = append(queue, state{name, nextPositions})
+
+			// The name matches the patterns whose terminator it has reached.
 			matched := slices.DeleteFunc(slices.Clone(nextPositions), func(at int32) bool { return text[at] != terminator })
 			if visit(combinations, matched) {
 				names = append(names, name)

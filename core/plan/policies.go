@@ -41,6 +41,7 @@ func CheckPolicies(state *rpc.ControlState) error {
 			continue
 		}
 
+		// The room's policy names no placement. Find the first later policy that would have given it one.
 		i := slices.IndexFunc(policies, func(p *rpc.Policy) bool { return p.GetPlacement() != "" && protocol.MatchPattern(p.GetPattern(), name) })
 		if i >= 0 && len(regions(policies[i])) > 0 {
 			return fmt.Errorf("the policy of pattern %q comes before that of %q and names no placement, so its rooms would not stay in %s: give it the placement %s, or %s if you mean that",
@@ -50,7 +51,8 @@ func CheckPolicies(state *rpc.ControlState) error {
 	return err
 }
 
-// Preview is CheckPolicies, and says what it takes until all rooms are in the placements of their policies.
+// Preview validates the policies with CheckPolicies, and returns what it takes to move all rooms to the placements that
+// their policies name: the shards that lose rooms, the placements that gain rooms, and the number of new shards.
 func Preview(state *rpc.ControlState) (*rpc.PolicyPlan, error) {
 	names, err := namesByShard(state)
 	if err := cmp.Or(err, CheckPolicies(state)); err != nil {
@@ -60,6 +62,7 @@ func Preview(state *rpc.ControlState) (*rpc.PolicyPlan, error) {
 	plan := &rpc.PolicyPlan{}
 	shards := rpc.RoomShards(state)
 	policies := rpc.PlacementPolicies(state)
+
 	// For each placement, count the shards that hold some of its rooms. Each such part may become a shard of its own.
 	parts := map[string]uint32{}
 	for _, shard := range shards {
@@ -69,7 +72,7 @@ func Preview(state *rpc.ControlState) (*rpc.PolicyPlan, error) {
 			wanted[rpc.WantedPlacement(policies, name)] = true
 		}
 		if len(wanted) == 0 {
-			wanted[own] = true
+			wanted[own] = true // a shard that can hold no room stays in its placement
 		}
 
 		for placement := range wanted {
@@ -81,6 +84,7 @@ func Preview(state *rpc.ControlState) (*rpc.PolicyPlan, error) {
 		}
 	}
 
+	// The number of new shards is what all placements need in the end, minus the shards that exist.
 	for placement, n := range parts {
 		plan.NewShards += max(n, rpc.FindPlacement(state, placement).GetMinShards())
 	}

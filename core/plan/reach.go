@@ -15,6 +15,7 @@ func ShardsFor(state *rpc.ControlState, pattern string) (shards []uint32) {
 	if shard, ok := rpc.ShardOf(state, pattern); ok && !rpc.IsPattern(pattern) {
 		return []uint32{shard}
 	}
+	// Before the first reshard, names are spread by hash alone, so every shard can have a match.
 	if pattern == "*" || len(pattern) > rpc.MaxPattern || rpc.NewestReshard(state) == 0 {
 		return rpc.RoomShards(state)
 	}
@@ -41,7 +42,8 @@ func ShardsFor(state *rpc.ControlState, pattern string) (shards []uint32) {
 var feedPrefix = protocol.FeedRoom("")
 
 // subjectsOf translates a pattern of rooms into patterns of subjects. A subject is the name that a reshard matches against
-// its rules: a room's own name, or for a moderation feed the name of its room.
+// its rules: a room's own name, or for a moderation feed the name of its room. For example, both "eu/*" and "mod:eu/*"
+// give "eu/*".
 func subjectsOf(pattern string) map[string]bool {
 	for strings.Contains(pattern, "**") {
 		pattern = strings.ReplaceAll(pattern, "**", "*")

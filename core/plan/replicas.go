@@ -119,7 +119,8 @@ func (c *Chooser) Balanced(current *rpc.Replicas) *rpc.Replicas {
 	return nil
 }
 
-// choose returns as many of the voters and learners as there are nodes for.
+// choose picks the voters and learners of a shard of placement p, and prefers its current members. If there are too few
+// suitable nodes, it returns fewer than the placement asks for.
 func (c *Chooser) choose(p *rpc.Placement, current *rpc.Replicas) *rpc.Replicas {
 	nodes := c.ranked(p, current)
 	out := &rpc.Replicas{Shard: current.GetShard()}
@@ -132,17 +133,19 @@ func (c *Chooser) choose(p *rpc.Placement, current *rpc.Replicas) *rpc.Replicas 
 		nodes = slices.Insert(slices.Delete(nodes, i, i+1), 0, first)
 	}
 
-	// To survive the loss of a region, each region gets less than half of the voters. 0 voters means all nodes.
-	inRegion := map[string]int{}
+	// To survive the loss of a region, each region gets less than half of the voters. To survive only that of a zone, all
+	// voters are in the home region. Learners are outside the home region. A placement with 0 voters uses every node, in
+	// the node's configured role.
+	votersInRegion := map[string]int{}
 	for _, n := range nodes {
-		fits := inRegion[n.GetRegion()] < voters/2
+		regionMayVote := votersInRegion[n.GetRegion()] < voters/2
 		if p.GetSurvive() == rpc.SurviveZone {
-			fits = home == "" || n.GetRegion() == home
+			regionMayVote = home == "" || n.GetRegion() == home
 		}
 		switch {
-		case n.GetVoter() && (voters == 0 || fits && len(out.Voters) < voters):
+		case n.GetVoter() && (voters == 0 || regionMayVote && len(out.Voters) < voters):
 			out.Voters = append(out.Voters, n.GetId())
-			inRegion[n.GetRegion()]++
+			votersInRegion[n.GetRegion()]++
 		case voters == 0 || n.GetRegion() != home && len(out.Learners) < int(p.GetLearners()):
 			out.Learners = append(out.Learners, n.GetId())
 		}
@@ -181,7 +184,7 @@ func (c *Chooser) ranked(p *rpc.Placement, current *rpc.Replicas) []*rpc.Node {
 func Control(state *rpc.ControlState, voters []string) *rpc.Replicas {
 	c := NewChooser(state, nil)
 	current := &rpc.Replicas{Voters: voters}
-	all := c.choose(&rpc.Placement{}, current)
+	all := c.choose(&rpc.Placement{}, current) // every node, in its configured role
 	home := rpc.FindPlacement(state, rpc.DefaultPlacement).GetHome()
 
 	var regions []string
@@ -190,10 +193,12 @@ func Control(state *rpc.ControlState, voters []string) *rpc.Replicas {
 			regions = append(regions, n.GetRegion())
 		}
 	}
+	// Keep the configured roles if the voters survive the loss of any region, or are all in one region.
 	if rpc.Survives(regions) == rpc.SurviveRegion || len(slices.Compact(slices.Sorted(slices.Values(regions)))) < 2 {
 		return all
 	}
 
+	// Take the first arrangement for which there are enough nodes. All other nodes become learners.
 	choices := []*rpc.Placement{{Survive: rpc.SurviveRegion, Voters: 5}, {Survive: rpc.SurviveRegion, Voters: 3}}
 	if home != "" {
 		choices = append(choices, &rpc.Placement{Survive: rpc.SurviveZone, Home: home, Voters: 5}, &rpc.Placement{Survive: rpc.SurviveZone, Home: home, Voters: 3})

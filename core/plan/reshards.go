@@ -88,6 +88,8 @@ func weightsOf(state *rpc.ControlState) map[uint32]float64 {
 		weights[shard] = 1
 	}
 	for _, reshard := range state.GetRoutes().GetCuts() {
+		// A reshard by hash moves a share of the weight. One by patterns (Share is 0) moves names of every hash, so the
+		// target gains the source's whole weight, and the source keeps it too.
 		moved := weights[reshard.GetFrom()]
 		if reshard.GetShare() != 0 {
 			moved *= float64(reshard.GetShare()) / (1 << 32)
@@ -115,6 +117,7 @@ func strayNames(state *rpc.ControlState, shard uint32, names []string, weights m
 			// No rooms stay in the shard's current placement, so the whole shard is reassigned.
 			return []Change{{Shard: shard, Placement: name}}
 		default:
+			// Only some rooms move. They go to the placement's smallest shard, or to a new one if it has none yet.
 			reshard := &rpc.Cut{From: shard, Split: len(p.GetShards()) == 0, Rules: neededRules(rpc.PlacementRules(policies, name), names)}
 			if !reshard.Split {
 				reshard.To = slices.MinFunc(p.GetShards(), func(a, b uint32) int { return cmp.Compare(weights[a], weights[b]) })
@@ -130,6 +133,7 @@ func strayNames(state *rpc.ControlState, shard uint32, names []string, weights m
 func neededRules(rules []*rpc.CutRule, names []string) []*rpc.CutRule {
 	needed := map[*rpc.CutRule]bool{}
 	for _, name := range names {
+		// The first matching rule decides. It is needed if it moves the name, or keeps a later rule from moving it.
 		matches := func(r *rpc.CutRule) bool { return protocol.MatchPattern(r.GetPattern(), name) }
 		i := slices.IndexFunc(rules, matches)
 		if i >= 0 && slices.ContainsFunc(rules[i:], func(r *rpc.CutRule) bool { return r.GetMoves() && matches(r) }) {

@@ -14,7 +14,7 @@ func PlannedVoters(state *rpc.ControlState, shard *rpc.ShardStatus) []string {
 	switch {
 	case state.GetLayout() == nil:
 		return rpc.VotingNodes(state)
-	case shard.GetShard() == 0:
+	case shard.GetShard() == 0: // control
 		return Control(state, shard.GetVoters()).GetVoters()
 	case r == nil:
 		return nil
@@ -48,10 +48,12 @@ func HasQuorum(shard *rpc.ShardStatus, nodes []*rpc.NodeStatus) bool {
 	return len(UpVoters(shard, nodes)) > len(shard.GetVoters())/2
 }
 
-// MissingVote returns an error if a shard still needs the vote of the node self. A node that a shard is moving to is not
-// needed while the old voters remain. replaces says that self has lost its data and replaces its earlier ID. The shards of
-// that ID may be copied to other nodes, so self then waits for every shard that lacks voters.
-func MissingVote(state *rpc.ControlState, self *rpc.NodeStatus, others []*rpc.NodeStatus, replaces bool) error {
+// MissingVote returns an error if a shard still needs the vote of the node self. A shard that is only moving to that node
+// does not need its vote while the old voters remain.
+//
+// replacesOldID is true if the node has lost its data and joined under a new ID. The shards of its old ID may be copied to
+// other nodes, so the node then waits for every shard that lacks voters.
+func MissingVote(state *rpc.ControlState, self *rpc.NodeStatus, others []*rpc.NodeStatus, replacesOldID bool) error {
 	id := self.GetNode().GetId()
 	removed := func(voter string) bool {
 		return slices.ContainsFunc(state.GetNodes(), func(n *rpc.Node) bool { return n.GetId() == voter && n.GetRemoved() })
@@ -65,7 +67,7 @@ func MissingVote(state *rpc.ControlState, self *rpc.NodeStatus, others []*rpc.No
 	for _, shard := range rpc.AllShards(state, append(slices.Clip(others), current)) {
 		planned := PlannedVoters(state, shard)
 		voters := slices.DeleteFunc(slices.Clone(shard.GetVoters()), removed)
-		beingRefilled := replaces && !rpc.ReplicasOf(state, shard.GetShard()).GetSettled()
+		beingRefilled := replacesOldID && !rpc.ReplicasOf(state, shard.GetShard()).GetSettled()
 		switch needed := slices.Contains(planned, id); {
 		case HasVote(self, shard.GetShard()):
 			// The node already votes in this shard.

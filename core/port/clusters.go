@@ -65,8 +65,8 @@ func (p *Port) CheckCall(ctx context.Context, from pki.Identity, method string) 
 		// Two kinds of callers need not name their cluster. Federation processes of an older release must keep working,
 		// because the level rises without waiting for their upgrade. And an operator may run a command with a core node's
 		// certificate; unlike a call that a node forwards, it names no actor.
-		command := strings.HasPrefix(method, "/"+rpc.Operator_ServiceDesc.ServiceName+"/") && rpc.NamedActor(ctx) == ""
-		if from.Role == pki.Federation || command {
+		operatorCommand := strings.HasPrefix(method, "/"+rpc.Operator_ServiceDesc.ServiceName+"/") && rpc.NamedActor(ctx) == ""
+		if from.Role == pki.Federation || operatorCommand {
 			return nil
 		}
 		return p.checkUnnamed(from)
@@ -76,6 +76,7 @@ func (p *Port) CheckCall(ctx context.Context, from pki.Identity, method string) 
 	case id == p.cfg.Cluster.ID:
 		return nil
 	case from.Role != pki.Core && (id == clusterid.None || slices.Contains(p.cfg.Cluster.RenewedFrom, id)):
+		// A process other than a core node may have no cluster yet, or come from one that this cluster has replaced.
 		return nil
 	case id == clusterid.None && method == rpc.Operator_ClusterStatus_FullMethodName:
 		return nil // a node without data is looking for its cluster
@@ -88,7 +89,8 @@ func (p *Port) CheckCall(ctx context.Context, from pki.Identity, method string) 
 	}
 }
 
-// checkUnnamed decides about a core node or an edge of a release that does not name its cluster.
+// checkUnnamed returns an error if a core node or an edge must be refused because its release is too old to name its
+// cluster. Such a peer is accepted only below rpc.LevelClusterID, and only if this cluster was never renewed.
 func (p *Port) checkUnnamed(peer pki.Identity) error {
 	var why string
 	switch level := max(p.cfg.Cluster.Level, p.shards.State().GetLevel()); {
@@ -127,6 +129,7 @@ func (p *Port) knows(name string) bool {
 		}
 	}
 
+	// Finally, rely on the list of members that this node stored when it joined.
 	if p.cfg.Cluster.Members == nil {
 		return len(peers) == 0 // an older release has created the directory, and was stopped before it had joined
 	}
@@ -196,15 +199,15 @@ func (p *Port) checkRaft(ctx context.Context, conn *tls.Conn) error {
 		return nil
 	case alpnOther:
 		own := p.cfg.Cluster
-		ids := exchangeIDs(conn, own)
-		if slices.Contains(ids[1:], own.ID) {
+		peerClusters := exchangeIDs(conn, own)
+		if slices.Contains(peerClusters[1:], own.ID) {
 			err := fmt.Errorf("cluster %s was %w cluster %.64q, which %s has created by a restore: "+
 				"move this node's data directory away and start it again, so that it joins; to go back to the old cluster instead, stop the new one first",
-				own.ID, ErrReplaced, ids[0], describe(peer))
+				own.ID, ErrReplaced, peerClusters[0], describe(peer))
 			p.refuse(reasonOther, err)
 			return err
 		}
-		return p.OtherCluster(describe(peer), ids[0])
+		return p.OtherCluster(describe(peer), peerClusters[0])
 	case ALPNRaft:
 		select {
 		case <-p.shards.Opened(): // Raft dials while the replicas are still being opened
@@ -217,8 +220,8 @@ func (p *Port) checkRaft(ctx context.Context, conn *tls.Conn) error {
 	}
 }
 
-// exchangeIDs sends the ids of this node's cluster and of its latest predecessors, and returns those of the peer. There
-// is at least one.
+// exchangeIDs sends the ID of this node's cluster, followed by those of its latest predecessors, and returns the peer's IDs
+// in the same order. If they cannot be read, it returns the single ID "unknown".
 func exchangeIDs(conn *tls.Conn, own Cluster) []string {
 	ids := append([]string{own.ID}, own.RenewedFrom[max(len(own.RenewedFrom)-maxPredecessors, 0):]...)
 	_ = conn.SetDeadline(time.Now().Add(call.StatusTimeout))

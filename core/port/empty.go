@@ -20,14 +20,14 @@ import (
 
 // ServeEmpty serves the port of a node without data: it tells other such nodes that this one is empty, and all other
 // callers why it cannot serve them. stop ends that, and returns the listener to use from then on instead of ln.
-func ServeEmpty(ctx context.Context, ln net.Listener, creds *pki.Credentials, bootstraps bool, why func() error, log *slog.Logger) (stop func() net.Listener) {
+func ServeEmpty(ctx context.Context, ln net.Listener, creds *pki.Credentials, bootstraps bool, notReadyReason func() error, log *slog.Logger) (stop func() net.Listener) {
 	self := &rpc.NodeStatus{Node: &rpc.Node{Id: creds.Identity().Name}, Empty: true, Bootstraps: bootstraps, Level: rpc.Level}
 	handle := func(_ any, stream grpc.ServerStream) error { //nolint:contextcheck // a call has its own context
 		from, _ := call.Caller(stream.Context())
 		method, _ := grpc.MethodFromServerStream(stream)
-		searches := slices.Contains(metadata.ValueFromIncomingContext(stream.Context(), clusterid.Key), clusterid.None)
-		if from.Role != pki.Core || !searches || method != rpc.Operator_ClusterStatus_FullMethodName {
-			return status.Error(codes.Unavailable, why().Error())
+		searchesForCluster := slices.Contains(metadata.ValueFromIncomingContext(stream.Context(), clusterid.Key), clusterid.None)
+		if from.Role != pki.Core || !searchesForCluster || method != rpc.Operator_ClusterStatus_FullMethodName {
+			return status.Error(codes.Unavailable, notReadyReason().Error())
 		}
 		return stream.SendMsg(&rpc.ClusterStatusResponse{Nodes: []*rpc.NodeStatus{self}})
 	}
@@ -75,6 +75,7 @@ func (p *sharedPort) Accept() (net.Conn, error) {
 	return p.result(p.closed)
 }
 
+// result waits for the Accept call that firstUse has started. If ended is closed first, that call stays pending.
 func (p *sharedPort) result(ended <-chan struct{}) (net.Conn, error) {
 	select {
 	case a := <-p.accepted:

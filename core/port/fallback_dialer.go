@@ -32,8 +32,8 @@ func (f *fallbackDialer) learn(name string, from net.Addr) {
 	f.seen[name] = host
 }
 
-// lastKnown returns the last known IP address, with the port, of the node with an address. It is empty if there is
-// none, or if it is the same.
+// lastKnown returns a second address to try for a node: the IP address from which it last connected, with the port of its
+// advertised address. It returns "" if the node has not connected yet, or if the result would equal address.
 func (f *fallbackDialer) lastKnown(address string) string {
 	_, port, err := net.SplitHostPort(address)
 	if err != nil {

@@ -62,6 +62,7 @@ func (l *listener) run() error {
 
 	backoff := 5 * time.Millisecond
 	for {
+		// Take a handshake slot before accepting, so that further connections wait in the kernel's queue. admit frees the slot.
 		select {
 		case l.handshakes <- struct{}{}:
 		case <-l.closed:
@@ -128,6 +129,7 @@ func (l *listener) admit(raw net.Conn) {
 	if id.Role == pki.Core {
 		l.learn(id.Name, raw.RemoteAddr())
 	}
+	// call.ALPN is gRPC. All other protocols belong to Raft.
 	if conn.ConnectionState().NegotiatedProtocol != call.ALPN {
 		l.raft(conn)
 		return
@@ -154,6 +156,8 @@ func aboutCertificate(err error) bool {
 	return invalid || unknown || errors.Is(err, pki.ErrIdentity)
 }
 
+// handshake completes TLS and identifies the peer. If it fails, reason is the label for the metric of refused connections.
+// A connection for the extension is returned without an identity.
 func (l *listener) handshake(raw net.Conn) (conn *tls.Conn, id pki.Identity, reason string, err error) {
 	ctx, cancel := context.WithTimeout(l.ctx, call.HandshakeTimeout)
 	defer cancel()
@@ -171,7 +175,7 @@ func (l *listener) handshake(raw net.Conn) (conn *tls.Conn, id pki.Identity, rea
 	}
 
 	switch conn.ConnectionState().NegotiatedProtocol {
-	case call.ALPN:
+	case call.ALPN: // every role may use gRPC
 	case "":
 		return nil, id, "protocol", errors.New("no protocol was selected by ALPN")
 	default:

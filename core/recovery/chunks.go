@@ -14,7 +14,8 @@ const chunkBytes = 64 << 10
 
 type visitor = func(key, value []byte) error
 
-// Send passes a shard's data to send, in chunks.
+// Send passes a shard's data to send, in chunks: first the history, if there is one, and then the settings, if they are
+// newer than the history. The last chunk is marked, and may be empty.
 func Send(d *restore.ShardData, send func(*rpc.RecoveryChunk) error) (err error) {
 	chunk := &rpc.RecoveryChunk{}
 	size := 0
@@ -45,14 +46,17 @@ func Send(d *restore.ShardData, send func(*rpc.RecoveryChunk) error) (err error)
 	return send(chunk)
 }
 
-// receive is the counterpart of Send.
+// receive returns shard data that reads the chunks of Send from recv on demand. The history must be read before the settings.
 func receive(info *rpc.RecoveryBackup, recv func() (*rpc.RecoveryChunk, error)) *restore.ShardData {
 	// One chunk may have the end of the history and the first settings, so both readers share the current one.
 	var chunk *rpc.RecoveryChunk
-	each := func(part func(*rpc.RecoveryChunk) [][]byte, done func() bool) func(visitor) error {
+
+	// newReader returns a function that visits one part of each chunk, history or settings, until partEnded reports true.
+	// Before the first recv, chunk is nil, and so both of its parts are empty.
+	newReader := func(part func(*rpc.RecoveryChunk) [][]byte, partEnded func() bool) func(visitor) error {
 		return func(visit visitor) (err error) {
 			for {
-				if err := visitAll(part(chunk), visit); err != nil || done() {
+				if err := visitAll(part(chunk), visit); err != nil || partEnded() {
 					return err
 				}
 				if chunk, err = recv(); err != nil {
@@ -64,8 +68,8 @@ func receive(info *rpc.RecoveryBackup, recv func() (*rpc.RecoveryChunk, error)) 
 
 	return &restore.ShardData{
 		Info:     info,
-		History:  each((*rpc.RecoveryChunk).GetHistory, func() bool { return chunk.GetLast() || info.GetNewerSettings() && len(chunk.GetSettings()) > 0 }),
-		Settings: each((*rpc.RecoveryChunk).GetSettings, func() bool { return chunk.GetLast() }),
+		History:  newReader((*rpc.RecoveryChunk).GetHistory, func() bool { return chunk.GetLast() || info.GetNewerSettings() && len(chunk.GetSettings()) > 0 }),
+		Settings: newReader((*rpc.RecoveryChunk).GetSettings, func() bool { return chunk.GetLast() }),
 	}
 }
 

@@ -114,7 +114,8 @@ func (s *Server) forward(ctx context.Context, to *rpc.Node, req *rpc.RecoveryReq
 	})
 }
 
-// recover changes nothing that clients see until its last step. If it fails, reshard.Reconciler deletes the new shard.
+// recover reserves a number for the new shard, builds the shard on this node, and has control route the old shard's rooms
+// to it. Clients see no change until that last step. If it fails, reshard.Reconciler deletes the new shard.
 func (s *Server) recover(ctx context.Context, actor string, req *rpc.RecoveryRequest, recv func() (*rpc.RecoveryChunk, error)) (*rpc.RecoveryPlan, error) {
 	if !s.building.TryLock() {
 		return nil, errors.New("this node is still recovering a shard: wait, and see barrage core status")
@@ -126,6 +127,7 @@ func (s *Server) recover(ctx context.Context, actor string, req *rpc.RecoveryReq
 		return nil, err
 	}
 
+	// A recovery is recorded as a split that moves all rooms to the new shard.
 	p.NewShard = control.NextShard(state)
 	reshard := &rpc.Cut{
 		Id: max(state.GetLayout().GetLastCut(), rpc.NewestReshard(state)) + 1, From: p.Shard, To: p.NewShard,
@@ -145,7 +147,7 @@ func (s *Server) recover(ctx context.Context, actor string, req *rpc.RecoveryReq
 		return s.fill(ctx, draft, reshard, &restore.ShardData{})
 	})
 	if err == nil {
-		_, _, err = s.makePlan(ctx, req) // the old shard may be back
+		_, _, err = s.makePlan(ctx, req) // check again, because the old shard may have regained its quorum meanwhile
 	}
 	if err == nil {
 		err = s.record(ctx, actor, &rpc.RecoveryStep{Step: &rpc.RecoveryStep_Commit{Commit: reshard}, Node: p.Node, Source: p.Source})
@@ -188,7 +190,7 @@ func (s *Server) fillFromReplica(ctx context.Context, draft *replica.Draft, resh
 // fill writes the new shard, with the tables, erasures and deletions that control has now.
 func (s *Server) fill(ctx context.Context, draft *replica.Draft, reshard *rpc.Cut, data *restore.ShardData) error {
 	rebuild := &room.Restore{ID: reshard.To, Store: draft, Index: draft.Index, OldIndex: data.Info.GetHistoryIndex(), NewerSettings: data.Info.GetNewerSettings(), LastReshard: reshard}
-	if rebuild.OldIndex != 0 {
+	if rebuild.OldIndex != 0 { // the source has a history
 		if err := cmp.Or(room.DivideStream(reshard, reshard.To, data.History, rebuild.AddHistory), draft.Commit()); err != nil {
 			return err
 		}
@@ -199,16 +201,17 @@ func (s *Server) fill(ctx context.Context, draft *replica.Draft, reshard *rpc.Cu
 		}
 	}
 
-	counts := control.NewCounts()
+	// Read control's state, erasures and room deletions from one consistent view.
+	controlData := control.NewCounts()
 	frozen := s.Shards.Control().Freeze(ctx)
-	if err := errors.Join(machine.All(frozen, counts.Add), frozen.Close()); err != nil {
+	if err := errors.Join(machine.All(frozen, controlData.Add), frozen.Close()); err != nil {
 		return err
 	}
-	rebuild.Control, _ = counts.State()
+	rebuild.Control, _ = controlData.State()
 	rebuild.ResumeMS = s.Now(ctx).UnixMilli()
 
-	if known := counts.Deletions; known.Dropped && rebuild.OldIndex != 0 && data.Info.GetHistoryMs() < known.Records[0].GetTimeMs() {
-		s.Log.Warn("the source is older than the recorded room deletions, so deleted rooms may come back", "shard", reshard.From, "recorded_since", formatTime(known.Records[0].GetTimeMs()))
+	if deletions := controlData.Deletions; deletions.Dropped && rebuild.OldIndex != 0 && data.Info.GetHistoryMs() < deletions.Records[0].GetTimeMs() {
+		s.Log.Warn("the source is older than the recorded room deletions, so deleted rooms may come back", "shard", reshard.From, "recorded_since", formatTime(deletions.Records[0].GetTimeMs()))
 	}
-	return rebuild.Finish(counts.Erasures, counts.Deletions.Records)
+	return rebuild.Finish(controlData.Erasures, controlData.Deletions.Records)
 }

@@ -27,8 +27,8 @@ type abstention struct {
 	flagFile
 	upTo atomic.Uint64 // an earlier incarnation of this replica may have had the entries up to this index
 
-	endsMu  sync.Mutex // guards the field below
-	logEnds map[string]election.LogEnd
+	endsMu  sync.Mutex                 // guards the field below
+	logEnds map[string]election.LogEnd // where each member's log ended when it last asked for a vote, by ID
 }
 
 // Abstains returns the reason why this replica gives no vote, or "".
@@ -39,7 +39,7 @@ func (s *Shard) Abstains() string {
 	return ""
 }
 
-// abstain is called before Raft starts.
+// abstain durably stops this replica from voting. It is called before Raft starts.
 func (s *Shard) abstain(why string) error {
 	s.log.Warn("the log may have lost entries; giving no vote until a leader has refilled it, or all voters are up", "shard", s.id, "reason", why)
 	return s.abstention.set(why)
@@ -93,13 +93,15 @@ func (s *Shard) mayElect(candidate []byte, end election.LogEnd) bool {
 	return group.MayElect(end, a.logEnds)
 }
 
-// reachesEnd reports whether a request goes up to the end of the leader's log. Raft fills a request if there are more
-// entries. Shortened requests, and those of notifyCommit, may end anywhere; they have no Leader.
+// reachesEnd reports whether a request goes up to the end of the leader's log. Raft puts up to appendEntries entries into a
+// request, so one with fewer has reached the end. That does not hold for the requests that this package has shortened or
+// that notifyCommit has sent. They are recognised by their empty Leader field.
 func reachesEnd(req *raft.AppendEntriesRequest) bool {
 	return len(req.Leader) > 0 && req.PrevLogEntry > 0 && len(req.Entries) < appendEntries //nolint:staticcheck // Raft still sets Leader
 }
 
-// watchRefill passes Raft's response on, and ends the abstention if it is a success.
+// watchRefill returns a channel for Raft's response to a request that reaches the end of the leader's log. It forwards the
+// response, and first ends the abstention if Raft has accepted the request.
 func (s *Shard) watchRefill(to chan<- raft.RPCResponse) chan<- raft.RPCResponse {
 	responses := make(chan raft.RPCResponse, 1)
 	s.run(func(ctx context.Context) {
@@ -130,6 +132,7 @@ func (t shardTransport) RequestVote(id raft.ServerID, target raft.ServerAddress,
 		return err
 	}
 
+	// The response's Peers field carries the voter's clock reading: see clock_election.go.
 	t.shard.readings.add(args.Term, id, resp.Peers, t.shard.clock.clock.Count())
 	return nil
 }

@@ -28,7 +28,7 @@ type checksums struct {
 	differs  flagFile    // a quorum had another checksum
 	disputed atomic.Bool // another replica had another checksum, and there was no quorum
 
-	wantedIndex atomic.Uint64 // index of the newest checksumEntry; an earlier calculation ends
+	wantedIndex atomic.Uint64 // index of the newest checksumEntry; a calculation for an earlier one stops
 	newest      atomic.Pointer[Checksum]
 }
 
@@ -49,7 +49,8 @@ func (s *Shard) Checksum() Checksum {
 	return Checksum{}
 }
 
-// calculateChecksum begins to read the state as it is now, and ends an earlier calculation. view is held to write.
+// calculateChecksum starts to hash the current state in the background, and cancels an earlier calculation. The caller
+// holds the write lock of s.view.
 func (s *Shard) calculateChecksum(at store.Position) error {
 	if err := s.storeUpTo(at); err != nil {
 		return err

@@ -24,8 +24,9 @@ const probeEvery = 15 * time.Millisecond
 
 // children are the shards that splits on this node are writing, or have written and that are not open yet.
 type children struct {
-	mu   sync.Mutex               // guards the field below, and the keys of shards that this node does not have
-	byID map[uint32]*pendingChild // nil: it is still being written
+	// mu guards byID, and the store's keys of all shards that this node has no replica of.
+	mu   sync.Mutex
+	byID map[uint32]*pendingChild // a nil value reserves a child that is still being written
 }
 
 // A pendingChild is what a split passes on to the replica of its child.
@@ -91,6 +92,7 @@ func (s *Shard) inheritClock(parent *Shard, term uint64) {
 // bootstrapChild gives a shard that a split has made its first members, as if it had installed a snapshot. child is nil
 // if the split was before a restart.
 func (s *Shard) bootstrapChild(child *pendingChild) error {
+	// The origin is the record of the split or recovery that created this shard. Other shards have none.
 	origin, hasOrigin, err := s.node.store.Origin(s.id)
 	if err != nil || !hasOrigin {
 		return err
@@ -137,6 +139,7 @@ func (s *Shard) afterSplit(id uint32) {
 		}
 	})
 
+	// The split has replaced the parent's state, so its readers must read it again, as after a snapshot.
 	if report := n.cfg.Restored; report != nil {
 		report(s.id)
 	}
@@ -179,6 +182,8 @@ func (s *Shard) campaign(ctx context.Context) {
 	if s.raft.CurrentTerm() > max(term, 1) {
 		return // another voter was faster
 	}
+
+	// A TimeoutNow request makes this node's own Raft start an election at once.
 	select {
 	case s.inbound <- raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: header}, RespChan: make(chan raft.RPCResponse, 1)}:
 	case <-ctx.Done():

@@ -78,7 +78,7 @@ func (c *shardClock) newestTerm() uint64 {
 	return c.term
 }
 
-// observe takes the time of an entry. That is a lower bound, because the entry may be old.
+// observe updates the clock from the time of a log entry. That is only a lower bound, because the entry may be old.
 func (c *shardClock) observe(term uint64, ms int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -90,7 +90,7 @@ func (c *shardClock) observe(term uint64, ms int64) {
 	c.observeLocked(term, ms)
 }
 
-// synchronize takes the present time of a term's leader.
+// synchronize updates the clock from the current time of a term's leader, and marks it as sure.
 func (c *shardClock) synchronize(term uint64, ms int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -101,13 +101,14 @@ func (c *shardClock) synchronize(term uint64, ms int64) {
 	}
 }
 
-// observeLocked reports whether the time was valid and of the newest term.
+// observeLocked advances the clock to ms, a time that the leader of term has reached. It returns false, and changes nothing,
+// if the time is invalid or the term is outdated.
 func (c *shardClock) observeLocked(term uint64, ms int64) bool {
 	if ms <= 0 || ms > maxShardTime || term < c.term {
 		return false
 	}
 	count := c.count()
-	zero := ms*1000 - count
+	observedZero := ms*1000 - count
 
 	// The leader's counter may be slower than this node's. So a follower sets its clock back by the largest possible
 	// drift since the last comparison. If that was too much, the last step below corrects it.
@@ -124,15 +125,15 @@ func (c *shardClock) observeLocked(term uint64, ms int64) bool {
 		c.notify()
 
 		// The new leader may have left out an outage that this node has counted.
-		if c.zero-zero > clockTolerance.Microseconds() {
-			c.zero = zero
+		if c.zero-observedZero > clockTolerance.Microseconds() {
+			c.zero = observedZero
 			c.sure = false
 		}
 	}
 
-	if !c.known || zero > c.zero {
+	if !c.known || observedZero > c.zero {
 		c.known = true
-		c.zero = zero
+		c.zero = observedZero
 	}
 	return true
 }
@@ -163,6 +164,7 @@ func (c *shardClock) leaderTime(term uint64) (ms int64, ok bool) {
 	return c.nowLocked(), c.leads && c.term == term
 }
 
+// notify requests that the clock be saved. It never blocks.
 func (c *shardClock) notify() {
 	select {
 	case c.changed <- struct{}{}:

@@ -69,12 +69,14 @@ func (c *shardClock) reading() (reading election.Reading, known bool) {
 	if c.sure {
 		reading.EstimateMS = reading.TimeMS
 	} else if c.saved.term == c.term && c.term != 0 {
+		// Assume that the shard's time is as far behind the time of day as it was when the clock was saved.
 		reading.EstimateMS = c.clock.Day().UnixMilli() - c.saved.behindMS
 	}
 	return reading, c.known
 }
 
-// attachReading passes Raft's response to a request for a vote on, with this replica's reading.
+// attachReading returns a channel for Raft's response to a vote request. It adds this replica's reading to the response,
+// and forwards it.
 func (s *Shard) attachReading(to chan<- raft.RPCResponse) chan<- raft.RPCResponse {
 	responses := make(chan raft.RPCResponse, 1)
 	s.run(func(ctx context.Context) {

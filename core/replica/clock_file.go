@@ -31,6 +31,7 @@ type savedClock struct {
 	behindMS int64  // by how much it was behind this machine's time of day
 }
 
+// near reports whether two clocks are so close that the file need not be written again.
 func (a savedClock) near(b savedClock) bool {
 	byCounter := time.Duration(a.zero-b.zero) * time.Microsecond
 	byDay := time.Duration(a.behindMS-b.behindMS) * time.Millisecond
@@ -57,6 +58,7 @@ func (n *Node) readClocks() map[uint32]savedClock {
 		clocks[shard] = savedClock{term: term, behindMS: file.Behind[shard]}
 	}
 
+	// The zeros refer to the machine's counter, so they are valid only if the machine has not rebooted.
 	if file.Boot != "" && file.Boot == n.cfg.Clock.Boot {
 		for shard, zero := range file.Zeros {
 			saved := clocks[shard]
@@ -94,7 +96,7 @@ func (n *Node) persistClocks(ctx context.Context) {
 	for stopping := false; !stopping; {
 		select {
 		case <-ctx.Done():
-			stopping = true // a hand-over may just have begun a new term
+			stopping = true // save once more, because a leadership transfer may just have begun a new term
 		case <-n.clockChanged:
 		case <-tick.C:
 		}
@@ -124,6 +126,7 @@ func (c *shardClock) save() (saved savedClock, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
+	// A clock that is not sure has nothing new to save. Keep what the previous process saved, if it is of the current term.
 	if !c.sure {
 		return c.saved, c.saved.term == c.term && c.term != 0
 	}

@@ -50,7 +50,8 @@ func (n *Node) CloseShard(id uint32) error {
 	return err
 }
 
-// stopShard takes a replica out of the list and stops it. Node.changing is held.
+// stopShard takes a replica out of the list, stops it and returns it. If the replica is not open, both results are nil.
+// The caller holds Node.changing.
 func (n *Node) stopShard(id uint32) (*Shard, error) {
 	all := n.Shards()
 	i, open := findShard(all, id)
@@ -61,6 +62,7 @@ func (n *Node) stopShard(id uint32) (*Shard, error) {
 	s := all[i]
 	n.shards.Store(new(slices.Delete(slices.Clone(all), i, i+1)))
 
+	// Shard.run checks the context under this lock, so no goroutine can start after the cancellation.
 	n.mu.Lock()
 	s.cancel()
 	n.mu.Unlock()
@@ -94,7 +96,8 @@ func (n *Node) finishDeletions() (ids []uint32, _ error) {
 	return ids, err
 }
 
-// finishDeletion removes what is left of a replica, if it was deleted. The directory goes last.
+// finishDeletion removes what is left of a replica that was deleted, and returns its last term. For any other replica it
+// does nothing. The directory is removed last, so a missing directory means that the deletion is complete.
 func (n *Node) finishDeletion(id uint32) (lastTerm uint64, deleted bool, _ error) {
 	path := deletedFile(n.cfg.Dir, id)
 	dir := shardDir(n.cfg.Dir, id)
@@ -124,9 +127,9 @@ func (n *Node) finishDeletion(id uint32) (lastTerm uint64, deleted bool, _ error
 	return lastTerm, true, err
 }
 
-// restoreTerm prepares the empty log of a replica that was deleted earlier.
+// restoreTerm gives the empty log of a re-created replica the last term of the deleted one, and removes the deletion's file.
 func (s *Shard) restoreTerm(lastTerm uint64) error {
-	if plantedForgottenVotes {
+	if plantedForgottenVotes { // a deliberate bug for tests: see planted.go
 		return os.Remove(deletedFile(s.node.cfg.Dir, s.id))
 	}
 	if err := s.logs.SetTerm(lastTerm); err != nil {

@@ -88,9 +88,9 @@ func (d *diskGuard) missingBytes(size uint64) uint64 {
 	return need - min(need, d.free.Load())
 }
 
-// admitsCopy reports whether the next part of a shard's copy may be written. It measures anew, because a copy can fill
-// the disk between two checks. A replica that only catches up may use half of the reserve, since its old state goes
-// afterwards. s is nil for a new shard.
+// admitsCopy reports whether the next part of a shard's copy may be written. It measures again, because a copy can fill
+// the disk between two checks. A replica that already has a state may use the space down to the midpoint, because its old
+// state is deleted afterwards. s is nil for a new shard.
 func (d *diskGuard) admitsCopy(s *Shard) bool {
 	free, total, err := d.statfs()
 	limit := d.node.cfg.Disk.reserve(total)
@@ -143,7 +143,8 @@ func (d *diskGuard) measure() (stop bool) {
 	return free < d.node.cfg.Disk.floor(total)
 }
 
-// check is called by Node.watchDisk.
+// check stops this node's replicas when the disk is full, and requests a restart when it has space again. Node.watchDisk
+// calls it periodically.
 func (d *diskGuard) check() {
 	if why := d.checkDir(); why != nil {
 		d.node.fatal(why)
@@ -153,8 +154,8 @@ func (d *diskGuard) check() {
 	full := d.measure()
 	free := d.free.Load()
 
-	// The distance from the floor keeps a node from stopping again at once. It need not wait for the whole reserve,
-	// because only a running node can delete data.
+	// A stopped node restarts at the midpoint. Just above the floor, it would stop again at once. And it should not wait
+	// until the whole reserve is free, because only a running node can delete data.
 	needed := d.node.cfg.Disk.midpoint(d.total.Load())
 	if d.stopped.Load() && !full && free >= needed {
 		d.reopen.Do(func() {

@@ -62,9 +62,9 @@ func (s *Shard) awaitFollowers(ctx context.Context, term uint64, done func() boo
 	}
 }
 
-// awaitCaughtUp returns a member that wanted accepts, that responds now, and that has all entries that were committed
-// before the call. If there is none soon, it returns ErrNotCaughtUp.
-func (s *Shard) awaitCaughtUp(ctx context.Context, wanted func(election.Member) bool) (found Peer, err error) {
+// awaitCaughtUp waits for a member that passes the filter isCandidate, responds now, and has all entries that were committed
+// before the call. After two heartbeat intervals, but at least two seconds, it returns ErrNotCaughtUp.
+func (s *Shard) awaitCaughtUp(ctx context.Context, isCandidate func(election.Member) bool) (found Peer, err error) {
 	term := s.raft.CurrentTerm()
 	committed := s.raft.CommitIndex()
 	began := time.Now()
@@ -77,7 +77,7 @@ func (s *Shard) awaitCaughtUp(ctx context.Context, wanted func(election.Member) 
 	err = s.awaitFollowers(waitCtx, term, func() bool {
 		for _, m := range s.group(term).Members {
 			found = peerOf(m)
-			if wanted(m) && m.CaughtUp(committed, began) {
+			if isCandidate(m) && m.CaughtUp(committed, began) {
 				return true
 			}
 		}

@@ -176,24 +176,26 @@ func (s *Shard) stopped() error {
 	return s.broken
 }
 
+// ownSnapshot is a snapshot that this node takes of itself. It has no data, because the store already has the state. It only
+// sets the snapshot mark: the index up to which Raft may truncate the log.
 type ownSnapshot struct{ *Shard }
 
 // Persist makes the store durable, before Raft truncates the log up to the snapshot's mark.
-func (o ownSnapshot) Persist(k raft.SnapshotSink) error {
-	s, ok := k.(*sink)
+func (o ownSnapshot) Persist(raftSink raft.SnapshotSink) error {
+	ownSink, ok := raftSink.(*sink)
 	if !ok {
-		return fmt.Errorf("foreign sink %T", k)
+		return fmt.Errorf("foreign sink %T", raftSink)
 	}
 	if err := o.storeApplied(); err != nil {
 		return err
 	}
-	if err := o.node.store.AllowTruncation(o.id, s.meta.Index); err != nil {
+	if err := o.node.store.AllowTruncation(o.id, ownSink.meta.Index); err != nil {
 		err = fmt.Errorf("shard %d: sync state: %w", o.id, err)
 		o.node.fatal(err)
 		return err
 	}
-	s.own = true
-	if err := s.Close(); err != nil {
+	ownSink.own = true
+	if err := ownSink.Close(); err != nil {
 		o.node.fatal(err)
 		return err
 	}
@@ -228,6 +230,8 @@ func (f fsm) Restore(src io.ReadCloser) error {
 	return nil
 }
 
+// restore does the work of Restore. A generation is one copy of the shard's keys in the store, and the snapshot is loaded
+// into the next one. Purge deletes all generations except the given one. The calls of hooks.at let tests fail each step.
 func (s *Shard) restore(src io.Reader) error {
 	header, err := store.ReadStreamHeader(src)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 
 // intercept is the goroutine that passes requests on to Raft. It answers those that Raft would get wrong: requests for a
 // vote during an abstention (abstain.go), and repetitions of what this replica already has.
-func (s *Shard) intercept(ctx context.Context, to chan<- raft.RPC) {
+func (s *Shard) intercept(ctx context.Context, toRaft chan<- raft.RPC) {
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
 	for {
 		var call raft.RPC
@@ -45,7 +45,7 @@ func (s *Shard) intercept(ctx context.Context, to chan<- raft.RPC) {
 
 		case *raft.InstallSnapshotRequest:
 			// Raft would erase the whole log, with the newer entries that this replica has confirmed.
-			if s.hasSnapshot(ctx, to, req) {
+			if s.hasSnapshot(ctx, toRaft, req) {
 				_, err := io.Copy(io.Discard, call.Reader)
 				call.Respond(&raft.InstallSnapshotResponse{RPCHeader: header, Term: req.Term, Success: err == nil}, err)
 				continue
@@ -56,7 +56,7 @@ func (s *Shard) intercept(ctx context.Context, to chan<- raft.RPC) {
 		}
 
 		select {
-		case to <- call:
+		case toRaft <- call:
 		case <-ctx.Done():
 			return
 		}
@@ -66,18 +66,19 @@ func (s *Shard) intercept(ctx context.Context, to chan<- raft.RPC) {
 // hasSnapshot reports whether this replica has the entry at which a snapshot ends. It sends the local Raft a probe:
 // an empty AppendEntries, which succeeds only if that entry exists. The probe queues behind the requests that Raft
 // is still working on, so the answer takes them into account.
-func (s *Shard) hasSnapshot(ctx context.Context, to chan<- raft.RPC, req *raft.InstallSnapshotRequest) bool {
+func (s *Shard) hasSnapshot(ctx context.Context, toRaft chan<- raft.RPC, req *raft.InstallSnapshotRequest) bool {
 	if req.LastLogIndex == 0 {
 		return false
 	}
 
-	// The first probe may wait behind another snapshot, which skipTruncated sees only the second time.
+	// Probe twice. Raft may still be installing another snapshot, which truncates the log while the first probe waits.
+	// skipTruncated can take that into account only for the second probe.
 	for range 2 {
 		probe := &raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term, PrevLogEntry: req.LastLogIndex, PrevLogTerm: req.LastLogTerm}
 		s.skipTruncated(probe)
 		responses := make(chan raft.RPCResponse, 1)
 		select {
-		case to <- raft.RPC{Command: probe, RespChan: responses}:
+		case toRaft <- raft.RPC{Command: probe, RespChan: responses}:
 		case <-ctx.Done():
 			return false
 		}
@@ -115,26 +116,26 @@ func (s *Shard) skipTruncated(req *raft.AppendEntriesRequest) {
 	if err != nil || len(snapshots) == 0 {
 		return
 	}
-	truncated := snapshots[0].Index
+	lastTruncated := snapshots[0].Index
 	if first > 0 {
-		truncated = min(truncated, first-1)
+		lastTruncated = min(lastTruncated, first-1)
 	}
 
-	skipped := raftlog.EntryID{Term: req.PrevLogTerm, Index: req.PrevLogEntry}
+	lastSkipped := raftlog.EntryID{Term: req.PrevLogTerm, Index: req.PrevLogEntry}
 	rest := req.Entries
-	for len(rest) > 0 && rest[0].Index <= truncated {
-		skipped = raftlog.EntryID{Term: rest[0].Term, Index: rest[0].Index}
+	for len(rest) > 0 && rest[0].Index <= lastTruncated {
+		lastSkipped = raftlog.EntryID{Term: rest[0].Term, Index: rest[0].Index}
 		rest = rest[1:]
 	}
 
-	inSnapshot := skipped.Index > 0 && skipped.Index <= truncated
-	ofOtherHistory := skipped.Term > snapshots[0].Term
+	inSnapshot := lastSkipped.Index > 0 && lastSkipped.Index <= lastTruncated
+	ofOtherHistory := lastSkipped.Term > snapshots[0].Term
 	if !inSnapshot || ofOtherHistory {
 		return
 	}
 
-	// Without a previous entry, Raft has nothing to compare.
-	req.LeaderCommitIndex = min(req.LeaderCommitIndex, skipped.Index+uint64(len(rest)))
+	// Clear the previous entry, so that Raft skips the comparison. Commit no further than this request reaches.
+	req.LeaderCommitIndex = min(req.LeaderCommitIndex, lastSkipped.Index+uint64(len(rest)))
 	req.PrevLogEntry = 0
 	req.PrevLogTerm = 0
 	req.Entries = rest

@@ -39,7 +39,7 @@ func (l *lag) lostLeader() {
 	l.hasCaughtUp = false
 }
 
-// drop is called with mu held.
+// drop removes the samples that this replica has reached by applying the entries up to an index. The caller holds mu.
 func (l *lag) drop(applied uint64) {
 	for len(l.waiting) > 0 && l.waiting[0].index <= applied {
 		l.waiting = l.waiting[1:]
@@ -47,8 +47,8 @@ func (l *lag) drop(applied uint64) {
 	}
 }
 
-// at returns the lag. If starting is true, it is only a lower bound: the entries may be from before the start,
-// or from a time without a leader.
+// at returns how long ago this replica heard of the oldest entry that it still lacks. starting is true if the replica has
+// not caught up since it started or lost its leader. The real lag may then be longer.
 func (l *lag) at(applied uint64, now time.Time) (d time.Duration, starting bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

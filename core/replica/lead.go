@@ -16,10 +16,10 @@ import (
 
 // leadership is what this node knows about the leader of a shard.
 type leadership struct {
-	leading    atomic.Bool  // this node leads, and has applied the first entry of its term
-	elected    atomic.Bool  // this node leads, according to Raft
+	leading    atomic.Bool  // this node is elected, and has also applied the first entry of its term
+	elected    atomic.Bool  // this node leads according to Raft, but may not have applied all earlier entries yet
 	transfers  sync.Mutex   // held during a transfer that this node has started: one at a time
-	stuckSince atomic.Int64 // steady.Nano since when Raft has refused entries because of a transfer; 0: it does not
+	stuckSince atomic.Int64 // when Raft began to refuse entries because of a transfer, as steady.Nano; 0: it accepts them
 
 	misaddressed atomic.Bool // the latest result of checkAddress
 	nextHandOver time.Time   // leaveIfUseless does nothing before this time; owned by the goroutine lead
@@ -66,7 +66,7 @@ func (s *Shard) lead(ctx context.Context) {
 	s.raft.RegisterObserver(observer)
 	defer s.raft.DeregisterObserver(observer)
 
-	// Only a leader has ticks: waking up is most of what an idle follower costs.
+	// The ticker is stopped while this node follows, because wake-ups are most of the CPU cost of an idle follower.
 	every := min(tickEvery, s.node.cfg.Heartbeat/2)
 	tick := time.NewTicker(every)
 	defer tick.Stop()
@@ -138,6 +138,7 @@ func (s *Shard) setLeading(lead bool) {
 // node may not have applied all entries of earlier leaders.
 func (s *Shard) startTerm(term uint64) {
 	if s.codec.Term == nil {
+		// This shard has no first section, so a barrier shows when the earlier entries are applied.
 		s.proposer.lead(nil)
 		f := s.raft.Barrier(0)
 		s.run(func(context.Context) {
@@ -215,6 +216,7 @@ func (s *Shard) checkStuck(ctx context.Context) {
 		return
 	}
 
+	// Try another entry. If Raft accepts it, stuckSince is cleared.
 	s.transferSeen(s.proposeEmpty(ctx))
 }
 

@@ -23,21 +23,21 @@ const (
 	// farInFlight bounds the requests in flight to a follower in another region: one for every entry in flight, one
 	// of Raft's own, and one that waits for a response.
 	farInFlight = maxInFlight + 2
-	// batchDelayFar is when an entry that is not full is proposed although others are in flight. It is used where a
-	// commit takes at least farCommit: between regions, waiting for the previous entry would double the latency of a
-	// publish.
+	// batchDelayFar is how long an entry that is not full waits after the previous one, while that is still in flight. It
+	// applies between regions, where waiting for the previous commit would double the latency of a publish.
 	batchDelayFar = 5 * time.Millisecond
 	// batchDelayNear is the same delay within a region. There it is better to wait for the previous entry, because
 	// the next one gets fuller. Only a commit that takes unusually long is not waited for.
 	batchDelayNear = 25 * time.Millisecond
-	farCommit      = 10 * time.Millisecond
+	// farCommit is the duration of a commit from which a shard's voters are assumed to be in different regions.
+	farCommit = 10 * time.Millisecond
 	// After the responses of an entry were sent, a busy shard waits for the next publishes, which need some time to
 	// arrive. It waits for half of a commit's duration, within these bounds. Without the wait, every other entry
 	// would contain only the first publish.
 	gatherMin = time.Millisecond
 	gatherMax = 5 * time.Millisecond
-	// contentionMax bounds the additional wait while other shards are busy. With eight shards and 256 publishes
-	// outstanding, an entry then has 26 of the possible 32, and a longer wait saves nothing.
+	// contentionMax bounds the additional wait while other shards are busy. With 256 publishes outstanding on eight shards,
+	// an entry then collects 26 of its shard's 32 publishes, and a longer wait saves nothing.
 	contentionMax = 15 * time.Millisecond
 	// contentionLasts is the idle time after which a shard forgets that others were busy. So one long message in a quiet
 	// shard does not wait for a load that has ended.
@@ -48,7 +48,8 @@ const (
 	paceBytes = 8 << 10
 	// paceSlack delays a paced entry's timer, so that an arriving section usually wakes the proposer first, which is cheaper.
 	paceSlack = time.Millisecond
-	// A wait was useful if the entry has at least paceSections sections: about 500 a second.
+	// The pacer counts a wait as useful if the entry has collected at least paceSections sections. That takes about 500
+	// sections a second.
 	paceSections = 3
 	// After at most paceCredit useless waits in a row, the pacer is off for at least paceRest entries, so
 	// that its attempts delay less than one entry in a hundred.

@@ -92,6 +92,8 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 	if err := s.bootstrapChild(child); err != nil {
 		return nil, fmt.Errorf("shard %d: %w", id, store.WrapCorruption(err))
 	}
+
+	// This is a deliberate bug for tests: see planted.go.
 	if plantedSecondGroup && !slices.Contains(n.cfg.Shards, id) {
 		_ = s.bootstrap([]Peer{{ID: n.cfg.Node, Address: n.cfg.Address, Voter: true}})
 	}
@@ -141,30 +143,31 @@ func (s *Shard) loadState(child *pendingChild) error {
 	if err != nil {
 		return err
 	}
-	first, err := s.logs.FirstIndex()
+	firstLogIndex, err := s.logs.FirstIndex()
 	if err != nil {
 		return err
 	}
-	last, err := s.logs.LastIndex()
+	lastLogIndex, err := s.logs.LastIndex()
 	if err != nil {
 		return err
 	}
-	mark := s.snaps.index()
+	snapshotIndex := s.snaps.index()
 
 	switch {
-	case mark > truncatable:
-		return fmt.Errorf("shard %d: the state store ends at %d, the log was truncated up to %d: %w", s.id, max(pos.Index, truncatable), mark, ErrCorrupt)
-	case pos.Index > last && pos.Index > pos.Restored && pos.Index > mark && !s.node.cfg.salvage:
-		// Entries are durable in the log before they are applied.
-		return fmt.Errorf("shard %d: the log ends at %d, but %d was applied: %w", s.id, last, pos.Index, ErrCorrupt)
+	case snapshotIndex > truncatable:
+		// The store is made durable up to an index before a snapshot is marked there, so the store has lost data.
+		return fmt.Errorf("shard %d: the state store ends at %d, the log was truncated up to %d: %w", s.id, max(pos.Index, truncatable), snapshotIndex, ErrCorrupt)
+	case pos.Index > lastLogIndex && pos.Index > pos.Restored && pos.Index > snapshotIndex && !s.node.cfg.salvage:
+		// Entries are durable in the log before they are applied. This state is not from a snapshot, so the log has lost data.
+		return fmt.Errorf("shard %d: the log ends at %d, but %d was applied: %w", s.id, lastLogIndex, pos.Index, ErrCorrupt)
 	}
 
-	if last > 0 && mark > last {
+	if lastLogIndex > 0 && snapshotIndex > lastLogIndex {
 		// The process has crashed after it marked a peer's snapshot and before it cleared the log.
-		if err := s.logs.DeleteRange(first, last); err != nil {
+		if err := s.logs.DeleteRange(firstLogIndex, lastLogIndex); err != nil {
 			return err
 		}
-		last = 0
+		lastLogIndex = 0
 	}
 
 	// An interrupted snapshot or split may have left other generations.
@@ -180,7 +183,7 @@ func (s *Shard) loadState(child *pendingChild) error {
 	s.setPosition(pos)
 
 	s.noteTime(pos.Term)
-	if err := s.readTime(last); err != nil {
+	if err := s.readTime(lastLogIndex); err != nil {
 		return err
 	}
 	s.clock.resume(s.node.savedClocks[s.id])

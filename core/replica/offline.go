@@ -44,7 +44,7 @@ func OpenCopy(cfg Config, scratch string, log *slog.Logger) (o *Offline, err err
 	if err == nil {
 		cfg.Dir = scratch
 		cfg.salvage = true
-		cfg.Address = "unknown"
+		cfg.Address = "unknown" // Config requires an address, but the copy never connects to a peer
 		o, err = openOffline(cfg, log)
 	}
 	if err != nil {
@@ -93,7 +93,8 @@ type Replayed struct {
 func (o *Offline) Replay(id uint32) (*Replayed, error) {
 	r, err := o.replay(id, math.MaxUint64)
 	if applyErr, ok := errors.AsType[*applyError](err); ok && errors.Is(err, machine.ErrCorrupt) {
-		r, err = o.replay(id, applyErr.index-1) // again, because the machine has applied a part of that entry
+		// The machine has applied a part of the damaged entry, so load it again and stop before that entry.
+		r, err = o.replay(id, applyErr.index-1)
 		r.Stopped = fmt.Sprintf("entry %d cannot be applied (%v)", applyErr.index, applyErr.err)
 	}
 	return r, err
@@ -128,7 +129,7 @@ type Draft struct {
 	machine.Batch
 	writes   *store.Batch
 	node     *Node
-	hasSpace func() bool // nil: no running shard shares the disk
+	hasSpace func() bool // checks the disk before each commit; nil if no running shard shares the disk
 
 	Index uint64 // at which the shard's log begins
 }

@@ -41,7 +41,7 @@ type earlyFuture struct {
 	got     any
 }
 
-// Error waits for this node's log or, if that is refused, for Raft.
+// Error returns nil as soon as plantEarlyApply has applied the entry. If Raft finishes first, it returns Raft's result.
 func (f *earlyFuture) Error() error {
 	defer early.Delete(&f.payload[0])
 	failed := make(chan error, 1)
@@ -81,12 +81,14 @@ func plantEarlyApply(s *Shard, logs []*raft.Log) {
 	if !plantedAck {
 		return
 	}
+
 	v, _ := stashes.LoadOrStore(s, &stash{})
 	kept := v.(*stash)
 	if !s.elected.Load() {
 		kept.logs = nil
 		return
 	}
+
 	for _, l := range logs {
 		if l.Type == raft.LogCommand && len(l.Data) > 0 {
 			kept.logs = append(kept.logs, l)
@@ -95,6 +97,7 @@ func plantEarlyApply(s *Shard, logs []*raft.Log) {
 	if !s.leading.Load() || len(kept.logs) == 0 {
 		return
 	}
+
 	for i, effects := range s.applyBatch(kept.logs) {
 		if effects != nil { // nil: Raft was faster, and responds
 			earlyEffects(kept.logs[i].Data) <- effects

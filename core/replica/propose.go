@@ -198,8 +198,8 @@ func (p *proposer) contention() time.Duration {
 	return min(time.Duration(p.othersInFlight*float64(p.avgCommit)), contentionMax)
 }
 
-// countOthers is called when an entry ends, before recordCommit. n is the number of entries that other shards have
-// in flight, and began is when the entry was proposed.
+// countOthers updates othersInFlight when an entry ends. n is the number of entries that other shards have in flight, and
+// began is when the entry was proposed. It must be called before recordCommit, which overwrites lastOutcome.
 func (p *proposer) countOthers(n int, began time.Time) {
 	if began.Sub(p.lastOutcome) > contentionLasts {
 		p.othersInFlight = 0
@@ -215,7 +215,7 @@ func (p *proposer) paced() bool {
 // recordCommit updates the durations of a commit.
 func (p *proposer) recordCommit(took time.Duration) {
 	p.lastOutcome = time.Now()
-	p.avgCommit += (took - p.avgCommit) / 8
+	p.avgCommit += (took - p.avgCommit) / 8 // a moving average
 
 	// bestCommit grows slowly, so that it follows when the voters move further away.
 	p.bestCommit += p.bestCommit / 256
@@ -314,8 +314,8 @@ func (p *proposer) stop(why error) {
 
 func (p *proposer) wait() { p.done.Wait() }
 
-// next waits until there are enough sections for an entry, and returns them. If it returns none, the followers must
-// be notified of the last commit.
+// next waits until an entry is due, and returns its sections. If it returns no sections and true, the followers must be
+// notified of the last commit instead. It returns false when the proposer is closed.
 func (p *proposer) next() ([]section, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -333,7 +333,7 @@ func (p *proposer) next() ([]section, bool) {
 		}
 	}
 
-	p.notifyAt = time.Time{} // this entry notifies them
+	p.notifyAt = time.Time{} // this entry carries the commit index to the followers
 	if p.timer.Stop() {
 		p.timerAt = time.Time{}
 	}
@@ -373,6 +373,8 @@ func (p *proposer) propose() {
 			continue
 		}
 
+		// An entry has two times: the leader's time of day (Day), which people see, and the shard's own time (now), which the
+		// machine runs on.
 		sections = sections[:0]
 		if s.codec.Day != nil && s.Allows(rpc.LevelDay) {
 			sections = s.codec.Day(sections, s.clock.clock.Day().UnixMilli())
@@ -388,7 +390,7 @@ func (p *proposer) propose() {
 
 		began := time.Now()
 		future := s.raft.Apply(payload, 0)
-		plantEarlyAck(&future, payload)
+		plantEarlyAck(&future, payload) // does nothing in a normal build: see planted.go
 		p.flight <- proposal{future: future, sections: batch, began: began}
 	}
 }

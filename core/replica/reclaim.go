@@ -14,8 +14,8 @@ const (
 	reclaimCooldown = 10
 )
 
-// reclaimWhenFull is the goroutine that frees what has expired while the disk is nearly full. Logs are truncated and
-// tables are merged as a result of writes, and there are hardly any then.
+// reclaimWhenFull is the goroutine that frees the space of expired data while the disk is nearly full. Normally new writes
+// cause the logs to be truncated and the store's tables to be merged, but a nearly full node writes almost nothing.
 func (n *Node) reclaimWhenFull(ctx context.Context) {
 	for interval := reclaimEvery; ; {
 		select {
@@ -34,6 +34,7 @@ func (n *Node) reclaimWhenFull(ctx context.Context) {
 	}
 }
 
+// reclaim truncates the log of each shard, and then removes deleted records from the store's files.
 func (n *Node) reclaim(ctx context.Context) error {
 	if !n.disk.fitsFlush() {
 		return ErrDiskFull

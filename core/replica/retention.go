@@ -12,20 +12,20 @@ import (
 // the log are kept for longer: for Config.LogAge, and up to maxLogAge while a follower needs them, within
 // Config.LogBytes.
 
-// retainFrom returns the first index of the oldest file to keep. files are sorted, the newest one first. need is the
-// first index that a follower needs.
-func retainFrom(files []raftlog.File, need uint64, budget int64, age time.Duration) uint64 {
-	from := uint64(math.MaxUint64)
+// retainFrom returns the first index of the oldest file to keep, or math.MaxUint64 to keep none. files are sorted, the
+// newest one first. neededIndex is the first index that a follower needs.
+func retainFrom(files []raftlog.File, neededIndex uint64, budgetBytes int64, maxAge time.Duration) uint64 {
+	firstKept := uint64(math.MaxUint64)
 	for _, f := range files {
-		needed := need < from && f.Age < maxLogAge
-		budget -= f.Bytes
-		expired := f.Age >= age && !needed
-		if budget < 0 || expired {
+		needed := neededIndex < firstKept && f.Age < maxLogAge
+		budgetBytes -= f.Bytes
+		expired := f.Age >= maxAge && !needed
+		if budgetBytes < 0 || expired {
 			break
 		}
-		from = f.First
+		firstKept = f.First
 	}
-	return from
+	return firstKept
 }
 
 // truncatable returns up to which index the log is truncated, when Raft requests the indexes from lo to hi.
@@ -44,15 +44,16 @@ func (s *Shard) truncatable(lo, hi uint64) (uint64, error) {
 	return hi, nil
 }
 
-// oldestNeeded returns the lowest index from first on that a follower of this leader needs.
-func (s *Shard) oldestNeeded(first uint64) (neededIndex uint64, followerID string) {
+// oldestNeeded returns the lowest index that a follower of this leader still needs, or math.MaxUint64 if there is none.
+// It ignores the followers that need entries before firstLogIndex, because they get a snapshot anyway.
+func (s *Shard) oldestNeeded(firstLogIndex uint64) (neededIndex uint64, followerID string) {
 	neededIndex = math.MaxUint64
 	for _, p := range s.Peers() {
 		f := s.followers.Get(s.raft.CurrentTerm(), p.ID)
 
 		// Raft also reads the entry before the next one that it sends.
 		from := max(f.Match, f.PendingSnapshot)
-		canUseLog := from > 0 && from+1 >= first
+		canUseLog := from > 0 && from+1 >= firstLogIndex
 		if canUseLog && from < neededIndex {
 			neededIndex, followerID = from, p.ID
 		}

@@ -58,8 +58,8 @@ type Shard struct {
 	unstored unstored
 	splits   []uint32 // the children that the current batch of entries has made
 
-	wiped  flagFile
-	wiping job
+	wiped  flagFile // holds the ID of the last reshard whose moved rooms are gone from the disk
+	wiping job      // the background work of Wipe
 
 	clock    shardClock
 	readings voterReadings
@@ -86,7 +86,7 @@ func openShard(n *Node, id uint32) (*Shard, error) {
 	if err := s.replay(s.logs.Applied()); err != nil {
 		return nil, errors.Join(err, s.logs.Close())
 	}
-	s.splits = nil // Open finds them in the store
+	s.splits = nil // the replay may have split the shard, but Open finds those children in the store
 
 	s.proposer = newProposer(s)
 	s.notifier.busy = map[raft.ServerID]notification{}
@@ -189,9 +189,9 @@ func (s *Shard) closeTransport() {
 // errAbandoned: a shard could not be stopped, and its files stay open.
 var errAbandoned = errors.New("not stopped")
 
-// leave stops the proposer with the error why. It stops Raft when all proposals have their outcome, because Raft does
-// not report entries that it commits while it stops. It waits at most outcomeTimeout, and does not wait until Raft has
-// stopped.
+// leave stops the proposer, and fails its queued sections with the given error. It then waits up to outcomeTimeout for the
+// proposals in flight, because Raft does not report entries that it commits while it stops. Finally it asks Raft to stop,
+// without waiting for that. The returned channel is closed when all proposals have their outcome.
 func (s *Shard) leave(why error) (responded <-chan struct{}) {
 	s.proposer.stop(why)
 

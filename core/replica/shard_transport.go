@@ -27,13 +27,15 @@ func (t shardTransport) Consumer() <-chan raft.RPC { return t.inbound }
 
 func (t shardTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if raftnet.IsHeartbeat(args) {
-		t.AwaitHeartbeat(id) // first, or a follower that has just started would get an old index
+		// Wait until the heartbeat is due before encoding it. Otherwise a follower that has just started would get an old index.
+		t.AwaitHeartbeat(id)
 		beat := *args
 		beat.Leader = t.shard.encodeHeartbeat(args.Term, id) //nolint:staticcheck // see shardTransport
 		return t.Transport.AppendEntries(id, target, &beat, resp)
 	}
 
-	// After each failure Raft backs off longer, up to 10 s, even if the follower has returned meanwhile.
+	// Wait for an unreachable follower instead of failing. After each failure Raft would back off longer, up to 10 s, even
+	// if the follower has returned meanwhile.
 	if err := t.shard.awaitReturn(t.shard.ctx, args.Term, string(id)); err != nil {
 		return err
 	}
@@ -56,8 +58,8 @@ func (t shardTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 	return err
 }
 
-// shorten removes the entries beyond a number of bytes from a request, and reports whether there were any. Raft reads
-// from the request how far it has come.
+// shorten removes the entries beyond limit bytes from a request, but never the first one, and reports whether it removed
+// any. It changes the request in place, because Raft reads it afterwards to learn which entries the follower has received.
 func shorten(req *raft.AppendEntriesRequest, limit int) bool {
 	for i, l := range req.Entries {
 		limit -= len(l.Data)
@@ -92,7 +94,8 @@ func (t shardTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	})
 }
 
-// InstallSnapshot keeps the entries that the follower needs after the snapshot: see retention.go.
+// InstallSnapshot sends a snapshot. It records the snapshot's index meanwhile, so that the log keeps the entries that the
+// follower needs next: see retention.go.
 func (t shardTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	// Raft makes a last attempt to reach a node that it has removed. If a successor has that address by now, it
 	// would get a snapshot with members among which it is missing.
@@ -101,6 +104,7 @@ func (t shardTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddr
 	}
 
 	t.shard.followers.Update(args.Term, id, func(f *raftnet.Follower) { f.PendingSnapshot = args.LastLogIndex })
+	// To send the next entries, Raft needs the term of the snapshot's last entry, even if the log no longer has that entry.
 	if first, err := t.shard.logs.FirstIndex(); err == nil && (first == 0 || args.LastLogIndex < first) {
 		t.shard.logs.SetPreceding(raftlog.EntryID{Term: args.LastLogTerm, Index: args.LastLogIndex})
 	}

@@ -25,15 +25,15 @@ func (w *writeTimes) add(took time.Duration, now time.Time) {
 	w.ended = now
 }
 
-// slow reports whether the current or the latest write has taken more than twice unit, or each of the latest three
-// more than 0.4 times unit. running is the age of the current write. Writes that ended long ago are ignored.
-func (w *writeTimes) slow(running, unit time.Duration, now time.Time) bool {
+// slow reports whether the disk is slow. With a unit of 1 s, that means that the current or the latest write has taken more
+// than 2 s, or each of the latest three more than 0.4 s. Writes that ended long ago are ignored.
+func (w *writeTimes) slow(currentWriteAge, unit time.Duration, now time.Time) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if now.Sub(w.ended) > writeTimesLast {
-		return running > 2*unit
+		return currentWriteAge > 2*unit
 	}
-	return max(running, w.latest[0]) > 2*unit || slices.Min(w.latest[:]) > unit*2/5
+	return max(currentWriteAge, w.latest[0]) > 2*unit || slices.Min(w.latest[:]) > unit*2/5
 }
 
 // WriteTime returns how long the latest write to a log has taken.
@@ -61,7 +61,8 @@ func (s *Shard) health(slowDisk bool) election.Health {
 	}
 }
 
-// unfitToLead is stricter than slowDisk, so that nodes whose disks are about equally slow keep their leader.
+// unfitToLead reports whether this follower should ask not to be made the leader. Its thresholds for the disk are half of
+// those of slowDisk, so that nodes whose disks are about equally slow keep their leader.
 func (s *Shard) unfitToLead(now time.Time) bool {
 	slowDisk := s.node.writes.slow(s.logs.Hung(now), s.node.unit()/2, now)
 	return s.health(slowDisk).Unfit()
@@ -111,7 +112,9 @@ func (s *Shard) checkAddress(group election.Group) {
 func (s *Shard) fasterVoter(now time.Time) (Peer, bool) {
 	lastIndex := s.raft.LastIndex()
 	if first, ok := s.logs.LastOverlap(); ok {
-		lastIndex = min(lastIndex, first) // responses to later entries wait behind this one
+		// The followers' responses to later entries are held back until this leader's own write has ended. So do not
+		// require that they have confirmed those entries.
+		lastIndex = min(lastIndex, first)
 	}
 	writeHangs := s.logs.Hung(now) > 2*s.node.unit()
 

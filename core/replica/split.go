@@ -12,9 +12,12 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A split divides a shard's state at one entry into the shard's next generation and the first one of a new shard, the
-// child. The entry's own writes go only there. One durable write then switches both positions, and stores the child's
-// members. After a crash before that write, the entry is applied again; after it, the child is opened: see child.go.
+// A split divides a shard's state between the shard itself and a new shard, the child. It leaves the current generation
+// (copy) of the shard's keys as it is, and writes two new ones: the shard's next generation and the child's first. The writes
+// of the log entry that decides the split go only to the new generations.
+//
+// One durable write then switches both shards to them, and stores the child's members. After a crash before that write, the
+// entry is applied again. After a later crash, the child is opened: see child.go.
 
 // lastReshard returns the id of the last reshard that the machine has carried out, or 0. view is held.
 func (s *Shard) lastReshard() uint64 {
@@ -44,6 +47,7 @@ func (s *Shard) splitIfDecided(previousReshard uint64, position *store.Position)
 	return nil
 }
 
+// split completes both new generations, loads them, and switches to them. The calls of hooks.at let tests fail each step.
 func (s *Shard) split(m machine.Splitting, cmd *rpc.CutShard, next store.Position) error {
 	u := &s.unstored
 	n := s.node
@@ -73,7 +77,7 @@ func (s *Shard) split(m machine.Splitting, cmd *rpc.CutShard, next store.Positio
 		return err
 	}
 
-	u.copy = nil // from here on, the copy may be the valid state
+	u.copy = nil // the copy is about to become the valid state, so dropCopy must no longer delete it
 	divided.batch.SwitchTo(s.id, next)
 	if divided.writesChild {
 		members, err := proto.Marshal(cmd)
@@ -96,7 +100,8 @@ func (s *Shard) split(m machine.Splitting, cmd *rpc.CutShard, next store.Positio
 	return n.store.Purge(s.id, next.Generation)
 }
 
-// divide leaves both complete states in unstored.copy. It does whatever an early copy has not done.
+// divide completes the states of both shards in unstored.copy. It continues the early copy that PrepareSplit has begun in
+// the background, if there is one.
 func (s *Shard) divide(m machine.Splitting, reshard *rpc.Cut) error {
 	u := &s.unstored
 	if u.err != nil {

@@ -42,10 +42,10 @@ type splitCopy struct {
 
 	source, parentSpace, childSpace store.Space
 
-	next        []byte // the keys before it are copied
-	complete    bool   // all keys are copied
-	flushed     bool   // and the copy is on the disk, so that the split has little to wait for
-	requestedAt time.Time
+	next        []byte    // the keys before it are copied
+	complete    bool      // all keys are copied
+	flushed     bool      // the complete copy is on the disk, so the split has little to wait for
+	requestedAt time.Time // when PrepareSplit was last called
 }
 
 // PrepareSplit copies the state in the background, so that the entry with the reshard has little left to do. It returns at
@@ -60,7 +60,7 @@ func (s *Shard) PrepareSplit(reshard *rpc.Cut) (*rpc.StepResult, error) {
 	switch {
 	case !ok || reshard.GetFrom() != s.id || !validChild:
 		return nil, fmt.Errorf("shard %d cannot be split from shard %d", reshard.GetTo(), s.id)
-	case m.Decision().GetCut().GetId() >= reshard.GetId():
+	case m.Decision().GetCut().GetId() >= reshard.GetId(): // the reshard is already decided, so there is nothing to prepare
 		return &rpc.StepResult{}, nil
 	}
 
@@ -84,7 +84,7 @@ func (s *Shard) PrepareSplit(reshard *rpc.Cut) (*rpc.StepResult, error) {
 			return nil, err
 		}
 
-		// The copy is compressed only when the store merges it.
+		// Require twice the shard's size, because the copy is not compressed until the store merges it.
 		if lacks := s.node.disk.missingBytes(2 * size); lacks > 0 {
 			why := fmt.Sprintf("the disk needs %d MiB more free space for a second copy of shard %d; free some space, or enlarge the disk", lacks>>20+1, s.id)
 			return &rpc.StepResult{Waiting: why, Blocked: true}, nil
@@ -189,7 +189,8 @@ func (s *Shard) copyEarly(ctx context.Context, c *splitCopy) {
 	}
 }
 
-// continueCopy does one step of copyEarly, and returns when the next one is due.
+// continueCopy does one step of copyEarly, and returns when the next one is due. wanted is false if the copy has been used,
+// replaced or given up. Once the copy is on the disk, each step only checks that it is still wanted.
 func (s *Shard) continueCopy(c *splitCopy) (delay time.Duration, wanted bool, err error) {
 	u := &s.unstored
 	s.view.RLock()
@@ -221,7 +222,7 @@ func (s *Shard) continueCopy(c *splitCopy) (delay time.Duration, wanted bool, er
 // step copies the next chunk.
 func (c *splitCopy) step() error {
 	from := c.next
-	c.complete = true
+	c.complete = true // unless the scan stops at a full chunk
 	err := c.shard.node.store.Reader(c.source).Scan(from, nil, false /* reverse */, func(key, value []byte) bool {
 		if c.batch.Len() >= copyChunk {
 			c.next = bytes.Clone(key)

@@ -28,6 +28,7 @@ const (
 // Wipe removes from the disk the data of the rooms that reshards have moved away. It returns nil when no file has
 // any of it. Until then it works in the background, and returns an error that says what it is doing.
 func (s *Shard) Wipe(ctx context.Context) error {
+	// Another reshard may happen during a wipe, so repeat until the newest one has been wiped.
 	for {
 		s.view.RLock()
 		reshard := s.lastReshard()
@@ -35,7 +36,7 @@ func (s *Shard) Wipe(ctx context.Context) error {
 		s.view.RUnlock()
 
 		id := strconv.FormatUint(reshard, 10)
-		wipedID := s.wiped.why.Load()
+		wipedID := s.wiped.why.Load() // the content of wipedFile
 		alreadyWiped := wipedID != nil && *wipedID == id
 		if reshard == 0 || alreadyWiped {
 			return nil
@@ -101,6 +102,7 @@ func (s *Shard) followerNeeds(index uint64) bool {
 	})
 }
 
+// wipeState removes the shard's earlier generations and deleted records from the store's files.
 func (s *Shard) wipeState(ctx context.Context) error {
 	if err := s.storeApplied(); err != nil {
 		return err
@@ -115,7 +117,8 @@ func (s *Shard) wipeState(ctx context.Context) error {
 	})
 }
 
-// Scrub is Wipe for the replicas that this node has deleted, and for the copies of splits that did not happen.
+// Scrub removes from the disk the data of the replicas that this node has deleted, and the copies for splits that did not
+// happen. Like Wipe, it works in the background, and returns an error that says what it is doing until it has finished.
 func (n *Node) Scrub(ctx context.Context) error {
 	for n.leftovers.isSet() {
 		err := n.scrubbing.await(ctx, n.run, func(ctx context.Context) error {
@@ -128,7 +131,7 @@ func (n *Node) Scrub(ctx context.Context) error {
 				return unused, err
 			})
 
-			// If more was discarded meanwhile, the flag stays set for another round.
+			// Each call of discard stores a new pointer. If one has happened meanwhile, the flag stays set for another round.
 			n.children.mu.Lock()
 			defer n.children.mu.Unlock()
 			if err == nil && n.leftovers.why.Load() == before {
@@ -234,7 +237,8 @@ type job struct {
 	err     error         // of the last one, until a caller has got it
 }
 
-// await starts work unless the job is running, and waits a moment for its end.
+// await starts the work unless the job is running, and waits up to jobWait for its result. If the job is still running
+// then, the error is its status. If a job has failed while nobody was waiting, the next call only returns that error.
 func (j *job) await(ctx context.Context, run func(func(context.Context)) bool, work func(context.Context) error) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -15,8 +15,9 @@ import (
 const (
 	// PoolLimit bounds the records of one pool.
 	PoolLimit = 10_000
-	// shares is the number of equal shares in a pool. A source that exceeds one share loses its records first. If
-	// shares shrank with the number of sources, rooms that ended long ago would leave an active room a single record.
+	// shares sets a source's share of its pool: the pool's limit divided by this number. A source that exceeds its share
+	// loses its records first. The number is fixed: if the pool were divided among all sources, rooms that ended long ago
+	// would shrink the share of an active room to a single record.
 	shares = 10
 	// applicationPools is how many full pools all applications may have together.
 	applicationPools = 5
@@ -26,7 +27,7 @@ const (
 const (
 	Staff = ""      // staff's changes, and all records from before rpc.LevelModeration
 	Reads = "reads" // staff's reads of users' content
-	Edges = "edges" // edges that attach and leave, which follows the load
+	Edges = "edges" // edges that attach and leave, as they do whenever the load changes
 
 	applicationPrefix = "app:"
 )
@@ -41,7 +42,7 @@ func Application(m *rpc.Moderate) Owner { return Owner{applicationPrefix + m.App
 type Log struct {
 	all            records
 	pools          map[string]*pool
-	ofApplications int
+	ofApplications int // the number of records in the pools of all applications
 }
 
 type pool struct {

@@ -5,14 +5,14 @@ import (
 	"slices"
 )
 
-// agreeMS is the largest difference between estimates that agree.
+// agreeMS is how far two estimates may differ, in milliseconds, and still count as agreeing.
 const agreeMS = 2000
 
 // A Reading is what a voter knows of its shard's time, in Unix milliseconds.
 type Reading struct {
 	Term   uint64 // the newest term whose time the voter has seen
-	TimeMS int64  // a lower bound of that term's time
-	Sure   bool   // the voter has counted all the time, so the bound is close
+	TimeMS int64  // the shard's time, as that term's leader counts it, is at least this
+	Sure   bool   // the voter's clock has run without interruption, so TimeMS is close to the real value
 
 	// EstimateMS is that term's time according to the voter's time of day, which may be wrong. 0: there is none.
 	EstimateMS int64

@@ -47,7 +47,7 @@ var (
 	_ raft.MonotonicLogStore = (*Log)(nil)
 )
 
-// write runs one write. Hung reports how long it takes.
+// write runs f, and reports its error as fatal. While f runs, began holds its start time, so that Hung can see it.
 func (g *Log) write(what string, began *atomic.Int64, f func() error) error {
 	began.Store(steady.Nano(time.Now()))
 	err := f()
@@ -77,17 +77,18 @@ func (g *Log) StoreLogs(logs []*raft.Log) error {
 	}
 
 	// An entry without a checksum was created by this node. All others come from the leader, and are verified.
-	created := false
+	createdHere := false
 	for _, l := range logs {
-		created = len(l.Extensions) == 0
-		if created { // this node is the leader
+		createdHere = len(l.Extensions) == 0
+		if createdHere { // this node is the leader
 			l.Extensions = encodeChecksum(l)
 		} else if err := Verify(l); err != nil {
+			// Nothing is written here: write only reports the error as fatal.
 			return g.write("write log", &g.storingSince, func() error { return fmt.Errorf("from the leader: %w", err) })
 		}
 	}
 
-	if created && g.mayOverlap(logs) {
+	if createdHere && g.mayOverlap(logs) {
 		g.overlap(logs)
 		return nil
 	}
@@ -153,7 +154,8 @@ func (g *Log) GetLog(index uint64, l *raft.Log) error {
 	return err
 }
 
-// DeleteRange removes the start of the log, its end, or after a peer's snapshot all of it.
+// DeleteRange removes the entries from lo to hi, inclusive. Raft uses it to remove the start of the log, its end, or the
+// whole log after it has installed a peer's snapshot.
 func (g *Log) DeleteRange(lo, hi uint64) error {
 	if err := g.AwaitAll(); err != nil {
 		return err

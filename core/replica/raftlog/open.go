@@ -74,6 +74,7 @@ func Open(opts Options) (_ *Log, err error) {
 
 // openWAL opens a log. Every failure that does not come from the system means that its files are damaged.
 func openWAL(dir string, segment int, age time.Duration, sealing *atomic.Bool, tail tailCheck, log hclog.Logger) (w *wal.WAL, err error) {
+	// bbolt maps its file into memory. Until this function returns, a memory fault is a panic that can be recovered below.
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if r := recover(); r != nil { // bbolt, which has the list of files, panics at a damaged page
@@ -108,7 +109,8 @@ func (g *Log) CheckProgress(snapshotIndex uint64) error {
 		return err
 	}
 
-	// An older release may have replaced the end of the log meanwhile, for a leader of a later term.
+	// The log is shorter than recorded. That is harmless if it ends in a later term: an older release, which does not update
+	// the progress file, may have replaced the end of the log for a new leader.
 	var lastEntry raft.Log
 	if last > 0 {
 		if err := g.GetLog(last, &lastEntry); err != nil {

@@ -80,7 +80,7 @@ func (s logFiles) unseal(info types.SegmentInfo) error {
 	if err := errors.Join(os.RemoveAll(tempDir), os.Mkdir(tempDir, 0o700)); err != nil {
 		return err
 	}
-	info.SizeLimit = math.MaxInt32
+	info.SizeLimit = math.MaxInt32 // so that Append does not seal the new file
 	w, err := segment.NewFiler(tempDir, growingFiles{fs.New()}).Create(info)
 	if err != nil {
 		return err
@@ -122,7 +122,7 @@ func (g growingFiles) Create(dir, name string, _ uint64) (types.WritableFile, er
 	return g.VFS.Create(dir, name, 0)
 }
 
-// An agingSegment is sealed with the first entry after its time, or after sealing was set.
+// An agingSegment is a log file that seals itself after the first write past its deadline, or after Log.Rotate.
 type agingSegment struct {
 	types.SegmentWriter
 	until   time.Time
