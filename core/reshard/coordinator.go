@@ -99,6 +99,7 @@ func (c *Coordinator) Run(ctx context.Context) {
 	}
 }
 
+// lead runs all jobs for one term as control's leader. It returns when ctx has ended and they have stopped.
 func (c *Coordinator) lead(ctx context.Context) {
 	defer c.steps.Reset()
 	defer c.blocked.Reset()
@@ -117,6 +118,8 @@ func (c *Coordinator) lead(ctx context.Context) {
 	jobs.Go(func() { c.repeat(ctx, confineJob, c.confine) })
 	jobs.Go(func() { c.repeat(ctx, controlJob, c.spreadControl) })
 
+	// The last job runs in this goroutine. It starts a mover for each new shard, chooses the next move, and reports
+	// progress.
 	hasMover := map[uint32]bool{}
 	chooser := chooser{Coordinator: c}
 	c.repeat(ctx, "choose", func(ctx context.Context, state *rpc.ControlState) *note {
@@ -131,7 +134,7 @@ func (c *Coordinator) lead(ctx context.Context) {
 	})
 }
 
-// state returns the newest state. shards.Set has it a moment later.
+// state returns the newest state, straight from control's state machine. The copy in shards.Set lags slightly behind.
 func (c *Coordinator) state() (state *rpc.ControlState) {
 	c.shards.ViewControl(func(m *control.Control) { state = m.State() })
 	return state
@@ -155,7 +158,8 @@ func failed(err error) *note {
 	return &note{text: err.Error(), failingSince: time.Now()}
 }
 
-// repeat does a job whenever the layout changes, and again and again while it returns a note.
+// repeat runs a job until ctx ends. A job returns nil if it has nothing to wait for, and then runs again when the layout
+// changes, or after checkEvery. A job that returns a note is retried with a backoff.
 func (c *Coordinator) repeat(ctx context.Context, name string, job func(context.Context, *rpc.ControlState) *note) {
 	for backoff := minBackoff; ctx.Err() == nil; {
 		state := c.state()

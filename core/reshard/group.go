@@ -32,6 +32,8 @@ func (rec *Reconciler) MoveReplicas(ctx context.Context, want *rpc.Replicas) (*r
 	return res, err
 }
 
+// move takes the next steps to give a shard's Raft group the wanted members. The result says what it is waiting for, and
+// is empty once the group is complete.
 func move(ctx context.Context, shard *replica.Shard, state *rpc.ControlState, want *rpc.Replicas, space *spaceCheck) (*rpc.StepResult, error) {
 	var wanted []replica.Peer
 	for _, n := range state.GetNodes() {
@@ -90,20 +92,21 @@ func addMembers(ctx context.Context, shard *replica.Shard, wanted []replica.Peer
 		case shard.Responds(p.ID):
 			return copying(shard, p), nil
 		default:
-			blocked = cmp.Or(blocked, silent(p))
+			blocked = cmp.Or(blocked, notResponding(p))
 		}
 	}
 	return blocked, nil
 }
 
+// copying returns the result for a member that has not caught up yet.
 func copying(shard *replica.Shard, to replica.Peer) *rpc.StepResult {
 	if !shard.Responds(to.ID) {
-		return silent(to)
+		return notResponding(to)
 	}
 	return &rpc.StepResult{Waiting: "copying to " + to.ID}
 }
 
-func silent(p replica.Peer) *rpc.StepResult {
+func notResponding(p replica.Peer) *rpc.StepResult {
 	return &rpc.StepResult{Waiting: p.ID + " does not answer: start it, or remove it with barrage core remove", Blocked: true}
 }
 
@@ -137,6 +140,7 @@ func removeMembers(ctx context.Context, shard *replica.Shard, wanted []replica.P
 	for _, p := range extra {
 		var err error
 		if i := slices.IndexFunc(wanted, func(w replica.Peer) bool { return w.ID == p.ID }); i >= 0 {
+			// The node is still wanted, but as a learner. Adding it again changes its role.
 			err = shard.AddPeer(ctx, wanted[i])
 		} else {
 			err = shard.RemovePeer(ctx, p.ID)

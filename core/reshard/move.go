@@ -29,6 +29,7 @@ type chooser struct {
 }
 
 func (c *chooser) choose(ctx context.Context, state *rpc.ControlState) {
+	// Finding out which nodes are down takes a call to each of them, so first check whether any move is due.
 	if c.nextMove(state, nil) == nil {
 		return
 	}
@@ -60,6 +61,7 @@ func (c *Coordinator) nextMove(state *rpc.ControlState, down []string) *rpc.Layo
 			moving++
 		}
 
+		// A reshard with a share splits a shard by hash. It delays the moves of all shards in its placement.
 		resharding := slices.ContainsFunc(changes, func(ch plan.Change) bool {
 			return ch.Shard == r.GetShard() || ch.Reshard.GetShare() != 0 && ch.Placement == rpc.PlacementOf(state, r.GetShard()).GetName()
 		})
@@ -114,16 +116,17 @@ func (m *mover) move(ctx context.Context, state *rpc.ControlState) *note {
 		switch {
 		case err != nil:
 			return failed(err)
-			// Count this as failing rather than blocked at first, because a node that does not respond may only be restarting.
 		case res.GetBlocked():
+			// Count this as failing rather than blocked at first, because a node that does not respond may only be restarting.
 			return &note{text: res.GetWaiting(), failingSince: time.Now()}
 		case res.GetWaiting() != "":
 			return waiting(res)
 		}
 
+		// The Raft group has the wanted members. Record it as settled, unless the layout has chosen other nodes meanwhile.
 		m.checked = time.Now()
 		return failed(m.record(ctx, func(state *rpc.ControlState) *rpc.LayoutStep {
-			if now := rpc.ReplicasOf(state, m.shard); now.GetSettled() || now.GetRevision() != r.GetRevision() {
+			if current := rpc.ReplicasOf(state, m.shard); current.GetSettled() || current.GetRevision() != r.GetRevision() {
 				return nil
 			}
 			return &rpc.LayoutStep{Step: &rpc.LayoutStep_Settled{Settled: m.shard}}
@@ -135,16 +138,16 @@ func (m *mover) move(ctx context.Context, state *rpc.ControlState) *note {
 	for _, id := range r.GetDeleting() {
 		nodes = append(nodes, shards.NodeOf(state, id))
 	}
-	done, n := m.callAll(ctx, nodes, func(ctx context.Context, p Peer) (*rpc.StepResult, error) {
+	cleanedNodes, pending := m.callAll(ctx, nodes, func(ctx context.Context, p Peer) (*rpc.StepResult, error) {
 		return p.CleanUp(ctx, &rpc.CleanUpRequest{Revision: layout.GetRevision()})
 	})
-	for _, id := range done {
+	for _, id := range cleanedNodes {
 		step := &rpc.LayoutStep{Step: &rpc.LayoutStep_Deleted{Deleted: &rpc.Deleted{Shard: m.shard, Node: id}}}
 		if err := m.record(ctx, func(*rpc.ControlState) *rpc.LayoutStep { return step }); err != nil {
 			return failed(err)
 		}
 	}
-	return n
+	return pending
 }
 
 // spreadControl gives each node its role in control.

@@ -63,7 +63,8 @@ func (c *Coordinator) callEach(ctx context.Context, nodes []*rpc.Node, request f
 	return errs
 }
 
-// callAll returns the nodes that have done a step, and what one of the others is waiting for.
+// callAll asks all nodes to do a step. done has the IDs of those that have finished it. pending says what one of the
+// others is waiting for, and is nil if all have finished.
 func (c *Coordinator) callAll(ctx context.Context, nodes []*rpc.Node, request func(context.Context, Peer) (*rpc.StepResult, error)) (done []string, pending *note) {
 	results := make([]*rpc.StepResult, len(nodes))
 	errs := c.callEach(ctx, nodes, func(ctx context.Context, i int, p Peer) (err error) {
@@ -117,17 +118,17 @@ const electionPoll = 250 * time.Millisecond
 // followElection wraps a request for callEach, so that followers are asked again as long as some node has not responded.
 // The silent node may be a leader that was cut off, and a follower may be elected in its place. Without the retries, rooms
 // in the middle of a handover would wait for the call's timeout.
-func followElection(nodes int, request func(context.Context, Peer) error) func(context.Context, int, Peer) error {
-	var pending atomic.Int64
-	pending.Store(int64(nodes))
+func followElection(nodeCount int, request func(context.Context, Peer) error) func(context.Context, int, Peer) error {
+	var inFlight atomic.Int64
+	inFlight.Store(int64(nodeCount))
 	return func(ctx context.Context, _ int, p Peer) error {
 		for backoff := minBackoff; ; backoff = min(2*backoff, electionPoll) {
 			err := request(ctx, p)
-			pending.Add(-1)
-			if status.Code(err) != status.Code(errNotLeader) || !sleep(ctx, backoff, nil) || pending.Load() == 0 {
+			inFlight.Add(-1)
+			if status.Code(err) != status.Code(errNotLeader) || !sleep(ctx, backoff, nil) || inFlight.Load() == 0 {
 				return err
 			}
-			pending.Add(1)
+			inFlight.Add(1)
 		}
 	}
 }

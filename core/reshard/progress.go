@@ -124,8 +124,8 @@ func (c *Coordinator) stepsOf(state *rpc.ControlState, p *rpc.Placement) (steps 
 	return steps, blocked
 }
 
-// confine records when a placement has come to be stored only in its regions: its shards are there, and no node
-// elsewhere has anything left of them.
+// confine finishes the placements that are limited to certain regions. Once their shards have moved there, it asks the
+// nodes to scrub leftover data from their files, and then records the placement as confined.
 func (c *Coordinator) confine(ctx context.Context, state *rpc.ControlState) (firstPending *note) {
 	for _, p := range state.GetPlacements() {
 		if len(p.GetRegions()) == 0 || p.GetConfinedMs() != 0 || state.GetLayout().GetPaused() {
@@ -156,6 +156,7 @@ func (c *Coordinator) confine(ctx context.Context, state *rpc.ControlState) (fir
 
 		if pending == nil {
 			pending = failed(c.record(ctx, func(current *rpc.ControlState) *rpc.LayoutStep {
+				// Wish grows when an operator changes the desired layout. The checks above are then out of date.
 				if current.GetLayout().GetWish() != state.GetLayout().GetWish() {
 					return nil
 				}

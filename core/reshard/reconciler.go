@@ -81,20 +81,22 @@ func (rec *Reconciler) openWanted(state *rpc.ControlState) (err error) {
 		}
 		if parent := rec.pendingParent(state, r.GetShard()); parent != nil {
 			err = errors.Join(err, fmt.Errorf("shard %d comes from shard %d, which has not come to the split here", r.GetShard(), parent.ID()))
-		} else if _, failed := rec.node.OpenShard(r.GetShard()); failed != nil {
-			err = errors.Join(err, fmt.Errorf("open shard %d: %w", r.GetShard(), failed))
+		} else if _, openErr := rec.node.OpenShard(r.GetShard()); openErr != nil {
+			err = errors.Join(err, fmt.Errorf("open shard %d: %w", r.GetShard(), openErr))
 		}
 	}
 	return err
 }
 
-// pendingParent returns the replica on this node that may still give a shard its first state, or nil.
+// pendingParent returns a local replica of an ancestor of shard id that has not applied its split yet, or nil. Applying
+// the split gives the new shard its initial state, so the shard must not be opened before that.
 func (rec *Reconciler) pendingParent(state *rpc.ControlState, id uint32) *replica.Shard {
 	for _, reshard := range slices.Backward(state.GetRoutes().GetCuts()) {
 		if reshard.GetSplit() && reshard.GetTo() == id {
 			if parent := rec.node.Shard(reshard.GetFrom()); parent != nil && shards.LastReshard(parent) < reshard.GetId() {
 				return parent
 			}
+			// The parent may itself come from a split that is still pending on this node.
 			id = reshard.GetFrom()
 		}
 	}
@@ -174,7 +176,8 @@ func awaitsSuccessor(state *rpc.ControlState, shard uint32) bool {
 		(!r.GetSettled() || len(r.GetVoters()) < int(rpc.PlacementOf(state, next).GetVoters()) || plan.NewChooser(state, nil).Needed(r) != nil)
 }
 
-// CleanUp says whether this node has deleted what a layout does not give it.
+// CleanUp reports whether this node has deleted the replicas that the layout no longer assigns to it. With req.Scrub, it
+// also starts a scrub if one is needed. It waits for neither: the coordinator polls until the result is empty.
 func (rec *Reconciler) CleanUp(_ context.Context, req *rpc.CleanUpRequest) (*rpc.StepResult, error) {
 	rec.mu.Lock()
 	defer rec.mu.Unlock()

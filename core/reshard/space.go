@@ -40,7 +40,7 @@ func (c *spaceCheck) objection(ctx context.Context, shard *replica.Shard, to rep
 	// when it receives the copy.
 	var unreachable *rpc.StepResult
 	if to.Voter {
-		unreachable = silent(to)
+		unreachable = notResponding(to)
 	}
 
 	conn, err := c.pool.Conn(to.Address)

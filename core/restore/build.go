@@ -27,8 +27,8 @@ type Node struct {
 	Learner bool // whether it had no vote in the old cluster
 }
 
-// Node completes the description of the first node. Without a name, it is the node that control comes from. Without an
-// address, it has its old one.
+// Node returns the first node of the new cluster. An empty name defaults to the node whose copy of the control shard is
+// restored. An empty address defaults to the node's address in the old cluster.
 func (p *Plan) Node(name, address string) (Node, error) {
 	source := p.control().source
 	state := p.control().state
@@ -101,7 +101,9 @@ func (b *Build) Run(ctx context.Context, dir string) error {
 	return m.Write(dir)
 }
 
-func (b *Build) fill(ctx context.Context, node *replica.Offline, m *datadir.Member) error {
+// fill copies all shards to the new node. Control is renewed last, because that needs the room shards' copies of its
+// tables.
+func (b *Build) fill(ctx context.Context, node *replica.Offline, member *datadir.Member) error {
 	from := b.Plan.control()
 	store, err := node.NewShard(shards.ControlID)
 	if err != nil {
@@ -115,19 +117,20 @@ func (b *Build) fill(ctx context.Context, node *replica.Offline, m *datadir.Memb
 	}
 
 	renewal := control.Renewal{
-		Cluster: m.Cluster, RenewedFrom: m.RenewedFrom, Node: m.Node, DayMS: b.Now.UnixMilli(), ResumeMS: b.Plan.Time.UnixMilli(), Unpublished: b.Plan.unpublished,
-		Detail: b.Plan.origin(m.Cluster).String(),
+		Cluster: member.Cluster, RenewedFrom: member.RenewedFrom, Node: member.Node, DayMS: b.Now.UnixMilli(), ResumeMS: b.Plan.Time.UnixMilli(), Unpublished: b.Plan.unpublished,
+		Detail: b.Plan.origin(member.Cluster).String(),
 	}
-	for _, c := range b.Plan.Shards[1:] {
-		tables, err := b.fillRooms(ctx, node, c)
+	for _, choice := range b.Plan.Shards[1:] {
+		tables, err := b.fillRooms(ctx, node, choice)
 		if err != nil {
-			return fmt.Errorf("shard %d: %w", c.ID, err)
+			return fmt.Errorf("shard %d: %w", choice.ID, err)
 		}
 		renewal.Tables = append(renewal.Tables, tables)
 	}
 	return control.Renew(store, renewal)
 }
 
+// fillRooms restores one room shard. It returns that shard's copies of the policies, pattern sanctions and webhooks.
 func (b *Build) fillRooms(ctx context.Context, node *replica.Offline, c Choice) (tables *rpc.ControlState, _ error) {
 	store, err := node.NewShard(c.ID)
 	if err != nil {

@@ -25,6 +25,7 @@ func deletionID(d *rpc.RoomDeletion) string { return fmt.Sprintln(d.GetRoom(), d
 func removalsIn(sources []*Source) *Removals {
 	all := &Removals{}
 	for _, s := range sources {
+		// The first shard is control, which keeps these records.
 		all.add(Removals{Erasures: s.Shards[0].erasures, Deletions: s.Shards[0].deletions.Records})
 	}
 	return all
@@ -78,9 +79,11 @@ func (r *Removals) Describe(limit int) (lines []string) {
 	return lines
 }
 
-// chooseRemovals decides which removals are repeated. Erasures are taken from all sources. Deletions are not taken from an
-// earlier cluster's backup that was only found in a folder and is not used. The current cluster inherited that cluster's
-// records when it was restored, so any further deletion is one that the earlier restore has undone.
+// chooseRemovals decides which removals the restore repeats. Erasures are taken from all sources.
+//
+// So are deletions, with one exception: an unused backup of an earlier cluster that was merely found in a folder
+// (s.listed). The current cluster inherited that cluster's deletions when it was restored. If the backup has more, that
+// restore has undone them, so they must not be repeated.
 func (p *Plan) chooseRemovals(sources []*Source) {
 	relevant := slices.DeleteFunc(slices.Clone(sources), func(s *Source) bool {
 		return s.listed && s.Cluster != p.clusters.last() && !p.uses(s)

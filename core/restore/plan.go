@@ -89,7 +89,7 @@ func (p *Plan) chooseAll(ctx context.Context, sources []*Source, abandon []uint3
 	p.add(c, problems)
 	p.findRoutes(sources)
 
-	var lacking, missingIDs []string
+	var missingReasons, missingIDs []string
 	for _, id := range abandon {
 		if !slices.Contains(p.ids, id) {
 			return fmt.Errorf("--abandon: the cluster has no room shard %d", id)
@@ -105,7 +105,7 @@ func (p *Plan) chooseAll(ctx context.Context, sources []*Source, abandon []uint3
 			c.settings = p.emptyPart(id)
 			p.Missing = append(p.Missing, fmt.Sprintf("all rooms, settings and sanctions of shard %d (%s)", id, p.whereIs(id)))
 		case c.settings == nil:
-			lacking = append(append(lacking, problems...), fmt.Sprintf("shard %d is missing (%s)", id, p.whereIs(id)))
+			missingReasons = append(append(missingReasons, problems...), fmt.Sprintf("shard %d is missing (%s)", id, p.whereIs(id)))
 			missingIDs = append(missingIDs, fmt.Sprint(id))
 			continue
 		}
@@ -116,9 +116,9 @@ func (p *Plan) chooseAll(ctx context.Context, sources []*Source, abandon []uint3
 		p.add(c, problems)
 	}
 
-	if len(lacking) > 0 {
+	if len(missingReasons) > 0 {
 		return fmt.Errorf("%s; add a backup, or the directory of another node. If there is none, barrage core restore --abandon %s begins with empty shards",
-			strings.Join(lacking, "; "), strings.Join(missingIDs, ","))
+			strings.Join(missingReasons, "; "), strings.Join(missingIDs, ","))
 	}
 	return nil
 }
@@ -187,23 +187,23 @@ func (p *Plan) better(a, b *Part) bool {
 	) > 0
 }
 
-// describe says what will be missing.
+// describe lists in p.Missing what the new cluster will lack, and warns of regions that will not be active.
 func (p *Plan) describe(now time.Time) {
 	after := func(t time.Time) string {
 		return fmt.Sprintf("after %s (%s ago)", human.Time(t), human.Duration(max(now.Sub(t), 0).Round(time.Second)))
 	}
 	withHistory := slices.DeleteFunc(slices.Clone(p.Shards), func(c Choice) bool { return c.history == nil })
-	settings := slices.MinFunc(p.Shards, func(a, b Choice) int { return a.SettingsTime.Compare(b.SettingsTime) })
+	oldestSettings := slices.MinFunc(p.Shards, func(a, b Choice) int { return a.SettingsTime.Compare(b.SettingsTime) })
 
 	if slices.ContainsFunc(p.Shards[1:], func(c Choice) bool { return c.history == nil && c.settings.source != abandonedSource }) {
 		p.Missing = append(p.Missing, "all messages and waiting webhook events of shards without history: their sources have only settings")
 	}
 	if len(withHistory) > 0 {
-		history := slices.MinFunc(withHistory, func(a, b Choice) int { return a.HistoryTime.Compare(b.HistoryTime) })
-		p.Missing = append(p.Missing, "messages "+after(history.HistoryTime)+", even if they were acknowledged")
+		oldestHistory := slices.MinFunc(withHistory, func(a, b Choice) int { return a.HistoryTime.Compare(b.HistoryTime) })
+		p.Missing = append(p.Missing, "messages "+after(oldestHistory.HistoryTime)+", even if they were acknowledged")
 	}
 
-	p.Missing = append(p.Missing, "sanctions, policies, word lists and other changes "+after(settings.SettingsTime))
+	p.Missing = append(p.Missing, "sanctions, policies, word lists and other changes "+after(oldestSettings.SettingsTime))
 	if len(withHistory) > 0 {
 		p.Missing = append(p.Missing, "retractions and erasures after that time: their text is visible again, unless you erase its authors: with barrage room erase, or with --erase of core restore or fleet restore",
 			"deletions of rooms after that time: delete these rooms again")

@@ -16,8 +16,8 @@ import (
 // The new cluster takes its routes from the newest copy of the control shard. A source may be older than some reshards in
 // those routes. The missing reshards are then applied to the source's shards while they are read.
 
-// findRoutes sets the routes. A reshard that one of its two shards has gone through counts, even if control has not
-// published it.
+// findRoutes sets p.reshards and p.ids from control's routes. A shard carries out a reshard before control publishes it.
+// So the reshard that control has only planned is included too, if any source shows that it was carried out.
 func (p *Plan) findRoutes(sources []*Source) {
 	state := p.control().state
 	p.reshards = state.GetRoutes().GetCuts()
@@ -89,17 +89,18 @@ func (p *Plan) partOf(s *Source, shard uint32) *Part {
 // fits reports whether the reshards that a part has gone through are those of the routes. After an earlier restore, two
 // different reshards may have the same id.
 func (p *Plan) fits(part *Part) bool {
-	known := func(reshard *rpc.Cut) bool {
+	// A reshard that the part has not carried out yet cannot conflict with the routes.
+	compatible := func(reshard *rpc.Cut) bool {
 		return reshard.GetId() > part.LastReshard || slices.ContainsFunc(p.reshards, func(c *rpc.Cut) bool { return proto.Equal(c, reshard) })
 	}
 	for _, reshard := range part.source.Shards[0].state.GetRoutes().GetCuts() {
-		if !known(reshard) {
+		if !compatible(reshard) {
 			return false
 		}
 	}
 
 	// The source's control may be damaged, or behind the shard.
-	return part.LastReshard <= p.lastReshard(part.ID).GetId() && (part.carriedOut() == nil || known(part.carriedOut()))
+	return part.LastReshard <= p.lastReshard(part.ID).GetId() && (part.carriedOut() == nil || compatible(part.carriedOut()))
 }
 
 // divided applies a reshard to a part, and returns the rooms that end up in the given shard. The result's counts are not

@@ -18,14 +18,18 @@ import (
 type ShardData struct {
 	Info     *rpc.RecoveryBackup
 	Warnings []string
-	// History and Settings visit the stored keys and values. Info says which of them may be called, in this order.
+	// History and Settings visit the stored keys and values. Call History first, but only if Info.HistoryIndex is not 0.
+	// Then call Settings if Info.NewerSettings is true.
 	History, Settings func(visit func(key, value []byte) error) error
 }
 
-// ChooseShard is NewPlan for one shard, by the routes of a running cluster.
+// ChooseShard picks the newest history and settings of one shard from the sources, to recover it in a running cluster.
+// That cluster's routes determine which rooms belong to the shard.
 func ChooseShard(ctx context.Context, state *rpc.ControlState, shard uint32, sources []*Source) (*ShardData, error) {
 	p := &Plan{clusters: append(slices.Clone(state.GetRenewedFrom()), state.GetCluster()), reshards: state.GetRoutes().GetCuts()}
 	for _, s := range sources {
+		// A file that the operator has named must be from this cluster or an ancestor. Files found in a folder are filtered
+		// below.
 		if !s.listed && !slices.Contains(p.clusters, s.Cluster) {
 			return nil, p.wrongCluster(s)
 		}
@@ -64,6 +68,7 @@ func ReplicaSource(state *rpc.ControlState, shard uint32, frozen *replica.Frozen
 	s := &Source{Name: "the replica", Content: backup.All, Cluster: state.GetCluster()}
 	p := &Part{Shard: backup.Shard{ID: shard, Index: frozen.Index, Term: frozen.Term}, source: s}
 	p.read = func(visit visitor) error { return machine.All(frozen, visit) }
+	// The first part of every source is the control shard. Here, the running cluster's state stands in for it.
 	s.Shards = []*Part{{state: state, source: s}, p}
 	return s, p.count(p.read)
 }

@@ -38,7 +38,7 @@ type Source struct {
 	Shards      []*Part        `json:"shards"` // control first
 
 	address string // of the node, for a directory
-	listed  bool   // as in location.File
+	listed  bool   // whether it was found in a folder or an archive, rather than named by the operator
 }
 
 type visitor = func(key, value []byte) error
@@ -54,10 +54,10 @@ type Part struct {
 	Counts
 
 	read                    func(visitor) error
-	uncounted               bool          // see divided
+	uncounted               bool          // a reshard was applied to it, so Counts is out of date until recount is called
 	decided                 *rpc.CutShard // the shard's newest decision about a reshard
 	source                  *Source
-	day                     machine.Day
+	day                     machine.Day       // converts between the shard's time and the time of day
 	policies                *rpc.Policies     // a room shard's copy
 	state                   *rpc.ControlState // only for the control shard
 	erasures                []*rpc.Erasure    // only for the control shard
@@ -90,7 +90,7 @@ type Sources struct {
 	open []io.Closer
 }
 
-// Add reads and checks what is at a place: see location.Find. It may also be a data directory.
+// Add reads and checks the sources at name, which is a data directory or any backup location that location.Find accepts.
 func (all *Sources) Add(ctx context.Context, name string) error {
 	if info, err := os.Stat(name); err == nil && info.IsDir() {
 		if _, err := datadir.ReadMember(name); !errors.Is(err, os.ErrNotExist) {
@@ -272,7 +272,7 @@ func (p *Part) each(ctx context.Context, visit visitor) error {
 
 var errNoCluster = errors.New("the cluster had not been created yet")
 
-// count fills in what follows from the KVs.
+// count reads all of the part's key-value entries, and sets the fields derived from them, such as counts and checksums.
 func (p *Part) count(each func(visitor) error) error {
 	if p.ID != shards.ControlID {
 		var c room.Counts

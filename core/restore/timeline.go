@@ -45,13 +45,15 @@ func (l lineage) timeline(sources []*Source) (timeline []*Source) {
 
 func (s *Source) hasHistory() bool { return s.Content == backup.All }
 
-// chooseTimeline is chooseAll, but returns a ForkError unless the sources belong to one timeline.
+// chooseTimeline chooses the sources of all shards for the most recently restored cluster. It returns a ForkError if the
+// sources belong to several timelines, because the operator must then pick one.
 func (p *Plan) chooseTimeline(ctx context.Context, sources []*Source, abandon []uint32) error {
 	youngest := slices.MaxFunc(sources, func(a, b *Source) int { return cmp.Compare(len(a.RenewedFrom), len(b.RenewedFrom)) })
 	p.clusters = youngest.lineage()
 	outside := without(sources, p.clusters.timeline(sources))
 
-	// An operator may name any source of an ancestor to fill a gap, such as a disk that was found after the restore.
+	// A source outside the timeline is accepted only if it is from an ancestor and the operator has named it explicitly. It
+	// may have data that the others lack, such as a disk that was found after the restore.
 	for _, s := range outside {
 		if s.listed || !slices.Contains(p.clusters, s.Cluster) {
 			return newForkError(sources)
@@ -61,7 +63,7 @@ func (p *Plan) chooseTimeline(ctx context.Context, sources []*Source, abandon []
 		return err
 	}
 
-	// If that ancestor fills no gap, its newer data would be dropped silently.
+	// If nothing of that ancestor was chosen, its newer data would be dropped silently. Let the operator decide.
 	for _, s := range outside {
 		if !slices.ContainsFunc(outside, func(other *Source) bool { return other.Cluster == s.Cluster && p.uses(other) }) {
 			return newForkError(sources)
@@ -126,7 +128,8 @@ func (p *Plan) dropOtherTimelines(sources []*Source) ([]*Source, error) {
 	return kept, nil
 }
 
-// offerAncestors returns an error that lists the ancestors' backups among foreign, if they have anything that kept lacks.
+// offerAncestors returns an error that suggests --from arguments, if an ancestor's backup among the foreign sources has
+// data that the kept sources lack. It also returns an error if no source is kept.
 func (p *Plan) offerAncestors(foreign, kept []*Source) error {
 	var offers string
 	for _, c := range candidates(foreign) {

@@ -31,7 +31,8 @@ type Counts struct {
 	LastReshard                       uint64
 	Decided                           *rpc.CutShard // see Shard.Decision
 
-	// Sums of hashes, which do not depend on epochs. They can be compared within one process.
+	// History and Settings are checksums with which a restore compares its result to its source. They leave out epochs,
+	// because a restore changes those. They are comparable only within one process.
 	History, Settings uint64
 }
 

@@ -83,8 +83,11 @@ func LevelOf(cmd []byte) uint32 {
 	return 1
 }
 
-// parseCommand finds the only operation of a command. A new meaning needs a new operation, because an old version
-// stops at an unknown operation. An unknown field within an operation is only ignored or refused.
+// parseCommand finds the only operation of a command. For a malformed command it returns the zero command and no error,
+// so that it is refused with BadCommand. For an unknown operation or level it returns ErrNewer, which stops the replica.
+//
+// New behaviour therefore needs a new operation: an old version would only ignore or refuse a new field of an existing
+// one.
 func parseCommand(cmd []byte) (command, error) {
 	var c command
 	for fields := 0; len(cmd) > 0; fields++ {
@@ -231,7 +234,7 @@ func (d *decoder) decodeSection(b []byte) error {
 // renewed, and do not expire.
 func (d *decoder) hasTerm() bool {
 	for i := range d.sections {
-		if d.sections[i].edge == 0 {
+		if d.sections[i].edge == 0 { // the leader's own section
 			for _, c := range d.sections[i].commands {
 				if c.op == opTerm {
 					return true

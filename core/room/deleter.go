@@ -25,7 +25,8 @@ func (h *deleter) exists(name string) bool {
 	return h.rooms.get(name) != nil || !h.settings.Get(name).Empty() || h.sanctions.State(name).SlowModeMs() != 0 || h.reviews.Exists(name)
 }
 
-// deleteRoom deletes everything or nothing. The result is a duplicate if there was nothing to delete.
+// deleteRoom deletes a room's history, settings and review queue atomically. It sets res.Duplicate if there was nothing
+// to delete.
 //
 // The history then begins with a notice. Later entries sweep the blocks, so the cost does not depend on the number of
 // messages. See docs/adr/0064-a-deletion-is-a-message.md.
@@ -88,11 +89,13 @@ func (h *deleter) clearSettings(m *rpc.Moderate, keepLocks bool) bool {
 
 	changed := settings.Diff(before, kept)
 	changedAt := int64(old.Version()) // versions follow the shard's time
+	// When a restore repeats a deletion, settings that were changed after the original deletion must stay.
 	changedSinceDeletion := m.Repeats != nil && !m.Repeats.Covers(changedAt, h.tx.Clock.Of(changedAt))
 	if len(changed) == 0 || changedSinceDeletion {
 		return false
 	}
 
+	// Slow mode is stored with the sanctions, and not with the other settings.
 	h.sanctions.SetSlowMode(m.Room, kept.SlowModeMs)
 	kept.SlowModeMs = 0
 	h.settings.Set(m.Room, old, &rpc.RoomSettings{Settings: kept}, h.tx.Actor(m), changed)
@@ -108,6 +111,7 @@ func (h *deleter) eraseUser(body []byte, lastReshard uint64) protocol.Code {
 		return protocol.BadCommand
 	}
 	if in.Cut < lastReshard {
+		// The sender's routes are from before the last reshard, so rooms may have moved.
 		return protocol.Fenced
 	}
 

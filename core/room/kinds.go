@@ -7,7 +7,8 @@ import (
 	"github.com/barrage-im/barrage/core/room/reactions"
 )
 
-// A kind says how the keys that begin with one byte are treated. Rows have no field names, so that none can be left out.
+// A kind says how to treat the keys that begin with a certain byte. The table below uses unkeyed literals, so that the
+// compiler rejects a row with a missing field.
 type kind struct {
 	prefix byte
 	load   loadFunc   // how it is read into memory
@@ -22,11 +23,12 @@ type class uint8
 const (
 	// inSettingsBackup kinds are also in a backup of the settings.
 	inSettingsBackup class = 1 << iota
-	// replaced kinds are restored from a newer backup of the settings, and not with the history. They need no room.
+	// replaced kinds are restored from the backup of the settings, if that is newer than the history. So their records must
+	// be valid even if the history does not have their room.
 	replaced
-	// history kinds count for Counts.History.
+	// history kinds are included in the checksum Counts.History.
 	history
-	// derived kinds follow from the blocks, and Verify compares them.
+	// derived kinds can be computed from the blocks of messages. Verify checks that they match.
 	derived
 
 	plain      class = 0
@@ -34,24 +36,27 @@ const (
 	retraction       = inSettingsBackup | history | derived // a restore repeats them on older history
 )
 
-// kinds has a row for every constant of package keyspace, in the order of loading.
+// kinds has a row for every constant of package keyspace, in the order of loading. For example, the row of keyspace.Slow
+// says: each key is loaded by loader.slowMode; in a split it follows its room, whose name is the whole key after the
+// prefix; a restore copies it unchanged; and it is backed up as a setting. Kinds marked onDemand are not loaded into
+// memory.
 var kinds = []kind{
 	{keyspace.Clock, loader.clock, toBoth, unchanged, inSettingsBackup},
 	{keyspace.Policies, each(loader.policies), toBoth, unchanged, setting},
 	{keyspace.Lane, each(loader.lane), toBoth, unchanged, plain},
 	{keyspace.Suspended, each(loader.suspended), toParent, unchanged, plain},
 
-	{keyspace.Room, loader.rooms, by(wholeKey), msglog.Rebase, plain},
-	{keyspace.Edge, unlessSplit(each(loader.edge)), by(roomPath), rebasePath, plain},
-	{keyspace.User, unlessSplit(each(loader.user)), by(roomPath), rebasePath, plain},
-	{keyspace.Block, unlessSplit(loader.blocks), by(roomPath), rebasePath, history},
-	{keyspace.Tombstone, onDemand, by(roomPath), rebasePath, retraction},
-	{keyspace.Purge, onDemand, by(roomPath), rebasePath, retraction},
-	{keyspace.Comment, onDemand, by(roomPath), rebasePath, history | derived},
+	{keyspace.Room, loader.rooms, byRoom(nameIsKey), msglog.Rebase, plain},
+	{keyspace.Edge, unlessSplit(each(loader.edge)), byRoom(nameInPath), rebasePath, plain},
+	{keyspace.User, unlessSplit(each(loader.user)), byRoom(nameInPath), rebasePath, plain},
+	{keyspace.Block, unlessSplit(loader.blocks), byRoom(nameInPath), rebasePath, history},
+	{keyspace.Tombstone, onDemand, byRoom(nameInPath), rebasePath, retraction},
+	{keyspace.Purge, onDemand, byRoom(nameInPath), rebasePath, retraction},
+	{keyspace.Comment, onDemand, byRoom(nameInPath), rebasePath, history | derived},
 
-	{keyspace.Sanction, each(loader.sanction), by(shortText), unchanged, setting},
-	{keyspace.Slow, each(loader.slowMode), by(wholeKey), unchanged, setting},
-	{keyspace.Cooldown, each(loader.cooldown), by(userInRoom), unchanged, plain},
+	{keyspace.Sanction, each(loader.sanction), byRoom(nameAfterLengthByte), unchanged, setting},
+	{keyspace.Slow, each(loader.slowMode), byRoom(nameIsKey), unchanged, setting},
+	{keyspace.Cooldown, each(loader.cooldown), byRoom(nameBeforeUser), unchanged, plain},
 	{keyspace.Patterns, each(loader.patterns), toBoth, unchanged, setting},
 	{keyspace.Audit, each(loader.audit), toParent, unchanged, setting},
 
@@ -60,26 +65,26 @@ var kinds = []kind{
 	{keyspace.Cursors, each(loader.cursors), toBoth, outbox.RebaseCursors, plain},
 	{keyspace.Event, each(loader.event), outbox.SplitRecord, outbox.RebaseRecord, plain},
 	{keyspace.Erasure, each(loader.erasure), toBoth, unchanged, plain},
-	{keyspace.Away, each(loader.departure), by(roomPath), rebasePath, plain},
+	{keyspace.Away, each(loader.departure), byRoom(nameInPath), rebasePath, plain},
 	{keyspace.Origins, onDemand, toBoth, outbox.RebaseOrigins, plain},
 	{keyspace.Shifts, onDemand, toBoth, unchanged, plain}, // Restore.Finish rewrites it
 
-	{keyspace.Authors, each(loader.authors), by(wholeKey), unchanged, plain},
-	{keyspace.Reactions, each(loader.reactions), by(wholeKey), unchanged, plain},
+	{keyspace.Authors, each(loader.authors), byRoom(nameIsKey), unchanged, plain},
+	{keyspace.Reactions, each(loader.reactions), byRoom(nameIsKey), unchanged, plain},
 	{keyspace.Reacted, each(loader.reacted), toBoth, reactions.Rebase, plain},
 
-	{keyspace.Settings, onDemand, by(wholeKey), unchanged, setting},
-	{keyspace.Digest, each(loader.digest), by(wholeKey), unchanged, setting},
-	{keyspace.Pin, onDemand, by(afterText), unchanged, setting},
+	{keyspace.Settings, onDemand, byRoom(nameIsKey), unchanged, setting},
+	{keyspace.Digest, each(loader.digest), byRoom(nameIsKey), unchanged, setting},
+	{keyspace.Pin, onDemand, byRoom(nameAfterText), unchanged, setting},
 
-	{keyspace.Queue, each(loader.queue), by(wholeKey), unchanged, plain},
-	{keyspace.Item, onDemand, by(firstText), unchanged, plain},
-	{keyspace.Share, onDemand, by(firstText), unchanged, plain},
-	{keyspace.Waiting, onDemand, by(firstText), unchanged, plain},
-	{keyspace.Decided, onDemand, by(firstText), unchanged, plain},
-	{keyspace.Identity, onDemand, by(firstText), unchanged, plain},
-	{keyspace.TextUntil, onDemand, by(afterTwoNumbers), unchanged, plain},
-	{keyspace.TextOf, onDemand, by(secondText), unchanged, plain},
+	{keyspace.Queue, each(loader.queue), byRoom(nameIsKey), unchanged, plain},
+	{keyspace.Item, onDemand, byRoom(nameInFirstText), unchanged, plain},
+	{keyspace.Share, onDemand, byRoom(nameInFirstText), unchanged, plain},
+	{keyspace.Waiting, onDemand, byRoom(nameInFirstText), unchanged, plain},
+	{keyspace.Decided, onDemand, byRoom(nameInFirstText), unchanged, plain},
+	{keyspace.Identity, onDemand, byRoom(nameInFirstText), unchanged, plain},
+	{keyspace.TextUntil, onDemand, byRoom(nameAfterTwoNumbers), unchanged, plain},
+	{keyspace.TextOf, onDemand, byRoom(nameInSecondText), unchanged, plain},
 
 	{keyspace.Reshard, each(loader.reshard), toBoth, unchanged, inSettingsBackup}, // Restore.Finish rewrites these two
 	{keyspace.EpochShift, onDemand, toBoth, unchanged, inSettingsBackup},

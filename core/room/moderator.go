@@ -59,8 +59,9 @@ func newModerator(base moderation, pb *publisher, events *outbox.Outbox) *modera
 	}}
 }
 
-// apply applies an encoded rpc.Moderate command. maxRank is the highest rank that its author may use, and the author's
-// routes must know lastReshard. A repeated command is harmless: a mute starts again, and everything else has no further effect.
+// apply applies an encoded rpc.Moderate command. maxRank is the highest rank that its sender may claim. The command is
+// fenced if the sender's routes (m.Cut) are older than lastReshard. A repeated command is harmless: a mute starts again,
+// and everything else has no further effect.
 func (mod *moderator) apply(body []byte, maxRank rpc.Rank, lastReshard uint64, res *rpc.Result) protocol.Code {
 	m := &rpc.Moderate{}
 	if proto.Unmarshal(body, m) != nil {
@@ -80,22 +81,22 @@ func (mod *moderator) apply(body []byte, maxRank rpc.Rank, lastReshard uint64, r
 		res.Epoch = r.log.Epoch()
 	}
 
-	row, _ := rpc.ActionOf(m.Action)
-	act, known := mod.actions[m.Action]
-	known = known && mod.tx.Level >= row.Level
-	if m.Rank == uint32(rpc.Rank_MEMBER) && (!known || !row.Members) {
+	spec, _ := rpc.ActionOf(m.Action)
+	handler, known := mod.actions[m.Action]
+	known = known && mod.tx.Level >= spec.Level
+	if m.Rank == uint32(rpc.Rank_MEMBER) && (!known || !spec.Members) {
 		return protocol.Forbidden
 	}
 
-	// ExpireDue is bounded, so this room may still have sanctions that have ended.
+	// Each entry expires only a limited number of sanctions, so this room may still have some that have ended.
 	mod.sanctions.Expire(m.Room)
 	res.Sanction = mod.banOfActor(m)
 	switch {
 	case res.Sanction != nil:
 		return protocol.Banned
-	case !known, len(m.Reason) > protocol.MaxReason, act.valid != nil && !act.valid(m):
+	case !known, len(m.Reason) > protocol.MaxReason, handler.valid != nil && !handler.valid(m):
 		return protocol.BadArgument
-	case !act.ownDeadline && mod.tx.Expired(m.DeadlineMs):
+	case !handler.ownDeadline && mod.tx.Expired(m.DeadlineMs):
 		return protocol.Expired
 	}
 
@@ -104,7 +105,7 @@ func (mod *moderator) apply(body []byte, maxRank rpc.Rank, lastReshard uint64, r
 		code = mod.checkMute(m, res)
 	}
 	if code == protocol.OK {
-		code = act.apply(m, res)
+		code = handler.apply(m, res)
 	}
 	if code == protocol.OK && res.TimeMs == 0 {
 		res.TimeMs = mod.tx.Day()
@@ -123,7 +124,9 @@ func (mod *moderator) banOfActor(m *rpc.Moderate) *rpc.Sanction {
 	return nil
 }
 
-// mayUse reports whether a caller may act with a rank. The leader also passes on commands of back ends.
+// mayUse reports whether a sender may claim a rank. Ranks above owner cannot be compared as numbers: BACK_END has a
+// higher number than OPERATOR, but fewer rights. The leader may claim BACK_END too, because it passes on commands of
+// back ends.
 func (mod *moderator) mayUse(maxRank rpc.Rank, rank uint32) bool {
 	forBackEnd := rank == uint32(rpc.Rank_BACK_END) && mod.tx.Level >= rpc.LevelSettings
 	return rank == uint32(maxRank) || rank <= uint32(rpc.Rank_OWNER) || forBackEnd

@@ -58,8 +58,9 @@ func (pb *publisher) apply(l *lanes.Lane, body []byte, res *rpc.Result) protocol
 	return pb.publish(l, &pb.view, res)
 }
 
-// publishAs appends a message that no edge has sent: an approved one, or a note in a moderation feed. origin is as in
-// rpc.Publish.
+// publishAs appends a message that no edge has sent: an approved one, or a note in a moderation feed. If the edge has
+// changed the body, origin is the hash of the body that the client sent, by which a retry is recognised. Otherwise it is
+// 0.
 func (pb *publisher) publishAs(name, key string, origin uint64, m *wire.Message, res *rpc.Result) protocol.Code {
 	p := &rpc.PublishView{
 		Room:     []byte(name),
@@ -74,12 +75,14 @@ func (pb *publisher) publishAs(name, key string, origin uint64, m *wire.Message,
 	if m.GetShadow() && pb.tx.Level >= rpc.LevelModeration {
 		p.Verdict = rpc.VerdictShadow
 	}
+	// The zero Lane stands for the shard's leader.
 	return pb.publish(&lanes.Lane{}, p, res)
 }
 
-// publish first checks whether the message is already stored. Then it returns that outcome, even if the publish would be
-// refused now.
+// publish appends a message if the room's rules allow it, and creates the room if needed. It checks for a retry first: a
+// message that is already stored gets its original result, even if it would be refused now.
 func (pb *publisher) publish(l *lanes.Lane, p *rpc.PublishView, res *rpc.Result) protocol.Code {
+	// A comment in a track has a position in the video. Only an imported comment also has an ID.
 	place, hasPosition := protocol.PlaceOf(p.Body)
 	imported := len(place.ID) > 0
 	positionUnsupported := hasPosition && pb.tx.Level < rpc.LevelTracks
@@ -190,8 +193,8 @@ func (pb *publisher) admit(l *lanes.Lane, r *room, p *rpc.PublishView, hasPositi
 		res.SlowModeMs = rpc.SlowModeOf(rules.Policy, res.SlowModeMs, true)
 	}
 
-	if imposed, left := pb.sanctions.Find(state, p); imposed != nil {
-		res.RetryAfterMs = uint64(left)
+	if imposed, remainingMS := pb.sanctions.Find(state, p); imposed != nil {
+		res.RetryAfterMs = uint64(remainingMS)
 		res.Sanction = imposed
 		return 0, sanction.Refusal(imposed)
 	}

@@ -8,10 +8,10 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// Time returns the shard's time, in Unix milliseconds.
+// Time returns the shard's time, in Unix milliseconds. It never goes back, and decides when things expire.
 func (s *Shard) Time() int64 { return s.tx.Time }
 
-// Day returns the time of day of the last entry, in Unix milliseconds.
+// Day returns the leader's wall-clock time at the last entry, in Unix milliseconds. Users see this time. It may go back.
 func (s *Shard) Day() int64 { return s.tx.Day() }
 
 // Len returns the number of rooms.
@@ -29,10 +29,10 @@ func (s *Shard) Info(room string) (Info, bool) {
 	return r.info(s.policies), true
 }
 
-// List returns the rooms after the name after that match accepts (nil: all), sorted by name, at most limit of them.
-func (s *Shard) List(after string, limit int, match func(string) bool) []Info {
+// List returns up to limit rooms whose names sort after afterName, in order. If match is not nil, it filters the names.
+func (s *Shard) List(afterName string, limit int, match func(string) bool) []Info {
 	var out []Info
-	s.rooms.order.after(after, func(r *room) bool {
+	s.rooms.order.after(afterName, func(r *room) bool {
 		if len(out) >= limit {
 			return false
 		}
@@ -44,9 +44,9 @@ func (s *Shard) List(after string, limit int, match func(string) bool) []Info {
 	return out
 }
 
-// ListRetained describes the histories of at most limit rooms after the name after, sorted by name.
-func (s *Shard) ListRetained(after string, limit int) (out []msglog.Retained) {
-	s.rooms.order.after(after, func(r *room) bool {
+// ListRetained describes the histories of up to limit rooms whose names sort after afterName, in order.
+func (s *Shard) ListRetained(afterName string, limit int) (out []msglog.Retained) {
+	s.rooms.order.after(afterName, func(r *room) bool {
 		out = append(out, r.log.Retained())
 		return len(out) < limit
 	})
@@ -75,29 +75,29 @@ func (s *Shard) Moderation(name string) *rpc.ModerationState { return s.sanction
 // PatternsVersion returns the version of the sanctions of patterns in the log, or 0 if there are none yet.
 func (s *Shard) PatternsVersion() uint64 { return s.sanctions.PatternsVersion() }
 
-// Audit is audit.Log.List.
+// Audit returns up to limit audit records (0: all) that follow the given index, oldest first. They must not be changed.
 func (s *Shard) Audit(after uint64, limit int) []*rpc.AuditRecord { return s.audit.List(after, limit) }
 
-// RenewalWait is lanes.Table.RenewalWait.
+// RenewalWait returns how long the renewal of an edge's lease may be delayed, to share a log entry with other renewals.
 func (s *Shard) RenewalWait(edge uint64, now int64) time.Duration {
 	return s.lanes.RenewalWait(edge, now)
 }
 
-// WebhooksVersion is outbox.Outbox.Version.
+// WebhooksVersion returns the version of the webhook table in the log, or 0 if there is none yet.
 func (s *Shard) WebhooksVersion() uint64 { return s.outbox.Version() }
 
-// Webhook is outbox.Outbox.Webhook.
+// Webhook returns a webhook that is on or paused, or nil. cursor is the last record that it has received from the queue.
 func (s *Shard) Webhook(name string, queue uint32) (w *rpc.Webhook, cursor uint64) {
 	return s.outbox.Webhook(name, queue)
 }
 
-// EventTail is outbox.Outbox.Tail.
+// EventTail returns the end of an event queue, with the records that follow the given number if they are all in memory.
 func (s *Shard) EventTail(queue uint32, after uint64) outbox.Tail { return s.outbox.Tail(queue, after) }
 
-// Replays is outbox.Outbox.Replays.
+// Replays returns how often a replay has moved a webhook's cursors back.
 func (s *Shard) Replays(webhook string) uint64 { return s.outbox.Replays(webhook) }
 
-// Replayed is outbox.Outbox.Replayed.
+// Replayed returns the newest record of a queue that a webhook has ever acknowledged, even before a replay.
 func (s *Shard) Replayed(webhook string, queue uint32) uint64 {
 	return s.outbox.Replayed(webhook, queue)
 }
@@ -109,6 +109,7 @@ func (s *Shard) LastReshard() uint64 { return s.resharder.lastID }
 // ReshardedSince reports whether the shard has carried out a newer reshard than a reader's routes have. Then a room that it lacks
 // may have moved.
 func (s *Shard) ReshardedSince(reshard uint64) bool {
+	// plantDropped is a deliberate bug for tests. It is false in normal builds.
 	return s.resharder.lastID > reshard && !plantDropped
 }
 

@@ -32,6 +32,8 @@ func (mod *moderation) checkRank(m *rpc.Moderate, right rights.Action, user stri
 	}
 
 	rank := rights.NamedRank(user, mod.rooms.policies.Match(m.Room).Policy, mod.settings.Get(m.Room).Settings)
+	// The rank of the user's last message counts too, unless the edge has already checked a sanction against the user's
+	// current connections, whose ranks are newer.
 	alreadyChecked := m.TargetChecked && right == rights.Sanction
 	if r := mod.rooms.get(m.Room); r != nil && !alreadyChecked {
 		rank = max(rank, r.authors.Of(user))
@@ -48,6 +50,7 @@ func (mod *moderation) checkRank(m *rpc.Moderate, right rights.Action, user stri
 func (mod *moderation) authorOf(name string, seq uint64) string {
 	r := mod.rooms.get(name)
 	stored := mod.settings.Get(name)
+	// A pin can outlast its room, and a re-created room reuses seqs. PinnedIn is the creation time of the pin's room.
 	if pin := stored.Settings.Pinned; pin.GetSeq() == seq && (r == nil || r.log.Created == stored.PinnedIn) {
 		return pin.GetSender()
 	}

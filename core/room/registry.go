@@ -50,7 +50,7 @@ type registry struct {
 // get returns a room, or nil.
 func (g *registry) get(name string) *room { return g.byName[name] }
 
-// HasRoom implements roomOwner.
+// HasRoom reports whether the name of any room matches.
 func (g *registry) HasRoom(match func(string) bool) bool {
 	for name := range g.byName {
 		if match(name) {
@@ -95,7 +95,8 @@ func (g *registry) insert(r *room) {
 	g.order.insert(r)
 }
 
-// touch must be called before the current entry changes a room.
+// touch adds a room to those that endEntry will process, and brings its policy up to date. It must be called before the
+// current entry changes the room.
 func (g *registry) touch(r *room) {
 	if !r.touched {
 		r.touched = true
@@ -131,7 +132,8 @@ func (g *registry) schedule(r *room, due int64) {
 	}
 }
 
-// wakeReleased makes the rooms due whose retention a new table of policies turns on again. They have no other timer.
+// wakeReleased wakes the rooms that were kept forever, if the new policies turn their retention on again. No timer would
+// fire for them otherwise.
 func (g *registry) wakeReleased() {
 	if g.policies.RestoresRetention() {
 		g.wake(func(l *msglog.Log) bool { return l.Kept() && g.policies.Match(l.Name()).Keep == rpc.KeepRetention })
@@ -150,6 +152,7 @@ func (g *registry) wakeOutdated() {
 	g.wake(func(l *msglog.Log) bool { return l.PolicyFingerprint != g.policies.Match(l.Name()).Fingerprint })
 }
 
+// wake sets the timers of the matching rooms to now, so that the next entries touch them.
 func (g *registry) wake(match func(*msglog.Log) bool) {
 	for r := range g.all {
 		if match(&r.log) {

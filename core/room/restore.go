@@ -43,7 +43,8 @@ type Restore struct {
 	// Deleted counts the deletions of rooms that Finish has repeated.
 	Deleted int
 
-	// By how much earlier restores have shifted the epochs. These differ if one lies between the two sources.
+	// The total amounts by which earlier restores have shifted the epochs in each source. They differ if the cluster was
+	// restored between the backup of the history and that of the settings.
 	historyShift, settingsShift uint64
 
 	// clock has the time of the newest source.
@@ -53,7 +54,8 @@ type Restore struct {
 	pendingRemovals []*rpc.Moderate // deletions, retractions and purges that the history lacks
 }
 
-// AddHistory takes a key-value entry of a whole state. All rooms get new epochs, because clients may have read further.
+// AddHistory restores one key-value entry of a full backup. All rooms get new epochs, because clients may have read
+// beyond the end of the backup, and those seqs will be used again.
 func (rs *Restore) AddHistory(key, value []byte) error {
 	if err := rs.noteClock(key, value); err != nil {
 		return err
@@ -102,6 +104,7 @@ func (rs *Restore) epochShift() uint64 { return rs.historyShift + rs.Index - rs.
 
 // noteRetraction keeps a retraction or a purge if the history has its room, but not the retraction itself.
 func (rs *Restore) noteRetraction(key, value []byte) error {
+	// Convert the epoch in the key to the one that the room has in the restored history.
 	key, value, err := rebase(key, value, rs.epochShift()-rs.settingsShift)
 	if err != nil {
 		return err
@@ -283,8 +286,9 @@ func (rs *Restore) erase(erasures []*rpc.Erasure) error {
 	for _, e := range erasures {
 		byUser[e.User] = append(byUser[e.User], e)
 
-		hasNames := s.outbox.Enabled() && (e.TimeMs == 0 || e.TimeMs >= s.tx.Day()-int64(rpc.MaxEventAgeMS))
-		if s.tx.Level < rpc.LevelEraseName || !hasNames && !s.moderator.deleter.hasCopiesBefore(e) {
+		// Webhook events are kept for at most MaxEventAgeMS, so none of them is from before an older erasure.
+		eventsMayHaveName := s.outbox.Enabled() && (e.TimeMs == 0 || e.TimeMs >= s.tx.Day()-int64(rpc.MaxEventAgeMS))
+		if s.tx.Level < rpc.LevelEraseName || !eventsMayHaveName && !s.moderator.deleter.hasCopiesBefore(e) {
 			continue
 		}
 

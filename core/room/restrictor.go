@@ -57,7 +57,8 @@ func (h *restrictor) ban(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	return h.impose(m, res)
 }
 
-// banAndPurge does both or nothing. A room that does not exist has only copies to purge.
+// banAndPurge bans a user and purges their messages atomically. If the room does not exist, a pin or a review item may
+// still have a copy of a message.
 func (h *restrictor) banAndPurge(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	r := h.rooms.get(m.Room)
 	if r != nil {
@@ -81,7 +82,7 @@ func (h *restrictor) banAndPurge(m *rpc.Moderate, res *rpc.Result) protocol.Code
 	return code
 }
 
-// takeOut keeps a user out of a room for a moment, and reports whether the user is banned as well.
+// takeOut keeps a user out of a room for a short time. It reuses res.Duplicate to report that the user is also banned.
 func (h *restrictor) takeOut(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	if h.rooms.get(m.Room) == nil {
 		return protocol.NotFound
@@ -96,6 +97,7 @@ func (h *restrictor) slow(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 		return h.slowWithoutLocks(m)
 	}
 
+	// Apply it as a change of settings, so that an operator's lock is respected. Clear covers a duration of 0.
 	m.Configure = &wire.Configure{Set: &wire.Settings{SlowModeMs: uint32(m.DurationMs)}, Clear: []string{"slow_mode_ms"}}
 	change, code := h.change(m, 0, res)
 	if len(change.Fields) > 0 {
@@ -104,6 +106,7 @@ func (h *restrictor) slow(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	return code
 }
 
+// slowWithoutLocks sets slow mode directly, without checking whether an operator has locked that setting.
 func (h *restrictor) slowWithoutLocks(m *rpc.Moderate) protocol.Code {
 	if h.sanctions.State(m.Room).SlowModeMs() == uint32(m.DurationMs) {
 		return protocol.OK
@@ -112,7 +115,8 @@ func (h *restrictor) slowWithoutLocks(m *rpc.Moderate) protocol.Code {
 		return protocol.Overloaded
 	}
 
-	if h.tx.Level >= rpc.LevelSettings { // it is one of the settings
+	// Slow mode is stored with the sanctions, but counts as a setting. Storing the settings again announces the change.
+	if h.tx.Level >= rpc.LevelSettings {
 		old := h.settings.Get(m.Room)
 		h.settings.Set(m.Room, old, proto.CloneOf(old), m.Actor, []string{"slow_mode_ms"})
 	}
@@ -129,16 +133,16 @@ func (h *restrictor) configure(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 		return protocol.BadArgument
 	}
 
-	var created int64
+	var roomCreatedAt int64
 	if m.Configure.GetSet().GetPinned() != nil {
 		r := h.roomOfCopy(m)
 		if r == nil {
 			return protocol.NotFound
 		}
-		created = r.log.Created
+		roomCreatedAt = r.log.Created
 	}
 
-	change, code := h.change(m, created, res)
+	change, code := h.change(m, roomCreatedAt, res)
 	res.Settings = h.settings.Get(m.Room)
 	res.SlowModeMs = h.sanctions.State(m.Room).SlowModeMs()
 
@@ -150,10 +154,11 @@ func (h *restrictor) configure(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	return code
 }
 
-// change applies m.Configure, and returns what has changed. created is as for settings.Store.Plan.
-func (h *restrictor) change(m *rpc.Moderate, created int64, res *rpc.Result) (settings.Change, protocol.Code) {
+// change applies m.Configure, and returns what has changed. If it pins a message, roomCreatedAt is the creation time of
+// that message's room. It tells the room from a later one with the same name.
+func (h *restrictor) change(m *rpc.Moderate, roomCreatedAt int64, res *rpc.Result) (settings.Change, protocol.Code) {
 	old := h.settings.Get(m.Room)
-	change, code := h.settings.Plan(m, old, h.sanctions.State(m.Room).SlowModeMs(), created)
+	change, code := h.settings.Plan(m, old, h.sanctions.State(m.Room).SlowModeMs(), roomCreatedAt)
 	res.Detail = change.Refusal
 	if len(change.Fields) == 0 {
 		return change, code

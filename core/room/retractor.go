@@ -24,8 +24,8 @@ func (h *retractor) retract(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 		return protocol.NotFound
 	}
 
-	if by := r.log.RetractedBy(m.Seq); by != 0 {
-		return alreadyRetracted(r, by, res)
+	if retractionSeq := r.log.RetractedBy(m.Seq); retractionSeq != 0 {
+		return alreadyRetracted(r, retractionSeq, res)
 	}
 	switch {
 	case m.Seq == 0 || r.log.IsRetraction(m.Seq):
@@ -72,10 +72,12 @@ func (h *retractor) retractOwn(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	case r == nil || r.log.Epoch() != m.Epoch:
 		return protocol.NotFound
 	case m.Message.GetSender() != m.Actor || m.Message.GetSeq() != m.Seq:
+		// m.Message is the copy of the message that the leader has attached to the command.
 		return protocol.Forbidden
 	}
 
-	m.Name, m.Reason = "", "" // everybody would get them, and the filter has not seen them
+	// Every member would receive the name and the reason, but the filter has not checked them.
+	m.Name, m.Reason = "", ""
 	return h.retract(m, res)
 }
 
@@ -121,6 +123,7 @@ func (h *retractor) purge(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	res.Seq = r.log.Purge(h.notice(m, r))
 	h.outbox.Purged(&r.log)
 
+	// FollowsRoom marks a purge in a moderation feed that repeats one in its room, which is already audited.
 	if !m.FollowsRoom || h.tx.Level < rpc.LevelModeration {
 		h.audit.AddModeration(&rpc.Moderate{
 			Room:        m.Room,
@@ -159,10 +162,10 @@ func (h *retractor) purgeCopies(m *rpc.Moderate) {
 	}
 }
 
-// alreadyRetracted returns the result of the earlier retraction, which has the seq by.
-func alreadyRetracted(r *room, by uint64, res *rpc.Result) protocol.Code {
-	res.TimeMs, _ = r.log.Retraction(by)
-	res.Seq = by
+// alreadyRetracted answers a repeated command with the seq and the time of the earlier retraction.
+func alreadyRetracted(r *room, retractionSeq uint64, res *rpc.Result) protocol.Code {
+	res.TimeMs, _ = r.log.Retraction(retractionSeq)
+	res.Seq = retractionSeq
 	res.Duplicate = true
 	return protocol.OK
 }

@@ -37,7 +37,7 @@ func (h *reviewer) hold(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 		return protocol.BadArgument
 	}
 	if h.tx.Level < rpc.LevelModeration {
-		m.Held.Origin = 0 // as earlier releases, which ignore it
+		m.Held.Origin = 0 // replicas of earlier releases ignore this field, and all replicas must agree
 	}
 
 	if item := h.reviews.FindHeld(m); item != nil {
@@ -50,7 +50,7 @@ func (h *reviewer) hold(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	if res.Sanction != nil {
 		return sanction.Refusal(res.Sanction)
 	}
-	if m.Held.LookUp {
+	if m.Held.LookUp { // the edge only asks whether the queue has the message
 		return protocol.NotFound
 	}
 	return h.reviews.AddHeld(m, res)
@@ -103,8 +103,8 @@ func (h *reviewer) decide(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	return protocol.OK
 }
 
-// publishHeld appends an approved message, and notes its place in the item. It has its author's key, so the author's
-// retry finds it.
+// publishHeld appends an approved message, and stores its seq and time in the item. The message is published with its
+// author's message key, so a retry by the author is recognised as a duplicate.
 func (h *reviewer) publishHeld(name string, stored *rpc.StoredReview, res *rpc.Result) protocol.Code {
 	m := stored.Item.Message
 	code := h.publisher.publishAs(name, stored.Key, stored.Origin, m, res)

@@ -14,7 +14,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// A room joins the parts that the components have for one room.
+// A room holds the in-memory state of one room: its messages, members, pending events and policy.
 type room struct {
 	container.Handle // in registry.timers
 
@@ -83,12 +83,14 @@ func (r *room) nextDue(now int64, p *rpc.Policy) int64 {
 }
 
 func (r *room) info(t *policy.Table) Info {
+	// Queries must not change the room, so look up the current policy without storing it.
 	effective := r.policy
 	if effective == nil || r.log.PolicyVersion != t.Version() {
 		effective = t.Match(r.log.Name())
 	}
 
 	p := t.WithRetention(r.log.Name(), effective.Policy)
+	// A room stays kept forever until a policy explicitly turns retention on again. Show that in the reported policy.
 	if p.Keep == "" && rpc.KeepsForever(p, r.log.Name(), r.log.Kept()) {
 		p = proto.CloneOf(p)
 		p.Keep = rpc.KeepForever

@@ -106,8 +106,9 @@ func (s *Shard) reset(shard uint32, store machine.Reader) {
 	s.afterReset()
 }
 
-// Apply applies one entry and returns its *Effects. The error is ErrNewer or ErrCorrupt, and then nothing was
-// applied. Or the store could not be read, and then the shard and the writes must not be used any more.
+// Apply applies one entry and returns its *Effects. If the entry cannot be decoded, the error is ErrNewer or ErrCorrupt,
+// and nothing was applied. If the store cannot be read, the entry may be partly applied: discard the shard and the
+// batch.
 func (s *Shard) Apply(index uint64, payload []byte, b machine.Batch) (any, error) {
 	effects, err := s.ApplyDeferred(index, payload, b)
 	if err == nil {
@@ -142,9 +143,11 @@ func (s *Shard) ApplyDeferred(index uint64, payload []byte, b machine.Batch) (an
 	return effects, nil
 }
 
-// expire does what is due at the entry's time. Like every order in Apply, this one determines the stored bytes.
+// expire does what is due at the entry's time. Do not reorder its steps: the order affects the stored bytes, which must
+// be the same on all replicas.
 func (s *Shard) expire() {
 	if s.decoder.hasTerm() {
+		// This is a new leader's first entry. No edge could renew its lease during the election.
 		s.lanes.RenewAll()
 	}
 	s.lanes.Expire(s.membership.leaseExpired)

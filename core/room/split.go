@@ -11,7 +11,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// Divide implements machine.Splitting.
+// Divide returns the values that the old shard (parent) and the new one (child) store under a key after a split. nil
+// means that the shard does not get the key. It implements machine.Splitting.
 func (*Shard) Divide(split *rpc.Cut, key, value []byte) (parent, child []byte, err error) {
 	return divide(split, key, value)
 }
@@ -21,7 +22,7 @@ func divide(split *rpc.Cut, key, value []byte) (parent, child []byte, err error)
 	if err != nil {
 		return nil, nil, err
 	}
-	if split.GetRecovery() { // the parent ends
+	if split.GetRecovery() { // a recovery replaces the parent, so the child gets everything
 		return nil, value, nil
 	}
 	return kindOf[key[0]].split(split, key, value, content)
@@ -93,7 +94,8 @@ func DivideStream(split *rpc.Cut, shard uint32, source func(visit func(key, valu
 	return err
 }
 
-// A streamSplit is a component's FinishSplit for DivideStream.
+// A streamSplit recomputes the one entry of a component that depends on the outcome of a split. Add sees each entry, and
+// reports whether to leave it out. Finish returns the entry that replaces it, or a nil key.
 type streamSplit interface {
 	Add(key, content []byte) (replaced bool, err error)
 	Finish() (key, content []byte)
@@ -114,9 +116,9 @@ func unknownKind(_ *rpc.Cut, key, _, _ []byte) (parent, child []byte, err error)
 	return nil, nil, fmt.Errorf("stored key %q of an unknown kind: %w", key, ErrCorrupt)
 }
 
-// by sends a key where its room goes, and to both shards if the name is empty. nameIn is one of the functions below,
-// which find the room's name in a key without its first byte.
-func by(nameIn func(key []byte) string) splitFunc {
+// byRoom returns a splitFunc that sends a key to the shard that gets its room, or to both shards if the key names no
+// room. nameIn extracts the room's name from the key.
+func byRoom(nameIn func(key []byte) string) splitFunc {
 	return func(split *rpc.Cut, key, value, _ []byte) (parent, child []byte, err error) {
 		switch name := nameIn(key[1:]); {
 		case name == "":
@@ -128,20 +130,23 @@ func by(nameIn func(key []byte) string) splitFunc {
 	}
 }
 
-func wholeKey(k []byte) string        { return string(k) }
-func firstText(k []byte) string       { return (&keyspace.Fields{Rest: k}).Text() }
-func secondText(k []byte) string      { return firstText([]byte(afterText(k))) }
-func shortText(k []byte) string       { return string(k[1 : 1+int(k[0])]) }
-func afterTwoNumbers(k []byte) string { return string(k[16:]) }
-func userInRoom(k []byte) string      { return slowmode.RoomOf(string(k)) }
+// The functions below extract the room's name from a key without its first byte. A "text" is a string preceded by its
+// length as a uvarint. Package keyspace shows the layout of each key.
 
-func afterText(k []byte) string {
+func nameIsKey(k []byte) string           { return string(k) }
+func nameInFirstText(k []byte) string     { return (&keyspace.Fields{Rest: k}).Text() }
+func nameInSecondText(k []byte) string    { return nameInFirstText([]byte(nameAfterText(k))) }
+func nameAfterLengthByte(k []byte) string { return string(k[1 : 1+int(k[0])]) }
+func nameAfterTwoNumbers(k []byte) string { return string(k[16:]) }
+func nameBeforeUser(k []byte) string      { return slowmode.RoomOf(string(k)) }
+
+func nameAfterText(k []byte) string {
 	f := keyspace.Fields{Rest: k}
 	f.Text()
 	return string(f.Rest)
 }
 
-func roomPath(k []byte) string {
+func nameInPath(k []byte) string {
 	_, name, _, _ := keyspace.ParsePath(k)
 	return string(name)
 }

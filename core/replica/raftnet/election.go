@@ -11,9 +11,10 @@ import (
 // idleConns is how many unused connections to one peer Raft's transport keeps.
 const idleConns = 3
 
-// onLiveConn repeats a request that has failed at once, as on a connection that the peer has closed. Followers do not
-// talk to each other, so their connections are often from before a restart, and Raft finds that out only by using
-// them. It sends the requests of an election once, so each such connection would cost a whole election.
+// onLiveConn calls send, and retries if it fails quickly, as it does on a pooled connection that the peer has closed.
+// Each retry uses up one such connection. Followers do not talk to each other, so their connections often date from
+// before a restart. Raft sends a vote request only once, so without retries each stale connection would cost a whole
+// election.
 func onLiveConn(send func() error) error {
 	began := time.Now()
 	err := send()

@@ -10,14 +10,13 @@ import (
 // beatsPerTimeout is how many heartbeats a follower gets within Config.Heartbeat.
 const beatsPerTimeout = 4
 
-// beats delays a leader's heartbeats to times that all shards and followers share. Raft sends each one at a random
-// time, about seven times within Config.Heartbeat, and waking up for them is three quarters of what an idle cluster
-// costs. Together, they wake each process once. A heartbeat that is late already, as between distant regions, does not
-// wait.
+// beats aligns the heartbeats of all shards and followers, so that each process wakes up once for all of them. On its
+// own, Raft sends each heartbeat at a random time, about seven times within Config.Heartbeat. Those wake-ups are three
+// quarters of the cost of an idle cluster. A heartbeat that is already late, as between distant regions, is not delayed.
 type beats struct {
-	origin time.Time // the same for all shards
-	every  time.Duration
-	halted <-chan struct{}
+	origin   time.Time // the same for all shards
+	interval time.Duration
+	halted   <-chan struct{}
 
 	mu      sync.Mutex                      // guards the fields below
 	sent    map[raft.ServerID]time.Duration // when the last heartbeat was sent, after origin
@@ -27,11 +26,11 @@ type beats struct {
 
 func newBeats(origin time.Time, timeout time.Duration, halted <-chan struct{}) *beats {
 	return &beats{
-		origin:  origin,
-		every:   timeout / beatsPerTimeout,
-		halted:  halted,
-		sent:    map[raft.ServerID]time.Duration{},
-		hurried: make(chan struct{}),
+		origin:   origin,
+		interval: timeout / beatsPerTimeout,
+		halted:   halted,
+		sent:     map[raft.ServerID]time.Duration{},
+		hurried:  make(chan struct{}),
 	}
 }
 
@@ -40,10 +39,11 @@ func IsHeartbeat(req *raft.AppendEntriesRequest) bool {
 	return req.PrevLogEntry == 0 && req.PrevLogTerm == 0 && len(req.Entries) == 0 && req.LeaderCommitIndex == 0
 }
 
-// wait returns when the next heartbeat to a follower is due: at the first multiple of every after the previous one.
+// wait blocks until the next heartbeat to a follower is due. Heartbeats are due at multiples of b.interval: if that is
+// 250 ms and the last one was sent at 610 ms, the next is due at 750 ms.
 func (b *beats) wait(follower raft.ServerID) {
 	b.mu.Lock()
-	due := b.sent[follower].Truncate(b.every) + b.every
+	due := b.sent[follower].Truncate(b.interval) + b.interval
 	hurried := b.hurried
 	b.mu.Unlock()
 

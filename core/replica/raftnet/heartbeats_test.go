@@ -47,7 +47,7 @@ func TestHeartbeatsAreNotDelayedWhileAwaited(t *testing.T) {
 		}
 		second()
 		b.wait("f")
-		if time.Since(b.origin) != b.every {
+		if time.Since(b.origin) != b.interval {
 			t.Errorf("the next one was sent after %s", time.Since(b.origin))
 		}
 	})

@@ -63,6 +63,8 @@ func (p *pipeline) Close() error {
 	return p.AppendPipeline.Close()
 }
 
+// forward passes responses on to Raft. It holds back a successful one until the leader has the same entries on disk, and
+// closes the pipeline at the first failure.
 func (p *pipeline) forward() {
 	for {
 		select {

@@ -98,7 +98,7 @@ func (t *Transport) awaitLocalWrite(id raft.ServerID, target raft.ServerAddress,
 	if err := t.opts.AwaitLog(lastIndex); err != nil {
 		return err
 	}
-	if time.Since(began) < t.beats.every {
+	if time.Since(began) < t.beats.interval {
 		return nil
 	}
 

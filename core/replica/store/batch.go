@@ -64,7 +64,7 @@ func (b *Batch) SwitchTo(shard uint32, at Position) {
 	b.SetErr(b.b.Set(metaKey(shard, keyFloor), binary.BigEndian.AppendUint64(nil, at.Index), nil))
 }
 
-// SetOrigin writes what Store.Origin returns.
+// SetOrigin writes the record of the split or recovery that created a shard.
 func (b *Batch) SetOrigin(shard uint32, record []byte) {
 	b.SetErr(b.b.Set(metaKey(shard, keyBirth), record, nil))
 }
@@ -87,6 +87,7 @@ func (b *Batch) Replay(space Space, dst machine.Batch) error {
 		case pebble.InternalKeyKindSet:
 			dst.Set(key, value)
 		case pebble.InternalKeyKindRangeDelete:
+			// Pebble stores the end key of a deleted range as the value.
 			dst.DeleteRange(key, value[prefixLen:])
 		default:
 			dst.Delete(key)

@@ -30,7 +30,8 @@ func New(tx *txn.Tx) *Log { return &Log{Limit: auditlog.PoolLimit, tx: tx} }
 // AddModeration records a moderation command that has changed something.
 func (l *Log) AddModeration(m *rpc.Moderate) { l.Add(m, detail(m)) }
 
-// Add is AddModeration with a text of the caller's.
+// Add records a moderation command with the given text. An operator's record counts against the limit of the staff, and
+// any other against the limit of its application.
 func (l *Log) Add(m *rpc.Moderate, text string) {
 	if m.Rank == uint32(rpc.Rank_OPERATOR) {
 		l.AddStaff(m.Actor, m.Action, text)
@@ -55,10 +56,10 @@ func (l *Log) add(owner auditlog.Owner, actor, action, text string) {
 	}
 }
 
-// List is auditlog.Log.List.
+// List returns up to limit records (0: all) that follow the given index, oldest first. The caller must not change them.
 func (l *Log) List(after uint64, limit int) []*rpc.AuditRecord { return l.records.List(after, limit) }
 
-// LargestPool is auditlog.Log.LargestPool.
+// LargestPool returns the number of records in the largest pool. The staff and each application have their own pool.
 func (l *Log) LargestPool() int { return l.records.LargestPool() }
 
 // Load loads a stored record, and reports whether it is valid.

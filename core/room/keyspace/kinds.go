@@ -3,8 +3,9 @@ package keyspace
 
 // The first byte of a key is its kind. Each kind has a row in the table in core/room/kinds.go.
 //
-// Numbers are big endian, so that the keys are sorted by them. A room key is the epoch (8 bytes), the
-// length of the name (1 byte) and the name.
+// Each row below shows the parts of a key on the left, and its value on the right. Numbers in keys are big endian, so
+// that keys sort by them. "room" is a room's name, and "length" is the length of the name that follows. "roomkey" is the
+// epoch (8 bytes), the length of the room's name (1 byte) and the name.
 //
 //	m                          clock
 //	m level                    the level, if it is above 1; the value is empty
@@ -12,9 +13,8 @@ package keyspace
 //	y                          sanctions for all rooms of a pattern
 //	l edge                     lane
 //	h edge room                a room in which a lane is suspended
-//	r room                     room; from level 2 on it may end with the time of its newest trimmed message,
-//	                           and from level 3 on with that time, its extent and maybe its backlog; its flags say whether
-//	                           it has an erasure, and from level 4 on the seq of a deletion
+//	r room                     the room's record: its epoch, seqs and timers. Higher levels add optional fields.
+//	                           msglog/record.go defines the format
 //	b roomkey seq              block that begins with seq
 //	e roomkey edge             sessions of an edge in a room
 //	u roomkey edge user        sessions of a user on an edge, and its name; from level 3 on maybe its profile
@@ -27,10 +27,12 @@ package keyspace
 // From level 2 on, and only if the shard has had webhooks:
 //
 //	k                          rpc.Webhooks
-//	c webhook                  for each queue, the number of the last reference that the webhook has received; since
-//	                           when it is on, and the number of its replays; from level 3 on, maybe when its filter was widened (uvarints)
-//	n                          when references were last deleted too early, and for each queue the number of the oldest
-//	                           reference, or of the next one if there is none; from when on none was deleted (uvarints)
+//	c webhook                  for each queue, the number of the last outbox record that the webhook has received; the time
+//	                           when it was enabled; its number of replays; and from level 3 on, optionally, the time when
+//	                           its filter was last widened (uvarints)
+//	n                          the time when undelivered outbox records were last deleted; for each queue, the number of its
+//	                           oldest record (of the next one, if it is empty); and the time since which all records are
+//	                           still stored (uvarints)
 //	o queue number             outbox record with the events of a room. The queue is 1 byte
 //	d roomkey user             a user who has left less than 3 s ago, and is not reported yet; without user: the room is
 //	                           empty. The shard's time, the time of day (uvarints), the display name
@@ -42,12 +44,12 @@ package keyspace
 //
 // From level 3 on:
 //
-//	s length room o user       a user who was taken out, as a sanction
+//	s length room o user       a short sanction that keeps out a user whom a back end has removed from the room
 //	z room 0 user              in slow mode: when the user's last message was stored, and when its cooldown ends (uvarints)
-//	f length user until rooms  in the rooms of a pattern, events of members up to the time until (uvarint) have no display
-//	                           name. The value is empty
+//	f length user until rooms  an erasure: the user's display name is left out of member events up to the time "until"
+//	                           (uvarint), in the rooms that match the pattern "rooms". The value is empty
 //	v room                     rpc.RoomSettings
-//	V room                     their digest (uvarint); without room: the newest version of all settings
+//	V room                     the digest of the room's settings (uvarint); without room: the newest version of all settings
 //	P length user room         the room's pinned message is the user's. The value is empty
 //	N room                     review queue: held and reported messages that wait, decisions, version (uvarints);
 //	                           without room: the totals of all queues
@@ -60,22 +62,26 @@ package keyspace
 //
 // The indexes of review queues have the id of an item as their value (uvarint):
 //
-//	W length room id                it waits
-//	D length room decision          it is decided
-//	K length room identity          it has its text, and so have the next two
-//	T until id room                 until when
-//	U length user length room id    the user has written its message or its reason
+//	W length room id                waiting items
+//	D length room decision          decided items, in the order of their decisions
+//
+// An item is in the following indexes only while its text is stored:
+//
+//	K length room identity          by the identity of its message, to recognise a retry or a further report
+//	T until id room                 by the time at which its text expires
+//	U length user length room id    by the user who wrote the message, or the reason of the report
 //
 // From level 4 on:
 //
 //	O room                     the owners and services that have written in the room: for each, the user and the rank (uvarint)
 //
-// After a restore, at any level, because older releases skip them:
+// A restore writes the following keys. They need no particular level, because older releases ignore them:
 //
 //	g                          by how much the numbers of events were shifted
 //	q                          by how much all restores together have shifted the epochs (uvarint)
 //
-// Release 0.4.0 reads only the clock before the level. So new kinds may have any letter, but the records of m must not change.
+// Release 0.4.0 checks the level before it reads anything but the clock, and refuses a newer store. So a new kind may
+// use any free letter, but the format of the m records must not change.
 //
 // Every value has a checksum (machine.EndValue).
 const (

@@ -9,9 +9,10 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// Suspend makes the lane refuse later publishes to a room until the room is released. This keeps the order of the edge's
-// messages. room is the result of rpc.HoldKey or rpc.UserInRoom.
-func (t *Table) Suspend(l *Lane, room string) {
+// Suspend makes the lane refuse later publishes until the edge releases them, so that they cannot overtake one that was
+// refused temporarily. key says which publishes: those to a room (rpc.HoldKey), or those of one user in it
+// (rpc.UserInRoom).
+func (t *Table) Suspend(l *Lane, key string) {
 	if l.IsLeader() {
 		return
 	}
@@ -19,11 +20,11 @@ func (t *Table) Suspend(l *Lane, room string) {
 	if l.suspended == nil {
 		l.suspended = make(map[string]struct{})
 	}
-	if _, ok := l.suspended[room]; ok {
+	if _, ok := l.suspended[key]; ok {
 		return
 	}
-	l.suspended[room] = struct{}{}
-	t.tx.Put(append(keyspace.EdgeKey(keyspace.Suspended, l.edge), room...), nil)
+	l.suspended[key] = struct{}{}
+	t.tx.Put(append(keyspace.EdgeKey(keyspace.Suspended, l.edge), key...), nil)
 }
 
 // RoomSuspended reports whether a publish must wait, because an earlier one to its room was rejected temporarily.
@@ -32,6 +33,8 @@ func (l *Lane) RoomSuspended(p *rpc.PublishView) bool {
 		return false
 	}
 
+	// A suspension stops publishes of the same or a lower priority. p.Overtakes is the priority that counts here: the lowest
+	// among this publish and its sender's unanswered ones.
 	for priority := rpc.Priority(p.Overtakes); priority <= rpc.PriorityReserved; priority++ {
 		if _, suspended := l.suspended[rpc.HoldKey(string(p.Room), priority)]; suspended {
 			return true

@@ -27,7 +27,7 @@ type Block struct {
 type blockBuilder struct {
 	first   uint64
 	count   uint32
-	head    []byte // hashes, in the format of the stored block
+	head    []byte // the hashes of each message's key and body, in the format of the stored block
 	records []byte
 	traces  []*rpc.TracedMessage
 }
@@ -84,10 +84,11 @@ func (l *Log) beginBlock() {
 func (l *Log) closeBlock() Block {
 	builder := l.entry.block
 	b := blockInfo{first: builder.first, time: l.tx.Time, day: l.tx.Day(), count: builder.count, retracts: l.entry.retractions != nil}
-	from := len(l.set.deferred.values)
-	v := b.appendStart(machine.AppendValue(l.set.deferred.values))
-	l.set.deferred.values = append(append(v, builder.head...), builder.records...)
-	l.set.deferred.setBlock(l, builder.first, from)
+	// Encode the block straight into the buffer of deferred writes.
+	valueStart := len(l.set.deferred.values)
+	buffer := b.appendStart(machine.AppendValue(l.set.deferred.values))
+	l.set.deferred.values = append(append(buffer, builder.head...), builder.records...)
+	l.set.deferred.setBlock(l, builder.first, valueStart)
 
 	l.blocks.Push(b)
 	l.addBlock(b, l.first)

@@ -13,9 +13,10 @@ import (
 // entry may trim only so much, and the backlog is what it had to leave. Readers skip these messages, and raising the
 // retention later does not bring them back.
 type backlog struct {
-	first      uint64 // the messages before this seq
-	cutoffTime int64  // those before this time of the shard
-	bytes      uint64 // as many as it takes to free this size
+	// A message is in the backlog if any of these limits applies to it.
+	first      uint64 // messages with a lower seq must be trimmed
+	cutoffTime int64  // messages from before this shard time must be trimmed
+	bytes      uint64 // this many bytes of the oldest messages must be trimmed
 }
 
 // extendBacklog adds what the room's policy no longer retains.

@@ -52,7 +52,7 @@ func (s *sizedBlock) describe(b block) error {
 // block is a decoded block.
 type block struct {
 	blockInfo
-	head    []byte // hashes
+	head    []byte // the hashes of each record's key and body
 	records []byte
 }
 
@@ -105,6 +105,7 @@ func (b *block) eachRecord(visit func(seq uint64, mark protocol.RecordMark, reco
 	return nil
 }
 
+// hashes returns the hashes of the key and the body of the block's record i.
 func (b *block) hashes(i uint32) (KeyHash, uint64) {
 	h := b.head[int(i)*blockRecord:]
 	return KeyHash(h[:16]), binary.LittleEndian.Uint64(h[16:])

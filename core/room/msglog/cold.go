@@ -8,18 +8,19 @@ import "github.com/barrage-im/barrage/protocol/rpc"
 // See docs/adr/0052-history-stays-on-disk.md.
 
 const (
-	// MaxOutlineBytes bounds the outlines that a shard makes of blocks that cool down. It is enough for about seven million
-	// messages. The others are read from the store, as all are after a restart.
+	// MaxOutlineBytes bounds the memory for a shard's outlines of blocks that have left the key window. It is enough for
+	// about seven million messages. Blocks without an outline are read from the store. After a restart, there are no
+	// outlines.
 	MaxOutlineBytes = 48 << 20
 	// maxRoomOutline keeps a few long histories from using all of that, in bytes.
 	maxRoomOutline = 64 << 10
 
-	// One read fetches this many cold blocks, or ends after this many bytes, because a seek costs as much as about a hundred
-	// further blocks.
+	// A read ahead ends after aheadBlocks blocks or aheadBytes bytes. It pays off because one seek costs as much as reading
+	// about a hundred further blocks.
 	aheadBlocks = 96
 	aheadBytes  = 32 << 10
-	// A room that has read nothing lately fetches only the block that leaves and the next ones. It may be so quiet
-	// that releaseAhead frees the others before it needs them.
+	// firstBlocks replaces aheadBlocks for a room that has read nothing lately. The room may be so quiet that releaseAhead
+	// would free further blocks before they are needed.
 	firstBlocks = 3
 )
 
@@ -65,14 +66,16 @@ func (l *Log) readAheadFrom(first, last uint64) *outline {
 		return ahead.oldest
 	}
 
-	if ahead.front.has(l.oldest) { // sweep follows soon
+	// Trimming is done with this outline, but sweep will soon need it to delete the same blocks.
+	if ahead.front.has(l.oldest) {
 		ahead.oldest = ahead.front
 	}
 	ahead.front = l.readOutline(first, last, limit)
 	return ahead.front
 }
 
-// readOutline reads the first ones of the blocks that begin in lo … hi.
+// readOutline returns an outline of the stored blocks that begin at the seqs lo … hi. It stops after limit blocks, or
+// after aheadBytes.
 func (l *Log) readOutline(lo, hi uint64, limit int) (o *outline) {
 	next := lo
 	size := 0
@@ -128,12 +131,12 @@ func (l *Log) outlineCooled(b sizedBlock) {
 // dropOutlines removes the blocks before a seq from all outlines.
 func (l *Log) dropOutlines(before uint64) {
 	l.set.outlineBytes -= l.cooled.memory()
-	l.cooled = l.cooled.from(before, &l.set.scratchBlock)
+	l.cooled = l.cooled.dropBefore(before, &l.set.scratchBlock)
 	l.set.outlineBytes += l.cooled.memory()
 
 	if a := l.ahead; a != nil {
-		a.front = a.front.from(before, &l.set.scratchBlock)
-		a.oldest = a.oldest.from(before, &l.set.scratchBlock)
+		a.front = a.front.dropBefore(before, &l.set.scratchBlock)
+		a.oldest = a.oldest.dropBefore(before, &l.set.scratchBlock)
 	}
 }
 

@@ -47,8 +47,8 @@ func (d *deferred) markDirty(l *Log) *deferredRoom {
 	return &d.rooms[l.deferredPosition-1]
 }
 
-// drop notes that a room is gone. Unless it has blocks to delete, it is evicted now: an idle shard may not write for
-// a long time.
+// drop records that a room is gone. Unless it has blocks to delete, it is removed from d.rooms at once. That frees its
+// memory without waiting for the next write, which may take long in an idle shard.
 func (d *deferred) drop(l *Log) {
 	changed := d.markDirty(l)
 	if changed.first != 0 {
@@ -109,6 +109,7 @@ func (s *Set) DeferredBytes() int {
 // WriteDeferred writes the blocks and records that have changed since the last call.
 func (s *Set) WriteDeferred(b machine.Batch) {
 	d := &s.deferred
+	// Write in key order. The keys of blocks sort by path (epoch, then name), but those of room records by name alone.
 	slices.SortFunc(d.rooms, func(x, y deferredRoom) int { return strings.Compare(x.log.path, y.log.path) })
 	for _, changed := range d.rooms {
 		s.storeBlocks(b, changed)

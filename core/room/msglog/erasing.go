@@ -10,9 +10,9 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 )
 
-// A retraction only hides a text, and retention deletes it. In tracks and in rooms that are kept forever, a pass over
-// the stored blocks replaces such records with their tombstones instead. Readers notice nothing, because they were given
-// the same tombstones before.
+// A retraction normally only hides a text, which stays on disk until retention deletes it. In tracks and in rooms that
+// are kept forever, a pass over the stored blocks overwrites such records with their tombstones. Readers see no
+// difference, because they were already given the same tombstones.
 
 const (
 	// eraseAfterMS is how long a room gathers retractions for one pass. A purge makes it read all blocks.
@@ -53,13 +53,14 @@ func (e *erasing) wait(from, to uint64, now int64) {
 	p.at = cmp.Or(p.at, now+eraseAfterMS)
 }
 
-// eraseTexts continues a room's pass, and returns the rest of the budget. The blocks before the seq cold are in the store.
-func (l *Log) eraseTexts(cold uint64, budget int) int {
+// eraseTexts continues a room's pass, and returns the rest of the budget, in bytes. It stops before the seq windowStart,
+// where the key window begins, because later blocks may not be in the store yet.
+func (l *Log) eraseTexts(windowStart uint64, budget int) int {
 	e := l.erasure
 	if e == nil || e.due() > l.tx.Time || budget <= 0 || l.mustTrim() {
 		return budget
 	}
-	// Replicas differ in whether the store shows the retractions of this entry already.
+	// Wait if this entry has retractions. Only some replicas would find them in the store, so their results would differ.
 	if l.entry.retractions != nil {
 		return budget
 	}
@@ -70,14 +71,14 @@ func (l *Log) eraseTexts(cold uint64, budget int) int {
 	}
 	p := &e.running
 	p.from = max(p.from, l.oldest)
-	if l.oldest != 0 && p.from <= p.to && p.from < cold {
-		p.from, budget = l.rewriteBlocks(p.from, min(p.to, cold-1), budget)
+	if l.oldest != 0 && p.from <= p.to && p.from < windowStart {
+		p.from, budget = l.rewriteBlocks(p.from, min(p.to, windowStart-1), budget)
 	}
 
 	switch {
 	case l.oldest == 0 || p.from > p.to:
 		*p = pass{}
-	case p.from >= cold: // the rest was written in the last two minutes
+	case p.from >= windowStart: // the rest was written in the last two minutes
 		e.wait(p.from, p.to, l.tx.Time)
 		*p = pass{}
 	default:
@@ -149,6 +150,7 @@ func (l *Log) rewriteBlock(b block, retracted map[uint64]bool, rules purged) {
 		if seq >= l.first {
 			l.bytes = l.bytes - uint64(len(record)) + uint64(len(records)-before)
 			_, bodyHash := b.hashes(uint32(seq - b.first))
+			// A body hash of 0 means that an earlier pass has erased the record: see below.
 			newlyErased := bodyHash != 0 && !bytes.Equal(record, records[before:])
 			if newlyErased {
 				l.freeQuota(purged)

@@ -66,8 +66,11 @@ func FindKeys(r machine.Reader, view View, sought []SoughtKey) ([]FoundKey, *pro
 		return nil, err
 	}
 
+	// If no limit has stopped the search, a key that is still missing is in no stored block. The search then also covers the
+	// time before the oldest block in which no message can have been removed.
 	if withinLimits && view.First == 1 {
-		// Nothing was trimmed. But an earlier room of this name may have had the message, if it was dropped since.
+		// Nothing was trimmed. An earlier room of this name may have had the message, but only if there was time for it to
+		// expire before this room was created.
 		coveredSince = view.CreatedMS - int64(view.Policy.GetRetainAgeMs())
 	}
 	if withinLimits && view.TrimmedMS != 0 {

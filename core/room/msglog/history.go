@@ -118,15 +118,16 @@ func Blocks(r machine.Reader, view View) ([]byte, *protocol.Error) {
 	return page.Records, nil
 }
 
-// readFromBlock is readForward for a caller that knows where the block of from starts.
-func readFromBlock(r machine.Reader, view View, start, from uint64, limit, maxBytes int) (Page, *protocol.Error) {
+// readFromBlock reads a page forward from the seq from. blockStart is the first seq of the block that contains it.
+func readFromBlock(r machine.Reader, view View, blockStart, from uint64, limit, maxBytes int) (Page, *protocol.Error) {
 	page := Page{Start: from}
 	next := from
-	err := scan(r, view, start, view.Head, false /* reverse */, func(b block) (bool, *protocol.Error) {
+	err := scan(r, view, blockStart, view.Head, false /* reverse */, func(b block) (bool, *protocol.Error) {
 		if page.Count > 0 && b.first != next {
 			return false, view.Damaged(next)
 		}
 		if page.Count == 0 && b.first > from {
+			// The block with the first message is gone. The call of missing below finds out why.
 			return false, nil
 		}
 

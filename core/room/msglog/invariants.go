@@ -84,8 +84,8 @@ func (l *Log) checkStored(store machine.Reader) error {
 	if windowBlocks != l.blocks.Len() || found != l.extent || !l.extentFits() {
 		return fmt.Errorf("%d of %d blocks of the key window are stored; the extent is %+v, want %+v", windowBlocks, l.blocks.Len(), l.extent, found)
 	}
-	return store.Scan(tombstoneKey(l.path, 0), tombstoneKey(l.path, l.unretracted), false /* reverse */, func(k, _ []byte) bool {
-		panic(fmt.Sprintf("tombstone %q is before %d", k, l.unretracted))
+	return store.Scan(tombstoneKey(l.path, 0), tombstoneKey(l.path, l.tombstonesFrom), false /* reverse */, func(k, _ []byte) bool {
+		panic(fmt.Sprintf("tombstone %q is before %d", k, l.tombstonesFrom))
 	})
 }
 

@@ -52,7 +52,8 @@ func (k *keys) len() int { return k.kept.Len() }
 // at returns the remembered publish with a seq.
 func (k *keys) at(seq uint64) *remembered { return k.kept.At(int(seq - k.first)) }
 
-// seqOf returns the seq that a slot refers to.
+// seqOf returns the seq that a slot refers to. A slot has only the low bits of the seq. That is enough to compute its
+// distance from k.first, because the queue never has more than 1<<slotSeqBits keys.
 func (k *keys) seqOf(slot uint64) uint64 {
 	return k.first + (slot-k.first)&(1<<slotSeqBits-1)
 }
@@ -90,6 +91,7 @@ func (k *keys) find(h *KeyHash) (seq, body uint64, ok bool) {
 // isMasked reports whether the stored body of a remembered publish is not the one that was sent.
 func (k *keys) isMasked(seq uint64) bool { return k.maskedBefore(seq+1) > k.maskedBefore(seq) }
 
+// maskedBefore returns the number of masked publishes with a lower seq.
 func (k *keys) maskedBefore(seq uint64) int {
 	return sort.Search(k.masked.Len(), func(i int) bool { return *k.masked.At(i) >= seq })
 }

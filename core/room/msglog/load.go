@@ -21,7 +21,8 @@ type blockLoader struct {
 	next   uint64 // where its next block begins; 0: anywhere
 }
 
-// LoadBlocks reads the blocks of the key window. If a room's record has no extent, it reads the cold ones too.
+// LoadBlocks reads the recent blocks whose message keys must be in memory: the key window. A room record in the old
+// format lacks the extent, the summary of the stored blocks. For such a room, all blocks are read to compute it.
 func (s *Set) LoadBlocks(logs iter.Seq[*Log]) error {
 	ld := blockLoader{}
 	for l := range logs {
@@ -120,7 +121,7 @@ func (l *Log) loadKeys(b block) error {
 		b.retracts = b.retracts || mark.Retracts != 0
 		l.sizes.Push(uint32(len(record)))
 		h, bodyHash := b.hashes(uint32(seq - b.first))
-		plantForgottenKey(&h)
+		plantForgottenKey(&h) // does nothing without the build tag plantedbugs
 		l.keys.add(&h, bodyHash)
 		if _, masked := maskedText(record, bodyHash); masked {
 			l.keys.masked.Push(seq)

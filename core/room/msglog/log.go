@@ -26,10 +26,11 @@ type Log struct {
 
 	name  string
 	epoch uint64
-	path  string // room key; name is its end
+	path  string // the epoch and the name, as they appear in the keys of the store
 
-	// The history has the messages first … head. The keys of keys.first … head are remembered. The stored blocks begin
-	// at the older of the two, or earlier. Those before keys.first are cold: see cold.go.
+	// The history has the messages with the seqs first … head. The key window, whose message keys are in memory to detect
+	// retries, has the seqs keys.first … head. The store has the blocks of both ranges, and perhaps older ones. Blocks
+	// before the key window are called cold: see cold.go.
 	//
 	//	1 <= first <= head+1, 1 <= keys.first <= head+1
 	//	head <= protocol.MaxSeq
@@ -38,15 +39,15 @@ type Log struct {
 	trimmedDay  int64  // time of day of message first-1; 0: unknown, or there is none
 	deletionSeq uint64 // seq of the latest notice that the room was deleted, <= first; 0: none
 	extent
-	backlog     backlog
-	keys        keys                       // keys of records keys.first … head
-	sizes       container.Queue[uint32]    // sizes of the same records
-	blocks      container.Queue[blockInfo] // their blocks
-	cooled      *outline                   // of cold blocks, made when they left the key window
-	ahead       *readAhead                 // nil: nothing was read
-	unretracted uint64                     // no stored message before this seq has a tombstone; saves reads
-	erasure     *erasing                   // nil: no text has to be removed from its blocks
-	freed       uint64                     // messages of a kept history that no longer count for the quota
+	backlog        backlog
+	keys           keys                       // keys of records keys.first … head
+	sizes          container.Queue[uint32]    // sizes of the same records
+	blocks         container.Queue[blockInfo] // their blocks
+	cooled         *outline                   // of cold blocks, made when they left the key window
+	ahead          *readAhead                 // nil: nothing was read
+	tombstonesFrom uint64                     // no stored message before this seq has a tombstone; saves reads
+	erasure        *erasing                   // nil: no text has to be removed from its blocks
+	freed          uint64                     // messages of a kept history that no longer count for the quota
 
 	pins       int // while there are any, the blocks from pinnedFrom on are kept
 	pinnedFrom uint64

@@ -123,8 +123,8 @@ func (o *outline) find(first uint64, b *sizedBlock) bool {
 	return true
 }
 
-// from drops the blocks before a seq, and returns nil if none is left. It overwrites scratch.
-func (o *outline) from(seq uint64, scratch *sizedBlock) *outline {
+// dropBefore drops the blocks before a seq, and returns nil if none is left. It overwrites scratch.
+func (o *outline) dropBefore(seq uint64, scratch *sizedBlock) *outline {
 	if o == nil || seq >= o.end.seq {
 		return nil
 	}

@@ -46,37 +46,37 @@ func (l *Log) Maintain(p *rpc.Policy, b *Budget) {
 	b.trim = min(b.trim, l.trim(p, b.trim+2*appended))
 
 	// The blocks that cool down now may not be in the store yet, so erasing stops before them.
-	cold := l.keys.first
+	windowStart := l.keys.first
 	b.sweep = min(b.sweep, l.sweep(b.sweep+2))
 	l.coolDown(p)
-	b.erase = l.eraseTexts(cold, b.erase)
+	b.erase = l.eraseTexts(windowStart, b.erase)
 }
 
-// NextDue returns when Maintain must be called next, even if nobody uses the room. at is the caller's own deadline, or
-// txn.Never. The result is usually the first full second after the earliest reason.
-func (l *Log) NextDue(p *rpc.Policy, at int64) int64 {
+// NextDue returns when Maintain must be called next, even if nobody uses the room. It takes the earliest of the log's
+// own deadlines and the caller's, which may be txn.Never. The result is usually rounded up to the next full second.
+func (l *Log) NextDue(p *rpc.Policy, deadline int64) int64 {
 	now := l.tx.Time
 	if l.mustTrim() {
 		return now + trimIntervalMS
 	}
 
 	if l.first <= l.head && l.expires() {
-		at = min(at, l.frontTime+int64(p.RetainAgeMs))
+		deadline = min(deadline, l.frontTime+int64(p.RetainAgeMs))
 	}
 	if l.keys.first <= l.head {
-		at = min(at, l.timeOf(l.keys.first, now)+keyWindowMS)
+		deadline = min(deadline, l.timeOf(l.keys.first, now)+keyWindowMS)
 	}
 	if l.hasUnneeded() {
-		at = now
+		deadline = now
 	}
 	if l.erasure != nil {
-		at = min(at, l.erasure.due())
+		deadline = min(deadline, l.erasure.due())
 	}
 
-	if at == txn.Never {
-		return at
+	if deadline == txn.Never {
+		return deadline
 	}
-	return txn.NextSecond(max(at, now))
+	return txn.NextSecond(max(deadline, now))
 }
 
 // trim advances first as far as the retention requires and the budget allows. The rest stays in the room's backlog.
@@ -136,6 +136,7 @@ func (l *Log) sweep(budget int) int {
 		}
 
 		block := l.blockFrom(l.oldest).blockInfo
+		// Keep at least 1, so that the decrement below does not make the budget negative.
 		budget = max(budget-l.deleteIndex(block), 1)
 		l.set.deferred.deleteBlock(l, block.first)
 		l.deleteRetractions(block)
@@ -159,7 +160,7 @@ func (l *Log) hasUnneeded() bool { return l.oldest != 0 && l.oldestLast < l.need
 func (l *Log) coolDown(p *rpc.Policy) {
 	for l.blocks.Len() > 0 && l.blocks.At(0).first < l.keys.first {
 		b := l.blocks.At(0)
-		// From now on the block is read from the store, so it must be written before the next entry.
+		// From now on the block is read from the store. If its write may still be deferred, force it before the next entry.
 		l.tx.Urgent = l.tx.Urgent || b.time >= l.set.deferred.writtenAt
 
 		l.set.windowBytes -= b.memory()

@@ -13,8 +13,9 @@ import (
 )
 
 // A retraction is a message in the room's log that refers to an earlier one. The stored block of the earlier message
-// does not change, except in the rooms of erasing.go. A separate tombstone record hides its content from the history. The tombstone is deleted together
-// with the block, so a reader that finds the block also finds the tombstone.
+// does not change, except in tracks and rooms that are kept forever (see erasing.go). A separate tombstone record hides
+// its content. The tombstone is deleted together with the block, so a reader that finds the block also finds the
+// tombstone.
 
 // retractions holds a room's retractions by the entry that is being applied. Earlier ones are only in the store, because
 // such an entry is written before the next one is applied.
@@ -37,8 +38,8 @@ func (l *Log) Retractable() uint64 {
 	return 1
 }
 
-// RetractedBy returns the seq of the message that has retracted seq; 0: none. Once the block of seq is deleted, a
-// retraction is known only as long as its key.
+// RetractedBy returns the seq of the message that has retracted seq, or 0. Once the block of seq is deleted, there is no
+// tombstone. The retraction is then found by its own message key, until that expires.
 func (l *Log) RetractedBy(seq uint64) uint64 {
 	if current := l.entry.retractions; current != nil && current.by[seq] != 0 {
 		return current.by[seq]
@@ -47,7 +48,7 @@ func (l *Log) RetractedBy(seq uint64) uint64 {
 	if l.tx.Level >= rpc.LevelModeration && !l.stores(seq) {
 		return l.FindKey(hashRetraction("retract", l.epoch, seq))
 	}
-	if l.oldest == 0 || seq < max(l.oldest, l.unretracted) || seq > l.head {
+	if l.oldest == 0 || seq < max(l.oldest, l.tombstonesFrom) || seq > l.head {
 		return 0
 	}
 	return l.tx.ReadNumber(tombstoneKey(l.path, seq))
@@ -106,7 +107,7 @@ func (l *Log) appendRetraction(moderation *rpc.Moderate, mark protocol.RecordMar
 	// A purge that refers to itself needs no tombstone, and neither does a message whose block is deleted.
 	if mark.Retracts != retractionSeq && l.stores(mark.Retracts) {
 		current.by[mark.Retracts] = retractionSeq
-		l.unretracted = min(l.unretracted, mark.Retracts)
+		l.tombstonesFrom = min(l.tombstonesFrom, mark.Retracts)
 		l.tx.Put(tombstoneKey(l.path, mark.Retracts), keyspace.Uvarints(retractionSeq))
 	}
 	return retractionSeq
@@ -131,7 +132,7 @@ func (l *Log) deleteRetractions(b blockInfo) {
 	if b.retracts {
 		l.deletePurges(b)
 	}
-	if b.last() < l.unretracted {
+	if b.last() < l.tombstonesFrom {
 		return
 	}
 
@@ -144,10 +145,11 @@ func (l *Log) deleteRetractions(b blockInfo) {
 		seqs = slices.AppendSeq(seqs, maps.Keys(current.by))
 	}
 
-	l.unretracted = protocol.MaxSeq + 1
+	// Delete the block's tombstones, and remember the first later one, so that the blocks before it need no scan.
+	l.tombstonesFrom = protocol.MaxSeq + 1
 	for _, seq := range seqs {
 		if seq > b.last() {
-			l.unretracted = min(l.unretracted, seq)
+			l.tombstonesFrom = min(l.tombstonesFrom, seq)
 		} else if seq >= b.first {
 			l.tx.Batch.Delete(tombstoneKey(l.path, seq))
 		}

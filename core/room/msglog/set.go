@@ -38,13 +38,13 @@ func NewSet(tx *txn.Tx, indexer Indexer) *Set {
 // Create makes l the empty log of a new room.
 func (s *Set) Create(l *Log, name string) {
 	*l = Log{
-		Meta:        Meta{Created: s.tx.Time, Active: s.tx.Time, Due: txn.Never},
-		tx:          s.tx,
-		set:         s,
-		epoch:       s.tx.Index,
-		first:       1,
-		keys:        keys{first: 1},
-		unretracted: protocol.MaxSeq + 1,
+		Meta:           Meta{Created: s.tx.Time, Active: s.tx.Time, Due: txn.Never},
+		tx:             s.tx,
+		set:            s,
+		epoch:          s.tx.Index,
+		first:          1,
+		keys:           keys{first: 1},
+		tombstonesFrom: protocol.MaxSeq + 1,
 	}
 	l.setName(name)
 }
@@ -71,7 +71,7 @@ func (s *Set) Adopt(l *Log) {
 func (s *Set) EndLoad(logs iter.Seq[*Log]) {
 	s.LevelRaised(logs)
 	s.deferred.writtenAt = s.tx.Time
-	plantReusedSeq(logs)
+	plantReusedSeq(logs) // does nothing without the build tag plantedbugs
 }
 
 // CloseBlocks stores and returns the messages of the current entry: one block for each log.
@@ -103,8 +103,9 @@ func (s *Set) LevelRaised(logs iter.Seq[*Log]) {
 // convertRooms bounds the old records to which one entry adds the extent.
 const convertRooms = 256
 
-// EndEntry adds the extent to the records of some rooms, in the order of their names. A room that is touched
-// does not wait for its turn.
+// EndEntry converts up to convertRooms room records from the old format, in the order of their names. The new format
+// includes the extent, a summary of the stored blocks. Maintain converts the rooms that are in use, so they are skipped
+// here.
 func (s *Set) EndEntry() {
 	for left := convertRooms; left > 0 && s.oldRecords.Len() > 0; {
 		l := *s.oldRecords.At(0)

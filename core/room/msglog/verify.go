@@ -83,6 +83,7 @@ func (v *verifier) block(key, value []byte) error {
 				v.hashBalance += keyspace.Hash(key, content)
 			}
 		}
+		// A retraction implies a tombstone only if its target is still stored. A purge without a target refers to itself.
 		if mark.Retracts >= v.found.oldest && mark.Retracts != seq {
 			v.hashBalance += keyspace.Hash(tombstoneKey(l.path, mark.Retracts), keyspace.Uvarints(seq))
 		}
@@ -128,8 +129,8 @@ func (v *verifier) endRoom() error {
 	if l.mustHaveBlocks() {
 		v.rooms--
 	}
-	for user, by := range v.purges {
-		v.hashBalance += keyspace.Hash(purgeKey(l.path, user), keyspace.Uvarints(by))
+	for user, purgeSeq := range v.purges {
+		v.hashBalance += keyspace.Hash(purgeKey(l.path, user), keyspace.Uvarints(purgeSeq))
 	}
 	return nil
 }

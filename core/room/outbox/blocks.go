@@ -22,7 +22,8 @@ type blockRun struct {
 	records []byte // nil: not read yet
 }
 
-// newBlockReader plans the scans for as many records as one call of Events is likely to expand.
+// newBlockReader groups each room's consecutive messages into a run, which is later read in one scan. It stops at about
+// twice the bytes that one call of Events returns. The messages of other records are read separately.
 func newBlockReader(store machine.Reader, records []record) blockReader {
 	r := blockReader{store, map[string]*blockRun{}}
 	for i, size := 0, 0; i < len(records) && size < 2*maxEventsSize; i++ {

@@ -9,11 +9,11 @@ import (
 
 // A Room is the outbox's state for one room. The zero value is ready to use.
 type Room struct {
-	version uint64 // of the webhooks from which wanted was calculated
-	wanted  kinds
+	version uint64 // the version of the webhook table for which wanted was computed
+	wanted  kinds  // the types of this room's events that at least one webhook wants
 
 	peak shrink.Peak        // of away
-	away map[string]absence // by user, or everybody
+	away map[string]absence // departures that are not reported yet, by user; see departures.go
 }
 
 // A Change is what a log entry has done to a room.

@@ -64,6 +64,7 @@ func (d departures) addMembers(c *presence.Changes, rec *record) {
 		rec.bytes += size
 	}
 
+	// Departures are remembered even if only joins are wanted, so that a quick return is not reported as a join.
 	if d.wanted&(kindJoined|kindLeft) != 0 {
 		for _, m := range c.Left {
 			d.add(m.ID, m.Name)

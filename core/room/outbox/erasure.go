@@ -12,14 +12,15 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// The events of members contain display names. Apply reads no stored events, so an erasure is a rule, as a purge is:
-// readers leave the name out. The rule is deleted with the last event that it may cover.
+// Join and leave events contain display names, which an erasure must remove. Applying a log entry never reads stored
+// events, so it cannot rewrite them. It stores a rule instead, which tells readers to leave the name out. The rule is
+// deleted together with the last event that it may cover.
 
 const (
 	// MaxErasures bounds the rules of a shard. Each is kept for about a day at most.
 	MaxErasures = 100_000
-	// eraseAheadMS is how long after an erasure new events have no name either. A user who is banned just before it is
-	// reported as gone some seconds later.
+	// eraseAheadMS extends a rule to the events shortly after the erasure. If the user was banned just before it, the leave
+	// event is stored only some seconds later.
 	eraseAheadMS = 60_000
 )
 
@@ -40,6 +41,7 @@ func (o *Outbox) EraseName(in *rpc.EraseName) protocol.Code {
 		return protocol.Overloaded
 	}
 
+	// Any queue may have the name, so set the bits of all queues.
 	o.effects.Erased = 1<<rpc.EventQueues - 1
 	o.forgetRecent()
 
@@ -102,6 +104,7 @@ func (o *Outbox) mayErase(rec *record) bool {
 
 // eraseNames applies the rules to the events that were found in a record.
 func (e *eventReader) eraseNames(rec *record) *protocol.Error {
+	// A reader without a store reads cached records. Records that a rule may cover are never cached.
 	if e.store == nil {
 		return nil
 	}

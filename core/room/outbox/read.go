@@ -29,9 +29,9 @@ const (
 	maxScanned = 1000
 )
 
-// Events reads the events that a webhook wants from a queue, after the record with the number after. It returns
-// about readEvents events, or more if they belong to one record. passed is the number of the last record that was
-// read: if there are no events up to it, the webhook has nothing to acknowledge.
+// Events reads the events that a webhook wants from a queue, beginning with record number after+1. It returns about
+// readEvents events, or more if they belong to one record. passed is the number of the last record that was read, even
+// if the webhook wants none of its events.
 //
 // The cursor of a batch that ends within a record is that of the record before. So after an interruption, all
 // events of that record are sent again.
@@ -42,7 +42,7 @@ func Events(r machine.Reader, shard uint32, w *rpc.Webhook, queue uint32, after 
 		return nil, after, nil
 	}
 
-	first, lost, err := readNumbers(r)
+	first, lastLossAt, err := readNumbers(r)
 	if err != nil {
 		return nil, after, err
 	}
@@ -62,7 +62,7 @@ func Events(r machine.Reader, shard uint32, w *rpc.Webhook, queue uint32, after 
 	if from := first[queue]; after+1 < from {
 		e.add(&rpc.RoomEvent{
 			Id:   fmt.Sprintf("%d-%d-%d-to-%d", shard, queue, e.shifts.original(e.queue, after+1), e.shifts.original(e.queue, from-1)),
-			Type: rpc.EventLost, TimeMs: lost, Seq: after + 1, Last: from - 1,
+			Type: rpc.EventLost, TimeMs: lastLossAt, Seq: after + 1, Last: from - 1,
 			Reason: rpc.LostBehind,
 		})
 		e.lastRead = from - 1
@@ -86,7 +86,8 @@ func newEventReader(r machine.Reader, shard uint32, w *rpc.Webhook, queue uint32
 	}
 }
 
-// expand returns the results of Events for the next records, or for the error of reading them.
+// expand turns records into batches of events, and also returns the number of the last record that it has expanded. err
+// is the error from reading the records, if any. An error is returned only if no progress was made.
 func (e *eventReader) expand(records []record, err *protocol.Error) ([]*rpc.RoomEvents, uint64, *protocol.Error) {
 	after := e.lastRead
 	for i := 0; i < len(records) && err == nil && e.count < readEvents && e.totalBytes < maxEventsSize; i++ {
@@ -133,7 +134,8 @@ type eventReader struct {
 	totalBytes int             // of all events
 }
 
-func readNumbers(r machine.Reader) (first [rpc.EventQueues]uint64, lost int64, _ *protocol.Error) {
+// readNumbers returns the number of each queue's oldest record, and when undelivered records were last deleted.
+func readNumbers(r machine.Reader) (first [rpc.EventQueues]uint64, lastLossAt int64, _ *protocol.Error) {
 	k := []byte{keyspace.Numbers}
 	v, ok, err := r.Get(k)
 	switch {
@@ -145,8 +147,8 @@ func readNumbers(r machine.Reader) (first [rpc.EventQueues]uint64, lost int64, _
 
 	content, err := machine.OpenValue(k, v)
 	if err == nil {
-		if first, lost, _, ok = decodeNumbers(content); ok {
-			return first, lost, nil
+		if first, lastLossAt, _, ok = decodeNumbers(content); ok {
+			return first, lastLossAt, nil
 		}
 	}
 	return first, 0, protocol.Errorf(protocol.Corrupt, "the numbers of events cannot be read from this replica")
@@ -199,7 +201,8 @@ func (e *eventReader) closeBatch() {
 	e.batchBytes = 0
 }
 
-// read finds the events of one record. Every event counts for the index, whether the webhook wants it or not.
+// read collects the wanted events of one record in e.found. Unwanted events advance e.index too, so that an event has
+// the same id for every webhook.
 func (e *eventReader) read(rec *record) *protocol.Error {
 	if rec.region != nil {
 		e.readRegion(rec)

@@ -76,7 +76,8 @@ func (o *Outbox) Tail(queue uint32, after uint64) Tail {
 	return t
 }
 
-// Events has the same result as the function Events.
+// Events returns the tail's events that a webhook wants, and the number of the last record that was read. The result
+// equals that of the package's function Events, but comes from memory. t.InMemory must be true.
 func (t Tail) Events(w *rpc.Webhook, retention Retention) (batches []*rpc.RoomEvents, passed uint64, err *protocol.Error) {
 	records := make([]record, min(len(t.records), maxScanned))
 	for i := range records {

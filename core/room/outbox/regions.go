@@ -9,22 +9,22 @@ type regionChange struct {
 	state, previous, reason string
 }
 
-// noteRegions stores a record for each of control's changes after the one with the number known.
-func (o *Outbox) noteRegions(changes []*rpc.RegionChange, known uint64) {
+// noteRegions stores a record for each change of a region whose number is above lastStored.
+func (o *Outbox) noteRegions(changes []*rpc.RegionChange, lastStored uint64) {
 	note := func(day int64, c *regionChange) {
 		o.add(QueueOf(""), &record{time: o.tx.Time, day: day, bytes: 2 * recordOverhead, region: c}, nil)
 	}
 
 	for _, c := range changes {
-		if c.Number <= known {
+		if c.Number <= lastStored {
 			continue
 		}
-		if c.Number > known+1 {
+		if c.Number > lastStored+1 {
 			// Changes are missing. Readers report an empty one as a loss.
 			note(c.TimeMs, &regionChange{})
 		}
 		note(c.TimeMs, &regionChange{c.Region, c.State, c.Previous, c.Reason})
-		known = c.Number
+		lastStored = c.Number
 	}
 }
 

@@ -8,9 +8,11 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// Retention makes replayed events follow the history of their rooms. With the zero value, all events keep their content.
+// Retention keeps a replay from revealing messages that have left their room's history: their events are sent without
+// content. With the zero value, all events keep their content.
 type Retention struct {
-	// Replayed is the result of Outbox.Replayed. Later records were never acknowledged, so they keep their content.
+	// Replayed is the number of the newest record that the webhook has ever acknowledged. Later records are not replays, so
+	// they keep their content.
 	Replayed uint64
 	// First returns the oldest seq in a room's history.
 	First func(room string) (uint64, *protocol.Error)

@@ -25,7 +25,8 @@ func SplitRecord(split *rpc.Cut, key, value, content []byte) (parent, child []by
 	return value, blank, nil
 }
 
-// FinishSplit gives the new shard the origins of its records.
+// FinishSplit records in the new shard which shards first stored its inherited records, so that their events keep their
+// ids.
 func (o *Outbox) FinishSplit(divided machine.Reader, child machine.Batch) error {
 	if !o.enabled {
 		return nil
@@ -37,7 +38,8 @@ func (o *Outbox) FinishSplit(divided machine.Reader, child machine.Batch) error 
 	return err
 }
 
-// A StreamSplit does the work of FinishSplit for a stream of the key-value entries of one side.
+// A StreamSplit computes the origins for one of the two shards of a split, from a stream of that shard's key-value
+// entries. A restore uses it in place of FinishSplit, because it has no loaded Outbox.
 type StreamSplit struct {
 	Parent  uint32
 	IsChild bool
@@ -61,6 +63,7 @@ func (s *StreamSplit) Add(key, content []byte) (replaced bool, err error) {
 		}
 		s.next = first
 	case key[0] == keyspace.Event && len(key) == 10 && key[1] < rpc.EventQueues:
+		// The key has the kind (1 byte), the queue (1) and the record's number (8).
 		s.hasEvents = true
 		s.next[key[1]] = binary.BigEndian.Uint64(key[2:]) + 1
 	}
@@ -90,14 +93,14 @@ type origin struct {
 	next  [rpc.EventQueues]uint64
 }
 
-// shardOf returns the shard that has stored a record of the shard own.
-func (all origins) shardOf(own uint32, queue int, number uint64) uint32 {
+// shardOf returns the shard that first stored a record: an ancestor, or else currentShard.
+func (all origins) shardOf(currentShard uint32, queue int, number uint64) uint32 {
 	for _, o := range all {
 		if number < o.next[queue] {
 			return o.shard
 		}
 	}
-	return own
+	return currentShard
 }
 
 // after returns the origins of a shard that is split from parent.
@@ -107,6 +110,7 @@ func (all origins) after(parent uint32, o *Outbox) (needed origins) {
 		newest.next[q] = o.queues[q].next()
 	}
 
+	// An ancestor is needed only while some queue still has one of its records.
 	for _, ancestor := range append(all, newest) {
 		for q, next := range ancestor.next {
 			if next > o.queues[q].first {

@@ -14,7 +14,8 @@ func eventKey(queue int, number uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{keyspace.Event, byte(queue)}, number)
 }
 
-// storeNumbers stores the first number of each queue, and when something was lost.
+// storeNumbers stores when undelivered records were last deleted, the number of each queue's oldest record, and the time
+// since which all records are still stored.
 func (o *Outbox) storeNumbers() {
 	v := keyspace.Uvarints(uint64(o.lastLossAt))
 	for q := range o.queues {
@@ -25,9 +26,9 @@ func (o *Outbox) storeNumbers() {
 
 // LoadNumbers loads the numbers of the queues, and reports whether they are valid. It precedes the other Load methods.
 func (o *Outbox) LoadNumbers(_, v []byte) bool {
-	first, lost, completeSince, ok := decodeNumbers(v)
+	first, lastLossAt, completeSince, ok := decodeNumbers(v)
 	o.enabled = true
-	o.lastLossAt = lost
+	o.lastLossAt = lastLossAt
 	o.completeSince = completeSince
 	for q := range first {
 		o.queues[q].first = first[q]
@@ -36,14 +37,14 @@ func (o *Outbox) LoadNumbers(_, v []byte) bool {
 	return ok
 }
 
-func decodeNumbers(v []byte) (first [rpc.EventQueues]uint64, lost, completeSince int64, ok bool) {
+func decodeNumbers(v []byte) (first [rpc.EventQueues]uint64, lastLossAt, completeSince int64, ok bool) {
 	f := keyspace.Fields{Rest: v}
-	lost = int64(f.Uvarint())
+	lastLossAt = int64(f.Uvarint())
 	for q := range first {
 		first[q] = f.Uvarint()
 	}
 	completeSince = int64(f.Optional())
-	return first, lost, completeSince, !f.Bad
+	return first, lastLossAt, completeSince, !f.Bad
 }
 
 // LoadRecord loads the next record of a queue. logOf returns the log of a room, or nil.
@@ -75,7 +76,9 @@ func (o *Outbox) storeCursors(h *hook) {
 	}
 	v = binary.AppendUvarint(binary.AppendUvarint(v, uint64(h.enabledAt)), h.replays)
 
-	var ahead [rpc.EventQueues]uint64 // relative to the cursors, so that a restore need not shift them
+	// During a replay, the webhook has acknowledged records beyond its cursors. Store the distances rather than the
+	// numbers, so that a restore need not shift them.
+	var ahead [rpc.EventQueues]uint64
 	for q, c := range h.cursors {
 		ahead[q] = max(h.acknowledged[q], c) - c
 	}

@@ -107,7 +107,8 @@ func (o *Outbox) SetWebhooks(body []byte) protocol.Code {
 		o.storeNumbers()
 	}
 
-	o.forgetRecent() // AddRoom overlooks retractions in the rooms that are no longer wanted
+	// Empty the cache of records. Once no webhook wants a room, its retractions no longer invalidate the cache.
+	o.forgetRecent()
 	previousHooks := o.hooks
 	stopped := o.stopped
 	regionChange := o.regionChange
@@ -151,7 +152,7 @@ func (o *Outbox) SetWebhooks(body []byte) protocol.Code {
 	return protocol.OK
 }
 
-// setTable stores a table without the cursors.
+// setTable replaces the webhooks in memory. Their cursors are zero until the caller sets them.
 func (o *Outbox) setTable(in *rpc.Webhooks) {
 	o.version = in.Version
 	o.hooks = nil

@@ -30,12 +30,14 @@ func (b *Bucket) Take(p *rpc.Policy, now int64, priority rpc.Priority) (wait int
 	allowanceRate := max(rate/allowanceShare, minAllowanceRate)
 	allowance := max(capacity/allowanceShare, 1000*minAllowanceBurst)
 
+	// A rate in publishes per second is also one in thousandths per millisecond, so no conversion is needed.
 	elapsed := min(now-b.tokensAt, capacity+allowance) // enough to refill both at any rate
 	b.tokens = min(capacity, b.tokens+elapsed*rate)
 	b.tokensAt = now
 	b.allowanceUsed = max(b.allowanceUsed-max(elapsed, 0)*allowanceRate, 0)
 
-	// Chat may use none of the allowance, moderators half of it, and reserved kinds all.
+	// Priorities are 0 for chat, 1 for moderators and 2 for reserved kinds. So they may use none, half or all of the
+	// allowance.
 	switch {
 	case b.tokens >= 1000:
 		b.tokens -= 1000
