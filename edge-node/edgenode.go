@@ -177,22 +177,22 @@ const hurryGrace = 300 * time.Millisecond
 func (e *Edge) Leave(ctx context.Context, hurry <-chan struct{}) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	left := make(chan struct{})
+	stopped := make(chan struct{})
 	go func() {
-		defer close(left)
+		defer close(stopped)
 		e.Drain(ctx)
 		e.Close()
 	}()
 
 	select {
-	case <-left:
+	case <-stopped:
 		return nil
 	case <-hurry:
 	}
 
 	cancel()
 	select {
-	case <-left:
+	case <-stopped:
 	case <-time.After(hurryGrace):
 	}
 	return errors.New("second signal received: stopped without draining")
@@ -225,6 +225,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 		}
 	}()
 
+	// Check all files first, to report their errors together. Warnings are discarded, because each part logs its own below.
 	if e.secure, err = cfg.load(opts, slog.New(slog.DiscardHandler)); err != nil {
 		return nil, preflight.Classify(err)
 	}
@@ -404,6 +405,7 @@ func (e *Edge) Cluster() string { return e.core.State().GetCluster() }
 // Ready returns why clients could not be served well, or nil if they can.
 func (e *Edge) Ready() error {
 	s := e.core.Service()
+	// The core node is unhealthy, or the connection to core was lost only a moment ago: see errLost.
 	if s.Useless || s.Lost > 0 && s.Lost < session.LostGrace {
 		return errLost{s.Problem}
 	}

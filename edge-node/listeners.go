@@ -99,7 +99,8 @@ type acceptor interface {
 	Close() error
 }
 
-// full is session.Server.Full. QUIC starts handshakes as soon as its port is open, so there may be no server yet.
+// full reports whether the edge would reject a new client, and why. QUIC starts handshakes as soon as its port is open,
+// so there may be no session server yet.
 func (l *listeners) full() (reason overload.Reason, full bool) {
 	if sessions := l.sessions.Load(); sessions != nil {
 		return sessions.Full()
@@ -159,7 +160,7 @@ func openListeners(ctx context.Context, cfg Config, m *overload.Manager, log *sl
 			return nil, fmt.Errorf("listen for the API: %w", err)
 		}
 		if l.cert != nil && !cfg.Listen.APIPlain {
-			// Its own gate, because clients may fill theirs. Servers need far fewer connections.
+			// The server API has its own gate, because clients may fill theirs. It needs far fewer connections.
 			gate := handshake.NewGate(handshake.Options{Scheduler: m, Class: overload.Site, MaxBytes: pending / 4})
 			l.api = tls.NewListener(gate.Listener(l.api, func() {}), l.httpsConfig())
 		}
@@ -209,15 +210,15 @@ func (l *listeners) listen(ctx context.Context, p port) error {
 	return nil
 }
 
-// listenTCP opens a port whose connections wait for their turn. Those that never begin TLS are
-// counted with reason.
-func (l *listeners) listenTCP(ctx context.Context, p port, reason string) (net.Listener, error) {
+// listenTCP opens a port whose new connections wait for their turn on the CPU. On an encrypted port, a connection that
+// never begins TLS is counted as a refused handshake, with reasonLabel as the metric's label.
+func (l *listeners) listenTCP(ctx context.Context, p port, reasonLabel string) (net.Listener, error) {
 	ln, err := l.options.Listen(ctx, p.address)
 	if err != nil {
 		return nil, err
 	}
 	if p.encrypted() {
-		return l.gate.Listener(ln, func() { l.options.Refused(reason) }), nil
+		return l.gate.Listener(ln, func() { l.options.Refused(reasonLabel) }), nil
 	}
 	return handshake.Plain(ln, l.overload), nil
 }

@@ -9,10 +9,10 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
-// CheckFiles loads what a start loads. It opens no listener, contacts nobody and writes nothing.
+// CheckFiles reads and checks all files that Start would read. It opens no listener, contacts nobody and writes nothing.
 func (c Config) CheckFiles() (warnings []string, err error) { return c.checkFiles(Options{}) }
 
-// CheckOwnFiles is CheckFiles without the cluster certificate in TLS.
+// CheckOwnFiles is like CheckFiles, but skips the certificate for connections to core (the directory Config.TLS).
 func (c Config) CheckOwnFiles() (warnings []string, err error) {
 	return c.checkFiles(Options{Plaintext: true})
 }
@@ -26,7 +26,8 @@ func (c Config) checkFiles(opts Options) (warnings []string, err error) {
 }
 
 // load reads all files and reports all their errors at once. It returns the credentials for core, or
-// nil for plaintext. The parts read their files again when they start, so their warnings go to partsLog.
+// nil for plaintext. Warnings about the filter, the token keys and the certificate for clients go to partsLog. Start
+// discards them, because those parts read their files again, and would log each warning twice.
 func (c Config) load(opts Options, partsLog *slog.Logger) (*pki.Credentials, error) {
 	if !c.Anonymous && !c.Auth.Configured() {
 		opts.Log.Warn("no token issuer is configured, so every client will be refused; set auth.keys, auth.jwks_file or auth.jwks_url")

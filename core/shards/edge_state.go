@@ -30,8 +30,8 @@ func (e *EdgeState) Since(older *EdgeState) ([][]byte, bool) {
 	return e.changes[len(e.changes)-int(n):], true
 }
 
-// ForEdges is Watch without what only operators and federation processes need: the webhooks, the layout, and the edges' filter
-// reports and numbers of sessions.
+// ForEdges returns the control state for edges, and a channel that is closed when there is a newer one. It leaves out what
+// only operators and federation processes need: the webhooks, the layout, and the edges' filter reports and numbers of sessions.
 func (s *state) ForEdges() (*EdgeState, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -42,12 +42,13 @@ func (s *state) ForEdges() (*EdgeState, <-chan struct{}) {
 	return s.brief, s.changed
 }
 
-func briefState(state *rpc.ControlState, level uint32) *rpc.ControlState {
+func briefState(state *rpc.ControlState, reachedLevel uint32) *rpc.ControlState {
 	brief := rpc.ShallowState(state)
 	brief.Webhooks = nil
 	brief.Layout = nil
 	brief.Machines = nil
-	brief.Level = min(brief.GetLevel(), level)
+	// Edges may use a level only when all shards have reached it.
+	brief.Level = min(brief.GetLevel(), reachedLevel)
 
 	brief.Edges = make([]*rpc.Edge, 0, len(state.GetEdges()))
 	for _, e := range state.GetEdges() {

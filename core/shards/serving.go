@@ -25,8 +25,9 @@ type standings struct {
 	changed   Signal
 }
 
-// Serving returns this node's replica of a shard if reads may use it, or nil. In a cluster with a layout, an open replica
-// may still be filling, or may have been taken out of its group. The calls for a leader can use any open replica.
+// Serving returns this node's replica of a shard if reads may use it, or nil. A cluster with a layout assigns each shard to
+// certain nodes; without one, every node has every shard. With a layout, an open replica may still be receiving its data, or
+// may have been removed from its Raft group. Calls that need the leader can use any open replica.
 func (s *Set) Serving(id uint32) *replica.Shard {
 	shard := s.Get(id)
 	if shard == nil || id == ControlID || s.State().GetLayout() == nil || s.standing(shard).GetServes() {
@@ -49,7 +50,7 @@ func (s *Set) standing(shard *replica.Shard) *rpc.ReplicaReport {
 	return report
 }
 
-// Reports describes the open replicas to other nodes. The channel is closed when more than their times has changed.
+// Reports describes the open replicas to other nodes. The channel is closed when any field other than TimeMs changes.
 func (s *Set) Reports() ([]*rpc.ReplicaReport, <-chan struct{}) {
 	changed := s.StandingChanges()
 	var all []*rpc.ReplicaReport
@@ -104,10 +105,11 @@ func (s *Set) Track(ctx context.Context, shard *replica.Shard) {
 	}
 }
 
+// evaluate returns the current report about a replica. filled says that the replica has received its initial data.
 func (s *Set) evaluate(state *rpc.ControlState, shard *replica.Shard, filled bool) *rpc.ReplicaReport {
 	r := &rpc.ReplicaReport{Shard: shard.ID(), Serves: filled}
 	if state.GetLayout() == nil {
-		return r // Serves must be right as soon as the cluster gets a layout
+		return r // Serves is set even now, because Serving relies on it as soon as the cluster gets a layout
 	}
 
 	self := s.self.GetId()

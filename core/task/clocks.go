@@ -45,7 +45,8 @@ func (c *Clocks) Ahead() (time.Duration, bool) {
 	return 0, false
 }
 
-// Now returns this node's time of day, or that of the other nodes if it is earlier. So one wrong clock expires nothing.
+// Now returns this node's time of day, or that of the other nodes if it is earlier. So a single clock that is ahead
+// cannot make anything expire early.
 func (c *Clocks) Now(ctx context.Context) time.Time {
 	var ahead time.Duration
 	if others := c.fetchClocks(ctx); len(others) > 0 {
@@ -107,6 +108,7 @@ func (c *Clocks) fetchClock(ctx context.Context, n *rpc.Node) (ahead time.Durati
 		return 0, err
 	}
 
+	// Count measures elapsed time, and Day is the wall clock.
 	began := c.clock.Count()
 	res, err := rpc.NewPeerClient(conn).Clock(ctx, &rpc.ClockRequest{})
 	if err != nil {

@@ -80,6 +80,8 @@ func (l *Lease) put(ctx context.Context, hello *rpc.Edge, timeout time.Duration)
 // Renew stores the edge's newest hello in the control state.
 func (l *Lease) Renew(hello *rpc.Edge) {
 	hello = clamp(hello)
+
+	// Discard a hello that has not been stored yet, so that the send below does not block.
 	select {
 	case <-l.newHellos:
 	default:

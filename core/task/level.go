@@ -100,18 +100,18 @@ func (t *levelWait) begin(level uint32, now time.Time) bool {
 
 // over reports whether the wait has lasted long enough. It starts again while a node pins the level, because a
 // rollout that is rolled back releases the level just before it stops the nodes.
-func (t *levelWait) over(pinned bool, after time.Duration, now time.Time) bool {
+func (t *levelWait) over(pinned bool, minWait time.Duration, now time.Time) bool {
 	t.pinned = pinned
 	if pinned {
 		t.since = now
 	}
-	return !pinned && now.Sub(t.since) >= after
+	return !pinned && now.Sub(t.since) >= minWait
 }
 
 // soon reports whether the wait ends within levelNotice. From then on the new level counts as used, so a downgrade
 // is refused. A downgrade that began earlier has enough time to finish.
-func (t *levelWait) soon(after time.Duration, now time.Time) bool {
-	return t.level > 0 && !t.pinned && now.Sub(t.since) >= after-min(levelNotice, after/2)
+func (t *levelWait) soon(minWait time.Duration, now time.Time) bool {
+	return t.level > 0 && !t.pinned && now.Sub(t.since) >= minWait-min(levelNotice, minWait/2)
 }
 
 // decision returns the newest operator decision that this node knows.
@@ -132,8 +132,8 @@ func (l *Level) Record() *rpc.Node {
 // carryDecision copies the newest decision into this node's own record. Then the decision is not lost when the node
 // that has it goes back to an older version.
 func (l *Level) carryDecision(ctx context.Context) {
-	have := shards.NodeOf(l.shards.State(), l.shards.Self().GetId())
-	if !l.cfg.Member() || proto.Equal(have.GetDecision(), l.decision()) {
+	storedRecord := shards.NodeOf(l.shards.State(), l.shards.Self().GetId())
+	if !l.cfg.Member() || proto.Equal(storedRecord.GetDecision(), l.decision()) {
 		return
 	}
 
@@ -204,7 +204,7 @@ func (l *Level) awaitDecision(ctx context.Context, d *rpc.LevelDecision) {
 }
 
 // Starting reports whether this is the only node of a new cluster whose shards are about to reach their first level.
-// Until then it would refuse new commands with the advice to upgrade.
+// In that time, the node would refuse commands that need the level, and wrongly advise the caller to upgrade.
 func (l *Level) Starting() bool { return len(l.shards.State().GetNodes()) == 1 && l.BelowFirst() }
 
 // BelowFirst reports whether the cluster is new, and edges do not have the level of its founder yet. The level rises
@@ -247,6 +247,7 @@ func (l *Level) raiseLevel(ctx context.Context, shard *replica.Shard) {
 		return
 	}
 
+	// Keep nodes from registering until the level is raised, because they might not understand it.
 	resume, ok := l.control.BlockRegistration()
 	if !ok {
 		return

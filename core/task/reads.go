@@ -22,7 +22,8 @@ const (
 	maxReads = 10_000
 )
 
-// A Read says that a staff member has read users' content. Actor includes the process, and Person does not.
+// A Read says that a staff member has read users' content. Person names the staff member. Actor also names the process
+// through which they have called.
 type Read struct{ Actor, Person, Action, Room string }
 
 // Reads writes staff's reads to control's audit log.
@@ -66,7 +67,8 @@ func (r *Reads) Record(ctx context.Context, read Read) {
 	}
 }
 
-// enqueue returns nil if there is nothing to wait for.
+// enqueue queues a read for the audit log, and returns a channel that is closed when control has stored or refused it.
+// It returns nil if an equal read was queued recently, or if the queue is full.
 func (r *Reads) enqueue(read Read) (stored <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

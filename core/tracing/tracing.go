@@ -52,16 +52,16 @@ func (r *Recorder) Submit(shard *replica.Shard, edge uint64, p *rpc.Proposal, do
 
 	first := p.GetFirst()
 	received := time.Now()
-	about := &replica.Traced{}
+	tracedEntry := &replica.Traced{}
 	if parent, ok := trace.Read(traces[0].GetContext()); ok {
-		about.ID = parent.ID()
+		tracedEntry.ID = parent.ID()
 	}
 
-	shard.SubmitTraced(about, room.AppendSection(nil, edge, p.GetGeneration(), first, commands), func(i int, effects any, err error) {
+	shard.SubmitTraced(tracedEntry, room.AppendSection(nil, edge, p.GetGeneration(), first, commands), func(i int, effects any, err error) {
 		now := time.Now()
 		for _, t := range traces {
 			if parent, ok := trace.Read(t.GetContext()); ok {
-				c := commit{shard: shard.ID(), about: about, received: received, ended: now}
+				c := commit{shard: shard.ID(), about: tracedEntry, received: received, ended: now}
 				r.committed(&c, parent, int(t.GetOrdinal()-first), i, effects, err)
 			}
 		}
@@ -72,11 +72,12 @@ func (r *Recorder) Submit(shard *replica.Shard, edge uint64, p *rpc.Proposal, do
 // A commit covers an entry from its arrival at this node, the shard's leader, until its outcome.
 type commit struct {
 	shard           uint32
-	about           *replica.Traced
+	about           *replica.Traced // has the entry's log index, and the time at which it was proposed
 	received, ended time.Time
 }
 
-// committed records a span for one traced command of a section.
+// committed records a span for one traced command. section is the index of its section in the log entry, and command is
+// its index in that section.
 func (r *Recorder) committed(c *commit, parent trace.Context, command, section int, effects any, err error) {
 	span := trace.Begin(parent, trace.SpanCommit, trace.Internal, c.received)
 	span.Set(trace.AttrShard, uint64(c.shard))
@@ -98,11 +99,11 @@ func (r *Recorder) committed(c *commit, parent trace.Context, command, section i
 
 // outcomeOf adds an entry's result for one command to the span. It returns the reason if the command did not succeed.
 func outcomeOf(span *trace.Span, effectsOfEntry *room.Effects, section, command int) (why string) {
-	together := 0
+	commandsInEntry := 0
 	for i := range effectsOfEntry.Sections {
-		together += len(effectsOfEntry.Sections[i].Results)
+		commandsInEntry += len(effectsOfEntry.Sections[i].Results)
 	}
-	span.Set(trace.AttrTogether, together)
+	span.Set(trace.AttrTogether, commandsInEntry)
 
 	r := effectsOfEntry.Sections[section]
 	if r.Reset != protocol.OK || command < 0 || command >= len(r.Results) {
@@ -138,8 +139,8 @@ func (r *Recorder) Applied(shard uint32, e *room.Effects) {
 			return // the replica is replaying its log, or has recorded a commit span as the leader
 		}
 
-		// The delay is measured by the shard's own time, so that a wrong clock has no effect. It is relative to the
-		// fastest entries, whose delay is the network latency between the nodes.
+		// The span begins when the leader created the entry. That delay is measured by the shard's own time, so that a wrong
+		// wall clock has no effect. It leaves out the network latency that even the fastest entries have.
 		now := time.Now()
 		delay := time.Duration(0)
 		if ms, sure := own.Time(); sure {

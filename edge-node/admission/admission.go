@@ -158,6 +158,7 @@ func (c *Check) request(ctx context.Context, policy string, about Query, then fu
 			c.decisions.remember(about, "", time.Now().Add(admittedFor))
 			then(nil)
 		case !responded && policy == Open:
+			// The policy admits users while the back end is down. Remember that only briefly, as for a refusal.
 			c.decisions.remember(about, "", time.Now().Add(refusedFor))
 			then(nil)
 		case responded:
@@ -213,7 +214,7 @@ func (c *Check) Resumed() {
 	c.log.Info("the admission check is responding again")
 }
 
-// Check reads the secret that New reads. It does not call the service.
+// Check reports whether New could use the address and the secret file. It does not call the service.
 func (c Config) Check() error {
 	if c.Address == "" {
 		return nil

@@ -45,8 +45,8 @@ func (c *Check) Known(policy string, q Query) (refusal *protocol.Error, known bo
 	return c.decisions.find(q, time.Now())
 }
 
-// Admit is Known, but queries the back end if necessary, and waits. Callers with the same question
-// share one request.
+// Admit returns nil if the user is admitted, or else the refusal. Without a remembered decision, it queries the back end
+// and waits. Callers with the same question share one request.
 func (c *Check) Admit(ctx context.Context, policy string, q Query) *protocol.Error {
 	if refusal, known := c.Known(policy, q); known {
 		return refusal
@@ -139,6 +139,7 @@ func (d *decisions) find(q Query, now time.Time) (refusal *protocol.Error, known
 	return nil, true
 }
 
+// remember caches a decision. An empty reason means that the user is admitted.
 func (d *decisions) remember(q Query, reason string, until time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

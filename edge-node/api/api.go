@@ -106,7 +106,7 @@ func (a *API) dispatch(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 
-	// The mux would redirect the removal of the member ".." to the deletion of its room.
+	// The mux cleans paths. It would redirect DELETE /v1/rooms/a/members/.. to /v1/rooms/a, which deletes the room.
 	if r.Method == http.MethodDelete && strings.Contains(r.URL.EscapedPath()+"/", "/../") {
 		refusalOf(protocol.Errorf(protocol.BadArgument, `the path has the segment ".."; percent-encode the names in it`)).write(w)
 		return
@@ -173,9 +173,8 @@ func (a *API) authenticate(r *http.Request) (*auth.Claims, error) {
 	return claims, nil
 }
 
-// authorise refuses callers without the operation's verb. An operation without a verb is
-// refused to all. Each message of a publish is checked by itself, and so is each room of a
-// list.
+// authorise refuses callers whose token lacks the operation's verb. An operation without a verb is refused to all.
+// Publishes, and operations without a room in their path, pass here: package rooms checks each message or room later.
 func (a *API) authorise(claims *auth.Claims, r *http.Request, operation *route) error {
 	room := r.PathValue("room")
 	switch {
@@ -183,7 +182,7 @@ func (a *API) authorise(claims *auth.Claims, r *http.Request, operation *route) 
 		return protocol.Errorf(protocol.Forbidden, "nobody may call this operation")
 	case operation.verb == token.Publish || room == "":
 		return nil
-	case operation.orJoin && a.backend.MayTry(claims, rights.ReadSettings, room) == nil:
+	case operation.orJoin && a.backend.MayTry(claims, rights.ReadSettings, room) == nil: // the verb join is enough to try it
 		return nil
 	}
 	if err := a.backend.MayTry(claims, actionOfVerb[operation.verb], room); err != nil {

@@ -46,10 +46,9 @@ type liveCopy struct {
 	out    copied
 	epochs []string // the epochs that may appear in the ids of earlier copies
 
-	// The cursor: the messages of this epoch up to after are done, and the copy ends with head. It needs no signature,
-	// because every page is read with the caller's rights.
-	epoch       string
-	after, head uint64
+	// These fields make up the cursor. It needs no signature, because every page is read with the caller's rights.
+	epoch       string // of the live room
+	after, head uint64 // the seqs of the last message that has been handled, and of the last one to copy
 }
 
 const cursorFormat = "%d-%d-%s"
@@ -139,7 +138,7 @@ func (a *API) copyPage(ctx context.Context, c *liveCopy, limit uint64) *protocol
 		return nil
 	case err != nil && err.Code != protocol.Future:
 		return ofSource(err, c.Source)
-	case len(messages) == 0:
+	case len(messages) == 0: // includes the error Future: the replica that responded is behind
 		return &protocol.Error{Code: protocol.Unavailable, Message: "a core node does not have the next messages yet; try again", RetryAfter: 250}
 	case messages[0].GetSeq() > c.after+1:
 		c.skipTrimmed(messages[0].GetSeq())

@@ -53,7 +53,7 @@ func (a *API) resolveSharedIDs(ctx context.Context, room string, list []comments
 		switch {
 		case stored.Text == c.Text:
 			c.ID = key.ID
-		case stored.Original:
+		case stored.Original: // the id belongs to another text, and no filter or removal explains the difference
 			c.ID = c.VariantID()
 		}
 	}
@@ -112,6 +112,7 @@ func (a *API) resolveCopyIDs(ctx context.Context, c *liveCopy, list []comments.C
 		if id != "" {
 			list[i].ID = id
 		} else if !a.backend.HasStableCopyIDs() {
+			// An edge of release 0.3.0 could still repeat this copy, and it recognises only ids of the old form.
 			list[i].ID = epochID(c.epoch, list[i].ID)
 		}
 	}

@@ -14,8 +14,8 @@ const (
 	// maxRequestBytes bounds the memory of the requests that are being served; each may wait for core for seconds.
 	// One room's share is about a thousand small requests.
 	maxRequestBytes = 80 << 20
-	requestBytes    = 32 << 10 // of a request besides its body
-	smallBatch      = 8 << 10
+	requestBytes    = 32 << 10 // the memory of a request besides its body
+	smallBatch      = 8 << 10  // bytes; a service's batch up to this size has the priority of its single messages
 
 	// Estimates of CPU time.
 	requestCost = 50 * time.Microsecond
@@ -23,13 +23,13 @@ const (
 )
 
 // classOf returns the priority of a request whose body has not been read. A large batch is probably relayed chat.
-func (a *API) classOf(claims *auth.Claims, room string, body int, operation *route) overload.Class {
+func (a *API) classOf(claims *auth.Claims, room string, bodyBytes int, operation *route) overload.Class {
 	switch {
 	case operation.verb == token.Speak: // imports
 		return overload.Bulk
 	case operation.verb == token.Manage && claims.Service, operation.verb == token.Moderate && a.backend.Moderates(claims, room):
 		return overload.Moderation
-	case operation.verb == token.Publish && claims.Service && (room != "" || body <= smallBatch):
+	case operation.verb == token.Publish && claims.Service && (room != "" || bodyBytes <= smallBatch):
 		return overload.Site
 	}
 	return overload.Chat
@@ -38,16 +38,16 @@ func (a *API) classOf(claims *auth.Claims, room string, body int, operation *rou
 // awaitTurn admits a request before its body is read. The caller must call done unless there is an error.
 func (a *API) awaitTurn(r *http.Request, claims *auth.Claims, operation *route) (done func(), _ *protocol.Error) {
 	room := r.PathValue("room")
-	body := int(min(r.ContentLength, maxBody))
-	if body < 0 { // unknown
-		body = requestBytes
+	bodyBytes := int(min(r.ContentLength, maxBody))
+	if bodyBytes < 0 { // unknown
+		bodyBytes = requestBytes
 	}
 
-	from := overload.Source{Class: a.classOf(claims, room, body, operation), Room: room}
-	size := requestBytes + body
+	from := overload.Source{Class: a.classOf(claims, room, bodyBytes, operation), Room: room}
+	size := requestBytes + bodyBytes
 	if a.overload.Reserve(&a.serving, from, size) {
 		done = func() { a.serving.Remove(from, size) }
-		if a.overload.AdmitRequest(r.Context(), from.Class, requestCost+byteCost*time.Duration(body)) {
+		if a.overload.AdmitRequest(r.Context(), from.Class, requestCost+byteCost*time.Duration(bodyBytes)) {
 			return done, nil
 		}
 		done()

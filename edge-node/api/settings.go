@@ -25,6 +25,7 @@ type configured struct {
 }
 
 func (a *API) settings(ctx context.Context, in *settingsIn) (*configured, error) {
+	// A configure command without changes only reads the settings.
 	return a.sendConfigure(ctx, &wire.Configure{Room: in.Room})
 }
 

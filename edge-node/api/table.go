@@ -15,8 +15,8 @@ import (
 type route struct {
 	rest.Route
 	verb     string
-	refusals []protocol.Code // that it has besides anyRequest
-	orJoin   bool            // the verb join is enough to try it
+	refusals []protocol.Code // the codes that it may return in addition to those in anyRequest
+	orJoin   bool            // callers with only the verb join may try it too: see forMembers
 }
 
 // actionOfVerb has the right that is checked before a request's body is read.
@@ -38,9 +38,9 @@ func op[In, Out any](verb, pattern, summary string, do func(context.Context, *In
 }
 
 // forMembers lets callers with the verb join reach an operation. Package rooms then decides, because that depends on
-// the request and on the room's settings.
-func forMembers(r route, what string) route {
-	r.orJoin, r.Access = true, r.Access+" The verb join is enough "+what+"."
+// the request and on the room's settings. condition completes a sentence in the API's documentation.
+func forMembers(r route, condition string) route {
+	r.orJoin, r.Access = true, r.Access+" The verb join is enough "+condition+"."
 	return r
 }
 

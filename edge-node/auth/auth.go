@@ -36,7 +36,7 @@ type Claims struct {
 // GuestPrefix begins the id of a user who has no token.
 const GuestPrefix = "guest-"
 
-// Reaches reports whether the token's issuer has anything to do with a room or a user.
+// Reaches reports whether the name of a room or a user is within the prefix to which the token's issuer is confined.
 func (c *Claims) Reaches(name string) bool { return strings.HasPrefix(name, c.Prefix) }
 
 // May reports whether the claims allow the verb on the room. A room's policy
@@ -102,6 +102,7 @@ func newVerifier(cfg Config, log *slog.Logger, now func() time.Time) (*Verifier,
 		}, []string{"claim"}),
 	}
 
+	// Create all series now, so that they are exported as 0.
 	v.ignored.WithLabelValues("profile")
 	v.ignored.WithLabelValues("tags")
 	v.ignored.WithLabelValues("misnamed")
@@ -212,7 +213,8 @@ func (v *Verifier) verify(ctx context.Context, raw string) (*Claims, *verify.Ref
 	if payload.ExpiresAt != nil {
 		claims.Expires = payload.ExpiresAt.Time
 	}
-	if payload.IssuedAt != nil && payload.IssuedAt.Year() < 10_000 { // one in milliseconds would escape every revocation
+	// An iat that is wrongly in milliseconds lies in the far future, and would escape every revocation. So it is ignored.
+	if payload.IssuedAt != nil && payload.IssuedAt.Year() < 10_000 {
 		claims.Issued = payload.IssuedAt.Time
 	}
 	return claims, nil

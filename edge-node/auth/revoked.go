@@ -24,13 +24,13 @@ type Revocations struct {
 type revocation struct {
 	cluster      string
 	version      uint64
-	made         int64     // rpc.Disconnect.made_ms
+	made         int64     // when core recorded the disconnect, in ms by the control shard's clock
 	issuedBefore time.Time // tokens made before this are refused; zero: none are
 	until        time.Time // expires after this; by the steady clock
 }
 
-// covers reports whether d is this entry or an earlier one. The entries of two clusters
-// have no order, because a restore can set both the version and the time back.
+// covers reports whether d is already known: it is the disconnect that e records, or an earlier one of the same cluster.
+// Disconnects of different clusters have no order, because a restore can set both the version and the time back.
 func (e revocation) covers(cluster string, d *rpc.Disconnect) bool {
 	order := cmp.Or(cmp.Compare(d.GetMadeMs(), e.made), cmp.Compare(d.GetVersion(), e.version))
 	return order == 0 || order < 0 && cluster == e.cluster
@@ -49,8 +49,8 @@ func (r *Revocations) Learn(cluster string, news *rpc.Disconnects, now time.Time
 			continue
 		}
 
-		left := time.Duration(d.GetUntilMs()-news.GetTimeMs()) * time.Millisecond
-		e := revocation{cluster: cluster, version: d.GetVersion(), made: d.GetMadeMs(), until: now.Add(left)}
+		ttl := time.Duration(d.GetUntilMs()-news.GetTimeMs()) * time.Millisecond
+		e := revocation{cluster: cluster, version: d.GetVersion(), made: d.GetMadeMs(), until: now.Add(ttl)}
 		if d.GetBeforeMs() != 0 {
 			e.issuedBefore = time.UnixMilli(d.GetBeforeMs())
 		}
@@ -58,7 +58,7 @@ func (r *Revocations) Learn(cluster string, news *rpc.Disconnects, now time.Time
 		// A restored cluster may not know of a revocation, and must not lift it.
 		if old.issuedBefore.After(e.issuedBefore) {
 			e.issuedBefore = old.issuedBefore
-			e.until = now.Add(max(left, old.until.Sub(now)))
+			e.until = now.Add(max(ttl, old.until.Sub(now)))
 		}
 
 		if r.byUser == nil {
@@ -94,6 +94,8 @@ func (r *Revocations) Refuses(claims *Claims) bool {
 	if !ok || e.issuedBefore.IsZero() || time.Now().After(e.until) {
 		return false
 	}
+
+	// Issued is rounded down to a second. A token from the second of the revocation may be the new one, so it is accepted.
 	return claims.Issued.IsZero() || !claims.Issued.Add(issuedAtPrecision).After(e.issuedBefore)
 }
 

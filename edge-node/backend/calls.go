@@ -25,8 +25,8 @@ const (
 	MaxInFlight = 4096
 	// MaxResponse limits the responses of services, in bytes on the wire.
 	MaxResponse = 128 << 10
-	// maxCalls bounds the calls that run or wait for a place. One room's bulk work gets a fifth, which holds
-	// any request of an import.
+	// maxCalls bounds the calls that are running or queued. The bulk work of one room may use a fifth of them, which is
+	// enough for all comments of one import request.
 	maxCalls = 2 * MaxInFlight
 	// A queued call may wait extraWait longer than the deadline of a running call. If the service hangs, the circuit
 	// breaker has opened by then. Bulk work waits for bulkWait, which is half of the default publish timeout.
@@ -102,10 +102,10 @@ func NewCalls(limits Limits, observer Observer, m *overload.Manager) *Calls {
 	}
 }
 
-// Go runs call in another goroutine, once it has a place, and with the deadline. It returns false
-// if too many calls wait, which counts as Overloaded. Otherwise then is called once, from that
-// goroutine, even if ctx has ended.
-func (c *Calls) Go(ctx context.Context, from overload.Source, call func(context.Context) error, then func(Outcome)) bool {
+// Go runs call in another goroutine, with the deadline, as soon as the limit on concurrent calls allows it. It returns
+// false if too many calls wait, which counts as Overloaded. Otherwise onDone is called once, from that goroutine, even
+// if ctx has ended.
+func (c *Calls) Go(ctx context.Context, from overload.Source, call func(context.Context) error, onDone func(Outcome)) bool {
 	if !c.overload.Reserve(&c.shares, from, 1) {
 		return false
 	}
@@ -122,7 +122,7 @@ func (c *Calls) Go(ctx context.Context, from overload.Source, call func(context.
 		if outcome == Overloaded && ctx.Err() == nil {
 			c.overload.Shed(from.Class, overload.Queue, 1)
 		}
-		then(outcome)
+		onDone(outcome)
 	})
 	return true
 }

@@ -8,17 +8,18 @@ import (
 	"github.com/barrage-im/barrage/edge-node/overload"
 )
 
-// deadlineSteps is more than the round trips of a call on a new TLS connection.
+// deadlineSteps is the number of steps into which a timeout is divided. It exceeds the round trips of a call on a new
+// TLS connection.
 const deadlineSteps = 10
 
 var errDeadline = fmt.Errorf("no response in time: %w", context.DeadlineExceeded)
 
-// withDeadline returns a context that ends with the cause errDeadline when a service has had d to respond.
-// Time in which this process was throttled or too busy to read the response does not count: d passes in
-// steps, and after each of them the network must have been polled. stop waits for the timer.
-func withDeadline(ctx context.Context, d time.Duration, m *overload.Manager) (_ context.Context, stop func()) {
+// withDeadline returns a context that ends with the cause errDeadline when a service has used up its timeout.
+// Time in which this process was throttled or too busy to read the response must not count. So the timeout passes in
+// steps, and between them m.Yield lets Go poll the network. stop cancels the context, and waits for the timer's goroutine.
+func withDeadline(ctx context.Context, timeout time.Duration, m *overload.Manager) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	step := d / deadlineSteps
+	step := timeout / deadlineSteps
 	done := make(chan struct{})
 	timer := time.AfterFunc(step, func() {
 		defer close(done)
@@ -33,7 +34,7 @@ func withDeadline(ctx context.Context, d time.Duration, m *overload.Manager) (_ 
 		cancel(errDeadline)
 	})
 
-	return announced{ctx, d}, func() {
+	return announced{ctx, timeout}, func() {
 		cancel(nil)
 		if !timer.Stop() {
 			<-done
@@ -41,7 +42,8 @@ func withDeadline(ctx context.Context, d time.Duration, m *overload.Manager) (_ 
 	}
 }
 
-// announced tells gRPC the timeout that it passes on to the service. It starts when the request is sent.
+// announced is a context whose deadline is always one full timeout away. gRPC reads the deadline when it sends the
+// request, and passes it on to the service.
 type announced struct {
 	context.Context //nolint:containedctx // it is a context
 	timeout         time.Duration

@@ -10,7 +10,8 @@ const (
 	// aliveFor is how long beyond a deadline all calls must fail before the service counts as down, and not
 	// as congested. It may first have to work off the calls that were abandoned.
 	aliveFor = 2 * time.Second
-	// maxIdle limits what the time between two calls counts for. Idle time says nothing about the service.
+	// maxIdle bounds how much of the idle time between two failed calls is added to failingFor. Idle time says nothing
+	// about the service.
 	maxIdle = time.Second
 )
 
@@ -22,7 +23,7 @@ type window struct {
 	bulk    int           // the limit for bulk calls among them; from 1 to all
 	fastest time.Duration // of the recent responses
 
-	lastCongestion time.Time
+	lastCongestion time.Time // when a call last failed while more than fewCalls were running
 
 	// A response resets these.
 	lastFailure time.Time
@@ -43,15 +44,15 @@ func (w *window) recordResponse(bulk bool, took time.Duration, now time.Time) {
 
 	// A response counts as quick if its time is closer to that minimum than to the deadline.
 	quick := took <= (w.fastest+w.limits.Deadline)/2
-	step := -1
+	bulkStep := -1
 	if quick {
-		step = 1
+		bulkStep = 1
 	}
 	if quick || !w.recent(w.lastCongestion, now) {
 		w.all = min(w.all+1, w.limits.InFlight)
 	}
 	if bulk {
-		w.bulk = max(min(w.bulk+step, w.all/bulkShare), 1)
+		w.bulk = max(min(w.bulk+bulkStep, w.all/bulkShare), 1)
 	}
 }
 
@@ -79,7 +80,7 @@ func (w *window) recordFailure(waited time.Duration, concurrent int, now time.Ti
 	w.bulk = max(w.bulk/2, 1)
 
 	if w.failingFor >= aliveFor+w.limits.Deadline {
-		w.all = w.limits.InFlight
+		w.all = w.limits.InFlight // fewer calls have not helped, so undo the reduction
 		return true
 	}
 	if concurrent > fewCalls {

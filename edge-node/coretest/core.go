@@ -35,25 +35,25 @@ type Core struct {
 	presences     map[string]int     // number of presence commands, by room
 	attachments   []*attachment
 	refuse        func(*rpc.Publish) protocol.Code
-	beat          time.Duration
+	beat          time.Duration // the interval of heartbeats to edges
 	quota         *rpc.DrainQuota
 	node          string
 	health        *rpc.Health
-	silent        bool
-	headless      bool
-	deaf          bool
+	silent        bool               // proposals are applied, but get no response
+	headless      bool               // shards have no leader
+	deaf          bool               // proposals are dropped
 	reset         map[laneKey]uint64 // generations that were reset
 	gone          bool               // see Vanish
 	lagging       bool
 	edges         map[uint64]*rpc.Edge
 	bundles       map[string][]byte // by digest
 	disconnects   []*rpc.Disconnect
-	reads         int
+	reads         int // the number of ReadHistory calls
 	duringRead    func()
-	heads         int
+	heads         int // the number of Head calls
 	publishes     int
-	faults        []string
-	brokenStreams int // streams that ended with an error
+	faults        []string // the edges' violations of the lane protocol
+	brokenStreams int      // streams that ended with an error
 
 	moderated      []*rpc.Moderate
 	refuseModerate func(*rpc.Moderate) protocol.Code
@@ -196,8 +196,7 @@ func (c *Core) Deaf(deaf bool) { c.change(func() { c.deaf = deaf }) }
 // are reset.
 func (c *Core) Headless(headless bool) { c.change(func() { c.headless = headless }) }
 
-// Member makes this core the node id of a cluster of all nodes. A node's address is its id,
-// with port 1.
+// Member sets the name of the cluster, the id of this node, and the ids of all nodes. A node's address is its id with port 1.
 func (c *Core) Member(cluster, id string, all ...string) {
 	c.editState(func(s *rpc.ControlState) {
 		c.node = id
@@ -252,6 +251,7 @@ func (c *Core) ExpireLeases() {
 	c.change(func() {
 		for key, generation := range c.generations {
 			s := c.shards[key.shard]
+			// Replace the lane's lease with a short one, and then apply a tick after its end.
 			c.apply(s, key.edge, generation+1, 1, encode(s.lease(ttlMS)))
 			s.minTime = s.Time() + ttlMS + 1
 			c.applyAsLeader(s, &rpc.Command{Op: &rpc.Command_Tick{Tick: &rpc.Tick{}}})

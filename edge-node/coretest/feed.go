@@ -21,8 +21,8 @@ const blockRecords = 64
 // A subscription is one room's cursor in a feed.
 type subscription struct {
 	request *rpc.Subscribe
-	epoch   uint64 // 0: nothing was sent yet
-	at      uint64
+	epoch   uint64          // 0: nothing was sent yet
+	at      uint64          // the seq up to which the edge has been sent the room's messages
 	sent    *rpc.RoomUpdate // all values that the edge has
 }
 

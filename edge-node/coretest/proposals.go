@@ -35,6 +35,7 @@ func (c *Core) propose(a *attachment, p *rpc.Proposal) {
 	}
 	injected := make([]injection, len(commands))
 	for i, command := range commands {
+		// Edges send leases and presence by themselves. Those must not raise the shard's level, which a test may yet set lower.
 		if command.GetLease() == nil && command.GetPresence() == nil {
 			c.raiseLevel(s)
 		}
@@ -87,7 +88,8 @@ func (in injection) rewrite(res *rpc.Result) {
 }
 
 // inject changes a command that the test wants to fail into one that stores nothing. The shard still counts it,
-// recognises a retry, and blocks the lane after a temporary error.
+// recognises a retry, and blocks the lane after a temporary error. The result maps the code that the shard will return
+// for the changed command to the code that the test wants.
 func (c *Core) inject(command *rpc.Command) injection {
 	if m := command.GetModerate(); m != nil && c.refuseModerate != nil {
 		if code := c.refuseModerate(m); code != protocol.OK {

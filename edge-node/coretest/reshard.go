@@ -11,6 +11,7 @@ func (c *Core) Reshard(reshard *rpc.Cut) {
 	c.change(func() {
 		from := c.shards[reshard.GetFrom()]
 		c.raiseLevel(from)
+		// The reshard itself will be the entry c.index+1, so a new shard's log begins with the one after it.
 		command := &rpc.CutShard{Cut: reshard, FirstIndex: c.index + 2, Members: []*rpc.ShardMember{{Voter: true}}}
 		mustSucceed(c.applyAsLeader(from, &rpc.Command{Op: &rpc.Command_CutShard{CutShard: command}}))
 		if from.LastReshard() != reshard.GetId() {

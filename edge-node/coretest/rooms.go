@@ -80,6 +80,7 @@ func (c *Core) Trim(name string, first uint64) {
 func (c *Core) Renew(name string) {
 	c.change(func() {
 		s := c.shardOf(name)
+		// Split the room off into a store of its own, and keep only the rest.
 		others, _ := s.split(&rpc.Cut{Split: true, Rules: []*rpc.CutRule{{Pattern: name, Moves: true}}})
 		c.shards[s.id] = loadShard(s.id, others)
 		c.visit(name)

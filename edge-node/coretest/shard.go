@@ -74,6 +74,7 @@ func (c *Core) applyAsLeader(s *shard, command *rpc.Command) *rpc.Result {
 // applyAsOtherEdge applies commands of an edge that is not under test. They must succeed. It returns the last result.
 func (c *Core) applyAsOtherEdge(s *shard, commands ...*rpc.Command) *rpc.Result {
 	const incarnation = math.MaxUint64
+	// The log index serves as the generation, so each call begins a new one, with a lease at ordinal 1.
 	results := c.apply(s, incarnation, c.index, 1, append(encode(s.lease(0)), encode(commands...)...)).Results
 	for _, res := range results {
 		mustSucceed(res)

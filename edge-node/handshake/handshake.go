@@ -20,7 +20,7 @@ const (
 	// maxWait bounds the wait for a turn. It is when the SDKs give up. Closing earlier would only bring them back sooner.
 	maxWait = 5 * time.Second
 
-	// scheduledPerCPU handshakes wait in the Scheduler, which is enough for two of its rounds.
+	// scheduledPerCPU is how many handshakes per CPU may wait in the Scheduler. That is enough for two of its rounds.
 	scheduledPerCPU = 4
 
 	// The CPU time of a handshake. With TLS it is about half as much for ECDSA, and twice for RSA.
@@ -110,8 +110,8 @@ func (g *Gate) free(element *list.Element) {
 	p.evict()
 }
 
-// admit waits for a turn, and reports whether the handshake is still worth its cost. The client
-// has already waited for age.
+// admit waits for a turn, and reports whether the handshake is still worth its cost. age is how long the client has already
+// waited. gone reports whether the client has disconnected; it is checked after each of the two waits.
 func (g *Gate) admit(ctx context.Context, age time.Duration, gone func() bool) bool {
 	wait, cancel := context.WithTimeout(ctx, g.maxWait-age)
 	defer cancel()
@@ -130,6 +130,7 @@ func (g *Gate) admit(ctx context.Context, age time.Duration, gone func() bool) b
 		return false
 	}
 
+	// A full edge completes only a few handshakes, to tell those clients where else to connect.
 	if g.opts.Full != nil {
 		if reason, full := g.opts.Full(); full && !g.rejections.Allow() {
 			g.shed(reason)

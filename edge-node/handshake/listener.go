@@ -14,8 +14,9 @@ import (
 const (
 	// helloTimeout bounds the time from accepting a connection to the end of its first TLS record.
 	helloTimeout = 5 * time.Second
-	// acceptBatch is how many connections a listener with TLS accepts in one round. It is far more than
-	// the handshakes of a round, so the backlog is not in the kernel, which serves the oldest first.
+	// acceptBatch is how many connections a listener with TLS accepts in one round of the Scheduler. It is far more than
+	// the handshakes of a round. So connections wait in the Gate, which can serve the newest first, and not in the
+	// kernel's backlog, which cannot.
 	acceptBatch = 32
 	// plainBatch is how many connections without TLS share a turn.
 	plainBatch = 20
@@ -89,7 +90,8 @@ type plainListener struct {
 func (l *plainListener) Accept() (net.Conn, error) {
 	l.accepted++
 	if l.accepted%plainBatch == 0 {
-		// A new flow waits behind the first frames of earlier arrivals, but not behind TLS handshakes.
+		// Wait for one turn on behalf of the whole batch. As a new Flow, it queues behind the first frames of clients that
+		// have connected earlier, but not behind TLS handshakes.
 		const noTimeout = 0
 		l.manager.AdmitFlow(new(overload.Flow), overload.Source{Class: overload.Arrival}, plainBatch*plainCost, noTimeout, steady.Nano(time.Now()))
 	}

@@ -95,16 +95,16 @@ func (t *Tracker) survived(r Rules, silence millis, now time.Time) {
 func (t *Tracker) narrowAfterDrop(r Rules, silence millis, now time.Time) {
 	floor := inMillis(r.Floor)
 	switch {
-	case silence > t.proven && t.dead != 0 && silence >= t.dead:
+	case silence > t.proven && t.dead != 0 && silence >= t.dead: // the known upper bound still holds
 		t.confirm(now)
-	case silence > t.proven:
+	case silence > t.proven: // this is a new, lower upper bound
 		t.dead = silence
 		t.confirmations = 0
 		t.tested = unix(now)
 		t.reported = false
 		t.guess = false
 	case t.proven <= floor: // shorter silences are not tested
-	case t.retest == noRetest:
+	case t.retest == noRetest: // the first loss after a proven silence
 		t.retest = retestQuarter
 	default:
 		// The retest has failed too, so fall back to its last successful step.

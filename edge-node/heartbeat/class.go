@@ -22,22 +22,25 @@ type class struct {
 	used    uint32 // when the class was last used, in Unix seconds
 	elected uint32 // when a prober was last chosen, in Unix seconds
 
-	recent window // how many members kept and lost their connections
-	losses recentUsers
-	voted  recentUsers
+	recent window      // how many members kept and lost their connections
+	losses recentUsers // whose lost connections have been counted
+	voted  recentUsers // whose search results have been counted
 
 	pause    time.Duration // the longest Observation.Pause; it stands in until a prober has a result
-	ceiling  ceiling
-	outdated bool // sum gives an interval above the ceiling
+	ceiling  ceiling       // the idle timeout of a proxy in front of the class, if one is known
+	outdated bool          // sum gives an interval above the ceiling
 }
 
 // How probers are chosen.
 const (
 	proberShare = 0.05             // share of new members that become probers
-	electEvery  = 10 * time.Minute // a search takes up to eight probes, so this is less than one a minute
-	sureEnough  = 2.5              // observations; a class with fewer chooses any member
-	// outvoting is the number of observations that outvote one prober behind a second NAT. A class with
-	// fewer also chooses any member, if another prober has survived disputeAbove times its estimate.
+	electEvery  = 10 * time.Minute // a search takes up to eight probes, so a class has less than one probe a minute
+	// sureEnough is the number of observations from which a class trusts its estimate. With fewer, any member may become a
+	// prober. Observations are weighted by age, so their number is not an integer.
+	sureEnough = 2.5
+	// A prober behind a second NAT may find a shorter timeout than the rest of its class has. So an estimate is disputed
+	// if a prober has survived disputeAbove times as long. Any member may then become a prober, until the number of
+	// observations reaches outvoting.
 	outvoting    = 4.5
 	disputeAbove = 1.25
 )
@@ -128,6 +131,8 @@ func (k *class) update(now time.Time) {
 // connections that were lost before the alarm.
 const freeze = 5 * time.Minute
 
+// alarmed reports whether the class has had an alarm recently: it lost so many connections that it discarded its
+// observations. sum.Epoch is the time of the last alarm, in Unix seconds.
 func (k *class) alarmed(now time.Time) bool {
 	return k.sum.Epoch > 0 && now.Unix()-int64(k.sum.Epoch) < int64(freeze/time.Second)
 }
@@ -191,15 +196,14 @@ const (
 // others.
 type recentUsers [16]struct{ source, at uint32 }
 
-// admit reports whether an observation of this source counts: the source must not have
-// counted within the last period of length every.
-func (v *recentUsers) admit(source uint64, now time.Time, every time.Duration) bool {
+// admit reports whether an observation counts. source is a hash of its user, who counts at most once in each period.
+func (v *recentUsers) admit(source uint64, now time.Time, period time.Duration) bool {
 	who := uint32(source ^ source>>32)
 	at := unix(now)
 
 	oldest := 0
 	for i := range v {
-		if v[i].source == who && v[i].at != 0 && at-v[i].at < uint32(every/time.Second) {
+		if v[i].source == who && v[i].at != 0 && at-v[i].at < uint32(period/time.Second) {
 			return false
 		}
 		if v[i].at < v[oldest].at {

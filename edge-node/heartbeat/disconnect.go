@@ -6,7 +6,7 @@ import "time"
 // shows that limit, and no search is needed. But a proxy that restarts closes connections too, after
 // any silence. A disconnect is therefore confirmed only when it is repeated after the same silence.
 const (
-	limitMargin    = 0.94 // the part of a limit that is used; it closes the bracket
+	limitMargin    = 0.94 // the fraction of a proxy's limit that counts as safe; it is near enough to end the search
 	agreeRatio     = 0.95 // two disconnects agree if the shorter silence is at least this part of the longer one,
 	agreeTolerance = 200  // or if they differ by at most this many milliseconds
 	maxUnconfirmed = 3    // the last of this many disconnects in a row is confirmed, whether they agree or not
@@ -28,6 +28,7 @@ func (t *Tracker) onDisconnect(r Rules, silence time.Duration, now time.Time) (o
 	}
 
 	limit := inMillis(min(silence, r.Cap))
+	// A disconnect is expected if it matches the known upper bound, and repeated if it matches the previous disconnect.
 	expected := limit > t.proven && agree(limit, t.dead)
 	repeated := agree(limit, t.disconnect)
 	t.disconnect = limit

@@ -38,9 +38,8 @@ func (t *Tracker) Unacked() (repeat bool) {
 	return repeat
 }
 
-// Acked records that the client has acknowledged the heartbeat, which arrived late by this
-// much by the client's clock. If the client sends another frame instead of an ack,
-// late is 0.
+// Acked records that the client has acknowledged the heartbeat. late is the heartbeat's delay by the client's clock,
+// or 0 if the client has sent another frame instead of an ack.
 func (t *Tracker) Acked(r Rules, late time.Duration, now time.Time) (o Observation) {
 	t.late = uint8(min(max(late, 0), maxLate) / time.Second)
 	silence := t.tried
@@ -54,7 +53,7 @@ func (t *Tracker) Acked(r Rules, late time.Duration, now time.Time) (o Observati
 		return Observation{}
 	}
 	o.Lived = silence.duration()
-	if silence < t.proven.times(minJitterFactor) {
+	if silence < t.proven.times(minJitterFactor) { // too short to confirm the proven silence, even allowing for jitter
 		return o
 	}
 
@@ -86,7 +85,9 @@ func (t *Tracker) Failed(r Rules, f Failure, now time.Time) (v Verdict, o Observ
 		return Suspended, o // a client that has slept past its heartbeat reports the whole interval
 	default:
 		if f.Unseen {
-			t.disconnects = 0 // such reports count only if they agree
+			// Only the client has seen this disconnect. Such reports confirm a limit only if their silences agree, and never
+			// by their number alone.
+			t.disconnects = 0
 		}
 		o = t.onDisconnect(r, f.Silence, now)
 	}

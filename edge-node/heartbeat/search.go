@@ -25,8 +25,8 @@ const (
 	maxJitterFactor = 0.99
 )
 
-// margin is the least time between the interval and the proven silence, or 5 % of a very
-// short one. A heartbeat leaves up to 100 ms after it is due.
+// margin is how much shorter than the proven silence an interval must be, because a heartbeat leaves up to 100 ms after
+// it is due. For a very short silence, the margin is 5 % of it instead.
 const margin = 250 * time.Millisecond
 
 // next returns the silence after which the next heartbeat is due.
@@ -60,6 +60,7 @@ func (t *Tracker) probe(r Rules, now time.Time) (silence millis, ok bool) {
 	case t.dead == 0:
 		return min(t.proven.times(growthFactor), longest), true
 	case !t.closed():
+		// Divide the bracket on a logarithmic scale.
 		part := math.Pow(float64(t.dead)/float64(t.proven), splitPoint)
 		return min(t.proven.times(part), longest), true
 	case t.due(now):

@@ -17,7 +17,7 @@ type Tracker struct {
 	since         uint32 // when the oldest part of this state was learnt, in Unix seconds
 	mode          Mode
 	retest        retest
-	prober        bool  // the connection searches for its class
+	prober        bool  // the connection searches for the timeout on behalf of its class: the clients in the same network
 	guess         bool  // dead is only a guess, and is tested next
 	reported      bool  // this bracket has been reported to the class
 	repeated      bool  // the unacknowledged heartbeat has been sent twice
@@ -60,9 +60,11 @@ const (
 	stateTested        = 7 // shift of the time at which the bracket was tested, in units of testedUnit seconds
 	testedUnit         = 2 * 60
 
-	// unconfirmedDisconnect is a value that confirmations never has. It says that Saved.Dead is a disconnect
-	// that is not confirmed yet. Then stateGuess says that there was a closed bracket, and stateReported that it
-	// is the second disconnect. Released SDKs store nothing but the three numbers of Saved.
+	// Released SDKs store only the three numbers of Saved, so a disconnect that is not confirmed yet has to reuse them.
+	// unconfirmedDisconnect, a value that confirmations never has otherwise, marks that case. Then:
+	//   - Saved.Dead is the silence before the disconnect;
+	//   - stateGuess says that there was a closed bracket;
+	//   - stateReported says that it is the second disconnect in a row.
 	unconfirmedDisconnect = 3
 )
 
@@ -114,6 +116,7 @@ func Begin(r Rules, e Estimate, s Saved, prober bool, now time.Time) Tracker {
 func (t *Tracker) Saved(r Rules, now time.Time) Saved {
 	after := t.ifAcked(r, now)
 	if after.disconnects > 0 {
+		// These fields are reused to store the disconnect: see unconfirmedDisconnect.
 		after.confirmations = unconfirmedDisconnect
 		after.reported = after.disconnects > 1
 		after.guess = after.closed() && !after.guess
@@ -183,7 +186,7 @@ func (t *Tracker) Watchdog() time.Duration { return t.Interval() + t.slack() }
 // state in the network.
 func (t *Tracker) Repeat() time.Duration { return min(t.slack()/2, maxRepeat) }
 
-// Prober reports whether the connection searches for its class.
+// Prober reports whether the connection searches for the network's timeout on behalf of its class.
 func (t *Tracker) Prober() bool { return t.prober }
 
 // Reported reports whether the class has received the result of the search.

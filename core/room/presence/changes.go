@@ -17,7 +17,7 @@ type Changes struct {
 	NamesDropped bool     // whether the roster has exceeded its limit; Joined and Left are empty then
 	Visible      bool     // whether readers of the roster can see a difference
 
-	sessions map[string]uint64 // before the entry, of the users that it has set
+	sessions map[string]uint64 // for each user that the entry has changed: the number of sessions before it
 	names    map[string]string // display names of users who have left
 }
 
@@ -32,12 +32,13 @@ func (m Member) Proto() *rpc.UserPresence {
 	return &rpc.UserPresence{User: m.ID, Name: m.Name, Sessions: m.Sessions, Profile: []byte(m.Profile)}
 }
 
-// member uses the display name on the lowest edge.
+// member sums a user's sessions. Edges may report different names and profiles; the edge with the lowest id decides.
 func (u *user) member(id string) Member {
 	return Member{ID: id, Name: u.byEdge[0].name, Profile: u.byEdge[0].profile, Sessions: uint32(min(u.sessions(), math.MaxUint32))}
 }
 
-// EndEntry enforces the roster limit, and returns the entry's changes, or nil.
+// EndEntry enforces the roster limit, and returns the entry's changes, or nil. A roster with more than limit users
+// keeps only counts. It accepts names again when its sessions have fallen to half the limit.
 func (r *Roster) EndEntry(s Scope, limit int) *Changes {
 	switch {
 	case !r.countsOnly && len(r.users) > limit:

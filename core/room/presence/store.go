@@ -33,15 +33,16 @@ func (r *Roster) LoadEdge(edge uint64, content []byte) bool {
 	return sessions > 0
 }
 
-// LoadUser is LoadEdge for a user. rest follows the room key. Users must be loaded after edges, in the order of their keys.
-func (r *Roster) LoadUser(rest, v []byte) bool {
-	if len(rest) < 8 {
+// LoadUser loads the stored sessions of one user on one edge, and reports whether they are valid. keySuffix is what follows
+// the room key: 8 bytes for the edge, then the user's id. Users must be loaded after edges, in the order of their keys.
+func (r *Roster) LoadUser(keySuffix, content []byte) bool {
+	if len(keySuffix) < 8 {
 		return false
 	}
 
-	edge := binary.BigEndian.Uint64(rest)
-	id := string(rest[8:])
-	f := keyspace.Fields{Rest: v}
+	edge := binary.BigEndian.Uint64(keySuffix)
+	id := string(keySuffix[8:])
+	f := keyspace.Fields{Rest: content}
 	sessions := uint32(f.Uvarint())
 	displayName := f.Text()
 	profile := string(f.Rest)

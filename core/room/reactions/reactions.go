@@ -24,7 +24,7 @@ type Counter struct {
 // progress says how far the reactions of an edge incarnation have been counted. It outlives the lane, because an
 // edge that was partitioned for longer than its lease still repeats its pending commands.
 type progress struct {
-	cumulative uint64 // see rpc.React
+	cumulative uint64 // the number of reactions that the edge has sent to this shard; a repeated command does not raise it
 	index      uint64 // of the entry that last raised it
 }
 
@@ -112,9 +112,9 @@ func (c *Counter) Load(k, v []byte) bool {
 }
 
 // Rebase shifts the log index in what Advance has stored.
-func Rebase(_, content []byte, by uint64) ([]byte, bool) {
+func Rebase(_, content []byte, offset uint64) ([]byte, bool) {
 	f := keyspace.Fields{Rest: content}
 	cumulative := f.Uvarint()
 	index := f.Uvarint()
-	return keyspace.Uvarints(cumulative, index+by), true
+	return keyspace.Uvarints(cumulative, index+offset), true
 }

@@ -78,7 +78,7 @@ const erasureActor = "an erasure"
 // item that loses its message is denied.
 func (q *Queues) eraseText(m *rpc.Moderate, old *rpc.StoredReview) {
 	switch {
-	case old.Item.Message.Sender != m.User:
+	case old.Item.Message.Sender != m.User: // the user has only reported the message
 		next := proto.CloneOf(old)
 		next.Item.Reason = ""
 		q.replaceItem(m.Room, old, next)
@@ -93,6 +93,7 @@ func (q *Queues) eraseText(m *rpc.Moderate, old *rpc.StoredReview) {
 func (q *Queues) Clear(m *rpc.Moderate) (cleared bool) {
 	for _, id := range q.tx.KeysAfter(keyspace.NameKey(keyspace.Item, m.Room), math.MaxInt) {
 		stored := q.itemOf(m.Room, binary.BigEndian.Uint64(id))
+		// A restore sets m.Repeats when it repeats an earlier deletion. Items that were added after that deletion stay.
 		if stored.GetItem() != nil && (m.Repeats == nil || stored.Item.TimeMs < m.Repeats.TimeMs) {
 			q.replaceItem(m.Room, stored, nil)
 			cleared = true

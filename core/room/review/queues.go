@@ -30,8 +30,8 @@ const (
 	// MaxBytes bounds the items of a shard that still have their text, on disk.
 	MaxBytes = 1 << 30
 
-	maxReporters = 10       // that an item names
-	maxItemBytes = 40 << 10 // the largest message, and what is said about it
+	maxReporters = 10       // bounds the reporters that one item lists
+	maxItemBytes = 40 << 10 // fits the largest message, together with the rule and reason for holding it
 )
 
 // An Observer is told about every change of Queues.
@@ -74,7 +74,7 @@ func (q *Queues) HasRoom(match func(string) bool) bool { return q.tx.HasKey(keys
 // FindHeld returns the item of the message that a command holds, or nil.
 func (q *Queues) FindHeld(m *rpc.Moderate) *wire.ReviewItem {
 	stored := q.findItem(m.Room, identityOf(m.Held))
-	if stored == nil && m.Held.Origin != 0 { // it may have been held at an earlier level
+	if stored == nil && m.Held.Origin != 0 { // below level 4, the message was stored without an Origin
 		stored = q.findItem(m.Room, identityOf(&rpc.Held{Key: m.Held.Key, Item: m.Held.Item}))
 	}
 	return stored.GetItem()
@@ -108,13 +108,15 @@ func (q *Queues) ItemToDecide(m *rpc.Moderate, res *rpc.Result) (*rpc.StoredRevi
 	return stored, q.addItem(m, stored, res)
 }
 
-// Decide replaces a waiting item by next, and adds the decision of a moderation.
+// Decide approves or denies a waiting item. old is the stored item, and next is the copy that replaces it. Decide fills
+// in the copy's new state, and who has decided, when and why.
 func (q *Queues) Decide(m *rpc.Moderate, old, next *rpc.StoredReview, state string) {
 	item := next.Item
 	item.State = state
 	item.DecidedBy = q.tx.Actor(m)
 	item.DecidedMs = q.tx.Day()
 	item.DecisionReason = q.tx.Reason(m)
+	// Rooms see only the role of an operator. The name is stored separately, for other operators.
 	if item.DecidedBy != m.Actor {
 		next.Operator = m.Actor
 	}
@@ -173,10 +175,12 @@ func heldItem(h *rpc.Held) *rpc.StoredReview {
 	}}
 }
 
-// identityOf recognises a held message that is sent again.
+// identityOf returns a hash by which a held message is recognised when it is sent again.
 func identityOf(h *rpc.Held) []byte {
 	m := h.Item.Message
-	if h.Origin != 0 { // the retry may be masked differently
+	// If the edge has masked the text, Origin is a hash of what the client sent. It replaces the text here, because a
+	// retry may be masked differently.
+	if h.Origin != 0 {
 		m = &wire.Message{Sender: m.Sender, Data: keyspace.Uvarints(h.Origin)}
 	}
 

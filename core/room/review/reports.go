@@ -17,13 +17,15 @@ import (
 // visitor, so the limit for one user does not bound them.
 const readOnlyShare = 10
 
-// Report adds a reported message. Further reports of it only add their names. created is the room's creation time,
-// which tells it from earlier rooms of that name.
+// Report adds a reported message to the queue. Further reports of the same message only add their reporters to its item.
+// created is the room's creation time, which distinguishes it from earlier rooms of that name. readOnly says that the
+// reporter may not publish.
 func (q *Queues) Report(m *rpc.Moderate, created int64, readOnly bool, res *rpc.Result) protocol.Code {
 	identity := identityOfReport(created, m.Message.Seq)
 	reporterLimit := maxReporters
 	if readOnly {
-		// Leave space for members. If a member's report were not recorded, it would be withdrawn with the others.
+		// Leave space in the list for users who may publish. Withdraw deletes an item with its last listed reporter, so
+		// the report of an unlisted user would be lost.
 		reporterLimit /= 2
 	}
 
@@ -65,8 +67,9 @@ func (q *Queues) ReportedAuthor(room string, created int64, seq uint64) string {
 	return q.findItem(room, identityOfReport(created, seq)).GetItem().GetMessage().GetSender()
 }
 
-// Withdraw removes a user from the reporters of the waiting items, and then the items that have none. Only an item's
-// first reporter is indexed, so it reads all that wait. It skips the reports about authors for which keep returns true.
+// Withdraw removes a user from the reporters of the waiting items, and deletes the items that have no reporter left.
+// It reads all waiting items, because only an item's first reporter is indexed. It skips the reports about authors for
+// which keep returns true.
 func (q *Queues) Withdraw(room, user string, keep func(author string) bool) {
 	if q.countsOf(room).reports == 0 {
 		return
@@ -86,7 +89,7 @@ func (q *Queues) Withdraw(room, user string, keep func(author string) bool) {
 	}
 }
 
-// identityOfReport recognises a message of a room. It is shorter than that of a held one.
+// identityOfReport identifies a reported message. The result is shorter than a held message's identity, so they never collide.
 func identityOfReport(created int64, seq uint64) []byte {
 	return keyspace.Uvarints(uint64(created), seq)
 }

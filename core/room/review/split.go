@@ -8,13 +8,14 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// FinishSplit divides the totals between two shards. divided has the parent's items.
+// FinishSplit divides the totals between the two shards of a split. divided has the items that stay in the parent.
 func (q *Queues) FinishSplit(divided machine.Reader, parent, child machine.Batch) (err error) {
 	if q.totals.number == 0 {
 		return nil
 	}
 
-	kept, moved := q.totals, q.totals // due may be too early on one side, which Expire corrects
+	// Only the byte count is divided. The time of the next expiry may then be too early in one shard, which Expire corrects.
+	kept, moved := q.totals, q.totals
 	if q.totals.bytes > 0 {
 		if kept.bytes, err = StoredBytes(divided); err != nil {
 			return err
@@ -43,16 +44,17 @@ func StoredBytes(r machine.Reader) (uint64, error) {
 	return s.bytes, err
 }
 
-// A StreamSplit does the work of FinishSplit for a stream of the key-value entries of one side.
+// A StreamSplit recomputes the totals for one of the two shards of a split, from a stream of that shard's key-value entries.
 type StreamSplit struct {
 	totals *totals
 	bytes  uint64
 }
 
-// Add looks at an entry of any kind, and reports whether Finish replaces it.
+// Add counts one key-value entry of any kind. It returns true for the entry with the old totals, which the caller must
+// replace with the result of Finish.
 func (s *StreamSplit) Add(key, content []byte) (replaced bool, _ error) {
 	switch {
-	case key[0] == keyspace.Queue && len(key) == 1:
+	case key[0] == keyspace.Queue && len(key) == 1: // the totals are stored under the empty room name
 		t, _ := decodeTotals(content)
 		s.totals = &t
 		return true, nil
@@ -61,7 +63,7 @@ func (s *StreamSplit) Add(key, content []byte) (replaced bool, _ error) {
 		if err := keyspace.Decode(key, content, stored); err != nil {
 			return false, err
 		}
-		if stored.TextUntil != 0 {
+		if stored.TextUntil != 0 { // the item still has its text
 			s.bytes += uint64(proto.Size(stored))
 		}
 	}

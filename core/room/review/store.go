@@ -12,7 +12,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// totals is what memory has of all review queues.
+// totals sums up all review queues of a shard. It is their only state in memory, and is stored under the empty room name.
 type totals struct {
 	number uint64 // counts the changes; ids, the order of decisions and versions come from it
 	bytes  uint64 // of the items that have their text
@@ -48,11 +48,13 @@ func identityKey(name string, identity []byte) []byte {
 	return append(keyspace.NameKey(keyspace.Identity, name), identity...)
 }
 
-// shareKey counts the waiting items that one user has put into a queue.
+// shareKey returns the key that counts the waiting items of the item's submitter. Held and reported messages are counted
+// separately, by the first letter of their source.
 func shareKey(name string, item *wire.ReviewItem) []byte {
 	return append(append(keyspace.NameKey(keyspace.Share, name), item.Source[0]), submitter(item)...)
 }
 
+// submitter returns who has put an item into the queue: its first reporter, or the author of a held message.
 func submitter(item *wire.ReviewItem) string {
 	if len(item.Reporters) > 0 {
 		return item.Reporters[0]
@@ -68,7 +70,7 @@ func indexes(name string, stored *rpc.StoredReview) (keys [][]byte) {
 	} else {
 		keys = append(keys, numberKey(keyspace.Decided, name, stored.Decision))
 	}
-	if stored.TextUntil == 0 {
+	if stored.TextUntil == 0 { // the text has been removed
 		return keys
 	}
 

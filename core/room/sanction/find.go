@@ -8,9 +8,11 @@ import (
 
 // Find returns the strongest sanction that forbids a publish, in the room itself or for a pattern, and for how
 // long it still applies (in ms; 0: until it is lifted). state is the result of State for the room.
-func (t *Table) Find(state *rpc.ModerationState, p *rpc.PublishView) (strongest *rpc.Sanction, left int64) {
+func (t *Table) Find(state *rpc.ModerationState, p *rpc.PublishView) (strongest *rpc.Sanction, remainingMS int64) {
 	rank := uint32(rights.Immunity(rpc.Rank(p.Rank), p.UserIsService))
 	strongest = Strongest(state, p.User, rank, t.tx.Time)
+
+	// Drop a mute that does not apply now, or it would hide a pattern's mute that does.
 	if t.exempt(strongest, p) {
 		strongest = nil
 	}
@@ -23,23 +25,26 @@ func (t *Table) Find(state *rpc.ModerationState, p *rpc.PublishView) (strongest 
 	}
 
 	switch {
-	case t.exempt(strongest, p):
+	case t.exempt(strongest, p): // checked again, because strongest may now be the pattern's sanction
 		return nil, 0
-	case strongest.GetUntilMs() == 0:
+	case strongest.GetUntilMs() == 0: // there is no sanction, or it lasts until it is lifted
 		return strongest, 0
-	case strongest.Rooms != "": // control ends it, by the time of day
+	case strongest.Rooms != "":
+		// A pattern's sanction ends by the wall clock (tx.Day), not by this shard's own clock (tx.Time). It applies until
+		// the control shard has removed it, so report at least 1 ms: 0 would mean that it has no end.
 		return strongest, max(strongest.UntilMs-t.tx.Day(), 1)
 	}
 	return strongest, strongest.End() - t.tx.Time
 }
 
-// exempt reports whether x is a timed mute and p an imported comment. Such a mute is about what the user writes now.
-func (t *Table) exempt(x *rpc.Sanction, p *rpc.PublishView) bool {
-	if Refusal(x) != protocol.Muted || x.GetUntilMs() == 0 || t.tx.Level < rpc.LevelImports {
+// exempt reports whether a publish is exempt from a sanction. Imported comments are exempt from timed mutes, because such
+// a mute is about what the user writes now, and the comments were written earlier.
+func (t *Table) exempt(sanction *rpc.Sanction, p *rpc.PublishView) bool {
+	if Refusal(sanction) != protocol.Muted || sanction.GetUntilMs() == 0 || t.tx.Level < rpc.LevelImports {
 		return false
 	}
 	place, _ := protocol.PlaceOf(p.Body)
-	return len(place.ID) > 0
+	return len(place.ID) > 0 // only imported comments have an id
 }
 
 // OfActor returns the strongest sanction of the user who has sent a moderation command, or nil.
@@ -76,13 +81,13 @@ func applies(s *rpc.Sanction, rank uint32, now int64) bool {
 // HasEnded reports whether a sanction is over at a time of its shard.
 func HasEnded(s *rpc.Sanction, now int64) bool { return s.End() != 0 && s.End() <= now }
 
-// Refusal returns the code for a user under a sanction: Muted or Banned, or OK if x is nil.
-func Refusal(x *rpc.Sanction) protocol.Code {
+// Refusal returns the code for a user under a sanction: Muted or Banned, or OK if the sanction is nil.
+func Refusal(sanction *rpc.Sanction) protocol.Code {
 	switch {
-	case x == nil:
+	case sanction == nil:
 		return protocol.OK
-	case x.Action == protocol.Mute:
+	case sanction.Action == protocol.Mute:
 		return protocol.Muted
 	}
-	return protocol.Banned // or taken out
+	return protocol.Banned // a kick (rpc.ActionOut) is enforced like a short ban
 }

@@ -57,7 +57,7 @@ func (t *Table) SetPatterns(body []byte) protocol.Code {
 	return protocol.OK
 }
 
-// LoadPatterns is Load for what SetPatterns has stored.
+// LoadPatterns loads what SetPatterns has stored, and reports whether it is valid.
 func (t *Table) LoadPatterns(_, v []byte) bool {
 	p := &rpc.PatternSanctions{}
 	if proto.Unmarshal(v, p) != nil {

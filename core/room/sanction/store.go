@@ -8,7 +8,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// sanctionKey has the name after its length, as in a room key, and then the first letter of the action and the user.
+// sanctionKey returns the key of a sanction. After the kind byte come the length of the room's name, the name, the first
+// letter of the action, and the user.
 func sanctionKey(name string, sanction *rpc.Sanction) []byte {
 	k := append([]byte{keyspace.Sanction, byte(len(name))}, name...)
 	return append(append(k, sanction.Action[0]), sanction.User...)
@@ -25,7 +26,8 @@ func (t *Table) storeSanction(name string, sanction *rpc.Sanction) {
 
 func slowKey(name string) []byte { return append([]byte{keyspace.Slow}, name...) }
 
-// loadModeration is moderationOf without the limit, because stored moderations must be loaded.
+// loadModeration returns the moderation of a name, and creates it if necessary. It ignores NameLimit, because everything
+// that is stored must be loaded.
 func (t *Table) loadModeration(name string) *moderation {
 	if m := t.byName[name]; m != nil {
 		return m
@@ -80,10 +82,10 @@ func (t *Table) Load(key, content []byte) bool {
 	return true
 }
 
-// LoadSlowMode is Load for a slow mode.
-func (t *Table) LoadSlowMode(k, v []byte) bool {
-	f := keyspace.Fields{Rest: v}
-	m := t.loadModeration(string(k))
+// LoadSlowMode loads the stored slow mode of a room, and reports whether it is valid.
+func (t *Table) LoadSlowMode(room, content []byte) bool {
+	f := keyspace.Fields{Rest: content}
+	m := t.loadModeration(string(room))
 	m.state = m.state.WithSlowMode(uint32(f.Uvarint()))
 	return !f.Bad && m.slow() != 0
 }

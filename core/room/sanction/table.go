@@ -84,7 +84,8 @@ func (t *Table) HasRoom(match func(string) bool) bool {
 func (t *Table) Impose(m *rpc.Moderate) (changed bool, _ protocol.Code) {
 	sanction := &rpc.Sanction{User: m.User, Action: m.Action, Rank: m.Rank, Actor: m.Actor, Reason: m.Reason}
 	if m.DurationMs != 0 {
-		// UntilMs is a time of day. The shard's time is stored too only if it differs.
+		// The end is kept by two clocks. UntilMs is the wall-clock time that users see. OverMs is the same moment by the
+		// shard's own clock, which decides the expiry. It is left at 0 if the two agree.
 		endsAt := t.tx.Time + int64(m.DurationMs)
 		sanction.UntilMs = t.tx.Clock.Of(endsAt)
 		if sanction.UntilMs != endsAt {

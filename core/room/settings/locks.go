@@ -51,7 +51,8 @@ func allowsNewHosts(old, next *wire.Settings) bool {
 	})
 }
 
-// applyLocks updates the locks for an operator's command. Its raid mode also ends a shorter slow mode of the moderators.
+// applyLocks updates the locks for an operator's command. If the command turns on raid mode, applyLocks also clears an
+// unlocked slow mode that would let users write faster than raid mode does.
 func applyLocks(m *rpc.Moderate, next *wire.Settings) {
 	next.Locked = locksAfter(m, next)
 
@@ -71,7 +72,7 @@ func locksAfter(m *rpc.Moderate, next *wire.Settings) []string {
 			return slices.Contains(m.Locks.Settings, name)
 		case slices.Contains(named, name) && slices.Contains(restrictions, name): // setting it locks it, clearing it unlocks it
 			return next.ProtoReflect().Has(settingField(name))
-		case name == "tags" && slices.Contains(named, "writers"): // shows what isLocked enforces
+		case name == "tags" && slices.Contains(named, "writers"): // limiting writers to tags locks the tags too: see isLocked
 			return next.Writers == protocol.WritersTags
 		}
 		return slices.Contains(next.Locked, name)
@@ -79,10 +80,11 @@ func locksAfter(m *rpc.Moderate, next *wire.Settings) []string {
 	return slices.DeleteFunc(protocol.SettingNames(), func(name string) bool { return !locked(name) })
 }
 
-// Locked returns the locks, and the locked values that are not content.
+// Locked returns a copy of the settings with only the locks and the locked values. It is used when a room is deleted, so
+// it leaves out the pinned message and the data even if they are locked.
 func Locked(settings *wire.Settings) *wire.Settings {
-	free := slices.DeleteFunc(protocol.SettingNames(), func(name string) bool {
+	toClear := slices.DeleteFunc(protocol.SettingNames(), func(name string) bool {
 		return isLocked(settings, name) && name != "pinned" && name != "data"
 	})
-	return patched(settings, &wire.Configure{Clear: free})
+	return patched(settings, &wire.Configure{Clear: toClear})
 }

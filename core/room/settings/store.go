@@ -35,8 +35,10 @@ type Store struct {
 
 	tx        *txn.Tx
 	observer  Observer
-	nameCount int    // that have settings
-	version   uint64 // the newest of all names, so that one whose settings were removed does not repeat a version
+	nameCount int // the number of room names that have settings
+	// version is the newest settings version in the shard. All rooms share this counter, so a room never repeats a version,
+	// even after its settings were removed. It is stored as the digest of the empty name.
+	version uint64
 }
 
 // New returns an empty store.
@@ -88,11 +90,12 @@ func digest(settings *wire.Settings) uint64 {
 		return 0
 	}
 	sum := sha256.Sum256(enforced)
-	return cmp.Or(binary.LittleEndian.Uint64(sum[:]), 1)
+	return cmp.Or(binary.LittleEndian.Uint64(sum[:]), 1) // 0 means that there is nothing to enforce
 }
 
 // Set replaces the settings of a name. It fills in the version and the digest of next.
 func (s *Store) Set(name string, old, next *rpc.RoomSettings, actor string, changed []string) {
+	// Versions follow the shard's time, so a version also says when the settings were changed.
 	s.version = max(s.version+1, uint64(s.tx.Time))
 	s.tx.Write(digestKey(""), keyspace.Uvarints(s.version))
 	next.Settings.Version = s.version

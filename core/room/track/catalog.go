@@ -42,16 +42,17 @@ func NewCatalog(seed maphash.Seed) *Catalog {
 
 // A segment has the comments of segmentMS of video.
 type segment struct {
+	// Shadowed comments are shown only to their authors. Removed ones were visible, and have been retracted or purged.
 	visible, shadowed, removed entries
 
-	version uint64 // a sum over visible and removed, so it is the same on all replicas
+	version uint64 // the sum of the hashed seqs in visible and removed; it does not depend on the order of loading
 }
 
 type entry struct {
 	seq    uint64
 	author uint64 // a hash of the sender
 	at     uint32 // the position in the video, in ms
-	rank   uint32 // see rankOf
+	rank   uint32 // pseudorandom; a response that cannot hold all comments prefers the lowest ranks
 }
 
 // entries are ordered by position.
@@ -67,6 +68,7 @@ func (list entries) before(at uint32) int {
 
 func (list entries) between(from, to uint32) entries { return list[list.before(from):list.before(to)] }
 
+// add inserts a comment into the list for its state. hidden says that it has been retracted or purged.
 func (s *segment) add(e entry, shadow, hidden bool) {
 	list := &s.visible
 	switch {
@@ -174,6 +176,7 @@ func (c *Catalog) load(r machine.Reader, from, to uint32) *protocol.Error {
 
 // scan loads adjacent segments. After an error it keeps the complete ones, so a read that has timed out was not in vain.
 func (c *Catalog) scan(r machine.Reader, hidden msglog.Hidden, from, to uint32) *protocol.Error {
+	// completeBefore marks the segments before n as loaded. It advances from, which is always the first incomplete segment.
 	completeBefore := func(n uint32) {
 		for ; from < n; from++ {
 			c.loaded[from] = true

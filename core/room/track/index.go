@@ -34,13 +34,14 @@ func (idx *Index) Add(l *msglog.Log, p *rpc.PublishView) {
 }
 
 // FindImported returns the seq of an imported comment that the log already has, even as a tombstone, or 0. If retention
-// has removed the comment, the import must wait until its key expires; wait is that time in ms.
-func (idx *Index) FindImported(l *msglog.Log, h msglog.KeyHash, place protocol.Place, sender []byte) (seq uint64, wait int64) {
-	switch recent := l.FindKey(h); {
-	case recent >= l.First():
-		return recent, 0
-	case recent != 0:
-		return 0, max(l.KeyTTL(recent), 0)
+// has removed the comment but its message key is still remembered, the import must wait for waitMS, until the key expires.
+func (idx *Index) FindImported(l *msglog.Log, keyHash msglog.KeyHash, place protocol.Place, sender []byte) (seq uint64, waitMS int64) {
+	// The message keys of recent comments are in memory.
+	switch recentSeq := l.FindKey(keyHash); {
+	case recentSeq >= l.First():
+		return recentSeq, 0
+	case recentSeq != 0:
+		return 0, max(l.KeyTTL(recentSeq), 0)
 	}
 
 	// An older comment is in the stored index, whose keys end with the seq.
@@ -66,7 +67,7 @@ func EntryOf(path string, seq uint64, mark protocol.RecordMark, record []byte) (
 	return c.appendKey(nil, path), c.appendValue(nil, mark.Shadow)
 }
 
-// The parts of an index key after the room key, in bytes.
+// The parts of an index key after the room key, in bytes: the position in the video, a hash of sender and id, and the seq.
 const (
 	positionLen = 4
 	identityLen = 8

@@ -31,7 +31,7 @@ func EmptyPage(req *rpc.TrackRequest) *rpc.TrackPage {
 }
 
 // Read reads comments by their position. It uses r only for new messages, for segments that the catalog lacks, and for the
-// blocks of the chosen comments. view is as for msglog.History. durationMS is that of the video, or 0.
+// blocks of the chosen comments. view is the state of the track's log. durationMS is the length of the video, or 0 if unknown.
 //
 // Errors: BadArgument (more than protocol.MaxCounts counts), Corrupt and Unavailable.
 func (c *Catalog) Read(r machine.Reader, view msglog.View, durationMS uint32, req *rpc.TrackRequest) (*rpc.TrackPage, *protocol.Error) {
@@ -45,6 +45,8 @@ func (c *Catalog) Read(r machine.Reader, view msglog.View, durationMS uint32, re
 	page := &rpc.TrackPage{Version: c.version(parts, to, req), Epoch: view.Epoch, Head: view.Head}
 	limit := int(min(req.GetMax(), protocol.MaxSegment))
 	endKnown := to < rpc.TrackEndMS
+
+	// A request for the user's own comments is never reported as unchanged, because the version does not cover shadowed ones.
 	if req.GetOwn() {
 		for i := range parts {
 			parts[i].keepAuthor(maphash.String(c.seed, req.GetUser()))
@@ -61,13 +63,14 @@ func (c *Catalog) Read(r machine.Reader, view msglog.View, durationMS uint32, re
 		}
 	}
 
-	if limit == 0 {
+	if limit == 0 { // the caller wants only the total and the counts
 		return page, nil
 	}
 	if page.Comments, err = c.messages(r, thin(parts, limit, endKnown)); err != nil {
 		return nil, err
 	}
 
+	// If the page is only a sample, the absence of a comment does not show that it was removed. So list the removed ones.
 	if len(page.Comments) < int(page.Total) {
 		var removed []entry
 		for _, p := range parts {
@@ -147,8 +150,9 @@ func countVisible(parts []part) (n int) {
 	return n
 }
 
-// countSteps returns TrackPage.counts. If the video's end is unknown, a minority of comments beyond the last possible
-// count is no error, because any viewer can put them there.
+// countSteps counts the comments in each step of the video, for at most protocol.MaxCounts steps. Comments after the last
+// step are an error. But if the video's length is unknown, any viewer can put a comment far beyond its end. Such comments
+// are then ignored, as long as they are fewer than half of all.
 // With a step of 1000 from 0, comments at 100, 900 and 2500 give the counts 2, 0, 1.
 func countSteps(parts []part, from, step uint32, endKnown bool) (counts []uint32, _ *protocol.Error) {
 	step = min(step, rpc.TrackEndMS)

@@ -16,7 +16,8 @@ const (
 	shareStepMS = 5000
 	// proportionalPercent is the part of a response that is divided in proportion to the segments' comments, if the video's end is unknown.
 	proportionalPercent = 90
-	// From the seq firstRun on, the seqs that agree in their leading runBits form a run. A run is less than 1 % of its track.
+	// A run is a range of consecutive seqs that get similar ranks: those whose leading runBits bits are equal. Runs begin at
+	// the seq firstRun. The first one is 16384 to 16511, and each is less than 1 % of its track.
 	firstRun, runBits = 1 << 14, 8
 )
 
@@ -31,6 +32,7 @@ func rankOf(seq uint64) uint32 {
 		shift := bits.Len64(seq) - runBits
 		run = seq >> shift << shift
 	}
+	// The upper 16 bits order the runs, and the lower 16 bits order the comments within a run.
 	return uint32(mix(run)>>48)<<16 | uint32(mix(seq)&0xffff)
 }
 
@@ -54,19 +56,20 @@ func thin(parts []part, limit int, endKnown bool) []entry {
 	return chosen
 }
 
-// sharesByTime divides limit so that all busy seconds get the same, also in a part that is short or mostly empty.
+// sharesByTime returns how many comments each part may show, at most limit in total. Every busy interval of shareStepMS
+// gets an equal number, even in a part that is short or mostly empty.
 func sharesByTime(parts []part, limit int) []int {
-	var sizes, owners []int
+	var sizes, partIndexes []int
 	for i, p := range parts {
 		for _, size := range p.sizes(shareStepMS) {
 			sizes = append(sizes, size)
-			owners = append(owners, i)
+			partIndexes = append(partIndexes, i)
 		}
 	}
 
 	shares := make([]int, len(parts))
 	for i, share := range shareOut(sizes, limit) {
-		shares[owners[i]] += share
+		shares[partIndexes[i]] += share
 	}
 	return shares
 }
@@ -77,16 +80,16 @@ func sharesByCount(parts []part, limit int) []int {
 	total := countVisible(parts)
 	shares := make([]int, len(parts))
 	unchosen := make([]int, len(parts))
-	left := limit
+	unassigned := limit
 	for i, p := range parts {
 		if total > limit {
 			shares[i] = int(int64(len(p.visible)) * int64(limit) * proportionalPercent / 100 / int64(total))
 		}
 		unchosen[i] = len(p.visible) - shares[i]
-		left -= shares[i]
+		unassigned -= shares[i]
 	}
 
-	for i, share := range shareOut(unchosen, left) {
+	for i, share := range shareOut(unchosen, unassigned) {
 		shares[i] += share
 	}
 	return shares
@@ -164,7 +167,7 @@ func shareOut(stretches []int, limit int) []int {
 		return shares
 	}
 
-	// Every prefix of the bit-reversed order is spread evenly.
+	// Spread the remainder evenly over the stretches, by taking them in bit-reversed order: 0, 4, 2, 6, 1, 5, 3, 7.
 	slices.SortFunc(busy, func(a, b int) int { return cmp.Compare(bits.Reverse(uint(a)), bits.Reverse(uint(b))) })
 	for _, i := range busy[:limit%len(busy)] {
 		shares[i]++

@@ -21,7 +21,7 @@ func (tx *Tx) Write(key, content []byte) {
 		tx.written = map[string][]byte{}
 	}
 	tx.written[string(key)] = content
-	tx.Urgent = true
+	tx.Urgent = true // the next entry may read this value from the store
 
 	if content == nil {
 		tx.Batch.Delete(key)
@@ -84,7 +84,7 @@ func (tx *Tx) ReadNumber(key []byte) uint64 {
 	return n
 }
 
-// HasKey reports whether a key of a kind matches, without its first byte.
+// HasKey reports whether match accepts any key that begins with the byte kind. match gets the key without that byte.
 func (tx *Tx) HasKey(kind byte, match func(string) bool) (found bool) {
 	for key, content := range tx.written {
 		if key[0] == kind && content != nil && match(key[1:]) {

@@ -105,6 +105,7 @@ func (c *Conn) Ended(end End, user, session string, now time.Time) {
 		return
 	}
 
+	// All transports have the same floor, so this file uses the rules of the first one.
 	if record.broke() && record.silence < c.mon.rules[0].MinDisconnectSilence() {
 		c.mon.endedEarly(record.silence, now)
 	}
@@ -160,9 +161,11 @@ func (m *Monitor) lastFailure(hello *wire.HeartbeatHello, who Client, class idle
 	return heartbeat.Failure{Silence: record.silence}, cutElsewhereToo
 }
 
-// correct checks a client's report against what this edge saw of the same connection. since is the time since it ended.
-func (m *Monitor) correct(failure heartbeat.Failure, record disconnect, visible bool, since time.Duration) heartbeat.Failure {
-	unnoticed := since - failure.Reconnect
+// correct checks a client's report against what this edge saw of the same connection. visible says that the application
+// is in the foreground now, and recordAge is the time since the connection ended.
+func (m *Monitor) correct(failure heartbeat.Failure, record disconnect, visible bool, recordAge time.Duration) heartbeat.Failure {
+	// This is how long the client took to notice the loss and start to reconnect.
+	unnoticed := recordAge - failure.Reconnect
 	switch {
 	case record.hidden && visible: // the user has woken the application
 		failure.Suspended = true

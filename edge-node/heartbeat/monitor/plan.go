@@ -63,6 +63,7 @@ func (c *Conn) enterNetwork(access idle.Access, saved heartbeat.Saved, now time.
 	a := c.adaptive
 	kind := idle.TransportNamed(info.Kind().Class)
 	a.rules = &c.mon.rules[kind]
+	// A WebTransport client that sends an Origin is a browser, and is assumed to send keep-alives of its own.
 	if info.KeepsAlive || kind == idle.WebTransport && info.Origin != "" {
 		a.rules = &c.mon.keptAlive[kind]
 	}
@@ -171,10 +172,10 @@ func (c *Conn) applyChanges(now time.Time) heartbeat.Estimate {
 	// The client learns the new interval from the next heartbeat, because a push would
 	// wake up its radio. Until then, no silence may be longer than the interval that the
 	// client knows.
-	reported := a.tracker.Interval()
+	clientInterval := a.tracker.Interval()
 	c.plan(estimate, now)
-	if a.nextSilenceLimit == 0 && a.tracker.Interval() > reported {
-		a.nextSilenceLimit = reported
+	if a.nextSilenceLimit == 0 && a.tracker.Interval() > clientInterval {
+		a.nextSilenceLimit = clientInterval
 	}
 	return estimate
 }

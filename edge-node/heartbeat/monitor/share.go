@@ -31,7 +31,9 @@ type sharing struct {
 	core    func(context.Context, *rpc.HeartbeatShare) (*rpc.HeartbeatShare, error)
 	alarm   func() // called if another edge's alarm concerns clients of this edge
 
-	memory, version uint64                      // from core's last response
+	// memory and version come from core's last response. memory identifies the core node's table of totals, so it changes
+	// when that table is lost. Core sends only the totals that have changed since version.
+	memory, version uint64
 	totals          map[idle.Class]*idle.Counts // totals of all edges, from core
 }
 
@@ -62,14 +64,14 @@ func (sh *sharing) exchange(ctx context.Context, now time.Time) error {
 	sh.expire(now)
 	for more := true; more; {
 		fresh := sh.classes.Take(rpc.MaxHeartbeatShare, now)
-		known, err := sh.core(ctx, &rpc.HeartbeatShare{Classes: encodeClasses(fresh), Memory: sh.memory, Version: sh.version})
+		response, err := sh.core(ctx, &rpc.HeartbeatShare{Classes: encodeClasses(fresh), Memory: sh.memory, Version: sh.version})
 		if err != nil {
 			sh.classes.Return(fresh, now)
 			return err
 		}
 
-		coreReset := known.GetMemory() != sh.memory && len(sh.totals) > 0
-		news, err := sh.learn(known, now)
+		coreReset := response.GetMemory() != sh.memory && len(sh.totals) > 0
+		news, err := sh.learn(response, now)
 		if err != nil {
 			return err
 		}
@@ -77,7 +79,7 @@ func (sh *sharing) exchange(ctx context.Context, now time.Time) error {
 			sh.alarm()
 		}
 
-		more = known.GetMore() || len(fresh) == rpc.MaxHeartbeatShare
+		more = response.GetMore() || len(fresh) == rpc.MaxHeartbeatShare
 		if coreReset {
 			if err := sh.restoreCoreTotals(ctx); err != nil {
 				return err
@@ -98,9 +100,9 @@ func (sh *sharing) expire(now time.Time) {
 
 // learn adds core's totals. A core node that has restarted may have lower totals than
 // before. The higher ones are kept here.
-func (sh *sharing) learn(known *rpc.HeartbeatShare, now time.Time) ([]heartbeat.Entry, error) {
-	news := make([]heartbeat.Entry, 0, len(known.GetClasses()))
-	for _, c := range known.GetClasses() {
+func (sh *sharing) learn(response *rpc.HeartbeatShare, now time.Time) ([]heartbeat.Entry, error) {
+	news := make([]heartbeat.Entry, 0, len(response.GetClasses()))
+	for _, c := range response.GetClasses() {
 		class, err := idle.ParseClass(c.GetClass())
 		if err != nil {
 			return nil, fmt.Errorf("from core: %w", err)
@@ -118,7 +120,7 @@ func (sh *sharing) learn(known *rpc.HeartbeatShare, now time.Time) ([]heartbeat.
 		total.Raise(counts, now)
 		news = append(news, heartbeat.Entry{Class: class, Counts: total.Clone()})
 	}
-	sh.memory, sh.version = known.GetMemory(), known.GetVersion()
+	sh.memory, sh.version = response.GetMemory(), response.GetVersion()
 	return news, nil
 }
 
