@@ -120,9 +120,9 @@ func Open(ctx context.Context, cfg Config, status *ops.Ops, log *slog.Logger) (_
 	}
 
 	secure := s.secure
-	client := s.proxies.Client
+	clientAddress := s.proxies.Client
 	if cfg.BehindProxy && len(cfg.Proxy.Trusted) == 0 {
-		client = proxy.LastHop
+		clientAddress = proxy.LastHop
 	}
 
 	if s.nodes, err = cluster.Dial(cfg.Core, secure); err != nil {
@@ -143,13 +143,13 @@ func Open(ctx context.Context, cfg Config, status *ops.Ops, log *slog.Logger) (_
 		return nil, fmt.Errorf("webhooks: %w", err)
 	}
 
-	shared := &cluster.Forecasts{Watcher: s.watcher}
-	s.relay = forecasts.Relay{Predictors: cfg.Predictors, Cluster: cfg.Cluster, Send: shared.Send, Report: s.watcher.ReportProblems, Log: log}
+	forecastStore := &cluster.Forecasts{Watcher: s.watcher}
+	s.relay = forecasts.Relay{Predictors: cfg.Predictors, Cluster: cfg.Cluster, Send: forecastStore.Send, Report: s.watcher.ReportProblems, Log: log}
 	s.drills = &drills.Observer{Cluster: s.watcher, Core: rpc.NewOperatorClient(s.nodes), Log: log}
 
 	api, err := admin.New(admin.Options{
 		Cluster: s.watcher, Core: rpc.NewOperatorClient(s.nodes), Verifier: s.verifier, Webhooks: s.webhooks,
-		Recovery: rpc.NewRecoveryClient(s.nodes), Region: cfg.Region, Client: client, Forecasts: shared.Read, WavesFile: cfg.Waves,
+		Recovery: rpc.NewRecoveryClient(s.nodes), Region: cfg.Region, Client: clientAddress, Forecasts: forecastStore.Read, WavesFile: cfg.Waves,
 	}, log, status.Registry())
 	if err != nil {
 		return nil, err
@@ -160,10 +160,10 @@ func Open(ctx context.Context, cfg Config, status *ops.Ops, log *slog.Logger) (_
 }
 
 func (s *Service) listen(ctx context.Context, cfg Config, api http.Handler, log *slog.Logger) error {
-	var secure *tls.Config
+	var tlsConfig *tls.Config
 	scheme := "http"
 	if s.cert != nil {
-		secure, scheme = s.cert.Config("h2", "http/1.1"), "https"
+		tlsConfig, scheme = s.cert.Config("h2", "http/1.1"), "https"
 	}
 
 	ln, err := s.proxies.Listen(ctx, cfg.Listen)
@@ -177,7 +177,7 @@ func (s *Service) listen(ctx context.Context, cfg Config, api http.Handler, log 
 	mux.Handle("/signin/", s.signIn.Handler())
 	mux.Handle("/", console.Handler())
 	s.server = &http.Server{
-		Handler: mux, TLSConfig: secure, MaxHeaderBytes: headerBytes, ReadHeaderTimeout: headerTimeout, ReadTimeout: readTimeout,
+		Handler: mux, TLSConfig: tlsConfig, MaxHeaderBytes: headerBytes, ReadHeaderTimeout: headerTimeout, ReadTimeout: readTimeout,
 		WriteTimeout: writeTimeout, IdleTimeout: idleTimeout, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
 
@@ -200,13 +200,13 @@ func (s *Service) Addr() net.Addr { return s.listener.Addr() }
 func (s *Service) Run(ctx context.Context) error {
 	defer func() { _ = s.nodes.Close() }()
 
-	group, inner := errgroup.WithContext(ctx)
-	group.Go(func() error { s.verifier.Run(inner); return nil })
-	group.Go(func() error { return s.watcher.Run(inner) })
-	group.Go(func() error { return s.webhooks.Run(inner) })
-	group.Go(func() error { s.problems.run(inner, s); return nil })
-	group.Go(func() error { s.relay.Run(inner); return nil })
-	group.Go(func() error { s.drills.Run(inner); return nil })
+	group, groupCtx := errgroup.WithContext(ctx)
+	group.Go(func() error { s.verifier.Run(groupCtx); return nil })
+	group.Go(func() error { return s.watcher.Run(groupCtx) })
+	group.Go(func() error { return s.webhooks.Run(groupCtx) })
+	group.Go(func() error { s.problems.run(groupCtx, s); return nil })
+	group.Go(func() error { s.relay.Run(groupCtx); return nil })
+	group.Go(func() error { s.drills.Run(groupCtx); return nil })
 
 	group.Go(func() error {
 		serve := s.server.Serve
@@ -219,7 +219,7 @@ func (s *Service) Run(ctx context.Context) error {
 		return nil
 	})
 	group.Go(func() error {
-		<-inner.Done()
+		<-groupCtx.Done()
 		shutdownCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 		defer cancel()
 		if s.server.Shutdown(shutdownCtx) != nil { // a request takes too long

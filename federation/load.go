@@ -12,12 +12,13 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/proxy"
 )
 
-// CheckFiles loads what a start loads. It opens no listener, contacts nobody and writes nothing.
+// CheckFiles checks the configured files by loading them as the process does when it starts. It opens no listener,
+// contacts nobody and writes nothing.
 func (c Config) CheckFiles() (warnings []string, err error) {
 	return preflight.Warnings(func(log *slog.Logger) error { return new(Service).load(c, log) })
 }
 
-// CheckOwnFiles is CheckFiles without the cluster certificate in TLS.
+// CheckOwnFiles checks the configured files as CheckFiles does, but skips the cluster certificate in the directory c.TLS.
 func (c Config) CheckOwnFiles() (warnings []string, err error) {
 	return preflight.Warnings(func(log *slog.Logger) error { return new(Service).loadOwn(c, log) })
 }
@@ -28,6 +29,7 @@ func (s *Service) load(cfg Config, log *slog.Logger) (err error) {
 	return errors.Join(err, s.loadOwn(cfg, log))
 }
 
+// loadOwn loads everything except the cluster certificate.
 func (s *Service) loadOwn(cfg Config, log *slog.Logger) (err error) {
 	if s.proxies, err = proxy.New(cfg.Proxy, log); err != nil {
 		return err

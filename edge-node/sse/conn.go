@@ -12,12 +12,13 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// A conn is the transport.Conn of a session, and the transport.Handler of a socket. Events pass
-// through it unchanged. Frames for this reader alone are converted by its stream.
+// A conn sits between a session and the socket of one reader. The session uses it as its transport.Conn, and the
+// socket as its transport.Handler. Events that all readers of the room share pass through unchanged. Frames for
+// this reader alone, such as the reply to join, are converted by the stream.
 type conn struct {
 	socket  transport.Conn
 	session transport.Handler // set before the first command
-	running sync.WaitGroup    // runCommands
+	running sync.WaitGroup    // tracks the goroutine of runCommands
 
 	mu         sync.Mutex // guards the fields below; taken after the session's lock
 	stream     stream
@@ -52,13 +53,15 @@ func (c *conn) Send(encoded []byte) error {
 	switch {
 	case c.stream.ended:
 		return net.ErrClosed
-	case c.stream.out != nil:
+	case c.stream.out != nil: // the socket has not accepted the previous text yet
 		return transport.ErrBusy
 	}
 
+	// If there are only shared events and the HTTP header is already out, nothing has to be converted or copied.
 	if _, frame, _ := transport.CutEvents(encoded); frame == nil && c.stream.begun() {
 		return c.sendShared(encoded)
 	}
+
 	c.stream.deliver(encoded)
 	c.flush()
 	return nil
@@ -116,7 +119,7 @@ func (c *conn) OnClose(err error) {
 }
 
 // flush passes the stream's text to the socket, and then its commands to the session. So a
-// heartbeat is acknowledged only if the socket accepts bytes. The caller holds mu, also for close.
+// heartbeat is acknowledged only if the socket accepts bytes. The caller holds mu.
 func (c *conn) flush() {
 	s := &c.stream
 	if s.ended {
@@ -131,13 +134,15 @@ func (c *conn) flush() {
 
 	if len(s.commands) > 0 && !c.commanding {
 		c.commanding = true
-		c.running.Go(c.runCommands) // the session holds its lock during Send
+		// The session holds its lock while it calls Send, so it must get the commands from another goroutine.
+		c.running.Go(c.runCommands)
 	}
 }
 
+// close sends the remaining text and closes the socket. The caller holds mu.
 func (c *conn) close(code protocol.Code) {
 	if c.stream.chunked && c.stream.begun() {
-		c.stream.out = transport.AppendChunk(c.stream.out, nil)
+		c.stream.out = transport.AppendChunk(c.stream.out, nil) // an empty chunk ends the body
 	}
 	c.socket.CloseWith(c.stream.out, code)
 	c.stream.out = nil
@@ -163,6 +168,7 @@ func (c *conn) nextCommand() (f *wire.ClientFrame) {
 	return f
 }
 
+// sendComment writes a line that readers ignore, so that proxies do not close the connection as idle.
 func (c *conn) sendComment() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -30,9 +30,10 @@ type stream struct {
 	commands []*wire.ClientFrame // for the session
 }
 
-// begun reports whether the response has a status.
+// begun reports whether the HTTP status and header have been written.
 func (s *stream) begun() bool { return s.header == nil }
 
+// send queues a command for the session, as if the client had sent it.
 func (s *stream) send(f *wire.ClientFrame) { s.commands = append(s.commands, f) }
 
 // deliver writes the events in b, and acts on the frames between them.
@@ -47,7 +48,7 @@ func (s *stream) deliver(b []byte) {
 	}
 }
 
-// A reply has those frames for a single reader that need an action.
+// A reply is a frame that the session sends to this reader alone. It has a field for each kind that handle acts on.
 type reply struct {
 	Connected *struct{}
 	Joined    *joined
@@ -78,7 +79,7 @@ type joined struct {
 	State     json.RawMessage   `json:"state,omitempty"`
 	Role      string            `json:"role,omitempty"`
 	Rights    json.RawMessage   `json:"rights,omitempty"`
-	Ignored   []string          `json:"ignored,omitempty"` // see parameters
+	Ignored   []string          `json:"ignored,omitempty"` // the unknown parameters of the request's URL
 	Gap       json.RawMessage   `json:"gap,omitempty"`
 	Messages  []json.RawMessage `json:"messages,omitempty"`
 }
@@ -157,9 +158,10 @@ func (s *stream) begin(j *joined) {
 	}
 }
 
-// refuse ends the stream for a reason. A client that may try again gets a stream that says
-// when, because a browser's EventSource never repeats a request with another status.
+// refuse ends the stream with an error. A client that may retry gets status 200 and an event with the error, because
+// a browser's EventSource does not reconnect after any other status.
 func (s *stream) refuse(err *protocol.Error) {
+	// The close codes in this range are those after which the same request can succeed, such as a drain or a full edge.
 	mayRetry := err.Code.Temporary() || err.Code >= protocol.CloseDraining && err.Code < protocol.CloseTokenExpired
 	if !s.begun() && !mayRetry {
 		status, body := errorResponse(s.header, err)
@@ -173,9 +175,9 @@ func (s *stream) refuse(err *protocol.Error) {
 	s.end(max(err.RetryAfter, 1000))
 }
 
-// end asks the client to reconnect within a time, in milliseconds.
-func (s *stream) end(within int64) {
-	s.write(fmt.Appendf(nil, "retry: %d\n\n", rand.Int64N(max(within, 1))+1))
+// end ends the stream, and asks the client to reconnect after a random delay of at most maxDelayMS.
+func (s *stream) end(maxDelayMS int64) {
+	s.write(fmt.Appendf(nil, "retry: %d\n\n", rand.Int64N(max(maxDelayMS, 1))+1))
 	s.ended = true
 }
 
@@ -201,7 +203,7 @@ func (s *stream) write(text []byte) {
 	s.out = append(s.out, text...)
 }
 
-// writeHeader begins the last response of the connection.
+// writeHeader writes the HTTP status line and header. The connection is not reused after this response.
 func (s *stream) writeHeader(status int) {
 	version := "1.0"
 	if s.chunked {

@@ -12,8 +12,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A cache has the responses that were requested last. It asks core once for all who want the same response at
-// the same time, and only the caller who starts that read is counted in the limits.
+// A cache is an LRU cache of responses. Concurrent requests for the same response share one read from core.
+// Only the caller who starts that read is charged for it in the limits.
 type cache struct {
 	// Set by newCache, never changed.
 	read     readFunc
@@ -31,12 +31,12 @@ type cache struct {
 
 type readFunc func(context.Context, *rpc.TrackRequest) (*rpc.TrackPage, *protocol.Error)
 
-// An entry never changes.
+// An entry is a cached response. It never changes: a refresh replaces it.
 type entry struct {
 	*response
 	query     query
-	version   uint64
-	head      uint64
+	version   uint64    // core's version of the page; a refresh sends it, so that core can reply "unchanged"
+	head      uint64    // the response includes the room's messages up to this seq
 	fetchedAt time.Time // when the last read began that returned or confirmed the response
 	freshFor  time.Duration
 }
@@ -55,8 +55,8 @@ func newCache(read readFunc, maxBytes int, rates *limit.Table, met *metrics) *ca
 	}
 }
 
-// get returns the response to a query. caller returns the key of the limits, or "" for none. It is called
-// only for a read.
+// get returns the response to a query. The function caller returns the key under which the requester is limited, or ""
+// if no limit applies. It is called only if this request has to start a read from core.
 func (c *cache) get(ctx context.Context, q query, caller func() string) (*response, *protocol.Error) {
 	c.mu.Lock()
 	old := c.find(q)
@@ -99,7 +99,7 @@ func (c *cache) begin(q query, callerKey string) (*flight, *protocol.Error) {
 		c.met.reads.WithLabelValues(readLimited).Inc()
 		return nil, err
 	}
-	// The error is preset, so that waiters get one even if the read panics.
+	// The error is preset to Unavailable, so that waiters get one even if the read panics.
 	f := &flight{done: make(chan struct{}), err: rooms.AsError(nil)}
 	c.flights[q] = f
 	return f, nil
@@ -115,8 +115,10 @@ func (c *cache) isReading(room string) bool {
 	return false
 }
 
+// admit checks whether another read may start, and charges it to callerKey. Caller holds mu.
 func (c *cache) admit(room, callerKey string) *protocol.Error {
 	const slowDown = "too many requests for comments that are not cached; slow down, and ask for the same segments as other viewers"
+	// The spare reads are reserved for tracks without a running read, so that a busy track cannot lock them out.
 	if len(c.flights) >= maxReads+spareReads || len(c.flights) >= maxReads && c.isReading(room) {
 		return &protocol.Error{Code: protocol.Overloaded, Message: "too many segments are being read; try again", RetryAfter: 500}
 	}
@@ -149,11 +151,13 @@ func (c *cache) fetch(ctx context.Context, f *flight, q query, old *entry, calle
 	case old != nil && page.GetUnchanged():
 		c.met.reads.WithLabelValues(readUnchanged).Inc()
 		f.entry = &entry{old.response, q, old.version, max(old.head, page.GetHead()), fetchedAt, old.freshFor}
+		// Only this format contains the head, which can advance while the comments stay the same.
 		if q.format == commentsJSON && f.entry.head != old.head {
 			f.entry.response = newResponse(replaceHead(old.body(), old.head, f.entry.head))
 		}
 	default:
 		c.met.reads.WithLabelValues(readFull).Inc()
+		// A page with many comments is expensive for core. So it stays fresh for longer, and costs the caller more.
 		fresh := min(minFresh+time.Duration(page.GetTotal())*freshPerComment, maxFresh)
 		f.entry = &entry{newResponse(q.format.encode(q, page)), q, page.GetVersion(), page.GetHead(), fetchedAt, fresh}
 		if callerKey != "" {
@@ -162,6 +166,7 @@ func (c *cache) fetch(ctx context.Context, f *flight, q query, old *entry, calle
 	}
 }
 
+// end completes a flight: it wakes the waiters and caches the result, if there is one and it fits.
 func (c *cache) end(f *flight, q query, callerKey string) {
 	if callerKey != "" {
 		c.running.Release(callerKey)
@@ -187,10 +192,10 @@ func (c *cache) end(f *flight, q query, callerKey string) {
 	}
 }
 
-func (c *cache) shrink(bytes int) {
+func (c *cache) shrink(targetBytes int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for c.bytes > bytes {
+	for c.bytes > targetBytes {
 		c.remove(c.recent.Back())
 	}
 }
@@ -221,6 +226,7 @@ func (c *cache) remove(element *list.Element) {
 	c.grow(-e.bytes())
 }
 
+// grow adds to the recorded size of the cache. The argument is negative when an entry is removed.
 func (c *cache) grow(bytes int) {
 	c.bytes += bytes
 	c.met.bytes.Set(float64(c.bytes))

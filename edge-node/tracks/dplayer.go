@@ -21,10 +21,11 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// dplayerModes has the modes by DPlayer's type.
+// dplayerModes lists the modes of comments. The index is the number that DPlayer calls "type".
 var dplayerModes = []string{protocol.ModeScroll, protocol.ModeTop, protocol.ModeBottom}
 
-// encodeDPlayer writes each comment as [seconds, type, color, author, text]. DPlayer puts the text into innerHTML.
+// encodeDPlayer writes each comment as [seconds, type, color, author, text], with the color "#rrggbb" as a number.
+// The text is escaped, because DPlayer puts it into innerHTML.
 func encodeDPlayer(q query, page *rpc.TrackPage) []byte {
 	list := make([][5]any, len(page.GetComments()))
 	for i, m := range page.GetComments() {
@@ -86,7 +87,8 @@ func (s *Server) sendDPlayer(w http.ResponseWriter, r *http.Request) *protocol.E
 	switch {
 	case outcome.Err == nil:
 		rest.WriteJSON(w, http.StatusOK, map[string]any{"code": 0, "data": map[string]uint64{"seq": outcome.Seq}})
-	case outcome.Err.Code == protocol.Timeout: // the usual message requests a retry with the same key
+	case outcome.Err.Code == protocol.Timeout:
+		// The usual message asks for a retry with the same message key, but here every request gets a new key.
 		return protocol.Errorf(protocol.Timeout, "the server did not answer in time; reload to see whether the comment was stored")
 	}
 	return outcome.Err
@@ -123,8 +125,8 @@ func (c *dplayerComment) danmaku() (*wire.Danmaku, *protocol.Error) {
 	return d, nil
 }
 
-// noMarkup makes a message safe for both innerText and innerHTML; DPlayer has both in its notices. Entities would show
-// as they are in the first.
+// noMarkup replaces angle brackets with similar characters. DPlayer shows notices through both innerHTML and
+// innerText, so escaping would not work: innerText would display "&lt;" literally.
 var noMarkup = strings.NewReplacer("<", "‹", ">", "›")
 
 // refuseDPlayer responds with status 200, because otherwise DPlayer does not show the message.

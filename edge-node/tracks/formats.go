@@ -18,8 +18,8 @@ import (
 type format struct {
 	name        string // in metrics
 	contentType string
-	parameters  []string
-	max, step   uint32 // defaults
+	parameters  []string // the query parameters that it accepts
+	max, step   uint32   // the defaults of the parameters max and step_ms
 	encode      func(query, *rpc.TrackPage) []byte
 	refuse      func(http.ResponseWriter, *protocol.Error)
 }
@@ -41,7 +41,8 @@ var (
 	}
 )
 
-// authorOf returns what a response has in place of a user id. A connected page computes it too, to apply a purge.
+// authorOf returns the hash that responses show in place of a user id. When a user is purged, a connected player
+// computes the same hash to find that user's comments.
 func authorOf(room, sender string) string {
 	h := fnv.New32a()
 	_, _ = h.Write([]byte(room + "\n" + sender)) // a hash returns no error
@@ -87,6 +88,7 @@ func replaceHead(body []byte, old, head uint64) []byte {
 }
 
 func encodeCounts(q query, page *rpc.TrackPage) []byte {
+	// Core limits the number of steps. The comments after the last step are in the total, but in none of the counts.
 	beyond := page.GetTotal()
 	for _, n := range page.GetCounts() {
 		beyond -= n

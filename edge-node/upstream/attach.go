@@ -21,7 +21,8 @@ func (c *Client) sendLanes(ctx context.Context, l *link, stream grpc.BidiStreami
 	defer timer.Stop()
 
 	var proposals []*rpc.Proposal
-	hello := l.hello // nil during the interval after a hello
+	// Hellos are rate-limited. After each one, helloRequested is nil, which disables its case until helloAllowed fires.
+	helloRequested := l.hello
 	var helloAllowed <-chan time.Time
 	for {
 		var nextDue time.Time
@@ -49,13 +50,13 @@ func (c *Client) sendLanes(ctx context.Context, l *link, stream grpc.BidiStreami
 		case <-c.lanes.wake:
 		case <-timer.C:
 		case <-helloAllowed:
-			hello = l.hello
-		case <-hello:
+			helloRequested = l.hello
+		case <-helloRequested:
 			if err := stream.Send(c.helloRequest()); err != nil {
 				return fmt.Errorf("send to core: %w", err)
 			}
 			// Further requests during the interval are combined into one hello.
-			hello = nil
+			helloRequested = nil
 			helloAllowed = time.After(helloInterval)
 		}
 	}
@@ -72,6 +73,7 @@ func (c *Client) receiveLanes(ctx context.Context, l *link) error {
 
 		l.recordFrame()
 		c.control.set(m.GetControlTimeMs(), time.Now())
+		// Core's heartbeat is an empty frame or, with rebalancing, a share. A heartbeat without a quota lifts the limit.
 		isHeartbeat := m.GetFrame() == nil || m.GetShare() != nil
 		if isHeartbeat {
 			c.load.setQuota(m.GetDrainQuota())
@@ -122,7 +124,9 @@ func (c *Client) runTimers(ctx context.Context) {
 	react := time.NewTicker(protocol.ReactionInterval)
 	defer react.Stop()
 
-	var gathered <-chan time.Time // nil: no new room waits
+	// gathered fires shortly after a new room asks to be sent, so that several new rooms share one presence command.
+	// It is nil while no new room waits.
+	var gathered <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():

@@ -18,7 +18,8 @@ type shardReads struct {
 	by map[readQueue]*waitingReads
 }
 
-// Reads of tracks are counted separately, because they can be slow on a healthy shard.
+// A readQueue identifies the reads that are counted together. Reads of tracks are counted separately, because they
+// can be slow on a healthy shard.
 type readQueue struct {
 	shard  uint32
 	tracks bool
@@ -26,19 +27,22 @@ type readQueue struct {
 
 type waitingReads struct {
 	running int
-	since   time.Time // the last response, or the first read after it; zero: none is awaited
+	// since is when the shard's current silence began: at its last response or, if no read was running then, at the
+	// start of the next read. A failed read does not reset it. It is zero if no response is awaited.
+	since time.Time
 }
 
-// beginRead admits a read of a room. The caller calls end with the outcome, unless there is an error.
-func (r *reader) beginRead(room string, track bool) (end func(responded bool), _ error) {
+// beginRead admits a read of a room, or returns an error if the room's shard is silent. When an admitted read has
+// finished, the caller must call the returned function.
+func (r *reader) beginRead(room string, isTrack bool) (end func(responded bool), _ error) {
 	if room == "" || !r.core.shardsMayBeSpread() {
 		return func(bool) {}, nil
 	}
 
 	shard, _ := r.core.shard(room)
-	queue := readQueue{shard, track}
+	queue := readQueue{shard, isTrack}
 	timeout := shardReadTimeout
-	if track {
+	if isTrack {
 		timeout = readTimeout
 	}
 

@@ -21,12 +21,12 @@ const (
 	responseTimeout = 3 * time.Second
 	// searchEvery is the shortest interval between two searches for a better node.
 	searchEvery = time.Second
-	// uselessAfter is how long the search may take before the edge counts as lost.
+	// uselessAfter is how long the edge may search for a better node before Service reports a problem.
 	uselessAfter = 2 * time.Second
 	// maxBackdating limits how far an outage is backdated when a link ends whose node was already silent or
 	// unhealthy. The limit leaves time to find another node before clients are asked to move.
 	maxBackdating = 2500 * time.Millisecond
-	// noBetterLasts is how long the edge relies on having found a node unable to serve.
+	// noBetterLasts is how long a node that was found unable to serve counts towards Service.Everywhere.
 	noBetterLasts = 15 * time.Second
 	// avoidLasts is how long a node that the edge has left is tried after the others.
 	avoidLasts = time.Minute
@@ -93,7 +93,8 @@ func (c *Client) evaluate(l *link, now time.Time) verdict {
 			v.unhealthy = err
 		}
 
-		if now.Sub(l.welcomed) < responseTimeout { // the lane has waited on an earlier link
+		// On a link this new, the commands began to wait on an earlier link. That is no reason to leave this node.
+		if now.Sub(l.welcomed) < responseTimeout {
 			continue
 		}
 		if v.leave == nil {
@@ -138,7 +139,8 @@ func (t *trouble) served() {
 	clear(t.noBetter)
 }
 
-// ended records the end of the last link, whose node had been silent for a while.
+// ended records for how long the link that has just ended had been silent or unhealthy. Service adds that time to
+// the outage.
 func (t *trouble) ended(silent time.Duration, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -195,7 +197,7 @@ type Service struct {
 	// Lost is about how long the edge has had no node that serves it. It is 0 without a
 	// Problem, and before the first connection.
 	Lost time.Duration
-	// Useless is true if the edge has a node, which may still respond to reads.
+	// Useless is true if the edge is still connected, but to a node that cannot serve it. Reads may still work.
 	Useless bool
 	// Everywhere is true if most core nodes have a problem, so other edges are no better.
 	Everywhere bool

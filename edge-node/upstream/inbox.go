@@ -9,12 +9,12 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// inboxFrames is several seconds of results. Core sends none without a command, so the limits of lanes bound
-// their size.
+// inboxFrames is the capacity of an inbox, which is enough for several seconds of results. It needs no limit in bytes:
+// each result answers a command, and the lanes limit the unanswered commands.
 const inboxFrames = 8192
 
-// An inbox has the frames of a link whose handling takes the locks of clients. The link's reader only queues them, so
-// a slow client is never mistaken for a silent core node.
+// An inbox queues the frames of a link for another goroutine, because handling them takes the locks of clients. The
+// goroutine that reads the link does not wait for those, so a slow client is never mistaken for a silent core node.
 type inbox struct {
 	frames   chan received
 	handling atomic.Int64 // steady.Nano: when the frame that is being handled arrived; 0: there is none
@@ -28,11 +28,14 @@ type received struct {
 // put queues a frame. It returns false if the inbox is full and ctx has ended.
 func (in *inbox) put(ctx context.Context, frame *rpc.AttachResponse) bool {
 	r := received{frame, steady.Nano(time.Now())}
+
+	// Try without ctx first. Otherwise select could choose ctx.Done, and drop the last results of a link that is ending.
 	select {
-	case in.frames <- r: // a link that is ending still passes on its last results
+	case in.frames <- r:
 		return true
 	default:
 	}
+
 	select {
 	case in.frames <- r:
 		return true

@@ -60,7 +60,8 @@ type op struct {
 	done          func(*rpc.Result) // called with the result of a moderator's command
 }
 
-// share returns what the op counts for in its lane. The edge's own commands have limits of their own.
+// share returns whose share of the lane the op uses, and how many bytes of it. Small ops are rounded up, so that the
+// limit in bytes also enforces maxLaneCommands. The edge's own commands count as 0, because they have other limits.
 func (o *op) share() (from overload.Source, size int) {
 	if o.kind != opPublish && o.kind != opModerate {
 		return from, 0
@@ -74,6 +75,7 @@ func (o *op) waitsFor(key string) bool {
 		return false
 	}
 
+	// A publish is stopped by a block of its own priority or of a higher one.
 	for p := o.publish.Overtakes; p <= rpc.PriorityReserved; p++ {
 		if key == rpc.HoldKey(o.room, p) {
 			return true
@@ -289,10 +291,10 @@ func (l *lane) take(now time.Time) (*rpc.Proposal, time.Time) {
 	return p, time.Time{}
 }
 
-// results handles core's results. fresh is true if the result of a Lease says that the
-// shard did not know this lane. Results of an older generation, or results that do not
-// continue at base, are ignored: core sends them again or resets the lane.
-func (l *lane) results(r *rpc.ProposalResults, now time.Time) (responses []response, fresh bool) {
+// results removes the answered commands from the queue, and returns the responses for their owners. laneWasUnknown is
+// true if the result of a Lease says that the shard did not know this lane. Results of an older generation, or results
+// that do not continue at l.base, are ignored: core sends them again or resets the lane.
+func (l *lane) results(r *rpc.ProposalResults, now time.Time) (responses []response, laneWasUnknown bool) {
 	l.time.observe(r, now)
 	continuesLane := l.open && r.GetGeneration() == l.generation && r.GetFirst() == l.base
 	if !continuesLane || len(r.GetResults()) > l.sent {
@@ -300,7 +302,7 @@ func (l *lane) results(r *rpc.ProposalResults, now time.Time) (responses []respo
 	}
 
 	n := len(r.GetResults())
-	done := l.queue[:n]
+	answered := l.queue[:n]
 	l.base += uint64(n)
 	l.sent -= n
 	l.queue = l.queue[n:]
@@ -315,12 +317,12 @@ func (l *lane) results(r *rpc.ProposalResults, now time.Time) (responses []respo
 	}
 
 	for i, res := range r.GetResults() {
-		o := done[i]
-		done[i] = nil
+		o := answered[i]
+		answered[i] = nil
 		l.shares.Remove(o.share())
 		switch o.kind {
 		case opLease:
-			fresh = fresh || res.GetSeq() == 1 // in the result of a lease, seq 1 means that the lane was unknown
+			laneWasUnknown = laneWasUnknown || res.GetSeq() == 1 // in the result of a lease, seq 1 means that the lane was unknown
 			l.lease.confirmed(now)
 		case opPresence:
 			l.presenceBytes -= len(o.data) + opOverhead
@@ -335,12 +337,12 @@ func (l *lane) results(r *rpc.ProposalResults, now time.Time) (responses []respo
 			if !o.ownerNotified {
 				responses = append(responses, o.response(res))
 			}
-			l.onResponse(o, res, done[i+1:])
+			l.onResponse(o, res, answered[i+1:])
 		}
 	}
 
 	l.undelivered += len(responses)
-	return responses, fresh
+	return responses, laneWasUnknown
 }
 
 // onResponse updates blocked after the result of a publish. rest has the ops whose results are
@@ -348,6 +350,7 @@ func (l *lane) results(r *rpc.ProposalResults, now time.Time) (responses []respo
 func (l *lane) onResponse(o *op, res *rpc.Result, rest []*op) {
 	code := protocol.Code(res.GetCode())
 	wasBlocked := l.unblock(o)
+	// OutOfOrder for a blocked publish is only the effect of the existing block, so it does not start another one.
 	if !blocks(code) || wasBlocked && code == protocol.OutOfOrder {
 		return
 	}

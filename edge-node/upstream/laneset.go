@@ -210,7 +210,7 @@ func (s *laneSet) stuck(now time.Time) bool {
 		if !s.core.shardsMayBeSpread() {
 			return true
 		}
-		ln.stop(now, now)
+		ln.stop(now, now) // without a backoff, so takeProposals restarts the lane at once
 		s.signal()
 	}
 	return false

@@ -24,8 +24,8 @@ import (
 const (
 	connectTimeout = 3 * time.Second        // for the first response from a node
 	silenceLimit   = 5 * time.Second        // the edge disconnects from a node that responds to no command for this long
-	missedBeats    = 3                      // and from one that sends nothing for this many beats
-	watchEvery     = 250 * time.Millisecond // how often both are checked
+	missedBeats    = 3                      // the edge disconnects from a node that is silent for this many heartbeats
+	watchEvery     = 250 * time.Millisecond // how often silenceLimit and missedBeats are checked
 	helloInterval  = 50 * time.Millisecond  // between two hellos; requests in between are combined
 	minBackoff     = 50 * time.Millisecond  // between two attempts to connect
 	maxBackoff     = time.Second            // between two attempts, after many have failed
@@ -148,6 +148,7 @@ func (c *Client) nodes() []string {
 // caller passes the link to serve.
 func (c *Client) open(clientCtx context.Context, node string, conn *conn, maxProblems int) (*link, error) {
 	// The streams must stay open for a moment after clientCtx has ended, to say good-bye.
+	// So clientCtx cancels them only while they are being opened, until detach is called.
 	ctx, cancel := context.WithCancel(context.WithoutCancel(clientCtx))
 	detach := context.AfterFunc(clientCtx, cancel)
 	timeout := time.AfterFunc(connectTimeout, cancel)
@@ -182,6 +183,7 @@ func (c *Client) openStreams(ctx context.Context, l *link, maxProblems int) (err
 	}
 
 	// In a mesh, the attach stream may reach another node, so its welcome says nothing about the feed.
+	// Wait for the feed's header instead. If there is none, the stream has failed, and Recv returns the reason.
 	if mesh.Target(l.node) {
 		if head, err := l.feed.Header(); head == nil {
 			_, ended := l.feed.Recv()
@@ -253,6 +255,7 @@ func (c *Client) serve(clientCtx context.Context, l *link) (next *link, err erro
 		if !endedCleanly(clientCtx, linkCtx) {
 			return
 		}
+		// Give core time to close both streams before they are cancelled.
 		timeout := time.After(goodbyeTime)
 		for range cap(streamEnded) {
 			select {
@@ -315,7 +318,7 @@ func (c *Client) begin(l *link) {
 
 	now := time.Now()
 	c.trouble.setForeign(nil)
-	if c.unreachable() { // what was evaluated before says nothing about now
+	if c.unreachable() { // after a long disconnection, the verdict about the previous node is out of date
 		c.trouble.recordVerdict("", nil, now)
 	}
 

@@ -42,22 +42,25 @@ func (s *standstills) recordAlive(at time.Time) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	ran := s.lastAlive.Load()
-	defer s.lastAlive.Store(max(ran, now)) // last, because deadline reads it first
-	gap := now - ran
-	if ran == 0 || gap < int64(minStandstill) {
+	previousAlive := s.lastAlive.Load()
+	// lastAlive is stored last. Client.deadline reads it without the lock, and must then find the pause recorded.
+	defer s.lastAlive.Store(max(previousAlive, now))
+
+	gap := now - previousAlive
+	if previousAlive == 0 || gap < int64(minStandstill) {
 		return 0
 	}
 
+	// Keep the earlier pauses whose backlog was still being read. Nothing was read during this pause, so extend them by it.
 	kept := s.recent[:0]
 	for _, p := range s.recent {
-		if p.until > ran { // its backlog was not read yet
+		if p.until > previousAlive {
 			kept = append(kept, standstill{p.from, p.until + gap})
 		}
 	}
 
 	// If the list is full, the new pause is merged with the previous one.
-	next := standstill{ran, now + int64(backlogTime)}
+	next := standstill{previousAlive, now + int64(backlogTime)}
 	if last := len(kept) - 1; last+1 == maxStandstills {
 		next.from = kept[last].from
 		kept = kept[:last]
@@ -68,9 +71,9 @@ func (s *standstills) recordAlive(at time.Time) time.Duration {
 	return time.Duration(gap)
 }
 
-// waited returns how long a command that was read at a time may have waited unread.
-func (s *standstills) waited(read time.Time) time.Duration {
-	at := steady.Nano(read)
+// waited returns how long a command that was read at readAt may have waited in its socket because of a pause.
+func (s *standstills) waited(readAt time.Time) time.Duration {
+	at := steady.Nano(readAt)
 	if at >= s.until.Load() {
 		return 0
 	}
@@ -92,23 +95,25 @@ func (c *Client) recordAlive(now time.Time) {
 	}
 }
 
-// deadline returns the deadline of a command that was read at a time; zero: now. After a
-// pause the timeout counts from its start. If less than half of it is left, the command is
-// refused temporarily: it may be a new one, and the code expired from core would be final.
-func (c *Client) deadline(read, deadline time.Time) (time.Time, *protocol.Error) {
+// deadline moves a command's deadline earlier by the time that it may have waited unread during a pause. readAt is
+// when the edge read the command; the zero time means now.
+//
+// If less than half of the timeout is left, the command is refused with a temporary error. It may in fact have just
+// arrived, and if core refused it as expired, the client would not retry.
+func (c *Client) deadline(readAt, deadline time.Time) (time.Time, *protocol.Error) {
 	if deadline.IsZero() {
 		return deadline, nil
 	}
-	if read.IsZero() {
-		read = time.Now()
+	if readAt.IsZero() {
+		readAt = time.Now()
 	}
 
-	if steady.Nano(read)-c.standstills.lastAlive.Load() >= int64(minStandstill) {
-		c.recordAlive(read) // this goroutine has woken before runTimers
+	if steady.Nano(readAt)-c.standstills.lastAlive.Load() >= int64(minStandstill) {
+		c.recordAlive(readAt) // this goroutine has woken before runTimers
 	}
 
-	waited := c.standstills.waited(read)
-	if waited > 0 && waited > deadline.Sub(read)/2 {
+	waited := c.standstills.waited(readAt)
+	if waited > 0 && waited > deadline.Sub(readAt)/2 {
 		return deadline, &protocol.Error{Code: protocol.Unavailable, Message: "this edge was paused, so the command may be too old; send it again", RetryAfter: 1000}
 	}
 	return deadline.Add(-waited), nil

@@ -26,7 +26,7 @@ const (
 	// gatherRooms is how long new rooms are collected when they come in quick succession.
 	// Each command costs the core nodes a log entry.
 	gatherRooms = 5 * time.Millisecond
-	// hurryRooms bounds the attempts at that interval, in case core does not respond.
+	// hurryRooms is for how long after the newest room the edge retries every gatherRooms, if rooms are still unsent.
 	hurryRooms = time.Second
 )
 
@@ -198,12 +198,12 @@ func (rr *roomRoster) settle(name string, u *userRoster) {
 	}
 }
 
-// restate has all members sent again. Unlike replaceAll, it does not clear core's list first. Otherwise, in
+// restate marks all members to be sent again. Unlike replaceAll, it does not clear core's list first. Otherwise, in
 // a room that needs several commands, the members in the later commands would seem to leave for a moment.
 func (rr *roomRoster) restate() {
 	rr.mustResend = true
 	for name, u := range rr.users {
-		u.renamed = u.reportedSessions > 0
+		u.renamed = u.reportedSessions > 0 // makes takeChanges send the user even if nothing has changed
 		rr.changed[name] = u
 	}
 }
@@ -326,12 +326,12 @@ func (r *roster) takeChanges(shard uint32, rooms map[string]*roomRoster) []*rpc.
 			r.unsent--
 		}
 
-		p, all := rr.takeChanges(maxPresenceUsers - users)
+		p, complete := rr.takeChanges(maxPresenceUsers - users)
 		if p != nil {
 			out = append(out, p)
 			users += len(p.GetUsers())
 		}
-		if all {
+		if complete {
 			delete(rooms, name)
 			if rr.sessions == 0 {
 				shrink.Delete(&r.rooms, &r.peak, name)
@@ -344,8 +344,8 @@ func (r *roster) takeChanges(shard uint32, rooms map[string]*roomRoster) []*rpc.
 }
 
 // takeChanges returns one room's part of a presence command, with at most limit users; nil if
-// nothing has changed. all is false if more changes remain.
-func (rr *roomRoster) takeChanges(limit int) (p *rpc.RoomPresence, all bool) {
+// nothing has changed. The second result is false if more changes remain.
+func (rr *roomRoster) takeChanges(limit int) (p *rpc.RoomPresence, complete bool) {
 	p = &rpc.RoomPresence{Room: rr.name, Sessions: rr.sessions}
 	if rr.replaceAll {
 		p.Replace = true

@@ -14,7 +14,7 @@ const maxReactionRooms = maxLaneCommands / 4
 // laneReactions sums up the reactions in the rooms of one shard.
 type laneReactions struct {
 	rooms      map[string][]*rpc.ReactionCount // counted, and not in a command yet
-	cumulative uint64                          // of the last command: see rpc.React
+	cumulative uint64                          // all reactions put into commands so far; the shard uses it to ignore a repeat
 	queued     int                             // commands in the lane
 }
 

@@ -58,6 +58,7 @@ func newReshards(old, state *rpc.ControlState) (reshards []*rpc.Cut, ok bool) {
 		return nil, false
 	}
 
+	// The same cluster only appends reshards. If the cluster's id has changed, the earlier ones must be compared.
 	same := func(a, b *rpc.Cut) bool { return proto.Equal(a, b) }
 	continues := old.GetCluster() == state.GetCluster() || slices.EqualFunc(prev, next[:len(prev)], same)
 	return added, continues
@@ -80,10 +81,12 @@ func (s *laneSet) applyReshard(reshard *rpc.Cut, now time.Time) {
 		return
 	}
 
+	// A handover moves only names for which the old shard stored nothing. If this edge has members in such a room,
+	// core does not know them, perhaps because the lease had expired. So they are sent again.
 	from.transferRooms(s.lane(reshard.GetTo(), now), reshard.Moves, ownReactionCount)
 	for name, rr := range s.roster.rooms {
 		if shard, _ := s.core.shard(name); shard != reshard.GetFrom() && reshard.Moves(name) {
-			rr.restate() // the shard had nothing of the room, perhaps because this edge's lease had expired
+			rr.restate()
 		}
 	}
 }
@@ -131,6 +134,7 @@ const (
 
 // transferRooms passes the commands and the state of the rooms that move to another lane, in order. l must just have restarted.
 func (l *lane) transferRooms(to *lane, moves func(room string) bool, inherited bool) {
+	// Empty the queue and its counters. The loop then adds each command again, to one of the two lanes.
 	queue := l.queue
 	l.queue = nil
 	l.presenceBytes = 0

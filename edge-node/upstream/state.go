@@ -18,8 +18,8 @@ func (c *Client) receiveState(l *link, state *rpc.ControlState) error {
 	return nil
 }
 
-// receiveChanges applies changes to the link's own state. That may be older than State, which
-// may be from another node.
+// receiveChanges applies changes to the last state that came over this link. It cannot use Client.State, which may be
+// a newer state from another node.
 func (c *Client) receiveChanges(l *link, changes *rpc.StateChanges) error {
 	state := l.state
 	for _, encoded := range changes.GetChanges() {
@@ -55,9 +55,9 @@ func (c *Client) learn(state *rpc.ControlState) {
 	switch {
 	case old != nil && sameCluster && isOlder:
 		return
-	case len(rpc.FirstShards(old)) == 0, sameRoutes:
+	case len(rpc.FirstShards(old)) == 0, sameRoutes: // the routes are the first ones or unchanged, so no command moves
 		c.state.Store(state)
-	case len(rpc.FirstShards(state)) == 0: // of a node that has no cluster yet
+	case len(rpc.FirstShards(state)) == 0: // a state without shards comes from a node that has no cluster yet
 		return
 	default:
 		c.lanes.reroute(old, state)

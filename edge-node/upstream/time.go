@@ -20,16 +20,17 @@ const maxDrift = 1000
 // took to arrive. Therefore core never stores a publish after its deadline. It may refuse
 // one if the response would have arrived after the deadline.
 type shardTime struct {
-	ms    int64 // 0: not known yet
-	heard time.Time
-	// outdated is set by a new link. All core nodes may have been down, and may have left that time uncounted.
+	ms    int64     // the shard's time that core sent, in milliseconds; 0: not known yet
+	heard time.Time // when that value arrived, on this edge's clock
+	// outdated is set by a new link, and makes follow discard the estimate. If all core nodes were down, the shard's
+	// time may have stood still while the estimate ran on.
 	outdated bool
 }
 
 func (t *shardTime) known() bool { return t.ms != 0 }
 
 // at converts a time of this edge to the shard's time. While the shard's time is not
-// known, it returns the time of day; core sees that in Proposal.shard_time.
+// known, it returns Unix milliseconds instead. Proposal.shard_time tells core which of the two it gets.
 func (t *shardTime) at(when, now time.Time) int64 {
 	if t.ms == 0 {
 		return now.UnixMilli() + when.Sub(now).Milliseconds()

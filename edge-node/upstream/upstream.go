@@ -72,8 +72,8 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Incarnation == 0 {
 		var b [8]byte
-		_, _ = rand.Read(b[:]) // never fails
-		c.Incarnation = binary.LittleEndian.Uint64(b[:]) | 1
+		_, _ = rand.Read(b[:])                               // never fails
+		c.Incarnation = binary.LittleEndian.Uint64(b[:]) | 1 // never 0, which means unset
 	}
 	if c.Credentials == nil {
 		c.Credentials = insecure.NewCredentials()
@@ -130,8 +130,8 @@ type Owner interface {
 	Flush()
 }
 
-// A Client is the edge's connection to core. It keeps a link open, on which its parts work: lanes
-// sends commands, feeds receives messages, and reader makes requests. The zero value has never reached core.
+// A Client is the edge's connection to core. It keeps one link open, over which it sends commands (see laneSet),
+// receives messages (see feeds) and makes requests (see reader). The zero value is a client that has never reached core.
 type Client struct {
 	coreView
 	reader

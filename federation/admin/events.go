@@ -32,7 +32,7 @@ func (a *API) showEvent(ctx context.Context, in *eventIn) (*service.AnnouncedEve
 type putEventIn struct {
 	ID string `path:"event" doc:"its name: up to 128 letters, digits and -_.:@"`
 
-	service.AnnouncedEvent // with next, so that the response to GET can be sent back
+	service.AnnouncedEvent // includes the computed field "next", so that the response to GET can be sent back
 }
 
 func (a *API) putEvent(ctx context.Context, in *putEventIn) (*service.AnnouncedEvent, error) {

@@ -12,7 +12,7 @@ import (
 )
 
 // eventsCacheTime is how long all requests for /events get the same response, also if it is an error.
-// It is the shortest tick of a predictor.
+// No predictor polls more often than that.
 const eventsCacheTime = time.Second
 
 // An eventsPage is the last response for /events. That page needs no token, so the number of its
@@ -25,7 +25,7 @@ type eventsPage struct {
 }
 
 // ServeEvents serves the events and the regions' demands to predictors, on the ops listener.
-// It requires no token, so it leaves out the names.
+// It requires no token, so it leaves out the names of the events.
 func (a *API) ServeEvents(w http.ResponseWriter, r *http.Request) {
 	body, err := a.cachedEvents(r.Context())
 	if err != nil {

@@ -155,7 +155,8 @@ func (a *API) pauseMoves(ctx context.Context, in *pauseMovesIn) (*placementList,
 	return a.placementsWhen(ctx, func(s *rpc.ControlState) bool { return s.GetLayout().GetPaused() == *in.Paused })
 }
 
-func (a *API) placementsWhen(ctx context.Context, shows func(*rpc.ControlState) bool) (*placementList, error) {
-	a.await(ctx, rpc.MaxReplicationLag, func(st *rpc.ClusterStatusResponse) bool { return shows(st.GetState()) })
+// placementsWhen waits briefly until a change is visible in the control state, and then lists the placements.
+func (a *API) placementsWhen(ctx context.Context, isVisible func(*rpc.ControlState) bool) (*placementList, error) {
+	a.await(ctx, rpc.MaxReplicationLag, func(st *rpc.ClusterStatusResponse) bool { return isVisible(st.GetState()) })
 	return a.listPlacements(ctx, nil)
 }

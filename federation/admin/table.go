@@ -15,6 +15,8 @@ const (
 
 // table has all operations of the API and the roles that they need. A viewer sees
 // machines and numbers. A moderator also sees users and their messages.
+//
+// Operations that are declared with strictOp refuse unknown options, so that an invented "dry_run" is never ignored.
 func (a *API) table() []route {
 	return []route{
 		op(access.Public, "GET /v1/endpoints", "Where clients should connect, the best first. For clients; needs no token.", a.endpoints),
@@ -101,6 +103,7 @@ func (a *API) table() []route {
 	}
 }
 
+// nothing is the input of an operation without parameters.
 type nothing struct{}
 
 // me returns the caller's user and role.

@@ -57,7 +57,7 @@ type Nodes struct {
 func Dial(addresses []string, secure *pki.Credentials) (*Nodes, error) {
 	n := &Nodes{secure: secure, configured: len(addresses)}
 	var conns []*grpc.ClientConn
-	n.conns.Store(&conns)
+	n.conns.Store(&conns) // before the loop, so that Close finds the earlier connections if one fails
 	for _, a := range addresses {
 		conn, err := connect(a, secure, &n.pin)
 		if err != nil {
@@ -109,6 +109,7 @@ func connect(address string, secure *pki.Credentials, pin *clusterid.Pin) (*grpc
 		// With this Time, gRPC never sends keepalive pings. The setting is here for its Timeout:
 		// the kernel closes a connection whose peer acknowledges nothing for that long
 		// (TCP_USER_TIMEOUT). That is sooner than package alive would notice the silence.
+		// Time is just below alive.Never, because with that exact value gRPC would not set the socket option.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: alive.Never - 1, Timeout: keepaliveLimits.Wait}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponseBytes)))
 }
@@ -180,6 +181,7 @@ func (n *Nodes) invokeOn(ctx context.Context, conn *grpc.ClientConn, method stri
 		ctx, cancel = context.WithTimeout(ctx, readTimeout)
 		defer cancel()
 	}
+	// gRPC fills in the peer only if the call has got a connection.
 	var to peer.Peer
 	err = conn.Invoke(ctx, method, args, reply, append(slices.Clip(opts), grpc.Peer(&to))...)
 	return to.Addr != nil, err

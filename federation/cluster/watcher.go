@@ -196,7 +196,7 @@ func (w *Watcher) markDrained(ctx context.Context, s Status) {
 			w.log.Info("a region is drained", "region", r.Name)
 		case !refused:
 			w.log.Warn("could not mark an empty region as drained; retrying", "region", r.Name, "error", err)
-		case refusal.Code != protocol.EpochChanged:
+		case refusal.Code != protocol.EpochChanged: // EpochChanged only means that somebody else changed the region first
 			w.log.Warn("core refused to mark an empty region as drained", "region", r.Name, "code", refusal.Code.Name(), "reason", refusal.Message)
 		}
 	}

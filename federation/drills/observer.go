@@ -18,7 +18,8 @@ import (
 
 const (
 	interval = time.Second
-	// lateStart is how long after its end a short drill may first show in the status.
+	// lateStart is how long after a drill's end the observer still starts to watch it. A short drill may be over
+	// before it shows in the status.
 	lateStart = 15 * time.Second
 	// maxUnsent bounds the reports that wait for core.
 	maxUnsent = 8
@@ -64,6 +65,7 @@ func (o *Observer) observe(ctx context.Context) {
 		return
 	}
 
+	// A new drill is recognised by its DayMs, which is its start in Unix milliseconds.
 	d := s.State.GetDrill()
 	if d.GetDayMs() > o.newestStartMS {
 		if o.current != nil {
@@ -85,6 +87,7 @@ func (o *Observer) observe(ctx context.Context) {
 	}
 }
 
+// finish stops watching the current drill, and queues its report. A full queue drops its oldest report.
 func (o *Observer) finish(report *rpc.DrillReport) {
 	o.current = nil
 	dropped := max(len(o.unsent)+1-maxUnsent, 0)
@@ -108,4 +111,5 @@ func (o *Observer) send(ctx context.Context) {
 	o.unsent = o.unsent[1:]
 }
 
+// finalRefusals are the codes after which a report is dropped instead of retried.
 var finalRefusals = []protocol.Code{protocol.NotFound, protocol.Forbidden, protocol.BadArgument}

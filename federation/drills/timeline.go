@@ -32,11 +32,13 @@ func (t *timeline) length() time.Duration {
 	return time.Duration(t.drill.GetForMs()) * time.Millisecond
 }
 
+// end returns when the outage ends. A drill's DayMs is its start in Unix milliseconds.
 func (t *timeline) end() time.Time { return time.UnixMilli(t.drill.GetDayMs()).Add(t.length()) }
 
-// note adds an event if the text about a subject has changed. initial is the text before the drill.
-func (t *timeline) note(now time.Time, subject, initial, text string) bool {
-	if text == cmp.Or(t.lastText[subject], initial) {
+// note adds an event if the text about a subject has changed, and reports whether it has. The first text about a
+// subject is compared with initialText, which describes the state before the drill.
+func (t *timeline) note(now time.Time, subject, initialText, text string) bool {
+	if text == cmp.Or(t.lastText[subject], initialText) {
 		return false
 	}
 	t.lastText[subject] = text
@@ -109,7 +111,7 @@ func (t *timeline) missing(view *region.View, live *region.Activity, now time.Ti
 			}
 		}
 
-		// An autoscaler may remove some edges meanwhile.
+		// One edge is enough, because an autoscaler may have removed others during the drill.
 		if len(old.Edges) > 0 && !anyEdgeReports(func(e region.EdgeActivity) bool { return e.Region == old.Name }) {
 			list = append(list, "no edge of region "+old.Name+" returned")
 		}

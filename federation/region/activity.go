@@ -175,6 +175,7 @@ func (a *RegionActivity) evaluate(r *Region, edges []*rpc.Edge, nodes map[string
 		case e.GetRegion() != r.Name, reports[e.GetIncarnation()] != nil:
 			// The edge is in another region, or has reported.
 		case hasOldNodes || rpc.EdgeLevel(e) < rpc.LevelSettings:
+			// No report can be expected, because the edge or its core node may be too old for reports.
 			oldEdges++
 		default:
 			silentEdges++
@@ -196,6 +197,7 @@ func (a *RegionActivity) evaluate(r *Region, edges []*rpc.Edge, nodes map[string
 		return
 	}
 
+	// The figures stay unknown if they would leave out old edges, or show zero only because no edge has reported.
 	allSilent := len(ownReports) == 0 && silentEdges > 0
 	if oldEdges == 0 && !allSilent {
 		a.sum(ownReports)

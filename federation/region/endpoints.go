@@ -11,13 +11,15 @@ const (
 	// MaxEndpoints is how many endpoints the SDKs remember. The list should cover
 	// several regions.
 	MaxEndpoints = 32
-	perRegion    = 8
+	// perRegion is the most URLs that one region adds to the list.
+	perRegion = 8
 )
 
 // Endpoints returns the URLs that a client should try, in this order: first those of
 // its own region, if that is active, then those of the others. Edges of a region, and
 // equally good regions, are in random order, so that the clients of a lost edge or
-// region do not all move to the same place. Regions whose drain waits for room come last.
+// region do not all move to the same place. Last come draining regions that keep their clients, because the other
+// regions have no capacity for them.
 func (v *View) Endpoints(clientRegion string, random *rand.Rand) []string {
 	// Shuffle the regions, and then move the client's own region to the front.
 	order := random.Perm(len(v.Regions))

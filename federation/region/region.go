@@ -71,7 +71,9 @@ type Shard struct {
 	Learners []string `json:"learners"`
 	Rooms    uint64   `json:"rooms"`
 
-	placement string // empty: control, or every node has the shard
+	// placement names the shard's placement if that limits it to some nodes. It is empty for control, and for a shard
+	// that every node has.
+	placement string
 }
 
 // regionsByName holds the regions of a view while it is being built.

@@ -32,8 +32,9 @@ const (
 	maxResponseBytes = 8 << 20
 )
 
-// Options are the flags of all commands that call the API. API comes before TokenFile, because a
-// context's token is used only with that context's address.
+// Options are the flags of all commands that call the API. Their defaults may come from a context, which
+// "barrage context set" saves. The field API must be declared before TokenFile, because a context's token is used
+// only with that context's address.
 type Options struct {
 	API       string        `yaml:"api" value:"URL" env:"BARRAGE_ADMIN_API" context:"api" help:"URL of barrage federation, or a console link; by default the dev server's, or http://127.0.0.1:8070"`
 	TokenFile string        `yaml:"token_file" value:"FILE" env:"BARRAGE_ADMIN_TOKEN_FILE" context:"token-file" help:"file with a token for the admin API; a console link already has one"`
@@ -66,16 +67,18 @@ func (o Options) Connect(ctx context.Context, c *cli.Call, run func(context.Cont
 
 // find returns the link to the API and the token file. Without --api, it looks for the link of a dev server.
 func (o Options) find(c *cli.Call) (link, tokenFile string, err error) {
+	// An explicit --tls overrides an address from the environment or a context, but not an explicit --api.
 	if o.API != "" && (c.Given("api") || !c.Given("tls")) {
 		c.Ignoref([]string{"tls"}, "together with --api")
 		return o.API, o.TokenFile, nil
 	}
 
-	// With a context, the default directory and address may belong to another cluster.
+	// Look for a console link in the operator's directory. With a context, skip the default directory unless --tls
+	// names it, because it may belong to another cluster.
 	if c.Context == "" || o.TLS != operator.Defaults().TLS || c.Given("tls") {
 		if text, _ := os.ReadFile(filepath.Join(o.TLS, linkFile)); len(text) > 0 { // the file is optional
 			if c.Context != "" && !c.Given("token-file") {
-				o.TokenFile = "" // it belongs to the context's address
+				o.TokenFile = "" // the context's token must not be sent to another address
 			}
 			return strings.TrimSpace(string(text)), o.TokenFile, nil
 		}

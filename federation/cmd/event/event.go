@@ -72,6 +72,7 @@ func show(ctx context.Context, c *cli.Call, o *adminapi.Options) error {
 }
 
 func set(ctx context.Context, c *cli.Call, o *setOptions) error {
+	// Check --size as it was typed: after parsing, the ambiguous "72.000" cannot be told from 72.
 	for _, text := range c.Typed("size") {
 		if err := schedule.CheckSize(text); err != nil {
 			return ops.Usagef("%w", err)

@@ -31,8 +31,8 @@ type change struct {
 func follow(ctx context.Context, c operator.Call, ch change, noWait bool) error {
 	began := time.Now()
 	lastPrinted := ""
-	arrived := false
-	remaining := "this core node does not have the change yet"
+	changeSeen := false                                        // whether any status so far has shown the change
+	remaining := "this core node does not have the change yet" // what the command waits for; empty: nothing
 
 	for {
 		st, err := readStatus(ctx, c)
@@ -43,11 +43,12 @@ func follow(ctx context.Context, c operator.Call, ch change, noWait bool) error 
 				remaining = "the core node does not answer: " + rpc.Detail(err)
 			}
 		case p == nil || !ch.arrived(st.GetState()):
-			if arrived || time.Since(began) > statusTimeout {
+			// The node may lag for a while. But a change that was visible and has disappeared was overwritten.
+			if changeSeen || time.Since(began) > statusTimeout {
 				return fmt.Errorf("another user has changed %s in the meantime, or this core node is behind; see barrage placement list", ch.placement)
 			}
 		default:
-			arrived = true
+			changeSeen = true
 			remaining = remains(p)
 			if _, pending := service.Splits(st.GetState(), ch.shard); pending && remaining == "" {
 				remaining = fmt.Sprintf("shard %d is about to be split", ch.shard)
@@ -56,14 +57,15 @@ func follow(ctx context.Context, c operator.Call, ch change, noWait bool) error 
 			switch {
 			case remaining == "" || noWait:
 				return printPlacement(c, p)
-			case p.Paused && remaining != p.Waiting:
+			case p.Paused && remaining != p.Waiting: // the pause holds up steps; p.Waiting is only about leaders
 				return ch.unfinished("not complete", remaining, "All placements are paused until you run barrage placement resume")
 			case p.Blocked:
 				return ch.unfinished("blocked", remaining, "It continues by itself when the cause is gone")
 			}
 		}
 
-		if remaining != lastPrinted && !c.JSON && (arrived || time.Since(began) > time.Second) {
+		// A node normally needs a moment to receive the change, so that is not reported in the first second.
+		if remaining != lastPrinted && !c.JSON && (changeSeen || time.Since(began) > time.Second) {
 			if _, err := fmt.Fprintf(c.Out, "%6s  %s\n", human.Duration(time.Since(began).Round(time.Second)), operator.Printable(remaining)); err != nil {
 				return err
 			}
@@ -82,8 +84,9 @@ func follow(ctx context.Context, c operator.Call, ch change, noWait bool) error 
 	}
 }
 
-func (ch change) unfinished(why, remaining, next string) error {
-	text := fmt.Sprintf("%s: %s\n%s. Keep waiting with barrage placement show %s --wait", why, operator.Printable(remaining), next, ch.placement)
+// unfinished returns the error with which the command stops waiting. It tells the user how to continue or undo.
+func (ch change) unfinished(why, remaining, advice string) error {
+	text := fmt.Sprintf("%s: %s\n%s. Keep waiting with barrage placement show %s --wait", why, operator.Printable(remaining), advice, ch.placement)
 	if ch.undo != "" {
 		text += "\nTake it back with " + ch.undo
 	}

@@ -67,7 +67,8 @@ func drain(ctx context.Context, c operator.Call, o *drainOptions) error {
 	}
 	if view.State == rpc.RegionDraining {
 		_, err = view.source.MarkDrained(ctx, c.Core)
-		if errors.Is(err, &protocol.Error{Code: protocol.EpochChanged}) { // the next check shows who has changed it
+		// Somebody else has changed the region first. Read it again: that is an error unless it is drained or empty.
+		if errors.Is(err, &protocol.Error{Code: protocol.EpochChanged}) {
 			_, err = waitEmpty(ctx, c, o, view, began)
 		}
 		if err != nil {
@@ -95,6 +96,7 @@ func waitEmpty(ctx context.Context, c operator.Call, o *drainOptions, view regio
 			case view.State == rpc.RegionDrained: // a federation process has already marked it as drained
 				return view, nil
 			case view.State != rpc.RegionActive || time.Since(began) > rpc.MaxReplicationLag:
+				// A lagging node may still show the region as active, but only for a short time.
 				return view, fmt.Errorf("another user has set %s to %s in the meantime", view.Region, view.State)
 			}
 			if remaining == "" {
@@ -102,6 +104,8 @@ func waitEmpty(ctx context.Context, c operator.Call, o *drainOptions, view regio
 			}
 
 			// Stop waiting if all that is left are leaders that a placement keeps in the region.
+			// Only leaders remain if a view with nothing but the leaders has the same description. Bound lists those
+			// that have no voter in another active region.
 			placementObstacle := slices.IndexFunc(view.Obstacles, func(o regions.Obstacle) bool { return o.Placement != "" })
 			onlyLeadersRemain := remaining == remains(regionView{Leads: view.Leads, Bound: view.Bound})
 			noLeaderCanMove := len(view.Leads) == len(view.Bound)
@@ -111,7 +115,7 @@ func waitEmpty(ctx context.Context, c operator.Call, o *drainOptions, view regio
 			}
 
 			if remaining != lastPrinted && !c.JSON {
-				c.Progressf("")
+				c.Progressf("") // clears the progress line
 				if _, err := fmt.Fprintf(c.Out, "%6s  %s\n", human.Duration(time.Since(began).Round(time.Second)), remaining); err != nil {
 					return view, err
 				}
@@ -144,32 +148,32 @@ func remains(view regionView) string {
 		return ""
 	}
 
-	var left []string
+	var parts []string
 	if view.Failover.Missing > 0 {
-		left = append(left, waitingForRoom(view))
+		parts = append(parts, waitingForRoom(view))
 	}
 	for _, e := range view.Edges {
 		name := operator.Printable(e.Edge)
 		switch {
 		case !e.Draining && view.Failover.Missing == 0:
-			left = append(left, fmt.Sprintf("%s keeps its clients: it has not received the change yet, waits until moved clients are counted, or no other active region has an edge", name))
+			parts = append(parts, fmt.Sprintf("%s keeps its clients: it has not received the change yet, waits until moved clients are counted, or no other active region has an edge", name))
 		case e.Draining && e.Sessions > 0 && view.Failover.Missing > 0:
-			left = append(left, fmt.Sprintf("%s sends its clients away without waiting for room: it is stopping, or it or its core node is not upgraded", name))
+			parts = append(parts, fmt.Sprintf("%s sends its clients away without waiting for room: it is stopping, or it or its core node is not upgraded", name))
 		case e.Sessions > 0:
-			left = append(left, human.Count(e.Sessions, "session", "sessions")+" on "+name)
+			parts = append(parts, human.Count(e.Sessions, "session", "sessions")+" on "+name)
 		}
 	}
 
 	if n := len(view.Leads); n > 0 {
-		left = append(left, human.Count(n, "shard", "shards")+" led there")
+		parts = append(parts, human.Count(n, "shard", "shards")+" led there")
 	}
 	if n := len(view.Bound); n > 0 {
-		left = append(left, fmt.Sprintf("%d of which cannot move, because no other active region has a voter", n))
+		parts = append(parts, fmt.Sprintf("%d of which cannot move, because no other active region has a voter", n))
 	}
 	if view.leaderless > 0 {
-		left = append(left, human.Count(view.leaderless, "shard has", "shards have")+" no known leader, which may still be in this region")
+		parts = append(parts, human.Count(view.leaderless, "shard has", "shards have")+" no known leader, which may still be in this region")
 	}
-	return cmp.Or(strings.Join(left, ", "), "no core node has reported its shards yet")
+	return cmp.Or(strings.Join(parts, ", "), "no core node has reported its shards yet")
 }
 
 func waitingForRoom(view regionView) string {

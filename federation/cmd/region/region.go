@@ -22,6 +22,7 @@ func Command() *cli.Command {
 	waiting.Timeout = drainTimeout
 
 	// Earlier releases accepted these flags on every command of the group. New commands do not get them.
+	// A command that does not use one of them refuses it, unless its value is neutral: the same as omitting the flag.
 	former := []cli.FormerFlag{
 		{Name: "no-wait", Switch: true, Neutral: []string{"", "0", "false"}},
 		{Name: "reason", Neutral: []string{""}},

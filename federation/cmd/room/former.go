@@ -7,6 +7,7 @@ import (
 )
 
 // formerFlags are the flags that releases up to 0.4.0 accepted on every command of the group.
+// A neutral value means the same as omitting the flag, and is never refused.
 var formerFlags = []cli.FormerFlag{
 	{Name: "for", Neutral: []string{"", "0", "0s"}},
 	{Name: "from", Neutral: []string{"0"}},

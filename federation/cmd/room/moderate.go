@@ -53,14 +53,14 @@ func ban(ctx context.Context, c operator.Call, o *banOptions) error {
 	return sanction(ctx, c, protocol.Ban, "is banned", *o)
 }
 
-// lift returns unmute or unban.
+// lift returns the handler of the command unmute or unban.
 func lift(action, effect string) func(context.Context, operator.Call, *operator.Options) error {
 	return func(ctx context.Context, c operator.Call, _ *operator.Options) error {
 		room, user := c.Args[0], c.Args[1]
 		definition, _ := rpc.ActionOf(action)
 		kind := definition.Lifts
 
-		// Core accepts lifting a sanction that does not exist, unless it is for a pattern.
+		// Core accepts lifting a sanction that does not exist, unless it is for a pattern. So check first, to warn of a typo.
 		missing := !rpc.IsPattern(room) && service.LacksSanction(ctx, c.Core, room, user, kind)
 		err := sanction(ctx, c, action, effect, banOptions{})
 		if err == nil && missing {
@@ -70,7 +70,8 @@ func lift(action, effect string) func(context.Context, operator.Call, *operator.
 	}
 }
 
-// sanction imposes or lifts a sanction. effect completes a sentence about the user.
+// sanction imposes or lifts a sanction. The argument effect is for the output, such as "is banned" in
+// "eve is banned in lobby".
 func sanction(ctx context.Context, c operator.Call, action, effect string, o banOptions) error {
 	m := &rpc.Moderate{Room: c.Args[0], Action: action, User: c.Args[1], Reason: o.Reason, DurationMs: uint64(o.For.Milliseconds()), Purge: o.Purge}
 	if o.For > 0 && m.DurationMs == 0 {
@@ -81,17 +82,17 @@ func sanction(ctx context.Context, c operator.Call, action, effect string, o ban
 		return err
 	}
 
-	done := outcome{Room: m.Room, Action: action, User: m.User}
+	result := outcome{Room: m.Room, Action: action, User: m.User}
 	text := fmt.Sprintf("%s %s in %s", operator.Printable(m.User), effect, operator.Printable(m.Room))
 	if m.DurationMs > 0 {
-		done.Until = time.UnixMilli(res.GetTimeMs() + int64(m.DurationMs)).UTC()
-		text += " until " + human.Time(done.Until)
+		result.Until = time.UnixMilli(res.GetTimeMs() + int64(m.DurationMs)).UTC()
+		text += " until " + human.Time(result.Until)
 	}
 	if m.Purge {
-		done.Seq = res.GetSeq()
-		text += "\n" + purged(done)
+		result.Seq = res.GetSeq()
+		text += "\n" + purged(result)
 	}
-	return c.Printf(done, "%s", text)
+	return c.Printf(result, "%s", text)
 }
 
 func purge(ctx context.Context, c operator.Call, o *reasonOptions) error {
@@ -100,17 +101,17 @@ func purge(ctx context.Context, c operator.Call, o *reasonOptions) error {
 	if err != nil {
 		return err
 	}
-	done := outcome{Room: m.Room, Action: m.Action, User: m.User, Seq: res.GetSeq()}
-	return c.Printf(done, "%s", purged(done))
+	result := outcome{Room: m.Room, Action: m.Action, User: m.User, Seq: res.GetSeq()}
+	return c.Printf(result, "%s", purged(result))
 }
 
 // purged describes the result of a purge. A user can be banned in a room that does not exist;
 // then nothing is purged, and the seq is 0.
-func purged(done outcome) string {
-	if done.Seq == 0 {
-		return operator.Printable(done.Room) + " does not exist at the moment, so it has no messages; held and blocked ones were removed"
+func purged(result outcome) string {
+	if result.Seq == 0 {
+		return operator.Printable(result.Room) + " does not exist at the moment, so it has no messages; held and blocked ones were removed"
 	}
-	return fmt.Sprintf("everything that %s wrote in %s was retracted by message %d", operator.Printable(done.User), operator.Printable(done.Room), done.Seq)
+	return fmt.Sprintf("everything that %s wrote in %s was retracted by message %d", operator.Printable(result.User), operator.Printable(result.Room), result.Seq)
 }
 
 func retract(ctx context.Context, c operator.Call, o *reasonOptions) error {
@@ -159,6 +160,7 @@ func moderate(ctx context.Context, c operator.Call, m *rpc.Moderate) (*rpc.Resul
 	if err != nil {
 		return nil, err
 	}
+	// The note says that the room does not exist. The output of a purge already says so.
 	if note := service.NoteOn(m.GetRoom(), res); note != "" && m.GetAction() != protocol.Purge {
 		c.Warnf("%s", operator.Printable(note))
 	}

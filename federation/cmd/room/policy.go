@@ -58,6 +58,7 @@ func showPolicies(ctx context.Context, c operator.Call, _ *operator.Options) err
 		return ops.WriteJSON(c.Out, map[string]any{"version": table.GetVersion(), "policies": views})
 	}
 
+	// Print earlier policies with the current version number, so that "set" accepts the file as a rollback.
 	if table.GetVersion() < current {
 		fmt.Fprintf(c.Out, "# These are the policies of version %d. Setting this file replaces version %d.\n", table.GetVersion(), current)
 		table.Version = current
@@ -190,7 +191,7 @@ func writePolicies(w io.Writer, table *rpc.Policies) error {
 // inline returns a value as YAML on one line.
 func inline(v reflect.Value) string {
 	var parts []string
-	switch v.Kind() { //nolint:exhaustive // others are numbers and true
+	switch v.Kind() { //nolint:exhaustive // the other kinds are numbers and booleans
 	case reflect.String:
 		return quoted(v.String())
 	case reflect.Pointer:

@@ -77,7 +77,7 @@ func writeReview(w io.Writer, items []*roomjson.ReviewItem) error {
 	return t.Flush()
 }
 
-// decide returns approve or deny.
+// decide returns the handler of the command approve or deny.
 func decide(action string) func(context.Context, operator.Call, *reasonOptions) error {
 	return func(ctx context.Context, c operator.Call, o *reasonOptions) error {
 		id, err := strconv.ParseUint(c.Args[1], 10, 64)

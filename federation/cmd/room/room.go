@@ -167,6 +167,7 @@ func Command() *cli.Command {
 	return group
 }
 
+// moderation is the heading under which the help lists the moderation commands.
 const moderation = "Moderation"
 
 // pageRooms is the number of rooms in one request.
@@ -203,6 +204,7 @@ func (o *historyOptions) sinceMS(now time.Time) (uint64, error) {
 
 // parseTime returns a flag's time in Unix milliseconds, or 0 if it is empty. A time without a zone is local.
 // It accepts times such as "2026-05-01 20:00", and durations such as "15m" for 15 minutes ago.
+// Times up to the start of 1970 become 1, because 0 means that the flag is not set.
 func parseTime(flag, text string, now time.Time) (uint64, error) {
 	if text == "" {
 		return 0, nil

@@ -51,7 +51,7 @@ func (c *call) set(ctx context.Context, args []string, o *setOptions) error {
 		hook.Events = o.Events
 	}
 	if o.NewKey {
-		hook.Key++
+		hook.Key++ // signing keys are numbered, and asking for the next number rotates the key
 	}
 
 	body := map[string]any{"url": hook.URL, "key": hook.Key, "off": o.Off}
@@ -89,6 +89,7 @@ func (c *call) set(ctx context.Context, args []string, o *setOptions) error {
 	if hook.Off != "" && updated.Off == "" {
 		c.Warnf("%s was off (%q), and is on again; to keep it off, add --off REASON", args[0], hook.Off)
 	}
+	// Print the secret only if it is new.
 	if updated.Secret == hook.Secret && !c.JSON {
 		updated.Secret = "" // the output of a change often ends up in a log
 	}
@@ -113,6 +114,7 @@ func readHeaders(path string) ([]service.WebhookHeader, error) {
 	}
 
 	headers := []service.WebhookHeader{} // not nil, which would keep the old ones
+	// Some editors begin a file with a byte order mark (U+FEFF).
 	for i, line := range strings.Split(strings.TrimPrefix(string(text), "\ufeff"), "\n") {
 		if strings.TrimSpace(line) == "" {
 			continue
