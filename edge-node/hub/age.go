@@ -33,13 +33,13 @@ func (h *Hub) observeAge(age time.Duration) {
 	h.deliveryAge.observe(age)
 }
 
-// Delay returns how far delivery is behind: the highest delivery age of the last second, or the
-// wait of the oldest task for a worker. Waiting for a slow connection does not count. The flush
-// window does, so a healthy edge reports up to about 300 ms.
+// Delay returns how far delivery is behind. That is the longest time that a message has spent on this edge during the
+// last second, or the time that the oldest task has waited for a worker, whichever is longer. It excludes waits for
+// slow connections, but includes the flush window, so a healthy edge reports up to about 300 ms.
 func (h *Hub) Delay() time.Duration { return max(h.deliveryAge.value(), h.work.wait()) }
 
-// arrival returns when a message reached this edge (steady.Nano). For a message before the tail
-// it returns the time of the oldest one, and now if the tail does not know.
+// arrival returns when a message reached this edge (steady.Nano). For a message that is older than the tail, it uses
+// the tail's oldest message. If no arrival time is recorded, it returns the current time.
 func (t *tail) arrival(seq uint64, now time.Time) int64 {
 	if i := t.find(seq); i < len(t.chunks) && t.chunks[i].arrivedAt != 0 {
 		return t.chunks[i].arrivedAt

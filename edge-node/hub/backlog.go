@@ -16,7 +16,7 @@ const (
 	segmentSpan = 32
 
 	pageBytes    = 256 << 10
-	segmentBytes = 16 << 10 // of records; a slow connection keeps its segment alive
+	segmentBytes = 16 << 10 // limits a segment's records, which stay in memory while a slow connection sends them
 
 	segmentOverhead = 192 // bytes that a cached segment needs besides its frame
 
@@ -33,13 +33,13 @@ func nextBoundary(seq, span uint64) uint64 { return seq - seq%span + span }
 type backlog struct {
 	total *atomic.Int64 // Hub.cachedBytes
 
-	pages     []*page // in the order in which they were read
-	pageSize  int
+	pages     []*page              // in the order in which they were read
+	pageSize  int                  // bytes of all pages
 	reads     map[uint64]*pageRead // in flight, by the boundary at which they end
 	checkedAt time.Time            // when core last confirmed Room.first
 
 	segments    map[segmentKey]*segment
-	segmentSize int
+	segmentSize int    // bytes of all segments
 	version     uint64 // changes with every retraction
 }
 
@@ -52,9 +52,9 @@ type page struct {
 
 // A segmentKey identifies the members that can share a segment.
 type segmentKey struct {
-	after, to uint64
+	after, to uint64 // the segment covers the seqs in (after, to]
 	sampled   bool
-	keep      int // ordinary messages, if sampled
+	keep      int // how many ordinary messages the sample keeps
 	format    transport.Format
 	deflate   bool
 }
@@ -62,7 +62,7 @@ type segmentKey struct {
 // A segment is an encoded batch for members that catch up. It is immutable.
 type segment struct {
 	encoded   []byte
-	last      uint64 // at most the key's to
+	last      uint64 // the newest seq in the segment; at most segmentKey.to
 	omitted   omitted
 	shadows   []shadow // members that may see one of these need a segment of their own
 	encodedAt time.Time
@@ -88,10 +88,11 @@ func (r *Room) dropBacklog() {
 	}
 }
 
-func (b *backlog) account(pages, segments int) {
-	b.pageSize += pages
-	b.segmentSize += segments
-	b.total.Add(int64(pages + segments))
+// account adds to the byte counts of this backlog and of the hub. Negative values subtract.
+func (b *backlog) account(pageDelta, segmentDelta int) {
+	b.pageSize += pageDelta
+	b.segmentSize += segmentDelta
+	b.total.Add(int64(pageDelta + segmentDelta))
 }
 
 // pageAfter returns a page that has the message after seq, or nil.
@@ -176,6 +177,7 @@ func (b *backlog) apply(list []removal) {
 	}
 
 	for key := range b.segments {
+		// A purge may remove messages from any segment. A retraction affects only the segments that contain its target.
 		affects := func(r removal) bool { return r.purge.user != "" || key.after < r.seq && r.seq <= key.to }
 		if slices.ContainsFunc(list, affects) {
 			b.removeSegment(key)

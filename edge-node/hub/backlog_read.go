@@ -16,13 +16,15 @@ type pageRead struct {
 	epoch   uint64
 	key     uint64 // in backlog.reads
 
-	after, to uint64
+	after, to uint64 // the read covers the seqs in (after, to]
 	cursor    uint64 // of the member that asked first; after <= cursor < to
 
-	// removals are the retractions after the seq in removalsAfter. The replica may not have applied them yet.
+	// The replica that serves the read may lag behind this edge. So removals collects the retractions and purges that are
+	// newer than the seq removalsAfter, and run applies them to the page.
 	removalsAfter uint64
 	removals      []removal
 
+	// These wait for the read: joins that have no response yet, and members that are catching up.
 	joins, members []*Member
 }
 
@@ -61,7 +63,8 @@ func (r *Room) locate(cursor uint64) (*tail, *wire.Gap, *pageRead) {
 		return &p.tail, nil, nil
 	}
 
-	// Read the whole page around the cursor, so that other members can use it, but skip what is cached.
+	// Start at the page boundary before the cursor, so that other members can use the page too. Skip the messages that
+	// have left the history or are cached already.
 	end := nextBoundary(cursor, pageSpan)
 	after := max(end-pageSpan, max(r.first, 1)-1)
 	for p := b.pageAfter(after); p != nil; p = b.pageAfter(after) {
@@ -96,6 +99,7 @@ func (p *pageRead) run(ctx context.Context) {
 	b := p.backlog
 	h := r.hub
 
+	// The read may start before the cursor. If its result does not reach the cursor, read again from there.
 	fetched, first, err := p.fetch(ctx, p.after)
 	cursorInHistory := first <= p.cursor+1
 	missesCursor := fetched == nil || fetched.head <= p.cursor

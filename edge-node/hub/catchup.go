@@ -35,9 +35,12 @@ func (m *Member) isCurrent() bool {
 	return m.epoch == m.room.epoch && m.cursor >= m.room.flushedTo(m.tier())
 }
 
-// catchUp is one turn of a member that has missed messages.
+// catchUp sends up to segmentsPerTurn segments to a member that has missed messages, and queues it again if it needs
+// more.
 func (m *Member) catchUp() {
-	if m.awaitsRefresh() { // the tail may have dropped messages that flushes buffer for it
+	// Flushes normally hold new messages back until a pending check of rights is done. They cannot when the tail
+	// overflows, so check the rights here before sending anything.
+	if m.awaitsRefresh() {
 		m.owner.RefreshRights(m)
 	}
 
@@ -49,6 +52,7 @@ func (m *Member) catchUp() {
 
 	m.sendMissedPushes() // a slow member may never become current
 	for i := range segmentsPerTurn {
+		// The delivery age is recorded once per turn, and only if the edge has caused the delay.
 		if !m.advance(m.delayed && i == 0) {
 			return
 		}
@@ -101,6 +105,7 @@ func (m *Member) advance(observeAge bool) bool {
 		return m.sendSegment(s)
 	}
 
+	// A sample leaves messages out, so it may start from more records than fit into a segment.
 	limit := segmentBytes
 	if key.sampled {
 		limit = pageBytes

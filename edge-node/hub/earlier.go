@@ -84,30 +84,30 @@ func (h *Hub) readEarlier(ctx context.Context, r *Room) {
 	r.mu.Lock()
 	epoch := r.epoch
 	base := r.tail.base
-	served := len(r.earlier.waiters)
-	from := base
+	waitersAtStart := len(r.earlier.waiters)
+	wantedBase := base
 	for _, m := range r.earlier.waiters {
-		from = min(from, r.wantedBase(m))
+		wantedBase = min(wantedBase, r.wantedBase(m))
 	}
 	r.mu.Unlock()
 
-	older, first := h.readTail(ctx, r.name, epoch, from, base)
+	older, first := h.readTail(ctx, r.name, epoch, wantedBase, base)
 
 	r.mu.Lock()
 	if !r.closed && r.epoch == epoch {
 		r.first = max(r.first, first)
 		if older != nil && older.head == r.tail.base {
-			size := r.tail.bytes
+			previousBytes := r.tail.bytes
 			r.tail.prepend(older)
 
 			r.earlier.shrunk = h.shortOfMemory()
 			r.earlier.base = r.tail.base
-			if older.base > max(from, max(first, 1)-1) {
+			if older.base > max(wantedBase, max(first, 1)-1) {
 				r.earlier.base-- // readTail had to drop messages; a base that differs from the tail's marks it as full
 			}
 
-			r.tail.trim(r.tailLimit(size), h.cfg.TailMessages, min(base, r.flushedToAll()))
-			h.cachedBytes.Add(int64(r.tail.bytes - size))
+			r.tail.trim(r.tailLimit(previousBytes), h.cfg.TailMessages, min(base, r.flushedToAll()))
+			h.cachedBytes.Add(int64(r.tail.bytes - previousBytes))
 		}
 	}
 
@@ -116,8 +116,8 @@ func (h *Hub) readEarlier(ctx context.Context, r *Room) {
 	r.mu.Unlock()
 
 	// Joins that arrived during the read may want even older messages, so they start over.
-	h.queueJoinResponses(slices.DeleteFunc(waiters[served:], (*Member).hasResponse))
-	for _, m := range slices.DeleteFunc(waiters[:served], (*Member).hasResponse) {
+	h.queueJoinResponses(slices.DeleteFunc(waiters[waitersAtStart:], (*Member).hasResponse))
+	for _, m := range slices.DeleteFunc(waiters[:waitersAtStart], (*Member).hasResponse) {
 		h.respondFromTail(m)
 	}
 }
@@ -125,8 +125,8 @@ func (h *Hub) readEarlier(ctx context.Context, r *Room) {
 // hasResponse reports whether m's join has its response. sweep responds to joins that have waited for too long.
 func (m *Member) hasResponse() bool { return m.responded.Load() }
 
-// readTail reads the messages in (after, to] that history still has, or the newest ones of them
-// that fit into a tail; nil if that fails. first is the oldest seq in history; 0: unknown.
+// readTail reads the messages in (after, to] that history still has. If they do not all fit into a tail, it keeps the
+// newest. The tail is nil if a read fails. The second result is the oldest seq in history, or 0 if that is unknown.
 func (h *Hub) readTail(ctx context.Context, room string, epoch, after, to uint64) (t *tail, first uint64) {
 	t = &tail{base: after, head: after}
 	for t.head < to {
@@ -152,8 +152,8 @@ func (h *Hub) readTail(ctx context.Context, room string, epoch, after, to uint64
 	return t, first
 }
 
-// prepend puts a tail in front that ends at t's base. It may have been read before retractions
-// that t has, so they are applied to it.
+// prepend puts older messages in front of t. They must end at t's base. They may have been read before the retractions
+// in t took effect, so those retractions are applied to them.
 func (t *tail) prepend(older *tail) {
 	older.apply(t.removals())
 

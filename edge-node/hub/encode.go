@@ -38,8 +38,8 @@ type variant struct {
 	user    string
 }
 
-// encodedFor returns the encoded batch for a member, or nil if catchUp must serve it. Variants
-// are made when the first member needs them. Only batches are compressed, and replies never.
+// encodedFor returns the encoded batch for a member, or nil if catchUp must serve it. Each variant is encoded when the
+// first member needs it, and then cached. Batches may be compressed, unlike replies to commands.
 func (f *flush) encodedFor(m *Member) []byte {
 	v := m.view()
 	key := variant{format: m.format, deflate: m.deflate && f.deflate[m.format], private: v.seesAny(f.shadows)}
@@ -74,7 +74,7 @@ func (f *flush) encodedFor(m *Member) []byte {
 
 // A pairing identifies an encoded batch that is followed by a push.
 type pairing struct {
-	batch *byte
+	batch *byte // the address of the batch's first byte, because a slice cannot be a map key
 	push  *push
 }
 

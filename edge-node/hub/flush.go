@@ -43,22 +43,21 @@ func (r *Room) queueFlush() {
 	}
 }
 
-// A flush is one batch of messages, encoded once for each format, for the members whose
-// cursor is at from. The workers divide the room's member groups among themselves.
+// A flush is one batch with the messages in (from, to], encoded once for each format. Only members whose cursor is at
+// the start of that range can use it. The workers divide the room's member groups among themselves.
 type flush struct {
 	room             *Room
 	epoch            uint64
 	from, to         uint64
 	byFormat         [transport.AllFormats][]byte
-	head             uint64 // where members should be afterwards; if that is after to, they catch up
+	head             uint64 // the seq that members should reach; if the batch ends earlier, they get the rest from catchUp
 	arrivedAt        int64  // steady.Nano: when the batch's messages reached this edge
 	truncated        bool   // more messages wait than fit into one batch: flush again immediately
 	overtakesRefresh bool   // the tail has overflowed, so messages are sent before a refresh of members' rights has finished
 	groups           []*memberGroup
 	done             atomic.Int32 // groups that are finished
 
-	// The shadow messages among the records, and the batches for the members that may see
-	// them.
+	// records has placeholders in place of shadow messages. shadows has those messages, for the members that may see them.
 	records []byte
 	shadows []shadow
 
@@ -158,14 +157,15 @@ func (f *flush) work(i int) {
 func (f *flush) send(group *memberGroup) {
 	h := f.room.hub
 	clock := h.clock.Load()
-	var writes, size, busy int
-	var covered, leftOut uint64
+	var writes, sentBytes, busyMembers int
+	var seqsCovered, leftOut uint64
 	arrivedAt := int64(math.MaxInt64)
 
 	group.mu.Lock()
-	var totals *push
+	// In a room with several groups, flushes also deliver the totals of reactions, which saves a write per member.
+	var reactionTotals *push
 	if len(f.groups) > 1 {
-		totals = f.room.duePush(group, &f.room.pushes[reactionsPush])
+		reactionTotals = f.room.duePush(group, &f.room.pushes[reactionsPush])
 	}
 
 	for _, m := range group.members {
@@ -203,8 +203,8 @@ func (f *flush) send(group *memberGroup) {
 
 		// The totals of reactions travel in the same write.
 		var carried stale
-		if totals != nil && m.watchesReactions {
-			encoded = f.withPush(encoded, totals, m.format)
+		if reactionTotals != nil && m.watchesReactions {
+			encoded = f.withPush(encoded, reactionTotals, m.format)
 			carried = staleReactions
 		}
 
@@ -213,11 +213,11 @@ func (f *flush) send(group *memberGroup) {
 		case err == nil:
 			m.cursor = batch.to
 			m.stale &^= carried
-			covered += batch.to - batch.from
+			seqsCovered += batch.to - batch.from
 			leftOut += batch.omitted.count()
 			m.sent.Store(clock)
 			writes++
-			size += len(encoded)
+			sentBytes += len(encoded)
 			arrivedAt = min(arrivedAt, batch.arrivedAt)
 			if batch.to < batch.head {
 				m.delayed = true
@@ -225,7 +225,7 @@ func (f *flush) send(group *memberGroup) {
 			}
 		case errors.Is(err, transport.ErrBusy):
 			m.state = lagging
-			busy++
+			busyMembers++
 			h.met.lagged.Inc()
 		default:
 			m.state = lagging // the connection is closed, and its owner will leave the room
@@ -233,18 +233,18 @@ func (f *flush) send(group *memberGroup) {
 	}
 
 	// Members that got no batch still need the totals.
-	if totals != nil {
-		totals.send(h, group)
+	if reactionTotals != nil {
+		reactionTotals.send(h, group)
 	}
 	group.mu.Unlock()
 
 	if writes > 0 {
 		h.observeAge(time.Duration(max(0, steady.Nano(h.now())-arrivedAt)))
 	}
-	f.delivery.add(writes, busy)
+	f.delivery.add(writes, busyMembers)
 	h.met.writes.Add(float64(writes))
-	h.met.bytes.Add(float64(size))
-	h.met.deliveries.Add(float64(covered - leftOut))
+	h.met.bytes.Add(float64(sentBytes))
+	h.met.deliveries.Add(float64(seqsCovered - leftOut))
 	if leftOut > 0 {
 		h.met.omitted.Add(float64(leftOut))
 	}

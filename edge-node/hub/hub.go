@@ -153,10 +153,10 @@ const (
 )
 
 func (h *Hub) runWorker() {
-	var ended, yieldAt time.Time
+	var lastTaskEnded, yieldAt time.Time
 	h.work.run(func(t task) {
 		switch now := time.Now(); {
-		case now.Sub(ended) > yieldEvery/10: // the worker was idle
+		case now.Sub(lastTaskEnded) > yieldEvery/10: // the worker was idle
 			yieldAt = now.Add(yieldAfter)
 		case now.After(yieldAt):
 			h.cfg.Overload.Yield()
@@ -164,7 +164,7 @@ func (h *Hub) runWorker() {
 		}
 
 		t.run()
-		ended = time.Now()
+		lastTaskEnded = time.Now()
 	})
 }
 
@@ -213,7 +213,8 @@ type task struct {
 // recent messages costs as much as several writes.
 const joinsPerTask = 16
 
-// rightsPerTask is the same for members whose rights are checked again. Each may cost two writes.
+// rightsPerTask is how many members' rights a worker checks before other rooms have their turn. Each may cost two
+// writes.
 const rightsPerTask = 128
 
 func (t task) run() {

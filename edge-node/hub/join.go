@@ -39,7 +39,7 @@ func (h *Hub) Join(m *Member, name string) {
 	}
 	r.mu.Unlock()
 
-	if isNewRoom { // now, so that the subscription requests the messages that m wants
+	if isNewRoom { // subscribe only after m has become a waiter, so that the subscription requests its messages
 		h.core.Subscribe(name, r)
 	}
 	if !waits {
@@ -77,7 +77,7 @@ func (h *Hub) respondFromTail(m *Member) {
 	r.mu.Lock()
 	reply := r.reply()
 	var records []byte
-	var after, start uint64 // the records are the messages in (after, start]
+	var after, cursor uint64 // the reply has the messages in (after, cursor], and the member continues from there
 	resultLabel := "head"
 	source := &r.tail
 
@@ -86,9 +86,9 @@ func (h *Hub) respondFromTail(m *Member) {
 		// There is no position to resume from, so the member gets the recent messages.
 		requestedBase := r.flushed - min(r.flushed, uint64(req.Recent))
 		after = max(r.tail.base, min(r.lastExpiredSeq(), r.flushed), requestedBase)
-		records, start = r.tail.read(after, r.flushed, maxJoined)
-		if start < r.flushed { // not all of them fit: send the newest ones
-			after, records, start = r.newest(after)
+		records, cursor = r.tail.read(after, r.flushed, maxJoined)
+		if cursor < r.flushed { // not all of them fit: send the newest ones
+			after, records, cursor = r.newest(after)
 		}
 
 		reply.Head = r.flushed
@@ -104,7 +104,7 @@ func (h *Hub) respondFromTail(m *Member) {
 		return
 
 	default:
-		src, gap, read := r.locate(req.Since)
+		located, gap, read := r.locate(req.Since)
 		if read != nil {
 			read.joins = append(read.joins, m)
 			r.mu.Unlock()
@@ -112,7 +112,7 @@ func (h *Hub) respondFromTail(m *Member) {
 			return
 		}
 
-		if gap := r.withheldGap(m, src, gap); gap != nil {
+		if gap := r.withheldGap(m, located, gap); gap != nil {
 			epoch := r.epoch
 			r.mu.Unlock()
 			h.admitAfterGap(m, epoch, reply, gap)
@@ -120,29 +120,31 @@ func (h *Hub) respondFromTail(m *Member) {
 		}
 
 		resultLabel = "tail"
-		if src != source {
+		if located != source {
 			resultLabel = "history"
-			source = src
+			source = located
 		}
 		reply.Recovered = true
-		after, start = req.Since, req.Since
+		after, cursor = req.Since, req.Since
 
 		// A reply is neither shared nor compressed, and cannot report omitted messages. So all but
 		// a short, complete backlog follows in batches.
 		if m.tier() == everything && r.flushed <= after+segmentSpan {
-			records, start = src.read(after, r.flushed, segmentBytes)
+			records, cursor = located.read(after, r.flushed, segmentBytes)
 		}
 	}
 
 	epoch := r.epoch
-	shadows := source.shadows(after, start)
+	shadows := source.shadows(after, cursor)
 	r.mu.Unlock()
 
-	h.admit(m, epoch, start, resultLabel, reply, m.view().revealShadows(records, shadows))
+	h.admit(m, epoch, cursor, resultLabel, reply, m.view().revealShadows(records, shadows))
 }
 
 // admitAfterGap admits a member that cannot get the messages after its position.
 func (h *Hub) admitAfterGap(m *Member, epoch uint64, reply *wire.Joined, gap *wire.Gap) {
+	// A member that gets samples must not miss a retraction, so the gap ends before the first one. That may leave it
+	// empty.
 	if list := m.retractionsIn(epoch, m.Join.Since, gap.GetLast()); len(list) > 0 { // catchUp sends the rest
 		gap.Last = list[0].seq - 1
 	}
@@ -157,8 +159,8 @@ func (h *Hub) admitAfterGap(m *Member, epoch uint64, reply *wire.Joined, gap *wi
 	h.admit(m, epoch, gap.GetLast(), "history", reply, nil)
 }
 
-// newest returns the newest records after seq after that fit into a reply. They are the
-// records (from, last]. Caller holds mu.
+// newest is called when the messages in (after, r.flushed] do not fit into a reply. It drops older ones until the rest
+// fit, and returns those records with their range (from, last]. Caller holds mu.
 func (r *Room) newest(after uint64) (from uint64, records []byte, last uint64) {
 	// Halve the range until it fits.
 	for after < r.flushed {

@@ -6,9 +6,8 @@ import (
 	"github.com/barrage-im/barrage/edge-node/overload"
 )
 
-// burstFactor times Config.TailBytes bounds each of these for a room: the tail with its unflushed
-// messages, the cached pages, and the cached segments. With the defaults, that holds Config.Behind
-// chat messages.
+// A room may use burstFactor × Config.TailBytes for each of three things: its tail, including unflushed messages, its
+// cached pages, and its cached segments. With the defaults, that is enough for Config.Behind chat messages.
 const burstFactor = 4
 
 // shortOfMemory reports whether tails and backlogs must shrink.
@@ -16,9 +15,9 @@ func (h *Hub) shortOfMemory() bool {
 	return h.cachedBytes.Load() > h.cfg.TotalTailBytes || h.cfg.Overload.MemoryPressure() >= overload.High
 }
 
-// backlogLimit returns the bytes that the room may cache in pages, and again in segments. Without
-// enough of a cache, each member reads a page for each segment. So a crowd keeps its cache even
-// while memory is short. Caller holds mu.
+// backlogLimit returns the room's limit in bytes, which applies separately to cached pages and cached segments. If the
+// cache is too small, each member reads a whole page from core for each segment. So even while memory is short, the
+// limit grows by one segment per member. Caller holds mu.
 func (r *Room) backlogLimit() int {
 	limit := burstFactor * r.hub.cfg.TailBytes
 	if r.hub.shortOfMemory() {
@@ -27,22 +26,23 @@ func (r *Room) backlogLimit() int {
 	return max(limit, 2*pageBytes)
 }
 
-// tailLimit returns the bytes that the tail may keep when it grows from size.
-func (r *Room) tailLimit(size int) int {
+// tailLimit returns how many bytes the tail may keep. While memory is short, that is half of its previous size, down
+// to minTailBytes.
+func (r *Room) tailLimit(previousBytes int) int {
 	if r.hub.shortOfMemory() {
-		return min(r.hub.cfg.TailBytes, max(size/2, minTailBytes))
+		return min(r.hub.cfg.TailBytes, max(previousBytes/2, minTailBytes))
 	}
 	return r.hub.cfg.TailBytes
 }
 
-// trimTail enforces the tail's limits, and accounts for its change from size bytes. If flushes
-// are too far behind, it also drops unflushed messages. Samplers keep what they need of those,
-// and other members catch up from history. Caller holds mu.
-func (r *Room) trimTail(size int) {
+// trimTail enforces the tail's limits, and updates Hub.cachedBytes, which has counted previousBytes for this tail. If
+// flushes are too far behind, it also drops unflushed messages. Samplers first save the ones that they need, and other
+// members catch up from history. Caller holds mu.
+func (r *Room) trimTail(previousBytes int) {
 	h := r.hub
 	t := &r.tail
 
-	limit := r.tailLimit(size)
+	limit := r.tailLimit(previousBytes)
 	if limit < min(t.bytes, h.cfg.TailBytes) {
 		r.earlier.shrunk = true
 	}
@@ -62,7 +62,7 @@ func (r *Room) trimTail(size int) {
 		r.queueFlush()
 	}
 
-	h.cachedBytes.Add(int64(t.bytes - size))
+	h.cachedBytes.Add(int64(t.bytes - previousBytes))
 }
 
 // baseWithin returns the base at which the tail has at most limit bytes, or only one chunk.

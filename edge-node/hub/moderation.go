@@ -10,17 +10,17 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// Sanction finds a user's current sanction with this action (protocol.Mute or
-// protocol.Ban) that applies to the rank, also among those of patterns; nil if there is
-// none. Core decides whether a message is accepted; the edge uses this to refuse messages
-// early. Sanctions end when core removes them, because this edge's clock may differ from the
-// shard's.
+// Sanction returns the mute or ban, depending on action, that applies to a user of this rank, or nil. It includes
+// sanctions that cover a pattern of rooms. The edge uses it to refuse messages early, but core has the final decision.
+// It does not check the end time, because this edge's clock may differ from the shard's: core removes expired
+// sanctions.
 func (r *Room) Sanction(action, user string, rank rpc.Rank) *rpc.Sanction {
 	own := r.moderation.Load()
 	if s := r.hub.sanctions.Load().InForce(r.name, user, action, own); appliesTo(s, rank) {
 		return s
 	}
 
+	// A kick (rpc.ActionOut) is enforced like a short ban.
 	if action != protocol.Ban {
 		return nil
 	}
@@ -30,7 +30,7 @@ func (r *Room) Sanction(action, user string, rank rpc.Rank) *rpc.Sanction {
 	return nil
 }
 
-// actionOf returns a sanction's action for clients. To them, being taken out is a short ban.
+// actionOf returns a sanction's action for clients. They see a kick as a short ban.
 func actionOf(s *rpc.Sanction) string {
 	if s.GetAction() == rpc.ActionOut {
 		return protocol.Ban
@@ -38,7 +38,8 @@ func actionOf(s *rpc.Sanction) string {
 	return s.GetAction()
 }
 
-// RankOf returns the lowest rank among a user's connections in the room, or that of a member if it has none.
+// RankOf returns the lowest rank among a user's connections in the room. Without any, it returns Rank_MEMBER and
+// false.
 func (r *Room) RankOf(user string) (_ rpc.Rank, present bool) {
 	list := r.matching(func(m *Member) bool { return m.user == user })
 	if len(list) == 0 {
@@ -47,7 +48,7 @@ func (r *Room) RankOf(user string) (_ rpc.Rank, present bool) {
 	return slices.MinFunc(list, func(a, b *Member) int { return cmp.Compare(a.Rank(), b.Rank()) }).Rank(), true
 }
 
-// appliesTo reports whether a sanction applies to users of this rank. s may be nil.
+// appliesTo reports whether the issuer of a sanction outranks users of this rank. s may be nil.
 func appliesTo(s *rpc.Sanction, rank rpc.Rank) bool { return uint32(rank) < s.GetRank() }
 
 // minSanctionWait is the shortest wait that a refusal names. Core removes a sanction a moment

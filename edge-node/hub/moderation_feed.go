@@ -9,16 +9,16 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// moderationFeed collects the pages in which the changes of a room's moderation arrive.
-// Room.mu guards it.
+// moderationFeed collects the changes to a room's sanctions and slow mode, which core sends as a series of pages. It
+// is unrelated to the room mod:NAME. Room.mu guards it.
 type moderationFeed struct {
 	pages []*rpc.ModerationChanges // of an unfinished series
-	known bool                     // a series was complete: joins wait for that, because of bans
+	known bool                     // the complete state has arrived at least once; joins wait for it, so that bans apply to them
 }
 
-// takeModeration handles the moderation in a frame of the feed. Core nodes of 0.2.0 send it
-// whole. It returns false if the changes do not fit the room's state. Caller holds mu, and
-// calls announceModeration after releasing it.
+// takeModeration stores the sanctions and slow mode from a frame of the feed. The frame has either a page of changes
+// or, from core nodes of 0.2.0, the whole state. It returns false if the changes cannot be applied to this edge's
+// state. Caller holds mu, and calls announceModeration after releasing it.
 func (r *Room) takeModeration(whole *rpc.Moderation, page *rpc.ModerationChanges) bool {
 	f := &r.moderationFeed
 	var current *rpc.ModerationState
@@ -81,11 +81,12 @@ func (r *Room) changesSince(old *rpc.ModerationState) changes {
 	return byUser
 }
 
-// announceModeration notifies the members after takeModeration, whose result is fits. old is the previous
-// state. mayHaveMembers is false for the room's first state, because joins wait for that.
-func (r *Room) announceModeration(old *rpc.ModerationState, mayHaveMembers, fits bool) {
+// announceModeration tells members what has changed since the old state. If takeModeration could not apply the
+// changes, it subscribes again instead. mayHaveMembers is false for the room's first state, because joins wait for
+// that.
+func (r *Room) announceModeration(old *rpc.ModerationState, mayHaveMembers, applied bool) {
 	switch {
-	case !fits:
+	case !applied:
 		r.hub.met.dropped.WithLabelValues("sanctions").Inc()
 		r.hub.log.Warn("the changes of a room's sanctions do not fit those on this edge; subscribing again")
 		r.hub.core.Resubscribe(r.name)

@@ -82,7 +82,7 @@ type removal struct {
 func appendRemovals(list []removal, records []byte) []removal {
 	_ = protocol.ForEachMarkedRecord(records, func(seq uint64, mark protocol.RecordMark, _ []byte) bool {
 		removed := removal{purge: purge{mark.Purge, seq}}
-		if mark.Retracts != seq {
+		if mark.Retracts != seq { // a purge that retracts no particular message names its own seq
 			removed.seq = mark.Retracts
 		}
 		if removed.seq != 0 || mark.Purge != "" {
@@ -104,7 +104,8 @@ func (t *tail) removals() (list []removal) {
 	return list
 }
 
-// withRemovals is tail.apply for checked records that need not be consecutive.
+// withRemovals returns the records with tombstones in place of the removed messages. The records must have been
+// validated, but need not be consecutive.
 func withRemovals(records []byte, list []removal) (out []byte) {
 	if len(list) == 0 {
 		return records

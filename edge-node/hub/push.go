@@ -21,6 +21,7 @@ const (
 	numPushKinds
 )
 
+// stale returns the bit of Member.stale that marks a member as still needing a push of this kind.
 func (k pushKind) stale() stale { return [...]stale{stalePresence, staleState, staleReactions}[k] }
 
 // A pushState tracks the pushes of one kind. They are sent in rounds that visit each of the room's member groups.
@@ -28,7 +29,7 @@ func (k pushKind) stale() stale { return [...]stale{stalePresence, staleState, s
 type pushState struct {
 	latest  *push // nil: no round is under way
 	version uint32
-	carried bool // flushes send latest, in place of a round
+	carried bool // the latest push is sent together with the batches of flushes, so no round is running
 }
 
 // A push is a frame that is not a message.
@@ -73,8 +74,8 @@ func (r *Room) startPushRound(s *pushState) {
 		return
 	}
 
-	// A round costs a crowd as much as a flush. So while flushes follow each other, they carry
-	// the totals of reactions in the same writes.
+	// In a large room, a round costs as much as a flush: one write per member. So while the room is being flushed anyway,
+	// the totals of reactions are added to those writes.
 	s.carried = s.latest.kind == reactionsPush && r.flushing && len(r.groups) > 1
 	if s.carried {
 		return
@@ -95,7 +96,8 @@ func (r *Room) finishCarriedPush() {
 
 func (p *pushRound) queue(i int) { p.room.hub.work.put(task{do: func() { p.work(i) }}) }
 
-// work handles the group i, like flush.work.
+// work sends the latest push to group i. It queues the next group first, so that other workers can help. The worker
+// that finishes the last group ends the round.
 func (p *pushRound) work(i int) {
 	if i+1 < len(p.groups) {
 		p.queue(i + 1)
@@ -189,7 +191,7 @@ func (r *Room) pushPresence(now time.Time) {
 	}
 
 	interval := presenceEvery * time.Duration(max(1, r.localMembers/presenceRoom))
-	running := r.pushes[presencePush].latest != nil // replacing that push would lose its names
+	running := r.pushes[presencePush].latest != nil // replacing that push would lose its list of who joined and left
 	if running || now.Sub(r.lastPresence) < interval {
 		r.hub.schedulePresence(r)
 		return

@@ -17,8 +17,7 @@ type queue[T any] struct {
 	closed      bool
 }
 
-// normalWeight is how many times as much of a goroutine's time normal items get as those of low
-// priority, while both kinds wait.
+// While items of both priorities wait, normal ones get normalWeight times as much running time as low-priority ones.
 const normalWeight = 3
 
 func newQueue[T any](clock *atomic.Int64) *queue[T] {
@@ -39,7 +38,7 @@ func (q *queue[T]) putIn(f *fifo[T], item T) {
 
 // run calls f for each item until close is called.
 func (q *queue[T]) run(f func(T)) {
-	var credit time.Duration // of the items with low priority
+	var credit time.Duration // running time that is owed to low-priority items
 	for {
 		q.mu.Lock()
 		for q.normal.empty() && q.low.empty() && !q.closed {
@@ -68,7 +67,7 @@ func (q *queue[T]) run(f func(T)) {
 		began := time.Now()
 		f(item)
 
-		// The limits allow for a coarse clock, and for a goroutine that was descheduled.
+		// Clamp the measurement: a coarse clock may report 0, and a goroutine that was descheduled reports far too much.
 		took := min(max(time.Since(began), time.Microsecond), 5*time.Millisecond)
 		if from == &q.low {
 			took *= -normalWeight
@@ -100,7 +99,7 @@ type fifo[T any] struct {
 
 type entry[T any] struct {
 	item  T
-	since int64
+	since int64 // when the item was queued, by Hub.clock
 }
 
 // idleCapacity bounds the items that an empty fifo keeps memory for.

@@ -10,11 +10,11 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A job is a read from core. One of its fields is set.
+// A job is a read from core. Exactly one field is set, and it says what to read.
 type job struct {
-	room   *Room // recent messages before its tail
-	page   *pageRead
-	member *Member // the room's newest seq, for a join that is ahead of this edge
+	room   *Room     // read the recent messages that are older than this room's tail
+	page   *pageRead // read a page of history
+	member *Member   // read the room's newest seq, because this member's position is ahead of the edge
 }
 
 // A waitingJoin is a join that waits for a read from core.
@@ -150,7 +150,7 @@ func (h *Hub) joinAhead(ctx context.Context, m *Member) {
 	}
 }
 
-// refusal converts an error from core to the error for the client.
+// refusal converts an error from core to the error for the client. Codes from 300 up are not passed on to clients.
 func refusal(err error) *protocol.Error {
 	if e, ok := errors.AsType[*protocol.Error](err); ok && e.Code < 300 {
 		return e

@@ -7,12 +7,11 @@ import (
 )
 
 const (
-	// nearRead is the duration of a read up to which core counts as near. Config.Readers is
-	// for that distance.
+	// Core counts as near if a read takes up to nearRead. Config.Readers is the number of concurrent reads in that case.
 	nearRead = 5 * time.Millisecond
 	// maxReadFactor bounds how many more reads run at once for a core node that is far away.
 	maxReadFactor = 32
-	// distanceLasts is how long the shortest read is taken for the distance to core.
+	// The duration of the fastest read estimates the distance to core. After distanceLasts, it is measured again.
 	distanceLasts = time.Minute
 )
 
@@ -26,8 +25,8 @@ type readWindow struct {
 
 	mu       sync.Mutex // guards the fields below
 	running  int
-	shortest time.Duration // of the reads that succeeded; 0: there was none
-	measured time.Time
+	shortest time.Duration // duration of the fastest successful read; 0: there was none
+	measured time.Time     // when that read ended
 }
 
 // enter waits until another read may start. Only one goroutine may call it.

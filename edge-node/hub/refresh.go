@@ -13,12 +13,12 @@ type refresh struct {
 	// refresh, so that a banned member does not get them.
 	head uint64
 
-	everybody bool
-	users     changes // a user without a change of sanctions has an empty list
+	everybody bool    // check the rights of all members
+	users     changes // the users to check, each with its changed sanctions, if any
 	review    bool    // moderators get the state of the review queue
 }
 
-// requestRefresh lets add extend the room's next refresh.
+// requestRefresh schedules a refresh. It calls add, with mu held, to record whom the refresh concerns.
 func (r *Room) requestRefresh(add func(*refresh)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

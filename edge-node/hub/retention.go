@@ -20,7 +20,8 @@ const (
 	resumeWindow = 5 * time.Minute
 )
 
-// retainFrom notes where the history begins. first may be 0. Caller holds mu.
+// retainFrom advances r.first, the oldest seq in history. Messages that were deleted with their room no longer count
+// as history. The argument is 0 if core has reported none. Caller holds mu.
 func (r *Room) retainFrom(first uint64) { r.first = max(r.first, first, r.tail.deleted+1) }
 
 // lastExpiredSeq returns the newest seq of the tail that has left the history. Caller holds mu.
@@ -37,25 +38,26 @@ func (r *Room) dropExpired(now time.Time) {
 	}
 }
 
-// withheldGap returns the messages that a resuming member must not get, or else gap. src and gap are the results of
-// locate. Caller holds mu.
+// withheldGap returns the gap that a resuming member is sent, or nil. src and gap are the results of locate. It
+// extends that gap over the messages that have left the history, and those that the user may not read. Caller holds
+// mu.
 func (r *Room) withheldGap(m *Member, src *tail, gap *wire.Gap) *wire.Gap {
 	req := &m.Join
-	last := r.lastExpiredSeq()
+	lastWithheld := r.lastExpiredSeq()
 
 	// A user who may not read history gets only the recent messages, unless it resumes after a short absence.
 	restricted := req.NoHistory && m.Rank() == rpc.Rank_MEMBER
-	recent := r.flushed - min(r.flushed, protocol.MaxRecent)
-	if restricted && req.Since < recent {
+	recentBase := r.flushed - min(r.flushed, protocol.MaxRecent)
+	if restricted && req.Since < recentBase {
 		if req.Epoch == 0 || src == nil || r.age(src, req.Since+1) > resumeWindow {
-			last = max(last, recent)
+			lastWithheld = max(lastWithheld, recentBase)
 		}
 	}
 
-	if last <= max(req.Since, gap.GetLast()) {
+	if lastWithheld <= max(req.Since, gap.GetLast()) {
 		return gap
 	}
-	return &wire.Gap{Room: r.name, First: req.Since + 1, Last: last, Reason: "trimmed", Epoch: protocol.FormatEpoch(r.epoch)}
+	return &wire.Gap{Room: r.name, First: req.Since + 1, Last: lastWithheld, Reason: "trimmed", Epoch: protocol.FormatEpoch(r.epoch)}
 }
 
 // age returns how old a message of src is. Core has set the message's timestamp, and this edge's clock may differ,

@@ -63,7 +63,7 @@ type Room struct {
 
 	presenceChanged bool // a change has not been pushed yet
 	lastPresence    time.Time
-	joined, gone    []*wire.Member
+	joined, gone    []*wire.Member // the users that the next presence push lists
 
 	dropped bool // core has dropped the room, and the feed waits for the next one of this name
 
@@ -124,7 +124,7 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 	oldModeration := r.moderation.Load()
 	moderationWasKnown := r.moderationFeed.known
 	r.moderationFeed.pages = nil
-	fits := r.takeModeration(s.GetModeration(), s.GetModerationChanges())
+	moderationApplied := r.takeModeration(s.GetModeration(), s.GetModerationChanges())
 
 	oldSettings := r.settings.Swap(NewSettings(s.GetSettings())) // whatever their version: core may have been restored
 	oldPolicy := r.choosePolicy(s.GetPolicy())
@@ -140,7 +140,7 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 	r.announcePolicy(oldPolicy)
 	r.setReview(s.GetReview())
 	r.reportCrowded()
-	r.announceModeration(oldModeration, moderationWasKnown, fits)
+	r.announceModeration(oldModeration, moderationWasKnown, moderationApplied)
 	r.hub.queueJoinResponses(waiters)
 	r.pushPresence(r.hub.now())
 }
@@ -197,6 +197,7 @@ func (r *Room) Block(b *rpc.Block) {
 	}
 
 	r.retainFrom(b.GetRetainedFrom())
+	// Nobody is here to receive the messages, so they need no flush.
 	if r.localMembers == 0 && !r.flushing {
 		r.flushed = r.tail.head
 	}
@@ -225,6 +226,7 @@ func (r *Room) Block(b *rpc.Block) {
 	if r.flushed < r.tail.head && !r.flushing {
 		r.schedule(now)
 	}
+	// Count only new messages: neither the history that came with the subscription, nor those that the tail already had.
 	r.countRepeats(b.GetRecords(), max(r.joinHead, r.tail.head-uint64(added)), now)
 	r.mu.Unlock()
 
@@ -299,9 +301,9 @@ func (r *Room) Update(u *rpc.RoomUpdate) {
 
 	oldModeration := r.moderation.Load()
 	moderationWasKnown := r.moderationFeed.known
-	fits := true
+	moderationApplied := true
 	if u.GetModeration() != nil || u.GetModerationChanges() != nil {
-		fits = r.takeModeration(u.GetModeration(), u.GetModerationChanges())
+		moderationApplied = r.takeModeration(u.GetModeration(), u.GetModerationChanges())
 	}
 	waiters := r.takeReadyJoins()
 
@@ -317,7 +319,7 @@ func (r *Room) Update(u *rpc.RoomUpdate) {
 	}
 	r.announcePolicy(oldPolicy)
 	r.reportCrowded()
-	r.announceModeration(oldModeration, moderationWasKnown, fits)
+	r.announceModeration(oldModeration, moderationWasKnown, moderationApplied)
 	r.hub.queueJoinResponses(waiters)
 	r.pushPresence(r.hub.now())
 }

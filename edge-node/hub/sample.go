@@ -30,7 +30,7 @@ func tierOf(rate uint32) tier {
 
 func (t tier) rate() float64 { return float64(protocol.DeliverRates()[t-1]) }
 
-// under resolves byPolicy.
+// under returns the effective tier: the tier of the room's policy if t is byPolicy, and otherwise t.
 func (t tier) under(policy tier) tier {
 	if t == byPolicy {
 		return policy
@@ -64,7 +64,7 @@ type sampler struct {
 	cursor   uint64 // at most Room.flushed
 	buffered []byte // if cursor < tail.base: the records in between that a sample must include
 	tokens   float64
-	filled   time.Time
+	filled   time.Time // when tokens were last added
 	nextTurn time.Time // no batch that leaves messages out is made before this
 }
 
@@ -110,6 +110,7 @@ func (r *Room) sample(f *flush, head uint64, now time.Time) {
 		batch.shadows = r.tail.shadows(batch.from, batch.to)
 		batch.head = batch.to
 		batch.arrivedAt = r.tail.arrival(batch.from+1, now)
+		// A sample keeps the newest ordinary messages, so its age is measured from the oldest of those.
 		if batch.omitted.count() > 0 { // only the last record can be a placeholder
 			batch.shadows = r.tail.shadows(batch.to-1, batch.to)
 			batch.arrivedAt = r.tail.arrival(batch.to+1-uint64(max(sample.Ordinary, 1)), now)
@@ -138,14 +139,14 @@ func (s *sampler) next(t *tail, to uint64, rate float64, now time.Time) (sample 
 	s.filled = now
 
 	switch {
-	case s.cursor == to:
+	case s.cursor == to: // nothing is new
 		return sample
-	case t.covers(s.cursor) && float64(to-s.cursor) <= s.tokens:
+	case t.covers(s.cursor) && float64(to-s.cursor) <= s.tokens: // within the rate: send everything
 		sample.Records, sample.Last = t.read(s.cursor, to, maxBatch)
 		sample.Ordinary = int(sample.Last - s.cursor)
-	case now.Before(s.nextTurn):
+	case now.Before(s.nextTurn): // above the rate: hold the messages back until the next turn
 		return sample
-	default:
+	default: // the turn has come: send a sample, and forget the buffered records that it covers
 		sample = s.take(t, to, int(s.tokens), maxBatch)
 		_, s.buffered, _ = protocol.SplitAtSeq(s.buffered, sample.Last+1)
 		if len(s.buffered) == 0 {
@@ -162,15 +163,16 @@ func (s *sampler) next(t *tail, to uint64, rate float64, now time.Time) (sample 
 	return sample
 }
 
-// take samples the messages from the cursor up to seq to. Errors cannot occur, because the records
+// take samples the messages in (s.cursor, to], without moving the cursor. Errors cannot occur, because the records
 // were checked when they arrived.
-func (s *sampler) take(t *tail, to uint64, keep, size int) protocol.Sample {
+func (s *sampler) take(t *tail, to uint64, keepOrdinary, maxBytes int) protocol.Sample {
 	records, _ := t.read(max(s.cursor, t.base), to, math.MaxInt)
 	if len(s.buffered) > 0 {
 		records = slices.Concat(s.buffered, records)
 	}
 
-	sample, _ := protocol.SampleRecords(records, keep, size)
+	sample, _ := protocol.SampleRecords(records, keepOrdinary, maxBytes)
+	// Without a size limit, this only counts the records.
 	_, _, kept, _ := protocol.SplitAtSize(sample.Records, math.MaxInt)
 	sample.Dropped = sample.Last - s.cursor - uint64(kept) - sample.Merged // with those that condense has dropped
 	return sample

@@ -11,7 +11,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// Settings are one version of a room's settings. A nil *Settings has none.
+// Settings are one version of a room's settings. A nil *Settings is valid, and stands for a room without settings.
 type Settings struct {
 	stored   *rpc.RoomSettings
 	compiled atomic.Pointer[compiledRules]
@@ -42,7 +42,8 @@ func (s *Settings) fromCore() *rpc.RoomSettings {
 // Values returns the settings, without the slow mode, which is in the room's policy. It may be nil.
 func (s *Settings) Values() *wire.Settings { return s.fromCore().GetSettings() }
 
-// Digest returns what core compares to see that a message was evaluated by the current settings.
+// Digest returns a hash of the settings by which edges evaluate messages, or 0 if none of them is set. Core uses it to
+// detect a message that was evaluated by outdated settings.
 func (s *Settings) Digest() uint64 { return s.fromCore().GetDigest() }
 
 // Appoints reports whether the settings name a user as a moderator.
@@ -60,7 +61,7 @@ func (t *PolicyTable) Spam(policy *rpc.Policy, s *Settings) *spam.Rules {
 	c := s.compiled.Load()
 	if c == nil || c.policies != t.version || c.pattern != pattern {
 		own := s.Values()
-		base := t.byPattern[pattern] // policy itself may be of another version
+		base := t.byPattern[pattern] // the caller's policy may come from another version of the table
 		rules := spam.Compile(base.GetSpam(), own.GetSpam(), base.GetRaid(), own.GetRaid(), own.GetWords())
 		c = &compiledRules{policies: t.version, pattern: pattern, rules: rules}
 		s.compiled.Store(c)
@@ -101,6 +102,7 @@ func (r *Room) takeSettings(stored *rpc.RoomSettings) (old *Settings) {
 	}
 
 	current := NewSettings(stored)
+	// The same digest means the same spam rules, so they need not be compiled again.
 	if current.Digest() == old.Digest() && old != nil {
 		current.compiled.Store(old.compiled.Load())
 	}

@@ -64,9 +64,8 @@ type tail struct {
 // reset empties the tail; the next record is start+1.
 func (t *tail) reset(start uint64) { *t = tail{base: start, head: start} }
 
-// add appends consecutive records that start at first. It skips those that the tail has
-// already. If records are missing in between, it returns ok false and a nil error; if the
-// block is damaged, it returns an error.
+// add appends count consecutive records, beginning with the seq first, and returns how many were new. ok is false in
+// two cases: there is a gap between the tail and the records (err is nil), or the records are damaged (err is set).
 func (t *tail) add(first uint64, count int, records []byte) (added int, ok bool, err error) {
 	if first > t.head+1 {
 		return 0, false, nil
@@ -90,6 +89,7 @@ func (t *tail) add(first uint64, count int, records []byte) (added int, ok bool,
 		if seq > t.head && mark.Shadow {
 			shadows = append(shadows, shadow{seq, string(protocol.RecordSender(record)), bytes.Clone(record)})
 		}
+		// A purge that retracts no particular message names its own seq.
 		if seq > t.head && mark.Retracts != 0 && mark.Retracts != seq {
 			retracted = append(retracted, mark.Retracts)
 		}
@@ -221,11 +221,10 @@ func (t *tail) shadows(after, to uint64) (list []shadow) {
 	return list
 }
 
-// trim removes the oldest chunks until the tail is within the limits. It keeps every
-// chunk that has a record after keep.
-func (t *tail) trim(maxBytes, maxCount int, keep uint64) {
+// trim removes the oldest chunks until the tail is within the limits. It never removes a seq above keepAfter.
+func (t *tail) trim(maxBytes, maxCount int, keepAfter uint64) {
 	n := 0
-	for n < len(t.chunks) && (t.bytes > maxBytes || t.count > maxCount) && t.chunks[n].last() <= keep {
+	for n < len(t.chunks) && (t.bytes > maxBytes || t.count > maxCount) && t.chunks[n].last() <= keepAfter {
 		c := &t.chunks[n]
 		t.bytes -= c.size()
 		t.count -= len(c.ends)
@@ -281,7 +280,8 @@ func (t *tail) read(after, to uint64, limit int) (records []byte, last uint64) {
 	return records, after
 }
 
-// find returns the index of the chunk that contains seq.
+// find returns the index of the chunk that contains seq: 0 if seq is before the tail, and len(t.chunks) if it is after
+// it.
 func (t *tail) find(seq uint64) int {
 	lo, hi := 0, len(t.chunks)
 	for lo < hi {

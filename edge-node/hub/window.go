@@ -14,7 +14,8 @@ const (
 	quietRate   = 30  // up to this many messages per second, shortWindow would save nothing
 	busyRate    = 200 // messages per second from which the window is at least shortWindow
 
-	// maxWindow is the limit for crowds. It is no longer than sampleEvery.
+	// maxWindow is the limit for crowds, which are rooms with more than smallRoom members. It is no longer than
+	// sampleEvery.
 	maxWindow = 200 * time.Millisecond
 	smallRoom = 100 // up to this many members on this edge, writes cost too little to delay them further
 	crowdRate = 8   // up to this many messages per second, maxWindow would save little; two simultaneous messages give this rate
@@ -36,6 +37,7 @@ type rateMeter struct {
 
 // add counts n messages.
 func (p *rateMeter) add(n int, now time.Time) {
+	// The old rate decays exponentially. After 20 time constants, what remains is negligible.
 	if dt := now.Sub(p.at); dt < 20*rateTime {
 		p.rate *= math.Exp(-dt.Seconds() / rateTime.Seconds())
 	} else {
@@ -49,6 +51,7 @@ func (p *rateMeter) add(n int, now time.Time) {
 // window returns the flush window for a room with that many members on this edge. mode is
 // flush_window of its policy.
 func (p *rateMeter) window(members int, mode string) time.Duration {
+	// The short window grows linearly, from 0 at quietRate to shortWindow at busyRate.
 	short := share(shortWindow, (p.rate-quietRate)/(busyRate-quietRate))
 	switch {
 	case mode == "off":
@@ -62,7 +65,7 @@ func (p *rateMeter) window(members int, mode string) time.Duration {
 	return max(short, min(crowd, timeToFillBatch))
 }
 
-// share returns a part of whole. The part is clamped to the range from 0 to 1.
+// share multiplies a duration by a fraction, which is clamped to the range from 0 to 1.
 func share(whole time.Duration, part float64) time.Duration {
 	return time.Duration(float64(whole) * min(max(part, 0), 1))
 }

@@ -23,7 +23,7 @@ type detector struct {
 	busy  bool
 }
 
-// sample reports whether busy has changed.
+// sample records whether the edge is behind right now, and reports whether that has changed d.busy.
 func (d *detector) sample(behind bool) (changed bool) {
 	if behind {
 		d.score = min(d.score+behindScore, busyScore)
@@ -50,11 +50,11 @@ func (m *Manager) Watch(ctx context.Context, deliveryDelay func() time.Duration,
 		case <-tick.C:
 		}
 
-		queue := max(m.Delay(Site), m.Delay(Chat))
+		queueDelay := max(m.Delay(Site), m.Delay(Chat))
 		delivery := deliveryDelay()
-		memory := m.MemoryPressure() >= High
+		shortOfMemory := m.MemoryPressure() >= High
 		rejected := m.rejectedChat.Swap(false)
-		behind := queue > maxQueueDelay || delivery > maxDeliveryDelay || memory || rejected
+		behind := queueDelay > maxQueueDelay || delivery > maxDeliveryDelay || shortOfMemory || rejected
 		changed := d.sample(behind)
 		if !changed {
 			continue
@@ -62,8 +62,8 @@ func (m *Manager) Watch(ctx context.Context, deliveryDelay func() time.Duration,
 
 		m.busy.Store(d.busy)
 		if d.busy {
-			log.Warn("this edge is overloaded; add edges, or give it more CPU or memory", "queue_delay", queue.Round(time.Millisecond),
-				"delivery_delay", delivery.Round(time.Millisecond), "short_of_memory", memory)
+			log.Warn("this edge is overloaded; add edges, or give it more CPU or memory", "queue_delay", queueDelay.Round(time.Millisecond),
+				"delivery_delay", delivery.Round(time.Millisecond), "short_of_memory", shortOfMemory)
 		} else {
 			log.Info("this edge is no longer overloaded")
 		}

@@ -10,8 +10,8 @@ import (
 // of CPU time, and handles frames without waiting until that is used up.
 
 const (
-	// maxTurn bounds the small pieces of work that a flow does in one turn. About a hundred publishes
-	// fit, whose replies then share a write. A larger piece continues the turn in a later round.
+	// maxTurn is the longest turn that a flow gets for small pieces of work. It covers about a hundred publishes, whose
+	// replies then share a write. A single piece that costs more gets a turn of its own.
 	maxTurn = time.Millisecond
 	// minTurn pays for waking the flow, a read and a write.
 	minTurn = 32 * time.Microsecond
@@ -32,8 +32,8 @@ type Flow struct {
 	used   int32 // CPU time that it has used recently, in nanoseconds; <= 2*maxTurn
 }
 
-// AdmitFlow is Admit for a flow's next piece of work. now is from steady.Nano. It returns how long it has waited.
-// If that is timeout or more, the work is not admitted. A timeout of 0 means none.
+// AdmitFlow blocks until a flow may do work of the given CPU cost, and returns how long it has waited. If that reaches
+// the timeout, the work is not admitted. A timeout of 0 means none. The argument now is from steady.Nano.
 func (m *Manager) AdmitFlow(f *Flow, from Source, cost, timeout time.Duration, now int64) (waited time.Duration) {
 	if m == nil {
 		return 0
@@ -61,26 +61,28 @@ func (m *Manager) AdmitFlow(f *Flow, from Source, cost, timeout time.Duration, n
 
 // charge returns the turn that the flow needs for work of this cost; a zero one if the last turn covers it.
 func (f *Flow) charge(from Source, cost time.Duration, now int64) (t turn) {
-	used, left := time.Duration(f.used), time.Duration(f.left)
+	used, remaining := time.Duration(f.used), time.Duration(f.left)
 
-	since := time.Duration(now - f.turnAt)
-	needsTurn := left < cost || since > turnTTL
+	sinceLastTurn := time.Duration(now - f.turnAt)
+	needsTurn := remaining < cost || sinceLastTurn > turnTTL
 	if needsTurn {
 		// Past use decays at the rate that a light flow is allowed.
-		used = max(used-since/lightShare, 0)
-		t = turn{queue: heavyQueue(from.Class), room: from.Room, cost: max(min(used, maxTurn), cost, minTurn), continues: cost > maxTurn && since < turnTTL}
+		used = max(used-sinceLastTurn/lightShare, 0)
+		// The turn grows with recent use, and always covers this work. A turn that continues the previous one goes to the
+		// front of its queue.
+		t = turn{queue: heavyQueue(from.Class), room: from.Room, cost: max(min(used, maxTurn), cost, minTurn), continues: cost > maxTurn && sinceLastTurn < turnTTL}
 		if used <= lightBurst { // a light flow waits only once for the few frames that it has
 			t.queue = lightQueue(from.Class)
-			t.continues = since < maxTurn
+			t.continues = sinceLastTurn < maxTurn
 			if from.Room == "" {
 				t.queue = commandQueue(from.Class)
 			}
 		}
 		f.turnAt = now
-		left = t.cost
+		remaining = t.cost
 	}
 
-	f.left, f.used = int32(left-cost), int32(used)
+	f.left, f.used = int32(remaining-cost), int32(used)
 	f.Use(cost)
 	return t
 }

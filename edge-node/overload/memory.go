@@ -19,19 +19,19 @@ type Pressure uint8
 const (
 	Normal   Pressure = iota
 	High              // drop caches, and reject bulk work and arrivals
-	Critical          // also disconnect those who hold most
+	Critical          // also close the connections that use the most memory
 )
 
 // Thresholds, in percent of the budget. The rest is room for garbage.
 const (
 	normalBelow  = 75 // High ends here, so that it does not flap
 	highFrom     = 80
-	evictTo      = 85
+	evictTo      = 85 // eviction aims to bring the usage down to this
 	criticalFrom = 90
 )
 
 const (
-	// measureEvery is the interval between two measurements, and relaxedEvery that below half of the budget.
+	// Memory is measured every measureEvery, or every relaxedEvery while less than half of the budget is used.
 	measureEvery, relaxedEvery = 250 * time.Millisecond, time.Second
 	// socketSample is how many sockets of a listener one measurement reads, at about 1 µs each.
 	socketSample = 64
@@ -40,7 +40,7 @@ const (
 	// Exact measurements are at least confirmEvery apart, and take at most 1/confirmShare of the time.
 	confirmEvery = time.Second
 	confirmShare = 10
-	// evictEvery is longer than a closing connection keeps its memory.
+	// evictEvery is the minimum time between evictions. It gives the evicted connections time to free their memory.
 	evictEvery = 4 * time.Second
 )
 
@@ -141,8 +141,8 @@ func (mm *MemoryMonitor) check() usage {
 		return u
 	}
 
-	// The live heap is that of the last collection, and the sockets are a sample. Only exact figures
-	// change the pressure.
+	// So far the usage is an estimate: the heap size dates from the last garbage collection, and only some sockets were
+	// read. Confirm it with an exact measurement before changing the pressure. That is expensive, so it is rate-limited.
 	now := time.Now()
 	if now.Before(mm.nextConfirm) {
 		return u
@@ -159,7 +159,7 @@ func (mm *MemoryMonitor) check() usage {
 
 	log := mm.opts.Log.With("budget_bytes", budget, "go_bytes", u.live, "socket_bytes", u.sockets)
 	switch {
-	case before == Normal && pressure > Normal: // caches are dropped before any connection is
+	case before == Normal && pressure > Normal: // do not evict yet: the next check drops the caches first
 		mm.nextConfirm = now.Add(confirmEvery)
 		log.Warn("memory is nearly used up, so new clients are rejected; add edges, or give this one more memory")
 	case before > Normal && pressure == Normal:

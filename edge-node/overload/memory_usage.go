@@ -11,6 +11,8 @@ type usage struct {
 
 func (u usage) total() int64 { return u.live + u.sockets }
 
+// pressure returns the new pressure. It depends on the previous one, because High ends at a lower usage than it
+// begins.
 func (u usage) pressure(budget int64, before Pressure) Pressure {
 	if budget == 0 {
 		return Normal
@@ -24,8 +26,9 @@ func (u usage) pressure(budget int64, before Pressure) Pressure {
 	return Normal
 }
 
-// runtimeLimit returns Go's memory limit. It always leaves some room for garbage: with a limit
-// that it cannot reach, the collector would run without pause.
+// runtimeLimit returns Go's memory limit, which is the budget minus the sockets' memory. But it always allows the live
+// memory, plus 10% for garbage and up to 10% for fragments: with a limit that it cannot reach, the collector would run
+// without pause.
 func (u usage) runtimeLimit(budget int64) int64 {
 	return max(budget-u.sockets, u.live+u.live/10+min(u.fragments, u.live/10))
 }
@@ -42,6 +45,7 @@ func readRuntime() (u usage) {
 		{Name: "/memory/classes/other:bytes"},
 	}
 	metrics.Read(samples)
+	// The first sample is the fragments. All others add up to the live memory.
 	u.fragments = int64(samples[0].Value.Uint64())
 	for _, s := range samples[1:] {
 		u.live += int64(s.Value.Uint64())

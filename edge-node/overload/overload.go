@@ -52,7 +52,7 @@ type Manager struct {
 	shed [numClasses][numReasons]prometheus.Counter
 
 	busy         atomic.Bool
-	rejectedChat atomic.Bool // for lack of CPU time, since Watch last looked
+	rejectedChat atomic.Bool // chat or more important work was shed for lack of CPU time since Watch last looked
 
 	pressure atomic.Uint32 // a Pressure, set by the MemoryMonitor
 }
@@ -90,7 +90,8 @@ func (m *Manager) Admit(ctx context.Context, class Class, cost time.Duration) er
 // maxRequestWait bounds how long a request waits for its turn. Callers time out after five seconds or more.
 const maxRequestWait = 3 * time.Second
 
-// AdmitRequest is Admit for work that its caller can retry. If it returns false, it has counted the work as shed.
+// AdmitRequest waits up to maxRequestWait for the turn of work that its caller can retry. If the work is not admitted,
+// it counts it as shed and returns false.
 func (m *Manager) AdmitRequest(ctx context.Context, class Class, cost time.Duration) bool {
 	if m == nil || m.cpu.take(cost) {
 		return true
@@ -107,6 +108,7 @@ func (m *Manager) AdmitRequest(ctx context.Context, class Class, cost time.Durat
 // Reserve adds an item to a queue, if its source's share and the memory budget allow it. Otherwise it counts
 // it as shed.
 func (m *Manager) Reserve(queue *Shares, from Source, size int) bool {
+	// High pressure rejects bulk work. Critical pressure rejects everything except Moderation and Site.
 	switch pressure := m.MemoryPressure(); {
 	case pressure == High && from.Class == Bulk, pressure == Critical && from.Class > Site:
 		m.Shed(from.Class, Memory, 1)
@@ -122,6 +124,7 @@ func (m *Manager) Reserve(queue *Shares, from Source, size int) bool {
 // because Go hardly polls the network while any goroutine is runnable.
 func (m *Manager) Yield() {
 	if m != nil {
+		// A turn without cost in the most important queue returns as soon as possible.
 		m.cpu.wait(nil, turn{queue: lightQueue(Moderation)})
 	}
 }

@@ -9,13 +9,14 @@ var weights = [numClasses]int64{Moderation: 512, Site: 128, Chat: 32, Arrival: 8
 const (
 	// lightFactor multiplies the weight of a class's queues for light flows.
 	lightFactor = 4
-	// maxWeight is that of the first queue.
+	// maxWeight is the highest weight of any queue: that of the light flows of Moderation.
 	maxWeight = 512 * lightFactor
 )
 
-// A queueID names a queue. Each class has four. Neither a connection that sends little nor a single request
-// waits behind the connections that flood. Commands without a room, such as pings, come from all clients, so they
-// would starve if they took turns like one room.
+// A queueID names one of the four queues of a class. The light queue is for connections that send little, the request
+// queue for single requests, and the heavy queue for connections that flood, so that these delay only each other. The
+// command queue is for light connections' commands without a room, such as pings. Rooms take turns within a queue, so
+// in the light queue the commands of all clients together would get only the share of one room.
 type queueID uint8
 
 const queuesPerClass = 4
@@ -59,7 +60,7 @@ func (q *queues) push(w *waiter) {
 	waiters := &q[w.queue].waiters
 	w.position = waiters.Push(w.room, w)
 	if w.continues {
-		w.since = waiters.Peek().since // the queue's delay stays the same
+		w.since = waiters.Peek().since // the delay of a queue is read from its first waiter, and must not drop
 		waiters.MoveToFront(w.position)
 	}
 }

@@ -60,6 +60,7 @@ func (r *RoundRobin[T]) Pop() T {
 // Remove removes an item, and reports whether it was still in the queue.
 func (r *RoundRobin[T]) Remove(p Position) bool {
 	q := p.room
+	// list.Remove silently ignores an element that was removed before, so only the length shows whether it was there.
 	before := q.items.Len()
 	q.items.Remove(p.item)
 	if q.items.Len() == before {

@@ -2,11 +2,11 @@ package overload
 
 import "sync"
 
-// ceilings say up to how many sixteenths each class may fill a queue.
+// ceilings say how full a queue may be, in sixteenths of its limit, before it rejects a class. Bulk stops at half.
 var ceilings = [numClasses]int{Moderation: 16, Site: 15, Chat: 14, Arrival: 14, Bulk: 8}
 
-// A source is quiet while it holds at most 1/quietShare of a queue. The last sixteenth below a ceiling is
-// only for those, because hundreds of flooding rooms would leave almost nothing free.
+// A source is quiet while it holds at most 1/quietShare of a queue. For all other sources the ceiling is one sixteenth
+// lower. That reserves space for quiet rooms even while hundreds of others flood.
 const quietShare = 1024
 
 // A Source is where work comes from. Queues are shared fairly among sources.

@@ -25,44 +25,48 @@ const (
 
 // A Mark is what an edge knows of a client's last move. The zero value means that there was none.
 type Mark struct {
-	At        Time
-	Moves     uint8 // in a row; at maxMoves, it is not asked again during Cooldown
-	Requested bool  // this connection was asked at that time
+	At        Time  // when the client moved, or was asked to
+	Moves     uint8 // consecutive moves; at maxMoves, the client is not asked again during Cooldown
+	Requested bool  // At is the time of a request to this connection, not of a completed move
 }
 
-// RequestedAt returns the mark of a connection that is asked to move.
+// RequestedAt returns the mark of a connection that is asked to move. It sets Moves to the maximum, so that a client
+// that ignores the request is not asked again during Cooldown.
 func RequestedAt(now Time) Mark { return Mark{At: now, Moves: maxMoves, Requested: true} }
 
 // RedirectedAt returns the mark of a new connection that a busy edge asks to move. It is no part of a round.
 func RedirectedAt(now Time) Mark { return Mark{At: now, Moves: 1, Requested: true} }
 
-func (m Mark) active(now Time) bool { return m.At != 0 && now <= m.At+Cooldown }
+func (m Mark) inCooldown(now Time) bool { return m.At != 0 && now <= m.At+Cooldown }
 
 // MovePending reports whether the client was recently asked to move. If its connection ends now, that counts as a move.
 func (m Mark) MovePending(now Time) bool { return m.Requested && now <= m.At+moveTimeout }
 
-// Arrived returns the mark of a client that continues an earlier connection, whose mark was
-// last. Clients do not say why they reconnect, so while an edge of the pool is in a round,
-// every such client counts as moved.
-func (p *Planner) Arrived(now Time, last Mark, fromElsewhere bool) Mark {
-	if !last.active(now) {
-		last = Mark{}
+// Arrived records that a client has reconnected, and returns its new mark, given that of its previous connection.
+// Clients do not say why they reconnect. So every reconnect counts as a move while any edge of the pool (the edges
+// that can take each other's clients) is in a round, and for a few seconds afterwards.
+func (p *Planner) Arrived(now Time, previous Mark, fromOtherEdge bool) Mark {
+	if !previous.inCooldown(now) {
+		previous = Mark{}
 	}
 
 	poolInRound := p.movingAt != 0 && now <= p.movingAt+window
 	if !poolInRound {
-		return last
+		return previous
 	}
-	if fromElsewhere {
+
+	// Count the arrival for the current step, which has index 0. Load reports these counts, and they show the fuller edges
+	// that moving clients helps.
+	if fromOtherEdge {
 		p.arrived[0]++
 	}
 
 	// Only a client whose moves all belong to this edge's current round may be asked again soon.
-	movedBeforeRound := last.At != 0 && last.At < p.round.began
+	movedBeforeRound := previous.At != 0 && previous.At < p.round.began
 	if p.round.began == 0 || movedBeforeRound {
 		return Mark{At: now, Moves: maxMoves}
 	}
-	return Mark{At: now, Moves: min(last.Moves, maxMoves-1) + 1}
+	return Mark{At: now, Moves: min(previous.Moves, maxMoves-1) + 1}
 }
 
 // A Client has the facts that decide whether a connection is asked to move.
@@ -71,28 +75,28 @@ type Client struct {
 	Published Time // when it last published
 }
 
-// A Chooser chooses clients at one moment. It does not refer to its Planner.
+// A Chooser is a snapshot of what Choose needs from a Planner, so that Choose can run without the Planner's lock.
 type Chooser struct{ now, roundBegan Time }
 
 // Chooser returns the Chooser for now.
 func (p *Planner) Chooser(now Time) Chooser { return Chooser{now, p.round.began} }
 
-// Choose returns up to n clients to ask: idle ones, then those that publish, then those that
-// have landed on this edge during its round. After the round, these wait for Cooldown too.
+// Choose returns up to n clients to ask. It prefers idle clients, then those that have published recently, and last
+// those that have moved to this edge during its current round. All other clients in their Cooldown are skipped.
 func Choose[T any](c Chooser, n int, clients iter.Seq2[T, Client]) []T {
-	var idle, active, landed []T
+	var idle, publishing, movedHere []T
 	for id, client := range clients {
 		list := &idle
 		switch m := client.Mark; {
-		case m.active(c.now):
+		case m.inCooldown(c.now):
 			movedInRound := c.roundBegan != 0 && m.At >= c.roundBegan
 			stillMoving := c.now < m.At+moveDuration
 			if !movedInRound || stillMoving || m.Moves >= maxMoves {
 				continue
 			}
-			list = &landed
+			list = &movedHere
 		case client.Published != 0 && c.now < client.Published+idleAfter:
-			list = &active
+			list = &publishing
 		}
 
 		if len(*list) < n {
@@ -103,6 +107,6 @@ func Choose[T any](c Chooser, n int, clients iter.Seq2[T, Client]) []T {
 		}
 	}
 
-	all := slices.Concat(idle, active, landed)
+	all := slices.Concat(idle, publishing, movedHere)
 	return all[:min(n, len(all))]
 }

@@ -18,11 +18,11 @@ const StepEvery = time.Second
 
 // Durations, in seconds.
 const (
-	startDelay    = 8  // how long an excess must last before a round begins; the other edges' numbers are newer than this
+	startDelay    = 8  // how long an excess must last before a round begins; by then, the other edges have reported again
 	announceDelay = 2  // time for all edges to learn that a round has begun, so that they recognise moved clients
 	window        = 10 // period over which moves are counted, and within which an asked client should move
 	trialTimeout  = 15 // time for the emptier edges to report the clients of a trial
-	firstRest     = 15 // after a trial that has failed; it doubles each time
+	firstRest     = 15 // the pause after a failed trial; it doubles with each failure, up to maxRest
 	maxRest       = 600
 )
 
@@ -34,19 +34,19 @@ const (
 	maxPace   = 500  // and at most
 	pacePart  = 0.03 // share of the edge's clients that move per second, between minPace and maxPace
 	slowDown  = 5    // at most a fifth of the excess moves per second, because moves take time to show
-	// backlog bounds the unfinished moves, in seconds of the pace. Moves take longer when the
-	// region is overloaded, and more of them would make that worse.
+	// At most backlog seconds' worth of moves may be unfinished. Moves take longer when the region is overloaded, and more
+	// of them would make that worse.
 	backlog = 2
-	// minYield: moving helps if one client in so many reaches an emptier edge. A random balancer
-	// gives one in six when five edges become six, which is the smallest step that begins a round.
+	// Moving helps if at least one in minYield moved clients reaches an emptier edge. Behind a random load balancer, one
+	// in six does when five edges become six, which is the smallest change that begins a round.
 	minYield = 10
 )
 
-// beginAbove returns the number of sessions that is clearly more than a share. A random
-// balancer alone causes differences of about the square root.
+// beginAbove returns the number of sessions above which an edge with this fair share begins a round. The margin allows
+// for a random load balancer, which alone causes differences of about the square root of the share.
 func beginAbove(fair int) int { return fair + max(fair/5, 3*root(fair), 20) }
 
-// stopAt returns the number of sessions that is close enough to a share.
+// stopAt returns the number of sessions at which an edge with this fair share stops moving clients.
 func stopAt(fair int) int { return fair + max(fair/10, root(fair)) }
 
 func root(n int) int { return int(math.Sqrt(float64(n))) }
@@ -57,15 +57,15 @@ func root(n int) int { return int(math.Sqrt(float64(n))) }
 // only while the emptier edges report that clients arrive.
 type Planner struct {
 	state     rpc.EdgeLoad_State
-	pool      uint64
-	overSince Time // since when the edge has had clearly too many clients
-	restUntil Time
-	rest      Time // the length of the last rest after a failed trial
-	movingAt  Time // when an edge of the pool was last known to be in a round
+	pool      uint64 // identifies the pool: the edges of the region that can take this edge's clients
+	overSince Time   // since when the edge has had clearly too many clients
+	restUntil Time   // no round begins before this time
+	rest      Time   // the length of the last rest after a failed trial
+	movingAt  Time   // when an edge of the pool was last known to be in a round
 	round     round
 
-	left, arrived [window]uint32  // by step, the newest first
-	underWay      [window]request // by second, as a ring
+	left, arrived [window]uint32  // clients that moved away and moved here in each step; index 0 is the current step
+	underWay      [window]request // unfinished moves, indexed by the second of the request modulo window
 }
 
 // A request counts the clients that were asked in one second, and are still here.
@@ -77,8 +77,8 @@ type request struct {
 type round struct {
 	began       Time // 0: there is no round
 	announced   Time // when core first said that the pool is moving
-	requestedAt Time
-	unproven    int // clients that have left since moving was last seen to help
+	requestedAt Time // when a client was last asked to move
+	unproven    int  // clients that have left since moving was last seen to help
 }
 
 // Input is what the edge knows at a step.
@@ -117,7 +117,8 @@ func (p *Planner) Step(in Input) int {
 		p.restUntil = 0
 	}
 
-	// While a crowd arrives, every edge has more than the share that older numbers give.
+	// Core has calculated the fair share from earlier reports. While a crowd arrives, every edge's current count exceeds
+	// it, so use the reported count if that is lower.
 	sessions := min(in.Sessions, int(share.Sessions))
 	fair := int(share.Fair)
 	switch {
@@ -150,7 +151,8 @@ func (p *Planner) reset() {
 	p.restUntil = 0
 }
 
-// pace is Step during a round.
+// pace returns how many clients to ask in this step of a round. It ends the round if nobody was asked for
+// trialTimeout.
 func (p *Planner) pace(now Time, share *rpc.Share, sessions int) int {
 	r := &p.round
 	fair := int(share.Fair)
@@ -189,9 +191,9 @@ func (p *Planner) pace(now Time, share *rpc.Share, sessions int) int {
 	return max(0, min(pace, freeBacklog, (sessions-fair)/slowDown+1))
 }
 
-func (p *Planner) endRound(now Time, even bool) {
+func (p *Planner) endRound(now Time, balanced bool) {
 	switch {
-	case even:
+	case balanced:
 		p.reset()
 	case p.round.unproven >= trialSize:
 		p.rest = min(max(2*p.rest, firstRest), maxRest)
@@ -225,6 +227,7 @@ func (p *Planner) Left(requestedAt Time) {
 
 // Load returns what the edge reports to core.
 func (p *Planner) Load() *rpc.EdgeLoad {
+	// A new Planner has the zero state, which is reported as IDLE.
 	load := &rpc.EdgeLoad{State: max(p.state, rpc.EdgeLoad_IDLE)}
 	for i := range window {
 		load.Left += p.left[i]

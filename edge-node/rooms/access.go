@@ -106,10 +106,10 @@ func (a *access) bestCase() *access {
 	return &best
 }
 
-// needsSettings reports whether the user's role depends on settings that are not known.
+// needsSettings reports whether the room's settings must be loaded, because they might make the user a moderator.
 func (a *access) needsSettings() bool { return a.bestCase().standing().Role != a.standing().Role }
 
-// newestSettings, as the argument fresh of load, rules out a stale read.
+// newestSettings is passed to load to rule out a stale read.
 const newestSettings = true
 
 // load reads the settings from core if they are needed. A moderator's action waits for the newest ones. Other reads
@@ -135,7 +135,7 @@ func (a *access) load(ctx context.Context, fresh bool) *protocol.Error {
 	return nil
 }
 
-// standing returns who the user is in the room.
+// standing returns the user's role and ranks in the room. Every decision includes them, so it asks about a plain join.
 func (a *access) standing() rights.Decision { return a.decide(rights.Join, rights.Target{}) }
 
 // may reports whether an action without a target is allowed.

@@ -12,7 +12,7 @@ import (
 
 // A gate is a question to the admission check, with the policy that applies to it.
 type gate struct {
-	policy string // empty: the check is not queried
+	policy string // whether users pass (Open) or not (Closed) while the check is down; empty: it is not queried
 	admission.Query
 }
 
@@ -41,7 +41,8 @@ func JoinQuery(claims *auth.Claims, policy *rpc.Policy, room string) admission.Q
 	return admission.Query{User: claims.User, Name: claims.Name, Room: room, Role: d.Role, Tags: claims.Tags}
 }
 
-// knownAdmission returns the admission check's decision about a caller, if that needs no request.
+// knownAdmission returns the admission check's decision if it is available without a request. If known is false, the
+// caller must use awaitAdmission.
 func (s *Service) knownAdmission(c Caller, room string, policy *rpc.Policy) (refusal *protocol.Error, known bool) {
 	for _, g := range s.gates(c, room, policy) {
 		refusal, known = s.admission.Known(g.policy, g.Query)

@@ -82,8 +82,8 @@ func (b Backend) Moderate(ctx context.Context, claims *auth.Claims, m *wire.Mode
 	return command.Run(ctx)
 }
 
-// TakeOut removes a user from a room, on all edges. The user may come back after kickDuration. The
-// reply has no end if the user is banned.
+// TakeOut kicks a user from a room, on all edges. The user may come back after kickDuration. If the user is banned
+// already, the reply has no UntilMs.
 func (b Backend) TakeOut(ctx context.Context, claims *auth.Claims, room, user, reason string) (*wire.Moderated, *protocol.Error) {
 	a, err := b.svc.access(request{claims}, room)
 	if err != nil {
@@ -98,13 +98,14 @@ func (b Backend) TakeOut(ctx context.Context, claims *auth.Claims, room, user, r
 	}
 
 	defer b.svc.admission.Invalidate(user, room)
+	// prepare gives the command this rank only from rpc.LevelBackEnd on, where core has an action for kicks.
 	if command.forCore.GetRank() == uint32(rpc.Rank_BACK_END) {
 		command.forCore.Action = rpc.ActionOut
 		return command.Run(ctx)
 	}
 
-	// Below rpc.LevelBackEnd it is a short ban. That would replace a longer one, which has taken
-	// the user out already.
+	// Below rpc.LevelBackEnd, a kick is sent as a short ban, which must not replace a longer one. To find out whether
+	// there is one, list the members on the user's behalf: core refuses that for a banned user.
 	rank := rights.NamedRank(user, a.room.Policy, nil)
 	page, failed := b.svc.core.ListMembers(ctx, &rpc.MembersRequest{Room: room, Limit: 1, User: user, Rank: uint32(rank)})
 	if failed != nil {

@@ -78,8 +78,8 @@ func (j *queuedPublish) tags() []string {
 	return nil
 }
 
-// onHookResponse applies the hook's response. The policy decides only if the hook has failed, not if this
-// edge is overloaded.
+// onHookResponse applies the hook's response. If the hook has failed, the room's policy decides whether the message
+// passes. If this edge was too busy to call the hook, the message is refused. In report mode, neither refuses it.
 func (j *queuedPublish) onHookResponse(response rules.HookResponse, outcome backend.Outcome) {
 	if outcome == backend.Overloaded && !j.verdict.Report {
 		j.err = overloaded("too many messages are waiting for the moderation hook; send the message again", 500)

@@ -12,8 +12,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// placeComment checks a message's position in a video, and adds it to the draft. The message is malformed if there is
-// an error. A refusal depends on the room's policy, so the message may still be the retry of a stored one.
+// placeComment checks a message's position in a video, and adds it to the draft. It returns at most one of two errors.
+// The first means that the room's current policy or settings refuse the message, which may still be the retry of a
+// stored one. The second means that the message is malformed, so it cannot have been stored.
 func placeComment(d *draft, p *protocol.Publish, imported bool) (refusal, _ *protocol.Error) {
 	track := rpc.IsTrack(d.policy, d.room)
 	if p.Danmaku == nil {

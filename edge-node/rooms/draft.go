@@ -20,7 +20,7 @@ import (
 // A draft is a message that is well formed.
 type draft struct {
 	room        string
-	rateKey     string // of the caller in the room
+	rateKey     string // identifies the caller's rate limit in this room
 	message     upstream.Message
 	newKey      bool // this edge has made the key, so the message is no retry
 	roleUnknown bool // the sender may be a moderator according to room settings that this edge does not have
@@ -34,7 +34,7 @@ type draft struct {
 	refusal     *protocol.Error // why the message is refused, unless it is stored already
 	trace       trace.Context   // the message's span, or else its sender's
 
-	application string // as in rpc.Moderate
+	application string // the prefix of the token's issuer, which selects its part of the audit log
 }
 
 // A role is one of protocol.Roles.
@@ -49,8 +49,9 @@ type author struct {
 	imported   bool // the user has written the message elsewhere
 }
 
-// admit checks a message's form, and whether the user may publish it. It returns an error only if
-// the message cannot have been stored, or if the caller must not learn whether it was.
+// admit checks a message's form, and whether the user may publish it. Most refusals are returned in d.refusal, because
+// the message may be the retry of a stored one, which must be acknowledged. admit returns an error only if the message
+// cannot have been stored, or if the caller must not learn whether it was.
 func (s *Sender) admit(p *protocol.Publish, as author) (d draft, err *protocol.Error) {
 	if d.room, err = s.Room(p.Room); err != nil {
 		return d, err
@@ -73,7 +74,7 @@ func (s *Sender) admit(p *protocol.Publish, as author) (d draft, err *protocol.E
 	}
 	reserved := slices.ContainsFunc(a.room.Policy.GetReservedKinds(), func(kind string) bool { return kind == string(p.Kind) })
 	decision, denied := a.check(action, rights.Target{User: as.user, Reserved: reserved})
-	if decision.Foreign {
+	if decision.Foreign { // the caller must not learn whether the message is stored
 		return d, denied
 	}
 

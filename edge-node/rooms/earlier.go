@@ -28,9 +28,9 @@ const (
 // oldestMade is the earliest possible Post.Made. A time in seconds would be before it.
 var oldestMade = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// findEarlier decides the messages that were made so long ago that core no longer remembers
-// their keys. They may have been published already: then the room's history has them. Keys
-// of the last minutes are left to core, which also sees what is published meanwhile.
+// findEarlier detects retries of messages that are so old that core no longer remembers their keys. It searches the
+// rooms' histories, and sets the field decided of each post that must not be sent. Newer messages need no search,
+// because core recognises their keys when they are published.
 func (r *posts) findEarlier(ctx context.Context) {
 	rooms := make(map[string][]*post)
 	for i := range r.list {
@@ -94,7 +94,7 @@ func (r *posts) findIn(ctx context.Context, room string, list []*post) {
 	for i, p := range list {
 		stored := found.GetKeys()[i]
 		switch {
-		case stored.GetLost():
+		case stored.GetLost(): // not found, but the history no longer goes back far enough to be sure
 			p.tooLate()
 		case stored.GetSeq() == 0: // it was not published before, so it is sent now
 		case stored.GetBody() != bodyHash(&p.message):

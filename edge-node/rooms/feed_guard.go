@@ -44,10 +44,11 @@ type FeedGuard struct {
 	settings atomic.Pointer[hub.Settings] // as of the last check
 }
 
-// Start lets a reader into the feed if it may read it, and then keeps querying core. A reader stays while core does
-// not respond. Start does not block.
+// Start checks in the background whether the caller may read the feed, and passes the result to reader.Enter. It then
+// repeats the check every banCheckEvery. If core does not respond to a repeated check, the reader stays.
 func (g *FeedGuard) Start(c Caller, reader FeedReader) {
 	if !g.svc.start(func() { g.run(g.svc.ctx, c, reader) }) {
+		// The service is closed. AsError(nil) is the generic Unavailable error.
 		reader.Enter(AsError(nil))
 	}
 }

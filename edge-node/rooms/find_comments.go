@@ -56,6 +56,7 @@ func (b Backend) FindComments(ctx context.Context, room string, keys []CommentKe
 		}
 		asked[k] = true
 
+		// A publish with VerdictRefused stores nothing. Core only reports whether it has the key.
 		m := &upstream.Message{
 			User: k.User, Key: importKey(place), Danmaku: protocol.AppendDanmaku(nil, place),
 			Verdict: rpc.VerdictRefused, Settings: b.svc.settings.lastKnown(room).Digest(), Service: true,
@@ -93,7 +94,8 @@ type StoredText struct {
 	Original bool
 }
 
-// CommentTexts returns the texts of comments by seq. They are only for comparison: it checks no rights.
+// CommentTexts returns the texts of comments by seq. It checks no rights, so callers may compare the texts but not
+// show them.
 func (b Backend) CommentTexts(ctx context.Context, room string, seqs []uint64) (map[uint64]StoredText, *protocol.Error) {
 	ctx, cancel := context.WithTimeout(ctx, findCommentsTimeout)
 	defer cancel()
@@ -107,8 +109,8 @@ func (b Backend) CommentTexts(ctx context.Context, room string, seqs []uint64) (
 		}
 
 		// One page covers all the wanted seqs that are close to the first one.
-		near, _ := slices.BinarySearch(seqs, seqs[0]+protocol.MaxHistory)
-		limit := uint32(seqs[near-1] - seqs[0] + 1)
+		seqsInPage, _ := slices.BinarySearch(seqs, seqs[0]+protocol.MaxHistory)
+		limit := uint32(seqs[seqsInPage-1] - seqs[0] + 1)
 		page, err := b.svc.core.ReadHistory(ctx, &rpc.HistoryRequest{Room: room, From: seqs[0], Limit: limit, MaxBytes: pageBytes})
 		if err != nil || page.GetCount() == 0 || page.GetStart() != seqs[0] {
 			return nil, cannotLookUp()
@@ -130,6 +132,7 @@ func (b Backend) CommentTexts(ctx context.Context, room string, seqs []uint64) (
 				return nil, DamagedPage()
 			}
 			text := m.GetText()
+			// Word lists mask with asterisks, but a moderation hook may replace the text with anything.
 			mayBeMasked := hook || strings.Contains(text, "*")
 			texts[seq] = StoredText{Text: text, Original: text != "" && !mayBeMasked}
 			seqs = seqs[1:]
@@ -138,6 +141,6 @@ func (b Backend) CommentTexts(ctx context.Context, room string, seqs []uint64) (
 	return texts, nil
 }
 
-// HasStableCopyIDs reports whether copies of live messages may have ids without an epoch. Before that, an edge of the
-// previous release could repeat the copy, and would not recognise them.
+// HasStableCopyIDs reports whether live messages that are copied into a track may get ids without an epoch. Below
+// rpc.LevelImports, an older edge could repeat the copy, and would not recognise comments with such ids as duplicates.
 func (b Backend) HasStableCopyIDs() bool { return b.svc.reached(rpc.LevelImports) }

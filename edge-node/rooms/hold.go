@@ -42,12 +42,14 @@ func (j *queuedPublish) blockOrHold() (waits bool) {
 	}
 
 	held := &heldPublish{queuedPublish: j}
+	// Below this level there is no review queue, so the message goes only to the moderation feed.
 	if !svc.reached(rpc.LevelSettings) {
 		j.err = held.tellFeed()
 		return j.err == nil
 	}
 
-	// Core does not apply slow mode to held messages, so this edge does.
+	// Core does not apply slow mode to held messages, so this edge does. The feed's name in the key gives them their own
+	// bucket, because send has already charged this message to the room's.
 	if !m.Service {
 		held.tooSoon = svc.rates.allowSlow(rateKey(m.User, protocol.FeedRoom(room)), room, m, j.policy, time.Now())
 	}
@@ -63,7 +65,8 @@ type heldPublish struct {
 	item    *wire.ReviewItem // nil below rpc.LevelSettings
 }
 
-// command returns the hold. Its item has the message in the form that an approval publishes.
+// command returns the command that adds the message to the review queue, in the form that an approval publishes. If
+// slow mode refuses the message, the command only asks whether the queue has it already.
 func (j *heldPublish) command(text []byte, shadow bool) *rpc.Moderate {
 	m := &j.message
 	v := &j.verdict
@@ -75,6 +78,7 @@ func (j *heldPublish) command(text []byte, shadow bool) *rpc.Moderate {
 		Rule: v.Set, Match: validText(v.Match), Categories: v.Categories, Reason: validText(v.reason),
 	}}
 
+	// If the name or the text is masked, core needs the hash of the original to recognise a retry.
 	if v.name != "" || !bytes.Equal(text, m.Text) {
 		held.Origin = bodyHash(m)
 	}
@@ -106,7 +110,7 @@ func (j *heldPublish) queued(r *rpc.Result) {
 		j.err = j.tooSoon
 	case code != protocol.OK:
 		j.err = publishError(code, r)
-	case item.GetState() == protocol.StateApproved:
+	case item.GetState() == protocol.StateApproved: // this is a retry, and a moderator has approved the first copy
 		m := item.GetMessage()
 		j.stored = &rpc.Result{
 			Seq: m.GetSeq(), TimeMs: m.GetTimeMs(), Epoch: r.GetEpoch(), Duplicate: true, Shadow: m.GetShadow(), Masked: m.GetText() != string(j.message.Text),

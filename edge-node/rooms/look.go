@@ -10,8 +10,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// LookAtRooms returns the heads and the numbers of members of rooms, in the order of names.
-// A room that the user may not look at has a code.
+// LookAtRooms returns the head and the member count of each named room, in the same order. If the user may not look at
+// a room, its entry has only an error code.
 func (b Backend) LookAtRooms(ctx context.Context, claims *auth.Claims, names []string) ([]*rpc.RoomGlance, *protocol.Error) {
 	s := b.svc
 	caller := request{claims}
@@ -51,7 +51,7 @@ func (b Backend) LookAtRooms(ctx context.Context, claims *auth.Claims, names []s
 	// Core has reported the user's appointments and bans, so the rights can be decided now.
 	for i, room := range res.GetRooms() {
 		a := &accesses[i]
-		if room.GetAppointed() {
+		if room.GetAppointed() { // the room's settings make the user a moderator, which is what bestCase assumes
 			a = a.bestCase()
 		}
 		a.room.Sanctions = reportedBan{room.GetBan()}

@@ -8,7 +8,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// An Entry is the permission to begin a join. RightsIn decides when the room is loaded.
+// An Entry is the permission to begin a join. RightsIn makes the final decision once the room is loaded.
 type Entry struct {
 	Rank    rpc.Rank
 	History bool // the user may read the history
@@ -49,7 +49,8 @@ var abilities = [...]struct {
 	{hub.CanRetractOwn, rights.RetractOwn},
 }
 
-// RightsIn returns a member's rights in a room, or an error if the member may not be there. feed is that of its Entry.
+// RightsIn returns a member's rights in a room, or an error if the member may not be there. The argument feed is
+// Entry.Feed from MayJoin: nil unless the room is a moderation feed.
 func (s *Service) RightsIn(claims *auth.Claims, r *hub.Room, feed *FeedGuard) (hub.Rights, *protocol.Error) {
 	a := s.newAccess(claims, r.Name(), r.Name(), r)
 	if feed != nil {

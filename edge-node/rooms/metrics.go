@@ -11,7 +11,7 @@ import (
 )
 
 type metrics struct {
-	overloaded   prometheus.Counter // of refused
+	overloaded   prometheus.Counter // the series of refused for the reason Overloaded, cached because it is hot
 	published    prometheus.Counter
 	reactions    prometheus.Counter
 	panics       prometheus.Counter
@@ -61,7 +61,7 @@ func newMetrics(reg prometheus.Registerer, waiting *atomic.Int64) (*metrics, err
 		m.items.WithLabelValues(kind)
 	}
 	for _, code := range protocol.Codes() {
-		if code >= protocol.CloseDraining {
+		if code >= protocol.CloseDraining { // these codes close connections, and never refuse a command
 			continue
 		}
 		m.refused.WithLabelValues(code.Name())

@@ -16,17 +16,19 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// A Command is a command of a moderator, or one that members may send too.
+// A Command is a moderation command, such as a ban. Ordinary members may send some of them, such as a report.
 type Command struct {
 	access
 	caller     Caller
 	fromClient *wire.Moderate
-	forCore    *rpc.Moderate // nil until the command has been checked
-	// Below rpc.LevelSettings, an approval has the message that it publishes.
+	forCore    *rpc.Moderate // set by prepare; nil while the checks still wait for the room's settings
+	// held is the message that an approval publishes. It is set only below rpc.LevelSettings, where core has no review
+	// queue and the edge publishes the approved message itself.
 	held *upstream.Message
 }
 
-// Moderate checks a command, as far as that is possible without waiting.
+// Moderate creates a Command and checks it. If the caller's rights depend on room settings that this edge does not
+// have, the checks are left to Run, which can wait for core.
 func (s *Service) Moderate(caller Caller, m *wire.Moderate) (*Command, *protocol.Error) {
 	a, err := s.access(caller, m.GetRoom())
 	c := &Command{access: a, caller: caller, fromClient: m}
@@ -36,11 +38,13 @@ func (s *Service) Moderate(caller Caller, m *wire.Moderate) (*Command, *protocol
 	return c, err
 }
 
-// Waits reports whether the command needs Run. All others can use Send.
+// Waits reports whether the caller must use the blocking Run instead of Send. That is the case if the command is not
+// checked yet, or if its action needs a call to the shard's leader.
 func (c *Command) Waits() bool { return c.forCore == nil || rpc.NeedsLeader(c.forCore.GetAction()) }
 
 // Run carries out the command, and waits for the outcome.
 func (c *Command) Run(ctx context.Context) (*wire.Moderated, *protocol.Error) {
+	// Only a moderator's command gets priority. One that is not checked yet counts as a member's.
 	slot := slotFor(c.name, c.forCore.GetRank() != uint32(rpc.Rank_MEMBER))
 	if err := c.svc.rates.allowCall(c.caller, slot.Class); err != nil {
 		return nil, err
@@ -56,9 +60,12 @@ func (c *Command) Run(ctx context.Context) (*wire.Moderated, *protocol.Error) {
 		}
 	}
 
+	// The command is checked by now, so Waits only says whether it needs the leader.
 	if c.Waits() {
 		return c.runAtLeader(ctx)
 	}
+
+	// With an empty room name, the admission check is only asked whether the caller may connect.
 	if err := c.svc.awaitAdmission(ctx, c.caller, ""); err != nil {
 		return nil, err
 	}
@@ -66,36 +73,37 @@ func (c *Command) Run(ctx context.Context) (*wire.Moderated, *protocol.Error) {
 }
 
 // prepare checks the rights and the arguments of the command, and converts it for core.
-func (c *Command) prepare(needs rights.Action) *protocol.Error {
+func (c *Command) prepare(requiredRight rights.Action) *protocol.Error {
 	s := c.svc
 	in := c.fromClient
 
-	if in.GetAction() == protocol.Retract && !c.may(needs) && c.may(rights.RetractOwn) {
-		needs = rights.RetractOwn
+	// A member who may not retract other users' messages may still be allowed to retract their own.
+	if in.GetAction() == protocol.Retract && !c.may(requiredRight) && c.may(rights.RetractOwn) {
+		requiredRight = rights.RetractOwn
 	}
-	if err := c.require(needs); err != nil {
+	if err := c.require(requiredRight); err != nil {
 		return err
 	}
-	if err := cmp.Or(s.checkModerate(c.claims, in), c.checkPrefix(needs)); err != nil {
+	if err := cmp.Or(s.checkModerate(c.claims, in), c.checkPrefix(requiredRight)); err != nil {
 		return err
 	}
 
 	// The rank in the target's token is known only if the target is in the room on this edge.
 	target := rights.Target{User: in.GetUser()}
-	present := false
+	targetIsHere := false
 	if c.local != nil && target.User != "" {
-		target.Rank, present = c.local.RankOf(target.User)
+		target.Rank, targetIsHere = c.local.RankOf(target.User)
 	}
-	if _, err := c.check(needs, target); err != nil {
+	if _, err := c.check(requiredRight, target); err != nil {
 		return err
 	}
 
 	m := c.newModerate(in.GetAction())
-	m.TargetChecked = present && s.reached(rpc.LevelModeration)
+	m.TargetChecked = targetIsHere && s.reached(rpc.LevelModeration)
 
 	// Below rpc.LevelBackEnd, a back end acts with an owner's rank, which must suffice too.
-	sanctions := needs == rights.Sanction || needs == rights.Kick
-	if sanctions && !s.reached(rpc.LevelBackEnd) {
+	isSanction := requiredRight == rights.Sanction || requiredRight == rights.Kick
+	if isSanction && !s.reached(rpc.LevelBackEnd) {
 		targetRank := max(target.Rank, rights.NamedRank(target.User, c.room.Policy, nil))
 		if why := rights.CheckRank(rights.Sanction, rpc.Rank(m.Rank), targetRank); why != "" {
 			return protocol.Errorf(protocol.Forbidden, "%s", why)
@@ -111,12 +119,12 @@ func (c *Command) prepare(needs rights.Action) *protocol.Error {
 	m.Reason = s.rules.MaskName(c.name, c.room.Policy, in.GetReason())
 
 	switch {
-	case needs == rights.Report: // only moderators see its reason
+	case requiredRight == rights.Report: // only moderators see its reason
 		m.Reason = in.GetReason()
 		m.ReadOnly = !c.may(rights.Publish) && !c.may(rights.Moderate) && !c.claims.Service
-	case needs == rights.RetractOwn && m.Reason != "":
+	case requiredRight == rights.RetractOwn && m.Reason != "":
 		return protocol.Errorf(protocol.BadArgument, "only moderators can give a reason for a retraction; leave it out")
-	case needs == rights.RetractOwn:
+	case requiredRight == rights.RetractOwn:
 		m.Action = rpc.ActionRetractOwn
 	}
 
@@ -126,16 +134,16 @@ func (c *Command) prepare(needs rights.Action) *protocol.Error {
 
 // checkPrefix applies to token issuers that are confined to user ids with a prefix. It refuses a request whose target
 // lacks that prefix, because the command would not reach the intended user. Guests have no prefix.
-func (c *Command) checkPrefix(needs rights.Action) *protocol.Error {
+func (c *Command) checkPrefix(requiredRight rights.Action) *protocol.Error {
 	_, isRequest := c.caller.(request)
 	user := c.fromClient.GetUser()
-	if !isRequest || needs == rights.Moderate || user == "" || c.claims.Reaches(user) || strings.HasPrefix(user, auth.GuestPrefix) {
+	if !isRequest || requiredRight == rights.Moderate || user == "" || c.claims.Reaches(user) || strings.HasPrefix(user, auth.GuestPrefix) {
 		return nil
 	}
 	return protocol.Errorf(protocol.Forbidden, "the token's issuer is confined to the users that begin with %s", c.claims.Prefix)
 }
 
-// newModerate returns the start of a command for core.
+// newModerate returns a command for core in which only the room, the action and the actor are filled in.
 func (a *access) newModerate(action string) *rpc.Moderate {
 	rank := a.standing().Authority
 	if !a.svc.reached(rpc.LevelBackEnd) {
@@ -144,7 +152,8 @@ func (a *access) newModerate(action string) *rpc.Moderate {
 	return &rpc.Moderate{Room: a.name, Action: action, Actor: a.claims.User, Rank: uint32(rank), ActorIsService: a.claims.Service, Application: a.svc.application(a.claims)}
 }
 
-// application returns the value of rpc.Moderate.Application for a caller.
+// application returns the prefix of the caller's token issuer, which selects its part of the audit log. It is empty
+// below rpc.LevelModeration.
 func (s *Service) application(claims *auth.Claims) string {
 	if !s.reached(rpc.LevelModeration) {
 		return ""
@@ -152,6 +161,7 @@ func (s *Service) application(claims *auth.Claims) string {
 	return claims.Prefix
 }
 
+// checkModerate validates a command's arguments, and checks that the cluster supports its action.
 func (s *Service) checkModerate(claims *auth.Claims, m *wire.Moderate) *protocol.Error {
 	if err := protocol.CheckModerateCommand(m); err != nil {
 		return AsError(err)
@@ -160,21 +170,21 @@ func (s *Service) checkModerate(claims *auth.Claims, m *wire.Moderate) *protocol
 		return protocol.Errorf(protocol.Unsupported, "not all servers can remove everything that a user wrote, because they are being upgraded; retract single messages until then")
 	}
 
-	a, _ := rpc.ActionOf(m.GetAction())
-	if !a.NeedsLeader { // core checks the level of the others
-		if err := s.require(rpc.ActionFeature(a.Name)); err != nil {
+	actionInfo, _ := rpc.ActionOf(m.GetAction())
+	if !actionInfo.NeedsLeader { // for the other actions, callLeader and core check the level
+		if err := s.require(rpc.ActionFeature(actionInfo.Name)); err != nil {
 			return err
 		}
 	}
 
 	// A sanction that covers a pattern of rooms cannot be lifted in one room. This is checked only for the caller's
 	// own users, because the refusal would reveal the sanction of another application's user.
-	if a.Lifts != "" && claims.Reaches(m.GetUser()) {
-		switch covering := s.core.State().GetSanctions().Covering(m.GetRoom(), m.GetUser(), a.Lifts); {
+	if actionInfo.Lifts != "" && claims.Reaches(m.GetUser()) {
+		switch covering := s.core.State().GetSanctions().Covering(m.GetRoom(), m.GetUser(), actionInfo.Lifts); {
 		case covering.GetRank() == uint32(rpc.Rank_BACK_END):
-			return protocol.Errorf(protocol.Forbidden, "the application has given this %s, for all rooms of %s; it can only be lifted for all of them", a.Lifts, covering.GetRooms())
+			return protocol.Errorf(protocol.Forbidden, "the application has given this %s, for all rooms of %s; it can only be lifted for all of them", actionInfo.Lifts, covering.GetRooms())
 		case covering != nil:
-			return protocol.Errorf(protocol.Forbidden, "an operator has given this %s, for all rooms of %s; ask the operator to lift it", a.Lifts, covering.GetRooms())
+			return protocol.Errorf(protocol.Forbidden, "an operator has given this %s, for all rooms of %s; ask the operator to lift it", actionInfo.Lifts, covering.GetRooms())
 		}
 	}
 	return nil
@@ -195,6 +205,8 @@ func (c *Command) Send(done func(*wire.Moderated, *protocol.Error)) *protocol.Er
 
 		s.met.moderated.WithLabelValues(m.GetAction()).Inc()
 		reply := &wire.Moderated{Room: m.GetRoom(), Action: m.GetAction(), Seq: r.GetSeq()}
+		// Report when a timed sanction ends. The duration of slow mode is an interval, so it has no end. Neither has the kick
+		// of a user who is banned already, which core reports as a duplicate.
 		hasLongerBan := m.GetAction() == rpc.ActionOut && r.GetDuplicate()
 		hasEnd := m.GetDurationMs() != 0 && m.GetAction() != protocol.Slow && c.held == nil
 		if hasEnd && !hasLongerBan {
@@ -210,7 +222,8 @@ func (c *Command) Send(done func(*wire.Moderated, *protocol.Error)) *protocol.Er
 	return s.core.Moderate(m, func(r *rpc.Result) { c.purgeFeed(r, onResult) })
 }
 
-// purgeFeed repeats a purge in the moderation feed, and passes on the result of both. r is that of the command.
+// purgeFeed takes core's result r for the command. If the command has purged a user's messages, it purges them from
+// the moderation feed too, and calls done with the combined result. Otherwise it passes r on.
 func (c *Command) purgeFeed(r *rpc.Result, done func(*rpc.Result)) {
 	purge := rpc.FeedPurge(c.forCore, protocol.Code(r.GetCode()))
 	if purge == nil {
@@ -225,7 +238,7 @@ func (c *Command) purgeFeed(r *rpc.Result, done func(*rpc.Result)) {
 	}
 }
 
-// await is Send for a caller that can wait.
+// await sends the command to core, and blocks until the outcome is known or ctx ends.
 func (c *Command) await(ctx context.Context) (*wire.Moderated, *protocol.Error) {
 	type outcome struct {
 		reply *wire.Moderated
@@ -256,6 +269,7 @@ func (c *Command) refusal(r *rpc.Result) *protocol.Error {
 		return moderateError(code, r)
 	}
 
+	// What remains is an approved message that core has refused to publish.
 	err := publishError(code, r) // the error that the author would get
 	if code == protocol.Muted || code == protocol.Banned {
 		err.Message = fmt.Sprintf("the message's author is %s in this room; lift that first", code)

@@ -61,10 +61,10 @@ type moderationFeed struct {
 	rates    *limit.Table
 }
 
-// item returns a message's item for the moderation feed, or nil if moderators need not see
-// it. It reports the action that was taken or, if there was none, what rules in report mode
-// would have done. queued is the id of a held message in the review queue, or 0.
-func (f *moderationFeed) item(room string, m *upstream.Message, v *verdict, queued uint64) *upstream.Message {
+// item returns a message's item for the moderation feed, or nil if moderators need not see it. It reports the action
+// that was taken or, if there was none, what rules in report mode would have done. reviewID is the id of a held
+// message in the review queue, or 0.
+func (f *moderationFeed) item(room string, m *upstream.Message, v *verdict, reviewID uint64) *upstream.Message {
 	var kind string
 	finding := &v.Finding
 	switch v.Action {
@@ -94,7 +94,7 @@ func (f *moderationFeed) item(room string, m *upstream.Message, v *verdict, queu
 	details := &moderationItem{
 		Room: room, Key: string(m.Key), Kind: string(m.Kind), Action: finding.Action.String(), Severity: finding.Severity,
 		Categories: finding.Categories, Set: finding.Set, Rules: finding.Rules, Reason: v.reason, Data: m.Data,
-		Rule: v.rule(), Match: finding.Match, Item: queued,
+		Rule: v.rule(), Match: finding.Match, Item: reviewID,
 	}
 	text, data := details.fit(string(m.Text), f.size(room))
 
@@ -108,8 +108,9 @@ func (f *moderationFeed) size(room string) int {
 	return int(f.policies.of(protocol.FeedRoom(room)).GetMessageBytes())
 }
 
-// fit shortens the item to the size of one message. It drops the data first, because
-// people cannot read it, then the reason, and then truncates the text.
+// fit returns the text and the item's JSON, shortened to limit bytes together. It first drops the message's data,
+// because people cannot read it. It drops the reason only if the text would otherwise fall below minText. Then it
+// truncates the text.
 func (n *moderationItem) fit(text string, limit int) (_ string, data []byte) {
 	// encode updates data, and returns the number of bytes above the limit.
 	encode := func() int {
@@ -132,7 +133,7 @@ func (n *moderationItem) fit(text string, limit int) (_ string, data []byte) {
 
 	if excess > 0 {
 		n.Truncated = true
-		excess = encode()
+		excess = encode() // the flag Truncated takes space too
 		text = rules.TruncateText(text, max(len(text)-excess, min(minText, len(text))))
 	}
 	return text, data
@@ -156,7 +157,7 @@ func (f *moderationFeed) report(room string, item *upstream.Message) {
 
 // OnResult implements upstream.Owner.
 func (f *moderationFeed) OnResult(_ *upstream.Publish, r *rpc.Result) {
-	if code := protocol.Code(r.GetCode()); code != protocol.OK && code != protocol.KeyConflict {
+	if code := protocol.Code(r.GetCode()); code != protocol.OK && code != protocol.KeyConflict { // a conflict means that it is stored already
 		f.lost(code)
 	}
 }

@@ -28,7 +28,7 @@ type Post struct {
 type post struct {
 	*Post
 	draft
-	decided *Outcome // nil: the message is sent
+	decided *Outcome // set if the outcome is known without sending the message to core
 	outcome Outcome
 	settled bool // the outcome is known
 }
@@ -44,7 +44,7 @@ type posts struct {
 
 	// Guarded by sender.mu.
 	list      []post
-	unsettled int             // outcomes that are awaited, and 1 while messages are being sent
+	unsettled int             // the number of awaited outcomes, plus 1 until all messages have been sent
 	stuck     map[string]bool // rooms in which a message was refused temporarily
 }
 
@@ -78,15 +78,15 @@ func (b Backend) Post(ctx context.Context, claims *auth.Claims, list []Post) []O
 // refusedForSettings returns the messages that were evaluated by outdated settings, and those behind them,
 // with their indexes.
 func refusedForSettings(list []Post, outcomes []Outcome) (retries []Post, indexes []int) {
-	rooms := map[string]bool{}
+	changedRooms := map[string]bool{}
 	for i, o := range outcomes {
 		if o.Err == nil {
 			continue
 		}
 
-		behindRefused := o.Err.Code == protocol.OutOfOrder && rooms[list[i].Room]
+		behindRefused := o.Err.Code == protocol.OutOfOrder && changedRooms[list[i].Room]
 		if o.Err.Code == protocol.SettingsChanged || behindRefused {
-			rooms[list[i].Room] = true
+			changedRooms[list[i].Room] = true
 			retries = append(retries, list[i])
 			indexes = append(indexes, i)
 		}

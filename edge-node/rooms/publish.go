@@ -131,7 +131,8 @@ func (s *Sender) send(p *protocol.Publish, d *draft, now time.Time) *protocol.Er
 	svc := s.svc
 	claims := s.publisher.Claims()
 
-	var tooSoon *protocol.Error // from rpc.LevelSlowMode on, this only predicts core's response
+	// Slow mode. Where core enforces it, this edge only predicts the refusal, and still sends the message.
+	var tooSoon *protocol.Error
 	if d.refusal == nil && !claims.Service {
 		tooSoon = svc.rates.allowSlow(d.rateKey, d.room, &d.message, d.policy, now)
 		if tooSoon != nil && !svc.coreAppliesSlowMode(d) {
@@ -153,6 +154,7 @@ func (s *Sender) send(p *protocol.Publish, d *draft, now time.Time) *protocol.Er
 	if tooSoon != nil {
 		out.Class = overload.Bulk // core will probably refuse it
 	}
+	// Publishes with the same Line stay in order even if one of them fails.
 	if p.Order != 0 || s.isRequest {
 		out.Line = s
 	}
@@ -190,7 +192,7 @@ func (s *Sender) sendToCore(out *upstream.Publish, m *upstream.Message, v *verdi
 		// Core recognises a retry by the hash of the original, so take it before the name is masked.
 		m.Origin = bodyHash(m)
 		m.Name = v.name
-		out.Sent = string(m.Text)
+		out.Sent = string(m.Text) // lets settleMasked see that only the name was masked
 	}
 	if v.Action == filter.Pass && v.Reported.Action == filter.Pass {
 		return s.push(out, m)
@@ -220,7 +222,8 @@ func (s *Sender) sendToCore(out *upstream.Publish, m *upstream.Message, v *verdi
 
 // push queues a message for its shard. Caller holds mu.
 func (s *Sender) push(out *upstream.Publish, m *upstream.Message) *protocol.Error {
-	// A message may overtake blocked ones of a lower priority, but never this sender's own earlier messages.
+	// A message may overtake blocked ones of a lower priority, but never this sender's own earlier messages. So raise
+	// Overtakes towards the message's priority, and stop at the first level at which the sender has unanswered ones.
 	priority := rpc.PriorityOf(rpc.Rank(m.Rank), m.Reserved)
 	mayOvertake := out.Overtakes < priority && out.Class != overload.Bulk && s.svc.reached(rpc.LevelOverload)
 	for mayOvertake && out.Overtakes < priority && s.pending[out.Overtakes] == 0 {
@@ -265,6 +268,8 @@ func (s *Sender) acknowledgeLocked(p *upstream.Publish, r *rpc.Result) {
 	shadowed := r.GetShadow() || p.Shadow && !o.Duplicate
 	o.Shadow = shadowed && s.publisher.Claims().Service
 
+	// A duplicate reports how the first copy was stored. If that was masked, settleMasked fetches its text and calls
+	// Settled.
 	if o.Duplicate && svc.reached(rpc.LevelLookUp) { // the rules may have changed since the first copy
 		if !r.GetMasked() {
 			o.Masked, o.Rule = "", ""

@@ -47,12 +47,12 @@ type queuedPublish struct {
 	class   overload.Class  // of the message
 	source  overload.Source // for the memory that it holds
 	size    int
-	final   bool          // it is no retry, and its sender's role is known
+	final   bool          // the message cannot be a retry and its sender's role is known, so a refusal may skip the look-up
 	trace   trace.Context // for the external checks
 	out     upstream.Publish
 	message upstream.Message
 
-	application string // as in rpc.Moderate
+	application string // the prefix of the token's issuer, which selects its part of the audit log
 
 	// Guarded by the sender's mu.
 	next    step
@@ -68,11 +68,11 @@ type queuedPublish struct {
 type step uint8
 
 const (
-	stepAdmission step = iota
-	stepHook
-	stepLookUp
-	stepFeed
-	stepNone
+	stepAdmission step = iota // ask the admission check
+	stepHook                  // ask the moderation hook
+	stepLookUp                // before refusing the message, ask core whether it is the retry of a stored one
+	stepFeed                  // report a blocked or held message to moderators
+	stepNone                  // no step is left
 )
 
 // forward sends a publish to core, or adds it to the room's check queue. It copies the message
@@ -139,7 +139,7 @@ func (s *Sender) newQueued(out *upstream.Publish, d *draft, v *verdict) *queuedP
 		verdict:     *v,
 		err:         d.refusal,
 	}
-	if !j.passes() { // a wave of spam must leave room for the others
+	if !j.passes() { // refused messages get the smallest share, so that spam cannot fill the queues
 		j.source.Class = overload.Bulk
 	}
 

@@ -112,11 +112,11 @@ func (r *rates) allowPublish(key string, policy *rpc.Policy, now time.Time) *pro
 	return nil
 }
 
-// allowSlow applies slow mode on this edge alone. That decides for the messages to which core does
-// not apply it: held ones, and all of them below rpc.LevelSlowMode. key is from rateKey.
+// allowSlow applies slow mode, counting only the messages that pass through this edge. Its result is final where core
+// does not apply slow mode: to held messages, and to all messages below rpc.LevelSlowMode. key is from rateKey.
 func (r *rates) allowSlow(key, room string, m *upstream.Message, policy *rpc.Policy, now time.Time) *protocol.Error {
-	if slow := r.slow.of(room, policy); slow > 0 && rpc.Rank(m.Rank) < rpc.Rank_MODERATOR {
-		onePerInterval := rate{perSecond: 1000 / float64(slow), burst: 1}
+	if intervalMS := r.slow.of(room, policy); intervalMS > 0 && rpc.Rank(m.Rank) < rpc.Rank_MODERATOR {
+		onePerInterval := rate{perSecond: 1000 / float64(intervalMS), burst: 1}
 		if ok, wait := r.table(onePerInterval).Allow(key, now); !ok {
 			return publishError(protocol.SlowMode, &rpc.Result{RetryAfterMs: uint64(ceilMS(wait))})
 		}
@@ -124,13 +124,13 @@ func (r *rates) allowSlow(key, room string, m *upstream.Message, policy *rpc.Pol
 	return nil
 }
 
-// slowRooms are rooms without members here whose slow mode was set by moderators. It is
-// not in the table of policies, but core's response to every publish includes it.
+// slowRooms remembers the slow mode that moderators have set in rooms without members on this edge. Such a room has no
+// feed, and the table of policies lacks this value, so it is taken from core's responses to publishes.
 type slowRooms struct {
 	nonEmpty atomic.Bool // set is not empty; lets publishes skip the lock
 
-	mu  sync.Mutex // guards the field below
-	set map[string]uint32
+	mu  sync.Mutex        // guards the field below
+	set map[string]uint32 // the interval in milliseconds, by room
 }
 
 // note stores a room's slow mode; 0 removes it.

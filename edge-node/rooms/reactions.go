@@ -17,8 +17,8 @@ const (
 	reactionBurst = 5 * reactionRate // a stalled network delivers several seconds at once
 )
 
-// React counts n reactions, without waiting for core. The caller must be a member of the room:
-// core sees no users in a sum, and the edge knows sanctions only of rooms with members.
+// React counts n reactions, without waiting for core. The caller must be a member of the room. Core receives only
+// totals, so the edge has to enforce mutes and bans, and it knows them only for rooms that have members here.
 //
 // If the admission check has to be queried first, React returns a function that does so and then counts them.
 func (s *Service) React(c Caller, room, kind string, n uint32) (later Read[struct{}], _ *protocol.Error) {

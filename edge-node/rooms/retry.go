@@ -19,7 +19,9 @@ import (
 // whether the settings behind the refusal still hold. Caller holds the sender's mu.
 func (j *queuedPublish) lookUp() (waits bool) {
 	svc := j.sender.svc
-	certain := j.final && j.message.Settings == 0 && j.verdict.Action != filter.Hold // unknown settings may block a held message
+	// The look-up is skipped if it cannot change the refusal: the message is no retry, and no room settings were used
+	// (their digest is 0). A held message is always looked up, because settings that this edge lacks may block it instead.
+	certain := j.final && j.message.Settings == 0 && j.verdict.Action != filter.Hold
 	unsupported := svc.core.State() != nil && !svc.reached(rpc.LevelLookUp)
 	if certain || unsupported {
 		return false
@@ -33,7 +35,7 @@ func (j *queuedPublish) lookUp() (waits bool) {
 	return true
 }
 
-// lookUpOf returns the publish that asks whether a message is stored.
+// lookUpOf returns the publish that asks whether a message is stored. VerdictRefused keeps core from storing it.
 func lookUpOf(m *upstream.Message) *upstream.Message {
 	return &upstream.Message{User: m.User, Key: m.Key, Verdict: rpc.VerdictRefused, Origin: bodyHash(m), Settings: m.Settings, Service: m.Service}
 }
@@ -75,7 +77,7 @@ func (s *Sender) settleMasked(p *upstream.Publish, o Outcome) bool {
 	id := p.ID
 	room := p.Room
 	order := p.Order
-	sent := p.Sent
+	originalText := p.Sent
 	req := &rpc.FindKeysRequest{Room: room, Keys: []*rpc.SoughtKey{{Seq: o.Seq}}}
 
 	svc.waitingPublishes.Add(1)
@@ -83,7 +85,7 @@ func (s *Sender) settleMasked(p *upstream.Publish, o Outcome) bool {
 		defer svc.waitingPublishes.Add(-1)
 		defer s.recoverPanic()
 		o.Masked = cmp.Or(svc.readMasked(svc.ctx, req), o.Masked)
-		if o.Masked == sent { // only the display name was masked
+		if o.Masked == originalText { // only the display name was masked
 			o.Masked = ""
 		}
 

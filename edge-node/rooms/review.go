@@ -70,6 +70,7 @@ func (s *Service) Sanctions(ctx context.Context, c Caller, in *wire.Sanctions) (
 // readRefusal returns the error of a response to a rpc.RoomRequest, or nil.
 func readRefusal(room string, refusal *rpc.Refusal, err error) *protocol.Error {
 	switch {
+	// An older core node does not know these calls, or does not allow them to edges.
 	case status.Code(err) == codes.Unimplemented, status.Code(err) == codes.PermissionDenied:
 		return rpc.FeatureSettings.Refusal()
 	case err != nil:
@@ -80,7 +81,7 @@ func readRefusal(room string, refusal *rpc.Refusal, err error) *protocol.Error {
 	return refusal.Err()
 }
 
-// callLeader has core carry out an action of rpc.NeedsLeader.
+// callLeader sends a command directly to core instead of on a lane, and waits for the result. See rpc.NeedsLeader.
 func (s *Service) callLeader(ctx context.Context, m *rpc.Moderate) (*rpc.Result, *protocol.Error) {
 	if err := s.requireIfKnown(rpc.ActionFeature(m.GetAction())); err != nil {
 		return nil, err
@@ -116,15 +117,16 @@ func (c *Command) runAtLeader(ctx context.Context) (*wire.Moderated, *protocol.E
 	}
 	defer s.reading.Remove(slot, 1)
 
-	decides := m.GetAction() == protocol.Approve || m.GetAction() == protocol.Deny
-	if decides && m.GetItem() == 0 {
+	isReviewDecision := m.GetAction() == protocol.Approve || m.GetAction() == protocol.Deny
+	if isReviewDecision && m.GetItem() == 0 {
 		if err := s.findHeld(ctx, m); err != nil {
 			return nil, err
 		}
 	}
 
 	if held := m.GetHeld(); held != nil && m.GetAction() == protocol.Approve && !s.reached(rpc.LevelSettings) {
-		// There is no queue yet. The message's key keeps a second approval from publishing it, while core remembers it.
+		// This level has no review queue, so the edge publishes the message itself. It keeps the original key, so that a
+		// second approval is a duplicate for as long as core remembers the key.
 		msg := held.GetItem().GetMessage()
 		c.held = &upstream.Message{
 			User: msg.GetSender(), Name: msg.GetName(), Key: []byte(held.GetKey()), Kind: []byte(msg.GetKind()), Text: []byte(msg.GetText()), Data: msg.GetData(),
@@ -138,7 +140,7 @@ func (c *Command) runAtLeader(ctx context.Context) (*wire.Moderated, *protocol.E
 	}
 
 	reply := &wire.Moderated{Room: m.GetRoom(), Action: m.GetAction(), Seq: res.GetSeq()}
-	if decides {
+	if isReviewDecision {
 		reply.Seq = res.GetItem().GetMessage().GetSeq()
 		reply.Item = res.GetItem()
 	} else if m.GetAction() == rpc.ActionRetractOwn {
@@ -147,8 +149,9 @@ func (c *Command) runAtLeader(ctx context.Context) (*wire.Moderated, *protocol.E
 	return reply, nil
 }
 
-// findHeld completes a decision that names a message of the moderation feed: with the id of its item or, if it was held
-// before the cluster had review queues, with the message.
+// findHeld completes an approval or denial that names its message by a seq in the moderation feed. It sets m.Item to
+// the message's id in the review queue. A message that was held before the cluster had review queues has no id, so
+// then it sets m.Held to the message itself.
 func (s *Service) findHeld(ctx context.Context, m *rpc.Moderate) *protocol.Error {
 	held, details, err := s.readHeld(ctx, m)
 	if err != nil {
@@ -173,7 +176,8 @@ func (s *Service) findHeld(ctx context.Context, m *rpc.Moderate) *protocol.Error
 // readHeld reads a message that waits for approval from a room's moderation feed.
 func (s *Service) readHeld(ctx context.Context, approval *rpc.Moderate) (*wire.Message, *moderationItem, *protocol.Error) {
 	room, seq := approval.GetRoom(), approval.GetSeq()
-	// Core sees an approval as a publish of the author, so it is asked here whether the moderator is banned.
+	// Core may see an approval only as a publish by the author, and would miss a ban of the moderator. So list the members
+	// on the moderator's behalf first: core refuses that for a banned user.
 	members, err := s.core.ListMembers(ctx, &rpc.MembersRequest{Room: room, Limit: 1, User: approval.GetActor(), Rank: approval.GetRank()})
 	if refusal := banRefusal(room, members, err); refusal != nil {
 		return nil, nil, refusal

@@ -133,20 +133,22 @@ func (s *Service) start(f func()) bool {
 	return true
 }
 
-// reached reports whether the cluster may use what a level brings.
+// reached reports whether the cluster is at this level or a higher one.
 func (s *Service) reached(level uint32) bool { return s.core.State().GetLevel() >= level }
 
 // require returns the refusal if the cluster is not known to have a feature.
 func (s *Service) require(feature rpc.Feature) *protocol.Error {
 	state := s.core.State()
 	const lowestLevel = 1
+	// Until core has been reached, the level is unknown, so only the features of the lowest level are allowed.
 	if state == nil && feature.Require(lowestLevel) != nil {
 		return feature.Refusal()
 	}
 	return feature.Require(state.GetLevel())
 }
 
-// requireIfKnown is require for a call to core. If the edge has never reached core, that call gives the better error.
+// requireIfKnown refuses a feature only if the cluster is known to lack it. Use it before a call to core: if the edge
+// has never reached core, that call gives the more helpful error.
 func (s *Service) requireIfKnown(feature rpc.Feature) *protocol.Error {
 	if s.core.State() == nil {
 		return nil

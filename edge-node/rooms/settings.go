@@ -59,7 +59,7 @@ func (s *roomSettings) learn(room string, stored *rpc.RoomSettings) {
 		delete(s.remembered, other)
 	}
 
-	if stored.GetDigest() != 0 {
+	if stored.GetDigest() != 0 { // 0 means that no setting affects messages, so there is nothing to remember
 		if s.remembered == nil {
 			s.remembered = make(map[string]*hub.Settings)
 		}
@@ -101,7 +101,8 @@ func (s *Service) Configure(ctx context.Context, c Caller, in *wire.Configure) (
 		return nil, err
 	}
 
-	// A new slow mode arrives only through the feed. Wait for that, so that members get a single push.
+	// Apply the new settings on this edge at once, unless the slow mode has changed too. That arrives only through the
+	// feed, so then leave both to the feed, and members get a single push.
 	if !slices.Contains(protocol.ChangedSettings(in), "slow_mode_ms") {
 		s.settings.learn(call.name, res.GetSettings())
 	}
@@ -122,7 +123,7 @@ func (s *Service) readSettings(ctx context.Context, c Caller, in *wire.Configure
 	}
 
 	settings := res.GetSettings().Whole(res.GetSlowModeMs())
-	call.room.Settings = settings // these may be newer
+	call.room.Settings = settings // decide the caller's role by the settings just read, which may be newer
 	if !call.standing().Moderates() {
 		settings = protocol.PublicSettings(settings)
 	}

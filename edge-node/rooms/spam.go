@@ -79,14 +79,16 @@ func (s *Service) maskName(room string, policy *rpc.Policy, roomRules *spam.Rule
 
 // strike counts a stopped message against its sender, and mutes a sender who has had too many.
 func (s *Service) strike(application, room string, m *upstream.Message, v *verdict) {
-	excused := v.hit.Excused && v.Set == v.hit.Rule // not if a word list or the hook has stopped the message
+	// A spam rule excuses a sender who may only have joined a chant. The excuse holds only if that rule has stopped the
+	// message, and not a word list or the hook.
+	excused := v.hit.Excused && v.Set == v.hit.Rule
 	if v.spam == nil || m.Service || excused {
 		return
 	}
 
 	now := time.Now()
-	mute := s.hub.Guard().Strike(v.spam, spam.Message{Room: room, User: m.User, Key: m.Key, Text: m.Text}, now)
-	if mute == 0 {
+	muteDuration := s.hub.Guard().Strike(v.spam, spam.Message{Room: room, User: m.User, Key: m.Key, Text: m.Text}, now)
+	if muteDuration == 0 {
 		return
 	}
 
@@ -100,7 +102,7 @@ func (s *Service) strike(application, room string, m *upstream.Message, v *verdi
 
 	command := &rpc.Moderate{
 		Room: room, Actor: rpc.SpamActor, Rank: uint32(rpc.Rank_MODERATOR), Action: protocol.Mute, User: m.User, Application: application,
-		DurationMs: uint64(mute.Milliseconds()), Reason: "too many of your messages were stopped", DeadlineMs: now.Add(s.limits.PublishTimeout).UnixMilli(),
+		DurationMs: uint64(muteDuration.Milliseconds()), Reason: "too many of your messages were stopped", DeadlineMs: now.Add(s.limits.PublishTimeout).UnixMilli(),
 	}
 	if err := s.core.Moderate(command, done); err != nil {
 		done(&rpc.Result{Code: uint32(err.Code)})

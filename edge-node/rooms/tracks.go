@@ -16,7 +16,7 @@ func (b Backend) Track(room string) (public bool, _ *protocol.Error) {
 		return false, AsError(err)
 	}
 	if b.svc.core.State() == nil {
-		return false, AsError(nil)
+		return false, AsError(nil) // the generic Unavailable error: the policies are not known yet
 	}
 
 	policy := b.svc.policies.table().Of(room)
@@ -26,8 +26,8 @@ func (b Backend) Track(room string) (public bool, _ *protocol.Error) {
 	return policy.GetTrack() == rpc.TrackPublic, nil
 }
 
-// MayReadTrack returns why a user cannot read a track's comments, or nil. It counts as a page of history, and asks core
-// for a ban.
+// MayReadTrack returns why a user cannot read a track's comments, or nil. It asks core whether the user is banned, and
+// counts against the same rate limit as a page of history.
 func (b Backend) MayReadTrack(ctx context.Context, claims *auth.Claims, room string) *protocol.Error {
 	// The range is empty, so only the checks have an effect.
 	_, err := b.readTrackAs(ctx, claims, &rpc.TrackRequest{Room: room, FromMs: 1, ToMs: 1})

@@ -13,7 +13,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
-// eraseFor is how long one request continues an erasure. One more call of core fits into the API's write timeout.
+// eraseFor is how long one request continues an erasure. It leaves time for the last call to core to end before the
+// API's write timeout.
 const eraseFor = 20 * time.Second
 
 // A UserScope is a user in all rooms of a pattern that a back end manages.
@@ -43,7 +44,8 @@ func (b Backend) UserIn(claims *auth.Claims, user, pattern string) (UserScope, *
 	return UserScope{user, pattern, b.svc, claims}, b.svc.rates.allowService(claims, overload.Moderation)
 }
 
-// managedPatterns returns the patterns of the rooms that a token manages; at least one.
+// managedPatterns returns the patterns of the rooms that a token manages. The result is never empty: for a token that
+// manages none, it is the pattern of all the issuer's rooms, which mayManageUser then refuses.
 func managedPatterns(claims *auth.Claims) (patterns []string) {
 	for _, g := range claims.Rooms {
 		if g.Allows(token.Manage) && !slices.Contains(patterns, g.Pattern) {

@@ -19,10 +19,10 @@ type verdict struct {
 	reason string        // from the hook
 	hook   filter.Action // what the hook has decided, if that is enforced
 
-	spam     *spam.Rules // the room's, if they apply to the sender
-	hit      spam.Hit
-	otherHit *spam.Hit // if hit holds the message: the strongest of the other rules
-	name     string    // the sender's display name, if it is masked
+	spam     *spam.Rules // the room's spam rules; nil if none apply to the sender
+	hit      spam.Hit    // the spam rule or room word that the message has broken, if any
+	otherHit *spam.Hit   // set if the action of hit is Hold: the result of the remaining rules, which applies after an approval
+	name     string      // the sender's display name, if it is masked
 }
 
 // rule returns the spam rule that decides about the message, or "".
@@ -50,8 +50,8 @@ func (v *verdict) masked(text []byte) []byte {
 // a shadow message.
 func (v *verdict) onApproval(text []byte) (_ []byte, shadow bool) {
 	hit := *cmp.Or(v.otherHit, &v.hit)
-	masked, listed := v.AppendMaskedExcept(nil, text, filter.Hold)
-	if listed == filter.Shadow || hit.Action == filter.Shadow || v.hook == filter.Shadow {
+	masked, wordListAction := v.AppendMaskedExcept(nil, text, filter.Hold)
+	if wordListAction == filter.Shadow || hit.Action == filter.Shadow || v.hook == filter.Shadow {
 		return text, true
 	}
 
@@ -68,11 +68,13 @@ func (v *verdict) onApproval(text []byte) (_ []byte, shadow bool) {
 // false if the response cannot be applied: it asks to mask, but has no text or one longer
 // than limit bytes.
 func (v *verdict) apply(response rules.HookResponse, limit int) bool {
+	// In report mode, the response is only recorded as what would have happened.
 	finding := &v.Finding
 	if v.Report {
 		finding = &v.Reported
 	}
 
+	// The hook may leave out the masked text only if the edge's own rules mask or stop the message anyway.
 	lacksText := len(response.Text) == 0 && finding.Action < filter.Mask
 	if response.Action == filter.Mask && (len(response.Text) > limit || lacksText) {
 		return false
@@ -126,6 +128,7 @@ func (v *verdict) refusal(code protocol.Code, message string) *protocol.Error {
 	return &protocol.Error{Code: code, Message: message, Rule: v.rule()}
 }
 
+// unchecked returns the refusal for a message that the moderation hook could not check.
 func (s *Service) unchecked() *protocol.Error {
 	e := &protocol.Error{Code: protocol.Unchecked, Message: "the message could not be checked because the moderation hook is not responding; send it again", RetryAfter: uncheckedWait}
 	if s.hook != nil {

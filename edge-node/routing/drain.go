@@ -15,15 +15,16 @@ func (r *Router) limited(table *routes) bool {
 	return table.mustLeave && table.draining && (r.held.Load() || r.cluster.DrainQuota().GetLimited())
 }
 
-// HoldDrain keeps the drain limited until release is called. While clients move, this edge may
-// report them gone before their new edge counts them, and then the rest only seem to fit.
+// HoldDrain keeps the drain limited until release is called. While clients move, this edge may report them gone before
+// their new edge counts them. The other regions would then wrongly seem to have capacity for all remaining clients.
 func (r *Router) HoldDrain() (release func()) {
 	r.held.Store(true)
 	return func() { r.held.Store(false) }
 }
 
-// DrainEndpoints is OtherEndpoints with the edges that have room first. While the drain is limited,
-// it lists only those and then this edge, so that a client that finds them full comes back.
+// DrainEndpoints lists the URLs for a client that leaves a draining region, beginning with the edges that have spare
+// capacity. Normally OtherEndpoints follow. While the drain is limited, only this edge follows, so that a client that
+// finds the others full comes back.
 func (r *Router) DrainEndpoints(udp bool) []string {
 	table := r.routes()
 	var urls []string

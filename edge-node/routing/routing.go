@@ -124,13 +124,13 @@ func (r *Router) Hint(udp bool, reason string, minMS int64) *wire.Reconnect {
 type routes struct {
 	state     *rpc.ControlState
 	mustLeave bool     // the clients must move to other regions
-	draining  bool     // they move only as far as there is room
+	draining  bool     // the region is being drained, so its clients move only while other regions have capacity
 	own       []string // URLs of other edges in this region
 	waiting   []string // URLs of other edges in this region while it is not active; they accept clients while its drain is limited
 	others    []string // URLs of edges in other regions
 	balanced  bool     // this edge shares a URL with others, so it is behind a load balancer
 
-	advertised []string // by this edge
+	advertised []string // this edge's own URLs
 }
 
 // routes returns the routes for the newest control state.
@@ -166,6 +166,7 @@ func newRoutes(state *rpc.ControlState, region string, self uint64) *routes {
 			continue
 		}
 		urls := e.GetEndpoints()
+		// If a region has endpoints of its own, they are load balancers, and replace the URLs of its edges.
 		if balanced := rpc.RegionOf(state, e.GetRegion()).GetEndpoints(); len(balanced) > 0 {
 			urls = balanced
 		}
@@ -194,7 +195,8 @@ func newRoutes(state *rpc.ControlState, region string, self uint64) *routes {
 	return table
 }
 
-// sameEdge reports whether e is me, or was me before a restart: a killed edge is listed until its lease ends.
+// sameEdge reports whether two entries describe the same edge, possibly before and after a restart. A killed edge is
+// listed until its lease ends.
 func sameEdge(e, me *rpc.Edge) bool {
 	if e == me {
 		return true
@@ -217,6 +219,7 @@ type closeRate struct {
 	since time.Time
 }
 
+// add counts a close, and returns the number of closes in the current window.
 func (c *closeRate) add(now time.Time) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -6,8 +6,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
-// Targets has, by the name of a transport, one list of URLs for each edge that its clients can be
-// sent to. Server-Sent Events have none, because their readers cannot move without a break.
+// Targets maps the name of a transport to the edges that its clients can be sent to. Each edge is a list of URLs.
+// Server-Sent Events have no targets, because their readers cannot move without a break.
 type Targets map[string][][]string
 
 // Targets returns the URLs of some edges of this region. Each list ends with this edge's own
@@ -40,14 +40,14 @@ func (r *Router) Targets(incarnations []uint64) Targets {
 	return targets
 }
 
-// usable returns the URLs that keep a client on its transport. A connection without TLS may come
-// from a proxy that has terminated it.
+// usable returns the URLs that keep a client on its transport. An encrypted connection gets only encrypted URLs. An
+// unencrypted one gets both kinds, because a proxy may have terminated its TLS.
 func usable(urls []string, kind transport.Kind) []string {
 	list := slices.DeleteFunc(slices.Clone(urls), func(url string) bool {
 		other := transport.KindOf(url)
 		return other.Class != kind.Class || kind.Encrypted && !other.Encrypted
 	})
-	if len(list) > 0 && kind.Class == "webtransport" { // the JavaScript SDK finds it by the WebSocket URL
+	if len(list) > 0 && kind.Class == "webtransport" { // the JavaScript SDK finds WebTransport by the WebSocket URL
 		list = append(list, usable(urls, transport.KindOf("wss:"))...)
 	}
 	return list

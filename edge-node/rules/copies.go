@@ -19,9 +19,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A copy is one file with: copyMagic; the SHA-256 of the rest; the length of the set as a
-// uvarint; the set with its one stage; the bundle. The file is always replaced as a
-// whole, so the set and the bundle in it belong together.
+// A copy is a filter set that is saved on disk, so that an edge can filter messages before it reaches core. The file
+// contains, in order: copyMagic, the SHA-256 of all that follows, the length of the rpc.FilterSet as a uvarint, the
+// FilterSet with only the stage in force, and the bundle. It is always replaced as a whole, so set and bundle match.
 const (
 	copyMagic  = "barrage filter copy 1\n"
 	copySuffix = ".filter"
@@ -48,14 +48,14 @@ func (c *copies) path(name string) string {
 }
 
 // write replaces a set's copy. If that fails, the old copy stays.
-func (c *copies) write(filterSet *rpc.FilterSet, data []byte) error {
-	head, err := proto.Marshal(filterSet)
+func (c *copies) write(filterSet *rpc.FilterSet, bundleData []byte) error {
+	encodedSet, err := proto.Marshal(filterSet)
 	if err != nil {
 		return err
 	}
 
-	rest := binary.AppendUvarint(nil, uint64(len(head)))
-	rest = append(append(rest, head...), data...)
+	rest := binary.AppendUvarint(nil, uint64(len(encodedSet)))
+	rest = append(append(rest, encodedSet...), bundleData...)
 	sum := sha256.Sum256(rest)
 	return durable.Write(c.path(filterSet.GetName()), 0o600, []byte(copyMagic), sum[:], rest)
 }

@@ -20,8 +20,8 @@ import (
 
 // Limits of the rules in force.
 const (
-	// maxBaselineHits is the share of the baseline messages that a list may match. A good
-	// list matches a fifth of that.
+	// New rules are tested against the baseline, a built-in corpus of harmless messages. maxBaselineHits is the share of
+	// them that a list may match. A good list matches a fifth of that.
 	maxBaselineHits = 0.005
 	// maxBaselineGrowth is how many times more baseline messages a new version may match
 	// than the version in force. A few hundred new words do not triple the number; a
@@ -119,6 +119,7 @@ func (s *Enforcer) run(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
+		// Without a running load the channel is nil, so its case never fires.
 		var loaded chan loadResult
 		if s.loading != nil {
 			loaded = s.loading.result

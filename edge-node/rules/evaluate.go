@@ -33,8 +33,8 @@ type Outcome struct {
 	// Report is true if the room's policy only reports, and enforces nothing.
 	Report bool
 
-	sets     []*set
-	severity uint8
+	sets     []*set // the sets that apply to the room
+	severity uint8  // the policy's minimum severity: milder list entries are ignored
 }
 
 // Evaluate checks a text against the rules for a room. Any goroutine may call it at any
@@ -73,6 +73,7 @@ func (s *Enforcer) Evaluate(room string, policy *rpc.Policy, text []byte) (o Out
 		case verdict.Action > finding.Action:
 			entry := set.filter.Entry(verdict.Entry)
 			*finding = Finding{Action: verdict.Action, Severity: verdict.Severity, Set: set.name, Categories: entry.Categories, Rules: set.version()}
+			// Moderators are not told about enforced masks, so those need no second scan for the matching text.
 			if verdict.Action != filter.Mask || finding == &o.Reported {
 				finding.Match = set.match(text, verdict.Entry)
 			}
@@ -94,7 +95,8 @@ func (s *Enforcer) Evaluate(room string, policy *rpc.Policy, text []byte) (o Out
 // maxMatch bounds Finding.Match, in bytes.
 const maxMatch = 128
 
-// match returns the part of a text that an entry has found. If another match overlaps it, that is the entry's word.
+// match returns the part of a text that a list entry has matched. If an overlapping match hides it from Scan, it
+// returns the entry's own word instead.
 func (r *set) match(text []byte, entry uint32) string {
 	for _, span := range r.filter.Scan(nil, text) {
 		if span.Entry == entry {
@@ -132,30 +134,31 @@ func (o *Outcome) AppendMasked(dst, text []byte) []byte {
 	return dst
 }
 
-// AppendMaskedExcept is filter.Filter.AppendMaskedExcept for all enforced sets.
+// AppendMaskedExcept appends the masked text to dst, but leaves the matches with one action unmasked, such as Hold for
+// an approved message. It also returns the strongest action that it has masked, or Pass.
 func (o *Outcome) AppendMaskedExcept(dst, text []byte, except filter.Action) (_ []byte, strongest filter.Action) {
 	start := len(dst)
-	first := true
-	var other []byte
+	noSetApplied := true
+	var maskedBySet []byte
 	for _, set := range o.sets {
 		if o.Report || set.reports() {
 			continue
 		}
-		if first {
+		if noSetApplied {
 			dst, strongest = set.filter.AppendMaskedExcept(dst, text, o.severity, except)
-			first = false
+			noSetApplied = false
 			continue
 		}
 
 		// Each set masks the original text. The asterisks of another set could split
 		// words, or form new ones.
 		var action filter.Action
-		other, action = set.filter.AppendMaskedExcept(other[:0], text, o.severity, except)
+		maskedBySet, action = set.filter.AppendMaskedExcept(maskedBySet[:0], text, o.severity, except)
 		strongest = max(strongest, action)
-		dst = append(dst[:start], merge(dst[start:], other)...)
+		dst = append(dst[:start], merge(dst[start:], maskedBySet)...)
 	}
 
-	if first {
+	if noSetApplied {
 		return append(dst, text...), filter.Pass
 	}
 	return dst, strongest

@@ -39,7 +39,7 @@ func (w *setState) missing() bool {
 	if w.stage == nil || w.inForce.hasBundle(w.stage) {
 		return false
 	}
-	// If an operator has accepted the hits of a refused stage, it is tried again.
+	// A refused bundle is tried again only if an operator has changed --accept-hits, which overrides the hit-rate check.
 	return w.refused == nil || !sameBundle(w.refused, w.stage) || w.refused.GetAcceptHits() != w.stage.GetAcceptHits()
 }
 
@@ -78,9 +78,11 @@ func (s *Enforcer) follow(state *rpc.ControlState) {
 	}
 }
 
-// followSet reports whether the rules in force have changed.
+// followSet records the wanted state of one set, and applies the changes that need no load. It reports whether the
+// rules in force have changed.
 func (s *Enforcer) followSet(ruleSet *setState, want *rpc.FilterSet) (changed bool) {
 	stage := rpc.StageFor(want.GetStages(), s.region)
+	// Another bundle is wanted, or none, so the earlier attempts to load no longer matter.
 	if ruleSet.stage == nil || stage == nil || !sameBundle(ruleSet.stage, stage) {
 		s.abandon(ruleSet)
 		ruleSet.refused = nil
@@ -108,7 +110,7 @@ func (s *Enforcer) followSet(ruleSet *setState, want *rpc.FilterSet) (changed bo
 	}
 	s.log.Info("filter rules changed", "set", ruleSet.name, "version", updated.version(), "mode", updated.mode(), "rooms", updated.rooms)
 	ruleSet.inForce = updated
-	s.saveCopy(ruleSet.inForce, nil)
+	s.saveCopy(ruleSet.inForce, nil) // nil keeps the bundle that is on disk
 	return true
 }
 

@@ -58,10 +58,11 @@ type hookMetrics struct {
 	responses [actions]prometheus.Counter
 	failures  *prometheus.CounterVec
 	seconds   prometheus.Histogram
-	open      prometheus.Gauge
+	open      prometheus.Gauge // 1 while the circuit breaker is open, and no requests are sent
 }
 
-// NewHook creates the client; nil without an address. It connects for the first message.
+// NewHook creates the client, or returns nil if no address is configured. It connects when the first message is
+// checked.
 func NewHook(cfg HookConfig, m *overload.Manager, log *slog.Logger, reg prometheus.Registerer) (*Hook, error) {
 	if cfg.Address == "" {
 		return nil, nil
@@ -126,8 +127,9 @@ func (h *Hook) Close() error {
 	return err
 }
 
-// Check sends a message to the hook. It returns and calls then as [backend.Calls.Go] does.
-func (h *Hook) Check(ctx context.Context, class overload.Class, req *rpc.CheckRequest, then func(HookResponse, backend.Outcome)) bool {
+// Check sends a message to the hook in the background. It returns false if too many calls are waiting. Otherwise it
+// calls onDone exactly once, from another goroutine, even if ctx has ended.
+func (h *Hook) Check(ctx context.Context, class overload.Class, req *rpc.CheckRequest, onDone func(HookResponse, backend.Outcome)) bool {
 	req.DeadlineMs = uint32(h.cfg.Deadline.Milliseconds())
 	var response HookResponse
 	return h.calls.Go(ctx, overload.Source{Class: class, Room: req.GetRoom()}, func(ctx context.Context) error {
@@ -141,7 +143,7 @@ func (h *Hook) Check(ctx context.Context, class overload.Class, req *rpc.CheckRe
 			h.met.responses[response.Action].Inc()
 		}
 		return err
-	}, func(o backend.Outcome) { then(response, o) })
+	}, func(o backend.Outcome) { onDone(response, o) })
 }
 
 // Wait returns how long a client should wait before it sends a message again that was

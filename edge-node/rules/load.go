@@ -68,7 +68,7 @@ func (s *Enforcer) load(ctx context.Context, ruleSet *setState) {
 	name := ruleSet.name
 	rooms := ruleSet.want.GetRooms()
 	stage := ruleSet.stage
-	before := ruleSet.inForce
+	previous := ruleSet.inForce
 
 	s.done.Go(func() {
 		defer cancel()
@@ -80,13 +80,13 @@ func (s *Enforcer) load(ctx context.Context, ruleSet *setState) {
 				r.err = refuse(reasonPanic, "internal error while loading the rules: %v", p)
 			}
 		}()
-		r.set, r.data, r.err = s.get(ctx, name, rooms, stage, before)
+		r.set, r.data, r.err = s.get(ctx, name, rooms, stage, previous)
 	})
 }
 
 // get loads the wanted stage. A refusal is permanent; after any other error the load is
 // retried.
-func (s *Enforcer) get(ctx context.Context, name, rooms string, stage *rpc.FilterStage, before *set) (*set, []byte, error) {
+func (s *Enforcer) get(ctx context.Context, name, rooms string, stage *rpc.FilterStage, previous *set) (*set, []byte, error) {
 	switch {
 	case len(s.keys) == 0:
 		return nil, nil, refuse(reasonKey, "no key may sign filter rules on this edge: set filter.keys")
@@ -104,7 +104,7 @@ func (s *Enforcer) get(ctx context.Context, name, rooms string, stage *rpc.Filte
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := s.checkHitRate(loaded, before); err != nil && !stage.GetAcceptHits() {
+	if err := s.checkHitRate(loaded, previous); err != nil && !stage.GetAcceptHits() {
 		return nil, nil, err
 	}
 	return loaded, data, nil
@@ -129,6 +129,7 @@ func (s *Enforcer) build(name, rooms string, stage *rpc.FilterStage, data []byte
 	s.met.build.Observe(took.Seconds())
 
 	loaded := &set{name: name, rooms: rooms, stage: stage, filter: compiled, built: took}
+	// Test the rules against harmless messages. The first result is that of the baseline corpus, which checkHitRate uses.
 	loaded.guard = corpus.Guard(compiled, entries)
 	loaded.hits = loaded.guard.Languages[0].Percent() / 100
 	return loaded, nil
@@ -136,10 +137,10 @@ func (s *Enforcer) build(name, rooms string, stage *rpc.FilterStage, data []byte
 
 // checkHitRate refuses rules that match far more baseline messages than the version
 // before. Such a list would block ordinary users, even if it is signed.
-func (s *Enforcer) checkHitRate(loaded, before *set) error {
+func (s *Enforcer) checkHitRate(loaded, previous *set) error {
 	maximum := maxBaselineHits
-	if before != nil {
-		maximum = max(maximum, maxBaselineGrowth*before.hits)
+	if previous != nil {
+		maximum = max(maximum, maxBaselineGrowth*previous.hits)
 	}
 	if loaded.hits <= maximum {
 		return nil
@@ -195,7 +196,7 @@ func (s *Enforcer) finish(r loadResult) {
 		} else {
 			log.Error("refused new filter rules; the previous ones stay in force")
 		}
-	default:
+	default: // a temporary failure: retry with exponential backoff
 		wait := min(minRetry<<min(ruleSet.tries, 10), maxRetry)
 		ruleSet.tries++
 		if ruleSet.tries == 1 || wait == maxRetry {

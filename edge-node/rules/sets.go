@@ -16,9 +16,9 @@ type set struct {
 	rooms  string // pattern
 	stage  *rpc.FilterStage
 	filter *filter.Filter
-	built  time.Duration // how long compiling took
-	hits   float64       // share of the baseline messages that it matches
-	guard  corpus.Findings
+	built  time.Duration   // how long compiling took
+	hits   float64         // share of the baseline messages that it matches
+	guard  corpus.Findings // the results of testing the rules against harmless messages
 }
 
 // hasBundle reports whether r has the bundle of this stage. r may be nil.
@@ -33,6 +33,7 @@ func (r *set) version() uint64 {
 
 func (r *set) mode() string { return r.stage.GetMode() }
 
+// reports returns true if the set only reports its matches, and does not enforce them.
 func (r *set) reports() bool { return r.stage.GetMode() != modeEnforce }
 
 // with returns the same rules with another room pattern or mode, or r itself if nothing
@@ -51,8 +52,8 @@ type activeSets struct {
 	sets       []*set // by name
 	everywhere bool   // every set applies to every room
 
-	mu     sync.RWMutex // guards covers
-	covers map[string][]*set
+	mu     sync.RWMutex      // guards covers
+	covers map[string][]*set // caches the results of covering, by room
 }
 
 func newActiveSets(sets []*set) *activeSets {

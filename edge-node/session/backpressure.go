@@ -61,7 +61,7 @@ func (s *Session) awaitCommand(f *wire.ClientFrame, size int, now int64) {
 }
 
 // awaitTurn blocks until the CPU is free for a frame. Nothing is read meanwhile, so TCP or QUIC slows the client down.
-// It returns the new time.
+// It returns the time after the wait (steady.Nano).
 func (s *Session) awaitTurn(from overload.Source, cost, timeout time.Duration, now int64) int64 {
 	waited := s.srv.Overload.AdmitFlow(&s.flow, from, cost, timeout, now)
 	if p := s.publisher; p != nil {
@@ -72,14 +72,14 @@ func (s *Session) awaitTurn(from overload.Source, cost, timeout time.Duration, n
 
 // awaitPublish waits for the turn of a publish. It returns an error if the publish has waited too long.
 func (p *publisher) awaitPublish(m *protocol.Publish, room string, now int64) *protocol.Error {
-	limit := min(max(p.sender.Timeout(m)/2, minBacklog), maxBacklog)
+	maxAge := min(max(p.sender.Timeout(m)/2, minBacklog), maxBacklog)
 	class := p.sender.Class()
 	sizeCost := byteCost * time.Duration(len(m.Text)+len(m.Data))
 
-	if left := limit - p.backlog.age(); left > 0 {
+	if remainingWait := maxAge - p.backlog.age(); remainingWait > 0 {
 		p.backlog.rejected = 0
-		now = p.awaitTurn(overload.Source{Class: class, Room: room}, publishCost+sizeCost, left, now)
-		if p.backlog.age() < limit {
+		now = p.awaitTurn(overload.Source{Class: class, Room: room}, publishCost+sizeCost, remainingWait, now)
+		if p.backlog.age() < maxAge {
 			return nil
 		}
 	}
@@ -103,7 +103,7 @@ func (s *Session) setThrottled(on bool) {
 	s.throttled = on
 }
 
-// drains is transport.Drains for the session's connection.
+// drains returns a counter that advances once the bytes that were waiting in the socket at its last advance have been read.
 func (s *Session) drains() uint32 {
 	conn := s.conn
 	if wrapped, ok := conn.(outageConn); ok {
@@ -116,10 +116,10 @@ func (s *Session) drains() uint32 {
 // waits in the current and the previous period. A period ends when the socket has been read empty (transport.Drains). The
 // estimate is an upper bound, and up to twice the true time.
 type backlog struct {
-	drains                      uint32
-	previousWaits, currentWaits time.Duration // the waits before and after the last advance
+	drains                      uint32        // the value of Session.drains in the current period
+	previousWaits, currentWaits time.Duration // the total waits in the previous and the current period
 	resumed                     int64         // steady.Nano: when the last frame had its turn
-	rejected                    int           // in a row
+	rejected                    int           // the number of consecutive rejected publishes
 }
 
 // next is called for each frame, before it waits.
@@ -144,8 +144,9 @@ func (b *backlog) add(waited time.Duration, now int64) {
 
 func (b *backlog) age() time.Duration { return b.previousWaits + b.currentWaits }
 
-// rejectionTurn returns the cost of the turn that the next rejection waits for; 0: it need not wait. All small
-// publishes of a backlog are rejected in two turns. With more turns, the client's retries would become stale too.
+// rejectionTurn returns the cost of the turn that the next rejection waits for, or 0 if it need not wait. The first
+// rejection pays for shortBacklog of them, and the one after those pays for all the rest. With more turns, the
+// client's retries would become stale too. Only a large publish always waits for a turn of its own.
 func (b *backlog) rejectionTurn(sizeCost time.Duration) time.Duration {
 	switch {
 	case b.rejected == shortBacklog:
@@ -156,11 +157,11 @@ func (b *backlog) rejectionTurn(sizeCost time.Duration) time.Duration {
 	return 0
 }
 
-// reject counts a rejected publish. A client has at most outstanding unanswered ones, so after that
-// many the backlog has ended, even if the client never lets the socket run empty.
-func (b *backlog) reject(outstanding int) {
+// reject counts a rejected publish. A client has at most maxUnanswered publishes in flight. After that many rejections
+// the backlog has therefore ended, even if the client never lets the socket run empty.
+func (b *backlog) reject(maxUnanswered int) {
 	b.rejected++
-	if b.rejected >= outstanding {
+	if b.rejected >= maxUnanswered {
 		b.previousWaits, b.currentWaits = 0, 0
 		b.rejected = 0
 	}

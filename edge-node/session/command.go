@@ -17,6 +17,8 @@ func (s *Session) command(f *wire.ClientFrame) {
 		return
 	}
 
+	// A heartbeat's acknowledgement gets no reply, so it counts even if the client does not read its replies. Like any
+	// other frame, it ends a connection that has not sent connect.
 	_, ack := f.GetCommand().(*wire.ClientFrame_HeartbeatAck)
 	if ack {
 		s.withBeat(func() { s.beat.Acked(f.GetHeartbeatAck(), s.srv.now()) })

@@ -30,21 +30,21 @@ func (s *Server) watchDisconnects() {
 	}
 }
 
-// disconnect ends the connections of users. If this edge receives a disconnect late, the user
-// may have connected again since then, so only revoked tokens matter.
+// disconnect ends the connections of the users that core has listed. If a request reaches this edge late, the user may
+// have connected again since. Then only the connections with a revoked token are ended.
 func (s *Server) disconnect(news *rpc.Disconnects) {
-	fresh := s.Revoked.Learn(s.Core.State().GetCluster(), news, time.Now())
-	if len(fresh) == 0 {
+	newRequests := s.Revoked.Learn(s.Core.State().GetCluster(), news, time.Now())
+	if len(newRequests) == 0 {
 		return
 	}
 
 	for _, session := range s.wheel.all() {
 		claims := session.Claims()
-		if claims == nil || fresh[claims.User] == nil {
+		if claims == nil || newRequests[claims.User] == nil {
 			continue
 		}
 
-		request := fresh[claims.User]
+		request := newRequests[claims.User]
 		late := news.GetTimeMs()-request.GetMadeMs() > rpc.DisconnectFor.Milliseconds()
 		if late && !s.Revoked.Refuses(claims) {
 			continue

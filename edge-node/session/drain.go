@@ -74,7 +74,7 @@ func (s *Server) requestMoves(ctx context.Context, all []*Session, window time.D
 // second, so that clients asked together do not reconnect together.
 func (s *Session) move() {
 	endpoints := s.srv.Router.DrainEndpoints
-	if s.srv.draining.Load() { // the client cannot come back, but may stay in this region
+	if s.srv.draining.Load() { // this edge is stopping, so the client cannot come back, but may stay in this region
 		endpoints = s.srv.Router.OtherEndpoints
 	}
 	s.sendReconnect("draining", 0, routing.MinWait, endpoints(s.udp))
@@ -125,7 +125,9 @@ func (s *Server) watchRegion() {
 
 		if redirecting && s.Count() > 0 && !s.draining.Load() {
 			s.drainRegion()
-			s.Core.SetRedirecting(s.Router.RedirectsClients()) // core learns that this region is empty, which operators wait for
+			// Report again, even if the value is unchanged, so that core learns that the clients are gone. Operators wait for
+			// that.
+			s.Core.SetRedirecting(s.Router.RedirectsClients())
 		}
 
 		if s.Router.DrainLimited() && !s.draining.Load() {
@@ -150,7 +152,8 @@ func (s *Server) moveQuota() {
 	defer release()
 
 	all := s.wheel.all()
-	rand.Shuffle(len(all), func(a, b int) { all[a], all[b] = all[b], all[a] }) // some clients ignore every request
+	// Choose at random. Otherwise the clients that ignore every request could use up the quota each time.
+	rand.Shuffle(len(all), func(a, b int) { all[a], all[b] = all[b], all[a] })
 	all = all[:min(n, len(all))]
 	s.Log.Info("the other regions have no room for all clients; asking some to move", "sessions", s.Count(), "moving", len(all))
 

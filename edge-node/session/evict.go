@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	// The memory of an idle connection with TLS, and with QUIC, in bytes.
+	// The memory of an idle connection in bytes: idleBytes over TLS, and idleUDPBytes over QUIC.
 	idleBytes    = 16 << 10
 	idleUDPBytes = 64 << 10
-	// A connection that buffers less than lightBytes is probably not the cause of a shortage. One
-	// call of Evict closes such connections only until it has closed 1/lightDivisor of all.
+	// A connection that buffers less than lightBytes is probably not the cause of a shortage. Evict spares such
+	// connections once it has closed more than 1/lightDivisor of all connections.
 	lightBytes   = 8 << 10
 	lightDivisor = 20
 )
@@ -23,7 +23,7 @@ func errNoMemory() *protocol.Error {
 	return &protocol.Error{Code: protocol.CloseOverloaded, Message: "this edge is short of memory; connect to another one", RetryAfter: 1000}
 }
 
-// Full reports whether Accept has no room for another client, and why.
+// Full reports whether the edge cannot accept another client. The reason is meaningful only in that case.
 func (s *Server) Full() (overload.Reason, bool) {
 	if s.Overload.MemoryPressure() >= overload.High {
 		return overload.Memory, true

@@ -70,6 +70,7 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 		s.srv.wheel.add(s, claims.Expires.Add(s.srv.cfg.ExpiryGrace))
 	}
 
+	// The resume token carries the session's id, the client's recent moves and a guest's user id to its next connection.
 	mark, nextResume := s.srv.onConnect(lastResume)
 	nextResume.session = sessionID
 	if _, ok := s.srv.Verifier.(GuestVerifier); ok {
@@ -83,7 +84,7 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 	if redirectTo != nil {
 		mark = rebalance.RedirectedAt(s.srv.seconds())
 		nextResume.moves = mark.Moves
-		nextResume.moved = s.srv.Core.ControlTime() / 1000
+		nextResume.moved = s.srv.Core.ControlTime() / 1000 // in seconds
 		defer s.redirect(redirectTo)
 	}
 
@@ -104,6 +105,7 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 	s.mark = mark
 	s.mu.Unlock()
 
+	// Check again: a revocation that arrived during the handshake could not find this session, which had no claims yet.
 	s.endIfRevoked(claims)
 }
 

@@ -9,24 +9,25 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// beginHeartbeat starts the heartbeat of a new connection and returns its policy. resumes is the
-// id of the session that it continues.
-func (s *Session) beginHeartbeat(c *wire.Connect, user, resumes string) *wire.HeartbeatPolicy {
-	adapts := s.srv.Heartbeats.Adapts(c)
-	if hello := c.GetHeartbeat(); adapts && hello.GetTrialMs() == 0 {
-		if old := s.srv.users.sessionOf(user, resumes); old != nil && old != s {
+// beginHeartbeat starts the heartbeat of a new connection and returns its policy. previousID is the id of the session
+// that it continues.
+func (s *Session) beginHeartbeat(c *wire.Connect, user, previousID string) *wire.HeartbeatPolicy {
+	adaptive := s.srv.Heartbeats.Adapts(c)
+	// The new connection replaces the previous one, unless it is only a probe connection, which sets TrialMs.
+	if hello := c.GetHeartbeat(); adaptive && hello.GetTrialMs() == 0 {
+		if old := s.srv.users.sessionOf(user, previousID); old != nil && old != s {
 			old.abandon(user, hello.GetLost() != nil)
 		}
 	}
 
-	client := monitor.Client{User: user, Source: user, Resumes: resumes}
+	client := monitor.Client{User: user, Source: user, Resumes: previousID}
 	if _, ok := s.srv.Verifier.(GuestVerifier); ok && s.address != "" {
 		client.Source = s.address // one client can be any number of guests
 	}
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if adapts {
+	if adaptive {
 		s.beat.Begin(c, client, s.srv.Count(), s.srv.now())
 	}
 	return s.beat.Policy(s.srv.now())

@@ -79,8 +79,8 @@ func (s *Session) join(id uint64, j *wire.Join) {
 	s.enter(m, room, entry.Policy)
 }
 
-// samples reports whether a join may get samples. A moderation feed is always complete. So is
-// every room below rpc.LevelSamples, because moderators' messages have no mark there.
+// samples reports whether a join may get a sample instead of all messages. A moderation feed is never sampled. Nor is
+// any room below rpc.LevelSamples: a sample must keep moderators' messages, and they are not marked at those levels.
 func (s *Server) samples(j *wire.Join) bool {
 	requested := j.GetSamples() || j.GetDeliverRate() != 0
 	return requested && !protocol.IsFeed(j.GetRoom()) && s.Core.State().GetLevel() >= rpc.LevelSamples
@@ -101,7 +101,7 @@ func (s *Session) enterHub(m *hub.Member, room string, refusal *protocol.Error) 
 		s.JoinFailed(m, refusal)
 		return
 	}
-	if s.is(connected) { // a client that disconnects now leaves again with the hub's response
+	if s.is(connected) { // if the client disconnects after this check, Joined leaves the room again
 		s.srv.Hub.Join(m, room)
 	}
 }
@@ -151,7 +151,8 @@ func (s *Session) Identity(room string) (user, name string, profile []byte) {
 	return c.User, s.srv.Rooms.ShownName(room, c.Name), c.Profile
 }
 
-// showIn updates what a room's members see of the user, after a new token or new words of the room.
+// showIn updates the name and profile that a room's members see. They change with the token, and with the room's
+// blocked words, which mask names.
 func (s *Session) showIn(room string) {
 	user, name, profile := s.Identity(room)
 	s.srv.Core.Rename(room, user, name, profile)
@@ -188,7 +189,7 @@ func (s *Session) Joined(m *hub.Member, reply *wire.Joined, records []byte) {
 	if rights.Rank >= rpc.Rank_MODERATOR {
 		reply.State = m.Room().StateFor(rights.Rank)
 	}
-	if m.Room().Settings().Digest() != 0 { // its words may not have been known when the join began
+	if m.Room().Settings().Digest() != 0 { // the room may block words in the name, which were unknown when the join began
 		s.showIn(seat.room)
 	}
 
@@ -217,7 +218,7 @@ func (s *Session) sendJoined(m *hub.Member, reply *wire.Joined, records []byte) 
 
 	s.pushLarge(out)
 	s.rooms[i].joined = true
-	s.beat.Wake(s.srv.now().Add(s.srv.cfg.Heartbeat)) // the room may need a shorter interval
+	s.beat.Wake(s.srv.now().Add(s.srv.cfg.Heartbeat)) // the room may need a shorter heartbeat interval
 	s.awaitingActivation = append(s.awaitingActivation, m)
 	s.flush()
 	return true

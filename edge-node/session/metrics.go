@@ -44,7 +44,7 @@ func newMetrics(reg prometheus.Registerer, count *atomic.Int64) (*metrics, error
 	// Prometheus does not count the first value of a series as an increase.
 	m.closed.WithLabelValues("client")
 	for _, code := range protocol.Codes() {
-		if code >= protocol.CloseDraining {
+		if code >= protocol.CloseDraining { // the codes from here on close a connection
 			m.closed.WithLabelValues(code.Name())
 		}
 	}

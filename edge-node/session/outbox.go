@@ -50,6 +50,7 @@ func (s *Session) flush() {
 	}
 
 	encoded := s.out
+	// Add the transport's framing, such as a WebSocket header. A plain stream needs none.
 	if s.format != transport.Stream {
 		encoded = s.format.AppendImage(make([]byte, 0, len(s.out)+transport.ImageOverhead), s.out)
 	}
@@ -62,9 +63,9 @@ func (s *Session) flush() {
 		s.largeBytes = 0
 		s.beat.Flushed(began, steady.Nano(s.srv.now()))
 
-		admit := s.awaitingActivation
+		joinedMembers := s.awaitingActivation
 		s.awaitingActivation = nil
-		for _, m := range admit {
+		for _, m := range joinedMembers {
 			m.Activate()
 		}
 		s.startPages()
@@ -83,7 +84,8 @@ func (s *Session) full() bool {
 	return len(s.out)-int(s.largeBytes) > s.srv.cfg.Outbox
 }
 
-// backedUp reports whether there is no room for the reply to a join, which may have many messages.
+// backedUp reports whether the outbox has no space for the reply to a join, which may have many messages. Unlike full,
+// it also counts the waiting pages and replies to joins.
 func (s *Session) backedUp() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -14,7 +14,7 @@ type publisher struct {
 	sender *rooms.Sender // its lock is taken before Session.mu
 	orders []order       // rooms in which the client uses order numbers; guarded by Session.mu
 
-	lastCall   chan struct{} // closed when the newest of callInOrder has ended; owned by OnFrame
+	lastCall   chan struct{} // closed when the latest call that callInOrder has started ends; owned by OnFrame
 	backlog    backlog       // owned by OnFrame
 	rejections rejections
 }
@@ -47,6 +47,7 @@ func (s *Session) publish(m *protocol.Publish, now int64) {
 	}
 
 	p.reject(m.ID, err, now)
+	// The queue to core is full, so stop reading for a moment. The pause adds to the age of the unread frames.
 	if err == upstream.ErrLaneFull {
 		s.conn.Hold(fullLaneBackoff)
 		p.backlog.add(fullLaneBackoff, now)
@@ -87,13 +88,14 @@ func (p *publisher) skipUnreadable(m *wire.Publish, err *protocol.Error) *protoc
 	return p.skip(m.GetRoom(), m.GetOrder(), err)
 }
 
-// skip counts a publish that this edge refuses with err, so that the client can continue with the
-// next order number. It returns the error for the client.
+// skip updates the expected order number after this edge has refused a publish with err. After a temporary refusal,
+// the client must use the same number again. After a permanent one, it may also use the next. skip returns the error
+// for the client.
 func (p *publisher) skip(room string, number uint64, err *protocol.Error) *protocol.Error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if late := p.checkOrderLocked(room, number); late != nil { // core may have refused an earlier one meanwhile
-		return late
+	if orderErr := p.checkOrderLocked(room, number); orderErr != nil { // core may have refused an earlier one meanwhile
+		return orderErr
 	}
 
 	o := p.order(room)
@@ -113,7 +115,7 @@ func (p *publisher) checkOrder(room string, number uint64) *protocol.Error {
 
 // checkOrderLocked is the variant of checkOrder for callers that hold mu.
 func (p *publisher) checkOrderLocked(room string, number uint64) *protocol.Error {
-	if number == 0 {
+	if number == 0 { // the publish has no order number
 		return nil
 	}
 

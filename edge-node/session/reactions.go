@@ -16,6 +16,8 @@ func (s *Session) react(id uint64, r *wire.React) {
 	reply := func(struct{}) {
 		s.reply(&wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Reacted{Reacted: &wire.Reacted{}}})
 	}
+	// React returns a function only if it has to wait for the admission check. goRead runs that in the background, or
+	// sends the refusal if there is an error.
 	later, err := s.srv.Rooms.React(s, r.GetRoom(), r.GetKind(), max(r.GetCount(), 1))
 	if later == nil && err == nil {
 		reply(struct{}{})

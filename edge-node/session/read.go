@@ -10,9 +10,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// A pageQueue holds a connection's requests for pages. A request is read only
-// when the earlier replies have been passed to the connection. So a client on a slow line gets
-// all its pages, and occupies neither memory nor the edge's Limits.Reads in the meantime.
+// A pageQueue holds a connection's requests for pages. A page is fetched from core only when the earlier replies have
+// been passed to the connection. So a slow client gets all its pages, but while it waits they use neither memory nor
+// the edge's Limits.Reads.
 type pageQueue struct {
 	waiting []*wire.ClientFrame
 	bytes   int // the sum of pageCost over waiting
@@ -68,7 +68,7 @@ func (s *Session) startPages() {
 		})
 	}
 
-	if q.reading == 0 {
+	if q.reading == 0 { // nothing waits either, so free the queue
 		s.pages = nil
 	}
 }
@@ -96,7 +96,7 @@ func (s *Session) readPage(f *wire.ClientFrame) []byte {
 		body := &wire.ServerFrame_Sanctions{}
 		body.Sanctions, err = svc.Sanctions(ctx, s, c.Sanctions)
 		reply.Body = body
-	default:
+	default: // history, whose messages are encoded already
 		var page rooms.Page
 		page, err = svc.History(ctx, s, f.GetHistory())
 		if err != nil {
@@ -117,8 +117,8 @@ func (s *Session) readPage(f *wire.ClientFrame) []byte {
 	return protocol.AppendServer(nil, enc, reply)
 }
 
-// goRead runs a read in a new goroutine, and passes its result to reply. err is the error of
-// preparing the read.
+// goRead runs a read in a new goroutine, and passes its result to reply. If the caller passes an error, or if the read
+// fails, it refuses the command instead.
 func goRead[T any](s *Session, id uint64, read rooms.Read[T], err *protocol.Error, reply func(T)) {
 	if err != nil {
 		s.refuse(id, err)

@@ -24,6 +24,7 @@ type balance struct {
 	lingering [lingerFor][]lingerer // by step, the newest first
 }
 
+// A lingerer is a user who has moved to another edge, but is still listed as a member of a room on this one.
 type lingerer struct{ room, user string }
 
 func seconds(nano int64) rebalance.Time { return rebalance.Time(nano / int64(time.Second)) }
@@ -101,6 +102,7 @@ func (s *Server) logRebalancing(old, current rpc.EdgeLoad_State, share *rpc.Shar
 // rebalance does one step of the planner.
 func (s *Server) rebalance(share *rpc.Share) (load *rpc.EdgeLoad) {
 	in := rebalance.Input{Now: s.seconds(), Share: share, Sessions: s.Count()}
+	// Searching for a movable client is slow and locks sessions, so do it only on demand and outside the planner's lock.
 	var wanted bool
 	s.withPlanner(func(p *rebalance.Planner) { wanted = p.WantsClients(in.Now) })
 	in.Movable = wanted && len(s.choose(1, in.Now, s.Router.Targets(share.GetTargets()))) > 0
@@ -164,7 +166,8 @@ func (s *Server) onConnect(last resume) (mark rebalance.Mark, next resume) {
 		return mark, next
 	}
 
-	// A resume travels between edges, so it uses control's time. A mark uses this edge's clock.
+	// A resume token travels between edges, so it uses the control shard's clock, in seconds. A mark uses this edge's
+	// clock.
 	now := s.seconds()
 	controlNow := s.Core.ControlTime() / 1000
 	if last.moves > 0 && last.moved >= controlNow-rebalance.Cooldown {

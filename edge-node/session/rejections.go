@@ -20,7 +20,8 @@ type rejections struct {
 	deferred bool  // a timer will flush them; guarded by Session.mu
 }
 
-// reject replies to a publish that arrived at now, and was not sent on. A single one is written at once.
+// reject replies to a publish that this edge has refused. The argument now is its arrival time. An isolated rejection
+// is written at once, and those that follow within rejectionWindow are batched.
 func (p *publisher) reject(id uint64, err *protocol.Error, now int64) {
 	p.srv.Rooms.CountRefusal(err)
 

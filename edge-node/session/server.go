@@ -90,9 +90,9 @@ type Server struct {
 	cancel context.CancelFunc
 	done   sync.WaitGroup
 
-	// now reads the clock. The time of the wheel's last tick would be cheaper, but it is old after a
-	// stall of the process: a silence would seem to begin earlier, and prove more than it does. It is
-	// read for a client's frames and their replies. The hub does not read it when it fans out.
+	// now reads the clock, for a client's frames and their replies. The time of the wheel's last tick would be cheaper,
+	// but it is out of date after a stall of the process. The adaptive heartbeat would then overestimate how long a
+	// silence the connection has survived.
 	now func() time.Time
 }
 

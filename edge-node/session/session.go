@@ -55,11 +55,11 @@ type Session struct {
 
 	mu                 sync.Mutex // guards the fields below
 	phase              phase
-	greeted            bool // the reply to connect has been queued
-	throttled          bool // the edge does not read the connection, so its silence proves nothing
-	mark               rebalance.Mark
-	unanswered         int32 // publishes and moderators' commands that await core's response
-	largeBytes         int32 // how many bytes of out came from pushLarge
+	greeted            bool           // the reply to connect has been queued
+	throttled          bool           // the edge has paused reading, so a missing heartbeat response is not the client's fault
+	mark               rebalance.Mark // the client's last move between edges
+	unanswered         int32          // publishes and moderators' commands that await core's response
+	largeBytes         int32          // how many bytes of out came from pushLarge
 	claims             *auth.Claims
 	beat               monitor.Conn
 	id                 string
@@ -80,7 +80,7 @@ type joinedRoom struct {
 // OnFrame handles one frame of the client.
 func (s *Session) OnFrame(frame []byte) {
 	defer s.recoverPanic()
-	if s.srv.Outage.Active() {
+	if s.srv.Outage.Active() { // a drill has taken this edge off the network
 		return
 	}
 
@@ -114,8 +114,8 @@ func (s *Session) OnFrame(frame []byte) {
 	s.command(f)
 }
 
-// pauseEvery sets the smallest excess of frames for which reading is paused: 1/pauseEvery
-// of a second's frames. Shorter pauses would cost more than handling the frames.
+// Reading is paused only when a client is more than FrameRate/pauseEvery frames over its budget, so a pause lasts at
+// least 20 ms. Shorter pauses would cost more than handling the frames.
 const pauseEvery = 50
 
 // spend takes one frame from the budget. A client that has used up its budget is neither
@@ -212,7 +212,7 @@ func (s *Session) OnClose(err error) {
 	}
 
 	reason := "client"
-	if hasCode && closed.Code >= 4000 {
+	if hasCode && closed.Code >= 4000 { // close codes begin at 4000
 		reason = closed.Code.Name()
 	}
 	s.srv.met.closed.WithLabelValues(reason).Inc()
@@ -293,6 +293,7 @@ func (s *Session) visit(now time.Time) (next time.Time) {
 		return now.Add(cfg.Heartbeat)
 	}
 
+	// The client's frames are not being read, so count it as alive.
 	if s.throttled {
 		s.beat.Heard(steady.Nano(now))
 	}

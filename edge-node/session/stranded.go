@@ -7,11 +7,10 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// An edge that has lost core keeps its connections, but asks its clients to move. Without any core
-// node it is not ready in Kubernetes, so packets from clients over UDP are sent to another edge, which does not
-// know these connections. The clients would notice that only after most of a minute.
-// Therefore this edge asks them in time, and with a delay, so that they reconnect
-// when the load balancer already uses other edges.
+// An edge that core does not serve is stranded. It keeps its connections, but asks its clients to move. Clients over
+// UDP need care. Once Kubernetes marks the edge as not ready, their packets go to another edge, which does not know
+// their connections, and they would take most of a minute to notice. So the request is sent while this edge is still
+// ready, and tells them to wait until the load balancer has switched to other edges.
 const (
 	// lostAfter is how long core must be lost before clients are asked to move. Normally
 	// an edge finds another core node sooner. Most of the time that it took to notice the loss counts.
@@ -23,7 +22,7 @@ const (
 	// lostWaitMin and lostWaitMax bound the delay after which a client moves.
 	lostWaitMin = 5 * time.Second
 	lostWaitMax = 10 * time.Second
-	lostEvery   = 200 * time.Millisecond
+	lostEvery   = 200 * time.Millisecond // how often watchCore checks the connection to core
 	// strandedWait bounds that delay for clients over TCP, and for all if there is no load
 	// balancer. They move soon, because they cannot publish.
 	strandedWait = time.Second
@@ -31,8 +30,8 @@ const (
 	// since. It doubles each time: if all edges are lost, moving helps nobody.
 	repeatRequestAfter = 10 * time.Second
 
-	// A client that arrives in between is asked after a quarter of the outage so far, within these bounds. Without a
-	// quorum, clients only circle between edges, so the rate is limited too.
+	// A client that connects between two such requests is asked after a quarter of the outage's duration so far, within
+	// these bounds. If core has no quorum, clients only circle between edges, so each scan asks at most arrivalsPerScan.
 	minArrivalDelay = 2 * time.Second
 	maxArrivalDelay = 30 * time.Second
 	arrivalsPerScan = 50
@@ -59,6 +58,7 @@ func (s *Server) watchCore() {
 			schedule = moveSchedule{}
 		}
 
+		// Useless means that the edge is connected to a core node that cannot serve it. Lost is the duration of the outage.
 		stranded := core.Useless || core.Lost >= lostAfter
 		if !stranded || now.Before(schedule.nextScan) {
 			continue
@@ -92,7 +92,7 @@ func (s *Server) watchCore() {
 type moveSchedule struct {
 	nextScan, nextRound time.Time
 	backoff             time.Duration          // between two rounds, which ask everybody
-	askAt               map[*Session]time.Time // zero: it was asked
+	askAt               map[*Session]time.Time // when to ask each session; zero: it has been asked
 }
 
 // scan returns the sessions to ask now. lost is the duration of the outage so far.

@@ -24,11 +24,10 @@ type users struct {
 
 func newUsers(limit int) *users { return &users{limit: limit, of: make(map[string][]*Session)} }
 
-// enter adds a connection of a user. At the limit it replaces the connection that has
-// been silent for longest, if its HeardUntil is earlier than the argument before. The
-// caller must end that connection. If there is no such connection, ok is false and the
-// new connection is not added.
-func (u *users) enter(user string, s *Session, before time.Time) (evicted *Session, ok bool) {
+// enter adds a connection of a user. At the limit it replaces the connection that has been silent for longest,
+// provided that its silence began before silentSince. The caller must end the evicted connection. If none can be
+// replaced, ok is false and the new connection is not added.
+func (u *users) enter(user string, s *Session, silentSince time.Time) (evicted *Session, ok bool) {
 	if u.limit <= 0 {
 		return nil, true
 	}
@@ -49,7 +48,7 @@ func (u *users) enter(user string, s *Session, before time.Time) (evicted *Sessi
 	}
 
 	evicted = list[quietest]
-	if evicted.beat.HeardUntil() >= steady.Nano(before) {
+	if evicted.beat.HeardUntil() >= steady.Nano(silentSince) {
 		return nil, false
 	}
 	list[quietest] = s

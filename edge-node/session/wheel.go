@@ -70,7 +70,7 @@ func (w *wheel) all() []*Session {
 	var all []*Session
 	for i, slot := range w.slots {
 		for _, s := range slot {
-			if s.due%wheelSlots == int64(i) {
+			if s.due%wheelSlots == int64(i) { // skip the outdated entry of a session that was rescheduled
 				all = append(all, s)
 			}
 		}
@@ -90,7 +90,9 @@ func (s *Server) runWheel() {
 		case <-s.ctx.Done():
 			return
 		case now := <-tick.C:
-			if s.Heartbeats.TakeAlarm() { // here, between two visits, every session is in a slot
+			// The adaptive heartbeat has discarded an estimate, so some intervals are too long. Have all sessions check theirs,
+			// spread over one interval. Doing it in this goroutine misses none: a session is in no slot only during its visit.
+			if s.Heartbeats.TakeAlarm() {
 				for _, c := range s.wheel.all() {
 					c.withBeat(func() { c.beat.Wake(now.Add(rand.N(s.cfg.Heartbeat))) })
 				}
