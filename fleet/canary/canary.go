@@ -221,6 +221,7 @@ func (c *Canary) findLocked(m client.Message) (*regionClient, *sentMessage) {
 	return sender, sender.messages[number-sender.firstNumber]
 }
 
+// receive records that messages have arrived at the publisher of a region.
 func (c *Canary) receive(region string, list []client.Message) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -246,7 +247,7 @@ func (c *Canary) receive(region string, list []client.Message) {
 
 // Account reports what happened to the messages that a region's client has sent since
 // the given time. known is false while there are too few messages for a verdict.
-// figures is a text for people.
+// figures summarizes the results for people. broken describes each limit that was exceeded.
 func (c *Canary) Account(region string, since time.Time) (known bool, figures string, broken []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -269,6 +270,8 @@ func (c *Canary) Account(region string, since time.Time) (known bool, figures st
 
 		sent++
 		age := now.Sub(message.sent)
+		// A message must reach its own region and, if there are others, at least one of them.
+		// One that is still on its way matches no case below, and counts only as sent.
 		delivered := message.localDelay > 0 && (message.remoteDelay > 0 || len(c.clients) == 1)
 		switch {
 		case message.twice:
@@ -312,13 +315,12 @@ func (c *Canary) Account(region string, since time.Time) (known bool, figures st
 	return inTime >= minDelivered || len(broken) > 0, figures, broken
 }
 
-// missedElsewhere reports whether another region should have received the message by now. All
-// messages of a room have one order, so a region that has received a later message of
-// its own must have received this one too. A region that does not receive its own
-// messages either says nothing about this one.
-func (c *Canary) missedElsewhere(region string, message *sentMessage, after time.Duration) bool {
+// missedElsewhere reports whether another region should have received the message by now. That is so if
+// the region has received one of its own messages that was sent more than grace later, because all
+// messages of a room have one order. A region that receives nothing at all is no evidence of a loss.
+func (c *Canary) missedElsewhere(region string, message *sentMessage, grace time.Duration) bool {
 	for _, other := range c.clients {
-		if other.region != region && other.lastEchoSentAt.Sub(message.sent) > after {
+		if other.region != region && other.lastEchoSentAt.Sub(message.sent) > grace {
 			return true
 		}
 	}

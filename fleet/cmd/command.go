@@ -20,7 +20,7 @@ import (
 
 // Command returns the command.
 func Command() *cli.Command {
-	here := func() renderFlags { return renderFlags{Out: "."} }
+	defaultRender := func() renderFlags { return renderFlags{Out: "."} }
 	return &cli.Command{
 		Name: "fleet", Summary: "Deploy Barrage to Kubernetes clusters with Flux, and roll out new versions",
 		About: "FILE is the fleet file, one YAML file for all clusters. Everything below clusters/ in the Git\nrepository is rendered from it.",
@@ -48,12 +48,12 @@ func Command() *cli.Command {
 			{
 				Name: "render", Args: "FILE", Summary: "Write the repository that Flux reads",
 				Examples: "barrage fleet render fleet/fleet.yaml --out .",
-				Action:   cli.Do(here, write),
+				Action:   cli.Do(defaultRender, write),
 			},
 			{
 				Name: "diff", Args: "FILE", Summary: "Show what render would change", Without: []string{"prune"},
 				Examples: "barrage fleet diff fleet/fleet.yaml --out .",
-				Action:   cli.Do(here, diff),
+				Action:   cli.Do(defaultRender, diff),
 			},
 			{
 				Name: "status", Args: "FILE", Summary: "Show what runs in each cluster",
@@ -144,7 +144,7 @@ func read(c *cli.Call) (*spec.Fleet, error) {
 	return f, err
 }
 
-// readText also returns the file's text.
+// readText parses the fleet file in the first argument, prints its warnings, and returns it with its text.
 func readText(c *cli.Call) (*spec.Fleet, []byte, error) {
 	text, err := os.ReadFile(c.Args[0])
 	if err != nil {
@@ -250,6 +250,7 @@ func (o *renderFlags) compared(call *cli.Call) (*comparison, error) {
 	return c, nil
 }
 
+// write is the command "barrage fleet render".
 func write(_ context.Context, call *cli.Call, o *renderFlags) error {
 	c, err := o.compared(call)
 	if err != nil {

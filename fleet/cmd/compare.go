@@ -25,11 +25,11 @@ type comparison struct {
 	dir                   string
 	rendered              render.Files
 	existing              render.Files
-	added, changed, stale []string
-	refused               change.Refusals
+	added, changed, stale []string        // stale files exist in dir, but are no longer rendered
+	refused               change.Refusals // why the rendered files must not replace the existing ones
 }
 
-// readFolders reads the files below clusters in a directory.
+// readFolders reads all files below dir/clusters. That folder need not exist.
 func readFolders(dir string) (render.Files, error) {
 	existing := render.Files{}
 	root := filepath.Join(dir, "clusters")
@@ -81,6 +81,7 @@ func compare(dir string, existing, rendered render.Files) *comparison {
 // changedFlux returns the folders of the clusters that gain or lose a Flux of their own.
 func (c *comparison) changedFlux() (dirs []string) {
 	for _, name := range slices.Concat(c.added, c.stale) {
+		// Flux's components also come and go with a whole cluster. If gotk-sync.yaml has only changed, the cluster stays.
 		dir, ok := strings.CutSuffix(name, "/flux-system/gotk-components.yaml")
 		if ok && slices.Contains(c.changed, dir+"/flux-system/gotk-sync.yaml") {
 			dirs = append(dirs, dir)

@@ -78,14 +78,16 @@ func (o *controllerFlags) checkFiles() error {
 		return nil
 	}
 	key, err := controller.ReadTokenKey(o.TokenKey)
-	if _, private := key.(crypto.Signer); err == nil && !private { // any other text counts as a shared secret
+	// ReadTokenKey treats text that is not a private key as a shared secret, which is not allowed here.
+	if _, private := key.(crypto.Signer); err == nil && !private {
 		err = fmt.Errorf("--token-key %s is not a private key; barrage token new-key makes one", o.TokenKey)
 	}
 	return err
 }
 
-// runController is ready once it has read its keys and cloned the repository, also while another
-// pod leads. Otherwise it exits, so that Kubernetes keeps the pods of the previous version.
+// runController runs the rollout controller. The process reports ready once it has read its keys and cloned the
+// repository, even if another pod is the leader. If either step fails, it exits, so that Kubernetes keeps the
+// pods of the previous version.
 func runController(ctx context.Context, call *cli.Call, o *controllerFlags) error {
 	ops.StayUp()
 	if err := o.checkFiles(); err != nil {

@@ -23,8 +23,8 @@ type historyRow struct {
 	ID       string      `json:"id"`
 	Version  string      `json:"version"`
 	Outcome  string      `json:"outcome"` // see controller.Outcome
-	Waves    []time.Time `json:"waves"`   // when each wave was moved
-	Of       int         `json:"of"`
+	Waves    []time.Time `json:"waves"`   // when each wave began
+	Of       int         `json:"of"`      // the number of planned waves
 	Ended    *time.Time  `json:"ended,omitempty"`
 	Commit   string      `json:"commit"` // newest commit of the rollout
 	Evidence []string    `json:"evidence,omitempty"`
@@ -50,6 +50,7 @@ func historyRows(records []*rollout.Record) []historyRow {
 	list := make([]historyRow, 0, len(records))
 	for i, record := range records {
 		entry := historyRow{ID: record.ID, Version: record.Title, Outcome: controller.Outcome(record), Waves: record.WaveTimes(), Of: record.Waves, Commit: record.Newest}
+		// Records are sorted newest first. If an older one is still rolling back, a later rollout has replaced it.
 		if i > 0 && entry.Outcome == controller.RollingBack {
 			entry.Outcome = controller.Superseded
 		}
@@ -64,7 +65,7 @@ func historyRows(records []*rollout.Record) []historyRow {
 	return list
 }
 
-func timeline(stdout io.Writer, list []historyRow, paused string) error {
+func timeline(stdout io.Writer, list []historyRow, pauseReason string) error {
 	w := tabwriter.NewWriter(stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "BEGAN\tVERSION\tWAVES\tOUTCOME\tTOOK\tEVIDENCE")
 
@@ -83,8 +84,8 @@ func timeline(stdout io.Writer, list []historyRow, paused string) error {
 	}
 
 	err := w.Flush()
-	if err == nil && paused != "" {
-		_, err = fmt.Fprintf(stdout, "\npaused: %s\n", paused)
+	if err == nil && pauseReason != "" {
+		_, err = fmt.Fprintf(stdout, "\npaused: %s\n", pauseReason)
 	}
 	return err
 }

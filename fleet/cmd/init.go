@@ -44,7 +44,8 @@ func initialise(_ context.Context, c *cli.Call, o *initFlags) error {
 			return ops.Usagef("--cloud %q: use eks, gke, aks, ack or openshift", cloud)
 		}
 
-		if strings.EqualFold(cloud, "eks") { // new edges wait for their load balancer
+		// On EKS, new edges are ready only when the load balancer has registered them, so Flux needs a longer timeout.
+		if strings.EqualFold(cloud, "eks") {
 			pieces[0] = strings.Replace(pieces[0], "# timeout: 10m", fmt.Sprintf("timeout: %.0fm  ", spec.GatedTimeout.Minutes()), 1)
 		}
 		for line := range strings.Lines(string(keys)) {

@@ -53,7 +53,8 @@ func migrate(ctx context.Context, c *cli.Call, o *migrateFlags) error {
 	})
 }
 
-// fluxBranch is the branch in a rendered GitRepository. That of image automation is indented further.
+// fluxBranch matches the branch in a rendered GitRepository. It does not match the branch of Flux's
+// image automation, which is indented further.
 var fluxBranch = regexp.MustCompile(`(?m)^  ref:\n    branch: .*$`)
 
 // migration points Flux to another branch. It edits the files, because rendering them with a newer
@@ -86,14 +87,15 @@ func migration(repo *rollout.Repo, branch string) (c rollout.Change, err error) 
 	return c, err
 }
 
+// scalar returns s as a YAML value, with quotes if it needs them.
 func scalar(s string) string {
 	text, _ := yaml.Marshal(s) // a string cannot fail
 	return string(bytes.TrimSpace(text))
 }
 
 var (
-	branchKey = regexp.MustCompile(`\bbranch(["']?\s*:)`)
-	urlKey    = regexp.MustCompile(`^(.*?)["']?\burl["']?\s*:`)
+	branchKey = regexp.MustCompile(`\bbranch(["']?\s*:)`)       // captures the closing quote, if any, and the colon
+	urlKey    = regexp.MustCompile(`^(.*?)["']?\burl["']?\s*:`) // captures the text in front of the key
 )
 
 // withTwoBranches makes a fleet file's branch its source, and keeps all other text as it is.

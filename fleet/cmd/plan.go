@@ -17,7 +17,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
-// planFlags say how to see what runs.
+// planFlags say how to reach the repository, the clusters and core. The commands plan, rollout and rollback share them.
 type planFlags struct {
 	Remote     remote            `yaml:",inline"`
 	Kubeconfig string            `yaml:"kubeconfig" value:"FILE" help:"kubeconfig file with the contexts of the clusters; empty: the default one"`
@@ -49,6 +49,7 @@ func showPlan(ctx context.Context, call *cli.Call, o *showPlanFlags) error {
 	plan, err := o.makePlan(ctx, call)
 	switch {
 	case o.Output == "markdown":
+		// The Markdown includes the error, if there is one, so that the pull request shows it.
 		_, writeErr := io.WriteString(call.Out, planMarkdown(plan, err))
 		err = cmp.Or(err, writeErr)
 	case err == nil:

@@ -26,7 +26,7 @@ func (o remote) withRepo(ctx context.Context, f *spec.Fleet, use func(*rollout.R
 	return o.open(ctx, f.Git, use)
 }
 
-// open calls use with a repository.
+// open fetches the fleet's branches into a temporary clone, and calls use with it. The clone is deleted afterwards.
 func (o remote) open(ctx context.Context, git spec.Git, use func(*rollout.Repo) error) error {
 	if o.Signers != "" {
 		if _, err := gitrepo.ReadSigners(o.Signers); err != nil {

@@ -96,6 +96,8 @@ func status(ctx context.Context, c *cli.Call, o *statusFlags) error {
 
 // mainProblem returns the most important problem of a cluster; empty if it has none.
 func mainProblem(r *controller.ClusterStatus) string {
+	// From most to least important: the cluster does not follow the repository (Held), a part is suspended or has no
+	// address, Flux cannot fetch (Source), there is a conflict, a part is not ready, an endpoint is unreachable.
 	problem := cmp.Or(r.Source, r.Conflict)
 	for _, p := range r.Parts {
 		// A missing address overrides earlier problems, because other parts often just wait for it.
@@ -157,7 +159,7 @@ func table(stdout io.Writer, f *spec.Fleet, rows []controller.ClusterStatus) err
 	return err
 }
 
-// short shortens the commit of a revision.
+// short abbreviates one of Flux's revisions: main@sha1:0123456789... becomes main@01234567.
 func short(revision string) string {
 	branch, commit, ok := strings.Cut(revision, "@sha1:")
 	if !ok || len(commit) < 8 {

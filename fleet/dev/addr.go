@@ -68,7 +68,8 @@ func checkFree(ctx context.Context, addr, flag string) error {
 // avoidBusyPorts moves the addresses that the user has not chosen, if other programs use
 // their ports, and says so. It never moves an address that the user has chosen.
 func avoidBusyPorts(ctx context.Context, cfg Config, origins config.Origins, stdout io.Writer) Config {
-	// move shifts the address of one flag. offsets are the distances of the ports that must be free from its own.
+	// move shifts the address of one flag. A flag stands for several ports: one for each region, and one
+	// at each of the given offsets from the address. All of them must be free.
 	move := func(key string, address *string, offsets ...int) {
 		if origins[key] != "default" {
 			return

@@ -28,6 +28,7 @@ const (
 func resolveDemo(cfg Config, remarks io.Writer) Config {
 	switch {
 	case !cfg.Demo:
+	// The CA shows that a dev server has used the directory before.
 	case hasFolder(cfg.Data, folderCA) && !hasFolder(cfg.Data, folderDemo):
 		fmt.Fprintf(remarks, "continuing without the demo, because %s has earlier data; move that directory away to get the demo\n", cfg.Data)
 		cfg.Demo = false
@@ -53,7 +54,7 @@ func hasFolder(dir, name string) bool {
 type demoParts struct {
 	events            *ops.Ops            // the ops listener of the federation process
 	edges, predictors map[string]*ops.Ops // by region
-	opened            []*ops.Ops
+	opened            []*ops.Ops          // all of the listeners above, for close
 	samples           demo.Samples
 	running           atomic.Pointer[demo.Demo] // nil until all regions are running
 }
@@ -112,7 +113,7 @@ func (d *demoParts) start(f *federation) {
 	f.stack.Go("demo", running.Run)
 }
 
-// handler serves a route of the demo, which starts after the pages.
+// handler serves a route of the demo. Pages are served before the demo has started; until then it responds with 503.
 func (d *demoParts) handler(serve func(*demo.Demo, http.ResponseWriter, *http.Request)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		running := d.running.Load()

@@ -22,7 +22,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
-// A federation is one or several regions in this process.
+// A federation is the dev server's whole cluster: one or several regions in this process. It is not the
+// federation process, which startConsole runs as one of its parts.
 type federation struct {
 	cfg   Config
 	ca    *pki.CA
@@ -71,6 +72,7 @@ func start(ctx context.Context, cfg Config, ca *pki.CA, log *slog.Logger) (_ *fe
 	}
 
 	if cfg.Demo {
+		// Turn off the simulated delay until the start is complete.
 		f.wan.link.Bypass.Store(true) // forming the cluster takes dozens of round trips, while the user waits
 		defer f.wan.link.Bypass.Store(false)
 		f.demo = &demoParts{}
@@ -107,6 +109,9 @@ func start(ctx context.Context, cfg Config, ca *pki.CA, log *slog.Logger) (_ *fe
 	if err := f.stack.Await(ctx, ready...); err != nil {
 		return nil, fmt.Errorf("core did not get ready: %w", err)
 	}
+
+	// A new cluster reaches its initial level (the version of its data formats) a moment after its nodes are ready.
+	// Wait for that on the node that receives the policies here, and on each edge's own node below.
 	if err := f.stack.Await(ctx, f.sites[0].core.AtFirstLevel); err != nil {
 		return nil, fmt.Errorf("core of %s: %w", f.sites[0].region, err)
 	}
@@ -223,7 +228,7 @@ func (f *federation) startCore(ctx context.Context, i int, s *site) error {
 		Credentials: credentials, Dial: f.wan.dialer(s.region), Listener: s.listener, Log: f.log.With("core", name),
 	})
 	if err == nil {
-		s.listener = nil
+		s.listener = nil // the core node owns it now
 	}
 	return err
 }

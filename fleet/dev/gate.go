@@ -40,10 +40,9 @@ type gate struct {
 	access string // access token that visitors need to get a token; empty: none
 }
 
-// openGate loads the keys from dir, or creates them. A closed gate requires an access
-// token: the given one or, if it is empty, a generated one that stays the same after a
-// restart.
-func openGate(dir, access string, closed bool) (*gate, error) {
+// openGate loads the keys from dir, or creates them. If requireAccess is true, visitors need an access
+// token: the given one or, if it is empty, a generated one that stays the same after a restart.
+func openGate(dir, access string, requireAccess bool) (*gate, error) {
 	g := &gate{dir: dir, access: access}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
@@ -63,7 +62,7 @@ func openGate(dir, access string, closed bool) (*gate, error) {
 		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, fileTokenKey), err)
 	}
 
-	if !closed {
+	if !requireAccess {
 		return g, nil
 	}
 	if access == "" {
@@ -76,6 +75,7 @@ func openGate(dir, access string, closed bool) (*gate, error) {
 		g.access = strings.TrimSpace(string(stored))
 	}
 
+	// Edges then refuse anonymous clients, so commands such as "barrage chat" need a token too.
 	ownerToken, err := g.sign(ownUser, "", protocol.RoleOwner, certificateLife)
 	if err != nil {
 		return nil, err
@@ -90,6 +90,7 @@ func (g *gate) sign(user, name, role string, life time.Duration) (string, error)
 	return g.signClaims(user, token.Claims{Name: name, Rooms: everywhere(role, token.Trace)}, life)
 }
 
+// everywhere grants a role and verbs in all rooms.
 func everywhere(role string, verbs ...string) []token.Grant {
 	return []token.Grant{{Pattern: "*", Role: role, Verbs: verbs}}
 }
@@ -136,7 +137,7 @@ func (g *gate) serveToken(w http.ResponseWriter, r *http.Request) {
 
 	claims := token.Claims{Name: query.Get("name"), Rooms: everywhere(role, token.Trace), Tags: query["tag"]}
 	profile := &token.Profile{Badges: query["badge"], Color: query.Get("color"), Avatar: query.Get("avatar")}
-	if profile.Wire() != nil {
+	if profile.Wire() != nil { // the profile is not empty
 		claims.Profile = profile
 	}
 

@@ -114,6 +114,7 @@ func localAddress(address string) string {
 func browserAddresses(address string) []string {
 	list := []string{localAddress(address)}
 	_, port, err := net.SplitHostPort(address)
+	// If localAddress has left the address unchanged, the listener is bound to one host and has no other addresses.
 	if err != nil || list[0] == address || inContainer() {
 		return list
 	}

@@ -53,6 +53,7 @@ func makeKeys(_ context.Context, c *cli.Call, cfg *keysConfig) error {
 	if err := makeOperator(ca, filepath.Join(cfg.Dir, folderOperator), clusterLife); err != nil {
 		return err
 	}
+	// Opening the gate creates the visitors' signing key and access token, which "barrage dev page" reads later.
 	if _, err := openGate(filepath.Join(cfg.Dir, folderVisitors), "", true); err != nil {
 		return err
 	}

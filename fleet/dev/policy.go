@@ -23,7 +23,7 @@ func benchPolicy() *rpc.Policy {
 	}
 }
 
-// videoPolicy gives the page, and a first try with a player, tracks that anyone may read.
+// videoPolicy makes the rooms video:* public tracks, for the page's sample video and for trying out a player.
 func videoPolicy() *rpc.Policy {
 	return &rpc.Policy{Pattern: "video:*", Track: rpc.TrackPublic}
 }
@@ -36,7 +36,8 @@ func (f *federation) setPolicies(ctx context.Context) error {
 	})
 }
 
-// setVideoPolicy is for a page that runs by itself. Its cluster may still be starting, so it tries until ctx ends.
+// setVideoPolicy sets videoPolicy for "barrage dev page", whose cluster runs in other processes.
+// That cluster may still be starting, so it retries until ctx ends.
 func setVideoPolicy(ctx context.Context, c *cli.Call, cluster operator.Options) {
 	const interval = time.Second
 	const usualStart = 30 * time.Second
@@ -99,7 +100,8 @@ func setFirstPolicies(ctx context.Context, cluster operator.Options, first first
 	return ensurePolicies(ctx, rpc.NewOperatorClient(conn), first)
 }
 
-// ensurePolicies repeats tryFirstPolicies while control changes its leader, as it often does in a cluster's first seconds.
+// ensurePolicies retries tryFirstPolicies while the control shard changes its leader, as it often does
+// in a cluster's first seconds.
 func ensurePolicies(ctx context.Context, core rpc.OperatorClient, first firstPolicies) error {
 	const retryInterval = 100 * time.Millisecond
 
@@ -107,7 +109,8 @@ func ensurePolicies(ctx context.Context, core rpc.OperatorClient, first firstPol
 		err := tryFirstPolicies(ctx, core, first)
 
 		leaderChanged := errors.Is(err, &protocol.Error{Code: protocol.Unavailable})
-		// An attempt whose outcome was unknown can be committed before this node has applied it.
+		// An earlier attempt may have succeeded although it returned an error. If this node had not applied
+		// it yet, we have read an outdated version of the policies, and core refuses the write.
 		readTooEarly := errors.Is(err, &protocol.Error{Code: protocol.EpochChanged})
 		if !leaderChanged && !readTooEarly {
 			return err
@@ -121,6 +124,7 @@ func ensurePolicies(ctx context.Context, core rpc.OperatorClient, first firstPol
 	}
 }
 
+// tryFirstPolicies sets the policies only if none were ever set, which their version 0 shows.
 func tryFirstPolicies(ctx context.Context, core rpc.OperatorClient, first firstPolicies) error {
 	current, err := core.GetPolicies(ctx, &rpc.StatusRequest{})
 	if err != nil || current.GetVersion() > 0 {

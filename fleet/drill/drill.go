@@ -106,7 +106,7 @@ type report struct {
 	Recovery  float64      `json:"recovery_ms"` // the longest wait of a publisher or a viewer
 	Objective int64        `json:"objective_ms"`
 	Touched   bool         `json:"touched"` // the clients depended on the part that was isolated
-	Held      bool         `json:"held"`
+	Held      bool         `json:"held"`    // the drill has passed
 	Regions   []string     `json:"regions"` // names of the entries of account.regions, in the same order
 	Account   *soak.Report `json:"account"`
 }
@@ -117,8 +117,8 @@ type drill struct {
 	Delay              time.Duration // of a slow link
 	force              bool          // skip the check for spare capacity in the other regions
 	rpc                rpc.OperatorClient
-	part               string
-	name               string
+	part               string     // the kind of outage, such as rpc.PartRegion
+	name               string     // the region, core node or edge to isolate; for a link: its first region
 	other              string     // for a link: its second region
 	regions            []string   // of the clients
 	urls               [][]string // endpoints of their edges
@@ -267,6 +267,8 @@ func (d *drill) prepare(ctx context.Context) error {
 	if err := d.checkNames(clusterStatus.GetState()); err != nil {
 		return err
 	}
+
+	// Check that the other regions have spare capacity for the clients of an isolated region.
 	planned := service.Drill{Part: d.part, Name: d.name, Force: d.force}
 	if err := planned.CheckRoom(clusterStatus.GetState()); err != nil {
 		return fmt.Errorf("%w; add edges in other regions, or use --force to run the drill anyway", err)
@@ -369,6 +371,8 @@ func (d *drill) awaitNodes(ctx context.Context) error {
 	}
 }
 
+// evaluate prints the report. If the drill has failed, it returns ErrMissed with all reasons.
+// account is what the test clients have measured; its Max is the longest wait for an acknowledgement.
 func (d *drill) evaluate(account *soak.Report) error {
 	r := report{
 		Part: d.part, Name: d.name, Other: d.other, Delay: d.Delay.Milliseconds(), For: d.For.Milliseconds(),

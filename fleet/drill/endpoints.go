@@ -31,6 +31,7 @@ func (d *drill) findEndpoints(state *rpc.ControlState) error {
 			isolatedURLs = e.GetEndpoints()
 		}
 
+		// Without --edges, use a region's own endpoints or, if it has none, those that its edges advertise.
 		if len(d.Edges) > 0 || e.GetDraining() || !rpc.InActiveRegion(state, e.GetRegion()) {
 			continue
 		}
@@ -74,6 +75,7 @@ func (d *drill) findEndpoints(state *rpc.ControlState) error {
 
 // missedRegions returns a warning for each active region that gets no clients, because the verdict says nothing about it.
 func (d *drill) missedRegions(state *rpc.ControlState) (warnings []string) {
+	// Note for every region why it would have no clients. If it has edges, the second cause replaces the first.
 	causes := map[string]string{}
 	for _, n := range state.GetNodes() {
 		if !n.GetRemoved() {

@@ -15,8 +15,8 @@ import (
 
 // A record collects what core will keep of a drill.
 type record struct {
-	id           uint64    // 0: the cluster keeps no drills
-	outageStart  time.Time // when it began
+	id           uint64    // assigned by core; 0 if the cluster's level is too low to store drills
+	outageStart  time.Time // the times of steps are reported relative to this
 	steps        []step
 	inconclusive bool // nothing went wrong, but the outage affected no client
 }
@@ -26,6 +26,7 @@ type step struct {
 	text string
 }
 
+// begin notes that core has accepted the drill. The outage starts rpc.DrillLead later, when all processes know of it.
 func (r *record) begin(id uint64, accepted time.Time) {
 	r.id = id
 	r.outageStart = accepted.Add(rpc.DrillLead)

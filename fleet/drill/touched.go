@@ -9,8 +9,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// noticeable is a wait for an acknowledgement that shows a lost core node. Edges need
-// longer than this to leave one, and a healthy cluster responds much sooner.
+// noticeable is the shortest wait for an acknowledgement that counts as an effect of the outage. An edge needs
+// longer than this to switch to another core node, and a healthy cluster responds much sooner.
 const noticeable = time.Second
 
 // hitsVoter reports whether the drill isolates a core node that votes.
@@ -34,7 +34,7 @@ func (d *drill) hitsReplication(st *rpc.ClusterStatusResponse) bool {
 		}
 
 		for _, shard := range leader.GetShards() {
-			leadsRooms := shard.GetShard() != 0 && shard.GetState() == "leader"
+			leadsRooms := shard.GetShard() != 0 && shard.GetState() == "leader" // shard 0 is the control shard
 			dependsOnLink := func(n *rpc.NodeStatus) bool {
 				isVoter := slices.Contains(shard.GetVoters(), n.GetNode().GetId())
 				return n.GetNode().GetRegion() == farRegion && (n.GetEdges() > 0 || isVoter)
@@ -59,6 +59,8 @@ func (d *drill) touched(account *soak.Report) bool {
 	if account.Reconnects+account.Moves > 0 {
 		return true
 	}
+
+	// A very short outage cannot cause a long wait, so half of its duration is enough.
 	waited := account.Max >= float64(min(noticeable, d.For/2).Milliseconds())
 	return !d.aimsAtEdges() && (d.affectsReplication || waited)
 }

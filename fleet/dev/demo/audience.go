@@ -20,10 +20,12 @@ const (
 // they leave, and new ones connect to their home region.
 type audience struct {
 	cfg   Config
-	users atomic.Int64
+	users atomic.Int64 // the number in the user id of the newest viewer
 
-	mu      sync.Mutex  // guards viewers; only a region's adjust changes its list
-	viewers [][]*viewer // by home region
+	// mu guards viewers. A region's list changes only during that region's call of adjust, which can
+	// therefore work on a copy without holding mu.
+	mu      sync.Mutex
+	viewers [][]*viewer // by the index of their home region in cfg.Regions
 }
 
 // run keeps the audience of a region at the sample's size until ctx ends.

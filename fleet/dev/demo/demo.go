@@ -62,7 +62,8 @@ func (d *Demo) Run(ctx context.Context) error {
 	group.Go(func() error { addSamples(ctx, d.cfg); return nil })
 	for i := range d.cfg.Regions {
 		group.Go(func() error {
-			d.audience.adjust(ctx, i) // first, so that the predictor's readings continue its history
+			// Connect the viewers before the predictor starts, so that its first readings match its generated history.
+			d.audience.adjust(ctx, i)
 			group.Go(func() error { return runPredictor(ctx, d.cfg, i) })
 			d.audience.run(ctx, i)
 			return nil
@@ -114,11 +115,11 @@ func (d *Demo) ServeOutage(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// downFor returns the rest of the region's outage, whoever has started it.
+// downFor returns how much longer a drill keeps the region off the network, or 0. Operators' drills count too.
 func (r Region) downFor() time.Duration {
 	state, _ := r.State()
 	d := state.GetDrill()
-	elapsed := time.Since(time.UnixMilli(d.GetDayMs()))
+	elapsed := time.Since(time.UnixMilli(d.GetDayMs())) // DayMs is the wall-clock time at which the outage begins
 	if d.GetPart() != rpc.PartRegion || d.GetName() != r.Name || elapsed < 0 {
 		return 0
 	}

@@ -15,16 +15,20 @@ import (
 // The size of a region's audience follows a sine wave with noise. It is small enough to be played by
 // real clients, and changes fast enough for a visitor to see.
 const (
-	meanViewers  = 24
-	swing        = 12
-	noise        = 1.0
-	period       = 40 * time.Minute
-	sampleLength = 6 * time.Hour // learning days would keep a small machine busy for many seconds
+	meanViewers = 24
+	swing       = 12  // amplitude of the wave, in viewers
+	noise       = 1.0 // standard deviation, in viewers
+	period      = 40 * time.Minute
+
+	// sampleLength is the length of the generated history. Training on several days would keep a small
+	// machine busy for many seconds.
+	sampleLength = 6 * time.Hour
 )
 
 // sampleViewers returns the size of a region's audience. It is the same throughout a minute.
 func sampleViewers(region int, at time.Time) int {
 	minute := at.Unix() / 60
+	// Each region is a third of a period ahead of the previous one.
 	wave := math.Sin(2 * math.Pi * (float64(minute)/period.Minutes() + float64(region)/3))
 	random := rand.New(rand.NewPCG(uint64(region), uint64(minute)))
 	return max(int(math.Round(meanViewers+swing*wave+noise*random.NormFloat64())), 1)

@@ -20,7 +20,7 @@ const outageLength = 15 * time.Second
 // outages runs "barrage drill region" for visitors, one at a time.
 type outages struct {
 	cfg      Config
-	requests chan int // indexes of regions; has room for the one that is running
+	requests chan int // index of the region to take down; buffered, so that request never blocks
 
 	mu    sync.Mutex // guards state
 	state drillState
@@ -39,7 +39,7 @@ func (o *outages) current() drillState {
 	return o.state
 }
 
-// request returns false while another drill is running.
+// request asks run to take a region down. It returns false while another drill is running.
 func (o *outages) request(region int) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -23,7 +23,8 @@ type viewer struct {
 
 // joinViewer connects a viewer to its home region, and joins a room.
 func joinViewer(ctx context.Context, cfg Config, home int, number int64, room string) (*viewer, error) {
-	// An edge names the others only when a client connects, and it may not know them yet.
+	// List all edges: the home region's first, then the others in random order. The viewer cannot rely on its
+	// edge for alternatives, because an edge sends them only on connect, when it may not know the other edges yet.
 	var endpoints []string
 	for _, region := range slices.Concat(cfg.Regions[home:], cfg.Regions[:home]) {
 		endpoints = append(endpoints, region.Edge)

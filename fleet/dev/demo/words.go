@@ -44,6 +44,7 @@ func IsSampleList(lists []*filter.List) bool {
 // wordsToTry returns texts that the sample list matches, unless the user has removed or replaced it.
 func wordsToTry(cfg Config) []string {
 	stages := filterSet(cfg).GetStages()
+	// addWords pushes version 1 to all regions in one stage. Anything else is a change by the user.
 	if len(stages) != 1 || stages[0].GetVersion() != 1 {
 		return nil
 	}

@@ -24,14 +24,14 @@ import (
 
 // Input is a fleet file, and the state of the repository.
 type Input struct {
-	Want       *spec.Fleet
-	Components render.Components
-	Files      render.Files
-	Began      render.Files // before the reshaping that is under way; nil: there is none
-	Earlier    [][]byte     // fleet files, from the one that runs backwards
-	Lost       []string     // leaving clusters that will not respond again
+	Want       *spec.Fleet       // the new fleet file
+	Components render.Components // Flux's own manifests
+	Files      render.Files      // the rendered files that the repository has now
+	Began      render.Files      // the rendered files from before the current reshaping; nil if none is under way
+	Earlier    [][]byte          // the fleet files in the repository's history, newest first, starting with the one that runs
+	Lost       []string          // leaving clusters that will not respond again
 
-	MembersChanged bool // the reshaping that is under way is not only about disks
+	MembersChanged bool // the reshaping that is under way may have added or removed core nodes
 }
 
 // A Change leads from one commit of the repository to a fleet file.
@@ -84,6 +84,7 @@ func New(in Input) (c *Change, err error) {
 	}
 	c.refused.checkNodeServices(c.have, waveLayout) // leaving nodes still vote during the waves
 
+	// A cluster that leaves keeps a folder without workloads, so that its Flux stops the processes.
 	for _, name := range c.leaving {
 		emptied, err := render.Emptied(c.withLeaving, name, in.Components)
 		if err != nil {
@@ -94,6 +95,7 @@ func New(in Input) (c *Change, err error) {
 	return c, nil
 }
 
+// reshapes reports whether the change needs its second half: nodes, clusters, disks or the home region differ.
 func (c *Change) reshapes() bool {
 	return len(c.have) > 0 && !c.have.SameShape(c.want) || c.backupGrowsFrom() > 0 || c.movesHome()
 }
@@ -127,6 +129,8 @@ func (c *Change) earlierFleet(fits func(*spec.Fleet) bool) *spec.Fleet {
 // findLeaving finds the clusters that the fleet file no longer has, and adds them to c.leaving and c.withLeaving.
 func (c *Change) findLeaving() {
 	for _, file := range sortedKeys(c.in.Files) {
+		// Each cluster's folder has one barrage.yaml, even after it has been emptied. A cluster whose folder
+		// the current reshaping has emptied still counts as leaving, because its pods may still run.
 		dir, ok := strings.CutSuffix(file, "/barrage.yaml")
 		name := path.Base(dir)
 		justEmptied := c.in.Began != nil && !bytes.Equal(c.in.Began[file], c.in.Files[file])
@@ -157,6 +161,7 @@ func (c *Change) findLeaving() {
 func (c *Change) keepCluster(old *spec.Fleet, name string) {
 	region, cluster := old.Cluster(name)
 	for _, other := range c.in.Want.Clusters() {
+		// The same kubeconfig context under another name means that the cluster was renamed, which is refused.
 		if other.Context == cluster.Context {
 			c.refused.checkUnchanged("regions.clusters.name", name, other.Name)
 		}
@@ -226,7 +231,7 @@ func (c *Change) intermediateFleet(with growth) *spec.Fleet {
 // A node that leaves is not in the new fleet file, so the settings of its Service are copied from an earlier one.
 func (c *Change) addNodeAddress(cl *spec.Cluster, node string) {
 	n := c.want.node(node)
-	if n.Name == "" {
+	if n.Name == "" { // the node leaves
 		n = c.have.node(node)
 		named := func(o spec.Node) bool { return o.Name == node }
 		if old := c.earlierFleet(func(f *spec.Fleet) bool { return slices.ContainsFunc(f.Nodes(), named) }); old != nil {
@@ -240,7 +245,7 @@ func (c *Change) addNodeAddress(cl *spec.Cluster, node string) {
 		}
 	}
 
-	if n.Balanced {
+	if n.Balanced { // it has a Service of its own
 		cl.Core = append(cl.Core, n.Address)
 	}
 }

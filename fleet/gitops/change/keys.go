@@ -13,7 +13,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
 )
 
-// A Key is a key that differs from the fleet file that runs.
+// A Key is a setting whose value differs between the running fleet file and the new one, with the effect of that change.
 type Key struct {
 	Key    string `json:"key"`
 	Effect string `json:"effect"`
@@ -59,12 +59,15 @@ func (c *Change) rendersAlike(key string, candidate *spec.Fleet) bool {
 		return maps.EqualFunc(within(files, dirs...), within(c.finalFiles, dirs...), bytes.Equal)
 	}
 
+	// For these keys, rendering the candidate is unnecessary or would not show the difference.
 	switch key {
-	case "version.digest": // in every workload
+	case "version.digest": // every workload contains it
 		return false
-	case "flux.registry": // in the components, which Render only copies
+	case "flux.registry": // Render gets Flux's components ready-made; they matter only where the fleet installs Flux
 		return !slices.ContainsFunc(candidate.Clusters(), func(cl *spec.Cluster) bool { return !cl.Flux.Existing })
-	case "flux.service_account", "predictor.autoscaler": // Render reads the clusters' copies, which are keys too
+	case "flux.service_account", "predictor.autoscaler":
+		// These are defaults that have already been copied to each cluster, and Render reads only the copies.
+		// So they count as having no effect only if the whole change leaves the files as they are.
 		return alike(c.in.Files)
 	}
 
@@ -77,11 +80,11 @@ func reportedElsewhere(key string, previous, next *spec.Fleet) bool {
 	oldBackup, newBackup := previous.Backup, next.Backup
 	switch {
 	case key == "core.storage":
-		return next.Core.Storage < previous.Core.Storage
+		return next.Core.Storage < previous.Core.Storage // shrinking is refused
 	case key == "backup.cluster" || !strings.HasPrefix(key, "backup."):
 		return false
 	case oldBackup.Cluster == "" || newBackup.Cluster == "":
-		return true
+		return true // backups are turned on or off, which backup.cluster reports, or they stay off
 	case key == "backup.storage":
 		return newBackup.Storage < oldBackup.Storage || oldBackup.Cluster != newBackup.Cluster
 	}
@@ -108,16 +111,16 @@ func consequence(key string, previous, next *spec.Fleet) string {
 }
 
 func backupConsequence(key string, previous, next spec.Backup) string {
-	const left = "earlier backups stay where they are, are no longer deleted, and need --from in a restore"
+	const earlierBackupsNote = "earlier backups stay where they are, are no longer deleted, and need --from in a restore"
 	switch {
 	case key == "backup.cluster" && next.Cluster == "":
-		return "no more backups are taken, and the alert on their age ends; " + left
+		return "no more backups are taken, and the alert on their age ends; " + earlierBackupsNote
 	case key == "backup.cluster" && previous.Cluster == "":
 		return "backups begin, and " + next.Cluster + " needs the Secret backup-tls if you issue certificates by hand"
 	case key == "backup.cluster":
-		return fmt.Sprintf("backups and their alert move to %s, which needs the target, and the Secret backup-tls if you issue certificates by hand; %s", next.Cluster, left)
+		return fmt.Sprintf("backups and their alert move to %s, which needs the target, and the Secret backup-tls if you issue certificates by hand; %s", next.Cluster, earlierBackupsNote)
 	case key == "backup.bucket", key == "backup.endpoint", key == "backup.claim", key == "backup.url_secret", key == "backup.storage" && previous.Storage == 0:
-		return "new backups go to another target; " + left
+		return "new backups go to another target; " + earlierBackupsNote
 	case key == "backup.keep" && next.Keep < previous.Keep:
 		return fmt.Sprintf("the next backup of each kind deletes all but the newest %d", next.Keep)
 	case key == "backup.encrypt_to" && len(next.EncryptTo) == 0:

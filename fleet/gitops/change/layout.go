@@ -18,18 +18,18 @@ import (
 )
 
 // A Layout describes what a set of rendered files runs in each cluster. It is read from the objects, so it
-// includes patches, and does not depend on the release that rendered them.
+// includes patches, and does not depend on the release that rendered them. Its keys are the names of the clusters.
 type Layout map[string]*folder
 
 // A folder is what the rendered files of one cluster contain.
 type folder struct {
 	region, dir      string
 	objects          map[string]object     // by KIND/NAME
-	configs          map[string][]object   // by part, newest first
+	configs          map[string][]object   // the ConfigMaps of each part, such as core or edge, newest first
 	sets             []*appsv1.StatefulSet // of core nodes, voters first
 	nodes            []spec.Node
 	voters, learners int
-	storage          int64
+	storage          int64             // size of each core node's volume, in bytes
 	fixed            map[string]string // values that cannot simply change, by their key in the fleet file
 }
 
@@ -66,13 +66,14 @@ func Read(files render.Files) (Layout, error) {
 // IsEmptied reports whether a file belongs to a cluster that has left the fleet.
 func IsEmptied(files render.Files, name string) bool {
 	parts := strings.Split(name, "/")
-	dir := path.Join(parts[:min(3, len(parts))]...)
+	dir := path.Join(parts[:min(3, len(parts))]...) // clusters/REGION/CLUSTER
 	return files[dir+"/barrage.yaml"] != nil && files[dir+coreFile] == nil
 }
 
+// read fills in the folder from the objects in its rendered files.
 func (f *folder) read(files render.Files) error {
 	cluster := path.Base(f.dir)
-	workloads := map[string]object{}
+	workloads := map[string]object{} // by part, which is the name of the subfolder
 	for _, name := range sortedKeys(within(files, f.dir)) {
 		if base := path.Base(name); base != "objects.yaml" && base != "gotk-sync.yaml" {
 			continue
@@ -106,6 +107,7 @@ func (f *folder) read(files render.Files) error {
 		}
 	}
 
+	// Sorting by name puts the voters (core-*) before the learners (learner-*).
 	slices.SortFunc(f.sets, func(a, b *appsv1.StatefulSet) int { return cmp.Compare(a.Name, b.Name) })
 	for _, set := range f.sets {
 		if err := f.readSet(set); err != nil {
@@ -119,18 +121,19 @@ func (f *folder) read(files render.Files) error {
 	return f.readConfigs(files, workloads)
 }
 
+// readSet adds the core nodes of a StatefulSet to the folder, and records their fixed settings.
 func (f *folder) readSet(set *appsv1.StatefulSet) error {
 	f.fixed["namespace"] = set.Namespace
 	if f.storage == 0 {
 		f.storage, f.fixed["core.storage_class"] = Disk(set)
 	}
 
-	settings := f.config(f.objects["StatefulSet/"+set.Name])
+	configMap := f.config(f.objects["StatefulSet/"+set.Name])
 	for i := range *cmp.Or(set.Spec.Replicas, new(int32(1))) {
 		n := spec.Node{Name: fmt.Sprint(set.Name, "-", i), Region: f.region, Cluster: path.Base(f.dir)}
-		nodeConfig := text(settings, "data", n.Name+".yaml")
+		nodeConfig := text(configMap, "data", n.Name+".yaml")
 		var conf object
-		if err := yaml.Unmarshal([]byte(cmp.Or(nodeConfig, text(settings, "data", "core.yaml"))), &conf); err != nil {
+		if err := yaml.Unmarshal([]byte(cmp.Or(nodeConfig, text(configMap, "data", "core.yaml"))), &conf); err != nil {
 			return err
 		}
 
@@ -144,7 +147,7 @@ func (f *folder) readSet(set *appsv1.StatefulSet) error {
 		}
 		f.nodes = append(f.nodes, n)
 
-		// The cluster's first node stands for all.
+		// The remaining settings are read only from the cluster's first node.
 		if len(f.nodes) > 1 {
 			continue
 		}
@@ -252,6 +255,7 @@ func (l Layout) node(name string) spec.Node {
 
 func (l Layout) has(node string) bool { return l.node(node).Name != "" }
 
+// within returns the files that are below one of the directories.
 func within(files render.Files, dirs ...string) render.Files {
 	in := maps.Clone(files)
 	maps.DeleteFunc(in, func(name string, _ []byte) bool {

@@ -23,7 +23,7 @@ type Cluster struct {
 	Unknown   string           // why its Flux cannot be read
 	Foreign   bool             // its Flux applies another folder
 	Fetched   bool             // Flux has the folder as it is in the repository
-	Unsettled string           // why that is not applied and ready
+	Unsettled string           // why the folder is not applied and ready yet; empty if it is
 	Replicas  map[string]int64 // by StatefulSet
 	CorePods  CorePods
 
@@ -93,7 +93,8 @@ func (l Live) isMember(node string) bool {
 	return slices.ContainsFunc(l.members(), func(id string) bool { return nameOf(id) == node })
 }
 
-// commonShards returns the shards that every node has: control, and all others unless there is a layout.
+// commonShards returns the shards of which every node has a replica. That is all shards, unless core
+// assigns replicas to nodes (the control state has a layout). Then it is only shard 0, the control shard.
 func (l Live) commonShards() []*rpc.ShardStatus {
 	return slices.DeleteFunc(l.shards(), func(s *rpc.ShardStatus) bool {
 		return s.GetShard() != 0 && l.Core.GetState().GetLayout() != nil
@@ -105,6 +106,7 @@ func (l Live) removed(id string) bool {
 	return slices.ContainsFunc(l.Core.GetState().GetNodes(), func(n *rpc.Node) bool { return n.GetId() == id && n.GetRemoved() })
 }
 
+// inAllShards reports whether a node is a member of all common shards, and is not being removed.
 func (l Live) inAllShards(node string) bool {
 	isNode := func(id string) bool { return nameOf(id) == node && !l.removed(id) }
 	for _, shard := range l.commonShards() {
@@ -115,7 +117,7 @@ func (l Live) inAllShards(node string) bool {
 	return true
 }
 
-// nameOf removes the number that a node gets when it joins again.
+// nameOf returns the node name in a member id. A node that joins again gets a numbered id, such as core-eu-1-0.2.
 func nameOf(id string) string {
 	name, _, _ := strings.Cut(id, ".")
 	return name
@@ -194,7 +196,8 @@ func (c *Change) surplusMembers(l Live) (ids, foreign []string) {
 // NeedsStorage reports whether Plan needs Cluster.Storage. Next always does.
 func (c *Change) NeedsStorage() bool { return c.reshapes() || c.in.Began != nil }
 
-// AddsBackupClaim reports whether Plan also wants one cluster's Storage, which may have that claim from before.
+// AddsBackupClaim reports whether the change adds the backups' PersistentVolumeClaim to a cluster. Plan then
+// needs that cluster's Storage, because a claim of that name may be left from earlier backups.
 func (c *Change) AddsBackupClaim(cluster string) bool {
 	has := func(f *folder) bool { return f != nil && f.objects[backupClaim] != nil }
 	return has(c.want[cluster]) && !has(c.have[cluster])

@@ -20,17 +20,17 @@ type Kind int
 
 // Kinds of actions. Each can be repeated.
 const (
-	Wait        Kind = iota
-	WaitForUser      // without a time limit
-	Commit           // the files of Action.Files
-	Enlarge          // the claim of the node Name, to Size
-	Orphan           // delete the StatefulSet Name, and leave its pods
-	Release          // the volume of the node Name, so that it gets an empty one
-	Mark             // the claim of the node Name with Member
-	Drop             // Member
-	SetRegion
-	SetPlacement
-	Done
+	Wait         Kind = iota // wait; the rollout fails if it makes no progress for too long
+	WaitForUser              // wait without a time limit
+	Commit                   // commit Action.Files
+	Enlarge                  // enlarge the claim of the node Action.Name to Action.Size
+	Orphan                   // delete the StatefulSet Action.Name, but leave its pods running
+	Release                  // release the volume of the node Action.Name, so that it gets an empty one
+	Mark                     // note on the claim of the node Action.Name that Action.Member is about to be removed
+	Drop                     // remove Action.Member from core
+	SetRegion                // send Action.Region to core
+	SetPlacement             // send Action.Placement to core
+	Done                     // end the reshaping
 )
 
 // An Action is the next step of reshaping a fleet.
@@ -56,6 +56,7 @@ func waitf(format string, args ...any) *Action {
 func (c *Change) Next(l Live) *Action {
 	phases := []func(Live) *Action{c.awaitReadable, c.enlargeDisks, c.awaitStatefulSets, c.changePlacement, c.awaitPlacements, c.shrink, c.awaitSettled}
 	if c.needsCore() {
+		// Members change, so add the phases in which nodes and regions join and leave.
 		phases = []func(Live) *Action{c.awaitReadable, c.enlargeDisks, c.grow, c.awaitStatefulSets, c.awaitJoined, c.changePlacement, c.drain, c.drop, c.awaitPlacements, c.shrink, c.awaitSettled, c.removeRegions}
 	}
 
@@ -163,7 +164,8 @@ func (c *Change) awaitStatefulSets(l Live) *Action {
 	return nil
 }
 
-// awaitJoined waits until everything that stays can carry the load.
+// awaitJoined waits until the nodes and clusters of the new fleet file work, so that the others can leave.
+// It also reactivates regions that a rollout has drained, but that stay after all.
 func (c *Change) awaitJoined(l Live) *Action {
 	for _, n := range c.want.nodes() {
 		if why := l.Clusters[n.Cluster].Unknown; why != "" && !l.isMember(n.Name) {
@@ -181,6 +183,7 @@ func (c *Change) awaitJoined(l Live) *Action {
 		return setRegion(all[0], &rpc.Region{Name: all[0].GetName(), State: rpc.RegionActive, Endpoints: all[0].GetEndpoints()}, "return region %s to service")
 	}
 
+	// If clusters leave, those that take over their clients must be ready first.
 	for _, name := range sortedKeys(c.want) {
 		// The pod of a removed member is not ready, so a cluster that loses nodes cannot settle yet.
 		if why := l.Clusters[name].Unsettled; why != "" && len(c.have[name].nodes) == len(c.want[name].nodes) && len(c.leaving) > 0 {
@@ -269,6 +272,7 @@ func (c *Change) awaitSettled(l Live) *Action {
 		}
 
 		for _, pod := range seen.Storage.Pods {
+			// A cluster that leaves must stop all pods. One that stays must stop only those of removed core nodes.
 			if !stays || podName.MatchString(pod) && !c.want.has(pod) {
 				return waitf("%s still runs in %s", pod, cl.Name)
 			}

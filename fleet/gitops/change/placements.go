@@ -25,6 +25,7 @@ func (c *Change) placements() (all []*rpc.Placement) {
 	return all
 }
 
+// describes reports whether the new fleet file lists a placement.
 func (c *Change) describes(placement string) bool {
 	return slices.ContainsFunc(c.in.Want.Placements, func(p spec.Placement) bool { return p.Name == placement })
 }
@@ -56,8 +57,9 @@ func (c *Change) placementChanges(l Live) (all []placementChange) {
 	}
 
 	// Below LevelPlacements, core's home cannot be changed. If its region has left the fleet, it has no effect and may stay.
-	stale := c.want.home() == "" && c.in.Want.Region(defaultPlacement.GetHome()) == nil && state.GetLevel() < rpc.LevelPlacements
-	if home := c.want.home(); home != defaultPlacement.GetHome() && !c.describes(rpc.DefaultPlacement) && !stale {
+	oldHomeMayStay := c.want.home() == "" && c.in.Want.Region(defaultPlacement.GetHome()) == nil && state.GetLevel() < rpc.LevelPlacements
+	// core.home is the home of the default placement. If the fleet file lists that placement, the loop below handles it.
+	if home := c.want.home(); home != defaultPlacement.GetHome() && !c.describes(rpc.DefaultPlacement) && !oldHomeMayStay {
 		text := fmt.Sprintf("change the placement default: home %s", cmp.Or(home, "none"))
 		all = append(all, placementChange{&rpc.ChangePlacement{Name: rpc.DefaultPlacement, Home: &home}, text})
 	}
@@ -81,6 +83,7 @@ func (c *Change) placementChanges(l Live) (all []placementChange) {
 	return all
 }
 
+// fields returns a placement's settings as texts, such as "voters 3", both to compare and to print them. p may be nil.
 func fields(p *rpc.Placement) []string {
 	return []string{
 		"home " + cmp.Or(p.GetHome(), "none"), "survive " + p.GetSurvive(), "regions " + cmp.Or(strings.Join(p.GetRegions(), " "), "all"),
@@ -88,6 +91,7 @@ func fields(p *rpc.Placement) []string {
 	}
 }
 
+// minus removes the elements of others from all, in place.
 func minus(all, others []string) []string {
 	return slices.DeleteFunc(all, func(s string) bool { return slices.Contains(others, s) })
 }
@@ -167,11 +171,13 @@ func (c *Change) changePlacement(l Live) *Action {
 	return nil
 }
 
-// awaitPlacements waits until core has moved all rooms and replicas. That takes as long as the data needs.
+// awaitPlacements waits until core has moved all rooms and replicas. The time for that depends on the amount
+// of data, so the wait has a time limit only if core reports that a placement is blocked.
 func (c *Change) awaitPlacements(l Live) (wait *Action) {
 	state := l.Core.GetState()
 	for _, p := range state.GetPlacements() {
 		work := rpc.Work(state, p.GetName())
+		// Skip placements that are complete, and those that this change does not affect.
 		if work == nil || !c.needsCore() && !c.describes(p.GetName()) && !c.movesHome() {
 			continue
 		}
@@ -180,7 +186,7 @@ func (c *Change) awaitPlacements(l Live) (wait *Action) {
 		if work.GetBlocked() {
 			return wait
 		}
-		wait.Kind = WaitForUser
+		wait.Kind = WaitForUser // no user has to act, but this kind has no time limit
 	}
 	return wait
 }

@@ -22,10 +22,10 @@ type Plan struct {
 	Refused Refusals `json:"refused"`
 
 	// What the steps include.
-	Waves      bool `json:"-"`
-	Reshapes   bool `json:"-"`
-	Members    bool `json:"-"`
-	Placements bool `json:"-"`
+	Waves      bool `json:"-"` // at least one wave updates a cluster
+	Reshapes   bool `json:"-"` // disks, members or placements change after the waves
+	Members    bool `json:"-"` // core nodes join or leave
+	Placements bool `json:"-"` // a placement or the home region changes
 }
 
 // A Step is one line of a plan.
@@ -35,7 +35,7 @@ type Step struct {
 	Clients  string   `json:"clients,omitempty"`  // what they notice
 }
 
-// Plan compares the change with what runs.
+// Plan returns the steps that lead from the observed state l to the new fleet file, or why the change is refused.
 func (c *Change) Plan(l Live) (*Plan, error) {
 	p := &Plan{Keys: []Key{}, Steps: []Step{}, Notes: []string{}, Unseen: []string{}, Refused: append(Refusals{}, c.refused...)}
 	surplus, foreign := c.surplusMembers(l)
@@ -105,6 +105,7 @@ func restarts(from, to Layout, cluster string) (list []string) {
 	return list
 }
 
+// planWaves adds a step for each wave that changes a cluster. waveLayout is what runs after all waves.
 func (c *Change) planWaves(p *Plan, waveLayout Layout, l Live) {
 	f, files := c.Waves()
 	voters := Voters(c.have, waveLayout, l)
@@ -118,8 +119,8 @@ func (c *Change) planWaves(p *Plan, waveLayout Layout, l Live) {
 				restartedWorkloads := restarts(c.have, waveLayout, cl.Name)
 				unchanged := maps.EqualFunc(within(c.in.Files, dir), within(files, dir), bytes.Equal)
 
-				// A half-added node would block a wave. So a reshaping that is under way
-				// takes along the changes that restart nothing.
+				// While a reshaping is under way, a node that has not finished joining would block a wave.
+				// So changes that restart nothing get no wave: the reshaping's own commits include them.
 				leftToReshaping := c.in.Began != nil && len(restartedWorkloads) == 0
 				if unchanged || leftToReshaping {
 					continue
@@ -218,6 +219,7 @@ func (c *Change) planReshape(p *Plan, waveLayout Layout, l Live, surplus []strin
 // checkCore notes problems of the core nodes, and refuses a change of members if core cannot be read.
 func (c *Change) checkCore(p *Plan, l Live) {
 	switch why := l.whyCoreUnknown(); {
+	// A reshaping that has begun is not refused while core answers at all, because it can wait for missing leaders.
 	case why != "" && p.Members && (c.in.Began == nil || l.Core == nil):
 		p.Refused.addf("regions", "this needs a core with a majority, and an operator's certificate in --tls", "the members have to change, but cannot be read: %s", why)
 	case why != "":
@@ -276,7 +278,8 @@ func (c *Change) checkCluster(p *Plan, name string, l Live) {
 			if !l.isMember(n.Name) {
 				p.Notes = append(p.Notes, n.Name+" has a volume from before; it gets an empty one, and the old one is retained")
 			}
-		case name == c.in.Want.Backup.Cluster && c.backupGrowsFrom() > 0 && claim.Fixed != "": // both have the cluster's class
+		case name == c.in.Want.Backup.Cluster && c.backupGrowsFrom() > 0 && claim.Fixed != "":
+			// The backups' volume has the same storage class as this node's volume, so it cannot grow either.
 			p.Refused.addf("backup.storage", ownClaim, "the volume cannot grow: %s", claim.Fixed)
 		case want.storage > max(have.storage, claim.Capacity) && claim.Fixed != "":
 			p.Refused.addf("core.storage", "set allowVolumeExpansion if the driver supports it, or remove the cluster and add it again with a class that does"+lendVoters, "the volume of %s cannot grow: %s", n.Name, claim.Fixed)
@@ -284,6 +287,7 @@ func (c *Change) checkCluster(p *Plan, name string, l Live) {
 	}
 }
 
+// checkBackupClaim refuses a new claim for backups if it conflicts with one that the cluster has kept.
 func (c *Change) checkBackupClaim(p *Plan, name string, seen Cluster) {
 	switch {
 	case !c.AddsBackupClaim(name):

@@ -31,6 +31,7 @@ func (all Refusals) Error() string {
 	return strings.Join(lines, "\n")
 }
 
+// addf adds a refusal, unless it is already listed. format and args give its cause.
 func (all *Refusals) addf(key, remedy, format string, args ...any) {
 	if r := (Refusal{key, fmt.Sprintf(format, args...), remedy}); !slices.Contains(*all, r) {
 		*all = append(*all, r)
@@ -51,7 +52,7 @@ func ForRender(have Layout, f *spec.Fleet, files render.Files) (Refusals, error)
 		return nil, err
 	}
 
-	// A move to another repository is made with render.
+	// Changes of git.* are allowed here, because "barrage fleet render" is how a fleet moves to another repository.
 	all := slices.DeleteFunc(refusals(have, want, f), func(r Refusal) bool { return strings.HasPrefix(r.Key, "git.") })
 	all.checkCreationKeys(have, want, f, nil)
 	for _, name := range sortedKeys(want) {
@@ -124,8 +125,8 @@ func (all *Refusals) checkSameFlux(oldFolder, newFolder *folder) {
 	}
 }
 
-// checkCreationKeys compares the keys that only count when core is created. actual is what core
-// itself says; without it, the earlier files have to do.
+// checkCreationKeys refuses changes of the keys that take effect only when core is created. actual has the
+// values that core itself reports. If it is nil, the values in the existing files are used.
 func (all *Refusals) checkCreationKeys(have, want Layout, f *spec.Fleet, actual map[string]string) {
 	for _, name := range sortedKeys(want) {
 		if len(want[name].nodes) == 0 {
@@ -137,6 +138,7 @@ func (all *Refusals) checkCreationKeys(have, want Layout, f *spec.Fleet, actual 
 			current = cmp.Or(have[name], have[sortedKeys(have)[0]]).fixed
 		}
 		all.checkUnchanged("core.shards", current["core.shards"], want[name].fixed["core.shards"])
+		// core.survive may change if the fleet file lists the default placement, because a rollout then updates that.
 		if !slices.ContainsFunc(f.Placements, func(p spec.Placement) bool { return p.Name == spec.DefaultPlacement }) {
 			all.checkUnchanged("core.survive", current["core.survive"], want[name].fixed["core.survive"])
 		}
@@ -147,6 +149,7 @@ func (all *Refusals) checkCreationKeys(have, want Layout, f *spec.Fleet, actual 
 func (all *Refusals) checkAddresses(have, want Layout) {
 	const key = "regions.clusters.core"
 	for _, oldNode := range have.nodes() {
+		// newNode has no name if the node leaves. A node is Balanced if its address is that of a Service of its own.
 		newNode := want.node(oldNode.Name)
 		switch newFolder := want[oldNode.Cluster]; {
 		case newFolder != nil && len(newFolder.nodes) > 0 && newNode.Name == "" && newFolder.nodes[0].Balanced != oldNode.Balanced:
@@ -156,6 +159,7 @@ func (all *Refusals) checkAddresses(have, want Layout) {
 		case oldNode.Balanced:
 			all.addf(key, "list the voters first, and keep each node's address; "+rules[key].remedy, "%s would move from %s to %s: %s", oldNode.Name, oldNode.Address, newNode.Address, rules[key].effect)
 		case !newNode.Balanced && len(have) > 1 && newFolder.fixed["namespace"] == have[oldNode.Cluster].fixed["namespace"]:
+			// The address is the pod's DNS name, and its namespace is the same. So the cluster's domain has changed.
 			all.checkUnchanged("regions.clusters.domain", oldNode.Address, newNode.Address)
 		}
 
@@ -199,6 +203,7 @@ func (all *Refusals) checkImmutable(oldFolder, newFolder *folder) {
 			}
 		}
 
+		// Load balancers cannot change their class. Those of single core nodes are left to checkNodeServices.
 		if otherClass(oldFolder.objects[id], newFolder.objects[id]) && !slices.ContainsFunc(oldFolder.nodes, func(n spec.Node) bool { return n.Name == name }) {
 			all.addf("services", "drain the region, roll out type: ClusterIP, and then the new class", "Kubernetes refuses another class for %s", id)
 		}
@@ -211,6 +216,7 @@ func (all *Refusals) checkImmutable(oldFolder, newFolder *folder) {
 		all.addf("core.storage", "keep the size, or "+newFleet, "volumes cannot shrink from %s to %s", size(oldFolder.storage), size(newFolder.storage))
 	}
 
+	// Compare the claim templates of each StatefulSet. The caller already refuses a change of the storage class.
 	for _, oldSet := range oldFolder.sets {
 		for _, newSet := range newFolder.sets {
 			newSet = newSet.DeepCopy()

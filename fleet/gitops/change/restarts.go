@@ -8,12 +8,14 @@ import (
 	"github.com/barrage-im/barrage/fleet/gitops/quorum"
 )
 
+// What clients notice while voters restart, as the plan words it.
 const (
 	leaderChange = "publishes wait for a moment when a leader changes"
 	smallShard   = "rooms of shards with one or two voters accept no messages while a voter restarts"
 )
 
-// planRestarts notes what the voters of a wave's clusters wait for, and returns what clients notice.
+// planRestarts checks whether the voters of a wave's clusters can restart without costing a shard its majority.
+// It adds a note or a refusal to the plan where they cannot, and returns what clients will notice.
 func (c *Change) planRestarts(p *Plan, now quorum.State, clusters []string) (notice []string) {
 	// recovered is the best state that waiting can bring: every voter is up, except those that are
 	// down and leave the fleet. A restart that is blocked even then is refused.
@@ -27,8 +29,10 @@ func (c *Change) planRestarts(p *Plan, now quorum.State, clusters []string) (not
 		}
 	}
 
+	// If no voter could be read, as in the check of a pull request, assume that all are up.
+	// The plan lists elsewhere what it could not read.
 	if !slices.ContainsFunc(now.Voters, func(v quorum.Voter) bool { return v.Health != quorum.Unknown }) {
-		now = recovered // nothing could be read, as in a pull request, and the plan says so
+		now = recovered
 	}
 
 	split := false
@@ -41,6 +45,7 @@ func (c *Change) planRestarts(p *Plan, now quorum.State, clusters []string) (not
 		case blockedNow != nil:
 			p.Notes = append(p.Notes, fmt.Sprintf("%s has to wait, because %v; repair that first, or use --ignore-quorum", name, blockedNow))
 		case now.Check(name, clusters...) != nil:
+			// The cluster can restart alone, but not together with the others of its wave.
 			split = true
 		}
 

@@ -2,10 +2,10 @@ package change
 
 import "strings"
 
-// A rule says what a change of a key does. With a remedy, the change is refused, and the
-// effect is the reason.
+// A rule says what happens when the value of a key in the fleet file changes.
 type rule struct{ effect, remedy string }
 
+// Phrases that several remedies and effects share.
 const (
 	newFleet       = "start a new fleet from a backup (barrage fleet restore)"
 	replaceCluster = "keep it, or " + addAgain
@@ -15,12 +15,14 @@ const (
 	inWaves        = "applied wave by wave"
 )
 
-// rules has every key of a fleet file, without the indexes of lists.
+// rules has a rule for every key of a fleet file. Keys have no list indexes, as in regions.clusters.max.
+// If a rule has no remedy, the change is allowed, and the plan prints its effect. If it has one, the change
+// is refused: effect then says why, and remedy says what to do instead.
 var rules = func() map[string]rule {
 	all := map[string]rule{}
 
-	// add gives a rule to each key in each section. Both are lists with spaces, and the empty section is
-	// the top level. For example, "core edge" and "cpu" stand for core.cpu and edge.cpu.
+	// add gives a rule to each key in each section. Both lists are separated by spaces. For example, the sections
+	// "core edge" and the key "cpu" stand for core.cpu and edge.cpu. The section "" is the top level of the file.
 	add := func(r rule, sections, keys string) {
 		for section := range strings.SplitSeq(sections, " ") {
 			for key := range strings.FieldsSeq(keys) {
@@ -30,6 +32,7 @@ var rules = func() map[string]rule {
 	}
 	const cluster = "regions.clusters"
 
+	// Changes that are refused, each as rule{reason, remedy}.
 	add(rule{"every certificate has the name", "keep it, or " + newFleet}, "", "name")
 	add(rule{"volumes cannot move to another namespace", "keep it, or " + newFleet}, "", "namespace")
 	add(rule{"core keeps the value with which it was created", "keep that value, and list default under placements, where shards adds more and another core.survive takes effect"}, "core", "shards survive")
@@ -39,14 +42,17 @@ var rules = func() map[string]rule {
 	add(rule{"the cluster's folder and its nodes are known by this name", replaceCluster}, "regions "+cluster, "name")
 	add(rule{"the other nodes would lose it before they learn the new address", "point the old name to the new place in DNS, or replace the node"}, cluster, "core domain")
 
+	// Changes that are not applied by waves.
 	add(rule{effect: "nodes join before others leave, and leave core before their pods stop"}, cluster, "voters learners")
 	add(rule{effect: "leaders and replicas move while the pods run"}, "", "core.home placements")
 	add(rule{effect: "the volumes grow while the pods run"}, "core backup", "storage")
 	add(rule{effect: "only counts when no node has data"}, "core", "bootstrap")
 
-	local := rule{effect: "only barrage fleet itself uses it"}
-	add(local, "", "version.tag version.attempt waves "+cluster+".context")
+	// Changes that affect only the command "barrage fleet".
+	commandOnly := rule{effect: "only barrage fleet itself uses it"}
+	add(commandOnly, "", "version.tag version.attempt waves "+cluster+".context")
 
+	// Changes that are applied by waves.
 	waves := rule{effect: inWaves}
 	add(waves, "version", "image digest")
 	add(waves, "git", "secret signers interval source_branch")
@@ -65,7 +71,11 @@ var rules = func() map[string]rule {
 	for _, part := range []string{"core", "edge", "federation", "predictor"} {
 		add(waves, part+" "+cluster+".processes."+part, "config env secret_env secrets node_selector tolerations")
 	}
+
+	// These keys exist both at the top level and in each cluster. The leading space adds the section "" to the list.
 	add(rule{effect: waves.effect + "; the rules of the other keys also hold for the resulting objects"}, " "+cluster, "patches objects")
+
+	// Changes that are applied by waves, and that clients may notice.
 	add(rule{effect: waves.effect + "; tokens that no longer match are refused"}, "edge federation", "keys jwks jwks_allow issuer issuers audience")
 	add(rule{effect: waves.effect + "; new edges refuse word lists that none of these keys has signed"}, "edge", "filter_keys")
 	add(rule{effect: waves.effect + "; pages that are no longer listed cannot connect"}, "edge", "origins")

@@ -17,7 +17,7 @@ import (
 // CorePods is what Kubernetes reports about the core nodes of one cluster.
 type CorePods struct {
 	Pods  map[string]Pod   // by name; empty if they cannot be listed
-	Ready map[string]int64 // by StatefulSet; nil if the cluster cannot be read
+	Ready map[string]int64 // number of ready pods by StatefulSet; nil if the cluster cannot be read
 }
 
 // A Pod runs a core node.
@@ -26,7 +26,7 @@ type Pod struct {
 	Template        corev1.PodTemplateSpec
 }
 
-// ReadCore is Read for the core nodes alone, which is all that Voters needs.
+// ReadCore returns a layout with only the objects of the core nodes, which is all that Voters needs.
 func ReadCore(files render.Files) (Layout, error) {
 	files = maps.Clone(files)
 	maps.DeleteFunc(files, func(name string, _ []byte) bool { return !strings.HasSuffix(name, coreFile) })
@@ -43,6 +43,7 @@ func Voters(now, target Layout, l Live) (s quorum.State) {
 		set := "core-" + n.Cluster
 		oldTemplate := now[n.Cluster].template(set)
 		newTemplate := target[n.Cluster].template(set)
+		// When a hold ends, Kubernetes replaces outdated pods even if the template stays the same.
 		holdEnds := now[n.Cluster].held() && !target[n.Cluster].held()
 		changes := !reflect.DeepEqual(oldTemplate, newTemplate) || holdEnds
 
@@ -55,7 +56,8 @@ func Voters(now, target Layout, l Live) (s quorum.State) {
 		})
 	}
 
-	if !l.hasControl() { // the node that answered may have old members
+	// Without the control shard's leader, the list of members may be out of date. Leave the shards unknown.
+	if !l.hasControl() {
 		return s
 	}
 
@@ -93,7 +95,7 @@ func (l Live) health(node string, podHealth quorum.Health, stopping bool) quorum
 	switch {
 	case stopping:
 		return quorum.Down
-	case len(l.shards()) == 0:
+	case len(l.shards()) == 0: // core could not be read
 		return podHealth
 	case status == nil && (podHealth == quorum.Down || podHealth == quorum.Unknown && l.hasControl()):
 		return quorum.Down
@@ -127,13 +129,14 @@ func (c CorePods) health(node, set string, replicas int) quorum.Health {
 		return quorum.Down
 	case c.Ready[set] >= int64(replicas):
 		return quorum.Up
-	case len(c.Pods) > 0:
+	case len(c.Pods) > 0: // pods can be listed, and this one is missing
 		return quorum.Down
 	}
 	return quorum.Unknown
 }
 
-// held reports whether pods may differ from their template for good, as after render.HoldCore.
+// held reports whether Kubernetes leaves core pods running when their template changes. A rollback
+// arranges that with render.HoldCore, so that it can choose which pods to replace.
 func (f *folder) held() bool {
 	return f != nil && len(f.sets) > 0 && f.sets[0].Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType
 }

@@ -12,13 +12,14 @@ import (
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
-// A target is a described address, and the Service that it should lead to.
+// A target is an address from the fleet file, and the Service that it should lead to.
 type target struct {
 	address, host, service string
 	dial                   func(ctx context.Context, address string) error
-	private                bool // it may well be closed to this machine
+	private                bool // perhaps only the clusters can reach it, so a failure from this machine proves nothing
 }
 
+// addresses checks that load balancers have addresses, and that the endpoints and the core nodes can be reached.
 func (c *cluster) addresses(ctx context.Context) error {
 	services, err := c.observed.Services(ctx)
 	if err != nil {
@@ -35,6 +36,7 @@ func (c *cluster) addresses(ctx context.Context) error {
 		return nil
 	}
 
+	// Even after an error, try the targets that were found. Services with a problem have been reported above.
 	targets, err := c.targets(ctx)
 	for _, t := range targets {
 		if s, exists := services[t.service]; s.Problem == "" {
@@ -42,12 +44,14 @@ func (c *cluster) addresses(ctx context.Context) error {
 		}
 	}
 
-	if own := len(c.nodes()); len(c.Core) < own && len(c.fleet.Nodes()) > own {
+	// c.Core lists the nodes' external addresses. Other clusters reach a node without one by its pod's DNS name.
+	if localNodes := len(c.nodes()); len(c.Core) < localNodes && len(c.fleet.Nodes()) > localNodes {
 		c.add(Unknown, "only pods can try the core nodes' names below "+c.Domain, "make sure that pods of the other clusters can resolve and reach them")
 	}
 	return err
 }
 
+// targets returns the region's endpoints, and the external addresses of the cluster's core nodes.
 func (c *cluster) targets(ctx context.Context) (list []target, err error) {
 	for _, endpoint := range c.region.Endpoints {
 		u, err := url.Parse(endpoint)

@@ -15,6 +15,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
 )
 
+// applier is the controller of Flux that applies manifests to the cluster.
 const applier = "kustomize-controller"
 
 // oldestApplier is the kustomize-controller of Flux 2.5.
@@ -23,6 +24,7 @@ var oldestApplier = version.MajorMinor(1, 5)
 // flux checks the cluster's Flux, and sets c.started if the fleet already runs there.
 func (c *cluster) flux(ctx context.Context) error {
 	if err := c.observed.FluxConflict(ctx); err != nil {
+		// A conflict means that the fleet does run here, but under another Flux than the fleet file names.
 		c.started = errors.As(err, new(*observe.Conflict))
 		return err
 	}
@@ -99,6 +101,7 @@ func (c *cluster) existingFlux(ctx context.Context) error {
 		return nil
 	}
 
+	// Find a controller that watches the namespace of the fleet's Flux objects.
 	index := slices.IndexFunc(appliers, func(deployment *object) bool {
 		return deployment.GetNamespace() == c.Flux.Namespace || flag(deployment, "--watch-all-namespaces") != "false"
 	})
@@ -151,7 +154,8 @@ func (c *cluster) running(ctx context.Context) error {
 	return nil
 }
 
-// tenant checks the account as which Flux applies the fleet. fallback is Flux's default.
+// tenant checks that Flux's namespace exists, and that the ServiceAccount which Flux impersonates may apply the
+// fleet. fallback is the account that Flux uses if the fleet file names none.
 func (c *cluster) tenant(ctx context.Context, fallback string) error {
 	namespace := c.Flux.Namespace
 	account := c.Flux.ServiceAccount
@@ -165,7 +169,7 @@ func (c *cluster) tenant(ctx context.Context, fallback string) error {
 	}
 
 	if account == "" && fallback == "" {
-		return nil
+		return nil // Flux impersonates nobody, and uses its own rights
 	}
 
 	// The fleet has cluster-scoped objects. The right to create its Namespace stands for all of them.
@@ -198,6 +202,7 @@ func image(deployment *object) string { return observe.Text(manager(deployment),
 func flag(deployment *object, name string) (value string) {
 	args, _ := manager(deployment).Object["args"].([]any)
 	for i, arg := range args {
+		// Without the prefix, CutPrefix returns the whole argument, which is the value in the second form.
 		if v, ok := strings.CutPrefix(fmt.Sprint(arg), name+"="); ok || i > 0 && args[i-1] == name {
 			value = v
 		}

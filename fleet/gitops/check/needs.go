@@ -143,20 +143,22 @@ func (c *cluster) secrets(ctx context.Context) error {
 			created[prefix+cmp.Or(observe.Text(o, "spec", "target", "name"), o.GetName())] = true
 		default:
 			secretsIn("", o.Object["spec"], func(name string) { used[prefix+name] = true })
+			// A CronJob that issues certificates lists their Secrets in this annotation.
 			for name := range strings.FieldsSeq(o.GetAnnotations()[render.IssuesAnnotation]) {
 				created[prefix+name] = true
 			}
 		}
 	}
 
-	for _, n := range c.fleet.Nodes() { // their pods mount most of these as optional
+	// Each core node needs its certificate. The search above misses most of them, because pods mount them as optional.
+	for _, n := range c.fleet.Nodes() {
 		if n.Cluster == c.Name {
 			used[c.fleet.Namespace+"/"+n.Name+"-tls"] = true
 		}
 	}
 
 	var missing []string
-	vital := false
+	essentialMissing := false
 	for _, secret := range slices.Sorted(maps.Keys(used)) {
 		if created[secret] {
 			continue
@@ -170,7 +172,7 @@ func (c *cluster) secrets(ctx context.Context) error {
 		if !exists {
 			missing = append(missing, secret)
 			onlyForNotifications := name == c.fleet.Flux.Webhook || name == c.fleet.Flux.AlertKey
-			vital = vital || !onlyForNotifications
+			essentialMissing = essentialMissing || !onlyForNotifications
 		}
 	}
 
@@ -188,7 +190,7 @@ func (c *cluster) secrets(ctx context.Context) error {
 		c.add(OK, "all that you have to create exist", "")
 	case !c.started:
 		c.add(Note, "needed before the start: "+names, remedy)
-	case vital:
+	case essentialMissing:
 		c.add(Problem, "missing: "+names, remedy)
 	default:
 		c.add(Warning, "Flux's webhook or alerts do not work without: "+names, remedy)
@@ -196,7 +198,8 @@ func (c *cluster) secrets(ctx context.Context) error {
 	return nil
 }
 
-// secretsIn calls found with each Secret that the value of a field requires.
+// secretsIn searches part of a manifest recursively, and calls found for each reference to a Secret that is not
+// optional. field is the key under which value appears, such as secretKeyRef in "secretKeyRef: {name: tokens}".
 func secretsIn(field string, value any, found func(name string)) {
 	switch v := value.(type) {
 	case []any:

@@ -14,9 +14,10 @@ import (
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
 )
 
+// The oldest versions of Kubernetes that the fleet and its options need.
 var (
 	oldestKubernetes = version.MajorMinor(1, 30) // has the preStop action sleep, and ValidatingAdmissionPolicy
-	oldestForFlux    = version.MajorMinor(1, 33) // that the Flux of package flux supports
+	oldestForFlux    = version.MajorMinor(1, 33) // is supported by the Flux that the fleet installs
 	exactScaling     = version.MajorMinor(1, 35) // has a tolerance for each autoscaler
 )
 
@@ -40,6 +41,8 @@ func (c *cluster) nodes() []spec.Node {
 	return slices.DeleteFunc(c.fleet.Nodes(), func(n spec.Node) bool { return n.Cluster != c.Name })
 }
 
+// storage checks that the core nodes can get volumes: from an existing storage class, from one that the
+// fleet creates, or from volumes that already exist.
 func (c *cluster) storage(ctx context.Context) error {
 	if len(c.nodes()) == 0 {
 		return nil
@@ -143,6 +146,8 @@ func (c *cluster) metricsServer(ctx context.Context) error {
 	return nil
 }
 
+// externalMetrics checks who serves the external metrics API, through which edges are scaled. A cluster has only
+// one such server: the predictor if the autoscaler is spec.Adapter, or else KEDA.
 func (c *cluster) externalMetrics(ctx context.Context) error {
 	if c.Autoscaler == spec.None || c.Autoscaler == spec.Adapter && c.fleet.Predictor.Mode == spec.Off {
 		c.add(OK, "the fleet does not use this API", "")

@@ -36,6 +36,7 @@ func (o CanaryOptions) start(ctx context.Context, f *spec.Fleet) (*canary.Canary
 		}
 	}
 
+	// Besides the fleet file's issuers, edges accept the controller's canary keys, but only for names with CanaryPrefix.
 	accepted := f.Edge.Tokens
 	accepted.Issuers = append(slices.Clip(accepted.Issuers), spec.Signer{Issuer: spec.CanaryIssuer, Keys: f.Controller.CanaryKeys})
 	issuer, audience, err := o.claims(accepted)
@@ -55,10 +56,12 @@ func (o CanaryOptions) start(ctx context.Context, f *spec.Fleet) (*canary.Canary
 	return c, nil
 }
 
-// claims returns iss and aud for the canary's tokens. What the flags leave open comes from the signer
-// that --token-issuer names, or the first one with the key of --token-key, or else the main one.
+// claims returns iss and aud for the canary's tokens. Values that are not set in o come from one of the signers
+// that edges accept: the one that o.Issuer names or, without o.Issuer, the first that has the public key of o.Key.
+// If no signer matches, the fleet file's main signer is used.
 func (o CanaryOptions) claims(accepted spec.Tokens) (issuer string, audience []string, err error) {
 	if o.Key == "" {
+		// Without a key, clients are anonymous. Check refuses an issuer or an audience in that case.
 		return "", nil, soak.TokenFlags{Issuer: o.Issuer, Audience: o.Audience}.Check()
 	}
 

@@ -17,7 +17,8 @@ func OnlyVersion(before, after []byte) bool {
 	return err == nil && same
 }
 
-// sameRollout is a rollout.SameFunc. A running rollout takes over new soaks and gates.
+// sameRollout reports whether two fleet files differ at most in the soaks and gates of their waves.
+// Such a change starts no new rollout: the running one continues with the new values.
 func sameRollout(a, b []byte) (bool, error) {
 	return equalExcept(a, b, func(f *spec.Fleet) {
 		for i, w := range f.Waves {
@@ -45,7 +46,7 @@ func equalExcept(a, b []byte, ignore func(*spec.Fleet)) (bool, error) {
 	return bytes.Equal(firstValues, secondValues), cmp.Or(firstErr, secondErr)
 }
 
-// checkMerged returns an error unless Git asks for a fleet file.
+// checkMerged returns an error unless text has the same values as the fleet file on the source branch.
 func checkMerged(repo *rollout.Repo, text []byte) error {
 	wanted, err := repo.Wanted()
 	if err != nil {

@@ -49,7 +49,7 @@ func (o Options) job(repo *rollout.Repo, obs *observer, files render.Files, logf
 	return j
 }
 
-// fleet returns the observer's clusters for a rollout or a rollback.
+// fleet returns the callbacks through which a rollout or a rollback reads and changes the observer's clusters.
 func (o Options) fleet(repo *rollout.Repo, obs *observer, logf func(string, ...any)) rollout.Fleet {
 	f := obs.fleet
 	return rollout.Fleet{
@@ -71,8 +71,8 @@ func (o Options) fleet(repo *rollout.Repo, obs *observer, logf func(string, ...a
 	}
 }
 
-// dependencyWaits is what a Flux with default flags adds to a wave: each of up to four
-// parts in a row notices only after 30 seconds that the previous one is ready.
+// dependencyWaits is the extra time that a wave needs if Flux runs with its default flags. Up to four
+// Kustomizations depend on each other in a chain, and Flux checks a dependency only every 30 seconds.
 const dependencyWaits = 4 * 30 * time.Second
 
 // waveTimeout returns how long a wave may take to be ready. An existing Flux needs longer, also

@@ -15,7 +15,8 @@ type Election interface {
 	Leads() bool
 }
 
-// leaderPoll is far less than the five seconds between one leader's end and the next one's start.
+// leaderPoll is how often leadership is checked. It must be far less than the five seconds between one
+// leader's end and the next one's start, so that two processes never work at the same time.
 const leaderPoll = 100 * time.Millisecond
 
 // WhileLeading calls work whenever this process becomes the leader, and cancels it when that ends.
@@ -58,7 +59,7 @@ type LeaderMetrics struct{ current atomic.Pointer[Metrics] }
 // Set exports the metrics of a leader's Watcher; nil: this process does not lead.
 func (l *LeaderMetrics) Set(m *Metrics) { l.current.Store(m) }
 
-// Describe sends nothing, like that of Metrics.
+// Describe sends nothing, because the labels depend on the fleet file.
 func (*LeaderMetrics) Describe(chan<- *prometheus.Desc) {}
 
 // Collect is called by scrapes.

@@ -31,6 +31,7 @@ type messageCheck interface {
 func (o Options) observer(ctx context.Context, f *spec.Fleet) (*observer, error) {
 	obs := &observer{fleet: f, kubeconfig: o.Kubeconfig, windows: map[string]*window{}}
 	canary, err := o.Canary.start(ctx, f)
+	// A nil pointer must not be stored, because the interface would then not be nil.
 	if canary != nil {
 		obs.canary = canary
 	}
@@ -63,15 +64,17 @@ type counterSnapshot struct {
 
 const windowSpan = 10 * time.Minute
 
-// observe reads the clusters for a rollout. moved are the waves that it has moved.
+// observe returns the state of each cluster, by name. moved are the waves whose new files the rollout has
+// committed so far. Only their clusters are evaluated against a gate.
 func (obs *observer) observe(ctx context.Context, moved []rollout.Moved) map[string]rollout.Observation {
 	rows := ReadClusters(ctx, obs.fleet, obs.kubeconfig)
 	obs.rows = rows
 
+	// moveIndex returns the index of a cluster's wave in moved, or -1. r.Wave counts from 1, but Has counts from 0.
 	moveIndex := func(r ClusterStatus) int {
 		return slices.IndexFunc(moved, func(m rollout.Moved) bool { return m.Has(r.Wave-1, r.Cluster) })
 	}
-	moving := slices.ContainsFunc(rows, func(r ClusterStatus) bool {
+	anyClusterUpdating := slices.ContainsFunc(rows, func(r ClusterStatus) bool {
 		index := moveIndex(r)
 		return index >= 0 && moved[index].Unsettled(r.Cluster, r.Parts) != ""
 	})
@@ -95,7 +98,7 @@ func (obs *observer) observe(ctx context.Context, moved []rollout.Moved) map[str
 
 		gate := obs.fleet.Waves[r.Wave-1].Gate
 		switch {
-		case moving:
+		case anyClusterUpdating:
 			// A room's leader can be in any region. While one cluster is updated,
 			// leaders change and publishes wait for a moment in all regions. So
 			// latency is not evaluated now, and a new window begins afterwards.
@@ -160,8 +163,8 @@ func (obs *observer) evaluateMetrics(ctx context.Context, cluster string, gate s
 // have broken a bound. The canary needs 15 seconds, unless it cannot connect.
 const canaryWait = time.Minute
 
-// combine joins the results of the metrics and of the canary, after a window of this
-// length. A broken bound is a result, even if the other measurement is missing.
+// combine joins the results of the metrics and of the canary. window is how long they have been measured.
+// Success needs both results. A failure of the canary counts at once, and one of the metrics alone after canaryWait.
 func combine(metrics, canary rollout.Gate, window time.Duration) rollout.Gate {
 	if metrics.Figures != "" {
 		canary.Figures = metrics.Figures + "; " + canary.Figures

@@ -15,20 +15,23 @@ import (
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
 )
 
-// fleetPods is rollout.Pods on Kubernetes.
+// fleetPods implements rollout.Pods, through which a rollback handles the pods of the version that it undoes.
 type fleetPods struct {
 	f          *spec.Fleet
 	kubeconfig string
 }
 
+// Keep returns edits of the old files that keep the ConfigMaps which the newer version's pods still use.
 func (fleetPods) Keep(old, newer map[string][]byte) (map[string][]byte, error) {
 	return render.KeepConfigs(old, newer)
 }
 
+// Hold returns edits of a restored core folder that keep Kubernetes from restarting its pods by itself.
 func (fleetPods) Hold(dir string, restored, now map[string][]byte) (map[string][]byte, error) {
 	return render.HoldCore(dir, restored, now)
 }
 
+// Delete deletes a voter's pod, unless it is ready or already stopping. v.Group is the name of its cluster.
 func (p fleetPods) Delete(ctx context.Context, v quorum.Voter) error {
 	err := p.deleteUnready(ctx, v)
 	if err == nil || apierrors.IsNotFound(err) || apierrors.IsConflict(err) { // the next step sees what has changed

@@ -16,7 +16,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// Titles of a reshaping in the repository. The process that continues one reads them.
+// A reshaping is the part of a rollout that changes disks, placements or core's members. Its commits carry one
+// of these titles, from which a process that continues it learns what kind of change is under way.
 const (
 	titleDisks      = "disks"
 	titlePlacements = "placements"
@@ -24,7 +25,8 @@ const (
 	titleRollback   = "rollback"
 )
 
-// reshape takes the next step towards the described disks, nodes and regions.
+// reshape takes the next step towards the disks, nodes and regions of the fleet file.
+// It returns what it waits for, or "" when the reshaping is complete.
 func (r *Runner) reshape(ctx context.Context) (waits string, err error) {
 	if err := r.Repo.Fetch(ctx); err != nil {
 		return "", err
@@ -33,30 +35,32 @@ func (r *Runner) reshape(ctx context.Context) (waits string, err error) {
 		return "", err
 	}
 
-	// A fleet file from Git may have been replaced since the last step.
+	// Without a Dir, the fleet file came from Git, where it may have been replaced since the last step.
 	if r.Dir == "" && r.rollbackReason == "" {
 		if err := checkMerged(r.Repo, r.Text); err != nil {
 			return "", err
 		}
 	}
 
-	s := r.Survey
-	ours := s.reshape != nil && s.reshape.Version == r.version()
-	recordedWithoutMembers := ours && (s.reshape.Title == titleDisks || s.reshape.Title == titlePlacements)
+	survey := r.Survey
+	ours := survey.reshape != nil && survey.reshape.Version == r.version()
+	recordedWithoutMembers := ours && (survey.reshape.Title == titleDisks || survey.reshape.Title == titlePlacements)
 	switch {
-	case s.paused != "":
+	case survey.paused != "":
 		r.lastProgress = time.Now()
-		return r.note("paused: " + s.paused + " (barrage fleet resume)"), nil
-	case s.waves != nil, r.reshapeBegun && !ours:
+		return r.note("paused: " + survey.paused + " (barrage fleet resume)"), nil
+	case survey.waves != nil, r.reshapeBegun && !ours:
 		return "", errors.New("another process has taken over or ended this rollout; see barrage fleet history")
 	case !ours, recordedWithoutMembers && r.plan.Members:
+		// The repository has no record of this goal yet, or its record does not say that members change.
 		return r.begin(ctx)
 	case !r.reshapeBegun:
+		// This is our first step since the goal was recorded, so the timeout starts now.
 		r.reshapeBegun = true
 		r.lastProgress = time.Now()
 	}
 
-	action := s.Next(s.readLive(ctx))
+	action := survey.Next(survey.readLive(ctx))
 	err = r.act(ctx, action)
 	commits := action.Kind == change.Commit || action.Kind == change.Done
 	isNewAction := action.Kind != change.Wait && action.Text != r.lastAction
@@ -69,6 +73,7 @@ func (r *Runner) reshape(ctx context.Context) (waits string, err error) {
 		r.note(action.Text)
 		return "", nil
 	case action.Kind == change.WaitForUser, isNewAction:
+		// Restart the timeout. Neither repeating an action nor an ordinary Wait counts as progress.
 		r.lastAction = action.Text
 		r.lastProgress = time.Now()
 	}
@@ -79,6 +84,7 @@ func (r *Runner) reshape(ctx context.Context) (waits string, err error) {
 	return r.note(action.Text), nil
 }
 
+// version identifies the goal of a reshaping by the hash of its fleet file.
 func (r *Runner) version() string { return hashFiles(render.Files{rollout.FleetFile: r.Text}) }
 
 // begin records the goal before anything is touched. It also gives a reshaping that is under way a new goal.

@@ -62,6 +62,7 @@ func (b *Rollback) Run(ctx context.Context, repo *rollout.Repo, f *spec.Fleet, w
 		return &RollbackResult{Reshaped: true}, nil
 	}
 
+	// The old version could not start if core already uses a level (of data formats) that it does not understand.
 	if !b.Unchecked && !newest.Restored {
 		if err := newest.Returnable(levels(ctx, f, b.Kubeconfig)); err != nil {
 			return nil, err
@@ -71,6 +72,7 @@ func (b *Rollback) Run(ctx context.Context, repo *rollout.Repo, f *spec.Fleet, w
 		return nil, err
 	}
 
+	// Read the record again, because the rollback has added commits to it.
 	if records, err = repo.Rollouts(); err != nil {
 		return nil, err
 	}
@@ -116,18 +118,18 @@ func (b *Rollback) restore(ctx context.Context, repo *rollout.Repo, f *spec.Flee
 
 	// Nothing can be observed, so stop as soon as the files are restored.
 	b.Warnf("no cluster can be read, so core nodes may restart together, and nothing confirms that the old version runs")
-	fleet.Voters = nil
+	fleet.Voters = nil // turns off the quorum checks of back, which points to fleet
 	return rollout.Repeat(ctx, b.Every, func(ctx context.Context) (string, error) {
 		waits, err := back.Step(ctx)
 		if rec := repo.Unfinished(); rec != nil && rec.Restored {
-			waits = ""
+			waits = "" // ends Repeat
 		}
 		return waits, err
 	})
 }
 
-// reshapeBack undoes a rollout that has changed nodes or disks, by a rollout of the fleet file
-// before it. It returns false for other rollouts, which the old files undo.
+// reshapeBack undoes a rollout that has changed nodes or disks, by rolling out the previous fleet file.
+// For any other rollout it does nothing and returns false, because restoring the old files is enough.
 func (b *Rollback) reshapeBack(ctx context.Context, repo *rollout.Repo, rec *rollout.Record, why string) (bool, error) {
 	layout := func(commit string) (change.Layout, error) {
 		files, err := repo.Files(commit)

@@ -21,10 +21,10 @@ type Runner struct {
 	Options Options
 	Repo    *rollout.Repo
 	Fleet   *spec.Fleet
-	Text    []byte // of the fleet file
-	Dir     string // of the fleet file; empty: it comes from the repository
+	Text    []byte // the text from which Fleet was parsed
+	Dir     string // the local directory of the fleet file; empty if the file comes from the repository
 	Logf    func(format string, args ...any)
-	Survey  *Survey // of Fleet; it is made anew if it is nil, or of another commit
+	Survey  *Survey // compares Fleet with the repository; it is replaced if it is nil or out of date
 
 	watching       bool   // a Watcher runs it
 	rollbackReason string // set if it undoes a reshaping
@@ -74,7 +74,9 @@ func (r *Runner) Step(ctx context.Context) (waits string, err error) {
 			r.plan = nil
 			return r.note(err.Error()), nil
 		}
-		if waits != "" || r.job.Begun() { // after an error too, the job must keep its timers
+		// Keep the plan while its waves are unfinished, even after an error. A new plan would create
+		// a new job, whose timers start again.
+		if waits != "" || r.job.Begun() {
 			return waits, err
 		}
 	}
@@ -101,7 +103,7 @@ func (r *Runner) Step(ctx context.Context) (waits string, err error) {
 	return waits, err
 }
 
-// prepare prints the plan, and returns its refusals.
+// prepare makes and prints a plan, and creates the job for its waves. It returns an error if the plan is refused.
 func (r *Runner) prepare(ctx context.Context) error {
 	r.close()
 	if err := r.refresh(); err != nil {
@@ -171,6 +173,7 @@ func (r *Runner) continues() bool {
 
 // permit returns why the next wave must not be moved. It is the job's Permit.
 func (r *Runner) permit(ctx context.Context, firstWave bool) error {
+	// heads[0] is the commit of the clusters' branch from which the plan was made.
 	if firstWave && r.Survey.heads[0] != r.Repo.Head() {
 		return errOldPlan
 	}
@@ -234,13 +237,14 @@ func (r *Runner) rows(ctx context.Context) (rows []ClusterStatus) {
 	return rows
 }
 
-// close ends what the waves needed.
+// close stops the observer, and discards the job of the waves. The runner can still be used.
 func (r *Runner) close() {
 	if r.observer != nil {
 		r.observer.close()
 	}
 	if r.job != nil {
-		r.Options.Again = r.job.Again // it applies only once
+		// Again allows one retry of a version that was rolled back. If this job has used it, the next one must not.
+		r.Options.Again = r.job.Again
 	}
 
 	r.observer = nil

@@ -44,7 +44,8 @@ func Validate(f *spec.Fleet) (components render.Components, err error) {
 	return components, err
 }
 
-// ProcessDefaults returns the configuration of each part's process, with the name that its pod gives it.
+// ProcessDefaults returns the default configuration of each kind of process. In a cluster, a process is
+// named after its pod, so "pod" stands in for that name.
 func ProcessDefaults() map[string]any {
 	coreConfig := core.Default()
 	coreConfig.Node = "pod"
@@ -68,7 +69,8 @@ func checkProcesses(f *spec.Fleet) error {
 
 		for message := range strings.SplitSeq(err.Error(), "\n") {
 			mistake := locate(f, s, message)
-			if !slices.ContainsFunc(mistakes, func(other error) bool { return other.Error() == mistake.Error() }) { // the same in every cluster
+			// Report a mistake only once, even if it affects every cluster.
+			if !slices.ContainsFunc(mistakes, func(other error) bool { return other.Error() == mistake.Error() }) {
 				mistakes = append(mistakes, mistake)
 			}
 		}
@@ -76,19 +78,21 @@ func checkProcesses(f *spec.Fleet) error {
 	return errors.Join(mistakes...)
 }
 
-func checkProcess(s render.Settings, own spec.Process) error {
+// checkProcess validates a process's rendered configuration, together with the environment that the fleet file gives it.
+func checkProcess(s render.Settings, process spec.Process) error {
 	cfg := ProcessDefaults()[s.Part]
 	errs := s.Conflicts
 
-	var known, environ []string
+	var knownVariables, environ []string
 	for _, key := range config.Settings(cfg, nil) {
-		known = append(known, config.Variable(key.Key))
+		knownVariables = append(knownVariables, config.Variable(key.Key))
 	}
 
-	for _, name := range slices.Concat(slices.Sorted(maps.Keys(own.Env)), slices.Sorted(maps.Keys(own.SecretEnv))) {
-		if value, plain := own.Env[name]; strings.HasPrefix(name, "BARRAGE_") && !slices.Contains(known, name) {
+	// The values of variables from Secrets are not known here, so only their names are checked.
+	for _, name := range slices.Concat(slices.Sorted(maps.Keys(process.Env)), slices.Sorted(maps.Keys(process.SecretEnv))) {
+		if value, hasValue := process.Env[name]; strings.HasPrefix(name, "BARRAGE_") && !slices.Contains(knownVariables, name) {
 			errs = append(errs, fmt.Errorf("%s: the process has no such key; docs/reference/configuration.md lists its keys", name))
-		} else if plain {
+		} else if hasValue {
 			environ = append(environ, name+"="+value)
 		}
 	}

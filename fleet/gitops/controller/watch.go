@@ -57,7 +57,7 @@ func (w *Watcher) Run(ctx context.Context) {
 func (w *Watcher) Reset() {
 	if w.runner != nil {
 		w.runner.close()
-		w.Options.Again = w.runner.Options.Again
+		w.Options.Again = w.runner.Options.Again // a retry that this runner has used is not granted again
 	}
 	w.runner = nil
 	w.settledHeads = [2]string{}
@@ -69,6 +69,7 @@ func (w *Watcher) Step(ctx context.Context) (waits string, err error) {
 		return "", err
 	}
 
+	// Next can return both a file and an error: an unfinished rollout continues even if a newer fleet file is rejected.
 	text, rejected := w.Repo.Next(sameRollout, time.Now())
 	if text == nil {
 		return "", rejected
@@ -139,7 +140,8 @@ func (w *Watcher) Report(ctx context.Context, waits string, err error) (s State)
 		s.Newest = records[0]
 		updated = s.Newest.Updated
 
-		// With one branch, the rollback has also reverted the fleet file, so nobody would hear of it.
+		// With one branch, a rollback also reverts the fleet file, so later steps return no error.
+		// Report the failure for an hour, or nobody would notice it.
 		failedRecently := s.Newest.Failed && time.Since(updated) < time.Hour
 		if failedRecently && !w.Repo.TwoBranches() {
 			s.Rejected = true
@@ -167,7 +169,8 @@ func (w *Watcher) Report(ctx context.Context, waits string, err error) (s State)
 	return s
 }
 
-// stuckAfter returns how long a rollout may go without a commit. A restart repeats a soak.
+// stuckAfter returns how long a rollout may go without a commit. It allows for two soaks, because a
+// restart of this process begins the soak again.
 func stuckAfter(f *spec.Fleet, rec *rollout.Record) time.Duration {
 	if !rec.UnderWay() || rec.Reshapes || rec.Reverting != "" {
 		return waveTimeout(f)

@@ -1,8 +1,8 @@
 // Package flux has the manifests of Flux's own components, of the release in go.mod. It
 // needs no network.
 //
-// Flux's generator runs ahead of time, in the command gen. It executes templates, and the
-// linker keeps every exported method in a program that does so (ADR 33).
+// The manifests are generated ahead of time by the command gen. Flux's generator executes Go templates.
+// Linking it would enlarge the barrage binary, because the linker could no longer drop unused methods (ADR 33).
 package flux
 
 import (

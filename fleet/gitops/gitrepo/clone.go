@@ -55,8 +55,8 @@ type Backend interface {
 type Clone struct {
 	store   storage.Storer
 	backend Backend
-	name    string // for errors
-	entries map[place]object.TreeEntry
+	name    string                     // the repository's name in error messages
+	entries map[place]object.TreeEntry // cache of the files and folders that have been looked up
 }
 
 // New returns a clone whose backend writes to store.
@@ -89,6 +89,7 @@ func Open(o Options) (*Clone, error) {
 		name = u.Redacted()
 	}
 
+	// Prefer the git program, which knows the user's own credentials. Without it, or with explicit credentials, use go-git.
 	if _, err := exec.LookPath("git"); err == nil && o.Credentials == "" {
 		return New(name, store, &program{o, store}), nil
 	}
@@ -138,6 +139,7 @@ func pushSpec(commit plumbing.Hash, branch string) string {
 	return commit.String() + ":refs/heads/" + branch
 }
 
+// fetched returns the commit that a branch had at its last fetch.
 func fetched(store storage.Storer, branch string) (plumbing.Hash, error) {
 	ref, err := store.Reference(plumbing.NewRemoteReferenceName(git.DefaultRemoteName, branch))
 	if err != nil {

@@ -30,7 +30,7 @@ type credentials struct {
 // secretEntries are the names that Flux uses.
 var secretEntries = []string{"username", "password", "bearerToken", "ca.crt", "caFile", "tls.crt", "tls.key", "identity", "known_hosts"}
 
-// readCredentials reads a mounted Secret. dir may be empty.
+// readCredentials reads the credentials for the URL remote from a Secret mounted at dir. If dir is "", there are none.
 func readCredentials(dir, remote string) (c credentials, err error) {
 	endpoint, err := transport.NewEndpoint(remote)
 	if err != nil || dir == "" {
@@ -83,8 +83,8 @@ func sshCredentials(dir string, secret map[string]string, endpoint *transport.En
 	return credentials{auth: keys, proxy: withDeadline()}, nil
 }
 
-// go-git ignores the context during an SSH handshake, so a silent server would block it forever.
-// A proxy is its only hook for the connection.
+// withDeadline returns options for a pseudo-proxy that only sets a deadline on the connection. go-git ignores the
+// context during an SSH handshake, so a silent server would block it forever, and it has no other hook for dialing.
 var withDeadline = sync.OnceValue(func() transport.ProxyOptions {
 	proxy.RegisterDialerType("deadline", func(*url.URL, proxy.Dialer) (proxy.Dialer, error) { return deadlineDialer{}, nil })
 	return transport.ProxyOptions{URL: "deadline://"}

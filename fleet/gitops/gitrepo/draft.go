@@ -39,9 +39,9 @@ func (d *Draft) Write(name string, content []byte) {
 // Remove removes a file or folder, if it exists.
 func (d *Draft) Remove(name string) { d.set(name, object.TreeEntry{}, nil) }
 
-// Copy makes a file or folder as it is in another commit. The empty name is the whole tree.
-func (d *Draft) Copy(name, from string) {
-	e, err := d.clone.entry(from, name)
+// Copy replaces a file or folder with its version in another commit. The name "" stands for the whole tree.
+func (d *Draft) Copy(name, sourceCommit string) {
+	e, err := d.clone.entry(sourceCommit, name)
 	d.set(name, e, err)
 }
 
@@ -50,6 +50,7 @@ func (d *Draft) Unchanged() bool { return d.err == nil && d.root == d.before }
 
 // Commit stores the commit in the clone, and returns its hash.
 func (d *Draft) Commit(ctx context.Context, message string) (string, error) {
+	// A commit needs a tree, even if all files have been removed.
 	if d.err == nil && d.root.Hash.IsZero() {
 		d.root.Hash, d.err = save(d.clone.store, &object.Tree{})
 	}
@@ -61,6 +62,8 @@ func (d *Draft) Commit(ctx context.Context, message string) (string, error) {
 	return hash.String(), err
 }
 
+// set puts e at a path; the zero entry removes the path. err is the caller's error from making e, if any.
+// The draft remembers its first error, and ignores all later edits.
 func (d *Draft) set(name string, e object.TreeEntry, err error) {
 	if d.err == nil {
 		d.err = err
@@ -70,7 +73,8 @@ func (d *Draft) set(name string, e object.TreeEntry, err error) {
 	}
 }
 
-// replace returns a folder with e at a path below it. Git has no empty folders, so their hash is zero.
+// replace stores and returns a copy of folder that has e at the relative path name. If that leaves the
+// folder empty, it returns the zero entry, because Git has no empty folders.
 func (d *Draft) replace(folder object.TreeEntry, name string, e object.TreeEntry) (result object.TreeEntry, err error) {
 	if name == "" {
 		return e, nil

@@ -21,6 +21,7 @@ type program struct {
 }
 
 func (p *program) Fetch(ctx context.Context, branch string) (plumbing.Hash, error) {
+	// git may write new pack files, which go-git finds only after it has read their indexes again.
 	defer p.store.Reindex()
 
 	// A garbage collection in the background would remove packs while they are read.
@@ -35,6 +36,7 @@ func (p *program) Fetch(ctx context.Context, branch string) (plumbing.Hash, erro
 
 func (p *program) Commit(ctx context.Context, tree, parent plumbing.Hash, message string) (plumbing.Hash, error) {
 	var settings []string
+	// This command fails if the user has no name or email address configured.
 	if _, err := p.git(ctx, nil, "", "var", "GIT_COMMITTER_IDENT"); err != nil {
 		settings = append(settings, "user.name="+defaultName, "user.email="+defaultEmail)
 	}
@@ -60,6 +62,7 @@ func (p *program) Push(ctx context.Context, commit plumbing.Hash, branch string)
 	return err
 }
 
+// git runs git in the clone, and returns its output. settings are configuration values such as "gc.auto=0".
 func (p *program) git(ctx context.Context, settings []string, stdin string, args ...string) (string, error) {
 	options := []string{"--git-dir", p.Dir}
 	for _, s := range settings {

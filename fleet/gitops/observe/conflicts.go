@@ -51,11 +51,14 @@ func (c *Cluster) MetricsConflict(ctx context.Context) error {
 func (c *Cluster) FluxConflict(ctx context.Context) error {
 	list, err := c.kustomizationsIn(ctx, metav1.NamespaceAll)
 	if apierrors.IsForbidden(err) {
+		// The user may not list all namespaces, so try the two in which the fleet's Flux is likely to be.
 		list, err = c.kustomizationsIn(ctx, slices.Compact([]string{c.place.FluxNamespace, fluxSystem})...)
 	}
 
+	// Look for a conflict in whatever could be read. An error is reported only if there is none.
 	for i := range list {
 		k := &list[i]
+		// Consider only this cluster's parts. For example, the Kustomization barrage-core applies FOLDER/core.
 		if !isPartName(k.GetName()) || folderOf(k) != c.place.Folder+"/"+k.GetName()[len(partPrefix):] {
 			continue
 		}

@@ -10,8 +10,8 @@ import (
 	"github.com/barrage-im/barrage/fleet/gitops/reach"
 )
 
-// get reads a page from a forwarded port of a pod. Many control planes can reach nothing
-// else in a cluster.
+// get makes an HTTP GET request to a pod, and returns the body. It uses port forwarding, because many
+// Kubernetes control planes cannot connect to pods directly.
 func (c *Cluster) get(ctx context.Context, pod string, port int, path string) ([]byte, error) {
 	conn, err := reach.OpenPort(ctx, c.cfg, c.place.Namespace, pod, port)
 	if err != nil {
@@ -20,7 +20,7 @@ func (c *Cluster) get(ctx context.Context, pod string, port int, path string) ([
 	defer conn.Close()
 
 	page, err := requestPage(ctx, conn, path)
-	err = conn.Cause(err)
+	err = conn.Cause(err) // replaces an EOF with the kubelet's explanation
 	if ctx.Err() != nil {
 		err = ctx.Err()
 	}

@@ -23,16 +23,19 @@ const ownerLabel = "kustomize.toolkit.fluxcd.io/name"
 
 func isPartName(name string) bool { return strings.HasPrefix(name, partPrefix) }
 
+// folderOf returns the folder that a Kustomization applies, without a leading "./" or "/".
 func folderOf(k *unstructured.Unstructured) string {
 	return strings.TrimPrefix(path.Clean("/"+Text(k, "spec", "path")), "/")
 }
 
+// sourceOf returns the name of the GitRepository that a Kustomization reads; the fleet's own if it names none.
 func (c *Cluster) sourceOf(k *unstructured.Unstructured) string {
 	return cmp.Or(Text(k, "spec", "sourceRef", "name"), c.place.Source)
 }
 
-// Applied returns the fleet's Kustomizations: its parts, and that of the cluster's folder.
-// The error is a *Conflict if they apply another folder.
+// Applied returns the fleet's Kustomizations. The root one has the same name as the GitRepository (the source),
+// and applies the cluster's folder. It creates one for each part, such as barrage-core, which applies a subfolder.
+// The error is a *Conflict if they apply another folder than this cluster's.
 func (c *Cluster) Applied(ctx context.Context) (ours []unstructured.Unstructured, err error) {
 	list, err := c.kustomizationsIn(ctx, c.place.FluxNamespace)
 	if err != nil {
@@ -45,14 +48,14 @@ func (c *Cluster) Applied(ctx context.Context) (ours []unstructured.Unstructured
 		source := c.place.Source
 		isOurPart := isPartName(name) && c.sourceOf(k) == source && cmp.Or(k.GetLabels()[ownerLabel], source) == source
 
-		// Find the cluster's folder. The Kustomization named after the source applies it,
-		// and a part applies a folder inside it.
+		// Work out which cluster's folder this Kustomization belongs to.
 		folder := folderOf(k)
 		remedy := "correct the context in the kubeconfig"
 		switch {
 		case name == source && source == fluxSystem:
 			remedy += ", or set flux.existing if that Flux was there before the fleet"
 		case name == source:
+		// This is the root Kustomization, so folder is already the cluster's.
 		case !isOurPart:
 			continue // somebody else's
 		case name == partPrefix+"secrets":

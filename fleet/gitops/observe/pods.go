@@ -58,15 +58,16 @@ func hasCondition(p *corev1.Pod, kind corev1.PodConditionType, status corev1.Con
 	return slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool { return c.Type == kind && c.Status == status })
 }
 
-// ended is also true for evicted pods, which keep their address until they are deleted.
+// ended reports whether a pod is being deleted or has terminated. That includes evicted pods, which
+// keep their address until they are deleted.
 func ended(p *corev1.Pod) bool {
 	return p.DeletionTimestamp != nil || p.Status.Phase == corev1.PodFailed || p.Status.Phase == corev1.PodSucceeded
 }
 
-// shouldRespond is false for pods that have not started, have ended, or are on a dead machine. There
-// the control plane marks the pod as not ready, while the kubelet's last report of its containers stays.
-// A pod whose container crashes should respond: that may be the fault of a new version.
+// shouldRespond reports whether a pod is expected to serve its metrics. Pods that have not started, have ended,
+// or are on a dead machine are not. A pod whose container crashes is, because a new version may be at fault.
 func shouldRespond(p *corev1.Pod) bool {
-	lost := p.Status.Phase == corev1.PodUnknown || !IsReady(p) && hasCondition(p, corev1.ContainersReady, corev1.ConditionTrue)
-	return p.Status.PodIP != "" && p.Status.Phase != corev1.PodPending && !ended(p) && !lost
+	// When a machine dies, Kubernetes marks its pods as not ready, but their containers keep their last status.
+	onDeadMachine := p.Status.Phase == corev1.PodUnknown || !IsReady(p) && hasCondition(p, corev1.ContainersReady, corev1.ConditionTrue)
+	return p.Status.PodIP != "" && p.Status.Phase != corev1.PodPending && !ended(p) && !onDeadMachine
 }

@@ -40,7 +40,8 @@ func (c *Cluster) Samples(ctx context.Context, port int) (map[string]rollout.Sam
 		return samples, err
 	}
 
-	pods, err := c.listPods(ctx, "edge") // some may have gone meanwhile
+	// List the pods again. A failure does not count if its pod has stopped in the meantime.
+	pods, err := c.listPods(ctx, "edge")
 	if err != nil {
 		return samples, errors.New(c.explain(err))
 	}
@@ -105,7 +106,7 @@ func (c *Cluster) pages(ctx context.Context, app string, port int, read func(pod
 func readLevels(page []byte) (l rollout.Levels) {
 	parser := expfmt.NewTextParser(model.UTF8Validation)
 	families, err := parser.TextToMetricFamilies(bytes.NewReader(page))
-	if err != nil || families["barrage_core_edges"] == nil {
+	if err != nil || families["barrage_core_edges"] == nil { // not the metrics of a core node
 		return l
 	}
 
@@ -131,7 +132,7 @@ func readSample(page []byte) (s rollout.Sample, err error) {
 
 	sum := func(name string) (total float64) {
 		for _, m := range families[name].GetMetric() {
-			total += m.GetCounter().GetValue() + m.GetGauge().GetValue()
+			total += m.GetCounter().GetValue() + m.GetGauge().GetValue() // a metric has one type; the other gives 0
 		}
 		return total
 	}

@@ -14,7 +14,8 @@ const MinVoters = 3
 // Health says whether a voter takes part in its shards.
 type Health int
 
-// A voter of unknown health is not counted towards a majority, but one may depend on it.
+// Unknown is treated with caution in both directions: such a voter does not count towards a majority,
+// but its own restart is checked as if it were up.
 const (
 	Unknown Health = iota
 	Up
@@ -36,8 +37,9 @@ type Voter struct {
 // Unready reports whether the voter is known not to be ready.
 func (v Voter) Unready() bool { return v.Health == Down || v.Health == Degraded }
 
-// covers reports whether v counts towards some shards' majorities while another voter restarts,
-// although it is degraded. Otherwise, two voters that a version has degraded would wait for each other.
+// covers reports whether the degraded voter v counts towards the majorities of shards while another voter restarts.
+// It does if it still votes in all of them, and the restarting voter is degraded too. Without this exception,
+// two voters that a bad version has degraded would wait for each other forever.
 func (v Voter) covers(restarting Voter, shards []uint32) bool {
 	return restarting.Health == Degraded && !slices.ContainsFunc(shards, func(id uint32) bool { return !slices.Contains(v.VotesIn, id) })
 }
@@ -54,9 +56,10 @@ type State struct {
 	Shards []Shard // empty: unknown, so any three voters may form a shard
 }
 
-// Check says why group must not be changed now. Each of the other groups in busy may lose one more
-// voter at any time. A voter that is down may always be replaced. Shards of fewer than MinVoters
-// never refuse, because waiting would not help them.
+// Check returns an error if restarting the voters of a group now could cost a shard its majority.
+// busy names the groups that are being updated, each of which may lose one more voter at any time.
+// A voter that is down may always be replaced. Shards with fewer than MinVoters are ignored, because
+// they lose their majority in any restart, and waiting would not help.
 func (s State) Check(group string, busy ...string) error {
 	for _, v := range s.Group(group) {
 		if err := s.CheckVoter(v, busy...); err != nil {
@@ -66,7 +69,8 @@ func (s State) Check(group string, busy ...string) error {
 	return nil
 }
 
-// CheckVoter is Check for one voter. Shards that have already lost its vote do not refuse.
+// CheckVoter returns an error if restarting v now could cost a shard its majority, while the groups in
+// busy are being updated. It ignores shards in which v no longer votes.
 func (s State) CheckVoter(v Voter, busy ...string) error {
 	if !v.Restarts || v.Health == Down {
 		return nil

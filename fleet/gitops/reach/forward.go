@@ -76,19 +76,21 @@ func (c *Core) forward(ctx context.Context, client net.Conn, found func(pod stri
 	}
 	found(podLink.pod)
 
-	// A write to a silent API server blocks until TCP gives up, so these are not waited for.
+	// Copy in both directions until one ends. We do not wait for the goroutines, because a write to a
+	// silent API server blocks until TCP gives up.
 	carry := func(to io.Writer, from io.Reader) {
 		defer cancel()
 		_, _ = io.Copy(to, from) // the client reports a broken connection
 	}
 	go carry(podLink, client)
+	// The search has already read the beginning of the pod's response, so the client gets that first.
 	go carry(client, io.MultiReader(bytes.NewReader(podLink.response), podLink))
 	<-ctx.Done()
 	return nil
 }
 
-// readHello reads the client's first TLS record (RFC 8446, section 5.1). It commits the
-// client to no server, so it can be offered to several.
+// readHello reads the client's first TLS record, the ClientHello (RFC 8446, section 5.1). Any core node can
+// answer it, so the search can send it to several pods and keep the first that responds.
 func readHello(client net.Conn) ([]byte, error) {
 	const headerSize, handshake = 5, 22
 	defer time.AfterFunc(searchTimeout, func() { _ = client.Close() }).Stop()

@@ -25,9 +25,9 @@ const maxErrorText = 1 << 10
 // A Port is one connection to a port of a pod.
 type Port struct {
 	io.ReadWriter
-	failure io.Reader
+	failure io.Reader // the stream on which the kubelet reports errors
 	conn    httpstream.Connection
-	unwatch func() bool
+	unwatch func() bool // stops the callback that closes conn when the context ends
 }
 
 // OpenPort connects through the API server and the pod's kubelet, as kubectl port-forward

@@ -37,7 +37,7 @@ const (
 
 const coreSelector = "app.kubernetes.io/name=core"
 
-// Certificate is the flag of a command that reaches core in this way; inline it.
+// Certificate holds the --tls flag of commands that use this package. Embed it in their flags with yaml:",inline".
 type Certificate struct {
 	TLS string `yaml:"tls" value:"DIR" env:"BARRAGE_OPERATOR_TLS" context:"tls" help:"directory with the operator's ca.crt, tls.crt and tls.key"`
 }
@@ -96,7 +96,7 @@ func (c *Core) Dial(tlsDir string, log io.Writer) (*grpc.ClientConn, error) {
 		}))
 }
 
-// Explain is rpc.Explain for calls on a connection of Dial.
+// Explain turns the error of a call on a connection from Dial into a message for the operator.
 func Explain(err error) error {
 	if status.Code(err) != codes.Unavailable {
 		return rpc.Explain(err, "in Kubernetes")
@@ -109,7 +109,7 @@ func Explain(err error) error {
 	return fmt.Errorf("reach core through the Kubernetes API: %s", strings.ReplaceAll(detail, `\"`, `"`))
 }
 
-// A pipe is the near end of a forwarded connection.
+// A pipe is gRPC's end of an in-memory connection, whose other end is forwarded to a core pod.
 type pipe struct {
 	net.Conn
 	cancel context.CancelFunc
@@ -117,6 +117,8 @@ type pipe struct {
 	err    error // why no pod was found; set before done is closed
 }
 
+// pipe is the dialer for gRPC. It returns before a pod is found, because the search needs the first bytes
+// of gRPC's TLS handshake. If the search fails, Read returns its error.
 func (c *Core) pipe(ctx context.Context, _ string) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // it lasts until Close
 	near, far := net.Pipe()

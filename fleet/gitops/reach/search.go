@@ -24,29 +24,30 @@ type link struct {
 
 // A finding is the result of listing a cluster's pods, or of trying one pod.
 type finding struct {
-	source string
+	source string // what was tried: the name of a cluster, or "pod NAME"
 	pods   []pod
 	link   *link
 	err    error
 }
 
-// search sends hello to one pod after the other, and returns the first that responds. Without
-// a hello, it returns the first to which a port may be forwarded. Ready pods come first.
+// search sends hello, a client's first TLS record, to one pod after the other, and returns the first that responds.
+// If hello is nil, it returns the first pod to which a port may be forwarded. Ready pods come first.
 // An attempt that gets no answer keeps running, while the next pod is tried in parallel.
 //
 // The caller must cancel ctx, which ends the link. Attempts that lost are cancelled at once,
 // but not waited for: client-go cannot interrupt all of its steps.
 func (c *Core) search(ctx context.Context, hello []byte) (*link, error) {
 	findings := make(chan finding)
-	running := map[string]context.CancelFunc{}
+	running := map[string]context.CancelFunc{} // the unfinished attempts, by source
 	defer func() {
 		for _, cancel := range running {
 			cancel()
 		}
 	}()
 
+	problems := map[string]string{} // why each source has not succeeded, for the final error
+
 	// start lists a cluster's pods, or tries one pod, in the background.
-	problems := map[string]string{}
 	start := func(source string, find func(context.Context) finding) {
 		ctx, cancel := context.WithCancel(ctx)
 		running[source] = cancel
@@ -76,7 +77,7 @@ func (c *Core) search(ctx context.Context, hello []byte) (*link, error) {
 	defer tick.Stop()
 
 	for len(running) > 0 {
-		overdue := false
+		overdue := false // hedgeDelay has passed, so the next pod is tried without waiting for other attempts
 		select {
 		case f := <-findings:
 			delete(running, f.source)
