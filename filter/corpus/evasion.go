@@ -102,8 +102,8 @@ func spacedOut(word string, _ uint64) (string, bool) {
 	return strings.Join(letters, " "), len(letters) > 1
 }
 
-// In words with at least shortWord letters, a double letter may also stand for a single
-// one.
+// A word with fewer than shortWord letters is short. In longer words, the filter accepts a double letter
+// for a single one. In a short word, a repeated letter must appear at least three times.
 const shortWord = 4
 
 // repeated repeats most letters two to four times, in short words three or four times.
@@ -123,14 +123,14 @@ func repeated(word string, seed uint64) (string, bool) {
 	var b strings.Builder
 	for rest := word; rest != ""; {
 		c, size := utf8.DecodeRuneInString(rest)
-		run := len(rest) - len(strings.TrimLeft(rest, rest[:size]))
-		b.WriteString(rest[:run])
+		runBytes := len(rest) - len(strings.TrimLeft(rest, rest[:size]))
+		b.WriteString(rest[:runBytes])
 
 		// The filter counts a run of equal letters as a whole: oo becomes at least ooo.
-		if n := run / size; unicode.IsLetter(c) && r.chance(0.8) {
-			b.WriteString(strings.Repeat(rest[:size], max(r.between(low, 4)-n, 1)))
+		if runLetters := runBytes / size; unicode.IsLetter(c) && r.chance(0.8) {
+			b.WriteString(strings.Repeat(rest[:size], max(r.between(low, 4)-runLetters, 1)))
 		}
-		rest = rest[run:]
+		rest = rest[runBytes:]
 	}
 	return b.String(), b.Len() > len(word)
 }

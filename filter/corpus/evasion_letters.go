@@ -5,8 +5,8 @@ import (
 	"unicode"
 )
 
-// style has the first capital, small letter and digit of another alphabet; 0: the
-// alphabet has none.
+// A style is a Unicode variant of the Latin alphabet, given by its forms of 'A', 'a' and '0'. The other letters
+// and digits follow these in order. The field zero is 0 if the style has no digits.
 type style struct{ upper, lower, zero rune }
 
 // Mathematical alphabets without missing letters.
@@ -68,6 +68,7 @@ func circled(word string, seed uint64) (string, bool) {
 	})
 }
 
+// mixCase either writes the whole word in capitals, or flips the case of its first letter and of about half of the others.
 func mixCase(word string, seed uint64) (string, bool) {
 	r := seeded(seed, word)
 	if w := strings.ToUpper(word); r.chance(0.3) && w != word {

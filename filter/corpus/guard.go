@@ -50,7 +50,8 @@ func messagesOf(tag string) func() [][]byte {
 	})
 }
 
-// A kind is the script of an entry, and its language without region or "" if it has none.
+// A kind classifies a list entry by its script, such as "Latin", and its language tag without the region, such as "de".
+// The script is empty if the entry has no letters, and the tag is empty if it names no language.
 type kind struct{ script, tag string }
 
 // covers reports whether an entry may be a word of the language.
@@ -144,14 +145,14 @@ func Guard(f *filter.Filter, entries []filter.Entry) Findings {
 func (l language) blame(t *Tally, entries []filter.Entry) float64 {
 	var scripts scriptFinder
 	blamed := map[uint32]bool{}
-	excused := false
+	excusedOne := false
 	for _, h := range t.Entries() {
 		switch k := scripts.kindOf(&entries[h.Entry]); {
 		case k.tag != "" && !slices.Contains(l.tags, k.tag):
 			// Excused: the entry is marked as a word of another language.
-		case k.tag == "" && !excused && languages[0].covers(k):
+		case k.tag == "" && !excusedOne && languages[0].covers(k):
 			// One entry that may be Chinese or English is excused too: the one with the most hits.
-			excused = true
+			excusedOne = true
 		default:
 			blamed[h.Entry] = true
 		}
@@ -166,6 +167,7 @@ func (l language) blame(t *Tally, entries []filter.Entry) float64 {
 	return 100 * float64(hits) / float64(t.Messages)
 }
 
+// gapsOf takes the number of entries of each kind, and returns the scripts and languages that have no built-in messages.
 func gapsOf(kinds map[kind]int) Gaps {
 	counts := map[Gap]int{}
 	for k, n := range kinds {

@@ -7,8 +7,8 @@ import "unicode/utf8"
 const (
 	minMessage  = 20
 	maxMessage  = 200
-	meanTail    = 35 // average length above minMessage
-	meanOverrun = 4  // average excess because the last word is not truncated; part of the mean
+	meanTail    = 35 // the average number of bytes by which a message exceeds minMessage
+	meanOverrun = 4  // the average number of bytes by which the last word runs past the chosen length
 )
 
 // Messages returns n chat messages. dirty is the fraction of them, from 0 to 1, into which
@@ -56,8 +56,8 @@ func Canary() [][]byte {
 
 // message returns an ordinary message: 65 % are Chinese, 20 % English, 15 % mixed.
 func message(r *random) []byte {
-	want := length(r)
-	dst := make([]byte, 0, want+24)
+	targetBytes := length(r)
+	dst := make([]byte, 0, targetBytes+24)
 
 	draw := r.float()
 	templates, appendWords := "chinese", chineseRun
@@ -70,16 +70,17 @@ func message(r *random) []byte {
 
 	if r.chance(0.3) {
 		dst = fill(dst, r, pick(r, chat()[templates]))
-		if len(dst) < want {
+		if len(dst) < targetBytes {
 			dst = append(dst, pick(r, joins)...)
 		}
 	}
-	if len(dst) < want {
-		dst = appendWords(dst, r, want)
+	if len(dst) < targetBytes {
+		dst = appendWords(dst, r, targetBytes)
 	}
 	return truncate(dst)
 }
 
+// joins are the separators between a template and the random words after it.
 var joins = []string{" ", "，", "。", ", ", "  ", "！", " "}
 
 // length returns a random length from a geometric distribution.
@@ -115,6 +116,7 @@ func boundary(message []byte, at int) int {
 // plant inserts a word between two characters of a message. A Latin word gets spaces
 // around it, so that it is a separate word.
 func plant(r *random, message []byte, word string) []byte {
+	// Leave space for the word and two spaces. A message that is too long for that ends after the word.
 	maxKept := maxMessage - len(word) - 2
 	at := boundary(message, min(r.below(len(message)+1), maxKept))
 	if len(message) > maxKept {
@@ -134,9 +136,9 @@ func plant(r *random, message []byte, word string) []byte {
 }
 
 // chineseRun appends random words according to their frequency, and punctuation.
-func chineseRun(dst []byte, r *random, want int) []byte {
+func chineseRun(dst []byte, r *random, targetBytes int) []byte {
 	zh := chinese()
-	for len(dst) < want {
+	for len(dst) < targetBytes {
 		dst = append(dst, zh.draw(r)...)
 		switch x := r.float(); {
 		case x < 0.08:
@@ -156,9 +158,9 @@ func chineseRun(dst []byte, r *random, want int) []byte {
 	return dst
 }
 
-func englishRun(dst []byte, r *random, want int) []byte {
+func englishRun(dst []byte, r *random, targetBytes int) []byte {
 	en := english()
-	for first := len(dst) == 0; len(dst) < want; first = false {
+	for first := len(dst) == 0; len(dst) < targetBytes; first = false {
 		if n := len(dst); n > 0 && dst[n-1] != ' ' {
 			dst = append(dst, ' ')
 		}
@@ -187,8 +189,8 @@ func englishRun(dst []byte, r *random, want int) []byte {
 }
 
 // mixedRun appends Chinese with Latin words, numbers, laughter and emoji.
-func mixedRun(dst []byte, r *random, want int) []byte {
-	for len(dst) < want {
+func mixedRun(dst []byte, r *random, targetBytes int) []byte {
+	for len(dst) < targetBytes {
 		switch x := r.float(); {
 		case x < 0.50:
 			dst = append(dst, chinese().draw(r)...)

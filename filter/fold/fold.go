@@ -12,8 +12,8 @@ package fold
 // skipped. It must not be modified.
 var BMP [1 << 16]uint16
 
-// canon has the canonical rune of each class that has exactly one. These are the classes
-// between those of leetspeak and the buckets.
+// canon maps a class to its canonical rune. It does not cover the first classes, which are the leetspeak groups,
+// or the last ones, the buckets for runes beyond the basic plane: each of those has several canonical runes.
 var canon [Classes]uint16
 
 // pair is a rune and the rune that it counts as.
@@ -58,7 +58,8 @@ func Fine(r rune) rune {
 	}
 }
 
-// leetLetter is Fine of a rune whose class is one of leetspeak.
+// leetLetter returns the lower-case ASCII letter or the digit that r counts as, or 0 if r is a symbol.
+// r must be in one of the leetspeak classes, such as that of a, 4 and @.
 func leetLetter(r rune) rune {
 	switch {
 	case r >= 'A' && r <= 'Z':

@@ -7,7 +7,7 @@ var leetGroups = [leetClasses]string{"o0", "il1|!", "e3", "a4@", "s5$", "t7", "b
 // StandsFor reports whether r, a rune of a text, may stand for p, a rune of a listed word.
 // p must already be folded with Fine.
 //
-// leet says that this is only possible as leetspeak: a digit or symbol stands for a letter, or
+// The result leet is true if r matches only as leetspeak: a digit or symbol stands for a letter, or
 // "O", "I" or "l" stands for a digit. Writing "l" for "i", or "I" for "l", counts as a
 // look-alike and not as leetspeak.
 func StandsFor(r, p rune) (ok, leet bool) {
@@ -24,6 +24,7 @@ func StandsFor(r, p rune) (ok, leet bool) {
 		return false, false
 	}
 
+	// The two runes differ, but are in the same leetspeak group.
 	switch {
 	case folded == 'l' && p == 'i', folded == 'i' && p == 'l' && drawnAsI(r):
 		return true, false

@@ -45,7 +45,7 @@ func Send(ctx context.Context, core rpc.OperatorClient, put *rpc.PutFilter, data
 
 // Concerned returns the edges that a stage is for. known says that the core node has
 // received the stage, or a newer one.
-func Concerned(state *rpc.ControlState, put *rpc.PutFilter) (views []RolloutStatus, known bool) {
+func Concerned(state *rpc.ControlState, put *rpc.PutFilter) (statuses []RolloutStatus, known bool) {
 	set := SetOf(state, put.GetName())
 	for _, s := range set.GetStages() {
 		known = known || s.GetVersion() > put.GetStage().GetVersion() || proto.Equal(s, put.GetStage())
@@ -56,19 +56,19 @@ func Concerned(state *rpc.ControlState, put *rpc.PutFilter) (views []RolloutStat
 		if e.GetDraining() || len(regions) > 0 && !slices.Contains(regions, e.GetRegion()) {
 			continue
 		}
-		views = append(views, rolloutStatusOf(e, put.GetName(), set))
+		statuses = append(statuses, rolloutStatusOf(e, put.GetName(), set))
 	}
-	return views, known
+	return statuses, known
 }
 
 // Pending counts the edges that have not answered a push. An edge that refused the bundle
 // before the push may accept it this time, so an old refusal is no response.
-func Pending(now, before []RolloutStatus) (n int) {
-	for _, v := range now {
+func Pending(current, before []RolloutStatus) (n int) {
+	for _, status := range current {
 		sameRefusal := func(old RolloutStatus) bool {
-			return old.Edge == v.Edge && old.Region == v.Region && old.Refused == v.Refused && old.Problem == v.Problem
+			return old.Edge == status.Edge && old.Region == status.Region && old.Refused == status.Refused && old.Problem == status.Problem
 		}
-		if v.State == waiting || v.State == Refused && slices.ContainsFunc(before, sameRefusal) {
+		if status.State == waiting || status.State == Refused && slices.ContainsFunc(before, sameRefusal) {
 			n++
 		}
 	}

@@ -31,8 +31,10 @@ const (
 func brevityOf(text []byte, s *shape) brevity {
 	var hashes [maxCheer + 1]uint64
 	known := hashes[:0]
+	// letters is the length of the distinct words. weight is the same, except that an emote counts as at most
+	// emoteWeight. words is the count that maxCheerWords limits.
 	var letters, weight, words int
-	limit := maxEmote
+	maxWeight := maxEmote
 	for rest := text; len(rest) > 0; {
 		var w cheerWord
 		rest = w.read(rest)
@@ -42,11 +44,11 @@ func brevityOf(text []byte, s *shape) brevity {
 		known = append(known, w.hash)
 
 		if len(known) > 1 || w.ideographs { // only a single word without ideographs has the higher limit
-			limit = maxCheer
+			maxWeight = maxCheer
 		}
 		letters += w.letters
 		weight += w.weight()
-		if weight > limit || letters > maxEmote {
+		if weight > maxWeight || letters > maxEmote {
 			return sentence
 		}
 		if w.alphabetic && !w.camelCase && w.letters > 1 {
@@ -63,7 +65,8 @@ func brevityOf(text []byte, s *shape) brevity {
 	return cheer
 }
 
-// A cheerWord is a word without its repetitions.
+// A cheerWord describes a word without its repetitions: "hahaha" counts as "ha", and "goooal" as "goal".
+// A word in camel case is taken for an emote.
 type cheerWord struct {
 	hash                   uint64
 	letters                int

@@ -7,28 +7,28 @@ import (
 	"github.com/barrage-im/barrage/filter/fold"
 )
 
-// class is what a character is for the rules.
+// A class is the category of a character, such as letter or emoji, by which the spam rules count it.
 type class uint8
 
 const (
 	classSymbol    class = iota
-	classLetter          // of an alphabet, and no capital
-	classCapital         //
+	classLetter          // a letter of an alphabet that is not a capital
+	classCapital         // a capital letter
 	classIdeograph       // of a script without spaces between words
 	classDigit
 	classVowel // a combining mark that takes space of its own, and so does not pile up
-	classMark
+	classMark  // a combining mark that is drawn on the previous character, such as an accent
 	classSpace
-	classBreak
-	classHidden
+	classBreak  // a line break
+	classHidden // an invisible character
 	classEmoji
 )
 
 func (c class) inWord() bool { return c >= classLetter && c <= classDigit }
 
 type classTable struct {
-	basic [1 << 16]class // of the basic plane
-	steps [1 << 8]step   // by byte
+	basic [1 << 16]class // the class of each rune of Unicode's basic plane
+	steps [1 << 8]step   // what each byte adds to a text's hash and letter counts
 }
 
 // classes is built at first use, because most processes never need it.
@@ -55,7 +55,7 @@ func classify(r rune) class {
 	case r >= 0x1f000 && r <= 0x1faff && (r < 0x1f100 || r >= firstFlagLetter), r >= 0x2600 && r <= 0x27bf,
 		r == 0x231a, r == 0x231b, r >= 0x23e9 && r <= 0x23fa, r >= 0x2b05 && r <= 0x2b07, r == 0x2b1b, r == 0x2b1c, r == 0x2b50, r == 0x2b55:
 		return classEmoji
-	case r >= 0x3400 && r <= 0x9fff, r >= 0xac00 && r <= 0xd7a3:
+	case r >= 0x3400 && r <= 0x9fff, r >= 0xac00 && r <= 0xd7a3: // Han characters and Hangul syllables
 		return classIdeograph
 	case r >= '\n' && r <= '\r', r == 0x85, r == 0x2028, r == 0x2029:
 		return classBreak

@@ -9,7 +9,7 @@ import (
 type Message struct {
 	Room, User string
 	Key, Text  []byte
-	TooSoon    bool // slow mode will refuse it, so it is no repeat
+	TooSoon    bool // slow mode is expected to refuse the message, so it does not count as a repeat
 }
 
 const (
@@ -57,7 +57,8 @@ func (g *Guard) Check(r *Rules, m Message, now time.Time) Hit {
 	g.keys.prefetch(key, keyMS)
 	g.prefetch(r, textHash, userTextHash)
 
-	// The entry of the key keeps the verdict of the first attempt for its retries.
+	// The entry of the key keeps the verdict of the first attempt for its retries. Its element checked is 1 once
+	// the message has been counted, and its element verdict has a bit for each repetition rule that it broke.
 	attempt, lock := g.keys.lock(key, ms, keyMS)
 	if attempt.count[checked] == 0 || len(m.Key) == 0 {
 		increment := uint16(1)
@@ -109,7 +110,8 @@ func (g *Guard) countSimilar(u *rule, m *Message, s *shape, ms int64) uint16 {
 	return echoed
 }
 
-// remember is recentList.add for a message. It skips cheers.
+// remember stores a message among the recent texts. It returns how many other users have sent a similar text within
+// windowMS, but at most limit. A cheer is not stored, and the result for it is 0.
 func (g *Guard) remember(m *Message, s *shape, ms, windowMS int64, limit int) (others int) {
 	if brevityOf(m.Text, s) == cheer {
 		return 0
@@ -120,6 +122,7 @@ func (g *Guard) remember(m *Message, s *shape, ms, windowMS int64, limit int) (o
 	return g.recent[t.room%recentLists].add(&t, windowMS, limit)
 }
 
+// prefetch loads the buckets that count will use into the CPU cache.
 func (g *Guard) prefetch(r *Rules, textHash, userTextHash uint64) {
 	g.counts.prefetch(userTextHash, r.list[0].windowMS)
 	for i := 0; i < len(r.list) && r.list[i].kind <= crowd; i++ {
@@ -141,11 +144,12 @@ func (g *Guard) count(r *Rules, textHash, userTextHash uint64, side int, times u
 	// Rules with the same window share their counts, which must grow only once.
 	type window struct {
 		ms          int64
-		own, others counts
-		hasOthers   bool
+		own, others counts // earlier copies from this user, and users who have sent the text, possibly including this one
+		hasOthers   bool   // others has been read
 	}
-	var windows [4]window
+	var windows [4]window // repeats and crowd, each as a usual rule and as a raid rule
 
+	// The rules are sorted by kind, and begin with repeats and crowd.
 	for i := 0; i < len(r.list) && r.list[i].kind <= crowd; i++ {
 		u := &r.list[i]
 		// Find the slot of this rule's window, or the first free one.
@@ -176,8 +180,8 @@ func (g *Guard) count(r *Rules, textHash, userTextHash uint64, side int, times u
 	return repeated
 }
 
-// Strike counts a message that was stopped, for the rule hits. A retry is not counted. It returns for how long to
-// mute the user if this message passes the limit, and otherwise 0.
+// Strike counts a stopped message for the "hits" rule. A retry is not counted. It returns for how long to
+// mute the user if this message exceeds the limit, and otherwise 0.
 func (g *Guard) Strike(r *Rules, m Message, now time.Time) (mute time.Duration) {
 	// The rules are sorted by kind, and hits is the last kind.
 	if r == nil || len(r.list) == 0 || r.list[len(r.list)-1].kind != hits {
@@ -185,6 +189,7 @@ func (g *Guard) Strike(r *Rules, m Message, now time.Time) (mute time.Duration) 
 	}
 
 	ms := now.UnixMilli()
+	// Strikes are counted per user and room, whatever the text, so a constant takes the place of the fingerprint.
 	_, user := g.identify(m.Room, m.User, uint64(hits))
 	key := mix(mix(user, maphash.Bytes(g.seed, m.Text)), maphash.Bytes(g.seed, m.Key))
 	if len(m.Key) > 0 {

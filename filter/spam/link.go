@@ -95,15 +95,16 @@ func nextLink(text []byte, at int, allow []string) link {
 		}
 
 		host, end := readHost(buffer[:0], text, at)
-		after, scheme := skipSlashes(text, end)
-		if scheme {
+		after, hasScheme := skipSlashes(text, end)
+		if hasScheme {
 			host, end = readHost(buffer[:0], text, after)
 		}
 
 		next, _ := plain(text, end)
+		// After a scheme, a host may also begin with an ideograph, an IPv6 bracket or a percent escape. readHost reads none of these.
 		hasHost := len(host) > 0 || next == ideograph || next == '[' || next == '%'
-		if scheme && hasHost || !scheme && isHost(host, next == '/') {
-			end, isRealHost := readRest(text, end, scheme)
+		if hasScheme && hasHost || !hasScheme && isHost(host, next == '/') {
+			end, isRealHost := readRest(text, end, hasScheme)
 			return link{start, end, isRealHost && allows(allow, host)}
 		}
 		at = end
@@ -135,16 +136,16 @@ func readHost(host, text []byte, at int) ([]byte, int) {
 	}
 }
 
-// skipSlashes returns the offset after "://", if that is at the given one.
+// skipSlashes reports whether "://" begins at the given offset. If so, it returns the offset after the last slash.
 func skipSlashes(text []byte, at int) (int, bool) {
-	for n := 0; ; {
+	for matched := 0; ; {
 		c, size := plain(text, at)
 		switch {
 		case c == ignored:
-		case n == 0 && c == ':', n > 0 && c == '/':
-			n++
+		case matched == 0 && c == ':', matched > 0 && c == '/':
+			matched++
 		default:
-			return at, n >= len("://")
+			return at, matched >= len("://")
 		}
 		at += size
 	}
@@ -152,10 +153,11 @@ func skipSlashes(text []byte, at int) (int, bool) {
 
 // readRest returns the end of the link whose host ends at an offset. isRealHost is false if a browser would go to
 // another host, as for example.com@evil.io.
-func readRest(text []byte, at int, scheme bool) (end int, isRealHost bool) {
+func readRest(text []byte, at int, hasScheme bool) (end int, isRealHost bool) {
+	// The offset at is the read position. end lags behind it, so that punctuation after the host is not part of the link.
 	end, isRealHost = at, true
-	wordStart := at // where the last run of letters begins
-	inPath := false
+	wordStart := at // where the last run of letters begins, which may turn out to be the scheme of another link
+	inPath := false // a '/', '?' or '#' has been read, so nothing that follows can change the host
 	for {
 		c, size := plain(text, at)
 		switch {
@@ -163,29 +165,33 @@ func readRest(text []byte, at int, scheme bool) (end int, isRealHost bool) {
 		case c <= ' ' || c == '"' || c == '<' || c == '>':
 			return end, isRealHost
 		case c == ideograph:
-			return end, isRealHost && (inPath || !scheme || !hostGoesOn(text, at))
+			// An ideograph ends the link, but a browser would read on in "https://example.com中.evil.io".
+			return end, isRealHost && (inPath || !hasScheme || !hostGoesOn(text, at))
 		case c == ':' && wordStart < at:
 			// The letters before "://" are the scheme of the next link.
 			if _, another := skipSlashes(text, at); another {
 				return min(end, wordStart), isRealHost
 			}
 		case !inPath && (c == '@' || c == '%'):
+			// An '@' turns what came before into a user name, and a percent escape extends the host.
 			isRealHost = false
 		case c == '/' || c == '?' || c == '#':
 			inPath = true
-		case !inPath && !scheme && isRealHost && c != ':' && (c < '0' || c > '9'):
+		case !inPath && !hasScheme && isRealHost && c != ':' && (c < '0' || c > '9'):
 			// Without a scheme, only a port or a path continues the link.
 			return end, isRealHost
 		}
 
 		at += size
+		// Extend the link over this character, unless it may be punctuation after the host.
 		if inPath || !isRealHost || inLabel(c) {
 			end = at
 		}
 		if c < 'a' || c > 'z' {
 			wordStart = at
 		}
-		if !inPath && isRealHost && c == ',' { // a list of links
+		// A comma after the host separates links in a list, unless the host continues, as in "https://example.com,@evil.io".
+		if !inPath && isRealHost && c == ',' {
 			return end, !hostGoesOn(text, at)
 		}
 	}
@@ -228,6 +234,7 @@ func isHost(host []byte, hasPath bool) bool {
 		}
 	}
 
+	// label is now the last label. Any two letters are taken for a country's domain if a path follows.
 	country := len(label) == 2 && label[0] >= 'a' && label[0] <= 'z' && label[1] >= 'a' && label[1] <= 'z'
 	startsWithWWW := labels > 2 && string(first) == "www"
 	isIPv4 := labels == 4 && numbers == 3 && isOctet(label)

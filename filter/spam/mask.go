@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 )
 
-// Mask returns the text as the rules with the action mask leave it. hit is what Guard.Check returned. The result
+// Mask applies the rules whose action is "mask" to a text. hit is what Guard.Check returned. The result
 // is not longer than the text, and empty only if the text is. It may be the text itself.
 func (r *Rules) Mask(text []byte, hit Hit) []byte {
 	if r == nil || len(text) == 0 {
@@ -27,6 +27,7 @@ func (r *Rules) Mask(text []byte, hit Hit) []byte {
 		limits[k] = math.MaxInt
 	}
 
+	// Replace links with asterisks right away. For the other rules that the text breaks, collect the lowest limit of each kind.
 	for i := range r.list {
 		switch u := &r.list[i]; {
 		case u.action != filter.Mask:
@@ -96,6 +97,7 @@ func trimExcess(text []byte, limits *[len(kinds)]int) []byte {
 			char, c = []byte(" "), classSpace
 			dropped = true
 		case c == classCapital && limits[capitals] != math.MaxInt && utf8.RuneLen(unicode.ToLower(r)) <= size:
+			// The size check keeps the result from growing: a few letters take more bytes in lower case.
 			char = utf8.AppendRune(nil, unicode.ToLower(r))
 		}
 

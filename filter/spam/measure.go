@@ -33,8 +33,11 @@ func stepOf(r rune, c class) step {
 // measure reads a text into a zero shape.
 func (s *shape) measure(text []byte) {
 	t := classes()
-	var fullHash, hashToLastLetter uint64 // hashes of the letters and digits
+	// fullHash covers all letters and digits so far. hashToLastLetter is its value after the last letter,
+	// and so leaves out a number at the end.
+	var fullHash, hashToLastLetter uint64
 	for i := 0; i < len(text); {
+		// Take the fast path, unless the next character may belong to a link or a mention.
 		if !s.afterDotOrAt && !s.inMention {
 			letters := s.letters
 			i, fullHash = s.addOrdinary(t, text, i, fullHash)
@@ -52,6 +55,7 @@ func (s *shape) measure(text []byte) {
 		c := t.of(r)
 		switch {
 		case c == classDigit:
+			// Coarse would give 4 the class of the letter a. The shift keeps digits apart from all 16-bit classes.
 			fullHash = fullHash*textPrime + uint64(fold.Fine(r))<<16
 		case c.inWord():
 			fullHash = fullHash*textPrime + uint64(fold.Coarse(r))

@@ -32,7 +32,7 @@ func newHit(action filter.Action, rule string, match []byte) Hit {
 	return Hit{Action: action, Rule: rule, Match: strings.ToValidUTF8(string(match[:min(len(match), maxMatch)]), "")}
 }
 
-// kind is a rule's place in the table kinds. Of two rules with the same action, the earlier one is named.
+// A kind is an index into the table kinds. If a message breaks two rules with the same action, its Hit names the earlier kind.
 type kind uint8
 
 const (
@@ -114,7 +114,7 @@ type rule struct {
 type Rules struct {
 	list        []rule // by kind; in raid mode a kind may be there twice
 	words       *wordList
-	minCapitals int // the lowest limit of a rule capitals
+	minCapitals int // the lowest limit among the "capitals" rules; math.MaxInt if there is none
 	raid        bool
 	raidCrowd   *rule // the rule that also counts similar texts, or nil
 }
@@ -155,6 +155,7 @@ func named(rules []*wire.SpamRule, k kind) *wire.SpamRule {
 	return nil
 }
 
+// add compiles and appends a rule, unless it is nil or lets messages pass. alsoAllow extends its list of allowed hosts.
 func (r *Rules) add(k kind, from *wire.SpamRule, o origin, alsoAllow []string) {
 	action, err := filter.ParseAction(cmp.Or(from.GetAction(), "block"))
 	if from == nil || err != nil || action == filter.Pass {
@@ -197,6 +198,7 @@ func (r *Rules) evaluate(text []byte, s *shape, repeated uint16) (hit Hit) {
 	}
 
 	length := brevityOf(text, s)
+	// In raid mode, a short text, or one that another user has just sent, suggests that the sender is joining a cheer.
 	joinsCrowd := r.raid && (length != sentence || repeated&echoed != 0)
 	hostile := false // the message is stopped for links, marks or lines, which joining a cheer does not excuse
 	for i := range r.list {
@@ -219,7 +221,7 @@ func (r *Rules) evaluate(text []byte, s *shape, repeated uint16) (hit Hit) {
 	return hit
 }
 
-// brokenBy reports whether a message breaks the rule. The rule links also returns the link.
+// brokenBy reports whether a message breaks the rule. For a "links" rule, match is the offending link.
 func (u *rule) brokenBy(text []byte, s *shape, length brevity, repeated uint16) (broken bool, match []byte) {
 	switch {
 	case u.kind == repeats:
@@ -231,7 +233,9 @@ func (u *rule) brokenBy(text []byte, s *shape, length brevity, repeated uint16) 
 	case u.kind == links && s.mayLink:
 		match = u.excessLink(text)
 		return match != nil, match
-	case u.kind == capitals && u.origin == fromBuiltIn && s.breaks(u): // a chant is short without its repetitions
+	case u.kind == capitals && u.origin == fromBuiltIn && s.breaks(u):
+		// The built-in raid rules allow a chant in capitals. The number of distinct trigrams estimates the length
+		// of the text without its repetitions.
 		var k sketch
 		k.read(text)
 		return k.size > u.limit, nil

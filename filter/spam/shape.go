@@ -7,10 +7,10 @@ type shape struct {
 	letters, capitals int
 	emoji, mentions   int
 	lineBreaks        int
-	hidden            int // invisible characters that no script or emoji needs
-	maxMarks          int // the most combining marks on one character
-	visible           bool
-	mayLink           bool
+	hidden            int  // invisible characters that no script or emoji needs
+	maxMarks          int  // the most combining marks on one character
+	visible           bool // the text has a letter, digit, symbol or emoji
+	mayLink           bool // the text has "//" or a dot before a word, so it must be searched for links
 
 	// fingerprint is equal for texts that differ only in case, look-alikes, spacing, symbols and, except in a cheer,
 	// a number at the end.
@@ -31,7 +31,7 @@ const maxEmojiParts = 6
 
 func mix(h, v uint64) uint64 { return ((h<<5 | h>>59) ^ v) * 0x9e3779b97f4a7c15 }
 
-// addToWord is add for a letter or a digit.
+// addToWord records a letter or a digit as the new base, and notes whether it begins a mention or may be part of a link.
 func (s *shape) addToWord(r rune, c class) {
 	if s.afterDotOrAt {
 		s.afterSign(c)
@@ -52,7 +52,7 @@ func (s *shape) afterSign(c class) {
 	s.afterDotOrAt = false
 }
 
-// add counts one character, except as a letter or a capital.
+// add updates the counts and the state for one character. Counting letters and capitals is left to the caller.
 func (s *shape) add(r rune, c class) {
 	switch c {
 	case classLetter, classCapital, classIdeograph, classDigit, classVowel:
@@ -114,10 +114,13 @@ func (s *shape) continuesEmoji(r rune) bool {
 func (s *shape) needs(r rune) bool {
 	switch c := classes().of(s.base); {
 	case isTag(r):
+		// Tags spell the region of a flag such as Scotland's.
 		return s.base == blackFlag && s.trailingHidden <= 7
 	case isSelector(r):
+		// One variation selector may choose the form of a visible character other than an ASCII letter.
 		return s.trailingHidden == 1 && c != classSpace && c != classHidden && (s.base >= utf8.RuneSelf || c == classDigit || c == classSymbol)
 	case c == classEmoji:
+		// A joiner combines two emoji, and may come after a variation selector.
 		return r == joiner && s.trailingHidden <= 2
 	case r >= 0x200b && r <= 0x200f, r == 0x61c, r >= 0x180b && r <= 0x180f:
 		// Joiners, word breaks and direction marks, in the scripts from Hebrew to Mongolian.

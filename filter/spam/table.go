@@ -8,7 +8,7 @@ import (
 
 // A table keeps counts for a while, by hash. A hash has its place in one bucket, which is one cache line.
 type table struct {
-	buckets []bucket // a power of two
+	buckets []bucket // the length is a power of two
 	locks   [256]sync.Mutex
 }
 
@@ -33,6 +33,8 @@ const maxCount = math.MaxUint16 - 1
 
 func (c counts) larger() int { return int(max(c[checked], c[seen])) }
 
+// place returns the index of the bucket for a hash, and the tag that identifies its entry there.
+// The same hash has a separate entry for each window length.
 func (t *table) place(hash uint64, windowMS int64) (at int, tag uint32) {
 	hash = mix(hash^hash>>32, uint64(windowMS))
 	return int(hash>>40) & (len(t.buckets) - 1), uint32(hash >> 8)
@@ -46,7 +48,7 @@ func (t *table) prefetch(hash uint64, windowMS int64) {
 
 // lock returns the entry of a hash, which the caller may use until it unlocks. A new entry lasts for windowMS,
 // and replaces a free one, or else the oldest of those with the lowest count.
-func (t *table) lock(hash uint64, ms, windowMS int64) (*entry, *sync.Mutex) {
+func (t *table) lock(hash uint64, nowMS, windowMS int64) (*entry, *sync.Mutex) {
 	at, tag := t.place(hash, windowMS)
 	b := &t.buckets[at]
 	lock := &t.locks[at%len(t.locks)]
@@ -56,11 +58,11 @@ func (t *table) lock(hash uint64, ms, windowMS int64) (*entry, *sync.Mutex) {
 	for i := range b {
 		e := &b[i]
 		worth := int64(0) // orders entries by count, then by remaining time; 0: free
-		if e.until > ms {
+		if e.until > nowMS {
 			if e.tag.Load() == tag {
 				return e, lock
 			}
-			worth = int64(e.count.larger())<<32 + e.until - ms
+			worth = int64(e.count.larger())<<32 + e.until - nowMS
 		}
 		if worth < lowest {
 			weakest, lowest = i, worth
@@ -69,14 +71,14 @@ func (t *table) lock(hash uint64, ms, windowMS int64) (*entry, *sync.Mutex) {
 
 	e := &b[weakest]
 	e.tag.Store(tag)
-	e.until = ms + windowMS
+	e.until = nowMS + windowMS
 	e.count = counts{}
 	return e, lock
 }
 
-// add adds n, which is 0 or 1, to one count of a hash. It returns the counts as they were before.
-func (t *table) add(hash uint64, ms, windowMS int64, side int, n uint16) counts {
-	e, lock := t.lock(hash, ms, windowMS)
+// add adds n, which is 0 or 1, to the count with the index side (checked or seen). It returns the counts as they were before.
+func (t *table) add(hash uint64, nowMS, windowMS int64, side int, n uint16) counts {
+	e, lock := t.lock(hash, nowMS, windowMS)
 	before := e.count
 	e.count[side] = min(e.count[side]+n, maxCount)
 	lock.Unlock()

@@ -44,7 +44,7 @@ type session struct {
 	resumes       bool
 	joined        bool          // Owned by Consume
 	joinAnswered  chan struct{} // closed when the join is answered
-	head          uint64        // live once all messages up to here have arrived. Owned by Consume
+	head          uint64        // the room's head at the join; the member has caught up when it gets there. Owned by Consume
 	live          chan struct{} // closed when the member has caught up
 	isLive        bool          // Owned by Consume
 	ended         chan struct{} // closed after the last byte
@@ -123,6 +123,7 @@ func (m *member) disconnect() {
 	<-s.ended
 }
 
+// frames encodes client frames for this connection's transport and encoding.
 func (s *session) frames(frames ...*wire.ClientFrame) (out []byte) {
 	enc := s.m.run.opt.encoding
 	for _, f := range frames {
@@ -309,6 +310,7 @@ func (s *session) checkLive() {
 // Closed implements lean.Handler.
 func (s *session) Closed(err error) {
 	s.err = err
+	// If the connection ends before the member has caught up, await returns the error instead.
 	if !s.closeExpected.Load() && s.isLive {
 		s.m.run.lostConnection(err)
 	}

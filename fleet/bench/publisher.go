@@ -26,8 +26,8 @@ const publishTimeout = 30 * time.Second
 // except with --read-back or --publish-only.
 type publisher struct {
 	run    *run
-	id     int // number in the ledger
-	name   string
+	id     int    // number in the ledger
+	name   string // the name of its room
 	client *client.Client
 	track  *ledger.Track
 	text   []byte // buffer of send
@@ -81,7 +81,8 @@ func (p *publisher) readAll(ctx context.Context) error {
 			continue
 		}
 		if refused && refusal.Code == protocol.NotFound {
-			return nil // a short load may not reach every room; otherwise the ledger counts a loss
+			// A short load may never have created this room. If it did, the ledger reports the messages as lost.
+			return nil
 		}
 		if err != nil {
 			return fmt.Errorf("read back %s from %d: %w", p.name, next, err)
@@ -99,7 +100,8 @@ func (p *publisher) receive(messages []client.Message) {
 	for _, m := range messages {
 		d := ledger.DeliveryOf(m.Seq, []byte(m.Text))
 		if p.run.opt.ReadBack {
-			d.Sent = 0 // the time of reading does not show the latency
+			// Reading the history says nothing about latency. The ledger takes time 0 for the warm-up, and records none.
+			d.Sent = 0
 		}
 		p.batch = append(p.batch, d)
 	}

@@ -46,7 +46,7 @@ type Report struct {
 	LostConnections   uint64    `json:"connections_lost"`
 	FirstLost         string    `json:"first_connection_lost,omitempty"`
 	Storm             *Recovery `json:"storm,omitempty"`
-	AccountCloses     bool      `json:"account_closes"`
+	AccountCloses     bool      `json:"account_closes"` // the run had no problems: every message is accounted for
 	UnmeasuredSeconds float64   `json:"warmup_seconds"`
 }
 

@@ -40,9 +40,9 @@ type run struct {
 	toMembers  atomic.Uint64 // deliveries, without those to publishers
 
 	began    time.Time
-	before   reading // at the end of the warm-up
-	after    reading // at the end of the load
-	idleRSS  uint64
+	before   reading   // at the end of the warm-up
+	after    reading   // at the end of the load
+	idleRSS  uint64    // the resident bytes that idle members have added to the servers
 	joinCPU  []float64 // µs for each member, by server process
 	recovery *Recovery
 
@@ -54,8 +54,8 @@ type run struct {
 // A reading has the values that are read at the start and the end of the measured period.
 type reading struct {
 	at     time.Time
-	usage  proc.Usage
-	self   proc.Usage
+	usage  proc.Usage // the server processes
+	self   proc.Usage // the load generator
 	counts ledger.Progress
 	// What the members have received, without the publishers.
 	bytes, messages uint64
@@ -137,6 +137,7 @@ func (r *run) publishersOfNextClient(first int) int {
 	case r.opt.mode == "publish":
 		return 1
 	default:
+		// The publishers are listed room by room, in rounds. Stop at the end of a round, so that no connection has a room twice.
 		return min(roomsPerClient, r.opt.Rooms-first%r.opt.Rooms)
 	}
 }

@@ -70,8 +70,11 @@ var bands = []struct {
 	count float64
 }{{"10", 60}, {"20", 15}, {"35", 2}, {"40", 1}, {"50", 0.5}, {"55", 0.3}, {"60", 0.2}, {"70", 0.05}}
 
+// kinds are the SCOWL lists that are read. A file is named after its kind and size class: english-words.10.
 var kinds = []string{"english-words", "american-words", "english-contractions"}
 
+// readEnglish returns the words of the SCOWL lists in folder, the most frequent first. A word's frequency is the
+// minimum of its size class plus its frequency in the books.
 func readEnglish(folder, books string, leaveOut rules) ([]entry, error) {
 	counts, err := countWords(books)
 	if err != nil {

@@ -45,7 +45,8 @@ func (w *writer) runs(runes []rune) {
 	}
 }
 
-// pairs writes the rune that each rune folds to, as differences.
+// pairs writes two numbers for each of the sorted runes: its distance from the previous one, and the signed
+// distance to the rune that it folds to.
 func (w *writer) pairs(from []rune, to map[rune]rune) {
 	w.uint(len(from))
 	last := rune(0)
@@ -72,6 +73,8 @@ func (b *builder) canonicals() []rune {
 	return sorted(b.fine, func(r, f rune) bool { return r == f && r <= 0xFFFF && group(r) == 0 })
 }
 
+// classes returns the number of coarse classes: class 0 for skipped runes, the leetspeak groups, the canonical runes
+// of the basic plane, and the buckets.
 func (b *builder) classes() int { return 1 + len(groups) + len(b.canonicals()) + buckets }
 
 // encode returns tables.bin.
@@ -80,6 +83,8 @@ func (b *builder) encode() ([]byte, error) {
 		return nil, fmt.Errorf("%d classes do not fit into 16 bits", n)
 	}
 
+	// The sections are: runes that count as themselves, first in the basic plane and then beyond it; non-ASCII runes
+	// that fold to another; non-ASCII leetspeak symbols; look-alikes of the capital I; and the kinds of all runes.
 	w := &writer{}
 	w.runs(b.canonicals())
 	w.runs(sorted(b.fine, func(r, f rune) bool { return r == f && r > 0xFFFF }))

@@ -10,6 +10,7 @@ func (s *sources) toneless(syllable string) string {
 	var out strings.Builder
 	for _, r := range syllable {
 		for _, d := range s.toneParts(nil, r) {
+			// U+0300 to U+036F are the combining accents, which include the tone marks.
 			if d < 0x300 || d > 0x36F || d == 0x308 { // a letter, or the dots of ü, which no other letter has
 				out.WriteRune(d)
 			}
@@ -18,6 +19,7 @@ func (s *sources) toneless(syllable string) string {
 	return out.String()
 }
 
+// toneParts appends the full decomposition of r: its base letter, followed by its combining marks.
 func (s *sources) toneParts(dst []rune, r rune) []rune {
 	c := s.chars[r]
 	if c == nil || len(c.decomp) == 0 {
@@ -36,7 +38,8 @@ const (
 	lastHan  = 0x9FFF
 )
 
-// syllables numbers the readings in alphabetical order, from 1.
+// syllables numbers the toneless readings in alphabetical order, from 1. ids[r-firstHan] is the number for the
+// character r, or 0 if it has no reading. count includes that 0.
 func (b *builder) syllables() (ids [lastHan - firstHan + 1]int, count int) {
 	var all []string
 	plain := map[rune]string{}

@@ -5,6 +5,8 @@ import (
 	"strings"
 )
 
+// Each rule in this file returns the folded rune, and whether the rule applies. The result (0, true) skips the rune.
+
 // digit folds the digits of every script to ASCII digits, also those in circles or
 // brackets, with a full stop, raised or lowered.
 func (b *builder) digit(r rune) (rune, bool) {

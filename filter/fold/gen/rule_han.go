@@ -29,6 +29,7 @@ func (b *builder) fromJapanese(r rune) (rune, bool) {
 		return 0, false
 	}
 
+	// Keep r if it is also the Chinese simplification of some character.
 	for _, simple := range b.simplified {
 		if simple == r {
 			return 0, false

@@ -107,6 +107,8 @@ func (a *Audience) react(i int, _ int64) {
 	}
 }
 
+// run retries until the viewer has joined, and then reads until the connection ends. It calls connected to free
+// the viewer's slot in arrive, possibly more than once.
 func (v *viewer) run(ctx context.Context, s Server, connected func()) {
 	defer connected()
 	a := v.audience
@@ -123,6 +125,7 @@ func (v *viewer) run(ctx context.Context, s Server, connected func()) {
 		}
 
 		a.recordError(err)
+		// conn is set only after a join, and a viewer that had joined does not reconnect.
 		if v.conn.Swap(nil) != nil {
 			a.Dropped.Add(1)
 			return

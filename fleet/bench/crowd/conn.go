@@ -223,7 +223,9 @@ func (c *conn) read(handle func(kind, []byte)) error {
 
 // handleLines processes the lines of one WebSocket message.
 func (c *conn) handleLines(payload []byte, handle func(kind, []byte)) error {
-	if payload == nil { // skimmed; only batches are compressed
+	// A nil payload is a compressed message that lean.Skim did not decompress. Only batches of messages are
+	// compressed, so it counts as a delivery.
+	if payload == nil {
 		handle(delivery, nil)
 	}
 

@@ -12,7 +12,7 @@ import (
 // A Dialect is the part of a server's WebSocket protocol that the loads need.
 type Dialect struct {
 	path, subprotocol string
-	op                byte
+	op                byte // the WebSocket opcode of requests
 	compress          bool
 	stream            bool // a line may span WebSocket messages
 	pong              string
@@ -99,7 +99,7 @@ var NATS = &Dialect{
 		switch {
 		case hasPrefix(line, "+OK"):
 			return accepted
-		case hasPrefix(line, "~"):
+		case hasPrefix(line, "~"): // a payload has a line of its own, and begins with the ledger's marker
 			return delivery
 		case hasPrefix(line, "PING"):
 			return ping

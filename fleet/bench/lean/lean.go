@@ -168,7 +168,7 @@ func (l *Loop) remove(c *Conn) {
 // read is the portable way to read: one goroutine for each connection.
 func (l *Loop) read(c *Conn, nc io.ReadCloser) {
 	buffer := make([]byte, 16<<10)
-	err := c.deliver(nil)
+	err := c.deliver(nil) // first process the bytes that were passed to Add
 	for err == nil {
 		var n int
 		n, err = nc.Read(buffer)

@@ -36,6 +36,8 @@ func (p *poller) open() error {
 	return unix.EpollCtl(p.epoll, unix.EPOLL_CTL_ADD, p.wake, &event)
 }
 
+// add takes over a plain TCP connection: it keeps a duplicate of the descriptor, and closes nc.
+// For any other connection it returns false, and the caller must read nc itself.
 func (p *poller) add(c *Conn, nc io.Closer) (bool, error) {
 	tcp, ok := nc.(*net.TCPConn)
 	if !ok {
@@ -124,6 +126,7 @@ func (p *poller) ready(l *Loop, event unix.EpollEvent, buffer []byte) {
 	p.mu.Unlock()
 
 	fd := int(event.Fd)
+	// add asked for EPOLLOUT only to have the bytes in c.rest processed. Turn it off again, and process them.
 	if event.Events&unix.EPOLLOUT != 0 {
 		rearm := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLRDHUP, Fd: event.Fd}
 		if err := unix.EpollCtl(p.epoll, unix.EPOLL_CTL_MOD, fd, &rearm); err != nil {

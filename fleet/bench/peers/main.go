@@ -89,6 +89,7 @@ type Result struct {
 }
 
 func main() {
+	// startServer runs this program again with roleVariable set, to make it one of the measured servers.
 	if role := os.Getenv(roleVariable); role != "" {
 		if err := serve(role, os.Stdout); err != nil {
 			fmt.Fprintf(os.Stderr, "%s server: %v\n", role, err)

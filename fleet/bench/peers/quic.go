@@ -14,12 +14,12 @@ import (
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
-// quicJoined answers a client's first frame, which is the name of its room. All later
-// frames go to the members of the only room with messages.
+// quicJoined is the response to a client's first frame, which is the name of its room. The server forwards all
+// later frames to the members of room 0, the only room in this benchmark.
 const quicJoined = "joined"
 
-// A quicRoom is the least that a server on quic-go can do. Like an edge, it has one
-// stream in each direction, and writes without waiting.
+// A quicRoom is a minimal broadcast server on quic-go. Like an edge, it uses one stream in each direction
+// for a connection, and writes without waiting.
 type quicRoom struct {
 	mu      sync.Mutex // guards members
 	members []*quic.SendStream

@@ -161,7 +161,7 @@ type raftPublisher struct {
 	acks     chan int // how many messages a response was for
 
 	mu  sync.Mutex // guards due
-	due []int64    // of the messages without a response
+	due []int64    // the scheduled send times of the unanswered messages, oldest first
 }
 
 func (p *raftPublisher) load(ctx context.Context, o options) {
@@ -171,6 +171,7 @@ func (p *raftPublisher) load(ctx context.Context, o options) {
 		}
 		return
 	}
+	// Fill the window, and then send one new message for each that is acknowledged.
 	for n := o.outstanding; ; {
 		p.send(n, ledger.Now())
 		select {

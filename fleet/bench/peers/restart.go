@@ -17,8 +17,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
-// fillAndKill publishes one message to each subject of the stream. Then it kills a
-// follower, starts it again, and puts the new process into servers.
+// fillAndKill publishes one message to each subject of the stream. Then it kills a follower, starts it again,
+// and puts the new process into servers. It records the follower's memory per room before and after the restart,
+// and how long the restart takes.
 func fillAndKill(ctx context.Context, o options, publishers []*streamPublisher, servers []*process, result *Result) error {
 	stream, err := publishers[0].js.Stream(ctx, "s0")
 	if err != nil {

@@ -16,9 +16,11 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
-// turnOver sends --retain messages to each subject, and prints a result, for each line of standard
-// input. The first pass fills the subjects, and each later one replaces all messages. So the caller
-// can let several servers wait for the duplicate window together.
+// turnOver makes one pass for each line of standard input. A pass sends --retain messages to each subject and
+// prints a result. The first pass fills the subjects, and each later one replaces all their messages.
+//
+// JetStream's duplicate window must expire between passes. The caller triggers them, so it can measure other
+// servers in the meantime.
 func turnOver(ctx context.Context, o options, publishers []*streamPublisher, servers []*process, result Result) error {
 	lines := bufio.NewScanner(os.Stdin)
 	for lines.Scan() {

@@ -21,11 +21,11 @@ const (
 type setup struct {
 	shards     int
 	edges      int
-	processors int    // of each process; 0: all
-	cores      int    // 0: nodes
-	retain     int    // messages of a room; 0: all that a load sends
-	program    string // empty: that of this tree
-	fresh      bool   // earlier load would change the figure, so the cluster is not shared
+	processors int    // GOMAXPROCS of each process; 0 means all CPUs
+	cores      int    // the number of core nodes; 0 means three
+	retain     int    // how many messages a room retains; 0 means all that a load sends
+	program    string // the path of the barrage binary; empty means the build of this tree
+	fresh      bool   // always start a new cluster, because earlier load would change the result
 }
 
 var (

@@ -75,7 +75,8 @@ func (s *suite) everydayRound(ctx context.Context, round int, builds []build) (a
 	for _, perSecond := range everydayRates {
 		shares := make([]float64, len(builds))
 		err := atOnce(len(builds), func(i int) (err error) {
-			// The clusters send one after the other, and in another order in each round.
+			// Stagger the clusters within the time between two messages, so that they do not send at the same moment.
+			// Their order changes in each round.
 			offset := time.Second * time.Duration((i+round)%len(builds)) / time.Duration(perSecond*len(builds))
 			shares[i], err = s.measurePaced(ctx, beds[i], perSecond, offset)
 			return err

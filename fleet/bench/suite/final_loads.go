@@ -64,6 +64,7 @@ type tally struct {
 	err      error // the first error of any client
 }
 
+// offer publishes to the rooms at a total rate per second, and blocks until ctx ends.
 func offer(ctx context.Context, at crowd.Server, rate float64, rooms ...string) tally {
 	p, err := crowd.Connect(ctx, at, crowd.ConnectionsFor(rate), rooms...)
 	if err != nil {
@@ -76,6 +77,7 @@ func offer(ctx context.Context, at crowd.Server, rate float64, rooms ...string) 
 	return tally{served: p.Acked.Load(), messages: p.Acked.Load(), rejected: p.Rejected.Load(), dropped: p.Dropped.Load(), err: p.Err()}
 }
 
+// tallyOf lets an audience watch until ctx ends. Then it closes the audience, and returns its counts.
 func tallyOf(ctx context.Context, a *crowd.Audience) tally {
 	<-ctx.Done()
 	a.Close()

@@ -36,8 +36,8 @@ const (
 	liveRoom    = "live"
 	quietRoom   = "quiet"
 	sampledRoom = "sampled"
-	goalRoom    = "goal" // its viewers write more than goalRate
-	goalRate    = 100
+	goalRoom    = "goal" // imitates the moment after a goal: its viewers write more than it accepts
+	goalRate    = 100    // the messages per second that goalRoom accepts
 )
 
 // overloadPolicies raise only rate limits, because a few publishers stand for many users.
@@ -114,7 +114,8 @@ func (s *suite) startLimited(t rig.T, sys system, memory int64) *limitedServer {
 	l.server = crowd.Server{Pacer: l.newPacer(), Address: rig.FreeAddress(t), Dialect: sys.dialect, Token: l.cluster.Token, TLS: &tls.Config{InsecureSkipVerify: true}}
 	l.feeder = l.server
 
-	env := []string{"GOMAXPROCS=2", "GOMEMLIMIT="} // Go chooses 2 under any lower CPU limit
+	// Go itself chooses GOMAXPROCS=2 under a limit of less than two CPUs. The empty GOMEMLIMIT clears an inherited one.
+	env := []string{"GOMAXPROCS=2", "GOMEMLIMIT="}
 	if memory == chartMemory {
 		env = append(env, chartGoMemory)
 	}
@@ -150,7 +151,8 @@ func (l *limitedServer) startBarrage(webTLS string, env []string) {
 	l.api = "http://" + api
 	l.feeder.Address = rig.FreeAddress(t)
 	l.start(edge("e1", l.server.Address, "--region", "r1", "--listen-api", api, "--listen-api-plain"), env)
-	edge("e2", l.feeder.Address, "--region", "r2").Start(t) // in the same region, clients would be asked to move to it
+	// The feeder edge is in another region. Otherwise the overloaded edge would ask clients to move to it.
+	edge("e2", l.feeder.Address, "--region", "r2").Start(t)
 	rig.WaitReady(t, c.Edges...)
 }
 

@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// With these, a room is full after 200 s, and what it trims is past the key window.
+	// With these values, a room reaches its retention limit after 200 s. That is longer than protocol.KeyWindow,
+	// so the keys of the messages that it trims have expired.
 	longRate      = 1000 // messages a second
 	longRooms     = 200
 	defaultRetain = 1000
@@ -34,7 +35,7 @@ func (s *suite) measureLong(ctx context.Context) (err error) {
 		return err
 	}
 	defer bed.scope.Close()
-	bed.sender.prefix = "long-" // matches no policy
+	bed.sender.prefix = "long-" // matches none of benchPolicies, so the default policy applies
 
 	before, err := bed.usage()
 	if err != nil {
@@ -83,6 +84,7 @@ func (s *suite) printPredictions(cpus float64, measured, predicted []diskUse) {
 	}
 	row("CPUs of three core nodes", cpus, predictCPUs(), 3)
 
+	// The predictions are for the store's mean size. Scale the last one to get its peak.
 	peak := predicted[len(predicted)-1]
 	peak.store *= storePeak / storeMean
 	disk := func(name string, of func(diskUse) float64) {

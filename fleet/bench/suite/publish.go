@@ -17,8 +17,8 @@ const saturatedCaption = "128 B, 256 outstanding in all, on disk on a majority o
 // toCores sends through the edge of the leaders' region, and measures the core nodes.
 func toCores(c *cluster) []string { return c.flags(c.tcp[:1], c.Cores) }
 
-// connections is the same for any number of rooms, so that rows differ only in their
-// rooms. 5,000 rooms need this many, because a connection may publish to 256.
+// connections is the number of publishing connections. It is fixed, so that rows differ only in their rooms.
+// A connection may publish to 256 rooms, so 5,000 rooms need 20.
 const connections = 20
 
 // saturate makes a trial in which clients publish to Barrage at full speed.
@@ -38,6 +38,7 @@ func (s *suite) jetStream(processors, streams int) *trial {
 		"jetstream --streams %d --rooms %[1]d --publishers 16 --outstanding 256 --duration %ds", streams, min(s.seconds, saturateSeconds)))
 }
 
+// overRooms makes the same full-speed trial for different numbers of rooms.
 func (s *suite) overRooms(on setup) []*trial {
 	var trials []*trial
 	for _, rooms := range []int{1, 16, 200, 5000} {

@@ -18,7 +18,8 @@ type fullTrial struct {
 	fill func(context.Context) (stop func(), _ error)
 }
 
-// publish fills the rooms of all rows first, so that they wait for the key window together.
+// publish prints the table of durable publishes to full rooms. After filling, rooms must rest until their
+// message keys have expired. All rows are filled first, so that these waits overlap.
 func (s *suite) publish(ctx context.Context) {
 	var rows []*fullTrial
 	for _, rooms := range []int{1, 16, 200, steadyRooms} {
@@ -47,8 +48,8 @@ func (s *suite) publish(ctx context.Context) {
 		count(connections, "connection"), saturatedCaption, count(s.retainedBy(1), "message")), trials, rate, perMessage, ackP50, ackP99)
 }
 
-// retainedBy returns the retention with which any number of rooms has as much data as the full
-// rooms of the table steady. With less, a round would soon trim only messages that are in memory.
+// retainedBy returns how many messages each of this many rooms retains. The total is always that of the full rooms
+// in the "steady" table. With less, a round would soon trim only messages that are still in memory.
 func (s *suite) retainedBy(rooms int) int { return steadyRooms * s.retain / rooms }
 
 func (s *suite) fullRooms(rooms int) *fullTrial {
@@ -107,6 +108,8 @@ func (p *peerProcess) fill(ctx context.Context) (err error) {
 	return err
 }
 
+// pass waits until the message ids of the previous pass have expired, triggers the next, and returns its result.
+// It kills the process if ctx ends, which interrupts the read.
 func (p *peerProcess) pass(ctx context.Context) (r result, _ error) {
 	defer context.AfterFunc(ctx, func() { _ = p.cmd.Process.Kill() })()
 	if err := ledger.Wait(ctx, time.Until(p.readyAt)); err != nil {

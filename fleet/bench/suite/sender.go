@@ -121,8 +121,8 @@ func (s *sender) wait(ctx context.Context) error {
 	return s.failure()
 }
 
-// checkRetained returns an error unless the history of the first room begins where this
-// retention says. So it notices a policy that does not apply, and a wrong number of stored messages.
+// checkRetained returns an error unless the first room has kept exactly its newest retain messages, or all of
+// them if it has fewer. This detects a policy that does not apply, and a wrong number of stored messages.
 func (s *sender) checkRetained(ctx context.Context, retain int) error {
 	room := s.prefix + "0"
 	sentToRoom := (s.sent + s.rooms - 1) / s.rooms

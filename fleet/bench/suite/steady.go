@@ -24,8 +24,8 @@ type steadyRow struct {
 	results [][]result // by build and round
 }
 
-// steadyRows returns the selected rows. Those that need no wait come first, and so run while the
-// others wait for the key window.
+// steadyRows returns the selected rows. Rows with full rooms must wait until their message keys have expired
+// (protocol.KeyWindow). They come last, so that the other rows run during that wait.
 func (s *suite) steadyRows() (rows []*steadyRow) {
 	messagesPerRound := steadyRooms * s.retain
 	add := func(title string, base *steadyRow, w workload) *steadyRow {

@@ -32,7 +32,7 @@ func (c *cluster) usage() (u coreUsage, _ error) {
 
 		u.cpu += used.CPU
 		u.written += written
-		if i == 0 {
+		if i == 0 { // the first node leads all shards; see cluster.formed
 			u.leaderCPU = used.CPU
 		}
 	}

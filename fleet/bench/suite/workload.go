@@ -21,10 +21,10 @@ const (
 
 // A workload is a number of messages at full speed, to rooms in a known state.
 type workload struct {
-	name     string // of its profiles
+	name     string // used in progress lines and in the file names of CPU profiles
 	rooms    int
-	retain   int // messages of each room, which is filled first; 0: the rooms never reach a limit
-	messages int // of one measurement
+	retain   int // each room's retention limit, up to which it is filled first; 0: the rooms never reach a limit
+	messages int // how many messages one measurement sends
 	webhook  bool
 }
 
@@ -80,6 +80,8 @@ func stopAll(beds []*testbed) {
 	clear(beds)
 }
 
+// send publishes n messages at full speed. With a webhook, it waits until that has delivered them all. With full
+// rooms, it checks their retention and starts the cool-down before the next measurement.
 func (b *testbed) send(ctx context.Context, n int) error {
 	if err := b.sender.burst(ctx, n); err != nil {
 		return err
@@ -95,7 +97,8 @@ func (b *testbed) send(ctx context.Context, n int) error {
 	return b.sender.checkRetained(ctx, b.retain)
 }
 
-// measureTestbed waits until the rooms are ready, and measures from idle to idle.
+// measureTestbed waits until the rooms are ready, and measures one round. It reads the usage while core is idle,
+// before and after the load, so that the cost includes the flushes and compactions that follow it.
 func (s *suite) measureTestbed(ctx context.Context, b *testbed) (r result, err error) {
 	ctx, cancel := context.WithTimeout(ctx, passTimeout)
 	defer cancel()

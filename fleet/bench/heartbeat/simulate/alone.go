@@ -73,7 +73,8 @@ func (r Rule) longest() time.Duration {
 	return r.Cap
 }
 
-// connections creates the client's connections.
+// connections returns the simulated behaviour of a client's main connection, and that of its probe connection.
+// The latter is nil without SideFlow.
 func (r Rule) connections(n *network, t idle.Transport) (main, side rule) {
 	switch {
 	case r.Every > 0:

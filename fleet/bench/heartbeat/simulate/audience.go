@@ -14,7 +14,7 @@ type habit struct {
 	stays [stateCount]time.Duration // mean time in each state; 0: skipped
 }
 
-// The assumed audience. Each entry of habitOf is a tenth of the phones.
+// The assumed audience. habitOf has an index into habits for each tenth of the phones, so 60 % are viewers.
 var (
 	habits = [...]habit{
 		{"viewers", [stateCount]time.Duration{visible: 10 * time.Minute, locked: 10 * time.Minute, gone: 10 * time.Minute}},
@@ -70,6 +70,7 @@ func (o *Options) Audience(ctx context.Context, rule Rule) (Audience, error) {
 		}
 	}
 
+	// The groups hold totals so far. Turn them into hourly rates and a share of the time.
 	for i := range a.Groups {
 		if u := &a.Groups[i]; u.seconds > 0 {
 			hours := u.seconds / time.Hour.Seconds()

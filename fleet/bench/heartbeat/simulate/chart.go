@@ -60,7 +60,7 @@ func (o *Options) search(r Rule) (hours, seconds []float64) {
 		now += s.total
 		hours = append(hours, now.Hours())
 		seconds = append(seconds, s.length.Seconds())
-		rule.done(now, s)
+		rule.finishSilence(now, s)
 	}
 	return hours, seconds
 }

@@ -36,7 +36,7 @@ type edgeKeeper struct {
 	session *edgeSession // nil: the edge has ended it
 	id      string       // of the last session
 	policy  *wire.HeartbeatPolicy
-	lost    string // how the watchdog's ping has failed
+	lost    string // how the phone's last ping failed: "silent" or "reset"; empty if it did not
 }
 
 func (k *edgeKeeper) time() time.Time { return origin.Add(k.now) }
@@ -68,6 +68,7 @@ func (k *edgeKeeper) lossReport() *wire.HeartbeatLoss {
 		return lost
 	}
 
+	// No ping has failed. The phone reports a closed connection only if it had been silent for at least the policy's cut_ms.
 	quiet := uint32((k.now - k.lastPacketAt).Milliseconds())
 	if k.policy == nil || quiet < k.policy.GetCutMs() {
 		return nil
@@ -85,6 +86,8 @@ func (k *edgeKeeper) end(how monitor.End) {
 	}
 }
 
+// changed handles a new state of the application. A closed application forgets what it has learnt, a locked one
+// only loses its socket, and a running one tells the edge whether it is in the background.
 func (k *edgeKeeper) changed() {
 	switch {
 	case k.state == gone:
@@ -195,6 +198,7 @@ func (s *edgeSession) Schedule(at time.Time) {
 	}
 }
 
+// Info gives each of the two networks its own address range, so that the edge can tell them apart.
 func (s *edgeSession) Info() transport.Info {
 	return transport.Info{Transport: "tcp", Remote: &net.TCPAddr{IP: net.IPv4(198, 18+s.network, 0, 1)}}
 }

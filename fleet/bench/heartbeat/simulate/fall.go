@@ -10,7 +10,7 @@ import (
 // Parameters of the simulation of a network whose timeout becomes shorter at one moment.
 const (
 	fallAt        = 12 * time.Hour
-	fallWatch     = 5 * time.Hour // how long clients are observed after that; less than the time until brackets are tested again
+	fallWatch     = 5 * time.Hour // how long clients are observed after that; it ends before they retest what they have learnt
 	fallFrom      = 1200 * time.Second
 	fallTo        = fallFrom / 4
 	fallClassSize = 200

@@ -5,10 +5,10 @@ import "time"
 // A rule decides when a client's connection has heartbeats.
 type rule interface {
 	// idle simulates the silence that starts now. The state of the rule changes only in
-	// done.
+	// finishSilence.
 	idle(now time.Duration) silence
-	// done tells the rule how the silence ended.
-	done(now time.Duration, s silence)
+	// finishSilence tells the rule how the silence ended.
+	finishSilence(now time.Duration, s silence)
 }
 
 // fixed is a client that sends heartbeats at a fixed interval.
@@ -17,8 +17,8 @@ type fixed struct {
 	interval time.Duration
 }
 
-func (f *fixed) idle(now time.Duration) silence { return f.net.clientBeats(now, f.interval) }
-func (f *fixed) done(time.Duration, silence)    {}
+func (f *fixed) idle(now time.Duration) silence       { return f.net.clientBeats(now, f.interval) }
+func (f *fixed) finishSilence(time.Duration, silence) {}
 
 // mars is the rule of Tencent's Mars (smart_heartbeat.cc) for applications in the
 // background. The client sends the heartbeats. After five answered heartbeats the
@@ -28,7 +28,7 @@ type mars struct {
 	net               *network
 	interval          time.Duration // the learnt interval
 	usedInterval      time.Duration // the interval in use
-	stable            bool
+	stable            bool          // the search has settled on interval
 	beatsSinceConnect int           // answered beats of this connection
 	successes         int           // answered beats that count towards the next increase
 	failures          int           // unanswered beats in a row
@@ -57,8 +57,9 @@ func (m *mars) idle(now time.Duration) silence {
 	return m.net.clientBeats(now, m.usedInterval)
 }
 
-func (m *mars) done(now time.Duration, s silence) {
+func (m *mars) finishSilence(now time.Duration, s silence) {
 	gotAnswer := s.ending == answered || s.ending == revived // the client cannot distinguish the two
+	// The first heartbeats of a connection do not affect the search. Check that before a failure resets their count.
 	if gotAnswer {
 		m.beatsSinceConnect++
 	}

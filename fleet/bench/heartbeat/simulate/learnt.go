@@ -11,24 +11,24 @@ import (
 // origin is when all simulations start.
 var origin = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// learnt is Barrage's rule: the server sends a heartbeat after a silence whose length it
-// learns.
+// learnt simulates one client under Barrage's adaptive heartbeat: the server sends a heartbeat after a silence
+// whose length it learns. It implements rule. Points in time are given as durations since origin.
 type learnt struct {
 	net      *network
 	rules    heartbeat.Rules
 	mode     heartbeat.Mode
 	rand     *rand.Rand
-	classes  *heartbeat.Classes
+	classes  *heartbeat.Classes // what the edge has learnt about each class of networks; clients may share it
 	class    idle.Class
-	user     uint64
-	alarm    func(now time.Duration) // called when this client raises its class's alarm
+	user     uint64                  // stands for the hash of the user's name
+	alarm    func(now time.Duration) // called when this client's observation makes its class discard its estimate; may be nil
 	joinsAt  time.Duration
 	leavesAt time.Duration // 0: never
 
 	joined  bool
 	tracker heartbeat.Tracker
 	saved   heartbeat.Saved // what the client stores
-	// From the last heartbeat or connect.
+	// The heartbeat interval, and the silence after which the client pings. Each heartbeat or connect updates them.
 	interval, watchdog time.Duration
 
 	longestProven  time.Duration // the longest silence that was ever proven
@@ -38,15 +38,16 @@ type learnt struct {
 // never is a time beyond the end of every simulation.
 const never = 1000 * 24 * time.Hour
 
-// connect starts a connection. f is the failure of the previous one, if it failed.
-func (l *learnt) connect(now time.Duration, f heartbeat.Failure) {
+// connect starts a connection. failure describes how the previous one ended, and is zero for the first connection.
+func (l *learnt) connect(now time.Duration, failure heartbeat.Failure) {
 	at := origin.Add(now)
+	// A prober searches for the timeout on behalf of its class. A client that has found a limit of its own cannot be one.
 	classEstimate, prober := l.classes.Join(l.class, l.rules.CanProbe(l.mode) && !l.saved.Apart(), at, l.rand.Float64())
 	l.tracker = heartbeat.Begin(l.rules, classEstimate, l.saved, prober, at)
 	l.tracker.SetMode(l.mode)
 
-	if f != (heartbeat.Failure{}) {
-		_, observation := l.tracker.Failed(l.rules, f, at)
+	if failure != (heartbeat.Failure{}) {
+		_, observation := l.tracker.Failed(l.rules, failure, at)
 		l.observe(observation, at)
 	}
 	l.plan(at, classEstimate)
@@ -68,12 +69,15 @@ func (l *learnt) plan(at time.Time, classEstimate heartbeat.Estimate) {
 	l.watchdog = l.tracker.Watchdog()
 	l.saved = l.tracker.Saved(l.rules, at)
 
+	// Track the worst setback for the report: the smallest share of its best proven silence that the client has kept.
 	l.longestProven = max(l.longestProven, l.saved.Proven)
-	if left := float64(l.saved.Proven) / float64(l.longestProven); l.minProvenRatio == 0 || left < l.minProvenRatio {
-		l.minProvenRatio = left
+	if provenRatio := float64(l.saved.Proven) / float64(l.longestProven); l.minProvenRatio == 0 || provenRatio < l.minProvenRatio {
+		l.minProvenRatio = provenRatio
 	}
 }
 
+// idle simulates the silence that starts now. Before the client joins and after it leaves, the result has no
+// heartbeats, and only lets time pass.
 func (l *learnt) idle(now time.Duration) silence {
 	switch {
 	case !l.joined && now < l.joinsAt:
@@ -90,7 +94,8 @@ func (l *learnt) idle(now time.Duration) silence {
 	return l.net.serverBeats(now, l.interval, l.tracker.Repeat(), l.watchdog)
 }
 
-func (l *learnt) done(now time.Duration, s silence) {
+// finishSilence tells the tracker and the class how a silence ended, and reconnects if the connection was lost.
+func (l *learnt) finishSilence(now time.Duration, s silence) {
 	if !l.joined {
 		return
 	}
@@ -98,23 +103,27 @@ func (l *learnt) done(now time.Duration, s silence) {
 	at := origin.Add(now)
 	switch s.ending {
 	case answered:
+		// As on an edge, the next interval is planned before the ack, because the heartbeat carries it to the client.
 		l.tracker.Sent(s.length)
 		l.plan(at, l.estimate(at))
 		l.observe(l.tracker.Acked(l.rules, 0, at), at)
 	case missed, revived:
-		_, o := l.tracker.Failed(l.rules, heartbeat.Failure{Silence: s.length, Ping: heartbeat.Acked}, at)
-		l.observe(o, at)
+		// No heartbeat arrived, but the client's ping was answered, so the connection stays.
+		_, observation := l.tracker.Failed(l.rules, heartbeat.Failure{Silence: s.length, Ping: heartbeat.Acked}, at)
+		l.observe(observation, at)
 		l.plan(at, l.estimate(at))
 	case idleDisconnect:
+		// A proxy closed the connection before the client had to ping.
 		l.classes.Leave(l.class, at)
 		l.connect(now, heartbeat.Failure{Silence: s.length, Reconnect: reconnectDelay})
 	case refused, expired, broken:
+		// The client's ping got a reset or no response.
 		l.classes.Leave(l.class, at)
-		f := heartbeat.Failure{Silence: l.interval, Ping: heartbeat.Silent, Reconnect: reconnectDelay}
+		failure := heartbeat.Failure{Silence: l.interval, Ping: heartbeat.Silent, Reconnect: reconnectDelay}
 		if s.ending == refused {
-			f.Ping = heartbeat.Reset
+			failure.Ping = heartbeat.Reset
 		}
-		l.connect(now, f)
+		l.connect(now, failure)
 	}
 }
 
@@ -140,7 +149,7 @@ func (p *sideFlow) idle(now time.Duration) silence {
 	return p.net.serverBeats(now, p.testedSilence, p.tracker.Repeat(), p.testedSilence+pingTimeout)
 }
 
-func (p *sideFlow) done(now time.Duration, s silence) {
+func (p *sideFlow) finishSilence(now time.Duration, s silence) {
 	if p.testedSilence > 0 {
 		at := origin.Add(now)
 		p.observe(p.tracker.Probed(p.rules, s.length, s.ending == answered, at), at)

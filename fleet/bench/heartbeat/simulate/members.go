@@ -31,7 +31,7 @@ func memberTimeout(r *rand.Rand, class time.Duration, others Timeouts) time.Dura
 
 // Members has the results of clients whose class was already known when they joined.
 type Members struct {
-	RightAtOnce float64 `json:"right_at_once"` // share of clients whose first interval was right
+	RightAtOnce float64 `json:"right_at_once"` // share of clients whose first interval was within 10 % of the longest that works
 	Dark        float64 `json:"unreachable"`   // share of the time
 	Deaths      float64 `json:"deaths"`        // per client and day, including connections that were revived
 	Beats       float64 `json:"beats_an_hour"`

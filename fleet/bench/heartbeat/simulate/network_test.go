@@ -65,7 +65,7 @@ func TestMarsSettlesAtItsCapOnly(t *testing.T) {
 		for now := time.Duration(0); now < 12*time.Hour; {
 			s := m.idle(now)
 			now += s.total
-			m.done(now, s)
+			m.finishSilence(now, s)
 		}
 		if m.stable != test.stable || m.interval != test.interval {
 			t.Errorf("%v: %v, stable: %v, want %v", test.timeout, m.interval, m.stable, test.interval)

@@ -10,10 +10,10 @@ import (
 
 // Parameters of the simulations in which all clients share one path.
 const (
-	clientsPerLimit  = 5 // one limit between the floor and the cap is tried for this many Options.Clients
+	clientsPerLimit  = 5 // Paths tries Options.Clients / clientsPerLimit random idle timeouts, called limits here
 	pathClients      = 20
-	pathLearningTime = 5 * time.Hour    // less than the time until brackets are tested again
-	pathSteady       = 26 * time.Hour   // more than the longest time between two tests
+	pathLearningTime = 5 * time.Hour    // ends before clients retest the limit that they have learnt
+	pathSteady       = 26 * time.Hour   // long enough to include such a retest
 	desktopKeepAlive = 45 * time.Second // Chromium's
 )
 
@@ -63,6 +63,7 @@ func (p *path) join(mode heartbeat.Mode, desktop bool) guest {
 	net := p.net
 	r := p.net.rand
 	l := &learnt{net: &net, rand: r, rules: p.rules, mode: mode, classes: p.classes, user: r.Uint64()}
+	// The extra nanosecond keeps joinsAt above 0, the time at which the queue starts every actor.
 	l.joinsAt = p.now + 1 + time.Duration(r.Int64N(int64(time.Minute)))
 	if desktop {
 		net.keepAlive = desktopKeepAlive

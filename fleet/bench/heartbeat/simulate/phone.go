@@ -11,7 +11,7 @@ type state uint8
 const (
 	visible state = iota
 	hidden        // it runs in the background
-	locked        // the system has closed its socket, and tells it on waking
+	locked        // the phone is locked and has closed the socket; the application finds out when it wakes
 	gone          // the user has closed it
 	stateCount
 )
@@ -161,7 +161,7 @@ func (k *clientKeeper) tick(bool) {
 	k.usage.Beats++
 	end := k.send()
 	if k.every == 0 && k.state == hidden {
-		k.mars[k.networkIndex].done(k.now, silence{ending: end})
+		k.mars[k.networkIndex].finishSilence(k.now, silence{ending: end})
 	}
 	k.plan()
 }

@@ -65,7 +65,7 @@ func (q *queue) play(until time.Duration) {
 		}
 
 		a.tally.count(a, now)
-		a.rule.done(now, a.silence)
+		a.rule.finishSilence(now, a.silence)
 		a.from = now
 		a.silence = a.rule.idle(now)
 		heap.Fix(q, 0)

@@ -28,6 +28,7 @@ func (t *tally) isNearLongest(silence time.Duration) bool {
 	return silence <= t.longest && silence >= t.longest*9/10
 }
 
+// count adds the actor's silence, which ends now, to the results.
 func (t *tally) count(a *actor, now time.Duration) {
 	s := a.silence
 	if s.beats == 0 { // the client was not connected, or had no silence to test
@@ -42,6 +43,7 @@ func (t *tally) count(a *actor, now time.Duration) {
 		t.beatsToConverge = t.beats
 		t.timeToConverge = now - t.began
 	}
+	// A failure of the probe connection does not make the client unreachable.
 	if a.side {
 		return
 	}
