@@ -29,8 +29,8 @@ func takesPrefix(e *Entry) bool {
 	return (e.Match == Normal || e.Match == Loose) && arabicLetter(fold.Fine(first))
 }
 
-// afterPrefix reports whether a pattern may have a prefix, and the text's word has only a
-// prefix before a byte offset. flags are those of the entry.
+// afterPrefix reports whether a match that begins at a byte offset follows an Arabic prefix, such as the article ال,
+// with nothing else before it in the same word. It is false unless the entry's flags allow prefixes.
 func afterPrefix(text []byte, at int, p pattern, flags uint8) bool {
 	if flags&metaPrefixed == 0 {
 		return false

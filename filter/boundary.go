@@ -38,6 +38,7 @@ func endsWord(text []byte, at int, letterRuns []letterRun) bool {
 			continue
 		case fold.Digit:
 			digits++
+			// Only a word whose last letter has the flag numbered may be followed by digits, as in "idiot123".
 			if digits > maxNumber || letterRuns[len(letterRuns)-1].flags&numbered == 0 {
 				return false
 			}

@@ -108,11 +108,12 @@ func mayHaveHalfWidthMarks(text []byte) bool {
 	}
 }
 
-// uncomposedFrom is uncomposed for the three-byte characters that begin with first.
-func uncomposedFrom(text []byte, first byte) bool {
+// uncomposedFrom reports whether a text has a three-byte character that must be composed, and whose UTF-8 encoding
+// begins with firstByte: 0xE1 for Korean letters and ẞ, 0xE3 for voicing marks, 0xEF for their half-width forms.
+func uncomposedFrom(text []byte, firstByte byte) bool {
 	for at := 0; at+2 < len(text); {
-		if text[at] != first {
-			i := bytes.IndexByte(text[at:], first)
+		if text[at] != firstByte {
+			i := bytes.IndexByte(text[at:], firstByte)
 			if i < 0 {
 				return false
 			}
@@ -120,7 +121,7 @@ func uncomposedFrom(text []byte, first byte) bool {
 			continue
 		}
 
-		w := endOf(text, at)
+		w := peekThreeBytes(text, at)
 		if !threeBytes(w) {
 			at++ // invalid UTF-8: the next character may begin at the next byte
 			continue

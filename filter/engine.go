@@ -12,6 +12,8 @@ import (
 // An engine finds candidates: places of a text where the classes of a pattern begin. It
 // uses the prefilter first, then the trie. It is immutable and consists of flat slices
 // without pointers.
+// A class is the number that all characters which fold alike share, such as "i", "I" and "1". A sequence is the classes
+// of a listed word, with equal neighbours counted once. Several patterns may have the same sequence.
 type engine struct {
 	filter        prefilter
 	trie          trie
@@ -28,13 +30,14 @@ type engine struct {
 
 // classes maps runes to classes. All engines share the tables.
 type classes struct {
-	plain *[1 << 16]uint16 // a symbol that may stand for a letter has the class symbol
-	leet  *[1 << 16]uint16 // such a symbol has the class of that letter
+	// The tables for runes up to U+FFFF. Parameters named bmp (Basic Multilingual Plane) are one of the two.
+	plain *[1 << 16]uint16 // maps a symbol that may stand for a letter, such as $, to the constant symbol
+	leet  *[1 << 16]uint16 // maps such a symbol to the class of that letter
 	// The same for ASCII. Bit 16 marks the symbols that plain skips.
 	ascii, asciiLeet *[utf8.RuneSelf]uint32
 
-	wide  func(r rune) uint16
-	count int
+	wide  func(r rune) uint16 // returns the class of a rune above U+FFFF
+	count int                 // the number of classes
 }
 
 // folds holds the classes of package fold.
@@ -171,7 +174,7 @@ func (e *engine) findAt(s *scanner, i int, out *candidates) {
 }
 
 // heads returns the head at letter i (its class and the next three), and the lengths of
-// the words that may begin there.
+// the words that may begin there, as a set of the bits hasTwo, hasThree and hasFour.
 func (e *engine) heads(s *scanner, i int) (head, has uint64) {
 	a, b, c, d := s.letter(i), s.letter(i+1), s.letter(i+2), s.letter(i+3)
 	head = uint64(a) | uint64(b)<<16 | uint64(c)<<32 | uint64(d)<<48

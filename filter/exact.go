@@ -22,10 +22,11 @@ func asWritten(text []byte, start, end int, word string) bool {
 		end += size
 	}
 
-	if inCapitals(text[start:end], word) {
+	if equalFoldASCII(text[start:end], word) {
 		return true
 	}
 
+	// The arrays avoid allocations. wordCopy only converts the word to bytes.
 	var wordCopy, foundBuffer, wordBuffer [MaxWordBytes]byte
 	found := appendVisible(foundBuffer[:0], text[start:end])
 	listed := appendVisible(wordBuffer[:0], append(wordCopy[:0], word...))

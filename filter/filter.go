@@ -68,6 +68,7 @@ func Compile(entries []Entry, o Options) (*Filter, error) {
 		}
 		target.add(uint32(i), p, e)
 
+		// An Arabic word with ة gets a second pattern, for its common spelling with ه.
 		if other := otherHeh(word, e.Match); other != word {
 			if p, err = newPattern(other); err != nil {
 				return nil, entryError(e, err)
@@ -143,31 +144,32 @@ func (f *Filter) Scan(dst []Span, text []byte) []Span {
 		text = text[:MaxText]
 	}
 
-	kept := len(dst)
+	firstNew := len(dst)
 	dst, ok := f.words.collect(dst, text, matchOptions{f: f, longest: true, composable: f.composable})
 	switch {
 	case !ok:
-		return f.scanComposed(dst[:kept], text)
-	case len(dst) == kept:
+		return f.scanComposed(dst[:firstNew], text)
+	case len(dst) == firstNew:
 		return dst
 	}
 
 	if mayHaveLink(text) { // the longest match may be dropped where a shorter one counts
-		dst, _ = f.words.collect(dst[:kept], text, matchOptions{f: f})
+		dst, _ = f.words.collect(dst[:firstNew], text, matchOptions{f: f})
 	}
-	return append(dst[:kept], f.choose(dst[kept:], text)...)
+	return append(dst[:firstNew], f.choose(dst[firstNew:], text)...)
 }
 
-// scanComposed is Scan for a text with letters that must be composed first.
+// scanComposed appends the matches in a text with letters that must be composed first, such as decomposed Korean.
+// It scans a composed copy of the same length, so the offsets are valid for the original text.
 func (f *Filter) scanComposed(dst []Span, text []byte) []Span {
 	composed := composedTexts.Get().(*[]byte)
 	defer composedTexts.Put(composed)
 	*composed = compose(*composed, text)
 
-	kept := len(dst)
+	firstNew := len(dst)
 	dst, _ = f.words.collect(dst, *composed, matchOptions{f: f, longest: !mayHaveLink(text)})
-	dst = append(dst[:kept], f.choose(dst[kept:], *composed)...)
-	includeFiller(dst[kept:], *composed)
+	dst = append(dst[:firstNew], f.choose(dst[firstNew:], *composed)...)
+	includeFiller(dst[firstNew:], *composed)
 	return dst
 }
 
@@ -303,25 +305,25 @@ func (f *Filter) AppendMaskedExcept(dst, text []byte, minSeverity uint8, except 
 		includeFiller(spans, scanned)
 	}
 
-	at := int32(0)
+	written := int32(0)
 	for _, s := range spans {
 		action := f.rules.meta[s.Entry].action
 		if action < Mask || action == except {
 			continue
 		}
 		strongest = max(strongest, action)
-		if s.End <= at {
+		if s.End <= written {
 			continue
 		}
 
-		from := max(s.Start, at)
-		dst = append(dst, text[at:from]...)
+		from := max(s.Start, written)
+		dst = append(dst, text[written:from]...)
 		for rest := text[from:s.End]; len(rest) > 0; { // utf8.RuneCount would allocate a string
 			_, size := utf8.DecodeRune(rest)
 			dst = append(dst, '*')
 			rest = rest[size:]
 		}
-		at = s.End
+		written = s.End
 	}
-	return append(dst, text[at:]...), strongest
+	return append(dst, text[written:]...), strongest
 }

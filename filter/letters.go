@@ -26,6 +26,7 @@ const (
 
 // newLetterRules returns the rules of an entry. word is its composed form.
 func newLetterRules(e *Entry, word string) (l letterRules) {
+	// The values above Exact are Loose and Legacy, which accept every spelling.
 	if e.IgnoreAlphabet || e.Match > Exact {
 		return l
 	}
@@ -68,6 +69,7 @@ func (l letterRules) otherWord(text []byte, start, end int, word string) bool {
 		l.checks&checkL != 0 && realL(found, word),
 		l.checks&checkSpelledOut != 0 && len(found) > len(word) && inSpelledOutWord(text, start, end):
 		return true
+	// Comparing the letters is unnecessary if marks do not matter, or if neither the word nor the match has any.
 	case l.checks&checkMarks == 0,
 		l.checks&checkUnmarked == 0 && unmarked(found) && !alphabet.StartsWithMark(text[end:]):
 		return false
@@ -94,7 +96,8 @@ func realL(found []byte, word string) bool {
 	if at == len(found) || found[at]|0x20 != 'l' || at > 0 && found[at-1]|0x20 == 'l' {
 		return false
 	}
-	return inCapitals(found[at+1:], word[at+1-extra:])
+	// The rest must be equal. An added "l" uses no letter of the word, and a replacing one uses one.
+	return equalFoldASCII(found[at+1:], word[at+1-extra:])
 }
 
 // inSpelledOutWord reports whether a match with spaces is a part of a longer word with spaces, as

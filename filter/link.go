@@ -9,7 +9,7 @@ import (
 // link, a Normal or Exact entry matches only inside one label of the host name. Entries that
 // contain a dot or a slash, such as the address of a site, match anywhere in a link.
 
-// mayHaveLink is false for most texts without a link, and quick.
+// mayHaveLink is a quick test that rules out most texts without a link.
 func mayHaveLink(text []byte) bool {
 	return bytes.IndexByte(text, '/') >= 0 || bytes.Contains(text, []byte("www."))
 }
@@ -30,6 +30,7 @@ func (r *rules) outsideLinks(spans []Span, text []byte) []Span {
 		m := &r.meta[s.Entry]
 		inLink := s.Start >= l.start && s.End <= l.end
 		outsideHostLabel := inLink && (s.End > l.path || bytes.ContainsAny(text[s.Start:s.End], "./"))
+		// metaChecked marks the Normal and Exact entries.
 		ignored := outsideHostLabel && m.flags&metaChecked != 0 && !strings.ContainsAny(r.word(s.Entry), "./")
 		if !ignored {
 			kept = append(kept, s)

@@ -64,7 +64,7 @@ type listParser struct {
 	base           lineOptions            // the built-in options, with the list's %match applied
 	defaults       lineOptions            // base, with the last %default line applied
 	optionCache    map[string]lineOptions // parsed options by their text
-	entryIndex     map[string]int32       // the index in list.Entries for each key that sameWord returns
+	entryIndex     map[string]int32       // the index in list.Entries for each key that duplicateKey returns
 	problems       problems
 }
 
@@ -187,7 +187,7 @@ func bidiControl(text string) (rune, bool) {
 }
 
 func (p *listParser) addEntry(e Entry) {
-	key := sameWord(e.Word)
+	key := duplicateKey(e.Word)
 	if at, ok := p.entryIndex[key]; ok {
 		other := &p.list.Entries[at]
 		if difference := contradiction(other, &e); difference != "" {

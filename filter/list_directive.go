@@ -133,6 +133,7 @@ func (p *listParser) setDefault(value string) {
 		p.fatal("%%default: %s", problem)
 		return
 	}
+	// An exception must not have options such as action on its own line, but it may follow a %default that has them.
 	o.hasVerdictOption = false
 	p.defaults = o
 }

@@ -93,6 +93,7 @@ func unescape(text string) (plain, problem string) {
 		case '*', '|':
 			return "", fmt.Sprintf(`%c inside %.40q: it has a meaning only at the start or end of a word; for the character itself write \%c`, c, text, c)
 		case '=':
+			// Refuse only what looks like an option after a space, as in "idiot severity=3".
 			before := text[:i]
 			if name := before[strings.LastIndexByte(before, ' ')+1:]; len(name) < i && slices.Contains(optionNames, name) {
 				return "", fmt.Sprintf(`%s= inside %.40q: options need a tab before them; if it is part of the word, write \=`, name, text)
@@ -155,10 +156,10 @@ var unspaced = []*unicode.RangeTable{
 	unicode.Tai_Le, unicode.New_Tai_Lue, unicode.Tai_Tham, unicode.Tai_Viet, unicode.Balinese, unicode.Javanese,
 }
 
-// sameWord returns a key that is equal for words that a list may have only once: composed
+// duplicateKey returns a key that is equal for words that a list may have only once: composed
 // and in lower case. Other words that fold to the same are found when the filter is
 // compiled.
-func sameWord(word string) string {
+func duplicateKey(word string) string {
 	for i := range len(word) {
 		if word[i] >= utf8.RuneSelf {
 			return strings.ToLower(norm.NFC.String(word))

@@ -16,6 +16,7 @@ func AppendList(dst []byte, l *List) []byte {
 		dst = append(append(append(dst, "%license "...), l.License...), '\n')
 	}
 
+	// base has the built-in options, to which each %default line is relative. fallback has those of the last such line.
 	base := Entry{Severity: builtin.severity, Action: builtin.action, Language: l.Language}
 	fallback := base
 	for i := range l.Entries {

@@ -66,6 +66,7 @@ func (b *builder) add(entry uint32, p pattern, e *Entry) {
 	b.letterRuns = append(b.letterRuns, p.letterRuns...)
 }
 
+// build makes a matcher with the named engine. If name is empty, the size of the list selects the engine.
 func (b *builder) build(name string, r *rules, c *classes) (matcher, error) {
 	m := matcher{count: len(b.entry) + len(b.symbols)}
 	var err error
@@ -85,6 +86,7 @@ func (b *builder) build(name string, r *rules, c *classes) (matcher, error) {
 		err = fmt.Errorf("engine %.40q: use %s, %s, or none to choose by size", name, folded, cloudflare)
 	}
 
+	// place stores the patterns in the engine's order. After that, the engine's own index of them can be freed.
 	switch {
 	case err != nil:
 		return matcher{}, err
@@ -99,7 +101,7 @@ func (b *builder) build(name string, r *rules, c *classes) (matcher, error) {
 	}
 
 	m.engine.rules = r
-	m.engine.sound = c != &folds
+	m.engine.sound = c != &folds // the only other classes are the pinyin syllables
 	return m, nil
 }
 
@@ -194,8 +196,8 @@ func (m *matcher) collect(dst []Span, text []byte, options matchOptions) (_ []Sp
 	return m.symbols.collect(dst, text, options), true
 }
 
-// read is collect for one reading of the text. greek says that the text may have a
-// capital that indexGreekCapital finds.
+// read appends the matches of the words that have letters. greek says that the text may have a Greek capital that looks
+// like a Latin letter, and so needs another scan (see greek.go). ok is false if the text must be composed first.
 func (m *matcher) read(dst []Span, text []byte, options matchOptions) (_ []Span, greek, ok bool) {
 	if options.composable != 0 && len(text) > shortText {
 		if uncomposed(text, options.composable) {
@@ -220,7 +222,7 @@ func (m *matcher) read(dst []Span, text []byte, options matchOptions) (_ []Span,
 	return dst, seen&seenGreek != 0, true
 }
 
-// pass scans the text once.
+// pass scans the text once and appends the matches. ok is false if the text must be composed first.
 func (m *matcher) pass(dst []Span, s *scanner, options matchOptions) (_ []Span, ok bool) {
 	if m.small != nil {
 		return m.passSmall(dst, s, options)

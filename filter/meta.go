@@ -19,8 +19,8 @@ type rules struct {
 type meta struct {
 	at             uint32 // offset in rules.text
 	line           uint32
-	size           uint16
-	kind           uint16
+	size           uint16 // length of the word in bytes
+	kind           uint16 // index in rules.kinds
 	action         Action
 	severity       uint8
 	match          Match
@@ -29,6 +29,7 @@ type meta struct {
 	ignoreAlphabet bool
 }
 
+// The bits of meta.flags. The first four are the fields Left, Right, Allow and Strict of an Entry.
 const (
 	metaLeft = 1 << iota
 	metaRight
@@ -107,6 +108,7 @@ func flagIf(on bool, flag uint8) uint8 {
 
 // word returns an entry's word in the form in which texts are scanned.
 func (r *rules) word(i uint32) string {
+	// The composed form is stored last, so it ends where the next entry begins.
 	end := len(r.text)
 	if int(i)+1 < len(r.meta) {
 		end = int(r.meta[i+1].at)

@@ -28,6 +28,7 @@ type letterRun struct {
 	flags  uint8
 }
 
+// The bits of letterRun.flags.
 const (
 	startsRun   = 1 << iota // the first letter run of its class run
 	exactCount              // for digits: the text must have exactly as many
@@ -42,7 +43,7 @@ const (
 // A gap holds the symbols that the listed word itself has before one of its class runs,
 // or after the last one.
 type gap struct {
-	run     uint16
+	run     uint16 // index of the class run that follows the gap
 	symbols string // as written, without spaces; empty if there are only spaces
 	size    uint8  // number of runes, spaces included
 }
@@ -125,7 +126,7 @@ func (p *pattern) classes() (list []uint16) {
 
 func (p *pattern) classRuns() (n int) {
 	for i := range p.letterRuns {
-		n += int(p.letterRuns[i].flags & startsRun)
+		n += int(p.letterRuns[i].flags & startsRun) // startsRun is 1
 	}
 	return n
 }
@@ -135,6 +136,7 @@ func (p *pattern) add(folded rune, gapSize int, symbols string) {
 	c := fold.Coarse(folded)
 	last := len(p.letterRuns) - 1
 	sameClass := last >= 0 && p.letterRuns[last].class == c
+	// Record a gap before a new class run. Spaces before the word's first letter are not a gap, but symbols are.
 	if !sameClass && gapSize > 0 && (last >= 0 || symbols != "") {
 		p.gaps = append(p.gaps, gap{uint16(p.classRuns()), symbols, uint8(min(gapSize, 255))})
 	}

@@ -103,6 +103,7 @@ const midWord = 0xa5a5a5a5a5a5a5a5
 // headHash returns the index in heads and the bits that a head sets there.
 func headHash(head uint64) (word, bits uint64) {
 	h := head * spread64
+	// The top bits of the hash select a 64-bit word, and three other groups of six bits each select a bit in it.
 	return h >> (64 - maxHeads + 6), 1<<(h>>26&63) | 1<<(h>>32&63) | 1<<(h>>38&63)
 }
 
@@ -189,10 +190,13 @@ func bucketOf(s []uint16) int {
 
 func (p *prefilter) bytes() int { return 8 * (len(p.table) + len(p.heads)) }
 
-// run reads classes and returns at which of them a word may begin. last is the class
-// before them. The result has the first class in the highest bit; bit 0 is for the class
-// that is reach-1 before the last. run has no branches, so the processor can overlap the
-// table look-ups. It is not inlined, so that all its variables stay in registers.
+// run feeds classes to the automaton. last is the class before them, and state is the second result of the previous call.
+//
+// starts has a bit for each letter at which a word may begin, with earlier letters in higher bits. The automaton must
+// read ahead to decide, so bit 0 is for the letter that is reach-1 places before the final one.
+//
+// run has no branches, so the processor can overlap the table look-ups. It is not inlined, so that all its variables
+// stay in registers.
 //
 //go:noinline
 func (p *prefilter) run(class []uint16, last uint16, state uint64) (starts uint64, _ uint64) {

@@ -26,6 +26,7 @@ func splitByPunctuation(found []byte, word string) bool {
 		case kind == fold.Invisible:
 		case fold.Fine(r) == 0:
 			gap = true
+			// Dots in a row count as an ellipsis.
 			if mark == '.' && r == '.' && last == '.' {
 				mark = '…'
 			} else if mark == 0 && kind != fold.Space && !encloses(r) {
@@ -48,6 +49,7 @@ func splitByPunctuation(found []byte, word string) bool {
 		}
 	}
 
+	// Several breaks without any joined pair mean that every letter is set apart, which is a disguise.
 	return breaks > 0 && others == 0 && (joined > 0 || breaks == 1) &&
 		breaks > strings.Count(word, " ") // a text may have punctuation for the spaces of a phrase
 }

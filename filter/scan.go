@@ -11,11 +11,11 @@ import (
 type scanner struct {
 	e    *engine
 	text []byte
-	bmp  *[1 << 16]uint16
-	at   int    // next byte to fold
-	n    int    // letters in the window
-	end  bool   // this window is the last one
-	seen uint64 // rare characters in the text so far; see the bits below
+	bmp  *[1 << 16]uint16 // the class of each rune up to U+FFFF: either e.plain or e.leet
+	at   int              // next byte to fold
+	n    int              // letters in the window
+	end  bool             // this window is the last one
+	seen uint64           // rare characters in the text so far; see the bits below
 
 	state  uint64 // state of the prefilter
 	starts uint64 // bit i: a sequence may begin at letter i of the window
@@ -130,6 +130,7 @@ func (s *scanner) fold() {
 			var c uint32
 			size := 1
 			if w&0x80 == 0 {
+				// The table has the class in its low 16 bits, and seenLeet above them.
 				c = ascii[w&0x7f]
 				seen |= uint64(c)
 				c &= 0xffff
@@ -155,7 +156,7 @@ func (s *scanner) fold() {
 
 		// Read one character of another size, or one of the last in the text.
 		k, size := uint16(0), 1
-		if w := endOf(text, at); w&0x80 == 0 {
+		if w := peekThreeBytes(text, at); w&0x80 == 0 {
 			seen |= uint64(ascii[w&0x7f])
 			k = uint16(ascii[w&0x7f])
 		} else if threeBytes(w) {
@@ -192,8 +193,8 @@ func threeBytes(w uint32) bool { return w&0xc0c0f0 == 0x8080e0 && w&0x200f != 0 
 
 func threeByteRune(w uint32) uint16 { return uint16(w<<12 | w>>2&0xfc0 | w>>16&0x3f) }
 
-// endOf returns the next bytes of a text (up to three), padded with zeros.
-func endOf(text []byte, at int) uint32 {
+// peekThreeBytes returns the next bytes of a text (up to three), padded with zeros. The first one is the lowest.
+func peekThreeBytes(text []byte, at int) uint32 {
 	switch rest := text[at:]; len(rest) {
 	case 1:
 		return uint32(rest[0])

@@ -15,7 +15,7 @@ import (
 const (
 	// MaxSmallWords is the maximum if this engine is selected by name: about 70 MB.
 	MaxSmallWords = 2000
-	// smallLetters is the largest list for which Compile selects this engine. Up to there
+	// smallLetters is the most letters, in all words together, for which Compile selects this engine. Up to there
 	// it is about as fast as the folded one, and takes at most 200 kB: see
 	// BenchmarkSmallLists.
 	smallLetters = 32
@@ -28,6 +28,7 @@ const (
 // written as one byte, so a letter of any script costs one node. The library reports which
 // words occur in the folded text; then bytes.Index finds where. Its method Match is not
 // used, because it writes to the matcher.
+// A class is the number that all characters which fold alike share. A sequence is the classes of one listed word.
 type smallEngine struct {
 	ac     *ahocorasick.Matcher
 	words  [][]byte
@@ -47,6 +48,7 @@ func numberClasses(sequences [][]uint16) []byte {
 		return []byte{0}
 	}
 
+	// One extra element after the highest class stays 0. appendClasses uses it for all classes beyond the table.
 	byteOf := make([]byte, int(classes[len(classes)-1])+2)
 	for i, c := range classes {
 		byteOf[c] = byte(i%255 + 1)
@@ -118,10 +120,13 @@ type place struct {
 
 var foldedTexts = sync.Pool{New: func() any { return new(foldedText) }}
 
-// passSmall is pass for the cloudflare engine.
+// passSmall scans the text once with the cloudflare engine, and appends the verified matches to dst. ok is false if the
+// text has letters that must be composed first (see compose.go). The caller then composes it and scans again.
 func (m *matcher) passSmall(dst []Span, s *scanner, options matchOptions) (_ []Span, ok bool) {
+	// fold reads the next window of letters into s.class[carried:s.n]. Most messages fit into one window and have no
+	// listed word, so they are ruled out here without a pooled buffer.
 	s.fold()
-	if s.at >= len(s.text) && s.seen&options.composable == 0 { // most messages fit into one window, and have no word
+	if s.at >= len(s.text) && s.seen&options.composable == 0 {
 		var buffer [window]byte
 		if !m.small.ac.Contains(m.small.appendClasses(buffer[:0], s.class[carried:s.n])) {
 			return dst, true
@@ -140,6 +145,7 @@ func (m *matcher) passSmall(dst []Span, s *scanner, options matchOptions) (_ []S
 		if s.at >= len(s.text) {
 			break
 		}
+		// fold counts a repeated letter once, so it needs the last class of the previous window.
 		s.class[carried-1] = s.class[s.n-1]
 		s.fold()
 	}

@@ -43,6 +43,7 @@ const noSyllable = 1<<10 - 1
 var syllables = sync.OnceValue(func() *classes {
 	var table [1 << 16]uint16
 	classOf := func(r rune) uint16 {
+		// Characters that are not letters have no syllable. They get class 0, which the scan skips.
 		if s := fold.Syllable(r); s != 0 || fold.Coarse(r) == 0 || fold.LeetSymbol(r) {
 			return s
 		}

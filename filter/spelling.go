@@ -14,8 +14,8 @@ import (
 // So a verified match of a Normal entry is compared with the word as the list has it. This
 // runs only for matches, so it costs other texts nothing.
 
-// maxPadding is how many bytes a match of ordinary writing may be longer than twice the
-// word. A longer one is a disguise, and is not read again.
+// maxPadding limits the length of ordinary writing. A match with more than 2*len(word)+maxPadding bytes
+// is taken for a disguise without further checks.
 const maxPadding = 24
 
 // spelled reports whether a verified match counts for an entry with these flags.
@@ -31,6 +31,7 @@ func (e *engine) spelled(text []byte, start, end int32, flags uint8, entry uint3
 		return true
 	}
 
+	// checkUnmarked only modifies checkMarks, so by itself it is no reason to call otherWord.
 	if m.letters.checks&^checkUnmarked != 0 && m.letters.otherWord(text, int(start), int(end), word) {
 		return false
 	}
@@ -101,8 +102,8 @@ var hints = func() (h [256]uint8) {
 	return h
 }()
 
-// inCapitals reports whether a text differs from a word only in the case of ASCII letters.
-func inCapitals(text []byte, word string) bool {
+// equalFoldASCII reports whether a text equals a word, ignoring the case of ASCII letters.
+func equalFoldASCII(text []byte, word string) bool {
 	if len(text) != len(word) {
 		return false
 	}
@@ -171,5 +172,5 @@ func isNumberWithUnit(found []byte, word string) bool {
 	unit := found[digits:]
 	first, rest := nextRune(unit)
 	return fold.KindOf(first) == fold.Ideograph || len(rest) == 0 ||
-		slices.ContainsFunc(units, func(u string) bool { return inCapitals(unit, u) })
+		slices.ContainsFunc(units, func(u string) bool { return equalFoldASCII(unit, u) })
 }

@@ -93,6 +93,7 @@ func (w *symbolWord) matchRest(text []byte, at int) (end int, ok bool) {
 			}
 			r, size := utf8.DecodeRune(text[at:])
 			at += size
+			// Invalid UTF-8 decodes as RuneError with size 1. It must not match a real U+FFFD in the word.
 			if r == want && (r != utf8.RuneError || size > 1) {
 				break
 			}

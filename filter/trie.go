@@ -49,7 +49,7 @@ type node struct { // 16 bytes
 
 type singleClass struct {
 	class uint16
-	term  uint32
+	term  uint32 // number of the sequence; unlike in node.term, 1 is not added
 }
 
 // A pendingNode is a node whose label and children are not built yet.

@@ -50,7 +50,7 @@ type classRun struct {
 type reader struct {
 	e        *engine
 	text     []byte
-	bmp      *[1 << 16]uint16
+	bmp      *[1 << 16]uint16 // the class of each rune up to U+FFFF; class 0 is skipped
 	at       int
 	gap      gapContent // skipped since the last letter
 	gapStart int32      // end of the letter before the gap
@@ -115,6 +115,7 @@ func (rd *reader) fill(out *classRun) {
 }
 
 // skip adds the next character, of size bytes, to the current gap.
+// The counts stop growing above what any word allows, so that they cannot overflow.
 func (rd *reader) skip(size int) {
 	r, _ := utf8.DecodeRune(rd.text[rd.at:])
 	switch fold.KindOf(r) {
@@ -218,6 +219,7 @@ func (m *match) verify(text []byte, bmp *[1 << 16]uint16, at int32) (Span, bool)
 		case !textGap.canCross(0):
 			return Span{}, false
 		case wordRuns[0].flags&previousFlags&spacedOut != 0:
+			// Spaces matter only if the letters on both sides are of scripts that put spaces between words.
 			m.spacing.add(textGap)
 		}
 		previousFlags = wordRuns[0].flags
@@ -247,6 +249,7 @@ func popRun(letterRuns *[]letterRun) []letterRun {
 // the pattern.
 func (m *match) recordLetters(wordRuns []letterRun, letters []letter) {
 	for i := range letters {
+		// Do not count a space if the listed word itself has a gap inside this class run, as in "big gun".
 		if i > 0 && wordRuns[0].flags&spacedOut != 0 && !(letters[i].gap.space && hasInterior(wordRuns)) {
 			m.spacing.add(letters[i].gap)
 		}

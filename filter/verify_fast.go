@@ -48,8 +48,8 @@ func (e *engine) verifyFast(text []byte, bmp *[1 << 16]uint16, start int32, p pa
 	}
 
 	// Otherwise read one letter run at a time, with gaps, repeats and look-alikes.
-	var classRuns uint16
-	var previousFlags uint8
+	var classRuns uint16    // how many class runs of the word have begun
+	var previousFlags uint8 // the flags of the previous letter run
 	ok := true
 	failure := rejected // the outcome if the end or the spelling is wrong
 	for i := range letterRuns {
@@ -120,10 +120,11 @@ func singleLetterStart(letterRuns []letterRun) bool {
 	return letterRuns[0].count == 1 && letterRuns[1].flags&startsRun != 0
 }
 
+// A fastReader also collects what decides whether a match reads as a word.
 type fastReader struct {
 	reader
-	spaces  spacing
-	genuine bool
+	spaces  spacing // the gaps so far, with and without a space
+	genuine bool    // at least one letter is not a digit or symbol that stands for a letter
 }
 
 // accept consumes the letter r if it may stand for the letter of run.
@@ -176,9 +177,9 @@ func (rd *fastReader) readRest(run *letterRun, whole bool) (n int) {
 	return n
 }
 
-// verifyExact is verifyFast for letters with nothing between them that are written like
-// the word, or in capitals. The caller must check whether the last class run continues.
-// same says that no letter is a variant.
+// verifyExact reports whether the text has the word's letters at a byte offset, with no gaps or extra repeats, and
+// returns where they end. same says that they differ from the folded word at most in ASCII case. If ok is false,
+// the slower checks may still find a match. The caller must check whether the last class run continues.
 func (e *engine) verifyExact(text []byte, bmp *[1 << 16]uint16, at int, letterRuns []letterRun) (end int, same, ok bool) {
 	var classRuns uint8
 	same = true

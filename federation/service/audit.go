@@ -135,6 +135,7 @@ func ReadAudit(ctx context.Context, core rpc.OperatorClient, state *rpc.ControlS
 
 // shardsEver returns all shards that have ever held a room.
 func shardsEver(state *rpc.ControlState, room string) []uint32 {
+	// Start at the shard that the room's name had before any reshard, then follow each reshard that moved it.
 	shard, ok := rpc.ShardOf(&rpc.ControlState{Routes: &rpc.Routes{First: rpc.FirstShards(state)}}, room)
 	if !ok {
 		return nil
@@ -152,7 +153,8 @@ func shardsEver(state *rpc.ControlState, room string) []uint32 {
 	return shards
 }
 
-// startOfMillisecond returns the place of the first record that has the time of record i.
+// startOfMillisecond returns the index of the first record that has the time of record i.
+// If i is out of range, it is returned unchanged.
 func startOfMillisecond(records []*rpc.AuditRecord, i int) int {
 	for i > 0 && i < len(records) && records[i-1].GetTimeMs() == records[i].GetTimeMs() {
 		i--
@@ -163,7 +165,8 @@ func startOfMillisecond(records []*rpc.AuditRecord, i int) int {
 // shortActor returns the person behind an actor, or else the name of the process.
 // For example, "spiffe://barrage/prod/federation/eu-1/admin" becomes "admin".
 func shortActor(actor string) string {
-	actor, _, _ = strings.Cut(actor, ", who ") // a decision about the level
+	// A decision about the cluster's level is appended to the actor, as in "olga, who holds the level at 2".
+	actor, _, _ = strings.Cut(actor, ", who ")
 	rest, ok := strings.CutPrefix(actor, "spiffe://barrage/")
 	if !ok {
 		return actor

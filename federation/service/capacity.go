@@ -14,7 +14,7 @@ import (
 // forecastStale is the age from which a report is out of date: several in a row are missing.
 const forecastStale = 30 * time.Second
 
-// RegionCapacity compares a region's load with its forecast and with the room elsewhere.
+// RegionCapacity compares a region's load with its forecast and with the spare capacity of the other regions.
 type RegionCapacity struct {
 	Name       string            `json:"name"`
 	State      string            `json:"state" enum:"state"`
@@ -36,6 +36,7 @@ type PredictorReport struct {
 
 // Capacity describes all regions. Of several copies of a forecast, it uses the newest.
 func Capacity(view *region.View, copies []*rpc.Forecast) []RegionCapacity {
+	// Sort the newest copy of each cluster first. The loop below keeps only the first one that it sees.
 	copies = slices.SortedFunc(slices.Values(copies), func(a, b *rpc.Forecast) int {
 		return cmp.Or(cmp.Compare(a.GetCluster(), b.GetCluster()), cmp.Compare(a.GetAgeMs(), b.GetAgeMs()))
 	})

@@ -71,13 +71,14 @@ func CheckDrillReady(st *rpc.ClusterStatusResponse) error {
 
 // CheckRoom returns a conflict if the drill would cut off a region whose clients do not fit into the
 // others. An unknown region and a cluster without other edges are left to core, which rejects them.
+// "Room" means spare capacity here, not a chat room.
 func (d Drill) CheckRoom(state *rpc.ControlState) error {
 	hasEdges := slices.ContainsFunc(state.GetEdges(), func(e *rpc.Edge) bool { return e.GetRegion() == d.Name })
 	if d.Part != rpc.PartRegion || d.Force || !hasEdges {
 		return nil
 	}
-	if b := headroom.New(state).Without(d.Name); b.Edges > 0 && b.Missing() > 0 {
-		return conflictf(NoRoom, "losing region %s would lock clients out: %s", d.Name, region.DescribeBalance(b))
+	if balance := headroom.New(state).Without(d.Name); balance.Edges > 0 && balance.Missing() > 0 {
+		return conflictf(NoRoom, "losing region %s would lock clients out: %s", d.Name, region.DescribeBalance(balance))
 	}
 	return nil
 }
@@ -94,7 +95,8 @@ func StartDrill(ctx context.Context, core rpc.OperatorClient, d Drill) (id uint6
 
 // EndDrill ends a partition or a slow link early. It is not an error if the drill has just ended.
 func EndDrill(ctx context.Context, core rpc.OperatorClient, d Drill) error {
-	end := &rpc.Drill{Part: d.Part, Name: d.Name, Other: d.Other} // without a duration
+	// Core has no separate call for this: starting the same drill without a duration ends it.
+	end := &rpc.Drill{Part: d.Part, Name: d.Name, Other: d.Other}
 	if !rpc.IsLinkDrill(end) {
 		return conflictf(DrillIsolated, "%s %s is off the network, so it cannot be told to return", d.Part, d.Name)
 	}

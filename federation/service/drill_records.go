@@ -72,6 +72,8 @@ func ListDrills(ctx context.Context, core rpc.OperatorClient, now time.Time) ([]
 	return list, nil
 }
 
+// ofDrillRecord merges the reports about a drill into one record. Without any report, the verdict is pending at first,
+// and becomes unknown once a report is overdue.
 func ofDrillRecord(stored *rpc.DrillRecord, now time.Time) DrillRecord {
 	d := stored.GetDrill()
 	r := DrillRecord{

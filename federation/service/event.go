@@ -131,7 +131,8 @@ func RemoveEvent(ctx context.Context, core rpc.OperatorClient, name string) erro
 	return eventError(core.DropAnnouncement(ctx, &rpc.RemoveAnnouncement{Name: name}))
 }
 
-// eventError is callError for a call that older core nodes do not have.
+// eventError returns the error or the refusal of a call that changes an event. Older core nodes lack these calls,
+// which is reported as the conflict LevelTooLow.
 func eventError(res *rpc.ControlResult, err error) error {
 	if status.Code(err) == codes.Unimplemented {
 		return conflictf(LevelTooLow, "announced events need level %d of the cluster", rpc.LevelAnnouncements)

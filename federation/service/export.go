@@ -16,7 +16,8 @@ import (
 // exportPageBytes bounds the records of one page of an export, as on an edge.
 const exportPageBytes = 128 << 10
 
-// ExportPages returns the source of an export. timeout limits the wait for one page.
+// ExportPages returns a function that reads one page of a room's history from core, for an export.
+// timeout limits the wait for each page.
 func ExportPages(core rpc.OperatorClient, timeout time.Duration) export.Read {
 	return func(ctx context.Context, h *wire.History) (*wire.Messages, error) {
 		req := &rpc.HistoryRequest{Room: h.GetRoom(), From: h.GetFrom(), TimeMs: h.GetTimeMs(), Limit: protocol.MaxHistory, MaxBytes: exportPageBytes, Export: true}
@@ -40,6 +41,7 @@ func ExportPages(core rpc.OperatorClient, timeout time.Duration) export.Read {
 		case code != protocol.OK:
 			return nil, &protocol.Error{Code: code, Message: fmt.Sprintf("core cannot read the history of room %s: %s", req.Room, code.Name())}
 		case req.TimeMs != 0 && page.GetTimeSeq() == 0:
+			// An older core node ignores TimeMs, so it does not say which seq belongs to that time.
 			return nil, protocol.Errorf(protocol.Unsupported, "history can be read by time once the core nodes are upgraded")
 		}
 

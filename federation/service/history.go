@@ -71,14 +71,14 @@ type History struct {
 	More     bool      `json:"more" doc:"the limit has left messages out: later ones if from or time_ms was given, otherwise earlier ones"`
 }
 
-// ReadHistory reads up to limit messages from the seq from on, or from the time timeMS on, or the newest ones if both are 0.
+// ReadHistory reads up to limit messages. It starts at fromSeq or at timeMS. If both are 0, it reads the newest messages.
 // A refusal of core is a *protocol.Error.
-func ReadHistory(ctx context.Context, core rpc.OperatorClient, room string, from, timeMS uint64, limit uint32) (*History, error) {
-	req := &rpc.HistoryRequest{Room: room, From: from, TimeMs: timeMS, Reverse: from == 0 && timeMS == 0}
+func ReadHistory(ctx context.Context, core rpc.OperatorClient, room string, fromSeq, timeMS uint64, limit uint32) (*History, error) {
+	req := &rpc.HistoryRequest{Room: room, From: fromSeq, TimeMs: timeMS, Reverse: fromSeq == 0 && timeMS == 0}
 	out := &History{More: true}
 	var pages [][]Message
-	for left := int(limit); left > 0 && out.More; {
-		req.Limit = uint32(min(left, protocol.MaxHistory))
+	for remaining := int(limit); remaining > 0 && out.More; {
+		req.Limit = uint32(min(remaining, protocol.MaxHistory))
 		page, err := core.RoomHistory(ctx, req)
 		if err != nil {
 			return nil, err
@@ -95,6 +95,7 @@ func ReadHistory(ctx context.Context, core rpc.OperatorClient, room string, from
 			return nil, protocol.Errorf(code, "room %s: the history has messages %d to %d", room, out.First, out.Head)
 		}
 		if req.TimeMs != 0 && page.GetTimeSeq() == 0 {
+			// An older core node ignores TimeMs, so it does not say which seq belongs to that time.
 			return nil, protocol.Errorf(protocol.Unsupported, "history can be read by time once the core nodes are upgraded; until then, read from a seq")
 		}
 		if protocol.CRC(page.GetRecords()) != page.GetCrc() {
@@ -109,7 +110,7 @@ func ReadHistory(ctx context.Context, core rpc.OperatorClient, room string, from
 			break
 		}
 		pages = append(pages, messages)
-		left -= len(messages)
+		remaining -= len(messages)
 
 		// Later pages continue by seq, within the same epoch.
 		req.Epoch = page.GetEpoch()

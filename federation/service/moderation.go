@@ -152,6 +152,7 @@ func OfModeration(room string, m *rpc.Moderation) Moderation {
 // NoteOn returns a remark on a moderation of a room that does not exist, or "". Such a
 // moderation works, but the room's name may be mistyped.
 func NoteOn(room string, res *rpc.Result) string {
+	// An epoch or a review item in the result shows that the name is in use.
 	if rpc.IsPattern(room) || res.GetEpoch() != 0 || res.GetItem() != nil {
 		return ""
 	}

@@ -120,6 +120,7 @@ func placedShards(st *rpc.ClusterStatusResponse) map[uint32]PlacedShard {
 	return all
 }
 
+// add appends a shard to the placement's details, and updates Survives, AtHome and Waiting.
 func (v *Placement) add(state *rpc.ControlState, s PlacedShard) {
 	v.Details = append(v.Details, s)
 

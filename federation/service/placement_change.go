@@ -7,7 +7,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// AddPlacement is SetPlacement for a placement that state does not have yet. It sets change.Create.
+// AddPlacement creates a placement, or returns a conflict if state already has one of that name. It sets change.Create.
+// If the change has room patterns, the plan describes their effect on rooms.
 func AddPlacement(ctx context.Context, core rpc.OperatorClient, state *rpc.ControlState, change *rpc.ChangePlacement) (*rpc.PolicyPlan, error) {
 	if rpc.FindPlacement(state, change.GetName()) != nil {
 		return nil, conflictf(PlacementExists, "there is already a placement %s", change.GetName())
@@ -16,8 +17,8 @@ func AddPlacement(ctx context.Context, core rpc.OperatorClient, state *rpc.Contr
 	return SetPlacement(ctx, core, change)
 }
 
-// SetPlacement changes a placement. If the change has room patterns, it returns their effect, also
-// with the conflict Unconfirmed.
+// SetPlacement changes a placement. If the change has room patterns, the plan describes their effect on rooms.
+// The plan is also returned if the error is the conflict Unconfirmed, so that the caller can show what would be lost.
 func SetPlacement(ctx context.Context, core rpc.OperatorClient, change *rpc.ChangePlacement) (*rpc.PolicyPlan, error) {
 	if change.GetRooms() != nil { // older core nodes would ignore them
 		st, err := core.ClusterStatus(ctx, &rpc.StatusRequest{})
@@ -60,6 +61,7 @@ func PauseMoves(ctx context.Context, core rpc.OperatorClient, paused bool) error
 func HasChange(state *rpc.ControlState, c *rpc.ChangePlacement) bool {
 	p := rpc.FindPlacement(state, c.GetName())
 	if p == nil || c.GetRemove() {
+		// An empty state, which has no cluster name, lacks every placement. That does not prove the removal.
 		return p == nil && c.GetRemove() && state.GetCluster() != ""
 	}
 
@@ -76,13 +78,14 @@ func HasChange(state *rpc.ControlState, c *rpc.ChangePlacement) bool {
 
 func has[T comparable](wanted *T, current T) bool { return wanted == nil || *wanted == current }
 
-// Splits counts how often a shard has been split in two, or is about to be.
+// Splits returns how often a shard has been split in two, and whether another split is requested or planned.
 func Splits(state *rpc.ControlState, shard uint32) (done int, pending bool) {
-	halves := func(c *rpc.Cut) bool { return c.GetFrom() == shard && c.GetShare() != 0 }
+	// A reshard with a Share moves a fraction of the names, chosen by hash. The others move names by their patterns.
+	isSplit := func(c *rpc.Cut) bool { return c.GetFrom() == shard && c.GetShare() != 0 }
 	for _, c := range state.GetRoutes().GetCuts() {
-		if halves(c) {
+		if isSplit(c) {
 			done++
 		}
 	}
-	return done, slices.Contains(state.GetLayout().GetSplits(), shard) || halves(state.GetLayout().GetPlanned().GetCut())
+	return done, slices.Contains(state.GetLayout().GetSplits(), shard) || isSplit(state.GetLayout().GetPlanned().GetCut())
 }

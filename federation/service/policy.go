@@ -38,7 +38,8 @@ func (s *Size) UnmarshalJSON(b []byte) error { return json.Unmarshal(b, (*uint64
 // SpamRule is a rule of a policy against spam. Zero means the rule's default.
 type SpamRule = roomjson.SpamRule
 
-// OfPolicy returns a policy as it is shown.
+// OfPolicy converts a policy from protobuf to the form that files and JSON use. Fields are matched by name:
+// the JSON name of each field of Policy is also the name of its protobuf field.
 func OfPolicy(p *rpc.Policy) *Policy {
 	v := &Policy{}
 	m := p.ProtoReflect()

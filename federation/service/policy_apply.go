@@ -15,7 +15,8 @@ import (
 // applyAttempts bounds how often ApplyPolicies starts again because someone else has changed the table.
 const applyAttempts = 5
 
-// ApplyPolicies is SetPolicies, but keeps the policies whose patterns the change does not name.
+// ApplyPolicies adds or replaces the given policies, and keeps those with other patterns. If somebody else changes the
+// table meanwhile, it tries again, unless the change requires a specific version.
 func ApplyPolicies(ctx context.Context, core rpc.OperatorClient, change PolicyChange) (PolicyResult, error) {
 	if len(change.Policies) == 0 || len(change.Policies) > rpc.MaxPolicies {
 		return PolicyResult{}, protocol.Errorf(protocol.BadArgument, "give 1 to %d policies to apply", rpc.MaxPolicies)
@@ -64,7 +65,8 @@ func applyOnce(ctx context.Context, core rpc.OperatorClient, change PolicyChange
 func mergePolicies(table, policies []*rpc.Policy) []*rpc.Policy {
 	merged := slices.Clone(table)
 	for _, policy := range policies {
-		// Only a star matches a star, so a pattern covers another one exactly if it matches its text.
+		// Match the new pattern as if it were a room's name. For example, "live:*" matches the text "live:eu:*", and
+		// so covers all of its rooms. This works because only a wildcard can match the "*" in that text.
 		position := slices.Index(merged, rpc.MatchPolicy(merged, policy.GetPattern()))
 		if position < 0 {
 			position = len(merged)

@@ -81,6 +81,7 @@ func putPolicies(ctx context.Context, core rpc.OperatorClient, change PolicyChan
 
 // checkPolicyLevel rejects fields that need a higher level. Older core nodes would store and ignore them.
 func checkPolicyLevel(ctx context.Context, core rpc.OperatorClient, policies []*rpc.Policy) error {
+	// Policies that are allowed at every level need no request for the cluster's level.
 	if rpc.PoliciesAllowed(0, policies) == nil {
 		return nil
 	}

@@ -82,7 +82,8 @@ func OfPlan(plan *rpc.PolicyPlan) *PolicyPlan {
 	return v
 }
 
-// planError is callError for a change that core rejects, with its plan, unless the loss is accepted.
+// planError returns the error or the refusal of a call. A refusal that comes with a plan means that the caller must
+// accept a loss first, so it becomes the conflict Unconfirmed.
 func planError(res *rpc.ControlResult, err error) error {
 	if res.GetCode() != 0 && res.GetPlan() != nil {
 		return &ConflictError{Unconfirmed, res.GetMessage()}

@@ -49,6 +49,7 @@ type KeyDifference struct {
 	To   string `json:"to,omitempty"`
 }
 
+// readVersions returns one version with its policies or, if version is nil, lists all versions. The result is never empty.
 func readVersions(ctx context.Context, core rpc.OperatorClient, version *uint64) ([]*rpc.PolicyVersion, error) {
 	res, err := core.GetPolicyVersions(ctx, &rpc.PolicyVersionsRequest{Version: version})
 	if err := cmp.Or(err, res.GetResult().Err()); err != nil {
@@ -86,25 +87,26 @@ func ReadPolicyVersion(ctx context.Context, core rpc.OperatorClient, version uin
 	return &rpc.Policies{Version: version, Policies: versions[0].GetPolicies()}, nil
 }
 
-// DiffPolicyVersions compares two stored versions. A nil to is the current one, and a nil from the one before to.
-func DiffPolicyVersions(ctx context.Context, core rpc.OperatorClient, from, to *uint64) (*PolicyDiff, error) {
+// DiffPolicyVersions compares two stored versions. toVersion defaults to the current version, and fromVersion to the
+// one before toVersion.
+func DiffPolicyVersions(ctx context.Context, core rpc.OperatorClient, fromVersion, toVersion *uint64) (*PolicyDiff, error) {
 	versions, err := readVersions(ctx, core, nil)
 	if err != nil {
 		return nil, err
 	}
-	next, err := ReadPolicyVersion(ctx, core, *cmp.Or(to, &versions[len(versions)-1].Version))
+	next, err := ReadPolicyVersion(ctx, core, *cmp.Or(toVersion, &versions[len(versions)-1].Version))
 	if err != nil {
 		return nil, err
 	}
 
-	if from == nil {
+	if fromVersion == nil {
 		i := slices.IndexFunc(versions, func(v *rpc.PolicyVersion) bool { return v.GetVersion() == next.GetVersion() })
 		if i < 1 {
 			return nil, protocol.Errorf(protocol.NotFound, "no version of the policies before %d is stored", next.GetVersion())
 		}
-		from = &versions[i-1].Version
+		fromVersion = &versions[i-1].Version
 	}
-	old, err := ReadPolicyVersion(ctx, core, *from)
+	old, err := ReadPolicyVersion(ctx, core, *fromVersion)
 	if err != nil {
 		return nil, err
 	}

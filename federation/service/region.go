@@ -16,8 +16,8 @@ import (
 type Region struct {
 	*region.Region
 
-	configured Endpoints // unlike Region.Endpoints, never those of its edges
-	outdated   string    // a process that cannot make a drain wait for room; empty: none
+	configured Endpoints // what an operator has set; unlike Region.Endpoints, it does not fall back to the edges' URLs
+	outdated   string    // names a process that is too old to make a drain wait for spare capacity; empty if there is none
 }
 
 // FindRegion returns a region of a view that was made from state.
@@ -33,6 +33,7 @@ func FindRegion(view *region.View, state *rpc.ControlState, name string) (Region
 }
 
 // withoutDrainQuota names an edge of a region, or a core node, that is too old to know drain quotas.
+// These quotas make a drain wait until the other regions have capacity. It returns "" if all processes know them.
 func withoutDrainQuota(state *rpc.ControlState, name string) string {
 	for _, e := range state.GetEdges() {
 		if e.GetRegion() == name && e.GetLevel() < rpc.LevelOverload {

@@ -100,6 +100,8 @@ func ReadReview(ctx context.Context, core rpc.OperatorClient, room, state, curso
 	return page, nil
 }
 
+// readFailure returns the error or the refusal of a read. If the core node is too old to have the call, the error
+// says that the cluster does not support room settings yet.
 func readFailure(refusal *rpc.Refusal, err error) error {
 	switch {
 	case status.Code(err) == codes.Unimplemented:

@@ -10,8 +10,15 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// sentences say what the actions of the audit log mean. {who} is the actor and {detail} the whole
-// detail; the other names are fields of a detail.
+// sentences has a template for each action of the audit log. The placeholders are:
+//
+//	{who}     the actor
+//	{detail}  the record's whole detail
+//	{head}    the detail up to the first ": "
+//	{name}    the first word of the detail
+//	{rest}    the duration, further fields and the reason, as in " for 10m: spam"
+//
+// {room}, {user}, {message} and {interval} are fields that parseDetail extracts.
 var sentences = map[string]string{
 	"mute":        "{who} muted {user} in {room}{rest}",
 	"unmute":      "{who} unmuted {user} in {room}{rest}",
@@ -78,6 +85,7 @@ var incarnation = regexp.MustCompile(`^(\S+) \([0-9a-f]+\)`)
 // summary returns a record as a sentence. Users' text in it is not escaped.
 func summary(r *rpc.AuditRecord) string {
 	who := shortActor(r.GetActor())
+	// A decision about the cluster's level is appended to the actor, as in "olga, who holds the level at 2".
 	if _, decision, ok := strings.Cut(r.GetActor(), ", who "); ok {
 		return who + " " + decision
 	}

@@ -91,6 +91,7 @@ func (c claims) merge(info claims, groupsClaim string) claims {
 		}
 	}
 
+	// As an exception, the groups in userinfo win if the token's claim is missing or empty.
 	if groups := info.find(groupsClaim); groups != nil && len(c.texts(groupsClaim)) == 0 {
 		c[groupsClaim] = groups
 	}
@@ -138,6 +139,7 @@ func (c claims) noRole(user, claim string) error {
 		p.Message = fmt.Sprintf("you are signed in as %s, but the identity provider does not say that your e-mail address is verified", user)
 		p.Hint = "verify the address there; an operator can have it send email_verified, or set oidc.groups_claim to sub"
 	case c.find("_claim_names."+claim) != nil:
+		// _claim_names lists the claims that must be fetched from elsewhere (OpenID Connect Core 1.0, section 5.6.2).
 		p.Message = fmt.Sprintf("you are signed in as %s, but the identity provider left your groups out, as some do if there are many", user)
 		p.Hint = "an operator can have it send only the groups that are assigned to this application"
 	default:

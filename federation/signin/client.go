@@ -46,6 +46,8 @@ func newClient(cfg Config, log *slog.Logger) (*client, error) {
 		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, DisableKeepAlives: true, ForceAttemptHTTP2: true},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
+
+	// Read the secret once now, so that a wrong file is reported at startup and not at the first sign-in.
 	_, err := c.secret()
 	return c, err
 }
@@ -170,10 +172,10 @@ func (c *client) redeem(ctx context.Context, provider *endpoints, in *finishIn) 
 	return &issued, c.call(ctx, provider.Token, authorization, form, &issued)
 }
 
-// call is fetch for a response in JSON.
-func (c *client) call(ctx context.Context, address, authorization string, form url.Values, into any) error {
+// call posts a form, or gets the address if form is nil, and decodes the JSON response into result.
+func (c *client) call(ctx context.Context, address, authorization string, form url.Values, result any) error {
 	body, err := c.fetch(ctx, address, authorization, form)
-	if err == nil && json.Unmarshal(body, into) != nil {
+	if err == nil && json.Unmarshal(body, result) != nil {
 		return unavailable("the identity provider's answer from %s is not the expected JSON", address)
 	}
 	return err
@@ -207,9 +209,9 @@ func (c *client) fetch(ctx context.Context, address, authorization string, form 
 		return body, nil
 	}
 
-	var why claims
-	if res.StatusCode < http.StatusInternalServerError && json.Unmarshal(body, &why) == nil && why.text("error") != "" {
-		return nil, refused("the identity provider refused a request to %s: %.80q, %.300q", address, why.text("error"), why.text("error_description"))
+	var errorBody claims
+	if res.StatusCode < http.StatusInternalServerError && json.Unmarshal(body, &errorBody) == nil && errorBody.text("error") != "" {
+		return nil, refused("the identity provider refused a request to %s: %.80q, %.300q", address, errorBody.text("error"), errorBody.text("error_description"))
 	}
 	return nil, unavailable("the identity provider answered %d at %s", res.StatusCode, address)
 }

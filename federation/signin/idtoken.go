@@ -25,7 +25,7 @@ func (c *client) fetchKeys(ctx context.Context, p *endpoints) (keySet, error) {
 	if err != nil {
 		return nil, err
 	}
-	known, _, err := keys.ParseSet(text, false)
+	known, _, err := keys.ParseSet(text, false) // false rejects shared secrets, because anyone can fetch this set
 	if err != nil {
 		return nil, unavailable("the identity provider's key set at %s cannot be used: %v", p.Keys, err)
 	}

@@ -14,8 +14,8 @@ import (
 )
 
 // A session is a JWT that a federation process signs with the key of its certificate for core.
-// That key may already act for any user, so it gains no rights, and processes share no secret.
-// It has a group and not a role, so a change of oidc.roles applies to running sessions.
+// That key may already act for any user, so signing sessions gives it no new rights, and processes need no shared secret.
+// A session stores groups instead of a role, so a change of oidc.roles applies to running sessions.
 type session struct {
 	jwt.RegisteredClaims
 	Name   string   `json:"name,omitempty"`
@@ -45,8 +45,8 @@ func (s *Service) newSession(user, name string, groups []string) (string, error)
 	return access.SessionPrefix + signed, err
 }
 
-// Verify returns the caller of a session, without its prefix. It does not call the provider, so
-// work goes on while that is down. The error is an *access.Refusal.
+// Verify returns the caller that a session belongs to. raw is the token without access.SessionPrefix. Verify does not call
+// the provider, so sessions keep working while the provider is down. The error is an *access.Refusal.
 func (s *Service) Verify(raw string) (*access.Caller, error) {
 	if s.cfg.Issuer == "" {
 		return nil, &access.Refusal{Reason: "issuer", Message: "this federation process has no identity provider; give all of them the same oidc settings"}

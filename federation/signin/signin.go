@@ -37,7 +37,7 @@ type Service struct {
 	secure *pki.Credentials
 	client *client
 	log    *slog.Logger
-	turns  chan struct{} // cap maxAtOnce
+	turns  chan struct{} // a semaphore that admits maxAtOnce steps
 }
 
 // New reads the files of a valid configuration. The provider need not be reachable.
@@ -131,6 +131,7 @@ func (s *Service) start(ctx context.Context, in *startIn) (*attempt, error) {
 		return nil, err
 	}
 
+	// PKCE requires a verifier of at least 43 characters, and rand.Text returns 26.
 	a := &attempt{State: rand.Text(), Nonce: rand.Text(), Verifier: rand.Text() + rand.Text()}
 	challenge := sha256.Sum256([]byte(a.Verifier))
 	scopes := slices.DeleteFunc(slices.Clone(s.cfg.Scopes), func(scope string) bool { return scope == "openid" })

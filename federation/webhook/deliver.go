@@ -33,6 +33,7 @@ func (b *budget) limit(maxBytes int) int {
 	return min(b.bytes, maxBytes)
 }
 
+// grow doubles the budget after a delivery, unless the cooldown is still running. A budget of 0 stays unlimited.
 func (b *budget) grow(now time.Time) {
 	if now.After(b.cooldownEnd) {
 		b.bytes = min(2*b.bytes, rpc.MaxBodyBytes)
@@ -48,9 +49,10 @@ type suspect struct {
 }
 
 // deliver sends the events of a batch until the receiver has accepted all of them, or an
-// events.lost in place of some. It gives up when the stream ends, but finishes an attempt that
-// has begun: another process may have been admitted because the receiver is slow, and this
-// attempt may be the one that succeeds.
+// events.lost in place of some.
+//
+// When the context stream ends, no further attempt begins. An attempt in progress uses lifetime and so continues:
+// core may have given the queue to another process only because the receiver is slow, and the attempt may still succeed.
 func (s *sender) deliver(lifetime, stream context.Context, b readEvents) error {
 	var events []Event
 	for _, e := range b.GetEvents() {
@@ -71,26 +73,26 @@ func (s *sender) deliver(lifetime, stream context.Context, b readEvents) error {
 			s.target.endTurn()
 			return errStale
 		}
-		done, err := s.try(lifetime, events)
+		handled, err := s.try(lifetime, events)
 		s.target.endTurn()
 		if err != nil {
 			return err
 		}
 
-		if done > 0 {
+		if handled > 0 {
 			s.failures = 0
 			s.notBefore = time.Time{}
 			s.budget.grow(time.Now())
-			s.delivered.add(b.GetCursor(), events[:done])
-			events = events[done:]
+			s.delivered.add(b.GetCursor(), events[:handled])
+			events = events[handled:]
 		}
 	}
 	return nil
 }
 
-// try sends the first events once, and returns how many are done. After a failure, it sets
+// try sends the first events once, and returns how many were delivered or skipped. After a failure, it sets
 // the time and the size of the next attempt.
-func (s *sender) try(ctx context.Context, events []Event) (done int, _ error) {
+func (s *sender) try(ctx context.Context, events []Event) (handled int, _ error) {
 	maxBytes := int(s.target.hook.Load().BodyBytes())
 	n, id, body, err := fit(s.shard, events, s.budget.limit(maxBytes))
 	if err != nil {

@@ -111,6 +111,7 @@ func eventOf(e *rpc.RoomEvent) Event {
 	}
 
 	if len(e.GetMessage()) > 0 {
+		// AppendRecordsJSON expects the encoding of a batch, so wrap the message in that field.
 		record := protowire.AppendBytes(protowire.AppendTag(nil, recordField, protowire.BytesType), e.GetMessage())
 		// A damaged message is left out. The event still has its seq, and the events
 		// behind it must not wait for ever.
@@ -142,6 +143,7 @@ func (e *Event) lost(reason string) Event {
 		ID: e.ID + "-lost", Type: rpc.EventLost, Time: e.Time, Room: e.Room, Epoch: e.Epoch, Seq: e.Seq,
 		EventID: e.ID, EventType: e.Type, User: e.User, Reason: reason,
 	}
+	// First and Last refer to the third number of an id, which is the event's position in its queue.
 	if parts := strings.Split(e.ID, "-"); len(parts) > 2 {
 		out.First, _ = strconv.ParseUint(parts[2], 10, 64) // core's ids have a number there
 		out.Last = out.First
@@ -149,8 +151,8 @@ func (e *Event) lost(reason string) Event {
 	return out
 }
 
-// fit is encode for the first n events, as many as fit into limit bytes. n is at least 1, so
-// the body may be larger.
+// fit encodes as many of the first events as fit into limit bytes. It returns their number, and the id and the body of
+// the request. It always takes at least one event, so the body may exceed the limit.
 func fit(shard uint32, events []Event, limit int) (n int, id string, body []byte, err error) {
 	n = len(events)
 	for {

@@ -18,7 +18,7 @@ const dialTimeout = 5 * time.Second
 // was resolved, so that a webhook cannot reach services that trust this machine, such as the
 // metadata service of a cloud.
 type guard struct {
-	private, loopback bool
+	private, loopback bool // whether such addresses are allowed
 	resolve           func(ctx context.Context, network, host string) ([]netip.Addr, error)
 	dial              func(ctx context.Context, network, address string) (net.Conn, error)
 }
@@ -34,6 +34,7 @@ func newGuard(cfg Config) *guard {
 // errGuarded marks connections that the guard has refused.
 var errGuarded = errors.New("webhooks may not lead there")
 
+// unencryptedKey is the context key that tells the guard that a request uses http instead of https.
 type unencryptedKey struct{}
 
 // DialContext connects to the first permitted address that responds.

@@ -49,7 +49,7 @@ func readKeys(path string) (*keys, error) {
 	return &keys{root: bytes.TrimRight(root, "\r\n")}, nil
 }
 
-// pair returns a key of a webhook by its number.
+// pair derives the HMAC secret and the Ed25519 key of a webhook. Raising number rotates both.
 func (k *keys) pair(name string, number uint32) signature.SigningKey {
 	derive := func(purpose string) []byte {
 		out, err := hkdf.Key(sha256.New, k.root, nil, fmt.Sprintf("barrage webhook %s %d %s", purpose, number, name), ed25519.SeedSize)

@@ -55,6 +55,7 @@ func (s *Service) Put(ctx context.Context, name string, c Change) (*service.Webh
 	}
 
 	if c.Headers == nil {
+		// These headers have redacted values. restoreSecrets puts the real ones back, if the URL's origin is unchanged.
 		c.Headers = service.OfWebhook(previous).Headers
 	}
 	for _, h := range c.Headers {
@@ -64,7 +65,7 @@ func (s *Service) Put(ctx context.Context, name string, c Change) (*service.Webh
 		return nil, err
 	}
 
-	// Check the level here, because a core node of the previous release would not.
+	// Check the level of features that are newer than webhooks themselves, because an older core node would not.
 	if err := rpc.WebhookFeature(hook).Require(level); err != nil && hook.Level() > rpc.LevelWebhooks {
 		return nil, err
 	}

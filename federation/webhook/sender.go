@@ -19,15 +19,15 @@ const (
 	firstBackoff = firstWait / 4
 	// maxBackoff limits the time between two attempts to read events from core.
 	maxBackoff = 5 * time.Second
-	// readAhead is more than the batches that core sends without an acknowledgement.
+	// readAhead is how many batches a sender buffers. Core sends fewer without an acknowledgement, so reading never blocks.
 	readAhead = 16
 	// freshFor is how long after it was read a batch may be sent. An older one is read again,
 	// because its messages may have been retracted or erased since.
 	freshFor = time.Minute
 )
 
-// retryDelay returns how long to wait after some failures in a row. chance is in [0, 1). It
-// spreads the attempts of many queues.
+// retryDelay returns how long to wait after some failures in a row. chance is a random number in [0, 1), which adds
+// jitter so that many queues do not retry at the same moment.
 func retryDelay(failures int, chance float64) time.Duration {
 	d := longestWait
 	if doublings := failures - 1; doublings < 9 { // nine doublings exceed longestWait, and many more would overflow
@@ -114,18 +114,19 @@ var errStale = errors.New("the events have waited too long, and are read again")
 // readEvents are the events of one frame of a stream.
 type readEvents struct {
 	*rpc.RoomEvents
-	at time.Time
+	at time.Time // when the frame was received
 }
 
 // follow delivers the events of one stream, and returns why the stream has ended.
+// admitted reports whether core had chosen this process as the reader of the queue.
 func (s *sender) follow(lifetime context.Context) (admitted bool, err error) {
 	ctx, cancel := context.WithCancelCause(lifetime)
-	stream, done, err := s.target.service.streams.Follow(ctx, s.shard)
+	stream, closeStream, err := s.target.service.streams.Follow(ctx, s.shard)
 	if err != nil {
 		cancel(nil)
 		return false, err
 	}
-	defer done()
+	defer closeStream()
 
 	// Deferred calls run in reverse order, so the reader is cancelled before it is awaited.
 	var reading sync.WaitGroup

@@ -15,6 +15,7 @@ func (a Alphabet) SameWord(text []byte, end int, word []byte) bool {
 	x := loadIndex()
 	found := reader{index: x, alphabet: a, text: text, end: end, leet: true}
 	listed := reader{index: x, alphabet: a, text: word, end: len(word)}
+	// Without a language, a mix of letters that no single language writes is taken for a disguise of the word.
 	return sameLetters(found, listed) || a == Unknown && !inOneLanguage(found)
 }
 
@@ -126,6 +127,7 @@ func (rd *reader) standsFor(c, want char) bool {
 		return true
 	}
 
+	// The base letters differ, so c counts only if it is a look-alike or leetspeak.
 	base := fold.Fine(want.r)
 	if fold.Fine(c.r) != base {
 		if c.primary != 0 && !c.plainASCII() && script(c.r) == latinScript {
@@ -135,6 +137,7 @@ func (rd *reader) standsFor(c, want char) bool {
 		return ok || base == 'ة' && fold.Fine(c.r) == 'ه' // the filter searches for both spellings
 	}
 
+	// The base letters are equal. A character without a weight in this alphabet stands for any form of that letter.
 	if c.primary == 0 || want.primary == 0 {
 		return true
 	}

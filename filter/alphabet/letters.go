@@ -90,12 +90,13 @@ func (b indexBuilder) addLanguage(a Alphabet, l *language) {
 
 // addRepertoire records that repertoire i has these letters.
 func (b indexBuilder) addRepertoire(i int, letters string) {
+	// The generated table leaves out a to z, so add them for languages in the Latin script.
 	if first, _ := utf8.DecodeRuneInString(letters); unicode.Is(unicode.Latin, first) {
 		letters += " a b c d e f g h i j k l m n o p q r s t u v w x y z"
 	}
 
 	for form := range strings.FieldsSeq(norm.NFD.String(letters)) {
-		l := b.number(strings.ReplaceAll(form, "ς", "σ")) // they have one capital
+		l := b.number(strings.ReplaceAll(form, "ς", "σ")) // both sigmas have the capital Σ, so they need the same number
 		b.setWeight(Unknown, l, weight{primary: l})
 		b.repertoiresOf[l][i/64] |= 1 << (i % 64)
 	}

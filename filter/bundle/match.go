@@ -61,6 +61,7 @@ func appendStored(dst []byte, l *filter.List, ignoreAlphabet bool) []byte {
 // list. It returns false if the comment does not fit them.
 func restoreMatches(l *filter.List, stored []byte) bool {
 	list, digits, hasComment := bytes.Cut(stored, []byte(matchComment))
+	// digits has one byte for each entry, and the final newline.
 	if hasComment && len(digits) != len(l.Entries)+1 {
 		return false
 	}

@@ -74,6 +74,7 @@ func (s *set) against(ctx context.Context, c *cli.Call, f *filter.Filter, o *che
 	err := chat.read(in)
 	c.Progressf("")
 
+	// ASCII is valid in most encodings, so only the other messages show whether the file is UTF-8.
 	mostlyDamaged := damaged > validNonASCII && damaged*100 > tally.Messages*maxDamaged
 	unreadable := chat.invalidUTF8 && tally.Messages == 0 && err != nil
 	if mostlyDamaged || unreadable {
@@ -108,10 +109,12 @@ func (s *set) against(ctx context.Context, c *cli.Call, f *filter.Filter, o *che
 }
 
 // remedy says what to change if the hits of an entry are innocent.
+// h.Folded counts the hits in which the word is spelled differently than in the list.
 func remedy(e *filter.Entry, h corpus.EntryHits) string {
 	const except = "add an exception (!phrase), or remove the entry"
 	switch {
 	case h.Examples[0].Match == "":
+		// An example without matched text means that only the sound matched, which strict=yes enables.
 		return "remove strict=yes, or " + except
 	case h.Folded == 0 || e.Match == filter.Exact:
 		return except

@@ -17,10 +17,10 @@ import (
 
 // Parameters of the measurement.
 const (
-	benchMessages = 8000
+	benchMessages = 8000 // messages in one timed pass
 	benchSeed     = 1
-	benchDirty    = 0.02 // share of the messages with a listed word
-	benchClean    = 100_000
+	benchDirty    = 0.02    // share of the messages with a listed word
+	benchClean    = 100_000 // default number of ordinary messages in which false hits are counted
 	benchReload   = 100_000 // words of the list that is compiled during the latency measurement
 	benchEvaded   = 5000    // random words to which the evasions are applied, in addition to the evaluation list
 	maxBenchWords = 200_000
@@ -204,6 +204,7 @@ func measureList(ctx context.Context, c *cli.Call, o benchOptions, l benchList, 
 
 	for _, engine := range append([]string{benchDecode}, o.Engines...) {
 		if engine == benchReference {
+			// Announce the size of this large table before building it. Each transition takes 4 bytes.
 			lower, _ := lowered(l.entries)
 			slices.Sort(lower)
 			states, width := referenceShape(lower)
@@ -216,8 +217,8 @@ func measureList(ctx context.Context, c *cli.Call, o benchOptions, l benchList, 
 	if err := race(ctx, out.Engines, texts, o.Seconds); err != nil {
 		return out, err
 	}
-	for _, c := range out.Engines {
-		c.scan, c.texts = nil, nil // free their memory
+	for _, engine := range out.Engines {
+		engine.scan, engine.texts = nil, nil // free their memory
 	}
 
 	reloadEntries := l.entries

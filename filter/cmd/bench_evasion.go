@@ -41,6 +41,7 @@ func evasions(ctx context.Context, f *filter.Filter, entries []filter.Entry) ([]
 	}
 
 	var words []string
+	// corpus.Carry puts a word into a sentence. Its second argument is the seed that selects the sentence.
 	for i := range entries {
 		if !entries[i].Allow && found(corpus.Carry(entries[i].Word, uint64(i))) {
 			words = append(words, entries[i].Word)

@@ -18,7 +18,7 @@ import (
 // listed words.
 type family struct {
 	name  string
-	write func(dst []byte, word string) []byte // the next piece
+	write func(dst []byte, word string) []byte // appends the next piece of a text, made from one listed word
 }
 
 var families = []family{
@@ -103,7 +103,7 @@ func worstCases(ctx context.Context, f *filter.Filter, words []string, clean [][
 		return float64(all[i].bestScanTime.Nanoseconds()) / float64(totalBytes(texts[i]))
 	}
 	for i := range out {
-		out[i].MBs = 1e3 / perByte(i+1)
+		out[i].MBs = 1e3 / perByte(i+1) // one byte per nanosecond is 1,000 MB/s
 		out[i].Ratio = perByte(i+1) / perByte(0)
 	}
 
@@ -142,8 +142,8 @@ type latencyQuantiles struct {
 	P999 float64 `json:"p999_us"`
 }
 
-// reloadRounds is the number of rounds. For each kind, the round with the least
-// disturbance counts.
+// reloadRounds is how often the latency is measured. Idle and Reload each keep the round with the lowest
+// 99.9th percentile, which other load on the machine has disturbed least.
 const reloadRounds = 5
 
 // measureLatency measures every call: when the machine is idle, and while another

@@ -7,7 +7,8 @@ import (
 	"unicode"
 )
 
-// Usual names of columns and members: those with the words, the likeliest first, and others.
+// Usual names of table columns and JSON members. wordNames are those that hold a list's words, the likeliest first.
+// otherNames hold something else, and help to recognise a header.
 var (
 	wordNames = []string{
 		"word", "words", "badword", "badwords", "bannedword", "bannedwords", "term", "terms", "keyword", "keywords", "phrase", "phrases",

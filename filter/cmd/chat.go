@@ -95,6 +95,7 @@ func (c *chatReader) read(r io.Reader) error {
 }
 
 // parse recognises the format from the start of the file, and then reads all messages.
+// It looks for a header in the first maxTitle lines, and compares the number of cells in up to manyInOne lines.
 func (c *chatReader) parse(sample string) error {
 	if historyTable.MatchString(sample) {
 		return errors.New("this table is for people to read; print it with barrage room history -o json")
@@ -112,6 +113,7 @@ func (c *chatReader) parse(sample string) error {
 				continue
 			}
 			column := indexOfName(header, c.names())
+			// A header of one cell is valid only if no other separator would split the line.
 			rightSeparator := len(header) > 1 || !strings.ContainsAny(line, "\t,;")
 			if column >= 0 && rightSeparator {
 				c.format = fmt.Sprintf("table, column %q", header[column])

@@ -66,6 +66,7 @@ func viewCheck(s *set, r *report) checkView {
 		return v
 	}
 
+	// The first result is always that for the Chinese and English messages, on which edges also test new rules.
 	canary := r.Languages[0]
 	v.Messages = canary.Messages
 	v.Hits = canary.Hits
@@ -108,6 +109,7 @@ func check(ctx context.Context, c *cli.Call, o *checkOptions) error {
 	if c.JSON {
 		v := viewCheck(ruleSet, r)
 		v.Against = ownChat
+		// The JSON already lists the problems. writeProblems is called only for the error that it returns.
 		return errors.Join(ops.WriteJSON(c.Out, v), ruleSet.writeProblems(io.Discard))
 	}
 

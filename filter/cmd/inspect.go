@@ -94,6 +94,7 @@ func (s *set) reportUncompilable(setErr error) {
 func (s *set) checkOwnMatches(f *filter.Filter) {
 	reported := 0
 	var spans []filter.Span
+	// finds reports whether entry i matches in word. It leaves the matches of all entries in spans, which is read below.
 	finds := func(word string, i int) bool {
 		spans = f.Scan(spans[:0], []byte(word))
 		return slices.ContainsFunc(spans, func(m filter.Span) bool { return m.Entry == uint32(i) })

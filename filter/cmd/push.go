@@ -80,9 +80,9 @@ func push(ctx context.Context, c *cli.Call, o *pushOptions) error {
 // known.
 type parcel struct {
 	set, mode string
-	version   uint64 // 0: the next free version
-	data      []byte
-	make      func(version uint64) ([]byte, error)
+	version   uint64                               // 0: the next free version
+	data      []byte                               // the signed bundle
+	make      func(version uint64) ([]byte, error) // builds data from the lists; nil if the user gave a bundle
 }
 
 // input is a file from the command line.
@@ -132,7 +132,7 @@ func (o pushOptions) fromBundle(inputs []input, remarks io.Writer) (*parcel, err
 
 	var ruleSet set
 	ruleSet.addBundle(path, b)
-	ruleSet.guardPush(false) // compile has applied the limit that its user chose
+	ruleSet.guardPush(false) // only warn of many hits: "barrage filter compile" has already enforced --max-hits
 	if err := ruleSet.writeProblems(remarks); err != nil {
 		return nil, err
 	}

@@ -103,6 +103,7 @@ const manyInOne = 20
 // splitLongLines splits lines that hold many words, such as "one, two, three".
 func (s *draft) splitLongLines(wordLines []int) string {
 	lines := s.lines
+	// Never split an exception. A native line, which has options, is considered only if it has a separator.
 	wordLines = slices.DeleteFunc(slices.Clone(wordLines), func(i int) bool {
 		return s.isException(i) || s.isNative(i) && !strings.ContainsAny(lines[i], separators)
 	})
@@ -167,14 +168,14 @@ func bullet(line string) (after, mark string, ok bool) {
 // rowNumber splits a line such as "12. word" into the number, the mark after it, and the word.
 var rowNumber = regexp.MustCompile(`^\s*[(（]?(\d+)(?:\s*([.):．）、：]|-\s)\s*|\s+)(\S.*)`)
 
-// removeNumbers removes the numbers of a numbered list. Without a mark and a space after them
-// they could be parts of words, so they must count up.
+// removeNumbers removes the numbers of a numbered list. A line such as "12. word", with a mark and a space, is clearly
+// numbered. In "12 word" the number could belong to the entry, so it must be one more than the previous number.
 func (s *draft) removeNumbers(wordLines []int) string {
 	lines := s.lines
 	previousNumber := 0
 	mark := ""
 	spacedOut := 0 // lines with a mark and a space after the number
-	n, all := s.countFramed(wordLines, func(i int) bool {
+	numbered, all := s.countFramed(wordLines, func(i int) bool {
 		m := rowNumber.FindStringSubmatch(lines[i])
 		if m == nil {
 			return false
@@ -193,11 +194,13 @@ func (s *draft) removeNumbers(wordLines []int) string {
 		return fits
 	})
 
-	if !nearlyAll(n, all) || n == 2 && spacedOut < 2 {
+	// Two lines may count up by chance, so they are enough only if both are clearly numbered.
+	if !nearlyAll(numbered, all) || numbered == 2 && spacedOut < 2 {
 		return ""
 	}
 
 	for _, i := range wordLines {
+		// A line with options may have been added by hand. It loses its number only if it has the list's mark.
 		if m := rowNumber.FindStringSubmatch(lines[i]); m != nil && (!s.isNative(i) || m[2] == mark) {
 			lines[i] = strings.TrimSpace(m[3])
 		}

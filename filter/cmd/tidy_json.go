@@ -14,7 +14,7 @@ import (
 // stay, so a list can have its own entries before and after them.
 func fromJSON(text string, lines []string) (words map[int][]string, note string, err error) {
 	found := jsonWords{byLine: map[int][]string{}}
-	first := true
+	isFirstEntry := true
 	// offset is the position of line i in text. The loop's own increment skips the line break.
 	for i, offset := 0, 0; i < len(lines); i, offset = i+1, offset+1 {
 		line := strings.TrimSpace(lines[i])
@@ -25,8 +25,9 @@ func fromJSON(text string, lines []string) (words map[int][]string, note string,
 		}
 
 		hasBracket := line[0] == '[' || line[0] == '{'
-		wholeFile := first && hasBracket && json.Valid([]byte(rest)) && (len(line) <= 2 || strings.Contains(line, `"`))
-		first = false
+		// An entry such as [110] is valid JSON too. So the first line must also have a string, or be as short as "[" or "[]".
+		wholeFile := isFirstEntry && hasBracket && json.Valid([]byte(rest)) && (len(line) <= 2 || strings.Contains(line, `"`))
+		isFirstEntry = false
 		startsValue := wholeFile || hasBracket && jsonStart.MatchString(rest[:min(len(rest), chatSample)])
 		if !startsValue {
 			continue
@@ -118,8 +119,8 @@ func (w *jsonWords) add(n *node) error {
 // record says that the object is an element of an array.
 func (w *jsonWords) addObject(n *node, record bool) error {
 	var names []string
-	byKind := map[byte][]*node{}
-	texts := map[string]bool{} // the distinct strings in the members and their children
+	byKind := map[byte][]*node{} // the members by type: '[' arrays, '{' objects, '"' strings, 0 other scalars
+	texts := map[string]bool{}   // the distinct strings in the members and their children
 	numericNames, maskedValues := 0, 0
 	for _, c := range n.children {
 		names = append(names, c.name)
@@ -171,6 +172,7 @@ func (w *jsonWords) addObject(n *node, record bool) error {
 		return nil
 	}
 
+	// A member such as "whitelist" holds innocent words, which must not become listed words.
 	if len(members) == 0 || slices.ContainsFunc(members, func(c *node) bool { return allowNames.MatchString(c.name) }) {
 		return fmt.Errorf(`line %d: the list is JSON, but it is not clear which field has the words: %q; name that field "word" or "words", or write one word per line`,
 			n.line+1, clip(strings.Join(names[:min(memberCount, maxReported)], ", "), 200))

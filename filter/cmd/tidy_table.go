@@ -39,6 +39,7 @@ func (s *draft) rowsOf(separator rune) (rows []row) {
 	for i := 0; i < len(lines); i++ {
 		line := strings.TrimSpace(lines[i])
 		switch {
+		// Give up early if the first manyInOne rows show that this is not the table's separator.
 		case len(rows) == manyInOne && withSeparator < 2:
 			return nil
 		case line == "" || line[0] == '%' || line[0] == '#' && !strings.HasPrefix(line, "#"+string(separator)):
@@ -132,6 +133,7 @@ func (s *draft) readTable() string {
 			if i > header {
 				lines[r.first] = asEntry(r.cell(column))
 			}
+			// The options of a row with several lines move to its first line, where the word now is.
 			if options, ok := s.options[r.last]; ok {
 				delete(s.options, r.last)
 				s.options[r.first] = options
@@ -239,8 +241,8 @@ func asEntry(cell string) string {
 		b.WriteByte('\\')
 	}
 
-	start := len(cell) - len(strings.TrimPrefix(cell, "!"))
-	from := 0 // the first byte that is not in b yet
+	start := len(cell) - len(strings.TrimPrefix(cell, "!")) // the word begins after the ! of an exception
+	from := 0                                               // the first byte that is not in b yet
 	for _, m := range innerMarks.FindAllStringIndex(cell, -1) {
 		i := m[0]
 		leading := i == start && !strings.HasPrefix(cell[i:], "**")

@@ -94,6 +94,7 @@ func (s *set) warnOfUselessMarks(path string, l *filter.List) {
 			}
 		}
 
+		// Look for a full-width form of a mark. !, # and % are marks only at the start of a word, * and | at either end.
 		mark := first
 		if !strings.ContainsRune("！＊｜＃％", mark) {
 			mark = last
@@ -102,6 +103,7 @@ func (s *set) warnOfUselessMarks(path string, l *filter.List) {
 		if looksLikeMark && strings.ContainsFunc(e.Word, unicode.IsLetter) {
 			fullWidthMarks++
 			if fullWidthMarks <= maxReported {
+				// Full-width forms are in the same order as ASCII, so a fixed offset gives the ordinary mark.
 				s.addProblem(path, filter.Problem{Line: e.Line, Message: fmt.Sprintf("the full-width %c is searched as a part of %q; if it is meant as a mark, write %c",
 					mark, clip(e.Word, 40), mark-'！'+'!')})
 			}

@@ -47,6 +47,7 @@ func parseCollation(rules string) *collation {
 			case operator == "<":
 				weight = "<" + item
 			case operator == "<<" && accent.MatchString(previous) && accent.MatchString(item):
+				// A chain of accents, a << b << c, arrives as the pairs (a, b) and (b, c). Trimming avoids adding b twice.
 				c.tones = strings.TrimSuffix(c.tones, previous) + previous + item
 			case operator == "<<<" && previous == "ı" && item == "I":
 				c.dotlessI = true
@@ -69,7 +70,8 @@ func (c *collation) primary(letter string) string {
 
 	root := rootWeight(letter)
 	runes := []rune(letter)
-	for i := len(runes) - 1; i > 0; i-- { // ặ sorts as ă
+	// A letter without a rule inherits the weight of a tailored letter that has one mark less: ặ sorts as ă.
+	for i := len(runes) - 1; i > 0; i-- {
 		fewer := string(runes[:i]) + string(runes[i+1:])
 		if weight, ok := c.tailored[fewer]; ok && rootWeight(fewer) == root {
 			return weight
@@ -80,6 +82,7 @@ func (c *collation) primary(letter string) string {
 
 var rootCollation = collate.New(language.Und, collate.Loose)
 
+// rootWeight returns the primary weight of a letter in the root collation, which has no language's rules.
 func rootWeight(letter string) string {
 	return string(rootCollation.KeyFromString(new(collate.Buffer), norm.NFC.String(letter)))
 }

@@ -122,7 +122,7 @@ func unescape(s string) string {
 	})
 }
 
-// In other scripts, package fold keeps the marks.
+// markedLetter matches a letter with its combining marks. It covers only the scripts whose marks package fold drops.
 var markedLetter = regexp.MustCompile(`[\p{Latin}\p{Greek}\p{Cyrillic}\p{Arabic}\p{Hebrew}]\p{Mn}*`)
 
 // letters returns the small letters of a text with their marks, decomposed and sorted.
