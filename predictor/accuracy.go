@@ -11,22 +11,22 @@ import (
 // for each number of steps ahead. It keeps the forecasts of the newest steps. A
 // missing sample is skipped.
 type accuracy struct {
-	levels         []float64
+	levels         []float64           // the quantiles that each forecast has, such as 0.95
 	forecasts      []forecast.Forecast // ring buffer, by step
-	valid          []bool
-	n              int     // steps so far
-	rate           float64 // weight of the newest value in a running mean
-	ahead          []horizonStats
-	newlyEvaluated int       // forecasts evaluated one step ahead since the metrics were last updated
-	bounds         [2][2]int // for each interval, the indexes of its ends in levels
+	valid          []bool              // whether the same slot of forecasts holds a forecast
+	n              int                 // steps so far
+	rate           float64             // weight of the newest value in a running mean
+	ahead          []horizonStats      // index 0 is for one step ahead
+	newlyEvaluated int                 // forecasts evaluated one step ahead since the metrics were last updated
+	bounds         [2][2]int           // for each interval, the indexes of its ends in levels
 }
 
 // horizonStats has the running means for one number of steps ahead.
 type horizonStats struct {
 	count    int
-	mae      float64
-	pinball  float64    // of all levels
-	coverage [2]float64 // of intervals
+	mae      float64    // mean absolute error of the point forecast
+	pinball  float64    // pinball (quantile) loss, averaged over all levels
+	coverage [2]float64 // for each of intervals, the share of samples that were inside it
 }
 
 // intervals are the prediction intervals whose coverage is measured.
@@ -35,9 +35,9 @@ var intervals = [2]struct {
 	low, high float64
 }{{"0.8", 0.1, 0.9}, {"0.95", 0.025, 0.975}}
 
-// newAccuracy returns an accuracy whose means cover about the given number of steps.
-func newAccuracy(horizon int, levels []float64, over int) *accuracy {
-	a := &accuracy{levels: levels, forecasts: make([]forecast.Forecast, horizon), valid: make([]bool, horizon), rate: 1 / float64(over), ahead: make([]horizonStats, horizon)}
+// newAccuracy returns an accuracy whose running means cover about the last windowSteps steps.
+func newAccuracy(horizon int, levels []float64, windowSteps int) *accuracy {
+	a := &accuracy{levels: levels, forecasts: make([]forecast.Forecast, horizon), valid: make([]bool, horizon), rate: 1 / float64(windowSteps), ahead: make([]horizonStats, horizon)}
 	for i, iv := range intervals {
 		a.bounds[i] = [2]int{slices.Index(levels, iv.low), slices.Index(levels, iv.high)}
 	}
@@ -82,6 +82,7 @@ func (a *accuracy) evaluate(h int, y float64, f *forecast.Forecast) {
 		a.newlyEvaluated++
 	}
 
+	// The means are plain averages until there are 1/rate values, and exponential moving averages after that.
 	weight := max(a.rate, 1/float64(stats.count))
 	stats.mae += weight * (math.Abs(y-f.Point[h]) - stats.mae)
 

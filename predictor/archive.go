@@ -45,7 +45,8 @@ func newArchive(s *service, api configMaps, leads func() bool) *archive {
 	return &archive{api: api, name: s.cfg.StateConfigMap, source: s.sourceID(), cost: s.cost, leads: leads, log: s.log, errors: s.m.errors.WithLabelValues(errorState)}
 }
 
-// key differs for each format, source and step. So the history survives a wrong setting, and a rollback.
+// key returns the key of h in the ConfigMap. Each format, source and step has its own key, so a predictor with a
+// wrong setting or of another version does not overwrite the existing history.
 func (a *archive) key(h *history) string {
 	return fmt.Sprintf("history-%.6x.gz", sha256.Sum256(fmt.Append(nil, snapshotMagic, a.source, h.step)))
 }
@@ -62,6 +63,7 @@ func (a *archive) sync(ctx context.Context, h *history, save bool) {
 	ctx, cancel := context.WithTimeout(ctx, archiveTimeout)
 	defer cancel()
 	var loadErr, sizeErr error
+	// The callback returns whether data must be written back.
 	err := a.api.EditConfigMap(ctx, a.name, func(data map[string][]byte) bool {
 		loadErr = errors.Join(a.load(data[a.key(h)], h), a.cost.restore(data[costKey]))
 		a.loaded = true

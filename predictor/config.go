@@ -220,7 +220,8 @@ func (c Config) lead() int { return int((c.Plan.Lead + c.Step - 1) / c.Step) }
 // length of the history, in steps.
 func (c Config) length() int { return int(c.History / c.Step) }
 
-// inputs is the number of known inputs: 1 if there is a schedule.
+// inputs returns how many series the forecaster gets besides the load. The only such series is the load of
+// announced events, so it is 1 if a source of events is configured, and otherwise 0.
 func (c Config) inputs() int {
 	if c.Events == "" && c.EventsURL == "" {
 		return 0

@@ -51,6 +51,7 @@ func (c *connectionCost) observe(u demand.Usage) {
 	edges := float64(u.Edges)
 	clients := u.Connections / edges
 	cores := u.Cores / edges
+	// The lowest CPU usage of nearly empty edges is an edge's fixed overhead, which the fit subtracts.
 	if clients < idleClients && cores > 0 && cores < minUtilisation*c.cores && (f.Idle == 0 || cores < f.Idle) {
 		f.Idle = cores
 	}
@@ -59,9 +60,9 @@ func (c *connectionCost) observe(u demand.Usage) {
 		return
 	}
 
-	keep := math.Exp2(-c.tick.Seconds() / costHalfLife.Seconds())
-	f.Products = keep*f.Products + u.Connections*max(cores-f.Idle, 0)*edges
-	f.Squares = keep*f.Squares + u.Connections*u.Connections
+	decay := math.Exp2(-c.tick.Seconds() / costHalfLife.Seconds())
+	f.Products = decay*f.Products + u.Connections*max(cores-f.Idle, 0)*edges
+	f.Squares = decay*f.Squares + u.Connections*u.Connections
 	f.Seconds += c.tick.Seconds()
 }
 

@@ -103,6 +103,7 @@ func (c *cpuLoad) raise(ctx context.Context, at time.Time, connections float64, 
 	} else if u.Edges > 0 || u.Cores > 0 {
 		c.failures = 0
 		c.cost.observe(u)
+		// If some edges are missing from the reading, it may raise the held load, but not lower it.
 		lowerBound := partial || u.Connections < connections
 		if load := c.convert(u.Cores); !lowerBound || load >= c.held(at) {
 			c.last = series.Point{At: at, Value: load}
@@ -122,7 +123,8 @@ func (c *cpuLoad) held(at time.Time) float64 {
 // resume continues with a stored sample, because the CPU time of an edge is known only from its second reading on.
 func (c *cpuLoad) resume(at time.Time, load float64) { c.last = series.Point{At: at, Value: load} }
 
-// raisePast is raise for a history from Prometheus.
+// raisePast reads the past CPU time from Prometheus, and raises each point of connections, in place, to the
+// load by CPU time if that is higher. Without Prometheus it does nothing.
 func (c *cpuLoad) raisePast(ctx context.Context, connections []series.Point, from, end time.Time, step time.Duration) {
 	if c.query == nil {
 		return
@@ -144,7 +146,7 @@ func (c *cpuLoad) raisePast(ctx context.Context, connections []series.Point, fro
 	}
 }
 
-// convert rounds, because a history of whole numbers compresses well.
+// convert returns the load that a number of cores counts as. It rounds, because whole numbers compress well in the history.
 func (c *cpuLoad) convert(cores float64) float64 {
 	return min(math.Round(cores*c.perCore), series.MaxLoad)
 }

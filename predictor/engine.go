@@ -20,12 +20,13 @@ type engine struct {
 	model       *forecast.Forecaster
 	forecast    forecast.Forecast
 	hasForecast bool          // forecast is valid
-	habits      *habit.Finder // nil before the first sample
+	habits      *habit.Finder // finds the daily and weekly shows; nil before the first sample
 	plan        planner
 	accuracy    *accuracy
-	rows        []float64
+	rows        []float64 // reused buffer for the scheduled load of the next steps
 
-	powerless bool // wanting more would not bring more pods
+	// powerless means that asking for more pods would not bring any, because the load is not published or is at a limit.
+	powerless bool
 }
 
 func newEngine(cfg Config) (*engine, error) {
@@ -68,11 +69,11 @@ func (e *engine) fit(h *history, s *schedule.Schedule) error {
 	e.habits = habit.New(h.begin(), e.zone, h.step, e.cfg.Plan.Lead)
 	e.habits.Add(h.load...)
 	if from := h.first(); from < len(h.load) {
-		var known []float64
+		var scheduledLoad []float64
 		if e.cfg.inputs() > 0 {
-			known = s.AppendRows(slices.Clone(h.scheduled[from:]), h.next, h.step, e.cfg.horizon())
+			scheduledLoad = s.AppendRows(slices.Clone(h.scheduled[from:]), h.next, h.step, e.cfg.horizon())
 		}
-		e.model.Fit(h.load[from:], known)
+		e.model.Fit(h.load[from:], scheduledLoad)
 		e.plan.Fit(h.load[from:])
 	}
 	e.hasForecast = e.model.Forecast(&e.forecast) == nil
@@ -81,10 +82,10 @@ func (e *engine) fit(h *history, s *schedule.Schedule) error {
 
 // step adds the sample of a step; NaN means missing.
 func (e *engine) step(y float64, at time.Time, s *schedule.Schedule) {
-	var known []float64
+	var scheduledLoad []float64
 	if e.cfg.inputs() > 0 {
 		e.rows = s.AppendRows(e.rows[:0], at, e.cfg.Step, e.cfg.horizon()+1)
-		known = e.rows
+		scheduledLoad = e.rows
 	}
 
 	if e.habits == nil {
@@ -92,7 +93,7 @@ func (e *engine) step(y float64, at time.Time, s *schedule.Schedule) {
 	}
 	e.habits.Add(y)
 
-	e.model.Update(y, known)
+	e.model.Update(y, scheduledLoad)
 	e.hasForecast = e.model.Forecast(&e.forecast) == nil
 	if e.hasForecast {
 		e.accuracy.step(y, &e.forecast)

@@ -18,8 +18,8 @@ const (
 	failoverNone    = "none"
 )
 
-// demandLife is how long a demand applies after it was reported. It outlasts the failover of a region,
-// during which nobody counts the clients that are offline, and the federation process may be down.
+// demandLife is how long a failoverDemand applies after it was reported. It must be longer than a region's failover:
+// meanwhile, disconnected clients appear in no report, and the federation process may be down.
 const demandLife = 10 * time.Minute
 
 // failover adds the clients of other regions to the announced load. They are not events, because

@@ -17,13 +17,13 @@ type history struct {
 // inputs returns the length of a row of scheduled.
 func (h *history) inputs() int { return len(h.scheduled) / max(len(h.load), 1) }
 
-// add appends the step at h.next.
-func (h *history) add(y float64, known []float64) {
+// add appends the step at h.next, with its load y and its row of h.scheduled.
+func (h *history) add(y float64, scheduledRow []float64) {
 	if len(h.load) >= h.limit+h.limit/8+1 { // trim rarely, because it copies everything
 		h.trim()
 	}
 	h.load = append(h.load, y)
-	h.scheduled = append(h.scheduled, known...)
+	h.scheduled = append(h.scheduled, scheduledRow...)
 	h.next = h.next.Add(h.step)
 }
 

@@ -82,6 +82,8 @@ func (k *kubernetes) attachScaler(s *service) error {
 		return err
 	}
 
+	// The leader shares its wanted load through the Lease, and all predictors publish at least that much (Floor).
+	// The scaler only acts on a load that all of them already publish (Settled).
 	shared := k.elector.Share(func() float64 { return s.wantedLoad().load })
 	scaler := &scale.Scaler{
 		API: api, HPA: s.cfg.Scale.HPA, Load: shared.Settled, Leads: k.leads, Log: s.log,

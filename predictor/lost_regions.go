@@ -7,8 +7,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/cluster/headroom"
 )
 
-// lossWindow reaches back to before a region failed. Its edges stay in the reports until their leases expire, one by
-// one, while the first clients are already counted elsewhere.
+// lossWindow is how long reports are kept. They must reach back to before a region failed, because it vanishes
+// gradually: its edges' leases expire one by one, while its first clients are already counted elsewhere.
 const lossWindow = 2 * time.Minute
 
 // lostRegions notices regions that vanish from the reports. Their clients would otherwise show up in the load only
@@ -45,6 +45,8 @@ func (l *lostRegions) observe(now time.Time, demands map[string]headroom.Demand,
 		return 0, 0, nil
 	}
 
+	// Some clients may already have moved here. To get the numbers from before the failure, take the lowest count
+	// of our own clients in the earlier reports, and the highest count of those that must move.
 	lost = loss{}
 	ownClients := current.Clients
 	movingClients := uint64(0)
@@ -71,7 +73,7 @@ func (l *lostRegions) observe(now time.Time, demands map[string]headroom.Demand,
 		}
 	}
 
-	// Old reports are dropped last, because the failure may also have interrupted the reports.
+	// Drop old reports only after using them. If the failure also interrupted the reports, they are all that we have.
 	l.reports = slices.DeleteFunc(l.reports, func(r regionReport) bool { return now.Sub(r.at) > lossWindow })
 	l.reports = append(l.reports, regionReport{now, demands})
 	if !vanished {

@@ -20,33 +20,33 @@ const (
 	errorDeletion = "deletion_cost" // an edge, or its pod, cannot be read, or the pod cannot be updated
 )
 
-// blocks are the ranges of horizons that have their own expert weights.
-var blocks = []string{"1-3", "4-8", "9-15", "16-"}
+// horizonRanges are the ranges of horizons that have their own expert weights.
+var horizonRanges = []string{"1-3", "4-8", "9-15", "16-"}
 
 type metrics struct {
-	load      prometheus.Gauge
-	point     *prometheus.GaugeVec
-	quantile  *prometheus.GaugeVec
-	maximum   *prometheus.GaugeVec
-	weight    *prometheus.GaugeVec
-	own       *prometheus.GaugeVec
-	mae       *prometheus.GaugeVec
-	pinball   *prometheus.GaugeVec
-	coverage  *prometheus.GaugeVec
-	finished  prometheus.Counter
-	samples   prometheus.Counter
-	missing   prometheus.Counter
-	errors    *prometheus.CounterVec
-	fits      prometheus.Counter
-	fitTime   prometheus.Gauge
-	changes   prometheus.Gauge
-	scheduled prometheus.Gauge
-	history   prometheus.Gauge
-	perPod    prometheus.Gauge
-	serving   prometheus.Gauge
-	planned   prometheus.Gauge
-	scaleUps  prometheus.Counter
-	costs     prometheus.Counter
+	load        prometheus.Gauge
+	point       *prometheus.GaugeVec
+	quantile    *prometheus.GaugeVec
+	maximum     *prometheus.GaugeVec
+	weight      *prometheus.GaugeVec
+	expertError *prometheus.GaugeVec
+	mae         *prometheus.GaugeVec
+	pinball     *prometheus.GaugeVec
+	coverage    *prometheus.GaugeVec
+	finished    prometheus.Counter
+	samples     prometheus.Counter
+	missing     prometheus.Counter
+	errors      *prometheus.CounterVec
+	fits        prometheus.Counter
+	fitTime     prometheus.Gauge
+	changes     prometheus.Gauge
+	scheduled   prometheus.Gauge
+	history     prometheus.Gauge
+	perPod      prometheus.Gauge
+	serving     prometheus.Gauge
+	planned     prometheus.Gauge
+	scaleUps    prometheus.Counter
+	costs       prometheus.Counter
 }
 
 func newMetrics(reg prometheus.Registerer, s *service, leads func() bool) (*metrics, error) {
@@ -65,29 +65,29 @@ func newMetrics(reg prometheus.Registerer, s *service, leads func() bool) (*metr
 	}
 
 	m := &metrics{
-		load:      gauge("load", "The last demand that was read."),
-		point:     vec("forecast_load", "Median of the demand at this distance.", "ahead"),
-		quantile:  vec("forecast_quantile_load", "Quantile of the demand at this distance.", "ahead", "quantile"),
-		maximum:   vec("lead_maximum_load", "Quantile of the maximum of the demand over the lead.", "quantile"),
-		weight:    vec("expert_weight_ratio", "Share of an expert in the forecast, by steps ahead.", "expert", "steps"),
-		own:       vec("expert_error_load", "Mean absolute error of emd-arima's own forecasts, over about 200 steps.", "expert", "steps"),
-		mae:       vec("forecast_error_load", "Mean absolute error of the median, over about a day.", "ahead"),
-		pinball:   vec("forecast_pinball_load", "Mean pinball loss of the quantiles, over about a day.", "ahead"),
-		coverage:  vec("forecast_coverage_ratio", "Share of samples inside an interval, over about a day.", "ahead", "interval"),
-		finished:  counter("finished_forecasts_total", "Forecasts whose first step is over."),
-		samples:   counter("samples_total", "Steps whose demand was read."),
-		missing:   counter("missing_samples_total", "Steps whose demand was not read."),
-		errors:    prometheus.NewCounterVec(prometheus.CounterOpts(opts("errors_total", "Failed reads and writes, by kind.")), []string{"kind"}),
-		fits:      counter("fits_total", "How often the whole history was learnt."),
-		fitTime:   gauge("fit_seconds", "How long the last history took to learn."),
-		changes:   gauge("regime_changes", "Lasting changes of the load since the history was learnt."),
-		scheduled: gauge("scheduled_load", "Scheduled load at the current time."),
-		history:   gauge("history_samples", "Samples in the history."),
-		perPod:    gauge("pod_load", "Load that one pod can carry, as configured or learnt; 0: not used."),
-		serving:   gauge("serving_edges", "Edges that serve, as the scaling policy sees them; 0: none, or not known."),
-		planned:   gauge("planned_edges", "Edges that the published load needs, up to the maximum of scale.hpa; 0: the predictor adds none."),
-		scaleUps:  counter("scale_ups_total", "How often this predictor has added edges."),
-		costs:     counter("deletion_costs_total", "Updates of the deletion cost of edges' pods."),
+		load:        gauge("load", "The last demand that was read."),
+		point:       vec("forecast_load", "Median of the demand at this distance.", "ahead"),
+		quantile:    vec("forecast_quantile_load", "Quantile of the demand at this distance.", "ahead", "quantile"),
+		maximum:     vec("lead_maximum_load", "Quantile of the maximum of the demand over the lead.", "quantile"),
+		weight:      vec("expert_weight_ratio", "Share of an expert in the forecast, by steps ahead.", "expert", "steps"),
+		expertError: vec("expert_error_load", "Mean absolute error of emd-arima's own forecasts, over about 200 steps.", "expert", "steps"),
+		mae:         vec("forecast_error_load", "Mean absolute error of the median, over about a day.", "ahead"),
+		pinball:     vec("forecast_pinball_load", "Mean pinball loss of the quantiles, over about a day.", "ahead"),
+		coverage:    vec("forecast_coverage_ratio", "Share of samples inside an interval, over about a day.", "ahead", "interval"),
+		finished:    counter("finished_forecasts_total", "Forecasts whose first step is over."),
+		samples:     counter("samples_total", "Steps whose demand was read."),
+		missing:     counter("missing_samples_total", "Steps whose demand was not read."),
+		errors:      prometheus.NewCounterVec(prometheus.CounterOpts(opts("errors_total", "Failed reads and writes, by kind.")), []string{"kind"}),
+		fits:        counter("fits_total", "How often the whole history was learnt."),
+		fitTime:     gauge("fit_seconds", "How long the last history took to learn."),
+		changes:     gauge("regime_changes", "Lasting changes of the load since the history was learnt."),
+		scheduled:   gauge("scheduled_load", "Scheduled load at the current time."),
+		history:     gauge("history_samples", "Samples in the history."),
+		perPod:      gauge("pod_load", "Load that one pod can carry, as configured or learnt; 0: not used."),
+		serving:     gauge("serving_edges", "Edges that serve, as the scaling policy sees them; 0: none, or not known."),
+		planned:     gauge("planned_edges", "Edges that the published load needs, up to the maximum of scale.hpa; 0: the predictor adds none."),
+		scaleUps:    counter("scale_ups_total", "How often this predictor has added edges."),
+		costs:       counter("deletion_costs_total", "Updates of the deletion cost of edges' pods."),
 	}
 
 	for _, kind := range demand.Kinds {
@@ -99,7 +99,7 @@ func newMetrics(reg prometheus.Registerer, s *service, leads func() bool) (*metr
 	m.perPod.Set(s.cfg.Plan.PerPod)
 
 	for _, c := range []prometheus.Collector{
-		m.load, m.point, m.quantile, m.maximum, m.weight, m.own, m.mae, m.pinball, m.coverage, m.finished, m.samples, m.missing,
+		m.load, m.point, m.quantile, m.maximum, m.weight, m.expertError, m.mae, m.pinball, m.coverage, m.finished, m.samples, m.missing,
 		m.errors, m.fits, m.fitTime, m.changes, m.scheduled, m.history, m.perPod, m.serving, m.costs, m.planned, m.scaleUps,
 		live("connection_weight_ratio", "Load of one announced connection; above 1, CPU time runs out first.", s.cost.weight),
 		live("published_load", "Load that autoscalers get; 0 has no influence on them.", s.published),
@@ -128,13 +128,13 @@ func (m *metrics) show(e *engine) {
 	m.changes.Set(float64(e.model.Stats().Changes))
 	for _, w := range e.model.Weights() {
 		for b, share := range w.Share {
-			if b < len(blocks) {
-				m.weight.WithLabelValues(w.Expert, blocks[b]).Set(share)
+			if b < len(horizonRanges) {
+				m.weight.WithLabelValues(w.Expert, horizonRanges[b]).Set(share)
 			}
 		}
-		for b, own := range w.Error {
-			if b < len(blocks) && !math.IsNaN(own) {
-				m.own.WithLabelValues(w.Expert, blocks[b]).Set(own)
+		for b, meanError := range w.Error {
+			if b < len(horizonRanges) && !math.IsNaN(meanError) {
+				m.expertError.WithLabelValues(w.Expert, horizonRanges[b]).Set(meanError)
 			}
 		}
 	}

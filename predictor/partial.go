@@ -13,8 +13,8 @@ import (
 // edge have reconnected, and are counted by the others.
 const partialHold = 5 * time.Minute
 
-// partialReadings turns a run of lower bounds into a load that rises at once, and falls only after partialHold. The
-// zero value means that the newest reading was complete.
+// partialReadings tracks a run of consecutive readings from which some edges are missing. Each is only a lower bound,
+// so the load is assumed to be the highest one within partialHold. The zero value means that the newest reading was complete.
 type partialReadings struct {
 	count  int            // consecutive partial readings
 	since  time.Time      // time of the first of them
@@ -41,7 +41,7 @@ func (p *partialReadings) add(now time.Time, bound, previous float64, known bool
 	return bound
 }
 
-// holding reports whether the run is too short for anything to be lowered.
+// holding reports whether a run of partial readings began less than partialHold ago. If so, the load must not be lowered.
 func (p *partialReadings) holding(now time.Time) bool {
 	return p.count > 0 && now.Sub(p.since) < partialHold
 }

@@ -15,8 +15,8 @@ type planner interface {
 	Fit(history []float64)
 	// Want adds the load of the tick that has just ended, and returns the load for
 	// which capacity is needed. NaN means that the load is not known. announced is the
-	// highest load that is expected within the lead; the result covers it. For powerless,
-	// see capacity.Tick.
+	// highest load that is expected within the lead; the result covers it. powerless means
+	// that asking for more pods would not bring any.
 	Want(load, announced float64, powerless bool) float64
 	// SetFleet sets the learnt load per pod, and the number of pods that serve; 0: not
 	// known.
@@ -80,7 +80,7 @@ func (p *quantilePlanner) Want(load, announced float64, _ bool) float64 {
 type podPlanner struct {
 	cfg    capacity.Config
 	policy *capacity.Policy
-	wanted []int   // by tick, for one lead; the oldest pods are ready
+	wanted []int   // the pods requested in each tick of the last lead, oldest first; wanted[0] pods have had time to start
 	perPod float64 // learnt load per pod; 0: use the configured one
 	ready  int     // pods that serve; 0: not known
 }
@@ -108,10 +108,10 @@ func (p *podPlanner) Fit(history []float64) {
 
 func (p *podPlanner) Want(load, announced float64, powerless bool) float64 {
 	t := capacity.Tick{Load: load, Announced: announced, Powerless: powerless}
-	lead := int((p.cfg.Startup + p.cfg.Tick - 1) / p.cfg.Tick)
+	leadTicks := int((p.cfg.Startup + p.cfg.Tick - 1) / p.cfg.Tick)
 	if n := len(p.wanted); n > 0 {
 		t.Replicas = p.wanted[n-1]
-		if n >= lead {
+		if n >= leadTicks {
 			t.Ready = min(p.wanted[0], t.Replicas)
 		}
 		if p.ready > 0 {
@@ -121,7 +121,7 @@ func (p *podPlanner) Want(load, announced float64, powerless bool) float64 {
 
 	d := p.policy.Decide(t)
 	p.wanted = append(p.wanted, d.Replicas)
-	if len(p.wanted) > lead {
+	if len(p.wanted) > leadTicks {
 		p.wanted = p.wanted[1:]
 	}
 

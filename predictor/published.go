@@ -15,17 +15,18 @@ type wantedLoad struct {
 	capped    float64 // by how much plan.max has lowered the load
 }
 
-// wantedLoad combines the forecast, the announced events and plan.max. The floor does not wait for a
-// tick, so it also applies while the history is read or the source of the load hangs.
+// wantedLoad combines the forecast, the announced events and plan.max. The announced load is computed in each call,
+// not once per tick, so it also applies while the history is being read or the source of the load hangs.
 func (s *service) wantedLoad() (wanted wantedLoad) {
 	s.mu.Lock()
 	newest := s.newest
-	ahead := s.clockOffset
-	perPodRatio := s.loadFactor
+	clockOffset := s.clockOffset
+	loadFactor := s.loadFactor
 	s.mu.Unlock()
 
 	now := steadyNow()
-	wanted.announced = s.feed.failover.addTo(s.calendar.schedule().Peak(now.Add(ahead), s.cfg.Plan.Lead)) * s.cost.weight() * perPodRatio
+	// Announcements count connections. Scale them by the CPU cost of a connection, and by what a pod can really carry.
+	wanted.announced = s.feed.failover.addTo(s.calendar.schedule().Peak(now.Add(clockOffset), s.cfg.Plan.Lead)) * s.cost.weight() * loadFactor
 	wanted.load, wanted.fresh = s.cfg.Ageing.Value(newest, now)
 
 	if limit := s.cfg.Plan.Max; limit > 0 {
@@ -92,6 +93,7 @@ func (s *service) publish(at time.Time, y float64) {
 		want = max(want, previous)
 	}
 
+	// at is by the source's clock, but forecasts age by the clock of steadyNow.
 	f := signal.Forecast{Load: want, At: at.Add(-s.clockOffset)}
 	if math.IsNaN(y) {
 		f = signal.Forecast{Load: max(want, s.newest.Load), At: s.newest.At}

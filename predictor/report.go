@@ -21,7 +21,7 @@ type report struct {
 	curves atomic.Pointer[outlook.Outlook] // nil until the history is learnt
 }
 
-// update copies what only the service's goroutine may read.
+// update copies the recent history and the forecast for the handler, because only the service's goroutine may read h and e.
 func (r *report) update(h *history, e *engine) {
 	o := &outlook.Outlook{Sample: r.sample}
 	for i := max(len(h.load)-reportSteps, 0); i < len(h.load); i++ {

@@ -48,7 +48,7 @@ type service struct {
 	partial       partialReadings
 	dueStep       time.Time // the next step that needs a sample
 	gapFrom       time.Time // first step that was not read, but may be read later; zero: none
-	refillAt      time.Time // do not try that before this time
+	refillAt      time.Time // do not try to read the steps from gapFrom on before this time
 	connections   float64   // the newest reading, without CPU time
 	serving       int       // edges; 0: not known
 	failures      int       // failed readings in a row
@@ -106,6 +106,7 @@ func (s *service) Run(ctx context.Context) error {
 	feeding.Go(func() { s.feed.Run(ctx) })
 
 	s.fetchTime(ctx)
+	// followClock returns true if it has already loaded the history.
 	if !s.followClock(ctx) {
 		s.open(ctx, s.now())
 	}
@@ -304,7 +305,8 @@ func (s *service) read(ctx context.Context, at time.Time) (y float64, sampleTime
 	return y, sampleTime, err
 }
 
-// step ends the step that is due.
+// step passes the load of the step that is due to the engine and the history, and moves on to the next step.
+// y is NaN if the load is not known.
 func (s *service) step(y float64) {
 	sample := y
 	switch {
@@ -316,6 +318,7 @@ func (s *service) step(y float64) {
 		s.m.samples.Inc()
 	}
 
+	// A partial reading without an earlier load may be far too low, so the forecast must not follow it either.
 	if s.partial.lacksBaseline(steadyNow()) {
 		y = math.NaN()
 	}

@@ -77,6 +77,7 @@ func (s *service) retryArchive(ctx context.Context) {
 // store writes the history to its ConfigMap and its file.
 func (s *service) store(ctx context.Context, now time.Time) {
 	s.storedAt = now
+	// Until the source has confirmed the time of day, the history may have wrong times, and must not replace the stored one.
 	if !s.clockKnown || s.history.samples() == 0 {
 		return
 	}

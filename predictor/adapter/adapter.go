@@ -33,7 +33,7 @@ const (
 	maxRequests = 100       // at the same time
 	maxHeader   = 128 << 10 // bytes; a user may be in a thousand groups
 	maxURL      = 8 << 10   // bytes; this also limits the selector
-	maxLoad     = 1e15
+	maxLoad     = 1e15      // loads are served in thousandths, which must fit into an int64
 
 	headerWithin  = 10 * time.Second // TLS and a request's headers
 	requestWithin = 30 * time.Second // the whole request; Kubernetes is called at most twice, for up to requestTimeout each time

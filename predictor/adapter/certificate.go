@@ -24,22 +24,22 @@ const selfSignedLifetime = 10 * 365 * 24 * time.Hour
 // certificate. It is verified at each request and not in the handshake, because the
 // CAs that the cluster trusts can change.
 func certificate(cfg Config, log *slog.Logger) (*tls.Config, error) {
-	secure := &tls.Config{MinVersion: tls.VersionTLS12, ClientAuth: tls.RequestClientCert}
+	tlsConfig := &tls.Config{MinVersion: tls.VersionTLS12, ClientAuth: tls.RequestClientCert}
 	if cfg.Cert == "" {
 		own, err := selfSigned(time.Now())
 		if err != nil {
 			return nil, fmt.Errorf("make a certificate: %w", err)
 		}
-		secure.Certificates = []tls.Certificate{own}
-		return secure, nil
+		tlsConfig.Certificates = []tls.Certificate{own}
+		return tlsConfig, nil
 	}
 
 	cert, err := pki.OpenServing(cfg.Cert, cfg.Key, log)
 	if err != nil {
 		return nil, fmt.Errorf("cert and key: %w", err)
 	}
-	secure.GetCertificate = cert.Newest // the API server opens few connections
-	return secure, nil
+	tlsConfig.GetCertificate = cert.Newest // the API server opens few connections
+	return tlsConfig, nil
 }
 
 // selfSigned creates a certificate that clients cannot verify.

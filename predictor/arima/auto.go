@@ -61,8 +61,8 @@ type candidate struct {
 // auto is the state of the search for the best order.
 type auto struct {
 	series *series
-	base   Order
-	limit  Order // of p and q
+	base   Order // has the d that all candidates share
+	limit  Order // the largest p and q
 	seen   map[candidateKey]*candidate
 	ranked []*candidate // the candidates that can be fitted, sorted by AICc
 }
@@ -94,15 +94,16 @@ func (a *auto) allowed(o Order) bool {
 
 // Limits of the search.
 const (
-	beam         = 6   // number of best models whose neighbours are all tried
-	narrowBeam   = 3   // the same if the likelihood is expensive
-	maxModels    = 300 // candidates
-	refineWithin = 4.0 // a candidate is fitted from several starts if its AICc is at most this much above the best
-	nearCircle   = 1.001
-	cheapSweep   = 5000 // all small orders are tried if samples times states is at most this
-	maxWork      = 6e7  // maximum work of the search, in samples times states times evaluations
+	beam         = 6     // number of best models whose neighbours are all tried
+	narrowBeam   = 3     // the same if the likelihood is expensive
+	maxModels    = 300   // candidates
+	refineWithin = 4.0   // a candidate is fitted from several starts if its AICc is at most this much above the best
+	nearCircle   = 1.001 // a candidate is refused if one of its roots has a smaller modulus
+	cheapSweep   = 5000  // all small orders are tried if samples times states is at most this
+	maxWork      = 6e7   // maximum work of the search, in samples times states times evaluations
 )
 
+// search runs a beam search from a few small orders. It returns the best candidate, or nil if none can be fitted.
 func (a *auto) search() *candidate {
 	constants := []bool{false}
 	if a.series.nconst > 0 {
@@ -118,6 +119,7 @@ func (a *auto) search() *candidate {
 	}
 	a.sweep(constants)
 
+	// Refining can change the ranking, and so bring candidates with untried neighbours into the beam.
 	for {
 		if c := a.next(); c != nil {
 			a.expand(c)
@@ -188,6 +190,7 @@ func (a *auto) beam() int {
 	return beam
 }
 
+// expand tries the neighbours of c: the same order with the constant toggled, and the orders whose p and q differ by up to 1.
 func (a *auto) expand(c *candidate) {
 	c.expanded = true
 	if a.series.nconst > 0 {
@@ -289,7 +292,7 @@ func (f *fitting) aicc() float64 {
 		}
 	}
 
-	// k is the number of parameters, and n that of the samples.
+	// n is the number of samples, and k that of the parameters. ncol - nmiss is 1 for sigma2, plus 1 if there is a constant.
 	k := float64(len(f.params) + f.lik.ncol - f.s.nmiss)
 	n := float64(f.s.nobs)
 	return 2*f.value + 2*k + 2*k*(k+1)/(n-k-1)

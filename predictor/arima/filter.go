@@ -3,8 +3,8 @@ package arima
 import "math"
 
 // A filter is the Kalman filter of the undifferenced series. Its state has the r elements
-// of the ARMA state and the last d levels, the newest first. The levels are known
-// exactly, unless samples were missing.
+// of the ARMA state and the last d levels, the newest first. A level is a sample before differencing,
+// and d is len(delta). The levels are known exactly, unless samples were missing.
 //
 // If no sample is missing, the covariance of the state converges to R R'. The filter
 // stores the excess D over it. While D is not 0, a step costs O(r^2). When D is
@@ -241,7 +241,7 @@ func (f *filter) largestExcess() float64 {
 	size := len(f.gain)
 	n := f.active()
 	m := 0.0
-	for i := range n { // D is positive semidefinite
+	for i := range n { // D is positive semidefinite, so its largest element is on the diagonal
 		m = max(m, math.Abs(f.d[i*size+i]))
 	}
 	return m
@@ -269,8 +269,8 @@ func (s state) expect(f *filter) float64 {
 	return v
 }
 
-// step advances the state by one step. v is the difference between the sample and the
-// expectation; it is ignored if observed is false.
+// step advances the state by one step. y is the sample, and v is the difference between y and its
+// prediction. Both are ignored if observed is false.
 func (s state) step(f *filter, y, v float64, observed bool) {
 	a := s.a
 	if observed {
@@ -300,22 +300,22 @@ func (s state) step(f *filter, y, v float64, observed bool) {
 
 // filterWithGaps filters all columns of a series with missing samples. It returns the sum of the
 // logarithms of the variances.
-func (l *likelihood) filterWithGaps() (logF float64, ok bool) {
+func (l *likelihood) filterWithGaps() (logVariances float64, ok bool) {
 	f := l.gapFilter
 	f.start(l.polys)
-	ds := len(f.delta)
+	numLevels := len(f.delta)
 	for c := range l.gapStates {
 		s := l.gapStates[c]
 		clear(s.a)
 		for j := range s.level {
-			s.level[j] = l.series.levels[c][ds-1-j]
+			s.level[j] = l.series.levels[c][numLevels-1-j]
 		}
 	}
 
 	// Multiply the variances, and take a logarithm only before the product could overflow.
 	prod := 1.0
 	for t := range l.innovations[0] {
-		observed := !l.series.missing[ds+t]
+		observed := !l.series.missing[numLevels+t]
 		f.predict()
 		l.invVariance[t] = 0
 		if observed {
@@ -324,7 +324,7 @@ func (l *likelihood) filterWithGaps() (logF float64, ok bool) {
 			}
 			prod *= f.variance
 			if prod > 1e100 {
-				logF += math.Log(prod)
+				logVariances += math.Log(prod)
 				prod = 1
 			}
 			l.invVariance[t] = 1 / f.variance
@@ -332,7 +332,7 @@ func (l *likelihood) filterWithGaps() (logF float64, ok bool) {
 
 		for c := range l.gapStates {
 			s := l.gapStates[c]
-			y := l.series.levels[c][ds+t]
+			y := l.series.levels[c][numLevels+t]
 			v := y - s.expect(f)
 			l.innovations[c][t] = v
 			s.step(f, y, v, observed)
@@ -341,5 +341,5 @@ func (l *likelihood) filterWithGaps() (logF float64, ok bool) {
 	}
 
 	l.steadyFrom = len(l.innovations[0])
-	return logF + math.Log(prod), true
+	return logVariances + math.Log(prod), true
 }

@@ -41,6 +41,7 @@ func Fit(y []float64, order Order, o Options) (*Model, error) {
 // exact reports whether the series is 0 after differencing and regression, except for
 // rounding errors.
 func (s *series) exact(constant bool) bool {
+	// The samples are scaled to at most 1. Each differencing amplifies rounding errors, so the limit is 1e-13 × 4^d.
 	limit := 1e-13 * math.Ldexp(1, 2*s.d)
 	for _, v := range s.detrended(constant) {
 		if math.Abs(v) > limit {
@@ -53,8 +54,9 @@ func (s *series) exact(constant bool) bool {
 func exactModel(y []float64, s *series, order Order, constant bool) *Model {
 	f := newFit(s, order, constant)
 	f.lik.set(f.params)
-	// least squares on the differenced data; all coefficients explain the samples equally
-	// well
+
+	// All ARMA coefficients explain such a series equally well, so they stay 0. Only the constant is estimated,
+	// by least squares on the differenced data.
 	beta := make([]float64, len(f.lik.beta))
 	for c, col := range s.cols[1+s.nmiss : f.lik.ncol] {
 		beta[s.nmiss+c] = weightedDot(s.cols[0], col, nil)
@@ -118,7 +120,7 @@ var (
 // of them has a likelihood.
 func (f *fitting) searchThoroughly(given [][]float64) bool {
 	optima := f.climb(f.starts(given), thorough)
-	// results close to the best may be different local optima, or the same one
+	// Polish the best result, and those that are almost as good but have other parameters: they may overtake it.
 	for i, e := range optima {
 		if i > 0 && (e.value > optima[0].value+10*roughTol || near(e.params, optima[0].params)) {
 			continue
@@ -216,8 +218,8 @@ func near(a, b []float64) bool {
 }
 
 // starts returns the starting points: the estimate of Hannan and Rissanen, zero, the
-// given ones, and the best two points of a coarse grid over the first parameter of each
-// group.
+// given ones, and the best two points of a coarse grid over the first AR and the first MA
+// parameter.
 func (f *fitting) starts(given [][]float64) [][]float64 {
 	k := f.ord.params()
 	if k == 0 {
@@ -240,7 +242,7 @@ func (f *fitting) starts(given [][]float64) [][]float64 {
 	return out
 }
 
-// grid tries both signs of the first parameter of each group and returns the points, best
+// grid tries both signs of the first AR and the first MA parameter, and returns the points, best
 // first. There are at least two points if there is a parameter.
 func (f *fitting) grid() []optimum {
 	var heads []int

@@ -10,9 +10,9 @@ func (m *Model) trend(t int) float64 {
 	return m.Constant
 }
 
-// run runs the model's filter up to the end of y. The first lead samples of y are missing
-// and have no information. first has the first levels; open marks those that are missing.
-func (m *Model) run(y []float64, lead int, p *polys, delta, first []float64, open []bool) {
+// run runs the model's filter up to the end of y. It skips y[:leadingGap], in which all samples are missing.
+// firstLevels has the next d samples, which initialise the state; missing marks those that are only estimates.
+func (m *Model) run(y []float64, leadingGap int, p *polys, delta, firstLevels []float64, missing []bool) {
 	m.filter = *newFilter(p, delta)
 	f := &m.filter
 	p.moments()
@@ -20,16 +20,16 @@ func (m *Model) run(y []float64, lead int, p *polys, delta, first []float64, ope
 	m.mean, m.ahead = newState(f), newState(f)
 	m.row = make([]float64, f.r+len(delta)+1)
 
-	lost := len(delta)
-	for t := range lost {
-		m.mean.level[lost-1-t] = first[t] - m.trend(t)
-		if open[t] {
-			f.markUnknown(lost - 1 - t)
+	d := len(delta)
+	for t := range d {
+		m.mean.level[d-1-t] = firstLevels[t] - m.trend(t)
+		if missing[t] {
+			f.markUnknown(d - 1 - t)
 		}
 	}
 
-	m.now = lost
-	for t := lead + lost; t < len(y); t++ {
+	m.now = d
+	for t := leadingGap + d; t < len(y); t++ {
 		m.Update(y[t])
 	}
 }
@@ -105,6 +105,7 @@ func (m *Model) spread(sd []float64) {
 		noise += psi * psi
 		v := noise
 
+		// Add the uncertainty of the current state, z D z'.
 		if f.hasExcess {
 			n := f.active()
 			for i := range n {
@@ -120,7 +121,7 @@ func (m *Model) spread(sd []float64) {
 		}
 		sd[t] = math.Sqrt(m.Sigma2Unbiased * max(v, 0))
 
-		// z = z T: column i of T
+		// Look one step further ahead: z = z T. head becomes the new z[0].
 		head := 0.0
 		for _, i := range f.arAt {
 			head += z[i] * f.phi[i]

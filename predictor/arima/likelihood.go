@@ -310,6 +310,8 @@ func (l *likelihood) concentrate(logVariances float64) bool {
 		}
 	}
 
+	// Solve by Cholesky factorisation, which overwrites the regressors' part of gram. The regressors of missing
+	// samples are integrated out under their flat prior, which adds the determinant of their block to the likelihood.
 	logDeterminant := 0.0
 	sumSquares := l.gram[0]
 	if n > 1 { // y is the first column, and the regressors follow

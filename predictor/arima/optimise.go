@@ -32,15 +32,16 @@ const (
 	maxTrials = 25
 )
 
-// gradient returns false if f has no value near u.
-func (s *search) gradient(dst, u []float64, f float64) bool {
+// gradient writes the gradient of s.f at u to dst. value must be s.f(u). It returns false if the gradient is not finite.
+func (s *search) gradient(dst, u []float64, value float64) bool {
 	for i, v := range u {
 		h := diffStep
+		// The partial autocorrelation is sin(v). Its magnitude grows with v exactly if sin(2v) > 0.
 		if math.Sin(2*v) > 0 {
 			h = -h // away from the unit circle
 		}
 		u[i] = v + h
-		dst[i] = (s.f(u) - f) / h
+		dst[i] = (s.f(u) - value) / h
 		u[i] = v
 	}
 	return !math.IsInf(floats.Norm(dst, 1), 0) && !floats.HasNaN(dst)
@@ -71,17 +72,17 @@ func (s *search) run(u []float64) float64 {
 	}
 
 	// If BFGS stalls before it converges, restart it with the default basis.
-	for left := s.steps; left > 0; basis = nil {
+	for stepsLeft := s.steps; stepsLeft > 0; basis = nil {
 		d := descent{search: s, basis: basis, from: slices.Clone(u)}
 		if basis == nil {
 			d.basis = mat.NewDiagDense(len(u), slices.Repeat([]float64{1 / math.Sqrt(s.curvature)}, len(u)))
 		}
 		var steps int
-		f, steps = d.run(u, f, left)
+		f, steps = d.run(u, f, stepsLeft)
 		if d.converged || steps == 0 && basis == nil {
 			break
 		}
-		left -= steps
+		stepsLeft -= steps
 	}
 	return f
 }

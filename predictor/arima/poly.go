@@ -7,8 +7,8 @@ import "math"
 const maxPacf = 1 - 1e-10
 
 // fromPacf writes the coefficients c of x_t = sum c_j x_{t-j} + e_t whose partial
-// autocorrelations are sin(u), by the Durbin-Levinson recursion. If all of them are
-// inside (-1, 1), all roots are outside the unit circle, and the reverse
+// autocorrelations are sin(u), by the Durbin-Levinson recursion. All roots are outside the unit circle
+// if and only if all partial autocorrelations are inside (-1, 1)
 // (Barndorff-Nielsen and Schou 1973). dst and u have the same length.
 //
 // With the sine, u is equally informative everywhere, because the variance of a partial
@@ -54,12 +54,11 @@ type lagPoly struct {
 	val []float64
 }
 
-// gather copies the lags of a dense polynomial (index 0 is lag 1). It keeps the lags in
-// structure even if their coefficient is 0, so that neighbouring parameters are computed
-// in the same way and the result does not jump.
-func (p *lagPoly) gather(dense []float64, structure []int) {
+// gather sets p to the given lags of a dense polynomial, whose index 0 is lag 1. It keeps a lag even if its
+// coefficient is 0, so that neighbouring parameters are computed in the same way and the result does not jump.
+func (p *lagPoly) gather(dense []float64, lags []int) {
 	p.lag, p.val = p.lag[:0], p.val[:0]
-	for _, l := range structure {
+	for _, l := range lags {
 		p.lag = append(p.lag, l)
 		p.val = append(p.val, dense[l-1])
 	}

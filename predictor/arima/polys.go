@@ -4,13 +4,13 @@ package arima
 // sparse, and their second moments. All values are in units of sigma2 = 1.
 type polys struct {
 	ord    Order
-	r      int // length of the ARMA state
-	nAR    int // longest lag of phi(B)
-	nMA    int // longest lag of theta(B)
-	phi    []float64
-	theta  []float64
-	ar     lagPoly
-	ma     lagPoly
+	r      int       // length of the ARMA state
+	nAR    int       // longest lag of phi(B)
+	nMA    int       // longest lag of theta(B)
+	phi    []float64 // AR coefficients, padded with zeros to length r; index 0 is lag 1
+	theta  []float64 // MA coefficients, in the same layout
+	ar     lagPoly   // phi in sparse form
+	ma     lagPoly   // theta in sparse form
 	arLags []int
 	maLags []int
 
@@ -19,7 +19,7 @@ type polys struct {
 	// scratch of the second moments
 	predictors []float64 // Levinson's predictors of every order up to nAR
 	arAutocov  []float64 // autocovariances of 1/phi(B) e_t
-	gamma      []float64 // of the process, lags 0..nAR
+	gamma      []float64 // autocovariances of the whole process, lags 0..nAR
 	psi        []float64 // responses to e_t, lags 0..r-1
 	maAutocorr []float64 // autocorrelation of the MA coefficients, lags 0..nMA
 	col        []float64 // first column of the state's covariance, and a zero
@@ -50,6 +50,7 @@ func (p *polys) set(u []float64) {
 	uar, uma := p.ord.parts(u)
 	fromPacf(ar, uar)
 	fromPacf(ma, uma)
+	// fromPacf returns the coefficients of 1 - c_1 B - ..., but theta(B) has plus signs.
 	for i := range ma {
 		ma[i] = -ma[i]
 	}
@@ -88,20 +89,21 @@ func (p *polys) moments() bool {
 			}
 		}
 
-		left := p.arAutocov[0] // variance of the error of prediction from k-1 samples
+		errorVariance := p.arAutocov[0] // variance of the error of prediction from k-1 samples
 		for k := 1; k <= n; k++ {
 			r := row(k)[k-1]
-			s := r * left
+			s := r * errorVariance
 			if k > 1 {
 				for i, v := range row(k - 1) {
 					s += v * p.arAutocov[k-1-i]
 				}
 			}
 			p.arAutocov[k] = s
-			left *= 1 - r*r
+			errorVariance *= 1 - r*r
 		}
 	}
 
+	// Beyond the order, each autocovariance follows from the previous ones.
 	for k := n + 1; k < len(p.arAutocov); k++ {
 		s := 0.0
 		for i, l := range p.ar.lag {

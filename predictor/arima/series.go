@@ -15,12 +15,12 @@ import (
 // is better if many are missing. Missing samples among the first d always get a
 // regressor.
 type series struct {
-	d     int
-	delta []float64 // y_t = w_t + sum delta_j y_{t-1-j}
+	d     int       // number of differences
+	delta []float64 // undoes the differencing: y_t = w_t + sum delta_j y_{t-1-j}, where w is the differenced series
 	scale float64   // samples are divided by it, a power of two
 	lead  int       // number of missing samples at the beginning, which have no information
 
-	levels   [][]float64 // columns for y, the missing samples, the constant
+	levels   [][]float64 // the columns before differencing: y, then the regressors of missing samples, then the constant
 	missing  []bool      // samples that the filter for gaps leaves out
 	cols     [][]float64 // levels, differenced
 	manyGaps bool        // use the filter for gaps
@@ -80,20 +80,20 @@ func newSeries(y []float64, d int, constant bool) (*series, error) {
 	}
 
 	y = y[first : last+1]
-	lost := len(s.delta)
-	if len(y) <= lost {
-		return nil, fmt.Errorf("%w: %d samples, differencing takes %d", ErrShort, len(y), lost)
+	lostToDiff := len(s.delta)
+	if len(y) <= lostToDiff {
+		return nil, fmt.Errorf("%w: %d samples, differencing takes %d", ErrShort, len(y), lostToDiff)
 	}
 
-	size := 0.0
+	largest := 0.0
 	for _, v := range y {
 		if !math.IsNaN(v) {
-			size = max(size, math.Abs(v))
+			largest = max(largest, math.Abs(v))
 		}
 	}
 	s.scale = 1
-	if size > 0 {
-		_, e := math.Frexp(size)
+	if largest > 0 {
+		_, e := math.Frexp(largest)
 		s.scale = math.Ldexp(1, min(max(e, -1000), 1000))
 	}
 
@@ -111,7 +111,7 @@ func newSeries(y []float64, d int, constant bool) (*series, error) {
 
 // fill scales the samples, interpolates the missing ones, and makes the columns.
 func (s *series) fill(y []float64) error {
-	lost := len(s.delta)
+	lostToDiff := len(s.delta)
 	level := make([]float64, len(y))
 	s.missing = make([]bool, len(y))
 	var gaps []int
@@ -121,7 +121,7 @@ func (s *series) fill(y []float64) error {
 		if math.IsNaN(v) {
 			gaps = append(gaps, t)
 			s.missing[t] = true
-			if t < lost {
+			if t < lostToDiff {
 				early++
 			}
 			continue
@@ -135,12 +135,12 @@ func (s *series) fill(y []float64) error {
 		prev = t
 	}
 
-	s.nobs = len(y) - lost - len(gaps)
+	s.nobs = len(y) - lostToDiff - len(gaps)
 	if s.nobs < 1 {
-		return fmt.Errorf("%w: %d samples, differencing takes %d", ErrShort, len(y)-len(gaps), lost)
+		return fmt.Errorf("%w: %d samples, differencing takes %d", ErrShort, len(y)-len(gaps), lostToDiff)
 	}
 
-	// With many gaps, only the early ones get a regressor: see series.
+	// With many gaps, only those among the first d samples get a regressor. The filter for gaps skips the others.
 	s.manyGaps = len(gaps) > 4
 	if s.manyGaps {
 		gaps = gaps[:early]
@@ -175,13 +175,13 @@ func (s *series) addConstant() {
 }
 
 func (s *series) differenced(level []float64) []float64 {
-	lost := len(s.delta)
-	out := slices.Clone(level[lost:])
+	lostToDiff := len(s.delta)
+	out := slices.Clone(level[lostToDiff:])
 	for j, c := range s.delta {
 		if c == 0 {
 			continue
 		}
-		from := level[lost-1-j:]
+		from := level[lostToDiff-1-j:]
 		for t := range out {
 			out[t] -= c * from[t]
 		}

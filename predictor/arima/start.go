@@ -64,7 +64,8 @@ func (s *series) innovations(constant bool) []float64 {
 }
 
 // hannanRissanen regresses the series on its own lags and on those of its innovations
-// (Hannan and Rissanen 1982). It returns false if there are too few samples.
+// (Hannan and Rissanen 1982). It returns the estimates as unconstrained parameters, from which a search can
+// start, or false if there are too few samples or the regression is singular.
 func (s *series) hannanRissanen(o Order, constant bool) ([]float64, bool) {
 	w := s.detrended(constant)
 	e := s.innovations(constant)
@@ -84,6 +85,7 @@ func (s *series) hannanRissanen(o Order, constant bool) ([]float64, bool) {
 	addLags(w, o.P)
 	addLags(e, o.Q)
 
+	// Solve the normal equations. The solution overwrites rhs.
 	gram := mat.NewSymDense(k, nil)
 	rhs := make([]float64, k)
 	for a := range k {
@@ -107,21 +109,22 @@ func (s *series) hannanRissanen(o Order, constant bool) ([]float64, bool) {
 // 0.985.
 const maxStart = 1.4
 
-// toUnconstrained converts coefficients to unconstrained parameters. It first shrinks them until
-// their roots are outside the unit circle.
+// toUnconstrained converts coefficients, in place, to the arcsines of their partial autocorrelations. It first shrinks
+// them until their roots are outside the unit circle. sign is 1 for AR coefficients, and -1 for MA coefficients.
 func toUnconstrained(c []float64, sign float64) {
 	work := make([]float64, len(c))
-	for f := 1.0; ; f *= 0.95 {
-		g := sign
+	// Multiplying the coefficient of lag j by shrink^j divides all roots by shrink.
+	for shrink := 1.0; ; shrink *= 0.95 {
+		factor := sign
 		for i, v := range c {
-			g *= f
-			work[i] = v * g
+			factor *= shrink
+			work[i] = v * factor
 		}
 		ok := toPacf(work)
 		for _, v := range work {
 			ok = ok && math.Abs(v) < maxStart
 		}
-		if ok || f < 1e-3 {
+		if ok || shrink < 1e-3 {
 			break
 		}
 	}

@@ -14,7 +14,7 @@ type surrogate struct {
 	evals int
 
 	autocov []float64 // autocovariances of the detrended series, times n
-	inv     []float64 // of 1/theta(B)
+	inv     []float64 // scratch for the autocovariances of 1/theta(B) e_t
 }
 
 const (
@@ -68,32 +68,32 @@ func (q *surrogate) whittle() float64 {
 		c[i] = -q.theta[i]
 	}
 
-	// Reduce the coefficients to partial autocorrelations r. first becomes the variance.
-	first := 1.0
+	// Reduce the coefficients to partial autocorrelations r, and compute the variance from them.
+	variance := 1.0
 	for k := nq; k > 0; k-- {
 		r := c[k-1]
 		d := 1 - r*r
 		if !(d > 0) {
 			return math.NaN()
 		}
-		first /= d
+		variance /= d
 		for i, j := 0, k-2; i <= j; i, j = i+1, j-1 {
 			a, b := c[i], c[j]
 			c[i], c[j] = (a+r*b)/d, (b+r*a)/d
 		}
 	}
 
-	inv[0] = first
-	left := first
+	inv[0] = variance
+	errorVariance := variance
 	for k := 1; k <= nq && k < len(inv); k++ { // c holds the partial autocorrelations; rebuild the predictors
 		r := c[k-1]
-		s := r * left
+		s := r * errorVariance
 		for i := range k - 1 {
 			s += pred[i] * inv[k-1-i]
 		}
 		inv[k] = s
 		stepUp(pred[:], k-1, r)
-		left *= 1 - r*r
+		errorVariance *= 1 - r*r
 	}
 
 	// Beyond the order, each autocovariance follows from the previous ones.
@@ -106,7 +106,7 @@ func (q *surrogate) whittle() float64 {
 		inv[k] = s
 	}
 
-	// autocorrelation of 1 - phi_1 B - ...
+	// coef returns the coefficient of B^i in phi(B) = 1 - phi_1 B - ...
 	np := q.nAR
 	coef := func(i int) float64 {
 		if i == 0 {
@@ -115,6 +115,8 @@ func (q *surrogate) whittle() float64 {
 		return -q.phi[i-1]
 	}
 
+	// For each lag l, a is the autocorrelation of these coefficients, and sum is the product of the series'
+	// autocovariances with inv shifted by l.
 	total := 0.0
 	auto := q.autocov
 	for l := range np + 1 {
@@ -123,7 +125,7 @@ func (q *surrogate) whittle() float64 {
 			a += coef(i) * coef(i+l)
 		}
 
-		// both sums are symmetric: use the lags l on either side of the series' lag
+		// Autocovariances are symmetric, so negative lags are covered by doubling. Lag 0 counts only once.
 		sum := weightedDot(auto, inv[l:l+len(auto)], nil)
 		if l == 0 {
 			sum = 2*sum - auto[0]*inv[0]

@@ -27,11 +27,11 @@ func KPSS(x []float64) float64 {
 	}
 	mean /= float64(n)
 
-	sum, paths := 0.0, 0.0
+	partialSum, squaredSums := 0.0, 0.0
 	for t := range e {
 		e[t] -= mean
-		sum += e[t]
-		paths += sum * sum
+		partialSum += e[t]
+		squaredSums += partialSum * partialSum
 	}
 
 	lags := int(3 * math.Sqrt(float64(n)) / 13)
@@ -42,7 +42,7 @@ func KPSS(x []float64) float64 {
 	if !(longRunVariance > 0) {
 		return 0
 	}
-	return paths / (float64(n) * longRunVariance)
+	return squaredSums / (float64(n) * longRunVariance)
 }
 
 // present returns a copy of the known samples.

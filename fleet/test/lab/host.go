@@ -125,14 +125,14 @@ var parameters = map[string]string{
 	"kernel.keys.root_maxbytes":     "",
 }
 
-// folders are created on the machine by the lab's programs, although each node has its
-// own content in them.
+// folders are mount points that the nodes create on the machine. Each node mounts its own content there.
+// restoreHost removes those that did not exist before.
 var folders = []string{"/run/cni-ipam", "/run/containerd", "/run/runc", "/var/lib/cni", "/var/lib/kubelet"}
 
 // A host is the state of the machine before the lab changed it.
 type host struct {
 	Parameters map[string]string `json:"parameters"`
-	Absent     []string          `json:"absent"` // folders
+	Absent     []string          `json:"absent"` // the entries of folders that did not exist
 }
 
 // prepareHost saves the machine's parameters in file, unless they are already saved, and

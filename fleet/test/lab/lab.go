@@ -197,8 +197,8 @@ func (l *Lab) services(ctx context.Context, lab plan.Lab) error {
 	return registry.Wait(ctx, l.registry())
 }
 
-// startRegion starts the control plane and the nodes at the same time. It returns when
-// they and DNS are ready.
+// startRegion starts the control plane, and then all nodes at the same time. It returns when
+// the nodes and DNS are ready.
 func (l *Lab) startRegion(ctx context.Context, r plan.Region, out build.Output) error {
 	plane := l.planeOf(r, out)
 	if err := plane.Up(ctx); err != nil {
@@ -294,6 +294,7 @@ func (l *Lab) Down(ctx context.Context) error {
 		return err
 	}
 
+	// Stopping processes does not need the paths of the binaries.
 	out := build.Output{}
 	err = each(lab.Regions, func(r plan.Region) error {
 		var err error

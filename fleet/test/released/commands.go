@@ -21,7 +21,7 @@ func (p Program) commands(t *testing.T) (lines []string) {
 	promised := read(t, "commands")
 	for path := range p.Root.All() {
 		if len(path) == 1 {
-			continue
+			continue // the root command
 		}
 
 		name := strings.TrimPrefix(path.String(), cli.Program+" ")
@@ -90,8 +90,8 @@ func (p Program) variables(t *testing.T, process string) (lines []string) {
 
 var export = regexp.MustCompile(`BARRAGE_CORE_SERVER=(` + localAddress.String() + `)`)
 
-// outputs runs the commands that are the titles of output.txt against "barrage dev". It lists
-// the top-level members of the JSON that they print.
+// outputs runs each command of output.txt, whose lines are "command: member kind", against "barrage dev".
+// It lists the top-level members of the JSON that the commands print.
 func (p Program) outputs(t *testing.T) (lines []string) {
 	data := t.TempDir()
 	server := export.FindStringSubmatch(p.dev(t, data))

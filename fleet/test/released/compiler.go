@@ -51,8 +51,8 @@ func compile(t *testing.T, packages ...string) *compiled {
 }
 
 // structs returns the structs that the program uses, and the slices of them. Export data lacks
-// unexported types, so it runs the type checker. It leaves out protobuf messages, which are not
-// written by their tags, and the objects of Kubernetes, which are not ours to promise.
+// unexported types, so it runs the type checker. It leaves out protobuf messages, whose encoding does not
+// follow their JSON tags, and the objects of Kubernetes, whose format we do not control.
 func structs(t *testing.T) (all []types.Type) {
 	c := compile(t, ".")
 	seen := map[types.Type]bool{}

@@ -52,7 +52,7 @@ func dartExports(t *testing.T, lib fs.FS) (lines []string) {
 	return lines
 }
 
-// dartFile returns the lines of each top-level name in a file.
+// dartFile returns the lines of dart.txt that describe each top-level name in a file, by name.
 func dartFile(t *testing.T, source string) map[string][]string {
 	lines := map[string][]string{}
 	subtypes := map[string][]string{}
@@ -72,6 +72,7 @@ func dartFile(t *testing.T, source string) map[string][]string {
 			continue
 		}
 
+		// For "final class A extends B", the groups are "final class", "A" and " extends B".
 		kind := match[1]
 		name := match[2]
 		lines[name] = describeDartType(kind, name, declaration)
@@ -116,7 +117,7 @@ func describeDartType(kind, name, declaration string) []string {
 		types[member.name] = member.result
 	}
 
-	// A class without constructors gets a default one.
+	// The constructors of a class A are named "A" or "A.something". A class without any gets a default one.
 	isConstructor := func(m dartMember) bool { return strings.HasPrefix(m.name+".", name+".") }
 	if (kind == "class" || kind == "final class") && !slices.ContainsFunc(members, isConstructor) {
 		members = append(members, parseDartMember(name+"()"))
@@ -141,6 +142,7 @@ func describeDartType(kind, name, declaration string) []string {
 	return lines
 }
 
+// isPrivate reports whether any part of a name begins with an underscore, as in "_send" or "Room._internal".
 func isPrivate(name string) bool { return strings.Contains("."+name, "._") }
 
 func nothingBut(names []string) string {

@@ -16,9 +16,9 @@ type dartMember struct {
 }
 
 type dartParameter struct {
-	label    string // its position from 1 on, or its name
+	label    string // how callers refer to it: the name of a named parameter, otherwise its position, counted from 1
 	name     string
-	declared string // its type; empty: that of the field
+	declared string // its type; empty for "this.x", which has the type of the field x
 	required bool
 }
 
@@ -43,6 +43,8 @@ func parseDartMember(header string) dartMember {
 	return m
 }
 
+// parseDartParameters reads a list such as "String kind, {int count = 1, required this.key}". A group in braces
+// (named parameters) or square brackets (optional positional ones) is one item, which the inner loop splits.
 func parseDartParameters(code string) (parameters []dartParameter) {
 	for _, item := range dartList(code) {
 		named := item[0] == '{'
@@ -67,7 +69,8 @@ func parseDartParameters(code string) (parameters []dartParameter) {
 	return parameters
 }
 
-// describe lists a field like its accessors, so that one may replace the other.
+// describe returns the member's lines for dart.txt, such as "Room.name: get String" for the prefix "Room.".
+// A field gets the same lines as its accessors would, so that one may replace the other.
 func (m dartMember) describe(prefix string, fieldTypes map[string]string) (lines []string) {
 	add := func(fact string) {
 		if m.keywords["static"] {

@@ -50,8 +50,8 @@ func goAPI(t *testing.T) (lines []string) {
 	return lines
 }
 
-// A goWriter writes declarations without what callers do not depend on: names of parameters,
-// and the places of our packages that are not public.
+// A goWriter formats declarations. It omits what callers do not depend on: the names of parameters,
+// and the import paths of our packages that are not public.
 type goWriter struct {
 	public    []string
 	positions *token.FileSet
@@ -76,6 +76,8 @@ func (w goWriter) noteAlias(o types.Object) {
 	w.aliases[from] = to
 }
 
+// qualifier returns the prefix for a package's types: the folder of a public package of ours, only the name
+// of our other packages, and the import path of a package from another module.
 func (w goWriter) qualifier(p *types.Package) string {
 	dir, ours := strings.CutPrefix(p.Path(), module+"/")
 	if ours && !slices.Contains(w.public, dir) {
@@ -143,7 +145,7 @@ func (w goWriter) structure(o *types.TypeName) []string {
 	return []string{head + w.text(o.Type().Underlying())}
 }
 
-// methods lists the exported methods of a type. Those that need a pointer get a star.
+// methods lists the exported methods of a type T, as "method T.Name", or as "method *T.Name" for a pointer receiver.
 func (w goWriter) methods(o *types.TypeName) (lines []string) {
 	ofValue := types.NewMethodSet(o.Type())
 	for star, set := range map[string]*types.MethodSet{"": ofValue, "*": types.NewMethodSet(types.NewPointer(o.Type()))} {

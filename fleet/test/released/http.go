@@ -18,19 +18,19 @@ import (
 // cannot be enumerated, so it sends a request for each one that is promised.
 func (p Program) routes(t *testing.T) []string {
 	data := t.TempDir()
-	page := localURL.FindString(p.dev(t, data))
+	devURL := localURL.FindString(p.dev(t, data))
 	console, err := os.ReadFile(filepath.Join(data, "operator", "console.url"))
 	check(t, err)
-	admin := localURL.FindString(string(console))
-	listeners := map[string]string{"console": admin, "dev": page, "edge": page, "ops": "http://" + startOps(t).Addr().String()}
+	adminURL := localURL.FindString(string(console))
+	listeners := map[string]string{"console": adminURL, "dev": devURL, "edge": devURL, "ops": "http://" + startOps(t).Addr().String()}
 
-	lines := append(described(t, "admin-api", admin), described(t, "server-api", page)...)
+	lines := append(described(t, "admin-api", adminURL), described(t, "server-api", devURL)...)
 	for _, line := range read(t, "http") {
 		// A line has a listener, a method and a route, such as "ops GET /metrics".
 		fields := strings.Fields(line)
 		base := listeners[fields[0]]
 		if base == "" {
-			continue
+			continue // a route of the two APIs, which are listed above
 		}
 
 		// A profile would take 30 s without the parameter.

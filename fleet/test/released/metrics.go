@@ -93,6 +93,7 @@ func metric(kind, name string, labels []string) []string {
 	return lines
 }
 
+// sampled lists gathered metrics. It takes the label names from the first sample of each.
 func sampled(families []*dto.MetricFamily) (lines []string) {
 	for _, f := range families {
 		var labels []string

@@ -10,7 +10,8 @@ import (
 var (
 	// importPath matches a path in an import declaration, in backticks, after "go get" or in a link.
 	importPath = regexp.MustCompile("(?:[\"`]|go get |pkg.go.dev/)" + regexp.QuoteMeta(module) + `/([\w/-]+)`)
-	// recommendation matches a sentence that offers Go code to users, who may then be given a short path.
+	// recommendation matches a sentence that tells users to import Go code. Such a sentence may name the
+	// package only by its folder in backticks, which shortPath matches.
 	recommendation = regexp.MustCompile(`\bGo\b.*\b(SDK|imports?)\b|\b[Ii]mports?\b.*\bGo\b`)
 	shortPath      = regexp.MustCompile("`([\\w/-]+)`")
 	sentenceEnd    = regexp.MustCompile(`[.;:]\s|\||\n\n`)

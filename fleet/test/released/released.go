@@ -114,10 +114,11 @@ func compare(list string, promised, present, corrected []string) (problems []str
 	return problems
 }
 
-// bestFit serves lists whose lines are "title: member". All members of a title must be found in
-// one place, such as a type or a file, whose name does not matter. places returns the members
-// that each place has. For each title, bestFit returns the lines of the smallest place among
-// those that lack the fewest promised members.
+// bestFit returns the current lines of a list whose lines are "title: member". All members of a title must be
+// in one place, such as a type or a file. That place may be renamed, so it is recognised by its members.
+//
+// places is called with a title's promised members, and returns the members of each candidate place. bestFit picks
+// the candidate with the most promised members, or the smallest one in a tie, and returns a line for each of its members.
 func bestFit(promised []string, places func(wanted []string) [][]string) (lines []string) {
 	for title, wanted := range byTitle(promised) {
 		var best []string

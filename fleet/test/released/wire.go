@@ -18,6 +18,7 @@ const highestCode = 4999
 func wire() (lines []string) {
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	for code := range protocol.Code(highestCode + 1) {
+		// Numbers that are not assigned have a name such as "code_123".
 		if !strings.HasPrefix(code.Name(), "code_") {
 			add("code %d %s", code, code.Name())
 		}

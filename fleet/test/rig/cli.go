@@ -40,7 +40,7 @@ func (c CLI) Try(t T, args ...string) (string, error) {
 	return c.TryLocal(t, c.withServer(args)...)
 }
 
-// RunLocal is Run without the flags for a core node.
+// RunLocal runs a command without adding --server and --tls. It must succeed.
 func (c CLI) RunLocal(t T, args ...string) string {
 	t.Helper()
 	out, err := c.TryLocal(t, args...)
@@ -50,7 +50,7 @@ func (c CLI) RunLocal(t T, args ...string) string {
 	return out
 }
 
-// TryLocal is Try without the flags for a core node.
+// TryLocal runs a command without adding --server and --tls. It may fail.
 func (c CLI) TryLocal(t T, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(t.Context(), CommandTimeout)
 	defer cancel()

@@ -59,6 +59,7 @@ type ClusterOptions struct {
 	FirstAlone bool
 }
 
+// region returns the --region flag for the core node or edge with index i. Indexes from CoreCount on are spare core nodes.
 func (o ClusterOptions) region(i int) []string {
 	if i >= CoreCount {
 		return []string{"--region", o.Spares[i-CoreCount]}

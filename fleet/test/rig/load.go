@@ -20,8 +20,8 @@ type LoadOptions struct {
 	Rooms    int
 	PerRoom  int           // members of each room
 	Interval time.Duration // mean time between two messages of a member
-	Seed     uint64        // of these times
-	Prefix   string        // of room and user names
+	Seed     uint64        // seeds the random times between messages
+	Prefix   string        // is put before room and user names
 	// CatchUpTimeout is how long members may take to read the rest of the log; 0: Timeout.
 	CatchUpTimeout time.Duration
 
@@ -62,8 +62,8 @@ func StartLoad(t T, c *Cluster, o LoadOptions) *Load {
 	return l
 }
 
-// AddMember adds a member that prefers the endpoint with an index. The load does not publish
-// through it until the next Resume.
+// AddMember adds a member that tries Cluster.Endpoints[endpoint] first. The member does not publish by itself
+// until the next Resume.
 func (l *Load) AddMember(t T, name, room string, endpoint int) *checked.Member {
 	t.Helper()
 	l.join(t, l.memberConfig(name, room, endpoint))

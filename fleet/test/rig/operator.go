@@ -31,7 +31,7 @@ func DialCore(address string, config *tls.Config) (*grpc.ClientConn, error) {
 		grpc.WithTransportCredentials(credentials.NewTLS(config)), new(clusterid.Pin).DialOption())
 }
 
-// CallNode calls f for the core node with an index.
+// CallNode calls f with a client of the core node at c.Addresses[core].
 func (c *Cluster) CallNode(ctx context.Context, core int, f OperatorFunc) error {
 	conn, err := DialCore(c.Addresses[core], c.Operator.ClientConfig(pki.Core, "h2"))
 	if err != nil {
@@ -179,7 +179,7 @@ func (c *Cluster) MoveLeaders(t T, node *Process) {
 	})
 }
 
-// CheckLayout returns an error while any core node knows of work on a placement.
+// CheckLayout returns an error if a core node cannot be reached, or reports an unfinished change to a placement.
 func (c *Cluster) CheckLayout(ctx context.Context) (errs error) {
 	for i := range c.Addresses {
 		errs = errors.Join(errs, c.CallNode(ctx, i, func(ctx context.Context, op rpc.OperatorClient) error {

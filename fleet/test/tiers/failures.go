@@ -74,7 +74,8 @@ func (f *failures) recordPackage(e event) {
 		f.unfinished--
 		f.buildFailed = f.buildFailed || e.FailedBuild != ""
 
-		// No test fails for a data race that happens between tests.
+		// The whole package must run again if its binary crashed, or if it failed although no test did.
+		// The latter happens when there is a data race between two tests.
 		if !f.ranToEnd[e.Package] || len(f.testsOf(e.Package)) == 0 {
 			f.packages[e.Package] = true
 		}

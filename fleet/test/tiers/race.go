@@ -41,7 +41,8 @@ func canFindRace(p *pkg, t test) bool {
 	return t.tier == need.Quick || slices.Contains(serverParts, part)
 }
 
-// The race detector makes code ten times slower, so it leaves out arithmetic, YAML and the schemas of others.
+// uninstrumented are the packages that are compiled without the race detector, which makes code ten times slower:
+// numerical code, YAML libraries and third-party API types.
 var uninstrumented = []string{
 	"./predictor/arima",
 	"./predictor/capacity",
@@ -56,7 +57,8 @@ var uninstrumented = []string{
 
 // raceFlags returns the build flags for the race detector.
 func raceFlags() []string {
-	// The detector needs cgo, with which Pebble would compile zstd from C. The second tag keeps the Go version, which we ship.
+	// The detector needs cgo, and with cgo Pebble would use the C implementation of zstd. The tag pebblegozstd
+	// selects the Go implementation, which is the one that we ship.
 	flags := []string{"-race", "-tags=grpcnotrace,pebblegozstd"}
 
 	for _, pattern := range uninstrumented {

@@ -34,6 +34,7 @@ import (
 // with balancer.json.
 const Command = "balance"
 
+// name is the name of the process's pid file and log.
 const name = "balancer"
 
 // ProxyProtocol is an annotation of Services. With "true", their TCP connections begin with
@@ -50,6 +51,7 @@ type settings struct {
 }
 
 // Up starts the balancer of a region in dir, unless it is already running.
+// self is the path of the lab's own binary.
 func Up(self, dir string, region plan.Region, kubeconfig string) error {
 	b, err := json.Marshal(settings{region, kubeconfig})
 	if err != nil {
@@ -117,7 +119,7 @@ type balancer struct {
 	services []corev1.Service // those with an address
 	pools    map[types.UID]pool
 	proxies  map[string]*proxy // by address and port
-	rules    string            // the rules in force
+	rules    string            // the nftables rules for UDP that were loaded last
 	running  sync.WaitGroup    // of the proxies
 }
 
@@ -129,7 +131,8 @@ func address(s corev1.Service) string {
 	return ""
 }
 
-// look reads the Services and gives them their addresses.
+// look reads the Services, and assigns an address to those that have none. Such a Service is added to
+// l.services by the next call.
 func (l *balancer) look(ctx context.Context) error {
 	list, err := l.client.CoreV1().Services("").List(ctx, metav1.ListOptions{FieldSelector: "spec.type=LoadBalancer"})
 	if err != nil {

@@ -89,6 +89,7 @@ func header(from, to *net.TCPAddr) []byte {
 // udpRules returns the nftables rules that forward datagrams. These keep their sender's address.
 func udpRules(routes []route) string {
 	var b strings.Builder
+	// Declaring the table first lets the delete succeed even if the table does not exist yet.
 	b.WriteString("table ip balancer\ndelete table ip balancer\ntable ip balancer {\n")
 	b.WriteString("\tchain arrive {\n\t\ttype nat hook prerouting priority dstnat;\n")
 
@@ -101,7 +102,7 @@ func udpRules(routes []route) string {
 			r.ip, r.port, len(r.nodes), strings.Join(choice, ", "), r.nodePort)
 	}
 
-	// Otherwise, replies from one node to another would bypass the router.
+	// Masquerade datagrams that go from one node to another. Otherwise, the replies would bypass the router.
 	b.WriteString("\t}\n\tchain leave {\n\t\ttype nat hook postrouting priority srcnat;\n\t\tiifname br0 oifname br0 ct status dnat masquerade\n\t}\n}\n")
 	return b.String()
 }

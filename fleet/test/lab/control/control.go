@@ -175,8 +175,8 @@ func (p Plane) controllers() []string {
 		"--root-ca-file=" + p.pki("ca.crt"),
 		"--cluster-signing-cert-file=" + p.pki("ca.crt"), "--cluster-signing-key-file=" + p.pki("ca.key"),
 		"--allocate-node-cidrs=false", // the plan gives each node its range
-		// Shorter than the defaults, so that tests need not wait minutes. Each is still a
-		// multiple of the kubelet's 4 s.
+		// These are shorter than the defaults, so that tests need not wait minutes. The grace periods are
+		// still multiples of the 4 s between a kubelet's status reports.
 		"--node-monitor-period=2s", "--node-monitor-grace-period=16s", "--node-startup-grace-period=20s",
 	}
 }

@@ -43,6 +43,7 @@ func (p Plane) Get(ctx context.Context, path string) ([]byte, error) {
 		DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, network, addr string) (conn net.Conn, err error) {
 			err = netns.Do(p.Region.Namespace(), func() error {
+				// Without a fallback, the dialer starts no goroutine, which would run outside the namespace.
 				conn, err = (&net.Dialer{FallbackDelay: -1}).DialContext(ctx, network, addr)
 				return err
 			})

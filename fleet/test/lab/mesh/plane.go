@@ -108,8 +108,8 @@ func (p *plane) steer(pools ...pool) error {
 	}}}
 
 	p.version++
-	// Snapshot.Consistent does not look into the listeners of gRPC clients, and
-	// would complain.
+	// We do not call Snapshot.Consistent. It does not look into the listeners of gRPC clients, so it would
+	// reject this snapshot.
 	snapshot, err := cache.NewSnapshot(strconv.Itoa(p.version), resources)
 	if err != nil {
 		return err
@@ -182,8 +182,8 @@ func pack(m proto.Message) *anypb.Any {
 	return a
 }
 
-// bootstrap returns the configuration with a process's control plane and its identity
-// there. tls is the directory of its certificate.
+// bootstrap returns gRPC's xDS bootstrap configuration for a process. address is that of the control plane, to which
+// id, region and metadata identify the process. tls is the directory of the process's certificate.
 func bootstrap(address, id, region, tls string, metadata map[string]any) string {
 	b, err := json.Marshal(map[string]any{
 		"xds_servers": []any{map[string]any{

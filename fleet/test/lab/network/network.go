@@ -159,6 +159,7 @@ func Silence(node plan.Node) error {
 // Unplug removes what Plug made.
 func Unplug(node plan.Node) error {
 	if !netns.Exists(node.Namespace()) {
+		// A crash may have left the name without a namespace behind it.
 		return netns.Delete(node.Namespace())
 	}
 	// The namespace outlives its name while a process is in it, and so would
@@ -172,6 +173,7 @@ func Uplink(region plan.Region, up bool) error {
 	if !up {
 		return netns.IP(region.Namespace(), "link set "+uplink+" down")
 	}
+	// The kernel removed the routes when the link went down.
 	return netns.IP(region.Namespace(),
 		"link set "+uplink+" up",
 		fmt.Sprintf("route replace %s dev %s src %s", plan.WorldIP, uplink, region.IP()),

@@ -19,6 +19,7 @@ type Rule struct {
 
 // Check returns an error if a rule is invalid.
 func (r Rule) Check() error {
+	// The negated comparisons also reject NaN.
 	switch {
 	case r.Delay < 0 || r.Jitter < 0:
 		return fmt.Errorf("delay %s, jitter %s: want 0 or more", r.Delay, r.Jitter)
