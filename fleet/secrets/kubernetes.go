@@ -67,8 +67,9 @@ func (k kubernetes) Put(ctx context.Context, s *corev1.Secret) error {
 	if s.ResourceVersion != "" {
 		_, err = k.secrets.Update(ctx, object, metav1.UpdateOptions{})
 	} else {
-		// A Role can limit server-side apply to certain names, but not a plain create. The manager is
-		// unique, so entries that another run has written meanwhile cause a conflict, and stay.
+		// Create the Secret with server-side apply, because a Role can limit that to certain names, unlike a
+		// plain create. The field manager is random, so if another run has just created the Secret, this
+		// request fails with a conflict instead of overwriting it.
 		_, err = k.secrets.Apply(ctx, s.Name, object, metav1.ApplyOptions{FieldManager: "barrage-" + rand.Text()})
 	}
 

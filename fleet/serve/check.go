@@ -54,7 +54,7 @@ func (p parts) warnings() (warnings []string) {
 	return warnings
 }
 
-// load is the part of a start that changes nothing.
+// load reads the machine's state, and checks the files that its core node, edge and console need. It changes nothing.
 func (c Config) load() (parts, error) {
 	m, err := c.machine()
 	if err != nil {
@@ -68,7 +68,8 @@ func (c Config) load() (parts, error) {
 	console := p.console()
 	if m.Stage == stageDone {
 		errs = append(errs, checkKeys(m))
-	} else { // the cluster's own keys do not exist yet
+	} else {
+		// The cluster's own keys do not exist yet, so check only the files that the user has configured.
 		edge.Auth = c.Auth
 		edge.Filter = c.Filter
 		console.Auth.Keys = nil
@@ -125,8 +126,8 @@ func checkKeys(m machine) error {
 	return err
 }
 
-// checkPorts opens all ports for a moment. A machine that failed on one after it has joined would leave a voter
-// behind, and a cluster of two without a quorum.
+// checkPorts opens all ports for a moment, to find a problem before the machine joins a cluster. If it failed
+// after joining, the cluster would have a voter that is down, and a cluster of two would lose its quorum.
 func (p parts) checkPorts(ctx context.Context) error {
 	l := p.listen()
 	ports := [][2]string{

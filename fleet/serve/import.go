@@ -38,7 +38,7 @@ const peerProbeTimeout = 3 * time.Second
 type importer struct {
 	parts
 	out     io.Writer
-	newKeys bool // the machine had none
+	newKeys bool // the machine had no CA key before this start, so its keys are newly created
 }
 
 // importID identifies what the configuration asks to import. It is a digest, because a signed URL is a secret.
@@ -88,8 +88,10 @@ func (x importer) checkNotLeftOver(ctx context.Context, previous machine) error 
 	return nil
 }
 
+// restore clears what an earlier start has left, and creates the core node's data from the configured sources.
 func (x importer) restore(ctx context.Context) (err error) {
-	if x.m.hasCoreData() { // an interrupted start may have replaced only some stages of a word list
+	// Do not reuse the data of an interrupted import, which may have signed only some stages of a filter set again.
+	if x.m.hasCoreData() {
 		to, err := datadir.SetAside(x.m.path(coreDir), "import-"+time.Now().UTC().Format("20060102T150405.000"))
 		if err != nil {
 			return err
@@ -109,7 +111,8 @@ func (x importer) restore(ctx context.Context) (err error) {
 		defer lock.Close()
 	}
 
-	if err := os.RemoveAll(x.m.path(rulesDir)); err != nil { // its copies may be newer than the restored lists
+	// The edge's cached word lists may be newer than the restored ones.
+	if err := os.RemoveAll(x.m.path(rulesDir)); err != nil {
 		return err
 	}
 	if err := os.RemoveAll(x.m.path(lastBackupFile)); err != nil { // the new cluster has no backup yet
@@ -173,7 +176,8 @@ func (x importer) adapt(ctx context.Context, conn *grpc.ClientConn, state *rpc.C
 	return x.removeMachines(ctx, core, state)
 }
 
-// removeMachines makes all other machines join again. The source cannot tell which of them were removed later.
+// removeMachines removes all other machines from the restored cluster, so that they must join again.
+// A backup may still list machines that the operator removed after it was taken.
 func (x importer) removeMachines(ctx context.Context, core rpc.OperatorClient, state *rpc.ControlState) error {
 	if state.GetLevel() < rpc.LevelMachines { // the source is from separate processes
 		return nil
@@ -235,7 +239,8 @@ func (x importer) importSet(ctx context.Context, conn *grpc.ClientConn, set *rpc
 	return signAgain(ctx, conn, set, bundles, key)
 }
 
-// signAgain replaces the bundles of a set's stages by the same lists under a key of this cluster, unless they have that key.
+// signAgain signs the word lists of each stage with this cluster's key, and uploads them as new versions.
+// bundles[i] belongs to stage i of the set. It does nothing if that key has signed all of them already.
 func signAgain(ctx context.Context, conn *grpc.ClientConn, set *rpc.FilterSet, bundles []*bundle.Bundle, key ed25519.PrivateKey) error {
 	var version uint64
 	for _, stage := range set.GetStages() {

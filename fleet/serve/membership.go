@@ -47,7 +47,8 @@ func (ms *membership) prepare(ctx context.Context) error {
 		return err
 	}
 
-	// All machines may have been off, so no quorum can confirm the membership yet. Core rejects a removed node anyway.
+	// A core machine issues its own certificates at every start, without checking that it is still a member: if all
+	// machines were off, there is no quorum to ask yet. That is safe, because core rejects a removed node anyway.
 	return errors.Join(ms.renewCore(true), cli.WriteLocalContext(ms.m.dir, ms.cores()))
 }
 
@@ -113,6 +114,7 @@ func (ms *membership) renewCore(force bool) error {
 	return ms.writeOperatorFiles()
 }
 
+// writeOperatorFiles puts a fresh console link and the key for word lists beside the operator's certificate.
 func (ms *membership) writeOperatorFiles() error {
 	admin, err := stack.ReadKey(ms.m.keyPath(adminKey))
 	if err != nil {
@@ -216,6 +218,8 @@ func (ms *membership) run(ctx context.Context, node *core.Core, problem *lastErr
 	}
 }
 
+// refreshCore renews a core machine's certificates and list of peers, if the cluster lists it as a member.
+// Otherwise it renews nothing, and reports an error once a renewal is due.
 func (ms *membership) refreshCore(state *rpc.ControlState) error {
 	if rpc.NodeNamed(state.GetNodes(), ms.m.Name) != nil {
 		return errors.Join(ms.renewCore(false), ms.setPeers(enroll.Addresses(state)))

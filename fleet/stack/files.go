@@ -113,6 +113,7 @@ func createPendingCA(dir, cluster string) error {
 func CheckCA(dir string) error {
 	certificate := filepath.Join(dir, pki.FileCA)
 	key := filepath.Join(dir, pki.FileCAKey)
+	// A key may exist without its certificate only while pendingCA exists. A certificate always needs its key.
 	if Exists(certificate) || Exists(filepath.Join(dir, pendingCA)) {
 		return checkPair(certificate, key)
 	}
@@ -162,7 +163,7 @@ func EnsureKey(path string) (ed25519.PrivateKey, error) {
 	return key, err
 }
 
-// EnsurePrivateKey is EnsureKey, but leaves the file at PublicPath to the caller.
+// EnsurePrivateKey loads the Ed25519 signing key at path, or creates it. It does not write the public key.
 func EnsurePrivateKey(path string) (ed25519.PrivateKey, error) {
 	if _, err := ReadOrCreate(path, func() ([]byte, error) {
 		private, _, err := token.NewKey(token.EdDSA)
@@ -173,7 +174,7 @@ func EnsurePrivateKey(path string) (ed25519.PrivateKey, error) {
 	return ReadKey(path)
 }
 
-// ReadKey reads a key of EnsureKey.
+// ReadKey reads an Ed25519 private key from a PEM file.
 func ReadKey(path string) (ed25519.PrivateKey, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {

@@ -17,8 +17,8 @@ const cpuTarget = 70
 // A scalingPace limits how fast an autoscaler adds or removes pods.
 type scalingPace struct {
 	windowSeconds int32 // the stabilization window
-	percent       int32 // of the pods, in each period
-	pods          int32 // in each period
+	percent       int32 // the most that may change in one period, as a percentage of the pods
+	pods          int32 // the most that may change in one period, as a number of pods
 	periodSeconds int32
 }
 
@@ -38,7 +38,8 @@ func (c *cluster) scaler() object {
 		ScaleDown: scalingPace{windowSeconds: 300, percent: 10, pods: 5, periodSeconds: 60}.rules(autoscalingv2.MinChangePolicySelect),
 	}
 	if c.fleet.Predictor.Mode == "publish" {
-		// A forecast comes early enough to start pods once, but not to double their number several times.
+		// A forecast comes only one pod start ahead of the load. That leaves no time to double the pods
+		// several times, so one step may go all the way to the maximum.
 		behaviour.ScaleUp = scalingPace{percent: 100, pods: int32(c.spec.Max), periodSeconds: 15}.rules(autoscalingv2.MaxChangePolicySelect)
 	}
 	if c.fleet.Options.ExactScaling {
@@ -68,7 +69,8 @@ func (c *cluster) scaler() object {
 		ScaleTargetRef: autoscalingv2.CrossVersionObjectReference{APIVersion: "apps/v1", Kind: "Deployment", Name: "edge"},
 		MinReplicas:    new(int32(c.spec.Min)), MaxReplicas: int32(c.spec.Max), Metrics: metrics, Behavior: behaviour,
 	})
-	// After a change to KEDA, Flux removes this object only once the ScaledObject is applied.
+	// When a cluster switches to KEDA, Flux removes this HPA only after it has applied the ScaledObject.
+	// The annotation keeps KEDA from refusing the ScaledObject because the edges still have an HPA.
 	return annotate(hpa, "validations.keda.sh/hpa-ownership", "false")
 }
 

@@ -15,13 +15,14 @@ import (
 
 const (
 	backupClaim = "backups"
-	// The two kinds of backups start at different minutes of the hour.
+	// Full backups and backups of the settings alone start at these minutes of the hour.
 	wholeMinute, settingsMinute = 7, 50
 )
 
 func (c *cluster) takesBackups() bool { return c.fleet.Backup.Cluster == c.spec.Name }
 
-// backupAges tells core nodes when a backup is too old: one run may fail.
+// backupAges returns the ages at which core nodes report a backup as too old. Each is twice the interval,
+// which allows for one failed run.
 func (c *cluster) backupAges() object {
 	twice := func(d time.Duration) string { return fmt.Sprintf("%dm", 2*d/time.Minute) }
 	ages := object{"max_age": twice(c.fleet.Backup.Every)}
@@ -78,7 +79,8 @@ func (c *cluster) backupJob(name string, every time.Duration, minute int, args .
 	return spec.Merge(job, object{"metadata": object{"labels": labels}}) // a restore finds the volume by them
 }
 
-func (c *cluster) backupPod(more []string) object {
+// backupPod returns the spec of a pod that runs "barrage core backup" with the fleet's target and extraArgs.
+func (c *cluster) backupPod(extraArgs []string) object {
 	b := c.fleet.Backup
 	pod := c.jobPod("backup", resources("100m", 256<<20))
 	mount(&pod, "tls", "backup-tls", "/etc/barrage/tls")
@@ -102,13 +104,14 @@ func (c *cluster) backupPod(more []string) object {
 	}
 
 	container := &pod.Containers[0]
-	container.Args = slices.Concat(args, more)
+	container.Args = slices.Concat(args, extraArgs)
 	container.VolumeMounts = append(container.VolumeMounts, volumeMount)
 
+	// The volume is added after the conversion to maps, because that conversion would drop "emptyDir: {}".
 	fields := c.process("backup", object{}, bucketEnv(b)).pod(pod).(object)
 	return spec.Merge(fields, object{
 		"volumes": append(fields["volumes"].(list), volume),
-		// Most volumes attach to one machine at a time.
+		// Prefer the machine of another backup pod, because most volumes attach to one machine at a time.
 		"affinity": object{"podAffinity": object{"preferredDuringSchedulingIgnoredDuringExecution": list{object{
 			"weight": 100, "podAffinityTerm": object{"topologyKey": corev1.LabelHostname, "labelSelector": object{"matchLabels": labelled("backup")}},
 		}}}},

@@ -26,15 +26,17 @@ const separator = "\n---\n"
 
 var configOrWorkload = regexp.MustCompile(`(?m)^kind: (ConfigMap|Deployment|StatefulSet)$`)
 
-// A configuredPart has the documents of a part, of which those about its settings are parsed.
+// A configuredPart holds the YAML documents of a part, such as core or edge. Only its workloads and the
+// ConfigMap with its settings are parsed.
 type configuredPart struct {
 	documents [][]byte
 	parsed    map[int]object // by index in documents
-	config    object         // nil: the part has no ConfigMap of its own name
+	config    object         // the ConfigMap that parsePart was asked for; nil if there is none
 	hash      any            // its pods' ConfigAnnotation
 }
 
-func parsePart(name string, stream []byte) (configuredPart, error) {
+// parsePart splits a YAML stream, and parses its Deployments, its StatefulSets and the ConfigMap called configName.
+func parsePart(configName string, stream []byte) (configuredPart, error) {
 	p := configuredPart{documents: bytes.Split(bytes.TrimSuffix(stream, []byte("\n")), []byte(separator)), parsed: map[int]object{}}
 	for i, document := range p.documents {
 		if !configOrWorkload.Match(document) {
@@ -48,7 +50,7 @@ func parsePart(name string, stream []byte) (configuredPart, error) {
 		if o["kind"] != "ConfigMap" {
 			p.parsed[i] = o
 			p.hash = podAnnotations(o)[ConfigAnnotation]
-		} else if lookUp(o, "metadata.name") == name {
+		} else if lookUp(o, "metadata.name") == configName {
 			p.parsed[i] = o
 			p.config = o
 		}
@@ -66,7 +68,8 @@ func podAnnotations(workload object) object {
 }
 
 // nameConfig adds the hash of its settings to the name of a part's ConfigMap, so that old pods never
-// read new settings. It runs after the user's patches, which know the plain name. It returns the new
+// read new settings. It runs after the user's patches, because they refer to the name without a hash.
+// unpatched and stream are the part's YAML before and after those patches. It returns the new
 // stream and the new name, which is empty if the part has no settings.
 func nameConfig(part string, unpatched, stream []byte) (named []byte, name string, err error) {
 	p, err := parsePart(part, stream)
@@ -81,10 +84,10 @@ func nameConfig(part string, unpatched, stream []byte) (named []byte, name strin
 	// The pods' hash was computed before the patches, so the name also covers the files that those changed.
 	before, _ := original.config["data"].(object)
 	after, _ := p.config["data"].(object)
-	patched := maps.Clone(after)
-	maps.DeleteFunc(patched, func(file string, content any) bool { return content == before[file] })
-	shared := after[part+".yaml"] != nil // otherwise each pod has its own file
-	name = part + "-" + shortHash(original.hash, shared, patched, p.config["binaryData"])
+	patchedFiles := maps.Clone(after)
+	maps.DeleteFunc(patchedFiles, func(file string, content any) bool { return content == before[file] })
+	podsShareFile := after[part+".yaml"] != nil // otherwise each pod has its own file
+	name = part + "-" + shortHash(original.hash, podsShareFile, patchedFiles, p.config["binaryData"])
 	p.config["metadata"].(object)["name"] = name
 
 	// Point the workloads to the new name.

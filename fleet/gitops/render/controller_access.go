@@ -33,7 +33,8 @@ func (c *cluster) controllerAccess() []object {
 		rule("list", "apiregistration.k8s.io", "apiservices", "v1beta1.external.metrics.k8s.io"),
 	}
 
-	if c.spec.Voters > 1 { // a rollback replaces those that are down before the others
+	// A rollback deletes the pods of broken voters, so that they are replaced before the healthy ones.
+	if c.spec.Voters > 1 {
 		var voters []string
 		for _, n := range c.nodes() {
 			if n.Votes {
@@ -48,6 +49,7 @@ func (c *cluster) controllerAccess() []object {
 		clusterRules = append(clusterRules, rule("get", "storage.k8s.io", "storageclasses"))
 	}
 
+	// grant returns a Role or ClusterRole with the rules, and its binding to the controller's account.
 	grant := func(kind, namespace string, rules []rbacv1.PolicyRule) []object {
 		const name = "barrage-controller"
 		binding := bind(kind+"Binding", name, kind, name, ControllerAccount, c.fleet.Namespace)
@@ -58,6 +60,8 @@ func (c *cluster) controllerAccess() []object {
 	account := object{
 		"apiVersion": "v1", "kind": "ServiceAccount", "metadata": object{"name": ControllerAccount, "namespace": c.fleet.Namespace}, "automountServiceAccountToken": false,
 	}
+
+	// Both Roles have the same name, so they are merged if they are in the same namespace.
 	if c.spec.Flux.Namespace == c.fleet.Namespace {
 		return slices.Concat([]object{account}, grant("Role", c.fleet.Namespace, slices.Concat(fleetRules, fluxRules)), grant("ClusterRole", "", clusterRules))
 	}

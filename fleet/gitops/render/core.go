@@ -37,7 +37,7 @@ func (c *cluster) coreProcess() *process {
 		}
 	}
 	if len(p.files) > 0 {
-		p.file = ""
+		p.file = "" // each pod has its own file, so the shared core.yaml is left out
 	}
 	return p
 }
@@ -76,16 +76,17 @@ func (c *cluster) core() (part, error) {
 			Volumes: []corev1.Volume{{Name: "tls", VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{DefaultMode: new(int32(0o440)), Sources: certificates(name)}}}},
 		}
 
+		// The keys that are left out matter only for creating or finding the cluster, so changing them restarts no pod.
 		meta := c.podMetadata("core", []int{spec.OpsPort}, process.confWithout("join", "bootstrap_node", "home", "shards", "survive"))
 		setSpec := object{
 			"replicas": replicas, "volumeClaimTemplates": list{object{"metadata": object{"name": "data"}, "spec": claim}},
 			"template": object{"metadata": meta, "spec": process.pod(pod)},
 		}
 		if learner && c.spec.LabelLearners {
-			own := object{LearnerLabel: "true"}
-			others, _ := meta["labels"].(object)
-			meta["labels"] = spec.Merge(others, own)
-			setSpec["selector"] = object{"matchLabels": own}
+			learnerLabels := object{LearnerLabel: "true"}
+			podLabels, _ := meta["labels"].(object)
+			meta["labels"] = spec.Merge(podLabels, learnerLabels)
+			setSpec["selector"] = object{"matchLabels": learnerLabels}
 		}
 		p.patches = append(p.patches, patch{"StatefulSet", base, newObject("apps/v1", "StatefulSet", name, setSpec)})
 	}
@@ -110,8 +111,9 @@ func (c *cluster) core() (part, error) {
 	return p, nil
 }
 
-// certificates has the Secrets of all pods that a StatefulSet can ever have, so that more or
-// fewer replicas do not restart the others.
+// certificates returns volume sources for the TLS Secrets of all pods that a StatefulSet can ever have.
+// The pod template then does not depend on the number of replicas, so scaling restarts no pod.
+// Only pod 0 always exists, so the Secrets of the others are optional.
 func certificates(set string) (sources []corev1.VolumeProjection) {
 	for i := range spec.MaxNodes {
 		node := fmt.Sprint(set, "-", i)
@@ -127,8 +129,8 @@ func certificates(set string) (sources []corev1.VolumeProjection) {
 	return sources
 }
 
-// LearnerLabel marks the learners of a cluster that had voters when it got them. It may be
-// missing, because a StatefulSet also knows its pods by their names.
+// LearnerLabel marks the pods of learners that were added to a cluster with voters. Other learners lack it.
+// That does no harm, because a StatefulSet also recognises its pods by their names.
 const LearnerLabel = "barrage.im/learner"
 
 // learners returns a copy of the base's StatefulSet, called learner. Its pods have the

@@ -40,7 +40,8 @@ func (c *cluster) publicCertificate() []object {
 		return nil
 	}
 
-	// An Ingress in this namespace can use the same issuer.
+	// This policy lets HTTP-01 challenges reach cert-manager's solver pods. It is rendered even if the edges
+	// do not terminate TLS, because an Ingress in this namespace can use the same issuer.
 	solver := newObject("networking.k8s.io/v1", "NetworkPolicy", "acme-solver", networkingv1.NetworkPolicySpec{
 		PodSelector: metav1.LabelSelector{MatchLabels: map[string]string{"acme.cert-manager.io/http01-solver": "true"}},
 		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress},

@@ -22,10 +22,10 @@ import (
 	"github.com/barrage-im/barrage/fleet/gitops/spec"
 )
 
-// An addition has the user's patches and objects, and the beginning of their keys in the fleet file.
+// An addition has the user's patches and objects, either for the whole fleet or for one cluster.
 type addition struct {
 	spec.Custom
-	prefix string
+	prefix string // begins their keys in the fleet file, such as "regions[0].clusters[0]."; empty for the fleet
 }
 
 func (c *cluster) additions() []addition {
@@ -193,6 +193,7 @@ func checkFields(objects resmap.ResMap) error {
 	return nil
 }
 
+// checkObject decodes fields into typed, a pointer to a Kubernetes type, and refuses unknown fields.
 func checkObject(fields object, typed any) error {
 	raw, err := json.Marshal(fields)
 	if err != nil {
@@ -203,6 +204,7 @@ func checkObject(fields object, typed any) error {
 		return err
 	}
 
+	// A patch with a misspelt container name adds a new container, which has no image.
 	containers, _ := lookUp(fields, "spec.template.spec.containers").(list)
 	for _, c := range containers {
 		if lookUp(c, "image") == nil {

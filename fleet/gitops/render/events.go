@@ -47,13 +47,13 @@ func (c *cluster) reachEvents() []object {
 	return c.reachOps("predictor", "federation", "events", eventsService, "")
 }
 
-// reachForecasts is reachEvents in the other direction.
+// reachForecasts lets federation processes connect to the ops listeners of the cluster's predictors.
 func (c *cluster) reachForecasts() []object {
 	return c.reachOps("federation", "predictor", "forecasts", forecastService, corev1.ClusterIPNone)
 }
 
-// reachOps returns a Service for the ops listeners of the part to, and the policies that let the part from connect to them.
-func (c *cluster) reachOps(from, to, purpose, service, clusterIP string) []object {
+// reachOps returns a Service for the ops listeners of serverPart, and the policies that let clientPart connect to them.
+func (c *cluster) reachOps(clientPart, serverPart, purpose, service, clusterIP string) []object {
 	if c.fleet.Federation.Replicas == 0 {
 		return nil
 	}
@@ -65,14 +65,14 @@ func (c *cluster) reachOps(from, to, purpose, service, clusterIP string) []objec
 	return []object{
 		newObject("v1", "Service", service, corev1.ServiceSpec{
 			ClusterIP: clusterIP,
-			Selector:  labelled(to),
+			Selector:  labelled(serverPart),
 			Ports:     []corev1.ServicePort{{Name: "http-ops", Port: spec.OpsPort, TargetPort: intstr.FromString("ops"), Protocol: corev1.ProtocolTCP}},
 		}),
-		allow(from, purpose, networkingv1.NetworkPolicyEgressRule{To: pods(to), Ports: port}),
-		newObject("networking.k8s.io/v1", "NetworkPolicy", to+"-from-"+from, networkingv1.NetworkPolicySpec{
-			PodSelector: metav1.LabelSelector{MatchLabels: labelled(to)},
+		allow(clientPart, purpose, networkingv1.NetworkPolicyEgressRule{To: pods(serverPart), Ports: port}),
+		newObject("networking.k8s.io/v1", "NetworkPolicy", serverPart+"-from-"+clientPart, networkingv1.NetworkPolicySpec{
+			PodSelector: metav1.LabelSelector{MatchLabels: labelled(serverPart)},
 			PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress},
-			Ingress:     []networkingv1.NetworkPolicyIngressRule{{From: pods(from), Ports: port}},
+			Ingress:     []networkingv1.NetworkPolicyIngressRule{{From: pods(clientPart), Ports: port}},
 		}),
 	}
 }

@@ -35,6 +35,7 @@ func plain(v any) any {
 	return p
 }
 
+// prune removes nulls and empty maps from v, at every depth.
 func prune(v any) {
 	switch v := v.(type) {
 	case list:
@@ -50,7 +51,7 @@ func prune(v any) {
 	}
 }
 
-// annotate gives an object its only annotation.
+// annotate replaces all annotations of an object with the given one, and returns the object.
 func annotate(o object, key, value string) object {
 	o["metadata"].(object)["annotations"] = object{key: value}
 	return o

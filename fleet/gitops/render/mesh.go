@@ -33,7 +33,7 @@ func (c *cluster) joinMesh(part string, direct []int) object {
 			"traffic.sidecar.istio.io/excludeInboundPorts": strings.Join(portTexts(direct), ","),
 
 			"sidecar.istio.io/nativeSidecar": "true", // the proxy ends after the process, which needs it to drain
-			// The injector would move both to a port of the proxy, which no policy opens.
+			// By default, Istio's injector moves probes and metrics to a port of the proxy, which no policy opens.
 			"sidecar.istio.io/rewriteAppHTTPProbers": "false",
 			"prometheus.istio.io/merge-metrics":      "false",
 		}}
@@ -53,7 +53,7 @@ func (c *cluster) istio() part {
 	p := part{name: "istio", after: []string{"base"}, objects: c.otherNodes()}
 	for _, part := range slices.Sorted(maps.Keys(c.directPorts)) {
 		p.objects = append(p.objects, tunnelPolicy(part))
-		if part != "core" { // the base has its objects
+		if part != "core" { // core's two policies are in the static base manifests
 			p.objects = append(p.objects, c.authenticate(part), c.authorize(part))
 		}
 	}

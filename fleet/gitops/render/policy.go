@@ -17,9 +17,9 @@ import (
 )
 
 // otherClusterPeers returns the networks of the other clusters; nil if there are no other clusters.
-// If one of them has no peers, the list is empty, which allows every peer. A block of all
-// addresses would not do: a mesh of clusters such as Cilium's identifies pods by name,
-// and no block matches them.
+// If the fleet file lists no networks for one of them, the result is empty, which in a NetworkPolicy
+// allows everyone. 0.0.0.0/0 would not have that effect: a cluster mesh such as Cilium's identifies
+// pods by name, so no IP block matches them.
 func (c *cluster) otherClusterPeers() []networkingv1.NetworkPolicyPeer {
 	var blocks []networkingv1.NetworkPolicyPeer
 	for _, r := range c.fleet.Regions {
@@ -59,8 +59,9 @@ func namespacesWith(label, value string) []networkingv1.NetworkPolicyPeer {
 	return []networkingv1.NetworkPolicyPeer{{NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{label: value}}}}
 }
 
-// callers returns who may connect to the pods of a Service that is private by default: namespaces
-// with a label, and its sources. A load balancer may hide addresses, so it checks the sources itself.
+// callers returns who may connect to the pods of a Service that is private by default: the namespaces
+// with the label, and the networks in s.Sources. nil allows everyone. That is the result for a load
+// balancer, which may hide the callers' addresses and therefore checks the sources itself.
 func callers(s spec.Service, label string) []networkingv1.NetworkPolicyPeer {
 	if s.Type == spec.LoadBalancer || s.Type == spec.NodePort && len(s.Sources) == 0 {
 		return nil
@@ -87,17 +88,18 @@ func egress(part string, out []networkingv1.NetworkPolicyEgressRule) networkingv
 // toNodes allows connections to the core nodes in other clusters, and to those behind load
 // balancers. A balancer's address is not among the peers, and may change.
 func (c *cluster) toNodes() (out []networkingv1.NetworkPolicyEgressRule) {
-	var balanced []int
+	var balancerPorts []int
 	for _, n := range c.fleet.Nodes() {
 		if _, port := spec.HostPort(n.Address); n.Balanced {
-			balanced = append(balanced, port)
+			balancerPorts = append(balancerPorts, port)
 		} else if n.Cluster != c.spec.Name {
+			// All nodes without a load balancer have the same port, so one rule covers them.
 			out = []networkingv1.NetworkPolicyEgressRule{{To: c.otherClusterPeers(), Ports: ports(corev1.ProtocolTCP, port)}}
 		}
 	}
 
-	slices.Sort(balanced)
-	for _, port := range slices.Compact(balanced) {
+	slices.Sort(balancerPorts)
+	for _, port := range slices.Compact(balancerPorts) {
 		out = append(out, networkingv1.NetworkPolicyEgressRule{Ports: ports(corev1.ProtocolTCP, port)})
 	}
 	return out

@@ -19,15 +19,16 @@ func (c *cluster) predictorProcess() *process {
 	demand := object{"dns": fmt.Sprintf("edge-ops.%s.svc:%d", c.fleet.Namespace, spec.OpsPort)}
 	plan := object{"lead": c.fleet.Predictor.Lead.String(), "per_pod": c.fleet.Edge.PerPod}
 
-	own, _ := lookUp(c.fleet.Process(c.spec, "predictor").Config, "demand.prometheus").(string)
-	if address := cmp.Or(own, c.fleet.Predictor.Prometheus); address != "" {
+	userPrometheus, _ := lookUp(c.fleet.Process(c.spec, "predictor").Config, "demand.prometheus").(string)
+	if address := cmp.Or(userPrometheus, c.fleet.Predictor.Prometheus); address != "" {
 		edges := c.edgeMatchers()
 		if !c.customLoad() {
 			plan["ready"] = "count(barrage_edge_connections{" + edges + "})"
 		}
 		demand = object{
 			"prometheus": address, "query": "sum(barrage_edge_connections{" + edges + "})",
-			// An edge that has not started yet is not missing. Without the label pod, nothing is checked.
+			// This query gives 0 if a scrape fails for an edge that has reported in the last five minutes. So an
+			// edge that is still starting does not count as missing. Without the label "pod", it always gives 1.
 			"complete": "min(up{" + edges + `,pod=~"edge-.*"} and on(pod) last_over_time(barrage_edge_connections{` + edges + "}[5m])) or vector(1)",
 		}
 	}
@@ -63,14 +64,15 @@ func (c *cluster) predictor() part {
 	served := process.listeners(
 		listener{key: "keda.listen", name: "grpc-keda", servicePort: spec.KEDAPort}, listener{key: "adapter.listen", name: "https-metrics", servicePort: spec.MetricsPort},
 	)
-	if len(served) > 0 { // to anyone: the API server has no fixed address, and KEDA no fixed namespace
+	// Anyone may connect to these ports, because the API server has no fixed address, and KEDA no fixed namespace.
+	if len(served) > 0 {
 		p.objects = append(p.objects, c.service("predictor", "predictor", spec.Service{}, corev1.ServiceSpec{Ports: served.servicePorts()}))
 		p.patches = append(p.patches, admit("predictor", networkingv1.NetworkPolicyIngressRule{Ports: served.policyPorts()}))
 	}
 
-	direct := []int{spec.OpsPort}
+	portsOutsideMesh := []int{spec.OpsPort}
 	if c.spec.Autoscaler == spec.Adapter {
-		direct = append(direct, process.port("adapter.listen"))
+		portsOutsideMesh = append(portsOutsideMesh, process.port("adapter.listen"))
 		p.objects = append(p.objects, c.externalMetrics()...)
 		reader := bind("RoleBinding", "barrage-predictor-authentication", "Role", "extension-apiserver-authentication-reader", "predictor", c.fleet.Namespace)
 		reader["metadata"] = object{"name": "barrage-predictor-authentication", "namespace": "kube-system"}
@@ -79,7 +81,7 @@ func (c *cluster) predictor() part {
 
 	p.outside = append(p.outside, c.annotationsOnly()...)
 	p.patches = append(p.patches, patch{"Deployment", "predictor", newObject("apps/v1", "Deployment", "predictor", object{"template": object{
-		"metadata": c.podMetadata("predictor", direct, process.conf),
+		"metadata": c.podMetadata("predictor", portsOutsideMesh, process.conf),
 		"spec":     process.pod(corev1.PodSpec{Containers: []corev1.Container{{Name: "predictor", Ports: served.containerPorts()}}}),
 	}})})
 	return p

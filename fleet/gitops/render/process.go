@@ -54,8 +54,9 @@ func (c *cluster) process(part string, conf object, env []corev1.EnvVar) *proces
 	}
 }
 
-// variables passes settings that older versions do not know, unless the user has set them. Those
-// versions refuse unknown keys, but ignore unknown variables outside their sections.
+// variables returns settings as environment variables, except those that the user has set. It is for settings
+// that older images do not know: they refuse an unknown key in the configuration file, but ignore an unknown
+// variable unless it belongs to one of their sections.
 func (c *cluster) variables(part string, settings object) (env []corev1.EnvVar) {
 	for key, value := range settings {
 		if lookUp(c.fleet.Process(c.spec, part).Config, key) == nil {
@@ -82,6 +83,7 @@ func lookUp(conf any, key string) any {
 	return conf
 }
 
+// text returns the string at a key of the merged configuration; empty if there is none.
 func (p *process) text(key string) string {
 	s, _ := lookUp(p.conf, key).(string)
 	return s
@@ -116,15 +118,15 @@ func (p *process) objects() []object {
 	}
 	objects := []object{{"apiVersion": "v1", "kind": "ConfigMap", "metadata": object{"name": p.part}, "data": data}}
 
-	called := p.outboundAddresses()
-	for _, what := range slices.Sorted(maps.Keys(called)) {
+	addressesByPolicy := p.outboundAddresses()
+	for _, policy := range slices.Sorted(maps.Keys(addressesByPolicy)) {
 		var out []networkingv1.NetworkPolicyEgressRule
-		for _, value := range called[what] {
+		for _, value := range addressesByPolicy[policy] {
 			address, _ := value.(string)
 			out = append(out, toAddress(address, p.namespace)...)
 		}
 		if out != nil {
-			objects = append(objects, allow(p.part, what, out...))
+			objects = append(objects, allow(p.part, policy, out...))
 		}
 	}
 	return objects
@@ -132,25 +134,25 @@ func (p *process) objects() []object {
 
 // outboundAddresses returns the addresses that the process connects to, by the name of their policy.
 func (p *process) outboundAddresses() map[string]list {
-	called := map[string]list{
+	addressesByPolicy := map[string]list{
 		"keys": {p.text("auth.jwks_url")}, "admission": {p.text("admission.address")}, "hook": {p.text("filter.hook.address")},
 		"prometheus": {p.text("demand.prometheus")}, "events-url": {p.user.Config["events_url"]}, "sign-in": {p.text("oidc.issuer")},
 	}
 
 	issuers, _ := lookUp(p.conf, "auth.issuers").(list)
 	for _, issuer := range issuers {
-		called["keys"] = append(called["keys"], lookUp(issuer, "jwks_url"))
+		addressesByPolicy["keys"] = append(addressesByPolicy["keys"], lookUp(issuer, "jwks_url"))
 	}
 
 	for _, e := range p.env {
 		switch strings.ToUpper(e.Name) {
 		case "OTEL_EXPORTER_OTLP_ENDPOINT", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT":
-			called["collector"] = append(called["collector"], e.Value)
+			addressesByPolicy["collector"] = append(addressesByPolicy["collector"], e.Value)
 		case "HTTP_PROXY", "HTTPS_PROXY":
-			called["proxy"] = append(called["proxy"], e.Value)
+			addressesByPolicy["proxy"] = append(addressesByPolicy["proxy"], e.Value)
 		}
 	}
-	return called
+	return addressesByPolicy
 }
 
 // pod adds the variables, Secrets and scheduling keys to a patch of the process's pod.

@@ -34,7 +34,8 @@ func (c *cluster) renewal() part {
 	pod.Containers[0].Args = []string{"fleet", name, "--dir=" + caDir, "--namespace=" + c.fleet.Namespace, "--issue=" + strings.Join(identities, ",")}
 	mount(&pod, "ca", spec.CASecret, caDir)
 
-	core := c.fleet.Process(c.spec, "core") // the key stays on the machines that are trusted with the data
+	// The job is scheduled like the core nodes, so that the CA's key stays on machines that are trusted with the data.
+	core := c.fleet.Process(c.spec, "core")
 	scheduling := process{user: spec.Process{NodeSelector: core.NodeSelector, Tolerations: core.Tolerations}}
 	job := object{
 		"backoffLimit": math.MaxInt32, // Flux would never retry a failed Job
@@ -50,7 +51,8 @@ func (c *cluster) renewal() part {
 		"rules": []rbacv1.PolicyRule{{APIGroups: []string{""}, Resources: []string{"secrets"}, ResourceNames: secrets, Verbs: []string{"get", "create", "patch", "update"}}},
 	}
 
-	// A Job cannot be changed, so its name has a hash. After a change by a patch, Flux replaces it.
+	// This Job issues the certificates at once, without waiting for the CronJob. A Job is immutable, so its name
+	// has a hash of its content. The hash misses the user's patches; for those, "force" lets Flux replace the Job.
 	first := newObject("batch/v1", "Job", name+"-"+shortHash(job, c.fleet.Version.Image, c.fleet.Version.Digest), job)
 	return part{name: name, after: []string{"base"}, objects: []object{
 		role,

@@ -12,8 +12,9 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// KeepConfigs returns the edits of the old files that keep the ConfigMaps of the newer ones, whose pods
-// run until a rollback has replaced them. Rendering the old fleet file does not change the result.
+// KeepConfigs is for a rollback from the newer files to the old ones. Pods of the newer version need their
+// ConfigMaps until they are replaced, so it returns the files to write on top of the old ones, by path,
+// that keep those ConfigMaps. Rendering the old fleet file again leaves these edits in place.
 func KeepConfigs(old, newer map[string][]byte) (map[string][]byte, error) {
 	edits := Files{}
 	for name, stream := range newer {
@@ -39,6 +40,7 @@ func KeepConfigs(old, newer map[string][]byte) (map[string][]byte, error) {
 			}
 		}
 
+		// Nothing needs to be added if the old files already have a ConfigMap of this name.
 		oldDocuments := bytes.Join(slices.Concat(kept[1:], [][]byte{old[name]}), []byte(separator))
 		existing, err := findConfig(oldDocuments, lookUp(config, "metadata.name"))
 		if err != nil {
@@ -59,6 +61,7 @@ func KeepConfigs(old, newer map[string][]byte) (map[string][]byte, error) {
 
 // mountedConfig returns the ConfigMap with the settings of a part's pods; nil if there is none.
 func mountedConfig(stream []byte) (object, error) {
+	// With an empty name, only the workloads are parsed.
 	p, err := parsePart("", stream)
 	if err != nil {
 		return nil, err
@@ -78,10 +81,12 @@ func findConfig(stream []byte, name any) (object, error) {
 	return p.config, err
 }
 
-// HoldCore returns the edits of a restored core folder with which Kubernetes restarts none of its pods.
-// A pod that is deleted gets the restored template. Flux does not wait for such a StatefulSet, so it
-// applies the parts that depend on core. The level stays pinned as it is now.
-func HoldCore(dir string, restored, now map[string][]byte) (map[string][]byte, error) {
+// HoldCore returns edits that switch the StatefulSets in dir, a core folder, to the update strategy OnDelete.
+// Kubernetes then restarts no pod by itself, but a deleted pod gets the restored template. Flux does not wait
+// for such a StatefulSet, so it applies the parts that depend on core.
+//
+// restored has the files that the rollback returns to. The file that pins the level is kept from currentFiles.
+func HoldCore(dir string, restored, currentFiles map[string][]byte) (map[string][]byte, error) {
 	name := path.Join(dir, "objects.yaml")
 	pin := path.Join(dir, levelPinFile)
 	p, err := parsePart("", restored[name])
@@ -97,8 +102,8 @@ func HoldCore(dir string, restored, now map[string][]byte) (map[string][]byte, e
 	}
 
 	edits := Files{name: p.stream()}
-	if now[pin] != nil {
-		err = addResource(edits, restored, pin, now[pin])
+	if currentFiles[pin] != nil {
+		err = addResource(edits, restored, pin, currentFiles[pin])
 	}
 	return edits, err
 }

@@ -17,7 +17,8 @@ func (c *cluster) edgeMatchers() string {
 	if c.fleet.Options.ServiceMonitor {
 		matchers += fmt.Sprintf(",region=%q", c.region.Name)
 	}
-	if len(c.region.Clusters) > 1 { // older samples, and those of other scrape configurations, have no such label
+	// The pattern "NAME|" also matches samples without the label: older ones, and those of other scrape configurations.
+	if len(c.region.Clusters) > 1 {
 		matchers += fmt.Sprintf(`,barrage_cluster=~"%s|"`, c.spec.Name)
 	}
 	return matchers
@@ -25,23 +26,23 @@ func (c *cluster) edgeMatchers() string {
 
 // customLoad reports whether the user defines the load, so that its unit and its labels are not known.
 func (c *cluster) customLoad() bool {
-	own := c.fleet.Process(c.spec, "predictor")
+	userSettings := c.fleet.Process(c.spec, "predictor")
 	for _, key := range []string{"demand.query", "demand.prometheus", "plan.per_pod"} {
 		name := config.Variable(key)
-		if _, set := own.Env[name]; set || own.SecretEnv[name] != "" {
+		if _, set := userSettings.Env[name]; set || userSettings.SecretEnv[name] != "" {
 			return true
 		}
 	}
-	return lookUp(own.Config, "demand.query") != nil
+	return lookUp(userSettings.Config, "demand.query") != nil
 }
 
 // predictorSets reports whether the user gives a key of the predictor this value.
 func (c *cluster) predictorSets(key, value string) bool {
-	own := c.fleet.Process(c.spec, "predictor")
-	if text, set := own.Env[config.Variable(key)]; set {
+	userSettings := c.fleet.Process(c.spec, "predictor")
+	if text, set := userSettings.Env[config.Variable(key)]; set {
 		return text == value
 	}
-	return fmt.Sprint(lookUp(own.Config, key)) == value
+	return fmt.Sprint(lookUp(userSettings.Config, key)) == value
 }
 
 // scaledHPA returns the name of the HPA for which the predictor adds edges; empty if it adds none.
@@ -53,7 +54,7 @@ func (c *cluster) scaledHPA() string {
 }
 
 // scalingSettings tell the predictor about the autoscaler, and where its history is kept.
-func (c *cluster) scalingSettings(prometheus bool) object {
+func (c *cluster) scalingSettings(usesPrometheus bool) object {
 	settings := object{"state_config_map": "predictor-history"}
 	setText(settings, "scale.hpa", c.scaledHPA())
 
@@ -62,9 +63,10 @@ func (c *cluster) scalingSettings(prometheus bool) object {
 		return settings
 	}
 
+	// cpu.per_pod is the autoscaler's target for one edge, in cores. The divisor converts from millicores and percent.
 	request := resource.MustParse(c.fleet.Edge.CPU)
 	settings["cpu.per_pod"] = float64(request.MilliValue()*cpuTarget) / (1000 * 100)
-	if prometheus && !c.predictorSets("demand.prometheus", "") {
+	if usesPrometheus && !c.predictorSets("demand.prometheus", "") {
 		settings["cpu.query"] = "sum(rate(process_cpu_seconds_total{" + c.edgeMatchers() + `,pod=~"edge-.*"}[2m]))`
 	}
 	return settings

@@ -37,8 +37,9 @@ func AllSettings(f *spec.Fleet) (all []Settings) {
 	return all
 }
 
-// fixed are the keys that a pod's name, volumes or probes decide, or that must be equal in all
-// clusters, each with its remedy. The empty part stands for all.
+// fixed lists the keys that the user must not set, by part, each with the remedy that the error suggests.
+// A pod's name, volumes or probes decide them, or they must be equal in all clusters.
+// The keys under "" apply to all parts.
 var fixed = map[string]map[string]string{
 	"": {"region": "set regions[].name", "ops.listen": "remove it", "tls": "see the key secrets.certificates", "name": "remove it", "config": "remove it"},
 	"core": {
@@ -62,12 +63,12 @@ func (p *process) conflicts() (errs []error) {
 		return ok || p.user.SecretEnv[config.Variable(key)] != ""
 	}
 
-	for _, keys := range []map[string]string{fixed[""], fixed[p.part]} {
-		for _, key := range slices.Sorted(maps.Keys(keys)) {
+	for _, remedies := range []map[string]string{fixed[""], fixed[p.part]} {
+		for _, key := range slices.Sorted(maps.Keys(remedies)) {
 			if lookUp(p.user.Config, key) != nil {
-				bad("%s: the fleet sets this key; %s", key, keys[key])
+				bad("%s: the fleet sets this key; %s", key, remedies[key])
 			} else if inEnv(key) {
-				bad("%s: the fleet sets this key; %s", config.Variable(key), keys[key])
+				bad("%s: the fleet sets this key; %s", config.Variable(key), remedies[key])
 			}
 		}
 	}
@@ -78,18 +79,19 @@ func (p *process) conflicts() (errs []error) {
 		}
 	}
 
-	taken := map[int]string{spec.OpsPort: "ops.listen"}
+	keyByPort := map[int]string{spec.OpsPort: "ops.listen"}
 	for _, key := range listenerKeys {
 		host, port := spec.HostPort(p.text(key))
 		onAllAddresses := host == "" || host == "0.0.0.0" || host == "::"
 		switch {
 		case p.text(key) == "":
+			// This listener is off.
 		case port < 1024 || !onAllAddresses:
 			bad("%s %q: a pod listens on all addresses, and on a port from 1024 on, such as :8070", key, p.text(key))
-		case taken[port] != "":
-			bad("%s: %s has port %d too; use another one", key, taken[port], port)
+		case keyByPort[port] != "":
+			bad("%s: %s has port %d too; use another one", key, keyByPort[port], port)
 		default:
-			taken[port] = key
+			keyByPort[port] = key
 		}
 	}
 

@@ -30,9 +30,10 @@ const (
 type helper struct {
 	cluster    *Cluster
 	pod, claim string
-	flags      []string // that name the files it was given
+	flags      []string // flags for "core restore" that name the files copied into the pod, such as --identity=PATH
 }
 
+// nodeHelper creates a helper on the data volume of a core node.
 func (r *Restore) nodeHelper(ctx context.Context, n *node) (*helper, error) {
 	if n.claim.Name == "" { // a stopped StatefulSet does not create a missing claim
 		for _, template := range n.set.Spec.VolumeClaimTemplates {
@@ -53,6 +54,7 @@ func (r *Restore) nodeHelper(ctx context.Context, n *node) (*helper, error) {
 	return r.newHelper(ctx, n.cluster, &n.set.Spec.Template, n.claim.Name, n.pod.Spec.NodeName)
 }
 
+// backupHelper creates a helper on the volume to which the CronJobs write their backups.
 func (r *Restore) backupHelper(ctx context.Context) (*helper, error) {
 	for _, c := range r.Clusters {
 		jobs, err := list[batchv1.CronJob](ctx, c, cronJobs, "backup")
@@ -72,15 +74,16 @@ func (r *Restore) backupHelper(ctx context.Context) (*helper, error) {
 	return nil, errors.New("no backups are scheduled to a volume; name backup files or s3://BUCKET/PREFIX/ with --from, or a node that still has its data with --survivor")
 }
 
-// newHelper creates a pod like those that use the claim. machine is where the volume is attached, if it is.
-func (r *Restore) newHelper(ctx context.Context, c *Cluster, like *corev1.PodTemplateSpec, claim, machine string) (*helper, error) {
-	labels := maps.Clone(like.Labels)
+// newHelper creates a helper that mounts claim. It copies the image, scheduling and security settings from template,
+// which belongs to the claim's usual pods. machine is the Kubernetes node that has the volume attached, or empty.
+func (r *Restore) newHelper(ctx context.Context, c *Cluster, template *corev1.PodTemplateSpec, claim, machine string) (*helper, error) {
+	labels := maps.Clone(template.Labels)
 	labels[partLabel] = helperPart
 	labels["sidecar.istio.io/inject"] = "false"
 	labels["istio.io/dataplane-mode"] = "none"
 
-	container := ownContainer(like)
-	podSpec := like.Spec
+	container := ownContainer(template)
+	podSpec := template.Spec
 	pod := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
 			GenerateName: "restore-" + claim + "-", Labels: labels,
@@ -118,7 +121,7 @@ func (r *Restore) newHelper(ctx context.Context, c *Cluster, like *corev1.PodTem
 
 var errEnded = errors.New("the pod has ended")
 
-// awaitHelpers returns when a command has run in every helper.
+// awaitHelpers waits until every helper is ready, and runs "barrage version" in each to check that exec works.
 func (r *Restore) awaitHelpers(ctx context.Context) error {
 	for _, h := range r.helpers {
 		err := r.await(ctx, func() error {

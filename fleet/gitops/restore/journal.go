@@ -22,9 +22,10 @@ const (
 // A journal is a ConfigMap that exists while a restore is unfinished.
 type journal struct {
 	cluster  *Cluster
-	id, step string
+	id, step string // id is the time at which the restore began; step is one of the constants above
 }
 
+// asideDir returns the directory on each node's volume to which this restore moves the earlier data.
 func (j *journal) asideDir() string { return dataDir + "/set-aside-" + j.id }
 
 // readJournal continues the journal of an unfinished restore, or else begins a new one.
@@ -43,7 +44,7 @@ func (r *Restore) readJournal(ctx context.Context) error {
 
 		r.journal.cluster = c
 		if step == restored && !slices.ContainsFunc(r.nodes, func(n *node) bool { return string(n.claim.UID) == configMap.Data["volume"] }) {
-			return nil // the restored volume has been lost too
+			return nil // the volume with the restored data has been lost too, so a new restore begins
 		}
 		if step == restored && configMap.Data["sources"] != r.Sources.String() {
 			return fmt.Errorf("the restore of %s has written its data from %s, but has not finished; repeat that command or, to restore anew, delete the ConfigMap %s in cluster %s",
@@ -58,10 +59,11 @@ func (r *Restore) readJournal(ctx context.Context) error {
 	return nil
 }
 
+// record writes the step that the restore has reached to the ConfigMap, and creates that if necessary.
 func (r *Restore) record(ctx context.Context, step string) error {
 	c := r.journal.cluster
 	data := map[string]string{"id": r.journal.id, "step": step, "sources": r.Sources.String(), "volume": string(r.target.claim.UID)}
-	r.journal.step = step // a write that fails may still have happened
+	r.journal.step = step // set first, because a write that reports an error may still have happened
 
 	_, err := c.patch(ctx, configMaps, c.journalName(), object{"data": data})
 	if apierrors.IsNotFound(err) {

@@ -97,11 +97,13 @@ func (r *Restore) stop(ctx context.Context) error {
 
 	r.sayf("Stopping the core nodes.")
 	return r.await(ctx, func() error {
-		if err := r.scale(ctx, true); err != nil { // each time, because Flux may just have been applying the set
+		// Scale down on every attempt, because an apply that Flux had already begun may undo it.
+		if err := r.scale(ctx, true); err != nil {
 			return err
 		}
 
-		// The quorum guard keeps the StatefulSet from stopping ready pods while one is down.
+		// Delete the pods directly. The fleet's admission policy keeps the StatefulSet controller from
+		// stopping a ready voter while another is down.
 		if err := r.eachPod(ctx, "core", func(c *Cluster, p *corev1.Pod) error { return c.remove(ctx, pods, p.Name) }); err != nil {
 			return err
 		}
@@ -114,19 +116,20 @@ func (r *Restore) start(ctx context.Context) error {
 	return r.scale(ctx, false)
 }
 
-// scale stops or starts all sets. One write changes a set's size, remembers it, and suspends or resumes Flux.
+// scale stops or starts all StatefulSets of core nodes. To stop one, a single patch sets its replicas to 0,
+// saves the previous number in an annotation, and tells Flux to leave it alone. Starting reverses all three.
 func (r *Restore) scale(ctx context.Context, stop bool) error {
 	for _, c := range r.Clusters {
 		for _, set := range c.sets {
 			size := replicas(&set)
-			var remembered, flux any // nil removes an annotation
+			var savedReplicas, fluxMode any // nil removes an annotation
 			if stop {
-				remembered = strconv.Itoa(size)
-				flux = "disabled"
+				savedReplicas = strconv.Itoa(size)
+				fluxMode = "disabled"
 				size = 0
 			}
 
-			annotations := object{observe.StoppedForRestore: remembered, "kustomize.toolkit.fluxcd.io/reconcile": flux, "helm.toolkit.fluxcd.io/driftDetection": flux}
+			annotations := object{observe.StoppedForRestore: savedReplicas, "kustomize.toolkit.fluxcd.io/reconcile": fluxMode, "helm.toolkit.fluxcd.io/driftDetection": fluxMode}
 			patched, err := c.patch(ctx, statefulSets, set.Name, object{"spec": object{"replicas": size}, "metadata": object{"annotations": annotations}})
 			if err == nil && !stop {
 				// If this command stayed the owner of the size, Helm's next change of it would be a conflict.
@@ -187,7 +190,8 @@ func (n *node) serves(ctx context.Context) error {
 // restore. It is well above the longest backoff between its attempts to connect.
 var followTime = 20 * time.Second
 
-// awaitClients queries the processes themselves, because the pod of an edge without core may be ready.
+// awaitClients waits until all edges and federation processes serve. It queries the processes themselves, because
+// an edge's pod may be ready without core. It restarts those that still refuse the restored cluster after followTime.
 func (r *Restore) awaitClients(ctx context.Context) error {
 	began := time.Now()
 	served := map[types.UID]bool{}

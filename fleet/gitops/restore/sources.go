@@ -18,15 +18,16 @@ import (
 
 // Sources say what is restored. Without Files, Backups and Survivor, it is the newest scheduled backup.
 type Sources struct {
-	Files    []string        // as the user named them
+	Files    []string        // the backups that the user named with --from
 	Local    []location.File // the backups that Files stand for, if some were downloaded
 	Backups  []string        // names on the volume of the scheduled backups
 	Survivor string          // a voter that still has its data
 
-	Identity, Erase []byte // the files for these flags of core restore; nil: none
-	Time            string // for core restore
+	Identity, Erase []byte // contents of the files for --identity and --erase of "core restore"; nil: not given
+	Time            string // the value for --time of "core restore"
 }
 
+// onVolume reports whether the restore reads from the volume of the scheduled backups.
 func (s Sources) onVolume() bool { return len(s.Backups) > 0 || len(s.Files) == 0 && s.Survivor == "" }
 
 func (s Sources) String() string {
@@ -53,7 +54,7 @@ func (r *Restore) listBackups(ctx context.Context) (files Files, err error) {
 	return files, err
 }
 
-// chooseBackups fixes the files, so that the restore reads the same ones as its dry run.
+// chooseBackups selects the files once, so that the restore reads the same ones as its dry run.
 func (r *Restore) chooseBackups(ctx context.Context) error {
 	files, err := r.listBackups(ctx)
 	if err != nil {
@@ -77,7 +78,8 @@ func (r *Restore) chooseBackups(ctx context.Context) error {
 	return nil
 }
 
-// give copies the file of a flag into the helper's memory.
+// give writes content to a file on the helper's in-memory volume, and adds --FLAG=FILE to h.flags.
+// It does nothing if content is nil.
 func (h *helper) give(ctx context.Context, flag string, content []byte) error {
 	if content == nil {
 		return nil
@@ -89,6 +91,7 @@ func (h *helper) give(ctx context.Context, flag string, content []byte) error {
 
 // withSources calls run with the input and the arguments of core restore.
 func (r *Restore) withSources(ctx context.Context, run func(stdin io.Reader, args []string) error) error {
+	// From the step "changing" on, the survivor's data has been moved aside.
 	var from []string
 	if r.Sources.Survivor != "" && r.journal.step == changing {
 		from = append(from, r.journal.asideDir())
@@ -100,7 +103,7 @@ func (r *Restore) withSources(ctx context.Context, run func(stdin io.Reader, arg
 	if r.Sources.Time != "" { // the image of an older release lacks the flag
 		args = append(args, "--time="+r.Sources.Time)
 	}
-	if len(r.chosenBackups)+len(r.Sources.Files) == 0 {
+	if len(r.chosenBackups)+len(r.Sources.Files) == 0 { // the survivor is the only source
 		return run(nil, append(args, "--from="+from[0]))
 	}
 

@@ -16,9 +16,9 @@ func (r *Repo) Show(commit, name string) ([]byte, error) { return r.git.File(com
 // Files returns the rendered files of a commit.
 func (r *Repo) Files(commit string) (map[string][]byte, error) { return r.git.Files(commit, clusters) }
 
-// FleetFiles returns the fleet files up to a commit, each once. First come those that
-// were rolled out, from the newest on. The others may never have run.
-// With signers, it leaves out those that no signed commit has.
+// FleetFiles returns the distinct versions of the fleet file in the history of a commit. First come those that
+// were rolled out, the newest first. They are followed by those that were committed but may never have run.
+// If signatures are checked, it leaves out versions that are in no signed commit.
 func (r *Repo) FleetFiles(commit string) (texts [][]byte, err error) {
 	if texts, err = r.reshapedWithoutFiles(commit); err != nil {
 		return nil, err
@@ -47,8 +47,9 @@ func (r *Repo) FleetFiles(commit string) (texts [][]byte, err error) {
 	return texts, nil
 }
 
-// reshapedWithoutFiles returns the fleet file of the newest complete reshaping up to a commit, if no
-// folder has changed since its last step. A change of placements leaves no other trace.
+// reshapedWithoutFiles looks in the history of a commit for the newest completed reshaping (see Record.Reshapes)
+// whose last step came after the last change of the rendered files. It returns that one fleet file, or nothing.
+// A change of placements alters no rendered file, so FleetFiles would not otherwise see that it was rolled out.
 func (r *Repo) reshapedWithoutFiles(commit string) (texts [][]byte, err error) {
 	rendered, err := r.git.LastChange(commit, clusters)
 	if err != nil {
@@ -68,7 +69,7 @@ func (r *Repo) reshapedWithoutFiles(commit string) (texts [][]byte, err error) {
 	return nil, nil
 }
 
-// approved reports whether a commit is trusted, or a later one with the same fleet file.
+// approved reports whether a commit is trusted, or is followed by a trusted commit with the same fleet file.
 func (r *Repo) approved(commit string) bool {
 	return r.trusted(commit) || slices.ContainsFunc(r.commitsAfter(commit), func(later string) bool {
 		same, err := r.git.Same(commit, later, FleetFile)
@@ -104,6 +105,7 @@ func (r *Repo) Revisions(commit string, folders []string) (list []string, err er
 
 // commitsAfter returns the commits of the branch that are not in the history of a commit, the oldest first.
 func (r *Repo) commitsAfter(commit string) (later []string) {
+	// The log has the newest commit first, so each ancestor is marked before the loop reaches it.
 	earlier := map[string]bool{commit: true}
 	for _, c := range r.log() {
 		if !earlier[c.Hash] {
@@ -122,6 +124,7 @@ func (r *Repo) commitsAfter(commit string) (later []string) {
 // describedBefore returns the commit with the fleet file from which the folders before the newest
 // rollout were made. With one branch, the last commit before it may already have the new fleet file.
 func (r *Repo) describedBefore() (string, error) {
+	// r.records has the newest rollout first, so records[i+1] is the one before records[i].
 	for i := 0; ; i++ {
 		lastRendering, err := r.git.LastChange(r.records[i].Base, clusters)
 		if err != nil || i+1 == len(r.records) {

@@ -9,7 +9,8 @@ import (
 // back. It allows four retries, which outlast the restart of an admission webhook.
 const applyTimeout = 2 * time.Minute
 
-// An attempt is a part on its way from the revision that it has applied to a newer one.
+// An attempt identifies Flux's effort to update one part of a cluster. It includes the revision that was
+// applied last, so each successful apply begins a new attempt.
 type attempt struct{ cluster, part, applied string }
 
 // setFailing sets Part.FailingSince. Flux reports progress during each retry, so only
@@ -17,7 +18,7 @@ type attempt struct{ cluster, part, applied string }
 func (j *Job) setFailing(seen map[string]Observation, now time.Time) {
 	failing := map[attempt]time.Time{}
 	for cluster, o := range seen {
-		parts := make([]Part, len(o.Parts)) // the observer may still read its own
+		parts := make([]Part, len(o.Parts)) // a copy, because the observer may still read o.Parts
 		for i, p := range o.Parts {
 			key := attempt{cluster, p.Name, p.Applied}
 			since, wasFailing := j.failing[key]
@@ -39,12 +40,12 @@ func (j *Job) setFailing(seen map[string]Observation, now time.Time) {
 	j.failing = failing
 }
 
-// failingFor returns how long the part has been failing. Time before from does not count.
-func (p Part) failingFor(from, now time.Time) time.Duration {
+// failingFor returns how long the part has been failing, ignoring any time before countFrom.
+func (p Part) failingFor(countFrom, now time.Time) time.Duration {
 	if p.FailingSince.IsZero() {
 		return 0
 	}
-	return min(now.Sub(p.FailingSince), now.Sub(from))
+	return min(now.Sub(p.FailingSince), now.Sub(countFrom))
 }
 
 // setUnsuspended sets since when each cluster has been known and not suspended.

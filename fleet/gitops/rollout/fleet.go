@@ -13,13 +13,14 @@ import (
 // A Fleet is what rollouts and rollbacks act on.
 type Fleet struct {
 	Repo    *Repo
-	Timeout time.Duration // how long a cluster may take to apply a commit and be ready
-	Folders func(cluster string) string
+	Timeout time.Duration               // how long a cluster may take to apply a commit and be ready
+	Folders func(cluster string) string // returns the cluster's folder in the repository
 	// Observe returns the state of all clusters, except those that are gone for good. It
-	// evaluates the gates of moved.
+	// evaluates the gates of the waves that have been moved.
 	Observe func(ctx context.Context, moved []Moved) map[string]Observation
-	// Voters says which voters work, and which of them other files would restart; nil: quorums are not checked.
-	Voters func(ctx context.Context, now, target map[string][]byte) quorum.State
+	// Voters returns the health of the voters, and which of them would restart if the repository's current files
+	// were replaced by the target files. If it is nil, quorums are not checked.
+	Voters func(ctx context.Context, current, target map[string][]byte) quorum.State
 	// IgnoreQuorum lets voters restart even if that costs a quorum. A rollback still replaces broken ones first.
 	IgnoreQuorum bool
 	// Pods is used by rollbacks; nil: they only restore files.
@@ -55,7 +56,7 @@ func Repeat(ctx context.Context, every time.Duration, step StepFunc) error {
 	}
 }
 
-// maxConflicts is how often a step is repeated at once.
+// maxConflicts is how often a step is tried without a pause when its push conflicts with another commit.
 const maxConflicts = 3
 
 // run runs a step on the newest commits, and logs what it waits for.

@@ -25,13 +25,13 @@ type guard struct {
 	ignoreQuorum bool
 }
 
-// guard reads the voters before some clusters get the target's files.
+// guard reads the state of the voters, to decide which of the candidate clusters may get the target files.
 func (f *Fleet) guard(ctx context.Context, candidates []string, target map[string][]byte, seen map[string]Observation) (guard, error) {
 	if f.Voters == nil || len(candidates) == 0 {
 		return guard{}, nil
 	}
 
-	now, err := f.Repo.Files(f.Repo.Head())
+	currentFiles, err := f.Repo.Files(f.Repo.Head())
 	if err != nil {
 		return guard{}, err
 	}
@@ -40,13 +40,13 @@ func (f *Fleet) guard(ctx context.Context, candidates []string, target map[strin
 		return guard{}, err
 	}
 
-	after := maps.Clone(now)
-	maps.Copy(after, target)
-	return guard{state: f.Voters(ctx, now, after), busy: busy, seen: seen, ignoreQuorum: f.IgnoreQuorum}, nil
+	filesAfter := maps.Clone(currentFiles)
+	maps.Copy(filesAfter, target)
+	return guard{state: f.Voters(ctx, currentFiles, filesAfter), busy: busy, seen: seen, ignoreQuorum: f.IgnoreQuorum}, nil
 }
 
-// admit returns those of the clusters whose core nodes can get the target's files at the same time
-// without the loss of a quorum, and why one of the others cannot.
+// admit returns the candidate clusters whose core nodes can restart at the same time without the loss of a quorum.
+// The second result explains why the first refused cluster must wait; it is empty if all are admitted.
 func (g guard) admit(candidates []string) (admitted []string, why string) {
 	for _, c := range candidates {
 		others := slices.DeleteFunc(slices.Concat(g.busy, admitted), func(other string) bool { return other == c })
@@ -67,8 +67,8 @@ func (g guard) admit(candidates []string) (admitted []string, why string) {
 	return admitted, why
 }
 
-// checkDeletion says why the pod of a broken voter must not be deleted now. Without core's status, pods
-// that are not ready may still vote in some shards, so those of a cluster stop one at a time.
+// checkDeletion returns an error if the pod of a broken voter must not be deleted now. If core's status is unknown
+// (state.Shards is empty), an unready pod may still vote in some shards, so a cluster's pods stop one at a time.
 func (g guard) checkDeletion(v quorum.Voter) error {
 	if g.ignoreQuorum {
 		return nil
@@ -91,6 +91,7 @@ func (g guard) mayStall(cluster string) bool {
 		return true
 	}
 
+	// Count the voters that are not up or must restart. If there is only one, no other can hold up its replacement.
 	affected := slices.DeleteFunc(voters, func(v quorum.Voter) bool { return v.Health == quorum.Up && !v.Restarts })
 	return len(affected) > 1 && len(g.state.Broken(cluster)) > 0
 }

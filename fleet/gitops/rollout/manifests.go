@@ -18,6 +18,7 @@ type Manifests struct {
 	LevelPins map[string][]byte
 }
 
+// within returns the files that are in one of the folders. A "folder" may also be the path of a single file.
 func within(files map[string][]byte, folders ...string) map[string][]byte {
 	found := map[string][]byte{}
 	for name, content := range files {
@@ -28,7 +29,7 @@ func within(files map[string][]byte, folders ...string) map[string][]byte {
 	return found
 }
 
-// controllers returns the controller's folders among those of some clusters.
+// controllers takes the folders of clusters, and returns the controller's subfolder of each that has one.
 func (m Manifests) controllers(folders []string) (list []string) {
 	for _, folder := range folders {
 		if dir := path.Join(folder, controllerFolder); len(within(m.Files, dir)) > 0 {
@@ -38,20 +39,21 @@ func (m Manifests) controllers(folders []string) (list []string) {
 	return list
 }
 
-// differences reports whether the repository has other files for the service, and for the controller.
-func (m Manifests) differences(r *Repo, folders []string) (service, controller bool, err error) {
-	have, err := r.git.Files(r.Head(), folders...)
+// differences compares the folders in the repository with m.Files. It reports separately whether
+// anything outside the controller's folder differs, and whether anything inside it does.
+func (m Manifests) differences(r *Repo, folders []string) (serviceDiffers, controllerDiffers bool, err error) {
+	committed, err := r.git.Files(r.Head(), folders...)
 	if err != nil {
 		return false, false, err
 	}
 
 	controllers := m.controllers(folders)
-	controller = !maps.EqualFunc(within(have, controllers...), within(m.Files, controllers...), bytes.Equal)
+	controllerDiffers = !maps.EqualFunc(within(committed, controllers...), within(m.Files, controllers...), bytes.Equal)
 
 	// Make the controller's files equal on both sides, so that only the rest can differ.
-	maps.DeleteFunc(have, func(name string, _ []byte) bool { return inside(controllers, name) })
-	maps.Copy(have, within(m.Files, controllers...))
-	return !maps.EqualFunc(have, m.Files, bytes.Equal), controller, nil
+	maps.DeleteFunc(committed, func(name string, _ []byte) bool { return inside(controllers, name) })
+	maps.Copy(committed, within(m.Files, controllers...))
+	return !maps.EqualFunc(committed, m.Files, bytes.Equal), controllerDiffers, nil
 }
 
 // waveChange returns the change that moves some clusters.
@@ -79,6 +81,7 @@ func (m Manifests) waveChange(r *Repo, folders []string) (Change, error) {
 // finalChange returns the change that ends a rollout. It lets core nodes use the level of the new version.
 // If the rollout was healthy, the change also updates the controller.
 func (m Manifests) finalChange(folders []string, healthy bool) (c Change) {
+	// Replace each level pin with the unpinned file of the same name in m.Files.
 	for name := range within(m.LevelPins, folders...) {
 		c.Folders = append(c.Folders, name)
 	}

@@ -15,8 +15,8 @@ type Record struct {
 	Moved              []Moved
 	Waves              int // number of waves in total
 	Level              int // level that the previous version understands; 0: not known
-	// Reshapes says that it changes members or disks. Moved are then its commits, and
-	// a Rollback must not be used: it would stop nodes that vote.
+	// Reshapes is true if the rollout changes the core's members or disks. Moved then lists its steps instead
+	// of waves. It must not be undone with a Rollback, which would stop nodes that vote.
 	Reshapes bool
 
 	// Each of these commits is empty if there is none. A rollout may have all three.
@@ -63,7 +63,8 @@ func (r *Repo) Unfinished() *Record {
 	return r.records[0]
 }
 
-// readRecords leaves out commits that are not trusted, because a record decides which files a rollback signs.
+// readRecords rebuilds the rollouts from the trailers of the commits in log. Both lists have the newest first.
+// It skips commits that are not trusted, because a record decides which files a rollback signs.
 func readRecords(log []gitrepo.Commit, trusted func(commit string) bool) (records []*Record, err error) {
 	byID := map[string]*Record{}
 	for _, commit := range slices.Backward(log) {
@@ -94,7 +95,7 @@ func readRecords(log []gitrepo.Commit, trusted func(commit string) bool) (record
 	return records, nil
 }
 
-// add adds the next commit.
+// add updates the record with the rollout's next commit.
 func (r *Record) add(commit gitrepo.Commit, trailers Trailers, body string) {
 	r.Title = trailers.Title
 	r.Version = trailers.Version
@@ -109,7 +110,7 @@ func (r *Record) add(commit gitrepo.Commit, trailers Trailers, body string) {
 		r.Done = commit.Hash
 		r.Evidence = body
 		r.Failed = trailers.Cause == causeFailed
-	case r.Reverting == "":
+	case r.Reverting == "": // the first commit of a rollback
 		r.Reverting = commit.Hash
 		r.Evidence = body
 		r.Failed = trailers.Cause != causeWithdrawn

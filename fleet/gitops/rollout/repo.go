@@ -28,7 +28,7 @@ type RepoOptions struct {
 	Branch  string // that the clusters follow
 	Source  string // branch of the newest fleet file; empty: Branch
 	Signers string // file or directory of public keys; empty: signatures are not checked
-	// Minor reports whether a change of the fleet file needs no signature.
+	// Minor reports whether a change of the fleet file needs no signature, such as one of the version alone.
 	Minor func(before, after []byte) bool
 }
 
@@ -67,7 +67,7 @@ func (r *Repo) Head() string { return r.heads[r.Branch] }
 
 func (r *Repo) log() []gitrepo.Commit { return r.logs[r.Branch] }
 
-// Heads changes whenever one of the branches does.
+// Heads returns the newest commits of Branch and Source, in that order.
 func (r *Repo) Heads() [2]string { return [2]string{r.Head(), r.heads[r.Source]} }
 
 // Fetch reads the branches and the signers again.
@@ -95,7 +95,8 @@ func (r *Repo) Fetch(ctx context.Context) error {
 	return nil
 }
 
-// confirm returns ErrConflict if a branch has moved. A push only shows that for its own branch.
+// confirm fetches again, and returns ErrConflict if either branch has moved. A push alone would only
+// detect a conflict on the branch that it writes to.
 func (r *Repo) confirm(ctx context.Context) error {
 	before := r.Heads()
 	if err := r.Fetch(ctx); err != nil || r.Heads() == before {

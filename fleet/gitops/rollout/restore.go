@@ -12,11 +12,12 @@ import (
 	"github.com/barrage-im/barrage/fleet/gitops/quorum"
 )
 
-// Pods is what a rollback needs for the pods of the newer version. Edits are files, by path.
+// Pods lets a rollback deal with the pods that still run the newer version. All maps hold file contents by path.
+// Edits are files to write on top of the restored ones.
 type Pods interface {
-	// Keep returns the edits of the old files that those pods need until they are replaced.
+	// Keep returns edits that keep the ConfigMaps of the newer pods until those pods are replaced.
 	Keep(old, newer map[string][]byte) (edits map[string][]byte, err error)
-	// Hold returns the edits of a restored core folder with which only deleted pods are replaced.
+	// Hold returns edits of the core folder dir that turn off rolling updates, so that only deleted pods are replaced.
 	Hold(dir string, restored, now map[string][]byte) (edits map[string][]byte, err error)
 	// Delete deletes the pod of a voter, unless it is ready or stopping.
 	Delete(ctx context.Context, v quorum.Voter) error
@@ -36,20 +37,21 @@ type restoration struct {
 	coreFolders     map[string]string // the core folder of each of pendingClusters
 }
 
+// restoration reads the files of the clusters' folders, and finds the clusters whose core is not restored yet.
 func (b *Rollback) restoration(rec *Record, folders []string) (*restoration, error) {
 	unsigned, err := b.Repo.unsigned(b.Repo.Branch)
 	if err != nil {
 		return nil, err
 	}
 
-	now, errNow := b.Repo.git.Files(unsigned.since, folders...)
+	current, errCurrent := b.Repo.git.Files(unsigned.since, folders...)
 	old, errOld := b.Repo.git.Files(rec.Base, folders...)
 	newer, errNewer := b.Repo.git.Files(rec.Moved[len(rec.Moved)-1].Commit, folders...)
-	if err := cmp.Or(errNow, errOld, errNewer); err != nil {
+	if err := cmp.Or(errCurrent, errOld, errNewer); err != nil {
 		return nil, err
 	}
 
-	r := &restoration{signedCommit: unsigned.since, currentFiles: now, oldFiles: old, restoredFiles: maps.Clone(old), coreFolders: map[string]string{}}
+	r := &restoration{signedCommit: unsigned.since, currentFiles: current, oldFiles: old, restoredFiles: maps.Clone(old), coreFolders: map[string]string{}}
 	if b.Pods != nil {
 		edits, err := b.Pods.Keep(old, newer)
 		if err != nil {
@@ -68,7 +70,7 @@ func (b *Rollback) restoration(rec *Record, folders []string) (*restoration, err
 	return r, nil
 }
 
-// has reports whether a folder is now as it is in files.
+// has reports whether the current content of a folder equals its content in the given files.
 func (r *restoration) has(folder string, files map[string][]byte) bool {
 	return maps.EqualFunc(within(r.currentFiles, folder), within(files, folder), bytes.Equal)
 }
@@ -108,6 +110,7 @@ func (b *Rollback) restore(ctx context.Context, rec *Record, folders []string, s
 				newlyHeld = append(newlyHeld, cluster)
 			}
 		default:
+			// Its core folder keeps the current files until the quorums allow a restart.
 			c.Copies[core] = r.signedCommit
 			maps.DeleteFunc(c.Edits, func(name string, _ []byte) bool { return inside([]string{core}, name) })
 		}

@@ -58,6 +58,9 @@ func (b *Rollback) step(ctx context.Context) (waits string, err error) {
 	}
 
 	rec = b.Repo.records[0] // a commit above has replaced the record
+
+	// Flux verifies only the newest commit. If an unsigned one has followed ours, a new signed commit unblocks Flux.
+	// Otherwise give up once the timeout has passed both since this process began and since the last commit.
 	if b.Repo.hidden(rec.Newest) {
 		err = b.commit(ctx, rec, progress(rec.Restored), Change{Subject: "fleet: sign the rollback of " + rec.Title + " again"})
 	} else if now := b.Now(); min(now.Sub(b.began), now.Sub(rec.Updated)) > b.Timeout {
@@ -106,8 +109,8 @@ func clusterNames(folders []string) string {
 	return cmp.Or(strings.Join(names, ", "), "no cluster")
 }
 
-// restoreFleetFile adds the fleet file of the old files to copies. With one branch, the
-// fleet file belongs to people, so it goes back only if it has failed and nobody has changed it.
+// restoreFleetFile sets copies[FleetFile] to the commit with the fleet file from before the rollout. With a single
+// branch, people edit that same file. It is then restored only if it has failed and nobody has changed it since.
 func (b *Rollback) restoreFleetFile(rec *Record, copies map[string]string) error {
 	r := b.Repo
 	if r.TwoBranches() {
@@ -134,12 +137,12 @@ func (b *Rollback) restoreFleetFile(rec *Record, copies map[string]string) error
 func (b *Rollback) pending(rec *Record, folders []string, seen map[string]Observation) (string, error) {
 	for _, folder := range folders {
 		cluster := path.Base(folder)
-		o, exists := seen[cluster]
+		o, observed := seen[cluster]
 		existedBefore, err := b.Repo.git.Has(rec.Base, folder)
 		if err != nil {
 			return "", err
 		}
-		if !existedBefore || !exists {
+		if !existedBefore || !observed {
 			continue
 		}
 
@@ -158,6 +161,7 @@ func (b *Rollback) pending(rec *Record, folders []string, seen map[string]Observ
 	return "", nil
 }
 
+// commit pushes one step of the rollback. end is the value for Trailers.End.
 func (b *Rollback) commit(ctx context.Context, rec *Record, end string, c Change) error {
 	if rec.Reverting != "" { // a rollback that has begun keeps its reason
 		b.Evidence = rec.Evidence

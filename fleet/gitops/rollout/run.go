@@ -37,7 +37,8 @@ type Job struct {
 	Again    bool // try a version that has failed
 	Watching bool // take over a rollout that another release of this program has abandoned
 	// Permit checks whether a wave may be moved, for example whether the image exists; nil: no check.
-	Permit func(ctx context.Context, first bool) error
+	// It is called before each wave.
+	Permit func(ctx context.Context, firstWave bool) error
 
 	rollback     *Rollback
 	healthySince time.Time
@@ -84,9 +85,9 @@ func (j *Job) step(ctx context.Context) (waits string, err error) {
 	}
 
 	// The waves of a rollout are under way. They go on only if Git still asks for it, and it is ours.
-	wanted, rejected := j.Repo.wants(j.Repo.Describing(rec), j.Same)
+	wanted, sourceErr := j.Repo.wants(j.Repo.Describing(rec), j.Same)
 	switch ours := j.owns(rec); {
-	case rejected == nil && !wanted:
+	case sourceErr == nil && !wanted:
 		return j.rollBack(ctx, rec, fmt.Sprintf("Git no longer asks for it: %s has another fleet file at %s", j.Repo.Source, short(j.Repo.heads[j.Repo.Source])), true)
 	case !ours:
 		return "", fmt.Errorf("%w: %s has moved %d of %d waves to another fleet file; let it end, push yours to replace it, or roll it back (barrage fleet rollback)", ErrUnderWay, rec.ID, len(rec.WaveTimes()), rec.Waves)
@@ -95,11 +96,11 @@ func (j *Job) step(ctx context.Context) (waits string, err error) {
 	}
 
 	j.Again = false // it applies only once
-	return j.advance(ctx, rec, rejected)
+	return j.advance(ctx, rec, sourceErr)
 }
 
-// begin moves the first wave, if there is anything to roll out. restored is a rollback that only
-// waits for the clusters, or nil.
+// begin moves the first wave, if there is anything to roll out. restored is nil, or an earlier rollout whose rollback
+// has restored all files and waits for the clusters. If this job has no wave to move, it continues that rollback.
 func (j *Job) begin(ctx context.Context, restored *Record) (waits string, err error) {
 	serviceDiffers, controllerDiffers, err := j.differences(j.Repo, j.folders(j.clusters()))
 	if err != nil {
@@ -161,8 +162,9 @@ func (j *Job) failedBefore() error {
 	return fmt.Errorf("%w by %s; %s:\n%s", ErrReverted, short(rec.Reverting), remedy, rec.Evidence)
 }
 
-// advance evaluates the moved waves, and moves the next. If Git's fleet file is rejected, it only rolls back.
-func (j *Job) advance(ctx context.Context, rec *Record, rejected error) (waits string, err error) {
+// advance evaluates the moved waves, and moves the next. sourceErr is set if the newest fleet file in Git cannot be
+// used, for example because it is unsigned. The rollout may then still wait or roll back, but does not go forward.
+func (j *Job) advance(ctx context.Context, rec *Record, sourceErr error) (waits string, err error) {
 	plan := Plan{Waves: j.Waves, Timeout: j.Timeout}
 	moved := slices.Clone(rec.Moved)
 	for i, m := range moved {
@@ -185,10 +187,11 @@ func (j *Job) advance(ctx context.Context, rec *Record, rejected error) (waits s
 		return act.Reason, nil
 	case act.Kind == Revert:
 		return j.rollBack(ctx, rec, strings.Join(act.Evidence, "\n"), false)
-	case rejected != nil:
-		return "", rejected
+	case sourceErr != nil:
+		return "", sourceErr
 	case len(moved) > 0 && rec.Version != j.Version:
-		// The moved waves prove nothing about this job's files.
+		// Another release of barrage rendered the moved waves, so their health proves nothing about this job's
+		// files. Give that release time to continue. Then roll back, so that this job can start from the first wave.
 		if now.Sub(rec.Updated) < j.Timeout+j.Waves[moved[len(moved)-1].Wave].Soak {
 			return "another release of barrage began this rollout, and may continue it", nil
 		}
@@ -202,7 +205,7 @@ func (j *Job) advance(ctx context.Context, rec *Record, rejected error) (waits s
 // move commits as much of a wave as the quorums allow.
 func (j *Job) move(ctx context.Context, rec *Record, act Action, seen map[string]Observation) (string, error) {
 	first := len(rec.Moved) == 0
-	if j.Permit != nil && !first {
+	if j.Permit != nil && !first { // begin has already checked the first wave
 		if err := j.Permit(ctx, false); err != nil {
 			return "", err
 		}
@@ -253,6 +256,7 @@ func (j *Job) promote(ctx context.Context, c Change) (commit string, err error) 
 	return j.Repo.Commit(ctx, c)
 }
 
+// addFleetFile adds the fleet file to a change, unless it was read from the clusters' branch and so is already there.
 func (j *Job) addFleetFile(c *Change) {
 	if j.Dir != "" || j.Repo.TwoBranches() {
 		c.Folders = append(c.Folders, FleetFile)
@@ -261,9 +265,9 @@ func (j *Job) addFleetFile(c *Change) {
 }
 
 // commitWithoutWaves commits a fleet file that changes at most the controller.
-func (j *Job) commitWithoutWaves(ctx context.Context, controller bool) error {
+func (j *Job) commitWithoutWaves(ctx context.Context, controllerDiffers bool) error {
 	c := Change{Subject: "fleet: update the fleet file without changing any workload", Files: map[string][]byte{}}
-	if controller {
+	if controllerDiffers {
 		c = j.finalChange(j.folders(j.clusters()), true)
 		c.Subject = "fleet: update the controller"
 		j.Logf("only the controller changes")

@@ -33,6 +33,8 @@ func (r *Repo) unsigned(branch string) (u unsignedChanges, err error) {
 		return u, nil
 	}
 
+	// After an unsigned merge, each side may have its own newest signed commit. A file counts as changed if it
+	// differs from any of them. u.since is the first of them, unless that lacks the newest rollout.
 	bases, err := r.newestSigned(branch)
 	for i, base := range bases {
 		lacksRollout := i > 0 && len(r.records) > 0 && slices.Contains(r.commitsAfter(u.since), r.records[0].Newest)
@@ -72,6 +74,7 @@ func (r *Repo) newestSigned(branch string) (commits []string, err error) {
 		}
 	}
 
+	// A parent that is still unvisited means that unsigned history goes on beyond the end of the log.
 	if len(commits) == 0 || len(unvisited) > 0 {
 		return nil, fmt.Errorf("%w: none of the newest %d commits of %s is signed by a key of the signers; review them (git log), then sign one on top (git commit --allow-empty -S)", ErrUnsigned, len(log), branch)
 	}

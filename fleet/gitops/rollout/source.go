@@ -54,8 +54,9 @@ func (r *Repo) Describing(rec *Record) []byte {
 // old version may never be ready again, and the next fleet file may be its fix.
 const rollbackWait = 15 * time.Minute
 
-// Next returns the fleet file that a watcher works on: that of an unfinished rollout, or else the
-// wanted one. If the wanted one is rejected, it returns that error, and still the unfinished one.
+// Next returns the fleet file that a watching process should work on: that of an unfinished rollout, or else the one
+// that Git asks for. If the latter is unsigned or invalid during a rollout, Next returns both that error and the
+// rollout's fleet file, so that the rollout can still be watched and rolled back.
 func (r *Repo) Next(same SameFunc, now time.Time) (text []byte, rejected error) {
 	rec := r.Unfinished()
 	if rec == nil {
@@ -63,9 +64,9 @@ func (r *Repo) Next(same SameFunc, now time.Time) (text []byte, rejected error) 
 	}
 
 	text = r.Describing(rec)
-	wanted, err := r.wants(text, same)
+	stillWanted, err := r.wants(text, same)
 	waitedEnough := rec.Restored && now.Sub(rec.Updated) > rollbackWait
-	if err == nil && (wanted || text == nil || waitedEnough) {
+	if err == nil && (stillWanted || text == nil || waitedEnough) {
 		return r.Wanted()
 	}
 	return text, err
@@ -97,6 +98,7 @@ func (r *Repo) CheckUpToDate(ctx context.Context, text []byte, dir string) error
 		return err
 	}
 
+	// If dir has the oldest known commit, it is a clone of this repository. It must then have the newest change too.
 	oldest := r.log()[len(r.log())-1]
 	inClone := gitrepo.CheckedOut(ctx, dir, oldest.Hash)
 	if inClone && !gitrepo.CheckedOut(ctx, dir, newest.Hash) {

@@ -42,7 +42,8 @@ func (b Backup) HasSettings() bool { return b.SettingsEvery > 0 && b.SettingsEve
 
 const day = 24 * time.Hour
 
-// Cron returns a schedule with equal intervals that includes a minute of the hour; empty if there is none.
+// Cron returns a cron schedule with the given interval, whose runs are aligned to the given minute of the hour.
+// Daily and weekly runs are in the hour from 03:00. It returns "" if cron cannot express the interval.
 // For example, every 15m with the minute 50 gives "5-59/15 * * * *".
 func Cron(every time.Duration, minute int) string {
 	switch minutes := int(every / time.Minute); {
@@ -92,6 +93,7 @@ func (c *checker) backupTarget(b Backup) {
 		}
 	}
 
+	// After the first case, at most one of Claim and URLSecret is set, so name is that one.
 	switch name := b.Claim + b.URLSecret; {
 	case targets != 1:
 		c.bad("backup", "say where the backups go: set exactly one of bucket, storage, claim and url_secret")

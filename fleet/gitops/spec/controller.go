@@ -6,7 +6,8 @@ import (
 	"slices"
 )
 
-// Edges confine the tokens of the controller's issuer to the rooms and users with the prefix.
+// The controller signs the tokens of its canaries as CanaryIssuer. Edges accept them only for rooms and users
+// whose names begin with CanaryPrefix.
 const (
 	CanaryIssuer = "barrage-controller"
 	CanaryPrefix = "barrage-canary:"

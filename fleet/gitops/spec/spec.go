@@ -37,7 +37,8 @@ type Fleet struct {
 
 	// Warnings name settings that are valid, but probably do not work.
 	Warnings []error
-	// Partial marks a step on the way to a fleet file. It may lack objects that patches select.
+	// Partial is true for an intermediate fleet, which a change in several steps passes through. It may lack
+	// objects that the user's patches select, so a patch without a match is not an error.
 	Partial bool
 	// WaveOrder is what consoles show: a line of regions for each wave.
 	WaveOrder string
@@ -264,7 +265,7 @@ type Gate struct {
 	Canary     bool          `yaml:"canary" help:"also send and receive test messages through the region"`
 }
 
-// Kinds of certificates and autoscalers.
+// Values of secrets.certificates (By...), of predictor.autoscaler (Adapter, KEDA, None), and of predictor.mode (Off).
 const (
 	ByJob         = "auto"
 	BySecret      = "secret"
@@ -300,8 +301,8 @@ const (
 	TCPPort     = 8081
 	TCPSPort    = 8444
 	KEDAPort    = 8071
-	MetricsPort = 6443  // of the Service
-	AdapterPort = 10250 // of the pod: clouds let the API server reach this port
+	MetricsPort = 6443  // the predictor's external metrics API, on its Service
+	AdapterPort = 10250 // the same API on the pod; clouds let the API server reach this port
 	APIPort     = 8070
 	AdminPort   = 8070
 )

@@ -15,7 +15,7 @@ import (
 
 const barrage = "github.com/barrage-im/barrage/"
 
-// embedded is the data of others that packages contain. docs/reference/third-party.md describes it.
+// embedded lists the third-party data that is compiled into packages. docs/reference/third-party.md describes it.
 var embedded = []struct {
 	pkg, name, license string
 	text               string // file, relative to the package's module
@@ -50,8 +50,8 @@ const roots = "golang.org/x/crypto/x509roots/fallback"
 //go:embed mpl-2.0.txt
 var mozillaLicense []byte
 
-// certificates describes the result of rootCAs. The data is Mozilla's; none of the
-// module's code is in an image.
+// certificates returns the component that stands for an image's root certificates. It has Mozilla's licence,
+// because an image contains only Mozilla's data, and none of the module's code.
 func certificates() component {
 	c := component{name: roots, module: true, license: "MPL-2.0", texts: map[string][]byte{"Mozilla's root certificates": mozillaLicense}}
 	if own, ok := debug.ReadBuildInfo(); ok {

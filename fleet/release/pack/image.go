@@ -33,7 +33,7 @@ const (
 	containerdName = "io.containerd.image.name"
 )
 
-// Media types of a list of components, and of the configuration that it does not need.
+// Media types of an SPDX document, and of the empty configuration in the manifest that attaches it to an image.
 const (
 	typeSPDX  = "application/spdx+json"
 	typeEmpty = "application/vnd.oci.empty.v1+json"
@@ -62,6 +62,7 @@ func (p Program) Image() (v1.Image, error) {
 		return nil, err
 	}
 
+	// The fields of a File are its name, mode, owner and content.
 	base, err := layer(
 		File{"etc/", 0o755, 0, nil}, File{"etc/ssl/", 0o755, 0, nil}, File{"etc/ssl/certs/", 0o755, 0, nil},
 		File{certificatesPath, 0o644, 0, rootCAs()},
@@ -183,6 +184,7 @@ func attach(path layout.Path, subject partial.Describable, content []byte) error
 	return path.AppendDescriptor(entry)
 }
 
+// blob writes content into the layout, and returns its descriptor.
 func blob(path layout.Path, kind types.MediaType, content []byte) (v1.Descriptor, error) {
 	digest, size, err := v1.SHA256(bytes.NewReader(content))
 	if err != nil {

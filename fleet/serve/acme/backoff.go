@@ -33,9 +33,9 @@ const (
 type backoff struct {
 	Domain    string    `json:"domain"`
 	Directory string    `json:"directory"`
-	Orders    int       `json:"orders"`
-	Next      time.Time `json:"next"`
-	Cause     string    `json:"cause"`
+	Orders    int       `json:"orders"` // orders placed since the last success
+	Next      time.Time `json:"next"`   // the earliest time of the next attempt
+	Cause     string    `json:"cause"`  // why the last attempt failed
 
 	ordered  bool // the current attempt has placed an order
 	failures int  // of attempts without an order
@@ -55,6 +55,7 @@ func (b *backoff) fail(err error, now time.Time) (mustStore bool) {
 		}
 	}
 	if errors.Is(err, errClockAhead) {
+		// The CA did issue a certificate, but by our clock it is already due. Each retry would order a duplicate.
 		delay = duplicateDelay
 	}
 
@@ -77,8 +78,8 @@ func exponential(attempt int, delay, limit time.Duration) time.Duration {
 	return min(delay, limit)
 }
 
-// requestBackoff limits the library's retries of one request, which would otherwise hide
-// a rate limit until the attempt times out. Zero stops them.
+// requestBackoff returns the delay before the ACME library's retry number n of a request; zero means no retry.
+// Unlimited retries would hide a rate limit until the attempt times out. A rejected nonce has status 400.
 func requestBackoff(n int, _ *http.Request, res *http.Response) time.Duration {
 	switch {
 	case res.StatusCode == http.StatusBadRequest && n <= nonceRetries:
@@ -156,6 +157,7 @@ func (m *Manager) loadBackoff() error {
 		m.log.Warn("discarding a damaged record of ACME attempts", "file", m.backoffPath(), "error", err)
 	}
 
+	// Discard a record that does not apply any more. That includes one left over although no renewal is due.
 	otherTarget := b.Domain != m.domain || b.Directory != m.cfg.Directory
 	wrongClock := time.Until(b.Next) > maxRetryAfter
 	if otherTarget || wrongClock || time.Now().Before(m.renewAt) {

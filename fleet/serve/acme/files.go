@@ -41,7 +41,8 @@ func (m *Manager) loadCertificate() error {
 
 	leaf, err := parseBundle(data, m.domain)
 	if err != nil {
-		// The domain may be mistyped, and CAs limit duplicate certificates.
+		// Keep the old file. It may be unusable only because the configured domain has a typo, and CAs limit
+		// how often they issue the same certificate again.
 		old := m.File() + ".old"
 		m.log.Warn("the stored public certificate is unusable; requesting a new one", "error", err, "moved_to", old)
 		if err := os.Rename(m.File(), old); err != nil {

@@ -23,10 +23,10 @@ import (
 const (
 	attemptTimeout = 3 * time.Minute  // for one issuance, which usually takes seconds
 	requestTimeout = 30 * time.Second // for one HTTP request, in either direction
-	clockInterval  = time.Minute      // timers miss a suspended machine and a corrected clock
+	clockInterval  = time.Minute      // the longest sleep, because timers notice neither a suspend nor a clock change
 )
 
-// A Manager keeps one domain's certificate valid. File and Problem may overlap with Run.
+// A Manager keeps one domain's certificate valid. File and Problem may be called concurrently with Run.
 type Manager struct {
 	// Set by Open, never changed.
 	cfg       Config
@@ -38,7 +38,7 @@ type Manager struct {
 
 	// Owned by Run.
 	renewAt time.Time // zero if there is no certificate from this CA
-	unsaved []byte    // issued but not yet written; CAs limit duplicate certificates
+	unsaved []byte    // a certificate that is issued but not yet written; kept so that a failed write needs no new order
 	backoff backoff
 
 	mu      sync.Mutex // guards problem
@@ -158,6 +158,7 @@ func (m *Manager) renew(ctx context.Context, changed func()) (err error) {
 	m.unsaved = nil
 	m.renewAt = renewalTime(leaf)
 	m.log.Info("got a public certificate", "expires", leaf.NotAfter, "renewal", m.renewAt)
+	// If a new certificate is already due, this machine's clock is ahead. The error delays the next order.
 	if time.Now().After(m.renewAt) {
 		return errClockAhead
 	}

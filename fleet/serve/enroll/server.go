@@ -64,6 +64,7 @@ func (s *Server) Extension() *port.Extension {
 			ClientAuth: tls.RequireAnyClientCert, // proves that the client has the machine's key
 			GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 				key, chain := s.Credentials.SigningKey()
+				// Send the CA's certificate too, because a joining machine has only its hash.
 				return &tls.Certificate{PrivateKey: key, Certificate: append(slices.Clip(chain), firstDER(s.CA.CertPEM()))}, nil
 			},
 		},
@@ -73,6 +74,7 @@ func (s *Server) Extension() *port.Extension {
 				s.serve(ctx, conn)
 				<-slots
 			default:
+				// Too many exchanges are running, so this caller gets no response.
 			}
 		},
 	}
@@ -101,7 +103,10 @@ func (s *Server) serve(ctx context.Context, conn *tls.Conn) {
 	}
 }
 
-func (s *Server) admit(ctx context.Context, req request, key []byte) (*Grant, error) {
+// admit records a join or a renewal in the cluster, and returns the machine's keys and certificate.
+// keyHash identifies the caller's public key. The client prints temporary errors after this server's
+// address, so "it" in them means this core machine.
+func (s *Server) admit(ctx context.Context, req request, keyHash []byte) (*Grant, error) {
 	state := s.State()
 	if state.GetCluster() == "" {
 		return nil, errors.New("it is still starting")
@@ -109,7 +114,7 @@ func (s *Server) admit(ctx context.Context, req request, key []byte) (*Grant, er
 
 	// A request with a token is a join. One without renews the certificate of an edge.
 	role := pki.Edge
-	machine := &rpc.Machine{Name: req.Name, Key: key}
+	machine := &rpc.Machine{Name: req.Name, Key: keyHash}
 	change := &rpc.ChangeMachine{Op: &rpc.ChangeMachine_Renew{Renew: machine}}
 	if req.Token != "" {
 		t, err := verifyToken(s.CA, state.GetCluster(), req.Token)
@@ -121,7 +126,7 @@ func (s *Server) admit(ctx context.Context, req request, key []byte) (*Grant, er
 		machine.Token = t.ID
 		machine.TokenExpiresMs = t.ExpiresMS
 		change.Op = &rpc.ChangeMachine_Join{Join: machine}
-	} else if !slices.ContainsFunc(state.GetMachines(), func(m *rpc.Machine) bool { return slices.Equal(m.GetKey(), key) }) {
+	} else if !slices.ContainsFunc(state.GetMachines(), func(m *rpc.Machine) bool { return slices.Equal(m.GetKey(), keyHash) }) {
 		// Strangers must not cause log entries. This replica may be behind, so the client tries the others.
 		return nil, errors.New("it does not know this machine's key; if no core machine does, join again with a new token and an empty directory")
 	}
