@@ -122,6 +122,8 @@ func danmakuField(body []byte) (encoded []byte, ok bool) {
 	if len(body) <= len(danmakuTag) || string(body[:len(danmakuTag)]) != danmakuTag {
 		return nil, false
 	}
+
+	// consumeText skips a tag of one byte, and this tag has two.
 	encoded, _, ok = consumeText(body[1:])
 	return encoded, ok
 }
@@ -145,7 +147,8 @@ type Place struct {
 	ID   []byte // empty unless the comment was imported; a part of the body
 }
 
-// PlaceOf is DanmakuOf for two fields. It allocates nothing, because core calls it for every message.
+// PlaceOf returns the position and the id of a comment. ok is false if the body has no Danmaku.
+// Unlike DanmakuOf it allocates nothing, because core calls it for every message.
 func PlaceOf(body []byte) (p Place, ok bool) {
 	encoded, ok := danmakuField(body)
 	if !ok {
@@ -166,12 +169,12 @@ func PlaceOf(body []byte) (p Place, ok bool) {
 // AppendErased appends what stays on disk of a retracted record: its tombstone, with the name if named is set, and its
 // Place. If the record is damaged it returns Corrupt and dst unchanged.
 func AppendErased(dst, record []byte, named bool) ([]byte, error) {
-	var rest []byte
+	var encodedPlace []byte
 	body, _ := RecordBody(record)
 	if p, ok := PlaceOf(body); ok {
-		rest = AppendDanmaku(nil, &wire.Danmaku{AtMs: p.AtMS, Id: string(p.ID)})
+		encodedPlace = AppendDanmaku(nil, &wire.Danmaku{AtMs: p.AtMS, Id: string(p.ID)})
 	}
-	return appendTombstone(dst, record, named, rest)
+	return appendTombstone(dst, record, named, encodedPlace)
 }
 
 // appendDanmakuJSON appends the member for a body's Danmaku, after a comma.

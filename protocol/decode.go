@@ -27,7 +27,7 @@ func DecodeClient(enc Encoding, frame []byte) (*wire.ClientFrame, error) {
 		return nil, Errorf(TooLarge, "a frame of %d bytes; the limit is %d", len(frame), MaxClientFrame)
 	}
 
-	// Every field of ClientFrame but the id is a message.
+	// Check the frame and one level below it. That is safe, because every field of ClientFrame but the id is a message.
 	if enc == Proto && !noGroups(frame, 1) {
 		return nil, Errorf(Malformed, "not a protobuf message")
 	}
@@ -43,7 +43,7 @@ func DecodeClient(enc Encoding, frame []byte) (*wire.ClientFrame, error) {
 	switch f.Command.(type) {
 	case nil:
 		return f, Errorf(Unsupported, "this server does not support the command")
-	case *wire.ClientFrame_HeartbeatAck:
+	case *wire.ClientFrame_HeartbeatAck: // it gets no reply, so it needs no id
 		return f, nil
 	}
 

@@ -23,6 +23,7 @@ func AppendFacts(dst []byte, backEnd bool, profile []byte) []byte {
 // ValidFacts reports whether facts have the form that AppendFacts gives them.
 func ValidFacts(facts []byte) bool {
 	backEnd, profile, rest, ok := consumeFacts(facts)
+	// The conversion to JSON serves only to validate the profile.
 	_, valid := appendProfileJSON(make([]byte, 0, 512), profile)
 	return ok && valid && len(rest) == 0 && len(profile) <= MaxProfile && (backEnd || len(profile) > 0)
 }
@@ -55,9 +56,10 @@ func appendFactsJSON(dst, b []byte) ([]byte, bool) {
 // The result is like {"badges":["gold"],"color":"#1e90ff"}.
 func appendProfileJSON(dst, profile []byte) ([]byte, bool) {
 	dst = append(dst, '{')
-	for number, name := range [...]string{`"badges":[`, `"color":`, `"avatar":`} {
-		tag := byte(protowire.EncodeTag(protowire.Number(number+1), protowire.BytesType))
-		repeated := number == 0 // only badges is a list
+	// These are the fields 1, 2 and 3 of a Profile.
+	for index, name := range [...]string{`"badges":[`, `"color":`, `"avatar":`} {
+		tag := byte(protowire.EncodeTag(protowire.Number(index+1), protowire.BytesType))
+		repeated := index == 0 // only badges is a list
 		values := 0
 		for ; len(profile) > 0 && profile[0] == tag && (repeated || values == 0); values++ {
 			text, rest, ok := consumeText(profile)

@@ -205,6 +205,7 @@ func appendRecordJSON(dst, message []byte) ([]byte, bool) {
 		dst = append(dst, `,"moderator":true`...)
 	}
 
+	// So far, body still begins with the facts (back_end and profile). They must be split off to find the Danmaku.
 	dst, ok = appendFactsJSON(dst, body)
 	_, _, body, _ = consumeFacts(body)
 	return append(appendDanmakuJSON(dst, body), '}'), ok
@@ -248,7 +249,8 @@ func appendReplyJSON(dst []byte, id uint64, name string, reply proto.Message, re
 	return endWithRecords(dst, start, hasMembers, records)
 }
 
-// endWithRecords adds the member "messages" and closes body, frame and line.
+// endWithRecords adds the member "messages" and closes body, frame and line. hasMembers says that a comma is needed
+// first. If a record is damaged, it removes the whole frame, which begins at dst[start].
 func endWithRecords(dst []byte, start int, hasMembers bool, records []byte) ([]byte, error) {
 	if len(records) > 0 {
 		if hasMembers {

@@ -114,7 +114,8 @@ func consumeMark(b []byte) (mark RecordMark, body []byte, ok bool) {
 	return mark, b, !leftoverMarkField
 }
 
-// consumeFlag splits a field of the type bool from the rest, if b begins with it. A damaged one stays.
+// consumeFlag reads the bool field with this tag, if b begins with it. If the field is missing or damaged,
+// it returns false and all of b.
 func consumeFlag(b []byte, tag byte) (set bool, rest []byte) {
 	if len(b) == 0 || b[0] != tag {
 		return false, b
@@ -201,23 +202,24 @@ func AppendPurged(dst, record []byte) ([]byte, error) {
 	return appendTombstone(dst, record, false, nil)
 }
 
-// appendTombstone ends the tombstone with the encoded fields in rest.
-func appendTombstone(dst, record []byte, named bool, rest []byte) ([]byte, error) {
+// appendTombstone appends the tombstone of a record, with the sender's name if keepName is set.
+// extraFields are already encoded, and become the end of the tombstone.
+func appendTombstone(dst, record []byte, keepName bool, extraFields []byte) ([]byte, error) {
 	r, ok := openRecord(record)
 	var fields bodyFields
 	if !ok || !parseBody(r.body, &fields) {
 		return dst, errDamaged
 	}
 
-	if !named {
+	if !keepName {
 		fields[nameField] = nil
 	}
 	r.mark.Gone = GoneRetracted
 
-	dst = appendRecordHead(dst, r.seq, r.timeMS, r.mark.size()+fieldLen(len(fields[senderField]))+fieldLen(len(fields[nameField]))+len(rest))
+	dst = appendRecordHead(dst, r.seq, r.timeMS, r.mark.size()+fieldLen(len(fields[senderField]))+fieldLen(len(fields[nameField]))+len(extraFields))
 	dst = r.mark.append(dst)
 	dst = appendField(dst, senderTag, fields[senderField])
-	return append(appendField(dst, nameTag, fields[nameField]), rest...), nil
+	return append(appendField(dst, nameTag, fields[nameField]), extraFields...), nil
 }
 
 // AppendWithheld appends a replacement for users who may not read a record: only its seq

@@ -188,7 +188,7 @@ func CheckModerateCommand(m *wire.Moderate) error {
 	case takesItem(a) && (namesBoth || namesNeither):
 		return Errorf(BadArgument, "%s needs either the id of an item of the review queue, or the seq of a held message in the moderation feed", m.GetAction())
 	case m.GetItem() != 0:
-		seq = m.GetItem()
+		seq = m.GetItem() // CheckModeration requires a seq, so the item's id takes its place
 	}
 	return CheckModeration(m.GetAction(), m.GetUser(), m.GetPurge(), seq, m.GetDurationMs(), m.GetReason())
 }

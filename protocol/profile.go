@@ -17,6 +17,7 @@ const (
 	MaxTag    = 64  // bytes
 
 	// MaxProfile bounds an encoded profile, in bytes.
+	// Each field adds 2 bytes for its tag and length, and the avatar 3, because its length may need two.
 	MaxProfile = MaxBadges*(2+MaxBadge) + 2 + len("#rrggbb") + 3 + MaxAvatar
 )
 

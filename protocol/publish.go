@@ -23,7 +23,7 @@ type Publish struct {
 	Order                       uint64
 	TimeoutMS                   uint32
 	Traceparent                 []byte
-	Danmaku                     *wire.Danmaku // Decode and DecodeJSON leave such a frame to DecodeClient
+	Danmaku                     *wire.Danmaku // never set by Decode or DecodeJSON, which return false for a frame that has one
 }
 
 // A Published is an acknowledgement. Its byte slices are parts of the frame that it was
@@ -36,6 +36,7 @@ type Published struct {
 	Duplicate      bool
 }
 
+// Protobuf tags: the field number, shifted left by 3, and the wire type (0 for a varint, 2 for bytes).
 const (
 	publishTag   = 6<<3 | 2
 	publishedTag = 7<<3 | 2

@@ -15,6 +15,7 @@ import (
 // message that does not depend on its seq: fields 3 to 7 of barrage.v1.Message, and in a
 // track field 16. Edges encode the body; core puts seq, time and mark before it.
 
+// A protobuf tag is the field number, shifted left by 3, and the wire type (0 for a varint, 2 for bytes).
 const (
 	recordTag  = 15<<3 | 2 // 0x7a
 	seqTag     = 1 << 3
@@ -30,6 +31,7 @@ const (
 
 // RecordOverhead is the most that AppendRecord and AppendMarkedRecord add to a body, in
 // bytes, besides the user id of RecordMark.Purge.
+// The terms are the head, three numbers (seq, time and retracts), the field gone, and a flag.
 const RecordOverhead = recordHead + 3*(1+maxVarint) + 2 + len(GoneRetracted) + 2
 
 // AppendBody appends the fields that are known before a message is committed. Empty

@@ -31,10 +31,12 @@ type Sample struct {
 	Ordinary int
 }
 
-// SampleRecords chooses the newest keep ordinary messages of a run, and all retractions, and
-// all messages of moderators and of reserved kinds. It also keeps the last record, because a client learns its position
-// only from a message. The sample ends early if it would exceed size bytes, but has at least
-// one record. A damaged run is an error (Corrupt).
+// SampleRecords selects a sample from a run of records. The sample has:
+//   - the newest ordinary messages, whose number is given by keep;
+//   - all retractions, messages of moderators and messages of reserved kinds;
+//   - the last record, because a client learns its position only from a message.
+//
+// It ends early if it would exceed size bytes, but has at least one record. A damaged run is an error (Corrupt).
 func SampleRecords(records []byte, keep, size int) (Sample, error) {
 	// First count the ordinary messages that must be left out.
 	toSkip := -keep
@@ -49,10 +51,10 @@ func SampleRecords(records []byte, keep, size int) (Sample, error) {
 	}
 
 	var s Sample
-	var kept [][]byte // contents of the ordinary messages
-	var skipped uint64
-	at := 0
-	firstKeptAt := 0 // the offset in records of the first ordinary message that is kept
+	var kept [][]byte  // contents of the ordinary messages
+	var skipped uint64 // records left out so far; they count as dropped only once a later record is kept
+	at := 0            // the offset in records of the end of the current record
+	firstKeptAt := 0   // the offset in records of the first ordinary message that is kept
 	err = ForEachMarkedRecord(records, func(seq uint64, mark RecordMark, record []byte) bool {
 		at += len(record)
 		if mark.ordinary() {
@@ -81,6 +83,7 @@ func SampleRecords(records []byte, keep, size int) (Sample, error) {
 		return true
 	})
 
+	// Omitted messages that repeat a kept one count as merged instead of dropped. They all precede the first kept one.
 	s.Ordinary = len(kept)
 	s.Merged = countRepeats(records[:firstKeptAt], kept)
 	s.Dropped -= s.Merged

@@ -22,7 +22,7 @@ const (
 	RuleHits      = "hits" // a user whose messages are stopped again and again is muted
 )
 
-// RuleWords names a room's own words where a rule is named.
+// RuleWords is reported in place of a spam rule when a message matches the blocked words in a room's settings.
 const RuleWords = "words"
 
 // Limits of a spam rule.

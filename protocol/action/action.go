@@ -24,11 +24,12 @@ var table = []Action{
 	{Name: "report", Level: 3, Senders: Client, Target: Message, NeedsLeader: true, Members: true},
 
 	// Servers create these from other requests.
-	{Name: "out", Level: 1, Target: User, Duration: Sanction}, // needs the rank of a back end, which exists from level 3
+	// "out" is a kick, which is stored like a short ban. It needs the rank of a back end, which exists from level 3.
+	{Name: "out", Level: 1, Target: User, Duration: Sanction},
 	{Name: "configure", Level: 3, Target: Settings, NeedsLeader: true},
 	{Name: "retract_own", Level: 3, Target: Message, NeedsLeader: true, Members: true},
 	{Name: "hold", Level: 3, Target: Room, Members: true},
-	{Name: "note", Level: 3, Target: Item},
+	{Name: "note", Level: 3, Target: Item}, // tells the moderation feed of a report or a decision
 	{Name: "delete_room", Level: 4, Target: Room},
 }
 
@@ -37,7 +38,7 @@ type Action struct {
 	Name    string
 	Level   uint32 // the lowest level at which a shard accepts it
 	Senders Sender // who may request it by name
-	Members bool   // it needs no rank
+	Members bool   // it is allowed for ordinary members, not only for moderators
 
 	Target      Target
 	Duration    Duration

@@ -36,14 +36,15 @@ func (c *Client) SetBackground(on bool) {
 
 	c.background = on
 	for _, conn := range c.connectionsLocked() {
+		// A connection with a fixed heartbeat interval has no watchdog, and no background mode.
 		if conn.heartbeat.watchdog > 0 {
 			c.sendModeLocked(conn)
 		}
 	}
 }
 
-// sendModeLocked tells the server whether the application is in the background. handle
-// applies the policy that the server responds with.
+// sendModeLocked tells the server whether the application is in the background. The server responds
+// with a new heartbeat policy, which Client.handle applies.
 func (c *Client) sendModeLocked(conn *connection) {
 	c.sendLocked(conn, &wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatMode{HeartbeatMode: &wire.HeartbeatMode{Background: c.background}}}, response{})
 }
@@ -59,6 +60,7 @@ func (c *Client) ChangeNetwork(network string, known IdleLimits) {
 	c.idleLimits = known
 	c.networkChanged = time.Now()
 
+	// Dial now. This is not a precaution (hedging), so it must not be cancelled if the old connection still responds.
 	if c.current != nil && c.next == nil && !c.dialing {
 		c.hedging = false
 		c.dialAt = time.Now()

@@ -83,14 +83,15 @@ type Client struct {
 	mu sync.Mutex // guards everything below, and the fields of connections, rooms and room queues
 
 	err       error // terminal error, which is ErrClosed; set once, directly before closed is closed
-	cause     error // the error that err wraps
+	cause     error // why the client was closed; err wraps it
 	state     State
 	ready     chan struct{} // closed at the first connection
-	everReady bool
+	everReady bool          // ready has been closed
 
-	user       string // of the current connection, or of the last one
-	reconnects uint64 // calls of Reconnect
-	userSince  uint64 // the value of reconnects when the current or last connection took over
+	// setUserLocked uses these fields to find the pending commands of a previous user.
+	user                 string // the user of the current connection, or of the last one
+	reconnects           uint64 // how many times Reconnect was called
+	reconnectsAtTakeOver uint64 // the value of reconnects when the current or last connection took over
 
 	routes           routes
 	retry            backoff

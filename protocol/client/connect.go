@@ -26,9 +26,12 @@ type attempt struct {
 	err      error
 }
 
-// connectAny connects to endpoint. While no attempt has a response, it adds the following endpoints of
-// this round, up to limit at a time. It returns the first attempt that an edge has accepted or refused,
-// or else the last one, and whether the round is over.
+// connectAny connects to endpoint. If that takes longer than headStart, it also tries the following endpoints,
+// with at most limit attempts at a time. It returns the first attempt that an edge has accepted or refused,
+// or else the last one that failed.
+//
+// A round is one pass through all known endpoints. The argument roundOver says that endpoint is the last of its
+// round, so no other is tried. The second result says the same about the last endpoint that was tried.
 func (c *Client) connectAny(endpoint string, roundOver bool, limit int, resume string) (last attempt, over bool) {
 	ctx, cancel := context.WithCancel(c.ctx)
 	results := make(chan attempt)
@@ -48,7 +51,8 @@ func (c *Client) connectAny(endpoint string, roundOver bool, limit int, resume s
 	headStartTimer := time.NewTimer(headStart)
 	defer headStartTimer.Stop()
 	start := func(endpoint string) {
-		headStartTimer.Stop() // a slow token is no reason to try another edge
+		// The timer restarts once the token is available: a slow token is no reason to try another edge.
+		headStartTimer.Stop()
 		running++
 		c.wg.Go(func() {
 			conn, err := c.connect(ctx, endpoint, resume, 0, func() { headStartTimer.Reset(headStart) })
@@ -77,9 +81,9 @@ func (c *Client) connectAny(endpoint string, roundOver bool, limit int, resume s
 	}
 }
 
-// connect dials endpoint and sends the connect command. probe is the silence to test on a probe connection,
-// or 0 for an ordinary one. dialling is called once the token is available.
-func (c *Client) connect(ctx context.Context, endpoint, resume string, probe time.Duration, dialling func()) (*connection, error) {
+// connect dials endpoint and sends the connect command. probeSilence is the silence to test on a probe connection,
+// or 0 for an ordinary one. onToken is called once the token is available.
+func (c *Client) connect(ctx context.Context, endpoint, resume string, probeSilence time.Duration, onToken func()) (*connection, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 
@@ -88,7 +92,7 @@ func (c *Client) connect(ctx context.Context, endpoint, resume string, probe tim
 		return nil, err
 	}
 
-	dialling()
+	onToken()
 	socket, err := c.cfg.Dialer.Dial(ctx, endpoint)
 	if err != nil {
 		return nil, err // it names the endpoint already
@@ -100,12 +104,12 @@ func (c *Client) connect(ctx context.Context, endpoint, resume string, probe tim
 		wakeWrite: make(chan struct{}, 1),
 		done:      make(chan struct{}),
 		responses: map[uint64]response{},
-		lastID:    1,
+		lastID:    1, // the id of the connect command
 	}
 
 	// Reads and writes take no context, so only closing the connection can interrupt the handshake.
 	stop := context.AfterFunc(ctx, func() { socket.Close() })
-	err = c.handshake(conn, token, resume, probe)
+	err = c.handshake(conn, token, resume, probeSilence)
 	interrupted := !stop()
 	if interrupted && err == nil {
 		err = ctx.Err()

@@ -39,20 +39,20 @@ type connection struct {
 	wakeWrite chan struct{}
 	done      chan struct{} // closed when the connection is dropped
 
-	ack protocol.Published // owned by the reader
+	ack protocol.Published // reused to decode each acknowledgement; owned by the reader
 
 	// The heartbeat part of the connect command and its response. Later changes are not
 	// recorded here.
 	policy         *wire.HeartbeatPolicy
 	sentBackground bool // the connect command said that the application is in the background
 
-	err          error    // why it ended; nil while it is open
-	others       []string // other endpoints from the server's response
-	lastID       uint64
-	responses    map[uint64]response
-	inFlight     int          // how many of the awaited responses are for publishes
-	out          []byte       // encoded frames to be written
-	queued       []queuedCall // the calls in out
+	err          error               // why it ended; nil while it is open
+	others       []string            // other endpoints from the server's response
+	lastID       uint64              // the id of the last command
+	responses    map[uint64]response // the replies that are awaited, by command id
+	inFlight     int                 // how many of the awaited responses are for publishes
+	out          []byte              // encoded frames to be written
+	queued       []queuedCall        // the calls in out
 	lastReceived time.Time
 	waitingSince time.Time     // since when replies have been outstanding
 	checkAt      time.Time     // when to check for overdue responses; zero: none were expected at the last check
@@ -66,8 +66,8 @@ type connection struct {
 	skew         time.Duration // our clock minus the server's
 }
 
-// response says what to do with the reply to a command. One of publish, call and room is
-// set.
+// response says what to do with the reply to a command. At most one of publish, call and room is
+// set. The zero value means that no caller waits for the reply.
 type response struct {
 	publish       *publish
 	order         uint64 // of publish
@@ -106,6 +106,7 @@ func (c *Client) read(conn *connection) {
 
 // receive handles one encoded frame from the server.
 func (c *Client) receive(conn *connection, raw []byte) error {
+	// Acknowledgements are frequent, so they have a faster decoder of their own.
 	if conn.codec.enc == protocol.Proto && conn.ack.Decode(raw) {
 		return c.accepted(conn, &conn.ack)
 	}
@@ -157,6 +158,7 @@ func (c *Client) write(conn *connection) {
 
 // sendLocked queues a command and records who waits for the reply.
 func (c *Client) sendLocked(conn *connection, f *wire.ClientFrame, awaited response) {
+	// The server does not reply to a heartbeat acknowledgement, so that is the only command without an id.
 	if f.GetHeartbeatAck() == nil {
 		conn.lastID++
 		f.Id = conn.lastID
@@ -268,6 +270,7 @@ func (conn *connection) silentAt() time.Time {
 	if conn.unresponsive() {
 		return conn.pingedAt.Add(pingTimeout)
 	}
+	// With the adaptive heartbeat (watchdog > 0), silence first causes a ping, which the cases above cover.
 	if conn.interval <= 0 || conn.heartbeat.watchdog > 0 {
 		return time.Time{}
 	}
@@ -322,7 +325,7 @@ func (c *Client) handle(conn *connection, f *wire.ServerFrame, size int) error {
 	return nil // a push added in a later protocol version
 }
 
-// accepted processes the acknowledgement of one attempt.
+// accepted processes an acknowledgement of a publish that the fast decoder has read.
 func (c *Client) accepted(conn *connection, m *protocol.Published) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -40,18 +40,20 @@ func (c *Client) batchLocked(conn *connection, b *wire.Batch, size int) error {
 	return r.deliverLocked(b.GetMessages(), b.GetMerged()+b.GetDropped(), size)
 }
 
-// changeEpochLocked continues after the seq start of a new epoch, and reports that as a gap.
-func (r *Room) changeEpochLocked(epoch string, start uint64) {
-	gap := Gap{First: 1, Last: start, Reason: "epoch", Epoch: epoch, Was: r.pos.Epoch}
-	r.pos = Position{Epoch: epoch, Seq: start}
+// changeEpochLocked switches to a new epoch, and reports its seqs from 1 to lastSkipped as a gap.
+func (r *Room) changeEpochLocked(epoch string, lastSkipped uint64) {
+	gap := Gap{First: 1, Last: lastSkipped, Reason: "epoch", Epoch: epoch, Was: r.pos.Epoch}
+	r.pos = Position{Epoch: epoch, Seq: lastSkipped}
 	r.startUnknown = false
 	r.liveAfter = 0
 	r.gapEventLocked(gap)
 }
 
-// deliverLocked takes consecutive messages and passes on those that are new. explained is
-// how many messages the server left out on purpose.
-func (r *Room) deliverLocked(messages []*wire.Message, explained uint64, size int) error {
+// deliverLocked passes the messages that are new to the application. omitted is how many messages the server left
+// out of a sample; if more are missing, that is an error. size is the length of the frame, in bytes, which counts
+// towards the limit of the event queue.
+func (r *Room) deliverLocked(messages []*wire.Message, omitted uint64, size int) error {
+	// Skip the messages that were delivered already.
 	for len(messages) > 0 && messages[0].GetSeq() <= r.pos.Seq && !r.startUnknown {
 		messages = messages[1:]
 	}
@@ -59,6 +61,7 @@ func (r *Room) deliverLocked(messages []*wire.Message, explained uint64, size in
 		return nil
 	}
 
+	// The join reply had no messages, so the position was set to the head. If older messages follow, begin with them.
 	if r.startUnknown {
 		r.startUnknown = false
 		if first := messages[0].GetSeq(); first <= r.pos.Seq {
@@ -71,12 +74,12 @@ func (r *Room) deliverLocked(messages []*wire.Message, explained uint64, size in
 	runStart := 0
 	for i, m := range messages {
 		if skipped := m.GetSeq() - r.pos.Seq - 1; skipped != 0 {
-			if m.GetSeq() <= r.pos.Seq || skipped > explained {
+			if m.GetSeq() <= r.pos.Seq || skipped > omitted {
 				r.messagesEventLocked(messages[runStart:i], size)
 				return fmt.Errorf("room %s: message %d follows message %d without an announced gap", r.name, m.GetSeq(), r.pos.Seq)
 			}
 
-			explained -= skipped
+			omitted -= skipped
 			r.messagesEventLocked(messages[runStart:i], 0)
 			runStart = i
 			r.gapEventLocked(Gap{First: r.pos.Seq + 1, Last: m.GetSeq() - 1, Reason: "merged", Epoch: r.pos.Epoch})

@@ -42,11 +42,11 @@ type loss struct {
 func (c *Client) applyPolicyLocked(conn *connection, p *wire.HeartbeatPolicy) {
 	c.applyTermsLocked(conn, p)
 	if p.GetWatchdogMs() == 0 {
-		return
+		return // the server uses a fixed interval
 	}
 
 	conn.heartbeat.server = p.GetServer()
-	conn.info.HeartbeatTimeout = pingTimeout
+	conn.info.HeartbeatTimeout = pingTimeout // the default, unless the policy has a timeout
 	conn.heartbeat.minDisconnectSilence = milliseconds(p.GetCutMs())
 	if p.GetTimeoutMs() > 0 {
 		conn.info.HeartbeatTimeout = milliseconds(p.GetTimeoutMs())
@@ -140,14 +140,14 @@ func (c *Client) recordLossLocked(conn *connection, err error) {
 	quiet := time.Since(conn.quietSince())
 	lost := &loss{server: conn.heartbeat.server, interval: conn.interval, lastReceived: conn.lastReceived}
 	switch {
-	case conn.pingedAfterMiss() && errors.Is(err, errSilent):
+	case conn.pingedAfterMiss() && errors.Is(err, errSilent): // the ping timed out
 		lost.how = lossSilent
-	case conn.pingedAfterMiss():
+	case conn.pingedAfterMiss(): // the connection broke after the ping was sent
 		lost.how = lossReset
-	case quiet >= cmp.Or(conn.heartbeat.minDisconnectSilence, conn.interval/2):
+	case quiet >= cmp.Or(conn.heartbeat.minDisconnectSilence, conn.interval/2): // it broke during a long silence
 		lost.how = lossClosed
 		lost.interval = min(quiet, conn.interval)
-	default:
+	default: // it was in use a moment ago, so this says nothing about idle connections
 		return
 	}
 	c.unreportedLoss = lost
@@ -195,6 +195,7 @@ func (c *Client) startHeartbeatLocked(conn *connection) {
 
 	c.applyPolicyLocked(conn, conn.policy)
 	if p, ok := conn.socket.(transport.Path); ok {
+		// Switch off the kernel's keep-alive, which would keep a phone's radio awake.
 		p.LetIdle()
 	}
 	if conn.sentBackground != c.background { // it has changed since the connect command

@@ -38,7 +38,8 @@ func (r *Room) detachLocked(conn *connection) {
 	if r.owner == conn {
 		r.owner = nil
 		if r.c.next == nil {
-			r.stateLocked(RoomState{})
+			// Report that the room is disconnected. The application need not know if another connection is taking over.
+			r.reportStateLocked(RoomState{})
 		}
 	}
 }
@@ -72,7 +73,9 @@ func (c *Client) joinedLocked(conn *connection, awaited response, f *wire.Server
 		return fmt.Errorf("join of %s answered with %T", r.name, f.GetBody())
 	}
 
-	if r.owner == nil || joined.GetEpoch() != r.pos.Epoch { // a move misses nothing
+	// The messages up to the head are not live, because they were published while the client was away. A client that
+	// moves from a working connection was never away, so it keeps its boundary.
+	if r.owner == nil || joined.GetEpoch() != r.pos.Epoch {
 		r.liveAfter = joined.GetHead()
 	}
 	r.owner = conn
@@ -80,13 +83,13 @@ func (c *Client) joinedLocked(conn *connection, awaited response, f *wire.Server
 	r.rejoinRefusals = 0
 
 	state := r.joinedStateLocked(conn, joined)
-	gap, lost := r.beginLocked(joined, awaited.namedPosition)
-	if lost {
+	gap, hasGap := r.beginLocked(joined, awaited.namedPosition)
+	if hasGap {
 		state.Missed = gap.Count()
 	}
-	r.stateLocked(state)
+	r.reportStateLocked(state)
 	r.settingsLocked(joined.GetState().GetSettings())
-	if lost {
+	if hasGap {
 		r.gapEventLocked(gap)
 	}
 	r.watchReactionsLocked(conn)
@@ -108,7 +111,8 @@ func (c *Client) joinedLocked(conn *connection, awaited response, f *wire.Server
 
 // beginLocked sets the position at which a join begins. It returns the gap between the
 // previous position and this one, if there is any. namedPosition says whether the join asked to resume.
-func (r *Room) beginLocked(joined *wire.Joined, namedPosition bool) (gap Gap, lost bool) {
+func (r *Room) beginLocked(joined *wire.Joined, namedPosition bool) (gap Gap, hasGap bool) {
+	// start is the seq before the first message that this join delivers.
 	start := joined.GetHead()
 	if messages := joined.GetMessages(); len(messages) > 0 {
 		start = messages[0].GetSeq() - 1
@@ -122,10 +126,10 @@ func (r *Room) beginLocked(joined *wire.Joined, namedPosition bool) (gap Gap, lo
 
 	previous := r.pos
 	switch {
-	case !r.hasPosition:
+	case !r.hasPosition: // the first join
 		begin()
 		return Gap{}, false
-	case joined.GetEpoch() != previous.Epoch:
+	case joined.GetEpoch() != previous.Epoch: // the room was dropped and created again
 		begin()
 		gap = Gap{First: 1, Last: start, Reason: "epoch", Epoch: joined.GetEpoch(), Was: previous.Epoch}
 		g := joined.GetGap()
@@ -137,7 +141,7 @@ func (r *Room) beginLocked(joined *wire.Joined, namedPosition bool) (gap Gap, lo
 			r.startUnknown = false
 		}
 		return gap, true
-	case !namedPosition:
+	case !namedPosition: // the server had refused to resume, so the client has joined without a position
 		begin()
 		r.startUnknown = false
 		// Earlier messages were delivered already. If head is lower than the old
@@ -145,7 +149,7 @@ func (r *Room) beginLocked(joined *wire.Joined, namedPosition bool) (gap Gap, lo
 		r.pos.Seq = max(r.pos.Seq, min(previous.Seq, joined.GetHead()))
 		gap = Gap{First: previous.Seq + 1, Last: r.pos.Seq, Reason: "trimmed", Epoch: previous.Epoch}
 		return gap, gap.Count() > 0
-	case joined.GetGap() != nil:
+	case joined.GetGap() != nil: // the join has resumed, but some messages are no longer available
 		return r.skipGapLocked(joined.GetGap())
 	}
 	return Gap{}, false
@@ -154,8 +158,8 @@ func (r *Room) beginLocked(joined *wire.Joined, namedPosition bool) (gap Gap, lo
 // refusedLocked handles a refused join: it retries, restarts at the head, or gives up on
 // the room.
 func (r *Room) refusedLocked(conn *connection, e *protocol.Error, namedPosition bool) {
-	replicaBehind := e.Code == protocol.Future && r.tries < futureTries
-	leaveUnfinished := e.Code == protocol.AlreadyJoined && r.tries < leftTries
+	replicaBehind := e.Code == protocol.Future && r.tries < replicaBehindTries
+	leaveUnfinished := e.Code == protocol.AlreadyJoined && r.tries < unfinishedLeaveTries
 	positionLost := e.Code == protocol.Trimmed || e.Code == protocol.EpochChanged || e.Code == protocol.Future
 
 	switch {

@@ -21,8 +21,10 @@ func (r *Room) loseLocked(err error) {
 		return
 	}
 
+	// If Join is still waiting, it returns the error, and no callback is needed. But if OnState has already
+	// reported Rejoining, it must also report that the attempts have ended.
 	if r.joinResult == nil || r.state.Rejoining {
-		r.stateLocked(r.lostStateLocked(err))
+		r.reportStateLocked(r.lostStateLocked(err))
 	}
 	if r.joinResult != nil {
 		r.joinResult <- err
@@ -39,8 +41,8 @@ func (r *Room) lostStateLocked(err error) RoomState {
 	return s
 }
 
-// shutOutLocked handles a permanent refusal on conn, of a join or of a member. With
-// JoinOptions.Rejoin the room stays open if the cause can end.
+// shutOutLocked handles a join that was refused permanently on conn, or the removal of the user from the room.
+// With JoinOptions.Rejoin the client keeps trying if the cause is a ban or a missing right, because those can end.
 func (r *Room) shutOutLocked(conn *connection, e *protocol.Error) {
 	if r.owner != nil && r.owner != conn { // a move: the old connection is still in the room
 		r.c.sendLocked(r.owner, leaveFrame(r.name), response{})
@@ -58,7 +60,7 @@ func (r *Room) shutOutLocked(conn *connection, e *protocol.Error) {
 	next := r.lostStateLocked(e)
 	next.Rejoining = true
 	if !errors.Is(prev.Err, e) || prev.Sanction != next.Sanction || prev.User != next.User {
-		r.stateLocked(next)
+		r.reportStateLocked(next)
 	}
 
 	// The wait is shortened at random, because one policy can shut out a whole audience.

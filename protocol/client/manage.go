@@ -113,6 +113,7 @@ func (c *Client) dialIfDueLocked(now time.Time) {
 	if due(c.homeAt, now) {
 		c.homeAt = c.returnTimeLocked(now)
 		if !c.replacingLocked() {
+			// As a hedge, this dial is optional: the current connection stays in use if it fails.
 			c.hedging = true
 			const roundOver, attempts = false, 1 // only the first endpoint is tried
 			c.dialLocked(c.cfg.Endpoints[0], roundOver, attempts)
@@ -164,7 +165,8 @@ func (c *Client) alarmLocked() time.Time {
 	return first
 }
 
-// dialLocked starts to connect, to at most limit endpoints at a time. For roundOver see routes.next.
+// dialLocked starts to connect, to at most limit endpoints at a time. roundOver says that all other endpoints
+// have been tried already, so a failure is followed by a backoff.
 func (c *Client) dialLocked(endpoint string, roundOver bool, limit int) {
 	c.dialing = true
 	c.dialAt = time.Time{}
@@ -241,7 +243,7 @@ func (c *Client) adoptLocked(conn *connection) {
 	}
 }
 
-// takeOverLocked makes conn the current connection.
+// takeOverLocked makes conn the current connection. moved says that it replaces another one without an interruption.
 func (c *Client) takeOverLocked(conn *connection, moved bool) {
 	c.current = conn
 	c.hedging = false
@@ -335,6 +337,7 @@ func (c *Client) promoteLocked(now time.Time) {
 			}
 		}
 		if old.inFlight > 0 && !old.suspect() {
+			// Stop publishing, and wait at most handoverTimeout for the remaining acknowledgements.
 			if soon := now.Add(handoverTimeout); soon.Before(c.takeOverAt) {
 				c.takeOverAt = soon
 				c.wake()
@@ -345,10 +348,10 @@ func (c *Client) promoteLocked(now time.Time) {
 	}
 
 	c.next = nil
-	c.current = nil
+	c.current = nil // so that dropping the old connection does not count as a loss and cause another dial
 	c.draining = false
 	if old != nil {
-		c.wasStableLocked(old)
+		c.wasStableLocked(old) // called only to reset the counts of failures
 		c.unsendLocked(old)
 		for _, r := range c.rooms {
 			r.detachLocked(old)
@@ -470,7 +473,9 @@ func (c *Client) retryWait(e *protocol.Error, tries int) time.Duration {
 	if wait <= 0 {
 		wait = min(minRetryAfter<<min(tries, 8), maxRetryWait)
 	}
-	if e.Code == protocol.SlowMode { // users do not come back together, and a long jitter would use up the timeout
+	// In slow mode each user's wait ends at a different time, so little jitter is needed.
+	// More could use up the timeout of the publish.
+	if e.Code == protocol.SlowMode {
 		return min(c.jittered(wait), wait+maxSlowModeJitter)
 	}
 	return c.jittered(wait)

@@ -109,7 +109,7 @@ func (r *Room) Retract(ctx context.Context, seq uint64, reason string) (uint64, 
 	return result.Seq, err
 }
 
-// Mute stops a user from publishing for d or, if d is 0, until Unmute. It returns when
+// Mute stops a user from publishing for d or, if d is 0, until Unmute. It returns the time at which
 // the mute ends.
 func (r *Room) Mute(ctx context.Context, user string, d time.Duration, reason string) (time.Time, error) {
 	result, err := r.c.Moderate(ctx, r.name, Moderation{Action: protocol.Mute, User: user, Duration: d, Reason: reason})
@@ -122,7 +122,7 @@ func (r *Room) Unmute(ctx context.Context, user string) error {
 	return err
 }
 
-// Ban removes a user from the room for d or, if d is 0, until Unban. It returns when the
+// Ban removes a user from the room for d or, if d is 0, until Unban. It returns the time at which the
 // ban ends.
 func (r *Room) Ban(ctx context.Context, user string, d time.Duration, reason string) (time.Time, error) {
 	result, err := r.c.Moderate(ctx, r.name, Moderation{Action: protocol.Ban, User: user, Duration: d, Reason: reason})
@@ -178,7 +178,7 @@ func (c *Client) sanctionLocked(conn *connection, m *wire.Sanction) {
 	}
 }
 
-// banError returns the error that a join would get during a ban. skew is the connection's.
+// banError returns the error that a join would get during a ban. skew is the client's clock minus the server's.
 func banError(m *wire.Sanction, skew time.Duration) *protocol.Error {
 	e := &protocol.Error{Code: protocol.Banned, Message: "you are banned from this room" + sanctionDetails(m), Sanction: m}
 	switch code := protocol.Code(m.GetCode()); {

@@ -28,7 +28,7 @@ func (c *Client) startProbeLocked(conn *connection, silence time.Duration) {
 	c.probing = true
 	minDisconnectSilence := conn.heartbeat.minDisconnectSilence
 	c.wg.Go(func() {
-		lasted, outlived, conclusive := c.probe(conn.endpoint, silence)
+		lasted, survived, conclusive := c.probe(conn.endpoint, silence)
 		// If the connection broke early, report the silence that it reached. A very early break proves nothing.
 		if minDisconnectSilence > 0 && lasted < silence {
 			silence = lasted
@@ -40,15 +40,16 @@ func (c *Client) startProbeLocked(conn *connection, silence time.Duration) {
 		c.probing = false
 		if conclusive && c.current == conn && c.err == nil { // otherwise the server will retry
 			c.sendLocked(conn, &wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatTrial{HeartbeatTrial: &wire.HeartbeatTrial{
-				SilenceMs: toMS(silence), Outlived: outlived,
+				SilenceMs: toMS(silence), Outlived: survived,
 			}}}, response{})
 		}
 	})
 }
 
-// probe connects, sends nothing, and waits for the heartbeat at the end of the
-// silence. lasted is how long the connection was silent. conclusive is false if the test could not be completed.
-func (c *Client) probe(endpoint string, silence time.Duration) (lasted time.Duration, outlived, conclusive bool) {
+// probe connects, sends nothing, and waits for the heartbeat at the end of the silence. lasted is how long the
+// connection was silent, and survived says that the heartbeat arrived. conclusive is false if the test could
+// not be completed.
+func (c *Client) probe(endpoint string, silence time.Duration) (lasted time.Duration, survived, conclusive bool) {
 	conn, err := c.connect(c.ctx, endpoint, "", silence, func() {})
 	if err != nil {
 		c.log.Debug("heartbeat probe failed", "endpoint", endpoint, "error", err)

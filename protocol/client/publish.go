@@ -194,7 +194,7 @@ func (c *Client) publishedLocked(f *wire.ServerFrame, awaited response) {
 	case *wire.ServerFrame_Error:
 		c.publishErrorLocked(f.GetId(), awaited, protocol.FromWire(body.Error))
 	default: // a reply added in a later version: the publish stays pending until it expires
-		awaited.closeLocked()
+		awaited.markAnsweredLocked()
 		c.settleLocked(awaited.publish.queue)
 	}
 }
@@ -202,7 +202,7 @@ func (c *Client) publishedLocked(f *wire.ServerFrame, awaited response) {
 func (c *Client) acceptedLocked(awaited response, ack Ack) {
 	p := awaited.publish
 	rq := awaited.publish.queue
-	awaited.closeLocked()
+	awaited.markAnsweredLocked()
 	rq.refusals = 0
 	rq.widen()
 	c.finishLocked(p, ack, nil)
@@ -212,7 +212,7 @@ func (c *Client) acceptedLocked(awaited response, ack Ack) {
 func (c *Client) publishErrorLocked(id uint64, awaited response, e *protocol.Error) {
 	p := awaited.publish
 	rq := awaited.publish.queue
-	awaited.closeLocked()
+	awaited.markAnsweredLocked()
 
 	switch {
 	case !e.Code.Temporary():
@@ -230,10 +230,10 @@ func (c *Client) publishErrorLocked(id uint64, awaited response, e *protocol.Err
 	c.settleLocked(rq)
 }
 
-// closeLocked counts an attempt as answered.
-func (awaited response) closeLocked() {
+// markAnsweredLocked counts an attempt as answered.
+func (awaited response) markAnsweredLocked() {
 	awaited.publish.openAttempts--
-	awaited.publish.queue.open--
+	awaited.publish.queue.openAttempts--
 }
 
 // settleLocked lets a room queue continue after a response.

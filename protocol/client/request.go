@@ -84,7 +84,7 @@ type queuedCall struct {
 }
 
 // takeOutLocked returns the frames to be written, without the calls whose context has ended
-// while they waited.
+// while they waited. spare becomes the buffer for the next frames.
 func (conn *connection) takeOutLocked(spare []byte) []byte {
 	frames := conn.out
 	// Go backward, so that a deletion does not move the frames that remain to be checked.
@@ -140,7 +140,7 @@ func (c *Client) History(ctx context.Context, room string, o HistoryOptions) (Pa
 		Earlier: uint32(max(0, min(o.Earlier, protocol.MaxHistory))),
 	}
 	if !o.Time.IsZero() {
-		request.TimeMs = uint64(max(o.Time.UnixMilli(), 1))
+		request.TimeMs = uint64(max(o.Time.UnixMilli(), 1)) // 0 would mean that no time is given
 	}
 
 	f, err := c.call(ctx, &wire.ClientFrame{Command: &wire.ClientFrame_History{History: request}})

@@ -11,14 +11,14 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// futureTries is how many times a join is repeated while the edge's replica lacks
+// replicaBehindTries is how many times a join is repeated while the edge's replica lacks
 // messages that this client has already seen. That takes about 10 s. After that the
 // missing messages count as lost.
-const futureTries = 8
+const replicaBehindTries = 8
 
-// leftTries is how many times a join is repeated while the server has not finished the
+// unfinishedLeaveTries is how many times a join is repeated while the server has not finished the
 // previous leave.
-const leftTries = 10
+const unfinishedLeaveTries = 10
 
 // A Room is a joined room. It stays joined across reconnections until Leave.
 type Room struct {
@@ -32,16 +32,16 @@ type Room struct {
 	rejoin  bool
 
 	// Guarded by Client.mu.
-	gone           bool        // left, or lost permanently
-	leaveRefused   bool        // the server refused the leave, because the join was not finished
-	pos            Position    // everything up to here was delivered or is in the event queue
-	hasPosition    bool        // pos is set
-	startUnknown   bool        // the first message may have a seq below pos
-	restart        bool        // the server cannot continue from pos: begin at the head and report the gap
-	owner          *connection // the connection that the room's messages come from: the latest on which it was joined
-	joining        *connection // a join was sent there and not answered yet
-	retryAt        time.Time
-	tries          int
+	gone           bool         // left, or lost permanently
+	leaveRefused   bool         // the server refused the leave, because the join was not finished
+	pos            Position     // everything up to here was delivered or is in the event queue
+	hasPosition    bool         // pos is set
+	startUnknown   bool         // the first message may have a seq below pos
+	restart        bool         // the server cannot continue from pos: begin at the head and report the gap
+	owner          *connection  // the connection that the room's messages come from: the latest on which it was joined
+	joining        *connection  // a join was sent there and not answered yet
+	retryAt        time.Time    // when to send the join again; zero: no retry is scheduled
+	tries          int          // how many times in a row the join was refused and retried
 	rejoinRefusals int          // refusals since the room was lost; see JoinOptions.Rejoin
 	state          RoomState    // as it was last reported, with the newest number of members
 	guessedRights  *wire.Rights // derived from the role, for an older edge; nil if the edge sends rights
@@ -66,13 +66,13 @@ func (c *Client) Join(ctx context.Context, room string, o JoinOptions, events Ev
 		return nil, fmt.Errorf("join %s: %w", room, err)
 	}
 
-	first := make(chan error, 1)
+	joinResult := make(chan error, 1)
 	r := &Room{
 		c:          c,
 		name:       room,
 		recent:     max(0, min(o.Recent, protocol.MaxRecent)),
 		events:     events,
-		joinResult: first,
+		joinResult: joinResult,
 		samples:    o.Samples,
 		rate:       o.DeliverRate,
 		rejoin:     o.Rejoin,
@@ -91,7 +91,7 @@ func (c *Client) Join(ctx context.Context, room string, o JoinOptions, events Ev
 	}
 
 	select {
-	case err := <-first:
+	case err := <-joinResult:
 		if err != nil {
 			return nil, fmt.Errorf("join %s: %w", room, err)
 		}

@@ -21,8 +21,8 @@ type roomQueue struct {
 	order        uint64    // order of the last publish on the current connection
 	backoffUntil time.Time // nothing is sent before this time
 	refusals     int       // temporary refusals in a row
-	open         int       // attempts on the current connection without a response
-	window       int       // limit for the field open; 0: the server's limit
+	openAttempts int       // attempts on the current connection without a response
+	window       int       // limit for openAttempts; 0: the server's limit
 	threshold    int       // window grows fast below this value and slowly above it
 	grown        int       // acknowledgements since window last grew
 	listed       bool      // in Client.sendable
@@ -88,7 +88,7 @@ func (c *Client) sendPublishLocked(conn *connection, p *publish, now time.Time) 
 	p.id = conn.lastID
 	p.order = rq.order
 	p.openAttempts++
-	rq.open++
+	rq.openAttempts++
 	conn.inFlight++
 	c.expectLocked(conn, p.id, response{publish: p, order: p.order}, now)
 }
@@ -96,6 +96,7 @@ func (c *Client) sendPublishLocked(conn *connection, p *publish, now time.Time) 
 // refusedLocked handles a temporary refusal of the publish with this order. The server
 // also refuses all later ones, so they become unsent and are numbered again from order.
 func (c *Client) refusedLocked(rq *roomQueue, order uint64, e *protocol.Error) {
+	// Go backward to the refused publish. One with order 0 was skipped instead of sent, and does not end the search.
 	first := rq.sent
 	for first > rq.head && (rq.queue[first-1].order >= order || rq.queue[first-1].order == 0) {
 		first--
@@ -147,7 +148,7 @@ func (c *Client) unsendLocked(conn *connection) {
 		}
 		rq.sent = rq.head
 		rq.order = 0
-		rq.open = 0
+		rq.openAttempts = 0
 		rq.trim()
 		if len(rq.queue) == 0 && rq.backoffUntil.IsZero() {
 			delete(c.roomQueues, name)
@@ -162,13 +163,13 @@ func (c *Client) unsendLocked(conn *connection) {
 // it restarts with one publish at a time, and the window grows with every
 // acknowledgement: fast up to half of its size at the refusal, then by one per round, as
 // in TCP.
-func (rq *roomQueue) full() bool { return rq.window > 0 && rq.open >= rq.window }
+func (rq *roomQueue) full() bool { return rq.window > 0 && rq.openAttempts >= rq.window }
 
 // narrow restarts the window at one publish, after a refusal.
 func (rq *roomQueue) narrow() {
 	sizeAtRefusal := rq.window
 	if sizeAtRefusal == 0 {
-		sizeAtRefusal = max(rq.open, 1)
+		sizeAtRefusal = max(rq.openAttempts, 1)
 	}
 	rq.window = 1
 	rq.threshold = max(sizeAtRefusal/2, 1)
@@ -187,7 +188,7 @@ func (rq *roomQueue) widen() {
 		rq.grown = 0
 	}
 	if rq.window > protocol.MaxOutstanding {
-		rq.window = 0
+		rq.window = 0 // from now on, only the server's limit applies
 	}
 }
 

@@ -27,12 +27,12 @@ const (
 // A stallDetector decides when a client that only reads should check its edge
 // (docs/reference/protocol.md, section 8.4). Its limits apply across connections.
 type stallDetector struct {
-	batches    [2]time.Time  // the last two that counted, oldest first
+	batches    [2]time.Time  // arrival times of the last two batches that were at least busyStep apart, oldest first
 	flowSince  time.Time     // the first batch after the last pause
-	silence    time.Duration // after which to ping; 0: the client is not busy
+	silence    time.Duration // how long the server may be silent before the client pings; 0: the client is not busy
 	refilledAt time.Time     // when the token bucket is full again
-	timeout    time.Duration // of the last ping
-	timedOutAt time.Time
+	timeout    time.Duration // how long to wait for the response to a ping
+	timedOutAt time.Time     // when a ping last timed out
 }
 
 // batch records a batch of messages, and reports whether the next ping may be due earlier than before.
@@ -66,7 +66,8 @@ func (d *stallDetector) pingAt(lastReceived time.Time) time.Time {
 	return latest(lastReceived.Add(d.silence), d.allowedAt())
 }
 
-// allowedAt returns from when the bucket has a token.
+// allowedAt returns the earliest time at which the bucket has a token. The bucket is stored only as the time at which
+// it is full. It gains a token every stallPingInterval, so it has its first one stallPingBurst-1 intervals earlier.
 func (d *stallDetector) allowedAt() time.Time {
 	return d.refilledAt.Add(-(stallPingBurst - 1) * stallPingInterval)
 }
@@ -116,11 +117,13 @@ func (c *Client) checkStallLocked(now time.Time) {
 	switch conn := c.current; {
 	case c.queue.full():
 		conn.lastReceived = now // the client itself is not reading
+	// The ping has timed out.
 	case conn.stalled():
 		conn.hedgeAt = time.Time{}
 		c.stall.timedOut(now)
 		c.hedgeLocked(conn, now)
 	case c.background || len(c.rooms) == 0 || conn.unresponsive():
+		// Do not ping until the client becomes busy again.
 		c.stall.silence = 0
 	default:
 		conn.stalledAt = now

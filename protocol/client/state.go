@@ -47,8 +47,8 @@ func (r *Room) State() RoomState {
 	return r.state
 }
 
-// stateLocked stores the room's state and reports it.
-func (r *Room) stateLocked(s RoomState) {
+// reportStateLocked stores the room's state and reports it.
+func (r *Room) reportStateLocked(s RoomState) {
 	r.state = s
 	if r.events.OnState == nil {
 		return
@@ -80,7 +80,8 @@ func (r *Room) joinedStateLocked(conn *connection, m *wire.Joined) RoomState {
 	return s
 }
 
-// changedStateLocked returns the state that a push begins with.
+// changedStateLocked returns a copy of the state, to which the caller applies a push. Recovered and Missed describe
+// a join, so they are set to say that nothing was lost. Otherwise the same loss would be reported again.
 func (r *Room) changedStateLocked() RoomState {
 	s := r.state
 	s.Recovered = true
@@ -103,7 +104,7 @@ func (c *Client) roomStateLocked(conn *connection, m *wire.RoomState) {
 		s.Review = toReviewState(m.GetReview())
 	}
 
-	r.stateLocked(s)
+	r.reportStateLocked(s)
 	r.settingsLocked(m.GetSettings())
 }
 
@@ -172,6 +173,7 @@ func (r *Room) guessMuteLocked(m *wire.Sanction) {
 	}
 
 	s := r.changedStateLocked()
+	// Without a role and rights, this derives them from guessedRights.
 	r.setRightsLocked(&s, "", nil)
-	r.stateLocked(s)
+	r.reportStateLocked(s)
 }

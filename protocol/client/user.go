@@ -29,14 +29,16 @@ func (c *Client) Reconnect() {
 func (c *Client) setUserLocked(conn *connection) {
 	userChanged := c.everReady && conn.info.User != c.user
 
-	// Calls and publishes record the count of reconnects. Those begun after the last Reconnect are for the new token.
+	// Each call and publish records the value of c.reconnects at its start. Those with a value up to lastOfPreviousUser
+	// belong to the previous user. That is all of them, unless Reconnect was called since the last connection:
+	// then those that began after that call are meant for the new token.
 	lastOfPreviousUser := c.reconnects
-	if c.reconnects > c.userSince {
+	if c.reconnects > c.reconnectsAtTakeOver {
 		lastOfPreviousUser--
 	}
 
 	c.user = conn.info.User
-	c.userSince = c.reconnects
+	c.reconnectsAtTakeOver = c.reconnects
 	if !userChanged {
 		return
 	}

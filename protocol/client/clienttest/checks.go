@@ -57,6 +57,7 @@ func (sess *session) checkReaderLocked(name string) *wire.ServerFrame {
 // checkModeratorLocked checks that the user moderates a room, and is not banned from it.
 func (sess *session) checkModeratorLocked(name string) *wire.ServerFrame {
 	if !moderates(sess.roleLocked(name)) {
+		// An invalid room name is reported before the missing right.
 		return cmp.Or(checkRoom(name), notAModerator())
 	}
 	return sess.checkReaderLocked(name)
@@ -111,6 +112,7 @@ func (r *room) checkHistory(h *wire.History) *wire.ServerFrame {
 	case h.GetEpoch() != "" && h.GetEpoch() != r.epoch:
 		return Refusal(&protocol.Error{Code: protocol.EpochChanged, Epoch: r.epoch})
 	case h.GetFrom() != 0 && h.GetFrom() != r.head()+1:
+		// Reading from head+1 is allowed, although that message does not exist yet.
 		return r.checkSeq(h.GetFrom())
 	}
 	return nil

@@ -31,6 +31,7 @@ func moderates(role string) bool {
 	return role == protocol.RoleModerator || role == protocol.RoleOwner
 }
 
+// outranks reports whether role is higher than other. Members and muted users share the lowest rank, the index -1.
 func outranks(role, other string) bool {
 	ranks := []string{protocol.RoleModerator, protocol.RoleOwner}
 	return slices.Index(ranks, role) > slices.Index(ranks, other)
@@ -75,7 +76,8 @@ func (s *Server) inForceLocked(name, user, action string) *wire.Sanction {
 	return r.sanctions[key]
 }
 
-// rightsLocked returns the fields role and rights of joined and of the room push.
+// rightsLocked returns the role and the rights that a join reply or a push of the room's state carries.
+// While the user is muted, the first result is RoleMuted, and Rights.Role keeps the underlying role.
 func (sess *session) rightsLocked(room string) (string, *wire.Rights) {
 	rights := &wire.Rights{Role: sess.roleLocked(room), Mute: sess.server.inForceLocked(room, sess.user, protocol.Mute)}
 	if rights.GetRole() == protocol.RoleMuted || rights.GetMute() == nil && !sess.mayWriteLocked(room) {
@@ -133,7 +135,7 @@ func (sess *session) moderateLocked(m *wire.Moderate) *wire.ServerFrame {
 			return sess.approveLocked(m, reply)
 		}
 		return sess.decideLocked(m, reply)
-	default:
+	default: // mute, unmute, ban or unban
 		if m.GetDurationMs() > 0 {
 			reply.UntilMs = time.Now().UnixMilli() + int64(m.GetDurationMs())
 		}
@@ -153,6 +155,7 @@ func (r *room) retractedBy(seq uint64) uint64 {
 	return 0
 }
 
+// retractLocked replaces a message with its tombstone, and returns the seq of the retraction.
 func (sess *session) retractLocked(room string, seq uint64, reason string) uint64 {
 	r := sess.server.roomLocked(room)
 	if retractionSeq := r.retractedBy(seq); retractionSeq != 0 {
@@ -182,6 +185,8 @@ func (sess *session) purgeLocked(m *wire.Moderate) uint64 {
 		return r.head() // a repeated purge adds nothing
 	}
 
+	// Every purge sets Retracts, so that older clients do not show its reason as an ordinary message.
+	// It is the seq that the moderator named, if that message can still be retracted.
 	retracts := m.GetSeq()
 	if target := r.message(retracts); target == nil || target.GetRetracts() != 0 || r.retractedBy(retracts) != 0 {
 		retracts = r.head() + 1 // the purge itself

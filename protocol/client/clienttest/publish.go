@@ -8,11 +8,11 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// A publication is what a room remembers about a key.
+// A publication is what a room remembers about a message key, in order to recognize a retry.
 type publication struct {
 	seq     uint64
 	timeMS  int64
-	content uint64
+	content uint64 // the result of contentHash
 }
 
 func contentHash(p *wire.Publish) uint64 {
@@ -25,12 +25,13 @@ type cooldown struct {
 	lengthMS uint32
 }
 
-// An order tracks the order numbers of one session in one room.
+// An order tracks Publish.order for one session in one room. Clients number their publishes 1, 2, 3 and so on.
 type order struct {
 	last    uint64
 	refused bool // the last one failed permanently, so it may be used again
 }
 
+// accepts reports whether a publish with the number n may come next. 0 means that the publish is not numbered.
 func (o order) accepts(n uint64) bool { return n == 0 || n == o.last+1 || o.refused && n == o.last }
 
 // advanceOrderLocked counts a publish, unless the client has to retry it.

@@ -37,7 +37,7 @@ type session struct {
 	delayed bool // frames to the client are delayed
 
 	// Owned by the reader.
-	reading []byte
+	reading []byte // frames that ReadFrame has taken from out, but not returned yet
 }
 
 // ReadFrame returns the next frame from the server.
@@ -65,11 +65,11 @@ func (sess *session) ReadFrame() ([]byte, error) {
 	return frame, err
 }
 
-// WriteFrames executes the commands in image.
-func (sess *session) WriteFrames(image []byte) error {
+// WriteFrames decodes and executes one or more commands.
+func (sess *session) WriteFrames(frames []byte) error {
 	sess.server.mu.Lock()
 	defer sess.server.mu.Unlock()
-	for len(image) > 0 {
+	for len(frames) > 0 {
 		if sess.broken {
 			return io.ErrClosedPipe
 		}
@@ -77,8 +77,8 @@ func (sess *session) WriteFrames(image []byte) error {
 		var raw []byte
 		var err error
 		if sess.enc == protocol.JSON {
-			raw, image, _ = bytes.Cut(image, []byte{'\n'})
-		} else if raw, image, err = protocol.NextFrame(image, protocol.MaxClientFrame); err != nil {
+			raw, frames, _ = bytes.Cut(frames, []byte{'\n'})
+		} else if raw, frames, err = protocol.NextFrame(frames, protocol.MaxClientFrame); err != nil {
 			return err
 		}
 
@@ -129,6 +129,7 @@ func (sess *session) handleLocked(f *wire.ClientFrame) {
 	var reply *wire.ServerFrame
 	if hook := sess.server.Command; hook != nil && f.GetConnect() == nil {
 		reply = hook(sess.endpoint, f)
+		// A publish that the hook refuses never reaches publishLocked, so its order number is counted here.
 		if p := f.GetPublish(); p != nil && reply.GetError() != nil {
 			sess.advanceOrderLocked(p, reply)
 		}
@@ -210,6 +211,7 @@ func (sess *session) connectLocked(c *wire.Connect) *wire.ServerFrame {
 		}
 	}
 
+	// Tokens are not verified. The token "ann" is simply the user id, and "anonymous:ann" also sets the display name.
 	sess.user = "anonymous"
 	sess.name = ""
 	if token := c.GetToken(); token != "" {

@@ -82,8 +82,8 @@ func (s *Server) changeLocked(c *wire.Configure) {
 }
 
 // unpinLocked removes the pin if its message was retracted.
-func (s *Server) unpinLocked(name string, removed bool) {
-	if removed {
+func (s *Server) unpinLocked(name string, pinnedWasRetracted bool) {
+	if pinnedWasRetracted {
 		s.changeLocked(&wire.Configure{Room: name, Clear: []string{"pinned"}})
 	}
 }

@@ -28,7 +28,7 @@ type Balance struct {
 	NotReady   int // edges that have no spare capacity because they are starting, or cut off from core
 }
 
-// Missing returns the number of clients for which there is no room.
+// Missing returns the number of clients for which there is no spare capacity.
 func (b Balance) Missing() uint64 {
 	if b.Unlimited > 0 {
 		return 0
@@ -39,7 +39,7 @@ func (b Balance) Missing() uint64 {
 // A Table has the load and the capacity of all regions in one control state. It is never changed.
 type Table struct {
 	regions      map[string]*region
-	drainBalance Balance         // the clients of the draining regions, and the room in the active ones
+	drainBalance Balance         // the clients of the draining regions, and the spare capacity of the active ones
 	leaving      map[uint64]span // the edges of the draining regions, by incarnation
 
 	targets           []uint64 // incarnations of the edges that have spare capacity
@@ -47,11 +47,12 @@ type Table struct {
 }
 
 type region struct {
-	Balance  // its own clients and room
+	Balance  // the clients and the spare capacity of this region alone
 	draining bool
 }
 
 // A span is the position of an edge's clients among all clients of the draining regions.
+// For example, two edges with 100 and 50 clients have the spans 0 to 100 and 100 to 150.
 type span struct{ from, to uint64 }
 
 // New sums up the edges' last reports.
@@ -74,10 +75,10 @@ func New(state *rpc.ControlState) *Table {
 		if e.GetDraining() || !rpc.InActiveRegion(state, e.GetRegion()) {
 			continue
 		}
-		own := spareCapacity(e, state.GetLevel())
-		r.addEdge(own)
-		t.drainBalance.addEdge(own)
-		if own.Free > 0 || own.Unlimited > 0 {
+		spare := spareCapacity(e, state.GetLevel())
+		r.addEdge(spare)
+		t.drainBalance.addEdge(spare)
+		if spare.Free > 0 || spare.Unlimited > 0 {
 			t.targets = append(t.targets, e.GetIncarnation())
 			t.cumulativeWeights = append(t.cumulativeWeights, t.drainBalance.Free+uint64(t.drainBalance.Unlimited)*unlimitedWeight)
 		}
@@ -111,6 +112,7 @@ func spareCapacity(e *rpc.Edge, level uint32) Balance {
 
 // Without returns the balance of the cluster without a region.
 func (t *Table) Without(name string) Balance {
+	// drainBalance already counts a draining region as lost.
 	b := t.drainBalance
 	if r := t.regions[name]; r != nil && !r.draining {
 		b.Clients += r.Clients

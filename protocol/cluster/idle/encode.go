@@ -9,8 +9,8 @@ import (
 // than 100 bytes.
 const MaxEncoded = 2*binary.MaxVarintLen32 + Bins*(1+2*binary.MaxVarintLen32)
 
-// Append encodes the counts as varints: epoch and hour, then for each bin its distance
-// from the previous bin, Alive and Dead.
+// Append encodes the counts. Epoch and Hour come first, as varints. Then each bin has one byte with the number of
+// empty bins that were skipped before it, followed by Alive and Dead as varints.
 func (c Counts) Append(b []byte) []byte {
 	b = binary.AppendUvarint(b, uint64(c.Epoch))
 	b = binary.AppendUvarint(b, uint64(c.Hour))
@@ -33,6 +33,7 @@ func Parse(b []byte) (c Counts, err error) {
 		return Counts{}, errCounts
 	}
 
+	// readUvarint consumes a number from b. If the number is invalid, it sets err and discards the rest of b.
 	readUvarint := func(limit uint64) uint32 {
 		v, n := binary.Uvarint(b)
 		if n <= 0 || v > limit || n > 1 && b[n-1] == 0 { // a last byte of 0 means that the varint is not minimal

@@ -166,6 +166,7 @@ func (l *list) addEdges(st *rpc.ClusterStatusResponse) {
 
 	for _, e := range st.GetState().GetEdges() {
 		source := "edge " + e.GetName()
+		// Silence proves something only if all nodes and the edge are new enough to support these reports.
 		if allNodesReport && !reporting[e.GetIncarnation()] && rpc.EdgeLevel(e) >= rpc.LevelSettings {
 			l.add(e.GetRegion(), source, EdgeWithoutCore.Because(silentEdge))
 		}
@@ -183,7 +184,7 @@ func (l *list) addEdges(st *rpc.ClusterStatusResponse) {
 	}
 }
 
-// addMachines reports the machines of "barrage serve" that have used a token, but take no part.
+// addMachines reports the machines of "barrage serve" that have used a join token, but do not work in the cluster.
 func (l *list) addMachines(state *rpc.ControlState) {
 	for _, m := range state.GetMachines() {
 		if rpc.MachineJoining(state.GetNodes(), m) {
@@ -202,6 +203,7 @@ func (l *list) addFederation(st *rpc.ClusterStatusResponse, now time.Time) {
 	upLongEnough := false
 	for _, n := range st.GetNodes() {
 		known := n.GetKnownProblems()
+		// Stop if a federation process reports, or if a node is too old to tell.
 		if known == nil || slices.ContainsFunc(known.GetReports(), func(r *rpc.ProblemReport) bool { return strings.HasPrefix(r.GetSource(), FederationSource) }) {
 			return
 		}

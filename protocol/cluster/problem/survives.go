@@ -29,9 +29,9 @@ func Survives(st *rpc.ClusterStatusResponse) string {
 // weakestSurvives describes what the weakest of one or more shards survives.
 func weakestSurvives(st *rpc.ClusterStatusResponse, shards []*rpc.ShardStatus) string {
 	var weakest *rpc.ShardStatus
-	spare := math.MaxInt
-	down := 0
-	survivingRegionLoss := 0
+	spare := math.MaxInt     // how many more voters the weakest shard can lose
+	down := 0                // how many voters it has lost already
+	survivingRegionLoss := 0 // how many shards would survive the loss of any one region
 	for _, s := range shards {
 		working := workingVoters(st, s)
 		n := spareVoters(s, working)

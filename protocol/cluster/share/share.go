@@ -25,8 +25,8 @@ type pool struct {
 	id      uint64 // the sum of the members' incarnations, so it changes when the members do
 	hold    bool   // rebalancing is paused in the region
 	moving  bool   // a member is moving clients
-	left    uint32 // the sum of EdgeLoad.Left of all members
-	arrived uint32 // the sum of EdgeLoad.Arrived of the targets
+	left    uint32 // clients that were asked to move and have left any member, in the last ten seconds
+	arrived uint32 // moved clients that have arrived at the targets in that time
 
 	targets           []uint64 // incarnations of the members below their share
 	cumulativeDeficit []uint64 // element i is the total number of sessions that targets 0 to i lack
@@ -41,9 +41,9 @@ type member struct {
 
 // New calculates the shares.
 func New(state *rpc.ControlState) *Table {
-	held := map[string]bool{}
+	paused := map[string]bool{}
 	for _, r := range state.GetRegions() {
-		held[r.GetName()] = r.GetRebalancingPaused() || r.GetState() != rpc.RegionActive
+		paused[r.GetName()] = r.GetRebalancingPaused() || r.GetState() != rpc.RegionActive
 	}
 
 	type key struct{ region, schemes string }
@@ -51,7 +51,7 @@ func New(state *rpc.ControlState) *Table {
 	pools := map[key]*pool{}
 	for _, e := range state.GetEdges() {
 		if e.GetDraining() { // its clients are about to change all numbers
-			held[e.GetRegion()] = true
+			paused[e.GetRegion()] = true
 			continue
 		}
 		if s := e.GetLoad().GetState(); s == rpc.EdgeLoad_OFF || s == rpc.EdgeLoad_UNAVAILABLE {
@@ -68,7 +68,7 @@ func New(state *rpc.ControlState) *Table {
 	}
 
 	for k, p := range pools {
-		p.hold = held[k.region]
+		p.hold = paused[k.region]
 		p.divide()
 	}
 	return t
@@ -111,6 +111,7 @@ func (p *pool) divide() {
 		if limit := m.GetLoad().GetCapacity(); limit == 0 || m.GetSessions() < limit {
 			p.spare = append(p.spare, m.GetIncarnation())
 		}
+		// An edge should get its fair share, but no more than its capacity. A capacity of 0 means no limit.
 		if wanted := min(m.fairShare, cmp.Or(m.GetLoad().GetCapacity(), m.fairShare)); m.GetSessions() < wanted {
 			deficit += uint64(wanted - m.GetSessions())
 			p.targets = append(p.targets, m.GetIncarnation())
@@ -146,6 +147,7 @@ func (t *Table) Of(incarnation uint64, random *rand.Rand) *rpc.Share {
 		}
 	}
 
+	// A busy edge also learns of edges that can accept clients, even if they already have their share.
 	if m.GetLoad().GetBusy() && !p.hold && len(p.spare) > 0 {
 		for range maxTargets {
 			s.Spare = append(s.Spare, p.spare[random.IntN(len(p.spare))])

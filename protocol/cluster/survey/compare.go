@@ -15,7 +15,7 @@ import (
 // compareInterval is the wait between two requests for the checksums.
 const compareInterval = 200 * time.Millisecond
 
-// A Checksum is that of one replica.
+// A Checksum is the checksum of one replica's state at a log index.
 type Checksum struct {
 	Shard    uint32 `json:"shard"`
 	Index    uint64 `json:"index"`
@@ -32,6 +32,7 @@ func Compare(ctx context.Context, core rpc.OperatorClient, progress func(done, a
 		return nil, err
 	}
 
+	// Start the calculation in each shard, and add an empty Checksum for each replica that should report one.
 	var sums []Checksum
 	for _, shard := range rpc.AllShards(st.GetState(), st.GetNodes()) {
 		res, err := core.CompareReplicas(ctx, &rpc.BeginChecksumRequest{Shard: shard.GetShard()})

@@ -14,7 +14,8 @@ func Level(st *rpc.ClusterStatusResponse) string {
 	state := st.GetState()
 	used := rpc.AsLevel(state.GetLevel())
 
-	// Find the levels that the processes support, and those that support nothing above the one in use.
+	// Find the lowest and the highest level that the processes support. A process is old if it supports nothing above
+	// the level in use. Old edges do not count for lowestSupported, so that it names the level that they prevent.
 	lowestSupported := ^uint32(0)
 	highestSupported := uint32(0)
 	var oldNodes []string

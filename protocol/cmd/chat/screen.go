@@ -15,9 +15,9 @@ import (
 type screen struct {
 	in      io.Reader
 	out     io.Writer
-	painted bool           // colours
+	painted bool           // the output uses colours
 	term    *term.Terminal // nil when plain
-	restore func()
+	restore func()         // takes the terminal out of raw mode
 
 	mu sync.Mutex // held while writing a line
 }
@@ -85,6 +85,7 @@ func (s *screen) print(line string) {
 	w := s.out
 	if s.term != nil {
 		w = s.term
+		// The window may have been resized since the last line.
 		if f, ok := s.out.(*os.File); ok {
 			if width, height, err := term.GetSize(int(f.Fd())); err == nil && width > 0 && height > 0 {
 				_ = s.term.SetSize(width, height)
@@ -102,6 +103,7 @@ func (s *screen) prompt(p string) {
 
 const reset = "\x1b[0m"
 
+// paint wraps text in an ANSI style. The code "1" is bold, "2" is dim, and "38;5;N" is colour N of 256.
 func (s *screen) paint(code, text string) string {
 	if !s.painted || text == "" {
 		return text

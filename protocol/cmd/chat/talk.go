@@ -26,7 +26,7 @@ type talk struct {
 	screen *screen
 	json   io.Writer // receives the messages as JSON lines; if nil, they appear on the screen
 
-	// Only the callbacks change these two.
+	// finish compares these two, in order to wait until the user's last message has been shown.
 	acked    atomic.Uint64 // the highest seq that was acknowledged
 	received atomic.Uint64 // the seq of the last message that was received
 
@@ -179,6 +179,7 @@ func shorten(s string) string {
 
 func (t *talk) messages(ms []client.Message) {
 	if len(ms) > 0 {
+		// Deferred, so that finish does not let the program exit before the messages are printed.
 		defer t.received.Store(ms[len(ms)-1].Seq)
 	}
 	t.mu.Lock()
@@ -197,7 +198,7 @@ func (t *talk) messages(ms []client.Message) {
 			t.screen.note("all messages of %s were retracted by %s%s", clean(m.Purge), clean(cmp.Or(m.Name, m.Sender)), because(m.Text))
 		case m.Retracts != 0:
 			t.screen.note("message %d was retracted by %s%s", m.Retracts, clean(cmp.Or(m.Name, m.Sender)), because(m.Text))
-		case m.Gone == protocol.GoneWithheld:
+		case m.Gone == protocol.GoneWithheld: // not shown at all
 		default:
 			t.screen.print(t.formatMessage(m, ownUser, isModerator, now))
 		}
@@ -334,6 +335,7 @@ func (t *talk) roomState(s client.RoomState) {
 	reconnected := t.lossShown
 	t.greeted = true
 	t.lossShown = false
+	// The note below says how many messages were missed, so the gap callback that follows must not repeat it.
 	t.gapShown = !first && reconnected && s.Missed > 0
 	t.isModerator = s.Can.Moderate
 	name := clean(t.roomName)

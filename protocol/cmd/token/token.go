@@ -204,7 +204,7 @@ func (l roomList) grants() ([]token.Grant, error) {
 		}
 
 		last := &grants[len(grants)-1]
-		if token.Implied(verb) != nil {
+		if token.Implied(verb) != nil { // only a role implies verbs
 			if last.Role != "" {
 				return nil, fmt.Errorf("--room %s: one grant gives one role, not %s and %s", last.Pattern, last.Role, verb)
 			}

@@ -16,11 +16,12 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops"
 )
 
-// fullBatch is the size at which a batch gets no further comment, in bytes. With its last one it stays below
-// the API's 1 MiB.
+// fullBatch is the size at which a batch is sent, in bytes. The last comment may take the batch above this size,
+// but not above the API's limit of 1 MiB.
 const fullBatch = 960 << 10
 
-// maxPending bounds the batches that are not full yet, in bytes. A dump is in the order of writing, so its videos are mixed.
+// maxPending bounds the total size of the batches that are not full yet, in bytes. A dump mixes the comments of
+// its videos, so one batch for each video is being filled at the same time.
 const maxPending = 32 << 20
 
 // An importPlan has the arguments that decide how a file becomes batches.
@@ -29,12 +30,12 @@ type importPlan struct {
 	offset                   time.Duration
 }
 
-// A batch is the next comments of a file, and what the reader knew after them.
+// A batch holds the comments of one request, all for the same track, and the progress of reading the file.
 type batch struct {
 	track   string   // empty: the one on the command line
 	encoded []byte   // JSON objects, each with a comma after it
-	starts  []int    // of each comment in encoded
-	lines   []uint64 // of each comment in the file
+	starts  []int    // the offset of each comment in encoded
+	lines   []uint64 // the line or entry number of each comment in the file
 
 	unit      string          // what the numbers in lines count: "line" or "entry"
 	bytesRead uint64          // bytes of the file that were read so far

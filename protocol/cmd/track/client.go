@@ -53,7 +53,7 @@ type client struct {
 	http *http.Client
 	path string // of the room
 
-	reached      bool          // the edge has responded once, so a failure to connect may pass
+	reached      bool          // the edge has responded before, so a failure to connect counts as temporary
 	stalledSince time.Time     // since when there was no progress; zero: the last request has made some
 	backoff      time.Duration // before the last retry
 }
@@ -105,7 +105,7 @@ type refusal struct {
 
 func (r *refusal) Error() string {
 	switch r.Code {
-	case protocol.OK:
+	case protocol.OK: // there is no code, because the error does not come from the server API
 		return r.Message
 	case protocol.TokenInvalid:
 		return printable(r.Message) + `; pass a back end's token with --token-file; "barrage token sign" creates one`
@@ -132,7 +132,8 @@ func (c *client) token() (string, error) {
 	return token, nil
 }
 
-// request sends a request about the room until it has the status 200. Without a body it is a GET.
+// request sends a request to a path below the room's URL, and retries after temporary refusals. It passes a response
+// with the status 200 to the function read. The method is POST, or GET if body is nil.
 func (c *client) request(ctx context.Context, path string, body []byte, read func(*http.Response) error) error {
 	for {
 		token, err := c.token()
@@ -183,13 +184,14 @@ func (c *client) try(ctx context.Context, path, token string, body []byte, read 
 	return r
 }
 
-// post is request with a response in JSON.
+// post sends an import or copy request, with retries, and decodes its JSON response into out.
 func (c *client) post(ctx context.Context, path string, body []byte, out any) error {
 	return c.request(ctx, path, body, func(res *http.Response) error {
 		text, err := io.ReadAll(io.LimitReader(res.Body, maxResponse))
 		if err != nil {
 			return &refusal{Temporary: true, Message: fmt.Sprintf("read the response from %s: %v", c.Server, err)}
 		}
+		// Both routes always return the field "imported". Without it, some other server has responded.
 		if !bytes.Contains(text, []byte(`"imported"`)) || json.Unmarshal(text, out) != nil {
 			return fmt.Errorf("the response from %s is not from Barrage's server API; check --server", c.Server)
 		}

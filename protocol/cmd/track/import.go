@@ -28,14 +28,17 @@ type importOptions struct {
 }
 
 func importFile(ctx context.Context, call *cli.Call, o *importOptions) error {
+	// The prefix may be empty, so check it as the beginning of a sample id.
 	if err := protocol.CheckUser(o.UserPrefix + "x"); err != nil {
 		return ops.Usagef("--user-prefix %.80q: use the beginning of a user id, such as bilibili:", o.UserPrefix)
 	}
-	offset, err := time.ParseDuration(cmp.Or(o.Offset, "0")) // flags of that type cannot be negative
+	// --offset is a string, because duration flags do not accept negative values.
+	offset, err := time.ParseDuration(cmp.Or(o.Offset, "0"))
 	if err != nil || offset.Abs() > protocol.MaxPosition {
 		return ops.Usagef("--offset %.40q: use a duration such as 45m or -1.5s, of at most %.0f hours", o.Offset, protocol.MaxPosition.Hours())
 	}
 
+	// A sample id makes the name valid for connect. With {id}, each batch sets its real track below.
 	c, err := o.connect(call, strings.ReplaceAll(call.Args[0], idPlaceholder, "id"))
 	if err != nil {
 		return err
@@ -97,6 +100,7 @@ func importFile(ctx context.Context, call *cli.Call, o *importOptions) error {
 		}
 	}
 
+	// The reader's counts are cumulative, so the last batch has the totals.
 	r.Skipped = append(b.skipped, r.Skipped...)
 	r.Changed = b.changed
 	r.FileTruncated = b.truncated

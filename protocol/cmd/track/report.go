@@ -45,6 +45,7 @@ func (r *report) finish(c *cli.Call, failure error) error {
 		return failure
 	}
 
+	// The report is printed in any case. An error of printing matters only if the command itself has succeeded.
 	if err := c.Print(r, r.write); failure == nil {
 		return err
 	}

@@ -42,6 +42,8 @@ func (f *bsonFormat) split(data []byte, final bool) int {
 			return int(n)
 		}
 
+		// The search begins one byte after the place of this document's _id. The next document begins bsonLengthLen
+		// bytes before its own _id, which is at the offset next+1 in data.
 		if next := bytes.Index(data[bsonLengthLen+1:], []byte(bsonID)); next >= 0 {
 			f.insideDocument = false
 			return next + 1
@@ -55,6 +57,7 @@ func (f *bsonFormat) split(data []byte, final bool) int {
 	return len(data)
 }
 
+// read decodes a piece. The second result says whether it counts as an entry; a damaged document counts only once.
 func (f *bsonFormat) read(piece []byte) (entry, bool) {
 	if e, ok := decodeDocument(bsonAsJSON(piece)); ok {
 		return e, true

@@ -21,7 +21,7 @@ const (
 	MaxEntry = 256 << 10
 	// MaxBatch bounds the comments of one request to the server API.
 	MaxBatch = 1000
-	// MinWrittenMS is a day in 1973, in Unix milliseconds. A smaller date counts seconds.
+	// MinWrittenMS is a day in 1973, in Unix milliseconds. A smaller number is taken to be in seconds.
 	MinWrittenMS = 100_000_000_000
 )
 
@@ -51,7 +51,7 @@ func Of(m *wire.Message) Comment {
 	return c
 }
 
-// Identify gives a comment an id that follows from its content, unless it has one. Recorders write 0 for none.
+// Identify derives an id from a comment's content, unless it has one. Programs that record live chat write "0" for none.
 // The result must never change, or an import that is repeated after an upgrade would double comments.
 func (c *Comment) Identify() {
 	if c.ID == "" || c.ID == "0" {

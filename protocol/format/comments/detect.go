@@ -13,7 +13,8 @@ var (
 	errArchive = errors.New("unsupported format: the file is from mongodump --archive; run mongodump without that flag, and import dans.bson")
 )
 
-// foreignFormats are recognised only to name them in the error. No mark matches a comment's text in JSON.
+// foreignFormats are recognised only to name them in the error. Their patterns cannot match inside a JSON string,
+// where quotes and line breaks are escaped.
 var foreignFormats = []struct {
 	mark *regexp.Regexp
 	name string
@@ -64,8 +65,10 @@ func detect(sample []byte) (format, error) {
 	case firstBracket == '<':
 		return &xmlFormat{}, nil
 	case header != nil && header[len(header)-1] != '{':
+		// The entries are arrays, such as [12.5,0,16777215,"ann","hello"], or the list is empty.
 		return &dplayerFormat{headerBytes: len(header) - 1, list: true, rows: true}, nil
 	case has(`"time"`) && has(`"text"`) && (has(`"player"`) || has(`"author"`) && has(`"type"`)):
+		// The entries are objects. In a database dump, their field "player" has the id of the video.
 		return &dplayerFormat{headerBytes: max(len(header)-1, 0), list: header != nil, dump: !isResponse && has(`"player"`)}, nil
 	case firstBracket == '{':
 		return &linesFormat{}, nil

@@ -33,7 +33,9 @@ type dplayerFormat struct {
 }
 
 var (
-	rowStart      = regexp.MustCompile(`\[\s*"?-?[\d.]+"?\s*,`)
+	// rowStart matches the beginning of an entry such as [12.5,0,…].
+	rowStart = regexp.MustCompile(`\[\s*"?-?[\d.]+"?\s*,`)
+	// documentStart matches the beginning of an object, but not of a MongoDB wrapper such as {"$oid":…}.
 	documentStart = regexp.MustCompile(`\{\s*"[^$]`)
 )
 
@@ -85,7 +87,8 @@ func (f *dplayerFormat) split(data []byte, final bool) int {
 	}
 
 	f.lastEntry = entry{skip: malformed}
-	f.isEntry = !f.closed && !f.insideDamaged // a response may have more members after its list
+	// Count a damaged entry only once. What follows the end of the list is the rest of the response, not an entry.
+	f.isEntry = !f.closed && !f.insideDamaged
 	if n >= MaxEntry {
 		f.lastEntry.skip = hugeEntry
 	}
@@ -179,7 +182,7 @@ func (e *entry) setDPlayer(d *document, escaped bool) {
 	}
 
 	switch cmp.Or(plainNumber(d.Type), "0") {
-	case "0", "right":
+	case "0", "right": // it scrolls, which is the default
 	case "1", "top":
 		e.mode = protocol.ModeTop
 	case "2", "bottom":

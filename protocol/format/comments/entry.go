@@ -50,7 +50,7 @@ var (
 // An entry is a comment as a file spells it. An empty field is missing.
 type entry struct {
 	position                string
-	unitMS                  float64 // of position
+	unitMS                  float64 // milliseconds per unit of position: 1000 if the file uses seconds
 	mode, size, color, date string
 	user, name, id, text    string
 	video                   string // in a dump
@@ -65,8 +65,8 @@ func (e *entry) noteChange(how *reason) {
 	}
 }
 
-// repair removes a few invalid bytes. Many mean another encoding. What is left of such a text would be
-// nonsense, and would keep a later import from storing the right one.
+// repair removes invalid bytes. If there are many, the text probably has another encoding, and the entry is skipped.
+// The rest of such a text would be nonsense, and a later import of the correct text would count as its duplicate.
 func (e *entry) repair(text []byte) []byte {
 	if !textfile.MostlyUTF8(text) {
 		e.skip = notUTF8
@@ -100,6 +100,7 @@ func (e *entry) comment(offset time.Duration) Comment {
 	default:
 		c.AtMS = uint32(positionMS)
 		c.Name = protocol.CleanName(e.name)
+		// An id that is too long or has forbidden characters is replaced by its hash.
 		if protocol.CheckDanmaku(&wire.Danmaku{Id: c.ID}) != nil {
 			c.ID = digest(c.ID)
 		}
@@ -157,13 +158,13 @@ func (e *entry) readColor() string {
 			digits = string([]byte{digits[0], digits[0], digits[1], digits[1], digits[2], digits[2]})
 		}
 	}
-	n, err := strconv.ParseInt(digits, base, 33)
+	n, err := strconv.ParseInt(digits, base, 33) // 33 bits hold both signed and unsigned 32-bit values
 	if err != nil || hex && (len(digits) != 6 || n < 0) {
 		e.noteChange(badColor)
 		return ""
 	}
 
-	n &= white
+	n &= white // remove the alpha channel
 	if n == white {
 		return ""
 	}

@@ -73,7 +73,8 @@ func (f *linesFormat) read(piece []byte) (e entry, ok bool) {
 	f.sawPosition = f.sawPosition || bytes.Contains(piece, []byte(positionMember))
 	f.midLine = piece[len(piece)-1] != '\n'
 
-	text := bytes.TrimSpace(bytes.TrimPrefix(piece, []byte("\ufeff"))) // files that were joined have several marks
+	// Concatenated files may have a byte order mark at the start of any line.
+	text := bytes.TrimSpace(bytes.TrimPrefix(piece, []byte("\ufeff")))
 	switch {
 	case continuesLine || len(text) == 0:
 		return e, false
@@ -98,11 +99,13 @@ func (f *linesFormat) read(piece []byte) (e entry, ok bool) {
 		e.noteChange(unknownMember)
 	}
 
+	// An export that fails ends with a line that has the error.
 	if l.Error != "" && l.Text == "" {
 		f.truncated = true
 		return e, false
 	}
 
+	// A room's export nests these fields in "danmaku". A Comment has them at the top level.
 	p := cmp.Or(l.Danmaku, &l.place)
 	e.position = string(p.AtMS)
 	e.unitMS = 1

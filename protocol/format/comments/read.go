@@ -102,6 +102,7 @@ func (r *Reader) open() (io.Reader, error) {
 	case begins(sample, archiveMagic):
 		return nil, errArchive
 	case isBSON(sample) && !bytes.Contains(sample, []byte("player\x00")):
+		// It is a dump of some other collection: DPlayer's comments have the field "player".
 		return nil, errFormat
 	case isBSON(sample):
 		r.format = &bsonFormat{}
@@ -176,6 +177,7 @@ func (r *Reader) Scan() bool {
 
 		e, ok := r.format.read(piece)
 		if !ok {
+			// Remember the line, because finish reports it if the section is never closed.
 			if begins(piece, "<!--") || begins(piece, beginCDATA) {
 				r.sectionLine = r.Line
 			}
@@ -194,7 +196,7 @@ func (r *Reader) Scan() bool {
 		}
 
 		if e.skip == nil {
-			r.Comment = e.comment(r.Offset)
+			r.Comment = e.comment(r.Offset) // this may set e.skip
 		}
 		if e.skip != nil {
 			r.Skipped.Add(r.causeOf(e.skip, piece))
@@ -226,6 +228,7 @@ func (r *Reader) finish() {
 			r.unknownFormat = false
 		}
 	case *linesFormat:
+		// If no line had at_ms, the file is some other JSON. Report one error instead of many skipped lines.
 		if r.entries > 0 && !f.sawPosition {
 			r.unknownFormat = true
 			r.Skipped = nil

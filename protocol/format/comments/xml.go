@@ -75,7 +75,7 @@ func (x *xmlFormat) split(data []byte, final bool) int {
 	case begins(data, beginCDATA):
 		x.sectionEnd = endCDATA
 		return len(beginCDATA)
-	case begins(data, "<!ENTITY"): // its value may look like comments
+	case begins(data, "<!ENTITY"): // skip it as a whole, because its value may contain elements <d>
 		n = readTag(data, nil)
 	case isElement(data, "d"):
 		n = elementLength(data, final)
@@ -152,9 +152,9 @@ func cdataLength(data []byte, final bool) int {
 	return -1
 }
 
-// readTag returns the length of the tag at the start of data, or 0 if it does not end. It reports each
-// attribute to each, which may be nil.
-func readTag(data []byte, each func(name, value []byte)) int {
+// readTag returns the length of the tag at the start of data, or 0 if it does not end. It calls onAttribute for
+// every attribute, unless that function is nil.
+func readTag(data []byte, onAttribute func(name, value []byte)) int {
 	for at := 0; ; {
 		next := bytes.IndexAny(data[at:], `>"'`)
 		if next < 0 {
@@ -168,7 +168,9 @@ func readTag(data []byte, each func(name, value []byte)) int {
 		}
 
 		name, assigned := bytes.CutSuffix(before, []byte("="))
-		if !assigned && data[1] != '!' { // a quote in a name that was not escaped
+		// A quote begins a value only after "=", or in a declaration such as <!ENTITY. Any other one is a stray
+		// quote, as in a user's name that was not escaped.
+		if !assigned && data[1] != '!' {
 			continue
 		}
 
@@ -177,8 +179,8 @@ func readTag(data []byte, each func(name, value []byte)) int {
 			return 0
 		}
 		name = bytes.TrimRight(name, space)
-		if each != nil {
-			each(name[bytes.LastIndexAny(name, space)+1:], data[at:at+next])
+		if onAttribute != nil {
+			onAttribute(name[bytes.LastIndexAny(name, space)+1:], data[at:at+next])
 		}
 		at += next + 1
 	}
@@ -208,7 +210,7 @@ func readElement(element []byte) (e entry) {
 		case "uid":
 			uid = string(value)
 		case "user":
-			e.name = unescape(value, &entry{})
+			e.name = unescape(value, &entry{}) // faults in a name are not recorded, so they never skip the comment
 		}
 	})
 
@@ -224,7 +226,9 @@ func readElement(element []byte) (e entry) {
 
 	e.setAttributeP(p)
 
-	if (e.user == "" || e.user == "0") && uid+e.name != "" { // a recorder that was not signed in knows only the name
+	// If p has no user, use uid. A recorder that was not signed in knows only the name, and writes the id "0".
+	// The user then stays empty, so that readUser derives an id from the name.
+	if (e.user == "" || e.user == "0") && uid+e.name != "" {
 		e.user = strings.TrimPrefix(uid, "0")
 	}
 	e.text = unescape(text, &e)
@@ -322,6 +326,7 @@ func unescape(raw []byte, e *entry) string {
 		}
 
 		raw = raw[n:]
+		// A carriage return can only come from an entity such as &#13; here, and is kept.
 		if notInXML(r) && r != '\r' {
 			e.noteChange(badCharacters)
 		} else {

@@ -43,6 +43,8 @@ const lastWeek = 5
 
 var weeks = []string{"", "first", "second", "third", "fourth", lastWeek: "last"}
 
+// newRepeat validates how an event repeats. start and end are wall clock times in the zone.
+// dated says whether the start was written with a date.
 func newRepeat(e Details, start, end time.Time, dated bool, zone *time.Location) (*repeat, error) {
 	r := &repeat{
 		unit:      cmp.Or(strings.ToLower(e.Repeat), weekly),
@@ -84,6 +86,7 @@ func newRepeat(e Details, start, end time.Time, dated bool, zone *time.Location)
 		return nil, fmt.Errorf("start is on %s, which is not one of its days: write the date of the first occurrence, or add that day to days", r.describe(r.first))
 	}
 
+	// r.except is set only after the loop. Otherwise startsOn would refuse a date that is listed twice.
 	var except []time.Time
 	for _, text := range e.Except {
 		date, err := r.parseDate("except", text)
@@ -173,7 +176,7 @@ func (r *repeat) check() error {
 	return nil
 }
 
-// startsOn reports whether the event starts on a date from first to until.
+// startsOn reports whether the event starts on a date. It does not check that the date is between r.first and r.until.
 func (r *repeat) startsOn(date time.Time) bool {
 	// Count the days since the first date, and convert them to the event's unit.
 	unitsSinceFirst := int((date.Unix() - r.first.Unix()) / int64(day/time.Second))
@@ -205,7 +208,7 @@ func (r *repeat) occurrenceOn(date time.Time) Span {
 	return wallClockSpan(date.Add(r.startTime), r.length, r.zone)
 }
 
-// spans returns the occurrences that end after from and start until to, in order.
+// spans returns the occurrences that overlap the interval [from, to], in order.
 func (r Rule) spans(from, to time.Time) iter.Seq[Span] {
 	return func(yield func(Span) bool) {
 		// offer yields an occurrence if it is in the range, and reports whether to continue.

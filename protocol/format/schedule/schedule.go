@@ -33,8 +33,8 @@ func (s *Schedule) Len() int {
 // At returns the announced load at a time.
 func (s *Schedule) At(t time.Time) float64 { return s.Peak(t, 0) }
 
-// Peak returns the highest announced load from a time until lead later. So an event counts from
-// lead before its start until its end.
+// Peak returns the highest announced load in the interval [from, from+lead]. For example, with a lead of
+// 5 minutes, an event that starts at 20:00 counts from 19:55 until its end.
 func (s *Schedule) Peak(from time.Time, lead time.Duration) (load float64) {
 	if s.Len() == 0 {
 		return 0
@@ -47,6 +47,7 @@ func (s *Schedule) Peak(from time.Time, lead time.Duration) (load float64) {
 		s.cached.Store(line)
 	}
 
+	// Begin with the step that is in effect at the start of the interval.
 	next := sort.Search(len(line.steps), func(i int) bool { return line.steps[i].at.After(from) })
 	for _, step := range line.steps[max(next-1, 0):] {
 		if step.at.After(to) {
@@ -57,7 +58,7 @@ func (s *Schedule) Peak(from time.Time, lead time.Duration) (load float64) {
 	return load
 }
 
-// AppendRows appends the announced load of n steps.
+// AppendRows appends the announced load at n times: from, from+step, from+2*step and so on.
 func (s *Schedule) AppendRows(rows []float64, from time.Time, step time.Duration, n int) []float64 {
 	for i := range n {
 		rows = append(rows, s.At(from.Add(time.Duration(i)*step)))
@@ -77,6 +78,7 @@ type step struct {
 }
 
 func (s *Schedule) timeline(from, to time.Time) *timeline {
+	// In this list, load is a difference. In the result it is the running total.
 	var changes []step
 	for _, r := range s.rules {
 		for o := range r.spans(from, to) {
@@ -86,9 +88,11 @@ func (s *Schedule) timeline(from, to time.Time) *timeline {
 	slices.SortFunc(changes, func(a, b step) int { return a.at.Compare(b.at) })
 
 	line := &timeline{from: from, to: to}
-	sum := new(big.Float).SetPrec(1200) // exact for all sizes, so that an event leaves nothing behind
+	// With 1200 bits, sums of sizes are exact. With float64, a rounding error could remain after an event has ended.
+	sum := new(big.Float).SetPrec(1200)
 	for i, c := range changes {
 		sum.Add(sum, big.NewFloat(c.load))
+		// Changes at the same time become one step.
 		if i+1 == len(changes) || !changes[i+1].at.Equal(c.at) {
 			load, _ := sum.Float64()
 			line.steps = append(line.steps, step{c.at, min(load, MaxSize) * s.share})

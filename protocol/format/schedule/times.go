@@ -145,11 +145,11 @@ func wallAt(t time.Time, zone *time.Location) time.Time {
 	return t.UTC().Add(time.Duration(offset) * time.Second)
 }
 
-// Instant returns when the clocks of a zone show wall, which is given in UTC.
-// As in calendars (RFC 5545, 3.3.5), a
-// time that occurs twice is the first one, and a time that is skipped has the offset from before.
-// time.Date promises neither.
+// Instant returns the instant at which the clocks of a zone show a wall clock time, which is given in UTC.
+// It treats changes of summer time as calendars do (RFC 5545, 3.3.5): a time that occurs twice means the first one,
+// and a time that is skipped uses the offset from before the change. time.Date promises neither.
 func Instant(wall time.Time, zone *time.Location) time.Time {
+	// Try the zone's offsets of a day earlier and a day later. The later one is used only if it alone is right.
 	withOffsetAt := func(t time.Time) time.Time { return wall.Add(t.Sub(wallAt(t, zone))) }
 	before := withOffsetAt(wall.Add(-day))
 	after := withOffsetAt(wall.Add(day))

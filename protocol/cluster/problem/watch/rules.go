@@ -14,12 +14,12 @@ type Rule struct {
 	Kind    problem.Kind
 	Metrics []string // the rule applies only if the first one exists
 
-	by     string        // a label; the rule is evaluated for each of its values, which replaces %s in cause
-	except []string      // values of that label to which the rule does not apply
-	hold   time.Duration // for how long the condition must be true
-	keep   time.Duration // for how long the problem stays afterwards, because its events are rare
-	cause  string
-	when   func(m []series) bool // gets a series for each of Metrics
+	by     string                // a label; the rule is evaluated for each of its values, which replaces %s in cause
+	except []string              // values of that label to which the rule does not apply
+	hold   time.Duration         // how long the condition must be true before the problem is reported
+	keep   time.Duration         // how long the problem is still reported afterwards; set for rare events
+	cause  string                // the text of the problem
+	when   func(m []series) bool // the condition; m[i] is the series of Metrics[i]
 }
 
 // causes returns a text for each value of the label r.by for which the condition is true.
@@ -99,6 +99,7 @@ var Rules = []Rule{
 		cause: "more than 1% of its messages take over a second to be acknowledged",
 		when: func(m []series) bool {
 			slow, total := m[0].above(1)
+			// Require more than one message per second on average.
 			return total > windowLength.Seconds() && slow > 0.01*total
 		},
 	},

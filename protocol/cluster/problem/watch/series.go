@@ -58,6 +58,7 @@ func labelValue(m *dto.Metric, name string) string {
 // valueAt returns the value of a gauge or a counter, or the sum of a histogram.
 func (s series) valueAt(from sample) (sum float64) {
 	for _, m := range s.metricsIn(from) {
+		// A metric has only one of these types. The getters of the other two return 0.
 		sum += m.GetGauge().GetValue() + m.GetCounter().GetValue() + m.GetHistogram().GetSampleSum()
 	}
 	return sum
@@ -96,6 +97,8 @@ func (s series) above(bound float64) (above, total float64) {
 			total += sign * float64(count)
 		}
 	}
+
+	// Histograms only grow, so the new observations are the newest sample minus the oldest.
 	add(s.newest(), 1)
 	add(s.window[0], -1)
 	return above, total
