@@ -10,28 +10,28 @@ type Action uint8
 
 // The actions. The zero value is allowed to nobody.
 const (
-	Join         Action = iota + 1 // over a connection or with Server-Sent Events
-	History                        // also exports and tracks
-	Members                        // list or count them
-	ReadSettings                   // only moderators get all of them
-	Publish                        // also react
+	Join         Action = iota + 1 // join a room, over a connection or with Server-Sent Events
+	History                        // read a room's history, an export or a track
+	Members                        // list or count a room's members
+	ReadSettings                   // read a room's settings; only moderators see all of them
+	Publish                        // send a message or a reaction
 	Speak                          // publish as another user, or import comments
-	Report                         // a message
-	RetractOwn                     // core checks who the author is
-	Moderate                       // review, lift and list sanctions, and change settings
+	Report                         // report a message
+	RetractOwn                     // retract one's own message; core checks who the author is
+	Moderate                       // review messages, lift and list sanctions, and change settings
 	Appoint                        // name a user in the settings; core lets only owners change that list
-	Remove                         // retract or purge
-	Sanction                       // mute or ban
-	Kick                           // from one room
-	DeleteRoom                     // or a track
-	ManageUser                     // disconnect, erase or ban in all rooms of a pattern
+	Remove                         // retract or purge messages
+	Sanction                       // mute or ban a user
+	Kick                           // remove a user from one room
+	DeleteRoom                     // delete a room or a track
+	ManageUser                     // disconnect, erase or ban a user in all rooms of a pattern
 	numActions
 )
 
 // A rule says what an action needs.
 type rule struct {
-	verbs    []string // any of them
-	refusal  string   // the refusal without them
+	verbs    []string // the token must grant at least one of these
+	refusal  string   // the error message if it grants none
 	writes   bool     // a mute forbids it
 	inFeed   bool     // moderators may also do it in the moderation feed
 	ownUsers bool     // its target must be a user of the caller's issuer
@@ -64,7 +64,7 @@ var rules = func() [numActions]rule {
 	return table
 }()
 
-// ActionOf returns what a moderation action, such as protocol.Ban, needs the right for.
+// ActionOf returns the Action that a caller must be allowed in order to send a moderation command, such as protocol.Ban.
 func ActionOf(moderation string) Action {
 	switch moderation {
 	case protocol.Retract, protocol.Purge:

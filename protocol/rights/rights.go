@@ -41,8 +41,8 @@ type Sanctions interface {
 
 // A Target is what an action applies to, as far as that is known.
 type Target struct {
-	User     string   // whom it is about; for Speak, the author
-	Rank     rpc.Rank // that the user is known to have by its token
+	User     string   // the user whom the action affects; for Speak, the author
+	Rank     rpc.Rank // that user's rank according to their token, if it is known
 	Reserved bool     // the message has a kind that the policy reserves
 }
 
@@ -70,7 +70,7 @@ func (d Decision) Moderates() bool {
 	return d.Role == protocol.RoleModerator || d.Role == protocol.RoleOwner
 }
 
-// The mutes that follow from a user's rights, and not from a moderator's decision. They must not be changed.
+// The mutes that follow from a user's rights, and not from a moderator's decision. They are shared, so do not modify them.
 var (
 	MuteByRole       = &rpc.Sanction{Action: protocol.Mute, Reason: "neither your token nor the room's policy allows you to publish in this room"}
 	MuteByTags       = &rpc.Sanction{Action: protocol.Mute, Reason: "only users with certain tags may publish in this room at the moment"}
@@ -93,6 +93,7 @@ func Decide(c Caller, a Action, t Target, r Room) Decision {
 	}
 	q.Foreign = q.Message != "" && (r.Feed || a == Speak)
 
+	// A muted user who tries to write gets Muted, even if the action is also forbidden for another reason.
 	switch {
 	case rule.writes && q.Mute != nil && !r.Feed:
 		q.Code = protocol.Muted
@@ -124,6 +125,7 @@ type question struct {
 // identify sets the caller's role and ranks, and the mute that follows from them.
 func (q *question) identify() {
 	r := &q.room
+	// A rank from the policy always counts. One from the room's settings counts only if the user may join the room anyway.
 	q.namedRank = NamedRank(q.User, r.Policy, nil)
 	if appointed := NamedRank(q.User, nil, r.Settings); appointed > q.namedRank && q.hasVerb(token.Join) {
 		q.namedRank = appointed
@@ -134,6 +136,7 @@ func (q *question) identify() {
 	q.Role = RoleOf(q.Rank)
 	q.Authority = q.Rank
 
+	// A service with the verb manage is the application's back end. It writes as an owner, but may also moderate owners.
 	manages := q.Service && q.hasVerb(token.Manage)
 	if manages {
 		q.Rank = rpc.Rank_OWNER
@@ -189,7 +192,7 @@ func (q *question) checkTarget(a Action, t Target) string {
 		return q.confinedTo("users")
 	case a == Remove, a == Sanction:
 		rank := max(t.Rank, NamedRank(t.User, q.room.Policy, q.room.Settings))
-		if t.User == q.User {
+		if t.User == q.User { // callers who target themselves count with their own authority, capped at that of an owner
 			rank = min(q.Authority, rpc.Rank_OWNER)
 		}
 		return CheckRank(a, q.Authority, rank)
@@ -209,8 +212,10 @@ func (q *question) checkSanctions(rule *rule) {
 		return
 	}
 
+	// A moderator's mute replaces one that comes from the settings, which may change before it ends.
+	// It does not replace MuteByRole, which stays in force afterwards.
 	mute := known.Sanction(protocol.Mute, q.User, q.Immunity)
-	if mute == nil || q.room.Feed || q.Mute == MuteByRole { // a role outlasts a moderator's mute; settings may not
+	if mute == nil || q.room.Feed || q.Mute == MuteByRole {
 		return
 	}
 	q.Mute = mute

@@ -59,33 +59,33 @@ func SetDeadline(command []byte, ms int64) {
 	ChangeDeadline(command, func(int64) int64 { return ms })
 }
 
-// ChangeDeadline is SetDeadline with a deadline that depends on the old one.
+// ChangeDeadline replaces the deadline of an encoded Command by change(old deadline), in place, as SetDeadline does.
 func ChangeDeadline(command []byte, change func(ms int64) int64) {
-	op, kind, n := protowire.ConsumeTag(command)
+	op, kind, tagLength := protowire.ConsumeTag(command)
 	field, has := deadlineField[op]
-	if n < 0 || !has || kind != protowire.BytesType {
+	if tagLength < 0 || !has || kind != protowire.BytesType {
 		return
 	}
-	body, m := protowire.ConsumeBytes(command[n:])
-	if m < 0 {
+	body, valueLength := protowire.ConsumeBytes(command[tagLength:])
+	if valueLength < 0 {
 		return
 	}
 
 	for len(body) > 0 {
-		num, kind, n := protowire.ConsumeTag(body)
-		if n < 0 {
+		num, kind, tagLength := protowire.ConsumeTag(body)
+		if tagLength < 0 {
 			return
 		}
-		m := protowire.ConsumeFieldValue(num, kind, body[n:])
-		if m < 0 {
+		valueLength := protowire.ConsumeFieldValue(num, kind, body[tagLength:])
+		if valueLength < 0 {
 			return
 		}
 
 		if num == field && kind == protowire.VarintType {
-			old, _ := protowire.ConsumeVarint(body[n:])
-			overwrite(body[n:n+m], uint64(change(int64(old))))
+			old, _ := protowire.ConsumeVarint(body[tagLength:])
+			overwrite(body[tagLength:tagLength+valueLength], uint64(change(int64(old))))
 		}
-		body = body[n+m:]
+		body = body[tagLength+valueLength:]
 	}
 }
 
@@ -94,6 +94,7 @@ func overwrite(b []byte, v uint64) {
 	if protowire.SizeVarint(v) > len(b) {
 		v = 0
 	}
+	// Every byte but the last gets the continuation bit, so a small value is padded to the old length.
 	for i := range b {
 		b[i] = byte(v)&0x7f | 0x80
 		v >>= 7

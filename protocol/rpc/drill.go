@@ -37,7 +37,8 @@ const MaxDrillDelay = 2 * time.Second
 // IsLinkDrill reports whether a drill is about the link between two regions.
 func IsLinkDrill(d *Drill) bool { return d.GetPart() == PartPartition || d.GetPart() == PartSlow }
 
-// DrillFarEnd returns the region to which a drill partitions or delays the link from a region.
+// DrillFarEnd returns the region at the other end of the link that a drill disturbs, as seen from the given region.
+// ok is false if d is not a link drill, or if the given region is at neither end.
 func DrillFarEnd(d *Drill, region string) (far string, ok bool) {
 	switch {
 	case !IsLinkDrill(d):

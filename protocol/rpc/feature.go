@@ -56,7 +56,7 @@ func ActionFeature(name string) Feature {
 	return Feature{name: name, level: action.Level, code: protocol.Unsupported}
 }
 
-// WebhookFeature returns the newest feature that a webhook uses. It may be nil.
+// WebhookFeature returns the newest feature that a webhook uses. The webhook may be nil.
 func WebhookFeature(webhook *Webhook) Feature {
 	feature := FeatureWebhooks
 	feature.level = webhook.Level()

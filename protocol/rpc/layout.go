@@ -69,6 +69,7 @@ func Holders(state *ControlState, shard uint32) (nodes []*Node) {
 // Work returns what remains to be done until a placement is as operators want it, or nil if nothing does.
 func Work(state *ControlState, placement string) *PlacementProgress {
 	layout := state.GetLayout()
+	// Wish is the version of what operators want. If the progress is for another version, there is no plan for this one yet.
 	if layout.GetProgress().GetWish() != layout.GetWish() {
 		return &PlacementProgress{Placement: placement, Steps: []string{"planning"}}
 	}

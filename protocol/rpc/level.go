@@ -94,7 +94,8 @@ func NewestDecision(nodes []*Node) (newest *LevelDecision) {
 	return newest
 }
 
-// NewerDecision returns which of two decisions is in force.
+// NewerDecision returns which of two decisions is in force: the one with the higher revision or, if the revisions are
+// equal, the one that holds the cluster at the lower level. Either may be nil.
 func NewerDecision(a, b *LevelDecision) *LevelDecision {
 	switch {
 	case b == nil:

@@ -15,8 +15,8 @@ type ModerationState struct {
 	slowModeMS uint32
 }
 
-// NewModerationState converts a whole moderation. Of two sanctions with the same user and
-// action, the first one counts.
+// NewModerationState builds the state from a message that lists all sanctions of a room. Of two sanctions with the same
+// user and action, the first one counts.
 func NewModerationState(m *Moderation) *ModerationState {
 	list := m.GetSanctions()
 	if !slices.IsSortedFunc(list, compareKeys) {

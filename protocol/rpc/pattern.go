@@ -74,7 +74,8 @@ func (p *PatternSanctions) InForce(room, user, action string, own *ModerationSta
 	return ofPattern
 }
 
-// replaces reports whether a sanction counts in place of an earlier one of the same kind.
+// replaces reports whether s takes precedence over an earlier sanction with the same user and action.
+// It does if it lasts longer and was given with at least the same rank.
 func replaces(s, earlier *Sanction) bool {
 	return !Outranks(earlier.GetRank(), s.GetRank()) && endsLater(s, earlier)
 }

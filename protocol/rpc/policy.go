@@ -187,7 +187,8 @@ func CheckPoliciesAt(level uint32, policies []*Policy, placements []*Placement) 
 // before the policies are written into the log.
 func PoliciesAllowed(level uint32, policies []*Policy) *protocol.Error {
 	for _, r := range policyRules {
-		if r.level <= level || r.level < LevelSettings || r.name == "flush_window" { // releases accept these at any level
+		// Released versions accept flush_window and the keys from before LevelSettings at any level, so they stay allowed.
+		if r.level <= level || r.level < LevelSettings || r.name == "flush_window" {
 			continue
 		}
 		for _, p := range policies {
@@ -228,7 +229,7 @@ func checkPolicy(p *Policy, placements []*Placement) error {
 	}
 
 	for _, r := range policyRules {
-		if r.level > 0 {
+		if r.level > 0 { // CheckPoliciesAt applies the rules that depend on the level
 			continue
 		}
 		if err := r.validate(p); err != nil {

@@ -39,11 +39,11 @@ const (
 	VerdictFlag
 	VerdictMask
 	VerdictShadow // only the sender and moderators see the message
-	// VerdictRefused has no text: the edge refuses the message, unless it is a retry of a stored one. Core responds as
-	// for a retry, or with NotFound.
+	// VerdictRefused marks a message that the edge refuses unless it is a retry of a stored one. It is sent without its
+	// text, only to look up its key. Core responds as for a retry, or with NotFound.
 	VerdictRefused
-	// VerdictNoSpace has no body either: the shard's leader has removed it, because its disk is nearly full. Core responds
-	// as for a retry, or with DiskFull.
+	// VerdictNoSpace marks a message whose body the shard's leader has removed, because its disk is nearly full.
+	// Core responds as for a retry if the key is already stored, and otherwise with DiskFull.
 	VerdictNoSpace
 )
 
@@ -66,7 +66,7 @@ type PublishContent struct {
 	Settings uint64 // digest of the room's settings by which the message was evaluated
 	Reserved bool   // the room's policy reserves its kind
 
-	Overtakes Priority // see HoldKey
+	Overtakes Priority // the lowest priority of this message and its sender's unanswered ones; see HoldKey
 
 	UserIsService bool // the author is a service, and not a user for whom it speaks
 }
@@ -157,6 +157,7 @@ type PublishView struct {
 func (p *PublishView) Decode(b []byte) bool {
 	*p = PublishView{}
 	for len(b) > 0 {
+		// Each field begins with a one-byte tag and a varint v, which is its value or, for bytes, their length.
 		tag := b[0]
 		v, n := binary.Uvarint(b[1:])
 		if n <= 0 {

@@ -35,7 +35,8 @@ func DescribeRecovery(p *RecoveryPlan, err error) (*ShardRecovery, error) {
 	return &ShardRecovery{p.GetShard(), p.GetPlacement(), p.GetSource(), p.GetNode(), p.GetRooms(), p.GetLost(), p.GetNewShard()}, nil
 }
 
-// Recover sends a request, and then the chunks that data passes to its argument. data may be nil.
+// Recover sends a recovery request and returns the response. If data is not nil, it is called once after the request,
+// and uploads the shard's data by calling send for each chunk.
 func Recover(ctx context.Context, client RecoveryClient, req *RecoveryRequest, data func(send func(*RecoveryChunk) error) error) (*RecoveryPlan, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -10,7 +10,7 @@ import (
 
 // ShardOf returns the shard of a room. The FNV-1a hash of the room's name (64 bits), modulo the number of shards that
 // the cluster was created with, selects one of those. Then each reshard in turn may take the name to another shard.
-// ok is false if state is of no cluster yet.
+// ok is false if state has no room shards yet.
 func ShardOf(state *ControlState, room string) (shard uint32, ok bool) {
 	shard, _, ok = RouteOf(state, room)
 	return shard, ok
@@ -39,7 +39,8 @@ func NewestReshard(state *ControlState) uint64 {
 // Deprecated: Use NewestReshard.
 func NewestCut(state *ControlState) uint64 { return NewestReshard(state) }
 
-// Moves reports whether a name of the shard From goes to the shard To. A moderation feed goes where its room goes.
+// Moves reports whether this reshard moves a room from shard c.From to shard c.To. The room must be routed to c.From.
+// A moderation feed goes where its room goes.
 func (c *Cut) Moves(room string) bool {
 	room = withoutFeedPrefix(room)
 	if c.GetShare() != 0 {
@@ -66,7 +67,7 @@ func WantedPlacement(policies []*Policy, room string) string {
 	return DefaultPlacement
 }
 
-// PlacementRules returns rules that move exactly the names for which WantedPlacement returns a placement.
+// PlacementRules returns rules that move exactly the room names for which WantedPlacement returns the given placement.
 func PlacementRules(policies []*Policy, placement string) (rules []*CutRule) {
 	for _, p := range policies {
 		if !protocol.IsFeed(p.GetPattern()) {
@@ -74,7 +75,8 @@ func PlacementRules(policies []*Policy, placement string) (rules []*CutRule) {
 		}
 	}
 	rules = append(rules, &CutRule{Pattern: "*", Moves: placement == DefaultPlacement})
-	// Rules at the end that decide as the last one does make no difference.
+
+	// Drop the rules directly before the final "*" that have the same outcome as it, because they make no difference.
 	for n := len(rules); n > 1 && rules[n-2].Moves == rules[n-1].Moves; n-- {
 		rules = append(rules[:n-2], rules[n-1])
 	}

@@ -40,6 +40,7 @@ func NewestShards(nodes []*NodeStatus) []*ShardStatus {
 // AllShards is like NewestShards, but also lists the shards whose data is on none of the responding nodes.
 // Such a shard is listed without a leader, and with the members that the layout assigns to it.
 func AllShards(state *ControlState, nodes []*NodeStatus) []*ShardStatus {
+	// Leave out the shards that a recovery has replaced or is still creating. Recovering is 0 if there is no recovery.
 	all := slices.DeleteFunc(NewestShards(nodes), func(s *ShardStatus) bool {
 		return Obsolete(state, s.GetShard()) || s.GetShard() != 0 && s.GetShard() == state.GetLayout().GetRecovering()
 	})
@@ -61,6 +62,8 @@ func AllShards(state *ControlState, nodes []*NodeStatus) []*ShardStatus {
 	return all
 }
 
+// newer reports whether report a is more up to date than b. The higher term wins, then a replica that knows the leader,
+// then the leader itself, and then the higher applied index.
 func newer(a, b *ShardStatus) bool {
 	knowsLeader := func(s *ShardStatus) int { return min(1, len(s.GetLeader())) } // 1 for yes, 0 for no
 	leads := func(s *ShardStatus) int {

@@ -93,7 +93,8 @@ func copyField(to, from protoreflect.Message, f protoreflect.FieldDescriptor) {
 	}
 }
 
-// diffSorted compares two lists that are sorted by their keys.
+// diffSorted compares two lists that are sorted by their keys. put has the new and changed elements, and gone has the
+// removed ones.
 func diffSorted[M proto.Message](from, to []M, compare func(a, b M) int) (put, gone []M) {
 	for len(from) > 0 && len(to) > 0 {
 		switch order := compare(from[0], to[0]); {

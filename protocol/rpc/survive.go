@@ -14,14 +14,14 @@ const (
 // Survives returns what a shard survives, given the region of each of its voters. It survives the loss of a region only
 // if a quorum remains without any one of them. A voter whose region is unknown, "", may be in the lost one.
 func Survives(regions []string) string {
-	voters, largest := map[string]int{}, 0
+	votersByRegion, mostInOneRegion := map[string]int{}, 0
 	for _, region := range regions {
-		voters[region]++
+		votersByRegion[region]++
 		if region != "" {
-			largest = max(largest, voters[region])
+			mostInOneRegion = max(mostInOneRegion, votersByRegion[region])
 		}
 	}
-	if len(regions)-largest-voters[""] > len(regions)/2 {
+	if len(regions)-mostInOneRegion-votersByRegion[""] > len(regions)/2 {
 		return SurviveRegion
 	}
 	return SurviveZone
@@ -36,7 +36,7 @@ func SurvivesWith(survive string, voters int) string {
 	return survive
 }
 
-// VotersSurvive tells operators what a shard with these voters survives; empty: they are unknown.
+// VotersSurvive tells operators which loss a shard with these voters survives. It returns "" if no voters are known.
 func VotersSurvive(state *ControlState, voters []string) string {
 	if len(voters) == 0 {
 		return ""

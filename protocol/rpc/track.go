@@ -31,7 +31,8 @@ const (
 // TrackEndMS is after the last position that a comment can have.
 const TrackEndMS = uint32(protocol.MaxPosition/time.Millisecond) + 1
 
-// TrackEnd returns the first position after a video with the setting duration_ms.
+// TrackEnd returns the first position after the end of a video. durationMS is the room's setting duration_ms;
+// if it is 0 (not set), every position is allowed.
 func TrackEnd(durationMS uint32) uint32 {
 	if durationMS == 0 {
 		return TrackEndMS

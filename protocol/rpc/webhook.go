@@ -91,7 +91,8 @@ const (
 // BodyBytes returns the size of the largest body that may be sent to the webhook.
 func (w *Webhook) BodyBytes() uint32 { return cmp.Or(w.GetMaxBodyBytes(), DefaultBodyBytes) }
 
-// KeepsEvents reports whether the shards keep events for the webhook.
+// KeepsEvents reports whether the shards keep events for the webhook: while it is on, or off but only paused.
+// Off holds the reason why it is off, so "" means on.
 func (w *Webhook) KeepsEvents() bool { return w.GetOff() == "" || w.GetPaused() }
 
 // EventOfSettings returns the first type of event that the webhook names and that needs LevelSettings, or "".
@@ -141,7 +142,7 @@ func (w *Webhook) WantsEvent(kind string) bool {
 	switch {
 	case kind == EventLost:
 		return true
-	case len(w.GetEvents()) == 0:
+	case len(w.GetEvents()) == 0: // the default is every type except those about messages
 		return !strings.HasPrefix(kind, "message.")
 	case kind == EventMembersUnknown && (slices.Contains(w.Events, EventMemberJoined) || slices.Contains(w.Events, EventMemberLeft)):
 		return true

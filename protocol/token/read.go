@@ -43,7 +43,8 @@ func Canonical(algorithm string) string {
 }
 
 // Supported reports whether a parsed token, verified or not, is signed with one of
-// Algorithms. algorithm is the name in the token's header.
+// Algorithms. algorithm is the name in the token's header. A token without a readable header counts as supported,
+// so that the caller reports it as malformed instead.
 func Supported(t *jwt.Token) (algorithm string, ok bool) {
 	if t == nil || t.Header == nil {
 		return "", true // the header names no algorithm

@@ -17,8 +17,8 @@ func AppendChunk(dst, data []byte) []byte {
 	return append(append(dst, data...), crlf...)
 }
 
-// SendChunk is to.Send(AppendChunk(nil, data)) for a connection of EventStreams, except that a slow
-// reader keeps no copy of data.
+// SendChunk sends data as one HTTP chunk on a connection from EventStreams, by the rules of Conn.Send. If the client
+// reads slowly, the connection keeps a reference to data instead of a copy, so data must not be changed afterwards.
 func SendChunk(to Conn, data []byte) error {
 	c := to.(*conn)
 	c.mu.Lock()

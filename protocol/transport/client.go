@@ -284,6 +284,7 @@ func (c *ClientConn) fit(frames []byte) (int, error) {
 
 	n := 0
 	for n < len(frames) {
+		// A JSON frame ends with a newline. A protobuf frame begins with its length.
 		size := bytes.IndexByte(frames[n:], '\n') + 1
 		if c.enc == Proto {
 			_, rest, err := protocol.NextFrame(frames[n:], protocol.MaxClientFrame)

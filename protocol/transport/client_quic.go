@@ -70,7 +70,7 @@ func dialUDP(ctx context.Context, resolve dialer.Lookup, address string, config 
 			return nil, err
 		}
 		addresses = addresses[:0]
-		for _, ip := range inTurns(ips) {
+		for _, ip := range interleaveFamilies(ips) {
 			addresses = append(addresses, net.JoinHostPort(ip.Unmap().String(), port))
 		}
 	}
@@ -82,10 +82,10 @@ func dialUDP(ctx context.Context, resolve dialer.Lookup, address string, config 
 	return first.Conn, err
 }
 
-// inTurns alternates between IPv4 and IPv6 addresses, beginning with the family of the
+// interleaveFamilies alternates between IPv4 and IPv6 addresses, beginning with the family of the
 // first one. So a network that blocks one family costs only one attempt (RFC 8305,
 // section 4).
-func inTurns(ips []netip.Addr) []netip.Addr {
+func interleaveFamilies(ips []netip.Addr) []netip.Addr {
 	var sameFamily, otherFamily []netip.Addr
 	for _, ip := range ips {
 		if ip.Unmap().Is4() == ips[0].Unmap().Is4() {

@@ -127,7 +127,7 @@ func TestAddressesOfBothFamiliesAreTriedByTurns(t *testing.T) {
 		for _, s := range strings.Fields(given) {
 			ips = append(ips, netip.MustParseAddr(s))
 		}
-		if got := fmt.Sprint(inTurns(ips)); got != "["+want+"]" {
+		if got := fmt.Sprint(interleaveFamilies(ips)); got != "["+want+"]" {
 			t.Errorf("%s: tried as %s, want %s", given, got, want)
 		}
 	}

@@ -107,8 +107,8 @@ func (c *conn) writeLater(encoded []byte, next ...[]byte) {
 func (c *conn) drain(encoded []byte, next [][]byte) {
 	defer c.writers.Done()
 
-	// ending is read together with busy. If CloseWith comes later, it ends the writes itself,
-	// and may have started another goroutine for its write.
+	// ending says that the connection was closing when busy was cleared, so this goroutine must close the write side.
+	// A later CloseWith finds busy false and does that itself, possibly with a new goroutine for its last frames.
 	ending := false
 	for more := true; more; {
 		if err := c.writeAll(encoded); err != nil {
@@ -146,7 +146,7 @@ func (c *conn) drain(encoded []byte, next [][]byte) {
 
 	if ending {
 		c.endWrites()
-		_ = c.writeAll(nil) // TLS ends with an alert, which may not have fitted
+		_ = c.writeAll(nil) // flush TLS's closing alert, in case the socket had no space for it
 	}
 	if c.closing.Load() {
 		return
@@ -191,7 +191,8 @@ func (c *conn) writeAll(encoded []byte) error {
 		progress := false
 		switch {
 		case c.raw != nil:
-			// The queue can be far above sendQueue, so a slow client may read for long before more fits.
+			// The kernel's queue can be far larger than sendQueue, so a slow client may read for a long time before
+			// Write accepts another byte. A shrinking queue therefore counts as progress too.
 			queuedBefore := notSent(c.raw)
 			n, err = c.nc.Write(encoded)
 			progress = n > 0 || notSent(c.raw) < queuedBefore
@@ -243,6 +244,7 @@ func (c *conn) closeWith(encoded []byte, status uint16, cause *protocol.Error) {
 		if cause != nil {
 			reason = cause.Code.Name()
 		}
+		// Limiting the capacity makes append copy the bytes, which other connections may share.
 		encoded = appendWSClose(encoded[:len(encoded):len(encoded)], status, reason)
 	}
 
@@ -276,7 +278,7 @@ func (c *conn) closeWith(encoded []byte, status uint16, cause *protocol.Error) {
 
 	c.endWrites()
 	if c.secure.backedUp() {
-		c.writeLater(nil)
+		c.writeLater(nil) // flush TLS's closing alert in the background
 	}
 }
 

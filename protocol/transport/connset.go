@@ -121,8 +121,8 @@ func (s *connSet) run(c *conn, accept Accept, ready func(*conn) error) {
 // the handler.
 func (c *conn) serve() {
 	switch err := c.read(); {
-	case errors.Is(err, errParked):
-	case errors.Is(err, errFirstFrameRead):
+	case errors.Is(err, errParked): // wake calls serve again when there is something to read
+	case errors.Is(err, errFirstFrameRead): // continue on a new goroutine, to free the stack that the first frame has grown
 		go c.serve()
 	default:
 		c.handler.OnClose(c.finish(err))

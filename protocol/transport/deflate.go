@@ -88,7 +88,8 @@ func inflate(compressed []byte, limit int) ([]byte, error) {
 	defer inflaters.Put(z)
 	z.in.Reset()
 	z.in.Write(compressed)
-	z.in.WriteString(syncMarker + "\x01" + syncMarker) // and an empty final block, so that the stream ends
+	// Restore the marker that the sender has removed, and add an empty final block so that the stream ends.
+	z.in.WriteString(syncMarker + "\x01" + syncMarker)
 
 	z.out.Reset()
 	err := z.flate.(flate.Resetter).Reset(&z.in, nil)
@@ -97,14 +98,18 @@ func inflate(compressed []byte, limit int) ([]byte, error) {
 	}
 
 	switch {
-	case err == nil:
+	case err == nil: // CopyN got limit+1 bytes; a message within the limit ends with io.EOF
 		return nil, newFault(protocol.CloseTooLarge, statusFromCode, "the WebSocket message is larger than the frame limit when it is decompressed")
 	case !errors.Is(err, io.EOF):
 		return nil, newFault(protocol.CloseMalformed, statusBadPayload, "a compressed message is damaged, or refers to an earlier one; compress each message by itself")
-	case z.in.Len() > 1+2*len(syncMarker)+1: // a final block may be followed by one byte (section 7.2.3.4)
+	case z.in.Len() > 1+2*len(syncMarker)+1:
+		// If the client sent a final block of its own, the bytes added above stay unread, and one byte of the
+		// client's may too (section 7.2.3.4). Here there are more.
 		return nil, newFault(protocol.CloseMalformed, statusBadPayload, "a compressed message continues after its final block")
 	}
-	return bytes.Clone(z.out.Bytes()), nil // a handler may block, and the inflater has 40 KB
+
+	// Return a copy, so that a handler that blocks does not keep the inflater's 40 KB out of the pool.
+	return bytes.Clone(z.out.Bytes()), nil
 }
 
 // inflateDelay returns how long reading pauses after a compressed message.

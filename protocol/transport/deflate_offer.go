@@ -16,6 +16,7 @@ const (
 // reported to ignore client_no_context_takeover: github.com/uNetworking/uWebSockets/issues/1347.
 func oldWebKit(agent string) bool {
 	return slices.ContainsFunc([]string{" Version/15.", " OS 15_"}, func(major string) bool {
+		// minor is the whole rest of the text, such as "3 Safari/605", or "". The comparisons test its first character.
 		_, minor, _ := strings.Cut(agent, major)
 		return minor >= "0" && minor < "4"
 	})

@@ -131,8 +131,8 @@ func (d *duplex) Write(b []byte) (int, error) {
 // much as the client's flow control allows, and does not say how much of it has been sent.
 const maxQueued = 16 << 10
 
-// writeNow queues all of b or nothing, without waiting. A stream of WebTransport cannot do that.
-// Errors are left to the Write that follows.
+// writeNow queues all of b or nothing, without waiting, and returns the number of bytes queued. WebTransport streams
+// do not support this, so for them it returns 0. It also returns 0 on an error, which the following Write reports.
 func (d *duplex) writeNow(b []byte) int {
 	out, ok := d.out.(interface{ TryWriteAll([]byte) error })
 	if !ok || d.queued+len(b) > maxQueued || out.TryWriteAll(b) != nil {

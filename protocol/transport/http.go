@@ -67,7 +67,7 @@ type requestSeenKey struct{}
 // CountRefused calls refused with "request" for each connection to a server of
 // NewHTTPServer that ended without one good request: a TLS handshake that
 // failed, headers that were too large, not HTTP, or never complete. Call it
-// before the server serves.
+// before the server serves. It also sets the kernel's limits for the queues and the unacknowledged data of each connection.
 func CountRefused(s *http.Server, refused func(reason string)) {
 	var open sync.Map // net.Conn → *atomic.Bool, until the connection is closed or hijacked
 	s.ConnContext = func(ctx context.Context, c net.Conn) context.Context {

@@ -83,7 +83,7 @@ func (o Options) Reject(reason string, r *http.Request) {
 	}
 }
 
-// maxMessage bounds a WebSocket message: the largest frame with its length.
+// maxMessage bounds a WebSocket message: the largest frame, plus three bytes for the varint with its length.
 func (o *Options) maxMessage() int { return o.MaxFrame + 3 }
 
 func (o Options) withDefaults() *Options {

@@ -58,18 +58,19 @@ func (w *workers) run(f func()) {
 	next <- f
 }
 
+// work runs f, and then each function that run sends to this worker. stop closes the channel, which yields nil.
 func (w *workers) work(f func()) {
 	defer w.all.Done()
 	for next := make(chan func(), 1); f != nil; f = <-next {
 		f()
-		if !w.rest(next) {
+		if !w.markIdle(next) {
 			return
 		}
 	}
 }
 
-// rest adds a worker to the idle ones, and reports whether it is still needed.
-func (w *workers) rest(next chan func()) bool {
+// markIdle adds a worker to the idle ones, and reports whether it is still needed.
+func (w *workers) markIdle(next chan func()) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.stopped || len(w.idle) == maxIdleWorkers {

@@ -42,7 +42,7 @@ func (m *Meter) Measure(sample int) (sockets, queued int64) {
 	defer m.mu.Unlock()
 	for _, s := range m.sets {
 		conns, total := s.sample(sample)
-		if len(conns) == 0 || conns[0].socket() == nil {
+		if len(conns) == 0 || conns[0].socket() == nil { // a listener's connections are all alike, and QUIC has no TCP sockets
 			continue
 		}
 		var sum int64

@@ -51,13 +51,14 @@ func (w *rawWrite) write(raw syscall.RawConn, b []byte) (int, error) {
 	return w.n, err
 }
 
+// once is the callback of raw.Write. It always returns true, so that raw.Write does not wait for the socket.
 func (w *rawWrite) once(fd uintptr) bool {
 	for {
 		n, err := socket.Write(fd, w.b)
 		switch {
 		case errors.Is(err, syscall.EINTR):
 			continue
-		case errors.Is(err, syscall.EAGAIN):
+		case errors.Is(err, syscall.EAGAIN): // the socket is full: 0 bytes, and no error
 		case err != nil:
 			w.err = err
 		default:
@@ -103,6 +104,7 @@ func (r *rawRead) done() {
 	}
 }
 
+// once is the callback of raw.Read. If it returns false, raw.Read waits for bytes and then calls it again.
 func (r *rawRead) once(fd uintptr) bool {
 	r.buf = readBuffers.Get().(*[16 << 10]byte)
 	r.n, r.err = readSocket(fd, r.buf[:])

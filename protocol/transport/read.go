@@ -93,6 +93,7 @@ func (c *conn) read() error {
 			return err
 		}
 
+		// A connection that cannot be parked keeps its goroutine, so it moves to one with a small stack.
 		if first && c.in.frames > 0 && !c.parking.parks() {
 			return errFirstFrameRead
 		}
@@ -127,6 +128,7 @@ const idleBuffer = 64
 
 // readLayered reads once through TLS or QUIC.
 func (c *conn) readLayered(wait bool) error {
+	// A read that may wait for long gets a tiny buffer. If the last read filled its buffer, more bytes are probably there.
 	var buf []byte
 	if wait && !c.in.filledBuffer {
 		buf = make([]byte, idleBuffer)
@@ -174,7 +176,7 @@ func (c *conn) consume(b []byte) error {
 	switch {
 	case !partial:
 		c.incomplete.Store(0)
-	case c.in.deadlineFrame == nextFrame:
+	case c.in.deadlineFrame == nextFrame: // b continues the frame that was already being waited for
 		c.incomplete.Add(int32(len(b)))
 	default:
 		c.incomplete.Store(int32(len(b)))

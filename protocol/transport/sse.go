@@ -14,9 +14,9 @@ import (
 // escapes control characters.
 const replyMark = 0
 
-// CutEvents splits bytes of the format Events. Frames that are the same for all readers of a
-// room have become events, which can be written to a response as they are. Any other frame is
-// for one reader, whose server must act on it; it has stayed JSON. CutEvents returns the events
+// CutEvents splits bytes of the format Events, which mixes two things. What is the same for all readers of a room
+// is already encoded as Server-Sent Events, and can be written to a response unchanged. Any other frame, such as a
+// reply, is a line of JSON after replyMark, and the caller must handle it for its reader. CutEvents returns the events
 // up to the first such frame, that frame (nil if there is none), and the rest.
 func CutEvents(b []byte) (events, frame, rest []byte) {
 	events, rest, found := bytes.Cut(b, []byte{replyMark})
@@ -50,7 +50,7 @@ func (e Event) Append(dst []byte) []byte {
 	return append(text.Bytes(), '\n', '\n')
 }
 
-// MessageEvent returns the event for a message in JSON. retracts is its field of that name.
+// MessageEvent returns the event for a message in JSON. retracts is the seq of the message that it retracts, or 0.
 func MessageEvent(epoch string, seq, retracts uint64, message []byte) Event {
 	e := Event{Epoch: epoch, Seq: seq, Data: message}
 	if retracts != 0 {
@@ -88,7 +88,8 @@ func encodeBatchEvents(epoch string, merged, dropped uint64, records []byte) ([]
 	return events, nil
 }
 
-// appendFrameEvents converts JSON frames. A push has no id, so it is {"NAME":BODY}.
+// appendFrameEvents converts JSON frames to the format Events: see CutEvents. Frames that are not replies have no
+// request id, so they begin with their name, as in {"gap":{...}}.
 func appendFrameEvents(dst, frames []byte) []byte {
 	for frame := range bytes.Lines(frames) {
 		name, body, _ := bytes.Cut(bytes.TrimPrefix(frame, []byte(`{"`)), []byte(`":`))

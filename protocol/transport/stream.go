@@ -28,9 +28,9 @@ func (p *streamParser) parse(c *conn, b []byte) error {
 		return err
 	case len(b) == 0:
 		p.rest = nil
-	case atFrameStart:
+	case atFrameStart: // b is the caller's buffer, which will be reused
 		p.rest = append([]byte(nil), b...)
-	default:
+	default: // b is the end of p.rest; move it to the front
 		p.rest = p.rest[:copy(p.rest, b)]
 	}
 	return nil

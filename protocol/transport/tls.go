@@ -54,7 +54,8 @@ func belowTLS(nc net.Conn) (below *tlsSocket) {
 	return below
 }
 
-// unblockTLS follows the handshake. From now on Send encrypts and writes by itself.
+// unblockTLS makes writes below TLS non-blocking, so that Send can encrypt and write without a background goroutine.
+// It is called after the handshake, and does nothing for a connection without TLS.
 func (c *conn) unblockTLS() {
 	below := belowTLS(c.nc)
 	c.mu.Lock()
@@ -79,9 +80,9 @@ func (c *conn) encrypt(b []byte) (done int, err error) {
 	return done, err
 }
 
-// reserve returns how many of want bytes to encrypt now, which may be 0. Encrypting more than fits
-// into sendQueue would leave every slow reader with a private record. Besides, the kernel applies
-// its limit only between segments of up to 64 KB.
+// reserve returns how many bytes to encrypt now: at most want, and 0 if sendQueue is too full. Plain text is shared
+// between connections but encrypted bytes are not, so encrypting more than fits would cost memory for every slow reader.
+// The kernel cannot be left to enforce sendQueue, because it checks that limit only between segments of up to 64 KB.
 func (s *tlsSocket) reserve(want int) int {
 	minimum := min(want, sendQueue/2)
 	if int(s.room) < want {
@@ -102,7 +103,7 @@ func (s *tlsSocket) waitForRoom() (progress bool, err error) {
 	if err := waitWritable(s.raw); err != nil {
 		return notSent(s.raw) < before, err
 	}
-	s.room = sendQueue / 2
+	s.room = sendQueue / 2 // waitWritable returns once this much is free
 	return true, nil
 }
 

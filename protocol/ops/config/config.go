@@ -60,7 +60,7 @@ func Load(cfg any, args, environ []string) (origins Origins, rest []string, err 
 	return origins, rest, err
 }
 
-// Fill is Load for flags that have been parsed.
+// Fill fills and validates cfg by the rules of Load, but takes flags that Parse has already read.
 func Fill(cfg any, flags Given, environ []string) (Origins, error) {
 	fields := fieldsOf(cfg)
 	origins := Origins{}
@@ -68,15 +68,16 @@ func Fill(cfg any, flags Given, environ []string) (Origins, error) {
 		origins[f.key] = "default"
 	}
 
-	// Find the name of the file first. The later sources override the earlier ones.
+	// Find the path of the YAML file first. --config overrides BARRAGE_CONFIG.
 	var file struct {
 		Path string `yaml:"config"`
 	}
-	own := fieldsOf(&file)
+	pathFields := fieldsOf(&file)
 	env := environment(environ)
 	file.Path = env[envPrefix+"CONFIG"]
-	problems := loadFlags(own, flags, Origins{})
+	problems := loadFlags(pathFields, flags, Origins{})
 
+	// Each source overrides the ones before it.
 	if file.Path != "" {
 		problems = append(problems, loadFile(file.Path, cfg, origins)...)
 	}
@@ -89,8 +90,8 @@ func Fill(cfg any, flags Given, environ []string) (Origins, error) {
 	return origins, errors.Join(validate(reflect.ValueOf(cfg), "")...)
 }
 
-// Check is Load for a process that runs elsewhere, so it gets the text of the YAML file. Its errors
-// name keys, but no lines.
+// Check validates the configuration of a process that runs elsewhere, by the rules of Load. text is the content of
+// its YAML file. The errors name keys, but no lines.
 func Check(cfg any, text []byte, environ []string) error {
 	if err := errors.Join(decode("", text, cfg, nil, nil)...); err != nil {
 		return err

@@ -40,7 +40,7 @@ func loadFile(path string, cfg any, origins Origins) []error {
 }
 
 func decode(path string, raw []byte, cfg any, origins Origins, lines Lines) []error {
-	text, err := readable(path, raw)
+	text, err := decodeText(path, raw)
 	if err != nil {
 		return []error{err}
 	}
@@ -119,7 +119,8 @@ func (d *decoder) section(n *yaml.Node, v reflect.Value, key string) {
 		default:
 			d.value(value, f.value, full, f.tag.Get("negative") == "ok")
 			if d.origins != nil {
-				if _, leaf := d.origins[full]; leaf {
+				// origins already lists every key that has an origin. Keys inside lists and maps have none of their own.
+				if _, hasOrigin := d.origins[full]; hasOrigin {
 					d.origins[full] = fmt.Sprintf("%s:%d", d.file, k.Line)
 				}
 			}
@@ -153,7 +154,7 @@ func (d *decoder) eachEntry(n *yaml.Node, key string, do func(name string, k, va
 	}
 }
 
-// value decodes every node except sections.
+// value decodes n into v, according to the type of v. key is used in errors, and signed allows negative numbers.
 func (d *decoder) value(n *yaml.Node, v reflect.Value, key string, signed bool) {
 	_, isText := v.Addr().Interface().(encoding.TextUnmarshaler)
 	switch {

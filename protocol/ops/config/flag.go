@@ -76,7 +76,7 @@ var ErrHelp = errors.New("help requested")
 // arguments may be mixed. After -- all arguments are taken literally.
 func Parse(flags []Flag, args []string) (given Given, rest []string, err error) {
 	isSwitch := map[string]bool{}
-	long := map[string]string{} // by short name
+	longNames := map[string]string{} // by short name
 	var names, suggestions []string
 	for _, f := range flags {
 		isSwitch[f.Name] = f.Value == ""
@@ -85,7 +85,7 @@ func Parse(flags []Flag, args []string) (given Given, rest []string, err error) 
 			suggestions = append(suggestions, f.Name)
 		}
 		if f.Short != "" {
-			long[f.Short] = f.Name
+			longNames[f.Short] = f.Name
 		}
 	}
 
@@ -104,7 +104,7 @@ func Parse(flags []Flag, args []string) (given Given, rest []string, err error) 
 		if name == "h" || name == "help" {
 			return nil, nil, ErrHelp
 		}
-		if full, ok := long[name]; ok && arg[1] != '-' {
+		if full, ok := longNames[name]; ok && arg[1] != '-' {
 			name = full
 		}
 		if _, known := isSwitch[name]; !known && arg == "-ojson" { // as kubectl accepts it
@@ -113,6 +113,7 @@ func Parse(flags []Flag, args []string) (given Given, rest []string, err error) 
 			hasValue = true
 		}
 
+		// isSwitch has an entry for every flag. A secret such as "key" only has the flag --key-file.
 		boolean, known := isSwitch[name]
 		_, secret := isSwitch[name+"-file"]
 		switch similar := Nearest(name, suggestions); {

@@ -94,6 +94,7 @@ func suggestion(word string, names []string) string {
 // Nearest returns the name that a mistyped word probably means, or "".
 func Nearest(word string, names []string) string {
 	best := ""
+	// About one typo in three characters is tolerated. Among equally near names, the first in sorted order wins.
 	bestDistance := len(word)/3 + 1
 	for _, n := range slices.Sorted(slices.Values(names)) {
 		if d := distance(word, n); d <= bestDistance && (best == "" || d < bestDistance) {
@@ -107,6 +108,7 @@ func Nearest(word string, names []string) string {
 // distance returns the Levenshtein distance: the number of insertions, deletions and
 // replacements.
 func distance(a, b string) int {
+	// After round i, row[j] is the distance between a[:i] and b[:j]. diagonal is row[j-1] of the previous round.
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j

@@ -11,8 +11,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/format/textfile"
 )
 
-// readable converts a YAML file to UTF-8 from whatever encoding the editor used.
-func readable(path string, raw []byte) ([]byte, error) {
+// decodeText converts a YAML file to UTF-8 from whatever encoding the editor used.
+func decodeText(path string, raw []byte) ([]byte, error) {
 	if advice := textfile.Foreign(raw); advice != "" {
 		return nil, fmt.Errorf("%s: %s", path, advice)
 	}
@@ -30,12 +30,12 @@ func readable(path string, raw []byte) ([]byte, error) {
 		line := 1 + bytes.Count(text[:at], []byte("\n"))
 		return nil, fmt.Errorf("%s:%d: a character is not valid UTF-8: save the file with the encoding UTF-8", path, line)
 	}
-	return spaced(text), nil
+	return replaceNoBreakIndent(text), nil
 }
 
-// spaced replaces no-break spaces in the indentation, which occur in text copied from web
+// replaceNoBreakIndent replaces no-break spaces in the indentation, which occur in text copied from web
 // pages.
-func spaced(text []byte) []byte {
+func replaceNoBreakIndent(text []byte) []byte {
 	const noBreak = "\u00a0"
 	if !bytes.Contains(text, []byte(noBreak)) {
 		return text

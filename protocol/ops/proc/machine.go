@@ -48,8 +48,8 @@ func Processors() (t Ticks) {
 	return t
 }
 
-// Since returns the shares of the time between before and after, in percent. It returns
-// false if the times are not known.
+// Since returns the percentage of CPU time between two readings that was not idle (busy), and the percentage that the
+// hypervisor gave to other machines (stolen). ok is false if the times are not known.
 func (t Ticks) Since(before Ticks) (busy, stolen float64, ok bool) {
 	if t.all <= before.all {
 		return 0, 0, false

@@ -51,11 +51,11 @@ func (f source) wrap(spans ...*otlp.Span) *otlp.ResourceSpans {
 
 // encodeForCollector encodes a batch for a collector. TracesData has the same encoding as the request of
 // OTLP's TraceService.
-func (f source) encodeForCollector(spans []*Span, names bool) *otlp.TracesData {
+func (f source) encodeForCollector(spans []*Span, includeRoomNames bool) *otlp.TracesData {
 	list := make([]*otlp.Span, 0, len(spans))
 	for _, s := range spans {
 		out := s.out
-		if names && s.Room != "" {
+		if includeRoomNames && s.Room != "" {
 			out = proto.Clone(out).(*otlp.Span) // the other outlet may be reading the original
 			out.Attributes = append(out.Attributes, attribute(AttrRoom, s.Room))
 		}

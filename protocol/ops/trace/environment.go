@@ -80,10 +80,10 @@ func readEnvironment(getenv func(string) string) settings {
 // address returns the URL of the collector. The variable for traces holds the whole URL;
 // the one for all signals holds it without the path. requested means that
 // OTEL_TRACES_EXPORTER is set: the address then defaults to this machine.
-func (s *settings) address(traces, all string, requested bool) string {
-	name, text := "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", traces
+func (s *settings) address(tracesEndpoint, commonEndpoint string, requested bool) string {
+	name, text := "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", tracesEndpoint
 	if text == "" {
-		name, text = "OTEL_EXPORTER_OTLP_ENDPOINT", all
+		name, text = "OTEL_EXPORTER_OTLP_ENDPOINT", commonEndpoint
 	}
 
 	switch {
@@ -108,7 +108,7 @@ func (s *settings) address(traces, all string, requested bool) string {
 		s.problems = append(s.problems, name+" is not a URL such as http://collector:4318; no traces are exported")
 		return ""
 	}
-	if traces == "" && s.protocol == protocolHTTP {
+	if tracesEndpoint == "" && s.protocol == protocolHTTP {
 		u = u.JoinPath("v1/traces")
 	}
 	return u.String()

@@ -33,19 +33,19 @@ const maxResponse = 64 << 10
 
 // An exporter sends spans to a collector over OTLP 1.
 type exporter struct {
-	where string // URL for the log, without parts that may be secret
-	send  func(context.Context, *otlp.TracesData) error
-	close func()
+	logURL string // URL for the log, without parts that may be secret
+	send   func(context.Context, *otlp.TracesData) error
+	close  func()
 }
 
 // newExporter makes an exporter, which connects when it first sends something. If there
-// is an error, the field "where" is still set.
+// is an error, the field logURL is still set.
 func newExporter(s settings) (exporter, error) {
 	u, err := url.Parse(s.endpoint)
 	if err != nil {
 		return exporter{}, errors.New("the endpoint is not a URL")
 	}
-	e := exporter{where: u.Scheme + "://" + u.Host + u.Path}
+	e := exporter{logURL: u.Scheme + "://" + u.Host + u.Path}
 	tlsConfig, err := s.tls()
 	if err != nil {
 		return e, err
@@ -146,6 +146,7 @@ func (e *exporter) overGRPC(s settings, u *url.URL, tlsConfig *tls.Config) error
 
 	e.close = func() { _ = conn.Close() }
 	e.send = func(ctx context.Context, data *otlp.TracesData) error {
+		// Decoding into Empty keeps the whole response as unknown fields, which readSuccess parses by hand.
 		var response emptypb.Empty
 		if err := conn.Invoke(metadata.NewOutgoingContext(ctx, metadata.New(s.headers)), exportMethod, data, &response, opts...); err != nil {
 			return readGRPC(err)

@@ -128,19 +128,20 @@ func (o *outlet) deliver(ctx context.Context, batch []*Span) {
 	}
 
 	err := o.sendWithRetries(ctx, batch)
-	n := float64(len(batch))
+	spanCount := float64(len(batch))
+	// A remarkError means that the batch arrived, but the receiver rejected some spans or sent a warning.
 	if remark, ok := errors.AsType[remarkError](err); ok {
-		rejected := min(float64(remark.rejected), n)
+		rejected := min(float64(remark.rejected), spanCount)
 		o.met.dropped.WithLabelValues(o.destination, "rejected").Add(rejected)
 		o.remarks.Do(func() {
 			o.log.Warn("the receiver of traces objects", "to", o.destination, "rejected_spans", rejected, "reason", remark)
 		})
-		n = n - rejected
+		spanCount = spanCount - rejected
 		err = nil
 	}
 
 	if err == nil {
-		o.met.sent.WithLabelValues(o.destination).Add(n)
+		o.met.sent.WithLabelValues(o.destination).Add(spanCount)
 		if o.down {
 			o.log.Info("traces can be sent again", "to", o.destination)
 		}
@@ -148,7 +149,7 @@ func (o *outlet) deliver(ctx context.Context, batch []*Span) {
 		return
 	}
 
-	o.met.dropped.WithLabelValues(o.destination, "failed").Add(n)
+	o.met.dropped.WithLabelValues(o.destination, "failed").Add(spanCount)
 	if !o.down {
 		o.log.Warn("could not send traces; they are dropped until sending works again. Messages are not affected", "to", o.destination, "error", err)
 	}
@@ -188,7 +189,7 @@ func (o *outlet) sendWithRetries(ctx context.Context, batch []*Span) error {
 	}
 }
 
-// sleepUntil returns false if ctx ends before a time.
+// sleepUntil sleeps until the given time. It returns false if ctx ends first.
 func sleepUntil(ctx context.Context, at time.Time) bool {
 	if time.Until(at) <= 0 {
 		return true

@@ -69,7 +69,8 @@ func field(message []byte, wanted protowire.Number) (number uint64, bytes []byte
 	return number, bytes
 }
 
-// readHTTP returns what a response over HTTP means.
+// readHTTP classifies an HTTP response. It returns nil or a remarkError if the batch was accepted, and wraps ErrRefused
+// if a retry would not help. After any other error, the batch may be sent again.
 func readHTTP(res *http.Response, body []byte) error {
 	isProto := strings.HasPrefix(res.Header.Get("Content-Type"), contentType)
 	if res.StatusCode/100 == 2 {
@@ -99,7 +100,8 @@ func readHTTP(res *http.Response, body []byte) error {
 	return err
 }
 
-// readGRPC returns what the error of a call means.
+// readGRPC classifies the error of a call. It returns a throttledError, whose wait may be 0, if the batch may be sent
+// again. Otherwise it wraps ErrRefused.
 func readGRPC(err error) error {
 	s := status.Convert(err)
 	var retry *errdetails.RetryInfo

@@ -51,15 +51,16 @@ func Story(spans []*rpc.Span) []Part {
 		}
 	}
 
-	begins := map[string]time.Time{}
+	// Traces are ordered by the start of their earliest span.
+	traceStarts := map[string]time.Time{}
 	for i := range parts {
-		if at, ok := begins[parts[i].Trace]; !ok || parts[i].Start.Before(at) {
-			begins[parts[i].Trace] = parts[i].Start
+		if at, ok := traceStarts[parts[i].Trace]; !ok || parts[i].Start.Before(at) {
+			traceStarts[parts[i].Trace] = parts[i].Start
 		}
 	}
 
 	slices.SortStableFunc(parts, func(a, b Part) int {
-		return cmp.Or(begins[a.Trace].Compare(begins[b.Trace]), cmp.Compare(a.Trace, b.Trace), a.Start.Compare(b.Start), cmp.Compare(a.Span, b.Span))
+		return cmp.Or(traceStarts[a.Trace].Compare(traceStarts[b.Trace]), cmp.Compare(a.Trace, b.Trace), a.Start.Compare(b.Start), cmp.Compare(a.Span, b.Span))
 	})
 	return slices.CompactFunc(parts, func(a, b Part) bool { return a.Trace == b.Trace && a.Span == b.Span })
 }

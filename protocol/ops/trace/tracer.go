@@ -51,11 +51,11 @@ func Start(o Options, log *slog.Logger, reg prometheus.Registerer) (*Tracer, err
 	if o.Getenv == nil {
 		o.Getenv = os.Getenv
 	}
-	s := readEnvironment(o.Getenv)
-	if s.disabled {
+	env := readEnvironment(o.Getenv)
+	if env.disabled {
 		return nil, nil
 	}
-	for _, problem := range s.problems {
+	for _, problem := range env.problems {
 		log.Warn("invalid OpenTelemetry variable", "problem", problem)
 	}
 
@@ -65,7 +65,7 @@ func Start(o Options, log *slog.Logger, reg prometheus.Registerer) (*Tracer, err
 	}
 
 	t := &Tracer{sampler: newSampler(o.Config)}
-	from := resource(o, s)
+	process := resource(o, env)
 	if o.Keep != nil {
 		t.add(&outlet{
 			destination:    "core",
@@ -74,30 +74,30 @@ func Start(o Options, log *slog.Logger, reg prometheus.Registerer) (*Tracer, err
 			batchTimeout:   keepWait,
 			attemptTimeout: keepWait,
 			log:            log,
-			send:           func(ctx context.Context, spans []*Span) error { return o.Keep(ctx, from.encodeForCore(spans)) },
+			send:           func(ctx context.Context, spans []*Span) error { return o.Keep(ctx, process.encodeForCore(spans)) },
 		}, keepQueue, met)
 	}
 
-	if s.endpoint != "" {
-		s.agent = "barrage/" + o.Version
-		e, err := newExporter(s)
+	if env.endpoint != "" {
+		env.agent = "barrage/" + o.Version
+		collector, err := newExporter(env)
 		if err != nil { // a missing file must not stop the whole process
-			log.Error("could not set up the export of traces", "endpoint", e.where, "error", err)
+			log.Error("could not set up the export of traces", "endpoint", collector.logURL, "error", err)
 			return t, nil
 		}
 		t.add(&outlet{
 			destination:    "collector",
-			batchSize:      s.batch,
-			batchInterval:  s.every,
-			batchTimeout:   s.batchTimeout,
-			attemptTimeout: s.timeout,
-			log:            log.With("endpoint", e.where),
+			batchSize:      env.batch,
+			batchInterval:  env.every,
+			batchTimeout:   env.batchTimeout,
+			attemptTimeout: env.timeout,
+			log:            log.With("endpoint", collector.logURL),
 			send: func(ctx context.Context, spans []*Span) error {
-				return e.send(ctx, from.encodeForCollector(spans, o.Names))
+				return collector.send(ctx, process.encodeForCollector(spans, o.Names))
 			},
-			close: e.close,
-		}, s.queue, met)
-		log.Info("exporting traces", "endpoint", e.where)
+			close: collector.close,
+		}, env.queue, met)
+		log.Info("exporting traces", "endpoint", collector.logURL)
 	}
 	return t, nil
 }

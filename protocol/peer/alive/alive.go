@@ -79,6 +79,7 @@ type conn struct {
 func watch(inner net.Conn, limits Limits, preface int) *conn {
 	c := &conn{Conn: inner, limits: limits, sent: frames{remaining: preface}}
 	c.lastReadAt.Store(steady.Nano(time.Now()))
+	// checkPeer uses c.timer, so the timer must not fire before it has been assigned.
 	c.timer = time.AfterFunc(Never, c.checkPeer)
 	c.timer.Reset(limits.Quiet)
 	return c
@@ -98,19 +99,20 @@ func (c *conn) Read(p []byte) (int, error) {
 func (c *conn) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	end := c.sent.follow(p)
-	if !c.pingPending || end < 0 {
+	frameBoundary := c.sent.follow(p)
+	if !c.pingPending || frameBoundary < 0 {
 		return c.Conn.Write(p)
 	}
 
-	n, err := c.Conn.Write(p[:end])
+	// Insert the pending PING between two frames of p.
+	n, err := c.Conn.Write(p[:frameBoundary])
 	if err != nil {
 		return n, err
 	}
 	if err := c.ping(); err != nil {
 		return n, err
 	}
-	more, err := c.Conn.Write(p[end:])
+	more, err := c.Conn.Write(p[frameBoundary:])
 	return n + more, err
 }
 
@@ -134,10 +136,10 @@ func (c *conn) checkPeer() {
 	}
 
 	now := time.Now()
-	heard := steady.Time(c.lastReadAt.Load())
-	if !heard.Before(c.pingedAt) { // a response may arrive within the same clock tick
+	lastReadAt := steady.Time(c.lastReadAt.Load())
+	if !lastReadAt.Before(c.pingedAt) { // a response may arrive within the same clock tick
 		c.pingedAt = time.Time{}
-		if left := c.limits.Quiet - now.Sub(heard); left > 0 {
+		if left := c.limits.Quiet - now.Sub(lastReadAt); left > 0 {
 			c.timer.Reset(left)
 			return
 		}

@@ -88,7 +88,8 @@ type Watch func() (*rpc.ControlState, <-chan struct{})
 
 // Follow partitions the process from the network during each drill that includes it, until
 // ctx ends. now returns core's time in Unix milliseconds. The process cannot hear from
-// core during an outage, so it measures the duration with its own clock.
+// core during an outage, so it measures the duration with its own clock. region, part (the kind of process) and name
+// identify this process.
 func (s *Switch) Follow(ctx context.Context, region, part, name string, watch Watch, now func() int64, log *slog.Logger) {
 	defer s.endOutage()
 	var lastBeginMS int64 // start of the last drill that included this process
@@ -175,20 +176,20 @@ func (s *Switch) Dial(dial dialer.Dial) dialer.Dial {
 	}
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		s.mu.Lock()
-		active := s.active.Load()
-		back := s.outageEnded
+		unreachable := s.active.Load()
+		reachableAgain := s.outageEnded
 		s.mu.Unlock()
 
 		to := dialer.Wanted(ctx, address)
 		if f := s.faultOf(to); f != nil && f.delay == 0 {
-			active = true
-			back = f.over
+			unreachable = true
+			reachableAgain = f.over
 		}
-		if active {
+		if unreachable {
 			select {
 			case <-ctx.Done():
 				return nil, ctx.Err()
-			case <-back:
+			case <-reachableAgain:
 			}
 		}
 
@@ -248,7 +249,7 @@ func (c *conn) Write(p []byte) (int, error) {
 	if f := c.s.faultOf(c.to); f != nil {
 		return c.delayedWrites.Write(c.Conn, p, f.delay)
 	}
-	if c.delayedWrites.Pending() {
+	if c.delayedWrites.Pending() { // the delay has ended, but p must not overtake the writes that are still queued
 		return c.delayedWrites.Write(c.Conn, p, 0)
 	}
 	return c.Conn.Write(p)
@@ -258,6 +259,7 @@ func (c *conn) Write(p []byte) (int, error) {
 // loss of power would.
 func (c *conn) Close() error { return c.delayedWrites.Stop(c.end) }
 
+// end closes the socket, unless it is partitioned right now. In that case endOutage or restoreLink closes it later.
 func (c *conn) end() error {
 	c.s.mu.Lock()
 	if c.partitioned() && (c.s.active.Load() || c.s.faultOf(c.to) != nil) {

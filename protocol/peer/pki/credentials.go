@@ -180,17 +180,17 @@ func parseMaterial(caPEM, certPEM, keyPEM []byte) (*material, error) {
 	return m, nil
 }
 
-// expiry returns when the last of the chains stops being valid. There are several chains
-// when a CA was renewed with the same key, and peers accept any of them.
-// issued is when the certificate that expires then became valid.
-func expiry(chains [][]*x509.Certificate) (issued, last time.Time) {
+// expiry returns the validity period of the certificate that limits how long peers accept this process. A chain is
+// valid until its first certificate expires. There are several chains when a CA was renewed with the same key.
+// Peers accept any of them, so the chain that lasts longest counts.
+func expiry(chains [][]*x509.Certificate) (issued, expires time.Time) {
 	for _, chain := range chains {
-		first := slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
-		if first.NotAfter.After(last) {
-			issued, last = first.NotBefore, first.NotAfter
+		firstToExpire := slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+		if firstToExpire.NotAfter.After(expires) {
+			issued, expires = firstToExpire.NotBefore, firstToExpire.NotAfter
 		}
 	}
-	return issued, last
+	return issued, expires
 }
 
 // ServerConfig is mutual TLS 1.3 for a listener. It accepts every role of this cluster.

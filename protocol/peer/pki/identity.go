@@ -28,7 +28,7 @@ const (
 	Backup     Role = "backup" // may take backups, and nothing else
 )
 
-// Public is not an identity but a certificate for host names, for browsers in trials that
+// Public is not an identity but a certificate for host names, for browsers in test setups that
 // have no other CA. No process accepts it from a peer.
 const Public Role = "public"
 

@@ -36,8 +36,8 @@ func (c *conn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Inspect warns if the client's first bytes are a header. The server will refuse them without
-// knowing what they are.
+// Inspect logs a warning if the client's first bytes are a PROXY header. The server will refuse them as malformed
+// input, which would not tell the operator the cause.
 func (c *conn) Inspect(b []byte) {
 	if len(b) == 0 || c.inspected.Swap(true) || !hasMark(b) {
 		return

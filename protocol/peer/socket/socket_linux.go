@@ -14,7 +14,8 @@ import (
 // maxCall bounds the bytes of one system call, because the goroutine cannot be preempted during it.
 const maxCall = 1 << 20
 
-// Direct returns a connection that behaves like c. Anything but a TCP connection is returned as it is.
+// Direct returns a connection that behaves like c, but reads and writes with cheaper, raw system calls.
+// Anything but a TCP connection is returned as it is.
 func Direct(c net.Conn) net.Conn {
 	tcp, ok := c.(*net.TCPConn)
 	if !ok {

@@ -19,8 +19,8 @@ type Guarded struct {
 }
 
 // NewGuarded does not connect yet. allow lists the internal networks that are permitted.
-func NewGuarded(raw string, allow []string) (*Guarded, error) {
-	loopback, err := CheckURL(raw)
+func NewGuarded(rawURL string, allow []string) (*Guarded, error) {
+	loopback, err := CheckURL(rawURL)
 	if err != nil {
 		return nil, err
 	}
@@ -28,23 +28,23 @@ func NewGuarded(raw string, allow []string) (*Guarded, error) {
 	if err != nil {
 		return nil, fmt.Errorf("jwks_allow: %w", err)
 	}
-	f := &Guarded{loopback: loopback, allow: networks}
-	f.Remote = NewRemote(raw, f.control)
-	return f, nil
+	g := &Guarded{loopback: loopback, allow: networks}
+	g.Remote = NewRemote(rawURL, g.control)
+	return g, nil
 }
 
 // control is called with the address before a connection to it is made.
-func (f *Guarded) control(_, address string, _ syscall.RawConn) error {
+func (g *Guarded) control(_, address string, _ syscall.RawConn) error {
 	ap, err := netip.ParseAddrPort(address)
 	if err != nil {
 		return fmt.Errorf("address %s: %w", address, err)
 	}
-	return f.permit(ap.Addr().Unmap().WithZone(""))
+	return g.permit(ap.Addr().Unmap().WithZone(""))
 }
 
-func (f *Guarded) permit(ip netip.Addr) error {
+func (g *Guarded) permit(ip netip.Addr) error {
 	switch {
-	case f.allow.Contains(ip), ip.IsLoopback() && f.loopback:
+	case g.allow.Contains(ip), ip.IsLoopback() && g.loopback:
 		return nil
 	case dialer.ScopeOf(ip) != dialer.Public:
 		return fmt.Errorf("jwks_url resolves to %s, which is not a public address; if that is intended, add its network to jwks_allow", ip)

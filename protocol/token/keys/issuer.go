@@ -32,7 +32,7 @@ type Issuer struct {
 }
 
 // Issuers returns the issuers of a process: the main one, if it has keys, and the additional ones.
-// Their times are filled in; refresh is the process's default.
+// It fills in the defaults of JWKSRefresh and JWKSMaxAge. refresh is the process's default for JWKSRefresh.
 func Issuers(main Issuer, more []Issuer, refresh time.Duration) (all []Issuer) {
 	if main.hasKeys() {
 		more = append([]Issuer{main}, more...)

@@ -44,9 +44,9 @@ func split(text string) (algorithm, id, path string, err error) {
 	return algorithm, id, path, nil
 }
 
-// Read reads the given key files. If set is not empty, it also reads the JSON Web Key Set
-// in the file of that name. If that cannot be parsed, the other keys are returned with the error.
-func Read(files []string, set string, log *slog.Logger) ([]Key, error) {
+// Read reads key files, each given as ALGORITHM[@KID]:path. If jwksPath is not empty, it also reads the JSON Web Key Set
+// in that file. If the set cannot be parsed, the other keys are returned with the error.
+func Read(files []string, jwksPath string, log *slog.Logger) ([]Key, error) {
 	var all []Key
 	for _, text := range files {
 		algorithm, id, path, err := split(text)
@@ -70,21 +70,21 @@ func Read(files []string, set string, log *slog.Logger) ([]Key, error) {
 		}
 	}
 
-	if set == "" {
+	if jwksPath == "" {
 		return all, nil
 	}
-	content, err := textfile.ReadFile(set, token.MaxKeySet)
+	content, err := textfile.ReadFile(jwksPath, token.MaxKeySet)
 	if err != nil {
 		return nil, fmt.Errorf("key file: %w", err)
 	}
 	const allowSecrets = true // a local file may hold shared secrets, unlike a set from a URL
-	more, skipped, err := ParseSet(content, allowSecrets)
+	setKeys, skipped, err := ParseSet(content, allowSecrets)
 	if err != nil {
-		return all, fmt.Errorf("key set %s: %w", set, err)
+		return all, fmt.Errorf("key set %s: %w", jwksPath, err)
 	}
 
 	for _, why := range skipped {
-		log.Warn("key not used", "file", set, "reason", why)
+		log.Warn("key not used", "file", jwksPath, "reason", why)
 	}
-	return append(all, more...), nil
+	return append(all, setKeys...), nil
 }

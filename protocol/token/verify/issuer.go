@@ -22,13 +22,13 @@ type issuer struct {
 }
 
 func newIssuer(cfg keys.Issuer, o Options, log *slog.Logger) (*issuer, error) {
-	fixed, err := keys.Read(cfg.Keys, cfg.JWKSFile, log)
+	fileKeys, err := keys.Read(cfg.Keys, cfg.JWKSFile, log)
 	if err != nil {
 		return nil, err
 	}
 
 	i := &issuer{cfg: cfg}
-	i.fileKeys.Store(&fixed)
+	i.fileKeys.Store(&fileKeys)
 	if cfg.JWKSURL == "" {
 		return i, nil
 	}
@@ -46,12 +46,12 @@ func newIssuer(cfg keys.Issuer, o Options, log *slog.Logger) (*issuer, error) {
 }
 
 func (i *issuer) reload(log *slog.Logger) {
-	fixed, err := keys.Read(i.cfg.Keys, i.cfg.JWKSFile, log)
+	fileKeys, err := keys.Read(i.cfg.Keys, i.cfg.JWKSFile, log)
 	switch {
 	case err == nil:
-		i.fileKeys.Store(&fixed)
-	case errors.Is(err, keys.ErrNoKeys):
-		i.fileKeys.Store(&fixed)
+		i.fileKeys.Store(&fileKeys)
+	case errors.Is(err, keys.ErrNoKeys): // a valid set without usable keys withdraws its old keys; those of key files remain
+		i.fileKeys.Store(&fileKeys)
 		log.Error("the key set cannot be used; tokens that need it are refused", "issuer", i.cfg.Issuer, "error", err)
 	default:
 		log.Error("could not reload the keys of a token issuer; still using the old ones", "issuer", i.cfg.Issuer, "error", err)

@@ -167,6 +167,7 @@ func (r *remoteSet) fetchOnce(ctx context.Context) error {
 
 // replace uses a new set, and remembers the ids that it withdraws. Caller holds mu.
 func (r *remoteSet) replace(found []keys.Key) {
+	// Mark all old ids as unknown, and then unmark those in the new set. Only the withdrawn ids stay marked.
 	for _, k := range r.keys {
 		r.rememberUnknown(k.ID)
 	}
