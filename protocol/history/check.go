@@ -56,8 +56,8 @@ type reader struct {
 	pastEpochs    map[string]bool // epochs that the reader has left
 }
 
-// Check checks C1 to C4 for a history. For messages it takes linear time, apart from one
-// sort by time.
+// Check looks for violations of the promises C1 to C4 (see Promise) in a history. For messages it takes linear time,
+// apart from one sort by time.
 func Check(events []Event) *Report {
 	report := &Report{}
 	rooms, names := gather(report, events)
@@ -160,6 +160,7 @@ func (r *room) checkAgreement(report *Report, promise Promise, e *Event) {
 		return
 	}
 	if first.ID != e.ID {
+		// Two acknowledgements with the same seq violate a promise of their own.
 		if e.Kind == Ack && first.Kind == Ack {
 			promise = C1a
 		}
@@ -180,7 +181,7 @@ func (r *room) ack(report *Report, e *Event) {
 	}
 }
 
-// checkSent checks that every message that was seen had been sent.
+// checkSent checks that every message that was seen had been sent. It skips a room for which no sends were recorded.
 func (r *room) checkSent(report *Report) {
 	if len(r.sent) == 0 {
 		return
@@ -208,18 +209,19 @@ func (r *room) checkRealTime(report *Report) {
 
 	highest := map[string]*message{} // by epoch
 	for _, m := range sent {
+		// Take in the acknowledgements that arrived before m was sent.
 		for len(acked) > 0 && acked[0].ack.At < m.send.At {
-			a := acked[0]
+			earlier := acked[0]
 			acked = acked[1:]
-			if h := highest[a.ack.Epoch]; h == nil || h.ack.Seq < a.ack.Seq {
-				highest[a.ack.Epoch] = a
+			if highestAcked := highest[earlier.ack.Epoch]; highestAcked == nil || highestAcked.ack.Seq < earlier.ack.Seq {
+				highest[earlier.ack.Epoch] = earlier
 			}
 		}
 
 		p, known := m.where()
-		if h := highest[p.epoch]; known && h != nil && h != m && p.seq < h.ack.Seq {
-			report.add(C1c, r.name, []Event{*h.ack, *m.send},
-				"%s was sent after %s had been acknowledged, and has seq %d before %d", m.send.ID, h.ack.ID, p.seq, h.ack.Seq)
+		if highestAcked := highest[p.epoch]; known && highestAcked != nil && highestAcked != m && p.seq < highestAcked.ack.Seq {
+			report.add(C1c, r.name, []Event{*highestAcked.ack, *m.send},
+				"%s was sent after %s had been acknowledged, and has seq %d before %d", m.send.ID, highestAcked.ack.ID, p.seq, highestAcked.ack.Seq)
 		}
 
 		for _, e := range []*Event{m.delivery, m.ack} {
@@ -242,10 +244,10 @@ func (r *room) checkPublishers(report *Report) {
 			continue
 		}
 		s := stream{m.send.Client, p.epoch}
-		if before := last[s]; before != nil {
-			if q, _ := before.where(); q.seq > p.seq {
-				report.add(C1d, r.name, []Event{*before.send, *m.send},
-					"%s sent %s (seq %d) before %s (seq %d)", s.client, before.send.ID, q.seq, m.send.ID, p.seq)
+		if previous := last[s]; previous != nil {
+			if previousPlace, _ := previous.where(); previousPlace.seq > p.seq {
+				report.add(C1d, r.name, []Event{*previous.send, *m.send},
+					"%s sent %s (seq %d) before %s (seq %d)", s.client, previous.send.ID, previousPlace.seq, m.send.ID, p.seq)
 				continue
 			}
 		}

@@ -55,6 +55,8 @@ func CheckLinearizable(events []Event, limit time.Duration, report *Report) (und
 	return undecided
 }
 
+// operations converts the room's messages to Porcupine's input: an append for each send, and a read for each first
+// delivery.
 func (r *room) operations() []porcupine.Operation {
 	var ops []porcupine.Operation
 	add := func(op operation, call, returnedAt int64) {
@@ -75,6 +77,7 @@ func (r *room) operations() []porcupine.Operation {
 
 		add(operation{append: true, seq: seq}, m.send.At, returnedAt)
 		if m.delivery != nil {
+			// A delivery has no request, so the read may have taken effect at any time before it arrived.
 			add(operation{seq: m.delivery.Seq}, math.MinInt64, m.delivery.At)
 		}
 	}

@@ -42,7 +42,8 @@ func (r *room) deliver(report *Report, e *Event) {
 	view.move(e, e.Seq)
 }
 
-// gap moves a reader's position to the end of a gap that it was notified of.
+// gap moves a reader's position to the end of a gap that it was notified of. Within an epoch, the gap must cover the
+// next seq that the reader expects. Any other gap is ignored, so that it cannot hide missing messages.
 func (view *reader) gap(e *Event) {
 	switch {
 	case !view.started, e.Epoch != view.pos.epoch:

@@ -53,13 +53,15 @@ func asReceived(report *Report, events []Event) iter.Seq[*Event] {
 func checkRepetition(report *Report, first, again Event) {
 	report.Repeated++
 	both := []Event{first, again}
+	// A repeated event may differ only in the time at which it arrived.
 	again.At = first.At
 	if again != first {
 		report.add(C2EventID, again.Room, both, "%s got two different events with the id %s", again.Client, again.EventID)
 	}
 }
 
-// queuesOfRooms returns the queue of every room. It is empty if no event names it.
+// queuesOfRooms maps every room to its webhook queue. The value is "" if no event names the room's queue; such a room
+// may be in any queue.
 func queuesOfRooms(events []Event) map[string]string {
 	queues := map[string]string{}
 	for i := range events {

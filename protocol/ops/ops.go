@@ -225,6 +225,7 @@ func (o *Ops) serveReady(w http.ResponseWriter, r *http.Request, clients bool) {
 			response.Reasons = map[string]string{}
 		}
 		response.Reasons[part] = reason.Error()
+		// Any reason makes the process not ready, except draining if the request has ?draining=ok.
 		response.Ready = response.Ready && drainingIsReady && errors.Is(reason, ErrDraining)
 	}
 	if o.elsewhere != nil {

@@ -11,9 +11,9 @@ import (
 // readerSample is the number of bytes from which NewReader recognises the encoding.
 const readerSample = 64 << 10
 
-// NewReader does for a stream what Foreign, Decode and CodePage do for a whole file. It decides
-// by the first 64 KiB, and returns the name of the encoding. Text that it does not recognise is
-// passed on unchanged, as UTF-8.
+// NewReader returns a reader that converts r to UTF-8, and the name of r's encoding. It recognises the same encodings
+// as Decode and CodePage, but from the first 64 KiB only. Text that it does not recognise is passed on unchanged. A
+// file that is not text, such as a ZIP archive, is an error.
 func NewReader(r io.Reader) (text io.Reader, name string, err error) {
 	raw := bufio.NewReaderSize(r, readerSample)
 	sample, err := raw.Peek(readerSample)
@@ -26,30 +26,31 @@ func NewReader(r io.Reader) (text io.Reader, name string, err error) {
 
 	text = raw
 	name = string(UTF8)
-	kind, rest := detect(sample)
+	kind, afterMark := detect(sample)
 	switch {
 	case decoders[kind] != nil:
 		text = decoders[kind].NewDecoder().Reader(raw)
 		name = string(kind)
 	case kind == UTF8 || MostlyUTF8(sample):
-		rest = bytes.TrimPrefix(sample, []byte("\ufeff"))
+		afterMark = bytes.TrimPrefix(sample, []byte("\ufeff"))
 	default:
 		lines := sample
 		if end := bytes.LastIndexAny(sample, "\r\n"); end > 0 { // the sample may end inside a character
 			lines = sample[:end]
 		}
-		if _, e, called := codePage(lines); called != "" {
-			text = e.NewDecoder().Reader(raw)
-			name = called
+		if _, page, pageName := codePage(lines); pageName != "" {
+			text = page.NewDecoder().Reader(raw)
+			name = pageName
 		}
 	}
 
+	// The lines end in bare carriage returns, as in the spreadsheet format "CSV (Macintosh)".
 	if bytes.IndexByte(sample, '\n') < 0 && bytes.IndexByte(sample, '\r') >= 0 {
 		text = returnsAsNewlines{text}
 	}
 
-	// Skip the byte order mark.
-	_, err = raw.Discard(len(sample) - len(rest))
+	// Skip the byte order mark. The readers that wrap raw have not read anything yet, so they will not see it.
+	_, err = raw.Discard(len(sample) - len(afterMark))
 	return text, name, err
 }
 

@@ -65,6 +65,8 @@ func Decode(raw []byte) (text []byte, kind Encoding, err error) {
 	return text, kind, nil
 }
 
+// detect returns the encoding of raw, and the bytes after its byte-order mark. A UTF-8 mark counts only if valid UTF-8
+// follows it.
 func detect(raw []byte) (Encoding, []byte) {
 	for _, m := range marks {
 		if rest, ok := bytes.CutPrefix(raw, m.mark); ok && (m.encoding != UTF8 || utf8.Valid(rest)) {

@@ -22,7 +22,7 @@ const (
 	// election, and the move to another core node.
 	retryTimeout = 20 * time.Second
 	retryEvery   = 250 * time.Millisecond
-	// year2000 tells a time in milliseconds from one in seconds.
+	// The range of valid times, in Unix milliseconds. A time that is given in seconds by mistake is below year2000.
 	year2000 = 946_684_800_000
 	year9999 = 253_402_300_800_000
 	// trackProbeMessages is how many of a room's last messages are read to find out whether it has become a track.
@@ -107,8 +107,10 @@ func Open(ctx context.Context, read Read, q Query) (*Export, error) {
 	return e, nil
 }
 
-// MissingBefore returns Export.MissingBefore for the first page of a span.
+// MissingBefore takes the first page of a span. If the start of the span may have left the history, it returns the seq
+// of the oldest message that remains, and otherwise 0.
 func MissingBefore(page *wire.Messages) uint64 {
+	// First is the oldest seq in history. TimeSeq is the first message of the span, or 0 if no start time was given.
 	if page.GetFirst() > 1 && page.GetTimeSeq() <= page.GetFirst() {
 		return page.GetFirst()
 	}
@@ -133,6 +135,8 @@ func (e *Export) Write(ctx context.Context, w io.Writer) error {
 	endMS := int64(cmp.Or(e.query.ToMS, math.MaxInt64))
 	out := []byte(e.format.header)
 	page := e.page
+
+	// lastSeq is the last seq that was read. It starts just before the first message of the span.
 	lastSeq := max(page.GetFirst(), page.GetTimeSeq(), 1) - 1
 	done := false
 	e.page = nil
@@ -166,12 +170,13 @@ func (e *Export) Write(ctx context.Context, w io.Writer) error {
 	}
 }
 
-// next reads the page after a message. It waits for rate limits, and for a while for core.
-func (e *Export) next(ctx context.Context, after uint64, epoch string) (*wire.Messages, error) {
+// next reads the page that follows the seq afterSeq. It retries for as long as it is rate limited, and for up to
+// retryTimeout while core is unavailable.
+func (e *Export) next(ctx context.Context, afterSeq uint64, epoch string) (*wire.Messages, error) {
 	for giveUp := time.Now().Add(retryTimeout); ; {
-		page, err := e.read(ctx, &wire.History{Room: e.query.Room, From: after + 1, Epoch: epoch})
+		page, err := e.read(ctx, &wire.History{Room: e.query.Room, From: afterSeq + 1, Epoch: epoch})
 		if err == nil && len(page.GetMessages()) > 0 {
-			if page.GetMessages()[0].GetSeq() == after+1 {
+			if page.GetMessages()[0].GetSeq() == afterSeq+1 {
 				return page, nil
 			}
 			err = &protocol.Error{Code: protocol.Trimmed}

@@ -128,6 +128,8 @@ func appendCell(out []byte, text string) []byte {
 		text = text[len(part):]
 
 		if !first {
+			// An equals sign always counts as a formula. The other signs count only if the part also has a parenthesis
+			// or a pipe, as in +SUM(A1).
 			sign := firstVisible(strings.ReplaceAll(part, `"`, ""))
 			if strings.ContainsRune("=＝﹦", sign) || strings.ContainsRune(formulaSigns, sign) && strings.ContainsAny(part, "(（|") {
 				out = append(out, '\'')

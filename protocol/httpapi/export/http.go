@@ -20,7 +20,7 @@ const (
 	pageWriteTimeout = 30 * time.Second
 )
 
-// HeaderMissing is the header of a response that has Export.MissingBefore.
+// HeaderMissing names the response header that carries Export.MissingBefore, if that is not 0.
 const HeaderMissing = "Barrage-Missing-Before"
 
 // Summary describes the route for an OpenAPI document.
@@ -34,7 +34,8 @@ type Downloads struct {
 	total  int
 }
 
-// Open opens an export for a user. The caller must send the download, which frees its place.
+// Open opens an export for a user. The export counts towards the limits until Download.Send returns, so the caller must
+// call Send.
 func (d *Downloads) Open(ctx context.Context, user string, read Read, q Query) (*Download, error) {
 	if !d.enter(user) {
 		return nil, &protocol.Error{
@@ -87,8 +88,8 @@ func (*Download) MediaTypes() []string {
 	return []string{formats[JSONLines].mediaType, formats[CSV].mediaType, formats[XML].mediaType}
 }
 
-// Send streams the export, for as long as the reader keeps up. The status has been sent when an
-// export is truncated, so Send then aborts the response, which HTTP clients report as an error.
+// Send streams the export, for as long as the reader keeps up. If the export fails halfway, it is too late to change
+// the HTTP status. Send then aborts the response, which HTTP clients report as an error.
 func (d *Download) Send(w http.ResponseWriter, r *http.Request) {
 	defer d.leave()
 	e := d.export

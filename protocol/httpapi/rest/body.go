@@ -31,8 +31,8 @@ func (f *fields) decodeBody(r *http.Request, in any) error {
 		}
 	}
 
-	// A list that was decoded is not missing. That saves a second pass over a batch, which takes almost as long
-	// as the first.
+	// Finding missing members takes a second pass over the JSON, which for a batch is almost as slow as the first. It
+	// is skipped if all required fields are non-nil slices, because those must have been in the body.
 	mayBeMissing := func(field reflect.StructField) bool {
 		_, required := jsonName(field)
 		return required && (field.Type.Kind() != reflect.Slice || reflect.ValueOf(in).Elem().FieldByIndex(field.Index).IsNil())
@@ -67,6 +67,7 @@ func (f *fields) readBody(r *http.Request) ([]byte, error) {
 	switch coding := r.Header.Get("Content-Encoding"); {
 	case len(text) == 0:
 		return []byte("{}"), nil
+	// 1F 8B begins gzip. FF FE and FE FF are the byte order marks of UTF-16.
 	case bytes.HasPrefix(text, []byte("\x1f\x8b")), coding != "" && coding != "identity" && !utf8.Valid(text):
 		return nil, Invalid("the body is compressed; send it without compression")
 	case bytes.HasPrefix(text, []byte("\xff\xfe")), bytes.HasPrefix(text, []byte("\xfe\xff")), bytes.HasPrefix(text, []byte("{\x00")):
@@ -99,8 +100,8 @@ func unmarshal(text []byte, into any) error {
 	return nil
 }
 
-// unmarshalSlowly is for a body that unmarshal has refused. It says where the mistake is, or
-// accepts the body if it only has whole numbers such as 600000.0.
+// unmarshalSlowly decodes a body that unmarshal has refused, value by value, so that the error can say where the
+// mistake is. It succeeds if the only problem was integers written with a fraction, such as 600000.0.
 func unmarshalSlowly(text []byte, in any) error {
 	var value any
 	if err := unmarshal(text, &value); errors.Is(err, errMore) {
@@ -125,6 +126,7 @@ func unmarshalSlowly(text []byte, in any) error {
 // fit checks a JSON value against a type, and returns it with whole numbers written as such.
 // path is its place in the body, such as messages[3].text.
 func fit(value any, t reflect.Type, path string) (_ any, err error) {
+	// A Patch[T] is checked as a T.
 	t, _ = patched(t)
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
@@ -179,6 +181,7 @@ func fitMembers(members map[string]any, t reflect.Type, path string) (err error)
 // mistake says what is wrong with one value, for people who do not know the types of this program.
 func mistake(err error) string {
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		// wrong.Value is "array", "string" or "number 1.5", for example. These become "a list", "a string" and "1.5".
 		got := strings.NewReplacer("a array", "a list", "a object", "an object", "a number ", "").Replace(fmt.Sprintf("a %.40s", wrong.Value))
 		return fmt.Sprintf("must be %s, not %s", typeName(wrong.Type), got)
 	}

@@ -26,7 +26,7 @@ type parameter struct {
 	field reflect.StructField
 }
 
-// fields are the fields of an In, by where they come from.
+// fields groups the fields of a route's input struct by the part of the request that fills them.
 type fields struct {
 	parameters []parameter
 	body       []reflect.StructField
@@ -37,6 +37,7 @@ type fields struct {
 func fieldsOf(in reflect.Type) *fields {
 	f := &fields{}
 	for _, field := range reflect.VisibleFields(in) {
+		// The first of the tags path, query and header that the field has says where it comes from.
 		from := inPath
 		name := field.Tag.Get(string(from))
 		for _, other := range []place{inQuery, inHeader} {

@@ -13,7 +13,7 @@ type API struct {
 	Token                       string // what a caller's token needs
 	Failure                     any    // a value of the type that errors have
 
-	// What the tags of fields refer to: see schemas.
+	// The values that struct tags refer to by name: enum:"name" uses Enums, max:"name" Limits, and holds:"name" Types.
 	Enums  map[string][]string
 	Limits map[string]int64
 	Types  map[string]any
@@ -24,8 +24,8 @@ type API struct {
 // A Callback is a request that the server sends to a URL, after a route has been given that URL.
 type Callback struct {
 	Name, Description string
-	URL               string // the member of the route's body that has it
-	Headers, Body     any    // values of a struct with the tags header, and of the body's type
+	URL               string // name of the member of the route's request body that holds the URL
+	Headers, Body     any    // only their types matter: a struct whose fields have header tags, and the body
 }
 
 // Describe makes the OpenAPI document of the routes.
@@ -120,8 +120,8 @@ func content(schema object) object {
 	return object{"application/json": object{"schema": schema}}
 }
 
-// operationID is the name of a route for client generators, such as
-// post_regions_drain.
+// operationID names a route for client generators. Path parameters are left out, except that one at the end becomes
+// "one": GET /v1/rooms/{room} gives get_rooms_one.
 func operationID(r *Route) string {
 	id := strings.ToLower(r.Method())
 	for part := range strings.SplitSeq(strings.TrimPrefix(r.Path(), "/v1/"), "/") {

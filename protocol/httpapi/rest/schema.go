@@ -35,7 +35,9 @@ const (
 	inResponse use = false
 )
 
+// of returns the OpenAPI schema of a Go type.
 func (s *schemas) of(t reflect.Type, as use) object {
+	// A Patch[T] is described as a T that may be null.
 	if value, ok := patched(t); ok {
 		described := s.of(value, as)
 		described["nullable"] = true
@@ -131,8 +133,8 @@ func isMember(f reflect.StructField) bool {
 	return f.IsExported() && !f.Anonymous && name != "-"
 }
 
-// field describes a field with its tags. A reference gets no description, where it would have no
-// effect.
+// field returns the schema of a struct field, with its tags applied. A $ref gets no description, because OpenAPI 3.0
+// ignores the keys next to a $ref.
 func (s *schemas) field(f reflect.StructField, as use) object {
 	if f.Type == reflect.TypeFor[json.RawMessage]() {
 		return s.of(reflect.TypeOf(lookUp(s.api.Types, f, "holds")), as)

@@ -27,8 +27,10 @@ const (
 const (
 	secretPrefix = "whsec_" // of a shared secret
 	publicPrefix = "whpk_"  // of a public key
-	hmacVersion  = "v1,"
-	ed25519Mark  = "v1a,"
+
+	// Each signature in the header begins with a prefix that names its algorithm.
+	hmacPrefix    = "v1,"
+	ed25519Prefix = "v1a,"
 	// ed25519Named signatures also contain the webhook's name. They are newer than
 	// version 1.0, and the only Ed25519 signatures that the official libraries verify.
 	ed25519Named = "v2a,"
@@ -45,13 +47,13 @@ type SigningKey struct {
 }
 
 // SecretText returns the shared secret in the form for a receiver's configuration.
-func (p SigningKey) SecretText() string {
-	return secretPrefix + base64.StdEncoding.EncodeToString(p.Secret)
+func (key SigningKey) SecretText() string {
+	return secretPrefix + base64.StdEncoding.EncodeToString(key.Secret)
 }
 
 // PublicText returns the public key in the form for a receiver's configuration.
-func (p SigningKey) PublicText() string {
-	return publicPrefix + base64.StdEncoding.EncodeToString(p.Private.Public().(ed25519.PublicKey))
+func (key SigningKey) PublicText() string {
+	return publicPrefix + base64.StdEncoding.EncodeToString(key.Private.Public().(ed25519.PublicKey))
 }
 
 // Sign sets the headers of a request. id must not contain a full stop, because full stops
@@ -59,17 +61,17 @@ func (p SigningKey) PublicText() string {
 // has only a secret.
 func Sign(header http.Header, id string, at time.Time, body []byte, keys ...SigningKey) {
 	seconds := strconv.FormatInt(at.Unix(), 10)
-	text := signed(id, seconds, body)
+	text := signedText(id, seconds, body)
 
 	var signatures []string
-	for _, p := range keys {
-		if p.Private != nil {
-			named := sha256.Sum256(append([]byte(p.Webhook+"."), text...))
+	for _, key := range keys {
+		if key.Private != nil {
+			named := sha256.Sum256(append([]byte(key.Webhook+"."), text...))
 			signatures = append(signatures,
-				ed25519Mark+base64.StdEncoding.EncodeToString(ed25519.Sign(p.Private, text)),
-				ed25519Named+base64.StdEncoding.EncodeToString(ed25519.Sign(p.Private, named[:])))
+				ed25519Prefix+base64.StdEncoding.EncodeToString(ed25519.Sign(key.Private, text)),
+				ed25519Named+base64.StdEncoding.EncodeToString(ed25519.Sign(key.Private, named[:])))
 		}
-		signatures = append(signatures, hmacVersion+base64.StdEncoding.EncodeToString(sum(p.Secret, text)))
+		signatures = append(signatures, hmacPrefix+base64.StdEncoding.EncodeToString(hmacSum(key.Secret, text)))
 	}
 
 	header.Set(HeaderID, id)
@@ -77,11 +79,11 @@ func Sign(header http.Header, id string, at time.Time, body []byte, keys ...Sign
 	header.Set(HeaderSignature, strings.Join(signatures, " "))
 }
 
-func signed(id, seconds string, body []byte) []byte {
+func signedText(id, seconds string, body []byte) []byte {
 	return append([]byte(id+"."+seconds+"."), body...)
 }
 
-func sum(secret, text []byte) []byte {
+func hmacSum(secret, text []byte) []byte {
 	h := hmac.New(sha256.New, secret)
 	h.Write(text)
 	return h.Sum(nil)
@@ -142,19 +144,19 @@ func (k Key) Verify(header http.Header, body []byte, now time.Time) error {
 		return fmt.Errorf("webhook-timestamp differs from the time here by %s; check the clocks", skew)
 	}
 
-	text := signed(id, seconds, body)
+	text := signedText(id, seconds, body)
 	for s := range strings.SplitSeq(signatures, " ") {
-		if k.fits(s, text) {
+		if k.verifies(s, text) {
 			return nil
 		}
 	}
 	return errors.New("no signature is of this key; check that it is the webhook's key, and that the body is unchanged")
 }
 
-func (k Key) fits(signature string, text []byte) bool {
-	prefix := hmacVersion
+func (k Key) verifies(signature string, text []byte) bool {
+	prefix := hmacPrefix
 	if k.public != nil {
-		prefix = ed25519Mark
+		prefix = ed25519Prefix
 	}
 	encoded, ok := strings.CutPrefix(signature, prefix)
 	if !ok {
@@ -168,5 +170,5 @@ func (k Key) fits(signature string, text []byte) bool {
 	if k.public != nil {
 		return ed25519.Verify(k.public, text, raw)
 	}
-	return subtle.ConstantTimeCompare(sum(k.secret, text), raw) == 1
+	return subtle.ConstantTimeCompare(hmacSum(k.secret, text), raw) == 1
 }

@@ -22,7 +22,7 @@ interface Call {
   maybeSent: boolean;
   /** The earliest time for the next attempt, after the server has asked the client to slow down. */
   retryAt: number;
-  /** How often the server has asked for that. */
+  /** How often the server has asked the client to slow down without naming a delay. Each time doubles the backoff. */
   refusals: number;
   lastError?: string;
   settle(result: { reply: Frame } | { error: BarrageError }): void;
@@ -87,7 +87,10 @@ export class Calls {
     for (const call of this.pending) this.giveUp(call, error);
   }
 
-  /** One user's actions are never carried out in the name of another. */
+  /**
+   * Fails the pending calls of any other user, so that they are not carried out in this user's name. Page reads
+   * continue.
+   */
   setUser(user: string): void {
     for (const call of this.pending) {
       call.user ??= user;

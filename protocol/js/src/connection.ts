@@ -106,6 +106,7 @@ export class Connection implements Link {
     this.endedBy = undefined;
     this.actingUser = undefined;
     this.stop({ phase: "connecting" });
+    // This tells the token function not to return its cached token.
     this.tokens.refused = true;
     this.dialer.restart();
 
@@ -128,6 +129,7 @@ export class Connection implements Link {
     if (error.code !== "closed") warn(error);
   }
 
+  /** The body of `tick`. `due(time)` reports whether a time has passed, and otherwise schedules a tick for it. */
   private work(due: Due): void {
     if (this.endedBy) return;
 
@@ -205,6 +207,8 @@ export class Connection implements Link {
       this.rooms.get(roomPush.room ?? "")?.receive(frame);
     }
 
+    // A busy client needs a deadline for its stall check. A frame on a stalled session lets the dialer end its
+    // attempts.
     const becameBusy = frame.batch && this.stalls.batch();
     if (becameBusy || session === this.dialer.stalled) this.tick();
   }
@@ -234,7 +238,10 @@ export class Connection implements Link {
     this.tick();
   }
 
-  /** Without an error, the client itself has ended the session. */
+  /**
+   * Handles the end of the old session, the current one, or a connection attempt. `error` is absent if the client
+   * itself has ended it.
+   */
   private ended(session: Session, error?: BarrageError, hint?: Frame["reconnect"]): void {
     if (session === this.oldSession) {
       this.oldSession = undefined;

@@ -13,14 +13,18 @@ export interface Delayable<T> {
 
 /** What a room asks of `follow`. */
 export interface Delayer<T> {
+  /** Takes what the room has just received, in order to show it when the video reaches it. */
   take(deliveries: readonly Delivery<T>[]): void;
   /** Takes the messages of an older page that are not due yet, and returns the others. */
   holdBack(older: readonly Message<T>[]): readonly Message<T>[];
   /** Whether the message is from a moment that the video has not reached. */
   isEarly(message: Message<T>): boolean;
-  /** If any of these messages, which the list has passed over, is not due yet: delivers them anew, and returns the first seq. */
+  /**
+   * Checks messages that the list has skipped, for example in a gap. If one is ahead of the video, returns its seq: the
+   * delayer will deliver the messages from there on when they are due. Otherwise returns undefined.
+   */
   takeBack(passed: readonly Message<T>[]): number | undefined;
-  /** The list has started anew after this seq, and what is waiting is void. */
+  /** The list now starts after this seq. The delayer must discard the messages that it holds. */
   restart(seq: number): void;
   /** The user may see more than before, so what is waiting must be read again. */
   reload(): void;

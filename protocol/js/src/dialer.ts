@@ -63,6 +63,7 @@ export class Dialer {
     this.followStall(current);
     if (!this.newest) this.startIfDue(due, current);
 
+    // An attempt to return to the home region is not raced, because the current session still works.
     const needsSession = !current || current.leaving || current.pingedAt || this.stalled;
     if (needsSession) this.raceIfDue(due);
 
@@ -87,7 +88,7 @@ export class Dialer {
     if (now() - session.startedAt > stableAfter) this.failures = 0;
   }
 
-  /** Another session has ended. Returns whether it was an attempt whose end counts as a failure. */
+  /** Handles the end of a session that was not in use. Returns whether it was an attempt whose end counts as a failure. */
   attemptEnded(session: Session, error?: BarrageError): boolean {
     this.slower = this.slower.filter((attempt) => attempt !== session);
     if (session !== this.newest) return false;
@@ -169,7 +170,10 @@ export class Dialer {
     if ((!current || current.leaving || silent || this.stalled) && due(this.dialAt)) this.dial();
   }
 
-  /** Without this, each endpoint of a hung edge or a failed region would cost a full connect timeout. */
+  /**
+   * Starts an attempt on the next endpoint if the newest attempt is slow. Otherwise each endpoint of a hung edge or a
+   * failed region would cost a full connect timeout.
+   */
   private raceIfDue(due: Due): void {
     const attempt = this.newest;
     const mayStartMore = this.overtaken + 1 < Math.min(maxAttempts, this.urls.length);

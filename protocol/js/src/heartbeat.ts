@@ -31,6 +31,7 @@ export class Heartbeat {
   /** Acknowledges a heartbeat and applies policy updates. */
   listen(session: Session, { heartbeat, heartbeatPolicy }: Frame): void {
     if (heartbeat) {
+      // Only adaptive heartbeats have a seq. Their ack says how much longer than the interval the connection was idle.
       const late = heartbeat.seq ? Math.max(0, session.quiet - (this.policy.interval ?? 0)) : undefined;
       session.send({ heartbeat_ack: { seq: heartbeat.seq, late_ms: late } });
     }
@@ -56,7 +57,8 @@ export class Heartbeat {
     // The session had an unanswered ping. An end before the timeout is reported as a reset.
     if (pingedAt) return { ...common, how: endedAt && quiet < timeout ? "reset" : "silent", interval_ms: interval };
 
-    // Any other end matters only after a change of network, or after a long idle time.
+    // Any other end matters only after a change of network, or after a long idle time. `cut` is the idle time from
+    // which the edge assumes that the network has cut the connection.
     const matters = common.moved || quiet >= (cut || interval / 2);
     if (endedAt && matters) return { ...common, how: "closed", interval_ms: Math.min(quiet, interval) };
     return undefined;

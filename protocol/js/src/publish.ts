@@ -211,7 +211,7 @@ export class Outbox {
     });
   }
 
-  /** No error means that the connection was lost. */
+  /** Prepares the retry of a publish after a temporary error, or after a lost connection if `error` is absent. */
   private delay(publish: Publish, sequence: Sequence, order: number, error?: BarrageError): void {
     publish.maybeSent ||= !error || inconclusiveCodes.includes(error.code);
 
@@ -222,7 +222,8 @@ export class Outbox {
       return publish.fail(error, "refused");
     }
 
-    // The edge has the room's new settings by now. If it refuses again, back off as usual.
+    // After `settings_changed`, retry at once, because the edge has the new settings by now. If it refuses again, back
+    // off.
     const atOnce = error?.code === "settings_changed" && sequence.refusals === 0;
     pauseSequence(sequence, order, atOnce ? 0 : error?.retryAfter);
 

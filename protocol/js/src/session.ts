@@ -35,7 +35,7 @@ export class Session {
   endpoint = "";
   /** The edge's reply to `connect`, once it has arrived. */
   hello?: Frame["connected"];
-  /** What `connect` has told the edge. */
+  /** Whether the `connect` command told the edge that the app was in the background. */
   openedInBackground = false;
   /** When the handshake completed or, until then, when the socket was opened. */
   startedAt = now();
@@ -122,6 +122,7 @@ export class Session {
   /** Pings a silent edge, and ends the session if the ping times out. */
   checkSilence(due: Due, policy: Read<wire.HeartbeatPolicy>): void {
     const { interval, timeout = defaultPingTimeout } = policy;
+    // The idle time after which the edge's heartbeat is overdue.
     const watchdog = policy.watchdog ?? (interval ? interval + timeout : Infinity);
 
     if (!this.pingedAt) {

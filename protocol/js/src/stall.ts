@@ -33,7 +33,7 @@ export class StallDetector {
   private timedOutAt = 0;
   private deadline = never;
 
-  /** Records a batch of messages. Returns whether the next ping may be due earlier than before. */
+  /** Records a batch of messages. Returns true if the next ping may now be due earlier, so that `check` must run again. */
   batch(): boolean {
     const [older, newer] = this.batches;
     if (now() - newer < busyStep) return false;
@@ -41,7 +41,7 @@ export class StallDetector {
     this.batches = [newer, now()];
     if (now() - newer >= minSilence) this.flowSince = now();
 
-    // A steady flow earns a token.
+    // A steady flow earns a token if the bucket is empty. Moving `refilledAt` back makes `allowedAt()` the present.
     const earnedToken = now() - this.flowSince >= steadyFlow && this.allowedAt() > now();
     if (earnedToken) this.refilledAt -= this.allowedAt() - now();
 

@@ -22,7 +22,7 @@ export class Tokens {
   latest = "";
   /** When to renew the token. */
   renewAt = never;
-  /** The server rejected the last token. */
+  /** The token function must not return its last token again, for example because the server has rejected it. */
   refused = false;
   /** The pending call to the token function. */
   pending?: Promise<string>;

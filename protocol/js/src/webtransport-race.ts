@@ -6,7 +6,10 @@ import { closeCodes, readyStates, type WebTransportSocket } from "./webtransport
 
 /** How long WebTransport is tried alone, in milliseconds. This is the delay for users whose network drops UDP. */
 const headStart = 200;
-/** A session that fails sooner than this, in milliseconds, counts against WebTransport: some firewalls pass only a handshake. */
+/**
+ * A session that fails within this many milliseconds counts as a failure of WebTransport, because some firewalls let
+ * only the handshake through.
+ */
 const provenAfter = 60_000;
 /** A session is silent if the client closes it after waiting this long for any reply, in milliseconds. */
 const silentAfter = 1000;
@@ -39,6 +42,7 @@ export class RacingSocket implements SocketLike {
   private winner: SocketLike | undefined;
   /** Runs while WebSocket waits for its turn. */
   private timer: ReturnType<typeof setTimeout> | undefined;
+  /** The reason that is reported if WebSocket wins. An actual error of WebTransport replaces this default. */
   private sessionError = "WebSocket connected first; UDP may be blocked";
   private openedAt = 0;
   private accepted = false;
@@ -111,6 +115,7 @@ export class RacingSocket implements SocketLike {
     this.sockets.delete(socket);
     if (socket === this.session) this.sessionError = reason;
 
+    // If WebTransport fails during its head start, WebSocket need not wait any longer.
     if (this.timer !== undefined) this.startWebSocket();
     else if (!this.sockets.size) this.giveUp(reason);
   }

@@ -54,16 +54,16 @@ type Command struct {
 type Action struct {
 	options func() any // returns a pointer to the defaults
 	run     func(context.Context, *Call, any) error
-	server  bool
-	lenient bool
-	refusal string
+	server  bool   // made by Serve
+	lenient bool   // see Lenient
+	refusal string // the usage error of an action that was made by Refuse
 }
 
-// Do makes an action whose flags are the fields of O. defaults may be nil. Before run is
-// called, O's method Validate is, if there is one.
+// Do makes an action whose flags are the fields of O. defaults may be nil. If O has a Validate method, it is called
+// before run.
 //
-// The action also gets the flag -o, for Call.JSON. If O has a key output of its own, for
-// further formats, then Call.JSON follows that.
+// The action also gets the flag -o, which sets Call.JSON. To offer more formats, O may define the flag "output" itself.
+// Call.JSON is then set if that flag is "json".
 func Do[O any](defaults func() O, run func(context.Context, *Call, *O) error) Action {
 	return Action{
 		options: func() any {

@@ -61,7 +61,8 @@ func SplitServers(list string) (servers []string, err error) {
 	return servers, nil
 }
 
-// values returns the fields by the keys that the tag context names.
+// values returns pointers to the fields. Its keys are those that flags use in their struct tags, as in
+// context:"server".
 func (s *savedContext) values() map[string]*string {
 	return map[string]*string{"server": &s.Server, "tls": &s.TLS, "api": &s.API, "token-file": &s.TokenFile}
 }
@@ -147,9 +148,9 @@ func clusterInEnvironment() bool {
 	return slices.ContainsFunc(config.ClusterVariables, func(v string) bool { return os.Getenv(v) != "" })
 }
 
-// chooseContext returns the context that a command uses, or no name. Contexts and variables are never
-// mixed, because they may name different clusters: a context that was requested by name replaces the
-// variables, and any of them replaces the current context.
+// chooseContext returns the saved context that a command uses; name is "" if it uses none. Contexts and environment
+// variables are never mixed, because they may name different clusters. A context named by --context or BARRAGE_CONTEXT
+// comes first, then variables such as BARRAGE_CORE_SERVER, and then the current context.
 func chooseContext(flags []config.Flag, given config.Given) (name string, saved savedContext, err error) {
 	requested := given[contextFlag.Name]
 	needsContext := func(f config.Flag) bool { return f.Tag.Get("context") != "" && given[f.Name] == nil }

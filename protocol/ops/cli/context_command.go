@@ -41,8 +41,9 @@ Linux), or in the file BARRAGE_CONTEXTS_FILE. They hold the paths of credentials
 	}
 }
 
-// changeContexts saves a change to the context in the first argument, and prints the result.
-func changeContexts(c *Call, done string, change func(s *contexts, name string) error) error {
+// changeContexts applies change to the context that the command's first argument names, and saves the file unless
+// change fails. It then prints successFormat, with the context's name for its %s.
+func changeContexts(c *Call, successFormat string, change func(s *contexts, name string) error) error {
 	lock, err := lockContexts()
 	if err != nil {
 		return err
@@ -61,10 +62,10 @@ func changeContexts(c *Call, done string, change func(s *contexts, name string) 
 	}
 
 	if saved.Current == "" {
-		return c.Printf(saved, done+"; there is no current context", c.Args[0])
+		return c.Printf(saved, successFormat+"; there is no current context", c.Args[0])
 	}
 	warnOfVariables(c)
-	return c.Printf(saved, done+"; the current context is %s", c.Args[0], saved.Current)
+	return c.Printf(saved, successFormat+"; the current context is %s", c.Args[0], saved.Current)
 }
 
 func warnOfVariables(c *Call) {

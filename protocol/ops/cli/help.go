@@ -68,6 +68,7 @@ func (p Path) Help() string {
 		}
 		name := spelling(f)
 		if f.Short == "" {
+			// Leave the width of "-o, " blank, so that the long names line up.
 			name = "    " + name
 		}
 		flags = appendRow(flags, heading, name, description(f))
@@ -80,6 +81,8 @@ func (p Path) Help() string {
 	if len(c.Commands) > 0 {
 		fmt.Fprintf(&b, "\nRun \"%s COMMAND --help\" for more about a command.\n", p)
 	}
+
+	// Blank lines between examples were indented too. Remove those trailing spaces.
 	return strings.ReplaceAll(b.String(), "\n  \n", "\n\n")
 }
 

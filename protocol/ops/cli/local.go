@@ -90,6 +90,7 @@ func addLocalContext(flags []config.Flag, given config.Given) error {
 
 	local := savedContext{TLS: filepath.Join(DataDir(), OperatorDir)}
 	path := filepath.Join(local.TLS, localContextFile)
+	// Other credentials in ./operator take precedence over those of the server on this machine.
 	if !exists(path) || isOtherFile(OperatorDir, local.TLS) {
 		return nil
 	}

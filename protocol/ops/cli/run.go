@@ -101,26 +101,27 @@ func (c *Command) find(args []string) (p Path, rest []string, err error) {
 	p = Path{c}
 	help := false
 	for len(args) > 0 && len(p.Command().Commands) > 0 {
-		at := 0
+		wordIndex := 0
 		hasAction := p.Command().Action.run != nil
 		if strings.HasPrefix(args[0], "-") {
-			at = p.subcommandAmong(args)
-			if at < 0 {
+			wordIndex = p.subcommandAmong(args)
+			if wordIndex < 0 {
 				break
 			}
 		}
 
-		switch word := args[at]; {
+		switch word := args[wordIndex]; {
 		case p.child(word) != nil:
 			p = p.child(word)
 		case word == "help":
 			help = true
 		case hasAction && p.Command().Args != "" && !help:
+			// The word is not a subcommand, but an argument of this command.
 			return p, args, nil
 		default:
 			return p, nil, p.unknown(word)
 		}
-		args = slices.Delete(slices.Clone(args), at, at+1)
+		args = slices.Delete(slices.Clone(args), wordIndex, wordIndex+1)
 	}
 
 	switch {
@@ -231,11 +232,11 @@ func (p Path) parse(call *Call, args []string) (given config.Given, err error) {
 		return nil, syntaxError{err}
 	}
 
-	own := config.Flags(p.Command().Action.options())
-	if err := p.chooseFormat(call, own, given); err != nil {
+	actionFlags := config.Flags(p.Command().Action.options())
+	if err := p.chooseFormat(call, actionFlags, given); err != nil {
 		return nil, syntaxError{err}
 	}
-	if err := p.checkFormerFlags(call, own, given); err != nil {
+	if err := p.checkFormerFlags(call, actionFlags, given); err != nil {
 		return nil, syntaxError{err}
 	}
 
@@ -273,10 +274,11 @@ func (p Path) checkArguments(args []string) error {
 	return nil
 }
 
-// chooseFormat reads -o and --json, unless they are among the command's own flags.
-func (p Path) chooseFormat(call *Call, own []config.Flag, given config.Given) error {
+// chooseFormat sets call.JSON from -o and its older spelling --json. actionFlags are the flags that the action defines
+// itself. A --json among them is left to the action, and an --output among them may have any value.
+func (p Path) chooseFormat(call *Call, actionFlags []config.Flag, given config.Given) error {
 	formats := given[outputFlag.Name]
-	if !has(own, jsonFlag.Name) {
+	if !has(actionFlags, jsonFlag.Name) {
 		for _, on := range given[jsonFlag.Name] {
 			switch strings.ToLower(on) {
 			case "true":
@@ -297,7 +299,7 @@ func (p Path) chooseFormat(call *Call, own []config.Flag, given config.Given) er
 
 	call.JSON = formats[0] == "json"
 	switch {
-	case has(own, outputFlag.Name):
+	case has(actionFlags, outputFlag.Name):
 		given[outputFlag.Name] = formats
 	case !call.JSON && formats[0] != "table" && formats[0] != "text":
 		return fmt.Errorf("--output %.80q: use table or json", formats[0])

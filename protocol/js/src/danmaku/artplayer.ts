@@ -1,5 +1,6 @@
-// The adapter for ArtPlayer's plugin artplayer-plugin-danmuku. The plugin keeps each comment that it is given, shows it again
-// after a seek, and cannot remove one. So it gets each comment once, and asks before it shows one.
+// The adapter for ArtPlayer's plugin artplayer-plugin-danmuku. The plugin keeps each comment that it is given, shows it
+// again after a seek, and cannot remove one. So the adapter passes each comment only once, and uses the plugin's
+// `beforeVisible` hook to hide those that were removed.
 import { type BarrageError, warn } from "../errors.js";
 import { maxSceneDelay } from "../times.js";
 import type { Off } from "../types.js";
@@ -59,7 +60,7 @@ export function attachArtPlayer(track: Track, art: ArtPlayerLike): Off {
 
   /** The ids of the comments that the plugin has and may show, by seq. */
   const ids = new Map<number, string>();
-  /** The scales of their fonts, by id. */
+  /** The font scale of each comment, by id. A comment without an entry has been removed, and must not be shown. */
   const fontScales = new Map<string, number>();
   // Each attachment has its own prefix, because the `beforeVisible` hook of an earlier attachment stays installed.
   lastId++;
@@ -148,7 +149,7 @@ function fontSizeOf({ option: { fontSize } }: Plugin, art: ArtPlayerLike): numbe
 const heatMapPoints = 100;
 const heatMapHeight = 96;
 
-/** By itself, the plugin would count only the comments that it has shown. */
+/** Draws the heat map from the server's counts. By itself, the plugin would count only the comments that it has shown. */
 function feedHeatMap(track: Track, art: ArtPlayerLike): Off {
   let loaded: Promise<Counts> | undefined;
   const draw = async () => {

@@ -13,7 +13,10 @@ const maxOwnWait = 0.5;
 const stayTime = 6;
 const fadeTime = 0.6;
 
+/** A canvas of fewer CSS pixels than this uses the narrow layout. */
 const narrowWidth = 560;
+// `flightTime` is the seconds that a message takes to cross the canvas. `area` is the share of the height used for
+// lanes.
 const narrow = { fontSize: 19, flightTime: 6.5, area: 0.85 };
 const wide = { fontSize: 27, flightTime: 10, area: 0.66 };
 
@@ -107,6 +110,7 @@ class Layer implements FlyingLayer {
   close(): void {
     cancelAnimationFrame(this.frame);
     this.clear();
+    // With nothing left to draw, this last step erases the canvas and requests no further frame.
     this.step();
   }
 
@@ -151,6 +155,7 @@ class Layer implements FlyingLayer {
     if (canvas.clientHeight !== this.height) canvas.style.height = `${this.height}px`;
   }
 
+  /** Moves waiting messages into free lanes. A lane is one row of the canvas. */
   private launch(now: number): void {
     // No message overtakes an earlier one of its mode.
     const fullModes = new Set<FlyingMessage["mode"]>();

@@ -37,7 +37,10 @@ function shorten(text: string, limit: number): string {
   return letters.length <= limit ? start : `${letters.slice(0, limit - 1).join("")}…`;
 }
 
-/** A small name, then the text with a dark outline that is readable on any background. `base` is the default font size. */
+/**
+ * Draws a small name, then the text with a dark outline that is readable on any background. `base` is the default font
+ * size in CSS pixels, and `ratio` is the number of canvas pixels per CSS pixel.
+ */
 export function paint(message: FlyingMessage, base: number, ratio: number): HTMLCanvasElement {
   const { name = "", text, color = "#ffffff", own } = message;
   const size = base * scaleOf(message.size);

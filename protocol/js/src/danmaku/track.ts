@@ -101,6 +101,7 @@ class OpenTrack implements Track {
     this.room?.on("state", ({ phase }) => {
       if (phase === "joined" && wasLost) this.stopStream(0);
       if (phase === "joined" || phase === "lost") wasLost = phase === "lost";
+      // The user's own comments can be loaded only while the room is joined, so earlier segments may still lack them.
       for (const index of this.segments.comments.keys()) if (!this.segments.own.has(index)) this.loadOwn(index);
     });
   }
@@ -178,12 +179,14 @@ class OpenTrack implements Track {
     return segment.loading;
   }
 
+  /** Merges the HTTP answer for the segment `index` into the known comments, and starts the stream if necessary. */
   private takeAnswer(route: Route, index: number, { epoch, head, total, comments, removed = [] }: Answer): void {
     if (this.pastEpochs.has(epoch)) throw temporary("unavailable", `A cache still has the deleted track ${this.name}`);
     this.enterEpoch(epoch);
 
     const listed = new Set(comments.map(({ seq }) => seq));
-    // An answer covers the seqs up to its head. Once the server has dropped a deleted track, answers have no epoch or head.
+    // An answer covers the seqs up to its head. Once the server has dropped a deleted track, answers have no epoch or
+    // head. Without a room, no notice of the deletion arrives, so such an answer is taken to cover all seqs.
     const upTo = epoch || this.room ? head : Infinity;
     // The shared route covers the user's comments only if those are not loaded separately.
     const isOfRoute = (own: boolean) => (route === "own" ? own : !(own && this.loadsOwn));
@@ -201,7 +204,8 @@ class OpenTrack implements Track {
       this.comments.add(commentOf(seq, text, { ...style, at }, author, author === ownAuthor));
     }
 
-    // A cached answer may be older than the start of the stream.
+    // Start the stream at the answer's head. If a cached answer is older than the stream's start, restart it from
+    // there.
     if (this.room && head < (this.stream?.since ?? Infinity)) this.readStream(this.room, head);
   }
 
@@ -210,6 +214,7 @@ class OpenTrack implements Track {
     const controller = new AbortController();
     this.stream = { since, controller };
 
+    // Arrivals are counted in windows of `cacheTime`, to enforce `maxStreamed`.
     let count = 0;
     let countUntil = -Infinity;
     try {

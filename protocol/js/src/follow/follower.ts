@@ -29,7 +29,10 @@ export class Follower<T> implements Delayer<T> {
   private queuedUpTo: number;
   /** The newest seq in the room. */
   private head: number;
-  /** The player's time at the last poll. */
+  /**
+   * The player's time at the last poll, in Unix milliseconds. It is `notStarted` (-Infinity, so nothing is due) until
+   * the player reports a date, and `noDate` (Infinity, so everything is due) if it reports none for a while.
+   */
   private playerTime = notStarted;
   /** The viewer has chosen a time in the past. Otherwise a player that falls behind holds chat back for a minute at most. */
   private playsRecording = false;
@@ -62,6 +65,7 @@ export class Follower<T> implements Delayer<T> {
     this.poll();
   }
 
+  /** Queues the messages of an older page that are ahead of the video, and returns the others. */
   holdBack(older: readonly Message<T>[]): readonly Message<T>[] {
     const due = this.dueUntil();
     const firstEarly = older.findIndex((message) => this.isEarly(message, due));
@@ -72,11 +76,15 @@ export class Follower<T> implements Delayer<T> {
     return older.slice(0, firstEarly);
   }
 
-  /** A timestamp far in the future comes from a server with a wrong clock, and is not waited for. */
+  /**
+   * Whether the message is ahead of the video. A timestamp far in the future comes from a server with a wrong clock,
+   * and is not waited for.
+   */
   isEarly({ time }: Message<T>, due = this.dueUntil()): boolean {
     return time > due && time < this.screen.now() + maxLiveDelay;
   }
 
+  /** If a message that the list has skipped is ahead of the video, plans to reload the queue, and returns its seq. */
   takeBack(passed: readonly Message<T>[]): number | undefined {
     const due = this.dueUntil();
     const early = passed.find((message) => this.isEarly(message, due));
@@ -121,6 +129,7 @@ export class Follower<T> implements Delayer<T> {
     const { message, gap } = delivery;
     const seq = lastSeqOf(delivery);
     const isNewEpoch = gap?.reason === "epoch";
+    // A delivery is queued only if it continues the queue without a hole. Otherwise it is read from history later.
     const isNext = this.queuedUpTo >= this.head && seq > this.queuedUpTo && this.queue.length < maxWaiting;
     this.head = isNewEpoch ? seq : Math.max(this.head, seq);
     if (isNext || isNewEpoch) this.queuedUpTo = seq;
@@ -191,7 +200,7 @@ export class Follower<T> implements Delayer<T> {
     if (jumpedBack || leftLive || (this.playsRecording && (jumpedForward || isFirstDate))) this.wantSeek();
   }
 
-  /** Only the messages that are still to come will be live. */
+  /** Sets `live` on the queued messages that are ahead of the player, and clears it on all others. */
   private markLive(): void {
     this.queue = this.queue.map((waiting) => ({ ...waiting, live: !!waiting.message && waiting.message.time > this.playerTime }));
   }
@@ -291,6 +300,7 @@ export class Follower<T> implements Delayer<T> {
     const last = this.queue[maxWaiting - 1];
     if (!last || this.queue.length === maxWaiting) return;
 
+    // A page that is being loaded would continue from the old end of the queue, and leave a hole.
     if (!this.seekWanted) this.cancelLoading();
     this.queue.length = maxWaiting;
     this.queuedUpTo = lastSeqOf(last);

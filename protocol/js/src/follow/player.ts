@@ -8,15 +8,16 @@ const earliestDate = 1e11;
 /** How many milliseconds chat waits for a player that has no date. Players have none while they start, and sometimes in a seek. */
 const dateTimeout = 5000;
 
-/** The moment while the first date is awaited: nothing is due. */
+/** What `read` returns while it waits for the player's first date. No message is due at this time. */
 export const notStarted = -Infinity;
-/** The moment of a player without a date: everything is due. */
+/** What `read` returns once the player has had no date for `dateTimeout`. Every message is due at this time. */
 export const noDate = Infinity;
 
 export type Clock = () => Date | number | null | undefined;
 
 export class Player {
   private moment = notStarted;
+  /** When the clock last returned a date or, until then, when this object was created. */
   private datedAt = now();
 
   constructor(

@@ -164,6 +164,7 @@ function newHandle<T>(room: SharedRoom<T>): Room<T> {
 
       room.handles--;
       if (room.handles > 0) return;
+      // The room stays open for `linger` ms, in case the page takes a new handle. That handle must not find it paused.
       handle.resume();
       setTimeout(() => closeIfUnused(room), linger);
     },
@@ -207,6 +208,7 @@ function streamOf<T>(room: SharedRoom<T>, { since, signal }: StreamOptions, hasL
   );
 }
 
+/** Attaches the delayer of `follow` to the room, and returns the operations with which it controls the room's list. */
 function screenOf<T>(room: SharedRoom<T>, delayer: Delayer<T>): Screen<T> {
   const { view, connection } = room;
   view.delayer?.stop();

@@ -38,6 +38,7 @@ interface Pause {
 }
 
 export class Lines<T> {
+  /** The number of the current epoch. Epochs are strings without an order, so lines sort by this counter instead. */
   era = 0;
   /** The lowest seq of this era that the list covers, with a line or without one. Older history ends just before it. */
   cursor = 1;
@@ -104,6 +105,7 @@ export class Lines<T> {
     const { pause } = this;
     // A pause does not hide what this client has published, which has a key.
     const hidden = !!pause && !entry.key && compare(place, pause.after) > 0;
+    // The line falls into the range that this pause has already dropped.
     if (hidden && pause.droppedUpTo && compare(place, pause.droppedUpTo) <= 0) return;
 
     this.lines.splice(this.indexAfter(place), 0, { place, entry, hidden });
@@ -169,6 +171,7 @@ export class Lines<T> {
   }
 
   private trim(): void {
+    // During a pause the user is reading old lines, so only a hard limit applies.
     if (this.pause) return this.dropOldest(this.linesBeyond(maxEntries + maxNewer + this.keep));
     if (this.lines.length <= this.limit) return;
 
@@ -187,6 +190,7 @@ export class Lines<T> {
     }
   }
 
+  /** Drops the oldest hidden line if a pause has hidden more than `keep` lines. */
   private trimHidden(pause: Pause): void {
     const start = this.indexAfter(pause.after);
     const hidden = this.lines.slice(start).filter((line) => line.hidden);

@@ -16,7 +16,10 @@ export interface ListOptions<T> {
   changed(): void;
   /** Called when a line loses its content. */
   erased?(seq: number): void;
-  /** Called when a line was built from the ack of a duplicate. The message, which says more, may not arrive again. */
+  /**
+   * Called when a line was built from the ack of a duplicate publish. An ack lacks fields such as the profile, and the
+   * full message may not be delivered again.
+   */
   incomplete?(): void;
 }
 
@@ -130,6 +133,7 @@ export class MessageList<T> {
     if (line) this.lines.update(line, { ...line.entry, retryAt });
   }
 
+  /** Turns the pending line with this key into a sent message, at the seq that its ack names. */
   accepted(key: string, { epoch, seq, time, text, duplicate }: Ack): void {
     const sent = this.takeUnsent(key);
 
@@ -202,6 +206,7 @@ export class MessageList<T> {
     if (message.gone === "withheld") {
       if (line) this.lines.remove((other) => other === line);
     } else if (line?.entry.time === message.time) {
+      // The times are compared because a room that has lost its newest messages reuses their seqs.
       this.correct(line, message);
     } else if (message.sender !== this.options.user().user) {
       this.put(message);
@@ -256,6 +261,7 @@ export class MessageList<T> {
     if (gap.reason === "epoch") this.lines.cursor = (gap.last ?? 0) + 1;
     if (gap.reason === "merged") return; // very busy rooms merge messages constantly
 
+    // The gap's line follows the message before it. A gap without a known end goes to the start of the epoch.
     const seq = gap.last ? gap.first : 0;
     const place = { ...this.lines.placeOf(Math.max(0, seq - 1)), rank: this.nextRank() };
     this.lines.add(place, { ...this.blank(), seq, id: `${gap.epoch} ${seq}-`, status: "gap", own: false, gap });

@@ -51,6 +51,7 @@ export class Pager<T> {
     const readable = lines.all.filter((line) => lines.isMessage(line) && hasContent(line.entry));
     // The user's own messages may be ahead of the video, and are no substitute for those of its moment.
     const missing = wanted - readable.filter(({ entry }) => !this.view.delayer?.isEarly(entry)).length;
+    // The list is left alone while it has at least half of the wanted messages.
     if (missing <= wanted / 2 || lines.paused || this.received() === undefined) return;
 
     try {
@@ -149,6 +150,7 @@ export class Pager<T> {
     }
   }
 
+  /** Reads the list's range of history again, to apply the retractions and add the messages that the list has missed. */
   private async readAgain(): Promise<void> {
     const { view } = this;
     const { lines } = view.list;
@@ -180,6 +182,7 @@ export class Pager<T> {
     if (limit <= 0) return undefined;
 
     const { epoch } = this.view.list;
+    // If `from` has left the history, there is no page. `from: 0` then asks for the oldest messages that are kept.
     const page = await this.history.pageIfKept({ from, limit, epoch }, deadlineOf());
     return page ?? this.history.pageIfKept({ from: 0, limit, epoch }, deadlineOf());
   }

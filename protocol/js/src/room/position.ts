@@ -39,7 +39,10 @@ export class Receiver<T> {
     return epoch !== this.joinedAt.epoch || seq > this.joinedAt.seq;
   }
 
-  /** `sampled` allows holes between the messages: a shared connection replies with the sample that it has. */
+  /**
+   * Returns the arrivals in the reply to a join. With `sampled`, seqs may be missing between its messages, because a
+   * connection that tabs share answers a join from the sample that it has received.
+   */
   joined(joined: Read<wire.Joined>, since: Position | undefined, sampled: boolean): Arrival<T>[] {
     const start = startOf(joined, since);
     this.joinedAt = { epoch: start.epoch, seq: joined.head ?? 0 };
@@ -67,6 +70,10 @@ export class Receiver<T> {
     return [{ gap: { first: from.seq + 1, last: seq, reason, epoch } }];
   }
 
+  /**
+   * Converts the messages and skips repeated ones. Missing seqs become a `merged` gap if `sampled`, or else are an
+   * error.
+   */
   private accept(messages: readonly Read<wire.Message>[] = [], sampled: boolean): Arrival<T>[] {
     const arrivals: Arrival<T>[] = [];
     for (const received of messages) {

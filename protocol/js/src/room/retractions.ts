@@ -13,13 +13,16 @@ function remember<K, V>(map: Map<K, V>, key: K, value: V, limit: number): void {
   if (map.size > limit) map.delete(map.keys().next().value as K);
 }
 
-/** Recent retractions and purges. Their messages may arrive later, from `follow` or in a page that was read before. */
+/**
+ * Recent retractions and purges. A retracted message may reach the list after its retraction: `follow` may have delayed
+ * it, or it may be in a page of history that was read earlier.
+ */
 export class Retractions {
   private readonly retracted = new Map<number, true>();
   /** For each user, the seq of the last purge. */
   private readonly purges = new Map<string, number>();
 
-  /** Takes note of a retraction, a purge or a tombstone. */
+  /** Records a retraction, a purge or a tombstone. A tombstone has no `retracts`, so its own seq is recorded. */
   add({ seq, retracts = seq, purge }: Message<unknown>): void {
     remember(this.retracted, retracts, true, maxRetractions);
     if (purge && !this.hasPurge(purge, seq)) remember(this.purges, purge, seq, maxRetractions);

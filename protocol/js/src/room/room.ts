@@ -23,7 +23,7 @@ import { mayHideRetractions, View } from "./view.js";
 const defaultRecent = 50;
 const defaultKeep = 200;
 
-/** The events for streams and for the package's other entries. */
+/** Events that applications do not see: `received` feeds `room.stream()`, and `push` feeds add-ons such as reactions. */
 interface InternalEvents<T> {
   received: Received<T>;
   push: Frame;
@@ -135,6 +135,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
     } else this.events.emit("push", frame);
   }
 
+  /** `rewind` means that the server has lost messages that this client has seen, so the join cannot resume its position. */
   joinRequest(rewind: boolean): wire.Join {
     const since = rewind ? undefined : this.receiver?.position;
     const { deliverRate } = this.options;
@@ -165,7 +166,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
     const receiver = this.receiver ?? this.startAfter(startOf(reply));
     if (rewound) this.rewind(receiver, reply);
 
-    // What was retracted while the user was out can no longer be found out.
+    // The missed messages were not recovered, and may have retracted lines of the list. So the list starts again.
     if (this.wasLost && since && !reply.recovered) {
       this.restartView(since);
       this.view.reportReset("gap");
@@ -226,7 +227,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
   private deliver(received: Received<T>): void {
     const { arrivals } = received;
     this.view.receive(arrivals.map((arrival) => ({ ...arrival, live: !!this.receiver?.isLive(positionAfter(arrival)) })));
-    // `follow` shows a gap late, but retractions are never delayed.
+    // A gap may hide retractions. Check for them now, because with `follow` the view gets the gap only later.
     if (arrivals.some(({ gap }) => gap && mayHideRetractions(gap.reason))) this.pager.recheck();
     this.events.emit("received", received);
   }
@@ -261,6 +262,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
     view.seesShadows = seesShadows(rights);
     if (!this.receiver) return;
 
+    // Discard the pages of history that were requested with the previous role.
     view.version++;
     if (view.seesShadows) {
       this.pager.recheck(0);

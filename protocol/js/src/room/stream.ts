@@ -49,7 +49,10 @@ export async function* stream<T>(source: Source<T>, start?: Position): AsyncGene
   }
 }
 
-/** The arrivals that continue from a position. A join may start later than the stream, or earlier. */
+/**
+ * Returns the arrivals after the stream's position `at`. After a join, they may begin before it or beyond it. If they
+ * begin beyond it, none are returned, and the stream catches up from history instead.
+ */
 function following<T>(at: Position | undefined, { after, arrivals }: Received<T>): readonly Arrival<T>[] {
   if (!at || !after) return arrivals;
   return isBehind(at, after) ? [] : arrivals.filter((arrival) => isBehind(at, positionAfter(arrival)));

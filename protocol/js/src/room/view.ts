@@ -75,8 +75,9 @@ export class View<T> {
   }
 
   /**
-   * The part of a page that the list has reached. Gaps and withheld messages pass `follow` without a delay, so the messages
-   * behind them may still be ahead of the video.
+   * Returns the messages of a history page that may be added to the list now. Being at or below `shownUpTo` is not
+   * enough: `follow` does not delay gaps and withheld messages, so the messages that they stand for may still be ahead
+   * of the video. Those are left for `follow` to deliver.
    */
   reached(page: readonly Message<T>[]): Message<T>[] {
     const { lines } = this.list;
@@ -140,7 +141,10 @@ export class View<T> {
     this.options.counted();
   }
 
-  /** Removes other users' lines from the first message after a time on, and returns them for `follow` to show later. */
+  /**
+   * Finds the first message of another user that is later than `time`, and removes other users' lines from there on.
+   * Returns them, so that `follow` can show them when they are due.
+   */
   withdraw(time: number): Delivery<T>[] {
     const { lines } = this.list;
     const isOthers = ({ place, entry }: Line<T>) => place.era === lines.era && !entry.own;

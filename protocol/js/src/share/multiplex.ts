@@ -77,10 +77,12 @@ export class Multiplexer {
     const limits = { ...this.hello?.limits, outstanding: 1 };
     answer({ connected: { ...this.hello, time_ms: Date.now() + this.clockOffset, limits } });
     this.tabs.add(tab);
+    // A tab in the foreground switches the whole connection to foreground mode, which an empty `heartbeat_mode` means.
     if (!connect.heartbeat?.background) this.request({ heartbeat_mode: {} });
   }
 
   private passToServer(frame: wire.ClientFrame, answer: Answer): void {
+    // Each tab numbers its publishes separately, so their order numbers would collide on the shared connection.
     delete frame.publish?.order;
     this.request(frame, (reply) => {
       if (reply.refreshed) this.hello = { ...this.hello, expires_ms: reply.refreshed.expires_ms };
@@ -119,6 +121,7 @@ export class Multiplexer {
       this.joining.delete(name);
       if (reply.joined) {
         this.rooms.set(name, new JoinedRoom(reply.joined, since));
+        // The room is now known, so `join` adds this tab and answers it like any later tab.
         this.join(tab, join, answer);
       } else answer(reply);
 

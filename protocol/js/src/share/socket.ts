@@ -55,8 +55,9 @@ export class SharedSocket implements SocketLike {
   private connectFrame = "";
   /** The tab whose connection this one uses. */
   private owner?: string;
-  /** This tab's own connection. It serves other tabs only while it holds the lock. */
+  /** The connection that this tab has opened itself: as the owner, or because no owner responded. */
   private ownConnection?: { socket: SocketLike; multiplexer: Multiplexer };
+  /** This tab holds the group's lock, so it serves the other tabs. */
   private serving = false;
   private timer?: ReturnType<typeof setTimeout>;
 
@@ -112,6 +113,7 @@ export class SharedSocket implements SocketLike {
     if (!isForMe) return;
 
     const { from, frame } = message;
+    // Tell the tab at once that the owner is alive, which stops its `ownerTimeout`.
     this.post({ type: "deliver", from: this.me, tabs: [from] });
     // A tab holds the lock with its own name, so the owner gets that lock once the tab is gone.
     if (message.type === "hello") this.lock(from, () => this.ownConnection?.multiplexer.tabClosed(from));

@@ -10,7 +10,10 @@ export interface Heartbeat {
   stop(): void;
 }
 
-/** Only the adaptive heartbeat has sequence numbers and a watchdog. */
+/**
+ * Sends a heartbeat after each `interval` milliseconds of silence, and calls `silent` if the client does not answer it.
+ * Only the adaptive heartbeat has sequence numbers and a watchdog.
+ */
 export function startHeartbeat(
   interval: number,
   adaptive: boolean,

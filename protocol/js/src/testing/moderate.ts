@@ -33,6 +33,7 @@ export function moderate(session: Session, command: Moderate): ServerFrame {
       if (retractsOwn && message && message.sender !== user.id)
         return refusal("forbidden", "only moderators can retract the messages of others");
       if (message?.retracts) return refusal("bad_argument", "a retraction cannot be retracted");
+      // Moderators may retract a message that has left the history. Members may not, since its author is unknown.
       const refused =
         (retractsOwn || seq >= room.first ? room.seqError(seq) : undefined) ?? room.rankError(user, message?.sender);
       return refused ?? { moderated: { ...moderated, seq: retract(service, room, seq, user, reason) } };
@@ -65,6 +66,7 @@ export function moderate(session: Session, command: Moderate): ServerFrame {
   };
 }
 
+/** Returns what is wrong with the command's fields, or undefined if they are valid. */
 function validate({ action = "", user = "", seq = 0, duration_ms = 0, reason = "", purge, item }: Moderate): string | undefined {
   const decides = action === "approve" || action === "deny";
   const hasOneTarget = [item, seq].filter(Boolean).length === 1;

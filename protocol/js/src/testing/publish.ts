@@ -7,6 +7,10 @@ import { hold } from "./review.js";
 import type { Room } from "./room.js";
 import type { Session } from "./service.js";
 
+/**
+ * Handles a publish. `invalid` is the parser's error if the command is malformed. It is reported here, because `orders`
+ * must record the refusal of the command's order number.
+ */
 export function publish(session: Session, command: Publish, invalid?: string): ServerFrame {
   const { service, orders, user = { id: "" } } = session;
   const name = typeof command.room === "string" ? command.room : "";

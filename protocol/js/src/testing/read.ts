@@ -141,6 +141,7 @@ function readFrame(line: string): Read {
   return read;
 }
 
+/** Matches one JSON token: a string, a punctuation mark, or a literal such as `12` or `true`. */
 const tokens = /"(?:[^"\\]|\\.)*"|[{}[\],:]|[^\s"{}[\],:]+/g;
 
 /** Checks what JSON.parse tolerates. Throws errors that close the connection; returns errors that only fail the command. */

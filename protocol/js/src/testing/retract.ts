@@ -59,7 +59,7 @@ export function settleItem(service: Service, room: Room, queued: Queued, state: 
     service.broadcast(room, { denied: { room: room.name, key: held.publish.key, reason } }, held.author.id);
 }
 
-/** Removes a pin whose message is gone, and denies those of the items that wait. */
+/** Cleans up after messages were removed: denies those `items` that are still waiting, and removes the pin if `unpins`. */
 function settle(service: Service, room: Room, items: Queued[], by: User, unpins: boolean): void {
   const { pinned, version = 0, ...settings } = room.settings;
   if (unpins) room.settings = { ...settings, version: version + 1 };

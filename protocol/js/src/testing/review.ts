@@ -13,6 +13,7 @@ const maxSanctionsPage = 200;
 const badLimit = ({ limit = 0 }, max: number) =>
   limit > max ? refusal("bad_argument", `limit must be at most ${max}`) : undefined;
 
+/** Records a change of the review queue, and sends the new state to the room's moderators. */
 function changed(service: Service, room: Room): void {
   room.queueVersion++;
   for (const { user } of service.members(room)) if (user && service.moderates(user.id, room)) service.tellState(room, user.id);
@@ -106,6 +107,7 @@ export function review(session: Session, query: Review): ServerFrame {
   if (state !== "waiting" && state !== "decided") return refusal("bad_argument", `state "${state}": use waiting or decided`);
 
   const matching = room.queue.filter(({ item }) => (state === "waiting" ? item.state === "waiting" : item.state !== "waiting"));
+  // The latest decision comes first. Waiting items have no decision, so they stay oldest first.
   const [page, cursor] = pageOf(
     matching.sort((a, b) => (b.decision ?? 0) - (a.decision ?? 0)),
     query,

@@ -16,14 +16,15 @@ export const signed = ({ id, name = "", profile }: User): Message => ({ sender: 
 /** An item of the review queue. */
 export interface Queued {
   item: ReviewItem;
-  /** What an approval publishes, and where the moderation feed tells of it. */
+  /** For a held message: the command that an approval publishes, and the seq of its notice in the moderation feed. */
   held?: { author: User; publish: Publish; feedSeq?: number };
-  /** Orders the decisions. */
+  /** The queue's version when the item was decided. Decided items are sorted by it. */
   decision?: number;
 }
 
 export type Role = "owner" | "moderator" | "member" | "muted";
 
+/** In ascending order. `member` and `muted` are not listed, so they share the lowest rank, -1. */
 const ranks: readonly Role[] = ["moderator", "owner"];
 
 export const outranks = (role: Role, other: Role) => ranks.indexOf(role) > ranks.indexOf(other);
@@ -64,7 +65,7 @@ export class Room {
   messageBytes = 4096;
   retractOwn = false;
   reservedKinds: readonly string[] = [];
-  /** Without the slow mode. */
+  /** All settings except the slow mode, which is in `slowMode`. */
   settings: Settings = {};
   readonly queue: Queued[] = [];
   queueVersion = 0;

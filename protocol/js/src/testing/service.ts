@@ -85,6 +85,7 @@ export class Service {
 
   constructor(readonly settings: Settings) {}
 
+  /** Returns a new unique number, for the ids of epochs, sessions and guests. */
   next(): number {
     return ++this.count;
   }
@@ -137,6 +138,7 @@ export class Service {
     return room.moderatedBy(user);
   }
 
+  /** Records a client's command in `sent`, and notifies the tests that wait for it. */
   note(sent: Sent): void {
     this.sent.push(sent);
     if (this.sent.length > maxSent) this.sent.shift();
@@ -185,6 +187,7 @@ export class Service {
     return at < 0 ? undefined : this.refusals.splice(at, 1)[0]?.reply;
   }
 
+  /** Whether the test has asked to lose the reply to this command. Each such request applies once. */
   loses(command: Command): boolean {
     const at = this.losses.indexOf(command);
     if (at >= 0) this.losses.splice(at, 1);
