@@ -8,8 +8,8 @@ import (
 	"github.com/barrage-im/barrage/predictor/habit"
 )
 
-// Limits of the price of a shortage, in pods, and of the share of minutes with too
-// few pods.
+// The price of a shortage is the number of unnecessary pods that cost as much as having too few pods for one tick.
+// minShort and maxShort limit Config.MaxShortage, the accepted share of minutes with too few pods.
 const (
 	minPrice, maxPrice = 1, 1e5
 	minShort, maxShort = 0.0001, 0.1
@@ -30,8 +30,8 @@ const (
 // the forecast.
 type decider struct {
 	cfg                 Config
-	perPod              float64
-	price               float64
+	perPod              float64 // load that one pod can carry
+	price               float64 // current price of a shortage, in pods
 	allowance           float64 // pods that may be removed now, see shrink
 	ticks               int     // ticks of the current minute so far
 	hadShortage         bool    // the current minute had too few pods in some tick
@@ -43,8 +43,8 @@ type decider struct {
 	minPods int // pods that the announced load needs
 	maxPods int // pods for the ceiling; more would be wasted
 
-	manner      manner // the one in use
-	simulations [manners]*simulation
+	manner      manner               // how pods are chosen at present: from the forecasts, or reactively
+	simulations [manners]*simulation // one for each manner, to compare their costs
 }
 
 func newDecider(cfg Config) *decider {
@@ -55,15 +55,18 @@ func newDecider(cfg Config) *decider {
 	return c
 }
 
+// decide returns the number of pods for a tick whose load the set has already observed.
 func (c *decider) decide(set *PolicySet, t Tick) Decision {
 	c.setPodLimits(set, t.Announced)
 	switch {
 	case !usable(t.Load):
 		return c.keepPods(t.Replicas)
 	case set.doubted:
+		// The load is so high that it may be a wrong sample. Add pods for it, but remember the earlier number.
 		c.replicasBeforeDoubt = cmp.Or(c.replicasBeforeDoubt, t.Replicas)
 		return c.keepPods(max(t.Replicas, c.podsFor(t.Load)))
-	case c.replicasBeforeDoubt > 0: // if the load was wrong, its pods go at once
+	case c.replicasBeforeDoubt > 0:
+		// The doubt is over. If the sample was wrong, drop the pods that were added for it, regardless of MaxScaleDown.
 		t.Replicas = min(t.Replicas, max(c.replicasBeforeDoubt, c.podsFor(t.Load)))
 		c.replicasBeforeDoubt = 0
 	}
@@ -95,6 +98,7 @@ func (c *decider) decide(set *PolicySet, t Tick) Decision {
 func (c *decider) setPodLimits(set *PolicySet, announced float64) {
 	ceilingLoad := c.ceiling.Pass(c.cfg.Tick, set.highest, announced)
 	if !math.IsInf(ceilingLoad, 1) {
+		// A finite ceiling means that the announced rise is due, or has happened recently.
 		announced = max(announced, settlingHeadroom*set.highest)
 	}
 	c.minPods = c.podsFor(announced)
@@ -123,6 +127,7 @@ func (c *decider) compareManners(set *PolicySet, load float64) {
 		fleet.scale(c.choose(set, manner(i), fleet.replicas, need, &fleet.allowance))
 	}
 
+	// Switching to the reactive manner requires a clear saving. Once it is in use, any saving is enough.
 	limit := c.simulations[forecasting].cost()
 	if c.manner == forecasting {
 		limit *= 1 - savingToSwitch
@@ -145,7 +150,7 @@ func (c *decider) podsFor(load float64) int {
 // withZoneReserve adds pods, so that enough remain if a zone is lost.
 func (c *decider) withZoneReserve(n int) int {
 	if z := c.cfg.Zones; z > 1 {
-		n = (n*z + z - 2) / (z - 1)
+		n = (n*z + z - 2) / (z - 1) // n × z/(z-1), rounded up
 	}
 	return min(max(n, c.cfg.MinReplicas), maxReplicas)
 }
@@ -174,6 +179,7 @@ func (c *decider) adjustPrice(t Tick) {
 	}
 	c.hadShortage = false
 	c.ticks = 0
+	// Raises and cuts cancel out when the share of minutes with a shortage equals MaxShortage.
 	c.price *= math.Pow(10, priceRate*(short-c.cfg.MaxShortage))
 	c.price = max(min(c.price, maxPricePerPod*c.usualPods, maxPrice), minPrice)
 }

@@ -14,7 +14,7 @@ const (
 	// reactive is for loads whose peaks cannot be forecast. With those, the forecasts change with every burst, so pods
 	// are started and removed in vain. It keeps a steady reserve, and otherwise stays close to the load.
 	reactive
-	manners
+	manners // the number of manners
 )
 
 const (
@@ -35,8 +35,8 @@ const (
 	reserveMargin = 1.2
 )
 
-// choose returns how many pods a fleet should have, if it has "have" pods now and
-// needs at least "need".
+// choose returns how many pods a fleet should have, given its current number (have) and the least
+// that its load allows (need). It updates the fleet's allowance for removing pods; see shrink.
 func (c *decider) choose(set *PolicySet, m manner, have, need int, allowance *float64) int {
 	ceiling := min(c.maxPods, c.podsFor(set.ceiling))
 	maxPods := ceiling
@@ -64,7 +64,8 @@ func (c *decider) choose(set *PolicySet, m manner, have, need int, allowance *fl
 	return c.shrink(have, want, allowance)
 }
 
-// reserve returns the number of pods that are worth their cost at any time.
+// reserve returns the number of pods that are worth keeping even while the load is calm, because a burst may come.
+// To keep that number steady, existing pods count as cheaper than they are, and additional ones as more expensive.
 func (c *decider) reserve(set *PolicySet, have int) int {
 	kept := c.withZoneReserve(c.cheapest(&set.reserve, 1/reserveMargin))
 	if kept <= have {
@@ -81,27 +82,27 @@ func (c *decider) shrink(have, want int, allowance *float64) int {
 		return want
 	}
 
-	ticks := 60 / c.cfg.Tick.Seconds()
-	*allowance = min(*allowance+c.cfg.MaxScaleDown*float64(have)/ticks, c.cfg.MaxScaleDown*float64(have))
+	ticksPerMinute := 60 / c.cfg.Tick.Seconds()
+	*allowance = min(*allowance+c.cfg.MaxScaleDown*float64(have)/ticksPerMinute, c.cfg.MaxScaleDown*float64(have))
 	removed := min(have-want, max(1, int(*allowance)))
 	*allowance = max(0, *allowance-float64(removed))
 	return have - removed
 }
 
-// cheapest is the n with the lowest n × pod + price × P(load > capacity of n pods). pod is
-// the cost of one pod.
-func (c *decider) cheapest(t *tail, pod float64) int {
+// cheapest returns the number of pods n with the lowest expected cost, given the distribution t of the load:
+// n × podCost + price × P(load > capacity of n pods). Of costs that differ only by rounding, the lower n wins.
+func (c *decider) cheapest(t *tail, podCost float64) int {
 	first := max(0, int(t.mean/c.perPod))
-	best, at := math.Inf(1), first
+	lowestCost, bestPods := math.Inf(1), first
 	ascending := ascent{t: t}
-	for n := first; pod*float64(n-first) < best && n < maxReplicas; n++ {
-		above := ascending.exceeds(float64(n) * c.perPod)
-		if cost := pod*float64(n-first) + c.price*above; cost < best-1e-12 {
-			best, at = cost, n
+	for n := first; podCost*float64(n-first) < lowestCost && n < maxReplicas; n++ {
+		shortageProbability := ascending.exceeds(float64(n) * c.perPod)
+		if cost := podCost*float64(n-first) + c.price*shortageProbability; cost < lowestCost-1e-12 {
+			lowestCost, bestPods = cost, n
 		}
-		if above == 0 {
+		if shortageProbability == 0 {
 			break
 		}
 	}
-	return at
+	return bestPods
 }

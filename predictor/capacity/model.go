@@ -2,7 +2,8 @@ package capacity
 
 import "math"
 
-// A model forecasts the maximum load in one window.
+// A model forecasts the maximum load in one window of future ticks, and the size of that forecast's error.
+// It works relative to the level, which is the recent mean load: 0.2 means a maximum 20 % above the level.
 type model struct {
 	window window
 
@@ -47,6 +48,7 @@ func newModel(w window, phases int) *model {
 
 // learn learns from the forecast whose window ended with the newest tick.
 func (m *model) learn(f *forecaster) {
+	// Adding a multiple of the ring's length keeps the index from becoming negative.
 	predicted := &m.pending[(f.n-1-m.window.to+len(m.pending)*ringTicks)%len(m.pending)]
 	if !predicted.valid {
 		return
@@ -76,6 +78,7 @@ func (m *model) learn(f *forecaster) {
 	}
 
 	// Learn the size of the errors.
+	// The small constants avoid the logarithm of 0 and a division by 0.
 	m.size[predicted.phase].update(predicted.sizeInputs[:], math.Log(math.Abs(e)+1e-3), 1, keepSize)
 	usual := &m.usualError[predicted.phase]
 	*usual += 0.003 * (math.Abs(e) - *usual)
@@ -104,12 +107,14 @@ func (m *model) forecast(f *forecaster) {
 	sizeInputs[1] = math.Log(predicted.level+1e-9) * 0.1
 	sizeInputs[2] = math.Log(m.recentError + 0.05)
 	sizeInputs[3] = math.Log(m.longTermError + 0.05)
+	// inputs[1] is the newest tick, and inputs[9] the mean of 17 to 24 ticks ago.
 	sizeInputs[4] = math.Log(math.Abs(predicted.inputs[1]-predicted.inputs[9]) + 0.01)
 	moves := 0.0
 	for i := 1; i <= 24; i++ {
 		moves += math.Abs(f.at(i)-f.at(i+4)) / f.level
 	}
 	sizeInputs[5] = math.Log(moves/24 + 0.005)
+	// jumps has the size of an unusual rise and of an unusual fall; 0 if there is none.
 	sizeInputs[6], sizeInputs[7] = f.jumps[0], f.jumps[1]
 
 	predicted.errorSize = min(max(math.Exp(m.size[predicted.phase].predict(sizeInputs[:]))*1.5, 0.01), 3)
@@ -131,22 +136,23 @@ func (m *model) addSeasonInputs(f *forecaster, predicted *prediction) {
 
 	middle := f.n + (m.window.from+m.window.to)/2
 	for i, c := range [4]struct{ season, times int }{{day, 1}, {week, 1}, {day, 7}, {week, 3}} {
-		var now, then, n float64
+		var sumAtStart, sumAtMiddle, n float64
 		for k := 1; k <= c.times && c.season > 0; k++ {
-			a, ok1 := f.before(f.n-smoothOver, k*c.season)
-			b, ok2 := f.before(middle, k*c.season)
+			atStart, ok1 := f.before(f.n-smoothOver, k*c.season)
+			atMiddle, ok2 := f.before(middle, k*c.season)
 			if ok1 && ok2 {
-				now += a
-				then += b
+				sumAtStart += atStart
+				sumAtMiddle += atMiddle
 				n++
 			}
 		}
 
+		// Each comparison has two inputs. They come after the constant and the recent loads (lags).
 		x := predicted.inputs[1+len(lags)+2*i:][:2]
 		x[0], x[1] = 0, 0
 		if n > 0 {
-			x[0] = min(5, then/n/f.level) - 1
-			x[1] = min(5, now/n/f.level) - 1
+			x[0] = min(5, sumAtMiddle/n/f.level) - 1
+			x[1] = min(5, sumAtStart/n/f.level) - 1
 		}
 	}
 }

@@ -21,7 +21,7 @@ const (
 const (
 	ringTicks = 512 // ticks that are kept; a power of two, larger than all lags and windows
 	levelOver = 40  // ticks whose mean is the level; all other values are relative to it
-	longOver  = 240
+	longOver  = 240 // the level is at least a tenth of the mean of this many ticks
 
 	// How much of a sample's weight is left after each tick. In the slow models it is
 	// 0.37 after 10,000 ticks (a day has 5,760 ticks of 15 s), in the quick ones
@@ -46,9 +46,9 @@ const (
 // unit of the load does not matter. Each position of a tick within a step has its own
 // models.
 type forecaster struct {
-	perStep int
-	seasons []int // steps
-	phases  int
+	perStep int   // ticks in a step, which is the time between two samples of the history
+	seasons []int // lengths of a day and a week, in steps
+	phases  int   // positions within a step that have their own models
 
 	ring         [ringTicks]float64
 	n            int       // number of ticks so far
@@ -194,6 +194,8 @@ func (f *forecaster) updateInputs() {
 	short := (x[1]+x[2])/2 - (x[7]+x[8])/2
 	long := (x[1]+x[2]+x[3]+x[4])/4 - x[10]
 
+	// A hinge is the part of a move that exceeds the limit, or 0. The four hinges are, in this order:
+	// short rise, short fall, long rise and long fall.
 	hinges := x[terms-hingeTerms:]
 	clear(hinges)
 	f.jumps = [2]float64{}
@@ -210,5 +212,6 @@ func (f *forecaster) updateInputs() {
 		f.jumps = [2]float64{math.Log(1 + hinges[0]/f.usualMove), math.Log(1 + hinges[1]/f.usualMove)}
 	}
 
+	// The cap limits the influence of an outlier. Adding 1e-3 lets usualMove grow from 0.
 	f.usualMove += 0.0005 * (min(math.Abs(short), 5*f.usualMove+1e-3) - f.usualMove)
 }

@@ -22,8 +22,8 @@ type Tick struct {
 	Load     float64 // of the tick that just ended; NaN: not known
 	Replicas int     // of the last decision, including pods that are starting
 	Ready    int     // pods that serve
-	// Announced is the highest load that is expected until a pod started now serves, by a schedule or a habit. There
-	// are always pods for it, and hardly more for a while after it has come.
+	// Announced is the highest load that a schedule or a recurring show predicts for the time until a new pod is ready.
+	// The decision always covers it. For a while after that load has arrived, few additional pods are allowed.
 	Announced float64
 	// Powerless means that asking for more pods would not bring any: the fleet is at its maximum, or nobody carries out
 	// the decisions. The price of a shortage then stays as it is.
@@ -94,7 +94,7 @@ type PolicySet struct {
 	deciders []*decider
 
 	surge   *habit.SurgeCeiling
-	ceiling float64 // the newest result of surge
+	ceiling float64 // highest load worth providing for after a sudden rise, according to surge; +Inf: no limit
 }
 
 // NewPolicySet returns a set with the policy of cfg, and one more policy for each further
@@ -105,8 +105,8 @@ func NewPolicySet(cfg Config, prices ...float64) (*PolicySet, error) {
 	}
 
 	lead := cfg.ticks(cfg.Startup)
-	back := lead + cfg.ticks(cfg.Drain)
-	b := &PolicySet{forecaster: newForecaster(int(cfg.Step/cfg.Tick), cfg.Seasons, window{lead, lead}, window{0, lead - 1}, window{0, back})}
+	replacedAfter := lead + cfg.ticks(cfg.Drain)
+	b := &PolicySet{forecaster: newForecaster(int(cfg.Step/cfg.Tick), cfg.Seasons, window{lead, lead}, window{0, lead - 1}, window{0, replacedAfter})}
 	b.surge = habit.NewSurgeCeiling(cfg.Tick, cfg.Startup)
 	b.ceiling = math.Inf(1)
 	b.outliers = series.NewOutliers(cfg.Tick)
@@ -128,7 +128,7 @@ func (b *PolicySet) Fit(history []float64) {
 	steps := repaired(history, cfg.Step)
 	compareFrom := len(steps)*b.forecaster.perStep - int(comparisonPeriod/cfg.Tick)
 	b.forecaster.seed(steps, cfg.Noise, func(i int, load float64) {
-		b.outliers.Doubts(load)
+		b.outliers.Doubts(load) // only so that it learns the usual loads; the history is already repaired
 		if i < compareFrom {
 			return
 		}

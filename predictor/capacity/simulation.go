@@ -5,16 +5,16 @@ import (
 	"slices"
 )
 
-// A simulation is a fleet that always follows one manner, with its costs in the
-// recent past.
+// A simulation is an imaginary fleet that always chooses its pods in one manner (forecasting or reactive).
+// It adds up what that would have cost in the recent past.
 type simulation struct {
-	wanted           []int // by tick, from one start-up ago until now
-	removed          []int // ready pods that were removed, by tick of a drain
-	ticks            int   // ticks
+	wanted           []int // ring: the replicas of each tick, from one start-up time ago until now
+	removed          []int // ring: the pods removed in each recent tick, which still cost while they drain
+	ticks            int   // number of calls of scale
 	previousReplicas int   // replicas before the last change
 	replicas         int
 	ready            int
-	allowance        float64
+	allowance        float64 // pods that may be removed now; see decider.shrink
 	podCost          float64 // pods × ticks; older ones count less
 	shortageCost     float64 // ticks with too few pods, at their price; older ones count less
 }
@@ -23,7 +23,8 @@ func newSimulation(startup, drain int) *simulation {
 	return &simulation{wanted: make([]int, startup+1), removed: make([]int, max(1, drain))}
 }
 
-// evaluate adds the load of the tick that has ended, in pods. A shortage costs up to twice the price, by its depth.
+// evaluate adds the costs of the tick that has ended. The load is in pods, and keep is the share of the earlier costs
+// that remains. A slight shortage costs the price, and one in which no load is served costs twice as much.
 func (t *simulation) evaluate(load, price, keep float64) {
 	t.podCost = keep*t.podCost + float64(t.replicas)
 	for _, n := range t.removed {

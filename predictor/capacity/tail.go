@@ -6,9 +6,9 @@ import "math"
 // asinh. The bins are narrow in the middle and wide in the tail.
 const (
 	bins    = 192
-	lowest  = -6.0
-	highest = 60.0
-	perUnit = 4
+	lowest  = -6.0 // lower edge of the first bin
+	highest = 60.0 // upper edge of the last bin
+	perUnit = 4    // scales errors before asinh; a larger value narrows the middle bins
 )
 
 var (
@@ -22,8 +22,7 @@ var (
 	}()
 )
 
-// bin returns the bin of z, with a fraction. Values below 0 or from bins on are
-// outside.
+// bin returns the fractional index of the bin for the error z. It is outside [0, bins) if no bin covers z.
 func bin(z float64) float64 { return (math.Asinh(z*perUnit) - binFrom) / binWidth }
 
 // counts are the numbers of errors in each bin. Older errors count less.
@@ -42,8 +41,10 @@ func (c *counts) add(z, keep float64) {
 	b := min(max(int(bin(z)), 0), bins-1)
 	c.count[b] += c.unit
 	c.total += c.unit
+	// Giving later errors more weight has the same effect as reducing all old counts.
 	c.unit /= keep
 
+	// Scale everything down before the weights overflow.
 	if c.unit > 1e100 {
 		for i := range c.count {
 			c.count[i] /= c.unit
@@ -59,10 +60,11 @@ type tail struct {
 	above       [bins + 1]float64 // probability of more than mean + edge × scale
 }
 
-// poolShare is the weight of the errors of all phases, in errors of the phase itself.
+// poolShare is how many errors of a single phase weigh as much as the whole pool.
 const poolShare = 20
 
-// fill uses the errors of the phase, and to a small part those of all phases.
+// fill computes t.above from two histograms of errors. The first is for the current phase (the position of the tick
+// within a step). The pool covers all phases, and matters mostly while the first has few errors.
 func (t *tail) fill(phase, pool *counts) {
 	var phaseWeight, poolWeight float64 // weights of a count
 	if phase.total > 0 {

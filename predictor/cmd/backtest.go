@@ -21,7 +21,7 @@ import (
 
 const (
 	shownFans         = 6   // forecasts in a plot
-	defaultOrigins    = 200 // default number of origins
+	defaultOrigins    = 200 // default number of origins, the samples from which a forecast is made
 	testShare         = 4   // by default, the test is a quarter of the series
 	decomposedSamples = 512 // samples before the last origin that are decomposed for the plot
 )
@@ -91,6 +91,7 @@ func (o *backtestOptions) evaluate(ctx context.Context, c *cli.Call, name string
 
 	t := backtest.Options{Horizon: o.Horizon, Test: cmp.Or(o.Test, len(y.Values)/testShare), Clock: proc.CPUTime}
 	t.Stride = cmp.Or(o.Stride, max(1, t.Test/defaultOrigins))
+	// Keep enough forecasts for the plot to find shownFans that do not overlap.
 	t.Keep = shownFans * (1 + t.Horizon/t.Stride)
 	if t.Seasons, err = o.Source.seasons(y.Step, len(y.Values)-t.Test); err != nil {
 		return report, err
@@ -115,35 +116,35 @@ func (o *backtestOptions) evaluate(ctx context.Context, c *cli.Call, name string
 
 // methods returns the methods that o.Methods names, in that order. Without names it
 // returns all methods for the seasons of t: ours first, then from simple to complex.
-func (o *backtestOptions) methods(t backtest.Options, known []float64) (list []backtest.Method, err error) {
-	own, err := backtest.Ensemble(t.Horizon, t.Seasons, known)
+func (o *backtestOptions) methods(t backtest.Options, announcedLoad []float64) (list []backtest.Method, err error) {
+	ensemble, err := backtest.Ensemble(t.Horizon, t.Seasons, announcedLoad)
 	if err != nil {
 		return nil, err
 	}
-	without, err := backtest.EnsembleWithoutEMD(t.Horizon, t.Seasons, known)
+	withoutEMD, err := backtest.EnsembleWithoutEMD(t.Horizon, t.Seasons, announcedLoad)
 	if err != nil {
 		return nil, err
 	}
-	modes, err := backtest.EMDARIMA(t.Horizon, t.Seasons, known)
+	onlyEMD, err := backtest.EMDARIMA(t.Horizon, t.Seasons, announcedLoad)
 	if err != nil {
 		return nil, err
 	}
 
-	all := []backtest.Method{own, backtest.Naive(), backtest.Theta()}
-	names := []string{"day", "week"}
+	all := []backtest.Method{ensemble, backtest.Naive(), backtest.Theta()}
+	seasonNames := []string{"day", "week"}
 	if len(t.Seasons) == 1 && o.Source.Season == "week" {
-		names = names[1:]
+		seasonNames = seasonNames[1:]
 	}
 	for i, m := range t.Seasons {
-		all = append(all, backtest.SeasonalNaive("naive "+names[i], m), backtest.SeasonallyAdjusted("arima+"+names[i], m))
+		all = append(all, backtest.SeasonalNaive("naive "+seasonNames[i], m), backtest.SeasonallyAdjusted("arima+"+seasonNames[i], m))
 	}
-	all = append(all, backtest.ARIMA(), modes, without)
+	all = append(all, backtest.ARIMA(), onlyEMD, withoutEMD)
 	if len(o.Methods) == 0 {
 		return all, nil
 	}
 
 	var offered []string
-	byName := map[string]backtest.Method{predictor.Ensemble: own} // its name in the configuration
+	byName := map[string]backtest.Method{predictor.Ensemble: ensemble} // its name in the configuration
 	for _, m := range all {
 		offered = append(offered, m.Name())
 		byName[m.Name()] = m

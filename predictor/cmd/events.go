@@ -43,19 +43,19 @@ func (o *eventOptions) read(c *cli.Call) error {
 
 // known returns the announced load of each sample and of some steps after the last one, or nil
 // without a file. It warns if no event falls into the series.
-func (o *eventOptions) known(c *cli.Call, y series.Series, after int) []float64 {
+func (o *eventOptions) known(c *cli.Call, y series.Series, extraSteps int) []float64 {
 	if o.schedule == nil {
 		return nil
 	}
-	rows := o.schedule.AppendRows(nil, y.Start, y.Step, len(y.Values)+after)
+	rows := o.schedule.AppendRows(nil, y.Start, y.Step, len(y.Values)+extraSteps)
 	if slices.Max(rows) == 0 {
 		c.Warnf("%s has no event during the series, which lasts from %s to %s", o.File, y.Start.Format(time.RFC3339), y.At(len(y.Values)).Format(time.RFC3339))
 	}
 	return rows
 }
 
-// floor returns the load that is announced at a tick of a replay, until a pod started now is ready.
-// A trace rises from the middle of the step before a sample, so the lead includes half a step.
+// floor returns the highest announced load between a tick of a replay and the time when a pod started then is ready.
+// It looks half a step further, because a trace interpolates between samples: its load begins to rise half a step early.
 func (o *eventOptions) floor(t *sim.Trace, s sim.Settings, tick int) float64 {
 	now := t.Start.Add(time.Duration(t.First+tick) * sim.TickSeconds * time.Second)
 	return o.schedule.Peak(now, time.Duration(s.StartupSeconds+t.StepSeconds/2)*time.Second)

@@ -14,19 +14,19 @@ import (
 // The service uses the same one without plan.per_pod.
 const forecastQuantile = 0.95
 
-// hpaWithForecast replays HPAs next to a plan without the capacity policy or regular shows: the maximum
-// that a method forecasts for the time until a new pod is ready.
+// hpaWithForecast replays HPAs that get a plain forecast as a second metric: the highest load that the method
+// expects until a new pod is ready. Neither the capacity policy nor the detection of regular shows is used.
 func (o *simulateOptions) hpaWithForecast(t *sim.Trace, method string, perPod float64, s sim.Settings) (policyResult, error) {
 	step := time.Duration(t.StepSeconds) * time.Second
 	lead := int((time.Duration(s.StartupSeconds)*time.Second + step - 1) / step)
 	day := int(24 * time.Hour / step)
-	modes, err := emdarima.New(lead, day)
+	emdExpert, err := emdarima.New(lead, day)
 	if err != nil {
 		return policyResult{}, err
 	}
 	f, err := forecast.New(forecast.Config{
 		Horizon: lead, Quantiles: []float64{forecastQuantile}, Seasons: t.Seasons,
-		Guest: modes, Alone: method == predictor.EMDARIMA,
+		Guest: emdExpert, Alone: method == predictor.EMDARIMA,
 	})
 	if err != nil {
 		return policyResult{}, err
@@ -34,18 +34,19 @@ func (o *simulateOptions) hpaWithForecast(t *sim.Trace, method string, perPod fl
 
 	f.Fit(t.History, nil)
 	var next forecast.Forecast
-	known := f.Forecast(&next) == nil
+	hasForecast := f.Forecast(&next) == nil
 
 	var policies []sim.Policy
 	for i, target := range append([]float64{o.Target}, sim.Targets()...) {
 		policies = append(policies, sim.Predictive(s.Rules(), target*perPod, func(v sim.View) int {
-			if i == 0 && v.StepDone { // once per tick, for the first policy
+			// All policies share the forecaster, so only the first one passes each completed step to it.
+			if i == 0 && v.StepDone {
 				f.Update(v.Step, nil)
-				known = f.Forecast(&next) == nil
+				hasForecast = f.Forecast(&next) == nil
 			}
 
 			load := max(v.Load, o.Events.floor(t, s, v.Tick))
-			if known {
+			if hasForecast {
 				load = max(load, next.Maximum[lead-1][0])
 			}
 			return sim.Pods(load, target*perPod)

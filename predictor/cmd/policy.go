@@ -72,17 +72,18 @@ func policyOf(t *sim.Trace, perPod float64, s sim.Settings) capacity.Config {
 	return c
 }
 
-// replayedPolicies are capacity policies that get the metric of a replay. Like the service, they prepare for habits.
+// replayedPolicies are capacity policies that get the load of a replay. Like the service, they prepare for habits:
+// sudden rises of the load that recur every day or week.
 type replayedPolicies struct {
 	set     *capacity.PolicySet
 	habits  *habit.Finder
-	perStep int // ticks
+	perStep int // ticks in a step of the history
 
-	begun     bool
-	step      []float64 // ticks of the unfinished step
-	load      float64   // of the newest tick
-	expected  float64   // by the habits
-	announced float64   // by events
+	begun     bool      // observe has been called
+	step      []float64 // loads of the ticks in the unfinished step
+	load      float64   // load of the newest tick
+	expected  float64   // load that the habits predict
+	announced float64   // load that announced events predict
 }
 
 // newReplayedPolicies fits a policy for cfg, and one for each price, to a history that begins at start.
@@ -114,7 +115,7 @@ func loadZone(name string) (*time.Location, error) {
 // observe begins a tick, with the load of the one before. NaN means that it is not known.
 func (p *replayedPolicies) observe(load float64) {
 	p.load = load
-	if !p.begun { // the history ends with the tick before the first
+	if !p.begun { // the first load belongs to the history, which the policies have already learnt
 		p.begun = true
 		return
 	}
@@ -145,7 +146,7 @@ func (o *simulateOptions) replayPredictor(t *sim.Trace, perPod float64, s sim.Se
 	for i := range policies {
 		planned := 0
 		policies[i] = sim.Predictive(s.Rules(), perPod, func(v sim.View) int {
-			if i == 0 { // once per tick, for the first policy
+			if i == 0 { // the policies share one forecast, which must observe each tick only once
 				all.observe(v.Load)
 				all.announced = o.Events.floor(t, s, v.Tick)
 			}

@@ -35,8 +35,8 @@ type simulateOptions struct {
 
 	ShowTimezone string `yaml:"show_timezone" help:"time zone of recurring shows, like the predictor's key timezone; empty: that of --timezone"`
 
-	levels   []float64
-	startups []time.Duration
+	levels   []float64       // Violated, as parsed by Validate
+	startups []time.Duration // Startup, as parsed by Validate
 }
 
 // Validate checks the options that do not depend on the series.
@@ -95,10 +95,12 @@ func defaultSimulate() simulateOptions {
 }
 
 func simulateTool(ctx context.Context, c *cli.Call, o *simulateOptions) error {
+	// Without a series, the tool replays a generated show.
 	show := len(c.Args) == 0 && o.Source.Prometheus == ""
 	if show {
 		o.Plot = cmp.Or(o.Plot, showPlot)
 	}
+	// A plot shows one start-up time, but the default has two.
 	if o.Plot != "" && !c.Given("startup") && slices.Equal(o.Startup, defaultSimulate().Startup) {
 		o.startups = o.startups[:1]
 	}
@@ -174,7 +176,7 @@ func (o *simulateOptions) simulate(ctx context.Context, c *cli.Call, name string
 		return nil, err
 	}
 
-	o.Events.known(c, y, 0) // for its warning
+	o.Events.known(c, y, 0) // called only to warn if no event falls into the series
 	for _, startup := range o.startups {
 		c.Progressf("%s: replaying with a start-up time of %s", name, human.Duration(startup))
 		r, err := o.replay(trace, startup, prices()...)
@@ -240,15 +242,17 @@ type policyResult struct {
 	ready   []int
 }
 
-// replayPolicies replays a policy with its usual setting, and with the further ones for its frontier.
-func replayPolicies(name string, t *sim.Trace, perPod float64, s sim.Settings, settings ...sim.Policy) policyResult {
-	replays := sim.ReplayAll(t, perPod, s, settings...)
+// replayPolicies replays variants of one policy. The first has the usual setting, and is plotted. The others form
+// the frontier, which shows how the policy trades cost against minutes with too few pods.
+func replayPolicies(name string, t *sim.Trace, perPod float64, s sim.Settings, variants ...sim.Policy) policyResult {
+	replays := sim.ReplayAll(t, perPod, s, variants...)
 	return policyResult{
 		Name: name, Plotted: sim.NewFrontier(t, perPod, s, replays[:1])[0], ready: replays[0].Ready,
 		Frontier: sim.NewFrontier(t, perPod, s, replays[1:]),
 	}
 }
 
+// A matchedHPA is the cheapest HPA that has too few pods in at most Violated percent of the minutes.
 type matchedHPA struct {
 	Violated float64  `json:"violated_percent"` // at most
 	Cost     float64  `json:"cost_vs_oracle"`
@@ -261,7 +265,8 @@ func matchHPA(r sim.Result, hpas sim.Frontier) *matchedHPA {
 	return &matchedHPA{level, cost, overhead(&r.CostVsOracle, &cost)}
 }
 
-// overhead divides the part of a cost that is above the oracle's by that of the HPA. It is nil if that has no meaning.
+// overhead compares two costs that are multiples of the oracle's, the cheapest plan for a known load. It divides their
+// excesses: 1.1 against an HPA's 1.4 gives 0.25. It returns nil if a cost is missing or the HPA has no excess.
 func overhead(cost, hpa *float64) *float64 {
 	if cost == nil || hpa == nil || *hpa <= 1 {
 		return nil

@@ -12,6 +12,8 @@ import (
 	"github.com/barrage-im/barrage/predictor/study/sim"
 )
 
+// print writes the table of costs. In Policies and Costs, index 0 is the plain HPA, 1 is the predictor,
+// and the rest are the methods of --told.
 func (r *simulation) print(w io.Writer) error {
 	_, _ = fmt.Fprintf(w, "%s: a pod handles a load of %.4g and starts in %.0f s; the cheapest plan that always has enough pods, computed from the known load, needs %.1f pod hours\n\n", r.Series, r.Capacity, r.Startup, r.Oracle.BilledPodHours)
 	out := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
@@ -38,7 +40,7 @@ func (r *simulation) print(w io.Writer) error {
 	return r.printShortages(w)
 }
 
-// printShortages shows how deep the shortages are, of which the table of costs counts only the minutes.
+// printShortages shows how much load was not served. The table of costs only counts the minutes with a shortage.
 func (r *simulation) printShortages(w io.Writer) error {
 	out := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	_, _ = fmt.Fprint(out, "\nwith its usual setting\tcost\tminutes short\tload not served\tin the worst tick\tcheapest equal hpa\toverhead ratio\t\n")

@@ -112,6 +112,7 @@ func (o *sourceOptions) readFile(c *cli.Call, name string) (series.Series, serie
 	}
 	f, err := os.Open(name)
 	if err != nil {
+		// Unwrap drops the file's name, which the caller adds to every error.
 		return series.Series{}, series.Repairs{}, table.Notes{}, errors.Unwrap(err)
 	}
 	defer f.Close()

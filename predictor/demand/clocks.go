@@ -17,7 +17,7 @@ const (
 	maxAhead = 100 * 365 * 24 * time.Hour
 )
 
-// clocks records how far the clocks of servers are ahead of the time of package steady.
+// clocks records how far the clocks of servers are ahead of the local time, as package steady measures it.
 type clocks struct {
 	mu    sync.Mutex // guards the field below
 	ahead []time.Duration
@@ -29,11 +29,12 @@ func (c *clocks) add(date string, requested, responded time.Time) {
 	reported := responded
 	local := time.Unix(0, to)
 	if at, err := http.ParseTime(date); err == nil {
-		// A Date has whole seconds.
+		// A Date is truncated to whole seconds, so compare the middle of its second with the middle of the request.
 		reported = at.Add(time.Second / 2)
 		local = time.Unix(0, from+(to-from)/2)
 	}
 
+	// Round(0) strips the monotonic reading, which leaves the wall clock time.
 	ahead := reported.Round(0).Sub(local)
 	if ahead.Abs() > maxAhead {
 		return

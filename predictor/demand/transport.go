@@ -85,7 +85,7 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	t.add(response.Header.Get("Date"), requested, time.Now())
+	t.add(response.Header.Get("Date"), requested, time.Now()) // records the offset of the server's clock
 	response.Body = &limitedBody{response.Body, maxResponse}
 	return response, nil
 }
@@ -112,6 +112,7 @@ var errTooLarge = &Error{TooLarge, fmt.Errorf("the answer has more than %d bytes
 
 func (l *limitedBody) Read(p []byte) (int, error) {
 	if l.left <= 0 {
+		// Try to read one more byte, because a body that ends exactly at the limit is allowed.
 		var one [1]byte
 		if n, err := l.ReadCloser.Read(one[:]); n == 0 {
 			return 0, err

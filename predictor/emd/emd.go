@@ -44,7 +44,8 @@ const (
 	maxPeak = 0.8
 )
 
-// Options control the sifting. The zero value has good defaults.
+// Options control the sifting. One sift subtracts the mean of the two envelopes, the splines through the signal's
+// maxima and through its minima. Repeated sifts leave the fastest mode. The zero value has good defaults.
 type Options struct {
 	// MaxModes limits the number of modes; slower oscillations stay in the residue. 0:
 	// the constant MaxModes.
@@ -121,13 +122,13 @@ func (w *Workspace) Decompose(x []float64, o Options) (modes [][]float64, residu
 		if !ok {
 			break
 		}
-		h, at := w.extend(o.NoExtension)
-		if !w.sift(h, at, maxPeak*(hi-lo), o) {
+		extended, signalStart := w.extend(o.NoExtension)
+		if !w.sift(extended, signalStart, maxPeak*(hi-lo), o) {
 			break
 		}
 
 		mode := w.row(k)
-		copy(mode, w.work[at:])
+		copy(mode, w.work[signalStart:])
 		rest := w.rest[:len(mode)]
 		for i, v := range mode {
 			rest[i] -= v
@@ -140,6 +141,7 @@ func (w *Workspace) Decompose(x []float64, o Options) (modes [][]float64, residu
 
 // start checks x and copies it. If its numbers are so large or small that their squares
 // would leave the range of float64, it scales them by a power of two.
+// unit is that divisor, or 1. span is the range of the scaled copy.
 func (w *Workspace) start(x []float64) (span, unit float64, err error) {
 	lo, hi := math.Inf(1), math.Inf(-1)
 	for i, v := range x {
@@ -198,6 +200,7 @@ func (w *Workspace) finish(modes int, unit float64) {
 	if unit == 1 {
 		return
 	}
+	// k = -1 stands for the residue.
 	for k := -1; k < modes; k++ {
 		row := w.rest
 		if k >= 0 {

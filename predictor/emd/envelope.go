@@ -142,13 +142,13 @@ func (e *envelope) fold(axis, other, k int) (dist, v float64) {
 		count, step = -count, -1
 	}
 	span := math.Abs(e.pos[other] - e.pos[axis])
-	turns, rest := k/count, k%count
-	if turns%2 == 0 {
+	reversals, rest := k/count, k%count
+	if reversals%2 == 0 {
 		j := axis + step*rest
-		return float64(turns)*span + math.Abs(e.pos[j]-e.pos[axis]), e.val[j]
+		return float64(reversals)*span + math.Abs(e.pos[j]-e.pos[axis]), e.val[j]
 	}
 	j := other - step*rest
-	return float64(turns)*span + math.Abs(e.pos[j]-e.pos[other]), e.val[j]
+	return float64(reversals)*span + math.Abs(e.pos[j]-e.pos[other]), e.val[j]
 }
 
 // solve fits both natural cubic splines through all knots.
@@ -160,7 +160,7 @@ func (e *envelope) solve() {
 	c := e.c[lo : hi+1]
 	d := e.d[lo : hi+1]
 	inv := e.inv[lo : hi+1]
-	_ = pos[n-1]
+	_ = pos[n-1] // bounds check hint for the compiler
 
 	// q is a sixth of the second derivative: h0 q0 + 2 (h0+h2) q2 + h2 q4 = s2 - s0, with
 	// h the widths and s the slopes of the chords. c stores the upper diagonal, d the

@@ -8,7 +8,7 @@ import "math"
 func (e *envelope) sift(h []float64, from, to int, o Options) {
 	sifts := positiveOr(o.Sifts, o.MaxSifts)
 	e.turns.list(h)
-	for left := sifts - 1; left >= 0; left-- {
+	for siftsLeft := sifts - 1; siftsLeft >= 0; siftsLeft-- {
 		e.locateExtrema(h)
 		extrema := e.extrema()
 		crossings := e.crossings
@@ -18,21 +18,23 @@ func (e *envelope) sift(h []float64, from, to int, o Options) {
 
 		e.mirror(h)
 		e.solve()
-		// Skip the check if its result is already known or would change nothing.
+		// Stopping early is possible only if the number of sifts is not fixed, this is not the last sift anyway,
+		// and the numbers of extrema and zero crossings differ by at most one.
 		stop := stopping{
-			possible: o.Sifts <= 0 && left > 0 && -1 <= extrema-crossings && extrema-crossings <= 1,
+			possible: o.Sifts <= 0 && siftsLeft > 0 && -1 <= extrema-crossings && extrema-crossings <= 1,
 			theta1:   o.Theta1, theta2: o.Theta2,
 			maxAbove: o.Alpha * float64(to-from),
 		}
 		e.subtractMean(h, from, to, &stop)
 		if stop.possible {
-			return // the small mean is already subtracted
+			return // the criterion held up to the last sample
 		}
 	}
 }
 
-// stopping is the state of evaluating Rilling's criterion. Most sifts fail it within a
-// few samples. The rest of the samples then needs only the mean of the envelopes.
+// stopping is the state of evaluating Rilling's criterion for ending the sifts.
+// The criterion is met if the mean exceeds theta1 times the amplitude only rarely, and theta2 times it nowhere.
+// Most sifts fail it within a few samples. For the remaining samples, the amplitude is then not computed.
 type stopping struct {
 	possible       bool // the criterion can still be met
 	theta1, theta2 float64
@@ -60,6 +62,7 @@ func (e *envelope) subtractMean(h []float64, from, to int, stop *stopping) {
 	}
 
 	e.turns.start()
+	// A piece is the stretch between two neighbouring extrema, j and j+1. i is its first sample.
 	for i, j := 0, e.first-pad+1; i < len(h); j++ {
 		end := len(h)
 		if p := e.pos[j+1]; p < float64(i) {
@@ -81,8 +84,8 @@ func (e *envelope) subtractMean(h []float64, from, to int, stop *stopping) {
 	}
 }
 
-// subtract subtracts m at y, y+1, … from h. It adds the result, samples i, i+1, … of a
-// smooth signal, to t.
+// subtract subtracts the cubic's values at y, y+1, … from h, and records in t where the result changes direction.
+// i is the index of h[0] in the whole signal.
 func (m *cubic) subtract(h []float64, y float64, i int, t *turns) {
 	a, b, c, d := m.a, m.b, m.c, m.d
 	last, rising := t.last, t.rising
@@ -100,13 +103,13 @@ func (m *cubic) subtract(h []float64, y float64, i int, t *turns) {
 	t.last, t.rising = last, rising
 }
 
-// subtractAndCheck is subtract with the stopping criterion. half is half the distance
-// between the envelopes, or its negative.
+// subtractAndCheck subtracts the cubic's values at y, y+1, … from h, and counts in stop how many exceed the thresholds.
+// half is the amplitude (half the distance between the envelopes), or its negative.
 func (m *cubic) subtractAndCheck(h []float64, y float64, half *cubic, stop *stopping) {
 	a, b, c, d := m.a, m.b, m.c, m.d
 	t := stop.theta1
 	ra, rb, rc, rd := t*half.a, t*half.b, t*half.c, t*half.d
-	t = stop.theta2 / t
+	t = stop.theta2 / t // below, r is theta1 times the amplitude, so t*r is theta2 times the amplitude
 	var above1, above2 uint64
 	for i := range h {
 		v := a + y*(b+y*(c+y*d))
@@ -141,6 +144,7 @@ func (e *envelope) subtractBySample(h []float64, from, to int, stop *stopping) {
 	}
 
 	e.subtractSamples(h, 0, from)
+	// Check in chunks, so that the cheaper loop can take over as soon as the criterion has failed.
 	for i := from; i < to; {
 		if !stop.possible {
 			e.subtractSamples(h, i, to)

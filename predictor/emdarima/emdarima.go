@@ -99,10 +99,11 @@ func (f *Forecaster) Forecast(dst []float64) bool {
 		f.carry.lastError = f.samples[len(f.samples)-1] - f.at(0)
 	}
 
-	left := f.carry.lastError
+	// Add the newest error to the forecast, and let it fade with each step.
+	remainingError := f.carry.lastError
 	for h := range dst {
-		left *= f.carry.share()
-		dst[h] = f.at(f.sinceFit+h+1) + left
+		remainingError *= f.carry.share()
+		dst[h] = f.at(f.sinceFit+h+1) + remainingError
 	}
 	return true
 }
@@ -111,6 +112,7 @@ func (f *Forecaster) Forecast(dst []float64) bool {
 // the next fit, and the horizon after them.
 func (f *Forecaster) fit() {
 	f.means = f.means[:0]
+	// Average the samples in up to Window groups, aligned so that the last group ends with the newest sample.
 	for end := len(f.samples) - min(Window, len(f.samples)/f.samplesPerMean)*f.samplesPerMean + f.samplesPerMean; end <= len(f.samples); end += f.samplesPerMean {
 		sum := 0.0
 		for _, v := range f.samples[end-f.samplesPerMean : end] {
@@ -144,6 +146,7 @@ type carry struct {
 	sumProducts, sumSquares float64 // sums of the products of consecutive errors, and of squared errors
 }
 
+// keepCarry is the share of the sums that remains after each sample.
 const keepCarry = 0.998
 
 func (c *carry) learn(e float64) {
@@ -175,7 +178,7 @@ const (
 	components
 )
 
-// forecast returns the n values after y.
+// forecast returns the n values after y. If y cannot be decomposed or a fit fails, it repeats the last value.
 func (p *parts) forecast(y []float64, season float64, n int) []float64 {
 	out := slices.Repeat([]float64{y[len(y)-1]}, n)
 	modes, residue, err := p.space.Decompose(y, emd.Options{})

@@ -1,6 +1,7 @@
 package forecast
 
-// An expert makes forecasts in the scale of its view.
+// An expert is one forecasting method of the ensemble. It reads and forecasts the load in the scale of its view:
+// unchanged, as a root, or as a logarithm.
 type expert struct {
 	name string
 	view *view
@@ -29,13 +30,14 @@ func (f *Forecaster) build() {
 		f.experts = append(f.experts, expert{name: name, view: v, point: p})
 	}
 
-	// levels and profiles are indexes into those of a view. Each season has two profiles.
+	// levels selects running averages of a view by index, and profiles selects its seasonal averages:
+	// 0 and 1 are the slow and the quick profile of the day, 2 and 3 those of the week.
 	levels := []int{1, 2, 3}
 	if n := len(seasons); n > 0 {
 		logView.addSmoothers(h)
 		day, week := seasons[0], 0
-		thin := min(4, max(1, day/96))
-		start := day + 10
+		thin := min(4, max(1, day/96)) // with short steps, learn from only every 2nd to 4th sample
+		start := day + 10              // samples that must exist before a regression learns
 		profiles := []int{0, 1}
 		if n == 2 {
 			week = seasons[1]
@@ -45,6 +47,7 @@ func (f *Forecaster) build() {
 
 		reg("season", rootView, regressionOptions{lags: 3, levels: levels, seasons: n, weekAndDay: n == 2, profiles: profiles, smooth: true, memory: 4000, ridge: 0.3, start: start, thin: thin})
 		reg("season-log", logView, regressionOptions{lags: 3, levels: levels, seasons: n, weekAndDay: n == 2, profiles: profiles[n-1 : n+1], smooth: true, memory: 1500, ridge: 0.3, start: start, thin: thin})
+		// The next two experts have separate coefficients for up to six parts of the day.
 		parts := max(1, min(day/8, 6))
 		reg("parts", rootView, regressionOptions{lags: 3, seasons: n, weekAndDay: n == 2, profiles: profiles, smooth: true, memory: 6000, ridge: 0.3, start: start, thin: thin, parts: parts})
 		reg("parts-raw", rawView, regressionOptions{lags: 3, seasons: n, weekAndDay: n == 2, profiles: profiles, memory: 6000, ridge: 0.3, start: start, thin: thin, parts: parts})

@@ -99,7 +99,10 @@ type Forecaster struct {
 	missing int
 	gap     int  // number of missing samples since the last valid one
 	fitting bool // Fit is still far from the end of the history
-	past    func(h int) ([]float64, float64, bool)
+
+	// past is the callback for mixer.learn. It returns what each expert and their mixture (without the guest)
+	// forecast for the next sample h+1 steps before it, and whether there was such a forecast.
+	past func(h int) ([]float64, float64, bool)
 }
 
 // New returns a Forecaster without any samples.
@@ -148,6 +151,7 @@ func New(cfg Config) (*Forecaster, error) {
 	f.spread = newSpread(h, season)
 	f.outliers = series.NewOutliers(step)
 	levels := cfg.Quantiles
+	// The median is always tracked as an additional, last level, because it is the point forecast.
 	f.track = newTracker(h, append(slices.Clone(levels), 0.5))
 	f.peaks = newPeaks(h, levels)
 

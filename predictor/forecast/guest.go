@@ -20,10 +20,9 @@ const (
 	guestClip   = 5    // in usual errors; a larger error counts like one of this size
 )
 
-// A guest is an expert from another package. It does not influence the forecasts of
-// the other experts. For each block of horizons it gets the share of the forecast
-// with which it would have reduced their errors. Without proof of that it gets none
-// (stacking, Wolpert 1992).
+// A guest is an expert from another package. Its forecast is blended with the finished mixture of the other experts
+// (stacking, Wolpert 1992). Its share is the one that would have reduced the mixture's past errors most, minus
+// a margin for chance. Each block of horizons, such as 1 to 3 steps ahead, has its own share.
 type guest struct {
 	expert  Expert
 	alone   bool // it makes the whole forecast
@@ -31,6 +30,7 @@ type guest struct {
 	blocks  [][2]int
 	share   []float64 // the guest's share of the forecast, for each block
 
+	// Recent forecasts wait in a ring, indexed by their origin: the newest sample that they used.
 	ringSize int
 	others   []float64 // origin × horizon: forecasts of the other experts
 	own      []float64 // origin × horizon: its own forecasts; NaN: none
@@ -103,6 +103,7 @@ func (g *guest) learn(t int, y float64) {
 		g.gainSquares[b] = keep*g.gainSquares[b] + product*product
 		g.distanceSquares[b] = keep*g.distanceSquares[b] + square
 
+		// The least-squares share is gain / distanceSquares. Only the gain beyond guestProof standard errors counts.
 		// Errors of neighbouring origins are correlated. If the block ends 8 steps ahead,
 		// 8 errors therefore count as one independent error.
 		proven := g.gain[b] - guestProof*math.Sqrt(g.gainSquares[b]*float64(r[1]))

@@ -3,18 +3,19 @@ package forecast
 import "math"
 
 const (
-	mixHalf  = 200  // samples after which the weight of a loss has halved
-	mixEta   = 10   // how strongly a high average relative regret lowers an expert's weight
-	mixShare = 0.01 // share of the weight that is distributed equally, so that an expert can recover
-	mixWorst = 5    // the largest relative regret that counts
-	mixDecay = 0.3  // share of the past regrets that remains after a change of regime
-	lossRate = 0.005
+	mixHalf  = 200   // samples after which the weight of a loss has halved
+	mixEta   = 10    // how strongly a high average relative regret lowers an expert's weight
+	mixShare = 0.01  // share of the weight that is distributed equally, so that an expert can recover
+	mixWorst = 5     // the largest relative regret that counts
+	mixDecay = 0.3   // share of the past regrets that remains after a change of regime
+	lossRate = 0.005 // smoothing rate of the running absolute errors
 )
 
-// A mixer weights experts for each block of horizons. It uses exponential weights on
-// the discounted regret of finished forecasts, relative to the loss of the mixture,
-// with fixed share (Herbster and Warmuth 1998). The loss is the pinball loss of the
-// median, up to a factor of 2.
+// A mixer weights the experts, separately for each block of horizons, such as 1 to 3 steps ahead.
+//
+// The loss of a forecast is its absolute error. An expert's regret is the sum of how much its losses exceeded those
+// of the mixture, in units of the mixture's usual loss; older samples count less. The weight falls exponentially
+// with the regret, except for a small fixed share (Herbster and Warmuth 1998).
 type mixer struct {
 	numExperts int
 	blocks     [][2]int
@@ -35,7 +36,7 @@ func newMixer(k, horizon int) *mixer {
 	return m
 }
 
-// learn adds sample t. past returns the forecasts for it that were made h+1 steps
+// learn adds the sample y. past returns the forecasts for it that were made h+1 steps
 // before, by the experts and by the mixture.
 func (m *mixer) learn(y float64, past func(h int) (experts []float64, center float64, ok bool)) {
 	keep := math.Exp2(-1.0 / mixHalf)

@@ -48,8 +48,9 @@ func (p *maxima) skip(t int) { p.valid[t%p.ringSize] = false }
 // dropUnfinished drops all unfinished maxima, because they are unknown after a missing sample.
 func (p *maxima) dropUnfinished() { clear(p.valid) }
 
-// predict stores the step forecasts and expected errors of origin t.
-func (p *maxima) predict(t int, center, size []float64) {
+// predict computes the quantiles of the maxima from origin t, and stores what learn needs to calibrate them.
+// For each step ahead, center has the forecast and errorSize its expected absolute error.
+func (p *maxima) predict(t int, center, errorSize []float64) {
 	slot := t % p.ringSize
 	p.valid[slot] = true
 	p.observed[slot] = 0
@@ -57,12 +58,13 @@ func (p *maxima) predict(t int, center, size []float64) {
 	n := len(p.track.levels)
 	for h := range p.horizon {
 		maxCenter = max(maxCenter, center[h])
-		maxError = max(maxError, size[h])
+		maxError = max(maxError, errorSize[h])
 		p.center[slot*p.horizon+h] = maxCenter
 		p.expectedError[slot*p.horizon+h] = maxError
 		q := p.quantiles[h*n:][:n]
-		for j, u := range p.track.row(h) {
-			q[j] = min(max(0, maxCenter+maxError*u), MaxLoad)
+		for j, errorQuantile := range p.track.row(h) {
+			q[j] = min(max(0, maxCenter+maxError*errorQuantile), MaxLoad)
+			// The maximum over more steps cannot be lower.
 			if h > 0 {
 				q[j] = max(q[j], p.quantiles[(h-1)*n+j])
 			}

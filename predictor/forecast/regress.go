@@ -256,7 +256,7 @@ func (r *regression) solve(i, part int) {
 	equation := part*n + i
 	sumXX, sumXY := r.sumXX[equation*triangleSize:][:triangleSize], r.sumXY[equation*p:][:p]
 	weight := r.weight[equation]
-	mass := r.totalWeight[equation] / r.weight[equation]
+	effectiveSamples := r.totalWeight[equation] / r.weight[equation]
 
 	// Mix in the equations of the whole day, with the weight of wholeDayPrior samples.
 	// With or without parts, a solution needs at least as many samples as there are features.
@@ -286,13 +286,13 @@ func (r *regression) solve(i, part int) {
 		if total < float64(p) {
 			return
 		}
-		mass += min(wholeDayPrior, total)
-	} else if mass < float64(p) {
+		effectiveSamples += min(wholeDayPrior, total)
+	} else if effectiveSamples < float64(p) {
 		return
 	}
 
 	w := r.coefficients[equation*p:][:p]
-	if !ridgeSolve(sumXX, sumXY, r.opt.ridge/mass+1e-9, 1e-12*weight, r.cholesky, w) {
+	if !ridgeSolve(sumXX, sumXY, r.opt.ridge/effectiveSamples+1e-9, 1e-12*weight, r.cholesky, w) {
 		return
 	}
 	for _, v := range w {
@@ -372,6 +372,7 @@ func (r *regression) collectCommonFeatures() bool {
 
 	z := v.at(t)
 	r.pastSamples[slot] = z
+	// The first feature takes the place of the intercept, in units of the usual change between two samples.
 	c := append(r.common[:0], v.usualChange)
 	for k := 1; k <= r.opt.lags; k++ {
 		c = append(c, v.at(t-k)-z)

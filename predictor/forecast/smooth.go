@@ -10,9 +10,9 @@ var smootherBank = []smootherRates{
 }
 
 type smootherRates struct {
-	level  float64
-	carry  float64 // autocorrelation of the remaining errors
-	season [2]float64
+	level  float64    // share of an error by which the level is corrected
+	carry  float64    // share of a deviation that is expected to remain one step later
+	season [2]float64 // share of an error by which the daily and the weekly offset are corrected
 }
 
 // A smoother is exponential smoothing with up to two seasons and autocorrelated errors (Taylor, Short-term electricity demand
@@ -20,9 +20,9 @@ type smootherRates struct {
 type smoother struct {
 	rates    smootherRates
 	level    float64
-	residual float64 // error of level and seasons at the newest sample
-	seasons  [][]float64
-	t        int
+	residual float64     // error of level and seasons at the newest sample
+	seasons  [][]float64 // for the day and the week: the offset from the level in each slot (step of the season)
+	t        int         // number of samples so far
 }
 
 func newSmoother(o smootherRates, seasons []int) *smoother {
@@ -41,17 +41,18 @@ func (m *smoother) season(t int) float64 {
 	return v
 }
 
+// push learns from the next sample. The rates are higher while there are few samples.
 func (m *smoother) push(z float64) {
 	t := m.t
 	if t == 0 {
 		m.level = z
 	}
 
-	off := z - m.level - m.season(t)
-	e := off - m.rates.carry*m.residual
+	deviation := z - m.level - m.season(t)
+	forecastError := deviation - m.rates.carry*m.residual
 	levelRate := max(m.rates.level, min(0.1, 1/float64(t+1)))
-	m.level += levelRate * e
-	m.residual = off - levelRate*e
+	m.level += levelRate * forecastError
+	m.residual = deviation - levelRate*forecastError
 
 	for i, s := range m.seasons {
 		slot := t % len(s)
@@ -65,16 +66,17 @@ func (m *smoother) push(z float64) {
 			}
 			seasonRate = 0.5
 		}
-		s[slot] += seasonRate * (e + (off-e)/n)
+		// A new slot learns from the whole deviation. With more samples, it learns mostly from the forecast error.
+		s[slot] += seasonRate * (forecastError + (deviation-forecastError)/n)
 	}
 	m.t++
 }
 
 // predict writes forecasts of the steps after the newest sample.
 func (m *smoother) predict(dst []float64) {
-	left := m.residual
+	remainingDeviation := m.residual
 	for h := range dst {
-		left *= m.rates.carry
-		dst[h] = m.level + m.season(m.t+h) + left
+		remainingDeviation *= m.rates.carry
+		dst[h] = m.level + m.season(m.t+h) + remainingDeviation
 	}
 }

@@ -57,8 +57,8 @@ func newSpread(horizon, season int) *errorScale {
 // dayAt is the horizon index whose errors are used for the daily profile.
 func (s *errorScale) dayAt() int { return min(2, s.horizon-1) }
 
-// learn adds the absolute error of sample t, which was forecast from origin o at
-// horizon index h.
+// learn adds the absolute error of the forecast for sample t. That forecast was made h+1 steps earlier,
+// when the newest sample had the index origin.
 func (s *errorScale) learn(t, origin, h int, absError float64) {
 	if h == s.dayAt() {
 		i := t % len(s.day)
@@ -80,21 +80,21 @@ func (s *errorScale) learn(t, origin, h int, absError float64) {
 	// Add the sample to the normal equations. Its target is the model's output plus the relative miss.
 	const keep = 1 - 1.0/spreadMemory
 	x := s.features[at*spreadTerms:][:spreadTerms]
-	w := s.coefficients[h*spreadTerms:][:spreadTerms]
-	b := s.sumXY[h*spreadTerms:][:spreadTerms]
+	coefficients := s.coefficients[h*spreadTerms:][:spreadTerms]
+	sumXY := s.sumXY[h*spreadTerms:][:spreadTerms]
 	target := min(absError/expected, 5) - 1
 	for j, xj := range x {
-		target += w[j] * xj
+		target += coefficients[j] * xj
 	}
 
-	a := s.sumXX[h*spreadPacked:][:spreadPacked]
+	sumXX := s.sumXX[h*spreadPacked:][:spreadPacked]
 	k := 0
 	for j, xj := range x {
 		for _, xm := range x[:j+1] {
-			a[k] = keep*a[k] + xj*xm
+			sumXX[k] = keep*sumXX[k] + xj*xm
 			k++
 		}
-		b[j] = keep*b[j] + target*xj
+		sumXY[j] = keep*sumXY[j] + target*xj
 	}
 }
 
@@ -106,6 +106,7 @@ func (s *errorScale) refit() {
 		return
 	}
 
+	// Solve a copy of the normal equations, with a ridge that pulls the coefficients towards spreadStart.
 	var a [spreadPacked]float64
 	var b [spreadTerms]float64
 	copy(a[:], s.sumXX[h*spreadPacked:])
@@ -123,6 +124,7 @@ func (s *errorScale) expect(t, h int, center, level, apart float64) float64 {
 	slow := s.slow[h]
 	if s.samples[h] == 0 {
 		slow = 0.1 * math.Abs(center) // nothing is known yet: assume 10 %
+		// Prefer the error of the nearest shorter horizon that has samples.
 		for i := h - 1; i >= 0; i-- {
 			if s.samples[i] > 0 {
 				slow = s.slow[i]
@@ -140,6 +142,7 @@ func (s *errorScale) expect(t, h int, center, level, apart float64) float64 {
 		return 0
 	}
 
+	// The model predicts the logarithm of a factor for the long-term error. eps avoids the logarithm of 0.
 	eps := 0.05 * slow
 	day := slow
 	if i := (t + 1 + h) % len(s.day); s.daySeen[i] > 0 {

@@ -9,7 +9,7 @@ import (
 func (f *Forecaster) learn(y float64) {
 	t := f.n
 	f.mix.learn(y, f.past)
-	changed := false
+	regimeChanged := false
 	if f.guest != nil {
 		f.guest.learn(t, y)
 	}
@@ -21,10 +21,10 @@ func (f *Forecaster) learn(y float64) {
 		}
 		at := (origin%f.ringSize)*f.cfg.Horizon + h
 		e := y - f.center[at]
-		if s := f.spread.expected[at]; s > 0 {
-			f.track.learn(h, e/s)
+		if expectedError := f.spread.expected[at]; expectedError > 0 {
+			f.track.learn(h, e/expectedError)
 			if h == 0 {
-				changed = f.guard.learn(e / s)
+				regimeChanged = f.guard.learn(e / expectedError)
 			}
 		}
 		f.spread.learn(t, origin, h, math.Abs(e))
@@ -32,7 +32,8 @@ func (f *Forecaster) learn(y float64) {
 
 	f.spread.refit()
 	f.peaks.learn(t, y)
-	if changed {
+	if regimeChanged {
+		// The load has changed its level or pattern, so the experts' past accuracy counts less from now on.
 		f.mix.decay()
 		for _, v := range f.views {
 			v.regimeSamples = 0
@@ -102,6 +103,7 @@ func (f *Forecaster) predict() {
 			pred[h*numExperts+i] = min(sc.from(z), MaxLoad)
 		}
 	}
+	// Nothing is learnt later from a forecast whose newest sample was missing.
 	f.hasForecast[slot] = f.gap == 0
 
 	// Mix the experts' forecasts, and measure how far apart they are.
@@ -161,7 +163,7 @@ func (f *Forecaster) Forecast(dst *Forecast) error {
 	if len(dst.Point) != horizon {
 		*dst = Forecast{Point: make([]float64, horizon), Quantiles: rows(horizon, n), Maximum: rows(horizon, n)}
 	}
-	if f.n == f.gap {
+	if f.n == f.gap { // there has been no valid sample yet
 		return ErrNoData
 	}
 

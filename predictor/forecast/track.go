@@ -17,6 +17,8 @@ type tracker struct {
 	quantiles []float64 // row × level
 }
 
+// newTracker returns a tracker with one row for each horizon. The levels are probabilities, such as 0.95.
+// The quantiles start as those of normal errors. Their steps are larger in the tails, where samples are sparse.
 func newTracker(rows int, levels []float64) *tracker {
 	t := &tracker{levels: levels, quantiles: make([]float64, 0, rows*len(levels))}
 	for _, p := range levels {
@@ -33,7 +35,7 @@ func newTracker(rows int, levels []float64) *tracker {
 // row returns the current quantiles.
 func (t *tracker) row(i int) []float64 { return t.quantiles[i*len(t.levels):][:len(t.levels)] }
 
-// learn adds an error of row i.
+// learn adds the error u to row i. The steps up and down cancel out when a share p of the errors is below the quantile.
 func (t *tracker) learn(i int, u float64) {
 	c := t.row(i)
 	for j, p := range t.levels {

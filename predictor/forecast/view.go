@@ -5,8 +5,8 @@ import "math"
 // levelRates are the smoothing constants of the exponential levels in every view.
 var levelRates = [...]float64{0.5, 0.25, 0.1, 0.03, 0.01}
 
-// A view is the series in one scale, with the values that all experts of that scale
-// share.
+// A view is the series in one scale (unchanged, root or logarithm), with the running averages that all
+// forecasting methods in that scale share.
 type view struct {
 	scale         scale
 	seasons       []int     // ascending
@@ -30,13 +30,13 @@ type profile struct {
 	averages []float64
 }
 
-// profileRates are the rates of the profiles: for the first season and for the last
-// one.
+// profileRates are the smoothing rates of a slow and a quick profile, for the day and then for the week.
 var profileRates = [2][2]float64{{0.1, 0.3}, {0.1, 0.45}}
 
 func (p *profile) at(t int) float64 { return p.averages[t%len(p.averages)] }
 
 func newView(s scale, seasons []int, horizon int) *view {
+	// The ring must reach back by a day and a week together, with some room for the samples around that time.
 	keep := 64
 	for _, m := range seasons {
 		keep += m

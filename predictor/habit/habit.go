@@ -1,5 +1,6 @@
-// Package habit finds steps of the load that come at the same minute every day or every week, such as the start of a
-// nightly show. Forecasts miss them, because they are fitted to the usual minute. The package is pure: no clock, no I/O.
+// Package habit finds habits: sudden rises of the load ("steps") that recur at the same minute every day or week, such as
+// the start of a nightly show. Forecasts miss them, because they are fitted to the usual minute.
+// The package is pure: no clock, no I/O.
 package habit
 
 import (
@@ -28,7 +29,7 @@ const (
 	stepRetention = 4*week + 2*time.Hour
 )
 
-// A period is how often a habit comes, and how many of its dates are looked at.
+// A period says how often a habit recurs. For example, a daily habit needs a step on 3 of the last 7 dates.
 type period struct {
 	length   time.Duration
 	dates    int
@@ -69,6 +70,7 @@ func (f *Finder) Add(samples ...float64) {
 		return
 	}
 
+	// stepIn needs three equal periods: before, during and after the rise.
 	need := 3 * f.samples(riseWithin)
 	for _, y := range samples {
 		f.n++
@@ -86,6 +88,7 @@ func (f *Finder) Add(samples ...float64) {
 		f.latest = f.latest[len(f.latest)-need:]
 
 		if s, ok := stepIn(f.latest, f.samples(halfWithin)); ok && len(f.stepsFrom(f.n-need)) == 0 { // not a part of the step before
+			// Convert the indexes in f.latest to indexes in the whole series.
 			s.at = s.at + f.n - need
 			s.top = s.top + f.n - need
 			f.steps = append(f.stepsFrom(f.n-f.samples(stepRetention)), s)
@@ -143,12 +146,13 @@ func (f *Finder) expectedAt(sample int, p period, moved time.Duration) float64 {
 		return 0
 	}
 
+	// Use the median of the latest three steps.
 	loads = loads[:min(len(loads), 3)]
 	slices.Sort(loads)
 	return margin * loads[len(loads)/2]
 }
 
-// regular reports whether it is no coincidence that steps to these loads came at the same time, each on another date.
+// regular reports whether a step has recurred too often to be a coincidence. loads has its height on each date.
 func (f *Finder) regular(loads []float64, p period) bool {
 	if len(loads) < p.minDates {
 		return false
@@ -171,6 +175,7 @@ func (f *Finder) regular(loads []float64, p period) bool {
 // hasMoved reports whether there is a sign that a habit comes at another sample than the usual one, as after a change
 // of clocks.
 func (f *Finder) hasMoved(usual, sample int, p period) bool {
+	// The habit has moved if the previous date already had its step at the new time only.
 	length := int(p.length / f.interval)
 	_, cameThen := f.stepNear(sample - length)
 	_, cameAsUsual := f.stepNear(usual - length)
@@ -178,11 +183,13 @@ func (f *Finder) hasMoved(usual, sample int, p period) bool {
 		return true
 	}
 
+	// Without a calendar, a step that has not come at its usual time may still come an hour later.
 	if f.start.IsZero() || f.zone == nil {
 		_, came := f.stepNear(usual)
 		return usual < sample && !came
 	}
 
+	// Otherwise the zone's offset must have changed by exactly the difference since the previous date.
 	at := f.start.Add(time.Duration(sample) * f.interval).In(f.zone)
 	_, before := at.Add(-p.length).Zone()
 	_, after := at.Zone()

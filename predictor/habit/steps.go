@@ -23,10 +23,10 @@ const (
 	minRise = 1.4
 )
 
-// stepIn reports whether a step begins after the first third of the samples, and is half done within a number of them.
-// A slower rise is not a step, nor is a part of a longer one: forecasts follow those.
+// stepIn reports whether a step begins exactly after the first third of the samples. Half of its rise must be done
+// within maxHalfSamples. Slower rises, and parts of longer ones, are not steps, because forecasts can follow them.
 // For example, 100 100 | 300 310 | 305 300 has a step to 310.
-func stepIn(samples []float64, half int) (s step, ok bool) {
+func stepIn(samples []float64, maxHalfSamples int) (s step, ok bool) {
 	n := len(samples) / 3
 	before := samples[:n]
 	during := samples[n : 2*n]
@@ -36,6 +36,7 @@ func stepIn(samples []float64, half int) (s step, ok bool) {
 	load := slices.Max(during)
 	rise := load - base
 	roseBefore := stat.Mean(before[n/2:], nil) - stat.Mean(before[:n/2], nil)
+	// Reject a rise that is too small, that was already under way, or that more than doubles afterwards.
 	if !(load > minRise*base) || roseBefore > rise/8 || slices.Max(after)-load > rise {
 		return step{}, false
 	}
@@ -43,7 +44,7 @@ func stepIn(samples []float64, half int) (s step, ok bool) {
 	reaches := func(share float64) int {
 		return slices.IndexFunc(during, func(y float64) bool { return y >= base+share*rise })
 	}
-	if middle := reaches(0.5); middle > half || slices.Min(during[:middle+1]) < base+rise/20 { // it is slow, or begins later
+	if middle := reaches(0.5); middle > maxHalfSamples || slices.Min(during[:middle+1]) < base+rise/20 { // it is slow, or begins later
 		return step{}, false
 	}
 	return step{at: n, top: n + reaches(0.9), load: load}, true

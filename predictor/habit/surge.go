@@ -13,19 +13,19 @@ const (
 	slopeWindow = 30 * time.Second
 	// noiseMemory is the period over which the usual change of the load is averaged.
 	noiseMemory = 12 * time.Hour
-	// noiseRoom is how many usual changes fit under the ceiling. A noisy load needs more than headroom.
+	// noiseRoom is how many usual changes fit under the ceiling. For a noisy load, the constant headroom is too little.
 	noiseRoom = 8
 )
 
-// A SurgeCeiling keeps a plan from overshooting after any step, expected or not. The final height is unknown, so it
-// leaves room for a load that is still rising to continue at its rate for one lead.
+// A SurgeCeiling keeps a plan from overshooting after any step (a sudden rise of the load), expected or not. The final
+// height is unknown, so it allows a rising load to continue at its rate for the lead, the time that a pod needs to start.
 type SurgeCeiling struct {
 	tick, lead time.Duration
-	loads      []float64 // by tick, for baseWindow
-	bases      []float64 // the maximum of loads by tick, for riseWithin
-	noise      float64   // usual change within baseWindow, as a share of the load
-	timeLeft   time.Duration
-	highest    float64 // load since the ceiling applies
+	loads      []float64     // the load of each tick in the last baseWindow
+	bases      []float64     // for each tick in the last riseWithin, the maximum that loads had then
+	noise      float64       // usual change within baseWindow, as a share of the load
+	timeLeft   time.Duration // until the ceiling is lifted
+	highest    float64       // highest load since the ceiling began to apply
 }
 
 // NewSurgeCeiling returns a ceiling for pods that need a lead to start.
@@ -42,6 +42,7 @@ func (c *SurgeCeiling) Observe(load float64) float64 {
 	}
 
 	c.timeLeft -= c.tick
+	// A load far above a recent calm period is a step, which starts or extends the ceiling.
 	if load > minRise*slices.Min(c.bases) {
 		c.timeLeft = settling
 	}
@@ -54,7 +55,7 @@ func (c *SurgeCeiling) Observe(load float64) float64 {
 	return max(headroom, 1+noiseRoom*c.noise) * max(c.highest, load+c.slope()*c.lead.Seconds())
 }
 
-// slope returns the rise per second that has lasted for two periods. A single jump has none.
+// slope returns the rise per second. It takes the lower of the last two slopeWindows, so that a single jump gives 0.
 func (c *SurgeCeiling) slope() float64 {
 	n := c.ticks(slopeWindow)
 	last := len(c.loads) - 1

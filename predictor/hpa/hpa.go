@@ -21,6 +21,7 @@ type Controller struct {
 	changes   []record // made by this controller; those of other writers do not count against its policies
 }
 
+// A record is a proposed number of pods, or in Controller.changes the number that was added (negative: removed).
 type record struct {
 	at   time.Duration
 	pods int
@@ -108,7 +109,7 @@ func (c *Controller) limit(now time.Duration, replicas, want int) int {
 	return want
 }
 
-// replicasAt undoes the controller's own changes since a time.
+// replicasAt returns the number of replicas at time t, by subtracting the controller's later changes from the current one.
 func (c *Controller) replicasAt(t time.Duration, replicas int) int {
 	for _, change := range after(c.changes, t) {
 		replicas -= change.pods

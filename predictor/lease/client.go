@@ -45,6 +45,7 @@ func (p Pods) List(ctx context.Context, options metav1.ListOptions) (*core.PodLi
 }
 
 // Patch changes one pod, and returns its new state.
+// The last parameter, for subresources as in client-go's typed client, is ignored.
 func (p Pods) Patch(ctx context.Context, name string, kind types.PatchType, patch []byte, options metav1.PatchOptions, _ ...string) (*core.Pod, error) {
 	pod := &core.Pod{}
 	return pod, p.api.Patch(kind).Namespace(p.namespace).Resource("pods").Name(name).VersionedParams(&options, metav1.ParameterCodec).Body(patch).Do(ctx).Into(pod)

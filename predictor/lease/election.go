@@ -51,6 +51,7 @@ func (e *Elector) Run(ctx context.Context) error {
 // turn renews the Lease, or tries to acquire it.
 func (e *Elector) turn(ctx context.Context) {
 	now := time.Now()
+	// Leadership can expire between turns or during the requests, so it is checked both before and after them.
 	e.setLeads(now.Before(e.leadsUntil()))
 
 	until := now.Add(e.cfg.Duration / 3)

@@ -18,6 +18,7 @@ type Objects struct {
 
 // Objects returns a client with its own rate limit.
 func (c Config) Objects() (Objects, error) {
+	// The client for pods works for any API group, because the methods below use absolute paths.
 	pods, err := c.Pods()
 	return Objects(pods), err
 }
@@ -28,7 +29,7 @@ func (o Objects) Get(ctx context.Context, group, name string, into any) error {
 	if err := result.Error(); err != nil {
 		return fmt.Errorf("get %s: %w", name, err)
 	}
-	body, _ := result.Raw() // Error has reported it, with the server's message
+	body, _ := result.Raw() // the same error was checked above, where it includes the server's message
 	return json.Unmarshal(body, into)
 }
 

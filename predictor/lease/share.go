@@ -69,7 +69,8 @@ func (s *SharedLoad) loads() (loads []float64) {
 
 func (s *SharedLoad) expired(r renewal) bool { return time.Since(r.at) >= s.hold }
 
-// annotate adds the load to a Lease that is about to be written.
+// annotate adds the load to a Lease that is about to be written. If s is nil, which means that this predictor
+// shares no load, it only removes the old annotation.
 func (s *SharedLoad) annotate(lease *coordination.Lease) {
 	delete(lease.Annotations, loadAnnotation)
 	if s != nil {

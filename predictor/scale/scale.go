@@ -38,7 +38,7 @@ type API interface {
 type Scaler struct {
 	API   API
 	HPA   string
-	Load  func() float64 // that the HPA already gets from every predictor
+	Load  func() float64 // returns a load that every predictor already reports to the HPA
 	Leads func() bool
 	Log   *slog.Logger
 
@@ -96,6 +96,7 @@ func (s *Scaler) report(err error) {
 	}
 }
 
+// sync plans the replicas for a load, and applies them if this predictor leads. After an error, the plan is 0.
 func (s *Scaler) sync(ctx context.Context, load float64) error {
 	deployment, planned, err := s.plan(ctx, load)
 	s.Planned.Set(float64(planned))
@@ -110,6 +111,7 @@ func (s *Scaler) sync(ctx context.Context, load float64) error {
 func (s *Scaler) plan(ctx context.Context, load float64) (deployment string, replicas int32, err error) {
 	var hpa autoscalingv2.HorizontalPodAutoscaler
 	if err := s.API.Get(ctx, "/apis/autoscaling/v2", "horizontalpodautoscalers/"+s.HPA, &hpa); err != nil {
+		// KEDA deletes the HPA while it is paused, so a missing HPA also means that no edges can be added.
 		s.limited.Store(apierrors.IsNotFound(err))
 		return "", 0, err
 	}
@@ -119,15 +121,15 @@ func (s *Scaler) plan(ctx context.Context, load float64) (deployment string, rep
 	}
 
 	target := hpa.Spec.ScaleTargetRef
-	perPod := milliTarget(&hpa)
+	milliPerPod := milliTarget(&hpa)
 	if target.Kind != "Deployment" {
 		return "", 0, fmt.Errorf("the HPA scales a %s, but only a Deployment is supported", target.Kind)
 	}
-	if perPod <= 0 {
+	if milliPerPod <= 0 {
 		return "", 0, fmt.Errorf("the HPA would remove them again; give it the metric %s with an AverageValue", adapter.MetricName)
 	}
 
-	needed := math.Ceil(math.Floor(load*1000) / float64(perPod))
+	needed := math.Ceil(math.Floor(load*1000) / float64(milliPerPod))
 	limit := float64(hpa.Spec.MaxReplicas)
 	s.limited.Store(needed > limit)
 	return target.Name, int32(min(needed, limit)), nil
@@ -135,6 +137,7 @@ func (s *Scaler) plan(ctx context.Context, load float64) (deployment string, rep
 
 var errUndone = errors.New("something else has removed planned edges, so scaling is left to the HPA for a while; check that the Deployment's manifest sets no replicas")
 
+// raise increases the Deployment's replicas to the planned number, unless another writer has recently undone that.
 func (s *Scaler) raise(ctx context.Context, deployment string, planned int32) error {
 	const group = "/apis/apps/v1"
 	name := "deployments/" + deployment + "/scale"
@@ -146,12 +149,13 @@ func (s *Scaler) raise(ctx context.Context, deployment string, planned int32) er
 
 	current := scale.Spec.Replicas
 	switch {
-	case current == 0: // this also turns the HPA off
+	case current == 0: // scaling to zero turns the HPA off, so add no edges either
 		s.raised = 0
 		return nil
 	case current >= planned:
 		return nil
 	case current < s.raised:
+		// The HPA would have kept these edges, so another writer has removed them. Pause instead of competing with it.
 		s.raised = 0
 		s.yieldUntil = time.Now().Add(yieldFor)
 	}

@@ -138,8 +138,9 @@ func FromPoints(points []Point) (Series, Repairs, error) {
 	}
 
 	first, last := sorted[0].At, sorted[len(sorted)-1].At
-	if even := first.Round(step); late && even.Sub(first).Abs() <= step/lateShare {
-		first = even
+	// If the times are inexact, start at a nearby round time: 14:00:02 becomes 14:00:00 with a step of a minute.
+	if rounded := first.Round(step); late && rounded.Sub(first).Abs() <= step/lateShare {
+		first = rounded
 	}
 	n := nearest(last.Sub(first), step) + 1
 	if n > MaxSamples {

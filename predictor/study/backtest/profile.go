@@ -24,10 +24,10 @@ type adjusted struct {
 
 	name string
 
-	season int
-	age    int
-	course []float64 // by slot, from the origin at which it was computed
-	from   int       // the sample of slot 0 of course
+	season int       // length in samples; a slot is a position within it
+	age    int       // forecasts since the last fit
+	course []float64 // usual load in each slot, as of the last fit
+	from   int       // index of the sample that corresponds to course[0]
 	model  *arima.Model
 	known  int // number of samples that the model has received
 }
@@ -93,6 +93,7 @@ func course(y []float64, season int) []float64 {
 		raw[i] = (slot[len(slot)/2] + slot[(len(slot)-1)/2]) / 2
 	}
 
+	// Smooth over at most 1/48 of the season on each side, which is half an hour for a day.
 	half := min(profileWidth, season/48)
 	out := make([]float64, season)
 	for i := range out {

@@ -5,20 +5,20 @@ import "math"
 // Scores are means over all origins and steps with a known sample. Negative forecasts
 // count as 0, because a load is never negative.
 type Scores struct {
-	N     int     `json:"n"`     // number of scored forecasts
-	MAE   float64 `json:"mae"`   // absolute error, in units of the series
-	MASE  float64 `json:"mase"`  // the same, in units of Scale (Hyndman and Koehler 2006)
-	RMSSE float64 `json:"rmsse"` // root mean square error, relative to that of forecasting the previous sample before the test
-	SMAPE float64 `json:"smape"` // 200 |error| / (|sample| + |forecast|), in percent
-	SPL   float64 `json:"spl"`   // pinball loss, mean over Levels, in units of Scale
-	SPL95 float64 `json:"spl95"` // pinball loss of the 0.95 quantile alone, which decides the capacity
-	Cov80 float64 `json:"cov80"` // share of samples between the 0.1 and the 0.9 quantile
-	Cov95 float64 `json:"cov95"` // between 0.025 and 0.975
-	Below float64 `json:"below95"`
-	Scale float64 `json:"scale"` // mean absolute difference of samples one season apart before the test
+	N     int     `json:"n"`       // number of scored forecasts
+	MAE   float64 `json:"mae"`     // absolute error, in units of the series
+	MASE  float64 `json:"mase"`    // the same, in units of Scale (Hyndman and Koehler 2006)
+	RMSSE float64 `json:"rmsse"`   // root mean square error, relative to that of forecasting the previous sample before the test
+	SMAPE float64 `json:"smape"`   // 200 |error| / (|sample| + |forecast|), in percent
+	SPL   float64 `json:"spl"`     // pinball loss, mean over Levels, in units of Scale
+	SPL95 float64 `json:"spl95"`   // pinball loss of the 0.95 quantile alone, which decides the capacity
+	Cov80 float64 `json:"cov80"`   // share of samples between the 0.1 and the 0.9 quantile
+	Cov95 float64 `json:"cov95"`   // between 0.025 and 0.975
+	Below float64 `json:"below95"` // share of samples at or below the 0.95 quantile
+	Scale float64 `json:"scale"`   // mean absolute difference of samples one season apart before the test
 }
 
-// Indexes in Levels.
+// Indexes of the quantiles 0.025, 0.1, 0.9, 0.95 and 0.975 in Levels.
 const (
 	at025, at10, at90, at95, at975 = 1, 3, 7, 8, 9
 )

@@ -36,6 +36,7 @@ func Forecasts(file string, d ForecastData) error {
 	main.y.include(0)
 
 	for i, f := range d.Fans {
+		// Only the first fan gets entries in the legend.
 		legend := func(s string) string {
 			if i > 0 {
 				return ""
@@ -66,6 +67,8 @@ func Forecasts(file string, d ForecastData) error {
 	return write(file, append(panels, modes...))
 }
 
+// decompose returns one panel for each oscillating mode of the samples before origin, and one for the residue.
+// A missing sample is replaced by the one before it.
 func decompose(d ForecastData, origin int) (panels []*panel, err error) {
 	from := max(0, origin-d.Window)
 	window := make([]float64, 0, d.Window)

@@ -7,12 +7,13 @@ import (
 
 // HeartbeatData has the results of heartbeat rules in simulated networks.
 type HeartbeatData struct {
-	Timeout float64 // seconds of silence after which the network of the search drops a connection
-	Names   []string
-	// Rule × beat of the search: the time of the beat, and the silence before it.
+	Timeout float64  // seconds of silence after which the network in the upper panel drops a connection
+	Names   []string // of the rules
+	// Hours and Seconds follow one client that searches for its interval. For each rule and heartbeat,
+	// they have its time and the silence before it.
 	Hours, Seconds [][]float64
-	// Rule × setting: beats per hour, and the percentage of the time in which a client
-	// cannot be reached.
+	// For each rule and setting, Beats has the heartbeats per hour, and Dark the percentage of the time
+	// in which a client cannot be reached.
 	Beats, Dark [][]float64
 }
 

@@ -115,78 +115,78 @@ func (p *panel) leftMargin() float64 {
 	return space
 }
 
-// draw draws the panel below top. Its vertical axis is at left.
+// draw draws the panel with its upper edge at y = top and its vertical axis at x = left.
 func (p *panel) draw(on canvas, top, left float64) {
-	at := box{left: left, right: width - rightMargin, top: top + margin, bottom: top + p.height - margin}
+	frame := box{left: left, right: width - rightMargin, top: top + margin, bottom: top + p.height - margin}
 	if p.title != "" {
-		at.top += titleSize
-		on.text(p.title, spot{(at.left + at.right) / 2, at.top}, titleSize, 0.5, false)
-		at.top += margin
+		frame.top += titleSize
+		on.text(p.title, spot{(frame.left + frame.right) / 2, frame.top}, titleSize, 0.5, false)
+		frame.top += margin
 	}
 	if p.x.label != "" {
-		on.text(p.x.label, spot{(at.left + at.right) / 2, at.bottom}, labelSize, 0.5, false)
-		at.bottom -= labelSize + 2
+		on.text(p.x.label, spot{(frame.left + frame.right) / 2, frame.bottom}, labelSize, 0.5, false)
+		frame.bottom -= labelSize + 2
 	}
 	if len(p.x.ticks(p.x.min, p.x.max)) > 0 {
-		at.bottom -= tickSize + longTick + 2
+		frame.bottom -= tickSize + longTick + 2
 	}
 
 	for _, s := range p.shapes {
-		s.draw(on, at, &p.x, &p.y)
+		s.draw(on, frame, &p.x, &p.y)
 	}
-	p.drawAxes(on, at)
-	p.drawLegend(on, at)
+	p.drawAxes(on, frame)
+	p.drawLegend(on, frame)
 }
 
 // drawAxes draws the axes with their ticks.
-func (p *panel) drawAxes(on canvas, at box) {
+func (p *panel) drawAxes(on canvas, frame box) {
 	const thick = 0.5
-	long := func(t tick) float64 {
+	tickLength := func(t tick) float64 {
 		if t.label == "" {
 			return longTick / 2
 		}
 		return longTick
 	}
 
-	on.line([]spot{{at.left, at.top}, {at.left, at.bottom}, {at.right, at.bottom}}, black, thick)
+	on.line([]spot{{frame.left, frame.top}, {frame.left, frame.bottom}, {frame.right, frame.bottom}}, black, thick)
 	for _, t := range p.x.ticks(p.x.min, p.x.max) {
-		x := at.left + p.x.share(t.value)*(at.right-at.left)
-		on.line([]spot{{x, at.bottom}, {x, at.bottom + long(t)}}, black, thick)
-		on.text(t.label, spot{x, at.bottom + longTick + tickSize}, tickSize, 0.5, false)
+		x := frame.left + p.x.share(t.value)*(frame.right-frame.left)
+		on.line([]spot{{x, frame.bottom}, {x, frame.bottom + tickLength(t)}}, black, thick)
+		on.text(t.label, spot{x, frame.bottom + longTick + tickSize}, tickSize, 0.5, false)
 	}
 
 	for _, t := range p.y.ticks(p.y.min, p.y.max) {
-		y := at.bottom - p.y.share(t.value)*(at.bottom-at.top)
-		on.line([]spot{{at.left - long(t), y}, {at.left, y}}, black, thick)
-		on.text(t.label, spot{at.left - longTick - 2, y + 0.35*tickSize}, tickSize, 1, false)
+		y := frame.bottom - p.y.share(t.value)*(frame.bottom-frame.top)
+		on.line([]spot{{frame.left - tickLength(t), y}, {frame.left, y}}, black, thick)
+		on.text(t.label, spot{frame.left - longTick - 2, y + 0.35*tickSize}, tickSize, 1, false)
 	}
 	if p.y.label != "" {
-		on.text(p.y.label, spot{margin + labelSize, (at.top + at.bottom) / 2}, labelSize, 0.5, true)
+		on.text(p.y.label, spot{margin + labelSize, (frame.top + frame.bottom) / 2}, labelSize, 0.5, true)
 	}
 }
 
 // drawLegend draws the legend.
-func (p *panel) drawLegend(on canvas, at box) {
-	const sample, row = 20, 1.25 * tickSize
-	x := at.left + margin
+func (p *panel) drawLegend(on canvas, frame box) {
+	const swatchWidth, rowHeight = 20, 1.25 * tickSize
+	x := frame.left + margin
 	anchor := 0.0
-	text := at.left + margin + sample + 4
+	textX := frame.left + margin + swatchWidth + 4
 	if p.legendRight {
-		x = at.right - sample
+		x = frame.right - swatchWidth
 		anchor = 1
-		text = at.right - sample - 4
+		textX = frame.right - swatchWidth - 4
 	}
 
 	for i, s := range p.legend {
-		middle := at.top + row*(float64(i)+0.5)
+		middle := frame.top + rowHeight*(float64(i)+0.5)
 		switch s.kind {
 		case area:
-			on.area([]spot{{x, middle - 3}, {x + sample, middle - 3}, {x + sample, middle + 3}, {x, middle + 3}}, s.color)
+			on.area([]spot{{x, middle - 3}, {x + swatchWidth, middle - 3}, {x + swatchWidth, middle + 3}, {x, middle + 3}}, s.color)
 		case dots:
-			on.area(disc(spot{x + sample/2, middle}, s.size, 12), s.color)
+			on.area(disc(spot{x + swatchWidth/2, middle}, s.size, 12), s.color)
 		case line, dashes:
-			on.line([]spot{{x, middle}, {x + sample, middle}}, s.color, s.size)
+			on.line([]spot{{x, middle}, {x + swatchWidth, middle}}, s.color, s.size)
 		}
-		on.text(s.name, spot{text, middle + 0.35*tickSize}, tickSize, anchor, false)
+		on.text(s.name, spot{textX, middle + 0.35*tickSize}, tickSize, anchor, false)
 	}
 }

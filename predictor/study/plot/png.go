@@ -81,6 +81,8 @@ func (r *raster) fill(c color.RGBA) {
 	r.pen.Reset(r.image.Bounds().Dx(), r.image.Bounds().Dy())
 }
 
+// text draws s. anchor is the share of its width that lies before the spot: 0.5 centres it.
+// If upright is true, the text runs from bottom to top.
 func (r *raster) text(s string, at spot, size, anchor float64, upright bool) {
 	face, err := opentype.NewFace(r.font, &opentype.FaceOptions{Size: size * pixelsPerPoint, DPI: 72, Hinting: font.HintingNone})
 	if err != nil {
@@ -90,6 +92,7 @@ func (r *raster) text(s string, at spot, size, anchor float64, upright bool) {
 
 	x, y := at.x*pixelsPerPoint, at.y*pixelsPerPoint
 	d := font.Drawer{Dst: r.image, Src: image.NewUniform(black), Face: face}
+	// Package font measures in 1/64 of a pixel.
 	before := anchor * float64(d.MeasureString(s)) / 64
 	if !upright {
 		d.Dot = fixed.Point26_6{X: fixed.Int26_6(64 * (x - before)), Y: fixed.Int26_6(64 * y)}

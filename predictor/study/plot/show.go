@@ -25,6 +25,7 @@ func Show(file string, d ShowData) error {
 		for k := range served {
 			served[k] = min(d.Load[k], capacity[k])
 		}
+		// The area of waiting clients is outlined along the load, and then backwards along the served load.
 		back := stairs(served)
 		slices.Reverse(back)
 

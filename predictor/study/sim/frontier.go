@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// A Frontier has the results of one policy at several settings that trade cost against
-// violations, cheapest first.
+// A Frontier has the results of one policy at several settings, cheapest first. The settings trade cost against
+// violations, which are minutes with too few pods.
 type Frontier []Result
 
 // Sweep replays the policy at each setting.
@@ -34,7 +34,7 @@ func NewFrontier(t *Trace, capacity float64, s Settings, replays []Replayed) Fro
 
 func byCost(a, b Result) int { return cmp.Compare(a.BilledPodHours, b.BilledPodHours) }
 
-// efficient drops the results for which a cheaper one serves as well.
+// efficient drops each result for which there is a cheaper one with no more violations.
 func (f Frontier) efficient() (kept Frontier) {
 	for _, r := range slices.SortedStableFunc(slices.Values(f), byCost) {
 		if len(kept) == 0 || r.ViolationPct < kept[len(kept)-1].ViolationPct {
@@ -45,11 +45,12 @@ func (f Frontier) efficient() (kept Frontier) {
 }
 
 // sameService is the factor by which violations may differ and still count as equal. Where shortages cannot be
-// avoided, an HPA can double its cost to save one minute in fifty, and that setting would flatter any rival.
+// avoided, an HPA may double its cost to prevent just 2 % of its violations. Compared with that setting,
+// any other policy would look unfairly cheap.
 const sameService = 1.1
 
-// Matching returns the percentage of violated minutes at which the frontier is compared with a rival that has pct. If
-// no setting serves as well as the rival, the best one sets the level.
+// Matching returns the percentage to pass to CostAt, to compare the frontier with another policy that violates pct % of
+// the minutes. That is pct, or the frontier's lowest percentage if no setting reaches pct, multiplied by sameService.
 func (f Frontier) Matching(pct float64) float64 {
 	lowest := math.Inf(1)
 	for _, r := range f {
@@ -73,6 +74,8 @@ func (f Frontier) CostAt(pct float64) (cost float64, ok bool) {
 			return r.CostVsOracle, true
 		}
 
+		// Setting i is the first to reach pct, so interpolate between it and the previous one.
+		// Adding 1e-3 keeps the logarithms finite if there are no violations.
 		logBefore := math.Log(before + 1e-3)
 		logAfter := math.Log(lowest + 1e-3)
 		share := 1.0

@@ -10,7 +10,7 @@ import (
 // MaxPods is the upper bound of the simulated autoscalers.
 const MaxPods = 100_000
 
-// Rules returns the rules that a fleet and the chart render in the predictor's mode publish.
+// Rules returns the HPA rules that a fleet file or the Helm chart generates if the predictor's mode is "publish".
 func (s Settings) Rules() hpa.Rules { return hpa.Predictive(s.Min, MaxPods) }
 
 // Reactive is an HPA alone, with a target for the load per pod.
@@ -32,7 +32,8 @@ func Predictive(rules hpa.Rules, target float64, plan Policy) Policy {
 	}
 }
 
-// Pods returns the number of pods for a load. A load that was computed from a number of pods gives that number again.
+// Pods returns the number of pods for a load. Subtracting 1e-9 keeps a rounding error from adding a pod
+// if the load is an exact multiple of perPod.
 func Pods(load, perPod float64) int { return int(min(math.Ceil(load/perPod-1e-9), MaxPods)) }
 
 // Targets returns the utilisations at which an HPA is replayed.

@@ -171,7 +171,7 @@ func viewers(r *rand.Rand, y []float64) {
 	drift := 0.0
 	for i := range y {
 		drift = 0.997*drift + 0.004*r.NormFloat64()
-		weekend := 1 + 0.2*wave(i/7, 20)
+		weekend := 1 + 0.2*wave(i/7, 20) // the daily wave stretched to a week, with its peak on Saturday evening
 		y[i] = 600_000 * (night + math.Pow(wave(i, peak), 2) + noon*math.Pow(wave(i, 12.5), 16)) * weekend * math.Exp(drift)
 	}
 }
@@ -194,7 +194,7 @@ func raids(r *rand.Rand, y []float64) {
 // shows are one every night at 20:00 in Berlin, with about ten times the load within a minute, and a smaller one on
 // Saturdays at noon.
 func shows(r *rand.Rand, y []float64) {
-	const summerTime = 27 // its first day
+	const summerTime = 27 // index of the first day with daylight saving time
 	for i := range y {
 		y[i] = 7000 + 2000*wave(i, 20)
 	}
@@ -204,7 +204,7 @@ func shows(r *rand.Rand, y []float64) {
 		}
 	}
 	for day := range madeDays {
-		midnight := day*aDay - anHour
+		midnight := day*aDay - anHour // the samples are in UTC, and Berlin is an hour ahead in winter
 		if day >= summerTime {
 			midnight -= anHour
 		}

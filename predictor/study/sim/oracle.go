@@ -28,11 +28,12 @@ func Oracle(t *Trace, capacity float64, s Settings, headroom float64) OracleResu
 			continue
 		}
 
-		// The pod's current run is needed from tick from to tick last. flush bills it.
-		from, last := -1, -1
+		// The pod's current run lasts from firstTick to lastTick; both are -1 before its first run.
+		// flush bills the run, including its start-up and drain.
+		firstTick, lastTick := -1, -1
 		flush := func() {
-			if from >= 0 {
-				billedTicks += min(last+1+drain, len(need)) - max(from-startup, 0)
+			if firstTick >= 0 {
+				billedTicks += min(lastTick+1+drain, len(need)) - max(firstTick-startup, 0)
 				starts++
 			}
 		}
@@ -41,11 +42,11 @@ func Oracle(t *Trace, capacity float64, s Settings, headroom float64) OracleResu
 			if n < pod {
 				continue
 			}
-			if from < 0 || j-last-1 > startup+drain {
+			if firstTick < 0 || j-lastTick-1 > startup+drain {
 				flush()
-				from = j
+				firstTick = j
 			}
-			last = j
+			lastTick = j
 		}
 		flush()
 	}

@@ -86,7 +86,7 @@ func score(load []float64, ready, billed []int, f *Fleet, capacity float64) Resu
 	for i, x := range load {
 		need := x / capacity
 		minuteIsShort = minuteIsShort || need > float64(ready[i])
-		if i%metricTicks == metricTicks-1 {
+		if i%metricTicks == metricTicks-1 { // the last tick of a minute
 			minutes++
 			if minuteIsShort {
 				violated++

@@ -48,7 +48,7 @@ func openJSON(text []byte) (*sheet, error) {
 // exceedsElements reports whether a list in a JSON text has more than limit elements, or more than
 // limit values follow each other. It does not decode them.
 func exceedsElements(text []byte, limit int) bool {
-	var counts [maxDepth + 2]int // by depth
+	var counts [maxDepth + 2]int // commas in the open list or object at each depth; counts[0] counts top-level values
 	depth, quoted := 0, false
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
@@ -107,12 +107,13 @@ func findTables(value any, tables []*sheet, depth int) []*sheet {
 
 // fromList reads a list of pairs, or of objects with simple members.
 // Examples are [[1772460000, "17"], …] and [{"time": 1772460000, "value": 17}, …].
+// It returns nil if the list is not a table with times.
 func fromList(list []any) *sheet {
 	if len(list) < 2 {
 		return nil
 	}
 
-	s := &sheet{separator: '{'}
+	s := &sheet{separator: '{'} // this separator marks a sheet as JSON
 	names := map[string]int{}
 	for i, item := range list {
 		var row []string
@@ -126,6 +127,7 @@ func fromList(list []any) *sheet {
 				row = append(row, text)
 			}
 		case map[string]any:
+			// The names of the first object's members become the header row.
 			if i == 0 {
 				var header []string
 				for _, name := range slices.Sorted(maps.Keys(e)) {

@@ -62,6 +62,7 @@ func notationOf(cell string) (n notation, grouped bool) {
 		return other, false // 1.234.567
 	}
 
+	// A thousands separator has three digits after it, and one to three before it that do not begin with 0.
 	first := strings.TrimLeft(cell[:at], "+-")
 	if len(cell)-at-1 == 3 && len(first) >= 1 && len(first) <= 3 && first[0] != '0' && !strings.ContainsAny(cell, "eE") {
 		return own, true
@@ -91,6 +92,7 @@ func readNumber(cell string, n notation) (float64, bool) {
 	}
 	text = strings.Replace(text, "\u2212", "-", 1)
 
+	// If the text ends with a letter, look for a suffix such as "k".
 	factor := 1.0
 	if lower := strings.ToLower(text); lower != "" && lower[len(lower)-1] > '9' && !strings.HasSuffix(lower, "inf") {
 		for _, m := range multiples {

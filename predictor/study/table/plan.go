@@ -46,7 +46,8 @@ func (c column) zonedTime(s *sheet, row int) (t time.Time, zoned, ok bool) {
 			return t, false, false
 		}
 		t, ok = c.unit.time(x)
-		return t, c.unit.each != 0, ok // a spreadsheet counts days by the wall clock
+		// Unix times are independent of the zone. Only the days of spreadsheets (each == 0) are local times.
+		return t, c.unit.each != 0, ok
 	}
 	if c.joined {
 		cell += " " + s.cell(row, c.index+1)

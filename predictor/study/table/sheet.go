@@ -82,12 +82,12 @@ func open(text []byte) (*sheet, error) {
 	return split(text, best, allRows, 0)
 }
 
-// split reads up to limit rows, or all if limit is negative. before is the number of lines
-// before text.
-func split(text []byte, separator rune, limit, before int) (*sheet, error) {
+// split reads up to limit rows, or all if limit is negative. skippedLines is the number of lines
+// of the file that precede text.
+func split(text []byte, separator rune, limit, skippedLines int) (*sheet, error) {
 	s := &sheet{separator: separator}
 	if separator == ' ' {
-		line := before
+		line := skippedLines
 		for each := range bytes.Lines(text) {
 			line++
 			if limit >= 0 && len(s.rows) == limit {
@@ -116,16 +116,17 @@ func split(text []byte, separator rune, limit, before int) (*sheet, error) {
 
 		line, _ := in.FieldPos(0)
 		if len(row) > maxColumns {
-			return nil, fmt.Errorf("line %d has %d columns, but at most %d are supported: export only the times and the load", line+before, len(row), maxColumns)
+			return nil, fmt.Errorf("line %d has %d columns, but at most %d are supported: export only the times and the load", line+skippedLines, len(row), maxColumns)
 		}
 		for i, cell := range row {
+			// With LazyQuotes, an unclosed quote is not an error: the following lines become part of the cell.
 			if strings.Count(cell, "\n") > 20 {
-				return nil, fmt.Errorf("line %d: a quote (\") is opened but not closed", line+before)
+				return nil, fmt.Errorf("line %d: a quote (\") is opened but not closed", line+skippedLines)
 			}
 			row[i] = strings.TrimFunc(cell, unicode.IsSpace)
 		}
 		s.rows = append(s.rows, row)
-		s.lines = append(s.lines, line+before)
+		s.lines = append(s.lines, line+skippedLines)
 	}
 	return s, nil
 }
@@ -152,6 +153,7 @@ func (s *sheet) blank(row int) bool {
 
 // readableRows returns the number of rows with a time, if the table also has numbers.
 func (s *sheet) readableRows() (rows int) {
+	// Set both options, so that detectPlan does not fail on ambiguous dates or numbers.
 	for _, dates := range []string{"day-first", "month-first"} {
 		if p, err := s.detectPlan(Options{Dates: dates, Decimal: "point"}); err == nil {
 			rows = max(rows, p.timeRows)

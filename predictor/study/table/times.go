@@ -23,7 +23,7 @@ var zones = map[string]int{ // minutes
 	"est": -300, "edt": -240, "cst": -360, "cdt": -300, "mst": -420, "mdt": -360, "pst": -480, "pdt": -420,
 }
 
-// A cursor reads a text from left to right.
+// A cursor reads a text from left to right. The parsers below use rest[0] >= 'A' as a rough test for a letter.
 type cursor struct{ rest string }
 
 func (c *cursor) skip(chars string) bool {
@@ -70,8 +70,9 @@ func (c *cursor) word() string {
 func month(word string) int {
 	if len(word) >= 3 {
 		for m := time.January; m <= time.December; m++ {
+			// The names are compared without a final "t", as in "sept".
 			if strings.HasPrefix(strings.ToLower(m.String()), strings.TrimSuffix(word, "t")) {
-				return int(m) // also "sept"
+				return int(m)
 			}
 		}
 	}
@@ -145,6 +146,7 @@ func (m *moment) date(c *cursor, order dateOrder) bool {
 				return false
 			}
 			c.skip(", ")
+			// A time of day instead of the year means a form such as "Mon Mar  2 14:00:00 UTC 2026".
 			if at := strings.IndexByte(c.rest, ':'); at == 1 || at == 2 {
 				return m.unixDate(c)
 			}
@@ -222,8 +224,8 @@ func (m *moment) readMonth(c *cursor) bool {
 	return width == 1 || width == 2
 }
 
-// unixDate reads the rest of a time after "Mon Mar  2", in the format of the command
-// date. The year is last.
+// unixDate reads the year from the end of a text such as "14:00:00 UTC 2026", which the date command prints
+// after the day. It leaves the time of day and the zone in c, after a space that clock needs as a separator.
 func (m *moment) unixDate(c *cursor) bool {
 	at := strings.LastIndexByte(c.rest, ' ')
 	if at < 0 {
@@ -238,6 +240,7 @@ func (m *moment) unixDate(c *cursor) bool {
 
 // clock reads the time of day and the zone after a date.
 func (m *moment) clock(c *cursor) bool {
+	// Without a separator after the date, only a zone can follow, as in "2026-03-02Z".
 	if !c.skip(" \u00a0\u202f,_") && c.takeOneOf("Tt-") == 0 && c.rest[0] != '[' {
 		return m.zone(c)
 	}
@@ -281,6 +284,7 @@ func (m *moment) minutes(c *cursor) bool {
 		}
 
 		if seconds && c.takeOneOf(".,") != 0 {
+			// Scale the fraction of a second to nine digits.
 			part, width := c.digits()
 			for ; width < 9; width++ {
 				part *= 10

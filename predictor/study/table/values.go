@@ -86,7 +86,7 @@ func (s *sheet) numericShare(p *plan, index int) float64 {
 // separator.
 func (s *sheet) detectNotation(p *plan, o Options) error {
 	ambiguousRow := -1
-	var found [3]int
+	var found [3]int // number of unambiguous cells, by notation
 	for row := p.first; row <= p.last; row++ {
 		cell := s.cell(row, p.valueColumn)
 		if isMissing(cell) {
@@ -219,6 +219,7 @@ func (s *sheet) describe(p *plan, width int) {
 		note("numbers have a decimal comma")
 	}
 
+	// List the other numeric columns that have a header, because the user may have meant one of them.
 	var others []string
 	for index := range width {
 		if index != p.valueColumn && index != p.timeColumn.index && !(p.timeColumn.joined && index == p.timeColumn.index+1) && s.numericShare(p, index) >= minNumericShare && s.cell(p.first-1, index) != "" {
