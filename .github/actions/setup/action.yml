@@ -36,7 +36,7 @@ runs:
         path: |
           ${{ steps.go.outputs.builds }}
           ${{ steps.go.outputs.modules }}
-          ~/.cache/golangci-lint
+          bin/lint-cache
         key: ${{ inputs.cache }}/${{ steps.go.outputs.version }}/${{ hashFiles('**/go.sum', 'Makefile') }}
         restore-keys: ${{ inputs.cache }}/${{ steps.go.outputs.version }}/
     - name: Reuse builds, but no test results
