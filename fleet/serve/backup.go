@@ -20,6 +20,9 @@ const (
 	// lastBackupFile contains the target of the last backup, and its modification time is that of the backup. With it, a
 	// restart neither delays the next backup nor takes an extra one, which would cause an older one to be deleted.
 	lastBackupFile = "last-backup"
+	// backupProblemFile contains what went wrong after the last backup was stored, if anything did. With it, status still
+	// reports that after a restart.
+	backupProblemFile = "last-backup-problem"
 	// backupRetry is the wait after a first failure. It doubles with each further one, up to backup.every.
 	backupRetry = time.Minute
 )
@@ -85,6 +88,8 @@ type backupSchedule struct{ parts }
 
 // run takes backups until ctx ends.
 func (b backupSchedule) run(ctx context.Context, problem *lastError, log *slog.Logger) {
+	problem.set(b.savedProblem(), log)
+
 	repeatBackups(ctx, b.untilNext(), b.cfg.Backup.Every, func() bool {
 		stored, err := b.take(ctx, log)
 		if ctx.Err() == nil {
@@ -155,6 +160,32 @@ func (b backupSchedule) take(ctx context.Context, log *slog.Logger) (stored bool
 	}
 	log.Info("stored a backup", "to", c.To)
 
-	recordErr := durable.Write(b.m.path(lastBackupFile), 0o600, []byte(c.To))
-	return true, errors.Join(err, inSection("the backup is complete, but its time could not be saved", recordErr))
+	return true, errors.Join(err, inSection("the backup is complete, but its time could not be saved", b.saveResult(err)))
+}
+
+// saveResult records that a backup was stored now. problem may be nil.
+func (b backupSchedule) saveResult(problem error) error {
+	var err error
+	if problem == nil {
+		err = os.RemoveAll(b.m.path(backupProblemFile))
+	} else {
+		err = durable.Write(b.m.path(backupProblemFile), 0o600, []byte(problem.Error()))
+	}
+	return errors.Join(err, durable.Write(b.m.path(lastBackupFile), 0o600, []byte(b.cfg.Backup.To)))
+}
+
+// savedProblem returns the problem of the last backup to this target, or nil.
+func (b backupSchedule) savedProblem() error {
+	if _, ok := b.last(); !ok {
+		return nil
+	}
+
+	text, err := os.ReadFile(b.m.path(backupProblemFile))
+	switch {
+	case errors.Is(err, os.ErrNotExist):
+		return nil
+	case err != nil:
+		return fmt.Errorf("read the result of the last backup: %w", err)
+	}
+	return errors.New(string(text))
 }

@@ -2,6 +2,9 @@ package serve
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"log/slog"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -25,4 +28,24 @@ func TestFailedBackupsBackOff(t *testing.T) {
 			t.Errorf("got attempts at the minutes %v, want %v", minutes, want)
 		}
 	})
+}
+
+func TestBackupProblemSurvivesARestart(t *testing.T) {
+	schedule := backupSchedule{parts{cfg: Default(), m: machine{dir: t.TempDir()}}}
+	schedule.cfg.Backup.To = t.TempDir()
+	stopped, cancel := context.WithCancel(t.Context())
+	cancel()
+
+	for _, want := range []error{errors.New("cannot delete an old backup"), nil} {
+		if err := schedule.saveResult(want); err != nil {
+			t.Fatal(err)
+		}
+
+		var problem lastError
+		schedule.run(stopped, &problem, slog.New(slog.DiscardHandler))
+
+		if got := problem.get(); fmt.Sprint(got) != fmt.Sprint(want) {
+			t.Errorf("got the problem %v after a restart, want %v", got, want)
+		}
+	}
 }
