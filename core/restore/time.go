@@ -101,7 +101,7 @@ func (p *Plan) policies() *rpc.Policies {
 // DescribeTime says when the cluster resumes, and what expires because of that.
 func (p *Plan) DescribeTime() string {
 	if p.Time.IsZero() {
-		return p.describeTimeOfSources()
+		return "The cluster resumes at the time of its sources: messages and sanctions have as much time left as they had then."
 	}
 
 	var expired []string
@@ -118,21 +118,4 @@ func (p *Plan) DescribeTime() string {
 	}
 	return text + "Expired by then, and removed when the node starts: " + strings.Join(expired, ", and ") + ".\n" +
 		"To keep that, restore with --time backup (barrage serve: --restore-time backup)."
-}
-
-// describeTimeOfSources is DescribeTime for a cluster that resumes at the time of its sources. If a shard's history and
-// settings have different times, it resumes at the time of the history, so that no message expires.
-func (p *Plan) describeTimeOfSources() string {
-	var newerBy time.Duration
-	for _, choice := range p.Shards {
-		if !choice.HistoryTime.IsZero() {
-			newerBy = max(newerBy, choice.SettingsTime.Sub(choice.HistoryTime).Round(time.Second))
-		}
-	}
-
-	if newerBy == 0 {
-		return "The cluster resumes at the time of its sources: messages and sanctions have as much time left as they had then."
-	}
-	return "The cluster resumes at the time of its messages, which have as much time left as they had then.\n" +
-		"The settings are newer, so the rooms' sanctions last up to " + human.Duration(newerBy) + " longer: check them with barrage room sanctions."
 }

@@ -35,11 +35,16 @@ func (rs *Restore) resume() error {
 		}
 	}
 
-	resumeAt := rs.clock.Clock.LogTime(rs.ResumeMS)
-	if resumeAt <= rs.shard.Time() {
-		return nil
+	tx := rs.shard.tx
+	tx.Batch = rs.Store
+	if resumeAt := rs.clock.Clock.LogTime(rs.ResumeMS); resumeAt > tx.Time {
+		tx.Time = resumeAt
+		storeClock(tx, rs.Store)
 	}
-	rs.shard.tx.Time = resumeAt
-	storeClock(rs.shard.tx, rs.Store)
+
+	// If the shard resumes before the time of its settings, their sanctions would last longer by the difference.
+	if newerBy := rs.clock.Time - tx.Time; newerBy > 0 {
+		rs.shard.sanctions.StoreShortened(newerBy)
+	}
 	return rs.Store.Commit()
 }

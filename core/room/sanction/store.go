@@ -3,6 +3,8 @@ package sanction
 import (
 	"encoding/binary"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/barrage-im/barrage/core/room/keyspace"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -95,5 +97,25 @@ func (t *Table) EndLoad(visit func(room string, state *rpc.ModerationState)) {
 	for name, m := range t.byName {
 		t.schedule(m)
 		visit(name, m.state)
+	}
+}
+
+// StoreShortened stores all timed sanctions with an earlier end. It is for a restore, which does not use the table afterwards.
+func (t *Table) StoreShortened(byMS int64) {
+	for name, m := range t.byName {
+		for _, sanction := range m.state.Since(nil, nil) {
+			if sanction.End() == 0 {
+				continue
+			}
+
+			// Change only the field that decides, because level 1 cannot store OverMs.
+			shortened := proto.CloneOf(sanction)
+			if shortened.OverMs != 0 {
+				shortened.OverMs -= byMS
+			} else {
+				shortened.UntilMs -= byMS
+			}
+			t.storeSanction(name, shortened)
+		}
 	}
 }
