@@ -1,6 +1,7 @@
 package core_test
 
 import (
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -94,4 +95,42 @@ func TestRestoreResumesAtTheTimeOfItsPlan(t *testing.T) {
 
 	refuses(t, "is not a time", "restore", "--from", all, "--dry-run", "--time", "yesterday")
 	refuses(t, "in the future", "restore", "--from", all, "--dry-run", "--time", time.Now().Add(time.Hour).Format(time.RFC3339))
+}
+
+// The sanctions are given five hours after the backup of the messages, and restored twenty hours later.
+func TestRestoredSanctionsShowTheTimeThatTheyHaveLeft(t *testing.T) {
+	t.Parallel()
+	var h hardware
+	h.off.Store(int64(-backupAge))
+	c := startCluster(t, 0)
+	c.clock = h.clock("yesterday")
+	n := c.add()
+	c.awaitLevel(rpc.Level)
+	all := filepath.Join(t.TempDir(), "all.backup")
+	c.command(n, "backup", "--out", all)
+
+	h.fast.Store(int64(5 * time.Hour))
+	for user, rooms := range map[string]string{"eve": "lobby", "troll": "lob*"} {
+		ban := &rpc.Moderate{Room: rooms, Action: protocol.Ban, User: user, DurationMs: uint64(time.Hour.Milliseconds())}
+		if _, err := c.operator(n).ModerateRoom(t.Context(), ban); err != nil {
+			t.Fatal(err)
+		}
+	}
+	settings := filepath.Join(t.TempDir(), "settings.backup")
+	c.command(n, "backup", "--out", settings, "--only", "settings")
+
+	c, n, _ = restoreFrom(t, all+","+settings, "--time", "backup")
+	c.attach(n, 8, 1).messageTime("lobby", "new")
+	listed, err := c.operator(n).RoomModeration(t.Context(), &rpc.HeadRequest{Room: "lobby"})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	left := map[string]time.Duration{}
+	for _, sanction := range listed.GetSanctions() {
+		left[sanction.GetUser()] = time.Until(time.UnixMilli(sanction.GetUntilMs())).Round(10 * time.Minute)
+	}
+	if want := map[string]time.Duration{"eve": time.Hour, "troll": time.Hour}; !maps.Equal(left, want) {
+		t.Errorf("the bans end in %v, want %v", left, want)
+	}
 }

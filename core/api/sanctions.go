@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/barrage-im/barrage/core/control"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
@@ -39,6 +40,7 @@ func (c coreService) ReadSanctions(ctx context.Context, req *rpc.RoomRequest) (*
 
 // moderation returns a page that merges a room's own sanctions with those of the patterns that cover the room.
 func (s *Server) moderation(req *rpc.HeadRequest, patterns *rpc.PatternSanctions) (*rpc.Moderation, error) {
+	patterns = s.withCurrentEnds(patterns)
 	if rpc.IsPattern(req.GetRoom()) {
 		return pageOf(sanctionsOfPatterns(patterns, req.GetRoom()), req), nil
 	}
@@ -52,7 +54,11 @@ func (s *Server) moderation(req *rpc.HeadRequest, patterns *rpc.PatternSanctions
 	}
 
 	var state *rpc.ModerationState
-	shards.ViewRooms(shard, func(rooms *room.Shard) { state = rooms.Moderation(req.GetRoom()) })
+	var behindMS int64
+	shards.ViewRooms(shard, func(rooms *room.Shard) {
+		state = rooms.Moderation(req.GetRoom())
+		behindMS = rooms.Day() - rooms.Time()
+	})
 	own := &rpc.Moderation{SlowModeMs: state.SlowModeMs()}
 
 	// Without an earlier state to compare with, Since yields all sanctions from the cursor on.
@@ -65,10 +71,22 @@ func (s *Server) moderation(req *rpc.HeadRequest, patterns *rpc.PatternSanctions
 
 		// The cursor's user was on the previous page. ActionOut is a kick, which is stored like a ban but is not listed.
 		if sanction.GetUser() != req.GetCursor() && sanction.GetAction() != rpc.ActionOut {
-			own.Sanctions = append(own.Sanctions, sanction)
+			own.Sanctions = append(own.Sanctions, sanction.WithCurrentEnd(behindMS))
 		}
 	}
 	return pageOf(patterns.In(req.GetRoom(), own), req), nil
+}
+
+// withCurrentEnds returns the sanctions of patterns as people must see them: see rpc.Sanction.WithCurrentEnd.
+func (s *Server) withCurrentEnds(patterns *rpc.PatternSanctions) *rpc.PatternSanctions {
+	var behindMS int64
+	s.shards.ViewControl(func(c *control.Control) { behindMS = c.Day() - c.Time() })
+
+	shown := &rpc.PatternSanctions{}
+	for _, sanction := range patterns.GetSanctions() {
+		shown.Sanctions = append(shown.Sanctions, sanction.WithCurrentEnd(behindMS))
+	}
+	return shown
 }
 
 // pageOf returns one page of sanctions that are sorted by user. All sanctions of a user are on the same page.

@@ -23,8 +23,8 @@ func (c *Control) noteBackup(actor string, in *rpc.BackupStored) *protocol.Error
 		return err
 	}
 
-	// Every backup includes the settings. c.day.Of converts the log's time to the time of day.
-	c.backups.Settings = c.day.Of(c.time)
+	// Every backup includes the settings.
+	c.backups.Settings = c.Day()
 	if !in.GetSettingsOnly() { // hourly backups of the settings would fill the audit log
 		c.backups.All = c.backups.Settings
 		c.record(actor, "backup", fmt.Sprintf("%d bytes", in.GetBytes()))
@@ -61,7 +61,7 @@ func (c *Control) noteErasure(actor string, in *rpc.Erasure) *protocol.Error {
 	}
 
 	c.lastErasure++
-	c.putMessage(erasureKey(c.lastErasure), &rpc.Erasure{User: in.User, Rooms: in.Rooms, TimeMs: c.day.Of(c.time)})
+	c.putMessage(erasureKey(c.lastErasure), &rpc.Erasure{User: in.User, Rooms: in.Rooms, TimeMs: c.Day()})
 	if c.lastErasure > MaxErasures {
 		c.batch.Delete(erasureKey(c.lastErasure - MaxErasures))
 	}

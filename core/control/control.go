@@ -319,7 +319,7 @@ func (c *Control) putPolicies(actor string, in *rpc.PutPolicies) *protocol.Error
 	c.policies = &rpc.Policies{Version: c.policies.Version + 1, Policies: in.Policies}
 	c.patternsChanged(before)
 	if c.Level() >= rpc.LevelPolicyVersions {
-		c.policyVersions.replace(c.batch, before.Policies, c.policies, actor, c.day.Of(c.time))
+		c.policyVersions.replace(c.batch, before.Policies, c.policies, actor, c.Day())
 	}
 	c.putMessage([]byte{keyPolicies}, c.policies)
 
@@ -369,6 +369,9 @@ func (c *Control) Due() int64 {
 	}
 	return c.nextExpiry + 1
 }
+
+// Day returns the time of day of the last entry, in Unix milliseconds.
+func (c *Control) Day() int64 { return c.day.Of(c.time) }
 
 // Time returns the shard's time, in Unix milliseconds.
 func (c *Control) Time() int64 { return c.time }

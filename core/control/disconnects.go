@@ -141,7 +141,7 @@ func (c *Control) disconnectUser(actor string, in *rpc.DisconnectUser) *protocol
 
 // revokedBefore returns the time of day before which the user's tokens count as revoked; 0: none do.
 func (c *Control) revokedBefore(in *rpc.DisconnectUser) (int64, *protocol.Error) {
-	now := c.day.Of(c.time)
+	now := c.Day()
 	switch {
 	case !in.Revoke && in.BeforeMs != 0:
 		return 0, protocol.Errorf(protocol.BadArgument, "before_ms is only for revoke: set revoke too")

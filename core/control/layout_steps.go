@@ -71,7 +71,7 @@ func (c *Control) layoutStep(in *rpc.LayoutStep) *protocol.Error {
 			return errBadStep
 		}
 		c.changeLayout(func(*rpc.Layout) {}) // only a new revision
-		c.editPlacement(p.Name, func(p *rpc.Placement) { p.ConfinedMs = c.day.Of(c.time) })
+		c.editPlacement(p.Name, func(p *rpc.Placement) { p.ConfinedMs = c.Day() })
 		c.record("control", "placement_confined", fmt.Sprintf("%s is stored only in %s", p.Name, strings.Join(p.Regions, ", ")))
 	default:
 		return errBadStep

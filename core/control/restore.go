@@ -72,7 +72,7 @@ func (c *Counts) Add(key, value []byte) error {
 // State returns the state that the KVs make, and the time of day of its last entry.
 func (c *Counts) State() (state *rpc.ControlState, dayMS int64) {
 	c.control.build()
-	return c.control.state, c.control.day.Of(c.control.time)
+	return c.control.state, c.control.Day()
 }
 
 // Day returns how the log's time relates to the time of day.

@@ -39,6 +39,7 @@ type Core interface {
 	Crowded(room string, crowded bool)
 	ReadHistory(ctx context.Context, req *rpc.HistoryRequest) (*rpc.HistoryPage, error)
 	Head(ctx context.Context, room string) (*rpc.HeadResponse, error)
+	WithCurrentEnd(room string, sanction *rpc.Sanction) *rpc.Sanction
 }
 
 // Config bounds the hub.

@@ -17,7 +17,7 @@ import (
 func (r *Room) Sanction(action, user string, rank rpc.Rank) *rpc.Sanction {
 	own := r.moderation.Load()
 	if s := r.hub.sanctions.Load().InForce(r.name, user, action, own); appliesTo(s, rank) {
-		return s
+		return r.hub.core.WithCurrentEnd(r.name, s)
 	}
 
 	// A kick (rpc.ActionOut) is enforced like a short ban.
@@ -25,7 +25,7 @@ func (r *Room) Sanction(action, user string, rank rpc.Rank) *rpc.Sanction {
 		return nil
 	}
 	if s := rpc.FindSanction(own, user, rpc.ActionOut); appliesTo(s, rank) {
-		return s
+		return r.hub.core.WithCurrentEnd(r.name, s)
 	}
 	return nil
 }

@@ -296,3 +296,5 @@ func TestSamplesFollowThePolicyAndTheFeed(t *testing.T) {
 		ann.wantCountBetween(1000, 1600)
 	})
 }
+
+func (*arena) WithCurrentEnd(_ string, sanction *rpc.Sanction) *rpc.Sanction { return sanction }

@@ -127,7 +127,7 @@ func (a *access) load(ctx context.Context, fresh bool) *protocol.Error {
 	defer s.reading.Remove(slot, 1)
 
 	res, err := s.core.ReadSettings(ctx, &rpc.RoomRequest{Room: a.room.Name, Stale: !fresh})
-	if refusal := readRefusal(a.name, res.GetRefusal(), err); refusal != nil {
+	if refusal := a.svc.readRefusal(a.name, res.GetRefusal(), err); refusal != nil {
 		return refusal
 	}
 
@@ -156,7 +156,7 @@ func (a *access) check(action rights.Action, t rights.Target) (rights.Decision, 
 	case decision.Allowed():
 		return decision, a.checkConfinable(action)
 	case decision.Message == "": // the sanction explains the refusal
-		return decision, hub.Refusal(a.name, decision.Sanction)
+		return decision, a.svc.sanctionRefusal(a.name, decision.Sanction)
 	case decision.Sanction != nil:
 		return decision, &protocol.Error{Code: decision.Code, Message: decision.Message, Sanction: hub.WireSanction(a.name, decision.Sanction)}
 	}

@@ -110,14 +110,14 @@ func (a *access) fetchBan(ctx context.Context) *protocol.Error {
 	page, err := a.svc.core.ListMembers(ctx, &rpc.MembersRequest{
 		Room: a.room.Name, Cursor: string(utf8.MaxRune), Limit: 1, User: a.claims.User, Rank: uint32(a.standing().Immunity),
 	})
-	return banRefusal(a.name, page, err)
+	return a.svc.banRefusal(a.name, page, err)
 }
 
 // banRefusal returns nil only if a response of ListMembers shows that its user is not banned.
-func banRefusal(room string, page *rpc.MembersResponse, err error) *protocol.Error {
+func (s *Service) banRefusal(room string, page *rpc.MembersResponse, err error) *protocol.Error {
 	switch code := protocol.Code(page.GetCode()); {
 	case code == protocol.Banned: // an older core does not send the ban
-		return hub.Refusal(room, cmp.Or(page.GetBan(), &rpc.Sanction{Action: protocol.Ban}))
+		return s.sanctionRefusal(room, cmp.Or(page.GetBan(), &rpc.Sanction{Action: protocol.Ban}))
 	case err != nil || code != protocol.OK && code != protocol.NotFound:
 		return AsError(err)
 	}

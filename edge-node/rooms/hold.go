@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/barrage-im/barrage/edge-node/hub"
 	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/filter"
@@ -105,7 +104,7 @@ func (j *heldPublish) queued(r *rpc.Result) {
 
 	switch {
 	case r.GetSanction() != nil:
-		j.err = hub.Refusal(j.out.Room, r.GetSanction())
+		j.err = svc.sanctionRefusal(j.out.Room, r.GetSanction())
 	case code == protocol.NotFound && j.tooSoon != nil:
 		j.err = j.tooSoon
 	case code != protocol.OK:

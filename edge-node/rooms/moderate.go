@@ -263,7 +263,7 @@ func (c *Command) await(ctx context.Context) (*wire.Moderated, *protocol.Error) 
 func (c *Command) refusal(r *rpc.Result) *protocol.Error {
 	code := protocol.Code(r.GetCode())
 	if c.held == nil && r.GetSanction() != nil {
-		return sanctionError(c.forCore.GetRoom(), r)
+		return c.svc.sanctionError(c.forCore.GetRoom(), r)
 	}
 	if c.held == nil || code == protocol.Timeout || code == protocol.Unavailable {
 		return moderateError(code, r)

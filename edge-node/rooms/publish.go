@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/barrage-im/barrage/edge-node/hub"
 	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/filter"
@@ -248,7 +247,7 @@ func (s *Sender) OnResult(p *upstream.Publish, r *rpc.Result) {
 	s.pending[p.Overtakes]--
 	switch code := protocol.Code(r.GetCode()); {
 	case r.GetSanction() != nil:
-		s.refuseLocked(p, hub.Refusal(p.Room, r.GetSanction()))
+		s.refuseLocked(p, s.svc.sanctionRefusal(p.Room, r.GetSanction()))
 	case code != protocol.OK:
 		s.refuseLocked(p, publishError(code, r))
 	default:

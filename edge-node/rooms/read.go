@@ -111,7 +111,7 @@ func (s *Service) readHistory(ctx context.Context, c Caller, call *call, req *rp
 		return Page{}, AsError(err)
 	}
 	if ban := page.GetBan(); ban != nil {
-		return Page{}, hub.Refusal(req.GetRoom(), ban)
+		return Page{}, s.sanctionRefusal(req.GetRoom(), ban)
 	}
 	if code := protocol.Code(page.GetCode()); code != protocol.OK {
 		return Page{}, pageError(code, page)
@@ -147,7 +147,7 @@ func (s *Service) readMembers(ctx context.Context, c Caller, call *call, req *rp
 		return nil, AsError(err)
 	}
 	if ban := page.GetBan(); ban != nil {
-		return nil, hub.Refusal(req.GetRoom(), ban)
+		return nil, s.sanctionRefusal(req.GetRoom(), ban)
 	}
 	if code := protocol.Code(page.GetCode()); code != protocol.OK {
 		return nil, pageError(code, &rpc.HistoryPage{Epoch: page.GetEpoch()})

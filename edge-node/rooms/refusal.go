@@ -80,9 +80,14 @@ func moderateError(code protocol.Code, r *rpc.Result) *protocol.Error {
 	return e
 }
 
+// sanctionRefusal returns the error for a user who is muted or banned.
+func (s *Service) sanctionRefusal(room string, sanction *rpc.Sanction) *protocol.Error {
+	return hub.Refusal(room, s.core.WithCurrentEnd(room, sanction))
+}
+
 // sanctionError is moderateError for a moderator who is muted or banned.
-func sanctionError(room string, r *rpc.Result) *protocol.Error {
-	e := hub.Refusal(room, r.GetSanction())
+func (s *Service) sanctionError(room string, r *rpc.Result) *protocol.Error {
+	e := s.sanctionRefusal(room, r.GetSanction())
 	e.Message = cmp.Or(r.GetDetail(), e.Message)
 	return e
 }

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/barrage-im/barrage/edge-node/hub"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rights"
@@ -31,7 +30,7 @@ func (s *Service) Review(ctx context.Context, c Caller, in *wire.Review) (*wire.
 	req.Limit = in.GetLimit()
 
 	res, failed := s.core.ReadReview(ctx, req)
-	return res.GetPage(), readRefusal(req.GetRoom(), res.GetRefusal(), failed)
+	return res.GetPage(), s.readRefusal(req.GetRoom(), res.GetRefusal(), failed)
 }
 
 // Sanctions reads a page of a room's mutes and bans.
@@ -51,7 +50,7 @@ func (s *Service) Sanctions(ctx context.Context, c Caller, in *wire.Sanctions) (
 	req.Limit = cmp.Or(in.GetLimit(), protocol.MaxSanctionsPage)
 	req.Prefix = call.claims.Prefix
 	res, failed := s.core.ReadSanctions(ctx, req)
-	if err := readRefusal(req.GetRoom(), res.GetRefusal(), failed); err != nil {
+	if err := s.readRefusal(req.GetRoom(), res.GetRefusal(), failed); err != nil {
 		return nil, err
 	}
 
@@ -68,7 +67,7 @@ func (s *Service) Sanctions(ctx context.Context, c Caller, in *wire.Sanctions) (
 }
 
 // readRefusal returns the error of a response to a rpc.RoomRequest, or nil.
-func readRefusal(room string, refusal *rpc.Refusal, err error) *protocol.Error {
+func (s *Service) readRefusal(room string, refusal *rpc.Refusal, err error) *protocol.Error {
 	switch {
 	// An older core node does not know these calls, or does not allow them to edges.
 	case status.Code(err) == codes.Unimplemented, status.Code(err) == codes.PermissionDenied:
@@ -76,7 +75,7 @@ func readRefusal(room string, refusal *rpc.Refusal, err error) *protocol.Error {
 	case err != nil:
 		return AsError(err)
 	case refusal.GetBan() != nil:
-		return hub.Refusal(room, refusal.GetBan())
+		return s.sanctionRefusal(room, refusal.GetBan())
 	}
 	return refusal.Err()
 }
@@ -95,7 +94,7 @@ func (s *Service) callLeader(ctx context.Context, m *rpc.Moderate) (*rpc.Result,
 		s.met.moderated.WithLabelValues(m.GetAction()).Inc()
 		return res, nil
 	case res.GetSanction() != nil && res.GetItem() == nil:
-		return nil, sanctionError(m.GetRoom(), res)
+		return nil, s.sanctionError(m.GetRoom(), res)
 	default:
 		refusal := moderateError(code, res)
 		refusal.Message = cmp.Or(response.GetMessage(), refusal.Message)
@@ -179,7 +178,7 @@ func (s *Service) readHeld(ctx context.Context, approval *rpc.Moderate) (*wire.M
 	// Core may see an approval only as a publish by the author, and would miss a ban of the moderator. So list the members
 	// on the moderator's behalf first: core refuses that for a banned user.
 	members, err := s.core.ListMembers(ctx, &rpc.MembersRequest{Room: room, Limit: 1, User: approval.GetActor(), Rank: approval.GetRank()})
-	if refusal := banRefusal(room, members, err); refusal != nil {
+	if refusal := s.banRefusal(room, members, err); refusal != nil {
 		return nil, nil, refusal
 	}
 

@@ -118,7 +118,7 @@ func (s *Service) readSettings(ctx context.Context, c Caller, in *wire.Configure
 	defer call.end()
 
 	res, failed := s.core.ReadSettings(ctx, call.request())
-	if err := readRefusal(call.name, res.GetRefusal(), failed); err != nil {
+	if err := s.readRefusal(call.name, res.GetRefusal(), failed); err != nil {
 		return nil, err
 	}
 

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/barrage-im/barrage/edge-node/auth"
-	"github.com/barrage-im/barrage/edge-node/hub"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rights"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -61,7 +60,7 @@ func (b Backend) ReadTrack(ctx context.Context, req *rpc.TrackRequest) (*rpc.Tra
 	case err != nil:
 		return nil, AsError(err)
 	case page.GetBan() != nil:
-		return nil, hub.Refusal(req.GetRoom(), page.GetBan())
+		return nil, b.svc.sanctionRefusal(req.GetRoom(), page.GetBan())
 	case code == protocol.BadArgument:
 		return nil, protocol.Errorf(code, "the answer would have more than %d counts; raise step_ms, or ask for a shorter part of the video", protocol.MaxCounts)
 	case code != protocol.OK:

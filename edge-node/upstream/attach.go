@@ -72,7 +72,10 @@ func (c *Client) receiveLanes(ctx context.Context, l *link) error {
 		}
 
 		l.recordFrame()
-		c.control.set(m.GetControlTimeMs(), time.Now())
+		now := time.Now()
+		c.clocks.set(controlShard, m.GetControlTimeMs(), now)
+		c.clocks.set(m.GetResults().GetShard(), m.GetResults().GetTimeMs(), now)
+
 		// Core's heartbeat is an empty frame or, with rebalancing, a share. A heartbeat without a quota lifts the limit.
 		isHeartbeat := m.GetFrame() == nil || m.GetShare() != nil
 		if isHeartbeat {
@@ -81,7 +84,7 @@ func (c *Client) receiveLanes(ctx context.Context, l *link) error {
 
 		switch f := m.GetFrame().(type) {
 		case *rpc.AttachResponse_Health:
-			l.recordHealth(f.Health, time.Now())
+			l.recordHealth(f.Health, now)
 		case *rpc.AttachResponse_Share:
 			c.load.setShare(f.Share)
 		default:

@@ -312,7 +312,7 @@ func endedCleanly(clientCtx, linkCtx context.Context) bool {
 // begin starts to use a new link. Every lane restarts: commands that were not answered on
 // the previous link are sent again, in order, in the next generation.
 func (c *Client) begin(l *link) {
-	c.control.welcome(l)
+	c.clocks.welcome(l)
 	c.welcome.Store(l.welcome)
 	c.learn(l.welcome.GetState())
 

@@ -85,37 +85,70 @@ func (t *shardTime) welcome(shard uint32, l *link) {
 	}
 }
 
-// A controlClock is an edge's estimate of the control shard's time.
-type controlClock struct {
-	mu   sync.Mutex // guards time
-	time shardTime
+// shardClocks has an edge's estimates of all shards' times. A lane has its own, which it uses under its own lock.
+type shardClocks struct {
+	mu    sync.Mutex // guards times
+	times map[uint32]shardTime
 }
 
 // welcome starts over, because the link may lead to a restored cluster.
-func (c *controlClock) welcome(l *link) {
+func (c *shardClocks) welcome(l *link) {
+	times := map[uint32]shardTime{}
+	for _, sent := range l.welcome.GetTimes() {
+		times[sent.GetShard()] = shardTime{ms: sent.GetTimeMs(), heard: l.welcomed, outdated: true}
+	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.time = shardTime{}
-	c.time.welcome(controlShard, l)
+	c.times = times
 }
 
 // set takes the time of a frame, which is 0 if it has none.
-func (c *controlClock) set(ms int64, now time.Time) {
+func (c *shardClocks) set(shard uint32, ms int64, now time.Time) {
 	if ms == 0 {
 		return
 	}
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.time.follow(ms, now)
+	if c.times == nil {
+		c.times = map[uint32]shardTime{}
+	}
+	estimate := c.times[shard]
+	estimate.follow(ms, now)
+	c.times[shard] = estimate
+}
+
+func (c *shardClocks) get(shard uint32) shardTime {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.times[shard]
 }
 
 // ControlTime returns the time that the control state's times refer to, in Unix
 // milliseconds.
 func (c *Client) ControlTime() int64 {
-	c.control.mu.Lock()
-	defer c.control.mu.Unlock()
-
 	now := time.Now()
-	return c.control.time.at(now, now)
+	estimate := c.clocks.get(controlShard)
+	return estimate.at(now, now)
+}
+
+// WithCurrentEnd returns a sanction of a room as its user must see it: see rpc.Sanction.WithCurrentEnd.
+func (c *Client) WithCurrentEnd(room string, sanction *rpc.Sanction) *rpc.Sanction {
+	if sanction.GetUntilMs() == 0 {
+		return sanction
+	}
+
+	// The sanctions of patterns end by control's time.
+	shard := uint32(controlShard)
+	if sanction.GetRooms() == "" {
+		shard, _ = rpc.ShardOf(c.State(), room)
+	}
+
+	estimate := c.clocks.get(shard)
+	if !estimate.known() {
+		return sanction
+	}
+	now := time.Now()
+	return sanction.WithCurrentEnd(now.UnixMilli() - estimate.at(now, now))
 }

@@ -111,3 +111,17 @@ func TestClockGoesBackOnANewLink(t *testing.T) {
 		t.Errorf("got %d, want 7000", got)
 	}
 }
+
+func TestClocksOfShardsAreSeparate(t *testing.T) {
+	var clocks shardClocks
+	clocks.welcome(&link{welcomed: t0, welcome: &rpc.Welcome{Times: []*rpc.ShardTime{{Shard: 1, TimeMs: 5000}}}})
+	clocks.set(2, 9000, t0)
+
+	later := t0.Add(time.Second)
+	for shard, want := range map[uint32]int64{1: 6000, 2: 10_000} {
+		estimate := clocks.get(shard)
+		if got := estimate.at(later, later); got != want {
+			t.Errorf("shard %d has the time %d, want %d", shard, got, want)
+		}
+	}
+}

@@ -145,7 +145,7 @@ type Client struct {
 	draining    atomic.Bool
 	redirecting atomic.Bool // clients are being sent to other regions
 	welcome     atomic.Pointer[rpc.Welcome]
-	control     controlClock
+	clocks      shardClocks
 	filters     atomic.Pointer[[]*rpc.FilterReport] // reports on this edge's filter rules
 	watchers    watchers                            // the channels from Watch
 	disconnects disconnects

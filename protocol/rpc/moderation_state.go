@@ -169,14 +169,6 @@ func (m *ModerationState) Apply(pages []*ModerationChanges) (*ModerationState, b
 	return m.WithSlowMode(last.GetSlowModeMs()), m.Digest() == last.GetDigest()
 }
 
-// End returns the shard's time at which a sanction ends; 0: when it is lifted.
-func (s *Sanction) End() int64 {
-	if s.GetUntilMs() == 0 {
-		return 0
-	}
-	return cmp.Or(s.GetOverMs(), s.GetUntilMs())
-}
-
 func sameSanction(a, b *Sanction) bool {
 	return a == b || a != nil && b != nil && a.UntilMs == b.UntilMs && a.OverMs == b.OverMs && a.Rank == b.Rank && a.Actor == b.Actor && a.Reason == b.Reason
 }

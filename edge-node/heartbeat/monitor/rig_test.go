@@ -194,3 +194,5 @@ func (c *conn) closed() protocol.Code {
 func heartbeatAck(seq uint32) *wire.ClientFrame {
 	return &wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatAck{HeartbeatAck: &wire.HeartbeatAck{Seq: seq}}}
 }
+
+func (*quietCore) WithCurrentEnd(_ string, sanction *rpc.Sanction) *rpc.Sanction { return sanction }
