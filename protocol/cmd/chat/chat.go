@@ -182,14 +182,31 @@ func explain(o options, err error) error {
 // maxLine bounds a line of input, in bytes.
 const maxLine = protocol.MaxMessage
 
-// readLines sends the lines of the input until the input or ctx ends.
-func readLines(ctx context.Context, in io.Reader, lines chan<- string) {
+// readLines sends the lines of the input until the input or ctx ends. It skips lines that are too long.
+func (s *screen) readLines(ctx context.Context, lines chan<- string) {
 	defer close(lines)
-	s := bufio.NewScanner(in)
-	s.Buffer(nil, maxLine)
-	for s.Scan() {
+
+	reader := bufio.NewReaderSize(s.in, maxLine)
+	inLongLine := false
+	for {
+		line, incomplete, err := reader.ReadLine()
+		if err != nil {
+			if !errors.Is(err, io.EOF) {
+				s.note("cannot read the input: %s", clean(err.Error()))
+			}
+			return
+		}
+
+		if incomplete && !inLongLine {
+			s.note("not sent: a line must be shorter than %d bytes; split it", maxLine)
+		}
+		if incomplete || inLongLine {
+			inLongLine = incomplete
+			continue
+		}
+
 		select {
-		case lines <- s.Text():
+		case lines <- string(line):
 		case <-ctx.Done():
 			return
 		}

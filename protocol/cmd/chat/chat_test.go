@@ -290,3 +290,15 @@ func TestNamesKeepTheirColours(t *testing.T) {
 		t.Errorf("without colours: %q", plain)
 	}
 }
+
+func TestLongLineIsReportedAndSkipped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t.Context(), clienttest.New(), options{Name: "bob"})
+
+		c.enter(strings.Repeat("x", 3*maxLine))
+		c.enter("hello")
+		c.finish(t)
+
+		c.want(t, welcome, "— not sent: a line must be shorter than 32768 bytes; split it", "›bob: hello")
+	})
+}

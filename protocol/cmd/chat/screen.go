@@ -61,7 +61,7 @@ func (s *screen) close() {
 // read sends the lines typed, until the input ends or ctx does.
 func (s *screen) read(ctx context.Context, lines chan<- string) {
 	if s.term == nil {
-		readLines(ctx, s.in, lines)
+		s.readLines(ctx, lines)
 		return
 	}
 	defer close(lines)
