@@ -292,3 +292,18 @@ func TestRefreshIsShared(t *testing.T) {
 		t.Errorf("50 looks at once asked core %d times", n.requests)
 	}
 }
+
+func (n *node) DeleteRoom(context.Context, *rpc.DeleteRoomRequest) (*rpc.DeleteRoomResponse, error) {
+	return &rpc.DeleteRoomResponse{}, n.fails
+}
+
+// A second deletion would also take the messages that were written after the first.
+func TestInvokeDoesNotRetryADeletion(t *testing.T) {
+	core := rpc.NewOperatorClient(start(t, &node{fails: status.Error(codes.Unavailable, "going away")}, &node{}))
+
+	_, err := core.DeleteRoom(t.Context(), &rpc.DeleteRoomRequest{Room: "lobby"})
+
+	if got := status.Code(err); got != codes.Aborted {
+		t.Errorf("got %s, want %s", got, codes.Aborted)
+	}
+}

@@ -140,6 +140,8 @@ var changingMethods = map[string]bool{
 	rpc.Operator_SetWebhook_FullMethodName:     true,
 	rpc.Operator_DropWebhook_FullMethodName:    true,
 
+	rpc.Operator_DeleteRoom_FullMethodName:       true,
+	rpc.Operator_SetPlacement_FullMethodName:     true,
 	rpc.Operator_RequestSplit_FullMethodName:     true,
 	rpc.Operator_SetAnnouncement_FullMethodName:  true,
 	rpc.Operator_DropAnnouncement_FullMethodName: true,
