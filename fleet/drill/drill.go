@@ -233,7 +233,7 @@ func (d *drill) run(ctx context.Context) error {
 		return errors.New("interrupted; the processes return to the network by themselves")
 	}
 	if err != nil {
-		return fmt.Errorf("the clients cannot connect to the edges; name their private CA with --ca, or other URLs with --edges: %w", err)
+		return fmt.Errorf("the drill's clients failed: %w; if they cannot connect to the edges, name a private CA with --ca, or other URLs with --edges", err)
 	}
 	if err := context.Cause(clientsCtx); err != nil { // core has refused
 		return err
