@@ -114,6 +114,12 @@ func TestEdgesReceiveTheShardsTime(t *testing.T) {
 	if after, _ := n.ShardTime(1); at < before || at > after {
 		t.Errorf("the answer has the time %d, but the shard's time went from %d to %d", at, before, after)
 	}
+
+	eventually(t, "a heartbeat has the times of control and the room shard", func() bool {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		return len(e.beatTimes) >= 2
+	})
 }
 
 // A shard that was led by the first release may have followed a clock that was a day ahead. Its time stays ahead for

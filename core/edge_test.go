@@ -34,7 +34,8 @@ type testEdge struct {
 	state       *rpc.ControlState // the newest one after the welcome
 	time        int64             // the shard's time in the last results
 	beats       int               // empty responses, which are heartbeats
-	survive     string            // of the newest welcome after the first
+	beatTimes   []*rpc.ShardTime
+	survive     string // of the newest welcome after the first
 
 	disconnects []*rpc.Disconnect
 	pieces      int // number of frames in which the disconnects came
@@ -115,6 +116,7 @@ func (e *testEdge) receive() {
 		switch f := m.GetFrame().(type) {
 		case nil:
 			e.beats++
+			e.beatTimes = m.GetTimes()
 		case *rpc.AttachResponse_Welcome:
 			e.survive = f.Welcome.GetSurvive()
 		case *rpc.AttachResponse_State:

@@ -320,19 +320,26 @@ func TestBanInAllRoomsOfPattern(t *testing.T) {
 // Core's time has stood still for a night, so a ban of one hour from before it still applies.
 func TestBanShowsItsEndAfterAnUncountedOutage(t *testing.T) {
 	core := moderated(t)
-	eve := enter(t, startEdge(t, core), "ws-json", "eve")
+	e := startEdge(t, core)
+	eve := enter(t, e, "ws-json", "eve")
 	eve.join("lobby")
 
 	controlTime := time.Now().Add(-8 * time.Hour)
 	core.SetControlTime(controlTime.UnixMilli())
 	core.Sanction(&rpc.Sanction{
-		Rooms: "lob*", User: "eve", Action: protocol.Ban, Rank: uint32(rpc.Rank_OPERATOR), UntilMs: controlTime.Add(time.Hour).UnixMilli(),
+		Rooms: "lob*", User: "eve", Action: protocol.Ban, Rank: uint32(rpc.Rank_MODERATOR), UntilMs: controlTime.Add(time.Hour).UnixMilli(),
 	})
 
 	pushed := time.Until(time.UnixMilli(eve.sanction(protocol.Ban).GetUntilMs()))
 	if pushed.Round(time.Minute) != time.Hour {
 		t.Errorf("the push says that the ban ends in %s, want an hour", pushed)
 	}
+
+	// The room's own ban has the later stored end, but it is over first.
+	mia := enter(t, e, "tcp", "mia")
+	mia.join("lobby")
+	mia.call(moderate(protocol.Ban, user("eve"), func(m *wire.Moderate) { m.DurationMs = 60_000 }))
+
 	wait := time.Duration(eve.call(joining("lobby")).GetError().GetRetryAfterMs()) * time.Millisecond
 	if wait.Round(time.Minute) != time.Hour {
 		t.Errorf("the refusal names a wait of %s, want an hour", wait)

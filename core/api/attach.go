@@ -88,7 +88,9 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 		select {
 		case <-beat.C:
 			if err = s.reportHealth(stream, &reported); err == nil {
-				err = stream.Send(s.withTime(withQuota(s.beat(hello.GetIncarnation()), s.headroom.Load(), hello)))
+				heartbeat := withQuota(s.beat(hello.GetIncarnation()), s.headroom.Load(), hello)
+				heartbeat.Times = s.directory.Times() // the welcome lacks shards that had no leader yet
+				err = stream.Send(s.withTime(heartbeat))
 			}
 
 			if current := s.directory.PlacementSurvives(state.sent.State); err == nil && current != survive {

@@ -16,8 +16,8 @@ import (
 // sanctions.
 func (r *Room) Sanction(action, user string, rank rpc.Rank) *rpc.Sanction {
 	own := r.moderation.Load()
-	if s := r.hub.sanctions.Load().InForce(r.name, user, action, own); appliesTo(s, rank) {
-		return r.hub.core.WithCurrentEnd(r.name, s)
+	if s := r.inForce(user, action, own, r.hub.sanctions.Load()); appliesTo(s, rank) {
+		return s
 	}
 
 	// A kick (rpc.ActionOut) is enforced like a short ban.
@@ -28,6 +28,18 @@ func (r *Room) Sanction(action, user string, rank rpc.Rank) *rpc.Sanction {
 		return r.hub.core.WithCurrentEnd(r.name, s)
 	}
 	return nil
+}
+
+// inForce returns the sanction that prevails for a user, with its current end, or nil.
+func (r *Room) inForce(user, action string, own *rpc.ModerationState, patterns *rpc.PatternSanctions) *rpc.Sanction {
+	ofRoom := rpc.FindSanction(own, user, action)
+	ofPattern := patterns.Covering(r.name, user, action)
+	if ofRoom == nil && ofPattern == nil {
+		return nil
+	}
+
+	core := r.hub.core
+	return rpc.Prevailing(core.WithCurrentEnd(r.name, ofRoom), core.WithCurrentEnd(r.name, ofPattern))
 }
 
 // actionOf returns a sanction's action for clients. They see a kick as a short ban.

@@ -58,7 +58,7 @@ type changes map[string][]change
 // add notes that the sanction in force was replaced, if its user would see a difference.
 // Either may be nil.
 func (c changes) add(old, current *rpc.Sanction) {
-	sameTerms := old.GetUntilMs() == current.GetUntilMs() && old.GetReason() == current.GetReason() && old.GetRank() == current.GetRank()
+	sameTerms := old.End() == current.End() && old.GetReason() == current.GetReason() && old.GetRank() == current.GetRank()
 	switch {
 	case current != nil && (old == nil || !sameTerms):
 		c[current.GetUser()] = append(c[current.GetUser()], change{current, current.GetAction()})
@@ -76,7 +76,7 @@ func (r *Room) changesSince(old *rpc.ModerationState) changes {
 	for before, after := range current.Since(old, nil) {
 		changed := cmp.Or(after, before)
 		user, action := changed.GetUser(), changed.GetAction()
-		byUser.add(patterns.InForce(r.name, user, action, old), patterns.InForce(r.name, user, action, current))
+		byUser.add(r.inForce(user, action, old, patterns), r.inForce(user, action, current, patterns))
 	}
 	return byUser
 }

@@ -22,7 +22,7 @@ func (h *Hub) SetSanctions(current *rpc.PatternSanctions) {
 		byUser := changes{}
 		for _, s := range changed {
 			if protocol.MatchPattern(s.GetRooms(), r.name) {
-				byUser.add(old.InForce(r.name, s.GetUser(), s.GetAction(), own), current.InForce(r.name, s.GetUser(), s.GetAction(), own))
+				byUser.add(r.inForce(s.GetUser(), s.GetAction(), own, old), r.inForce(s.GetUser(), s.GetAction(), own, current))
 			}
 		}
 		r.notify(byUser)

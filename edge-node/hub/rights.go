@@ -42,7 +42,7 @@ func byRights(s *rpc.Sanction) bool {
 // SameMute reports whether a client would see no difference between the mutes of r and other.
 func (r Rights) SameMute(other Rights) bool {
 	a, b := r.Mute, other.Mute
-	return (a == nil) == (b == nil) && byRights(a) == byRights(b) && a.GetUntilMs() == b.GetUntilMs() && a.GetReason() == b.GetReason()
+	return (a == nil) == (b == nil) && byRights(a) == byRights(b) && a.End() == b.End() && a.GetReason() == b.GetReason()
 }
 
 // Wire returns the fields role and rights of joined and of the room push.

@@ -75,6 +75,9 @@ func (c *Client) receiveLanes(ctx context.Context, l *link) error {
 		now := time.Now()
 		c.clocks.set(controlShard, m.GetControlTimeMs(), now)
 		c.clocks.set(m.GetResults().GetShard(), m.GetResults().GetTimeMs(), now)
+		for _, sent := range m.GetTimes() {
+			c.clocks.set(sent.GetShard(), sent.GetTimeMs(), now)
+		}
 
 		// Core's heartbeat is an empty frame or, with rebalancing, a share. A heartbeat without a quota lifts the limit.
 		isHeartbeat := m.GetFrame() == nil || m.GetShare() != nil

@@ -63,13 +63,10 @@ func (p *PatternSanctions) Covering(room, user, action string) (found *Sanction)
 	return found
 }
 
-// InForce returns the sanction with an action that applies to a user in a room, or nil. It chooses between
-// the room's own sanction and those of patterns by the same rule as the method In.
-func (p *PatternSanctions) InForce(room, user, action string, own *ModerationState) *Sanction {
-	ofPattern := p.Covering(room, user, action)
-	s := FindSanction(own, user, action)
-	if ofPattern == nil || s != nil && replaces(s, ofPattern) {
-		return s
+// Prevailing chooses between a room's own sanction and that of a pattern, by the same rule as the method In. Either may be nil.
+func Prevailing(own, ofPattern *Sanction) *Sanction {
+	if ofPattern == nil || own != nil && replaces(own, ofPattern) {
+		return own
 	}
 	return ofPattern
 }
@@ -82,7 +79,12 @@ func replaces(s, earlier *Sanction) bool {
 
 // endsLater reports whether a ends after b. An UntilMs of 0 means that a sanction never ends.
 func endsLater(a, b *Sanction) bool {
-	return b.GetUntilMs() != 0 && (a.GetUntilMs() == 0 || a.GetUntilMs() > b.GetUntilMs())
+	endOfA, endOfB := a.GetUntilMs(), b.GetUntilMs()
+	if a.GetRooms() != "" && b.GetRooms() != "" {
+		// Both end by control's time, which stays comparable after an outage that was not counted.
+		endOfA, endOfB = a.End(), b.End()
+	}
+	return endOfB != 0 && (endOfA == 0 || endOfA > endOfB)
 }
 
 // In returns a room's moderation together with the sanctions of patterns that cover the

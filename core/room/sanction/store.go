@@ -108,12 +108,11 @@ func (t *Table) StoreShortened(byMS int64) {
 				continue
 			}
 
-			// Change only the field that decides, because level 1 cannot store OverMs.
 			shortened := proto.CloneOf(sanction)
-			if shortened.OverMs != 0 {
-				shortened.OverMs -= byMS
+			if t.tx.Level >= rpc.LevelDay {
+				shortened.OverMs = sanction.End() - byMS
 			} else {
-				shortened.UntilMs -= byMS
+				shortened.UntilMs -= byMS // level 1 cannot store OverMs
 			}
 			t.storeSanction(name, shortened)
 		}
