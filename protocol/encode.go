@@ -71,7 +71,7 @@ func AppendBatch(dst []byte, enc Encoding, room, epoch string, merged, dropped u
 // AppendBatchProto is AppendBatch for Proto, which cannot fail.
 func AppendBatchProto(dst []byte, room, epoch string, merged, dropped uint64, records []byte) []byte {
 	size := fieldLen(len(room)) + fieldLen(len(epoch)) + numberLen(merged) + numberLen(dropped) + len(records)
-	dst = appendFrameHead(dst, 0, batchTag, size)
+	dst = appendFrameHeader(dst, 0, batchTag, size)
 	dst = appendField(dst, batchRoomTag, room)
 	dst = appendField(dst, batchEpochTag, epoch)
 	dst = appendNumber(dst, batchMergedTag, merged)
@@ -98,7 +98,7 @@ func AppendMessages(dst []byte, enc Encoding, id uint64, reply *wire.Messages, r
 // appendReplyProto appends reply and then records, which contain their field tags
 // already.
 func appendReplyProto(dst []byte, id, tag uint64, reply proto.Message, records []byte) []byte {
-	dst = appendFrameHead(dst, id, tag, marshal.Size(reply)+len(records))
+	dst = appendFrameHeader(dst, id, tag, marshal.Size(reply)+len(records))
 	dst = mustMarshal(dst, reply)
 	return append(dst, records...)
 }
@@ -152,9 +152,9 @@ func FromWire(e *wire.Error) *Error {
 	}
 }
 
-// appendFrameHead appends everything that comes before the body of a frame: the frame's
+// appendFrameHeader appends everything that comes before the body of a frame: the frame's
 // length, its id unless that is 0, and the tag and size of the body.
-func appendFrameHead(dst []byte, id, tag uint64, size int) []byte {
+func appendFrameHeader(dst []byte, id, tag uint64, size int) []byte {
 	dst = binary.AppendUvarint(dst, uint64(numberLen(id)+protowire.SizeVarint(tag)+protowire.SizeBytes(size)))
 	dst = appendNumber(dst, idTag, id)
 	dst = binary.AppendUvarint(dst, tag)

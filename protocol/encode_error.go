@@ -26,7 +26,7 @@ func appendPlainError(dst []byte, enc Encoding, id uint64, e *Error) []byte {
 	retry := uint64(max(e.RetryAfter, 0))
 
 	if enc == Proto {
-		dst = appendFrameHead(dst, id, errorTag, numberLen(code)+fieldLen(len(name))+fieldLen(len(e.Message))+numberLen(1)+numberLen(retry))
+		dst = appendFrameHeader(dst, id, errorTag, numberLen(code)+fieldLen(len(name))+fieldLen(len(e.Message))+numberLen(1)+numberLen(retry))
 		dst = appendNumber(dst, errorCodeTag, code)
 		dst = appendField(dst, errorNameTag, name)
 		dst = appendField(dst, errorMessageTag, e.Message)

@@ -22,14 +22,14 @@ func AppendFacts(dst []byte, backEnd bool, profile []byte) []byte {
 
 // ValidFacts reports whether facts have the form that AppendFacts gives them.
 func ValidFacts(facts []byte) bool {
-	backEnd, profile, rest, ok := consumeFacts(facts)
+	backEnd, profile, rest, ok := consumeTokenFields(facts)
 	// The conversion to JSON serves only to validate the profile.
 	_, valid := appendProfileJSON(make([]byte, 0, 512), profile)
 	return ok && valid && len(rest) == 0 && len(profile) <= MaxProfile && (backEnd || len(profile) > 0)
 }
 
-// consumeFacts splits the facts from the body. b is a message after its mark.
-func consumeFacts(b []byte) (backEnd bool, profile, body []byte, ok bool) {
+// consumeTokenFields splits the facts from the body. b is a message after its mark.
+func consumeTokenFields(b []byte) (backEnd bool, profile, body []byte, ok bool) {
 	backEnd, b = consumeFlag(b, backEndTag)
 	if len(b) > 0 && b[0] == profileTag {
 		profile, b, ok = consumeText(b)
@@ -42,7 +42,7 @@ func consumeFacts(b []byte) (backEnd bool, profile, body []byte, ok bool) {
 
 // appendFactsJSON appends the members for the facts with which b begins, each after a comma.
 func appendFactsJSON(dst, b []byte) ([]byte, bool) {
-	backEnd, profile, _, ok := consumeFacts(b)
+	backEnd, profile, _, ok := consumeTokenFields(b)
 	if backEnd {
 		dst = append(dst, `,"back_end":true`...)
 	}

@@ -152,7 +152,7 @@ func AppendRecordsJSON(dst, records []byte) ([]byte, error) {
 }
 
 func appendRecordJSON(dst, message []byte) ([]byte, bool) {
-	seq, timeMS, rest, ok := recordPlace(message)
+	seq, timeMS, rest, ok := consumeSeqAndTime(message)
 	if !ok {
 		return dst, false
 	}
@@ -207,7 +207,7 @@ func appendRecordJSON(dst, message []byte) ([]byte, bool) {
 
 	// So far, body still begins with the facts (back_end and profile). They must be split off to find the Danmaku.
 	dst, ok = appendFactsJSON(dst, body)
-	_, _, body, _ = consumeFacts(body)
+	_, _, body, _ = consumeTokenFields(body)
 	return append(appendDanmakuJSON(dst, body), '}'), ok
 }
 

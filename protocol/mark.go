@@ -2,10 +2,14 @@ package protocol
 
 import "encoding/binary"
 
+// A record is an encoded message. It holds, in this order: seq, time, mark, token fields and body. The token fields are
+// back_end and profile, which the edge takes from the sender's token.
+//
 // A record's mark holds what moderation adds to a message: fields 8 to 13 of
 // barrage.v1.Message. It is stored between time and body, so it can be read without parsing
 // the body. A plain record has no mark and uses no bytes for it.
 
+// Protobuf tags of the mark: the field number shifted by 3, plus the wire type (0 for a varint, 2 for a string).
 const (
 	retractsTag  = 8 << 3
 	goneTag      = 9<<3 | 2
@@ -38,9 +42,9 @@ type RecordMark struct {
 	// then the seq of one of them, or the message's own seq, so that readers that do not
 	// know Purge do not mistake the reason for an ordinary message.
 	Purge string
-	// Moderator: its sender was a moderator or an owner. A shadow message never has this mark.
+	// Moderator is set if the sender was a moderator or an owner. A shadow message never has this mark.
 	Moderator bool
-	// Reserved: the room's policy reserves its kind for back ends, as for a paid message. A shadow message never
+	// Reserved is set if only back ends may send this kind of message, such as a paid one. A shadow message never
 	// has this mark.
 	Reserved bool
 }
@@ -75,9 +79,9 @@ func (m *RecordMark) append(dst []byte) []byte {
 	return dst
 }
 
-// consumeMark splits the mark from facts and body. b is a message after seq and time. ok is false
-// if the mark is damaged.
-func consumeMark(b []byte) (mark RecordMark, body []byte, ok bool) {
+// consumeMark reads the mark from b, which is a message without its seq and time. It also returns what follows the mark:
+// the token fields and the body. ok is false if the mark is damaged.
+func consumeMark(b []byte) (mark RecordMark, afterMark []byte, ok bool) {
 	if len(b) > 0 && b[0] == retractsTag {
 		v, n := binary.Uvarint(b[1:])
 		if n <= 0 {
@@ -108,8 +112,8 @@ func consumeMark(b []byte) (mark RecordMark, body []byte, ok bool) {
 	}
 	mark.Moderator, b = consumeFlag(b, moderatorTag)
 
-	// Refuse fields that are damaged, repeated or out of order: a copy of the record would read
-	// differently.
+	// A mark field that is still unread is damaged, repeated or out of order. Reject it, because encoding the record again
+	// could change its meaning.
 	leftoverMarkField := len(b) > 0 && (b[0] == retractsTag || b[0] == goneTag || b[0] == reservedTag || b[0] == shadowTag || b[0] == purgeTag || b[0] == moderatorTag)
 	return mark, b, !leftoverMarkField
 }
@@ -148,16 +152,16 @@ func goneText(b []byte) string {
 	return string(b)
 }
 
-// AppendMarkedRecord is AppendRecord for a message with a mark.
+// AppendMarkedRecord encodes a message with its mark, and appends the record to dst.
 func AppendMarkedRecord(dst []byte, seq uint64, timeMS int64, mark RecordMark, body []byte) []byte {
-	dst = appendRecordHead(dst, seq, timeMS, mark.size()+len(body))
+	dst = appendRecordHeader(dst, seq, timeMS, mark.size()+len(body))
 	return append(mark.append(dst), body...)
 }
 
 // RecordMarkOf reads the mark of a message that NextRecord returned, without parsing its
 // body. ok is false if the message is damaged.
 func RecordMarkOf(message []byte) (mark RecordMark, ok bool) {
-	_, _, rest, ok := recordPlace(message)
+	_, _, rest, ok := consumeSeqAndTime(message)
 	if !ok {
 		return RecordMark{}, false
 	}
@@ -165,18 +169,19 @@ func RecordMarkOf(message []byte) (mark RecordMark, ok bool) {
 	return mark, ok
 }
 
-// ForEachMarkedRecord is ForEachRecord with marks instead of times.
+// ForEachMarkedRecord calls visit for each record, with or without a mark, until visit returns false.
+// It returns Corrupt at the first damaged record.
 func ForEachMarkedRecord(records []byte, visit func(seq uint64, mark RecordMark, record []byte) bool) error {
 	for len(records) > 0 {
 		record, message, rest, ok := NextRecord(records)
 		if !ok {
 			return errDamaged
 		}
-		seq, _, marked, ok := recordPlace(message)
+		seq, _, afterTime, ok := consumeSeqAndTime(message)
 		if !ok {
 			return errDamaged
 		}
-		mark, _, ok := consumeMark(marked)
+		mark, _, ok := consumeMark(afterTime)
 		if !ok {
 			return errDamaged
 		}
@@ -216,7 +221,7 @@ func appendTombstone(dst, record []byte, keepName bool, extraFields []byte) ([]b
 	}
 	r.mark.Gone = GoneRetracted
 
-	dst = appendRecordHead(dst, r.seq, r.timeMS, r.mark.size()+fieldLen(len(fields[senderField]))+fieldLen(len(fields[nameField]))+len(extraFields))
+	dst = appendRecordHeader(dst, r.seq, r.timeMS, r.mark.size()+fieldLen(len(fields[senderField]))+fieldLen(len(fields[nameField]))+len(extraFields))
 	dst = r.mark.append(dst)
 	dst = appendField(dst, senderTag, fields[senderField])
 	return append(appendField(dst, nameTag, fields[nameField]), extraFields...), nil
@@ -249,7 +254,7 @@ type opened struct {
 	timeMS int64
 	mark   RecordMark
 	body   []byte
-	rest   []byte // facts and body
+	rest   []byte // everything after the mark: the token fields and the body
 }
 
 // openRecord splits one whole record into its parts.
@@ -258,13 +263,13 @@ func openRecord(record []byte) (r opened, ok bool) {
 	if !ok || len(rest) > 0 {
 		return opened{}, false
 	}
-	seq, timeMS, marked, ok := recordPlace(message)
+	seq, timeMS, afterTime, ok := consumeSeqAndTime(message)
 	if !ok {
 		return opened{}, false
 	}
-	mark, rest, ok := consumeMark(marked)
-	_, _, body, whole := consumeFacts(rest)
-	return opened{seq, timeMS, mark, body, rest}, ok && whole
+	mark, rest, ok := consumeMark(afterTime)
+	_, _, body, tokenFieldsOK := consumeTokenFields(rest)
+	return opened{seq, timeMS, mark, body, rest}, ok && tokenFieldsOK
 }
 
 // PlainBody reports whether a body begins like the output of AppendBody. With any other

@@ -232,7 +232,7 @@ func AppendPublishProto(dst []byte, id uint64, p *wire.Publish) []byte {
 
 	size := fieldLen(len(p.Room)) + fieldLen(len(p.Key)) + fieldLen(len(p.Kind)) + fieldLen(len(p.Text)) + fieldLen(len(p.Data)) +
 		numberLen(p.Order) + numberLen(uint64(p.TimeoutMs)) + fieldLen(len(p.Traceparent)) + len(danmaku)
-	dst = appendFrameHead(dst, id, publishTag, size)
+	dst = appendFrameHeader(dst, id, publishTag, size)
 	dst = appendField(dst, publishRoomTag, p.Room)
 	dst = appendField(dst, publishKeyTag, p.Key)
 	dst = appendField(dst, publishKindTag, p.Kind)
@@ -260,7 +260,7 @@ func AppendPublished(
 		size += flagSize
 	}
 
-	dst = appendFrameHead(dst, id, publishedTag, size)
+	dst = appendFrameHeader(dst, id, publishedTag, size)
 	dst = appendField(dst, publishedRoomTag, room)
 	dst = appendNumber(dst, publishedSeqTag, seq)
 	dst = appendNumber(dst, publishedTimeTag, uint64(timeMS))

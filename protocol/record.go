@@ -59,12 +59,12 @@ func BodySize[T string | []byte](sender, name string, kind, text T, data []byte)
 // AppendRecord appends a committed message: seq, its time in Unix milliseconds, and body.
 // seq must not be 0.
 func AppendRecord(dst []byte, seq uint64, timeMS int64, body []byte) []byte {
-	return append(appendRecordHead(dst, seq, timeMS, len(body)), body...)
+	return append(appendRecordHeader(dst, seq, timeMS, len(body)), body...)
 }
 
-// appendRecordHead appends tag, length, seq and time of a record. rest is the size of its
+// appendRecordHeader appends tag, length, seq and time of a record. rest is the size of its
 // mark and body.
-func appendRecordHead(dst []byte, seq uint64, timeMS int64, rest int) []byte {
+func appendRecordHeader(dst []byte, seq uint64, timeMS int64, rest int) []byte {
 	size := 1 + protowire.SizeVarint(seq) + numberLen(uint64(timeMS)) + rest
 	dst = append(dst, recordTag)
 	dst = binary.AppendUvarint(dst, uint64(size))
@@ -88,8 +88,8 @@ func NextRecord(run []byte) (record, message, rest []byte, ok bool) {
 	return run[:end:end], run[1+n : end : end], run[end:], true
 }
 
-// recordPlace reads a message's seq and time, which come first. rest is mark and body.
-func recordPlace(message []byte) (seq uint64, timeMS int64, rest []byte, ok bool) {
+// consumeSeqAndTime reads a message's seq and time, which come first. rest is mark and body.
+func consumeSeqAndTime(message []byte) (seq uint64, timeMS int64, rest []byte, ok bool) {
 	if len(message) == 0 || message[0] != seqTag {
 		return 0, 0, message, false
 	}
@@ -119,7 +119,7 @@ func ForEachRecord(records []byte, visit func(seq uint64, timeMS int64, record [
 		if !ok {
 			return errDamaged
 		}
-		seq, timeMS, _, ok := recordPlace(message)
+		seq, timeMS, _, ok := consumeSeqAndTime(message)
 		if !ok {
 			return errDamaged
 		}
@@ -139,7 +139,7 @@ func RecordSeq(records []byte) uint64 {
 	if !ok {
 		return 0
 	}
-	seq, _, _, _ := recordPlace(message)
+	seq, _, _, _ := consumeSeqAndTime(message)
 	return seq
 }
 
@@ -149,7 +149,7 @@ func RecordTime(records []byte) int64 {
 	if !ok {
 		return 0
 	}
-	_, timeMS, _, _ := recordPlace(message)
+	_, timeMS, _, _ := consumeSeqAndTime(message)
 	return timeMS
 }
 

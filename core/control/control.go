@@ -58,21 +58,21 @@ type Control struct {
 	chunkSize uint32
 
 	// Stored.
-	time     int64       // never decreases
-	day      machine.Day // converts the log's time to the time of day
-	version  uint64
-	level    uint32    // 0 means 1
-	init     *rpc.Init // nil until the cluster is initialised
-	nodes    []*rpc.Node
-	policies *rpc.Policies
-	routes   *rpc.Routes // replaced, never changed; routes and layout are nil until a shard first has to move
-	layout   *rpc.Layout // replaced, never changed
-	edges    []*edge
-	regions  []*rpc.Region // by name; only those with a record, see putRegion
-	drill    *rpc.Drill    // the newest one; nil: there was none
-	filters  []*rpc.FilterSet
-	bundles  []*bundle
-	hooks    *rpc.Webhooks // replaced, never changed
+	time      int64       // never decreases
+	wallClock machine.Day // converts the log's time to the time of day
+	version   uint64
+	level     uint32    // 0 means 1
+	init      *rpc.Init // nil until the cluster is initialised
+	nodes     []*rpc.Node
+	policies  *rpc.Policies
+	routes    *rpc.Routes // replaced, never changed; routes and layout are nil until a shard first has to move
+	layout    *rpc.Layout // replaced, never changed
+	edges     []*edge
+	regions   []*rpc.Region // by name; only those with a record, see putRegion
+	drill     *rpc.Drill    // the newest one; nil: there was none
+	filters   []*rpc.FilterSet
+	bundles   []*bundle
+	hooks     *rpc.Webhooks // replaced, never changed
 	// sanctions of patterns of rooms. It is replaced, never changed, because State shares it; nil: there were none.
 	sanctions *rpc.PatternSanctions
 	audit     auditlog.Log
@@ -132,7 +132,7 @@ func (c *Control) Apply(index uint64, payload []byte, b machine.Batch) (any, err
 	c.rebuild = false
 
 	c.time = max(c.time, min(e.TimeMs, maxTime))
-	c.day.Update(c.time, e.DayMs)
+	c.wallClock.Update(c.time, e.DayMs)
 	c.expire()
 
 	effects := &Effects{Results: make([]*rpc.ControlResult, 0, len(e.Commands))}
@@ -371,7 +371,7 @@ func (c *Control) Due() int64 {
 }
 
 // Day returns the time of day of the last entry, in Unix milliseconds.
-func (c *Control) Day() int64 { return c.day.Of(c.time) }
+func (c *Control) Day() int64 { return c.wallClock.Of(c.time) }
 
 // Time returns the shard's time, in Unix milliseconds.
 func (c *Control) Time() int64 { return c.time }

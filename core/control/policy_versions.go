@@ -43,14 +43,14 @@ func (h *policyVersions) endsWith(table *rpc.Policies) bool {
 }
 
 // replace records that the table next has replaced old.
-func (h *policyVersions) replace(b machine.Batch, old, next *rpc.Policies, actor string, dayMS int64) {
+func (h *policyVersions) replace(b machine.Batch, old, next *rpc.Policies, actor string, wallMS int64) {
 	if !h.endsWith(old) {
 		h.add(b, versionOf(old))
 	}
 
 	v := versionOf(next)
 	v.Actor = actor
-	v.TimeMs = dayMS
+	v.TimeMs = wallMS
 	h.add(b, v)
 
 	size := 0

@@ -70,13 +70,13 @@ func (c *Counts) Add(key, value []byte) error {
 }
 
 // State returns the state that the KVs make, and the time of day of its last entry.
-func (c *Counts) State() (state *rpc.ControlState, dayMS int64) {
+func (c *Counts) State() (state *rpc.ControlState, wallMS int64) {
 	c.control.build()
 	return c.control.state, c.control.Day()
 }
 
 // Day returns how the log's time relates to the time of day.
-func (c *Counts) Day() machine.Day { return c.control.day }
+func (c *Counts) Day() machine.Day { return c.control.wallClock }
 
 // A Renewal describes how to turn the state of an old cluster into the state of a new one.
 type Renewal struct {
@@ -120,11 +120,11 @@ func Renew(store machine.Store, r Renewal) error {
 		keepNewer(c, keyWebhooks, &c.hooks, t.GetWebhooks())
 	}
 
-	c.time = max(c.time, c.day.LogTime(r.ResumeMS))
+	c.time = max(c.time, c.wallClock.LogTime(r.ResumeMS))
 	c.storeMeta()
 
-	// The audit record needs the current time of day. This comes after storeMeta, because level 1 cannot store c.day.
-	c.day.Update(c.time, r.DayMS)
+	// The audit record needs the current time of day. This comes after storeMeta, because level 1 cannot store c.wallClock.
+	c.wallClock.Update(c.time, r.DayMS)
 	if err := c.renewLayout(r); err != nil {
 		return err
 	}

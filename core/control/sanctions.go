@@ -53,7 +53,7 @@ func (c *Control) moderate(actor string, m *rpc.Moderate) *protocol.Error {
 	if !lift && m.DurationMs != 0 {
 		// OverMs is the end in the log's time, which decides the expiry. UntilMs is the same moment as a time of day.
 		sanction.OverMs = c.time + int64(m.DurationMs)
-		sanction.UntilMs = c.day.Of(sanction.OverMs)
+		sanction.UntilMs = c.wallClock.Of(sanction.OverMs)
 		c.scheduleExpiry(sanction)
 		detail += ", for " + ms(int64(m.DurationMs)).String()
 	}

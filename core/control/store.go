@@ -173,7 +173,7 @@ func (c *Control) loaded() error {
 func (c *Control) storeMeta() {
 	content := binary.AppendUvarint(nil, uint64(c.time))
 	content = binary.AppendUvarint(content, c.version)
-	c.put([]byte{keyMeta}, c.day.Append(content))
+	c.put([]byte{keyMeta}, c.wallClock.Append(content))
 }
 
 // load reads one record. The records arrive sorted by key.
@@ -187,7 +187,7 @@ func (c *Control) load(key, content []byte) bool {
 		c.time = int64(at)
 		content = content[n:]
 		c.version, n = binary.Uvarint(content)
-		return n > 0 && c.day.Load(content[n:])
+		return n > 0 && c.wallClock.Load(content[n:])
 	case keyInit:
 		c.init = &rpc.Init{}
 		return proto.Unmarshal(content, c.init) == nil

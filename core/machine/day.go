@@ -10,14 +10,14 @@ type Day struct {
 	ahead int64 // by how much the log's time is ahead of the time of day, in milliseconds
 }
 
-// maxDay bounds a time of day, in milliseconds. The machines bound their log's time in the same way.
-const maxDay = 1 << 50
+// maxWallMS bounds a time of day, in milliseconds. The machines bound their log's time in the same way.
+const maxWallMS = 1 << 50
 
-// Update stores the times of an entry. dayMS is 0 if the entry has no time of day; then the difference stays the
+// Update stores the times of an entry. wallMS is 0 if the entry has no time of day; then the difference stays the
 // same.
-func (d *Day) Update(timeMS, dayMS int64) {
-	if dayMS > 0 && dayMS <= maxDay {
-		d.ahead = timeMS - dayMS
+func (d *Day) Update(timeMS, wallMS int64) {
+	if wallMS > 0 && wallMS <= maxWallMS {
+		d.ahead = timeMS - wallMS
 	}
 }
 
@@ -27,7 +27,7 @@ func (d Day) Of(timeMS int64) int64 { return max(timeMS-d.ahead, 0) }
 // LogTime returns the time that the log would have at a time of day, if it had kept running. The result is never
 // later than the time of day. A log may only seem to be ahead because its last leader's clock was behind, and that
 // must not make anything expire early.
-func (d Day) LogTime(dayMS int64) int64 { return dayMS + min(d.ahead, 0) }
+func (d Day) LogTime(wallMS int64) int64 { return wallMS + min(d.ahead, 0) }
 
 // Append appends d to a stored clock. At level 1, it appends nothing.
 func (d Day) Append(dst []byte) []byte {

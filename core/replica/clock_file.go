@@ -34,8 +34,8 @@ type savedClock struct {
 // near reports whether two clocks are so close that the file need not be written again.
 func (a savedClock) near(b savedClock) bool {
 	byCounter := time.Duration(a.zero-b.zero) * time.Microsecond
-	byDay := time.Duration(a.behindMS-b.behindMS) * time.Millisecond
-	return a.term == b.term && byCounter.Abs() <= clockOff && byDay.Abs() <= clockOff
+	byWallClock := time.Duration(a.behindMS-b.behindMS) * time.Millisecond
+	return a.term == b.term && byCounter.Abs() <= clockOff && byWallClock.Abs() <= clockOff
 }
 
 // readClocks returns the clocks that the previous process has stored.

@@ -76,7 +76,7 @@ type Codec struct {
 	Term func(node string) []byte
 	// Day appends the leader's time of day to an entry, in Unix milliseconds. It is used from rpc.LevelDay on. nil:
 	// entries have no time of day.
-	Day func(dst []byte, dayMS int64) []byte
+	Day func(dst []byte, wallMS int64) []byte
 	// Time returns an entry's timeMS, or 0 if it cannot be read. nil: when a node starts, it takes the shard's time
 	// only from the state.
 	Time func(payload []byte) int64

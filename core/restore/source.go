@@ -57,7 +57,7 @@ type Part struct {
 	uncounted               bool          // a reshard was applied to it, so Counts is out of date until recount is called
 	decided                 *rpc.CutShard // the shard's newest decision about a reshard
 	source                  *Source
-	day                     machine.Day       // converts between the shard's time and the time of day
+	wallClock               machine.Day       // converts between the shard's time and the time of day
 	policies                *rpc.Policies     // a room shard's copy
 	state                   *rpc.ControlState // only for the control shard
 	erasures                []*rpc.Erasure    // only for the control shard
@@ -283,7 +283,7 @@ func (p *Part) count(each func(visitor) error) error {
 		p.settingsSum = c.Settings
 		p.LastReshard = c.LastReshard
 		p.decided = c.Decided
-		p.day = c.Day
+		p.wallClock = c.Day
 		p.policies = c.Policies
 		return err
 	}
@@ -292,17 +292,17 @@ func (p *Part) count(each func(visitor) error) error {
 	if err := each(c.Add); err != nil {
 		return err
 	}
-	state, day := c.State()
+	state, wallMS := c.State()
 	if state.GetCluster() == "" {
 		return errNoCluster
 	}
 
-	p.Time = time.UnixMilli(day).UTC()
+	p.Time = time.UnixMilli(wallMS).UTC()
 	p.state = state
 	p.erasures = c.Erasures
 	p.settingsSum = c.Sum
 	p.deletions = c.Deletions
-	p.day = c.Day()
+	p.wallClock = c.Day()
 	p.restores = c.Restores
 	p.Counts = Counts{
 		Sanctions: uint64(len(state.GetSanctions().GetSanctions())), Audit: c.Audit, Erasures: uint64(len(c.Erasures)), Deletions: len(c.Deletions.Records),

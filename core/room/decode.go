@@ -121,14 +121,14 @@ func parseCommand(cmd []byte) (command, error) {
 }
 
 // decodeEntry verifies the entry's checksum and finds all commands. So an entry that cannot be applied is refused
-// before any part of it is applied. dayMS is 0 if the entry has no time of day.
+// before any part of it is applied. wallMS is 0 if the entry has no time of day.
 //
 // The content is an rpc.Entry, with these field numbers:
 //
 //	1: the shard's time
 //	2: a section, repeated
 //	3: the time of day
-func (d *decoder) decodeEntry(payload []byte) (timeMS, dayMS int64, err error) {
+func (d *decoder) decodeEntry(payload []byte) (timeMS, wallMS int64, err error) {
 	d.sections = d.sections[:0]
 	d.commands = d.commands[:0]
 
@@ -160,7 +160,7 @@ func (d *decoder) decodeEntry(payload []byte) (timeMS, dayMS int64, err error) {
 		case num == 3 && kind == protowire.VarintType:
 			var v uint64
 			v, n = protowire.ConsumeVarint(b)
-			dayMS = int64(v)
+			wallMS = int64(v)
 		default:
 			return 0, 0, fmt.Errorf("entry field %d: %w", num, ErrNewer)
 		}
@@ -169,7 +169,7 @@ func (d *decoder) decodeEntry(payload []byte) (timeMS, dayMS int64, err error) {
 		}
 		b = b[n:]
 	}
-	return timeMS, dayMS, nil
+	return timeMS, wallMS, nil
 }
 
 // decodeSection appends an rpc.Section to d.sections. A malformed one is marked as bad, and is no error. For example:

@@ -79,7 +79,7 @@ func TestDeleteLargeTrackLeavesNothing(t *testing.T) {
 	if d := s.deleteRoom(); d.Messages != 0 || s.head() != 10_002 || len(s.Audit(0, 0)) != audited {
 		t.Errorf("a retry deleted %v, and the head is %d", d, s.head())
 	}
-	s.wait(3 * dayMS)
+	s.wait(3 * wallMS)
 	if s.Len() != 0 || s.stores("secret") || s.Moderation("live").Len() != 1 {
 		t.Errorf("%d rooms and %d sanctions remain; the text is stored: %t", s.Len(), s.Moderation("live").Len(), s.stores("secret"))
 	}
@@ -96,7 +96,7 @@ func TestDeletedTrackCanBeUsedAgain(t *testing.T) {
 	}
 	s.wait(130_000)
 	s.importAll(2, func(i int) uint32 { return uint32(i) }, "new")
-	s.wait(3 * dayMS)
+	s.wait(3 * wallMS)
 	s.wantTrack("[new0 new1] [] pin=")
 }
 
@@ -118,14 +118,14 @@ func TestRestoreDeletesOnlyOlderContent(t *testing.T) {
 	s.must(s.now, fromLeader(raiseLevel(rpc.LevelDeleteRoom)))
 	record := s.deleteRoom()
 	recreated, _ := s.restoreWith()
-	recreated.wait(3 * dayMS)
+	recreated.wait(3 * wallMS)
 	missed, _ := before.restoreWith()
 	missed.wait(1000)
 	for _, used := range []*site{s, recreated, missed} {
 		used.fillTrack("new")
 	}
-	fastDay := &rpc.RoomDeletion{Room: "live", ShardTimeMs: record.ShardTimeMs, TimeMs: 9 * dayMS}
-	fastShard := &rpc.RoomDeletion{Room: "live", ShardTimeMs: 9 * dayMS, TimeMs: record.TimeMs}
+	fastDay := &rpc.RoomDeletion{Room: "live", ShardTimeMs: record.ShardTimeMs, TimeMs: 9 * wallMS}
+	fastShard := &rpc.RoomDeletion{Room: "live", ShardTimeMs: 9 * wallMS, TimeMs: record.TimeMs}
 	if got, _ := recreated.restoreWith(fastDay, fastShard); !slices.Equal(got.shown(), []string{"new"}) {
 		t.Errorf("after a wrong clock, the track has %q", got.shown())
 	}

@@ -110,8 +110,8 @@ func (r *replica) must(timeMS int64, sections ...[]byte) *room.Effects {
 }
 
 // day encodes the leader's time of day, which entries have in addition to sections from rpc.LevelDay on.
-func day(dayMS int64) []byte {
-	b, err := proto.Marshal(&rpc.Entry{DayMs: dayMS})
+func day(wallMS int64) []byte {
+	b, err := proto.Marshal(&rpc.Entry{DayMs: wallMS})
 	if err != nil {
 		panic(err)
 	}

@@ -9,33 +9,35 @@ import (
 	"github.com/barrage-im/barrage/core/room/keyspace"
 )
 
-// rebase converts a key-value entry for a log whose indexes are shifted by the given amount, modulo 2^64. Epochs of rooms
-// are log indexes, so they change too. Numbers of events start at a log index, and must not repeat either.
-func rebase(key, value []byte, by uint64) (k, v []byte, err error) {
+// rebase converts a key and its value from a backup for use in a restored shard, whose Raft log has different indexes.
+// Room epochs and event numbers are derived from log indexes, so shift is added to them: with a shift of 100, epoch 7
+// becomes 107. The addition wraps around, so a shift can also lower them.
+func rebase(key, value []byte, shift uint64) (newKey, newValue []byte, err error) {
 	content, err := machine.OpenValue(key, value)
 	if err != nil {
 		return nil, nil, err
 	}
-	k = bytes.Clone(key)
-	content, ok := kindOf[k[0]].rebase(k[1:], content, by)
+	newKey = bytes.Clone(key)
+	// The first byte of a key is the kind of record, and each kind has its own rebaseFunc.
+	content, ok := kindOf[newKey[0]].rebase(newKey[1:], content, shift)
 	if !ok {
 		return nil, nil, fmt.Errorf("stored record %q: %w", key, ErrCorrupt)
 	}
-	return k, machine.EndValue(k, append(machine.BeginValue(nil), content...)), nil
+	return newKey, machine.EndValue(newKey, append(machine.BeginValue(nil), content...)), nil
 }
 
-// A rebaseFunc returns the shifted content, and whether the input was valid. It changes the key in place, which lacks its
-// first byte.
-type rebaseFunc func(key, content []byte, by uint64) ([]byte, bool)
+// A rebaseFunc adds shift to the log indexes in one kind of record. It receives the key without its kind byte, and
+// changes it in place. It returns the new content of the value, and false if the record is corrupt.
+type rebaseFunc func(key, content []byte, shift uint64) ([]byte, bool)
 
-// unchanged is for a kind that contains no log index.
+// unchanged is the rebaseFunc for records that contain no log index.
 func unchanged(_, content []byte, _ uint64) ([]byte, bool) { return content, true }
 
-// rebasePath shifts the epoch in a key that begins with a room key.
-func rebasePath(key, content []byte, by uint64) ([]byte, bool) {
+// rebasePath is the rebaseFunc for records whose only log index is the room's epoch, in the first 8 bytes of the key.
+func rebasePath(key, content []byte, shift uint64) ([]byte, bool) {
 	epoch, _, _, ok := keyspace.ParsePath(key)
 	if ok {
-		binary.BigEndian.PutUint64(key, epoch+by)
+		binary.BigEndian.PutUint64(key, epoch+shift)
 	}
 	return content, ok
 }

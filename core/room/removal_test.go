@@ -117,7 +117,7 @@ func TestRankProtectsAuthors(t *testing.T) {
 	s.do(protocol.OK, "mia", rpc.Rank_MODERATOR, &rpc.Moderate{Action: protocol.Unmute, User: "olga", TargetChecked: true})
 	s.fromEdge(publishWithRank("olga", "b", rpc.Rank_MEMBER, false)) // no longer the owner
 	s.do(protocol.OK, "mia", rpc.Rank_MODERATOR, &rpc.Moderate{Action: protocol.Purge, User: "olga"})
-	s.wait(3 * dayMS)
+	s.wait(3 * wallMS)
 	s.verify() // a key without its room would not load
 }
 

@@ -303,10 +303,10 @@ func (rs *Restore) erase(erasures []*rpc.Erasure) error {
 
 	// Queue one purge for each pair of room and user that still has a message.
 	queued := map[[2]string]bool{}
-	err := msglog.EachSender(rs.Store, func(name string, seq uint64, day int64, sender []byte) {
+	err := msglog.EachSender(rs.Store, func(name string, seq uint64, wallMS int64, sender []byte) {
 		covers := func(e *rpc.Erasure) bool {
 			about, known := outbox.AboutRoom(name)
-			beforeErasure := e.TimeMs == 0 || day <= e.TimeMs
+			beforeErasure := e.TimeMs == 0 || wallMS <= e.TimeMs
 			return beforeErasure && (!known || protocol.MatchPattern(e.Rooms, about) || protocol.MatchPattern(e.Rooms, name))
 		}
 		if !slices.ContainsFunc(byUser[string(sender)], covers) {

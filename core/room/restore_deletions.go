@@ -16,7 +16,7 @@ func (rs *Restore) planDeletions(records []*rpc.RoomDeletion) error {
 
 			// Messages from after the deletion stay.
 			if r := s.rooms.get(deletion.Room); r != nil && r.log.HasBlocks() {
-				firstNewer, err := r.log.Search(func(time, day int64) bool { return !deletion.Covers(time, day) })
+				firstNewer, err := r.log.Search(func(time, wallMS int64) bool { return !deletion.Covers(time, wallMS) })
 				if err != nil {
 					return err
 				}

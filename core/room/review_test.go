@@ -75,7 +75,7 @@ func TestReviewDecisionIsFinal(t *testing.T) {
 	if got := s.events("w"); strings.Count(got, rpc.EventMessageApproved) != 1 {
 		t.Errorf("events:\n%s", got)
 	}
-	s.wait(3 * dayMS)
+	s.wait(3 * wallMS)
 	if s.stores(".example") {
 		t.Error("a text has outlasted the room's retention")
 	}
@@ -163,7 +163,7 @@ func TestQueuesAndSettingsDoNotDependOnEntriesOrRestarts(t *testing.T) {
 		packed, single := newSite(t), newSite(t)
 		for range rapid.IntRange(1, 5).Draw(rt, "entries") {
 			// Timers fire on full seconds. In between, an idle room lasts until the end of the next entry that touches it.
-			wait := rapid.SampledFrom([]int64{1000, dayMS / 2}).Draw(rt, "wait")
+			wait := rapid.SampledFrom([]int64{1000, wallMS / 2}).Draw(rt, "wait")
 			for _, s := range []*site{packed, single} {
 				s.wait(wait)
 			}
@@ -180,7 +180,7 @@ func TestQueuesAndSettingsDoNotDependOnEntriesOrRestarts(t *testing.T) {
 				rt.Fatalf("%s\ndiffers from\n%s", a, b)
 			}
 		}
-		packed.wait(3 * dayMS)
+		packed.wait(3 * wallMS)
 		_ = machine.All(&packed.store, func(key, _ []byte) error {
 			if strings.IndexByte("KSTUW", key[0]) >= 0 {
 				rt.Errorf("key %q is left", key)

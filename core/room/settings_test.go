@@ -19,7 +19,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-const dayMS = 24 * hourMS
+const wallMS = 24 * hourMS
 
 // site is a shard of the newest level with one edge, which a test uses one command at a time.
 type site struct {
@@ -127,7 +127,7 @@ func TestSettingsOutlastTheRoomARestartAndARestore(t *testing.T) {
 	if want.GetPinned().GetText() != "welcome" || want.SlowModeMs != 5000 {
 		t.Fatalf("got %v", want)
 	}
-	s.wait(3 * dayMS)
+	s.wait(3 * wallMS)
 	if s.Len() != 0 {
 		t.Fatal("the room is still there")
 	}
@@ -195,20 +195,20 @@ func TestPinGoesWithItsMessage(t *testing.T) {
 			s.do(protocol.OK, "mia", rpc.Rank_MODERATOR, &rpc.Moderate{Action: protocol.Purge, User: "ann"})
 		},
 		"retract after the room has gone": func(s *site) {
-			s.wait(3 * dayMS)
+			s.wait(3 * wallMS)
 			s.do(protocol.NotFound, "mia", rpc.Rank_MODERATOR, &rpc.Moderate{Action: protocol.Retract, Seq: 2})
 			s.do(protocol.OK, "mia", rpc.Rank_MODERATOR, &rpc.Moderate{Action: protocol.Retract, Seq: 1})
 		},
 		"author after the message has left the history": func(s *site) {
 			for range 3 {
-				s.wait(dayMS / 2)
+				s.wait(wallMS / 2)
 				s.say(protocol.OK, "bob", "later", 0)
 			}
 			s.do(protocol.Forbidden, "bob", rpc.Rank_MEMBER, &rpc.Moderate{Action: rpc.ActionRetractOwn, Seq: 1})
 			s.do(protocol.OK, "ann", rpc.Rank_MEMBER, &rpc.Moderate{Action: rpc.ActionRetractOwn, Seq: 1})
 		},
 		"erasure after the room has gone": func(s *site) {
-			s.wait(3 * dayMS)
+			s.wait(3 * wallMS)
 			s.must(s.now, fromLeader(eraseName("ann", "li*")))
 		},
 	} {
@@ -222,7 +222,7 @@ func TestPinGoesWithItsMessage(t *testing.T) {
 				t.Fatal("the pin has gone too early")
 			}
 			remove(s)
-			s.wait(3 * dayMS)
+			s.wait(3 * wallMS)
 			if s.stores("my address") {
 				t.Errorf("the text is still stored; settings: %v", s.settings())
 			}

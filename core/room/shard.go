@@ -120,7 +120,7 @@ func (s *Shard) Apply(index uint64, payload []byte, b machine.Batch) (any, error
 // ApplyDeferred is Apply without the writes that WriteDeferred makes.
 func (s *Shard) ApplyDeferred(index uint64, payload []byte, b machine.Batch) (any, error) {
 	tx := s.tx
-	timeMS, dayMS, err := s.decoder.decodeEntry(payload)
+	timeMS, wallMS, err := s.decoder.decodeEntry(payload)
 	if err != nil {
 		return nil, fmt.Errorf("shard %d, entry %d: %w", tx.Shard, index, err)
 	}
@@ -128,7 +128,7 @@ func (s *Shard) ApplyDeferred(index uint64, payload []byte, b machine.Batch) (an
 	tx.Index = index
 	tx.Batch = b
 	tx.Time = max(tx.Time, min(timeMS, txn.MaxTime))
-	tx.Clock.Update(tx.Time, dayMS)
+	tx.Clock.Update(tx.Time, wallMS)
 
 	s.expire()
 	effects := &Effects{Time: tx.Time, Sections: make([]SectionResult, len(s.decoder.sections))}

@@ -151,14 +151,14 @@ func TestTrackIsKeptUntilAPolicySaysOtherwise(t *testing.T) {
 	s.comment(protocol.RoomFull, "ann", "one too many", &wire.Danmaku{})
 	s.do(protocol.OK, "mia", rpc.Rank_MODERATOR, &rpc.Moderate{Action: protocol.Retract, Seq: 2})
 	s.send(protocol.OK, publish(protocol.FeedRoom("live"), "ann", "k", "a flagged copy"))
-	s.wait(3 * dayMS)
+	s.wait(3 * wallMS)
 	if s.Due() != 0 || s.stores("second") || s.stores("flagged") {
 		t.Errorf("something is due at %d; the retracted text is stored: %t; the feed's: %t", s.Due(), s.stores("second"), s.stores("flagged"))
 	}
 
 	s.setPolicy(&rpc.Policy{Pattern: "a typing error"})
 	s.say(protocol.OK, "ann", "touches the room", 0)
-	s.wait(400 * dayMS)
+	s.wait(400 * wallMS)
 	s.replica = restored(t, s.replica, 1000)
 	if info, _ := s.Info("live"); !slices.Equal(s.shown(), []string{"first", "third"}) || info.Policy.Keep != rpc.KeepForever {
 		t.Errorf("without its policy the track has %q, and keep is %q", s.shown(), info.Policy.Keep)
@@ -180,7 +180,7 @@ func TestRoomThatBecomesKeptErasesEarlierRetractions(t *testing.T) {
 	s.do(protocol.OK, "mia", rpc.Rank_MODERATOR, &rpc.Moderate{Action: protocol.Retract, Seq: s.say(protocol.OK, "eve", "must go", 0).Seq})
 	s.wait(hourMS)
 	s.setPolicy(&rpc.Policy{Keep: rpc.KeepForever, QuotaBytes: 200})
-	s.wait(dayMS + hourMS)
+	s.wait(wallMS + hourMS)
 	if s.stores("must go") || !s.stores("stays") {
 		t.Errorf("stored: the retracted text %t, the other %t", s.stores("must go"), s.stores("stays"))
 	}
@@ -194,7 +194,7 @@ func TestImportIsIdempotent(t *testing.T) {
 	s.comment(protocol.OK, "bob", "imported", &wire.Danmaku{AtMs: 8, Id: "1"})
 	s.comment(protocol.OK, "eve", "imported and purged", &wire.Danmaku{AtMs: 8, Id: "1"})
 	s.do(protocol.OK, "mia", rpc.Rank_MODERATOR, &rpc.Moderate{Action: protocol.Purge, User: "eve"})
-	for _, wait := range []int64{0, 120_001, 9 * dayMS} {
+	for _, wait := range []int64{0, 120_001, 9 * wallMS} {
 		s.wait(wait)
 		s.restart()
 		for _, user := range []string{"bob", "eve"} {
@@ -398,7 +398,7 @@ func BenchmarkIdleTracks(b *testing.B) {
 				runtime.ReadMemStats(&m)
 				return float64(m.HeapAlloc)
 			}
-			apply(fromLeader(raiseLevel(rpc.Level), policies(1, &rpc.Policy{Pattern: "*", Track: rpc.TrackOn, IdleMs: uint64(dayMS)})))
+			apply(fromLeader(raiseLevel(rpc.Level), policies(1, &rpc.Policy{Pattern: "*", Track: rpc.TrackOn, IdleMs: uint64(wallMS)})))
 			before := heap()
 			for b.Loop() {
 				video := "video:" + strconv.FormatUint(s.index, 10)

@@ -23,7 +23,7 @@ func NewMachine(shard uint32) machine.Machine {
 func NewCodec(shard uint32) replica.Codec {
 	if shard == ControlID {
 		return replica.Codec{
-			Frame: room.AppendEntry, Day: appendDay, Time: entryTime, // all shards frame their entries in the same way
+			Frame: room.AppendEntry, Day: appendWallTime, Time: entryTime, // all shards frame their entries in the same way
 			Tick: func() []byte {
 				return ControlSection(&rpc.ControlCommand{Actor: "control", Op: &rpc.ControlCommand_Tick{Tick: &rpc.ControlTick{}}})
 			},
@@ -33,7 +33,7 @@ func NewCodec(shard uint32) replica.Codec {
 		return LeaderSection(&rpc.Command{Op: &rpc.Command_Term{Term: &rpc.Term{Node: node}}})
 	}
 	return replica.Codec{
-		Frame: room.AppendEntry, Day: appendDay, Time: entryTime, Term: term,
+		Frame: room.AppendEntry, Day: appendWallTime, Time: entryTime, Term: term,
 		Tick: func() []byte { return LeaderSection(&rpc.Command{Op: &rpc.Command_Tick{Tick: &rpc.Tick{}}}) },
 	}
 }
@@ -53,9 +53,9 @@ func ControlSection(cmd *rpc.ControlCommand) []byte {
 	return protowire.AppendBytes(protowire.AppendTag(nil, 2, protowire.BytesType), encode(cmd))
 }
 
-// appendDay appends the leader's time of day to an entry of any shard: field 3 of rpc.Entry and of rpc.ControlEntry.
-func appendDay(dst []byte, dayMS int64) []byte {
-	return protowire.AppendVarint(protowire.AppendTag(dst, 3, protowire.VarintType), uint64(dayMS))
+// appendWallTime appends the leader's time of day to an entry of any shard: field 3 of rpc.Entry and of rpc.ControlEntry.
+func appendWallTime(dst []byte, wallMS int64) []byte {
+	return protowire.AppendVarint(protowire.AppendTag(dst, 3, protowire.VarintType), uint64(wallMS))
 }
 
 // entryTime reads the time of an entry of any shard: field 1 of rpc.Entry and of

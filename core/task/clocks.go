@@ -114,10 +114,10 @@ func (c *Clocks) fetchClock(ctx context.Context, n *rpc.Node) (ahead time.Durati
 	if err != nil {
 		return 0, err
 	}
-	day := c.clock.Day()
+	wallTime := c.clock.Day()
 	took := c.clock.Count() - began
 	// Assume that the other node has read its clock halfway through the call.
-	return time.UnixMicro(res.GetDayUs()).Sub(day.Add(-took / 2)), nil
+	return time.UnixMicro(res.GetDayUs()).Sub(wallTime.Add(-took / 2)), nil
 }
 
 // ownOffset returns how far this node's clock is ahead of the median of all clocks. others has the offsets of the other

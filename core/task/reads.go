@@ -28,10 +28,10 @@ type Read struct{ Actor, Person, Action, Room string }
 
 // Reads writes staff's reads to control's audit log.
 type Reads struct {
-	change  func(context.Context, *rpc.ControlCommand) *rpc.ControlResult
-	day     func() time.Time
-	log     *slog.Logger
-	waiting chan waitingRead
+	change    func(context.Context, *rpc.ControlCommand) *rpc.ControlResult
+	wallClock func() time.Time
+	log       *slog.Logger
+	waiting   chan waitingRead
 
 	mu     sync.Mutex
 	recent map[Read]time.Time // when it was last queued
@@ -44,8 +44,8 @@ type waitingRead struct {
 }
 
 // NewReads returns a Reads that proposes records with change. day returns the time of day.
-func NewReads(change func(context.Context, *rpc.ControlCommand) *rpc.ControlResult, day func() time.Time, log *slog.Logger) *Reads {
-	return &Reads{change: change, day: day, log: log, waiting: make(chan waitingRead, maxReads), recent: map[Read]time.Time{}}
+func NewReads(change func(context.Context, *rpc.ControlCommand) *rpc.ControlResult, wallClock func() time.Time, log *slog.Logger) *Reads {
+	return &Reads{change: change, wallClock: wallClock, log: log, waiting: make(chan waitingRead, maxReads), recent: map[Read]time.Time{}}
 }
 
 // Record adds a read to the audit log, and waits briefly until it is stored. If that takes too long, it writes the read to
@@ -83,7 +83,7 @@ func (r *Reads) enqueue(read Read) (stored <-chan struct{}) {
 		}
 	}
 
-	w := waitingRead{read, r.day().UnixMilli(), make(chan struct{})}
+	w := waitingRead{read, r.wallClock().UnixMilli(), make(chan struct{})}
 	select {
 	case r.waiting <- w:
 		r.recent[read] = time.Now()

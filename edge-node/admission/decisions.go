@@ -102,24 +102,24 @@ type subject struct{ user, room string }
 // decisionKey has every part of a query that the back end's response may depend on.
 type decisionKey struct {
 	subject
-	facts uint64
+	claimsHash uint64
 }
 
-var factsSeed = maphash.MakeSeed()
+var claimsSeed = maphash.MakeSeed()
 
-// facts returns a hash of the role and the tags.
-func (q *Query) facts() uint64 {
-	sum := maphash.Comparable(factsSeed, q.Role)
+// claimsHash returns a hash of the role and the tags.
+func (q *Query) claimsHash() uint64 {
+	sum := maphash.Comparable(claimsSeed, q.Role)
 	for _, tag := range q.Tags {
-		sum = maphash.Comparable(factsSeed, [2]uint64{sum, maphash.String(factsSeed, tag)})
+		sum = maphash.Comparable(claimsSeed, [2]uint64{sum, maphash.String(claimsSeed, tag)})
 	}
 	return sum
 }
 
 type decision struct {
-	facts  uint64 // it applies only to the role and tags that the back end was told
-	reason string // why the user is refused; empty: admitted
-	until  time.Time
+	claimsHash uint64 // it applies only to the role and tags that the back end was told
+	reason     string // why the user is refused; empty: admitted
+	until      time.Time
 }
 
 type request struct {
@@ -131,7 +131,7 @@ func (d *decisions) find(q Query, now time.Time) (refusal *protocol.Error, known
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch cached := d.latest[subject{q.User, q.Room}]; {
-	case !now.Before(cached.until), cached.facts != q.facts():
+	case !now.Before(cached.until), cached.claimsHash != q.claimsHash():
 		return nil, false
 	case cached.reason != "":
 		return &protocol.Error{Code: protocol.Forbidden, Message: cached.reason}, true
@@ -160,7 +160,7 @@ func (d *decisions) remember(q Query, reason string, until time.Time) {
 		}
 	}
 
-	d.latest[subject{q.User, q.Room}] = decision{q.facts(), reason, until}
+	d.latest[subject{q.User, q.Room}] = decision{q.claimsHash(), reason, until}
 }
 
 // Sweep evicts the decisions and the rate limits that have ended.
@@ -182,7 +182,7 @@ func (c *Check) Sweep(now time.Time) {
 func (d *decisions) await(q Query) (r *request, first bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	key := decisionKey{subject{q.User, q.Room}, q.facts()}
+	key := decisionKey{subject{q.User, q.Room}, q.claimsHash()}
 	r = d.pending[key]
 	if r != nil {
 		return r, false
@@ -199,7 +199,7 @@ func (d *decisions) await(q Query) (r *request, first bool) {
 func (d *decisions) resolve(q Query, refusal *protocol.Error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	key := decisionKey{subject{q.User, q.Room}, q.facts()}
+	key := decisionKey{subject{q.User, q.Room}, q.claimsHash()}
 	d.pending[key].refusal = refusal
 	close(d.pending[key].done)
 	delete(d.pending, key)

@@ -10,17 +10,17 @@ import (
 )
 
 const (
-	// Pages and segments end at multiples of these numbers of messages, so members that start
+	// Pages and batches end at multiples of these numbers of messages, so members that start
 	// at different positions soon need the same ones. Large messages make them end earlier.
 	pageSpan    = 512
-	segmentSpan = 32
+	catchUpSpan = 32
 
 	pageBytes    = 256 << 10
-	segmentBytes = 16 << 10 // limits a segment's records, which stay in memory while a slow connection sends them
+	catchUpBytes = 16 << 10 // limits a batch's records, which stay in memory while a slow connection sends them
 
-	segmentOverhead = 192 // bytes that a cached segment needs besides its frame
+	catchUpOverhead = 192 // bytes that a cached batch needs besides its frame
 
-	// backlogTTL is how long pages and segments are cached.
+	// backlogTTL is how long pages and batches are cached.
 	backlogTTL = 5 * time.Second
 )
 
@@ -28,7 +28,7 @@ const (
 func nextBoundary(seq, span uint64) uint64 { return seq - seq%span + span }
 
 // A backlog caches what the members of a room need to catch up: pages of the history before the
-// tail, and encoded segments of pages and of the tail. It must see every retraction, so the room
+// tail, and encoded batches of pages and of the tail. It must see every retraction, so the room
 // drops it when the feed has a gap or a new epoch. Room.mu guards it.
 type backlog struct {
 	total *atomic.Int64 // Hub.cachedBytes
@@ -38,9 +38,9 @@ type backlog struct {
 	reads     map[uint64]*pageRead // in flight, by the boundary at which they end
 	checkedAt time.Time            // when core last confirmed Room.first
 
-	segments    map[segmentKey]*segment
-	segmentSize int    // bytes of all segments
-	version     uint64 // changes with every retraction
+	batches   map[catchUpKey]*catchUpBatch
+	batchSize int    // bytes of all batches
+	version   uint64 // changes with every retraction
 }
 
 // A page is a run of messages from history.
@@ -50,32 +50,32 @@ type page struct {
 	pinned bool // the members that have waited for it have not had their turn yet
 }
 
-// A segmentKey identifies the members that can share a segment.
-type segmentKey struct {
-	after, to uint64 // the segment covers the seqs in (after, to]
+// A catchUpKey identifies the members that can share a batch.
+type catchUpKey struct {
+	after, to uint64 // the batch covers the seqs in (after, to]
 	sampled   bool
 	keep      int // how many ordinary messages the sample keeps
 	format    transport.Format
 	deflate   bool
 }
 
-// A segment is an encoded batch for members that catch up. It is immutable.
-type segment struct {
+// A catchUpBatch is an encoded batch for members that catch up. It is immutable.
+type catchUpBatch struct {
 	encoded   []byte
-	last      uint64 // the newest seq in the segment; at most segmentKey.to
+	last      uint64 // the newest seq in the batch; at most catchUpKey.to
 	omitted   omitted
-	shadows   []shadow // members that may see one of these need a segment of their own
+	shadows   []shadow // members that may see one of these need a batch of their own
 	encodedAt time.Time
 }
 
-func (s *segment) size() int {
-	return segmentOverhead + cap(s.encoded) + shadowBytes(s.shadows, 0, math.MaxUint64)
+func (s *catchUpBatch) size() int {
+	return catchUpOverhead + cap(s.encoded) + shadowBytes(s.shadows, 0, math.MaxUint64)
 }
 
 // ensureBacklog returns the room's backlog, and creates it if necessary. Caller holds mu.
 func (r *Room) ensureBacklog() *backlog {
 	if r.backlog == nil {
-		r.backlog = &backlog{total: &r.hub.cachedBytes, reads: make(map[uint64]*pageRead), segments: make(map[segmentKey]*segment)}
+		r.backlog = &backlog{total: &r.hub.cachedBytes, reads: make(map[uint64]*pageRead), batches: make(map[catchUpKey]*catchUpBatch)}
 	}
 	return r.backlog
 }
@@ -83,16 +83,16 @@ func (r *Room) ensureBacklog() *backlog {
 // dropBacklog frees the room's backlog. Reads in flight discard their results. Caller holds mu.
 func (r *Room) dropBacklog() {
 	if b := r.backlog; b != nil {
-		b.account(-b.pageSize, -b.segmentSize)
+		b.account(-b.pageSize, -b.batchSize)
 		r.backlog = nil
 	}
 }
 
 // account adds to the byte counts of this backlog and of the hub. Negative values subtract.
-func (b *backlog) account(pageDelta, segmentDelta int) {
+func (b *backlog) account(pageDelta, batchDelta int) {
 	b.pageSize += pageDelta
-	b.segmentSize += segmentDelta
-	b.total.Add(int64(pageDelta + segmentDelta))
+	b.batchSize += batchDelta
+	b.total.Add(int64(pageDelta + batchDelta))
 }
 
 // pageAfter returns a page that has the message after seq, or nil.
@@ -110,9 +110,9 @@ func (b *backlog) addPage(p *page) {
 	b.account(p.bytes, 0)
 }
 
-func (b *backlog) addSegment(key segmentKey, s *segment) {
-	if b.segments[key] == nil {
-		b.segments[key] = s
+func (b *backlog) addBatch(key catchUpKey, s *catchUpBatch) {
+	if b.batches[key] == nil {
+		b.batches[key] = s
 		b.account(0, s.size())
 	}
 }
@@ -128,21 +128,21 @@ func (b *backlog) removePages(match func(*page) bool) {
 	})
 }
 
-func (b *backlog) removeSegment(key segmentKey) {
-	b.account(0, -b.segments[key].size())
-	delete(b.segments, key)
+func (b *backlog) removeBatch(key catchUpKey) {
+	b.account(0, -b.batches[key].size())
+	delete(b.batches, key)
 }
 
-// evict reduces pages and segments to limit bytes each. Segments are chosen at random: members
+// evict reduces pages and batches to limit bytes each. Batches are chosen at random: members
 // scan them in order, which is the worst case for LRU.
 func (b *backlog) evict(limit int) {
 	b.removePages(func(*page) bool { return b.pageSize > limit })
 
-	for key := range b.segments {
-		if b.segmentSize <= limit {
+	for key := range b.batches {
+		if b.batchSize <= limit {
 			break
 		}
-		b.removeSegment(key)
+		b.removeBatch(key)
 	}
 }
 
@@ -150,13 +150,13 @@ func (b *backlog) evict(limit int) {
 func (b *backlog) expire(before time.Time) (unused bool) {
 	b.removePages(func(p *page) bool { return p.readAt.Before(before) })
 
-	for key, s := range b.segments {
+	for key, s := range b.batches {
 		if s.encodedAt.Before(before) {
-			b.removeSegment(key)
+			b.removeBatch(key)
 		}
 	}
 
-	return len(b.pages)+len(b.segments)+len(b.reads) == 0 && b.checkedAt.Before(before)
+	return len(b.pages)+len(b.batches)+len(b.reads) == 0 && b.checkedAt.Before(before)
 }
 
 // apply removes retracted messages from everything that is cached or being read.
@@ -176,11 +176,11 @@ func (b *backlog) apply(list []removal) {
 		b.account(p.bytes-size, 0)
 	}
 
-	for key := range b.segments {
-		// A purge may remove messages from any segment. A retraction affects only the segments that contain its target.
+	for key := range b.batches {
+		// A purge may remove messages from any batch. A retraction affects only the batches that contain its target.
 		affects := func(r removal) bool { return r.purge.user != "" || key.after < r.seq && r.seq <= key.to }
 		if slices.ContainsFunc(list, affects) {
-			b.removeSegment(key)
+			b.removeBatch(key)
 		}
 	}
 }

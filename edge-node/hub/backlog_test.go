@@ -43,7 +43,7 @@ func TestResumesShareReadsAndSegments(t *testing.T) {
 				copies[image] = true
 			}
 		}
-		if a.reads > 3 || len(copies) > members+head/segmentSpan+3 {
+		if a.reads > 3 || len(copies) > members+head/catchUpSpan+3 {
 			t.Errorf("%d reads and %d encoded batches", a.reads, len(copies))
 		}
 		time.Sleep(backlogTTL + 2*sweepEvery)
@@ -152,7 +152,7 @@ func TestCatchUpOutlastsCoreAndStaysBounded(t *testing.T) {
 func TestBacklogIsCompressed(t *testing.T) {
 	inVenue(t, func(t *testing.T, v *venue) {
 		v.seat("room", 1, guest{})
-		for range 2 * segmentSpan {
+		for range 2 * catchUpSpan {
 			v.post("room", "goal")
 		}
 		time.Sleep(maxWindow)
@@ -167,8 +167,8 @@ func TestBacklogIsCompressed(t *testing.T) {
 		}}
 		v.hub.Join(NewMember(g, g, new(atomic.Int64), JoinRequest{Resume: true}), "room")
 		synctest.Wait()
-		if goals != 2*segmentSpan {
-			t.Errorf("%d compressed messages, want %d", goals, 2*segmentSpan)
+		if goals != 2*catchUpSpan {
+			t.Errorf("%d compressed messages, want %d", goals, 2*catchUpSpan)
 		}
 	})
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// segmentsPerTurn bounds the writes to one member before the next has its turn.
-const segmentsPerTurn = 16
+// batchesPerTurn bounds the writes to one member before the next has its turn.
+const batchesPerTurn = 16
 
 // resume returns the member to the room's flushes if it has missed nothing. Otherwise it queues
 // the member for catchUp. Caller holds group.mu.
@@ -35,7 +35,7 @@ func (m *Member) isCurrent() bool {
 	return m.epoch == m.room.epoch && m.cursor >= m.room.flushedTo(m.tier())
 }
 
-// catchUp sends up to segmentsPerTurn segments to a member that has missed messages, and queues it again if it needs
+// catchUp sends up to batchesPerTurn batches to a member that has missed messages, and queues it again if it needs
 // more.
 func (m *Member) catchUp() {
 	// Flushes normally hold new messages back until a pending check of rights is done. They cannot when the tail
@@ -51,7 +51,7 @@ func (m *Member) catchUp() {
 	}
 
 	m.sendMissedPushes() // a slow member may never become current
-	for i := range segmentsPerTurn {
+	for i := range batchesPerTurn {
 		// The delivery age is recorded once per turn, and only if the edge has caused the delay.
 		if !m.advance(m.delayed && i == 0) {
 			return
@@ -60,7 +60,7 @@ func (m *Member) catchUp() {
 	m.resume()
 }
 
-// advance sends the next segment or gap. It returns false if the member is live again, or waits
+// advance sends the next batch or gap. It returns false if the member is live again, or waits
 // for its connection or for core. Caller holds group.mu.
 func (m *Member) advance(observeAge bool) bool {
 	r := m.room
@@ -97,16 +97,16 @@ func (m *Member) advance(observeAge bool) bool {
 		r.hub.observeAge(max(0, r.tail.timeOf(r.tail.head).Sub(src.timeOf(m.cursor+1))))
 	}
 
-	// Another member may have needed the same segment already.
+	// Another member may have needed the same batch already.
 	b := r.ensureBacklog()
-	key := m.nextSegment(src)
-	if s := b.segments[key]; s != nil && !m.view().seesAny(s.shadows) {
+	key := m.nextCatchUp(src)
+	if s := b.batches[key]; s != nil && !m.view().seesAny(s.shadows) {
 		r.mu.Unlock()
-		return m.sendSegment(s)
+		return m.sendCatchUp(s)
 	}
 
-	// A sample leaves messages out, so it may start from more records than fit into a segment.
-	limit := segmentBytes
+	// A sample leaves messages out, so it may start from more records than fit into a batch.
+	limit := catchUpBytes
 	if key.sampled {
 		limit = pageBytes
 	}
@@ -115,28 +115,28 @@ func (m *Member) advance(observeAge bool) bool {
 	version := b.version
 	r.mu.Unlock()
 
-	s := m.encodeSegment(key, records, shadows, last)
+	s := m.encodeCatchUp(key, records, shadows, last)
 
-	// The room was unlocked during encoding, so a retraction may have made the segment stale.
+	// The room was unlocked during encoding, so a retraction may have made the batch stale.
 	r.mu.Lock()
 	upToDate := r.backlog == b && b.version == version
 	shareable := s != nil && r.localMembers > 1 && !m.view().seesAny(s.shadows)
 	if upToDate && shareable {
-		b.addSegment(key, s)
+		b.addBatch(key, s)
 		b.evict(r.backlogLimit())
 	}
 	r.mu.Unlock()
 
-	return m.sendSegment(s)
+	return m.sendCatchUp(s)
 }
 
-// nextSegment chooses the messages of src that the member gets next. Where the room was faster
+// nextCatchUp chooses the messages of src that the member gets next. Where the room was faster
 // than a sampled member's rate, the member skips to the newest messages. Caller holds group.mu
 // and room.mu.
-func (m *Member) nextSegment(src *tail) segmentKey {
+func (m *Member) nextCatchUp(src *tail) catchUpKey {
 	t := m.tier()
 	flushed := max(m.room.flushedTo(t), m.cursor+1)
-	key := segmentKey{after: m.cursor, to: min(nextBoundary(m.cursor, segmentSpan), flushed, src.head), format: m.format, deflate: m.deflate}
+	key := catchUpKey{after: m.cursor, to: min(nextBoundary(m.cursor, catchUpSpan), flushed, src.head), format: m.format, deflate: m.deflate}
 	if t == everything {
 		return key
 	}
@@ -148,20 +148,20 @@ func (m *Member) nextSegment(src *tail) segmentKey {
 	if float64(to-m.cursor) > allowed+t.rate() { // a sampler allows the same burst
 		key.to = to
 		key.sampled = true
-		// Keep at most one second's worth of messages, minus the newer ones that still follow this segment.
+		// Keep at most one second's worth of messages, minus the newer ones that still follow this batch.
 		key.keep = int(max(0, min(allowed, t.rate()-float64(flushed-to))))
 	}
 	return key
 }
 
-// encodeSegment encodes the records up to last as the member sees them. It returns nil if they
+// encodeCatchUp encodes the records up to last as the member sees them. It returns nil if they
 // are damaged. Caller holds group.mu.
-func (m *Member) encodeSegment(key segmentKey, records []byte, shadows []shadow, last uint64) *segment {
-	s := &segment{last: last, shadows: shadows, encodedAt: m.room.hub.now()}
+func (m *Member) encodeCatchUp(key catchUpKey, records []byte, shadows []shadow, last uint64) *catchUpBatch {
+	s := &catchUpBatch{last: last, shadows: shadows, encodedAt: m.room.hub.now()}
 	records = m.view().revealShadows(records, shadows)
 
 	if key.sampled {
-		sample, err := protocol.SampleRecords(records, key.keep, segmentBytes)
+		sample, err := protocol.SampleRecords(records, key.keep, catchUpBytes)
 		if err != nil {
 			return nil
 		}
@@ -183,9 +183,9 @@ func (m *Member) encodeSegment(key segmentKey, records []byte, shadows []shadow,
 	return s
 }
 
-// sendSegment sends a result of encodeSegment and moves the cursor. It reports whether the member
+// sendCatchUp sends a result of encodeCatchUp and moves the cursor. It reports whether the member
 // can continue. Caller holds group.mu.
-func (m *Member) sendSegment(s *segment) bool {
+func (m *Member) sendCatchUp(s *catchUpBatch) bool {
 	h := m.room.hub
 	if s == nil {
 		h.met.dropped.WithLabelValues("corrupt").Inc()
@@ -212,8 +212,8 @@ func (m *Member) skip(gap *wire.Gap) bool {
 			return false
 		}
 
-		encoded := m.encodeSegment(segmentKey{}, retraction.record, nil, retraction.seq)
-		if !m.sendSegment(encoded) {
+		encoded := m.encodeCatchUp(catchUpKey{}, retraction.record, nil, retraction.seq)
+		if !m.sendCatchUp(encoded) {
 			return false
 		}
 	}

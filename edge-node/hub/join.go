@@ -129,8 +129,8 @@ func (h *Hub) respondFromTail(m *Member) {
 
 		// A reply is neither shared nor compressed, and cannot report omitted messages. So all but
 		// a short, complete backlog follows in batches.
-		if m.tier() == everything && r.flushed <= after+segmentSpan {
-			records, cursor = located.read(after, r.flushed, segmentBytes)
+		if m.tier() == everything && r.flushed <= after+catchUpSpan {
+			records, cursor = located.read(after, r.flushed, catchUpBytes)
 		}
 	}
 

@@ -6,8 +6,9 @@ import (
 	"github.com/barrage-im/barrage/edge-node/overload"
 )
 
-// A room may use burstFactor × Config.TailBytes for each of three things: its tail, including unflushed messages, its
-// cached pages, and its cached segments. With the defaults, that is enough for Config.Behind chat messages.
+// A room caches messages in three forms. Its tail holds the newest ones, including those not yet flushed (sent to
+// members). Its backlog, for members that catch up, holds pages of history read from core, and batches encoded for sending.
+// Each of the three may use burstFactor × Config.TailBytes. With the defaults, that holds Config.Behind chat messages.
 const burstFactor = 4
 
 // shortOfMemory reports whether tails and backlogs must shrink.
@@ -15,13 +16,13 @@ func (h *Hub) shortOfMemory() bool {
 	return h.cachedBytes.Load() > h.cfg.TotalTailBytes || h.cfg.Overload.MemoryPressure() >= overload.High
 }
 
-// backlogLimit returns the room's limit in bytes, which applies separately to cached pages and cached segments. If the
-// cache is too small, each member reads a whole page from core for each segment. So even while memory is short, the
-// limit grows by one segment per member. Caller holds mu.
+// backlogLimit returns the room's limit in bytes, which applies separately to cached pages and cached batches. If the
+// cache is too small, each member reads a whole page from core for each batch. So even while memory is short, the
+// limit grows by one batch per member. Caller holds mu.
 func (r *Room) backlogLimit() int {
 	limit := burstFactor * r.hub.cfg.TailBytes
 	if r.hub.shortOfMemory() {
-		limit = min(r.localMembers, limit/segmentBytes) * segmentBytes
+		limit = min(r.localMembers, limit/catchUpBytes) * catchUpBytes
 	}
 	return max(limit, 2*pageBytes)
 }
@@ -44,11 +45,12 @@ func (r *Room) trimTail(previousBytes int) {
 
 	limit := r.tailLimit(previousBytes)
 	if limit < min(t.bytes, h.cfg.TailBytes) {
+		// Only the shortage of memory forces this trim, so older messages may be loaded again when it is over.
 		r.earlier.shrunk = true
 	}
 	t.trim(limit, h.cfg.TailMessages, r.flushedToAll())
 
-	// If the tail is still too large, unflushed messages fill it.
+	// If the tail is still too large, unflushed messages fill it. Drop the oldest, down to half of the limit.
 	if t.bytes > h.cfg.TailBytes && t.bytes > r.backlogLimit() {
 		base := t.baseWithin(r.backlogLimit() / 2)
 		r.sampling.condense(t, base)
@@ -58,6 +60,7 @@ func (r *Room) trimTail(previousBytes int) {
 			r.flushed = base
 		}
 
+		// Any member may have missed the dropped messages, so the next flush must check the position of each.
 		r.checkAllCursors = true
 		r.queueFlush()
 	}
@@ -65,7 +68,8 @@ func (r *Room) trimTail(previousBytes int) {
 	h.cachedBytes.Add(int64(t.bytes - previousBytes))
 }
 
-// baseWithin returns the base at which the tail has at most limit bytes, or only one chunk.
+// baseWithin returns the seq through which messages must be dropped for the tail to fit into limit bytes.
+// Only whole chunks are dropped, and never the newest one.
 func (t *tail) baseWithin(limit int) uint64 {
 	base, size := t.base, t.bytes
 	for i := 0; i < len(t.chunks)-1 && size > limit; i++ {

@@ -93,8 +93,8 @@ func (q *queue[T]) close() {
 
 // A fifo has the items of one priority.
 type fifo[T any] struct {
-	entries []entry[T]
-	head    int
+	entries    []entry[T]
+	frontIndex int
 }
 
 type entry[T any] struct {
@@ -105,26 +105,26 @@ type entry[T any] struct {
 // idleCapacity bounds the items that an empty fifo keeps memory for.
 const idleCapacity = 1024
 
-func (f *fifo[T]) empty() bool { return f.head == len(f.entries) }
+func (f *fifo[T]) empty() bool { return f.frontIndex == len(f.entries) }
 
 func (f *fifo[T]) push(item T, now int64) {
 	// Reuse the front of the slice once more than half of it has been consumed.
-	if f.head > 64 && f.head*2 > len(f.entries) {
-		n := copy(f.entries, f.entries[f.head:])
+	if f.frontIndex > 64 && f.frontIndex*2 > len(f.entries) {
+		n := copy(f.entries, f.entries[f.frontIndex:])
 		clear(f.entries[n:])
-		f.entries, f.head = f.entries[:n], 0
+		f.entries, f.frontIndex = f.entries[:n], 0
 	}
 
 	f.entries = append(f.entries, entry[T]{item, now})
 }
 
 func (f *fifo[T]) pop() T {
-	item := f.entries[f.head].item
-	f.entries[f.head] = entry[T]{}
-	f.head++
+	item := f.entries[f.frontIndex].item
+	f.entries[f.frontIndex] = entry[T]{}
+	f.frontIndex++
 
 	if f.empty() {
-		f.entries, f.head = f.entries[:0], 0
+		f.entries, f.frontIndex = f.entries[:0], 0
 		if cap(f.entries) > idleCapacity {
 			f.entries = nil
 		}
@@ -136,5 +136,5 @@ func (f *fifo[T]) wait(now int64) time.Duration {
 	if f.empty() {
 		return 0
 	}
-	return time.Duration(now - f.entries[f.head].since)
+	return time.Duration(now - f.entries[f.frontIndex].since)
 }

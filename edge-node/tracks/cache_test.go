@@ -47,7 +47,7 @@ func (f *fakeCore) cache(bytes int) *cache {
 }
 
 func fetch(ctx context.Context, c *cache, segment int, who string) (*response, protocol.Code) {
-	a, err := c.get(ctx, query{format: commentsJSON, room: "film", from: uint32(segment), to: endMS, max: defaultMax}, func() string { return who })
+	a, err := c.get(ctx, query{format: commentsJSON, room: "film", from: uint32(segment), to: endMS, max: defaultMaxComments}, func() string { return who })
 	if err != nil {
 		return nil, err.Code
 	}
@@ -98,7 +98,7 @@ func TestUnchangedTrackIsNotReadAgain(t *testing.T) {
 }
 
 func TestRetractionArrivesWithinOneMinute(t *testing.T) {
-	cdn, _ := time.ParseDuration(sharedAge + "s")
+	cdn, _ := time.ParseDuration(cdnMaxAge + "s")
 	for name, test := range map[string]struct {
 		total            uint32
 		down             bool

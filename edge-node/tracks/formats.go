@@ -28,16 +28,16 @@ const typeJSON = "application/json"
 
 var (
 	commentsJSON = &format{
-		name: "comments", contentType: typeJSON, parameters: []string{"from_ms", "to_ms", "max"}, max: defaultMax, encode: encodeComments, refuse: refuseJSON,
+		name: "comments", contentType: typeJSON, parameters: []string{"from_ms", "to_ms", "max"}, max: defaultMaxComments, encode: encodeComments, refuse: refuseJSON,
 	}
 	countsJSON = &format{
 		name: "counts", contentType: typeJSON, parameters: []string{"from_ms", "to_ms", "step_ms"}, step: defaultStepMS, encode: encodeCounts, refuse: refuseJSON,
 	}
 	commentsXML = &format{
-		name: "xml", contentType: "text/xml; charset=utf-8", parameters: commentsJSON.parameters, max: defaultMax, encode: encodeXML, refuse: refuseJSON,
+		name: "xml", contentType: "text/xml; charset=utf-8", parameters: commentsJSON.parameters, max: defaultMaxComments, encode: encodeXML, refuse: refuseJSON,
 	}
 	commentsDPlayer = &format{
-		name: "dplayer", contentType: typeJSON, parameters: []string{"id", "max"}, max: defaultMax, encode: encodeDPlayer, refuse: refuseDPlayer,
+		name: "dplayer", contentType: typeJSON, parameters: []string{"id", "max"}, max: defaultMaxComments, encode: encodeDPlayer, refuse: refuseDPlayer,
 	}
 )
 

@@ -7,19 +7,20 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// DefaultCacheBytes holds about 2,000 segments of 1,000 comments.
+// DefaultCacheBytes is the default size of the response cache: about 2,000 responses of 1,000 comments each.
 const DefaultCacheBytes = 64 << 20
 
-// How long a retracted comment may still be served. maxStale and sharedAge together are below a minute, and leave
-// some seconds for a replica that is behind.
+// Lifetimes of cached responses. A retracted comment must disappear within a minute. It can stay for maxStale in the
+// edge's cache and then for cdnMaxAge in a CDN, which leaves 5 seconds for a core replica that is behind.
 const (
-	// A response is used for minFresh without querying core, and longer the more comments core has to visit for it.
+	// A response is served without querying core for minFresh, plus freshPerComment for each comment that core scanned
+	// to build it, up to maxFresh. Expensive responses are thus refreshed less often.
 	minFresh, maxFresh = time.Second, 20 * time.Second
 	freshPerComment    = 20 * time.Microsecond
 	// maxStale is the age up to which a response is used if core cannot be queried.
 	maxStale = 25 * time.Second
-	// sharedAge is how long a CDN may use a response, in seconds. Browsers always ask, so a reload shows a new comment.
-	sharedAge = "30"
+	// cdnMaxAge is how long a CDN may use a response, in seconds. Browsers always ask, so a reload shows a new comment.
+	cdnMaxAge = "30"
 )
 
 // Limits of the cache.
@@ -30,9 +31,10 @@ const (
 	entryBytes = 512
 	// maxReads bounds the reads from core at the same time, and maxCallerReads those of one address or user.
 	maxReads, maxCallerReads = 64, 8
-	// spareReads are for tracks without a running read, so that a busy track does not lock them out.
+	// spareReads is how many more reads may run once maxReads is reached. Only tracks without a running read may use
+	// them, so that one busy track cannot lock the others out.
 	spareReads = 64
-	// commentsPerToken makes large reads count more: one token of the caller's rate for so many comments visited.
+	// commentsPerToken is how many scanned comments cost one token of the caller's rate limit.
 	commentsPerToken = 25_000
 	// maxCallers bounds the addresses and users whose rate is remembered.
 	maxCallers = 100_000
@@ -40,10 +42,12 @@ const (
 
 // Defaults and limits of requests.
 const (
-	defaultMax    = 1000
-	defaultStepMS = 10_000
+	// These apply if a request omits max (the number of comments) or step_ms (the interval in which comments are counted).
+	defaultMaxComments = 1000
+	defaultStepMS      = 10_000
 	// endMS is after the last position that a comment can have.
 	endMS = rpc.TrackEndMS
-	// maxBody bounds what DPlayer sends, in bytes: a token, a text of which JSON escapes every byte, and the rest.
+	// maxBody limits the request with which DPlayer, a web video player, posts a comment. It allows for an access token,
+	// a text in which every byte is a 6-byte JSON escape, and 2048 bytes of other fields.
 	maxBody = protocol.MaxToken + 6*protocol.MaxComment + 2048
 )

@@ -42,7 +42,7 @@ func (resp *response) send(w http.ResponseWriter, r *http.Request, contentType s
 	h.Set("Vary", "Accept-Encoding")
 	h.Set("Etag", "W/"+resp.tag) // weak, because both encodings have it
 	if public {
-		h.Set("Cache-Control", "public, max-age=0, s-maxage="+sharedAge+", must-revalidate")
+		h.Set("Cache-Control", "public, max-age=0, s-maxage="+cdnMaxAge+", must-revalidate")
 	} else {
 		h.Set("Cache-Control", "private, no-cache") // so the token is checked each time
 	}

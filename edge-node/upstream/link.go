@@ -185,7 +185,7 @@ func (c *Client) openStreams(ctx context.Context, l *link, maxProblems int) (err
 	// In a mesh, the attach stream may reach another node, so its welcome says nothing about the feed.
 	// Wait for the feed's header instead. If there is none, the stream has failed, and Recv returns the reason.
 	if mesh.Target(l.node) {
-		if head, err := l.feed.Header(); head == nil {
+		if header, err := l.feed.Header(); header == nil {
 			_, ended := l.feed.Recv()
 			return fmt.Errorf("feed: %w", errors.Join(err, ended))
 		}

@@ -198,9 +198,9 @@ func (rr *roomRoster) settle(name string, u *userRoster) {
 	}
 }
 
-// restate marks all members to be sent again. Unlike replaceAll, it does not clear core's list first. Otherwise, in
+// markAllForResend marks all members to be sent again. Unlike replaceAll, it does not clear core's list first. Otherwise, in
 // a room that needs several commands, the members in the later commands would seem to leave for a moment.
-func (rr *roomRoster) restate() {
+func (rr *roomRoster) markAllForResend() {
 	rr.mustResend = true
 	for name, u := range rr.users {
 		u.renamed = u.reportedSessions > 0 // makes takeChanges send the user even if nothing has changed

@@ -86,7 +86,7 @@ func (s *laneSet) applyReshard(reshard *rpc.Cut, now time.Time) {
 	from.transferRooms(s.lane(reshard.GetTo(), now), reshard.Moves, ownReactionCount)
 	for name, rr := range s.roster.rooms {
 		if shard, _ := s.core.shard(name); shard != reshard.GetFrom() && reshard.Moves(name) {
-			rr.restate()
+			rr.markAllForResend()
 		}
 	}
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// results applies core's results to their lane, and delivers the responses to their owners.
+// results handles core's answer to a proposal. It updates the lane, which is this edge's queue of commands for one shard,
+// and delivers each response to its owner: the caller that submitted the command.
 func (s *laneSet) results(r *rpc.ProposalResults) {
 	s.delivering.Lock()
 	defer s.delivering.Unlock()
@@ -31,11 +32,12 @@ func (s *laneSet) results(r *rpc.ProposalResults) {
 		s.signal()
 	}
 
-	// If the lease has expired, core has dropped our members, so we must resend them.
+	// Core drops this edge's room members when the lane's lease expires. If core did not know the lane, replace its member
+	// lists. If the lease only may have expired, resend the members without clearing the lists, so that nobody seems to leave.
 	if laneWasUnknown {
 		s.markShardRooms(r.GetShard(), func(rr *roomRoster) { rr.replaceAll = true })
 	} else if leaseInDoubt {
-		s.markShardRooms(r.GetShard(), (*roomRoster).restate)
+		s.markShardRooms(r.GetShard(), (*roomRoster).markAllForResend)
 	}
 
 	for _, resp := range responses {
@@ -43,7 +45,7 @@ func (s *laneSet) results(r *rpc.ProposalResults) {
 			s.met.refused.WithLabelValues(code.Name()).Inc()
 		}
 	}
-	pass(responses)
+	notifyOwners(responses)
 
 	// Unblock rooms before the clients get their replies, so that their next publishes are accepted.
 	if hasBlocked {
@@ -53,7 +55,7 @@ func (s *laneSet) results(r *rpc.ProposalResults) {
 		s.signal()
 	}
 
-	flush(responses)
+	flushOwners(responses)
 	s.responsesDelivered(l)
 
 	if presencePending {
@@ -121,15 +123,16 @@ func (s *laneSet) close() {
 	var responses []response
 	for _, l := range s.byShard {
 		responses = append(responses, l.givenUp...)
-		for _, o := range l.queue {
-			if !o.ownerWaits() {
+		for _, pending := range l.queue {
+			if !pending.ownerWaits() {
 				continue
 			}
+			// A command that was sent may have been applied, so it gets Timeout, which means that the outcome is unknown.
 			code := protocol.Unavailable
-			if o.tried {
+			if pending.tried {
 				code = protocol.Timeout
 			}
-			responses = append(responses, o.response(&rpc.Result{Code: uint32(code), RetryAfterMs: 1000}))
+			responses = append(responses, pending.response(&rpc.Result{Code: uint32(code), RetryAfterMs: 1000}))
 		}
 		l.queue = nil
 		l.sent = 0
@@ -142,11 +145,12 @@ func (s *laneSet) close() {
 
 // deliver passes the responses to their owners, then calls Flush for each.
 func deliver(responses []response) {
-	pass(responses)
-	flush(responses)
+	notifyOwners(responses)
+	flushOwners(responses)
 }
 
-func pass(responses []response) {
+// notifyOwners hands each result to the command's callback or, if it has none, to the owner of the publish.
+func notifyOwners(responses []response) {
 	for _, resp := range responses {
 		if resp.done != nil {
 			resp.done(resp.result)
@@ -156,7 +160,8 @@ func pass(responses []response) {
 	}
 }
 
-func flush(responses []response) {
+// flushOwners tells the owners of publishes to send their clients the replies that notifyOwners handed over.
+func flushOwners(responses []response) {
 	for _, resp := range responses {
 		if resp.done == nil {
 			resp.publish.Owner.Flush()

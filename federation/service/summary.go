@@ -113,10 +113,10 @@ func summary(r *rpc.AuditRecord) string {
 		rest += ": " + d.reason
 	}
 
-	head, _, _ := strings.Cut(r.GetDetail(), ": ")
+	prefix, _, _ := strings.Cut(r.GetDetail(), ": ")
 	name, _, _ := strings.Cut(r.GetDetail(), " ")
 	return strings.NewReplacer(
-		"{who}", cmp.Or(who, "Barrage"), "{detail}", incarnation.ReplaceAllString(r.GetDetail(), "$1"), "{head}", head, "{name}", name,
+		"{who}", cmp.Or(who, "Barrage"), "{detail}", incarnation.ReplaceAllString(r.GetDetail(), "$1"), "{head}", prefix, "{name}", name,
 		"{room}", cmp.Or(d.room, "all rooms of "+d.pattern), "{user}", d.user, "{message}", message, "{interval}", interval, "{rest}", rest,
 	).Replace(sentence)
 }
@@ -129,17 +129,17 @@ type detail struct {
 }
 
 func parseDetail(r *rpc.AuditRecord) (d detail) {
-	head, reason, _ := strings.Cut(r.GetDetail(), ": ")
+	prefix, reason, _ := strings.Cut(r.GetDetail(), ": ")
 	switch {
 	case r.GetAction() == "disconnect_user":
-		d.user, _, _ = strings.Cut(head, ", ")
+		d.user, _, _ = strings.Cut(prefix, ", ")
 		return d
-	case !strings.HasPrefix(head, "room ") && !strings.HasPrefix(head, "rooms "):
+	case !strings.HasPrefix(prefix, "room ") && !strings.HasPrefix(prefix, "rooms "):
 		return d
 	}
 
 	d.reason = reason
-	for part := range strings.SplitSeq(head, ", ") {
+	for part := range strings.SplitSeq(prefix, ", ") {
 		switch name, value, _ := strings.Cut(part, " "); name {
 		case "room":
 			d.room = cmp.Or(d.room, value)

@@ -212,9 +212,9 @@ func ReadManifest(data []byte) (Manifest, error) {
 // Is reports whether data begins like a bundle.
 func Is(data []byte) bool { return bytes.HasPrefix(data, []byte(magic)) }
 
-// parts are the parts of a bundle. The checksum is correct, but the lists are still
+// sections are the parts of a bundle. The checksum is correct, but the lists are still
 // compressed.
-type parts struct {
+type sections struct {
 	manifest  Manifest
 	packed    []byte
 	plainSize int    // size of the lists before compression
@@ -223,7 +223,7 @@ type parts struct {
 }
 
 // split checks the sizes and the checksum of a bundle. The package comment has the offsets.
-func split(data []byte) (p parts, err error) {
+func split(data []byte) (p sections, err error) {
 	if len(data) > MaxBundle {
 		return p, fmt.Errorf("%w: it has %d bytes, and at most %d are allowed", ErrTooLarge, len(data), MaxBundle)
 	}
@@ -278,7 +278,7 @@ func split(data []byte) (p parts, err error) {
 	return p, nil
 }
 
-func (p *parts) open(data []byte) (*Bundle, error) {
+func (p *sections) open(data []byte) (*Bundle, error) {
 	plain, err := inflate(p.packed, p.plainSize)
 	if err != nil {
 		return nil, err

@@ -12,15 +12,15 @@ type shape struct {
 	visible           bool // the text has a letter, digit, symbol or emoji
 	mayLink           bool // the text has "//" or a dot before a word, so it must be searched for links
 
-	// fingerprint is equal for texts that differ only in case, look-alikes, spacing, symbols and, except in a cheer,
-	// a number at the end.
+	// fingerprint is equal for texts that differ only in case, look-alike letters, spacing, symbols or a final number.
+	// The final number does count in a very short text of the sort that crowds type together, such as "!guess 7".
 	fingerprint uint64
 
-	// The state between two characters.
+	// The remaining fields are the state of the scan, carried from one character to the next.
 	base           rune // the last character that takes space
 	marksOnBase    int  // marks on base
 	trailingHidden int  // invisible characters since base, or since its last mark
-	emojiParts     int  // of the emoji that ends with base
+	emojiParts     int  // visible code points so far in the emoji that ends with base
 	joined         bool // a joiner has followed base
 	inMention      bool // base is in a mention
 	afterDotOrAt   bool // base is a dot, or an @ that may begin a mention
@@ -29,21 +29,23 @@ type shape struct {
 // maxEmojiParts is the length of the longest emoji: a kiss of two people with skin tones.
 const maxEmojiParts = 6
 
+// mix returns the hash h with the value v added to it.
 func mix(h, v uint64) uint64 { return ((h<<5 | h>>59) ^ v) * 0x9e3779b97f4a7c15 }
 
 // addToWord records a letter or a digit as the new base, and notes whether it begins a mention or may be part of a link.
 func (s *shape) addToWord(r rune, c class) {
 	if s.afterDotOrAt {
-		s.afterSign(c)
+		s.beginWordAfterDotOrAt(c)
 	}
 	s.base = r
 	s.marksOnBase, s.trailingHidden = 0, 0
 }
 
-// afterSign looks at the first letter or digit after an @ or a dot.
-func (s *shape) afterSign(c class) {
+// beginWordAfterDotOrAt looks at the first letter or digit after an @ or a dot.
+func (s *shape) beginWordAfterDotOrAt(c class) {
 	switch {
 	case isDot(s.base):
+		// A dot before a word may belong to a host name, unless the word begins with an ideograph.
 		s.mayLink = s.mayLink || c != classIdeograph
 	case s.base == '@' || s.base == '＠':
 		s.mentions++
@@ -71,6 +73,7 @@ func (s *shape) add(r rune, c class) {
 		}
 		return
 	case classBreak:
+		// CR LF counts as one line break.
 		if r != '\n' || s.base != '\r' {
 			s.lineBreaks++
 		}
@@ -86,7 +89,7 @@ func (s *shape) add(r rune, c class) {
 	case classSpace:
 	}
 
-	// The @ of an e-mail address begins no mention.
+	// An @ after a letter or digit is taken for an e-mail address, unless it follows another mention, as in "@a@b".
 	beginsMention := (r == '@' || r == '＠') && (s.inMention || !isAlphanumeric(s.base))
 	s.afterDotOrAt = c == classSymbol && (isDot(r) || beginsMention)
 	s.inMention = s.inMention && r == '_'
@@ -101,8 +104,11 @@ func (s *shape) setBase(r rune) {
 	s.joined = false
 }
 
+// isAlphanumeric reports whether r is an ASCII letter or digit. Setting bit 0x20 converts a letter to lower case.
 func isAlphanumeric(r rune) bool { return r >= '0' && r <= '9' || r|0x20 >= 'a' && r|0x20 <= 'z' }
 
+// continuesEmoji reports whether r extends the previous emoji: as the second letter of a flag, as a skin tone, or after
+// a zero-width joiner.
 func (s *shape) continuesEmoji(r rune) bool {
 	if isFlagLetter(r) {
 		return isFlagLetter(s.base) && s.emojiParts == 1
@@ -142,7 +148,7 @@ func (s *shape) breaks(u *rule) bool {
 	case marks:
 		return s.maxMarks > u.limit
 	case lines:
-		return s.lineBreaks >= u.limit
+		return s.lineBreaks >= u.limit // n line breaks make n+1 lines
 	case mentions:
 		return s.mentions > u.limit
 	case emoji:

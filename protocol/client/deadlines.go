@@ -19,8 +19,8 @@ func (c *Client) expireLocked(now time.Time) {
 // deadlines holds publishes in the order of their deadlines. Finished ones stay in it
 // until they are skipped or swept out.
 type deadlines struct {
-	list []*publish
-	head int
+	list       []*publish
+	frontIndex int
 }
 
 // sweepSlack is how many more finished publishes are tolerated, so that a short list is not swept all the time.
@@ -30,14 +30,14 @@ const sweepSlack = 64
 func (d *deadlines) add(p *publish, pending int) {
 	if len(d.list) >= 2*pending+sweepSlack {
 		kept := d.list[:0]
-		for _, queued := range d.list[d.head:] {
+		for _, queued := range d.list[d.frontIndex:] {
 			if !queued.done {
 				kept = append(kept, queued)
 			}
 		}
 		clear(d.list[len(kept):])
 		d.list = kept
-		d.head = 0
+		d.frontIndex = 0
 	}
 
 	d.list = append(d.list, p)
@@ -45,15 +45,15 @@ func (d *deadlines) add(p *publish, pending int) {
 
 // first returns the earliest deadline, or zero if there is none.
 func (d *deadlines) first() time.Time {
-	for ; d.head < len(d.list); d.head++ {
-		if p := d.list[d.head]; !p.done {
+	for ; d.frontIndex < len(d.list); d.frontIndex++ {
+		if p := d.list[d.frontIndex]; !p.done {
 			return p.deadline
 		}
-		d.list[d.head] = nil
+		d.list[d.frontIndex] = nil
 	}
 
 	d.list = d.list[:0]
-	d.head = 0
+	d.frontIndex = 0
 	return time.Time{}
 }
 
@@ -62,5 +62,5 @@ func (d *deadlines) expired(now time.Time) *publish {
 	if at := d.first(); at.IsZero() || at.After(now) {
 		return nil
 	}
-	return d.list[d.head]
+	return d.list[d.frontIndex]
 }

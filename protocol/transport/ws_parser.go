@@ -34,9 +34,9 @@ const (
 // A text frame with "hi" and a mask of zeros is 81 82 00 00 00 00 68 69: FIN and opcode, mask bit and length,
 // the mask, the payload. A length of 126 or 127 means that the real one follows in 2 or 8 bytes.
 type wsParser struct {
-	opcode byte // of the message in progress; 0 between messages
-	head   [maxWSHeader]byte
-	headN  uint8 // bytes of head received
+	opcode         byte // of the message in progress; 0 between messages
+	headerBuf      [maxWSHeader]byte
+	headerReceived uint8 // bytes of headerBuf received
 
 	deflated    bool // the message in progress is compressed
 	inPayload   bool
@@ -58,7 +58,7 @@ type wsFrame struct {
 	mask   [4]byte
 }
 
-func (p *wsParser) partial() bool { return p.opcode != 0 || p.headN > 0 || p.inPayload }
+func (p *wsParser) partial() bool { return p.opcode != 0 || p.headerReceived > 0 || p.inPayload }
 
 func (p *wsParser) parse(c *conn, b []byte) error {
 	for len(b) > 0 {
@@ -91,20 +91,20 @@ func (p *wsParser) parse(c *conn, b []byte) error {
 // complete, the frame's payload follows, which may be empty.
 func (p *wsParser) header(b []byte, c *conn) (taken int, done bool, err error) {
 	for taken < len(b) {
-		p.head[p.headN] = b[taken]
-		p.headN++
+		p.headerBuf[p.headerReceived] = b[taken]
+		p.headerReceived++
 		taken++
 
-		if p.headN < fixedHeaderSize {
+		if p.headerReceived < fixedHeaderSize {
 			continue
 		}
-		if p.headN == fixedHeaderSize {
+		if p.headerReceived == fixedHeaderSize {
 			if err := p.checkStart(c.info.Deflate); err != nil {
 				return taken, false, err
 			}
 		}
 
-		if int(p.headN) < p.headerSize() {
+		if int(p.headerReceived) < p.headerSize() {
 			continue
 		}
 		if err := p.begin(c.opts); err != nil {
@@ -116,7 +116,7 @@ func (p *wsParser) header(b []byte, c *conn) (taken int, done bool, err error) {
 }
 
 func (p *wsParser) headerSize() int {
-	switch p.head[1] &^ maskBit {
+	switch p.headerBuf[1] &^ maskBit {
 	case length16Follows:
 		return fixedHeaderSize + 2 + maskSize
 	case length64Follows:
@@ -128,15 +128,15 @@ func (p *wsParser) headerSize() int {
 
 // checkStart checks the first two bytes of a header, except for the length.
 func (p *wsParser) checkStart(deflate bool) error {
-	fin := p.head[0]&finBit != 0
-	opcode := p.head[0] & opcodeBits
-	size := p.head[1] &^ maskBit
-	switch reserved := p.head[0] & reservedBits; {
+	fin := p.headerBuf[0]&finBit != 0
+	opcode := p.headerBuf[0] & opcodeBits
+	size := p.headerBuf[1] &^ maskBit
+	switch reserved := p.headerBuf[0] & reservedBits; {
 	case reserved != 0 && (reserved != deflateBit || !deflate):
 		return wsFault("a reserved bit is set without an extension")
 	case reserved != 0 && opcode != opText && opcode != opBinary:
 		return wsFault("only the first frame of a message may be marked as compressed")
-	case p.head[1]&maskBit == 0:
+	case p.headerBuf[1]&maskBit == 0:
 		return wsFault("a frame from a client must be masked")
 	}
 
@@ -161,26 +161,26 @@ func (p *wsParser) checkStart(deflate bool) error {
 
 // begin checks a complete header and starts the frame's payload.
 func (p *wsParser) begin(o *Options) error {
-	size := uint64(p.head[1] &^ maskBit)
+	size := uint64(p.headerBuf[1] &^ maskBit)
 	switch size {
 	case length16Follows:
-		size = uint64(binary.BigEndian.Uint16(p.head[2:]))
+		size = uint64(binary.BigEndian.Uint16(p.headerBuf[2:]))
 	case length64Follows:
-		size = binary.BigEndian.Uint64(p.head[2:])
+		size = binary.BigEndian.Uint64(p.headerBuf[2:])
 		if size>>63 != 0 {
 			return wsFault("the length's top bit is set")
 		}
 	}
 
-	f := wsFrame{fin: p.head[0]&finBit != 0, opcode: p.head[0] & opcodeBits}
-	copy(f.mask[:], p.head[p.headN-maskSize:p.headN])
-	p.headN = 0
+	f := wsFrame{fin: p.headerBuf[0]&finBit != 0, opcode: p.headerBuf[0] & opcodeBits}
+	copy(f.mask[:], p.headerBuf[p.headerReceived-maskSize:p.headerReceived])
+	p.headerReceived = 0
 
 	// A data frame counts towards the limits of its message.
 	if f.opcode < opClose {
 		if f.opcode != opContinuation {
 			p.opcode = f.opcode
-			p.deflated = p.head[0]&deflateBit != 0
+			p.deflated = p.headerBuf[0]&deflateBit != 0
 		}
 
 		limit := uint64(o.maxMessage())

@@ -134,8 +134,8 @@ func (a *attempt) store(ctx context.Context, core rpc.BackupsClient) (err error)
 	}
 
 	// The file's name depends on the header, so the first bytes are buffered until the target is open.
-	var head bytes.Buffer
-	a.copyTo = &head
+	var headerBuf bytes.Buffer
+	a.copyTo = &headerBuf
 	r, err := backup.NewReader(a)
 	if err != nil {
 		return err
@@ -143,7 +143,7 @@ func (a *attempt) store(ctx context.Context, core rpc.BackupsClient) (err error)
 
 	a.begun.Store(true)
 	name, err := a.Target.Store(ctx, r.Header, func(w io.Writer) (err error) {
-		if _, err = head.WriteTo(w); err == nil {
+		if _, err = headerBuf.WriteTo(w); err == nil {
 			// Check reads the rest of the backup through a.Read, which copies every byte to the target.
 			a.copyTo = w
 			a.result.Source, err = restore.Check(ctx, r)

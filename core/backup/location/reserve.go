@@ -11,16 +11,17 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/human"
 )
 
-// A reserveWriter fails before it takes the space that a core node on the same disk needs. It measures at every write,
-// because the size of a backup is not known in advance, and others write too.
+// A reserveWriter keeps a backup from filling a disk that a core node may share. A node rejects messages once free space
+// falls to its reserve (diskspace.Reserve), so Write fails before that point. It measures the free space at every write,
+// because the size of a backup is not known in advance, and other processes write too.
 type reserveWriter struct {
 	file    io.Writer
 	dir     string
 	measure func(dir string) (free, total uint64, err error)
 }
 
-// sparingReserve returns the writer for a file that will hold a backup.
-func sparingReserve(file *os.File) io.Writer {
+// newReserveWriter wraps a backup file in a reserveWriter. If no node can share the disk, it returns the file itself.
+func newReserveWriter(file *os.File) io.Writer {
 	dir := filepath.Dir(file.Name())
 	mounts, _ := os.ReadFile("/proc/self/mountinfo") // without it, every disk counts as shared
 	if isDedicatedVolume(dir, string(mounts)) {
@@ -35,7 +36,7 @@ func (w reserveWriter) Write(p []byte) (int, error) {
 		return w.file.Write(p)
 	}
 
-	// With only its reserve left, a node would reject the next message. So it also gets room to grow.
+	// Leave 1.5 times the reserve free. With only the reserve left, a node would reject the next message.
 	keepFree := diskspace.Reserve(total) * 3 / 2
 	if free < keepFree+uint64(len(p)) {
 		return 0, fmt.Errorf("the disk of %s is too full: backups leave %s free for a server on the same disk; "+
@@ -44,8 +45,11 @@ func (w reserveWriter) Write(p []byte) (int, error) {
 	return w.file.Write(p)
 }
 
-// isDedicatedVolume reports whether dir is a whole file system without folders, which cannot hold a node's data. In a
-// line of mounts, the fourth field is the part of the file system that is mounted, and the fifth is where:
+// isDedicatedVolume reports whether dir is the root of a file system and has no subdirectories. A node keeps its data in
+// subdirectories, so no node uses such a volume.
+//
+// mounts is the text of /proc/self/mountinfo. The fourth field of a line says which directory of the file system is
+// mounted ("/" for its root), and the fifth is the mount point:
 //
 //	412 398 259:3 / /backups rw,relatime - ext4 /dev/nvme1n1 rw
 func isDedicatedVolume(dir, mounts string) bool {
@@ -54,13 +58,13 @@ func isDedicatedVolume(dir, mounts string) bool {
 		return false
 	}
 
-	whole := false
+	isRoot := false
 	for line := range strings.Lines(mounts) {
 		if fields := strings.Fields(line); len(fields) > 4 && fields[4] == dir {
-			whole = fields[3] == "/" // a later mount hides an earlier one
+			isRoot = fields[3] == "/" // a later mount hides an earlier one
 		}
 	}
-	if !whole {
+	if !isRoot {
 		return false
 	}
 

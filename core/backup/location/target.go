@@ -96,7 +96,7 @@ func (t Target) storeFile(path string, write func(io.Writer) error) error {
 	}
 
 	writtenHash, readHash := sha256.New(), sha256.New()
-	if err = write(io.MultiWriter(sparingReserve(f), writtenHash)); err == nil {
+	if err = write(io.MultiWriter(newReserveWriter(f), writtenHash)); err == nil {
 		err = f.Sync()
 	}
 	if err == nil {

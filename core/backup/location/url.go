@@ -56,7 +56,7 @@ func (t Target) put(ctx context.Context, name string, write func(io.Writer) erro
 	defer func() { _ = f.Close() }()
 
 	// The open file is unlinked first, so that a killed process leaves nothing behind.
-	if err := errors.Join(os.Remove(f.Name()), write(sparingReserve(f))); err != nil {
+	if err := errors.Join(os.Remove(f.Name()), write(newReserveWriter(f))); err != nil {
 		return "", err
 	}
 	size, err := f.Seek(0, io.SeekCurrent)

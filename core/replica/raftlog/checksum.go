@@ -23,11 +23,11 @@ func encodeChecksum(l *raft.Log) []byte {
 }
 
 func checksum(l *raft.Log) uint32 {
-	var head [17]byte
-	binary.BigEndian.PutUint64(head[0:], l.Index)
-	binary.BigEndian.PutUint64(head[8:], l.Term)
-	head[16] = byte(l.Type)
-	return crc32.Update(crc32.Update(0, integrity.Castagnoli, head[:]), integrity.Castagnoli, l.Data)
+	var headerBuf [17]byte
+	binary.BigEndian.PutUint64(headerBuf[0:], l.Index)
+	binary.BigEndian.PutUint64(headerBuf[8:], l.Term)
+	headerBuf[16] = byte(l.Type)
+	return crc32.Update(crc32.Update(0, integrity.Castagnoli, headerBuf[:]), integrity.Castagnoli, l.Data)
 }
 
 // Verify checks the checksum of a record.

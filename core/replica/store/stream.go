@@ -53,11 +53,11 @@ func (h StreamHeader) append(dst []byte) []byte {
 
 // ReadStreamHeader reads the start of a stream.
 func ReadStreamHeader(src io.Reader) (StreamHeader, error) {
-	var head [headerLen]byte
-	if _, err := io.ReadFull(src, head[:]); err != nil {
+	var headerBuf [headerLen]byte
+	if _, err := io.ReadFull(src, headerBuf[:]); err != nil {
 		return StreamHeader{}, readError(err)
 	}
-	return parseStreamHeader(head[:])
+	return parseStreamHeader(headerBuf[:])
 }
 
 func parseStreamHeader(b []byte) (h StreamHeader, err error) {
@@ -136,18 +136,18 @@ func ReadStream(src io.Reader, set func(key, value []byte) error) error {
 	var chunk []byte
 
 	for {
-		var head [8]byte
-		if _, err := io.ReadFull(r, head[:4]); err != nil {
+		var headerBuf [8]byte
+		if _, err := io.ReadFull(r, headerBuf[:4]); err != nil {
 			return readError(err)
 		}
-		chunkLen := binary.BigEndian.Uint32(head[:])
+		chunkLen := binary.BigEndian.Uint32(headerBuf[:])
 		if chunkLen == 0 {
 			break
 		}
 		if chunkLen > maxSnapshotChunk {
 			return fmt.Errorf("snapshot chunk of %d bytes: %w", chunkLen, integrity.ErrCorrupt)
 		}
-		if _, err := io.ReadFull(r, head[4:]); err != nil {
+		if _, err := io.ReadFull(r, headerBuf[4:]); err != nil {
 			return readError(err)
 		}
 
@@ -158,7 +158,7 @@ func ReadStream(src io.Reader, set func(key, value []byte) error) error {
 		if _, err := io.ReadFull(r, chunk); err != nil {
 			return readError(err)
 		}
-		if crc32.Checksum(chunk, integrity.Castagnoli) != binary.BigEndian.Uint32(head[4:]) {
+		if crc32.Checksum(chunk, integrity.Castagnoli) != binary.BigEndian.Uint32(headerBuf[4:]) {
 			return fmt.Errorf("snapshot chunk: %w", integrity.ErrCorrupt)
 		}
 
@@ -199,7 +199,7 @@ func readError(err error) error {
 	return fmt.Errorf("read snapshot: %w", err)
 }
 
-func parseBytes(b []byte) (head, rest []byte, ok bool) {
+func parseBytes(b []byte) (headerBuf, rest []byte, ok bool) {
 	n, k := binary.Uvarint(b)
 	if k <= 0 || n > uint64(len(b)-k) {
 		return nil, nil, false

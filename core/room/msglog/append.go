@@ -23,42 +23,44 @@ type Block struct {
 	RetainedFrom uint64 // oldest seq in the history after the entry; 0: unknown
 }
 
-// blockBuilder is the block that the current entry appends to. The shard reuses its memory.
+// A blockBuilder collects the messages that the Raft entry being applied adds to one room. The shard reuses builders.
 type blockBuilder struct {
 	first   uint64
 	count   uint32
-	head    []byte // the hashes of each message's key and body, in the format of the stored block
+	hashes  []byte // the hashes of each message's key and body, in the format of the stored block
 	records []byte
 	traces  []*rpc.TracedMessage
 }
 
-func (m *blockBuilder) size() int { return cap(m.head) + cap(m.records) }
+func (m *blockBuilder) size() int { return cap(m.hashes) + cap(m.records) }
 
-// Append adds a message, and returns its seq. CheckSpace must have allowed it. bodyHash is the hash of the body that the
-// client has sent. mark may be nil.
-func (l *Log) Append(h KeyHash, bodyHash uint64, mark *protocol.RecordMark, body []byte) uint64 {
+// Append adds a message to the room's open block, and returns its seq. The caller must have called CheckSpace.
+// keyHash and bodyHash are the hashes of the idempotency key and of the body as the client sent it. They are kept to
+// recognise retries. mark holds the moderation fields, and is nil for a plain message.
+func (l *Log) Append(keyHash KeyHash, bodyHash uint64, mark *protocol.RecordMark, body []byte) uint64 {
 	if l.entry.block == nil {
 		l.beginBlock()
 	}
 
-	day := l.tx.Day()
+	// Records carry the wall-clock time, which users see. Expiry uses tx.Time, the shard's clock, which never goes back.
+	wallMS := l.tx.Day()
 	l.head++
 	builder := l.entry.block
 	builder.count++
 
 	before := len(builder.records)
 	if mark == nil {
-		builder.records = protocol.AppendRecord(builder.records, l.head, day, body)
+		builder.records = protocol.AppendRecord(builder.records, l.head, wallMS, body)
 	} else {
-		builder.records = protocol.AppendMarkedRecord(builder.records, l.head, day, *mark, body)
+		builder.records = protocol.AppendMarkedRecord(builder.records, l.head, wallMS, *mark, body)
 	}
 	size := len(builder.records) - before
-	builder.head = append(builder.head, h[:]...)
-	builder.head = binary.LittleEndian.AppendUint64(builder.head, bodyHash)
+	builder.hashes = append(builder.hashes, keyHash[:]...)
+	builder.hashes = binary.LittleEndian.AppendUint64(builder.hashes, bodyHash)
 
 	l.sizes.Push(uint32(size))
 	l.bytes += uint64(size)
-	l.keys.add(&h, bodyHash)
+	l.keys.add(&keyHash, bodyHash)
 	l.Active = l.tx.Time
 	return l.head
 }
@@ -76,18 +78,19 @@ func (l *Log) beginBlock() {
 
 	builder.first = l.head + 1
 	l.entry.block = builder
+	// Remember where the room's block will be in the result of CloseBlocks.
 	l.entry.position = int32(len(l.set.appended))
 	l.set.appended = append(l.set.appended, l)
 }
 
-// closeBlock stores the room's current block.
+// closeBlock queues the room's open block for storage, adds it to the log's index, and returns a copy for delivery.
 func (l *Log) closeBlock() Block {
 	builder := l.entry.block
-	b := blockInfo{first: builder.first, time: l.tx.Time, day: l.tx.Day(), count: builder.count, retracts: l.entry.retractions != nil}
+	b := blockInfo{first: builder.first, time: l.tx.Time, wallMS: l.tx.Day(), count: builder.count, retracts: l.entry.retractions != nil}
 	// Encode the block straight into the buffer of deferred writes.
 	valueStart := len(l.set.deferred.values)
 	buffer := b.appendStart(machine.AppendValue(l.set.deferred.values))
-	l.set.deferred.values = append(append(buffer, builder.head...), builder.records...)
+	l.set.deferred.values = append(append(buffer, builder.hashes...), builder.records...)
 	l.set.deferred.setBlock(l, builder.first, valueStart)
 
 	l.blocks.Push(b)
@@ -109,7 +112,7 @@ func (l *Log) closeBlock() Block {
 	// Keep the builder's memory for a later block.
 	if l.set.spareBytes+builder.size() <= maxSpareBytes {
 		l.set.spareBytes += builder.size()
-		*builder = blockBuilder{head: builder.head[:0], records: builder.records[:0]}
+		*builder = blockBuilder{hashes: builder.hashes[:0], records: builder.records[:0]}
 		l.set.spare = append(l.set.spare, builder)
 	}
 	l.entry.block = nil
@@ -125,7 +128,8 @@ func (l *Log) MarkMasked() { l.keys.masked.Push(l.head) }
 // AddTrace adds a trace context to the open block. It is not stored.
 func (l *Log) AddTrace(t *rpc.TracedMessage) { l.entry.block.traces = append(l.entry.block.traces, t) }
 
-// Appended describes the block that CloseBlocks has closed in this entry. count is 0 if there is none.
+// Appended returns how many messages and bytes the current Raft entry has added, and whether any message is a retraction.
+// Call it after CloseBlocks. count is 0 if the entry has added nothing to this room.
 func (l *Log) Appended() (count, size uint32, retracts bool) {
 	return l.entry.count, l.entry.bytes, l.entry.retractions != nil
 }

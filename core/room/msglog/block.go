@@ -11,22 +11,22 @@ import (
 // The format of a stored block, within a checksummed value: first and time (8 bytes each), count (4), for each record
 // the hashes of its key and body (24), and then the records.
 const (
-	blockHead   = 8 + 8 + 4
-	blockRecord = 16 + 8
+	blockHeaderSize = 8 + 8 + 4
+	blockRecord     = 16 + 8
 )
 
 // blockInfo describes a stored block: the records that one entry has appended.
 type blockInfo struct {
 	first    uint64
 	time     int64 // shard's time
-	day      int64 // time of day, as the records show it
+	wallMS   int64 // time of day, as the records show it
 	count    uint32
 	retracts bool // whether a record is a retraction; parseBlock does not set it
 }
 
 func (b blockInfo) last() uint64 { return b.first + uint64(b.count) - 1 }
 
-// appendStart appends the first blockHead bytes of the stored block.
+// appendStart appends the first blockHeaderSize bytes of the stored block.
 func (b blockInfo) appendStart(dst []byte) []byte {
 	dst = binary.LittleEndian.AppendUint64(dst, b.first)
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(b.time))
@@ -70,7 +70,7 @@ func openBlock(key, value []byte) (block, error) {
 }
 
 func parseBlock(v []byte) (block, bool) {
-	if len(v) < blockHead {
+	if len(v) < blockHeaderSize {
 		return block{}, false
 	}
 
@@ -80,13 +80,13 @@ func parseBlock(v []byte) (block, bool) {
 		count: binary.LittleEndian.Uint32(v[16:]),
 	}}
 
-	v = v[blockHead:]
+	v = v[blockHeaderSize:]
 	hashBytes := uint64(b.count) * blockRecord
 	if b.count == 0 || hashBytes > uint64(len(v)) {
 		return block{}, false
 	}
 	b.head, b.records = v[:hashBytes], v[hashBytes:]
-	b.day = protocol.RecordTime(b.records)
+	b.wallMS = protocol.RecordTime(b.records)
 	return b, true
 }
 

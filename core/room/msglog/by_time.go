@@ -23,7 +23,7 @@ func HistoryAt(r machine.Reader, view View, q TimeQuery) (page Page, seq uint64,
 		return Page{}, 0, err
 	}
 
-	lateEnough := func(b blockInfo) bool { return b.day >= int64(min(q.TimeMS, txn.MaxTime)) }
+	lateEnough := func(b blockInfo) bool { return b.wallMS >= int64(min(q.TimeMS, txn.MaxTime)) }
 	if seq, err = search(r, view, lateEnough); err != nil {
 		return Page{}, 0, err
 	}
@@ -77,7 +77,7 @@ func search(r machine.Reader, view View, lateEnough func(blockInfo) bool) (uint6
 }
 
 // Search returns the first stored seq whose block is late enough, or Head+1. The log must have blocks, all written.
-func (l *Log) Search(lateEnough func(time, day int64) bool) (uint64, *protocol.Error) {
+func (l *Log) Search(lateEnough func(time, wallMS int64) bool) (uint64, *protocol.Error) {
 	stored := View{Room: l.name, Epoch: l.epoch, First: l.oldest, Head: l.head}
-	return search(l.tx.Store, stored, func(b blockInfo) bool { return lateEnough(b.time, b.day) })
+	return search(l.tx.Store, stored, func(b blockInfo) bool { return lateEnough(b.time, b.wallMS) })
 }

@@ -16,7 +16,7 @@ func (l *Log) Clear(m *rpc.Moderate, p *rpc.Policy) {
 	l.backlog = backlog{}
 	l.bytes = uint64(*l.sizes.At(l.sizes.Len() - 1))
 	l.front, l.frontTime = 0, 0 // closeBlock sets them
-	l.trimmedDay = l.tx.Day()
+	l.trimmedWallMS = l.tx.Day()
 
 	// As for a new room, only the policy decides.
 	l.kept = false

@@ -42,7 +42,7 @@ func TestMalformedBlockIsCorruptDespiteItsChecksum(t *testing.T) {
 	}
 
 	for name, content := range map[string][]byte{
-		"short header":   make([]byte, blockHead-1),
+		"short header":   make([]byte, blockHeaderSize-1),
 		"no records":     blockInfo{first: 1}.appendStart(nil),
 		"missing hashes": append(blockInfo{first: 1, count: 2}.appendStart(nil), hashes...),
 		"another seq":    append(blockInfo{first: 2, count: 1}.appendStart(nil), hashes...),

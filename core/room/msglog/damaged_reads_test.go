@@ -99,7 +99,7 @@ func TestUndecodableMessageIsCorrupt(t *testing.T) {
 	}
 
 	// The checksum and the length of the record stay valid.
-	_, message, _, _ := protocol.NextRecord(content[blockHead+blockRecord:])
+	_, message, _, _ := protocol.NextRecord(content[blockHeaderSize+blockRecord:])
 	clear(message)
 	keyspace.Put(l.tx.Batch, key, content)
 

@@ -57,9 +57,9 @@ func FindKeys(r machine.Reader, view View, sought []SoughtKey) ([]FoundKey, *pro
 			delete(wanted, h)
 		}
 
-		coveredSince = b.day
+		coveredSince = b.wallMS
 		searchedBytes += len(b.head) + len(b.records)
-		withinLimits = b.day >= since && searchedBytes < MaxSearched
+		withinLimits = b.wallMS >= since && searchedBytes < MaxSearched
 		return withinLimits && len(wanted) > 0, nil
 	})
 	if err != nil {
@@ -99,7 +99,7 @@ func findSeq(r machine.Reader, view View, seq uint64) ([]FoundKey, *protocol.Err
 // found describes the block's message i.
 func (b *block) found(i uint32) FoundKey {
 	_, body := b.hashes(i)
-	f := FoundKey{Seq: b.first + uint64(i), TimeMS: b.day, Body: body}
+	f := FoundKey{Seq: b.first + uint64(i), TimeMS: b.wallMS, Body: body}
 
 	var record, message []byte
 	for n, rest := uint32(0), b.records; n <= i; n++ {

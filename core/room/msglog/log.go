@@ -35,9 +35,9 @@ type Log struct {
 	//	1 <= first <= head+1, 1 <= keys.first <= head+1
 	//	head <= protocol.MaxSeq
 	//	first and keys.first never decrease
-	first, head uint64
-	trimmedDay  int64  // time of day of message first-1; 0: unknown, or there is none
-	deletionSeq uint64 // seq of the latest notice that the room was deleted, <= first; 0: none
+	first, head   uint64
+	trimmedWallMS int64  // time of day of message first-1; 0: unknown, or there is none
+	deletionSeq   uint64 // seq of the latest notice that the room was deleted, <= first; 0: none
 	extent
 	backlog        backlog
 	keys           keys                       // keys of records keys.first … head

@@ -16,9 +16,9 @@ type outline struct {
 
 // An outlineCursor is a position between two blocks.
 type outlineCursor struct {
-	offset    int
-	seq       uint64 // of the next block
-	time, day int64  // of the previous block
+	offset       int
+	seq          uint64 // of the next block
+	time, wallMS int64  // of the previous block
 }
 
 const (
@@ -29,7 +29,7 @@ const (
 
 // newOutline returns an empty outline whose first block will be b.
 func newOutline(b blockInfo) *outline {
-	at := outlineCursor{seq: b.first, time: b.time, day: b.day}
+	at := outlineCursor{seq: b.first, time: b.time, wallMS: b.wallMS}
 	return &outline{start: at, hint: at, end: at}
 }
 
@@ -48,7 +48,7 @@ func (o *outline) has(seq uint64) bool { return o != nil && o.start.seq <= seq &
 // add appends the block that begins at end.seq.
 func (o *outline) add(b sizedBlock) {
 	elapsed := b.time - o.end.time
-	step := b.day - o.end.day - elapsed
+	step := b.wallMS - o.end.wallMS - elapsed
 	header := uint64(b.count) << outlineFlagBits
 	if b.retracts {
 		header |= outlineRetracts
@@ -65,7 +65,7 @@ func (o *outline) add(b sizedBlock) {
 		o.data = binary.AppendUvarint(o.data, uint64(size))
 	}
 
-	o.end = outlineCursor{len(o.data), b.last() + 1, b.time, b.day}
+	o.end = outlineCursor{len(o.data), b.last() + 1, b.time, b.wallMS}
 }
 
 // next decodes the block at a cursor into b, whose sizes it reuses, and returns the cursor after it.
@@ -81,13 +81,13 @@ func (o *outline) next(at outlineCursor, b *sizedBlock) outlineCursor {
 	b.blockInfo = blockInfo{
 		first:    at.seq,
 		time:     at.time + elapsed,
-		day:      at.day + elapsed,
+		wallMS:   at.wallMS + elapsed,
 		count:    uint32(header >> outlineFlagBits),
 		retracts: header&outlineRetracts != 0,
 	}
 	if header&outlineStepped != 0 {
 		step, n := binary.Varint(o.data[at.offset:])
-		b.day += step
+		b.wallMS += step
 		at.offset += n
 	}
 
@@ -95,7 +95,7 @@ func (o *outline) next(at outlineCursor, b *sizedBlock) outlineCursor {
 	for range b.count {
 		b.sizes = append(b.sizes, uint32(read()))
 	}
-	return outlineCursor{at.offset, b.last() + 1, b.time, b.day}
+	return outlineCursor{at.offset, b.last() + 1, b.time, b.wallMS}
 }
 
 // find decodes the block that begins with first into b, and reports whether there is one. It is fast near the start, and

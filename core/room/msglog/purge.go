@@ -115,7 +115,7 @@ func Wrote(r machine.Reader, view View, user string, match func(record []byte) b
 }
 
 // EachSender visits all stored messages of a shard with their time of day, in the order of their keys.
-func EachSender(r machine.Reader, visit func(room string, seq uint64, day int64, sender []byte)) error {
+func EachSender(r machine.Reader, visit func(room string, seq uint64, wallMS int64, sender []byte)) error {
 	return keyspace.Scan(r, keyspace.Block, func(key, value []byte) error {
 		b, err := openBlock(key, value)
 		if err != nil {
@@ -124,7 +124,7 @@ func EachSender(r machine.Reader, visit func(room string, seq uint64, day int64,
 		_, name, _, _ := keyspace.ParsePath(key[1:])
 		room := string(name)
 		return b.eachRecord(func(seq uint64, _ protocol.RecordMark, record []byte) {
-			visit(room, seq, b.day, protocol.RecordSender(record))
+			visit(room, seq, b.wallMS, protocol.RecordSender(record))
 		})
 	})
 }

@@ -63,8 +63,8 @@ func (l *Log) storeRecord(b machine.Batch) {
 	}
 
 	// The remaining fields have no flags. A reader knows from the record's length whether they are there.
-	if l.trimmedDay != 0 || l.storesExtent {
-		v = binary.AppendUvarint(v, uint64(l.trimmedDay))
+	if l.trimmedWallMS != 0 || l.storesExtent {
+		v = binary.AppendUvarint(v, uint64(l.trimmedWallMS))
 	}
 	if l.storesExtent {
 		v = l.encode(v) // the extent
@@ -108,7 +108,7 @@ func (l *Log) decodeRecord(name string, v []byte) bool {
 		l.freed = f.Uvarint()
 	}
 
-	l.trimmedDay = int64(f.Optional())
+	l.trimmedWallMS = int64(f.Optional())
 	l.storesExtent = len(f.Rest) > 0
 	if l.storesExtent {
 		l.extent = decodeExtent(&f)

@@ -100,7 +100,7 @@ func (l *Log) trim(p *rpc.Policy, budget int) int {
 			}
 		}
 		if l.tx.Level >= rpc.LevelTrimmed {
-			l.trimmedDay = b.day
+			l.trimmedWallMS = b.wallMS
 		}
 
 		switch {

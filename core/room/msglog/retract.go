@@ -55,7 +55,7 @@ func (l *Log) RetractedBy(seq uint64) uint64 {
 }
 
 // Retraction reports whether a message is a retraction, and then its time of day.
-func (l *Log) Retraction(seq uint64) (day int64, ok bool) {
+func (l *Log) Retraction(seq uint64) (wallMS int64, ok bool) {
 	if open := l.entry.block; open != nil && seq >= open.first {
 		if current := l.entry.retractions; current != nil {
 			_, ok = slices.BinarySearch(current.seqs, seq)
@@ -73,11 +73,11 @@ func (l *Log) Retraction(seq uint64) (day int64, ok bool) {
 
 	l.readRecords(seq, func(at uint64, mark protocol.RecordMark, record []byte) {
 		if at == seq {
-			day = protocol.RecordTime(record)
+			wallMS = protocol.RecordTime(record)
 			ok = mark.Retracts != 0
 		}
 	})
-	return day, ok
+	return wallMS, ok
 }
 
 // IsRetraction reports whether a message is a retraction.

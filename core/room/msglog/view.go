@@ -26,7 +26,7 @@ type View struct {
 func (l *Log) View(p *rpc.Policy) View {
 	return View{
 		Room: l.name, Epoch: l.epoch, First: l.RetainedFrom(), Head: l.head, Bytes: l.bytes,
-		CreatedMS: l.tx.Clock.Of(l.Created), ActiveMS: l.tx.Clock.Of(l.Active), TrimmedMS: l.trimmedDay,
+		CreatedMS: l.tx.Clock.Of(l.Created), ActiveMS: l.tx.Clock.Of(l.Active), TrimmedMS: l.trimmedWallMS,
 		Policy: p, backlog: l.backlog,
 	}
 }

@@ -52,7 +52,7 @@ func (l *Log) Lookup(h KeyHash) (Known, bool) {
 
 	known := Known{Seq: seq, TimeMS: l.tx.Day(), BodyHash: body, Masked: l.keys.isMasked(seq)}
 	if b := l.blockOf(seq); b != nil {
-		known.TimeMS = b.day
+		known.TimeMS = b.wallMS
 	}
 	return known, true
 }

@@ -22,8 +22,8 @@ const awayMS = 3000
 const everybody = ""
 
 type absence struct {
-	time, day int64 // since when; the shard's time, and time of day
-	name      string
+	time, wallMS int64 // since when; the shard's time, and time of day
+	name         string
 }
 
 // Pending reports whether departures still have to be reported. The room must stay, and be due every second, until then.
@@ -78,7 +78,7 @@ func (d departures) add(user, name string) {
 	}
 	absent := absence{d.tx.Time, d.tx.Day(), name}
 	d.away[user] = absent
-	d.tx.Put(d.key(user), append(binary.AppendUvarint(keyspace.Uvarints(uint64(absent.time)), uint64(absent.day)), name...))
+	d.tx.Put(d.key(user), append(binary.AppendUvarint(keyspace.Uvarints(uint64(absent.time)), uint64(absent.wallMS)), name...))
 }
 
 // remove cancels a departure, and reports whether there was one.
@@ -112,9 +112,9 @@ func (d departures) report(rec *record) {
 		switch {
 		case user == everybody && d.wanted&kindVacated != 0:
 			rec.vacated = true
-			rec.vacatedAt = absent.day
+			rec.vacatedAt = absent.wallMS
 		case user != everybody && d.wanted&kindLeft != 0:
-			rec.left = append(rec.left, person{user, absent.name, absent.day})
+			rec.left = append(rec.left, person{user, absent.name, absent.wallMS})
 		}
 	}
 }
@@ -126,7 +126,7 @@ func (d departures) key(user string) []byte {
 // LoadDeparture loads a stored departure, and reports whether it is valid.
 func (r *Room) LoadDeparture(user, content []byte) bool {
 	f := keyspace.Fields{Rest: content}
-	absent := absence{time: int64(f.Uvarint()), day: int64(f.Uvarint())}
+	absent := absence{time: int64(f.Uvarint()), wallMS: int64(f.Uvarint())}
 	absent.name = string(f.Rest)
 	if r.away == nil {
 		r.away = make(map[string]absence)

@@ -17,7 +17,7 @@ type loss struct {
 // in the previous table, and stopped the names of the others.
 func (o *Outbox) noteLosses(before []*hook, stopped []string) {
 	note := func(queue int, l loss) {
-		o.add(queue, &record{time: o.tx.Time, day: o.tx.Day(), bytes: 2 * recordOverhead, loss: &l}, nil)
+		o.add(queue, &record{time: o.tx.Time, wallMS: o.tx.Day(), bytes: 2 * recordOverhead, loss: &l}, nil)
 	}
 
 	var last [rpc.EventQueues]uint64 // without the records that are added here
@@ -69,7 +69,7 @@ func (e *eventReader) readLoss(rec *record) {
 	}
 
 	number := e.lastRead + 1
-	event := &rpc.RoomEvent{Id: e.id(), Type: rpc.EventLost, TimeMs: rec.day, Seq: number, Last: number, Reason: rec.loss.reason}
+	event := &rpc.RoomEvent{Id: e.id(), Type: rpc.EventLost, TimeMs: rec.wallMS, Seq: number, Last: number, Reason: rec.loss.reason}
 	if rec.loss.references > 0 {
 		event.Seq, event.Last = number-rec.loss.references, number-1
 	}

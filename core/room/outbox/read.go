@@ -218,20 +218,20 @@ func (e *eventReader) read(rec *record) *protocol.Error {
 		return nil
 	}
 
-	addEvent := func(kind string, day int64) *rpc.RoomEvent {
-		event := &rpc.RoomEvent{Id: e.id(), Type: kind, TimeMs: day, Room: about, Epoch: rec.epoch, Members: rec.members}
+	addEvent := func(kind string, wallMS int64) *rpc.RoomEvent {
+		event := &rpc.RoomEvent{Id: e.id(), Type: kind, TimeMs: wallMS, Room: about, Epoch: rec.epoch, Members: rec.members}
 		e.keepIfWanted(event)
 		return event
 	}
 
 	if rec.occupied {
-		addEvent(rpc.EventRoomOccupied, rec.day)
+		addEvent(rpc.EventRoomOccupied, rec.wallMS)
 	}
 	if d := rec.decision; d != nil {
-		d.fill(addEvent(d.event, rec.day))
+		d.fill(addEvent(d.event, rec.wallMS))
 	}
 	for i, p := range rec.joined {
-		event := addEvent(rpc.EventMemberJoined, rec.day)
+		event := addEvent(rpc.EventMemberJoined, rec.wallMS)
 		event.User = p.id
 		event.Name = p.name
 		if rec.profiles != nil {
@@ -249,7 +249,7 @@ func (e *eventReader) read(rec *record) *protocol.Error {
 		if c.given {
 			kind = rpc.EventSanctionGiven
 		}
-		event := addEvent(kind, rec.day)
+		event := addEvent(kind, rec.wallMS)
 		event.Members = 0
 		event.User = c.user
 		event.Action = c.action
@@ -259,12 +259,12 @@ func (e *eventReader) read(rec *record) *protocol.Error {
 	}
 
 	for _, p := range rec.left {
-		event := addEvent(rpc.EventMemberLeft, p.day)
+		event := addEvent(rpc.EventMemberLeft, p.wallMS)
 		event.User = p.id
 		event.Name = p.name
 	}
 	if rec.unknown {
-		addEvent(rpc.EventMembersUnknown, rec.day)
+		addEvent(rpc.EventMembersUnknown, rec.wallMS)
 	}
 	if rec.vacated {
 		addEvent(rpc.EventRoomVacated, rec.vacatedAt)

@@ -12,7 +12,7 @@ type record struct {
 	room    string
 	epoch   uint64 // 0: the room does not exist
 	time    int64  // the shard's time
-	day     int64  // time of day
+	wallMS  int64  // time of day
 	members uint64
 	bytes   int // counted by the outbox
 
@@ -38,7 +38,7 @@ type record struct {
 // person is a user who has joined or left.
 type person struct {
 	id, name string
-	day      int64 // time of day
+	wallMS   int64 // time of day
 }
 
 // sanctionChange is a sanction that was given or has ended.
@@ -83,7 +83,7 @@ func (rec *record) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, rec.epoch) // first, so that RebaseRecord finds it
 	dst = keyspace.AppendText(dst, rec.room)
 	for _, n := range []uint64{
-		uint64(rec.time), uint64(rec.day), rec.members, uint64(rec.bytes), rec.flags(), rec.first, uint64(rec.count), uint64(rec.vacatedAt),
+		uint64(rec.time), uint64(rec.wallMS), rec.members, uint64(rec.bytes), rec.flags(), rec.first, uint64(rec.count), uint64(rec.vacatedAt),
 	} {
 		dst = binary.AppendUvarint(dst, n)
 	}
@@ -100,7 +100,7 @@ func (rec *record) append(dst []byte) []byte {
 	for _, list := range [][]person{rec.joined, rec.left} {
 		dst = binary.AppendUvarint(dst, uint64(len(list)))
 		for _, p := range list {
-			dst = binary.AppendUvarint(keyspace.AppendText(keyspace.AppendText(dst, p.id), p.name), uint64(p.day))
+			dst = binary.AppendUvarint(keyspace.AppendText(keyspace.AppendText(dst, p.id), p.name), uint64(p.wallMS))
 		}
 	}
 
@@ -130,7 +130,7 @@ func decodeRecord(v []byte) (rec record, ok bool) {
 	rec.epoch = f.Uvarint()
 	rec.room = f.Text()
 	rec.time = int64(f.Uvarint())
-	rec.day = int64(f.Uvarint())
+	rec.wallMS = int64(f.Uvarint())
 	rec.members = f.Uvarint()
 	rec.bytes = int(f.Uvarint())
 	flags := f.Uvarint()
@@ -150,7 +150,7 @@ func decodeRecord(v []byte) (rec record, ok bool) {
 
 	for _, list := range []*[]person{&rec.joined, &rec.left} {
 		for n := f.Uvarint(); n > 0 && !f.Bad; n-- {
-			*list = append(*list, person{id: f.Text(), name: f.Text(), day: int64(f.Uvarint())})
+			*list = append(*list, person{id: f.Text(), name: f.Text(), wallMS: int64(f.Uvarint())})
 		}
 	}
 

@@ -11,8 +11,8 @@ type regionChange struct {
 
 // noteRegions stores a record for each change of a region whose number is above lastStored.
 func (o *Outbox) noteRegions(changes []*rpc.RegionChange, lastStored uint64) {
-	note := func(day int64, c *regionChange) {
-		o.add(QueueOf(""), &record{time: o.tx.Time, day: day, bytes: 2 * recordOverhead, region: c}, nil)
+	note := func(wallMS int64, c *regionChange) {
+		o.add(QueueOf(""), &record{time: o.tx.Time, wallMS: wallMS, bytes: 2 * recordOverhead, region: c}, nil)
 	}
 
 	for _, c := range changes {
@@ -38,7 +38,7 @@ func (e *eventReader) readRegion(rec *record) {
 	event := &rpc.RoomEvent{
 		Id:       e.id(),
 		Type:     rpc.EventRegionChanged,
-		TimeMs:   rec.day,
+		TimeMs:   rec.wallMS,
 		Region:   change.name,
 		State:    change.state,
 		Previous: change.previous,

@@ -17,7 +17,7 @@ func SplitRecord(split *rpc.Cut, key, value, content []byte) (parent, child []by
 		return nil, nil, fmt.Errorf("stored event %x: %w", key, machine.ErrCorrupt)
 	}
 
-	placeholder := record{time: rec.time, day: rec.day, bytes: recordOverhead}
+	placeholder := record{time: rec.time, wallMS: rec.wallMS, bytes: recordOverhead}
 	blank := machine.EndValue(key, placeholder.append(machine.BeginValue(nil)))
 	if rec.room != "" && split.Moves(rec.room) {
 		return blank, value, nil

@@ -81,14 +81,14 @@ func (c *Catalog) Read(r machine.Reader, view msglog.View, durationMS uint32, re
 	return page, nil
 }
 
-// A part is a segment, cut to the positions from <= at < to. It shares the segment's entries.
-type part struct {
+// A segmentSlice is a segment, cut to the positions from <= at < to. It shares the segment's entries.
+type segmentSlice struct {
 	segment
 	from, to uint32
 }
 
 // parts returns the current segments of a range, without the empty ones.
-func (c *Catalog) parts(r machine.Reader, view msglog.View, from, to uint32) (parts []part, _ *protocol.Error) {
+func (c *Catalog) parts(r machine.Reader, view msglog.View, from, to uint32) (parts []segmentSlice, _ *protocol.Error) {
 	view, err := view.Exact(r)
 	if err != nil {
 		return nil, err
@@ -110,14 +110,14 @@ func (c *Catalog) parts(r machine.Reader, view msglog.View, from, to uint32) (pa
 				removed:  s.removed.between(from, to),
 				version:  s.version,
 			}
-			parts = append(parts, part{segment: cut, from: max(from, n*segmentMS), to: min(to, (n+1)*segmentMS)})
+			parts = append(parts, segmentSlice{segment: cut, from: max(from, n*segmentMS), to: min(to, (n+1)*segmentMS)})
 		}
 	}
 	return parts, nil
 }
 
-// keepAuthor reduces a part to one author's comments, and makes the shadowed ones visible.
-func (p *part) keepAuthor(author uint64) {
+// keepAuthor reduces a slice to one author's comments, and makes the shadowed ones visible.
+func (p *segmentSlice) keepAuthor(author uint64) {
 	filter := func(dst, list entries) entries {
 		for _, e := range list {
 			if e.author == author {
@@ -132,7 +132,7 @@ func (p *part) keepAuthor(author uint64) {
 }
 
 // version hashes the state on which a response depends. It is odd, and so differs from that of EmptyPage.
-func (c *Catalog) version(parts []part, to uint32, req *rpc.TrackRequest) uint64 {
+func (c *Catalog) version(parts []segmentSlice, to uint32, req *rpc.TrackRequest) uint64 {
 	v := mix(mix(c.view.Epoch) + uint64(to))
 	if !req.GetUpdatesHead() {
 		v = mix(v + c.view.Head/maxHeadLag)
@@ -143,7 +143,7 @@ func (c *Catalog) version(parts []part, to uint32, req *rpc.TrackRequest) uint64
 	return v | 1
 }
 
-func countVisible(parts []part) (n int) {
+func countVisible(parts []segmentSlice) (n int) {
 	for _, p := range parts {
 		n += len(p.visible)
 	}
@@ -154,7 +154,7 @@ func countVisible(parts []part) (n int) {
 // step are an error. But if the video's length is unknown, any viewer can put a comment far beyond its end. Such comments
 // are then ignored, as long as they are fewer than half of all.
 // With a step of 1000 from 0, comments at 100, 900 and 2500 give the counts 2, 0, 1.
-func countSteps(parts []part, from, step uint32, endKnown bool) (counts []uint32, _ *protocol.Error) {
+func countSteps(parts []segmentSlice, from, step uint32, endKnown bool) (counts []uint32, _ *protocol.Error) {
 	step = min(step, rpc.TrackEndMS)
 	beyond := 0
 	for _, p := range parts {

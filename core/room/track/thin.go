@@ -44,7 +44,7 @@ func mix(x uint64) uint64 {
 }
 
 // thin chooses up to limit visible comments.
-func thin(parts []part, limit int, endKnown bool) []entry {
+func thin(parts []segmentSlice, limit int, endKnown bool) []entry {
 	divide := sharesByCount
 	if endKnown {
 		divide = sharesByTime
@@ -58,7 +58,7 @@ func thin(parts []part, limit int, endKnown bool) []entry {
 
 // sharesByTime returns how many comments each part may show, at most limit in total. Every busy interval of shareStepMS
 // gets an equal number, even in a part that is short or mostly empty.
-func sharesByTime(parts []part, limit int) []int {
+func sharesByTime(parts []segmentSlice, limit int) []int {
 	var sizes, partIndexes []int
 	for i, p := range parts {
 		for _, size := range p.sizes(shareStepMS) {
@@ -76,7 +76,7 @@ func sharesByTime(parts []part, limit int) []int {
 
 // sharesByCount divides limit if the video's end is unknown. A quiet segment may lie beyond it, where no player shows
 // anything. So such segments get little more than their proportion of the comments.
-func sharesByCount(parts []part, limit int) []int {
+func sharesByCount(parts []segmentSlice, limit int) []int {
 	total := countVisible(parts)
 	shares := make([]int, len(parts))
 	unchosen := make([]int, len(parts))
@@ -96,7 +96,7 @@ func sharesByCount(parts []part, limit int) []int {
 }
 
 // sizes returns the number of visible comments in each widthMS of a part.
-func (p part) sizes(widthMS uint32) (sizes []int) {
+func (p segmentSlice) sizes(widthMS uint32) (sizes []int) {
 	for at := p.from; at < p.to; at += widthMS {
 		sizes = append(sizes, len(p.visible.between(at, at+widthMS)))
 	}
@@ -104,7 +104,7 @@ func (p part) sizes(widthMS uint32) (sizes []int) {
 }
 
 // appendThinned appends limit visible comments. The stretches do not depend on the comments, which keeps the choice stable.
-func (p part) appendThinned(dst []entry, limit int) []entry {
+func (p segmentSlice) appendThinned(dst []entry, limit int) []entry {
 	width := (p.to-p.from-1)/uint32(max(limit/perStretch, 1)) + 1
 	sizes := p.sizes(width)
 	rest := p.visible

@@ -33,9 +33,9 @@ func (c *cluster) backupAges() object {
 }
 
 // backup has the CronJobs that take backups, and their volume.
-func (c *cluster) backup() part {
+func (c *cluster) backup() component {
 	b := c.fleet.Backup
-	p := part{name: "backup", after: []string{"core"}}
+	p := component{name: "backup", after: []string{"core"}}
 	p.objects = slices.Concat(c.certificate("backup-tls", "backup", "backup"), c.reachOthers("backup"))
 
 	p.objects = append(p.objects, c.backupJob("backup", b.Every, wholeMinute))

@@ -26,9 +26,9 @@ const separator = "\n---\n"
 
 var configOrWorkload = regexp.MustCompile(`(?m)^kind: (ConfigMap|Deployment|StatefulSet)$`)
 
-// A configuredPart holds the YAML documents of a part, such as core or edge. Only its workloads and the
+// A configuredComponent holds the YAML documents of a part, such as core or edge. Only its workloads and the
 // ConfigMap with its settings are parsed.
-type configuredPart struct {
+type configuredComponent struct {
 	documents [][]byte
 	parsed    map[int]object // by index in documents
 	config    object         // the ConfigMap that parsePart was asked for; nil if there is none
@@ -36,8 +36,8 @@ type configuredPart struct {
 }
 
 // parsePart splits a YAML stream, and parses its Deployments, its StatefulSets and the ConfigMap called configName.
-func parsePart(configName string, stream []byte) (configuredPart, error) {
-	p := configuredPart{documents: bytes.Split(bytes.TrimSuffix(stream, []byte("\n")), []byte(separator)), parsed: map[int]object{}}
+func parsePart(configName string, stream []byte) (configuredComponent, error) {
+	p := configuredComponent{documents: bytes.Split(bytes.TrimSuffix(stream, []byte("\n")), []byte(separator)), parsed: map[int]object{}}
 	for i, document := range p.documents {
 		if !configOrWorkload.Match(document) {
 			continue
@@ -58,7 +58,7 @@ func parsePart(configName string, stream []byte) (configuredPart, error) {
 	return p, nil
 }
 
-func (p configuredPart) stream() []byte {
+func (p configuredComponent) stream() []byte {
 	return append(bytes.Join(p.documents, []byte(separator)), '\n')
 }
 

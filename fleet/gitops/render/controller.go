@@ -24,10 +24,10 @@ const (
 )
 
 // controller is the rollout controller. It does not wait for core, which it may have to repair.
-func (c *cluster) controller() part {
+func (c *cluster) controller() component {
 	pod, env := c.controllerPod()
 	process := c.process("controller", object{}, env)
-	p := part{name: "controller", after: []string{"base"}, objects: []object{
+	p := component{name: "controller", after: []string{"base"}, objects: []object{
 		bind("RoleBinding", "controller-election", "Role", "controller-election", ControllerAccount, c.fleet.Namespace),
 		allow("controller", "addresses", c.controllerEgress(process)...),
 	}}

@@ -48,9 +48,9 @@ func (c *cluster) nodes() []spec.Node {
 }
 
 // core has a StatefulSet of the cluster's voters, and one of its learners.
-func (c *cluster) core() (part, error) {
+func (c *cluster) core() (component, error) {
 	process := c.coreProcess()
-	p := part{name: "core", after: []string{"base"}, objects: process.objects(), separateFiles: map[string]object{levelPinFile: levelPin(c.fleet.Namespace, "")}}
+	p := component{name: "core", after: []string{"base"}, objects: process.objects(), separateFiles: map[string]object{levelPinFile: levelPin(c.fleet.Namespace, "")}}
 	for _, n := range c.nodes() {
 		if n.Balanced {
 			p.objects = append(p.objects, c.nodeService(n))
@@ -99,7 +99,7 @@ func (c *cluster) core() (part, error) {
 	default: // the base has only one StatefulSet, so the learners need a copy of it
 		second, err := learners()
 		if err != nil {
-			return part{}, err
+			return component{}, err
 		}
 		p.objects = append(p.objects, second)
 		addSet("core", "core-"+c.spec.Name, c.spec.Voters, false)

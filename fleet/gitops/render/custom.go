@@ -38,19 +38,19 @@ func parseObjects(stream []byte) (resmap.ResMap, error) {
 
 // extra writes the part with the user's objects. No other part waits for it, because these objects
 // may in turn wait for the others, as an Ingress does.
-func (c *cluster) extra() (part, error) {
+func (c *cluster) extra() (component, error) {
 	var objects []object
 	for _, a := range c.additions() {
 		for i, o := range a.Objects {
 			o, err := c.userObject(o)
 			if err != nil {
-				return part{}, c.fleet.Errorf(fmt.Sprintf("%sobjects[%d]", a.prefix, i), "%v", err)
+				return component{}, c.fleet.Errorf(fmt.Sprintf("%sobjects[%d]", a.prefix, i), "%v", err)
 			}
 			objects = append(objects, o)
 		}
 	}
 
-	p := part{name: "extra", after: []string{"base"}}
+	p := component{name: "extra", after: []string{"base"}}
 	return p, c.write(p, appendObjects(nil, objects))
 }
 

@@ -77,10 +77,10 @@ func (c *cluster) edgeProcess() *process {
 }
 
 // edge is the edges and their autoscaler.
-func (c *cluster) edge() part {
+func (c *cluster) edge() component {
 	e := c.fleet.Edge
 	process := c.edgeProcess()
-	p := part{name: "edge", after: []string{"core"}}
+	p := component{name: "edge", after: []string{"core"}}
 	p.objects = slices.Concat(process.objects(), c.certificate("edge-tls", "edge", "edge"), c.publicCertificate(), c.reachOthers("edge"))
 
 	tcp := process.listeners(

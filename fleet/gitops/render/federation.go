@@ -31,12 +31,12 @@ func (c *cluster) federationProcess() *process {
 }
 
 // federation is the admin API and the console. A proxy in front of them terminates TLS.
-func (c *cluster) federation() part {
+func (c *cluster) federation() component {
 	process := c.federationProcess()
 	serviceSettings := c.fleet.Service(c.spec, "federation")
 	admin := process.listeners(listener{key: "listen", name: "http-admin", servicePort: 80})
 
-	p := part{name: "federation", after: []string{"core"}}
+	p := component{name: "federation", after: []string{"core"}}
 	p.objects = slices.Concat(process.objects(), c.certificate("federation-tls", "federation", "federation"), c.reachOthers("federation"))
 	p.objects = append(p.objects, c.service("federation", "federation", serviceSettings, corev1.ServiceSpec{Ports: admin.servicePorts()}))
 

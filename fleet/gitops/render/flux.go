@@ -32,7 +32,7 @@ func shortHash(of ...any) string {
 }
 
 // flux writes Flux itself unless the cluster has one, its source, and the parts in their order.
-func (c *cluster) flux(parts []part, components []byte) {
+func (c *cluster) flux(parts []component, components []byte) {
 	dir := Dir(c.region.Name, c.spec.Name)
 	c.put(path.Join(dir, "kustomization.yaml"), kustomizeFile("flux-system", "barrage.yaml"))
 
@@ -106,7 +106,7 @@ func (c *cluster) flux(parts []part, components []byte) {
 }
 
 // fluxParts writes barrage.yaml, which has a Kustomization for each part.
-func (c *cluster) fluxParts(dir string, parts []part) {
+func (c *cluster) fluxParts(dir string, parts []component) {
 	var order []object
 	if c.fleet.Secrets.Decryption != "" {
 		order = append(order, c.kustomization("barrage-secrets", "./secrets/"+c.spec.Name, []string{"base"}, object{

@@ -49,8 +49,8 @@ func (c *cluster) joinMesh(part string, direct []int) object {
 
 // istio has the objects that a mesh needs for the parts that have joined it. Both modes have the same
 // ones, so that old and new pods work while the mode changes. docs/reference/kubernetes.md gives the reasons.
-func (c *cluster) istio() part {
-	p := part{name: "istio", after: []string{"base"}, objects: c.otherNodes()}
+func (c *cluster) istio() component {
+	p := component{name: "istio", after: []string{"base"}, objects: c.otherNodes()}
 	for _, part := range slices.Sorted(maps.Keys(c.directPorts)) {
 		p.objects = append(p.objects, tunnelPolicy(part))
 		if part != "core" { // core's two policies are in the static base manifests

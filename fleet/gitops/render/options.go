@@ -13,11 +13,11 @@ import (
 // monitoring has the objects of the Prometheus operator, which say what to scrape and
 // when to alert, and the dashboards. It records which parts should run, so that an alert
 // also fires for one that has never started.
-func (c *cluster) monitoring(running []part) (part, error) {
+func (c *cluster) monitoring(running []component) (component, error) {
 	var rules struct{ Groups list }
 	alerts := strings.ReplaceAll(string(manifests.Alerts), `namespace="barrage"`, fmt.Sprintf("namespace=%q", c.fleet.Namespace))
 	if err := yaml.Unmarshal([]byte(alerts), &rules); err != nil {
-		return part{}, fmt.Errorf("alerts: %w", err)
+		return component{}, fmt.Errorf("alerts: %w", err)
 	}
 
 	var expected list
@@ -28,7 +28,7 @@ func (c *cluster) monitoring(running []part) (part, error) {
 	}
 
 	groups := append(rules.Groups, object{"name": "barrage-expected", "rules": expected})
-	return part{name: "monitoring", after: []string{"base"}, objects: []object{{
+	return component{name: "monitoring", after: []string{"base"}, objects: []object{{
 		"apiVersion": "monitoring.coreos.com/v1", "kind": "PrometheusRule",
 		"metadata": object{"name": "barrage", "labels": object{"app.kubernetes.io/part-of": "barrage"}}, "spec": object{"groups": groups},
 	}}}, nil

@@ -57,9 +57,9 @@ func (c *cluster) predictorProcess() *process {
 }
 
 // predictor is the forecast, and the API through which an autoscaler reads it.
-func (c *cluster) predictor() part {
+func (c *cluster) predictor() component {
 	process := c.predictorProcess()
-	p := part{name: "predictor", after: []string{"base"}, objects: slices.Concat(process.objects(), c.reachEvents(), c.reachForecasts(), c.scalingRole())}
+	p := component{name: "predictor", after: []string{"base"}, objects: slices.Concat(process.objects(), c.reachEvents(), c.reachForecasts(), c.scalingRole())}
 
 	served := process.listeners(
 		listener{key: "keda.listen", name: "grpc-keda", servicePort: spec.KEDAPort}, listener{key: "adapter.listen", name: "https-metrics", servicePort: spec.MetricsPort},

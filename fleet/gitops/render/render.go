@@ -65,7 +65,7 @@ func Emptied(f *spec.Fleet, name string, components Components) (Files, error) {
 
 	c := &cluster{fleet: &quiet, files: Files{}, patched: map[string]bool{}}
 	c.region, c.spec = f.Cluster(name)
-	c.flux([]part{c.base()}, components.Usual)
+	c.flux([]component{c.base()}, components.Usual)
 	return c.files, c.build(c.base())
 }
 
@@ -103,7 +103,7 @@ func (c *cluster) render(components Components) error {
 		return fmt.Errorf("core: %w", err)
 	}
 
-	parts := []part{c.base(), core, c.edge()}
+	parts := []component{c.base(), core, c.edge()}
 	if c.fleet.Federation.Replicas > 0 {
 		parts = append(parts, c.federation())
 	}
@@ -164,8 +164,8 @@ func (c *cluster) render(components Components) error {
 const FleetAnnotation = "barrage.im/fleet"
 
 // base is the namespace and the policies for everything in it.
-func (c *cluster) base() part {
-	p := part{name: "base", outside: c.controllerAccess()}
+func (c *cluster) base() component {
+	p := component{name: "base", outside: c.controllerAccess()}
 	meta := object{"name": c.fleet.Namespace, "annotations": object{FleetAnnotation: c.fleet.Name}}
 
 	labels := object{}
@@ -181,8 +181,8 @@ func (c *cluster) base() part {
 	return p
 }
 
-// A part is a base of the manifests with patches and additional objects.
-type part struct {
+// A component is a base of the manifests with patches and additional objects.
+type component struct {
 	name          string
 	objects       []object          // in addition to the base
 	patches       []patch           // of the base
@@ -197,7 +197,7 @@ type patch struct {
 }
 
 // build completes a base, and writes the part's folder.
-func (c *cluster) build(p part) error {
+func (c *cluster) build(p component) error {
 	// Kustomize runs on a copy of the base in memory.
 	mem := filesys.MakeFsInMemory()
 	err := fs.WalkDir(manifests.Bases, p.name, func(name string, d fs.DirEntry, err error) error {
@@ -255,7 +255,7 @@ func (c *cluster) build(p part) error {
 }
 
 // write applies the user's patches to a part's objects, and writes its folder.
-func (c *cluster) write(p part, objects []byte) error {
+func (c *cluster) write(p component, objects []byte) error {
 	patched, err := c.applyPatches(objects)
 	if err != nil {
 		return err

@@ -18,7 +18,7 @@ type holder struct{ secret, role, name string }
 
 // renewal creates the certificates that the other parts have requested, and renews them. No part
 // depends on it, because pods wait for their Secrets anyway.
-func (c *cluster) renewal() part {
+func (c *cluster) renewal() component {
 	const name = "certificates"
 	const caDir = "/etc/barrage/ca"
 
@@ -54,7 +54,7 @@ func (c *cluster) renewal() part {
 	// This Job issues the certificates at once, without waiting for the CronJob. A Job is immutable, so its name
 	// has a hash of its content. The hash misses the user's patches; for those, "force" lets Flux replace the Job.
 	first := newObject("batch/v1", "Job", name+"-"+shortHash(job, c.fleet.Version.Image, c.fleet.Version.Digest), job)
-	return part{name: name, after: []string{"base"}, objects: []object{
+	return component{name: name, after: []string{"base"}, objects: []object{
 		role,
 		annotate(first, "kustomize.toolkit.fluxcd.io/force", "enabled"),
 		annotate(newObject("batch/v1", "CronJob", name, daily), IssuesAnnotation, strings.Join(secrets, " ")),

@@ -1,5 +1,5 @@
 // Package spec parses a fleet file: one YAML file with the regions,
-// what runs in them, and the order in which they get a new version. It is pure.
+// what runs in them, and the order in which they get a new version. It does no I/O.
 package spec
 
 import (
@@ -40,7 +40,7 @@ type Fleet struct {
 	// Partial is true for an intermediate fleet, which a change in several steps passes through. It may lack
 	// objects that the user's patches select, so a patch without a match is not an error.
 	Partial bool
-	// WaveOrder is what consoles show: a line of regions for each wave.
+	// WaveOrder is the rollout order as the console shows it: one line for each wave, which lists its regions.
 	WaveOrder string
 
 	lines config.Lines
@@ -85,7 +85,8 @@ type Flux struct {
 	Timeout  time.Duration `yaml:"timeout" help:"how long a part may take to become ready before it has failed"`
 }
 
-// FluxInstall says whose Flux applies the fleet. Parse copies the fleet's into clusters.
+// FluxInstall says whether Barrage installs Flux or uses an existing installation. Parse copies the fleet-wide values
+// into the clusters.
 type FluxInstall struct {
 	Existing       bool   `yaml:"existing" help:"use the Flux that is already installed (2.5 or later), and leave its own objects alone"`
 	Namespace      string `yaml:"namespace" help:"namespace of the fleet's GitRepository and Kustomizations in an existing Flux; with flux.images, use it in the $imagepolicy comments too"`
@@ -213,7 +214,7 @@ type Options struct {
 	ExactScaling   bool   `yaml:"exact_scaling" help:"the autoscaler also adds edges if less than 10 % more are needed; needs Kubernetes 1.35"`
 }
 
-// A Region has clusters.
+// A Region is a location that clients connect to. It consists of one or more Kubernetes clusters.
 type Region struct {
 	Name      string    `yaml:"name" help:"name of the region, such as eu"`
 	Endpoints []string  `yaml:"endpoints" help:"URLs under which clients reach its edges; quic: and https: (WebTransport) make them serve UDP"`
@@ -224,11 +225,12 @@ type Region struct {
 type Cluster struct {
 	Key string // its place in the fleet file, such as regions[0].clusters[0]
 
-	// These are taken from the existing StatefulSets, because Kubernetes refuses to change them there.
+	// Storage and LabelLearners are not set in the fleet file. They keep the values of the existing StatefulSets, because
+	// Kubernetes refuses to change a StatefulSet's volume templates or selector.
 	Storage       config.Bytes // 0: core.storage
 	LabelLearners bool         // the learners' selector has a label of its own
 
-	Configs map[string][]map[string]any // the ConfigMaps in the repository, by part, newest first
+	Configs map[string][]map[string]any // the ConfigMaps in the repository, by component (such as edge), newest first
 
 	Name    string   `yaml:"name" help:"unique name of the cluster, such as eu-1"`
 	Context string   `yaml:"context" help:"kubeconfig context that barrage fleet uses; empty: the cluster's name"`
@@ -323,12 +325,15 @@ func Defaults() Fleet {
 	}
 }
 
-// maxSequentialParts is the largest number of parts that wait for each other, each with Flux's
-// timeout.
-const maxSequentialParts = 4
+// maxSequentialKustomizations is the length of the longest chain of Flux Kustomizations that wait for each other in a
+// cluster. Each may take up to flux.timeout.
+const maxSequentialKustomizations = 4
 
-// Settles returns how long a moved wave may take to be ready.
-func (f *Fleet) Settles() time.Duration { return f.Git.Interval + maxSequentialParts*f.Flux.Timeout }
+// Settles returns how long a wave may take to become ready after its new version is committed: Flux must notice the
+// commit, and then apply the Kustomizations in order.
+func (f *Fleet) Settles() time.Duration {
+	return f.Git.Interval + maxSequentialKustomizations*f.Flux.Timeout
+}
 
 // Cluster returns a cluster and its region, by the cluster's name.
 func (f *Fleet) Cluster(name string) (*Region, *Cluster) {

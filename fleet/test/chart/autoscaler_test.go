@@ -16,8 +16,8 @@ func TestAutoscalerHasTheSimulatedRules(t *testing.T) {
 	need.Tier(t, need.Slow)
 	for mode, rules := range map[string]hpa.Rules{"forecast-only": hpa.Reactive(3, 70), "publish": hpa.Predictive(3, 70)} {
 		all := objects(t, template(t, fmt.Sprintf("{edge: {minReplicas: 3, maxReplicas: 70}, predictor: {enabled: true, autoscaler: adapter, mode: %s}}", mode)))
-		got := facts("", at(all["HorizontalPodAutoscaler/barrage-edge"], "spec", "behavior"))
-		want := facts("", object{"scaleUp": behavior(rules.Up), "scaleDown": behavior(rules.Down)})
+		got := pathValues("", at(all["HorizontalPodAutoscaler/barrage-edge"], "spec", "behavior"))
+		want := pathValues("", object{"scaleUp": behavior(rules.Up), "scaleDown": behavior(rules.Down)})
 		if !slices.Equal(got, want) {
 			t.Errorf("mode %s renders\n%s\nbut package hpa has\n%s", mode, strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}

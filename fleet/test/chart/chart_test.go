@@ -89,13 +89,13 @@ func at(v any, keys ...string) any {
 	return v
 }
 
-// facts returns a line PATH=VALUE for each value in v. In a path, an item of a list has its name, or
+// pathValues returns a line PATH=VALUE for each value in v. In a path, an item of a list has its name, or
 // else its index. The YAML files of ConfigMaps are parsed.
-func facts(path string, v any) (lines []string) {
+func pathValues(path string, v any) (lines []string) {
 	switch v := v.(type) {
 	case object:
 		for key, field := range v {
-			lines = append(lines, facts(path+"."+key, field)...)
+			lines = append(lines, pathValues(path+"."+key, field)...)
 		}
 	case []any:
 		for i, item := range v {
@@ -103,12 +103,12 @@ func facts(path string, v any) (lines []string) {
 			if name == nil {
 				name = i
 			}
-			lines = append(lines, facts(fmt.Sprint(path, ".", name), item)...)
+			lines = append(lines, pathValues(fmt.Sprint(path, ".", name), item)...)
 		}
 	default:
 		var file object
 		if text, ok := v.(string); ok && strings.HasSuffix(path, ".yaml") && yaml.Unmarshal([]byte(text), &file) == nil {
-			return facts(path, file)
+			return pathValues(path, file)
 		}
 		return []string{fmt.Sprint(path, "=", v)}
 	}
@@ -192,7 +192,7 @@ func TestValuesReachTheObjects(t *testing.T) {
 		"ConfigMap/plain":                   {"text={{ .untouched }}"},
 		"ConfigMap/templated":               {"text=barrage"},
 	} {
-		text := strings.Join(facts("", all[name]), "\n") + "\n"
+		text := strings.Join(pathValues("", all[name]), "\n") + "\n"
 		for _, want := range endings {
 			if !strings.Contains(text, want+"\n") {
 				t.Errorf("%s lacks %s", name, want)
@@ -250,7 +250,7 @@ func TestChartIsDeterministic(t *testing.T) {
 	}
 	before, after := objects(t, first), objects(t, template(t, "edge: {config: {log: {level: debug}}}"))
 	for name, want := range map[string]bool{"Deployment/barrage-edge": true, "StatefulSet/barrage-core": false} {
-		if restarts := !slices.Equal(facts("", before[name]["spec"]), facts("", after[name]["spec"])); restarts != want {
+		if restarts := !slices.Equal(pathValues("", before[name]["spec"]), pathValues("", after[name]["spec"])); restarts != want {
 			t.Errorf("a new configuration of the edges restarts %s: %t", name, restarts)
 		}
 	}

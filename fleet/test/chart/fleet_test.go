@@ -14,7 +14,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
-// differences match the facts that only the chart has, or only a fleet, on purpose.
+// differences match the PATH=VALUE lines that only the chart has, or only a fleet, on purpose.
 var differences = map[string]string{
 	"Flux and rollouts":                  `^fleet (Namespace|.*(fluxcd\.io|rollout|waves|WAVES|LEVEL_HOLD))`,
 	"a fleet may have more nodes":        `^fleet .*projected\.sources\.[78]\.`,
@@ -68,18 +68,18 @@ func TestChartEqualsFleetOfOneCluster(t *testing.T) {
 		fleetFile, values, _ := strings.Cut(fill.Replace(read(t, "testdata/equal.yaml")), "\n---\n")
 		sides := map[string][]string{"fleet": normalised(t, fleet(t, fleetFile)), "chart": normalised(t, template(t, values))}
 		for side, other := range map[string]string{"fleet": "chart", "chart": "fleet"} {
-			for _, fact := range sides[side] {
-				if _, found := slices.BinarySearch(sides[other], fact); found {
+			for _, pathValue := range sides[side] {
+				if _, found := slices.BinarySearch(sides[other], pathValue); found {
 					continue
 				}
 				intended := false
 				for reason, pattern := range differences {
-					if regexp.MustCompile(pattern).MatchString(side + " " + fact) {
+					if regexp.MustCompile(pattern).MatchString(side + " " + pathValue) {
 						intended, used[reason] = true, true
 					}
 				}
 				if !intended {
-					t.Errorf("autoscaler %s: only the %s has %s", c.autoscaler, side, fact)
+					t.Errorf("autoscaler %s: only the %s has %s", c.autoscaler, side, pathValue)
 				}
 			}
 		}
@@ -110,7 +110,7 @@ func fleet(t *testing.T, fleetFile string) (stream string) {
 	return stream
 }
 
-// normalised returns the sorted facts of all objects. Policies count by what they allow.
+// normalised returns the sorted PATH=VALUE lines of all objects. Policies count by what they allow.
 func normalised(t *testing.T, stream string) (lines []string) {
 	t.Helper()
 	for name, o := range objects(t, stream) {
@@ -118,8 +118,8 @@ func normalised(t *testing.T, stream string) (lines []string) {
 			lines = append(lines, allowed(o["spec"])...)
 			continue
 		}
-		for _, fact := range facts(name, o) {
-			lines = append(lines, sameNames.Replace(configHash.ReplaceAllString(fact, "")))
+		for _, pathValue := range pathValues(name, o) {
+			lines = append(lines, sameNames.Replace(configHash.ReplaceAllString(pathValue, "")))
 		}
 	}
 	slices.Sort(lines)

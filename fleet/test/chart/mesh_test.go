@@ -18,13 +18,13 @@ func TestBalancedConsoleBypassesTheMesh(t *testing.T) {
 			"chart": template(t, "{istio: {mode: sidecar}, federation: {service: "+service+"}}"),
 		} {
 			got := normalised(t, stream)
-			for _, fact := range []string{
+			for _, pathValue := range []string{
 				"PeerAuthentication/federation.spec.portLevelMtls.8070.mode=DISABLE",
 				"DestinationRule/federation.spec.trafficPolicy.tls.mode=DISABLE",
 				"Deployment/federation.spec.template.metadata.annotations.traffic.sidecar.istio.io/excludeInboundPorts=8070,8090",
 			} {
-				if slices.Contains(got, fact) != direct {
-					t.Errorf("%s with %s: %s should be %t", side, service, fact, direct)
+				if slices.Contains(got, pathValue) != direct {
+					t.Errorf("%s with %s: %s should be %t", side, service, pathValue, direct)
 				}
 			}
 		}

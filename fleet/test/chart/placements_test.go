@@ -14,7 +14,7 @@ func TestJobAppliesEachPlacement(t *testing.T) {
 	var jobs []string
 	for id, o := range all {
 		if strings.HasPrefix(id, "Job/barrage-placement-") {
-			jobs = append(jobs, facts("", o)...)
+			jobs = append(jobs, pathValues("", o)...)
 		}
 	}
 	for _, want := range []string{"args.2=default", "args.2=big", "=--voters=3", "=--voters=5", "=--shards=5", "secretName=barrage-operator-tls"} {
@@ -22,7 +22,7 @@ func TestJobAppliesEachPlacement(t *testing.T) {
 			t.Errorf("no Job has %s", want)
 		}
 	}
-	if !strings.Contains(strings.Join(facts("", all["NetworkPolicy/barrage-core"]), "\n"), "=placements") {
+	if !strings.Contains(strings.Join(pathValues("", all["NetworkPolicy/barrage-core"]), "\n"), "=placements") {
 		t.Error("core does not admit the Jobs")
 	}
 	if _, err := helm(t, "core: {placements: {big: {voters: 5}}}"); err == nil || !strings.Contains(err.Error(), "needs 5 core nodes") {

@@ -25,7 +25,7 @@ func TestScalingRestartsNothing(t *testing.T) {
 func TestServiceFieldsArePassedOn(t *testing.T) {
 	need.Tier(t, need.Slow)
 	all := objects(t, template(t, "edge: {service: {type: NodePort, externalTrafficPolicy: Cluster, ipFamilies: [IPv6], appProtocol: kubernetes.io/ws}}"))
-	got := facts("", all["Service/barrage-edge"]["spec"])
+	got := pathValues("", all["Service/barrage-edge"]["spec"])
 	for _, want := range []string{".externalTrafficPolicy=Cluster", ".ipFamilies.0=IPv6", ".ports.http-ws.appProtocol=kubernetes.io/ws"} {
 		if !slices.Contains(got, want) {
 			t.Errorf("want %s in %s", want, got)

@@ -15,16 +15,16 @@ import (
 // barWidth is the number of characters of the progress bar.
 const barWidth = 24
 
-// A report is the result of an import or a copy, also of one that has stopped.
+// A report sums up an import or a copy of comments into tracks, even if the command failed halfway.
 type report struct {
 	comments.Totals
-	Changed       comments.Causes `json:"changed,omitempty"`
-	FileTruncated bool            `json:"file_cut,omitempty"`
-	MissingBefore uint64          `json:"missing_before,omitempty"`
-	Tracks        int             `json:"tracks,omitempty"` // that a dump was imported into
-	Complete      bool            `json:"complete"`         // the command has come to the end
+	Changed       comments.Causes `json:"changed,omitempty"`        // comments that were altered for the import, by cause
+	FileTruncated bool            `json:"file_cut,omitempty"`       // the input file ended prematurely
+	MissingBefore uint64          `json:"missing_before,omitempty"` // the source room no longer has the messages before this seq
+	Tracks        int             `json:"tracks,omitempty"`         // the number of tracks that a dump was imported into
+	Complete      bool            `json:"complete"`                 // the command finished without an error
 
-	positionUnit string // what Cause.First counts
+	positionUnit string // the unit of positions in the input: "message" in "first at message 7"
 }
 
 // progress shows a bar, or only the count if total is 0.
@@ -49,12 +49,14 @@ func (r *report) finish(c *cli.Call, failure error) error {
 	if err := c.Print(r, r.write); failure == nil {
 		return err
 	}
+	// Suggest a second run only if some comments have reached the track.
 	if r.Imported+r.Duplicates == 0 {
 		return failure
 	}
 	return fmt.Errorf("%w\nrun the command again to continue; it doubles nothing", failure)
 }
 
+// write prints the report as text: the totals, then each cause of skipped or changed comments with its first example.
 func (r *report) write(w io.Writer) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "imported %s", human.Count(r.Imported, "comment", "comments"))

@@ -35,8 +35,8 @@ func Match(all []Key, algorithm, id string) (found []jwt.VerificationKey) {
 
 // split splits ALGORITHM[@KID]:path.
 func split(text string) (algorithm, id, path string, err error) {
-	head, path, ok := strings.Cut(text, ":")
-	algorithm, id, _ = strings.Cut(head, "@")
+	prefix, path, ok := strings.Cut(text, ":")
+	algorithm, id, _ = strings.Cut(prefix, "@")
 	algorithm = token.Canonical(algorithm)
 	if !ok || path == "" || !slices.Contains(token.Algorithms(), algorithm) {
 		return "", "", "", fmt.Errorf("key %q: use ALGORITHM:path or ALGORITHM@KID:path, with one of the algorithms %v", text, token.Algorithms())
