@@ -12,7 +12,7 @@ func decided(list ...*rpc.Sanction) *rpc.ModerationState {
 }
 
 func roomWith(m *rpc.ModerationState) *Room {
-	r := &Room{name: "r", hub: &Hub{}}
+	r := &Room{name: "r", hub: &Hub{core: &arena{}}}
 	r.moderation.Store(m)
 	return r
 }

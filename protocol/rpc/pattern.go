@@ -63,6 +63,11 @@ func (p *PatternSanctions) Covering(room, user, action string) (found *Sanction)
 	return found
 }
 
+// InForce returns the sanction with an action that applies to a user in a room, or nil.
+func (p *PatternSanctions) InForce(room, user, action string, own *ModerationState) *Sanction {
+	return Prevailing(FindSanction(own, user, action), p.Covering(room, user, action))
+}
+
 // Prevailing chooses between a room's own sanction and that of a pattern, by the same rule as the method In. Either may be nil.
 func Prevailing(own, ofPattern *Sanction) *Sanction {
 	if ofPattern == nil || own != nil && replaces(own, ofPattern) {
