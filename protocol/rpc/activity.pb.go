@@ -141,8 +141,9 @@ func (x *Problem) GetCause() string {
 type KnownProblems struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Own            []*Problem             `protobuf:"bytes,1,rep,name=own,proto3" json:"own,omitempty"`
-	Reports        []*ProblemReport       `protobuf:"bytes,2,rep,name=reports,proto3" json:"reports,omitempty"`                                              // of other processes
-	ReportingEdges []uint64               `protobuf:"fixed64,3,rep,packed,name=reporting_edges,json=reportingEdges,proto3" json:"reporting_edges,omitempty"` // incarnations of the edges that have sent their figures lately
+	Reports        []*ProblemReport       `protobuf:"bytes,2,rep,name=reports,proto3" json:"reports,omitempty"`                                                                                     // of other processes
+	ReportingEdges []uint64               `protobuf:"fixed64,3,rep,packed,name=reporting_edges,json=reportingEdges,proto3" json:"reporting_edges,omitempty"`                                        // incarnations of the edges that have sent their figures lately
+	Experiences    map[uint64]*Experience `protobuf:"bytes,4,rep,name=experiences,proto3" json:"experiences,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of those edges, by incarnation
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -194,6 +195,13 @@ func (x *KnownProblems) GetReports() []*ProblemReport {
 func (x *KnownProblems) GetReportingEdges() []uint64 {
 	if x != nil {
 		return x.ReportingEdges
+	}
+	return nil
+}
+
+func (x *KnownProblems) GetExperiences() map[uint64]*Experience {
+	if x != nil {
+		return x.Experiences
 	}
 	return nil
 }
@@ -324,6 +332,7 @@ type EdgeActivity struct {
 	Latency       []*LatencyBucket       `protobuf:"bytes,9,rep,name=latency,proto3" json:"latency,omitempty"`                                // of the acknowledgements of the last seconds; only buckets that have some
 	AgeMs         uint32                 `protobuf:"varint,10,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`                     // set by Read
 	Version       string                 `protobuf:"bytes,82,opt,name=version,proto3" json:"version,omitempty"`                               // of the program; empty: 0.3.0 or older
+	Experience    *Experience            `protobuf:"bytes,83,opt,name=experience,proto3" json:"experience,omitempty"`                         // unset: 0.4.0 or older
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -435,6 +444,138 @@ func (x *EdgeActivity) GetVersion() string {
 	return ""
 }
 
+func (x *EdgeActivity) GetExperience() *Experience {
+	if x != nil {
+		return x.Experience
+	}
+	return nil
+}
+
+// Experience is the service that an edge's users have got during experience.Window. It leaves out canaries.
+type Experience struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Users         uint32                 `protobuf:"varint,1,opt,name=users,proto3" json:"users,omitempty"`                                   // connected now
+	Entered       uint32                 `protobuf:"varint,2,opt,name=entered,proto3" json:"entered,omitempty"`                               // connects that succeeded
+	Refused       uint32                 `protobuf:"varint,3,opt,name=refused,proto3" json:"refused,omitempty"`                               // attempts to get in that were refused as the client's fault
+	Shed          uint32                 `protobuf:"varint,4,opt,name=shed,proto3" json:"shed,omitempty"`                                     // attempts to get in that the service could not handle
+	Refusal       string                 `protobuf:"bytes,5,opt,name=refusal,proto3" json:"refusal,omitempty"`                                // the reason of a lockout, or else the most frequent one
+	Accepted      uint32                 `protobuf:"varint,6,opt,name=accepted,proto3" json:"accepted,omitempty"`                             // messages; of each sender at most one in two seconds
+	Failed        uint32                 `protobuf:"varint,7,opt,name=failed,proto3" json:"failed,omitempty"`                                 // the same, for messages that failed in the service
+	AckP90Ms      uint32                 `protobuf:"varint,8,opt,name=ack_p90_ms,json=ackP90Ms,proto3" json:"ack_p90_ms,omitempty"`           // from a publish to its acknowledgement; 0: there was none
+	AgeP90Ms      uint32                 `protobuf:"varint,9,opt,name=age_p90_ms,json=ageP90Ms,proto3" json:"age_p90_ms,omitempty"`           // from a message's entry into the log to its delivery; 0: there was none
+	Symptoms      []string               `protobuf:"bytes,10,rep,name=symptoms,proto3" json:"symptoms,omitempty"`                             // values of experience.Symptom
+	ReportAgeMs   uint32                 `protobuf:"varint,11,opt,name=report_age_ms,json=reportAgeMs,proto3" json:"report_age_ms,omitempty"` // set by the core node
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Experience) Reset() {
+	*x = Experience{}
+	mi := &file_protocol_rpc_activity_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Experience) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Experience) ProtoMessage() {}
+
+func (x *Experience) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_activity_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Experience.ProtoReflect.Descriptor instead.
+func (*Experience) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Experience) GetUsers() uint32 {
+	if x != nil {
+		return x.Users
+	}
+	return 0
+}
+
+func (x *Experience) GetEntered() uint32 {
+	if x != nil {
+		return x.Entered
+	}
+	return 0
+}
+
+func (x *Experience) GetRefused() uint32 {
+	if x != nil {
+		return x.Refused
+	}
+	return 0
+}
+
+func (x *Experience) GetShed() uint32 {
+	if x != nil {
+		return x.Shed
+	}
+	return 0
+}
+
+func (x *Experience) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
+}
+
+func (x *Experience) GetAccepted() uint32 {
+	if x != nil {
+		return x.Accepted
+	}
+	return 0
+}
+
+func (x *Experience) GetFailed() uint32 {
+	if x != nil {
+		return x.Failed
+	}
+	return 0
+}
+
+func (x *Experience) GetAckP90Ms() uint32 {
+	if x != nil {
+		return x.AckP90Ms
+	}
+	return 0
+}
+
+func (x *Experience) GetAgeP90Ms() uint32 {
+	if x != nil {
+		return x.AgeP90Ms
+	}
+	return 0
+}
+
+func (x *Experience) GetSymptoms() []string {
+	if x != nil {
+		return x.Symptoms
+	}
+	return nil
+}
+
+func (x *Experience) GetReportAgeMs() uint32 {
+	if x != nil {
+		return x.ReportAgeMs
+	}
+	return 0
+}
+
 // LatencyBucket counts the publishes that took more than from_ms and at most to_ms. Both are the same in the last bucket.
 type LatencyBucket struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -447,7 +588,7 @@ type LatencyBucket struct {
 
 func (x *LatencyBucket) Reset() {
 	*x = LatencyBucket{}
-	mi := &file_protocol_rpc_activity_proto_msgTypes[6]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -459,7 +600,7 @@ func (x *LatencyBucket) String() string {
 func (*LatencyBucket) ProtoMessage() {}
 
 func (x *LatencyBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_activity_proto_msgTypes[6]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -472,7 +613,7 @@ func (x *LatencyBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LatencyBucket.ProtoReflect.Descriptor instead.
 func (*LatencyBucket) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{6}
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *LatencyBucket) GetFromMs() float64 {
@@ -498,13 +639,14 @@ func (x *LatencyBucket) GetCount() uint64 {
 
 type ActivityKept struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	UsersLost     uint32                 `protobuf:"varint,1,opt,name=users_lost,json=usersLost,proto3" json:"users_lost,omitempty"` // Report: how many more clients the edge's region had during the last minutes than it has now
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ActivityKept) Reset() {
 	*x = ActivityKept{}
-	mi := &file_protocol_rpc_activity_proto_msgTypes[7]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -516,7 +658,7 @@ func (x *ActivityKept) String() string {
 func (*ActivityKept) ProtoMessage() {}
 
 func (x *ActivityKept) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_activity_proto_msgTypes[7]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -529,7 +671,14 @@ func (x *ActivityKept) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityKept.ProtoReflect.Descriptor instead.
 func (*ActivityKept) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{7}
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ActivityKept) GetUsersLost() uint32 {
+	if x != nil {
+		return x.UsersLost
+	}
+	return 0
 }
 
 type ActivityRequest struct {
@@ -540,7 +689,7 @@ type ActivityRequest struct {
 
 func (x *ActivityRequest) Reset() {
 	*x = ActivityRequest{}
-	mi := &file_protocol_rpc_activity_proto_msgTypes[8]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -552,7 +701,7 @@ func (x *ActivityRequest) String() string {
 func (*ActivityRequest) ProtoMessage() {}
 
 func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_activity_proto_msgTypes[8]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -565,7 +714,7 @@ func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityRequest.ProtoReflect.Descriptor instead.
 func (*ActivityRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{8}
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{9}
 }
 
 type NodeActivity struct {
@@ -579,7 +728,7 @@ type NodeActivity struct {
 
 func (x *NodeActivity) Reset() {
 	*x = NodeActivity{}
-	mi := &file_protocol_rpc_activity_proto_msgTypes[9]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -591,7 +740,7 @@ func (x *NodeActivity) String() string {
 func (*NodeActivity) ProtoMessage() {}
 
 func (x *NodeActivity) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_activity_proto_msgTypes[9]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -604,7 +753,7 @@ func (x *NodeActivity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeActivity.ProtoReflect.Descriptor instead.
 func (*NodeActivity) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{9}
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *NodeActivity) GetEdges() []*EdgeActivity {
@@ -639,7 +788,7 @@ type RoomActivity struct {
 
 func (x *RoomActivity) Reset() {
 	*x = RoomActivity{}
-	mi := &file_protocol_rpc_activity_proto_msgTypes[10]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -651,7 +800,7 @@ func (x *RoomActivity) String() string {
 func (*RoomActivity) ProtoMessage() {}
 
 func (x *RoomActivity) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_activity_proto_msgTypes[10]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -664,7 +813,7 @@ func (x *RoomActivity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomActivity.ProtoReflect.Descriptor instead.
 func (*RoomActivity) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{10}
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RoomActivity) GetRoom() string {
@@ -699,18 +848,22 @@ const file_protocol_rpc_activity_proto_rawDesc = "" +
 	"\bproblems\x18\x03 \x03(\v2\x17.barrage.rpc.v1.ProblemR\bproblems\"3\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
-	"\x05cause\x18\x02 \x01(\tR\x05cause\"\x9c\x01\n" +
+	"\x05cause\x18\x02 \x01(\tR\x05cause\"\xca\x02\n" +
 	"\rKnownProblems\x12)\n" +
 	"\x03own\x18\x01 \x03(\v2\x17.barrage.rpc.v1.ProblemR\x03own\x127\n" +
 	"\areports\x18\x02 \x03(\v2\x1d.barrage.rpc.v1.ProblemReportR\areports\x12'\n" +
-	"\x0freporting_edges\x18\x03 \x03(\x06R\x0ereportingEdges\"k\n" +
+	"\x0freporting_edges\x18\x03 \x03(\x06R\x0ereportingEdges\x12P\n" +
+	"\vexperiences\x18\x04 \x03(\v2..barrage.rpc.v1.KnownProblems.ExperiencesEntryR\vexperiences\x1aZ\n" +
+	"\x10ExperiencesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x06R\x03key\x120\n" +
+	"\x05value\x18\x02 \x01(\v2\x1a.barrage.rpc.v1.ExperienceR\x05value:\x028\x01\"k\n" +
 	"\bForecast\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x16\n" +
 	"\x06report\x18\x03 \x01(\fR\x06report\x12\x15\n" +
 	"\x06age_ms\x18\x04 \x01(\rR\x05ageMs\"C\n" +
 	"\tForecasts\x126\n" +
-	"\tforecasts\x18\x01 \x03(\v2\x18.barrage.rpc.v1.ForecastR\tforecasts\"\xf6\x02\n" +
+	"\tforecasts\x18\x01 \x03(\v2\x18.barrage.rpc.v1.ForecastR\tforecasts\"\xb2\x03\n" +
 	"\fEdgeActivity\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x06R\vincarnation\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -724,12 +877,33 @@ const file_protocol_rpc_activity_proto_rawDesc = "" +
 	"\alatency\x18\t \x03(\v2\x1d.barrage.rpc.v1.LatencyBucketR\alatency\x12\x15\n" +
 	"\x06age_ms\x18\n" +
 	" \x01(\rR\x05ageMs\x12\x18\n" +
-	"\aversion\x18R \x01(\tR\aversion\"S\n" +
+	"\aversion\x18R \x01(\tR\aversion\x12:\n" +
+	"\n" +
+	"experience\x18S \x01(\v2\x1a.barrage.rpc.v1.ExperienceR\n" +
+	"experience\"\xb4\x02\n" +
+	"\n" +
+	"Experience\x12\x14\n" +
+	"\x05users\x18\x01 \x01(\rR\x05users\x12\x18\n" +
+	"\aentered\x18\x02 \x01(\rR\aentered\x12\x18\n" +
+	"\arefused\x18\x03 \x01(\rR\arefused\x12\x12\n" +
+	"\x04shed\x18\x04 \x01(\rR\x04shed\x12\x18\n" +
+	"\arefusal\x18\x05 \x01(\tR\arefusal\x12\x1a\n" +
+	"\baccepted\x18\x06 \x01(\rR\baccepted\x12\x16\n" +
+	"\x06failed\x18\a \x01(\rR\x06failed\x12\x1c\n" +
+	"\n" +
+	"ack_p90_ms\x18\b \x01(\rR\backP90Ms\x12\x1c\n" +
+	"\n" +
+	"age_p90_ms\x18\t \x01(\rR\bageP90Ms\x12\x1a\n" +
+	"\bsymptoms\x18\n" +
+	" \x03(\tR\bsymptoms\x12\"\n" +
+	"\rreport_age_ms\x18\v \x01(\rR\vreportAgeMs\"S\n" +
 	"\rLatencyBucket\x12\x17\n" +
 	"\afrom_ms\x18\x01 \x01(\x01R\x06fromMs\x12\x13\n" +
 	"\x05to_ms\x18\x02 \x01(\x01R\x04toMs\x12\x14\n" +
-	"\x05count\x18\x03 \x01(\x04R\x05count\"\x0e\n" +
-	"\fActivityKept\"\x11\n" +
+	"\x05count\x18\x03 \x01(\x04R\x05count\"-\n" +
+	"\fActivityKept\x12\x1d\n" +
+	"\n" +
+	"users_lost\x18\x01 \x01(\rR\tusersLost\"\x11\n" +
 	"\x0fActivityRequest\"\x90\x01\n" +
 	"\fNodeActivity\x122\n" +
 	"\x05edges\x18\x01 \x03(\v2\x1c.barrage.rpc.v1.EdgeActivityR\x05edges\x122\n" +
@@ -758,7 +932,7 @@ func file_protocol_rpc_activity_proto_rawDescGZIP() []byte {
 	return file_protocol_rpc_activity_proto_rawDescData
 }
 
-var file_protocol_rpc_activity_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_protocol_rpc_activity_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_protocol_rpc_activity_proto_goTypes = []any{
 	(*ProblemReport)(nil),   // 0: barrage.rpc.v1.ProblemReport
 	(*Problem)(nil),         // 1: barrage.rpc.v1.Problem
@@ -766,35 +940,40 @@ var file_protocol_rpc_activity_proto_goTypes = []any{
 	(*Forecast)(nil),        // 3: barrage.rpc.v1.Forecast
 	(*Forecasts)(nil),       // 4: barrage.rpc.v1.Forecasts
 	(*EdgeActivity)(nil),    // 5: barrage.rpc.v1.EdgeActivity
-	(*LatencyBucket)(nil),   // 6: barrage.rpc.v1.LatencyBucket
-	(*ActivityKept)(nil),    // 7: barrage.rpc.v1.ActivityKept
-	(*ActivityRequest)(nil), // 8: barrage.rpc.v1.ActivityRequest
-	(*NodeActivity)(nil),    // 9: barrage.rpc.v1.NodeActivity
-	(*RoomActivity)(nil),    // 10: barrage.rpc.v1.RoomActivity
+	(*Experience)(nil),      // 6: barrage.rpc.v1.Experience
+	(*LatencyBucket)(nil),   // 7: barrage.rpc.v1.LatencyBucket
+	(*ActivityKept)(nil),    // 8: barrage.rpc.v1.ActivityKept
+	(*ActivityRequest)(nil), // 9: barrage.rpc.v1.ActivityRequest
+	(*NodeActivity)(nil),    // 10: barrage.rpc.v1.NodeActivity
+	(*RoomActivity)(nil),    // 11: barrage.rpc.v1.RoomActivity
+	nil,                     // 12: barrage.rpc.v1.KnownProblems.ExperiencesEntry
 }
 var file_protocol_rpc_activity_proto_depIdxs = []int32{
 	1,  // 0: barrage.rpc.v1.ProblemReport.problems:type_name -> barrage.rpc.v1.Problem
 	1,  // 1: barrage.rpc.v1.KnownProblems.own:type_name -> barrage.rpc.v1.Problem
 	0,  // 2: barrage.rpc.v1.KnownProblems.reports:type_name -> barrage.rpc.v1.ProblemReport
-	3,  // 3: barrage.rpc.v1.Forecasts.forecasts:type_name -> barrage.rpc.v1.Forecast
-	6,  // 4: barrage.rpc.v1.EdgeActivity.latency:type_name -> barrage.rpc.v1.LatencyBucket
-	5,  // 5: barrage.rpc.v1.NodeActivity.edges:type_name -> barrage.rpc.v1.EdgeActivity
-	10, // 6: barrage.rpc.v1.NodeActivity.rooms:type_name -> barrage.rpc.v1.RoomActivity
-	5,  // 7: barrage.rpc.v1.Activity.Report:input_type -> barrage.rpc.v1.EdgeActivity
-	8,  // 8: barrage.rpc.v1.Activity.Read:input_type -> barrage.rpc.v1.ActivityRequest
-	3,  // 9: barrage.rpc.v1.Activity.ReportForecast:input_type -> barrage.rpc.v1.Forecast
-	8,  // 10: barrage.rpc.v1.Activity.ReadForecasts:input_type -> barrage.rpc.v1.ActivityRequest
-	0,  // 11: barrage.rpc.v1.Activity.ReportProblems:input_type -> barrage.rpc.v1.ProblemReport
-	7,  // 12: barrage.rpc.v1.Activity.Report:output_type -> barrage.rpc.v1.ActivityKept
-	9,  // 13: barrage.rpc.v1.Activity.Read:output_type -> barrage.rpc.v1.NodeActivity
-	7,  // 14: barrage.rpc.v1.Activity.ReportForecast:output_type -> barrage.rpc.v1.ActivityKept
-	4,  // 15: barrage.rpc.v1.Activity.ReadForecasts:output_type -> barrage.rpc.v1.Forecasts
-	7,  // 16: barrage.rpc.v1.Activity.ReportProblems:output_type -> barrage.rpc.v1.ActivityKept
-	12, // [12:17] is the sub-list for method output_type
-	7,  // [7:12] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	12, // 3: barrage.rpc.v1.KnownProblems.experiences:type_name -> barrage.rpc.v1.KnownProblems.ExperiencesEntry
+	3,  // 4: barrage.rpc.v1.Forecasts.forecasts:type_name -> barrage.rpc.v1.Forecast
+	7,  // 5: barrage.rpc.v1.EdgeActivity.latency:type_name -> barrage.rpc.v1.LatencyBucket
+	6,  // 6: barrage.rpc.v1.EdgeActivity.experience:type_name -> barrage.rpc.v1.Experience
+	5,  // 7: barrage.rpc.v1.NodeActivity.edges:type_name -> barrage.rpc.v1.EdgeActivity
+	11, // 8: barrage.rpc.v1.NodeActivity.rooms:type_name -> barrage.rpc.v1.RoomActivity
+	6,  // 9: barrage.rpc.v1.KnownProblems.ExperiencesEntry.value:type_name -> barrage.rpc.v1.Experience
+	5,  // 10: barrage.rpc.v1.Activity.Report:input_type -> barrage.rpc.v1.EdgeActivity
+	9,  // 11: barrage.rpc.v1.Activity.Read:input_type -> barrage.rpc.v1.ActivityRequest
+	3,  // 12: barrage.rpc.v1.Activity.ReportForecast:input_type -> barrage.rpc.v1.Forecast
+	9,  // 13: barrage.rpc.v1.Activity.ReadForecasts:input_type -> barrage.rpc.v1.ActivityRequest
+	0,  // 14: barrage.rpc.v1.Activity.ReportProblems:input_type -> barrage.rpc.v1.ProblemReport
+	8,  // 15: barrage.rpc.v1.Activity.Report:output_type -> barrage.rpc.v1.ActivityKept
+	10, // 16: barrage.rpc.v1.Activity.Read:output_type -> barrage.rpc.v1.NodeActivity
+	8,  // 17: barrage.rpc.v1.Activity.ReportForecast:output_type -> barrage.rpc.v1.ActivityKept
+	4,  // 18: barrage.rpc.v1.Activity.ReadForecasts:output_type -> barrage.rpc.v1.Forecasts
+	8,  // 19: barrage.rpc.v1.Activity.ReportProblems:output_type -> barrage.rpc.v1.ActivityKept
+	15, // [15:20] is the sub-list for method output_type
+	10, // [10:15] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_activity_proto_init() }
@@ -808,7 +987,7 @@ func file_protocol_rpc_activity_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_activity_proto_rawDesc), len(file_protocol_rpc_activity_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

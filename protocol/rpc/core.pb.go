@@ -3276,6 +3276,7 @@ type Block struct {
 	Crc           uint32                 `protobuf:"fixed32,6,opt,name=crc,proto3" json:"crc,omitempty"`                                      // CRC-32C of records
 	Traces        []*TracedMessage       `protobuf:"bytes,7,rep,name=traces,proto3" json:"traces,omitempty"`                                  // of those messages that are traced
 	RetainedFrom  uint64                 `protobuf:"varint,8,opt,name=retained_from,json=retainedFrom,proto3" json:"retained_from,omitempty"` // oldest seq in history after these messages; 0: unknown
+	TimeMs        int64                  `protobuf:"varint,9,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`                   // the shard's time of the first message; 0: unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3362,6 +3363,13 @@ func (x *Block) GetTraces() []*TracedMessage {
 func (x *Block) GetRetainedFrom() uint64 {
 	if x != nil {
 		return x.RetainedFrom
+	}
+	return 0
+}
+
+func (x *Block) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
 	}
 	return 0
 }
@@ -7040,7 +7048,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x04more\x18\x04 \x01(\bR\x04more\x12 \n" +
 	"\fslow_mode_ms\x18\x05 \x01(\rR\n" +
 	"slowModeMs\x12\x16\n" +
-	"\x06digest\x18\x06 \x01(\x06R\x06digest\"\xe5\x01\n" +
+	"\x06digest\x18\x06 \x01(\x06R\x06digest\"\xfe\x01\n" +
 	"\x05Block\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x14\n" +
@@ -7049,7 +7057,8 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\arecords\x18\x05 \x01(\fR\arecords\x12\x10\n" +
 	"\x03crc\x18\x06 \x01(\aR\x03crc\x125\n" +
 	"\x06traces\x18\a \x03(\v2\x1d.barrage.rpc.v1.TracedMessageR\x06traces\x12#\n" +
-	"\rretained_from\x18\b \x01(\x04R\fretainedFrom\";\n" +
+	"\rretained_from\x18\b \x01(\x04R\fretainedFrom\x12\x17\n" +
+	"\atime_ms\x18\t \x01(\x03R\x06timeMs\";\n" +
 	"\rTracedMessage\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x18\n" +
 	"\acontext\x18\x02 \x01(\fR\acontext\"u\n" +

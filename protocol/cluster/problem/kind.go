@@ -19,6 +19,7 @@ const (
 	ChatIsLate               Kind = "chat-is-late"
 	ClocksDiffer             Kind = "clocks-differ"
 	CoreHasNoLeader          Kind = "core-has-no-leader"
+	CoreNodeSlow             Kind = "core-node-slow"
 	DiskNearlyFull           Kind = "disk-nearly-full"
 	DiskSlow                 Kind = "disk-slow"
 	EdgeOverloaded           Kind = "edge-overloaded"
@@ -46,6 +47,7 @@ const (
 	ShardNearlyFull          Kind = "shard-nearly-full"
 	SlowConsumers            Kind = "slow-consumers"
 	TwoClusters              Kind = "two-clusters"
+	UsersCannotGetIn         Kind = "users-cannot-get-in"
 	WebhookBehind            Kind = "webhook-behind"
 )
 
