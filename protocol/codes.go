@@ -84,6 +84,7 @@ const (
 	CloseEdgeFull        Code = 4100
 	CloseAddressLimit    Code = 4101
 	CloseUserConnections Code = 4102
+	CloseCutOff          Code = 4103
 
 	CloseTokenExpired Code = 4200
 
@@ -163,7 +164,7 @@ var codeNames = map[Code]string{
 	Fenced: "fenced", LaneUnknown: "lane_unknown", NotLeader: "not_leader", NoLeader: "no_leader", BadCommand: "bad_command",
 	CloseDraining: "draining", CloseSlow: "slow_consumer", CloseHeartbeat: "heartbeat_timeout",
 	CloseOverloaded: "overloaded", CloseInternal: "internal", CloseHandshakeTimeout: "handshake_timeout",
-	CloseEdgeFull: "edge_full", CloseAddressLimit: "address_limit", CloseUserConnections: "user_connections",
+	CloseEdgeFull: "edge_full", CloseAddressLimit: "address_limit", CloseUserConnections: "user_connections", CloseCutOff: "cut_off",
 	CloseTokenExpired: "token_expired", CloseMalformed: "malformed", CloseUnauthenticated: "unauthenticated",
 	CloseTooLarge: "too_large", CloseNotConnected: "not_connected", CloseVersion: "unsupported_version",
 	CloseFlood: "flood", CloseWrongEncoding: "wrong_encoding", CloseReplaced: "replaced",
@@ -180,3 +181,9 @@ func Codes() []Code {
 	slices.Sort(list)
 	return list
 }
+
+// The values of Connect.IfCutOff, which tells an edge that is cut off from core whether to close with CloseCutOff.
+const (
+	RefuseIfCutOff = "refuse" // the client has another connection
+	AcceptIfCutOff = "accept" // the client has no connection
+)

@@ -69,6 +69,9 @@ func goldenFrames() []golden {
 		{"client_heartbeat_ack_late", client(0, &wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatAck{HeartbeatAck: &wire.HeartbeatAck{Seq: 17, LateMs: 450}}})},
 		{"client_heartbeat_mode", client(12, &wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatMode{HeartbeatMode: &wire.HeartbeatMode{Background: true}}})},
 		{"client_heartbeat_trial", client(13, &wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatTrial{HeartbeatTrial: &wire.HeartbeatTrial{SilenceMs: 600_000, Outlived: true}}})},
+		{"client_connect_moving", client(1, &wire.ClientFrame{Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{
+			Token: "eyJhbGciOiJFZERTQSJ9.e30.c2ln", Resume: "r1", IfCutOff: protocol.RefuseIfCutOff,
+		}}})},
 		{"client_connect_again", client(1, &wire.ClientFrame{Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{
 			Token: "eyJhbGciOiJFZERTQSJ9.e30.c2ln", Client: "golden/1.0", Network: "cellular", Resume: "r1", Version: 1,
 			Heartbeat: &wire.HeartbeatHello{Background: true, Trials: true, Memory: memory, Lost: &wire.HeartbeatLoss{How: "silent", IntervalMs: 600_000, AwayMs: 350, Moved: true, Server: "3w5e11264sgsf"}},
@@ -76,6 +79,9 @@ func goldenFrames() []golden {
 
 		{"server_error", server(6, &wire.ServerFrame{Body: &wire.ServerFrame_Error{Error: protocol.WireError(&protocol.Error{Code: protocol.RateLimited, Message: "wait before you publish again", RetryAfter: 250})}})},
 		{"server_error_trimmed", server(7, &wire.ServerFrame{Body: &wire.ServerFrame_Error{Error: protocol.WireError(&protocol.Error{Code: protocol.Trimmed, Message: "history begins at 40", First: 40, Head: 43, Epoch: "2s"})}})},
+		{"server_connected_cut_off", server(1, &wire.ServerFrame{Body: &wire.ServerFrame_Connected{Connected: &wire.Connected{
+			Session: "s-1", User: "ada", Region: "eu", Edge: "edge-1", Resume: "r2", CutOff: true,
+		}}})},
 		{"server_connected", server(1, &wire.ServerFrame{Body: &wire.ServerFrame_Connected{Connected: &wire.Connected{
 			Session: "s-1", User: "ada", Name: "Ada L.", Region: "eu", Edge: "edge-1",
 			Limits:    &wire.Limits{FrameBytes: protocol.MaxClientFrame, MessageBytes: 4096, Rooms: 64, Outstanding: 256, History: 1000, KeyWindowMs: 120_000, FrameRate: 1000, FrameBurst: 4000},

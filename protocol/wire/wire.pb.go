@@ -961,13 +961,16 @@ func (x *Error) GetItem() *ReviewItem {
 
 // Connect must be the first frame of a connection.
 type Connect struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
-	Client        string                 `protobuf:"bytes,2,opt,name=client,proto3" json:"client,omitempty"`       // client software and version, such as "barrage-go/1.0"
-	Network       string                 `protobuf:"bytes,3,opt,name=network,proto3" json:"network,omitempty"`     // hint: "wifi", "cellular", "ethernet", or empty
-	Resume        string                 `protobuf:"bytes,4,opt,name=resume,proto3" json:"resume,omitempty"`       // Connected.resume of the session that this one continues
-	Version       uint32                 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"`    // protocol version; 0 and 1 mean this one
-	Heartbeat     *HeartbeatHello        `protobuf:"bytes,6,opt,name=heartbeat,proto3" json:"heartbeat,omitempty"` // the client knows the adaptive heartbeat; without it the fixed one holds
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Token     string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	Client    string                 `protobuf:"bytes,2,opt,name=client,proto3" json:"client,omitempty"`       // client software and version, such as "barrage-go/1.0"
+	Network   string                 `protobuf:"bytes,3,opt,name=network,proto3" json:"network,omitempty"`     // hint: "wifi", "cellular", "ethernet", or empty
+	Resume    string                 `protobuf:"bytes,4,opt,name=resume,proto3" json:"resume,omitempty"`       // Connected.resume of the session that this one continues
+	Version   uint32                 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"`    // protocol version; 0 and 1 mean this one
+	Heartbeat *HeartbeatHello        `protobuf:"bytes,6,opt,name=heartbeat,proto3" json:"heartbeat,omitempty"` // the client knows the adaptive heartbeat; without it the fixed one holds
+	// What an edge that is cut off from core should do. "refuse": the client has another
+	// connection. "accept": it has none. Empty: the edge guesses from resume.
+	IfCutOff      string `protobuf:"bytes,7,opt,name=if_cut_off,json=ifCutOff,proto3" json:"if_cut_off,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1042,6 +1045,13 @@ func (x *Connect) GetHeartbeat() *HeartbeatHello {
 		return x.Heartbeat
 	}
 	return nil
+}
+
+func (x *Connect) GetIfCutOff() string {
+	if x != nil {
+		return x.IfCutOff
+	}
+	return ""
 }
 
 // HeartbeatHello is what a client knows of the network that it comes from.
@@ -1275,6 +1285,7 @@ type Connected struct {
 	Endpoints     []string               `protobuf:"bytes,9,rep,name=endpoints,proto3" json:"endpoints,omitempty"`                   // other edges' URLs, best first
 	Resume        string                 `protobuf:"bytes,10,opt,name=resume,proto3" json:"resume,omitempty"`                        // opaque; give it back in connect to continue
 	TimeMs        int64                  `protobuf:"varint,11,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`         // the server's clock, Unix milliseconds
+	CutOff        bool                   `protobuf:"varint,12,opt,name=cut_off,json=cutOff,proto3" json:"cut_off,omitempty"`         // core does not serve this edge, and may serve others
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1384,6 +1395,13 @@ func (x *Connected) GetTimeMs() int64 {
 		return x.TimeMs
 	}
 	return 0
+}
+
+func (x *Connected) GetCutOff() bool {
+	if x != nil {
+		return x.CutOff
+	}
+	return false
 }
 
 type Limits struct {
@@ -5285,14 +5303,16 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\bsanction\x18\n" +
 	" \x01(\v2\x14.barrage.v1.SanctionR\bsanction\x12\x12\n" +
 	"\x04rule\x18\v \x01(\tR\x04rule\x12*\n" +
-	"\x04item\x18\f \x01(\v2\x16.barrage.v1.ReviewItemR\x04item\"\xbd\x01\n" +
+	"\x04item\x18\f \x01(\v2\x16.barrage.v1.ReviewItemR\x04item\"\xdb\x01\n" +
 	"\aConnect\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x16\n" +
 	"\x06client\x18\x02 \x01(\tR\x06client\x12\x18\n" +
 	"\anetwork\x18\x03 \x01(\tR\anetwork\x12\x16\n" +
 	"\x06resume\x18\x04 \x01(\tR\x06resume\x12\x18\n" +
 	"\aversion\x18\x05 \x01(\rR\aversion\x128\n" +
-	"\theartbeat\x18\x06 \x01(\v2\x1a.barrage.v1.HeartbeatHelloR\theartbeat\"\xc7\x01\n" +
+	"\theartbeat\x18\x06 \x01(\v2\x1a.barrage.v1.HeartbeatHelloR\theartbeat\x12\x1c\n" +
+	"\n" +
+	"if_cut_off\x18\a \x01(\tR\bifCutOff\"\xc7\x01\n" +
 	"\x0eHeartbeatHello\x12\x1e\n" +
 	"\n" +
 	"background\x18\x01 \x01(\bR\n" +
@@ -5311,7 +5331,7 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"intervalMs\x12\x17\n" +
 	"\aaway_ms\x18\x03 \x01(\rR\x06awayMs\x12\x14\n" +
 	"\x05moved\x18\x04 \x01(\bR\x05moved\x12\x16\n" +
-	"\x06server\x18\x05 \x01(\tR\x06server\"\xce\x02\n" +
+	"\x06server\x18\x05 \x01(\tR\x06server\"\xe7\x02\n" +
 	"\tConnected\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +
@@ -5325,7 +5345,8 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\tendpoints\x18\t \x03(\tR\tendpoints\x12\x16\n" +
 	"\x06resume\x18\n" +
 	" \x01(\tR\x06resume\x12\x17\n" +
-	"\atime_ms\x18\v \x01(\x03R\x06timeMs\"\x84\x02\n" +
+	"\atime_ms\x18\v \x01(\x03R\x06timeMs\x12\x17\n" +
+	"\acut_off\x18\f \x01(\bR\x06cutOff\"\x84\x02\n" +
 	"\x06Limits\x12\x1f\n" +
 	"\vframe_bytes\x18\x01 \x01(\rR\n" +
 	"frameBytes\x12#\n" +

@@ -47,6 +47,7 @@ export const codes = {
   4100: "edge_full",
   4101: "address_limit",
   4102: "user_connections",
+  4103: "cut_off",
   4200: "token_expired",
   4300: "malformed",
   4301: "unauthenticated",

@@ -73,6 +73,7 @@ export interface Connect {
   resume?: string;
   version?: number;
   heartbeat?: HeartbeatHello;
+  if_cut_off?: string;
 }
 
 export interface HeartbeatHello {
@@ -109,6 +110,7 @@ export interface Connected {
   endpoints?: string[];
   resume?: string;
   time_ms?: number;
+  cut_off?: boolean;
 }
 
 export interface Limits {

@@ -72,6 +72,7 @@ export const schema: Record<string, Record<number, Field>> = {
     4: ["resume", "string"],
     5: ["version", "uint32"],
     6: ["heartbeat", "HeartbeatHello"],
+    7: ["if_cut_off", "string"],
   },
   HeartbeatHello: {
     1: ["background", "bool"],
@@ -104,6 +105,7 @@ export const schema: Record<string, Record<number, Field>> = {
     9: ["endpoints", "string", "repeated"],
     10: ["resume", "string"],
     11: ["time_ms", "int64"],
+    12: ["cut_off", "bool"],
   },
   Limits: {
     1: ["frame_bytes", "uint32"],
