@@ -95,7 +95,7 @@ func TestMethodIsChosen(t *testing.T) {
 // If a pod can carry less than configured, the quantile requests more load.
 func TestQuantileKnowsWhatPodCarries(t *testing.T) {
 	made := false
-	p := &quantilePlanner{hasForecast: &made, perPod: 100, loadFactor: 1, surge: habit.NewSurgeCeiling(time.Minute, time.Minute)}
+	p := &quantilePlanner{hasForecast: &made, perPod: 100, loadFactor: 1, ceiling: habit.NewCeiling(time.Minute, time.Minute)}
 	if got := p.Want(1000, 0, false); got != 1000 {
 		t.Errorf("wanted %v for a load of 1000", got)
 	}

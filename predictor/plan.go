@@ -29,8 +29,8 @@ type planner interface {
 func newPlanner(cfg Config, f *forecast.Forecast, forecastValid *bool, level int) (planner, error) {
 	if cfg.Plan.PerPod == 0 || cfg.Forecast.Method != Ensemble {
 		return &quantilePlanner{
-			forecast: f, hasForecast: forecastValid, step: cfg.lead() - 1, level: level, perPod: cfg.Plan.PerPod, loadFactor: 1, tick: cfg.Tick,
-			surge: habit.NewSurgeCeiling(cfg.Tick, cfg.Plan.Lead),
+			forecast: f, hasForecast: forecastValid, step: cfg.lead() - 1, level: level, perPod: cfg.Plan.PerPod, loadFactor: 1,
+			interval: cfg.Step, ceiling: habit.NewCeiling(cfg.Tick, cfg.Plan.Lead),
 		}, nil
 	}
 	p := &podPlanner{cfg: cfg.capacity()}
@@ -40,17 +40,17 @@ func newPlanner(cfg Config, f *forecast.Forecast, forecastValid *bool, level int
 // quantilePlanner requests a quantile of the highest load within the lead.
 type quantilePlanner struct {
 	forecast    *forecast.Forecast
-	hasForecast *bool   // whether forecast is valid
-	step        int     // index of the forecast's step at the end of the lead
-	level       int     // index of the planned quantile
-	perPod      float64 // as configured; 0: not known
-	loadFactor  float64 // configured load per pod / learnt load per pod
-	tick        time.Duration
-	ceiling     habit.Ceiling
-	surge       *habit.SurgeCeiling
+	hasForecast *bool         // whether forecast is valid
+	step        int           // index of the forecast's step at the end of the lead
+	level       int           // index of the planned quantile
+	perPod      float64       // as configured; 0: not known
+	loadFactor  float64       // configured load per pod / learnt load per pod
+	wanted      float64       // in the last tick with a known load, without loadFactor
+	interval    time.Duration // between two samples of the history
+	ceiling     *habit.Ceiling
 }
 
-func (*quantilePlanner) Fit([]float64) {}
+func (p *quantilePlanner) Fit(history []float64) { p.ceiling.Fit(history, p.interval) }
 
 // SetFleet increases the load if a pod can carry less than configured, because the
 // autoscaler divides by the configured value.
@@ -67,8 +67,12 @@ func (p *quantilePlanner) Want(load, announced float64, _ bool) float64 {
 		want = max(want, p.forecast.Maximum[p.step][p.level])
 	}
 	if !math.IsNaN(load) {
-		// Cover the current load, but stay under the ceilings that prevent overshooting after a sudden rise.
-		want = min(max(want, load), p.ceiling.Pass(p.tick, load, announced), max(announced, p.surge.Observe(load)))
+		p.ceiling.Observe(load)
+		p.ceiling.Announce(announced)
+		mayAdd, mayKeep := p.ceiling.Limits()
+		ceiling := max(mayAdd, min(p.wanted, mayKeep))
+		want = min(max(want, load), ceiling)
+		p.wanted = want
 	}
 	return want * p.loadFactor
 }

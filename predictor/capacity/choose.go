@@ -39,16 +39,15 @@ type decider struct {
 	last                Decision
 	replicasBeforeDoubt int // replicas before the load came into doubt; 0: it is not in doubt
 
-	ceiling habit.Ceiling
+	ceiling *habit.Ceiling
 	minPods int // pods that the announced load needs
-	maxPods int // pods for the ceiling; more would be wasted
 
 	manner      manner               // how pods are chosen at present: from the forecasts, or reactively
 	simulations [manners]*simulation // one for each manner, to compare their costs
 }
 
 func newDecider(cfg Config) *decider {
-	c := &decider{cfg: cfg, perPod: cfg.PerPod, price: cmp.Or(cfg.ShortageCost, firstPrice), maxPods: maxReplicas}
+	c := &decider{cfg: cfg, perPod: cfg.PerPod, price: cmp.Or(cfg.ShortageCost, firstPrice), ceiling: habit.NewCeiling(cfg.Tick, cfg.Startup)}
 	for i := range c.simulations {
 		c.simulations[i] = newSimulation(cfg.ticks(cfg.Startup), cfg.ticks(cfg.Drain))
 	}
@@ -57,7 +56,7 @@ func newDecider(cfg Config) *decider {
 
 // decide returns the number of pods for a tick whose load the set has already observed.
 func (c *decider) decide(set *PolicySet, t Tick) Decision {
-	c.setPodLimits(set, t.Announced)
+	c.announce(set, t.Announced)
 	switch {
 	case !usable(t.Load):
 		return c.keepPods(t.Replicas)
@@ -93,16 +92,14 @@ func (c *decider) decide(set *PolicySet, t Tick) Decision {
 	return d
 }
 
-// setPodLimits sets minPods and maxPods from an announced load. They are needed because the forecasts
+// announce sets the limits that follow from an announced load. They are needed because the forecasts
 // are too high or too low for a while after that load has arrived.
-func (c *decider) setPodLimits(set *PolicySet, announced float64) {
-	ceilingLoad := c.ceiling.Pass(c.cfg.Tick, set.highest, announced)
-	if !math.IsInf(ceilingLoad, 1) {
-		// A finite ceiling means that the announced rise is due, or has happened recently.
+func (c *decider) announce(set *PolicySet, announced float64) {
+	c.ceiling.Announce(announced)
+	if c.ceiling.Settling() {
 		announced = max(announced, settlingHeadroom*set.highest)
 	}
 	c.minPods = c.podsFor(announced)
-	c.maxPods = c.podsFor(ceilingLoad)
 }
 
 // keepPods is the decision without a load to learn from: no pod is removed.

@@ -38,11 +38,19 @@ const (
 // choose returns how many pods a fleet should have, given its current number (have) and the least
 // that its load allows (need). It updates the fleet's allowance for removing pods; see shrink.
 func (c *decider) choose(set *PolicySet, m manner, have, need int, allowance *float64) int {
-	ceiling := min(c.maxPods, c.podsFor(set.ceiling))
+	mayAdd, mayKeep := c.ceiling.Limits()
+	ceiling := max(c.podsFor(mayAdd), min(have, c.podsFor(mayKeep)))
 	maxPods := ceiling
 	if m == reactive {
 		// The reserve is for the next burst, so the height of the last one does not limit it.
-		need = max(need, min(c.maxPods, max(c.reserve(set, have), c.podsFor(minHeadroom*set.highest))))
+		reserve := max(c.reserve(set, have), c.podsFor(minHeadroom*set.highest))
+		if c.ceiling.Settling() {
+			reserve = min(reserve, ceiling)
+		}
+		if c.ceiling.Falling() {
+			reserve = min(reserve, have)
+		}
+		need = max(need, reserve)
 		maxPods = min(maxPods, c.podsFor(maxHeadroom*set.usual))
 	}
 

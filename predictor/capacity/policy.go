@@ -10,10 +10,8 @@
 package capacity
 
 import (
-	"math"
 	"time"
 
-	"github.com/barrage-im/barrage/predictor/habit"
 	"github.com/barrage-im/barrage/predictor/series"
 )
 
@@ -92,9 +90,6 @@ type PolicySet struct {
 	outliers series.Outliers
 	doubted  bool // the newest load may be wrong, so nothing was learnt from it
 	deciders []*decider
-
-	surge   *habit.SurgeCeiling
-	ceiling float64 // highest load worth providing for after a sudden rise, according to surge; +Inf: no limit
 }
 
 // NewPolicySet returns a set with the policy of cfg, and one more policy for each further
@@ -107,8 +102,6 @@ func NewPolicySet(cfg Config, prices ...float64) (*PolicySet, error) {
 	lead := cfg.ticks(cfg.Startup)
 	replacedAfter := lead + cfg.ticks(cfg.Drain)
 	b := &PolicySet{forecaster: newForecaster(int(cfg.Step/cfg.Tick), cfg.Seasons, window{lead, lead}, window{0, lead - 1}, window{0, replacedAfter})}
-	b.surge = habit.NewSurgeCeiling(cfg.Tick, cfg.Startup)
-	b.ceiling = math.Inf(1)
 	b.outliers = series.NewOutliers(cfg.Tick)
 
 	b.deciders = append(b.deciders, newDecider(cfg))
@@ -133,7 +126,7 @@ func (b *PolicySet) Fit(history []float64) {
 			return
 		}
 
-		b.ceiling = b.surge.Observe(load)
+		b.updateCeilings(load)
 		b.updateTails()
 		if b.fresh {
 			for _, c := range b.deciders {
@@ -155,8 +148,14 @@ func (b *PolicySet) Observe(load float64) {
 	}
 
 	b.forecaster.observe(load)
-	b.ceiling = b.surge.Observe(load)
+	b.updateCeilings(load)
 	b.updateTails()
+}
+
+func (b *PolicySet) updateCeilings(load float64) {
+	for _, c := range b.deciders {
+		c.ceiling.Observe(load)
+	}
 }
 
 // updateTails updates the tails from the newest forecast.

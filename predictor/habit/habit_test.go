@@ -133,23 +133,34 @@ func TestStepsAtRandomAreNoHabit(t *testing.T) {
 	}
 }
 
-func TestCeilingAppliesOnlyToExpectedCrowd(t *testing.T) {
-	var c Ceiling
-	for i, step := range []struct {
-		after                time.Duration
-		load, expected, want float64
+func TestCeiling(t *testing.T) {
+	for name, tc := range map[string]struct {
+		loads                      []float64 // after a day at 100
+		announced, mayAdd, mayKeep float64
 	}{
-		{time.Minute, 10, 0, math.Inf(1)},
-		{time.Minute, 10, 100, 100},
-		{time.Minute, 100, 100, 120},
-		{30 * time.Minute, 90, 0, 120},
-		{31 * time.Minute, 90, 0, math.Inf(1)},
-		{time.Minute, 90, 20, math.Inf(1)}, // a small event beside a large load
-		{time.Minute, 90, 200, 200},
-		{time.Minute, 400, 200, math.Inf(1)},
+		"steady":                {[]float64{100}, 0, 120, 120},
+		"a jump":                {[]float64{200}, 0, 240, 240},
+		"a rise":                {[]float64{200, 300}, 0, 480, 360},
+		"before an event":       {[]float64{100}, 300, 300, 120},
+		"an announced rise":     {[]float64{200, 300}, 300, 360, 360},
+		"larger than announced": {[]float64{200, 300}, 150, 480, 360},
+		"a fall":                {[]float64{90}, 0, 90, 120},
 	} {
-		if got := c.Pass(step.after, step.load, step.expected); got != step.want {
-			t.Errorf("step %d: %v, want %v", i, got, step.want)
+		ceiling := NewCeiling(time.Minute, time.Minute)
+		for range 24 * 60 {
+			ceiling.Observe(100)
+		}
+		for _, load := range tc.loads {
+			ceiling.Observe(load)
+			ceiling.Announce(tc.announced)
+		}
+
+		mayAdd, mayKeep := ceiling.Limits()
+		if math.Round(mayAdd) != tc.mayAdd {
+			t.Errorf("%s: may add up to %v, want %v", name, mayAdd, tc.mayAdd)
+		}
+		if math.Round(mayKeep) != tc.mayKeep {
+			t.Errorf("%s: may keep %v, want %v", name, mayKeep, tc.mayKeep)
 		}
 	}
 }
