@@ -19,6 +19,9 @@ import (
 const (
 	// maxWait bounds the wait for a turn. It is when the SDKs give up. Closing earlier would only bring them back sooner.
 	maxWait = 5 * time.Second
+	// starvedAfter is how long a dropped handshake must have waited to prove a lack of CPU time. On an edge with spare
+	// time, even a scanner that hangs up at once has its turn sooner.
+	starvedAfter = 500 * time.Millisecond
 
 	// scheduledPerCPU is how many handshakes per CPU may wait in the Scheduler. That is enough for two of its rounds.
 	scheduledPerCPU = 4
@@ -43,7 +46,8 @@ const (
 type Scheduler interface {
 	Admit(ctx context.Context, class overload.Class, cost time.Duration) error
 	Yield()
-	Shed(class overload.Class, reason overload.Reason, n int)
+	ShedHandshake(class overload.Class, reason overload.Reason)
+	ReportStarved()
 }
 
 // Options configure a Gate.
@@ -113,6 +117,7 @@ func (g *Gate) free(element *list.Element) {
 // admit waits for a turn, and reports whether the handshake is still worth its cost. age is how long the client has already
 // waited. gone reports whether the client has disconnected; it is checked after each of the two waits.
 func (g *Gate) admit(ctx context.Context, age time.Duration, gone func() bool) bool {
+	arrivedAt := time.Now().Add(-age)
 	wait, cancel := context.WithTimeout(ctx, g.maxWait-age)
 	defer cancel()
 
@@ -122,10 +127,15 @@ func (g *Gate) admit(ctx context.Context, age time.Duration, gone func() bool) b
 		g.queue.release()
 	}
 
+	dropped := !admitted || gone()
+	if dropped && time.Since(arrivedAt) >= starvedAfter {
+		g.opts.Scheduler.ReportStarved()
+	}
+
 	if ctx.Err() != nil {
 		return false
 	}
-	if !admitted || gone() {
+	if dropped {
 		g.shed(overload.CPU)
 		return false
 	}
@@ -140,4 +150,4 @@ func (g *Gate) admit(ctx context.Context, age time.Duration, gone func() bool) b
 	return true
 }
 
-func (g *Gate) shed(reason overload.Reason) { g.opts.Scheduler.Shed(g.opts.Class, reason, 1) }
+func (g *Gate) shed(reason overload.Reason) { g.opts.Scheduler.ShedHandshake(g.opts.Class, reason) }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/overload"
@@ -24,6 +25,7 @@ type fixture struct {
 	turns                 chan struct{}
 	accepted              chan net.Conn
 	waiting, shed, failed atomic.Int32
+	starved               atomic.Int32
 }
 
 func (f *fixture) Admit(ctx context.Context, _ overload.Class, _ time.Duration) error {
@@ -36,8 +38,9 @@ func (f *fixture) Admit(ctx context.Context, _ overload.Class, _ time.Duration) 
 	}
 }
 
-func (*fixture) Yield()                                      {}
-func (f *fixture) Shed(overload.Class, overload.Reason, int) { f.shed.Add(1) }
+func (*fixture) Yield()                                          {}
+func (f *fixture) ShedHandshake(overload.Class, overload.Reason) { f.shed.Add(1) }
+func (f *fixture) ReportStarved()                                { f.starved.Add(1) }
 
 func start(t *testing.T, places int64, wait time.Duration) *fixture {
 	t.Helper()
@@ -131,4 +134,32 @@ func TestFullGateClosesTheOldest(t *testing.T) {
 	wantClosed(t, older)
 	wantCount(t, "waiters", &f.waiting, 2)
 	wantCount(t, "shed handshakes", &f.shed, 2)
+}
+
+func TestOnlyWaitingInVainIsStarvation(t *testing.T) {
+	for name, tc := range map[string]struct {
+		arrive  func(context.Context, *Gate)
+		starved int32
+	}{
+		"no turn in time": {func(ctx context.Context, g *Gate) { g.admit(ctx, 0, func() bool { return false }) }, 1},
+		"gave up waiting": {func(ctx context.Context, g *Gate) { g.admit(ctx, time.Second, func() bool { return true }) }, 1},
+		"a scanner":       {func(ctx context.Context, g *Gate) { g.admit(ctx, 0, func() bool { return true }) }, 0},
+		"idle sockets": {func(ctx context.Context, g *Gate) {
+			g.reserve(ctx, tcpBytes)
+			time.Sleep(time.Second)
+			g.reserve(ctx, tcpBytes)
+		}, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := &fixture{}
+			tc.arrive(t.Context(), NewGate(Options{Scheduler: f, MaxBytes: tcpBytes}))
+
+			if got := f.shed.Load(); got != 1 {
+				t.Errorf("%s: %d handshakes were shed, want 1", name, got)
+			}
+			if got := f.starved.Load(); got != tc.starved {
+				t.Errorf("%s: %d handshakes have starved, want %d", name, got, tc.starved)
+			}
+		})
+	}
 }

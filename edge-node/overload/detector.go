@@ -53,8 +53,8 @@ func (m *Manager) Watch(ctx context.Context, deliveryDelay func() time.Duration,
 		queueDelay := max(m.Delay(Site), m.Delay(Chat))
 		delivery := deliveryDelay()
 		shortOfMemory := m.MemoryPressure() >= High
-		rejected := m.rejectedChat.Swap(false)
-		behind := queueDelay > maxQueueDelay || delivery > maxDeliveryDelay || shortOfMemory || rejected
+		starved := m.starved.Swap(false)
+		behind := queueDelay > maxQueueDelay || delivery > maxDeliveryDelay || shortOfMemory || starved
 		changed := d.sample(behind)
 		if !changed {
 			continue
@@ -63,7 +63,7 @@ func (m *Manager) Watch(ctx context.Context, deliveryDelay func() time.Duration,
 		m.busy.Store(d.busy)
 		if d.busy {
 			log.Warn("this edge is overloaded; add edges, or give it more CPU or memory", "queue_delay", queueDelay.Round(time.Millisecond),
-				"delivery_delay", delivery.Round(time.Millisecond), "short_of_memory", shortOfMemory)
+				"delivery_delay", delivery.Round(time.Millisecond), "short_of_memory", shortOfMemory, "rejects_work", starved)
 		} else {
 			log.Info("this edge is no longer overloaded")
 		}

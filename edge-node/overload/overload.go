@@ -51,8 +51,8 @@ type Manager struct {
 	cpu  *scheduler
 	shed [numClasses][numReasons]prometheus.Counter
 
-	busy         atomic.Bool
-	rejectedChat atomic.Bool // chat or more important work was shed for lack of CPU time since Watch last looked
+	busy    atomic.Bool
+	starved atomic.Bool // an arrival or more important work has waited in vain since Watch last looked
 
 	pressure atomic.Uint32 // a Pressure, set by the MemoryMonitor
 }
@@ -141,13 +141,29 @@ func (m *Manager) Delay(class Class) time.Duration {
 	return longest
 }
 
-// Shed counts n pieces of work that were rejected or skipped.
+// Shed counts n pieces of work that were rejected or skipped. If they lacked CPU time, that is a sign of overload, except
+// for bulk work.
 func (m *Manager) Shed(class Class, reason Reason, n int) {
 	if m == nil {
 		return
 	}
 	m.shed[class][reason].Add(float64(n))
-	if reason == CPU && class <= Chat {
-		m.rejectedChat.Store(true)
+	if reason == CPU && class <= Arrival {
+		m.ReportStarved()
+	}
+}
+
+// ShedHandshake counts a handshake that was dropped. That alone is no sign of overload, because idle sockets and scanners
+// cause it too.
+func (m *Manager) ShedHandshake(class Class, reason Reason) {
+	if m != nil {
+		m.shed[class][reason].Inc()
+	}
+}
+
+// ReportStarved notes that work has waited for CPU time in vain. If that keeps happening, the edge becomes Busy.
+func (m *Manager) ReportStarved() {
+	if m != nil {
+		m.starved.Store(true)
 	}
 }
