@@ -41,6 +41,7 @@ type Config struct {
 	WriteStall time.Duration `yaml:"write_stall" help:"close a connection that accepts no bytes for this long"`
 
 	MemoryBudget config.Bytes `yaml:"memory_budget" help:"memory for the process and its sockets, such as 2GiB; near it, the edge sheds load; 0: 90 % of the container's limit, if there is one"`
+	CPUBudget    float64      `yaml:"cpu_budget" help:"CPUs that the edge can count on, such as 0.5, from which it calculates its capacity; 0: the container's request or limit, or else all CPUs"`
 
 	Compress  bool `yaml:"compress" help:"compress the messages of large rooms for WebSocket clients that offer permessage-deflate; --compress=false turns it off"`
 	Rebalance bool `yaml:"rebalance" help:"ask clients to move when this edge has clearly more than its share of the region, and take those of other edges; --rebalance=false turns it off"`
@@ -102,9 +103,10 @@ func Default() Config {
 
 // Limits of the configuration.
 const (
-	minLease = 3 * time.Second // with a shorter one, a short outage of core would remove all members from their rooms
-	maxLease = 10 * time.Minute
-	maxDrain = time.Hour
+	minLease     = 3 * time.Second // with a shorter one, a short outage of core would remove all members from their rooms
+	maxLease     = 10 * time.Minute
+	maxCPUBudget = 256 // catches a value in millicores
+	maxDrain     = time.Hour
 	// With a shorter age, core nodes and edges would be busy with reconnecting. In
 	// production use minutes, because each new connection subscribes to every room again.
 	minCoreAge = 100 * time.Millisecond
@@ -153,6 +155,9 @@ func (c Config) Validate() error {
 	}
 	if c.MemoryBudget != 0 && c.MemoryBudget < minMemoryBudget {
 		bad("memory_budget %s: use at least %s, with a unit as in 2GiB, or 0 to derive it from the container's limit", c.MemoryBudget, minMemoryBudget)
+	}
+	if !(c.CPUBudget >= 0 && c.CPUBudget <= maxCPUBudget) {
+		bad("cpu_budget %v: use CPUs, such as 0.5, and at most %d; or 0 to derive it from the container", c.CPUBudget, maxCPUBudget)
 	}
 	if c.Limits.TrackCache < 0 {
 		bad("limits.track_cache %d: use a number of bytes, or 0 for the default", c.Limits.TrackCache)

@@ -23,6 +23,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/admission"
 	"github.com/barrage-im/barrage/edge-node/api"
 	"github.com/barrage-im/barrage/edge-node/auth"
+	"github.com/barrage-im/barrage/edge-node/capacity"
 	"github.com/barrage-im/barrage/edge-node/heartbeat/monitor"
 	"github.com/barrage-im/barrage/edge-node/hub"
 	"github.com/barrage-im/barrage/edge-node/overload"
@@ -60,7 +61,7 @@ type Options struct {
 
 	// Problems returns what else needs an operator in this process, by the name of its runbook. It may be nil.
 	Problems func() map[string]error
-	// OwnsProcess lets the edge derive its memory budget from the container's limit, and set Go's memory limit.
+	// OwnsProcess lets the edge derive its CPU and memory budgets from the container, and set Go's memory limit.
 	OwnsProcess bool
 }
 
@@ -70,6 +71,7 @@ type Edge struct {
 	cfg        Config
 	log        *slog.Logger
 	overload   *overload.Manager
+	capacity   *capacity.Meter
 	core       *upstream.Client
 	hub        *hub.Hub
 	trace      *trace.Tracer
@@ -213,6 +215,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 	}
 	if opts.OwnsProcess {
 		cfg.MemoryBudget = memoryBudget(cfg.MemoryBudget, memlimit.FromCgroup, opts.Log)
+		cfg.CPUBudget = cmp.Or(cfg.CPUBudget, capacity.AvailableCPUs())
 	}
 	problems := watch.New(opts.Registry)
 	opts.Registry = problems
@@ -311,6 +314,7 @@ func (e *Edge) startBackgroundTasks(ctx context.Context, memory *overload.Memory
 	lifetime, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	e.cancel = cancel
 	e.background.Go(func() { memory.Run(lifetime) })
+	e.background.Go(func() { e.capacity.Run(lifetime, e.hub, e.sessions.Count, memory.Used) })
 	e.background.Go(func() {
 		changed := e.core.Watch()
 		watch := func() (*rpc.ControlState, <-chan struct{}) { return e.core.State(), changed }
@@ -346,13 +350,18 @@ func (e *Edge) startServices(opts Options) (err error) {
 		return err
 	}
 
+	resources := capacity.Limits{Connections: limits.MaxConnections, CPUs: cfg.CPUBudget, Memory: overload.UsableMemory(int64(cfg.MemoryBudget))}
+	if e.capacity, err = capacity.NewMeter(resources, opts.Registry); err != nil {
+		return fmt.Errorf("register metrics: %w", err)
+	}
+
 	var verifier session.Verifier = e.verifier
 	if cfg.Anonymous {
 		verifier = anonymous{e.verifier}
 	}
 	if e.sessions, err = session.New(limits, session.Options{
 		Region: cfg.Region, Edge: cfg.Name, RegionDrain: cfg.Drain, Rebalance: cfg.Rebalance,
-		Core: e.core, Hub: e.hub, Rooms: e.rooms, Heartbeats: e.heartbeats, Router: e.router,
+		Core: e.core, Hub: e.hub, Rooms: e.rooms, Heartbeats: e.heartbeats, Router: e.router, Capacity: e.capacity,
 		Verifier: verifier, Revoked: &e.revoked, Admission: e.admission, Outage: e.outage, Overload: e.overload,
 		Log: opts.Log, Registry: opts.Registry,
 	}); err != nil {

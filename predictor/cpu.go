@@ -41,8 +41,9 @@ func (c Config) validateCPU() error {
 type cpuLoad struct {
 	perCore float64 // the load that one core counts as; 0 if CPU time does not count
 	timeout time.Duration
-	edges   demand.CPUReader // nil with Prometheus
-	query   demand.Source    // nil without Prometheus
+	edges   demand.CPUReader  // nil with Prometheus
+	query   demand.Source     // nil without Prometheus
+	reports demand.CostReader // nil if the source cannot read the capacity of the edges
 	cost    *connectionCost
 	log     *slog.Logger
 	errors  prometheus.Counter
@@ -61,6 +62,7 @@ func openCPU(cfg Config, source demand.Source, cost *connectionCost, log *slog.L
 	}
 
 	c.perCore = cfg.Plan.PerPod / cfg.CPU.PerPod
+	c.reports, _ = source.(demand.CostReader)
 	if edges, ok := source.(demand.CPUReader); ok {
 		c.edges = edges
 		return c, nil
@@ -102,7 +104,7 @@ func (c *cpuLoad) raise(ctx context.Context, at time.Time, connections float64, 
 		c.failed(err)
 	} else if u.Edges > 0 || u.Cores > 0 {
 		c.failures = 0
-		c.cost.observe(u)
+		c.cost.observe(u, func() demand.Cost { return c.readCost(ctx, at) })
 		// If some edges are missing from the reading, it may raise the held load, but not lower it.
 		lowerBound := partial || u.Connections < connections
 		if load := c.convert(u.Cores); !lowerBound || load >= c.held(at) {
@@ -110,6 +112,15 @@ func (c *cpuLoad) raise(ctx context.Context, at time.Time, connections float64, 
 		}
 	}
 	return max(connections, c.held(at))
+}
+
+func (c *cpuLoad) readCost(ctx context.Context, at time.Time) demand.Cost {
+	if c.reports == nil {
+		return demand.Cost{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	return c.reports.Cost(ctx, at)
 }
 
 // held returns the newest load by CPU time, or 0 if it is older than cpuHold.

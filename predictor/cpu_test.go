@@ -96,13 +96,21 @@ func TestCPUFromPrometheus(t *testing.T) {
 	})
 }
 
-func TestConnectionCostLeavesOutIdleCPU(t *testing.T) {
-	c := &connectionCost{cores: 0.54, connections: 20_000, tick: time.Minute}
-	c.observe(demand.Usage{Edges: 2, Cores: 0.08})
-	for _, want := range []float64{1, 2} {
-		c.observe(demand.Usage{Edges: 2, Cores: 0.18, Connections: 2000})
-		if got := c.weight(); math.Abs(got-want) > 1e-9 {
-			t.Errorf("weight %v, want %v", got, want)
+func TestSmallCrowdCostsWhatEdgesReport(t *testing.T) {
+	for name, tc := range map[string]struct {
+		reported demand.Cost
+		weight   float64
+	}{
+		"CPU time runs out":   {demand.Cost{Cores: 105e-6, Share: 1.0 / 4800}, 6},
+		"memory runs out":     {demand.Cost{Cores: 1e-6, Share: 1.0 / 10_000}, 2},
+		"connections run out": {demand.Cost{Cores: 1e-6, Share: 1.0 / 40_000}, 1},
+		"older edges":         {demand.Cost{}, 1},
+	} {
+		cost := &connectionCost{cores: 0.35, connections: 20_000, tick: minEvidence}
+		cost.observe(demand.Usage{Edges: 1, Cores: 0.08, Connections: 200}, func() demand.Cost { return tc.reported })
+
+		if got := cost.weight(); math.Abs(got-tc.weight) > 1e-9 {
+			t.Errorf("%s: the weight is %v, want %v", name, got, tc.weight)
 		}
 	}
 }

@@ -20,6 +20,8 @@ import (
 func (s *Server) followShares(ctx context.Context) {
 	tick := time.NewTicker(beatEvery / 2)
 	defer tick.Stop()
+
+	shares := share.New(nil)
 	for {
 		select {
 		case <-ctx.Done():
@@ -27,9 +29,15 @@ func (s *Server) followShares(ctx context.Context) {
 		case <-tick.C:
 		}
 		var state *rpc.ControlState // shards.State does not follow the numbers of sessions
-		s.shards.ViewControl(func(c *control.Control) { state = c.State() })
-		s.shares.Store(share.New(state))
-		s.headroom.Store(headroom.New(state))
+		var overdue []uint64
+		s.shards.ViewControl(func(c *control.Control) {
+			state = c.State()
+			overdue = c.OverdueEdges()
+		})
+
+		shares = shares.Next(state)
+		s.shares.Store(shares)
+		s.headroom.Store(headroom.New(state, overdue...))
 	}
 }
 

@@ -175,6 +175,21 @@ func TestPoliciesAreReplacedOnlyWithTheNewestVersion(t *testing.T) {
 	}
 }
 
+func TestEdgeIsOverdueBeforeItsLeaseEnds(t *testing.T) {
+	r := newReplica()
+	r.must(t, 1000, initCluster(), putEdge(7, 1, false))
+
+	r.must(t, 3000, putEdge(8, 1, false))
+	if got := r.OverdueEdges(); len(got) != 0 {
+		t.Errorf("edges %v are overdue while a renewal may still be under way", got)
+	}
+
+	r.must(t, 4000, tick())
+	if got := r.OverdueEdges(); len(got) != 1 || got[0] != 7 {
+		t.Errorf("edges %v are overdue, want 7", got)
+	}
+}
+
 func TestEdgesExpireWithTheirLease(t *testing.T) {
 	r := newReplica()
 	r.must(t, 1000, initCluster())

@@ -105,7 +105,7 @@ func (c *Control) putEdge(actor string, e *rpc.Edge) *protocol.Error {
 	c.reportBytes += reportsSize(e.Filters)
 
 	c.edges[i].Edge = e
-	c.edges[i].until = c.time + min(max(int64(e.TtlMs), minTTL), maxTTL)
+	c.edges[i].until = c.time + leaseOf(e)
 	c.nextExpiry = min(c.nextExpiry, c.edges[i].until)
 	c.storeEdge(c.edges[i])
 	c.rebuild = true
@@ -137,6 +137,20 @@ func (c *Control) RenewalWait(e *rpc.Edge, now int64) time.Duration {
 	}
 	return machine.RenewalWait(int64(e.TtlMs), c.edges[i].until-now)
 }
+
+// OverdueEdges returns the incarnations of the edges that have missed a renewal. An edge renews its lease after a third
+// of it, so these are the ones with less than half left.
+func (c *Control) OverdueEdges() (incarnations []uint64) {
+	for _, e := range c.edges {
+		if e.until-c.time < leaseOf(e.Edge)/2 {
+			incarnations = append(incarnations, e.Incarnation)
+		}
+	}
+	return incarnations
+}
+
+// leaseOf returns the length of an edge's lease, in milliseconds.
+func leaseOf(e *rpc.Edge) int64 { return min(max(int64(e.TtlMs), minTTL), maxTTL) }
 
 // sameEdge compares the fields that all readers must know, except for the reports.
 func sameEdge(a, b *rpc.Edge) bool {

@@ -31,8 +31,9 @@ const (
 
 // A rateMeter measures the message rate of a room. Its zero value has the rate 0.
 type rateMeter struct {
-	rate float64 // messages per second, exponentially weighted over rateTime
-	at   time.Time
+	rate  float64 // messages per second, exponentially weighted over rateTime
+	at    time.Time
+	count int // messages since the last call of Hub.TakeFanOut
 }
 
 // add counts n messages.
@@ -45,6 +46,7 @@ func (p *rateMeter) add(n int, now time.Time) {
 	}
 
 	p.at = now
+	p.count += n
 	p.rate += float64(n) / rateTime.Seconds()
 }
 

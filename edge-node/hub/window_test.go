@@ -76,3 +76,25 @@ func TestCrowdsGetSeveralMessagesInOneWrite(t *testing.T) {
 		})
 	}
 }
+
+func TestFanOutForeseesTheWindowOfACrowd(t *testing.T) {
+	inVenue(t, func(t *testing.T, v *venue) {
+		v.seat("room", 10, guest{})
+		synctest.Wait()
+		for range 20 {
+			v.post("room", "hi")
+		}
+		synctest.Wait()
+
+		current, crowded := v.hub.TakeFanOut(time.Second, 500)
+		if want := (FanOut{Writes: 200, Deliveries: 200}); current != want {
+			t.Errorf("now: got %+v, want %+v", current, want)
+		}
+		if want := (FanOut{Writes: 50, Deliveries: 200}); crowded != want {
+			t.Errorf("in a crowd: got %+v, want %+v", crowded, want)
+		}
+		if again, _ := v.hub.TakeFanOut(time.Second, 1); again != (FanOut{}) {
+			t.Errorf("messages were counted twice: %+v", again)
+		}
+	})
+}

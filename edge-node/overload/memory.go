@@ -7,6 +7,7 @@ import (
 	"math"
 	"runtime"
 	"runtime/debug"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -72,6 +73,7 @@ type MemoryMonitor struct {
 	opts    MemoryOptions
 	manager *Manager
 	used    *prometheus.GaugeVec
+	total   atomic.Int64 // bytes in use at the last measurement
 
 	// Tests replace these.
 	readRuntime func() usage
@@ -132,6 +134,12 @@ func (mm *MemoryMonitor) Run(ctx context.Context) {
 	}
 }
 
+// Used returns the bytes that count against the budget.
+func (mm *MemoryMonitor) Used() int64 { return mm.total.Load() }
+
+// UsableMemory returns the part of a budget that an edge can use before it rejects new clients.
+func UsableMemory(budget int64) int64 { return budget / 100 * highFrom }
+
 // check measures once, and acts on the result.
 func (mm *MemoryMonitor) check() usage {
 	budget := mm.opts.Budget
@@ -179,6 +187,7 @@ func (mm *MemoryMonitor) measure(sample int) usage {
 	u := mm.readRuntime()
 	sockets, queued := mm.opts.Sockets(sample)
 	u.sockets = sockets*socketBytes + queued
+	mm.total.Store(u.total())
 	mm.used.WithLabelValues("go").Set(float64(u.live))
 	mm.used.WithLabelValues("sockets").Set(float64(u.sockets))
 	return u

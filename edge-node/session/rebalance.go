@@ -70,7 +70,7 @@ func (s *Server) watchShare() {
 		case s.Core.State().GetLevel() < rpc.LevelRebalancing:
 			load.State = rpc.EdgeLoad_OFF
 		}
-		load.Capacity = uint32(max(s.cfg.MaxConnections, 0))
+		load.Capacity = s.Capacity.Capacity()
 		load.Busy = s.Overload.Busy() && s.Core.State().GetLevel() >= rpc.LevelOverload
 		s.Core.ReportLoad(load)
 

@@ -20,6 +20,7 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/admission"
 	"github.com/barrage-im/barrage/edge-node/auth"
+	"github.com/barrage-im/barrage/edge-node/capacity"
 	"github.com/barrage-im/barrage/edge-node/heartbeat/monitor"
 	"github.com/barrage-im/barrage/edge-node/hub"
 	"github.com/barrage-im/barrage/edge-node/limit"
@@ -63,6 +64,7 @@ type Options struct {
 	Heartbeats *monitor.Monitor
 	Router     *routing.Router
 	Overload   *overload.Manager
+	Capacity   *capacity.Meter
 	Verifier   Verifier
 	Revoked    *auth.Revocations
 	Admission  *admission.Check // nil: tokens and policies alone decide who may connect and join

@@ -78,11 +78,11 @@ func (c *Client) ReportLoad(own *rpc.EdgeLoad) {
 	isFirst := own != nil && sent == nil
 	urgent := isFirst || own.GetState() != sent.GetState() || own.GetBusy() != sent.GetBusy()
 
-	// The numbers are outdated if clients have moved, or the sessions differ by more than 5%.
+	// The numbers are outdated if clients have moved, the capacity has changed, or the sessions differ by more than 5%.
 	sentSessions := int(l.sent.GetSessions())
 	growth := c.cfg.Sessions() - sentSessions
 	clientsMoved := own.GetLeft() != sent.GetLeft() || own.GetArrived() != sent.GetArrived()
-	outdated := own != nil && (clientsMoved || max(growth, -growth) > sentSessions/20)
+	outdated := own != nil && (clientsMoved || own.GetCapacity() != sent.GetCapacity() || max(growth, -growth) > sentSessions/20)
 
 	if urgent || outdated && time.Since(l.sentAt) > loadAge {
 		c.sendHello()

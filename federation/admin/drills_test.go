@@ -56,7 +56,7 @@ func TestRegionDrillNeedsRoom(t *testing.T) {
 		t.Errorf("a drill without room: %v", err)
 	}
 	for _, d := range []service.Drill{{Part: rpc.PartRegion, Name: "eu", Force: true}, {Part: rpc.PartRegion, Name: "us"}, {Part: rpc.PartSlow, Name: "eu"}} {
-		if err := d.CheckRoom(st.State); err != nil {
+		if err := d.CheckRoom(st.ClusterStatusResponse); err != nil {
 			t.Errorf("%+v: %v", d, err)
 		}
 	}

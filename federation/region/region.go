@@ -145,7 +145,7 @@ func NewView(state *rpc.ControlState, responses []*rpc.NodeStatus) *View {
 	slices.SortFunc(v.Regions, func(a, b Region) int { return cmp.Compare(a.Name, b.Name) })
 
 	// These results depend on the other regions, so they need the complete view.
-	capacity := headroom.New(state)
+	capacity := headroom.FromStatus(state, responses)
 	for i := range v.Regions {
 		r := &v.Regions[i]
 		r.Obstacles = append(r.Obstacles, v.obstacles(r)...)

@@ -270,7 +270,7 @@ func (d *drill) prepare(ctx context.Context) error {
 
 	// Check that the other regions have spare capacity for the clients of an isolated region.
 	planned := service.Drill{Part: d.part, Name: d.name, Force: d.force}
-	if err := planned.CheckRoom(clusterStatus.GetState()); err != nil {
+	if err := planned.CheckRoom(clusterStatus); err != nil {
 		return fmt.Errorf("%w; add edges in other regions, or use --force to run the drill anyway", err)
 	}
 

@@ -33,6 +33,10 @@ type reading struct {
 	connections float64
 	cpu         float64 // seconds; negative if the edge does not report it
 	started     float64 // changes when the edge restarts
+
+	// Negative if the edge does not report them.
+	capacity        float64
+	connectionCores float64
 }
 
 // cpuRates keeps the recent readings of each edge.

@@ -206,7 +206,14 @@ func (e *edges) scrape(ctx context.Context, page string) (reading, error) {
 		}
 		sum += n
 	}
-	return reading{at: time.Now(), connections: sum, cpu: singleValue(families[CPUMetric]), started: singleValue(families["process_start_time_seconds"])}, nil
+	return reading{
+		at:              time.Now(),
+		connections:     sum,
+		cpu:             singleValue(families[CPUMetric]),
+		started:         singleValue(families["process_start_time_seconds"]),
+		capacity:        singleValue(families[capacityMetric]),
+		connectionCores: singleValue(families[connectionCPUMetric]),
+	}, nil
 }
 
 // singleValue returns the value of a metric with one series, otherwise -1.

@@ -209,7 +209,7 @@ func (c *Change) drain(l Live) *Action {
 
 	for _, e := range state.GetEdges() {
 		if slices.Contains(leaving, e.GetRegion()) && (!e.GetDraining() || e.GetSessions() > 0) {
-			balance := regions.DescribeBalance(headroom.New(state).Without(e.GetRegion()))
+			balance := regions.DescribeBalance(headroom.FromStatus(state, l.Core.GetNodes()).Without(e.GetRegion()))
 			return waitf("region %s still has clients (%s); see barrage region show %[1]s", e.GetRegion(), balance)
 		}
 	}

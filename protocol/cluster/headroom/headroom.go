@@ -21,11 +21,11 @@ const (
 type Balance struct {
 	Clients   uint64 // clients of the region, and of all other regions that are draining
 	Edges     int    // edges that accept clients in the other active regions
-	Free      uint64 // connections that the edges with a limit can still accept
+	Free      uint64 // further clients that the edges with a limit can serve
 	Unlimited int    // edges that have no limit, or are too old to report it
 
 	Overloaded int // edges that have no spare capacity because they are busy
-	NotReady   int // edges that have no spare capacity because they are starting, or cut off from core
+	NotReady   int // edges that have no spare capacity because they are starting, silent, or cut off from core
 }
 
 // Missing returns the number of clients for which there is no spare capacity.
@@ -55,8 +55,8 @@ type region struct {
 // For example, two edges with 100 and 50 clients have the spans 0 to 100 and 100 to 150.
 type span struct{ from, to uint64 }
 
-// New sums up the edges' last reports.
-func New(state *rpc.ControlState) *Table {
+// New sums up the edges' last reports. The silent edges, given by incarnation, have no spare capacity whatever they reported.
+func New(state *rpc.ControlState, silent ...uint64) *Table {
 	t := &Table{regions: map[string]*region{}, leaving: map[uint64]span{}}
 	for _, e := range state.GetEdges() {
 		r := t.regions[e.GetRegion()]
@@ -76,6 +76,9 @@ func New(state *rpc.ControlState) *Table {
 			continue
 		}
 		spare := spareCapacity(e, state.GetLevel())
+		if slices.Contains(silent, e.GetIncarnation()) {
+			spare = Balance{NotReady: 1}
+		}
 		r.addEdge(spare)
 		t.drainBalance.addEdge(spare)
 		if spare.Free > 0 || spare.Unlimited > 0 {

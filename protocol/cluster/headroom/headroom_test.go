@@ -63,3 +63,20 @@ func TestQuotasAddUpToFreeConnections(t *testing.T) {
 		}
 	}
 }
+
+func TestSilentRegionHasNoRoom(t *testing.T) {
+	state := &rpc.ControlState{Edges: []*rpc.Edge{edge(1, "eu", 60, 100), edge(2, "us", 0, 100)}}
+	for name, tc := range map[string]struct {
+		known   *rpc.KnownProblems
+		missing uint64
+	}{
+		"both report":        {&rpc.KnownProblems{ReportingEdges: []uint64{1, 2}}, 0},
+		"us is silent":       {&rpc.KnownProblems{ReportingEdges: []uint64{1}}, 60},
+		"an older core node": {nil, 0},
+	} {
+		table := headroom.FromStatus(state, []*rpc.NodeStatus{{KnownProblems: tc.known}})
+		if got := table.Without("eu").Missing(); got != tc.missing {
+			t.Errorf("%s: no room for %d clients, want %d", name, got, tc.missing)
+		}
+	}
+}
