@@ -92,6 +92,7 @@ func (e *engine) step(y float64, at time.Time, s *schedule.Schedule) {
 		e.habits = habit.New(at, e.zone, e.cfg.Step, e.cfg.Plan.Lead)
 	}
 	e.habits.Add(y)
+	e.plan.Step(y)
 
 	e.model.Update(y, scheduledLoad)
 	e.hasForecast = e.model.Forecast(&e.forecast) == nil

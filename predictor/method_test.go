@@ -96,6 +96,7 @@ func TestMethodIsChosen(t *testing.T) {
 func TestQuantileKnowsWhatPodCarries(t *testing.T) {
 	made := false
 	p := &quantilePlanner{hasForecast: &made, perPod: 100, loadFactor: 1, ceiling: habit.NewCeiling(time.Minute, time.Minute)}
+	p.lastWeek.Interval = time.Minute
 	if got := p.Want(1000, 0, false); got != 1000 {
 		t.Errorf("wanted %v for a load of 1000", got)
 	}

@@ -2,7 +2,6 @@ package predictor
 
 import (
 	"math"
-	"time"
 
 	"github.com/barrage-im/barrage/predictor/capacity"
 	"github.com/barrage-im/barrage/predictor/forecast"
@@ -13,6 +12,8 @@ import (
 type planner interface {
 	// Fit learns from the complete steps before the first Want; NaN means missing.
 	Fit(history []float64)
+	// Step adds the sample of a further step.
+	Step(load float64)
 	// Want adds the load of the tick that has just ended, and returns the load for
 	// which capacity is needed. NaN means that the load is not known. announced is the
 	// highest load that is expected within the lead; the result covers it. powerless means
@@ -30,7 +31,8 @@ func newPlanner(cfg Config, f *forecast.Forecast, forecastValid *bool, level int
 	if cfg.Plan.PerPod == 0 || cfg.Forecast.Method != Ensemble {
 		return &quantilePlanner{
 			forecast: f, hasForecast: forecastValid, step: cfg.lead() - 1, level: level, perPod: cfg.Plan.PerPod, loadFactor: 1,
-			interval: cfg.Step, ceiling: habit.NewCeiling(cfg.Tick, cfg.Plan.Lead),
+			lastWeek: habit.LastWeek{Interval: cfg.Step, Lead: cfg.Plan.Lead},
+			ceiling:  habit.NewCeiling(cfg.Tick, cfg.Plan.Lead),
 		}, nil
 	}
 	p := &podPlanner{cfg: cfg.capacity()}
@@ -40,17 +42,23 @@ func newPlanner(cfg Config, f *forecast.Forecast, forecastValid *bool, level int
 // quantilePlanner requests a quantile of the highest load within the lead.
 type quantilePlanner struct {
 	forecast    *forecast.Forecast
-	hasForecast *bool         // whether forecast is valid
-	step        int           // index of the forecast's step at the end of the lead
-	level       int           // index of the planned quantile
-	perPod      float64       // as configured; 0: not known
-	loadFactor  float64       // configured load per pod / learnt load per pod
-	wanted      float64       // in the last tick with a known load, without loadFactor
-	interval    time.Duration // between two samples of the history
+	hasForecast *bool   // whether forecast is valid
+	step        int     // index of the forecast's step at the end of the lead
+	level       int     // index of the planned quantile
+	perPod      float64 // as configured; 0: not known
+	loadFactor  float64 // configured load per pod / learnt load per pod
+	wanted      float64 // in the last tick with a known load, without loadFactor
+	lastWeek    habit.LastWeek
 	ceiling     *habit.Ceiling
 }
 
-func (p *quantilePlanner) Fit(history []float64) { p.ceiling.Fit(history, p.interval) }
+func (p *quantilePlanner) Fit(history []float64) {
+	p.ceiling.Fit(history, p.lastWeek.Interval)
+	p.lastWeek = habit.LastWeek{Interval: p.lastWeek.Interval, Lead: p.lastWeek.Lead}
+	p.lastWeek.Add(history...)
+}
+
+func (p *quantilePlanner) Step(load float64) { p.lastWeek.Add(load) }
 
 // SetFleet increases the load if a pod can carry less than configured, because the
 // autoscaler divides by the configured value.
@@ -66,10 +74,11 @@ func (p *quantilePlanner) Want(load, announced float64, _ bool) float64 {
 	if *p.hasForecast {
 		want = max(want, p.forecast.Maximum[p.step][p.level])
 	}
+
+	p.ceiling.Observe(load)
+	p.ceiling.Announce(announced)
 	if !math.IsNaN(load) {
-		p.ceiling.Observe(load)
-		p.ceiling.Announce(announced)
-		mayAdd, mayKeep := p.ceiling.Limits()
+		mayAdd, mayKeep := p.ceiling.Limits(p.lastWeek.Rise())
 		ceiling := max(mayAdd, min(p.wanted, mayKeep))
 		want = min(max(want, load), ceiling)
 		p.wanted = want
@@ -109,6 +118,9 @@ func (p *podPlanner) Fit(history []float64) {
 		p.policy.Fit(history)
 	}
 }
+
+// Step does nothing, because the policy learns from the ticks.
+func (*podPlanner) Step(float64) {}
 
 func (p *podPlanner) Want(load, announced float64, powerless bool) float64 {
 	t := capacity.Tick{Load: load, Announced: announced, Powerless: powerless}

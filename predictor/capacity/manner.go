@@ -38,7 +38,7 @@ const (
 // choose returns how many pods a fleet should have, given its current number (have) and the least
 // that its load allows (need). It updates the fleet's allowance for removing pods; see shrink.
 func (c *decider) choose(set *PolicySet, m manner, have, need int, allowance *float64) int {
-	mayAdd, mayKeep := c.ceiling.Limits()
+	mayAdd, mayKeep := c.ceiling.Limits(set.lastWeek.Rise())
 	ceiling := max(c.podsFor(mayAdd), min(have, c.podsFor(mayKeep)))
 	maxPods := ceiling
 	if m == reactive {

@@ -10,8 +10,10 @@
 package capacity
 
 import (
+	"math"
 	"time"
 
+	"github.com/barrage-im/barrage/predictor/habit"
 	"github.com/barrage-im/barrage/predictor/series"
 )
 
@@ -89,6 +91,7 @@ type PolicySet struct {
 	fresh    bool    // the tails are up to date
 	outliers series.Outliers
 	doubted  bool // the newest load may be wrong, so nothing was learnt from it
+	lastWeek habit.LastWeek
 	deciders []*decider
 }
 
@@ -102,6 +105,7 @@ func NewPolicySet(cfg Config, prices ...float64) (*PolicySet, error) {
 	lead := cfg.ticks(cfg.Startup)
 	replacedAfter := lead + cfg.ticks(cfg.Drain)
 	b := &PolicySet{forecaster: newForecaster(int(cfg.Step/cfg.Tick), cfg.Seasons, window{lead, lead}, window{0, lead - 1}, window{0, replacedAfter})}
+	b.lastWeek = habit.LastWeek{Interval: cfg.Tick, Lead: cfg.Startup}
 	b.outliers = series.NewOutliers(cfg.Tick)
 
 	b.deciders = append(b.deciders, newDecider(cfg))
@@ -122,11 +126,11 @@ func (b *PolicySet) Fit(history []float64) {
 	compareFrom := len(steps)*b.forecaster.perStep - int(comparisonPeriod/cfg.Tick)
 	b.forecaster.seed(steps, cfg.Noise, func(i int, load float64) {
 		b.outliers.Doubts(load) // only so that it learns the usual loads; the history is already repaired
+		b.updateCeilings(load)
 		if i < compareFrom {
 			return
 		}
 
-		b.updateCeilings(load)
 		b.updateTails()
 		if b.fresh {
 			for _, c := range b.deciders {
@@ -144,6 +148,7 @@ func (b *PolicySet) Observe(load float64) {
 	b.fresh = usable(load) && !b.doubted
 	if !b.fresh {
 		b.forecaster.miss()
+		b.updateCeilings(math.NaN())
 		return
 	}
 
@@ -153,6 +158,7 @@ func (b *PolicySet) Observe(load float64) {
 }
 
 func (b *PolicySet) updateCeilings(load float64) {
+	b.lastWeek.Add(load)
 	for _, c := range b.deciders {
 		c.ceiling.Observe(load)
 	}

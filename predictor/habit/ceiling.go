@@ -48,10 +48,14 @@ func NewCeiling(tick, lead time.Duration) *Ceiling {
 	return &Ceiling{tick: tick, lead: lead}
 }
 
-// Observe adds the load of a tick. Skip it if the load is not known.
+// Observe adds the load of a tick. NaN means that it is not known.
 func (c *Ceiling) Observe(load float64) {
+	if math.IsNaN(load) {
+		return
+	}
+
 	if len(c.loads) > max(2, c.ticks(peakWindow)) {
-		c.loads = slices.Delete(c.loads, 0, 1)
+		c.loads = c.loads[1:]
 	}
 	c.loads = append(c.loads, load)
 	c.peak = slices.Max(c.loads)
@@ -62,13 +66,10 @@ func (c *Ceiling) Observe(load float64) {
 	}
 }
 
-// Fit observes the end of a history with one sample in each step, which shows how noisy the load is. NaN means missing.
+// Fit observes the end of a history with one sample in each step, which shows how noisy the load is.
 func (c *Ceiling) Fit(history []float64, step time.Duration) {
 	first := max(0, len(history)-int(2*noiseMemory/step))
 	for _, load := range history[first:] {
-		if math.IsNaN(load) {
-			continue
-		}
 		for range c.ticks(step) {
 			c.Observe(load)
 		}
@@ -94,11 +95,11 @@ func (c *Ceiling) Announce(announced float64) {
 func (c *Ceiling) Settling() bool { return c.settlingLeft > 0 }
 
 // Limits returns the load up to which capacity may be added, and the load up to which it may be kept. The recent peak
-// justifies keeping capacity, but only the current load and announcements justify more.
-func (c *Ceiling) Limits() (mayAdd, mayKeep float64) {
+// justifies keeping capacity, but only the current load and announcements justify more. usualRise is from LastWeek.Rise.
+func (c *Ceiling) Limits(usualRise float64) (mayAdd, mayKeep float64) {
 	load := c.loadBefore(0)
 	margin := max(headroom, 1+noiseRoom*c.noise)
-	growth := max(c.slope(), 0) * c.lead.Seconds()
+	growth := max(c.slope()*c.lead.Seconds(), usualRise)
 	if c.Settling() { // the height of this step is known
 		margin = headroom
 		growth = 0

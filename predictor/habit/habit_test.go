@@ -155,7 +155,7 @@ func TestCeiling(t *testing.T) {
 			ceiling.Announce(tc.announced)
 		}
 
-		mayAdd, mayKeep := ceiling.Limits()
+		mayAdd, mayKeep := ceiling.Limits(0)
 		if math.Round(mayAdd) != tc.mayAdd {
 			t.Errorf("%s: may add up to %v, want %v", name, mayAdd, tc.mayAdd)
 		}
