@@ -639,7 +639,7 @@ func (x *LatencyBucket) GetCount() uint64 {
 
 type ActivityKept struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	UsersLost     uint32                 `protobuf:"varint,1,opt,name=users_lost,json=usersLost,proto3" json:"users_lost,omitempty"` // Report: how many more clients the edge's region had during the last minutes than it has now
+	UsersLost     uint32                 `protobuf:"varint,1,opt,name=users_lost,json=usersLost,proto3" json:"users_lost,omitempty"` // Report: the edge's share of the clients that its region has lost in the last minutes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

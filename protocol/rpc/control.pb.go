@@ -2082,7 +2082,7 @@ func (x *Edge) GetLoad() *EdgeLoad {
 type EdgeLoad struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	State         EdgeLoad_State         `protobuf:"varint,1,opt,name=state,proto3,enum=barrage.rpc.v1.EdgeLoad_State" json:"state,omitempty"`
-	Capacity      uint32                 `protobuf:"varint,2,opt,name=capacity,proto3" json:"capacity,omitempty"` // its limit of connections; 0: none
+	Capacity      uint32                 `protobuf:"varint,2,opt,name=capacity,proto3" json:"capacity,omitempty"` // clients that it can serve; up to 0.4.0, its limit of connections. 0: no limit
 	Left          uint32                 `protobuf:"varint,3,opt,name=left,proto3" json:"left,omitempty"`         // clients that were asked and have left, in the last ten seconds
 	Arrived       uint32                 `protobuf:"varint,4,opt,name=arrived,proto3" json:"arrived,omitempty"`   // moved clients that have come in that time
 	Busy          bool                   `protobuf:"varint,5,opt,name=busy,proto3" json:"busy,omitempty"`         // it is overloaded, so no client is sent to it. From level 4 on

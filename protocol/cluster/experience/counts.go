@@ -1,0 +1,104 @@
+package experience
+
+import (
+	"slices"
+	"time"
+)
+
+// A Reason says why an attempt to get in was refused. All of them look like the client's fault.
+type Reason uint8
+
+// The reasons.
+const (
+	Token     Reason = iota // the token, or the application's admission check
+	Origin                  // the page's origin
+	Handshake               // TLS, or the upgrade to WebSocket
+	Limit                   // the connections of one address or user
+	Join                    // the rights in a room
+	NumReasons
+)
+
+func (r Reason) String() string {
+	return [NumReasons]string{"token", "origin", "handshake", "limit", "join"}[r]
+}
+
+// Counts are the outcomes for the users of one edge.
+type Counts struct {
+	Connects uint64
+	Joins    uint64
+	Refused  [NumReasons]uint64
+	Shed     uint64 // handshakes, connects and joins that the service could not handle
+	Expired  uint64 // connections that were closed because their tokens were not renewed
+
+	Failed uint64    // messages
+	Acks   Histogram // of the accepted messages
+	Ages   Histogram // of chat, for each viewer that it was written to
+}
+
+// since returns what was added after an earlier reading.
+func (c Counts) since(earlier Counts) Counts {
+	c.Connects -= earlier.Connects
+	c.Joins -= earlier.Joins
+	c.Shed -= earlier.Shed
+	c.Expired -= earlier.Expired
+	c.Failed -= earlier.Failed
+
+	for reason := range c.Refused {
+		c.Refused[reason] -= earlier.Refused[reason]
+	}
+	for bucket := range NumBuckets {
+		c.Acks[bucket] -= earlier.Acks[bucket]
+		c.Ages[bucket] -= earlier.Ages[bucket]
+	}
+	return c
+}
+
+// passed returns the successes of the step at which a reason refuses.
+func (c Counts) passed(reason Reason) uint64 {
+	if reason == Join {
+		return c.Joins
+	}
+	return c.Connects
+}
+
+// boundsMS are the upper bounds of a Histogram's buckets. The last bucket also takes all longer durations.
+var boundsMS = [...]int64{10, 25, 50, 100, 200, 300, 500, 750, 1000, 1500, 2000, 3000, 5000, 10_000, 30_000}
+
+// NumBuckets is the length of a Histogram.
+const NumBuckets = len(boundsMS)
+
+// A Histogram counts durations by their Bucket.
+type Histogram [NumBuckets]uint64
+
+// Bucket returns the index of a duration in a Histogram.
+func Bucket(duration time.Duration) int {
+	index, _ := slices.BinarySearch(boundsMS[:NumBuckets-1], duration.Milliseconds())
+	return index
+}
+
+func (h Histogram) total() uint64 { return sum(h[:]) }
+
+// p90MS returns the bound within which nine in ten durations are, or 0 if there are none.
+func (h Histogram) p90MS() uint32 {
+	total := h.total()
+	var within uint64
+	for bucket, count := range h {
+		within += count
+		if count > 0 && 10*within >= 9*total {
+			return uint32(boundsMS[bucket])
+		}
+	}
+	return 0
+}
+
+// p90Exceeds reports whether more than a tenth of the durations are above the bound of a bucket.
+func (h Histogram) p90Exceeds(bound time.Duration) bool {
+	return exceeds(sum(h[Bucket(bound)+1:]), h.total(), 0.1)
+}
+
+func sum(counts []uint64) (total uint64) {
+	for _, count := range counts {
+		total += count
+	}
+	return total
+}

@@ -1,0 +1,120 @@
+// Package experience defines the measure of service: whether people get in, whether their messages are accepted, and how
+// old chat is when it arrives. Each edge judges its own users. Status, the console and the alerts only show that verdict.
+//
+// The package is pure. See docs/adr/0081-health-is-what-users-experience.md.
+package experience
+
+import (
+	"strings"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// Window is the time that a verdict covers.
+const Window = 15 * time.Second
+
+// A Symptom is a way in which users suffer.
+type Symptom string
+
+// The symptoms. Their values are in metrics and reports.
+const (
+	LockedOut  Symptom = "locked_out"  // fewer users get in, and more are refused
+	TurnedAway Symptom = "turned_away" // the service cannot handle its arrivals
+	Failing    Symptom = "failing"     // messages fail through no fault of their senders
+	Slow       Symptom = "slow"        // senders wait for acknowledgements
+	Late       Symptom = "late"        // chat is old when it arrives
+	Stalled    Symptom = "stalled"     // core does not serve the edge, so there may be no chat whose age could be measured
+)
+
+// Symptoms returns all symptoms.
+func Symptoms() []Symptom { return []Symptom{LockedOut, TurnedAway, Failing, Slow, Late, Stalled} }
+
+const (
+	// Nine in ten acknowledgements and deliveries must be within these times. They leave room for a quorum around the world.
+	maxAck = time.Second
+	maxAge = 2 * time.Second
+
+	maxShedShare = 0.1
+	// maxFailedShare is low, because one broken shard of many fails only a small share of all messages.
+	maxFailedShare = 0.01
+
+	// minCases is how often something must happen before it is more than bad luck.
+	minCases = 3
+)
+
+// CanaryMark is part of the names of a canary's users and room.
+const CanaryMark = "canary-"
+
+// IsCanary reports whether a user or a room is a canary's. A canary has its own issuer and room, so it may be served
+// while no user is.
+func IsCanary(name string) bool { return strings.Contains(name, CanaryMark) }
+
+// A Sample is what an edge knows at one moment.
+type Sample struct {
+	At     time.Time
+	Counts Counts // since the edge started
+
+	Users     int  // connected now
+	UsersLost int  // this edge's share of the users that its region has lost lately
+	Stalled   bool // core does not serve the edge
+}
+
+// A Judge turns the samples of one edge into verdicts. The zero value is ready to use, and the first sample marks the
+// edge's start.
+type Judge struct {
+	history history
+	lockout *lockout // nil: there is none
+}
+
+// Observe adds a sample, and returns the verdict on the last Window.
+func (j *Judge) Observe(sample Sample) *rpc.Experience {
+	j.history.add(sample)
+	recent := j.history.last(Window)
+
+	if j.lockout == nil || !j.lockout.continues(recent, sample.At) {
+		j.lockout = findLockout(&j.history)
+	}
+
+	verdict := &rpc.Experience{
+		Users:    uint32(sample.Users),
+		Entered:  uint32(recent.Connects),
+		Shed:     uint32(recent.Shed),
+		Accepted: uint32(recent.Acks.total()),
+		Failed:   uint32(recent.Failed),
+		AckP90Ms: recent.Acks.p90MS(),
+		AgeP90Ms: recent.Ages.p90MS(),
+	}
+
+	var mostRefused uint64
+	for reason, refused := range recent.Refused {
+		verdict.Refused += uint32(refused)
+		if refused > mostRefused {
+			mostRefused = refused
+			verdict.Refusal = Reason(reason).String()
+		}
+	}
+	if j.lockout != nil {
+		verdict.Refusal = j.lockout.reason.String()
+	}
+
+	present := map[Symptom]bool{
+		LockedOut:  j.lockout != nil,
+		TurnedAway: exceeds(recent.Shed, recent.Shed+recent.Connects, maxShedShare),
+		Failing:    exceeds(recent.Failed, recent.Failed+recent.Acks.total(), maxFailedShare),
+		Slow:       recent.Acks.p90Exceeds(maxAck),
+		Late:       recent.Ages.p90Exceeds(maxAge),
+		Stalled:    sample.Stalled && sample.Users > 0,
+	}
+	for _, symptom := range Symptoms() {
+		if present[symptom] {
+			verdict.Symptoms = append(verdict.Symptoms, string(symptom))
+		}
+	}
+	return verdict
+}
+
+// exceeds reports whether the bad cases are more than a share of all, and enough to tell.
+func exceeds(bad, all uint64, share float64) bool {
+	return bad >= minCases && float64(bad) > share*float64(all)
+}
