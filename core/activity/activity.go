@@ -48,6 +48,21 @@ func (e *Edges) Fresh(now time.Time) (all []*rpc.EdgeActivity) {
 	return all
 }
 
+// Experiences returns copies of the verdicts in the reports that still count, by incarnation.
+func (e *Edges) Experiences(now time.Time) map[uint64]*rpc.Experience {
+	all := map[uint64]*rpc.Experience{}
+	for _, stored := range e.reports.fresh(now, edgeLimits) {
+		if stored.report.GetExperience() == nil {
+			continue
+		}
+
+		verdict := proto.CloneOf(stored.report.GetExperience())
+		verdict.ReportAgeMs = stored.ageMS(now)
+		all[stored.report.GetIncarnation()] = verdict
+	}
+	return all
+}
+
 // Reporting returns the sorted incarnations of the edges whose reports still count.
 func (e *Edges) Reporting(now time.Time) (incarnations []uint64) {
 	for _, stored := range e.reports.fresh(now, edgeLimits) {

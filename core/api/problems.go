@@ -26,6 +26,7 @@ func (s *Server) knownProblems(notReady error, warnings []*rpc.Problem) *rpc.Kno
 		Own:            s.cfg.Monitor.Problems(append(own, warnings...)...),
 		Reports:        s.activity.problems.Fresh(now),
 		ReportingEdges: s.activity.edges.Reporting(now),
+		Experiences:    s.activity.edges.Experiences(now),
 	}
 }
 

@@ -38,6 +38,7 @@ func (s *Server) followShares(ctx context.Context) {
 		shares = shares.Next(state)
 		s.shares.Store(shares)
 		s.headroom.Store(headroom.New(state, overdue...))
+		s.activity.audiences.Observe(state, time.Now())
 	}
 }
 

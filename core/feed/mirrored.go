@@ -24,7 +24,7 @@ func (r *mirrored) applyFrame(frame *rpc.FeedResponse, effects *room.Effects) (r
 		return true, r.subscribed(f.Subscribed)
 	case *rpc.FeedResponse_Block:
 		b := msglog.Block{
-			Room: f.Block.GetRoom(), Epoch: f.Block.GetEpoch(), First: f.Block.GetFirst(), Count: f.Block.GetCount(),
+			Room: f.Block.GetRoom(), Epoch: f.Block.GetEpoch(), First: f.Block.GetFirst(), Count: f.Block.GetCount(), TimeMS: f.Block.GetTimeMs(),
 			Records: f.Block.GetRecords(), CRC: f.Block.GetCrc(), Traces: f.Block.GetTraces(), RetainedFrom: f.Block.GetRetainedFrom(),
 		}
 		if r.exists && b.Epoch == r.Epoch && end(&b) > r.Head+1 {

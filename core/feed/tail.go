@@ -275,7 +275,7 @@ func (tc *tailCache) advance(c *cursor, next uint64) {
 
 // encodeBlock encodes a block for a feed, without the messages before a seq.
 func encodeBlock(b *msglog.Block, from uint64) (*rpc.Block, error) {
-	m := &rpc.Block{Room: b.Room, Epoch: b.Epoch, First: b.First, Count: b.Count, Records: b.Records, Crc: b.CRC, RetainedFrom: b.RetainedFrom}
+	m := &rpc.Block{Room: b.Room, Epoch: b.Epoch, First: b.First, Count: b.Count, Records: b.Records, Crc: b.CRC, RetainedFrom: b.RetainedFrom, TimeMs: b.TimeMS}
 	if from > b.First {
 		_, rest, err := protocol.SplitAtSeq(b.Records, from)
 		if err != nil {

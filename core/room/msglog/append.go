@@ -20,6 +20,7 @@ type Block struct {
 	CRC     uint32               // CRC-32C of Records
 	Traces  []*rpc.TracedMessage // only of traced messages; shared, never changed
 
+	TimeMS       int64  // the shard's time of the entry
 	RetainedFrom uint64 // oldest seq in the history after the entry; 0: unknown
 }
 
@@ -105,6 +106,7 @@ func (l *Log) closeBlock() Block {
 		Records: bytes.Clone(builder.records),
 		CRC:     protocol.CRC(builder.records),
 		Traces:  builder.traces,
+		TimeMS:  l.tx.Time,
 	}
 	l.entry.count = builder.count
 	l.entry.bytes = uint32(len(builder.records))
