@@ -63,6 +63,8 @@ type Options struct {
 	Problems func() map[string]error
 	// OwnsProcess lets the edge derive its CPU and memory budgets from the container, and set Go's memory limit.
 	OwnsProcess bool
+	// UsersBefore is the result of Edge.Users before a restart. If those users are refused now, the edge reports a lockout.
+	UsersBefore int
 }
 
 // An Edge is a running edge. To stop it, call Drain and then Close. Close alone ends
@@ -72,6 +74,8 @@ type Edge struct {
 	log        *slog.Logger
 	overload   *overload.Manager
 	capacity   *capacity.Meter
+	meter      activity.Meter
+	reporter   *activity.Reporter
 	core       *upstream.Client
 	hub        *hub.Hub
 	trace      *trace.Tracer
@@ -246,7 +250,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 	if e.overload, err = overload.New(opts.Registry); err != nil {
 		return nil, err
 	}
-	if e.listeners, err = openListeners(ctx, cfg, e.overload, e.log); err != nil {
+	if e.listeners, err = openListeners(ctx, cfg, e.overload, &e.meter, e.log); err != nil {
 		return nil, err
 	}
 
@@ -274,6 +278,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 	tails := cfg.Tails
 	tails.Trace = e.trace
 	tails.Overload = e.overload
+	tails.Meter = &e.meter
 	if e.hub, err = hub.New(tails, e.core, opts.Log, opts.Registry); err != nil {
 		return nil, err
 	}
@@ -326,7 +331,7 @@ func (e *Edge) startBackgroundTasks(ctx context.Context, memory *overload.Memory
 	figures := e.rooms.Activity()
 	figures.Clients = e.sessions.Count
 	figures.Delivered = e.hub.Deliveries()
-	e.background.Go(func() { activity.Run(lifetime, figures, e.core.ReportActivity) })
+	e.background.Go(func() { activity.Run(lifetime, figures, e.reporter.Send) })
 	e.background.Go(func() { e.reportProblems(lifetime, problems, opts.Problems) })
 }
 
@@ -336,7 +341,7 @@ func (e *Edge) startServices(opts Options) (err error) {
 	limits := cfg.Limits.Config.WithDefaults()
 	if e.rooms, err = rooms.New(cfg.Limits.Limits, rooms.Options{
 		Core: e.core, Hub: e.hub, Rules: e.rules, Hook: e.hook, Admission: e.admission, Trace: e.trace, Region: cfg.Region, Leeway: e.verifier.Leeway(),
-		Overload: e.overload, Log: opts.Log, Registry: opts.Registry,
+		Overload: e.overload, Meter: &e.meter, Log: opts.Log, Registry: opts.Registry,
 	}); err != nil {
 		return err
 	}
@@ -362,10 +367,17 @@ func (e *Edge) startServices(opts Options) (err error) {
 	if e.sessions, err = session.New(limits, session.Options{
 		Region: cfg.Region, Edge: cfg.Name, RegionDrain: cfg.Drain, Rebalance: cfg.Rebalance,
 		Core: e.core, Hub: e.hub, Rooms: e.rooms, Heartbeats: e.heartbeats, Router: e.router, Capacity: e.capacity,
-		Verifier: verifier, Revoked: &e.revoked, Admission: e.admission, Outage: e.outage, Overload: e.overload,
+		Verifier: verifier, Revoked: &e.revoked, Admission: e.admission, Outage: e.outage, Overload: e.overload, Meter: &e.meter,
 		Log: opts.Log, Registry: opts.Registry,
 	}); err != nil {
 		return err
+	}
+
+	if e.reporter, err = activity.NewReporter(activity.ReporterOptions{
+		Meter: &e.meter, Stalled: func() bool { return e.core.Service().Problem != nil }, Send: e.core.ReportActivity,
+		UsersBefore: opts.UsersBefore, Log: opts.Log, Registry: opts.Registry,
+	}); err != nil {
+		return fmt.Errorf("register metrics: %w", err)
 	}
 
 	reads := rooms.DefaultLimits()
@@ -410,6 +422,9 @@ func (e *Edge) Endpoints() []string {
 
 // Cluster returns the id of the cluster that the edge follows, or "" before it has reached one. A restore changes it.
 func (e *Edge) Cluster() string { return e.core.State().GetCluster() }
+
+// Users returns the number of connected clients, without canaries.
+func (e *Edge) Users() int { return e.meter.Users() }
 
 // Ready returns why clients could not be served well, or nil if they can.
 func (e *Edge) Ready() error {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/barrage-im/barrage/edge-node/activity"
 	"github.com/barrage-im/barrage/edge-node/api"
 	"github.com/barrage-im/barrage/edge-node/handshake"
 	"github.com/barrage-im/barrage/edge-node/overload"
@@ -113,7 +114,7 @@ func (l *listeners) closeFrame(udp bool) func(transport.Format, *protocol.Error)
 	return func(f transport.Format, err *protocol.Error) []byte { return l.sessions.Load().CloseFrame(f, udp, err) }
 }
 
-func openListeners(ctx context.Context, cfg Config, m *overload.Manager, log *slog.Logger) (_ *listeners, err error) {
+func openListeners(ctx context.Context, cfg Config, m *overload.Manager, meter *activity.Meter, log *slog.Logger) (_ *listeners, err error) {
 	proxies, err := proxy.New(cfg.Proxy, log)
 	if err != nil {
 		return nil, err
@@ -122,7 +123,7 @@ func openListeners(ctx context.Context, cfg Config, m *overload.Manager, log *sl
 	l := &listeners{failed: make(chan error, 1), cancel: func() {}, overload: m, wsOrigins: cfg.webSocketOrigins()}
 	pending := cfg.poolSize(handshake.MaxBytes, handshakesDivisor)
 	l.gate = handshake.NewGate(handshake.Options{
-		Scheduler: m, Class: overload.Arrival, MaxBytes: pending, Full: l.full,
+		Scheduler: m, Class: overload.Arrival, MaxBytes: pending, Full: l.full, Meter: meter,
 	})
 
 	l.refused = prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -134,7 +135,10 @@ func openListeners(ctx context.Context, cfg Config, m *overload.Manager, log *sl
 
 	l.options = transport.Options{
 		WriteStall: cfg.WriteStall, Compress: cfg.Compress, Origins: cfg.Listen.Origins, RequireOrigin: cfg.Listen.RequireOrigin,
-		Refused:  func(reason string) { l.refused.WithLabelValues(reason).Inc() },
+		Refused: func(reason string) {
+			l.refused.WithLabelValues(reason).Inc()
+			meter.HandshakeRefused(reason)
+		},
 		Rejected: logRejected(log, proxies.Client),
 		Close:    l.closeFrame(false), Listen: proxies.Listen, Client: proxies.Client, Meter: new(transport.Meter),
 	}

@@ -1,5 +1,4 @@
-// Package activity reports an edge's live figures to its core node, for the console. It reads the
-// metrics that the edge has anyway, so it adds no work to a message.
+// Package activity measures the service that an edge's users get, and reports it to core with the edge's other live figures.
 package activity
 
 import (
@@ -73,14 +72,12 @@ func (s Sources) sample() sample {
 		latency: read(s.Latency).GetHistogram(),
 	}
 	for _, code := range protocol.Codes() {
-		switch code {
-		case protocol.Overloaded, protocol.Unavailable, protocol.Timeout, protocol.KeysFull, protocol.DiskFull, protocol.Corrupt, protocol.Unchecked:
+		switch {
+		case isFailure(code):
 			out.errors += value(s.Refused.WithLabelValues(code.Name()))
-		case protocol.OK, protocol.Draining, protocol.SettingsChanged: // the client sends it again at once
-		default:
-			if code < protocol.Fenced { // higher codes are internal, or end a connection
-				out.refused += value(s.Refused.WithLabelValues(code.Name()))
-			}
+		case code == protocol.OK, code == protocol.Draining, code == protocol.SettingsChanged: // the client sends it again at once
+		case code < protocol.Fenced: // higher codes are internal, or end a connection
+			out.refused += value(s.Refused.WithLabelValues(code.Name()))
 		}
 	}
 	return out

@@ -13,7 +13,9 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/barrage-im/barrage/edge-node/activity"
 	"github.com/barrage-im/barrage/edge-node/overload"
+	"github.com/barrage-im/barrage/protocol"
 )
 
 const (
@@ -52,6 +54,7 @@ type Scheduler interface {
 
 // Options configure a Gate.
 type Options struct {
+	Meter     *activity.Meter // counts the users who are turned away; may be nil
 	Scheduler Scheduler
 	Class     overload.Class
 	// MaxBytes bounds the memory of pending handshakes.
@@ -130,6 +133,7 @@ func (g *Gate) admit(ctx context.Context, age time.Duration, gone func() bool) b
 	dropped := !admitted || gone()
 	if dropped && time.Since(arrivedAt) >= starvedAfter {
 		g.opts.Scheduler.ReportStarved()
+		g.opts.Meter.EntryFailed(protocol.CloseOverloaded)
 	}
 
 	if ctx.Err() != nil {
@@ -144,6 +148,7 @@ func (g *Gate) admit(ctx context.Context, age time.Duration, gone func() bool) b
 	if g.opts.Full != nil {
 		if reason, full := g.opts.Full(); full && !g.rejections.Allow() {
 			g.shed(reason)
+			g.opts.Meter.EntryFailed(protocol.CloseEdgeFull)
 			return false
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/steady"
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // A recentMax is the largest duration of the current and the previous period.
@@ -27,10 +28,40 @@ func (p *recentMax) value() time.Duration {
 	return time.Duration(max(p.current.Load(), p.previous.Load()))
 }
 
-// observeAge records how long messages have waited on this edge before they were written.
-func (h *Hub) observeAge(age time.Duration) {
-	h.met.age.Observe(age.Seconds())
-	h.deliveryAge.observe(age)
+// transit measures how old a room's messages are when they reach this edge.
+type transit struct {
+	age atomic.Int64 // of the newest block, as a time.Duration
+
+	// Guarded by Room.mu.
+	hasOffset bool
+	offsetMS  int64 // the shard's time, less the time of day in its records
+}
+
+// observeTransit takes a block that has just arrived. Caller holds mu.
+func (r *Room) observeTransit(block *rpc.Block) {
+	t := &r.transit
+	recordMS := protocol.RecordTime(block.GetRecords())
+
+	// Blocks that core has read from its store have no time of the shard, so they need the offset of an earlier one.
+	if block.GetTimeMs() != 0 {
+		t.hasOffset = true
+		t.offsetMS = block.GetTimeMs() - recordMS
+	}
+
+	// The history that comes with a new subscription is old, but not late.
+	var age time.Duration
+	if t.hasOffset && recordMS != 0 && block.GetFirst() > r.joinHead {
+		age = r.hub.core.AgeOf(r.name, recordMS+t.offsetMS)
+	}
+	t.age.Store(int64(age))
+}
+
+// observeAge records how long messages have waited on this edge before they were written to a number of viewers.
+func (r *Room) observeAge(waited time.Duration, viewers int) {
+	h := r.hub
+	h.met.age.Observe(waited.Seconds())
+	h.deliveryAge.observe(waited)
+	h.cfg.Meter.For(r.name).Delivered(time.Duration(r.transit.age.Load())+waited, viewers)
 }
 
 // Delay returns how far delivery is behind. That is the longest time that a message has spent on this edge during the

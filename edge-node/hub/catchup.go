@@ -94,7 +94,7 @@ func (m *Member) advance(observeAge bool) bool {
 	}
 
 	if observeAge && r.tail.count > 0 { // pages have no arrival times, so compare two of core's timestamps
-		r.hub.observeAge(max(0, r.tail.timeOf(r.tail.head).Sub(src.timeOf(m.cursor+1))))
+		r.observeAge(max(0, r.tail.timeOf(r.tail.head).Sub(src.timeOf(m.cursor+1))), 1)
 	}
 
 	// Another member may have needed the same batch already.

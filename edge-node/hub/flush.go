@@ -239,7 +239,7 @@ func (f *flush) send(group *memberGroup) {
 	group.mu.Unlock()
 
 	if writes > 0 {
-		h.observeAge(time.Duration(max(0, steady.Nano(h.now())-arrivedAt)))
+		f.room.observeAge(time.Duration(max(0, steady.Nano(h.now())-arrivedAt)), writes)
 	}
 	f.delivery.add(writes, busyMembers)
 	h.met.writes.Add(float64(writes))

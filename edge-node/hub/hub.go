@@ -20,6 +20,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/barrage-im/barrage/edge-node/activity"
 	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/filter/spam"
@@ -39,6 +40,7 @@ type Core interface {
 	Crowded(room string, crowded bool)
 	ReadHistory(ctx context.Context, req *rpc.HistoryRequest) (*rpc.HistoryPage, error)
 	Head(ctx context.Context, room string) (*rpc.HeadResponse, error)
+	AgeOf(room string, shardMS int64) time.Duration
 	WithCurrentEnd(room string, sanction *rpc.Sanction) *rpc.Sanction
 }
 
@@ -48,6 +50,8 @@ type Config struct {
 	Trace *trace.Tracer
 	// Overload reports memory pressure and counts skipped work. It may be nil.
 	Overload *overload.Manager
+	// Meter counts the age of delivered chat. It may be nil.
+	Meter *activity.Meter
 
 	TailBytes      int           `yaml:"tail_bytes" help:"maximum bytes in a room's tail, its recent messages in memory"`
 	TailMessages   int           `yaml:"tail_messages" help:"maximum messages in a room's tail"`

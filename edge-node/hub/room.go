@@ -30,6 +30,8 @@ type Room struct {
 	state      atomic.Pointer[wire.RoomState]      // replaced under mu, never changed
 	announced  atomic.Pointer[wire.RoomState]      // the state that was last pushed
 
+	transit transit
+
 	// mu guards the fields below. It is held only briefly. It may be taken while a
 	// group's lock is held, but not the other way round.
 	mu              sync.Mutex
@@ -217,6 +219,7 @@ func (r *Room) Block(b *rpc.Block) {
 
 	if added > 0 {
 		r.tail.chunks[len(r.tail.chunks)-1].arrivedAt = steady.Nano(now)
+		r.observeTransit(b)
 	}
 
 	r.trimTail(size)

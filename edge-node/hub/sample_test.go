@@ -298,3 +298,5 @@ func TestSamplesFollowThePolicyAndTheFeed(t *testing.T) {
 }
 
 func (*arena) WithCurrentEnd(_ string, sanction *rpc.Sanction) *rpc.Sanction { return sanction }
+
+func (*arena) AgeOf(string, int64) time.Duration { return 0 }

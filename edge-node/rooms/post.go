@@ -97,7 +97,7 @@ func refusedForSettings(list []Post, outcomes []Outcome) (retries []Post, indexe
 // post makes one attempt to publish the messages.
 func (b Backend) post(ctx context.Context, claims *auth.Claims, list []Post) []Outcome {
 	r := &posts{request: request{claims: claims}, now: time.Now(), done: make(chan struct{}), list: make([]post, len(list)), unsettled: 1}
-	r.sender = Sender{svc: b.svc, publisher: r, caller: r.request, isRequest: true, maxWaiting: maxWaitingPosts}
+	r.sender = Sender{svc: b.svc, publisher: r, caller: r.request, meter: b.svc.requestsMeter, isRequest: true, maxWaiting: maxWaitingPosts}
 
 	for i := range list {
 		p := &r.list[i]
@@ -165,7 +165,7 @@ func (r *posts) settle(p *post, o Outcome) {
 	defer r.sender.mu.Unlock()
 	r.store(p, o)
 	if o.Err != nil {
-		r.sender.svc.CountRefusal(o.Err)
+		r.sender.CountRefusal(o.Err)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/barrage-im/barrage/edge-node/activity"
 	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/filter"
@@ -63,6 +64,7 @@ type Sender struct {
 	caller     Caller // publisher, or the request that it belongs to
 	isRequest  bool   // the publisher is a request, not a connection
 	maxWaiting int    // the limit of waitingBytes
+	meter      *activity.SenderMeter
 
 	// The room of the last message, because publishers rarely change rooms. Owned by Publish.
 	room    string // a valid name, or empty
@@ -82,7 +84,14 @@ type Sender struct {
 
 // NewSender returns the Sender for a connection.
 func (s *Service) NewSender(p Publisher) *Sender {
-	return &Sender{svc: s, publisher: p, caller: p, maxWaiting: maxWaiting, class: overload.Chat}
+	meter := &activity.SenderMeter{Meter: s.meter.For(p.Claims().User)}
+	return &Sender{svc: s, publisher: p, caller: p, meter: meter, maxWaiting: maxWaiting, class: overload.Chat}
+}
+
+// CountRefusal counts a message that was refused. The Sender itself counts those that it reports to its Publisher.
+func (s *Sender) CountRefusal(err *protocol.Error) {
+	s.svc.CountRefusal(err)
+	s.meter.Refused(err.Code)
 }
 
 // Class returns the class of the last message, as a guess for the next one.
@@ -260,6 +269,7 @@ func (s *Sender) acknowledgeLocked(p *upstream.Publish, r *rpc.Result) {
 	svc := s.svc
 	svc.met.published.Inc()
 	took := time.Since(p.Taken)
+	s.meter.Accepted(took)
 	traceID := svc.tracer.end(p, r, protocol.OK, took)
 	trace.Observe(svc.met.publishing, took.Seconds(), traceID)
 
@@ -288,7 +298,7 @@ func (s *Sender) refuseLocked(p *upstream.Publish, err *protocol.Error) {
 		err = &protocol.Error{Code: protocol.Unavailable, Message: "the message could not be stored in time; send it again", RetryAfter: 1000}
 	}
 
-	s.svc.CountRefusal(err)
+	s.CountRefusal(err)
 	s.svc.tracer.end(p, nil, err.Code, time.Since(p.Taken))
 	s.publisher.Settled(p.ID, p.Room, p.Order, Outcome{Err: err})
 	if err.Code.Temporary() {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/barrage-im/barrage/edge-node/activity"
 	"github.com/barrage-im/barrage/edge-node/admission"
 	"github.com/barrage-im/barrage/edge-node/hub"
 	"github.com/barrage-im/barrage/edge-node/limit"
@@ -37,6 +38,7 @@ type Options struct {
 	Admission *admission.Check // nil: there is no admission check
 	Trace     *trace.Tracer    // nil: no tracing
 	Overload  *overload.Manager
+	Meter     *activity.Meter // nil: the service is not measured
 	Region    string
 	// Leeway is how far the clocks of token issuers may differ from this cluster's.
 	Leeway   time.Duration
@@ -54,10 +56,14 @@ type Service struct {
 	hook      *rules.Hook
 	admission *admission.Check
 	overload  *overload.Manager
+	meter     *activity.Meter
 	region    string
 	leeway    time.Duration
 	log       *slog.Logger
 	met       *metrics
+
+	// requestsMeter counts all HTTP requests as one sender, because nothing outlives a request.
+	requestsMeter *activity.SenderMeter
 
 	policies       *policies
 	settings       *roomSettings
@@ -87,10 +93,11 @@ func New(limits Limits, o Options) (*Service, error) {
 		rules:     o.Rules,
 		hook:      o.Hook,
 		admission: o.Admission,
-		overload:  o.Overload,
-		region:    o.Region,
-		leeway:    o.Leeway,
-		log:       o.Log,
+		overload:  o.Overload, meter: o.Meter,
+		requestsMeter: &activity.SenderMeter{Meter: o.Meter},
+		region:        o.Region,
+		leeway:        o.Leeway,
+		log:           o.Log,
 
 		policies:     &policies{core: o.Core, hub: o.Hub},
 		settings:     &roomSettings{hub: o.Hub},

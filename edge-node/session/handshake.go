@@ -63,6 +63,7 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 	s.phase = connected
 	s.claims = claims
 	s.id = sessionID
+	s.srv.Meter.For(claims.User).Connected()
 	s.mu.Unlock()
 
 	s.srv.met.connects.Inc()

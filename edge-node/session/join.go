@@ -17,7 +17,7 @@ func (s *Session) join(id uint64, j *wire.Join) {
 	room := j.GetRoom()
 	entry, err := s.srv.Rooms.MayJoin(s, room)
 	if err != nil {
-		s.refuse(id, err)
+		s.refuseJoin(id, err)
 		return
 	}
 
@@ -218,6 +218,7 @@ func (s *Session) sendJoined(m *hub.Member, reply *wire.Joined, records []byte) 
 
 	s.pushLarge(out)
 	s.rooms[i].joined = true
+	s.srv.Meter.For(s.claims.User).Joined()
 	s.beat.Wake(s.srv.now().Add(s.srv.cfg.Heartbeat)) // the room may need a shorter heartbeat interval
 	s.awaitingActivation = append(s.awaitingActivation, m)
 	s.flush()
@@ -232,7 +233,15 @@ func (s *Session) JoinFailed(m *hub.Member, err *protocol.Error) {
 		s.removeRoom(i)
 	}
 	s.mu.Unlock()
-	s.refuse(m.Join.ID, err)
+	s.refuseJoin(m.Join.ID, err)
+}
+
+// refuseJoin refuses a valid join, and counts that a user did not get in.
+func (s *Session) refuseJoin(id uint64, err *protocol.Error) {
+	if err != errBackedUp { // the client's own connection is too slow
+		s.srv.Meter.For(s.Claims().User).EntryFailed(err.Code)
+	}
+	s.refuse(id, err)
 }
 
 // leave handles a request to leave a room. A room that is still being joined cannot be

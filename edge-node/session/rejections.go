@@ -23,7 +23,7 @@ type rejections struct {
 // reject replies to a publish that this edge has refused. The argument now is its arrival time. An isolated rejection
 // is written at once, and those that follow within rejectionWindow are batched.
 func (p *publisher) reject(id uint64, err *protocol.Error, now int64) {
-	p.srv.Rooms.CountRefusal(err)
+	p.sender.CountRefusal(err)
 
 	r := &p.rejections
 	single := time.Duration(now-r.last) > rejectionWindow

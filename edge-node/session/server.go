@@ -18,6 +18,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/barrage-im/barrage/edge-node/activity"
 	"github.com/barrage-im/barrage/edge-node/admission"
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/edge-node/capacity"
@@ -65,6 +66,7 @@ type Options struct {
 	Router     *routing.Router
 	Overload   *overload.Manager
 	Capacity   *capacity.Meter
+	Meter      *activity.Meter // nil: the service is not measured
 	Verifier   Verifier
 	Revoked    *auth.Revocations
 	Admission  *admission.Check // nil: tokens and policies alone decide who may connect and join
@@ -161,6 +163,7 @@ func (s *Server) Accept(conn transport.Conn) transport.Handler {
 	}
 	if err != nil {
 		s.met.closed.WithLabelValues(err.Code.Name()).Inc()
+		s.Meter.EntryFailed(err.Code)
 		conn.CloseWith(s.CloseFrame(info.Format, udp, err), err.Code)
 		return nil
 	}

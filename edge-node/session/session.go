@@ -230,6 +230,9 @@ func (s *Session) OnClose(err error) {
 
 	if claims != nil {
 		s.srv.users.leave(claims.User, s)
+		s.srv.Meter.For(claims.User).Disconnected(closed)
+	} else if hasCode {
+		s.srv.Meter.EntryFailed(closed.Code)
 	}
 	if s.address != "" {
 		s.srv.addresses.Release(s.address)

@@ -10,10 +10,10 @@ import (
 var version = ops.Version().Version
 
 // ReportActivity gives the core node this edge's live figures. An older node returns codes.Unimplemented.
-func (c *Client) ReportActivity(ctx context.Context, figures *rpc.EdgeActivity) error {
+func (c *Client) ReportActivity(ctx context.Context, figures *rpc.EdgeActivity) (*rpc.ActivityKept, error) {
 	l := c.acquireLink()
 	if l == nil {
-		return unavailable()
+		return nil, unavailable()
 	}
 	defer l.conn.release()
 
@@ -21,8 +21,7 @@ func (c *Client) ReportActivity(ctx context.Context, figures *rpc.EdgeActivity) 
 	figures.Name = c.cfg.Edge
 	figures.Region = c.cfg.Region
 	figures.Version = version
-	_, err := rpc.NewActivityClient(l.conn).Report(ctx, figures)
-	return err
+	return rpc.NewActivityClient(l.conn).Report(ctx, figures)
 }
 
 // ReportProblems gives the core node this edge's current problems. An older node returns codes.Unimplemented.

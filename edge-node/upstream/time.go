@@ -133,6 +133,19 @@ func (c *Client) ControlTime() int64 {
 	return estimate.at(now, now)
 }
 
+// AgeOf returns how long ago a room's shard had a time, or 0 if the shard's time is not known. It depends on no
+// machine's time of day. It is too low by the shortest trip from the leader to this edge.
+func (c *Client) AgeOf(room string, shardMS int64) time.Duration {
+	shard, _ := rpc.ShardOf(c.State(), room)
+	estimate := c.clocks.get(shard)
+	if !estimate.known() {
+		return 0
+	}
+
+	now := time.Now()
+	return time.Duration(max(estimate.at(now, now)-shardMS, 0)) * time.Millisecond
+}
+
 // WithCurrentEnd returns a sanction of a room as its user must see it: see rpc.Sanction.WithCurrentEnd.
 func (c *Client) WithCurrentEnd(room string, sanction *rpc.Sanction) *rpc.Sanction {
 	if sanction.GetUntilMs() == 0 {

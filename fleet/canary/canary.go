@@ -18,6 +18,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/cluster/experience"
 )
 
 // Limits and bounds.
@@ -91,7 +92,7 @@ func start(ctx context.Context, cfg Config) *Canary {
 		cfg.Dialer = network{cfg.TLS}
 	}
 
-	c := &Canary{cfg: cfg, room: cfg.Prefix + "canary-" + rand.Text()[:8], cancel: cancel, clients: map[string]*regionClient{}}
+	c := &Canary{cfg: cfg, room: cfg.Prefix + experience.CanaryMark + rand.Text()[:8], cancel: cancel, clients: map[string]*regionClient{}}
 	for region := range cfg.Regions {
 		c.clients[region] = &regionClient{region: region, err: errStarting}
 	}
@@ -110,7 +111,7 @@ func (c *Canary) Close() {
 
 // run connects and sends until ctx ends.
 func (c *Canary) run(ctx context.Context, region string) {
-	user := c.cfg.Prefix + "canary-" + region
+	user := c.cfg.Prefix + experience.CanaryMark + region
 	cfg := client.Config{
 		Endpoints: c.cfg.Regions[region], PublishTimeout: lossTimeout, Dialer: regionDialer{c.cfg.Dialer, c.cfg.Regions[region]},
 	}

@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/cluster/experience"
 )
 
 // dialViewer connects the region's read-only client. The caller must close it.
 func (c *Canary) dialViewer(ctx context.Context, region string, cfg client.Config) (*client.Client, error) {
 	if c.cfg.Token != nil {
 		cfg.Token = func(context.Context) (string, error) {
-			return c.cfg.Token(c.cfg.Prefix+"canary-"+region+"-viewer", c.room)
+			return c.cfg.Token(c.cfg.Prefix+experience.CanaryMark+region+"-viewer", c.room)
 		}
 	}
 

@@ -196,3 +196,5 @@ func heartbeatAck(seq uint32) *wire.ClientFrame {
 }
 
 func (*quietCore) WithCurrentEnd(_ string, sanction *rpc.Sanction) *rpc.Sanction { return sanction }
+
+func (*quietCore) AgeOf(string, int64) time.Duration { return 0 }

@@ -1,0 +1,135 @@
+package activity
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/cluster/experience"
+)
+
+// A Meter counts the outcomes for an edge's users. Any goroutine may use it. A nil Meter counts nothing.
+type Meter struct {
+	users atomic.Int64
+
+	connects atomic.Uint64
+	joins    atomic.Uint64
+	refused  [experience.NumReasons]atomic.Uint64
+	shed     atomic.Uint64
+	expired  atomic.Uint64
+
+	failed atomic.Uint64
+	acks   [experience.NumBuckets]atomic.Uint64
+	ages   [experience.NumBuckets]atomic.Uint64
+
+	// period is the number of reports so far. It spares the hot path a look at the clock.
+	period atomic.Uint32
+}
+
+// For returns the meter for a user or a room, which is nil for a canary.
+func (m *Meter) For(name string) *Meter {
+	if experience.IsCanary(name) {
+		return nil
+	}
+	return m
+}
+
+// Users returns the number of connected users.
+func (m *Meter) Users() int { return int(m.users.Load()) }
+
+// Connected counts a user who has got in. Disconnected must follow.
+func (m *Meter) Connected() {
+	if m != nil {
+		m.users.Add(1)
+		m.connects.Add(1)
+	}
+}
+
+// Disconnected counts the end of a connection. closed is nil if the edge did not end it.
+func (m *Meter) Disconnected(closed *protocol.Error) {
+	if m == nil {
+		return
+	}
+
+	m.users.Add(-1)
+	if closed != nil && closed.Code == protocol.CloseTokenExpired {
+		m.expired.Add(1)
+	}
+}
+
+// Joined counts a join that has succeeded.
+func (m *Meter) Joined() {
+	if m != nil {
+		m.joins.Add(1)
+	}
+}
+
+// EntryFailed counts a connect or a join that has ended with a code.
+func (m *Meter) EntryFailed(code protocol.Code) {
+	if m == nil {
+		return
+	}
+
+	switch code {
+	case protocol.CloseUnauthenticated, protocol.CloseTokenExpired:
+		m.refused[experience.Token].Add(1)
+	case protocol.CloseAddressLimit, protocol.CloseUserConnections:
+		m.refused[experience.Limit].Add(1)
+	case protocol.Forbidden:
+		m.refused[experience.Join].Add(1)
+	case protocol.CloseEdgeFull, protocol.CloseOverloaded, protocol.CloseInternal:
+		m.shed.Add(1)
+	default: // drains and bans are intended, and malformed frames come from no user
+		if isFailure(code) {
+			m.shed.Add(1)
+		}
+	}
+}
+
+// HandshakeRefused counts a reason of transport.Options.Refused.
+func (m *Meter) HandshakeRefused(reason string) {
+	switch reason {
+	case "origin":
+		m.refused[experience.Origin].Add(1)
+	case "tls", "handshake", "subprotocol":
+		m.refused[experience.Handshake].Add(1)
+	}
+}
+
+// Delivered counts a batch of chat that was written to viewers.
+func (m *Meter) Delivered(age time.Duration, viewers int) {
+	if m != nil {
+		m.ages[experience.Bucket(age)].Add(uint64(viewers))
+	}
+}
+
+// endPeriod returns all counts so far.
+func (m *Meter) endPeriod() experience.Counts {
+	m.period.Add(1)
+
+	counts := experience.Counts{
+		Connects: m.connects.Load(),
+		Joins:    m.joins.Load(),
+		Shed:     m.shed.Load(),
+		Expired:  m.expired.Load(),
+		Failed:   m.failed.Load(),
+	}
+	for reason := range m.refused {
+		counts.Refused[reason] = m.refused[reason].Load()
+	}
+	for bucket := range experience.NumBuckets {
+		counts.Acks[bucket] = m.acks[bucket].Load()
+		counts.Ages[bucket] = m.ages[bucket].Load()
+	}
+	return counts
+}
+
+// isFailure reports whether a command was refused through the service's fault.
+func isFailure(code protocol.Code) bool {
+	switch code {
+	case protocol.Overloaded, protocol.Unavailable, protocol.Timeout, protocol.KeysFull, protocol.DiskFull, protocol.Corrupt, protocol.Unchecked:
+		return true
+	default:
+		return false
+	}
+}
