@@ -13,6 +13,7 @@ import (
 	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/filter/remote"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/cluster/experience"
 	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 	"github.com/barrage-im/barrage/protocol/httpapi/roomjson"
 	"github.com/barrage-im/barrage/protocol/ops"
@@ -42,6 +43,7 @@ func describe(routes []route) ([]byte, error) {
 			"sanction": {protocol.Mute, protocol.Ban},
 			"state":    {rpc.RegionActive, rpc.RegionDraining, rpc.RegionDrained, rpc.RegionLost},
 			"obstacle": {region.LastActive, region.NoEdge, region.NoLeader, region.NoQuorum},
+			"service":  experience.States(),
 			"health":   {region.Healthy, region.Degraded, region.Down, region.Unknown},
 			"part":     service.DrillParts,
 			"mode":     {bundle.Enforce, bundle.Report},

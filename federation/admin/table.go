@@ -22,7 +22,7 @@ func (a *API) table() []route {
 		op(access.Public, "GET /v1/endpoints", "Where clients should connect, the best first. For clients; needs no token.", a.endpoints),
 		op(access.Viewer, "GET /v1/me", "The user and role of your token.", a.me),
 
-		op(access.Viewer, "GET /v1/problems", "Everything that needs an operator, with causes and runbooks, and which loss the cluster survives now.", problemsPage{a.cluster}.list),
+		op(access.Viewer, "GET /v1/problems", "What users experience in each region, everything that needs an operator with causes and runbooks, and which loss the cluster survives now.", problemsPage{a.cluster}.list),
 		op(access.Viewer, "GET /v1/activity", "Live metrics: the health and traffic of each region, its edges, and the busiest rooms. An unknown value is null.", a.activity),
 		op(access.Viewer, "GET /v1/capacity", "Each region's load, edges and forecasts, and whether the cluster could lose it now.", a.capacity),
 		op(access.Viewer, "GET /v1/versions", "The versions that each region runs, its wave, and whether a rollout has reached it.", a.versions.list),

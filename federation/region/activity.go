@@ -19,9 +19,6 @@ const (
 	Unknown  = "unknown"
 )
 
-// errorShare is the share of failures among a region's publishes from which it is degraded.
-const errorShare = 0.01
-
 // Activity is what a cluster is doing now. A figure that is not known is nil.
 type Activity struct {
 	TimeMS  int64            `json:"time_ms" doc:"when the core nodes were asked"`
@@ -33,7 +30,7 @@ type Activity struct {
 // RegionActivity is the health of a region, and the sum of its edges' figures.
 type RegionActivity struct { //nolint:revive // Activity is that of the whole cluster
 	Name      string   `json:"name"`
-	Health    string   `json:"health" enum:"health" doc:"down: none of its core nodes and edges can be reached; unknown: no core node answers"`
+	Health    string   `json:"health" enum:"health" doc:"down: none of its core nodes and edges can be reached; unknown: no core node answers, or an edge is too old to measure its service"`
 	Problems  []string `json:"problems"`
 	Edges     int      `json:"edges" doc:"that have reported in the last 5 s"`
 	Clients   *uint64  `json:"clients"`
@@ -138,7 +135,7 @@ func (a *Activity) AddProblems(list []problem.Item) {
 				continue
 			}
 			r.Problems = append(r.Problems, p.String())
-			if isRegional && r.Health == Healthy {
+			if isRegional && r.Health != Down {
 				r.Health = Degraded
 			}
 		}
@@ -201,19 +198,21 @@ func (a *RegionActivity) evaluate(r *Region, edges []*rpc.Edge, nodes map[string
 	allSilent := len(ownReports) == 0 && silentEdges > 0
 	if oldEdges == 0 && !allSilent {
 		a.sum(ownReports)
-		if *a.Errors > errorShare*(*a.Published+*a.Errors) {
-			report("%g commands fail each second", *a.Errors)
-		}
 	}
 
-	a.Health = Healthy
-	if len(a.Problems) > 0 {
+	unmeasured := oldEdges > 0 || slices.ContainsFunc(ownReports, func(e *rpc.EdgeActivity) bool { return e.GetExperience() == nil })
+	switch {
+	case len(a.Problems) > 0:
 		a.Health = Degraded
+	case unmeasured:
+		a.Health = Unknown
+	default:
+		a.Health = Healthy
 	}
 
 	// This comes last, because an upgrade does not degrade a region.
-	if oldEdges > 0 {
-		report("its metrics are unknown until all edges and core nodes are upgraded")
+	if unmeasured {
+		report("its service is unknown until all edges and core nodes are upgraded")
 	}
 }
 

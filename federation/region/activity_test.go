@@ -42,13 +42,13 @@ func TestHealthAndFiguresOfARegion(t *testing.T) {
 			s.nodes["c-eu"].Figures.Edges = []*rpc.EdgeActivity{{Incarnation: 1, Region: "ap", Clients: 50, AgeMs: 3000}}
 		}, region.Healthy, figures},
 		"a silent edge": {func(s *scene) { s.nodes["c-ap"].Figures.Edges = nil }, region.Degraded, `["edge e-ap does not report"],` + none},
-		"an older edge": {func(s *scene) { s.nodes["c-ap"].Figures.Edges, s.state.Edges[0].Level = nil, 0 }, region.Healthy, `upgraded"],` + none},
-		"an older node": {func(s *scene) { s.nodes["c-ap"] = region.Reading{Old: true} }, region.Healthy, none},
-		"errors":        {func(s *scene) { s.report.ErrorsPerS = 1 }, region.Degraded, "fail each second"},
+		"an older edge": {func(s *scene) { s.nodes["c-ap"].Figures.Edges, s.state.Edges[0].Level = nil, 0 }, region.Unknown, `upgraded"],` + none},
+		"an older node": {func(s *scene) { s.nodes["c-ap"] = region.Reading{Old: true} }, region.Unknown, none},
+		"no verdict":    {func(s *scene) { s.report.Experience = nil }, region.Unknown, figures},
 		"core is lost":  {func(s *scene) { s.lost = errors.New("no answer") }, region.Unknown, none},
 	} {
 		s := &scene{report: &rpc.EdgeActivity{
-			Incarnation: 1, Name: "e-ap", Region: "ap", Clients: 2, PublishedPerS: 10,
+			Incarnation: 1, Name: "e-ap", Region: "ap", Clients: 2, PublishedPerS: 10, Experience: &rpc.Experience{},
 			Latency: []*rpc.LatencyBucket{{FromMs: 100, ToMs: 200, Count: 4}, {FromMs: 10, ToMs: 19.6, Count: 96}},
 		}}
 		s.state = &rpc.ControlState{

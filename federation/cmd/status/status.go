@@ -4,11 +4,14 @@ package status
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
+	"text/tabwriter"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/cluster/experience"
 	"github.com/barrage-im/barrage/protocol/cluster/problem"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
@@ -19,25 +22,72 @@ import (
 // Command returns the command "barrage status".
 func Command() *cli.Command {
 	return &cli.Command{
-		Name: "status", Summary: "List the cluster's problems, and show which failures it can survive",
+		Name: "status", Summary: "Show what users experience in each region, and list the cluster's problems",
 		About: `
-Each problem has a cause and a runbook. The command needs one core node that responds, but
-no quorum and no federation process. It exits with 0 even if there are problems.`,
-		Examples: "barrage status\nbarrage status -o json",
-		Action:   operator.Do(operator.Defaults(), show),
+The figures cover the last 15 seconds. Symptoms come before their possible causes, and each
+has a runbook. The command needs one core node that responds, but no quorum and no federation
+process. Without --check, it exits with 0 even if there are problems.`,
+		Examples: "barrage status\nbarrage status --check -o json",
+		Action:   operator.Do(options{Options: operator.Defaults()}, show),
 	}
 }
 
-func show(ctx context.Context, c operator.Call, _ *operator.Options) error {
+type options struct {
+	operator.Options `yaml:",inline"`
+
+	Check bool `yaml:"check" help:"exit with 1 if there is a problem, or if the service of a region is unknown"`
+}
+
+func show(ctx context.Context, c operator.Call, opts *options) error {
 	st, err := c.Core.ClusterStatus(ctx, &rpc.StatusRequest{})
 	if err != nil {
 		return err
 	}
+
 	summary := problem.Summarize(st, time.Now())
-	return c.Print(summary, func(w io.Writer) error {
-		_, err := io.WriteString(w, format(st, summary))
+	err = c.Print(summary, func(w io.Writer) error {
+		_, err := io.WriteString(w, formatService(summary.Service)+format(st, summary))
 		return err
 	})
+	if err == nil && opts.Check && !summary.Healthy() {
+		return errors.New("the cluster has a problem, or the service of a region is unknown")
+	}
+	return err
+}
+
+// formatService returns a table with one row for each region.
+func formatService(regions []experience.RegionService) string {
+	if len(regions) == 0 {
+		return "service   " + experience.Unknown + "\n"
+	}
+
+	var text strings.Builder
+	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "REGION\tSERVICE\tUSERS\tGOT IN\tREFUSED\tSHED\tMESSAGES ACCEPTED\tACK P90\tCHAT AGE P90")
+	for _, region := range regions {
+		fmt.Fprintf(table, "%s\t%s\t", operator.Printable(region.Region), region.State)
+		if region.State == experience.Unknown && region.Users == 0 {
+			fmt.Fprintln(table, "-\t-\t-\t-\t-\t-\t-")
+			continue
+		}
+
+		accepted := "-"
+		if sent := region.Accepted + region.Failed; sent > 0 {
+			accepted = fmt.Sprintf("%d%%", 100*region.Accepted/sent)
+		}
+		fmt.Fprintf(table, "%d\t%d\t%d\t%d\t", region.Users, region.Entered, region.Refused, region.Shed)
+		fmt.Fprintf(table, "%s\t%s\t%s\n", accepted, formatMS(region.AckMS), formatMS(region.AgeMS))
+	}
+
+	_ = table.Flush() // a strings.Builder never fails
+	return text.String() + "\n"
+}
+
+func formatMS(ms uint32) string {
+	if ms == 0 {
+		return "-"
+	}
+	return (time.Duration(ms) * time.Millisecond).String()
 }
 
 func format(st *rpc.ClusterStatusResponse, s problem.Summary) string {
@@ -46,9 +96,14 @@ func format(st *rpc.ClusterStatusResponse, s problem.Summary) string {
 	fmt.Fprintf(&b, "nodes     %d of %d reachable\n", len(st.GetNodes()), len(st.GetNodes())+len(st.GetUnreachable()))
 	fmt.Fprintf(&b, "edges     %d\n", len(st.GetState().GetEdges()))
 	fmt.Fprintf(&b, "survives  %s\n\n", s.Survives)
-	if len(s.Problems) == 0 {
+
+	if s.Healthy() {
 		return b.String() + "no problems\n"
 	}
+	if len(s.Problems) == 0 {
+		return b.String() + "the service is unknown: a region has no edge, or some edges or core nodes are not upgraded yet\n"
+	}
+
 	fmt.Fprintf(&b, "%s:\n", human.Count(len(s.Problems), "problem", "problems"))
 	for _, p := range s.Problems {
 		if p.Source != "" && p.Region != "" {

@@ -314,7 +314,7 @@ var Source = class {
     return this.failure || (Date.now() - this.at > this.every + GRACE ? "Waiting for the server to respond." : "");
   }
 };
-function frame({ title, sources: sources2, tools, kind = "" }, body, draw3 = () => {
+function frame({ title, sources: sources2, tools, kind = "" }, body, draw2 = () => {
 }) {
   const age = el("span", { class: "age" });
   const reason = el("p", { class: "reason" });
@@ -328,18 +328,18 @@ function frame({ title, sources: sources2, tools, kind = "" }, body, draw3 = () 
     if (!stale) update(age, loading ? "Loading" : "Live");
     else update(age, stale.data === void 0 ? "No data" : `Stale: ${duration(Date.now() - stale.at)} old`);
     update(reason, stale?.problem);
-    draw3();
+    draw2();
   }
   register(painters, paint, sources2[0].life);
   paint();
   return section;
 }
-function panel(title, source, draw3, more = {}) {
+function panel(title, source, draw2, more = {}) {
   const body = el("div", { class: "content" });
   return frame(
     { title, sources: [source], ...more },
     body,
-    () => update(body, source.data === void 0 ? empty(source.problem ? "Nothing to show." : "Loading…") : draw3(source.data))
+    () => update(body, source.data === void 0 ? empty(source.problem ? "Nothing to show." : "Loading…") : draw2(source.data))
   );
 }
 
@@ -983,8 +983,8 @@ function edgesPanel(regions, { source }) {
     return { key: edge.name, cells };
   }
   const headings = ["Edge", "Region", "State", "#Clients", "#Messages/s", "#Last report"];
-  const draw3 = (data2) => table(headings, data2.regions.flatMap((r) => r.edges).map(row6), "No edge is attached.");
-  return panel("Edges", regions, draw3, { sources: [regions, source] });
+  const draw2 = (data2) => table(headings, data2.regions.flatMap((r) => r.edges).map(row6), "No edge is attached.");
+  return panel("Edges", regions, draw2, { sources: [regions, source] });
 }
 function lag({ lag_ms, state: state2 }) {
   if (lag_ms === void 0) return tag(state2 === "stopped" ? state2 : "no leader", "bad");
@@ -1009,8 +1009,8 @@ function nodesPanel(regions, replicas) {
     return { key: node.id, cells };
   }
   const headings = ["Node", "Region", "State", "Role", "Version", "#Shards led", "#Highest lag", "#Free disk"];
-  const draw3 = (data2) => table(headings, data2.regions.flatMap((r) => r.nodes).map(row6), "No core nodes.");
-  return panel("Core nodes", regions, draw3, { sources: [regions, replicas] });
+  const draw2 = (data2) => table(headings, data2.regions.flatMap((r) => r.nodes).map(row6), "No core nodes.");
+  return panel("Core nodes", regions, draw2, { sources: [regions, replicas] });
 }
 function shards({ nodes: nodes3 }) {
   const all2 = (nodes3 ?? []).flatMap((n) => n.replicas.map((r) => ({ ...r, node: n.id })));
@@ -1078,7 +1078,27 @@ function searchPanel(life) {
 var roomsPage = (life, activity) => el("div", { class: "columns wide-first" }, searchPanel(life), busiestPanel(activity));
 
 // cluster/problems.ts
-function draw({ survives: survives2, problems }) {
+var TONES3 = { idle: "plain", good: "good", unknown: "warn", degraded: "bad" };
+function serviceRow(service) {
+  const sent = service.accepted + service.failed;
+  const figures = [
+    number(service.users),
+    number(service.entered),
+    number(service.refused),
+    number(service.shed),
+    number(sent ? Math.floor(100 * service.accepted / sent) : null, " %"),
+    number(service.ack_p90_ms, " ms"),
+    number(service.age_p90_ms, " ms")
+  ];
+  const unmeasured = service.state === "unknown" && service.users === 0;
+  const shown = figures.map((figure2) => unmeasured ? number(null) : figure2);
+  return { key: service.region, cells: [service.region, tag(service.state, TONES3[service.state]), ...shown] };
+}
+function drawService({ service }) {
+  const headings = ["Region", "Service", "Users", "Got in", "Refused", "Shed", "Messages accepted", "Ack p90", "Chat age p90"];
+  return [table(headings, service.map(serviceRow), "Unknown: no edge is attached.")];
+}
+function drawProblems({ survives: survives2, problems }) {
   const rows = problems.map((p) => ({
     key: JSON.stringify(p),
     cells: [
@@ -1089,18 +1109,21 @@ function draw({ survives: survives2, problems }) {
   }));
   return [note(`The cluster survives ${survives2}.`), table(["Where", "Cause", "Runbook"], rows, "No problems.")];
 }
-function problemsPanel(life) {
-  return panel("Problems", new Source(life, 2 * SECOND, () => get("v1/problems")), draw);
+function statusPanels(life) {
+  const summary = new Source(life, 2 * SECOND, () => get("v1/problems"));
+  return { service: panel("What users experience", summary, drawService), problems: panel("Problems", summary, drawProblems) };
 }
 
 // cluster/overview.ts
 function overviewPage(life, activity) {
   const regions = watchRegions(life);
   const drill = watchDrill(life);
+  const status = statusPanels(life);
   const results = el("a", { href: "#/drills" }, "Results");
   return [
+    status.service,
     regionsPanel(regions, activity, drill),
-    problemsPanel(life),
+    status.problems,
     graphsPanel(activity),
     el("div", { class: "columns" }, busiestPanel(activity), drillsPanel("Drills", drill, regions, results))
   ];
@@ -1243,7 +1266,7 @@ function progress(region2, underWay) {
   if (!region2.nodes.some((n) => n.version)) return tag("unknown", "warn");
   return underWay ? tag("not reached") : "–";
 }
-function draw2({ regions, waves_problem }) {
+function draw({ regions, waves_problem }) {
   const rollouts = [...new Set(regions.flatMap((r) => r.rollout ?? []))];
   const rows = regions.map((r) => ({
     key: r.name,
@@ -1263,7 +1286,7 @@ function versionsPage(life) {
     () => get("v1/versions"),
     ({ problem }) => problem && `${capital(problem)}.`
   );
-  return panel("What the regions run", versions, draw2);
+  return panel("What the regions run", versions, draw);
 }
 
 // room/export.ts
@@ -1466,7 +1489,7 @@ function messagesPanel(life, room) {
       messages.map((m) => row3(room, m, m === current))
     );
   }
-  function draw3() {
+  function draw2() {
     if (source.data !== drawn) {
       const before = drawn;
       const anchor = list2.firstElementChild;
@@ -1492,7 +1515,7 @@ function messagesPanel(life, room) {
   };
   list2.onkeydown = (event) => moveFocus(list2, event);
   list2.addEventListener("focusin", drawList);
-  return frame({ title: "Messages", sources: [source], kind: "messages" }, [scroller, footer], draw3);
+  return frame({ title: "Messages", sources: [source], kind: "messages" }, [scroller, footer], draw2);
 }
 
 // room/people.ts
@@ -1814,9 +1837,9 @@ function settingsPanel(life, room) {
   function each(step) {
     for (const f of fields) if (source.data) f[step](source.data);
     failure.textContent = "";
-    draw3();
+    draw2();
   }
-  function draw3() {
+  function draw2() {
     const settings = source.data;
     form.hidden = !settings;
     if (!settings || saving) return;
@@ -1861,7 +1884,7 @@ function settingsPanel(life, room) {
   }
   const form = el(
     "form",
-    { onsubmit: save, oninput: draw3 },
+    { onsubmit: save, oninput: draw2 },
     pin,
     locked,
     el(
@@ -1877,7 +1900,7 @@ function settingsPanel(life, room) {
     )
   );
   addEventListener("beforeunload", (event) => fields.some((f) => f.edited) && event.preventDefault(), { signal: life });
-  return frame({ title: "Settings", sources: [source], kind: "settings" }, form, draw3);
+  return frame({ title: "Settings", sources: [source], kind: "settings" }, form, draw2);
 }
 
 // room/page.ts

@@ -45,27 +45,48 @@ groups:
           summary: A process is down, or keeps crashing
           description: '{{ or $labels.pod $labels.instance }} in region {{ $labels.region }} does not answer Prometheus.'
           runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/process-down.md
-      - alert: BarrageAcknowledgementsSlow
-        expr: |
-          histogram_quantile(0.99, sum by (region, le) (rate(barrage_edge_publish_seconds_bucket[5m]))) > 1
-          and on (region) sum by (region) (rate(barrage_edge_publish_seconds_count[5m])) > 1
-        for: 5m
-        labels: {severity: warning}
+      # Each edge judges what its users experience, and barrage status shows the same verdict.
+      # The average ignores one election, and catches a symptom that comes and goes.
+      - alert: BarrageUsersCannotGetIn
+        expr: count by (region, symptom) (avg_over_time(barrage_edge_symptom{symptom=~"locked_out|turned_away"}[2m]) > 0.5)
+        for: 1m
+        labels: {severity: critical}
         annotations:
-          summary: Messages take more than a second to be acknowledged
-          description: 'Region {{ $labels.region }}: the 99th percentile is {{ $value | humanizeDuration }}.'
-          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/acknowledgements-slow.md
+          summary: Users are locked out, or are turned away
+          description: 'Region {{ $labels.region }}: {{ $value }} edges report the symptom {{ $labels.symptom }}.'
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/users-cannot-get-in.md
       - alert: BarragePublishesRefused
-        expr: |
-          sum by (region) (rate(barrage_edge_refused_total{reason=~"overloaded|unavailable|timeout|corrupt|disk_full|keys_full"}[5m]))
-          / (sum by (region) (rate(barrage_edge_refused_total{reason=~"overloaded|unavailable|timeout|corrupt|disk_full|keys_full"}[5m]))
-            + sum by (region) (rate(barrage_edge_published_total[5m]))) > 0.01
-        for: 5m
+        expr: count by (region, symptom) (avg_over_time(barrage_edge_symptom{symptom="failing"}[2m]) > 0.5)
+        for: 1m
         labels: {severity: critical}
         annotations:
           summary: Messages are refused through no fault of their senders
-          description: 'Region {{ $labels.region }}: {{ $value | humanizePercentage }} of them.'
+          description: 'Region {{ $labels.region }}: {{ $value }} edges report the symptom {{ $labels.symptom }}.'
           runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/publishes-refused.md
+      - alert: BarrageAcknowledgementsSlow
+        expr: count by (region, symptom) (avg_over_time(barrage_edge_symptom{symptom="slow"}[2m]) > 0.5)
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Messages take more than a second to be acknowledged
+          description: 'Region {{ $labels.region }}: {{ $value }} edges report the symptom {{ $labels.symptom }}.'
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/acknowledgements-slow.md
+      - alert: BarrageChatIsLate
+        expr: count by (region, symptom) (avg_over_time(barrage_edge_symptom{symptom=~"late|stalled"}[2m]) > 0.5)
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Viewers get messages late, or not at all
+          description: 'Region {{ $labels.region }}: {{ $value }} edges report the symptom {{ $labels.symptom }}.'
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/chat-is-late.md
+      - alert: BarrageCoreNodeSlow
+        expr: max by (node) (avg_over_time(barrage_replica_node_slow[5m])) > 0.5
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: A core node is much slower than the others; one more failure and rooms may be slow
+          description: 'Core node {{ $labels.node }} has a slow disk, too little CPU time, or bad links.'
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/core-node-slow.md
       - alert: BarrageCoreHasNoLeader
         expr: |
           max by (region, shard) (barrage_replica_leader_known) == 0
@@ -218,14 +239,6 @@ groups:
           summary: Edges are short of CPU time or memory, and shed work
           description: 'Region {{ $labels.region }}: {{ $value }} edges.'
           runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/edge-overloaded.md
-      - alert: BarrageChatIsLate
-        expr: max by (region) (histogram_quantile(0.9, rate(barrage_edge_delivery_age_seconds_bucket[2m])) > 2)
-        for: 2m
-        labels: {severity: warning}
-        annotations:
-          summary: Viewers get messages late, because an edge cannot keep up
-          description: 'Region {{ $labels.region }}: a tenth of its deliveries are over {{ $value | humanize }} s old.'
-          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/chat-is-late.md
       - alert: BarrageSlowConsumers
         expr: |
           sum by (region) (increase(barrage_edge_closed_total{reason="slow_consumer"}[10m]))

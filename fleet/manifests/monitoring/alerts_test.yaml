@@ -16,18 +16,10 @@ tests:
       - {series: 'barrage_core_backup_last_timestamp_seconds{region="eu", instance="core-0", content="all"}', values: '-500+60x60'}
       - {series: 'barrage_core_backup_last_timestamp_seconds{region="eu", instance="joining", content="all"}', values: '0x60'}
       - {series: 'barrage_core_backup_last_timestamp_seconds{region="unscheduled", content="all"}', values: '0x60'}
-      - {series: 'barrage_edge_publish_seconds_bucket{region="eu", le="0.5"}', values: '0+5900x60'}
-      - {series: 'barrage_edge_publish_seconds_bucket{region="eu", le="1"}', values: '0+5950x60'}
-      - {series: 'barrage_edge_publish_seconds_bucket{region="eu", le="+Inf"}', values: '0+6000x60'}
-      - {series: 'barrage_edge_publish_seconds_count{region="eu"}', values: '0+6000x60'}
-      - {series: 'barrage_edge_published_total{region="eu"}', values: '0+6000x60'}
-      - {series: 'barrage_edge_refused_total{region="eu", reason="timeout"}', values: '0+50x60'}
-      - {series: 'barrage_edge_refused_total{region="eu", reason="rate_limited"}', values: '0+6000x60'} # the clients' own fault
+      - {series: 'barrage_edge_symptom{region="eu", pod="edge-1", symptom="slow"}', values: '0x20 1 0x39'} # an election
+      - {series: 'barrage_replica_node_slow{region="eu", node="eu-0"}', values: '0x18 1x1 0x39'}
       - {series: 'barrage_edge_connections{region="eu", namespace="barrage"}', values: '20000x60'}
       - {series: 'barrage_edge_overloaded{region="eu", pod="edge-1"}', values: '0x60'}
-      - {series: 'barrage_edge_delivery_age_seconds_bucket{region="eu", pod="edge-1", le="2"}', values: '0+99x60'}
-      - {series: 'barrage_edge_delivery_age_seconds_bucket{region="eu", pod="edge-1", le="5"}', values: '0+100x60'}
-      - {series: 'barrage_edge_delivery_age_seconds_bucket{region="eu", pod="edge-1", le="+Inf"}', values: '0+100x60'}
       - {series: 'barrage_edge_closed_total{region="eu", reason="slow_consumer"}', values: '0+20x60'}
       - {series: 'barrage_edge_closed_total{region="eu", reason="client"}', values: '0+900x60'}
       - {series: 'barrage_edge_core_connected{region="eu", pod="edge-1"}', values: '1x20 0 1x39'} # core restarts
@@ -78,40 +70,32 @@ tests:
       - {eval_time: 29m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
       - {eval_time: 59m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
 
-  - name: acknowledgements take two seconds
+  - name: a slow core node makes users suffer
     interval: 1m
     input_series:
-      - {series: 'barrage_edge_publish_seconds_bucket{region="eu", le="1"}', values: '0+5900x30'}
-      - {series: 'barrage_edge_publish_seconds_bucket{region="eu", le="2.5"}', values: '0+6000x30'}
-      - {series: 'barrage_edge_publish_seconds_bucket{region="eu", le="+Inf"}', values: '0+6000x30'}
-      - {series: 'barrage_edge_publish_seconds_count{region="eu"}', values: '0+6000x30'}
-      - {series: 'barrage_edge_publish_seconds_bucket{region="us", le="1"}', values: '0x30'} # one message a minute is too little to judge
-      - {series: 'barrage_edge_publish_seconds_bucket{region="us", le="+Inf"}', values: '0+1x30'}
-      - {series: 'barrage_edge_publish_seconds_count{region="us"}', values: '0+1x30'}
-    promql_expr_test:
-      - expr: count by (alertname, region) (ALERTS{alertstate="firing"})
-        eval_time: 15m
-        exp_samples: [{labels: '{alertname="BarrageAcknowledgementsSlow", region="eu"}', value: 1}]
-
-  - name: one publish in fifty is refused
-    interval: 1m
-    input_series:
-      - {series: 'barrage_edge_published_total{region="eu"}', values: '0+4900x30'}
-      - {series: 'barrage_edge_refused_total{region="eu", reason="timeout"}', values: '0+60x30'}
-      - {series: 'barrage_edge_refused_total{region="eu", reason="unavailable"}', values: '0+40x30'}
+      - {series: 'barrage_edge_symptom{region="eu", pod="edge-1", symptom="slow"}', values: '1x30'}
+      - {series: 'barrage_edge_symptom{region="eu", pod="edge-1", symptom="turned_away"}', values: '1x30'}
+      - {series: 'barrage_edge_symptom{region="eu", pod="edge-1", symptom="failing"}', values: '1x30'}
+      - {series: 'barrage_edge_symptom{region="eu", pod="edge-2", symptom="failing"}', values: '1x30'}
+      - {series: 'barrage_edge_symptom{region="us", pod="edge-3", symptom="failing"}', values: '0x30'}
+      - {series: 'barrage_replica_node_slow{region="us", node="eu-0"}', values: '1x30'}
     alert_rule_test: # the text that the operator on call gets
       - alertname: BarragePublishesRefused
         eval_time: 15m
         exp_alerts:
-          - exp_labels: {severity: critical, region: eu}
+          - exp_labels: {severity: critical, region: eu, symptom: failing}
             exp_annotations:
               summary: Messages are refused through no fault of their senders
-              description: 'Region eu: 2% of them.'
+              description: 'Region eu: 2 edges report the symptom failing.'
               runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/publishes-refused.md
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 15m
-        exp_samples: [{labels: '{alertname="BarragePublishesRefused"}', value: 1}]
+        exp_samples:
+          - {labels: '{alertname="BarrageAcknowledgementsSlow"}', value: 1}
+          - {labels: '{alertname="BarrageCoreNodeSlow"}', value: 1}
+          - {labels: '{alertname="BarragePublishesRefused"}', value: 1}
+          - {labels: '{alertname="BarrageUsersCannotGetIn"}', value: 1}
 
   - name: one of two shards has no leader, then none has
     interval: 15s
@@ -207,9 +191,7 @@ tests:
     input_series:
       - {series: 'barrage_edge_overloaded{region="eu", pod="edge-1"}', values: '0x4 1 0x4 1x30'}
       - {series: 'barrage_edge_overloaded{region="eu", pod="edge-2"}', values: '0x40'}
-      - {series: 'barrage_edge_delivery_age_seconds_bucket{region="eu", pod="edge-1", le="2"}', values: '0+100x20 2000x20'}
-      - {series: 'barrage_edge_delivery_age_seconds_bucket{region="eu", pod="edge-1", le="5"}', values: '0+100x40'}
-      - {series: 'barrage_edge_delivery_age_seconds_bucket{region="eu", pod="edge-1", le="+Inf"}', values: '0+100x40'}
+      - {series: 'barrage_edge_symptom{region="eu", pod="edge-1", symptom="late"}', values: '0x20 1x20'}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 4m

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/cluster/experience"
+	"github.com/barrage-im/barrage/protocol/cluster/headroom"
 	"github.com/barrage-im/barrage/protocol/cluster/survey"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -34,6 +36,7 @@ type Item struct {
 	Source  string `json:"source,omitempty" doc:"the process that has it"`
 	Cause   string `json:"cause"`
 	Runbook string `json:"runbook" doc:"URL of the page that says what to do"`
+	Symptom bool   `json:"symptom,omitempty" doc:"it is what users experience, and the other problems may explain it"`
 }
 
 // String returns the source and the cause.
@@ -51,17 +54,24 @@ const silentEdge = "it does not report to any core node that can be reached"
 
 // A Summary is the condition of a cluster.
 type Summary struct {
-	Cluster  string `json:"cluster"`
-	Survives string `json:"survives" doc:"which further loss the cluster survives now, for people"`
-	Problems []Item `json:"problems" doc:"those of the whole cluster first, then by region and source"`
+	Service  []experience.RegionService `json:"service" doc:"what users experience in each region"`
+	Cluster  string                     `json:"cluster"`
+	Survives string                     `json:"survives" doc:"which further loss the cluster survives now, for people"`
+	Problems []Item                     `json:"problems" doc:"symptoms first, then causes in the whole cluster, then by region and source"`
 }
 
 // Summarize evaluates the status of a cluster.
 func Summarize(st *rpc.ClusterStatusResponse, now time.Time) Summary {
-	return Summary{Cluster: st.GetState().GetCluster(), Survives: Survives(st), Problems: List(st, now)}
+	return Summary{Service: experience.OfRegions(st), Cluster: st.GetState().GetCluster(), Survives: Survives(st), Problems: List(st, now)}
 }
 
-// List returns the problems of a cluster. The result is never nil.
+// Healthy reports whether the service of every region is known, and nothing needs an operator.
+func (s Summary) Healthy() bool {
+	isUnknown := func(region experience.RegionService) bool { return region.State == experience.Unknown }
+	return len(s.Problems) == 0 && len(s.Service) > 0 && !slices.ContainsFunc(s.Service, isUnknown)
+}
+
+// List returns the problems of a cluster: first the symptoms, and then their possible causes. The result is never nil.
 func List(st *rpc.ClusterStatusResponse, now time.Time) []Item {
 	l := list{}
 	l.addNodes(st)
@@ -83,7 +93,8 @@ func List(st *rpc.ClusterStatusResponse, now time.Time) []Item {
 	slices.SortFunc(l, func(a, b Item) int {
 		return cmp.Or(cmp.Compare(a.Region, b.Region), cmp.Compare(a.Source, b.Source), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Cause, b.Cause))
 	})
-	return slices.Compact(l) // several nodes may have the same report
+	causes := slices.Compact(l) // several nodes may have the same report
+	return slices.Insert(causes, 0, symptoms(experience.OfRegions(st))...)
 }
 
 type list []Item
@@ -155,19 +166,10 @@ func (l *list) addEdges(st *rpc.ClusterStatusResponse) {
 		l.add("", "", ProcessesMissing.Because("no edge is attached to core, so no client can chat"))
 	}
 
-	reporting := map[uint64]bool{}
-	allNodesReport := true
-	for _, n := range st.GetNodes() {
-		allNodesReport = allNodesReport && n.GetKnownProblems() != nil
-		for _, incarnation := range n.GetKnownProblems().GetReportingEdges() {
-			reporting[incarnation] = true
-		}
-	}
-
+	silent := headroom.SilentEdges(st.GetState(), st.GetNodes())
 	for _, e := range st.GetState().GetEdges() {
 		source := "edge " + e.GetName()
-		// Silence proves something only if all nodes and the edge are new enough to support these reports.
-		if allNodesReport && !reporting[e.GetIncarnation()] && rpc.EdgeLevel(e) >= rpc.LevelSettings {
+		if slices.Contains(silent, e.GetIncarnation()) {
 			l.add(e.GetRegion(), source, EdgeWithoutCore.Because(silentEdge))
 		}
 

@@ -47,19 +47,30 @@ func TestSurvives(t *testing.T) {
 
 func TestList(t *testing.T) {
 	type status = *rpc.ClusterStatusResponse
+	drainedFor := func(duration time.Duration) func(status) {
+		return func(s status) {
+			s.State.Edges[0].Region = "a"
+			s.State.Regions = []*rpc.Region{{Name: "a", State: rpc.RegionDraining, SinceMs: time.Unix(1000, 0).Add(-duration).UnixMilli()}}
+		}
+	}
+
 	for name, c := range map[string]struct {
 		change func(status)
 		want   []Kind
 	}{
-		"healthy":       {func(status) {}, nil},
-		"no quorum":     {func(s status) { s.Nodes = s.Nodes[:1] }, []Kind{LostMajority, ReplicaMissing, ReplicaMissing}},
-		"no leader":     {func(s status) { s.Nodes[0].Shards[0].Leader = "" }, []Kind{CoreHasNoLeader}},
-		"no edge":       {func(s status) { s.State.Edges = nil }, []Kind{ProcessesMissing}},
-		"silent edge":   {func(s status) { s.State.Edges[0].Incarnation = 2 }, []Kind{EdgeWithoutCore}},
-		"older node":    {func(s status) { s.State.Edges[0].Incarnation, s.Nodes[0].KnownProblems = 2, nil }, nil},
-		"clock":         {func(s status) { s.Nodes[1].ClockAheadMs = new(int64(-2000)) }, []Kind{ClocksDiffer}},
-		"word list":     {func(s status) { s.State.Edges[0].Filters = []*rpc.FilterReport{{Problem: "no key"}} }, []Kind{FilterRefused}},
-		"no federation": {func(s status) { s.State.Webhooks = &rpc.Webhooks{Webhooks: []*rpc.Webhook{{}}} }, []Kind{ProcessesMissing}},
+		"healthy":                 {func(status) {}, nil},
+		"no quorum":               {func(s status) { s.Nodes = s.Nodes[:1] }, []Kind{LostMajority, ReplicaMissing, ReplicaMissing}},
+		"no leader":               {func(s status) { s.Nodes[0].Shards[0].Leader = "" }, []Kind{CoreHasNoLeader}},
+		"no edge":                 {func(s status) { s.State.Edges = nil }, []Kind{ProcessesMissing}},
+		"silent edge":             {func(s status) { s.State.Edges[0].Incarnation = 2 }, []Kind{EdgeWithoutCore}},
+		"older node":              {func(s status) { s.State.Edges[0].Incarnation, s.Nodes[0].KnownProblems = 2, nil }, nil},
+		"clock":                   {func(s status) { s.Nodes[1].ClockAheadMs = new(int64(-2000)) }, []Kind{ClocksDiffer}},
+		"word list":               {func(s status) { s.State.Edges[0].Filters = []*rpc.FilterReport{{Problem: "no key"}} }, []Kind{FilterRefused}},
+		"no federation":           {func(s status) { s.State.Webhooks = &rpc.Webhooks{Webhooks: []*rpc.Webhook{{}}} }, []Kind{ProcessesMissing}},
+		"slow disk":               {func(s status) { s.Nodes[1].WriteMs = 3000 }, []Kind{DiskSlow}},
+		"machine without an edge": {func(s status) { s.State.Machines = []*rpc.Machine{{Name: "e"}, {Name: "gone"}} }, []Kind{ProcessesMissing}},
+		"drained just now":        {drainedFor(time.Minute), nil},
+		"drained and forgotten":   {drainedFor(25 * time.Hour), []Kind{RegionOutOfService}},
 		"known to all nodes": {func(s status) {
 			for _, n := range s.Nodes {
 				n.KnownProblems.Own = []*rpc.Problem{BackupTooOld.Because("old")}

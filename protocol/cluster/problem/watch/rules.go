@@ -95,23 +95,6 @@ var Rules = []Rule{
 		when:   func(m []series) bool { return m[0].increase() > 0.7*windowLength.Seconds() },
 	},
 	{
-		Kind: problem.AcknowledgementsSlow, Metrics: []string{"barrage_edge_publish_seconds"}, hold: sustained,
-		cause: "more than 1% of its messages take over a second to be acknowledged",
-		when: func(m []series) bool {
-			slow, total := m[0].above(1)
-			// Require more than one message per second on average.
-			return total > windowLength.Seconds() && slow > 0.01*total
-		},
-	},
-	{
-		Kind: problem.PublishesRefused, Metrics: []string{"barrage_edge_refused_total", "barrage_edge_published_total"}, hold: sustained,
-		cause: "more than 1% of its messages are refused through no fault of their senders",
-		when: func(m []series) bool {
-			refused := m[0].where("reason", "overloaded", "unavailable", "timeout", "corrupt", "disk_full", "keys_full").increase()
-			return refused > 0.01*(refused+m[1].increase())
-		},
-	},
-	{
 		Kind: problem.EdgeWithoutCore, Metrics: []string{"barrage_edge_core_useless"}, hold: sustained,
 		cause: "its core node cannot serve some of its rooms",
 		when:  func(m []series) bool { return m[0].mean() > 0.25 },
@@ -125,14 +108,6 @@ var Rules = []Rule{
 		Kind: problem.EdgeOverloaded, Metrics: []string{"barrage_edge_overloaded"}, hold: 30 * time.Second,
 		cause: "it is short of CPU time or memory, and sheds work",
 		when:  func(m []series) bool { return m[0].mean() > 0.5 },
-	},
-	{
-		Kind: problem.ChatIsLate, Metrics: []string{"barrage_edge_delivery_age_seconds"}, hold: sustained,
-		cause: "it delivers more than 10% of its messages over 2 s late",
-		when: func(m []series) bool {
-			late, total := m[0].above(2)
-			return late > 0.1*total
-		},
 	},
 	{
 		Kind: problem.SlowConsumers, Metrics: []string{"barrage_edge_closed_total", "barrage_edge_connections"}, hold: sustained,

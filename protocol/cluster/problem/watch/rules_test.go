@@ -16,8 +16,8 @@ import (
 // prefix barrage_:
 //
 //	replica_rooms shard=1 is 5              a gauge
-//	edge_published_total adds 100           a counter
-//	edge_publish_seconds observes 0.5       a histogram, ten times
+//	edge_closed_total adds 100              a counter
+//	replica_apply_seconds observes 0.5      a histogram, ten times
 type ruleCase struct {
 	kind   problem.Kind
 	firing string
@@ -27,8 +27,8 @@ type ruleCase struct {
 var ruleCases = []ruleCase{
 	{
 		kind:   problem.BackupTooOld,
-		firing: "core_backup_max_age_seconds content=all is 3600, core_backup_last_timestamp_seconds content=all is 996000",
-		quiet:  []string{"core_backup_max_age_seconds content=all is 3600, core_backup_last_timestamp_seconds content=all is 999000"},
+		firing: "core_backup_max_age_seconds content=all is 3600, core_backup_last_timestamp_seconds content=all is -4000",
+		quiet:  []string{"core_backup_max_age_seconds content=all is 3600, core_backup_last_timestamp_seconds content=all is -1000"},
 	},
 	{
 		kind:   problem.DiskNearlyFull,
@@ -62,19 +62,6 @@ var ruleCases = []ruleCase{
 		},
 	},
 	{
-		kind:   problem.AcknowledgementsSlow,
-		firing: "edge_publish_seconds observes 1.1",
-		quiet:  []string{"edge_publish_seconds observes 0.9"},
-	},
-	{
-		kind:   problem.PublishesRefused,
-		firing: "edge_refused_total reason=disk_full adds 2, edge_published_total adds 100",
-		quiet: []string{
-			"edge_refused_total reason=disk_full adds 1, edge_published_total adds 100",
-			"edge_refused_total reason=banned adds 50, edge_published_total adds 100",
-		},
-	},
-	{
 		kind:   problem.EdgeWithoutCore,
 		firing: "edge_core_useless is 1",
 		quiet:  []string{"edge_core_useless is 0"},
@@ -88,11 +75,6 @@ var ruleCases = []ruleCase{
 		kind:   problem.EdgeOverloaded,
 		firing: "edge_overloaded is 1",
 		quiet:  []string{"edge_overloaded is 0"},
-	},
-	{
-		kind:   problem.ChatIsLate,
-		firing: "edge_delivery_age_seconds observes 2.1",
-		quiet:  []string{"edge_delivery_age_seconds observes 1.9"},
 	},
 	{
 		kind:   problem.SlowConsumers,
@@ -179,11 +161,11 @@ func monitorWith(t *testing.T, readings string) *Monitor {
 	t.Helper()
 	monitor := New(prometheus.NewRegistry())
 	var updates []func()
-	for reading := range strings.SplitSeq(readings, ",") {
-		updates = append(updates, register(t, monitor, reading))
+	for text := range strings.SplitSeq(readings, ",") {
+		updates = append(updates, parseReading(t, text).register(monitor))
 	}
 
-	start := time.Unix(1_000_000, 0)
+	start := time.Unix(0, 0) // as in promtool
 	for elapsed := time.Duration(0); elapsed < 12*time.Minute; elapsed += problem.ReportEvery {
 		for _, update := range updates {
 			update()
@@ -193,34 +175,48 @@ func monitorWith(t *testing.T, readings string) *Monitor {
 	return monitor
 }
 
-// register creates the metric of a reading, and returns the function that updates it.
-func register(t *testing.T, monitor *Monitor, reading string) (update func()) {
+// observations is how many values a histogram gets between two evaluations.
+const observations = 10
+
+// A reading is one metric of a ruleCase.
+type reading struct {
+	name   string
+	labels prometheus.Labels
+	verb   string
+	number float64
+}
+
+func parseReading(t *testing.T, text string) reading {
 	t.Helper()
-	words := strings.Fields(reading)
-	name := "barrage_" + words[0]
+	words := strings.Fields(text)
 	labels := prometheus.Labels{}
 	if label, value, ok := strings.Cut(words[1], "="); ok {
 		labels[label] = value
 	}
+
 	number, err := strconv.ParseFloat(words[len(words)-1], 64)
 	if err != nil {
 		t.Fatal(err)
 	}
+	return reading{name: "barrage_" + words[0], labels: labels, verb: words[len(words)-2], number: number}
+}
 
+// register creates the metric, and returns the function that updates it.
+func (r reading) register(monitor *Monitor) (update func()) {
 	factory := promauto.With(monitor)
-	switch words[len(words)-2] {
+	switch r.verb {
 	case "adds":
-		counter := factory.NewCounter(prometheus.CounterOpts{Name: name, ConstLabels: labels})
-		return func() { counter.Add(number) }
+		counter := factory.NewCounter(prometheus.CounterOpts{Name: r.name, ConstLabels: r.labels})
+		return func() { counter.Add(r.number) }
 	case "observes":
-		histogram := factory.NewHistogram(prometheus.HistogramOpts{Name: name, ConstLabels: labels, Buckets: []float64{1, 2}})
+		histogram := factory.NewHistogram(prometheus.HistogramOpts{Name: r.name, ConstLabels: r.labels})
 		return func() {
-			for range 10 {
-				histogram.Observe(number)
+			for range observations {
+				histogram.Observe(r.number)
 			}
 		}
 	default:
-		gauge := factory.NewGauge(prometheus.GaugeOpts{Name: name, ConstLabels: labels})
-		return func() { gauge.Set(number) }
+		gauge := factory.NewGauge(prometheus.GaugeOpts{Name: r.name, ConstLabels: r.labels})
+		return func() { gauge.Set(r.number) }
 	}
 }

@@ -81,25 +81,3 @@ func (s series) peak() (peak float64) {
 	}
 	return peak
 }
-
-// above returns how many new observations of a histogram exceed the bound of a bucket, and how many there are in all.
-func (s series) above(bound float64) (above, total float64) {
-	add := func(from sample, sign float64) {
-		for _, m := range s.metricsIn(from) {
-			count := m.GetHistogram().GetSampleCount()
-			var within uint64
-			for _, b := range m.GetHistogram().GetBucket() {
-				if b.GetUpperBound() <= bound {
-					within = b.GetCumulativeCount()
-				}
-			}
-			above += sign * float64(count-within)
-			total += sign * float64(count)
-		}
-	}
-
-	// Histograms only grow, so the new observations are the newest sample minus the oldest.
-	add(s.newest(), 1)
-	add(s.window[0], -1)
-	return above, total
-}

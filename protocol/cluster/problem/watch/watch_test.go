@@ -18,9 +18,8 @@ func TestProblemsFollowMetrics(t *testing.T) {
 	m, now := New(prometheus.NewRegistry()), time.Unix(0, 0)
 	with := promauto.With(m)
 	hook := with.NewGauge(prometheus.GaugeOpts{Name: "barrage_filter_hook_open"})
-	refused := with.NewCounterVec(prometheus.CounterOpts{Name: "barrage_edge_refused_total"}, []string{"reason"})
+	closed := with.NewCounterVec(prometheus.CounterOpts{Name: "barrage_edge_closed_total"}, []string{"reason"})
 	failures := with.NewCounterVec(prometheus.CounterOpts{Name: "barrage_predictor_errors_total"}, []string{"kind"})
-	age := with.NewHistogram(prometheus.HistogramOpts{Name: "barrage_edge_delivery_age_seconds", Buckets: []float64{1, 2, 5}})
 	idle := func() {}
 	for _, step := range []struct {
 		name    string
@@ -28,13 +27,11 @@ func TestProblemsFollowMetrics(t *testing.T) {
 		each    func()
 		want    problem.Kind
 	}{
-		{"rate limits", 30, refused.WithLabelValues("rate_limited").Inc, ""},
+		{"clients leave", 30, closed.WithLabelValues("client").Inc, ""},
 		{"hook fails", 1, hook.Inc, problem.HookNotAnswering},
 		{"hook recovers", 1, hook.Dec, ""},
-		{"a burst of timeouts", 2, refused.WithLabelValues("timeout").Inc, ""},
-		{"lasting timeouts", 30, refused.WithLabelValues("timeout").Inc, problem.PublishesRefused},
-		{"timely delivery", 30, func() { age.Observe(1.5) }, ""},
-		{"late delivery", 30, func() { age.Observe(3) }, problem.ChatIsLate},
+		{"a burst of slow consumers", 2, closed.WithLabelValues("slow_consumer").Inc, ""},
+		{"lasting slow consumers", 30, closed.WithLabelValues("slow_consumer").Inc, problem.SlowConsumers},
 		{"quiet", 13, idle, ""},
 		{"a rare failure", 1, failures.WithLabelValues("state").Inc, problem.PredictorHistoryNotSaved},
 		{"it is kept", 60, idle, problem.PredictorHistoryNotSaved},

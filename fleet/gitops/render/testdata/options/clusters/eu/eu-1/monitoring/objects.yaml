@@ -131,42 +131,55 @@ data:
         {"name": "region", "type": "query", "datasource": {"type": "prometheus", "uid": "${datasource}"}, "query": "label_values(barrage_edge_connections, region)", "refresh": 2, "multi": true, "includeAll": true, "allValue": ".*", "current": {"text": "All", "value": "$__all"}}
       ]},
       "panels": [
-        {"id": 1, "type": "timeseries", "title": "Connections", "gridPos": {"x": 0, "y": 0, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "short", "min": 0}}, "targets": [
+        {"id": 1, "type": "timeseries", "title": "Edges whose users suffer", "gridPos": {"x": 0, "y": 0, "w": 6, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "short", "min": 0}}, "targets": [
+          {"refId": "A", "expr": "sum by (region, symptom) (barrage_edge_symptom{region=~\"$region\"})", "legendFormat": "{{region}} {{symptom}}"},
+          {"refId": "B", "expr": "count by (region) (barrage_edge_connections{region=~\"$region\"} unless on (instance) barrage_edge_symptom)", "legendFormat": "{{region}} unknown"}
+        ]},
+        {"id": 2, "type": "timeseries", "title": "Attempts to get in, in 15 s", "gridPos": {"x": 6, "y": 0, "w": 6, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "short", "min": 0}}, "targets": [
+          {"refId": "A", "expr": "sum by (region, outcome) (barrage_edge_service_outcomes{region=~\"$region\", outcome=~\"entered|refused|shed\"})", "legendFormat": "{{region}} {{outcome}}"}
+        ]},
+        {"id": 3, "type": "timeseries", "title": "Messages accepted", "gridPos": {"x": 12, "y": 0, "w": 6, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "percentunit", "min": 0}}, "targets": [
+          {"refId": "A", "expr": "sum by (region) (barrage_edge_service_outcomes{region=~\"$region\", outcome=\"accepted\"}) / sum by (region) (barrage_edge_service_outcomes{region=~\"$region\", outcome=~\"accepted|failed\"})", "legendFormat": "{{region}}"}
+        ]},
+        {"id": 4, "type": "timeseries", "title": "Age of chat on the slowest edge, p90", "gridPos": {"x": 18, "y": 0, "w": 6, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "s", "min": 0}}, "targets": [
+          {"refId": "A", "expr": "max by (region, step) (barrage_edge_service_p90_seconds{region=~\"$region\"})", "legendFormat": "{{region}} {{step}}"}
+        ]},
+        {"id": 5, "type": "timeseries", "title": "Connections", "gridPos": {"x": 0, "y": 8, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "short", "min": 0}}, "targets": [
           {"refId": "A", "expr": "sum by (region) (barrage_edge_connections{region=~\"$region\"})", "legendFormat": "{{region}}"}
         ]},
-        {"id": 2, "type": "timeseries", "title": "Messages acknowledged", "gridPos": {"x": 8, "y": 0, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "ops", "min": 0}}, "targets": [
+        {"id": 6, "type": "timeseries", "title": "Messages acknowledged", "gridPos": {"x": 8, "y": 8, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "ops", "min": 0}}, "targets": [
           {"refId": "A", "expr": "sum by (region) (rate(barrage_edge_published_total{region=~\"$region\"}[$__rate_interval]))", "legendFormat": "{{region}}"}
         ]},
-        {"id": 3, "type": "timeseries", "title": "Messages delivered", "gridPos": {"x": 16, "y": 0, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "ops", "min": 0}}, "targets": [
+        {"id": 7, "type": "timeseries", "title": "Messages delivered", "gridPos": {"x": 16, "y": 8, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "ops", "min": 0}}, "targets": [
           {"refId": "A", "expr": "sum by (region) (rate(barrage_edge_deliveries_total{region=~\"$region\"}[$__rate_interval]))", "legendFormat": "{{region}}"}
         ]},
-        {"id": 4, "type": "timeseries", "title": "From publish to acknowledgement", "gridPos": {"x": 0, "y": 8, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "s", "min": 0}}, "targets": [
+        {"id": 8, "type": "timeseries", "title": "From publish to acknowledgement", "gridPos": {"x": 0, "y": 16, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "s", "min": 0}}, "targets": [
           {"refId": "A", "expr": "histogram_quantile(0.5, sum by (le, region) (rate(barrage_edge_publish_seconds_bucket{region=~\"$region\"}[$__rate_interval])))", "legendFormat": "{{region}} 50 %"},
           {"refId": "B", "expr": "histogram_quantile(0.99, sum by (le, region) (rate(barrage_edge_publish_seconds_bucket{region=~\"$region\"}[$__rate_interval])))", "legendFormat": "{{region}} 99 %"}
         ]},
-        {"id": 5, "type": "timeseries", "title": "Refused commands, by reason", "gridPos": {"x": 8, "y": 8, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "ops", "min": 0}}, "targets": [
+        {"id": 9, "type": "timeseries", "title": "Refused commands, by reason", "gridPos": {"x": 8, "y": 16, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "ops", "min": 0}}, "targets": [
           {"refId": "A", "expr": "sum by (reason) (rate(barrage_edge_refused_total{region=~\"$region\"}[$__rate_interval]))", "legendFormat": "{{reason}}"}
         ]},
-        {"id": 6, "type": "timeseries", "title": "Publishes refused through no fault of the sender", "gridPos": {"x": 16, "y": 8, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "percentunit", "min": 0}}, "targets": [
+        {"id": 10, "type": "timeseries", "title": "Publishes refused through no fault of the sender", "gridPos": {"x": 16, "y": 16, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "percentunit", "min": 0}}, "targets": [
           {"refId": "A", "expr": "sum by (region) (rate(barrage_edge_refused_total{region=~\"$region\", reason=~\"overloaded|unavailable|timeout|corrupt|disk_full|keys_full\"}[$__rate_interval])) / (sum by (region) (rate(barrage_edge_refused_total{region=~\"$region\", reason=~\"overloaded|unavailable|timeout|corrupt|disk_full|keys_full\"}[$__rate_interval])) + sum by (region) (rate(barrage_edge_published_total{region=~\"$region\"}[$__rate_interval])))", "legendFormat": "{{region}}"}
         ]},
-        {"id": 7, "type": "timeseries", "title": "Connections that ended, by reason", "gridPos": {"x": 0, "y": 16, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "ops", "min": 0}}, "targets": [
+        {"id": 11, "type": "timeseries", "title": "Connections that ended, by reason", "gridPos": {"x": 0, "y": 24, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "ops", "min": 0}}, "targets": [
           {"refId": "A", "expr": "sum by (reason) (rate(barrage_edge_closed_total{region=~\"$region\"}[$__rate_interval]))", "legendFormat": "{{reason}}"}
         ]},
-        {"id": 8, "type": "timeseries", "title": "Gaps reported to clients, by reason", "gridPos": {"x": 8, "y": 16, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "ops", "min": 0}}, "targets": [
+        {"id": 12, "type": "timeseries", "title": "Gaps reported to clients, by reason", "gridPos": {"x": 8, "y": 24, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "ops", "min": 0}}, "targets": [
           {"refId": "A", "expr": "sum by (reason) (rate(barrage_edge_gaps_total{region=~\"$region\"}[$__rate_interval]))", "legendFormat": "{{reason}}"}
         ]},
-        {"id": 9, "type": "timeseries", "title": "Bytes sent by rooms", "gridPos": {"x": 16, "y": 16, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "Bps", "min": 0}}, "targets": [
+        {"id": 13, "type": "timeseries", "title": "Bytes sent by rooms", "gridPos": {"x": 16, "y": 24, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "Bps", "min": 0}}, "targets": [
           {"refId": "A", "expr": "sum by (region) (rate(barrage_edge_sent_bytes_total{region=~\"$region\"}[$__rate_interval]))", "legendFormat": "{{region}}"}
         ]},
-        {"id": 10, "type": "timeseries", "title": "Edges, and edges without core", "gridPos": {"x": 0, "y": 24, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "short", "min": 0}}, "targets": [
+        {"id": 14, "type": "timeseries", "title": "Edges, and edges without core", "gridPos": {"x": 0, "y": 32, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "short", "min": 0}}, "targets": [
           {"refId": "A", "expr": "count by (region) (barrage_edge_core_connected{region=~\"$region\"})", "legendFormat": "{{region}}"},
           {"refId": "B", "expr": "count by (region) (barrage_edge_core_connected{region=~\"$region\"} == 0)", "legendFormat": "{{region}} without core"}
         ]},
-        {"id": 11, "type": "timeseries", "title": "Messages by verdict of the rules", "gridPos": {"x": 8, "y": 24, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "ops", "min": 0}}, "targets": [
+        {"id": 15, "type": "timeseries", "title": "Messages by verdict of the rules", "gridPos": {"x": 8, "y": 32, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "ops", "min": 0}}, "targets": [
           {"refId": "A", "expr": "sum by (verdict) (rate(barrage_filter_messages_total{region=~\"$region\"}[$__rate_interval]))", "legendFormat": "{{verdict}}"}
         ]},
-        {"id": 12, "type": "timeseries", "title": "Memory of edges", "gridPos": {"x": 16, "y": 24, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bytes", "min": 0}}, "targets": [
+        {"id": 16, "type": "timeseries", "title": "Memory of edges", "gridPos": {"x": 16, "y": 32, "w": 8, "h": 8}, "datasource": {"type": "prometheus", "uid": "${datasource}"}, "fieldConfig": {"defaults": {"unit": "bytes", "min": 0}}, "targets": [
           {"refId": "A", "expr": "max by (region) (process_resident_memory_bytes{region=~\"$region\"} and on (instance) barrage_edge_connections)", "legendFormat": "{{region}} largest"}
         ]}
       ]
@@ -232,31 +245,61 @@ spec:
       for: 5m
       labels:
         severity: warning
-    - alert: BarrageAcknowledgementsSlow
+    - alert: BarrageUsersCannotGetIn
       annotations:
-        description: 'Region {{ $labels.region }}: the 99th percentile is {{ $value
-          | humanizeDuration }}.'
-        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/acknowledgements-slow.md
-        summary: Messages take more than a second to be acknowledged
-      expr: |
-        histogram_quantile(0.99, sum by (region, le) (rate(barrage_edge_publish_seconds_bucket[5m]))) > 1
-        and on (region) sum by (region) (rate(barrage_edge_publish_seconds_count[5m])) > 1
-      for: 5m
-      labels:
-        severity: warning
-    - alert: BarragePublishesRefused
-      annotations:
-        description: 'Region {{ $labels.region }}: {{ $value | humanizePercentage
-          }} of them.'
-        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/publishes-refused.md
-        summary: Messages are refused through no fault of their senders
-      expr: |
-        sum by (region) (rate(barrage_edge_refused_total{reason=~"overloaded|unavailable|timeout|corrupt|disk_full|keys_full"}[5m]))
-        / (sum by (region) (rate(barrage_edge_refused_total{reason=~"overloaded|unavailable|timeout|corrupt|disk_full|keys_full"}[5m]))
-          + sum by (region) (rate(barrage_edge_published_total[5m]))) > 0.01
-      for: 5m
+        description: 'Region {{ $labels.region }}: {{ $value }} edges report the symptom
+          {{ $labels.symptom }}.'
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/users-cannot-get-in.md
+        summary: Users are locked out, or are turned away
+      expr: count by (region, symptom) (avg_over_time(barrage_edge_symptom{symptom=~"locked_out|turned_away"}[2m])
+        > 0.5)
+      for: 1m
       labels:
         severity: critical
+    - alert: BarragePublishesRefused
+      annotations:
+        description: 'Region {{ $labels.region }}: {{ $value }} edges report the symptom
+          {{ $labels.symptom }}.'
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/publishes-refused.md
+        summary: Messages are refused through no fault of their senders
+      expr: count by (region, symptom) (avg_over_time(barrage_edge_symptom{symptom="failing"}[2m])
+        > 0.5)
+      for: 1m
+      labels:
+        severity: critical
+    - alert: BarrageAcknowledgementsSlow
+      annotations:
+        description: 'Region {{ $labels.region }}: {{ $value }} edges report the symptom
+          {{ $labels.symptom }}.'
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/acknowledgements-slow.md
+        summary: Messages take more than a second to be acknowledged
+      expr: count by (region, symptom) (avg_over_time(barrage_edge_symptom{symptom="slow"}[2m])
+        > 0.5)
+      for: 1m
+      labels:
+        severity: warning
+    - alert: BarrageChatIsLate
+      annotations:
+        description: 'Region {{ $labels.region }}: {{ $value }} edges report the symptom
+          {{ $labels.symptom }}.'
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/chat-is-late.md
+        summary: Viewers get messages late, or not at all
+      expr: count by (region, symptom) (avg_over_time(barrage_edge_symptom{symptom=~"late|stalled"}[2m])
+        > 0.5)
+      for: 1m
+      labels:
+        severity: warning
+    - alert: BarrageCoreNodeSlow
+      annotations:
+        description: Core node {{ $labels.node }} has a slow disk, too little CPU
+          time, or bad links.
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/core-node-slow.md
+        summary: A core node is much slower than the others; one more failure and
+          rooms may be slow
+      expr: max by (node) (avg_over_time(barrage_replica_node_slow[5m])) > 0.5
+      for: 3m
+      labels:
+        severity: warning
     - alert: BarrageCoreHasNoLeader
       annotations:
         description: No core node of region {{ $labels.region }} hears from a leader
@@ -455,17 +498,6 @@ spec:
         summary: Edges are short of CPU time or memory, and shed work
       expr: count by (region) (avg_over_time(barrage_edge_overloaded[2m]) > 0.5)
       for: 1m
-      labels:
-        severity: warning
-    - alert: BarrageChatIsLate
-      annotations:
-        description: 'Region {{ $labels.region }}: a tenth of its deliveries are over
-          {{ $value | humanize }} s old.'
-        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/chat-is-late.md
-        summary: Viewers get messages late, because an edge cannot keep up
-      expr: max by (region) (histogram_quantile(0.9, rate(barrage_edge_delivery_age_seconds_bucket[2m]))
-        > 2)
-      for: 2m
       labels:
         severity: warning
     - alert: BarrageSlowConsumers

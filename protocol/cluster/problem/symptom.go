@@ -1,0 +1,56 @@
+package problem
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/cluster/experience"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// symptoms returns one item for each symptom in each region.
+func symptoms(regions []experience.RegionService) (items list) {
+	for _, region := range regions {
+		for _, symptom := range region.Symptoms {
+			var affected []experience.EdgeService
+			var figures experience.Figures
+			for _, edge := range region.Edges {
+				if slices.Contains(edge.Symptoms, symptom) {
+					affected = append(affected, edge)
+					figures.Add(edge.Figures)
+				}
+			}
+
+			where := "in " + region.Region
+			if len(affected) < len(region.Edges) {
+				where += fmt.Sprintf(", on %d of %d edges (such as %s)", len(affected), len(region.Edges), affected[0].Name)
+			}
+
+			found := OfSymptom(experience.Symptom(symptom), figures, affected[0].Refusal)
+			found.Cause = where + ", " + found.Cause
+			items.add(region.Region, "", found)
+			items[len(items)-1].Symptom = true
+		}
+	}
+	return items
+}
+
+// OfSymptom returns the problem that describes a symptom.
+func OfSymptom(symptom experience.Symptom, figures experience.Figures, refusal string) *rpc.Problem {
+	switch symptom {
+	case experience.LockedOut:
+		return UsersCannotGetIn.Because("users are locked out: fewer get in than before, and more are refused (reason: %s)", refusal)
+	case experience.TurnedAway:
+		return UsersCannotGetIn.Because("arrivals are turned away: %d attempts were shed, and %d connected", figures.Shed, figures.Entered)
+	case experience.Failing:
+		return PublishesRefused.Because("%d of %d messages failed through no fault of their senders", figures.Failed, figures.Failed+figures.Accepted)
+	case experience.Slow:
+		return AcknowledgementsSlow.Because("senders wait about %s for acknowledgements", time.Duration(figures.AckMS)*time.Millisecond)
+	case experience.Late:
+		return ChatIsLate.Because("chat arrives about %s late", time.Duration(figures.AgeMS)*time.Millisecond)
+	case experience.Stalled:
+		return ChatIsLate.Because("chat has stopped in some or all rooms")
+	}
+	return ProcessDown.Because("edges report %q, which only a newer version can explain", symptom)
+}
