@@ -47,8 +47,9 @@ type node struct {
 	*core.Core
 	cfg         core.Config
 	understands uint32
-	diskUsed    atomic.Uint64    // of diskSize
-	credentials *pki.Credentials // nil: new ones at each start
+	diskUsed    atomic.Uint64                                               // of diskSize
+	credentials *pki.Credentials                                            // nil: new ones at each start
+	dial        func(ctx context.Context, address string) (net.Conn, error) // nil: TCP
 	registry    *prometheus.Registry
 	waitsFor    atomic.Value // a string: what the node has waited for while it had no data
 }
@@ -152,6 +153,7 @@ func (c *cluster) prepare(n *node) (start func(context.Context) error) {
 	}
 	n.registry = prometheus.NewRegistry()
 	opts := core.Options{Credentials: cmp.Or(n.credentials, c.credentials(pki.Core, n.cfg.Node)), Listener: ln, Log: log, Clock: c.clock, Registry: n.registry}
+	opts.Dial = n.dial
 	opts = opts.WithDisk(func() (uint64, uint64) { return diskSize - n.diskUsed.Load(), diskSize })
 	return func(ctx context.Context) (err error) {
 		n.Core, err = core.Start(ctx, n.cfg, opts.WithLevel(n.understands).WithWaiting(func(why error) { n.waitsFor.Store(why.Error()) }))

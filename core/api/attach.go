@@ -210,6 +210,12 @@ func (s *Server) admit(stream rpc.Core_AttachServer, maxProblems *uint32, region
 		stream.SetTrailer(metadata.Pairs(rpc.UnhealthyKey, s.cfg.Self.GetId()))
 		return nil, status.Errorf(codes.Unavailable, "core node %s cannot serve shard %d: %s", s.cfg.Self.GetId(), first.GetShard(), first.GetProblem())
 	}
+
+	// A slow leader has no problem with any shard, while the healthy nodes fall behind it. It must not attract their edges.
+	if region != s.cfg.Self.GetRegion() && s.node.LooksSlow() {
+		stream.SetTrailer(metadata.Pairs(rpc.UnhealthyKey, s.cfg.Self.GetId()))
+		return nil, status.Errorf(codes.Unavailable, "core node %s is slower than the others", s.cfg.Self.GetId())
+	}
 	return h, nil
 }
 

@@ -24,10 +24,25 @@ func (s *Server) knownProblems(notReady error, warnings []*rpc.Problem) *rpc.Kno
 	now := time.Now()
 	return &rpc.KnownProblems{
 		Own:            s.cfg.Monitor.Problems(append(own, warnings...)...),
-		Reports:        s.activity.problems.Fresh(now),
+		Reports:        append(s.slowPeers(), s.activity.problems.Fresh(now)...),
 		ReportingEdges: s.activity.edges.Reporting(now),
 		Experiences:    s.activity.edges.Experiences(now),
 	}
+}
+
+// slowPeers reports the core nodes that this one finds slow.
+func (s *Server) slowPeers() (reports []*rpc.ProblemReport) {
+	causes := s.node.SlowPeers()
+	for _, peer := range s.shards.State().GetNodes() {
+		if cause, isSlow := causes[peer.GetId()]; isSlow && !peer.GetRemoved() {
+			reports = append(reports, &rpc.ProblemReport{
+				Source:   problem.CoreNodeSource + peer.GetId(),
+				Region:   peer.GetRegion(),
+				Problems: []*rpc.Problem{problem.CoreNodeSlow.Because("%s", cause)},
+			})
+		}
+	}
+	return reports
 }
 
 // kindOf classifies the reason why a node or a replica cannot serve.

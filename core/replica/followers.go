@@ -25,6 +25,7 @@ func (s *Shard) member(term uint64, p Peer) election.Member {
 		ID:          p.ID,
 		Address:     p.Address,
 		Voter:       p.Voter,
+		Standing:    s.node.prober.standing(p.ID),
 		Connected:   s.trans.Responds(p.Address),
 		Unreachable: follower.Unreachable,
 		Unfit:       follower.Unfit,

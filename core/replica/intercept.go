@@ -24,7 +24,7 @@ func (s *Shard) intercept(ctx context.Context, toRaft chan<- raft.RPC) {
 
 		switch req := call.Command.(type) {
 		case *raft.RequestPreVoteRequest:
-			if !s.mayElect(req.ID, election.LogEnd{Term: req.LastLogTerm, Index: req.LastLogIndex}) {
+			if !s.mayElect(req.ID, election.LogEnd{Term: req.LastLogTerm, Index: req.LastLogIndex}) || s.awaitsFasterCandidate(string(req.ID)) {
 				call.Respond(&raft.RequestPreVoteResponse{RPCHeader: header, Term: s.raft.CurrentTerm()}, nil)
 				continue
 			}

@@ -23,6 +23,7 @@ type leadership struct {
 
 	misaddressed atomic.Bool // the latest result of checkAddress
 	nextHandOver time.Time   // leaveIfUseless does nothing before this time; owned by the goroutine lead
+	nextTakeOver time.Time   // the same for replaceSlowLeader; owned by the prober
 
 	mu      sync.Mutex // guards the field below
 	changed chan struct{}

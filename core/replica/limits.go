@@ -132,6 +132,11 @@ const (
 	// settleWaits bounds the number of these checks that are skipped after failed transfers. With the default
 	// heartbeat, that is 80 s.
 	settleWaits = 15
+	// takeOverBeats is the number of heartbeats that the healthy voters get to replace a slow leader. It covers a lost
+	// election and the next one.
+	takeOverBeats = 5
+	// missedProbeBeats bounds the probes that a process makes up for after a pause, in heartbeats. Older ones would not count.
+	missedProbeBeats = 10
 	// diskEvery is how often the free disk space is checked.
 	diskEvery = time.Second
 	// outcomeTimeout bounds the wait for the outcome of proposals when a shard closes. A leader without a quorum

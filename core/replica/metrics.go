@@ -18,6 +18,7 @@ type metrics struct {
 	conns                                       *prometheus.CounterVec // refused, by reason
 	diskFree, diskTotal                         prometheus.Gauge
 	lag, problem, rooms                         *prometheus.GaugeVec
+	nodeSlow                                    *prometheus.GaugeVec // by node
 	overruns                                    *prometheus.CounterVec
 }
 
@@ -67,6 +68,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 		lag:           gauge("lag_seconds", "For how long this replica has lacked an entry that its leader has applied.", "shard"),
 		rooms:         gauge("rooms", "Rooms of the shard; 0 for control.", "shard"),
 		problem:       gauge("problem", "1 while this replica has a problem, by reason.", "shard", "reason"),
+		nodeSlow:      gauge("node_slow", "1 while this node finds another voter slow.", "node"),
 		overruns:      count("log_overruns_total", "Truncations of the log that removed entries which a follower needed.", "shard"),
 		diskFree:      prometheus.NewGauge(prometheus.GaugeOpts(opts("disk_free_bytes", "Free bytes in the data directory's file system."))),
 		diskTotal:     prometheus.NewGauge(prometheus.GaugeOpts(opts("disk_total_bytes", "Size of the data directory's file system, in bytes."))),
@@ -88,7 +90,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	}
 	for _, c := range []prometheus.Collector{
 		m.entries, m.sections, m.bytes, m.skipped, m.notified, m.commit, m.apply, m.fsync, m.leader, m.known, m.unreachable, m.pending,
-		m.refused, m.snapshotBytes, m.conns, m.diskFree, m.diskTotal, m.lag, m.problem, m.rooms, m.overruns,
+		m.refused, m.snapshotBytes, m.conns, m.diskFree, m.diskTotal, m.lag, m.problem, m.rooms, m.overruns, m.nodeSlow,
 	} {
 		if err := reg.Register(c); err != nil {
 			return nil, err

@@ -33,6 +33,7 @@ type Node struct {
 	lock    *os.File
 	store   *store.Store
 	disk    *diskGuard
+	prober  *prober
 
 	savedClocks  map[uint32]savedClock // of the previous process
 	clockChanged chan struct{}         // wakes persistClocks
@@ -95,6 +96,7 @@ func Open(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, err
 
 	n.run(n.watchWrites)
 	n.run(n.watchDisk)
+	n.run(n.prober.run)
 	n.run(n.persistClocks)
 	n.run(n.scrubDaily)
 	n.run(n.reclaimWhenFull)
@@ -116,6 +118,7 @@ func openDir(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, 
 	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.shards.Store(&[]*Shard{})
+	n.prober = newProber(n)
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, n.Close())

@@ -113,7 +113,8 @@ type Config struct {
 	Work chan<- struct{}
 
 	// LeaderPriority returns the priority of a node as the leader of a shard. Leadership is transferred to a voter
-	// with a higher priority than the leader's; nil: it is never transferred.
+	// with a higher priority than the leader's; nil: it is never transferred. A node with 0 or less should not lead at
+	// all. It must not block.
 	LeaderPriority func(shard uint32, node string) int
 
 	Clock Clock

@@ -25,15 +25,26 @@ func (w *writeTimes) add(took time.Duration, now time.Time) {
 	w.ended = now
 }
 
-// slow reports whether the disk is slow. With a unit of 1 s, that means that the current or the latest write has taken more
-// than 2 s, or each of the latest three more than 0.4 s. Writes that ended long ago are ignored.
-func (w *writeTimes) slow(currentWriteAge, unit time.Duration, now time.Time) bool {
+// recent returns the durations of the latest writes, the newest first. They are zero if the writes ended long ago.
+func (w *writeTimes) recent(now time.Time) [3]time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if now.Sub(w.ended) > writeTimesLast {
-		return currentWriteAge > 2*unit
+		return [3]time.Duration{}
 	}
-	return max(currentWriteAge, w.latest[0]) > 2*unit || slices.Min(w.latest[:]) > unit*2/5
+	return w.latest
+}
+
+// hangs reports whether the current or the latest write has taken more than two units.
+func (w *writeTimes) hangs(currentWriteAge, unit time.Duration, now time.Time) bool {
+	return max(currentWriteAge, w.recent(now)[0]) > 2*unit
+}
+
+// slow reports whether the disk is too slow to serve edges: a write hangs, or each of the latest three has taken more than
+// 0.4 units. Leadership does not depend on this: see slow_leader.go.
+func (w *writeTimes) slow(currentWriteAge, unit time.Duration, now time.Time) bool {
+	recent := w.recent(now)
+	return w.hangs(currentWriteAge, unit, now) || slices.Min(recent[:]) > unit*2/5
 }
 
 // WriteTime returns how long the latest write to a log has taken.
@@ -51,9 +62,9 @@ func (s *Shard) slowDisk(now time.Time) bool {
 	return s.node.writes.slow(s.logs.Hung(now), s.node.unit(), now)
 }
 
-func (s *Shard) health(slowDisk bool) election.Health {
+func (s *Shard) health(unit time.Duration, now time.Time) election.Health {
 	return election.Health{
-		SlowDisk:     slowDisk,
+		WriteHangs:   s.node.writes.hangs(s.logs.Hung(now), unit, now),
 		NearlyFull:   s.NearlyFull(),
 		Differs:      s.differs.isSet(),
 		Misaddressed: s.misaddressed.Load(),
@@ -61,11 +72,10 @@ func (s *Shard) health(slowDisk bool) election.Health {
 	}
 }
 
-// unfitToLead reports whether this follower should ask not to be made the leader. Its thresholds for the disk are half of
-// those of slowDisk, so that nodes whose disks are about equally slow keep their leader.
+// unfitToLead reports whether this follower should ask not to be made the leader. Its limit for a write is half of
+// a leader's, so that nodes whose disks all hang keep their leader.
 func (s *Shard) unfitToLead(now time.Time) bool {
-	slowDisk := s.node.writes.slow(s.logs.Hung(now), s.node.unit()/2, now)
-	return s.health(slowDisk).Unfit()
+	return s.health(s.node.unit()/2, now).Unfit()
 }
 
 // leaveIfUseless hands the leadership over if this node has become a bad leader.
@@ -77,7 +87,7 @@ func (s *Shard) leaveIfUseless(now time.Time) {
 	group := s.group(s.Term())
 	s.checkAddress(group)
 
-	switch group.HandOver(s.health(s.slowDisk(now))) {
+	switch group.HandOver(s.health(s.node.unit(), now)) {
 	case election.ForceElection:
 		to, ok := s.fasterVoter(now)
 		if !ok {
@@ -108,7 +118,7 @@ func (s *Shard) checkAddress(group election.Group) {
 	s.misaddressed.Store(group.Misaddressed(s.node.cfg.Address))
 }
 
-// fasterVoter returns the voter that should take over because this leader's disk is slow.
+// fasterVoter returns the voter that should take over because this leader's writes hang.
 func (s *Shard) fasterVoter(now time.Time) (Peer, bool) {
 	lastIndex := s.raft.LastIndex()
 	if first, ok := s.logs.LastOverlap(); ok {

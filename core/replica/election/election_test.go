@@ -22,6 +22,8 @@ func group(members string) Group {
 				m.Voter = false
 			case "unfit":
 				m.Unfit = true
+			case "slow":
+				m.Standing = Slow
 			case "behind":
 				m.Match--
 			case "down":
@@ -116,7 +118,7 @@ func TestCaughtUp(t *testing.T) {
 func TestUnfit(t *testing.T) {
 	for health, want := range map[Health]bool{
 		{}:                   false,
-		{SlowDisk: true}:     true,
+		{WriteHangs: true}:   true,
 		{NearlyFull: true}:   true,
 		{Differs: true}:      true,
 		{Misaddressed: true}: true,
@@ -135,8 +137,8 @@ func TestHandOver(t *testing.T) {
 		want    HandOver
 	}{
 		{"a b c", Health{}, Stay},
-		{"a b c", Health{SlowDisk: true}, ForceElection},
-		{"a b c", Health{SlowDisk: true, Differs: true}, ForceElection},
+		{"a b c", Health{WriteHangs: true}, ForceElection},
+		{"a b c", Health{WriteHangs: true, Differs: true}, ForceElection},
 		{"a b c", Health{Differs: true}, Transfer},
 		{"a b c", Health{Misaddressed: true}, Transfer},
 		{"a b:unfit c", Health{NearlyFull: true}, Transfer},
@@ -232,6 +234,9 @@ func TestTarget(t *testing.T) {
 	}{
 		{members: "a b c d:learner", exists: true, accepted: "bc"},
 		{members: "a b c", id: "c", exists: true, accepted: "c"},
+		{members: "a b:slow c", exists: true, accepted: "c"},
+		{members: "a b:slow c", id: "b", exists: true, accepted: "b"},
+		{members: "a b:slow c:unfit", exists: true, accepted: "b"},
 		{members: "a b c", id: "a"},
 		{members: "a b c", id: "x"},
 		{members: "a b c:learner", id: "c"},

@@ -1,10 +1,13 @@
 // Package election makes the decisions about votes and leaders that Barrage adds to Raft: whom a replica with a doubtful
-// log may elect, what counts as a quorum, and when and to whom a leader hands over.
+// log may elect, what counts as a quorum, which nodes are slow, and when and to whom a leader hands over.
 //
 // All of it is pure. Package replica gathers the facts, and acts on the decisions.
 package election
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // A Group is a Raft group, as one of its replicas sees it at one moment.
 type Group struct {
@@ -13,11 +16,12 @@ type Group struct {
 	Members []Member // includes Self, unless it was removed or has not joined yet
 }
 
-// A Member is a voter or a learner. Only a leader knows the fields after Voter, and only about the other members.
+// A Member is a voter or a learner. Only a leader knows the fields after Standing, and only about the other members.
 type Member struct {
-	ID      string
-	Address string
-	Voter   bool
+	ID       string
+	Address  string
+	Voter    bool
+	Standing Standing
 
 	Connected   bool      // its address has responded recently, to any request
 	Unreachable bool      // the latest heartbeat got no response
@@ -49,9 +53,28 @@ func (g Group) QuorumWithoutSelf() bool {
 	return g.isQuorum(len(connected))
 }
 
+// rotated returns the group with its members in an order that depends on the shard. So among equals, each shard prefers
+// another member, which spreads the leaders.
+func (g Group) rotated() Group {
+	if len(g.Members) > 0 {
+		first := int(g.Shard) % len(g.Members)
+		g.Members = slices.Concat(g.Members[first:], g.Members[:first])
+	}
+	return g
+}
+
+func (g Group) voterIDs() (ids []string) {
+	for _, m := range g.Members {
+		if m.Voter {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
+
 func (g Group) isQuorum(votes int) bool { return votes > g.voterCount()/2 }
 
-func (g Group) voterCount() int { return len(g.voters(func(Member) bool { return true })) }
+func (g Group) voterCount() int { return len(g.voterIDs()) }
 
 // voters returns the voters that meet a condition.
 func (g Group) voters(meets func(Member) bool) []Member {

@@ -7,7 +7,7 @@ import (
 
 // Health lists what can make a replica a bad leader. The zero value is a healthy replica.
 type Health struct {
-	SlowDisk     bool // every commit waits for the leader's disk
+	WriteHangs   bool // every commit waits for the leader's disk
 	NearlyFull   bool // its disk is nearly full, so it refuses proposals
 	Differs      bool // its state differs from a quorum's, and the leader's state decides what is acknowledged
 	Misaddressed bool // see Group.Misaddressed
@@ -33,7 +33,7 @@ const (
 // HandOver decides whether Self, which leads, gives up that role.
 func (g Group) HandOver(self Health) HandOver {
 	switch {
-	case self.SlowDisk:
+	case self.WriteHangs:
 		return ForceElection
 	case self.Differs, self.Misaddressed:
 		return Transfer
@@ -61,7 +61,10 @@ type Priority func(id string) int
 
 func (p Priority) compare(a, b Member) int { return cmp.Compare(p(a.ID), p(b.ID)) }
 
-// FasterVoter returns the voter that should replace a leader with a slow disk, whose log ends at lastIndex.
+// excludes reports whether a member should not lead at all, as in a drained region.
+func (p Priority) excludes(id string) bool { return p(id) <= 0 }
+
+// FasterVoter returns the voter that should replace a leader whose writes hang, and whose log ends at lastIndex.
 func (g Group) FasterVoter(lastIndex uint64, writeHangs bool, priority Priority) (Member, bool) {
 	ready := g.otherVoters(func(m Member) bool { return m.Connected && !m.Unfit && m.Match >= lastIndex })
 	if len(ready) == 0 {
@@ -78,18 +81,18 @@ func (g Group) FasterVoter(lastIndex uint64, writeHangs bool, priority Priority)
 	return slices.MaxFunc(ready, priority.compare), true
 }
 
-// Successors returns the fit voters that have a higher priority than Self, the best one first.
+// Successors returns the fit and trusted voters that have a higher priority than Self, the best one first.
 func (g Group) Successors(priority Priority) []Member {
-	if len(g.Members) == 0 {
-		return nil
+	ownPriority := priority(g.Self)
+	better := g.rotated().otherVoters(func(m Member) bool { return m.Connected && !m.Unfit && priority(m.ID) > ownPriority })
+
+	// A drain cannot wait for the end of a probation, so it takes the best that there is.
+	if priority.excludes(g.Self) {
+		slices.SortStableFunc(better, func(a, b Member) int { return cmp.Or(cmp.Compare(a.Standing, b.Standing), priority.compare(b, a)) })
+		return better
 	}
 
-	// Among equals, each shard prefers another member, to spread the leaders.
-	first := int(g.Shard) % len(g.Members)
-	g.Members = slices.Concat(g.Members[first:], g.Members[:first])
-
-	ownPriority := priority(g.Self)
-	better := g.otherVoters(func(m Member) bool { return m.Connected && !m.Unfit && priority(m.ID) > ownPriority })
+	better = slices.DeleteFunc(better, func(m Member) bool { return m.Standing != Trusted })
 	slices.SortStableFunc(better, func(a, b Member) int { return priority.compare(b, a) })
 	return better
 }
@@ -99,6 +102,7 @@ type Target struct {
 	self         string
 	id           string // empty: any voter
 	acceptsUnfit bool
+	avoidsSlow   bool
 }
 
 // Target returns the target of a transfer to the voter with an ID, or to any other voter if id is empty. It returns
@@ -109,11 +113,20 @@ func (g Group) Target(id string, selfNearlyFull bool) (Target, bool) {
 	// If all disks are nearly full, no voter is fit. A shutdown or a removal must still be able to hand over.
 	target.acceptsUnfit = selfNearlyFull && !g.HasFitVoter()
 
+	// A slow voter is taken only if it is asked for, or if there is no other.
+	healthy := g.otherVoters(func(m Member) bool { return m.AnswersHeartbeats() && !m.Unfit && m.Standing != Slow })
+	target.avoidsSlow = id == "" && len(healthy) > 0
+
 	return target, slices.ContainsFunc(g.Members, target.names)
 }
 
 // Accepts reports whether a member may take over, once it has caught up.
-func (t Target) Accepts(m Member) bool { return t.names(m) && (t.acceptsUnfit || !m.Unfit) }
+func (t Target) Accepts(m Member) bool {
+	if t.avoidsSlow && m.Standing == Slow {
+		return false
+	}
+	return t.names(m) && (t.acceptsUnfit || !m.Unfit)
+}
 
 func (t Target) names(m Member) bool {
 	return m.Voter && m.ID != t.self && (t.id == "" || m.ID == t.id)

@@ -14,6 +14,7 @@ import (
 	"io"
 	"math"
 	"net"
+	"sync/atomic"
 	"time"
 )
 
@@ -56,6 +57,9 @@ type Network struct {
 	cfg     Config
 	ctx     context.Context //nolint:containedctx // Raft dials without a context
 	started time.Time       // heartbeats are aligned to it
+
+	report     atomic.Pointer[[]byte] // see SetReport
+	probeConns atomic.Int32           // accepted connections for probes
 }
 
 // New returns a Network. When ctx ends, it interrupts dials and the reading of headers.
@@ -64,7 +68,7 @@ func New(ctx context.Context, cfg Config) *Network {
 }
 
 // Accept reads a connection's header, and passes the connection to its shard. lookup returns nil for an unknown shard.
-// After an error, the caller closes the connection.
+// After an error, the caller closes the connection. If the connection is for probes, Accept serves it until it ends.
 func (n *Network) Accept(conn net.Conn, lookup func(shard uint32) *Transport) error {
 	if err := conn.SetReadDeadline(time.Now().Add(headerTimeout)); err != nil {
 		return err
@@ -82,7 +86,7 @@ func (n *Network) Accept(conn net.Conn, lookup func(shard uint32) *Transport) er
 		return fmt.Errorf("read shard: %w", err)
 	}
 	transport := lookup(uint32(shardID))
-	if shardID > math.MaxUint32 || transport == nil {
+	if shardID != probeShard && (shardID > math.MaxUint32 || transport == nil) {
 		n.cfg.Refused("unknown_shard")
 		return fmt.Errorf("unknown shard %d", shardID)
 	}
@@ -104,6 +108,11 @@ func (n *Network) Accept(conn net.Conn, lookup func(shard uint32) *Transport) er
 
 	if !stopInterrupting() || conn.SetReadDeadline(time.Time{}) != nil {
 		return ErrClosed
+	}
+
+	if shardID == probeShard {
+		n.answerProbes(conn, r)
+		return nil
 	}
 
 	c := &raftConn{Conn: conn, r: r, layer: transport.layer, inbound: true, budget: n.cfg.MaxRequest, atRequestStart: true}

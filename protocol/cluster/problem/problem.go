@@ -75,6 +75,7 @@ func (s Summary) Healthy() bool {
 func List(st *rpc.ClusterStatusResponse, now time.Time) []Item {
 	l := list{}
 	l.addNodes(st)
+	l.blameSlowNodes(st)
 	if st.GetState().GetCluster() != "" {
 		l.addShards(st)
 		l.addEdges(st)

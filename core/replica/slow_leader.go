@@ -1,0 +1,41 @@
+package replica
+
+import (
+	"context"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// replaceSlowLeader starts an election if the leader is slow, and this node is the one to replace it.
+//
+// A transfer would need several steps of the slow node, over its bad links. This needs none. It is as safe as any
+// election: if this node lacks entries, it loses, and a voter that has them wins the next one.
+func (s *Shard) replaceSlowLeader(now time.Time) {
+	leader, _, hasLeader := s.Leader()
+	if !hasLeader || now.Before(s.nextTakeOver) {
+		return
+	}
+	if to, ok := s.node.prober.replacement(s, leader); !ok || to != s.node.cfg.Node {
+		return
+	}
+
+	s.log.Warn("the leader is slow; starting an election", "shard", s.id, "leader", leader)
+	s.nextTakeOver = now.Add(takeOverBeats * s.node.cfg.Heartbeat)
+	s.run(func(ctx context.Context) {
+		// After this request, the others vote although they have a leader.
+		call := raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: s.header()}, RespChan: make(chan raft.RPCResponse, 1)}
+		select {
+		case s.inbound <- call:
+		case <-time.After(s.node.cfg.Heartbeat): // Raft is busy, and the decision is getting old
+		case <-ctx.Done():
+		}
+	})
+}
+
+// awaitsFasterCandidate reports whether a candidate should get no pre-vote yet, because it is slow. A replaced leader has
+// the longest log, and would often win again. The wait is short, because a slow leader is better than none.
+func (s *Shard) awaitsFasterCandidate(candidate string) bool {
+	_, replaceable := s.node.prober.replacement(s, candidate)
+	return replaceable && time.Since(s.raft.LastContact()) < takeOverBeats*s.node.cfg.Heartbeat
+}

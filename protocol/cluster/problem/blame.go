@@ -1,0 +1,54 @@
+package problem
+
+import (
+	"slices"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// CoreNodeSource begins the source of a core node's problems.
+const CoreNodeSource = "core node "
+
+// blameSlowNodes names each slow core node once, and removes what it causes on healthy ones.
+func (l *list) blameSlowNodes(st *rpc.ClusterStatusResponse) {
+	slow := map[string]bool{}
+	named := map[string]bool{}
+	for _, item := range *l {
+		slow[item.Source] = slow[item.Source] || item.Kind == CoreNodeSlow
+		// A node that has just stopped looks slow to its peers.
+		named[item.Source] = named[item.Source] || item.Kind == ReplicaMissing
+	}
+
+	victims := map[string]bool{}
+	for _, node := range st.GetNodes() {
+		source := CoreNodeSource + node.GetNode().GetId()
+		victims[source] = !slow[source] && troubledOnlyBy(slow, node)
+	}
+
+	kept := list{}
+	for _, item := range *l {
+		if item.Kind == ReplicaBehind && victims[item.Source] {
+			continue
+		}
+
+		// Each peer reports a slow node, with slightly different figures.
+		if item.Kind == CoreNodeSlow {
+			if named[item.Source] {
+				continue
+			}
+			named[item.Source] = true
+		}
+		kept = append(kept, item)
+	}
+	*l = kept
+}
+
+// troubledOnlyBy reports whether a node has problems under slow leaders, and none under healthy ones.
+func troubledOnlyBy(slow map[string]bool, node *rpc.NodeStatus) bool {
+	hasProblem := func(underSlowLeader bool) bool {
+		return slices.ContainsFunc(node.GetShards(), func(shard *rpc.ShardStatus) bool {
+			return shard.GetProblem() != "" && shard.GetLeader() != "" && slow[CoreNodeSource+shard.GetLeader()] == underSlowLeader
+		})
+	}
+	return hasProblem(true) && !hasProblem(false)
+}

@@ -1,0 +1,51 @@
+package problem
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+func TestSlowNodeIsBlamedInsteadOfItsVictims(t *testing.T) {
+	// In each case, n1 is behind its leader n0.
+	for _, tc := range []struct {
+		name string
+		slow string
+		down int
+		want []string
+	}{
+		{name: "nobody is slow", want: []string{"core node n1 replica-behind"}},
+		{name: "the leader", slow: "n0", want: []string{"core node n0 core-node-slow"}},
+		{name: "the replica itself", slow: "n1", want: []string{"core node n1 core-node-slow", "core node n1 replica-behind"}},
+		{name: "another follower", slow: "n2", want: []string{"core node n1 replica-behind", "core node n2 core-node-slow"}},
+		{name: "a node that is down", slow: "n2", down: 1, want: []string{"core node n1 replica-behind", "core node n2 replica-missing"}},
+	} {
+		st := cluster("aaa", tc.down)
+		st.Nodes[1].Shards = []*rpc.ShardStatus{{Leader: "n0", Voters: []string{"n0", "n1", "n2"}, Problem: "behind"}}
+		st.Nodes[1].KnownProblems.Own = []*rpc.Problem{ReplicaBehind.Because("behind")}
+		for i, node := range st.Nodes {
+			if tc.slow != "" && node.Node.Id != tc.slow {
+				problems := []*rpc.Problem{CoreNodeSlow.Because("%d ms", 300+i)}
+				node.KnownProblems.Reports = []*rpc.ProblemReport{{Source: CoreNodeSource + tc.slow, Region: "a", Problems: problems}}
+			}
+		}
+
+		var got []string
+		for _, item := range List(st, time.Unix(1000, 0)) {
+			got = append(got, item.Source+" "+string(item.Kind))
+		}
+
+		if !slices.Equal(got, tc.want) {
+			t.Errorf("%s: got %q, want %q", tc.name, got, tc.want)
+		}
+	}
+}
+
+// Scripts expect an array in the JSON.
+func TestListWithoutProblemsIsNotNil(t *testing.T) {
+	if List(cluster("abc", 0), time.Unix(1000, 0)) == nil {
+		t.Error("got nil, want an empty list")
+	}
+}
