@@ -29,7 +29,7 @@ type Config struct {
 	// region of the first endpoint returns there automatically.
 	Endpoints []string
 	// Token returns the token to connect with. It is called before every connection and
-	// every refresh, but never concurrently. nil means no token.
+	// every refresh, but never concurrently. It must return when its context ends. nil means no token.
 	Token   func(context.Context) (string, error)
 	Client  string // software and version, such as "myapp/1.2"
 	Network string // hint: "wifi", "cellular", "ethernet"
@@ -95,6 +95,7 @@ type Client struct {
 
 	routes           routes
 	retry            backoff
+	search           searchBackoff
 	shortConnections int         // consecutive connections that ended before they were stable
 	resume           string      // resume token of the last connection
 	current          *connection // sends publishes and calls; nil while disconnected

@@ -17,6 +17,8 @@ const (
 	headStart = 1500 * time.Millisecond
 	// maxAttempts bounds concurrent attempts, so that clients do not multiply the load on slow edges.
 	maxAttempts = 3
+	// tokenTimeout bounds a call of Config.Token. Calls never overlap, so a refresh that hangs would block all later connections.
+	tokenTimeout = 15 * time.Second
 )
 
 // An attempt is the result of connecting to one endpoint.
@@ -67,6 +69,14 @@ func (c *Client) connectAny(endpoint string, roundOver bool, limit int, resume s
 		case last = <-results:
 			running--
 			edgeResponded := last.err == nil || errors.As(last.err, new(*closedError))
+			if isCutOff(last.err) {
+				// A slower edge may still accept the client. This attempt is not replaced, in case all edges are cut off.
+				edgeResponded = false
+				limit--
+				c.mu.Lock()
+				c.search.refused(time.Now(), c.cfg.Rand)
+				c.mu.Unlock()
+			}
 			if running == 0 || edgeResponded {
 				return last, roundOver
 			}
@@ -125,6 +135,9 @@ func (c *Client) connect(ctx context.Context, endpoint, resume string, probeSile
 func (c *Client) token(ctx context.Context) (string, error) {
 	c.tokenMu.Lock()
 	defer c.tokenMu.Unlock()
+
+	ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
+	defer cancel()
 	token, err := c.cfg.Token(ctx)
 	if err != nil {
 		return "", fmt.Errorf("get a token: %w", err)
@@ -141,6 +154,10 @@ func (c *Client) handshake(conn *connection, token, resume string, probe time.Du
 	c.mu.Lock()
 	network := c.network
 	heartbeatHello := c.helloLocked(time.Now())
+	ifCutOff := protocol.AcceptIfCutOff
+	if c.current != nil && probe == 0 {
+		ifCutOff = protocol.RefuseIfCutOff
+	}
 	c.mu.Unlock()
 
 	conn.sentBackground = heartbeatHello.GetBackground()
@@ -148,7 +165,7 @@ func (c *Client) handshake(conn *connection, token, resume string, probe time.Du
 		heartbeatHello = &wire.HeartbeatHello{TrialMs: toMS(probe)}
 	}
 	hello := conn.codec.append(nil, &wire.ClientFrame{Id: 1, Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{
-		Token: token, Client: c.cfg.Client, Network: network, Resume: resume, Version: 1, Heartbeat: heartbeatHello,
+		Token: token, Client: c.cfg.Client, Network: network, Resume: resume, Version: 1, Heartbeat: heartbeatHello, IfCutOff: ifCutOff,
 	}}})
 	if err := conn.socket.WriteFrames(hello); err != nil {
 		return err

@@ -48,6 +48,7 @@ type connection struct {
 
 	err          error               // why it ended; nil while it is open
 	others       []string            // other endpoints from the server's response
+	moveRequest  *wire.Reconnect     // arrived before this connection took over
 	lastID       uint64              // the id of the last command
 	responses    map[uint64]response // the replies that are awaited, by command id
 	inFlight     int                 // how many of the awaited responses are for publishes

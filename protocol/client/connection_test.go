@@ -292,6 +292,28 @@ func TestTokenIsRefreshedBeforeItExpires(t *testing.T) {
 	})
 }
 
+func TestSilentTokenRefreshIsRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := clienttest.New()
+		s.TokenLife = 200 * time.Second
+		calls := 0
+		dial(t, s, func(cfg *client.Config) {
+			cfg.Token = func(ctx context.Context) (string, error) {
+				calls++
+				if calls == 2 {
+					<-ctx.Done()
+				}
+				return fmt.Sprint("token", calls), ctx.Err()
+			}
+		})
+
+		settle(199 * time.Second)
+		if got, want := s.Tokens(), []string{"token1", "token3"}; !slices.Equal(got, want) {
+			t.Errorf("tokens: got %v, want %v", got, want)
+		}
+	})
+}
+
 func TestSilentServerIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()

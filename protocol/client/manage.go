@@ -108,6 +108,9 @@ func (c *Client) dialIfDueLocked(now time.Time) {
 		c.hedging = false
 		c.dialAt = time.Time{}
 	}
+	if !c.replacingLocked() {
+		c.search = searchBackoff{}
+	}
 
 	// Try to return to the home region.
 	if due(c.homeAt, now) {
@@ -247,6 +250,7 @@ func (c *Client) adoptLocked(conn *connection) {
 func (c *Client) takeOverLocked(conn *connection, moved bool) {
 	c.current = conn
 	c.hedging = false
+	c.search = searchBackoff{}
 	c.setUserLocked(conn)
 	c.scheduleRenewLocked()
 
@@ -272,6 +276,10 @@ func (c *Client) takeOverLocked(conn *connection, moved bool) {
 	c.restartQueuesLocked()
 	c.sendPublishesLocked()
 	c.startProbeLocked(conn, milliseconds(conn.policy.GetTrialMs()))
+
+	if conn.moveRequest != nil {
+		c.moveLocked(conn, conn.moveRequest)
+	}
 }
 
 // returnTimeLocked returns when a client in another region tries to return home. The time is
@@ -283,6 +291,7 @@ func (c *Client) returnTimeLocked(now time.Time) time.Time {
 // moveLocked handles the server's request to move from conn to another edge.
 func (c *Client) moveLocked(conn *connection, hint *wire.Reconnect) {
 	if conn != c.current {
+		conn.moveRequest = hint
 		return
 	}
 	if c.hedging && !c.dialing {
@@ -456,6 +465,10 @@ func (c *Client) redialLocked(endpoint string, err error, atOnce bool) {
 		wait = 0
 	default:
 		wait = c.retry.next(c.cfg.Rand)
+	}
+
+	if c.current != nil {
+		wait = max(wait, time.Until(c.search.until))
 	}
 
 	if !c.dialing {

@@ -39,6 +39,40 @@ final Tests discoveryTests = {
       await server.close(force: true);
     }
   },
+  'a configured endpoint is tried while discovery is silent': () async {
+    final server = await HttpServer.bind(InternetAddress.loopbackIPv4, 0);
+    final dials = StreamController<String>.broadcast();
+    final firstDial = dials.stream.first;
+    // Only the head start runs out, and not the request's timeout.
+    final zone = Zone.current.fork(
+        specification: ZoneSpecification(
+            createTimer: (_, parent, zone, delay, action) => parent.createTimer(
+                zone,
+                delay.inSeconds < 5 ? delay ~/ 20 : delay * 100,
+                action)));
+    final client = zone.run(() => BarrageClient(
+          endpoints: [Uri.parse('ws://a/v1/ws')],
+          discover: Uri.parse('http://127.0.0.1:${server.port}'),
+          openSocket: (url) {
+            dials.add(url.host);
+            return FakeSocket((_, __) {}, (_) {})..refuse();
+          },
+        ));
+
+    try {
+      expect(await firstDial.timeout(const Duration(seconds: 30)), 'a');
+
+      // The late answer still counts.
+      final discovered = dials.stream.firstWhere((host) => host != 'a');
+      server.listen((request) => request.response
+        ..write('{"endpoints":["ws://b/v1/ws"]}')
+        ..close());
+      expect(await discovered.timeout(const Duration(seconds: 30)), 'b');
+    } finally {
+      await client.close();
+      await server.close(force: true);
+    }
+  },
   'a discovery URL that dart:io rejects is reported': () async {
     final state = Completer<ClientState>();
     final client = runZonedGuarded(

@@ -186,6 +186,7 @@ export class Connection implements Link {
       resume: this.resume,
       version: protocolVersion,
       heartbeat: this.heartbeat.hello(this.session),
+      if_cut_off: this.session ? "refuse" : "accept",
     });
     this.tick();
   }

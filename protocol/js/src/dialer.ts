@@ -2,9 +2,9 @@
 // that race each other, and the return to the home region.
 import { maxAttempts } from "./bounds.js";
 import { after, backOff, between, type Due, never, now } from "./clock.js";
-import { BarrageError, needsNewToken } from "./errors.js";
+import { BarrageError, needsNewToken, warn } from "./errors.js";
 import type { Frame } from "./read.js";
-import { endpointsOf, merge } from "./routes.js";
+import { configured, discovered, merge } from "./routes.js";
 import type { Session } from "./session.js";
 import {
   attemptDelay,
@@ -13,8 +13,10 @@ import {
   failbackAfter,
   failoverAfter,
   maxReconnectBackoff,
+  maxSearchBackoff,
   maxWakeDelay,
   minReconnectBackoff,
+  minSearchBackoff,
   stableAfter,
   tokenTimeout,
 } from "./times.js";
@@ -45,9 +47,14 @@ export class Dialer {
   private slower: Session[] = [];
   /** How many attempts were so slow that another was started, since the last success or failure. */
   private overtaken = 0;
+  /** Attempts since discovery was asked, or since the last success. */
+  private dialsSinceDiscovery = 0;
   /** The earliest time for the next attempt, and whether the server chose it. */
   private dialAt = 0;
   private serverChoseDelay = false;
+  /** The backoff after edges that were cut off, and its end. It applies only while there is a session. */
+  private searchDelay = minSearchBackoff;
+  private searchAt = 0;
   /** Failures since the last stable connection. */
   failures = 0;
   /** The current session, while attempts are made because it has stalled. */
@@ -66,6 +73,10 @@ export class Dialer {
     // An attempt to return to the home region is not raced, because the current session still works.
     const needsSession = !current || current.leaving || current.pingedAt || this.stalled;
     if (needsSession) this.raceIfDue(due);
+    if (!needsSession || !current) {
+      this.searchDelay = minSearchBackoff;
+      this.searchAt = 0;
+    }
 
     const attempt = this.newest;
     if (attempt && due(attempt.startedAt + this.timeoutOf(attempt))) attempt.end(this.host.timeoutError(attempt));
@@ -74,6 +85,7 @@ export class Dialer {
   succeeded(session: Session, { region, endpoints = [] }: NonNullable<Frame["connected"]>): void {
     this.endAttempts(session);
     this.dialAt = 0;
+    this.dialsSinceDiscovery = 0;
 
     // Known endpoints keep their order: some may have been moved back because they keep dropping clients.
     this.urls = merge([session.endpoint, ...endpoints.filter((url) => !this.urls.includes(url))], this.urls);
@@ -89,12 +101,18 @@ export class Dialer {
   }
 
   /** Handles the end of a session that was not in use. Returns whether it was an attempt whose end counts as a failure. */
-  attemptEnded(session: Session, error?: BarrageError): boolean {
+  attemptEnded(session: Session, { code }: BarrageError): boolean {
+    // The backoff grows fast, because all clients search at once while core has no quorum.
+    if (code === "cut_off" && now() >= this.searchAt) {
+      this.searchAt = after(this.searchDelay);
+      this.searchDelay = Math.min(4 * this.searchDelay, maxSearchBackoff);
+    }
+
     this.slower = this.slower.filter((attempt) => attempt !== session);
     if (session !== this.newest) return false;
-    if (error?.code !== "unreachable" || this.slower.length === 0) return true;
+    if ((code !== "unreachable" && code !== "cut_off") || this.slower.length === 0) return true;
 
-    // This endpoint cannot be reached, but an earlier attempt may still succeed.
+    // This endpoint is of no use, but an earlier attempt may still succeed.
     this.tryLast(session.endpoint);
     this.newest = this.slower.pop();
     return false;
@@ -167,7 +185,11 @@ export class Dialer {
     }
 
     const silent = !!current?.pingedAt && due(current.pingedAt + failoverAfter);
-    if ((!current || current.leaving || silent || this.stalled) && due(this.dialAt)) this.dial();
+    // An edge that owes a reply may hang. If only the ping is unanswered, the network has more likely dropped an idle connection.
+    if (silent && current.waitingSince < current.pingedAt) this.tryLast(current.endpoint);
+
+    const wantsToMove = current?.leaving || silent || this.stalled;
+    if ((!current || (wantsToMove && due(this.searchAt))) && due(this.dialAt)) this.dial();
   }
 
   /**
@@ -189,15 +211,43 @@ export class Dialer {
     const session = this.host.newAttempt();
     this.newest = session;
     try {
-      const allHaveFailed = this.failures > this.urls.length;
-      if (!this.preferred || (this.options.discover && allHaveFailed)) this.urls = await endpointsOf(this.options, this.urls);
+      const allHaveFailed = this.dialsSinceDiscovery > this.urls.length;
+      if (!this.preferred || (this.options.discover && allHaveFailed)) await this.findEndpoints();
 
+      this.dialsSinceDiscovery++;
       const [best = ""] = this.urls;
       this.preferred ??= best;
       if (this.newest === session) await this.host.open(session, endpoint ?? best);
     } catch (error) {
       session.end(error instanceof BarrageError ? error : new BarrageError("bad_endpoint", `${error}`));
     }
+  }
+
+  /** Discovery gets the same head start as an endpoint. If it answers later, its endpoints serve the next attempts. */
+  private async findEndpoints(): Promise<void> {
+    this.dialsSinceDiscovery = 0;
+    this.urls = merge([], [...configured(this.options), ...this.urls]);
+    const hasFallback = this.urls.length > 0;
+
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    const headStart = new Promise((resolve) => {
+      if (hasFallback) timer = setTimeout(resolve, attemptDelay);
+    });
+    const discovery = discovered(this.options.discover).then((urls) => {
+      this.urls = merge(urls, this.urls);
+    });
+
+    try {
+      await Promise.race([discovery, headStart]);
+    } catch (thrown) {
+      const error = thrown as BarrageError;
+      if (!hasFallback) throw error;
+      if (!this.preferred && !error.temporary) warn(error);
+    }
+    clearTimeout(timer);
+
+    if (!this.urls.length)
+      throw new BarrageError("bad_endpoint", "No server is configured: set the endpoints or discover option");
   }
 
   /** The timeout grows with each failure, up to twice its base, for slow networks. */

@@ -1,6 +1,6 @@
 // The list of edge endpoints, best first.
 import { maxRoutes } from "./bounds.js";
-import { BarrageError, temporary, warn } from "./errors.js";
+import { BarrageError, temporary } from "./errors.js";
 import { globals } from "./globals.js";
 import type { ClientOptions } from "./types.js";
 
@@ -17,44 +17,26 @@ export function merge(endpoints: readonly string[], known: readonly string[]): s
   return [...new Set([...endpoints.filter((url) => usable.test(url)), ...known])].slice(0, maxRoutes);
 }
 
-const discoveryError = (message: string) =>
-  temporary("unreachable", message, { hint: "The discover option must be the URL of federation's GET /v1/endpoints." });
+export const configured = ({ endpoints = [] }: ClientOptions) => [endpoints].flat().map(address);
 
-async function discovered(url: string): Promise<string[]> {
-  let response: Response;
-  try {
-    response = await fetch(url);
-  } catch (error) {
-    throw discoveryError(`No response from ${url}: ${error}`);
-  }
-
-  const endpoints: unknown = (await response.json().catch(() => undefined))?.endpoints;
-  if (!Array.isArray(endpoints)) throw discoveryError(`${url} returned status ${response.status} without a list of endpoints`);
-  return endpoints;
-}
-
-/** Combines the configured, known and discovered endpoints. Discovery may fail if there are others. */
-export async function endpointsOf(
-  { endpoints = [], discover }: ClientOptions,
-  known: readonly string[],
-): Promise<readonly string[]> {
-  let found = merge([], [...[endpoints].flat().map(address), ...known]);
-
-  if (discover && typeof fetch !== "function") {
-    const error = new BarrageError("bad_endpoint", "The discover option needs fetch, which this runtime lacks", {
+/** Asks discovery, if there is one, for its WebSocket endpoints. */
+export async function discovered(url?: string): Promise<string[]> {
+  if (!url) return [];
+  if (typeof fetch !== "function") {
+    throw new BarrageError("bad_endpoint", "The discover option needs fetch, which this runtime lacks", {
       hint: "Use only the endpoints option. An edge tells its clients about the other edges.",
     });
-    if (!found.length) throw error;
-    if (!known.length) warn(error);
-  } else if (discover) {
-    try {
-      found = merge(await discovered(discover), found);
-    } catch (error) {
-      if (!found.length) throw error;
-    }
-    if (!found.length) throw discoveryError(`${discover} returned no WebSocket endpoints`);
   }
 
-  if (!found.length) throw new BarrageError("bad_endpoint", "No server is configured: set the endpoints or discover option");
-  return found;
+  let message: string;
+  try {
+    const response = await fetch(url);
+    const endpoints: unknown = (await response.json().catch(() => undefined))?.endpoints;
+    const usable = Array.isArray(endpoints) ? merge(endpoints, []) : [];
+    if (usable.length) return usable;
+    message = `${url} returned status ${response.status} and no WebSocket endpoints`;
+  } catch (error) {
+    message = `No response from ${url}: ${error}`;
+  }
+  throw temporary("unreachable", message, { hint: "The discover option must be the URL of federation's GET /v1/endpoints." });
 }

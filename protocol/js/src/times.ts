@@ -7,7 +7,7 @@ export const connectTimeout = 5000;
 export const connectTimeoutStep = 500;
 /** How long discovery and the token function may take. */
 export const tokenTimeout = 15_000;
-/** How long a connection attempt runs before the next endpoint is tried in parallel. */
+/** How long discovery or a connection attempt runs before the next endpoint is tried in parallel. */
 export const attemptDelay = 1500;
 /** How long a handover waits for replies on the old connection. An edge that has lost core never sends them. */
 export const handoverTimeout = 1000;
@@ -31,6 +31,9 @@ export const failbackAfter = 300_000;
 /** The initial and maximum backoff between connection attempts. */
 export const minReconnectBackoff = 100;
 export const maxReconnectBackoff = 30_000;
+/** The initial and maximum backoff of a client that has a connection, and finds other edges cut off. */
+export const minSearchBackoff = 250;
+export const maxSearchBackoff = 40_000;
 /** The longest delay before a client that was woken tries to connect. */
 export const maxWakeDelay = 1000;
 /** The initial and maximum backoff after a temporary error, unless the server specifies a delay. */

@@ -402,6 +402,33 @@ test("discovery that hangs is not blamed on the token", async (t) => {
   assert.equal(ada.states.find(({ error }) => error).error.code, "unreachable");
 });
 
+test("silent discovery has only a head start over the configured endpoints", async (t) => {
+  const { client, pass } = setup(t);
+  t.mock.method(globalThis, "fetch", () => new Promise(() => {}));
+  const ada = client("ada", { endpoints: us, discover: "https://api/v1/endpoints" });
+  ada.room("lobby");
+
+  await pass(1400, 100);
+  assert.equal(ada.state.phase, "connecting");
+
+  await pass(300, 100);
+  assert.equal(ada.state.endpoint, us);
+});
+
+test("a late answer of discovery is used if the configured endpoints fail", async (t) => {
+  const { client, pass, server } = setup(t);
+  const WebSocket = new Proxy(server.WebSocket, {
+    construct: (Socket, [url, protocol]) => (url === us ? new Socket(url, protocol) : { close() {} }),
+  });
+  const response = { json: async () => ({ endpoints: [us] }) };
+  t.mock.method(globalThis, "fetch", () => new Promise((resolve) => setTimeout(resolve, 3000, response)));
+  const ada = client("ada", { endpoints: eu, WebSocket, discover: "https://api/v1/endpoints" });
+  ada.room("lobby");
+
+  await pass(7000, 100); // the head start, and the timeout of the first attempt
+  assert.equal(ada.state.endpoint, us);
+});
+
 test("discovery provides the endpoints, and may fail", async (t) => {
   const { client, pass } = setup(t);
   let answer = async () => {

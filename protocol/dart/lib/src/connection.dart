@@ -17,6 +17,7 @@ import 'tokens.dart';
 const _stableAfter = 10000;
 const _retireTimeout = 5000;
 const _maxWakeDelay = 200;
+const _cutOffStatus = 4103;
 
 /// Keeps one current session, and replaces it when it ends, stalls or is asked
 /// to move.
@@ -100,6 +101,7 @@ class Connection {
       return {
         'token': token,
         'resume': _resume,
+        'if_cut_off': session == null ? 'accept' : 'refuse',
         'heartbeat': heartbeat.hello(),
         if (network != NetworkType.other && network != NetworkType.none)
           'network': network.name,
@@ -143,6 +145,7 @@ class Connection {
     session = null;
     _stalled = _askedToMove = false;
     if (now() - old.startedAt >= _stableAfter) _dialer.failures = 0;
+    _dialer.resetSearch();
     _stall.stop();
     tokens.attach(null);
     heartbeat.detach(old);
@@ -187,6 +190,7 @@ class Connection {
       _endpoints.tryLast(ended.endpoint);
     }
     if (session != null && !_dialer.active) return; // a failback has failed
+    if (session != null && error.status == _cutOffStatus) _dialer.slowSearch();
     _endpoints.prefer(ended.redirect?.endpoints ?? []);
     _notBefore = now() + (ended.redirect?.delay ?? 0);
     _dialer.retry(ended.redirect?.delay);

@@ -10,6 +10,8 @@ const _maxAttempts = 3;
 const _attemptDelay = 1500;
 const _minBackoff = 100;
 const _maxBackoff = 30000;
+const _minSearchDelay = 250;
+const _maxSearchDelay = 40000;
 const _failbackAfter = 300000;
 
 /// Decides when and where to connect (protocol section 9).
@@ -22,12 +24,17 @@ class Dialer {
   final void Function(BarrageException) _onError;
   final _next = Alarm();
   final _failback = Alarm();
+  Future<void>? _discovery;
   Uri? _home;
   String? _homeRegion;
 
   /// Grows to abandon an attempt that still waits for discovery or a token.
   var _generation = 0;
   var _sinceDiscovery = 0;
+
+  /// The backoff after edges that were cut off, and its end.
+  var _searchDelay = _minSearchDelay;
+  var _searchAt = 0;
 
   /// The sessions that wait for `connected`.
   final attempts = <Session>{};
@@ -40,7 +47,20 @@ class Dialer {
 
   void start([int delay = 0]) {
     active = true;
-    _next.set(delay, _attempt);
+    _next.set(max(delay, _searchAt - now()), _attempt);
+  }
+
+  /// Backs off after an edge that is cut off. The delay grows fast, because all
+  /// clients search at once while core has no quorum.
+  void slowSearch() {
+    if (now() < _searchAt) return;
+    _searchAt = now() + between(_searchDelay, 2 * _searchDelay);
+    _searchDelay = min(4 * _searchDelay, _maxSearchDelay);
+  }
+
+  void resetSearch() {
+    _searchDelay = _minSearchDelay;
+    _searchAt = 0;
   }
 
   /// Tries again, after the server's [delay] or a backoff that doubles with each
@@ -60,6 +80,7 @@ class Dialer {
 
   void stop() {
     active = false;
+    resetSearch();
     _generation++;
     _next.cancel();
     for (final attempt in attempts.toList()) {
@@ -80,12 +101,24 @@ class Dialer {
         if (!active) _attempt(_home);
       });
 
+  /// Discovery gets the same head start as an endpoint. If it answers later, its
+  /// endpoints serve the next attempts.
+  Future<void> _discover() {
+    if (_endpoints.all.isEmpty) return _endpoints.discover();
+
+    // A new request would abort a slow one that may still succeed.
+    final discovery = _discovery ??=
+        _endpoints.discover().whenComplete(() => _discovery = null);
+    return discovery.timeout(const Duration(milliseconds: _attemptDelay),
+        onTimeout: () {});
+  }
+
   Future<void> _attempt([Uri? only]) async {
     final generation = ++_generation;
     try {
       if (_home == null || _sinceDiscovery > _endpoints.all.length) {
         _sinceDiscovery = 0;
-        await _endpoints.discover();
+        await _discover();
         if (generation != _generation) return;
       }
       _home ??= _endpoints.all.first;

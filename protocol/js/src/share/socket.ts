@@ -25,6 +25,8 @@ type TabMessage =
   | { type: "command"; from: string; owner: string; frame: string }
   /** From the owner. Without a frame, it only says that the owner is alive. */
   | { type: "deliver"; from: string; tabs: string[]; frame?: string }
+  /** The owner's edge is cut off. The tab must dial itself, because the same URL may lead to a working edge. */
+  | { type: "declined"; tab: string }
   | { type: "closed"; from: string; code?: number }
   | { type: "new owner"; from: string };
 
@@ -113,6 +115,9 @@ export class SharedSocket implements SocketLike {
     if (!isForMe) return;
 
     const { from, frame } = message;
+    if (message.type === "hello" && this.ownConnection?.multiplexer.declines(frame))
+      return this.post({ type: "declined", tab: from });
+
     // Tell the tab at once that the owner is alive, which stops its `ownerTimeout`.
     this.post({ type: "deliver", from: this.me, tabs: [from] });
     // A tab holds the lock with its own name, so the owner gets that lock once the tab is gone.
@@ -125,6 +130,8 @@ export class SharedSocket implements SocketLike {
     if (message.type === "new owner") {
       if (this.owner || this.ownConnection) this.end(movedCode);
       else this.greet();
+    } else if (message.type === "declined") {
+      if (message.tab === this.me) this.dial();
     } else if (message.type === "closed") {
       if (message.from === this.owner) this.end(message.code);
     } else if (message.type === "deliver" && message.tabs.includes(this.me)) {

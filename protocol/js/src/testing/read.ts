@@ -36,7 +36,15 @@ const settings: Fields = {
 
 /** The commands and their fields, as defined in wire.proto. */
 export const commands = {
-  connect: { token: "text", client: "text", network: "text", resume: "text", version: "number", heartbeat: hello },
+  connect: {
+    token: "text",
+    client: "text",
+    network: "text",
+    resume: "text",
+    if_cut_off: "text",
+    version: "number",
+    heartbeat: hello,
+  },
   refresh: { token: "text" },
   join: { room: "text", epoch: "text", since: "number", recent: "number", samples: "flag", deliver_rate: "number" },
   leave: { room: "text" },
