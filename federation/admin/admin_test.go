@@ -330,6 +330,10 @@ func TestEndpointDiscovery(t *testing.T) {
 	if got := first("?region=ap"); got != "wss://ap" {
 		t.Errorf("while core is away: %s", got)
 	}
+	x.core.down = errors.New("no core node answers")
+	if got := first(""); got == "wss://us" {
+		t.Errorf("a process that reaches no core node lists its own region first: %s", got)
+	}
 	x.core.state.Edges = nil
 	if code, header, response := x.request(t, "", http.MethodGet, "/v1/endpoints", ""); code != http.StatusServiceUnavailable || response["code"] != "no_edge" || header.Get("Cache-Control") != "no-store" {
 		t.Errorf("without edges: %d %v %v", code, response, header)

@@ -3,6 +3,7 @@ package region
 import (
 	"math/rand/v2"
 	"slices"
+	"strings"
 
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -43,6 +44,54 @@ func (v *View) Endpoints(clientRegion string, random *rand.Rand) []string {
 	// Reserve the end of the list for the regions that wait for room.
 	waiting = waiting[:min(len(waiting), perRegion)]
 	return append(urls[:min(len(urls), MaxEndpoints-len(waiting))], waiting...)
+}
+
+// SeemsCutOff reports whether the view comes from the minority side of a partition, the region is on that side, and none
+// of its core nodes can serve edges.
+func (v *View) SeemsCutOff(name string) bool {
+	var reachable, unreachable int
+	hasFailingNode := false
+	for _, r := range v.Regions {
+		for _, n := range r.Nodes {
+			if n.Reachable && r.Name == name {
+				if n.Problem == "" {
+					return false
+				}
+				hasFailingNode = true
+			}
+
+			if n.Voter && n.Reachable {
+				reachable++
+			} else if n.Voter {
+				unreachable++
+			}
+		}
+	}
+	return hasFailingNode && reachable <= unreachable
+}
+
+// StartElsewhere reorders the result of Endpoints, so that the first URL of each scheme is outside a region that seems cut
+// off. That region comes next, and not last: from within it, a partition looks the same as the death of all other
+// regions, and clients would wait for each of their URLs in turn.
+func (v *View) StartElsewhere(urls []string, cutOffRegion string) []string {
+	var avoided []string
+	for _, r := range v.Regions {
+		if r.Name == cutOffRegion || v.SeemsCutOff(r.Name) {
+			avoided = append(avoided, r.Endpoints...)
+		}
+	}
+
+	var first, rest, schemes []string
+	for _, url := range urls {
+		scheme, _, _ := strings.Cut(url, ":")
+		if slices.Contains(avoided, url) || slices.Contains(schemes, scheme) {
+			rest = append(rest, url)
+			continue
+		}
+		first = append(first, url)
+		schemes = append(schemes, scheme)
+	}
+	return append(first, rest...)
 }
 
 // pickEndpoints returns some of a region's URLs. Those of load balancers keep their
