@@ -89,6 +89,7 @@ type Server struct {
 	draining  atomic.Bool
 	wheel     wheel
 	balance   balance
+	refused   refusedClients
 
 	ctx    context.Context //nolint:containedctx // the server's lifetime, for work that sessions start
 	cancel context.CancelFunc
@@ -205,7 +206,10 @@ func countedAddress(addr net.Addr) string {
 // udp reports whether the client has connected over UDP. The transports use it too.
 func (s *Server) CloseFrame(f transport.Format, udp bool, err *protocol.Error) []byte {
 	frame := &wire.Close{Code: uint32(err.Code), Name: err.Code.Name(), Message: err.Message}
-	if err.Code.Reconnect() {
+	if err.Code == protocol.CloseCutOff {
+		// These clients arrive one by one, so there is no crowd to spread over time.
+		frame.Reconnect = &wire.Reconnect{Reason: frame.Name, WaitMaxMs: uint64(sendOnWait.Milliseconds()), Endpoints: s.Router.StrandedEndpoints(udp)}
+	} else if err.Code.Reconnect() {
 		frame.Reconnect = s.Router.Hint(udp, err.Code.Name(), err.RetryAfter)
 	}
 	return f.AppendImage(nil, protocol.AppendServer(nil, f.Encoding(), &wire.ServerFrame{Body: &wire.ServerFrame_Close{Close: frame}}))

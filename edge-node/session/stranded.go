@@ -1,13 +1,12 @@
 package session
 
 import (
-	"slices"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// An edge that core does not serve is stranded. It keeps its connections, but asks its clients to move. Clients over
+// An edge that core does not serve is stranded, or cut off. It keeps its connections, but asks its clients to move. Clients over
 // UDP need care. Once Kubernetes marks the edge as not ready, their packets go to another edge, which does not know
 // their connections, and they would take most of a minute to notice. So the request is sent while this edge is still
 // ready, and tells them to wait until the load balancer has switched to other edges.
@@ -26,25 +25,32 @@ const (
 	// strandedWait bounds that delay for clients over TCP, and for all if there is no load
 	// balancer. They move soon, because they cannot publish.
 	strandedWait = time.Second
-	// repeatRequestAfter is when clients are asked a second time, including those who have come
-	// since. It doubles each time: if all edges are lost, moving helps nobody.
-	repeatRequestAfter = 10 * time.Second
-
-	// A client that connects between two such requests is asked after a quarter of the outage's duration so far, within
-	// these bounds. If core has no quorum, clients only circle between edges, so each scan asks at most arrivalsPerScan.
-	minArrivalDelay = 2 * time.Second
-	maxArrivalDelay = 30 * time.Second
-	arrivalsPerScan = 50
-	scanEvery       = time.Second
+	// repeatRequestAfter is when clients are asked a second time. It doubles up to maxRepeatRequestAfter. Clients that
+	// send Connect.IfCutOff keep searching by themselves, but older ones may have settled for this edge.
+	repeatRequestAfter    = 30 * time.Second
+	maxRepeatRequestAfter = 2 * time.Minute
 )
 
-// watchCore runs in its own goroutine. It asks clients to move when core does not serve
-// this edge, and may serve others.
+// isCutOff reports whether core does not serve this edge, and may serve others.
+func (s *Server) isCutOff() bool {
+	core := s.Core.Service()
+	outage := max(core.Lost, s.Core.Unreached())
+	return (core.Useless || outage >= lostAfter) && !core.Everywhere
+}
+
+// mayHaveAlternative reports whether a client may find another edge. An edge that has never reached core knows no
+// others, but its clients may.
+func (s *Server) mayHaveAlternative(udp bool) bool {
+	return s.Core.Unreached() > 0 || len(s.Router.OtherEndpoints(udp)) > 0
+}
+
+// watchCore runs in its own goroutine. It asks clients to move while this edge is cut off.
 func (s *Server) watchCore() {
 	tick := time.NewTicker(lostEvery)
 	defer tick.Stop()
 
-	var schedule moveSchedule
+	var askedAt time.Time
+	var interval time.Duration // between askedAt and the next request
 	for {
 		select {
 		case <-s.ctx.Done():
@@ -52,76 +58,38 @@ func (s *Server) watchCore() {
 		case <-tick.C:
 		}
 
-		core := s.Core.Service()
-		now := time.Now()
-		if core.Problem == nil {
-			schedule = moveSchedule{}
-		}
-
-		// Useless means that the edge is connected to a core node that cannot serve it. Lost is the duration of the outage.
-		stranded := core.Useless || core.Lost >= lostAfter
-		if !stranded || now.Before(schedule.nextScan) {
+		problem := s.Core.Service().Problem
+		if problem == nil {
+			interval = 0
 			continue
 		}
 
-		// Moving helps only if there is another edge that core may serve.
-		const withUDP, withoutUDP = true, false
-		if core.Everywhere || len(s.Router.OtherEndpoints(withUDP)) == 0 {
+		const withUDP = true
+		if time.Since(askedAt) < interval || !s.isCutOff() || !s.mayHaveAlternative(withUDP) {
 			continue
 		}
 
-		sessions := slices.DeleteFunc(s.wheel.all(), func(c *Session) bool { return !c.is(connected) })
-		due, everybody := schedule.scan(sessions, core.Lost, now)
-		if everybody {
-			s.Log.Warn("core does not serve this edge; asking its clients to move", "sessions", len(due), "reason", core.Problem)
-		}
-
-		hasTCPTarget := len(s.Router.OtherEndpoints(withoutUDP)) > 0
-		balanced := s.Router.Balanced()
-		for _, c := range due {
-			if c.udp && balanced {
-				c.requestReconnect("unavailable", lostWaitMin, lostWaitMax)
-			} else if c.udp || hasTCPTarget {
-				c.requestReconnect("unavailable", 0, strandedWait)
-			}
-		}
+		// Those who are still here have found nothing better, so a repeated request is not urgent.
+		s.Log.Warn("core does not serve this edge; asking its clients to move", "sessions", s.Count(), "reason", problem)
+		s.askAllToLeave(max(strandedWait, interval/2))
+		askedAt = time.Now()
+		interval = min(max(2*interval, repeatRequestAfter), maxRepeatRequestAfter)
 	}
 }
 
-// A moveSchedule decides when each client of a stranded edge is asked to move.
-type moveSchedule struct {
-	nextScan, nextRound time.Time
-	backoff             time.Duration          // between two rounds, which ask everybody
-	askAt               map[*Session]time.Time // when to ask each session; zero: it has been asked
-}
+// askAllToLeave asks the clients to move at a random time within window.
+func (s *Server) askAllToLeave(window time.Duration) {
+	const withoutUDP = false
+	hasTCPTarget := s.mayHaveAlternative(withoutUDP)
+	balanced := s.Router.Balanced()
 
-// scan returns the sessions to ask now. lost is the duration of the outage so far.
-func (m *moveSchedule) scan(sessions []*Session, lost time.Duration, now time.Time) (due []*Session, everybody bool) {
-	m.nextScan = now.Add(scanEvery)
-	everybody = !now.Before(m.nextRound)
-	if everybody {
-		m.backoff = max(2*m.backoff, repeatRequestAfter)
-		m.nextRound = now.Add(m.backoff)
-	}
-
-	// The map is rebuilt, so that it forgets the sessions that have ended.
-	askAt := make(map[*Session]time.Time, len(sessions))
-	for _, c := range sessions {
-		at, known := m.askAt[c]
-		if !known {
-			at = now.Add(min(max(lost/4, minArrivalDelay), maxArrivalDelay))
+	for _, c := range s.wheel.all() {
+		if c.udp && balanced {
+			c.requestReconnect("unavailable", lostWaitMin, max(lostWaitMax, window))
+		} else if c.udp || hasTCPTarget {
+			c.requestReconnect("unavailable", 0, window)
 		}
-
-		timeHasCome := !at.IsZero() && !now.Before(at)
-		if everybody || timeHasCome && len(due) < arrivalsPerScan {
-			due = append(due, c)
-			at = time.Time{}
-		}
-		askAt[c] = at
 	}
-
-	m.askAt = askAt
-	return due, everybody
 }
 
 // requestReconnect asks the client to reconnect elsewhere, after a random time between the two delays.

@@ -2,7 +2,6 @@ package session
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"net"
 	"slices"
@@ -127,41 +126,6 @@ func TestClientsGetMoveRequestsIfOtherEdgesMayBeServed(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestStrandedEdgeMovesArrivalsAtBoundedRate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		core := coretest.New()
-		core.Member("test", "a", "a", "b", "c")
-		core.PutEdge(&rpc.Edge{Incarnation: 7, Name: "edge-2", Endpoints: []string{"tcp://other.example:1"}})
-		s, _ := behindFake(t, core)
-		core.Problems(1)
-		for _, step := range []struct {
-			after, wait    time.Duration
-			arrivals, want int
-		}{
-			{after: 5 * time.Second, wait: 4 * time.Second, arrivals: 1, want: 1},
-			{after: 11 * time.Minute, wait: 25 * time.Second, arrivals: 1, want: 0},
-			{after: time.Minute, wait: 31 * time.Second, arrivals: 60, want: 50},
-			{after: time.Minute, wait: time.Minute, arrivals: 60, want: 60},
-		} {
-			time.Sleep(step.after + time.Millisecond)
-			conns := make([]*conn, step.arrivals)
-			for i := range conns {
-				conns[i], _ = enter(t, s, fmt.Sprint("user-", i))
-			}
-			requests := 0
-			for range step.wait / time.Second {
-				time.Sleep(time.Second)
-				for _, c := range conns {
-					requests += len(slices.DeleteFunc(c.take(t), func(f *wire.ServerFrame) bool { return f.GetReconnect() == nil }))
-				}
-			}
-			if requests != step.want {
-				t.Errorf("%+v: %d requests", step, requests)
-			}
-		}
-	})
 }
 
 // If the whole region is cut off, its edges would otherwise pass their clients around.

@@ -324,3 +324,13 @@ func notify(wake chan<- struct{}) {
 	default:
 	}
 }
+
+// Unreached returns for how long the client has been trying to reach core for the first time. It is 0 once that has
+// succeeded, and for a client that was not started.
+func (c *Client) Unreached() time.Duration {
+	since := c.down.Load()
+	if since == 0 || c.state.Load() != nil {
+		return 0
+	}
+	return time.Since(steady.Time(since))
+}
