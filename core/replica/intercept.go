@@ -22,6 +22,7 @@ func (s *Shard) intercept(ctx context.Context, toRaft chan<- raft.RPC) {
 			return
 		}
 
+		standsNext := false
 		switch req := call.Command.(type) {
 		case *raft.RequestPreVoteRequest:
 			if !s.mayElect(req.ID, election.LogEnd{Term: req.LastLogTerm, Index: req.LastLogIndex}) || s.awaitsFasterCandidate(string(req.ID)) {
@@ -35,6 +36,7 @@ func (s *Shard) intercept(ctx context.Context, toRaft chan<- raft.RPC) {
 				continue
 			}
 			call.RespChan = s.attachReading(call.RespChan)
+			standsNext = s.blocksTakeOver(req)
 
 		case *raft.AppendEntriesRequest:
 			if s.abstention.isSet() && reachesEnd(req) {
@@ -59,6 +61,11 @@ func (s *Shard) intercept(ctx context.Context, toRaft chan<- raft.RPC) {
 		case toRaft <- call:
 		case <-ctx.Done():
 			return
+		}
+
+		// Raft must see the candidate's term first, so that this election has a higher one.
+		if standsNext {
+			s.startElection()
 		}
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/barrage-im/barrage/core/replica/election"
 )
 
 // replaceSlowLeader starts an election if the leader is slow, and this node is the one to replace it.
@@ -22,6 +24,24 @@ func (s *Shard) replaceSlowLeader(now time.Time) {
 
 	s.log.Warn("the leader is slow; starting an election", "shard", s.id, "leader", leader)
 	s.nextTakeOver = now.Add(takeOverBeats * s.node.cfg.Heartbeat)
+	s.startElection()
+}
+
+// blocksTakeOver reports whether a candidate cannot replace a slow leader, because this voter has more entries. A lossy
+// leader often leaves its followers with different logs. This voter should then stand at once, not after a timeout.
+func (s *Shard) blocksTakeOver(req *raft.RequestVoteRequest) bool {
+	if !req.LeadershipTransfer || req.Term <= s.Term() || req.LastLogIndex >= s.raft.LastIndex() {
+		return false
+	}
+
+	leader, _, _ := s.Leader()
+	followsSlowLeader := leader != s.node.cfg.Node && s.node.prober.standing(leader) >= election.Suspected
+
+	// With more voters, the candidate may win without this one.
+	return followsSlowLeader && countVoters(s.Peers()) == 3
+}
+
+func (s *Shard) startElection() {
 	s.run(func(ctx context.Context) {
 		// After this request, the others vote although they have a leader.
 		call := raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: s.header()}, RespChan: make(chan raft.RPCResponse, 1)}
