@@ -24,11 +24,12 @@ type speed struct {
 // compare returns the voters that would clearly lead faster than a node, without its help. If there are any, cause says
 // what is wrong with that node. Distance alone is never a cause, and neither is the fault of a follower.
 func (m measurements) compare(id string, voters []string) (faster []string, cause string) {
+	// Fewer voters have only one quorum. And a replica that is catching up may not know yet that its leader votes.
+	if len(voters) < 3 || !slices.Contains(voters, id) {
+		return nil, ""
+	}
 	followers := len(voters) / 2
 	others := without(voters, id)
-	if len(others) <= followers {
-		return nil, "" // every quorum needs this node
-	}
 
 	own := m.bestSpeed(id, others, followers)
 	for _, rival := range others {

@@ -126,7 +126,7 @@ func (d *Detector) Evaluate(voterSets [][]string, unfit bool, now time.Time) Rep
 	for id, node := range d.nodes {
 		cause := ""
 		for _, voters := range voterSets {
-			if cause == "" && slices.Contains(voters, id) {
+			if cause == "" {
 				_, cause = d.latest.compare(id, voters)
 			}
 		}
