@@ -228,7 +228,7 @@ endif
 .lint-workflows: $(ACTIONLINT)
 	$(ACTIONLINT) .github/workflows/*.yml docs/examples/fleet-plan/plan.yml
 
-# These two seeds have a damaged node that must not vote, a bridge, partitions and a wrong clock.
+# Seed 17 has a damaged node that must not vote, and a partition. Seed 20 has a leader that loses packets.
 .faults: .all-tools
 	rm -rf bin/faults-ci && mkdir bin/faults-ci
 	BARRAGE_SEEDS=17,20 BARRAGE_PARALLEL=2 BARRAGE_RESULTS="$$PWD/bin/faults-ci" PKG= .ci/test faults -count=1 -timeout 25m

@@ -65,6 +65,7 @@ func nearlyFillRegion(t *testing.T, s *search, _ *rig.Process) func() {
 	endOutage := s.beginOutage()
 	var removes []func()
 	for _, p := range s.regionOf(s.Cores[0]) {
+		s.markFaulty(p)
 		removes = append(removes, nearlyFillDisk(t, s, p))
 	}
 	s.pass(3 * time.Second) // nodes measure their disks once a second

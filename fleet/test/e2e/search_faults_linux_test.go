@@ -26,13 +26,15 @@ const (
 	onCoreNetwork                   // the victim's links: before onCore, so that a node that starts again is already isolated
 	onCore                          // the victim's process or disk
 	onEdge
-	onCluster // a story, always alone
+	onCluster // a story or a grey fault, always alone
 )
+
+type beginFault func(t *testing.T, s *search, p *rig.Process) (heal func())
 
 type fault struct {
 	name  string
 	class faultClass
-	begin func(t *testing.T, s *search, p *rig.Process) (heal func())
+	begin beginFault
 
 	useless bool // the process cannot serve, so it must stop saying that it is ready
 	shows   bool // status or /readyz must show that something is wrong with the process
@@ -45,6 +47,8 @@ type fault struct {
 
 	fills  bool // the core nodes need small disks
 	remote bool // the victim must be in remoteRegion
+
+	judge ageJudge // only grey faults have one
 }
 
 // searchFaults are the faults that are drawn alone and in pairs. A change of this table changes the schedules of all seeds.
@@ -105,6 +109,8 @@ func (r faultRound) String() string {
 	return fmt.Sprintf("%s for %v (leader: %t)", strings.Join(names, " + "), r.lasts, r.leader)
 }
 
+func (r faultRound) isGrey() bool { return slices.ContainsFunc(r.faults, fault.isGrey) }
+
 // anyFault reports whether a fault of the rounds satisfies f.
 func anyFault(rounds []faultRound, f func(fault) bool) bool {
 	return slices.ContainsFunc(rounds, func(r faultRound) bool { return slices.ContainsFunc(r.faults, f) })
@@ -155,7 +161,7 @@ func drawRounds(source *rand.Rand) []faultRound {
 // namedSchedule returns a long round against the leader for each word, such as "bridge+edge-paused".
 func namedSchedule(t *testing.T, text string) (rounds []faultRound) {
 	t.Helper()
-	all := slices.Concat(searchFaults, searchStories, sixNodeFaults)
+	all := slices.Concat(searchFaults, searchStories, sixNodeFaults, greyFaults)
 	for word := range strings.FieldsSeq(text) {
 		if i := slices.IndexFunc(all, func(f fault) bool { return f.name == word && f.class == onCluster }); i >= 0 {
 			rounds = append(rounds, faultRound{faults: all[i : i+1], leader: true, remote: all[i].remote})
@@ -169,17 +175,21 @@ func namedSchedule(t *testing.T, text string) (rounds []faultRound) {
 			}
 			i := slices.IndexFunc(all, func(f fault) bool { return f.name == name && f.class != onCluster })
 			if i < 0 || slices.ContainsFunc(r.faults, func(f fault) bool { return f.class == all[i].class }) {
-				t.Fatalf("%s: want a story, one fault, or faults of different classes; docs/internals/fault-search.md lists them", word)
+				t.Fatalf("%s: want a story, a grey fault, one fault, or faults of different classes; docs/internals/fault-search.md lists them", word)
 			}
 			r.faults = append(r.faults, all[i])
 		}
 		slices.SortFunc(r.faults, func(a, b fault) int { return int(a.class - b.class) })
 		rounds = append(rounds, r)
 	}
+
+	if len(rounds) > 1 && anyFault(rounds, fault.isGrey) {
+		t.Fatalf("%s: a grey fault needs a cluster of its own; run it alone", text)
+	}
 	return rounds
 }
 
-func linksToAll(action string) func(*testing.T, *search, *rig.Process) func() {
+func linksToAll(action string) beginFault {
 	return func(t *testing.T, s *search, p *rig.Process) func() {
 		return s.net.impose(t, s.net.bothWays(p, s.All(), action))
 	}
@@ -194,7 +204,9 @@ func partitionFromEdges(t *testing.T, s *search, p *rig.Process) func() {
 }
 
 func partitionFromOneCore(t *testing.T, s *search, p *rig.Process) func() {
-	return s.net.impose(t, s.net.bothWays(p, []*rig.Process{s.otherCore(p)}, packetsDropped))
+	peer := s.otherCore(p)
+	s.markFaulty(peer) // the broken link belongs to both
+	return s.net.impose(t, s.net.bothWays(p, []*rig.Process{peer}, packetsDropped))
 }
 
 func hearNoCore(t *testing.T, s *search, p *rig.Process) func() {
@@ -222,7 +234,7 @@ func shiftClock(t *testing.T, s *search, p *rig.Process) func() {
 	return func() { succeed(t, setClock(p, 0)) }
 }
 
-func delaySyncs(by time.Duration) func(*testing.T, *search, *rig.Process) func() {
+func delaySyncs(by time.Duration) beginFault {
 	return func(t *testing.T, _ *search, p *rig.Process) func() {
 		cmd := exec.CommandContext(t.Context(), "strace", "-f", "-qq", "-o", os.DevNull, "-e", "trace=fsync,fdatasync",
 			"-e", fmt.Sprint("inject=fsync,fdatasync:delay_enter=", by.Microseconds()), "-p", fmt.Sprint(p.PID()))
@@ -249,7 +261,7 @@ func takeDescriptors(t *testing.T, s *search, p *rig.Process) func() {
 }
 
 // damageFile kills a node, changes an aligned block of one of its files, and starts it again.
-func damageFile(size int, change func(byte) byte) func(*testing.T, *search, *rig.Process) func() {
+func damageFile(size int, change func(byte) byte) beginFault {
 	return func(t *testing.T, s *search, p *rig.Process) func() {
 		p.Kill()
 		var files []string

@@ -150,6 +150,10 @@ type search struct {
 	placement string     // the newest one that was added
 
 	sixNodes bool // three in homeRegion, then three in remoteRegion
+
+	faulty     []string // names of the processes that have had a fault
+	records    []roundRecord
+	firstEdges []*rpc.Edge // the incarnations that startCluster has killed
 }
 
 const searchShards = 4
@@ -161,8 +165,10 @@ func runSeed(t *testing.T) {
 	switch {
 	case len(rounds) > 0:
 		s.sixNodes = anyFault(rounds, needsSixNodes)
-	case n%3 == 1:
+	case hasSixNodes(n):
 		s.sixNodes, rounds = true, sixNodeSchedule(s.source, n/3)
+	case greySchedule(n) != nil:
+		rounds = greySchedule(n)
 	default:
 		rounds = scheduleOf(s.source)
 		addChanges(rounds, n)
@@ -193,6 +199,9 @@ func runSeed(t *testing.T) {
 	}
 	s.until(t, "BROKEN growth", func() error { return s.CheckLayout(t.Context()) })
 	to := time.Now()
+	if anyFault(rounds, fault.isGrey) {
+		s.net.healAll(t) // the final checks make many requests, and need no distance
+	}
 	rest()
 	stopSteady()
 	events := s.load.Complete(t)
@@ -200,6 +209,7 @@ func runSeed(t *testing.T) {
 		t.Errorf("BROKEN history: %s; readers that are behind: %v", report, s.load.Behind) // the rooms keep everything, so a gap is a loss
 	}
 	s.checkService(t, events, from, to)
+	s.checkExperience(t, events)
 	s.repair(t, nil) // reading the logs may have revealed damage
 	s.until(t, "BROKEN recovery", func() error { return s.allVote(t.Context()) })
 	s.checkMembers(t, visitors)
@@ -219,6 +229,11 @@ func (s *search) startCluster(t *testing.T, rounds []faultRound) {
 	if anyFault(rounds, func(f fault) bool { return f.fills }) {
 		o.DataDirs = mountSmallDisks(t, 2*rig.CoreCount)
 	}
+	grey := anyFault(rounds, fault.isGrey)
+	if grey {
+		o.Regions = greyRegions
+		o.CoreFlags = []string{"--home", homeRegion}
+	}
 	if s.sixNodes {
 		s.Cluster = startSixNodes(t, o)
 	} else {
@@ -228,6 +243,10 @@ func (s *search) startCluster(t *testing.T, rounds []faultRound) {
 	var err error
 	s.Operator, err = pki.Load(s.OperatorDir, slog.New(slog.DiscardHandler)) // only the files are valid on any day
 	succeed(t, err)
+	first, err := s.statusAt(t.Context(), s.Addresses[0])
+	succeed(t, err)
+	s.firstEdges = first.GetState().GetEdges()
+
 	// Start everything again, each process in its group. Meanwhile, make the backups that old-directory restores.
 	for _, p := range s.All() {
 		p.Kill()
@@ -241,12 +260,24 @@ func (s *search) startCluster(t *testing.T, rounds []faultRound) {
 			}
 		}
 	}
-	for _, p := range s.All() {
+	if grey {
+		s.separateRegions(t)
+	}
+	for _, p := range s.Cores {
+		s.start(t, p)
+	}
+	if grey {
+		rig.WaitReady(t, s.Cores...) // so that each edge attaches to the node of its own region
+	}
+	for _, p := range s.Edges {
 		s.start(t, p)
 	}
 	s.repair(t, nil)
 	if s.sixNodes {
 		s.placeRemoteRooms(t)
+	}
+	if grey {
+		s.awaitLeadersAtHome(t) // before the load, because a transfer would raise the normal age of messages
 	}
 	st, err := s.statusAt(t.Context(), s.Addresses[0])
 	succeed(t, err)
@@ -254,6 +285,10 @@ func (s *search) startCluster(t *testing.T, rounds []faultRound) {
 }
 
 func (s *search) play(t *testing.T, r faultRound) {
+	if r.isGrey() {
+		s.pass(greyBaseline - viewerWarmUp)
+	}
+
 	victim := s.leaderFor(t, r)
 	if other := s.otherCore(victim); !r.leader {
 		victim = other
@@ -266,11 +301,18 @@ func (s *search) play(t *testing.T, r faultRound) {
 	if r.change != "" {
 		s.change(t, r.change)
 	}
+
+	stopRecording := s.recordRound(t, r, victim, targets[onBystander])
 	var heals, stops []func()
 	var watches []*faultWatch
 	var mayEnd []*rig.Process
 	for _, f := range r.faults {
 		p := targets[f.class]
+		s.markFaulty(p)
+		if f.class == onCluster && !f.isGrey() {
+			s.markFaulty(s.regionOf(p)...) // a story also stops the victim's peers
+		}
+
 		t.Logf("%s: %s of %s", time.Now().Format(time.StampMilli), f.name, p.Name)
 		heals = append(heals, f.begin(t, s, p))
 		w, stop := s.watch(t.Context(), f, p)
@@ -283,6 +325,7 @@ func (s *search) play(t *testing.T, r faultRound) {
 		}
 	}
 	s.pass(r.lasts)
+	stopRecording()
 	for i, w := range watches {
 		stops[i]()
 		w.evaluate(t, r.lasts)

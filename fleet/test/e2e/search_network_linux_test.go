@@ -27,14 +27,17 @@ type network struct {
 
 // What happens to the packets of a link.
 const (
-	packetsDropped = "drop"
-	packetsLossy   = "numgen random mod 100 < 5 drop"
-	packetsDelayed = "meta mark set 1"
+	packetsDropped   = "drop"
+	packetsLossy     = "numgen random mod 100 < 5 drop"
+	packetsVeryLossy = "numgen random mod 100 < 20 drop"
+	packetsDelayed   = "meta mark set 1"
+	packetsDistant   = "meta mark set 3"
 	// Only copies of shards and long backlogs fill such packets, so heartbeats and new messages stay fast.
 	largePacketsDelayed = "meta length > 8000 meta mark set 2"
 
 	packetDelay      = 100 * time.Millisecond // in each direction
 	largePacketDelay = 200 * time.Millisecond
+	distantDelay     = 50 * time.Millisecond
 	firstGroup       = 61000
 )
 
@@ -46,6 +49,7 @@ func newNetwork(t *testing.T) *network {
 	runTool(t, "", "ip", "link", "set", "lo", "up")
 	delayPackets(t, 1, packetDelay)
 	delayPackets(t, 2, largePacketDelay)
+	delayPackets(t, 3, distantDelay)
 	n := &network{}
 	n.apply(t)
 	return n
@@ -87,6 +91,12 @@ func (n *network) impose(t *testing.T, rules []string) (heal func()) {
 	n.rules = slices.Concat(before, rules)
 	n.apply(t)
 	return func() { n.rules = before; n.apply(t) } // faults are healed in reverse order
+}
+
+func (n *network) healAll(t *testing.T) {
+	t.Helper()
+	n.rules = nil
+	n.apply(t)
 }
 
 // apply replaces all rules in one step. Packets are dropped when they arrive, so their sender gets no error.

@@ -36,6 +36,8 @@ var sixNodeFaults = []fault{
 	{name: "disk-full", class: onCore, begin: fillDisk, shows: true, useless: true, ends: true, fills: true},
 }
 
+func hasSixNodes(seed uint64) bool { return seed%3 == 1 }
+
 func needsSixNodes(f fault) bool {
 	return slices.ContainsFunc(sixNodeFaults, func(g fault) bool { return g.name == f.name })
 }

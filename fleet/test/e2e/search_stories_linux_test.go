@@ -29,7 +29,7 @@ var (
 
 // loseWrites lets the victim and one other node store messages that the third one lacks. Then that other node is away, and
 // spoil restarts the victim without these messages. If it voted now, it would elect a leader that lacks them.
-func loseWrites(spoil func(*testing.T, *search, *rig.Process) func()) func(*testing.T, *search, *rig.Process) func() {
+func loseWrites(spoil beginFault) beginFault {
 	return func(t *testing.T, s *search, p *rig.Process) func() {
 		lagging := s.otherCore(p)
 		region := s.regionOf(p)
@@ -87,7 +87,7 @@ const trailingEntries = 512
 
 // fallBehind keeps a node away until a leader has made a snapshot far beyond the end of that node's log. It must then
 // catch up: with a copy if the leader had no room for the entries, and otherwise without one.
-func fallBehind(copies bool) func(*testing.T, *search, *rig.Process) func() {
+func fallBehind(copies bool) beginFault {
 	return func(t *testing.T, s *search, p *rig.Process) func() {
 		const room = "bulk"
 		p.Kill()
