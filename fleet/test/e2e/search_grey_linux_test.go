@@ -34,6 +34,15 @@ func greySchedule(seed uint64) []faultRound {
 	return []faultRound{{faults: []fault{next}, leader: true}}
 }
 
+// greyShards alternates for each fault. Several shards need several elections. A single one puts all messages on one
+// connection, where each lost packet holds up more of them.
+func greyShards(seed uint64) int {
+	if seed%8 == 0 {
+		return searchShards
+	}
+	return 1
+}
+
 // A greyHarm afflicts a process for greyRound, and then heals it.
 type greyHarm func(*testing.T, *search, *rig.Process)
 

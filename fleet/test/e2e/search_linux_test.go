@@ -175,7 +175,7 @@ func runSeed(t *testing.T) {
 	}
 	t.Logf("schedule: %v (six nodes: %t)", rounds, s.sixNodes)
 
-	s.startCluster(t, rounds)
+	s.startCluster(t, rounds, n)
 	load := rig.LoadOptions{Rooms: 8, PerRoom: 2, Interval: 250 * time.Millisecond, Seed: n}
 	if s.sixNodes {
 		load.Rooms, load.Interval = 12, 400*time.Millisecond // three rooms match remoteRooms
@@ -219,7 +219,7 @@ func runSeed(t *testing.T) {
 }
 
 // startCluster starts the cluster that the rounds need.
-func (s *search) startCluster(t *testing.T, rounds []faultRound) {
+func (s *search) startCluster(t *testing.T, rounds []faultRound, seed uint64) {
 	// A short lease ends during a long round, and the default one does not.
 	lease := []string{"5s", "15s"}[s.source.IntN(2)]
 	t.Logf("the edges' lease is %s", lease)
@@ -232,6 +232,7 @@ func (s *search) startCluster(t *testing.T, rounds []faultRound) {
 	grey := anyFault(rounds, fault.isGrey)
 	if grey {
 		o.Regions = greyRegions
+		o.Shards = greyShards(seed)
 		o.CoreFlags = []string{"--home", homeRegion}
 	}
 	if s.sixNodes {
