@@ -100,6 +100,7 @@ func (n *network) healAll(t *testing.T) {
 }
 
 // apply replaces all rules in one step. Packets are dropped when they arrive, so their sender gets no error.
+// The chains stay, because the kernel drops all delayed packets when one is deleted, even those of healthy links.
 // Every SYN sets the mark: a connection that reuses a port may continue an old conntrack entry, and is then not "new".
 func (n *network) apply(t *testing.T) {
 	t.Helper()
@@ -108,7 +109,7 @@ func (n *network) apply(t *testing.T) {
 		marks = append(marks, fmt.Sprintf("%d : %[1]d", firstGroup+i))
 	}
 	runTool(t, fmt.Sprintf(`table ip faults
-delete table ip faults
+flush table ip faults
 table ip faults {
   chain sent {
     type filter hook output priority 0
