@@ -20,8 +20,6 @@ import (
 func (s *Server) followShares(ctx context.Context) {
 	tick := time.NewTicker(beatEvery / 2)
 	defer tick.Stop()
-
-	shares := share.New(nil)
 	for {
 		select {
 		case <-ctx.Done():
@@ -35,8 +33,7 @@ func (s *Server) followShares(ctx context.Context) {
 			overdue = c.OverdueEdges()
 		})
 
-		shares = shares.Next(state)
-		s.shares.Store(shares)
+		s.shares.Store(share.New(state))
 		s.headroom.Store(headroom.New(state, overdue...))
 		s.activity.audiences.Observe(state, time.Now())
 	}

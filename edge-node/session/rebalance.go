@@ -70,7 +70,11 @@ func (s *Server) watchShare() {
 		case s.Core.State().GetLevel() < rpc.LevelRebalancing:
 			load.State = rpc.EdgeLoad_OFF
 		}
-		load.Capacity = s.Capacity.Capacity()
+
+		load.Capacity = uint32(max(s.cfg.MaxConnections, 0))
+		if s.Core.State().GetLevel() >= rpc.LevelCapacity {
+			load.CanServe = s.Capacity.Capacity()
+		}
 		load.Busy = s.Overload.Busy() && s.Core.State().GetLevel() >= rpc.LevelOverload
 		s.Core.ReportLoad(load)
 

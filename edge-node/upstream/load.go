@@ -82,7 +82,7 @@ func (c *Client) ReportLoad(own *rpc.EdgeLoad) {
 	sentSessions := int(l.sent.GetSessions())
 	growth := c.cfg.Sessions() - sentSessions
 	clientsMoved := own.GetLeft() != sent.GetLeft() || own.GetArrived() != sent.GetArrived()
-	outdated := own != nil && (clientsMoved || own.GetCapacity() != sent.GetCapacity() || max(growth, -growth) > sentSessions/20)
+	outdated := own != nil && (clientsMoved || own.GetCanServe() != sent.GetCanServe() || max(growth, -growth) > sentSessions/20)
 
 	if urgent || outdated && time.Since(l.sentAt) > loadAge {
 		c.sendHello()

@@ -3,6 +3,7 @@
 package headroom
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 
@@ -99,17 +100,20 @@ func (b *Balance) addEdge(edge Balance) {
 
 // spareCapacity returns how many more clients an edge can serve, or why it can serve none.
 func spareCapacity(e *rpc.Edge, level uint32) Balance {
-	switch load := e.GetLoad(); {
+	load := e.GetLoad()
+	capacity := cmp.Or(load.GetCanServe(), load.GetCapacity()) // below rpc.LevelCapacity, only the limit of connections is known
+
+	switch {
 	case load == nil && level >= rpc.LevelRebalancing && e.GetLevel() >= rpc.LevelOverload:
 		return Balance{NotReady: 1} // it has just started, and reports its limit within a second
-	case load.GetCapacity() == 0:
+	case capacity == 0:
 		return Balance{Unlimited: 1}
 	case load.GetState() == rpc.EdgeLoad_UNAVAILABLE:
 		return Balance{NotReady: 1}
 	case load.GetBusy():
 		return Balance{Overloaded: 1}
 	default:
-		return Balance{Free: uint64(load.GetCapacity() - min(load.GetCapacity(), e.GetSessions()))}
+		return Balance{Free: uint64(capacity - min(capacity, e.GetSessions()))}
 	}
 }
 

@@ -80,3 +80,14 @@ func TestSilentRegionHasNoRoom(t *testing.T) {
 		}
 	}
 }
+
+func TestRoomFollowsTheScarcestResource(t *testing.T) {
+	busyRooms := edge(2, "us", 200, 40_000)
+	busyRooms.Load.CanServe = 4500
+
+	table := headroom.New(&rpc.ControlState{Level: rpc.Level, Edges: []*rpc.Edge{edge(1, "eu", 5000, 40_000), busyRooms}})
+
+	if got := table.Without("eu").Missing(); got != 700 {
+		t.Errorf("got %d clients without room, want 700", got)
+	}
+}

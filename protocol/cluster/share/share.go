@@ -4,7 +4,6 @@ package share
 
 import (
 	"cmp"
-	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -18,9 +17,6 @@ const maxTargets = 8
 // A Table has the shares of all edges in one control state. It is never changed.
 type Table struct {
 	members map[uint64]*member // by incarnation
-
-	// limits has the highest capacity that each edge has reported. That is its limit of connections, with which it starts.
-	limits map[uint64]uint32
 }
 
 // A pool is the edges of a region that serve the same transports.
@@ -40,32 +36,18 @@ type pool struct {
 type member struct {
 	*rpc.Edge
 	pool      *pool
-	limit     uint32 // as in Table.limits
 	fairShare uint32
 }
 
 // New calculates the shares.
-func New(state *rpc.ControlState) *Table { return new(Table).Next(state) }
-
-// Next calculates the shares in a later state.
-func (t *Table) Next(state *rpc.ControlState) *Table {
-	limits := map[uint64]uint32{}
-	for _, e := range state.GetEdges() {
-		if load := e.GetLoad(); load != nil {
-			limits[e.GetIncarnation()] = max(t.limits[e.GetIncarnation()], cmp.Or(load.GetCapacity(), math.MaxUint32))
-		}
-	}
-	return newTable(state, limits)
-}
-
-func newTable(state *rpc.ControlState, limits map[uint64]uint32) *Table {
+func New(state *rpc.ControlState) *Table {
 	paused := map[string]bool{}
 	for _, r := range state.GetRegions() {
 		paused[r.GetName()] = r.GetRebalancingPaused() || r.GetState() != rpc.RegionActive
 	}
 
 	type key struct{ region, schemes string }
-	t := &Table{members: map[uint64]*member{}, limits: limits}
+	t := &Table{members: map[uint64]*member{}}
 	pools := map[key]*pool{}
 	for _, e := range state.GetEdges() {
 		if e.GetDraining() { // its clients are about to change all numbers
@@ -80,7 +62,7 @@ func newTable(state *rpc.ControlState, limits map[uint64]uint32) *Table {
 		if pools[k] == nil {
 			pools[k] = &pool{}
 		}
-		m := &member{Edge: e, pool: pools[k], limit: limits[e.GetIncarnation()]}
+		m := &member{Edge: e, pool: pools[k]}
 		m.pool.members = append(m.pool.members, m)
 		t.members[e.GetIncarnation()] = m
 	}
@@ -109,12 +91,6 @@ func (p *pool) divide() {
 		largest = max(largest, m.GetLoad().GetCapacity())
 	}
 	weight := func(m *member) float64 { return float64(cmp.Or(m.GetLoad().GetCapacity(), largest)) }
-
-	// Edges with the same limit get the same share. Their capacities differ mostly because of the clients that they
-	// have, so following those would move clients back and forth, and flood an empty edge or one of an older release.
-	if !slices.ContainsFunc(p.members, func(m *member) bool { return m.limit != p.members[0].limit }) {
-		weight = func(*member) float64 { return 1 }
-	}
 
 	var sessions, weights float64
 	for _, m := range p.members {

@@ -70,18 +70,3 @@ func TestBusyEdgeGetsNoClients(t *testing.T) {
 		t.Errorf("all edges are busy or full, but got %v", got)
 	}
 }
-
-func TestEqualEdgesKeepTheirSharesWhileCapacitiesMove(t *testing.T) {
-	table := share.New(nil)
-	for _, capacities := range [][2]uint32{{1000, 1000}, {300, 1000}, {700, 300}, {1000, 250}} {
-		state := &rpc.ControlState{Edges: []*rpc.Edge{edge(1, 200), edge(2, 200)}}
-		for i, capacity := range capacities {
-			state.Edges[i].Load.Capacity = capacity
-		}
-
-		table = table.Next(state)
-		if got := table.Of(1, rand.New(rand.NewPCG(1, 1))).GetFair(); got != 200 {
-			t.Errorf("with the capacities %v, the share is %d, want 200", capacities, got)
-		}
-	}
-}
