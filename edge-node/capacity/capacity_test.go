@@ -74,19 +74,16 @@ func TestCapacityIgnoresNoiseAndBursts(t *testing.T) {
 
 func TestContainerCPUs(t *testing.T) {
 	for _, tc := range []struct {
-		file, text   string
-		onKubernetes bool
-		want         float64
+		limit, request string
+		want           float64
 	}{
-		{"cpu.max", "max 100000", true, 8},
-		{"cpu.max", "150000 100000", false, 1.5},
-		{"cpu.weight", "100", false, 8},
-		{"cpu.weight", "20", true, 0.5},
-		{"cpu.weight", "1", true, 8},
-		{"cpu/cpu.shares", "512", true, 0.5},
+		{"max 100000", "", 8},
+		{"max 100000", "0", 8},
+		{"150000 100000", "", 1.5},
+		{"150000 100000", "500", 0.5},
 	} {
-		cgroup := fstest.MapFS{tc.file: {Data: []byte(tc.text + "\n")}}
-		if got := containerCPUs(cgroup, 8, tc.onKubernetes); math.Abs(got-tc.want) > 0.03 {
+		cgroup := fstest.MapFS{"cpu.max": {Data: []byte(tc.limit + "\n")}}
+		if got := containerCPUs(cgroup, 8, tc.request); got != tc.want {
 			t.Errorf("%+v: got %v CPUs", tc, got)
 		}
 	}

@@ -5,25 +5,20 @@ import (
 	"io/fs"
 	"os"
 	"runtime"
+	"strconv"
 )
 
-// Kubernetes turns a CPU request into the shares of cgroup v1. Container runtimes map those to the weights of cgroup v2.
-const (
-	sharesPerCPU = 1024
-	minShares    = 2 // no request
-	maxShares    = 262_144
-	minWeight    = 1
-	maxWeight    = 10_000
-)
+// requestVariable has the container's CPU request on Kubernetes. The cgroup's weight cannot replace it, because container
+// runtimes derive that in different ways. It lacks the prefix of our settings, so that older releases start with it.
+const requestVariable = "POD_CPU_MILLICORES"
 
 // AvailableCPUs returns the CPUs that this process can count on: the least of the machine's CPUs, the container's limit
 // and, on Kubernetes, its request.
 func AvailableCPUs() float64 {
-	onKubernetes := os.Getenv("KUBERNETES_SERVICE_HOST") != ""
-	return containerCPUs(os.DirFS("/sys/fs/cgroup"), float64(runtime.GOMAXPROCS(0)), onKubernetes)
+	return containerCPUs(os.DirFS("/sys/fs/cgroup"), float64(runtime.GOMAXPROCS(0)), os.Getenv(requestVariable))
 }
 
-func containerCPUs(cgroup fs.FS, cpus float64, onKubernetes bool) float64 {
+func containerCPUs(cgroup fs.FS, cpus float64, request string) float64 {
 	// scan reads numbers such as "50000 100000". It fails for a missing file, and for "max 100000".
 	scan := func(name string, numbers ...any) bool {
 		text, err := fs.ReadFile(cgroup, name)
@@ -38,17 +33,9 @@ func containerCPUs(cgroup fs.FS, cpus float64, onKubernetes bool) float64 {
 	if hasQuota && quota > 0 {
 		cpus = min(cpus, quota/period)
 	}
-	if !onKubernetes { // elsewhere, a weight is not a number of CPUs
-		return cpus
-	}
 
-	// This inverts the linear mapping. Some runtimes map to higher weights, which makes the request seem larger.
-	var shares, weight float64
-	if !scan("cpu/cpu.shares", &shares) && scan("cpu.weight", &weight) {
-		shares = minShares + (weight-minWeight)*(maxShares-minShares)/(maxWeight-minWeight)
-	}
-	if shares > minShares {
-		cpus = min(cpus, shares/sharesPerCPU)
+	if millicores, err := strconv.Atoi(request); err == nil && millicores > 0 {
+		cpus = min(cpus, float64(millicores)/1000)
 	}
 	return cpus
 }

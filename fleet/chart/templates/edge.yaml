@@ -65,6 +65,7 @@ container:
   args: [edge-node, --config=/etc/barrage/edge/edge.yaml, --name=$(POD_NAME), "--ops-listen=:8090"]
   env:
     - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+    - {name: POD_CPU_MILLICORES, valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}}
     - {{ include "barrage.goMemory" $e }}
   ports:
     {{- if $e.tlsSecret }}

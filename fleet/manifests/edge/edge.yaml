@@ -58,6 +58,7 @@ spec:
           args: [edge-node, --config=/etc/barrage/edge/edge.yaml, --name=$(POD_NAME), --ops-listen=:8090]
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: POD_CPU_MILLICORES, valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: 1m}}}
             - {name: GOMEMLIMIT, value: 1843MiB} # 90 % of the limit: the kernel's socket buffers count towards it too
           ports: [{name: ops, containerPort: 8090}]
           # Load balancers need this time to notice that the pod ends. Then it drains.

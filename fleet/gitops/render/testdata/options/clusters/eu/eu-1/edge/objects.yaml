@@ -86,6 +86,11 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.name
+        - name: POD_CPU_MILLICORES
+          valueFrom:
+            resourceFieldRef:
+              divisor: 1m
+              resource: requests.cpu
         image: registry.example.com/barrage@sha256:0f5a3b1c2d4e6f708192a3b4c5d6e7f80f5a3b1c2d4e6f708192a3b4c5d6e7f8
         lifecycle:
           preStop:
