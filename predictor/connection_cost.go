@@ -35,6 +35,7 @@ type connectionCost struct {
 
 // costFit is stored with the history.
 type costFit struct {
+	Idle     float64 `json:"idle"`     // cores of an idle edge, as 0.4.0 has measured them; kept for a rollback
 	Products float64 `json:"products"` // sum of connections × cores
 	Squares  float64 `json:"squares"`  // sum of connections²
 	Seconds  float64 `json:"seconds"`  // of readings in these sums
