@@ -50,7 +50,12 @@ func (f *fakeCluster) Activity(context.Context) *region.Activity {
 	if f.down("edge") {
 		return &region.Activity{Regions: []region.RegionActivity{{Name: "eu", Health: region.Down}}}
 	}
-	return &region.Activity{Regions: []region.RegionActivity{{Name: "eu", Health: region.Healthy}}, Edges: []region.EdgeActivity{{Region: "eu"}}}
+
+	health := region.Healthy
+	if f.down("verdicts") { // as with an edge of an older release
+		health = region.Unknown
+	}
+	return &region.Activity{Regions: []region.RegionActivity{{Name: "eu", Health: health}}, Edges: []region.EdgeActivity{{Region: "eu"}}}
 }
 
 func (f *fakeCluster) ReportDrill(_ context.Context, r *rpc.DrillReport, _ ...grpc.CallOption) (*rpc.ControlResult, error) {
@@ -79,6 +84,7 @@ func TestObserverVerdicts(t *testing.T) {
 		{"node", time.Hour, service.VerdictNotRecovered, "core node c1"},
 		{"edge", time.Hour, service.VerdictNotRecovered, "no edge of region eu"},
 		{"leader", 3 * time.Minute, service.VerdictNotRecovered, "1 shard has no leader"},
+		{"verdicts", time.Hour, service.VerdictRecovered, "complete again"},
 		{"status", 3 * time.Minute, service.VerdictUnknown, "could not read"},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -53,8 +53,7 @@ func (t *timeline) observe(s cluster.Status, live *region.Activity, now time.Tim
 	}
 
 	overdue := now.Sub(t.end()) > service.DrillReturnTimeout
-	healthUnknown := live == nil || slices.ContainsFunc(live.Regions, func(r region.RegionActivity) bool { return r.Health == region.Unknown })
-	if s.Err != nil || healthUnknown {
+	if s.Err != nil || live == nil || live.Stale {
 		if overdue {
 			return t.report(service.VerdictUnknown, "the federation process could not read the cluster's status after the outage")
 		}

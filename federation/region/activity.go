@@ -25,6 +25,9 @@ type Activity struct {
 	Regions []RegionActivity `json:"regions"`
 	Edges   []EdgeActivity   `json:"edges" doc:"those that have reported in the last 5 s"`
 	Rooms   []RoomActivity   `json:"rooms" doc:"the 20 busiest of the last 3 to 6 s, without moderation feeds"`
+
+	// Stale says that no core node answers, so that nothing is known about any region.
+	Stale bool `json:"-"`
 }
 
 // RegionActivity is the health of a region, and the sum of its edges' figures.
@@ -68,7 +71,7 @@ type Reading struct {
 // Activity combines the view with the readings of its nodes, by their ids. statusErr says why the view
 // may be out of date; nil if it is not.
 func (v *View) Activity(state *rpc.ControlState, nodes map[string]Reading, statusErr error) *Activity {
-	out := &Activity{Regions: []RegionActivity{}, Edges: []EdgeActivity{}, Rooms: []RoomActivity{}}
+	out := &Activity{Regions: []RegionActivity{}, Edges: []EdgeActivity{}, Rooms: []RoomActivity{}, Stale: statusErr != nil}
 
 	reports := map[uint64]*rpc.EdgeActivity{} // by the edge's incarnation
 	rooms := map[string]*rpc.RoomActivity{}
@@ -201,8 +204,9 @@ func (a *RegionActivity) evaluate(r *Region, edges []*rpc.Edge, nodes map[string
 	}
 
 	unmeasured := oldEdges > 0 || slices.ContainsFunc(ownReports, func(e *rpc.EdgeActivity) bool { return e.GetExperience() == nil })
+	usersSuffer := slices.ContainsFunc(ownReports, func(e *rpc.EdgeActivity) bool { return len(e.GetExperience().GetSymptoms()) > 0 })
 	switch {
-	case len(a.Problems) > 0:
+	case len(a.Problems) > 0 || usersSuffer:
 		a.Health = Degraded
 	case unmeasured:
 		a.Health = Unknown

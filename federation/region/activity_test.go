@@ -44,6 +44,7 @@ func TestHealthAndFiguresOfARegion(t *testing.T) {
 		"a silent edge": {func(s *scene) { s.nodes["c-ap"].Figures.Edges = nil }, region.Degraded, `["edge e-ap does not report"],` + none},
 		"an older edge": {func(s *scene) { s.nodes["c-ap"].Figures.Edges, s.state.Edges[0].Level = nil, 0 }, region.Unknown, `upgraded"],` + none},
 		"an older node": {func(s *scene) { s.nodes["c-ap"] = region.Reading{Old: true} }, region.Unknown, none},
+		"a symptom":     {func(s *scene) { s.report.Experience.Symptoms = []string{"failing"} }, region.Degraded, figures},
 		"no verdict":    {func(s *scene) { s.report.Experience = nil }, region.Unknown, figures},
 		"core is lost":  {func(s *scene) { s.lost = errors.New("no answer") }, region.Unknown, none},
 	} {
