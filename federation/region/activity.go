@@ -25,9 +25,7 @@ type Activity struct {
 	Regions []RegionActivity `json:"regions"`
 	Edges   []EdgeActivity   `json:"edges" doc:"those that have reported in the last 5 s"`
 	Rooms   []RoomActivity   `json:"rooms" doc:"the 20 busiest of the last 3 to 6 s, without moderation feeds"`
-
-	// Stale says that no core node answers, so that nothing is known about any region.
-	Stale bool `json:"-"`
+	Stale   bool             `json:"stale,omitempty" doc:"no core node answers, so nothing is known about any region"`
 }
 
 // RegionActivity is the health of a region, and the sum of its edges' figures.
