@@ -2,6 +2,7 @@ package frozen
 
 import (
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -30,9 +31,20 @@ func diff(path string, got, want any) (lines []string) {
 			return lines
 		}
 	default:
-		if got == want {
+		if got == want || strings.HasSuffix(path, ".until_ms") && isPostponedEnd(got, want) {
 			return nil
 		}
 	}
 	return []string{fmt.Sprintf("%s = %v, want %v", path, got, want)}
+}
+
+// maxUncounted bounds the time that a frozen shard has not counted: restarts while it was filled, and this start.
+const maxUncounted = time.Minute
+
+// isPostponedEnd reports whether a sanction ends later than a release has said, by no more than the uncounted time. Up
+// to 0.4.0, the shown end ignored that time, although the sanction lasted longer by it.
+func isPostponedEnd(got, want any) bool {
+	gotMS, _ := got.(float64)
+	wantMS, _ := want.(float64)
+	return wantMS < gotMS && gotMS <= wantMS+float64(maxUncounted.Milliseconds())
 }
