@@ -19,11 +19,15 @@ import (
 type stutteringConn struct {
 	net.Conn
 	writes atomic.Int64
+	done   <-chan struct{} // ends the delays, so that no write outlives the test
 }
 
 func (c *stutteringConn) Write(p []byte) (int, error) {
 	if c.writes.Add(1)%4 == 0 {
-		time.Sleep(quickHeartbeat * 2)
+		select {
+		case <-time.After(quickHeartbeat * 2):
+		case <-c.done:
+		}
 	}
 	return c.Conn.Write(p)
 }
@@ -38,7 +42,7 @@ func TestSlowNodeIsNamedAndAttractsNoEdges(t *testing.T) {
 		if err != nil {
 			return nil, err
 		}
-		return &stutteringConn{Conn: conn}, nil
+		return &stutteringConn{Conn: conn, done: t.Context().Done()}, nil
 	}
 	c.restart(slow)
 
