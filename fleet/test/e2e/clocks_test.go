@@ -180,7 +180,7 @@ const banTime = 2 * time.Second
 type ban struct {
 	user     string
 	from, to time.Time      // when it began, at the earliest and at the latest
-	accepted chan time.Time // when something was published again
+	accepted chan time.Time // when something was published again; closed when the user stops trying
 }
 
 func banUser(t *testing.T, c *rig.Cluster, room, user string) *ban {
@@ -202,6 +202,7 @@ func banUser(t *testing.T, c *rig.Cluster, room, user string) *ban {
 	b.to = time.Now()
 	go func() {
 		defer v.leave()
+		defer close(b.accepted)
 		for ctx.Err() == nil {
 			if _, err := v.conn.Publish(ctx, room, client.Message{Text: "let me in"}); err == nil {
 				b.accepted <- time.Now()
@@ -216,13 +217,18 @@ func banUser(t *testing.T, c *rig.Cluster, room, user string) *ban {
 // ends waits for a ban to end. It must not end early, or be delayed by a clock's offset.
 func (b *ban) ends(t *testing.T, w wrongClock) {
 	t.Helper()
-	select {
-	case at := <-b.accepted:
-		if lasted := at.Sub(b.from); lasted < banTime {
-			t.Errorf("%s: the ban of %s ended after %v, not after %v", w, b.user, lasted, banTime)
-		}
-	case <-time.After(time.Until(b.to.Add(banTime + rig.Timeout/4))):
+
+	// Judge by when the publish was accepted. The caller may come here much later, after it has restarted processes.
+	at, ended := <-b.accepted
+	if !ended {
 		t.Errorf("%s: the ban of %s for %v has not ended after %v", w, b.user, banTime, time.Since(b.to))
+		return
+	}
+	if lasted := at.Sub(b.from); lasted < banTime {
+		t.Errorf("%s: the ban of %s ended after %v, not after %v", w, b.user, lasted, banTime)
+	}
+	if lasted := at.Sub(b.to); lasted > banTime+rig.Timeout/4 {
+		t.Errorf("%s: the ban of %s for %v lasted %v", w, b.user, banTime, lasted)
 	}
 }
 
