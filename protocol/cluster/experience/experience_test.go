@@ -73,6 +73,7 @@ func TestSymptoms(t *testing.T) {
 		},
 		"wrong origin for most users": {show, {length: minute, connects: 1, badOrigins: 8, want: LockedOut}},
 		"wrong origin beside a bot":   {show, showWithBot, {length: moment, badTokens: 30, badOrigins: 5, want: LockedOut}},
+		"all reconnect at once":       {show, {length: sampleEvery, badTokens: 500}, {length: moment, badTokens: 5, want: LockedOut}},
 		"wrong policy":                {show, {length: moment, connects: 5, badJoin: 5, want: LockedOut}},
 		"small site":                  {{length: 20 * minute, connects: 0.08}, {length: 6 * minute, badTokens: 0.1, want: LockedOut}},
 		"tokens cannot be renewed":    {{length: 3 * minute}, {length: moment, expired: 2, badTokens: 2, want: LockedOut}},
@@ -134,5 +135,34 @@ func TestHistoryIsBounded(t *testing.T) {
 
 	if got, want := len(h.samples), int(historyLength/historyStep)+1; got != want {
 		t.Errorf("got %d samples, want %d", got, want)
+	}
+}
+
+// Any public port sees stray bad tokens and the bursts of scanners, also while its arrivals pause by chance or for the night.
+func TestBackgroundNoiseIsNoLockout(t *testing.T) {
+	const shows, showLength, pause = 12, 25 * time.Minute, 7 * time.Minute
+
+	for _, arrivalRate := range []float64{0.03, 0.1, 0.5, 1} {
+		falseAlarms := 0
+		for seed := range uint64(shows) {
+			e := edge{random: rand.New(rand.NewPCG(seed, 0))}
+
+			for elapsed := time.Duration(0); elapsed < showLength+pause; elapsed += sampleEvery {
+				p := phase{badTokens: 0.01}
+				if elapsed < showLength {
+					p.connects = arrivalRate
+				}
+				e.sample.Counts.Refused[Handshake] += 20 * e.events(1.0/600)
+
+				if e.step(p) != "" {
+					falseAlarms++
+					break
+				}
+			}
+		}
+
+		if falseAlarms > 0 {
+			t.Errorf("%v arrivals a second: %d of %d shows raised an alarm, want none", arrivalRate, falseAlarms, shows)
+		}
 	}
 }

@@ -52,12 +52,19 @@ func (c comparison) showsLockout() bool {
 
 // findLockout returns the lockout that the history shows, or nil.
 func findLockout(h *history) *lockout {
+	lately := h.last(longWindow)
+
 	for reason := range NumReasons {
+		if lately.Refused[reason] < minCases {
+			continue
+		}
 		comparisons := []comparison{compareWindows(h, reason, Window)}
 
 		// Audiences change within minutes, so the long window counts only where it is needed, and only if nobody gets in.
-		if long := compareWindows(h, reason, longWindow); long.expected < smallSite && long.passed == 0 {
-			comparisons = append(comparisons, long)
+		if lately.passed(reason) == 0 {
+			if long := compareWindows(h, reason, longWindow); long.expected < smallSite {
+				comparisons = append(comparisons, long)
+			}
 		}
 
 		if uptime := h.uptime(); uptime >= startGrace && uptime < StartPeriod {
@@ -92,11 +99,32 @@ func compareWindows(h *history, reason Reason, window time.Duration) comparison 
 		result.usualRefused = max(result.usualRefused, earlier.Refused[reason])
 	}
 
+	// Arrivals may stop at any time. They are missed only if refusals have taken their place: as steadily, unlike a
+	// scanner's burst, and more of them than chance explains.
+	aboveChance := float64(result.refused) >= refusalsRise*float64(result.usualRefused)+minArrivals
+	if !aboveChance || !refusesSteadily(h, reason, window, steadyArrivals) {
+		steadyArrivals = 0
+	}
+
 	// Users whose tokens have expired did not want to leave, so they are expected back.
 	if expected := max(steadyArrivals, last.Expired); expected >= minArrivals {
 		result.expected = expected
 	}
 	return result
+}
+
+// refusesSteadily reports whether nearly all parts of the last window had refusals, in proportion to the expected arrivals.
+func refusesSteadily(h *history, reason Reason, window time.Duration, arrivals uint64) bool {
+	const parts = 5
+
+	busyParts := 0
+	for n := range parts {
+		// A part is busy if it has a third of its even share.
+		if 3*parts*h.earlier(window/parts, n).Refused[reason] >= arrivals {
+			busyParts++
+		}
+	}
+	return busyParts >= parts-1
 }
 
 // A lockout keeps the evidence from its beginning. Otherwise it would soon count as usual.
