@@ -26,9 +26,9 @@ type Meter struct {
 	period atomic.Uint32
 }
 
-// For returns the meter for a user or a room, which is nil for a canary.
-func (m *Meter) For(name string) *Meter {
-	if experience.IsCanary(name) {
+// For returns the meter for a user, which is nil for a canary.
+func (m *Meter) For(user string) *Meter {
+	if experience.IsCanaryUser(user) {
 		return nil
 	}
 	return m
@@ -96,9 +96,9 @@ func (m *Meter) HandshakeRefused(reason string) {
 	}
 }
 
-// Delivered counts a batch of chat that was written to viewers.
-func (m *Meter) Delivered(age time.Duration, viewers int) {
-	if m != nil {
+// Delivered counts a batch of a room's chat that was written to viewers.
+func (m *Meter) Delivered(room string, age time.Duration, viewers int) {
+	if m != nil && !experience.IsCanaryRoom(room) {
 		m.ages[experience.Bucket(age)].Add(uint64(viewers))
 	}
 }

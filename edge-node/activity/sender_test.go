@@ -20,7 +20,8 @@ func TestSenderWeighsTheSameHoweverMuchItSends(t *testing.T) {
 		"flood":           {"eve", true, protocol.Overloaded, periods, 0},
 		"overloaded edge": {"ann", false, protocol.Overloaded, 0, periods},
 		"one lost shard":  {"ann", true, protocol.Unavailable, periods, periods},
-		"canary":          {"ops:canary-eu", true, protocol.Unavailable, 0, 0},
+		"canary":          {"barrage-canary:canary-eu", true, protocol.Unavailable, 0, 0},
+		"similar name":    {"canary-wharf:ann", true, protocol.Unavailable, periods, periods},
 	} {
 		var meter Meter
 		sender := SenderMeter{Meter: meter.For(tc.user)}
@@ -41,6 +42,22 @@ func TestSenderWeighsTheSameHoweverMuchItSends(t *testing.T) {
 		}
 		if got := counts.Failed; got != tc.wantFailed {
 			t.Errorf("%s: got %d failed messages, want %d", name, got, tc.wantFailed)
+		}
+	}
+}
+
+func TestOnlyACanarysRoomIsLeftOut(t *testing.T) {
+	for room, want := range map[string]uint64{
+		"canary-K5QW2ZLB":                0,
+		"barrage-canary:canary-K5QW2ZLB": 0,
+		"canary-wharf":                   1,
+		"live:canary-islands":            1,
+	} {
+		var meter Meter
+		meter.Delivered(room, 0, 1)
+
+		if got := meter.endPeriod().Ages[0]; got != want {
+			t.Errorf("%s: got %d deliveries, want %d", room, got, want)
 		}
 	}
 }

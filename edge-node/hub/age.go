@@ -61,7 +61,7 @@ func (r *Room) observeAge(waited time.Duration, viewers int) {
 	h := r.hub
 	h.met.age.Observe(waited.Seconds())
 	h.deliveryAge.observe(waited)
-	h.cfg.Meter.For(r.name).Delivered(time.Duration(r.transit.age.Load())+waited, viewers)
+	h.cfg.Meter.Delivered(r.name, time.Duration(r.transit.age.Load())+waited, viewers)
 }
 
 // Delay returns how far delivery is behind. That is the longest time that a message has spent on this edge during the

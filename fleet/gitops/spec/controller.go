@@ -4,13 +4,15 @@ import (
 	"crypto"
 	"fmt"
 	"slices"
+
+	"github.com/barrage-im/barrage/protocol/cluster/experience"
 )
 
 // The controller signs the tokens of its canaries as CanaryIssuer. Edges accept them only for rooms and users
 // whose names begin with CanaryPrefix.
 const (
 	CanaryIssuer = "barrage-controller"
-	CanaryPrefix = "barrage-canary:"
+	CanaryPrefix = experience.CanaryPrefix
 )
 
 // Controller has the settings of the rollout controller.

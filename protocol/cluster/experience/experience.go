@@ -5,7 +5,6 @@
 package experience
 
 import (
-	"strings"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -42,13 +41,6 @@ const (
 	// minCases is how often something must happen before it is more than bad luck.
 	minCases = 3
 )
-
-// CanaryMark is part of the names of a canary's users and room.
-const CanaryMark = "canary-"
-
-// IsCanary reports whether a user or a room is a canary's. A canary has its own issuer and room, so it may be served
-// while no user is.
-func IsCanary(name string) bool { return strings.Contains(name, CanaryMark) }
 
 // A Sample is what an edge knows at one moment.
 type Sample struct {
