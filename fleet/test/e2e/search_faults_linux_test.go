@@ -175,7 +175,7 @@ func namedSchedule(t *testing.T, text string) (rounds []faultRound) {
 			}
 			i := slices.IndexFunc(all, func(f fault) bool { return f.name == name && f.class != onCluster })
 			if i < 0 || slices.ContainsFunc(r.faults, func(f fault) bool { return f.class == all[i].class }) {
-				t.Fatalf("%s: want a story, a grey fault, one fault, or faults of different classes; docs/internals/fault-search.md lists them", word)
+				t.Fatalf("%s: want a story, a grey fault, one fault, or faults of different classes; fleet/test/e2e/README.md lists them", word)
 			}
 			r.faults = append(r.faults, all[i])
 		}

@@ -1,5 +1,5 @@
 // The test with a model: seeded sequences of what users, moderators and back ends do, against a real server. See "The test with a
-// model" in docs/internals/development.md.
+// model" in fleet/test/e2e/README.md.
 //
 //   BARRAGE=bin/barrage BARRAGE_SEEDS=1-200 node --experimental-websocket main.mjs
 //
