@@ -2,10 +2,8 @@ package e2e
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/barrage-im/barrage/core/backup/location/s3test"
@@ -13,7 +11,6 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
-	"github.com/barrage-im/barrage/protocol/testkit/guide"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -21,11 +18,9 @@ func TestBackupGuide(t *testing.T) {
 	need.Tier(t, need.Long)
 	t.Parallel()
 	need.Program(t, "age-keygen")
-	s3, dir := s3test.Start(t), t.TempDir()
+	s3 := s3test.Start(t)
 	c := rig.StartCluster(t, rig.ClusterOptions{Shards: 2})
 	o := c.CLI(t, 0)
-	succeed(t, c.CA.Write(filepath.Join(dir, "pki")))
-	succeed(t, os.Symlink(o.Program, filepath.Join(dir, "barrage")))
 
 	o.Run(t, "room", "policy", "set", file(t, "policies.yaml", `policies:
   - {pattern: "archive-*", keep: forever, moderators: [mia]}
@@ -44,58 +39,47 @@ func TestBackupGuide(t *testing.T) {
 	o.Run(t, "room", "mute", "lobby", "troll")
 	policies := o.Run(t, "room", "policy", "show")
 
-	shell := rig.CLI{Program: need.Program(t, "bash"), Env: append([]string{
-		"PATH=" + dir + ":" + os.Getenv("PATH"), "BARRAGE_CORE_SERVER=" + o.Server, "BARRAGE_OPERATOR_TLS=" + o.Dir,
-	}, s3.Env...)}
-	run := func(node, script string) string {
-		return shell.RunLocal(t, "-euc", `cd "$0"; `+strings.NewReplacer(
-			"10.0.0.2:7000", c.Addresses[1], "10.0.0.3:7000", c.Addresses[2], "DATA", fmt.Sprintf("%q", filepath.Join(c.Dir, node)), "SOURCE", "backups/",
-			"https://s3.example.com", s3.URL, "YOUR_KEY_ID", s3test.AccessKey, "YOUR_SECRET", s3test.SecretKey, "core restore", "core restore --yes",
-		).Replace(script), dir)
-	}
+	r := readGuide(t, "backup.md")
+	succeed(t, c.CA.Write(filepath.Join(r.dir, "pki")))
+	r.useServer(append([]string{"BARRAGE_CORE_SERVER=" + o.Server, "BARRAGE_OPERATOR_TLS=" + o.Dir}, s3.Env...)...)
+	r.replace("10.0.0.2:7000", c.Addresses[1])
+	r.replace("10.0.0.3:7000", c.Addresses[2])
+	r.replace("https://s3.example.com", s3.URL)
+	r.replace("YOUR_KEY_ID", s3test.AccessKey)
+	r.replace("YOUR_SECRET", s3test.SecretKey)
+	r.replace("SOURCE", "backups/")
+	r.replace("core restore", "core restore --yes")
+	useDataOf := func(node string) { r.replace("DATA", fmt.Sprintf("%q", filepath.Join(c.Dir, node))) }
+	backUpToBucket := r.take("Back up to a bucket")
 
-	blocks := guide.Read(t, "../../../docs/guide/backup.md")
-	followed := map[string]bool{}
-	follow := func(heading string) string {
-		followed[heading] = true
-		return run("", blocks.Under(heading).Code(t))
-	}
-
-	wantText(t, follow("Take a backup"), "3 rooms", "1 sanction")
-	wantText(t, follow("Encrypt"), "backup of everything")
-	wantText(t, follow("Back up to a bucket"), "backup of everything", "backup of the settings")
+	wantText(t, r.follow("Take a backup"), "3 rooms", "1 sanction")
+	wantText(t, r.follow("Encrypt"), "backup of everything")
+	wantText(t, r.run(backUpToBucket), "backup of everything", "backup of the settings")
 	if keys := s3.Keys(t, ""); len(keys) != 2 {
 		t.Errorf("the bucket has %q, want one backup of each content", keys)
 	}
-	wantText(t, follow("Rehearse a restore"), "3 rooms", "the same as in the sources")
+	wantText(t, r.follow("Rehearse a restore"), "3 rooms", "the same as in the sources")
 
-	followed["Restore"] = true
-	steps := blocks.Under("Restore")
-	if len(steps) != 3 {
-		t.Fatalf("the restore has %d code blocks, want 3", len(steps))
-	}
+	setAside := r.take("Restore")
 	for _, p := range c.Cores {
 		p.Kill()
 	}
 	for _, p := range c.Cores {
-		run(p.Name, steps[0].Code)
+		useDataOf(p.Name)
+		r.run(setAside)
 	}
-	run("c1", steps[1].Code)
+	useDataOf("c1")
+	r.follow("Restore")
 	rig.Launch(t, c.Cores...)
 	rig.WaitReady(t, c.Edges...)
 	await.Success(t, "a healthy cluster", func() error {
 		_, err := o.Try(t, "core", "status")
 		return err
 	})
-	run("", steps[2].Code)
+	r.follow("Restore")
 
-	follow("With placements")
-	follow("Erasure")
-	for _, block := range blocks {
-		if !followed[block.Heading] {
-			t.Errorf("these commands were not run: %s", block.Code)
-		}
-	}
+	r.follow("With placements")
+	r.follow("Erasure")
 
 	for _, room := range rooms {
 		wantText(t, o.Run(t, "room", "history", room), "first in "+room, "second in "+room)
@@ -107,5 +91,5 @@ func TestBackupGuide(t *testing.T) {
 	enter("troll", "lobby").refused(t, "hello", protocol.Muted)
 
 	c.Cores[1].Kill() // the first node in the guide's --server
-	wantText(t, follow("Back up to a bucket"), "another node was used")
+	wantText(t, r.run(backUpToBucket), "another node was used")
 }

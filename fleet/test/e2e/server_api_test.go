@@ -40,7 +40,9 @@ func TestGuideWallSurvivesProxyErrors(t *testing.T) {
 	node := browser(t)
 	d, relay := startDev(t), rig.FreeAddress(t)
 	sample := file(t, "wall.js", guideFile(t, "guide/edges.md", "wall.js"))
-	script(t, "env", "TOKEN="+d.backEndToken(t), node, "wall.mjs", sample, d.pages[0], startNginx(t, relay), relay)
+	script(t, "env", "TOKEN="+d.backEndToken(t), "BARRAGE="+d.Program,
+		"BARRAGE_CORE_SERVER="+d.operator.Server, "BARRAGE_OPERATOR_TLS="+d.operator.Dir,
+		node, "wall.mjs", sample, d.pages[0], startNginx(t, relay), relay)
 }
 
 // TestServerAPIGuide runs the programs in docs/examples/server-api unchanged, each against its

@@ -83,10 +83,10 @@ afterEach(() => globalThis.client.close());
 
 const tested = new Set();
 
-/** `run` imports the sample. */
+/** `run` imports the sample. Each test gets its own instance, which connects to that test's server. */
 function sample(name, what, check) {
   tested.add(name);
-  test(`${name} ${what}`, () => check(() => import(modules.get(name))));
+  test(`${name} ${what}`, () => check(() => import(`${modules.get(name)}#${encodeURIComponent(what)}`)));
 }
 
 const says = (pattern) => until(() => shown.some((line) => pattern.test(line)), pattern);
@@ -275,6 +275,32 @@ sample("Chat.tsx", "shows retractions, gaps and a mute", async (run) => {
     { reason: "calm down" },
   );
   await until(() => text().endsWith("calm down") && document.querySelector("input").disabled);
+  root.unmount();
+});
+
+sample("Chat.tsx", "explains a mute that has no reason", async (run) => {
+  const root = mount((await run()).Chat, { name: "quiet" });
+  const quiet = server.room("quiet");
+  await until(() => quiet.members.length === 1);
+
+  quiet.sanction("mute", quiet.members[0]);
+
+  await until(() => document.body.textContent.includes("You cannot write here."));
+  root.unmount();
+});
+
+sample("Chat.tsx", "does not offer to send a blocked message again", async (run) => {
+  const root = mount((await run()).Chat, { name: "lobby" });
+  await until(() => document.querySelector("input")?.disabled === false);
+
+  // React ignores a value that is assigned through the element's own setter.
+  const input = document.querySelector("input");
+  Reflect.set(page.HTMLInputElement.prototype, "value", "rude", input);
+  input.dispatchEvent(new page.Event("input", { bubbles: true }));
+  document.querySelector("form").dispatchEvent(new page.Event("submit", { bubbles: true }));
+
+  await until(() => document.querySelector("li.failed"));
+  assert.equal(document.querySelectorAll("button").length, 0);
   root.unmount();
 });
 

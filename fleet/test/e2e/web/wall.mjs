@@ -3,8 +3,9 @@
 //   node wall.mjs SAMPLE EDGE PROXY RELAY
 //
 // The last three are addresses. The proxy forwards to RELAY, where this script passes connections on to the edge or refuses
-// them. TOKEN is that of a back end.
+// them. TOKEN is that of a back end. BARRAGE is the program, which finds the server through an operator's variables.
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import { createServer } from "node:http";
@@ -110,6 +111,12 @@ await step("a page may send its token in a header, and cookies", async () => {
     [events, await token()],
   );
   assert.match(first, /event: joined/);
+});
+
+await step("it shows nothing of a deleted room", async () => {
+  execFileSync(process.env.BARRAGE, ["room", "delete", "wall", "--yes"]);
+  await say("ann", "five");
+  await shows("five");
 });
 
 await browser.close();
