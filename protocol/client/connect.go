@@ -94,15 +94,14 @@ func (c *Client) connectAny(endpoint string, roundOver bool, limit int, resume s
 // connect dials endpoint and sends the connect command. probeSilence is the silence to test on a probe connection,
 // or 0 for an ordinary one. onToken is called once the token is available.
 func (c *Client) connect(ctx context.Context, endpoint, resume string, probeSilence time.Duration, onToken func()) (*connection, error) {
-	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
-	defer cancel()
-
 	token, err := c.token(ctx)
 	if err != nil {
 		return nil, err
 	}
-
 	onToken()
+
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
 	socket, err := c.cfg.Dialer.Dial(ctx, endpoint)
 	if err != nil {
 		return nil, err // it names the endpoint already

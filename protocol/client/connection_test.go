@@ -314,6 +314,26 @@ func TestSilentTokenRefreshIsRetried(t *testing.T) {
 	})
 }
 
+func TestSlowTokenDoesNotUseUpTheHandshakeTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := clienttest.New()
+		calls := 0
+		dial(t, s, func(cfg *client.Config) {
+			cfg.Token = func(ctx context.Context) (string, error) {
+				calls++
+				if calls == 1 {
+					time.Sleep(8 * time.Second)
+				}
+				return fmt.Sprint("token", calls), ctx.Err()
+			}
+		})
+
+		if got, want := s.Tokens(), []string{"token1"}; !slices.Equal(got, want) {
+			t.Errorf("tokens: got %v, want %v", got, want)
+		}
+	})
+}
+
 func TestSilentServerIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()

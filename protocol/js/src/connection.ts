@@ -146,6 +146,7 @@ export class Connection implements Link {
     this.session?.checkSilence(due, this.heartbeat.policy);
     if (this.session) this.stalls.check(due, this.session, this.heartbeat.background);
     if (this.session && due(this.tokens.renewAt)) this.renewToken(this.session);
+    this.tokens.checkRenewal(due);
     if (!this.endedBy) this.dialer.check(due, this.session);
   }
 

@@ -1,10 +1,10 @@
 // Fetches the user's token from the application, and renews it before it expires.
-import { after, backOff, never, now } from "./clock.js";
+import { after, backOff, type Due, never, now } from "./clock.js";
 import { BarrageError, temporary } from "./errors.js";
 import { globals } from "./globals.js";
 import type { Frame } from "./read.js";
 import type { Session } from "./session.js";
-import { maxRenewalBackoff, minRenewalBackoff, minRenewalDelay } from "./times.js";
+import { maxRenewalBackoff, minRenewalBackoff, minRenewalDelay, tokenTimeout } from "./times.js";
 import type { ClientOptions } from "./types.js";
 
 /** The part of a token's remaining lifetime after which it is renewed. */
@@ -32,6 +32,8 @@ export class Tokens {
   private controller?: AbortController;
   /** Counts `drop` calls, so that the result of a dropped call is recognised. */
   private drops = 0;
+  /** The call of the latest renewal. A connection attempt has a timeout of its own. */
+  private renewal?: { call: Promise<string>; deadline: number; reject(error: BarrageError): void };
 
   constructor(
     private readonly option: ClientOptions["token"] = "",
@@ -63,7 +65,10 @@ export class Tokens {
   async renew(session: Session): Promise<boolean> {
     this.renewAt = never;
     try {
-      const token = await this.get();
+      const token = await new Promise<string>((resolve, reject) => {
+        this.renewal = { call: this.get(), deadline: now() + tokenTimeout, reject };
+        this.renewal.call.then(resolve, reject);
+      });
       const reply = await new Promise<Frame | undefined>((resolve, reject) =>
         session.send({ refresh: { token } }, (error, reply) => (error ? reject(error) : resolve(reply))),
       );
@@ -85,6 +90,16 @@ export class Tokens {
       this.failedRenewals++;
       return false;
     }
+  }
+
+  /** Fails a renewal whose token function hangs, so that it is retried. This has no effect if the function has returned. */
+  checkRenewal(due: Due): void {
+    const { renewal } = this;
+    if (!renewal || !due(renewal.deadline)) return;
+
+    this.renewal = undefined;
+    if (this.pending === renewal.call) this.drop();
+    renewal.reject(tokenError("timed out"));
   }
 
   private async fetch(): Promise<string> {

@@ -55,6 +55,22 @@ test("token renewal backs off while the token service is down", async (t) => {
   assert.ok(asked > 4 && asked < 14, `asked ${asked} times`);
 });
 
+test("a token renewal that hangs is aborted and retried", async (t) => {
+  const { server, client, pass } = setup(t, { verify: (user) => ({ user, expires: Date.now() + 200_000 }) });
+  const signals = [];
+  client(({ signal }) => {
+    signals.push(signal);
+    return signals.length === 2 ? new Promise(() => {}) : "ada";
+  }).room("lobby");
+  await settle();
+
+  await pass(190_000, 1000);
+
+  assert.equal(count(server, "refresh"), 1);
+  assert.equal(count(server, "connect"), 1);
+  assert.ok(signals[1].aborted);
+});
+
 test("a token function that returns a cached token gets refused: true until it returns a new one", async (t) => {
   const ends = { old: 100_000, fresh: 200_000, last: 1_000_000 };
   const { client, pass } = setup(t, { verify: (token) => ({ user: "ada", expires: 1_700_000_000_000 + ends[token] }) });
