@@ -3,6 +3,7 @@ package session
 import (
 	"time"
 
+	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -11,9 +12,7 @@ import (
 // their connections, and they would take most of a minute to notice. So the request is sent while this edge is still
 // ready, and tells them to wait until the load balancer has switched to other edges.
 const (
-	// lostAfter is how long core must be lost before clients are asked to move. Normally
-	// an edge finds another core node sooner. Most of the time that it took to notice the loss counts.
-	lostAfter = 4 * time.Second
+	lostAfter = upstream.LostAfter
 	// LostGrace is how long an edge that has lost core still counts as ready for probes
 	// with draining=ok: until all clients have been asked to move. Kubernetes reacts 2 s
 	// later at the earliest, after three failed probes.
@@ -34,8 +33,7 @@ const (
 // isCutOff reports whether core does not serve this edge, and may serve others.
 func (s *Server) isCutOff() bool {
 	core := s.Core.Service()
-	outage := max(core.Lost, s.Core.Unreached())
-	return (core.Useless || outage >= lostAfter) && !core.Everywhere
+	return (core.Lasting() || s.Core.Unreached() >= lostAfter) && !core.Everywhere
 }
 
 // mayHaveAlternative reports whether a client may find another edge. An edge that has never reached core knows no

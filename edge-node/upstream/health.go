@@ -23,6 +23,9 @@ const (
 	searchEvery = time.Second
 	// uselessAfter is how long the edge may search for a better node before Service reports a problem.
 	uselessAfter = 2 * time.Second
+	// LostAfter is how long core must be lost before clients are asked to move. Normally
+	// an edge finds another core node sooner. Most of the time that it took to notice the loss counts.
+	LostAfter = 4 * time.Second
 	// maxBackdating limits how far an outage is backdated when a link ends whose node was already silent or
 	// unhealthy. The limit leaves time to find another node before clients are asked to move.
 	maxBackdating = 2500 * time.Millisecond
@@ -41,6 +44,12 @@ type problem struct {
 	text    string
 	since   time.Time
 	limited bool // the node is still of use for other shards
+}
+
+func (p problem) affectsClients() bool { return p.shard != controlShard && !p.limited }
+
+func (p problem) errorAt(node string) error {
+	return fmt.Errorf("core node %s cannot serve shard %d: %s", node, p.shard, p.text)
 }
 
 // A verdict is the edge's opinion of its core node.
@@ -77,8 +86,8 @@ func (c *Client) evaluate(l *link, now time.Time) verdict {
 	v := verdict{problems: len(reported)}
 	for _, p := range reported {
 		if now.Sub(p.since) >= problemLimit {
-			v.leave = fmt.Errorf("core node %s cannot serve shard %d: %s", l.welcome.GetNode(), p.shard, p.text)
-			if p.shard != controlShard && !p.limited {
+			v.leave = p.errorAt(l.welcome.GetNode())
+			if p.affectsClients() {
 				v.unhealthy = v.leave
 			}
 		}
@@ -148,6 +157,30 @@ func (t *trouble) ended(silent time.Duration, now time.Time) {
 		silent = max(silent, now.Sub(t.since))
 	}
 	t.unserved = min(silent, maxBackdating)
+
+	// The search for another node has already had its time.
+	if t.unhealthy != nil && now.Sub(t.since) >= uselessAfter {
+		t.unserved = LostAfter
+	}
+}
+
+// continueOutage makes the problems of a new link's node count at once, as part of an outage that has lasted for some
+// time. They would otherwise pass for an election, and the edge would seem to work for some seconds.
+func (t *trouble) continueOutage(l *link, lasted time.Duration, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	node := l.welcome.GetNode()
+	problems := slices.Clone(l.reported())
+	for i, p := range problems {
+		if p.affectsClients() {
+			t.unhealthy = p.errorAt(node)
+			t.since = now.Add(-lasted)
+			problems[i].since = t.since
+			remember(&t.noBetter, node, now, noBetterLasts)
+		}
+	}
+	l.problems.Store(&problems)
 }
 
 // refusedBy records that a node has too many problems to take this edge.
@@ -202,6 +235,9 @@ type Service struct {
 	// Everywhere is true if most core nodes have a problem, so other edges are no better.
 	Everywhere bool
 }
+
+// Lasting reports whether the problem has outlasted an ordinary election or change of node.
+func (s Service) Lasting() bool { return s.Useless || s.Lost >= LostAfter }
 
 // Service returns how well core serves this edge now.
 func (c *Client) Service() Service {

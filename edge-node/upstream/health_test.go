@@ -237,3 +237,38 @@ func TestSilenceCountsAsLost(t *testing.T) {
 		}
 	})
 }
+
+// The edge would take clients from other edges, and send them away again seconds later.
+func TestOutageContinuesAcrossLinks(t *testing.T) {
+	inCluster(t, "abc", func(f *fakeCluster) {
+		f.core["b"].Problems(1)
+		f.dropped.Store("b", true)
+		f.dropped.Store("c", true)
+	}, func(f *fakeCluster) {
+		expectOutage := func(step string) {
+			for range 200 {
+				time.Sleep(100 * time.Millisecond)
+				if s := f.Service(); !s.Lasting() {
+					f.t.Errorf("%s: got %+v, want a lasting outage", step, s)
+					return
+				}
+			}
+		}
+
+		f.servers["a"].Stop()
+		f.isAt(LostAfter, "no node")
+
+		f.dropped.Delete("b")
+		expectOutage("the edge finds a node without a leader")
+		f.isAt(LostAfter, "b")
+
+		f.servers["b"].Stop()
+		expectOutage("the edge loses that node")
+
+		f.dropped.Delete("c")
+		f.isAt(20*time.Second, "c")
+		if problem := f.Service().Problem; problem != nil {
+			f.t.Errorf("at a healthy node: %v", problem)
+		}
+	})
+}

@@ -312,6 +312,8 @@ func endedCleanly(clientCtx, linkCtx context.Context) bool {
 // begin starts to use a new link. Every lane restarts: commands that were not answered on
 // the previous link are sent again, in order, in the next generation.
 func (c *Client) begin(l *link) {
+	previousService := c.Service()
+
 	c.clocks.welcome(l)
 	c.welcome.Store(l.welcome)
 	c.learn(l.welcome.GetState())
@@ -320,6 +322,9 @@ func (c *Client) begin(l *link) {
 	c.trouble.setForeign(nil)
 	if c.unreachable() { // after a long disconnection, the verdict about the previous node is out of date
 		c.trouble.recordVerdict("", nil, now)
+	}
+	if previousService.Lasting() {
+		c.trouble.continueOutage(l, previousService.Lost, now)
 	}
 
 	previousLink := c.lanes.useLink(l, now)
