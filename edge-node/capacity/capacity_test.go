@@ -6,8 +6,10 @@ import (
 	"testing/fstest"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/edge-node/hub"
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 func newMeter(t *testing.T) *Meter {
@@ -69,6 +71,20 @@ func TestCapacityIgnoresNoiseAndBursts(t *testing.T) {
 		if got := m.Capacity(); got != phase.want {
 			t.Errorf("after %d samples of %v CPUs, the capacity is %d, want %d", phase.samples, phase.cpus, got, phase.want)
 		}
+	}
+}
+
+func TestReportHasTheCostOfAClient(t *testing.T) {
+	m := newMeter(t)
+	for range minSamples {
+		m.observe(busyRoom(5000, 5, 1))
+	}
+
+	got := &rpc.EdgeLoad{}
+	m.Report(got)
+
+	if want := (&rpc.EdgeLoad{CanServe: 2500, BudgetNanocores: 0.5e9, ClientNanocores: 200_000}); !proto.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }
 

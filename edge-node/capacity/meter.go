@@ -12,6 +12,7 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/hub"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 const (
@@ -57,10 +58,20 @@ func NewMeter(limits Limits, reg prometheus.Registerer) (*Meter, error) {
 
 // Capacity returns how many clients the edge can serve, including its current ones. 0 means no limit.
 func (m *Meter) Capacity() uint32 {
-	if m == nil {
-		return 0
-	}
 	return m.current().rounded()
+}
+
+// Report adds the capacity to an edge's load, and the CPU figures from which others calculate its room for their clients.
+func (m *Meter) Report(load *rpc.EdgeLoad) {
+	if m == nil {
+		return
+	}
+
+	const nanocoresPerCPU = 1e9
+	budget := m.limits.CPUs * nanocoresPerCPU
+	load.CanServe = m.Capacity()
+	load.BudgetNanocores = uint64(budget)
+	load.ClientNanocores = uint64(math.Round(budget / m.current().byCPU))
 }
 
 // Run measures until ctx ends. memory returns the bytes in use.

@@ -73,7 +73,7 @@ func (s *Server) watchShare() {
 
 		load.Capacity = uint32(max(s.cfg.MaxConnections, 0))
 		if s.Core.State().GetLevel() >= rpc.LevelCapacity {
-			load.CanServe = s.Capacity.Capacity()
+			s.Capacity.Report(load)
 		}
 		load.Busy = s.Overload.Busy() && s.Core.State().GetLevel() >= rpc.LevelOverload
 		s.Core.ReportLoad(load)

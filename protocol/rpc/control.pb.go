@@ -2080,15 +2080,17 @@ func (x *Edge) GetLoad() *EdgeLoad {
 
 // EdgeLoad is an edge's part in rebalancing.
 type EdgeLoad struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	State         EdgeLoad_State         `protobuf:"varint,1,opt,name=state,proto3,enum=barrage.rpc.v1.EdgeLoad_State" json:"state,omitempty"`
-	Capacity      uint32                 `protobuf:"varint,2,opt,name=capacity,proto3" json:"capacity,omitempty"`                 // its limit of connections; 0: none
-	Left          uint32                 `protobuf:"varint,3,opt,name=left,proto3" json:"left,omitempty"`                         // clients that were asked and have left, in the last ten seconds
-	Arrived       uint32                 `protobuf:"varint,4,opt,name=arrived,proto3" json:"arrived,omitempty"`                   // moved clients that have come in that time
-	Busy          bool                   `protobuf:"varint,5,opt,name=busy,proto3" json:"busy,omitempty"`                         // it is overloaded, so no client is sent to it. From level 4 on
-	CanServe      uint32                 `protobuf:"varint,6,opt,name=can_serve,json=canServe,proto3" json:"can_serve,omitempty"` // clients, by the resource that runs out first; 0: as many as capacity. From level 5 on
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	State           EdgeLoad_State         `protobuf:"varint,1,opt,name=state,proto3,enum=barrage.rpc.v1.EdgeLoad_State" json:"state,omitempty"`
+	Capacity        uint32                 `protobuf:"varint,2,opt,name=capacity,proto3" json:"capacity,omitempty"`                                      // its limit of connections; 0: none
+	Left            uint32                 `protobuf:"varint,3,opt,name=left,proto3" json:"left,omitempty"`                                              // clients that were asked and have left, in the last ten seconds
+	Arrived         uint32                 `protobuf:"varint,4,opt,name=arrived,proto3" json:"arrived,omitempty"`                                        // moved clients that have come in that time
+	Busy            bool                   `protobuf:"varint,5,opt,name=busy,proto3" json:"busy,omitempty"`                                              // it is overloaded, so no client is sent to it. From level 4 on
+	CanServe        uint32                 `protobuf:"varint,6,opt,name=can_serve,json=canServe,proto3" json:"can_serve,omitempty"`                      // clients, by the resource that runs out first; 0: as many as capacity. From level 5 on
+	BudgetNanocores uint64                 `protobuf:"varint,7,opt,name=budget_nanocores,json=budgetNanocores,proto3" json:"budget_nanocores,omitempty"` // the CPU time that it can count on; 0: not known. From level 5 on
+	ClientNanocores uint64                 `protobuf:"varint,8,opt,name=client_nanocores,json=clientNanocores,proto3" json:"client_nanocores,omitempty"` // what one of its clients takes of a full edge; 0: not known. From level 5 on
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *EdgeLoad) Reset() {
@@ -2159,6 +2161,20 @@ func (x *EdgeLoad) GetBusy() bool {
 func (x *EdgeLoad) GetCanServe() uint32 {
 	if x != nil {
 		return x.CanServe
+	}
+	return 0
+}
+
+func (x *EdgeLoad) GetBudgetNanocores() uint64 {
+	if x != nil {
+		return x.BudgetNanocores
+	}
+	return 0
+}
+
+func (x *EdgeLoad) GetClientNanocores() uint64 {
+	if x != nil {
+		return x.ClientNanocores
 	}
 	return 0
 }
@@ -4852,14 +4868,16 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\afilters\x18\b \x03(\v2\x1c.barrage.rpc.v1.FilterReportR\afilters\x12\x14\n" +
 	"\x05level\x18\t \x01(\rR\x05level\x12,\n" +
 	"\x04load\x18\n" +
-	" \x01(\v2\x18.barrage.rpc.v1.EdgeLoadR\x04load\"\x8c\x02\n" +
+	" \x01(\v2\x18.barrage.rpc.v1.EdgeLoadR\x04load\"\xe2\x02\n" +
 	"\bEdgeLoad\x124\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1e.barrage.rpc.v1.EdgeLoad.StateR\x05state\x12\x1a\n" +
 	"\bcapacity\x18\x02 \x01(\rR\bcapacity\x12\x12\n" +
 	"\x04left\x18\x03 \x01(\rR\x04left\x12\x18\n" +
 	"\aarrived\x18\x04 \x01(\rR\aarrived\x12\x12\n" +
 	"\x04busy\x18\x05 \x01(\bR\x04busy\x12\x1b\n" +
-	"\tcan_serve\x18\x06 \x01(\rR\bcanServe\"O\n" +
+	"\tcan_serve\x18\x06 \x01(\rR\bcanServe\x12)\n" +
+	"\x10budget_nanocores\x18\a \x01(\x04R\x0fbudgetNanocores\x12)\n" +
+	"\x10client_nanocores\x18\b \x01(\x04R\x0fclientNanocores\"O\n" +
 	"\x05State\x12\a\n" +
 	"\x03OFF\x10\x00\x12\x0f\n" +
 	"\vUNAVAILABLE\x10\x01\x12\b\n" +

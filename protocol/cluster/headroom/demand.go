@@ -12,8 +12,8 @@ type Demand struct {
 func (t *Table) Demands() map[string]Demand {
 	demands := map[string]Demand{}
 	for name, r := range t.regions {
-		if r.Edges > 0 {
-			demands[name] = Demand{Clients: r.Clients}
+		if r.edges > 0 {
+			demands[name] = Demand{Clients: r.crowd.clients}
 		}
 	}
 

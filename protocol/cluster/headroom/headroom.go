@@ -48,8 +48,10 @@ type Table struct {
 }
 
 type region struct {
-	Balance  // the clients and the spare capacity of this region alone
+	crowd    crowd
+	edges    int // that accept clients
 	draining bool
+	without  Balance // of the cluster without this region
 }
 
 // A span is the position of an edge's clients among all clients of the draining regions.
@@ -59,6 +61,8 @@ type span struct{ from, to uint64 }
 // New sums up the edges' last reports. The silent edges, given by incarnation, have no spare capacity whatever they reported.
 func New(state *rpc.ControlState, silent ...uint64) *Table {
 	t := &Table{regions: map[string]*region{}, leaving: map[uint64]span{}}
+	var draining crowd
+	var receivers []*rpc.Edge
 	for _, e := range state.GetEdges() {
 		r := t.regions[e.GetRegion()]
 		if r == nil {
@@ -66,25 +70,48 @@ func New(state *rpc.ControlState, silent ...uint64) *Table {
 			t.regions[e.GetRegion()] = r
 		}
 
-		sessions := uint64(e.GetSessions())
-		r.Clients += sessions
+		own := crowdOf(e)
+		r.crowd = r.crowd.plus(own)
 		if r.draining {
-			t.leaving[e.GetIncarnation()] = span{t.drainBalance.Clients, t.drainBalance.Clients + sessions}
-			t.drainBalance.Clients += sessions
+			t.leaving[e.GetIncarnation()] = span{draining.clients, draining.clients + own.clients}
+			draining = draining.plus(own)
 		}
 
-		if e.GetDraining() || !rpc.InActiveRegion(state, e.GetRegion()) {
-			continue
+		if !e.GetDraining() && rpc.InActiveRegion(state, e.GetRegion()) {
+			r.edges++
+			receivers = append(receivers, e)
 		}
-		spare := spareCapacity(e, state.GetLevel())
+	}
+
+	spareFor := func(e *rpc.Edge, moving crowd) Balance {
 		if slices.Contains(silent, e.GetIncarnation()) {
-			spare = Balance{NotReady: 1}
+			return Balance{NotReady: 1}
 		}
-		r.addEdge(spare)
+		return moving.limitByCPU(e, spareCapacity(e, state.GetLevel()))
+	}
+
+	t.drainBalance.Clients = draining.clients
+	for _, e := range receivers {
+		spare := spareFor(e, draining)
 		t.drainBalance.addEdge(spare)
 		if spare.Free > 0 || spare.Unlimited > 0 {
 			t.targets = append(t.targets, e.GetIncarnation())
 			t.cumulativeWeights = append(t.cumulativeWeights, t.drainBalance.Free+uint64(t.drainBalance.Unlimited)*unlimitedWeight)
+		}
+	}
+
+	// Each region's clients have their own cost, so the others have a different room for each.
+	for name, r := range t.regions {
+		moving := draining
+		if !r.draining {
+			moving = moving.plus(r.crowd)
+		}
+
+		r.without.Clients = moving.clients
+		for _, e := range receivers {
+			if e.GetRegion() != name {
+				r.without.addEdge(spareFor(e, moving))
+			}
 		}
 	}
 	return t
@@ -119,17 +146,10 @@ func spareCapacity(e *rpc.Edge, level uint32) Balance {
 
 // Without returns the balance of the cluster without a region.
 func (t *Table) Without(name string) Balance {
-	// drainBalance already counts a draining region as lost.
-	b := t.drainBalance
-	if r := t.regions[name]; r != nil && !r.draining {
-		b.Clients += r.Clients
-		b.Edges -= r.Edges
-		b.Free -= r.Free
-		b.Unlimited -= r.Unlimited
-		b.Overloaded -= r.Overloaded
-		b.NotReady -= r.NotReady
+	if r := t.regions[name]; r != nil {
+		return r.without
 	}
-	return b
+	return t.drainBalance
 }
 
 // Quota returns what an edge may do while its region drains. If not all clients fit, the edges of

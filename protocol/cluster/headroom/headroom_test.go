@@ -91,3 +91,29 @@ func TestRoomFollowsTheScarcestResource(t *testing.T) {
 		t.Errorf("got %d clients without room, want 700", got)
 	}
 }
+
+func TestRoomDependsOnTheClientsThatWouldMove(t *testing.T) {
+	busy := edge(1, "eu", 8000, 40_000)
+	busy.Load = &rpc.EdgeLoad{CanServe: 10_000, BudgetNanocores: 1e9, ClientNanocores: 100_000}
+	quiet := edge(2, "us", 10_000, 40_000)
+	quiet.Load = &rpc.EdgeLoad{CanServe: 40_000, BudgetNanocores: 0.5e9, ClientNanocores: 10_000}
+	state := &rpc.ControlState{Level: rpc.Level, Edges: []*rpc.Edge{busy, quiet}}
+
+	if got := headroom.New(state).Without("eu").Free; got != 4000 {
+		t.Errorf("the quiet edge has room for %d busy clients, want 4000", got)
+	}
+	if got := headroom.New(state).Without("us").Free; got != 2000 {
+		t.Errorf("the busy edge has room for %d quiet clients, want the 2000 that it reports", got)
+	}
+
+	state.Regions = []*rpc.Region{{Name: "eu", State: rpc.RegionDraining}}
+	if got := headroom.New(state).Quota("eu", 1, rand.New(rand.NewPCG(1, 1))).GetClients(); got != 4000 {
+		t.Errorf("a drain may move %d busy clients, want 4000", got)
+	}
+
+	quiet.Sessions = 0
+	quiet.Load = &rpc.EdgeLoad{BudgetNanocores: 0.5e9}
+	if got := headroom.New(state).Without("eu").Missing(); got != 3000 {
+		t.Errorf("an empty edge without a limit of connections lacks room for %d clients, want 3000", got)
+	}
+}
