@@ -158,7 +158,7 @@ func (p *prober) setTargets(ctx context.Context, peers map[string]Peer) {
 
 // probe is the goroutine that keeps a connection to one peer.
 func (p *prober) probe(ctx context.Context, peer Peer, due <-chan int64) {
-	defer p.forget(peer.ID)
+	defer p.stopMeasuring(peer.ID)
 	for {
 		err := p.node.network.Probe(ctx, peer.ID, peer.Address, due, func(number int64, report []byte) error {
 			return p.recordResponse(peer.ID, time.Duration(number), report)
@@ -167,7 +167,7 @@ func (p *prober) probe(ctx context.Context, peer Peer, due <-chan int64) {
 		// A peer that was rolled back to an older release must not count as silent.
 		backoff := p.node.cfg.Heartbeat / 2
 		if errors.Is(err, raftnet.ErrProbesRefused) {
-			p.forget(peer.ID)
+			p.stopMeasuring(peer.ID)
 			backoff = settleBeats * p.node.cfg.Heartbeat
 		}
 
@@ -221,10 +221,10 @@ func (p *prober) recordWrite(took time.Duration, now time.Time) {
 	p.detector.RecordWrite(took, now)
 }
 
-func (p *prober) forget(peer string) {
+func (p *prober) stopMeasuring(peer string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.detector.Forget(peer)
+	p.detector.StopMeasuring(peer)
 }
 
 func (p *prober) standing(id string) election.Standing {

@@ -1,6 +1,7 @@
 package election
 
 import (
+	"maps"
 	"slices"
 	"time"
 )
@@ -15,11 +16,6 @@ const (
 	confirmBeats = 2
 	// recoverBeats is how long a node still counts as slow after the last suspicion. A later one is a relapse.
 	recoverBeats = 5
-	// probationBeats is how long a slow node must be healthy before it gets leaders. Each relapse doubles that, up to
-	// maxDoublings times, until the node has been healthy for forgetBeats.
-	probationBeats = 20
-	maxDoublings   = 5
-	forgetBeats    = 3600
 
 	// lateShare is the share of late probes from which a link is bad. A loss of 1 % in both directions delays about
 	// 3 % of them, and a loss of 20 % in one direction about 25 %.
@@ -40,7 +36,7 @@ type Standing int
 const (
 	// Trusted nodes have nothing against them. That includes releases up to 0.4.0, which cannot be measured.
 	Trusted Standing = iota
-	// OnProbation nodes were slow, and have not earned leaders back yet.
+	// OnProbation nodes were slow or keep restarting, and have not earned leaders back yet.
 	OnProbation
 	// Suspected nodes have just begun to look slow.
 	Suspected
@@ -56,6 +52,8 @@ type Detector struct {
 	writes writeMeter
 	nodes  map[string]*history // self, and the peers that have reported
 	latest measurements        // of the last call to Evaluate
+
+	probations map[string]*probation // of all in nodes, and of those that were lately
 }
 
 // history is what is known about one incarnation of a node.
@@ -66,13 +64,17 @@ type history struct {
 
 	suspectedSince time.Time // zero: it is not suspected
 	lastSlow       time.Time
-	relapses       int
 	cause          string
 }
 
 // NewDetector returns the detector of the node self. incarnation must differ at each start, and not be 0.
 func NewDetector(self string, incarnation uint64, beat time.Duration) *Detector {
-	return &Detector{self: self, beat: beat, nodes: map[string]*history{self: {report: Report{Incarnation: incarnation}}}}
+	return &Detector{
+		self:       self,
+		beat:       beat,
+		nodes:      map[string]*history{self: {report: Report{Incarnation: incarnation}}},
+		probations: map[string]*probation{self: {beat: beat}},
+	}
 }
 
 // ProbeInterval returns the time between two probes. It is halved while any are late, for a quicker and surer verdict.
@@ -98,13 +100,18 @@ func (d *Detector) RecordProbe(due time.Time) {
 func (d *Detector) RecordResponse(peer string, due time.Time, report *Report, now time.Time) {
 	node := d.nodes[peer]
 	if report != nil {
-		// A node that has restarted begins anew. Its silence meanwhile says nothing about its health.
+		// A node that has restarted is measured anew. Its silence meanwhile says nothing about its health.
 		if node == nil || node.report.Incarnation != report.Incarnation {
 			node = &history{}
 			d.nodes[peer] = node
 		}
 		node.report = *report
 		node.reported = now
+
+		if d.probations[peer] == nil {
+			d.probations[peer] = &probation{beat: d.beat}
+		}
+		d.probations[peer].recordReport(report.Incarnation, now)
 	}
 
 	if node != nil {
@@ -115,8 +122,14 @@ func (d *Detector) RecordResponse(peer string, due time.Time, report *Report, no
 // RecordWrite notes a write to one of this node's logs.
 func (d *Detector) RecordWrite(took time.Duration, now time.Time) { d.writes.add(took, now) }
 
-// Forget drops a peer that has left, or does not support probes.
-func (d *Detector) Forget(peer string) { delete(d.nodes, peer) }
+// StopMeasuring drops the measurements of a peer that has left, or refuses probes. Its probation goes on, because a node
+// also refuses them while it stops.
+func (d *Detector) StopMeasuring(peer string) {
+	if d.nodes[peer] != nil {
+		delete(d.nodes, peer)
+		d.probations[peer].excuseSilence()
+	}
+}
 
 // Evaluate updates the standings, and returns the report for the peers. voterSets has the voters of each shard in which
 // this node votes. It should be called about twice in a beat.
@@ -130,8 +143,12 @@ func (d *Detector) Evaluate(voterSets [][]string, unfit bool, now time.Time) Rep
 				_, cause = d.latest.compare(id, voters)
 			}
 		}
-		node.update(cause, d.beat, now)
+		node.update(cause, d.probations[id], d.beat, now)
 	}
+
+	maps.DeleteFunc(d.probations, func(id string, p *probation) bool {
+		return d.nodes[id] == nil && now.Sub(p.lastReport) >= forgetBeats*d.beat
+	})
 	return d.nodes[d.self].report
 }
 
@@ -161,7 +178,7 @@ func (d *Detector) measure(unfit bool, now time.Time) {
 }
 
 // update records why the node looks slow now, or "" if it does not.
-func (h *history) update(cause string, beat time.Duration, now time.Time) {
+func (h *history) update(cause string, probation *probation, beat time.Duration, now time.Time) {
 	if cause == "" {
 		h.suspectedSince = time.Time{}
 		return
@@ -170,14 +187,13 @@ func (h *history) update(cause string, beat time.Duration, now time.Time) {
 		h.suspectedSince = now
 	}
 
-	switch healthyFor := now.Sub(h.lastSlow); {
-	case healthyFor < recoverBeats*beat: // it is still the same fault
-	case now.Sub(h.suspectedSince) < confirmBeats*beat:
-		return
-	case healthyFor < forgetBeats*beat:
-		h.relapses++
+	switch {
+	case now.Sub(h.lastSlow) < recoverBeats*beat:
+		probation.continueFault(now)
+	case now.Sub(h.suspectedSince) >= confirmBeats*beat:
+		probation.beginFault(now)
 	default:
-		h.relapses = 0
+		return
 	}
 	h.lastSlow = now
 	h.cause = cause
@@ -185,17 +201,15 @@ func (h *history) update(cause string, beat time.Duration, now time.Time) {
 
 // Standing returns the standing of this node or a peer.
 func (d *Detector) Standing(id string, now time.Time) Standing {
-	node := d.nodes[id]
-	if node == nil {
-		return Trusted
-	}
+	node, measured := d.nodes[id]
+	probation, known := d.probations[id]
 
-	switch healthyFor := now.Sub(node.lastSlow); {
-	case healthyFor < recoverBeats*d.beat:
+	switch {
+	case measured && now.Sub(node.lastSlow) < recoverBeats*d.beat:
 		return Slow
-	case !node.suspectedSince.IsZero():
+	case measured && !node.suspectedSince.IsZero():
 		return Suspected
-	case healthyFor < (probationBeats*d.beat)<<min(node.relapses, maxDoublings):
+	case known && probation.lasts(now):
 		return OnProbation
 	}
 	return Trusted

@@ -266,15 +266,59 @@ func TestProbationDoublesWithEachRelapse(t *testing.T) {
 	}
 }
 
-func TestRestartNeedsNoProbation(t *testing.T) {
+// restartHome stops a, and starts it again after a while.
+func (s *simulation) restartHome(downtime time.Duration) {
+	s.run(downtime, faults{"a": {cutOff: true}})
+	s.restart("a")
+}
+
+func TestOnlyFrequentRestartsNeedProbation(t *testing.T) {
+	s := simulate("a b c", 1)
+	for i, step := range []struct{ uptime, want time.Duration }{
+		{15 * time.Second, time.Second},
+		{15 * time.Second, time.Second},
+		{15 * time.Second, 20 * time.Second},
+		{15 * time.Second, 40 * time.Second},
+		{10 * time.Minute, time.Second},
+	} {
+		s.run(step.uptime, nil)
+
+		s.restartHome(8 * time.Second)
+
+		if got := s.timeToReturn(); got < step.want || got > step.want+2*time.Second {
+			t.Errorf("restart %d: the leader returned after %s, want about %s", i+1, got, step.want)
+		}
+	}
+}
+
+func TestProbationOutlastsInterruptions(t *testing.T) {
+	for name, interrupt := range map[string]func(*simulation){
+		"a quick restart": func(s *simulation) { s.restartHome(time.Second) },
+		"a long stop":     func(s *simulation) { s.restartHome(time.Minute) },
+		"a refused probe": func(s *simulation) { s.detectors[s.leader].StopMeasuring("a") },
+	} {
+		s := simulate("a b c", 1)
+		s.run(15*time.Second, faults{"a": slowDiskNode})
+
+		interrupt(s)
+
+		if got := s.timeToReturn(); (got - 20*time.Second).Abs() > 3*time.Second {
+			t.Errorf("%s: the leader returned after %s, want about 20s", name, got)
+		}
+	}
+}
+
+func TestRollbackNeedsNoProbation(t *testing.T) {
 	s := simulate("a b c", 1)
 	s.run(15*time.Second, nil)
-	s.run(8*time.Second, faults{"a": {cutOff: true}})
+	s.restartHome(8 * time.Second)
 
-	s.restart("a")
+	s.detectors["b"].StopMeasuring("a")
+	s.detectors["c"].StopMeasuring("a")
+	s.run(time.Second, faults{"a": {old: true}})
 
-	if got := s.timeToReturn(); got == 0 || got > 2*time.Second {
-		t.Errorf("the leader returned after %s, want 1 to 2s", got)
+	if s.leader != "a" {
+		t.Errorf("got the leader %s, want a", s.leader)
 	}
 }
 
