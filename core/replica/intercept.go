@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"io"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -25,7 +26,7 @@ func (s *Shard) intercept(ctx context.Context, toRaft chan<- raft.RPC) {
 		standsNext := false
 		switch req := call.Command.(type) {
 		case *raft.RequestPreVoteRequest:
-			if !s.mayElect(req.ID, election.LogEnd{Term: req.LastLogTerm, Index: req.LastLogIndex}) || s.awaitsFasterCandidate(string(req.ID)) {
+			if !s.mayElect(req.ID, election.LogEnd{Term: req.LastLogTerm, Index: req.LastLogIndex}) || s.awaitsFasterCandidate(string(req.ID), time.Now()) {
 				call.Respond(&raft.RequestPreVoteResponse{RPCHeader: header, Term: s.raft.CurrentTerm()}, nil)
 				continue
 			}

@@ -55,7 +55,7 @@ func (s *Shard) startElection() {
 
 // awaitsFasterCandidate reports whether a candidate should get no pre-vote yet, because it is slow. A replaced leader has
 // the longest log, and would often win again. The wait is short, because a slow leader is better than none.
-func (s *Shard) awaitsFasterCandidate(candidate string) bool {
+func (s *Shard) awaitsFasterCandidate(candidate string, now time.Time) bool {
 	_, replaceable := s.node.prober.replacement(s, candidate)
-	return replaceable && time.Since(s.raft.LastContact()) < takeOverBeats*s.node.cfg.Heartbeat
+	return replaceable && now.Sub(s.raft.LastContact()) < takeOverBeats*s.node.cfg.Heartbeat
 }
