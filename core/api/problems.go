@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/barrage-im/barrage/core/health"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/protocol/cluster/problem"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -52,7 +53,7 @@ func kindOf(err error) problem.Kind {
 		return problem.ReplicaCannotVote
 	case errors.Is(err, replica.ErrDiffers):
 		return problem.ReplicaDiffers
-	case errors.Is(err, replica.ErrNoLeader):
+	case errors.Is(err, replica.ErrNoLeader), errors.Is(err, health.ErrNoLeader), errors.Is(err, health.ErrNoRelay):
 		return problem.CoreHasNoLeader
 	case errors.Is(err, replica.ErrSlowDisk):
 		return problem.DiskSlow

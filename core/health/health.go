@@ -48,13 +48,16 @@ func (m *Monitor) Wait() { m.wg.Wait() }
 
 // Troubled reports whether a replica has a problem, so that this node may lack new messages.
 func (m *Monitor) Troubled() bool {
-	return slices.ContainsFunc(m.problems(), func(p problem) bool { return !p.limited && !errors.Is(p.err, errNoRelay) })
+	return slices.ContainsFunc(m.problems(), func(p problem) bool { return !p.limited && !errors.Is(p.err, ErrNoRelay) })
 }
 
 var (
-	errRemoved  = errors.New("this node was removed from the cluster: stop it. To add it again, run barrage core set-aside, which keeps its data, and start it")
-	errNoLeader = errors.New("this node has no replica of the shard, and reaches no leader of it")
-	errNoRelay  = errors.New("this node cannot connect to the shard's leader")
+	errRemoved = errors.New("this node was removed from the cluster: stop it. To add it again, run barrage core set-aside, which keeps its data, and start it")
+
+	// ErrNoLeader is replica.ErrNoLeader for a shard whose requests this node only forwards.
+	ErrNoLeader = errors.New("this node has no replica of the shard, and reaches no leader of it")
+	// ErrNoRelay means that the link to the leader is broken, or that the leader has just died.
+	ErrNoRelay = errors.New("this node cannot connect to the shard's leader")
 )
 
 // Ready returns the reason why this node cannot serve edges, or nil if it can.

@@ -51,7 +51,7 @@ func (m *Monitor) problems() (list []problem) {
 		case errors.Is(p.err, replica.ErrNoLeader) && !m.directory.LedElsewhere(p.shard):
 			// No reachable node leads the shard, so the problem is not specific to this node.
 			p.limited = true
-		case errors.Is(p.err, replica.ErrNoLeader), errors.Is(p.err, replica.ErrBehind), errors.Is(p.err, errNoRelay):
+		case errors.Is(p.err, replica.ErrNoLeader), errors.Is(p.err, replica.ErrBehind), errors.Is(p.err, ErrNoRelay):
 			// After an outage, all nodes of a region catch up at once, so they stay ready. A node that has just restarted
 			// does not (wasFit is false), so that a rollout waits for it.
 			p.limited = regionWorks && m.wasFit.Load() && !allVotersIn(state, p.shard, m.shards.Self().GetRegion())
@@ -73,10 +73,10 @@ func (m *Monitor) problem(shard uint32) error {
 			return err
 		}
 	case !hasLeader:
-		return errNoLeader
+		return ErrNoLeader
 	}
 	if m.relayFails(address) {
-		return errNoRelay
+		return ErrNoRelay
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package problem
 import (
 	"slices"
 
+	"github.com/barrage-im/barrage/protocol/cluster/survey"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -51,4 +52,33 @@ func troubledOnlyBy(slow map[string]bool, node *rpc.NodeStatus) bool {
 		})
 	}
 	return hasProblem(true) && !hasProblem(false)
+}
+
+// excuseFollowers removes a node's complaint that it reaches no leader, if the leader is missing, down or slow. Each of
+// these has an item of its own.
+func (l *list) excuseFollowers(st *rpc.ClusterStatusResponse) {
+	works := func(leader string) bool {
+		isSlow := slices.ContainsFunc(*l, func(item Item) bool { return item.Kind == CoreNodeSlow && item.Source == CoreNodeSource+leader })
+		return survey.Node(st.GetNodes(), leader) != nil && !isSlow
+	}
+
+	isLed := map[uint32]bool{}
+	allAreLed := true
+	for _, shard := range rpc.AllShards(st.GetState(), st.GetNodes()) {
+		isLed[shard.GetShard()] = works(shard.GetLeader())
+		allAreLed = allAreLed && isLed[shard.GetShard()]
+	}
+	if allAreLed {
+		return
+	}
+
+	for _, node := range st.GetNodes() {
+		missesWorkingLeader := slices.ContainsFunc(node.GetShards(), func(shard *rpc.ShardStatus) bool {
+			return shard.GetLeader() == "" && isLed[shard.GetShard()]
+		})
+		if !missesWorkingLeader {
+			source := CoreNodeSource + node.GetNode().GetId()
+			*l = slices.DeleteFunc(*l, func(item Item) bool { return item.Kind == CoreHasNoLeader && item.Source == source })
+		}
+	}
 }

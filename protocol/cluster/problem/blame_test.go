@@ -32,12 +32,7 @@ func TestSlowNodeIsBlamedInsteadOfItsVictims(t *testing.T) {
 			}
 		}
 
-		var got []string
-		for _, item := range List(st, time.Unix(1000, 0)) {
-			got = append(got, item.Source+" "+string(item.Kind))
-		}
-
-		if !slices.Equal(got, tc.want) {
+		if got := sourcesAndKinds(st); !slices.Equal(got, tc.want) {
 			t.Errorf("%s: got %q, want %q", tc.name, got, tc.want)
 		}
 	}
@@ -48,4 +43,37 @@ func TestListWithoutProblemsIsNotNil(t *testing.T) {
 	if List(cluster("abc", 0), time.Unix(1000, 0)) == nil {
 		t.Error("got nil, want an empty list")
 	}
+}
+
+func TestFollowersAreNotBlamedForAMissingLeader(t *testing.T) {
+	// In each case, n0 says that it reaches no leader.
+	for _, tc := range []struct {
+		name    string
+		leaders []string // as each node that responds knows it
+		want    []string
+	}{
+		{"an election", []string{"", "", ""}, []string{" core-has-no-leader"}},
+		{"the leader has just died", []string{"n2", "n2"}, []string{"core node n2 replica-missing"}},
+		{"only n0 has timed out", []string{"", "n2"}, []string{"core node n2 replica-missing"}},
+		{"no quorum", []string{""}, []string{" lost-majority", "core node n1 replica-missing", "core node n2 replica-missing"}},
+		{"n0 does not hear the leader", []string{"", "n2", "n2"}, []string{"core node n0 core-has-no-leader"}},
+		{"n0 cannot connect to the leader", []string{"n2", "n2", "n2"}, []string{"core node n0 core-has-no-leader"}},
+	} {
+		st := cluster("aaa", 3-len(tc.leaders))
+		for i, leader := range tc.leaders {
+			st.Nodes[i].Shards = []*rpc.ShardStatus{{Leader: leader, Voters: []string{"n0", "n1", "n2"}}}
+		}
+		st.Nodes[0].KnownProblems.Own = []*rpc.Problem{CoreHasNoLeader.Because("no leader")}
+
+		if got := sourcesAndKinds(st); !slices.Equal(got, tc.want) {
+			t.Errorf("%s: got %q, want %q", tc.name, got, tc.want)
+		}
+	}
+}
+
+func sourcesAndKinds(st *rpc.ClusterStatusResponse) (items []string) {
+	for _, item := range List(st, time.Unix(1000, 0)) {
+		items = append(items, item.Source+" "+string(item.Kind))
+	}
+	return items
 }

@@ -77,6 +77,7 @@ func List(st *rpc.ClusterStatusResponse, now time.Time) []Item {
 	l.addNodes(st)
 	l.blameSlowNodes(st)
 	if st.GetState().GetCluster() != "" {
+		l.excuseFollowers(st)
 		l.addShards(st)
 		l.addEdges(st)
 		l.addMachines(st.GetState())
