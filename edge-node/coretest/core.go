@@ -208,6 +208,27 @@ func (c *Core) Member(cluster, id string, all ...string) {
 	})
 }
 
+// MoveNode puts one of the nodes of Member into another region.
+func (c *Core) MoveNode(id, region string) {
+	c.editState(func(s *rpc.ControlState) {
+		for _, node := range s.Nodes {
+			if node.GetId() == id {
+				node.Region = region
+			}
+		}
+	})
+}
+
+// region returns this node's region. The caller holds mu.
+func (c *Core) region() string {
+	for _, node := range c.state.GetNodes() {
+		if node.GetId() == c.node {
+			return node.GetRegion()
+		}
+	}
+	return "eu"
+}
+
 // Problems sets the shards that this core says it cannot serve.
 func (c *Core) Problems(shards ...uint32) { c.report(false, shards) }
 

@@ -85,7 +85,7 @@ func (c *Core) Attach(stream grpc.BidiStreamingServer[rpc.AttachRequest, rpc.Att
 	beat := c.beat
 	c.edges[a.edge] = first.GetHello()
 	c.attachments = append(c.attachments, a)
-	a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Welcome{Welcome: &rpc.Welcome{Node: c.node, Health: c.health, Region: "eu", State: c.state, Survive: "zone", BeatMs: uint32(beat.Milliseconds())}}})
+	a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Welcome{Welcome: &rpc.Welcome{Node: c.node, Health: c.health, Region: c.region(), State: c.state, Survive: "zone", BeatMs: uint32(beat.Milliseconds())}}})
 	a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Disconnects{Disconnects: &rpc.Disconnects{TimeMs: time.Now().UnixMilli(), Disconnects: c.disconnects}}})
 	c.mu.Unlock()
 

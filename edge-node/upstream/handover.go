@@ -23,10 +23,12 @@ func (c *Client) replaceLink(clientCtx, linkCtx context.Context, l *link) (*link
 	defer age.Stop()
 	home := time.NewTicker(homeEvery)
 	defer home.Stop()
+	if l.returnsSoon {
+		home.Reset(homeSoon)
+	}
 
 	var loggedAt time.Time
 	for {
-		maxProblems := 0
 		target := l.node
 		if first := c.nodes()[0]; mesh.Target(first) {
 			target = first // l.node may be one of the plain addresses after it
@@ -40,15 +42,16 @@ func (c *Client) replaceLink(clientCtx, linkCtx context.Context, l *link) (*link
 				return next, errReplaced
 			}
 			continue
-		case <-age.C:
-			maxProblems = len(l.reported()) // the next node must be no worse than this one
 		case <-home.C:
-			if l.welcome.GetRegion() == c.cfg.Region || !c.homeReachable(linkCtx) {
-				continue
+			home.Reset(homeEvery)
+			if next := c.findHome(clientCtx, linkCtx, l); next != nil {
+				return next, errReplaced
 			}
-			target = c.nodes()[0]
+			continue
+		case <-age.C:
 		}
 
+		maxProblems := len(l.reported()) // the next node must be no worse than this one
 		next, err := c.find(clientCtx, linkCtx, &search{nodes: []string{target}, maxProblems: maxProblems, headStart: headStart})
 		if err == nil {
 			return next, errReplaced
@@ -58,9 +61,7 @@ func (c *Client) replaceLink(clientCtx, linkCtx context.Context, l *link) (*link
 		}
 
 		c.log.Warn("could not open a new connection to core; keeping the old one", "node", target, "error", err)
-		if c.cfg.Age > 0 {
-			age.Reset(min(handoverRetry, c.age()))
-		}
+		age.Reset(min(handoverRetry, c.age()))
 	}
 }
 
@@ -76,6 +77,10 @@ func (c *Client) findBetter(clientCtx, linkCtx context.Context, l *link, loggedA
 	others := slices.DeleteFunc(c.nodes(), func(node string) bool { return node == l.node && !mesh.Target(node) })
 	next, err := c.find(clientCtx, linkCtx, &search{nodes: c.trouble.order(others, now), maxProblems: v.problems - 1, headStart: headStart})
 	if next != nil {
+		// In a long election, the edges go to whichever node first knows the winner. A node that had served well until
+		// then is probably healthy.
+		next.returnsSoon = l.welcome.GetRegion() == c.cfg.Region && now.Sub(l.since) >= avoidLasts
+
 		c.trouble.leave(l.node, now)
 		c.met.left.Inc()
 		c.log.Warn("leaving a core node for a better one", "from", l.welcome.GetNode(), "to", next.welcome.GetNode(), "reason", v.leave)
@@ -99,27 +104,41 @@ func (c *Client) age() time.Duration {
 	return c.cfg.Age*3/4 + rand.N(c.cfg.Age/2+1)
 }
 
-// homeReachable checks whether the first node of the list can be reached. For a target of
-// a control plane it returns true, because only a new stream shows which node the control
-// plane chooses.
-func (c *Client) homeReachable(ctx context.Context) bool {
-	first := c.nodes()[0]
-	if mesh.Target(first) {
-		return true
+// findHome returns a link to a node without problems in this edge's region. It returns nil if there is none, or if l
+// leads to that region already.
+func (c *Client) findHome(clientCtx, linkCtx context.Context, l *link) *link {
+	if l.welcome.GetRegion() == c.cfg.Region {
+		return nil
 	}
 
+	next, err := c.find(clientCtx, linkCtx, &search{nodes: c.homeNodes(), headStart: headStart})
+	if err != nil && linkCtx.Err() == nil {
+		c.log.Warn("no core node of this region can serve; staying in another one", "node", l.welcome.GetNode(), "error", err)
+	}
+	return next
+}
+
+// homeNodes returns the first configured address, and the nodes in this edge's region. It returns none if the operator
+// has put a node of another region first.
+func (c *Client) homeNodes() []string {
+	nodes := c.nodes()
+	first := nodes[0]
+	if mesh.Target(first) { // only a new stream shows which node the control plane chooses
+		return []string{first}
+	}
+
+	regions := map[string]string{first: c.cfg.Region} // unless the state knows better
 	for _, n := range c.state.Load().GetNodes() {
-		if n.GetAddress() == first && n.GetRegion() != c.cfg.Region {
-			return false // the first node is in another region
+		if !n.GetRemoved() {
+			regions[n.GetAddress()] = n.GetRegion()
 		}
 	}
-
-	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
-	defer cancel()
-	conn, err := c.addresses.Dial(c.cfg.Dial)(ctx, first)
-	if err != nil {
-		return false
+	if regions[first] != c.cfg.Region {
+		return nil
 	}
-	_ = conn.Close()
-	return true
+
+	return slices.DeleteFunc(nodes, func(address string) bool {
+		region, known := regions[address]
+		return !known || region != c.cfg.Region
+	})
 }

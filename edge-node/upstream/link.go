@@ -30,6 +30,7 @@ const (
 	minBackoff     = 50 * time.Millisecond  // between two attempts to connect
 	maxBackoff     = time.Second            // between two attempts, after many have failed
 	homeEvery      = 30 * time.Second       // how often an edge that is connected to another region tries its own
+	homeSoon       = 5 * time.Second        // the first of these attempts, if the edge may have left only because of an election
 	handoverRetry  = 10 * time.Second       // until the next attempt, if the next link could not be opened
 	logEvery       = 10 * time.Second       // how often the log repeats that core cannot be reached
 	namesEvery     = 30 * time.Second       // how often the names of core nodes are resolved
@@ -58,6 +59,8 @@ type link struct {
 	since    time.Time     // when it was opened
 	welcomed time.Time     // when welcome arrived
 	heard    atomic.Int64  // when the newest frame arrived, in nanoseconds after since
+
+	returnsSoon bool // its first attempt to return to the edge's region is after homeSoon
 
 	problems atomic.Pointer[[]problem] // what the node has reported
 	leave    chan struct{}             // has a value when a better node should be looked for
