@@ -72,11 +72,15 @@ func (l *list) excuseFollowers(st *rpc.ClusterStatusResponse) {
 		return
 	}
 
+	// While elections are running, the winners of the first ones may not have reached all nodes yet.
+	withQuorum, _ := splitByQuorum(st)
+	electing := slices.ContainsFunc(withQuorum, func(shard *rpc.ShardStatus) bool { return shard.GetLeader() == "" })
+
 	for _, node := range st.GetNodes() {
 		missesWorkingLeader := slices.ContainsFunc(node.GetShards(), func(shard *rpc.ShardStatus) bool {
 			return shard.GetLeader() == "" && isLed[shard.GetShard()]
 		})
-		if !missesWorkingLeader {
+		if electing || !missesWorkingLeader {
 			source := CoreNodeSource + node.GetNode().GetId()
 			*l = slices.DeleteFunc(*l, func(item Item) bool { return item.Kind == CoreHasNoLeader && item.Source == source })
 		}

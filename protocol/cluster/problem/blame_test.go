@@ -71,6 +71,21 @@ func TestFollowersAreNotBlamedForAMissingLeader(t *testing.T) {
 	}
 }
 
+// After the death of a leader, the elections of its shards end one by one.
+func TestNoFollowerIsBlamedDuringElections(t *testing.T) {
+	st := cluster("aaa", 1)
+	voters := []string{"n0", "n1", "n2"}
+	st.Nodes[0].Shards = []*rpc.ShardStatus{{Voters: voters}, {Shard: 1, Voters: voters}}
+	st.Nodes[1].Shards = []*rpc.ShardStatus{{Voters: voters}, {Shard: 1, Voters: voters, Leader: "n1"}}
+	st.Nodes[0].KnownProblems.Own = []*rpc.Problem{CoreHasNoLeader.Because("no leader")}
+
+	got := sourcesAndKinds(st)
+
+	if want := []string{" core-has-no-leader", "core node n2 replica-missing"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func sourcesAndKinds(st *rpc.ClusterStatusResponse) (items []string) {
 	for _, item := range List(st, time.Unix(1000, 0)) {
 		items = append(items, item.Source+" "+string(item.Kind))
