@@ -91,10 +91,8 @@ func (h Histogram) p90MS() uint32 {
 	return 0
 }
 
-// p90Exceeds reports whether more than a tenth of the durations are above the bound of a bucket.
-func (h Histogram) p90Exceeds(bound time.Duration) bool {
-	return exceeds(sum(h[Bucket(bound)+1:]), h.total(), 0.1)
-}
+// above returns the number of durations that exceed a bound.
+func (h Histogram) above(bound time.Duration) uint64 { return sum(h[Bucket(bound)+1:]) }
 
 func sum(counts []uint64) (total uint64) {
 	for _, count := range counts {

@@ -34,12 +34,15 @@ const (
 	maxAck = time.Second
 	maxAge = 2 * time.Second
 
+	maxSlowShare = 0.1
 	maxShedShare = 0.1
 	// maxFailedShare is low, because one broken shard of many fails only a small share of all messages.
 	maxFailedShare = 0.01
 
 	// minCases is how often something must happen before it is more than bad luck.
 	minCases = 3
+	// quietWindow is how far back a quiet edge looks for those cases.
+	quietWindow = 2 * time.Minute
 )
 
 // A Sample is what an edge knows at one moment.
@@ -91,13 +94,16 @@ func (j *Judge) Observe(sample Sample) *rpc.Experience {
 	}
 
 	present := map[Symptom]bool{
-		LockedOut:  j.lockout != nil,
-		TurnedAway: exceeds(recent.Shed, recent.Shed+recent.Connects, maxShedShare),
-		Failing:    exceeds(recent.Failed, recent.Failed+recent.Acks.total(), maxFailedShare),
-		Slow:       recent.Acks.p90Exceeds(maxAck),
-		Late:       recent.Ages.p90Exceeds(maxAge),
-		Stalled:    sample.Stalled && sample.Users > 0,
+		LockedOut: j.lockout != nil,
+		Stalled:   sample.Stalled && sample.Users > 0,
 	}
+	longerShares := sharesOf(j.history.last(quietWindow))
+	for symptom, share := range sharesOf(recent) {
+		// A quiet edge never has enough cases in one Window. If all of them were bad, earlier ones decide.
+		onlyBad := share.bad > 0 && share.bad == share.all
+		present[symptom] = share.exceeded() || onlyBad && longerShares[symptom].exceeded()
+	}
+
 	for _, symptom := range Symptoms() {
 		if present[symptom] {
 			verdict.Symptoms = append(verdict.Symptoms, string(symptom))
@@ -106,7 +112,23 @@ func (j *Judge) Observe(sample Sample) *rpc.Experience {
 	return verdict
 }
 
-// exceeds reports whether the bad cases are more than a share of all, and enough to tell.
-func exceeds(bad, all uint64, share float64) bool {
-	return bad >= minCases && float64(bad) > share*float64(all)
+// A share is the part of all cases that went badly.
+type share struct {
+	bad, all uint64
+	limit    float64
+}
+
+// sharesOf returns the shares that decide on symptoms.
+func sharesOf(counts Counts) map[Symptom]share {
+	return map[Symptom]share{
+		TurnedAway: {counts.Shed, counts.Shed + counts.Connects, maxShedShare},
+		Failing:    {counts.Failed, counts.Failed + counts.Acks.total(), maxFailedShare},
+		Slow:       {counts.Acks.above(maxAck), counts.Acks.total(), maxSlowShare},
+		Late:       {counts.Ages.above(maxAge), counts.Ages.total(), maxSlowShare},
+	}
+}
+
+// exceeded reports whether the bad cases are above the limit, and enough to tell.
+func (s share) exceeded() bool {
+	return s.bad >= minCases && float64(s.bad) > s.limit*float64(s.all)
 }

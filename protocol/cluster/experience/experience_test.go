@@ -166,3 +166,23 @@ func TestBackgroundNoiseIsNoLockout(t *testing.T) {
 		}
 	}
 }
+
+func TestQuietEdgeNoticesThatEveryMessageIsSlow(t *testing.T) {
+	e := edge{random: rand.New(rand.NewPCG(0, 0))}
+	e.step(phase{})
+
+	// One message comes every 10 s, so no Window has minCases.
+	const fast, slow = 10 * time.Millisecond, 5 * time.Second
+	for i, message := range []struct {
+		ack  time.Duration
+		want Symptom
+	}{{fast, ""}, {slow, ""}, {slow, ""}, {slow, Slow}, {slow, Slow}, {fast, ""}} {
+		e.sample.Counts.Acks[Bucket(message.ack)]++
+
+		for range 10 * time.Second / sampleEvery {
+			if got := e.step(phase{}); got != string(message.want) {
+				t.Fatalf("after message %d: got the symptoms %q, want %q", i, got, message.want)
+			}
+		}
+	}
+}
