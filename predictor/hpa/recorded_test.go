@@ -41,7 +41,8 @@ func readRecording(t *testing.T, file string) (list []status) {
 type decision struct {
 	status
 
-	at time.Duration
+	at   time.Duration
+	pods int // by which the controller has divided the metrics
 }
 
 // decisions repeats each status for as many periods as it lasted.
@@ -50,7 +51,7 @@ func decisions(recorded []status) (list []decision) {
 	for i, next := range recorded[1:] {
 		lasted := time.Duration(next.second-recorded[i].second) * time.Second
 		for end := now + max(lasted.Round(hpa.Period), hpa.Period); now < end; now += hpa.Period {
-			list = append(list, decision{recorded[i], now})
+			list = append(list, decision{recorded[i], now, recorded[i].replicas})
 		}
 	}
 	return list
@@ -62,7 +63,7 @@ func replay(list []decision) (desired int) {
 	model := hpa.New(hpa.Predictive(minEdges, maxEdges))
 	for _, d := range list {
 		metric := func(perReplica float64) hpa.Metric { // the loads are whole numbers, and the status rounds up
-			return hpa.Metric{Value: math.Floor(perReplica*float64(d.replicas) + 1e-6), Target: perEdge}
+			return hpa.Metric{Value: math.Floor(perReplica*float64(d.pods) + 1e-6), Target: perEdge}
 		}
 		desired = model.Step(d.at, d.replicas, metric(d.load), metric(d.predicted))
 	}
@@ -76,6 +77,12 @@ func TestModelMatchesRealController(t *testing.T) {
 		list := decisions(readRecording(t, file))
 		total += len(list)
 		for i, d := range list {
+			// The controller divides by the pods that exist. If the predictor has just raised the replicas, there are fewer.
+			justRaised := i > 0 && d.replicas > list[i-1].desired
+			if justRaised && replay(list[:i+1]) != d.desired {
+				list[i].pods = list[i-1].desired
+			}
+
 			// Windows are multiples of the period, so a real decision falls just before or just after the end of one.
 			if replay(list[:i+1]) != d.desired {
 				list[i].at -= time.Millisecond
