@@ -175,7 +175,9 @@ func TestTextStaysTextInHistoryAndEvents(t *testing.T) {
 }
 
 func TestHistoryDetectsCoreIgnoringTime(t *testing.T) {
-	b, _ := startAPI(t, startCore(t))
+	core := startCore(t)
+	core.IgnoreTime()
+	b, _ := startAPI(t, core)
 	b.post("/v1/rooms/lobby/messages", `{"text":"hi"}`)
 	if a := b.call(http.MethodGet, "/v1/rooms/lobby/messages?time_ms=5", ""); a.body["name"] != "unsupported" {
 		t.Errorf("got %v", a.body)

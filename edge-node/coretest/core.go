@@ -45,6 +45,8 @@ type Core struct {
 	reset         map[laneKey]uint64 // generations that were reset
 	gone          bool               // see Vanish
 	lagging       bool
+	ignoresTime   bool
+	ahead         time.Duration // of the clock
 	edges         map[uint64]*rpc.Edge
 	bundles       map[string][]byte // by digest
 	disconnects   []*rpc.Disconnect
@@ -249,6 +251,12 @@ func (c *Core) report(limited bool, shards []uint32) {
 
 // Lag stops the feeds: this replica does not receive new messages.
 func (c *Core) Lag(lag bool) { c.change(func() { c.lagging = lag }) }
+
+// IgnoreTime makes reads of history ignore time_ms, as an older core does.
+func (c *Core) IgnoreTime() { c.change(func() { c.ignoresTime = true }) }
+
+// Advance moves the time of later entries ahead.
+func (c *Core) Advance(d time.Duration) { c.change(func() { c.ahead += d }) }
 
 // Reset resets every lane: the outcome of its unanswered commands is unknown.
 func (c *Core) Reset() {

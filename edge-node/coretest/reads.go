@@ -29,7 +29,7 @@ func (s *shard) ban(req readRequest) *rpc.Sanction {
 	return strongest
 }
 
-// ReadHistory implements rpc.CoreServer. It ignores time_ms, as an older core does.
+// ReadHistory implements rpc.CoreServer.
 func (c *Core) ReadHistory(_ context.Context, req *rpc.HistoryRequest) (*rpc.HistoryPage, error) {
 	c.mu.Lock()
 	meanwhile := c.duringRead
@@ -41,6 +41,9 @@ func (c *Core) ReadHistory(_ context.Context, req *rpc.HistoryRequest) (*rpc.His
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.reads++
+	if c.ignoresTime {
+		req.TimeMs = 0
+	}
 	return c.shardOf(req.GetRoom()).history(req), nil
 }
 
@@ -59,7 +62,15 @@ func (s *shard) history(req *rpc.HistoryRequest) *rpc.HistoryPage {
 		return out
 	}
 
-	page, err := msglog.History(s.store, info.View, req.GetFrom(), int(req.GetLimit()), int(req.GetMaxBytes()), req.GetReverse())
+	var page msglog.Page
+	var err *protocol.Error
+	if req.GetTimeMs() == 0 {
+		page, err = msglog.History(s.store, info.View, req.GetFrom(), int(req.GetLimit()), int(req.GetMaxBytes()), req.GetReverse())
+	} else {
+		page, out.TimeSeq, err = msglog.HistoryAt(s.store, info.View, msglog.TimeQuery{
+			TimeMS: req.GetTimeMs(), Earlier: req.GetEarlier(), Reverse: req.GetReverse(), Limit: int(req.GetLimit()), MaxBytes: int(req.GetMaxBytes()),
+		})
+	}
 	if err != nil {
 		out.Code = uint32(err.Code)
 		return out

@@ -55,7 +55,7 @@ func (s *shard) lease(ttlMS uint32) *rpc.Command {
 func (c *Core) apply(s *shard, edge, generation, first uint64, commands []byte) room.SectionResult {
 	c.index++
 	section := room.AppendSection(nil, edge, generation, first, commands)
-	applied, err := s.Apply(c.index, room.AppendEntry(nil, max(time.Now().UnixMilli(), s.minTime), section), s.store)
+	applied, err := s.Apply(c.index, room.AppendEntry(nil, max(time.Now().Add(c.ahead).UnixMilli(), s.minTime), section), s.store)
 	must(err)
 	effects := applied.(*room.Effects)
 	for _, u := range effects.Updates {

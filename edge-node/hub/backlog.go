@@ -27,16 +27,16 @@ const (
 // nextBoundary returns the first multiple of span after seq.
 func nextBoundary(seq, span uint64) uint64 { return seq - seq%span + span }
 
-// A backlog caches what the members of a room need to catch up: pages of the history before the
+// A backlog caches what the members of a room need to catch up or to read history: pages of the history before the
 // tail, and encoded batches of pages and of the tail. It must see every retraction, so the room
 // drops it when the feed has a gap or a new epoch. Room.mu guards it.
 type backlog struct {
 	total *atomic.Int64 // Hub.cachedBytes
 
-	pages     []*page              // in the order in which they were read
-	pageSize  int                  // bytes of all pages
-	reads     map[uint64]*pageRead // in flight, by the boundary at which they end
-	checkedAt time.Time            // when core last confirmed Room.first
+	pages     []*page               // in the order in which they were read
+	pageSize  int                   // bytes of all pages
+	reads     map[readKey]*pageRead // in flight
+	checkedAt time.Time             // when core last confirmed Room.first
 
 	batches   map[catchUpKey]*catchUpBatch
 	batchSize int    // bytes of all batches
@@ -46,8 +46,8 @@ type backlog struct {
 // A page is a run of messages from history.
 type page struct {
 	tail
-	readAt time.Time
-	pinned bool // the members that have waited for it have not had their turn yet
+	usedAt time.Time // when it was read, or last used by History
+	pinned bool      // the members that have waited for it have not had their turn yet
 }
 
 // A catchUpKey identifies the members that can share a batch.
@@ -75,7 +75,7 @@ func (s *catchUpBatch) size() int {
 // ensureBacklog returns the room's backlog, and creates it if necessary. Caller holds mu.
 func (r *Room) ensureBacklog() *backlog {
 	if r.backlog == nil {
-		r.backlog = &backlog{total: &r.hub.cachedBytes, reads: make(map[uint64]*pageRead), batches: make(map[catchUpKey]*catchUpBatch)}
+		r.backlog = &backlog{total: &r.hub.cachedBytes, reads: make(map[readKey]*pageRead), batches: make(map[catchUpKey]*catchUpBatch)}
 	}
 	return r.backlog
 }
@@ -148,7 +148,7 @@ func (b *backlog) evict(limit int) {
 
 // expire removes what was cached before a time, and reports whether the backlog is unused now.
 func (b *backlog) expire(before time.Time) (unused bool) {
-	b.removePages(func(p *page) bool { return p.readAt.Before(before) })
+	b.removePages(func(p *page) bool { return p.usedAt.Before(before) })
 
 	for key, s := range b.batches {
 		if s.encodedAt.Before(before) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -14,10 +15,11 @@ type pageRead struct {
 	room    *Room
 	backlog *backlog
 	epoch   uint64
-	key     uint64 // in backlog.reads
+	key     readKey
 
 	after, to uint64 // the read covers the seqs in (after, to]
 	cursor    uint64 // of the member that asked first; after <= cursor < to
+	reverse   bool   // that member needs the messages up to cursor+1, not those from there on
 
 	// The replica that serves the read may lag behind this edge. So removals collects the retractions and purges that are
 	// newer than the seq removalsAfter, and run applies them to the page.
@@ -26,14 +28,21 @@ type pageRead struct {
 
 	// These wait for the read: joins that have no response yet, and members that are catching up.
 	joins, members []*Member
+
+	done chan struct{} // closed when the read has ended
+	err  error         // set before that
 }
 
-// probeKey is the key of a read that only finds out where history begins.
-const probeKey = 0
+// A readKey identifies the reads that can be shared. A read with the zero key only finds out where history begins.
+type readKey struct {
+	end    uint64 // the boundary at which the read ends
+	timeMS uint64 // in place of a range: the read begins with the last message before this time
+}
 
 var (
 	errRecreated     = &protocol.Error{Code: protocol.Unavailable, Message: "the room is being re-created; join again", RetryAfter: 500}
 	errReplicaBehind = errors.New("the replica is behind this edge")
+	errIgnoresTime   = errors.New("the core node cannot read history by time")
 )
 
 // locate finds out how a member continues after cursor. Exactly one result is not nil: the
@@ -48,7 +57,7 @@ func (r *Room) locate(cursor uint64) (*tail, *wire.Gap, *pageRead) {
 	if trimmed || r.hub.tooFar(cursor, r.flushed) {
 		// The gap depends on where history begins, so ask core unless it has just told us.
 		if r.hub.now().Sub(b.checkedAt) > backlogTTL {
-			return nil, nil, r.startRead(probeKey, cursor, cursor, cursor+1)
+			return nil, nil, r.startRead(&pageRead{after: cursor, cursor: cursor, to: cursor + 1})
 		}
 
 		gap := &wire.Gap{Room: r.name, First: cursor + 1, Last: r.tail.base, Reason: "slow", Epoch: protocol.FormatEpoch(r.epoch)}
@@ -63,6 +72,17 @@ func (r *Room) locate(cursor uint64) (*tail, *wire.Gap, *pageRead) {
 		return &p.tail, nil, nil
 	}
 
+	read := r.planRead(cursor, false /* reverse */)
+	if b.checkedAt.IsZero() || r.localMembers <= 1 { // perhaps nobody else needs the earlier messages
+		read.after = cursor
+	}
+	return nil, nil, r.startRead(read)
+}
+
+// planRead returns a read of the page that has the message after cursor. Caller holds mu.
+func (r *Room) planRead(cursor uint64, reverse bool) *pageRead {
+	b := r.backlog
+
 	// Start at the page boundary before the cursor, so that other members can use the page too. Skip the messages that
 	// have left the history or are cached already.
 	end := nextBoundary(cursor, pageSpan)
@@ -71,25 +91,37 @@ func (r *Room) locate(cursor uint64) (*tail, *wire.Gap, *pageRead) {
 		after = p.head
 	}
 
-	if b.checkedAt.IsZero() || r.localMembers <= 1 { // perhaps nobody else needs the earlier messages
-		after = cursor
-	}
-
-	return nil, nil, r.startRead(end, after, cursor, min(end, r.tail.head))
+	return &pageRead{key: readKey{end: end}, after: after, cursor: cursor, to: min(end, r.tail.head), reverse: reverse}
 }
 
-// startRead queues a read of the messages in (after, to], unless one with this key is in flight.
-// Caller holds mu.
-func (r *Room) startRead(key, after, cursor, to uint64) *pageRead {
+// startRead completes a read and queues it. If one with the same key is in flight, it returns that instead. Caller
+// holds mu.
+func (r *Room) startRead(read *pageRead) *pageRead {
 	b := r.backlog
-	if b.reads[key] == nil {
-		b.reads[key] = &pageRead{
-			room: r, backlog: b, epoch: r.epoch, key: key, after: after, to: to, cursor: cursor,
-			removalsAfter: r.tail.base, removals: r.tail.removals(),
-		}
-		r.hub.reads.put(job{page: b.reads[key]})
+	if running := b.reads[read.key]; running != nil {
+		return running
 	}
-	return b.reads[key]
+
+	read.room = r
+	read.backlog = b
+	read.epoch = r.epoch
+	read.removalsAfter = r.tail.base
+	read.removals = r.tail.removals()
+	read.done = make(chan struct{})
+
+	b.reads[read.key] = read
+	r.hub.reads.put(read.run)
+	return read
+}
+
+// wait waits for the end of the read, and reports whether it has succeeded.
+func (p *pageRead) wait(ctx context.Context) bool {
+	select {
+	case <-p.done:
+		return p.err == nil
+	case <-ctx.Done():
+		return false
+	}
 }
 
 // run reads the page, caches it, and lets those who have waited continue. It returns after their
@@ -99,13 +131,7 @@ func (p *pageRead) run(ctx context.Context) {
 	b := p.backlog
 	h := r.hub
 
-	// The read may start before the cursor. If its result does not reach the cursor, read again from there.
-	fetched, first, err := p.fetch(ctx, p.after)
-	cursorInHistory := first <= p.cursor+1
-	missesCursor := fetched == nil || fetched.head <= p.cursor
-	if err == nil && p.after < p.cursor && cursorInHistory && missesCursor {
-		fetched, first, err = p.fetch(ctx, p.cursor) // the earlier messages have expired, or fill a page
-	}
+	fetched, first, err := p.read(ctx)
 
 	r.mu.Lock()
 	delete(b.reads, p.key)
@@ -120,6 +146,8 @@ func (p *pageRead) run(ctx context.Context) {
 	}
 	r.mu.Unlock()
 
+	p.err = err
+	close(p.done)
 	if err != nil {
 		p.failed(err)
 		return
@@ -153,23 +181,49 @@ func (p *pageRead) run(ctx context.Context) {
 	r.mu.Unlock()
 }
 
-// fetch reads the page after a seq, and the oldest seq in history. The page is nil if history
-// begins later.
-func (p *pageRead) fetch(ctx context.Context, after uint64) (fetched *page, first uint64, err error) {
+// read returns the page, and the oldest seq in history. The page is nil if history begins later.
+func (p *pageRead) read(ctx context.Context) (fetched *page, first uint64, err error) {
+	if p.key.timeMS != 0 {
+		return p.fetch(ctx, &rpc.HistoryRequest{TimeMs: p.key.timeMS, Earlier: 1, Limit: pageSpan})
+	}
+
+	fetched, first, err = p.fetch(ctx, &rpc.HistoryRequest{From: p.after + 1, Limit: uint32(p.to - p.after)})
+	cursorInHistory := first <= p.cursor+1
+	missesCursor := fetched == nil || fetched.head <= p.cursor
+	if err != nil || p.after >= p.cursor || !cursorInHistory || !missesCursor {
+		return fetched, first, err
+	}
+
+	// The messages before the cursor have expired, or fill a page. So read again from the cursor.
+	if p.reverse {
+		return p.fetch(ctx, &rpc.HistoryRequest{From: p.cursor + 1, Limit: uint32(p.cursor + 1 - p.after), Reverse: true})
+	}
+	return p.fetch(ctx, &rpc.HistoryRequest{From: p.cursor + 1, Limit: uint32(p.to - p.cursor)})
+}
+
+// fetch completes a request and sends it. Its results are those of read.
+func (p *pageRead) fetch(ctx context.Context, req *rpc.HistoryRequest) (fetched *page, first uint64, err error) {
 	h := p.room.hub
-	resp, err := h.readPage(ctx, p.room.name, p.epoch, after, uint32(p.to-after))
+	req.Room = p.room.name
+	req.Epoch = p.epoch
+	req.MaxBytes = pageBytes
+
+	resp, err := h.readPage(ctx, req)
 	switch code := protocol.Code(resp.GetCode()); {
 	case err != nil:
 		return nil, 0, err
 	case code == protocol.EpochChanged:
 		return nil, 0, errRecreated
-	case code == protocol.Trimmed && resp.GetFirst() > after+1:
+	case code == protocol.Trimmed && resp.GetFirst() > req.GetFrom():
 		return nil, resp.GetFirst(), nil
 	case code != protocol.OK || resp.GetHead() < p.removalsAfter:
 		return nil, 0, errReplicaBehind
+	case req.GetTimeMs() != 0 && resp.GetTimeSeq() == 0:
+		return nil, 0, errIgnoresTime
 	}
 
-	fetched = &page{tail: tail{base: after, head: after}, readAt: h.now(), pinned: true}
+	after := resp.GetStart() - 1
+	fetched = &page{tail: tail{base: after, head: after}, usedAt: h.now(), pinned: true}
 	added, _, err := fetched.add(resp.GetStart(), int(resp.GetCount()), resp.GetRecords())
 	if added == 0 {
 		return nil, 0, cmp.Or(err, errReplicaBehind)

@@ -73,7 +73,7 @@ func (h *Hub) awaitEarlier(m *Member) bool {
 
 	h.await(m)
 	if first {
-		h.reads.put(job{room: r})
+		h.reads.put(func(ctx context.Context) { h.readEarlier(ctx, r) })
 	}
 	return true
 }
@@ -130,7 +130,7 @@ func (m *Member) hasResponse() bool { return m.responded.Load() }
 func (h *Hub) readTail(ctx context.Context, room string, epoch, after, to uint64) (t *tail, first uint64) {
 	t = &tail{base: after, head: after}
 	for t.head < to {
-		page, err := h.readPage(ctx, room, epoch, t.head, uint32(to-t.head))
+		page, err := h.readPage(ctx, &rpc.HistoryRequest{Room: room, Epoch: epoch, From: t.head + 1, Limit: uint32(to - t.head), MaxBytes: pageBytes})
 		if err != nil {
 			h.met.dropped.WithLabelValues("recent").Inc()
 			return nil, first

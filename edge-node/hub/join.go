@@ -100,7 +100,7 @@ func (h *Hub) respondFromTail(m *Member) {
 	case req.Since > r.tail.head:
 		// The client is ahead of this edge. Only core knows whether its position exists.
 		r.mu.Unlock()
-		h.readFor(job{member: m})
+		h.joinAhead(m)
 		return
 
 	default:

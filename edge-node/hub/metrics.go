@@ -49,7 +49,7 @@ func newMetrics(reg prometheus.Registerer, h *Hub) (*metrics, error) {
 		}),
 		lagged:    counter("members_lagged_total", "Members whose connection was busy during a flush; they get the missed messages later."),
 		feedGaps:  counter("feed_gaps_total", "Gaps in the feeds from core."),
-		reads:     counter("history_reads_total", "Pages of history read for members behind the tail, and for joins that want older messages than it has."),
+		reads:     counter("history_reads_total", "Reads of history that members share: to catch up, for recent messages, and for their requests for pages."),
 		gaps:      vec("gaps_total", "Gaps that were sent to clients, by reason.", "reason"),
 		dropped:   vec("dropped_total", "Blocks, pages and pushes that were not used, by reason.", "reason"),
 		joins:     vec("joins_total", "Joins, by how they were answered: head, tail, history, ahead, epoch, failed.", "result"),

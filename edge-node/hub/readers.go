@@ -10,23 +10,13 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A job is a read from core. Exactly one field is set, and it says what to read.
-type job struct {
-	room   *Room     // read the recent messages that are older than this room's tail
-	page   *pageRead // read a page of history
-	member *Member   // read the room's newest seq, because this member's position is ahead of the edge
-}
+// A job reads from core, in its turn of the readWindow.
+type job func(context.Context)
 
 // A waitingJoin is a join that waits for a read from core.
 type waitingJoin struct {
 	member *Member
 	since  time.Time
-}
-
-// readFor queues a read for a join.
-func (h *Hub) readFor(j job) {
-	h.await(j.member)
-	h.reads.put(j)
 }
 
 // await notes that a join waits for a read. sweep ends the wait if core does not respond in time.
@@ -77,22 +67,11 @@ func (h *Hub) queueRetries() {
 	}
 }
 
-func (h *Hub) serve(ctx context.Context, j job) {
-	switch m := j.member; {
-	case j.room != nil:
-		h.readEarlier(ctx, j.room)
-	case j.page != nil:
-		j.page.run(ctx)
-	case !m.hasResponse(): // otherwise it has waited for too long
-		h.joinAhead(ctx, m)
-	}
-}
-
-// readPage reads at most limit messages of the history after seq.
-func (h *Hub) readPage(ctx context.Context, room string, epoch, seq uint64, limit uint32) (*rpc.HistoryPage, error) {
+// readPage reads a page of history. It returns an error unless the page's code is about the requested position.
+func (h *Hub) readPage(ctx context.Context, req *rpc.HistoryRequest) (*rpc.HistoryPage, error) {
 	began := time.Now()
 	h.met.reads.Inc()
-	page, err := h.core.ReadHistory(ctx, &rpc.HistoryRequest{Room: room, Epoch: epoch, From: seq + 1, Limit: limit, MaxBytes: pageBytes})
+	page, err := h.core.ReadHistory(ctx, req)
 	h.failing.Store(err != nil)
 	if err != nil {
 		return nil, err
@@ -114,17 +93,32 @@ func (h *Hub) readPage(ctx context.Context, room string, epoch, seq uint64, limi
 	}
 }
 
-// joinAhead responds to a join whose seq is newer than the messages that this edge has
-// received.
-func (h *Hub) joinAhead(ctx context.Context, m *Member) {
-	r := m.room
-	req := &m.Join
+// joinAhead responds to a join whose seq is newer than the messages that this edge has received. That is common when a
+// crowd moves here from an edge that is closer to the leader, so all such joins share the read of the room's head.
+func (h *Hub) joinAhead(m *Member) {
+	h.await(m)
+	m.room.leaderHead.ask(h, m.room.readLeaderHead, func(head *rpc.HeadResponse, err error) {
+		h.work.putLow(task{do: func() {
+			if !m.hasResponse() { // otherwise it has waited for too long
+				h.respondAhead(m, head, err)
+			}
+		}})
+	})
+}
 
-	head, err := h.core.Head(ctx, r.name)
-	h.failing.Store(err != nil)
+func (r *Room) readLeaderHead(ctx context.Context) (*rpc.HeadResponse, error) {
+	head, err := r.hub.core.Head(ctx, r.name)
+	r.hub.failing.Store(err != nil)
 	if err == nil && head.GetCode() != 0 {
 		err = &protocol.Error{Code: protocol.Code(head.GetCode()), Message: "the room's newest message cannot be determined right now; join again", RetryAfter: 500}
 	}
+	return head, err
+}
+
+// respondAhead completes joinAhead with the result of readLeaderHead.
+func (h *Hub) respondAhead(m *Member, head *rpc.HeadResponse, err error) {
+	r := m.room
+	req := &m.Join
 	if err != nil {
 		h.fail(m, refusal(err))
 		return

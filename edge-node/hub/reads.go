@@ -81,7 +81,7 @@ func (h *Hub) runReads(ctx context.Context) {
 		if h.window.enter(ctx) {
 			h.done.Go(func() {
 				defer h.window.leave()
-				h.serve(ctx, j)
+				j(ctx)
 			})
 		}
 	})

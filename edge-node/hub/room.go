@@ -32,6 +32,9 @@ type Room struct {
 
 	transit transit
 
+	history    historyState
+	leaderHead poll[*rpc.HeadResponse] // for joins that are ahead of this edge
+
 	// mu guards the fields below. It is held only briefly. It may be taken while a
 	// group's lock is held, but not the other way round.
 	mu              sync.Mutex
@@ -156,6 +159,7 @@ func (r *Room) restartTail(start uint64) {
 	r.sampling.restart()
 	r.flushed = start
 	r.checkAllCursors = true
+	r.history.notifyFed()
 }
 
 // joinable reports whether the room knows enough to respond to joins. Caller holds mu.
@@ -220,6 +224,7 @@ func (r *Room) Block(b *rpc.Block) {
 	if added > 0 {
 		r.tail.chunks[len(r.tail.chunks)-1].arrivedAt = steady.Nano(now)
 		r.observeTransit(b)
+		r.history.notifyFed()
 	}
 
 	r.trimTail(size)

@@ -3,6 +3,7 @@ package hub
 import (
 	"bytes"
 	"slices"
+	"sort"
 
 	"github.com/barrage-im/barrage/protocol"
 )
@@ -243,6 +244,32 @@ func (t *tail) dropThrough(seq uint64) {
 
 // covers reports whether the tail has all messages after seq.
 func (t *tail) covers(seq uint64) bool { return seq >= t.base }
+
+// has reports whether the tail has a message.
+func (t *tail) has(seq uint64) bool { return t.base < seq && seq <= t.head }
+
+// record returns a message of the tail as history has it, so a shadow message is complete.
+func (t *tail) record(seq uint64) []byte {
+	c := &t.chunks[t.find(seq)]
+	for i := range c.shadows {
+		if c.shadows[i].seq == seq {
+			return c.shadows[i].record
+		}
+	}
+	return c.part(seq-1, seq)
+}
+
+// lastBefore returns the seq and the time of the newest message before a time of day. Both are 0 if the tail has none.
+func (t *tail) lastBefore(timeMS uint64) (seq, seqTimeMS uint64) {
+	timeOf := func(seq uint64) uint64 { return uint64(t.timeOf(seq).UnixMilli()) }
+	earlier := sort.Search(t.count, func(i int) bool { return timeOf(t.base+1+uint64(i)) >= timeMS })
+	if earlier == 0 {
+		return 0, 0
+	}
+
+	seq = t.base + uint64(earlier)
+	return seq, timeOf(seq)
+}
 
 // read copies the records in (after, to], up to about limit bytes but at least one
 // record, and returns the seq of the last one. Shadow messages count with their full

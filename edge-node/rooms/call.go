@@ -17,6 +17,18 @@ type call struct {
 
 // begin checks a call, and loads the room for that if necessary.
 func (s *Service) begin(ctx context.Context, c Caller, action rights.Action, name string) (*call, *protocol.Error) {
+	checked, err := s.checkCall(ctx, c, action, name)
+	if err != nil {
+		return nil, err
+	}
+	if err := checked.start(ctx, c); err != nil {
+		return nil, err
+	}
+	return checked, nil
+}
+
+// checkCall is the part of begin that checks rights and rates. The call has not started, and need not be ended.
+func (s *Service) checkCall(ctx context.Context, c Caller, action rights.Action, name string) (*call, *protocol.Error) {
 	a, err := s.access(c, name)
 	if err != nil {
 		return nil, err
@@ -38,20 +50,23 @@ func (s *Service) begin(ctx context.Context, c Caller, action rights.Action, nam
 	if err := a.require(action); err != nil {
 		return nil, err
 	}
+	return &call{a, slot}, nil
+}
 
-	if err := s.reserve(ctx, c, slot); err != nil {
-		return nil, err
+// start takes the call's slot. Unless it fails, the call must be ended.
+func (c *call) start(ctx context.Context, caller Caller) *protocol.Error {
+	if err := c.svc.reserve(ctx, caller, c.slot); err != nil {
+		return err
 	}
-	started := &call{a, slot}
 
 	// Core does not apply a room's bans to its moderation feed.
-	if a.room.Feed {
-		if err := a.fetchBan(ctx); err != nil {
-			started.end()
-			return nil, err
+	if c.room.Feed {
+		if err := c.fetchBan(ctx); err != nil {
+			c.end()
+			return err
 		}
 	}
-	return started, nil
+	return nil
 }
 
 // slotFor returns the share of Limits.Reads that a call uses. Moderators have a reserved one.

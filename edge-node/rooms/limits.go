@@ -10,7 +10,7 @@ import (
 type Limits struct {
 	ReadRate  int `yaml:"read_rate" help:"history and member pages per second, per user"`
 	ReadBurst int `yaml:"read_burst" help:"burst size for read_rate"`
-	Reads     int `yaml:"reads" help:"history and member pages that this edge reads concurrently; one room gets less than half of them"`
+	Reads     int `yaml:"reads" help:"history and member pages that this edge reads concurrently; one room gets less than half of them. 32 times as many may wait for history that members share"`
 
 	ServiceRate  int `yaml:"service_rate" help:"messages and other server API calls per second, per back end (the sub of its token)"`
 	ServiceBurst int `yaml:"service_burst" help:"burst size for service_rate"`
@@ -23,6 +23,10 @@ const (
 	maxRateKeys   = 100_000 // users and rooms that a rate limit remembers
 	maxSlowRooms  = 10_000  // rooms without members here whose slow mode is remembered
 	maxUserTables = 64      // different user rates in policies; each has a table
+
+	// sharersPerRead times Limits.Reads requests may wait for pages that the hub shares. Each holds only a goroutine. With
+	// the default, that allows one room over 5,000 pages a second, even if core is 150 ms away.
+	sharersPerRead = 32
 )
 
 // DefaultLimits returns the defaults.

@@ -24,17 +24,24 @@ type Page struct {
 
 // History reads a page of a room's messages.
 func (s *Service) History(ctx context.Context, c Caller, h *wire.History) (Page, *protocol.Error) {
-	call, err := s.begin(ctx, c, rights.History, h.GetRoom())
+	call, err := s.checkCall(ctx, c, rights.History, h.GetRoom())
 	if err != nil {
 		return Page{}, err
 	}
-	defer call.end()
 
 	req, err := historyRequest(h, call.claims.User, call.standing().Immunity)
 	if err != nil {
 		return Page{}, err
 	}
-	return s.readHistory(ctx, c, call, req)
+
+	page, err := s.readSharedHistory(ctx, c, call, req)
+	if page == nil && err == nil {
+		page, err = s.readHistory(ctx, c, call, req)
+	}
+	if err != nil {
+		return Page{}, err
+	}
+	return s.visiblePage(c, call, req, page)
 }
 
 // Members reads a page of a room's members.
@@ -99,17 +106,57 @@ func membersRequest(m *wire.Members, user string, rank rpc.Rank) (*rpc.MembersRe
 // the page must stay smaller than protocol.MaxServerFrame.
 const pageBytes = 128 << 10
 
-// readHistory reads a page, without the messages that the user may not see. The rights are
-// checked again after the read, because they may have changed meanwhile.
-func (s *Service) readHistory(ctx context.Context, c Caller, call *call, req *rpc.HistoryRequest) (Page, *protocol.Error) {
+// readSharedHistory returns a page from the hub, which reads from core once for all members. Both results are nil if core
+// must be asked instead. That is always so for callers outside the room: they do not get its messages from this edge
+// anyway, so they must not get a page in the moment before their ban reaches it.
+func (s *Service) readSharedHistory(ctx context.Context, c Caller, call *call, req *rpc.HistoryRequest) (*rpc.HistoryPage, *protocol.Error) {
+	if call.local == nil || call.room.Feed || !c.InRoom(call.name) {
+		return nil, nil
+	}
+	history, isShared := call.local.History(req.GetUser())
+	if !isShared {
+		return nil, nil
+	}
+
+	if err := s.awaitAdmission(ctx, c, call.name); err != nil {
+		return nil, err
+	}
+	if !s.overload.Reserve(&s.sharing, call.slot, 1) {
+		return nil, tooManyPages()
+	}
+	defer s.sharing.Remove(call.slot, 1)
+
+	if !history.Sync(ctx) {
+		return nil, nil
+	}
+	// Sync releases many requests at once, so they take their turns for the CPU afterwards.
 	if !s.overload.AdmitRequest(ctx, overload.Bulk, pageCost) {
-		return Page{}, tooManyPages()
+		return nil, tooManyPages()
+	}
+	return history.Page(ctx, req), nil
+}
+
+// readHistory reads a page from core for one caller.
+func (s *Service) readHistory(ctx context.Context, c Caller, call *call, req *rpc.HistoryRequest) (*rpc.HistoryPage, *protocol.Error) {
+	if err := call.start(ctx, c); err != nil {
+		return nil, err
+	}
+	defer call.end()
+
+	if !s.overload.AdmitRequest(ctx, overload.Bulk, pageCost) {
+		return nil, tooManyPages()
 	}
 
 	page, err := s.core.ReadHistory(ctx, req)
 	if err != nil {
-		return Page{}, AsError(err)
+		return nil, AsError(err)
 	}
+	return page, nil
+}
+
+// visiblePage returns a page without the messages that the user may not see. The rights are
+// checked again, because they may have changed during the read.
+func (s *Service) visiblePage(c Caller, call *call, req *rpc.HistoryRequest, page *rpc.HistoryPage) (Page, *protocol.Error) {
 	if ban := page.GetBan(); ban != nil {
 		return Page{}, s.sanctionRefusal(req.GetRoom(), ban)
 	}
@@ -136,7 +183,7 @@ func (s *Service) readHistory(ctx context.Context, c Caller, call *call, req *rp
 	}, records}, nil
 }
 
-// readMembers reads a page. The rights are checked again, as in readHistory.
+// readMembers reads a page. The rights are checked again, as in visiblePage.
 func (s *Service) readMembers(ctx context.Context, c Caller, call *call, req *rpc.MembersRequest) (*wire.MembersPage, *protocol.Error) {
 	if !s.overload.AdmitRequest(ctx, overload.Bulk, pageCost) {
 		return nil, tooManyPages()

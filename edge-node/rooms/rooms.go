@@ -71,6 +71,7 @@ type Service struct {
 	tracer         *tracer
 	moderationFeed *moderationFeed
 	reading        overload.Shares // the calls that wait for core
+	sharing        overload.Shares // the requests for pages that wait for the hub
 	searching      chan struct{}   // has one element for each masked text being read
 
 	waitingPublishes atomic.Int64 // publishes in all check queues, and one for each running release
@@ -103,6 +104,7 @@ func New(limits Limits, o Options) (*Service, error) {
 		settings:     &roomSettings{hub: o.Hub},
 		rates:        newRates(limits),
 		reading:      overload.Shares{Limit: limits.Reads},
+		sharing:      overload.Shares{Limit: sharersPerRead * limits.Reads},
 		searching:    make(chan struct{}, maxSearches),
 		waitingBytes: overload.Shares{Limit: maxWaitingEdge},
 	}

@@ -1,0 +1,248 @@
+package hub
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+const (
+	// maxFeedWait is how long a request for a page waits for the feed to bring the messages that core's replica has.
+	maxFeedWait = time.Second
+	// maxReadsPerPage bounds the shared reads that one request waits for. The largest page needs three by seq, and two
+	// more to find a time.
+	maxReadsPerPage = 8
+)
+
+// A History answers requests for pages of a room's history from the tail and the backlog, as core would answer them.
+// What they lack is read once for all members. Call Sync and then Page. If either fails, the caller must ask core.
+type History struct{ room *Room }
+
+// historyState is what a room keeps for its History.
+type historyState struct {
+	bounds poll[*rpc.HistoryPage] // reads the epoch, first and head of core's replica
+
+	// Guarded by Room.mu.
+	lastReader  string
+	lastReadAt  time.Time
+	sharedUntil time.Time     // several users have been reading; zero: never
+	fed         chan struct{} // closed when the tail advances; nil while nobody waits for that
+}
+
+// History returns the room's shared history. ok is false while only this user reads it: there is nothing to share then,
+// and core responds in one round trip.
+func (r *Room) History(user string) (_ History, ok bool) {
+	now := r.hub.now()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	state := &r.history
+	if user != state.lastReader && now.Sub(state.lastReadAt) < backlogTTL {
+		state.sharedUntil = now.Add(backlogTTL)
+	}
+	state.lastReader = user
+	state.lastReadAt = now
+	return History{r}, now.Before(state.sharedUntil)
+}
+
+// Sync waits until the room has everything that core's replica had when Sync was called, and reports whether it does.
+// The feed may lag behind acknowledgements, also those of other edges. Without Sync, a page could lack an acknowledged
+// message, or show one whose retraction was acknowledged.
+func (h History) Sync(ctx context.Context) bool {
+	r := h.room
+	result := make(chan *rpc.HistoryPage, 1)
+	r.history.bounds.ask(r.hub, h.readBounds, func(bounds *rpc.HistoryPage, _ error) { result <- bounds })
+
+	select {
+	case bounds := <-result:
+		code := protocol.Code(bounds.GetCode())
+		roomExists := bounds != nil && (code == protocol.OK || code == protocol.Trimmed)
+		return roomExists && h.awaitFeed(ctx, bounds)
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// readBounds asks for the room's first message. That has usually expired, so the response has no records. Unlike a
+// request for the newest message, it makes core find out exactly where history begins.
+func (h History) readBounds(ctx context.Context) (*rpc.HistoryPage, error) {
+	return h.room.hub.readPage(ctx, &rpc.HistoryRequest{Room: h.room.name, From: 1, Limit: 1, MaxBytes: pageBytes})
+}
+
+// awaitFeed waits until the tail has reached the head in bounds, and reports whether it has.
+func (h History) awaitFeed(ctx context.Context, bounds *rpc.HistoryPage) bool {
+	ctx, cancel := context.WithTimeout(ctx, maxFeedWait)
+	defer cancel()
+
+	r := h.room
+	for {
+		r.mu.Lock()
+		if r.epoch == bounds.GetEpoch() && r.tail.head >= bounds.GetHead() {
+			r.retainFrom(bounds.GetFirst())
+			r.mu.Unlock()
+			return true
+		}
+		if r.history.fed == nil {
+			r.history.fed = make(chan struct{})
+		}
+		fed := r.history.fed
+		r.mu.Unlock()
+
+		select {
+		case <-fed:
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// notifyFed wakes the requests that wait for the feed. Caller holds Room.mu.
+func (s *historyState) notifyFed() {
+	if s.fed != nil {
+		close(s.fed)
+		s.fed = nil
+	}
+}
+
+// Page returns core's response to a request, including the shadow messages, or nil if it cannot. The request must have a
+// limit and a maximum size.
+func (h History) Page(ctx context.Context, req *rpc.HistoryRequest) *rpc.HistoryPage {
+	r := h.room
+	for range maxReadsPerPage {
+		r.mu.Lock()
+		if r.closed || r.dropped || !r.joinable() {
+			r.mu.Unlock()
+			return nil
+		}
+		page, records, missing := h.collect(req)
+		r.mu.Unlock()
+
+		if missing == nil {
+			if ban := r.Sanction(protocol.Ban, req.GetUser(), rpc.Rank(req.GetRank())); ban != nil {
+				return &rpc.HistoryPage{Code: uint32(protocol.Banned), Ban: ban}
+			}
+			page.Records = slices.Concat(records...) // records never change, so this needs no lock
+			return page
+		}
+
+		if !missing.wait(ctx) {
+			return nil
+		}
+	}
+	return nil
+}
+
+// collect returns a page and its records, or the read to wait for before the next try. Caller holds Room.mu.
+func (h History) collect(req *rpc.HistoryRequest) (page *rpc.HistoryPage, records [][]byte, missing *pageRead) {
+	r := h.room
+	head := r.tail.head
+	first := r.lastExpiredSeq() + 1
+	page = &rpc.HistoryPage{Epoch: r.epoch, First: first, Head: head}
+
+	from := req.GetFrom()
+	switch {
+	case req.GetEpoch() != 0 && req.GetEpoch() != r.epoch:
+		page.Code = uint32(protocol.EpochChanged)
+	case req.GetTimeMs() != 0:
+		page.TimeSeq, missing = h.findTime(req.GetTimeMs())
+		from = page.TimeSeq - min(uint64(req.GetEarlier()), page.TimeSeq-first)
+		if req.GetReverse() {
+			from = page.TimeSeq - 1
+		}
+	case from > head+1:
+		page.Code = uint32(protocol.Future)
+	case from != 0 && from < first:
+		page.Code = uint32(protocol.Trimmed)
+	case req.GetReverse() && (from == 0 || from > head):
+		from = head
+	case from == 0:
+		from = first
+	}
+	if page.Code != 0 || missing != nil {
+		return page, nil, missing
+	}
+
+	records, missing = h.gather(req, from)
+	page.Count = uint32(len(records))
+	page.Start = from
+	page.More = from+uint64(len(records)) <= head
+	if req.GetReverse() {
+		page.Start = from + 1 - uint64(len(records))
+		page.More = page.Start > first
+		slices.Reverse(records)
+	}
+	return page, records, missing
+}
+
+// gather returns the records of a page in the order of reading, which begins at from. Caller holds Room.mu.
+func (h History) gather(req *rpc.HistoryRequest, from uint64) (records [][]byte, missing *pageRead) {
+	r := h.room
+	var source *tail
+	size := 0
+	for seq := from; seq > r.lastExpiredSeq() && seq <= r.tail.head && len(records) < int(req.GetLimit()); {
+		if source == nil || !source.has(seq) {
+			source = h.sourceOf(seq)
+		}
+		if source == nil {
+			return nil, r.startRead(r.planRead(seq-1, req.GetReverse()))
+		}
+
+		record := source.record(seq)
+		size += len(record)
+		if len(records) > 0 && size > int(req.GetMaxBytes()) {
+			break
+		}
+		records = append(records, record)
+
+		if req.GetReverse() {
+			seq--
+		} else {
+			seq++
+		}
+	}
+	return records, nil
+}
+
+// sourceOf returns the tail or the cached page that has a message, or nil. Caller holds Room.mu.
+func (h History) sourceOf(seq uint64) *tail {
+	r := h.room
+	if r.tail.has(seq) {
+		return &r.tail
+	}
+
+	p := r.ensureBacklog().pageAfter(seq - 1)
+	if p == nil {
+		return nil
+	}
+	p.usedAt = r.hub.now()
+	return &p.tail
+}
+
+// findTime returns the seq of the first message in history at or after a time of day, or the head plus one. If the cached
+// messages do not tell, it returns a read instead. Caller holds Room.mu.
+func (h History) findTime(timeMS uint64) (seq uint64, missing *pageRead) {
+	r := h.room
+
+	// Find the newest cached message before the time. The answer is the one after it, if that is cached too.
+	before, beforeMS := r.tail.lastBefore(timeMS)
+	for _, p := range r.ensureBacklog().pages {
+		if candidate, candidateMS := p.lastBefore(timeMS); candidate > before {
+			before = candidate
+			beforeMS = candidateMS
+		}
+	}
+	before = min(max(before, r.lastExpiredSeq()), r.tail.head)
+	if before == r.tail.head || h.sourceOf(before+1) != nil {
+		return before + 1, nil
+	}
+
+	// Core is asked only for whole seconds, so that viewers of the same moment share the read. From there, follow the seqs.
+	second := max(timeMS-timeMS%1000, 1)
+	if beforeMS >= second {
+		return 0, r.startRead(r.planRead(before, false /* reverse */))
+	}
+	return 0, r.startRead(&pageRead{key: readKey{timeMS: second}})
+}

@@ -1,0 +1,59 @@
+package hub
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// pollEvery is the shortest interval between two reads of a poll. It bounds what one room on one edge costs core, and
+// is the longest time that a caller waits for that reason.
+const pollEvery = 100 * time.Millisecond
+
+// A poll shares a read of a room's current state among any number of callers. Each caller gets the result of a read that
+// began after it asked, so the result is as new as that of a read of its own. Only one read runs at a time.
+type poll[T any] struct {
+	mu        sync.Mutex       // guards the fields below
+	waiters   []func(T, error) // for the next read
+	busy      bool             // a read is scheduled or running
+	startedAt time.Time        // of the latest read
+}
+
+// ask calls done with the result of the next read. All callers must pass an equivalent read. done must not block.
+func (p *poll[T]) ask(h *Hub, read func(context.Context) (T, error), done func(T, error)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	p.waiters = append(p.waiters, done)
+	if !p.busy {
+		p.schedule(h, read)
+	}
+}
+
+// schedule queues the next read when it is due. Caller holds mu.
+func (p *poll[T]) schedule(h *Hub, read func(context.Context) (T, error)) {
+	p.busy = true
+	time.AfterFunc(time.Until(p.startedAt.Add(pollEvery)), func() {
+		h.reads.put(func(ctx context.Context) { p.run(ctx, h, read) })
+	})
+}
+
+func (p *poll[T]) run(ctx context.Context, h *Hub, read func(context.Context) (T, error)) {
+	p.mu.Lock()
+	waiters := p.waiters
+	p.waiters = nil
+	p.startedAt = h.now()
+	p.mu.Unlock()
+
+	result, err := read(ctx)
+	for _, done := range waiters {
+		done(result, err)
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.busy = false
+	if len(p.waiters) > 0 {
+		p.schedule(h, read)
+	}
+}

@@ -1,0 +1,250 @@
+package edgenode
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/edge-node/coretest"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+func historyFrame(h *wire.History) *wire.ClientFrame {
+	return &wire.ClientFrame{Command: &wire.ClientFrame_History{History: h}}
+}
+
+// A randomRoom changes the room "lobby" in every way that history shows, and draws requests for its pages.
+type randomRoom struct {
+	core      *coretest.Core
+	random    *rand.Rand
+	textBytes int
+	stored    []*wire.Message
+}
+
+var randomSenders = []string{"ann", "eve", "mia", "bob"}
+
+func (r *randomRoom) sender() string { return randomSenders[r.random.IntN(len(randomSenders))] }
+
+func (r *randomRoom) message() *wire.Message { return r.stored[r.random.IntN(len(r.stored))] }
+
+func (r *randomRoom) write(messages int) {
+	for i := range messages {
+		mark := protocol.RecordMark{Shadow: r.random.IntN(8) == 0}
+		r.core.Put("lobby", mark, r.sender(), "", strings.Repeat("x", 1+r.random.IntN(r.textBytes)), nil)
+		if i%20 == 0 {
+			r.core.Advance(time.Duration(r.random.IntN(300)) * time.Millisecond)
+		}
+	}
+	r.stored = r.core.Messages("lobby")
+}
+
+func (r *randomRoom) change() {
+	r.write(r.random.IntN(100))
+
+	moderate := func(m *rpc.Moderate) {
+		m.Room = "lobby"
+		m.Actor = "olga"
+		m.Rank = uint32(rpc.Rank_OWNER)
+		r.core.Moderate(m)
+	}
+	for range 10 {
+		if m := r.message(); m.GetRetracts() == 0 {
+			moderate(&rpc.Moderate{Action: protocol.Retract, Seq: m.GetSeq()})
+		}
+	}
+
+	switch r.random.IntN(4) {
+	case 0:
+		moderate(&rpc.Moderate{Action: protocol.Purge, User: r.sender()})
+	case 1:
+		r.core.Trim("lobby", r.stored[r.random.IntN(1+len(r.stored)/4)].GetSeq())
+	}
+}
+
+func (r *randomRoom) request() *wire.History {
+	h := &wire.History{Room: "lobby", Limit: 1 + r.random.Uint32N(60), Reverse: r.random.IntN(2) == 0}
+	if r.textBytes < 100 && r.random.IntN(4) == 0 { // tombstones are shorter, so a page that ends by size may differ
+		h.Limit = 1 + r.random.Uint32N(protocol.MaxHistory)
+	}
+
+	oldest := r.stored[0]
+	newest := r.stored[len(r.stored)-1]
+	switch r.random.IntN(10) {
+	case 0: // from one of the ends
+	case 1:
+		h.From = oldest.GetSeq() - 1 + r.random.Uint64N(3)
+	case 2:
+		h.From = newest.GetSeq() + r.random.Uint64N(20)
+	case 3:
+		h.Epoch = protocol.FormatEpoch(1 << 40)
+	case 4:
+		h.TimeMs = uint64([]int64{1, oldest.GetTimeMs(), newest.GetTimeMs() + 5000}[r.random.IntN(3)])
+	case 5, 6:
+		h.TimeMs = uint64(r.message().GetTimeMs()) + r.random.Uint64N(2)
+	default:
+		h.From = r.message().GetSeq()
+	}
+
+	if h.TimeMs != 0 && !h.Reverse {
+		h.Earlier = r.random.Uint32N(h.Limit)
+	}
+	return h
+}
+
+// Members get their pages from the edge's memory. A connection of the same user that has not joined gets them from core.
+func TestSharedPagesEqualPagesFromCore(t *testing.T) {
+	for seed, textBytes := range []int{20, 40, 2000} {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			t.Parallel()
+			const rounds, connections, pagesEach = 6, 24, 4
+			core := moderated(t)
+			room := &randomRoom{core: core, random: rand.New(rand.NewPCG(uint64(seed), 0)), textBytes: textBytes}
+			room.write(1200)
+			edge := startEdge(t, core, func(c *Config) {
+				c.Tails.TailMessages = 150
+				c.Limits.ReadBurst = 10_000
+				c.Limits.FrameBurst = 10_000
+			})
+
+			var members []*peer
+			outsiders := map[string]*peer{}
+			for i := range connections {
+				user := randomSenders[i%len(randomSenders)]
+				if outsiders[user] == nil {
+					outsiders[user] = enter(t, edge, "tcp", user)
+				}
+				members = append(members, enter(t, edge, "tcp", user))
+				members[i].join("lobby")
+			}
+
+			sharedReads := 0
+			for range rounds {
+				room.change()
+				readsBefore, _ := core.Reads()
+				var requests []*wire.History
+				var ids []uint64
+				for i := range connections * pagesEach {
+					requests = append(requests, room.request())
+					ids = append(ids, members[i%connections].send(historyFrame(requests[i])))
+				}
+				var replies []*wire.ServerFrame
+				for i, id := range ids {
+					replies = append(replies, members[i%connections].reply(id))
+				}
+				readsAfter, _ := core.Reads()
+				sharedReads += readsAfter - readsBefore
+
+				for i, got := range replies {
+					user := randomSenders[i%len(randomSenders)]
+					want := outsiders[user].call(historyFrame(requests[i]))
+					if !proto.Equal(got.GetMessages(), want.GetMessages()) || !proto.Equal(got.GetError(), want.GetError()) {
+						t.Fatalf("%s asks for %v:\ngot  %.600v\nwant %.600v", user, requests[i], got.String(), want.String())
+					}
+				}
+			}
+
+			if pages := rounds * connections * pagesEach; sharedReads > pages/3 {
+				t.Errorf("%d pages took %d reads from core, so they did not come from memory", pages, sharedReads)
+			}
+		})
+	}
+}
+
+// startSharing returns two members of the lobby whose pages are shared.
+func startSharing(t *testing.T, core *coretest.Core) (ann, bob *peer) {
+	t.Helper()
+	edge := startEdge(t, core)
+	ann = enter(t, edge, "tcp", "ann")
+	bob = enter(t, edge, "tcp", "bob")
+	for _, member := range []*peer{ann, bob} {
+		member.join("lobby", func(j *wire.Join) { j.Recent = 10 })
+		member.call(reading("lobby"))
+	}
+	return ann, bob
+}
+
+func TestSharedPagesAreNotOlderThanAcknowledgements(t *testing.T) {
+	for name, feedRecovers := range map[string]bool{"the feed is late": true, "the feed is stuck": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			core := startCore(t)
+			core.Append("lobby", "rude")
+			ann, bob := startSharing(t, core)
+
+			core.Lag(true)
+			ann.call(publish("lobby", "k", "here"))
+			core.Append("lobby", "through another edge")
+			core.Moderate(&rpc.Moderate{Room: "lobby", Action: protocol.Retract, Seq: 1, Rank: uint32(rpc.Rank_OWNER)})
+			if feedRecovers {
+				core.WhileReading(func() { time.AfterFunc(50*time.Millisecond, func() { core.Lag(false) }) })
+			}
+
+			ids := map[*peer]uint64{ann: ann.send(reading("lobby")), bob: bob.send(reading("lobby"))}
+			for member, id := range ids {
+				var got []string
+				for _, m := range member.reply(id).GetMessages().GetMessages() {
+					got = append(got, m.GetText())
+				}
+				if want := ",here,through another edge,"; strings.Join(got, ",") != want {
+					t.Errorf("texts: got %q, want %q", got, want)
+				}
+			}
+		})
+	}
+}
+
+func TestBanDuringSharedReadRefusesThePage(t *testing.T) {
+	core := startCore(t)
+	core.Append("lobby", "hi")
+	ann, _ := startSharing(t, core)
+
+	reached := make(chan struct{}, 1)
+	release := make(chan struct{})
+	core.WhileReading(func() {
+		reached <- struct{}{}
+		<-release
+	})
+	id := ann.send(reading("lobby"))
+	<-reached
+	core.WhileReading(nil)
+
+	core.Moderate(&rpc.Moderate{Room: "lobby", Action: protocol.Ban, User: "ann", Rank: uint32(rpc.Rank_OWNER)})
+	ann.wait("the ban", func(f *wire.ServerFrame) bool { return f.GetSanction() != nil })
+	close(release)
+
+	refused(t, ann.reply(id), protocol.Banned)
+}
+
+// A crowd comes from an edge that had more messages than this one has.
+func TestJoinsAheadOfTheEdgeShareReads(t *testing.T) {
+	const viewers = 100
+	core := startCore(t)
+	edge := startEdge(t, core)
+	enter(t, edge, "tcp", "first").join("lobby")
+	core.Lag(true)
+	head := core.Append("lobby", "one", "two")
+
+	var crowd []*peer
+	for i := range viewers {
+		crowd = append(crowd, enter(t, edge, "tcp", fmt.Sprint("viewer", i)))
+	}
+	var ids []uint64
+	for _, viewer := range crowd {
+		ids = append(ids, viewer.send(joining("lobby", func(j *wire.Join) { j.Since = &head })))
+	}
+	for i, viewer := range crowd {
+		if reply := viewer.reply(ids[i]); !reply.GetJoined().GetRecovered() {
+			t.Fatalf("viewer %d: %v", i, reply)
+		}
+	}
+
+	if _, heads := core.Reads(); heads > viewers/4 {
+		t.Errorf("%d joins took %d reads of the head", viewers, heads)
+	}
+}
