@@ -46,6 +46,7 @@ type line struct {
 	As        string `json:"as"`
 	To        string `json:"to"`
 	Within    []int  `json:"within"`
+	Early     any    `json:"early"`
 	Meanwhile any    `json:"meanwhile"`
 
 	all map[string]any

@@ -131,10 +131,13 @@ type Client struct {
 	deadlines        deadlines
 }
 
-// Dial returns when the client is connected, when ctx ends, or with a *protocol.Error if
-// retrying is useless, for example because of an invalid token. Until then it keeps
-// trying. The client lives until Close.
-func Dial(ctx context.Context, cfg Config) (*Client, error) {
+// New returns a client at once, and connects in the background. Calls wait for the connection, and fail with ErrClosed
+// and the cause if retrying is useless. A Join directly after New takes one round trip less than one after Dial. The
+// client lives until Close.
+func New(cfg Config) (*Client, error) { return newClient(context.Background(), cfg) }
+
+// newClient creates a client whose context has the values of ctx.
+func newClient(ctx context.Context, cfg Config) (*Client, error) {
 	if err := cfg.complete(); err != nil {
 		return nil, err
 	}
@@ -160,6 +163,17 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	}
 	c.wg.Go(c.manage)
 	c.wg.Go(c.queue.run)
+	return c, nil
+}
+
+// Dial returns when the client is connected, when ctx ends, or with a *protocol.Error if
+// retrying is useless, for example because of an invalid token. Until then it keeps
+// trying. The client lives until Close.
+func Dial(ctx context.Context, cfg Config) (*Client, error) {
+	c, err := newClient(ctx, cfg)
+	if err != nil {
+		return nil, err
+	}
 
 	select {
 	case <-c.ready:

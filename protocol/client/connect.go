@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
@@ -52,12 +53,18 @@ func (c *Client) connectAny(endpoint string, roundOver bool, limit int, resume s
 
 	headStartTimer := time.NewTimer(headStart)
 	defer headStartTimer.Stop()
+	var started atomic.Int32
 	start := func(endpoint string) {
 		// The timer restarts once the token is available: a slow token is no reason to try another edge.
 		headStartTimer.Stop()
 		running++
+		started.Add(1)
 		c.wg.Go(func() {
-			conn, err := c.connect(ctx, endpoint, resume, 0, func() { headStartTimer.Reset(headStart) })
+			conn, err := c.connect(ctx, endpoint, connectOptions{
+				resume:  resume,
+				onToken: func() { headStartTimer.Reset(headStart) },
+				isAlone: func() bool { return started.Load() == 1 },
+			})
 			results <- attempt{endpoint, conn, err}
 		})
 	}
@@ -91,14 +98,24 @@ func (c *Client) connectAny(endpoint string, roundOver bool, limit int, resume s
 	}
 }
 
-// connect dials endpoint and sends the connect command. probeSilence is the silence to test on a probe connection,
-// or 0 for an ordinary one. onToken is called once the token is available.
-func (c *Client) connect(ctx context.Context, endpoint, resume string, probeSilence time.Duration, onToken func()) (*connection, error) {
+// connectOptions describe a probe connection, which has only probeSilence, or an ordinary one, which has the rest.
+type connectOptions struct {
+	probeSilence time.Duration // the silence to test
+
+	resume  string
+	onToken func()      // called once the token is available
+	isAlone func() bool // reports whether no other attempt competes with this one
+}
+
+// connect dials endpoint and sends the connect command.
+func (c *Client) connect(ctx context.Context, endpoint string, o connectOptions) (*connection, error) {
 	token, err := c.token(ctx)
 	if err != nil {
 		return nil, err
 	}
-	onToken()
+	if o.onToken != nil {
+		o.onToken()
+	}
 
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
@@ -118,7 +135,7 @@ func (c *Client) connect(ctx context.Context, endpoint, resume string, probeSile
 
 	// Reads and writes take no context, so only closing the connection can interrupt the handshake.
 	stop := context.AfterFunc(ctx, func() { socket.Close() })
-	err = c.handshake(conn, token, resume, probeSilence)
+	err = c.handshake(conn, token, o)
 	interrupted := !stop()
 	if interrupted && err == nil {
 		err = ctx.Err()
@@ -149,7 +166,9 @@ func (c *Client) token(ctx context.Context) (string, error) {
 }
 
 // handshake sends the connect command and reads frames until it is answered.
-func (c *Client) handshake(conn *connection, token, resume string, probe time.Duration) error {
+func (c *Client) handshake(conn *connection, token string, o connectOptions) error {
+	probe := o.probeSilence
+
 	c.mu.Lock()
 	network := c.network
 	heartbeatHello := c.helloLocked(time.Now())
@@ -157,6 +176,15 @@ func (c *Client) handshake(conn *connection, token, resume string, probe time.Du
 	if c.current != nil && probe == 0 {
 		ifCutOff = protocol.RefuseIfCutOff
 	}
+
+	// Joins directly behind connect save a round trip. An attempt that competes with another attempt or with a
+	// connection waits instead: it may not be needed, and the positions may still advance.
+	if probe == 0 && c.current == nil && o.isAlone() {
+		for _, r := range c.rooms {
+			r.sendJoinOnLocked(conn)
+		}
+	}
+	joins := conn.takeOutLocked(nil)
 	c.mu.Unlock()
 
 	conn.sentBackground = heartbeatHello.GetBackground()
@@ -164,9 +192,9 @@ func (c *Client) handshake(conn *connection, token, resume string, probe time.Du
 		heartbeatHello = &wire.HeartbeatHello{TrialMs: toMS(probe)}
 	}
 	hello := conn.codec.append(nil, &wire.ClientFrame{Id: 1, Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{
-		Token: token, Client: c.cfg.Client, Network: network, Resume: resume, Version: 1, Heartbeat: heartbeatHello, IfCutOff: ifCutOff,
+		Token: token, Client: c.cfg.Client, Network: network, Resume: o.resume, Version: 1, Heartbeat: heartbeatHello, IfCutOff: ifCutOff,
 	}}})
-	if err := conn.socket.WriteFrames(hello); err != nil {
+	if err := conn.socket.WriteFrames(append(hello, joins...)); err != nil {
 		return err
 	}
 

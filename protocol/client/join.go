@@ -14,10 +14,13 @@ func (r *Room) sendJoinLocked() {
 	if conn == nil {
 		conn = r.c.current
 	}
-	if conn == nil || r.owner == conn || r.joining == conn {
-		return
+	if conn != nil && r.owner != conn && r.joining != conn {
+		r.sendJoinOnLocked(conn)
 	}
+}
 
+// sendJoinOnLocked sends the join on a connection, which the server need not have accepted yet.
+func (r *Room) sendJoinOnLocked(conn *connection) {
 	r.joining = conn
 	r.retryAt = time.Time{}
 

@@ -21,7 +21,6 @@ type application struct {
 	p      *player
 	ctx    context.Context //nolint:containedctx // of its calls
 	cancel context.CancelFunc
-	ready  chan struct{} // closed when c is set, or cannot be set any more
 	c      *client.Client
 	wg     sync.WaitGroup
 	over   bool // the client was closed
@@ -33,7 +32,7 @@ type application struct {
 
 func begin(t *testing.T, p *player, head line) *application {
 	t.Helper()
-	a := &application{p: p, rejoin: head.Needs != "staying_out", ready: make(chan struct{}), rooms: map[string]*client.Room{}}
+	a := &application{p: p, rejoin: head.Needs != "staying_out", rooms: map[string]*client.Room{}}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	tokens := 0
 	cfg := client.Config{
@@ -48,19 +47,17 @@ func begin(t *testing.T, p *player, head line) *application {
 	if cfg.Endpoints == nil {
 		cfg.Endpoints = []string{"ws://a/v1/ws"}
 	}
-	a.wg.Go(func() {
-		defer close(a.ready)
-		a.c, _ = client.Dial(a.ctx, cfg)
-	})
+	var err error
+	a.c, err = client.New(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
 	return a
 }
 
 func (a *application) close() {
 	a.cancel()
-	<-a.ready
-	if a.c != nil {
-		a.c.Close()
-	}
+	a.c.Close()
 	a.wg.Wait()
 }
 
@@ -69,7 +66,6 @@ func (a *application) do(l line) {
 		a.wg.Go(func() { a.join(l) })
 		return
 	}
-	<-a.ready
 	switch l.App {
 	case "publish":
 		m, done := client.Message{Text: l.Text, Traceparent: l.Traceparent}, func(ack client.Ack, err error) { a.verdict(l.As, ack, err) }
@@ -107,10 +103,6 @@ func (a *application) see(what string, has map[string]any) {
 }
 
 func (a *application) join(l line) {
-	<-a.ready
-	if a.c == nil {
-		return
-	}
 	lost := func(err error, s client.Sanction) {
 		a.see("lost", map[string]any{"room": l.Room, "code": codeOf(err), "sanction": sanctionOf(s)})
 	}
@@ -207,6 +199,7 @@ type dialled struct {
 	out      [][]byte  // to the client
 	ending   bool      // behind that
 	greeted  bool
+	welcomed bool             // connect was answered with connected
 	open     map[float64]bool // ids without a response
 }
 
@@ -289,7 +282,7 @@ func (d *dialled) takeLocked(f map[string]any) {
 			d.p.sendLocked(d, id, map[string]any{"error": map[string]any{"code": 130, "name": "not_found"}})
 		default:
 			has, _ := body.(map[string]any)
-			d.p.frames = append(d.p.frames, &frame{on: d, at: time.Now(), id: id, command: command, body: has})
+			d.p.frames = append(d.p.frames, &frame{on: d, at: time.Now(), id: id, command: command, body: has, early: command == "join" && !d.welcomed})
 		}
 	}
 }

@@ -41,7 +41,11 @@ type frame struct {
 	id      float64
 	command string
 	body    map[string]any
+	early   bool // a join that did not wait for connected
 }
+
+// isHeld reports whether an edge would not look at the frame yet, because it has not accepted the connection.
+func (f *frame) isHeld() bool { return f.early && !f.on.welcomed }
 
 // A seenThing is an event that the application received.
 type seenThing struct {
@@ -162,7 +166,9 @@ func (p *player) leftLocked() string {
 		}
 	}
 	for _, f := range p.frames {
-		left = append(left, fmt.Sprintf("the client sent %s %v after %v", f.command, f.body, f.at.Sub(p.base)))
+		if !f.isHeld() {
+			left = append(left, fmt.Sprintf("the client sent %s %v after %v", f.command, f.body, f.at.Sub(p.base)))
+		}
 	}
 	over := slices.ContainsFunc(p.seen, func(s *seenThing) bool { return s.what == "closed" }) || p.app.over
 	for _, s := range p.seen {
@@ -214,11 +220,17 @@ func (p *player) client(l line, low, high int) {
 	}
 	p.await(low, high, fmt.Sprintf("the client sends %v", l.Client), func() (time.Time, bool) {
 		for {
-			i := slices.IndexFunc(p.frames, func(f *frame) bool { return f.command == command && (l.On == nil || f.on == p.on(l)) })
+			i := slices.IndexFunc(p.frames, func(f *frame) bool {
+				return f.command == command && (l.Early == true || !f.isHeld()) && (l.On == nil || f.on == p.on(l))
+			})
 			if i < 0 {
 				return time.Time{}, false
 			}
 			f := p.frames[i]
+			if l.Early != nil && l.Early != f.early {
+				p.faults = []string{fmt.Sprintf("%s: early is %v", command, f.early)}
+				return f.at, false
+			}
 			if wrong := p.compare(l.Client[command], f.body, command); wrong != "" {
 				if l.Meanwhile == nil {
 					p.faults = []string{wrong}
@@ -354,6 +366,7 @@ func (p *player) sendLocked(on *dialled, id float64, body map[string]any) {
 	}
 	raw, _ = json.Marshal(f)
 	on.out = append(on.out, raw)
+	on.welcomed = on.welcomed || body["connected"] != nil
 	on.ending = on.ending || body["close"] != nil
 	on.cond.Signal()
 }

@@ -50,7 +50,7 @@ func (c *Client) startProbeLocked(conn *connection, silence time.Duration) {
 // connection was silent, and survived says that the heartbeat arrived. conclusive is false if the test could
 // not be completed.
 func (c *Client) probe(endpoint string, silence time.Duration) (lasted time.Duration, survived, conclusive bool) {
-	conn, err := c.connect(c.ctx, endpoint, "", silence, func() {})
+	conn, err := c.connect(c.ctx, endpoint, connectOptions{probeSilence: silence})
 	if err != nil {
 		c.log.Debug("heartbeat probe failed", "endpoint", endpoint, "error", err)
 		return 0, false, false

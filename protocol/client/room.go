@@ -202,7 +202,12 @@ func (c *Client) leaveLocked(r *Room) {
 	if notAMember {
 		return
 	}
-	for _, conn := range c.connectionsLocked() {
+
+	conns := c.connectionsLocked()
+	if len(conns) == 0 && r.joining != nil { // the join went out behind connect, and the reply to that is outstanding
+		conns = append(conns, r.joining)
+	}
+	for _, conn := range conns {
 		c.sendLocked(conn, leaveFrame(r.name), response{room: r, leaving: true})
 	}
 }

@@ -39,6 +39,9 @@ class Player {
   final steps = <Step>[];
   final _commands = <Object?, Step>{};
   final _names = <String, Object?>{};
+
+  /// The sockets whose `connect` was answered with `connected`.
+  final _welcomed = <FakeSocket>{};
   var _down = false;
   var tokenFails = false;
 
@@ -51,8 +54,8 @@ class Player {
         _expectDial(line);
       case {'client': final Json want}:
         final meanwhile = line.object('meanwhile');
-        _commands[null] = _commands[line['as']] = _take(
-            line, want.keys.single, want,
+        _commands[null] = _commands[line['as']] = _take(line, want.keys.single,
+            {...want, if (line['early'] case final bool early) 'early': early},
             socket: socket(),
             otherwise:
                 meanwhile == null ? null : (step) => reply(step, meanwhile));
@@ -72,7 +75,8 @@ class Player {
             otherwise: _optional.contains(_seen(what)) ? (_) {} : null);
       case {'wait': final int duration}:
         time.pass(duration);
-        final extra = steps.where((step) => !_optional.contains(step.kind));
+        final extra = steps
+            .where((step) => !_optional.contains(step.kind) && !_isHeld(step));
         if (extra.isNotEmpty) fail('unexpected ${extra.first}');
       default:
         fail('unknown line');
@@ -80,8 +84,14 @@ class Player {
     time.settle();
   }
 
-  void reply(Step command, Json frame) =>
-      command.socket!.push(_withTimes({'id': command.value['id'], ...frame}));
+  void reply(Step command, Json frame) {
+    if (frame.containsKey('connected')) _welcomed.add(command.socket!);
+    command.socket!.push(_withTimes({'id': command.value['id'], ...frame}));
+  }
+
+  /// An edge does not look at a join until it has accepted the connection.
+  bool _isHeld(Step step) =>
+      step.kind == 'join' && !_welcomed.contains(step.socket);
 
   String _seen(String what) =>
       const {'gap', 'retract'}.contains(what) ? 'sees message' : 'sees $what';
@@ -98,6 +108,7 @@ class Player {
 
   void _onFrame(FakeSocket socket, Json frame) {
     final kind = frame.keys.singleWhere((key) => key != 'id');
+    if (kind == 'join') frame['early'] = !_welcomed.contains(socket);
     if (kind != 'ping' || _head['pings'] == 'named') {
       return _record(kind, frame, socket);
     }
@@ -112,6 +123,8 @@ class Player {
       reply(_take({}, 'connect', {}, socket: dial.socket),
           line.object('meanwhile')!);
       dial.socket!.cut();
+      steps.removeWhere(
+          (step) => step.kind == 'join' && step.socket == dial.socket);
     }
 
     final socket = _take(
@@ -128,7 +141,9 @@ class Player {
         line['within'] == null ? [0, 100] : line.list<int>('within');
     final start = time.now;
     bool wanted(Step step) =>
-        step.kind == kind && (socket == null || step.socket == socket);
+        step.kind == kind &&
+        (line.flag('early') || !_isHeld(step)) &&
+        (socket == null || step.socket == socket);
     while (time.pass(start + high - time.now, until: () => steps.any(wanted))) {
       final step = steps.removeAt(steps.indexWhere(wanted));
       if (_matches(step.value, want)) {

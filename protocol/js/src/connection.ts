@@ -174,6 +174,11 @@ export class Connection implements Link {
     if (!this.session) this.setState({ phase: "connecting", error: this.state.error });
     return new Session({
       log: this.log,
+      // Joins directly behind `connect` save a round trip. An attempt that competes with another attempt or with a session waits
+      // instead: it may not be needed, and the positions may still advance.
+      opened: (session) => {
+        if (!this.session && !this.dialer.slower.length) for (const room of this.rooms.values()) room.connecting(session);
+      },
       receive: (session, frame) => this.receive(session, frame),
       ended: (session, error, hint) => this.ended(session, error, hint),
     });

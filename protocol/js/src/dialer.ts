@@ -44,7 +44,7 @@ export class Dialer {
   /** The newest attempt. It has no endpoint until the token is available. */
   private newest?: Session;
   /** Earlier attempts that are still pending. */
-  private slower: Session[] = [];
+  slower: Session[] = [];
   /** How many attempts were so slow that another was started, since the last success or failure. */
   private overtaken = 0;
   /** Attempts since discovery was asked, or since the last success. */

@@ -24,6 +24,8 @@ export interface Link {
 
 /** A room, as the connection sees it. */
 export interface OpenRoom {
+  /** An attempt has sent `connect`, and a join may follow it. */
+  connecting(attempt: Session): void;
   /** There is a new session. */
   connected(): void;
   disconnected(): void;

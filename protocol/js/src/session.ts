@@ -26,6 +26,8 @@ export interface Sequence {
 
 export interface SessionOwner {
   log?: Log;
+  /** The `connect` command has been sent. */
+  opened(session: Session): void;
   /** Gets every frame. For a reply, it is called before the command's answer. */
   receive(session: Session, frame: Frame): void;
   ended(session: Session, error?: BarrageError, hint?: Frame["reconnect"]): void;
@@ -80,6 +82,7 @@ export class Session {
     socket.onopen = () => {
       opened = true;
       this.send({ connect }, (refused) => refused && this.end(refused));
+      this.owner.opened(this);
     };
     socket.onmessage = ({ data }) => this.receive(`${data}`);
     socket.onerror = ({ message = "" }) => {

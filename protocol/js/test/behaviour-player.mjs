@@ -99,7 +99,9 @@ export class Player {
     return [
       ...this.dials.map((d) => `the client dials ${d.url}`),
       ...this.closed.map((c) => `the client closed the connection to ${c.socket.url}`),
-      ...this.frames.map((f) => `the client sent ${f.command} ${text(f.body)} after ${f.at - this.base} ms`),
+      ...this.frames
+        .filter((f) => !isHeld(f))
+        .map((f) => `the client sent ${f.command} ${text(f.body)} after ${f.at - this.base} ms`),
       ...this.seen
         .filter((s) => !passing.includes(s.what) && !(over && s.what === "lost"))
         .map((s) => `the application saw ${s.what} ${text(s.has)}`),
@@ -115,6 +117,7 @@ export class Player {
 
   answer({ socket, id }, body) {
     socket.open.delete(id);
+    socket.welcomed ||= !!body.connected;
     socket.say({ id, ...body });
   }
 
@@ -142,12 +145,15 @@ export class Player {
     return undefined;
   }
 
-  sent({ client, on, as, meanwhile }) {
+  sent({ client, on, as, meanwhile, early }) {
     const [[command, want]] = Object.entries(client);
     for (;;) {
-      const frame = this.frames.find((f) => f.command === command && (on === undefined || f.socket === this.on({ on })));
+      const frame = this.frames.find(
+        (f) => f.command === command && (early || !isHeld(f)) && (on === undefined || f.socket === this.on({ on })),
+      );
       if (!frame) return undefined;
-      const wrong = this.compare(want, frame.body, command);
+      const wrongTime = early !== undefined && early !== frame.early ? `${command}: early is ${frame.early}` : "";
+      const wrong = wrongTime || this.compare(want, frame.body, command);
       if (wrong && !meanwhile) {
         this.faults = [wrong];
         return undefined;
@@ -248,6 +254,7 @@ class Socket {
   bufferedAmount = 0;
   open = new Set(); // ids without an answer
   greeted = false;
+  welcomed = false; // connect was answered with connected
 
   constructor(player, url) {
     Object.assign(this, { player, url, at: player.clock.now });
@@ -299,7 +306,7 @@ class Socket {
         player.faults.push(`an id must not be 0, and not in use: ${line}`);
       this.greeted = true;
       this.open.add(id);
-      const sent = { socket: this, id, command, body, at: player.clock.now };
+      const sent = { socket: this, id, command, body, at: player.clock.now, early: command === "join" && !this.welcomed };
       const reply = (answer) => Promise.resolve().then(() => player.answer(sent, answer));
       if (command === "ping" && player.pings === "ignored") continue;
       if (command === "ping" && !player.pings) reply({ pong: { time_ms: "+0" } });
@@ -308,6 +315,9 @@ class Socket {
     }
   }
 }
+
+/** An edge does not look at a join until it has accepted the connection. */
+const isHeld = (frame) => frame.early && !frame.socket.welcomed;
 
 /** Takes the first that fits out of a list. */
 function take(list, fits) {

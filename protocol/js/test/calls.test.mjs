@@ -147,7 +147,7 @@ test("the debug log tells what happens, without tokens or content", async (t) =>
   const text = log.join("\n");
   assert.match(
     text,
-    /connecting to ws:.*client: online.*sent #2 join lobby.*received #3 published lobby.*room lobby: lost \(banned/s,
+    /connecting to ws:.*sent #2 join lobby.*client: online.*received #3 published lobby.*room lobby: lost \(banned/s,
   );
   assert.doesNotMatch(text, /secret|private/);
 });

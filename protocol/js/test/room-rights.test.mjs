@@ -164,6 +164,24 @@ test("a retry on a lost room does not claim that the message was not sent", asyn
   assert.deepEqual([error.code, error.outcome], ["banned", "unknown"]);
 });
 
+test("a join that went out with the previous user's position is replaced", async (t) => {
+  const { server, client, pass } = setup(t, shadowEve);
+  server.room("lobby").role("mia", "moderator");
+  await client("eve").room("lobby").publish("shadowed");
+  let user = "mia";
+  const room = client(() => user).room("lobby");
+  await room.publish("by mia");
+  await settle();
+
+  user = "bob";
+  server.cut();
+  await pass(1000);
+
+  assert.equal(room.state.phase, "joined");
+  assert.deepEqual(lines(room), ["by mia"]);
+  assert.deepEqual([...server.room("lobby").members].sort(), ["bob", "eve"]);
+});
+
 test("after another user signs in, nothing of the first one's view or actions remains", async (t) => {
   const { server, client, pass } = setup(t, shadowEve);
   server.room("lobby").role("mia", "moderator");

@@ -12,6 +12,7 @@ import 'limits.dart';
 import 'membership.dart';
 import 'outbox.dart';
 import 'room.dart';
+import 'session.dart';
 import 'socket.dart';
 import 'tokens.dart';
 
@@ -45,7 +46,7 @@ class BarrageClient {
     ];
     _connection = Connection(
         Endpoints(urls, discover), openSocket, Tokens(token, _joinAll),
-        onState: _onState, onFrame: _route);
+        onState: _onState, onFrame: _route, joinEarly: _joinAll);
     _connection
       ..network = network
       ..restart();
@@ -148,9 +149,9 @@ class BarrageClient {
         ErrorCode.notJoined, '${room.name} was left; join it again'));
   }
 
-  void _joinAll() {
+  void _joinAll([Session? attempt]) {
     for (final room in _rooms.values) {
-      room.join();
+      room.join(attempt);
     }
   }
 

@@ -23,13 +23,16 @@ const _cutOffStatus = 4103;
 /// to move.
 class Connection {
   Connection(this._endpoints, this._opener, this.tokens,
-      {required this.onState, required this.onFrame});
+      {required this.onState, required this.onFrame, required this.joinEarly});
 
   final Endpoints _endpoints;
   final SocketOpener _opener;
   final Tokens tokens;
   final void Function(ClientState) onState;
   final void Function(Json) onFrame;
+
+  /// Sends the joins directly behind an attempt's `connect`.
+  final void Function(Session) joinEarly;
   late final heartbeat = Heartbeat(Probe(_opener, tokens));
   late final Dialer _dialer = Dialer(_endpoints, tokens, _open, _report);
   late final StallDetector _stall =
@@ -108,10 +111,18 @@ class Connection {
       };
     }
 
+    // Early joins save a round trip. An attempt that competes with another
+    // attempt or with a session waits instead: it may not be needed, and the
+    // positions may still advance.
+    void onOpened() {
+      if (session == null && _dialer.attempts.length == 1) joinEarly(attempt);
+    }
+
     // The dialer must know the attempt before it can fail.
     scheduleMicrotask(() {
       if (!attempt.ended) {
-        attempt.open(_opener, connect, () => _adopt(attempt, saidBackground));
+        attempt.open(_opener, connect, () => _adopt(attempt, saidBackground),
+            onOpened: onOpened);
       }
     });
     return attempt;

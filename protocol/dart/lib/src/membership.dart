@@ -44,9 +44,9 @@ class Membership {
   /// The current session, if it is in the room.
   Session? get session => _joined == _connection.session ? _joined : null;
 
-  /// Joins on the current session, unless that is done or under way.
-  void join() {
-    final session = _connection.session;
+  /// Joins on [attempt] or the current session, unless that is done or under way.
+  void join([Session? attempt]) {
+    final session = attempt ?? _connection.session;
     if (session == null || session == _asked) return;
     _retry.cancel();
     _asked = session;
@@ -100,7 +100,10 @@ class Membership {
     if (_closed) return;
     _closed = true;
     refusal = error;
-    if (_asked == _connection.session) _asked?.send('leave', {'room': name});
+    // Without a session, the join may have been sent on an attempt.
+    if (_connection.session == null || _asked == _connection.session) {
+      _asked?.send('leave', {'room': name});
+    }
     _asked = _joined = null;
     _retry.cancel();
     events.close();

@@ -59,8 +59,10 @@ class Session {
   int get serverTime => now() + _clockOffset;
 
   /// Opens the socket, and sends the result of [connect] as the first command.
-  Future<void> open(SocketOpener opener, Json Function() connect,
-      void Function() onConnected) async {
+  /// [onOpened] may send more without waiting for the reply.
+  Future<void> open(
+      SocketOpener opener, Json Function() connect, void Function() onConnected,
+      {void Function()? onOpened}) async {
     _deadline.set(_connectTimeout, () => drop('no answer to connect'));
     try {
       final messages = await (_socket = opener(endpoint)).opened;
@@ -76,6 +78,7 @@ class Session {
       _deadline.cancel();
       onConnected();
     });
+    if (!ended) onOpened?.call();
   }
 
   /// Sends a command. If the session ends before the reply, [onError] gets

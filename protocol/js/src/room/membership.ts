@@ -41,6 +41,8 @@ export class Membership {
   private joinedOn?: Session;
   /** Something has changed since the join in flight was sent, so its refusal would be out of date. */
   private outdated = false;
+  /** The join in flight names the position of the previous user, so its reply is of no use. */
+  private isForOtherUser = false;
   private closedBy?: BarrageError;
   private timer?: ReturnType<typeof setTimeout>;
   /** Consecutive temporary errors that named no delay. Each doubles the wait before the retry. */
@@ -63,9 +65,14 @@ export class Membership {
     return !!this.joinedOn && this.joinedOn === this.link.session;
   }
 
+  /** There is a new session. The join may have been sent on it already, directly behind `connect`. */
+  connected(isOtherUser: boolean): void {
+    if (this.sentOn === this.link.session) this.isForOtherUser = isOtherUser;
+    else this.join();
+  }
+
   /** Joins now, unless the room is joined or there is no connection. */
-  join(): void {
-    const { session } = this.link;
+  join(session = this.link.session): void {
     if (!session || this.closedBy || this.isJoined) return;
 
     // Only one join is in flight at a time. If the join in flight is refused, `refused` sends another.
@@ -76,15 +83,17 @@ export class Membership {
 
     clearTimeout(this.timer);
     this.outdated = false;
+    this.isForOtherUser = false;
     this.sentOn = session;
     const rewind = this.futureErrors > maxFutureErrors;
     session.send({ join: this.member.joinRequest(rewind) }, (error, reply) => {
-      // The application has left the room while the join was in flight.
-      if (this.closedBy && reply?.joined) session.send({ leave: { room: this.room } });
+      // The application has left the room while the join was in flight, or the user has changed.
+      if ((this.closedBy || this.isForOtherUser) && reply?.joined) session.send({ leave: { room: this.room } });
       if (this.closedBy || session !== this.link.session) return;
 
       this.sentOn = undefined;
-      if (error) this.refused(error);
+      if (this.isForOtherUser) this.join();
+      else if (error) this.refused(error);
       else if (reply?.joined) this.accepted(session, reply.joined, rewind);
       this.link.tick();
     });

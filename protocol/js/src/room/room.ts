@@ -7,6 +7,7 @@ import type * as wire from "../frames.js";
 import { maxRecent } from "../limits.js";
 import type { OpenRoom } from "../link.js";
 import type { Frame, Read } from "../read.js";
+import type { Session } from "../session.js";
 import { maxRejoinDelay } from "../times.js";
 import type { Ack, Draft, PublishOptions, RoomEvents, RoomOptions, RoomState } from "../types.js";
 import { History } from "./history.js";
@@ -95,10 +96,16 @@ export class SharedRoom<T> implements OpenRoom, Member {
     return this.publisher.publish(message, options, refusal);
   }
 
+  connecting(attempt: Session): void {
+    // After `reconnect()` the user is likely to change, and then the position is of no use.
+    if (!this.expectsNewToken) this.membership.join(attempt);
+  }
+
   connected(): void {
     const { user } = this.connection.state;
-    if (this.state.user !== undefined && this.state.user !== user) this.changeUser();
-    this.membership.join();
+    const isOtherUser = this.state.user !== undefined && this.state.user !== user;
+    if (isOtherUser) this.changeUser();
+    this.membership.connected(isOtherUser);
   }
 
   disconnected(): void {

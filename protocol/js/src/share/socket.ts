@@ -55,6 +55,8 @@ export class SharedSocket implements SocketLike {
   private readonly closed = new AbortController();
   private channel?: Channel;
   private connectFrame = "";
+  /** The frames that were sent behind `connect`, before it was known who has the connection. */
+  private readonly heldFrames: string[] = [];
   /** The tab whose connection this one uses. */
   private owner?: string;
   /** The connection that this tab has opened itself: as the owner, or because no owner responded. */
@@ -78,7 +80,8 @@ export class SharedSocket implements SocketLike {
     // If no owner responds in time, give up on the current one, or connect directly if there was none.
     this.timer ??= setTimeout(() => (this.owner ? this.end(movedCode) : this.dial()), ownerTimeout);
     if (this.owner) this.post({ type: "command", from: this.me, owner: this.owner, frame });
-    else if (!this.connectFrame) this.findOwner(frame);
+    else if (this.connectFrame) this.heldFrames.push(frame);
+    else this.findOwner(frame);
   }
 
   close(): void {
@@ -140,6 +143,7 @@ export class SharedSocket implements SocketLike {
       clearTimeout(this.timer);
       this.timer = undefined;
       this.owner = message.from;
+      this.sendHeldFrames();
       if (message.frame) this.fire("onmessage", { data: message.frame });
     }
   }
@@ -159,6 +163,11 @@ export class SharedSocket implements SocketLike {
       if (tabs.some((tab) => tab !== me)) this.post({ type: "deliver", from: me, tabs, frame });
     });
     this.ownConnection = { socket, multiplexer };
+    this.sendHeldFrames();
+  }
+
+  private sendHeldFrames(): void {
+    for (const frame of this.heldFrames.splice(0)) this.send(frame);
   }
 
   /** An owner is gone: makes every tab that used it reconnect. */
