@@ -51,6 +51,7 @@ type Core struct {
 	bundles       map[string][]byte // by digest
 	disconnects   []*rpc.Disconnect
 	reads         int // the number of ReadHistory calls
+	memberReads   int // the number of ListMembers calls
 	duringRead    func()
 	heads         int // the number of Head calls
 	publishes     int
@@ -304,6 +305,13 @@ func (c *Core) Reads() (history, heads int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.reads, c.heads
+}
+
+// MemberReads returns the number of ListMembers calls.
+func (c *Core) MemberReads() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.memberReads
 }
 
 // Faults returns the edges' violations of the lane protocol.

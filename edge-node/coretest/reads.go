@@ -83,6 +83,7 @@ func (s *shard) history(req *rpc.HistoryRequest) *rpc.HistoryPage {
 func (c *Core) ListMembers(_ context.Context, req *rpc.MembersRequest) (*rpc.MembersResponse, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.memberReads++
 	s := c.shardOf(req.GetRoom())
 	if ban := s.ban(req); ban != nil {
 		return &rpc.MembersResponse{Code: uint32(protocol.Banned), Ban: ban}, nil

@@ -25,27 +25,33 @@ type History struct{ room *Room }
 type historyState struct {
 	bounds poll[*rpc.HistoryPage] // reads the epoch, first and head of core's replica
 
-	// Guarded by Room.mu.
-	lastReader  string
-	lastReadAt  time.Time
-	sharedUntil time.Time     // several users have been reading; zero: never
-	fed         chan struct{} // closed when the tail advances; nil while nobody waits for that
+	fed chan struct{} // closed when the tail advances; nil while nobody waits for that. Guarded by Room.mu
 }
 
-// History returns the room's shared history. ok is false while only this user reads it: there is nothing to share then,
-// and core responds in one round trip.
-func (r *Room) History(user string) (_ History, ok bool) {
+// History returns the room's shared history.
+func (r *Room) History() History { return History{r} }
+
+// pageReaders tracks who asks for pages of a room. Room.mu guards it.
+type pageReaders struct {
+	lastUser    string
+	lastAt      time.Time
+	sharedUntil time.Time
+}
+
+// SharesPages notes that a user asks for a page, and reports whether others have done so recently. If not, there is
+// nothing to share, and core responds sooner than History or Members.
+func (r *Room) SharesPages(user string) bool {
 	now := r.hub.now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	state := &r.history
-	if user != state.lastReader && now.Sub(state.lastReadAt) < backlogTTL {
-		state.sharedUntil = now.Add(backlogTTL)
+	readers := &r.pageReaders
+	if user != readers.lastUser && now.Sub(readers.lastAt) < backlogTTL {
+		readers.sharedUntil = now.Add(backlogTTL)
 	}
-	state.lastReader = user
-	state.lastReadAt = now
-	return History{r}, now.Before(state.sharedUntil)
+	readers.lastUser = user
+	readers.lastAt = now
+	return now.Before(readers.sharedUntil)
 }
 
 // Sync waits until the room has everything that core's replica had when Sync was called, and reports whether it does.
@@ -53,17 +59,10 @@ func (r *Room) History(user string) (_ History, ok bool) {
 // message, or show one whose retraction was acknowledged.
 func (h History) Sync(ctx context.Context) bool {
 	r := h.room
-	result := make(chan *rpc.HistoryPage, 1)
-	r.history.bounds.ask(r.hub, h.readBounds, func(bounds *rpc.HistoryPage, _ error) { result <- bounds })
-
-	select {
-	case bounds := <-result:
-		code := protocol.Code(bounds.GetCode())
-		roomExists := bounds != nil && (code == protocol.OK || code == protocol.Trimmed)
-		return roomExists && h.awaitFeed(ctx, bounds)
-	case <-ctx.Done():
-		return false
-	}
+	bounds, err := r.history.bounds.await(ctx, r.hub, h.readBounds)
+	code := protocol.Code(bounds.GetCode())
+	roomExists := err == nil && (code == protocol.OK || code == protocol.Trimmed)
+	return roomExists && h.awaitFeed(ctx, bounds)
 }
 
 // readBounds asks for the room's first message. That has usually expired, so the response has no records. Unlike a
@@ -91,10 +90,13 @@ func (h History) awaitFeed(ctx context.Context, bounds *rpc.HistoryPage) bool {
 		fed := r.history.fed
 		r.mu.Unlock()
 
+		// Look once more after the timeout: on a busy edge, this goroutine may be what was late.
+		if ctx.Err() != nil {
+			return false
+		}
 		select {
 		case <-fed:
 		case <-ctx.Done():
-			return false
 		}
 	}
 }

@@ -39,6 +39,7 @@ type Core interface {
 	Exit(room, user string)
 	Crowded(room string, crowded bool)
 	ReadHistory(ctx context.Context, req *rpc.HistoryRequest) (*rpc.HistoryPage, error)
+	ListMembers(ctx context.Context, req *rpc.MembersRequest) (*rpc.MembersResponse, error)
 	Head(ctx context.Context, room string) (*rpc.HeadResponse, error)
 	AgeOf(room string, shardMS int64) time.Duration
 	WithCurrentEnd(room string, sanction *rpc.Sanction) *rpc.Sanction

@@ -90,6 +90,7 @@ func (r *Room) reclaim(now time.Time) {
 	r.dropExpired(now)
 	r.trimTail(size)
 
+	r.memberPages.expire(now)
 	if r.backlog != nil && r.backlog.expire(now.Add(-ttl)) {
 		r.dropBacklog()
 	}

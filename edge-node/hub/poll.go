@@ -30,6 +30,31 @@ func (p *poll[T]) ask(h *Hub, read func(context.Context) (T, error), done func(T
 	}
 }
 
+// await is ask for a caller that can wait.
+func (p *poll[T]) await(ctx context.Context, h *Hub, read func(context.Context) (T, error)) (T, error) {
+	type outcome struct {
+		result T
+		err    error
+	}
+	done := make(chan outcome, 1)
+	p.ask(h, read, func(result T, err error) { done <- outcome{result, err} })
+
+	select {
+	case o := <-done:
+		return o.result, o.err
+	case <-ctx.Done():
+		var none T
+		return none, ctx.Err()
+	}
+}
+
+// isIdle reports whether a new poll would behave the same.
+func (p *poll[T]) isIdle(now time.Time) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return !p.busy && now.Sub(p.startedAt) >= pollEvery
+}
+
 // schedule queues the next read when it is due. Caller holds mu.
 func (p *poll[T]) schedule(h *Hub, read func(context.Context) (T, error)) {
 	p.busy = true

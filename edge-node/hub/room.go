@@ -54,6 +54,9 @@ type Room struct {
 	waitingSince    time.Time // when the first of them started to wait
 	joinHead        uint64    // the room's head when the tail started: joins wait until the tail has reached it
 
+	pageReaders pageReaders
+	memberPages memberPages
+
 	earlier earlier
 	backlog *backlog // nil while nobody catches up
 

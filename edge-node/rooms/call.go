@@ -12,7 +12,8 @@ import (
 // A call is an operation that waits for core. It has passed the checks of rights and limits, and must be ended.
 type call struct {
 	access
-	slot overload.Source
+	slot  overload.Source
+	queue *overload.Shares // has the slot, once the call has started
 }
 
 // begin checks a call, and loads the room for that if necessary.
@@ -50,7 +51,7 @@ func (s *Service) checkCall(ctx context.Context, c Caller, action rights.Action,
 	if err := a.require(action); err != nil {
 		return nil, err
 	}
-	return &call{a, slot}, nil
+	return &call{access: a, slot: slot}, nil
 }
 
 // start takes the call's slot. Unless it fails, the call must be ended.
@@ -58,6 +59,7 @@ func (c *call) start(ctx context.Context, caller Caller) *protocol.Error {
 	if err := c.svc.reserve(ctx, caller, c.slot); err != nil {
 		return err
 	}
+	c.queue = &c.svc.reading
 
 	// Core does not apply a room's bans to its moderation feed.
 	if c.room.Feed {
@@ -66,6 +68,25 @@ func (c *call) start(ctx context.Context, caller Caller) *protocol.Error {
 			return err
 		}
 	}
+	return nil
+}
+
+// canShare reports whether the hub may answer a request for a page. It never does for callers outside the room. They get
+// no messages from this edge, so they must not get a page either in the moment before their ban reaches it.
+func (c *call) canShare(caller Caller) bool {
+	return c.local != nil && !c.room.Feed && caller.InRoom(c.name) && c.local.SharesPages(c.claims.User)
+}
+
+// startShared is start for a call that waits for the hub instead of core.
+func (c *call) startShared(ctx context.Context, caller Caller) *protocol.Error {
+	s := c.svc
+	if err := s.awaitAdmission(ctx, caller, c.name); err != nil {
+		return err
+	}
+	if !s.overload.Reserve(&s.sharing, c.slot, 1) {
+		return tooManyPages()
+	}
+	c.queue = &s.sharing
 	return nil
 }
 
@@ -88,7 +109,7 @@ func (s *Service) reserve(ctx context.Context, c Caller, slot overload.Source) *
 	return nil
 }
 
-func (c *call) end() { c.svc.reading.Remove(c.slot, 1) }
+func (c *call) end() { c.queue.Remove(c.slot, 1) }
 
 // request returns the start of a request to core, with what core needs to check bans.
 func (c *call) request() *rpc.RoomRequest {

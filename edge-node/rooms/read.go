@@ -46,11 +46,10 @@ func (s *Service) History(ctx context.Context, c Caller, h *wire.History) (Page,
 
 // Members reads a page of a room's members.
 func (s *Service) Members(ctx context.Context, c Caller, m *wire.Members) (*wire.MembersPage, *protocol.Error) {
-	call, err := s.begin(ctx, c, rights.Members, m.GetRoom())
+	call, err := s.checkCall(ctx, c, rights.Members, m.GetRoom())
 	if err != nil {
 		return nil, err
 	}
-	defer call.end()
 
 	req, err := membersRequest(m, call.claims.User, call.standing().Immunity)
 	if err != nil {
@@ -107,25 +106,17 @@ func membersRequest(m *wire.Members, user string, rank rpc.Rank) (*rpc.MembersRe
 const pageBytes = 128 << 10
 
 // readSharedHistory returns a page from the hub, which reads from core once for all members. Both results are nil if core
-// must be asked instead. That is always so for callers outside the room: they do not get its messages from this edge
-// anyway, so they must not get a page in the moment before their ban reaches it.
+// must be asked instead.
 func (s *Service) readSharedHistory(ctx context.Context, c Caller, call *call, req *rpc.HistoryRequest) (*rpc.HistoryPage, *protocol.Error) {
-	if call.local == nil || call.room.Feed || !c.InRoom(call.name) {
+	if !call.canShare(c) {
 		return nil, nil
 	}
-	history, isShared := call.local.History(req.GetUser())
-	if !isShared {
-		return nil, nil
-	}
-
-	if err := s.awaitAdmission(ctx, c, call.name); err != nil {
+	if err := call.startShared(ctx, c); err != nil {
 		return nil, err
 	}
-	if !s.overload.Reserve(&s.sharing, call.slot, 1) {
-		return nil, tooManyPages()
-	}
-	defer s.sharing.Remove(call.slot, 1)
+	defer call.end()
 
+	history := call.local.History()
 	if !history.Sync(ctx) {
 		return nil, nil
 	}
@@ -185,11 +176,22 @@ func (s *Service) visiblePage(c Caller, call *call, req *rpc.HistoryRequest, pag
 
 // readMembers reads a page. The rights are checked again, as in visiblePage.
 func (s *Service) readMembers(ctx context.Context, c Caller, call *call, req *rpc.MembersRequest) (*wire.MembersPage, *protocol.Error) {
+	start := call.start
+	list := s.core.ListMembers
+	if call.canShare(c) {
+		start = call.startShared
+		list = call.local.Members
+	}
+	if err := start(ctx, c); err != nil {
+		return nil, err
+	}
+	defer call.end()
+
 	if !s.overload.AdmitRequest(ctx, overload.Bulk, pageCost) {
 		return nil, tooManyPages()
 	}
 
-	page, err := s.core.ListMembers(ctx, req)
+	page, err := list(ctx, req)
 	if err != nil {
 		return nil, AsError(err)
 	}

@@ -21,6 +21,10 @@ const (
 // with one member, and a quarter of a second at core. A publish waits for no more than these.
 const maxPresenceBytes = 1 << 20
 
+// crowdedEvery is how often core is sent the number of sessions in rooms above their roster limit. That number changes all
+// the time, and each report costs a log entry.
+const crowdedEvery = time.Second
+
 // A join of a room that does not exist waits for the presence command that creates it.
 const (
 	// gatherRooms is how long new rooms are collected when they come in quick succession.
@@ -42,6 +46,9 @@ type roster struct {
 	dirty  map[uint32]map[string]*roomRoster // rooms with changes that core has not been sent, by shard
 	unsent int                               // number of rooms that core has not been sent yet
 	newest time.Time                         // when the last room was added
+
+	recounted   map[string]struct{} // crowded rooms whose changes wait for crowdedEvery; they are not in dirty for that
+	recountedAt time.Time           // when such changes were last released
 }
 
 type roomRoster struct {
@@ -81,6 +88,7 @@ func (r *roster) init() {
 	r.hurry = make(chan struct{}, 1)
 	r.rooms = make(map[string]*roomRoster)
 	r.dirty = make(map[uint32]map[string]*roomRoster)
+	r.recounted = make(map[string]struct{})
 }
 
 // enter adds a session of a user to a room. The first member of a room is sent to core
@@ -111,7 +119,7 @@ func (s *laneSet) enter(room, user, name string, profile []byte) {
 	rr.changed[user] = u
 
 	if known {
-		r.mark(shard, rr)
+		r.markMembers(shard, rr)
 	}
 	r.mu.Unlock()
 
@@ -142,7 +150,7 @@ func (s *laneSet) rename(room, user, name string, profile []byte) {
 
 	rr.changed[user] = rr.users[user]
 	if known {
-		r.mark(shard, rr)
+		r.markMembers(shard, rr)
 	}
 }
 
@@ -184,9 +192,10 @@ func (s *laneSet) exit(room, user string) {
 			r.unsent--
 		}
 		delete(r.dirty[shard], room)
+		delete(r.recounted, room)
 		shrink.Delete(&r.rooms, &r.peak, room)
 	} else if known {
-		r.mark(shard, rr)
+		r.markMembers(shard, rr)
 	}
 }
 
@@ -238,6 +247,31 @@ func (r *roster) mark(shard uint32, rr *roomRoster) {
 	rooms[rr.name] = rr
 }
 
+// markMembers is mark for a change of a room's members, which may wait if the room is crowded. Caller holds mu.
+func (r *roster) markMembers(shard uint32, rr *roomRoster) {
+	if rr.countsOnly && rr.sessions > 0 {
+		r.recounted[rr.name] = struct{}{}
+		return
+	}
+	r.mark(shard, rr)
+}
+
+// markRecounted marks the crowded rooms that have changed, if their turn has come. Caller holds roster.mu.
+func (s *laneSet) markRecounted(now time.Time) {
+	r := &s.roster
+	if len(r.recounted) == 0 || now.Sub(r.recountedAt) < crowdedEvery {
+		return
+	}
+
+	for name := range r.recounted {
+		if shard, known := s.core.shard(name); known && r.rooms[name] != nil {
+			r.mark(shard, r.rooms[name])
+		}
+	}
+	clear(r.recounted)
+	r.recountedAt = now
+}
+
 // markAllRooms marks every room, because their shards may have been unknown when they
 // changed.
 func (s *laneSet) markAllRooms() {
@@ -275,6 +309,7 @@ func (s *laneSet) queuePresence() {
 
 	r := &s.roster
 	r.mu.Lock()
+	s.markRecounted(time.Now())
 	shards := slices.Collect(maps.Keys(r.dirty))
 	r.mu.Unlock()
 

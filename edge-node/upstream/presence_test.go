@@ -170,6 +170,36 @@ func TestPresenceIsBoundedAndContinuesWithTheResponses(t *testing.T) {
 	}
 }
 
+func TestCrowdedRoomIsCountedOnceASecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newClient(Config{TTL: time.Hour, Hold: time.Hour}, nil, nil)
+		c.state.Store(&rpc.ControlState{Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1}}}})
+		c.Enter("live", "first", "", nil)
+		c.Crowded("live", true)
+		c.link.Store(&link{})
+		c.lanes.queuePresence()
+		lane := c.lanes.byShard[1]
+		commandsBefore := len(lane.queue)
+
+		// Viewers arrive for five seconds, and then the room is quiet for one.
+		const viewers = 50
+		for tick := range viewers + 10 {
+			if tick < viewers {
+				c.Enter("live", fmt.Sprint("viewer", tick), "", nil)
+			}
+			time.Sleep(timerEvery)
+			c.lanes.queuePresence()
+		}
+
+		if got := len(lane.queue) - commandsBefore; got != 6 {
+			t.Errorf("presence commands: got %d, want 6", got)
+		}
+		if got := c.lanes.roster.rooms["live"].reportedSessions; got != viewers+1 {
+			t.Errorf("reported sessions: got %d, want %d", got, viewers+1)
+		}
+	})
+}
+
 func TestPresenceIsBoundedWithoutCore(t *testing.T) {
 	c := newClient(Config{}, nil, nil)
 	c.state.Store(&rpc.ControlState{Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1}}}})

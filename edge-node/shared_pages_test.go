@@ -12,6 +12,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/coretest"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -246,5 +247,38 @@ func TestJoinsAheadOfTheEdgeShareReads(t *testing.T) {
 
 	if _, heads := core.Reads(); heads > viewers/4 {
 		t.Errorf("%d joins took %d reads of the head", viewers, heads)
+	}
+}
+
+func TestMembersSharePagesOfTheMemberList(t *testing.T) {
+	const viewers = 100
+	core := startCore(t)
+	edge := startEdge(t, core)
+	var crowd []*peer
+	for i := range viewers {
+		crowd = append(crowd, enter(t, edge, "tcp", fmt.Sprint("viewer", i)))
+		crowd[i].join("lobby")
+	}
+	await.True(t, "core counts all viewers", func() bool {
+		sessions, _ := core.Members("lobby")
+		return sessions == viewers
+	})
+
+	// Half of them ask for a shorter page.
+	limitOf := func(i int) int { return []int{viewers, 10}[i%2] }
+	var ids []uint64
+	for i, viewer := range crowd {
+		request := listing("lobby")
+		request.GetMembers().Limit = uint32(limitOf(i))
+		ids = append(ids, viewer.send(request))
+	}
+	for i, viewer := range crowd {
+		if got := len(viewer.reply(ids[i]).GetMembers().GetMembers()); got != limitOf(i) {
+			t.Fatalf("viewer %d: got %d members, want %d", i, got, limitOf(i))
+		}
+	}
+
+	if reads := core.MemberReads(); reads > viewers/3 {
+		t.Errorf("%d pages took %d reads from core", viewers, reads)
 	}
 }
