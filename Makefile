@@ -113,7 +113,7 @@ test-soak: .test-build ## look for leaks while users, rooms and edges come and g
 	.ci/test soak -count=1 -timeout 0 -soak-minutes "$(or $(MINUTES),0)"
 
 test-final: MINUTES ?= 10
-test-final: bin/barrage bin/barrage-suite ## overload an edge under a memory limit for MINUTES, with the random loads of SEED (Linux, cgroups)
+test-final: .test-system bin/barrage bin/barrage-suite ## overload an edge for MINUTES with the random loads of SEED; then distance, UDP and barrage serve (Linux, cgroups, Node)
 	@mkdir -p bin/bench
 	$(SCOPE) bin/barrage-suite --dir bin/bench --barrage bin/barrage --peers none --only final --minutes "$(MINUTES)" --seed "$(or $(SEED),0)" $(ARGS)
 

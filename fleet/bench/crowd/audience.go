@@ -1,14 +1,10 @@
 package crowd
 
 import (
-	"bufio"
-	"bytes"
 	"context"
 	"fmt"
-	"io"
+	"math"
 	"math/rand/v2"
-	"net/http"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,7 +18,7 @@ const (
 	WaveRate = 4000
 	// orderlyJoins is how many clients connect at a time, unless they arrive as a wave.
 	orderlyJoins = 32
-	// observerShare is the number of viewers for each observer. Only observers decode their messages.
+	// observerShare is the number of viewers for each observer. Only observers check and time their messages.
 	observerShare = 50
 )
 
@@ -33,47 +29,46 @@ type View struct {
 	Wave     bool // viewers do not wait for each other to connect
 	ReadRate int  // bytes per second, through a phone's socket; 0: no limit
 
-	Samples   bool
-	Reactions float64         // per second, of all viewers together; if set, all watch the totals
-	SSE       bool            // viewers read Server-Sent Events, and discard them
-	Since     uint64          // viewers resume after this seq, and all are observers
-	Start     <-chan struct{} // if set, viewers connect, and join when it is closed
+	Video     func() time.Time // if set, viewers follow a video, whose current frame is from this time
+	Reactions float64          // per second, of all viewers together; if set, all watch the totals
+	SSE       bool             // viewers read Server-Sent Events, and discard them
+	Since     uint64           // viewers resume after this seq, and all are observers
+	Start     <-chan struct{}  // if set, viewers connect, and join when it is closed
 }
 
-// An Audience is the viewers of a room. They retry until they have joined, with the SDK's timeouts
-// and backoff. A viewer that is disconnected afterwards does not return.
+// An Audience is the viewers of a room. They connect, retry and resume with the SDK's timeouts and
+// backoff. Only slow readers do not return after they were disconnected.
 type Audience struct {
 	load
 	Connects atomic.Int64 // connection attempts that were accepted
 	Retries  atomic.Int64 // attempts that failed before the viewer had joined
 	Joined   atomic.Int64 // viewers that have joined
-	Dropped  atomic.Int64 // viewers that were disconnected after they had joined
+	Dropped  atomic.Int64 // connections that were lost after the viewer had joined
+	Resumed  atomic.Int64 // joins that followed such a loss
 
-	// Only the observers, which decode their messages, count these.
+	Pages, Publishes atomic.Int64 // requests, including retries
+	Stored           atomic.Int64 // lines of Say that were acknowledged
+	Filling          atomic.Int64 // viewers that are reading history to fill their lists, or are about to
+	Unfilled         atomic.Int64 // fills that have failed or timed out
+
+	// Only the observers count these.
 	Messages, Gaps atomic.Int64 // counted only if the server is Barrage
 	Skipped        atomic.Int64 // messages that are missing without a gap or a sample
 	Delays         Delays       // from publish to delivery
 
-	view    View
-	viewers []viewer
-}
-
-type viewer struct {
-	audience     *Audience
-	observer     bool
-	conn         atomic.Pointer[conn] // nil unless it is in the room
-	lastHeardAt  atomic.Int64         // when the last message or gap arrived
-	newestSentAt atomic.Int64         // when the newest message was published
-	position     atomic.Uint64
+	view       View
+	viewers    []viewer
+	connecting chan struct{} // has an element for each viewer whose turn it is
 }
 
 // Watch starts an audience, and does not wait for it. The caller must close it.
 func Watch(ctx context.Context, s Server, view View) *Audience {
-	a := &Audience{view: view, viewers: make([]viewer, view.Viewers)}
+	a := &Audience{view: view, viewers: make([]viewer, view.Viewers), connecting: make(chan struct{}, orderlyJoins)}
 	ctx, a.cancel = context.WithCancel(ctx)
 	for i := range a.viewers {
 		v := &a.viewers[i]
 		v.audience = a
+		v.user = newUser()
 		v.observer = i%observerShare == 0 || view.Since > 0
 		v.position.Store(view.Since)
 	}
@@ -85,141 +80,46 @@ func Watch(ctx context.Context, s Server, view View) *Audience {
 	return a
 }
 
-// arrive starts the viewers: at WaveRate for a wave, and otherwise orderlyJoins at a time.
+// arrive starts the viewers: at WaveRate for a wave, and otherwise at once, to wait for their turn.
 func (a *Audience) arrive(ctx context.Context, s Server) {
-	slots := make(chan struct{}, orderlyJoins)
 	began := time.Now()
 	for i := 0; i < len(a.viewers) && ctx.Err() == nil; i++ {
-		connected := func() {}
 		if a.view.Wave {
 			time.Sleep(time.Until(began.Add(time.Duration(i) * time.Second / WaveRate)))
-		} else {
-			slots <- struct{}{}
-			connected = sync.OnceFunc(func() { <-slots })
 		}
-		a.running.Go(func() { a.viewers[i].run(ctx, s, connected) })
+		a.running.Go(func() { a.viewers[i].run(ctx, s) })
 	}
 }
 
-func (a *Audience) react(i int, _ int64) {
-	if c := a.viewers[rand.N(len(a.viewers))].conn.Load(); c != nil {
-		_ = c.send(fmt.Sprintf(`{"id":%d,"react":{"room":%q,"kind":"heart"}}`, setupID+1+i, a.view.Room)) // the reader reports a broken connection
+// awaitTurn waits until a viewer may connect. The viewer must then call done.
+func (a *Audience) awaitTurn() (done func()) {
+	if a.view.Wave {
+		return func() {}
+	}
+	a.connecting <- struct{}{}
+	return func() { <-a.connecting }
+}
+
+func (a *Audience) react(int, int64) {
+	v := &a.viewers[rand.N(len(a.viewers))]
+	if c := v.conn.Load(); c != nil {
+		_ = c.send(fmt.Sprintf(`{"id":%d,"react":{"room":%q,"kind":"heart"}}`, v.nextID(), a.view.Room)) // the reader reports a broken connection
 	}
 }
 
-// run retries until the viewer has joined, and then reads until the connection ends. It calls connected to free
-// the viewer's slot in arrive, possibly more than once.
-func (v *viewer) run(ctx context.Context, s Server, connected func()) {
-	defer connected()
-	a := v.audience
-	for failures := 0; ; failures++ {
-		c, err := s.dial(ctx, a.view, failures)
-		if err == nil {
-			connected()
-			a.Connects.Add(1)
-			err = v.watch(ctx, c)
-			c.close()
-		}
-		if ctx.Err() != nil {
-			return
-		}
-
-		a.recordError(err)
-		// conn is set only after a join, and a viewer that had joined does not reconnect.
-		if v.conn.Swap(nil) != nil {
-			a.Dropped.Add(1)
-			return
-		}
-
-		a.Retries.Add(1)
-		backOff(ctx, failures, err)
+// Say lets every viewer publish one line, as after a goal. It does not wait for the responses.
+// Each viewer may have only one line under way.
+func (a *Audience) Say(ctx context.Context) {
+	for i := range a.viewers {
+		a.running.Go(func() { a.viewers[i].say(ctx) })
 	}
 }
 
-// watch joins the room, and reads until the connection ends.
-func (v *viewer) watch(ctx context.Context, c *conn) error {
-	view := v.audience.view
-	if view.SSE {
-		return v.watchEvents(c)
-	}
-
-	if view.Start != nil {
-		select {
-		case <-view.Start:
-		case <-ctx.Done():
-		}
-	}
-
-	c.skim = !v.observer
-	if err := c.call(ctx, c.dialect.join(view), v.handle); err != nil {
-		return err
-	}
-	if view.Reactions > 0 {
-		if err := c.call(ctx, fmt.Sprintf(`{"id":1,"watch_reactions":{"room":%q}}`, view.Room), v.handle); err != nil {
-			return err
-		}
-	}
-
-	c.socket.rate = view.ReadRate
-	v.enter(c)
-	return c.serve(v.handle)
-}
-
-func (v *viewer) watchEvents(c *conn) error {
-	res, err := http.ReadResponse(bufio.NewReader(c.tls), nil)
-	if err != nil {
-		return err
-	}
-	defer res.Body.Close()
-	if res.StatusCode != http.StatusOK {
-		return fmt.Errorf("request events: %s", res.Status)
-	}
-
-	v.enter(c)
-	for buffer := make([]byte, 2048); err == nil; {
-		_, err = io.ReadFull(res.Body, buffer)
-		v.lastHeardAt.Store(ledger.Now())
-	}
-	return err
-}
-
-func (v *viewer) enter(c *conn) {
-	v.conn.Store(c)
-	v.audience.Joined.Add(1)
-}
-
-// handle records a line from the server. An observer also checks the seqs and measures the delays.
-func (v *viewer) handle(k kind, line []byte) {
-	if k == delivery || k == gap {
-		v.lastHeardAt.Store(ledger.Now())
-	}
-	if !v.observer || k == other || k == rejected {
-		return
-	}
-
-	a := v.audience
-	// A gap arrives either as a frame of its own or inside the response to a join.
-	if k == gap || k == accepted && bytes.Contains(line, []byte(`"gap":{`)) {
-		a.Gaps.Add(1)
-		v.position.Store(field(line, "last"))
-	}
-
-	// Each message in the line looks like {"seq":17,…,"text":"~MARKER…"}.
-	for message := range bytes.SplitSeq(line, []byte(`{"seq":`)) {
-		seq := leadingNumber(message)
-		position := v.position.Load()
-		if seq > position {
-			if position > 0 && !a.view.Samples {
-				a.Skipped.Add(int64(seq - position - 1))
-			}
-			v.position.Store(seq)
-			a.Messages.Add(1)
-		}
-
-		marker := message[max(0, bytes.IndexByte(message, '~')):]
-		if _, _, sent, ok := ledger.ParseMarker(marker); ok {
-			a.Delays.Since(sent)
-			v.newestSentAt.Store(max(sent, v.newestSentAt.Load()))
+// Disconnect breaks the connections of the first n viewers, which then resume.
+func (a *Audience) Disconnect(n int) {
+	for i := range a.viewers[:n] {
+		if c := a.viewers[i].conn.Load(); c != nil {
+			c.socket.Close()
 		}
 	}
 }
@@ -242,7 +142,7 @@ func (a *Audience) Served(d time.Duration) int {
 	return a.count(func(v *viewer) bool { return v.conn.Load() != nil && v.lastHeardAt.Load() > since })
 }
 
-// Reached counts the observers whose position is at least seq.
+// Reached counts the viewers whose position is at least seq.
 func (a *Audience) Reached(seq uint64) int {
 	return a.count(func(v *viewer) bool { return v.position.Load() >= seq })
 }
@@ -264,4 +164,12 @@ func (a *Audience) Received() (total uint64) {
 		}
 	}
 	return total
+}
+
+// dueUntil returns the time of the newest message that viewers may show, in Unix milliseconds.
+func (v View) dueUntil() uint64 {
+	if v.Video == nil {
+		return math.MaxUint64
+	}
+	return uint64(v.Video().UnixMilli())
 }

@@ -1,12 +1,14 @@
 // Package crowd generates the loads that overload a server: floods of publishes, large audiences,
 // slow readers, and waves of arrivals and resumes. Probes measure what other users notice
-// meanwhile. Clients use WebSocket over TLS on loopback, and parse as little as possible.
+// meanwhile. Clients use WebSocket over TLS on loopback, and parse as little as possible. Viewers
+// make the same requests as the JavaScript SDK.
 //
 // The package starts no servers, and leaves the verdict to its caller.
 package crowd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -14,8 +16,8 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/url"
+	"os"
 	"slices"
-	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -32,6 +34,9 @@ const (
 	minReconnectBackoff = 100 * time.Millisecond
 	maxReconnectBackoff = 30 * time.Second
 	minJoinBackoff      = 200 * time.Millisecond
+	minRetryBackoff     = 100 * time.Millisecond
+	maxRetryBackoff     = time.Second
+	maxRecheckDelay     = 2 * time.Second
 )
 
 // A Server is the target of a load.
@@ -44,22 +49,41 @@ type Server struct {
 	Dialect *Dialect
 	TLS     *tls.Config
 	Token   func(user string) (string, error)
+
+	onSend func(request string) // for tests; may be nil
 }
 
 // users counts the clients, so that each gets a different user name.
 var users atomic.Int64
 
+// newUser returns a name that is also unique among several generator processes.
+func newUser() string { return fmt.Sprintf("fan%d-%d", os.Getpid(), users.Add(1)) }
+
+// A greeting is what a client sends when it has opened a connection.
+type greeting struct {
+	user   string
+	resume string // from the previous connection
+	join   string // if set, it follows connect at once, and the caller awaits the response
+	handle func(kind, []byte)
+}
+
 // A conn is a client's connection. One goroutine reads it, and any may write.
 type conn struct {
 	dialect *Dialect
 	user    string
+	onSend  func(request string)
 	socket  *socket
 	tls     *tls.Conn
 	release func() bool // detaches the connection from its context
 
+	published atomic.Uint64 // publishes of a viewer that have a final response
+
 	skim    bool   // compressed batches are not decompressed
 	buffer  []byte // incomplete WebSocket frames
 	partial []byte // an incomplete line of a stream
+
+	// responses are those to connect and join that await has not returned yet. A success is nil.
+	responses [][]byte
 }
 
 // A closeError is the last frame of a server.
@@ -71,12 +95,12 @@ type closeError struct {
 func (e *closeError) Error() string { return "closed by the server: " + e.frame }
 
 // dial makes one attempt to connect, after a number of failed ones. The connection ends with ctx.
-func (s Server) dial(ctx context.Context, v View, failures int) (*conn, error) {
+func (s Server) dial(ctx context.Context, v View, g greeting, failures int) (*conn, error) {
 	if err := s.Pacer.Admit(ctx, overload.Arrival, time.Millisecond); err != nil {
 		return nil, err
 	}
 
-	c := &conn{dialect: s.Dialect, user: "fan" + strconv.FormatInt(users.Add(1), 10)}
+	c := &conn{dialect: s.Dialect, user: g.user, onSend: s.onSend}
 	// The timeout grows with each failure, up to twice its initial value.
 	attemptCtx, cancel := context.WithTimeout(ctx, connectTimeout+min(time.Duration(failures)*connectTimeoutStep, connectTimeout))
 	defer cancel()
@@ -91,7 +115,7 @@ func (s Server) dial(ctx context.Context, v View, failures int) (*conn, error) {
 	// A timeout interrupts the handshake by closing the socket. cancelAbort returns false if that has happened.
 	abort := func() { nc.Close() }
 	cancelAbort := context.AfterFunc(attemptCtx, abort)
-	err = c.handshake(attemptCtx, s, v)
+	err = c.handshake(attemptCtx, s, v, g)
 	if !cancelAbort() {
 		err = attemptCtx.Err()
 	}
@@ -104,11 +128,11 @@ func (s Server) dial(ctx context.Context, v View, failures int) (*conn, error) {
 	return c, nil
 }
 
-func (c *conn) handshake(ctx context.Context, s Server, v View) error {
+func (c *conn) handshake(ctx context.Context, s Server, v View, g greeting) error {
 	if err := c.tls.HandshakeContext(ctx); err != nil {
 		return err
 	}
-	token, err := s.Token(c.user)
+	token, err := s.Token(g.user)
 	if err != nil {
 		return err
 	}
@@ -123,7 +147,21 @@ func (c *conn) handshake(ctx context.Context, s Server, v View) error {
 	if err != nil {
 		return err
 	}
-	return c.call(ctx, d.connect(token), func(kind, []byte) {})
+
+	if err := c.send(d.connect(token, g.resume)); err != nil {
+		return err
+	}
+	if g.join != "" {
+		if err := c.send(g.join); err != nil {
+			return err
+		}
+	}
+
+	rejection, err := c.await(g.handle)
+	if rejection != nil {
+		return &closeError{frame: string(rejection), wait: withJitter(milliseconds(rejection, "retry_after_ms"))}
+	}
+	return err
 }
 
 // backOff waits before the next attempt to connect, as the SDK does.
@@ -137,8 +175,9 @@ func backOff(ctx context.Context, failures int, cause error) {
 
 // connect dials until it succeeds or ctx ends.
 func (s Server) connect(ctx context.Context) (*conn, error) {
+	g := greeting{user: newUser(), handle: func(kind, []byte) {}}
 	for failures := 0; ; failures++ {
-		c, err := s.dial(ctx, View{}, failures)
+		c, err := s.dial(ctx, View{}, g, failures)
 		if err == nil {
 			return c, nil
 		}
@@ -160,40 +199,64 @@ func (c *conn) write(frames []byte) error {
 }
 
 func (c *conn) send(payload string) error {
+	if c.onSend != nil {
+		c.onSend(payload)
+	}
 	return c.write(lean.AppendFrame(nil, c.dialect.op, []byte(payload)))
 }
 
-// call sends a request and reads until it has succeeded. It retries after temporary errors.
-func (c *conn) call(ctx context.Context, request string, handle func(kind, []byte)) error {
-	for failures := 0; ; failures++ {
-		var answered bool
-		var rejection []byte
-		err := errors.Join(c.tls.SetReadDeadline(time.Now().Add(defaultTimeout)), c.send(request))
-		for err == nil && !answered {
-			err = c.read(func(k kind, line []byte) {
-				answered = answered || k == accepted || k == rejected
-				if k == rejected {
-					rejection = bytes.Clone(line)
-				}
-				handle(k, line)
-			})
-		}
-		if err != nil || rejection == nil {
-			return errors.Join(err, c.tls.SetReadDeadline(time.Time{}))
-		}
+// await reads until the next response. If the request has failed, it returns the line.
+func (c *conn) await(handle func(kind, []byte)) (rejection []byte, err error) {
+	err = c.tls.SetReadDeadline(time.Now().Add(defaultTimeout))
+	for err == nil && len(c.responses) == 0 {
+		err = c.read(func(k kind, line []byte) {
+			if k == accepted {
+				c.responses = append(c.responses, nil)
+			}
+			if k == rejected {
+				c.responses = append(c.responses, bytes.Clone(line))
+			}
+			handle(k, line)
+		})
+	}
+	if err != nil {
+		return nil, err
+	}
 
-		if !bytes.Contains(rejection, []byte(`"temporary":true`)) {
+	rejection = c.responses[0]
+	c.responses = c.responses[1:]
+	return rejection, c.tls.SetReadDeadline(time.Time{})
+}
+
+// complete reads until a request that was sent has succeeded. It sends it again after temporary errors.
+func (c *conn) complete(ctx context.Context, request string, handle func(kind, []byte)) error {
+	for failures := 0; ; failures++ {
+		rejection, err := c.await(handle)
+		if err != nil || rejection == nil {
+			return err
+		}
+		if !isTemporary(rejection) {
 			return fmt.Errorf("rejected: %s", rejection)
 		}
-		wait := milliseconds(rejection, "retry_after_ms")
-		if wait == 0 {
-			wait = rand.N(min(minJoinBackoff<<min(failures, 16), maxReconnectBackoff))
+
+		if err := ledger.Wait(ctx, withJitter(retryDelay(rejection, minJoinBackoff, failures))); err != nil {
+			return err
 		}
-		if err := ledger.Wait(ctx, wait); err != nil {
+		if err := c.send(request); err != nil {
 			return err
 		}
 	}
 }
+
+func isTemporary(rejection []byte) bool { return contains(rejection, `"temporary":true`) }
+
+// retryDelay returns the delay that a rejection names, or else the SDK's exponential backoff.
+func retryDelay(rejection []byte, first time.Duration, failures int) time.Duration {
+	return cmp.Or(milliseconds(rejection, "retry_after_ms"), min(first<<min(failures, 16), maxRetryBackoff))
+}
+
+// withJitter returns a delay between wait and twice wait.
+func withJitter(wait time.Duration) time.Duration { return wait + rand.N(wait+1) }
 
 // serve reads until the connection ends.
 func (c *conn) serve(handle func(kind, []byte)) error {
@@ -242,7 +305,7 @@ func (c *conn) handleLines(payload []byte, handle func(kind, []byte)) error {
 
 		switch k := c.dialect.classify(line); k {
 		case ping:
-			if err := c.send(c.dialect.pong); err != nil {
+			if err := c.send(c.dialect.pong(line)); err != nil {
 				return err
 			}
 		case closing:

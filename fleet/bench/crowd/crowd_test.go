@@ -40,6 +40,7 @@ func TestTimeoutsMatchSDK(t *testing.T) {
 	for name, d := range map[string]time.Duration{
 		"defaultTimeout": defaultTimeout, "connectTimeout": connectTimeout, "connectTimeoutStep": connectTimeoutStep,
 		"minReconnectBackoff": minReconnectBackoff, "maxReconnectBackoff": maxReconnectBackoff, "minJoinBackoff": minJoinBackoff,
+		"minRetryBackoff": minRetryBackoff, "maxRetryBackoff": maxRetryBackoff, "maxRecheckDelay": maxRecheckDelay,
 	} {
 		if !strings.Contains(source, fmt.Sprintf(" %s = %d;", name, d.Milliseconds())) {
 			t.Errorf("the SDK's %s is not %v", name, d)
@@ -70,9 +71,9 @@ func TestStreamLinesSpanMessages(t *testing.T) {
 
 func TestObserverCountsMessagesMissingWithoutGap(t *testing.T) {
 	v := &viewer{audience: &Audience{}, observer: true}
-	v.handle(delivery, []byte(`{"batch":{"messages":[{"seq":4},{"seq":5}]}}`))
-	v.handle(gap, []byte(`{"gap":{"first":6,"last":9}}`))
-	v.handle(delivery, []byte(`{"batch":{"messages":[{"seq":10},{"seq":13}]}}`))
+	v.handle(t.Context(), delivery, []byte(`{"batch":{"messages":[{"seq":4},{"seq":5}]}}`))
+	v.handle(t.Context(), gap, []byte(`{"gap":{"first":6,"last":9}}`))
+	v.handle(t.Context(), delivery, []byte(`{"batch":{"messages":[{"seq":10},{"seq":13}]}}`))
 	if skipped, gaps := v.audience.Skipped.Load(), v.audience.Gaps.Load(); skipped != 2 || gaps != 1 {
 		t.Errorf("got %d skipped and %d gaps, want 2 and 1", skipped, gaps)
 	}

@@ -3,7 +3,6 @@ package crowd
 import (
 	"bytes"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/bench/lean"
@@ -15,10 +14,11 @@ type Dialect struct {
 	op                byte // the WebSocket opcode of requests
 	compress          bool
 	stream            bool // a line may span WebSocket messages
-	pong              string
+	pipelines         bool // join may follow connect without waiting for its response
 
-	connect  func(token string) string
-	join     func(View) string
+	pong     func(ping []byte) string
+	connect  func(token, resume string) string
+	join     func(room, epoch string, since uint64) string
 	publish  func(dst []byte, id uint64, room string, text []byte) []byte
 	classify func(line []byte) kind
 }
@@ -36,19 +36,26 @@ const (
 	closing
 )
 
-// setupID is the id of the requests that connect and join. They are sent one at a time. Later
-// requests count from setupID + 1.
-const setupID = 1
+// setupID is the highest id of the requests that connect and join. Later requests count from setupID + 1.
+const setupID = 2
 
 // Barrage is JSON with compression, as browsers use it.
 var Barrage = &Dialect{
-	path: "/v1/ws", subprotocol: "barrage.v1.json", op: lean.OpText, compress: true, pong: `{"heartbeat_ack":{}}`,
-	connect: func(token string) string { return fmt.Sprintf(`{"id":1,"connect":{"token":%q}}`, token) },
-	join: func(v View) string {
-		if v.Since > 0 {
-			return fmt.Sprintf(`{"id":1,"join":{"room":%q,"since":%d}}`, v.Room, v.Since)
+	path: "/v1/ws", subprotocol: "barrage.v1.json", op: lean.OpText, compress: true,
+	pipelines: true,
+	pong:      func(ping []byte) string { return fmt.Sprintf(`{"heartbeat_ack":{"seq":%d}}`, field(ping, "seq")) },
+	connect: func(token, resume string) string {
+		if resume != "" {
+			resume = fmt.Sprintf(`,"resume":%q`, resume)
 		}
-		return fmt.Sprintf(`{"id":1,"join":{"room":%q,"samples":%t}}`, v.Room, v.Samples)
+		return fmt.Sprintf(`{"id":1,"connect":{"token":%q,"version":1,"heartbeat":{},"if_cut_off":"accept"%s}}`, token, resume)
+	},
+	join: func(room, epoch string, since uint64) string {
+		position := ""
+		if epoch != "" || since > 0 {
+			position = fmt.Sprintf(`,"epoch":%q,"since":%d`, epoch, since)
+		}
+		return fmt.Sprintf(`{"id":2,"join":{"room":%q,"recent":%d,"samples":true%s}}`, room, defaultRecent, position)
 	},
 	publish: func(dst []byte, id uint64, room string, text []byte) []byte {
 		return fmt.Appendf(dst, `{"id":%d,"publish":{"room":"%s","key":"%d","text":"%s"}}`, id, room, id, text)
@@ -70,9 +77,10 @@ var Barrage = &Dialect{
 
 // Centrifuge is the JSON protocol of centrifuge.
 var Centrifuge = &Dialect{
-	path: "/connection/websocket", op: lean.OpText, pong: "{}",
-	connect: Barrage.connect,
-	join:    func(v View) string { return fmt.Sprintf(`{"id":1,"subscribe":{"channel":%q}}`, v.Room) },
+	path: "/connection/websocket", op: lean.OpText,
+	pong:    func([]byte) string { return "{}" },
+	connect: func(token, _ string) string { return fmt.Sprintf(`{"id":1,"connect":{"token":%q}}`, token) },
+	join:    func(room, _ string, _ uint64) string { return fmt.Sprintf(`{"id":2,"subscribe":{"channel":%q}}`, room) },
 	publish: func(dst []byte, id uint64, room string, text []byte) []byte {
 		return fmt.Appendf(dst, `{"id":%d,"publish":{"channel":"%s","data":"%s"}}`, id, room, text)
 	},
@@ -89,9 +97,10 @@ var Centrifuge = &Dialect{
 
 // NATS is core NATS in verbose mode, in which the server confirms each command, in order.
 var NATS = &Dialect{
-	path: "/", op: lean.OpBinary, stream: true, pong: "PONG\r\n",
-	connect: func(string) string { return `CONNECT {"verbose":true,"pedantic":false,"protocol":1}` + "\r\n" },
-	join:    func(v View) string { return "SUB " + v.Room + " 1\r\n" },
+	path: "/", op: lean.OpBinary, stream: true,
+	pong:    func([]byte) string { return "PONG\r\n" },
+	connect: func(_, _ string) string { return `CONNECT {"verbose":true,"pedantic":false,"protocol":1}` + "\r\n" },
+	join:    func(room, _ string, _ uint64) string { return "SUB " + room + " 1\r\n" },
 	publish: func(dst []byte, _ uint64, room string, text []byte) []byte {
 		return fmt.Appendf(dst, "PUB %s %d\r\n%s\r\n", room, len(text), text)
 	},
@@ -122,6 +131,15 @@ func classifyResponse(line []byte) kind {
 
 func hasPrefix(line []byte, prefix string) bool { return bytes.HasPrefix(line, []byte(prefix)) }
 
+func contains(line []byte, text string) bool { return bytes.Contains(line, []byte(text)) }
+
+// textField returns the value of the first JSON string with this name. It must have no escapes.
+func textField(line []byte, name string) []byte {
+	_, rest, _ := bytes.Cut(line, []byte(`"`+name+`":"`))
+	value, _, _ := bytes.Cut(rest, []byte(`"`))
+	return value
+}
+
 // field returns the value of the first numeric JSON field with this name, or 0. With a real
 // decoder, the generator would need more CPU time than the server that it measures.
 func field(line []byte, name string) uint64 {
@@ -129,9 +147,13 @@ func field(line []byte, name string) uint64 {
 	return leadingNumber(rest)
 }
 
-func leadingNumber(text []byte) uint64 {
-	digits := len(text) - len(bytes.TrimLeft(text, "0123456789"))
-	n, _ := strconv.ParseUint(string(text[:digits]), 10, 64) // 0 if there is none
+func leadingNumber(text []byte) (n uint64) {
+	for _, digit := range text {
+		if digit < '0' || digit > '9' {
+			break
+		}
+		n = 10*n + uint64(digit-'0')
+	}
 	return n
 }
 

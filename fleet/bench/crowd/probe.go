@@ -2,6 +2,7 @@ package crowd
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net/http"
@@ -47,35 +48,61 @@ func Mutes(ctx context.Context, s Server, room string) (*Probe, error) {
 	})
 }
 
-// Paid starts a probe that publishes messages of the kind "paid" through the server API at a URL.
-// The caller must close it.
-func Paid(ctx context.Context, api, token, room string) *Probe {
+// A BackEnd calls the server API.
+type BackEnd struct {
+	URL   string
+	Token string
+	TLS   *tls.Config
+}
+
+// Paid starts a probe that publishes messages of the kind "paid" over a pool of connections. The
+// caller must close it.
+func (b BackEnd) Paid(ctx context.Context, room string) *Probe {
+	transport := &http.Transport{MaxIdleConnsPerHost: 16, TLSClientConfig: b.TLS}
+	return b.probe(ctx, transport, room+"/messages", `{"kind":"paid","text":"go","as":%q}`)
+}
+
+// Bans starts a probe that bans users, each over a new connection. The caller must close it.
+func (b BackEnd) Bans(ctx context.Context, room string) *Probe {
+	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: b.TLS}
+	return b.probe(ctx, transport, room+"/moderation", `{"action":"ban","user":%q,"duration_ms":10000}`)
+}
+
+// probe posts a body to a path below /v1/rooms. The body's format has a verb for a user's name.
+func (b BackEnd) probe(ctx context.Context, transport *http.Transport, path, format string) *Probe {
 	p := &Probe{}
-	transport := &http.Transport{MaxIdleConnsPerHost: 16}
 	ctx, p.cancel = context.WithCancel(ctx)
 	context.AfterFunc(ctx, transport.CloseIdleConnections)
 
 	p.start(ctx, func(ctx context.Context) error {
-		body := fmt.Sprintf(`{"kind":"paid","text":"go","as":"fan%d"}`, users.Add(1))
-		req, err := http.NewRequestWithContext(ctx, http.MethodPost, api+"/v1/rooms/"+room+"/messages", strings.NewReader(body))
-		if err != nil {
-			return err
-		}
-		req.Header.Set("Authorization", "Bearer "+token)
-
-		res, err := transport.RoundTrip(req)
-		if err != nil {
-			return err
-		}
-		defer res.Body.Close()
-
-		text, err := io.ReadAll(res.Body)
-		if res.StatusCode != http.StatusOK {
-			return fmt.Errorf("%s: %s", res.Status, text)
-		}
-		return err
+		return b.post(ctx, transport, path, fmt.Sprintf(format, newUser()))
 	})
 	return p
+}
+
+// Moderate applies one action to a room.
+func (b BackEnd) Moderate(ctx context.Context, room, body string) error {
+	return b.post(ctx, &http.Transport{DisableKeepAlives: true, TLSClientConfig: b.TLS}, room+"/moderation", body)
+}
+
+func (b BackEnd) post(ctx context.Context, transport *http.Transport, path, body string) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, b.URL+"/v1/rooms/"+path, strings.NewReader(body))
+	if err != nil {
+		return err
+	}
+	req.Header.Set("Authorization", "Bearer "+b.Token)
+
+	res, err := transport.RoundTrip(req)
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+
+	text, err := io.ReadAll(res.Body)
+	if res.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s: %s", res.Status, text)
+	}
+	return err
 }
 
 // probeSocket starts a probe that sends its requests over one WebSocket connection.

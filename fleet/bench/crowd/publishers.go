@@ -2,6 +2,7 @@ package crowd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"sync"
@@ -127,6 +128,28 @@ func (p *Publishers) Burst(n int) {
 		p.publish(c, n, MaxUnanswered)
 	}
 }
+
+// Speak publishes n messages on one connection. The connections take turns.
+func (p *Publishers) Speak(turn, n int) { p.publish(p.all[turn%len(p.all)], n, MaxUnanswered) }
+
+// Store publishes on the first connection until n more messages are acknowledged, or ctx ends.
+func (p *Publishers) Store(ctx context.Context, n int) error {
+	for goal := p.Acked.Load() + int64(n); ; {
+		if p.Unanswered() == 0 {
+			missing := int(goal - p.Acked.Load())
+			if missing <= 0 {
+				return nil
+			}
+			p.publish(p.all[0], missing, MaxUnanswered)
+		}
+		if err := ledger.Wait(ctx, tick); err != nil || p.all[0].broken.Load() {
+			return fmt.Errorf("store %d messages: %w", n, errors.Join(err, p.Err()))
+		}
+	}
+}
+
+// User returns the name of the first publisher.
+func (p *Publishers) User() string { return p.all[0].user }
 
 // publish sends up to n messages in one write, each as a WebSocket message of its own.
 func (p *Publishers) publish(c *publisher, n, window int) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -20,7 +21,7 @@ import (
 // checkedPrefix begins the names of the rooms and users whose history is checked.
 const checkedPrefix = "checked-"
 
-// final is "make test-final", which imitates the audience of a cup final. It overloads an edge with
+// final is the main part of "make test-final", which imitates the audience of a cup final. It overloads an edge with
 // random loads, and checks that the edge stays up, keeps to its memory limit and loses no message.
 func (s *suite) final(ctx context.Context) {
 	seed := cmp.Or(s.seed, 1+rand.Uint64N(1e6))
@@ -45,14 +46,7 @@ func (s *suite) final(ctx context.Context) {
 		f.cpus("", measured)
 		l.checkEpisodes(&f, episodes, finish())
 
-		for _, probe := range probes {
-			outcome := probe.Between(measured.from, measured.to)
-			f.add(probe.name+", % at the first try", outcome.Percent(), 1)
-			if outcome.Percent() < 99 {
-				l.t.Errorf("only %d of %d %s succeeded, want 99 %%; the first failure: %v", outcome.Succeeded, outcome.Tried, probe.name, outcome.Err)
-			}
-		}
-
+		l.checkProbes(&f, measured, probes...)
 		l.checkHistory(&f, checked)
 		l.joinAudience(crowd.View{Room: quietRoom, Viewers: 10}) // the edge accepts clients again
 		l.wantZero(&f, "links to core that were lost", int64(l.coreReconnects()-reconnectsBefore))
@@ -168,6 +162,14 @@ func (l *limitedServer) checkEpisodes(f *figures, episodes []episode, tallies []
 	l.wantZero(f, "messages that viewers missed without a gap", skipped)
 }
 
+func (l *limitedServer) checkProbes(f *figures, p period, probes ...namedProbe) {
+	for _, probe := range probes {
+		outcome := probe.Between(p.from, p.to)
+		l.logError(probe.name, outcome.Err)
+		l.wantAtLeast(f, probe.name+", % at the first try", outcome.Percent(), 99)
+	}
+}
+
 func (l *limitedServer) checkHistory(f *figures, checked *rig.Load) {
 	report := checked.Finish(l.t)
 	sent := checked.Sent.Load()
@@ -183,5 +185,19 @@ func (l *limitedServer) wantZero(f *figures, name string, n int64) {
 	f.count(name, n)
 	if n != 0 {
 		l.t.Errorf("%s: %d, want 0", name, n)
+	}
+}
+
+func (l *limitedServer) wantAtLeast(f *figures, name string, value, least float64) {
+	f.add(name, value, 1)
+	if value < least || math.IsNaN(value) {
+		l.t.Errorf("%s: %.1f, want at least %v", name, value, least)
+	}
+}
+
+func (l *limitedServer) wantAtMost(f *figures, name string, value, most float64) {
+	f.add(name, value, 2)
+	if value > most || math.IsNaN(value) {
+		l.t.Errorf("%s: %.2f, want at most %v", name, value, most)
 	}
 }

@@ -25,7 +25,7 @@ var finalLoads = []finalLoad{
 		return offer(ctx, l.server, float64(e.size), floodRooms(maxPublishers)...)
 	}},
 	{"sampled viewers", 6000, func(ctx context.Context, l *limitedServer, e episode) tally {
-		a := crowd.Watch(ctx, l.server, crowd.View{Room: sampledRoom, Viewers: e.size, Wave: true, Samples: true, Reactions: reactionRate})
+		a := crowd.Watch(ctx, l.server, crowd.View{Room: sampledRoom, Viewers: e.size, Wave: true, Reactions: reactionRate})
 		offer(ctx, l.feeder, sampledRate, sampledRoom)
 		return tallyOf(ctx, a)
 	}},
@@ -50,7 +50,7 @@ var finalLoads = []finalLoad{
 	}},
 	{"arrivals", 6000, func(ctx context.Context, l *limitedServer, e episode) tally {
 		// They share a room with checked clients.
-		return tallyOf(ctx, crowd.Watch(ctx, l.server, crowd.View{Room: checkedPrefix + "room-0", Viewers: e.size, Wave: true}))
+		return tallyOf(ctx, crowd.Watch(ctx, l.server, crowd.View{Room: checkedPrefix + "room-0", Viewers: e.size, Wave: true, Video: liveVideo}))
 	}},
 }
 

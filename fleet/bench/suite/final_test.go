@@ -32,7 +32,8 @@ func TestFlagOnlySelectsTables(t *testing.T) {
 		want        bool
 	}{
 		{"all", "overload/slow", true},
-		{"all", "final", false},
+		{"all", "final/night", false},
+		{"final", "final/udp", true},
 		{"all", "long", false},
 		{"all", "steady/large", true},
 		{"steady/webhook", "steady", true},

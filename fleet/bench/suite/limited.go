@@ -6,10 +6,12 @@ import (
 	"crypto/tls"
 	"encoding/hex"
 	"fmt"
+	"net"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -19,6 +21,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/fleet/test/rig/cgroup"
+	"github.com/barrage-im/barrage/fleet/test/rig/link"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
@@ -65,6 +68,7 @@ var (
 	barrage            = system{name: "Barrage", dialect: crowd.Barrage}
 	centrifuge         = system{"centrifuge", crowd.Centrifuge, "--server centrifuge"}
 	batchingCentrifuge = system{"centrifuge", crowd.Centrifuge, "--server centrifuge --delay 200ms"}
+	serve              = system{name: "barrage serve", dialect: crowd.Barrage}
 	nats               = system{"nats-server", crowd.NATS, "--server nats"}
 )
 
@@ -119,9 +123,12 @@ func (s *suite) startLimited(t rig.T, sys system, memory int64) *limitedServer {
 	if memory == chartMemory {
 		env = append(env, chartGoMemory)
 	}
-	if sys == barrage {
+	switch sys {
+	case barrage:
 		l.startBarrage(s.webTLS(), env)
-	} else {
+	case serve:
+		l.startServe(s.webTLS(), env)
+	default:
 		l.startPeer(s.peers, s.webTLS(), env)
 	}
 	return l
@@ -138,10 +145,7 @@ func (l *limitedServer) startBarrage(webTLS string, env []string) {
 	rig.Eventually(t, ctx, "form the cluster", func() error { return c.formed(ctx) })
 
 	edge := func(name, address string, flags ...string) *rig.Process {
-		p := c.NewEdge(t, name, c.Addresses[:1], slices.Concat(flags, []string{
-			"--listen-http=", "--listen-https", address, "--limits-max-connections", chartConnections,
-			"--listen-cert", filepath.Join(webTLS, "tls.crt"), "--listen-key", filepath.Join(webTLS, "tls.key"),
-		})...)
+		p := newWebEdge(t, c.Cluster, name, c.Addresses[0], address, webTLS, flags...)
 		c.Edges = append(c.Edges, p)
 		c.Endpoints = append(c.Endpoints, "wss://"+address+"/v1/ws")
 		return p
@@ -150,10 +154,50 @@ func (l *limitedServer) startBarrage(webTLS string, env []string) {
 	api := rig.FreeAddress(t)
 	l.api = "http://" + api
 	l.feeder.Address = rig.FreeAddress(t)
-	l.start(edge("e1", l.server.Address, "--region", "r1", "--listen-api", api, "--listen-api-plain"), env)
+	l.start(edge("e1", l.server.Address, "--region", "r1", "--listen-api", api, "--listen-api-plain", "--listen-quic", l.server.Address), env)
 	// The feeder edge is in another region. Otherwise the overloaded edge would ask clients to move to it.
 	edge("e2", l.feeder.Address, "--region", "r2").Start(t)
 	rig.WaitReady(t, c.Edges...)
+}
+
+// newWebEdge prepares an edge that has the chart's settings, and listens for wss at address.
+func newWebEdge(t rig.T, c *rig.Cluster, name, core, address, webTLS string, flags ...string) *rig.Process {
+	listen := []string{"--listen-http=", "--listen-https", address, "--limits-max-connections", chartConnections}
+	return c.NewEdge(t, name, []string{core}, slices.Concat(flags, listen, certificateFlags(webTLS))...)
+}
+
+func certificateFlags(webTLS string) []string {
+	return []string{"--listen-cert", filepath.Join(webTLS, "tls.crt"), "--listen-key", filepath.Join(webTLS, "tls.key")}
+}
+
+// forward returns an address that leads to a server over a link, until the scope of t ends.
+func forward(t rig.T, over *link.Link, server string) string {
+	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatalf("listen for a link to %s: %v", server, err)
+	}
+
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { over.Forward(ctx, listener, server) })
+	t.Cleanup(running.Wait)
+	t.Cleanup(cancel)
+	return listener.Addr().String()
+}
+
+// startServe starts "barrage serve". Viewers and back ends share its public address, as they do by default.
+func (l *limitedServer) startServe(webTLS string, env []string) {
+	t := l.t
+	ops := rig.FreeAddress(t)
+	args := []string{
+		"serve", "--domain", "localhost", "--data", filepath.Join(t.TempDir(), "data"), "--auth-keys", "EdDSA:" + l.cluster.PublicKeyFile,
+		"--listen-https", l.server.Address, "--listen-quic", l.server.Address,
+		"--core-listen", rig.FreeAddress(t), "--console-listen", rig.FreeAddress(t), "--ops-listen", ops,
+	}
+	l.api = "https://" + l.server.Address
+	l.start(rig.NewProcess(t, "serve", l.cluster.Program, ops, append(args, certificateFlags(webTLS)...)...), env)
+	t.Cleanup(l.process.Kill)
+	rig.WaitReady(t, l.process)
 }
 
 func (l *limitedServer) startPeer(program, webTLS string, env []string) {
@@ -176,11 +220,7 @@ func (l *limitedServer) start(p *rig.Process, env []string) {
 	p.Start(l.t)
 }
 
-func (l *limitedServer) must(err error) {
-	if err != nil {
-		l.t.Fatalf("%v", err)
-	}
-}
+func (l *limitedServer) must(err error) { must(l.t, err) }
 
 func (l *limitedServer) wait(d time.Duration) { l.must(ledger.Wait(l.t.Context(), d)) }
 
@@ -254,20 +294,24 @@ func (l *limitedServer) probes() []namedProbe {
 	}
 
 	l.feed(goalRoom, 4*goalRate)
-	grant := func(verbs ...string) token.Claims {
-		return token.Claims{Rooms: []token.Grant{{Pattern: "*", Role: "moderator", Verbs: verbs}}}
-	}
-
 	moderator := l.server
-	signed := l.cluster.Sign(l.t, "moderator", grant())
+	signed := l.cluster.Sign(l.t, "moderator", moderatorClaims())
 	moderator.Token = func(string) (string, error) { return signed, nil }
 	mutes, err := crowd.Mutes(l.t.Context(), moderator, goalRoom)
 	l.must(err)
 	l.t.Cleanup(mutes.Close)
 
-	paid := crowd.Paid(l.t.Context(), l.api, l.cluster.Sign(l.t, "shop", grant(token.Speak)), goalRoom)
+	paid := l.backEnd().Paid(l.t.Context(), goalRoom)
 	l.t.Cleanup(paid.Close)
 	return []namedProbe{l.quietProbe(), {mutes, "mutes"}, {paid, "paid messages"}}
+}
+
+func moderatorClaims(verbs ...string) token.Claims {
+	return token.Claims{Rooms: []token.Grant{{Pattern: "*", Role: "moderator", Verbs: verbs}}}
+}
+
+func (l *limitedServer) backEnd() crowd.BackEnd {
+	return crowd.BackEnd{URL: l.api, Token: l.cluster.Sign(l.t, "shop", moderatorClaims(token.Speak)), TLS: l.server.TLS}
 }
 
 func (l *limitedServer) logError(who string, err error) {
@@ -282,27 +326,30 @@ func (l *limitedServer) memory() cgroup.Memory {
 	return m
 }
 
-// metrics returns the lines of the edge's metrics that begin with prefix.
-func (l *limitedServer) metrics(prefix string) []string {
+// metricLines returns the lines of a process's metrics that begin with prefix.
+func metricLines(t rig.T, p *rig.Process, prefix string) []string {
 	var page strings.Builder
-	l.must(l.process.Get(l.t.Context(), "/metrics", &page))
+	must(t, p.Get(t.Context(), "/metrics", &page))
 	return slices.DeleteFunc(strings.Split(page.String(), "\n"), func(line string) bool { return !strings.HasPrefix(line, prefix) })
 }
 
-// metric returns the sum of a metric over its labels. A missing metric is a failure, not 0.
-func (l *limitedServer) metric(name string) (sum float64) {
-	lines := l.metrics(name)
+// metricOf returns the sum of a metric over its labels. A missing metric is a failure, not 0.
+func metricOf(t rig.T, p *rig.Process, name string) (sum float64) {
+	lines := metricLines(t, p, name)
 	if len(lines) == 0 {
-		l.t.Fatalf("the edge has no metric %s", name)
+		t.Fatalf("%s has no metric %s", p.Name, name)
 	}
 
 	for _, line := range lines {
 		value, err := strconv.ParseFloat(line[strings.LastIndexByte(line, ' ')+1:], 64)
-		l.must(err)
+		must(t, err)
 		sum += value
 	}
 	return sum
 }
+
+func (l *limitedServer) metrics(prefix string) []string { return metricLines(l.t, l.process, prefix) }
+func (l *limitedServer) metric(name string) float64     { return metricOf(l.t, l.process, name) }
 
 // A period is a time of measurement, with the CPUs that were used on average.
 type period struct {

@@ -10,7 +10,8 @@
 // run, and the exit code is 1.
 //
 // The tables overload, sizing and final run the server in a cgroup, under the loads of package
-// crowd. There, rejected messages are a result, not a failure.
+// crowd. There, rejected messages are a result, not a failure. The audience tables start this
+// program again, as generator processes.
 package main
 
 import (
@@ -28,6 +29,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/bench/crowd"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
@@ -99,7 +101,13 @@ var tables = []struct {
 	{"release/loads", (*suite).release},
 	{"release/everyday", (*suite).everyday},
 	{"long", (*suite).long},
-	{"final", (*suite).final},
+	{"audience/growth", (*suite).audienceGrowth},
+	{"audience/viewers", (*suite).audienceViewers},
+	{"audience/edges", (*suite).audienceEdges},
+	{"final/night", (*suite).final},
+	{"final/far", (*suite).finalFar},
+	{"final/udp", (*suite).finalUDP},
+	{"final/serve", (*suite).finalServe},
 }
 
 // parts are the rows of a table that --only can select.
@@ -117,7 +125,7 @@ func tableNames() []string {
 
 // selects reports whether an element of --only selects a table. "overload" selects "overload/slow".
 func selects(name, table string) bool {
-	includedInAll := table != "long" && table != "final"
+	includedInAll := table != "long" && !strings.HasPrefix(table, "final/")
 	return name == table || strings.HasPrefix(table, name+"/") || (name == "all" && includedInAll)
 }
 
@@ -139,6 +147,10 @@ func main() {
 }
 
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err error) {
+	if slices.Equal(args, []string{viewersCommand}) {
+		return crowd.ServeViewers(ctx, os.Stdin, stdout)
+	}
+
 	var o options
 	flags := flag.NewFlagSet("suite", flag.ContinueOnError)
 	flags.StringVar(&o.dir, "dir", os.TempDir(), "where to put the servers' data: the disk to measure")
@@ -146,7 +158,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 	flags.StringVar(&o.released, "released", "", "barrage binary of the last release (default: built from the history; none leaves it out)")
 	flags.StringVar(&o.earlier, "earlier", "", "barrage binary of the release before the last (default: built from the history; none leaves it out)")
 	flags.StringVar(&o.peers, "peers", "", "peers binary (default: built from this tree; none leaves the peers out)")
-	flags.StringVar(&o.only, "only", "all", "tables to measure, separated by commas: all (except long and final), overload, release, "+strings.Join(tableNames(), ", "))
+	flags.StringVar(&o.only, "only", "all", "tables to measure, separated by commas: all (except long and final), overload, release, audience, final, "+strings.Join(tableNames(), ", "))
 	flags.IntVar(&o.seconds, "seconds", 5, "length of a measurement")
 	flags.IntVar(&o.members, "members", 1000, "members of fanout and storm; rooms of small")
 	flags.IntVar(&o.idleConnections, "idle", 5000, "connections of idle, and up to 2000 of them for join")
@@ -155,10 +167,10 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 	flags.IntVar(&o.retain, "retain", 25, "messages in each of 5,000 full rooms; a round of steady or publish replaces them all")
 	flags.IntVar(&o.cores, "cores", nodes, "core nodes in steady: 3, or 1 for a shorter run")
 	flags.StringVar(&o.profiles, "profiles", "", "directory for CPU profiles of core's leader in publish, steady, release/everyday and long")
-	flags.Float64Var(&o.factor, "scale", 1, "share of the clients in overload, sizing and final")
+	flags.Float64Var(&o.factor, "scale", 1, "share of the clients in overload, sizing, audience and final")
 	flags.Float64Var(&o.cpus, "cpus", 0.5, "CPU limit of the server in overload and final; overload/publishers uses a fifth of it")
 	flags.DurationVar(&o.duration, "duration", 30*time.Minute, "length of long")
-	flags.Float64Var(&o.minutes, "minutes", 10, "length of final")
+	flags.Float64Var(&o.minutes, "minutes", 10, "length of final/night")
 	flags.Uint64Var(&o.seed, "seed", 0, "seed of the loads in final (default: random)")
 	flags.Int64Var(&o.memoryMiB, "memory", 512, "memory limit of the edge in final, in MiB")
 	if err := flags.Parse(args); err != nil {
@@ -267,5 +279,5 @@ func (s *suite) writeWebTLS() error {
 func (s *suite) heading(args []string) {
 	fmt.Fprintf(s.stdout, "Measured %s on %s.\n", time.Now().UTC().Format("2006-01-02 15:04 UTC"), proc.Machine())
 	fmt.Fprintf(s.stdout, "Command: `go run ./fleet/bench/suite %s`\n", strings.Join(args, " "))
-	fmt.Fprintf(s.stdout, "Each figure is the median of %s, except in overload, sizing, long and final, which run once. JetStream has three replicas on file, with `sync_interval: always`.\n", count(s.rounds, "round"))
+	fmt.Fprintf(s.stdout, "Each figure is the median of %s, except in overload, sizing, audience, long and final, which run once. JetStream has three replicas on file, with `sync_interval: always`.\n", count(s.rounds, "round"))
 }

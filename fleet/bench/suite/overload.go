@@ -197,7 +197,7 @@ func (s *suite) overloadSampled(ctx context.Context) {
 	title := fmt.Sprintf("%s with reactions, %s messages/s and `deliver_rate: 20`, on %.2g CPUs. The peers do not sample.",
 		count(viewers, "viewer"), number(sampledRate, 0), s.cpus)
 	s.compare(ctx, title, func(l *limitedServer, f *figures) {
-		audience := l.joinAudience(crowd.View{Room: sampledRoom, Viewers: viewers, Samples: true, Reactions: reactionRate})
+		audience := l.joinAudience(crowd.View{Room: sampledRoom, Viewers: viewers, Reactions: reactionRate})
 		l.must(l.group.LimitCPU(s.cpus))
 		feed := l.feed(sampledRoom, sampledRate)
 		start := ledger.Now()
@@ -353,7 +353,7 @@ func (s *suite) overloadArrivals(ctx context.Context) {
 			l.pollUntil(timeout, wave.Complete) // the last ones are in the SDK's longest backoff
 		})
 
-		joined := float64(wave.Joined.Load() - wave.Dropped.Load())
+		joined := float64(wave.Joined.Load() - wave.Dropped.Load() + wave.Resumed.Load())
 		f.add("% joined", 100*joined/float64(clients), 2)
 		f.add("after s", p.seconds(), 1)
 		f.add("joins/s, % of unloaded", 100*joined/p.seconds()/unloadedRate, 0)

@@ -8,8 +8,10 @@ const PATIENCE = 60_000; // ms that a publish may take, and a reader to come to 
  *
  * clock.before and clock.after give nanoseconds: of two clocks that cannot be compared exactly, one that is not late and
  * one that is not early. So nothing seems to have been sent after it was seen.
+ *
+ * Without a pause, members publish only when told to. `prepare` gets each room, and `WebSocket` replaces the runtime's.
  */
-export function crowd(createClient, { endpoints, members, pause, seed, clock }) {
+export function crowd(createClient, { endpoints, members, pause, seed, clock, prepare, WebSocket }) {
   const events = [];
   const add = (kind, client, room, more) => {
     const at = Math.round(kind === "send" ? clock.before() : clock.after());
@@ -23,10 +25,11 @@ export function crowd(createClient, { endpoints, members, pause, seed, clock }) 
   const all = members.map(({ name, room, token }, i) => {
     // Each begins at another edge, and knows them all.
     const mine = endpoints.map((_, j) => endpoints[(i + j) % endpoints.length]);
-    const client = createClient({ endpoints: mine, token, storage: false });
+    const client = createClient({ endpoints: mine, token, storage: false, WebSocket });
     const self = { name, client, room: undefined, seq: 0, count: 0 };
     add("join", name, room);
     self.room = client.room(room);
+    prepare?.(self.room);
     self.room.on("message", ({ epoch, seq, text }) => {
       add("deliver", name, room, { epoch, seq, id: text });
       self.seq = seq;
@@ -65,10 +68,20 @@ export function crowd(createClient, { endpoints, members, pause, seed, clock }) 
     }
     await Promise.all(answers);
   };
-  const talks = all.map(talk);
+  const talks = pause ? all.map(talk) : [];
+  const count = (test) => all.filter(({ room }) => test(room)).length;
 
   return {
     counts: () => ({ acked, sent }),
+    /** How many members are in their room, and how many of them have at least half a list of messages to read. */
+    seen: () => ({
+      joined: count((room) => room.state.phase === "joined"),
+      filled: count((room) => room.messages.filter(({ status }) => status === "sent").length >= 25),
+    }),
+    /** Lets every member publish one line, as after a goal. */
+    say() {
+      talks.push(...all.map(say));
+    },
     /** Ends the publishing, and waits for the last answers. */
     async quiet() {
       talking = false;

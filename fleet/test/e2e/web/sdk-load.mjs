@@ -6,11 +6,13 @@
 //   {heads: {ROOM: SEQ}, file}                      read to the end, write the history to file
 //
 // and answers each by a line, with counts of messages in between.
+//
+// With {endpoints, members, video, trace} as the first line, all are viewers in Node that follow a video, which is paused at
+// that time. Package fleet/bench/crowd then gives the commands {say: true} and {disconnect: N}, and reads their status.
 import { readFile, writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import { createInterface } from "node:readline";
-import { createClient } from "../../../../protocol/js/barrage.js";
-import { launch } from "./harness.mjs";
+import { createClient, follow } from "../../../../protocol/js/barrage.js";
 import { crowd } from "./sdk-crowd.mjs";
 
 const answer = (line) => console.log(JSON.stringify(line));
@@ -18,7 +20,9 @@ const input = createInterface({ input: process.stdin });
 const lines = input[Symbol.asyncIterator]();
 const told = async () => JSON.parse((await lines.next()).value);
 
-const { begin, pages, module, members, ...options } = await told();
+const { begin, pages, module, members, video, trace, ...options } = await told();
+if (video) await view();
+
 // The history began between these two moments: what is sent is noted with the later one, so that it does not seem late.
 const [earliest, latest] = begin.map(BigInt);
 const clock = {
@@ -33,6 +37,7 @@ const server = createServer(({ url }, response) => {
   response.setHeader("Content-Type", script ? "text/javascript" : "text/html").end(script ? source : "<!doctype html>");
 });
 await new Promise((ready) => server.listen(0, "127.0.0.1", ready));
+const { launch } = await import("./harness.mjs"); // viewers need no npm packages
 const browser = await launch();
 input.on("close", async () => {
   await browser.close();
@@ -76,3 +81,35 @@ clearInterval(timer);
 const events = [...node.events(), ...(await page.evaluate(() => window.crowd.events()))];
 await writeFile(file, events.map((event) => `${JSON.stringify(event)}\n`).join(""));
 answer({ behind: behind.flat(), written: true });
+
+/** Runs the viewers, and exits when the input ends. */
+async function view() {
+  const counts = { pages: 0, publishes: 0 };
+  const requests = [];
+  const sockets = new Set();
+  class CountingSocket extends WebSocket {
+    send(text) {
+      const frame = JSON.parse(text);
+      if (frame.connect) sockets.add(this);
+      if (frame.history) counts.pages++;
+      if (frame.publish) counts.publishes++;
+      if (trace) requests.push(text);
+      super.send(text);
+    }
+  }
+
+  const clock = { before: () => 0, after: () => 0 }; // nobody checks the history
+  const prepare = (room) => follow(room, () => video);
+  const viewers = crowd(createClient, { ...options, members, clock, prepare, WebSocket: CountingSocket });
+  setInterval(() => answer({ ...counts, ...viewers.seen(), stored: viewers.counts().acked, requests }), 100);
+
+  for await (const line of lines) {
+    const { say, disconnect = 0 } = JSON.parse(line);
+    if (say) viewers.say();
+    for (const socket of [...sockets].slice(0, disconnect)) {
+      sockets.delete(socket);
+      socket.close();
+    }
+  }
+  process.exit();
+}

@@ -1,0 +1,248 @@
+package crowd
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"hash/crc32"
+	"iter"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/bench/ledger"
+	"github.com/barrage-im/barrage/protocol"
+)
+
+// This file reads history when and as protocol/js/src/room/pager.ts does, with the SDK's defaults.
+const (
+	defaultRecent     = 50
+	defaultKeep       = 200
+	maxPagesPerSearch = 10
+	maxHeldBack       = 750
+)
+
+const messageStart = `{"seq":`
+
+// A message has what decides whether a viewer reads history. Users are checksums of their names.
+type message struct {
+	seq    uint64
+	time   uint64 // in Unix milliseconds
+	author uint32 // 0 if there is nothing to read
+	purges uint32 // the user whose messages it removes
+}
+
+// messagesOf yields the messages of a line. Each looks like {"seq":17,"time_ms":1790000000000,"sender":"ada",…}.
+func messagesOf(line []byte) iter.Seq[message] {
+	return func(yield func(message) bool) {
+		isModerated := contains(line, `"gone":`) || contains(line, `"retracts":`)
+		for text := range bytes.SplitSeq(line, []byte(messageStart)) {
+			m := message{seq: leadingNumber(text)}
+			if m.seq == 0 {
+				continue // the text before the first message
+			}
+
+			m.time = field(text, "time_ms")
+			if isModerated && (contains(text, `"gone":`) || contains(text, `"retracts":`)) {
+				m.purges = crc32.ChecksumIEEE(textField(text, "purge"))
+			} else {
+				m.author = crc32.ChecksumIEEE(textField(text, "sender"))
+			}
+			if !yield(m) {
+				return
+			}
+		}
+	}
+}
+
+// A list is the messages that a page shows, followed by those that are ahead of its video.
+type list struct {
+	fillWanted, recheckWanted atomic.Bool
+
+	mu       sync.Mutex // guards the fields below
+	messages []message
+	epoch    string
+	first    uint64 // the oldest seq in the room's history, at the last join
+	growing  bool   // older messages are being added, so none is dropped
+}
+
+func (l *list) joined(epoch string, first uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.epoch = epoch
+	l.first = first
+}
+
+func (l *list) add(m message) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i := 0; m.purges != 0 && i < len(l.messages); i++ {
+		if l.messages[i].author == m.purges {
+			l.messages[i].author = 0
+		}
+	}
+	l.messages = append(l.messages, m)
+}
+
+// trim drops the oldest messages if the page shows too many.
+func (l *list) trim(dueUntil uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if excess := len(due(l.messages, dueUntil)) - defaultKeep; excess > 0 && !l.growing {
+		l.messages = slices.Delete(l.messages, 0, excess)
+	}
+}
+
+// startFill returns how many messages to read from history. If that is not 0, the caller must call endFill.
+func (l *list) startFill(dueUntil uint64) (missing int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	missing = defaultRecent - readable(due(l.messages, dueUntil))
+	hasOlder := len(l.messages) > 0 && l.messages[0].seq > l.first
+	if missing <= defaultRecent/2 || !hasOlder || l.growing {
+		return 0
+	}
+
+	l.growing = true
+	return missing
+}
+
+func (l *list) endFill() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.growing = false
+}
+
+func (l *list) addOlder(page []message) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.messages = slices.Concat(page, l.messages)
+}
+
+// oldest returns the position of the oldest message. The seq is 0 if there is none.
+func (l *list) oldest() (epoch string, seq uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.messages) == 0 {
+		return l.epoch, 0
+	}
+	return l.epoch, l.messages[0].seq
+}
+
+// due returns the messages that the video has reached.
+func due(messages []message, until uint64) []message {
+	n := len(messages)
+	for n > 0 && messages[n-1].time > until {
+		n--
+	}
+	return messages[:n]
+}
+
+func readable(messages []message) (n int) {
+	for _, m := range messages {
+		if m.author != 0 {
+			n++
+		}
+	}
+	return n
+}
+
+// fillSoon fills the list after a purge. The delay is random, because all viewers have lost the same lines.
+func (v *viewer) fillSoon(ctx context.Context) { v.fillAfter(ctx, rand.N(maxRecheckDelay)) }
+
+func (v *viewer) fillAfter(ctx context.Context, delay time.Duration) {
+	if v.list.fillWanted.Swap(true) {
+		return
+	}
+
+	a := v.audience
+	a.Filling.Add(1)
+	a.running.Go(func() {
+		defer a.Filling.Add(-1)
+		err := ledger.Wait(ctx, delay)
+		v.list.fillWanted.Store(false)
+		if err == nil {
+			v.fill(ctx)
+		}
+	})
+}
+
+// fill reads older messages if the list has little to read: after a purge, or while the recent ones are ahead of the video.
+func (v *viewer) fill(ctx context.Context) {
+	a := v.audience
+	missing := v.list.startFill(a.view.dueUntil())
+	if missing == 0 {
+		return
+	}
+	defer v.list.endFill()
+
+	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
+	defer cancel()
+
+	var found, heldBack int
+	for pages := 0; pages < maxPagesPerSearch && found < missing && heldBack < maxHeldBack; pages++ {
+		epoch, oldest := v.list.oldest()
+		line, err := v.readPage(ctx, fmt.Sprintf(`"from":%d,"limit":%d,"reverse":true,"epoch":%q`, oldest-1, min(missing<<pages, protocol.MaxHistory), epoch))
+		if err != nil {
+			a.Unfilled.Add(1)
+			a.recordError(err)
+			return
+		}
+
+		// Of the messages that are due, the list takes only as many as it lacks.
+		page := slices.Collect(messagesOf(line))
+		shown := due(page, a.view.dueUntil())
+		heldBack += len(page) - len(shown)
+		surplus := readable(shown) - (missing - found)
+		found += readable(shown)
+		for ; surplus > 0; page = page[1:] {
+			surplus -= readable(page[:1])
+		}
+
+		v.list.addOlder(page)
+		if !contains(line, `"more":true`) {
+			return
+		}
+	}
+}
+
+// recheckSoon reads the list's messages again after a random delay. Unlike the SDK, it reads one page at most.
+func (v *viewer) recheckSoon(ctx context.Context) {
+	if v.list.recheckWanted.Swap(true) {
+		return
+	}
+
+	v.audience.running.Go(func() {
+		defer v.list.recheckWanted.Store(false)
+		if ledger.Wait(ctx, rand.N(maxRecheckDelay)) != nil {
+			return
+		}
+
+		if epoch, oldest := v.list.oldest(); oldest > 0 {
+			limit := min(v.position.Load()-oldest+1, protocol.MaxHistory)
+			_, _ = v.readPage(ctx, fmt.Sprintf(`"from":%d,"limit":%d,"epoch":%q`, oldest, limit, epoch)) // only the load matters
+		}
+	})
+}
+
+// readPage requests a page of history. It retries while the server asks it to slow down.
+func (v *viewer) readPage(ctx context.Context, query string) ([]byte, error) {
+	for failures := 0; ; failures++ {
+		line, err := v.request(ctx, func(*conn) string {
+			v.audience.Pages.Add(1)
+			return fmt.Sprintf(`"history":{"room":%q,%s}`, v.audience.view.Room, query)
+		})
+		if err != nil || classifyResponse(line) == accepted {
+			return line, err
+		}
+
+		if name := string(textField(line, "name")); name != "overloaded" && name != "rate_limited" {
+			return nil, fmt.Errorf("rejected: %s", line)
+		}
+		if err := ledger.Wait(ctx, withJitter(retryDelay(line, minRetryBackoff, failures))); err != nil {
+			return nil, err
+		}
+	}
+}
