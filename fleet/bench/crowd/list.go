@@ -227,7 +227,8 @@ func (v *viewer) recheckSoon(ctx context.Context) {
 	})
 }
 
-// readPage requests a page of history. It retries while the server asks it to slow down.
+// readPage requests a page of history, and retries while the server asks it to slow down. The page is
+// empty if history no longer has its messages.
 func (v *viewer) readPage(ctx context.Context, query string) ([]byte, error) {
 	for failures := 0; ; failures++ {
 		line, err := v.request(ctx, func(*conn) string {
@@ -238,9 +239,14 @@ func (v *viewer) readPage(ctx context.Context, query string) ([]byte, error) {
 			return line, err
 		}
 
-		if name := string(textField(line, "name")); name != "overloaded" && name != "rate_limited" {
+		name := string(textField(line, "name"))
+		if name == "trimmed" {
+			return nil, nil
+		}
+		if name != "overloaded" && name != "rate_limited" {
 			return nil, fmt.Errorf("rejected: %s", line)
 		}
+
 		if err := ledger.Wait(ctx, withJitter(retryDelay(line, minRetryBackoff, failures))); err != nil {
 			return nil, err
 		}
