@@ -50,7 +50,7 @@ type Server struct {
 	TLS     *tls.Config
 	Token   func(user string) (string, error)
 
-	onSend func(request string) // for tests; may be nil
+	trace func(frame string) // for tests: gets all requests, and the response to connect
 }
 
 // users counts the clients, so that each gets a different user name.
@@ -71,7 +71,7 @@ type greeting struct {
 type conn struct {
 	dialect *Dialect
 	user    string
-	onSend  func(request string)
+	trace   func(frame string)
 	socket  *socket
 	tls     *tls.Conn
 	release func() bool // detaches the connection from its context
@@ -100,7 +100,7 @@ func (s Server) dial(ctx context.Context, v View, g greeting, failures int) (*co
 		return nil, err
 	}
 
-	c := &conn{dialect: s.Dialect, user: g.user, onSend: s.onSend}
+	c := &conn{dialect: s.Dialect, user: g.user, trace: s.trace}
 	// The timeout grows with each failure, up to twice its initial value.
 	attemptCtx, cancel := context.WithTimeout(ctx, connectTimeout+min(time.Duration(failures)*connectTimeoutStep, connectTimeout))
 	defer cancel()
@@ -158,6 +158,9 @@ func (c *conn) handshake(ctx context.Context, s Server, v View, g greeting) erro
 	}
 
 	rejection, err := c.await(g.handle)
+	if c.trace != nil {
+		c.trace(`{"connected":{}}`)
+	}
 	if rejection != nil {
 		return &closeError{frame: string(rejection), wait: withJitter(milliseconds(rejection, "retry_after_ms"))}
 	}
@@ -199,8 +202,8 @@ func (c *conn) write(frames []byte) error {
 }
 
 func (c *conn) send(payload string) error {
-	if c.onSend != nil {
-		c.onSend(payload)
+	if c.trace != nil {
+		c.trace(payload)
 	}
 	return c.write(lean.AppendFrame(nil, c.dialect.op, []byte(payload)))
 }

@@ -52,7 +52,7 @@ type Status struct {
 
 	// Only the SDK's viewers report these.
 	Filled   int64    // viewers whose list has at least half of the recent messages
-	Requests []string // with SDKConfig.Trace, all frames that they have sent
+	Requests []string // with SDKConfig.Trace, all frames that they have sent, and the responses to connect
 }
 
 // SDKConfig describes viewers on the JavaScript SDK.

@@ -20,7 +20,7 @@ import (
 )
 
 // TestViewerRequestsMatchSDK puts a lean viewer and one on the JavaScript SDK into the same room,
-// and compares the frames that they send.
+// and compares the frames that they send, and which of them precede the response to connect.
 func TestViewerRequestsMatchSDK(t *testing.T) {
 	need.Tier(t, need.Slow)
 	need.Program(t, "node")
@@ -43,7 +43,7 @@ func TestViewerRequestsMatchSDK(t *testing.T) {
 
 	var mu sync.Mutex // guards leanRequests
 	var leanRequests []string
-	server.onSend = func(request string) {
+	server.trace = func(request string) {
 		mu.Lock()
 		defer mu.Unlock()
 		leanRequests = append(leanRequests, request)

@@ -88,6 +88,11 @@ async function view() {
   const requests = [];
   const sockets = new Set();
   class CountingSocket extends WebSocket {
+    constructor(...args) {
+      super(...args);
+      if (trace) this.addEventListener("message", () => requests.push('{"connected":{}}'), { once: true });
+    }
+
     send(text) {
       const frame = JSON.parse(text);
       if (frame.connect) sockets.add(this);
