@@ -197,11 +197,13 @@ func (l *listeners) listen(ctx context.Context, p port) error {
 	if p.encrypted() {
 		secure = l.cert.Config()
 	}
-	if listener.kinds[0].UDP {
-		secure = l.gate.QUIC(secure)
-	}
 
 	options := l.options
+	if listener.kinds[0].UDP {
+		secure = l.gate.QUIC(secure)
+		options.Screen = l.gate.Screen()
+		options.Pacer = l.overload
+	}
 	options.Listen = func(ctx context.Context, _ string) (net.Listener, error) { return l.listenTCP(ctx, p, "tls") }
 	options.Close = l.closeFrame(listener.kinds[0].UDP)
 	ln, err := p.listen(p.address, secure, options)

@@ -28,8 +28,10 @@ const (
 	// scheduledPerCPU is how many handshakes per CPU may wait in the Scheduler. That is enough for two of its rounds.
 	scheduledPerCPU = 4
 
-	// The CPU time of a handshake. With TLS it is about half as much for ECDSA, and twice for RSA.
+	// The CPU time of a handshake. With TLS it is about half as much for ECDSA, and twice for RSA. That of QUIC includes
+	// the packets before and after it, which take no turns.
 	tlsCost   = time.Millisecond
+	quicCost  = 3 * time.Millisecond
 	plainCost = 50 * time.Microsecond
 
 	// The memory of a pending handshake in bytes, with its goroutines and its socket.
@@ -50,6 +52,7 @@ type Scheduler interface {
 	Yield()
 	ShedHandshake(class overload.Class, reason overload.Reason)
 	ReportStarved()
+	Behind() bool
 }
 
 // Options configure a Gate.
@@ -119,21 +122,20 @@ func (g *Gate) free(element *list.Element) {
 
 // admit waits for a turn, and reports whether the handshake is still worth its cost. age is how long the client has already
 // waited. gone reports whether the client has disconnected; it is checked after each of the two waits.
-func (g *Gate) admit(ctx context.Context, age time.Duration, gone func() bool) bool {
+func (g *Gate) admit(ctx context.Context, cost, age time.Duration, gone func() bool) bool {
 	arrivedAt := time.Now().Add(-age)
 	wait, cancel := context.WithTimeout(ctx, g.maxWait-age)
 	defer cancel()
 
 	admitted := false
 	if wait.Err() == nil && g.queue.acquire(wait) {
-		admitted = !gone() && g.opts.Scheduler.Admit(wait, g.opts.Class, tlsCost) == nil
+		admitted = !gone() && g.opts.Scheduler.Admit(wait, g.opts.Class, cost) == nil
 		g.queue.release()
 	}
 
 	dropped := !admitted || gone()
 	if dropped && time.Since(arrivedAt) >= starvedAfter {
-		g.opts.Scheduler.ReportStarved()
-		g.opts.Meter.EntryFailed(protocol.CloseOverloaded)
+		g.reportStarved()
 	}
 
 	if ctx.Err() != nil {
@@ -141,18 +143,40 @@ func (g *Gate) admit(ctx context.Context, age time.Duration, gone func() bool) b
 	}
 	if dropped {
 		g.shed(overload.CPU)
-		return false
 	}
+	return !dropped
+}
 
-	// A full edge completes only a few handshakes, to tell those clients where else to connect.
-	if g.opts.Full != nil {
-		if reason, full := g.opts.Full(); full && !g.rejections.Allow() {
-			g.shed(reason)
-			g.opts.Meter.EntryFailed(protocol.CloseEdgeFull)
-			return false
-		}
+// TurnsAway reports whether a client's connection must be closed because the edge is full, and counts it. A full edge
+// serves only a few new connections, to tell those clients where else to connect.
+func (g *Gate) TurnsAway() bool {
+	reason, excess := g.isExcess()
+	if excess {
+		g.shedExcess(reason)
 	}
-	return true
+	return excess
+}
+
+func (g *Gate) isExcess() (overload.Reason, bool) {
+	reason, full := g.full()
+	return reason, full && !g.rejections.Allow()
+}
+
+func (g *Gate) full() (reason overload.Reason, full bool) {
+	if g.opts.Full == nil {
+		return reason, false
+	}
+	return g.opts.Full()
+}
+
+func (g *Gate) shedExcess(reason overload.Reason) {
+	g.shed(reason)
+	g.opts.Meter.EntryFailed(protocol.CloseEdgeFull)
+}
+
+func (g *Gate) reportStarved() {
+	g.opts.Scheduler.ReportStarved()
+	g.opts.Meter.EntryFailed(protocol.CloseOverloaded)
 }
 
 func (g *Gate) shed(reason overload.Reason) { g.opts.Scheduler.ShedHandshake(g.opts.Class, reason) }

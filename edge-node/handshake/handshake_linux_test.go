@@ -38,6 +38,7 @@ func (f *fixture) Admit(ctx context.Context, _ overload.Class, _ time.Duration) 
 	}
 }
 
+func (*fixture) Behind() bool                                    { return false }
 func (*fixture) Yield()                                          {}
 func (f *fixture) ShedHandshake(overload.Class, overload.Reason) { f.shed.Add(1) }
 func (f *fixture) ReportStarved()                                { f.starved.Add(1) }
@@ -141,9 +142,9 @@ func TestOnlyWaitingInVainIsStarvation(t *testing.T) {
 		arrive  func(context.Context, *Gate)
 		starved int32
 	}{
-		"no turn in time": {func(ctx context.Context, g *Gate) { g.admit(ctx, 0, func() bool { return false }) }, 1},
-		"gave up waiting": {func(ctx context.Context, g *Gate) { g.admit(ctx, time.Second, func() bool { return true }) }, 1},
-		"a scanner":       {func(ctx context.Context, g *Gate) { g.admit(ctx, 0, func() bool { return true }) }, 0},
+		"no turn in time": {func(ctx context.Context, g *Gate) { g.admit(ctx, tlsCost, 0, func() bool { return false }) }, 1},
+		"gave up waiting": {func(ctx context.Context, g *Gate) { g.admit(ctx, tlsCost, time.Second, func() bool { return true }) }, 1},
+		"a scanner":       {func(ctx context.Context, g *Gate) { g.admit(ctx, tlsCost, 0, func() bool { return true }) }, 0},
 		"idle sockets": {func(ctx context.Context, g *Gate) {
 			g.reserve(ctx, tcpBytes)
 			time.Sleep(time.Second)

@@ -53,7 +53,7 @@ func (l *listener) acceptAll(ctx context.Context) {
 		l.running.Go(func() {
 			defer release()
 			gone := func() bool { return peerClosed(nc) }
-			admitted := l.awaitHello(ctx, nc) && l.gate.admit(ctx, helloAge(nc), gone)
+			admitted := l.awaitHello(ctx, nc) && l.gate.admit(ctx, tlsCost, helloAge(nc), gone) && !l.gate.TurnsAway()
 			if !admitted || !l.offer(accepted{conn: nc}) {
 				_ = nc.Close()
 			}

@@ -16,6 +16,19 @@ type queue struct {
 	mu      sync.Mutex
 	free    int
 	waiters list.List // of *waiter, oldest first; empty if free > 0
+
+	interval time.Duration // moving average of the time in which the queue advances by one waiter
+	movedAt  time.Time     // when it last advanced, or got its first waiter
+}
+
+// intervalSamples is roughly how many of the last waiters determine queue.interval.
+const intervalSamples = 16
+
+// expectedWait returns how long it will take to serve all waiters.
+func (q *queue) expectedWait() time.Duration {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return time.Duration(q.waiters.Len()) * q.interval
 }
 
 type waiter struct {
@@ -32,6 +45,12 @@ func (q *queue) acquire(ctx context.Context) bool {
 		return true
 	}
 	w := &waiter{time.Now(), make(chan struct{})}
+	if q.waiters.Len() == 0 {
+		if w.since.Sub(q.movedAt) > maxWait { // the speed of an earlier wave says nothing about this one
+			q.interval = 0
+		}
+		q.movedAt = w.since
+	}
 	element := q.waiters.PushBack(w)
 	q.mu.Unlock()
 
@@ -62,7 +81,11 @@ func (q *queue) release() {
 		return
 	}
 
-	if time.Since(next.Value.(*waiter).since) > lifoAfter {
+	now := time.Now()
+	q.interval += (now.Sub(q.movedAt) - q.interval) / intervalSamples
+	q.movedAt = now
+
+	if now.Sub(next.Value.(*waiter).since) > lifoAfter {
 		next = q.waiters.Back()
 	}
 	close(q.waiters.Remove(next).(*waiter).acquired)

@@ -3,6 +3,24 @@ package handshake
 import (
 	"crypto/tls"
 	"errors"
+	"hash/maphash"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/barrage-im/barrage/edge-node/overload"
+)
+
+// A QUIC handshake has state while it waits, and its client gives up after 2.5 s of silence. So it begins only if its
+// turn will come soon.
+const (
+	// maxQUICWait is the expected wait from which new connections are refused.
+	maxQUICWait = time.Second
+	// proofFromWait is the expected wait from which clients must prove their address. Datagrams with a forged
+	// source cannot, so they never make the queue long enough for a refusal.
+	proofFromWait = maxQUICWait / 4
+	// rememberedClients is how many refused clients are remembered, at most.
+	rememberedClients = 1024
 )
 
 var errOverloaded = errors.New("this edge is overloaded; connect to another one")
@@ -15,10 +33,64 @@ func (g *Gate) QUIC(config *tls.Config) *tls.Config {
 		ctx, release := g.reserve(hello.Context(), quicBytes)
 		defer release()
 		// quic-go reads no packets of this connection meanwhile, so a close is not seen.
-		if !g.admit(ctx, 0, func() bool { return false }) {
+		if !g.admit(ctx, quicCost, 0, func() bool { return false }) {
 			return nil, errOverloaded
 		}
 		return nil, nil
 	}
 	return config
+}
+
+// A Screen refuses the QUIC connections that its Gate could not serve in time, so that their clients use another
+// transport or wait. It implements transport.Screen.
+type Screen struct {
+	gate *Gate
+	seed maphash.Seed
+
+	mu      sync.Mutex
+	refused [rememberedClients]netip.AddrPort // by hash
+}
+
+// Screen returns a Screen for a listener whose TLS configuration is from QUIC.
+func (g *Gate) Screen() *Screen { return &Screen{gate: g, seed: maphash.MakeSeed()} }
+
+// WantsProof implements transport.Screen. A client that will be refused anyway is spared the round trip.
+func (s *Screen) WantsProof() bool {
+	if s.lacksCPU() {
+		return false
+	}
+	_, full := s.gate.full()
+	return full || s.gate.queue.expectedWait() >= proofFromWait
+}
+
+// Refuses implements transport.Screen.
+func (s *Screen) Refuses(client netip.AddrPort) bool {
+	if s.lacksCPU() {
+		if s.remember(client) {
+			s.gate.shed(overload.CPU)
+			s.gate.reportStarved()
+		}
+		return true
+	}
+
+	reason, excess := s.gate.isExcess()
+	if excess && s.remember(client) {
+		s.gate.shedExcess(reason)
+	}
+	return excess
+}
+
+// lacksCPU is also true while connected clients wait, because a viewer costs several times more over QUIC than over TCP.
+func (s *Screen) lacksCPU() bool {
+	return s.gate.opts.Scheduler.Behind() || s.gate.queue.expectedWait() >= maxQUICWait
+}
+
+// remember reports whether a refused client is new. One attempt to connect has several datagrams, but counts once.
+func (s *Screen) remember(client netip.AddrPort) (isNew bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	slot := &s.refused[maphash.Comparable(s.seed, client)%rememberedClients]
+	isNew = *slot != client
+	*slot = client
+	return isNew
 }

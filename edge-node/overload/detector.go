@@ -38,11 +38,15 @@ func (d *detector) sample(behind bool) (changed bool) {
 // Busy reports whether the edge has been overloaded for some seconds, so that new clients are better off elsewhere.
 func (m *Manager) Busy() bool { return m != nil && m.busy.Load() }
 
-// Watch updates Busy until ctx ends. deliveryDelay returns how far delivery to viewers is behind.
+// Behind reports whether connected clients have had to wait for some seconds. An edge that only turns arrivals away
+// is Busy, but not Behind.
+func (m *Manager) Behind() bool { return m != nil && m.behind.Load() }
+
+// Watch updates Busy and Behind until ctx ends. deliveryDelay returns how far delivery to viewers is behind.
 func (m *Manager) Watch(ctx context.Context, deliveryDelay func() time.Duration, log *slog.Logger) {
 	tick := time.NewTicker(sampleEvery)
 	defer tick.Stop()
-	var d detector
+	var d, connected detector
 	for {
 		select {
 		case <-ctx.Done():
@@ -54,8 +58,12 @@ func (m *Manager) Watch(ctx context.Context, deliveryDelay func() time.Duration,
 		delivery := deliveryDelay()
 		shortOfMemory := m.MemoryPressure() >= High
 		starved := m.starved.Swap(false)
-		behind := queueDelay > maxQueueDelay || delivery > maxDeliveryDelay || shortOfMemory || starved
-		changed := d.sample(behind)
+		clientsWait := queueDelay > maxQueueDelay || delivery > maxDeliveryDelay
+
+		connected.sample(clientsWait)
+		m.behind.Store(connected.busy)
+
+		changed := d.sample(clientsWait || shortOfMemory || starved)
 		if !changed {
 			continue
 		}

@@ -52,6 +52,7 @@ type Manager struct {
 	shed [numClasses][numReasons]prometheus.Counter
 
 	busy    atomic.Bool
+	behind  atomic.Bool
 	starved atomic.Bool // an arrival or more important work has waited in vain since Watch last looked
 
 	pressure atomic.Uint32 // a Pressure, set by the MemoryMonitor
@@ -126,6 +127,14 @@ func (m *Manager) Yield() {
 	if m != nil {
 		// A turn without cost in the most important queue returns as soon as possible.
 		m.cpu.wait(nil, turn{queue: lightQueue(Moderation)})
+	}
+}
+
+// AwaitWrite waits for the turn of a write to a connected client. Writes wait with the connections that flood, so they
+// do not delay the commands of other clients.
+func (m *Manager) AwaitWrite(cost time.Duration) {
+	if m != nil && !m.cpu.take(cost) {
+		m.cpu.wait(nil, turn{queue: heavyQueue(Chat), cost: cost})
 	}
 }
 

@@ -180,6 +180,10 @@ const writeChunk = 16 << 10
 // writeAll writes all bytes. It gives up only if there is no progress.
 func (c *conn) writeAll(encoded []byte) error {
 	for len(encoded) > 0 || c.secure.backedUp() {
+		if d, ok := c.nc.(*duplex); ok && !c.closing.Load() {
+			d.awaitTurn(min(len(encoded), writeChunk))
+		}
+
 		limit := c.opts.WriteStall
 		if c.closing.Load() {
 			limit = c.opts.CloseWait

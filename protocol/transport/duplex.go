@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -39,6 +40,9 @@ type duplex struct {
 	carrier
 	out   sender
 	grace time.Duration // how long Close lets the other side read what was written
+
+	pacer Pacer       // nil: writes never wait for a turn; set before the first write
+	asked atomic.Bool // bytes were read since the last write, so the next one is probably a reply
 
 	queued int // bytes that writeNow has queued since the last Write; owned by the writer
 
@@ -81,6 +85,7 @@ func (d *duplex) Read(b []byte) (int, error) {
 		return 0, eofIfClosed(err)
 	}
 	n, err := in.Read(b)
+	d.asked.Store(true)
 	return n, eofIfClosed(err)
 }
 
@@ -124,7 +129,24 @@ func (d *duplex) await(deadline time.Time, changed <-chan struct{}) error {
 // Write returns when all but about one packet has been sent, including what writeNow has queued.
 func (d *duplex) Write(b []byte) (int, error) {
 	d.queued = 0
+	d.asked.Store(false)
 	return d.out.Write(b)
+}
+
+// Estimates of the CPU time for sending bytes, and for handling their acknowledgement.
+const (
+	quicWriteCost = 60 * time.Microsecond
+	quicByteCost  = 10 * time.Nanosecond
+)
+
+// needsTurn reports whether the next write must wait for the Pacer. A reply need not: its request has had a turn.
+func (d *duplex) needsTurn() bool { return d.pacer != nil && d.pacer.Behind() && !d.asked.Load() }
+
+// awaitTurn waits until size bytes may be written.
+func (d *duplex) awaitTurn(size int) {
+	if d.needsTurn() {
+		d.pacer.AwaitWrite(quicWriteCost + quicByteCost*time.Duration(size))
+	}
 }
 
 // maxQueued bounds the bytes that writeNow queues between two calls of Write. quic-go would queue as
@@ -135,9 +157,10 @@ const maxQueued = 16 << 10
 // do not support this, so for them it returns 0. It also returns 0 on an error, which the following Write reports.
 func (d *duplex) writeNow(b []byte) int {
 	out, ok := d.out.(interface{ TryWriteAll([]byte) error })
-	if !ok || d.queued+len(b) > maxQueued || out.TryWriteAll(b) != nil {
+	if !ok || d.queued+len(b) > maxQueued || d.needsTurn() || out.TryWriteAll(b) != nil {
 		return 0
 	}
+	d.asked.Store(false)
 	d.queued += len(b)
 	return len(b)
 }

@@ -60,6 +60,28 @@ type Options struct {
 	Client func(*http.Request) netip.AddrPort
 	// Meter, if set, measures the sockets of the listener.
 	Meter *Meter
+	// Screen, if set, decides which connections ListenQUIC lets begin.
+	Screen Screen
+	// Pacer, if set, schedules the writes of QUIC and WebTransport connections.
+	Pacer Pacer
+}
+
+// A Screen judges the first datagrams of a QUIC connection, before the connection has any state. Its methods must not
+// block, and may be called for each of these datagrams.
+type Screen interface {
+	// WantsProof reports whether new clients must first prove that they own their address, which costs a round trip.
+	WantsProof() bool
+	// Refuses reports whether a client gets the error CONNECTION_REFUSED.
+	Refuses(client netip.AddrPort) bool
+}
+
+// A Pacer makes writes over QUIC take turns on an overloaded server. Such a write only wakes the connection's
+// goroutine, which does the work. So one fan-out could put thousands of goroutines ahead of all other work.
+type Pacer interface {
+	// Behind reports whether writes must take turns.
+	Behind() bool
+	// AwaitWrite waits for the turn of a write that needs about cost of CPU time.
+	AwaitWrite(cost time.Duration)
 }
 
 // SameHost in Options.Origins allows pages from the host name that the request was sent

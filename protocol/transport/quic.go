@@ -53,6 +53,7 @@ type QUIC struct {
 	transport *quic.Transport
 	ln        *quic.Listener
 	web       *webtransport.Server
+	unproven  *rate.Limiter // of connections that begin without address validation
 
 	accept Accept         // set by Serve before the first connection
 	begun  sync.WaitGroup // goroutines that serve HTTP/3, and those that begin a session
@@ -71,14 +72,14 @@ func ListenQUIC(addr string, config *tls.Config, o Options) (*QUIC, error) {
 		return nil, fmt.Errorf("listen on %s: %w", addr, err)
 	}
 
-	q := &QUIC{set: newConnSet(o), socket: socket}
+	q := &QUIC{set: newConnSet(o), socket: socket, unproven: rate.NewLimiter(quicUnproven, quicUnproven)}
 	q.origins = mustParseOrigins(q.set.opts)
-	unprovenLimit := rate.NewLimiter(quicUnproven, quicUnproven)
 	q.transport = &quic.Transport{
 		Conn:                socket,
 		ConnectionIDLength:  quicID,
 		StatelessResetKey:   resetKey(config),
-		VerifySourceAddress: func(net.Addr) bool { return !unprovenLimit.Allow() },
+		VerifySourceAddress: q.wantsProof,
+		ConnContext:         q.screen,
 	}
 
 	config = config.Clone()
@@ -100,6 +101,25 @@ func ListenQUIC(addr string, config *tls.Config, o Options) (*QUIC, error) {
 		Config: &webtransport.Config{MaxIncomingStreams: quicStreams, MaxIncomingUniStreams: quicStreams, MaxIncomingData: quicMaxWindow},
 	}
 	return q, nil
+}
+
+// wantsProof reports whether a new client gets a Retry packet.
+func (q *QUIC) wantsProof(net.Addr) bool {
+	if screen := q.set.opts.Screen; screen != nil && screen.WantsProof() {
+		return true
+	}
+	return !q.unproven.Allow()
+}
+
+var errScreened = errors.New("transport: the Screen has refused the connection")
+
+// screen is the last call before quic-go creates a connection. An error costs only one small datagram.
+func (q *QUIC) screen(ctx context.Context, client *quic.ClientInfo) (context.Context, error) {
+	address, _ := client.RemoteAddr.(*net.UDPAddr)
+	if screen := q.set.opts.Screen; screen != nil && screen.Refuses(address.AddrPort()) {
+		return nil, errScreened
+	}
+	return ctx, nil
 }
 
 // quicConfig is the configuration of clients and servers.
@@ -161,6 +181,7 @@ func (q *QUIC) start(c carrier, info Info) {
 		q.set.opts.Refused("handshake")
 		return
 	}
+	nc.pacer = q.set.opts.Pacer
 	q.set.start(nc, info, q.accept, nil)
 }
 
