@@ -35,7 +35,7 @@ func TestAPIKeepsUnusedConnection(t *testing.T) {
 func TestDrainServesNewAPIConnection(t *testing.T) {
 	b, dial := startAPIWithScheme(t, "https")
 	conn := dial() // accepted, because its handshake is complete
-	b.edge.listeners.stopAccepting()
+	b.edge.listeners.beginDrain(false)
 	b.publishOn(conn)
 }
 

@@ -8,6 +8,7 @@
 //	sse                a room as Server-Sent Events: an HTTP response that acts as a connection
 //	handshake          makes new connections wait for their turn before any cryptography
 //	api                the server API: HTTP requests from applications' back ends
+//	sharedport         tells back ends from clients, where both use the same port
 //	tracks             the comments of recorded videos over HTTP, for players; their cache
 //	rooms              what a user does, with or without a connection: rights, rate limits,
 //	                   publishing, pages, moderation, settings, the review queue

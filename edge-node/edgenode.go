@@ -65,6 +65,8 @@ type Options struct {
 	OwnsProcess bool
 	// UsersBefore is the result of Edge.Users before a restart. If those users are refused now, the edge reports a lockout.
 	UsersBefore int
+	// BackEnds is the result of Edge.BackEnds before a restart.
+	BackEnds []string
 }
 
 // An Edge is a running edge. To stop it, call Drain and then Close. Close alone ends
@@ -250,7 +252,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 	if e.overload, err = overload.New(opts.Registry); err != nil {
 		return nil, err
 	}
-	if e.listeners, err = openListeners(ctx, cfg, e.overload, &e.meter, e.log); err != nil {
+	if e.listeners, err = openListeners(ctx, cfg, opts, e.overload, &e.meter); err != nil {
 		return nil, err
 	}
 
@@ -426,6 +428,9 @@ func (e *Edge) Cluster() string { return e.core.State().GetCluster() }
 // Users returns the number of connected clients, without canaries.
 func (e *Edge) Users() int { return e.meter.Users() }
 
+// BackEnds returns the addresses from which back ends have called the clients' port. The edge must have Options.PageAPI.
+func (e *Edge) BackEnds() []string { return e.listeners.shared.BackEnds() }
+
 // Ready returns why clients could not be served well, or nil if they can.
 func (e *Edge) Ready() error {
 	s := e.core.Service()
@@ -471,14 +476,16 @@ func (e *Edge) RedirectsClients() error {
 	return nil
 }
 
-// Drain stops accepting connections, asks the clients to move over Config.Drain, waits
-// for unanswered publishes and closes the remaining connections. It stops waiting when
-// ctx ends.
+// Drain stops accepting clients, asks the clients to move over Config.Drain, waits
+// for unanswered publishes and closes the remaining connections. It serves the server API
+// until then. It stops waiting when ctx ends.
 func (e *Edge) Drain(ctx context.Context) {
 	e.draining.Store(true)
+	e.api.Drain()
+	e.listeners.beginDrain(e.router.Balanced())
 	e.core.Drain()
-	e.listeners.stopAccepting()
 	e.sessions.Drain(ctx, e.cfg.Drain)
+	e.listeners.finishRequests(ctx, drainedResponseGrace)
 }
 
 // Close ends every connection and waits for everything that Start started.

@@ -59,6 +59,11 @@ func startEdge(t testing.TB, core *coretest.Core, change ...func(*Config)) *Edge
 // startEdgeWith is startEdge for tests that read the metrics in reg.
 func startEdgeWith(t testing.TB, core *coretest.Core, reg *prometheus.Registry, change ...func(*Config)) *Edge {
 	t.Helper()
+	return startEdgeWithOptions(t, core, Options{Registry: reg}, change...)
+}
+
+func startEdgeWithOptions(t testing.TB, core *coretest.Core, opts Options, change ...func(*Config)) *Edge {
+	t.Helper()
 	cfg := Default()
 	cfg.Name, cfg.Region, cfg.Core, cfg.Anonymous = "edge-1", "eu", []string{core.Address()}, true
 	cfg.Listen = Listen{HTTP: "127.0.0.1:0", TCP: "127.0.0.1:0"}
@@ -66,7 +71,7 @@ func startEdgeWith(t testing.TB, core *coretest.Core, reg *prometheus.Registry, 
 	for _, f := range change {
 		f(&cfg)
 	}
-	opts := Options{Plaintext: true, Registry: reg}
+	opts.Plaintext = true
 	if os.Getenv("EDGE_LOG") != "" {
 		opts.Log = slog.New(slog.NewTextHandler(os.Stderr, nil))
 	}

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/http"
 	"slices"
@@ -20,6 +19,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/handshake"
 	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/edge-node/session"
+	"github.com/barrage-im/barrage/edge-node/sharedport"
 	"github.com/barrage-im/barrage/edge-node/sse"
 	"github.com/barrage-im/barrage/edge-node/tracks"
 	"github.com/barrage-im/barrage/protocol"
@@ -41,9 +41,11 @@ type listeners struct {
 
 	overload *overload.Manager
 	gate     *handshake.Gate // for the TLS of clients
+	apiGate  *handshake.Gate // for the TLS of back ends, because clients may fill theirs
 
 	api       net.Listener // for applications' servers; nil: none
 	apiServer *http.Server
+	shared    *sharedport.Port // nil unless the HTTP ports of clients also serve the API
 
 	server    *http.Server
 	ws        *transport.WebSocket
@@ -52,11 +54,13 @@ type listeners struct {
 	cancel    context.CancelFunc
 	serving   sync.WaitGroup
 	failed    chan error // holds one error: why a listener stopped by itself
-	shutOnce  sync.Once
 }
 
-// responseGrace is how long requests of applications' servers may take to end after a drain.
-const responseGrace = time.Second
+// How long the last requests of applications' servers may take, at the end of a drain and without one.
+const (
+	drainedResponseGrace = 5 * time.Second
+	responseGrace        = time.Second
+)
 
 type clientListener struct {
 	kinds   []transport.Kind // the transports on this port
@@ -114,7 +118,8 @@ func (l *listeners) closeFrame(udp bool) func(transport.Format, *protocol.Error)
 	return func(f transport.Format, err *protocol.Error) []byte { return l.sessions.Load().CloseFrame(f, udp, err) }
 }
 
-func openListeners(ctx context.Context, cfg Config, m *overload.Manager, meter *activity.Meter, log *slog.Logger) (_ *listeners, err error) {
+func openListeners(ctx context.Context, cfg Config, opts Options, m *overload.Manager, meter *activity.Meter) (_ *listeners, err error) {
+	log := opts.Log
 	proxies, err := proxy.New(cfg.Proxy, log)
 	if err != nil {
 		return nil, err
@@ -125,6 +130,14 @@ func openListeners(ctx context.Context, cfg Config, m *overload.Manager, meter *
 	l.gate = handshake.NewGate(handshake.Options{
 		Scheduler: m, Class: overload.Arrival, MaxBytes: pending, Full: l.full, Meter: meter,
 	})
+	l.apiGate = handshake.NewGate(handshake.Options{Scheduler: m, Class: overload.Site, MaxBytes: pending / 4})
+	if opts.PageAPI {
+		isFull := func() bool {
+			_, full := l.full()
+			return full
+		}
+		l.shared = sharedport.New(sharedport.Options{BackEnds: opts.BackEnds, MaxBytes: pending, Full: isFull, TurnsAway: l.gate.TurnsAway})
+	}
 
 	l.refused = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "barrage_edge_handshakes_refused_total", Help: "Connections that ended during the transport's handshake, by reason.",
@@ -164,9 +177,7 @@ func openListeners(ctx context.Context, cfg Config, m *overload.Manager, meter *
 			return nil, fmt.Errorf("listen for the API: %w", err)
 		}
 		if l.cert != nil && !cfg.Listen.APIPlain {
-			// The server API has its own gate, because clients may fill theirs. It needs far fewer connections.
-			gate := handshake.NewGate(handshake.Options{Scheduler: m, Class: overload.Site, MaxBytes: pending / 4})
-			l.api = tls.NewListener(gate.Listener(l.api, func() {}), l.httpsConfig())
+			l.api = tls.NewListener(l.apiGate.Listener(l.api, func() {}), l.httpsConfig())
 		}
 	}
 	return l, nil
@@ -223,10 +234,15 @@ func (l *listeners) listenTCP(ctx context.Context, p port, reasonLabel string) (
 	if err != nil {
 		return nil, err
 	}
-	if p.encrypted() {
-		return l.gate.Listener(ln, func() { l.options.Refused(reasonLabel) }), nil
+
+	failed := func() { l.options.Refused(reasonLabel) }
+	switch {
+	case !p.encrypted():
+		return handshake.Plain(ln, l.overload), nil
+	case p.listen == nil && l.shared != nil:
+		return l.gate.SharedListener(ln, failed, l.shared, l.apiGate), nil
 	}
-	return handshake.Plain(ln, l.overload), nil
+	return l.gate.Listener(ln, failed), nil
 }
 
 func (l *listeners) httpsConfig() *tls.Config {
@@ -265,18 +281,23 @@ func (l *listeners) open(e *Edge, opts Options) error {
 	}
 
 	l.server = transport.NewHTTPServerWithPost(mux, tracks.DPlayerPath)
-	if opts.PageAPI {
-		l.server.Handler = besidePage(l.server.Handler, e.api)
+	transport.CountRefused(l.server, l.options.Refused)
+	l.apiServer = api.NewServer(e.api)
+	if l.shared != nil {
+		l.shared.Configure(l.server, l.apiServer)
+		l.server.Handler = besidePage(l.shared.ForClients(l.server.Handler), l.shared.ForAPI(e.api))
 	}
 	l.server.Handler = reportPanics(l.server.Handler, e.rooms.ReportPanic)
-	transport.CountRefused(l.server, l.options.Refused)
+	l.apiServer.Handler = reportPanics(l.apiServer.Handler, e.rooms.ReportPanic)
 
 	for _, listener := range l.web {
-		l.serveHTTP(l.server, l.ws.Listener(listener.web))
+		ln := l.ws.Listener(listener.web)
+		if l.shared != nil {
+			ln = l.shared.Listener(ln)
+		}
+		l.serveHTTP(l.server, ln)
 	}
 	if l.api != nil {
-		l.apiServer = api.NewServer(e.api)
-		l.apiServer.Handler = reportPanics(l.apiServer.Handler, e.rooms.ReportPanic)
 		l.serveHTTP(l.apiServer, handshake.AwaitRequest(l.api, l.apiServer))
 	}
 	for _, listener := range l.raw {
@@ -348,32 +369,47 @@ func (l *listeners) urls() (urls []string) {
 	return urls
 }
 
-// stopAccepting stops accepting connections; the existing ones stay open.
-func (l *listeners) stopAccepting() {
-	l.shutOnce.Do(func() {
-		l.cancel()
-		for _, listener := range l.web {
-			_ = listener.web.Close()
-		}
-		if l.api != nil {
-			_ = l.api.Close()
-		}
-		for _, s := range []*http.Server{l.server, l.apiServer} {
-			if s != nil {
-				s.SetKeepAlivesEnabled(false)
-			}
-		}
-	})
+// beginDrain closes the ports that only clients use; their connections stay open. A port that back ends use too stays
+// open, and clients learn from a close frame where to go. But if the edge is balanced, which means that other edges have
+// the same URL, only a closed port makes callers try one of those.
+func (l *listeners) beginDrain(balanced bool) {
+	l.cancel()
+	if l.shared == nil || balanced {
+		l.closeWeb()
+	}
+	if l.shared == nil {
+		l.server.SetKeepAlivesEnabled(false)
+	}
+}
+
+func (l *listeners) closeWeb() {
+	for _, listener := range l.web {
+		_ = listener.web.Close()
+	}
+}
+
+// finishRequests closes all ports, and waits for the responses of the server API, for at most grace.
+func (l *listeners) finishRequests(ctx context.Context, grace time.Duration) {
+	l.cancel()
+	l.closeWeb()
+	if l.api != nil {
+		_ = l.api.Close()
+	}
+	if l.apiServer == nil { // nothing was served
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, grace)
+	defer cancel()
+	_ = l.apiServer.Shutdown(ctx)
+	if l.shared != nil {
+		_ = l.server.Shutdown(ctx)
+	}
 }
 
 // close ends every connection and waits until the listeners' goroutines have returned.
 func (l *listeners) close() {
-	l.stopAccepting()
-	if l.apiServer != nil { // requests that have their result may still be writing it
-		ctx, cancel := context.WithTimeout(context.Background(), responseGrace)
-		_ = l.apiServer.Shutdown(ctx)
-		cancel()
-	}
+	l.finishRequests(context.Background(), responseGrace)
 
 	for _, s := range []*http.Server{l.server, l.apiServer} {
 		if s != nil {

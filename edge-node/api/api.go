@@ -10,6 +10,7 @@ import (
 	"log"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -17,6 +18,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/edge-node/rooms"
+	"github.com/barrage-im/barrage/edge-node/sharedport"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/httpapi/export"
 	"github.com/barrage-im/barrage/protocol/httpapi/rest"
@@ -50,6 +52,7 @@ type API struct {
 
 	serving   overload.Shares // bytes of the requests being served
 	downloads export.Downloads
+	draining  atomic.Bool
 }
 
 // New makes the API.
@@ -80,7 +83,8 @@ func New(backend rooms.Backend, verifier Verifier, revoked *auth.Revocations, he
 }
 
 // NewServer makes the server for the API's own listener. Unlike the server for clients, it
-// accepts bodies, and keeps connections for callers that publish now and then.
+// accepts bodies, and keeps connections for callers that publish now and then. Package sharedport
+// applies the same limits.
 func NewServer(a *API) *http.Server {
 	s := &http.Server{
 		Handler:           a,
@@ -95,6 +99,10 @@ func NewServer(a *API) *http.Server {
 	s.Protocols.SetHTTP1(true)
 	return s
 }
+
+// Drain makes every later response end its connection. So pools hold no connection that would break when the edge
+// stops, and a load balancer chooses again for each request.
+func (a *API) Drain() { a.draining.Store(true) }
 
 // ServeHTTP implements http.Handler.
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -118,6 +126,10 @@ func (a *API) dispatch(w http.ResponseWriter, r *http.Request) {
 func (a *API) serve(w http.ResponseWriter, r *http.Request, operation *route) {
 	status := http.StatusOK
 	out, err := a.call(w, r, operation)
+	if a.draining.Load() {
+		w.Header().Set("Connection", "close")
+	}
+
 	if err != nil {
 		status = asRefusal(err).write(w)
 	} else if download, ok := out.(rest.Download); ok {
@@ -141,6 +153,8 @@ func (a *API) call(w http.ResponseWriter, r *http.Request, operation *route) (an
 	if err != nil {
 		return nil, err
 	}
+	sharedport.Authenticated(w, r, claims.Service)
+
 	if err := a.authorise(claims, r, operation); err != nil {
 		return nil, err
 	}

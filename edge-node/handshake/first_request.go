@@ -12,9 +12,9 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// maxUnused bounds the connections that wait for their first request, about 6 MB with TLS. Further ones
+// MaxUnused bounds the connections that wait for their first request, about 6 MB with TLS. Further ones
 // go to the server at once, so a flood of silent connections ends with its ReadHeaderTimeout.
-const maxUnused = 256
+const MaxUnused = 256
 
 // AwaitRequest returns a listener to put above TLS, if any, for an HTTP/1 server with a ReadHeaderTimeout and an
 // IdleTimeout. Its Accept returns a connection when the first request begins, which may take IdleTimeout.
@@ -23,7 +23,7 @@ const maxUnused = 256
 // By itself, net/http waits only ReadHeaderTimeout for the first request. But connection pools open spare
 // connections during a burst, and expect them to last as long as other idle ones.
 func AwaitRequest(ln net.Listener, server *http.Server) net.Listener {
-	l := &requestListener{handshakeTimeout: server.ReadHeaderTimeout, idleTimeout: server.IdleTimeout, unused: semaphore.NewWeighted(maxUnused)}
+	l := &requestListener{handshakeTimeout: server.ReadHeaderTimeout, idleTimeout: server.IdleTimeout, unused: semaphore.NewWeighted(MaxUnused)}
 	l.deferredListener = newDeferredListener(ln, l.acceptAll)
 	return l
 }

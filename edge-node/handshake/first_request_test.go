@@ -37,8 +37,8 @@ func TestAwaitRequestTimeouts(t *testing.T) {
 		"no TLS handshake":   {tls: true, closedAfter: header},
 		"incomplete headers": {afterMinute: send("GET / HTTP/1.1\r\n"), closedAfter: time.Minute + header},
 		"late request":       {afterMinute: send("GET / HTTP/1.1\r\nHost: edge\r\n\r\n"), closedAfter: time.Minute + idle},
-		"at the limit":       {others: maxUnused - 1, closedAfter: idle},
-		"beyond the limit":   {others: maxUnused, closedAfter: header},
+		"at the limit":       {others: MaxUnused - 1, closedAfter: idle},
+		"beyond the limit":   {others: MaxUnused, closedAfter: header},
 		"shutdown":           {afterMinute: func(s *http.Server, _ net.Conn) { _ = s.Close() }, closedAfter: time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -27,7 +27,21 @@ const (
 // and the server's deadlines start after the wait. failed is called for each connection that ends
 // without a ClientHello.
 func (g *Gate) Listener(ln net.Listener, failed func()) net.Listener {
-	l := &listener{gate: g, failed: failed}
+	return g.SharedListener(ln, failed, nil, nil)
+}
+
+// A SharedPort serves back ends as well as clients. Their handshakes look the same.
+type SharedPort interface {
+	// HasPriority reports whether a new connection is probably a back end's.
+	HasPriority(peer net.Addr) bool
+	// CanIdentify reports whether the port has memory to wait for one more first request. If that turns out to be a
+	// client's, the port calls Gate.TurnsAway itself.
+	CanIdentify() bool
+}
+
+// SharedListener is Listener for a SharedPort. Connections with priority wait at the gate backEnds instead.
+func (g *Gate) SharedListener(ln net.Listener, failed func(), port SharedPort, backEnds *Gate) net.Listener {
+	l := &listener{gate: g, failed: failed, shared: port, backEnds: backEnds}
 	l.deferredListener = newDeferredListener(ln, l.acceptAll)
 	return l
 }
@@ -36,6 +50,10 @@ type listener struct {
 	*deferredListener
 	gate   *Gate
 	failed func()
+
+	// Both are nil unless the port is shared.
+	shared   SharedPort
+	backEnds *Gate
 }
 
 func (l *listener) acceptAll(ctx context.Context) {
@@ -49,17 +67,24 @@ func (l *listener) acceptAll(ctx context.Context) {
 			continue
 		}
 
-		ctx, release := l.gate.reserve(ctx, tcpBytes)
+		gate := l.gate
+		if l.shared != nil && l.shared.HasPriority(nc.RemoteAddr()) {
+			gate = l.backEnds
+		}
+
+		ctx, release := gate.reserve(ctx, tcpBytes)
 		l.running.Go(func() {
 			defer release()
 			gone := func() bool { return peerClosed(nc) }
-			admitted := l.awaitHello(ctx, nc) && l.gate.admit(ctx, tlsCost, helloAge(nc), gone) && !l.gate.TurnsAway()
+			admitted := l.awaitHello(ctx, nc) && gate.admit(ctx, tlsCost, helloAge(nc), gone) && (l.canIdentify() || !gate.TurnsAway())
 			if !admitted || !l.offer(accepted{conn: nc}) {
 				_ = nc.Close()
 			}
 		})
 	}
 }
+
+func (l *listener) canIdentify() bool { return l.shared != nil && l.shared.CanIdentify() }
 
 // awaitHello reports whether the ClientHello has arrived.
 func (l *listener) awaitHello(ctx context.Context, nc net.Conn) bool {

@@ -216,11 +216,13 @@ func (s *server) startEdge(ctx context.Context) (err error) {
 	}
 	cfg := s.parts.edge(acmeFile)
 	s.edge, err = s.stack.StartEdge(ctx, cfg, edgenode.Options{
-		Log: s.log.With("part", "edge"), Registry: partRegistry(s.status, "edge"), Problems: s.problems, OwnsProcess: true, UsersBefore: s.m.usersBefore(),
+		Log: s.log.With("part", "edge"), Registry: partRegistry(s.status, "edge"), Problems: s.problems, OwnsProcess: true,
+		UsersBefore: s.m.usersBefore(), BackEnds: s.m.backEnds(),
 	})
 	if err != nil {
 		return err
 	}
+	s.background(func(ctx context.Context) { s.m.saveBackEnds(ctx, s.edge.BackEnds, s.log) })
 
 	if cfg.Listen.Cert != "" {
 		partRegistry(s.status, "public").MustRegister(publicExpiry(cfg.Listen.Cert, cfg.Listen.Key))

@@ -43,6 +43,10 @@ func newConnSet(o Options) *connSet {
 // start runs a connection on a goroutine of its own. ready, if set, prepares the
 // connection before frames are exchanged, for example with a TLS handshake.
 func (s *connSet) start(nc net.Conn, info Info, accept Accept, ready func(*conn) error) {
+	if wrapper, ok := nc.(HTTPConn); ok {
+		nc = wrapper.Hijacked()
+	}
+
 	c := &conn{owner: s, opts: s.opts, nc: nc, raw: rawConn(nc), info: info}
 	limitQueues(c.socket())
 	switch info.Format {

@@ -16,6 +16,12 @@ import (
 // shared domain, and small enough to limit an attack.
 const MaxHeader = 16 << 10
 
+// An HTTPConn wraps a connection for as long as it speaks HTTP.
+type HTTPConn interface {
+	// Hijacked returns the connection on which a WebSocket or an event stream continues.
+	Hijacked() net.Conn
+}
+
 // NewHTTPServer makes a server for a listener that clients can reach. It accepts only
 // HTTP/1 requests without a body, and bounds headers and times. HTTP/2 is off because
 // WebSocket over extended CONNECT would allow many connections behind one limit. Bodies
@@ -51,11 +57,17 @@ func withoutBody(next http.Handler, postPaths []string) http.Handler {
 				return
 			}
 		}
-		if seen, ok := r.Context().Value(requestSeenKey{}).(*atomic.Bool); ok {
-			seen.Store(true)
-		}
+		CountServed(r)
 		next.ServeHTTP(rw, r)
 	})
+}
+
+// CountServed tells CountRefused about a good request. A handler in front of that of NewHTTPServer must call it for
+// the requests that it serves itself.
+func CountServed(r *http.Request) {
+	if seen, ok := r.Context().Value(requestSeenKey{}).(*atomic.Bool); ok {
+		seen.Store(true)
+	}
 }
 
 func hasBody(r *http.Request) bool { return r.ContentLength != 0 || len(r.TransferEncoding) > 0 }
