@@ -164,3 +164,33 @@ func TestOnlyWaitingInVainIsStarvation(t *testing.T) {
 		})
 	}
 }
+
+// backEndPort is a SharedPort on which every connection has priority.
+type backEndPort struct{}
+
+func (backEndPort) HasPriority(net.Addr) bool { return true }
+func (backEndPort) CanIdentify() bool         { return false }
+
+func TestBackEndPassesStalledGateOfFullEdge(t *testing.T) {
+	ln, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	// Clients get no turn.
+	clients := NewGate(Options{Scheduler: &fixture{}, Full: func() (overload.Reason, bool) { return overload.Memory, true }})
+	clients.rejections.SetBurst(0)
+	f := &fixture{turns: make(chan struct{})}
+	close(f.turns)
+	f.Listener = clients.SharedListener(ln, func() {}, backEndPort{}, NewGate(Options{Scheduler: f, MaxBytes: MaxBytes}))
+	defer f.Close()
+	timeout := time.AfterFunc(30*time.Second, func() { _ = f.Close() })
+	defer timeout.Stop()
+
+	f.dial(t, hello)
+	nc, err := f.Accept()
+	if err != nil {
+		t.Fatalf("the back end was not accepted: %v", err)
+	}
+	_ = nc.Close()
+}

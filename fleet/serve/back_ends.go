@@ -30,9 +30,10 @@ func (m machine) saveBackEnds(ctx context.Context, current func() []string, log 
 	defer tick.Stop()
 
 	saved := m.backEnds()
-	for ctx.Err() == nil {
+	for stopping := false; !stopping; {
 		select {
 		case <-ctx.Done():
+			stopping = true
 		case <-tick.C:
 		}
 
