@@ -1,12 +1,14 @@
 package edgenode
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
+	"regexp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -42,6 +44,8 @@ type listeners struct {
 	overload *overload.Manager
 	gate     *handshake.Gate // for the TLS of clients
 	apiGate  *handshake.Gate // for the TLS of back ends, because clients may fill theirs
+
+	pendingBytes int64 // the memory for connections that wait for their turn
 
 	api       net.Listener // for applications' servers; nil: none
 	apiServer *http.Server
@@ -127,6 +131,7 @@ func openListeners(ctx context.Context, cfg Config, opts Options, m *overload.Ma
 
 	l := &listeners{failed: make(chan error, 1), cancel: func() {}, overload: m, wsOrigins: cfg.webSocketOrigins()}
 	pending := cfg.poolSize(handshake.MaxBytes, handshakesDivisor)
+	l.pendingBytes = pending
 	l.gate = handshake.NewGate(handshake.Options{
 		Scheduler: m, Class: overload.Arrival, MaxBytes: pending, Full: l.full, Meter: meter,
 	})
@@ -236,13 +241,16 @@ func (l *listeners) listenTCP(ctx context.Context, p port, reasonLabel string) (
 	}
 
 	failed := func() { l.options.Refused(reasonLabel) }
+	servesAPI := p.listen == nil && l.shared != nil
 	switch {
-	case !p.encrypted():
-		return handshake.Plain(ln, l.overload), nil
-	case p.listen == nil && l.shared != nil:
+	case p.encrypted() && servesAPI:
 		return l.gate.SharedListener(ln, failed, l.shared, l.apiGate), nil
+	case p.encrypted():
+		return l.gate.Listener(ln, failed), nil
+	case servesAPI:
+		ln = handshake.Overtaking(ln, l.overload, l.pendingBytes, beginsAPICall)
 	}
-	return l.gate.Listener(ln, failed), nil
+	return handshake.Plain(ln, l.overload), nil
 }
 
 func (l *listeners) httpsConfig() *tls.Config {
@@ -347,6 +355,16 @@ func besidePage(clients, api http.Handler) http.Handler {
 	mux.Handle(sse.PreflightPattern, clients)
 	mux.Handle(tracks.Prefix, clients)
 	return mux
+}
+
+// apiCall matches the start of a request for the server API, such as "POST /v1/users/bob/ban HTTP/1.1". It also
+// matches a viewer's request for the events of a room.
+var apiCall = regexp.MustCompile(`^[A-Z]+ /v1/(rooms|users|messages)[^ ?]*`)
+
+// beginsAPICall decides only the order of connections, so it need not be exact.
+func beginsAPICall(start []byte) bool {
+	methodAndPath := apiCall.Find(start)
+	return methodAndPath != nil && !bytes.HasSuffix(methodAndPath, []byte("/events"))
 }
 
 func (l *listeners) fail(err error) {

@@ -134,6 +134,20 @@ func TestFullEdgeRefusesQUICBeforeHandshake(t *testing.T) {
 	}
 }
 
+func TestBeginsAPICall(t *testing.T) {
+	for start, want := range map[string]bool{
+		"POST /v1/users/bob/ban HTTP/1.1\r\n":             true,
+		"GET /v1/rooms?name=events HTTP/1.1\r\n":          true,
+		"GET /v1/rooms/lobby/events?token=a HTTP/1.1\r\n": false,
+		"GET /v1/ws HTTP/1.1\r\n":                         false,
+		"":                                                false,
+	} {
+		if got := beginsAPICall([]byte(start)); got != want {
+			t.Errorf("%q: got %v, want %v", start, got, want)
+		}
+	}
+}
+
 // drain starts a drain that lasts until the end of the test, because one viewer does not move.
 func (m *machine) drain() {
 	m.enter("wss").join("lobby")

@@ -194,3 +194,34 @@ func TestBackEndPassesStalledGateOfFullEdge(t *testing.T) {
 	}
 	_ = nc.Close()
 }
+
+func TestUrgentConnectionOvertakes(t *testing.T) {
+	ln, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := &fixture{Listener: ln}
+	var last net.Conn
+	for _, first := range []string{"a", "b", "!", "c"} {
+		last = f.dial(t, first)
+	}
+
+	sorted := Overtaking(ln, nil, MaxBytes, func(start []byte) bool { return string(start) == "!" })
+	await.True(t, "all connections are sorted", func() bool { return len(sorted.(*overtakingListener).others) == 3 })
+
+	got := make([]byte, 3)
+	for i := range got {
+		nc, err := sorted.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, _ = nc.Read(got[i : i+1])
+		_ = nc.Close()
+	}
+	if string(got) != "!ab" {
+		t.Errorf("accepted %q, want !ab", got)
+	}
+
+	_ = sorted.Close()
+	wantClosed(t, last)
+}

@@ -43,6 +43,15 @@ func hasRecord(fd int) bool {
 	return err != nil || int(queued) >= recordHeader+size
 }
 
+// peek returns the start of the bytes that have arrived, in buf. It leaves them in the socket, and does not wait.
+func peek(nc net.Conn, buf []byte) []byte {
+	n := 0
+	if raw, err := rawConn(nc); err == nil {
+		_ = raw.Control(func(fd uintptr) { n, _, _ = unix.Recvfrom(int(fd), buf, unix.MSG_PEEK) })
+	}
+	return buf[:max(n, 0)]
+}
+
 // peerClosed reports whether the client has closed the connection, even if bytes are still unread.
 func peerClosed(nc net.Conn) (closed bool) {
 	if raw, err := rawConn(nc); err == nil {

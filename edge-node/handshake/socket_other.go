@@ -12,3 +12,4 @@ import (
 func awaitRecord(net.Conn) bool       { return true }
 func peerClosed(net.Conn) bool        { return false }
 func helloAge(net.Conn) time.Duration { return 0 }
+func peek(net.Conn, []byte) []byte    { return nil }
