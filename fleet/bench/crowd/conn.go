@@ -1,6 +1,6 @@
 // Package crowd generates the loads that overload a server: floods of publishes, large audiences,
 // slow readers, and waves of arrivals and resumes. Probes measure what other users notice
-// meanwhile. Clients use WebSocket over TLS on loopback, and parse as little as possible. Viewers
+// meanwhile. Clients use WebSocket on loopback, and parse as little as possible. Viewers
 // make the same requests as the JavaScript SDK.
 //
 // The package starts no servers, and leaves the verdict to its caller.
@@ -47,7 +47,7 @@ type Server struct {
 
 	Address string
 	Dialect *Dialect
-	TLS     *tls.Config
+	TLS     *tls.Config // nil: no TLS, as behind a proxy
 	Token   func(user string) (string, error)
 
 	trace func(frame string) // for tests: gets all requests, and the response to connect
@@ -73,7 +73,7 @@ type conn struct {
 	user    string
 	trace   func(frame string)
 	socket  *socket
-	tls     *tls.Conn
+	stream  net.Conn    // the socket, or TLS over it
 	release func() bool // detaches the connection from its context
 
 	published atomic.Uint64 // publishes of a viewer that have a final response
@@ -110,12 +110,15 @@ func (s Server) dial(ctx context.Context, v View, g greeting, failures int) (*co
 	}
 
 	c.socket = &socket{Conn: nc}
-	c.tls = tls.Client(c.socket, s.TLS)
+	c.stream = c.socket
+	if s.TLS != nil {
+		c.stream = tls.Client(c.socket, s.TLS)
+	}
 
 	// A timeout interrupts the handshake by closing the socket. cancelAbort returns false if that has happened.
 	abort := func() { nc.Close() }
 	cancelAbort := context.AfterFunc(attemptCtx, abort)
-	err = c.handshake(attemptCtx, s, v, g)
+	err = c.handshake(s, v, g)
 	if !cancelAbort() {
 		err = attemptCtx.Err()
 	}
@@ -128,22 +131,19 @@ func (s Server) dial(ctx context.Context, v View, g greeting, failures int) (*co
 	return c, nil
 }
 
-func (c *conn) handshake(ctx context.Context, s Server, v View, g greeting) error {
-	if err := c.tls.HandshakeContext(ctx); err != nil {
-		return err
-	}
+func (c *conn) handshake(s Server, v View, g greeting) error {
 	token, err := s.Token(g.user)
 	if err != nil {
 		return err
 	}
 
 	if v.SSE {
-		_, err := fmt.Fprintf(c.tls, "GET /v1/rooms/%s/events HTTP/1.1\r\nHost: %s\r\nAccept-Encoding: gzip\r\nAuthorization: Bearer %s\r\n\r\n", v.Room, s.Address, token)
+		_, err := fmt.Fprintf(c.stream, "GET /v1/rooms/%s/events HTTP/1.1\r\nHost: %s\r\nAccept-Encoding: gzip\r\nAuthorization: Bearer %s\r\n\r\n", v.Room, s.Address, token)
 		return err
 	}
 
 	d := c.dialect
-	c.buffer, err = lean.Upgrade(c.tls, &url.URL{Host: s.Address, Path: d.path}, d.subprotocol, d.compress)
+	c.buffer, err = lean.Upgrade(c.stream, &url.URL{Host: s.Address, Path: d.path}, d.subprotocol, d.compress)
 	if err != nil {
 		return err
 	}
@@ -197,7 +197,7 @@ func (c *conn) close() {
 }
 
 func (c *conn) write(frames []byte) error {
-	_, err := c.tls.Write(frames)
+	_, err := c.stream.Write(frames)
 	return err
 }
 
@@ -210,7 +210,7 @@ func (c *conn) send(payload string) error {
 
 // await reads until the next response. If the request has failed, it returns the line.
 func (c *conn) await(handle func(kind, []byte)) (rejection []byte, err error) {
-	err = c.tls.SetReadDeadline(time.Now().Add(defaultTimeout))
+	err = c.stream.SetReadDeadline(time.Now().Add(defaultTimeout))
 	for err == nil && len(c.responses) == 0 {
 		err = c.read(func(k kind, line []byte) {
 			if k == accepted {
@@ -228,7 +228,7 @@ func (c *conn) await(handle func(kind, []byte)) (rejection []byte, err error) {
 
 	rejection = c.responses[0]
 	c.responses = c.responses[1:]
-	return rejection, c.tls.SetReadDeadline(time.Time{})
+	return rejection, c.stream.SetReadDeadline(time.Time{})
 }
 
 // complete reads until a request that was sent has succeeded. It sends it again after temporary errors.
@@ -273,7 +273,7 @@ func (c *conn) serve(handle func(kind, []byte)) error {
 // read reads once, answers pings, and passes all other lines to handle.
 func (c *conn) read(handle func(kind, []byte)) error {
 	c.buffer = slices.Grow(c.buffer, 2048)
-	n, readErr := c.tls.Read(c.buffer[len(c.buffer):cap(c.buffer)])
+	n, readErr := c.stream.Read(c.buffer[len(c.buffer):cap(c.buffer)])
 	c.buffer = c.buffer[:len(c.buffer)+n]
 
 	split := lean.Messages

@@ -2,7 +2,6 @@ package crowd
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -86,7 +85,7 @@ func TestOfferDropsBeyondWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nc, _ := net.Pipe()
 		nc.Close() // writes return at once, and nothing is answered
-		c := &publisher{conn: &conn{dialect: Barrage, tls: tls.Client(nc, &tls.Config{ServerName: "edge"})}}
+		c := &publisher{conn: &conn{dialect: Barrage, stream: nc}}
 		p := &Publishers{all: []*publisher{c}}
 		defer p.running.Wait()
 		defer p.Offer(500, MaxUnanswered)()

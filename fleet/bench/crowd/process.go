@@ -3,7 +3,6 @@ package crowd
 import (
 	"bufio"
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -83,7 +82,7 @@ func StartSDK(ctx context.Context, s Server, cfg SDKConfig) (*Process, error) {
 	return start(cmd, map[string]any{"endpoints": endpoints, "members": members, "video": cfg.Video.UnixMilli(), "trace": cfg.Trace})
 }
 
-// LeanConfig describes the lean viewers of a Process.
+// LeanConfig describes the lean viewers of a Process. They use no TLS.
 type LeanConfig struct {
 	Address  string
 	KeyFile  string // signs their tokens
@@ -153,8 +152,7 @@ func ServeViewers(ctx context.Context, input io.Reader, output io.Writer) error 
 		return err
 	}
 
-	// The server is on loopback. Verifying its chain would slow the generator.
-	s := Server{Address: cfg.Address, Dialect: Barrage, Token: sign, TLS: &tls.Config{InsecureSkipVerify: true}}
+	s := Server{Address: cfg.Address, Dialect: Barrage, Token: sign}
 	ctx, cancel := context.WithCancel(ctx)
 	a := Watch(ctx, s, View{Room: cfg.Room, Viewers: cfg.Viewers, Video: func() time.Time { return time.Now().Add(-cfg.VideoLag) }})
 	defer a.Close()

@@ -117,7 +117,7 @@ func (v *viewer) visit(ctx context.Context, s Server, failures int) error {
 }
 
 func (v *viewer) watchEvents(ctx context.Context, c *conn) error {
-	res, err := http.ReadResponse(bufio.NewReader(c.tls), nil)
+	res, err := http.ReadResponse(bufio.NewReader(c.stream), nil)
 	if err != nil {
 		return err
 	}

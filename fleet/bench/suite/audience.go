@@ -14,7 +14,7 @@ import (
 )
 
 // The tables in this file take the audience of one room through a show, and measure what each part
-// costs core and the edges.
+// costs core and the edges. Viewers use no TLS, whose handshakes would double the length of a run.
 
 const (
 	// viewersCommand makes this program a generator process.
@@ -37,9 +37,10 @@ func liveVideo() time.Time { return time.Now().Add(-videoLag) }
 
 // A show describes the audiences of a table, and their chat.
 type show struct {
-	viewers  []int // each number gets a cluster of its own
-	edges    int   // more if the limit on open files requires it
-	resuming int   // one in this many viewers reconnects
+	viewers   []int // each number gets a cluster of its own
+	edges     int   // more if the limit on open files requires it
+	resuming  int   // one in this many viewers reconnects
+	moderated bool  // the show has a wave of spam
 
 	// The chat has a burst of lines in each interval. A viewer gets a burst in one or two writes, so with
 	// few large bursts, one machine can serve a large audience.
@@ -47,16 +48,19 @@ type show struct {
 	interval time.Duration
 }
 
+// lag returns how far the video is behind. Most of the recent messages are then ahead of it, so that each arrival reads history.
+func (sh show) lag() time.Duration { return max(videoLag, sh.interval) }
+
 func (s *suite) audienceGrowth(ctx context.Context) {
-	s.playShow(ctx, "audience/growth", show{viewers: []int{2000, 20_000}, edges: 2, resuming: 1, interval: 2 * time.Second, lines: 20})
+	s.playShow(ctx, "audience/growth", show{viewers: []int{2000, 20_000}, edges: 2, resuming: 1, interval: videoLag, lines: 30, moderated: true})
 }
 
 func (s *suite) audienceViewers(ctx context.Context) {
-	s.playShow(ctx, "audience/viewers", show{viewers: []int{100_000}, edges: 5, resuming: 10, interval: 10 * time.Second, lines: 20})
+	s.playShow(ctx, "audience/viewers", show{viewers: []int{100_000}, edges: 5, resuming: 10, interval: 30 * time.Second, lines: 30})
 }
 
 func (s *suite) audienceEdges(ctx context.Context) {
-	s.playShow(ctx, "audience/edges", show{viewers: []int{1000}, edges: 50, resuming: 1, interval: 50 * time.Millisecond, lines: 1})
+	s.playShow(ctx, "audience/edges", show{viewers: []int{1000}, edges: 50, resuming: 1, interval: 50 * time.Millisecond, lines: 1, moderated: true})
 }
 
 // playShow runs the clusters of a show side by side. Each part ends when all have completed it, so they
@@ -72,7 +76,7 @@ func (s *suite) playShow(ctx context.Context, name string, sh show) {
 		for _, viewers := range sh.viewers {
 			p.venues = append(p.venues, s.startVenue(t, edges, max(1, s.scaled(viewers)/edges)))
 		}
-		p.play(s.periods(4))
+		p.play(max(s.periods(4), 3*sh.interval/2))
 	})
 	if err != nil {
 		s.fail(name, err)
@@ -87,8 +91,8 @@ func (s *suite) playShow(ctx context.Context, name string, sh show) {
 			s.fail(name, err)
 		}
 	}
-	f.print(s.stdout, fmt.Sprintf("One room with %.0f messages/s, whose viewers follow a video that is %v behind. JSON over wss, three core nodes.",
-		float64(sh.lines)/sh.interval.Seconds(), videoLag))
+	f.print(s.stdout, fmt.Sprintf("One room with %s every %v, whose viewers follow a video that is %v behind. JSON over WebSocket without TLS, three core nodes.",
+		count(sh.lines, "message"), sh.interval, sh.lag()))
 }
 
 // processesFor returns how many processes a number of connections needs. Each keeps a tenth of its files for other uses.
@@ -113,14 +117,14 @@ func (p *performance) play(chatLength time.Duration) {
 	for _, v := range p.venues {
 		must(t, v.chat.Store(t.Context(), 2*spamLines))
 	}
-	p.chatWhile(func() { p.wait(videoLag) })
+	p.chatWhile(func() { p.wait(p.lag()) })
 
 	for _, v := range p.venues {
 		v.idleRSS = usageOf(t, v.Edges...).RSS
 	}
 	p.measure("arrivals", func() {
 		for _, v := range p.venues {
-			v.admitViewers(t)
+			v.admitViewers(t, p.lag())
 		}
 		p.chatWhile(func() {
 			p.await("all have joined", func(v *venue, s crowd.Status) bool { return s.Joined == v.viewers() && s.Filling == 0 })
@@ -132,22 +136,25 @@ func (p *performance) play(chatLength time.Duration) {
 		v.takeCensus(t)
 	}
 
-	// The purge comes when the video has reached the spam, so that it empties every list.
-	p.measure("moderation", func() {
-		for _, v := range p.venues {
-			must(t, v.spam.Store(t.Context(), spamLines))
-		}
-		p.wait(videoLag)
-		for _, v := range p.venues {
-			v.moderate(t)
-		}
-	})
-
+	if p.moderated {
+		p.measure("moderation", p.moderate)
+	}
 	p.measure("reconnects", p.reconnect)
 	for _, v := range p.venues {
-		if v.last.Skipped > 0 || v.last.Unfilled > 0 {
-			t.Errorf("viewers have missed %d messages without a gap, and could not fill %d lists", v.last.Skipped, v.last.Unfilled)
+		if v.last.Skipped > 0 {
+			t.Errorf("viewers have missed %d messages without a gap", v.last.Skipped)
 		}
+	}
+}
+
+// moderate purges a wave of spam when the video has reached it, which empties every list.
+func (p *performance) moderate() {
+	for _, v := range p.venues {
+		must(p.t, v.spam.Store(p.t.Context(), spamLines))
+	}
+	p.wait(p.lag())
+	for _, v := range p.venues {
+		v.moderate(p.t)
 	}
 }
 

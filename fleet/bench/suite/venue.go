@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"os"
@@ -58,13 +57,14 @@ func (s *suite) startVenue(t rig.T, edges, perEdge int) *venue {
 
 	api := rig.FreeAddress(t)
 	for i := range edges {
-		flags := []string{"--region", fmt.Sprint("r", i%nodes+1)}
+		address := rig.FreeAddress(t)
+		flags := []string{"--region", fmt.Sprint("r", i%nodes+1), "--listen-http", address}
 		if i == 0 {
 			flags = append(flags, "--listen-api", api, "--listen-api-plain")
 		}
 
-		address := rig.FreeAddress(t)
-		edge := newWebEdge(t, c.Cluster, fmt.Sprint("e", i+1), forward(t, v.links, c.Addresses[i%nodes]), address, s.webTLS(), flags...)
+		core := forward(t, v.links, c.Addresses[i%nodes])
+		edge := c.NewEdge(t, fmt.Sprint("e", i+1), []string{core}, flags...)
 		edge.Start(t)
 		c.Edges = append(c.Edges, edge)
 		v.addresses = append(v.addresses, address)
@@ -73,7 +73,7 @@ func (s *suite) startVenue(t rig.T, edges, perEdge int) *venue {
 		rig.WaitReady(t, edge)
 	}
 
-	server := crowd.Server{Address: v.addresses[0], Dialect: crowd.Barrage, Token: c.Token, TLS: &tls.Config{InsecureSkipVerify: true}}
+	server := crowd.Server{Address: v.addresses[0], Dialect: crowd.Barrage, Token: c.Token}
 	connect := func(n int) *crowd.Publishers {
 		p, err := crowd.Connect(t.Context(), server, n, liveRoom)
 		must(t, err)
@@ -94,11 +94,11 @@ func must(t rig.T, err error) {
 
 func (v *venue) viewers() int64 { return int64(v.perEdge * len(v.Edges)) }
 
-func (v *venue) admitViewers(t rig.T) {
+func (v *venue) admitViewers(t rig.T, lag time.Duration) {
 	program, err := os.Executable()
 	must(t, err)
 	for _, address := range v.addresses {
-		cfg := crowd.LeanConfig{Address: address, KeyFile: v.KeyFile, Room: liveRoom, Viewers: v.perEdge, VideoLag: videoLag}
+		cfg := crowd.LeanConfig{Address: address, KeyFile: v.KeyFile, Room: liveRoom, Viewers: v.perEdge, VideoLag: lag}
 		generator, err := crowd.StartLean(exec.CommandContext(t.Context(), program, viewersCommand), cfg)
 		must(t, err)
 		t.Cleanup(generator.Close)
