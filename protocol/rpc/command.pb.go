@@ -148,11 +148,12 @@ func (x *Entry) GetDayMs() int64 {
 // shard), or, with edge 0, commands of the shard's own leader.
 type Section struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Edge          uint64                 `protobuf:"fixed64,1,opt,name=edge,proto3" json:"edge,omitempty"`            // edge incarnation
-	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"` // grows with every re-send of the lane; fences off the past
-	First         uint64                 `protobuf:"varint,3,opt,name=first,proto3" json:"first,omitempty"`           // ordinal of commands[0] within the generation, from 1
-	Commands      [][]byte               `protobuf:"bytes,4,rep,name=commands,proto3" json:"commands,omitempty"`      // encoded Command, opaque to everybody but the state machine
-	Traces        []*Trace               `protobuf:"bytes,5,rep,name=traces,proto3" json:"traces,omitempty"`          // of those commands that are traced; changes no state. From level 2 on
+	Edge          uint64                 `protobuf:"fixed64,1,opt,name=edge,proto3" json:"edge,omitempty"`                                // edge incarnation
+	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`                     // grows with every re-send of the lane; fences off the past
+	First         uint64                 `protobuf:"varint,3,opt,name=first,proto3" json:"first,omitempty"`                               // ordinal of commands[0] within the generation, from 1
+	Commands      [][]byte               `protobuf:"bytes,4,rep,name=commands,proto3" json:"commands,omitempty"`                          // encoded Command, opaque to everybody but the state machine
+	Traces        []*Trace               `protobuf:"bytes,5,rep,name=traces,proto3" json:"traces,omitempty"`                              // of those commands that are traced; changes no state. From level 2 on
+	NoNewRooms    bool                   `protobuf:"varint,6,opt,name=no_new_rooms,json=noNewRooms,proto3" json:"no_new_rooms,omitempty"` // set by the leader while a voter is short of memory: the commands create no rooms. From level 5 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -220,6 +221,13 @@ func (x *Section) GetTraces() []*Trace {
 		return x.Traces
 	}
 	return nil
+}
+
+func (x *Section) GetNoNewRooms() bool {
+	if x != nil {
+		return x.NoNewRooms
+	}
+	return false
 }
 
 // Trace says that a publish is traced.
@@ -673,6 +681,7 @@ type Publish struct {
 	Reserved      bool                   `protobuf:"varint,13,opt,name=reserved,proto3" json:"reserved,omitempty"`                                  // as in barrage.v1.Message. From level 3 on
 	Overtakes     uint32                 `protobuf:"varint,14,opt,name=overtakes,proto3" json:"overtakes,omitempty"`                                // the lowest rpc.Priority of this and its publisher's unanswered publishes: see rpc.HoldKey. From level 4 on
 	UserIsService bool                   `protobuf:"varint,15,opt,name=user_is_service,json=userIsService,proto3" json:"user_is_service,omitempty"` // the author is a service, and not a user for whom it speaks. From level 4 on
+	Sender        uint64                 `protobuf:"varint,16,opt,name=sender,proto3" json:"sender,omitempty"`                                      // the edge's number for the connection or request; a temporary refusal then holds up only that one: see rpc.SenderInRoom. From level 5 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -810,6 +819,13 @@ func (x *Publish) GetUserIsService() bool {
 		return x.UserIsService
 	}
 	return false
+}
+
+func (x *Publish) GetSender() uint64 {
+	if x != nil {
+		return x.Sender
+	}
+	return 0
 }
 
 // Moderate changes what users may do in a room, or takes a message back.
@@ -1941,7 +1957,7 @@ func (x *ReactionCount) GetCount() uint64 {
 // overtakes the refused one.
 type Release struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Rooms         []string               `protobuf:"bytes,1,rep,name=rooms,proto3" json:"rooms,omitempty"` // rpc.HoldKey; after slow_mode, which holds up only one user: rpc.UserInRoom
+	Rooms         []string               `protobuf:"bytes,1,rep,name=rooms,proto3" json:"rooms,omitempty"` // rpc.HoldKey; after slow_mode, which holds up only one user: rpc.UserInRoom; for a publish with a sender: rpc.SenderInRoom
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3063,15 +3079,16 @@ type Result struct {
 	Epoch         uint64                 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Duplicate     bool                   `protobuf:"varint,5,opt,name=duplicate,proto3" json:"duplicate,omitempty"` // of the action out: the user is banned as well
 	RetryAfterMs  uint64                 `protobuf:"varint,6,opt,name=retry_after_ms,json=retryAfterMs,proto3" json:"retry_after_ms,omitempty"`
-	SlowModeMs    uint32                 `protobuf:"varint,7,opt,name=slow_mode_ms,json=slowModeMs,proto3" json:"slow_mode_ms,omitempty"` // publish: set by moderators for the room; 0: as the policy says
-	Masked        bool                   `protobuf:"varint,8,opt,name=masked,proto3" json:"masked,omitempty"`                             // with duplicate: the stored text is not the one that was sent
-	Sanction      *Sanction              `protobuf:"bytes,9,opt,name=sanction,proto3" json:"sanction,omitempty"`                          // with muted and banned
-	Settings      *RoomSettings          `protobuf:"bytes,10,opt,name=settings,proto3" json:"settings,omitempty"`                         // configure, and with settings_changed
-	Item          *wire.ReviewItem       `protobuf:"bytes,11,opt,name=item,proto3" json:"item,omitempty"`                                 // hold, report, approve, deny, and with decided
-	Cut           *CutShard              `protobuf:"bytes,12,opt,name=cut,proto3" json:"cut,omitempty"`                                   // cut_shard: the command that has decided the cut; unset: none has
-	Deletion      *RoomDeletion          `protobuf:"bytes,45,opt,name=deletion,proto3" json:"deletion,omitempty"`                         // delete_room
-	Shadow        bool                   `protobuf:"varint,13,opt,name=shadow,proto3" json:"shadow,omitempty"`                            // with duplicate, for a service: the stored message is a shadow message
-	Detail        string                 `protobuf:"bytes,14,opt,name=detail,proto3" json:"detail,omitempty"`                             // with some refusals of a moderation: the cause and the remedy, for people
+	SlowModeMs    uint32                 `protobuf:"varint,7,opt,name=slow_mode_ms,json=slowModeMs,proto3" json:"slow_mode_ms,omitempty"`     // publish: set by moderators for the room; 0: as the policy says
+	Masked        bool                   `protobuf:"varint,8,opt,name=masked,proto3" json:"masked,omitempty"`                                 // with duplicate: the stored text is not the one that was sent
+	Sanction      *Sanction              `protobuf:"bytes,9,opt,name=sanction,proto3" json:"sanction,omitempty"`                              // with muted and banned
+	Settings      *RoomSettings          `protobuf:"bytes,10,opt,name=settings,proto3" json:"settings,omitempty"`                             // configure, and with settings_changed
+	Item          *wire.ReviewItem       `protobuf:"bytes,11,opt,name=item,proto3" json:"item,omitempty"`                                     // hold, report, approve, deny, and with decided
+	Cut           *CutShard              `protobuf:"bytes,12,opt,name=cut,proto3" json:"cut,omitempty"`                                       // cut_shard: the command that has decided the cut; unset: none has
+	Deletion      *RoomDeletion          `protobuf:"bytes,45,opt,name=deletion,proto3" json:"deletion,omitempty"`                             // delete_room
+	Shadow        bool                   `protobuf:"varint,13,opt,name=shadow,proto3" json:"shadow,omitempty"`                                // with duplicate, for a service: the stored message is a shadow message
+	Detail        string                 `protobuf:"bytes,14,opt,name=detail,proto3" json:"detail,omitempty"`                                 // with some refusals: the cause and the remedy, for people
+	RefusedRooms  []string               `protobuf:"bytes,15,rep,name=refused_rooms,json=refusedRooms,proto3" json:"refused_rooms,omitempty"` // presence: the rooms that could not be created. The others were applied
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3211,6 +3228,13 @@ func (x *Result) GetDetail() string {
 	return ""
 }
 
+func (x *Result) GetRefusedRooms() []string {
+	if x != nil {
+		return x.RefusedRooms
+	}
+	return nil
+}
+
 var File_protocol_rpc_command_proto protoreflect.FileDescriptor
 
 const file_protocol_rpc_command_proto_rawDesc = "" +
@@ -3219,7 +3243,7 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x05Entry\x12\x17\n" +
 	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\x123\n" +
 	"\bsections\x18\x02 \x03(\v2\x17.barrage.rpc.v1.SectionR\bsections\x12\x15\n" +
-	"\x06day_ms\x18\x03 \x01(\x03R\x05dayMs\"\x9e\x01\n" +
+	"\x06day_ms\x18\x03 \x01(\x03R\x05dayMs\"\xc0\x01\n" +
 	"\aSection\x12\x12\n" +
 	"\x04edge\x18\x01 \x01(\x06R\x04edge\x12\x1e\n" +
 	"\n" +
@@ -3227,7 +3251,9 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"generation\x12\x14\n" +
 	"\x05first\x18\x03 \x01(\x04R\x05first\x12\x1a\n" +
 	"\bcommands\x18\x04 \x03(\fR\bcommands\x12-\n" +
-	"\x06traces\x18\x05 \x03(\v2\x15.barrage.rpc.v1.TraceR\x06traces\";\n" +
+	"\x06traces\x18\x05 \x03(\v2\x15.barrage.rpc.v1.TraceR\x06traces\x12 \n" +
+	"\fno_new_rooms\x18\x06 \x01(\bR\n" +
+	"noNewRooms\";\n" +
 	"\x05Trace\x12\x18\n" +
 	"\aordinal\x18\x01 \x01(\x04R\aordinal\x12\x18\n" +
 	"\acontext\x18\x02 \x01(\fR\acontext\"\xa7\a\n" +
@@ -3255,7 +3281,7 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x04edge\x18\x01 \x01(\tR\x04edge\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x15\n" +
 	"\x06ttl_ms\x18\x03 \x01(\rR\x05ttlMs\x12\x10\n" +
-	"\x03cut\x18\x04 \x01(\x04R\x03cut\"\x82\x03\n" +
+	"\x03cut\x18\x04 \x01(\x04R\x03cut\"\x9a\x03\n" +
 	"\aPublish\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x10\n" +
@@ -3273,7 +3299,8 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\bsettings\x18\f \x01(\x04R\bsettings\x12\x1a\n" +
 	"\breserved\x18\r \x01(\bR\breserved\x12\x1c\n" +
 	"\tovertakes\x18\x0e \x01(\rR\tovertakes\x12&\n" +
-	"\x0fuser_is_service\x18\x0f \x01(\bR\ruserIsService\"\x86\x06\n" +
+	"\x0fuser_is_service\x18\x0f \x01(\bR\ruserIsService\x12\x16\n" +
+	"\x06sender\x18\x10 \x01(\x04R\x06sender\"\x86\x06\n" +
 	"\bModerate\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12\x12\n" +
@@ -3470,7 +3497,7 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x0equota_messages\x18  \x01(\rR\rquotaMessages\x12\x1f\n" +
 	"\vquota_bytes\x18! \x01(\x04R\n" +
 	"quotaBytes\x12'\n" +
-	"\x0fhide_moderators\x18\" \x01(\bR\x0ehideModerators\"\x8d\x04\n" +
+	"\x0fhide_moderators\x18\" \x01(\bR\x0ehideModerators\"\xb2\x04\n" +
 	"\x06Result\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x17\n" +
@@ -3488,7 +3515,8 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x03cut\x18\f \x01(\v2\x18.barrage.rpc.v1.CutShardR\x03cut\x128\n" +
 	"\bdeletion\x18- \x01(\v2\x1c.barrage.rpc.v1.RoomDeletionR\bdeletion\x12\x16\n" +
 	"\x06shadow\x18\r \x01(\bR\x06shadow\x12\x16\n" +
-	"\x06detail\x18\x0e \x01(\tR\x06detail*H\n" +
+	"\x06detail\x18\x0e \x01(\tR\x06detail\x12#\n" +
+	"\rrefused_rooms\x18\x0f \x03(\tR\frefusedRooms*H\n" +
 	"\x04Rank\x12\n" +
 	"\n" +
 	"\x06MEMBER\x10\x00\x12\r\n" +

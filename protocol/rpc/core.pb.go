@@ -2166,8 +2166,9 @@ type Proposal struct {
 	Commands   []byte                 `protobuf:"bytes,4,opt,name=commands,proto3" json:"commands,omitempty"` // field 4 of Section, encoded
 	// The deadlines of the commands are by the shard's time. Without it they are by
 	// the edge's time of day, which decides nothing: the leader removes them.
-	ShardTime     bool     `protobuf:"varint,5,opt,name=shard_time,json=shardTime,proto3" json:"shard_time,omitempty"`
-	Traces        []*Trace `protobuf:"bytes,6,rep,name=traces,proto3" json:"traces,omitempty"` // of those commands that are traced
+	ShardTime     bool          `protobuf:"varint,5,opt,name=shard_time,json=shardTime,proto3" json:"shard_time,omitempty"`
+	Traces        []*Trace      `protobuf:"bytes,6,rep,name=traces,proto3" json:"traces,omitempty"` // of those commands that are traced
+	Offers        []*RoomOffers `protobuf:"bytes,7,rep,name=offers,proto3" json:"offers,omitempty"` // for the leader; they do not enter the log
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2244,6 +2245,120 @@ func (x *Proposal) GetTraces() []*Trace {
 	return nil
 }
 
+func (x *Proposal) GetOffers() []*RoomOffers {
+	if x != nil {
+		return x.Offers
+	}
+	return nil
+}
+
+// RoomOffers counts the publishes that an edge's clients have offered to a room at its
+// rate limit since the edge's last report, including those that the edge has refused.
+type RoomOffers struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"` // rpc.HoldKey of the room and the priority
+	Count         uint32                 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RoomOffers) Reset() {
+	*x = RoomOffers{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RoomOffers) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RoomOffers) ProtoMessage() {}
+
+func (x *RoomOffers) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RoomOffers.ProtoReflect.Descriptor instead.
+func (*RoomOffers) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *RoomOffers) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *RoomOffers) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+// RoomShare answers RoomOffers.
+type RoomShare struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Share         float64                `protobuf:"fixed64,2,opt,name=share,proto3" json:"share,omitempty"` // the edge's part of all edges' recent offers, above 0 and at most 1
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RoomShare) Reset() {
+	*x = RoomShare{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RoomShare) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RoomShare) ProtoMessage() {}
+
+func (x *RoomShare) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RoomShare.ProtoReflect.Descriptor instead.
+func (*RoomShare) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *RoomShare) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *RoomShare) GetShare() float64 {
+	if x != nil {
+		return x.Share
+	}
+	return 0
+}
+
 // ProposalResults answers commands first … first+len(results)-1, in order.
 type ProposalResults struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2252,13 +2367,14 @@ type ProposalResults struct {
 	First         uint64                 `protobuf:"varint,3,opt,name=first,proto3" json:"first,omitempty"`
 	Results       []*Result              `protobuf:"bytes,4,rep,name=results,proto3" json:"results,omitempty"`
 	TimeMs        int64                  `protobuf:"varint,5,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // the shard's time when the last of them was proposed
+	Shares        []*RoomShare           `protobuf:"bytes,6,rep,name=shares,proto3" json:"shares,omitempty"`                // a later one replaces an earlier one with the same key
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ProposalResults) Reset() {
 	*x = ProposalResults{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[31]
+	mi := &file_protocol_rpc_core_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2270,7 +2386,7 @@ func (x *ProposalResults) String() string {
 func (*ProposalResults) ProtoMessage() {}
 
 func (x *ProposalResults) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[31]
+	mi := &file_protocol_rpc_core_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2283,7 +2399,7 @@ func (x *ProposalResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposalResults.ProtoReflect.Descriptor instead.
 func (*ProposalResults) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{31}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ProposalResults) GetShard() uint32 {
@@ -2321,6 +2437,13 @@ func (x *ProposalResults) GetTimeMs() int64 {
 	return 0
 }
 
+func (x *ProposalResults) GetShares() []*RoomShare {
+	if x != nil {
+		return x.Shares
+	}
+	return nil
+}
+
 // LaneReset: the outcome of what is unanswered in this generation is unknown.
 // The edge sends all of it again, in order, under a higher generation, before
 // anything new, after retry_after_ms.
@@ -2336,7 +2459,7 @@ type LaneReset struct {
 
 func (x *LaneReset) Reset() {
 	*x = LaneReset{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[32]
+	mi := &file_protocol_rpc_core_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2348,7 +2471,7 @@ func (x *LaneReset) String() string {
 func (*LaneReset) ProtoMessage() {}
 
 func (x *LaneReset) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[32]
+	mi := &file_protocol_rpc_core_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2361,7 +2484,7 @@ func (x *LaneReset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaneReset.ProtoReflect.Descriptor instead.
 func (*LaneReset) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{32}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *LaneReset) GetShard() uint32 {
@@ -2409,7 +2532,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[33]
+	mi := &file_protocol_rpc_core_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2421,7 +2544,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[33]
+	mi := &file_protocol_rpc_core_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2434,7 +2557,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{33}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Welcome) GetNode() string {
@@ -2498,7 +2621,7 @@ type ShardTime struct {
 
 func (x *ShardTime) Reset() {
 	*x = ShardTime{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[34]
+	mi := &file_protocol_rpc_core_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2510,7 +2633,7 @@ func (x *ShardTime) String() string {
 func (*ShardTime) ProtoMessage() {}
 
 func (x *ShardTime) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[34]
+	mi := &file_protocol_rpc_core_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2523,7 +2646,7 @@ func (x *ShardTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardTime.ProtoReflect.Descriptor instead.
 func (*ShardTime) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{34}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ShardTime) GetShard() uint32 {
@@ -2554,7 +2677,7 @@ type FeedRequest struct {
 
 func (x *FeedRequest) Reset() {
 	*x = FeedRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[35]
+	mi := &file_protocol_rpc_core_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2566,7 +2689,7 @@ func (x *FeedRequest) String() string {
 func (*FeedRequest) ProtoMessage() {}
 
 func (x *FeedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[35]
+	mi := &file_protocol_rpc_core_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2579,7 +2702,7 @@ func (x *FeedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedRequest.ProtoReflect.Descriptor instead.
 func (*FeedRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{35}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *FeedRequest) GetFrame() isFeedRequest_Frame {
@@ -2649,7 +2772,7 @@ type FeedHello struct {
 
 func (x *FeedHello) Reset() {
 	*x = FeedHello{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[36]
+	mi := &file_protocol_rpc_core_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2661,7 +2784,7 @@ func (x *FeedHello) String() string {
 func (*FeedHello) ProtoMessage() {}
 
 func (x *FeedHello) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[36]
+	mi := &file_protocol_rpc_core_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2674,7 +2797,7 @@ func (x *FeedHello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedHello.ProtoReflect.Descriptor instead.
 func (*FeedHello) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{36}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *FeedHello) GetIncarnation() uint64 {
@@ -2719,7 +2842,7 @@ type Subscribe struct {
 
 func (x *Subscribe) Reset() {
 	*x = Subscribe{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[37]
+	mi := &file_protocol_rpc_core_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2731,7 +2854,7 @@ func (x *Subscribe) String() string {
 func (*Subscribe) ProtoMessage() {}
 
 func (x *Subscribe) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[37]
+	mi := &file_protocol_rpc_core_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2744,7 +2867,7 @@ func (x *Subscribe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscribe.ProtoReflect.Descriptor instead.
 func (*Subscribe) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{37}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Subscribe) GetRoom() string {
@@ -2806,7 +2929,7 @@ type Resume struct {
 
 func (x *Resume) Reset() {
 	*x = Resume{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[38]
+	mi := &file_protocol_rpc_core_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2818,7 +2941,7 @@ func (x *Resume) String() string {
 func (*Resume) ProtoMessage() {}
 
 func (x *Resume) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[38]
+	mi := &file_protocol_rpc_core_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2831,7 +2954,7 @@ func (x *Resume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resume.ProtoReflect.Descriptor instead.
 func (*Resume) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{38}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Resume) GetEpoch() uint64 {
@@ -2857,7 +2980,7 @@ type Unsubscribe struct {
 
 func (x *Unsubscribe) Reset() {
 	*x = Unsubscribe{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[39]
+	mi := &file_protocol_rpc_core_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2869,7 +2992,7 @@ func (x *Unsubscribe) String() string {
 func (*Unsubscribe) ProtoMessage() {}
 
 func (x *Unsubscribe) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[39]
+	mi := &file_protocol_rpc_core_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2882,7 +3005,7 @@ func (x *Unsubscribe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unsubscribe.ProtoReflect.Descriptor instead.
 func (*Unsubscribe) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{39}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Unsubscribe) GetRoom() string {
@@ -2909,7 +3032,7 @@ type FeedResponse struct {
 
 func (x *FeedResponse) Reset() {
 	*x = FeedResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[40]
+	mi := &file_protocol_rpc_core_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2921,7 +3044,7 @@ func (x *FeedResponse) String() string {
 func (*FeedResponse) ProtoMessage() {}
 
 func (x *FeedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[40]
+	mi := &file_protocol_rpc_core_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2934,7 +3057,7 @@ func (x *FeedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedResponse.ProtoReflect.Descriptor instead.
 func (*FeedResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{40}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *FeedResponse) GetPack() []*FeedResponse {
@@ -3052,7 +3175,7 @@ type Subscribed struct {
 
 func (x *Subscribed) Reset() {
 	*x = Subscribed{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[41]
+	mi := &file_protocol_rpc_core_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3064,7 +3187,7 @@ func (x *Subscribed) String() string {
 func (*Subscribed) ProtoMessage() {}
 
 func (x *Subscribed) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[41]
+	mi := &file_protocol_rpc_core_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3077,7 +3200,7 @@ func (x *Subscribed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscribed.ProtoReflect.Descriptor instead.
 func (*Subscribed) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{41}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Subscribed) GetRoom() string {
@@ -3194,7 +3317,7 @@ type ModerationChanges struct {
 
 func (x *ModerationChanges) Reset() {
 	*x = ModerationChanges{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[42]
+	mi := &file_protocol_rpc_core_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3206,7 +3329,7 @@ func (x *ModerationChanges) String() string {
 func (*ModerationChanges) ProtoMessage() {}
 
 func (x *ModerationChanges) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[42]
+	mi := &file_protocol_rpc_core_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3219,7 +3342,7 @@ func (x *ModerationChanges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModerationChanges.ProtoReflect.Descriptor instead.
 func (*ModerationChanges) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{42}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ModerationChanges) GetReplace() bool {
@@ -3283,7 +3406,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[43]
+	mi := &file_protocol_rpc_core_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3295,7 +3418,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[43]
+	mi := &file_protocol_rpc_core_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3308,7 +3431,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{43}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Block) GetRoom() string {
@@ -3384,7 +3507,7 @@ type TracedMessage struct {
 
 func (x *TracedMessage) Reset() {
 	*x = TracedMessage{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[44]
+	mi := &file_protocol_rpc_core_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3396,7 +3519,7 @@ func (x *TracedMessage) String() string {
 func (*TracedMessage) ProtoMessage() {}
 
 func (x *TracedMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[44]
+	mi := &file_protocol_rpc_core_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3409,7 +3532,7 @@ func (x *TracedMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TracedMessage.ProtoReflect.Descriptor instead.
 func (*TracedMessage) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{44}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *TracedMessage) GetSeq() uint64 {
@@ -3439,7 +3562,7 @@ type FeedGap struct {
 
 func (x *FeedGap) Reset() {
 	*x = FeedGap{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[45]
+	mi := &file_protocol_rpc_core_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3451,7 +3574,7 @@ func (x *FeedGap) String() string {
 func (*FeedGap) ProtoMessage() {}
 
 func (x *FeedGap) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[45]
+	mi := &file_protocol_rpc_core_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3464,7 +3587,7 @@ func (x *FeedGap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedGap.ProtoReflect.Descriptor instead.
 func (*FeedGap) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{45}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *FeedGap) GetRoom() string {
@@ -3527,7 +3650,7 @@ type RoomUpdate struct {
 
 func (x *RoomUpdate) Reset() {
 	*x = RoomUpdate{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[46]
+	mi := &file_protocol_rpc_core_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3539,7 +3662,7 @@ func (x *RoomUpdate) String() string {
 func (*RoomUpdate) ProtoMessage() {}
 
 func (x *RoomUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[46]
+	mi := &file_protocol_rpc_core_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3552,7 +3675,7 @@ func (x *RoomUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomUpdate.ProtoReflect.Descriptor instead.
 func (*RoomUpdate) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{46}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RoomUpdate) GetRoom() string {
@@ -3671,7 +3794,7 @@ type Denial struct {
 
 func (x *Denial) Reset() {
 	*x = Denial{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[47]
+	mi := &file_protocol_rpc_core_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3683,7 +3806,7 @@ func (x *Denial) String() string {
 func (*Denial) ProtoMessage() {}
 
 func (x *Denial) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[47]
+	mi := &file_protocol_rpc_core_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3696,7 +3819,7 @@ func (x *Denial) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Denial.ProtoReflect.Descriptor instead.
 func (*Denial) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{47}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Denial) GetUser() string {
@@ -3723,7 +3846,7 @@ type RoomGone struct {
 
 func (x *RoomGone) Reset() {
 	*x = RoomGone{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[48]
+	mi := &file_protocol_rpc_core_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3735,7 +3858,7 @@ func (x *RoomGone) String() string {
 func (*RoomGone) ProtoMessage() {}
 
 func (x *RoomGone) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[48]
+	mi := &file_protocol_rpc_core_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3748,7 +3871,7 @@ func (x *RoomGone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomGone.ProtoReflect.Descriptor instead.
 func (*RoomGone) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{48}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RoomGone) GetRoom() string {
@@ -3784,7 +3907,7 @@ type HistoryRequest struct {
 
 func (x *HistoryRequest) Reset() {
 	*x = HistoryRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[49]
+	mi := &file_protocol_rpc_core_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3796,7 +3919,7 @@ func (x *HistoryRequest) String() string {
 func (*HistoryRequest) ProtoMessage() {}
 
 func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[49]
+	mi := &file_protocol_rpc_core_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3809,7 +3932,7 @@ func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryRequest.ProtoReflect.Descriptor instead.
 func (*HistoryRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{49}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *HistoryRequest) GetRoom() string {
@@ -3908,7 +4031,7 @@ type HistoryPage struct {
 
 func (x *HistoryPage) Reset() {
 	*x = HistoryPage{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[50]
+	mi := &file_protocol_rpc_core_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3920,7 +4043,7 @@ func (x *HistoryPage) String() string {
 func (*HistoryPage) ProtoMessage() {}
 
 func (x *HistoryPage) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[50]
+	mi := &file_protocol_rpc_core_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3933,7 +4056,7 @@ func (x *HistoryPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryPage.ProtoReflect.Descriptor instead.
 func (*HistoryPage) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{50}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *HistoryPage) GetCode() uint32 {
@@ -4025,7 +4148,7 @@ type DeleteRoomRequest struct {
 
 func (x *DeleteRoomRequest) Reset() {
 	*x = DeleteRoomRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[51]
+	mi := &file_protocol_rpc_core_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4037,7 +4160,7 @@ func (x *DeleteRoomRequest) String() string {
 func (*DeleteRoomRequest) ProtoMessage() {}
 
 func (x *DeleteRoomRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[51]
+	mi := &file_protocol_rpc_core_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4050,7 +4173,7 @@ func (x *DeleteRoomRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRoomRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRoomRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{51}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *DeleteRoomRequest) GetRoom() string {
@@ -4093,7 +4216,7 @@ type DeleteRoomResponse struct {
 
 func (x *DeleteRoomResponse) Reset() {
 	*x = DeleteRoomResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[52]
+	mi := &file_protocol_rpc_core_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4105,7 +4228,7 @@ func (x *DeleteRoomResponse) String() string {
 func (*DeleteRoomResponse) ProtoMessage() {}
 
 func (x *DeleteRoomResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[52]
+	mi := &file_protocol_rpc_core_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4118,7 +4241,7 @@ func (x *DeleteRoomResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRoomResponse.ProtoReflect.Descriptor instead.
 func (*DeleteRoomResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{52}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DeleteRoomResponse) GetCode() uint32 {
@@ -4163,7 +4286,7 @@ type EraseUserRequest struct {
 
 func (x *EraseUserRequest) Reset() {
 	*x = EraseUserRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[53]
+	mi := &file_protocol_rpc_core_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4175,7 +4298,7 @@ func (x *EraseUserRequest) String() string {
 func (*EraseUserRequest) ProtoMessage() {}
 
 func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[53]
+	mi := &file_protocol_rpc_core_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4188,7 +4311,7 @@ func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserRequest.ProtoReflect.Descriptor instead.
 func (*EraseUserRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{53}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *EraseUserRequest) GetUser() string {
@@ -4243,7 +4366,7 @@ type EraseNameRequest struct {
 
 func (x *EraseNameRequest) Reset() {
 	*x = EraseNameRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[54]
+	mi := &file_protocol_rpc_core_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4255,7 +4378,7 @@ func (x *EraseNameRequest) String() string {
 func (*EraseNameRequest) ProtoMessage() {}
 
 func (x *EraseNameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[54]
+	mi := &file_protocol_rpc_core_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4268,7 +4391,7 @@ func (x *EraseNameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseNameRequest.ProtoReflect.Descriptor instead.
 func (*EraseNameRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{54}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *EraseNameRequest) GetShard() uint32 {
@@ -4298,7 +4421,7 @@ type EraseUserResponse struct {
 
 func (x *EraseUserResponse) Reset() {
 	*x = EraseUserResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[55]
+	mi := &file_protocol_rpc_core_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4310,7 +4433,7 @@ func (x *EraseUserResponse) String() string {
 func (*EraseUserResponse) ProtoMessage() {}
 
 func (x *EraseUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[55]
+	mi := &file_protocol_rpc_core_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4323,7 +4446,7 @@ func (x *EraseUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserResponse.ProtoReflect.Descriptor instead.
 func (*EraseUserResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{55}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *EraseUserResponse) GetCode() uint32 {
@@ -4374,7 +4497,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[56]
+	mi := &file_protocol_rpc_core_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4386,7 +4509,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[56]
+	mi := &file_protocol_rpc_core_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4399,7 +4522,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{56}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *MembersRequest) GetRoom() string {
@@ -4452,7 +4575,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[57]
+	mi := &file_protocol_rpc_core_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4464,7 +4587,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[57]
+	mi := &file_protocol_rpc_core_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4477,7 +4600,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{57}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *MembersResponse) GetCode() uint32 {
@@ -4541,7 +4664,7 @@ type HeadRequest struct {
 
 func (x *HeadRequest) Reset() {
 	*x = HeadRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[58]
+	mi := &file_protocol_rpc_core_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4553,7 +4676,7 @@ func (x *HeadRequest) String() string {
 func (*HeadRequest) ProtoMessage() {}
 
 func (x *HeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[58]
+	mi := &file_protocol_rpc_core_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4566,7 +4689,7 @@ func (x *HeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadRequest.ProtoReflect.Descriptor instead.
 func (*HeadRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{58}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *HeadRequest) GetRoom() string {
@@ -4614,7 +4737,7 @@ type HeadResponse struct {
 
 func (x *HeadResponse) Reset() {
 	*x = HeadResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[59]
+	mi := &file_protocol_rpc_core_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4626,7 +4749,7 @@ func (x *HeadResponse) String() string {
 func (*HeadResponse) ProtoMessage() {}
 
 func (x *HeadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[59]
+	mi := &file_protocol_rpc_core_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4639,7 +4762,7 @@ func (x *HeadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadResponse.ProtoReflect.Descriptor instead.
 func (*HeadResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{59}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *HeadResponse) GetCode() uint32 {
@@ -4700,7 +4823,7 @@ type ReplicaReports struct {
 
 func (x *ReplicaReports) Reset() {
 	*x = ReplicaReports{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[60]
+	mi := &file_protocol_rpc_core_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4712,7 +4835,7 @@ func (x *ReplicaReports) String() string {
 func (*ReplicaReports) ProtoMessage() {}
 
 func (x *ReplicaReports) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[60]
+	mi := &file_protocol_rpc_core_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4725,7 +4848,7 @@ func (x *ReplicaReports) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaReports.ProtoReflect.Descriptor instead.
 func (*ReplicaReports) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{60}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ReplicaReports) GetReplicas() []*ReplicaReport {
@@ -4750,7 +4873,7 @@ type ReplicaReport struct {
 
 func (x *ReplicaReport) Reset() {
 	*x = ReplicaReport{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[61]
+	mi := &file_protocol_rpc_core_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4762,7 +4885,7 @@ func (x *ReplicaReport) String() string {
 func (*ReplicaReport) ProtoMessage() {}
 
 func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[61]
+	mi := &file_protocol_rpc_core_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4775,7 +4898,7 @@ func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaReport.ProtoReflect.Descriptor instead.
 func (*ReplicaReport) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{61}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ReplicaReport) GetShard() uint32 {
@@ -4848,7 +4971,7 @@ type ShardQuery struct {
 
 func (x *ShardQuery) Reset() {
 	*x = ShardQuery{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[62]
+	mi := &file_protocol_rpc_core_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4860,7 +4983,7 @@ func (x *ShardQuery) String() string {
 func (*ShardQuery) ProtoMessage() {}
 
 func (x *ShardQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[62]
+	mi := &file_protocol_rpc_core_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4873,7 +4996,7 @@ func (x *ShardQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardQuery.ProtoReflect.Descriptor instead.
 func (*ShardQuery) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{62}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ShardQuery) GetShard() uint32 {
@@ -5009,7 +5132,7 @@ type AuthorSearch struct {
 
 func (x *AuthorSearch) Reset() {
 	*x = AuthorSearch{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[63]
+	mi := &file_protocol_rpc_core_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5021,7 +5144,7 @@ func (x *AuthorSearch) String() string {
 func (*AuthorSearch) ProtoMessage() {}
 
 func (x *AuthorSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[63]
+	mi := &file_protocol_rpc_core_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5034,7 +5157,7 @@ func (x *AuthorSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorSearch.ProtoReflect.Descriptor instead.
 func (*AuthorSearch) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{63}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *AuthorSearch) GetUser() string {
@@ -5071,7 +5194,7 @@ type ShardAnswer struct {
 
 func (x *ShardAnswer) Reset() {
 	*x = ShardAnswer{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[64]
+	mi := &file_protocol_rpc_core_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5083,7 +5206,7 @@ func (x *ShardAnswer) String() string {
 func (*ShardAnswer) ProtoMessage() {}
 
 func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[64]
+	mi := &file_protocol_rpc_core_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5096,7 +5219,7 @@ func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardAnswer.ProtoReflect.Descriptor instead.
 func (*ShardAnswer) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{64}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ShardAnswer) GetRooms() []*RoomDetail {
@@ -5143,7 +5266,7 @@ type BeginChecksumRequest struct {
 
 func (x *BeginChecksumRequest) Reset() {
 	*x = BeginChecksumRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[65]
+	mi := &file_protocol_rpc_core_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5155,7 +5278,7 @@ func (x *BeginChecksumRequest) String() string {
 func (*BeginChecksumRequest) ProtoMessage() {}
 
 func (x *BeginChecksumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[65]
+	mi := &file_protocol_rpc_core_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5168,7 +5291,7 @@ func (x *BeginChecksumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginChecksumRequest.ProtoReflect.Descriptor instead.
 func (*BeginChecksumRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{65}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *BeginChecksumRequest) GetShard() uint32 {
@@ -5189,7 +5312,7 @@ type BeginChecksumResponse struct {
 
 func (x *BeginChecksumResponse) Reset() {
 	*x = BeginChecksumResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[66]
+	mi := &file_protocol_rpc_core_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5201,7 +5324,7 @@ func (x *BeginChecksumResponse) String() string {
 func (*BeginChecksumResponse) ProtoMessage() {}
 
 func (x *BeginChecksumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[66]
+	mi := &file_protocol_rpc_core_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5214,7 +5337,7 @@ func (x *BeginChecksumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginChecksumResponse.ProtoReflect.Descriptor instead.
 func (*BeginChecksumResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{66}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *BeginChecksumResponse) GetCode() uint32 {
@@ -5246,7 +5369,7 @@ type ClockRequest struct {
 
 func (x *ClockRequest) Reset() {
 	*x = ClockRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[67]
+	mi := &file_protocol_rpc_core_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5258,7 +5381,7 @@ func (x *ClockRequest) String() string {
 func (*ClockRequest) ProtoMessage() {}
 
 func (x *ClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[67]
+	mi := &file_protocol_rpc_core_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5271,7 +5394,7 @@ func (x *ClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockRequest.ProtoReflect.Descriptor instead.
 func (*ClockRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{67}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{69}
 }
 
 type ClockResponse struct {
@@ -5284,7 +5407,7 @@ type ClockResponse struct {
 
 func (x *ClockResponse) Reset() {
 	*x = ClockResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[68]
+	mi := &file_protocol_rpc_core_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5296,7 +5419,7 @@ func (x *ClockResponse) String() string {
 func (*ClockResponse) ProtoMessage() {}
 
 func (x *ClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[68]
+	mi := &file_protocol_rpc_core_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5309,7 +5432,7 @@ func (x *ClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockResponse.ProtoReflect.Descriptor instead.
 func (*ClockResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{68}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ClockResponse) GetDayUs() int64 {
@@ -5336,7 +5459,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[69]
+	mi := &file_protocol_rpc_core_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5348,7 +5471,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[69]
+	mi := &file_protocol_rpc_core_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5361,7 +5484,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{69}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RelayRequest) GetEdge() uint64 {
@@ -5392,7 +5515,7 @@ type RelayResponse struct {
 
 func (x *RelayResponse) Reset() {
 	*x = RelayResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[70]
+	mi := &file_protocol_rpc_core_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5404,7 +5527,7 @@ func (x *RelayResponse) String() string {
 func (*RelayResponse) ProtoMessage() {}
 
 func (x *RelayResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[70]
+	mi := &file_protocol_rpc_core_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5417,7 +5540,7 @@ func (x *RelayResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayResponse.ProtoReflect.Descriptor instead.
 func (*RelayResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{70}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RelayResponse) GetEdge() uint64 {
@@ -5477,7 +5600,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[71]
+	mi := &file_protocol_rpc_core_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5489,7 +5612,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[71]
+	mi := &file_protocol_rpc_core_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5502,7 +5625,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{71}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *JoinRequest) GetNode() *Node {
@@ -5524,7 +5647,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[72]
+	mi := &file_protocol_rpc_core_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5536,7 +5659,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[72]
+	mi := &file_protocol_rpc_core_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5549,7 +5672,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{72}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *JoinResponse) GetCode() uint32 {
@@ -5590,7 +5713,7 @@ type ModerateResponse struct {
 
 func (x *ModerateResponse) Reset() {
 	*x = ModerateResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[73]
+	mi := &file_protocol_rpc_core_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5602,7 +5725,7 @@ func (x *ModerateResponse) String() string {
 func (*ModerateResponse) ProtoMessage() {}
 
 func (x *ModerateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[73]
+	mi := &file_protocol_rpc_core_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5615,7 +5738,7 @@ func (x *ModerateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModerateResponse.ProtoReflect.Descriptor instead.
 func (*ModerateResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{73}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ModerateResponse) GetResult() *Result {
@@ -5645,7 +5768,7 @@ type PushFilterRequest struct {
 
 func (x *PushFilterRequest) Reset() {
 	*x = PushFilterRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[74]
+	mi := &file_protocol_rpc_core_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5657,7 +5780,7 @@ func (x *PushFilterRequest) String() string {
 func (*PushFilterRequest) ProtoMessage() {}
 
 func (x *PushFilterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[74]
+	mi := &file_protocol_rpc_core_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5670,7 +5793,7 @@ func (x *PushFilterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushFilterRequest.ProtoReflect.Descriptor instead.
 func (*PushFilterRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{74}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *PushFilterRequest) GetFrame() isPushFilterRequest_Frame {
@@ -5722,7 +5845,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[75]
+	mi := &file_protocol_rpc_core_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5734,7 +5857,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[75]
+	mi := &file_protocol_rpc_core_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5747,7 +5870,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{75}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{77}
 }
 
 type ShardStatus struct {
@@ -5777,7 +5900,7 @@ type ShardStatus struct {
 
 func (x *ShardStatus) Reset() {
 	*x = ShardStatus{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[76]
+	mi := &file_protocol_rpc_core_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5789,7 +5912,7 @@ func (x *ShardStatus) String() string {
 func (*ShardStatus) ProtoMessage() {}
 
 func (x *ShardStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[76]
+	mi := &file_protocol_rpc_core_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5802,7 +5925,7 @@ func (x *ShardStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatus.ProtoReflect.Descriptor instead.
 func (*ShardStatus) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{76}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ShardStatus) GetShard() uint32 {
@@ -5966,7 +6089,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[77]
+	mi := &file_protocol_rpc_core_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5978,7 +6101,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[77]
+	mi := &file_protocol_rpc_core_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5991,7 +6114,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{77}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *NodeStatus) GetNode() *Node {
@@ -6132,7 +6255,7 @@ type ClusterStatusResponse struct {
 
 func (x *ClusterStatusResponse) Reset() {
 	*x = ClusterStatusResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[78]
+	mi := &file_protocol_rpc_core_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6144,7 +6267,7 @@ func (x *ClusterStatusResponse) String() string {
 func (*ClusterStatusResponse) ProtoMessage() {}
 
 func (x *ClusterStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[78]
+	mi := &file_protocol_rpc_core_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6157,7 +6280,7 @@ func (x *ClusterStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatusResponse.ProtoReflect.Descriptor instead.
 func (*ClusterStatusResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{78}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ClusterStatusResponse) GetState() *ControlState {
@@ -6198,7 +6321,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[79]
+	mi := &file_protocol_rpc_core_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6210,7 +6333,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[79]
+	mi := &file_protocol_rpc_core_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6223,7 +6346,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{79}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *TransferLeaderRequest) GetShard() uint32 {
@@ -6251,7 +6374,7 @@ type ListRoomsRequest struct {
 
 func (x *ListRoomsRequest) Reset() {
 	*x = ListRoomsRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[80]
+	mi := &file_protocol_rpc_core_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6263,7 +6386,7 @@ func (x *ListRoomsRequest) String() string {
 func (*ListRoomsRequest) ProtoMessage() {}
 
 func (x *ListRoomsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[80]
+	mi := &file_protocol_rpc_core_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6276,7 +6399,7 @@ func (x *ListRoomsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoomsRequest.ProtoReflect.Descriptor instead.
 func (*ListRoomsRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{80}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ListRoomsRequest) GetPattern() string {
@@ -6328,7 +6451,7 @@ type RoomDetail struct {
 
 func (x *RoomDetail) Reset() {
 	*x = RoomDetail{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[81]
+	mi := &file_protocol_rpc_core_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6340,7 +6463,7 @@ func (x *RoomDetail) String() string {
 func (*RoomDetail) ProtoMessage() {}
 
 func (x *RoomDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[81]
+	mi := &file_protocol_rpc_core_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6353,7 +6476,7 @@ func (x *RoomDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomDetail.ProtoReflect.Descriptor instead.
 func (*RoomDetail) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{81}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *RoomDetail) GetCode() uint32 {
@@ -6500,7 +6623,7 @@ type PlanQuery struct {
 
 func (x *PlanQuery) Reset() {
 	*x = PlanQuery{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[82]
+	mi := &file_protocol_rpc_core_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6512,7 +6635,7 @@ func (x *PlanQuery) String() string {
 func (*PlanQuery) ProtoMessage() {}
 
 func (x *PlanQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[82]
+	mi := &file_protocol_rpc_core_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6525,7 +6648,7 @@ func (x *PlanQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanQuery.ProtoReflect.Descriptor instead.
 func (*PlanQuery) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{82}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *PlanQuery) GetBefore() *ControlState {
@@ -6551,7 +6674,7 @@ type PolicyVersionsRequest struct {
 
 func (x *PolicyVersionsRequest) Reset() {
 	*x = PolicyVersionsRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[83]
+	mi := &file_protocol_rpc_core_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6563,7 +6686,7 @@ func (x *PolicyVersionsRequest) String() string {
 func (*PolicyVersionsRequest) ProtoMessage() {}
 
 func (x *PolicyVersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[83]
+	mi := &file_protocol_rpc_core_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6576,7 +6699,7 @@ func (x *PolicyVersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyVersionsRequest.ProtoReflect.Descriptor instead.
 func (*PolicyVersionsRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{83}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *PolicyVersionsRequest) GetVersion() uint64 {
@@ -6596,7 +6719,7 @@ type PolicyVersions struct {
 
 func (x *PolicyVersions) Reset() {
 	*x = PolicyVersions{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[84]
+	mi := &file_protocol_rpc_core_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6608,7 +6731,7 @@ func (x *PolicyVersions) String() string {
 func (*PolicyVersions) ProtoMessage() {}
 
 func (x *PolicyVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[84]
+	mi := &file_protocol_rpc_core_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6621,7 +6744,7 @@ func (x *PolicyVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyVersions.ProtoReflect.Descriptor instead.
 func (*PolicyVersions) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{84}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *PolicyVersions) GetVersions() []*PolicyVersion {
@@ -6648,7 +6771,7 @@ type ListRoomsResponse struct {
 
 func (x *ListRoomsResponse) Reset() {
 	*x = ListRoomsResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[85]
+	mi := &file_protocol_rpc_core_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6660,7 +6783,7 @@ func (x *ListRoomsResponse) String() string {
 func (*ListRoomsResponse) ProtoMessage() {}
 
 func (x *ListRoomsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[85]
+	mi := &file_protocol_rpc_core_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6673,7 +6796,7 @@ func (x *ListRoomsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoomsResponse.ProtoReflect.Descriptor instead.
 func (*ListRoomsResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{85}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ListRoomsResponse) GetRooms() []*RoomDetail {
@@ -6701,7 +6824,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[86]
+	mi := &file_protocol_rpc_core_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6713,7 +6836,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[86]
+	mi := &file_protocol_rpc_core_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6726,7 +6849,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{86}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *AuditRequest) GetAfter() uint64 {
@@ -6759,7 +6882,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[87]
+	mi := &file_protocol_rpc_core_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6771,7 +6894,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[87]
+	mi := &file_protocol_rpc_core_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6784,7 +6907,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{87}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *AuditResponse) GetRecords() []*AuditRecord {
@@ -6952,7 +7075,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\fShardProblem\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x18\n" +
 	"\aproblem\x18\x02 \x01(\tR\aproblem\x12\x18\n" +
-	"\alimited\x18\x03 \x01(\bR\alimited\"\xc0\x01\n" +
+	"\alimited\x18\x03 \x01(\bR\alimited\"\xf4\x01\n" +
 	"\bProposal\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x1e\n" +
 	"\n" +
@@ -6962,7 +7085,15 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\bcommands\x18\x04 \x01(\fR\bcommands\x12\x1d\n" +
 	"\n" +
 	"shard_time\x18\x05 \x01(\bR\tshardTime\x12-\n" +
-	"\x06traces\x18\x06 \x03(\v2\x15.barrage.rpc.v1.TraceR\x06traces\"\xa8\x01\n" +
+	"\x06traces\x18\x06 \x03(\v2\x15.barrage.rpc.v1.TraceR\x06traces\x122\n" +
+	"\x06offers\x18\a \x03(\v2\x1a.barrage.rpc.v1.RoomOffersR\x06offers\"4\n" +
+	"\n" +
+	"RoomOffers\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05count\x18\x02 \x01(\rR\x05count\"3\n" +
+	"\tRoomShare\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05share\x18\x02 \x01(\x01R\x05share\"\xdb\x01\n" +
 	"\x0fProposalResults\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x1e\n" +
 	"\n" +
@@ -6970,7 +7101,8 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"generation\x12\x14\n" +
 	"\x05first\x18\x03 \x01(\x04R\x05first\x120\n" +
 	"\aresults\x18\x04 \x03(\v2\x16.barrage.rpc.v1.ResultR\aresults\x12\x17\n" +
-	"\atime_ms\x18\x05 \x01(\x03R\x06timeMs\"{\n" +
+	"\atime_ms\x18\x05 \x01(\x03R\x06timeMs\x121\n" +
+	"\x06shares\x18\x06 \x03(\v2\x19.barrage.rpc.v1.RoomShareR\x06shares\"{\n" +
 	"\tLaneReset\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x1e\n" +
 	"\n" +
@@ -7452,7 +7584,7 @@ func file_protocol_rpc_core_proto_rawDescGZIP() []byte {
 	return file_protocol_rpc_core_proto_rawDescData
 }
 
-var file_protocol_rpc_core_proto_msgTypes = make([]protoimpl.MessageInfo, 88)
+var file_protocol_rpc_core_proto_msgTypes = make([]protoimpl.MessageInfo, 90)
 var file_protocol_rpc_core_proto_goTypes = []any{
 	(*TrackRequest)(nil),          // 0: barrage.rpc.v1.TrackRequest
 	(*TrackPage)(nil),             // 1: barrage.rpc.v1.TrackPage
@@ -7485,377 +7617,381 @@ var file_protocol_rpc_core_proto_goTypes = []any{
 	(*Health)(nil),                // 28: barrage.rpc.v1.Health
 	(*ShardProblem)(nil),          // 29: barrage.rpc.v1.ShardProblem
 	(*Proposal)(nil),              // 30: barrage.rpc.v1.Proposal
-	(*ProposalResults)(nil),       // 31: barrage.rpc.v1.ProposalResults
-	(*LaneReset)(nil),             // 32: barrage.rpc.v1.LaneReset
-	(*Welcome)(nil),               // 33: barrage.rpc.v1.Welcome
-	(*ShardTime)(nil),             // 34: barrage.rpc.v1.ShardTime
-	(*FeedRequest)(nil),           // 35: barrage.rpc.v1.FeedRequest
-	(*FeedHello)(nil),             // 36: barrage.rpc.v1.FeedHello
-	(*Subscribe)(nil),             // 37: barrage.rpc.v1.Subscribe
-	(*Resume)(nil),                // 38: barrage.rpc.v1.Resume
-	(*Unsubscribe)(nil),           // 39: barrage.rpc.v1.Unsubscribe
-	(*FeedResponse)(nil),          // 40: barrage.rpc.v1.FeedResponse
-	(*Subscribed)(nil),            // 41: barrage.rpc.v1.Subscribed
-	(*ModerationChanges)(nil),     // 42: barrage.rpc.v1.ModerationChanges
-	(*Block)(nil),                 // 43: barrage.rpc.v1.Block
-	(*TracedMessage)(nil),         // 44: barrage.rpc.v1.TracedMessage
-	(*FeedGap)(nil),               // 45: barrage.rpc.v1.FeedGap
-	(*RoomUpdate)(nil),            // 46: barrage.rpc.v1.RoomUpdate
-	(*Denial)(nil),                // 47: barrage.rpc.v1.Denial
-	(*RoomGone)(nil),              // 48: barrage.rpc.v1.RoomGone
-	(*HistoryRequest)(nil),        // 49: barrage.rpc.v1.HistoryRequest
-	(*HistoryPage)(nil),           // 50: barrage.rpc.v1.HistoryPage
-	(*DeleteRoomRequest)(nil),     // 51: barrage.rpc.v1.DeleteRoomRequest
-	(*DeleteRoomResponse)(nil),    // 52: barrage.rpc.v1.DeleteRoomResponse
-	(*EraseUserRequest)(nil),      // 53: barrage.rpc.v1.EraseUserRequest
-	(*EraseNameRequest)(nil),      // 54: barrage.rpc.v1.EraseNameRequest
-	(*EraseUserResponse)(nil),     // 55: barrage.rpc.v1.EraseUserResponse
-	(*MembersRequest)(nil),        // 56: barrage.rpc.v1.MembersRequest
-	(*MembersResponse)(nil),       // 57: barrage.rpc.v1.MembersResponse
-	(*HeadRequest)(nil),           // 58: barrage.rpc.v1.HeadRequest
-	(*HeadResponse)(nil),          // 59: barrage.rpc.v1.HeadResponse
-	(*ReplicaReports)(nil),        // 60: barrage.rpc.v1.ReplicaReports
-	(*ReplicaReport)(nil),         // 61: barrage.rpc.v1.ReplicaReport
-	(*ShardQuery)(nil),            // 62: barrage.rpc.v1.ShardQuery
-	(*AuthorSearch)(nil),          // 63: barrage.rpc.v1.AuthorSearch
-	(*ShardAnswer)(nil),           // 64: barrage.rpc.v1.ShardAnswer
-	(*BeginChecksumRequest)(nil),  // 65: barrage.rpc.v1.BeginChecksumRequest
-	(*BeginChecksumResponse)(nil), // 66: barrage.rpc.v1.BeginChecksumResponse
-	(*ClockRequest)(nil),          // 67: barrage.rpc.v1.ClockRequest
-	(*ClockResponse)(nil),         // 68: barrage.rpc.v1.ClockResponse
-	(*RelayRequest)(nil),          // 69: barrage.rpc.v1.RelayRequest
-	(*RelayResponse)(nil),         // 70: barrage.rpc.v1.RelayResponse
-	(*JoinRequest)(nil),           // 71: barrage.rpc.v1.JoinRequest
-	(*JoinResponse)(nil),          // 72: barrage.rpc.v1.JoinResponse
-	(*ModerateResponse)(nil),      // 73: barrage.rpc.v1.ModerateResponse
-	(*PushFilterRequest)(nil),     // 74: barrage.rpc.v1.PushFilterRequest
-	(*StatusRequest)(nil),         // 75: barrage.rpc.v1.StatusRequest
-	(*ShardStatus)(nil),           // 76: barrage.rpc.v1.ShardStatus
-	(*NodeStatus)(nil),            // 77: barrage.rpc.v1.NodeStatus
-	(*ClusterStatusResponse)(nil), // 78: barrage.rpc.v1.ClusterStatusResponse
-	(*TransferLeaderRequest)(nil), // 79: barrage.rpc.v1.TransferLeaderRequest
-	(*ListRoomsRequest)(nil),      // 80: barrage.rpc.v1.ListRoomsRequest
-	(*RoomDetail)(nil),            // 81: barrage.rpc.v1.RoomDetail
-	(*PlanQuery)(nil),             // 82: barrage.rpc.v1.PlanQuery
-	(*PolicyVersionsRequest)(nil), // 83: barrage.rpc.v1.PolicyVersionsRequest
-	(*PolicyVersions)(nil),        // 84: barrage.rpc.v1.PolicyVersions
-	(*ListRoomsResponse)(nil),     // 85: barrage.rpc.v1.ListRoomsResponse
-	(*AuditRequest)(nil),          // 86: barrage.rpc.v1.AuditRequest
-	(*AuditResponse)(nil),         // 87: barrage.rpc.v1.AuditResponse
-	(*Sanction)(nil),              // 88: barrage.rpc.v1.Sanction
-	(*wire.Message)(nil),          // 89: barrage.v1.Message
-	(*RoomSettings)(nil),          // 90: barrage.rpc.v1.RoomSettings
-	(*wire.ReviewPage)(nil),       // 91: barrage.v1.ReviewPage
-	(*Moderation)(nil),            // 92: barrage.rpc.v1.Moderation
-	(*Edge)(nil),                  // 93: barrage.rpc.v1.Edge
-	(*ControlState)(nil),          // 94: barrage.rpc.v1.ControlState
-	(*Disconnects)(nil),           // 95: barrage.rpc.v1.Disconnects
-	(*Trace)(nil),                 // 96: barrage.rpc.v1.Trace
-	(*Result)(nil),                // 97: barrage.rpc.v1.Result
-	(*Policy)(nil),                // 98: barrage.rpc.v1.Policy
-	(*ReactionCount)(nil),         // 99: barrage.rpc.v1.ReactionCount
-	(*wire.ReviewState)(nil),      // 100: barrage.v1.ReviewState
-	(*UserPresence)(nil),          // 101: barrage.rpc.v1.UserPresence
-	(*wire.Denied)(nil),           // 102: barrage.v1.Denied
-	(*EraseName)(nil),             // 103: barrage.rpc.v1.EraseName
-	(*BackupRequest)(nil),         // 104: barrage.rpc.v1.BackupRequest
-	(*PolicyEffect)(nil),          // 105: barrage.rpc.v1.PolicyEffect
-	(*Node)(nil),                  // 106: barrage.rpc.v1.Node
-	(*PutFilter)(nil),             // 107: barrage.rpc.v1.PutFilter
-	(*KnownProblems)(nil),         // 108: barrage.rpc.v1.KnownProblems
-	(*PolicyVersion)(nil),         // 109: barrage.rpc.v1.PolicyVersion
-	(*ControlResult)(nil),         // 110: barrage.rpc.v1.ControlResult
-	(*AuditRecord)(nil),           // 111: barrage.rpc.v1.AuditRecord
-	(*DisconnectUser)(nil),        // 112: barrage.rpc.v1.DisconnectUser
-	(*Moderate)(nil),              // 113: barrage.rpc.v1.Moderate
-	(*ControlCommand)(nil),        // 114: barrage.rpc.v1.ControlCommand
-	(*Cut)(nil),                   // 115: barrage.rpc.v1.Cut
-	(*CutShard)(nil),              // 116: barrage.rpc.v1.CutShard
-	(*Replicas)(nil),              // 117: barrage.rpc.v1.Replicas
-	(*CleanUpRequest)(nil),        // 118: barrage.rpc.v1.CleanUpRequest
-	(*RemoveNode)(nil),            // 119: barrage.rpc.v1.RemoveNode
-	(*PutPolicies)(nil),           // 120: barrage.rpc.v1.PutPolicies
-	(*PutWebhook)(nil),            // 121: barrage.rpc.v1.PutWebhook
-	(*RemoveWebhook)(nil),         // 122: barrage.rpc.v1.RemoveWebhook
-	(*Announce)(nil),              // 123: barrage.rpc.v1.Announce
-	(*RemoveAnnouncement)(nil),    // 124: barrage.rpc.v1.RemoveAnnouncement
-	(*ChangeMachine)(nil),         // 125: barrage.rpc.v1.ChangeMachine
-	(*RemoveFilter)(nil),          // 126: barrage.rpc.v1.RemoveFilter
-	(*PutRegion)(nil),             // 127: barrage.rpc.v1.PutRegion
-	(*ChangePlacement)(nil),       // 128: barrage.rpc.v1.ChangePlacement
-	(*SplitShard)(nil),            // 129: barrage.rpc.v1.SplitShard
-	(*PauseLayout)(nil),           // 130: barrage.rpc.v1.PauseLayout
-	(*PauseRebalancing)(nil),      // 131: barrage.rpc.v1.PauseRebalancing
-	(*PutDrill)(nil),              // 132: barrage.rpc.v1.PutDrill
-	(*DrillReport)(nil),           // 133: barrage.rpc.v1.DrillReport
-	(*LevelDecision)(nil),         // 134: barrage.rpc.v1.LevelDecision
-	(*StepResult)(nil),            // 135: barrage.rpc.v1.StepResult
-	(*BackupChunk)(nil),           // 136: barrage.rpc.v1.BackupChunk
-	(*Policies)(nil),              // 137: barrage.rpc.v1.Policies
-	(*PolicyPlan)(nil),            // 138: barrage.rpc.v1.PolicyPlan
-	(*Announcements)(nil),         // 139: barrage.rpc.v1.Announcements
-	(*DrillRecords)(nil),          // 140: barrage.rpc.v1.DrillRecords
+	(*RoomOffers)(nil),            // 31: barrage.rpc.v1.RoomOffers
+	(*RoomShare)(nil),             // 32: barrage.rpc.v1.RoomShare
+	(*ProposalResults)(nil),       // 33: barrage.rpc.v1.ProposalResults
+	(*LaneReset)(nil),             // 34: barrage.rpc.v1.LaneReset
+	(*Welcome)(nil),               // 35: barrage.rpc.v1.Welcome
+	(*ShardTime)(nil),             // 36: barrage.rpc.v1.ShardTime
+	(*FeedRequest)(nil),           // 37: barrage.rpc.v1.FeedRequest
+	(*FeedHello)(nil),             // 38: barrage.rpc.v1.FeedHello
+	(*Subscribe)(nil),             // 39: barrage.rpc.v1.Subscribe
+	(*Resume)(nil),                // 40: barrage.rpc.v1.Resume
+	(*Unsubscribe)(nil),           // 41: barrage.rpc.v1.Unsubscribe
+	(*FeedResponse)(nil),          // 42: barrage.rpc.v1.FeedResponse
+	(*Subscribed)(nil),            // 43: barrage.rpc.v1.Subscribed
+	(*ModerationChanges)(nil),     // 44: barrage.rpc.v1.ModerationChanges
+	(*Block)(nil),                 // 45: barrage.rpc.v1.Block
+	(*TracedMessage)(nil),         // 46: barrage.rpc.v1.TracedMessage
+	(*FeedGap)(nil),               // 47: barrage.rpc.v1.FeedGap
+	(*RoomUpdate)(nil),            // 48: barrage.rpc.v1.RoomUpdate
+	(*Denial)(nil),                // 49: barrage.rpc.v1.Denial
+	(*RoomGone)(nil),              // 50: barrage.rpc.v1.RoomGone
+	(*HistoryRequest)(nil),        // 51: barrage.rpc.v1.HistoryRequest
+	(*HistoryPage)(nil),           // 52: barrage.rpc.v1.HistoryPage
+	(*DeleteRoomRequest)(nil),     // 53: barrage.rpc.v1.DeleteRoomRequest
+	(*DeleteRoomResponse)(nil),    // 54: barrage.rpc.v1.DeleteRoomResponse
+	(*EraseUserRequest)(nil),      // 55: barrage.rpc.v1.EraseUserRequest
+	(*EraseNameRequest)(nil),      // 56: barrage.rpc.v1.EraseNameRequest
+	(*EraseUserResponse)(nil),     // 57: barrage.rpc.v1.EraseUserResponse
+	(*MembersRequest)(nil),        // 58: barrage.rpc.v1.MembersRequest
+	(*MembersResponse)(nil),       // 59: barrage.rpc.v1.MembersResponse
+	(*HeadRequest)(nil),           // 60: barrage.rpc.v1.HeadRequest
+	(*HeadResponse)(nil),          // 61: barrage.rpc.v1.HeadResponse
+	(*ReplicaReports)(nil),        // 62: barrage.rpc.v1.ReplicaReports
+	(*ReplicaReport)(nil),         // 63: barrage.rpc.v1.ReplicaReport
+	(*ShardQuery)(nil),            // 64: barrage.rpc.v1.ShardQuery
+	(*AuthorSearch)(nil),          // 65: barrage.rpc.v1.AuthorSearch
+	(*ShardAnswer)(nil),           // 66: barrage.rpc.v1.ShardAnswer
+	(*BeginChecksumRequest)(nil),  // 67: barrage.rpc.v1.BeginChecksumRequest
+	(*BeginChecksumResponse)(nil), // 68: barrage.rpc.v1.BeginChecksumResponse
+	(*ClockRequest)(nil),          // 69: barrage.rpc.v1.ClockRequest
+	(*ClockResponse)(nil),         // 70: barrage.rpc.v1.ClockResponse
+	(*RelayRequest)(nil),          // 71: barrage.rpc.v1.RelayRequest
+	(*RelayResponse)(nil),         // 72: barrage.rpc.v1.RelayResponse
+	(*JoinRequest)(nil),           // 73: barrage.rpc.v1.JoinRequest
+	(*JoinResponse)(nil),          // 74: barrage.rpc.v1.JoinResponse
+	(*ModerateResponse)(nil),      // 75: barrage.rpc.v1.ModerateResponse
+	(*PushFilterRequest)(nil),     // 76: barrage.rpc.v1.PushFilterRequest
+	(*StatusRequest)(nil),         // 77: barrage.rpc.v1.StatusRequest
+	(*ShardStatus)(nil),           // 78: barrage.rpc.v1.ShardStatus
+	(*NodeStatus)(nil),            // 79: barrage.rpc.v1.NodeStatus
+	(*ClusterStatusResponse)(nil), // 80: barrage.rpc.v1.ClusterStatusResponse
+	(*TransferLeaderRequest)(nil), // 81: barrage.rpc.v1.TransferLeaderRequest
+	(*ListRoomsRequest)(nil),      // 82: barrage.rpc.v1.ListRoomsRequest
+	(*RoomDetail)(nil),            // 83: barrage.rpc.v1.RoomDetail
+	(*PlanQuery)(nil),             // 84: barrage.rpc.v1.PlanQuery
+	(*PolicyVersionsRequest)(nil), // 85: barrage.rpc.v1.PolicyVersionsRequest
+	(*PolicyVersions)(nil),        // 86: barrage.rpc.v1.PolicyVersions
+	(*ListRoomsResponse)(nil),     // 87: barrage.rpc.v1.ListRoomsResponse
+	(*AuditRequest)(nil),          // 88: barrage.rpc.v1.AuditRequest
+	(*AuditResponse)(nil),         // 89: barrage.rpc.v1.AuditResponse
+	(*Sanction)(nil),              // 90: barrage.rpc.v1.Sanction
+	(*wire.Message)(nil),          // 91: barrage.v1.Message
+	(*RoomSettings)(nil),          // 92: barrage.rpc.v1.RoomSettings
+	(*wire.ReviewPage)(nil),       // 93: barrage.v1.ReviewPage
+	(*Moderation)(nil),            // 94: barrage.rpc.v1.Moderation
+	(*Edge)(nil),                  // 95: barrage.rpc.v1.Edge
+	(*ControlState)(nil),          // 96: barrage.rpc.v1.ControlState
+	(*Disconnects)(nil),           // 97: barrage.rpc.v1.Disconnects
+	(*Trace)(nil),                 // 98: barrage.rpc.v1.Trace
+	(*Result)(nil),                // 99: barrage.rpc.v1.Result
+	(*Policy)(nil),                // 100: barrage.rpc.v1.Policy
+	(*ReactionCount)(nil),         // 101: barrage.rpc.v1.ReactionCount
+	(*wire.ReviewState)(nil),      // 102: barrage.v1.ReviewState
+	(*UserPresence)(nil),          // 103: barrage.rpc.v1.UserPresence
+	(*wire.Denied)(nil),           // 104: barrage.v1.Denied
+	(*EraseName)(nil),             // 105: barrage.rpc.v1.EraseName
+	(*BackupRequest)(nil),         // 106: barrage.rpc.v1.BackupRequest
+	(*PolicyEffect)(nil),          // 107: barrage.rpc.v1.PolicyEffect
+	(*Node)(nil),                  // 108: barrage.rpc.v1.Node
+	(*PutFilter)(nil),             // 109: barrage.rpc.v1.PutFilter
+	(*KnownProblems)(nil),         // 110: barrage.rpc.v1.KnownProblems
+	(*PolicyVersion)(nil),         // 111: barrage.rpc.v1.PolicyVersion
+	(*ControlResult)(nil),         // 112: barrage.rpc.v1.ControlResult
+	(*AuditRecord)(nil),           // 113: barrage.rpc.v1.AuditRecord
+	(*DisconnectUser)(nil),        // 114: barrage.rpc.v1.DisconnectUser
+	(*Moderate)(nil),              // 115: barrage.rpc.v1.Moderate
+	(*ControlCommand)(nil),        // 116: barrage.rpc.v1.ControlCommand
+	(*Cut)(nil),                   // 117: barrage.rpc.v1.Cut
+	(*CutShard)(nil),              // 118: barrage.rpc.v1.CutShard
+	(*Replicas)(nil),              // 119: barrage.rpc.v1.Replicas
+	(*CleanUpRequest)(nil),        // 120: barrage.rpc.v1.CleanUpRequest
+	(*RemoveNode)(nil),            // 121: barrage.rpc.v1.RemoveNode
+	(*PutPolicies)(nil),           // 122: barrage.rpc.v1.PutPolicies
+	(*PutWebhook)(nil),            // 123: barrage.rpc.v1.PutWebhook
+	(*RemoveWebhook)(nil),         // 124: barrage.rpc.v1.RemoveWebhook
+	(*Announce)(nil),              // 125: barrage.rpc.v1.Announce
+	(*RemoveAnnouncement)(nil),    // 126: barrage.rpc.v1.RemoveAnnouncement
+	(*ChangeMachine)(nil),         // 127: barrage.rpc.v1.ChangeMachine
+	(*RemoveFilter)(nil),          // 128: barrage.rpc.v1.RemoveFilter
+	(*PutRegion)(nil),             // 129: barrage.rpc.v1.PutRegion
+	(*ChangePlacement)(nil),       // 130: barrage.rpc.v1.ChangePlacement
+	(*SplitShard)(nil),            // 131: barrage.rpc.v1.SplitShard
+	(*PauseLayout)(nil),           // 132: barrage.rpc.v1.PauseLayout
+	(*PauseRebalancing)(nil),      // 133: barrage.rpc.v1.PauseRebalancing
+	(*PutDrill)(nil),              // 134: barrage.rpc.v1.PutDrill
+	(*DrillReport)(nil),           // 135: barrage.rpc.v1.DrillReport
+	(*LevelDecision)(nil),         // 136: barrage.rpc.v1.LevelDecision
+	(*StepResult)(nil),            // 137: barrage.rpc.v1.StepResult
+	(*BackupChunk)(nil),           // 138: barrage.rpc.v1.BackupChunk
+	(*Policies)(nil),              // 139: barrage.rpc.v1.Policies
+	(*PolicyPlan)(nil),            // 140: barrage.rpc.v1.PolicyPlan
+	(*Announcements)(nil),         // 141: barrage.rpc.v1.Announcements
+	(*DrillRecords)(nil),          // 142: barrage.rpc.v1.DrillRecords
 }
 var file_protocol_rpc_core_proto_depIdxs = []int32{
-	88,  // 0: barrage.rpc.v1.TrackPage.ban:type_name -> barrage.rpc.v1.Sanction
-	89,  // 1: barrage.rpc.v1.TrackPage.comments:type_name -> barrage.v1.Message
-	88,  // 2: barrage.rpc.v1.Refusal.ban:type_name -> barrage.rpc.v1.Sanction
+	90,  // 0: barrage.rpc.v1.TrackPage.ban:type_name -> barrage.rpc.v1.Sanction
+	91,  // 1: barrage.rpc.v1.TrackPage.comments:type_name -> barrage.v1.Message
+	90,  // 2: barrage.rpc.v1.Refusal.ban:type_name -> barrage.rpc.v1.Sanction
 	3,   // 3: barrage.rpc.v1.SettingsResponse.refusal:type_name -> barrage.rpc.v1.Refusal
-	90,  // 4: barrage.rpc.v1.SettingsResponse.settings:type_name -> barrage.rpc.v1.RoomSettings
+	92,  // 4: barrage.rpc.v1.SettingsResponse.settings:type_name -> barrage.rpc.v1.RoomSettings
 	3,   // 5: barrage.rpc.v1.ReviewResponse.refusal:type_name -> barrage.rpc.v1.Refusal
-	91,  // 6: barrage.rpc.v1.ReviewResponse.page:type_name -> barrage.v1.ReviewPage
+	93,  // 6: barrage.rpc.v1.ReviewResponse.page:type_name -> barrage.v1.ReviewPage
 	3,   // 7: barrage.rpc.v1.SanctionsResponse.refusal:type_name -> barrage.rpc.v1.Refusal
-	92,  // 8: barrage.rpc.v1.SanctionsResponse.page:type_name -> barrage.rpc.v1.Moderation
+	94,  // 8: barrage.rpc.v1.SanctionsResponse.page:type_name -> barrage.rpc.v1.Moderation
 	8,   // 9: barrage.rpc.v1.FindKeysRequest.keys:type_name -> barrage.rpc.v1.SoughtKey
 	10,  // 10: barrage.rpc.v1.FindKeysResponse.keys:type_name -> barrage.rpc.v1.FoundKey
 	13,  // 11: barrage.rpc.v1.LookAtRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomGlance
-	88,  // 12: barrage.rpc.v1.RoomGlance.ban:type_name -> barrage.rpc.v1.Sanction
+	90,  // 12: barrage.rpc.v1.RoomGlance.ban:type_name -> barrage.rpc.v1.Sanction
 	15,  // 13: barrage.rpc.v1.HeartbeatShare.classes:type_name -> barrage.rpc.v1.HeartbeatClass
 	17,  // 14: barrage.rpc.v1.Spans.spans:type_name -> barrage.rpc.v1.Span
-	93,  // 15: barrage.rpc.v1.AttachRequest.hello:type_name -> barrage.rpc.v1.Edge
+	95,  // 15: barrage.rpc.v1.AttachRequest.hello:type_name -> barrage.rpc.v1.Edge
 	30,  // 16: barrage.rpc.v1.AttachRequest.proposal:type_name -> barrage.rpc.v1.Proposal
 	23,  // 17: barrage.rpc.v1.AttachRequest.hand_over:type_name -> barrage.rpc.v1.HandOver
-	33,  // 18: barrage.rpc.v1.AttachResponse.welcome:type_name -> barrage.rpc.v1.Welcome
-	31,  // 19: barrage.rpc.v1.AttachResponse.results:type_name -> barrage.rpc.v1.ProposalResults
-	32,  // 20: barrage.rpc.v1.AttachResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	94,  // 21: barrage.rpc.v1.AttachResponse.state:type_name -> barrage.rpc.v1.ControlState
-	95,  // 22: barrage.rpc.v1.AttachResponse.disconnects:type_name -> barrage.rpc.v1.Disconnects
+	35,  // 18: barrage.rpc.v1.AttachResponse.welcome:type_name -> barrage.rpc.v1.Welcome
+	33,  // 19: barrage.rpc.v1.AttachResponse.results:type_name -> barrage.rpc.v1.ProposalResults
+	34,  // 20: barrage.rpc.v1.AttachResponse.reset:type_name -> barrage.rpc.v1.LaneReset
+	96,  // 21: barrage.rpc.v1.AttachResponse.state:type_name -> barrage.rpc.v1.ControlState
+	97,  // 22: barrage.rpc.v1.AttachResponse.disconnects:type_name -> barrage.rpc.v1.Disconnects
 	28,  // 23: barrage.rpc.v1.AttachResponse.health:type_name -> barrage.rpc.v1.Health
 	27,  // 24: barrage.rpc.v1.AttachResponse.changes:type_name -> barrage.rpc.v1.StateChanges
 	26,  // 25: barrage.rpc.v1.AttachResponse.share:type_name -> barrage.rpc.v1.Share
 	25,  // 26: barrage.rpc.v1.AttachResponse.drain_quota:type_name -> barrage.rpc.v1.DrainQuota
-	34,  // 27: barrage.rpc.v1.AttachResponse.times:type_name -> barrage.rpc.v1.ShardTime
+	36,  // 27: barrage.rpc.v1.AttachResponse.times:type_name -> barrage.rpc.v1.ShardTime
 	29,  // 28: barrage.rpc.v1.Health.problems:type_name -> barrage.rpc.v1.ShardProblem
-	96,  // 29: barrage.rpc.v1.Proposal.traces:type_name -> barrage.rpc.v1.Trace
-	97,  // 30: barrage.rpc.v1.ProposalResults.results:type_name -> barrage.rpc.v1.Result
-	94,  // 31: barrage.rpc.v1.Welcome.state:type_name -> barrage.rpc.v1.ControlState
-	34,  // 32: barrage.rpc.v1.Welcome.times:type_name -> barrage.rpc.v1.ShardTime
-	28,  // 33: barrage.rpc.v1.Welcome.health:type_name -> barrage.rpc.v1.Health
-	36,  // 34: barrage.rpc.v1.FeedRequest.hello:type_name -> barrage.rpc.v1.FeedHello
-	37,  // 35: barrage.rpc.v1.FeedRequest.subscribe:type_name -> barrage.rpc.v1.Subscribe
-	39,  // 36: barrage.rpc.v1.FeedRequest.unsubscribe:type_name -> barrage.rpc.v1.Unsubscribe
-	38,  // 37: barrage.rpc.v1.Subscribe.resume:type_name -> barrage.rpc.v1.Resume
-	40,  // 38: barrage.rpc.v1.FeedResponse.pack:type_name -> barrage.rpc.v1.FeedResponse
-	41,  // 39: barrage.rpc.v1.FeedResponse.subscribed:type_name -> barrage.rpc.v1.Subscribed
-	43,  // 40: barrage.rpc.v1.FeedResponse.block:type_name -> barrage.rpc.v1.Block
-	45,  // 41: barrage.rpc.v1.FeedResponse.gap:type_name -> barrage.rpc.v1.FeedGap
-	46,  // 42: barrage.rpc.v1.FeedResponse.update:type_name -> barrage.rpc.v1.RoomUpdate
-	48,  // 43: barrage.rpc.v1.FeedResponse.gone:type_name -> barrage.rpc.v1.RoomGone
-	98,  // 44: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
-	92,  // 45: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
-	99,  // 46: barrage.rpc.v1.Subscribed.reactions:type_name -> barrage.rpc.v1.ReactionCount
-	42,  // 47: barrage.rpc.v1.Subscribed.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
-	90,  // 48: barrage.rpc.v1.Subscribed.settings:type_name -> barrage.rpc.v1.RoomSettings
-	100, // 49: barrage.rpc.v1.Subscribed.review:type_name -> barrage.v1.ReviewState
-	88,  // 50: barrage.rpc.v1.ModerationChanges.given:type_name -> barrage.rpc.v1.Sanction
-	88,  // 51: barrage.rpc.v1.ModerationChanges.ended:type_name -> barrage.rpc.v1.Sanction
-	44,  // 52: barrage.rpc.v1.Block.traces:type_name -> barrage.rpc.v1.TracedMessage
-	101, // 53: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
-	101, // 54: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
-	98,  // 55: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
-	92,  // 56: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
-	99,  // 57: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
-	42,  // 58: barrage.rpc.v1.RoomUpdate.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
-	90,  // 59: barrage.rpc.v1.RoomUpdate.settings:type_name -> barrage.rpc.v1.RoomSettings
-	100, // 60: barrage.rpc.v1.RoomUpdate.review:type_name -> barrage.v1.ReviewState
-	47,  // 61: barrage.rpc.v1.RoomUpdate.denials:type_name -> barrage.rpc.v1.Denial
-	102, // 62: barrage.rpc.v1.Denial.notice:type_name -> barrage.v1.Denied
-	88,  // 63: barrage.rpc.v1.HistoryPage.ban:type_name -> barrage.rpc.v1.Sanction
-	103, // 64: barrage.rpc.v1.EraseNameRequest.erase:type_name -> barrage.rpc.v1.EraseName
-	101, // 65: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
-	88,  // 66: barrage.rpc.v1.MembersResponse.ban:type_name -> barrage.rpc.v1.Sanction
-	61,  // 67: barrage.rpc.v1.ReplicaReports.replicas:type_name -> barrage.rpc.v1.ReplicaReport
-	80,  // 68: barrage.rpc.v1.ShardQuery.list:type_name -> barrage.rpc.v1.ListRoomsRequest
-	80,  // 69: barrage.rpc.v1.ShardQuery.names:type_name -> barrage.rpc.v1.ListRoomsRequest
-	11,  // 70: barrage.rpc.v1.ShardQuery.look:type_name -> barrage.rpc.v1.LookAtRoomsRequest
-	63,  // 71: barrage.rpc.v1.ShardQuery.wrote:type_name -> barrage.rpc.v1.AuthorSearch
-	104, // 72: barrage.rpc.v1.ShardQuery.backup:type_name -> barrage.rpc.v1.BackupRequest
-	82,  // 73: barrage.rpc.v1.ShardQuery.plan:type_name -> barrage.rpc.v1.PlanQuery
-	81,  // 74: barrage.rpc.v1.ShardAnswer.rooms:type_name -> barrage.rpc.v1.RoomDetail
-	13,  // 75: barrage.rpc.v1.ShardAnswer.glances:type_name -> barrage.rpc.v1.RoomGlance
-	3,   // 76: barrage.rpc.v1.ShardAnswer.refusal:type_name -> barrage.rpc.v1.Refusal
-	105, // 77: barrage.rpc.v1.ShardAnswer.effects:type_name -> barrage.rpc.v1.PolicyEffect
-	34,  // 78: barrage.rpc.v1.ClockResponse.times:type_name -> barrage.rpc.v1.ShardTime
-	30,  // 79: barrage.rpc.v1.RelayRequest.proposal:type_name -> barrage.rpc.v1.Proposal
-	31,  // 80: barrage.rpc.v1.RelayResponse.results:type_name -> barrage.rpc.v1.ProposalResults
-	32,  // 81: barrage.rpc.v1.RelayResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	106, // 82: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
-	94,  // 83: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
-	97,  // 84: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
-	107, // 85: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
-	106, // 86: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
-	76,  // 87: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
-	108, // 88: barrage.rpc.v1.NodeStatus.known_problems:type_name -> barrage.rpc.v1.KnownProblems
-	94,  // 89: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
-	77,  // 90: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
-	98,  // 91: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
-	94,  // 92: barrage.rpc.v1.PlanQuery.before:type_name -> barrage.rpc.v1.ControlState
-	94,  // 93: barrage.rpc.v1.PlanQuery.after:type_name -> barrage.rpc.v1.ControlState
-	109, // 94: barrage.rpc.v1.PolicyVersions.versions:type_name -> barrage.rpc.v1.PolicyVersion
-	110, // 95: barrage.rpc.v1.PolicyVersions.result:type_name -> barrage.rpc.v1.ControlResult
-	81,  // 96: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
-	111, // 97: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
-	22,  // 98: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
-	35,  // 99: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
-	49,  // 100: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	56,  // 101: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
-	58,  // 102: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
-	20,  // 103: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
-	14,  // 104: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	16,  // 105: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
-	7,   // 106: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	11,  // 107: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
-	112, // 108: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
-	113, // 109: barrage.rpc.v1.Core.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	2,   // 110: barrage.rpc.v1.Core.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
-	2,   // 111: barrage.rpc.v1.Core.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
-	2,   // 112: barrage.rpc.v1.Core.ReadSanctions:input_type -> barrage.rpc.v1.RoomRequest
-	0,   // 113: barrage.rpc.v1.Core.ReadTrack:input_type -> barrage.rpc.v1.TrackRequest
-	51,  // 114: barrage.rpc.v1.Core.DeleteRoom:input_type -> barrage.rpc.v1.DeleteRoomRequest
-	53,  // 115: barrage.rpc.v1.Core.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
-	69,  // 116: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
-	58,  // 117: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
-	114, // 118: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
-	71,  // 119: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
-	75,  // 120: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
-	67,  // 121: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
-	113, // 122: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	54,  // 123: barrage.rpc.v1.Peer.EraseName:input_type -> barrage.rpc.v1.EraseNameRequest
-	14,  // 124: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	19,  // 125: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
-	7,   // 126: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	65,  // 127: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	115, // 128: barrage.rpc.v1.Peer.PrepareSplit:input_type -> barrage.rpc.v1.Cut
-	116, // 129: barrage.rpc.v1.Peer.DecideCut:input_type -> barrage.rpc.v1.CutShard
-	117, // 130: barrage.rpc.v1.Peer.MoveReplicas:input_type -> barrage.rpc.v1.Replicas
-	118, // 131: barrage.rpc.v1.Peer.CleanUp:input_type -> barrage.rpc.v1.CleanUpRequest
-	75,  // 132: barrage.rpc.v1.Peer.WatchReplicas:input_type -> barrage.rpc.v1.StatusRequest
-	35,  // 133: barrage.rpc.v1.Peer.Feed:input_type -> barrage.rpc.v1.FeedRequest
-	62,  // 134: barrage.rpc.v1.Peer.QueryShard:input_type -> barrage.rpc.v1.ShardQuery
-	62,  // 135: barrage.rpc.v1.Peer.CopyShard:input_type -> barrage.rpc.v1.ShardQuery
-	75,  // 136: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
-	75,  // 137: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
-	119, // 138: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
-	79,  // 139: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
-	80,  // 140: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
-	58,  // 141: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
-	49,  // 142: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	56,  // 143: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
-	75,  // 144: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
-	120, // 145: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
-	120, // 146: barrage.rpc.v1.Operator.PlanPolicies:input_type -> barrage.rpc.v1.PutPolicies
-	83,  // 147: barrage.rpc.v1.Operator.GetPolicyVersions:input_type -> barrage.rpc.v1.PolicyVersionsRequest
-	121, // 148: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
-	122, // 149: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
-	75,  // 150: barrage.rpc.v1.Operator.GetAnnouncements:input_type -> barrage.rpc.v1.StatusRequest
-	123, // 151: barrage.rpc.v1.Operator.SetAnnouncement:input_type -> barrage.rpc.v1.Announce
-	124, // 152: barrage.rpc.v1.Operator.DropAnnouncement:input_type -> barrage.rpc.v1.RemoveAnnouncement
-	86,  // 153: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
-	113, // 154: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	58,  // 155: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
-	2,   // 156: barrage.rpc.v1.Operator.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
-	2,   // 157: barrage.rpc.v1.Operator.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
-	112, // 158: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
-	53,  // 159: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
-	51,  // 160: barrage.rpc.v1.Operator.DeleteRoom:input_type -> barrage.rpc.v1.DeleteRoomRequest
-	74,  // 161: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
-	125, // 162: barrage.rpc.v1.Operator.SetMachine:input_type -> barrage.rpc.v1.ChangeMachine
-	126, // 163: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
-	127, // 164: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
-	128, // 165: barrage.rpc.v1.Operator.SetPlacement:input_type -> barrage.rpc.v1.ChangePlacement
-	129, // 166: barrage.rpc.v1.Operator.RequestSplit:input_type -> barrage.rpc.v1.SplitShard
-	130, // 167: barrage.rpc.v1.Operator.SetLayoutPaused:input_type -> barrage.rpc.v1.PauseLayout
-	131, // 168: barrage.rpc.v1.Operator.SetRebalancing:input_type -> barrage.rpc.v1.PauseRebalancing
-	132, // 169: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
-	133, // 170: barrage.rpc.v1.Operator.ReportDrill:input_type -> barrage.rpc.v1.DrillReport
-	75,  // 171: barrage.rpc.v1.Operator.GetDrills:input_type -> barrage.rpc.v1.StatusRequest
-	134, // 172: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
-	75,  // 173: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
-	19,  // 174: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
-	65,  // 175: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	24,  // 176: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
-	40,  // 177: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	50,  // 178: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
-	57,  // 179: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
-	59,  // 180: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
-	21,  // 181: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
-	14,  // 182: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	18,  // 183: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
-	9,   // 184: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	12,  // 185: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
-	110, // 186: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
-	73,  // 187: barrage.rpc.v1.Core.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	4,   // 188: barrage.rpc.v1.Core.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
-	5,   // 189: barrage.rpc.v1.Core.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
-	6,   // 190: barrage.rpc.v1.Core.ReadSanctions:output_type -> barrage.rpc.v1.SanctionsResponse
-	1,   // 191: barrage.rpc.v1.Core.ReadTrack:output_type -> barrage.rpc.v1.TrackPage
-	52,  // 192: barrage.rpc.v1.Core.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
-	55,  // 193: barrage.rpc.v1.Core.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
-	70,  // 194: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
-	59,  // 195: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
-	110, // 196: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
-	72,  // 197: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
-	77,  // 198: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
-	68,  // 199: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
-	97,  // 200: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
-	97,  // 201: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
-	14,  // 202: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	16,  // 203: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
-	9,   // 204: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	66,  // 205: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	135, // 206: barrage.rpc.v1.Peer.PrepareSplit:output_type -> barrage.rpc.v1.StepResult
-	97,  // 207: barrage.rpc.v1.Peer.DecideCut:output_type -> barrage.rpc.v1.Result
-	135, // 208: barrage.rpc.v1.Peer.MoveReplicas:output_type -> barrage.rpc.v1.StepResult
-	135, // 209: barrage.rpc.v1.Peer.CleanUp:output_type -> barrage.rpc.v1.StepResult
-	60,  // 210: barrage.rpc.v1.Peer.WatchReplicas:output_type -> barrage.rpc.v1.ReplicaReports
-	40,  // 211: barrage.rpc.v1.Peer.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	64,  // 212: barrage.rpc.v1.Peer.QueryShard:output_type -> barrage.rpc.v1.ShardAnswer
-	136, // 213: barrage.rpc.v1.Peer.CopyShard:output_type -> barrage.rpc.v1.BackupChunk
-	78,  // 214: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
-	77,  // 215: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
-	110, // 216: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
-	110, // 217: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
-	85,  // 218: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
-	81,  // 219: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
-	50,  // 220: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
-	57,  // 221: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
-	137, // 222: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
-	110, // 223: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
-	138, // 224: barrage.rpc.v1.Operator.PlanPolicies:output_type -> barrage.rpc.v1.PolicyPlan
-	84,  // 225: barrage.rpc.v1.Operator.GetPolicyVersions:output_type -> barrage.rpc.v1.PolicyVersions
-	110, // 226: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
-	110, // 227: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
-	139, // 228: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
-	110, // 229: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	110, // 230: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	87,  // 231: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
-	73,  // 232: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	92,  // 233: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
-	4,   // 234: barrage.rpc.v1.Operator.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
-	5,   // 235: barrage.rpc.v1.Operator.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
-	110, // 236: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
-	55,  // 237: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
-	52,  // 238: barrage.rpc.v1.Operator.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
-	110, // 239: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
-	110, // 240: barrage.rpc.v1.Operator.SetMachine:output_type -> barrage.rpc.v1.ControlResult
-	110, // 241: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
-	110, // 242: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
-	110, // 243: barrage.rpc.v1.Operator.SetPlacement:output_type -> barrage.rpc.v1.ControlResult
-	110, // 244: barrage.rpc.v1.Operator.RequestSplit:output_type -> barrage.rpc.v1.ControlResult
-	110, // 245: barrage.rpc.v1.Operator.SetLayoutPaused:output_type -> barrage.rpc.v1.ControlResult
-	110, // 246: barrage.rpc.v1.Operator.SetRebalancing:output_type -> barrage.rpc.v1.ControlResult
-	110, // 247: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
-	110, // 248: barrage.rpc.v1.Operator.ReportDrill:output_type -> barrage.rpc.v1.ControlResult
-	140, // 249: barrage.rpc.v1.Operator.GetDrills:output_type -> barrage.rpc.v1.DrillRecords
-	110, // 250: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
-	14,  // 251: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
-	16,  // 252: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
-	66,  // 253: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	176, // [176:254] is the sub-list for method output_type
-	98,  // [98:176] is the sub-list for method input_type
-	98,  // [98:98] is the sub-list for extension type_name
-	98,  // [98:98] is the sub-list for extension extendee
-	0,   // [0:98] is the sub-list for field type_name
+	98,  // 29: barrage.rpc.v1.Proposal.traces:type_name -> barrage.rpc.v1.Trace
+	31,  // 30: barrage.rpc.v1.Proposal.offers:type_name -> barrage.rpc.v1.RoomOffers
+	99,  // 31: barrage.rpc.v1.ProposalResults.results:type_name -> barrage.rpc.v1.Result
+	32,  // 32: barrage.rpc.v1.ProposalResults.shares:type_name -> barrage.rpc.v1.RoomShare
+	96,  // 33: barrage.rpc.v1.Welcome.state:type_name -> barrage.rpc.v1.ControlState
+	36,  // 34: barrage.rpc.v1.Welcome.times:type_name -> barrage.rpc.v1.ShardTime
+	28,  // 35: barrage.rpc.v1.Welcome.health:type_name -> barrage.rpc.v1.Health
+	38,  // 36: barrage.rpc.v1.FeedRequest.hello:type_name -> barrage.rpc.v1.FeedHello
+	39,  // 37: barrage.rpc.v1.FeedRequest.subscribe:type_name -> barrage.rpc.v1.Subscribe
+	41,  // 38: barrage.rpc.v1.FeedRequest.unsubscribe:type_name -> barrage.rpc.v1.Unsubscribe
+	40,  // 39: barrage.rpc.v1.Subscribe.resume:type_name -> barrage.rpc.v1.Resume
+	42,  // 40: barrage.rpc.v1.FeedResponse.pack:type_name -> barrage.rpc.v1.FeedResponse
+	43,  // 41: barrage.rpc.v1.FeedResponse.subscribed:type_name -> barrage.rpc.v1.Subscribed
+	45,  // 42: barrage.rpc.v1.FeedResponse.block:type_name -> barrage.rpc.v1.Block
+	47,  // 43: barrage.rpc.v1.FeedResponse.gap:type_name -> barrage.rpc.v1.FeedGap
+	48,  // 44: barrage.rpc.v1.FeedResponse.update:type_name -> barrage.rpc.v1.RoomUpdate
+	50,  // 45: barrage.rpc.v1.FeedResponse.gone:type_name -> barrage.rpc.v1.RoomGone
+	100, // 46: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
+	94,  // 47: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
+	101, // 48: barrage.rpc.v1.Subscribed.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	44,  // 49: barrage.rpc.v1.Subscribed.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
+	92,  // 50: barrage.rpc.v1.Subscribed.settings:type_name -> barrage.rpc.v1.RoomSettings
+	102, // 51: barrage.rpc.v1.Subscribed.review:type_name -> barrage.v1.ReviewState
+	90,  // 52: barrage.rpc.v1.ModerationChanges.given:type_name -> barrage.rpc.v1.Sanction
+	90,  // 53: barrage.rpc.v1.ModerationChanges.ended:type_name -> barrage.rpc.v1.Sanction
+	46,  // 54: barrage.rpc.v1.Block.traces:type_name -> barrage.rpc.v1.TracedMessage
+	103, // 55: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
+	103, // 56: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
+	100, // 57: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
+	94,  // 58: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
+	101, // 59: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	44,  // 60: barrage.rpc.v1.RoomUpdate.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
+	92,  // 61: barrage.rpc.v1.RoomUpdate.settings:type_name -> barrage.rpc.v1.RoomSettings
+	102, // 62: barrage.rpc.v1.RoomUpdate.review:type_name -> barrage.v1.ReviewState
+	49,  // 63: barrage.rpc.v1.RoomUpdate.denials:type_name -> barrage.rpc.v1.Denial
+	104, // 64: barrage.rpc.v1.Denial.notice:type_name -> barrage.v1.Denied
+	90,  // 65: barrage.rpc.v1.HistoryPage.ban:type_name -> barrage.rpc.v1.Sanction
+	105, // 66: barrage.rpc.v1.EraseNameRequest.erase:type_name -> barrage.rpc.v1.EraseName
+	103, // 67: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
+	90,  // 68: barrage.rpc.v1.MembersResponse.ban:type_name -> barrage.rpc.v1.Sanction
+	63,  // 69: barrage.rpc.v1.ReplicaReports.replicas:type_name -> barrage.rpc.v1.ReplicaReport
+	82,  // 70: barrage.rpc.v1.ShardQuery.list:type_name -> barrage.rpc.v1.ListRoomsRequest
+	82,  // 71: barrage.rpc.v1.ShardQuery.names:type_name -> barrage.rpc.v1.ListRoomsRequest
+	11,  // 72: barrage.rpc.v1.ShardQuery.look:type_name -> barrage.rpc.v1.LookAtRoomsRequest
+	65,  // 73: barrage.rpc.v1.ShardQuery.wrote:type_name -> barrage.rpc.v1.AuthorSearch
+	106, // 74: barrage.rpc.v1.ShardQuery.backup:type_name -> barrage.rpc.v1.BackupRequest
+	84,  // 75: barrage.rpc.v1.ShardQuery.plan:type_name -> barrage.rpc.v1.PlanQuery
+	83,  // 76: barrage.rpc.v1.ShardAnswer.rooms:type_name -> barrage.rpc.v1.RoomDetail
+	13,  // 77: barrage.rpc.v1.ShardAnswer.glances:type_name -> barrage.rpc.v1.RoomGlance
+	3,   // 78: barrage.rpc.v1.ShardAnswer.refusal:type_name -> barrage.rpc.v1.Refusal
+	107, // 79: barrage.rpc.v1.ShardAnswer.effects:type_name -> barrage.rpc.v1.PolicyEffect
+	36,  // 80: barrage.rpc.v1.ClockResponse.times:type_name -> barrage.rpc.v1.ShardTime
+	30,  // 81: barrage.rpc.v1.RelayRequest.proposal:type_name -> barrage.rpc.v1.Proposal
+	33,  // 82: barrage.rpc.v1.RelayResponse.results:type_name -> barrage.rpc.v1.ProposalResults
+	34,  // 83: barrage.rpc.v1.RelayResponse.reset:type_name -> barrage.rpc.v1.LaneReset
+	108, // 84: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
+	96,  // 85: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
+	99,  // 86: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
+	109, // 87: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
+	108, // 88: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
+	78,  // 89: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
+	110, // 90: barrage.rpc.v1.NodeStatus.known_problems:type_name -> barrage.rpc.v1.KnownProblems
+	96,  // 91: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
+	79,  // 92: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
+	100, // 93: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
+	96,  // 94: barrage.rpc.v1.PlanQuery.before:type_name -> barrage.rpc.v1.ControlState
+	96,  // 95: barrage.rpc.v1.PlanQuery.after:type_name -> barrage.rpc.v1.ControlState
+	111, // 96: barrage.rpc.v1.PolicyVersions.versions:type_name -> barrage.rpc.v1.PolicyVersion
+	112, // 97: barrage.rpc.v1.PolicyVersions.result:type_name -> barrage.rpc.v1.ControlResult
+	83,  // 98: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
+	113, // 99: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
+	22,  // 100: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
+	37,  // 101: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
+	51,  // 102: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	58,  // 103: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
+	60,  // 104: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
+	20,  // 105: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
+	14,  // 106: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	16,  // 107: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
+	7,   // 108: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	11,  // 109: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
+	114, // 110: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
+	115, // 111: barrage.rpc.v1.Core.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	2,   // 112: barrage.rpc.v1.Core.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
+	2,   // 113: barrage.rpc.v1.Core.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
+	2,   // 114: barrage.rpc.v1.Core.ReadSanctions:input_type -> barrage.rpc.v1.RoomRequest
+	0,   // 115: barrage.rpc.v1.Core.ReadTrack:input_type -> barrage.rpc.v1.TrackRequest
+	53,  // 116: barrage.rpc.v1.Core.DeleteRoom:input_type -> barrage.rpc.v1.DeleteRoomRequest
+	55,  // 117: barrage.rpc.v1.Core.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
+	71,  // 118: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
+	60,  // 119: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
+	116, // 120: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
+	73,  // 121: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
+	77,  // 122: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
+	69,  // 123: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
+	115, // 124: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	56,  // 125: barrage.rpc.v1.Peer.EraseName:input_type -> barrage.rpc.v1.EraseNameRequest
+	14,  // 126: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	19,  // 127: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
+	7,   // 128: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	67,  // 129: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	117, // 130: barrage.rpc.v1.Peer.PrepareSplit:input_type -> barrage.rpc.v1.Cut
+	118, // 131: barrage.rpc.v1.Peer.DecideCut:input_type -> barrage.rpc.v1.CutShard
+	119, // 132: barrage.rpc.v1.Peer.MoveReplicas:input_type -> barrage.rpc.v1.Replicas
+	120, // 133: barrage.rpc.v1.Peer.CleanUp:input_type -> barrage.rpc.v1.CleanUpRequest
+	77,  // 134: barrage.rpc.v1.Peer.WatchReplicas:input_type -> barrage.rpc.v1.StatusRequest
+	37,  // 135: barrage.rpc.v1.Peer.Feed:input_type -> barrage.rpc.v1.FeedRequest
+	64,  // 136: barrage.rpc.v1.Peer.QueryShard:input_type -> barrage.rpc.v1.ShardQuery
+	64,  // 137: barrage.rpc.v1.Peer.CopyShard:input_type -> barrage.rpc.v1.ShardQuery
+	77,  // 138: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
+	77,  // 139: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
+	121, // 140: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
+	81,  // 141: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
+	82,  // 142: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
+	60,  // 143: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
+	51,  // 144: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	58,  // 145: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
+	77,  // 146: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
+	122, // 147: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
+	122, // 148: barrage.rpc.v1.Operator.PlanPolicies:input_type -> barrage.rpc.v1.PutPolicies
+	85,  // 149: barrage.rpc.v1.Operator.GetPolicyVersions:input_type -> barrage.rpc.v1.PolicyVersionsRequest
+	123, // 150: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
+	124, // 151: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
+	77,  // 152: barrage.rpc.v1.Operator.GetAnnouncements:input_type -> barrage.rpc.v1.StatusRequest
+	125, // 153: barrage.rpc.v1.Operator.SetAnnouncement:input_type -> barrage.rpc.v1.Announce
+	126, // 154: barrage.rpc.v1.Operator.DropAnnouncement:input_type -> barrage.rpc.v1.RemoveAnnouncement
+	88,  // 155: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
+	115, // 156: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	60,  // 157: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
+	2,   // 158: barrage.rpc.v1.Operator.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
+	2,   // 159: barrage.rpc.v1.Operator.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
+	114, // 160: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
+	55,  // 161: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
+	53,  // 162: barrage.rpc.v1.Operator.DeleteRoom:input_type -> barrage.rpc.v1.DeleteRoomRequest
+	76,  // 163: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
+	127, // 164: barrage.rpc.v1.Operator.SetMachine:input_type -> barrage.rpc.v1.ChangeMachine
+	128, // 165: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
+	129, // 166: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
+	130, // 167: barrage.rpc.v1.Operator.SetPlacement:input_type -> barrage.rpc.v1.ChangePlacement
+	131, // 168: barrage.rpc.v1.Operator.RequestSplit:input_type -> barrage.rpc.v1.SplitShard
+	132, // 169: barrage.rpc.v1.Operator.SetLayoutPaused:input_type -> barrage.rpc.v1.PauseLayout
+	133, // 170: barrage.rpc.v1.Operator.SetRebalancing:input_type -> barrage.rpc.v1.PauseRebalancing
+	134, // 171: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
+	135, // 172: barrage.rpc.v1.Operator.ReportDrill:input_type -> barrage.rpc.v1.DrillReport
+	77,  // 173: barrage.rpc.v1.Operator.GetDrills:input_type -> barrage.rpc.v1.StatusRequest
+	136, // 174: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
+	77,  // 175: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
+	19,  // 176: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
+	67,  // 177: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	24,  // 178: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
+	42,  // 179: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	52,  // 180: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
+	59,  // 181: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
+	61,  // 182: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
+	21,  // 183: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
+	14,  // 184: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	18,  // 185: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
+	9,   // 186: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	12,  // 187: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
+	112, // 188: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
+	75,  // 189: barrage.rpc.v1.Core.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	4,   // 190: barrage.rpc.v1.Core.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
+	5,   // 191: barrage.rpc.v1.Core.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
+	6,   // 192: barrage.rpc.v1.Core.ReadSanctions:output_type -> barrage.rpc.v1.SanctionsResponse
+	1,   // 193: barrage.rpc.v1.Core.ReadTrack:output_type -> barrage.rpc.v1.TrackPage
+	54,  // 194: barrage.rpc.v1.Core.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
+	57,  // 195: barrage.rpc.v1.Core.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
+	72,  // 196: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
+	61,  // 197: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
+	112, // 198: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
+	74,  // 199: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
+	79,  // 200: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
+	70,  // 201: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
+	99,  // 202: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
+	99,  // 203: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
+	14,  // 204: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	16,  // 205: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
+	9,   // 206: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	68,  // 207: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	137, // 208: barrage.rpc.v1.Peer.PrepareSplit:output_type -> barrage.rpc.v1.StepResult
+	99,  // 209: barrage.rpc.v1.Peer.DecideCut:output_type -> barrage.rpc.v1.Result
+	137, // 210: barrage.rpc.v1.Peer.MoveReplicas:output_type -> barrage.rpc.v1.StepResult
+	137, // 211: barrage.rpc.v1.Peer.CleanUp:output_type -> barrage.rpc.v1.StepResult
+	62,  // 212: barrage.rpc.v1.Peer.WatchReplicas:output_type -> barrage.rpc.v1.ReplicaReports
+	42,  // 213: barrage.rpc.v1.Peer.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	66,  // 214: barrage.rpc.v1.Peer.QueryShard:output_type -> barrage.rpc.v1.ShardAnswer
+	138, // 215: barrage.rpc.v1.Peer.CopyShard:output_type -> barrage.rpc.v1.BackupChunk
+	80,  // 216: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
+	79,  // 217: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
+	112, // 218: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
+	112, // 219: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
+	87,  // 220: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
+	83,  // 221: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
+	52,  // 222: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
+	59,  // 223: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
+	139, // 224: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
+	112, // 225: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
+	140, // 226: barrage.rpc.v1.Operator.PlanPolicies:output_type -> barrage.rpc.v1.PolicyPlan
+	86,  // 227: barrage.rpc.v1.Operator.GetPolicyVersions:output_type -> barrage.rpc.v1.PolicyVersions
+	112, // 228: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
+	112, // 229: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
+	141, // 230: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
+	112, // 231: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	112, // 232: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	89,  // 233: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
+	75,  // 234: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	94,  // 235: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
+	4,   // 236: barrage.rpc.v1.Operator.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
+	5,   // 237: barrage.rpc.v1.Operator.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
+	112, // 238: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
+	57,  // 239: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
+	54,  // 240: barrage.rpc.v1.Operator.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
+	112, // 241: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
+	112, // 242: barrage.rpc.v1.Operator.SetMachine:output_type -> barrage.rpc.v1.ControlResult
+	112, // 243: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
+	112, // 244: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
+	112, // 245: barrage.rpc.v1.Operator.SetPlacement:output_type -> barrage.rpc.v1.ControlResult
+	112, // 246: barrage.rpc.v1.Operator.RequestSplit:output_type -> barrage.rpc.v1.ControlResult
+	112, // 247: barrage.rpc.v1.Operator.SetLayoutPaused:output_type -> barrage.rpc.v1.ControlResult
+	112, // 248: barrage.rpc.v1.Operator.SetRebalancing:output_type -> barrage.rpc.v1.ControlResult
+	112, // 249: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
+	112, // 250: barrage.rpc.v1.Operator.ReportDrill:output_type -> barrage.rpc.v1.ControlResult
+	142, // 251: barrage.rpc.v1.Operator.GetDrills:output_type -> barrage.rpc.v1.DrillRecords
+	112, // 252: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
+	14,  // 253: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
+	16,  // 254: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
+	68,  // 255: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	178, // [178:256] is the sub-list for method output_type
+	100, // [100:178] is the sub-list for method input_type
+	100, // [100:100] is the sub-list for extension type_name
+	100, // [100:100] is the sub-list for extension extendee
+	0,   // [0:100] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_core_proto_init() }
@@ -7883,19 +8019,19 @@ func file_protocol_rpc_core_proto_init() {
 		(*AttachResponse_Changes)(nil),
 		(*AttachResponse_Share)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[35].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[37].OneofWrappers = []any{
 		(*FeedRequest_Hello)(nil),
 		(*FeedRequest_Subscribe)(nil),
 		(*FeedRequest_Unsubscribe)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[40].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[42].OneofWrappers = []any{
 		(*FeedResponse_Subscribed)(nil),
 		(*FeedResponse_Block)(nil),
 		(*FeedResponse_Gap)(nil),
 		(*FeedResponse_Update)(nil),
 		(*FeedResponse_Gone)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[62].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[64].OneofWrappers = []any{
 		(*ShardQuery_List)(nil),
 		(*ShardQuery_Names)(nil),
 		(*ShardQuery_Look)(nil),
@@ -7903,24 +8039,24 @@ func file_protocol_rpc_core_proto_init() {
 		(*ShardQuery_Backup)(nil),
 		(*ShardQuery_Plan)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[70].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[72].OneofWrappers = []any{
 		(*RelayResponse_Results)(nil),
 		(*RelayResponse_Reset_)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[74].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[76].OneofWrappers = []any{
 		(*PushFilterRequest_Put)(nil),
 		(*PushFilterRequest_Data)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[77].OneofWrappers = []any{}
-	file_protocol_rpc_core_proto_msgTypes[78].OneofWrappers = []any{}
-	file_protocol_rpc_core_proto_msgTypes[83].OneofWrappers = []any{}
+	file_protocol_rpc_core_proto_msgTypes[79].OneofWrappers = []any{}
+	file_protocol_rpc_core_proto_msgTypes[80].OneofWrappers = []any{}
+	file_protocol_rpc_core_proto_msgTypes[85].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_core_proto_rawDesc), len(file_protocol_rpc_core_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   88,
+			NumMessages:   90,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

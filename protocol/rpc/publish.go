@@ -11,7 +11,7 @@ import (
 // Publish is the one command with a codec of its own: every message passes through it on an edge and on each replica,
 // and generated code would allocate five times for it. command.proto remains the definition.
 
-// Field numbers of Publish. All are below 16, so each tag is one byte.
+// Field numbers of Publish. Each of their tags is one byte.
 const (
 	publishRoom = iota + 1
 	publishUser
@@ -31,6 +31,9 @@ const (
 
 	commandPublish = 2 // the field of Command
 	tagSize        = 1
+
+	// senderTag is the tag of field 16, the only one that takes two bytes.
+	senderTag = "\x80\x01"
 )
 
 // Values of Publish.verdict: what the edge's filter has decided. Messages with a stronger verdict do not reach core.
@@ -67,6 +70,7 @@ type PublishContent struct {
 	Reserved bool   // the room's policy reserves its kind
 
 	Overtakes Priority // the lowest priority of this message and its sender's unanswered ones; see HoldKey
+	Sender    uint64   // see SenderInRoom; 0: none
 
 	UserIsService bool // the author is a service, and not a user for whom it speaks
 }
@@ -89,6 +93,9 @@ func EncodePublish(room string, deadlineMS int64, m *PublishContent) []byte {
 	if len(m.Facts) > 0 {
 		size += tagSize + protowire.SizeBytes(len(m.Facts))
 	}
+	if m.Sender != 0 {
+		size += len(senderTag) + protowire.SizeVarint(m.Sender)
+	}
 
 	b := make([]byte, 0, tagSize+protowire.SizeBytes(size))
 	b = protowire.AppendVarint(append(b, commandPublish<<3|bytesType), uint64(size))
@@ -109,7 +116,11 @@ func EncodePublish(room string, deadlineMS int64, m *PublishContent) []byte {
 	b = appendNumber(b, publishSettings, m.Settings)
 	b = appendNumber(b, publishReserved, reserved)
 	b = appendNumber(b, publishOvertakes, overtakes)
-	return appendNumber(b, publishUserIsService, numberOf(m.UserIsService))
+	b = appendNumber(b, publishUserIsService, numberOf(m.UserIsService))
+	if m.Sender != 0 {
+		b = protowire.AppendVarint(append(b, senderTag...), m.Sender)
+	}
+	return b
 }
 
 func numberOf(flag bool) uint64 {
@@ -150,6 +161,7 @@ type PublishView struct {
 	Settings              uint64
 	Overtakes             uint64
 	UserIsService         bool
+	Sender                uint64
 }
 
 // Decode reads an encoded Publish, without the Command around it, and allocates nothing. It returns false if a field is
@@ -157,8 +169,14 @@ type PublishView struct {
 func (p *PublishView) Decode(b []byte) bool {
 	*p = PublishView{}
 	for len(b) > 0 {
-		// Each field begins with a one-byte tag and a varint v, which is its value or, for bytes, their length.
+		// Each field begins with a tag and a varint v, which is its value or, for bytes, their length.
 		tag := b[0]
+		if tag == senderTag[0] {
+			if len(b) < len(senderTag) || b[1] != senderTag[1] {
+				return false
+			}
+			b = b[1:]
+		}
 		v, n := binary.Uvarint(b[1:])
 		if n <= 0 {
 			return false
@@ -205,6 +223,8 @@ func (p *PublishView) Decode(b []byte) bool {
 			p.Overtakes = v
 		case publishUserIsService<<3 | varintType:
 			p.UserIsService = v != 0
+		case senderTag[0]:
+			p.Sender = v
 		default:
 			return false
 		}

@@ -2,15 +2,6 @@ package policy
 
 import "github.com/barrage-im/barrage/protocol/rpc"
 
-// A room that has reached its publish rate still has an allowance for messages with priority. It is 1/allowanceShare
-// of the room's rate and burst, but at least these minimums. Moderators may use only half of the allowance's burst,
-// so that the rest is left for reserved kinds.
-const (
-	allowanceShare    = 4
-	minAllowanceRate  = 5
-	minAllowanceBurst = 20
-)
-
 // A Bucket is the token bucket of a room's publish rate. Its unit is a thousandth of a publish.
 type Bucket struct {
 	tokens        int64 // 0 <= tokens <= 1000*publish_burst
@@ -27,8 +18,7 @@ func NewBucket(p *rpc.Policy, now int64) Bucket {
 func (b *Bucket) Take(p *rpc.Policy, now int64, priority rpc.Priority) (wait int64) {
 	rate := int64(p.PublishRate)
 	capacity := 1000 * int64(p.PublishBurst)
-	allowanceRate := max(rate/allowanceShare, minAllowanceRate)
-	allowance := max(capacity/allowanceShare, 1000*minAllowanceBurst)
+	allowanceRate, allowance := rpc.Allowance(p)
 
 	// A rate in publishes per second is also one in thousandths per millisecond, so no conversion is needed.
 	elapsed := min(now-b.tokensAt, capacity+allowance) // enough to refill both at any rate
@@ -37,7 +27,7 @@ func (b *Bucket) Take(p *rpc.Policy, now int64, priority rpc.Priority) (wait int
 	b.allowanceUsed = max(b.allowanceUsed-max(elapsed, 0)*allowanceRate, 0)
 
 	// Priorities are 0 for chat, 1 for moderators and 2 for reserved kinds. So they may use none, half or all of the
-	// allowance.
+	// allowance. What moderators may not use is left for reserved kinds.
 	switch {
 	case b.tokens >= 1000:
 		b.tokens -= 1000
