@@ -32,6 +32,7 @@ type line struct {
 	On   any    `json:"on"`
 
 	Traceparent string `json:"traceparent"`
+	Key         string `json:"key"`
 
 	Dial    any            `json:"dial"`
 	Refused bool           `json:"refused"`

@@ -123,6 +123,7 @@ type Client struct {
 	calls map[*call]struct{}
 
 	roomQueues       map[string]*roomQueue
+	keysInDoubt      keysInDoubt
 	sendable         []*roomQueue  // room queues with unsent publishes
 	backingOff       []*roomQueue  // room queues that wait after a temporary refusal
 	pending          int           // publishes without a final result

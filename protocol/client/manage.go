@@ -486,10 +486,10 @@ func (c *Client) retryWait(e *protocol.Error, tries int) time.Duration {
 	if wait <= 0 {
 		wait = min(minRetryAfter<<min(tries, 8), maxRetryWait)
 	}
-	// In slow mode each user's wait ends at a different time, so little jitter is needed.
+	// In slow mode and at a rate limit, each user's wait ends at a different time, so little jitter is needed.
 	// More could use up the timeout of the publish.
-	if e.Code == protocol.SlowMode {
-		return min(c.jittered(wait), wait+maxSlowModeJitter)
+	if e.Code == protocol.SlowMode || e.Code == protocol.RateLimited {
+		return min(c.jittered(wait), wait+maxLimitJitter)
 	}
 	return c.jittered(wait)
 }

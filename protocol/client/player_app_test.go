@@ -68,7 +68,7 @@ func (a *application) do(l line) {
 	}
 	switch l.App {
 	case "publish":
-		m, done := client.Message{Text: l.Text, Traceparent: l.Traceparent}, func(ack client.Ack, err error) { a.verdict(l.As, ack, err) }
+		m, done := client.Message{Key: l.Key, Text: l.Text, Traceparent: l.Traceparent}, func(ack client.Ack, err error) { a.verdict(l.As, ack, err) }
 		a.mu.Lock()
 		r := a.rooms[l.Room]
 		a.mu.Unlock()

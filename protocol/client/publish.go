@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -146,6 +147,7 @@ func (c *Client) enqueue(room string, m Message, storeBy time.Time, callback fun
 		c.roomQueues[room] = rq
 	}
 	p.queue = rq
+	p.outcomeUnknown = c.keysInDoubt.has(m.Key)
 	p.reconnects = c.reconnects
 	rq.queue = append(rq.queue, p)
 	c.pending++
@@ -260,6 +262,10 @@ func (c *Client) finishLocked(p *publish, ack Ack, err error) {
 	p.done = true
 	p.ack = ack
 	p.err = err
+	if errors.Is(err, ErrOutcomeUnknown) {
+		c.keysInDoubt.add(p.msg.Key)
+	}
+
 	c.pending--
 	if c.spaceFreed != nil {
 		close(c.spaceFreed)

@@ -96,8 +96,8 @@ const (
 	backoffMax    = 30 * time.Second
 	stableAfter   = 10 * time.Second // a connection that lasts this long resets the back-off
 	minRetryAfter = 50 * time.Millisecond
-	// maxSlowModeJitter is how much longer than slow mode demands a publish may wait.
-	maxSlowModeJitter = 500 * time.Millisecond
+	// maxLimitJitter is how much longer than slow mode or a rate limit demands a publish may wait.
+	maxLimitJitter = 500 * time.Millisecond
 	// shortLived is how many connections in a row may end before they are stable. After
 	// that their endpoints count as unstable.
 	shortLived = 2

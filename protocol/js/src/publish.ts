@@ -42,8 +42,8 @@ export class Publish {
   /** An earlier attempt may have reached the server. */
   maybeSent = false;
   lastError?: string;
-  /** Called when the outcome is known. */
-  onSettled?: () => void;
+  /** Called when the publish has succeeded or failed; with true if it has failed, but may have been stored. */
+  onSettled?: (inDoubt?: boolean) => void;
   /** Called when the publish has to wait for a limit, with the time of the next attempt in Unix milliseconds. */
   onDelayed?: (retryAt: number) => void;
   private resolve!: (ack: Ack) => void;
@@ -85,8 +85,9 @@ export class Publish {
   }
 
   fail(error: BarrageError, outcome: BarrageError["outcome"] = "not_sent"): void {
-    this.onSettled?.();
-    this.reject(withDetails(error, { key: this.key, outcome: this.maybeSent || this.inFlight ? "unknown" : outcome }));
+    const inDoubt = this.maybeSent || this.inFlight;
+    this.onSettled?.(inDoubt);
+    this.reject(withDetails(error, { key: this.key, outcome: inDoubt ? "unknown" : outcome }));
   }
 }
 
@@ -121,13 +122,15 @@ function pauseSequence(sequence: Sequence, order: number, retryAfter?: number) {
 export class Outbox {
   /** Oldest first. */
   readonly pending = new Set<Publish>();
+  /** The keys of the last publishes that failed with an unknown outcome. The refusal of a retry does not settle that. */
+  private keysInDoubt: string[] = [];
 
   constructor(private readonly link: Link) {}
 
   /** Never throws: errors are the outcome of the result. */
   add(room: string, message: string | Draft, options: PublishOptions, { maybeSent = false, refusal }: Circumstances): Publish {
     const publish = new Publish(room, options.key ?? randomKey());
-    publish.maybeSent = maybeSent;
+    publish.maybeSent = maybeSent || this.keysInDoubt.includes(publish.key);
     publish.user = this.link.actingUser;
 
     try {
@@ -181,7 +184,8 @@ export class Outbox {
 
   private enqueue(publish: Publish): void {
     const stopListening = onAbort(publish.deadline.signal, () => this.link.tick());
-    publish.onSettled = () => {
+    publish.onSettled = (inDoubt) => {
+      if (inDoubt) this.keysInDoubt = [...this.keysInDoubt.slice(1 - maxPending), publish.key];
       stopListening();
       this.pending.delete(publish);
     };

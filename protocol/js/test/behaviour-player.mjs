@@ -216,14 +216,14 @@ export class Player {
     this.seen.push({ what, has, at: this.clock.now });
   }
 
-  app({ app, room: name, text, traceparent, as, on, recent, deliver_rate }) {
+  app({ app, room: name, text, key, traceparent, as, on, recent, deliver_rate }) {
     const room = this.rooms.get(name);
     if (app === "join") this.join(name, { recent, deliverRate: deliver_rate });
     else if (app === "leave") room.leave();
     else if (app === "reconnect") this.client.reconnect();
     else if (app === "background") this.client.background(on);
     else if (app === "publish") {
-      room.publish({ text, traceparent }, { timeout: this.timeout }).then(
+      room.publish({ text, traceparent }, { key, timeout: this.timeout }).then(
         (ack) => this.see("accepted", { publish: as, ...ack }),
         ({ code, outcome, seq }) => this.done || this.see("refused", { publish: as, code, outcome, seq }),
       );

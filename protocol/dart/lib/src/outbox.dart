@@ -22,6 +22,9 @@ const _inconclusive = {
   ErrorCode.draining
 };
 
+/// How many keys of publishes with an unknown outcome are remembered.
+const _maxKeysInDoubt = 1000;
+
 final _random = Random.secure();
 
 /// Returns a new idempotency key.
@@ -63,6 +66,10 @@ class Outbox {
   final int _timeout;
   final _pending = <_Publish>{};
   final _lanes = <String, _Lane>{};
+
+  /// The keys of the last publishes that failed with an unknown outcome, oldest
+  /// first. The refusal of a retry does not settle that.
+  final _keysInDoubt = <String>{};
   Session? _session;
   var _inFlight = 0;
   var _limit = 0;
@@ -71,6 +78,7 @@ class Outbox {
   /// Queues a publish, or fails it with [refusal].
   Future<Published> add(Json body, BarrageException? refusal) {
     final publish = _Publish(body, now() + _timeout, _user);
+    publish.maybeStored = _keysInDoubt.contains(body.string('key'));
     final size = utf8.encode(jsonEncode(body)).length + _envelope;
     if (size > maxClientFrame) {
       refusal ??= BarrageException(ErrorCode.tooLarge,
@@ -217,6 +225,11 @@ class Outbox {
       [PublishOutcome outcome = PublishOutcome.notSent]) {
     if (!_settle(publish)) return;
     final unknown = publish.inFlight || publish.maybeStored;
+    if (unknown) _keysInDoubt.add(publish.body.string('key'));
+    if (_keysInDoubt.length > _maxKeysInDoubt) {
+      _keysInDoubt.remove(_keysInDoubt.first);
+    }
+
     publish.result.completeError(PublishException(
         error,
         publish.body.string('key'),

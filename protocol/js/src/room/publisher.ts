@@ -13,12 +13,7 @@ export class Publisher<T> {
 
   /** With `refusal`, the publish fails at once. */
   publish(message: string | Draft, options: PublishOptions, refusal?: BarrageError): Promise<Ack> {
-    // A retry reuses the key of a failed entry, whose message may have reached the server.
-    const isInDoubt = ({ key, error }: { key?: string; error?: BarrageError }) =>
-      key === options.key && error?.outcome === "unknown";
-    const maybeSent = this.list.lines.all.some(({ entry }) => isInDoubt(entry));
-
-    const publish = this.outbox.add(this.room, message, options, { maybeSent, refusal });
+    const publish = this.outbox.add(this.room, message, options, { refusal });
     this.show(publish);
     return publish.outcome;
   }
