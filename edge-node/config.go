@@ -19,6 +19,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/tracks"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/config"
+	"github.com/barrage-im/barrage/protocol/ops/memory"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
 	"github.com/barrage-im/barrage/protocol/peer/mesh"
 	"github.com/barrage-im/barrage/protocol/peer/proxy"
@@ -40,7 +41,7 @@ type Config struct {
 	Drain      time.Duration `yaml:"drain" help:"time over which clients are asked to move when this edge stops, or its region is drained"`
 	WriteStall time.Duration `yaml:"write_stall" help:"close a connection that accepts no bytes for this long"`
 
-	MemoryBudget config.Bytes `yaml:"memory_budget" help:"memory for the process and its sockets, such as 2GiB; near it, the edge sheds load; 0: 90 % of the container's limit, if there is one"`
+	MemoryBudget config.Bytes `yaml:"memory_budget" help:"memory for the process and its sockets, such as 2GiB; near it, the edge sheds load; 0: 90 % of the container's limit, or 75 % of the machine's memory"`
 	CPUBudget    float64      `yaml:"cpu_budget" help:"CPUs that the edge can count on, such as 0.5, from which it calculates its capacity; 0: the container's request or limit, or else all CPUs"`
 
 	Compress  bool `yaml:"compress" help:"compress the messages of large rooms for WebSocket clients that offer permessage-deflate; --compress=false turns it off"`
@@ -153,8 +154,8 @@ func (c Config) Validate() error {
 	if c.Drain < 0 || c.Drain > maxDrain {
 		bad("drain %s: use at most %s", c.Drain, maxDrain)
 	}
-	if c.MemoryBudget != 0 && c.MemoryBudget < minMemoryBudget {
-		bad("memory_budget %s: use at least %s, with a unit as in 2GiB, or 0 to derive it from the container's limit", c.MemoryBudget, minMemoryBudget)
+	if err := memory.CheckBudget(c.MemoryBudget); err != nil {
+		bad("%w", err)
 	}
 	if !(c.CPUBudget >= 0 && c.CPUBudget <= maxCPUBudget) {
 		bad("cpu_budget %v: use CPUs, such as 0.5, and at most %d; or 0 to derive it from the container", c.CPUBudget, maxCPUBudget)

@@ -15,7 +15,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc/credentials"
 
@@ -36,6 +35,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/cluster/problem/watch"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops/memory"
 	"github.com/barrage-im/barrage/protocol/ops/preflight"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
@@ -63,6 +63,8 @@ type Options struct {
 	Problems func() map[string]error
 	// OwnsProcess lets the edge derive its CPU and memory budgets from the container, and set Go's memory limit.
 	OwnsProcess bool
+	// ForeignMemory returns the bytes of the process that do not count against the edge's budget; nil: none.
+	ForeignMemory func() int64
 	// UsersBefore is the result of Edge.Users before a restart. If those users are refused now, the edge reports a lockout.
 	UsersBefore int
 	// BackEnds is the result of Edge.BackEnds before a restart.
@@ -220,7 +222,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 		opts.Registry = prometheus.NewRegistry()
 	}
 	if opts.OwnsProcess {
-		cfg.MemoryBudget = memoryBudget(cfg.MemoryBudget, memlimit.FromCgroup, opts.Log)
+		cfg.MemoryBudget = memory.Budget(cfg.MemoryBudget, opts.Log)
 		cfg.CPUBudget = cmp.Or(cfg.CPUBudget, capacity.AvailableCPUs())
 	}
 	problems := watch.New(opts.Registry)
@@ -300,8 +302,8 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 	}
 	sessions.Store(e.sessions)
 
-	memory, err := overload.NewMemoryMonitor(e.overload, overload.MemoryOptions{
-		Budget: int64(cfg.MemoryBudget), LimitRuntime: opts.OwnsProcess, Sockets: e.listeners.options.Meter.Measure,
+	memoryMonitor, err := overload.NewMemoryMonitor(e.overload, overload.MemoryOptions{
+		Budget: int64(cfg.MemoryBudget), LimitRuntime: opts.OwnsProcess, Foreign: opts.ForeignMemory, Sockets: e.listeners.options.Meter.Measure,
 		DropCaches: e.tracks.ShrinkCache, Evict: e.sessions.Evict, Log: opts.Log, Registry: opts.Registry,
 	})
 	if err != nil {
@@ -311,17 +313,17 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 	if err := e.listeners.open(e, opts); err != nil {
 		return nil, err
 	}
-	e.startBackgroundTasks(ctx, memory, problems, opts)
+	e.startBackgroundTasks(ctx, memoryMonitor, problems, opts)
 	opts.Log.Info("edge serves", "name", cfg.Name, "region", cfg.Region, "endpoints", e.Endpoints())
 	return e, nil
 }
 
 // startBackgroundTasks starts the goroutines that run until Close, even if ctx ends earlier.
-func (e *Edge) startBackgroundTasks(ctx context.Context, memory *overload.MemoryMonitor, problems *watch.Monitor, opts Options) {
+func (e *Edge) startBackgroundTasks(ctx context.Context, memoryMonitor *overload.MemoryMonitor, problems *watch.Monitor, opts Options) {
 	lifetime, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	e.cancel = cancel
-	e.background.Go(func() { memory.Run(lifetime) })
-	e.background.Go(func() { e.capacity.Run(lifetime, e.hub, e.sessions.Count, memory.Used) })
+	e.background.Go(func() { memoryMonitor.Run(lifetime) })
+	e.background.Go(func() { e.capacity.Run(lifetime, e.hub, e.sessions.Count, memoryMonitor.Used) })
 	e.background.Go(func() {
 		changed := e.core.Watch()
 		watch := func() (*rpc.ControlState, <-chan struct{}) { return e.core.State(), changed }

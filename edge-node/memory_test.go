@@ -3,42 +3,17 @@ package edgenode
 import (
 	"crypto/tls"
 	"log/slog"
-	"os"
 	"runtime"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/KimMachineGun/automemlimit/memlimit"
-
 	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
-
-func TestMemoryBudgetFollowsContainer(t *testing.T) {
-	for _, c := range []struct {
-		configured, want config.Bytes
-		err              error
-		logged           string
-	}{
-		{0, 9e8, nil, "derived"},
-		{5e8, 5e8, nil, ""},
-		{2e9, 9e8, nil, "WARN"},
-		{2e9, 2e9, memlimit.ErrNoLimit, ""},
-		{0, 0, memlimit.ErrNoLimit, "no memory budget"},
-		{0, 0, os.ErrPermission, "WARN"},
-	} {
-		var log strings.Builder
-		got := memoryBudget(c.configured, func() (uint64, error) { return 1e9, c.err }, slog.New(slog.NewTextHandler(&log, nil)))
-		if got != c.want || !strings.Contains(log.String(), c.logged) {
-			t.Errorf("%+v: budget %d, log %q", c, got, log.String())
-		}
-	}
-}
 
 func TestMemoryBudgetWithoutUnitIsRejected(t *testing.T) {
 	cfg := Default()

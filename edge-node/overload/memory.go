@@ -6,11 +6,12 @@ import (
 	"log/slog"
 	"math"
 	"runtime"
-	"runtime/debug"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/barrage-im/barrage/protocol/ops/memory"
 )
 
 // Pressure says how near the process is to its memory budget.
@@ -60,6 +61,8 @@ type MemoryOptions struct {
 	LimitRuntime bool
 	// Sockets returns the number of sockets and the bytes of their queues, estimated from a sample.
 	Sockets func(sample int) (sockets, queued int64)
+	// Foreign returns the bytes of the process that do not count against the budget; nil: none.
+	Foreign func() int64
 	// DropCaches is called repeatedly under pressure.
 	DropCaches func()
 	// Evict closes connections that hold about this many bytes together, and returns their number.
@@ -76,7 +79,7 @@ type MemoryMonitor struct {
 	total   atomic.Int64 // bytes in use at the last measurement
 
 	// Tests replace these.
-	readRuntime func() usage
+	readRuntime func() memory.Runtime
 	collect     func()
 
 	// Owned by Run.
@@ -94,7 +97,7 @@ func NewMemoryMonitor(m *Manager, o MemoryOptions) (*MemoryMonitor, error) {
 	pressure := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "barrage_edge_memory_pressure", Help: "0: normal; 1: new clients are rejected; 2: connections are closed too.",
 	}, func() float64 { return float64(m.MemoryPressure()) })
-	mm := &MemoryMonitor{opts: o, manager: m, used: used, readRuntime: readRuntime, collect: runtime.GC}
+	mm := &MemoryMonitor{opts: o, manager: m, used: used, readRuntime: memory.ReadRuntime, collect: runtime.GC}
 	mm.measure(socketSample)
 	return mm, errors.Join(o.Registry.Register(used), o.Registry.Register(budget), o.Registry.Register(pressure))
 }
@@ -102,11 +105,10 @@ func NewMemoryMonitor(m *Manager, o MemoryOptions) (*MemoryMonitor, error) {
 // Run measures until ctx ends. Go's memory limit never exceeds the one at the start, such as
 // GOMEMLIMIT, and is restored at the end.
 func (mm *MemoryMonitor) Run(ctx context.Context) {
-	setsLimit := mm.opts.LimitRuntime && mm.opts.Budget > 0
-	var initial, current int64
-	if setsLimit {
-		initial = debug.SetMemoryLimit(-1) // a negative value only reads the limit
-		defer debug.SetMemoryLimit(initial)
+	var limiter *memory.Limiter
+	if mm.opts.LimitRuntime && mm.opts.Budget > 0 {
+		limiter = memory.NewLimiter()
+		defer limiter.Restore()
 	}
 
 	tick := time.NewTicker(measureEvery)
@@ -119,11 +121,8 @@ func (mm *MemoryMonitor) Run(ctx context.Context) {
 			tick.Reset(measureEvery)
 		}
 
-		limit := min(u.runtimeLimit(mm.opts.Budget), initial)
-		// Setting the limit stops the world, so small changes are skipped.
-		if setsLimit && max(limit-current, current-limit) > mm.opts.Budget/100 {
-			debug.SetMemoryLimit(limit)
-			current = limit
+		if limiter != nil {
+			limiter.Set(u.runtimeLimit(mm.opts.Budget))
 		}
 
 		select {
@@ -165,7 +164,7 @@ func (mm *MemoryMonitor) check() usage {
 	pressure := u.pressure(budget, before)
 	mm.manager.pressure.Store(uint32(pressure))
 
-	log := mm.opts.Log.With("budget_bytes", budget, "go_bytes", u.live, "socket_bytes", u.sockets)
+	log := mm.opts.Log.With("budget_bytes", budget, "go_bytes", u.Live, "socket_bytes", u.sockets)
 	switch {
 	case before == Normal && pressure > Normal: // do not evict yet: the next check drops the caches first
 		mm.nextConfirm = now.Add(confirmEvery)
@@ -184,11 +183,15 @@ func (mm *MemoryMonitor) check() usage {
 }
 
 func (mm *MemoryMonitor) measure(sample int) usage {
-	u := mm.readRuntime()
+	u := usage{Runtime: mm.readRuntime()}
+	if mm.opts.Foreign != nil {
+		u.foreign = min(mm.opts.Foreign(), u.Live)
+	}
+
 	sockets, queued := mm.opts.Sockets(sample)
 	u.sockets = sockets*socketBytes + queued
 	mm.total.Store(u.total())
-	mm.used.WithLabelValues("go").Set(float64(u.live))
+	mm.used.WithLabelValues("go").Set(float64(u.Live - u.foreign))
 	mm.used.WithLabelValues("sockets").Set(float64(u.sockets))
 	return u
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/barrage-im/barrage/protocol/ops/memory"
 )
 
 // fakeProcess has a budget of 100 units. They are large, so that the test itself is not limited.
@@ -34,9 +36,21 @@ func newFakeProcess(t *testing.T) *fakeProcess {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p.readRuntime = func() usage { return usage{live: (p.live + p.garbage + p.cache) * memoryUnit} }
+	p.readRuntime = func() memory.Runtime { return memory.Runtime{Live: (p.live + p.garbage + p.cache) * memoryUnit} }
 	p.collect = func() { p.garbage = 0; p.collections++ }
 	return p
+}
+
+func TestForeignMemoryLocksNobodyOut(t *testing.T) {
+	p := newFakeProcess(t)
+	p.live = 150
+	p.opts.Foreign = func() int64 { return 90 * memoryUnit }
+
+	p.check()
+
+	if got := p.manager.MemoryPressure(); got != Normal {
+		t.Errorf("the pressure is %d, want normal", got)
+	}
 }
 
 func TestMemoryPressure(t *testing.T) {

@@ -103,7 +103,7 @@ var allowedImporters = map[string][]string{
 	"filippo.io/age":                          {"core/backup/location", "core", "fleet/gitops/restore"}, // the last two only in tests
 	"go.mongodb.org/mongo-driver":             {"protocol/format/comments"},
 	"github.com/minio/minio-go":               {"core/backup/location"},
-	"github.com/KimMachineGun/automemlimit":   {"edge-node"},
+	"github.com/KimMachineGun/automemlimit":   {"protocol/ops/memory"},
 	"github.com/hashicorp/raft":               {"core/replica"},
 	"github.com/hashicorp/raft-wal":           {"core/replica"},
 	"github.com/cockroachdb/pebble":           {"core/replica/store"},
