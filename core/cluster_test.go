@@ -48,6 +48,7 @@ type node struct {
 	cfg         core.Config
 	understands uint32
 	diskUsed    atomic.Uint64                                               // of diskSize
+	memoryUsed  atomic.Int64                                                // of memoryBudget
 	credentials *pki.Credentials                                            // nil: new ones at each start
 	dial        func(ctx context.Context, address string) (net.Conn, error) // nil: TCP
 	registry    *prometheus.Registry
@@ -155,6 +156,8 @@ func (c *cluster) prepare(n *node) (start func(context.Context) error) {
 	opts := core.Options{Credentials: cmp.Or(n.credentials, c.credentials(pki.Core, n.cfg.Node)), Listener: ln, Log: log, Clock: c.clock, Registry: n.registry}
 	opts.Dial = n.dial
 	opts = opts.WithDisk(func() (uint64, uint64) { return diskSize - n.diskUsed.Load(), diskSize })
+	opts = opts.WithMemory(n.memoryUsed.Load)
+	n.cfg.MemoryBudget = memoryBudget
 	return func(ctx context.Context) (err error) {
 		n.Core, err = core.Start(ctx, n.cfg, opts.WithLevel(n.understands).WithWaiting(func(why error) { n.waitsFor.Store(why.Error()) }))
 		return err

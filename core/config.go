@@ -9,6 +9,7 @@ import (
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/config"
+	"github.com/barrage-im/barrage/protocol/ops/memory"
 )
 
 // Config is the configuration of a core node.
@@ -35,6 +36,8 @@ type Config struct {
 
 	LevelAfter time.Duration `yaml:"level_after" help:"how long all core nodes must have run a new version before it writes formats that the previous version cannot read; until then you can roll back"`
 	LevelHold  string        `yaml:"level_hold" help:"file that keeps the cluster on the old formats while it contains a reason, such as a rollout; an empty or missing file has no effect"`
+
+	MemoryBudget config.Bytes `yaml:"memory_budget" help:"memory for the process, such as 2GiB; near it, no new rooms are created; 0: 90 % of the container's limit, or 75 % of the machine's memory"`
 
 	Storage Storage       `yaml:"storage"`
 	Backup  Backup        `yaml:"backup"`
@@ -129,6 +132,7 @@ func (c Config) Validate() error {
 	if c.LevelAfter < 0 {
 		reject("level_after %s: use 0 or more", c.LevelAfter)
 	}
+	errs = append(errs, memory.CheckBudget(c.MemoryBudget))
 	if c.Backup.MaxAge < 0 || c.Backup.SettingsMaxAge < 0 {
 		reject("backup.max_age, backup.settings_max_age: use 0 or more")
 	}

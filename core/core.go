@@ -18,12 +18,14 @@ import (
 	"github.com/barrage-im/barrage/core/api"
 	"github.com/barrage-im/barrage/core/backup"
 	"github.com/barrage-im/barrage/core/datadir"
+	"github.com/barrage-im/barrage/core/memguard"
 	"github.com/barrage-im/barrage/core/port"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/cluster/problem/watch"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/memory"
 	"github.com/barrage-im/barrage/protocol/ops/preflight"
 	"github.com/barrage-im/barrage/protocol/peer/outage"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -42,9 +44,12 @@ type Options struct {
 	Clock    replica.Clock         // the system's clocks, except in tests
 
 	Extension *port.Extension // a further protocol on the node's port; may be nil
+	// SharesProcess says that an edge runs in this process too, and that Config.MemoryBudget is for both.
+	SharesProcess bool
 
-	level uint32                      // the level that this node supports; 0: rpc.Level. Only tests set it
-	disk  func() (free, total uint64) // replaces the size of the file system. Only tests set it
+	runtime func() memory.Runtime       // replaces the measurement of the process. Only tests set it
+	level   uint32                      // the level that this node supports; 0: rpc.Level. Only tests set it
+	disk    func() (free, total uint64) // replaces the size of the file system. Only tests set it
 
 	waiting func(error) // is told what a node without data is waiting for; may be nil
 }
@@ -59,6 +64,7 @@ type Core struct {
 	level       uint32 // the level that this node supports
 	server      *api.Server
 	node        *replica.Node
+	memory      *memguard.Guard
 	credentials *pki.Credentials
 
 	cancel   context.CancelFunc
@@ -74,6 +80,7 @@ func Run(ctx context.Context, cfg Config, stdout io.Writer) error {
 	relaxTimers()
 	reload := ops.StayUp()
 	log := ops.NewLogger(stdout, cfg.Log)
+	cfg.MemoryBudget = memory.Budget(cfg.MemoryBudget, log)
 	return RestartAfterFullDisk(ctx, func() error { return runOnce(ctx, cfg, reload, log) })
 }
 
@@ -201,6 +208,13 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 	ln = network.Listener(ln)
 	opts.Dial = network.Dial(opts.Dial)
 
+	c.memory, err = memguard.New(memguard.Config{
+		Budget: int64(cfg.MemoryBudget), Shared: opts.SharesProcess, Runtime: opts.runtime, Estimate: func() int64 { return c.node.Memory() },
+	}, opts.Log, opts.Registry)
+	if err != nil {
+		return nil, fmt.Errorf("register metrics: %w", err)
+	}
+
 	self := &rpc.Node{Id: c.member.Node, Address: c.address, Region: cfg.Region, Voter: !cfg.Learner, Version: ops.Version().Version, Level: c.level}
 	server, err := api.New(api.Config{
 		Self: self, Cluster: clusterOf(c.member), Credentials: opts.Credentials, Dial: opts.Dial, Clock: opts.Clock, Extension: opts.Extension,
@@ -231,6 +245,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 			c.fail(err)
 		}
 	})
+	c.wg.Go(func() { c.memory.Run(lifetime) })
 	c.wg.Go(func() { c.becomeMember(lifetime) })
 	c.wg.Go(func() {
 		network.Follow(lifetime, cfg.Region, rpc.PartCore, self.GetId(), c.State, c.controlTime, opts.Log)
@@ -245,12 +260,15 @@ func (c *Core) replicaConfig(self *rpc.Node, server *api.Server, clock replica.C
 	if c.member.Bootstrap {
 		first = []replica.Peer{{ID: self.GetId(), Address: self.GetAddress(), Voter: true}}
 	}
+
+	cache, memTable := c.cfg.storeBuffers(c.log)
 	return server.Replicas(replica.Config{
 		Bootstrap: first,
 		Node:      self.GetId(), Address: self.GetAddress(), Dir: c.cfg.Data, Shards: c.member.All(),
 		Clock: clock, Work: c.work,
 		Heartbeat: c.cfg.Heartbeat, WriteTimeout: c.cfg.Storage.WriteTimeout, SnapshotEntries: c.cfg.Storage.SnapshotEntries,
-		LogBytes: int64(c.cfg.Storage.LogBytes), CacheBytes: int64(c.cfg.Storage.Cache), Disk: replica.DiskLimits{Ballast: int64(c.cfg.Storage.Ballast), Measure: c.disk},
+		LogBytes: int64(c.cfg.Storage.LogBytes), Disk: replica.DiskLimits{Ballast: int64(c.cfg.Storage.Ballast), Measure: c.disk},
+		CacheBytes: int64(cache), MemTableBytes: uint64(memTable), MemoryFull: c.memory.Full,
 		Fatal: func(err error) { c.fail(classify(err)) },
 	})
 }

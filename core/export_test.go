@@ -8,6 +8,7 @@ import (
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol/ops/memory"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -20,6 +21,12 @@ func (o Options) WithLevel(level uint32) Options {
 // WithDisk returns o for a node with a simulated amount of free space.
 func (o Options) WithDisk(measure func() (free, total uint64)) Options {
 	o.disk = measure
+	return o
+}
+
+// WithMemory returns o for a node with a simulated use of memory.
+func (o Options) WithMemory(used func() int64) Options {
+	o.runtime = func() memory.Runtime { return memory.Runtime{Live: used()} }
 	return o
 }
 

@@ -72,6 +72,9 @@ func (s *Server) currentWarnings(now time.Time) (all []*rpc.Problem) {
 	if s.shards.Control().NearlyFull() {
 		all = append(all, problem.DiskNearlyFull.Because("its disk is nearly full: follow the runbook disk-nearly-full"))
 	}
+	if s.node.MemoryFull() {
+		all = append(all, problem.MemoryNearlyFull.Because("it has no memory for new rooms: follow the runbook memory-nearly-full"))
+	}
 
 	for _, shard := range s.shards.All() {
 		if why := shard.Abstains(); why != "" && shard.AppliedIndex() > 0 { // an empty replica is being filled

@@ -127,7 +127,8 @@ func (l *lanes) propose(ctx context.Context, edge uint64, p *rpc.Proposal) error
 	}
 	generation := p.GetGeneration()
 	first := p.GetFirst()
-	done := func(i int, effects any, err error) { l.applied(key, generation, first, count, i, effects, err) }
+	shares := l.router.sharesOf(edge, p)
+	done := func(i int, effects any, err error) { l.applied(key, generation, first, count, shares, i, effects, err) }
 
 	// On a nearly full disk, publishes lose their bodies and the shard rejects them, so that the lane's other commands keep
 	// working. A shard below rpc.LevelDiskFull cannot do that, so the whole proposal fails.
@@ -140,11 +141,16 @@ func (l *lanes) propose(ctx context.Context, edge uint64, p *rpc.Proposal) error
 		p.Commands = stripped
 	}
 
+	wait := renewalWait(shard, edge, p)
+	if shard.MemoryFull() && shard.Allows(rpc.LevelMemory) {
+		p.Commands = room.AppendNoNewRooms(p.GetCommands())
+	}
+
 	if len(p.GetTraces()) > 0 {
 		l.router.cfg.SubmitTraced(shard, edge, p, done)
 		return nil
 	}
-	shard.SubmitDelayed(renewalWait(shard, edge, p), room.AppendSection(nil, edge, generation, first, p.GetCommands()), done)
+	shard.SubmitDelayed(wait, room.AppendSection(nil, edge, generation, first, p.GetCommands()), done)
 	return nil
 }
 
@@ -250,7 +256,7 @@ func (l *lanes) laneLocked(key laneKey) *lane {
 
 // applied is called by the shard's apply goroutine when a section that was submitted on this node has been applied,
 // or has failed.
-func (l *lanes) applied(key laneKey, generation, first uint64, count, sectionIndex int, effects any, err error) {
+func (l *lanes) applied(key laneKey, generation, first uint64, count int, shares []*rpc.RoomShare, sectionIndex int, effects any, err error) {
 	if err != nil {
 		code := protocol.NoLeader
 		wait := resetWait()
@@ -277,7 +283,7 @@ func (l *lanes) applied(key laneKey, generation, first uint64, count, sectionInd
 		l.reset(key, generation, section.Reset, resetWait())
 		return
 	}
-	l.respond(key, &rpc.ProposalResults{Shard: key.shard, Generation: generation, First: first, Results: section.Results, TimeMs: entry.Time})
+	l.respond(key, &rpc.ProposalResults{Shard: key.shard, Generation: generation, First: first, Results: section.Results, TimeMs: entry.Time, Shares: shares})
 }
 
 // respond queues results for the stream if they are for the oldest pending proposal. Results may cover several

@@ -102,7 +102,7 @@ func TestOutcomesOfASection(t *testing.T) {
 	} {
 		l := testLanes(t, 1000)
 		l.add(key, pendingProposal{generation: 1, first: 1, count: 2, cost: 10})
-		l.applied(key, 1, 1, 2, c.i, c.effects, c.err)
+		l.applied(key, 1, 1, 2, nil, c.i, c.effects, c.err)
 		got := l.out.take(nil)
 		mustEqual(t, name+": number of responses", len(got), 1)
 		mustEqual(t, name+": has results", got[0].results != nil, c.want == protocol.OK)

@@ -56,6 +56,7 @@ func (o *outbox) mergeLocked(next response) bool {
 	}
 
 	r.Results = append(r.Results, next.results.GetResults()...)
+	r.Shares = append(r.Shares, next.results.GetShares()...)
 	r.TimeMs = next.results.GetTimeMs()
 	last.cost += next.cost
 	return true

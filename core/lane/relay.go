@@ -107,6 +107,7 @@ func (l *relay) mergeLocked(r relayed) bool {
 
 	previous.Commands = append(previous.Commands, next.GetCommands()...)
 	previous.Traces = append(previous.Traces, next.GetTraces()...)
+	previous.Offers = append(previous.Offers, next.GetOffers()...)
 	last.commands += r.commands
 	last.bytes += r.bytes
 	return true

@@ -11,6 +11,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
@@ -18,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/protocol/cluster/demand"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -48,7 +50,8 @@ type Router struct {
 	log     *slog.Logger
 	metrics *metrics
 
-	wg sync.WaitGroup
+	wg     sync.WaitGroup
+	demand demand.Table // for the full rooms of the shards that this node leads
 
 	mu     sync.Mutex        // guards the fields below
 	edges  map[uint64]*Edge  // by incarnation
@@ -58,6 +61,14 @@ type Router struct {
 // NewRouter returns a router whose relays end with ctx.
 func NewRouter(ctx context.Context, cfg Config, log *slog.Logger, reg prometheus.Registerer) *Router {
 	return &Router{ctx: ctx, cfg: cfg, log: log, metrics: newMetrics(reg), edges: map[uint64]*Edge{}, relays: map[string]*relay{}}
+}
+
+// sharesOf returns an edge's shares of the full rooms whose offers a proposal reports.
+func (r *Router) sharesOf(edge uint64, p *rpc.Proposal) []*rpc.RoomShare {
+	if len(p.GetOffers()) == 0 {
+		return nil
+	}
+	return r.demand.Report(edge, p.GetOffers(), time.Now())
 }
 
 // Wait waits for the router's goroutines, after its context and all streams have ended.

@@ -55,9 +55,7 @@ func (s *Shard) applyBatch(logs []*raft.Log) []any {
 	appliedEntries, err := s.applyLocked(logs, responses)
 	splits := s.splits
 	s.splits = nil
-	if rooms, ok := s.machine.(interface{ Len() int }); ok {
-		s.metrics.rooms.Set(float64(rooms.Len()))
-	}
+	s.measureMachine()
 	s.view.Unlock()
 
 	if err != nil {
@@ -295,6 +293,7 @@ func (s *Shard) restore(src io.Reader) error {
 		s.node.fatal(fmt.Errorf("shard %d: install snapshot: %w", s.id, err))
 		return err
 	}
+	s.measureMachine()
 	return nil
 }
 

@@ -181,6 +181,7 @@ func (s *Shard) loadState(child *pendingChild) error {
 		return fmt.Errorf("load state of shard %d: %w", s.id, err)
 	}
 	s.setPosition(pos)
+	s.measureMachine()
 
 	s.noteTime(pos.Term)
 	if err := s.readTime(lastLogIndex); err != nil {

@@ -160,7 +160,7 @@ func openDir(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, 
 	opts := store.Options{
 		Dir:           filepath.Join(cfg.Dir, "state"),
 		CacheBytes:    cfg.CacheBytes,
-		MemTableBytes: cfg.memTableBytes,
+		MemTableBytes: cfg.MemTableBytes,
 		Salvage:       cfg.salvage,
 		Log:           log,
 		Fatal:         n.fatal,

@@ -65,7 +65,7 @@ func openOffline(cfg Config, log *slog.Logger) (*Offline, error) {
 	cfg.Fatal = func(error) {} // Node.runUntilFatal returns the error instead
 	cfg.Dial = func(context.Context, string) (net.Conn, error) { return nil, errors.ErrUnsupported }
 	cfg.CacheBytes = 2 * offlineMemTableBytes
-	cfg.memTableBytes = offlineMemTableBytes
+	cfg.MemTableBytes = offlineMemTableBytes
 	n, err := openDir(cfg, log, nil)
 	return &Offline{node: n}, err
 }

@@ -125,8 +125,9 @@ type Config struct {
 	SnapshotEntries  uint64 // entries after which the log is truncated; default 2048
 	TrailingEntries  uint64 // entries that are kept after truncation, for followers that are behind; default 512
 	SnapshotInterval time.Duration
-	SegmentBytes     int   // size of the log's preallocated files; default 8 MiB
-	CacheBytes       int64 // size of the store's block cache; default 64 MiB
+	SegmentBytes     int    // size of the log's preallocated files; default 8 MiB
+	CacheBytes       int64  // size of the store's block cache; default 64 MiB
+	MemTableBytes    uint64 // size of each of the store's memtables; 0: its default
 
 	// These two bound how long an entry stays on the disk: a log file accepts entries for SegmentAge. If no
 	// entry was written for SilentFor, the leader writes one, so that the log can be truncated in time.
@@ -138,6 +139,8 @@ type Config struct {
 	LogAge   time.Duration // unless a follower needs them; default 1 h
 
 	Disk DiskLimits
+	// MemoryFull reports whether this node has no memory for new rooms. It must not block; nil: never.
+	MemoryFull func() bool
 
 	// Fatal is called once, from any goroutine, when the process must end because it can no longer work correctly: a
 	// disk write has failed or hangs, a record is damaged, or a leader cannot lead. Fatal should not return. If it
@@ -147,8 +150,7 @@ type Config struct {
 
 	salvage bool // open a damaged log as far as it can be read; only for the copy that OpenCopy makes
 
-	memTableBytes uint64 // 0: the default
-	hooks         hooks  // inject faults, for tests
+	hooks hooks // inject faults, for tests
 }
 
 // DiskLimits define when a disk is too full. A limit is reached when the free space is below both the fraction and
@@ -216,6 +218,9 @@ func (c *Config) defaults() error {
 	setDefault(&c.LogBytes, defaultLogBytes)
 	setDefault(&c.LogAge, defaultLogAge)
 	setDefault(&c.CacheBytes, defaultCacheBytes)
+	if c.MemoryFull == nil {
+		c.MemoryFull = func() bool { return false }
+	}
 
 	setDefault(&c.Disk.RefuseFraction, diskspace.ReserveFraction)
 	setDefault(&c.Disk.RefuseBytes, diskspace.ReserveBytes)

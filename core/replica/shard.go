@@ -43,9 +43,13 @@ type Shard struct {
 	heartbeatMu sync.RWMutex       // read-locked while Raft handles a heartbeat
 
 	lifetime
-	proposer   *proposer
-	notifier   commitNotifier
-	followers  raftnet.Followers
+	proposer  *proposer
+	notifier  commitNotifier
+	followers raftnet.Followers
+
+	machineBytes   atomic.Int64 // see measureMachine
+	voterFullUntil atomic.Int64 // steady.Nano; see observeMemory
+
 	abstention abstention
 	lag        lag
 

@@ -16,7 +16,8 @@ import (
 // follower that is offline, the size of requests, when heartbeats are sent, and some values in them.
 //
 // These values are in fields that Raft does not read in a heartbeat, so older releases ignore them. The request's
-// Leader is described in heartbeat.go. The response's NoRetryBackoff says that the follower would be a bad leader.
+// Leader is described in heartbeat.go. The response's NoRetryBackoff says that the follower would be a bad leader,
+// and its LastLog may be memoryFullMark.
 type shardTransport struct {
 	*raftnet.Transport
 	shard   *Shard
@@ -31,7 +32,11 @@ func (t shardTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 		t.AwaitHeartbeat(id)
 		beat := *args
 		beat.Leader = t.shard.encodeHeartbeat(args.Term, id) //nolint:staticcheck // see shardTransport
-		return t.Transport.AppendEntries(id, target, &beat, resp)
+		err := t.Transport.AppendEntries(id, target, &beat, resp)
+		if err == nil {
+			t.shard.observeMemory(id, resp)
+		}
+		return err
 	}
 
 	// Wait for an unreachable follower instead of failing. After each failure Raft would back off longer, up to 10 s, even
@@ -87,6 +92,9 @@ func (t shardTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 				beat := call.Command.(*raft.AppendEntriesRequest)
 				t.shard.observeHeartbeat(beat.Term, beat.Leader, now) //nolint:staticcheck // see shardTransport
 				resp.NoRetryBackoff = t.shard.unfitToLead(now)
+				if t.shard.node.MemoryFull() {
+					resp.LastLog = memoryFullMark
+				}
 			}
 			call.RespChan <- response
 		default: // Raft has stopped, and does not respond

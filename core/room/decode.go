@@ -20,6 +20,7 @@ type decoder struct {
 type section struct {
 	edge, generation, first uint64
 	bad                     bool // the section cannot be decoded
+	noNewRooms              bool
 	commands                []command
 	traces                  []*rpc.Trace
 }
@@ -209,7 +210,11 @@ func (d *decoder) decodeSection(b []byte) error {
 			if n >= 0 {
 				sec.trace(t)
 			}
-		case num > fieldTraces:
+		case num == fieldNoNewRooms && kind == protowire.VarintType:
+			var flag uint64
+			flag, n = protowire.ConsumeVarint(b)
+			sec.noNewRooms = flag != 0
+		case num > fieldNoNewRooms:
 			return fmt.Errorf("section field %d: %w", num, ErrNewer)
 		default:
 			n = -1 // a known field with the wrong type; protowire also reports errors as negative lengths

@@ -25,6 +25,7 @@ func (s *Shard) applySection(sec *section, effects *Effects) SectionResult {
 		}
 	}
 
+	s.rooms.closed = sec.noNewRooms && s.tx.Level >= rpc.LevelMemory
 	results := make([]rpc.Result, len(sec.commands))
 	out.Results = make([]*rpc.Result, len(sec.commands))
 	for i, c := range sec.commands {
@@ -53,7 +54,7 @@ func (s *Shard) laneCommand(l *lanes.Lane, c command, res *rpc.Result, effects *
 	case opPublish:
 		return s.publisher.apply(l, c.body, res)
 	case opPresence:
-		return s.membership.setPresence(l, c.body)
+		return s.membership.setPresence(l, c.body, res)
 	case opReact:
 		return s.membership.react(l, c.body, res, effects)
 	case opModerate:

@@ -20,34 +20,45 @@ type membership struct {
 	reactions *reactions.Counter
 }
 
-// setPresence applies an encoded rpc.Presence command, completely or not at all.
-func (m *membership) setPresence(l *lanes.Lane, body []byte) protocol.Code {
+// setPresence applies an encoded rpc.Presence command. It skips the rooms that cannot be created, and names them in the
+// result.
+func (m *membership) setPresence(l *lanes.Lane, body []byte, res *rpc.Result) protocol.Code {
 	p := &rpc.Presence{}
 	if proto.Unmarshal(body, p) != nil || !presence.Valid(p) {
 		return protocol.BadCommand
 	}
+	if m.tx.Level < rpc.LevelMemory && !m.rooms.hasSpace(m.countNewRooms(p)) { // these levels apply all rooms or none
+		return protocol.Overloaded
+	}
 
-	// Check the limit on rooms before anything is changed.
+	for _, reported := range p.Rooms {
+		r := m.rooms.get(reported.Room)
+		switch {
+		case r != nil:
+			m.set(l, r, reported)
+		case reported.Sessions == 0:
+		case m.rooms.mayCreate(reported.Room):
+			m.set(l, m.rooms.create(reported.Room), reported)
+		default:
+			res.RefusedRooms = append(res.RefusedRooms, reported.Room)
+		}
+	}
+
+	if len(res.RefusedRooms) > 0 {
+		res.Detail = noNewRoomsDetail
+		return protocol.Overloaded
+	}
+	return protocol.OK
+}
+
+func (m *membership) countNewRooms(p *rpc.Presence) int {
 	newRooms := make(map[string]struct{})
 	for _, reported := range p.Rooms {
 		if reported.Sessions > 0 && m.rooms.get(reported.Room) == nil {
 			newRooms[reported.Room] = struct{}{}
 		}
 	}
-	if !m.rooms.hasSpace(len(newRooms)) {
-		return protocol.Overloaded
-	}
-
-	for _, reported := range p.Rooms {
-		r := m.rooms.get(reported.Room)
-		if r == nil && reported.Sessions > 0 {
-			r = m.rooms.create(reported.Room)
-		}
-		if r != nil {
-			m.set(l, r, reported)
-		}
-	}
-	return protocol.OK
+	return len(newRooms)
 }
 
 // leaseExpired removes the sessions of an edge from a room.

@@ -132,7 +132,8 @@ func (pb *publisher) publish(l *lanes.Lane, p *rpc.PublishView, res *rpc.Result)
 	}
 
 	if r == nil {
-		if !pb.rooms.hasSpace(1) {
+		if !pb.rooms.mayCreate(string(p.Room)) {
+			res.Detail = noNewRoomsDetail
 			return pb.retryLater(l, p, protocol.Overloaded, noSpaceWait, res)
 		}
 		r = pb.rooms.create(string(p.Room))
@@ -206,7 +207,7 @@ func (pb *publisher) admit(l *lanes.Lane, r *room, p *rpc.PublishView, hasPositi
 	switch {
 	case len(p.Body) > maxBody:
 		return 0, protocol.TooLarge
-	case l.RoomSuspended(p):
+	case l.RoomSuspended(p), l.SenderSuspended(p):
 		return 0, protocol.OutOfOrder
 	case p.Verdict == rpc.VerdictNoSpace:
 		return 0, pb.retryLater(l, p, protocol.DiskFull, noSpaceWait, res)
@@ -220,7 +221,7 @@ func (pb *publisher) admit(l *lanes.Lane, r *room, p *rpc.PublishView, hasPositi
 	}
 	user := rpc.UserInRoom(string(p.Room), string(p.User))
 	if wait := pb.cooldowns.Wait(user, cooldown); wait > 0 {
-		pb.lanes.Suspend(l, user) // only this user's later messages must wait
+		pb.suspend(l, p, user) // only this user's later messages must wait
 		res.RetryAfterMs = uint64(wait)
 		return 0, protocol.SlowMode
 	}
@@ -257,11 +258,21 @@ func (pb *publisher) reserve(r *room, imported bool, priority rpc.Priority) (cod
 	return protocol.OK, 0
 }
 
-// retryLater refuses a publish temporarily. The lane's later publishes to the room must not overtake it.
+// retryLater refuses a publish temporarily. Its sender's later publishes to the room must not overtake it.
 func (pb *publisher) retryLater(l *lanes.Lane, p *rpc.PublishView, code protocol.Code, wait int64, res *rpc.Result) protocol.Code {
 	res.RetryAfterMs = uint64(wait)
-	pb.lanes.Suspend(l, rpc.HoldKey(string(p.Room), rpc.Priority(p.Overtakes)))
+	pb.suspend(l, p, rpc.HoldKey(string(p.Room), rpc.Priority(p.Overtakes)))
 	return code
+}
+
+// suspend holds up the later publishes of a refused publish's sender. If the edge has not named the sender, it holds up
+// all that the wider key stands for.
+func (pb *publisher) suspend(l *lanes.Lane, p *rpc.PublishView, widerKey string) {
+	if p.Sender == 0 {
+		pb.lanes.Suspend(l, widerKey)
+		return
+	}
+	pb.lanes.Suspend(l, rpc.SenderInRoom(string(p.Room), p.Sender))
 }
 
 func (pb *publisher) append(r *room, p *rpc.PublishView, key msglog.KeyHash, sentHash uint64) (seq uint64) {
@@ -295,6 +306,7 @@ func (pb *publisher) valid(p *rpc.PublishView) bool {
 		p.Verdict == rpc.VerdictNoSpace && level < rpc.LevelDiskFull,
 		p.UserIsService && level < rpc.LevelModeration,
 		p.Overtakes > 0 && level < rpc.LevelOverload,
+		p.Sender != 0 && level < rpc.LevelSenders,
 		usesSettings && level < rpc.LevelSettings:
 		return false
 	}

@@ -39,7 +39,8 @@ type registry struct {
 	outbox    *outbox.Outbox
 	reactions *reactions.Counter
 
-	limit   int // MaxRooms, except in tests
+	limit   int  // MaxRooms, except in tests
+	closed  bool // the current section must not create rooms
 	byName  map[string]*room
 	peak    shrink.Peak // of byName
 	order   names
@@ -69,6 +70,11 @@ func (g *registry) allLogs(yield func(*msglog.Log) bool) {
 
 // hasSpace reports whether n more rooms may be created.
 func (g *registry) hasSpace(n int) bool { return len(g.byName)+n <= g.limit }
+
+// mayCreate reports whether the current command may create a room. A shortage of memory does not stop moderation feeds.
+func (g *registry) mayCreate(name string) bool {
+	return g.hasSpace(1) && (!g.closed || protocol.IsFeed(name))
+}
 
 // create adds a room. The caller must touch it.
 func (g *registry) create(name string) *room {

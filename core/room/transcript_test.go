@@ -243,6 +243,13 @@ func (p *player) section(line string) []byte {
 	}
 	edge, _ := strconv.ParseUint(head[1], 10, 64)
 	a := parseArgs(head[2:])
+	if a["no_new_rooms"] != "" {
+		var packed []byte
+		for _, command := range commands {
+			packed = rpc.AppendCommand(packed, command)
+		}
+		return room.AppendSection(nil, edge, a.number("gen"), a.number("first"), room.AppendNoNewRooms(packed))
+	}
 	return fromEdge(laneAt{edge: edge, generation: a.number("gen"), first: a.number("first")}, commands...)
 }
 
@@ -261,7 +268,7 @@ func (p *player) command(text string) []byte {
 		return encode(&rpc.Command{Op: &rpc.Command_Publish{Publish: &rpc.Publish{
 			Origin: origin, Room: a["room"], User: a["user"], Key: a["key"], Body: body, DeadlineMs: int64(a.number("deadline")),
 			Rank: uint32(a.number("rank")), Verdict: uint32(a.number("verdict")), Rules: a.number("rules"), Service: a["service"] != "",
-			Reserved: a["reserved"] != "", Overtakes: uint32(a.number("overtakes")),
+			Reserved: a["reserved"] != "", Overtakes: uint32(a.number("overtakes")), Sender: a.number("sender"),
 		}}})
 	case "moderate": // moderate room=a by=m rank=1 mute=u for=1000 reason=x, or retract=SEQ, or slow=MS, or ban=u purge clicked=SEQ
 		m := &rpc.Moderate{
@@ -291,14 +298,21 @@ func (p *player) command(text string) []byte {
 		}
 		return moderate(m)
 	case "presence": // presence room=a sessions=3 users=u:1,v:2
-		st := &rpc.RoomPresence{Room: a["room"], Sessions: uint32(a.number("sessions")), Replace: a["replace"] != ""}
+		st := &rpc.RoomPresence{Sessions: uint32(a.number("sessions")), Replace: a["replace"] != ""}
 		for _, u := range split(a["users"]) {
 			id, n, _ := strings.Cut(u, ":")
 			sessions, _ := strconv.Atoi(n)
 			st.Users = append(st.Users, &rpc.UserPresence{User: id, Name: strings.ToUpper(id), Sessions: uint32(sessions)})
 		}
-		return presence(st)
+		var rooms []*rpc.RoomPresence
+		for _, name := range strings.Split(a["room"], ",") {
+			rooms = append(rooms, &rpc.RoomPresence{Room: name, Sessions: st.Sessions, Replace: st.Replace, Users: st.Users})
+		}
+		return presence(rooms...)
 	case "release":
+		if sender := a.number("sender"); sender != 0 {
+			return release(rpc.SenderInRoom(a["rooms"], sender))
+		}
 		return release(strings.Split(a["rooms"], ",")...)
 	case "patterns": // patterns version=1 rooms=live:* ban=u until=5000
 		x := &rpc.Sanction{Rooms: a["rooms"], Rank: 3, UntilMs: int64(a.number("until"))}

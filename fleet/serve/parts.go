@@ -40,6 +40,7 @@ func (p parts) core() core.Config {
 	node.Heartbeat = settings.Heartbeat
 	node.LevelAfter = settings.LevelAfter
 	node.Storage = p.cfg.Storage
+	node.MemoryBudget = p.cfg.MemoryBudget
 	if p.cfg.Backup.To != "" {
 		node.Backup.MaxAge = 2 * p.cfg.Backup.Every
 	}

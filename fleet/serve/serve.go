@@ -20,6 +20,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/stack"
 	"github.com/barrage-im/barrage/protocol/cluster/problem"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/memory"
 	"github.com/barrage-im/barrage/protocol/ops/preflight"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -52,6 +53,7 @@ type server struct {
 func Run(ctx context.Context, cfg Config, stdout, stderr io.Writer) error {
 	reload := ops.StayUp()
 	log := ops.NewLogger(stderr, cfg.Log)
+	cfg.MemoryBudget = memory.Budget(cfg.MemoryBudget, log) // once, for core and the edge
 	return core.RestartAfterFullDisk(ctx, func() error { return runOnce(ctx, cfg, reload, stdout, log) })
 }
 
@@ -185,7 +187,9 @@ func (s *server) startCore(ctx context.Context) error {
 		return err
 	}
 
-	node, err := s.stack.StartCore(ctx, cfg, core.Options{Credentials: joins.Credentials, Extension: joins.Extension(), Log: log, Registry: partRegistry(s.status, "core")})
+	node, err := s.stack.StartCore(ctx, cfg, core.Options{
+		Credentials: joins.Credentials, Extension: joins.Extension(), Log: log, Registry: partRegistry(s.status, "core"), SharesProcess: true,
+	})
 	if err != nil {
 		return err
 	}
@@ -215,10 +219,15 @@ func (s *server) startEdge(ctx context.Context) (err error) {
 		acmeFile = s.acme.File()
 	}
 	cfg := s.parts.edge(acmeFile)
-	s.edge, err = s.stack.StartEdge(ctx, cfg, edgenode.Options{
+	opts := edgenode.Options{
 		Log: s.log.With("part", "edge"), Registry: partRegistry(s.status, "edge"), Problems: s.problems, OwnsProcess: true,
 		UsersBefore: s.m.usersBefore(), BackEnds: s.m.backEnds(),
-	})
+	}
+	if node := s.core.Load(); node != nil {
+		opts.ForeignMemory = node.ExcessMemory
+	}
+
+	s.edge, err = s.stack.StartEdge(ctx, cfg, opts)
 	if err != nil {
 		return err
 	}

@@ -35,11 +35,11 @@ const (
 	keyPosition    = 's'
 	keyFloor       = 'f'
 	keyBirth       = 'b'
-	// memTableBytes is how much is gathered in memory before it is written to disk. Data that a room deletes before
+	// DefaultMemTableBytes is how much is gathered in memory before it is written to disk. Data that a room deletes before
 	// that is never written. Pebble counts about 200 bytes for each key of a batch, and flushes a batch at once if that
 	// exceeds half of this size. A replica's largest batch, with 65,000 deletions, must stay below.
-	memTableBytes  = 32 << 20
-	storeOpenFiles = 512
+	DefaultMemTableBytes = 32 << 20
+	storeOpenFiles       = 512
 	// storeFormat is a fixed version, not FormatNewest, because an older Pebble cannot open a newer format. Raise it
 	// only one release after the first release whose Pebble can read the new format. Then a rollback can still open
 	// the store.
@@ -77,7 +77,7 @@ type Store struct {
 func Open(cfg Options) (*Store, error) {
 	log := cfg.Log
 	fatal := cfg.Fatal
-	memTable := cmp.Or(cfg.MemTableBytes, memTableBytes)
+	memTable := cmp.Or(cfg.MemTableBytes, DefaultMemTableBytes)
 	opts := &pebble.Options{
 		CacheSize:                   cfg.CacheBytes + int64(memTable), // Pebble charges memtables to the cache
 		MemTableSize:                memTable,

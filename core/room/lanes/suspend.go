@@ -10,8 +10,8 @@ import (
 )
 
 // Suspend makes the lane refuse later publishes until the edge releases them, so that they cannot overtake one that was
-// refused temporarily. key says which publishes: those to a room (rpc.HoldKey), or those of one user in it
-// (rpc.UserInRoom).
+// refused temporarily. key says which publishes: those to a room (rpc.HoldKey), or those of one user
+// (rpc.UserInRoom) or one sender (rpc.SenderInRoom) in it.
 func (t *Table) Suspend(l *Lane, key string) {
 	if l.IsLeader() {
 		return
@@ -57,6 +57,15 @@ func (l *Lane) UserSuspended(p *rpc.PublishView) bool {
 		return false
 	}
 	_, suspended := l.suspended[rpc.UserInRoom(string(p.Room), string(p.User))]
+	return suspended
+}
+
+// SenderSuspended reports whether a publish follows one of the same sender that was rejected temporarily.
+func (l *Lane) SenderSuspended(p *rpc.PublishView) bool {
+	if len(l.suspended) == 0 || p.Sender == 0 {
+		return false
+	}
+	_, suspended := l.suspended[rpc.SenderInRoom(string(p.Room), p.Sender)]
 	return suspended
 }
 

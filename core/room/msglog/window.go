@@ -77,6 +77,9 @@ func (l *Log) CheckSpace() (code protocol.Code, wait int64) {
 	return protocol.OK, 0
 }
 
+// Memory returns the bytes of all key windows and outlines.
+func (s *Set) Memory() int { return s.windowBytes + s.outlineBytes }
+
 // WindowFull reports whether the keys of all logs have reached their memory limit.
 func (s *Set) WindowFull() bool {
 	return s.windowBytes >= s.WindowLimit && s.tx.Level >= rpc.LevelColdHistory

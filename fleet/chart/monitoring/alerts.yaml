@@ -200,6 +200,14 @@ groups:
           summary: A core node will soon refuse messages because its disk is nearly full
           description: '{{ $labels.instance }} has {{ $value | humanizePercentage }} free; it refuses below 10 % and 4 GiB.'
           runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/disk-nearly-full.md
+      - alert: BarrageMemoryNearlyFull
+        expr: barrage_core_memory_used_bytes / (barrage_core_memory_budget_bytes > 0) > 0.7
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A core node will soon refuse new rooms because it is short of memory
+          description: '{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its budget; it refuses from 85 % on.'
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/memory-nearly-full.md
       - alert: BarrageEdgeWithoutCore
         expr: count by (region) (barrage_edge_core_connected == 0) > 0
         for: 1m

@@ -141,6 +141,20 @@ tests:
         eval_time: 15m
         exp_samples: [{labels: '{alertname="BarrageDiskNearlyFull", instance="core-0"}', value: 1}]
 
+  - name: one core node is short of memory, and one has no budget
+    interval: 1m
+    input_series:
+      - {series: 'barrage_core_memory_used_bytes{instance="core-0"}', values: '750x30'}
+      - {series: 'barrage_core_memory_budget_bytes{instance="core-0"}', values: '1000x30'}
+      - {series: 'barrage_core_memory_used_bytes{instance="core-1"}', values: '650x30'}
+      - {series: 'barrage_core_memory_budget_bytes{instance="core-1"}', values: '1000x30'}
+      - {series: 'barrage_core_memory_used_bytes{instance="core-2"}', values: '750x30'}
+      - {series: 'barrage_core_memory_budget_bytes{instance="core-2"}', values: '0x30'}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples: [{labels: '{alertname="BarrageMemoryNearlyFull", instance="core-0"}', value: 1}]
+
   - name: one edge of two reaches no core node
     interval: 1m
     input_series:

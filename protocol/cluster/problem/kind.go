@@ -29,6 +29,7 @@ const (
 	HookNotAnswering         Kind = "hook-not-answering"
 	LostMajority             Kind = "lost-majority"
 	LostZone                 Kind = "lost-zone"
+	MemoryNearlyFull         Kind = "memory-nearly-full"
 	PlacementBlocked         Kind = "placement-blocked"
 	PredictorBlind           Kind = "predictor-blind"
 	PredictorCannotScale     Kind = "predictor-cannot-scale"

@@ -74,6 +74,11 @@ var Rules = []Rule{
 		when:  func(m []series) bool { return m[0].value() < min(0.2*m[1].value(), 8<<30) },
 	},
 	{
+		Kind: problem.MemoryNearlyFull, Metrics: []string{"barrage_core_memory_used_bytes", "barrage_core_memory_budget_bytes"},
+		cause: "it uses more than 70% of its memory budget, and rejects new rooms from 85% on",
+		when:  func(m []series) bool { return m[1].value() > 0 && min(m[0].value(), m[0].mean()) > 0.7*m[1].value() },
+	},
+	{
 		Kind: problem.PlacementBlocked, Metrics: []string{"barrage_core_placement_blocked"}, by: "placement", hold: sustained,
 		cause: "the next step of placement %s needs an operator",
 		when:  exceeds(0),

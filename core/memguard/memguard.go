@@ -1,0 +1,144 @@
+// Package memguard compares the memory of a core node with its budget, and says when the node must take no new rooms.
+// It only measures: the leaders of the shards refuse the rooms, through their logs. It never stops a node, so existing
+// data opens whatever the budget is. See docs/adr/0089-a-leader-refuses-new-rooms-for-its-voters.md.
+package memguard
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/barrage-im/barrage/protocol/ops/memory"
+)
+
+// Thresholds, in percent of the node's budget. The rest is for existing rooms, and for garbage.
+const (
+	fullFrom    = 85
+	normalBelow = 80 // so that it does not flap
+)
+
+// A node that shares its process with an edge has a part of the process's budget, in percent of that.
+const (
+	// sharedCeiling is what the node and the edge may use together before the node's part shrinks. It is well below the
+	// usage at which the edge rejects clients.
+	sharedCeiling = 70
+	// sharedFloor is the node's part however much the edge uses.
+	sharedFloor = 33
+	// sharedCharged is the most of the node's memory that counts against the edge.
+	sharedCharged = 50
+)
+
+// Memory is measured every measureEvery, or every relaxedEvery while less than a quarter of the budget is used.
+const measureEvery, relaxedEvery = 250 * time.Millisecond, time.Second
+
+// Config says what a Guard measures.
+type Config struct {
+	Budget int64 // of the process, in bytes; 0: only measure
+	// Shared says that an edge runs in this process too. It then sets Go's memory limit, and the node's use is estimated.
+	Shared bool
+	// Estimate returns the memory that the node's data needs.
+	Estimate func() int64
+	// Runtime measures the process; nil: memory.ReadRuntime.
+	Runtime func() memory.Runtime
+}
+
+// A Guard watches the memory of one node. Any goroutine may call its methods.
+type Guard struct {
+	cfg Config
+	log *slog.Logger
+
+	used, budget atomic.Int64 // of the node, at the last measurement
+	full         atomic.Bool
+}
+
+// New returns a guard, which measures nothing before Run.
+func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Guard, error) {
+	if cfg.Runtime == nil {
+		cfg.Runtime = memory.ReadRuntime
+	}
+	g := &Guard{cfg: cfg, log: log}
+	g.budget.Store(cfg.Budget)
+
+	used := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "barrage_core_memory_used_bytes", Help: "Memory that counts against the node's budget, without garbage.",
+	}, func() float64 { return float64(g.used.Load()) })
+	budget := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "barrage_core_memory_budget_bytes", Help: "The memory budget of the node; 0 if it has none.",
+	}, func() float64 { return float64(g.budget.Load()) })
+	return g, errors.Join(reg.Register(used), reg.Register(budget))
+}
+
+// Full reports whether the node has no memory for new rooms.
+func (g *Guard) Full() bool { return g.full.Load() }
+
+// Excess returns the part of the node's memory that an edge in the same process must not count against itself. The
+// edge could not free it, so it would lock its clients out for nothing.
+func (g *Guard) Excess() int64 {
+	return max(g.cfg.Estimate()-g.cfg.Budget/100*sharedCharged, 0)
+}
+
+// Run measures until ctx ends.
+func (g *Guard) Run(ctx context.Context) {
+	var limiter *memory.Limiter
+	if g.cfg.Budget > 0 && !g.cfg.Shared {
+		limiter = memory.NewLimiter()
+		defer limiter.Restore()
+	}
+
+	tick := time.NewTicker(measureEvery)
+	defer tick.Stop()
+	for {
+		process := g.cfg.Runtime()
+		g.check(process.Live)
+		if limiter != nil {
+			limiter.Set(process.Limit(g.cfg.Budget))
+		}
+
+		if g.cfg.Budget == 0 || g.used.Load() < g.budget.Load()/4 {
+			tick.Reset(relaxedEvery)
+		} else {
+			tick.Reset(measureEvery)
+		}
+
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}
+
+// check updates the state from the live memory of the process.
+func (g *Guard) check(live int64) {
+	estimate := g.cfg.Estimate()
+
+	// The measurement dates from the last garbage collection, so in a flood of new rooms the estimate is ahead of it.
+	used := max(live, estimate)
+	budget := g.cfg.Budget
+	if g.cfg.Shared {
+		others := used - estimate
+		used = estimate
+		budget = max(g.cfg.Budget/100*sharedCeiling-others, g.cfg.Budget/100*sharedFloor)
+	}
+	g.used.Store(used)
+	g.budget.Store(budget)
+	if budget == 0 {
+		return
+	}
+
+	wasFull := g.full.Load()
+	percent := 100 * used / budget
+	full := percent >= fullFrom || wasFull && percent >= normalBelow
+	g.full.Store(full)
+
+	switch {
+	case full && !wasFull:
+		g.log.Error("memory nearly full: rejecting new rooms; give this node more memory", "used_bytes", used, "budget_bytes", budget)
+	case wasFull && !full:
+		g.log.Info("there is memory for new rooms again", "used_bytes", used, "budget_bytes", budget)
+	}
+}
