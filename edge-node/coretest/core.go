@@ -16,12 +16,15 @@ import (
 
 	"github.com/barrage-im/barrage/core/machine/machinetest"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/cluster/demand"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // A Core is the fake. Its rooms survive Stop and Start.
 type Core struct {
 	rpc.UnimplementedCoreServer
+
+	demand demand.Table
 
 	mu            sync.Mutex // guards everything below
 	changed       chan struct{}

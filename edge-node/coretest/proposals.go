@@ -2,6 +2,7 @@ package coretest
 
 import (
 	"fmt"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -58,6 +59,7 @@ func (c *Core) propose(a *attachment, p *rpc.Proposal) {
 	if !c.silent {
 		a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Results{Results: &rpc.ProposalResults{
 			Shard: s.id, Generation: p.GetGeneration(), First: p.GetFirst(), Results: section.Results,
+			Shares: c.demand.Report(a.edge, p.GetOffers(), time.Now()),
 		}}})
 	}
 }

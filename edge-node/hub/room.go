@@ -286,6 +286,18 @@ func (r *Room) Gone(g *rpc.RoomGone) {
 	}
 }
 
+// Refused implements upstream.Feed. The joins that wait for the room fail at once.
+func (r *Room) Refused(err *protocol.Error) {
+	r.mu.Lock()
+	waiters := r.waiters
+	r.waiters = nil
+	r.mu.Unlock()
+
+	for _, m := range waiters {
+		r.hub.fail(m, err)
+	}
+}
+
 // Update implements upstream.Feed.
 func (r *Room) Update(u *rpc.RoomUpdate) {
 	r.mu.Lock()

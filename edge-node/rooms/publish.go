@@ -80,6 +80,8 @@ type Sender struct {
 	// pending counts this sender's unanswered publishes by priority (upstream.Publish.Overtakes).
 	// A new publish must not get a higher priority than any of them.
 	pending [rpc.PriorityReserved + 1]int
+	// upstream is this sender as the lanes know it.
+	upstream upstream.Sender
 }
 
 // NewSender returns the Sender for a connection.
@@ -159,9 +161,14 @@ func (s *Sender) send(p *protocol.Publish, d *draft, now time.Time) *protocol.Er
 	}
 
 	out := upstream.Publish{Room: d.room, Deadline: now.Add(s.Timeout(p) - d.waited), Owner: s, ID: p.ID, Order: p.Order, Taken: now, Class: d.class}
+	out.Sender = &s.upstream
 	if tooSoon != nil {
 		out.Class = overload.Bulk // core will probably refuse it
 	}
+	if d.class != overload.Bulk { // an import does not count for the room's rate
+		out.Policy = d.policy
+	}
+
 	// Publishes with the same Line stay in order even if one of them fails.
 	if p.Order != 0 || s.isRequest {
 		out.Line = s

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/barrage-im/barrage/edge-node/hub"
+	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -19,7 +20,7 @@ var (
 		protocol.KeyConflict:     "this key was used for a different message; use a new key for each message",
 		protocol.Expired:         "the message was not stored before its timeout",
 		protocol.Timeout:         "core did not answer in time, so it is unknown whether the message was stored; send it again with the same key",
-		protocol.RateLimited:     "this room has reached its message rate limit; try again later",
+		protocol.RateLimited:     upstream.RoomAtRateLimit,
 		protocol.SettingsChanged: "the room's settings have just changed; send the message again",
 		protocol.QueueFull:       "the message needs a moderator's approval, and too many are waiting for one; send it later",
 		protocol.RoomFull:        "this room is full, and takes no more messages",
@@ -65,6 +66,7 @@ func coreRefusal(code protocol.Code, messages map[protocol.Code]string, otherwis
 // publishError returns the error for a client whose publish core refused.
 func publishError(code protocol.Code, r *rpc.Result) *protocol.Error {
 	e := coreRefusal(code, publishRefusals, "core refused the message")
+	e.Message = cmp.Or(r.GetDetail(), e.Message)
 	e.RetryAfter = int64(r.GetRetryAfterMs())
 	if code == protocol.KeyConflict {
 		e.Seq = r.GetSeq()

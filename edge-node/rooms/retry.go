@@ -27,7 +27,7 @@ func (j *queuedPublish) lookUp() (waits bool) {
 		return false
 	}
 
-	out := upstream.Publish{Room: j.out.Room, Deadline: j.out.Deadline, Taken: j.out.Taken, Owner: keyLookUp{j}, Class: overload.Bulk}
+	out := upstream.Publish{Room: j.out.Room, Deadline: j.out.Deadline, Taken: j.out.Taken, Owner: keyLookUp{j}, Class: overload.Bulk, Sender: j.out.Sender}
 	if err := svc.core.Publish(out, lookUpOf(&j.message)); err != nil {
 		j.err = err
 		return false

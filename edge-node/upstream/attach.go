@@ -103,6 +103,7 @@ func (c *Client) handle(l *link, m *rpc.AttachResponse) (err error) {
 	switch f := m.GetFrame().(type) {
 	case *rpc.AttachResponse_Results:
 		c.lanes.results(f.Results)
+		c.refuseRooms(f.Results)
 	case *rpc.AttachResponse_Reset_:
 		c.lanes.reset(f.Reset_)
 	case *rpc.AttachResponse_State:

@@ -29,13 +29,14 @@ func encodeLease(edge, region string, ttlMS uint32, reshard uint64) []byte {
 	return encode(&rpc.Command{Op: &rpc.Command_Lease{Lease: &rpc.Lease{Edge: edge, Region: region, TtlMs: ttlMS, Cut: reshard}}})
 }
 
-func encodePublish(p *Publish, m *Message) []byte {
+func encodePublish(p *Publish, sender uint64, m *Message) []byte {
 	deadline := int64(0)
 	if !p.Deadline.IsZero() {
 		deadline = p.Deadline.UnixMilli() // a placeholder: lane.take sets the deadline in the shard's time
 	}
 	content := *m
 	content.Overtakes = p.Overtakes
+	content.Sender = sender
 	return rpc.EncodePublish(p.Room, deadline, &content)
 }
 
@@ -47,6 +48,6 @@ func encodeModerate(m *rpc.Moderate) []byte {
 	return encode(&rpc.Command{Op: &rpc.Command_Moderate{Moderate: m}})
 }
 
-func encodeRelease(room string) []byte {
-	return encode(&rpc.Command{Op: &rpc.Command_Release{Release: &rpc.Release{Rooms: []string{room}}}})
+func encodeRelease(keys ...string) []byte {
+	return encode(&rpc.Command{Op: &rpc.Command_Release{Release: &rpc.Release{Rooms: keys}}})
 }

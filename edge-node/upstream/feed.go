@@ -10,12 +10,13 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/shrink"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // A Feed receives the committed messages of one room from core. One goroutine calls all
-// methods except Subscription, in the order in which core sent the events. They must not
+// methods except Subscription and Refused, in the order in which core sent the events. They must not
 // block for long.
 type Feed interface {
 	// Subscription returns the request for the room: where to start, or to continue.
@@ -25,6 +26,8 @@ type Feed interface {
 	Gap(*rpc.FeedGap)
 	Update(*rpc.RoomUpdate)
 	Gone(*rpc.RoomGone)
+	// Refused says that core cannot create the room at the moment.
+	Refused(*protocol.Error)
 }
 
 // feeds are the subscriptions. They continue on the next link.
@@ -83,6 +86,13 @@ func (f *feeds) queue(room string) {
 	}
 }
 
+// of returns the feed of a room, or nil.
+func (f *feeds) of(room string) Feed {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.subs[room]
+}
+
 // stop is called when the last link has ended.
 func (f *feeds) stop() {
 	f.mu.Lock()
@@ -128,9 +138,7 @@ func (f *feeds) send(ctx context.Context, stream grpc.BidiStreamingClient[rpc.Fe
 
 // request returns a room's subscription, or its end if the room has no feed any more.
 func (f *feeds) request(room string, state *rpc.ControlState) *rpc.FeedRequest {
-	f.mu.Lock()
-	feed := f.subs[room]
-	f.mu.Unlock()
+	feed := f.of(room)
 	if feed == nil {
 		return &rpc.FeedRequest{Frame: &rpc.FeedRequest_Unsubscribe{Unsubscribe: &rpc.Unsubscribe{Room: room}}}
 	}
@@ -143,12 +151,6 @@ func (f *feeds) request(room string, state *rpc.ControlState) *rpc.FeedRequest {
 
 // receive passes the events of a feed stream to the feeds.
 func (f *feeds) receive(stream grpc.BidiStreamingClient[rpc.FeedRequest, rpc.FeedResponse]) error {
-	feedOf := func(room string) Feed {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		return f.subs[room]
-	}
-
 	var frames []*rpc.FeedResponse
 	for {
 		// A message is either a single frame or a pack of frames.
@@ -167,23 +169,23 @@ func (f *feeds) receive(stream grpc.BidiStreamingClient[rpc.FeedRequest, rpc.Fee
 		frames = frames[1:]
 		switch r := m.GetFrame().(type) {
 		case *rpc.FeedResponse_Subscribed:
-			if feed := feedOf(r.Subscribed.GetRoom()); feed != nil {
+			if feed := f.of(r.Subscribed.GetRoom()); feed != nil {
 				feed.Subscribed(r.Subscribed)
 			}
 		case *rpc.FeedResponse_Block:
-			if feed := feedOf(r.Block.GetRoom()); feed != nil {
+			if feed := f.of(r.Block.GetRoom()); feed != nil {
 				feed.Block(r.Block)
 			}
 		case *rpc.FeedResponse_Gap:
-			if feed := feedOf(r.Gap.GetRoom()); feed != nil {
+			if feed := f.of(r.Gap.GetRoom()); feed != nil {
 				feed.Gap(r.Gap)
 			}
 		case *rpc.FeedResponse_Update:
-			if feed := feedOf(r.Update.GetRoom()); feed != nil {
+			if feed := f.of(r.Update.GetRoom()); feed != nil {
 				feed.Update(r.Update)
 			}
 		case *rpc.FeedResponse_Gone:
-			if feed := feedOf(r.Gone.GetRoom()); feed != nil {
+			if feed := f.of(r.Gone.GetRoom()); feed != nil {
 				feed.Gone(r.Gone)
 			}
 		}

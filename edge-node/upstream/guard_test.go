@@ -335,8 +335,9 @@ type lossyFeed struct {
 	reported []string
 }
 
-func (f *lossyFeed) Gap(*rpc.FeedGap)   { f.reported = append(f.reported, "gap") }
-func (f *lossyFeed) Gone(*rpc.RoomGone) { f.reported = append(f.reported, "gone") }
+func (f *lossyFeed) Gap(*rpc.FeedGap)        { f.reported = append(f.reported, "gap") }
+func (f *lossyFeed) Refused(*protocol.Error) {}
+func (f *lossyFeed) Gone(*rpc.RoomGone)      { f.reported = append(f.reported, "gone") }
 
 func (f *lossyFeed) Recv() (*rpc.FeedResponse, error) {
 	if f.frames == nil {

@@ -53,9 +53,12 @@ type op struct {
 	tried         bool // sent at least once, so its outcome may be unknown
 	ownerNotified bool // the owner has been given a response; the op keeps its ordinal until core responds
 	room          string
-	user          string    // of a publish
-	deadline      time.Time // deadline of a moderator's command; zero: none
-	data          []byte    // encoded rpc.Command
+	user          string       // of a publish
+	sender        uint64       // of a publish: the number of its Sender, if core is told it
+	priority      rpc.Priority // of a publish
+	throttle      *throttle    // from which a publish has taken a token
+	deadline      time.Time    // deadline of a moderator's command; zero: none
+	data          []byte       // encoded rpc.Command
 	publish       Publish
 	done          func(*rpc.Result) // called with the result of a moderator's command
 }
@@ -69,7 +72,7 @@ func (o *op) share() (from overload.Source, size int) {
 	return overload.Source{Class: o.class, Room: o.room}, max(len(o.data)+opOverhead, maxLaneBytes/maxLaneCommands)
 }
 
-// waitsFor reports whether a key of lane.blocked blocks the op.
+// waitsFor reports whether a key from rpc.HoldKey or rpc.UserInRoom blocks the op.
 func (o *op) waitsFor(key string) bool {
 	if o.kind != opPublish || !strings.HasPrefix(key, o.room) {
 		return false
@@ -82,6 +85,17 @@ func (o *op) waitsFor(key string) bool {
 		}
 	}
 	return key == rpc.UserInRoom(o.room, o.user)
+}
+
+// holdKey returns the key under which core blocks the lane, after it has refused the publish temporarily with code.
+func (o *op) holdKey(code protocol.Code) string {
+	switch {
+	case o.sender != 0:
+		return rpc.SenderInRoom(o.room, o.sender)
+	case code == protocol.SlowMode:
+		return rpc.UserInRoom(o.room, o.user)
+	}
+	return rpc.HoldKey(o.room, o.publish.Overtakes)
 }
 
 // ownerWaits reports whether an owner still waits for the outcome.
@@ -136,11 +150,12 @@ type lane struct {
 	time         shardTime
 	lease        laneLease
 	reactions    laneReactions
+	throttles    throttles
 	// blocked has the rooms in which core refuses this lane's publishes temporarily, with
 	// the number of publishes whose refusal has not arrived yet. Further publishes to
 	// such a room are refused here until all refusals have arrived, the owners have
-	// received them, and the Release command is queued. The key is rpc.HoldKey, or rpc.UserInRoom
-	// for slow mode, which blocks only one user.
+	// received them, and the Release command is queued. The key is from op.holdKey, and says
+	// whose publishes are blocked.
 	blocked map[string]int
 	// reconfigured marks the keys in blocked that are there because the room's settings have changed.
 	// Such rooms accept publishes again in a moment.
@@ -161,6 +176,23 @@ func newLane(shard uint32, now time.Time) *lane {
 	return &lane{shard: shard, stoppedAt: now, shares: &overload.Shares{Limit: maxLaneBytes}}
 }
 
+// offer appends a client's command, unless it exceeds this edge's share of a full room or push refuses it.
+func (l *lane) offer(o *op, now time.Time) *protocol.Error {
+	if err := l.throttles.admit(o, now); err != nil {
+		// Offers are reported with proposals. An edge with a small share rarely has one, so it sends an empty command.
+		if l.open && l.sent == len(l.queue) && l.throttles.reportOverdue(now) {
+			l.add(&op{kind: opRelease, data: encodeRelease()})
+		}
+		return err
+	}
+
+	err := l.push(o)
+	if err != nil {
+		o.refund()
+	}
+	return err
+}
+
 // push appends a command. Commands of clients may be refused.
 func (l *lane) push(o *op) *protocol.Error {
 	blocked := l.blockedBy(o)
@@ -176,6 +208,9 @@ func (l *lane) push(o *op) *protocol.Error {
 		return ErrLaneFull
 	}
 
+	if sender := o.publish.Sender; sender != nil {
+		sender.unanswered++
+	}
 	l.enqueue(o)
 	return nil
 }
@@ -261,7 +296,7 @@ func (l *lane) take(now time.Time) (*rpc.Proposal, time.Time) {
 
 	p := &rpc.Proposal{
 		Shard: l.shard, Generation: l.generation, First: l.base + uint64(l.sent),
-		Commands: make([]byte, 0, size+n*commandHead), ShardTime: l.time.known(),
+		Commands: make([]byte, 0, size+n*commandHead), ShardTime: l.time.known(), Offers: l.throttles.takeOffers(now),
 	}
 	for i, o := range l.queue[l.sent : l.sent+n] {
 		if o.publish.Trace != nil {
@@ -316,10 +351,13 @@ func (l *lane) results(r *rpc.ProposalResults, now time.Time) (responses []respo
 		l.inFlight = l.inFlight[1:]
 	}
 
+	l.throttles.setShares(r.GetShares())
 	for i, res := range r.GetResults() {
 		o := answered[i]
 		answered[i] = nil
 		l.shares.Remove(o.share())
+		o.settled()
+
 		switch o.kind {
 		case opLease:
 			laneWasUnknown = laneWasUnknown || res.GetSeq() == 1 // in the result of a lease, seq 1 means that the lane was unknown
@@ -337,6 +375,7 @@ func (l *lane) results(r *rpc.ProposalResults, now time.Time) (responses []respo
 			if !o.ownerNotified {
 				responses = append(responses, o.response(res))
 			}
+			l.throttles.observe(o, res, now)
 			l.onResponse(o, res, answered[i+1:])
 		}
 	}
@@ -355,22 +394,9 @@ func (l *lane) onResponse(o *op, res *rpc.Result, rest []*op) {
 		return
 	}
 
-	key := rpc.HoldKey(o.room, o.publish.Overtakes)
-	if code == protocol.SlowMode {
-		key = rpc.UserInRoom(o.room, o.user)
-	}
+	key := o.holdKey(code)
 	if _, blocked := l.blocked[key]; blocked {
 		return
-	}
-
-	// Core will also refuse the publishes behind this one. The block lasts until all of them are answered.
-	awaitedRefusals := 0
-	for _, ops := range [][]*op{rest, l.queue} {
-		for _, later := range ops {
-			if later.waitsFor(key) {
-				awaitedRefusals++
-			}
-		}
 	}
 
 	if l.blocked == nil {
@@ -379,10 +405,45 @@ func (l *lane) onResponse(o *op, res *rpc.Result, rest []*op) {
 	if l.reconfigured == nil {
 		l.reconfigured = make(map[string]bool)
 	}
-	l.blocked[key] = awaitedRefusals
+
+	// Core will also refuse the publishes behind this one. The block lasts until all of them are answered.
+	l.blocked[key] = countHeld(o, key, rest, l.queue)
 	if code == protocol.SettingsChanged {
 		l.reconfigured[key] = true
 	}
+}
+
+// countHeld returns how many of the later commands core will refuse, because it has refused one and blocked key.
+func countHeld(refused *op, key string, later ...[]*op) (held int) {
+	if refused.sender == 0 {
+		for _, ops := range later {
+			for _, o := range ops {
+				if o.waitsFor(key) {
+					held++
+				}
+			}
+		}
+		return held
+	}
+
+	// Thousands of senders may be refused at once, so the search ends with this sender's last publish. Most have none.
+	unseen := refused.publish.Sender.unanswered
+	for _, ops := range later {
+		for _, o := range ops {
+			if unseen == 0 {
+				return held
+			}
+			if o.sender != refused.sender {
+				continue
+			}
+
+			unseen--
+			if o.room == refused.room {
+				held++
+			}
+		}
+	}
+	return held
 }
 
 // blockedBy returns the keys of blocked that apply to a command.
@@ -391,7 +452,7 @@ func (l *lane) blockedBy(o *op) (keys []string) {
 		return nil
 	}
 
-	// While one room is blocked, every publish comes here. These look-ups do not allocate.
+	// While one room is blocked, every publish comes here.
 	for p := o.publish.Overtakes; p <= rpc.PriorityReserved; p++ {
 		if _, blocked := l.blocked[rpc.HoldKey(o.room, p)]; blocked {
 			keys = append(keys, rpc.HoldKey(o.room, p))
@@ -399,6 +460,11 @@ func (l *lane) blockedBy(o *op) (keys []string) {
 	}
 	if _, blocked := l.blocked[rpc.UserInRoom(o.room, o.user)]; blocked {
 		keys = append(keys, rpc.UserInRoom(o.room, o.user))
+	}
+	if o.sender != 0 {
+		if _, blocked := l.blocked[rpc.SenderInRoom(o.room, o.sender)]; blocked {
+			keys = append(keys, rpc.SenderInRoom(o.room, o.sender))
+		}
 	}
 	return keys
 }
@@ -470,6 +536,7 @@ func (l *lane) expire(now time.Time, bufferTimeout time.Duration) []response {
 func (l *lane) drop(o *op) {
 	l.shares.Remove(o.share())
 	l.unblock(o)
+	o.settled()
 }
 
 // unblock updates blocked for a publish that core has responded to, or never will. It

@@ -2,6 +2,7 @@ package upstream
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/overload"
@@ -23,7 +24,8 @@ type laneSet struct {
 	// off a lane until the lane may continue.
 	delivering sync.Mutex
 
-	roster roster
+	roster  roster
+	senders atomic.Uint64 // the number of the newest Sender
 
 	mu      sync.Mutex // guards byShard and its lanes
 	byShard map[uint32]*lane
@@ -57,18 +59,17 @@ func (s *laneSet) push(o *op) *protocol.Error {
 		return unavailable()
 	}
 
-	err := l.push(o)
+	err := l.offer(o, now)
+	hasUnsent := len(l.queue) > l.sent
 	s.mu.Unlock()
 
 	if err == ErrLaneFull {
 		s.cfg.Overload.Shed(o.class, overload.Queue, 1)
 	}
-	if err != nil {
-		return err
+	if hasUnsent {
+		s.signal()
 	}
-
-	s.signal()
-	return nil
+	return err
 }
 
 // lane returns the lane to a shard. If it creates one while there is a link, the lane

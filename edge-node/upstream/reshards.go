@@ -201,7 +201,7 @@ func moveKeys[V any](from map[string]V, to *map[string]V, moves func(room string
 	}
 }
 
-// roomOfKey returns the room of a key of lane.blocked: rpc.HoldKey or rpc.UserInRoom.
+// roomOfKey returns the room of a key of lane.blocked.
 func roomOfKey(key string) string {
 	separator := rpc.UserInRoom("", "")
 	room, _, _ := strings.Cut(key, separator)

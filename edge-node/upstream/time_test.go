@@ -33,7 +33,7 @@ func TestDeadlinesAreByTheShardsTime(t *testing.T) {
 	publish := func(now time.Time) {
 		t.Helper()
 		p := Publish{Room: "r", Owner: named("p"), Deadline: now.Add(5 * time.Second)}
-		if err := l.push(&op{kind: opPublish, room: "r", data: encodePublish(&p, &Message{User: "ann", Key: []byte("k")}), publish: p}); err != nil {
+		if err := l.push(&op{kind: opPublish, room: "r", data: encodePublish(&p, 0, &Message{User: "ann", Key: []byte("k")}), publish: p}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -98,6 +98,10 @@ type Publish struct {
 	// Line identifies the publisher whose publishes to the room must stay in order, even
 	// if one of them fails; nil: no order.
 	Line any
+	// Sender limits a temporary refusal to this sender's later publishes; nil: it holds up the whole room on this edge.
+	Sender *Sender
+	// Policy is the room's, if the publish counts for its rate limit. The edge then refuses it while the room is full.
+	Policy *rpc.Policy
 
 	// Class decides how much of its lane the publish may use. One that core will probably not store
 	// is bulk work, so that a wave of spam cannot fill the lane.
@@ -251,7 +255,16 @@ func (c *Client) Publish(p Publish, m *Message) *protocol.Error {
 	if p.Deadline, err = c.deadline(p.Taken, p.Deadline); err != nil {
 		return err
 	}
-	return c.lanes.push(&op{kind: opPublish, class: p.Class, room: p.Room, user: m.User, data: encodePublish(&p, m), publish: p})
+
+	o := &op{kind: opPublish, class: p.Class, room: p.Room, user: m.User, priority: rpc.PriorityOf(rpc.Rank(m.Rank), m.Reserved), publish: p}
+	if p.Sender != nil && c.State().GetLevel() >= rpc.LevelSenders {
+		if p.Sender.number == 0 {
+			p.Sender.number = c.lanes.senders.Add(1)
+		}
+		o.sender = p.Sender.number
+	}
+	o.data = encodePublish(&p, o.sender, m)
+	return c.lanes.push(o)
 }
 
 // Moderate sends a moderator's command on the lane of its room, after earlier publishes

@@ -100,6 +100,7 @@ func (f *countingFeed) Subscription() *rpc.Subscribe {
 func (f *countingFeed) Subscribed(s *rpc.Subscribed) { f.epoch.Store(s.GetEpoch()) }
 func (f *countingFeed) Gap(*rpc.FeedGap)             {}
 func (f *countingFeed) Update(*rpc.RoomUpdate)       {}
+func (f *countingFeed) Refused(*protocol.Error)      {}
 func (f *countingFeed) Gone(*rpc.RoomGone)           {}
 
 func (f *countingFeed) Block(b *rpc.Block) {
