@@ -32,6 +32,8 @@ tests:
       - {series: 'barrage_core_placement_blocked{region="eu", placement="default"}', values: '0x20 1x8 0x31'} # a node is replaced
       - {series: 'barrage_replica_disk_free_bytes{instance="core-0"}', values: '10737418240x60'}
       - {series: 'barrage_replica_disk_total_bytes{instance="core-0"}', values: '107374182400x60'} # 10 %, but still many bytes
+      - {series: 'barrage_core_memory_used_bytes{instance="core-0"}', values: '650x20 900 650x38'} # a snapshot is sent
+      - {series: 'barrage_core_memory_budget_bytes{instance="core-0"}', values: '1000x60'}
       - {series: 'barrage_core_clock_ahead_seconds{instance="core-0"}', values: '-0.9x20 30x8 0x31'} # a machine was migrated
       - {series: 'barrage_filter_refused_sets{region="eu"}', values: '0x20 1x3 0x36'}
       - {series: 'barrage_filter_hook_open{region="eu"}', values: '0x20 1 0x38'}

@@ -39,6 +39,14 @@ var ruleCases = []ruleCase{
 		},
 	},
 	{
+		kind:   problem.MemoryNearlyFull,
+		firing: "core_memory_used_bytes is 7.1e8, core_memory_budget_bytes is 1e9",
+		quiet: []string{
+			"core_memory_used_bytes is 6.9e8, core_memory_budget_bytes is 1e9",
+			"core_memory_used_bytes is 7.1e8, core_memory_budget_bytes is 0",
+		},
+	},
+	{
 		kind:   problem.PlacementBlocked,
 		firing: "core_placement_blocked placement=eu is 1",
 		quiet:  []string{"core_placement_blocked placement=eu is 0"},
