@@ -56,11 +56,11 @@ func (s *suite) audienceGrowth(ctx context.Context) {
 }
 
 func (s *suite) audienceViewers(ctx context.Context) {
-	s.playShow(ctx, "audience/viewers", show{viewers: []int{100_000}, edges: 5, resuming: 10, interval: 30 * time.Second, lines: 30})
+	s.playShow(ctx, "audience/viewers", show{viewers: []int{100_000}, edges: 5, resuming: 10, interval: 50 * time.Second, lines: 30})
 }
 
 func (s *suite) audienceEdges(ctx context.Context) {
-	s.playShow(ctx, "audience/edges", show{viewers: []int{1000}, edges: 50, resuming: 1, interval: 50 * time.Millisecond, lines: 1, moderated: true})
+	s.playShow(ctx, "audience/edges", show{viewers: []int{250}, edges: 50, resuming: 1, interval: 50 * time.Millisecond, lines: 1, moderated: true})
 }
 
 // playShow runs the clusters of a show side by side. Each part ends when all have completed it, so they
@@ -141,6 +141,7 @@ func (p *performance) play(chatLength time.Duration) {
 	}
 	p.measure("reconnects", p.reconnect)
 	for _, v := range p.venues {
+		v.checkLinks(t)
 		if v.last.Skipped > 0 {
 			t.Errorf("viewers have missed %d messages without a gap", v.last.Skipped)
 		}

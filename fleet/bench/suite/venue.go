@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"strings"
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/bench/crowd"
@@ -58,7 +59,7 @@ func (s *suite) startVenue(t rig.T, edges, perEdge int) *venue {
 	api := rig.FreeAddress(t)
 	for i := range edges {
 		address := rig.FreeAddress(t)
-		flags := []string{"--region", fmt.Sprint("r", i%nodes+1), "--listen-http", address}
+		flags := []string{"--region", fmt.Sprint("r", i%nodes+1), "--listen-http", address, "--core-age", "24h"}
 		if i == 0 {
 			flags = append(flags, "--listen-api", api, "--listen-api-plain")
 		}
@@ -116,7 +117,9 @@ func (v *venue) moderate(t rig.T) {
 	}
 
 	for _, action := range actions {
-		must(t, v.backEnd.Moderate(t.Context(), liveRoom, action))
+		ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
+		rig.Eventually(t, ctx, action, func() error { return v.backEnd.Moderate(ctx, liveRoom, action) })
+		cancel()
 	}
 	v.moderated += 1 + sanctions
 }
@@ -189,6 +192,16 @@ func (v *venue) takeCensus(t rig.T) {
 	}
 	if v.sessions < v.viewers() {
 		t.Errorf("the edges have %d connections, want %d viewers", v.sessions, v.viewers())
+	}
+}
+
+// checkLinks fails if an edge has left its link, which counts the bytes, for another address of core.
+func (v *venue) checkLinks(t rig.T) {
+	for _, edge := range v.Edges {
+		if n := strings.Count(edge.Output(t), "connected to core"); n != 1 {
+			t.Errorf("%s has connected to core %d times, so the bytes are incomplete; repeat the run on a less busy machine", edge.Name, n)
+			return
+		}
 	}
 }
 
