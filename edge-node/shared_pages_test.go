@@ -200,46 +200,39 @@ func TestSharedPagesAreNotOlderThanAcknowledgements(t *testing.T) {
 	}
 }
 
-func TestCrowdReadsOlderMessagesWithoutPolls(t *testing.T) {
+func TestCrowdGetsNoRemovedText(t *testing.T) {
 	const viewers = 100
-	core := moderated(t)
-	core.Append("lobby", texts(10)...)
-	edge := startEdge(t, core)
-	var crowd []*peer
-	for i := range viewers {
-		crowd = append(crowd, enter(t, edge, "tcp", fmt.Sprint("viewer", i)))
-		crowd[i].join("lobby", func(j *wire.Join) { j.Recent = 10 })
+	removals := map[string]func(*coretest.Core){
+		"retraction": func(core *coretest.Core) {
+			core.Moderate(&rpc.Moderate{Room: "lobby", Action: protocol.Retract, Seq: 1, Rank: uint32(rpc.Rank_OWNER)})
+		},
+		"expiry": func(core *coretest.Core) { core.Trim("lobby", 3) },
 	}
-	moderator := enter(t, edge, "tcp", "mia")
-	moderator.join("lobby")
-	older := &wire.History{Room: "lobby", From: 5, Limit: 5, Reverse: true}
+	for name, remove := range removals {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			core := startCore(t)
+			core.Append("lobby", "rude")
+			core.Append("lobby", texts(9)...)
+			edge := startEdge(t, core)
+			var crowd []*peer
+			for i := range viewers {
+				crowd = append(crowd, enter(t, edge, "tcp", fmt.Sprint("viewer", i)))
+				crowd[i].join("lobby", func(j *wire.Join) { j.Recent = 10 })
+			}
+			older := &wire.History{Room: "lobby", From: 5, Limit: 5, Reverse: true}
+			for _, viewer := range crowd[:3] {
+				viewer.call(historyFrame(older))
+			}
 
-	readsBefore, _ := core.Reads()
-	for _, viewer := range crowd {
-		if got := len(viewer.call(historyFrame(older)).GetMessages().GetMessages()); got != 5 {
-			t.Fatalf("got %d messages, want 5", got)
-		}
-	}
-	if reads, _ := core.Reads(); reads-readsBefore > viewers/10 {
-		t.Errorf("%d pages, one after the other, took %d reads from core", viewers, reads-readsBefore)
-	}
+			core.Lag(true)
+			remove(core)
 
-	// Even so, a publisher finds its message, and a moderator its retraction.
-	core.Lag(true)
-	crowd[0].call(publish("lobby", "k", "mine"))
-	core.Moderate(&rpc.Moderate{Room: "lobby", Action: protocol.Retract, Seq: 1, Rank: uint32(rpc.Rank_OWNER)})
-	upToTail := crowd[0].send(historyFrame(&wire.History{Room: "lobby", From: 6, Limit: 5}))
-	own := crowd[0].send(historyFrame(&wire.History{Room: "lobby", From: 11, Limit: 1, Reverse: true}))
-	retracted := moderator.send(historyFrame(older))
-
-	if page := crowd[0].reply(upToTail).GetMessages(); !page.GetMore() {
-		t.Errorf("the page before the new message says that nothing follows: %v", page)
-	}
-	if got := crowd[0].reply(own).GetMessages().GetMessages()[0].GetText(); got != "mine" {
-		t.Errorf("the publisher's text: got %q, want %q", got, "mine")
-	}
-	if got := moderator.reply(retracted).GetMessages().GetMessages()[0].GetText(); got != "" {
-		t.Errorf("the moderator still gets the text %q", got)
+			page := crowd[3].call(historyFrame(older)).GetMessages().GetMessages()
+			if len(page) == 0 || page[0].GetText() == "rude" {
+				t.Errorf("got %v, want a page without the first message's text", page)
+			}
+		})
 	}
 }
 

@@ -15,11 +15,6 @@ const (
 	// maxReadsPerPage bounds the shared reads that one request waits for. The largest page needs three by seq, and two
 	// more to find a time.
 	maxReadsPerPage = 8
-
-	// A room with crowdMembers or more on this edge would poll all the time. So its requests for older messages rely on the
-	// feed, for trustFeedFor after a poll has found it up to date.
-	crowdMembers = 100
-	trustFeedFor = 5 * time.Second
 )
 
 // A History answers requests for pages of a room's history from the tail and the backlog, as core would answer them.
@@ -30,9 +25,7 @@ type History struct{ room *Room }
 type historyState struct {
 	bounds poll[*rpc.HistoryPage] // reads the epoch, first and head of core's replica
 
-	// Guarded by Room.mu.
-	fed      chan struct{} // closed when the tail advances; nil while nobody waits for that
-	syncedAt time.Time     // when a poll last found the feed up to date
+	fed chan struct{} // closed when the tail advances; nil while nobody waits for that. Guarded by Room.mu
 }
 
 // History returns the room's shared history.
@@ -64,31 +57,12 @@ func (r *Room) SharesPages(user string) bool {
 // Sync waits until the room has everything that core's replica had when Sync was called, and reports whether it does.
 // The feed may lag behind acknowledgements, also those of other edges. Without Sync, a page could lack an acknowledged
 // message, or show one whose retraction was acknowledged.
-func (h History) Sync(ctx context.Context, req *rpc.HistoryRequest) bool {
-	if h.canTrustFeed(req) {
-		return true
-	}
-
+func (h History) Sync(ctx context.Context) bool {
 	r := h.room
 	bounds, err := r.history.bounds.await(ctx, r.hub, h.readBounds)
 	code := protocol.Code(bounds.GetCode())
 	roomExists := err == nil && (code == protocol.OK || code == protocol.Trimmed)
 	return roomExists && h.awaitFeed(ctx, bounds)
-}
-
-// canTrustFeed reports whether a request needs no poll. Its page must end before the tail does, so that it cannot lack a
-// newer message. A retraction that is on its way follows the page, as it follows the messages that the member got live.
-// Moderators always poll, because they check what they have just done.
-func (h History) canTrustFeed(req *rpc.HistoryRequest) bool {
-	r := h.room
-	r.mu.Lock()
-	defer r.mu.Unlock()
-
-	from := req.GetFrom()
-	endsBeforeTail := from != 0 && from <= r.tail.head && (req.GetReverse() || from+uint64(req.GetLimit()) <= r.tail.head)
-	isKnownEpoch := req.GetEpoch() == 0 || req.GetEpoch() == r.epoch
-	isViewerInCrowd := rpc.Rank(req.GetRank()) == rpc.Rank_MEMBER && r.localMembers >= crowdMembers
-	return endsBeforeTail && isKnownEpoch && isViewerInCrowd && r.hub.now().Sub(r.history.syncedAt) < trustFeedFor
 }
 
 // readBounds asks for the room's first message. That has usually expired, so the response has no records. Unlike a
@@ -107,7 +81,6 @@ func (h History) awaitFeed(ctx context.Context, bounds *rpc.HistoryPage) bool {
 		r.mu.Lock()
 		if r.epoch == bounds.GetEpoch() && r.tail.head >= bounds.GetHead() {
 			r.retainFrom(bounds.GetFirst())
-			r.history.syncedAt = r.hub.now()
 			r.mu.Unlock()
 			return true
 		}

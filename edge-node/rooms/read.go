@@ -117,7 +117,7 @@ func (s *Service) readSharedHistory(ctx context.Context, c Caller, call *call, r
 	defer call.end()
 
 	history := call.local.History()
-	if !history.Sync(ctx, req) {
+	if !history.Sync(ctx) {
 		return nil, nil
 	}
 	// Sync releases many requests at once, so they take their turns for the CPU afterwards.
