@@ -318,3 +318,32 @@ func TestMembersSharePagesOfTheMemberList(t *testing.T) {
 		t.Errorf("%d pages took %d reads from core", viewers, reads)
 	}
 }
+
+func TestMembersShareReadsOfTheSettings(t *testing.T) {
+	const viewers = 100
+	core := startCore(t)
+	edge := startEdge(t, core)
+	var crowd []*peer
+	for i := range viewers {
+		crowd = append(crowd, enter(t, edge, "tcp", fmt.Sprint("viewer", i)))
+		crowd[i].join("lobby")
+	}
+
+	// The feed has not brought this change yet.
+	core.Lag(true)
+	core.Moderate(&rpc.Moderate{Room: "lobby", Action: protocol.Slow, DurationMs: 7000, Rank: uint32(rpc.Rank_OWNER)})
+
+	var ids []uint64
+	for _, viewer := range crowd {
+		ids = append(ids, viewer.send(&wire.ClientFrame{Command: &wire.ClientFrame_Configure{Configure: &wire.Configure{Room: "lobby"}}}))
+	}
+	for i, viewer := range crowd {
+		if reply := viewer.reply(ids[i]); reply.GetConfigured().GetSettings().GetSlowModeMs() != 7000 {
+			t.Fatalf("viewer %d: got %v, want a slow mode of 7000 ms", i, reply)
+		}
+	}
+
+	if reads := core.SettingsReads(); reads > viewers/3 {
+		t.Errorf("%d calls took %d reads from core", viewers, reads)
+	}
+}

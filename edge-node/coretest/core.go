@@ -55,6 +55,7 @@ type Core struct {
 	disconnects   []*rpc.Disconnect
 	reads         int // the number of ReadHistory calls
 	memberReads   int // the number of ListMembers calls
+	settingsReads int // the number of ReadSettings calls
 	duringRead    func()
 	heads         int // the number of Head calls
 	publishes     int
@@ -315,6 +316,13 @@ func (c *Core) MemberReads() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.memberReads
+}
+
+// SettingsReads returns the number of ReadSettings calls.
+func (c *Core) SettingsReads() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.settingsReads
 }
 
 // Faults returns the edges' violations of the lane protocol.

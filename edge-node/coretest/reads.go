@@ -154,6 +154,7 @@ func (c *Core) LookAtRooms(_ context.Context, req *rpc.LookAtRoomsRequest) (*rpc
 func (c *Core) ReadSettings(_ context.Context, req *rpc.RoomRequest) (*rpc.SettingsResponse, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.settingsReads++
 	s := c.shardOf(req.GetRoom())
 	if ban := s.ban(req); ban != nil {
 		return &rpc.SettingsResponse{Refusal: &rpc.Refusal{Code: uint32(protocol.Banned), Ban: ban}}, nil

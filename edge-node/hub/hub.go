@@ -40,6 +40,7 @@ type Core interface {
 	Crowded(room string, crowded bool)
 	ReadHistory(ctx context.Context, req *rpc.HistoryRequest) (*rpc.HistoryPage, error)
 	ListMembers(ctx context.Context, req *rpc.MembersRequest) (*rpc.MembersResponse, error)
+	ReadSettings(ctx context.Context, req *rpc.RoomRequest) (*rpc.SettingsResponse, error)
 	Head(ctx context.Context, room string) (*rpc.HeadResponse, error)
 	AgeOf(room string, shardMS int64) time.Duration
 	WithCurrentEnd(room string, sanction *rpc.Sanction) *rpc.Sanction

@@ -32,8 +32,9 @@ type Room struct {
 
 	transit transit
 
-	history    historyState
-	leaderHead poll[*rpc.HeadResponse] // for joins that are ahead of this edge
+	history        historyState
+	leaderHead     poll[*rpc.HeadResponse]     // for joins that are ahead of this edge
+	newestSettings poll[*rpc.SettingsResponse] // for members who ask for them
 
 	// mu guards the fields below. It is held only briefly. It may be taken while a
 	// group's lock is held, but not the other way round.

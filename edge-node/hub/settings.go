@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"context"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -175,4 +176,15 @@ func (r *Room) countRepeats(records []byte, after uint64, now time.Time) {
 		}
 		return true
 	})
+}
+
+// ReadSettings returns core's response to a request, which all who ask share. The caller must not change it.
+func (r *Room) ReadSettings(ctx context.Context, req *rpc.RoomRequest) (*rpc.SettingsResponse, error) {
+	res, err := r.newestSettings.await(ctx, r.hub, func(ctx context.Context) (*rpc.SettingsResponse, error) {
+		return r.hub.core.ReadSettings(ctx, &rpc.RoomRequest{Room: r.name})
+	})
+	if ban := r.Sanction(protocol.Ban, req.GetUser(), rpc.Rank(req.GetRank())); ban != nil {
+		return &rpc.SettingsResponse{Refusal: &rpc.Refusal{Code: uint32(protocol.Banned), Ban: ban}}, nil
+	}
+	return res, err
 }

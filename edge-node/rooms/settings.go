@@ -111,13 +111,24 @@ func (s *Service) Configure(ctx context.Context, c Caller, in *wire.Configure) (
 
 // readSettings returns all settings to moderators, and the public ones to others.
 func (s *Service) readSettings(ctx context.Context, c Caller, in *wire.Configure) (*wire.Configured, *protocol.Error) {
-	call, err := s.begin(ctx, c, rights.ReadSettings, in.GetRoom())
+	call, err := s.checkCall(ctx, c, rights.ReadSettings, in.GetRoom())
 	if err != nil {
+		return nil, err
+	}
+
+	// Moderators get the private settings too, so core must check their bans.
+	start := call.start
+	read := s.core.ReadSettings
+	if !call.standing().Moderates() && call.canShare(c) {
+		start = call.startShared
+		read = call.local.ReadSettings
+	}
+	if err := start(ctx, c); err != nil {
 		return nil, err
 	}
 	defer call.end()
 
-	res, failed := s.core.ReadSettings(ctx, call.request())
+	res, failed := read(ctx, call.request())
 	if err := s.readRefusal(call.name, res.GetRefusal(), failed); err != nil {
 		return nil, err
 	}

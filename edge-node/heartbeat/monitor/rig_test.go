@@ -112,6 +112,14 @@ func (*quietCore) ReadHistory(context.Context, *rpc.HistoryRequest) (*rpc.Histor
 	return nil, errors.ErrUnsupported
 }
 
+func (*quietCore) ListMembers(context.Context, *rpc.MembersRequest) (*rpc.MembersResponse, error) {
+	return nil, errors.ErrUnsupported
+}
+
+func (*quietCore) ReadSettings(context.Context, *rpc.RoomRequest) (*rpc.SettingsResponse, error) {
+	return nil, errors.ErrUnsupported
+}
+
 func (*quietCore) Head(context.Context, string) (*rpc.HeadResponse, error) {
 	return nil, errors.ErrUnsupported
 }
