@@ -1,7 +1,7 @@
 // Scrolling back, pausing, and events that do not depend on the list.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { settle, setup } from "./core-help.mjs";
+import { settle, setup, url } from "./core-help.mjs";
 
 const texts = (room) => room.messages.filter(({ status }) => status === "sent").map(({ text }) => text);
 const many = (count, word) => Array.from({ length: count }, (_, i) => `${word} ${i + 1}`);
@@ -168,6 +168,35 @@ test("purged spam does not count as unseen, and the list is filled again after i
   await pass(2500);
   assert.deepEqual([texts(watching), paused.state.unseen], [[...many(20, "good"), "new"], 1]);
 });
+
+for (const [failure, fail] of Object.entries({
+  "has timed out": (server) => server.hold("history"),
+  "has found core unavailable": (server) => server.refuse("history", "unavailable", { times: 2 }),
+  "has met a lost connection": (server) => {
+    const release = server.hold("history");
+    setTimeout(() => server.down(url), 1000);
+    return () => {
+      release();
+      setTimeout(() => server.up(url), 10_000);
+    };
+  },
+})) {
+  test(`a fill that ${failure} is repeated`, async (t) => {
+    const { server, client, pass } = setup(t, { filter: () => "shadow" });
+    const lobby = server.room("lobby");
+    say(lobby, many(20, "good"));
+    const spammer = client("eve").room("lobby", { recent: 0 });
+    await Promise.all(many(50, "spam").map((text) => spammer.publish(text)));
+
+    const recover = fail(server);
+    const room = client().room("lobby");
+    await pass(31_000);
+    recover?.();
+    await pass(60_000);
+
+    assert.deepEqual(texts(room), many(20, "good"));
+  });
+}
 
 test("resume() cuts the list back after older()", async (t) => {
   const { server, client } = setup(t);

@@ -56,15 +56,19 @@ export class Pager<T> {
 
     try {
       await this.readOlder(missing, missing, deadlineOf());
-    } catch (error) {
-      this.link.log?.(`could not fill the list: ${(error as BarrageError).message}`);
+      this.failures = 0;
+    } catch (thrown) {
+      const error = thrown as BarrageError;
+      this.link.log?.(`could not fill the list: ${error.message}`);
+      this.needsFill = true;
+      if (this.canRetry(error)) this.fillSoon(this.nextRetryDelay());
     }
 
     if (!this.scrolledBack) lines.stopGrowing();
   }
 
   /** Fills the list after a random delay, since all viewers have lost the same lines. */
-  fillSoon(): void {
+  fillSoon(delay = between(0, maxRecheckDelay)): void {
     clearTimeout(this.fillTimer);
     this.needsFill = true;
 
@@ -73,7 +77,7 @@ export class Pager<T> {
       this.needsFill = false;
       this.fill();
     };
-    this.fillTimer = setTimeout(run, between(0, maxRecheckDelay));
+    this.fillTimer = setTimeout(run, delay);
   }
 
   /** Reads the list's messages again, after a random delay or at once. */
@@ -142,12 +146,17 @@ export class Pager<T> {
       const error = thrown as BarrageError;
       this.link.log?.(`could not check the list: ${error.message}`);
       this.needsRecheck = true;
-
-      const canRetry = (error.temporary || error.code === "future") && this.received() !== undefined;
-      if (!canRetry) return;
-      this.recheck(withJitter(backOff(maxRecheckDelay, maxRejoinDelay, this.failures)));
-      this.failures++;
+      if (this.canRetry(error)) this.recheck(this.nextRetryDelay());
     }
+  }
+
+  /** Whether a failed read is repeated after a delay. Otherwise it waits for `resume`. */
+  private canRetry(error: BarrageError): boolean {
+    return (error.temporary || error.code === "future") && this.received() !== undefined;
+  }
+
+  private nextRetryDelay(): number {
+    return withJitter(backOff(maxRecheckDelay, maxRejoinDelay, this.failures++));
   }
 
   /** Reads the list's range of history again, to apply the retractions and add the messages that the list has missed. */
