@@ -16,7 +16,7 @@ import (
 func Example() {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
-	c, err := client.Dial(ctx, client.Config{
+	c, err := client.New(client.Config{
 		Endpoints: []string{"wss://eu.example.com", "wss://us.example.com"},
 		Token:     func(context.Context) (string, error) { return "alice", nil },
 		Dialer:    clienttest.New(), // leave it out to reach a real service

@@ -27,13 +27,13 @@ func run(endpoint, room string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 
-	c, err := client.Dial(ctx, client.Config{
+	c, err := client.New(client.Config{
 		Endpoints: []string{endpoint},
 		Token:     func(context.Context) (string, error) { return os.Getenv("TOKEN"), nil },
 		OnState:   func(s client.State) { log.Println("connection:", s.Phase) },
 	})
 	if err != nil {
-		return fmt.Errorf("connect to %s: %w", endpoint, err)
+		return fmt.Errorf("create a client for %s: %w", endpoint, err)
 	}
 	defer c.Close()
 
@@ -60,7 +60,7 @@ func run(endpoint, room string) error {
 		},
 	})
 	if err != nil {
-		return err
+		return fmt.Errorf("join %s at %s: %w", room, endpoint, err)
 	}
 
 	select {
