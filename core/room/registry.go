@@ -12,6 +12,7 @@ import (
 	"github.com/barrage-im/barrage/core/room/settings"
 	"github.com/barrage-im/barrage/core/room/txn"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/cluster/experience"
 	"github.com/barrage-im/barrage/protocol/ops/shrink"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -71,9 +72,10 @@ func (g *registry) allLogs(yield func(*msglog.Log) bool) {
 // hasSpace reports whether n more rooms may be created.
 func (g *registry) hasSpace(n int) bool { return len(g.byName)+n <= g.limit }
 
-// mayCreate reports whether the current command may create a room. A shortage of memory does not stop moderation feeds.
+// mayCreate reports whether the current command may create a room. A shortage of memory does not stop moderation feeds,
+// nor canaries: each rollout has a new room for them, and it may be the rollout that brings more memory.
 func (g *registry) mayCreate(name string) bool {
-	return g.hasSpace(1) && (!g.closed || protocol.IsFeed(name))
+	return g.hasSpace(1) && (!g.closed || protocol.IsFeed(name) || experience.IsCanaryRoom(name))
 }
 
 // create adds a room. The caller must touch it.

@@ -19,5 +19,5 @@ var (
 // IsCanaryUser reports whether a user is a canary's.
 func IsCanaryUser(user string) bool { return canaryUser.MatchString(user) }
 
-// IsCanaryRoom reports whether a room is a canary's.
+// IsCanaryRoom reports whether a room is a canary's. Core's state machine uses it too, so another rule needs a new level.
 func IsCanaryRoom(room string) bool { return canaryRoom.MatchString(room) }
