@@ -67,6 +67,8 @@ type Core struct {
 	memory      *memguard.Guard
 	credentials *pki.Credentials
 
+	undoStartLimit func() // see memory.LimitDuringStart; may be nil
+
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup
 	work     chan struct{} // capacity 1: the store begins to write or merge files
@@ -225,6 +227,12 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 	}, opts.Log, opts.Registry)
 	if err != nil {
 		return nil, err
+	}
+
+	// Loading makes garbage. Without a limit, Go would let it grow as large as the data, and the kernel would kill a node at
+	// every start although it ran well before.
+	if cfg.MemoryBudget > 0 {
+		c.undoStartLimit = memory.LimitDuringStart(int64(cfg.MemoryBudget))
 	}
 
 	c.node, err = replica.Open(c.replicaConfig(self, server, opts.Clock), opts.Log, opts.Registry)
@@ -438,6 +446,9 @@ func (c *Core) Kill() error {
 		c.wg.Wait()
 		if c.node != nil {
 			c.closeErr = c.node.Close()
+		}
+		if c.undoStartLimit != nil {
+			c.undoStartLimit()
 		}
 	})
 	return c.closeErr

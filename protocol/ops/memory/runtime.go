@@ -3,6 +3,7 @@ package memory
 import (
 	"runtime/debug"
 	"runtime/metrics"
+	"sync/atomic"
 )
 
 // Runtime is the memory that Go uses, in bytes. The heap's part dates from the last garbage collection.
@@ -46,8 +47,29 @@ type Limiter struct {
 	initial, current int64
 }
 
-// NewLimiter returns a Limiter that has changed nothing yet.
+// startLimiter is the Limiter of LimitDuringStart, until it is taken over. Like Go's limit, it belongs to the process.
+var startLimiter atomic.Pointer[Limiter]
+
+// LimitDuringStart sets Go's memory limit before anything measures the process. The next call of NewLimiter takes it over
+// without a gap. If none has done so, undo restores the earlier limit.
+func LimitDuringStart(budget int64) (undo func()) {
+	limiter := NewLimiter()
+	limiter.Set(budget)
+	startLimiter.Store(limiter)
+
+	return func() {
+		if startLimiter.CompareAndSwap(limiter, nil) {
+			limiter.Restore()
+		}
+	}
+}
+
+// NewLimiter returns a Limiter, and leaves the limit as it is.
 func NewLimiter() *Limiter {
+	if limiter := startLimiter.Swap(nil); limiter != nil {
+		return limiter
+	}
+
 	initial := debug.SetMemoryLimit(-1) // a negative value only reads the limit
 	return &Limiter{initial: initial, current: initial}
 }
@@ -61,5 +83,5 @@ func (l *Limiter) Set(limit int64) {
 	}
 }
 
-// Restore sets the limit that NewLimiter has found.
+// Restore sets the limit that the Limiter has found.
 func (l *Limiter) Restore() { debug.SetMemoryLimit(l.initial) }
