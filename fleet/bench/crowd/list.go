@@ -178,16 +178,19 @@ func (v *viewer) fill(ctx context.Context) {
 	}
 	defer v.list.endFill()
 
-	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
+	fillCtx, cancel := context.WithTimeout(ctx, defaultTimeout)
 	defer cancel()
 
 	var found, heldBack int
 	for pages := 0; pages < maxPagesPerSearch && found < missing && heldBack < maxHeldBack; pages++ {
 		epoch, oldest := v.list.oldest()
-		line, err := v.readPage(ctx, fmt.Sprintf(`"from":%d,"limit":%d,"reverse":true,"epoch":%q`, oldest-1, min(missing<<pages, protocol.MaxHistory), epoch))
+		line, err := v.readPage(fillCtx, fmt.Sprintf(`"from":%d,"limit":%d,"reverse":true,"epoch":%q`, oldest-1, min(missing<<pages, protocol.MaxHistory), epoch))
 		if err != nil {
 			a.Unfilled.Add(1)
 			a.recordError(err)
+			if fillCtx.Err() != nil && ctx.Err() == nil {
+				v.fillAfter(ctx, withJitter(maxRecheckDelay)) // after a timeout, the SDK tries again
+			}
 			return
 		}
 

@@ -217,7 +217,7 @@ func (v *venue) report(f *figures) {
 	f.count("connections that the edges hold", v.sessions)
 	f.add("KB of the edges for each viewer", (float64(v.fullRSS)-float64(v.idleRSS))/1e3/float64(v.viewers()), 1)
 	f.add("MB of core's leader", float64(v.coreRSS)/1e6, 0)
-	f.text("failed attempts; resumes; gaps; lists not filled", fmt.Sprintf("%d; %d; %d; %d", v.last.Retries, v.last.Resumed, v.last.Gaps, v.last.Unfilled))
+	f.text("failed attempts; resumes; gaps; fills that failed", fmt.Sprintf("%d; %d; %d; %d", v.last.Retries, v.last.Resumed, v.last.Gaps, v.last.Unfilled))
 }
 
 const (
