@@ -105,8 +105,8 @@ func (tc *tailCache) applied(e *room.Effects) {
 				alreadyQueued := c.update.pending && c.update.epoch == u.Epoch // then the sender will come back to it
 				c.update.add(u)
 
-				// RetainedFrom is set when messages have expired. That is urgent, so even a delayed cursor is woken.
-				if !alreadyQueued || u.RetainedFrom != 0 {
+				// RetainedFrom is set when messages have expired. That and sanctions are urgent, so even a delayed cursor is woken.
+				if !alreadyQueued || u.RetainedFrom != 0 || u.Moderation != nil {
 					c.feed.mark(c)
 				}
 			}

@@ -111,6 +111,23 @@ func TestTailDoesNotContinueAnotherEpoch(t *testing.T) {
 	}
 }
 
+func TestSanctionsDoNotWaitBehindMemberCounts(t *testing.T) {
+	h := new(tailCache)
+	c := watchRoom(h, "r")
+	h.seek(c, 9, 1, 0)
+
+	// The sender has seen a new count, and has put it off.
+	h.applied(&room.Effects{Updates: []room.Update{{Room: "r", Epoch: 9, Members: 2}}})
+	mustEqual(t, "a count is urgent", h.hasUrgentUpdate(c), false)
+	c.dirty = false
+
+	banned := new(rpc.ModerationState).With(&rpc.Sanction{User: "eve", Action: protocol.Ban})
+	h.applied(&room.Effects{Updates: []room.Update{{Room: "r", Epoch: 9, Members: 2, Moderation: banned}}})
+
+	mustEqual(t, "the sender is woken", c.dirty, true)
+	mustEqual(t, "a ban is urgent", h.hasUrgentUpdate(c), true)
+}
+
 func TestUpdatesAddUp(t *testing.T) {
 	users := func(names ...string) (out []*rpc.UserPresence) {
 		for _, n := range names {

@@ -92,12 +92,13 @@ func (tc *tailCache) hasUpdate(c *cursor) bool {
 	return c.update.pending
 }
 
-// hasUrgentUpdate reports whether the settings have changed, or messages have expired. Both are urgent: an edge with old
-// settings has its publishes refused, and an edge that has missed an expiry keeps serving expired messages.
+// hasUrgentUpdate reports whether the settings or the sanctions have changed, or messages have expired. An edge with old
+// settings has its publishes refused, one with old sanctions serves history to banned members, and one that has missed an
+// expiry keeps serving expired messages.
 func (tc *tailCache) hasUrgentUpdate(c *cursor) bool {
 	tc.mu.Lock()
 	defer tc.mu.Unlock()
-	return c.update.settings != nil || c.update.retainedFrom != 0
+	return c.update.settings != nil || c.update.moderation != nil || c.update.retainedFrom != 0
 }
 
 // setSurvive stores the kind of outage, zone or region, that the shard survives. If that has changed, every cursor gets an

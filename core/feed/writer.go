@@ -250,7 +250,7 @@ func (w *feedWriter) sendBlock(c *cursor, m *rpc.Block) error {
 	return nil
 }
 
-// sendUpdate sends member counts, policy, moderation and reactions, at most once per updateEvery. Urgent updates do not wait.
+// sendUpdate sends member counts, policy and reactions, at most once per updateEvery. Urgent updates do not wait.
 // If delay is true, the caller must add the cursor to w.delayed.
 func (w *feedWriter) sendUpdate(c *cursor) (delay bool, err error) {
 	if !c.tails.hasUpdate(c) {
