@@ -105,12 +105,24 @@ async function view() {
 
   const clock = { before: () => 0, after: () => 0 }; // nobody checks the history
   const prepare = (room) => follow(room, () => video);
-  const viewers = crowd(createClient, { ...options, members, clock, prepare, WebSocket: CountingSocket });
-  setInterval(() => answer({ ...counts, ...viewers.seen(), stored: viewers.counts().acked, requests }), 100);
+  const groups = [];
+  const total = (name) => groups.reduce((sum, group) => sum + { ...group.seen(), ...group.counts() }[name], 0);
+  setInterval(
+    () => answer({ ...counts, joined: total("joined"), filled: total("filled"), stored: total("acked"), requests }),
+    100,
+  );
+
+  // One thread does all handshakes. If all viewers began at once, their attempts would time out together.
+  const groupSize = 20;
+  for (let started = 0; started < members.length; started += groupSize) {
+    while (total("joined") < started) await new Promise((wake) => setTimeout(wake, 20));
+    const group = members.slice(started, started + groupSize);
+    groups.push(crowd(createClient, { ...options, members: group, clock, prepare, WebSocket: CountingSocket }));
+  }
 
   for await (const line of lines) {
     const { say, disconnect = 0 } = JSON.parse(line);
-    if (say) viewers.say();
+    if (say) for (const group of groups) group.say();
     for (const socket of [...sockets].slice(0, disconnect)) {
       sockets.delete(socket);
       socket.close();
