@@ -211,7 +211,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 	opts.Dial = network.Dial(opts.Dial)
 
 	c.memory, err = memguard.New(memguard.Config{
-		Budget: int64(cfg.MemoryBudget), Shared: opts.SharesProcess, Runtime: opts.runtime, Estimate: func() int64 { return c.node.Memory() },
+		Budget: int64(cfg.MemoryBudget), Shared: opts.SharesProcess, Runtime: opts.runtime, Estimate: func() (total, keys int64) { return c.node.Memory() },
 	}, opts.Log, opts.Registry)
 	if err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
@@ -276,7 +276,7 @@ func (c *Core) replicaConfig(self *rpc.Node, server *api.Server, clock replica.C
 		Clock: clock, Work: c.work,
 		Heartbeat: c.cfg.Heartbeat, WriteTimeout: c.cfg.Storage.WriteTimeout, SnapshotEntries: c.cfg.Storage.SnapshotEntries,
 		LogBytes: int64(c.cfg.Storage.LogBytes), Disk: replica.DiskLimits{Ballast: int64(c.cfg.Storage.Ballast), Measure: c.disk},
-		CacheBytes: int64(cache), MemTableBytes: uint64(memTable), MemoryFull: c.memory.Full,
+		CacheBytes: int64(cache), MemTableBytes: uint64(memTable), Shortage: c.memory.Shortage,
 		Fatal: func(err error) { c.fail(classify(err)) },
 	})
 }

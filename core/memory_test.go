@@ -10,6 +10,7 @@ import (
 	"github.com/barrage-im/barrage/core"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
@@ -28,7 +29,7 @@ func TestVoterWithoutMemoryStopsOnlyNewRooms(t *testing.T) {
 
 	follower.memoryUsed.Store(memoryBudget * 9 / 10)
 	c.warns(follower, "no memory for new rooms")
-	await.True(t, "the leader knows", func() bool { return leader.Shard(1).MemoryFull() })
+	await.True(t, "the leader knows", func() bool { return leader.Shard(1).Shortage() == rpc.Shortage_SHORTAGE_ROOMS })
 
 	e := c.attach(leader, 7, 1)
 	e.publish(fresh, "ann", "first", "first")
@@ -47,7 +48,7 @@ func TestVoterWithoutMemoryStopsOnlyNewRooms(t *testing.T) {
 
 	// A voter that is down stops nothing.
 	follower.kill(t)
-	await.True(t, "the leader forgets", func() bool { return !leader.Shard(1).MemoryFull() })
+	await.True(t, "the leader forgets", func() bool { return leader.Shard(1).Shortage() == rpc.Shortage_SHORTAGE_NONE })
 	c.say(leader, fresh, "one")
 }
 

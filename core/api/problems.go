@@ -72,7 +72,7 @@ func (s *Server) currentWarnings(now time.Time) (all []*rpc.Problem) {
 	if s.shards.Control().NearlyFull() {
 		all = append(all, problem.DiskNearlyFull.Because("its disk is nearly full: follow the runbook disk-nearly-full"))
 	}
-	if s.node.MemoryFull() {
+	if s.node.Shortage() != rpc.Shortage_SHORTAGE_NONE {
 		all = append(all, problem.MemoryNearlyFull.Because("it has no memory for new rooms: follow the runbook memory-nearly-full"))
 	}
 

@@ -142,8 +142,8 @@ func (l *lanes) propose(ctx context.Context, edge uint64, p *rpc.Proposal) error
 	}
 
 	wait := renewalWait(shard, edge, p)
-	if shard.MemoryFull() && shard.Allows(rpc.LevelMemory) {
-		p.Commands = room.AppendNoNewRooms(p.GetCommands())
+	if shortage := shard.Shortage(); shortage != rpc.Shortage_SHORTAGE_NONE && shard.Allows(rpc.LevelMemory) {
+		p.Commands = room.AppendShortage(p.GetCommands(), shortage)
 	}
 
 	if len(p.GetTraces()) > 0 {

@@ -1,5 +1,5 @@
-// Package memguard compares the memory of a core node with its budget, and says when the node must take no new rooms.
-// It only measures: the leaders of the shards refuse the rooms, through their logs. It never stops a node, so existing
+// Package memguard compares the memory of a core node with its budget, and says what the node has no memory for.
+// It only measures: the leaders of the shards refuse that, through their logs. It never stops a node, so existing
 // data opens whatever the budget is. See docs/adr/0089-a-leader-refuses-new-rooms-for-its-voters.md.
 package memguard
 
@@ -13,12 +13,17 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barrage-im/barrage/protocol/ops/memory"
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // Thresholds, in percent of the node's budget. The rest is for existing rooms, and for garbage.
 const (
 	fullFrom    = 85
 	normalBelow = 80 // so that it does not flap
+	// Chat is refused from keysFullFrom on, but only while its keys take keysShare or more. They expire within two
+	// minutes, so this limits the rate of messages, and never stops a node whose memory is taken by rooms.
+	keysFullFrom = 92
+	keysShare    = 10
 )
 
 // A node that shares its process with an edge has a part of the process's budget, in percent of that.
@@ -40,8 +45,8 @@ type Config struct {
 	Budget int64 // of the process, in bytes; 0: only measure
 	// Shared says that an edge runs in this process too. It then sets Go's memory limit, and the node's use is estimated.
 	Shared bool
-	// Estimate returns the memory that the node's data needs.
-	Estimate func() int64
+	// Estimate returns the memory that the node's data needs, and the part of it that the keys of recent messages take.
+	Estimate func() (total, keys int64)
 	// Runtime measures the process; nil: memory.ReadRuntime.
 	Runtime func() memory.Runtime
 }
@@ -52,7 +57,7 @@ type Guard struct {
 	log *slog.Logger
 
 	used, budget atomic.Int64 // of the node, at the last measurement
-	full         atomic.Bool
+	shortage     atomic.Int32 // an rpc.Shortage
 }
 
 // New returns a guard, which measures nothing before Run.
@@ -72,13 +77,14 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Guard, error
 	return g, errors.Join(reg.Register(used), reg.Register(budget))
 }
 
-// Full reports whether the node has no memory for new rooms.
-func (g *Guard) Full() bool { return g.full.Load() }
+// Shortage returns what the node has no memory for.
+func (g *Guard) Shortage() rpc.Shortage { return rpc.Shortage(g.shortage.Load()) }
 
 // Excess returns the part of the node's memory that an edge in the same process must not count against itself. The
 // edge could not free it, so it would lock its clients out for nothing.
 func (g *Guard) Excess() int64 {
-	return max(g.cfg.Estimate()-g.cfg.Budget/100*sharedCharged, 0)
+	estimate, _ := g.cfg.Estimate()
+	return max(estimate-g.cfg.Budget/100*sharedCharged, 0)
 }
 
 // Run measures until ctx ends.
@@ -114,7 +120,7 @@ func (g *Guard) Run(ctx context.Context) {
 
 // check updates the state from the live memory of the process.
 func (g *Guard) check(live int64) {
-	estimate := g.cfg.Estimate()
+	estimate, keys := g.cfg.Estimate()
 
 	// The measurement dates from the last garbage collection, so in a flood of new rooms the estimate is ahead of it.
 	used := max(live, estimate)
@@ -130,14 +136,22 @@ func (g *Guard) check(live int64) {
 		return
 	}
 
-	wasFull := g.full.Load()
+	wasFull := g.Shortage() != rpc.Shortage_SHORTAGE_NONE
 	percent := 100 * used / budget
 	full := percent >= fullFrom || wasFull && percent >= normalBelow
-	g.full.Store(full)
+
+	shortage := rpc.Shortage_SHORTAGE_NONE
+	switch {
+	case percent >= keysFullFrom && 100*keys/budget >= keysShare:
+		shortage = rpc.Shortage_SHORTAGE_KEYS
+	case full:
+		shortage = rpc.Shortage_SHORTAGE_ROOMS
+	}
+	g.shortage.Store(int32(shortage))
 
 	switch {
 	case full && !wasFull:
-		g.log.Error("memory nearly full: rejecting new rooms; give this node more memory", "used_bytes", used, "budget_bytes", budget)
+		g.log.Error("memory nearly full: rejecting new rooms, and soon the excess of messages; give this node more memory", "used_bytes", used, "budget_bytes", budget)
 	case wasFull && !full:
 		g.log.Info("there is memory for new rooms again", "used_bytes", used, "budget_bytes", budget)
 	}

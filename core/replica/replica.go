@@ -25,6 +25,7 @@ import (
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/replica/internal/integrity"
 	"github.com/barrage-im/barrage/core/replica/raftnet"
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // Errors of Submit and the other methods.
@@ -139,8 +140,8 @@ type Config struct {
 	LogAge   time.Duration // unless a follower needs them; default 1 h
 
 	Disk DiskLimits
-	// MemoryFull reports whether this node has no memory for new rooms. It must not block; nil: never.
-	MemoryFull func() bool
+	// Shortage returns what this node has no memory for. It must not block; nil: it lacks nothing.
+	Shortage func() rpc.Shortage
 
 	// Fatal is called once, from any goroutine, when the process must end because it can no longer work correctly: a
 	// disk write has failed or hangs, a record is damaged, or a leader cannot lead. Fatal should not return. If it
@@ -218,8 +219,8 @@ func (c *Config) defaults() error {
 	setDefault(&c.LogBytes, defaultLogBytes)
 	setDefault(&c.LogAge, defaultLogAge)
 	setDefault(&c.CacheBytes, defaultCacheBytes)
-	if c.MemoryFull == nil {
-		c.MemoryFull = func() bool { return false }
+	if c.Shortage == nil {
+		c.Shortage = func() rpc.Shortage { return rpc.Shortage_SHORTAGE_NONE }
 	}
 
 	setDefault(&c.Disk.RefuseFraction, diskspace.ReserveFraction)

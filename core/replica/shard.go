@@ -43,13 +43,10 @@ type Shard struct {
 	heartbeatMu sync.RWMutex       // read-locked while Raft handles a heartbeat
 
 	lifetime
-	proposer  *proposer
-	notifier  commitNotifier
-	followers raftnet.Followers
-
-	machineBytes   atomic.Int64 // see measureMachine
-	voterFullUntil atomic.Int64 // steady.Nano; see observeMemory
-
+	proposer   *proposer
+	notifier   commitNotifier
+	followers  raftnet.Followers
+	memory     shardMemory
 	abstention abstention
 	lag        lag
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/replica/raftlog"
 	"github.com/barrage-im/barrage/core/replica/raftnet"
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // shardTransport adds to raftnet what depends on the state of the shard: abstentions (abstain.go), waiting for a
@@ -17,7 +18,7 @@ import (
 //
 // These values are in fields that Raft does not read in a heartbeat, so older releases ignore them. The request's
 // Leader is described in heartbeat.go. The response's NoRetryBackoff says that the follower would be a bad leader,
-// and its LastLog may be memoryFullMark.
+// and its LastLog may be a shortageMark.
 type shardTransport struct {
 	*raftnet.Transport
 	shard   *Shard
@@ -92,8 +93,8 @@ func (t shardTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 				beat := call.Command.(*raft.AppendEntriesRequest)
 				t.shard.observeHeartbeat(beat.Term, beat.Leader, now) //nolint:staticcheck // see shardTransport
 				resp.NoRetryBackoff = t.shard.unfitToLead(now)
-				if t.shard.node.MemoryFull() {
-					resp.LastLog = memoryFullMark
+				if shortage := t.shard.node.Shortage(); shortage != rpc.Shortage_SHORTAGE_NONE {
+					resp.LastLog = shortageMark(shortage)
 				}
 			}
 			call.RespChan <- response

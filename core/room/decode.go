@@ -20,7 +20,7 @@ type decoder struct {
 type section struct {
 	edge, generation, first uint64
 	bad                     bool // the section cannot be decoded
-	noNewRooms              bool
+	shortage                rpc.Shortage
 	commands                []command
 	traces                  []*rpc.Trace
 }
@@ -210,11 +210,11 @@ func (d *decoder) decodeSection(b []byte) error {
 			if n >= 0 {
 				sec.trace(t)
 			}
-		case num == fieldNoNewRooms && kind == protowire.VarintType:
-			var flag uint64
-			flag, n = protowire.ConsumeVarint(b)
-			sec.noNewRooms = flag != 0
-		case num > fieldNoNewRooms:
+		case num == fieldShortage && kind == protowire.VarintType:
+			var shortage uint64
+			shortage, n = protowire.ConsumeVarint(b)
+			sec.shortage = rpc.Shortage(min(shortage, uint64(rpc.Shortage_SHORTAGE_KEYS)))
+		case num > fieldShortage:
 			return fmt.Errorf("section field %d: %w", num, ErrNewer)
 		default:
 			n = -1 // a known field with the wrong type; protowire also reports errors as negative lengths

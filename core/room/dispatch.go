@@ -25,7 +25,11 @@ func (s *Shard) applySection(sec *section, effects *Effects) SectionResult {
 		}
 	}
 
-	s.rooms.closed = sec.noNewRooms && s.tx.Level >= rpc.LevelMemory
+	s.rooms.shortage = rpc.Shortage_SHORTAGE_NONE
+	if s.tx.Level >= rpc.LevelMemory {
+		s.rooms.shortage = sec.shortage
+	}
+
 	results := make([]rpc.Result, len(sec.commands))
 	out.Results = make([]*rpc.Result, len(sec.commands))
 	for i, c := range sec.commands {

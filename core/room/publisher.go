@@ -144,7 +144,13 @@ func (pb *publisher) publish(l *lanes.Lane, p *rpc.PublishView, res *rpc.Result)
 	if r.log.OverQuota(r.policy.Policy, len(p.Body)) {
 		return protocol.RoomFull
 	}
-	code, wait := pb.reserve(r, imported, priorityOf(l, p, pb.tx.Level))
+
+	priority := priorityOf(l, p, pb.tx.Level)
+	if priority == rpc.PriorityChat && pb.rooms.lacksMemory(rpc.Shortage_SHORTAGE_KEYS, r.log.Name()) {
+		res.Detail = noNewKeysDetail
+		return pb.retryLater(l, p, protocol.Overloaded, noSpaceWait, res)
+	}
+	code, wait := pb.reserve(r, imported, priority)
 	if code != protocol.OK {
 		return pb.retryLater(l, p, code, max(wait, 1), res)
 	}

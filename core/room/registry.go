@@ -40,13 +40,13 @@ type registry struct {
 	outbox    *outbox.Outbox
 	reactions *reactions.Counter
 
-	limit   int  // MaxRooms, except in tests
-	closed  bool // the current section must not create rooms
-	byName  map[string]*room
-	peak    shrink.Peak // of byName
-	order   names
-	timers  container.Heap[*room]
-	touched []*room // by the current entry, in the order of the first touch
+	limit    int          // MaxRooms, except in tests
+	shortage rpc.Shortage // of the current section
+	byName   map[string]*room
+	peak     shrink.Peak // of byName
+	order    names
+	timers   container.Heap[*room]
+	touched  []*room // by the current entry, in the order of the first touch
 }
 
 // get returns a room, or nil.
@@ -72,10 +72,15 @@ func (g *registry) allLogs(yield func(*msglog.Log) bool) {
 // hasSpace reports whether n more rooms may be created.
 func (g *registry) hasSpace(n int) bool { return len(g.byName)+n <= g.limit }
 
-// mayCreate reports whether the current command may create a room. A shortage of memory does not stop moderation feeds,
-// nor canaries: each rollout has a new room for them, and it may be the rollout that brings more memory.
+// mayCreate reports whether the current command may create a room.
 func (g *registry) mayCreate(name string) bool {
-	return g.hasSpace(1) && (!g.closed || protocol.IsFeed(name) || experience.IsCanaryRoom(name))
+	return g.hasSpace(1) && !g.lacksMemory(rpc.Shortage_SHORTAGE_ROOMS, name)
+}
+
+// lacksMemory reports whether the current section's shortage is at least the given one, and applies to a room. It does not
+// stop moderation feeds, nor canaries: each rollout has a new room for them, and it may be the rollout that brings more memory.
+func (g *registry) lacksMemory(shortage rpc.Shortage, name string) bool {
+	return g.shortage >= shortage && !protocol.IsFeed(name) && !experience.IsCanaryRoom(name)
 }
 
 // create adds a room. The caller must touch it.

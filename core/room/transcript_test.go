@@ -243,12 +243,12 @@ func (p *player) section(line string) []byte {
 	}
 	edge, _ := strconv.ParseUint(head[1], 10, 64)
 	a := parseArgs(head[2:])
-	if a["no_new_rooms"] != "" {
+	if shortage := a.number("shortage"); shortage != 0 {
 		var packed []byte
 		for _, command := range commands {
 			packed = rpc.AppendCommand(packed, command)
 		}
-		return room.AppendSection(nil, edge, a.number("gen"), a.number("first"), room.AppendNoNewRooms(packed))
+		return room.AppendSection(nil, edge, a.number("gen"), a.number("first"), room.AppendShortage(packed, rpc.Shortage(shortage)))
 	}
 	return fromEdge(laneAt{edge: edge, generation: a.number("gen"), first: a.number("first")}, commands...)
 }

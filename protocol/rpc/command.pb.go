@@ -25,6 +25,56 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Shortage says what a core node has no memory for. Each value includes those before it.
+type Shortage int32
+
+const (
+	Shortage_SHORTAGE_NONE  Shortage = 0
+	Shortage_SHORTAGE_ROOMS Shortage = 1 // new rooms
+	Shortage_SHORTAGE_KEYS  Shortage = 2 // the keys of new messages without priority
+)
+
+// Enum value maps for Shortage.
+var (
+	Shortage_name = map[int32]string{
+		0: "SHORTAGE_NONE",
+		1: "SHORTAGE_ROOMS",
+		2: "SHORTAGE_KEYS",
+	}
+	Shortage_value = map[string]int32{
+		"SHORTAGE_NONE":  0,
+		"SHORTAGE_ROOMS": 1,
+		"SHORTAGE_KEYS":  2,
+	}
+)
+
+func (x Shortage) Enum() *Shortage {
+	p := new(Shortage)
+	*p = x
+	return p
+}
+
+func (x Shortage) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Shortage) Descriptor() protoreflect.EnumDescriptor {
+	return file_protocol_rpc_command_proto_enumTypes[0].Descriptor()
+}
+
+func (Shortage) Type() protoreflect.EnumType {
+	return &file_protocol_rpc_command_proto_enumTypes[0]
+}
+
+func (x Shortage) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Shortage.Descriptor instead.
+func (Shortage) EnumDescriptor() ([]byte, []int) {
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{0}
+}
+
 // Ranks: a sanction holds for users of a lower rank than whoever gave it.
 type Rank int32
 
@@ -65,11 +115,11 @@ func (x Rank) String() string {
 }
 
 func (Rank) Descriptor() protoreflect.EnumDescriptor {
-	return file_protocol_rpc_command_proto_enumTypes[0].Descriptor()
+	return file_protocol_rpc_command_proto_enumTypes[1].Descriptor()
 }
 
 func (Rank) Type() protoreflect.EnumType {
-	return &file_protocol_rpc_command_proto_enumTypes[0]
+	return &file_protocol_rpc_command_proto_enumTypes[1]
 }
 
 func (x Rank) Number() protoreflect.EnumNumber {
@@ -78,7 +128,7 @@ func (x Rank) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Rank.Descriptor instead.
 func (Rank) EnumDescriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{0}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{1}
 }
 
 // Entry is one Raft log entry of a room shard: many commands of many edges,
@@ -148,12 +198,12 @@ func (x *Entry) GetDayMs() int64 {
 // shard), or, with edge 0, commands of the shard's own leader.
 type Section struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Edge          uint64                 `protobuf:"fixed64,1,opt,name=edge,proto3" json:"edge,omitempty"`                                // edge incarnation
-	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`                     // grows with every re-send of the lane; fences off the past
-	First         uint64                 `protobuf:"varint,3,opt,name=first,proto3" json:"first,omitempty"`                               // ordinal of commands[0] within the generation, from 1
-	Commands      [][]byte               `protobuf:"bytes,4,rep,name=commands,proto3" json:"commands,omitempty"`                          // encoded Command, opaque to everybody but the state machine
-	Traces        []*Trace               `protobuf:"bytes,5,rep,name=traces,proto3" json:"traces,omitempty"`                              // of those commands that are traced; changes no state. From level 2 on
-	NoNewRooms    bool                   `protobuf:"varint,6,opt,name=no_new_rooms,json=noNewRooms,proto3" json:"no_new_rooms,omitempty"` // set by the leader while a voter is short of memory: the commands create no rooms. From level 5 on
+	Edge          uint64                 `protobuf:"fixed64,1,opt,name=edge,proto3" json:"edge,omitempty"`                                     // edge incarnation
+	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`                          // grows with every re-send of the lane; fences off the past
+	First         uint64                 `protobuf:"varint,3,opt,name=first,proto3" json:"first,omitempty"`                                    // ordinal of commands[0] within the generation, from 1
+	Commands      [][]byte               `protobuf:"bytes,4,rep,name=commands,proto3" json:"commands,omitempty"`                               // encoded Command, opaque to everybody but the state machine
+	Traces        []*Trace               `protobuf:"bytes,5,rep,name=traces,proto3" json:"traces,omitempty"`                                   // of those commands that are traced; changes no state. From level 2 on
+	Shortage      Shortage               `protobuf:"varint,6,opt,name=shortage,proto3,enum=barrage.rpc.v1.Shortage" json:"shortage,omitempty"` // set by the leader: the worst of its own and its voters'. From level 5 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -223,11 +273,11 @@ func (x *Section) GetTraces() []*Trace {
 	return nil
 }
 
-func (x *Section) GetNoNewRooms() bool {
+func (x *Section) GetShortage() Shortage {
 	if x != nil {
-		return x.NoNewRooms
+		return x.Shortage
 	}
-	return false
+	return Shortage_SHORTAGE_NONE
 }
 
 // Trace says that a publish is traced.
@@ -3243,7 +3293,7 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x05Entry\x12\x17\n" +
 	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\x123\n" +
 	"\bsections\x18\x02 \x03(\v2\x17.barrage.rpc.v1.SectionR\bsections\x12\x15\n" +
-	"\x06day_ms\x18\x03 \x01(\x03R\x05dayMs\"\xc0\x01\n" +
+	"\x06day_ms\x18\x03 \x01(\x03R\x05dayMs\"\xd4\x01\n" +
 	"\aSection\x12\x12\n" +
 	"\x04edge\x18\x01 \x01(\x06R\x04edge\x12\x1e\n" +
 	"\n" +
@@ -3251,9 +3301,8 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"generation\x12\x14\n" +
 	"\x05first\x18\x03 \x01(\x04R\x05first\x12\x1a\n" +
 	"\bcommands\x18\x04 \x03(\fR\bcommands\x12-\n" +
-	"\x06traces\x18\x05 \x03(\v2\x15.barrage.rpc.v1.TraceR\x06traces\x12 \n" +
-	"\fno_new_rooms\x18\x06 \x01(\bR\n" +
-	"noNewRooms\";\n" +
+	"\x06traces\x18\x05 \x03(\v2\x15.barrage.rpc.v1.TraceR\x06traces\x124\n" +
+	"\bshortage\x18\x06 \x01(\x0e2\x18.barrage.rpc.v1.ShortageR\bshortage\";\n" +
 	"\x05Trace\x12\x18\n" +
 	"\aordinal\x18\x01 \x01(\x04R\aordinal\x12\x18\n" +
 	"\acontext\x18\x02 \x01(\fR\acontext\"\xa7\a\n" +
@@ -3516,7 +3565,11 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\bdeletion\x18- \x01(\v2\x1c.barrage.rpc.v1.RoomDeletionR\bdeletion\x12\x16\n" +
 	"\x06shadow\x18\r \x01(\bR\x06shadow\x12\x16\n" +
 	"\x06detail\x18\x0e \x01(\tR\x06detail\x12#\n" +
-	"\rrefused_rooms\x18\x0f \x03(\tR\frefusedRooms*H\n" +
+	"\rrefused_rooms\x18\x0f \x03(\tR\frefusedRooms*D\n" +
+	"\bShortage\x12\x11\n" +
+	"\rSHORTAGE_NONE\x10\x00\x12\x12\n" +
+	"\x0eSHORTAGE_ROOMS\x10\x01\x12\x11\n" +
+	"\rSHORTAGE_KEYS\x10\x02*H\n" +
 	"\x04Rank\x12\n" +
 	"\n" +
 	"\x06MEMBER\x10\x00\x12\r\n" +
@@ -3537,102 +3590,104 @@ func file_protocol_rpc_command_proto_rawDescGZIP() []byte {
 	return file_protocol_rpc_command_proto_rawDescData
 }
 
-var file_protocol_rpc_command_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_protocol_rpc_command_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_protocol_rpc_command_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_protocol_rpc_command_proto_goTypes = []any{
-	(Rank)(0),                // 0: barrage.rpc.v1.Rank
-	(*Entry)(nil),            // 1: barrage.rpc.v1.Entry
-	(*Section)(nil),          // 2: barrage.rpc.v1.Section
-	(*Trace)(nil),            // 3: barrage.rpc.v1.Trace
-	(*Command)(nil),          // 4: barrage.rpc.v1.Command
-	(*Lease)(nil),            // 5: barrage.rpc.v1.Lease
-	(*Publish)(nil),          // 6: barrage.rpc.v1.Publish
-	(*Moderate)(nil),         // 7: barrage.rpc.v1.Moderate
-	(*Locks)(nil),            // 8: barrage.rpc.v1.Locks
-	(*RoomDeletion)(nil),     // 9: barrage.rpc.v1.RoomDeletion
-	(*Held)(nil),             // 10: barrage.rpc.v1.Held
-	(*RoomSettings)(nil),     // 11: barrage.rpc.v1.RoomSettings
-	(*StoredReview)(nil),     // 12: barrage.rpc.v1.StoredReview
-	(*Sanction)(nil),         // 13: barrage.rpc.v1.Sanction
-	(*PatternSanctions)(nil), // 14: barrage.rpc.v1.PatternSanctions
-	(*Moderation)(nil),       // 15: barrage.rpc.v1.Moderation
-	(*Presence)(nil),         // 16: barrage.rpc.v1.Presence
-	(*RoomPresence)(nil),     // 17: barrage.rpc.v1.RoomPresence
-	(*UserPresence)(nil),     // 18: barrage.rpc.v1.UserPresence
-	(*React)(nil),            // 19: barrage.rpc.v1.React
-	(*ReactionCount)(nil),    // 20: barrage.rpc.v1.ReactionCount
-	(*Release)(nil),          // 21: barrage.rpc.v1.Release
-	(*Tick)(nil),             // 22: barrage.rpc.v1.Tick
-	(*Term)(nil),             // 23: barrage.rpc.v1.Term
-	(*RaiseLevel)(nil),       // 24: barrage.rpc.v1.RaiseLevel
-	(*Webhook)(nil),          // 25: barrage.rpc.v1.Webhook
-	(*WebhookHeader)(nil),    // 26: barrage.rpc.v1.WebhookHeader
-	(*EraseName)(nil),        // 27: barrage.rpc.v1.EraseName
-	(*Webhooks)(nil),         // 28: barrage.rpc.v1.Webhooks
-	(*RegionChange)(nil),     // 29: barrage.rpc.v1.RegionChange
-	(*ReplayEvents)(nil),     // 30: barrage.rpc.v1.ReplayEvents
-	(*EventsDelivered)(nil),  // 31: barrage.rpc.v1.EventsDelivered
-	(*EventsCursor)(nil),     // 32: barrage.rpc.v1.EventsCursor
-	(*Policies)(nil),         // 33: barrage.rpc.v1.Policies
-	(*Policy)(nil),           // 34: barrage.rpc.v1.Policy
-	(*Result)(nil),           // 35: barrage.rpc.v1.Result
-	(*CutShard)(nil),         // 36: barrage.rpc.v1.CutShard
-	(*wire.Configure)(nil),   // 37: barrage.v1.Configure
-	(*wire.Message)(nil),     // 38: barrage.v1.Message
-	(*wire.ReviewItem)(nil),  // 39: barrage.v1.ReviewItem
-	(*wire.Settings)(nil),    // 40: barrage.v1.Settings
-	(*wire.SpamRule)(nil),    // 41: barrage.v1.SpamRule
+	(Shortage)(0),            // 0: barrage.rpc.v1.Shortage
+	(Rank)(0),                // 1: barrage.rpc.v1.Rank
+	(*Entry)(nil),            // 2: barrage.rpc.v1.Entry
+	(*Section)(nil),          // 3: barrage.rpc.v1.Section
+	(*Trace)(nil),            // 4: barrage.rpc.v1.Trace
+	(*Command)(nil),          // 5: barrage.rpc.v1.Command
+	(*Lease)(nil),            // 6: barrage.rpc.v1.Lease
+	(*Publish)(nil),          // 7: barrage.rpc.v1.Publish
+	(*Moderate)(nil),         // 8: barrage.rpc.v1.Moderate
+	(*Locks)(nil),            // 9: barrage.rpc.v1.Locks
+	(*RoomDeletion)(nil),     // 10: barrage.rpc.v1.RoomDeletion
+	(*Held)(nil),             // 11: barrage.rpc.v1.Held
+	(*RoomSettings)(nil),     // 12: barrage.rpc.v1.RoomSettings
+	(*StoredReview)(nil),     // 13: barrage.rpc.v1.StoredReview
+	(*Sanction)(nil),         // 14: barrage.rpc.v1.Sanction
+	(*PatternSanctions)(nil), // 15: barrage.rpc.v1.PatternSanctions
+	(*Moderation)(nil),       // 16: barrage.rpc.v1.Moderation
+	(*Presence)(nil),         // 17: barrage.rpc.v1.Presence
+	(*RoomPresence)(nil),     // 18: barrage.rpc.v1.RoomPresence
+	(*UserPresence)(nil),     // 19: barrage.rpc.v1.UserPresence
+	(*React)(nil),            // 20: barrage.rpc.v1.React
+	(*ReactionCount)(nil),    // 21: barrage.rpc.v1.ReactionCount
+	(*Release)(nil),          // 22: barrage.rpc.v1.Release
+	(*Tick)(nil),             // 23: barrage.rpc.v1.Tick
+	(*Term)(nil),             // 24: barrage.rpc.v1.Term
+	(*RaiseLevel)(nil),       // 25: barrage.rpc.v1.RaiseLevel
+	(*Webhook)(nil),          // 26: barrage.rpc.v1.Webhook
+	(*WebhookHeader)(nil),    // 27: barrage.rpc.v1.WebhookHeader
+	(*EraseName)(nil),        // 28: barrage.rpc.v1.EraseName
+	(*Webhooks)(nil),         // 29: barrage.rpc.v1.Webhooks
+	(*RegionChange)(nil),     // 30: barrage.rpc.v1.RegionChange
+	(*ReplayEvents)(nil),     // 31: barrage.rpc.v1.ReplayEvents
+	(*EventsDelivered)(nil),  // 32: barrage.rpc.v1.EventsDelivered
+	(*EventsCursor)(nil),     // 33: barrage.rpc.v1.EventsCursor
+	(*Policies)(nil),         // 34: barrage.rpc.v1.Policies
+	(*Policy)(nil),           // 35: barrage.rpc.v1.Policy
+	(*Result)(nil),           // 36: barrage.rpc.v1.Result
+	(*CutShard)(nil),         // 37: barrage.rpc.v1.CutShard
+	(*wire.Configure)(nil),   // 38: barrage.v1.Configure
+	(*wire.Message)(nil),     // 39: barrage.v1.Message
+	(*wire.ReviewItem)(nil),  // 40: barrage.v1.ReviewItem
+	(*wire.Settings)(nil),    // 41: barrage.v1.Settings
+	(*wire.SpamRule)(nil),    // 42: barrage.v1.SpamRule
 }
 var file_protocol_rpc_command_proto_depIdxs = []int32{
-	2,  // 0: barrage.rpc.v1.Entry.sections:type_name -> barrage.rpc.v1.Section
-	3,  // 1: barrage.rpc.v1.Section.traces:type_name -> barrage.rpc.v1.Trace
-	5,  // 2: barrage.rpc.v1.Command.lease:type_name -> barrage.rpc.v1.Lease
-	6,  // 3: barrage.rpc.v1.Command.publish:type_name -> barrage.rpc.v1.Publish
-	16, // 4: barrage.rpc.v1.Command.presence:type_name -> barrage.rpc.v1.Presence
-	21, // 5: barrage.rpc.v1.Command.release:type_name -> barrage.rpc.v1.Release
-	7,  // 6: barrage.rpc.v1.Command.moderate:type_name -> barrage.rpc.v1.Moderate
-	19, // 7: barrage.rpc.v1.Command.react:type_name -> barrage.rpc.v1.React
-	22, // 8: barrage.rpc.v1.Command.tick:type_name -> barrage.rpc.v1.Tick
-	23, // 9: barrage.rpc.v1.Command.term:type_name -> barrage.rpc.v1.Term
-	33, // 10: barrage.rpc.v1.Command.policies:type_name -> barrage.rpc.v1.Policies
-	24, // 11: barrage.rpc.v1.Command.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
-	28, // 12: barrage.rpc.v1.Command.webhooks:type_name -> barrage.rpc.v1.Webhooks
-	31, // 13: barrage.rpc.v1.Command.events_delivered:type_name -> barrage.rpc.v1.EventsDelivered
-	14, // 14: barrage.rpc.v1.Command.pattern_sanctions:type_name -> barrage.rpc.v1.PatternSanctions
-	30, // 15: barrage.rpc.v1.Command.replay_events:type_name -> barrage.rpc.v1.ReplayEvents
-	27, // 16: barrage.rpc.v1.Command.erase_name:type_name -> barrage.rpc.v1.EraseName
-	36, // 17: barrage.rpc.v1.Command.cut_shard:type_name -> barrage.rpc.v1.CutShard
-	37, // 18: barrage.rpc.v1.Moderate.configure:type_name -> barrage.v1.Configure
-	38, // 19: barrage.rpc.v1.Moderate.message:type_name -> barrage.v1.Message
-	10, // 20: barrage.rpc.v1.Moderate.held:type_name -> barrage.rpc.v1.Held
-	9,  // 21: barrage.rpc.v1.Moderate.repeats:type_name -> barrage.rpc.v1.RoomDeletion
-	8,  // 22: barrage.rpc.v1.Moderate.locks:type_name -> barrage.rpc.v1.Locks
-	9,  // 23: barrage.rpc.v1.RoomDeletion.feed:type_name -> barrage.rpc.v1.RoomDeletion
-	39, // 24: barrage.rpc.v1.Held.item:type_name -> barrage.v1.ReviewItem
-	40, // 25: barrage.rpc.v1.RoomSettings.settings:type_name -> barrage.v1.Settings
-	39, // 26: barrage.rpc.v1.StoredReview.item:type_name -> barrage.v1.ReviewItem
-	13, // 27: barrage.rpc.v1.PatternSanctions.sanctions:type_name -> barrage.rpc.v1.Sanction
-	13, // 28: barrage.rpc.v1.Moderation.sanctions:type_name -> barrage.rpc.v1.Sanction
-	17, // 29: barrage.rpc.v1.Presence.rooms:type_name -> barrage.rpc.v1.RoomPresence
-	18, // 30: barrage.rpc.v1.RoomPresence.users:type_name -> barrage.rpc.v1.UserPresence
-	20, // 31: barrage.rpc.v1.React.counts:type_name -> barrage.rpc.v1.ReactionCount
-	26, // 32: barrage.rpc.v1.Webhook.headers:type_name -> barrage.rpc.v1.WebhookHeader
-	25, // 33: barrage.rpc.v1.Webhooks.webhooks:type_name -> barrage.rpc.v1.Webhook
-	29, // 34: barrage.rpc.v1.Webhooks.region_changes:type_name -> barrage.rpc.v1.RegionChange
-	32, // 35: barrage.rpc.v1.EventsDelivered.cursors:type_name -> barrage.rpc.v1.EventsCursor
-	34, // 36: barrage.rpc.v1.Policies.policies:type_name -> barrage.rpc.v1.Policy
-	41, // 37: barrage.rpc.v1.Policy.spam:type_name -> barrage.v1.SpamRule
-	41, // 38: barrage.rpc.v1.Policy.raid:type_name -> barrage.v1.SpamRule
-	13, // 39: barrage.rpc.v1.Result.sanction:type_name -> barrage.rpc.v1.Sanction
-	11, // 40: barrage.rpc.v1.Result.settings:type_name -> barrage.rpc.v1.RoomSettings
-	39, // 41: barrage.rpc.v1.Result.item:type_name -> barrage.v1.ReviewItem
-	36, // 42: barrage.rpc.v1.Result.cut:type_name -> barrage.rpc.v1.CutShard
-	9,  // 43: barrage.rpc.v1.Result.deletion:type_name -> barrage.rpc.v1.RoomDeletion
-	44, // [44:44] is the sub-list for method output_type
-	44, // [44:44] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	3,  // 0: barrage.rpc.v1.Entry.sections:type_name -> barrage.rpc.v1.Section
+	4,  // 1: barrage.rpc.v1.Section.traces:type_name -> barrage.rpc.v1.Trace
+	0,  // 2: barrage.rpc.v1.Section.shortage:type_name -> barrage.rpc.v1.Shortage
+	6,  // 3: barrage.rpc.v1.Command.lease:type_name -> barrage.rpc.v1.Lease
+	7,  // 4: barrage.rpc.v1.Command.publish:type_name -> barrage.rpc.v1.Publish
+	17, // 5: barrage.rpc.v1.Command.presence:type_name -> barrage.rpc.v1.Presence
+	22, // 6: barrage.rpc.v1.Command.release:type_name -> barrage.rpc.v1.Release
+	8,  // 7: barrage.rpc.v1.Command.moderate:type_name -> barrage.rpc.v1.Moderate
+	20, // 8: barrage.rpc.v1.Command.react:type_name -> barrage.rpc.v1.React
+	23, // 9: barrage.rpc.v1.Command.tick:type_name -> barrage.rpc.v1.Tick
+	24, // 10: barrage.rpc.v1.Command.term:type_name -> barrage.rpc.v1.Term
+	34, // 11: barrage.rpc.v1.Command.policies:type_name -> barrage.rpc.v1.Policies
+	25, // 12: barrage.rpc.v1.Command.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
+	29, // 13: barrage.rpc.v1.Command.webhooks:type_name -> barrage.rpc.v1.Webhooks
+	32, // 14: barrage.rpc.v1.Command.events_delivered:type_name -> barrage.rpc.v1.EventsDelivered
+	15, // 15: barrage.rpc.v1.Command.pattern_sanctions:type_name -> barrage.rpc.v1.PatternSanctions
+	31, // 16: barrage.rpc.v1.Command.replay_events:type_name -> barrage.rpc.v1.ReplayEvents
+	28, // 17: barrage.rpc.v1.Command.erase_name:type_name -> barrage.rpc.v1.EraseName
+	37, // 18: barrage.rpc.v1.Command.cut_shard:type_name -> barrage.rpc.v1.CutShard
+	38, // 19: barrage.rpc.v1.Moderate.configure:type_name -> barrage.v1.Configure
+	39, // 20: barrage.rpc.v1.Moderate.message:type_name -> barrage.v1.Message
+	11, // 21: barrage.rpc.v1.Moderate.held:type_name -> barrage.rpc.v1.Held
+	10, // 22: barrage.rpc.v1.Moderate.repeats:type_name -> barrage.rpc.v1.RoomDeletion
+	9,  // 23: barrage.rpc.v1.Moderate.locks:type_name -> barrage.rpc.v1.Locks
+	10, // 24: barrage.rpc.v1.RoomDeletion.feed:type_name -> barrage.rpc.v1.RoomDeletion
+	40, // 25: barrage.rpc.v1.Held.item:type_name -> barrage.v1.ReviewItem
+	41, // 26: barrage.rpc.v1.RoomSettings.settings:type_name -> barrage.v1.Settings
+	40, // 27: barrage.rpc.v1.StoredReview.item:type_name -> barrage.v1.ReviewItem
+	14, // 28: barrage.rpc.v1.PatternSanctions.sanctions:type_name -> barrage.rpc.v1.Sanction
+	14, // 29: barrage.rpc.v1.Moderation.sanctions:type_name -> barrage.rpc.v1.Sanction
+	18, // 30: barrage.rpc.v1.Presence.rooms:type_name -> barrage.rpc.v1.RoomPresence
+	19, // 31: barrage.rpc.v1.RoomPresence.users:type_name -> barrage.rpc.v1.UserPresence
+	21, // 32: barrage.rpc.v1.React.counts:type_name -> barrage.rpc.v1.ReactionCount
+	27, // 33: barrage.rpc.v1.Webhook.headers:type_name -> barrage.rpc.v1.WebhookHeader
+	26, // 34: barrage.rpc.v1.Webhooks.webhooks:type_name -> barrage.rpc.v1.Webhook
+	30, // 35: barrage.rpc.v1.Webhooks.region_changes:type_name -> barrage.rpc.v1.RegionChange
+	33, // 36: barrage.rpc.v1.EventsDelivered.cursors:type_name -> barrage.rpc.v1.EventsCursor
+	35, // 37: barrage.rpc.v1.Policies.policies:type_name -> barrage.rpc.v1.Policy
+	42, // 38: barrage.rpc.v1.Policy.spam:type_name -> barrage.v1.SpamRule
+	42, // 39: barrage.rpc.v1.Policy.raid:type_name -> barrage.v1.SpamRule
+	14, // 40: barrage.rpc.v1.Result.sanction:type_name -> barrage.rpc.v1.Sanction
+	12, // 41: barrage.rpc.v1.Result.settings:type_name -> barrage.rpc.v1.RoomSettings
+	40, // 42: barrage.rpc.v1.Result.item:type_name -> barrage.v1.ReviewItem
+	37, // 43: barrage.rpc.v1.Result.cut:type_name -> barrage.rpc.v1.CutShard
+	10, // 44: barrage.rpc.v1.Result.deletion:type_name -> barrage.rpc.v1.RoomDeletion
+	45, // [45:45] is the sub-list for method output_type
+	45, // [45:45] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_command_proto_init() }
@@ -3664,7 +3719,7 @@ func file_protocol_rpc_command_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_command_proto_rawDesc), len(file_protocol_rpc_command_proto_rawDesc)),
-			NumEnums:      1,
+			NumEnums:      2,
 			NumMessages:   35,
 			NumExtensions: 0,
 			NumServices:   0,

@@ -77,8 +77,8 @@ func (l *Log) CheckSpace() (code protocol.Code, wait int64) {
 	return protocol.OK, 0
 }
 
-// Memory returns the bytes of all key windows and outlines.
-func (s *Set) Memory() int { return s.windowBytes + s.outlineBytes }
+// Memory returns the bytes of all outlines, and of all key windows.
+func (s *Set) Memory() (outlines, windows int) { return s.outlineBytes, s.windowBytes }
 
 // WindowFull reports whether the keys of all logs have reached their memory limit.
 func (s *Set) WindowFull() bool {
