@@ -30,7 +30,7 @@ func (r *Room) Members(ctx context.Context, req *rpc.MembersRequest) (*rpc.Membe
 		r.memberPages = memberPages{}
 	}
 	if r.memberPages[query] == nil {
-		r.memberPages[query] = &poll[*rpc.MembersResponse]{}
+		r.memberPages[query] = &poll[*rpc.MembersResponse]{servesPages: true}
 	}
 	pagePoll := r.memberPages[query]
 	r.mu.Unlock()

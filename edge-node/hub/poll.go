@@ -4,15 +4,22 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/barrage-im/barrage/edge-node/overload"
 )
 
-// pollEvery is the shortest interval between two reads of a poll. It bounds what one room on one edge costs core, and
-// is the longest time that a caller waits for that reason.
-const pollEvery = 100 * time.Millisecond
+const (
+	// pollEvery is the shortest interval between two reads of a poll. It bounds what one room on one edge costs core.
+	pollEvery = 100 * time.Millisecond
+	// maxPollInterval is the longest one, on an edge that is short of CPU time.
+	maxPollInterval = time.Second
+)
 
 // A poll shares a read of a room's current state among any number of callers. Each caller gets the result of a read that
 // began after it asked, so the result is as new as that of a read of its own. Only one read runs at a time.
 type poll[T any] struct {
+	servesPages bool // its callers go on to bulk work; set when made
+
 	mu        sync.Mutex       // guards the fields below
 	waiters   []func(T, error) // for the next read
 	busy      bool             // a read is scheduled or running
@@ -58,7 +65,13 @@ func (p *poll[T]) isIdle(now time.Time) bool {
 // schedule queues the next read when it is due. Caller holds mu.
 func (p *poll[T]) schedule(h *Hub, read func(context.Context) (T, error)) {
 	p.busy = true
-	time.AfterFunc(time.Until(p.startedAt.Add(pollEvery)), func() {
+
+	// While the pages of earlier polls still wait for CPU time, another poll would only lengthen their queue.
+	interval := pollEvery
+	if p.servesPages {
+		interval = min(max(h.cfg.Overload.Delay(overload.Bulk), pollEvery), maxPollInterval)
+	}
+	time.AfterFunc(time.Until(p.startedAt.Add(interval)), func() {
 		h.reads.put(func(ctx context.Context) { p.run(ctx, h, read) })
 	})
 }

@@ -2,6 +2,7 @@ package rooms
 
 import (
 	"context"
+	"time"
 
 	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/protocol"
@@ -84,7 +85,7 @@ func (c *call) startShared(ctx context.Context, caller Caller) *protocol.Error {
 		return err
 	}
 	if !s.overload.Reserve(&s.sharing, c.slot, 1) {
-		return tooManyPages()
+		return s.pageRetries.refuse(time.Now())
 	}
 	c.queue = &s.sharing
 	return nil

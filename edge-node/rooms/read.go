@@ -62,7 +62,7 @@ func (s *Service) Members(ctx context.Context, c Caller, m *wire.Members) (*wire
 const pageCost = 300 * time.Microsecond
 
 func tooManyPages() *protocol.Error {
-	return overloaded("too many pages are being read; try again", 500)
+	return overloaded("too many pages are being read; try again", minPageRetryWait.Milliseconds())
 }
 
 // historyRequest checks a request for a page of history.
@@ -122,7 +122,7 @@ func (s *Service) readSharedHistory(ctx context.Context, c Caller, call *call, r
 	}
 	// Sync releases many requests at once, so they take their turns for the CPU afterwards.
 	if !s.overload.AdmitRequest(ctx, overload.Bulk, pageCost) {
-		return nil, tooManyPages()
+		return nil, s.pageRetries.refuse(time.Now())
 	}
 	return history.Page(ctx, req), nil
 }
@@ -135,7 +135,7 @@ func (s *Service) readHistory(ctx context.Context, c Caller, call *call, req *rp
 	defer call.end()
 
 	if !s.overload.AdmitRequest(ctx, overload.Bulk, pageCost) {
-		return nil, tooManyPages()
+		return nil, s.pageRetries.refuse(time.Now())
 	}
 
 	page, err := s.core.ReadHistory(ctx, req)
@@ -188,7 +188,7 @@ func (s *Service) readMembers(ctx context.Context, c Caller, call *call, req *rp
 	defer call.end()
 
 	if !s.overload.AdmitRequest(ctx, overload.Bulk, pageCost) {
-		return nil, tooManyPages()
+		return nil, s.pageRetries.refuse(time.Now())
 	}
 
 	page, err := list(ctx, req)

@@ -72,7 +72,8 @@ type Service struct {
 	moderationFeed *moderationFeed
 	reading        overload.Shares // the calls that wait for core
 	sharing        overload.Shares // the requests for pages that wait for the hub
-	searching      chan struct{}   // has one element for each masked text being read
+	pageRetries    pageRetries
+	searching      chan struct{} // has one element for each masked text being read
 
 	waitingPublishes atomic.Int64 // publishes in all check queues, and one for each running release
 	waitingBytes     overload.Shares
