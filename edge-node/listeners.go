@@ -244,11 +244,11 @@ func (l *listeners) listenTCP(ctx context.Context, p port, reasonLabel string) (
 	servesAPI := p.listen == nil && l.shared != nil
 	switch {
 	case p.encrypted() && servesAPI:
-		return l.gate.SharedListener(ln, failed, l.shared, l.apiGate), nil
+		return l.gate.SharedListener(ln, failed, l.shared, l.apiGate), nil //nolint:contextcheck // it lives until Close, and ctx bounds only the start
 	case p.encrypted():
 		return l.gate.Listener(ln, failed), nil
 	case servesAPI:
-		ln = handshake.Overtaking(ln, l.overload, l.pendingBytes, beginsAPICall)
+		ln = handshake.Overtaking(ln, l.overload, l.pendingBytes, beginsAPICall) //nolint:contextcheck // as above
 	}
 	return handshake.Plain(ln, l.overload), nil
 }
