@@ -51,7 +51,8 @@ class App {
   Future<void> _publish(Json line) async {
     try {
       final ack = await rooms[line['room']]!.publish(line.string('text'),
-          key: line['key'] as String?, traceparent: line['traceparent'] as String?);
+          key: line['key'] as String?,
+          traceparent: line['traceparent'] as String?);
       _see('accepted', {
         'publish': line['as'],
         'seq': ack.seq,
