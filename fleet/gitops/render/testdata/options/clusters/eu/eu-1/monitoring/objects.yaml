@@ -454,6 +454,17 @@ spec:
       for: 10m
       labels:
         severity: warning
+    - alert: BarrageMemoryNearlyFull
+      annotations:
+        description: '{{ $labels.instance }} uses {{ $value | humanizePercentage }}
+          of its budget; it refuses from 85 % on.'
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/memory-nearly-full.md
+        summary: A core node will soon refuse new rooms because it is short of memory
+      expr: barrage_core_memory_used_bytes / (barrage_core_memory_budget_bytes > 0)
+        > 0.7
+      for: 2m
+      labels:
+        severity: warning
     - alert: BarrageEdgeWithoutCore
       annotations:
         description: 'Region {{ $labels.region }}: {{ $value }} edges reach no core
