@@ -46,7 +46,7 @@ func (m *Manager) Behind() bool { return m != nil && m.behind.Load() }
 func (m *Manager) Watch(ctx context.Context, deliveryDelay func() time.Duration, log *slog.Logger) {
 	tick := time.NewTicker(sampleEvery)
 	defer tick.Stop()
-	var d, connected detector
+	var d, connected, pacing detector
 	for {
 		select {
 		case <-ctx.Done():
@@ -55,13 +55,16 @@ func (m *Manager) Watch(ctx context.Context, deliveryDelay func() time.Duration,
 		}
 
 		queueDelay := max(m.Delay(Site), m.Delay(Chat))
-		delivery := deliveryDelay()
+		writeDelay := m.cpu.delay(writeQueue(Chat))
+		delivery := max(deliveryDelay(), writeDelay)
 		shortOfMemory := m.MemoryPressure() >= High
 		starved := m.starved.Swap(false)
 		clientsWait := queueDelay > maxQueueDelay || delivery > maxDeliveryDelay
 
 		connected.sample(clientsWait)
 		m.behind.Store(connected.busy)
+		pacing.sample(clientsWait || writeDelay > maxQueueDelay)
+		m.pacing.Store(pacing.busy)
 
 		changed := d.sample(clientsWait || shortOfMemory || starved)
 		if !changed {

@@ -38,3 +38,37 @@ func TestLastingSheddingOfArrivalsIsOverload(t *testing.T) {
 		}
 	})
 }
+
+func TestPacedWritesCountAsDeliveries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		// No round runs, so the write stays in its queue.
+		m := &Manager{cpu: &scheduler{requested: true}}
+		go m.Watch(t.Context(), func() time.Duration { return 0 }, slog.New(slog.DiscardHandler))
+		go m.Pacer().AwaitWrite(time.Millisecond)
+		defer m.cpu.round(true)
+		synctest.Wait()
+
+		for _, phase := range []struct {
+			wait           time.Duration
+			behind, pacing bool
+		}{
+			{2 * time.Second, true, true},
+			{300 * time.Millisecond, false, true},
+			{0, false, false},
+		} {
+			for range 200 {
+				m.cpu.mu.Lock()
+				m.cpu.queues.next().since = time.Now().Add(-phase.wait)
+				m.cpu.mu.Unlock()
+				time.Sleep(30 * time.Millisecond)
+			}
+
+			if got := m.Behind(); got != phase.behind {
+				t.Errorf("while writes wait %v, behind is %t, want %t", phase.wait, got, phase.behind)
+			}
+			if got := m.Pacer().Behind(); got != phase.pacing {
+				t.Errorf("while writes wait %v, pacing is %t, want %t", phase.wait, got, phase.pacing)
+			}
+		}
+	})
+}

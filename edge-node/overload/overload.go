@@ -53,6 +53,7 @@ type Manager struct {
 
 	busy    atomic.Bool
 	behind  atomic.Bool
+	pacing  atomic.Bool // see Pacer
 	starved atomic.Bool // an arrival or more important work has waited in vain since Watch last looked
 
 	pressure atomic.Uint32 // a Pressure, set by the MemoryMonitor
@@ -130,15 +131,7 @@ func (m *Manager) Yield() {
 	}
 }
 
-// AwaitWrite waits for the turn of a write to a connected client. Writes wait with the connections that flood, so they
-// do not delay the commands of other clients.
-func (m *Manager) AwaitWrite(cost time.Duration) {
-	if m != nil && !m.cpu.take(cost) {
-		m.cpu.wait(nil, turn{queue: heavyQueue(Chat), cost: cost})
-	}
-}
-
-// Delay returns how long the next waiting work of a class has waited.
+// Delay returns how long the next waiting work of a class has waited. Deliveries do not count.
 func (m *Manager) Delay(class Class) time.Duration {
 	if m == nil {
 		return 0

@@ -13,18 +13,20 @@ const (
 	maxWeight = 512 * lightFactor
 )
 
-// A queueID names one of the four queues of a class. The light queue is for connections that send little, the request
+// A queueID names one of the five queues of a class. The light queue is for connections that send little, the request
 // queue for single requests, and the heavy queue for connections that flood, so that these delay only each other. The
 // command queue is for light connections' commands without a room, such as pings. Rooms take turns within a queue, so
-// in the light queue the commands of all clients together would get only the share of one room.
+// in the light queue the commands of all clients together would get only the share of one room. The write queue is
+// for deliveries that a Pacer holds back.
 type queueID uint8
 
-const queuesPerClass = 4
+const queuesPerClass = 5
 
 func lightQueue(c Class) queueID   { return queueID(queuesPerClass * c) }
 func commandQueue(c Class) queueID { return lightQueue(c) + 1 }
 func requestQueue(c Class) queueID { return lightQueue(c) + 2 }
 func heavyQueue(c Class) queueID   { return lightQueue(c) + 3 }
+func writeQueue(c Class) queueID   { return lightQueue(c) + 4 }
 
 func (id queueID) weight() int64 {
 	class := Class(id / queuesPerClass)
