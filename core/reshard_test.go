@@ -175,6 +175,32 @@ func TestReplicasMoveToTheNodesOfTheirPlacement(t *testing.T) {
 	}
 }
 
+// A new leader of control begins with a check of each Raft group. That must not take the place of the steps that remain.
+func TestNewLeaderOfControlFinishesADeletion(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c := startRegions(t, "eu", "eu", "eu", "jp")
+	c.place(&rpc.ChangePlacement{Name: "tokyo", Voters: new(uint32(0)), Regions: &rpc.RegionList{Names: []string{"eu", "jp"}}}, "jp-*")
+	shard, _ := rpc.ShardOf(c.settle(), "jp-a")
+
+	absent := c.nodes[2]
+	absentID := absent.Node()
+	absent.kill(t)
+	c.place(inJapan(0))
+	eventually(t, "only the stopped node has yet to delete its replica", func() bool {
+		replicas := rpc.ReplicasOf(c.newest(), shard)
+		return replicas.GetSettled() && slices.Equal(replicas.GetDeleting(), []string{absentID})
+	})
+
+	c.restart(c.nodes[0], c.nodes[1], c.nodes[3])
+	c.start(absent)
+	c.ready(absent)
+
+	if deleting := rpc.ReplicasOf(c.settle(), shard).GetDeleting(); len(deleting) > 0 {
+		t.Errorf("%v have not deleted shard %d, want none", deleting, shard)
+	}
+}
+
 func inJapan(voters uint32) *rpc.ChangePlacement {
 	return &rpc.ChangePlacement{Name: "tokyo", Home: new("jp"), Survive: new(rpc.SurviveZone), Regions: &rpc.RegionList{Names: []string{"jp"}}, Voters: &voters}
 }

@@ -110,36 +110,48 @@ func (m *mover) move(ctx context.Context, state *rpc.ControlState) *note {
 	due := !r.GetSettled() || time.Since(m.checked) >= checkEvery
 	resharding := layout.GetPlanned().GetCut().GetFrom() == m.shard
 	if due && !layout.GetPaused() && !resharding {
-		res, err := callLeader(ctx, m.Coordinator, state, m.shard, func(ctx context.Context, p Peer) (*rpc.StepResult, error) {
-			return p.MoveReplicas(ctx, r)
-		})
-		switch {
-		case err != nil:
-			return failed(err)
-		case res.GetBlocked():
-			// Count this as failing rather than blocked at first, because a node that does not respond may only be restarting.
-			return &note{text: res.GetWaiting(), failingSince: time.Now()}
-		case res.GetWaiting() != "":
-			return waiting(res)
+		if pending := m.settle(ctx, state, r); pending != nil {
+			return pending
 		}
-
-		// The Raft group has the wanted members. Record it as settled, unless the layout has chosen other nodes meanwhile.
-		m.checked = time.Now()
-		return failed(m.record(ctx, func(state *rpc.ControlState) *rpc.LayoutStep {
-			if current := rpc.ReplicasOf(state, m.shard); current.GetSettled() || current.GetRevision() != r.GetRevision() {
-				return nil
-			}
-			return &rpc.LayoutStep{Step: &rpc.LayoutStep_Settled{Settled: m.shard}}
-		}))
 	}
 
-	// Record which of the former members have deleted their replicas.
+	// This must also follow a check that changed nothing. Nothing wakes the mover before its next check then.
+	return m.recordDeletions(ctx, state, r)
+}
+
+// settle brings the Raft group to the wanted members, and records that it has them.
+func (m *mover) settle(ctx context.Context, state *rpc.ControlState, r *rpc.Replicas) *note {
+	res, err := callLeader(ctx, m.Coordinator, state, m.shard, func(ctx context.Context, p Peer) (*rpc.StepResult, error) {
+		return p.MoveReplicas(ctx, r)
+	})
+	switch {
+	case err != nil:
+		return failed(err)
+	case res.GetBlocked():
+		// Count this as failing rather than blocked at first, because a node that does not respond may only be restarting.
+		return &note{text: res.GetWaiting(), failingSince: time.Now()}
+	case res.GetWaiting() != "":
+		return waiting(res)
+	}
+
+	// The Raft group has the wanted members. Record it as settled, unless the layout has chosen other nodes meanwhile.
+	m.checked = time.Now()
+	return failed(m.record(ctx, func(state *rpc.ControlState) *rpc.LayoutStep {
+		if current := rpc.ReplicasOf(state, m.shard); current.GetSettled() || current.GetRevision() != r.GetRevision() {
+			return nil
+		}
+		return &rpc.LayoutStep{Step: &rpc.LayoutStep_Settled{Settled: m.shard}}
+	}))
+}
+
+// recordDeletions records which of the former members have deleted their replicas.
+func (m *mover) recordDeletions(ctx context.Context, state *rpc.ControlState, r *rpc.Replicas) *note {
 	var nodes []*rpc.Node
 	for _, id := range r.GetDeleting() {
 		nodes = append(nodes, shards.NodeOf(state, id))
 	}
 	cleanedNodes, pending := m.callAll(ctx, nodes, func(ctx context.Context, p Peer) (*rpc.StepResult, error) {
-		return p.CleanUp(ctx, &rpc.CleanUpRequest{Revision: layout.GetRevision()})
+		return p.CleanUp(ctx, &rpc.CleanUpRequest{Revision: state.GetLayout().GetRevision()})
 	})
 	for _, id := range cleanedNodes {
 		step := &rpc.LayoutStep{Step: &rpc.LayoutStep_Deleted{Deleted: &rpc.Deleted{Shard: m.shard, Node: id}}}
