@@ -228,10 +228,13 @@ func TestManyHistoryReadsLeaveRoomForPublishes(t *testing.T) {
 	e := c.attach(c.nodes[0], 7, 1)
 	room := roomOf(t, e.welcome.GetState(), 1, "lobby")
 	for i := range 200 {
-		e.publish(room, fmt.Sprint("u", i), fmt.Sprint("k", i), strings.Repeat("x", 2000))
+		e.publish(room, fmt.Sprint("u", i), fmt.Sprint("k", i), "hello")
 	}
 	_ = e.published()
 	client := rpc.NewCoreClient(c.dial(c.nodes[0], pki.Edge, "edge"))
+
+	// There are more reads than slots, so most must wait. The pages are small, because a read waits no longer than the
+	// timeout of a call.
 	var wg sync.WaitGroup
 	for range 200 {
 		wg.Go(func() {
