@@ -3122,23 +3122,26 @@ func (x *Policy) GetHideModerators() bool {
 // Result answers one command of a Section. code is a row of the code table, 0
 // for done.
 type Result struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Code          uint32                 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
-	Seq           uint64                 `protobuf:"varint,2,opt,name=seq,proto3" json:"seq,omitempty"`                     // publish: the message's seq (the first one's for a duplicate or conflict). lease: 1 if the lane was new to the shard
-	TimeMs        int64                  `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // of the message, or of a moderation: as people see it
-	Epoch         uint64                 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	Duplicate     bool                   `protobuf:"varint,5,opt,name=duplicate,proto3" json:"duplicate,omitempty"` // of the action out: the user is banned as well
-	RetryAfterMs  uint64                 `protobuf:"varint,6,opt,name=retry_after_ms,json=retryAfterMs,proto3" json:"retry_after_ms,omitempty"`
-	SlowModeMs    uint32                 `protobuf:"varint,7,opt,name=slow_mode_ms,json=slowModeMs,proto3" json:"slow_mode_ms,omitempty"`     // publish: set by moderators for the room; 0: as the policy says
-	Masked        bool                   `protobuf:"varint,8,opt,name=masked,proto3" json:"masked,omitempty"`                                 // with duplicate: the stored text is not the one that was sent
-	Sanction      *Sanction              `protobuf:"bytes,9,opt,name=sanction,proto3" json:"sanction,omitempty"`                              // with muted and banned
-	Settings      *RoomSettings          `protobuf:"bytes,10,opt,name=settings,proto3" json:"settings,omitempty"`                             // configure, and with settings_changed
-	Item          *wire.ReviewItem       `protobuf:"bytes,11,opt,name=item,proto3" json:"item,omitempty"`                                     // hold, report, approve, deny, and with decided
-	Cut           *CutShard              `protobuf:"bytes,12,opt,name=cut,proto3" json:"cut,omitempty"`                                       // cut_shard: the command that has decided the cut; unset: none has
-	Deletion      *RoomDeletion          `protobuf:"bytes,45,opt,name=deletion,proto3" json:"deletion,omitempty"`                             // delete_room
-	Shadow        bool                   `protobuf:"varint,13,opt,name=shadow,proto3" json:"shadow,omitempty"`                                // with duplicate, for a service: the stored message is a shadow message
-	Detail        string                 `protobuf:"bytes,14,opt,name=detail,proto3" json:"detail,omitempty"`                                 // with some refusals: the cause and the remedy, for people
-	RefusedRooms  []string               `protobuf:"bytes,15,rep,name=refused_rooms,json=refusedRooms,proto3" json:"refused_rooms,omitempty"` // presence: the rooms that could not be created. The others were applied
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Code         uint32                 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
+	Seq          uint64                 `protobuf:"varint,2,opt,name=seq,proto3" json:"seq,omitempty"`                     // publish: the message's seq (the first one's for a duplicate or conflict). lease: 1 if the lane was new to the shard
+	TimeMs       int64                  `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // of the message, or of a moderation: as people see it
+	Epoch        uint64                 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Duplicate    bool                   `protobuf:"varint,5,opt,name=duplicate,proto3" json:"duplicate,omitempty"` // of the action out: the user is banned as well
+	RetryAfterMs uint64                 `protobuf:"varint,6,opt,name=retry_after_ms,json=retryAfterMs,proto3" json:"retry_after_ms,omitempty"`
+	SlowModeMs   uint32                 `protobuf:"varint,7,opt,name=slow_mode_ms,json=slowModeMs,proto3" json:"slow_mode_ms,omitempty"`     // publish: set by moderators for the room; 0: as the policy says
+	Masked       bool                   `protobuf:"varint,8,opt,name=masked,proto3" json:"masked,omitempty"`                                 // with duplicate: the stored text is not the one that was sent
+	Sanction     *Sanction              `protobuf:"bytes,9,opt,name=sanction,proto3" json:"sanction,omitempty"`                              // with muted and banned
+	Settings     *RoomSettings          `protobuf:"bytes,10,opt,name=settings,proto3" json:"settings,omitempty"`                             // configure, and with settings_changed
+	Item         *wire.ReviewItem       `protobuf:"bytes,11,opt,name=item,proto3" json:"item,omitempty"`                                     // hold, report, approve, deny, and with decided
+	Cut          *CutShard              `protobuf:"bytes,12,opt,name=cut,proto3" json:"cut,omitempty"`                                       // cut_shard: the command that has decided the cut; unset: none has
+	Deletion     *RoomDeletion          `protobuf:"bytes,45,opt,name=deletion,proto3" json:"deletion,omitempty"`                             // delete_room
+	Shadow       bool                   `protobuf:"varint,13,opt,name=shadow,proto3" json:"shadow,omitempty"`                                // with duplicate, for a service: the stored message is a shadow message
+	Detail       string                 `protobuf:"bytes,14,opt,name=detail,proto3" json:"detail,omitempty"`                                 // with some refusals: the cause and the remedy, for people
+	RefusedRooms []string               `protobuf:"bytes,15,rep,name=refused_rooms,json=refusedRooms,proto3" json:"refused_rooms,omitempty"` // presence: the rooms that could not be created. The others were applied
+	// report: one by any other member with the same read_only who is not banned would now
+	// get the same code, and change nothing.
+	SameForAll    bool `protobuf:"varint,16,opt,name=same_for_all,json=sameForAll,proto3" json:"same_for_all,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3283,6 +3286,13 @@ func (x *Result) GetRefusedRooms() []string {
 		return x.RefusedRooms
 	}
 	return nil
+}
+
+func (x *Result) GetSameForAll() bool {
+	if x != nil {
+		return x.SameForAll
+	}
+	return false
 }
 
 var File_protocol_rpc_command_proto protoreflect.FileDescriptor
@@ -3546,7 +3556,7 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x0equota_messages\x18  \x01(\rR\rquotaMessages\x12\x1f\n" +
 	"\vquota_bytes\x18! \x01(\x04R\n" +
 	"quotaBytes\x12'\n" +
-	"\x0fhide_moderators\x18\" \x01(\bR\x0ehideModerators\"\xb2\x04\n" +
+	"\x0fhide_moderators\x18\" \x01(\bR\x0ehideModerators\"\xd4\x04\n" +
 	"\x06Result\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x17\n" +
@@ -3565,7 +3575,9 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\bdeletion\x18- \x01(\v2\x1c.barrage.rpc.v1.RoomDeletionR\bdeletion\x12\x16\n" +
 	"\x06shadow\x18\r \x01(\bR\x06shadow\x12\x16\n" +
 	"\x06detail\x18\x0e \x01(\tR\x06detail\x12#\n" +
-	"\rrefused_rooms\x18\x0f \x03(\tR\frefusedRooms*D\n" +
+	"\rrefused_rooms\x18\x0f \x03(\tR\frefusedRooms\x12 \n" +
+	"\fsame_for_all\x18\x10 \x01(\bR\n" +
+	"sameForAll*D\n" +
 	"\bShortage\x12\x11\n" +
 	"\rSHORTAGE_NONE\x10\x00\x12\x12\n" +
 	"\x0eSHORTAGE_ROOMS\x10\x01\x12\x11\n" +

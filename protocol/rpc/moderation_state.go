@@ -48,6 +48,11 @@ func (m *ModerationState) SlowModeMs() uint32 { return m.value().slowModeMS }
 // are none.
 func (m *ModerationState) Digest() uint64 { return m.value().digest }
 
+// VersionOfSanctions names a room's own sanctions and those of the patterns. Both may be nil.
+func VersionOfSanctions(own *ModerationState, patterns *PatternSanctions) *SanctionsVersion {
+	return &SanctionsVersion{RoomDigest: own.Digest(), PatternsVersion: patterns.GetVersion()}
+}
+
 // FindSanction returns a user's sanction with an action, or nil. It does not allocate.
 func FindSanction[T string | []byte](m *ModerationState, user T, action string) *Sanction {
 	for t := m.value().tree; t != nil; {
