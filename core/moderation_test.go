@@ -1,6 +1,7 @@
 package core_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -263,4 +265,34 @@ func TestOperatorsModerationWaitsForLeader(t *testing.T) {
 		state, err := c.operator(follower).RoomModeration(t.Context(), &rpc.HeadRequest{Room: room})
 		return err == nil && len(state.GetSanctions()) == 1
 	})
+}
+
+// An edge shares these reads among its members only if it has the sanctions that they name.
+func TestReadsNameTheSanctionsOfTheFeed(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1)
+	n := c.nodes[0]
+	e := c.attach(n, 7, 1)
+	room := roomOf(t, e.welcome.GetState(), 1, "lobby")
+	e.publish(room, "ann", "k1", "one")
+	c.operate(n, &rpc.Moderate{Room: room, Action: "ban", User: "mallory"})
+	c.operate(n, &rpc.Moderate{Room: "*", Action: "ban", User: "eve"})
+
+	f := c.feed(n, 7)
+	f.subscribe(room, 0, 0, 10)
+	want := &rpc.SanctionsVersion{RoomDigest: rpc.NewModerationState(f.subscribed().GetModeration()).Digest(), PatternsVersion: 1}
+
+	client := rpc.NewCoreClient(c.dial(n, pki.Edge, "edge"))
+	history, historyErr := client.ReadHistory(t.Context(), &rpc.HistoryRequest{Room: room})
+	members, membersErr := client.ListMembers(t.Context(), &rpc.MembersRequest{Room: room})
+	settings, settingsErr := client.ReadSettings(t.Context(), &rpc.RoomRequest{Room: room})
+	if err := errors.Join(historyErr, membersErr, settingsErr); err != nil {
+		t.Fatal(err)
+	}
+
+	for name, got := range map[string]*rpc.SanctionsVersion{"history": history.GetSanctions(), "members": members.GetSanctions(), "settings": settings.GetSanctions()} {
+		if !proto.Equal(got, want) {
+			t.Errorf("%s: got %v, want %v", name, got, want)
+		}
+	}
 }

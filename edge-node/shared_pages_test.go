@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,6 +19,45 @@ import (
 
 func historyFrame(h *wire.History) *wire.ClientFrame {
 	return &wire.ClientFrame{Command: &wire.ClientFrame_History{History: h}}
+}
+
+func readingSettings(room string) *wire.ClientFrame {
+	return &wire.ClientFrame{Command: &wire.ClientFrame_Configure{Configure: &wire.Configure{Room: room}}}
+}
+
+// A crowd is many connections of different users.
+type crowd []*peer
+
+const viewers = 100
+
+func enterCrowd(t *testing.T, edge *Edge) (c crowd) {
+	t.Helper()
+	for i := range viewers {
+		c = append(c, enter(t, edge, "tcp", fmt.Sprint("viewer", i)))
+	}
+	return c
+}
+
+// joinCrowd starts an edge with a crowd in the lobby.
+func joinCrowd(t *testing.T, core *coretest.Core) crowd {
+	t.Helper()
+	c := enterCrowd(t, startEdge(t, core))
+	for _, viewer := range c {
+		viewer.join("lobby", func(j *wire.Join) { j.Recent = 10 })
+	}
+	return c
+}
+
+// call sends the commands of all viewers at once, and returns their replies.
+func (c crowd) call(command func(viewer int) *wire.ClientFrame) (replies []*wire.ServerFrame) {
+	var ids []uint64
+	for i, viewer := range c {
+		ids = append(ids, viewer.send(command(i)))
+	}
+	for i, viewer := range c {
+		replies = append(replies, viewer.reply(ids[i]))
+	}
+	return replies
 }
 
 // A randomRoom changes the room "lobby" in every way that history shows, and draws requests for its pages.
@@ -201,7 +241,6 @@ func TestSharedPagesAreNotOlderThanAcknowledgements(t *testing.T) {
 }
 
 func TestCrowdGetsNoRemovedText(t *testing.T) {
-	const viewers = 100
 	removals := map[string]func(*coretest.Core){
 		"retraction": func(core *coretest.Core) {
 			core.Moderate(&rpc.Moderate{Room: "lobby", Action: protocol.Retract, Seq: 1, Rank: uint32(rpc.Rank_OWNER)})
@@ -214,12 +253,7 @@ func TestCrowdGetsNoRemovedText(t *testing.T) {
 			core := startCore(t)
 			core.Append("lobby", "rude")
 			core.Append("lobby", texts(9)...)
-			edge := startEdge(t, core)
-			var crowd []*peer
-			for i := range viewers {
-				crowd = append(crowd, enter(t, edge, "tcp", fmt.Sprint("viewer", i)))
-				crowd[i].join("lobby", func(j *wire.Join) { j.Recent = 10 })
-			}
+			crowd := joinCrowd(t, core)
 			older := &wire.History{Room: "lobby", From: 5, Limit: 5, Reverse: true}
 			for _, viewer := range crowd[:3] {
 				viewer.call(historyFrame(older))
@@ -233,6 +267,76 @@ func TestCrowdGetsNoRemovedText(t *testing.T) {
 				t.Errorf("got %v, want a page without the first message's text", page)
 			}
 		})
+	}
+}
+
+func TestSharedReadsObeyBansThatTheEdgeLacks(t *testing.T) {
+	banInRoom := func(core *coretest.Core) {
+		core.Moderate(&rpc.Moderate{Room: "lobby", Action: protocol.Ban, User: "ann", Rank: uint32(rpc.Rank_OWNER)})
+	}
+	bans := map[string]func(*coretest.Core){
+		"in the room": banInRoom,
+		"in all rooms": func(core *coretest.Core) {
+			core.Sanction(&rpc.Sanction{Rooms: "*", Action: protocol.Ban, User: "ann", Rank: uint32(rpc.Rank_OPERATOR)})
+		},
+		"with an old core node": func(core *coretest.Core) {
+			core.OmitSanctionsVersion()
+			banInRoom(core)
+		},
+	}
+
+	for name, ban := range bans {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			core := startCore(t)
+			ann, bob := startSharing(t, core)
+			core.Lag(true)
+			core.LagState(true)
+
+			ban(core)
+
+			for _, request := range []func(room string) *wire.ClientFrame{reading, listing, readingSettings} {
+				replies := crowd{ann, bob}.call(func(int) *wire.ClientFrame { return request("lobby") })
+				if code(replies[0]) != protocol.Banned {
+					t.Errorf("ann sends %v: got %v, want banned", request("lobby"), replies[0])
+				}
+				if err := replies[1].GetError(); err != nil {
+					t.Errorf("bob sends %v: got %v", request("lobby"), err)
+				}
+			}
+		})
+	}
+}
+
+// During a wave of mutes, the feed is rarely at the same sanctions as a poll.
+func TestPagesStaySharedWhileSanctionsChange(t *testing.T) {
+	core := startCore(t)
+	crowd := joinCrowd(t, core)
+	var spammers atomic.Int64
+	mute := func() {
+		core.Moderate(&rpc.Moderate{Room: "lobby", Action: protocol.Mute, User: fmt.Sprint("spammer", spammers.Add(1)), Rank: uint32(rpc.Rank_OWNER)})
+	}
+
+	// The feed skips the sanctions of the first poll, and runs ahead of the later ones.
+	crowd[0].call(reading("lobby"))
+	var polls atomic.Int64
+	core.AfterReading(func() {
+		mute()
+		if polls.Add(1) == 1 {
+			core.Lag(false)
+		}
+		time.Sleep(50 * time.Millisecond)
+	})
+	core.Lag(true)
+	mute()
+
+	for i, reply := range crowd[1:].call(func(int) *wire.ClientFrame { return reading("lobby") }) {
+		if reply.GetMessages() == nil {
+			t.Fatalf("viewer %d: %v", i, reply)
+		}
+	}
+	if reads, _ := core.Reads(); reads > viewers/3 {
+		t.Errorf("%d pages took %d reads from core", viewers, reads)
 	}
 }
 
@@ -260,41 +364,29 @@ func TestBanDuringSharedReadRefusesThePage(t *testing.T) {
 
 // A crowd comes from an edge that had more messages than this one has.
 func TestJoinsAheadOfTheEdgeShareReads(t *testing.T) {
-	const viewers = 100
 	core := startCore(t)
 	edge := startEdge(t, core)
 	enter(t, edge, "tcp", "first").join("lobby")
 	core.Lag(true)
 	head := core.Append("lobby", "one", "two")
 
-	var crowd []*peer
-	for i := range viewers {
-		crowd = append(crowd, enter(t, edge, "tcp", fmt.Sprint("viewer", i)))
-	}
-	var ids []uint64
-	for _, viewer := range crowd {
-		ids = append(ids, viewer.send(joining("lobby", func(j *wire.Join) { j.Since = &head })))
-	}
-	for i, viewer := range crowd {
-		if reply := viewer.reply(ids[i]); !reply.GetJoined().GetRecovered() {
+	replies := enterCrowd(t, edge).call(func(int) *wire.ClientFrame {
+		return joining("lobby", func(j *wire.Join) { j.Since = &head })
+	})
+
+	for i, reply := range replies {
+		if !reply.GetJoined().GetRecovered() {
 			t.Fatalf("viewer %d: %v", i, reply)
 		}
 	}
-
 	if _, heads := core.Reads(); heads > viewers/4 {
 		t.Errorf("%d joins took %d reads of the head", viewers, heads)
 	}
 }
 
 func TestMembersSharePagesOfTheMemberList(t *testing.T) {
-	const viewers = 100
 	core := startCore(t)
-	edge := startEdge(t, core)
-	var crowd []*peer
-	for i := range viewers {
-		crowd = append(crowd, enter(t, edge, "tcp", fmt.Sprint("viewer", i)))
-		crowd[i].join("lobby")
-	}
+	crowd := joinCrowd(t, core)
 	await.True(t, "core counts all viewers", func() bool {
 		sessions, _ := core.Members("lobby")
 		return sessions == viewers
@@ -302,47 +394,37 @@ func TestMembersSharePagesOfTheMemberList(t *testing.T) {
 
 	// Half of them ask for a shorter page.
 	limitOf := func(i int) int { return []int{viewers, 10}[i%2] }
-	var ids []uint64
-	for i, viewer := range crowd {
+	replies := crowd.call(func(i int) *wire.ClientFrame {
 		request := listing("lobby")
 		request.GetMembers().Limit = uint32(limitOf(i))
-		ids = append(ids, viewer.send(request))
-	}
-	for i, viewer := range crowd {
-		if got := len(viewer.reply(ids[i]).GetMembers().GetMembers()); got != limitOf(i) {
+		return request
+	})
+
+	for i, reply := range replies {
+		if got := len(reply.GetMembers().GetMembers()); got != limitOf(i) {
 			t.Fatalf("viewer %d: got %d members, want %d", i, got, limitOf(i))
 		}
 	}
-
 	if reads := core.MemberReads(); reads > viewers/3 {
 		t.Errorf("%d pages took %d reads from core", viewers, reads)
 	}
 }
 
 func TestMembersShareReadsOfTheSettings(t *testing.T) {
-	const viewers = 100
 	core := startCore(t)
-	edge := startEdge(t, core)
-	var crowd []*peer
-	for i := range viewers {
-		crowd = append(crowd, enter(t, edge, "tcp", fmt.Sprint("viewer", i)))
-		crowd[i].join("lobby")
-	}
+	crowd := joinCrowd(t, core)
 
 	// The feed has not brought this change yet.
 	core.Lag(true)
 	core.Moderate(&rpc.Moderate{Room: "lobby", Action: protocol.Slow, DurationMs: 7000, Rank: uint32(rpc.Rank_OWNER)})
 
-	var ids []uint64
-	for _, viewer := range crowd {
-		ids = append(ids, viewer.send(&wire.ClientFrame{Command: &wire.ClientFrame_Configure{Configure: &wire.Configure{Room: "lobby"}}}))
-	}
-	for i, viewer := range crowd {
-		if reply := viewer.reply(ids[i]); reply.GetConfigured().GetSettings().GetSlowModeMs() != 7000 {
+	replies := crowd.call(func(int) *wire.ClientFrame { return readingSettings("lobby") })
+
+	for i, reply := range replies {
+		if reply.GetConfigured().GetSettings().GetSlowModeMs() != 7000 {
 			t.Fatalf("viewer %d: got %v, want a slow mode of 7000 ms", i, reply)
 		}
 	}
-
 	if reads := core.SettingsReads(); reads > viewers/3 {
 		t.Errorf("%d calls took %d reads from core", viewers, reads)
 	}

@@ -231,3 +231,13 @@ func (s *Server) ban(shard *replica.Shard, info *room.Info, user string, rank ui
 	}
 	return nil
 }
+
+// sanctionsVersion names the sanctions that ban uses now, or returns nil if this node lacks the room's shard. An edge that
+// reads for many members names no user, and checks their bans itself.
+func (s *Server) sanctionsVersion(name string) (version *rpc.SanctionsVersion) {
+	if shard := s.shards.OfRoom(name); shard != nil {
+		patterns := s.shards.State().GetSanctions()
+		shards.ViewRooms(shard, func(rooms *room.Shard) { version = rpc.VersionOfSanctions(rooms.Moderation(name), patterns) })
+	}
+	return version
+}

@@ -37,7 +37,11 @@ func infoIn(shard *replica.Shard, name string) (info room.Info, code protocol.Co
 
 // ReadHistory reads a page from this node's own replica.
 func (c coreService) ReadHistory(ctx context.Context, req *rpc.HistoryRequest) (*rpc.HistoryPage, error) {
-	return c.s.history(ctx, req)
+	page, err := c.s.history(ctx, req)
+	if err == nil && req.GetUser() == "" {
+		page.Sanctions = c.s.sanctionsVersion(req.GetRoom())
+	}
+	return page, err
 }
 
 // historyAnywhere reads a page from the nearest replica.
@@ -97,7 +101,11 @@ func (s *Server) history(ctx context.Context, req *rpc.HistoryRequest) (*rpc.His
 
 // ListMembers reads a page from this node's own replica.
 func (c coreService) ListMembers(_ context.Context, req *rpc.MembersRequest) (*rpc.MembersResponse, error) {
-	return c.s.listMembers(req), nil
+	page := c.s.listMembers(req)
+	if req.GetUser() == "" {
+		page.Sanctions = c.s.sanctionsVersion(req.GetRoom())
+	}
+	return page, nil
 }
 
 func (s *Server) listMembers(req *rpc.MembersRequest) *rpc.MembersResponse {

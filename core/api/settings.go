@@ -43,7 +43,11 @@ func (s *Server) shardToRead(ctx context.Context, req *rpc.RoomRequest) (*replic
 
 // ReadSettings reads a room's settings for an edge.
 func (c coreService) ReadSettings(ctx context.Context, req *rpc.RoomRequest) (*rpc.SettingsResponse, error) {
-	return c.s.readSettings(ctx, req), nil
+	res := c.s.readSettings(ctx, req)
+	if req.GetUser() == "" {
+		res.Sanctions = c.s.sanctionsVersion(req.GetRoom())
+	}
+	return res, nil
 }
 
 // ReadSettings reads a room's settings for an operator.

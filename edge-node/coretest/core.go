@@ -48,6 +48,8 @@ type Core struct {
 	reset         map[laneKey]uint64 // generations that were reset
 	gone          bool               // see Vanish
 	lagging       bool
+	stateLagging  bool
+	noVersions    bool // see OmitSanctionsVersion
 	ignoresTime   bool
 	ahead         time.Duration // of the clock
 	edges         map[uint64]*rpc.Edge
@@ -57,6 +59,7 @@ type Core struct {
 	memberReads   int // the number of ListMembers calls
 	settingsReads int // the number of ReadSettings calls
 	duringRead    func()
+	afterRead     func()
 	heads         int // the number of Head calls
 	publishes     int
 	faults        []string // the edges' violations of the lane protocol
@@ -179,6 +182,9 @@ func (c *Core) editState(edit func(*rpc.ControlState)) {
 		c.state = proto.CloneOf(c.state)
 		c.state.Version++
 		edit(c.state)
+		if c.stateLagging {
+			return
+		}
 		for _, a := range c.attachments {
 			a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_State{State: c.state}, ControlTimeMs: c.controlTime})
 		}
@@ -257,6 +263,14 @@ func (c *Core) report(limited bool, shards []uint32) {
 // Lag stops the feeds: this replica does not receive new messages.
 func (c *Core) Lag(lag bool) { c.change(func() { c.lagging = lag }) }
 
+// LagState is Lag for the changes of the cluster's state.
+func (c *Core) LagState(lag bool) {
+	c.editState(func(*rpc.ControlState) { c.stateLagging = lag })
+}
+
+// OmitSanctionsVersion makes reads respond without a rpc.SanctionsVersion, as nodes up to 0.4.0 do.
+func (c *Core) OmitSanctionsVersion() { c.change(func() { c.noVersions = true }) }
+
 // IgnoreTime makes reads of history ignore time_ms, as an older core does.
 func (c *Core) IgnoreTime() { c.change(func() { c.ignoresTime = true }) }
 
@@ -303,6 +317,9 @@ func (c *Core) Level(level uint32) {
 
 // WhileReading sets a function that runs during every read of a history page.
 func (c *Core) WhileReading(f func()) { c.change(func() { c.duringRead = f }) }
+
+// AfterReading sets a function that runs after each read of history, before the response is sent.
+func (c *Core) AfterReading(f func()) { c.change(func() { c.afterRead = f }) }
 
 // Reads returns the number of requests for pages of history and for heads.
 func (c *Core) Reads() (history, heads int) {

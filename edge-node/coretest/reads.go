@@ -20,22 +20,39 @@ type readRequest interface {
 	GetRank() uint32
 }
 
-// ban returns the room's own ban of a reader, or nil.
-func (s *shard) ban(req readRequest) *rpc.Sanction {
-	strongest := sanction.Strongest(s.Moderation(req.GetRoom()), req.GetUser(), req.GetRank(), time.Now().UnixMilli())
+// ban returns the ban of a reader, or nil. Caller holds mu.
+func (c *Core) ban(req readRequest) *rpc.Sanction {
+	if ban := c.state.GetSanctions().Covering(req.GetRoom(), req.GetUser(), protocol.Ban); req.GetRank() < ban.GetRank() {
+		return ban
+	}
+
+	own := c.shardOf(req.GetRoom()).Moderation(req.GetRoom())
+	strongest := sanction.Strongest(own, req.GetUser(), req.GetRank(), time.Now().UnixMilli())
 	if sanction.Refusal(strongest) != protocol.Banned {
 		return nil
 	}
 	return strongest
 }
 
+// sanctionsVersion names the sanctions that ban uses. Caller holds mu.
+func (c *Core) sanctionsVersion(room string) *rpc.SanctionsVersion {
+	if c.noVersions {
+		return nil
+	}
+	return rpc.VersionOfSanctions(c.shardOf(room).Moderation(room), c.state.GetSanctions())
+}
+
 // ReadHistory implements rpc.CoreServer.
 func (c *Core) ReadHistory(_ context.Context, req *rpc.HistoryRequest) (*rpc.HistoryPage, error) {
 	c.mu.Lock()
-	meanwhile := c.duringRead
+	before := c.duringRead
+	after := c.afterRead
 	c.mu.Unlock()
-	if meanwhile != nil {
-		meanwhile()
+	if before != nil {
+		before()
+	}
+	if after != nil {
+		defer after()
 	}
 
 	c.mu.Lock()
@@ -44,16 +61,19 @@ func (c *Core) ReadHistory(_ context.Context, req *rpc.HistoryRequest) (*rpc.His
 	if c.ignoresTime {
 		req.TimeMs = 0
 	}
-	return c.shardOf(req.GetRoom()).history(req), nil
+	if ban := c.ban(req); ban != nil {
+		return &rpc.HistoryPage{Code: uint32(protocol.Banned), Ban: ban}, nil
+	}
+
+	page := c.shardOf(req.GetRoom()).history(req)
+	page.Sanctions = c.sanctionsVersion(req.GetRoom())
+	return page, nil
 }
 
 func (s *shard) history(req *rpc.HistoryRequest) *rpc.HistoryPage {
 	info, ok := s.Info(req.GetRoom())
 	if !ok {
 		return &rpc.HistoryPage{Code: uint32(protocol.NotFound)}
-	}
-	if ban := s.ban(req); ban != nil {
-		return &rpc.HistoryPage{Code: uint32(protocol.Banned), Ban: ban}
 	}
 
 	out := &rpc.HistoryPage{Epoch: info.Epoch, First: info.First, Head: info.Head}
@@ -85,14 +105,14 @@ func (c *Core) ListMembers(_ context.Context, req *rpc.MembersRequest) (*rpc.Mem
 	defer c.mu.Unlock()
 	c.memberReads++
 	s := c.shardOf(req.GetRoom())
-	if ban := s.ban(req); ban != nil {
+	if ban := c.ban(req); ban != nil {
 		return &rpc.MembersResponse{Code: uint32(protocol.Banned), Ban: ban}, nil
 	}
 	info, ok := s.Info(req.GetRoom())
 	if !ok {
 		return &rpc.MembersResponse{Code: uint32(protocol.NotFound)}, nil
 	}
-	out := &rpc.MembersResponse{Epoch: info.Epoch}
+	out := &rpc.MembersResponse{Epoch: info.Epoch, Sanctions: c.sanctionsVersion(req.GetRoom())}
 	out.Users, out.Cursor, out.Total, out.CountsOnly, _ = s.Members(req.GetRoom(), req.GetCursor(), cmp.Or(int(req.GetLimit()), protocol.MaxMembers))
 	return out, nil
 }
@@ -156,10 +176,12 @@ func (c *Core) ReadSettings(_ context.Context, req *rpc.RoomRequest) (*rpc.Setti
 	defer c.mu.Unlock()
 	c.settingsReads++
 	s := c.shardOf(req.GetRoom())
-	if ban := s.ban(req); ban != nil {
+	if ban := c.ban(req); ban != nil {
 		return &rpc.SettingsResponse{Refusal: &rpc.Refusal{Code: uint32(protocol.Banned), Ban: ban}}, nil
 	}
-	return &rpc.SettingsResponse{Settings: s.storedSettings(req.GetRoom()), SlowModeMs: s.Moderation(req.GetRoom()).SlowModeMs()}, nil
+	return &rpc.SettingsResponse{
+		Settings: s.storedSettings(req.GetRoom()), SlowModeMs: s.Moderation(req.GetRoom()).SlowModeMs(), Sanctions: c.sanctionsVersion(req.GetRoom()),
+	}, nil
 }
 
 func (s *shard) storedSettings(name string) *rpc.RoomSettings {
@@ -173,7 +195,7 @@ func (c *Core) ReadReview(_ context.Context, req *rpc.RoomRequest) (*rpc.ReviewR
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := c.shardOf(req.GetRoom())
-	if ban := s.ban(req); ban != nil {
+	if ban := c.ban(req); ban != nil {
 		return &rpc.ReviewResponse{Refusal: &rpc.Refusal{Code: uint32(protocol.Banned), Ban: ban}}, nil
 	}
 	page, err := review.ReadPage(s.store, req, rpc.Rank_MODERATOR)

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// maxFeedWait is how long a request for a page waits for the feed to bring the messages that core's replica has.
+	// maxFeedWait is how long a request for a page waits for the feed to bring what core's replica has.
 	maxFeedWait = time.Second
 	// maxReadsPerPage bounds the shared reads that one request waits for. The largest page needs three by seq, and two
 	// more to find a time.
@@ -20,13 +20,6 @@ const (
 // A History answers requests for pages of a room's history from the tail and the backlog, as core would answer them.
 // What they lack is read once for all members. Call Sync and then Page. If either fails, the caller must ask core.
 type History struct{ room *Room }
-
-// historyState is what a room keeps for its History.
-type historyState struct {
-	bounds poll[*rpc.HistoryPage] // reads the epoch, first and head of core's replica
-
-	fed chan struct{} // closed when the tail advances; nil while nobody waits for that. Guarded by Room.mu
-}
 
 // History returns the room's shared history.
 func (r *Room) History() History { return History{r} }
@@ -54,15 +47,22 @@ func (r *Room) SharesPages(user string) bool {
 	return now.Before(readers.sharedUntil)
 }
 
-// Sync waits until the room has everything that core's replica had when Sync was called, and reports whether it does.
-// The feed may lag behind acknowledgements, also those of other edges. Without Sync, a page could lack an acknowledged
-// message, or show one whose retraction was acknowledged.
-func (h History) Sync(ctx context.Context) bool {
+// Sync waits until the room has everything that core's replica had when Sync was called, and reports whether it does and
+// the request's user may read. The feed may lag behind acknowledgements, also those of other edges. Without Sync, a page
+// could lack an acknowledged message, or show one whose retraction was acknowledged.
+func (h History) Sync(ctx context.Context, req *rpc.HistoryRequest) bool {
 	r := h.room
-	bounds, err := r.history.bounds.await(ctx, r.hub, h.readBounds)
+	bounds, err := pollFor(ctx, r, req, &r.historyBounds, h.readBounds)
 	code := protocol.Code(bounds.GetCode())
 	roomExists := err == nil && (code == protocol.OK || code == protocol.Trimmed)
-	return roomExists && h.awaitFeed(ctx, bounds)
+
+	return roomExists && r.awaitFeed(ctx, func() bool {
+		if r.epoch != bounds.GetEpoch() || r.tail.head < bounds.GetHead() {
+			return false
+		}
+		r.retainFrom(bounds.GetFirst())
+		return true
+	})
 }
 
 // readBounds asks for the room's first message. That has usually expired, so the response has no records. Unlike a
@@ -71,23 +71,22 @@ func (h History) readBounds(ctx context.Context) (*rpc.HistoryPage, error) {
 	return h.room.hub.readPage(ctx, &rpc.HistoryRequest{Room: h.room.name, From: 1, Limit: 1, MaxBytes: pageBytes})
 }
 
-// awaitFeed waits until the tail has reached the head in bounds, and reports whether it has.
-func (h History) awaitFeed(ctx context.Context, bounds *rpc.HistoryPage) bool {
+// awaitFeed waits up to maxFeedWait until the feed has brought something, and reports whether it has. It calls hasArrived
+// with mu held.
+func (r *Room) awaitFeed(ctx context.Context, hasArrived func() bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, maxFeedWait)
 	defer cancel()
 
-	r := h.room
 	for {
 		r.mu.Lock()
-		if r.epoch == bounds.GetEpoch() && r.tail.head >= bounds.GetHead() {
-			r.retainFrom(bounds.GetFirst())
+		if hasArrived() {
 			r.mu.Unlock()
 			return true
 		}
-		if r.history.fed == nil {
-			r.history.fed = make(chan struct{})
+		if r.fed == nil {
+			r.fed = make(chan struct{})
 		}
-		fed := r.history.fed
+		fed := r.fed
 		r.mu.Unlock()
 
 		// Look once more after the timeout: on a busy edge, this goroutine may be what was late.
@@ -101,11 +100,11 @@ func (h History) awaitFeed(ctx context.Context, bounds *rpc.HistoryPage) bool {
 	}
 }
 
-// notifyFed wakes the requests that wait for the feed. Caller holds Room.mu.
-func (s *historyState) notifyFed() {
-	if s.fed != nil {
-		close(s.fed)
-		s.fed = nil
+// notifyFed wakes the requests that wait for the feed. Caller holds mu.
+func (r *Room) notifyFed() {
+	if r.fed != nil {
+		close(r.fed)
+		r.fed = nil
 	}
 }
 
@@ -123,8 +122,8 @@ func (h History) Page(ctx context.Context, req *rpc.HistoryRequest) *rpc.History
 		r.mu.Unlock()
 
 		if missing == nil {
-			if ban := r.Sanction(protocol.Ban, req.GetUser(), rpc.Rank(req.GetRank())); ban != nil {
-				return &rpc.HistoryPage{Code: uint32(protocol.Banned), Ban: ban}
+			if r.bans(r.moderation.Load(), req) { // the page may have messages from after the ban
+				return nil
 			}
 			page.Records = slices.Concat(records...) // records never change, so this needs no lock
 			return page

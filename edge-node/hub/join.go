@@ -20,7 +20,7 @@ func (h *Hub) Join(m *Member, name string) {
 	isNewRoom := r == nil
 	if isNewRoom {
 		r = &Room{name: name, hub: h}
-		r.history.bounds.servesPages = true
+		r.historyBounds.servesPages = true
 		h.rooms[name] = r
 	}
 	r.refs++

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -23,6 +22,7 @@ func (pages memberPages) expire(now time.Time) {
 }
 
 // Members returns core's response to a request, which all who ask for the same page share. The caller must not change it.
+// The error may be ErrAskCore.
 func (r *Room) Members(ctx context.Context, req *rpc.MembersRequest) (*rpc.MembersResponse, error) {
 	query := memberQuery{req.GetCursor(), req.GetLimit()}
 	r.mu.Lock()
@@ -35,11 +35,7 @@ func (r *Room) Members(ctx context.Context, req *rpc.MembersRequest) (*rpc.Membe
 	pagePoll := r.memberPages[query]
 	r.mu.Unlock()
 
-	page, err := pagePoll.await(ctx, r.hub, func(ctx context.Context) (*rpc.MembersResponse, error) {
+	return pollFor(ctx, r, req, pagePoll, func(ctx context.Context) (*rpc.MembersResponse, error) {
 		return r.hub.core.ListMembers(ctx, &rpc.MembersRequest{Room: r.name, Cursor: query.cursor, Limit: query.limit})
 	})
-	if ban := r.Sanction(protocol.Ban, req.GetUser(), rpc.Rank(req.GetRank())); ban != nil {
-		return &rpc.MembersResponse{Code: uint32(protocol.Banned), Ban: ban}, nil
-	}
-	return page, err
 }

@@ -15,7 +15,16 @@ import (
 // It does not check the end time, because this edge's clock may differ from the shard's: core removes expired
 // sanctions.
 func (r *Room) Sanction(action, user string, rank rpc.Rank) *rpc.Sanction {
-	own := r.moderation.Load()
+	return r.sanctionIn(r.moderation.Load(), action, user, rank)
+}
+
+// bans reports whether a reader is banned, by a version of the room's own sanctions or by a pattern.
+func (r *Room) bans(own *rpc.ModerationState, who reader) bool {
+	return r.sanctionIn(own, protocol.Ban, who.GetUser(), rpc.Rank(who.GetRank())) != nil
+}
+
+// sanctionIn is Sanction for a version of the room's own sanctions.
+func (r *Room) sanctionIn(own *rpc.ModerationState, action, user string, rank rpc.Rank) *rpc.Sanction {
 	if s := r.inForce(user, action, own, r.hub.sanctions.Load()); appliesTo(s, rank) {
 		return s
 	}

@@ -42,7 +42,10 @@ func (r *Room) takeModeration(whole *rpc.Moderation, page *rpc.ModerationChanges
 	if current.Len() == 0 && current.SlowModeMs() == 0 {
 		current = nil
 	}
-	r.moderation.Store(current)
+	if previous := r.moderation.Swap(current); previous.Digest() != current.Digest() {
+		r.earlierSanctions.add(previous, r.hub.now())
+		r.notifyFed()
+	}
 	return true
 }
 

@@ -18,6 +18,10 @@ func (h *Hub) SetSanctions(current *rpc.PatternSanctions) {
 	given, ended := rpc.DiffPatternSanctions(old, current)
 	changed := slices.Concat(given, ended)
 	for _, r := range h.allRooms() {
+		r.mu.Lock()
+		r.notifyFed()
+		r.mu.Unlock()
+
 		own := r.moderation.Load()
 		byUser := changes{}
 		for _, s := range changed {

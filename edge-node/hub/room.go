@@ -32,7 +32,7 @@ type Room struct {
 
 	transit transit
 
-	history        historyState
+	historyBounds  poll[*rpc.HistoryPage]      // the epoch, first and head of core's replica
 	leaderHead     poll[*rpc.HeadResponse]     // for joins that are ahead of this edge
 	newestSettings poll[*rpc.SettingsResponse] // for members who ask for them
 
@@ -57,6 +57,7 @@ type Room struct {
 
 	pageReaders pageReaders
 	memberPages memberPages
+	fed         chan struct{} // closed when the tail or the sanctions change; nil while nobody waits for that
 
 	earlier earlier
 	backlog *backlog // nil while nobody catches up
@@ -76,7 +77,8 @@ type Room struct {
 
 	dropped bool // core has dropped the room, and the feed waits for the next one of this name
 
-	moderationFeed moderationFeed
+	moderationFeed   moderationFeed
+	earlierSanctions earlierSanctions
 
 	reactions reactions
 
@@ -163,7 +165,7 @@ func (r *Room) restartTail(start uint64) {
 	r.sampling.restart()
 	r.flushed = start
 	r.checkAllCursors = true
-	r.history.notifyFed()
+	r.notifyFed()
 }
 
 // joinable reports whether the room knows enough to respond to joins. Caller holds mu.
@@ -228,7 +230,7 @@ func (r *Room) Block(b *rpc.Block) {
 	if added > 0 {
 		r.tail.chunks[len(r.tail.chunks)-1].arrivedAt = steady.Nano(now)
 		r.observeTransit(b)
-		r.history.notifyFed()
+		r.notifyFed()
 	}
 
 	r.trimTail(size)

@@ -179,12 +179,9 @@ func (r *Room) countRepeats(records []byte, after uint64, now time.Time) {
 }
 
 // ReadSettings returns core's response to a request, which all who ask share. The caller must not change it.
+// The error may be ErrAskCore.
 func (r *Room) ReadSettings(ctx context.Context, req *rpc.RoomRequest) (*rpc.SettingsResponse, error) {
-	res, err := r.newestSettings.await(ctx, r.hub, func(ctx context.Context) (*rpc.SettingsResponse, error) {
+	return pollFor(ctx, r, req, &r.newestSettings, func(ctx context.Context) (*rpc.SettingsResponse, error) {
 		return r.hub.core.ReadSettings(ctx, &rpc.RoomRequest{Room: r.name})
 	})
-	if ban := r.Sanction(protocol.Ban, req.GetUser(), rpc.Rank(req.GetRank())); ban != nil {
-		return &rpc.SettingsResponse{Refusal: &rpc.Refusal{Code: uint32(protocol.Banned), Ban: ban}}, nil
-	}
-	return res, err
 }

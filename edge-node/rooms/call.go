@@ -72,8 +72,7 @@ func (c *call) start(ctx context.Context, caller Caller) *protocol.Error {
 	return nil
 }
 
-// canShare reports whether the hub may answer a request for a page. It never does for callers outside the room. They get
-// no messages from this edge, so they must not get a page either in the moment before their ban reaches it.
+// canShare reports whether the hub may answer a request for a page. Only the room's members are a crowd.
 func (c *call) canShare(caller Caller) bool {
 	return c.local != nil && !c.room.Feed && caller.InRoom(c.name) && c.local.SharesPages(c.claims.User)
 }
@@ -89,6 +88,12 @@ func (c *call) startShared(ctx context.Context, caller Caller) *protocol.Error {
 	}
 	c.queue = &s.sharing
 	return nil
+}
+
+// unshare turns a call that has waited for the hub into one that waits for core.
+func (c *call) unshare(ctx context.Context, caller Caller) *protocol.Error {
+	c.end()
+	return c.start(ctx, caller)
 }
 
 // slotFor returns the share of Limits.Reads that a call uses. Moderators have a reserved one.
@@ -110,7 +115,13 @@ func (s *Service) reserve(ctx context.Context, c Caller, slot overload.Source) *
 	return nil
 }
 
-func (c *call) end() { c.queue.Remove(c.slot, 1) }
+// end frees the call's slot, if it has one.
+func (c *call) end() {
+	if c.queue != nil {
+		c.queue.Remove(c.slot, 1)
+		c.queue = nil
+	}
+}
 
 // request returns the start of a request to core, with what core needs to check bans.
 func (c *call) request() *rpc.RoomRequest {

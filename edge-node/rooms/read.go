@@ -3,6 +3,7 @@ package rooms
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/hub"
@@ -117,7 +118,7 @@ func (s *Service) readSharedHistory(ctx context.Context, c Caller, call *call, r
 	defer call.end()
 
 	history := call.local.History()
-	if !history.Sync(ctx) {
+	if !history.Sync(ctx, req) {
 		return nil, nil
 	}
 	// Sync releases many requests at once, so they take their turns for the CPU afterwards.
@@ -192,6 +193,12 @@ func (s *Service) readMembers(ctx context.Context, c Caller, call *call, req *rp
 	}
 
 	page, err := list(ctx, req)
+	if errors.Is(err, hub.ErrAskCore) {
+		if refusal := call.unshare(ctx, c); refusal != nil {
+			return nil, refusal
+		}
+		page, err = s.core.ListMembers(ctx, req)
+	}
 	if err != nil {
 		return nil, AsError(err)
 	}

@@ -2,6 +2,7 @@ package rooms
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -116,10 +117,9 @@ func (s *Service) readSettings(ctx context.Context, c Caller, in *wire.Configure
 		return nil, err
 	}
 
-	// Moderators get the private settings too, so core must check their bans.
 	start := call.start
 	read := s.core.ReadSettings
-	if !call.standing().Moderates() && call.canShare(c) {
+	if call.canShare(c) {
 		start = call.startShared
 		read = call.local.ReadSettings
 	}
@@ -129,6 +129,12 @@ func (s *Service) readSettings(ctx context.Context, c Caller, in *wire.Configure
 	defer call.end()
 
 	res, failed := read(ctx, call.request())
+	if errors.Is(failed, hub.ErrAskCore) {
+		if err := call.unshare(ctx, c); err != nil {
+			return nil, err
+		}
+		res, failed = s.core.ReadSettings(ctx, call.request())
+	}
 	if err := s.readRefusal(call.name, res.GetRefusal(), failed); err != nil {
 		return nil, err
 	}
