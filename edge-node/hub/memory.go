@@ -91,6 +91,7 @@ func (r *Room) reclaim(now time.Time) {
 	r.trimTail(size)
 
 	r.memberPages.expire(now)
+	r.reported.expire(now)
 	r.earlierSanctions.expire(now)
 	if r.backlog != nil && r.backlog.expire(now.Add(-ttl)) {
 		r.dropBacklog()

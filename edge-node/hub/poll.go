@@ -20,20 +20,24 @@ const (
 type poll[T any] struct {
 	servesPages bool // its callers go on to bulk work; set when made
 
-	mu        sync.Mutex       // guards the fields below
-	waiters   []func(T, error) // for the next read
-	busy      bool             // a read is scheduled or running
-	startedAt time.Time        // of the latest read
+	mu        sync.Mutex                       // guards the fields below
+	waiters   []func(T, error)                 // for the next read
+	read      func(context.Context) (T, error) // of the first waiter
+	busy      bool                             // a read is scheduled or running
+	startedAt time.Time                        // of the latest read
 }
 
-// ask calls done with the result of the next read. All callers must pass an equivalent read. done must not block.
+// ask calls done with the result of the next read. That is the read of the first caller who waits for it. done must not block.
 func (p *poll[T]) ask(h *Hub, read func(context.Context) (T, error), done func(T, error)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
+	if len(p.waiters) == 0 {
+		p.read = read
+	}
 	p.waiters = append(p.waiters, done)
 	if !p.busy {
-		p.schedule(h, read)
+		p.schedule(h)
 	}
 }
 
@@ -63,7 +67,7 @@ func (p *poll[T]) isIdle(now time.Time) bool {
 }
 
 // schedule queues the next read when it is due. Caller holds mu.
-func (p *poll[T]) schedule(h *Hub, read func(context.Context) (T, error)) {
+func (p *poll[T]) schedule(h *Hub) {
 	p.busy = true
 
 	// While the pages of earlier polls still wait for CPU time, another poll would only lengthen their queue.
@@ -72,14 +76,16 @@ func (p *poll[T]) schedule(h *Hub, read func(context.Context) (T, error)) {
 		interval = min(max(h.cfg.Overload.Delay(overload.Bulk), pollEvery), maxPollInterval)
 	}
 	time.AfterFunc(time.Until(p.startedAt.Add(interval)), func() {
-		h.reads.put(func(ctx context.Context) { p.run(ctx, h, read) })
+		h.reads.put(func(ctx context.Context) { p.run(ctx, h) })
 	})
 }
 
-func (p *poll[T]) run(ctx context.Context, h *Hub, read func(context.Context) (T, error)) {
+func (p *poll[T]) run(ctx context.Context, h *Hub) {
 	p.mu.Lock()
 	waiters := p.waiters
+	read := p.read
 	p.waiters = nil
+	p.read = nil
 	p.startedAt = h.now()
 	p.mu.Unlock()
 
@@ -92,6 +98,6 @@ func (p *poll[T]) run(ctx context.Context, h *Hub, read func(context.Context) (T
 	defer p.mu.Unlock()
 	p.busy = false
 	if len(p.waiters) > 0 {
-		p.schedule(h, read)
+		p.schedule(h)
 	}
 }

@@ -57,6 +57,7 @@ type Room struct {
 
 	pageReaders pageReaders
 	memberPages memberPages
+	reported    reportedMessages
 	fed         chan struct{} // closed when the tail or the sanctions change; nil while nobody waits for that
 
 	earlier earlier

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/barrage-im/barrage/edge-node/hub"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rights"
@@ -86,6 +88,11 @@ func (s *Service) callLeader(ctx context.Context, m *rpc.Moderate) (*rpc.Result,
 		return nil, err
 	}
 	response, err := s.core.ModerateRoom(ctx, m)
+	return s.leaderResult(m, response, err)
+}
+
+// leaderResult returns the result in the leader's response to a command, or the error for its sender.
+func (s *Service) leaderResult(m *rpc.Moderate, response *rpc.ModerateResponse, err error) (*rpc.Result, *protocol.Error) {
 	res := response.GetResult()
 	switch code := protocol.Code(res.GetCode()); {
 	case err != nil:
@@ -109,6 +116,10 @@ func (s *Service) callLeader(ctx context.Context, m *rpc.Moderate) (*rpc.Result,
 func (c *Command) runAtLeader(ctx context.Context) (*wire.Moderated, *protocol.Error) {
 	s := c.svc
 	m := c.forCore
+
+	if reply, err := c.shareReport(ctx); reply != nil || err != nil {
+		return reply, err
+	}
 
 	slot := slotFor(m.GetRoom(), m.GetRank() != uint32(rpc.Rank_MEMBER))
 	if err := s.reserve(ctx, c.caller, slot); err != nil {
@@ -146,6 +157,37 @@ func (c *Command) runAtLeader(ctx context.Context) (*wire.Moderated, *protocol.E
 		reply.Action = protocol.Retract
 	}
 	return reply, nil
+}
+
+// shareReport carries out a member's report of a message that a crowd reports. Both results are nil for other commands, and
+// if core must be asked instead.
+func (c *Command) shareReport(ctx context.Context) (*wire.Moderated, *protocol.Error) {
+	s := c.svc
+	m := c.forCore
+	isMembersReport := m.GetAction() == protocol.Report && m.GetRank() == uint32(rpc.Rank_MEMBER) && !m.GetActorIsService()
+	if !isMembersReport || c.local == nil || c.room.Feed || !s.reached(rpc.LevelSettings) {
+		return nil, nil
+	}
+	reports, ok := c.local.SharesReport(m)
+	if !ok {
+		return nil, nil
+	}
+
+	shared := &call{access: c.access, slot: slotFor(c.name, false /* moderates */)}
+	if err := shared.startShared(ctx, c.caller); err != nil {
+		return nil, err
+	}
+	defer shared.end()
+
+	response, failed := reports.Send(ctx, m)
+	if errors.Is(failed, hub.ErrAskCore) {
+		return nil, nil
+	}
+	res, err := s.leaderResult(m, response, failed)
+	if err != nil {
+		return nil, err
+	}
+	return &wire.Moderated{Room: m.GetRoom(), Action: m.GetAction(), Seq: res.GetSeq()}, nil
 }
 
 // findHeld completes an approval or denial that names its message by a seq in the moderation feed. It sets m.Item to

@@ -140,10 +140,9 @@ func (q *Queues) Decide(m *rpc.Moderate, old, next *rpc.StoredReview, state stri
 
 // addItem puts an item at the end of a queue, if there is space.
 func (q *Queues) addItem(m *rpc.Moderate, stored *rpc.StoredReview, res *rpc.Result) protocol.Code {
-	counts := q.countsOf(m.Room)
 	item := stored.Item
 	ownShareUsed := m.Rank == uint32(rpc.Rank_MEMBER) && q.tx.ReadNumber(shareKey(m.Room, item)) >= MaxWaitingOfUser
-	if ownShareUsed || *counts.waiting(item.Source) >= q.WaitingLimit || q.totals.bytes >= MaxBytes {
+	if ownShareUsed || q.isFull(m.Room, item.Source) {
 		return protocol.QueueFull
 	}
 
@@ -154,6 +153,12 @@ func (q *Queues) addItem(m *rpc.Moderate, stored *rpc.StoredReview, res *rpc.Res
 	q.replaceItem(m.Room, nil, stored)
 	res.Item = item
 	return protocol.OK
+}
+
+// isFull reports whether a queue refuses all items of a source.
+func (q *Queues) isFull(room, source string) bool {
+	counts := q.countsOf(room)
+	return *counts.waiting(source) >= q.WaitingLimit || q.totals.bytes >= MaxBytes
 }
 
 func (q *Queues) findItem(name string, identity []byte) *rpc.StoredReview {

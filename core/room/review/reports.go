@@ -22,20 +22,16 @@ const readOnlyShare = 10
 // reporter may not publish.
 func (q *Queues) Report(m *rpc.Moderate, created int64, readOnly bool, res *rpc.Result) protocol.Code {
 	identity := identityOfReport(created, m.Message.Seq)
-	reporterLimit := maxReporters
-	if readOnly {
-		// Leave space in the list for users who may publish. Withdraw deletes an item with its last listed reporter, so
-		// the report of an unlisted user would be lost.
-		reporterLimit /= 2
-	}
+
+	// A mute makes only this reporter read-only, so it says nothing about the reports of others.
+	othersAreReadOnly := readOnly && m.ReadOnly
 
 	if old := q.findItem(m.Room, identity); old != nil {
 		res.Item = old.Item
 		res.Duplicate = true
+		res.SameForAll = !takesReporter(old.Item, othersAreReadOnly)
 
-		reporters := old.Item.Reporters
-		canAddReporter := len(reporters) < reporterLimit && !slices.Contains(reporters, m.Actor)
-		if old.Item.State == protocol.StateWaiting && canAddReporter {
+		if takesReporter(old.Item, readOnly) && !slices.Contains(old.Item.Reporters, m.Actor) {
 			next := proto.CloneOf(old)
 			next.Item.Reporters = append(next.Item.Reporters, m.Actor)
 			q.replaceItem(m.Room, old, next)
@@ -44,15 +40,30 @@ func (q *Queues) Report(m *rpc.Moderate, created int64, readOnly bool, res *rpc.
 	}
 
 	if readOnly && q.countsOf(m.Room).reports*readOnlyShare >= q.WaitingLimit {
+		res.SameForAll = othersAreReadOnly
 		return protocol.QueueFull
 	}
 
 	item := &wire.ReviewItem{Source: protocol.SourceReport, Message: m.Message, Reason: m.Reason, Reporters: []string{m.Actor}}
 	code := q.addItem(m, &rpc.StoredReview{Item: item, Identity: identity, ReportedIn: created}, res)
-	if code == protocol.OK {
-		q.observer.ItemChanged(m.Room, Event{Type: rpc.EventMessageReported, Item: item, Actor: m.Actor})
+	if code != protocol.OK {
+		res.SameForAll = q.isFull(m.Room, protocol.SourceReport)
+		return code
 	}
-	return code
+
+	q.observer.ItemChanged(m.Room, Event{Type: rpc.EventMessageReported, Item: item, Actor: m.Actor})
+	return protocol.OK
+}
+
+// takesReporter reports whether an item would list a further reporter.
+func takesReporter(item *wire.ReviewItem, readOnly bool) bool {
+	limit := maxReporters
+	if readOnly {
+		// Leave space in the list for users who may publish. Withdraw deletes an item with its last listed reporter, so
+		// the report of an unlisted user would be lost.
+		limit /= 2
+	}
+	return item.State == protocol.StateWaiting && len(item.Reporters) < limit
 }
 
 // DenyReport decides the report of a message that a command has retracted, if one waits. created is as for Report.
