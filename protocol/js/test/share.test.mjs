@@ -114,6 +114,39 @@ test("tabs that join at the same time join once", async () => {
   assert.equal(server.sent.filter((sent) => sent.command === "join").length, 1);
 });
 
+test("the first tab's join is sent before the server has answered connect", async () => {
+  const server = createServer();
+  const tab = browser(server).tab();
+  const traffic = [];
+  tab.env.WebSocket.prototype.send = function (text) {
+    const { connect, join } = JSON.parse(text);
+    if (connect || join) traffic.push(join ? "join" : "connect");
+    if (connect) {
+      const { onmessage } = this;
+      this.onmessage = (event) => {
+        if (event.data.includes('"connected"')) traffic.push("connected");
+        onmessage(event);
+      };
+    }
+    server.WebSocket.prototype.send.call(this, text);
+  };
+  const client = await connect(tab, null);
+  opened.push(client);
+
+  client.socket.send(JSON.stringify({ id: 1, connect: { token: "ada" } }));
+  client.socket.send(JSON.stringify({ id: 2, join: { room: "lobby" } }));
+  await until(() => client.frames.length >= 2);
+
+  assert.deepEqual(traffic, ["connect", "join", "connected"]);
+  assert.deepEqual(
+    client.frames.slice(0, 2).map(({ id, connected, joined }) => [id, connected?.user ?? joined.room]),
+    [
+      [1, "ada"],
+      [2, "lobby"],
+    ],
+  );
+});
+
 test("a rejected join is reported to each tab", async () => {
   const { server, list } = await tabs(2);
   server.room("lobby").revoke("ada");

@@ -23,10 +23,12 @@ export class Multiplexer {
   private readonly answers = new Map<number | undefined, Answer | undefined>();
   /** What tabs did before the handshake completed. */
   private readonly earlyActions: (() => void)[] = [];
+  /** The joins that the own tab has sent behind `connect`. Undefined once the socket is open. */
+  private earlyJoins?: (() => void)[] = [];
   private hello?: wire.Connected;
   /** The server's clock minus this device's. */
   private clockOffset = 0;
-  private lastId = 0;
+  private lastId: number;
   private receivedCount = 0;
   /** The edge has said that core does not serve it. */
   private cutOff = false;
@@ -41,7 +43,13 @@ export class Multiplexer {
     connect: string,
     private readonly forward: (tabs: string[], frame: string) => void,
   ) {
-    socket.onopen = () => socket.send(connect);
+    this.lastId = JSON.parse(connect).id;
+    socket.onopen = () => {
+      socket.send(connect);
+      // Joins directly behind `connect` save a round trip.
+      for (const join of this.earlyJoins ?? []) join();
+      this.earlyJoins = undefined;
+    };
     socket.onmessage = ({ data }) => {
       this.receivedCount++;
       for (const line of `${data}`.split("\n")) if (line) this.fromServer(line);
@@ -50,8 +58,12 @@ export class Multiplexer {
   }
 
   fromTab(tab: string, text: string): void {
-    if (this.hello) this.command(tab, JSON.parse(text));
-    else this.earlyActions.push(() => this.fromTab(tab, text));
+    const frame: wire.ClientFrame = JSON.parse(text);
+    const act = () => this.command(tab, frame);
+
+    if (this.hello) act();
+    else if (frame.join && tab === this.own && this.earlyJoins) this.earlyJoins.push(act);
+    else this.earlyActions.push(act);
   }
 
   /** Whether a tab with this connect frame is looking for a better connection than this one. */
@@ -69,10 +81,10 @@ export class Multiplexer {
   private command(tab: string, frame: wire.ClientFrame): void {
     const answer: Answer = (reply) => this.forward([tab], JSON.stringify({ ...reply, id: frame.id }));
     if (frame.connect) return this.greet(tab, frame.connect, answer);
+    if (frame.join) return this.join(tab, frame.join, answer);
     if (!this.tabs.has(tab) || frame.heartbeat_ack) return;
 
-    if (frame.join) this.join(tab, frame.join, answer);
-    else if (frame.leave) this.leave(tab, frame.leave.room ?? "", answer);
+    if (frame.leave) this.leave(tab, frame.leave.room ?? "", answer);
     // It is safe for the server to treat a background app as foreground, but not the reverse.
     else if (frame.heartbeat_mode?.background) answer({ heartbeat_policy: {} });
     else this.passToServer(frame, answer);
@@ -105,7 +117,7 @@ export class Multiplexer {
   }
 
   private join(tab: string, join: wire.Join, answer: Answer): void {
-    if (!this.tabs.has(tab)) return;
+    if (this.hello && !this.tabs.has(tab)) return; // before the handshake, no tab is listed yet
 
     const name = join.room ?? "";
     const room = this.rooms.get(name);
