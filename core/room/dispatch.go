@@ -82,25 +82,12 @@ func (s *Shard) leaderCommand(c command, res *rpc.Result) protocol.Code {
 	case opTerm: // expire has already renewed the leases
 		return protocol.OK
 	case opTick:
-		tick := &rpc.Tick{}
-		if s.tx.Level >= rpc.LevelDiskFull && proto.Unmarshal(c.body, tick) == nil && tick.Reclaim {
-			s.rooms.wakeOutdated()
-		}
+		s.applyTick(c.body)
 		return protocol.OK
 	case opRaiseLevel:
-		raised, code := raiseLevel(s.tx, c.body)
-		if raised {
-			s.logs.LevelRaised(s.rooms.allLogs)
-			s.rooms.wakeFeeds()
-		}
-		return code
+		return s.applyRaiseLevel(c.body)
 	case opPolicies:
-		changed, code := s.policies.Set(c.body)
-		if changed {
-			s.rooms.wakeReleased()
-			s.rooms.wakeFeeds()
-		}
-		return code
+		return s.applyPolicies(c.body)
 	case opModerate:
 		return s.moderator.apply(c.body, rpc.Rank_OPERATOR, s.resharder.lastID, res)
 	case opEraseName:
@@ -119,4 +106,37 @@ func (s *Shard) leaderCommand(c command, res *rpc.Result) protocol.Code {
 	default:
 		return protocol.BadCommand
 	}
+}
+
+// applyTick does what a tick asks for besides advancing the time. A tick cannot fail, so an unreadable one asks for nothing.
+func (s *Shard) applyTick(body []byte) {
+	if s.tx.Level < rpc.LevelDiskFull {
+		return
+	}
+
+	tick := &rpc.Tick{}
+	err := proto.Unmarshal(body, tick)
+	if err == nil && tick.Reclaim {
+		s.rooms.wakeOutdated()
+	}
+}
+
+// applyRaiseLevel raises the shard's level, and lets the rooms use it.
+func (s *Shard) applyRaiseLevel(body []byte) protocol.Code {
+	raised, code := raiseLevel(s.tx, body)
+	if raised {
+		s.logs.LevelRaised(s.rooms.allLogs)
+		s.rooms.wakeFeeds()
+	}
+	return code
+}
+
+// applyPolicies replaces the policies, and wakes the rooms that must not wait for their next command to follow them.
+func (s *Shard) applyPolicies(body []byte) protocol.Code {
+	changed, code := s.policies.Set(body)
+	if changed {
+		s.rooms.wakeReleased()
+		s.rooms.wakeFeeds()
+	}
+	return code
 }
