@@ -74,6 +74,13 @@ func (r *fullRoom) write(edge *simulatedEdge, lines int, period time.Duration) {
 	}
 }
 
+// writeEverywhere is write for lines that are divided evenly among the edges.
+func (r *fullRoom) writeEverywhere(lines int, period time.Duration) {
+	for _, edge := range r.edges {
+		r.write(edge, lines/len(r.edges), period)
+	}
+}
+
 func (r *fullRoom) run(period time.Duration) {
 	for end := r.now.Add(period); r.now.Before(end); {
 		r.now = r.now.Add(time.Millisecond)
@@ -175,9 +182,7 @@ func TestFullRoomIsFairToDistantEdges(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newFullRoom(t, c.rate, nearAndFar(c.edges)...)
-			for _, edge := range r.edges {
-				r.write(edge, seconds*c.excess*int(c.rate)/c.edges, seconds*time.Second)
-			}
+			r.writeEverywhere(seconds*c.excess*int(c.rate), seconds*time.Second)
 
 			r.run(seconds * time.Second)
 
@@ -236,9 +241,7 @@ func TestGoalNeedsFewRetries(t *testing.T) {
 			t.Run(name+", jitter "+jitterName, func(t *testing.T) {
 				r := newFullRoom(t, c.rate, nearAndFar(c.edges)...)
 				r.jitter = jitter
-				for _, edge := range r.edges {
-					r.write(edge, c.lines/c.edges, time.Second)
-				}
+				r.writeEverywhere(c.lines, time.Second)
 
 				r.run(sdkTimeout + 2*time.Second)
 
@@ -272,9 +275,7 @@ func TestImpatientSenderKeepsItsTurn(t *testing.T) {
 
 func TestThrottleEndsWithTheExcess(t *testing.T) {
 	r := newFullRoom(t, 50, 0, 0)
-	for _, edge := range r.edges {
-		r.write(edge, 200, time.Second)
-	}
+	r.writeEverywhere(400, time.Second)
 	r.run(20 * time.Second)
 	storedBefore := r.stored()
 
