@@ -413,3 +413,44 @@ func TestUnreliableHookKeepsPublishersInOrder(t *testing.T) {
 	}
 	faults(t, core)
 }
+
+func TestFullRoomRefusesBeforeTheHook(t *testing.T) {
+	var calls atomic.Int64
+	core, e := checked(t, "closed", func(_ context.Context, req *rpc.CheckRequest) (*rpc.CheckResponse, error) {
+		calls.Add(1)
+		time.Sleep(50 * time.Millisecond) // so that all attempts arrive before the first is decided
+		return says(req.GetText())
+	})
+	setPolicy(t, core, e, func(p *rpc.Policy) {
+		p.PublishRate = 1
+		p.PublishBurst = 1
+	})
+	crowd := enterCrowd(t, e)
+	cheer := func(int) *wire.ClientFrame { return publish("lobby", "k", "pass") }
+
+	// The edge learns that the room is full, and then gains a token.
+	crowd[:10].call(cheer)
+	time.Sleep(1100 * time.Millisecond)
+
+	// Messages that the hook blocks give their tokens back.
+	for _, spammer := range crowd[:3] {
+		refused(t, spammer.call(publish("lobby", "spam", "block")), protocol.Blocked)
+	}
+	calls.Store(0)
+
+	stored := 0
+	for _, reply := range crowd[10:].call(cheer) {
+		if reply.GetPublished() == nil {
+			refused(t, reply, protocol.RateLimited)
+			continue
+		}
+		stored++
+	}
+
+	if stored == 0 {
+		t.Error("no message was stored")
+	}
+	if got := calls.Load(); got > viewers/4 {
+		t.Errorf("the hook was called %d times for %d stored messages", got, stored)
+	}
+}

@@ -10,7 +10,7 @@ import (
 )
 
 // These are the steps of a queuedPublish, except the look-up. Each is called with the sender's mu
-// held, and reports whether the publish has to wait.
+// held. Those with the result waits report whether the publish has to wait.
 
 // uncheckedWait is when a client may retry if no moderation hook is configured, in milliseconds.
 const uncheckedWait = 1000
@@ -39,6 +39,20 @@ func (j *queuedPublish) checkAdmission() (waits bool) {
 		j.err = publishError(protocol.Unavailable, nil)
 	}
 	return waits
+}
+
+// admitEarly applies the room's rate limit before the hook is called, so that the attempts that a full room refuses do not
+// reach the application. It reports whether the publish goes on.
+func (j *queuedPublish) admitEarly() bool {
+	if !j.passes() { // a held message does not count for the rate
+		return true
+	}
+
+	j.err = j.sender.svc.core.Admit(&j.out, &j.message)
+	if j.err != nil {
+		j.next = stepNone // the refusal is temporary, so it needs no look-up
+	}
+	return j.err == nil
 }
 
 // callHook sends the message to the moderation hook, unless that cannot be queried now.

@@ -2,12 +2,15 @@ package rooms
 
 import (
 	"fmt"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 func fan(i int) *auth.Claims {
@@ -79,4 +82,57 @@ func TestFullRoomRefusesAtTheEdge(t *testing.T) {
 
 		f.wantCode(f.send(moderator(), Post{}).Err, protocol.OK)
 	})
+}
+
+func TestCrowdOfRefusalsIsBounded(t *testing.T) {
+	const fans = 3000
+	for name, c := range map[string]struct {
+		prepare func(*fixture)
+		want    protocol.Code
+	}{
+		"blocked": {func(f *fixture) { f.configure(&wire.Settings{Words: []string{"goal"}}) }, protocol.Blocked},
+		"slow mode": {func(f *fixture) {
+			f.setPolicy(func(p *rpc.Policy) { p.SlowModeMs = 600_000 })
+			for i := range fans {
+				f.wantCode(f.send(fan(i), Post{Key: []byte("earlier")}).Err, protocol.OK)
+			}
+		}, protocol.SlowMode},
+	} {
+		withService(t, name, func(f *fixture) {
+			c.prepare(f)
+			f.send(member(), Post{}) // the edge learns the room's settings
+			f.setPolicy(func(p *rpc.Policy) {
+				p.PublishRate = 500
+				p.PublishBurst = 1000
+			})
+			time.Sleep(10 * time.Second)
+			logged := f.core.Publishes()
+
+			// Each fan retries as the SDKs do, until it gets the real reason.
+			var attempts atomic.Int64
+			var crowd sync.WaitGroup
+			for i := range fans {
+				crowd.Go(func() {
+					for {
+						attempts.Add(1)
+						err := f.send(fan(i), Post{Text: []byte("goal")}).Err
+						if err == nil || err.Code != protocol.RateLimited {
+							f.wantCode(err, c.want)
+							return
+						}
+						time.Sleep(time.Duration(err.RetryAfter) * time.Millisecond)
+					}
+				})
+			}
+
+			time.Sleep(time.Second)
+			if got := f.core.Publishes() - logged; got > 1600 {
+				f.t.Errorf("%d refusals have entered the log in a second, want about the room's burst and rate", got)
+			}
+			crowd.Wait()
+			if got := attempts.Load(); got > 2*fans {
+				f.t.Errorf("%d messages took %d attempts", fans, got)
+			}
+		})
+	}
 }

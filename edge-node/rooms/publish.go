@@ -164,6 +164,7 @@ func (s *Sender) send(p *protocol.Publish, d *draft, now time.Time) *protocol.Er
 	out.Sender = &s.upstream
 	if tooSoon != nil {
 		out.Class = overload.Bulk // core will probably refuse it
+		out.RefusalPolicy = d.policy
 	}
 	if d.class != overload.Bulk { // an import does not count for the room's rate
 		out.Policy = d.policy

@@ -165,9 +165,12 @@ func (j *queuedPublish) proceed() (decided bool) {
 			waits = j.checkAdmission()
 		case stepHook:
 			if j.err == nil && j.verdict.Action <= filter.Hold && hasHook(j.policy) {
-				waits = j.callHook()
+				waits = j.admitEarly() && j.callHook()
 			}
 		case stepLookUp:
+			if !j.passes() {
+				j.sender.svc.core.Refund(&j.out)
+			}
 			shed := j.err != nil && j.err.Code == protocol.Overloaded
 			if !j.passes() && !shed {
 				waits = j.lookUp()

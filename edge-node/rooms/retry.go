@@ -28,6 +28,9 @@ func (j *queuedPublish) lookUp() (waits bool) {
 	}
 
 	out := upstream.Publish{Room: j.out.Room, Deadline: j.out.Deadline, Taken: j.out.Taken, Owner: keyLookUp{j}, Class: overload.Bulk, Sender: j.out.Sender}
+	if !j.backEnd { // a back end is no crowd, and has a limit of its own
+		out.RefusalPolicy = j.policy
+	}
 	if err := svc.core.Publish(out, lookUpOf(&j.message)); err != nil {
 		j.err = err
 		return false

@@ -56,7 +56,6 @@ type op struct {
 	user          string       // of a publish
 	sender        uint64       // of a publish: the number of its Sender, if core is told it
 	priority      rpc.Priority // of a publish
-	throttle      *throttle    // from which a publish has taken a token
 	deadline      time.Time    // deadline of a moderator's command; zero: none
 	data          []byte       // encoded rpc.Command
 	publish       Publish
@@ -151,6 +150,7 @@ type lane struct {
 	lease        laneLease
 	reactions    laneReactions
 	throttles    throttles
+	refusals     refusalLimits
 	// blocked has the rooms in which core refuses this lane's publishes temporarily, with
 	// the number of publishes whose refusal has not arrived yet. Further publishes to
 	// such a room are refused here until all refusals have arrived, the owners have
@@ -176,8 +176,21 @@ func newLane(shard uint32, now time.Time) *lane {
 	return &lane{shard: shard, stoppedAt: now, shares: &overload.Shares{Limit: maxLaneBytes}}
 }
 
-// offer appends a client's command, unless it exceeds this edge's share of a full room or push refuses it.
+// offer appends a client's command, unless admit or push refuses it.
 func (l *lane) offer(o *op, now time.Time) *protocol.Error {
+	if err := l.admit(o, now); err != nil {
+		return err
+	}
+
+	err := l.push(o)
+	if err != nil {
+		o.publish.Admission.refund()
+	}
+	return err
+}
+
+// admit refuses a publish that exceeds this edge's share of a full room, or its limit of probable refusals.
+func (l *lane) admit(o *op, now time.Time) *protocol.Error {
 	if err := l.throttles.admit(o, now); err != nil {
 		// Offers are reported with proposals. An edge with a small share rarely has one, so it sends an empty command.
 		if l.open && l.sent == len(l.queue) && l.throttles.reportOverdue(now) {
@@ -186,9 +199,9 @@ func (l *lane) offer(o *op, now time.Time) *protocol.Error {
 		return err
 	}
 
-	err := l.push(o)
+	err := l.refusals.admit(&o.publish, now)
 	if err != nil {
-		o.refund()
+		o.publish.Admission.refund()
 	}
 	return err
 }

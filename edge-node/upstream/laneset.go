@@ -72,6 +72,30 @@ func (s *laneSet) push(o *op) *protocol.Error {
 	return err
 }
 
+// admit is the part of push that applies the rate limits. A publish that has no lane yet is left to push.
+func (s *laneSet) admit(o *op) *protocol.Error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	shard, ok := s.core.shard(o.room)
+	l := s.byShard[shard]
+	if !ok || l == nil {
+		return nil
+	}
+
+	err := l.admit(o, time.Now())
+	if err != nil && len(l.queue) > l.sent {
+		s.signal()
+	}
+	return err
+}
+
+func (s *laneSet) refund(a *Admission) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	a.refund()
+}
+
 // lane returns the lane to a shard. If it creates one while there is a link, the lane
 // starts immediately. Caller holds mu.
 func (s *laneSet) lane(shard uint32, now time.Time) *lane {

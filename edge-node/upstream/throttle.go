@@ -55,9 +55,15 @@ type throttle struct {
 	spread      float64 // in [0, 1); spreads the last chances evenly
 }
 
+// An Admission has the tokens that a publish has taken. laneSet.mu guards the throttle.
+type Admission struct {
+	throttle         *throttle // of its room's rate; nil: none
+	countedAsRefusal bool      // it has passed refusalLimits
+}
+
 // admit takes a token for a publish, if its room is throttled. Without one, it returns the refusal.
 func (ts *throttles) admit(o *op, now time.Time) *protocol.Error {
-	if len(ts.byKey) == 0 || o.publish.Policy == nil {
+	if len(ts.byKey) == 0 || o.publish.Policy == nil || o.publish.Admission.throttle != nil {
 		return nil
 	}
 	t := ts.byKey[rpc.HoldKey(o.room, o.priority)]
@@ -72,7 +78,7 @@ func (ts *throttles) admit(o *op, now time.Time) *protocol.Error {
 	}
 
 	t.tokens--
-	o.throttle = t
+	o.publish.Admission.throttle = t
 	return nil
 }
 
@@ -80,10 +86,10 @@ func (ts *throttles) admit(o *op, now time.Time) *protocol.Error {
 const RoomAtRateLimit = "this room has reached its message rate limit; send the message again after retry_after_ms"
 
 // refund returns the token of a publish that has not counted for the room's rate.
-func (o *op) refund() {
-	if o.throttle != nil {
-		o.throttle.tokens++
-		o.throttle = nil
+func (a *Admission) refund() {
+	if a.throttle != nil {
+		a.throttle.tokens++
+		a.throttle = nil
 	}
 }
 
@@ -92,7 +98,7 @@ func (ts *throttles) observe(o *op, res *rpc.Result, now time.Time) {
 	code := protocol.Code(res.GetCode())
 	if code != protocol.RateLimited {
 		if code != protocol.OK || res.GetDuplicate() {
-			o.refund()
+			o.publish.Admission.refund()
 		}
 		return
 	}
@@ -107,7 +113,7 @@ func (ts *throttles) observe(o *op, res *rpc.Result, now time.Time) {
 			return
 		}
 	}
-	if o.throttle == nil { // it was sent before the room was throttled
+	if o.publish.Admission.throttle == nil { // it was sent before the room was throttled
 		ts.countOffer(t)
 	}
 
@@ -187,6 +193,11 @@ func (t *throttle) refill(o *op, now time.Time) {
 		roomBurst += float64(milliBurst) / 1000
 	}
 
+	t.refillAt(roomRate, roomBurst, now)
+}
+
+// refillAt is refill for a given limit of the room.
+func (t *throttle) refillAt(roomRate, roomBurst float64, now time.Time) {
 	t.rate = t.share * roomRate
 	gained := t.rate * max(now.Sub(t.updatedAt), 0).Seconds()
 	t.updatedAt = now

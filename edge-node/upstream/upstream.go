@@ -102,6 +102,11 @@ type Publish struct {
 	Sender *Sender
 	// Policy is the room's, if the publish counts for its rate limit. The edge then refuses it while the room is full.
 	Policy *rpc.Policy
+	// RefusalPolicy is the room's policy, if core will probably not store the publish. Such publishes do not fill the room,
+	// so the edge limits them by itself, to the same rate.
+	RefusalPolicy *rpc.Policy
+	// Admission is set by Client.Admit.
+	Admission Admission
 
 	// Class decides how much of its lane the publish may use. One that core will probably not store
 	// is bulk work, so that a wave of spam cannot fill the lane.
@@ -266,6 +271,18 @@ func (c *Client) Publish(p Publish, m *Message) *protocol.Error {
 	o.data = encodePublish(&p, o.sender, m)
 	return c.lanes.push(o)
 }
+
+// Admit applies the limits of Policy and RefusalPolicy ahead of Publish, so that no work is spent on a publish that they
+// refuse. It notes in p that the publish has passed them.
+func (c *Client) Admit(p *Publish, m *Message) *protocol.Error {
+	o := &op{kind: opPublish, room: p.Room, priority: rpc.PriorityOf(rpc.Rank(m.Rank), m.Reserved), publish: *p}
+	err := c.lanes.admit(o)
+	p.Admission = o.publish.Admission
+	return err
+}
+
+// Refund undoes Admit, for a publish that will not be sent.
+func (c *Client) Refund(p *Publish) { c.lanes.refund(&p.Admission) }
 
 // Moderate sends a moderator's command on the lane of its room, after earlier publishes
 // to that room. It returns an error if the command is refused; otherwise done is called
