@@ -317,12 +317,12 @@ func TestPagesStaySharedWhileSanctionsChange(t *testing.T) {
 		core.Moderate(&rpc.Moderate{Room: "lobby", Action: protocol.Mute, User: fmt.Sprint("spammer", spammers.Add(1)), Rank: uint32(rpc.Rank_OWNER)})
 	}
 
-	// The feed skips the sanctions of the first poll, and runs ahead of the later ones.
+	// The feed skips the sanctions of the first two polls, and runs ahead of the later ones.
 	crowd[0].call(reading("lobby"))
 	var polls atomic.Int64
 	core.AfterReading(func() {
 		mute()
-		if polls.Add(1) == 1 {
+		if polls.Add(1) == 2 {
 			core.Lag(false)
 		}
 		time.Sleep(50 * time.Millisecond)
