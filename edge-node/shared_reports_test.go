@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/barrage-im/barrage/core/room/review"
 	"github.com/barrage-im/barrage/edge-node/coretest"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
+
+// maxWaitingReports is how many reported messages a review queue takes.
+const maxWaitingReports = 1000
 
 func reporting(seq uint64) *wire.ClientFrame {
 	return &wire.ClientFrame{Command: &wire.ClientFrame_Moderate{Moderate: &wire.Moderate{Room: "lobby", Action: protocol.Report, Seq: seq}}}
@@ -55,7 +57,7 @@ func TestCrowdSharesReports(t *testing.T) {
 			core.Moderate(&rpc.Moderate{Room: "lobby", Action: protocol.Retract, Seq: 1, Rank: uint32(rpc.Rank_OWNER)})
 		}, protocol.NotFound},
 		"into a full queue": {func(core *coretest.Core) {
-			for i := range review.MaxWaiting {
+			for i := range maxWaitingReports {
 				core.Moderate(&rpc.Moderate{Room: "lobby", Action: protocol.Report, Seq: core.Append("lobby", "spam"), Actor: fmt.Sprint("reporter", i)})
 			}
 		}, protocol.QueueFull},
