@@ -25,11 +25,14 @@ type venue struct {
 	writes   atomic.Int64
 }
 
-func inVenue(t *testing.T, test func(*testing.T, *venue)) {
+func inVenue(t *testing.T, test func(*testing.T, *venue)) { inVenueWith(t, Config{}, test) }
+
+func inVenueWith(t *testing.T, cfg Config, test func(*testing.T, *venue)) {
+	cfg.Workers = 1
 	synctest.Test(t, func(t *testing.T) {
 		v := &venue{}
 		var err error
-		if v.hub, err = New(Config{Workers: 1}, v, slog.New(slog.DiscardHandler), nil); err != nil {
+		if v.hub, err = New(cfg, v, slog.New(slog.DiscardHandler), nil); err != nil {
 			t.Fatal(err)
 		}
 		defer v.hub.Close()

@@ -173,13 +173,40 @@ func (p *push) send(h *Hub, group *memberGroup) {
 	h.met.writes.Add(float64(writes))
 }
 
-// Presence counts are pushed at most once per presenceEvery. In a room with more than
-// presenceRoom members they are pushed even less often, because each push is a write to
-// every member.
+// Each push of presence is a write to every member, and while a crowd arrives the count changes all the time.
 const (
+	// Presence is pushed at most once per presenceEvery, times the room's multiple of presenceRoom local members.
 	presenceEvery = time.Second
 	presenceRoom  = 1000
+
+	// A count that has changed by less than minorChangePercent waits presenceEvery for each minorChangeRoom local
+	// members, up to minorChangeEvery.
+	minorChangePercent = 10
+	minorChangeRoom    = 100
+	minorChangeEvery   = 10 * time.Second
+
+	// busyCountEvery is the interval of counts on an overloaded edge, which needs its CPU time for messages and arrivals.
+	busyCountEvery = 30 * time.Second
 )
+
+// presenceInterval returns the shortest time between the last push of presence and the next one. Caller holds mu.
+func (r *Room) presenceInterval() time.Duration {
+	interval := presenceEvery * time.Duration(max(1, r.localMembers/presenceRoom))
+
+	// The lists of users are bounded, so a longer wait could lose some of them.
+	if len(r.joined)+len(r.gone) > 0 {
+		return interval
+	}
+	if r.hub.cfg.Overload.Busy() {
+		return max(interval, busyCountEvery)
+	}
+
+	change := max(r.totalMembers, r.pushedMembers) - min(r.totalMembers, r.pushedMembers)
+	if 100*change < minorChangePercent*r.pushedMembers {
+		return max(interval, min(presenceEvery*time.Duration(r.localMembers/minorChangeRoom), minorChangeEvery))
+	}
+	return interval
+}
 
 // pushPresence pushes a changed member count, or schedules it if the last push was too
 // recent. In a room without members the change waits for Hub.admit.
@@ -190,9 +217,8 @@ func (r *Room) pushPresence(now time.Time) {
 		return
 	}
 
-	interval := presenceEvery * time.Duration(max(1, r.localMembers/presenceRoom))
 	running := r.pushes[presencePush].latest != nil // replacing that push would lose its list of who joined and left
-	if running || now.Sub(r.lastPresence) < interval {
+	if running || now.Sub(r.lastPresence) < r.presenceInterval() {
 		r.hub.schedulePresence(r)
 		return
 	}
@@ -201,5 +227,6 @@ func (r *Room) pushPresence(now time.Time) {
 	r.presenceChanged = false
 	r.joined, r.gone = nil, nil
 	r.lastPresence = now
+	r.pushedMembers = r.totalMembers
 	r.push(&wire.ServerFrame{Body: &wire.ServerFrame_Presence{Presence: push}}, presencePush)
 }

@@ -74,6 +74,7 @@ type Room struct {
 
 	presenceChanged bool // a change has not been pushed yet
 	lastPresence    time.Time
+	pushedMembers   uint64         // the count of the push at lastPresence
 	joined, gone    []*wire.Member // the users that the next presence push lists
 
 	dropped bool // core has dropped the room, and the feed waits for the next one of this name
