@@ -27,6 +27,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/memory"
 	"github.com/barrage-im/barrage/protocol/ops/preflight"
+	"github.com/barrage-im/barrage/protocol/ops/proc"
 	"github.com/barrage-im/barrage/protocol/peer/outage"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/peer/socket"
@@ -79,7 +80,7 @@ type Core struct {
 
 // Run runs a core node until ctx ends or a fatal error occurs.
 func Run(ctx context.Context, cfg Config, stdout io.Writer) error {
-	relaxTimers()
+	proc.RelaxTimers()
 	reload := ops.StayUp()
 	log := ops.NewLogger(stdout, cfg.Log)
 	cfg.MemoryBudget = memory.Budget(cfg.MemoryBudget, log)

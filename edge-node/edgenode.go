@@ -37,6 +37,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/memory"
 	"github.com/barrage-im/barrage/protocol/ops/preflight"
+	"github.com/barrage-im/barrage/protocol/ops/proc"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
 	"github.com/barrage-im/barrage/protocol/peer/outage"
@@ -125,6 +126,7 @@ barrage edge-node --config edge.yaml`,
 // Run runs an edge until ctx ends, then drains it. A second signal (ops.Hurry) stops it
 // without waiting.
 func Run(ctx context.Context, cfg Config, stdout io.Writer) error {
+	proc.RelaxTimers()
 	reload := ops.StayUp()
 	log := ops.NewLogger(stdout, cfg.Log)
 	cfg.Ops.Exemplars = cfg.Ops.Exemplars || cfg.Tracing.Share > 0
