@@ -37,13 +37,23 @@ func dialWebTransport(ctx context.Context, u *url.URL, o DialOptions) (*ClientCo
 		u.Host = net.JoinHostPort(u.Hostname(), "443")
 	}
 
+	// webtransport-go ignores ctx while it waits for the response, so only closing the connection can interrupt that.
+	keepOpen := func() bool { return true }
 	d := webtransport.Transport{
 		TLSClientConfig: clientTLS(o, http3.NextProtoH3), QUICConfig: quicConfig(quicHandshake),
 		DialAddr: func(ctx context.Context, address string, config *tls.Config, _ *quic.Config) (*quic.Conn, error) {
-			return dialUDP(ctx, net.DefaultResolver.LookupNetIP, address, config)
+			conn, err := dialUDP(ctx, net.DefaultResolver.LookupNetIP, address, config)
+			if err == nil {
+				keepOpen = context.AfterFunc(ctx, quicCarrier{conn}.shut)
+			}
+			return conn, err
 		},
 	}
+
 	res, session, err := d.Dial(ctx, u.String(), o.Header)
+	if !keepOpen() {
+		err = ctx.Err()
+	}
 	if err != nil {
 		return nil, dialError(u, res, err)
 	}

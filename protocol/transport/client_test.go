@@ -132,3 +132,24 @@ func TestAddressesOfBothFamiliesAreTriedByTurns(t *testing.T) {
 		}
 	}
 }
+
+func TestWebTransportDialEndsWithItsContext(t *testing.T) {
+	// The server reports the foreign origin before it responds. It stalls there, and the client gives up.
+	ctx, cancel := context.WithCancel(t.Context())
+	stall := func(string) {
+		cancel()
+		<-t.Context().Done()
+	}
+	r := newRig(t, "wt", Options{Refused: stall}, nil)
+	r.opts.Header = http.Header{"Origin": {"https://elsewhere.example"}}
+
+	failed := make(chan error, 1)
+	go func() {
+		_, err := Dial(ctx, r.url, r.opts)
+		failed <- err
+	}()
+
+	if err := wait(t, "the end of Dial", failed); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want %v", err, context.Canceled)
+	}
+}
