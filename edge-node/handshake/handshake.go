@@ -121,10 +121,10 @@ func (g *Gate) free(element *list.Element) {
 }
 
 // admit waits for a turn, and reports whether the handshake is still worth its cost. age is how long the client has already
-// waited. gone reports whether the client has disconnected; it is checked after each of the two waits.
-func (g *Gate) admit(ctx context.Context, cost, age time.Duration, gone func() bool) bool {
+// waited, which counts towards timeout. gone reports whether the client has disconnected; it is checked after each of the two waits.
+func (g *Gate) admit(ctx context.Context, cost, age, timeout time.Duration, gone func() bool) bool {
 	arrivedAt := time.Now().Add(-age)
-	wait, cancel := context.WithTimeout(ctx, g.maxWait-age)
+	wait, cancel := context.WithTimeout(ctx, timeout-age)
 	defer cancel()
 
 	admitted := false

@@ -1,6 +1,7 @@
 package handshake
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"hash/maphash"
@@ -16,6 +17,9 @@ import (
 const (
 	// maxQUICWait is the expected wait from which new connections are refused.
 	maxQUICWait = time.Second
+	// quicTimeout bounds the actual wait, which is longer if newer handshakes go first. After that time the SDKs try
+	// their next endpoint, and soon give up on this one. The edge cannot see that, and would pay for the handshake in vain.
+	quicTimeout = 1500 * time.Millisecond
 	// proofFromWait is the expected wait from which clients must prove their address. Datagrams with a forged
 	// source cannot, so they never make the queue long enough for a refusal.
 	proofFromWait = maxQUICWait / 4
@@ -30,15 +34,21 @@ var errOverloaded = errors.New("this edge is overloaded; connect to another one"
 func (g *Gate) QUIC(config *tls.Config) *tls.Config {
 	config = config.Clone()
 	config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		ctx, release := g.reserve(hello.Context(), quicBytes)
-		defer release()
-		// quic-go reads no packets of this connection meanwhile, so a close is not seen.
-		if !g.admit(ctx, quicCost, 0, func() bool { return false }) {
+		if !g.admitQUIC(hello.Context()) {
 			return nil, errOverloaded
 		}
 		return nil, nil
 	}
 	return config
+}
+
+// admitQUIC waits for the turn of a QUIC handshake, and reports whether it has come in time.
+func (g *Gate) admitQUIC(ctx context.Context) bool {
+	ctx, release := g.reserve(ctx, quicBytes)
+	defer release()
+
+	// quic-go reads no packets of this connection meanwhile, so a close is not seen.
+	return g.admit(ctx, quicCost, 0, quicTimeout, func() bool { return false })
 }
 
 // A Screen refuses the QUIC connections that its Gate could not serve in time, so that their clients use another
@@ -54,18 +64,21 @@ type Screen struct {
 // Screen returns a Screen for a listener whose TLS configuration is from QUIC.
 func (g *Gate) Screen() *Screen { return &Screen{gate: g, seed: maphash.MakeSeed()} }
 
-// WantsProof implements transport.Screen. A client that will be refused anyway is spared the round trip.
+// RefusesAll implements transport.Screen. It is also true while connected clients wait, because a viewer costs several
+// times more over QUIC than over TCP.
+func (s *Screen) RefusesAll() bool {
+	return s.gate.opts.Scheduler.Behind() || s.gate.queue.expectedWait() >= maxQUICWait
+}
+
+// WantsProof implements transport.Screen.
 func (s *Screen) WantsProof() bool {
-	if s.lacksCPU() {
-		return false
-	}
 	_, full := s.gate.full()
 	return full || s.gate.queue.expectedWait() >= proofFromWait
 }
 
 // Refuses implements transport.Screen.
 func (s *Screen) Refuses(client netip.AddrPort) bool {
-	if s.lacksCPU() {
+	if s.RefusesAll() {
 		if s.remember(client) {
 			s.gate.shed(overload.CPU)
 			s.gate.reportStarved()
@@ -78,11 +91,6 @@ func (s *Screen) Refuses(client netip.AddrPort) bool {
 		s.gate.shedExcess(reason)
 	}
 	return excess
-}
-
-// lacksCPU is also true while connected clients wait, because a viewer costs several times more over QUIC than over TCP.
-func (s *Screen) lacksCPU() bool {
-	return s.gate.opts.Scheduler.Behind() || s.gate.queue.expectedWait() >= maxQUICWait
 }
 
 // remember reports whether a refused client is new. One attempt to connect has several datagrams, but counts once.

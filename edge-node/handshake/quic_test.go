@@ -38,15 +38,19 @@ func clientAt(port int) netip.AddrPort {
 }
 
 func TestScreenRefusesOnlyWhatWouldWaitTooLong(t *testing.T) {
-	const arrivals = 900
+	const (
+		arrivals      = 900
+		clientTimeout = 2500 * time.Millisecond
+	)
 	for name, tc := range map[string]struct {
 		handshake, between time.Duration
 		forged             bool // the senders cannot prove their addresses
 		wantRefusals       bool
+		maxDropped         int32
 	}{
 		"burst below capacity": {handshake: time.Millisecond, between: 10 * time.Microsecond},
-		"wave above capacity":  {handshake: 20 * time.Millisecond, between: 2 * time.Millisecond, wantRefusals: true},
-		"forged addresses":     {handshake: 20 * time.Millisecond, between: 5 * time.Millisecond, forged: true},
+		"wave above capacity":  {handshake: 20 * time.Millisecond, between: 2 * time.Millisecond, wantRefusals: true, maxDropped: arrivals / 10},
+		"forged addresses":     {handshake: 20 * time.Millisecond, between: 5 * time.Millisecond, forged: true, maxDropped: arrivals / 10},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -56,16 +60,20 @@ func TestScreenRefusesOnlyWhatWouldWaitTooLong(t *testing.T) {
 
 				var handshakes sync.WaitGroup
 				var refused int32
+				var dropped atomic.Int32
 				for i := range arrivals {
 					time.Sleep(tc.between)
 					switch {
-					case tc.forged && screen.WantsProof():
+					case tc.forged && !screen.RefusesAll() && screen.WantsProof():
 					case screen.Refuses(clientAt(i)):
 						refused++
 					default:
 						handshakes.Go(func() {
-							if !gate.admit(t.Context(), quicCost, 0, func() bool { return false }) {
-								t.Error("a handshake that had begun got no turn")
+							began := time.Now()
+							if !gate.admitQUIC(t.Context()) {
+								dropped.Add(1)
+							} else if waited := time.Since(began); waited > clientTimeout {
+								t.Errorf("a handshake got its turn after %v, when its client had given up", waited)
 							}
 						})
 					}
@@ -75,8 +83,12 @@ func TestScreenRefusesOnlyWhatWouldWaitTooLong(t *testing.T) {
 				if (refused > 0) != tc.wantRefusals {
 					t.Errorf("%d of %d were refused, want refusals: %v", refused, arrivals, tc.wantRefusals)
 				}
-				if got := cpu.starved.Load(); got != refused {
-					t.Errorf("%d were reported as starved, want %d", got, refused)
+				// Only the start of a wave gets in without a turn, until the speed of the queue is known.
+				if got := dropped.Load(); got > tc.maxDropped {
+					t.Errorf("%d handshakes had begun and got no turn, want at most %d", got, tc.maxDropped)
+				}
+				if got, want := cpu.starved.Load(), refused+dropped.Load(); got != want {
+					t.Errorf("%d were reported as starved, want %d", got, want)
 				}
 				if screen.Refuses(clientAt(0)) {
 					t.Error("a client is refused after the wave")

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -463,6 +464,8 @@ func (c *Client) redialLocked(endpoint string, err error, atOnce bool) {
 	case wait >= 0: // the server has chosen it
 	case atOnce:
 		wait = 0
+	case transport.IsRefused(err):
+		wait = c.retry.afterRefusal(c.cfg.Rand)
 	default:
 		wait = c.retry.next(c.cfg.Rand)
 	}

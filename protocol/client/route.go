@@ -117,6 +117,20 @@ func (b *backoff) next(rand func() float64) time.Duration {
 	return time.Duration(rand() * float64(ceiling))
 }
 
+// A refusal over QUIC arrives at once, whereas an overloaded edge lets an attempt over TCP wait for seconds. Without a
+// pause in its place, clients would use the edge's CPU time for refusals, and reach backoffMax while the wave is still
+// being served.
+const (
+	refusalPauseMin       = time.Second
+	refusalPauseDoublings = 2
+)
+
+// afterRefusal is next for an attempt that an edge has refused in the QUIC handshake.
+func (b *backoff) afterRefusal(rand func() float64) time.Duration {
+	pause := refusalPauseMin << min(b.rounds, refusalPauseDoublings)
+	return within(pause, 2*pause, rand) + b.next(rand)
+}
+
 // within returns a random time in [low, high].
 func within(low, high time.Duration, rand func() float64) time.Duration {
 	if high <= low {

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -20,6 +21,12 @@ import (
 // quicHandshake is how long a client waits for an edge to respond over UDP. Many networks
 // drop UDP packets without any error.
 const quicHandshake = 5 * time.Second
+
+// IsRefused reports whether Dial has failed because an edge refused the QUIC handshake, as it does while it is overloaded or full.
+func IsRefused(err error) bool {
+	closed, ok := errors.AsType[*quic.TransportError](err)
+	return ok && closed.Remote && closed.ErrorCode == quic.ConnectionRefused
+}
 
 func dialQUIC(ctx context.Context, u *url.URL, o DialOptions) (*ClientConn, error) {
 	conn, err := dialUDP(ctx, net.DefaultResolver.LookupNetIP, u.Host, clientTLS(o, ALPN))

@@ -69,6 +69,8 @@ type Options struct {
 // A Screen judges the first datagrams of a QUIC connection, before the connection has any state. Its methods must not
 // block, and may be called for each of these datagrams.
 type Screen interface {
+	// RefusesAll reports whether Refuses would be true for any client now.
+	RefusesAll() bool
 	// WantsProof reports whether new clients must first prove that they own their address, which costs a round trip.
 	WantsProof() bool
 	// Refuses reports whether a client gets the error CONNECTION_REFUSED.

@@ -105,8 +105,14 @@ func ListenQUIC(addr string, config *tls.Config, o Options) (*QUIC, error) {
 
 // wantsProof reports whether a new client gets a Retry packet.
 func (q *QUIC) wantsProof(net.Addr) bool {
-	if screen := q.set.opts.Screen; screen != nil && screen.WantsProof() {
-		return true
+	if screen := q.set.opts.Screen; screen != nil {
+		// A Retry would only double the cost of the refusal. That is smaller than the client's datagram, so it amplifies nothing.
+		if screen.RefusesAll() {
+			return false
+		}
+		if screen.WantsProof() {
+			return true
+		}
 	}
 	return !q.unproven.Allow()
 }
