@@ -122,7 +122,7 @@ func (a *access) load(ctx context.Context, fresh bool) *protocol.Error {
 	s := a.svc
 	slot := overload.Source{Class: overload.Chat, Room: a.room.Name}
 	if !s.overload.Reserve(&s.reading, slot, 1) {
-		return tooManyPages()
+		return tooManyRequests()
 	}
 	defer s.reading.Remove(slot, 1)
 

@@ -110,7 +110,7 @@ func (s *Service) reserve(ctx context.Context, c Caller, slot overload.Source) *
 		return err
 	}
 	if !s.overload.Reserve(&s.reading, slot, 1) {
-		return tooManyPages()
+		return tooManyRequests()
 	}
 	return nil
 }

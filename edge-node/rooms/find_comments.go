@@ -105,7 +105,7 @@ func (b Backend) CommentTexts(ctx context.Context, room string, seqs []uint64) (
 	seqs = slices.Compact(slices.Sorted(slices.Values(seqs)))
 	for len(seqs) > 0 {
 		if !b.svc.overload.AdmitRequest(ctx, overload.Bulk, pageCost) {
-			return nil, tooManyPages()
+			return nil, tooManyRequests()
 		}
 
 		// One page covers all the wanted seqs that are close to the first one.

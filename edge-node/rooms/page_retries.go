@@ -35,7 +35,7 @@ func (r *pageRetries) refuse(now time.Time) *protocol.Error {
 		wait = maxPageRetryWait/2 + rand.N(maxPageRetryWait/2)
 	}
 
-	err := tooManyPages()
+	err := tooManyRequests()
 	err.RetryAfter = ceilMS(max(wait, minPageRetryWait))
 	return err
 }

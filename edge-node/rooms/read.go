@@ -62,8 +62,8 @@ func (s *Service) Members(ctx context.Context, c Caller, m *wire.Members) (*wire
 // pageCost estimates the CPU time of a page.
 const pageCost = 300 * time.Microsecond
 
-func tooManyPages() *protocol.Error {
-	return overloaded("too many pages are being read; try again", minPageRetryWait.Milliseconds())
+func tooManyRequests() *protocol.Error {
+	return overloaded("too many requests are waiting on this server; try again", minPageRetryWait.Milliseconds())
 }
 
 // historyRequest checks a request for a page of history.
