@@ -1,6 +1,7 @@
 package rooms
 
 import (
+	"bytes"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -135,4 +136,24 @@ func TestCrowdOfRefusalsIsBounded(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A rate_limited would hold up the moderator's later messages too, until the crowd has had its turns.
+func TestModeratorDoesNotWaitForACrowdOfRefusals(t *testing.T) {
+	withService(t, "too large", func(f *fixture) {
+		f.setPolicy(func(p *rpc.Policy) {
+			p.MessageBytes = 100
+			p.PublishRate = 1
+			p.PublishBurst = 1
+		})
+		tooLarge := Post{Text: bytes.Repeat([]byte("x"), 101)}
+
+		var last *protocol.Error
+		for i := range 300 {
+			last = f.send(fan(i), tooLarge).Err
+		}
+		f.wantCode(last, protocol.RateLimited)
+
+		f.wantCode(f.send(moderator(), tooLarge).Err, protocol.TooLarge)
+	})
 }

@@ -28,7 +28,8 @@ func (j *queuedPublish) lookUp() (waits bool) {
 	}
 
 	out := upstream.Publish{Room: j.out.Room, Deadline: j.out.Deadline, Taken: j.out.Taken, Owner: keyLookUp{j}, Class: overload.Bulk, Sender: j.out.Sender}
-	if !j.backEnd { // a back end is no crowd, and has a limit of its own
+	// Only members are a crowd. Moderators and back ends must not wait for its turns, and have limits of their own.
+	if !j.backEnd && j.class != overload.Moderation {
 		out.RefusalPolicy = j.policy
 	}
 	if err := svc.core.Publish(out, lookUpOf(&j.message)); err != nil {
