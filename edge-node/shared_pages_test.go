@@ -429,3 +429,31 @@ func TestMembersShareReadsOfTheSettings(t *testing.T) {
 		t.Errorf("%d calls took %d reads from core", viewers, reads)
 	}
 }
+
+func TestModeratorReadsTheSettingsWhileACrowdWaits(t *testing.T) {
+	core := startCore(t)
+	core.Policy(func(p *rpc.Policy) { p.Moderators = []string{"mia"} })
+	edge := startEdge(t, core, func(c *Config) { c.Limits.Reads = 2 })
+	mia := enter(t, edge, "tcp", "mia")
+	crowd := enterCrowd(t, edge)
+	for _, member := range append(crowd, mia) {
+		member.join("lobby")
+	}
+	crowd[0].call(reading("lobby"))
+	crowd[1].call(reading("lobby"))
+
+	// The crowd takes all places among those who wait for a shared page.
+	release := make(chan struct{})
+	defer close(release)
+	core.WhileReading(func() { <-release })
+	await.True(t, "a member's refusal", func() bool {
+		for _, viewer := range crowd[1:] {
+			viewer.send(reading("lobby"))
+		}
+		return code(crowd[0].call(readingSettings("lobby"))) == protocol.Overloaded
+	})
+
+	if reply := mia.call(readingSettings("lobby")); reply.GetConfigured() == nil {
+		t.Errorf("got %v, want the settings", reply)
+	}
+}

@@ -117,9 +117,10 @@ func (s *Service) readSettings(ctx context.Context, c Caller, in *wire.Configure
 		return nil, err
 	}
 
+	// Moderators change the settings when a crowd is at its worst, so they do not compete with it for the hub.
 	start := call.start
 	read := s.core.ReadSettings
-	if call.canShare(c) {
+	if !call.standing().Moderates() && call.canShare(c) {
 		start = call.startShared
 		read = call.local.ReadSettings
 	}
