@@ -113,3 +113,33 @@ func TestReportsWithAnOldCoreNode(t *testing.T) {
 
 	wantReporters(t, core, 10)
 }
+
+// The leader may be far away or missing, while pages come from the nearest replica.
+func TestSharedReportsDoNotHoldUpPages(t *testing.T) {
+	core := startCore(t)
+	core.Append("lobby", "rude")
+	crowd := enterCrowd(t, startEdge(t, core, func(c *Config) { c.Tails.Readers = 1 }))
+	for _, viewer := range crowd {
+		viewer.join("lobby")
+	}
+	crowd[:10].reportAll(t, protocol.OK)
+	crowd[0].call(reading("lobby"))
+
+	reached := make(chan struct{})
+	release := make(chan struct{})
+	core.WhileModerating(func() {
+		close(reached)
+		<-release
+	})
+	report := crowd[10].send(reporting(1))
+	<-reached
+	page := crowd[1].call(reading("lobby"))
+	close(release)
+
+	if page.GetMessages() == nil {
+		t.Errorf("got %v, want a page", page)
+	}
+	if reply := crowd[10].reply(report); reply.GetModerated() == nil {
+		t.Errorf("the report got %v, want it to outlast the page", reply)
+	}
+}

@@ -60,6 +60,7 @@ type Core struct {
 	settingsReads int // the number of ReadSettings calls
 	duringRead    func()
 	afterRead     func()
+	duringCommand func()
 	heads         int // the number of Head calls
 	publishes     int
 	faults        []string // the edges' violations of the lane protocol

@@ -19,10 +19,20 @@ func (c *Core) Moderate(m *rpc.Moderate) (res *rpc.Result) {
 
 // ModerateRoom implements rpc.CoreServer. It writes no notes to the moderation feed.
 func (c *Core) ModerateRoom(_ context.Context, m *rpc.Moderate) (*rpc.ModerateResponse, error) {
+	c.mu.Lock()
+	meanwhile := c.duringCommand
+	c.mu.Unlock()
+	if meanwhile != nil {
+		meanwhile()
+	}
+
 	res := &rpc.ModerateResponse{}
 	c.change(func() { res.Result = c.moderate(m) })
 	return res, nil
 }
+
+// WhileModerating sets a function that runs during every call of ModerateRoom.
+func (c *Core) WhileModerating(f func()) { c.change(func() { c.duringCommand = f }) }
 
 // moderate applies a command as the leader does, with a copy of the message that it is about. Caller holds mu.
 func (c *Core) moderate(m *rpc.Moderate) *rpc.Result {

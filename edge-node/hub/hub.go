@@ -41,7 +41,6 @@ type Core interface {
 	ReadHistory(ctx context.Context, req *rpc.HistoryRequest) (*rpc.HistoryPage, error)
 	ListMembers(ctx context.Context, req *rpc.MembersRequest) (*rpc.MembersResponse, error)
 	ReadSettings(ctx context.Context, req *rpc.RoomRequest) (*rpc.SettingsResponse, error)
-	ModerateRoom(ctx context.Context, m *rpc.Moderate) (*rpc.ModerateResponse, error)
 	Head(ctx context.Context, room string) (*rpc.HeadResponse, error)
 	AgeOf(room string, shardMS int64) time.Duration
 	WithCurrentEnd(room string, sanction *rpc.Sanction) *rpc.Sanction

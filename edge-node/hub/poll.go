@@ -18,7 +18,9 @@ const (
 // A poll shares a read of a room's current state among any number of callers. Each caller gets the result of a read that
 // began after it asked, so the result is as new as that of a read of its own. Only one read runs at a time.
 type poll[T any] struct {
-	servesPages bool // its callers go on to bulk work; set when made
+	// Set when made, never changed.
+	servesPages bool // its callers go on to bulk work
+	commits     bool // its read is a command that waits for the leader, and its callers bound the concurrent ones
 
 	mu        sync.Mutex                       // guards the fields below
 	waiters   []func(T, error)                 // for the next read
@@ -76,7 +78,14 @@ func (p *poll[T]) schedule(h *Hub) {
 		interval = min(max(h.cfg.Overload.Delay(overload.Bulk), pollEvery), maxPollInterval)
 	}
 	time.AfterFunc(time.Until(p.startedAt.Add(interval)), func() {
-		h.reads.put(func(ctx context.Context) { p.run(ctx, h) })
+		h.reads.put(func(ctx context.Context) {
+			// The leader may be far away or missing, so a command must not keep its place in the window of reads.
+			if p.commits {
+				h.done.Go(func() { p.run(ctx, h) })
+				return
+			}
+			p.run(ctx, h)
+		})
 	})
 }
 

@@ -67,7 +67,7 @@ func (r *Room) SharesReport(m *rpc.Moderate) (_ SharedReports, ok bool) {
 		if r.reported == nil {
 			r.reported = reportedMessages{}
 		}
-		message = &reportedMessage{}
+		message = &reportedMessage{poll: poll[sentReport]{commits: true}}
 		r.reported[key] = message
 	}
 
@@ -76,9 +76,12 @@ func (r *Room) SharesReport(m *rpc.Moderate) (_ SharedReports, ok bool) {
 	return SharedReports{r, &message.poll}, message.reports > unsharedReports
 }
 
+// A ReportSender takes a report to the room's leader. It must bound its concurrent calls.
+type ReportSender func(context.Context, *rpc.Moderate) (*rpc.ModerateResponse, error)
+
 // Send returns core's response to a report, or to another one that had the effect that this one would have had. The caller
 // must not change it. The error may be ErrAskCore.
-func (s SharedReports) Send(ctx context.Context, m *rpc.Moderate) (*rpc.ModerateResponse, error) {
+func (s SharedReports) Send(ctx context.Context, m *rpc.Moderate, toLeader ReportSender) (*rpc.ModerateResponse, error) {
 	// The leader refuses the report of a banned user. Of all shared reads, only that of the settings is as new as the leader.
 	r := s.room
 	if _, err := r.ReadSettings(ctx, &rpc.RoomRequest{Room: r.name, User: m.GetActor(), Rank: m.GetRank()}); err != nil {
@@ -87,7 +90,7 @@ func (s SharedReports) Send(ctx context.Context, m *rpc.Moderate) (*rpc.Moderate
 
 	for range maxPollsPerReport {
 		sent, err := s.poll.await(ctx, r.hub, func(ctx context.Context) (sentReport, error) {
-			response, err := r.hub.core.ModerateRoom(ctx, m)
+			response, err := toLeader(ctx, m)
 			return sentReport{m, response}, err
 		})
 		if err != nil || sent.command == m || holdsForAll(sent.response.GetResult()) {

@@ -179,15 +179,32 @@ func (c *Command) shareReport(ctx context.Context) (*wire.Moderated, *protocol.E
 	}
 	defer shared.end()
 
-	response, failed := reports.Send(ctx, m)
-	if errors.Is(failed, hub.ErrAskCore) {
+	response, failed := reports.Send(ctx, m, s.sendSharedReport)
+	switch {
+	case errors.Is(failed, hub.ErrAskCore):
 		return nil, nil
+	case errors.Is(failed, errNoSlot):
+		return nil, tooManyRequests()
 	}
+
 	res, err := s.leaderResult(m, response, failed)
 	if err != nil {
 		return nil, err
 	}
 	return &wire.Moderated{Room: m.GetRoom(), Action: m.GetAction(), Seq: res.GetSeq()}, nil
+}
+
+var errNoSlot = errors.New("too many calls are waiting for core")
+
+// sendSharedReport is the hub.ReportSender. The report takes the same slot as one that is not shared.
+func (s *Service) sendSharedReport(ctx context.Context, m *rpc.Moderate) (*rpc.ModerateResponse, error) {
+	slot := slotFor(m.GetRoom(), false /* moderates */)
+	if !s.overload.Reserve(&s.reading, slot, 1) {
+		return nil, errNoSlot
+	}
+	defer s.reading.Remove(slot, 1)
+
+	return s.core.ModerateRoom(ctx, m)
 }
 
 // findHeld completes an approval or denial that names its message by a seq in the moderation feed. It sets m.Item to

@@ -120,10 +120,6 @@ func (*quietCore) ReadSettings(context.Context, *rpc.RoomRequest) (*rpc.Settings
 	return nil, errors.ErrUnsupported
 }
 
-func (*quietCore) ModerateRoom(context.Context, *rpc.Moderate) (*rpc.ModerateResponse, error) {
-	return nil, errors.ErrUnsupported
-}
-
 func (*quietCore) Head(context.Context, string) (*rpc.HeadResponse, error) {
 	return nil, errors.ErrUnsupported
 }
