@@ -185,7 +185,10 @@ const (
 	minorChangeRoom    = 100
 	minorChangeEvery   = 10 * time.Second
 
-	// busyCountEvery is the interval of counts on an overloaded edge, which needs its CPU time for messages and arrivals.
+	// An overloaded edge needs its CPU time for messages and arrivals. There any count waits presenceEvery for each
+	// busyCountRoom local members, up to busyCountEvery. In a smaller room, checking the wait on each tick would cost
+	// more than the writes that it saves.
+	busyCountRoom  = 10
 	busyCountEvery = 30 * time.Second
 )
 
@@ -198,7 +201,7 @@ func (r *Room) presenceInterval() time.Duration {
 		return interval
 	}
 	if r.hub.cfg.Overload.Busy() {
-		return max(interval, busyCountEvery)
+		return max(interval, min(presenceEvery*time.Duration(r.localMembers/busyCountRoom), busyCountEvery))
 	}
 
 	change := max(r.totalMembers, r.pushedMembers) - min(r.totalMembers, r.pushedMembers)

@@ -27,7 +27,9 @@ func TestPresenceIsPacedByItsCostAndValue(t *testing.T) {
 		"many members, minor changes": {local: 500, growth: 1, wantPushes: 12},
 		"more members, minor changes": {local: 1500, growth: 1, wantPushes: 6},
 		"many members, a rush":        {local: 500, growth: 1000, wantPushes: 26},
-		"overloaded":                  {local: 10, growth: 1000, overloaded: true, wantPushes: 2},
+		"overloaded":                  {local: 500, growth: 1000, overloaded: true, wantPushes: 2},
+		"overloaded, some members":    {local: 100, growth: 1000, overloaded: true, wantPushes: 6},
+		"overloaded, few members":     {local: 2, growth: 1, overloaded: true, wantPushes: 60},
 		"overloaded, with names":      {local: 500, growth: 1, names: true, overloaded: true, wantPushes: 60},
 	} {
 		t.Run(name, func(t *testing.T) {
