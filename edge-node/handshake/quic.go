@@ -23,8 +23,10 @@ const (
 	// proofFromWait is the expected wait from which clients must prove their address. Datagrams with a forged
 	// source cannot, so they never make the queue long enough for a refusal.
 	proofFromWait = maxQUICWait / 4
-	// rememberedClients is how many refused clients are remembered, at most.
-	rememberedClients = 1024
+	// A refused client is remembered for at least rememberFor, which covers its retransmissions, unless
+	// rememberedClients others are refused sooner.
+	rememberFor       = 2500 * time.Millisecond
+	rememberedClients = 4096
 )
 
 var errOverloaded = errors.New("this edge is overloaded; connect to another one")
@@ -57,8 +59,9 @@ type Screen struct {
 	gate *Gate
 	seed maphash.Seed
 
-	mu      sync.Mutex
-	refused [rememberedClients]netip.AddrPort // by hash
+	mu           sync.Mutex
+	newer, older map[uint64]bool // two generations of refused clients, by hash
+	rotatedAt    time.Time       // when newer began
 }
 
 // Screen returns a Screen for a listener whose TLS configuration is from QUIC.
@@ -97,8 +100,20 @@ func (s *Screen) Refuses(client netip.AddrPort) bool {
 func (s *Screen) remember(client netip.AddrPort) (isNew bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	slot := &s.refused[maphash.Comparable(s.seed, client)%rememberedClients]
-	isNew = *slot != client
-	*slot = client
-	return isNew
+
+	if age := time.Since(s.rotatedAt); age >= rememberFor || len(s.newer) >= rememberedClients {
+		s.older = s.newer
+		if age >= 2*rememberFor {
+			s.older = nil
+		}
+		s.newer = make(map[uint64]bool)
+		s.rotatedAt = time.Now()
+	}
+
+	key := maphash.Comparable(s.seed, client)
+	if s.newer[key] || s.older[key] {
+		return false
+	}
+	s.newer[key] = true
+	return true
 }

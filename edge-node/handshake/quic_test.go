@@ -83,7 +83,7 @@ func TestScreenRefusesOnlyWhatWouldWaitTooLong(t *testing.T) {
 				if (refused > 0) != tc.wantRefusals {
 					t.Errorf("%d of %d were refused, want refusals: %v", refused, arrivals, tc.wantRefusals)
 				}
-				// Only the start of a wave gets in without a turn, until the speed of the queue is known.
+				// While the newest go first, the oldest time out: up to one queue's length in each quicTimeout.
 				if got := dropped.Load(); got > tc.maxDropped {
 					t.Errorf("%d handshakes had begun and got no turn, want at most %d", got, tc.maxDropped)
 				}
@@ -111,4 +111,29 @@ func TestScreenCountsEachAttemptOnce(t *testing.T) {
 	if got := cpu.shed.Load(); got != 2 {
 		t.Errorf("%d were shed, want 2", got)
 	}
+}
+
+// quic-go drops most refusals of a burst, so the whole wave sends its datagrams again.
+func TestScreenCountsEachAttemptOfWaveOnce(t *testing.T) {
+	const clients = 3000
+	synctest.Test(t, func(t *testing.T) {
+		cpu := &steadyCPU{behind: true}
+		screen := NewGate(Options{Scheduler: cpu}).Screen()
+
+		for _, pause := range []time.Duration{0, 200 * time.Millisecond, 400 * time.Millisecond, 800 * time.Millisecond} {
+			time.Sleep(pause)
+			for port := range clients {
+				screen.Refuses(clientAt(port))
+			}
+		}
+		if got := cpu.shed.Swap(0); got != clients {
+			t.Errorf("%d were shed, want %d", got, clients)
+		}
+
+		time.Sleep(time.Minute)
+		screen.Refuses(clientAt(clients - 1))
+		if got := cpu.shed.Load(); got != 1 {
+			t.Errorf("a later attempt from the same port counts %d times, want once", got)
+		}
+	})
 }
