@@ -2,6 +2,7 @@ package webhook
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -10,6 +11,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"sync"
 	"time"
@@ -25,6 +27,9 @@ import (
 )
 
 const (
+	// defaultListen is the address for a webhook whose URL leads elsewhere, such as to a tunnel.
+	defaultListen = "127.0.0.1:9000"
+
 	// maxSeenIDs is how many ids of events are kept, to recognise an event that comes again.
 	maxSeenIDs    = 10_000
 	headerTimeout = 5 * time.Second
@@ -48,10 +53,11 @@ func listen(ctx context.Context, c *cli.Call, o *listenOptions) error {
 			var h service.Webhook
 			err := c.do(ctx, http.MethodGet, path(name), nil, &h)
 			o.Key = h.PublicKey
+			o.Listen = cmp.Or(o.Listen, loopbackAddress(h.URL))
 			return err
 		})
 		if adminapi.IsNotFound(err) {
-			return ops.Usagef("%w. To add it, run: barrage webhook set %s http://%s/", err, name, o.Listen)
+			return ops.Usagef("%w. To add it, run: barrage webhook set %s http://%s/", err, name, cmp.Or(o.Listen, defaultListen))
 		}
 		if err != nil {
 			return err
@@ -63,7 +69,7 @@ func listen(ctx context.Context, c *cli.Call, o *listenOptions) error {
 		return ops.Usagef("--key: %w", err)
 	}
 
-	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", o.Listen)
+	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", cmp.Or(o.Listen, defaultListen))
 	if err != nil {
 		return ops.Usagef("--listen: %w", err)
 	}
@@ -74,6 +80,19 @@ func listen(ctx context.Context, c *cli.Call, o *listenOptions) error {
 	}
 	fmt.Fprintf(r.notes, "listening for events at http://%s/; press Ctrl-C to stop\n", ln.Addr())
 	return serve(ctx, ln, r)
+}
+
+// loopbackAddress returns the host and port of a URL such as http://localhost:3000/hook. It returns "" unless the URL is
+// plain HTTP to this machine, with a port.
+func loopbackAddress(webhookURL string) string {
+	u, err := url.Parse(webhookURL)
+	if err != nil || u.Scheme != "http" || u.Port() == "" {
+		return ""
+	}
+	if u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback() {
+		return ""
+	}
+	return u.Host
 }
 
 func serve(ctx context.Context, ln net.Listener, r *receiver) error {

@@ -50,7 +50,7 @@ These commands call the admin API of "barrage federation" at --api, with the tok
 				Name: "listen", Args: "[NAME]", Summary: "Receive events on this machine, and print them",
 				About:    "The command verifies each signature with the key of the webhook NAME, or with --key.\nWith -o json, it prints one event per line.",
 				Examples: "barrage webhook set local http://127.0.0.1:9000/\nbarrage webhook listen local",
-				Action:   cli.Do(func() listenOptions { return listenOptions{Options: defaults, Listen: "127.0.0.1:9000"} }, listen),
+				Action:   cli.Do(func() listenOptions { return listenOptions{Options: defaults} }, listen),
 			},
 		},
 	}
@@ -74,7 +74,7 @@ type setOptions struct {
 type listenOptions struct {
 	adminapi.Options `yaml:",inline"`
 
-	Listen string `yaml:"listen" value:"HOST:PORT" help:"address to listen on"`
+	Listen string `yaml:"listen" value:"HOST:PORT" help:"address to listen on (default: that of the webhook's URL if it is on loopback, otherwise 127.0.0.1:9000)"`
 	Key    string `yaml:"key" value:"KEY" help:"public key (whpk_…) or secret (whsec_…) of the webhook, instead of NAME"`
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/httpapi/signature"
 	"github.com/barrage-im/barrage/protocol/rpc/operator/operatortest"
+	"github.com/barrage-im/barrage/protocol/testkit/ports"
 )
 
 func TestMain(m *testing.M) {
@@ -236,6 +237,30 @@ func TestListenPrintsOnlyEventsAsJSON(t *testing.T) {
 	cancel()
 	if err := <-ended; err != nil || out.Len() > 0 || !strings.HasPrefix(greeting, "listening") {
 		t.Errorf("%v; printed %q and %q", err, &out, greeting)
+	}
+}
+
+func TestListenUsesThePortOfTheWebhook(t *testing.T) {
+	api := start(t)
+	api.hook.URL = "http://" + ports.Reserve(t) + "/"
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	out := output{make(chan string, 10)}
+	ended := make(chan error, 1)
+
+	go func() { ended <- Command().Run(ctx, []string{"listen", "shop"}, out, io.Discard) }()
+
+	select {
+	case err := <-ended:
+		t.Fatalf("the command ended: %v", err)
+	case greeting := <-out.lines:
+		if !strings.Contains(greeting, api.hook.URL) {
+			t.Errorf("got %q, want it to listen at %s", greeting, api.hook.URL)
+		}
+	}
+	cancel()
+	if err := <-ended; err != nil {
+		t.Error(err)
 	}
 }
 
