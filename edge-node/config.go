@@ -76,7 +76,7 @@ type Listen struct {
 	TCP      string   `yaml:"tcp" value:"HOST:PORT" help:"address for raw TCP"`
 	TCPS     string   `yaml:"tcps" value:"HOST:PORT" help:"address for raw TCP over TLS"`
 	QUIC     string   `yaml:"quic" value:"HOST:PORT" help:"address (UDP) for QUIC and WebTransport"`
-	API      string   `yaml:"api" value:"HOST:PORT" help:"address for the server API, such as 127.0.0.1:8070; HTTPS if cert is set, otherwise it must be on loopback or in a private network"`
+	API      string   `yaml:"api" value:"HOST:PORT" help:"address for the server API, such as 127.0.0.1:8071; HTTPS if cert is set, otherwise it must be on loopback or in a private network"`
 	APIPlain bool     `yaml:"api_plain" help:"serve the server API as plain HTTP on any address, even if cert is set; for a port that only your own network can reach"`
 	Cert     string   `yaml:"cert" value:"FILE" help:"certificate file for https, tcps, quic and api"`
 	Key      string   `yaml:"key" value:"FILE" help:"private key file for cert"`

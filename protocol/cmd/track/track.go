@@ -29,7 +29,7 @@ TRACK to give each video its own track, or choose one video with --video.`, comm
 				Examples: "barrage track import video:1 comments.xml\n" +
 					"barrage track import video:1 part2.xml --offset 45m\n" +
 					"barrage track import 'video:{id}' dump/danmaku/dans.bson\n" +
-					"barrage track import video:1 comments.jsonl.gz --server http://10.0.0.5:8070 --token-file import.jwt",
+					"barrage track import video:1 comments.jsonl.gz --server http://10.0.0.5:8071 --token-file import.jwt",
 				Action: cli.Do(func() importOptions { return importOptions{Connection: defaults()} }, importFile),
 			},
 			{
