@@ -140,7 +140,7 @@ func slow(ctx context.Context, c operator.Call, _ *operator.Options) error {
 	m := &rpc.Moderate{Room: c.Args[0], Action: protocol.Slow}
 	mode := "the slow mode of its policy"
 	if c.Args[1] != "off" {
-		interval, err := time.ParseDuration(c.Args[1])
+		interval, err := human.ParseDuration(c.Args[1])
 		if err != nil || interval < time.Millisecond {
 			return ops.Usagef("INTERVAL %q: use a duration such as 5s, or off to return to the room's policy", c.Args[1])
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/httpapi/export"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
@@ -209,7 +210,7 @@ func parseTime(flag, text string, now time.Time) (uint64, error) {
 	if text == "" {
 		return 0, nil
 	}
-	if ago, err := time.ParseDuration(text); err == nil && ago >= 0 {
+	if ago, err := human.ParseDuration(text); err == nil && ago >= 0 {
 		return uint64(max(now.Add(-ago).UnixMilli(), 1)), nil
 	}
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {

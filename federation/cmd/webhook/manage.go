@@ -134,7 +134,7 @@ func (c *call) test(ctx context.Context, args []string) error {
 
 // eventAge parses a duration between minAge and rpc.MaxEventAge, and returns it in milliseconds.
 func eventAge(argumentName, text string, minAge time.Duration) (int64, error) {
-	d, err := time.ParseDuration(text)
+	d, err := human.ParseDuration(text)
 	if err != nil || d < minAge || d > rpc.MaxEventAge {
 		return 0, ops.Usagef("%s %.80q: use a duration from %s to %s, such as 30m", argumentName, text, human.Duration(minAge), human.Duration(rpc.MaxEventAge))
 	}

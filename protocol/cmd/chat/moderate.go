@@ -80,7 +80,7 @@ func parse(action, rest string) (client.Moderation, error) {
 		if first == "off" {
 			return m, nil
 		}
-		interval, err := time.ParseDuration(first)
+		interval, err := human.ParseDuration(first)
 		if err != nil || interval <= 0 {
 			return m, errors.New("add the interval between messages: /slow 5s, or /slow off")
 		}
@@ -99,7 +99,7 @@ func parse(action, rest string) (client.Moderation, error) {
 		}
 
 		word, reason, _ := strings.Cut(rest, " ")
-		if d, err := time.ParseDuration(word); err == nil && d > 0 {
+		if d, err := human.ParseDuration(word); err == nil && d > 0 {
 			m.Duration = d
 			rest = strings.TrimSpace(reason)
 		}

@@ -48,6 +48,8 @@ func TestModerating(t *testing.T) {
 		bob.wantEnd(t, "— you are muted in this room until then: that is enough")
 		bob.enter("hello?")
 		bob.wantEnd(t, `— not sent, you are under a sanction: that is enough: "hello?"`)
+		mia.enter("/mute bob 7d again")
+		bob.wantEnd(t, "— you are muted in this room until then: again")
 		mia.enter("/unmute bob")
 		bob.wantEnd(t, "— you are no longer muted")
 		mia.enter("/slow 5s")

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/barrage-im/barrage/protocol/ops/human"
 )
 
 // Bytes is a number of bytes, written as 65536 or 64KiB (B, KiB, MiB, GiB, TiB,
@@ -137,12 +139,12 @@ func setScalar(v reflect.Value, text string, signed bool) error {
 }
 
 func parseDuration(text string) (time.Duration, error) {
-	d, err := time.ParseDuration(text)
+	d, err := human.ParseDuration(text)
 	if err == nil {
 		return d, nil
 	}
 	if _, err := strconv.ParseFloat(text, 64); err == nil {
 		return 0, fmt.Errorf("%q has no unit: write %ss for seconds, %sms for milliseconds, %sm for minutes", text, text, text, text)
 	}
-	return 0, fmt.Errorf("%q is not a duration: write 250ms, 10s, 5m or 24h", text)
+	return 0, fmt.Errorf("%q is not a duration: write 250ms, 10s, 5m, 24h or 7d", text)
 }

@@ -1,8 +1,12 @@
-// Package human formats times, durations, sizes and counts for people, in the same way in all commands.
+// Package human formats times, durations, sizes and counts for people, in the same way in all commands. It
+// also reads the durations that people write.
 package human
 
 import (
+	"cmp"
 	"fmt"
+	"math"
+	"regexp"
 	"strings"
 	"time"
 )
@@ -17,6 +21,26 @@ func Duration(d time.Duration) string {
 		text = strings.TrimSuffix(text, "0s")
 	}
 	return strings.Replace(text, "h0m", "h", 1)
+}
+
+// leadingDays splits a duration such as "1d12h" into "1" and "12h".
+var leadingDays = regexp.MustCompile(`^([0-9]+(?:\.[0-9]+)?)d([0-9].*)?$`)
+
+// ParseDuration is time.ParseDuration, but the text may begin with days of 24 hours: 7d, 1.5d, 1d12h.
+func ParseDuration(text string) (time.Duration, error) {
+	const hoursPerDay = 24
+
+	parts := leadingDays.FindStringSubmatch(text)
+	if parts == nil {
+		return time.ParseDuration(text)
+	}
+
+	daysAsHours, daysErr := time.ParseDuration(parts[1] + "h")
+	rest, restErr := time.ParseDuration(cmp.Or(parts[2], "0"))
+	if daysErr != nil || restErr != nil || daysAsHours > (math.MaxInt64-rest)/hoursPerDay {
+		return 0, fmt.Errorf("invalid duration %q", text)
+	}
+	return daysAsHours*hoursPerDay + rest, nil
 }
 
 // Size formats a number of bytes with at most one decimal: 512 B, 64 KiB, 1.5 GiB.

@@ -27,6 +27,26 @@ func TestDurations(t *testing.T) {
 	}
 }
 
+func TestParseDurationReadsDays(t *testing.T) {
+	for text, want := range map[string]time.Duration{
+		"7d":      168 * time.Hour,
+		"1.5d":    36 * time.Hour,
+		"1d12h5m": 36*time.Hour + 5*time.Minute,
+		"90s":     90 * time.Second,
+	} {
+		got, err := human.ParseDuration(text)
+		if got != want || err != nil {
+			t.Errorf("%s: got %s, %v; want %s", text, got, err, want)
+		}
+	}
+
+	for _, text := range []string{"d", "7", "7days", "1d5", "1d-5h", "1h1d", "1d1d", "106752d", "106751d24h"} {
+		if got, err := human.ParseDuration(text); err == nil {
+			t.Errorf("%s: got %s, want an error", text, got)
+		}
+	}
+}
+
 func TestSizes(t *testing.T) {
 	for bytes, want := range map[uint64]string{0: "0 B", 1023: "1023 B", 1536: "1.5 KiB", 1<<20 - 1: "1 MiB", 10 << 30: "10 GiB", 1 << 50: "1024 TiB"} {
 		if got := human.Size(bytes); got != want {
