@@ -120,17 +120,26 @@ func (g *Gate) free(element *list.Element) {
 	p.evict()
 }
 
+// terms say how the handshakes of a transport wait for their turn.
+type terms struct {
+	cost     time.Duration
+	timeout  time.Duration
+	screened bool // see queue.acquire
+}
+
+func (g *Gate) tcpTerms() terms { return terms{cost: tlsCost, timeout: g.maxWait} }
+
 // admit waits for a turn, and reports whether the handshake is still worth its cost. age is how long the client has already
-// waited, which counts towards timeout. gone reports whether the client has disconnected; it is checked after each of the two waits.
-func (g *Gate) admit(ctx context.Context, cost, age, timeout time.Duration, gone func() bool) bool {
+// waited, which counts towards the timeout. gone reports whether the client has disconnected; it is checked after each of the two waits.
+func (g *Gate) admit(ctx context.Context, t terms, age time.Duration, gone func() bool) bool {
 	arrivedAt := time.Now().Add(-age)
-	wait, cancel := context.WithTimeout(ctx, timeout-age)
+	wait, cancel := context.WithTimeout(ctx, t.timeout-age)
 	defer cancel()
 
 	admitted := false
-	if wait.Err() == nil && g.queue.acquire(wait) {
-		admitted = !gone() && g.opts.Scheduler.Admit(wait, g.opts.Class, cost) == nil
-		g.queue.release()
+	if wait.Err() == nil && g.queue.acquire(wait, t.screened) {
+		admitted = !gone() && g.opts.Scheduler.Admit(wait, g.opts.Class, t.cost) == nil
+		g.queue.release(admitted)
 	}
 
 	dropped := !admitted || gone()

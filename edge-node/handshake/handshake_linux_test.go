@@ -142,11 +142,11 @@ func TestOnlyWaitingInVainIsStarvation(t *testing.T) {
 		arrive  func(context.Context, *Gate)
 		starved int32
 	}{
-		"no turn in time": {func(ctx context.Context, g *Gate) { g.admit(ctx, tlsCost, 0, g.maxWait, func() bool { return false }) }, 1},
+		"no turn in time": {func(ctx context.Context, g *Gate) { g.admit(ctx, g.tcpTerms(), 0, func() bool { return false }) }, 1},
 		"gave up waiting": {func(ctx context.Context, g *Gate) {
-			g.admit(ctx, tlsCost, time.Second, g.maxWait, func() bool { return true })
+			g.admit(ctx, g.tcpTerms(), time.Second, func() bool { return true })
 		}, 1},
-		"a scanner": {func(ctx context.Context, g *Gate) { g.admit(ctx, tlsCost, 0, g.maxWait, func() bool { return true }) }, 0},
+		"a scanner": {func(ctx context.Context, g *Gate) { g.admit(ctx, g.tcpTerms(), 0, func() bool { return true }) }, 0},
 		"idle sockets": {func(ctx context.Context, g *Gate) {
 			g.reserve(ctx, tcpBytes)
 			time.Sleep(time.Second)

@@ -76,7 +76,7 @@ func (l *listener) acceptAll(ctx context.Context) {
 		l.running.Go(func() {
 			defer release()
 			gone := func() bool { return peerClosed(nc) }
-			admitted := l.awaitHello(ctx, nc) && gate.admit(ctx, tlsCost, helloAge(nc), gate.maxWait, gone) && (l.canIdentify() || !gate.TurnsAway())
+			admitted := l.awaitHello(ctx, nc) && gate.admit(ctx, gate.tcpTerms(), helloAge(nc), gone) && (l.canIdentify() || !gate.TurnsAway())
 			if !admitted || !l.offer(accepted{conn: nc}) {
 				_ = nc.Close()
 			}

@@ -17,8 +17,8 @@ type queue struct {
 	free    int
 	waiters list.List // of *waiter, oldest first; empty if free > 0
 
-	interval time.Duration // moving average of the time in which the queue advances by one waiter
-	movedAt  time.Time     // when it last advanced, or got its first waiter
+	interval time.Duration // moving average of the time in which one waiter is served
+	movedAt  time.Time     // when the last one was served, or the queue got its first waiter
 }
 
 // intervalSamples is roughly how many of the last waiters determine queue.interval.
@@ -33,18 +33,22 @@ func (q *queue) expectedWait() time.Duration {
 
 type waiter struct {
 	since    time.Time
+	screened bool
 	acquired chan struct{}
 }
 
 // acquire returns false if ctx ends first. Otherwise the caller must call release.
-func (q *queue) acquire(ctx context.Context) bool {
+//
+// A screened handshake was let in only because the queue was short enough for it. So once it is the oldest, newer ones do
+// not overtake it. If they did, a lasting wave would fill the queue with handshakes that never get a turn.
+func (q *queue) acquire(ctx context.Context, screened bool) bool {
 	q.mu.Lock()
 	if q.free > 0 {
 		q.free--
 		q.mu.Unlock()
 		return true
 	}
-	w := &waiter{time.Now(), make(chan struct{})}
+	w := &waiter{since: time.Now(), screened: screened, acquired: make(chan struct{})}
 	if q.waiters.Len() == 0 {
 		if w.since.Sub(q.movedAt) > maxWait { // the speed of an earlier wave says nothing about this one
 			q.interval = 0
@@ -72,7 +76,8 @@ func (q *queue) acquire(ctx context.Context) bool {
 	}
 }
 
-func (q *queue) release() {
+// release passes a slot on. served says whether its holder has had a turn on the CPU.
+func (q *queue) release(served bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	next := q.waiters.Front()
@@ -81,11 +86,14 @@ func (q *queue) release() {
 		return
 	}
 
+	// Those who give up leave quickly. If they counted, a queue that is too long would look fast, and stay too long.
 	now := time.Now()
-	q.interval += (now.Sub(q.movedAt) - q.interval) / intervalSamples
-	q.movedAt = now
+	if served {
+		q.interval += (now.Sub(q.movedAt) - q.interval) / intervalSamples
+		q.movedAt = now
+	}
 
-	if now.Sub(next.Value.(*waiter).since) > lifoAfter {
+	if oldest := next.Value.(*waiter); !oldest.screened && now.Sub(oldest.since) > lifoAfter {
 		next = q.waiters.Back()
 	}
 	close(q.waiters.Remove(next).(*waiter).acquired)

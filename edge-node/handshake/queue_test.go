@@ -15,14 +15,14 @@ func TestQueueTurnsLIFOUnderOverload(t *testing.T) {
 		served := make(chan int)
 		for i := range 4 {
 			go func() {
-				if q.acquire(ctx) {
+				if q.acquire(ctx, false /* screened */) {
 					served <- i
 				}
 			}()
 			synctest.Wait()
 		}
 		for _, want := range []int{0, 3, 2} {
-			q.release()
+			q.release(true /* served */)
 			if got := <-served; got != want {
 				t.Errorf("served %d, want %d", got, want)
 			}
@@ -30,7 +30,7 @@ func TestQueueTurnsLIFOUnderOverload(t *testing.T) {
 		}
 		cancel()
 		synctest.Wait()
-		q.release()
+		q.release(true /* served */)
 		if q.free != 1 {
 			t.Error("a cancelled waiter took the free slot")
 		}

@@ -17,7 +17,7 @@ import (
 const (
 	// maxQUICWait is the expected wait from which new connections are refused.
 	maxQUICWait = time.Second
-	// quicTimeout bounds the actual wait, which is longer if newer handshakes go first. After that time the SDKs try
+	// quicTimeout bounds the actual wait, which is longer if the estimate was wrong. After that time the SDKs try
 	// their next endpoint, and soon give up on this one. The edge cannot see that, and would pay for the handshake in vain.
 	quicTimeout = 1500 * time.Millisecond
 	// proofFromWait is the expected wait from which clients must prove their address. Datagrams with a forged
@@ -50,7 +50,7 @@ func (g *Gate) admitQUIC(ctx context.Context) bool {
 	defer release()
 
 	// quic-go reads no packets of this connection meanwhile, so a close is not seen.
-	return g.admit(ctx, quicCost, 0, quicTimeout, func() bool { return false })
+	return g.admit(ctx, terms{cost: quicCost, timeout: quicTimeout, screened: true}, 0, func() bool { return false })
 }
 
 // A Screen refuses the QUIC connections that its Gate could not serve in time, so that their clients use another

@@ -38,30 +38,30 @@ func clientAt(port int) netip.AddrPort {
 }
 
 func TestScreenRefusesOnlyWhatWouldWaitTooLong(t *testing.T) {
-	const (
-		arrivals      = 900
-		clientTimeout = 2500 * time.Millisecond
-	)
+	const clientTimeout = 2500 * time.Millisecond
 	for name, tc := range map[string]struct {
+		arrivals           int
 		handshake, between time.Duration
 		forged             bool // the senders cannot prove their addresses
 		wantRefusals       bool
-		maxDropped         int32
+		maxDropped         int32 // the queue's speed is unknown when a wave begins, so it may get too long once
 	}{
-		"burst below capacity": {handshake: time.Millisecond, between: 10 * time.Microsecond},
-		"wave above capacity":  {handshake: 20 * time.Millisecond, between: 2 * time.Millisecond, wantRefusals: true, maxDropped: arrivals / 10},
-		"forged addresses":     {handshake: 20 * time.Millisecond, between: 5 * time.Millisecond, forged: true, maxDropped: arrivals / 10},
+		"burst below capacity": {arrivals: 900, handshake: time.Millisecond, between: 10 * time.Microsecond},
+		"wave above capacity":  {arrivals: 3000, handshake: 20 * time.Millisecond, between: 2 * time.Millisecond, wantRefusals: true, maxDropped: 45},
+		"slightly too many":    {arrivals: 3000, handshake: 20 * time.Millisecond, between: 15 * time.Millisecond, wantRefusals: true},
+		"forged addresses":     {arrivals: 3000, handshake: 20 * time.Millisecond, between: 5 * time.Millisecond, forged: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				cpu := &steadyCPU{turns: time.Tick(tc.handshake)}
 				gate := NewGate(Options{Scheduler: cpu, MaxBytes: MaxBytes})
+				gate.queue.free = scheduledPerCPU // steadyCPU is one CPU, whatever this machine has
 				screen := gate.Screen()
 
 				var handshakes sync.WaitGroup
 				var refused int32
 				var dropped atomic.Int32
-				for i := range arrivals {
+				for i := range tc.arrivals {
 					time.Sleep(tc.between)
 					switch {
 					case tc.forged && !screen.RefusesAll() && screen.WantsProof():
@@ -81,9 +81,8 @@ func TestScreenRefusesOnlyWhatWouldWaitTooLong(t *testing.T) {
 				handshakes.Wait()
 
 				if (refused > 0) != tc.wantRefusals {
-					t.Errorf("%d of %d were refused, want refusals: %v", refused, arrivals, tc.wantRefusals)
+					t.Errorf("%d of %d were refused, want refusals: %v", refused, tc.arrivals, tc.wantRefusals)
 				}
-				// While the newest go first, the oldest time out: up to one queue's length in each quicTimeout.
 				if got := dropped.Load(); got > tc.maxDropped {
 					t.Errorf("%d handshakes had begun and got no turn, want at most %d", got, tc.maxDropped)
 				}
