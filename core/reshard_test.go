@@ -187,9 +187,13 @@ func TestNewLeaderOfControlFinishesADeletion(t *testing.T) {
 	absentID := absent.Node()
 	absent.kill(t)
 	c.place(inJapan(0))
-	eventually(t, "only the stopped node has yet to delete its replica", func() bool {
-		replicas := rpc.ReplicasOf(c.newest(), shard)
-		return replicas.GetSettled() && slices.Equal(replicas.GetDeleting(), []string{absentID})
+	await.Success(t, "only the stopped node has yet to delete its replica", func() error {
+		state := c.newest()
+		replicas := rpc.ReplicasOf(state, shard)
+		if !replicas.GetSettled() || !slices.Equal(replicas.GetDeleting(), []string{absentID}) {
+			return fmt.Errorf("replicas: %v; progress: %v", replicas, state.GetLayout().GetProgress())
+		}
+		return nil
 	})
 
 	c.restart(c.nodes[0], c.nodes[1], c.nodes[3])

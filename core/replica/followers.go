@@ -64,19 +64,13 @@ func (s *Shard) awaitFollowers(ctx context.Context, term uint64, done func() boo
 }
 
 // awaitCaughtUp waits for a member that passes the filter isCandidate, responds now, and has all entries that were committed
-// before the call. After two heartbeat intervals, but at least two seconds, it returns ErrNotCaughtUp.
+// before the call. It gives up as awaitResponses does.
 func (s *Shard) awaitCaughtUp(ctx context.Context, isCandidate func(election.Member) bool) (found Peer, err error) {
-	term := s.raft.CurrentTerm()
 	committed := s.raft.CommitIndex()
 	began := time.Now()
 
-	waitCtx, cancel := context.WithTimeout(ctx, 2*s.node.unit())
-	defer cancel()
-	stopHurrying := s.trans.HurryHeartbeats()
-	defer stopHurrying()
-
-	err = s.awaitFollowers(waitCtx, term, func() bool {
-		for _, m := range s.group(term).Members {
+	err = s.awaitResponses(ctx, func(group election.Group) bool {
+		for _, m := range group.Members {
 			found = peerOf(m)
 			if isCandidate(m) && m.CaughtUp(committed, began) {
 				return true
@@ -84,12 +78,26 @@ func (s *Shard) awaitCaughtUp(ctx context.Context, isCandidate func(election.Mem
 		}
 		return false
 	})
-
-	// Only this function's own timeout means that the member is too slow.
-	if err != nil && waitCtx.Err() != nil && ctx.Err() == nil {
-		err = ErrNotCaughtUp
-	}
 	return found, err
+}
+
+// awaitResponses sends heartbeats now, and waits until done returns true. After two heartbeat intervals, but at least two
+// seconds, it returns ErrNotCaughtUp.
+func (s *Shard) awaitResponses(ctx context.Context, done func(election.Group) bool) error {
+	term := s.raft.CurrentTerm()
+
+	waitCtx, cancel := context.WithTimeout(ctx, 2*s.node.unit())
+	defer cancel()
+	stopHurrying := s.trans.HurryHeartbeats()
+	defer stopHurrying()
+
+	err := s.awaitFollowers(waitCtx, term, func() bool { return done(s.group(term)) })
+
+	// Only this function's own timeout means that the members are too slow.
+	if err != nil && waitCtx.Err() != nil && ctx.Err() == nil {
+		return ErrNotCaughtUp
+	}
+	return err
 }
 
 // awaitQuorum waits until a quorum of the voters has accepted a request that was sent after a time.

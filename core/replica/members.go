@@ -6,8 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/barrage-im/barrage/core/replica/election"
 )
 
 func (p Peer) server() raft.Server {
@@ -154,6 +157,20 @@ func (s *Shard) AwaitCaughtUp(ctx context.Context, id string) (err error) {
 		_, err = s.awaitCaughtUp(ctx, hasID(id))
 	}
 	return err
+}
+
+// AwaitDispensable waits a moment until one of the candidates can leave the shard, or lose its vote, and returns that one.
+// If too few of the other voters respond, it returns ErrNotCaughtUp. Leader only.
+//
+// Raft uses new members before they are committed, so a change that leaves no quorum running cannot be undone. Earlier
+// heartbeats do not rule that out: a node may have stopped since, and a new leader has not heard from anybody yet.
+func (s *Shard) AwaitDispensable(ctx context.Context, candidates []string) (id string, err error) {
+	began := time.Now()
+	err = s.awaitResponses(ctx, func(group election.Group) (found bool) {
+		id, found = group.Dispensable(candidates, began)
+		return found
+	})
+	return id, err
 }
 
 // Preferred returns the voter with the highest leader priority. Each shard breaks ties differently.

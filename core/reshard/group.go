@@ -135,19 +135,29 @@ func removeMembers(ctx context.Context, shard *replica.Shard, wanted []replica.P
 		return &rpc.StepResult{Waiting: fmt.Sprintf("%s takes over as leader", to.ID)}, nil
 	}
 
-	// Remove the nodes that are down first, so that the running voters form a quorum after every step.
-	slices.SortStableFunc(extra, func(a, b replica.Peer) int { return rank(shard.Responds(a.ID)) - rank(shard.Responds(b.ID)) })
+	var leaving []string
 	for _, p := range extra {
-		var err error
-		if i := slices.IndexFunc(wanted, func(w replica.Peer) bool { return w.ID == p.ID }); i >= 0 {
+		leaving = append(leaving, p.ID)
+	}
+
+	for len(leaving) > 0 {
+		id, err := shard.AwaitDispensable(ctx, leaving)
+		if errors.Is(err, replica.ErrNotCaughtUp) {
+			return &rpc.StepResult{Waiting: "too few of its voters respond to remove one"}, nil
+		} else if err != nil {
+			return nil, err
+		}
+
+		if i := slices.IndexFunc(wanted, func(w replica.Peer) bool { return w.ID == id }); i >= 0 {
 			// The node is still wanted, but as a learner. Adding it again changes its role.
 			err = shard.AddPeer(ctx, wanted[i])
 		} else {
-			err = shard.RemovePeer(ctx, p.ID)
+			err = shard.RemovePeer(ctx, id)
 		}
 		if err != nil {
 			return nil, err
 		}
+		leaving = slices.DeleteFunc(leaving, func(other string) bool { return other == id })
 	}
 	return &rpc.StepResult{}, nil
 }

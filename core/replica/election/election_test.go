@@ -92,6 +92,24 @@ func TestConfirmedSince(t *testing.T) {
 	}
 }
 
+func TestDispensable(t *testing.T) {
+	for _, tc := range []struct{ members, candidates, want string }{
+		{"a b c", "b c", "b"},
+		{"a b c d:stale", "b c d", "d"},
+		{"a b:unheard c:unheard d:unheard", "b c d", ""}, // a new leader
+		{"a b:unheard c d:unheard", "b c d", "b"},
+		{"a b c:unheard", "b c", "c"},
+		{"a b c:stale", "b", ""}, // a and c would remain
+		{"a b:stale", "b", "b"},
+		{"a b c:learner:stale", "c", "c"},
+	} {
+		got, found := group(tc.members).Dispensable(strings.Fields(tc.candidates), now)
+		if got != tc.want || found != (tc.want != "") {
+			t.Errorf("%q of %q: got %q, %t, want %q", tc.candidates, tc.members, got, found, tc.want)
+		}
+	}
+}
+
 func TestQuorumWithoutSelf(t *testing.T) {
 	for members, want := range map[string]bool{
 		"a":                    false,

@@ -47,6 +47,23 @@ func (g Group) ConfirmedSince(since time.Time) bool {
 	return g.isQuorum(len(confirmed))
 }
 
+// Dispensable returns the candidate that should leave the group next. The voters that remain have a quorum that has accepted
+// Self at or after since. It returns false if no candidate can leave yet.
+func (g Group) Dispensable(candidates []string, since time.Time) (id string, found bool) {
+	// The member that has been silent longest goes first, because it is the most likely to be down.
+	members := slices.Clone(g.Members)
+	slices.SortStableFunc(members, func(a, b Member) int { return a.Confirmed.Compare(b.Confirmed) })
+
+	for i, m := range members {
+		remaining := g
+		remaining.Members = slices.Concat(members[:i], members[i+1:])
+		if slices.Contains(candidates, m.ID) && remaining.ConfirmedSince(since) {
+			return m.ID, true
+		}
+	}
+	return "", false
+}
+
 // QuorumWithoutSelf reports whether the other voters could elect a leader if Self stopped.
 func (g Group) QuorumWithoutSelf() bool {
 	connected := g.otherVoters(func(m Member) bool { return m.Connected })
