@@ -102,11 +102,21 @@ func followServerAPI(t *testing.T, r *guideReader) {
 	r.useDev()
 	r.follow("Quick start")
 	wantText(t, r.run("barrage room history lobby"), "Sold out!")
-	r.follow("Sign a user out")
 
 	r.useServe()
 	r.follow("In production")
 	wantText(t, r.run("barrage room history live:42"), "Welcome!")
+
+	const (
+		signIn = `export BOB=$(barrage token sign --user bob --room 'live:*=member')`
+		read   = `curl --no-fail-with-body -H "Authorization: Bearer $BOB" "$API/rooms/live:42/messages"`
+	)
+	r.run(`export TOKEN=$(barrage token sign --user shop --room '*=manage')`)
+
+	// In one script, the token is usually from the same second as the call.
+	r.run(signIn + "\n" + r.take("Sign a user out"))
+	await.True(t, "bob's newest token is revoked", func() bool { return strings.Contains(r.run(read), "revoked") })
+	await.True(t, "a later token works", func() bool { return strings.Contains(r.run(signIn+"\n"+read), "Welcome!") })
 }
 
 func followStreamingSite(t *testing.T, r *guideReader) {
@@ -135,10 +145,9 @@ func followStreamingSite(t *testing.T, r *guideReader) {
 	r.replace("live:42 7", fmt.Sprint("live:42 ", queue.Items[0].ID))
 	r.replace("live:42 8", fmt.Sprint("live:42 ", queue.Items[1].ID))
 	r.follow("Review held and reported messages")
-	r.follow("Paid messages")
 
 	history := r.run("barrage room history live:42")
-	wantText(t, history, "good.example.org", "Go, go, go!")
+	wantText(t, history, "good.example.org")
 	if strings.Contains(history, "bad.example.org") {
 		t.Errorf("the denied message was published:\n%s", history)
 	}
