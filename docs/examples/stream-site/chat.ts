@@ -7,8 +7,23 @@ for (const [field, value] of new URLSearchParams(location.search))
   if (["name", "account"].includes(field)) at(field).value = value;
 const session = () => fetch(`/session${location.search}`).then((response) => response.json());
 const { edge, room: name } = await session();
-const room = createClient({ endpoints: edge, token: async () => (await session()).token }).room(name);
+const client = createClient({ endpoints: edge, token: async () => (await session()).token });
+const room = client.room(name);
 const toolsFor = moderatorTools(room);
+
+// The page's address stands for your login session, so that each tab can have its own user.
+const isSignedIn = () => new URLSearchParams(location.search).has("name");
+function changeUser(query: string): void {
+  history.replaceState(null, "", `/${query}`);
+  at("sign-out").hidden = !isSignedIn();
+  client.reconnect(); // it fetches a token for the new user
+}
+at("sign-out").hidden = !isSignedIn();
+at("sign-out").onclick = () => changeUser("");
+at("account-form").onsubmit = (event) => {
+  event.preventDefault();
+  changeUser(`?${new URLSearchParams({ name: at("name").value, account: at("account").value })}`);
+};
 
 function openMenu(entry: Entry): void {
   const { can } = room.state;
@@ -42,6 +57,7 @@ const showLines = listOf("lines", draw, (entry) => entry); // an entry keeps its
 room.on("messages", showLines);
 
 function promptOf({ phase, error, sanction, settings }: RoomState): string {
+  if (phase === "joined" && !isSignedIn()) return "Sign in to chat";
   if (sanction?.byRights && settings.writers === "tags") return "Only subscribers can chat now";
   if (sanction) return `You are ${sanction.action === "ban" ? "banned" : "muted"}. ${sanction.reason}`;
   return error?.message ?? (phase === "joined" ? "Send a message" : "Connecting…");
@@ -61,7 +77,7 @@ room.on("state", (state) => {
 let order = crypto.randomUUID();
 async function buyHighlight(text: string): Promise<void> {
   const response = await fetch(`/highlight${location.search}`, { method: "POST", body: JSON.stringify({ text, order }) });
-  if (response.status < 500) order = crypto.randomUUID(); // otherwise the outcome is unknown: the next click repeats the order
+  if (response.status < 429) order = crypto.randomUUID(); // otherwise the outcome is unknown: the next click repeats the order
   if (response.status !== 200) throw new Error((await response.json()).message);
 }
 

@@ -1,5 +1,5 @@
 // The back end: it serves the page, signs tokens, and sells highlighted messages.
-import { createHash, createPrivateKey, sign } from "node:crypto";
+import { createHash, createPrivateKey, randomUUID, sign } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -18,9 +18,11 @@ function token(claims: object): string {
   return `${text}.${sign(null, Buffer.from(text), key).toString("base64url")}`;
 }
 
-/** Here visitors choose who they are. Your site must take the user from its own login session instead. */
+/** Here users choose who they are. Your site must take the user from its own login session instead. */
 function userOf(query: URLSearchParams) {
-  const name = query.get("name") || "Guest";
+  const name = query.get("name");
+  if (!name) return undefined;
+
   const hash = createHash("sha256").update(name).digest();
   const badges = ["subscriber", "moderator"].filter((badge) => badge === query.get("account"));
   const profile = { badges, color: colors[hash.readUInt8() % colors.length] };
@@ -28,21 +30,33 @@ function userOf(query: URLSearchParams) {
   return { sub: `${name.replace(/\W/g, "").slice(0, 20)}_${hash.toString("hex", 0, 4)}`, name, profile, tags: badges, rooms };
 }
 
+/** A visitor who is not signed in may only read. The cookie keeps the id, so a new token needs no new connection. */
+function session(user: ReturnType<typeof userOf>, request: IncomingMessage): Response {
+  const id = request.headers.cookie?.match(/(?:^|; )visitor=([\da-f-]{36})/)?.[1] ?? randomUUID();
+  const visitor = { sub: `visitor:${id}`, rooms: [{ pattern: room, verbs: ["join", "history"] }] };
+  const headers = { "Set-Cookie": `visitor=${id}; HttpOnly; SameSite=Lax`, "Cache-Control": "no-store" };
+  return Response.json({ edge: EDGE, room, token: token(user ?? visitor) }, { headers });
+}
+
 /** The order's id is the message's key, so a repeated request publishes once. */
-async function sellHighlight({ sub, name, profile }: ReturnType<typeof userOf>, request: IncomingMessage): Promise<Response> {
+async function sellHighlight(user: ReturnType<typeof userOf>, request: IncomingMessage): Promise<Response> {
+  if (!user) return Response.json({ message: "sign in first" }, { status: 401 });
+
+  const { sub, name, profile } = user;
   const { text, order } = (await json(request)) as { text: string; order: string };
   const shop = token({ sub: "shop", rooms: [{ pattern: room, verbs: ["speak"] }] });
-  // Reserve the price here. docs/guide/streaming-site.md says for which responses to charge it.
-  return fetch(new URL(`/v1/rooms/${room}/messages`, EDGE), {
+  // Reserve the price here. docs/guide/streaming-site.md has a function that charges or releases it.
+  const result = await fetch(new URL(`/v1/rooms/${room}/messages`, EDGE), {
     method: "POST",
     headers: { Authorization: `Bearer ${shop}`, "Idempotency-Key": order },
     body: JSON.stringify({ kind: "highlight", text, as: sub, name, profile }),
   });
+  return Response.json(await result.json(), { status: result.status });
 }
 
 async function route(request: IncomingMessage): Promise<Response> {
   const { pathname, searchParams } = new URL(request.url ?? "/", "http://site");
-  if (pathname === "/session") return Response.json({ edge: EDGE, room, token: token(userOf(searchParams)) });
+  if (pathname === "/session") return session(userOf(searchParams), request);
   if (pathname === "/highlight" && request.method === "POST") return sellHighlight(userOf(searchParams), request);
   const file = pathname.slice(1) || "index.html";
   if (!Object.hasOwn(files, file)) return Response.json({ message: "there is no such page" }, { status: 404 });
@@ -51,7 +65,7 @@ async function route(request: IncomingMessage): Promise<Response> {
 
 const server = createServer(async (request, response) => {
   const answer = await route(request).catch(({ message }) => Response.json({ message }, { status: 500 }));
-  response.writeHead(answer.status, { "Content-Type": `${answer.headers.get("Content-Type")}` }).end(await answer.text());
+  response.writeHead(answer.status, Object.fromEntries(answer.headers)).end(await answer.text());
 });
 server.listen(Number(PORT), "127.0.0.1", () =>
   console.log(`site     http://127.0.0.1:${(server.address() as AddressInfo).port}/`),

@@ -52,12 +52,16 @@ async function open(url, device) {
   return page;
 }
 
-async function signIn(name, account, device) {
+async function visit(device) {
   const page = await open(printed.site, device);
+  await page.getByPlaceholder("Sign in to chat").waitFor();
+  return page;
+}
+
+async function signIn(page, name, account) {
   await page.getByLabel("Your name").fill(markup(name));
   await page.getByLabel("Account").selectOption(account);
   await page.getByRole("button", { name: "Sign in" }).click();
-  await page.waitForURL(/account=/);
   await page.getByPlaceholder("Send a message").waitFor();
   return page;
 }
@@ -104,9 +108,9 @@ async function bothPictures(page, name) {
 
 try {
   const [mia, sue, vic] = await Promise.all([
-    signIn("Mia", "moderator", desktop),
-    signIn("Sue", "subscriber", desktop),
-    signIn("Vic", "viewer", phone),
+    visit(desktop).then((page) => signIn(page, "Mia", "moderator")),
+    visit(desktop).then((page) => signIn(page, "Sue", "subscriber")),
+    visit(phone).then((page) => signIn(page, "Vic", "viewer")),
   ]);
   const raiders = await Promise.all(Array.from({ length: 12 }, (_, i) => bot(`Raider${i}`)));
 
@@ -123,6 +127,37 @@ try {
     assert.match(await shown.locator(".name").getAttribute("style"), /color: rgb/);
     await line(sue, "Good luck").locator(".badge.subscriber").waitFor();
     assert.equal(await vic.locator("#desk").isVisible(), false);
+  });
+
+  await step("a visitor reads, and signs in and out without a reload", async () => {
+    const page = await visit(phone);
+    let loads = 0;
+    page.on("load", () => loads++);
+    await line(page, "Good luck").waitFor();
+    assert.ok(await page.locator("#text").isDisabled());
+
+    const session = async () => (await page.request.get(`${printed.site}session`)).json();
+    const idOf = ({ token }) => JSON.parse(Buffer.from(token.split(".")[1], "base64url")).sub;
+    const { edge, room, token } = await session();
+    assert.equal(idOf(await session()), idOf({ token }), "the cookie keeps the visitor's id");
+    const request = { method: "POST", headers: { Authorization: `Bearer ${token}` }, body: '{"text": "hello"}' };
+    assert.equal((await fetch(new URL(`/v1/rooms/${room}/messages`, edge), request)).status, 403);
+    assert.equal((await fetch(`${printed.site}highlight`, request)).status, 401);
+
+    await signIn(page, "Max", "moderator");
+    await page.locator("#desk").waitFor();
+    await say(page, "Just passing by");
+    await line(sue, "Just passing by").locator(".badge.moderator").waitFor();
+    await picture(page, "site-signed-in-phone");
+
+    await press(page, "Sign out");
+    await page.getByPlaceholder("Sign in to chat").waitFor();
+    await page.locator("#desk").waitFor({ state: "hidden" });
+    await say(sue, "See you");
+    await line(page, "See you").waitFor();
+    assert.ok(await page.locator("#text").isDisabled());
+    assert.equal(await line(page, "Just passing by").count(), 1);
+    assert.equal(loads, 0);
   });
 
   await step("a moderator pins a message, and a latecomer sees it", async () => {
