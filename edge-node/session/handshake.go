@@ -166,6 +166,7 @@ func (s *Session) refresh(id uint64, c *wire.Refresh) {
 	}
 	s.mu.Unlock()
 	if !sameUser {
+		// Clients recognise this refusal by the first words of the message, so they are part of the protocol.
 		s.refuse(id, protocol.Errorf(protocol.TokenInvalid, "the new token is for another user, or its issuer has another prefix; connect again instead"))
 		return
 	}

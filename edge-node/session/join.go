@@ -10,7 +10,10 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-var errBackedUp = &protocol.Error{Code: protocol.Overloaded, Message: "earlier replies are still being sent to this connection; join again", RetryAfter: 200}
+var (
+	errBackedUp      = &protocol.Error{Code: protocol.Overloaded, Message: "earlier replies are still being sent to this connection; join again", RetryAfter: 200}
+	errJoinCancelled = &protocol.Error{Code: protocol.NotJoined, Message: "this connection left the room before the join was complete"}
+)
 
 // join starts to join a room. The hub calls Joined or JoinFailed.
 func (s *Session) join(id uint64, j *wire.Join) {
@@ -59,11 +62,8 @@ func (s *Session) join(id uint64, j *wire.Join) {
 		s.mu.Unlock()
 		return
 	}
-	if s.roomIndex(room) >= 0 {
-		err = protocol.Errorf(protocol.AlreadyJoined, "this connection is in the room already")
-	} else if len(s.rooms) >= s.srv.cfg.Rooms {
-		err = protocol.Errorf(protocol.TooManyRooms, "a connection may be in %d rooms; leave one first", s.srv.cfg.Rooms)
-	} else {
+	err = s.checkSeat(room)
+	if err == nil {
 		s.rooms = append(s.rooms, joinedRoom{room: room, feed: entry.Feed, member: m})
 	}
 	s.mu.Unlock()
@@ -77,6 +77,27 @@ func (s *Session) join(id uint64, j *wire.Join) {
 		return
 	}
 	s.enter(m, room, entry.Policy)
+}
+
+// checkSeat returns why the session cannot take a seat in a room, or nil. Caller holds mu.
+func (s *Session) checkSeat(room string) *protocol.Error {
+	held := 0
+	for i := range s.rooms {
+		if !s.rooms[i].cancelled {
+			held++
+		}
+	}
+
+	limit := s.srv.cfg.Rooms
+	switch {
+	case s.roomIndex(room) >= 0:
+		return protocol.Errorf(protocol.AlreadyJoined, "this connection is in the room already")
+	case held >= limit:
+		return protocol.Errorf(protocol.TooManyRooms, "a connection may be in %d rooms; leave one first", limit)
+	case len(s.rooms) >= 2*limit: // otherwise joining and leaving could make the edge load any number of rooms at once
+		return &protocol.Error{Code: protocol.Overloaded, Message: "too many joins that this connection has cancelled are still under way; join again", RetryAfter: 200}
+	}
+	return nil
 }
 
 // samples reports whether a join may get a sample instead of all messages. A moderation feed is never sampled. Nor is
@@ -101,7 +122,11 @@ func (s *Session) enterHub(m *hub.Member, room string, refusal *protocol.Error) 
 		s.JoinFailed(m, refusal)
 		return
 	}
-	if s.is(connected) { // if the client disconnects after this check, Joined leaves the room again
+	if seat, _ := s.seatOf(m); seat.cancelled {
+		s.JoinFailed(m, errJoinCancelled)
+		return
+	}
+	if s.is(connected) { // if the client leaves or disconnects after these checks, Joined leaves the room again
 		s.srv.Hub.Join(m, room)
 	}
 }
@@ -120,10 +145,10 @@ func (s *Session) RoomOfFeed(feed string) string {
 
 // roomIndex finds a room; -1 if the session is not in it. Caller holds mu.
 func (s *Session) roomIndex(room string) int {
-	return slices.IndexFunc(s.rooms, func(r joinedRoom) bool { return r.room == room })
+	return slices.IndexFunc(s.rooms, func(r joinedRoom) bool { return r.room == room && !r.cancelled })
 }
 
-// memberIndex finds the room of a member; -1 if the session has left it. Caller holds mu.
+// memberIndex finds the seat of a member, which may be cancelled; -1 if the session has left the room. Caller holds mu.
 func (s *Session) memberIndex(m *hub.Member) int {
 	return slices.IndexFunc(s.rooms, func(r joinedRoom) bool { return r.member == m })
 }
@@ -208,6 +233,10 @@ func (s *Session) sendJoined(m *hub.Member, reply *wire.Joined, records []byte) 
 	if s.phase != connected || i < 0 {
 		return false
 	}
+	if s.rooms[i].cancelled {
+		s.removeRoom(i)
+		return false
+	}
 
 	out, err := protocol.AppendJoined(nil, s.format.Encoding(), m.Join.ID, reply, records)
 	if err != nil {
@@ -228,12 +257,17 @@ func (s *Session) sendJoined(m *hub.Member, reply *wire.Joined, records []byte) 
 // JoinFailed implements hub.Owner.
 func (s *Session) JoinFailed(m *hub.Member, err *protocol.Error) {
 	defer s.recoverPanic()
+	answered := false
 	s.mu.Lock()
 	if i := s.memberIndex(m); i >= 0 {
+		answered = s.rooms[i].cancelled
 		s.removeRoom(i)
 	}
 	s.mu.Unlock()
-	s.refuseJoin(m.Join.ID, err)
+
+	if !answered {
+		s.refuseJoin(m.Join.ID, err)
+	}
 }
 
 // refuseJoin refuses a valid join, and counts that a user did not get in.
@@ -244,21 +278,28 @@ func (s *Session) refuseJoin(id uint64, err *protocol.Error) {
 	s.refuse(id, err)
 }
 
-// leave handles a request to leave a room. A room that is still being joined cannot be
-// left yet.
+// leave handles a request to leave a room. If the join is still under way, it is cancelled.
 func (s *Session) leave(id uint64, l *wire.Leave) {
 	s.mu.Lock()
 	i := s.roomIndex(l.GetRoom())
-	if i < 0 || !s.rooms[i].joined {
+	if i < 0 {
 		s.mu.Unlock()
 		s.refuse(id, protocol.Errorf(protocol.NotJoined, "this connection is not in the room"))
 		return
 	}
 
-	m := s.rooms[i].member
-	s.removeRoom(i)
+	seat := s.rooms[i]
+	if seat.joined {
+		s.removeRoom(i)
+	} else {
+		s.rooms[i].cancelled = true
+	}
 	s.mu.Unlock()
 
-	s.srv.Hub.Leave(m)
+	if seat.joined {
+		s.srv.Hub.Leave(seat.member)
+	} else {
+		s.refuse(seat.member.Join.ID, errJoinCancelled)
+	}
 	s.reply(&wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Left{Left: &wire.Left{Room: l.GetRoom()}}})
 }

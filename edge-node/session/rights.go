@@ -118,5 +118,12 @@ func (s *Session) pushSanction(notice *wire.Sanction) {
 // Denied implements hub.Owner.
 func (s *Session) Denied(notice *wire.Denied) {
 	defer s.recoverPanic()
-	s.reply(&wire.ServerFrame{Body: &wire.ServerFrame_Denied{Denied: notice}})
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	// The client may have left since the hub found its member.
+	if s.phase == connected && s.roomIndex(notice.GetRoom()) >= 0 {
+		s.pushLocked(&wire.ServerFrame{Body: &wire.ServerFrame_Denied{Denied: notice}})
+		s.flush()
+	}
 }

@@ -75,6 +75,10 @@ type joinedRoom struct {
 	feed   *rooms.FeedGuard // nil unless room is a moderation feed
 	member *hub.Member
 	joined bool
+
+	// The client has left during the join, and has its replies. The seat stays until the admission check or the hub
+	// responds, because neither can be interrupted.
+	cancelled bool
 }
 
 // OnFrame handles one frame of the client.
