@@ -6,6 +6,7 @@ import 'dart:io';
 import 'api.dart';
 import 'discovery.dart';
 import 'expect.dart';
+import 'holders.dart';
 import 'life_cycle.dart';
 import 'tables.dart';
 import 'vectors.dart';
@@ -15,6 +16,7 @@ Future<void> main(List<String> args) async {
   final Tests tests = {
     ...vectorTests(),
     ...apiTests,
+    ...holderTests,
     ...lifeCycleTests,
     ...discoveryTests,
     ...tableTests

@@ -21,7 +21,9 @@ final Tests apiTests = {
       ('b', 2, 2)
     ]) {
       p.script('''
-{"play":"connect"}
+{"dial":true,"within":[0,1000]}
+{"client":{"connect":{}}}
+{"reply":{"connected":{}}}
 {"client":{"join":{}}}
 {"reply":{"joined":{"epoch":"$epoch"}}}
 {"client":{"watch_reactions":{"room":"r"}}}
@@ -137,21 +139,47 @@ final Tests apiTests = {
     ]) {
       expect(p.start(call)() is ArgumentError, true);
     }
-    expect(
-        _code(p.start(() => client.join('lobby'))()), ErrorCode.alreadyJoined);
     expect(_code(p.start(() => client.join('a' * 70000))()), ErrorCode.badRoom);
     expect(
         _code(p.start(() => room.publish('a' * 70000))()), ErrorCode.tooLarge);
     p.script('{"wait":1000}');
   }),
   'a failing token callback is reported and retried': scenario((p) {
-    p.tokenFails = true;
+    p.tokenError = Exception('no back end');
     final joined = p.start(() => p.app.client.join('r'));
     p.script('{"wait":30000}');
     expect('${joined()}'.contains('no back end'), true);
-    p.tokenFails = false;
+    p.tokenError = null;
     p.script('{"play":"connect","within":[0,30000]}\n{"wait":1000}');
   }),
+  'TokenRefused stops the client until reconnect': _inLobby((p, room) {
+    p.tokenError = TokenRefused('signed out');
+    p.script('{"cut":true}\n{"sees":"closed","within":[0,1000]}');
+    expect((p.app.client.state as Closed).error is TokenRefused, true);
+    expect(p.app.events.last is LostEvent, true);
+
+    p.tokenError = null;
+    p.app.client.networkChanged(NetworkType.wifi);
+    p.script('{"wait":60000}\n{"app":"reconnect"}\n{"play":"resumed"}');
+  }),
+  'close is final': _inLobby((p, room) {
+    final ended = p.start(() => room.events.drain<void>());
+    p.app.client
+      ..close()
+      ..reconnect();
+    p.script(
+        '{"client":{"leave":{}}}\n{"closes":true}\n{"sees":"closed"}\n{"wait":60000}');
+    expect(ended(), null);
+    expect(_code(p.start(() => p.app.client.join('r'))()), ErrorCode.closed);
+  }),
+  for (final (address, url) in [
+    ('https://a', 'wss://a/v1/ws'),
+    ('http://a:8080/', 'ws://a:8080/v1/ws'),
+    ('https://a/chat/v1/ws', 'wss://a/chat/v1/ws'),
+  ])
+    'the endpoint $address is $url': scenario(head: {
+      'endpoints': [address]
+    }, (p) => p.script('{"dial":"$url"}')),
   'TLS is never downgraded': scenario(head: {
     'endpoints': ['wss://a/v1/ws']
   }, (p) => p.script('''
@@ -197,7 +225,7 @@ final Tests apiTests = {
     p.app.client.reconnect();
     final result = p.start(() => room.publish('by bob'));
     p.app.client.reconnect();
-    p.script('{"play":"resumed","connected":{"user":"eve"}}');
+    p.script('{"play":"again","connected":{"user":"eve"}}');
     expect(p.steps.where((step) => step.kind == 'publish'), '()');
     expect(_code(result()), ErrorCode.userChanged);
   }),
@@ -205,6 +233,6 @@ final Tests apiTests = {
 {"server":{"sanction":{"room":"lobby","action":"ban"}}}
 {"app":"reconnect"}
 {"app":"publish","room":"lobby","text":"by bob"}
-{"play":"resumed","connected":{"user":"bob"}}
+{"play":"again","connected":{"user":"bob"}}
 {"client":{"publish":{"text":"by bob"}}}''')),
 };

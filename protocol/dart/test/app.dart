@@ -36,16 +36,12 @@ class App {
     }
   }
 
-  Future<void> _join(Json line) async {
+  void _join(Json line) {
     final name = line.string('room');
-    try {
-      final room = rooms[name] = await client.join(name,
-          recent: line.integer('recent'),
-          deliverRate: line['deliver_rate'] as int?);
-      room.events.listen((event) => _describe(name, event));
-    } on BarrageException catch (error) {
-      if (client.state is! Closed) _describe(name, LostEvent(error));
-    }
+    rooms[name] = client.room(name,
+        recent: line.integer('recent'),
+        deliverRate: line['deliver_rate'] as int?)
+      ..events.listen((event) => _describe(name, event));
   }
 
   Future<void> _publish(Json line) async {
@@ -96,6 +92,8 @@ class App {
         _see('sanction', _sanction(event.sanction));
       case PresenceEvent():
         _see('presence', {'members': event.members});
+      case LostEvent() when client.state is Closed:
+        break;
       case LostEvent(:final error):
         _see('lost', {
           'room': room,

@@ -21,8 +21,10 @@ class Player {
         : _head.list<String>('endpoints');
     final client = BarrageClient(
       endpoints: urls.map(Uri.parse).toList(),
-      token: () =>
-          tokenFails ? throw Exception('no back end') : 'token-${++tokens}',
+      token: () => switch (tokenError) {
+        final error? => throw error,
+        null => 'token-${++tokens}',
+      },
       timeout: Duration(milliseconds: _head.integer('timeout', 30000)),
       openSocket: _dial,
     );
@@ -43,7 +45,7 @@ class Player {
   /// The sockets whose `connect` was answered with `connected`.
   final _welcomed = <FakeSocket>{};
   var _down = false;
-  var tokenFails = false;
+  Exception? tokenError;
 
   void play(Json line) {
     FakeSocket socket() => sockets[line.integer('on', sockets.length) - 1];

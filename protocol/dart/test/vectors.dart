@@ -8,11 +8,6 @@ import 'player.dart';
 import 'virtual_time.dart';
 
 const _leftOut = {
-  'who is banned has left the room, and does not come back by itself':
-      'this SDK returns to lost rooms',
-  'rights that end take the user out of the room':
-      'this SDK returns to lost rooms',
-  'a first join that is refused is tried again': 'join throws instead',
   'on an edge without rights they follow from roles and sanctions':
       'this SDK only shows the rights that the edge sends',
 };
@@ -27,12 +22,13 @@ Tests vectorTests() {
       if (file.path.endsWith('.jsonl'))
         for (final MapEntry(key: name, value: lines)
             in _read(file, 'test').entries)
-          name: scenario(
-              (p) => p.playAll([
-                    ...lines.skip(1),
-                    {'wait': 0}
-                  ]),
-              head: lines.first),
+          if (lines.first['needs'] != 'staying_out') // it returns to lost rooms
+            name: scenario(
+                (p) => p.playAll([
+                      ...lines.skip(1),
+                      {'wait': 0}
+                    ]),
+                head: lines.first),
   };
   _leftOut.forEach((name, reason) {
     if (tests.remove(name) == null) fail('there is no vector "$name"');

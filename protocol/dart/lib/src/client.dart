@@ -6,19 +6,20 @@ import 'codes.dart';
 import 'connection.dart';
 import 'endpoints.dart';
 import 'errors.dart';
-import 'joined_room.dart';
+import 'event_queue.dart';
 import 'json.dart';
 import 'limits.dart';
 import 'membership.dart';
 import 'outbox.dart';
 import 'room.dart';
+import 'room_handle.dart';
 import 'session.dart';
 import 'socket.dart';
 import 'tokens.dart';
 
 /// A connection to Barrage that reconnects and resumes by itself.
 class BarrageClient {
-  /// Starts to connect to [endpoints], such as `wss://chat.example.com/v1/ws`,
+  /// Starts to connect to [endpoints], such as `https://chat.example.com`,
   /// or to those that the URL [discover] lists.
   ///
   /// Without [token], the user is a guest. [timeout] limits each request,
@@ -35,18 +36,14 @@ class BarrageClient {
       throw ArgumentError('No server is configured: set endpoints or discover');
     }
     for (final url in endpoints) {
-      _checkUrl(url, 'endpoints', 'ws');
+      _checkUrl(url, 'endpoints', ['https', 'http', 'wss', 'ws']);
     }
-    if (discover != null) _checkUrl(discover, 'discover', 'http');
+    if (discover != null) _checkUrl(discover, 'discover', ['https', 'http']);
     RangeError.checkValueInInterval(timeout.inMilliseconds, 1,
         maxPublishTimeout, 'timeout in milliseconds');
-    final urls = [
-      for (final url in endpoints)
-        url.pathSegments.isEmpty ? url.replace(path: '/v1/ws') : url
-    ];
-    _connection = Connection(
-        Endpoints(urls, discover), openSocket, Tokens(token, _joinAll),
-        onState: _onState, onFrame: _route, joinEarly: _joinAll);
+    final urls = endpoints.map(_socketUrl).toList();
+    _connection = Connection(Endpoints(urls, discover), openSocket, token,
+        onState: _onState, onFrame: _route, joinAll: _joinAll);
     _connection
       ..network = network
       ..restart();
@@ -56,12 +53,15 @@ class BarrageClient {
   final _rooms = <String, Membership>{};
   final _states = StreamController<ClientState>.broadcast();
   late final Connection _connection;
+
+  /// Whether [reconnect] was called since the last connection.
+  var _userMayChange = false;
   late final _outbox = Outbox(_connection, _timeout.inMilliseconds);
 
   /// The current state of the connection.
   ClientState get state => _connection.state;
 
-  /// The changes of [state]. The stream ends after [Closed].
+  /// The changes of [state]. The stream ends with [close].
   Stream<ClientState> get states => _states.stream;
 
   /// The edge's current interval between heartbeats, for diagnostics.
@@ -80,21 +80,21 @@ class BarrageClient {
   /// Reports that the device has changed networks, even to one of the same
   /// [type]. The client reconnects, and forgets the old network's timeout.
   void networkChanged(NetworkType type) {
-    _connection
-      ..network = type
-      ..restart()
-      ..heartbeat.forgetNetwork();
+    _connection.network = type;
+    if (state is! Closed) _connection.restart();
+    _connection.heartbeat.forgetNetwork();
   }
 
   /// Connects again with a new token, for example after the user signs in.
+  /// That also starts a client that has stopped because its token was refused.
   void reconnect() {
+    if (_connection.disposed) return;
+    _userMayChange = true;
     _outbox.forgetUser();
     for (final room in _rooms.values) {
       room.refusal = null; // it may not apply to the new token
     }
-    _connection
-      ..tokens.forget()
-      ..restart();
+    _connection.restart();
   }
 
   /// Joins a room, beginning with up to [recent] earlier messages.
@@ -103,53 +103,38 @@ class BarrageClient {
   /// 50. Null follows the room's policy, and 0 asks for every message. With
   /// [reactions], the room reports its totals.
   ///
+  /// Each call returns a [Room] of its own, and the client leaves when all of
+  /// them are left. See [RoomHandles.room] for a join that can be given up.
+  ///
   /// Throws a [BarrageException] if the join is refused or times out.
   Future<Room> join(String name,
       {int recent = 0, int? deliverRate, bool reactions = false}) async {
-    RangeError.checkValueInInterval(recent, 0, maxRecent, 'recent');
-    RangeError.checkNotNegative(deliverRate ?? 0, 'deliverRate');
-    if (state case Closed(:final error)) throw error;
-    if (utf8.encode(name).length > maxRoomName) {
-      throw BarrageException(
-          ErrorCode.badRoom, 'a room name has at most $maxRoomName bytes');
-    }
-    if (_rooms.containsKey(name)) {
-      throw BarrageException(ErrorCode.alreadyJoined,
-          '$name is already joined; share its Room, or leave it first');
-    }
-    final membership = _rooms[name] = Membership(
-      name,
-      _connection,
-      recent: recent,
-      watchReactions: reactions,
-      sampling: deliverRate == null
-          ? {'samples': true}
-          : {'deliver_rate': deliverRate},
-    );
-    membership.join();
+    final handle = room(name,
+        recent: recent, deliverRate: deliverRate, reactions: reactions);
     try {
-      await membership.firstJoin.future.timeout(_timeout,
-          onTimeout: () => throw BarrageException(ErrorCode.timeout,
-              'could not join $name in time${_connection.cause}'));
+      await handle.join();
     } on BarrageException {
-      _leave(membership);
+      handle.leave();
       rethrow;
     }
-    return JoinedRoom(
-        membership, _outbox, _timeout.inMilliseconds, () => _leave(membership));
+    return handle;
   }
 
   /// Disconnects, fails pending requests, and ends all streams.
   Future<void> close() async => _connection
       .close(BarrageException(ErrorCode.closed, 'the client was closed'));
 
-  void _leave(Membership room) {
+  void _release(Membership room, EventQueue events) {
+    room.holders.remove(events);
+    if (!room.holders.isEmpty) return;
+
     if (_rooms[room.name] == room) _rooms.remove(room.name);
     room.close(BarrageException(
         ErrorCode.notJoined, '${room.name} was left; join it again'));
   }
 
   void _joinAll([Session? attempt]) {
+    if (_userMayChange) return; // then the positions may be of no use
     for (final room in _rooms.values) {
       room.join(attempt);
     }
@@ -158,15 +143,22 @@ class BarrageClient {
   void _onState(ClientState state) {
     _states.add(state);
     if (state is Connected) {
-      _joinAll();
+      _userMayChange = false;
+      for (final room in _rooms.values) {
+        room.connected(_connection.session!);
+      }
       _outbox.connected(_connection.session!, state.user);
     } else if (state is Closed) {
       _outbox.close(state.error);
-      for (final room in _rooms.values) {
-        room.close(state.error);
-      }
-      _rooms.clear();
-      unawaited(_states.close());
+      _rooms.values.forEach(_stopIfClosed);
+      if (_connection.disposed) unawaited(_states.close());
+    }
+  }
+
+  /// A refused client keeps its rooms, because [reconnect] returns to them.
+  void _stopIfClosed(Membership room) {
+    if (state case Closed(:final error)) {
+      _connection.disposed ? room.close(error) : room.lose(error);
     }
   }
 
@@ -177,10 +169,48 @@ class BarrageClient {
   }
 }
 
-void _checkUrl(Uri url, String name, String scheme) {
-  if (url.host.isEmpty ||
-      (url.scheme != scheme && url.scheme != '${scheme}s')) {
-    throw ArgumentError.value(
-        '$url', name, 'must begin with ${scheme}s://HOST or $scheme://HOST');
+/// Opens rooms without waiting. This is an extension, so that classes that
+/// implement [BarrageClient] need not have it.
+extension RoomHandles on BarrageClient {
+  /// Like [join], but returns at once. A refused join is a `LostEvent`, and the
+  /// client keeps trying until the handle is left.
+  ///
+  /// The holders of a room share one join, which has the [recent] and the
+  /// [deliverRate] of the first. Later ones begin with up to [recent] of the
+  /// messages that the client has received.
+  RoomHandle room(String name,
+      {int recent = 0, int? deliverRate, bool reactions = false}) {
+    RangeError.checkValueInInterval(recent, 0, maxRecent, 'recent');
+    RangeError.checkNotNegative(deliverRate ?? 0, 'deliverRate');
+    if (utf8.encode(name).length > maxRoomName) {
+      throw BarrageException(
+          ErrorCode.badRoom, 'a room name has at most $maxRoomName bytes');
+    }
+
+    final membership = _rooms[name] ??= Membership(
+      name,
+      _connection,
+      recent: recent,
+      sampling: deliverRate == null
+          ? {'samples': true}
+          : {'deliver_rate': deliverRate},
+    );
+    final events = membership.hold(recent: recent, reactions: reactions);
+    _stopIfClosed(membership);
+    membership.join();
+    return HeldRoom(membership, events, _outbox, _timeout.inMilliseconds,
+        () => _release(membership, events));
   }
 }
+
+void _checkUrl(Uri url, String name, List<String> schemes) {
+  if (url.host.isEmpty || !schemes.contains(url.scheme)) {
+    final starts = schemes.map((scheme) => '$scheme://HOST').join(' or ');
+    throw ArgumentError.value('$url', name, 'must begin with $starts');
+  }
+}
+
+/// For example, https://chat.example.com becomes wss://chat.example.com/v1/ws.
+Uri _socketUrl(Uri url) => url.replace(
+    scheme: url.scheme.replaceFirst('http', 'ws'),
+    path: url.pathSegments.isEmpty ? '/v1/ws' : null);

@@ -30,7 +30,8 @@ final class Connected extends ClientState {
   String toString() => 'Connected($endpoint, $region)';
 }
 
-/// The client has stopped for good.
+/// The client has stopped. Unless the application has closed it, `reconnect()`
+/// starts it again.
 final class Closed extends ClientState {
   Closed(this.error);
 

@@ -22,19 +22,21 @@ const _cutOffStatus = 4103;
 /// Keeps one current session, and replaces it when it ends, stalls or is asked
 /// to move.
 class Connection {
-  Connection(this._endpoints, this._opener, this.tokens,
-      {required this.onState, required this.onFrame, required this.joinEarly});
+  Connection(this._endpoints, this._opener, this._tokenCallback,
+      {required this.onState, required this.onFrame, required this.joinAll});
 
   final Endpoints _endpoints;
   final SocketOpener _opener;
-  final Tokens tokens;
+  final TokenCallback? _tokenCallback;
   final void Function(ClientState) onState;
   final void Function(Json) onFrame;
 
-  /// Sends the joins directly behind an attempt's `connect`.
-  final void Function(Session) joinEarly;
-  late final heartbeat = Heartbeat(Probe(_opener, tokens));
-  late final Dialer _dialer = Dialer(_endpoints, tokens, _open, _report);
+  /// Sends the missing joins: on the session, or behind an attempt's `connect`.
+  final void Function([Session?]) joinAll;
+  late final Tokens _tokens = Tokens(_tokenCallback,
+      onRefreshed: joinAll, onOtherUser: () => _move(0), onRefused: close);
+  late final heartbeat = Heartbeat(Probe(_opener, _tokens));
+  late final Dialer _dialer = Dialer(_endpoints, _tokens, _open, _report);
   late final StallDetector _stall =
       StallDetector(_onStall, () => heartbeat.background);
 
@@ -46,7 +48,7 @@ class Connection {
   NetworkType network = NetworkType.other;
   var _resume = '';
   var _stalled = false;
-  var _askedToMove = false;
+  var _mustMove = false;
 
   /// Whether one of this client's own attempts may have replaced [session].
   var _contested = false;
@@ -68,9 +70,15 @@ class Connection {
       ..start(between(0, _maxWakeDelay));
   }
 
-  /// Replaces the session and all attempts.
+  /// Whether the application has closed the client, which is final.
+  bool get disposed => switch (state) {
+        Closed(:final error) => error.code == ErrorCode.closed,
+        _ => false,
+      };
+
+  /// Replaces the session and all attempts, or starts again after a refusal.
   void restart() {
-    if (state is Closed) return;
+    if (disposed) return;
     _dialer.stop();
     _detach()?.drop();
     _retiring?.drop();
@@ -81,7 +89,7 @@ class Connection {
   }
 
   void close(BarrageException error) {
-    if (state is Closed) return;
+    if (disposed) return;
     _dialer.close();
     final last = _detach();
     _setState(Closed(error));
@@ -92,7 +100,14 @@ class Connection {
   void _setState(ClientState next) => onState(state = next);
 
   void _report(BarrageException error) {
+    if (error is TokenRefused) return close(error);
     if (session == null) _setState(Connecting(error));
+  }
+
+  /// Opens another session after [delay], and uses this one until then.
+  void _move(int delay) {
+    if (!_mustMove) _dialer.start(delay);
+    _mustMove = true;
   }
 
   Session _open(Uri endpoint, String token) {
@@ -115,7 +130,7 @@ class Connection {
     // attempt or with a session waits instead: it may not be needed, and the
     // positions may still advance.
     void onOpened() {
-      if (session == null && _dialer.attempts.length == 1) joinEarly(attempt);
+      if (session == null && _dialer.attempts.length == 1) joinAll(attempt);
     }
 
     // The dialer must know the attempt before it can fail.
@@ -130,8 +145,8 @@ class Connection {
 
   void _adopt(Session next, bool saidBackground) {
     final hello = next.hello;
-    final connected = Connected(next.endpoint, hello.string('region'),
-        hello.string('edge'), hello.string('user'));
+    final connected = Connected(
+        next.endpoint, hello.string('region'), hello.string('edge'), next.user);
     _resume = hello.string('resume');
     _endpoints.learn(next.endpoint, hello.list('endpoints'));
     _contested = _dialer.attempts.length > 1;
@@ -145,7 +160,7 @@ class Connection {
         _stall.sent(next);
       }
     };
-    tokens.attach(next);
+    _tokens.attach(next);
     heartbeat.attach(next, saidBackground: saidBackground);
     _setState(connected);
   }
@@ -154,18 +169,18 @@ class Connection {
     final old = session;
     if (old == null) return null;
     session = null;
-    _stalled = _askedToMove = false;
+    _stalled = _mustMove = false;
     if (now() - old.startedAt >= _stableAfter) _dialer.failures = 0;
     _dialer.resetSearch();
     _stall.stop();
-    tokens.attach(null);
+    _tokens.attach(null);
     heartbeat.detach(old);
     return old;
   }
 
   void _onFrame(Session from, Json frame) {
     if (from != session) return;
-    if (_stalled && !_askedToMove) _dialer.stop();
+    if (_stalled && !_mustMove) _dialer.stop();
     _stalled = false;
     _stall.received(from, batch: frame['batch'] != null);
     heartbeat.receive(from, frame);
@@ -173,8 +188,7 @@ class Connection {
       _endpoints
         ..tryLast(from.endpoint)
         ..prefer(redirect.endpoints);
-      if (!_askedToMove) _dialer.start(redirect.delay ?? 0);
-      _askedToMove = true;
+      _move(redirect.delay ?? 0);
     }
     onFrame(frame);
   }
@@ -195,9 +209,9 @@ class Connection {
     final range = error.status ~/ 100;
     final replacedItself = error.code == ErrorCode.replaced && _contested;
     if (range == 43 && session == null && !replacedItself) return close(error);
-    if (range == 42) {
-      tokens.forget();
-    } else if (!wasCurrent || !ended.broke || _dialer.failures > 0) {
+    final onlyNeedsToken = range == 42;
+    final brokeOnce = wasCurrent && ended.broke && _dialer.failures == 0;
+    if (!onlyNeedsToken && !brokeOnce) {
       _endpoints.tryLast(ended.endpoint);
     }
     if (session != null && !_dialer.active) return; // a failback has failed

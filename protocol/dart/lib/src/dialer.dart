@@ -113,6 +113,13 @@ class Dialer {
         onTimeout: () {});
   }
 
+  /// Returns [only], or else the best endpoint that has no attempt yet.
+  Uri? _pick(Uri? only) =>
+      only ??
+      _endpoints.all
+          .where((url) => attempts.every((a) => a.endpoint != url))
+          .firstOrNull;
+
   Future<void> _attempt([Uri? only]) async {
     final generation = ++_generation;
     try {
@@ -122,19 +129,15 @@ class Dialer {
         if (generation != _generation) return;
       }
       _home ??= _endpoints.all.first;
-      final token = await _tokens.current;
-      if (generation != _generation || attempts.length >= _maxAttempts) return;
-      final url = only ??
-          _endpoints.all
-              .where((url) => attempts.every((a) => a.endpoint != url))
-              .firstOrNull;
-      if (url == null) return;
+      if (attempts.length >= _maxAttempts || _pick(only) == null) return;
+      final token = await _tokens.take();
+      final url = _pick(only);
+      if (generation != _generation || url == null) return;
       _sinceDiscovery++;
       attempts.add(_open(url, token));
       if (active) start(_attemptDelay);
     } on BarrageException catch (error) {
       if (generation != _generation) return;
-      _tokens.forget();
       _onError(error);
       if (active) retry();
     }

@@ -56,6 +56,13 @@ class BarrageException implements Exception {
   String toString() => 'BarrageException($code): $message';
 }
 
+/// Throw this from the token callback when there is no token, as after the user
+/// has signed out. The client stops calling the callback until `reconnect()`.
+final class TokenRefused extends BarrageException {
+  TokenRefused([String message = 'the application has no token'])
+      : super(ErrorCode.unauthenticated, message);
+}
+
 /// What became of a publish that failed.
 enum PublishOutcome {
   /// The server refused the message.

@@ -19,6 +19,7 @@ class EventQueue {
   void add(RoomEvent event) {
     if (_controller.isClosed) return;
     if (_controller.hasListener) return _controller.add(event);
+    if (event is ResetEvent && event.userChanged) _backlog.clear();
     if (_backlog.length == _maxBacklog) {
       _backlog
         ..clear()

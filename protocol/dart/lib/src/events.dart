@@ -64,9 +64,14 @@ final class GapEvent extends RoomEvent {
 
 /// What the app shows is out of date: clear it, and read history again.
 ///
-/// Either the room has lost its newest messages, as after a restore, or more
-/// events arrived without a listener than the client keeps.
-final class ResetEvent extends RoomEvent {}
+/// The user has changed, or the room has lost its newest messages, as after a
+/// restore, or more events arrived without a listener than the client keeps.
+final class ResetEvent extends RoomEvent {
+  ResetEvent({this.userChanged = false});
+
+  /// Whether the reason is another user, who may not see what this one saw.
+  final bool userChanged;
+}
 
 /// The room was joined, or its rules or the user's rights have changed.
 final class StateEvent extends RoomEvent {

@@ -16,6 +16,7 @@ final class Message {
         profile = json.parse('profile', Profile.fromJson),
         fromModerator = json.flag('moderator'),
         fromBackEnd = json.flag('back_end'),
+        shadow = json.flag('shadow'),
         gone = json.string('gone'),
         retracts = json.integer('retracts'),
         purge = json.string('purge');
@@ -42,6 +43,9 @@ final class Message {
 
   /// Whether the back end published it. Trust a paid message only if so.
   final bool fromBackEnd;
+
+  /// Whether only its sender and the moderators get it. Only moderators are told.
+  final bool shadow;
 
   /// Why the content was removed, or empty.
   final String gone;

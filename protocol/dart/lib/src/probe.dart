@@ -38,7 +38,7 @@ class Probe {
       if (!probe.broke || length < cut) return cancel();
       _alarm.set(_reportDelay, () => report(length, outlived: false));
     });
-    _tokens.current.then((token) {
+    _tokens.fetch().then((token) {
       if (probe.ended) return;
       probe.open(
         _opener,

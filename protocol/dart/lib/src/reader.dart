@@ -17,7 +17,7 @@ class Reader {
   int? seq;
   var members = 0;
   Map<String, int> reactions = const {};
-  late RoomState state;
+  var state = RoomState.fromJson({}, {}, '');
   Json _rights = {};
   var _reactionsEpoch = '';
   var _headAtJoin = 0;

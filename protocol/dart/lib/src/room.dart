@@ -6,7 +6,7 @@ import 'room_state.dart';
 abstract interface class Room {
   String get name;
 
-  /// The room's events, in order, until it is left or the client is closed.
+  /// The room's events, in order, until it is left or the app closes the client.
   ///
   /// This is a broadcast stream that keeps events while it has no listener, so
   /// the first listener misses nothing.
@@ -37,6 +37,7 @@ abstract interface class Room {
   /// Adds [count] reactions. It is never retried, so it fails while offline.
   Future<void> react(String kind, {int count = 1});
 
-  /// Leaves the room and ends [events]. Pending publishes continue.
+  /// Ends [events], and leaves the room unless it has other holders. Pending
+  /// publishes continue.
   void leave();
 }

@@ -4,6 +4,7 @@ import 'dart:convert';
 import 'clock.dart';
 import 'codes.dart';
 import 'errors.dart';
+import 'event_queue.dart';
 import 'events.dart';
 import 'json.dart';
 import 'limits.dart';
@@ -13,25 +14,53 @@ import 'outbox.dart';
 import 'room.dart';
 import 'room_state.dart';
 
+/// One holder's share of a room, such as a page's. It can be used, and left,
+/// before the room is joined. Until then, [state] allows nothing.
+abstract final class RoomHandle implements Room {
+  /// Completes when the user is in the room, at once if that is so already.
+  ///
+  /// Throws a [BarrageException] if the join is refused or times out, or if the
+  /// handle is left. The client keeps trying until the handle is left.
+  Future<void> join();
+}
+
 /// Turns the application's calls on a [Room] into commands.
-class JoinedRoom implements Room {
-  JoinedRoom(this._membership, this._outbox, this._timeout, this._onLeave);
+final class HeldRoom implements RoomHandle {
+  HeldRoom(this._membership, this._events, this._outbox, this._timeout,
+      this._onLeave);
 
   final Membership _membership;
+  final EventQueue _events;
   final Outbox _outbox;
   final int _timeout;
   final void Function() _onLeave;
+  final _left = Completer<void>();
+
+  BarrageException? get _refusal => _left.isCompleted
+      ? BarrageException(ErrorCode.notJoined, '$name was left; join it again')
+      : _membership.refusal;
 
   @override
   String get name => _membership.name;
   @override
-  Stream<RoomEvent> get events => _membership.events.stream;
+  Stream<RoomEvent> get events => _events.stream;
   @override
   RoomState get state => _membership.reader.state;
   @override
   int get members => _membership.reader.members;
   @override
   Map<String, int> get reactions => _membership.reader.reactions;
+
+  @override
+  Future<void> join() async {
+    if (!_left.isCompleted) {
+      await Future.any([_membership.wait(), _left.future]).timeout(
+          Duration(milliseconds: _timeout),
+          onTimeout: () => throw BarrageException(ErrorCode.timeout,
+              'could not join $name in time${_membership.cause}'));
+    }
+    if (_left.isCompleted) throw _refusal!;
+  }
 
   @override
   Future<Published> publish(String text,
@@ -46,7 +75,7 @@ class JoinedRoom implements Room {
         if (kind.isNotEmpty) 'kind': kind,
         if (data != null) 'data': base64Encode(data),
         if (traceparent != null) 'traceparent': traceparent,
-      }, _membership.refusal);
+      }, _refusal);
 
   @override
   Future<HistoryPage> history(
@@ -61,12 +90,7 @@ class JoinedRoom implements Room {
     final deadline = now() + _timeout;
     for (var failures = 0;; failures++) {
       try {
-        return await _request(
-            'history',
-            body,
-            deadline - now(),
-            (frame) =>
-                HistoryPage.fromJson(checked(frame['messages'], 'messages')));
+        return await _request('history', body, deadline - now(), _readPage);
       } on BarrageException catch (error) {
         final wait = error.retryAfter?.inMilliseconds ??
             backoff(between(100, 200), 2000, failures);
@@ -84,20 +108,36 @@ class JoinedRoom implements Room {
   }
 
   @override
-  void leave() => _onLeave();
+  void leave() {
+    if (_left.isCompleted) return;
+    _left.complete();
+    _onLeave();
+  }
+
+  HistoryPage _readPage(Json frame) {
+    final page = HistoryPage.fromJson(checked(frame['messages'], 'messages'));
+    page.messages.forEach(_membership.viewer.sawMessage);
+    return page;
+  }
 
   Future<T> _request<T>(
       String command, Json body, int timeout, T Function(Json) parse) {
     final session = _membership.session;
-    if (session == null) {
-      throw _membership.refusal ??
+    if (session == null || _left.isCompleted) {
+      throw _refusal ??
           BarrageException(ErrorCode.unreachable,
               '$command needs a connection; try again later');
     }
     final result = Completer<T>();
     session.send(command, {'room': name, ...body},
-        onReply: (frame) => result.complete(parse(frame)),
-        onError: result.completeError);
+        onError: result.completeError, onReply: (frame) {
+      // A session that is being replaced may still answer for the previous user.
+      if (session.user == _membership.viewer.user) {
+        return result.complete(parse(frame));
+      }
+      result.completeError(BarrageException(
+          ErrorCode.unreachable, 'the user has changed during $command'));
+    });
     return result.future.timeout(Duration(milliseconds: timeout),
         onTimeout: () => throw BarrageException(
             ErrorCode.timeout, 'no reply to $command in time'));

@@ -47,11 +47,16 @@ class Session {
   var ended = false;
 
   final _calls = <int, _Call>{};
+
+  /// The room of each `leave` that has no reply yet.
+  final _leaving = <String>[];
   final _deadline = Alarm();
   BarrageSocket? _socket;
   var _lastId = 0;
   var _clockOffset = 0;
   var _retiring = false;
+
+  String get user => hello.string('user');
 
   bool get awaitsReply => _calls.isNotEmpty;
 
@@ -93,6 +98,14 @@ class Session {
     _socket?.send(jsonEncode({if (hasReply) 'id': _lastId, command: body}));
     onSend?.call(command);
   }
+
+  void leave(String room) {
+    void answered(Object _) => _leaving.remove(room);
+    _leaving.add(room);
+    send('leave', {'room': room}, onReply: answered, onError: answered);
+  }
+
+  bool isLeaving(String room) => _leaving.contains(room);
 
   /// Ends the session when it has all its replies, or after [timeout].
   void retire(int timeout) {

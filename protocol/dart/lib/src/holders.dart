@@ -1,0 +1,64 @@
+import 'dart:collection';
+
+import 'event_queue.dart';
+import 'events.dart';
+import 'limits.dart';
+
+/// The most events that are kept for later holders. In a sample, a gap may lie
+/// between any two messages.
+const _maxLog = 2 * maxRecent;
+
+/// Passes a room's events to each of its holders. The edge sends the recent
+/// messages only once, so they are kept for holders that come later.
+class Holders {
+  final _queues = <EventQueue>{};
+  final _log = Queue<RoomEvent>();
+
+  bool get isEmpty => _queues.isEmpty;
+
+  /// Adds a holder, whose events begin with [current] and up to [recent]
+  /// earlier messages.
+  EventQueue add(Iterable<RoomEvent> current, int recent) {
+    final queue = EventQueue();
+    current.forEach(queue.add);
+
+    var surplus = _log.whereType<MessageEvent>().length - recent;
+    _log
+        .skipWhile((event) => event is! MessageEvent || surplus-- > 0)
+        .forEach(queue.add);
+
+    _queues.add(queue);
+    return queue;
+  }
+
+  void remove(EventQueue queue) {
+    _queues.remove(queue);
+    queue.close();
+  }
+
+  void close() => _queues.toList().forEach(remove);
+
+  void emit(RoomEvent event) {
+    _remember(event);
+    for (final queue in _queues) {
+      queue.add(event);
+    }
+  }
+
+  void _remember(RoomEvent event) {
+    switch (event) {
+      case MessageEvent(:final message):
+        _log.add(MessageEvent(message, live: false));
+      case RetractionEvent(:final removes):
+        _log
+          ..removeWhere((old) => old is MessageEvent && removes(old.message))
+          ..add(event);
+      case GapEvent(reason: GapReason.sampled):
+        _log.add(event);
+      case GapEvent() || ResetEvent():
+        _log.clear(); // any earlier message may have been retracted
+      default:
+    }
+    if (_log.length > _maxLog) _log.removeFirst();
+  }
+}
