@@ -14,6 +14,7 @@ const (
 	maxEmote      = 25 // letters of a cheer that is one word, or has emotes
 	emoteWeight   = 6  // the most that an emote, such as FeelsGoodMan, counts towards maxCheer
 	maxCheerWords = 2  // emotes, numbers and single letters are not counted
+	maxChant      = 25 // letters, counted as for maxCheer, as in "you will never walk alone"
 
 	firstWide = 0x2e80 // Chinese, Japanese and Korean begin here; Thai and its neighbours are alphabets
 )
@@ -23,13 +24,14 @@ type brevity uint8
 
 const (
 	sentence brevity = iota // any longer text, or one with a link
+	chant                   // too long for a cheer, but not for a fan: "happy birthday Alexander"
 	slogan                  // as short as a cheer, but with more words: "go away loser"
 	cheer                   // what a crowd types together: "GG", "FeelsGoodMan Clap"
 )
 
 // brevityOf classifies a text by its distinct words, so "gg gg gg" is as short as "gg".
 func brevityOf(text []byte, s *shape) brevity {
-	var hashes [maxCheer + 1]uint64
+	var hashes [maxChant + 1]uint64
 	known := hashes[:0]
 	// letters is the length of the distinct words. weight is the same, except that an emote counts as at most
 	// emoteWeight. words is the count that maxCheerWords limits.
@@ -48,7 +50,7 @@ func brevityOf(text []byte, s *shape) brevity {
 		}
 		letters += w.letters
 		weight += w.weight()
-		if weight > maxWeight || letters > maxEmote {
+		if weight > maxChant {
 			return sentence
 		}
 		if w.alphabetic && !w.camelCase && w.letters > 1 {
@@ -59,6 +61,8 @@ func brevityOf(text []byte, s *shape) brevity {
 	switch {
 	case s.mayLink && nextLink(text, 0, nil).found():
 		return sentence
+	case weight > maxWeight || letters > maxEmote:
+		return chant
 	case words > maxCheerWords:
 		return slogan
 	}

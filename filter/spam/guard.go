@@ -147,7 +147,7 @@ func (g *Guard) count(r *Rules, textHash, userTextHash uint64, side int, times u
 		own, others counts // earlier copies from this user, and users who have sent the text, possibly including this one
 		hasOthers   bool   // others has been read
 	}
-	var windows [4]window // repeats and crowd, each as a usual rule and as a raid rule
+	var windows [5]window // repeats and crowd, each as a usual rule and as a raid rule, and echoRule
 
 	// The rules are sorted by kind, and begin with repeats and crowd.
 	for i := 0; i < len(r.list) && r.list[i].kind <= crowd; i++ {
@@ -183,8 +183,7 @@ func (g *Guard) count(r *Rules, textHash, userTextHash uint64, side int, times u
 // Strike counts a stopped message for the "hits" rule. A retry is not counted. It returns for how long to
 // mute the user if this message exceeds the limit, and otherwise 0.
 func (g *Guard) Strike(r *Rules, m Message, now time.Time) (mute time.Duration) {
-	// The rules are sorted by kind, and hits is the last kind.
-	if r == nil || len(r.list) == 0 || r.list[len(r.list)-1].kind != hits {
+	if !r.mutes() {
 		return 0
 	}
 

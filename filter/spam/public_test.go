@@ -2,10 +2,15 @@ package spam_test
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"sigs.k8s.io/yaml"
 
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/spam"
@@ -14,16 +19,18 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-// A replay is the effect of raid mode on a log.
+const raidSlowMode = rpc.RaidSlowModeMS * time.Millisecond
+
+// A replay is the effect of a room's rules on a log.
 type replay struct {
 	stopped     int // by any rule but links, or by a mute
 	links, slow int
 	muted       map[string][]logLine // by user: the messages that led to a mute
 }
 
-// replayRaid sends a log through raid mode, as an edge and core do. No refused message is sent again.
-func replayRaid(lines []logLine, slowMode time.Duration) replay {
-	r, result := newRaidRoom(), replay{muted: map[string][]logLine{}}
+// replayLog sends a log through a room's rules, as an edge and core do. No refused message is sent again.
+func replayLog(r *room, lines []logLine, slowMode time.Duration) replay {
+	result := replay{muted: map[string][]logLine{}}
 	published, mutedUntil, strikes := map[string]time.Time{}, map[string]time.Time{}, map[string][]logLine{}
 	for _, l := range lines {
 		if l.at.Before(mutedUntil[l.user]) {
@@ -69,6 +76,17 @@ func joinsCheer(lines []logLine, l logLine) bool {
 	})
 }
 
+// checkMutes fails the test if a cheer has counted towards a mute.
+func (r replay) checkMutes(t *testing.T, name string, lines []logLine) {
+	t.Helper()
+	for _, strikes := range r.muted {
+		t.Logf("%s: a user is muted for %.90q", name, strikes[len(strikes)-1].text)
+		if i := slices.IndexFunc(strikes, func(l logLine) bool { return joinsCheer(lines, l) }); i >= 0 {
+			t.Errorf("%s: the cheer %.90q has led to a mute", name, strikes[i].text)
+		}
+	}
+}
+
 // It prints the table of docs/results/spam.md.
 func TestRaidModeOnPublicLogs(t *testing.T) {
 	need.Tier(t, need.Texts)
@@ -76,20 +94,74 @@ func TestRaidModeOnPublicLogs(t *testing.T) {
 	for _, log := range publicLogs {
 		lines := log.read(t)
 		percent := func(n int) float64 { return 100 * float64(n) / float64(len(lines)) }
-		got := replayRaid(lines, rpc.RaidSlowModeMS*time.Millisecond)
+		got := replayLog(newRaidRoom(), lines, raidSlowMode)
 		if percent(got.stopped) > 2 {
 			t.Errorf("%s: %.2f %% are stopped, want at most 2 %%", log.name, percent(got.stopped))
 		}
-		for _, strikes := range got.muted {
-			t.Logf("%s: a user is muted for %.90q", log.name, strikes[len(strikes)-1].text)
-			if i := slices.IndexFunc(strikes, func(l logLine) bool { return joinsCheer(lines, l) }); i >= 0 {
-				t.Errorf("%s: the cheer %.90q has led to a mute", log.name, strikes[i].text)
-			}
-		}
+		got.checkMutes(t, log.name, lines)
+
+		withoutSlowMode := replayLog(newRaidRoom(), lines, 0)
 		table += fmt.Sprintf("| %s | %d | %.2f %% | %d | %.1f %% | %d | %.2f %% |\n",
-			log.name, len(lines), percent(got.stopped), got.links, percent(got.slow), len(got.muted), percent(replayRaid(lines, 0).stopped))
+			log.name, len(lines), percent(got.stopped), got.links, percent(got.slow), len(got.muted), percent(withoutSlowMode.stopped))
 	}
 	t.Log("\n" + table)
+}
+
+// It prints a table of docs/results/spam.md for each policy.
+func TestRecommendedPoliciesOnPublicLogs(t *testing.T) {
+	need.Tier(t, need.Texts)
+	for file, rules := range recommendedRules(t) {
+		table := "| log | stopped | links | users muted | stopped in raid mode | users muted in raid mode |\n|---|---|---|---|---|---|\n"
+		for _, log := range publicLogs {
+			lines := log.read(t)
+			share := func(n int) string { return fmt.Sprintf("%d (%.2f %%)", n, 100*float64(n)/float64(len(lines))) }
+
+			usual := replayLog(newRoom(rules...), lines, 0)
+			usual.checkMutes(t, log.name, lines)
+			raid := replayLog(newRaidRoom(rules...), lines, raidSlowMode)
+			raid.checkMutes(t, log.name+" in raid mode", lines)
+
+			table += fmt.Sprintf("| %s | %s | %d | %d | %s | %d |\n",
+				log.name, share(usual.stopped), usual.links, len(usual.muted), share(raid.stopped), len(raid.muted))
+		}
+		t.Logf("%s\n%s", file, table)
+	}
+}
+
+// recommendedRules returns the spam rules of the policies in the guides and examples, by file and pattern.
+func recommendedRules(t *testing.T) map[string]list {
+	t.Helper()
+	guides, err := filepath.Glob("../../docs/guide/*.md")
+	check(t, err)
+	examples, err := filepath.Glob("../../docs/examples/*/policies.yaml")
+	check(t, err)
+
+	policyList := regexp.MustCompile(`(?m)^policies:\n(?: .*\n)+`)
+	found := map[string]list{}
+	for _, path := range slices.Concat(guides, examples) {
+		text, err := os.ReadFile(path)
+		check(t, err)
+
+		for _, block := range policyList.FindAll(text, -1) {
+			var file struct {
+				Policies []struct {
+					Pattern string `json:"pattern"`
+					Spam    list   `json:"spam"`
+				} `json:"policies"`
+			}
+			check(t, yaml.Unmarshal(block, &file))
+			for _, policy := range file.Policies {
+				if len(policy.Spam) > 0 {
+					found[path+" "+policy.Pattern] = policy.Spam
+				}
+			}
+		}
+	}
+
+	if len(found) == 0 {
+		t.Fatal("no guide has a policy with spam rules")
+	}
+	return found
 }
 
 // Sentences in one language must not look like copies, even if each is compared with as many as an edge remembers.

@@ -72,6 +72,8 @@ func TestRaidModeAllowsChantsInCapitals(t *testing.T) {
 }
 
 func TestJoiningInIsExcused(t *testing.T) {
+	repeats := &wire.SpamRule{Rule: "repeats"}
+	hits := &wire.SpamRule{Rule: "hits"}
 	for _, c := range []struct {
 		name, text string
 		room       *room
@@ -83,7 +85,13 @@ func TestJoiningInIsExcused(t *testing.T) {
 		{"crowd outside raid mode", advert, newRoom(everyRule("")...), 5, true},
 		{"alone", advert, newRaidRoom(), 0, false},
 		{"link", advert + " evil.com", newRaidRoom(), 5, false},
-		{"cheer outside raid mode", "GG", newRoom(everyRule("")...), 5, false},
+		{"cheer outside raid mode", "GG", newRoom(repeats, hits), 0, true},
+		{"slogan outside raid mode", "we love you", newRoom(repeats, hits), 0, true},
+		{"short chant alone", "HAPPY BIRTHDAY ALEX FeelsGoodMan HAPPY BIRTHDAY ALEX", newRoom(repeats, hits), 0, true},
+		{"chant outside raid mode", advert, newRoom(repeats, hits), 1, true},
+		{"alone outside raid mode", advert, newRoom(repeats, hits), 0, false},
+		{"cheer with too many lines", "G\nG\nG\nG\nG\nG", newRoom(everyRule("")...), 5, false},
+		{"cheer with too many marks", "GG\u0301\u0302\u0303\u0304\u0305", newRoom(everyRule("")...), 5, false},
 	} {
 		for user := range c.others {
 			c.room.send(fmt.Sprint(user), c.text)
@@ -92,6 +100,18 @@ func TestJoiningInIsExcused(t *testing.T) {
 		c.room.send("ann", c.text)
 		if hit := c.room.send("ann", c.text); hit.Rule != "repeats" || hit.Excused != c.want {
 			t.Errorf("%s: the third copy gets %+v", c.name, hit)
+		}
+	}
+}
+
+func TestExuberantCheersAreExcused(t *testing.T) {
+	for text, rule := range map[string]string{
+		"G" + strings.Repeat("O", 30) + "AL": "capitals",
+		strings.Repeat("🎉", 20):              "emoji",
+	} {
+		hit := newRoom(everyRule("")...).send("ann", text)
+		if hit.Rule != rule || !hit.Excused {
+			t.Errorf("%q gets %+v, want an excused hit of %s", text, hit, rule)
 		}
 	}
 }

@@ -95,7 +95,7 @@ const (
 // The result of counting a message is a bit mask. Bits 0 to 3 say which of the repeats and crowd
 // rules it breaks (see Rules.add). These flags use the next bits.
 const (
-	echoed   = 1 << 4 // another user has just sent a similar text
+	echoed   = 1 << 4 // another user has just sent the same text, or in raid mode a similar one
 	compared = 1 << 5 // the message has been compared with the recent texts
 )
 
@@ -110,12 +110,15 @@ type rule struct {
 	allow    []string // in lower case
 }
 
+// echoRule stops nothing. It sets the flag echoed if another user has just sent the same text, so that a room without the
+// rule crowd can tell a chant from one user's spam.
+var echoRule = rule{kind: crowd, action: filter.Pass, bit: echoed, limit: 1, windowMS: kinds[crowd].windowMS}
+
 // Rules are the rules in force in a room. They are safe for concurrent use. A nil *Rules lets everything pass.
 type Rules struct {
-	list        []rule // by kind; in raid mode a kind may be there twice
+	list        []rule // by kind; a kind may be there more than once
 	words       *wordList
 	minCapitals int // the lowest limit among the "capitals" rules; math.MaxInt if there is none
-	raid        bool
 	raidCrowd   *rule // the rule that also counts similar texts, or nil
 }
 
@@ -128,7 +131,7 @@ func Compile(policy, own, raid []*wire.SpamRule, raidOn bool, words []string) *R
 		raid, raidOrigin = builtInRaid, fromBuiltIn
 	}
 
-	r := Rules{words: compileWords(words), minCapitals: math.MaxInt, raid: raidOn}
+	r := Rules{words: compileWords(words), minCapitals: math.MaxInt}
 	for k := range kind(len(kinds)) {
 		usual := cmp.Or(named(own, k), named(policy, k))
 		r.add(k, usual, fromUsual, nil)
@@ -139,6 +142,10 @@ func Compile(policy, own, raid []*wire.SpamRule, raidOn bool, words []string) *R
 
 	if len(r.list) == 0 && r.words == nil {
 		return nil
+	}
+	if r.mutes() {
+		afterRepeats := slices.IndexFunc(r.list, func(u rule) bool { return u.kind != repeats })
+		r.list = slices.Insert(r.list, afterRepeats, echoRule)
 	}
 	if i := slices.IndexFunc(r.list, func(u rule) bool { return u.kind == crowd && u.origin != fromUsual }); i >= 0 {
 		r.raidCrowd = &r.list[i]
@@ -188,7 +195,10 @@ func (r *Rules) add(k kind, from *wire.SpamRule, o origin, alsoAllow []string) {
 	}
 }
 
-// CountsRepeats reports whether the rule repeats or crowd is on, so that Guard.Saw has work to do.
+// mutes reports whether the rule hits is on. The rules are sorted by kind, and hits is the last kind.
+func (r *Rules) mutes() bool { return r != nil && len(r.list) > 0 && r.list[len(r.list)-1].kind == hits }
+
+// CountsRepeats reports whether a rule counts copies of a text, so that Guard.Saw has work to do.
 func (r *Rules) CountsRepeats() bool { return r != nil && len(r.list) > 0 && r.list[0].kind <= crowd }
 
 // evaluate returns the strongest verdict. repeated has the bits of the rules whose counts are above their limits.
@@ -198,8 +208,8 @@ func (r *Rules) evaluate(text []byte, s *shape, repeated uint16) (hit Hit) {
 	}
 
 	length := brevityOf(text, s)
-	// In raid mode, a short text, or one that another user has just sent, suggests that the sender is joining a cheer.
-	joinsCrowd := r.raid && (length != sentence || repeated&echoed != 0)
+	// A short text, or one that another user has just sent, suggests that the sender is joining a cheer.
+	joinsCrowd := length != sentence || repeated&echoed != 0
 	hostile := false // the message is stopped for links, marks or lines, which joining a cheer does not excuse
 	for i := range r.list {
 		u := &r.list[i]
@@ -229,7 +239,7 @@ func (u *rule) brokenBy(text []byte, s *shape, length brevity, repeated uint16) 
 		return repeated&u.bit != 0 && (length != cheer || u.origin != fromBuiltIn), nil
 	case u.kind == crowd:
 		// A crowd may always share a cheer. Only the rules of raid mode stop a shared slogan.
-		return repeated&u.bit != 0 && (length == sentence || length == slogan && u.origin != fromUsual), nil
+		return repeated&u.bit != 0 && (length == sentence || length == chant || length == slogan && u.origin != fromUsual), nil
 	case u.kind == links && s.mayLink:
 		match = u.excessLink(text)
 		return match != nil, match
