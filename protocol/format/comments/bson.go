@@ -19,6 +19,7 @@ const (
 type bsonFormat struct {
 	insideDocument bool // the last piece ended before the end of its document
 	isContinuation bool // the last piece was the continuation of a damaged document, which is counted already
+	lookahead      int  // bytes after the last piece that its damaged document has claimed
 }
 
 func isBSON(data []byte) bool {
@@ -31,6 +32,7 @@ func (f *bsonFormat) complete() bool { return !f.insideDocument }
 // It returns the length of the next piece, or 0 if it needs more data.
 func (f *bsonFormat) split(data []byte, final bool) int {
 	f.isContinuation = f.insideDocument
+	f.lookahead = 0
 	if len(data) > bsonLengthLen {
 		n := int64(binary.LittleEndian.Uint32(data))
 		if n > int64(len(data)) && n <= MaxEntry && !final {
@@ -46,6 +48,9 @@ func (f *bsonFormat) split(data []byte, final bool) int {
 		// bytes before its own _id, which is at the offset next+1 in data.
 		if next := bytes.Index(data[bsonLengthLen+1:], []byte(bsonID)); next >= 0 {
 			f.insideDocument = false
+			if n <= int64(len(data)) {
+				f.lookahead = max(int(n)-next-1, 0)
+			}
 			return next + 1
 		}
 	}
@@ -62,7 +67,7 @@ func (f *bsonFormat) read(piece []byte) (entry, bool) {
 	if e, ok := decodeDocument(bsonAsJSON(piece)); ok {
 		return e, true
 	}
-	return entry{skip: malformed}, !f.isContinuation
+	return entry{skip: malformed, lookahead: f.lookahead}, !f.isContinuation
 }
 
 // bsonAsJSON returns a document as mongoexport would write it, or nil if it is damaged.
@@ -71,6 +76,10 @@ func bsonAsJSON(document []byte) []byte {
 		return nil
 	}
 	defer func() { _ = recover() }() // package bson panics on some invalid lengths
+	if bson.Raw(document).Validate() != nil { // the encoder would spell out all of it in its error
+		return nil
+	}
+
 	const canonical, escapeHTML = false, false
 	text, err := bson.MarshalExtJSON(bson.Raw(document), canonical, escapeHTML)
 	if err != nil {

@@ -32,6 +32,9 @@ type dplayerFormat struct {
 	isEntry   bool // false for a piece such as a separator
 }
 
+// decoderBuffer is how many bytes a json.Decoder may fetch for a short value without looking at them.
+const decoderBuffer = 2048
+
 var (
 	// rowStart matches the beginning of an entry such as [12.5,0,…].
 	rowStart = regexp.MustCompile(`\[\s*"?-?[\d.]+"?\s*,`)
@@ -60,7 +63,8 @@ func (f *dplayerFormat) split(data []byte, final bool) int {
 	}
 
 	var value json.RawMessage
-	err := json.NewDecoder(bytes.NewReader(data)).Decode(&value)
+	unread := bytes.NewReader(data)
+	err := json.NewDecoder(unread).Decode(&value)
 	if errors.Is(err, io.ErrUnexpectedEOF) && !final {
 		return 0
 	}
@@ -86,7 +90,7 @@ func (f *dplayerFormat) split(data []byte, final bool) int {
 		return 0
 	}
 
-	f.lastEntry = entry{skip: malformed}
+	f.lastEntry = entry{skip: malformed, lookahead: max(len(data)-unread.Len()-n-decoderBuffer, 0)}
 	// Count a damaged entry only once. What follows the end of the list is the rest of the response, not an entry.
 	f.isEntry = !f.closed && !f.insideDamaged
 	if n >= MaxEntry {

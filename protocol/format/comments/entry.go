@@ -55,8 +55,15 @@ type entry struct {
 	user, name, id, text    string
 	video                   string // in a dump
 
-	skip    *reason
-	changes []*reason
+	skip      *reason
+	changes   []*reason
+	lookahead int // bytes after a damaged entry that were read in the search for its end
+}
+
+// isUnreadable reports whether the entry is damaged, or is something that no comment file has.
+func (e *entry) isUnreadable() bool {
+	_, hasPosition := parseNumber(e.position)
+	return e.skip == malformed || e.skip == nil && !hasPosition
 }
 
 func (e *entry) noteChange(how *reason) {

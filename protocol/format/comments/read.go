@@ -27,7 +27,8 @@ const (
 var ErrTooLarge = fmt.Errorf("the file is larger than the limit of %d GiB; split it", MaxFile>>30)
 
 // A Reader takes the comments out of a file, as a stream. It is used like a bufio.Scanner. A faulty
-// entry does not stop it: it is repaired or skipped, and counted. Cause.First is the Line of the first such entry.
+// entry does not stop it, unless there is little else: it is repaired or skipped, and counted.
+// Cause.First is the Line of the first such entry.
 type Reader struct {
 	// Set by NewReader.
 	Dump bool   // the file has the comments of many videos
@@ -50,6 +51,7 @@ type Reader struct {
 	pieces        *bufio.Scanner
 	format        format
 	ids           IDSet
+	damage        damageMeter
 	sectionLine   uint64 // the line on which the last XML comment or CDATA section begins
 	entries       uint64
 	nextLine      uint64
@@ -170,7 +172,7 @@ func (l *limited) Read(p []byte) (int, error) {
 
 // Scan finds the next comment. It returns false at the end of the file, or after an error.
 func (r *Reader) Scan() bool {
-	for r.pieces.Scan() {
+	for !r.damage.hopeless() && r.pieces.Scan() {
 		piece := r.pieces.Bytes()
 		r.Line = r.nextLine
 		r.nextLine += uint64(bytes.Count(piece, []byte("\n")))
@@ -181,12 +183,22 @@ func (r *Reader) Scan() bool {
 			if begins(piece, "<!--") || begins(piece, beginCDATA) {
 				r.sectionLine = r.Line
 			}
+			// Markup between the entries is normal, but a file of nothing else has another format.
+			if r.entries == 0 || e.lookahead > 0 {
+				r.damage.addUnreadable(r.Line, e.lookahead)
+			}
 			continue
 		}
 
 		r.entries++
 		if r.Unit == unitEntry {
 			r.Line = r.entries
+		}
+
+		if e.isUnreadable() {
+			r.damage.addUnreadable(r.Line, e.lookahead)
+		} else {
+			r.damage.addReadable()
 		}
 
 		r.Video = e.video
@@ -220,7 +232,7 @@ func (r *Reader) Scan() bool {
 // finish notes what only the end of the file shows.
 func (r *Reader) finish() {
 	r.Truncated = r.source.truncated || !r.format.complete()
-	r.unknownFormat = r.Truncated && r.entries == 0
+	r.unknownFormat = (r.Truncated || r.damage.hopeless()) && r.entries == 0
 	switch f := r.format.(type) {
 	case *xmlFormat:
 		if f.hiddenElements > 0 {
@@ -254,8 +266,13 @@ func Excerpt(entry []byte) string {
 
 // Err returns why Scan has stopped, or nil at the end of the file.
 func (r *Reader) Err() error {
-	if r.pieces.Err() == nil && r.unknownFormat {
+	switch {
+	case r.pieces.Err() != nil:
+		return r.pieces.Err()
+	case r.unknownFormat:
 		return errFormat
+	case r.damage.hopeless():
+		return r.damage.err(r.Unit)
 	}
-	return r.pieces.Err()
+	return nil
 }
