@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strconv"
 )
 
 // openJSON reads the JSON of monitoring systems: pairs of a time and a value (Prometheus,
@@ -21,7 +22,7 @@ func openJSON(text []byte) (*sheet, error) {
 	in := json.NewDecoder(bytes.NewReader(text))
 	in.UseNumber() // a time in nanoseconds has more digits than a float64
 	var tables []*sheet
-	for {
+	for len(tables) < maxSeries {
 		var value any
 		err := in.Decode(&value)
 		if errors.Is(err, io.EOF) {
@@ -36,13 +37,16 @@ func openJSON(text []byte) (*sheet, error) {
 		tables = findTables(value, tables, 0)
 	}
 
+	count := strconv.Itoa(len(tables))
 	switch len(tables) {
+	case maxSeries:
+		count = "at least " + count
 	case 0:
 		return nil, errors.New("the JSON has no list of times and values")
 	case 1:
 		return tables[0], nil
 	}
-	return nil, fmt.Errorf("the JSON has %d series: export only their sum, such as sum(…), or one of them", len(tables))
+	return nil, fmt.Errorf("the JSON has %s series: export only their sum, such as sum(…), or one of them", count)
 }
 
 // exceedsElements reports whether a list in a JSON text has more than limit elements, or more than
@@ -81,9 +85,12 @@ func exceedsElements(text []byte, limit int) bool {
 // deeply.
 const maxDepth = 12
 
+// maxSeries is the number of series at which the search ends. Two are already too many; the rest is for the message.
+const maxSeries = 100
+
 // findTables collects the tables inside a value.
 func findTables(value any, tables []*sheet, depth int) []*sheet {
-	if depth > maxDepth {
+	if depth > maxDepth || len(tables) == maxSeries {
 		return tables
 	}
 	switch v := value.(type) {

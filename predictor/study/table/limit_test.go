@@ -22,3 +22,16 @@ func TestOversizedTableIsRefusedEarly(t *testing.T) {
 		}
 	}
 }
+
+func TestHopelessTableIsRefusedEarly(t *testing.T) {
+	for _, c := range []struct{ name, text, want string }{
+		{"one line of commas", strings.Repeat(",", 2*maxLine), "line 1 has more than 1 MiB"},
+		{"prose", strings.Repeat("a b c\n", 10*sampleRows), "line 400:"}, // not the last line
+		{"many series", "[" + strings.Repeat("[[1,2],[2,3]],", 10*maxSeries) + "1]", "at least 100 series"},
+	} {
+		_, _, _, err := Read(strings.NewReader(c.text), Options{})
+		if err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: got %v, want an error with %q", c.name, err, c.want)
+		}
+	}
+}

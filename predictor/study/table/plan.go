@@ -39,6 +39,9 @@ func (c column) time(s *sheet, row int) (time.Time, bool) {
 // zonedTime also reports whether the time says which zone it is in. If not, it is in UTC.
 func (c column) zonedTime(s *sheet, row int) (t time.Time, zoned, ok bool) {
 	cell := s.cell(row, c.index)
+	if cell == "" && !c.joined || len(cell) > maxTimeCell {
+		return t, false, false
+	}
 	if c.unit != nil {
 		n, _ := notationOf(cell)
 		x, ok := readNumber(cell, n)
@@ -114,19 +117,12 @@ func (s *sheet) isGoodFit(f fit) bool {
 
 // detectPlan detects how to read a table.
 func (s *sheet) detectPlan(o Options) (p plan, err error) {
-	width := 0
-	for _, row := range s.sample().rows {
-		width = max(width, len(row))
-	}
-
-	best, err := s.chooseTimeColumn(o, width)
+	best, err := s.findTimes(o)
 	if err != nil {
 		return p, err
 	}
-	if best.timeRows == 0 {
-		return p, s.noTimes(width)
-	}
 
+	width := s.width()
 	p = plan{timeColumn: best.column, first: best.first, last: best.last, timeRows: best.timeRows}
 	if err := s.detectDateOrder(&p, o); err != nil {
 		return p, err
@@ -139,6 +135,15 @@ func (s *sheet) detectPlan(o Options) (p plan, err error) {
 	}
 	s.describe(&p, width)
 	return p, nil
+}
+
+// findTimes returns the column with the times, or explains why there is none.
+func (s *sheet) findTimes(o Options) (fit, error) {
+	best, err := s.chooseTimeColumn(o, s.width())
+	if err == nil && best.timeRows == 0 {
+		err = s.noTimes(s.width())
+	}
+	return best, err
 }
 
 // chooseTimeColumn chooses the column with the times. It prefers written dates to numbers. Among

@@ -33,36 +33,41 @@ const allRows = -1
 
 var errTooLong = fmt.Errorf("the table has more than %d rows: export a shorter time, or use longer steps", series.MaxSamples)
 
-// moreLines reports whether a text has more than limit lines that are not blank. Cells take ten
-// times the memory of their text, so the lines are counted first.
-func moreLines(text []byte, limit int) bool {
+// checkLines refuses a text with too many lines that are not blank, or with one that is too long. Cells take ten
+// times the memory of their text, so this comes first.
+func checkLines(text []byte) error {
+	number, rows := 0, 0
 	for line := range bytes.Lines(text) {
+		number++
+		if len(line) > maxLine {
+			return fmt.Errorf("line %d has more than %d MiB: export only the times and the load, one time on each line", number, maxLine>>20)
+		}
 		if len(bytes.TrimSpace(line)) > 0 {
-			limit--
-			if limit < 0 {
-				return true
-			}
+			rows++
+		}
+		if rows > maxRows {
+			return errTooLong
 		}
 	}
-	return false
+	return nil
 }
 
 // open splits a text into cells.
-func open(text []byte) (*sheet, error) {
+func open(text []byte, o Options) (*sheet, error) {
 	trimmed := bytes.TrimSpace(text)
 	if len(trimmed) > 0 && (trimmed[0] == '{' || trimmed[0] == '[') {
 		if s, err := openJSON(trimmed); s != nil || err != nil {
 			return s, err
 		}
 	}
-	if moreLines(text, maxRows) {
-		return nil, errTooLong
+	if err := checkLines(text); err != nil {
+		return nil, err
 	}
 
 	// A first line such as "sep=;" sets the separator for spreadsheets.
 	if first, rest, ok := bytes.Cut(text, []byte("\n")); ok {
 		if mark, ok := bytes.CutPrefix(bytes.TrimRight(first, "\r"), []byte("sep=")); ok && len(mark) == 1 {
-			return split(rest, rune(mark[0]), allRows, 1)
+			return splitAll(rest, rune(mark[0]), 1, o)
 		}
 	}
 
@@ -79,7 +84,19 @@ func open(text []byte) (*sheet, error) {
 			best, highest = separator, n
 		}
 	}
-	return split(text, best, allRows, 0)
+	return splitAll(text, best, 0, o)
+}
+
+// splitAll reads all rows, unless the first ones show that the table has no times.
+func splitAll(text []byte, separator rune, skippedLines int, o Options) (*sheet, error) {
+	sample, err := split(text, separator, sampleRows, skippedLines)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := sample.findTimes(o); err != nil {
+		return nil, err
+	}
+	return split(text, separator, allRows, skippedLines)
 }
 
 // split reads up to limit rows, or all if limit is negative. skippedLines is the number of lines
@@ -134,6 +151,14 @@ func split(text []byte, separator rune, limit, skippedLines int) (*sheet, error)
 // sample returns the first rows, from which the format is detected.
 func (s *sheet) sample() *sheet {
 	return &sheet{rows: s.rows[:min(len(s.rows), sampleRows)], lines: s.lines, separator: s.separator}
+}
+
+// width returns the number of columns in which times and values are looked for.
+func (s *sheet) width() (columns int) {
+	for _, row := range s.sample().rows {
+		columns = max(columns, len(row))
+	}
+	return min(columns, maxColumns)
 }
 
 // cell returns the cell of a column, or "" if the row has no such column.

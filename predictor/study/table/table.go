@@ -54,6 +54,8 @@ const (
 	maxBytes    = 256 << 20                      // 2 million samples with long times need 80 MiB
 	maxRows     = series.MaxSamples + sampleRows // with room for headers and totals
 	maxColumns  = 200
+	maxLine     = 1 << 20 // bytes; a header can have a long list of labels in each column
+	maxTimeCell = 100     // bytes; "Wednesday, 30 September 2026 at 14:00:00 Central European Summer Time" has 69
 	maxProblems = 10 // reported at once
 	maxQuoted   = 40 // letters of a cell in a message
 )
@@ -79,7 +81,7 @@ func Read(r io.Reader, o Options) (load series.Series, repairs series.Repairs, n
 		text = width.Fold.Bytes(text)
 	}
 
-	s, err := open(text)
+	s, err := open(text, o)
 	if err != nil {
 		return load, repairs, notes, err
 	}
