@@ -115,7 +115,11 @@ func TestTokenEndsUnlessRefreshed(t *testing.T) {
 	if f.GetRefreshed() == nil {
 		t.Fatalf("refresh: %v", f)
 	}
-	refused(t, kept.call(refresh(sign("ben", time.Hour))), protocol.TokenInvalid)
+	otherUser := kept.call(refresh(sign("ben", time.Hour)))
+	refused(t, otherUser, protocol.TokenInvalid)
+	if got, want := otherUser.GetError().GetMessage(), "the new token is for another user"; !strings.HasPrefix(got, want) {
+		t.Errorf("got %q, want it to begin with %q, which clients look for", got, want)
+	}
 	got := lost.closed()
 	if protocol.Code(got.GetCode()) != protocol.CloseTokenExpired || got.GetReconnect() == nil {
 		t.Errorf("closed with %v", got)

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -19,7 +20,7 @@ type line struct {
 	Endpoints []string `json:"endpoints"`
 	Timeout   int      `json:"timeout"`
 	Pings     string   `json:"pings"`
-	Needs     string   `json:"needs"` // a feature that the test needs; this SDK has all of them
+	Needs     string   `json:"needs"` // a feature that the test needs
 
 	Part      string         `json:"part"`
 	Play      string         `json:"play"`
@@ -131,6 +132,9 @@ func TestBehaviour(t *testing.T) {
 			tests[len(tests)-1] = append(tests[len(tests)-1], l)
 		}
 		for _, test := range tests {
+			if slices.Contains([]string{"starting_again", "reviving"}, test[0].Needs) {
+				continue // section 9.2 says where this SDK differs
+			}
 			t.Run(strings.TrimSuffix(filepath.Base(file), ".jsonl")+"/"+test[0].Test, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) { play(t, test[0], unfold(t, test[1:], parts)) })
 			})

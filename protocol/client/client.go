@@ -93,6 +93,8 @@ type Client struct {
 	reconnects           uint64 // how many times Reconnect was called
 	reconnectsAtTakeOver uint64 // the value of reconnects when the current or last connection took over
 
+	unusedToken string // another user's token that a refresh has brought, until the next attempt takes it
+
 	routes           routes
 	retry            backoff
 	search           searchBackoff

@@ -109,7 +109,7 @@ type connectOptions struct {
 
 // connect dials endpoint and sends the connect command.
 func (c *Client) connect(ctx context.Context, endpoint string, o connectOptions) (*connection, error) {
-	token, err := c.token(ctx)
+	token, err := c.connectToken(ctx, o)
 	if err != nil {
 		return nil, err
 	}
@@ -145,6 +145,22 @@ func (c *Client) connect(ctx context.Context, endpoint string, o connectOptions)
 		return nil, fmt.Errorf("connect to %s: %w", endpoint, err)
 	}
 	return conn, nil
+}
+
+// connectToken returns the token for a new connection.
+func (c *Client) connectToken(ctx context.Context, o connectOptions) (string, error) {
+	var unused string
+	if o.probeSilence == 0 {
+		c.mu.Lock()
+		unused = c.unusedToken
+		c.unusedToken = ""
+		c.mu.Unlock()
+	}
+
+	if unused != "" {
+		return unused, nil
+	}
+	return c.token(ctx)
 }
 
 // token gets a token from the application.

@@ -73,9 +73,9 @@ type response struct {
 	publish       *publish
 	order         uint64 // of publish
 	call          *call
-	room          *Room // of a join or leave
-	namedPosition bool  // the join named a position
-	leaving       bool  // the command is a leave, not a join
+	room          *Room  // of a join
+	namedPosition bool   // the join named a position
+	leaves        string // the room of a leave
 }
 
 // startLocked starts the goroutines of an accepted connection.

@@ -276,6 +276,7 @@ func TestTokenIsRefreshedBeforeItExpires(t *testing.T) {
 		n := 0
 		dial(t, s, func(cfg *client.Config) {
 			cfg.Token = func(context.Context) (string, error) { n++; return fmt.Sprint("token", n), nil }
+			cfg.Rand = func() float64 { return 1 }
 		})
 		settle(79 * time.Second)
 		if got := s.Tokens(); len(got) != 1 {

@@ -133,6 +133,7 @@ func (r *Room) messagesEventLocked(messages []*wire.Message, size int) {
 		return
 	}
 
+	r.viewer.sawMessages(messages)
 	end := Position{Epoch: r.pos.Epoch, Seq: messages[len(messages)-1].GetSeq()}
 	liveAfter := r.liveAfter
 	r.eventLocked(func() {

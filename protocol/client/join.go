@@ -47,21 +47,33 @@ func (r *Room) detachLocked(conn *connection) {
 	}
 }
 
-// joinedLocked processes the reply to a join or leave.
+// sendLeaveLocked leaves a room on conn, or cancels its join. cl gets the reply, and may be nil.
+func (c *Client) sendLeaveLocked(conn *connection, room string, cl *call) {
+	frame := &wire.ClientFrame{Command: &wire.ClientFrame_Leave{Leave: &wire.Leave{Room: room}}}
+	c.sendLocked(conn, frame, response{call: cl, leaves: room})
+}
+
+// isLeaving reports whether a leave of the room has no reply yet. Caller holds Client.mu.
+func (conn *connection) isLeaving(room string) bool {
+	for _, awaited := range conn.responses {
+		if awaited.leaves == room {
+			return true
+		}
+	}
+	return false
+}
+
+// joinedLocked processes the reply to a join.
 func (c *Client) joinedLocked(conn *connection, awaited response, f *wire.ServerFrame, size int) error {
 	r := awaited.room
-	if r.joining == conn && !awaited.leaving {
+	if r.joining == conn {
 		r.joining = nil
 	}
-	if awaited.leaving {
-		r.leaveRefused = f.GetError() != nil
-		return nil
-	}
 
-	// The application left while the join was under way. If the server refused that leave, repeat it now.
+	// The application left while the join was under way. An older edge refuses that leave, so repeat it.
 	if r.gone {
-		if r.leaveRefused && f.GetJoined() != nil {
-			c.sendLocked(conn, leaveFrame(r.name), response{})
+		if f.GetJoined() != nil && !conn.isLeaving(r.name) {
+			c.sendLeaveLocked(conn, r.name, nil)
 		}
 		return nil
 	}
@@ -86,6 +98,7 @@ func (c *Client) joinedLocked(conn *connection, awaited response, f *wire.Server
 	r.rejoinRefusals = 0
 
 	state := r.joinedStateLocked(conn, joined)
+	state.Reset = r.viewer.enter(state)
 	gap, hasGap := r.beginLocked(joined, awaited.namedPosition)
 	if hasGap {
 		state.Missed = gap.Count()
@@ -162,7 +175,7 @@ func (r *Room) beginLocked(joined *wire.Joined, namedPosition bool) (gap Gap, ha
 // the room.
 func (r *Room) refusedLocked(conn *connection, e *protocol.Error, namedPosition bool) {
 	replicaBehind := e.Code == protocol.Future && r.tries < replicaBehindTries
-	leaveUnfinished := e.Code == protocol.AlreadyJoined && r.tries < unfinishedLeaveTries
+	leaveUnfinished := e.Code == protocol.AlreadyJoined // an older edge has not finished a join that was given up
 	positionLost := e.Code == protocol.Trimmed || e.Code == protocol.EpochChanged || e.Code == protocol.Future
 
 	switch {

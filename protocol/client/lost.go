@@ -35,6 +35,7 @@ func (r *Room) loseLocked(err error) {
 
 func (r *Room) lostStateLocked(err error) RoomState {
 	s := RoomState{User: r.c.user, Err: err}
+	s.Reset = r.viewer.enter(s)
 	if e, ok := errors.AsType[*protocol.Error](err); ok {
 		s.Sanction = toSanction(e.Sanction)
 	}
@@ -45,7 +46,7 @@ func (r *Room) lostStateLocked(err error) RoomState {
 // With JoinOptions.Rejoin the client keeps trying if the cause is a ban or a missing right, because those can end.
 func (r *Room) shutOutLocked(conn *connection, e *protocol.Error) {
 	if r.owner != nil && r.owner != conn { // a move: the old connection is still in the room
-		r.c.sendLocked(r.owner, leaveFrame(r.name), response{})
+		r.c.sendLeaveLocked(r.owner, r.name, nil)
 	}
 	r.owner = nil
 

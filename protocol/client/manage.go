@@ -250,6 +250,7 @@ func (c *Client) adoptLocked(conn *connection) {
 // takeOverLocked makes conn the current connection. moved says that it replaces another one without an interruption.
 func (c *Client) takeOverLocked(conn *connection, moved bool) {
 	c.current = conn
+	c.unusedToken = ""
 	c.hedging = false
 	c.search = searchBackoff{}
 	c.setUserLocked(conn)
@@ -405,6 +406,7 @@ func (c *Client) lostLocked(conn *connection) {
 		}
 	case c.current:
 		c.current = nil
+		c.unusedToken = ""
 		c.renewAt = time.Time{}
 		c.homeAt = time.Time{}
 		c.unsendLocked(conn)

@@ -26,13 +26,14 @@ type application struct {
 	over   bool // the client was closed
 	rejoin bool
 
-	mu    sync.Mutex // guards the field below
-	rooms map[string]*client.Room
+	mu     sync.Mutex // guards the fields below
+	rooms  map[string]*client.Room
+	giveUp map[string]context.CancelFunc // ends a room's Join
 }
 
 func begin(t *testing.T, p *player, head line) *application {
 	t.Helper()
-	a := &application{p: p, rejoin: head.Needs != "staying_out", rooms: map[string]*client.Room{}}
+	a := &application{p: p, rejoin: head.Needs != "staying_out", rooms: map[string]*client.Room{}, giveUp: map[string]context.CancelFunc{}}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	tokens := 0
 	cfg := client.Config{
@@ -63,7 +64,14 @@ func (a *application) close() {
 
 func (a *application) do(l line) {
 	if l.App == "join" {
-		a.wg.Go(func() { a.join(l) })
+		ctx, cancel := context.WithCancel(a.ctx)
+		a.mu.Lock()
+		a.giveUp[l.Room] = cancel
+		a.mu.Unlock()
+		a.wg.Go(func() {
+			defer cancel()
+			a.join(ctx, l)
+		})
 		return
 	}
 	switch l.App {
@@ -84,8 +92,12 @@ func (a *application) do(l line) {
 	case "leave":
 		a.mu.Lock()
 		r := a.rooms[l.Room]
+		delete(a.rooms, l.Room)
+		a.giveUp[l.Room]()
 		a.mu.Unlock()
-		a.wg.Go(func() { _ = r.Leave(a.ctx) })
+		if r != nil {
+			a.wg.Go(func() { _ = r.Leave(a.ctx) })
+		}
 	case "reconnect":
 		a.c.Reconnect()
 	case "background":
@@ -102,13 +114,13 @@ func (a *application) see(what string, has map[string]any) {
 	a.p.happened()
 }
 
-func (a *application) join(l line) {
+func (a *application) join(ctx context.Context, l line) {
 	lost := func(err error, s client.Sanction) {
 		a.see("lost", map[string]any{"room": l.Room, "code": codeOf(err), "sanction": sanctionOf(s)})
 	}
 	recent, _ := l.all["recent"].(float64)
 	rate, chosen := l.all["deliver_rate"].(float64)
-	r, err := a.c.Join(a.ctx, l.Room, client.JoinOptions{Recent: int(recent), Samples: !chosen, DeliverRate: uint32(rate), Rejoin: a.rejoin}, client.Events{
+	r, err := a.c.Join(ctx, l.Room, client.JoinOptions{Recent: int(recent), Samples: !chosen, DeliverRate: uint32(rate), Rejoin: a.rejoin}, client.Events{
 		OnMessages: func(ms []client.Message) {
 			for _, m := range ms {
 				switch {
@@ -125,6 +137,9 @@ func (a *application) join(l line) {
 		OnPresence: func(m client.Presence) { a.see("presence", map[string]any{"members": float64(m.Members)}) },
 		OnSanction: func(s client.Sanction) { a.see("sanction", sanctionOf(s)) },
 		OnState: func(s client.RoomState) {
+			if s.Reset {
+				a.see("reset", map[string]any{"room": l.Room})
+			}
 			if s.Err != nil {
 				lost(s.Err, s.Sanction)
 				return
@@ -137,7 +152,7 @@ func (a *application) join(l line) {
 		},
 	})
 	if err != nil {
-		if a.ctx.Err() == nil {
+		if ctx.Err() == nil {
 			lost(err, client.Sanction{})
 		}
 		return

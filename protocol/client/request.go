@@ -40,10 +40,7 @@ func (cl *call) finish(reply *wire.ServerFrame, err error) {
 
 // call sends a command and waits for its reply.
 func (c *Client) call(ctx context.Context, f *wire.ClientFrame) (*wire.ServerFrame, error) {
-	cl := &call{frame: f, done: make(chan struct{})}
-	if f.GetLeave() == nil { // a leave is sent anyway, because the room has been removed here
-		cl.ended = ctx.Done()
-	}
+	cl := &call{frame: f, ended: ctx.Done(), done: make(chan struct{})}
 
 	c.mu.Lock()
 	cl.reconnects = c.reconnects
@@ -156,6 +153,12 @@ func (c *Client) History(ctx context.Context, room string, o HistoryOptions) (Pa
 	}
 
 	m := f.GetMessages()
+	c.mu.Lock()
+	if r := c.rooms[room]; r != nil {
+		r.viewer.sawMessages(m.GetMessages())
+	}
+	c.mu.Unlock()
+
 	return Page{
 		Epoch:    m.GetEpoch(),
 		First:    m.GetFirst(),

@@ -16,10 +16,6 @@ import (
 // missing messages count as lost.
 const replicaBehindTries = 8
 
-// unfinishedLeaveTries is how many times a join is repeated while the server has not finished the
-// previous leave.
-const unfinishedLeaveTries = 10
-
 // A Room is a joined room. It stays joined across reconnections until Leave.
 type Room struct {
 	// Set by Join, never changed.
@@ -33,7 +29,6 @@ type Room struct {
 
 	// Guarded by Client.mu.
 	gone           bool         // left, or lost permanently
-	leaveRefused   bool         // the server refused the leave, because the join was not finished
 	pos            Position     // everything up to here was delivered or is in the event queue
 	hasPosition    bool         // pos is set
 	startUnknown   bool         // the first message may have a seq below pos
@@ -45,6 +40,7 @@ type Room struct {
 	rejoinRefusals int          // refusals since the room was lost; see JoinOptions.Rejoin
 	state          RoomState    // as it was last reported, with the newest number of members
 	guessedRights  *wire.Rights // derived from the role, for an older edge; nil if the edge sends rights
+	viewer         viewer       // who the messages were delivered to
 	liveAfter      uint64       // messages up to this seq are older than the join
 	joinResult     chan error   // receives the result of the first join; nil afterwards
 
@@ -177,21 +173,21 @@ func (r *Room) Leave(ctx context.Context) error {
 		return nil
 	}
 
+	// The leave must not be repeated on the next connection, where the application may have joined the room again.
+	leave := &call{single: true, done: make(chan struct{})}
+	r.c.sendLeaveLocked(r.owner, r.name, leave)
 	r.removeLocked()
 	r.c.mu.Unlock()
-	_, err := r.c.call(ctx, leaveFrame(r.name))
-	if err != nil && !errors.Is(err, &protocol.Error{Code: protocol.NotJoined}) && !errors.Is(err, ErrClosed) {
+
+	_, err := r.c.awaitReply(ctx, leave)
+	connectionEnded := errors.Is(err, &protocol.Error{Code: protocol.Timeout})
+	if err != nil && !connectionEnded && !errors.Is(err, &protocol.Error{Code: protocol.NotJoined}) {
 		return fmt.Errorf("leave %s: %w", r.name, err)
 	}
 	return nil
 }
 
-func leaveFrame(room string) *wire.ClientFrame {
-	return &wire.ClientFrame{Command: &wire.ClientFrame_Leave{Leave: &wire.Leave{Room: room}}}
-}
-
-// leaveLocked leaves without waiting for the reply. A server refuses to leave a room
-// whose join is not finished; the room is then left after the join.
+// leaveLocked leaves, or cancels the join, without waiting for the reply.
 func (c *Client) leaveLocked(r *Room) {
 	if r.gone {
 		return
@@ -208,7 +204,7 @@ func (c *Client) leaveLocked(r *Room) {
 		conns = append(conns, r.joining)
 	}
 	for _, conn := range conns {
-		c.sendLocked(conn, leaveFrame(r.name), response{room: r, leaving: true})
+		c.sendLeaveLocked(conn, r.name, nil)
 	}
 }
 

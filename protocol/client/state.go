@@ -20,9 +20,10 @@ type RoomState struct {
 	Survive   string
 	SlowMode  time.Duration // minimum time between a user's messages
 	MaxBytes  uint32        // maximum message size
-	// User is who the client is. If it changes, what was shown to the previous user may not
-	// be meant for this one.
-	User     string
+	// Reset is set in the first state of another User, who may not see what was shown to the previous one: discard
+	// that. It is not set if both may only read.
+	Reset    bool
+	User     string      // who the client is
 	Role     string      // see protocol.Roles; protocol.RoleMuted exactly while a mute is in force
 	Can      Rights      // all false unless Joined
 	Sanction Sanction    // the mute or ban in force; its Action is empty if there is none
@@ -50,6 +51,7 @@ func (r *Room) State() RoomState {
 // reportStateLocked stores the room's state and reports it.
 func (r *Room) reportStateLocked(s RoomState) {
 	r.state = s
+	r.viewer.sawState(s)
 	if r.events.OnState == nil {
 		return
 	}
@@ -80,12 +82,13 @@ func (r *Room) joinedStateLocked(conn *connection, m *wire.Joined) RoomState {
 	return s
 }
 
-// changedStateLocked returns a copy of the state, to which the caller applies a push. Recovered and Missed describe
+// changedStateLocked returns a copy of the state, to which the caller applies a push. Recovered, Missed and Reset describe
 // a join, so they are set to say that nothing was lost. Otherwise the same loss would be reported again.
 func (r *Room) changedStateLocked() RoomState {
 	s := r.state
 	s.Recovered = true
 	s.Missed = 0
+	s.Reset = false
 	return s
 }
 

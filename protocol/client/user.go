@@ -1,13 +1,19 @@
 package client
 
 import (
+	"errors"
+	"strings"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // renewRetry is the backoff before a failed token refresh is retried.
 const renewRetry = 5 * time.Second
+
+// otherUser is how an edge's refusal of refresh begins if the token has another user.
+const otherUser = "the new token is for another user"
 
 // Reconnect drops the connection, as a broken network would, and opens a new one with a new
 // token. Call it when the token has other rights or another user. Publishes and calls that
@@ -16,6 +22,12 @@ func (c *Client) Reconnect() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.reconnects++
+	c.unusedToken = ""
+	if c.current == nil && !c.dialAt.IsZero() { // skip the backoff, because the new token may be accepted
+		c.dialAt = time.Now()
+		c.wake()
+	}
+
 	if c.next != nil { // it has the old token too
 		c.dropLocked(c.next, errDropped)
 	}
@@ -59,14 +71,16 @@ func (c *Client) setUserLocked(conn *connection) {
 }
 
 // anyUser reports whether the call has the same meaning for every user.
-func (cl *call) anyUser() bool { return cl.frame.GetPing() != nil || cl.frame.GetLeave() != nil }
+func (cl *call) anyUser() bool { return cl.frame.GetPing() != nil }
 
-// scheduleRenewLocked schedules the refresh of the current token after 80 % of its life.
+// scheduleRenewLocked schedules the refresh of the current token after 65 to 80 % of its life. The time is random,
+// so that a crowd does not ask for tokens all at once.
 func (c *Client) scheduleRenewLocked() {
 	c.renewAt = time.Time{}
 	if conn := c.current; conn != nil && !conn.info.Expires.IsZero() {
 		now := time.Now()
-		c.renewAt = now.Add(max(conn.info.Expires.Sub(now)*8/10, time.Second))
+		percent := conn.info.Expires.Sub(now) / 100
+		c.renewAt = now.Add(max(within(65*percent, 80*percent, c.cfg.Rand), time.Second))
 	}
 	c.wake()
 }
@@ -98,6 +112,19 @@ func (c *Client) renew(conn *connection) {
 	if c.current != conn || c.err != nil {
 		return
 	}
+
+	// Another user needs a new connection. This one stays in use until then.
+	if e, ok := errors.AsType[*protocol.Error](err); ok && e.Code == protocol.TokenInvalid && strings.HasPrefix(e.Message, otherUser) {
+		c.unusedToken = token
+		c.hedging = false
+		if !c.replacingLocked() {
+			c.routes.prefer(conn.endpoint)
+			c.dialAt = time.Now()
+			c.wake()
+		}
+		return
+	}
+
 	if err != nil {
 		c.log.Warn("token refresh failed; retrying", "error", err)
 		c.renewAt = time.Now().Add(renewRetry)

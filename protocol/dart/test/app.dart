@@ -109,6 +109,8 @@ class App {
           'can': {for (final right in state.can) right: true},
           'sanction': _sanction(state.mute)
         });
+      case ResetEvent(userChanged: true):
+        _see('reset', {'room': room});
       case ResetEvent() || ReactionsEvent() || DeniedEvent():
         break;
     }

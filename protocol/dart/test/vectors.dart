@@ -12,6 +12,9 @@ const _leftOut = {
       'this SDK only shows the rights that the edge sends',
 };
 
+/// This SDK returns to lost rooms, and starts again for another user.
+const _lacks = {'staying_out', 'keeping_position'};
+
 final _folder = protocolFolder.resolve('testdata/behaviour/');
 final _parts = _read(File.fromUri(_folder.resolve('parts.jsonl')), 'part');
 
@@ -22,7 +25,7 @@ Tests vectorTests() {
       if (file.path.endsWith('.jsonl'))
         for (final MapEntry(key: name, value: lines)
             in _read(file, 'test').entries)
-          if (lines.first['needs'] != 'staying_out') // it returns to lost rooms
+          if (!_lacks.contains(lines.first['needs']))
             name: scenario(
                 (p) => p.playAll([
                       ...lines.skip(1),

@@ -53,13 +53,15 @@ export class Session {
   receivedAt = now();
   /** The state of the stall detector's ping; reset by any frame from the edge. */
   stall?: "pinged" | "timedOut";
-  /** The server has asked the client to reconnect elsewhere. */
+  /** The client needs another session: the server has asked it to move, or its new token is for another user. */
   leaving = false;
   /** When the session ended; 0 while it is open. */
   endedAt = 0;
   /** Keyed by room name. */
   readonly sequences = new Map<string, Sequence>();
   private readonly answers = new Map<number, Answer | undefined>();
+  /** The rooms whose latest `leave` has no reply yet, each with the id of that command. */
+  readonly pendingLeaves = new Map<string, number>();
   private socket?: SocketLike;
   private lastId = 0;
 
@@ -107,6 +109,12 @@ export class Session {
       this.waitingSince ||= this.lastAt;
     }
     this.write({ id, ...command });
+  }
+
+  leave(room: string): void {
+    const id = this.lastId + 1;
+    this.pendingLeaves.set(room, id);
+    this.send({ leave: { room } }, () => this.pendingLeaves.get(room) === id && this.pendingLeaves.delete(room));
   }
 
   /** Sends a ping whose reply is not awaited, because a late one is no reason to end the session. */

@@ -1,5 +1,5 @@
 // Fetches the user's token from the application, and renews it before it expires.
-import { after, backOff, type Due, never, now } from "./clock.js";
+import { after, backOff, between, type Due, never, now } from "./clock.js";
 import { BarrageError, temporary } from "./errors.js";
 import { globals } from "./globals.js";
 import type { Frame } from "./read.js";
@@ -7,8 +7,11 @@ import type { Session } from "./session.js";
 import { maxRenewalBackoff, minRenewalBackoff, minRenewalDelay, tokenTimeout } from "./times.js";
 import type { ClientOptions } from "./types.js";
 
-/** The part of a token's remaining lifetime after which it is renewed. */
-const renewAfter = 0.8;
+/** The part of a token's remaining lifetime after which it is renewed. It is random, so that a crowd does not renew all at once. */
+const renewAfter = () => between(0.65, 0.8);
+
+/** How an edge's refusal of `refresh` begins if the token has another user. */
+const otherUser = "the new token is for another user";
 
 function tokenError(thrown: unknown): BarrageError {
   const { name, message = `${thrown}` } = (thrown ?? {}) as Partial<Error>;
@@ -26,6 +29,8 @@ export class Tokens {
   refused = false;
   /** The pending call to the token function. */
   pending?: Promise<string>;
+  /** Another user's token that a renewal has brought, until the next attempt takes it. */
+  private unused?: string;
   /** When the current token expires, in server time. */
   private expires = never;
   private failedRenewals = 0;
@@ -49,6 +54,7 @@ export class Tokens {
   /** Aborts the pending call. */
   drop(): void {
     this.drops++;
+    this.unused = undefined;
     this.pending = undefined;
     this.controller?.abort();
   }
@@ -57,15 +63,17 @@ export class Tokens {
   accepted(expires = never): void {
     this.refused = false;
     this.failedRenewals = 0;
+    this.unused = undefined;
     this.expires = expires;
-    this.renewAt = now() + Math.max(renewAfter * (expires - this.serverTime()), minRenewalDelay);
+    this.renewAt = now() + Math.max(renewAfter() * (expires - this.serverTime()), minRenewalDelay);
   }
 
   /** Sends a new token on the session. Resolves to whether the edge took it. Rejects if the application has no more tokens. */
   async renew(session: Session): Promise<boolean> {
     this.renewAt = never;
+    let token: string | undefined;
     try {
-      const token = await new Promise<string>((resolve, reject) => {
+      token = await new Promise<string>((resolve, reject) => {
         this.renewal = { call: this.get(), deadline: now() + tokenTimeout, reject };
         this.renewal.call.then(resolve, reject);
       });
@@ -85,6 +93,13 @@ export class Tokens {
       if (session.endedAt) return false;
       if (error.code === "token_refused") throw error;
 
+      // That user needs a new connection. This one stays in use until then.
+      if (error.code === "token_invalid" && error.message.startsWith(otherUser)) {
+        this.unused = token;
+        session.leaving = true;
+        return false;
+      }
+
       this.refused = !!error.status; // only errors from the server have a status
       this.renewAt = after(backOff(minRenewalBackoff, maxRenewalBackoff, this.failedRenewals));
       this.failedRenewals++;
@@ -103,7 +118,9 @@ export class Tokens {
   }
 
   private async fetch(): Promise<string> {
-    const { option, drops } = this;
+    const { drops } = this;
+    const option = this.unused ?? this.option;
+    this.unused = undefined;
 
     // Some runtimes lack AbortController.
     this.controller = globals().AbortController && new AbortController();

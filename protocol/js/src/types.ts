@@ -76,7 +76,7 @@ export interface Client {
   networkChanged(): void;
   /**
    * Reconnects with a new token. Call it when the user signs in, or their name or permissions change. It also restarts a client
-   * that an error has closed. If the token is another user's, the rooms' lists are loaded anew.
+   * that an error has closed. If the token is another user's, the rooms' lists are loaded anew, unless both may only read.
    */
   reconnect(): void;
   /** Closes the client permanently. Pending publishes are rejected with the code `closed`. */

@@ -236,6 +236,7 @@ export class Player {
     room.on("message", (m) => this.see("message", m));
     room.on("gap", (gap) => this.see("gap", gap));
     room.on("retract", (seq) => this.see("retract", { seq }));
+    room.on("reset", ({ reason }) => reason === "user" && this.see("reset", { room: name }));
     room.on("presence", (presence) => this.see("presence", presence));
     room.on("sanction", (sanction) => this.see("sanction", sanctionOf(sanction)));
     let wasLost = false;

@@ -40,6 +40,7 @@ for (const file of readdirSync(folder).filter((name) => name.endsWith(".jsonl") 
     for (const [head, ...lines] of split(read(file), "test")) {
       if (head.needs === "trials") continue; // the protocol leaves it to a client whether it opens a second connection
       if (head.needs === "staying_out") continue; // this SDK always returns to lost rooms
+      if (head.needs === "keeping_position") continue; // this SDK starts again for another user
       test(head.test, async () => {
         const player = new Player(head);
         try {

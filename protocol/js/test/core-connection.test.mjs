@@ -220,9 +220,9 @@ test("a token is fetched before each connection, and renewed before it expires",
   ada.room("lobby");
   await settle();
   assert.deepEqual(asks, [false]);
-  await pass(79_000, 500);
+  await pass(64_000, 500);
   assert.equal(asks.length, 1);
-  await pass(5000, 500);
+  await pass(17_000, 500);
   assert.equal(asks.length, 2);
   assert.equal(server.dials.length, 1);
   server.expire("ada");

@@ -144,6 +144,9 @@ test("a lost room is tried at once by join(), by reconnect() and after a new tok
   await room.publish("with a ticket");
   assert.equal(room.state.phase, "joined");
 
+  t.mock.method(Math, "random", () => 1); // the latest time for the renewal
+  ada.reconnect();
+  await settle();
   await pass(79_500);
   await lose();
   paid.admit("ada");

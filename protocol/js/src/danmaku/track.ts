@@ -96,6 +96,14 @@ class OpenTrack implements Track {
       if (user === allUsers) this.comments.deleteBefore(seq);
     });
 
+    // The previous user's comments may be shadowed. Those that are not come back with the segments.
+    this.room?.on("reset", ({ reason }) => {
+      if (reason !== "user") return;
+      this.segments.own.clear();
+      this.comments.remove(({ own }) => own);
+      this.stopStream(0);
+    });
+
     // The stream has missed what was written while the room was lost, so the segments are loaded again.
     let wasLost = false;
     this.room?.on("state", ({ phase }) => {
@@ -164,7 +172,8 @@ class OpenTrack implements Track {
     segment.loading = this.routes[route]
       .get<Answer>(`${route}?from_ms=${from}&to_ms=${from + segmentLength}&max=${this.max}`)
       .then((answer) => {
-        if (this.closed) return;
+        const isForPreviousUser = this.segments[route].get(index) !== segment;
+        if (this.closed || isForPreviousUser) return;
         this.takeAnswer(route, index, answer);
         segment.expires = this.stream ? Infinity : now() + cacheTime;
       })

@@ -13,6 +13,8 @@ export class History<T> {
     private readonly calls: Calls,
     private readonly room: string,
     private readonly decode: Decode<T>,
+    /** Called with the senders of each page. */
+    private readonly onPage: (messages: readonly { sender?: string }[]) => void,
   ) {}
 
   async page(query: wire.History, deadline: Deadline): Promise<Page<T>> {
@@ -22,6 +24,7 @@ export class History<T> {
     }
 
     const { epoch = "", first = 0, head = 0, more = false, messages = [] } = reply.messages ?? {};
+    this.onPage(messages);
     return { epoch, first, head, more, messages: messages.map((message) => messageOf(message, epoch, this.decode)) };
   }
 

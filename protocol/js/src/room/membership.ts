@@ -22,6 +22,8 @@ const rejoinJitter = 1.25;
 export interface Member {
   /** With `rewind`, the room has lost its newest messages, and the join must not name the position. */
   joinRequest(rewind: boolean): wire.Join;
+  /** Returns false if the reply is of no use, because the user has changed and must not keep the position. */
+  continuesWith(reply: Read<wire.Joined>): boolean;
   joined(reply: Read<wire.Joined>, rewind: boolean): void;
   /** A join failed and will be retried shortly. */
   delayed(error: BarrageError): void;
@@ -87,14 +89,21 @@ export class Membership {
     this.sentOn = session;
     const rewind = this.futureErrors > maxFutureErrors;
     session.send({ join: this.member.joinRequest(rewind) }, (error, reply) => {
-      // The application has left the room while the join was in flight, or the user has changed.
-      if ((this.closedBy || this.isForOtherUser) && reply?.joined) session.send({ leave: { room: this.room } });
+      const joined = reply?.joined;
+      // An older edge, or a connection that tabs share, completes a pending join even after `leave`.
+      if (this.closedBy && joined && !session.pendingLeaves.has(this.room)) session.leave(this.room);
+      if (this.closedBy || session !== this.link.session) return;
+
+      const isOfNoUse = this.isForOtherUser || (joined && !this.member.continuesWith(joined));
+      // A listener may have closed the client or called `reconnect()` meanwhile.
       if (this.closedBy || session !== this.link.session) return;
 
       this.sentOn = undefined;
-      if (this.isForOtherUser) this.join();
-      else if (error) this.refused(error);
-      else if (reply?.joined) this.accepted(session, reply.joined, rewind);
+      if (isOfNoUse) {
+        if (joined) session.leave(this.room);
+        this.join();
+      } else if (error) this.refused(error);
+      else if (joined) this.accepted(session, joined, rewind);
       this.link.tick();
     });
     this.link.tick();
@@ -136,7 +145,7 @@ export class Membership {
   }
 
   close(error: BarrageError): void {
-    if (this.isJoined) this.joinedOn?.send({ leave: { room: this.room } });
+    (this.isJoined ? this.joinedOn : this.sentOn)?.leave(this.room);
     this.closedBy = error;
     this.joinedOn = undefined;
     clearTimeout(this.timer);
@@ -156,7 +165,7 @@ export class Membership {
 
   private refused(error: BarrageError): void {
     // `future`: the edge is lagging, or the room has lost its newest messages. Only waiting tells which.
-    // `already_joined`: the previous leave is still in flight.
+    // `already_joined`: an older edge has not finished a join that was given up.
     if (error.temporary || error.code === "future" || error.code === "already_joined") {
       if (error.code === "future") this.futureErrors++;
       this.lastError = error;

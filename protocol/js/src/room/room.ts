@@ -20,6 +20,7 @@ import { type Rights, rightsAfterMute, rightsAfterPush, rightsAtJoin, seesShadow
 import { banOf, changeState, initialState, outside, rulesOf } from "./state.js";
 import type { Received } from "./stream.js";
 import { mayHideRetractions, View } from "./view.js";
+import { Viewer } from "./viewer.js";
 
 const defaultRecent = 50;
 const defaultKeep = 200;
@@ -43,6 +44,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
   private readonly publisher: Publisher<T>;
   private readonly decode: Decode<T>;
   private rights?: Rights;
+  private viewer = new Viewer();
   private muteTimer?: ReturnType<typeof setTimeout>;
   /** The room is lost, but the next join will have a new token. */
   expectsNewToken = false;
@@ -58,7 +60,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
     this.recent = Math.min(options.recent ?? defaultRecent, maxRecent);
     this.decode = safely(options.decode);
 
-    this.history = new History(connection.calls, name, this.decode);
+    this.history = new History(connection.calls, name, this.decode, (messages) => this.noteOwn(messages));
     this.membership = new Membership(connection, name, this);
     this.view = new View<T>({
       link: connection,
@@ -102,10 +104,24 @@ export class SharedRoom<T> implements OpenRoom, Member {
   }
 
   connected(): void {
-    const { user } = this.connection.state;
-    const isOtherUser = this.state.user !== undefined && this.state.user !== user;
-    if (isOtherUser) this.changeUser();
-    this.membership.connected(isOtherUser);
+    // For a read-only user, the reply to the join decides.
+    const startsAgain = this.hasNewUser && !(this.receiver && this.viewer.readOnly);
+    if (startsAgain) this.changeUser();
+    this.membership.connected(startsAgain);
+  }
+
+  continuesWith(reply: Read<wire.Joined>): boolean {
+    if (!this.hasNewUser) return true;
+
+    if (!this.viewer.mayPassTo(rightsAtJoin(reply))) {
+      this.changeUser();
+      return false;
+    }
+
+    // Even a read-only user may have tried to publish.
+    this.view.list.lines.remove(({ entry }) => entry.own);
+    this.publisher.showPending();
+    return true;
   }
 
   disconnected(): void {
@@ -193,6 +209,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
   }
 
   lost(error: BarrageError): void {
+    if (this.hasNewUser) this.changeUser();
     this.expectsNewToken = false;
     this.wasLost = true;
     this.setRights(undefined, { ...outside, phase: "lost", error, sanction: banOf(error, this.state.sanction) });
@@ -211,6 +228,16 @@ export class SharedRoom<T> implements OpenRoom, Member {
 
     if (changes.phase) this.connection.log?.(`room ${this.name}: ${describeState(this.state)}`);
     this.events.emit("state", this.state);
+  }
+
+  /** The connection has another user than the one whose messages the room shows. */
+  private get hasNewUser(): boolean {
+    return this.state.user !== undefined && this.state.user !== this.connection.state.user;
+  }
+
+  /** A user's own message may be shadowed, and the user is not told. */
+  private noteOwn(messages: readonly ({ sender?: string } | undefined)[]): void {
+    if (messages.some((message) => message && message.sender === this.state.user)) this.viewer.readOnly = false;
   }
 
   private startAfter(position: Position): Receiver<T> {
@@ -233,6 +260,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
 
   private deliver(received: Received<T>): void {
     const { arrivals } = received;
+    this.noteOwn(arrivals.map(({ message }) => message));
     this.view.receive(arrivals.map((arrival) => ({ ...arrival, live: !!this.receiver?.isLive(positionAfter(arrival)) })));
     // A gap may hide retractions. Check for them now, because with `follow` the view gets the gap only later.
     if (arrivals.some(({ gap }) => gap && mayHideRetractions(gap.reason))) this.pager.recheck();
@@ -259,6 +287,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
   /** `more` are changes of the state that belong to the same event. */
   private setRights(rights: Rights | undefined, more?: Partial<RoomState>): void {
     this.rights = rights;
+    if (rights) this.viewer.sawRights(rights);
     this.setState({ user: this.connection.state.user, ...(rights && stateOf(rights)), ...more });
     this.watchMute();
     if (rights) this.pager.resume();
@@ -294,6 +323,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
 
   private changeUser(): void {
     this.receiver = undefined;
+    this.viewer = new Viewer();
     this.expectsNewToken = true;
     this.view.clear();
 

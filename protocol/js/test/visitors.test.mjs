@@ -1,0 +1,55 @@
+// What stays on screen when the user changes. The frames are in protocol/testdata/behaviour/users.jsonl.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { openTrack } from "@barrage-im/client/danmaku";
+import { Player } from "./behaviour-player.mjs";
+import { setup } from "./core-help.mjs";
+
+test("a visitor with a new id keeps the list, without what the previous id tried to send", async (t) => {
+  const player = new Player({});
+  t.after(() => player.end());
+  const play = async (...lines) => {
+    for (const line of lines) await player.play(line);
+    await player.clock.settle();
+  };
+  const rights = { role: "member", can: ["history"] };
+  const enter = (user, seq) => [
+    { dial: true, within: [0, 1000] },
+    { client: { connect: {} } },
+    { reply: { connected: { user, limits: { outstanding: 1 } } } },
+    { client: { join: {} } },
+    {
+      reply: {
+        joined: { epoch: "a", head: seq, rights, recovered: seq > 1, messages: [{ seq, sender: "bob", text: `${seq}` }] },
+      },
+    },
+  ];
+  const texts = () => player.rooms.get("lobby").messages.map(({ text }) => text);
+
+  await play({ app: "join", room: "lobby" }, ...enter("ada", 1));
+  await play(
+    { app: "publish", room: "lobby", text: "private" },
+    { client: { publish: {} } },
+    { reply: { error: { code: 121, name: "forbidden" } } },
+  );
+  assert.deepEqual(texts(), ["1", "private"]);
+
+  await play({ cut: true }, ...enter("eve", 2));
+  assert.deepEqual(texts(), ["1", "2"]);
+});
+
+test("a track drops the previous user's comments, which may be shadowed", async (t) => {
+  const { client, pass } = setup(t);
+  let user = "ada";
+  const viewer = client(() => user);
+  const track = openTrack("video:1", { url: "http://test", client: viewer });
+  await track.send({ text: "by ada", at: 5 });
+  assert.equal(track.between(0, 10).length, 1);
+
+  user = "eve";
+  viewer.reconnect();
+  await pass(100);
+
+  assert.deepEqual(track.between(0, 10), []);
+  track.close();
+});
