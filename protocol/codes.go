@@ -50,6 +50,7 @@ const (
 	SettingsConflict Code = 143
 	QueueFull        Code = 144
 	RoomFull         Code = 145
+	SanctionsFull    Code = 146
 
 	RateLimited Code = 200
 	SlowMode    Code = 201
@@ -160,7 +161,7 @@ var codeNames = map[Code]string{
 	Overloaded: "overloaded", Unavailable: "unavailable", Timeout: "timeout", Draining: "draining",
 	Muted: "muted", Banned: "banned", Blocked: "blocked", Held: "held", Unchecked: "unchecked",
 	Decided: "decided", SettingsConflict: "settings_conflict", QueueFull: "queue_full", RoomFull: "room_full", SettingsChanged: "settings_changed",
-	KeysFull: "keys_full", DiskFull: "disk_full", Corrupt: "corrupt",
+	SanctionsFull: "sanctions_full", KeysFull: "keys_full", DiskFull: "disk_full", Corrupt: "corrupt",
 	Fenced: "fenced", LaneUnknown: "lane_unknown", NotLeader: "not_leader", NoLeader: "no_leader", BadCommand: "bad_command",
 	CloseDraining: "draining", CloseSlow: "slow_consumer", CloseHeartbeat: "heartbeat_timeout",
 	CloseOverloaded: "overloaded", CloseInternal: "internal", CloseHandshakeTimeout: "handshake_timeout",

@@ -21,6 +21,9 @@ const (
 	Purge   = "purge"   // remove everything that a user has written so far
 	Deny    = "deny"    // refuse a held message, or retract a reported one
 	Report  = "report"  // a member asks the moderators to review a message
+
+	MuteAtLeast = "mute_at_least" // Mute, but a longer mute stays in force
+	BanAtLeast  = "ban_at_least"  // Ban, but a longer ban stays in force
 )
 
 // States and sources of the items of a review queue: ReviewItem of the schema.

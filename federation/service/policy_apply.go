@@ -86,7 +86,7 @@ func overlapWarnings(table, policies []*rpc.Policy) (warnings []string) {
 	for _, policy := range policies {
 		var patterns []string
 		for _, earlier := range table[:slices.Index(table, policy)] {
-			if patternsOverlap(earlier.GetPattern(), policy.GetPattern()) {
+			if rpc.PatternsOverlap(earlier.GetPattern(), policy.GetPattern()) {
 				patterns = append(patterns, fmt.Sprintf("%q", earlier.GetPattern()))
 			}
 		}
@@ -100,26 +100,6 @@ func overlapWarnings(table, policies []*rpc.Policy) (warnings []string) {
 		}
 	}
 	return warnings
-}
-
-// patternsOverlap reports whether some name matches both patterns.
-func patternsOverlap(a, b string) bool {
-	if !rpc.IsPattern(a) || !rpc.IsPattern(b) {
-		return protocol.MatchPattern(a, b) || protocol.MatchPattern(b, a)
-	}
-
-	// The stars of each pattern can absorb the middle of the other, so only the ends must agree.
-	prefixA, suffixA := literalEnds(a)
-	prefixB, suffixB := literalEnds(b)
-	prefixesAgree := strings.HasPrefix(prefixA, prefixB) || strings.HasPrefix(prefixB, prefixA)
-	suffixesAgree := strings.HasSuffix(suffixA, suffixB) || strings.HasSuffix(suffixB, suffixA)
-	return prefixesAgree && suffixesAgree
-}
-
-// literalEnds returns the texts before the first star and after the last one.
-func literalEnds(pattern string) (prefix, suffix string) {
-	parts := strings.Split(pattern, "*")
-	return parts[0], parts[len(parts)-1]
 }
 
 func indexOfPattern(policies []*rpc.Policy, pattern string) int {

@@ -5,6 +5,8 @@
 package action
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"strings"
 )
@@ -22,6 +24,10 @@ var table = []Action{
 	{Name: "approve", Level: 3, Senders: Client | Operator, Target: Item, NeedsLeader: true},
 	{Name: "deny", Level: 3, Senders: Client | Operator, Target: Item, NeedsLeader: true},
 	{Name: "report", Level: 3, Senders: Client, Target: Message, NeedsLeader: true, Members: true},
+	// These are actions, and not an option of mute and ban, because an older server would ignore an option, and shorten
+	// the sanction. It refuses an unknown action.
+	{Name: "mute_at_least", Level: 5, Senders: Client | Operator, Target: User, Duration: Sanction, Pattern: true, VariantOf: "mute"},
+	{Name: "ban_at_least", Level: 5, Senders: Client | Operator, Target: User, Duration: Sanction, Pattern: true, PurgeOption: true, VariantOf: "ban"},
 
 	// Servers create these from other requests.
 	// "out" is a kick, which is stored like a short ban. It needs the rank of a back end, which exists from level 3.
@@ -46,6 +52,7 @@ type Action struct {
 	PurgeOption bool   // it may also remove everything that the user wrote
 	Pattern     bool   // an operator may apply it to all rooms of a pattern
 	Lifts       string // the action whose sanction it ends
+	VariantOf   string // it does the same as that action, unless a longer sanction is in force
 
 	// NeedsLeader is set if edges send it with the call ModerateRoom, and not on a lane. The
 	// leader reads the message that it names, or notifies the moderation feed afterwards.
@@ -93,6 +100,22 @@ func (a Action) FromClient() bool { return a.Senders&Client != 0 }
 // FromOperator reports whether operators may request the action by name.
 func (a Action) FromOperator() bool { return a.Senders&Operator != 0 }
 
+// Plain returns the name under which people see the action: that of a variant's original, or else its own.
+func (a Action) Plain() string { return cmp.Or(a.VariantOf, a.Name) }
+
+// KeepLonger returns the name of the variant that keeps a longer sanction. If keep is false, it returns name itself.
+func KeepLonger(name string, keep bool) (string, error) {
+	if !keep {
+		return name, nil
+	}
+	for _, a := range table {
+		if a.VariantOf != "" && a.VariantOf == name {
+			return a.Name, nil
+		}
+	}
+	return "", errors.New("only the actions mute and ban can keep a longer sanction")
+}
+
 // Lookup returns the action with a name. For an unknown name it returns false and the zero
 // Action, which nobody may request.
 func Lookup(name string) (Action, bool) {
@@ -104,11 +127,11 @@ func Lookup(name string) (Action, bool) {
 	return Action{}, false
 }
 
-// Names returns the names of the actions that match.
+// Names returns the names of the actions that match, without variants.
 func Names(match func(Action) bool) []string {
 	var names []string
 	for _, a := range table {
-		if match(a) {
+		if a.VariantOf == "" && match(a) {
 			names = append(names, a.Name)
 		}
 	}

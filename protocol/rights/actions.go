@@ -69,7 +69,7 @@ func ActionOf(moderation string) Action {
 	switch moderation {
 	case protocol.Retract, protocol.Purge:
 		return Remove
-	case protocol.Mute, protocol.Ban:
+	case protocol.Mute, protocol.Ban, protocol.MuteAtLeast, protocol.BanAtLeast:
 		return Sanction
 	case protocol.Report:
 		return Report

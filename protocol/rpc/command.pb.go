@@ -884,7 +884,7 @@ type Moderate struct {
 	Room       string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
 	Actor      string                 `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
 	Rank       uint32                 `protobuf:"varint,3,opt,name=rank,proto3" json:"rank,omitempty"`                               // the actor's
-	Action     string                 `protobuf:"bytes,4,opt,name=action,proto3" json:"action,omitempty"`                            // retract, mute, unmute, ban, unban, slow, purge; from level 3 on, of a back end: out; and those of review.go
+	Action     string                 `protobuf:"bytes,4,opt,name=action,proto3" json:"action,omitempty"`                            // retract, mute, unmute, ban, unban, slow, purge; from level 3 on, of a back end: out; and those of review.go; from level 5 on: mute_at_least, ban_at_least
 	User       string                 `protobuf:"bytes,5,opt,name=user,proto3" json:"user,omitempty"`                                // whom; of a retraction: empty
 	Seq        uint64                 `protobuf:"varint,6,opt,name=seq,proto3" json:"seq,omitempty"`                                 // retract; purge: the message that was clicked, or 0
 	DurationMs uint64                 `protobuf:"varint,7,opt,name=duration_ms,json=durationMs,proto3" json:"duration_ms,omitempty"` // mute, ban: 0 until lifted. slow: between two messages; 0: as the policy says
@@ -2370,8 +2370,9 @@ func (x *WebhookHeader) GetValue() string {
 type EraseName struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
-	Rooms         string                 `protobuf:"bytes,2,opt,name=rooms,proto3" json:"rooms,omitempty"` // pattern
-	Cut           uint64                 `protobuf:"varint,3,opt,name=cut,proto3" json:"cut,omitempty"`    // as in Moderate
+	Rooms         string                 `protobuf:"bytes,2,opt,name=rooms,proto3" json:"rooms,omitempty"`                             // pattern
+	Cut           uint64                 `protobuf:"varint,3,opt,name=cut,proto3" json:"cut,omitempty"`                                // as in Moderate
+	AnnounceBy    string                 `protobuf:"bytes,4,opt,name=announce_by,json=announceBy,proto3" json:"announce_by,omitempty"` // if set, the shard stores the event user.erased with this actor. From level 5 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2425,6 +2426,13 @@ func (x *EraseName) GetCut() uint64 {
 		return x.Cut
 	}
 	return 0
+}
+
+func (x *EraseName) GetAnnounceBy() string {
+	if x != nil {
+		return x.AnnounceBy
+	}
+	return ""
 }
 
 // Webhooks replaces the shard's copy of control's webhooks by a newer version.
@@ -3131,7 +3139,7 @@ type Result struct {
 	RetryAfterMs uint64                 `protobuf:"varint,6,opt,name=retry_after_ms,json=retryAfterMs,proto3" json:"retry_after_ms,omitempty"`
 	SlowModeMs   uint32                 `protobuf:"varint,7,opt,name=slow_mode_ms,json=slowModeMs,proto3" json:"slow_mode_ms,omitempty"`     // publish: set by moderators for the room; 0: as the policy says
 	Masked       bool                   `protobuf:"varint,8,opt,name=masked,proto3" json:"masked,omitempty"`                                 // with duplicate: the stored text is not the one that was sent
-	Sanction     *Sanction              `protobuf:"bytes,9,opt,name=sanction,proto3" json:"sanction,omitempty"`                              // with muted and banned
+	Sanction     *Sanction              `protobuf:"bytes,9,opt,name=sanction,proto3" json:"sanction,omitempty"`                              // with muted and banned. Without a code: the longer one that mute_at_least or ban_at_least has kept
 	Settings     *RoomSettings          `protobuf:"bytes,10,opt,name=settings,proto3" json:"settings,omitempty"`                             // configure, and with settings_changed
 	Item         *wire.ReviewItem       `protobuf:"bytes,11,opt,name=item,proto3" json:"item,omitempty"`                                     // hold, report, approve, deny, and with decided
 	Cut          *CutShard              `protobuf:"bytes,12,opt,name=cut,proto3" json:"cut,omitempty"`                                       // cut_shard: the command that has decided the cut; unset: none has
@@ -3484,11 +3492,13 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x0emax_body_bytes\x18\v \x01(\rR\fmaxBodyBytes\"9\n" +
 	"\rWebhookHeader\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"G\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"h\n" +
 	"\tEraseName\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x14\n" +
 	"\x05rooms\x18\x02 \x01(\tR\x05rooms\x12\x10\n" +
-	"\x03cut\x18\x03 \x01(\x04R\x03cut\"\xc1\x01\n" +
+	"\x03cut\x18\x03 \x01(\x04R\x03cut\x12\x1f\n" +
+	"\vannounce_by\x18\x04 \x01(\tR\n" +
+	"announceBy\"\xc1\x01\n" +
 	"\bWebhooks\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x123\n" +
 	"\bwebhooks\x18\x02 \x03(\v2\x17.barrage.rpc.v1.WebhookR\bwebhooks\x12C\n" +

@@ -3621,9 +3621,11 @@ type ControlResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Code          uint32                 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
 	Message       string                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
-	Version       uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"` // put_policies: the version now
-	Plan          *PolicyPlan            `protobuf:"bytes,40,opt,name=plan,proto3" json:"plan,omitempty"`       // from SetPolicies, and from SetPlacement with rooms
-	Drill         uint64                 `protobuf:"varint,80,opt,name=drill,proto3" json:"drill,omitempty"`    // put_drill: its id
+	Version       uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`                                  // put_policies: the version now
+	Plan          *PolicyPlan            `protobuf:"bytes,40,opt,name=plan,proto3" json:"plan,omitempty"`                                        // from SetPolicies, and from SetPlacement with rooms
+	Drill         uint64                 `protobuf:"varint,80,opt,name=drill,proto3" json:"drill,omitempty"`                                     // put_drill: its id
+	Kept          *Sanction              `protobuf:"bytes,81,opt,name=kept,proto3" json:"kept,omitempty"`                                        // moderate: as Result.sanction without a code
+	RetryAfterMs  uint64                 `protobuf:"varint,82,opt,name=retry_after_ms,json=retryAfterMs,proto3" json:"retry_after_ms,omitempty"` // 0: not known
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3689,6 +3691,20 @@ func (x *ControlResult) GetPlan() *PolicyPlan {
 func (x *ControlResult) GetDrill() uint64 {
 	if x != nil {
 		return x.Drill
+	}
+	return 0
+}
+
+func (x *ControlResult) GetKept() *Sanction {
+	if x != nil {
+		return x.Kept
+	}
+	return nil
+}
+
+func (x *ControlResult) GetRetryAfterMs() uint64 {
+	if x != nil {
+		return x.RetryAfterMs
 	}
 	return 0
 }
@@ -4986,13 +5002,15 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\vDisconnects\x12\x17\n" +
 	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\x12<\n" +
 	"\vdisconnects\x18\x02 \x03(\v2\x1a.barrage.rpc.v1.DisconnectR\vdisconnects\"\r\n" +
-	"\vControlTick\"\x9d\x01\n" +
+	"\vControlTick\"\xf1\x01\n" +
 	"\rControlResult\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\x12.\n" +
 	"\x04plan\x18( \x01(\v2\x1a.barrage.rpc.v1.PolicyPlanR\x04plan\x12\x14\n" +
-	"\x05drill\x18P \x01(\x04R\x05drill\"\xe3\x05\n" +
+	"\x05drill\x18P \x01(\x04R\x05drill\x12,\n" +
+	"\x04kept\x18Q \x01(\v2\x18.barrage.rpc.v1.SanctionR\x04kept\x12$\n" +
+	"\x0eretry_after_ms\x18R \x01(\x04R\fretryAfterMs\"\xe3\x05\n" +
 	"\fControlState\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x129\n" +
@@ -5158,12 +5176,12 @@ var file_protocol_rpc_control_proto_goTypes = []any{
 	(*LayoutStep)(nil),         // 64: barrage.rpc.v1.LayoutStep
 	(*Policy)(nil),             // 65: barrage.rpc.v1.Policy
 	(*Webhook)(nil),            // 66: barrage.rpc.v1.Webhook
-	(*Policies)(nil),           // 67: barrage.rpc.v1.Policies
-	(*Webhooks)(nil),           // 68: barrage.rpc.v1.Webhooks
-	(*PatternSanctions)(nil),   // 69: barrage.rpc.v1.PatternSanctions
-	(*Routes)(nil),             // 70: barrage.rpc.v1.Routes
-	(*Layout)(nil),             // 71: barrage.rpc.v1.Layout
-	(*Sanction)(nil),           // 72: barrage.rpc.v1.Sanction
+	(*Sanction)(nil),           // 67: barrage.rpc.v1.Sanction
+	(*Policies)(nil),           // 68: barrage.rpc.v1.Policies
+	(*Webhooks)(nil),           // 69: barrage.rpc.v1.Webhooks
+	(*PatternSanctions)(nil),   // 70: barrage.rpc.v1.PatternSanctions
+	(*Routes)(nil),             // 71: barrage.rpc.v1.Routes
+	(*Layout)(nil),             // 72: barrage.rpc.v1.Layout
 }
 var file_protocol_rpc_control_proto_depIdxs = []int32{
 	2,  // 0: barrage.rpc.v1.ControlEntry.commands:type_name -> barrage.rpc.v1.ControlCommand
@@ -5225,33 +5243,34 @@ var file_protocol_rpc_control_proto_depIdxs = []int32{
 	66, // 56: barrage.rpc.v1.PutWebhook.webhook:type_name -> barrage.rpc.v1.Webhook
 	41, // 57: barrage.rpc.v1.Disconnects.disconnects:type_name -> barrage.rpc.v1.Disconnect
 	12, // 58: barrage.rpc.v1.ControlResult.plan:type_name -> barrage.rpc.v1.PolicyPlan
-	4,  // 59: barrage.rpc.v1.ControlState.placements:type_name -> barrage.rpc.v1.Placement
-	7,  // 60: barrage.rpc.v1.ControlState.nodes:type_name -> barrage.rpc.v1.Node
-	67, // 61: barrage.rpc.v1.ControlState.policies:type_name -> barrage.rpc.v1.Policies
-	19, // 62: barrage.rpc.v1.ControlState.edges:type_name -> barrage.rpc.v1.Edge
-	25, // 63: barrage.rpc.v1.ControlState.filters:type_name -> barrage.rpc.v1.FilterSet
-	30, // 64: barrage.rpc.v1.ControlState.regions:type_name -> barrage.rpc.v1.Region
-	32, // 65: barrage.rpc.v1.ControlState.drill:type_name -> barrage.rpc.v1.Drill
-	68, // 66: barrage.rpc.v1.ControlState.webhooks:type_name -> barrage.rpc.v1.Webhooks
-	69, // 67: barrage.rpc.v1.ControlState.sanctions:type_name -> barrage.rpc.v1.PatternSanctions
-	70, // 68: barrage.rpc.v1.ControlState.routes:type_name -> barrage.rpc.v1.Routes
-	71, // 69: barrage.rpc.v1.ControlState.layout:type_name -> barrage.rpc.v1.Layout
-	55, // 70: barrage.rpc.v1.ControlState.machines:type_name -> barrage.rpc.v1.Machine
-	45, // 71: barrage.rpc.v1.StateChange.values:type_name -> barrage.rpc.v1.ControlState
-	19, // 72: barrage.rpc.v1.StateChange.edges:type_name -> barrage.rpc.v1.Edge
-	19, // 73: barrage.rpc.v1.StateChange.edges_gone:type_name -> barrage.rpc.v1.Edge
-	72, // 74: barrage.rpc.v1.StateChange.sanctions:type_name -> barrage.rpc.v1.Sanction
-	72, // 75: barrage.rpc.v1.StateChange.sanctions_gone:type_name -> barrage.rpc.v1.Sanction
-	51, // 76: barrage.rpc.v1.Announcements.announcements:type_name -> barrage.rpc.v1.Announcement
-	60, // 77: barrage.rpc.v1.Erasure.request:type_name -> barrage.rpc.v1.Moderate
-	55, // 78: barrage.rpc.v1.Machines.machines:type_name -> barrage.rpc.v1.Machine
-	55, // 79: barrage.rpc.v1.ChangeMachine.join:type_name -> barrage.rpc.v1.Machine
-	55, // 80: barrage.rpc.v1.ChangeMachine.renew:type_name -> barrage.rpc.v1.Machine
-	81, // [81:81] is the sub-list for method output_type
-	81, // [81:81] is the sub-list for method input_type
-	81, // [81:81] is the sub-list for extension type_name
-	81, // [81:81] is the sub-list for extension extendee
-	0,  // [0:81] is the sub-list for field type_name
+	67, // 59: barrage.rpc.v1.ControlResult.kept:type_name -> barrage.rpc.v1.Sanction
+	4,  // 60: barrage.rpc.v1.ControlState.placements:type_name -> barrage.rpc.v1.Placement
+	7,  // 61: barrage.rpc.v1.ControlState.nodes:type_name -> barrage.rpc.v1.Node
+	68, // 62: barrage.rpc.v1.ControlState.policies:type_name -> barrage.rpc.v1.Policies
+	19, // 63: barrage.rpc.v1.ControlState.edges:type_name -> barrage.rpc.v1.Edge
+	25, // 64: barrage.rpc.v1.ControlState.filters:type_name -> barrage.rpc.v1.FilterSet
+	30, // 65: barrage.rpc.v1.ControlState.regions:type_name -> barrage.rpc.v1.Region
+	32, // 66: barrage.rpc.v1.ControlState.drill:type_name -> barrage.rpc.v1.Drill
+	69, // 67: barrage.rpc.v1.ControlState.webhooks:type_name -> barrage.rpc.v1.Webhooks
+	70, // 68: barrage.rpc.v1.ControlState.sanctions:type_name -> barrage.rpc.v1.PatternSanctions
+	71, // 69: barrage.rpc.v1.ControlState.routes:type_name -> barrage.rpc.v1.Routes
+	72, // 70: barrage.rpc.v1.ControlState.layout:type_name -> barrage.rpc.v1.Layout
+	55, // 71: barrage.rpc.v1.ControlState.machines:type_name -> barrage.rpc.v1.Machine
+	45, // 72: barrage.rpc.v1.StateChange.values:type_name -> barrage.rpc.v1.ControlState
+	19, // 73: barrage.rpc.v1.StateChange.edges:type_name -> barrage.rpc.v1.Edge
+	19, // 74: barrage.rpc.v1.StateChange.edges_gone:type_name -> barrage.rpc.v1.Edge
+	67, // 75: barrage.rpc.v1.StateChange.sanctions:type_name -> barrage.rpc.v1.Sanction
+	67, // 76: barrage.rpc.v1.StateChange.sanctions_gone:type_name -> barrage.rpc.v1.Sanction
+	51, // 77: barrage.rpc.v1.Announcements.announcements:type_name -> barrage.rpc.v1.Announcement
+	60, // 78: barrage.rpc.v1.Erasure.request:type_name -> barrage.rpc.v1.Moderate
+	55, // 79: barrage.rpc.v1.Machines.machines:type_name -> barrage.rpc.v1.Machine
+	55, // 80: barrage.rpc.v1.ChangeMachine.join:type_name -> barrage.rpc.v1.Machine
+	55, // 81: barrage.rpc.v1.ChangeMachine.renew:type_name -> barrage.rpc.v1.Machine
+	82, // [82:82] is the sub-list for method output_type
+	82, // [82:82] is the sub-list for method input_type
+	82, // [82:82] is the sub-list for extension type_name
+	82, // [82:82] is the sub-list for extension extendee
+	0,  // [0:82] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_control_proto_init() }

@@ -596,6 +596,50 @@ func (x *ReviewResponse) GetPage() *wire.ReviewPage {
 	return nil
 }
 
+type KnowsUserResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Known         bool                   `protobuf:"varint,1,opt,name=known,proto3" json:"known,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KnowsUserResponse) Reset() {
+	*x = KnowsUserResponse{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KnowsUserResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KnowsUserResponse) ProtoMessage() {}
+
+func (x *KnowsUserResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KnowsUserResponse.ProtoReflect.Descriptor instead.
+func (*KnowsUserResponse) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *KnowsUserResponse) GetKnown() bool {
+	if x != nil {
+		return x.Known
+	}
+	return false
+}
+
 type SanctionsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Refusal       *Refusal               `protobuf:"bytes,1,opt,name=refusal,proto3" json:"refusal,omitempty"`
@@ -606,7 +650,7 @@ type SanctionsResponse struct {
 
 func (x *SanctionsResponse) Reset() {
 	*x = SanctionsResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[7]
+	mi := &file_protocol_rpc_core_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -618,7 +662,7 @@ func (x *SanctionsResponse) String() string {
 func (*SanctionsResponse) ProtoMessage() {}
 
 func (x *SanctionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[7]
+	mi := &file_protocol_rpc_core_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -631,7 +675,7 @@ func (x *SanctionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SanctionsResponse.ProtoReflect.Descriptor instead.
 func (*SanctionsResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{7}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SanctionsResponse) GetRefusal() *Refusal {
@@ -658,7 +702,7 @@ type FindKeysRequest struct {
 
 func (x *FindKeysRequest) Reset() {
 	*x = FindKeysRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[8]
+	mi := &file_protocol_rpc_core_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -670,7 +714,7 @@ func (x *FindKeysRequest) String() string {
 func (*FindKeysRequest) ProtoMessage() {}
 
 func (x *FindKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[8]
+	mi := &file_protocol_rpc_core_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -683,7 +727,7 @@ func (x *FindKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindKeysRequest.ProtoReflect.Descriptor instead.
 func (*FindKeysRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{8}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *FindKeysRequest) GetRoom() string {
@@ -712,7 +756,7 @@ type SoughtKey struct {
 
 func (x *SoughtKey) Reset() {
 	*x = SoughtKey{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[9]
+	mi := &file_protocol_rpc_core_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -724,7 +768,7 @@ func (x *SoughtKey) String() string {
 func (*SoughtKey) ProtoMessage() {}
 
 func (x *SoughtKey) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[9]
+	mi := &file_protocol_rpc_core_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -737,7 +781,7 @@ func (x *SoughtKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SoughtKey.ProtoReflect.Descriptor instead.
 func (*SoughtKey) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{9}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SoughtKey) GetUser() string {
@@ -779,7 +823,7 @@ type FindKeysResponse struct {
 
 func (x *FindKeysResponse) Reset() {
 	*x = FindKeysResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[10]
+	mi := &file_protocol_rpc_core_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -791,7 +835,7 @@ func (x *FindKeysResponse) String() string {
 func (*FindKeysResponse) ProtoMessage() {}
 
 func (x *FindKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[10]
+	mi := &file_protocol_rpc_core_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -804,7 +848,7 @@ func (x *FindKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindKeysResponse.ProtoReflect.Descriptor instead.
 func (*FindKeysResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{10}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *FindKeysResponse) GetCode() uint32 {
@@ -842,7 +886,7 @@ type FoundKey struct {
 
 func (x *FoundKey) Reset() {
 	*x = FoundKey{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[11]
+	mi := &file_protocol_rpc_core_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -854,7 +898,7 @@ func (x *FoundKey) String() string {
 func (*FoundKey) ProtoMessage() {}
 
 func (x *FoundKey) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[11]
+	mi := &file_protocol_rpc_core_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -867,7 +911,7 @@ func (x *FoundKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundKey.ProtoReflect.Descriptor instead.
 func (*FoundKey) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{11}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *FoundKey) GetSeq() uint64 {
@@ -922,7 +966,7 @@ type LookAtRoomsRequest struct {
 
 func (x *LookAtRoomsRequest) Reset() {
 	*x = LookAtRoomsRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[12]
+	mi := &file_protocol_rpc_core_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -934,7 +978,7 @@ func (x *LookAtRoomsRequest) String() string {
 func (*LookAtRoomsRequest) ProtoMessage() {}
 
 func (x *LookAtRoomsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[12]
+	mi := &file_protocol_rpc_core_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -947,7 +991,7 @@ func (x *LookAtRoomsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookAtRoomsRequest.ProtoReflect.Descriptor instead.
 func (*LookAtRoomsRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{12}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *LookAtRoomsRequest) GetRooms() []string {
@@ -973,7 +1017,7 @@ type LookAtRoomsResponse struct {
 
 func (x *LookAtRoomsResponse) Reset() {
 	*x = LookAtRoomsResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[13]
+	mi := &file_protocol_rpc_core_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -985,7 +1029,7 @@ func (x *LookAtRoomsResponse) String() string {
 func (*LookAtRoomsResponse) ProtoMessage() {}
 
 func (x *LookAtRoomsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[13]
+	mi := &file_protocol_rpc_core_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -998,7 +1042,7 @@ func (x *LookAtRoomsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookAtRoomsResponse.ProtoReflect.Descriptor instead.
 func (*LookAtRoomsResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{13}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *LookAtRoomsResponse) GetRooms() []*RoomGlance {
@@ -1023,7 +1067,7 @@ type RoomGlance struct {
 
 func (x *RoomGlance) Reset() {
 	*x = RoomGlance{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[14]
+	mi := &file_protocol_rpc_core_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1035,7 +1079,7 @@ func (x *RoomGlance) String() string {
 func (*RoomGlance) ProtoMessage() {}
 
 func (x *RoomGlance) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[14]
+	mi := &file_protocol_rpc_core_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1048,7 +1092,7 @@ func (x *RoomGlance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomGlance.ProtoReflect.Descriptor instead.
 func (*RoomGlance) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{14}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RoomGlance) GetCode() uint32 {
@@ -1117,7 +1161,7 @@ type HeartbeatShare struct {
 
 func (x *HeartbeatShare) Reset() {
 	*x = HeartbeatShare{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[15]
+	mi := &file_protocol_rpc_core_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1129,7 +1173,7 @@ func (x *HeartbeatShare) String() string {
 func (*HeartbeatShare) ProtoMessage() {}
 
 func (x *HeartbeatShare) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[15]
+	mi := &file_protocol_rpc_core_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1142,7 +1186,7 @@ func (x *HeartbeatShare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatShare.ProtoReflect.Descriptor instead.
 func (*HeartbeatShare) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{15}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *HeartbeatShare) GetClasses() []*HeartbeatClass {
@@ -1192,7 +1236,7 @@ type HeartbeatClass struct {
 
 func (x *HeartbeatClass) Reset() {
 	*x = HeartbeatClass{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[16]
+	mi := &file_protocol_rpc_core_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1204,7 +1248,7 @@ func (x *HeartbeatClass) String() string {
 func (*HeartbeatClass) ProtoMessage() {}
 
 func (x *HeartbeatClass) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[16]
+	mi := &file_protocol_rpc_core_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1217,7 +1261,7 @@ func (x *HeartbeatClass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatClass.ProtoReflect.Descriptor instead.
 func (*HeartbeatClass) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{16}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *HeartbeatClass) GetClass() string {
@@ -1245,7 +1289,7 @@ type Spans struct {
 
 func (x *Spans) Reset() {
 	*x = Spans{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[17]
+	mi := &file_protocol_rpc_core_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1257,7 +1301,7 @@ func (x *Spans) String() string {
 func (*Spans) ProtoMessage() {}
 
 func (x *Spans) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[17]
+	mi := &file_protocol_rpc_core_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1270,7 +1314,7 @@ func (x *Spans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spans.ProtoReflect.Descriptor instead.
 func (*Spans) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{17}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Spans) GetSpans() []*Span {
@@ -1300,7 +1344,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[18]
+	mi := &file_protocol_rpc_core_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1312,7 +1356,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[18]
+	mi := &file_protocol_rpc_core_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1325,7 +1369,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{18}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Span) GetTrace() []byte {
@@ -1364,7 +1408,7 @@ type SpansKept struct {
 
 func (x *SpansKept) Reset() {
 	*x = SpansKept{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[19]
+	mi := &file_protocol_rpc_core_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1376,7 +1420,7 @@ func (x *SpansKept) String() string {
 func (*SpansKept) ProtoMessage() {}
 
 func (x *SpansKept) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[19]
+	mi := &file_protocol_rpc_core_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1389,7 +1433,7 @@ func (x *SpansKept) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpansKept.ProtoReflect.Descriptor instead.
 func (*SpansKept) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{19}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{20}
 }
 
 // TraceRequest asks for the traces of a message, and for those of these ids.
@@ -1404,7 +1448,7 @@ type TraceRequest struct {
 
 func (x *TraceRequest) Reset() {
 	*x = TraceRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[20]
+	mi := &file_protocol_rpc_core_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1416,7 +1460,7 @@ func (x *TraceRequest) String() string {
 func (*TraceRequest) ProtoMessage() {}
 
 func (x *TraceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[20]
+	mi := &file_protocol_rpc_core_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1429,7 +1473,7 @@ func (x *TraceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceRequest.ProtoReflect.Descriptor instead.
 func (*TraceRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{20}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *TraceRequest) GetRoom() string {
@@ -1462,7 +1506,7 @@ type FetchFilterRequest struct {
 
 func (x *FetchFilterRequest) Reset() {
 	*x = FetchFilterRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[21]
+	mi := &file_protocol_rpc_core_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1474,7 +1518,7 @@ func (x *FetchFilterRequest) String() string {
 func (*FetchFilterRequest) ProtoMessage() {}
 
 func (x *FetchFilterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[21]
+	mi := &file_protocol_rpc_core_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1487,7 +1531,7 @@ func (x *FetchFilterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchFilterRequest.ProtoReflect.Descriptor instead.
 func (*FetchFilterRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{21}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *FetchFilterRequest) GetDigest() []byte {
@@ -1506,7 +1550,7 @@ type FilterChunk struct {
 
 func (x *FilterChunk) Reset() {
 	*x = FilterChunk{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[22]
+	mi := &file_protocol_rpc_core_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1518,7 +1562,7 @@ func (x *FilterChunk) String() string {
 func (*FilterChunk) ProtoMessage() {}
 
 func (x *FilterChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[22]
+	mi := &file_protocol_rpc_core_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1531,7 +1575,7 @@ func (x *FilterChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilterChunk.ProtoReflect.Descriptor instead.
 func (*FilterChunk) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{22}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *FilterChunk) GetData() []byte {
@@ -1559,7 +1603,7 @@ type AttachRequest struct {
 
 func (x *AttachRequest) Reset() {
 	*x = AttachRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[23]
+	mi := &file_protocol_rpc_core_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1571,7 +1615,7 @@ func (x *AttachRequest) String() string {
 func (*AttachRequest) ProtoMessage() {}
 
 func (x *AttachRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[23]
+	mi := &file_protocol_rpc_core_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1584,7 +1628,7 @@ func (x *AttachRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachRequest.ProtoReflect.Descriptor instead.
 func (*AttachRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{23}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AttachRequest) GetFrame() isAttachRequest_Frame {
@@ -1667,7 +1711,7 @@ type HandOver struct {
 
 func (x *HandOver) Reset() {
 	*x = HandOver{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[24]
+	mi := &file_protocol_rpc_core_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1679,7 +1723,7 @@ func (x *HandOver) String() string {
 func (*HandOver) ProtoMessage() {}
 
 func (x *HandOver) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[24]
+	mi := &file_protocol_rpc_core_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1692,7 +1736,7 @@ func (x *HandOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandOver.ProtoReflect.Descriptor instead.
 func (*HandOver) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{24}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{25}
 }
 
 // AttachResponse without a frame says that the node is there: see Welcome.beat_ms.
@@ -1718,7 +1762,7 @@ type AttachResponse struct {
 
 func (x *AttachResponse) Reset() {
 	*x = AttachResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[25]
+	mi := &file_protocol_rpc_core_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1730,7 +1774,7 @@ func (x *AttachResponse) String() string {
 func (*AttachResponse) ProtoMessage() {}
 
 func (x *AttachResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[25]
+	mi := &file_protocol_rpc_core_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1743,7 +1787,7 @@ func (x *AttachResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachResponse.ProtoReflect.Descriptor instead.
 func (*AttachResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{25}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *AttachResponse) GetFrame() isAttachResponse_Frame {
@@ -1911,7 +1955,7 @@ type DrainQuota struct {
 
 func (x *DrainQuota) Reset() {
 	*x = DrainQuota{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[26]
+	mi := &file_protocol_rpc_core_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1923,7 +1967,7 @@ func (x *DrainQuota) String() string {
 func (*DrainQuota) ProtoMessage() {}
 
 func (x *DrainQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[26]
+	mi := &file_protocol_rpc_core_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1936,7 +1980,7 @@ func (x *DrainQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainQuota.ProtoReflect.Descriptor instead.
 func (*DrainQuota) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{26}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DrainQuota) GetLimited() bool {
@@ -1978,7 +2022,7 @@ type Share struct {
 
 func (x *Share) Reset() {
 	*x = Share{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[27]
+	mi := &file_protocol_rpc_core_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1990,7 +2034,7 @@ func (x *Share) String() string {
 func (*Share) ProtoMessage() {}
 
 func (x *Share) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[27]
+	mi := &file_protocol_rpc_core_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2003,7 +2047,7 @@ func (x *Share) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Share.ProtoReflect.Descriptor instead.
 func (*Share) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{27}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Share) GetFair() uint32 {
@@ -2079,7 +2123,7 @@ type StateChanges struct {
 
 func (x *StateChanges) Reset() {
 	*x = StateChanges{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[28]
+	mi := &file_protocol_rpc_core_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2091,7 +2135,7 @@ func (x *StateChanges) String() string {
 func (*StateChanges) ProtoMessage() {}
 
 func (x *StateChanges) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[28]
+	mi := &file_protocol_rpc_core_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2104,7 +2148,7 @@ func (x *StateChanges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateChanges.ProtoReflect.Descriptor instead.
 func (*StateChanges) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{28}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *StateChanges) GetChanges() [][]byte {
@@ -2124,7 +2168,7 @@ type Health struct {
 
 func (x *Health) Reset() {
 	*x = Health{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[29]
+	mi := &file_protocol_rpc_core_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2136,7 +2180,7 @@ func (x *Health) String() string {
 func (*Health) ProtoMessage() {}
 
 func (x *Health) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[29]
+	mi := &file_protocol_rpc_core_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2149,7 +2193,7 @@ func (x *Health) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Health.ProtoReflect.Descriptor instead.
 func (*Health) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{29}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Health) GetProblems() []*ShardProblem {
@@ -2170,7 +2214,7 @@ type ShardProblem struct {
 
 func (x *ShardProblem) Reset() {
 	*x = ShardProblem{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[30]
+	mi := &file_protocol_rpc_core_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2182,7 +2226,7 @@ func (x *ShardProblem) String() string {
 func (*ShardProblem) ProtoMessage() {}
 
 func (x *ShardProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[30]
+	mi := &file_protocol_rpc_core_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2195,7 +2239,7 @@ func (x *ShardProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardProblem.ProtoReflect.Descriptor instead.
 func (*ShardProblem) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{30}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ShardProblem) GetShard() uint32 {
@@ -2237,7 +2281,7 @@ type Proposal struct {
 
 func (x *Proposal) Reset() {
 	*x = Proposal{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[31]
+	mi := &file_protocol_rpc_core_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2249,7 +2293,7 @@ func (x *Proposal) String() string {
 func (*Proposal) ProtoMessage() {}
 
 func (x *Proposal) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[31]
+	mi := &file_protocol_rpc_core_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2262,7 +2306,7 @@ func (x *Proposal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal.ProtoReflect.Descriptor instead.
 func (*Proposal) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{31}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Proposal) GetShard() uint32 {
@@ -2326,7 +2370,7 @@ type RoomOffers struct {
 
 func (x *RoomOffers) Reset() {
 	*x = RoomOffers{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[32]
+	mi := &file_protocol_rpc_core_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2338,7 +2382,7 @@ func (x *RoomOffers) String() string {
 func (*RoomOffers) ProtoMessage() {}
 
 func (x *RoomOffers) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[32]
+	mi := &file_protocol_rpc_core_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2351,7 +2395,7 @@ func (x *RoomOffers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomOffers.ProtoReflect.Descriptor instead.
 func (*RoomOffers) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{32}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RoomOffers) GetKey() string {
@@ -2379,7 +2423,7 @@ type RoomShare struct {
 
 func (x *RoomShare) Reset() {
 	*x = RoomShare{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[33]
+	mi := &file_protocol_rpc_core_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2391,7 +2435,7 @@ func (x *RoomShare) String() string {
 func (*RoomShare) ProtoMessage() {}
 
 func (x *RoomShare) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[33]
+	mi := &file_protocol_rpc_core_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2404,7 +2448,7 @@ func (x *RoomShare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomShare.ProtoReflect.Descriptor instead.
 func (*RoomShare) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{33}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RoomShare) GetKey() string {
@@ -2436,7 +2480,7 @@ type ProposalResults struct {
 
 func (x *ProposalResults) Reset() {
 	*x = ProposalResults{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[34]
+	mi := &file_protocol_rpc_core_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2448,7 +2492,7 @@ func (x *ProposalResults) String() string {
 func (*ProposalResults) ProtoMessage() {}
 
 func (x *ProposalResults) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[34]
+	mi := &file_protocol_rpc_core_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2461,7 +2505,7 @@ func (x *ProposalResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposalResults.ProtoReflect.Descriptor instead.
 func (*ProposalResults) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{34}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ProposalResults) GetShard() uint32 {
@@ -2521,7 +2565,7 @@ type LaneReset struct {
 
 func (x *LaneReset) Reset() {
 	*x = LaneReset{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[35]
+	mi := &file_protocol_rpc_core_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2533,7 +2577,7 @@ func (x *LaneReset) String() string {
 func (*LaneReset) ProtoMessage() {}
 
 func (x *LaneReset) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[35]
+	mi := &file_protocol_rpc_core_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2546,7 +2590,7 @@ func (x *LaneReset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaneReset.ProtoReflect.Descriptor instead.
 func (*LaneReset) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{35}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *LaneReset) GetShard() uint32 {
@@ -2594,7 +2638,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[36]
+	mi := &file_protocol_rpc_core_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2606,7 +2650,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[36]
+	mi := &file_protocol_rpc_core_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2619,7 +2663,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{36}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Welcome) GetNode() string {
@@ -2683,7 +2727,7 @@ type ShardTime struct {
 
 func (x *ShardTime) Reset() {
 	*x = ShardTime{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[37]
+	mi := &file_protocol_rpc_core_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2695,7 +2739,7 @@ func (x *ShardTime) String() string {
 func (*ShardTime) ProtoMessage() {}
 
 func (x *ShardTime) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[37]
+	mi := &file_protocol_rpc_core_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2708,7 +2752,7 @@ func (x *ShardTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardTime.ProtoReflect.Descriptor instead.
 func (*ShardTime) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{37}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ShardTime) GetShard() uint32 {
@@ -2739,7 +2783,7 @@ type FeedRequest struct {
 
 func (x *FeedRequest) Reset() {
 	*x = FeedRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[38]
+	mi := &file_protocol_rpc_core_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2751,7 +2795,7 @@ func (x *FeedRequest) String() string {
 func (*FeedRequest) ProtoMessage() {}
 
 func (x *FeedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[38]
+	mi := &file_protocol_rpc_core_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2764,7 +2808,7 @@ func (x *FeedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedRequest.ProtoReflect.Descriptor instead.
 func (*FeedRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{38}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *FeedRequest) GetFrame() isFeedRequest_Frame {
@@ -2834,7 +2878,7 @@ type FeedHello struct {
 
 func (x *FeedHello) Reset() {
 	*x = FeedHello{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[39]
+	mi := &file_protocol_rpc_core_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2846,7 +2890,7 @@ func (x *FeedHello) String() string {
 func (*FeedHello) ProtoMessage() {}
 
 func (x *FeedHello) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[39]
+	mi := &file_protocol_rpc_core_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2859,7 +2903,7 @@ func (x *FeedHello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedHello.ProtoReflect.Descriptor instead.
 func (*FeedHello) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{39}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *FeedHello) GetIncarnation() uint64 {
@@ -2904,7 +2948,7 @@ type Subscribe struct {
 
 func (x *Subscribe) Reset() {
 	*x = Subscribe{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[40]
+	mi := &file_protocol_rpc_core_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2916,7 +2960,7 @@ func (x *Subscribe) String() string {
 func (*Subscribe) ProtoMessage() {}
 
 func (x *Subscribe) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[40]
+	mi := &file_protocol_rpc_core_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2929,7 +2973,7 @@ func (x *Subscribe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscribe.ProtoReflect.Descriptor instead.
 func (*Subscribe) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{40}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Subscribe) GetRoom() string {
@@ -2991,7 +3035,7 @@ type Resume struct {
 
 func (x *Resume) Reset() {
 	*x = Resume{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[41]
+	mi := &file_protocol_rpc_core_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3003,7 +3047,7 @@ func (x *Resume) String() string {
 func (*Resume) ProtoMessage() {}
 
 func (x *Resume) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[41]
+	mi := &file_protocol_rpc_core_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3016,7 +3060,7 @@ func (x *Resume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resume.ProtoReflect.Descriptor instead.
 func (*Resume) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{41}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Resume) GetEpoch() uint64 {
@@ -3042,7 +3086,7 @@ type Unsubscribe struct {
 
 func (x *Unsubscribe) Reset() {
 	*x = Unsubscribe{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[42]
+	mi := &file_protocol_rpc_core_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3054,7 +3098,7 @@ func (x *Unsubscribe) String() string {
 func (*Unsubscribe) ProtoMessage() {}
 
 func (x *Unsubscribe) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[42]
+	mi := &file_protocol_rpc_core_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3067,7 +3111,7 @@ func (x *Unsubscribe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unsubscribe.ProtoReflect.Descriptor instead.
 func (*Unsubscribe) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{42}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Unsubscribe) GetRoom() string {
@@ -3094,7 +3138,7 @@ type FeedResponse struct {
 
 func (x *FeedResponse) Reset() {
 	*x = FeedResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[43]
+	mi := &file_protocol_rpc_core_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3106,7 +3150,7 @@ func (x *FeedResponse) String() string {
 func (*FeedResponse) ProtoMessage() {}
 
 func (x *FeedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[43]
+	mi := &file_protocol_rpc_core_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3119,7 +3163,7 @@ func (x *FeedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedResponse.ProtoReflect.Descriptor instead.
 func (*FeedResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{43}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *FeedResponse) GetPack() []*FeedResponse {
@@ -3237,7 +3281,7 @@ type Subscribed struct {
 
 func (x *Subscribed) Reset() {
 	*x = Subscribed{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[44]
+	mi := &file_protocol_rpc_core_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3249,7 +3293,7 @@ func (x *Subscribed) String() string {
 func (*Subscribed) ProtoMessage() {}
 
 func (x *Subscribed) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[44]
+	mi := &file_protocol_rpc_core_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3262,7 +3306,7 @@ func (x *Subscribed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscribed.ProtoReflect.Descriptor instead.
 func (*Subscribed) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{44}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Subscribed) GetRoom() string {
@@ -3379,7 +3423,7 @@ type ModerationChanges struct {
 
 func (x *ModerationChanges) Reset() {
 	*x = ModerationChanges{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[45]
+	mi := &file_protocol_rpc_core_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3391,7 +3435,7 @@ func (x *ModerationChanges) String() string {
 func (*ModerationChanges) ProtoMessage() {}
 
 func (x *ModerationChanges) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[45]
+	mi := &file_protocol_rpc_core_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3404,7 +3448,7 @@ func (x *ModerationChanges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModerationChanges.ProtoReflect.Descriptor instead.
 func (*ModerationChanges) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{45}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ModerationChanges) GetReplace() bool {
@@ -3468,7 +3512,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[46]
+	mi := &file_protocol_rpc_core_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3480,7 +3524,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[46]
+	mi := &file_protocol_rpc_core_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3493,7 +3537,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{46}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Block) GetRoom() string {
@@ -3569,7 +3613,7 @@ type TracedMessage struct {
 
 func (x *TracedMessage) Reset() {
 	*x = TracedMessage{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[47]
+	mi := &file_protocol_rpc_core_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3581,7 +3625,7 @@ func (x *TracedMessage) String() string {
 func (*TracedMessage) ProtoMessage() {}
 
 func (x *TracedMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[47]
+	mi := &file_protocol_rpc_core_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3594,7 +3638,7 @@ func (x *TracedMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TracedMessage.ProtoReflect.Descriptor instead.
 func (*TracedMessage) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{47}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *TracedMessage) GetSeq() uint64 {
@@ -3624,7 +3668,7 @@ type FeedGap struct {
 
 func (x *FeedGap) Reset() {
 	*x = FeedGap{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[48]
+	mi := &file_protocol_rpc_core_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3636,7 +3680,7 @@ func (x *FeedGap) String() string {
 func (*FeedGap) ProtoMessage() {}
 
 func (x *FeedGap) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[48]
+	mi := &file_protocol_rpc_core_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3649,7 +3693,7 @@ func (x *FeedGap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedGap.ProtoReflect.Descriptor instead.
 func (*FeedGap) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{48}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *FeedGap) GetRoom() string {
@@ -3712,7 +3756,7 @@ type RoomUpdate struct {
 
 func (x *RoomUpdate) Reset() {
 	*x = RoomUpdate{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[49]
+	mi := &file_protocol_rpc_core_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3724,7 +3768,7 @@ func (x *RoomUpdate) String() string {
 func (*RoomUpdate) ProtoMessage() {}
 
 func (x *RoomUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[49]
+	mi := &file_protocol_rpc_core_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3737,7 +3781,7 @@ func (x *RoomUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomUpdate.ProtoReflect.Descriptor instead.
 func (*RoomUpdate) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{49}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RoomUpdate) GetRoom() string {
@@ -3856,7 +3900,7 @@ type Denial struct {
 
 func (x *Denial) Reset() {
 	*x = Denial{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[50]
+	mi := &file_protocol_rpc_core_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3868,7 +3912,7 @@ func (x *Denial) String() string {
 func (*Denial) ProtoMessage() {}
 
 func (x *Denial) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[50]
+	mi := &file_protocol_rpc_core_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3881,7 +3925,7 @@ func (x *Denial) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Denial.ProtoReflect.Descriptor instead.
 func (*Denial) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{50}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Denial) GetUser() string {
@@ -3908,7 +3952,7 @@ type RoomGone struct {
 
 func (x *RoomGone) Reset() {
 	*x = RoomGone{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[51]
+	mi := &file_protocol_rpc_core_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3920,7 +3964,7 @@ func (x *RoomGone) String() string {
 func (*RoomGone) ProtoMessage() {}
 
 func (x *RoomGone) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[51]
+	mi := &file_protocol_rpc_core_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3933,7 +3977,7 @@ func (x *RoomGone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomGone.ProtoReflect.Descriptor instead.
 func (*RoomGone) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{51}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RoomGone) GetRoom() string {
@@ -3969,7 +4013,7 @@ type HistoryRequest struct {
 
 func (x *HistoryRequest) Reset() {
 	*x = HistoryRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[52]
+	mi := &file_protocol_rpc_core_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3981,7 +4025,7 @@ func (x *HistoryRequest) String() string {
 func (*HistoryRequest) ProtoMessage() {}
 
 func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[52]
+	mi := &file_protocol_rpc_core_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3994,7 +4038,7 @@ func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryRequest.ProtoReflect.Descriptor instead.
 func (*HistoryRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{52}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *HistoryRequest) GetRoom() string {
@@ -4094,7 +4138,7 @@ type HistoryPage struct {
 
 func (x *HistoryPage) Reset() {
 	*x = HistoryPage{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[53]
+	mi := &file_protocol_rpc_core_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4106,7 +4150,7 @@ func (x *HistoryPage) String() string {
 func (*HistoryPage) ProtoMessage() {}
 
 func (x *HistoryPage) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[53]
+	mi := &file_protocol_rpc_core_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4119,7 +4163,7 @@ func (x *HistoryPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryPage.ProtoReflect.Descriptor instead.
 func (*HistoryPage) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{53}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *HistoryPage) GetCode() uint32 {
@@ -4218,7 +4262,7 @@ type DeleteRoomRequest struct {
 
 func (x *DeleteRoomRequest) Reset() {
 	*x = DeleteRoomRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[54]
+	mi := &file_protocol_rpc_core_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4230,7 +4274,7 @@ func (x *DeleteRoomRequest) String() string {
 func (*DeleteRoomRequest) ProtoMessage() {}
 
 func (x *DeleteRoomRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[54]
+	mi := &file_protocol_rpc_core_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4243,7 +4287,7 @@ func (x *DeleteRoomRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRoomRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRoomRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{54}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *DeleteRoomRequest) GetRoom() string {
@@ -4286,7 +4330,7 @@ type DeleteRoomResponse struct {
 
 func (x *DeleteRoomResponse) Reset() {
 	*x = DeleteRoomResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[55]
+	mi := &file_protocol_rpc_core_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4298,7 +4342,7 @@ func (x *DeleteRoomResponse) String() string {
 func (*DeleteRoomResponse) ProtoMessage() {}
 
 func (x *DeleteRoomResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[55]
+	mi := &file_protocol_rpc_core_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4311,7 +4355,7 @@ func (x *DeleteRoomResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRoomResponse.ProtoReflect.Descriptor instead.
 func (*DeleteRoomResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{55}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *DeleteRoomResponse) GetCode() uint32 {
@@ -4356,7 +4400,7 @@ type EraseUserRequest struct {
 
 func (x *EraseUserRequest) Reset() {
 	*x = EraseUserRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[56]
+	mi := &file_protocol_rpc_core_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4368,7 +4412,7 @@ func (x *EraseUserRequest) String() string {
 func (*EraseUserRequest) ProtoMessage() {}
 
 func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[56]
+	mi := &file_protocol_rpc_core_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4381,7 +4425,7 @@ func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserRequest.ProtoReflect.Descriptor instead.
 func (*EraseUserRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{56}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *EraseUserRequest) GetUser() string {
@@ -4436,7 +4480,7 @@ type EraseNameRequest struct {
 
 func (x *EraseNameRequest) Reset() {
 	*x = EraseNameRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[57]
+	mi := &file_protocol_rpc_core_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4448,7 +4492,7 @@ func (x *EraseNameRequest) String() string {
 func (*EraseNameRequest) ProtoMessage() {}
 
 func (x *EraseNameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[57]
+	mi := &file_protocol_rpc_core_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4461,7 +4505,7 @@ func (x *EraseNameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseNameRequest.ProtoReflect.Descriptor instead.
 func (*EraseNameRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{57}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *EraseNameRequest) GetShard() uint32 {
@@ -4491,7 +4535,7 @@ type EraseUserResponse struct {
 
 func (x *EraseUserResponse) Reset() {
 	*x = EraseUserResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[58]
+	mi := &file_protocol_rpc_core_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4503,7 +4547,7 @@ func (x *EraseUserResponse) String() string {
 func (*EraseUserResponse) ProtoMessage() {}
 
 func (x *EraseUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[58]
+	mi := &file_protocol_rpc_core_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4516,7 +4560,7 @@ func (x *EraseUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserResponse.ProtoReflect.Descriptor instead.
 func (*EraseUserResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{58}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *EraseUserResponse) GetCode() uint32 {
@@ -4567,7 +4611,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[59]
+	mi := &file_protocol_rpc_core_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4579,7 +4623,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[59]
+	mi := &file_protocol_rpc_core_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4592,7 +4636,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{59}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *MembersRequest) GetRoom() string {
@@ -4646,7 +4690,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[60]
+	mi := &file_protocol_rpc_core_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4658,7 +4702,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[60]
+	mi := &file_protocol_rpc_core_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4671,7 +4715,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{60}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *MembersResponse) GetCode() uint32 {
@@ -4742,7 +4786,7 @@ type HeadRequest struct {
 
 func (x *HeadRequest) Reset() {
 	*x = HeadRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[61]
+	mi := &file_protocol_rpc_core_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4754,7 +4798,7 @@ func (x *HeadRequest) String() string {
 func (*HeadRequest) ProtoMessage() {}
 
 func (x *HeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[61]
+	mi := &file_protocol_rpc_core_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4767,7 +4811,7 @@ func (x *HeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadRequest.ProtoReflect.Descriptor instead.
 func (*HeadRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{61}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *HeadRequest) GetRoom() string {
@@ -4815,7 +4859,7 @@ type HeadResponse struct {
 
 func (x *HeadResponse) Reset() {
 	*x = HeadResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[62]
+	mi := &file_protocol_rpc_core_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4827,7 +4871,7 @@ func (x *HeadResponse) String() string {
 func (*HeadResponse) ProtoMessage() {}
 
 func (x *HeadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[62]
+	mi := &file_protocol_rpc_core_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4840,7 +4884,7 @@ func (x *HeadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadResponse.ProtoReflect.Descriptor instead.
 func (*HeadResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{62}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *HeadResponse) GetCode() uint32 {
@@ -4901,7 +4945,7 @@ type ReplicaReports struct {
 
 func (x *ReplicaReports) Reset() {
 	*x = ReplicaReports{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[63]
+	mi := &file_protocol_rpc_core_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4913,7 +4957,7 @@ func (x *ReplicaReports) String() string {
 func (*ReplicaReports) ProtoMessage() {}
 
 func (x *ReplicaReports) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[63]
+	mi := &file_protocol_rpc_core_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4926,7 +4970,7 @@ func (x *ReplicaReports) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaReports.ProtoReflect.Descriptor instead.
 func (*ReplicaReports) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{63}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ReplicaReports) GetReplicas() []*ReplicaReport {
@@ -4951,7 +4995,7 @@ type ReplicaReport struct {
 
 func (x *ReplicaReport) Reset() {
 	*x = ReplicaReport{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[64]
+	mi := &file_protocol_rpc_core_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4963,7 +5007,7 @@ func (x *ReplicaReport) String() string {
 func (*ReplicaReport) ProtoMessage() {}
 
 func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[64]
+	mi := &file_protocol_rpc_core_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4976,7 +5020,7 @@ func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaReport.ProtoReflect.Descriptor instead.
 func (*ReplicaReport) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{64}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ReplicaReport) GetShard() uint32 {
@@ -5049,7 +5093,7 @@ type ShardQuery struct {
 
 func (x *ShardQuery) Reset() {
 	*x = ShardQuery{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[65]
+	mi := &file_protocol_rpc_core_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5061,7 +5105,7 @@ func (x *ShardQuery) String() string {
 func (*ShardQuery) ProtoMessage() {}
 
 func (x *ShardQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[65]
+	mi := &file_protocol_rpc_core_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5074,7 +5118,7 @@ func (x *ShardQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardQuery.ProtoReflect.Descriptor instead.
 func (*ShardQuery) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{65}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ShardQuery) GetShard() uint32 {
@@ -5210,7 +5254,7 @@ type AuthorSearch struct {
 
 func (x *AuthorSearch) Reset() {
 	*x = AuthorSearch{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[66]
+	mi := &file_protocol_rpc_core_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5222,7 +5266,7 @@ func (x *AuthorSearch) String() string {
 func (*AuthorSearch) ProtoMessage() {}
 
 func (x *AuthorSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[66]
+	mi := &file_protocol_rpc_core_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5235,7 +5279,7 @@ func (x *AuthorSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorSearch.ProtoReflect.Descriptor instead.
 func (*AuthorSearch) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{66}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *AuthorSearch) GetUser() string {
@@ -5272,7 +5316,7 @@ type ShardAnswer struct {
 
 func (x *ShardAnswer) Reset() {
 	*x = ShardAnswer{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[67]
+	mi := &file_protocol_rpc_core_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5284,7 +5328,7 @@ func (x *ShardAnswer) String() string {
 func (*ShardAnswer) ProtoMessage() {}
 
 func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[67]
+	mi := &file_protocol_rpc_core_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5297,7 +5341,7 @@ func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardAnswer.ProtoReflect.Descriptor instead.
 func (*ShardAnswer) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{67}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ShardAnswer) GetRooms() []*RoomDetail {
@@ -5344,7 +5388,7 @@ type BeginChecksumRequest struct {
 
 func (x *BeginChecksumRequest) Reset() {
 	*x = BeginChecksumRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[68]
+	mi := &file_protocol_rpc_core_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5356,7 +5400,7 @@ func (x *BeginChecksumRequest) String() string {
 func (*BeginChecksumRequest) ProtoMessage() {}
 
 func (x *BeginChecksumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[68]
+	mi := &file_protocol_rpc_core_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5369,7 +5413,7 @@ func (x *BeginChecksumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginChecksumRequest.ProtoReflect.Descriptor instead.
 func (*BeginChecksumRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{68}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *BeginChecksumRequest) GetShard() uint32 {
@@ -5390,7 +5434,7 @@ type BeginChecksumResponse struct {
 
 func (x *BeginChecksumResponse) Reset() {
 	*x = BeginChecksumResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[69]
+	mi := &file_protocol_rpc_core_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5402,7 +5446,7 @@ func (x *BeginChecksumResponse) String() string {
 func (*BeginChecksumResponse) ProtoMessage() {}
 
 func (x *BeginChecksumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[69]
+	mi := &file_protocol_rpc_core_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5415,7 +5459,7 @@ func (x *BeginChecksumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginChecksumResponse.ProtoReflect.Descriptor instead.
 func (*BeginChecksumResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{69}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *BeginChecksumResponse) GetCode() uint32 {
@@ -5447,7 +5491,7 @@ type ClockRequest struct {
 
 func (x *ClockRequest) Reset() {
 	*x = ClockRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[70]
+	mi := &file_protocol_rpc_core_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5459,7 +5503,7 @@ func (x *ClockRequest) String() string {
 func (*ClockRequest) ProtoMessage() {}
 
 func (x *ClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[70]
+	mi := &file_protocol_rpc_core_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5472,7 +5516,7 @@ func (x *ClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockRequest.ProtoReflect.Descriptor instead.
 func (*ClockRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{70}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{71}
 }
 
 type ClockResponse struct {
@@ -5485,7 +5529,7 @@ type ClockResponse struct {
 
 func (x *ClockResponse) Reset() {
 	*x = ClockResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[71]
+	mi := &file_protocol_rpc_core_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5497,7 +5541,7 @@ func (x *ClockResponse) String() string {
 func (*ClockResponse) ProtoMessage() {}
 
 func (x *ClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[71]
+	mi := &file_protocol_rpc_core_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5510,7 +5554,7 @@ func (x *ClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockResponse.ProtoReflect.Descriptor instead.
 func (*ClockResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{71}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ClockResponse) GetDayUs() int64 {
@@ -5537,7 +5581,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[72]
+	mi := &file_protocol_rpc_core_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5549,7 +5593,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[72]
+	mi := &file_protocol_rpc_core_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5562,7 +5606,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{72}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RelayRequest) GetEdge() uint64 {
@@ -5593,7 +5637,7 @@ type RelayResponse struct {
 
 func (x *RelayResponse) Reset() {
 	*x = RelayResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[73]
+	mi := &file_protocol_rpc_core_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5605,7 +5649,7 @@ func (x *RelayResponse) String() string {
 func (*RelayResponse) ProtoMessage() {}
 
 func (x *RelayResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[73]
+	mi := &file_protocol_rpc_core_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5618,7 +5662,7 @@ func (x *RelayResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayResponse.ProtoReflect.Descriptor instead.
 func (*RelayResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{73}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *RelayResponse) GetEdge() uint64 {
@@ -5678,7 +5722,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[74]
+	mi := &file_protocol_rpc_core_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5690,7 +5734,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[74]
+	mi := &file_protocol_rpc_core_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5703,7 +5747,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{74}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *JoinRequest) GetNode() *Node {
@@ -5725,7 +5769,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[75]
+	mi := &file_protocol_rpc_core_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5737,7 +5781,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[75]
+	mi := &file_protocol_rpc_core_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5750,7 +5794,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{75}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *JoinResponse) GetCode() uint32 {
@@ -5791,7 +5835,7 @@ type ModerateResponse struct {
 
 func (x *ModerateResponse) Reset() {
 	*x = ModerateResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[76]
+	mi := &file_protocol_rpc_core_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5803,7 +5847,7 @@ func (x *ModerateResponse) String() string {
 func (*ModerateResponse) ProtoMessage() {}
 
 func (x *ModerateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[76]
+	mi := &file_protocol_rpc_core_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5816,7 +5860,7 @@ func (x *ModerateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModerateResponse.ProtoReflect.Descriptor instead.
 func (*ModerateResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{76}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ModerateResponse) GetResult() *Result {
@@ -5846,7 +5890,7 @@ type PushFilterRequest struct {
 
 func (x *PushFilterRequest) Reset() {
 	*x = PushFilterRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[77]
+	mi := &file_protocol_rpc_core_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5858,7 +5902,7 @@ func (x *PushFilterRequest) String() string {
 func (*PushFilterRequest) ProtoMessage() {}
 
 func (x *PushFilterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[77]
+	mi := &file_protocol_rpc_core_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5871,7 +5915,7 @@ func (x *PushFilterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushFilterRequest.ProtoReflect.Descriptor instead.
 func (*PushFilterRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{77}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *PushFilterRequest) GetFrame() isPushFilterRequest_Frame {
@@ -5923,7 +5967,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[78]
+	mi := &file_protocol_rpc_core_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5935,7 +5979,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[78]
+	mi := &file_protocol_rpc_core_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5948,7 +5992,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{78}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{79}
 }
 
 type ShardStatus struct {
@@ -5978,7 +6022,7 @@ type ShardStatus struct {
 
 func (x *ShardStatus) Reset() {
 	*x = ShardStatus{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[79]
+	mi := &file_protocol_rpc_core_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5990,7 +6034,7 @@ func (x *ShardStatus) String() string {
 func (*ShardStatus) ProtoMessage() {}
 
 func (x *ShardStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[79]
+	mi := &file_protocol_rpc_core_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6003,7 +6047,7 @@ func (x *ShardStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatus.ProtoReflect.Descriptor instead.
 func (*ShardStatus) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{79}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ShardStatus) GetShard() uint32 {
@@ -6167,7 +6211,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[80]
+	mi := &file_protocol_rpc_core_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6179,7 +6223,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[80]
+	mi := &file_protocol_rpc_core_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6192,7 +6236,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{80}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *NodeStatus) GetNode() *Node {
@@ -6333,7 +6377,7 @@ type ClusterStatusResponse struct {
 
 func (x *ClusterStatusResponse) Reset() {
 	*x = ClusterStatusResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[81]
+	mi := &file_protocol_rpc_core_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6345,7 +6389,7 @@ func (x *ClusterStatusResponse) String() string {
 func (*ClusterStatusResponse) ProtoMessage() {}
 
 func (x *ClusterStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[81]
+	mi := &file_protocol_rpc_core_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6358,7 +6402,7 @@ func (x *ClusterStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatusResponse.ProtoReflect.Descriptor instead.
 func (*ClusterStatusResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{81}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ClusterStatusResponse) GetState() *ControlState {
@@ -6399,7 +6443,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[82]
+	mi := &file_protocol_rpc_core_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6411,7 +6455,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[82]
+	mi := &file_protocol_rpc_core_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6424,7 +6468,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{82}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *TransferLeaderRequest) GetShard() uint32 {
@@ -6452,7 +6496,7 @@ type ListRoomsRequest struct {
 
 func (x *ListRoomsRequest) Reset() {
 	*x = ListRoomsRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[83]
+	mi := &file_protocol_rpc_core_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6464,7 +6508,7 @@ func (x *ListRoomsRequest) String() string {
 func (*ListRoomsRequest) ProtoMessage() {}
 
 func (x *ListRoomsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[83]
+	mi := &file_protocol_rpc_core_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6477,7 +6521,7 @@ func (x *ListRoomsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoomsRequest.ProtoReflect.Descriptor instead.
 func (*ListRoomsRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{83}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ListRoomsRequest) GetPattern() string {
@@ -6529,7 +6573,7 @@ type RoomDetail struct {
 
 func (x *RoomDetail) Reset() {
 	*x = RoomDetail{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[84]
+	mi := &file_protocol_rpc_core_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6541,7 +6585,7 @@ func (x *RoomDetail) String() string {
 func (*RoomDetail) ProtoMessage() {}
 
 func (x *RoomDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[84]
+	mi := &file_protocol_rpc_core_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6554,7 +6598,7 @@ func (x *RoomDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomDetail.ProtoReflect.Descriptor instead.
 func (*RoomDetail) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{84}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RoomDetail) GetCode() uint32 {
@@ -6701,7 +6745,7 @@ type PlanQuery struct {
 
 func (x *PlanQuery) Reset() {
 	*x = PlanQuery{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[85]
+	mi := &file_protocol_rpc_core_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6713,7 +6757,7 @@ func (x *PlanQuery) String() string {
 func (*PlanQuery) ProtoMessage() {}
 
 func (x *PlanQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[85]
+	mi := &file_protocol_rpc_core_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6726,7 +6770,7 @@ func (x *PlanQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanQuery.ProtoReflect.Descriptor instead.
 func (*PlanQuery) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{85}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *PlanQuery) GetBefore() *ControlState {
@@ -6752,7 +6796,7 @@ type PolicyVersionsRequest struct {
 
 func (x *PolicyVersionsRequest) Reset() {
 	*x = PolicyVersionsRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[86]
+	mi := &file_protocol_rpc_core_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6764,7 +6808,7 @@ func (x *PolicyVersionsRequest) String() string {
 func (*PolicyVersionsRequest) ProtoMessage() {}
 
 func (x *PolicyVersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[86]
+	mi := &file_protocol_rpc_core_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6777,7 +6821,7 @@ func (x *PolicyVersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyVersionsRequest.ProtoReflect.Descriptor instead.
 func (*PolicyVersionsRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{86}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *PolicyVersionsRequest) GetVersion() uint64 {
@@ -6797,7 +6841,7 @@ type PolicyVersions struct {
 
 func (x *PolicyVersions) Reset() {
 	*x = PolicyVersions{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[87]
+	mi := &file_protocol_rpc_core_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6809,7 +6853,7 @@ func (x *PolicyVersions) String() string {
 func (*PolicyVersions) ProtoMessage() {}
 
 func (x *PolicyVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[87]
+	mi := &file_protocol_rpc_core_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6822,7 +6866,7 @@ func (x *PolicyVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyVersions.ProtoReflect.Descriptor instead.
 func (*PolicyVersions) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{87}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *PolicyVersions) GetVersions() []*PolicyVersion {
@@ -6849,7 +6893,7 @@ type ListRoomsResponse struct {
 
 func (x *ListRoomsResponse) Reset() {
 	*x = ListRoomsResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[88]
+	mi := &file_protocol_rpc_core_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6861,7 +6905,7 @@ func (x *ListRoomsResponse) String() string {
 func (*ListRoomsResponse) ProtoMessage() {}
 
 func (x *ListRoomsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[88]
+	mi := &file_protocol_rpc_core_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6874,7 +6918,7 @@ func (x *ListRoomsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoomsResponse.ProtoReflect.Descriptor instead.
 func (*ListRoomsResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{88}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ListRoomsResponse) GetRooms() []*RoomDetail {
@@ -6902,7 +6946,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[89]
+	mi := &file_protocol_rpc_core_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6914,7 +6958,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[89]
+	mi := &file_protocol_rpc_core_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6927,7 +6971,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{89}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *AuditRequest) GetAfter() uint64 {
@@ -6960,7 +7004,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[90]
+	mi := &file_protocol_rpc_core_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6972,7 +7016,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[90]
+	mi := &file_protocol_rpc_core_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6985,7 +7029,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{90}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *AuditResponse) GetRecords() []*AuditRecord {
@@ -7049,7 +7093,9 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x10patterns_version\x18\x02 \x01(\x04R\x0fpatternsVersion\"o\n" +
 	"\x0eReviewResponse\x121\n" +
 	"\arefusal\x18\x01 \x01(\v2\x17.barrage.rpc.v1.RefusalR\arefusal\x12*\n" +
-	"\x04page\x18\x02 \x01(\v2\x16.barrage.v1.ReviewPageR\x04page\"v\n" +
+	"\x04page\x18\x02 \x01(\v2\x16.barrage.v1.ReviewPageR\x04page\")\n" +
+	"\x11KnowsUserResponse\x12\x14\n" +
+	"\x05known\x18\x01 \x01(\bR\x05known\"v\n" +
 	"\x11SanctionsResponse\x121\n" +
 	"\arefusal\x18\x01 \x01(\v2\x17.barrage.rpc.v1.RefusalR\arefusal\x12.\n" +
 	"\x04page\x18\x02 \x01(\v2\x1a.barrage.rpc.v1.ModerationR\x04page\"T\n" +
@@ -7607,7 +7653,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x04Feed\x12\x1b.barrage.rpc.v1.FeedRequest\x1a\x1c.barrage.rpc.v1.FeedResponse(\x010\x01\x12E\n" +
 	"\n" +
 	"QueryShard\x12\x1a.barrage.rpc.v1.ShardQuery\x1a\x1b.barrage.rpc.v1.ShardAnswer\x12F\n" +
-	"\tCopyShard\x12\x1a.barrage.rpc.v1.ShardQuery\x1a\x1b.barrage.rpc.v1.BackupChunk0\x012\xb3\x18\n" +
+	"\tCopyShard\x12\x1a.barrage.rpc.v1.ShardQuery\x1a\x1b.barrage.rpc.v1.BackupChunk0\x012\x80\x19\n" +
 	"\bOperator\x12U\n" +
 	"\rClusterStatus\x12\x1d.barrage.rpc.v1.StatusRequest\x1a%.barrage.rpc.v1.ClusterStatusResponse\x12D\n" +
 	"\aGetNode\x12\x1d.barrage.rpc.v1.StatusRequest\x1a\x1a.barrage.rpc.v1.NodeStatus\x12E\n" +
@@ -7629,7 +7675,8 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x10DropAnnouncement\x12\".barrage.rpc.v1.RemoveAnnouncement\x1a\x1d.barrage.rpc.v1.ControlResult\x12D\n" +
 	"\x05Audit\x12\x1c.barrage.rpc.v1.AuditRequest\x1a\x1d.barrage.rpc.v1.AuditResponse\x12J\n" +
 	"\fModerateRoom\x12\x18.barrage.rpc.v1.Moderate\x1a .barrage.rpc.v1.ModerateResponse\x12I\n" +
-	"\x0eRoomModeration\x12\x1b.barrage.rpc.v1.HeadRequest\x1a\x1a.barrage.rpc.v1.Moderation\x12M\n" +
+	"\x0eRoomModeration\x12\x1b.barrage.rpc.v1.HeadRequest\x1a\x1a.barrage.rpc.v1.Moderation\x12K\n" +
+	"\tKnowsUser\x12\x1b.barrage.rpc.v1.RoomRequest\x1a!.barrage.rpc.v1.KnowsUserResponse\x12M\n" +
 	"\fReadSettings\x12\x1b.barrage.rpc.v1.RoomRequest\x1a .barrage.rpc.v1.SettingsResponse\x12I\n" +
 	"\n" +
 	"ReadReview\x12\x1b.barrage.rpc.v1.RoomRequest\x1a\x1e.barrage.rpc.v1.ReviewResponse\x12I\n" +
@@ -7669,7 +7716,7 @@ func file_protocol_rpc_core_proto_rawDescGZIP() []byte {
 	return file_protocol_rpc_core_proto_rawDescData
 }
 
-var file_protocol_rpc_core_proto_msgTypes = make([]protoimpl.MessageInfo, 91)
+var file_protocol_rpc_core_proto_msgTypes = make([]protoimpl.MessageInfo, 92)
 var file_protocol_rpc_core_proto_goTypes = []any{
 	(*TrackRequest)(nil),          // 0: barrage.rpc.v1.TrackRequest
 	(*TrackPage)(nil),             // 1: barrage.rpc.v1.TrackPage
@@ -7678,406 +7725,409 @@ var file_protocol_rpc_core_proto_goTypes = []any{
 	(*SettingsResponse)(nil),      // 4: barrage.rpc.v1.SettingsResponse
 	(*SanctionsVersion)(nil),      // 5: barrage.rpc.v1.SanctionsVersion
 	(*ReviewResponse)(nil),        // 6: barrage.rpc.v1.ReviewResponse
-	(*SanctionsResponse)(nil),     // 7: barrage.rpc.v1.SanctionsResponse
-	(*FindKeysRequest)(nil),       // 8: barrage.rpc.v1.FindKeysRequest
-	(*SoughtKey)(nil),             // 9: barrage.rpc.v1.SoughtKey
-	(*FindKeysResponse)(nil),      // 10: barrage.rpc.v1.FindKeysResponse
-	(*FoundKey)(nil),              // 11: barrage.rpc.v1.FoundKey
-	(*LookAtRoomsRequest)(nil),    // 12: barrage.rpc.v1.LookAtRoomsRequest
-	(*LookAtRoomsResponse)(nil),   // 13: barrage.rpc.v1.LookAtRoomsResponse
-	(*RoomGlance)(nil),            // 14: barrage.rpc.v1.RoomGlance
-	(*HeartbeatShare)(nil),        // 15: barrage.rpc.v1.HeartbeatShare
-	(*HeartbeatClass)(nil),        // 16: barrage.rpc.v1.HeartbeatClass
-	(*Spans)(nil),                 // 17: barrage.rpc.v1.Spans
-	(*Span)(nil),                  // 18: barrage.rpc.v1.Span
-	(*SpansKept)(nil),             // 19: barrage.rpc.v1.SpansKept
-	(*TraceRequest)(nil),          // 20: barrage.rpc.v1.TraceRequest
-	(*FetchFilterRequest)(nil),    // 21: barrage.rpc.v1.FetchFilterRequest
-	(*FilterChunk)(nil),           // 22: barrage.rpc.v1.FilterChunk
-	(*AttachRequest)(nil),         // 23: barrage.rpc.v1.AttachRequest
-	(*HandOver)(nil),              // 24: barrage.rpc.v1.HandOver
-	(*AttachResponse)(nil),        // 25: barrage.rpc.v1.AttachResponse
-	(*DrainQuota)(nil),            // 26: barrage.rpc.v1.DrainQuota
-	(*Share)(nil),                 // 27: barrage.rpc.v1.Share
-	(*StateChanges)(nil),          // 28: barrage.rpc.v1.StateChanges
-	(*Health)(nil),                // 29: barrage.rpc.v1.Health
-	(*ShardProblem)(nil),          // 30: barrage.rpc.v1.ShardProblem
-	(*Proposal)(nil),              // 31: barrage.rpc.v1.Proposal
-	(*RoomOffers)(nil),            // 32: barrage.rpc.v1.RoomOffers
-	(*RoomShare)(nil),             // 33: barrage.rpc.v1.RoomShare
-	(*ProposalResults)(nil),       // 34: barrage.rpc.v1.ProposalResults
-	(*LaneReset)(nil),             // 35: barrage.rpc.v1.LaneReset
-	(*Welcome)(nil),               // 36: barrage.rpc.v1.Welcome
-	(*ShardTime)(nil),             // 37: barrage.rpc.v1.ShardTime
-	(*FeedRequest)(nil),           // 38: barrage.rpc.v1.FeedRequest
-	(*FeedHello)(nil),             // 39: barrage.rpc.v1.FeedHello
-	(*Subscribe)(nil),             // 40: barrage.rpc.v1.Subscribe
-	(*Resume)(nil),                // 41: barrage.rpc.v1.Resume
-	(*Unsubscribe)(nil),           // 42: barrage.rpc.v1.Unsubscribe
-	(*FeedResponse)(nil),          // 43: barrage.rpc.v1.FeedResponse
-	(*Subscribed)(nil),            // 44: barrage.rpc.v1.Subscribed
-	(*ModerationChanges)(nil),     // 45: barrage.rpc.v1.ModerationChanges
-	(*Block)(nil),                 // 46: barrage.rpc.v1.Block
-	(*TracedMessage)(nil),         // 47: barrage.rpc.v1.TracedMessage
-	(*FeedGap)(nil),               // 48: barrage.rpc.v1.FeedGap
-	(*RoomUpdate)(nil),            // 49: barrage.rpc.v1.RoomUpdate
-	(*Denial)(nil),                // 50: barrage.rpc.v1.Denial
-	(*RoomGone)(nil),              // 51: barrage.rpc.v1.RoomGone
-	(*HistoryRequest)(nil),        // 52: barrage.rpc.v1.HistoryRequest
-	(*HistoryPage)(nil),           // 53: barrage.rpc.v1.HistoryPage
-	(*DeleteRoomRequest)(nil),     // 54: barrage.rpc.v1.DeleteRoomRequest
-	(*DeleteRoomResponse)(nil),    // 55: barrage.rpc.v1.DeleteRoomResponse
-	(*EraseUserRequest)(nil),      // 56: barrage.rpc.v1.EraseUserRequest
-	(*EraseNameRequest)(nil),      // 57: barrage.rpc.v1.EraseNameRequest
-	(*EraseUserResponse)(nil),     // 58: barrage.rpc.v1.EraseUserResponse
-	(*MembersRequest)(nil),        // 59: barrage.rpc.v1.MembersRequest
-	(*MembersResponse)(nil),       // 60: barrage.rpc.v1.MembersResponse
-	(*HeadRequest)(nil),           // 61: barrage.rpc.v1.HeadRequest
-	(*HeadResponse)(nil),          // 62: barrage.rpc.v1.HeadResponse
-	(*ReplicaReports)(nil),        // 63: barrage.rpc.v1.ReplicaReports
-	(*ReplicaReport)(nil),         // 64: barrage.rpc.v1.ReplicaReport
-	(*ShardQuery)(nil),            // 65: barrage.rpc.v1.ShardQuery
-	(*AuthorSearch)(nil),          // 66: barrage.rpc.v1.AuthorSearch
-	(*ShardAnswer)(nil),           // 67: barrage.rpc.v1.ShardAnswer
-	(*BeginChecksumRequest)(nil),  // 68: barrage.rpc.v1.BeginChecksumRequest
-	(*BeginChecksumResponse)(nil), // 69: barrage.rpc.v1.BeginChecksumResponse
-	(*ClockRequest)(nil),          // 70: barrage.rpc.v1.ClockRequest
-	(*ClockResponse)(nil),         // 71: barrage.rpc.v1.ClockResponse
-	(*RelayRequest)(nil),          // 72: barrage.rpc.v1.RelayRequest
-	(*RelayResponse)(nil),         // 73: barrage.rpc.v1.RelayResponse
-	(*JoinRequest)(nil),           // 74: barrage.rpc.v1.JoinRequest
-	(*JoinResponse)(nil),          // 75: barrage.rpc.v1.JoinResponse
-	(*ModerateResponse)(nil),      // 76: barrage.rpc.v1.ModerateResponse
-	(*PushFilterRequest)(nil),     // 77: barrage.rpc.v1.PushFilterRequest
-	(*StatusRequest)(nil),         // 78: barrage.rpc.v1.StatusRequest
-	(*ShardStatus)(nil),           // 79: barrage.rpc.v1.ShardStatus
-	(*NodeStatus)(nil),            // 80: barrage.rpc.v1.NodeStatus
-	(*ClusterStatusResponse)(nil), // 81: barrage.rpc.v1.ClusterStatusResponse
-	(*TransferLeaderRequest)(nil), // 82: barrage.rpc.v1.TransferLeaderRequest
-	(*ListRoomsRequest)(nil),      // 83: barrage.rpc.v1.ListRoomsRequest
-	(*RoomDetail)(nil),            // 84: barrage.rpc.v1.RoomDetail
-	(*PlanQuery)(nil),             // 85: barrage.rpc.v1.PlanQuery
-	(*PolicyVersionsRequest)(nil), // 86: barrage.rpc.v1.PolicyVersionsRequest
-	(*PolicyVersions)(nil),        // 87: barrage.rpc.v1.PolicyVersions
-	(*ListRoomsResponse)(nil),     // 88: barrage.rpc.v1.ListRoomsResponse
-	(*AuditRequest)(nil),          // 89: barrage.rpc.v1.AuditRequest
-	(*AuditResponse)(nil),         // 90: barrage.rpc.v1.AuditResponse
-	(*Sanction)(nil),              // 91: barrage.rpc.v1.Sanction
-	(*wire.Message)(nil),          // 92: barrage.v1.Message
-	(*RoomSettings)(nil),          // 93: barrage.rpc.v1.RoomSettings
-	(*wire.ReviewPage)(nil),       // 94: barrage.v1.ReviewPage
-	(*Moderation)(nil),            // 95: barrage.rpc.v1.Moderation
-	(*Edge)(nil),                  // 96: barrage.rpc.v1.Edge
-	(*ControlState)(nil),          // 97: barrage.rpc.v1.ControlState
-	(*Disconnects)(nil),           // 98: barrage.rpc.v1.Disconnects
-	(*Trace)(nil),                 // 99: barrage.rpc.v1.Trace
-	(*Result)(nil),                // 100: barrage.rpc.v1.Result
-	(*Policy)(nil),                // 101: barrage.rpc.v1.Policy
-	(*ReactionCount)(nil),         // 102: barrage.rpc.v1.ReactionCount
-	(*wire.ReviewState)(nil),      // 103: barrage.v1.ReviewState
-	(*UserPresence)(nil),          // 104: barrage.rpc.v1.UserPresence
-	(*wire.Denied)(nil),           // 105: barrage.v1.Denied
-	(*EraseName)(nil),             // 106: barrage.rpc.v1.EraseName
-	(*BackupRequest)(nil),         // 107: barrage.rpc.v1.BackupRequest
-	(*PolicyEffect)(nil),          // 108: barrage.rpc.v1.PolicyEffect
-	(*Node)(nil),                  // 109: barrage.rpc.v1.Node
-	(*PutFilter)(nil),             // 110: barrage.rpc.v1.PutFilter
-	(*KnownProblems)(nil),         // 111: barrage.rpc.v1.KnownProblems
-	(*PolicyVersion)(nil),         // 112: barrage.rpc.v1.PolicyVersion
-	(*ControlResult)(nil),         // 113: barrage.rpc.v1.ControlResult
-	(*AuditRecord)(nil),           // 114: barrage.rpc.v1.AuditRecord
-	(*DisconnectUser)(nil),        // 115: barrage.rpc.v1.DisconnectUser
-	(*Moderate)(nil),              // 116: barrage.rpc.v1.Moderate
-	(*ControlCommand)(nil),        // 117: barrage.rpc.v1.ControlCommand
-	(*Cut)(nil),                   // 118: barrage.rpc.v1.Cut
-	(*CutShard)(nil),              // 119: barrage.rpc.v1.CutShard
-	(*Replicas)(nil),              // 120: barrage.rpc.v1.Replicas
-	(*CleanUpRequest)(nil),        // 121: barrage.rpc.v1.CleanUpRequest
-	(*RemoveNode)(nil),            // 122: barrage.rpc.v1.RemoveNode
-	(*PutPolicies)(nil),           // 123: barrage.rpc.v1.PutPolicies
-	(*PutWebhook)(nil),            // 124: barrage.rpc.v1.PutWebhook
-	(*RemoveWebhook)(nil),         // 125: barrage.rpc.v1.RemoveWebhook
-	(*Announce)(nil),              // 126: barrage.rpc.v1.Announce
-	(*RemoveAnnouncement)(nil),    // 127: barrage.rpc.v1.RemoveAnnouncement
-	(*ChangeMachine)(nil),         // 128: barrage.rpc.v1.ChangeMachine
-	(*RemoveFilter)(nil),          // 129: barrage.rpc.v1.RemoveFilter
-	(*PutRegion)(nil),             // 130: barrage.rpc.v1.PutRegion
-	(*ChangePlacement)(nil),       // 131: barrage.rpc.v1.ChangePlacement
-	(*SplitShard)(nil),            // 132: barrage.rpc.v1.SplitShard
-	(*PauseLayout)(nil),           // 133: barrage.rpc.v1.PauseLayout
-	(*PauseRebalancing)(nil),      // 134: barrage.rpc.v1.PauseRebalancing
-	(*PutDrill)(nil),              // 135: barrage.rpc.v1.PutDrill
-	(*DrillReport)(nil),           // 136: barrage.rpc.v1.DrillReport
-	(*LevelDecision)(nil),         // 137: barrage.rpc.v1.LevelDecision
-	(*StepResult)(nil),            // 138: barrage.rpc.v1.StepResult
-	(*BackupChunk)(nil),           // 139: barrage.rpc.v1.BackupChunk
-	(*Policies)(nil),              // 140: barrage.rpc.v1.Policies
-	(*PolicyPlan)(nil),            // 141: barrage.rpc.v1.PolicyPlan
-	(*Announcements)(nil),         // 142: barrage.rpc.v1.Announcements
-	(*DrillRecords)(nil),          // 143: barrage.rpc.v1.DrillRecords
+	(*KnowsUserResponse)(nil),     // 7: barrage.rpc.v1.KnowsUserResponse
+	(*SanctionsResponse)(nil),     // 8: barrage.rpc.v1.SanctionsResponse
+	(*FindKeysRequest)(nil),       // 9: barrage.rpc.v1.FindKeysRequest
+	(*SoughtKey)(nil),             // 10: barrage.rpc.v1.SoughtKey
+	(*FindKeysResponse)(nil),      // 11: barrage.rpc.v1.FindKeysResponse
+	(*FoundKey)(nil),              // 12: barrage.rpc.v1.FoundKey
+	(*LookAtRoomsRequest)(nil),    // 13: barrage.rpc.v1.LookAtRoomsRequest
+	(*LookAtRoomsResponse)(nil),   // 14: barrage.rpc.v1.LookAtRoomsResponse
+	(*RoomGlance)(nil),            // 15: barrage.rpc.v1.RoomGlance
+	(*HeartbeatShare)(nil),        // 16: barrage.rpc.v1.HeartbeatShare
+	(*HeartbeatClass)(nil),        // 17: barrage.rpc.v1.HeartbeatClass
+	(*Spans)(nil),                 // 18: barrage.rpc.v1.Spans
+	(*Span)(nil),                  // 19: barrage.rpc.v1.Span
+	(*SpansKept)(nil),             // 20: barrage.rpc.v1.SpansKept
+	(*TraceRequest)(nil),          // 21: barrage.rpc.v1.TraceRequest
+	(*FetchFilterRequest)(nil),    // 22: barrage.rpc.v1.FetchFilterRequest
+	(*FilterChunk)(nil),           // 23: barrage.rpc.v1.FilterChunk
+	(*AttachRequest)(nil),         // 24: barrage.rpc.v1.AttachRequest
+	(*HandOver)(nil),              // 25: barrage.rpc.v1.HandOver
+	(*AttachResponse)(nil),        // 26: barrage.rpc.v1.AttachResponse
+	(*DrainQuota)(nil),            // 27: barrage.rpc.v1.DrainQuota
+	(*Share)(nil),                 // 28: barrage.rpc.v1.Share
+	(*StateChanges)(nil),          // 29: barrage.rpc.v1.StateChanges
+	(*Health)(nil),                // 30: barrage.rpc.v1.Health
+	(*ShardProblem)(nil),          // 31: barrage.rpc.v1.ShardProblem
+	(*Proposal)(nil),              // 32: barrage.rpc.v1.Proposal
+	(*RoomOffers)(nil),            // 33: barrage.rpc.v1.RoomOffers
+	(*RoomShare)(nil),             // 34: barrage.rpc.v1.RoomShare
+	(*ProposalResults)(nil),       // 35: barrage.rpc.v1.ProposalResults
+	(*LaneReset)(nil),             // 36: barrage.rpc.v1.LaneReset
+	(*Welcome)(nil),               // 37: barrage.rpc.v1.Welcome
+	(*ShardTime)(nil),             // 38: barrage.rpc.v1.ShardTime
+	(*FeedRequest)(nil),           // 39: barrage.rpc.v1.FeedRequest
+	(*FeedHello)(nil),             // 40: barrage.rpc.v1.FeedHello
+	(*Subscribe)(nil),             // 41: barrage.rpc.v1.Subscribe
+	(*Resume)(nil),                // 42: barrage.rpc.v1.Resume
+	(*Unsubscribe)(nil),           // 43: barrage.rpc.v1.Unsubscribe
+	(*FeedResponse)(nil),          // 44: barrage.rpc.v1.FeedResponse
+	(*Subscribed)(nil),            // 45: barrage.rpc.v1.Subscribed
+	(*ModerationChanges)(nil),     // 46: barrage.rpc.v1.ModerationChanges
+	(*Block)(nil),                 // 47: barrage.rpc.v1.Block
+	(*TracedMessage)(nil),         // 48: barrage.rpc.v1.TracedMessage
+	(*FeedGap)(nil),               // 49: barrage.rpc.v1.FeedGap
+	(*RoomUpdate)(nil),            // 50: barrage.rpc.v1.RoomUpdate
+	(*Denial)(nil),                // 51: barrage.rpc.v1.Denial
+	(*RoomGone)(nil),              // 52: barrage.rpc.v1.RoomGone
+	(*HistoryRequest)(nil),        // 53: barrage.rpc.v1.HistoryRequest
+	(*HistoryPage)(nil),           // 54: barrage.rpc.v1.HistoryPage
+	(*DeleteRoomRequest)(nil),     // 55: barrage.rpc.v1.DeleteRoomRequest
+	(*DeleteRoomResponse)(nil),    // 56: barrage.rpc.v1.DeleteRoomResponse
+	(*EraseUserRequest)(nil),      // 57: barrage.rpc.v1.EraseUserRequest
+	(*EraseNameRequest)(nil),      // 58: barrage.rpc.v1.EraseNameRequest
+	(*EraseUserResponse)(nil),     // 59: barrage.rpc.v1.EraseUserResponse
+	(*MembersRequest)(nil),        // 60: barrage.rpc.v1.MembersRequest
+	(*MembersResponse)(nil),       // 61: barrage.rpc.v1.MembersResponse
+	(*HeadRequest)(nil),           // 62: barrage.rpc.v1.HeadRequest
+	(*HeadResponse)(nil),          // 63: barrage.rpc.v1.HeadResponse
+	(*ReplicaReports)(nil),        // 64: barrage.rpc.v1.ReplicaReports
+	(*ReplicaReport)(nil),         // 65: barrage.rpc.v1.ReplicaReport
+	(*ShardQuery)(nil),            // 66: barrage.rpc.v1.ShardQuery
+	(*AuthorSearch)(nil),          // 67: barrage.rpc.v1.AuthorSearch
+	(*ShardAnswer)(nil),           // 68: barrage.rpc.v1.ShardAnswer
+	(*BeginChecksumRequest)(nil),  // 69: barrage.rpc.v1.BeginChecksumRequest
+	(*BeginChecksumResponse)(nil), // 70: barrage.rpc.v1.BeginChecksumResponse
+	(*ClockRequest)(nil),          // 71: barrage.rpc.v1.ClockRequest
+	(*ClockResponse)(nil),         // 72: barrage.rpc.v1.ClockResponse
+	(*RelayRequest)(nil),          // 73: barrage.rpc.v1.RelayRequest
+	(*RelayResponse)(nil),         // 74: barrage.rpc.v1.RelayResponse
+	(*JoinRequest)(nil),           // 75: barrage.rpc.v1.JoinRequest
+	(*JoinResponse)(nil),          // 76: barrage.rpc.v1.JoinResponse
+	(*ModerateResponse)(nil),      // 77: barrage.rpc.v1.ModerateResponse
+	(*PushFilterRequest)(nil),     // 78: barrage.rpc.v1.PushFilterRequest
+	(*StatusRequest)(nil),         // 79: barrage.rpc.v1.StatusRequest
+	(*ShardStatus)(nil),           // 80: barrage.rpc.v1.ShardStatus
+	(*NodeStatus)(nil),            // 81: barrage.rpc.v1.NodeStatus
+	(*ClusterStatusResponse)(nil), // 82: barrage.rpc.v1.ClusterStatusResponse
+	(*TransferLeaderRequest)(nil), // 83: barrage.rpc.v1.TransferLeaderRequest
+	(*ListRoomsRequest)(nil),      // 84: barrage.rpc.v1.ListRoomsRequest
+	(*RoomDetail)(nil),            // 85: barrage.rpc.v1.RoomDetail
+	(*PlanQuery)(nil),             // 86: barrage.rpc.v1.PlanQuery
+	(*PolicyVersionsRequest)(nil), // 87: barrage.rpc.v1.PolicyVersionsRequest
+	(*PolicyVersions)(nil),        // 88: barrage.rpc.v1.PolicyVersions
+	(*ListRoomsResponse)(nil),     // 89: barrage.rpc.v1.ListRoomsResponse
+	(*AuditRequest)(nil),          // 90: barrage.rpc.v1.AuditRequest
+	(*AuditResponse)(nil),         // 91: barrage.rpc.v1.AuditResponse
+	(*Sanction)(nil),              // 92: barrage.rpc.v1.Sanction
+	(*wire.Message)(nil),          // 93: barrage.v1.Message
+	(*RoomSettings)(nil),          // 94: barrage.rpc.v1.RoomSettings
+	(*wire.ReviewPage)(nil),       // 95: barrage.v1.ReviewPage
+	(*Moderation)(nil),            // 96: barrage.rpc.v1.Moderation
+	(*Edge)(nil),                  // 97: barrage.rpc.v1.Edge
+	(*ControlState)(nil),          // 98: barrage.rpc.v1.ControlState
+	(*Disconnects)(nil),           // 99: barrage.rpc.v1.Disconnects
+	(*Trace)(nil),                 // 100: barrage.rpc.v1.Trace
+	(*Result)(nil),                // 101: barrage.rpc.v1.Result
+	(*Policy)(nil),                // 102: barrage.rpc.v1.Policy
+	(*ReactionCount)(nil),         // 103: barrage.rpc.v1.ReactionCount
+	(*wire.ReviewState)(nil),      // 104: barrage.v1.ReviewState
+	(*UserPresence)(nil),          // 105: barrage.rpc.v1.UserPresence
+	(*wire.Denied)(nil),           // 106: barrage.v1.Denied
+	(*EraseName)(nil),             // 107: barrage.rpc.v1.EraseName
+	(*BackupRequest)(nil),         // 108: barrage.rpc.v1.BackupRequest
+	(*PolicyEffect)(nil),          // 109: barrage.rpc.v1.PolicyEffect
+	(*Node)(nil),                  // 110: barrage.rpc.v1.Node
+	(*PutFilter)(nil),             // 111: barrage.rpc.v1.PutFilter
+	(*KnownProblems)(nil),         // 112: barrage.rpc.v1.KnownProblems
+	(*PolicyVersion)(nil),         // 113: barrage.rpc.v1.PolicyVersion
+	(*ControlResult)(nil),         // 114: barrage.rpc.v1.ControlResult
+	(*AuditRecord)(nil),           // 115: barrage.rpc.v1.AuditRecord
+	(*DisconnectUser)(nil),        // 116: barrage.rpc.v1.DisconnectUser
+	(*Moderate)(nil),              // 117: barrage.rpc.v1.Moderate
+	(*ControlCommand)(nil),        // 118: barrage.rpc.v1.ControlCommand
+	(*Cut)(nil),                   // 119: barrage.rpc.v1.Cut
+	(*CutShard)(nil),              // 120: barrage.rpc.v1.CutShard
+	(*Replicas)(nil),              // 121: barrage.rpc.v1.Replicas
+	(*CleanUpRequest)(nil),        // 122: barrage.rpc.v1.CleanUpRequest
+	(*RemoveNode)(nil),            // 123: barrage.rpc.v1.RemoveNode
+	(*PutPolicies)(nil),           // 124: barrage.rpc.v1.PutPolicies
+	(*PutWebhook)(nil),            // 125: barrage.rpc.v1.PutWebhook
+	(*RemoveWebhook)(nil),         // 126: barrage.rpc.v1.RemoveWebhook
+	(*Announce)(nil),              // 127: barrage.rpc.v1.Announce
+	(*RemoveAnnouncement)(nil),    // 128: barrage.rpc.v1.RemoveAnnouncement
+	(*ChangeMachine)(nil),         // 129: barrage.rpc.v1.ChangeMachine
+	(*RemoveFilter)(nil),          // 130: barrage.rpc.v1.RemoveFilter
+	(*PutRegion)(nil),             // 131: barrage.rpc.v1.PutRegion
+	(*ChangePlacement)(nil),       // 132: barrage.rpc.v1.ChangePlacement
+	(*SplitShard)(nil),            // 133: barrage.rpc.v1.SplitShard
+	(*PauseLayout)(nil),           // 134: barrage.rpc.v1.PauseLayout
+	(*PauseRebalancing)(nil),      // 135: barrage.rpc.v1.PauseRebalancing
+	(*PutDrill)(nil),              // 136: barrage.rpc.v1.PutDrill
+	(*DrillReport)(nil),           // 137: barrage.rpc.v1.DrillReport
+	(*LevelDecision)(nil),         // 138: barrage.rpc.v1.LevelDecision
+	(*StepResult)(nil),            // 139: barrage.rpc.v1.StepResult
+	(*BackupChunk)(nil),           // 140: barrage.rpc.v1.BackupChunk
+	(*Policies)(nil),              // 141: barrage.rpc.v1.Policies
+	(*PolicyPlan)(nil),            // 142: barrage.rpc.v1.PolicyPlan
+	(*Announcements)(nil),         // 143: barrage.rpc.v1.Announcements
+	(*DrillRecords)(nil),          // 144: barrage.rpc.v1.DrillRecords
 }
 var file_protocol_rpc_core_proto_depIdxs = []int32{
-	91,  // 0: barrage.rpc.v1.TrackPage.ban:type_name -> barrage.rpc.v1.Sanction
-	92,  // 1: barrage.rpc.v1.TrackPage.comments:type_name -> barrage.v1.Message
-	91,  // 2: barrage.rpc.v1.Refusal.ban:type_name -> barrage.rpc.v1.Sanction
+	92,  // 0: barrage.rpc.v1.TrackPage.ban:type_name -> barrage.rpc.v1.Sanction
+	93,  // 1: barrage.rpc.v1.TrackPage.comments:type_name -> barrage.v1.Message
+	92,  // 2: barrage.rpc.v1.Refusal.ban:type_name -> barrage.rpc.v1.Sanction
 	3,   // 3: barrage.rpc.v1.SettingsResponse.refusal:type_name -> barrage.rpc.v1.Refusal
-	93,  // 4: barrage.rpc.v1.SettingsResponse.settings:type_name -> barrage.rpc.v1.RoomSettings
+	94,  // 4: barrage.rpc.v1.SettingsResponse.settings:type_name -> barrage.rpc.v1.RoomSettings
 	5,   // 5: barrage.rpc.v1.SettingsResponse.sanctions:type_name -> barrage.rpc.v1.SanctionsVersion
 	3,   // 6: barrage.rpc.v1.ReviewResponse.refusal:type_name -> barrage.rpc.v1.Refusal
-	94,  // 7: barrage.rpc.v1.ReviewResponse.page:type_name -> barrage.v1.ReviewPage
+	95,  // 7: barrage.rpc.v1.ReviewResponse.page:type_name -> barrage.v1.ReviewPage
 	3,   // 8: barrage.rpc.v1.SanctionsResponse.refusal:type_name -> barrage.rpc.v1.Refusal
-	95,  // 9: barrage.rpc.v1.SanctionsResponse.page:type_name -> barrage.rpc.v1.Moderation
-	9,   // 10: barrage.rpc.v1.FindKeysRequest.keys:type_name -> barrage.rpc.v1.SoughtKey
-	11,  // 11: barrage.rpc.v1.FindKeysResponse.keys:type_name -> barrage.rpc.v1.FoundKey
-	14,  // 12: barrage.rpc.v1.LookAtRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomGlance
-	91,  // 13: barrage.rpc.v1.RoomGlance.ban:type_name -> barrage.rpc.v1.Sanction
-	16,  // 14: barrage.rpc.v1.HeartbeatShare.classes:type_name -> barrage.rpc.v1.HeartbeatClass
-	18,  // 15: barrage.rpc.v1.Spans.spans:type_name -> barrage.rpc.v1.Span
-	96,  // 16: barrage.rpc.v1.AttachRequest.hello:type_name -> barrage.rpc.v1.Edge
-	31,  // 17: barrage.rpc.v1.AttachRequest.proposal:type_name -> barrage.rpc.v1.Proposal
-	24,  // 18: barrage.rpc.v1.AttachRequest.hand_over:type_name -> barrage.rpc.v1.HandOver
-	36,  // 19: barrage.rpc.v1.AttachResponse.welcome:type_name -> barrage.rpc.v1.Welcome
-	34,  // 20: barrage.rpc.v1.AttachResponse.results:type_name -> barrage.rpc.v1.ProposalResults
-	35,  // 21: barrage.rpc.v1.AttachResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	97,  // 22: barrage.rpc.v1.AttachResponse.state:type_name -> barrage.rpc.v1.ControlState
-	98,  // 23: barrage.rpc.v1.AttachResponse.disconnects:type_name -> barrage.rpc.v1.Disconnects
-	29,  // 24: barrage.rpc.v1.AttachResponse.health:type_name -> barrage.rpc.v1.Health
-	28,  // 25: barrage.rpc.v1.AttachResponse.changes:type_name -> barrage.rpc.v1.StateChanges
-	27,  // 26: barrage.rpc.v1.AttachResponse.share:type_name -> barrage.rpc.v1.Share
-	26,  // 27: barrage.rpc.v1.AttachResponse.drain_quota:type_name -> barrage.rpc.v1.DrainQuota
-	37,  // 28: barrage.rpc.v1.AttachResponse.times:type_name -> barrage.rpc.v1.ShardTime
-	30,  // 29: barrage.rpc.v1.Health.problems:type_name -> barrage.rpc.v1.ShardProblem
-	99,  // 30: barrage.rpc.v1.Proposal.traces:type_name -> barrage.rpc.v1.Trace
-	32,  // 31: barrage.rpc.v1.Proposal.offers:type_name -> barrage.rpc.v1.RoomOffers
-	100, // 32: barrage.rpc.v1.ProposalResults.results:type_name -> barrage.rpc.v1.Result
-	33,  // 33: barrage.rpc.v1.ProposalResults.shares:type_name -> barrage.rpc.v1.RoomShare
-	97,  // 34: barrage.rpc.v1.Welcome.state:type_name -> barrage.rpc.v1.ControlState
-	37,  // 35: barrage.rpc.v1.Welcome.times:type_name -> barrage.rpc.v1.ShardTime
-	29,  // 36: barrage.rpc.v1.Welcome.health:type_name -> barrage.rpc.v1.Health
-	39,  // 37: barrage.rpc.v1.FeedRequest.hello:type_name -> barrage.rpc.v1.FeedHello
-	40,  // 38: barrage.rpc.v1.FeedRequest.subscribe:type_name -> barrage.rpc.v1.Subscribe
-	42,  // 39: barrage.rpc.v1.FeedRequest.unsubscribe:type_name -> barrage.rpc.v1.Unsubscribe
-	41,  // 40: barrage.rpc.v1.Subscribe.resume:type_name -> barrage.rpc.v1.Resume
-	43,  // 41: barrage.rpc.v1.FeedResponse.pack:type_name -> barrage.rpc.v1.FeedResponse
-	44,  // 42: barrage.rpc.v1.FeedResponse.subscribed:type_name -> barrage.rpc.v1.Subscribed
-	46,  // 43: barrage.rpc.v1.FeedResponse.block:type_name -> barrage.rpc.v1.Block
-	48,  // 44: barrage.rpc.v1.FeedResponse.gap:type_name -> barrage.rpc.v1.FeedGap
-	49,  // 45: barrage.rpc.v1.FeedResponse.update:type_name -> barrage.rpc.v1.RoomUpdate
-	51,  // 46: barrage.rpc.v1.FeedResponse.gone:type_name -> barrage.rpc.v1.RoomGone
-	101, // 47: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
-	95,  // 48: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
-	102, // 49: barrage.rpc.v1.Subscribed.reactions:type_name -> barrage.rpc.v1.ReactionCount
-	45,  // 50: barrage.rpc.v1.Subscribed.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
-	93,  // 51: barrage.rpc.v1.Subscribed.settings:type_name -> barrage.rpc.v1.RoomSettings
-	103, // 52: barrage.rpc.v1.Subscribed.review:type_name -> barrage.v1.ReviewState
-	91,  // 53: barrage.rpc.v1.ModerationChanges.given:type_name -> barrage.rpc.v1.Sanction
-	91,  // 54: barrage.rpc.v1.ModerationChanges.ended:type_name -> barrage.rpc.v1.Sanction
-	47,  // 55: barrage.rpc.v1.Block.traces:type_name -> barrage.rpc.v1.TracedMessage
-	104, // 56: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
-	104, // 57: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
-	101, // 58: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
-	95,  // 59: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
-	102, // 60: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
-	45,  // 61: barrage.rpc.v1.RoomUpdate.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
-	93,  // 62: barrage.rpc.v1.RoomUpdate.settings:type_name -> barrage.rpc.v1.RoomSettings
-	103, // 63: barrage.rpc.v1.RoomUpdate.review:type_name -> barrage.v1.ReviewState
-	50,  // 64: barrage.rpc.v1.RoomUpdate.denials:type_name -> barrage.rpc.v1.Denial
-	105, // 65: barrage.rpc.v1.Denial.notice:type_name -> barrage.v1.Denied
-	91,  // 66: barrage.rpc.v1.HistoryPage.ban:type_name -> barrage.rpc.v1.Sanction
+	96,  // 9: barrage.rpc.v1.SanctionsResponse.page:type_name -> barrage.rpc.v1.Moderation
+	10,  // 10: barrage.rpc.v1.FindKeysRequest.keys:type_name -> barrage.rpc.v1.SoughtKey
+	12,  // 11: barrage.rpc.v1.FindKeysResponse.keys:type_name -> barrage.rpc.v1.FoundKey
+	15,  // 12: barrage.rpc.v1.LookAtRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomGlance
+	92,  // 13: barrage.rpc.v1.RoomGlance.ban:type_name -> barrage.rpc.v1.Sanction
+	17,  // 14: barrage.rpc.v1.HeartbeatShare.classes:type_name -> barrage.rpc.v1.HeartbeatClass
+	19,  // 15: barrage.rpc.v1.Spans.spans:type_name -> barrage.rpc.v1.Span
+	97,  // 16: barrage.rpc.v1.AttachRequest.hello:type_name -> barrage.rpc.v1.Edge
+	32,  // 17: barrage.rpc.v1.AttachRequest.proposal:type_name -> barrage.rpc.v1.Proposal
+	25,  // 18: barrage.rpc.v1.AttachRequest.hand_over:type_name -> barrage.rpc.v1.HandOver
+	37,  // 19: barrage.rpc.v1.AttachResponse.welcome:type_name -> barrage.rpc.v1.Welcome
+	35,  // 20: barrage.rpc.v1.AttachResponse.results:type_name -> barrage.rpc.v1.ProposalResults
+	36,  // 21: barrage.rpc.v1.AttachResponse.reset:type_name -> barrage.rpc.v1.LaneReset
+	98,  // 22: barrage.rpc.v1.AttachResponse.state:type_name -> barrage.rpc.v1.ControlState
+	99,  // 23: barrage.rpc.v1.AttachResponse.disconnects:type_name -> barrage.rpc.v1.Disconnects
+	30,  // 24: barrage.rpc.v1.AttachResponse.health:type_name -> barrage.rpc.v1.Health
+	29,  // 25: barrage.rpc.v1.AttachResponse.changes:type_name -> barrage.rpc.v1.StateChanges
+	28,  // 26: barrage.rpc.v1.AttachResponse.share:type_name -> barrage.rpc.v1.Share
+	27,  // 27: barrage.rpc.v1.AttachResponse.drain_quota:type_name -> barrage.rpc.v1.DrainQuota
+	38,  // 28: barrage.rpc.v1.AttachResponse.times:type_name -> barrage.rpc.v1.ShardTime
+	31,  // 29: barrage.rpc.v1.Health.problems:type_name -> barrage.rpc.v1.ShardProblem
+	100, // 30: barrage.rpc.v1.Proposal.traces:type_name -> barrage.rpc.v1.Trace
+	33,  // 31: barrage.rpc.v1.Proposal.offers:type_name -> barrage.rpc.v1.RoomOffers
+	101, // 32: barrage.rpc.v1.ProposalResults.results:type_name -> barrage.rpc.v1.Result
+	34,  // 33: barrage.rpc.v1.ProposalResults.shares:type_name -> barrage.rpc.v1.RoomShare
+	98,  // 34: barrage.rpc.v1.Welcome.state:type_name -> barrage.rpc.v1.ControlState
+	38,  // 35: barrage.rpc.v1.Welcome.times:type_name -> barrage.rpc.v1.ShardTime
+	30,  // 36: barrage.rpc.v1.Welcome.health:type_name -> barrage.rpc.v1.Health
+	40,  // 37: barrage.rpc.v1.FeedRequest.hello:type_name -> barrage.rpc.v1.FeedHello
+	41,  // 38: barrage.rpc.v1.FeedRequest.subscribe:type_name -> barrage.rpc.v1.Subscribe
+	43,  // 39: barrage.rpc.v1.FeedRequest.unsubscribe:type_name -> barrage.rpc.v1.Unsubscribe
+	42,  // 40: barrage.rpc.v1.Subscribe.resume:type_name -> barrage.rpc.v1.Resume
+	44,  // 41: barrage.rpc.v1.FeedResponse.pack:type_name -> barrage.rpc.v1.FeedResponse
+	45,  // 42: barrage.rpc.v1.FeedResponse.subscribed:type_name -> barrage.rpc.v1.Subscribed
+	47,  // 43: barrage.rpc.v1.FeedResponse.block:type_name -> barrage.rpc.v1.Block
+	49,  // 44: barrage.rpc.v1.FeedResponse.gap:type_name -> barrage.rpc.v1.FeedGap
+	50,  // 45: barrage.rpc.v1.FeedResponse.update:type_name -> barrage.rpc.v1.RoomUpdate
+	52,  // 46: barrage.rpc.v1.FeedResponse.gone:type_name -> barrage.rpc.v1.RoomGone
+	102, // 47: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
+	96,  // 48: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
+	103, // 49: barrage.rpc.v1.Subscribed.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	46,  // 50: barrage.rpc.v1.Subscribed.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
+	94,  // 51: barrage.rpc.v1.Subscribed.settings:type_name -> barrage.rpc.v1.RoomSettings
+	104, // 52: barrage.rpc.v1.Subscribed.review:type_name -> barrage.v1.ReviewState
+	92,  // 53: barrage.rpc.v1.ModerationChanges.given:type_name -> barrage.rpc.v1.Sanction
+	92,  // 54: barrage.rpc.v1.ModerationChanges.ended:type_name -> barrage.rpc.v1.Sanction
+	48,  // 55: barrage.rpc.v1.Block.traces:type_name -> barrage.rpc.v1.TracedMessage
+	105, // 56: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
+	105, // 57: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
+	102, // 58: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
+	96,  // 59: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
+	103, // 60: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	46,  // 61: barrage.rpc.v1.RoomUpdate.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
+	94,  // 62: barrage.rpc.v1.RoomUpdate.settings:type_name -> barrage.rpc.v1.RoomSettings
+	104, // 63: barrage.rpc.v1.RoomUpdate.review:type_name -> barrage.v1.ReviewState
+	51,  // 64: barrage.rpc.v1.RoomUpdate.denials:type_name -> barrage.rpc.v1.Denial
+	106, // 65: barrage.rpc.v1.Denial.notice:type_name -> barrage.v1.Denied
+	92,  // 66: barrage.rpc.v1.HistoryPage.ban:type_name -> barrage.rpc.v1.Sanction
 	5,   // 67: barrage.rpc.v1.HistoryPage.sanctions:type_name -> barrage.rpc.v1.SanctionsVersion
-	106, // 68: barrage.rpc.v1.EraseNameRequest.erase:type_name -> barrage.rpc.v1.EraseName
-	104, // 69: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
-	91,  // 70: barrage.rpc.v1.MembersResponse.ban:type_name -> barrage.rpc.v1.Sanction
+	107, // 68: barrage.rpc.v1.EraseNameRequest.erase:type_name -> barrage.rpc.v1.EraseName
+	105, // 69: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
+	92,  // 70: barrage.rpc.v1.MembersResponse.ban:type_name -> barrage.rpc.v1.Sanction
 	5,   // 71: barrage.rpc.v1.MembersResponse.sanctions:type_name -> barrage.rpc.v1.SanctionsVersion
-	64,  // 72: barrage.rpc.v1.ReplicaReports.replicas:type_name -> barrage.rpc.v1.ReplicaReport
-	83,  // 73: barrage.rpc.v1.ShardQuery.list:type_name -> barrage.rpc.v1.ListRoomsRequest
-	83,  // 74: barrage.rpc.v1.ShardQuery.names:type_name -> barrage.rpc.v1.ListRoomsRequest
-	12,  // 75: barrage.rpc.v1.ShardQuery.look:type_name -> barrage.rpc.v1.LookAtRoomsRequest
-	66,  // 76: barrage.rpc.v1.ShardQuery.wrote:type_name -> barrage.rpc.v1.AuthorSearch
-	107, // 77: barrage.rpc.v1.ShardQuery.backup:type_name -> barrage.rpc.v1.BackupRequest
-	85,  // 78: barrage.rpc.v1.ShardQuery.plan:type_name -> barrage.rpc.v1.PlanQuery
-	84,  // 79: barrage.rpc.v1.ShardAnswer.rooms:type_name -> barrage.rpc.v1.RoomDetail
-	14,  // 80: barrage.rpc.v1.ShardAnswer.glances:type_name -> barrage.rpc.v1.RoomGlance
+	65,  // 72: barrage.rpc.v1.ReplicaReports.replicas:type_name -> barrage.rpc.v1.ReplicaReport
+	84,  // 73: barrage.rpc.v1.ShardQuery.list:type_name -> barrage.rpc.v1.ListRoomsRequest
+	84,  // 74: barrage.rpc.v1.ShardQuery.names:type_name -> barrage.rpc.v1.ListRoomsRequest
+	13,  // 75: barrage.rpc.v1.ShardQuery.look:type_name -> barrage.rpc.v1.LookAtRoomsRequest
+	67,  // 76: barrage.rpc.v1.ShardQuery.wrote:type_name -> barrage.rpc.v1.AuthorSearch
+	108, // 77: barrage.rpc.v1.ShardQuery.backup:type_name -> barrage.rpc.v1.BackupRequest
+	86,  // 78: barrage.rpc.v1.ShardQuery.plan:type_name -> barrage.rpc.v1.PlanQuery
+	85,  // 79: barrage.rpc.v1.ShardAnswer.rooms:type_name -> barrage.rpc.v1.RoomDetail
+	15,  // 80: barrage.rpc.v1.ShardAnswer.glances:type_name -> barrage.rpc.v1.RoomGlance
 	3,   // 81: barrage.rpc.v1.ShardAnswer.refusal:type_name -> barrage.rpc.v1.Refusal
-	108, // 82: barrage.rpc.v1.ShardAnswer.effects:type_name -> barrage.rpc.v1.PolicyEffect
-	37,  // 83: barrage.rpc.v1.ClockResponse.times:type_name -> barrage.rpc.v1.ShardTime
-	31,  // 84: barrage.rpc.v1.RelayRequest.proposal:type_name -> barrage.rpc.v1.Proposal
-	34,  // 85: barrage.rpc.v1.RelayResponse.results:type_name -> barrage.rpc.v1.ProposalResults
-	35,  // 86: barrage.rpc.v1.RelayResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	109, // 87: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
-	97,  // 88: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
-	100, // 89: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
-	110, // 90: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
-	109, // 91: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
-	79,  // 92: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
-	111, // 93: barrage.rpc.v1.NodeStatus.known_problems:type_name -> barrage.rpc.v1.KnownProblems
-	97,  // 94: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
-	80,  // 95: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
-	101, // 96: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
-	97,  // 97: barrage.rpc.v1.PlanQuery.before:type_name -> barrage.rpc.v1.ControlState
-	97,  // 98: barrage.rpc.v1.PlanQuery.after:type_name -> barrage.rpc.v1.ControlState
-	112, // 99: barrage.rpc.v1.PolicyVersions.versions:type_name -> barrage.rpc.v1.PolicyVersion
-	113, // 100: barrage.rpc.v1.PolicyVersions.result:type_name -> barrage.rpc.v1.ControlResult
-	84,  // 101: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
-	114, // 102: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
-	23,  // 103: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
-	38,  // 104: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
-	52,  // 105: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	59,  // 106: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
-	61,  // 107: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
-	21,  // 108: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
-	15,  // 109: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	17,  // 110: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
-	8,   // 111: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	12,  // 112: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
-	115, // 113: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
-	116, // 114: barrage.rpc.v1.Core.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	109, // 82: barrage.rpc.v1.ShardAnswer.effects:type_name -> barrage.rpc.v1.PolicyEffect
+	38,  // 83: barrage.rpc.v1.ClockResponse.times:type_name -> barrage.rpc.v1.ShardTime
+	32,  // 84: barrage.rpc.v1.RelayRequest.proposal:type_name -> barrage.rpc.v1.Proposal
+	35,  // 85: barrage.rpc.v1.RelayResponse.results:type_name -> barrage.rpc.v1.ProposalResults
+	36,  // 86: barrage.rpc.v1.RelayResponse.reset:type_name -> barrage.rpc.v1.LaneReset
+	110, // 87: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
+	98,  // 88: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
+	101, // 89: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
+	111, // 90: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
+	110, // 91: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
+	80,  // 92: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
+	112, // 93: barrage.rpc.v1.NodeStatus.known_problems:type_name -> barrage.rpc.v1.KnownProblems
+	98,  // 94: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
+	81,  // 95: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
+	102, // 96: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
+	98,  // 97: barrage.rpc.v1.PlanQuery.before:type_name -> barrage.rpc.v1.ControlState
+	98,  // 98: barrage.rpc.v1.PlanQuery.after:type_name -> barrage.rpc.v1.ControlState
+	113, // 99: barrage.rpc.v1.PolicyVersions.versions:type_name -> barrage.rpc.v1.PolicyVersion
+	114, // 100: barrage.rpc.v1.PolicyVersions.result:type_name -> barrage.rpc.v1.ControlResult
+	85,  // 101: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
+	115, // 102: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
+	24,  // 103: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
+	39,  // 104: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
+	53,  // 105: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	60,  // 106: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
+	62,  // 107: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
+	22,  // 108: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
+	16,  // 109: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	18,  // 110: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
+	9,   // 111: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	13,  // 112: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
+	116, // 113: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
+	117, // 114: barrage.rpc.v1.Core.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
 	2,   // 115: barrage.rpc.v1.Core.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
 	2,   // 116: barrage.rpc.v1.Core.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
 	2,   // 117: barrage.rpc.v1.Core.ReadSanctions:input_type -> barrage.rpc.v1.RoomRequest
 	0,   // 118: barrage.rpc.v1.Core.ReadTrack:input_type -> barrage.rpc.v1.TrackRequest
-	54,  // 119: barrage.rpc.v1.Core.DeleteRoom:input_type -> barrage.rpc.v1.DeleteRoomRequest
-	56,  // 120: barrage.rpc.v1.Core.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
-	72,  // 121: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
-	61,  // 122: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
-	117, // 123: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
-	74,  // 124: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
-	78,  // 125: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
-	70,  // 126: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
-	116, // 127: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	57,  // 128: barrage.rpc.v1.Peer.EraseName:input_type -> barrage.rpc.v1.EraseNameRequest
-	15,  // 129: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	20,  // 130: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
-	8,   // 131: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	68,  // 132: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	118, // 133: barrage.rpc.v1.Peer.PrepareSplit:input_type -> barrage.rpc.v1.Cut
-	119, // 134: barrage.rpc.v1.Peer.DecideCut:input_type -> barrage.rpc.v1.CutShard
-	120, // 135: barrage.rpc.v1.Peer.MoveReplicas:input_type -> barrage.rpc.v1.Replicas
-	121, // 136: barrage.rpc.v1.Peer.CleanUp:input_type -> barrage.rpc.v1.CleanUpRequest
-	78,  // 137: barrage.rpc.v1.Peer.WatchReplicas:input_type -> barrage.rpc.v1.StatusRequest
-	38,  // 138: barrage.rpc.v1.Peer.Feed:input_type -> barrage.rpc.v1.FeedRequest
-	65,  // 139: barrage.rpc.v1.Peer.QueryShard:input_type -> barrage.rpc.v1.ShardQuery
-	65,  // 140: barrage.rpc.v1.Peer.CopyShard:input_type -> barrage.rpc.v1.ShardQuery
-	78,  // 141: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
-	78,  // 142: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
-	122, // 143: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
-	82,  // 144: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
-	83,  // 145: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
-	61,  // 146: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
-	52,  // 147: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	59,  // 148: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
-	78,  // 149: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
-	123, // 150: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
-	123, // 151: barrage.rpc.v1.Operator.PlanPolicies:input_type -> barrage.rpc.v1.PutPolicies
-	86,  // 152: barrage.rpc.v1.Operator.GetPolicyVersions:input_type -> barrage.rpc.v1.PolicyVersionsRequest
-	124, // 153: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
-	125, // 154: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
-	78,  // 155: barrage.rpc.v1.Operator.GetAnnouncements:input_type -> barrage.rpc.v1.StatusRequest
-	126, // 156: barrage.rpc.v1.Operator.SetAnnouncement:input_type -> barrage.rpc.v1.Announce
-	127, // 157: barrage.rpc.v1.Operator.DropAnnouncement:input_type -> barrage.rpc.v1.RemoveAnnouncement
-	89,  // 158: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
-	116, // 159: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	61,  // 160: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
-	2,   // 161: barrage.rpc.v1.Operator.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
-	2,   // 162: barrage.rpc.v1.Operator.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
-	115, // 163: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
-	56,  // 164: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
-	54,  // 165: barrage.rpc.v1.Operator.DeleteRoom:input_type -> barrage.rpc.v1.DeleteRoomRequest
-	77,  // 166: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
-	128, // 167: barrage.rpc.v1.Operator.SetMachine:input_type -> barrage.rpc.v1.ChangeMachine
-	129, // 168: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
-	130, // 169: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
-	131, // 170: barrage.rpc.v1.Operator.SetPlacement:input_type -> barrage.rpc.v1.ChangePlacement
-	132, // 171: barrage.rpc.v1.Operator.RequestSplit:input_type -> barrage.rpc.v1.SplitShard
-	133, // 172: barrage.rpc.v1.Operator.SetLayoutPaused:input_type -> barrage.rpc.v1.PauseLayout
-	134, // 173: barrage.rpc.v1.Operator.SetRebalancing:input_type -> barrage.rpc.v1.PauseRebalancing
-	135, // 174: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
-	136, // 175: barrage.rpc.v1.Operator.ReportDrill:input_type -> barrage.rpc.v1.DrillReport
-	78,  // 176: barrage.rpc.v1.Operator.GetDrills:input_type -> barrage.rpc.v1.StatusRequest
-	137, // 177: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
-	78,  // 178: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
-	20,  // 179: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
-	68,  // 180: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	25,  // 181: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
-	43,  // 182: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	53,  // 183: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
-	60,  // 184: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
-	62,  // 185: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
-	22,  // 186: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
-	15,  // 187: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	19,  // 188: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
-	10,  // 189: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	13,  // 190: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
-	113, // 191: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
-	76,  // 192: barrage.rpc.v1.Core.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	4,   // 193: barrage.rpc.v1.Core.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
-	6,   // 194: barrage.rpc.v1.Core.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
-	7,   // 195: barrage.rpc.v1.Core.ReadSanctions:output_type -> barrage.rpc.v1.SanctionsResponse
-	1,   // 196: barrage.rpc.v1.Core.ReadTrack:output_type -> barrage.rpc.v1.TrackPage
-	55,  // 197: barrage.rpc.v1.Core.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
-	58,  // 198: barrage.rpc.v1.Core.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
-	73,  // 199: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
-	62,  // 200: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
-	113, // 201: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
-	75,  // 202: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
-	80,  // 203: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
-	71,  // 204: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
-	100, // 205: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
-	100, // 206: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
-	15,  // 207: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	17,  // 208: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
-	10,  // 209: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	69,  // 210: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	138, // 211: barrage.rpc.v1.Peer.PrepareSplit:output_type -> barrage.rpc.v1.StepResult
-	100, // 212: barrage.rpc.v1.Peer.DecideCut:output_type -> barrage.rpc.v1.Result
-	138, // 213: barrage.rpc.v1.Peer.MoveReplicas:output_type -> barrage.rpc.v1.StepResult
-	138, // 214: barrage.rpc.v1.Peer.CleanUp:output_type -> barrage.rpc.v1.StepResult
-	63,  // 215: barrage.rpc.v1.Peer.WatchReplicas:output_type -> barrage.rpc.v1.ReplicaReports
-	43,  // 216: barrage.rpc.v1.Peer.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	67,  // 217: barrage.rpc.v1.Peer.QueryShard:output_type -> barrage.rpc.v1.ShardAnswer
-	139, // 218: barrage.rpc.v1.Peer.CopyShard:output_type -> barrage.rpc.v1.BackupChunk
-	81,  // 219: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
-	80,  // 220: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
-	113, // 221: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
-	113, // 222: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
-	88,  // 223: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
-	84,  // 224: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
-	53,  // 225: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
-	60,  // 226: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
-	140, // 227: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
-	113, // 228: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
-	141, // 229: barrage.rpc.v1.Operator.PlanPolicies:output_type -> barrage.rpc.v1.PolicyPlan
-	87,  // 230: barrage.rpc.v1.Operator.GetPolicyVersions:output_type -> barrage.rpc.v1.PolicyVersions
-	113, // 231: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
-	113, // 232: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
-	142, // 233: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
-	113, // 234: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	113, // 235: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	90,  // 236: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
-	76,  // 237: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	95,  // 238: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
-	4,   // 239: barrage.rpc.v1.Operator.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
-	6,   // 240: barrage.rpc.v1.Operator.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
-	113, // 241: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
-	58,  // 242: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
-	55,  // 243: barrage.rpc.v1.Operator.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
-	113, // 244: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
-	113, // 245: barrage.rpc.v1.Operator.SetMachine:output_type -> barrage.rpc.v1.ControlResult
-	113, // 246: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
-	113, // 247: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
-	113, // 248: barrage.rpc.v1.Operator.SetPlacement:output_type -> barrage.rpc.v1.ControlResult
-	113, // 249: barrage.rpc.v1.Operator.RequestSplit:output_type -> barrage.rpc.v1.ControlResult
-	113, // 250: barrage.rpc.v1.Operator.SetLayoutPaused:output_type -> barrage.rpc.v1.ControlResult
-	113, // 251: barrage.rpc.v1.Operator.SetRebalancing:output_type -> barrage.rpc.v1.ControlResult
-	113, // 252: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
-	113, // 253: barrage.rpc.v1.Operator.ReportDrill:output_type -> barrage.rpc.v1.ControlResult
-	143, // 254: barrage.rpc.v1.Operator.GetDrills:output_type -> barrage.rpc.v1.DrillRecords
-	113, // 255: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
-	15,  // 256: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
-	17,  // 257: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
-	69,  // 258: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	181, // [181:259] is the sub-list for method output_type
-	103, // [103:181] is the sub-list for method input_type
+	55,  // 119: barrage.rpc.v1.Core.DeleteRoom:input_type -> barrage.rpc.v1.DeleteRoomRequest
+	57,  // 120: barrage.rpc.v1.Core.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
+	73,  // 121: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
+	62,  // 122: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
+	118, // 123: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
+	75,  // 124: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
+	79,  // 125: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
+	71,  // 126: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
+	117, // 127: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	58,  // 128: barrage.rpc.v1.Peer.EraseName:input_type -> barrage.rpc.v1.EraseNameRequest
+	16,  // 129: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	21,  // 130: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
+	9,   // 131: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	69,  // 132: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	119, // 133: barrage.rpc.v1.Peer.PrepareSplit:input_type -> barrage.rpc.v1.Cut
+	120, // 134: barrage.rpc.v1.Peer.DecideCut:input_type -> barrage.rpc.v1.CutShard
+	121, // 135: barrage.rpc.v1.Peer.MoveReplicas:input_type -> barrage.rpc.v1.Replicas
+	122, // 136: barrage.rpc.v1.Peer.CleanUp:input_type -> barrage.rpc.v1.CleanUpRequest
+	79,  // 137: barrage.rpc.v1.Peer.WatchReplicas:input_type -> barrage.rpc.v1.StatusRequest
+	39,  // 138: barrage.rpc.v1.Peer.Feed:input_type -> barrage.rpc.v1.FeedRequest
+	66,  // 139: barrage.rpc.v1.Peer.QueryShard:input_type -> barrage.rpc.v1.ShardQuery
+	66,  // 140: barrage.rpc.v1.Peer.CopyShard:input_type -> barrage.rpc.v1.ShardQuery
+	79,  // 141: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
+	79,  // 142: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
+	123, // 143: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
+	83,  // 144: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
+	84,  // 145: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
+	62,  // 146: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
+	53,  // 147: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	60,  // 148: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
+	79,  // 149: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
+	124, // 150: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
+	124, // 151: barrage.rpc.v1.Operator.PlanPolicies:input_type -> barrage.rpc.v1.PutPolicies
+	87,  // 152: barrage.rpc.v1.Operator.GetPolicyVersions:input_type -> barrage.rpc.v1.PolicyVersionsRequest
+	125, // 153: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
+	126, // 154: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
+	79,  // 155: barrage.rpc.v1.Operator.GetAnnouncements:input_type -> barrage.rpc.v1.StatusRequest
+	127, // 156: barrage.rpc.v1.Operator.SetAnnouncement:input_type -> barrage.rpc.v1.Announce
+	128, // 157: barrage.rpc.v1.Operator.DropAnnouncement:input_type -> barrage.rpc.v1.RemoveAnnouncement
+	90,  // 158: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
+	117, // 159: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	62,  // 160: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
+	2,   // 161: barrage.rpc.v1.Operator.KnowsUser:input_type -> barrage.rpc.v1.RoomRequest
+	2,   // 162: barrage.rpc.v1.Operator.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
+	2,   // 163: barrage.rpc.v1.Operator.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
+	116, // 164: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
+	57,  // 165: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
+	55,  // 166: barrage.rpc.v1.Operator.DeleteRoom:input_type -> barrage.rpc.v1.DeleteRoomRequest
+	78,  // 167: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
+	129, // 168: barrage.rpc.v1.Operator.SetMachine:input_type -> barrage.rpc.v1.ChangeMachine
+	130, // 169: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
+	131, // 170: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
+	132, // 171: barrage.rpc.v1.Operator.SetPlacement:input_type -> barrage.rpc.v1.ChangePlacement
+	133, // 172: barrage.rpc.v1.Operator.RequestSplit:input_type -> barrage.rpc.v1.SplitShard
+	134, // 173: barrage.rpc.v1.Operator.SetLayoutPaused:input_type -> barrage.rpc.v1.PauseLayout
+	135, // 174: barrage.rpc.v1.Operator.SetRebalancing:input_type -> barrage.rpc.v1.PauseRebalancing
+	136, // 175: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
+	137, // 176: barrage.rpc.v1.Operator.ReportDrill:input_type -> barrage.rpc.v1.DrillReport
+	79,  // 177: barrage.rpc.v1.Operator.GetDrills:input_type -> barrage.rpc.v1.StatusRequest
+	138, // 178: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
+	79,  // 179: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
+	21,  // 180: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
+	69,  // 181: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	26,  // 182: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
+	44,  // 183: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	54,  // 184: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
+	61,  // 185: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
+	63,  // 186: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
+	23,  // 187: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
+	16,  // 188: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	20,  // 189: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
+	11,  // 190: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	14,  // 191: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
+	114, // 192: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
+	77,  // 193: barrage.rpc.v1.Core.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	4,   // 194: barrage.rpc.v1.Core.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
+	6,   // 195: barrage.rpc.v1.Core.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
+	8,   // 196: barrage.rpc.v1.Core.ReadSanctions:output_type -> barrage.rpc.v1.SanctionsResponse
+	1,   // 197: barrage.rpc.v1.Core.ReadTrack:output_type -> barrage.rpc.v1.TrackPage
+	56,  // 198: barrage.rpc.v1.Core.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
+	59,  // 199: barrage.rpc.v1.Core.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
+	74,  // 200: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
+	63,  // 201: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
+	114, // 202: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
+	76,  // 203: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
+	81,  // 204: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
+	72,  // 205: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
+	101, // 206: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
+	101, // 207: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
+	16,  // 208: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	18,  // 209: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
+	11,  // 210: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	70,  // 211: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	139, // 212: barrage.rpc.v1.Peer.PrepareSplit:output_type -> barrage.rpc.v1.StepResult
+	101, // 213: barrage.rpc.v1.Peer.DecideCut:output_type -> barrage.rpc.v1.Result
+	139, // 214: barrage.rpc.v1.Peer.MoveReplicas:output_type -> barrage.rpc.v1.StepResult
+	139, // 215: barrage.rpc.v1.Peer.CleanUp:output_type -> barrage.rpc.v1.StepResult
+	64,  // 216: barrage.rpc.v1.Peer.WatchReplicas:output_type -> barrage.rpc.v1.ReplicaReports
+	44,  // 217: barrage.rpc.v1.Peer.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	68,  // 218: barrage.rpc.v1.Peer.QueryShard:output_type -> barrage.rpc.v1.ShardAnswer
+	140, // 219: barrage.rpc.v1.Peer.CopyShard:output_type -> barrage.rpc.v1.BackupChunk
+	82,  // 220: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
+	81,  // 221: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
+	114, // 222: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
+	114, // 223: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
+	89,  // 224: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
+	85,  // 225: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
+	54,  // 226: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
+	61,  // 227: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
+	141, // 228: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
+	114, // 229: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
+	142, // 230: barrage.rpc.v1.Operator.PlanPolicies:output_type -> barrage.rpc.v1.PolicyPlan
+	88,  // 231: barrage.rpc.v1.Operator.GetPolicyVersions:output_type -> barrage.rpc.v1.PolicyVersions
+	114, // 232: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
+	114, // 233: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
+	143, // 234: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
+	114, // 235: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	114, // 236: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	91,  // 237: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
+	77,  // 238: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	96,  // 239: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
+	7,   // 240: barrage.rpc.v1.Operator.KnowsUser:output_type -> barrage.rpc.v1.KnowsUserResponse
+	4,   // 241: barrage.rpc.v1.Operator.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
+	6,   // 242: barrage.rpc.v1.Operator.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
+	114, // 243: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
+	59,  // 244: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
+	56,  // 245: barrage.rpc.v1.Operator.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
+	114, // 246: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
+	114, // 247: barrage.rpc.v1.Operator.SetMachine:output_type -> barrage.rpc.v1.ControlResult
+	114, // 248: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
+	114, // 249: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
+	114, // 250: barrage.rpc.v1.Operator.SetPlacement:output_type -> barrage.rpc.v1.ControlResult
+	114, // 251: barrage.rpc.v1.Operator.RequestSplit:output_type -> barrage.rpc.v1.ControlResult
+	114, // 252: barrage.rpc.v1.Operator.SetLayoutPaused:output_type -> barrage.rpc.v1.ControlResult
+	114, // 253: barrage.rpc.v1.Operator.SetRebalancing:output_type -> barrage.rpc.v1.ControlResult
+	114, // 254: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
+	114, // 255: barrage.rpc.v1.Operator.ReportDrill:output_type -> barrage.rpc.v1.ControlResult
+	144, // 256: barrage.rpc.v1.Operator.GetDrills:output_type -> barrage.rpc.v1.DrillRecords
+	114, // 257: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
+	16,  // 258: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
+	18,  // 259: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
+	70,  // 260: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	182, // [182:261] is the sub-list for method output_type
+	103, // [103:182] is the sub-list for method input_type
 	103, // [103:103] is the sub-list for extension type_name
 	103, // [103:103] is the sub-list for extension extendee
 	0,   // [0:103] is the sub-list for field type_name
@@ -8093,12 +8143,12 @@ func file_protocol_rpc_core_proto_init() {
 	file_protocol_rpc_command_proto_init()
 	file_protocol_rpc_control_proto_init()
 	file_protocol_rpc_layout_proto_init()
-	file_protocol_rpc_core_proto_msgTypes[23].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[24].OneofWrappers = []any{
 		(*AttachRequest_Hello)(nil),
 		(*AttachRequest_Proposal)(nil),
 		(*AttachRequest_HandOver)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[25].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[26].OneofWrappers = []any{
 		(*AttachResponse_Welcome)(nil),
 		(*AttachResponse_Results)(nil),
 		(*AttachResponse_Reset_)(nil),
@@ -8108,19 +8158,19 @@ func file_protocol_rpc_core_proto_init() {
 		(*AttachResponse_Changes)(nil),
 		(*AttachResponse_Share)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[38].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[39].OneofWrappers = []any{
 		(*FeedRequest_Hello)(nil),
 		(*FeedRequest_Subscribe)(nil),
 		(*FeedRequest_Unsubscribe)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[43].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[44].OneofWrappers = []any{
 		(*FeedResponse_Subscribed)(nil),
 		(*FeedResponse_Block)(nil),
 		(*FeedResponse_Gap)(nil),
 		(*FeedResponse_Update)(nil),
 		(*FeedResponse_Gone)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[65].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[66].OneofWrappers = []any{
 		(*ShardQuery_List)(nil),
 		(*ShardQuery_Names)(nil),
 		(*ShardQuery_Look)(nil),
@@ -8128,24 +8178,24 @@ func file_protocol_rpc_core_proto_init() {
 		(*ShardQuery_Backup)(nil),
 		(*ShardQuery_Plan)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[73].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[74].OneofWrappers = []any{
 		(*RelayResponse_Results)(nil),
 		(*RelayResponse_Reset_)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[77].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[78].OneofWrappers = []any{
 		(*PushFilterRequest_Put)(nil),
 		(*PushFilterRequest_Data)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[80].OneofWrappers = []any{}
 	file_protocol_rpc_core_proto_msgTypes[81].OneofWrappers = []any{}
-	file_protocol_rpc_core_proto_msgTypes[86].OneofWrappers = []any{}
+	file_protocol_rpc_core_proto_msgTypes[82].OneofWrappers = []any{}
+	file_protocol_rpc_core_proto_msgTypes[87].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_core_proto_rawDesc), len(file_protocol_rpc_core_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   91,
+			NumMessages:   92,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

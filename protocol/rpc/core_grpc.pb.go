@@ -1702,6 +1702,7 @@ const (
 	Operator_Audit_FullMethodName             = "/barrage.rpc.v1.Operator/Audit"
 	Operator_ModerateRoom_FullMethodName      = "/barrage.rpc.v1.Operator/ModerateRoom"
 	Operator_RoomModeration_FullMethodName    = "/barrage.rpc.v1.Operator/RoomModeration"
+	Operator_KnowsUser_FullMethodName         = "/barrage.rpc.v1.Operator/KnowsUser"
 	Operator_ReadSettings_FullMethodName      = "/barrage.rpc.v1.Operator/ReadSettings"
 	Operator_ReadReview_FullMethodName        = "/barrage.rpc.v1.Operator/ReadReview"
 	Operator_DropUser_FullMethodName          = "/barrage.rpc.v1.Operator/DropUser"
@@ -1758,6 +1759,8 @@ type OperatorClient interface {
 	// ModerateRoom acts with the rank of an operator; actor is the caller.
 	ModerateRoom(ctx context.Context, in *Moderate, opts ...grpc.CallOption) (*ModerateResponse, error)
 	RoomModeration(ctx context.Context, in *HeadRequest, opts ...grpc.CallOption) (*Moderation, error)
+	// KnowsUser reports whether a room has any sign of the request's user.
+	KnowsUser(ctx context.Context, in *RoomRequest, opts ...grpc.CallOption) (*KnowsUserResponse, error)
 	ReadSettings(ctx context.Context, in *RoomRequest, opts ...grpc.CallOption) (*SettingsResponse, error)
 	ReadReview(ctx context.Context, in *RoomRequest, opts ...grpc.CallOption) (*ReviewResponse, error)
 	// DropUser ends a user's connections to all edges, as Core.Disconnect does.
@@ -2006,6 +2009,16 @@ func (c *operatorClient) RoomModeration(ctx context.Context, in *HeadRequest, op
 	return out, nil
 }
 
+func (c *operatorClient) KnowsUser(ctx context.Context, in *RoomRequest, opts ...grpc.CallOption) (*KnowsUserResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(KnowsUserResponse)
+	err := c.cc.Invoke(ctx, Operator_KnowsUser_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *operatorClient) ReadSettings(ctx context.Context, in *RoomRequest, opts ...grpc.CallOption) (*SettingsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(SettingsResponse)
@@ -2243,6 +2256,8 @@ type OperatorServer interface {
 	// ModerateRoom acts with the rank of an operator; actor is the caller.
 	ModerateRoom(context.Context, *Moderate) (*ModerateResponse, error)
 	RoomModeration(context.Context, *HeadRequest) (*Moderation, error)
+	// KnowsUser reports whether a room has any sign of the request's user.
+	KnowsUser(context.Context, *RoomRequest) (*KnowsUserResponse, error)
 	ReadSettings(context.Context, *RoomRequest) (*SettingsResponse, error)
 	ReadReview(context.Context, *RoomRequest) (*ReviewResponse, error)
 	// DropUser ends a user's connections to all edges, as Core.Disconnect does.
@@ -2350,6 +2365,9 @@ func (UnimplementedOperatorServer) ModerateRoom(context.Context, *Moderate) (*Mo
 }
 func (UnimplementedOperatorServer) RoomModeration(context.Context, *HeadRequest) (*Moderation, error) {
 	return nil, status.Error(codes.Unimplemented, "method RoomModeration not implemented")
+}
+func (UnimplementedOperatorServer) KnowsUser(context.Context, *RoomRequest) (*KnowsUserResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method KnowsUser not implemented")
 }
 func (UnimplementedOperatorServer) ReadSettings(context.Context, *RoomRequest) (*SettingsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReadSettings not implemented")
@@ -2792,6 +2810,24 @@ func _Operator_RoomModeration_Handler(srv interface{}, ctx context.Context, dec 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Operator_KnowsUser_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RoomRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).KnowsUser(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_KnowsUser_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).KnowsUser(ctx, req.(*RoomRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Operator_ReadSettings_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(RoomRequest)
 	if err := dec(in); err != nil {
@@ -3227,6 +3263,10 @@ var Operator_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RoomModeration",
 			Handler:    _Operator_RoomModeration_Handler,
+		},
+		{
+			MethodName: "KnowsUser",
+			Handler:    _Operator_KnowsUser_Handler,
 		},
 		{
 			MethodName: "ReadSettings",

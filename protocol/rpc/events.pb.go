@@ -539,6 +539,7 @@ type RoomEvent struct {
 	Version       uint64                 `protobuf:"varint,22,opt,name=version,proto3" json:"version,omitempty"` // room.configured: of the settings
 	Key           string                 `protobuf:"bytes,23,opt,name=key,proto3" json:"key,omitempty"`          // message.approved, message.denied: of a held message's publish
 	Shadow        bool                   `protobuf:"varint,24,opt,name=shadow,proto3" json:"shadow,omitempty"`   // message.approved: only its sender and moderators get the message
+	Rooms         string                 `protobuf:"bytes,25,opt,name=rooms,proto3" json:"rooms,omitempty"`      // user.erased: the pattern of the rooms
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -741,6 +742,13 @@ func (x *RoomEvent) GetShadow() bool {
 	return false
 }
 
+func (x *RoomEvent) GetRooms() string {
+	if x != nil {
+		return x.Rooms
+	}
+	return ""
+}
+
 var File_protocol_rpc_events_proto protoreflect.FileDescriptor
 
 const file_protocol_rpc_events_proto_rawDesc = "" +
@@ -773,7 +781,7 @@ const file_protocol_rpc_events_proto_rawDesc = "" +
 	"\n" +
 	"RoomEvents\x12\x16\n" +
 	"\x06cursor\x18\x01 \x01(\x04R\x06cursor\x121\n" +
-	"\x06events\x18\x02 \x03(\v2\x19.barrage.rpc.v1.RoomEventR\x06events\"\xa9\x04\n" +
+	"\x06events\x18\x02 \x03(\v2\x19.barrage.rpc.v1.RoomEventR\x06events\"\xbf\x04\n" +
 	"\tRoomEvent\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x17\n" +
@@ -799,7 +807,8 @@ const file_protocol_rpc_events_proto_rawDesc = "" +
 	"\x06fields\x18\x15 \x03(\tR\x06fields\x12\x18\n" +
 	"\aversion\x18\x16 \x01(\x04R\aversion\x12\x10\n" +
 	"\x03key\x18\x17 \x01(\tR\x03key\x12\x16\n" +
-	"\x06shadow\x18\x18 \x01(\bR\x06shadow2\x9e\x01\n" +
+	"\x06shadow\x18\x18 \x01(\bR\x06shadow\x12\x14\n" +
+	"\x05rooms\x18\x19 \x01(\tR\x05rooms2\x9e\x01\n" +
 	"\x06Events\x12K\n" +
 	"\x06Follow\x12\x1d.barrage.rpc.v1.FollowRequest\x1a\x1e.barrage.rpc.v1.FollowResponse(\x010\x01\x12G\n" +
 	"\x06Replay\x12\x1d.barrage.rpc.v1.ReplayRequest\x1a\x1e.barrage.rpc.v1.ReplayResponseB,Z*github.com/barrage-im/barrage/protocol/rpcb\x06proto3"

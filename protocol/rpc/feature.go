@@ -44,6 +44,8 @@ var (
 	FeaturePolicyVersions = Feature{"keeping earlier policies", LevelPolicyVersions, protocol.Forbidden, ""}
 	FeatureRecovery       = Feature{"recovering a shard", LevelRecovery, protocol.Forbidden, "restore the whole cluster"}
 	FeatureStaffReads     = Feature{"recording reads", LevelModeration, protocol.Unsupported, ""}
+
+	FeatureUserErased = Feature{"the event " + EventUserErased, LevelUserErased, protocol.Unsupported, ""}
 )
 
 // ActionFeature returns the feature of a moderation action, whose level is in the table of actions.
@@ -53,6 +55,9 @@ func ActionFeature(name string) Feature {
 	}
 
 	action, _ := ActionOf(name)
+	if action.VariantOf != "" {
+		return Feature{"keeping a longer " + action.VariantOf, action.Level, protocol.Unsupported, "do without that option, which replaces an earlier " + action.VariantOf}
+	}
 	return Feature{name: name, level: action.Level, code: protocol.Unsupported}
 }
 
@@ -61,7 +66,9 @@ func WebhookFeature(webhook *Webhook) Feature {
 	feature := FeatureWebhooks
 	feature.level = webhook.Level()
 
-	if event := webhook.EventOfSettings(); event != "" {
+	if feature.level == LevelUserErased {
+		feature.name = "a webhook for the event " + EventUserErased
+	} else if event := webhook.EventOfSettings(); event != "" {
 		feature.name = "a webhook for the event " + event
 	} else if feature.level > LevelWebhooks {
 		feature.name = "a webhook with headers or max_body_bytes"

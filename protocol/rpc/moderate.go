@@ -96,6 +96,18 @@ func CheckModerate(m *Moderate) error {
 // That needs LevelPurge.
 func Purges(m *Moderate) bool { return m.GetPurge() || m.GetAction() == protocol.Purge }
 
+// SanctionEnd returns when the mute or ban ends that is in force after a command, in Unix milliseconds; 0: when it is
+// lifted. kept reports whether that is an earlier, longer one.
+func SanctionEnd(m *Moderate, res *Result) (untilMS int64, kept bool) {
+	if longer := res.GetSanction(); longer != nil {
+		return longer.GetUntilMs(), true
+	}
+	if a, _ := ActionOf(m.GetAction()); a.Duration != action.Sanction || m.GetDurationMs() == 0 {
+		return 0, false
+	}
+	return res.GetTimeMs() + int64(m.GetDurationMs()), false
+}
+
 // FeedPurge returns the command that repeats a purge in the room's moderation feed, which has copies of texts and may be
 // in another shard. code is the result in the room. It returns nil if there is nothing to repeat.
 func FeedPurge(m *Moderate, code protocol.Code) *Moderate {

@@ -6,11 +6,27 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/action"
 )
+
+// Limits of the sanctions of patterns. They apply to those of operators, and separately to those of back ends. Every edge
+// and every shard has all of them. Applying a log entry depends on these values.
+const (
+	MaxPatternSanctions = 1_000
+	// ShortBanReserve is how many more there may be from LevelBanReserve on. It is only for bans of at most MaxShortBan, so
+	// that permanent bans cannot block the deletion of accounts.
+	ShortBanReserve = 1_000
+	MaxShortBan     = 24 * time.Hour
+)
+
+// IsShortBan reports whether a sanction is a ban that ends within MaxShortBan. nowMS is control's time.
+func (s *Sanction) IsShortBan(nowMS int64) bool {
+	return s.GetAction() == protocol.Ban && s.End() != 0 && s.End()-nowMS <= MaxShortBan.Milliseconds()
+}
 
 // IsPattern reports whether the room of a moderation is a pattern that covers many rooms.
 // No room name has a star.
@@ -25,6 +41,26 @@ func CheckRoomPattern(pattern string) error {
 		return fmt.Errorf("no room can match the pattern %q; use the characters of room names, and * for any of them", pattern)
 	}
 	return nil
+}
+
+// PatternsOverlap reports whether some name matches both patterns.
+func PatternsOverlap(a, b string) bool {
+	if !IsPattern(a) || !IsPattern(b) {
+		return protocol.MatchPattern(a, b) || protocol.MatchPattern(b, a)
+	}
+
+	// The stars of each pattern can absorb the middle of the other, so only the ends must agree.
+	prefixA, suffixA := literalEnds(a)
+	prefixB, suffixB := literalEnds(b)
+	prefixesAgree := strings.HasPrefix(prefixA, prefixB) || strings.HasPrefix(prefixB, prefixA)
+	suffixesAgree := strings.HasSuffix(suffixA, suffixB) || strings.HasSuffix(suffixB, suffixA)
+	return prefixesAgree && suffixesAgree
+}
+
+// literalEnds returns the texts before the first star and after the last one.
+func literalEnds(pattern string) (prefix, suffix string) {
+	parts := strings.Split(pattern, "*")
+	return parts[0], parts[len(parts)-1]
 }
 
 // checkPatternSanction checks what is special about a moderation of a pattern.

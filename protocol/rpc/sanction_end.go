@@ -18,6 +18,11 @@ func (s *Sanction) End() int64 {
 	return cmp.Or(s.GetOverMs(), s.GetUntilMs())
 }
 
+// Outlasts reports whether a sanction ends after another one of the same shard.
+func (s *Sanction) Outlasts(other *Sanction) bool {
+	return other.End() != 0 && (s.End() == 0 || s.End() > other.End())
+}
+
 // WithCurrentEnd returns a sanction as people must see it. behindMS is how far its shard's time is behind the time of day.
 //
 // UntilMs was calculated when the sanction was given. If the shard's time has stood still since then, as during

@@ -33,6 +33,9 @@ const (
 	EventMessageReported = "message.reported" // a member has reported a message, which now waits for a moderator
 	EventMessageApproved = "message.approved" // a moderator has approved a held or a reported message
 	EventMessageDenied   = "message.denied"   // a moderator has denied one
+
+	// From LevelUserErased on.
+	EventUserErased = "user.erased" // a user was erased in all rooms of a pattern
 )
 
 // eventsOfSettings are the types that need LevelSettings.
@@ -49,11 +52,11 @@ const (
 
 // EventTypes lists all types of events.
 func EventTypes() []string {
-	return append([]string{
+	return slices.Concat([]string{
 		EventRoomOccupied, EventRoomVacated, EventMemberJoined, EventMemberLeft, EventMembersUnknown,
 		EventMessagePublished, EventMessageRetracted, EventMessagePurged, EventMessageHeld, EventSanctionGiven, EventSanctionEnded,
 		EventRegionChanged, EventLost,
-	}, eventsOfSettings...)
+	}, eventsOfSettings, []string{EventUserErased})
 }
 
 // EventQueues is the number of queues of a shard. A room's events are always in the same
@@ -108,6 +111,8 @@ func (w *Webhook) EventOfSettings() string {
 // Level returns the level that a log needs before it may contain the webhook.
 func (w *Webhook) Level() uint32 {
 	switch {
+	case slices.Contains(w.GetEvents(), EventUserErased):
+		return LevelUserErased
 	case w.EventOfSettings() != "":
 		return LevelSettings
 	case w.GetPaused():
@@ -135,15 +140,23 @@ func (w *Webhook) WantsRoom(room string) bool {
 	return len(w.GetRooms()) == 0 || slices.ContainsFunc(w.Rooms, func(pattern string) bool { return protocol.MatchPattern(pattern, room) })
 }
 
+// WantsSomeRoomOf reports whether the webhook wants the events of any room that matches a pattern.
+func (w *Webhook) WantsSomeRoomOf(pattern string) bool {
+	return len(w.GetRooms()) == 0 || slices.ContainsFunc(w.Rooms, func(own string) bool { return PatternsOverlap(own, pattern) })
+}
+
 // WantsEvent reports whether the webhook wants events of a type. Every webhook gets
 // events.lost. One that wants joins or leaves also gets members.unknown. One that wants
-// retractions also gets message.purged.
+// retractions also gets message.purged. One that wants any event about messages
+// may have copies of them, so it also gets user.erased.
 func (w *Webhook) WantsEvent(kind string) bool {
 	switch {
 	case kind == EventLost:
 		return true
 	case len(w.GetEvents()) == 0: // the default is every type except those about messages
-		return !strings.HasPrefix(kind, "message.")
+		return !isAboutMessages(kind)
+	case kind == EventUserErased && slices.ContainsFunc(w.Events, isAboutMessages):
+		return true
 	case kind == EventMembersUnknown && (slices.Contains(w.Events, EventMemberJoined) || slices.Contains(w.Events, EventMemberLeft)):
 		return true
 	case kind == EventMessagePurged && slices.Contains(w.Events, EventMessageRetracted):
@@ -151,6 +164,8 @@ func (w *Webhook) WantsEvent(kind string) bool {
 	}
 	return slices.Contains(w.Events, kind)
 }
+
+func isAboutMessages(kind string) bool { return strings.HasPrefix(kind, "message.") }
 
 // CheckWebhook checks a webhook that somebody wants to set. All replicas of control must
 // come to the same result, so it does not parse the URL as the standard library does:

@@ -3454,7 +3454,8 @@ type Moderate struct {
 	// (duration_ms between two messages of a user; 0 goes back to the policy),
 	// "approve" and "deny" (item, or the seq of a held message in the room's moderation
 	// feed), "purge" (user: takes back everything that the user has written so far),
-	// "report" (seq).
+	// "report" (seq). "mute_at_least" and "ban_at_least" keep a longer mute or ban,
+	// which "mute" and "ban" replace.
 	Action        string `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`
 	User          string `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`
 	Seq           uint64 `protobuf:"varint,4,opt,name=seq,proto3" json:"seq,omitempty"`
@@ -3559,6 +3560,7 @@ type Moderated struct {
 	Seq           uint64                 `protobuf:"varint,3,opt,name=seq,proto3" json:"seq,omitempty"`                        // retract, purge: of the message that says so. approve: of the message
 	UntilMs       int64                  `protobuf:"varint,4,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"` // mute, ban: Unix milliseconds; 0: until it is lifted
 	Item          *ReviewItem            `protobuf:"bytes,5,opt,name=item,proto3" json:"item,omitempty"`                       // approve, deny
+	Kept          bool                   `protobuf:"varint,6,opt,name=kept,proto3" json:"kept,omitempty"`                      // mute_at_least, ban_at_least: a longer one stays in force, and until_ms is its end
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3626,6 +3628,13 @@ func (x *Moderated) GetItem() *ReviewItem {
 		return x.Item
 	}
 	return nil
+}
+
+func (x *Moderated) GetKept() bool {
+	if x != nil {
+		return x.Kept
+	}
+	return false
 }
 
 // Sanction tells a user that it may publish, or be here, no more, or again. A
@@ -5153,8 +5162,9 @@ type UserSanction struct {
 	Action        string                 `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`                   // "mute" or "ban"
 	UntilMs       int64                  `protobuf:"varint,3,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"` // 0: until it is lifted
 	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
-	By            string                 `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`     // who gave it; empty for an operator
-	Role          string                 `protobuf:"bytes,6,opt,name=role,proto3" json:"role,omitempty"` // of who gave it: "moderator", "owner", "back_end" or "operator"
+	By            string                 `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`       // who gave it; empty for an operator
+	Role          string                 `protobuf:"bytes,6,opt,name=role,proto3" json:"role,omitempty"`   // of who gave it: "moderator", "owner", "back_end" or "operator"
+	Rooms         string                 `protobuf:"bytes,7,opt,name=rooms,proto3" json:"rooms,omitempty"` // the pattern, if it was given for many rooms; only back ends get these
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5227,6 +5237,13 @@ func (x *UserSanction) GetBy() string {
 func (x *UserSanction) GetRole() string {
 	if x != nil {
 		return x.Role
+	}
+	return ""
+}
+
+func (x *UserSanction) GetRooms() string {
+	if x != nil {
+		return x.Rooms
 	}
 	return ""
 }
@@ -5531,13 +5548,14 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"durationMs\x12\x16\n" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x14\n" +
 	"\x05purge\x18\a \x01(\bR\x05purge\x12\x12\n" +
-	"\x04item\x18\b \x01(\x04R\x04item\"\x90\x01\n" +
+	"\x04item\x18\b \x01(\x04R\x04item\"\xa4\x01\n" +
 	"\tModerated\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x10\n" +
 	"\x03seq\x18\x03 \x01(\x04R\x03seq\x12\x19\n" +
 	"\buntil_ms\x18\x04 \x01(\x03R\auntilMs\x12*\n" +
-	"\x04item\x18\x05 \x01(\v2\x16.barrage.v1.ReviewItemR\x04item\"}\n" +
+	"\x04item\x18\x05 \x01(\v2\x16.barrage.v1.ReviewItemR\x04item\x12\x12\n" +
+	"\x04kept\x18\x06 \x01(\bR\x04kept\"}\n" +
 	"\bSanction\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x19\n" +
@@ -5665,14 +5683,15 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\rSanctionsPage\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x126\n" +
 	"\tsanctions\x18\x02 \x03(\v2\x18.barrage.v1.UserSanctionR\tsanctions\x12\x16\n" +
-	"\x06cursor\x18\x03 \x01(\tR\x06cursor\"\x91\x01\n" +
+	"\x06cursor\x18\x03 \x01(\tR\x06cursor\"\xa7\x01\n" +
 	"\fUserSanction\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x19\n" +
 	"\buntil_ms\x18\x03 \x01(\x03R\auntilMs\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x0e\n" +
 	"\x02by\x18\x05 \x01(\tR\x02by\x12\x12\n" +
-	"\x04role\x18\x06 \x01(\tR\x04roleB-Z+github.com/barrage-im/barrage/protocol/wireb\x06proto3"
+	"\x04role\x18\x06 \x01(\tR\x04role\x12\x14\n" +
+	"\x05rooms\x18\a \x01(\tR\x05roomsB-Z+github.com/barrage-im/barrage/protocol/wireb\x06proto3"
 
 var (
 	file_protocol_wire_wire_proto_rawDescOnce sync.Once

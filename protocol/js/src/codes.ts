@@ -26,6 +26,7 @@ export const codes = {
   143: "settings_conflict",
   144: "queue_full",
   145: "room_full",
+  146: "sanctions_full",
   200: "rate_limited",
   201: "slow_mode",
   202: "out_of_order",

@@ -340,6 +340,7 @@ export interface Moderated {
   seq?: number;
   until_ms?: number;
   item?: ReviewItem;
+  kept?: boolean;
 }
 
 export interface Sanction {
@@ -501,4 +502,5 @@ export interface UserSanction {
   reason?: string;
   by?: string;
   role?: string;
+  rooms?: string;
 }

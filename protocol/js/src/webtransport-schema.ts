@@ -307,6 +307,7 @@ export const schema: Record<string, Record<number, Field>> = {
     3: ["seq", "uint64"],
     4: ["until_ms", "int64"],
     5: ["item", "ReviewItem"],
+    6: ["kept", "bool"],
   },
   Sanction: {
     1: ["room", "string"],
@@ -445,5 +446,6 @@ export const schema: Record<string, Record<number, Field>> = {
     4: ["reason", "string"],
     5: ["by", "string"],
     6: ["role", "string"],
+    7: ["rooms", "string"],
   },
 };
