@@ -113,6 +113,7 @@ var allowed = map[string][]pki.Role{
 
 	rpc.Peer_ModerateRoom_FullMethodName:        {pki.Core},
 	rpc.Operator_RoomModeration_FullMethodName:  {pki.Operator, pki.Federation, pki.Core},
+	rpc.Operator_KnowsUser_FullMethodName:       {pki.Operator, pki.Federation, pki.Core},
 	rpc.Operator_ModerateRoom_FullMethodName:    {pki.Operator, pki.Federation},
 	rpc.Operator_DropUser_FullMethodName:        {pki.Operator, pki.Federation},
 	rpc.Operator_EraseUser_FullMethodName:       {pki.Operator, pki.Federation},

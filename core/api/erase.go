@@ -16,6 +16,7 @@ import (
 	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rights"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -46,7 +47,7 @@ type userEraser struct {
 
 // run purges what a user has written in all rooms that match a pattern, and in their moderation feeds. It
 // searches the rooms' histories, so that rooms where the user never wrote get no message about it. With the last page, it
-// erases the user's name in the events for webhooks.
+// erases the user's name in the events for webhooks, and sends them user.erased.
 func (e userEraser) run(ctx context.Context, req *rpc.EraseUserRequest) *rpc.EraseUserResponse {
 	s := e.s
 	pattern := cmp.Or(req.GetRooms(), "*")
@@ -87,7 +88,7 @@ func (e userEraser) run(ctx context.Context, req *rpc.EraseUserRequest) *rpc.Era
 	searchedAll := len(page) < maxRoomPage && int(out.Searched) == len(page)
 	if searchedAll {
 		// After the purges, so that the webhooks read their waiting messages again too.
-		note, refusal := s.eraseName(ctx, &rpc.EraseName{User: req.GetUser(), Rooms: pattern})
+		note, refusal := s.eraseName(ctx, &rpc.EraseName{User: req.GetUser(), Rooms: pattern, AnnounceBy: e.shownActor()})
 		if refusal != nil {
 			out.Code, out.Message = uint32(refusal.Code), refusal.Message
 			return out
@@ -96,6 +97,14 @@ func (e userEraser) run(ctx context.Context, req *rpc.EraseUserRequest) *rpc.Era
 		out.Message = note
 	}
 	return out
+}
+
+// shownActor returns the actor as webhooks see it. They do not learn the names of staff.
+func (e userEraser) shownActor() string {
+	if e.rank == rpc.Rank_OPERATOR || e.actor == "" {
+		return rights.RoleOf(e.rank)
+	}
+	return e.actor
 }
 
 // recordErasure tells control of an erasure, if its level allows that.

@@ -18,31 +18,49 @@ func (p peerService) EraseName(ctx context.Context, req *rpc.EraseNameRequest) (
 	if shard == nil || !shard.Allows(rpc.LevelEraseName) {
 		return &rpc.Result{Code: uint32(protocol.Unavailable)}, nil
 	}
+	// A shard reaches a level shortly after control. Until then it would not store the event, so the sender must retry.
+	if req.GetErase().GetAnnounceBy() != "" && !shard.Allows(rpc.LevelUserErased) {
+		return &rpc.Result{Code: uint32(protocol.Unavailable)}, nil
+	}
 	return shards.SubmitHere(ctx, shard, &rpc.Command{Op: &rpc.Command_EraseName{EraseName: req.GetErase()}})
 }
 
 // eraseName erases a user's name from the webhook events of some rooms, and the user's texts from their pins and review
-// queues. If a shard's level is too low for that, note has a warning for the caller.
+// queues. One shard stores the event user.erased. If a level is too low for any of that,
+// note has a warning for the caller.
 func (s *Server) eraseName(ctx context.Context, erase *rpc.EraseName) (note string, _ *protocol.Error) {
 	// Without webhooks no warning is needed, because a webhook that is added later gets no earlier events.
 	hasWebhooks := len(s.shards.State().GetWebhooks().GetWebhooks()) > 0
+
+	announceBy := erase.GetAnnounceBy()
+	if err := rpc.FeatureUserErased.Require(s.shards.State().GetLevel()); err != nil {
+		announceBy = ""
+		if hasWebhooks {
+			note = "webhooks are not told of this erasure, so erase your own copies yourself: " + err.Message
+		}
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, call.Timeout/2)
 	defer cancel()
 
 	for {
 		changed := s.directory.Changes()
 		state := s.shards.State()
-		erase.Cut = rpc.NewestReshard(state)
 		shardIDs := plan.ShardsFor(state, erase.GetRooms())
 
 		refusals := make([]*protocol.Error, len(shardIDs))
 		var calls sync.WaitGroup
 		for i, id := range shardIDs {
+			command := &rpc.EraseName{User: erase.GetUser(), Rooms: erase.GetRooms(), Cut: rpc.NewestReshard(state)}
+			if i == 0 { // every shard has all webhooks, so one shard's event reaches them all
+				command.AnnounceBy = announceBy
+			}
+
 			switch level, known := s.directory.Level(id); {
-			case !known || level >= rpc.LevelEraseName:
-				calls.Go(func() { refusals[i] = s.eraseNameIn(ctx, &rpc.EraseNameRequest{Shard: id, Erase: erase}) })
+			case !known || level >= rpc.LevelEraseName || announceBy != "":
+				calls.Go(func() { refusals[i] = s.eraseNameIn(ctx, &rpc.EraseNameRequest{Shard: id, Erase: command}) })
 			case hasWebhooks:
-				note = "events for webhooks may still have the user's name: " + rpc.FeatureEraseName.Refusal().Message
+				note = "webhooks are not told of this erasure, and their events may still have the user's name: " + rpc.FeatureEraseName.Refusal().Message
 			}
 		}
 		calls.Wait()

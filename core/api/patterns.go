@@ -14,6 +14,9 @@ func (s *Server) moderatePattern(ctx context.Context, m *rpc.Moderate) (*rpc.Mod
 	if err := rpc.FeaturePatternSanctions.Require(s.shards.State().GetLevel()); err != nil {
 		return moderateResponse(&rpc.Result{Code: uint32(err.Code)}, err.Message), nil
 	}
+	if err := rpc.ActionFeature(m.GetAction()).Require(s.shards.State().GetLevel()); err != nil {
+		return moderateResponse(&rpc.Result{Code: uint32(err.Code)}, err.Message), nil
+	}
 	if now := s.cfg.Clock.Day().UnixMilli(); m.DeadlineMs != 0 && now > m.DeadlineMs {
 		return moderateResponse(&rpc.Result{Code: uint32(protocol.Expired)}, explainRefusal(&rpc.Result{Code: uint32(protocol.Expired)}, m)), nil
 	}
@@ -23,7 +26,7 @@ func (s *Server) moderatePattern(ctx context.Context, m *rpc.Moderate) (*rpc.Mod
 		return nil, err
 	}
 
-	out := &rpc.Result{Code: res.GetCode()}
+	out := &rpc.Result{Code: res.GetCode(), Sanction: res.GetKept(), RetryAfterMs: res.GetRetryAfterMs()}
 	if out.Code == 0 {
 		out.TimeMs = s.cfg.Clock.Day().UnixMilli()
 	}

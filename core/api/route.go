@@ -39,6 +39,7 @@ var replicaReads = map[string]proto.Message{
 	rpc.Operator_RoomHistory_FullMethodName:    &rpc.HistoryPage{},
 	rpc.Operator_RoomMembers_FullMethodName:    &rpc.MembersResponse{},
 	rpc.Operator_RoomModeration_FullMethodName: &rpc.Moderation{},
+	rpc.Operator_KnowsUser_FullMethodName:      &rpc.KnowsUserResponse{},
 	rpc.Operator_ReadSettings_FullMethodName:   &rpc.SettingsResponse{},
 	rpc.Operator_ReadReview_FullMethodName:     &rpc.ReviewResponse{},
 	rpc.Operator_Audit_FullMethodName:          &rpc.AuditResponse{},

@@ -9,7 +9,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/core/control"
+	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -22,7 +24,7 @@ func (o operatorService) RoomModeration(_ context.Context, req *rpc.HeadRequest)
 	return o.s.moderation(req, o.s.shards.State().GetSanctions())
 }
 
-// ReadSanctions returns a page of a room's sanctions for the room's own moderators.
+// ReadSanctions returns a page of a room's sanctions for an edge.
 func (c coreService) ReadSanctions(ctx context.Context, req *rpc.RoomRequest) (*rpc.SanctionsResponse, error) {
 	if _, refusal := c.s.shardToRead(ctx, req); refusal != nil {
 		return &rpc.SanctionsResponse{Refusal: refusal}, nil
@@ -36,6 +38,41 @@ func (c coreService) ReadSanctions(ctx context.Context, req *rpc.RoomRequest) (*
 	}
 	page, err := c.s.moderation(&rpc.HeadRequest{Room: req.GetRoom(), Cursor: req.GetCursor(), Limit: req.GetLimit()}, patterns)
 	return &rpc.SanctionsResponse{Page: page}, err
+}
+
+// KnowsUser reports whether a room has any sign of a user. An id of which it has none may be a mistake.
+func (o operatorService) KnowsUser(ctx context.Context, req *rpc.RoomRequest) (*rpc.KnowsUserResponse, error) {
+	shard, refusal := o.s.shardToRead(ctx, &rpc.RoomRequest{Room: req.GetRoom()})
+	if refusal != nil {
+		return nil, status.Error(codes.FailedPrecondition, refusal.GetMessage())
+	}
+
+	res := &rpc.KnowsUserResponse{}
+	shards.ViewRooms(shard, func(rooms *room.Shard) { res.Known = rooms.KnowsUser(req.GetRoom(), req.GetUser()) })
+	if res.Known {
+		return res, nil
+	}
+
+	// A search does not find purged messages, and a ban often follows a purge.
+	if info, code := infoIn(shard, req.GetRoom()); code == protocol.OK {
+		var damage *protocol.Error
+		err := shards.Read(ctx, o.s.historyReads, shard, func(r machine.Reader) { res.Known, damage = msglog.WasPurged(r, info.View, req.GetUser()) })
+		if damage != nil {
+			return nil, status.Error(codes.DataLoss, damage.Message)
+		}
+		if err != nil || res.Known {
+			return res, err
+		}
+	}
+
+	// The moderation feed has the messages that the filter has stopped.
+	feed := protocol.FeedRoom(req.GetRoom())
+	search, err := o.s.findAuthor(ctx, &rpc.EraseUserRequest{User: req.GetUser(), Rooms: req.GetRoom()}, []string{req.GetRoom(), feed})
+	if err != nil {
+		return nil, err
+	}
+	res.Known = search.hasMessages[req.GetRoom()] || search.hasMessages[feed]
+	return res, nil
 }
 
 // moderation returns a page that merges a room's own sanctions with those of the patterns that cover the room.

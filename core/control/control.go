@@ -29,9 +29,6 @@ const (
 	MaxEdges = 4096
 	// MaxAudit bounds the audit records of one pool.
 	MaxAudit = auditlog.PoolLimit
-	// MaxSanctions bounds the sanctions of patterns that operators give, and separately those of back ends. Every
-	// edge and every shard has all of them, at most 700 KB of each.
-	MaxSanctions = 1_000
 
 	maxText      = 256 // in bytes: an id, address, name, region, version, endpoint, reason or actor
 	maxEndpoints = 16  // of an edge, and of a region
@@ -138,7 +135,7 @@ func (c *Control) Apply(index uint64, payload []byte, b machine.Batch) (any, err
 	effects := &Effects{Results: make([]*rpc.ControlResult, 0, len(e.Commands))}
 	for _, cmd := range e.Commands {
 		res := &rpc.ControlResult{}
-		if err := c.command(cmd); err != nil {
+		if err := c.command(cmd, res); err != nil {
 			res.Code, res.Message = uint32(err.Code), err.Message
 		} else if cmd.GetPutDrill() != nil {
 			res.Drill = c.drill.GetId()
@@ -189,7 +186,7 @@ func decodeEntry(payload []byte) (*rpc.ControlEntry, error) {
 // log. Otherwise every replica of this version would have to stop.
 func Known(cmd *rpc.ControlCommand) bool { return len(cmd.ProtoReflect().GetUnknown()) == 0 }
 
-func (c *Control) command(cmd *rpc.ControlCommand) *protocol.Error {
+func (c *Control) command(cmd *rpc.ControlCommand, res *rpc.ControlResult) *protocol.Error {
 	if len(cmd.Actor) > maxText {
 		return protocol.Errorf(protocol.BadCommand, "the actor's name must have at most %d bytes", maxText)
 	}
@@ -248,7 +245,7 @@ func (c *Control) command(cmd *rpc.ControlCommand) *protocol.Error {
 	case *rpc.ControlCommand_RaiseLevel:
 		return c.raiseLevel(cmd.Actor, op.RaiseLevel)
 	case *rpc.ControlCommand_Moderate:
-		return c.moderate(cmd.Actor, op.Moderate)
+		return c.moderate(cmd.Actor, op.Moderate, res)
 	case *rpc.ControlCommand_Announce:
 		return c.announce(cmd.Actor, op.Announce)
 	case *rpc.ControlCommand_RemoveAnnouncement:

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -12,12 +14,22 @@ import (
 // not exist yet. So they are here, and the leaders of the shards copy them into their logs, as they do with policies.
 
 // moderate gives or lifts a sanction for all rooms of a pattern.
-func (c *Control) moderate(actor string, m *rpc.Moderate) *protocol.Error {
+func (c *Control) moderate(actor string, m *rpc.Moderate, res *rpc.ControlResult) *protocol.Error {
 	if !rpc.IsPattern(m.GetRoom()) {
 		return protocol.Errorf(protocol.BadArgument, "%.200q is no pattern of rooms: it has no *", m.GetRoom())
 	}
 	if err := rpc.CheckModerate(m); err != nil {
 		return protocol.Errorf(protocol.BadArgument, "%v", err)
+	}
+
+	action, _ := rpc.ActionOf(m.Action)
+	keepLonger := action.VariantOf != ""
+	if keepLonger {
+		if err := rpc.ActionFeature(m.Action).Require(c.Level()); err != nil {
+			return err
+		}
+		m = proto.CloneOf(m)
+		m.Action = action.VariantOf
 	}
 
 	sanction := &rpc.Sanction{User: m.User, Action: m.Action, Rank: uint32(rpc.Rank_OPERATOR), Actor: m.Actor, Reason: m.Reason, Rooms: m.Room}
@@ -29,10 +41,18 @@ func (c *Control) moderate(actor string, m *rpc.Moderate) *protocol.Error {
 	if lift {
 		sanction.Action = m.Action[len("un"):]
 	}
+	if !lift && m.DurationMs != 0 {
+		// OverMs is the end in the log's time, which decides the expiry. UntilMs is the same moment as a time of day.
+		sanction.OverMs = c.time + int64(m.DurationMs)
+		sanction.UntilMs = c.wallClock.Of(sanction.OverMs)
+	}
 
 	list := slices.Clone(c.sanctions.GetSanctions())
 	i, found := slices.BinarySearchFunc(list, sanction, rpc.CompareSanctions)
 	switch {
+	case found && keepLonger && list[i].Outlasts(sanction):
+		res.Kept = list[i].WithCurrentEnd(c.Day() - c.time)
+		return nil
 	case found && rpc.Outranks(list[i].Rank, sanction.Rank):
 		return protocol.Errorf(protocol.Forbidden, "an operator has given this %s; ask the operator to change it", sanction.Action)
 	case lift && !found && backEnd:
@@ -41,19 +61,20 @@ func (c *Control) moderate(actor string, m *rpc.Moderate) *protocol.Error {
 		return protocol.Errorf(protocol.NotFound, "user %s has no %s for %s; barrage room sanctions '*' lists the sanctions of patterns", m.User, sanction.Action, m.Room)
 	case lift:
 		list = slices.Delete(list, i, i+1)
-	case (!found || list[i].Rank != sanction.Rank) && countRank(list, sanction.Rank) >= MaxSanctions:
-		return protocol.Errorf(protocol.Overloaded, "there are %d sanctions of patterns, which is the limit: lift some, or let your login service refuse these users a token", MaxSanctions)
 	case !found:
 		list = slices.Insert(list, i, sanction)
 	default:
 		list[i] = sanction
 	}
 
+	if !lift {
+		if err := c.checkSanctionLimits(list, sanction, res); err != nil {
+			return err
+		}
+	}
+
 	detail := fmt.Sprintf("rooms %s, user %s", m.Room, m.User)
-	if !lift && m.DurationMs != 0 {
-		// OverMs is the end in the log's time, which decides the expiry. UntilMs is the same moment as a time of day.
-		sanction.OverMs = c.time + int64(m.DurationMs)
-		sanction.UntilMs = c.wallClock.Of(sanction.OverMs)
+	if sanction.OverMs != 0 {
 		c.scheduleExpiry(sanction)
 		detail += ", for " + ms(int64(m.DurationMs)).String()
 	}
@@ -66,13 +87,53 @@ func (c *Control) moderate(actor string, m *rpc.Moderate) *protocol.Error {
 	return nil
 }
 
-func countRank(list []*rpc.Sanction, rank uint32) (n int) {
+// maxBytesWithReserve bounds the sanctions of one rank while they use the reserve. The sanctions of both ranks are copied
+// to the shards in one section, which has at most 1 MiB.
+const maxBytesWithReserve = 500_000
+
+// checkSanctionLimits refuses a sanction for which there is no space. list already contains it.
+func (c *Control) checkSanctionLimits(list []*rpc.Sanction, added *rpc.Sanction, res *rpc.ControlResult) *protocol.Error {
+	var total, long, bytes int
+	firstEnd := int64(never)
 	for _, sanction := range list {
-		if sanction.Rank == rank {
-			n++
+		if sanction.Rank != added.Rank {
+			continue
+		}
+		total++
+		bytes += sanctionBytes(sanction)
+		if !sanction.IsShortBan(c.time) {
+			long++
+		} else if sanction != added {
+			firstEnd = min(firstEnd, sanction.End())
 		}
 	}
-	return n
+
+	const remedy = "lift some, and let your login service refuse these users a token instead"
+	reserveFull := total > rpc.MaxPatternSanctions+rpc.ShortBanReserve || bytes > maxBytesWithReserve
+	switch {
+	case total <= rpc.MaxPatternSanctions:
+		return nil
+	case c.Level() < rpc.LevelBanReserve:
+		return protocol.Errorf(protocol.Overloaded, "there are %d sanctions of patterns, which is the limit: %s", rpc.MaxPatternSanctions, remedy)
+	case long > rpc.MaxPatternSanctions && !added.IsShortBan(c.time):
+		return protocol.Errorf(protocol.SanctionsFull, "there are %d mutes and long bans for patterns of rooms, which is the limit: %s; bans of up to %.0f hours have a reserve",
+			rpc.MaxPatternSanctions, remedy, rpc.MaxShortBan.Hours())
+	case !reserveFull:
+		return nil
+	case firstEnd == never:
+		return protocol.Errorf(protocol.SanctionsFull, "the sanctions for patterns of rooms have reached their limit of %d bytes: %s", maxBytesWithReserve, remedy)
+	}
+
+	res.RetryAfterMs = uint64(firstEnd - c.time)
+	return protocol.Errorf(protocol.Overloaded, "there are %d sanctions for patterns of rooms, and the reserve for short bans is full: the next one ends in %s; try again then, or lift some",
+		total-1, ms(firstEnd-c.time))
+}
+
+// sanctionBytes returns an upper bound for the encoded size of a sanction. Replicas must agree about it, so it does not
+// depend on the protobuf library.
+func sanctionBytes(s *rpc.Sanction) int {
+	const otherFields = 44
+	return len(s.User) + len(s.Actor) + len(s.Reason) + len(s.Rooms) + otherFields
 }
 
 func (c *Control) setSanctions(list []*rpc.Sanction) {

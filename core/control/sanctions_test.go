@@ -8,7 +8,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/barrage-im/barrage/core/control"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -79,7 +78,7 @@ func TestSanctionsOfPatternsAreRefused(t *testing.T) {
 			t.Errorf("%v was answered %v, want %q", m, e.Results, says)
 		}
 	}
-	for i := range control.MaxSanctions {
+	for i := range rpc.MaxPatternSanctions {
 		if e := r.must(t, 1000, moderate(&rpc.Moderate{Room: "*", Action: "ban", User: fmt.Sprint("u", i)})); codes(e) != "ok" {
 			t.Fatalf("sanction %d: %v", i, e.Results)
 		}
@@ -101,12 +100,102 @@ func TestBackEndsRankBelowOperatorsInPatterns(t *testing.T) {
 	byShop := func(action, user string) *rpc.ControlCommand {
 		return moderate(&rpc.Moderate{Room: "shop:*", Action: action, User: user, Actor: "shop", Rank: uint32(rpc.Rank_BACK_END)})
 	}
-	for i := range control.MaxSanctions {
+	for i := range rpc.MaxPatternSanctions {
 		r.must(t, 1000, byShop("ban", fmt.Sprint("u", i)))
 	}
 	byStaff := moderate(&rpc.Moderate{Room: "shop:*", Action: "ban", User: "eve"})
 	e := r.must(t, 1000, byShop("ban", "eve"), byStaff, byShop("unban", "eve"), byShop("ban", "eve"), byShop("unban", "u1"))
-	if got, want := codes(e), "overloaded ok forbidden forbidden ok"; got != want {
+	if got, want := codes(e), "sanctions_full ok forbidden forbidden ok"; got != want {
 		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func banByShop(action, user string, durationMS uint64) *rpc.ControlCommand {
+	return moderate(&rpc.Moderate{Room: "*", Action: action, User: user, DurationMs: durationMS, Actor: "shop", Rank: uint32(rpc.Rank_BACK_END)})
+}
+
+// fill gives count bans to new users.
+func (r *replica) fill(t *testing.T, prefix string, count int, durationMS uint64) {
+	t.Helper()
+	var bans []*rpc.ControlCommand
+	for i := range count {
+		bans = append(bans, banByShop("ban", fmt.Sprint(prefix, i), durationMS))
+	}
+	if got := strings.Count(codes(r.must(t, 1000, bans...)), "ok"); got != count {
+		t.Fatalf("%d of %d bans were given", got, count)
+	}
+}
+
+func TestShortBansHaveAReserve(t *testing.T) {
+	const hour = 3_600_000
+	r := newReplica()
+	r.must(t, 1000, initCluster(), putNode(levelNode("n1", rpc.Level, nil)), raiseLevel(rpc.LevelBanReserve-1))
+	r.fill(t, "bot", rpc.MaxPatternSanctions, 0)
+	if got := codes(r.must(t, 1000, banByShop("ban", "eve", hour))); got != "overloaded" {
+		t.Fatalf("below the level: got %s, want overloaded", got)
+	}
+
+	r.must(t, 1000, raiseLevel(rpc.LevelBanReserve))
+	e := r.must(t, 1000,
+		banByShop("ban", "eve", 25*hour), banByShop("mute", "eve", hour), banByShop("ban", "eve", hour),
+		banByShop("ban", "eve", 0), // a ban in the reserve cannot become permanent
+		banByShop("ban", "bot1", 0))
+	if got, want := codes(e), "sanctions_full sanctions_full ok sanctions_full ok"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+
+	r.fill(t, "deleted", rpc.ShortBanReserve-1, 24*hour)
+	e = r.must(t, 2000, banByShop("ban", "ann", hour))
+	if got, wait := codes(e), e.Results[0].RetryAfterMs; got != "overloaded" || wait != hour-1000 {
+		t.Errorf("with a full reserve: got %s and a wait of %d ms, want overloaded until the first ban ends", got, wait)
+	}
+	if got := codes(r.must(t, 1000+hour, banByShop("ban", "ann", hour))); got != "ok" {
+		t.Errorf("after that wait: got %s, want ok", got)
+	}
+}
+
+func TestShortBansLeaveSpaceForLongOnes(t *testing.T) {
+	r := newReplica()
+	r.must(t, 1000, initCluster(), putNode(levelNode("n1", rpc.Level, nil)), raiseLevel(rpc.Level))
+	r.fill(t, "deleted", rpc.ShortBanReserve, 60_000)
+	r.fill(t, "bot", rpc.MaxPatternSanctions, 0)
+}
+
+// The shards get the whole list in one section of at most 1 MiB, so each of the two ranks may take half of that.
+func TestReserveKeepsTheListSmallEnoughForShards(t *testing.T) {
+	r := newReplica()
+	r.must(t, 1000, initCluster(), putNode(levelNode("n1", rpc.Level, nil)), raiseLevel(rpc.Level))
+
+	var bans []*rpc.ControlCommand
+	for i := range rpc.MaxPatternSanctions + rpc.ShortBanReserve {
+		bans = append(bans, moderate(&rpc.Moderate{Room: "*", Action: "ban", User: fmt.Sprintf("%0100d", i), DurationMs: 60_000, Reason: strings.Repeat("x", 256)}))
+	}
+	r.must(t, 1000, bans...)
+
+	if size := proto.Size(r.State().Sanctions); size >= 512<<10 {
+		t.Errorf("the list has %d bytes, want less than 512 KiB", size)
+	}
+}
+
+func TestBanOfPatternKeepsALongerOne(t *testing.T) {
+	r := newReplica()
+	r.must(t, 1000, initCluster(), putNode(levelNode("n1", rpc.Level, nil)), raiseLevel(4))
+	r.must(t, 1000, moderate(&rpc.Moderate{Room: "*", Action: "ban", User: "eve", Reason: "fraud"}), banByShop("ban", "bob", 5000))
+	if got := codes(r.must(t, 1000, banByShop("ban_at_least", "bob", 1000))); got != "unsupported" {
+		t.Fatalf("below the level: got %s, want unsupported", got)
+	}
+
+	r.must(t, 1000, raiseLevel(5))
+	e := r.must(t, 1000, banByShop("ban_at_least", "eve", 1000), banByShop("ban_at_least", "bob", 1000), banByShop("ban_at_least", "bob", 9000))
+
+	var kept []bool
+	for _, res := range e.Results {
+		kept = append(kept, res.Kept != nil)
+	}
+	if want := []bool{true, true, false}; !slices.Equal(kept, want) {
+		t.Errorf("kept: got %v, want %v", kept, want)
+	}
+	if got, want := r.sanctions(), []string{"bob ban * 10000", "eve ban * 0"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

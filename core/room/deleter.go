@@ -117,7 +117,11 @@ func (h *deleter) eraseUser(body []byte, lastReshard uint64) protocol.Code {
 
 	h.settings.UnpinAll(in.User, in.Rooms)
 	h.reviews.PurgeAll(in.User, in.Rooms)
-	return h.outbox.EraseName(in)
+	code := h.outbox.EraseName(in)
+	if code == protocol.OK && in.AnnounceBy != "" && h.tx.Level >= rpc.LevelUserErased {
+		h.outbox.AddErasure(in.User, in.Rooms, in.AnnounceBy)
+	}
+	return code
 }
 
 // hasCopiesBefore reports whether a pin or a review queue has a text of an erased user from before the erasure.

@@ -199,6 +199,9 @@ func describeResult(r *rpc.Result) string {
 	if r.Masked {
 		out += " masked"
 	}
+	if r.Code == 0 && r.Sanction != nil {
+		out += fmt.Sprintf(" kept=%d", r.Sanction.UntilMs)
+	}
 	if r.RetryAfterMs != 0 {
 		out += fmt.Sprintf(" retry_after=%d", r.RetryAfterMs)
 	}

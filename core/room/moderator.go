@@ -29,10 +29,13 @@ type moderator struct {
 
 // An action implements a row of the table in protocol/action, which says who may use it and from which level on.
 type action struct {
-	apply       func(*rpc.Moderate, *rpc.Result) protocol.Code
+	apply       applyFunc
+	keepLonger  applyFunc                // apply for the variant that keeps a longer sanction
 	valid       func(*rpc.Moderate) bool // checked before the deadline; nil: apply checks the arguments
 	ownDeadline bool                     // apply checks the deadline
 }
+
+type applyFunc func(*rpc.Moderate, *rpc.Result) protocol.Code
 
 func newModerator(base moderation, pb *publisher, events *outbox.Outbox) *moderator {
 	retract := &retractor{base, events}
@@ -43,8 +46,8 @@ func newModerator(base moderation, pb *publisher, events *outbox.Outbox) *modera
 		protocol.Retract:     {apply: retract.retract, ownDeadline: true},
 		rpc.ActionRetractOwn: {apply: retract.retractOwn},
 		protocol.Purge:       {apply: retract.purge, valid: validSanction},
-		protocol.Mute:        {apply: restrict.impose, valid: validSanction},
-		protocol.Ban:         {apply: restrict.ban, valid: validSanction},
+		protocol.Mute:        {apply: restrict.impose, keepLonger: restrict.imposeAtLeast, valid: validSanction},
+		protocol.Ban:         {apply: restrict.withPurge(restrict.impose), keepLonger: restrict.withPurge(restrict.imposeAtLeast), valid: validSanction},
 		protocol.Unmute:      {apply: restrict.lift, valid: validSanction},
 		protocol.Unban:       {apply: restrict.lift, valid: validSanction},
 		rpc.ActionOut:        {apply: restrict.takeOut, valid: validTakeOut},
@@ -82,7 +85,7 @@ func (mod *moderator) apply(body []byte, maxRank rpc.Rank, lastReshard uint64, r
 	}
 
 	spec, _ := rpc.ActionOf(m.Action)
-	handler, known := mod.actions[m.Action]
+	handler, known := mod.actions[spec.Plain()]
 	known = known && mod.tx.Level >= spec.Level
 	if m.Rank == uint32(rpc.Rank_MEMBER) && (!known || !spec.Members) {
 		return protocol.Forbidden
@@ -98,6 +101,12 @@ func (mod *moderator) apply(body []byte, maxRank rpc.Rank, lastReshard uint64, r
 		return protocol.BadArgument
 	case !handler.ownDeadline && mod.tx.Expired(m.DeadlineMs):
 		return protocol.Expired
+	}
+
+	// A variant is checked, stored and audited as its original.
+	m.Action = spec.Plain()
+	if spec.VariantOf != "" {
+		handler.apply = handler.keepLonger
 	}
 
 	code := mod.checkTargets(m, res)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/core/room/outbox"
+	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -71,6 +72,18 @@ func (s *Shard) Level() uint32 { return s.tx.Level }
 // Moderation returns the moderation of a room's name, whether or not the room exists; nil: none. It is shared and
 // never changed.
 func (s *Shard) Moderation(name string) *rpc.ModerationState { return s.sanctions.State(name) }
+
+// KnowsUser reports whether a user is a member of a room, is named as its moderator or owner, or has a sanction
+// in it. It does not search the history.
+func (s *Shard) KnowsUser(room, user string) bool {
+	if r := s.rooms.get(room); r != nil && r.roster.Has(user) {
+		return true
+	}
+
+	state := s.sanctions.State(room)
+	sanctioned := rpc.FindSanction(state, user, protocol.Mute) != nil || rpc.FindSanction(state, user, protocol.Ban) != nil
+	return sanctioned || s.moderator.namedRank(room, user) != rpc.Rank_MEMBER
+}
 
 // PatternsVersion returns the version of the sanctions of patterns in the log, or 0 if there are none yet.
 func (s *Shard) PatternsVersion() uint64 { return s.sanctions.PatternsVersion() }

@@ -31,7 +31,7 @@ func (mod *moderation) checkRank(m *rpc.Moderate, right rights.Action, user stri
 		return protocol.OK
 	}
 
-	rank := rights.NamedRank(user, mod.rooms.policies.Match(m.Room).Policy, mod.settings.Get(m.Room).Settings)
+	rank := mod.namedRank(m.Room, user)
 	// The rank of the user's last message counts too, unless the edge has already checked a sanction against the user's
 	// current connections, whose ranks are newer.
 	alreadyChecked := m.TargetChecked && right == rights.Sanction
@@ -44,6 +44,11 @@ func (mod *moderation) checkRank(m *rpc.Moderate, right rights.Action, user stri
 		return protocol.Forbidden
 	}
 	return protocol.OK
+}
+
+// namedRank returns the rank that a room's policy or settings give to a user.
+func (mod *moderation) namedRank(room, user string) rpc.Rank {
+	return rights.NamedRank(user, mod.rooms.policies.Match(room).Policy, mod.settings.Get(room).Settings)
 }
 
 // authorOf returns the author of a message, by the log, the pin or a report. It returns "" if none of them has it.

@@ -41,6 +41,19 @@ func (h *restrictor) impose(m *rpc.Moderate, _ *rpc.Result) protocol.Code {
 	return code
 }
 
+// imposeAtLeast is impose, unless the user has a longer sanction of the same kind. The result then has that one.
+func (h *restrictor) imposeAtLeast(m *rpc.Moderate, res *rpc.Result) protocol.Code {
+	longer := h.sanctions.Longer(m)
+
+	// A sanction has no effect on a user who has since got the rank of whoever gave it, so it is not worth keeping.
+	if longer == nil || longer.Rank <= uint32(h.namedRank(m.Room, m.User)) {
+		return h.impose(m, res)
+	}
+
+	res.Sanction = longer.WithCurrentEnd(h.tx.Day() - h.tx.Time)
+	return protocol.OK
+}
+
 func (h *restrictor) lift(m *rpc.Moderate, _ *rpc.Result) protocol.Code {
 	changed, code := h.sanctions.Lift(m)
 	if changed {
@@ -49,17 +62,20 @@ func (h *restrictor) lift(m *rpc.Moderate, _ *rpc.Result) protocol.Code {
 	return code
 }
 
-// ban may also purge the user's messages. At level 1 it never does: replicas of the first release ignore the field.
-func (h *restrictor) ban(m *rpc.Moderate, res *rpc.Result) protocol.Code {
-	if h.tx.Level >= rpc.LevelPurge && rpc.Purges(m) {
-		return h.banAndPurge(m, res)
+// withPurge lets a ban also purge the user's messages. At level 1 it never does: replicas of the first release ignore the
+// field.
+func (h *restrictor) withPurge(ban applyFunc) applyFunc {
+	return func(m *rpc.Moderate, res *rpc.Result) protocol.Code {
+		if h.tx.Level >= rpc.LevelPurge && rpc.Purges(m) {
+			return h.banAndPurge(ban, m, res)
+		}
+		return ban(m, res)
 	}
-	return h.impose(m, res)
 }
 
 // banAndPurge bans a user and purges their messages atomically. If the room does not exist, a pin or a review item may
 // still have a copy of a message.
-func (h *restrictor) banAndPurge(m *rpc.Moderate, res *rpc.Result) protocol.Code {
+func (h *restrictor) banAndPurge(ban applyFunc, m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	r := h.rooms.get(m.Room)
 	if r != nil {
 		if code := checkSpace(r, res); code != protocol.OK {
@@ -67,7 +83,7 @@ func (h *restrictor) banAndPurge(m *rpc.Moderate, res *rpc.Result) protocol.Code
 		}
 	}
 
-	if code := h.impose(m, res); code != protocol.OK {
+	if code := ban(m, res); code != protocol.OK {
 		return code
 	}
 

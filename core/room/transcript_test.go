@@ -275,13 +275,15 @@ func (p *player) command(text string) []byte {
 			Room: a["room"], Actor: a["by"], Rank: uint32(a.number("rank")), Name: strings.ToUpper(a["by"]),
 			DurationMs: a.number("for"), Reason: a["reason"], DeadlineMs: int64(a.number("deadline")),
 		}
-		for _, action := range []string{"mute", "unmute", "ban", "unban", "retract", "slow", "shout", "out", "purge"} {
+		for _, action := range []string{"mute", "unmute", "ban", "unban", "retract", "slow", "shout", "out", "mute_at_least", "ban_at_least", "purge"} {
 			if v, ok := a[action]; ok {
 				m.Action = action
 				switch action {
 				case "purge": // purge=u, or ban=u purge
 					m.Purge = m.User != ""
-					if m.Purge {
+					if _, atLeast := a["ban_at_least"]; atLeast {
+						m.Action = "ban_at_least"
+					} else if m.Purge {
 						m.Action = "ban"
 					} else {
 						m.User = v
@@ -341,7 +343,7 @@ func (p *player) command(text string) []byte {
 		}
 		return webhooks(a.number("version"), w)
 	case "erase_name":
-		return eraseName(a["user"], a["rooms"])
+		return encode(&rpc.Command{Op: &rpc.Command_EraseName{EraseName: &rpc.EraseName{User: a["user"], Rooms: a["rooms"], AnnounceBy: a["by"]}}})
 	case "delivered":
 		return delivered(&rpc.EventsCursor{Webhook: a["webhook"], Queue: uint32(a.number("queue")), Cursor: a.number("cursor")})
 	case "garbage":

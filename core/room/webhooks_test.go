@@ -74,7 +74,7 @@ func describeEvent(x *rpc.RoomEvent) string {
 			out += fmt.Sprintf(" %s=%d", f.name, f.value)
 		}
 	}
-	for _, f := range [][2]string{{"user", x.User}, {"name", x.Name}, {"action", x.Action}, {"actor", x.Actor}, {"reason", x.Reason}} {
+	for _, f := range [][2]string{{"user", x.User}, {"name", x.Name}, {"action", x.Action}, {"actor", x.Actor}, {"reason", x.Reason}, {"rooms", x.Rooms}} {
 		if f[1] != "" {
 			out += fmt.Sprintf(" %s=%s", f[0], f[1])
 		}

@@ -114,6 +114,12 @@ func Wrote(r machine.Reader, view View, user string, match func(record []byte) b
 	return found, err
 }
 
+// WasPurged reports whether a room still has the record of a purge of a user.
+func WasPurged(r machine.Reader, view View, user string) (bool, *protocol.Error) {
+	rules, err := readPurged(r, view, keyspace.RoomPath(view.Epoch, view.Room))
+	return rules[user] > rules[protocol.PurgeAll], err
+}
+
 // EachSender visits all stored messages of a shard with their time of day, in the order of their keys.
 func EachSender(r machine.Reader, visit func(room string, seq uint64, wallMS int64, sender []byte)) error {
 	return keyspace.Scan(r, keyspace.Block, func(key, value []byte) error {

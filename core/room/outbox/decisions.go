@@ -9,13 +9,14 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A decision is an event about a room's settings or its review queue. It has no text of a member, so erasure need not
-// find it.
+// A decision is an event about a room's settings or its review queue, or about an erasure. It has no text of a member,
+// so erasure need not find it.
 type decision struct {
 	event               string // its type
 	user, actor, reason string
 
 	// For settings, detail lists their names. For a review item, it has the form "source[+shadow][ key]".
+	// For an erasure, it is the pattern of the rooms.
 	detail string
 	number uint64 // the version of the settings, or the id of the item
 	seq    uint64 // the seq of the item's message

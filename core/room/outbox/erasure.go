@@ -60,6 +60,22 @@ func (o *Outbox) EraseName(in *rpc.EraseName) protocol.Code {
 	return protocol.OK
 }
 
+// AddErasure records the event user.erased. It is about no single room, and has nothing of the user but the id.
+func (o *Outbox) AddErasure(user, pattern, actor string) {
+	wanted := slices.ContainsFunc(o.hooks, func(h *hook) bool { return h.kinds&kindErased != 0 && h.WantsSomeRoomOf(pattern) })
+	if wanted {
+		o.decisions = append(o.decisions, record{decision: &decision{event: rpc.EventUserErased, user: user, actor: actor, detail: pattern}})
+	}
+}
+
+// readErasure finds the event of a record that AddErasure has made.
+func (e *eventReader) readErasure(rec *record) {
+	d := rec.decision
+	if e.hook.WantsSomeRoomOf(d.detail) {
+		e.keepIfWanted(&rpc.RoomEvent{Id: e.id(), Type: d.event, TimeMs: rec.wallMS, User: d.user, Actor: d.actor, Rooms: d.detail})
+	}
+}
+
 // trimErasures deletes the rules that are older than all events.
 func (o *Outbox) trimErasures() {
 	if o.erasures.Len() == 0 {

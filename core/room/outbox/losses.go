@@ -32,14 +32,14 @@ func (o *Outbox) noteLosses(before []*hook, stopped []string) {
 		}
 
 		// A wider filter wants events that were not stored so far.
-		if !previous.covers(current) {
+		if !previous.covers(current, o.tx.Level) {
 			current.widenedAt = o.tx.Time
 			o.storeCursors(current)
 		}
 
 		// A narrower filter drops events that were still waiting.
 		for q, cursor := range current.cursors {
-			if cursor < last[q] && !current.covers(previous) {
+			if cursor < last[q] && !current.covers(previous, o.tx.Level) {
 				note(q, loss{current.Name, rpc.LostFilter, o.queues[q].next() - 1 - cursor})
 			}
 		}
@@ -54,12 +54,16 @@ func (o *Outbox) noteLosses(before []*hook, stopped []string) {
 }
 
 // covers reports whether h surely wants all events that other wants. Different patterns count as different rooms.
-func (h *hook) covers(other *hook) bool {
+func (h *hook) covers(other *hook, level uint32) bool {
 	missing := func(pattern string) bool { return !slices.Contains(h.Rooms, pattern) }
 	allRooms := len(h.Rooms) == 0 || !missing("*")
 	coversRooms := allRooms || len(other.Rooms) > 0 && !slices.ContainsFunc(other.Rooms, missing)
-	coversKinds := other.kinds&^h.kinds == 0
-	return coversKinds && coversRooms
+
+	missingKinds := other.kinds &^ h.kinds
+	if level < rpc.LevelUserErased { // replicas of the previous release do not know this type
+		missingKinds &^= kindErased
+	}
+	return missingKinds == 0 && coversRooms
 }
 
 // readLoss finds the event of a record that is a loss.

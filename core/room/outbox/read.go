@@ -212,6 +212,10 @@ func (e *eventReader) read(rec *record) *protocol.Error {
 		e.readLoss(rec)
 		return nil
 	}
+	if rec.decision != nil && rec.decision.event == rpc.EventUserErased {
+		e.readErasure(rec)
+		return nil
+	}
 
 	about, known := AboutRoom(rec.room)
 	if known && !e.hook.WantsRoom(about) {

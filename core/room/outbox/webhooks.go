@@ -28,6 +28,7 @@ var (
 	kindHeld      = kindOf(rpc.EventMessageHeld)
 	kindGiven     = kindOf(rpc.EventSanctionGiven)
 	kindEnded     = kindOf(rpc.EventSanctionEnded)
+	kindErased    = kindOf(rpc.EventUserErased)
 )
 
 // hook is a webhook that is on or paused. The shard keeps nothing for the other ones.

@@ -79,9 +79,8 @@ func (t *Table) HasRoom(match func(string) bool) bool {
 	return false
 }
 
-// Impose mutes or bans a user. It replaces an earlier sanction of the same kind, unless a user with a higher rank
-// has made that one.
-func (t *Table) Impose(m *rpc.Moderate) (changed bool, _ protocol.Code) {
+// sanctionOf returns the sanction that a command gives.
+func (t *Table) sanctionOf(m *rpc.Moderate) *rpc.Sanction {
 	sanction := &rpc.Sanction{User: m.User, Action: m.Action, Rank: m.Rank, Actor: m.Actor, Reason: m.Reason}
 	if m.DurationMs != 0 {
 		// The end is kept by two clocks. UntilMs is the wall-clock time that users see. OverMs is the same moment by the
@@ -92,7 +91,22 @@ func (t *Table) Impose(m *rpc.Moderate) (changed bool, _ protocol.Code) {
 			sanction.OverMs = endsAt
 		}
 	}
+	return sanction
+}
 
+// Longer returns the sanction that Impose would replace, if that ends later than the new one. Otherwise it returns nil.
+func (t *Table) Longer(m *rpc.Moderate) *rpc.Sanction {
+	previous := rpc.FindSanction(t.State(m.Room), m.User, m.Action)
+	if previous == nil || !previous.Outlasts(t.sanctionOf(m)) {
+		return nil
+	}
+	return previous
+}
+
+// Impose mutes or bans a user. It replaces an earlier sanction of the same kind, unless a user with a higher rank
+// has made that one.
+func (t *Table) Impose(m *rpc.Moderate) (changed bool, _ protocol.Code) {
+	sanction := t.sanctionOf(m)
 	mod := t.byName[m.Room]
 	switch previous := rpc.FindSanction(mod.current(), m.User, m.Action); {
 	case previous == nil:

@@ -7,7 +7,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A Kind is a class of problems. It has one alert and one runbook, and is the name of that runbook.
+// A Kind is a class of problems. It is the name of its runbook, and most kinds have one alert.
 type Kind string
 
 // The catalog of kinds. A test compares it with the alerts.
@@ -45,6 +45,7 @@ const (
 	ReplicaCannotVote        Kind = "replica-cannot-vote"
 	ReplicaDiffers           Kind = "replica-differs"
 	ReplicaMissing           Kind = "replica-missing"
+	SanctionsNearlyFull      Kind = "sanctions-nearly-full"
 	ShardNearlyFull          Kind = "shard-nearly-full"
 	SlowConsumers            Kind = "slow-consumers"
 	TwoClusters              Kind = "two-clusters"

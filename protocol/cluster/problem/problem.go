@@ -82,6 +82,7 @@ func List(st *rpc.ClusterStatusResponse, now time.Time) []Item {
 		l.addEdges(st)
 		l.addMachines(st.GetState())
 		l.addFederation(st, now)
+		l.addSanctions(st.GetState(), now)
 	}
 
 	for _, r := range st.GetState().GetRegions() {
