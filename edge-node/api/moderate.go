@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/barrage-im/barrage/edge-node/rooms"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/action"
 	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 	"github.com/barrage-im/barrage/protocol/httpapi/roomjson"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -18,6 +20,7 @@ type moderateIn struct {
 	Item       uint64 `json:"item,omitempty" doc:"approve, deny: id of an item of the review queue"`
 	DurationMS uint64 `json:"duration_ms,omitempty" max:"duration" doc:"mute, ban: how long, 0: until it is lifted; slow: shortest time between two messages of a user, 0: the policy's value"`
 	Reason     string `json:"reason,omitempty" max:"reason" doc:"shown to users"`
+	KeepLonger bool   `json:"keep_longer,omitempty" doc:"mute, ban: if a longer one is in force, keep that. Otherwise the new one replaces it, even if it is shorter"`
 }
 
 type moderated struct {
@@ -25,17 +28,25 @@ type moderated struct {
 	Action  string               `json:"action" enum:"action"`
 	Seq     uint64               `json:"seq,omitempty" doc:"seq of the retraction; approve, deny: of the item's message, if it is in the room"`
 	UntilMS int64                `json:"until_ms,omitempty" doc:"when a mute or ban ends"`
+	Kept    bool                 `json:"kept,omitempty" doc:"with keep_longer: an earlier, longer one stays in force, and until_ms is its end"`
 	Item    *roomjson.ReviewItem `json:"item,omitempty"`
 }
 
 func (a *API) moderate(ctx context.Context, in *moderateIn) (*moderated, error) {
+	name, invalid := action.KeepLonger(in.Action, in.KeepLonger)
+	if invalid != nil {
+		return nil, protocol.Errorf(protocol.BadArgument, "keep_longer: %v", invalid)
+	}
+
 	done, err := a.backend.Moderate(ctx, claimsOf(ctx), &wire.Moderate{
-		Room: in.Room, Action: in.Action, User: in.User, Seq: in.Seq, DurationMs: in.DurationMS, Reason: in.Reason, Purge: in.Purge, Item: in.Item,
+		Room: in.Room, Action: name, User: in.User, Seq: in.Seq, DurationMs: in.DurationMS, Reason: in.Reason, Purge: in.Purge, Item: in.Item,
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &moderated{done.GetRoom(), done.GetAction(), done.GetSeq(), done.GetUntilMs(), roomjson.ReviewItemOf(done.GetItem())}, nil
+
+	definition, _ := action.Lookup(done.GetAction())
+	return &moderated{done.GetRoom(), definition.Plain(), done.GetSeq(), done.GetUntilMs(), done.GetKept(), roomjson.ReviewItemOf(done.GetItem())}, nil
 }
 
 type takeOutIn struct {

@@ -65,6 +65,7 @@ var errorResponses = map[protocol.Code]errorResponse{
 	protocol.SettingsConflict: {http.StatusConflict, "read the settings again, and repeat the change with their version"},
 	protocol.QueueFull:        {http.StatusConflict, "wait until moderators have decided some items of the review queue"},
 	protocol.RoomFull:         {http.StatusConflict, "raise quota_messages or quota_bytes in the room's policy"},
+	protocol.SanctionsFull:    {http.StatusConflict, "lift some bans, or ban for at most a day and refuse the user new tokens"},
 	protocol.SettingsChanged:  {http.StatusServiceUnavailable, hintRetry},
 	protocol.Trimmed:          {http.StatusGone, "read from first"},
 	protocol.Expired:          {http.StatusGone, "decide yourself whether the message is still wanted; to publish it in any case, use a new key and no sent_ms"},

@@ -41,6 +41,7 @@ type userSanction struct {
 	Reason  string `json:"reason,omitempty"`
 	By      string `json:"by,omitempty" doc:"who gave it; absent for an operator"`
 	Role    string `json:"role,omitempty" doc:"of who gave it: moderator, owner, back_end or operator"`
+	Rooms   string `json:"rooms,omitempty" doc:"the pattern, if it was given for many rooms. Only tokens with manage get such entries"`
 }
 
 func (a *API) sanctions(ctx context.Context, in *sanctionsIn) (*sanctionsOut, error) {
@@ -50,7 +51,7 @@ func (a *API) sanctions(ctx context.Context, in *sanctionsIn) (*sanctionsOut, er
 	}
 	out := &sanctionsOut{Room: page.GetRoom(), Sanctions: []userSanction{}, Cursor: page.GetCursor()}
 	for _, s := range page.GetSanctions() {
-		out.Sanctions = append(out.Sanctions, userSanction{s.GetUser(), s.GetAction(), s.GetUntilMs(), s.GetReason(), s.GetBy(), s.GetRole()})
+		out.Sanctions = append(out.Sanctions, userSanction{s.GetUser(), s.GetAction(), s.GetUntilMs(), s.GetReason(), s.GetBy(), s.GetRole(), s.GetRooms()})
 	}
 	return out, nil
 }

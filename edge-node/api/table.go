@@ -77,7 +77,7 @@ func (a *API) table() []route {
 		op(token.DeleteRoom, "DELETE /v1/rooms/{room}", roomjson.DeleteSummary, a.deleteRoom, protocol.Unsupported, protocol.KeysFull),
 		op(token.Manage, "DELETE /v1/rooms/{room}/members/{user}", "Remove a user from a room, on all edges, for at least ten seconds.", a.takeOut, protocol.NotFound),
 		op(token.Manage, "POST /v1/users/{user}/disconnect", "End the user's connections to all edges and, with revoke, refuse the user's existing tokens.", a.disconnect),
-		op(token.Manage, "POST /v1/users/{user}/ban", "Ban a user from all of your rooms, also from those that do not exist yet.", a.banUser, protocol.Unsupported),
+		op(token.Manage, "POST /v1/users/{user}/ban", "Ban a user from all of your rooms, also from those that do not exist yet.", a.banUser, protocol.Unsupported, protocol.SanctionsFull),
 		op(token.Manage, "DELETE /v1/users/{user}/ban", "Lift that ban. Bans in single rooms stay.", a.unbanUser, protocol.NotFound, protocol.Unsupported),
 		op(token.Manage, "POST /v1/users/{user}/erase", "Erase what a user has written in all of your rooms. Repeat the call with its cursor until it returns none.", a.eraseUser,
 			protocol.Unsupported, protocol.KeysFull),

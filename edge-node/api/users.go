@@ -12,6 +12,7 @@ type banIn struct {
 	Rooms      string `json:"rooms,omitempty" doc:"a pattern; default: all rooms in which the token has manage"`
 	DurationMS uint64 `json:"duration_ms,omitempty" max:"duration" doc:"0: until it is lifted"`
 	Reason     string `json:"reason,omitempty" max:"reason" doc:"shown to the user"`
+	KeepLonger bool   `json:"keep_longer,omitempty" doc:"if a longer one is in force, keep that. Otherwise the new one replaces it, even if it is shorter"`
 }
 
 type unbanIn struct {
@@ -23,9 +24,13 @@ type userBan struct {
 	User    string `json:"user"`
 	Rooms   string `json:"rooms" doc:"the pattern"`
 	UntilMS int64  `json:"until_ms,omitempty" doc:"when the ban ends"`
+	Kept    bool   `json:"kept,omitempty" doc:"with keep_longer: an earlier, longer one stays in force, and until_ms is its end"`
 }
 
 func (a *API) banUser(ctx context.Context, in *banIn) (*userBan, error) {
+	if in.KeepLonger {
+		return a.sanctionUser(ctx, protocol.BanAtLeast, in)
+	}
 	return a.sanctionUser(ctx, protocol.Ban, in)
 }
 
@@ -38,15 +43,11 @@ func (a *API) sanctionUser(ctx context.Context, action string, in *banIn) (*user
 	if err != nil {
 		return nil, err
 	}
-	began, err := scope.Sanction(ctx, action, in.DurationMS, in.Reason)
+	untilMS, kept, err := scope.Sanction(ctx, action, in.DurationMS, in.Reason)
 	if err != nil {
 		return nil, err
 	}
-	out := &userBan{User: scope.User, Rooms: scope.Rooms}
-	if in.DurationMS != 0 {
-		out.UntilMS = began + int64(in.DurationMS)
-	}
-	return out, nil
+	return &userBan{User: scope.User, Rooms: scope.Rooms, UntilMS: untilMS, Kept: kept}, nil
 }
 
 type eraseIn struct {

@@ -87,3 +87,9 @@ func newMetrics(reg prometheus.Registerer, waiting *atomic.Int64) (*metrics, err
 	}
 	return m, nil
 }
+
+// countModerated counts a command that core has carried out.
+func (m *metrics) countModerated(command *rpc.Moderate) {
+	definition, _ := rpc.ActionOf(command.GetAction())
+	m.moderated.WithLabelValues(definition.Plain()).Inc()
+}

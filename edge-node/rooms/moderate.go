@@ -203,14 +203,11 @@ func (c *Command) Send(done func(*wire.Moderated, *protocol.Error)) *protocol.Er
 			return
 		}
 
-		s.met.moderated.WithLabelValues(m.GetAction()).Inc()
+		s.met.countModerated(m)
 		reply := &wire.Moderated{Room: m.GetRoom(), Action: m.GetAction(), Seq: r.GetSeq()}
-		// Report when a timed sanction ends. The duration of slow mode is an interval, so it has no end. Neither has the kick
-		// of a user who is banned already, which core reports as a duplicate.
-		hasLongerBan := m.GetAction() == rpc.ActionOut && r.GetDuplicate()
-		hasEnd := m.GetDurationMs() != 0 && m.GetAction() != protocol.Slow && c.held == nil
-		if hasEnd && !hasLongerBan {
-			reply.UntilMs = r.GetTimeMs() + int64(m.GetDurationMs())
+		// The kick of a user who is banned already has no end. Core reports it as a duplicate.
+		if hasLongerBan := m.GetAction() == rpc.ActionOut && r.GetDuplicate(); !hasLongerBan {
+			reply.UntilMs, reply.Kept = rpc.SanctionEnd(m, r)
 		}
 		done(reply, nil)
 	}

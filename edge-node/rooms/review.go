@@ -35,6 +35,9 @@ func (s *Service) Review(ctx context.Context, c Caller, in *wire.Review) (*wire.
 	return res.GetPage(), s.readRefusal(req.GetRoom(), res.GetRefusal(), failed)
 }
 
+// noUsers is a prefix that no user id has.
+const noUsers = "*"
+
 // Sanctions reads a page of a room's mutes and bans.
 func (s *Service) Sanctions(ctx context.Context, c Caller, in *wire.Sanctions) (*wire.SanctionsPage, *protocol.Error) {
 	call, err := s.begin(ctx, c, rights.Moderate, in.GetRoom())
@@ -50,7 +53,13 @@ func (s *Service) Sanctions(ctx context.Context, c Caller, in *wire.Sanctions) (
 	req := call.request()
 	req.Cursor = in.GetCursor()
 	req.Limit = cmp.Or(in.GetLimit(), protocol.MaxSanctionsPage)
-	req.Prefix = call.claims.Prefix
+
+	// Sanctions for many rooms are the site's business, so a room's own moderators and owners do not get them.
+	req.Prefix = noUsers
+	if call.standing().Authority == rpc.Rank_BACK_END {
+		req.Prefix = call.claims.Prefix
+	}
+
 	res, failed := s.core.ReadSanctions(ctx, req)
 	if err := s.readRefusal(req.GetRoom(), res.GetRefusal(), failed); err != nil {
 		return nil, err
@@ -59,7 +68,10 @@ func (s *Service) Sanctions(ctx context.Context, c Caller, in *wire.Sanctions) (
 	page := &wire.SanctionsPage{Room: req.GetRoom(), Cursor: res.GetPage().GetCursor()}
 	for _, sanction := range res.GetPage().GetSanctions() {
 		rank := rpc.Rank(sanction.GetRank())
-		shown := &wire.UserSanction{User: sanction.GetUser(), Action: sanction.GetAction(), UntilMs: sanction.GetUntilMs(), Reason: sanction.GetReason(), Role: rights.RoleOf(rank)}
+		shown := &wire.UserSanction{
+			User: sanction.GetUser(), Action: sanction.GetAction(), UntilMs: sanction.GetUntilMs(), Reason: sanction.GetReason(),
+			Role: rights.RoleOf(rank), Rooms: sanction.GetRooms(),
+		}
 		if rank != rpc.Rank_OPERATOR {
 			shown.By = sanction.GetActor()
 		}
@@ -98,7 +110,7 @@ func (s *Service) leaderResult(m *rpc.Moderate, response *rpc.ModerateResponse, 
 	case err != nil:
 		return nil, moderateError(protocol.Timeout, nil)
 	case code == protocol.OK:
-		s.met.moderated.WithLabelValues(m.GetAction()).Inc()
+		s.met.countModerated(m)
 		return res, nil
 	case res.GetSanction() != nil && res.GetItem() == nil:
 		return nil, s.sanctionError(m.GetRoom(), res)

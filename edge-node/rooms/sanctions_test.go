@@ -92,7 +92,8 @@ func TestModerationStaysWithinItsLimits(t *testing.T) {
 
 		oneRoom, err := f.UserIn(claims, "eve", "a1")
 		f.wantCode(err, protocol.OK)
-		f.wantCode(errorOf(oneRoom.Sanction(f.t.Context(), protocol.Ban, 0, "")), protocol.BadArgument)
+		_, _, err = oneRoom.Sanction(f.t.Context(), protocol.Ban, 0, "")
+		f.wantCode(err, protocol.BadArgument)
 	})
 
 	withService(t, "a setting that an older core would store unchecked", func(f *fixture) {

@@ -70,17 +70,23 @@ func mayManageUser(claims *auth.Claims, user, pattern string) *protocol.Error {
 	return nil
 }
 
-// Sanction gives or lifts a ban, and returns when that took effect, in Unix milliseconds.
-func (u UserScope) Sanction(ctx context.Context, action string, durationMS uint64, reason string) (timeMS int64, _ *protocol.Error) {
+// Sanction gives or lifts a ban, and returns what rpc.SanctionEnd says about the outcome.
+func (u UserScope) Sanction(ctx context.Context, action string, durationMS uint64, reason string) (untilMS int64, kept bool, _ *protocol.Error) {
 	if !rpc.IsPattern(u.Rooms) {
-		return 0, protocol.Errorf(protocol.BadArgument, "rooms must be a pattern with *; for one room, use its moderation operation")
+		return 0, false, protocol.Errorf(protocol.BadArgument, "rooms must be a pattern with *; for one room, use its moderation operation")
 	}
 
-	res, err := u.svc.callLeader(ctx, &rpc.Moderate{
+	command := &rpc.Moderate{
 		Room: u.Rooms, Action: action, User: u.User, DurationMs: durationMS, Reason: reason,
 		Actor: u.claims.User, Rank: uint32(rpc.Rank_BACK_END), Application: u.svc.application(u.claims),
-	})
-	return res.GetTimeMs(), err
+	}
+	res, err := u.svc.callLeader(ctx, command)
+	if err != nil {
+		return 0, false, err
+	}
+
+	untilMS, kept = rpc.SanctionEnd(command, res)
+	return untilMS, kept, nil
 }
 
 // Erase removes what the user has written, and returns the rooms that had any of it. If next is not empty, the erasure
