@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/action"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -24,6 +25,9 @@ type Moderation struct {
 	Reason   string
 	Purge    bool   // ban: also retract everything that the user has written in the room
 	Item     uint64 // approve, deny: the id of an item of the review queue, in place of Seq
+	// KeepLonger lets a mute or ban keep a longer one that is in force, instead of replacing it.
+	// Servers that cannot do that change nothing, and refuse with protocol.Unsupported or BadArgument.
+	KeepLonger bool
 }
 
 // Moderated is the result of a Moderation.
@@ -31,6 +35,7 @@ type Moderated struct {
 	Seq   uint64      // retract, purge: seq of the retraction; approve: seq of the published message
 	Until time.Time   // mute, ban: when it ends; zero: it lasts until it is lifted
 	Item  *ReviewItem // approve, deny; nil from a server without review queues
+	Kept  bool        // with KeepLonger: an earlier, longer sanction stays in force, and Until is its end
 }
 
 // Sanction tells the user about a mute or ban, or that a mute has been lifted.
@@ -64,13 +69,18 @@ func (c *Client) Moderate(ctx context.Context, room string, m Moderation) (Moder
 		return fail(protocol.Errorf(protocol.BadArgument, "the reason must be UTF-8"))
 	}
 
+	name, err := action.KeepLonger(m.Action, m.KeepLonger)
+	if err != nil {
+		return fail(protocol.Errorf(protocol.BadArgument, "%v", err))
+	}
+
 	durationMS := uint64(m.Duration.Milliseconds())
 	if m.Duration > 0 && durationMS == 0 {
 		durationMS = 1 // 0 would mean permanent
 	}
 	command := &wire.Moderate{
 		Room:       room,
-		Action:     m.Action,
+		Action:     name,
 		User:       m.User,
 		Seq:        m.Seq,
 		DurationMs: durationMS,
@@ -87,7 +97,7 @@ func (c *Client) Moderate(ctx context.Context, room string, m Moderation) (Moder
 		return fail(err)
 	}
 
-	result := Moderated{Seq: f.GetModerated().GetSeq(), Until: until(f.GetModerated().GetUntilMs())}
+	result := Moderated{Seq: f.GetModerated().GetSeq(), Until: until(f.GetModerated().GetUntilMs()), Kept: f.GetModerated().GetKept()}
 	if item := f.GetModerated().GetItem(); item != nil {
 		result.Item = new(toReviewItem(item))
 	}

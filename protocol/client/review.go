@@ -58,6 +58,7 @@ type UserSanction struct {
 	Reason string
 	By     string // who gave it; empty for an operator
 	Role   string // of who gave it: "moderator", "owner", "back_end" or "operator"
+	Rooms  string // the pattern, if it was given for many rooms; only back ends get these
 }
 
 // SanctionsPage is a page of a room's mutes and bans.
@@ -99,7 +100,7 @@ func (c *Client) Sanctions(ctx context.Context, room, cursor string, limit int) 
 	f, err := c.query(ctx, "sanctions", room, cursor, &wire.ClientFrame{Command: &wire.ClientFrame_Sanctions{Sanctions: req}})
 	page := SanctionsPage{Cursor: f.GetSanctions().GetCursor()}
 	for _, s := range f.GetSanctions().GetSanctions() {
-		page.Sanctions = append(page.Sanctions, UserSanction{s.GetUser(), s.GetAction(), until(s.GetUntilMs()), s.GetReason(), s.GetBy(), s.GetRole()})
+		page.Sanctions = append(page.Sanctions, UserSanction{s.GetUser(), s.GetAction(), until(s.GetUntilMs()), s.GetReason(), s.GetBy(), s.GetRole(), s.GetRooms()})
 	}
 	return page, err
 }

@@ -119,7 +119,7 @@ func (r *room) checkHistory(h *wire.History) *wire.ServerFrame {
 }
 
 // checkModerateLocked checks a moderation command against the roles and the room's state.
-func (sess *session) checkModerateLocked(m *wire.Moderate) *wire.ServerFrame {
+func (sess *session) checkModerateLocked(m *wire.Moderate, keepsLonger bool) *wire.ServerFrame {
 	name := m.GetRoom()
 	action := m.GetAction()
 	r := sess.server.roomLocked(name)
@@ -151,7 +151,7 @@ func (sess *session) checkModerateLocked(m *wire.Moderate) *wire.ServerFrame {
 		return noSuchRoom()
 	case (action == protocol.Mute || action == protocol.Ban) && !outranks(role, sess.knownRoleLocked(name, m.GetUser())):
 		return refuse(protocol.Forbidden, "a sanction applies only to users with a lower role than yours")
-	case !expired(existingSanction) && outranks(existingSanction.GetRole(), role):
+	case !keepsLonger && !expired(existingSanction) && outranks(existingSanction.GetRole(), role):
 		return refuse(protocol.Forbidden, "a user with a higher role has given this sanction")
 	}
 	return nil

@@ -5,7 +5,10 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/barrage-im/barrage/protocol"
+	actions "github.com/barrage-im/barrage/protocol/action"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -116,11 +119,19 @@ func (sess *session) stateLocked(name string) *wire.RoomState {
 }
 
 func (sess *session) moderateLocked(m *wire.Moderate) *wire.ServerFrame {
-	if refusal := sess.checkModerateLocked(m); refusal != nil {
+	reply := &wire.Moderated{Room: m.GetRoom(), Action: m.GetAction()}
+
+	// A variant is carried out as its original, unless it finds a longer sanction.
+	var longer *wire.UserSanction
+	if definition, _ := actions.Lookup(m.GetAction()); definition.VariantOf != "" {
+		m = proto.CloneOf(m)
+		m.Action = definition.VariantOf
+		longer = sess.server.longerLocked(m)
+	}
+	if refusal := sess.checkModerateLocked(m, longer != nil); refusal != nil {
 		return refusal
 	}
 
-	reply := &wire.Moderated{Room: m.GetRoom(), Action: m.GetAction()}
 	switch m.GetAction() {
 	case protocol.Report:
 		sess.reportLocked(m)
@@ -142,9 +153,27 @@ func (sess *session) moderateLocked(m *wire.Moderate) *wire.ServerFrame {
 		if m.GetPurge() && sess.server.roomLocked(m.GetRoom()).exists {
 			reply.Seq = sess.purgeLocked(m)
 		}
-		sess.sanctionLocked(m, reply.GetUntilMs())
+		if longer != nil {
+			reply.UntilMs = longer.GetUntilMs()
+			reply.Kept = true
+		} else {
+			sess.sanctionLocked(m, reply.GetUntilMs())
+		}
 	}
 	return &wire.ServerFrame{Body: &wire.ServerFrame_Moderated{Moderated: reply}}
+}
+
+// longerLocked returns the sanction that a mute or ban would replace, if that is in force and ends later.
+func (s *Server) longerLocked(m *wire.Moderate) *wire.UserSanction {
+	if m.GetDurationMs() == 0 || s.inForceLocked(m.GetRoom(), m.GetUser(), m.GetAction()) == nil {
+		return nil
+	}
+
+	previous := s.roomLocked(m.GetRoom()).given[sanctionKey(m.GetAction(), m.GetUser())]
+	if previous.GetUntilMs() != 0 && previous.GetUntilMs() <= time.Now().UnixMilli()+int64(m.GetDurationMs()) {
+		return nil
+	}
+	return previous
 }
 
 // retractedBy returns the seq of the message that has retracted another one, or 0.

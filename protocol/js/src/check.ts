@@ -63,7 +63,7 @@ export function checkHistoryOptions(options: HistoryOptions): void {
 }
 
 export function checkModeration(action: Moderation): void {
-  checkFields("the moderation action", action, ["action", "user", "seq", "for", "reason", "purge", "item"]);
+  checkFields("the moderation action", action, ["action", "user", "seq", "for", "reason", "purge", "item", "keepLonger"]);
   if ("item" in action) checkCount("item", action.item);
   if ("seq" in action) checkCount("seq", action.seq);
   if ("for" in action) checkCount("for", action.for);

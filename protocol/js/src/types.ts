@@ -344,6 +344,8 @@ export interface UserSanction {
   /** Who gave it, and in which role. `by` is empty for an operator. */
   readonly by: string;
   readonly role: "moderator" | "owner" | "back_end" | "operator";
+  /** The pattern, if it was given for many rooms. Only back ends get these. */
+  readonly rooms?: string;
 }
 
 export interface Message<T = undefined> {
@@ -484,11 +486,12 @@ export interface Member {
 
 export type Moderation =
   | { action: "retract"; seq: number; reason?: string }
-  | { action: "mute" | "ban"; user: string; for?: number; reason?: string }
+  /** It replaces an earlier one, even a longer one, unless `keepLonger` is set. */
+  | { action: "mute" | "ban"; user: string; for?: number; reason?: string; keepLonger?: boolean }
   | { action: "unmute" | "unban"; user: string }
   /** Retracts all of the user's messages. `seq` is the message that the moderator selected. */
   | { action: "purge"; user: string; seq?: number; reason?: string }
-  | { action: "ban"; purge: true; user: string; seq?: number; for?: number; reason?: string }
+  | { action: "ban"; purge: true; user: string; seq?: number; for?: number; reason?: string; keepLonger?: boolean }
   | { action: "slow"; for: number }
   /** Decides an item of the review queue. Denying a reported message retracts it. */
   | { action: "approve" | "deny"; item: number; reason?: string }
@@ -498,6 +501,8 @@ export type Moderation =
 export interface Moderated {
   readonly seq?: number;
   readonly until?: number;
+  /** With `keepLonger`: an earlier, longer sanction stays in force, and `until` is its end. */
+  readonly kept?: boolean;
   /** After `approve` and `deny`. */
   readonly item?: ReviewItem;
 }

@@ -173,3 +173,17 @@ test("an empty or aborted publish leaves no entry", async (t) => {
   await Promise.all([room.publish(""), room.publish("no", { signal: AbortSignal.abort() })].map((call) => assert.rejects(call)));
   assert.deepEqual(room.messages, []);
 });
+
+test("a mute with keepLonger keeps a longer one, and says so", async (t) => {
+  const { server, client } = setup(t);
+  server.room("lobby").role("ada", "moderator");
+  const room = client().room("lobby");
+  const mute = { action: "mute", user: "eve" };
+  const { until } = await room.moderate({ ...mute, for: 600_000 });
+
+  const kept = await room.moderate({ ...mute, for: 1000, keepLonger: true });
+  assert.deepEqual([kept.kept, kept.until], [true, until]);
+
+  const replaced = await room.moderate({ ...mute, for: 1000, keepLonger: false });
+  assert.ok(replaced.until < until);
+});

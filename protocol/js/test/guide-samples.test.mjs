@@ -204,6 +204,7 @@ sample("stream.ts", "archives what is not retracted, and ends with a ban", async
   const archive = {
     add: (message) => kept.push(message),
     remove: (seq) => (kept = kept.filter((message) => message.seq !== seq)),
+    clear: () => (kept = []),
     removeAllOf: (user) => (kept = kept.filter((message) => message.sender !== user)),
   };
   const { room } = globalThis;
@@ -220,8 +221,10 @@ sample("stream.ts", "archives what is not retracted, and ends with a ban", async
   lobby.role("ada", "moderator");
   await room.moderate({ action: "purge", user: "mallory" });
   await until(() => `${texts()}` === "fine");
+  lobby.delete();
+  await until(() => kept.length === 0);
   lobby.skip(2);
-  await says(/^messages are missing from 6 on: slow/);
+  await says(/^messages are missing from 7 on: slow/);
   lobby.sanction("ban", "ada", { reason: "enough" });
   await done;
   assert.match(shown.at(-1), /^the stream has ended: .*enough/);

@@ -14,7 +14,8 @@ export function moderationCalls(calls: Calls, room: string): ModerationCalls {
       checkModeration(moderation);
       checkCallOptions(options);
 
-      const { for: duration, ...action } = moderation as { action: string; for?: number };
+      const { for: duration, keepLonger, ...action } = moderation as { action: string; for?: number; keepLonger?: boolean };
+      if (keepLonger) action.action += "_at_least";
       const reply = await calls.add({ moderate: { ...action, room, duration_ms: duration } }, deadlineOf(options));
       const { item, ...result } = reply.moderated ?? {};
       return { ...result, ...(item && { item: itemOf(item) }) };

@@ -14,7 +14,11 @@ export type SanctionOf = "mute" | "unmute" | "ban" | "unban";
 
 const userActions = ["mute", "unmute", "ban", "unban", "purge"];
 
-export function moderate(session: Session, command: Moderate): ServerFrame {
+export function moderate(session: Session, sent: Moderate): ServerFrame {
+  // "mute_at_least" and "ban_at_least" are a mute and a ban that keep a longer one.
+  const command = { ...sent, action: sent.action?.replace(/^(mute|ban)_at_least$/, "$1") };
+  const keepLonger = command.action !== sent.action;
+
   const { service, user = { id: "" } } = session;
   const { room: name = "", action = "", user: target = "", seq = 0, duration_ms = 0, reason = "" } = command;
   const room = service.room(name);
@@ -26,7 +30,7 @@ export function moderate(session: Session, command: Moderate): ServerFrame {
   const invalid = validate(command);
   if (invalid) return refusal("bad_argument", invalid);
 
-  const moderated = { room: name, action };
+  const moderated = { room: name, action: sent.action };
   switch (action) {
     case "retract": {
       const message = room.message(seq);
@@ -57,13 +61,16 @@ export function moderate(session: Session, command: Moderate): ServerFrame {
     return refusal("forbidden", "sanctions reach only users of a lower role");
 
   const earlier = room.storedSanction(target, action.replace("un", ""));
-  if (earlier?.role && outranks(earlier.role, role))
+  const isLonger = !!earlier && duration_ms > 0 && (!earlier.until || earlier.until > Date.now() + duration_ms);
+  const kept = keepLonger && isLonger && (!earlier.role || outranks(earlier.role, room.roleOf(target)));
+  if (!kept && earlier?.role && outranks(earlier.role, role))
     return refusal("forbidden", "a user with a higher role has given this sanction");
 
-  const until_ms = sanction(service, room, action as SanctionOf, target, duration_ms, reason, user.id, role);
-  return {
-    moderated: { ...moderated, until_ms, ...(command.purge && room.exists && { seq: purge(service, room, command, user) }) },
-  };
+  const until_ms = kept
+    ? earlier.until
+    : sanction(service, room, action as SanctionOf, target, duration_ms, reason, user.id, role);
+  const purged = command.purge && room.exists && { seq: purge(service, room, command, user) };
+  return { moderated: { ...moderated, until_ms, ...(kept && { kept }), ...purged } };
 }
 
 /** Returns what is wrong with the command's fields, or undefined if they are valid. */

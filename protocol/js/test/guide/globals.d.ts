@@ -10,6 +10,7 @@ declare const layer: { add(message: import("@barrage-im/client").Message): void;
 declare const archive: {
   add(message: import("@barrage-im/client").Message): Promise<void>;
   remove(seq: number): Promise<void>;
+  clear(): Promise<void>;
   removeAllOf(user: string): Promise<void>;
 };
 declare function offerRetry(key?: string): void;
