@@ -54,7 +54,8 @@ func coreTooOld() *Problem {
 var statuses = map[protocol.Code]int{
 	protocol.NotFound: http.StatusNotFound, protocol.Trimmed: http.StatusNotFound, protocol.Future: http.StatusNotFound,
 	protocol.EpochChanged: http.StatusConflict, protocol.Forbidden: http.StatusConflict,
-	protocol.Decided: http.StatusConflict, protocol.SettingsConflict: http.StatusConflict, protocol.Muted: http.StatusConflict, protocol.Banned: http.StatusConflict,
+	protocol.SanctionsFull: http.StatusConflict,
+	protocol.Decided:       http.StatusConflict, protocol.SettingsConflict: http.StatusConflict, protocol.Muted: http.StatusConflict, protocol.Banned: http.StatusConflict,
 	protocol.TooLarge: http.StatusRequestEntityTooLarge, protocol.RateLimited: http.StatusTooManyRequests,
 	protocol.NotLeader: http.StatusServiceUnavailable, protocol.NoLeader: http.StatusServiceUnavailable,
 }

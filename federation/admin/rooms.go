@@ -8,6 +8,7 @@ import (
 
 	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/action"
 	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 	"github.com/barrage-im/barrage/protocol/httpapi/roomjson"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -119,6 +120,7 @@ type moderateIn struct {
 	Item       uint64 `json:"item,omitempty" doc:"approve, deny: id of an item of the review queue"`
 	DurationMS uint64 `json:"duration_ms,omitempty" doc:"mute, ban: how long, 0: until it is lifted; slow: shortest time between two messages of a user, 0: the policy's value"`
 	Reason     string `json:"reason,omitempty" doc:"shown to users"`
+	KeepLonger bool   `json:"keep_longer,omitempty" doc:"mute, ban: if a longer one is in force, keep that. Otherwise the new one replaces it, even if it is shorter"`
 }
 
 type moderated struct {
@@ -126,18 +128,29 @@ type moderated struct {
 	Time time.Time `json:"time"`
 	Note string    `json:"note,omitempty" doc:"says that the room does not exist at the moment"`
 
+	Until time.Time `json:"until,omitzero" doc:"mute, ban: when it ends; absent: when it is lifted"`
+	Kept  bool      `json:"kept,omitempty" doc:"with keep_longer: an earlier, longer one stays in force, and until is its end"`
+
 	Item *roomjson.ReviewItem `json:"item,omitempty" doc:"approve, deny"`
 }
 
 func (a *API) moderate(ctx context.Context, in *moderateIn) (*moderated, error) {
+	name, err := action.KeepLonger(in.Action, in.KeepLonger)
+	if err != nil {
+		return nil, protocol.Errorf(protocol.BadArgument, "keep_longer: %v", err)
+	}
+
 	m := &rpc.Moderate{
-		Room: in.Room, Action: in.Action, User: in.User, Seq: in.Seq, DurationMs: in.DurationMS, Reason: in.Reason, Purge: in.Purge, Item: in.Item,
+		Room: in.Room, Action: name, User: in.User, Seq: in.Seq, DurationMs: in.DurationMS, Reason: in.Reason, Purge: in.Purge, Item: in.Item,
 	}
 	res, err := service.Moderate(ctx, a.core, m)
 	if err != nil {
 		return nil, err
 	}
-	return &moderated{res.GetSeq(), time.UnixMilli(res.GetTimeMs()).UTC(), service.NoteOn(in.Room, res), roomjson.ReviewItemOf(res.GetItem())}, nil
+
+	out := &moderated{Seq: res.GetSeq(), Time: time.UnixMilli(res.GetTimeMs()).UTC(), Note: service.NoteOn(in.Room, res), Item: roomjson.ReviewItemOf(res.GetItem())}
+	out.Until, out.Kept = service.SanctionEnd(m, res)
+	return out, nil
 }
 
 func (a *API) deleteRoom(ctx context.Context, in *roomjson.DeleteRoom) (*roomjson.DeletedRoom, error) {

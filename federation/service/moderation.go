@@ -65,6 +65,26 @@ func LacksSanction(ctx context.Context, core rpc.OperatorClient, room, user, kin
 	}
 }
 
+// LacksUser reports whether a room is known to have no sign of a user. Moderation must not wait long for that, so it
+// returns false if core is slow, or too old to tell.
+func LacksUser(ctx context.Context, core rpc.OperatorClient, room, user string) bool {
+	const timeout = 2 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+
+	res, err := core.KnowsUser(ctx, &rpc.RoomRequest{Room: room, User: user})
+	return err == nil && !res.GetKnown()
+}
+
+// SanctionEnd is rpc.SanctionEnd with a time, which is zero if there is no end.
+func SanctionEnd(m *rpc.Moderate, res *rpc.Result) (until time.Time, kept bool) {
+	untilMS, kept := rpc.SanctionEnd(m, res)
+	if untilMS != 0 {
+		until = time.UnixMilli(untilMS).UTC()
+	}
+	return until, kept
+}
+
 // Moderate carries out one of rpc.Actions, with the rank of an operator. If a review item was already decided, the error
 // has the code protocol.Decided, and its Item shows the earlier decision.
 func Moderate(ctx context.Context, core rpc.OperatorClient, m *rpc.Moderate) (*rpc.Result, error) {
@@ -110,6 +130,10 @@ func sendModerate(ctx context.Context, core rpc.OperatorClient, m *rpc.Moderate)
 		if _, err := core.ReadSettings(ctx, &rpc.RoomRequest{Room: m.GetRoom()}); status.Code(err) == codes.Unimplemented {
 			return nil, readFailure(nil, err)
 		}
+	}
+	// The action was checked here, so a core node that rejects it is too old to know it.
+	if definition, _ := rpc.ActionOf(m.GetAction()); code == protocol.BadArgument && definition.VariantOf != "" {
+		return nil, rpc.ActionFeature(definition.Name).Refusal()
 	}
 	if code != protocol.OK {
 		return nil, &protocol.Error{Code: code, Message: cmp.Or(res.GetMessage(), "core refused this: "+code.Name()), Item: res.GetResult().GetItem()}

@@ -39,6 +39,7 @@ type Event struct {
 	Type      string          `json:"type" enum:"event" doc:"ignore types that you do not know"`
 	Time      time.Time       `json:"time"`
 	Room      string          `json:"room,omitempty"`
+	Rooms     string          `json:"rooms,omitempty" doc:"user.erased: the pattern of the rooms, in which * matches any characters"`
 	Epoch     string          `json:"epoch,omitempty" doc:"changes when the room is created again, and seq restarts at 1"`
 	Seq       uint64          `json:"seq,omitempty" doc:"seq of the message; of message.held: in the moderation feed"`
 	First     uint64          `json:"first,omitempty" doc:"events.lost: the third number in the id of the first event that may be missing"`
@@ -84,7 +85,7 @@ func eventOf(e *rpc.RoomEvent) Event {
 		User: e.GetUser(), Name: e.GetName(), Action: e.GetAction(), By: e.GetActor(), Reason: e.GetReason(),
 		Region: e.GetRegion(), State: e.GetState(), Previous: e.GetPrevious(),
 		Profile: service.ProfileOf(e.GetProfile()), Item: e.GetItem(), Fields: e.GetFields(), Version: e.GetVersion(),
-		Key: e.GetKey(), Shadow: e.GetShadow(),
+		Key: e.GetKey(), Shadow: e.GetShadow(), Rooms: e.GetRooms(),
 	}
 
 	// Core reuses some fields: action for the source of a review item, and seq for the first lost event.

@@ -39,6 +39,8 @@ type apiResponse struct {
 	TimeMS     int64  `json:"time_ms"`
 	UntilMS    int64  `json:"until_ms"`
 	Duplicate  bool
+	Kept       bool
+	Sanctions  []struct{ User, Reason, Rooms string }
 	Results    []apiResponse
 }
 
@@ -113,6 +115,7 @@ func TestBackEndOnTwoRegions(t *testing.T) {
 		"retries over a connection": testRetriesOverAConnection, "retries of held messages": testHeldRetries, "sanctions in errors": testSanctionsInErrors,
 		"banned moderators": testBannedModerators, "spam": testSpamWave, "history by time": testHistoryByTime,
 		"settings over HTTP": testSettingsOverHTTP, "review over HTTP": testReviewOverHTTP,
+		"site-wide bans": testSiteWideBans, "keeping a longer sanction": testKeepLonger, "unknown ids": testUnknownIDs,
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := application{T: t, dev: dev, key: keys.key}

@@ -3,10 +3,12 @@ package dev
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	roomcmd "github.com/barrage-im/barrage/federation/cmd/room"
 	"github.com/barrage-im/barrage/protocol"
@@ -174,4 +176,82 @@ func testSpamWave(a application) {
 		}
 	}
 	wave.Wait()
+}
+
+func testSiteWideBans(a application) {
+	const path = "/rooms/site:1/sanctions"
+	a.post(0, a.shop, "/users/customer/ban", `{"rooms":"site:*","reason":"chargeback"}`, "")
+	a.post(0, a.shop, "/users/troll/ban", `{"rooms":"site:*","reason":"fraud"}`, "")
+	a.post(0, a.user("mia", protocol.RoleModerator), "/rooms/site:1/moderation", `{"action":"ban","user":"troll","reason":"rude"}`, "")
+
+	await.True(a, "the back end sees the site's bans", func() bool {
+		return fmt.Sprint(a.call(0, a.shop, http.MethodGet, path, "").Sanctions) == "[{customer chargeback site:*} {troll fraud site:*}]"
+	})
+	for _, role := range []string{protocol.RoleModerator, protocol.RoleOwner} {
+		if got, want := fmt.Sprint(a.call(0, a.user("mia", role), http.MethodGet, path, "").Sanctions), "[{troll rude }]"; got != want {
+			a.Errorf("the %s sees %s, want %s", role, got, want)
+		}
+	}
+}
+
+func testKeepLonger(a application) {
+	const path = "/rooms/longer/moderation"
+	await.True(a, "the level allows it", func() bool {
+		return a.call(0, a.shop, http.MethodPost, path, `{"action":"mute","user":"probe","keep_longer":true}`).Name == ""
+	})
+
+	for path, fields := range map[string]string{path: `"action":"ban","user":"eve"`, "/users/eve/ban": `"rooms":"longer:*"`} {
+		long := a.post(0, a.shop, path, `{"duration_ms":3600000,`+fields+`}`, "")
+		short := a.post(0, a.shop, path, `{"duration_ms":1000,"keep_longer":true,`+fields+`}`, "")
+		if !short.Kept || short.UntilMS < long.UntilMS-60_000 {
+			a.Errorf("%s: got %+v, want the ban that ends at %d", path, short, long.UntilMS)
+		}
+	}
+	a.post(0, a.shop, path, `{"action":"unban","user":"eve","keep_longer":true}`, "bad_argument")
+
+	moderator := a.connects(0, a.user("mia", protocol.RoleModerator))
+	result, err := moderator.Moderate(a.Context(), "longer", client.Moderation{Action: protocol.Ban, User: "eve", Duration: time.Second, KeepLonger: true})
+	if err != nil || !result.Kept {
+		a.Errorf("the SDK got %+v and %v, want the earlier ban", result, err)
+	}
+
+	if out := a.operate(roomcmd.Command(), "ban", "longer", "eve", "--for", "1m", "--keep-longer"); !strings.Contains(out, "by an earlier ban that lasts longer") {
+		a.Errorf("a shorter ban prints %q", out)
+	}
+	if out := a.operate(roomcmd.Command(), "ban", "longer", "eve", "--for", "7d", "--keep-longer"); strings.Contains(out, "earlier") {
+		a.Errorf("a longer ban prints %q", out)
+	}
+}
+
+func testUnknownIDs(a application) {
+	for _, author := range []string{"wrote", "purged"} {
+		a.post(0, a.user(author, protocol.RoleMember), "/rooms/ids/messages", `{"text":"hi"}`, "")
+	}
+	a.post(0, a.shop, "/rooms/ids/moderation", `{"action":"purge","user":"purged"}`, "")
+	a.post(0, a.shop, "/rooms/ids/moderation", `{"action":"mute","user":"muted"}`, "")
+	a.joins(a.user("lurker", protocol.RoleMember), "ids")
+	await.True(a, "core lists the member", func() bool {
+		_, _, members := send(a.T, http.MethodGet, "http://"+a.dev.hosts()[0]+"/v1/rooms/ids/members", "", "Authorization", "Bearer "+a.shop)
+		return strings.Contains(members, "lurker")
+	})
+
+	warns := func(user string) bool {
+		var warnings strings.Builder
+		if err := roomcmd.Command().Run(a.Context(), append([]string{"ban", "ids", user}, a.dev.shell(a.T).flags...), io.Discard, &warnings); err != nil {
+			a.Fatal(err)
+		}
+		return strings.Contains(warnings.String(), "display name")
+	}
+	for _, user := range []string{"wrote", "purged", "muted", "lurker"} {
+		if warns(user) {
+			a.Errorf("banning %s warns of an unknown id", user)
+		}
+	}
+
+	// The command does not wait for a slow core, and a ban makes its user known. So each attempt needs a new name.
+	attempt := 0
+	await.True(a, "banning an unknown id warns", func() bool {
+		attempt++
+		return warns(fmt.Sprint("Name", attempt))
+	})
 }

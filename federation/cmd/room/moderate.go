@@ -10,6 +10,7 @@ import (
 
 	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol"
+	actions "github.com/barrage-im/barrage/protocol/action"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -25,7 +26,8 @@ type reasonOptions struct {
 type muteOptions struct {
 	reasonOptions `yaml:",inline"`
 
-	For time.Duration `yaml:"for" help:"how long the sanction lasts (default: until it is lifted)"`
+	For        time.Duration `yaml:"for" help:"how long the sanction lasts (default: until it is lifted)"`
+	KeepLonger bool          `yaml:"keep_longer" help:"if a longer one is in force, keep it instead of replacing it"`
 }
 
 type banOptions struct {
@@ -40,6 +42,7 @@ type outcome struct {
 	Action     string    `json:"action"`
 	User       string    `json:"user,omitempty"`
 	Until      time.Time `json:"until,omitzero"`
+	Kept       bool      `json:"kept,omitempty"` // an earlier, longer sanction stays in force
 	SlowModeMS uint64    `json:"slow_mode_ms,omitempty"`
 	Retracts   uint64    `json:"retracts,omitempty"`
 	Seq        uint64    `json:"seq,omitempty"` // of the message that retracts others
@@ -73,7 +76,12 @@ func lift(action, effect string) func(context.Context, operator.Call, *operator.
 // sanction imposes or lifts a sanction. The argument effect is for the output, such as "is banned" in
 // "eve is banned in lobby".
 func sanction(ctx context.Context, c operator.Call, action, effect string, o banOptions) error {
-	m := &rpc.Moderate{Room: c.Args[0], Action: action, User: c.Args[1], Reason: o.Reason, DurationMs: uint64(o.For.Milliseconds()), Purge: o.Purge}
+	name, err := actions.KeepLonger(action, o.KeepLonger)
+	if err != nil {
+		return err
+	}
+
+	m := &rpc.Moderate{Room: c.Args[0], Action: name, User: c.Args[1], Reason: o.Reason, DurationMs: uint64(o.For.Milliseconds()), Purge: o.Purge}
 	if o.For > 0 && m.DurationMs == 0 {
 		m.DurationMs = 1 // 0 would mean no end
 	}
@@ -84,9 +92,12 @@ func sanction(ctx context.Context, c operator.Call, action, effect string, o ban
 
 	result := outcome{Room: m.Room, Action: action, User: m.User}
 	text := fmt.Sprintf("%s %s in %s", operator.Printable(m.User), effect, operator.Printable(m.Room))
-	if m.DurationMs > 0 {
-		result.Until = time.UnixMilli(res.GetTimeMs() + int64(m.DurationMs)).UTC()
+	result.Until, result.Kept = service.SanctionEnd(m, res)
+	if !result.Until.IsZero() {
 		text += " until " + human.Time(result.Until)
+	}
+	if result.Kept {
+		text += ", by an earlier " + action + " that lasts longer"
 	}
 	if m.Purge {
 		result.Seq = res.GetSeq()
@@ -156,13 +167,23 @@ func slow(ctx context.Context, c operator.Call, _ *operator.Options) error {
 
 // moderate sends one action, with the rank of an operator.
 func moderate(ctx context.Context, c operator.Call, m *rpc.Moderate) (*rpc.Result, error) {
+	// Ask first, because the action itself makes the user known. Lifting a sanction has its own warning.
+	definition, _ := rpc.ActionOf(m.GetAction())
+	actsOnUser := definition.Target == actions.User && definition.Lifts == "" && !rpc.IsPattern(m.GetRoom())
+	unknownUser := actsOnUser && service.LacksUser(ctx, c.Core, m.GetRoom(), m.GetUser())
+
 	res, err := service.Moderate(ctx, c.Core, m)
 	if err != nil {
 		return nil, err
 	}
+
 	// The note says that the room does not exist. The output of a purge already says so.
-	if note := service.NoteOn(m.GetRoom(), res); note != "" && m.GetAction() != protocol.Purge {
+	switch note := service.NoteOn(m.GetRoom(), res); {
+	case note != "" && m.GetAction() != protocol.Purge:
 		c.Warnf("%s", operator.Printable(note))
+	case note == "" && unknownUser:
+		c.Warnf("%s has no listed member and no message with the user id %s; if that is a display name, find the id with: barrage room history %[1]s",
+			operator.Printable(m.GetRoom()), operator.Printable(m.GetUser()))
 	}
 	return res, nil
 }

@@ -121,7 +121,7 @@ func Command() *cli.Command {
 			},
 			{
 				Name: "ban", Args: "ROOM USER", Summary: "Remove a user from a room, and keep them out", About: patternNote, Group: moderation,
-				Examples: "barrage room ban lobby eve --purge --reason spam\nbarrage room ban 'live:*' eve --for 24h",
+				Examples: "barrage room ban lobby eve --purge --reason spam\nbarrage room ban 'live:*' eve --for 24h --keep-longer",
 				Action:   operator.Do(banOptions{muteOptions: withDuration}, ban),
 			},
 			{

@@ -1386,12 +1386,17 @@ function sanction(room, action, user) {
   const who = input({ required: true, value: user });
   const lasts = select(LENGTHS);
   const alsoPurge = input({ type: "checkbox" });
+  const keepLonger = input({ type: "checkbox" });
   const reason = reasonField();
+  keepLonger.checked = true;
   lasts.value = length;
   async function run() {
     const user2 = who.value.trim();
-    await moderate(room, { action, user: user2, duration_ms: Number(lasts.value), purge: alsoPurge.checked, reason: reason.box.value });
-    announce(`User ${user2} is ${done}.`);
+    const duration_ms = Number(lasts.value);
+    const keep_longer = keepLonger.checked && duration_ms > 0;
+    const body = { action, user: user2, duration_ms, keep_longer, purge: alsoPurge.checked, reason: reason.box.value };
+    const { kept } = await moderate(room, body);
+    announce(kept ? `User ${user2} was already ${done} for longer. That stays in force.` : `User ${user2} is ${done}.`);
   }
   ask({
     title: `${label} ${user ?? "a user"}?`,
@@ -1400,7 +1405,8 @@ function sanction(room, action, user) {
       !user && field("User id", who),
       reason.field,
       field("For how long", lasts),
-      action === "ban" && check("Also purge the user's messages", alsoPurge)
+      action === "ban" && check("Also purge the user's messages", alsoPurge),
+      check(`Keep an earlier ${action} that lasts longer`, keepLonger)
     ],
     action: { label, danger: true, run }
   });

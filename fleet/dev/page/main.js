@@ -359,19 +359,28 @@ var Desk = class {
     tools.append(
       button(
         "Mute for a minute",
-        () => this.act({ action: "mute", user: entry.sender, for: MINUTE }, `${who} is muted for a minute.`, lift("unmute"))
+        () => this.act(
+          { action: "mute", user: entry.sender, for: MINUTE, keepLonger: true },
+          `${who} is muted for a minute.`,
+          lift("unmute")
+        )
       ),
       button(
         "Ban for 10 minutes",
-        () => this.act({ action: "ban", user: entry.sender, for: 10 * MINUTE }, `${who} is banned for 10 minutes.`, lift("unban"))
+        () => this.act(
+          { action: "ban", user: entry.sender, for: 10 * MINUTE, keepLonger: true },
+          `${who} is banned for 10 minutes.`,
+          lift("unban")
+        )
       )
     );
     return tools;
   }
   async act(action, done, undo) {
     try {
-      await this.room?.moderate(action);
-      notice(done, undo);
+      const result = await this.room?.moderate(action);
+      if (result?.kept) notice(`A longer ${action.action} is already in force.`);
+      else notice(done, undo);
       return true;
     } catch (error) {
       notice(`That did not work: ${error.message}`);

@@ -78,10 +78,18 @@ export class Desk {
     });
     tools.append(
       button("Mute for a minute", () =>
-        this.act({ action: "mute", user: entry.sender, for: MINUTE }, `${who} is muted for a minute.`, lift("unmute")),
+        this.act(
+          { action: "mute", user: entry.sender, for: MINUTE, keepLonger: true },
+          `${who} is muted for a minute.`,
+          lift("unmute"),
+        ),
       ),
       button("Ban for 10 minutes", () =>
-        this.act({ action: "ban", user: entry.sender, for: 10 * MINUTE }, `${who} is banned for 10 minutes.`, lift("unban")),
+        this.act(
+          { action: "ban", user: entry.sender, for: 10 * MINUTE, keepLonger: true },
+          `${who} is banned for 10 minutes.`,
+          lift("unban"),
+        ),
       ),
     );
     return tools;
@@ -89,8 +97,10 @@ export class Desk {
 
   private async act(action: Moderation, done: string, undo?: { label: string; run: () => void }): Promise<boolean> {
     try {
-      await this.room?.moderate(action);
-      notice(done, undo);
+      const result = await this.room?.moderate(action);
+      // There is nothing to undo if an earlier sanction was kept.
+      if (result?.kept) notice(`A longer ${action.action} is already in force.`);
+      else notice(done, undo);
       return true;
     } catch (error) {
       notice(`That did not work: ${(error as BarrageError).message}`);

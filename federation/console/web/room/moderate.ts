@@ -15,7 +15,7 @@ const LENGTHS = {
   "": "Until it is lifted",
 };
 
-export const moderate = (room: string, body: object) => change("POST", roomPath(room, "moderation"), body);
+export const moderate = (room: string, body: object) => change<{ kept?: boolean }>("POST", roomPath(room, "moderation"), body);
 
 function reasonField() {
   const box = input({ maxlength: 200 });
@@ -59,12 +59,18 @@ export function sanction(room: string, action: "mute" | "ban", user?: string) {
   const who = input({ required: true, value: user });
   const lasts = select(LENGTHS);
   const alsoPurge = input({ type: "checkbox" });
+  const keepLonger = input({ type: "checkbox" });
   const reason = reasonField();
+  keepLonger.checked = true;
   lasts.value = length;
   async function run() {
     const user = who.value.trim();
-    await moderate(room, { action, user, duration_ms: Number(lasts.value), purge: alsoPurge.checked, reason: reason.box.value });
-    announce(`User ${user} is ${done}.`);
+    const duration_ms = Number(lasts.value);
+    const keep_longer = keepLonger.checked && duration_ms > 0; // one without an end shortens nothing
+    const body = { action, user, duration_ms, keep_longer, purge: alsoPurge.checked, reason: reason.box.value };
+
+    const { kept } = await moderate(room, body);
+    announce(kept ? `User ${user} was already ${done} for longer. That stays in force.` : `User ${user} is ${done}.`);
   }
   ask({
     title: `${label} ${user ?? "a user"}?`,
@@ -74,6 +80,7 @@ export function sanction(room: string, action: "mute" | "ban", user?: string) {
       reason.field,
       field("For how long", lasts),
       action === "ban" && check("Also purge the user's messages", alsoPurge),
+      check(`Keep an earlier ${action} that lasts longer`, keepLonger),
     ],
     action: { label, danger: true, run },
   });
