@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -37,6 +38,10 @@ func (t *talk) moderate(ctx context.Context, action, rest string) error {
 		return err
 	}
 
+	if id := t.authors.idOfName(m.User); id != "" {
+		defer t.screen.note("warning: %s is a display name, and commands need the user id, which is %s", clean(m.User), clean(id))
+	}
+
 	switch end := untilText(result.Until); action {
 	case protocol.Mute:
 		t.screen.note("%s is muted%s", clean(m.User), end)
@@ -57,6 +62,8 @@ func (t *talk) moderate(ctx context.Context, action, rest string) error {
 	}
 	return nil
 }
+
+var startsWithNumber = regexp.MustCompile(`^[-+.]?\d`)
 
 // parse reads the arguments of a moderator's command.
 // Examples are "42 spam" for /retract, "5s" for /slow, and "ann 10m spam" for /mute.
@@ -98,12 +105,19 @@ func parse(action, rest string) (client.Moderation, error) {
 			return m, nil
 		}
 
-		word, reason, _ := strings.Cut(rest, " ")
-		if d, err := human.ParseDuration(word); err == nil && d > 0 {
-			m.Duration = d
-			rest = strings.TrimSpace(reason)
-		}
 		m.Reason = rest
+		word, reason, _ := strings.Cut(rest, " ")
+		if !startsWithNumber.MatchString(word) {
+			return m, nil
+		}
+
+		// Taking a mistyped duration for the reason would make the sanction permanent.
+		duration, err := human.ParseDuration(word)
+		if err != nil || duration <= 0 {
+			return m, fmt.Errorf("%q is not a duration: use one such as 30s, 10m, 2h or 14d. For a %s without an end, begin the reason with a word", word, action)
+		}
+		m.Duration = duration
+		m.Reason = strings.TrimSpace(reason)
 	}
 	return m, nil
 }

@@ -76,6 +76,19 @@ func TestModerating(t *testing.T) {
 			mia.enter(line)
 			mia.wantEnd(t, want)
 		}
+		for _, typo := range []string{"2w", "10min", "10", "0s", "-5m"} {
+			mia.enter("/ban bob " + typo + " spam")
+			mia.wantEnd(t, `— "`+typo+`" is not a duration: use one such as 30s, 10m, 2h or 14d. For a ban without an end, begin the reason with a word`)
+		}
+
+		mia.enter("/room lobby")
+		s.Append("lobby", &wire.Message{Sender: "u17", Name: "Eve", Text: "coins"})
+		synctest.Wait()
+		mia.enter("/mute Eve")
+		mia.wantEnd(t, "— Eve is muted", "— warning: Eve is a display name, and commands need the user id, which is u17")
+		mia.enter("/mute u17")
+		mia.wantEnd(t, "— u17 is muted")
+
 		bob.enter("/room lobby")
 		bob.enter("/mute mia")
 		bob.wantEnd(t, "— you do not moderate this room")

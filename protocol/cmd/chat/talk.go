@@ -33,6 +33,7 @@ type talk struct {
 	client *client.Client
 	stop   context.CancelFunc
 
+	authors authors
 	sending sync.WaitGroup // publishes without a result
 
 	mu          sync.Mutex // guards the fields below
@@ -200,6 +201,7 @@ func (t *talk) messages(ms []client.Message) {
 			t.screen.note("message %d was retracted by %s%s", m.Retracts, clean(cmp.Or(m.Name, m.Sender)), because(m.Text))
 		case m.Gone == protocol.GoneWithheld: // not shown at all
 		default:
+			t.authors.add(m.Sender, m.Name)
 			t.screen.print(t.formatMessage(m, ownUser, isModerator, now))
 		}
 	}
