@@ -17,7 +17,7 @@ await call("POST", "/rooms/live:42/messages", { text: "Sold out!", key: "order-1
 await call("POST", "/messages", { messages: [{ rooms: ["live:42", "live:43"], text: "Back at 8", key: "break-7" }] });
 const { messages } = await call("GET", "/rooms/live:42/messages?reverse=true&limit=10");
 const { total } = await call("GET", "/rooms/live:42/members");
-await call("POST", "/rooms/live:42/moderation", { action: "mute", user: "bob", duration_ms: 600_000 });
+await call("POST", "/rooms/live:42/moderation", { action: "mute", user: "bob", duration_ms: 600_000, keep_longer: true });
 console.log(
   total,
   messages.filter((m) => !m.gone && !m.retracts).map((m) => m.text),

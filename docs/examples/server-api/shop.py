@@ -29,5 +29,5 @@ call("POST", "/rooms/live:42/messages", {"text": "Sold out!", "key": "order-1042
 call("POST", "/messages", {"messages": [{"rooms": ["live:42", "live:43"], "text": "Back at 8", "key": "break-7"}]})
 messages = call("GET", "/rooms/live:42/messages?reverse=true&limit=10")["messages"]
 total = call("GET", "/rooms/live:42/members")["total"]
-call("POST", "/rooms/live:42/moderation", {"action": "mute", "user": "bob", "duration_ms": 600_000})
+call("POST", "/rooms/live:42/moderation", {"action": "mute", "user": "bob", "duration_ms": 600_000, "keep_longer": True})
 print(total, [m.get("text") for m in messages if "gone" not in m and "retracts" not in m])

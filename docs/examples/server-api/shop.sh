@@ -8,4 +8,4 @@ call "$API/messages" -d '{"messages": [{"rooms": ["live:42", "live:43"], "text":
 # Do not show messages that have "gone" or "retracts".
 call "$API/rooms/live:42/messages?reverse=true&limit=10"
 call "$API/rooms/live:42/members"
-call "$API/rooms/live:42/moderation" -d '{"action": "mute", "user": "bob", "duration_ms": 600000}'
+call "$API/rooms/live:42/moderation" -d '{"action": "mute", "user": "bob", "duration_ms": 600000, "keep_longer": true}'

@@ -53,7 +53,7 @@ export function moderatorTools(room: Room) {
   return ({ seq, sender: user }: Entry, reason: () => string) => [
     button("Pin", () => room.pin(seq)),
     act("Remove", () => ({ action: "retract", seq, reason: reason() })),
-    act("Mute 10 min", () => ({ action: "mute", user, for: 600_000, reason: reason() })),
+    act("Mute 10 min", () => ({ action: "mute", user, for: 600_000, keepLonger: true, reason: reason() })),
     act("Ban", () => ({ action: "ban", user, purge: true, reason: reason() })),
   ];
 }

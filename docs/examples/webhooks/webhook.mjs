@@ -12,10 +12,12 @@ const handled = new Set();
 const archive = (line) => appendFileSync(process.env.ARCHIVE ?? "archive.log", `${line}\n`);
 
 function handle(event) {
-  const { type, room, seq } = event;
+  const { type, room, seq, user } = event;
   if (type === "message.published" && !event.message?.gone) archive(`store ${room} ${seq}`);
   if (type === "message.retracted") archive(`delete ${room} ${seq}`);
-  if (type === "message.purged") archive(`delete ${room} of ${event.user} before ${seq}`);
+  if (type === "message.purged" && user === "*") archive(`delete ${room} before ${seq}`); // the room was deleted
+  if (type === "message.purged" && user !== "*") archive(`delete ${room} of ${user} before ${seq}`);
+  if (type === "user.erased") archive(`erase ${user} in ${event.rooms} until ${event.time}`); // * matches any characters
   if (type === "events.lost") archive(`reload ${room ?? "all rooms"}`); // from the server API
   console.log(type, room ?? "");
 }

@@ -34,8 +34,12 @@ function handle(array $event): void
         archive("store $room $seq");
     } elseif ($type === 'message.retracted') {
         archive("delete $room $seq");
+    } elseif ($type === 'message.purged' && $event['user'] === '*') { // the room was deleted
+        archive("delete $room before $seq");
     } elseif ($type === 'message.purged') {
         archive("delete $room of {$event['user']} before $seq");
+    } elseif ($type === 'user.erased') { // in rooms, * matches any characters
+        archive("erase {$event['user']} in {$event['rooms']} until {$event['time']}");
     } elseif ($type === 'events.lost') {
         archive('reload ' . ($room ?? 'all rooms')); // from the server API
     }

@@ -30,8 +30,12 @@ def handle(event):
         archive(f"store {room} {seq}")
     elif kind == "message.retracted":
         archive(f"delete {room} {seq}")
+    elif kind == "message.purged" and event["user"] == "*":  # the room was deleted
+        archive(f"delete {room} before {seq}")
     elif kind == "message.purged":
         archive(f"delete {room} of {event['user']} before {seq}")
+    elif kind == "user.erased":  # in rooms, * matches any characters
+        archive(f"erase {event['user']} in {event['rooms']} until {event['time']}")
     elif kind == "events.lost":
         archive(f"reload {room or 'all rooms'}")  # from the server API
     print(kind, room or "", flush=True)

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -44,13 +45,15 @@ func receivers() []webhookReceiver {
 	}
 }
 
+var eventTime = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z`)
+
 // TestWebhookReceivers delivers events of a real room to the receivers in
 // docs/examples/webhooks. Their archives fail at first.
 func TestWebhookReceivers(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	d := startDev(t)
-	d.operator.AwaitLevel(t, rpc.LevelWebhookHeaders) // a moment after the start
+	d.operator.AwaitLevel(t, rpc.LevelUserErased) // a moment after the start
 	d.operator.Env = []string{"BARRAGE_OPERATOR_TLS=" + d.operator.Dir, "BARRAGE_CONTEXTS_FILE=" + filepath.Join(t.TempDir(), "none")}
 	webhook := func(args ...string) (string, error) {
 		return d.operator.TryLocal(t, append([]string{"webhook"}, args...)...)
@@ -95,7 +98,7 @@ func TestWebhookReceivers(t *testing.T) {
 		t.Helper()
 		for name := range running {
 			await.Success(t, name+" keeps its archive", func() error {
-				if got, err := os.ReadFile(filepath.Join(archives, name)); string(got) != want {
+				if got, err := os.ReadFile(filepath.Join(archives, name)); eventTime.ReplaceAllString(string(got), "TIME") != want {
 					return errors.Join(err, fmt.Errorf("it has %q, want %q", got, want))
 				}
 				return nil
@@ -107,7 +110,15 @@ func TestWebhookReceivers(t *testing.T) {
 	archived("store lobby 1\nreload lobby\n")
 	d.operator.Run(t, "room", "retract", "lobby", "1")
 	d.operator.Run(t, "room", "purge", "lobby", "ann")
-	archived("store lobby 1\nreload lobby\ndelete lobby 1\ndelete lobby of ann before 4\n")
+	const purged = "store lobby 1\nreload lobby\ndelete lobby 1\ndelete lobby of ann before 4\n"
+	archived(purged)
+
+	// Core has no message of ann any more, but the archive might.
+	d.operator.Run(t, "room", "erase", "ann", "lob*")
+	archived(purged + "erase ann in lob* until TIME\n")
+	d.operator.Run(t, "room", "delete", "lobby", "--yes")
+	archived(purged + "erase ann in lob* until TIME\ndelete lobby before 5\n")
+
 	for name, p := range running {
 		wantText(t, p.Output(t), "webhook.test", "room.occupied lobby", "message.published lobby")
 		if strings.Contains(p.Output(t), "forged") {

@@ -68,7 +68,7 @@ func main() {
 	var members struct{ Total int }
 	call("GET", "/rooms/live:42/members", nil, &members)
 
-	call("POST", "/rooms/live:42/moderation", object{"action": "mute", "user": "bob", "duration_ms": 600_000}, &ignored)
+	call("POST", "/rooms/live:42/moderation", object{"action": "mute", "user": "bob", "duration_ms": 600_000, "keep_longer": true}, &ignored)
 
 	visible := slices.DeleteFunc(page.Messages, func(m message) bool { return m.Gone != "" || m.Retracts != 0 })
 	fmt.Fprintln(os.Stdout, members.Total, visible)

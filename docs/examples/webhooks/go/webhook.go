@@ -18,6 +18,7 @@ import (
 
 type event struct {
 	ID, Type, Room, User string
+	Rooms, Time          string
 	Seq                  uint64
 	Message              struct{ Gone string }
 }
@@ -38,8 +39,12 @@ func handle(e event) error {
 		return archive("store %s %d", e.Room, e.Seq)
 	case e.Type == "message.retracted":
 		return archive("delete %s %d", e.Room, e.Seq)
+	case e.Type == "message.purged" && e.User == "*": // the room was deleted
+		return archive("delete %s before %d", e.Room, e.Seq)
 	case e.Type == "message.purged":
 		return archive("delete %s of %s before %d", e.Room, e.User, e.Seq)
+	case e.Type == "user.erased": // in Rooms, * matches any characters
+		return archive("erase %s in %s until %s", e.User, e.Rooms, e.Time)
 	case e.Type == "events.lost":
 		return archive("reload %s", cmp.Or(e.Room, "all rooms")) // from the server API
 	}
