@@ -144,6 +144,7 @@ func (r *Room) beginLocked(joined *wire.Joined, namedPosition bool) (gap Gap, ha
 	switch {
 	case !r.hasPosition: // the first join
 		begin()
+		r.setDelivered(r.pos)
 		return Gap{}, false
 	case joined.GetEpoch() != previous.Epoch: // the room was dropped and created again
 		begin()

@@ -122,8 +122,8 @@ func (c *Client) addRoom(r *Room) error {
 // Name returns the room's name.
 func (r *Room) Name() string { return r.name }
 
-// Position returns the position after the last OnMessages or OnGap that has returned. A
-// later Join with Since continues there.
+// Position returns the position after the last OnMessages or OnGap that has returned, or
+// else where the join began. A later Join with Since continues there.
 func (r *Room) Position() Position {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -122,6 +122,28 @@ func TestNewEpochIsAnnouncedAndFollowed(t *testing.T) {
 	})
 }
 
+func TestPositionOfQuietRoomCanBeResumed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := clienttest.New()
+		appendMessages(s, 3)
+		c := dial(t, s)
+		r, _ := join(t, c, "lobby", client.JoinOptions{})
+		position := r.Position()
+		if err := r.Leave(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+
+		appendMessages(s, 2)
+		_, got := join(t, c, "lobby", client.JoinOptions{Since: &position})
+		synctest.Wait()
+
+		wantSeqs(t, got, []uint64{4, 5})
+		if gaps := got.gapList(); len(gaps) != 0 {
+			t.Errorf("gaps: got %+v, want none", gaps)
+		}
+	})
+}
+
 func TestUnexplainedHoleIsNeverSkipped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
