@@ -82,7 +82,7 @@ test-dart: .dart-system ## the Dart SDK: formatter, analyzer, and the shared vec
 	cd protocol/dart && dart pub get --offline && dart format --output=none --set-exit-if-changed . && dart analyze --fatal-infos && dart run test/all.dart
 
 ##@ Longer proofs
-.PHONY: test-faults test-model test-full test-soak test-final test-history test-series test-texts cover vulncheck fuzz bench
+.PHONY: test-faults test-model test-restless test-full test-soak test-final test-history test-series test-texts cover vulncheck fuzz bench
 
 SEEDS    ?= 1-200
 PARALLEL ?= 1
@@ -103,6 +103,10 @@ test-faults: .faults-system .test-build ## random faults, 40 s for each of SEEDS
 
 test-model: bin/barrage ## pages and a back end against a model, for each of SEEDS; SHRINK=1 shortens failures
 	BARRAGE=bin/barrage BARRAGE_SEEDS="$(SEEDS)" BARRAGE_SHRINK="$(SHRINK)" node --no-warnings --experimental-websocket $(WEB)/model/main.mjs
+
+test-restless: SEEDS = 1-300
+test-restless: .all-tools ## a viewer who swipes, signs in and out and loses connections, with each SDK, for each of SEEDS
+	BARRAGE_SEEDS="$(SEEDS)" PKG=./fleet/test/restless .ci/test long -count=1 -timeout 0
 
 test-full: .all-tools ## the full-size variants of tests, which are too long for CI, and the end-to-end benchmarks
 	.ci/test full -count=1 -p 1 -timeout 60m

@@ -40,7 +40,7 @@ func TestSearchForFaults(t *testing.T) {
 		t.Skip("runs in make test-faults")
 	}
 	needSearch(t)
-	seeds, err := parseSeeds(os.Getenv("BARRAGE_SEEDS"))
+	seeds, err := rig.ParseSeeds(os.Getenv("BARRAGE_SEEDS"))
 	succeed(t, err)
 	program := cmp.Or(os.Getenv("BARRAGE_PROGRAM"), filepath.Join(results, "barrage"))
 	if os.Getenv("BARRAGE_PROGRAM") == "" { // a copy, because other tests may build another version meanwhile
@@ -114,23 +114,6 @@ func runApart(t *testing.T, program string, seed uint64, base string) {
 		t.Fatalf("%v; the output is in %s.failed, and the logs are in %[2]s", err, base)
 	}
 	succeed(t, errors.Join(os.WriteFile(base+".passed", out, 0o600), os.RemoveAll(base)))
-}
-
-// parseSeeds reads a list such as "1-200" or "3,17-19".
-func parseSeeds(text string) (seeds []uint64, err error) {
-	for part := range strings.SplitSeq(text, ",") {
-		from, to, _ := strings.Cut(part, "-")
-		first, err1 := strconv.ParseUint(from, 10, 32)
-		last, err2 := strconv.ParseUint(cmp.Or(to, from), 10, 32)
-		if err1 != nil || err2 != nil || last < first {
-			return nil, fmt.Errorf("SEEDS is %q; want numbers and ranges, such as 3,17-19", text)
-		}
-		for n := first; n <= last; n++ {
-			seeds = append(seeds, n)
-		}
-	}
-	slices.Sort(seeds)
-	return slices.Compact(seeds), nil // a seed has one folder
 }
 
 // A search is the run of one seed.

@@ -1,0 +1,12 @@
+// Package restless plays a restless viewer with each SDK against real edges. A seed decides how the
+// viewer swipes between rooms, signs in and out, is suspended and loses its connection, while joins
+// are slow and keys are rotated. At each check, the viewer must be in exactly the rooms of its open
+// pages, and each page must have every message once, or a gap.
+//
+// Each viewer is a process, called a driver, that uses an SDK as an app would. It reads commands and
+// writes events, one JSON object in each line. The drivers are app.ts, app_test.go, and
+// protocol/dart/test/drivers/restless.dart.
+package restless
+
+//tiers:norace the code under test runs in other processes
+//tiers:alone its many processes would take the CPU time of other packages

@@ -1,0 +1,137 @@
+//go:build unix
+
+package restless
+
+import (
+	"fmt"
+	"strings"
+)
+
+// A page is what the app shows of a room.
+type page struct {
+	room string
+	// seq is that of the last message or gap. It is 0 before the first one, and after a reset.
+	seq uint64
+	// shownTo is the account at the last check, unless the page was reset or opened since.
+	shownTo account
+}
+
+// A judge checks the events of a driver against the steps so far.
+type judge struct {
+	account account
+	pages   map[int]*page
+	online  string // the user of the client's latest connection
+	closed  bool   // the client has stopped
+
+	// An SDK follows a change of account some time later, so these stay set until the next check.
+	mayReset, mayStop bool
+}
+
+func (j *judge) changeAccount(next account) {
+	if !next.continues(j.account) {
+		j.mayReset = true
+	}
+	if next.isSignedOut() {
+		j.mayStop = true
+	}
+	j.account = next
+}
+
+// observe returns an error if an event breaks a promise.
+func (j *judge) observe(e event) error {
+	switch e.Event {
+	case "online":
+		j.online = e.User
+		j.closed = false
+		return nil
+	case "closed":
+		j.closed = true
+		if !j.mayStop {
+			return fmt.Errorf("the client has stopped, although its user is signed in: %s", e.Error)
+		}
+		return nil
+	case "failed":
+		return fmt.Errorf("page %d has failed: %s", e.Page, e.Error)
+	}
+
+	p := j.pages[e.Page]
+	if p == nil {
+		return nil // the driver has not yet read that the page is closed
+	}
+	switch e.Event {
+	case "message":
+		if want := textOf(p.room, e.Seq); e.Text != want {
+			return fmt.Errorf("page %d got the text %q, want %q", e.Page, e.Text, want)
+		}
+		return p.advance(e, e.Seq)
+	case "gap":
+		if !strings.HasPrefix(p.room, "short:") {
+			return fmt.Errorf("page %d got a gap from %d to %d, although its room keeps all messages", e.Page, e.Seq, e.Last)
+		}
+		return p.advance(e, e.Last)
+	case "reset", "clear":
+		// While the first join is pending, the SDK does not know that the user is read-only, and there is nothing to lose.
+		if !j.mayReset && p.seq != 0 {
+			return fmt.Errorf("page %d was reset, although it should have kept its position", e.Page)
+		}
+		p.shownTo = account{}
+		if e.Event == "reset" {
+			p.seq = 0
+		}
+		return nil
+	}
+	return fmt.Errorf("unknown event %q", e.Event)
+}
+
+func (p *page) advance(e event, last uint64) error {
+	if p.seq != 0 && e.Seq != p.seq+1 {
+		return fmt.Errorf("page %d got a %s with seq %d after seq %d", e.Page, e.Event, e.Seq, p.seq)
+	}
+	p.seq = last
+	return nil
+}
+
+// holds reports whether the viewer should be in a room.
+func (j *judge) holds(room string) bool {
+	for _, p := range j.pages {
+		if p.room == room {
+			return !j.account.isSignedOut()
+		}
+	}
+	return false
+}
+
+// checkClient returns an error unless the client is connected as its account, and each page has got further than
+// the seq in heads.
+func (j *judge) checkClient(isUser func(id string) bool, heads map[string]uint64) error {
+	if j.account.isSignedOut() {
+		return nil
+	}
+	if j.closed || !isUser(j.online) {
+		return fmt.Errorf("the client is not connected as %s: its last user was %q, and closed is %t", j.account.user, j.online, j.closed)
+	}
+
+	for id, p := range j.pages {
+		if p.seq <= heads[p.room] {
+			return fmt.Errorf("page %d is at seq %d, want more than %d", id, p.seq, heads[p.room])
+		}
+	}
+	return nil
+}
+
+// finishCheck is called when the client has caught up with its account.
+func (j *judge) finishCheck() error {
+	if j.account.isSignedOut() {
+		return nil
+	}
+
+	for id, p := range j.pages {
+		if !p.shownTo.isSignedOut() && !j.account.continues(p.shownTo) {
+			return fmt.Errorf("page %d shows %s what %s saw", id, j.account.user, p.shownTo.user)
+		}
+		p.shownTo = j.account
+	}
+	j.mayReset = false
+	j.mayStop = false
+	return nil
+}
