@@ -7,7 +7,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/action"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -69,9 +68,15 @@ func (c *Client) Moderate(ctx context.Context, room string, m Moderation) (Moder
 		return fail(protocol.Errorf(protocol.BadArgument, "the reason must be UTF-8"))
 	}
 
-	name, err := action.KeepLonger(m.Action, m.KeepLonger)
-	if err != nil {
-		return fail(protocol.Errorf(protocol.BadArgument, "%v", err))
+	action := m.Action
+	switch {
+	case !m.KeepLonger:
+	case action == protocol.Mute:
+		action = protocol.MuteAtLeast
+	case action == protocol.Ban:
+		action = protocol.BanAtLeast
+	default:
+		return fail(protocol.Errorf(protocol.BadArgument, "KeepLonger is only for a mute or a ban"))
 	}
 
 	durationMS := uint64(m.Duration.Milliseconds())
@@ -80,7 +85,7 @@ func (c *Client) Moderate(ctx context.Context, room string, m Moderation) (Moder
 	}
 	command := &wire.Moderate{
 		Room:       room,
-		Action:     name,
+		Action:     action,
 		User:       m.User,
 		Seq:        m.Seq,
 		DurationMs: durationMS,
