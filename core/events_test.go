@@ -378,3 +378,53 @@ func TestDeliveredEventsAreDeletedOnAllNodes(t *testing.T) {
 		eventually(t, "all events are delivered and deleted", func() bool { return len(r.events(room)) == 250 && kept(n) == 0 })
 	}
 }
+
+// The user has no message, and there are more rooms than one call searches.
+func TestErasureIsAnnouncedOnceAcrossLeaders(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c := startCluster(t, 3)
+	c.awaitLevel(rpc.Level)
+	c.setWebhook(&rpc.Webhook{Name: "app", Url: "https://example.com", Events: []string{rpc.EventMessagePurged}})
+	leader, follower := c.roles(1)
+	e := c.attach(follower, 7, 1)
+	for i := range 520 {
+		e.publish(roomOf(t, e.welcome.GetState(), 1, fmt.Sprintf("a%d-", i)), "ann", "k", "hello")
+	}
+	_ = e.published()
+
+	erase := func(user string) (calls int) {
+		for req := (&rpc.EraseUserRequest{User: user, Reason: "on request"}); calls == 0 || req.Cursor != ""; calls++ {
+			await.Success(t, "a page is erased", func() error {
+				res, err := c.operator(follower).EraseUser(t.Context(), req)
+				if err != nil || res.GetCode() != 0 {
+					return errors.Join(err, fmt.Errorf("the response is %v", res))
+				}
+				req.Cursor = res.GetCursor()
+				return nil
+			})
+		}
+		return calls
+	}
+	if calls := erase("eve"); calls < 2 {
+		t.Fatalf("the erasure took %d call, want several", calls)
+	}
+
+	// Nothing is delivered yet. The second erasure marks the end of the first one's events.
+	leader.kill(t)
+	erase("last")
+	ctx, cancel := context.WithCancel(t.Context())
+	r, wait := c.receive(ctx, "app")
+	eventually(t, "both erasures are announced", func() bool { return slices.Contains(r.events(""), rpc.EventUserErased+" last") })
+	cancel()
+	wait()
+
+	got := r.order[""][0]
+	want := &rpc.RoomEvent{Id: got.GetId(), TimeMs: got.GetTimeMs(), Type: rpc.EventUserErased, User: "eve", Rooms: "*", Actor: "operator"}
+	if !proto.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	if next := r.order[""][1]; next.GetUser() != "last" {
+		t.Errorf("the next event is %v, want that of the second erasure", next)
+	}
+}
