@@ -118,7 +118,8 @@ func (w *cheerWord) read(text []byte) []byte {
 }
 
 func (w *cheerWord) weight() int {
-	if w.camelCase && !w.ideographs {
+	// A longer word is no emote, but a sentence without spaces.
+	if w.camelCase && !w.ideographs && w.letters <= maxEmote {
 		return min(w.letters, emoteWeight)
 	}
 	return w.letters

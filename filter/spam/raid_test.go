@@ -90,6 +90,7 @@ func TestJoiningInIsExcused(t *testing.T) {
 		{"short chant alone", "HAPPY BIRTHDAY ALEX FeelsGoodMan HAPPY BIRTHDAY ALEX", newRoom(repeats, hits), 0, true},
 		{"chant outside raid mode", advert, newRoom(repeats, hits), 1, true},
 		{"alone outside raid mode", advert, newRoom(repeats, hits), 0, false},
+		{"advertisement in camel case", "BuyCheapViewersAndFollowersAtStreamBoost", newRaidRoom(), 0, false},
 		{"cheer with too many lines", "G\nG\nG\nG\nG\nG", newRoom(everyRule("")...), 5, false},
 		{"cheer with too many marks", "GG\u0301\u0302\u0303\u0304\u0305", newRoom(everyRule("")...), 5, false},
 	} {
