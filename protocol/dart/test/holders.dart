@@ -63,6 +63,22 @@ final Tests holderTests = {
     expect(_listen(p, p.app.client.room('lobby', recent: 50)),
         '[StateEvent, PresenceEvent, 41, RetractionEvent]');
   }),
+  for (final (change, frame) in [
+    ('demoted', '{"room":{"room":"lobby","rights":{"role":"member"}}}'),
+    ('signed out', '{"close":{"code":4301,"name":"unauthenticated"}}'),
+  ])
+    'a later holder gets no shadowed message once a moderator is $change':
+        scenario((p) {
+      p.script('''
+{"play":"lobby"}
+{"server":{"room":{"room":"lobby","rights":{"role":"moderator"}}}}
+{"server":{"batch":{"room":"lobby","messages":[{"seq":43,"shadow":true}]}}}
+{"server":$frame}''');
+
+      final seen = _listen(p, p.app.client.room('lobby', recent: 50));
+      expect(
+          seen.where((event) => !event.endsWith('Event')).toList(), '[41, 42]');
+    }),
   "no holder gets the previous user's messages": scenario((p) {
     p.script('''
 {"play":"lobby"}

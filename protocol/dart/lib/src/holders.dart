@@ -3,6 +3,7 @@ import 'dart:collection';
 import 'event_queue.dart';
 import 'events.dart';
 import 'limits.dart';
+import 'room_state.dart';
 
 /// The most events that are kept for later holders. In a sample, a gap may lie
 /// between any two messages.
@@ -57,6 +58,9 @@ class Holders {
         _log.add(event);
       case GapEvent() || ResetEvent():
         _log.clear(); // any earlier message may have been retracted
+      case LostEvent() || StateEvent(state: RoomState(role: 'member')):
+        // Only moderators may see these.
+        _log.removeWhere((old) => old is MessageEvent && old.message.shadow);
       default:
     }
     if (_log.length > _maxLog) _log.removeFirst();
