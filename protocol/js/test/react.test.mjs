@@ -237,3 +237,35 @@ test("useReview follows the queue, and useRoom's calls decide an item", async (t
   await act(() => seen.moderate({ action: "deny", item: 1 }));
   await until(() => text().endsWith("waiting: ."));
 });
+
+test("a moderator's view ends with signing out, and a visitor's outlasts a new id", async (t) => {
+  const server = createServer({
+    verify: (user) => ({ user, readOnly: user !== "ada" }),
+    filter: (text) => (text === "rude" ? "shadow" : undefined),
+  });
+  server.room("lobby").role("ada", "moderator");
+  let user = "ada";
+  const client = createClient({ endpoints: "ws://test/v1/ws", token: () => user, WebSocket: server.WebSocket, storage: false });
+  t.after(() => act(async () => client.close()));
+  const seen = {};
+  const becomes = async (next) => {
+    user = next;
+    await act(async () => client.reconnect());
+    await until(() => seen.state.user === next && seen.state.phase === "joined");
+  };
+
+  await mount(t, h(StrictMode, null, h(Chat, { client, seen })));
+  await act(() => seen.publish("rude"));
+  await until(() => text() === "RUDE:sent ");
+  await becomes("visitor1");
+  assert.equal(text(), "");
+
+  // These are more than a new join would load.
+  await act(async () => {
+    for (let i = 0; i < 15; i++) server.room("lobby").publish(`${i}`, "bob");
+  });
+  await until(() => seen.messages.length === 15);
+  await becomes("visitor2");
+  assert.equal(seen.messages.length, 15);
+  await act(() => assert.rejects(seen.publish("hello"), { code: "forbidden" }));
+});

@@ -13,8 +13,8 @@ afterEach(() => {
   for (const client of clients.splice(0)) client.close();
 });
 
-function open(tab, name = "lobby") {
-  const client = createClient({ endpoints: "ws://test/v1/ws", token: "ada", WebSocket: tab.WebSocket, storage: false });
+function open(tab, name = "lobby", token = "ada") {
+  const client = createClient({ endpoints: "ws://test/v1/ws", token, WebSocket: tab.WebSocket, storage: false });
   clients.push(client);
   const room = client.room(name);
   const got = [];
@@ -205,4 +205,26 @@ test("tabs keep their connection to a cut-off edge until its URL leads to a work
   await pages[0].room.publish("moved");
   await until(() => pages.every(({ got }) => got.includes("moved")), "the message in both tabs");
   await until(() => server.connections.length === 1, "one connection");
+});
+
+test("tabs of a visitor miss nothing when a refresh brings a new id", async () => {
+  const server = createServer({ verify: (user) => ({ user, readOnly: true, expires: Date.now() + 3000 }) });
+  const one = browser(server);
+  let visitor = "first";
+  const pages = [1, 2, 3].map(() => open(one.tab(), "lobby", () => visitor));
+  await Promise.all(pages.map(({ room }) => room.join()));
+
+  visitor = "second";
+  const writer = setInterval(() => server.room("lobby").publish(`at ${Date.now()}`, "bob"), 40);
+  await new Promise((done) => setTimeout(done, 2900));
+  clearInterval(writer);
+
+  const { length } = server.room("lobby").messages;
+  await until(() => pages.every(({ got }) => got.length >= length), "all messages");
+  complete(server, pages);
+  for (const { room } of pages) {
+    assert.equal(room.state.user, "second");
+    assert.equal(room.messages.length, length);
+  }
+  assert.equal(server.connections.length, 1);
 });

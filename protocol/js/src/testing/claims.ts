@@ -9,6 +9,8 @@ export interface Claims {
   name?: string | undefined;
   profile?: Profile | undefined;
   tags?: readonly string[] | undefined;
+  /** The token allows only `join` and `history`, as a signed-out viewer's does. */
+  readOnly?: boolean | undefined;
   /** When the token expires, in Unix milliseconds. */
   expires?: number | undefined;
 }

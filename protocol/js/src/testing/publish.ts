@@ -84,7 +84,8 @@ function publishError({ service, user = { id: "" } }: Session, room: Room, comma
   const { id } = user;
   if (room.name.startsWith(feedPrefix))
     return refusal("forbidden", "clients cannot publish to a moderation feed; publish to the room instead");
-  if (room.revoked.has(id)) return refusal("forbidden", "the token does not allow publish in this room");
+  if (room.revoked.has(id) || service.onlyReads(user, room))
+    return refusal("forbidden", "the token does not allow publish in this room");
   const sanction = room.sanctioned(user, "ban", "mute");
   if (sanction) return sanction;
   if (room.reservedKinds.includes(command.kind ?? ""))

@@ -48,6 +48,8 @@ export function members(session: Session, { room: name = "", cursor = "", limit 
   if (limit > maxMembers) return refusal("bad_argument", `limit must be at most ${maxMembers}`);
 
   const room = session.service.room(name);
+  if (session.user && session.service.onlyReads(session.user, room))
+    return refusal("forbidden", "the token does not allow members in this room");
   if (!room.exists) return notFound();
 
   const byUser = new Map<string, Member>();

@@ -10,6 +10,7 @@ const notJoined = () => refusal("not_joined", "this connection is not in the roo
 export function react({ service, rooms, user }: Session, { room: name, kind = "", count = 0 }: React): ServerFrame {
   const room = [...rooms].find((r) => r.name === name);
   if (!room || !user) return notJoined();
+  if (service.onlyReads(user, room)) return refusal("forbidden", "the token does not allow react in this room");
 
   const sanctioned = room.sanctioned(user, "ban", "mute");
   if (sanctioned) return sanctioned;

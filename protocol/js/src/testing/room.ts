@@ -8,6 +8,7 @@ export interface User {
   name?: string | undefined;
   profile?: Profile | undefined;
   tags?: readonly string[] | undefined;
+  readOnly?: boolean | undefined;
 }
 
 /** The fields of a message that say who wrote it. */

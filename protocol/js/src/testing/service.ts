@@ -108,10 +108,17 @@ export class Service {
     return mute ? "muted" : (role as Role);
   }
 
+  /** A role in the room gives its rights whatever the token says. */
+  onlyReads(user: User, room: Room): boolean {
+    return !!user.readOnly && !this.moderates(user.id, room);
+  }
+
   rights(user: User, room: Room): Rights {
     if (room.name.startsWith(feedPrefix)) {
       return { role: this.rights(user, this.room(room.name.slice(feedPrefix.length))).role, can: ["history", "members"] };
     }
+
+    if (this.onlyReads(user, room)) return { role: "member", can: ["history", "report"] };
 
     const moderates = this.moderates(user.id, room);
     const mute = room.sanctionOf(user, "mute");

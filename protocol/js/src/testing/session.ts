@@ -238,7 +238,7 @@ class EdgeSession implements Session, Peer {
       ) as undefined;
     }
 
-    this.user = { id: claims.user, name: claims.name, profile: claims.profile, tags: claims.tags };
+    this.user = { id: claims.user, name: claims.name, profile: claims.profile, tags: claims.tags, readOnly: claims.readOnly };
     this.token = command.token ?? "";
     this.scheduleExpiry(claims);
 
@@ -304,9 +304,9 @@ class EdgeSession implements Session, Peer {
       return refusal("token_invalid", "the new token is for another user; connect again instead");
 
     this.token = token;
-    const retagged = `${claims.tags}` !== `${this.user.tags}`;
-    this.user = { ...this.user, profile: claims.profile, tags: claims.tags };
-    if (retagged) for (const room of this.rooms) this.service.tellState(room, claims.user);
+    const hasOtherRights = `${claims.tags}` !== `${this.user.tags}` || claims.readOnly !== this.user.readOnly;
+    this.user = { ...this.user, profile: claims.profile, tags: claims.tags, readOnly: claims.readOnly };
+    if (hasOtherRights) for (const room of this.rooms) this.service.tellState(room, claims.user);
     this.scheduleExpiry(claims);
     return { refreshed: { expires_ms: claims.expires ?? 0 } };
   }
