@@ -43,5 +43,11 @@ func (v *viewer) sawMessages(messages []*wire.Message) {
 	v.privileged = v.privileged || slices.ContainsFunc(messages, func(m *wire.Message) bool { return m.GetSender() == v.user })
 }
 
-// isReadOnly is false for a muted user, whose role is protocol.RoleMuted.
-func isReadOnly(s RoomState) bool { return s.Role == protocol.RoleMember && !s.Can.Publish }
+// isReadOnly reports whether the user is a member without the right to publish. A moderator's mute does not count,
+// because it is meant for one user.
+func isReadOnly(s RoomState) bool {
+	if s.Role == protocol.RoleMuted {
+		return s.Sanction.ByRights // moderators never have such a mute
+	}
+	return s.Role == protocol.RoleMember && !s.Can.Publish
+}

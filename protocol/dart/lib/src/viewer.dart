@@ -1,5 +1,6 @@
 import 'json.dart';
 import 'message.dart';
+import 'room_state.dart';
 
 /// Who a room's messages were delivered to, and whether another user may
 /// continue after them (protocol section 9.2).
@@ -26,11 +27,13 @@ class Viewer {
       _isReadOnly(rights) &&
       (_can(rights, 'history') || !_hadHistory);
 
-  static bool _isReadOnly(Json? rights) =>
-      rights != null &&
-      rights.string('role') == 'member' &&
-      rights['mute'] == null &&
-      !_can(rights, 'publish');
+  static bool _isReadOnly(Json? rights) {
+    if (rights == null || rights.string('role') != 'member') return false;
+
+    // A moderator's mute does not count, because it is meant for one user.
+    final mute = rights.parse('mute', Sanction.fromJson);
+    return !_can(rights, 'publish') && (mute == null || mute.byRights);
+  }
 
   static bool _can(Json? rights, String right) =>
       rights?.list<String>('can').contains(right) ?? false;

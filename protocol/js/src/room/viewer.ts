@@ -1,7 +1,8 @@
 // Whether another user may continue after the messages that a room has delivered (docs/reference/protocol.md, section 9.2).
 import type { Rights } from "./rights.js";
 
-const isReadOnly = ({ role, mute, can }: Rights) => role === "member" && !mute && !can.publish;
+/** A moderator's mute is meant for one user. One that follows from the rights is the same for many, such as all visitors. */
+const isReadOnly = ({ role, mute, can }: Rights) => role === "member" && !can.publish && (!mute || mute.byRights);
 
 export class Viewer {
   /** Everything so far was the same for any read-only user. */
