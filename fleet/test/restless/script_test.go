@@ -10,8 +10,11 @@ import (
 )
 
 const (
-	episodesPerScript = 16
+	episodesPerScript = 14
 	maxPages          = 4
+
+	// longPause outlasts the half second for which the JavaScript SDK keeps a room that has no handle.
+	longPause = 700 * time.Millisecond
 
 	// maxLosses limits the lost connections of a script, because each one doubles an SDK's backoff.
 	maxLosses = 5
@@ -139,6 +142,9 @@ func (w *scriptWriter) closeAny() string {
 	opening := w.pages[i]
 	w.pages = slices.Delete(w.pages, i, i+1)
 	w.add(step{action: closePage, page: opening.page})
+	if w.oneIn(3) {
+		w.steps[len(w.steps)-1].pause = longPause
+	}
 	return opening.room
 }
 
@@ -159,10 +165,15 @@ func (w *scriptWriter) slowJoin() {
 		w.loseConnection()
 	}
 	w.swipe()
-	if w.oneIn(2) {
+	for range w.random.IntN(3) {
 		w.reopen()
 	}
-	if !w.oneIn(3) {
+
+	// The next connection would repair a wrong membership, so look for one before that.
+	switch w.random.IntN(4) {
+	case 0, 1:
+		w.check()
+	case 2:
 		w.do(admit)
 	}
 }
