@@ -209,6 +209,23 @@ test("handles share a room, which is left half a second after the last leave()",
   assert.deepEqual(server.room("lobby").members, []);
 });
 
+test("quick swipes during a pending join do not take a later handle out of the room", async (t) => {
+  const { server, client, pass } = setup(t);
+  const ada = client();
+  ada.room("other");
+  await settle();
+
+  // Nothing arrives during these ticks, so the first join stays pending.
+  ada.room("lobby").leave();
+  t.mock.timers.tick(200);
+  ada.room("lobby").leave();
+  t.mock.timers.tick(300);
+  ada.room("lobby");
+  await pass(1000);
+
+  assert.deepEqual(server.room("lobby").members, ["ada"]);
+});
+
 test("no events fire after leave(), even those already queued", async (t) => {
   const { server, client } = setup(t);
   const room = client().room("lobby");

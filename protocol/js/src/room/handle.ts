@@ -166,7 +166,8 @@ function newHandle<T>(room: SharedRoom<T>): Room<T> {
       if (room.handles > 0) return;
       // The room stays open for `linger` ms, in case the page takes a new handle. That handle must not find it paused.
       handle.resume();
-      setTimeout(() => closeIfUnused(room), linger);
+      clearTimeout(room.lingerTimer);
+      room.lingerTimer = setTimeout(() => closeIfUnused(room), linger);
     },
     _onPush: (call) => listen("push", call),
     async _sendOnce(command, options = {}) {
