@@ -128,7 +128,7 @@ type moderated struct {
 	Time time.Time `json:"time"`
 	Note string    `json:"note,omitempty" doc:"says that the room does not exist at the moment"`
 
-	Until *time.Time `json:"until,omitempty" doc:"mute, ban: when it ends; absent: when it is lifted"`
+	Until *time.Time `json:"until,omitempty" doc:"with kept: when that sanction ends; absent: when it is lifted"`
 	Kept  bool       `json:"kept,omitempty" doc:"with keep_longer: an earlier, longer one stays in force, and until is its end"`
 
 	Item *roomjson.ReviewItem `json:"item,omitempty" doc:"approve, deny"`
@@ -151,7 +151,7 @@ func (a *API) moderate(ctx context.Context, in *moderateIn) (*moderated, error) 
 	out := &moderated{Seq: res.GetSeq(), Time: time.UnixMilli(res.GetTimeMs()).UTC(), Note: service.NoteOn(in.Room, res), Item: roomjson.ReviewItemOf(res.GetItem())}
 	until, kept := service.SanctionEnd(m, res)
 	out.Kept = kept
-	if !until.IsZero() {
+	if kept && !until.IsZero() {
 		out.Until = &until
 	}
 	return out, nil
