@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTrack } from "@barrage-im/client/danmaku";
 import { Player } from "./behaviour-player.mjs";
-import { setup } from "./core-help.mjs";
+import { outcome, setup } from "./core-help.mjs";
 
 test("a visitor with a new id keeps the list, without what the previous id tried to send", async (t) => {
   const player = new Player({});
@@ -52,4 +52,27 @@ test("a track drops the previous user's comments, which may be shadowed", async 
 
   assert.deepEqual(track.between(0, 10), []);
   track.close();
+});
+
+test("the review queue is empty as soon as a moderator has signed out, even during a read", async (t) => {
+  const { server, client, pass } = setup(t, { filter: () => "hold" });
+  server.room("lobby").role("ada", "moderator");
+  let user = "ada";
+  const viewer = client(() => user);
+  let shown;
+  viewer.room("lobby").watchReview(({ items }) => (shown = items));
+  const writer = client("bob").room("lobby");
+  await outcome(writer.publish("first"));
+  await pass(1000);
+  assert.equal(shown.length, 1);
+
+  const release = server.hold("review");
+  await outcome(writer.publish("second"));
+  await pass(1000);
+  user = "eve";
+  viewer.reconnect();
+  await pass(100);
+  release();
+
+  assert.deepEqual(shown, []);
 });

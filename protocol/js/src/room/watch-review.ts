@@ -26,6 +26,11 @@ export function watchReview(room: Room<any>, call: (queue: ReviewQueue) => void)
 
   async function update(): Promise<void> {
     const { review } = room.state;
+    // The queue must not stay on screen until the next read if the user no longer moderates.
+    if (!review && busy && items.length > 0 && room.state.phase !== "left") {
+      items = [];
+      call({ items, waiting: 0 });
+    }
     if (stopped || busy || review === reported) return;
 
     busy = true;
@@ -38,6 +43,9 @@ export function watchReview(room: Room<any>, call: (queue: ReviewQueue) => void)
     }
     if (stopped || room.state.phase === "left") return;
 
+    const moderates = !!room.state.review;
+    if (!moderates) items = [];
+
     // Stay busy for a while, then check whether the queue has changed in the meantime.
     setTimeout(
       () => {
@@ -46,7 +54,7 @@ export function watchReview(room: Room<any>, call: (queue: ReviewQueue) => void)
       },
       error ? retryDelay : minInterval,
     );
-    call({ items, waiting: review?.waiting ?? 0, error });
+    call({ items, waiting: moderates ? (review?.waiting ?? 0) : 0, error });
   }
 
   const off = room.on("state", update);
