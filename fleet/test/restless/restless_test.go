@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	defaultSeeds = "1-8"
+	defaultSeeds = "1-4"
 
 	// maxViewers play at once. Each has up to two keys, and a key set can have 256.
 	maxViewers = 40
