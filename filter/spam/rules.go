@@ -118,7 +118,7 @@ var echoRule = rule{kind: crowd, action: filter.Pass, bit: echoed, limit: 1, win
 type Rules struct {
 	list        []rule // by kind; a kind may be there more than once
 	words       *wordList
-	minCapitals int // the lowest limit among the "capitals" rules; math.MaxInt if there is none
+	minCapitals int   // the lowest limit among the "capitals" rules; math.MaxInt if there is none
 	raidCrowd   *rule // the rule that also counts similar texts, or nil
 }
 
@@ -196,7 +196,9 @@ func (r *Rules) add(k kind, from *wire.SpamRule, o origin, alsoAllow []string) {
 }
 
 // mutes reports whether the rule hits is on. The rules are sorted by kind, and hits is the last kind.
-func (r *Rules) mutes() bool { return r != nil && len(r.list) > 0 && r.list[len(r.list)-1].kind == hits }
+func (r *Rules) mutes() bool {
+	return r != nil && len(r.list) > 0 && r.list[len(r.list)-1].kind == hits
+}
 
 // CountsRepeats reports whether a rule counts copies of a text, so that Guard.Saw has work to do.
 func (r *Rules) CountsRepeats() bool { return r != nil && len(r.list) > 0 && r.list[0].kind <= crowd }

@@ -56,8 +56,8 @@ const (
 	maxColumns  = 200
 	maxLine     = 1 << 20 // bytes; a header can have a long list of labels in each column
 	maxTimeCell = 100     // bytes; "Wednesday, 30 September 2026 at 14:00:00 Central European Summer Time" has 69
-	maxProblems = 10 // reported at once
-	maxQuoted   = 40 // letters of a cell in a message
+	maxProblems = 10      // reported at once
+	maxQuoted   = 40      // letters of a cell in a message
 )
 
 // Read reads a table.

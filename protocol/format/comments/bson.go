@@ -75,7 +75,7 @@ func bsonAsJSON(document []byte) []byte {
 	if len(document) <= bsonLengthLen {
 		return nil
 	}
-	defer func() { _ = recover() }() // package bson panics on some invalid lengths
+	defer func() { _ = recover() }()          // package bson panics on some invalid lengths
 	if bson.Raw(document).Validate() != nil { // the encoder would spell out all of it in its error
 		return nil
 	}
