@@ -22,21 +22,63 @@ func (c *Control) moderate(actor string, m *rpc.Moderate, res *rpc.ControlResult
 		return protocol.Errorf(protocol.BadArgument, "%v", err)
 	}
 
-	action, _ := rpc.ActionOf(m.Action)
-	keepLonger := action.VariantOf != ""
-	if keepLonger {
-		if err := rpc.ActionFeature(m.Action).Require(c.Level()); err != nil {
-			return err
-		}
-		m = proto.CloneOf(m)
-		m.Action = action.VariantOf
+	if err := rpc.ActionFeature(m.Action).Require(c.Level()); err != nil {
+		return err
 	}
 
-	sanction := &rpc.Sanction{User: m.User, Action: m.Action, Rank: uint32(rpc.Rank_OPERATOR), Actor: m.Actor, Reason: m.Reason, Rooms: m.Room}
-	backEnd := m.Rank == uint32(rpc.Rank_BACK_END) && c.Level() >= rpc.LevelModeration
-	if backEnd {
-		sanction.Rank = m.Rank
+	m, kept := c.PlainModeration(m)
+	if m != nil {
+		if err := c.changeSanction(actor, m, res); err != nil {
+			return err
+		}
 	}
+	res.Kept = kept
+	return nil
+}
+
+// PlainModeration translates an action that keeps a longer sanction into a plain mute or ban, and returns other commands
+// as they are. kept is the longer sanction, if there is one. plain is nil if there is nothing to change.
+func (c *Control) PlainModeration(m *rpc.Moderate) (plain *rpc.Moderate, kept *rpc.Sanction) {
+	action, _ := rpc.ActionOf(m.Action)
+	if action.VariantOf == "" {
+		return m, nil
+	}
+	plain = proto.CloneOf(m)
+	plain.Action = action.VariantOf
+
+	list := c.sanctions.GetSanctions()
+	i, found := slices.BinarySearchFunc(list, &rpc.Sanction{User: m.User, Action: plain.Action, Rooms: m.Room}, rpc.CompareSanctions)
+	if !found || m.DurationMs == 0 {
+		return plain, nil
+	}
+	earlier := list[i]
+	if end := earlier.End(); end != 0 && end <= c.time+int64(m.DurationMs) {
+		return plain, nil
+	}
+
+	kept = earlier.WithCurrentEnd(c.Day() - c.time)
+	if !rpc.Outranks(c.rankOf(m), earlier.Rank) {
+		return nil, kept
+	}
+
+	// Give it again with the caller's rank. Otherwise a lower rank could lift it before the shorter one would have ended.
+	plain.Reason = earlier.Reason
+	plain.DurationMs = uint64(max(earlier.End()-c.time, 0))
+	return plain, kept
+}
+
+// rankOf returns the rank of the sanction that a command gives.
+func (c *Control) rankOf(m *rpc.Moderate) uint32 {
+	if m.Rank == uint32(rpc.Rank_BACK_END) && c.Level() >= rpc.LevelModeration {
+		return m.Rank
+	}
+	return uint32(rpc.Rank_OPERATOR)
+}
+
+// changeSanction applies a valid mute, ban, unmute or unban.
+func (c *Control) changeSanction(actor string, m *rpc.Moderate, res *rpc.ControlResult) *protocol.Error {
+	sanction := &rpc.Sanction{User: m.User, Action: m.Action, Rank: c.rankOf(m), Actor: m.Actor, Reason: m.Reason, Rooms: m.Room}
+	backEnd := sanction.Rank == uint32(rpc.Rank_BACK_END)
 	lift := m.Action == protocol.Unmute || m.Action == protocol.Unban
 	if lift {
 		sanction.Action = m.Action[len("un"):]
@@ -50,9 +92,6 @@ func (c *Control) moderate(actor string, m *rpc.Moderate, res *rpc.ControlResult
 	list := slices.Clone(c.sanctions.GetSanctions())
 	i, found := slices.BinarySearchFunc(list, sanction, rpc.CompareSanctions)
 	switch {
-	case found && keepLonger && list[i].Outlasts(sanction):
-		res.Kept = list[i].WithCurrentEnd(c.Day() - c.time)
-		return nil
 	case found && rpc.Outranks(list[i].Rank, sanction.Rank):
 		return protocol.Errorf(protocol.Forbidden, "an operator has given this %s; ask the operator to change it", sanction.Action)
 	case lift && !found && backEnd:
@@ -87,15 +126,20 @@ func (c *Control) moderate(actor string, m *rpc.Moderate, res *rpc.ControlResult
 	return nil
 }
 
-// maxBytesWithReserve bounds the sanctions of one rank while they use the reserve. The sanctions of both ranks are copied
-// to the shards in one section, which has at most 1 MiB.
-const maxBytesWithReserve = 500_000
+const (
+	// maxSanctionBytes bounds the sanctions of both ranks from rpc.LevelBanReserve on. They are copied to the shards in one
+	// section, which has at most 1 MiB.
+	maxSanctionBytes = 1_000_000
+	// maxBytesWithReserve bounds the sanctions of one rank while they use the reserve, which leaves space for the other rank.
+	maxBytesWithReserve = maxSanctionBytes / 2
+)
 
 // checkSanctionLimits refuses a sanction for which there is no space. list already contains it.
 func (c *Control) checkSanctionLimits(list []*rpc.Sanction, added *rpc.Sanction, res *rpc.ControlResult) *protocol.Error {
-	var total, long, bytes int
+	var total, long, bytes, bytesOfAllRanks int
 	firstEnd := int64(never)
 	for _, sanction := range list {
+		bytesOfAllRanks += sanctionBytes(sanction)
 		if sanction.Rank != added.Rank {
 			continue
 		}
@@ -111,6 +155,8 @@ func (c *Control) checkSanctionLimits(list []*rpc.Sanction, added *rpc.Sanction,
 	const remedy = "lift some, and let your login service refuse these users a token instead"
 	reserveFull := total > rpc.MaxPatternSanctions+rpc.ShortBanReserve || bytes > maxBytesWithReserve
 	switch {
+	case bytesOfAllRanks > maxSanctionBytes && c.Level() >= rpc.LevelBanReserve:
+		return protocol.Errorf(protocol.SanctionsFull, "the sanctions for patterns of rooms have reached their limit of %d bytes: %s", maxSanctionBytes, remedy)
 	case total <= rpc.MaxPatternSanctions:
 		return nil
 	case c.Level() < rpc.LevelBanReserve:

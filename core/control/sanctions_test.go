@@ -199,3 +199,42 @@ func TestBanOfPatternKeepsALongerOne(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestKeptBanOfPatternGetsTheHigherRank(t *testing.T) {
+	r := newReplica()
+	r.must(t, 1000, initCluster(), putNode(levelNode("n1", rpc.Level, nil)), raiseLevel(rpc.Level))
+	byStaff := moderate(&rpc.Moderate{Room: "*", Action: "ban_at_least", User: "eve", DurationMs: 1000})
+	r.must(t, 1000, banByShop("ban", "eve", 9000))
+
+	e := r.must(t, 2000, byStaff, banByShop("unban", "eve", 0))
+
+	if got, want := codes(e), "ok forbidden"; got != want || e.Results[0].Kept == nil {
+		t.Errorf("got %v, want %s and the kept ban", e.Results, want)
+	}
+	if got, want := r.sanctions(), []string{"eve ban * 10000"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestSanctionsOfBothRanksFitIntoOneSection(t *testing.T) {
+	r := newReplica()
+	r.must(t, 1000, initCluster(), putNode(levelNode("n1", rpc.Level, nil)), raiseLevel(rpc.Level))
+
+	var bans []*rpc.ControlCommand
+	for _, rank := range []rpc.Rank{rpc.Rank_BACK_END, rpc.Rank_OPERATOR} {
+		for i := range rpc.MaxPatternSanctions {
+			bans = append(bans, moderate(&rpc.Moderate{
+				Room: strings.Repeat("r", 120) + "*", Action: "ban", User: fmt.Sprintf("%d-%0120d", rank, i), Rank: uint32(rank),
+				Actor: strings.Repeat("a", 128), Reason: strings.Repeat("x", 256),
+			}))
+		}
+	}
+	e := r.must(t, 1000, bans...)
+
+	if size := proto.Size(r.State().Sanctions); size >= 1<<20 {
+		t.Errorf("the list has %d bytes, want less than 1 MiB", size)
+	}
+	if got := codes(e); !strings.HasSuffix(got, "sanctions_full") {
+		t.Errorf("the last ban got %v, want sanctions_full", e.Results[len(bans)-1])
+	}
+}

@@ -50,6 +50,17 @@ func (h *restrictor) imposeAtLeast(m *rpc.Moderate, res *rpc.Result) protocol.Co
 		return h.impose(m, res)
 	}
 
+	// Give it again with the caller's rank. Otherwise it would spare users of its own rank, who could also lift it before
+	// the shorter one would have ended.
+	if rpc.Outranks(m.Rank, longer.Rank) {
+		raised := proto.CloneOf(m)
+		raised.Reason = longer.Reason
+		raised.DurationMs = uint64(max(longer.End()-h.tx.Time, 0))
+		if code := h.impose(raised, res); code != protocol.OK {
+			return code
+		}
+	}
+
 	res.Sanction = longer.WithCurrentEnd(h.tx.Day() - h.tx.Time)
 	return protocol.OK
 }

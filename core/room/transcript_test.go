@@ -275,6 +275,9 @@ func (p *player) command(text string) []byte {
 			Room: a["room"], Actor: a["by"], Rank: uint32(a.number("rank")), Name: strings.ToUpper(a["by"]),
 			DurationMs: a.number("for"), Reason: a["reason"], DeadlineMs: int64(a.number("deadline")),
 		}
+		if m.Actor == "spam_rules" { // an argument cannot contain a space
+			m.Actor = rpc.SpamActor
+		}
 		for _, action := range []string{"mute", "unmute", "ban", "unban", "retract", "slow", "shout", "out", "mute_at_least", "ban_at_least", "purge"} {
 			if v, ok := a[action]; ok {
 				m.Action = action

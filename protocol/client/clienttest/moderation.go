@@ -156,6 +156,10 @@ func (sess *session) moderateLocked(m *wire.Moderate) *wire.ServerFrame {
 		if longer != nil {
 			reply.UntilMs = longer.GetUntilMs()
 			reply.Kept = true
+			if outranks(sess.roleLocked(m.GetRoom()), longer.GetRole()) { // a higher role takes it over
+				m.Reason = longer.GetReason()
+				sess.sanctionLocked(m, longer.GetUntilMs())
+			}
 		} else {
 			sess.sanctionLocked(m, reply.GetUntilMs())
 		}

@@ -66,6 +66,12 @@ export function moderate(session: Session, sent: Moderate): ServerFrame {
   if (!kept && earlier?.role && outranks(earlier.role, role))
     return refusal("forbidden", "a user with a higher role has given this sanction");
 
+  // A higher role takes a kept sanction over.
+  if (kept && earlier.role && outranks(role, earlier.role)) {
+    const remaining = earlier.until ? earlier.until - Date.now() : 0;
+    sanction(service, room, action as SanctionOf, target, remaining, earlier.reason, user.id, role);
+  }
+
   const until_ms = kept
     ? earlier.until
     : sanction(service, room, action as SanctionOf, target, duration_ms, reason, user.id, role);
