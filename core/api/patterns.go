@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/barrage-im/barrage/core/control"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -14,14 +15,11 @@ func (s *Server) moderatePattern(ctx context.Context, m *rpc.Moderate) (*rpc.Mod
 	if err := rpc.FeaturePatternSanctions.Require(s.shards.State().GetLevel()); err != nil {
 		return moderateResponse(&rpc.Result{Code: uint32(err.Code)}, err.Message), nil
 	}
-	if err := rpc.ActionFeature(m.GetAction()).Require(s.shards.State().GetLevel()); err != nil {
-		return moderateResponse(&rpc.Result{Code: uint32(err.Code)}, err.Message), nil
-	}
 	if now := s.cfg.Clock.Day().UnixMilli(); m.DeadlineMs != 0 && now > m.DeadlineMs {
 		return moderateResponse(&rpc.Result{Code: uint32(protocol.Expired)}, explainRefusal(&rpc.Result{Code: uint32(protocol.Expired)}, m)), nil
 	}
 
-	res, err := s.change(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_Moderate{Moderate: m}})
+	res, err := s.changeSanction(ctx, m)
 	if err != nil {
 		return nil, err
 	}
@@ -31,6 +29,26 @@ func (s *Server) moderatePattern(ctx context.Context, m *rpc.Moderate) (*rpc.Mod
 		out.TimeMs = s.cfg.Clock.Day().UnixMilli()
 	}
 	return moderateResponse(out, res.GetMessage()), nil
+}
+
+// changeSanction submits a moderation of a pattern to control.
+//
+// Below its level, an action that keeps a longer sanction must not enter the log. Deleting an account needs that action
+// during an upgrade too, so this node translates it. That misses a longer sanction that is given at the same moment.
+func (s *Server) changeSanction(ctx context.Context, m *rpc.Moderate) (*rpc.ControlResult, error) {
+	var kept *rpc.Sanction
+	if rpc.ActionFeature(m.GetAction()).Require(s.shards.State().GetLevel()) != nil {
+		s.shards.ViewControl(func(c *control.Control) { m, kept = c.PlainModeration(m) })
+	}
+	if m == nil {
+		return &rpc.ControlResult{Kept: kept}, nil
+	}
+
+	res, err := s.change(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_Moderate{Moderate: m}})
+	if err == nil && res.GetCode() == 0 && kept != nil {
+		return &rpc.ControlResult{Kept: kept}, nil
+	}
+	return res, err
 }
 
 // stillSanctioned refuses to lift a sanction in one room if the user has the same one for a pattern of rooms. Otherwise

@@ -197,3 +197,19 @@ func TestPurgeFailsIfItCannotReachTheFeed(t *testing.T) {
 		f.wantCode(errorOf(command.Run(f.t.Context())), protocol.Unavailable)
 	})
 }
+
+// Deleting an account begins with such a ban, also during an upgrade.
+func TestBanOfPatternThatKeepsALongerOneReachesCoreBelowItsLevel(t *testing.T) {
+	withService(t, "core translates it", func(f *fixture) {
+		f.setLevel(rpc.LevelModeration)
+		f.respond("ModerateRoom", &rpc.ModerateResponse{})
+		claims := backEnd()
+		claims.Rooms = []token.Grant{{Pattern: "*", Verbs: []string{token.Manage}}}
+		scope, err := f.UserIn(claims, "eve", "")
+		f.wantCode(err, protocol.OK)
+
+		_, _, err = scope.Sanction(f.t.Context(), protocol.BanAtLeast, 1000, "")
+
+		f.wantCode(err, protocol.OK)
+	})
+}

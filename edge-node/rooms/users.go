@@ -80,7 +80,10 @@ func (u UserScope) Sanction(ctx context.Context, action string, durationMS uint6
 		Room: u.Rooms, Action: action, User: u.User, DurationMs: durationMS, Reason: reason,
 		Actor: u.claims.User, Rank: uint32(rpc.Rank_BACK_END), Application: u.svc.application(u.claims),
 	}
-	res, err := u.svc.callLeader(ctx, command)
+
+	// The action's level is not checked here, because core can keep a pattern's longer ban below that level too.
+	response, failed := u.svc.core.ModerateRoom(ctx, command)
+	res, err := u.svc.leaderResult(command, response, failed)
 	if err != nil {
 		return 0, false, err
 	}
