@@ -1395,10 +1395,12 @@ function sanction(room, action, user) {
     const duration_ms = Number(lasts.value);
     const keep_longer = keepLonger.checked && duration_ms > 0;
     const body = { action, user: user2, duration_ms, keep_longer, purge: alsoPurge.checked, reason: reason.box.value };
-    const { kept } = await moderate(room, body).catch((error) => {
+    const { kept } = await moderate(room, body).catch(async (error) => {
       if (!keep_longer || !(error instanceof ApiError) || error.code !== "unsupported") throw error;
+      const { sanctions } = await get(roomPath(room, "moderation"));
+      if (!sanctions.some((s) => s.user === user2 && s.action === action)) return moderate(room, { ...body, keep_longer: false });
       const cause = `nothing was changed, because the cluster cannot keep an earlier ${action} until its upgrade is complete`;
-      throw new ApiError(error.status, error.code, cause, `clear that option to replace any earlier ${action}`);
+      throw new ApiError(error.status, error.code, cause, `clear that option to replace the earlier ${action}`);
     });
     announce(kept ? `User ${user2} was already ${done} for longer. That stays in force.` : `User ${user2} is ${done}.`);
   }

@@ -291,6 +291,17 @@ var MINUTE = 6e4;
 var MAX_NAME = 128;
 var SHOWN = 20;
 var placeOf = (entry) => `${entry.epoch}:${entry.seq}`;
+async function moderate(room2, command) {
+  try {
+    return await room2.moderate(command);
+  } catch (error) {
+    if (!("keepLonger" in command) || error.code !== "unsupported") throw error;
+    for await (const { user, action } of room2.sanctions()) {
+      if (user === command.user && action === command.action) throw new Error(`this user already has a ${action}`);
+    }
+    return room2.moderate({ ...command, keepLonger: false });
+  }
+}
 var Desk = class {
   constructor(client2) {
     this.client = client2;
@@ -378,7 +389,7 @@ var Desk = class {
   }
   async act(action, done, undo) {
     try {
-      const result = await this.room?.moderate(action);
+      const result = this.room && await moderate(this.room, action);
       if (result?.kept) notice(`A longer ${action.action} is already in force.`);
       else notice(done, undo);
       return true;

@@ -9,6 +9,20 @@ const SHOWN = 20; // maximum number of held messages on the page
 
 const placeOf = (entry: Entry) => `${entry.epoch}:${entry.seq}`;
 
+/** Until an upgrade is complete, the cluster refuses `keepLonger`. A user who has no such sanction does not need it. */
+async function moderate(room: Room, command: Moderation) {
+  try {
+    return await room.moderate(command);
+  } catch (error) {
+    if (!("keepLonger" in command) || (error as BarrageError).code !== "unsupported") throw error;
+
+    for await (const { user, action } of room.sanctions()) {
+      if (user === command.user && action === command.action) throw new Error(`this user already has a ${action}`);
+    }
+    return room.moderate({ ...command, keepLonger: false });
+  }
+}
+
 export class Desk {
   private box = at("desk");
   private waiting = at<HTMLOListElement>("held");
@@ -97,7 +111,7 @@ export class Desk {
 
   private async act(action: Moderation, done: string, undo?: { label: string; run: () => void }): Promise<boolean> {
     try {
-      const result = await this.room?.moderate(action);
+      const result = this.room && (await moderate(this.room, action));
       // There is nothing to undo if an earlier sanction was kept.
       if (result?.kept) notice(`A longer ${action.action} is already in force.`);
       else notice(done, undo);

@@ -1,5 +1,5 @@
 // What a moderator can do to a message or a user.
-import { ApiError, change, roomPath } from "../api.ts";
+import { ApiError, change, get, roomPath } from "../api.ts";
 import { announce, ask } from "../ui/dialog.ts";
 import { el } from "../ui/dom.ts";
 import { DAY, HOUR, MINUTE } from "../ui/format.ts";
@@ -69,10 +69,15 @@ export function sanction(room: string, action: "mute" | "ban", user?: string) {
     const keep_longer = keepLonger.checked && duration_ms > 0; // one without an end shortens nothing
     const body = { action, user, duration_ms, keep_longer, purge: alsoPurge.checked, reason: reason.box.value };
 
-    const { kept } = await moderate(room, body).catch((error) => {
+    const { kept } = await moderate(room, body).catch(async (error) => {
       if (!keep_longer || !(error instanceof ApiError) || error.code !== "unsupported") throw error;
+
+      // The cluster's level is too low for the option. A user who has no such sanction does not need it.
+      const { sanctions } = await get<{ sanctions: { user: string; action: string }[] }>(roomPath(room, "moderation"));
+      if (!sanctions.some((s) => s.user === user && s.action === action)) return moderate(room, { ...body, keep_longer: false });
+
       const cause = `nothing was changed, because the cluster cannot keep an earlier ${action} until its upgrade is complete`;
-      throw new ApiError(error.status, error.code, cause, `clear that option to replace any earlier ${action}`);
+      throw new ApiError(error.status, error.code, cause, `clear that option to replace the earlier ${action}`);
     });
     announce(kept ? `User ${user} was already ${done} for longer. That stays in force.` : `User ${user} is ${done}.`);
   }
