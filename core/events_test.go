@@ -69,6 +69,7 @@ func ack(cursor uint64) *rpc.FollowRequest {
 type testReceiver struct {
 	c       *cluster
 	webhook string
+	shard   uint32
 
 	mu     sync.Mutex
 	byID   map[string]*rpc.RoomEvent
@@ -78,7 +79,11 @@ type testReceiver struct {
 }
 
 func (c *cluster) receive(ctx context.Context, webhook string) (r *testReceiver, wait func()) {
-	r = &testReceiver{c: c, webhook: webhook, byID: map[string]*rpc.RoomEvent{}, order: map[string][]*rpc.RoomEvent{}}
+	return c.receiveShard(ctx, webhook, 1)
+}
+
+func (c *cluster) receiveShard(ctx context.Context, webhook string, shard uint32) (r *testReceiver, wait func()) {
+	r = &testReceiver{c: c, webhook: webhook, shard: shard, byID: map[string]*rpc.RoomEvent{}, order: map[string][]*rpc.RoomEvent{}}
 	clients := make([]rpc.EventsClient, len(c.nodes))
 	for i, n := range c.nodes {
 		clients[i] = rpc.NewEventsClient(c.dial(n, pki.Federation, "f"))
@@ -100,7 +105,7 @@ func (r *testReceiver) read(ctx context.Context, client rpc.EventsClient, queue 
 	if err != nil {
 		return
 	}
-	_ = stream.Send(&rpc.FollowRequest{Frame: &rpc.FollowRequest_Start{Start: &rpc.FollowStart{Webhook: r.webhook, Shard: 1, Queue: queue}}})
+	_ = stream.Send(&rpc.FollowRequest{Frame: &rpc.FollowRequest_Start{Start: &rpc.FollowStart{Webhook: r.webhook, Shard: r.shard, Queue: queue}}})
 	for {
 		m, err := stream.Recv()
 		if err != nil {
@@ -412,12 +417,18 @@ func TestErasureIsAnnouncedOnceAcrossLeaders(t *testing.T) {
 
 	// Nothing is delivered yet. The second erasure marks the end of the first one's events.
 	leader.kill(t)
-	erase("last")
 	ctx, cancel := context.WithCancel(t.Context())
+	otherShard, waitForOther := c.receiveShard(ctx, "app", 2)
+	erase("last")
 	r, wait := c.receive(ctx, "app")
 	eventually(t, "both erasures are announced", func() bool { return slices.Contains(r.events(""), rpc.EventUserErased+" last") })
 	cancel()
 	wait()
+	waitForOther()
+
+	if copies := otherShard.events(""); len(copies) > 0 {
+		t.Errorf("shard 2 has the events %q, want none", copies)
+	}
 
 	got := r.order[""][0]
 	want := &rpc.RoomEvent{Id: got.GetId(), TimeMs: got.GetTimeMs(), Type: rpc.EventUserErased, User: "eve", Rooms: "*", Actor: "operator"}

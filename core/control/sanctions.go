@@ -137,7 +137,7 @@ const (
 // checkSanctionLimits refuses a sanction for which there is no space. list already contains it.
 func (c *Control) checkSanctionLimits(list []*rpc.Sanction, added *rpc.Sanction, res *rpc.ControlResult) *protocol.Error {
 	var total, long, bytes, bytesOfAllRanks int
-	firstEnd := int64(never)
+	firstEnd := never
 	for _, sanction := range list {
 		bytesOfAllRanks += sanctionBytes(sanction)
 		if sanction.Rank != added.Rank {
