@@ -226,6 +226,20 @@ test("quick swipes during a pending join do not take a later handle out of the r
   assert.deepEqual(server.room("lobby").members, ["ada"]);
 });
 
+test("a room that is replaced during its pending join does not leave its successor", async (t) => {
+  const { server, client, pass } = setup(t);
+  const ada = client();
+  ada.room("other");
+  await settle();
+
+  // Other options cannot share the lingering room.
+  ada.room("lobby").leave();
+  ada.room("lobby", { recent: 5 });
+  await pass(1000);
+
+  assert.deepEqual(server.room("lobby").members, ["ada"]);
+});
+
 test("no events fire after leave(), even those already queued", async (t) => {
   const { server, client } = setup(t);
   const room = client().room("lobby");

@@ -145,6 +145,9 @@ export class Membership {
   }
 
   close(error: BarrageError): void {
+    // A second `leave` would hit a newer room of this name.
+    if (this.closedBy) return;
+
     (this.isJoined ? this.joinedOn : this.sentOn)?.leave(this.room);
     this.closedBy = error;
     this.joinedOn = undefined;

@@ -34,7 +34,7 @@ interface InternalEvents<T> {
 export class SharedRoom<T> implements OpenRoom, Member {
   state: RoomState;
   handles = 0;
-  /** Closes the room after its last handle. There is only one, because a second `close` would leave a newer room of this name. */
+  /** Closes the room after its last handle. */
   lingerTimer?: ReturnType<typeof setTimeout>;
   receiver?: Receiver<T>;
   readonly events = events<RoomEvents<T> & InternalEvents<T>>();
