@@ -14,7 +14,8 @@ const (
 	maxEmote      = 25 // letters of a cheer that is one word, or has emotes
 	emoteWeight   = 6  // the most that an emote, such as FeelsGoodMan, counts towards maxCheer
 	maxCheerWords = 2  // emotes, numbers and single letters are not counted
-	maxChant      = 25 // letters, counted as for maxCheer, as in "you will never walk alone"
+	maxChant      = 25 // letters, counted as for maxCheer, as in "let's go Manchester United"
+	maxChantWords = 4  // counted as for maxCheerWords; more make a sentence: "visit my channel for a surprise"
 
 	firstWide = 0x2e80 // Chinese, Japanese and Korean begin here; Thai and its neighbours are alphabets
 )
@@ -58,10 +59,11 @@ func brevityOf(text []byte, s *shape) brevity {
 		}
 	}
 
+	tooLongForCheer := weight > maxWeight || letters > maxEmote
 	switch {
-	case s.mayLink && nextLink(text, 0, nil).found():
+	case s.mayLink && nextLink(text, 0, nil).found(), tooLongForCheer && words > maxChantWords:
 		return sentence
-	case weight > maxWeight || letters > maxEmote:
+	case tooLongForCheer:
 		return chant
 	case words > maxCheerWords:
 		return slogan

@@ -88,6 +88,7 @@ func TestJoiningInIsExcused(t *testing.T) {
 		{"cheer outside raid mode", "GG", newRoom(repeats, hits), 0, true},
 		{"slogan outside raid mode", "we love you", newRoom(repeats, hits), 0, true},
 		{"short chant alone", "HAPPY BIRTHDAY ALEX FeelsGoodMan HAPPY BIRTHDAY ALEX", newRoom(repeats, hits), 0, true},
+		{"short advertisement", "visit my channel for a surprise", newRoom(repeats, hits), 0, false},
 		{"chant outside raid mode", advert, newRoom(repeats, hits), 1, true},
 		{"alone outside raid mode", advert, newRoom(repeats, hits), 0, false},
 		{"advertisement in camel case", "BuyCheapViewersAndFollowersAtStreamBoost", newRaidRoom(), 0, false},
