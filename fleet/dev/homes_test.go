@@ -39,12 +39,15 @@ func TestRoomsHaveTheHomeOfTheirPrefix(t *testing.T) {
 	if err := os.WriteFile(policies, []byte("policies: [{pattern: 'jp-*', placement: ap}, {pattern: 'ap-*', placement: ap}, {pattern: 'eu-*', placement: eu}, {pattern: 'us-*', placement: us}]"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
+	// The file drops the policy for tracks. That counts as a loss unless every shard reports in time that it has none.
+	set := "policy set " + policies + " --accept-loss"
 	for _, c := range [][2]string{
-		{"policy set " + policies + " --dry-run", "nothing was changed rooms of"},
-		{"policy set " + policies + " --dry-run", "never merged"},
+		{set + " --dry-run", "nothing was changed rooms of"},
+		{set + " --dry-run", "never merged"},
 		{"policy show", "pattern: 'bench-*'"}, // the old ones
 		{"show ap-lobby", "placement ap home ap"},
-		{"policy set " + policies, "follow the move with barrage placement show ap --wait"},
+		{set, "follow the move with barrage placement show ap --wait"},
 		{"policy history", "VERSION TIME POLICIES ACTOR 0 - 0 - 1 "},
 		{"policy diff", `added "jp-*" (position 1) placement: unset -> "ap"`},
 		{"policy diff 2 2", "no difference"},
