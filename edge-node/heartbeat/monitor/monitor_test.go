@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"runtime"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -12,7 +13,12 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	// In Go 1.26, the timers of a synctest bubble share one context of the race detector, which can crash if two of them
+	// fire on different CPUs at once. These tests fire very many. Races are still found on one CPU.
+	runtime.GOMAXPROCS(1)
+	goleak.VerifyTestMain(m)
+}
 
 func TestClientLossReports(t *testing.T) {
 	s := &Monitor{core: &upstream.Client{}}
