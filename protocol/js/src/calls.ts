@@ -4,6 +4,7 @@ import { maxPagesInFlight } from "./bounds.js";
 import { after, backOff, type Due } from "./clock.js";
 import { aborted, type Deadline, onAbort, timedOut } from "./deadline.js";
 import { type BarrageError, userChanged, withDetails } from "./errors.js";
+import { checkFeature } from "./features.js";
 import type * as wire from "./frames.js";
 import { type Link, offlineCause } from "./link.js";
 import type { Frame } from "./read.js";
@@ -104,6 +105,9 @@ export class Calls {
   }
 
   private send(session: Session, call: Call): void {
+    const unsupported = checkFeature(session, call.command);
+    if (unsupported) return this.giveUp(call, unsupported);
+
     call.inFlight = true;
     if (isPage(call)) this.pagesInFlight++;
 

@@ -51,8 +51,8 @@ export function checkCallOptions(options: CallOptions, ...more: string[]): void 
 
 export function checkHistoryOptions(options: HistoryOptions): void {
   const counts = ["before", "from", "time", "earlier", "limit"] as const;
-  checkFields("the options", options, [...counts, "timeout", "signal"]);
-  checkCallOptions(options, ...counts);
+  checkFields("the options", options, [...counts, "user", "timeout", "signal"]);
+  checkCallOptions(options, ...counts, "user");
   for (const name of counts) checkCount(name, options[name]);
 
   if (options.before !== undefined && options.from) throw badArgument('Pass either "before" or "from", not both');
@@ -60,6 +60,11 @@ export function checkHistoryOptions(options: HistoryOptions): void {
     throw badArgument('Pass "time" without "before" and "from"');
   }
   if (options.earlier && options.time === undefined) throw badArgument('"earlier" needs "time"');
+
+  if (options.user === undefined) return;
+  checkString("user", options.user);
+  if (!options.user) throw badArgument('"user" is empty; leave it out to read all messages');
+  if (options.from || options.time !== undefined) throw badArgument('Pass "user" without "from" and "time"; use "before"');
 }
 
 export function checkModeration(action: Moderation): void {
@@ -129,7 +134,8 @@ export function checkedDraft(message: string | Draft): Draft {
   }
 
   const received = "seq" in message && "epoch" in message; // a message of a room, which the application forwards
-  const problem = !received && unknownField("the message", message, ["text", "kind", "data", "danmaku", "traceparent"]);
+  const problem =
+    !received && unknownField("the message", message, ["text", "kind", "data", "replyTo", "danmaku", "traceparent"]);
   if (problem) warn(new BarrageError("malformed", problem, { hint: "It is not sent. Put your own fields into data." }));
 
   const draft: Draft = {};
@@ -148,6 +154,13 @@ export function checkedDraft(message: string | Draft): Draft {
     });
   }
   draft.data = data && Uint8Array.from(data);
+
+  // In a forwarded message, the seq belongs to the room that it comes from.
+  const replyTo = received ? undefined : (message.replyTo ?? undefined);
+  if (replyTo !== undefined) {
+    checkSeq("replyTo", replyTo);
+    draft.replyTo = replyTo;
+  }
 
   if (message.danmaku) draft.danmaku = checkedDanmaku(message.danmaku);
   return draft;

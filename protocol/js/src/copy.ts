@@ -23,6 +23,7 @@ export interface MessageCopy {
   readonly kind: string;
   readonly text: string;
   readonly data?: Uint8Array;
+  readonly replyTo?: number;
   readonly profile?: Profile;
   readonly moderator?: boolean;
   readonly backEnd?: boolean;

@@ -111,6 +111,7 @@ export interface Connected {
   resume?: string;
   time_ms?: number;
   cut_off?: boolean;
+  features?: string[];
 }
 
 export interface Limits {
@@ -188,6 +189,7 @@ export interface Publish {
   timeout_ms?: number;
   traceparent?: string;
   danmaku?: Danmaku;
+  reply_to?: number;
 }
 
 export interface Published {
@@ -210,6 +212,7 @@ export interface History {
   epoch?: string;
   time_ms?: number;
   earlier?: number;
+  user?: string;
 }
 
 export interface Messages {
@@ -219,6 +222,7 @@ export interface Messages {
   head?: number;
   more?: boolean;
   time_seq?: number;
+  next_from?: number;
   messages?: Message[];
 }
 
@@ -272,6 +276,8 @@ export interface Message {
   back_end?: boolean;
   profile?: Profile;
   danmaku?: Danmaku;
+  reply_to?: number;
+  cleared?: boolean;
 }
 
 export interface Danmaku {

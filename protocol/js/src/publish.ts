@@ -6,6 +6,7 @@ import { checkCallOptions, checkedDraft, checkString } from "./check.js";
 import { backOff, between, type Due, now } from "./clock.js";
 import { aborted, type Deadline, deadlineOf, onAbort, timedOut } from "./deadline.js";
 import { BarrageError, temporary, userChanged, withDetails } from "./errors.js";
+import { checkFeature } from "./features.js";
 import type * as wire from "./frames.js";
 import { maxClientFrame, maxPublishTimeout } from "./limits.js";
 import { type Link, offlineCause } from "./link.js";
@@ -67,8 +68,10 @@ export class Publish {
     checkString("key", this.key);
     this.deadline = deadlineOf(options, maxPublishTimeout);
 
-    const { text = "", data, danmaku } = this.draft;
-    this.encoded = { ...this.draft, room: this.room, key: this.key, text, data: data && toBase64(data) };
+    const { replyTo, ...content } = this.draft;
+    const { text = "", data, danmaku } = content;
+    this.encoded = { ...content, room: this.room, key: this.key, text, data: data && toBase64(data) };
+    if (replyTo) this.encoded.reply_to = replyTo;
     if (danmaku) this.encoded.danmaku = { at_ms: danmaku.at, mode: danmaku.mode, color: danmaku.color, size: danmaku.size };
 
     // The server closes the connection on an oversized frame.
@@ -194,6 +197,9 @@ export class Outbox {
   }
 
   private send(session: Session, sequence: Sequence, publish: Publish): void {
+    const unsupported = checkFeature(session, { publish: publish.encoded });
+    if (unsupported) return publish.fail(unsupported);
+
     sequence.order++;
     const { order } = sequence;
     sequence.open++;

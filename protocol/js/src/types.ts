@@ -198,7 +198,7 @@ export interface RoomEvents<T> {
   gap: Gap;
   /** The seq of a message that was retracted. After a purge, it fires for each of the user's messages among the last 10,000. */
   retract: number;
-  /** All of a user's messages before `seq` were retracted. If `user` is `"*"`, the room was deleted. */
+  /** All of a user's messages before `seq` were retracted. If `user` is `"*"`, the room was cleared or deleted. */
   purge: Purge;
   /** `messages` was replaced. Remove what you have drawn from earlier events. */
   reset: Reset;
@@ -213,6 +213,8 @@ export interface RoomEvents<T> {
 export interface Purge {
   readonly user: string;
   readonly seq: number;
+  /** With the user `"*"`: the room was cleared, and not deleted. */
+  readonly cleared?: boolean;
 }
 
 export interface Reset {
@@ -363,13 +365,17 @@ export interface Message<T = undefined> {
   readonly data?: Uint8Array;
   /** The result of the room's `decode` option. Despite its type, it is undefined for gaps and for messages that are `gone`. */
   readonly value: T;
+  /** The seq of the message that this one answers. That message may be retracted, or no longer in the history. */
+  readonly replyTo?: number;
   /** The seq of the message that this one retracts. `text` is then the reason. */
   readonly retracts?: number;
   /**
-   * The id of a user whose earlier messages are all retracted, or `"*"` if the room was deleted. `retracts` is then one of those
-   * messages, or this message's own seq.
+   * The id of a user whose earlier messages are all retracted, or `"*"` if the room was cleared or deleted. `retracts` is then
+   * one of those messages, or this message's own seq.
    */
   readonly purge?: string;
+  /** With the purge of `"*"`: the room was cleared, and not deleted. */
+  readonly cleared?: boolean;
   /** Why the content is missing: `retracted`, or `withheld` if this user may not see it. */
   readonly gone?: string;
   /** Visible only to its author and moderators. */
@@ -414,6 +420,8 @@ export interface Draft {
   /** Tells receivers how to interpret `data`. Up to 32 letters, digits and `-_.:/`. */
   kind?: string;
   data?: Uint8Array;
+  /** The seq of the message that this one answers. No text is copied. */
+  replyTo?: number;
   /** Required in a track, and refused in other rooms. */
   danmaku?: Danmaku;
   /** The caller's W3C trace context. */
@@ -491,7 +499,9 @@ export type Moderation =
   | { action: "unmute" | "unban"; user: string }
   /** Retracts all of the user's messages. `seq` is the message that the moderator selected. */
   | { action: "purge"; user: string; seq?: number; reason?: string }
-  | { action: "ban"; purge: true; user: string; seq?: number; for?: number; reason?: string; keepLonger?: boolean }
+  | { action: "mute" | "ban"; purge: true; user: string; seq?: number; for?: number; reason?: string; keepLonger?: boolean }
+  /** Removes all messages, and keeps the settings and sanctions. Refused in tracks and in rooms that are kept forever. */
+  | { action: "clear"; reason?: string }
   | { action: "slow"; for: number }
   /** Decides an item of the review queue. Denying a reported message retracts it. */
   | { action: "approve" | "deny"; item: number; reason?: string }
@@ -516,6 +526,8 @@ export interface HistoryOptions extends CallOptions {
   time?: number;
   /** With `time`: start this many messages earlier. Must be less than `limit`. */
   earlier?: number;
+  /** For moderators: fetch only this user's messages. It goes with `before` and `limit`; continue with the page's `next`. */
+  user?: string;
   /** Default 100, maximum 1000. */
   limit?: number;
 }
@@ -526,6 +538,8 @@ export interface Page<T = undefined> {
   readonly first: number;
   readonly head: number;
   readonly more: boolean;
+  /** With `user`: the `before` of the following call; absent at the end. While it is set, the page may be short or empty. */
+  readonly next?: number;
   readonly messages: readonly Message<T>[];
 }
 

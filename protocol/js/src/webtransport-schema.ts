@@ -106,6 +106,7 @@ export const schema: Record<string, Record<number, Field>> = {
     10: ["resume", "string"],
     11: ["time_ms", "int64"],
     12: ["cut_off", "bool"],
+    13: ["features", "string", "repeated"],
   },
   Limits: {
     1: ["frame_bytes", "uint32"],
@@ -173,6 +174,7 @@ export const schema: Record<string, Record<number, Field>> = {
     7: ["timeout_ms", "uint32"],
     8: ["traceparent", "string"],
     9: ["danmaku", "Danmaku"],
+    10: ["reply_to", "uint64"],
   },
   Published: {
     1: ["room", "string"],
@@ -193,6 +195,7 @@ export const schema: Record<string, Record<number, Field>> = {
     5: ["epoch", "string"],
     6: ["time_ms", "uint64"],
     7: ["earlier", "uint32"],
+    8: ["user", "string"],
   },
   Messages: {
     1: ["room", "string"],
@@ -201,6 +204,7 @@ export const schema: Record<string, Record<number, Field>> = {
     4: ["head", "uint64"],
     5: ["more", "bool"],
     6: ["time_seq", "uint64"],
+    7: ["next_from", "uint64"],
     15: ["messages", "Message", "repeated"],
   },
   Members: {
@@ -247,6 +251,8 @@ export const schema: Record<string, Record<number, Field>> = {
     14: ["back_end", "bool"],
     15: ["profile", "Profile"],
     16: ["danmaku", "Danmaku"],
+    17: ["reply_to", "uint64"],
+    18: ["cleared", "bool"],
   },
   Danmaku: {
     1: ["at_ms", "uint32"],

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { bundle } from "../scripts/bundle.mjs";
 
-const maxBytes = 26_800;
+const maxBytes = 27_300;
 
 /** What a page loads for an entry: bundled, minified and compressed. */
 const size = async (entry) =>

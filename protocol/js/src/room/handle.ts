@@ -110,8 +110,8 @@ function newHandle<T>(room: SharedRoom<T>): Room<T> {
       return listen(event, call as never);
     },
     publish: (message, options) => room.publish(message, options ?? {}),
-    retry({ text, kind, data, danmaku, key }, options) {
-      if (key) return room.publish({ text, kind, data, danmaku }, { ...options, key });
+    retry({ text, kind, data, replyTo, danmaku, key }, options) {
+      if (key) return room.publish({ text, kind, data, replyTo, danmaku }, { ...options, key });
       return Promise.reject(new BarrageError("bad_argument", "Only an entry that this client has published can be retried"));
     },
     discard: ({ key = "" }) => view.list.discard(key),

@@ -23,9 +23,10 @@ export class History<T> {
       throw new BarrageError("unsupported", 'This server cannot read history by time. Upgrade it, or use "from"');
     }
 
-    const { epoch = "", first = 0, head = 0, more = false, messages = [] } = reply.messages ?? {};
+    const { epoch = "", first = 0, head = 0, more = false, nextFrom, messages = [] } = reply.messages ?? {};
     this.onPage(messages);
-    return { epoch, first, head, more, messages: messages.map((message) => messageOf(message, epoch, this.decode)) };
+    const page = { epoch, first, head, more, messages: messages.map((message) => messageOf(message, epoch, this.decode)) };
+    return nextFrom ? { ...page, next: nextFrom + 1 } : page;
   }
 
   /** Like `page`, but returns undefined if history no longer holds the start of the page. */
@@ -39,11 +40,12 @@ export class History<T> {
   }
 
   /** Serves `room.history()`. */
-  async read({ before, from, time, earlier = 0, limit = defaultLimit }: HistoryOptions, deadline: Deadline): Promise<Page<T>> {
+  async read(options: HistoryOptions, deadline: Deadline): Promise<Page<T>> {
+    const { before, from, time, user, earlier = 0, limit = defaultLimit } = options;
     if (time !== undefined) return this.page({ time_ms: Math.max(time, 1), earlier, limit }, deadline);
     if (from) return this.page({ from, limit }, deadline);
-    if (before === undefined) return this.page({ limit, reverse: true }, deadline);
-    if (before > 1) return this.page({ from: before - 1, limit, reverse: true }, deadline);
+    if (before === undefined) return this.page({ user, limit, reverse: true }, deadline);
+    if (before > 1) return this.page({ user, from: before - 1, limit, reverse: true }, deadline);
 
     // Nothing precedes the first message, but the page still needs the room's epoch and bounds.
     return { ...(await this.page({ limit: 1, reverse: true }, deadline)), more: false, messages: [] };

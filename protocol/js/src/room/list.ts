@@ -5,7 +5,7 @@ import { globals } from "../globals.js";
 import { renderInterval } from "../times.js";
 import type { Ack, Arrival, BarrageError, Draft, Entry, Gap, Message } from "../types.js";
 import { compare, type Line, Lines, type Place } from "./lines.js";
-import { type Decode, messageOf, noValue, tombstone } from "./message.js";
+import { contentOf, type Decode, messageOf, noValue, tombstone } from "./message.js";
 import { allUsers, Retractions } from "./retractions.js";
 
 export interface ListOptions<T> {
@@ -47,7 +47,8 @@ function hasBecome(failed: Entry<unknown>, message: Message<unknown>): boolean {
   const published = [...message.text];
   // The filter may have masked letters with asterisks.
   const sameText = written.length === published.length && published.every((letter, i) => letter === "*" || letter === written[i]);
-  return sameText && failed.kind === message.kind && `${failed.data ?? ""}` === `${message.data ?? ""}`;
+  const sameReply = failed.replyTo === message.replyTo;
+  return sameText && sameReply && failed.kind === message.kind && `${failed.data ?? ""}` === `${message.data ?? ""}`;
 }
 
 export class MessageList<T> {
@@ -119,12 +120,12 @@ export class MessageList<T> {
   }
 
   /** Adds a message that the user is sending or retrying. */
-  pending(key: string, { kind = "", text = "", data, danmaku }: Draft): void {
+  pending(key: string, draft: Draft): void {
     this.takeUnsent(key);
     if (this.lines.all.some(({ entry }) => entry.key === key)) return;
 
     if (!this.hasPending()) this.pendingAfter = this.lines.end();
-    const message = this.byUser({ ...this.blank(), kind, text, data, ...(danmaku && { danmaku }) });
+    const message = this.byUser({ ...this.blank(), ...contentOf(draft) });
     this.lines.add({ era: Infinity, seq: 0, rank: this.nextRank() }, { ...message, id: key, key, status: "pending", own: true });
   }
 
@@ -149,9 +150,8 @@ export class MessageList<T> {
 
       // If the message has arrived before its ack, its line only needs the key.
       const line = this.lines.find(seq);
-      const { kind, data, danmaku } = sent;
       if (line && (duplicate || line.entry.time === time)) this.lines.update(line, { ...line.entry, id: key, key });
-      else this.put(this.byUser({ ...this.blank(), seq, time, text, kind, data, ...(danmaku && { danmaku }) }), key);
+      else this.put(this.byUser({ ...this.blank(), ...contentOf(sent), seq, time, text }), key);
     }
 
     this.decide();
@@ -188,7 +188,7 @@ export class MessageList<T> {
     }
   }
 
-  /** The room was deleted. No tombstones stay, nor do the lines of earlier epochs. */
+  /** The room was cleared or deleted. No tombstones stay, nor do the lines of earlier epochs. */
   private removeBefore(seq: number): void {
     const { lines } = this;
     lines.uncount((dropped) => dropped.seq < seq);

@@ -3,7 +3,7 @@ import { fromBase64 } from "../bytes.js";
 import { profileOf } from "../copy.js";
 import type * as wire from "../frames.js";
 import type { Read } from "../read.js";
-import type { Danmaku, Member, Message } from "../types.js";
+import type { Danmaku, Draft, Member, Message } from "../types.js";
 
 /** Computes a message's `value`. Never throws. */
 export type Decode<T> = (message: Message) => T;
@@ -50,15 +50,21 @@ export function messageOf<T>(received: Read<wire.Message>, epoch: string, decode
   return message.gone ? tombstone(message, message.gone) : { ...message, value: decode(message) };
 }
 
+/** The fields of a message that its author chooses. */
+export function contentOf({ kind = "", text = "", data, replyTo, danmaku }: Draft) {
+  return { kind, text, data, ...(replyTo && { replyTo }), ...(danmaku && { danmaku }) };
+}
+
 /** Returns the message without its content. `gone` says why the content was removed. */
 export function tombstone<T>(message: Message<unknown>, gone = "retracted"): Message<T> {
-  const { epoch, seq, time, sender, name, shadow, retracts, purge } = message;
+  const { epoch, seq, time, sender, name, shadow, retracts, purge, cleared } = message;
 
   // These fields are kept if present, so that a retraction stays in force when its own text is removed.
   const moderationFields = {
     ...(shadow && { shadow }),
     ...(retracts && { retracts }),
     ...(purge && { purge }),
+    ...(cleared && { cleared }),
   };
   const emptyContent = { kind: "", text: "", data: undefined, value: noValue };
 

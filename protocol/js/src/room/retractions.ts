@@ -3,7 +3,7 @@ import { maxDelivered, maxRetractions } from "../bounds.js";
 import type { Message } from "../types.js";
 import { tombstone } from "./message.js";
 
-/** The `purge` of the notice that a room was deleted. */
+/** The `purge` of the notice that a room was cleared or deleted. */
 export const allUsers = "*";
 
 /** Adds an item as the newest, and removes the oldest if the map is too large. */

@@ -202,7 +202,7 @@ export class View<T> {
   private purge(user: string, purge: Message<T>): void {
     for (const seq of this.delivered.purge(user, purge.seq)) this.retracted.add(seq);
     this.list.arrive([{ message: purge }]);
-    this.options.emit("purge", { user, seq: purge.seq });
+    this.options.emit("purge", { user, seq: purge.seq, ...(purge.cleared && { cleared: true }) });
     this.options.purged();
   }
 
