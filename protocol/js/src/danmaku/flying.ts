@@ -25,6 +25,8 @@ export interface FlyingOptions {
   video?: VideoLike;
   /** How many pixels at the top stay free, such as for a title bar. */
   top?: () => number;
+  /** Called before each frame is drawn, such as to move the canvas. */
+  beforeFrame?: () => void;
 }
 
 export interface FlyingLayer {
@@ -129,6 +131,7 @@ class Layer implements FlyingLayer {
   /** Runs for each frame while there is something to draw. */
   private readonly step = () => {
     const now = this.now();
+    this.options.beforeFrame?.();
     this.measure();
     this.launch(now);
     this.draw(now);
