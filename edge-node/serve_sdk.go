@@ -15,6 +15,8 @@ import (
 const (
 	// sdkPath is the path of the JavaScript SDK, for pages that do not use npm.
 	sdkPath = "/sdk/barrage.js"
+	// chatPath is the path of the element <barrage-chat>, which imports the SDK from beside it.
+	chatPath = "/sdk/chat.js"
 	// sdkFresh lets a browser use its copy for 5 minutes before it requests a newer one.
 	// Reloading a page in that time causes no request, and a page that was deployed with
 	// a new version gets that soon.

@@ -1,5 +1,5 @@
-// Package sdk is the JavaScript SDK for pages without npm: one file, which edges
-// serve. Its sources are in src; "npm run bundle" makes it.
+// Package sdk is the JavaScript SDK for pages without npm: two files, which edges
+// serve. Their sources are in src; "npm run bundle" makes them.
 package sdk
 
 import _ "embed"
@@ -10,3 +10,8 @@ import _ "embed"
 //
 //go:embed barrage.js
 var Bundle []byte
+
+// Chat is an ES module that defines the element <barrage-chat>. It imports Bundle as ./barrage.js.
+//
+//go:embed chat.js
+var Chat []byte

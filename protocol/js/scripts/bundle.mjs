@@ -1,11 +1,10 @@
-// The bundle that edges serve to pages without npm: client, danmaku, follow, miniprogram, reactions and share in one file,
-// committed as barrage.js since Go programs are built without Node. With --check it is compared instead of written.
+// The bundles that edges serve to pages without npm: barrage.js has client, danmaku, follow, miniprogram, reactions and share, and
+// chat.js has the element. They are committed, since Go programs are built without Node. With --check they are compared instead.
 import { readFile, writeFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
-const file = `${root}barrage.js`;
 
 /** What an application's bundler makes of some source text that imports from `dist`. */
 export async function bundle(contents, options) {
@@ -39,15 +38,39 @@ export async function browserBundle() {
   return `// Barrage's client for pages without npm. Generated from protocol/js/src by "npm run bundle"; do not edit.\n${code}`;
 }
 
+/** Leaves the SDK's entries to barrage.js. The element may use nothing else of the SDK. */
+const sharedSDK = {
+  name: "shared SDK",
+  setup: (build) =>
+    build.onResolve({ filter: /^\.\.\// }, ({ path }) =>
+      /^\.\.\/(index|danmaku|follow|reactions)\.js$/.test(path)
+        ? { path: "./barrage.js", external: true }
+        : { errors: [{ text: `the element must import from the SDK's public entries, not from ${path}` }] },
+    ),
+};
+
+/** The text of chat.js. */
+export async function chatBundle() {
+  const entry = `
+    import { BarrageChat } from "./chat.js";
+    BarrageChat.defaultEndpoint = new URL(import.meta.url).origin;
+    export { BarrageChat };
+  `;
+  const code = await bundle(entry, { plugins: [sharedSDK], supported: { "import-meta": true } });
+  return `// The <barrage-chat> element. Generated from protocol/js/src by "npm run bundle"; do not edit.\n${code}`;
+}
+
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  const text = await browserBundle().catch(({ message }) => {
-    console.error(message);
-    process.exit(1);
-  });
-  if (!process.argv.includes("--check")) {
-    await writeFile(file, text);
-  } else if ((await readFile(file, "utf8")) !== text) {
-    console.error("protocol/js/barrage.js is stale; run: npm --prefix protocol/js run bundle");
-    process.exitCode = 1;
+  for (const [name, make] of Object.entries({ "barrage.js": browserBundle, "chat.js": chatBundle })) {
+    const text = await make().catch(({ message }) => {
+      console.error(message);
+      process.exit(1);
+    });
+    if (!process.argv.includes("--check")) {
+      await writeFile(root + name, text);
+    } else if ((await readFile(root + name, "utf8")) !== text) {
+      console.error(`protocol/js/${name} is stale; run: npm --prefix protocol/js run bundle`);
+      process.exitCode = 1;
+    }
   }
 }

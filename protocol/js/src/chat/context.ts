@@ -1,0 +1,39 @@
+// What the parts of one chat share.
+import type { Client, Entry, Room } from "../index.js";
+import type { Strings } from "./english.js";
+
+/** The URL of a badge's image, or its label and optionally an image. */
+export type Badge = string | { readonly label: string; readonly url?: string };
+
+/**
+ * Draws a message. `content` is what the element would show, and may be changed or wrapped. Return the node or text to show
+ * instead, `undefined` to show `content`, or `null` to leave the message out.
+ */
+export type RenderMessage = (message: Entry, content: HTMLElement) => Node | string | null | undefined;
+
+/** What the site may change while the chat is shown. */
+export interface Site {
+  emotes: Record<string, string>;
+  badges: Record<string, Badge>;
+  renderMessage?: RenderMessage;
+  signInUrl?: string;
+}
+
+export interface Context {
+  readonly client: Client;
+  readonly room: Room;
+  readonly site: Site;
+  readonly strings: Strings;
+  /** A valid language tag, for numbers and times. */
+  readonly locale: string;
+}
+
+/** Reads a map with a key that users choose, such as `constructor`. */
+export function lookUp<T>(map: Readonly<Record<string, T>>, key: string): T | undefined {
+  return Object.prototype.hasOwnProperty.call(map, key) ? map[key] : undefined;
+}
+
+/** Tells the site's developer about a problem. */
+export function warn(...problem: unknown[]): void {
+  console.warn("<barrage-chat>:", ...problem);
+}

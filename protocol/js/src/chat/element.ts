@@ -1,0 +1,303 @@
+// The custom element: its attributes and properties, and the client and the view that follow from them.
+import { type Client, type ClientOptions, createClient, type TokenRequest } from "../index.js";
+import { type Badge, type RenderMessage, type Site, warn } from "./context.js";
+import { create } from "./dom.js";
+import { Draft } from "./draft.js";
+import type { Strings } from "./english.js";
+import { fetchEmotes, fetchToken } from "./fetching.js";
+import { localeOf, stringsFor } from "./strings.js";
+import { adoptStyles } from "./styles.js";
+import type { PlayingDate } from "./video.js";
+import { chatView, overlayView, type View } from "./view.js";
+
+/** Properties that mirror an attribute with text. */
+const reflected = {
+  room: "room",
+  endpoint: "endpoint",
+  theme: "theme",
+  tokenUrl: "token-url",
+  emotesUrl: "emotes-url",
+  signInUrl: "sign-in-url",
+};
+
+/** Properties without an attribute. */
+const stored = ["client", "token", "emotes", "badges", "strings", "renderMessage", "playingDate"];
+
+/** A server has no HTMLElement, and only needs the import to succeed. */
+const Base = (typeof HTMLElement === "undefined" ? Object : HTMLElement) as typeof HTMLElement;
+
+/** `<barrage-chat room="live:42" token-url="/chat-token">`. See docs/reference/chat.md. */
+export class BarrageChat extends Base {
+  static readonly observedAttributes = [...Object.values(reflected), "lang", "video", "overlay"];
+  /** For elements without an `endpoint`. An edge's /sdk/chat.js sets it to that edge. */
+  static defaultEndpoint?: string;
+
+  declare room?: string;
+  /** Edge URLs in order of preference, separated by spaces. */
+  declare endpoint?: string;
+  declare theme?: "light" | "dark";
+  declare tokenUrl?: string;
+  declare emotesUrl?: string;
+  declare signInUrl?: string;
+  /** The site's own client, instead of `endpoint` and a token. The element never closes it. */
+  declare client?: Client;
+  /** Instead of `token-url`. After changing a function, call `reconnect()` if it is for another user. */
+  declare token?: ClientOptions["token"];
+  /** Image URLs by code. They add to those from `emotes-url`. */
+  declare emotes?: Record<string, string>;
+  declare badges?: Record<string, Badge>;
+  declare strings?: Partial<Strings>;
+  declare renderMessage?: RenderMessage;
+  /** The date of the video's current frame, such as `() => hls.playingDate`. Messages then wait for the video. */
+  declare playingDate?: PlayingDate;
+
+  private readonly values: Record<string, unknown> = {};
+  private readonly frame = create("div", { class: "frame", part: "frame" });
+  private readonly prefersDark = matchMedia("(prefers-color-scheme: dark)");
+  private readonly site: Site = { emotes: {}, badges: {} };
+  private readonly drafts = new Map<string, Draft>();
+  private videoElement?: HTMLVideoElement;
+  private fetched: { url?: string; emotes?: Record<string, string> } = {};
+  /** Each of these remembers what it was made from, and is replaced when that changes. */
+  private ownClient?: { client: Client; source: string };
+  private shown?: { view: View; client: Client; source: string };
+  private siteSource = "";
+  private isUpdateDue = false;
+
+  static {
+    for (const [property, attribute] of Object.entries(reflected)) {
+      Object.defineProperty(BarrageChat.prototype, property, {
+        get(this: BarrageChat) {
+          return this.getAttribute(attribute) ?? undefined;
+        },
+        set(this: BarrageChat, value?: string | null) {
+          if (value === undefined || value === null) this.removeAttribute(attribute);
+          else this.setAttribute(attribute, value);
+        },
+      });
+    }
+
+    for (const property of stored) {
+      Object.defineProperty(BarrageChat.prototype, property, {
+        get(this: BarrageChat) {
+          return this.values[property];
+        },
+        set(this: BarrageChat, value: unknown) {
+          this.values[property] = value ?? undefined;
+          this.requestUpdate();
+        },
+      });
+    }
+  }
+
+  constructor() {
+    super();
+    const root = this.attachShadow({ mode: "open" });
+    adoptStyles(root);
+    root.append(this.frame);
+
+    // Outside the shadow root, nobody can tell that a key went into an input. A player's shortcuts would take "f" or a space.
+    for (const type of ["keydown", "keypress", "keyup"]) {
+      root.addEventListener(type, (event) => {
+        const { target, key, ctrlKey, metaKey } = event as KeyboardEvent;
+        if (target instanceof HTMLInputElement && key !== "Escape" && !ctrlKey && !metaKey) event.stopPropagation();
+      });
+    }
+
+    // A property that was set before the element was defined hides the accessor.
+    const self = this as unknown as Record<string, unknown>;
+    for (const property of [...Object.keys(reflected), ...stored, "video", "overlay"]) {
+      if (!Object.getOwnPropertyDescriptor(this, property)) continue;
+      const value = self[property];
+      delete self[property];
+      self[property] = value;
+    }
+  }
+
+  /** Shows only the messages, on a transparent background. */
+  get overlay(): boolean {
+    return this.hasAttribute("overlay");
+  }
+
+  set overlay(value: boolean | "" | undefined) {
+    this.toggleAttribute("overlay", !!value || value === "");
+  }
+
+  /** The video that messages fly over, or its id. */
+  get video(): HTMLVideoElement | string | undefined {
+    return this.videoElement ?? this.getAttribute("video") ?? undefined;
+  }
+
+  set video(value: HTMLVideoElement | string | null | undefined) {
+    this.videoElement = typeof value === "string" ? undefined : (value ?? undefined);
+    if (typeof value === "string") this.setAttribute("video", value);
+    else this.removeAttribute("video");
+    this.requestUpdate();
+  }
+
+  /** Fetches a new token. Call it when the viewer signs in or out, or gets other rights. */
+  reconnect(): void {
+    this.shown?.client.reconnect();
+  }
+
+  connectedCallback(): void {
+    this.prefersDark.addEventListener("change", this.requestUpdate);
+    this.shown?.view.moved();
+    this.requestUpdate();
+  }
+
+  disconnectedCallback(): void {
+    this.prefersDark.removeEventListener("change", this.requestUpdate);
+    this.requestUpdate();
+  }
+
+  attributeChangedCallback(): void {
+    this.requestUpdate();
+  }
+
+  /** Changes that are made together take effect together. So moving the element does not cost a connection. */
+  private readonly requestUpdate = (): void => {
+    if (this.isUpdateDue) return;
+    this.isUpdateDue = true;
+    queueMicrotask(() => {
+      this.isUpdateDue = false;
+      this.update();
+    });
+  };
+
+  private update(): void {
+    if (!this.isConnected) {
+      this.closeView();
+      this.releaseClient();
+      return;
+    }
+
+    const locale = localeOf(languageOf(this));
+    this.frame.classList.toggle("overlay", this.overlay);
+    this.frame.classList.toggle("dark", this.isDark());
+    const looksDifferent = this.updateSite();
+
+    // A framework may not know the room yet, so this is not an error.
+    const { room } = this;
+    const client = room ? this.currentClient() : undefined;
+    if (!room || !client) {
+      this.closeView();
+      this.frame.append(create("p", { class: "empty", part: "status" }, stringsFor(locale, this.strings).unavailable));
+      if (!room) warn("the room attribute is not set");
+      return;
+    }
+
+    const source = JSON.stringify([room, locale, this.strings, this.overlay]);
+    if (this.shown?.client !== client || this.shown.source !== source) {
+      this.closeView();
+      this.shown = { view: this.openView(client, room, locale), client, source };
+    }
+
+    this.shown.view.video.set(this.findVideo(), this.playingDate);
+    this.shown.view.update(looksDifferent);
+  }
+
+  private isDark(): boolean {
+    const { theme } = this;
+    if (theme === "light" || theme === "dark") return theme === "dark";
+    if (theme) warn(`theme must be "light" or "dark", not "${theme}"`);
+    return this.overlay || this.prefersDark.matches;
+  }
+
+  /** Returns whether messages now look different. Frameworks pass equal objects on each render, so content counts. */
+  private updateSite(): boolean {
+    const { site, emotesUrl, renderMessage } = this;
+    if (emotesUrl !== this.fetched.url) void this.loadEmotes(emotesUrl);
+
+    const emotes = { ...this.fetched.emotes, ...this.emotes };
+    const badges = { ...this.badges };
+    const source = JSON.stringify([emotes, badges]);
+    const looksDifferent = source !== this.siteSource || renderMessage !== site.renderMessage;
+
+    this.siteSource = source;
+    site.signInUrl = this.signInUrl;
+    if (looksDifferent) Object.assign(site, { emotes, badges, renderMessage });
+    return looksDifferent;
+  }
+
+  private async loadEmotes(url: string | undefined): Promise<void> {
+    const fetched: typeof this.fetched = { url };
+    this.fetched = fetched;
+    if (!url) return;
+
+    try {
+      fetched.emotes = await fetchEmotes(url);
+      this.requestUpdate();
+    } catch (error) {
+      warn(`cannot load emotes-url ${url}:`, error);
+    }
+  }
+
+  private currentClient(): Client | undefined {
+    const { token, tokenUrl } = this;
+    const endpoint = this.endpoint?.trim() || BarrageChat.defaultEndpoint;
+    const source = JSON.stringify([endpoint, typeof token === "function" || (token ?? tokenUrl)]);
+    if (this.client || this.ownClient?.source !== source) this.releaseClient();
+    if (this.client) return this.client;
+
+    if (!endpoint) {
+      warn('set the endpoint attribute to an edge\'s URL, such as "https://chat.example.com", or set the client property');
+      return undefined;
+    }
+
+    const options = { endpoints: endpoint.split(/\s+/), token: typeof token === "string" ? token : this.getToken };
+    this.ownClient ??= { client: createClient(options), source };
+    return this.ownClient.client;
+  }
+
+  /** Without a source of tokens, the viewer is a guest. */
+  private readonly getToken = (request: TokenRequest): string | Promise<string> => {
+    const { token, tokenUrl } = this;
+    if (typeof token === "function") return token(request);
+    return tokenUrl ? fetchToken(tokenUrl, request.signal) : "";
+  };
+
+  /** The client becomes idle when its room is left and its last message is sent. */
+  private releaseClient(): void {
+    const client = this.ownClient?.client;
+    this.ownClient = undefined;
+    if (!client) return;
+
+    const closeIfDone = () => {
+      const { phase, error } = client.state;
+      if (phase === "idle" || (phase === "closed" && error?.code !== "closed")) queueMicrotask(() => client.close());
+    };
+    client.on("state", closeIfDone);
+    closeIfDone();
+  }
+
+  private openView(client: Client, name: string, locale: string): View {
+    const context = { client, room: client.room(name), site: this.site, strings: stringsFor(locale, this.strings), locale };
+    const draft = this.drafts.get(name) ?? new Draft(name);
+    this.drafts.set(name, draft);
+
+    const view = this.overlay ? overlayView(context) : chatView(context, draft);
+    this.frame.append(...view.elements);
+    return view;
+  }
+
+  private closeView(): void {
+    this.shown?.view.close();
+    this.shown = undefined;
+    this.frame.replaceChildren();
+  }
+
+  private findVideo(): HTMLVideoElement | undefined {
+    const { video } = this;
+    if (!video) return undefined;
+
+    const element = typeof video === "string" ? (this.getRootNode() as Document).getElementById(video) : video;
+    if (element instanceof HTMLVideoElement) return element;
+    warn("video must be a <video> element, or the id of one that is in the document:", video);
+    return undefined;
+  }
+}
+
+function languageOf(element: HTMLElement): string {
+  return element.closest("[lang]")?.getAttribute("lang") || document.documentElement.lang || navigator.language;
+}

@@ -1,0 +1,75 @@
+// The bar above the list, and the pinned message below it.
+import type { MessageCopy } from "../index.js";
+import { button, create, iconButton, present, setText } from "./dom.js";
+import { drawMessage } from "./message.js";
+import type { Desk } from "./panel.js";
+import { openReview } from "./review.js";
+import { fill } from "./strings.js";
+import { openTools } from "./tools.js";
+import type { Video } from "./video.js";
+
+export class Header {
+  readonly element: HTMLElement;
+  readonly pinned = create("div", { class: "pinned", part: "pinned" });
+  private readonly watching = create("span", { class: "note" });
+  private readonly waiting = create("span", { class: "count" });
+  private readonly raidLabel: HTMLElement;
+  private readonly flyingButton: HTMLButtonElement;
+  private readonly reviewButton: HTMLButtonElement;
+  private readonly toolsButton: HTMLButtonElement;
+  private readonly numbers: Intl.NumberFormat;
+  /** What the pin was drawn for. */
+  private drawn?: { message?: MessageCopy; moderates: boolean };
+
+  constructor(
+    private readonly desk: Desk,
+    private readonly video: Video,
+  ) {
+    const { strings, locale } = desk;
+    this.numbers = new Intl.NumberFormat(locale);
+    this.raidLabel = create("span", { class: "badge" }, strings.raidMode);
+    this.toolsButton = iconButton("tools", strings.tools, () => openTools(desk));
+    this.reviewButton = button(strings.review, () => openReview(desk));
+    this.reviewButton.append(" ", this.waiting);
+    this.flyingButton = iconButton("flying", strings.flying, () => {
+      video.toggle();
+      this.update();
+    });
+
+    const title = create("div", { class: "title grow" }, create("strong", {}, strings.title), this.watching, this.raidLabel);
+    const buttons = [this.reviewButton, this.toolsButton, this.flyingButton];
+    this.element = create("div", { class: "header row", part: "header" }, title, ...buttons);
+  }
+
+  update(): void {
+    const { room, strings } = this.desk;
+    const { members, can, review, settings } = room.state;
+
+    setText(this.watching, members > 0 ? fill(strings.watching, { count: this.numbers.format(members) }) : "");
+    setText(this.waiting, review?.waiting ? `${review.waiting}` : "");
+    this.raidLabel.hidden = !settings.raid;
+    this.reviewButton.hidden = !can.moderate;
+    this.toolsButton.hidden = !can.moderate;
+    this.flyingButton.hidden = !this.video.isAttached;
+    this.flyingButton.setAttribute("aria-pressed", `${this.video.isFlying}`);
+
+    const { drawn } = this;
+    if (!drawn || drawn.message !== settings.pinned || drawn.moderates !== can.moderate) this.drawPinned();
+  }
+
+  drawPinned(): void {
+    const { room, strings, panel } = this.desk;
+    const message = room.state.settings.pinned;
+    const moderates = room.state.can.moderate;
+    this.drawn = { message, moderates };
+
+    this.pinned.hidden = !message;
+    if (!message) return this.pinned.replaceChildren();
+
+    // A long message scrolls, which a keyboard can do only with the focus.
+    const group = { class: "grow", role: "group", "aria-label": strings.pinned, tabindex: "0" };
+    const content = create("div", group, create("div", { class: "label" }, strings.pinned), drawMessage(this.desk, message));
+    const unpinButton = moderates && panel.callButton(strings.unpin, () => room.pin(null), "link");
+    this.pinned.replaceChildren(...present([content, unpinButton]));
+  }
+}

@@ -1,0 +1,70 @@
+// Finds the messages that replies refer to. A reply holds only a seq, so a deleted message is never quoted.
+import type { Message, Room } from "../index.js";
+
+export type Quote = Pick<Message, "sender" | "name" | "text"> | "deleted" | "unknown";
+
+/** How many messages are remembered. In a busy room, a message leaves the list before anyone can type a reply to it. */
+const maxRemembered = 2000;
+
+export class Quotes {
+  private readonly remembered = new Map<number, Quote>();
+  /** Counts removals, so that a fetch cannot bring back what was removed while it ran. */
+  private removals = 0;
+
+  constructor(
+    private readonly room: Room,
+    private readonly changed: () => void,
+  ) {
+    room.on("message", (message) => this.remember(message.seq, quoteOf(message)));
+    room.on("retract", (seq) => this.remove(() => this.remember(seq, "deleted")));
+    room.on("purge", ({ user, seq }) => this.remove(() => this.purge(user, seq)));
+    room.on("reset", () => this.remove(() => this.remembered.clear()));
+    room.on("gap", ({ reason }) => {
+      // A gap may hide retractions, but a sample does not.
+      if (reason !== "merged") this.remove(() => this.remembered.clear());
+    });
+  }
+
+  find(seq: number): Quote {
+    const remembered = this.remembered.get(seq);
+    if (remembered && remembered !== "unknown") return remembered;
+
+    const { messages } = this.room;
+    const epoch = messages[messages.length - 1]?.epoch;
+    const listed = messages.find((entry) => entry.seq === seq && entry.epoch === epoch && !entry.gap);
+    return listed ? quoteOf(listed) : "unknown";
+  }
+
+  /** Reads the message from history. Call it only when the viewer asks, or every viewer would send a request for each reply. */
+  async fetch(seq: number): Promise<void> {
+    const { removals } = this;
+    const { messages } = await this.room.history({ before: seq + 1, limit: 1 });
+    if (removals !== this.removals) return;
+
+    const message = messages.find((candidate) => candidate.seq === seq);
+    this.remember(seq, message ? quoteOf(message) : "deleted");
+    this.changed();
+  }
+
+  private remember(seq: number, quote: Quote): void {
+    this.remembered.set(seq, quote);
+    if (this.remembered.size > maxRemembered) this.remembered.delete(this.remembered.keys().next().value as number);
+  }
+
+  private purge(user: string, before: number): void {
+    for (const [seq, quote] of this.remembered) {
+      const isByUser = user === "*" || (typeof quote === "object" && quote.sender === user);
+      if (isByUser && seq < before) this.remembered.set(seq, "deleted");
+    }
+  }
+
+  private remove(removal: () => void): void {
+    this.removals++;
+    removal();
+    this.changed();
+  }
+}
+
+function quoteOf({ sender, name, text, gone, retracts }: Message): Quote {
+  return gone || retracts ? "deleted" : { sender, name, text };
+}

@@ -1,0 +1,63 @@
+// The line above the input that says what state the chat is in.
+import type { Context } from "./context.js";
+import { button, create, setText } from "./dom.js";
+import { statusOf } from "./sentences.js";
+import { fill, formatDuration } from "./strings.js";
+
+/** Milliseconds after the last skipped message for which the room still counts as sampled. */
+const sampleLinger = 10_000;
+
+export class StatusLine {
+  readonly element: HTMLElement;
+  private readonly sentence = create("span", { role: "status" });
+  /** A timer is not announced at each change. */
+  private readonly countdown = create("span", { role: "timer" });
+  private readonly sample = create("div", { role: "status" });
+  private readonly signInLink: HTMLAnchorElement;
+  private readonly retryButton: HTMLButtonElement;
+  private sampleTimer?: ReturnType<typeof setTimeout>;
+
+  constructor(private readonly context: Context) {
+    const { strings, client, room } = context;
+    this.signInLink = create("a", { class: "button primary", part: "sign-in" }, strings.signIn);
+    this.retryButton = button(strings.tryAgain, () => client.reconnect());
+
+    const sentences = create("div", { class: "grow" }, this.sample, this.sentence, " ", this.countdown);
+    this.element = create("div", { class: "status", part: "status" }, sentences, this.signInLink, this.retryButton);
+
+    // A site that signs in without leaving the page cancels this event.
+    this.signInLink.onclick = (click) => {
+      const event = new CustomEvent("signin", { bubbles: true, composed: true, cancelable: true });
+      if (!this.element.dispatchEvent(event)) click.preventDefault();
+    };
+
+    room.on("gap", ({ reason }) => {
+      if (reason !== "merged") return;
+      setText(this.sample, strings.sample);
+      clearTimeout(this.sampleTimer);
+      this.sampleTimer = setTimeout(() => setText(this.sample, ""), sampleLinger);
+    });
+  }
+
+  /** `wait` is the time in milliseconds until the viewer may send again. */
+  update(wait: number): void {
+    const { strings, client, room, site } = this.context;
+    const { sentence, remedy, stopped } = statusOf(this.context, client.state, room.state, Date.now());
+    const { can, phase } = room.state;
+    const isCounting = wait > 0 && can.publish;
+
+    setText(this.sentence, sentence);
+    setText(this.countdown, isCounting ? fill(strings.countdown, { duration: formatDuration(strings, wait) }) : "");
+    this.element.classList.toggle("speaking", !!sentence || isCounting);
+    this.element.classList.toggle("prominent", !can.publish || phase !== "joined");
+    this.element.classList.toggle("stopped", !!stopped);
+
+    this.retryButton.hidden = remedy !== "tryAgain";
+    this.signInLink.hidden = remedy !== "signIn" || !site.signInUrl;
+    if (site.signInUrl) this.signInLink.href = site.signInUrl;
+  }
+
+  close(): void {
+    clearTimeout(this.sampleTimer);
+  }
+}

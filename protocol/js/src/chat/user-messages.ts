@@ -1,0 +1,76 @@
+// One user's recent messages, for moderators.
+import type { Message, MessageCopy } from "../index.js";
+import { button, create, hasFocus, setChildren } from "./dom.js";
+import { drawMessage } from "./message.js";
+import type { Desk } from "./panel.js";
+import { openSanction } from "./sanctions.js";
+import { fill, formatTime, isolate } from "./strings.js";
+
+const pageSize = 20;
+
+/** The server searches a bounded part of the history for each call, so a page may be empty. One click makes this many calls. */
+const maxCalls = 5;
+
+export function openUserMessages(desk: Desk, author: MessageCopy): void {
+  const { room, strings, panel, locale } = desk;
+  const user = author.sender;
+  const list = create("div", { class: "stack" });
+  const note = create("p", { class: "note" }, strings.loading);
+
+  /** Newest first. */
+  const rows = new Map<number, HTMLElement>();
+  let before: number | undefined;
+
+  const show = () => {
+    setChildren(list, [...rows.values()]);
+    note.textContent = rows.size > 0 ? "" : strings.noMessages;
+  };
+
+  const add = (message: Message) => {
+    const time = create("div", { class: "note" }, formatTime(locale, message.time, Date.now()));
+    rows.set(message.seq, create("div", { class: "card" }, drawMessage(desk, message), time));
+  };
+
+  const load = async () => {
+    const wanted = rows.size + pageSize;
+    for (let call = 0; call < maxCalls && rows.size < wanted; call++) {
+      const page = await room.history({ user, before, limit: pageSize });
+      for (const message of [...page.messages].reverse()) {
+        if (!message.gone && !message.retracts) add(message);
+      }
+      before = page.next;
+      if (!before) break;
+    }
+
+    show();
+    if (!before && hasFocus(olderButton)) panel.focus();
+    olderButton.hidden = !before;
+  };
+  const olderButton = panel.callButton(strings.older, load);
+  olderButton.hidden = true;
+
+  const sanctions = create(
+    "div",
+    { class: "buttons" },
+    button(strings.timeOut, () => openSanction(desk, "mute", author), "danger"),
+    button(strings.ban, () => openSanction(desk, "ban", author), "danger"),
+  );
+
+  panel.open({
+    title: fill(strings.messagesOf, { name: isolate(author.name || user) }),
+    content: [sanctions, list, note, olderButton],
+    isAllowed: () => room.state.can.moderate,
+    cleanups: [
+      room.on("retract", (seq) => rows.delete(seq) && show()),
+      room.on("purge", (purge) => {
+        if (purge.user !== user && purge.user !== "*") return;
+        rows.clear();
+        show();
+      }),
+    ],
+  });
+
+  void desk.notice.attempt(load).then((succeeded) => {
+    if (!succeeded) note.textContent = strings.failed;
+  });
+}

@@ -1,0 +1,49 @@
+// Ties the chat to the site's video: messages wait for the picture, and fly over it.
+import { follow } from "../follow.js";
+import type { Off } from "../index.js";
+import type { Context } from "./context.js";
+import { flyChat } from "./danmaku.js";
+
+export type PlayingDate = () => Date | null | undefined;
+
+export class Video {
+  /** The viewer's choice. Those who prefer reduced motion can still switch it on. */
+  isFlying = !matchMedia("(prefers-reduced-motion: reduce)").matches;
+  private element?: HTMLVideoElement;
+  private playingDate?: PlayingDate;
+  private stopFlying?: Off;
+  private stopFollowing?: Off;
+
+  constructor(private readonly context: Context) {}
+
+  get isAttached(): boolean {
+    return !!this.element;
+  }
+
+  set(element: HTMLVideoElement | undefined, playingDate: PlayingDate | undefined): void {
+    // Frameworks pass a new function on each render, which must not restart anything.
+    this.playingDate = playingDate;
+    if (playingDate) {
+      this.stopFollowing ??= follow(this.context.room, () => this.playingDate?.());
+    } else {
+      this.stopFollowing?.();
+      this.stopFollowing = undefined;
+    }
+
+    if (element === this.element) return;
+    this.element = element;
+    this.restartFlying();
+  }
+
+  toggle(): void {
+    this.isFlying = !this.isFlying;
+    this.restartFlying();
+  }
+
+  private restartFlying(): void {
+    const { room, site } = this.context;
+    const video = this.isFlying ? this.element : undefined;
+    this.stopFlying?.();
+    this.stopFlying = video && flyChat({ room, video, emotes: () => site.emotes });
+  }
+}

@@ -1,0 +1,145 @@
+// One room's chat: builds the parts, and connects them to the room and to each other.
+import type { Off } from "../index.js";
+import { hasActions, openActions } from "./actions.js";
+import { Announcer } from "./announcer.js";
+import { Composer } from "./composer.js";
+import type { Context } from "./context.js";
+import { button, create, image } from "./dom.js";
+import type { Draft } from "./draft.js";
+import { Header } from "./header.js";
+import { List } from "./list.js";
+import { Notice } from "./notice.js";
+import { type Desk, Panel } from "./panel.js";
+import { Quotes } from "./quotes.js";
+import { Reactions } from "./reactions.js";
+import { StatusLine } from "./status.js";
+import { Video } from "./video.js";
+
+export interface View {
+  readonly elements: readonly HTMLElement[];
+  readonly video: Video;
+  /** Shows the current state. With `redraw`, the site has changed how messages look. */
+  update(redraw?: boolean): void;
+  /** The element has moved in the document, which resets its scroll position. */
+  moved(): void;
+  /** Also leaves the room. */
+  close(): void;
+}
+
+export function chatView(context: Context, draft: Draft): View {
+  const { room, strings } = context;
+  const video = new Video(context);
+  const notice = new Notice(strings);
+  const panel = new Panel(strings, notice, () => list.focus());
+  const desk: Desk = { ...context, panel, notice };
+
+  const quotes = new Quotes(room, () => {
+    list.requestDraw();
+    composer.update();
+  });
+  const list: List = new List(context, {
+    quotes,
+    attempt: notice.attempt,
+    hasActions: (entry) => hasActions(context, entry),
+    openActions: (entry) => openActions(desk, composer, entry),
+  });
+  const composer: Composer = new Composer(context, {
+    draft,
+    quotes,
+    notice,
+    counted: () => status.update(composer.wait),
+    sent: () => list.resume(),
+    pickEmote: () => openEmotes(desk, composer),
+  });
+
+  const header = new Header(desk, video);
+  const status = new StatusLine(context);
+  const reactions = new Reactions(context, notice);
+  const announcer = new Announcer(context);
+
+  let { can } = room.state;
+  const update = (redraw = false) => {
+    if (redraw) {
+      list.redraw();
+      header.drawPinned();
+      reactions.redraw();
+    }
+
+    // The lines' buttons depend on the viewer's rights.
+    if (can !== room.state.can) list.requestDraw();
+    can = room.state.can;
+
+    for (const part of [header, list, panel, reactions, composer]) part.update();
+    status.update(composer.wait);
+  };
+
+  room.on("purge", ({ cleared }) => cleared && notice.inform(strings.cleared));
+  room.on("denied", () => notice.complain(strings.denied));
+  const unwatch = watchState(context, update);
+
+  const stage = create("div", { class: "stage" }, list.element, panel.element);
+  const footer = create("div", { class: "footer" }, notice.element, status.element, reactions.element, composer.element);
+  return {
+    elements: [header.element, header.pinned, stage, footer, announcer.element],
+    video,
+    update,
+    moved: () => list.resume(),
+    close() {
+      unwatch();
+      video.set(undefined, undefined);
+      for (const part of [panel, list, composer, status, announcer]) part.close();
+      room.leave();
+    },
+  };
+}
+
+/** Only the messages, to lay over a stream. It says why it is empty only if that will not change by itself. */
+export function overlayView(context: Context): View {
+  const { room } = context;
+  const video = new Video(context);
+  const status = new StatusLine(context);
+  const quotes = new Quotes(room, () => list.requestDraw());
+  const list: List = new List(context, { quotes, attempt: async () => false, hasActions: () => false, openActions() {} });
+
+  const update = (redraw = false) => {
+    if (redraw) list.redraw();
+    status.update(0);
+  };
+  const unwatch = watchState(context, update);
+
+  return {
+    elements: [create("div", { class: "stage" }, list.element), status.element],
+    video,
+    update,
+    moved() {},
+    close() {
+      unwatch();
+      video.set(undefined, undefined);
+      list.close();
+      status.close();
+      room.leave();
+    },
+  };
+}
+
+/** Leaving the room removes the room's listeners, but not the client's. */
+function watchState({ room, client }: Context, update: () => void): Off {
+  room.on("state", () => update());
+  return client.on("state", () => update());
+}
+
+function openEmotes({ site, strings, panel }: Desk, composer: Composer): void {
+  const choices = Object.entries(site.emotes).map(([code, url]) => {
+    const choose = () => {
+      panel.close();
+      composer.insert(code);
+    };
+    const picture = image("emote", url, code);
+    picture.loading = "lazy";
+
+    const choice = button("", choose, "icon");
+    choice.append(picture);
+    return choice;
+  });
+  panel.open({ title: strings.emotes, content: [create("div", { class: "buttons" }, ...choices)] });
+}
