@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 const pages = [
   "../../../docs/guide/javascript.md",
   "../../../docs/guide/tokens.md",
+  "../../../docs/reference/chat.md",
   "../../../docs/reference/javascript.md",
   "../README.md",
 ];

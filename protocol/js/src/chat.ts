@@ -3,6 +3,7 @@ import { BarrageChat } from "./chat/element.js";
 
 export type { Badge, RenderMessage } from "./chat/context.js";
 export type { Strings } from "./chat/english.js";
+export type { ChatProps } from "./chat/jsx.js";
 export { BarrageChat };
 
 declare global {

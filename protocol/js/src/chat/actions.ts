@@ -43,9 +43,9 @@ export function openActions(desk: Desk, composer: Composer, entry: Entry): void 
   const forAuthor = create(
     "div",
     { class: "buttons" },
-    button(strings.recentMessages, () => openUserMessages(desk, entry)),
     button(strings.timeOut, () => openSanction(desk, "mute", entry), "danger"),
     button(strings.ban, () => openSanction(desk, "ban", entry), "danger"),
+    button(strings.recentMessages, () => openUserMessages(desk, entry)),
   );
 
   // Names are not unique, so moderators also see the id.

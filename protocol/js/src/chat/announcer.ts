@@ -2,7 +2,7 @@
 import type { Message } from "../index.js";
 import type { Context } from "./context.js";
 import { create } from "./dom.js";
-import { isForViewer } from "./line.js";
+import { drawArrival, isForViewer } from "./line.js";
 import { countNew } from "./strings.js";
 
 /** Milliseconds between two announcements, and between two that only say how many messages have arrived. */
@@ -58,18 +58,20 @@ export class Announcer {
     const isBusy = count > maxRead;
     this.mention = undefined;
 
-    if (isBusy && mention) return spoken(mention);
+    if (isBusy && mention) return this.spoken([mention]);
     if (isBusy && Date.now() < this.nextSummary) return "";
 
     this.waiting = [];
     this.count = 0;
-    if (!isBusy) return waiting.map(spoken).join(". ");
+    if (!isBusy) return this.spoken(waiting);
 
     this.nextSummary = Date.now() + summaryInterval;
     return countNew(this.context.strings, count);
   }
-}
 
-function spoken({ name, text }: Message): string {
-  return [...`${name}: ${text}`].slice(0, maxLength).join("");
+  /** Leaves out what the site's `renderMessage` hides. */
+  private spoken(messages: Message[]): string {
+    const shown = messages.filter((message) => drawArrival(this.context, message));
+    return shown.map(({ name, text }) => [...`${name}: ${text}`].slice(0, maxLength).join("")).join(". ");
+  }
 }

@@ -71,7 +71,7 @@ export const chinese: Strings = {
   tooLong: "消息太长了。",
   tooFast: "操作太快了，请稍候。",
   notSent: "消息未发送。",
-  notConfirmed: "消息可能未送达。可以重新发送，不会重复。",
+  notConfirmed: "消息可能未送达，可以重新发送。",
   forbidden: "你没有权限执行此操作。",
   notFound: "该消息已不存在。",
   unsupported: "聊天服务器暂不支持此操作。",

@@ -177,7 +177,6 @@ export class BarrageChat extends Base {
     this.frame.classList.toggle("dark", this.isDark());
     const looksDifferent = this.updateSite();
 
-    // A framework may not know the room yet, so this is not an error.
     const { room } = this;
     const client = room ? this.currentClient() : undefined;
     if (!room || !client) {

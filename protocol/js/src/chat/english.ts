@@ -74,7 +74,7 @@ export const english = {
   tooLong: "Your message is too long.",
   tooFast: "That was too fast. Wait a moment.",
   notSent: "Your message was not sent.",
-  notConfirmed: "Your message may not have arrived. It is safe to send it again.",
+  notConfirmed: "Your message may not have arrived. You can send it again.",
   forbidden: "You are not allowed to do that.",
   notFound: "That message no longer exists.",
   unsupported: "This chat's server cannot do that yet.",

@@ -1,5 +1,5 @@
 // Draws one line of the list: a message with its quote and its fate, or a gap.
-import type { Entry } from "../index.js";
+import type { Entry, Message } from "../index.js";
 import { type Context, warn } from "./context.js";
 import { button, type Child, create } from "./dom.js";
 import { mentions } from "./mentions.js";
@@ -25,9 +25,10 @@ export function drawLine(context: Context, entry: Entry, options: LineOptions): 
 
   const { quote } = options;
   const paid = isPaid(entry);
-  const states = [entry.status, entry.own && "own", paid && "paid", isForViewer(context, entry, quote) && "mentioned"];
+  const mentioned = isForViewer(context, entry, quote);
+  const states = [entry.status, entry.own && "own", paid && "paid", mentioned && "mentioned", entry.shadow && "shadowed"];
   const names = ["message", ...states].filter(Boolean).join(" ");
-  const actionsLabel = fill(strings.actionsFor, { name: isolate(entry.name) });
+  const actionsLabel = fill(strings.actionsFor, { name: isolate(entry.name || entry.sender) });
 
   return create(
     "div",
@@ -42,10 +43,15 @@ export function drawLine(context: Context, entry: Entry, options: LineOptions): 
 }
 
 /** Whether another user mentions the viewer, or replies to them. */
-export function isForViewer({ client }: Context, { own, text }: Pick<Partial<Entry>, "own" | "text">, quote?: Quote): boolean {
+export function isForViewer({ client }: Context, { own, text }: Message, quote?: Quote): boolean {
   if (own) return false;
   const { user, name } = client.state;
-  return mentions(text ?? "", name) || (typeof quote === "object" && quote.sender === user);
+  return mentions(text, name) || (typeof quote === "object" && quote.sender === user);
+}
+
+/** What the list shows of a message that has just arrived, if anything. */
+export function drawArrival(context: Context, message: Message): Child {
+  return contentOf(context, { ...message, id: `${message.epoch} ${message.seq}`, status: "sent", own: !!message.own });
 }
 
 function contentOf(context: Context, entry: Entry): Child {

@@ -45,6 +45,8 @@ export class List {
   private isLoading = false;
   /** The id of the first entry when history had nothing before it. */
   private startOfHistory?: string;
+  /** The lowest seq that history can have. It rises when the room is cleared. */
+  private firstSeq = 1;
   /** The line under the pointer when it went down. In a busy room, another one is there by the time of the click. */
   private pressed?: Entry;
 
@@ -54,6 +56,7 @@ export class List {
   ) {
     const { strings, room } = context;
     this.olderButton = button(strings.older, () => this.loadOlder(), "older link");
+    this.olderButton.tabIndex = -1; // on the way to the input, Tab would scroll to the top
     this.resumeButton = button("", () => this.resume(), "resume primary");
     this.emptyNote = create("p", { class: "empty" }, strings.empty);
 
@@ -71,6 +74,9 @@ export class List {
     };
 
     room.on("messages", () => this.requestDraw());
+    room.on("purge", ({ user, seq }) => {
+      if (user === "*") this.firstSeq = seq + 1;
+    });
     this.draw();
   }
 
@@ -102,7 +108,7 @@ export class List {
     this.resumeButton.hidden = !paused;
     setText(this.resumeButton, unseen > 0 ? countNew(strings, unseen) : strings.paused);
     this.emptyNote.hidden = phase !== "joined" || !!this.container.firstChild;
-    this.olderButton.hidden = !can.history || !first || first.seq <= 1 || first.id === this.startOfHistory;
+    this.olderButton.hidden = !can.history || !first || first.seq <= this.firstSeq || first.id === this.startOfHistory;
   }
 
   resume(): void {
@@ -128,10 +134,16 @@ export class List {
 
     this.lines = new Map();
     const elements = [];
+    let followsDeleted = false;
     for (const entry of room.messages) {
       const line = this.lineFor(entry, previous.get(entry.id));
       this.lines.set(entry.id, line);
-      if (line.element) elements.push(line.element);
+
+      // A purge leaves no names. One line can stand for a whole run of such messages.
+      const isRedundant = followsDeleted && entry.gone && !entry.name;
+      if (!line.element || isRedundant) continue;
+      elements.push(line.element);
+      followsDeleted = !!entry.gone;
     }
     setChildren(this.container, elements);
     this.update();
@@ -142,6 +154,7 @@ export class List {
     if (Math.abs(shift) >= 1) this.scroller.scrollTop += shift;
 
     if (hadFocus && !hasFocus(this.container)) this.focus();
+
     // A list that was cleared has nothing to scroll, so no scroll event would end its pause.
     if (room.state.paused && elements.length === 0) room.resume();
   }
@@ -222,9 +235,11 @@ export class List {
     }
     if (event.key !== "ArrowUp" && event.key !== "ArrowDown") return;
 
-    const stops = [...this.container.querySelectorAll<HTMLElement>("button[tabindex]")];
-    if (stops.length === 0) return; // the browser scrolls
+    // If no line has a button, the browser scrolls.
+    const { scroller } = this;
+    if (!this.container.querySelector("button[tabindex]") && scroller.scrollHeight > scroller.clientHeight) return;
 
+    const stops = [...scroller.querySelectorAll<HTMLElement>("button[tabindex]:not([hidden])")];
     event.preventDefault();
     const index = stops.indexOf(event.target as HTMLElement);
     const next = stops[(index < 0 ? stops.length : index) + (event.key === "ArrowUp" ? -1 : 1)];

@@ -30,7 +30,7 @@ export function isPaid({ backEnd, reserved, kind }: MessageCopy & { reserved?: b
 }
 
 function drawName({ name, sender, profile }: MessageCopy): HTMLElement {
-  const element = create("bdi", { class: "name", part: "name" }, withoutBidiControls(name));
+  const element = create("span", { class: "name", part: "name" }, create("bdi", {}, withoutBidiControls(name)));
   const color = profile?.color ?? defaultColor(sender);
 
   // A Content Security Policy forbids the style attribute, but not these calls.

@@ -95,7 +95,7 @@ export class Panel {
   /** The last row of a sheet that asks before it acts. */
   confirmation(label: string, call: () => Promise<unknown>, className: string): HTMLElement {
     const cancelButton = button(this.strings.cancel, () => this.close());
-    return create("div", { class: "buttons end" }, cancelButton, this.finalButton(label, call, className));
+    return create("div", { class: "buttons" }, cancelButton, this.finalButton(label, call, className));
   }
 
   private cleanUp(): void {

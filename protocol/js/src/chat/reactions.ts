@@ -43,6 +43,7 @@ export class Reactions {
       this.buttons.set(kind, element);
     }
     setChildren(this.element, [...this.buttons.values()]);
+    this.element.hidden = room.state.phase === "lost";
   }
 
   /** The site's emotes have changed. */

@@ -74,12 +74,17 @@ function sanctionSentence({ strings, locale }: Language, sanction: NonNullable<R
   const sentence = sanction.until
     ? fill(strings[`${key}Until`], { time: formatTime(locale, sanction.until, now) })
     : strings[key];
-  return sanction.reason ? `${sentence} ${fill(strings.because, { reason: isolate(sanction.reason) })}` : sentence;
+  return withReason(strings, sentence, sanction.reason);
+}
+
+export function withReason(strings: Strings, sentence: string, reason: string): string {
+  return reason ? `${sentence} ${fill(strings.because, { reason: isolate(reason) })}` : sentence;
 }
 
 /** Why a message was not published. */
 export function refusalSentence(strings: Strings, { code, rule, outcome }: BarrageError): string {
   if (code === "held") return strings.held;
+  if (code === "blocked" && !outcome) return strings.denied; // the publish itself ended with `held`
   if (code === "blocked" && rule === "links") return strings.blockedLink;
   if (code === "blocked" && (rule === "repeats" || rule === "crowd")) return strings.blockedRepeat;
   if (code === "blocked") return strings.blocked;

@@ -1,7 +1,7 @@
 // The element's style sheet. Sites change it through the --barrage-* variables and ::part().
 
 const css = `
-:host { display: block; height: 480px; min-width: 0; }
+:host { display: grid; grid-template: minmax(0, 1fr) / minmax(0, 1fr); height: 480px; min-width: 0; }
 :host([hidden]), [hidden] { display: none !important; }
 * { box-sizing: border-box; }
 p { margin: 0; }
@@ -22,7 +22,7 @@ p { margin: 0; }
   border: 1px solid var(--border); border-radius: var(--radius);
   background: var(--background); color: var(--text); color-scheme: light;
   font: var(--barrage-font-size, 14px) / 1.45 var(--barrage-font, system-ui, sans-serif);
-  text-align: start; overflow-wrap: anywhere;
+  text-align: start; overflow-wrap: anywhere; container-type: size; contain-intrinsic-size: 340px 240px;
 }
 .frame.dark {
   --background: var(--barrage-background, #18181b);
@@ -73,11 +73,16 @@ button.primary:disabled { background: var(--surface); color: var(--muted); }
   border-bottom: 1px solid var(--border); background: var(--surface);
 }
 .pinned > .grow { max-height: 5.8em; overflow-y: auto; }
+.ticker { display: flex; flex: none; gap: 6px; padding: 6px 8px; overflow-x: auto; scrollbar-width: none; }
+.ticker button {
+  max-width: 10em; min-height: 26px; padding: 0 10px; overflow: hidden; border-color: #e0a100; border-radius: 13px;
+  background: var(--paid); font-size: .9em; text-overflow: ellipsis; white-space: nowrap;
+}
 
-.stage { position: relative; flex: 1; min-height: 0; }
-.viewport { position: absolute; inset: 0; contain: strict; }
+.stage { position: relative; display: flex; flex: 1; flex-direction: column; min-height: 0; overflow: hidden; }
+.viewport { position: relative; flex: 1; contain: strict; }
 .list {
-  display: flex; flex-direction: column-reverse; height: 100%; overflow: hidden auto;
+  position: absolute; inset: 0; display: flex; flex-direction: column-reverse; overflow: hidden auto;
   overflow-anchor: none; overscroll-behavior: contain; scrollbar-width: thin;
 }
 .list > div { flex: none; padding: 6px 0; }
@@ -90,7 +95,7 @@ button.primary:disabled { background: var(--surface); color: var(--muted); }
 .content { display: block; overflow: hidden; }
 .message.pending .text, .message.failed .text { color: var(--muted); }
 .message.mentioned { background: var(--mention); box-shadow: inset 3px 0 var(--accent); }
-.message.paid { margin: 4px 8px; padding: 6px 10px; border-radius: var(--radius); background: var(--paid); box-shadow: inset 3px 0 #e0a100; }
+.message.paid { margin: 4px 8px; padding: 6px 10px; border-radius: var(--radius); background: var(--paid); box-shadow: inset 0 0 0 1px #e0a100; }
 .message.gone .note { font-style: italic; }
 .name { color: var(--on-light); font-weight: 600; }
 .dark .name { color: var(--on-dark); }
@@ -134,8 +139,9 @@ button.quote { min-height: 24px; padding: 0; border: 0; background: none; font-w
 .sheet > :empty:not(input) { display: none; }
 .card { padding: 8px 10px; border-radius: var(--radius); background: var(--surface); }
 .card .buttons { margin-top: 6px; }
-.buttons { display: flex; flex-wrap: wrap; gap: 6px; }
-.buttons.end { justify-content: flex-end; }
+.buttons, .emotes { display: flex; flex-wrap: wrap; gap: 6px; }
+.buttons button { flex: auto; padding-inline: 6px; }
+.sheet .message.paid { margin: 0; }
 .field { min-height: 28px; }
 
 .footer { position: relative; flex: none; padding: 8px; border-top: 1px solid var(--border); }
@@ -143,7 +149,7 @@ button.quote { min-height: 24px; padding: 0; border: 0; background: none; font-w
   max-height: 6em; margin-bottom: 8px; padding: 6px 10px; overflow: hidden;
   border-radius: var(--radius); background: var(--mention); font-size: .93em;
 }
-.notice.problem { background: var(--surface); color: var(--danger); box-shadow: inset 3px 0; }
+.notice.problem { background: var(--surface); color: var(--danger); }
 .status { display: flex; align-items: center; gap: 8px; padding: 0 4px; overflow: hidden; color: var(--muted); font-size: .9em; }
 .status.speaking, .status:not(.speaking) div[role=status]:not(:empty) { margin-bottom: 6px; }
 .status.prominent { margin-bottom: 8px; padding: 6px 10px; border-radius: var(--radius); background: var(--surface); color: var(--text); font-size: .93em; }
@@ -164,6 +170,18 @@ button.quote { min-height: 24px; padding: 0; border: 0; background: none; font-w
 [role=option] { display: flex; align-items: center; gap: 8px; height: 32px; padding: 0 8px; overflow: hidden; border-radius: 4px; white-space: nowrap; cursor: pointer; }
 [role=option][aria-selected=true] { background: var(--mention); }
 
+/* Under a video on a phone, every line counts. */
+@container (max-height: 400px) {
+  .header { min-height: 37px; padding-block: 0; }
+  .pinned .label { display: none; }
+  .pinned > .grow { max-height: 2.9em; }
+  .footer { padding: 6px; }
+  .panel > .row { padding-block: 0; }
+}
+@container (max-height: 320px) {
+  .reactions { display: none; }
+}
+
 /* Below 16 px, iOS zooms in on an input that gets the focus. */
 @media (pointer: coarse) {
   input, select { font-size: max(1em, 16px); }
@@ -179,7 +197,7 @@ button.quote { min-height: 24px; padding: 0; border: 0; background: none; font-w
 .overlay .message { font-weight: 500; }
 .overlay .badge { text-shadow: none; }
 .overlay .message.mentioned { background: none; box-shadow: none; }
-.overlay :is(.older, .resume, .empty, .gap, .gone, .status:not(.stopped)) { display: none; }
+.overlay :is(.older, .resume, .empty, .gap, .gone, .shadowed, .status:not(.stopped)) { display: none; }
 `;
 
 let sheet: CSSStyleSheet | undefined;

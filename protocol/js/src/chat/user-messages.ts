@@ -71,6 +71,6 @@ export function openUserMessages(desk: Desk, author: MessageCopy): void {
   });
 
   void desk.notice.attempt(load).then((succeeded) => {
-    if (!succeeded) note.textContent = strings.failed;
+    if (!succeeded) note.textContent = "";
   });
 }

@@ -9,9 +9,11 @@ import type { Draft } from "./draft.js";
 import { Header } from "./header.js";
 import { List } from "./list.js";
 import { Notice } from "./notice.js";
+import { PaidTicker } from "./paid.js";
 import { type Desk, Panel } from "./panel.js";
 import { Quotes } from "./quotes.js";
 import { Reactions } from "./reactions.js";
+import { withReason } from "./sentences.js";
 import { StatusLine } from "./status.js";
 import { Video } from "./video.js";
 
@@ -53,6 +55,7 @@ export function chatView(context: Context, draft: Draft): View {
   });
 
   const header = new Header(desk, video);
+  const ticker = new PaidTicker(desk);
   const status = new StatusLine(context);
   const reactions = new Reactions(context, notice);
   const announcer = new Announcer(context);
@@ -74,20 +77,20 @@ export function chatView(context: Context, draft: Draft): View {
   };
 
   room.on("purge", ({ cleared }) => cleared && notice.inform(strings.cleared));
-  room.on("denied", () => notice.complain(strings.denied));
+  room.on("denied", ({ reason }) => notice.complain(withReason(strings, strings.denied, reason)));
   const unwatch = watchState(context, update);
 
-  const stage = create("div", { class: "stage" }, list.element, panel.element);
+  const stage = create("div", { class: "stage" }, header.pinned, ticker.element, list.element, panel.element);
   const footer = create("div", { class: "footer" }, notice.element, status.element, reactions.element, composer.element);
   return {
-    elements: [header.element, header.pinned, stage, footer, announcer.element],
+    elements: [header.element, stage, footer, announcer.element],
     video,
     update,
     moved: () => list.resume(),
     close() {
       unwatch();
       video.set(undefined, undefined);
-      for (const part of [panel, list, composer, status, announcer]) part.close();
+      for (const part of [panel, list, ticker, composer, status, announcer]) part.close();
       room.leave();
     },
   };
@@ -141,5 +144,5 @@ function openEmotes({ site, strings, panel }: Desk, composer: Composer): void {
     choice.append(picture);
     return choice;
   });
-  panel.open({ title: strings.emotes, content: [create("div", { class: "buttons" }, ...choices)] });
+  panel.open({ title: strings.emotes, content: [create("div", { class: "emotes" }, ...choices)] });
 }

@@ -1,0 +1,24 @@
+// The element's type in React's JSX. It names none of React's types, since an application may not have them.
+import type { BarrageChat } from "./element.js";
+
+type Properties = "room" | "endpoint" | "theme" | "overlay" | "video" | "client" | "token";
+type Looks = "emotes" | "badges" | "strings" | "renderMessage" | "playingDate";
+type Common = "id" | "className" | "lang" | "dir" | "hidden" | "slot";
+
+export interface ChatProps extends Partial<Pick<BarrageChat, Properties | Looks | Common>> {
+  "token-url"?: string;
+  "emotes-url"?: string;
+  "sign-in-url"?: string;
+  key?: string | number;
+  style?: object;
+  onsignin?: (event: Event) => void;
+  ref?: { current: BarrageChat | null } | ((element: BarrageChat | null) => void);
+}
+
+declare module "react" {
+  namespace JSX {
+    interface IntrinsicElements {
+      "barrage-chat": ChatProps;
+    }
+  }
+}

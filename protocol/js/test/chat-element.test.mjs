@@ -1,0 +1,203 @@
+// The element in a small DOM, against the test server: its life cycle, in React and in Vue, and what becomes of a draft. Browsers
+// and a real server are in fleet/test/e2e.
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+import { createServer } from "@barrage-im/client/testing";
+import { Window } from "happy-dom";
+import { tool } from "./source.mjs";
+
+const page = new Window({ url: "http://localhost/" });
+after(() => page.happyDOM.close());
+
+const { document } = page;
+const names = ["document", "navigator", "customElements", "sessionStorage", "CSSStyleSheet", "CustomEvent"];
+const classes = ["Element", "HTMLElement", "HTMLInputElement", "HTMLVideoElement", "SVGElement"];
+const globals = {
+  ...Object.fromEntries([...names, ...classes].map((name) => [name, page[name]])),
+  window: page,
+  matchMedia: (query) => page.matchMedia(query),
+  getSelection: () => page.getSelection(),
+};
+for (const [name, value] of Object.entries(globals)) Object.defineProperty(globalThis, name, { value, configurable: true });
+
+await import("@barrage-im/client/chat");
+
+const endpoint = "ws://test/v1/ws";
+
+async function until(holds) {
+  const deadline = Date.now() + 30_000;
+  while (!holds() && Date.now() < deadline) await new Promise((done) => setTimeout(done, 10));
+  assert.ok(holds(), `${holds}`);
+}
+
+function serve(t, options) {
+  const server = createServer(options);
+  globalThis.WebSocket = server.WebSocket;
+  t.after(async () => {
+    document.body.replaceChildren();
+    await until(() => server.connections.length === 0);
+    page.sessionStorage.clear();
+  });
+  return server;
+}
+
+const sent = (server, command) => server.sent.filter((frame) => frame.command === command).map((frame) => frame.body);
+const parts = (chat, name) => [...chat.shadowRoot.querySelectorAll(`[part~="${name}"]`)];
+const textOf = (chat, name) => `${parts(chat, name).map((part) => part.textContent.trim())}`;
+const inputOf = (chat) => parts(chat, "input")[0];
+
+async function mount(properties) {
+  const chat = Object.assign(document.createElement("barrage-chat"), { endpoint, room: "lobby", token: "ada" }, properties);
+  document.body.append(chat);
+  await until(() => inputOf(chat) && !textOf(chat, "status").includes("Connecting"));
+  return chat;
+}
+
+function type(chat, text) {
+  inputOf(chat).value = text;
+  inputOf(chat).dispatchEvent(new page.Event("input"));
+}
+
+function pressEnter(chat, options) {
+  inputOf(chat).dispatchEvent(new page.KeyboardEvent("keydown", { key: "Enter", ...options }));
+}
+
+test("React's strict mode and new props on each render cost one connection and one join", async (t) => {
+  const server = serve(t);
+  server.room("lobby").publish("hello Kappa", "bob");
+  const { createElement, StrictMode } = tool("react");
+  const root = tool("react-dom/client").createRoot(document.body.appendChild(document.createElement("main")));
+  const render = (room, suffix) => {
+    const renderMessage = (_, content) => content.append(suffix);
+    const props = { endpoint, room, token: () => "ada", emotes: { Kappa: "/kappa.png" }, strings: { send: "Go" }, renderMessage };
+    tool("react-dom").flushSync(() => root.render(createElement(StrictMode, null, createElement("barrage-chat", props))));
+  };
+
+  render("lobby", "one");
+  const chat = document.querySelector("barrage-chat");
+  await until(() => parts(chat, "emote").length === 1);
+  const input = inputOf(chat);
+
+  render("lobby", "two");
+  await until(() => textOf(chat, "message").endsWith("two"));
+  assert.ok(inputOf(chat) === input, "the input was replaced, so it has lost the focus");
+
+  render("other", "two");
+  await until(() => server.room("other").members.length === 1 && server.room("lobby").members.length === 0);
+  assert.equal(textOf(chat, "message"), "");
+  assert.equal(server.dials.length, 1);
+  assert.equal(sent(server, "join").length, 2);
+
+  root.unmount();
+  await until(() => server.connections.length === 0);
+});
+
+test("React renders the tag on a server", () => {
+  const element = tool("react").createElement("barrage-chat", { room: "lobby", "token-url": "/token", emotes: {} });
+  assert.equal(tool("react-dom/server").renderToString(element), '<barrage-chat room="lobby" token-url="/token"></barrage-chat>');
+});
+
+test("Vue binds properties, also reactive ones", async (t) => {
+  const server = serve(t);
+  server.room("lobby").publish("hello Kappa", "bob");
+  const { createApp, reactive } = tool("vue");
+  const state = reactive({ emotes: { Pog: "/pog.png" }, overlay: false });
+  const template = `<barrage-chat endpoint="${endpoint}" room="lobby" token="ada" :emotes="emotes" :overlay="overlay" />`;
+  const app = createApp({ setup: () => state, template });
+  app.config.compilerOptions.isCustomElement = (tag) => tag === "barrage-chat";
+
+  app.mount(document.body.appendChild(document.createElement("main")));
+  const chat = document.querySelector("barrage-chat");
+  await until(() => textOf(chat, "text") === "hello Kappa");
+  assert.ok(inputOf(chat));
+
+  state.emotes = { Kappa: "/kappa.png" };
+  await until(() => parts(chat, "emote").length === 1);
+
+  state.overlay = true;
+  await until(() => !inputOf(chat) && parts(chat, "message").length === 1);
+  assert.equal(sent(server, "join").length, 1);
+
+  app.unmount();
+  await until(() => server.connections.length === 0);
+});
+
+test("moving the element keeps its connection, and removing it still sends the last message", async (t) => {
+  const server = serve(t);
+  const chat = await mount();
+
+  document.body.appendChild(document.createElement("aside")).append(chat);
+  server.room("lobby").publish("still here", "bob");
+  await until(() => textOf(chat, "text") === "still here");
+
+  server.cut();
+  type(chat, "bye");
+  pressEnter(chat);
+  chat.remove();
+  await until(() => server.room("lobby").messages.length === 2 && server.connections.length === 0);
+  assert.equal(server.dials.length, 2);
+});
+
+test("each room keeps its draft, also for a new element", async (t) => {
+  serve(t);
+  const chat = await mount();
+  type(chat, "half a thought");
+
+  chat.room = "other";
+  await until(() => inputOf(chat).value === "");
+  chat.remove();
+
+  assert.equal(inputOf(await mount()).value, "half a thought");
+});
+
+test("Enter does not send while an input method is composing", async (t) => {
+  const server = serve(t);
+  const chat = await mount();
+  type(chat, "你好");
+
+  pressEnter(chat, { isComposing: true });
+  pressEnter(chat, { keyCode: 229 });
+  assert.equal(inputOf(chat).value, "你好");
+
+  pressEnter(chat);
+  await until(() => server.room("lobby").messages.length === 1);
+});
+
+test("a refused message returns to the input, in front of what was typed since", async (t) => {
+  const server = serve(t);
+  const chat = await mount();
+
+  server.refuse("publish", "blocked");
+  type(chat, "first");
+  pressEnter(chat);
+  type(chat, "second");
+
+  await until(() => textOf(chat, "notice").includes("blocked"));
+  assert.equal(inputOf(chat).value, "first second");
+  await until(() => parts(chat, "message").length === 0);
+});
+
+test("only the back end's messages count as paid, and a deleted one leaves the ticker", async (t) => {
+  const server = serve(t);
+  const chat = await mount();
+  const room = server.room("lobby");
+
+  room.publish({ text: "forged", kind: "highlight" }, "eve");
+  const seq = room.publishAsBackEnd({ text: "thanks", kind: "highlight" }, "sue");
+  await until(() => parts(chat, "message").length === 2);
+  assert.equal(textOf(chat, "paid"), "Highlightedsue thanks");
+  assert.equal(textOf(chat, "ticker"), "sue");
+
+  room.retract(seq);
+  await until(() => textOf(chat, "ticker") === "");
+});
+
+test("a screen reader hears one count for a burst of messages", async (t) => {
+  const server = serve(t);
+  const chat = await mount();
+  const announcer = chat.shadowRoot.querySelector('[aria-live="polite"]');
+
+  for (let i = 0; i < 100; i++) server.room("lobby").publish(`message ${i}`, "eve");
+  await until(() => announcer.textContent !== "");
+  assert.match(announcer.textContent, /^\d+ new messages$/);
+});
