@@ -33,9 +33,8 @@ async function until(holds) {
 function serve(t, options) {
   const server = createServer(options);
   globalThis.WebSocket = server.WebSocket;
-  t.after(async () => {
+  t.after(() => {
     document.body.replaceChildren();
-    await until(() => server.connections.length === 0);
     page.sessionStorage.clear();
   });
   return server;

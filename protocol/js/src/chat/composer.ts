@@ -70,6 +70,9 @@ export class Composer {
     const controls = create("div", { class: "row" }, this.input, this.emoteButton, this.sendButton);
     this.element = create("div", { class: "composer", part: "composer" }, this.suggestions.element, this.replyBar, controls);
 
+    // After a reload, the message that the draft replies to arrives later than the draft.
+    context.room.on("messages", () => options.draft.value.replyTo && this.update());
+
     this.input.value = options.draft.value.text;
     options.draft.onReturn = () => {
       this.input.value = options.draft.value.text;

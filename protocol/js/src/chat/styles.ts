@@ -73,7 +73,8 @@ button.primary:disabled { background: var(--surface); color: var(--muted); }
   border-bottom: 1px solid var(--border); background: var(--surface);
 }
 .pinned > .grow { max-height: 5.8em; overflow-y: auto; }
-.ticker { display: flex; flex: none; gap: 6px; padding: 6px 8px; overflow-x: auto; scrollbar-width: none; }
+.ticker { display: flex; flex: none; gap: 6px; padding: 5px 8px; overflow-x: auto; border-bottom: 1px solid var(--border); scrollbar-width: none; }
+.ticker button::before { content: "★ " / ""; }
 .ticker button {
   max-width: 10em; min-height: 26px; padding: 0 10px; overflow: hidden; border-color: #e0a100; border-radius: 13px;
   background: var(--paid); font-size: .9em; text-overflow: ellipsis; white-space: nowrap;
@@ -130,8 +131,9 @@ button.quote { min-height: 24px; padding: 0; border: 0; background: none; font-w
 .panel {
   position: absolute; inset: auto 0 0; display: flex; flex-direction: column; max-height: 100%; outline: 0;
   border-top: 1px solid var(--border); border-radius: var(--radius) var(--radius) 0 0;
-  background: var(--background); box-shadow: 0 -8px 24px -8px #0005;
+  background: var(--background); box-shadow: 0 0 0 100vmax #0003;
 }
+.dark .panel { box-shadow: 0 0 0 100vmax #0006; }
 .panel > .row { flex: none; padding: 4px 6px; padding-inline-start: 12px; }
 .panel strong { overflow: hidden; text-overflow: ellipsis; white-space: nowrap; }
 .sheet, .stack { display: grid; grid-template-columns: minmax(0, 1fr); gap: 8px; }
@@ -177,9 +179,7 @@ button.quote { min-height: 24px; padding: 0; border: 0; background: none; font-w
   .pinned > .grow { max-height: 2.9em; }
   .footer { padding: 6px; }
   .panel > .row { padding-block: 0; }
-}
-@container (max-height: 320px) {
-  .reactions { display: none; }
+  .stage:has(.panel:not([hidden])) + .footer .reactions { display: none; }
 }
 
 /* Below 16 px, iOS zooms in on an input that gets the focus. */
