@@ -111,14 +111,7 @@ func AppendDanmaku(dst []byte, d *wire.Danmaku) []byte {
 
 // danmakuField returns the encoded Danmaku of a body. ok is false if it has none.
 func danmakuField(body []byte) (encoded []byte, ok bool) {
-	// Skip the fields before it, whose tags have one byte.
-	for len(body) > 1 && body[0] < 0x80 {
-		_, body, ok = consumeText(body)
-		if !ok {
-			return nil, false
-		}
-	}
-
+	body = afterTexts(body)
 	if len(body) <= len(danmakuTag) || string(body[:len(danmakuTag)]) != danmakuTag {
 		return nil, false
 	}

@@ -50,6 +50,8 @@ func goldenFrames() []golden {
 		{"client_leave", client(5, &wire.ClientFrame{Command: &wire.ClientFrame_Leave{Leave: &wire.Leave{Room: "lobby"}}})},
 		{"client_publish", client(6, &wire.ClientFrame{Command: &wire.ClientFrame_Publish{Publish: &wire.Publish{Room: "lobby", Key: "k-1", Kind: "text", Text: "hi", Data: []byte("\x00\xff"), Order: 1, TimeoutMs: 5000}}})},
 		{"client_publish_traced", client(6, &wire.ClientFrame{Command: &wire.ClientFrame_Publish{Publish: &wire.Publish{Room: "lobby", Key: "k-2", Text: "hi", Order: 2, Traceparent: "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"}}})},
+		{"client_publish_reply", client(6, &wire.ClientFrame{Command: &wire.ClientFrame_Publish{Publish: &wire.Publish{Room: "lobby", Key: "k-3", Text: "yes", ReplyTo: 42}}})},
+		{"client_history_user", client(7, &wire.ClientFrame{Command: &wire.ClientFrame_History{History: &wire.History{Room: "lobby", Reverse: true, User: "eve"}}})},
 		{"client_history", client(7, &wire.ClientFrame{Command: &wire.ClientFrame_History{History: &wire.History{Room: "lobby", From: 42, Limit: 100, Reverse: true, Epoch: "2s"}}})},
 		{"client_members", client(8, &wire.ClientFrame{Command: &wire.ClientFrame_Members{Members: &wire.Members{Room: "lobby", Cursor: "ada", Limit: 100}}})},
 		{"client_ping", client(9, &wire.ClientFrame{Command: &wire.ClientFrame_Ping{Ping: &wire.Ping{}}})},
@@ -119,6 +121,12 @@ func goldenFrames() []golden {
 		{"server_sanction", server(0, &wire.ServerFrame{Body: &wire.ServerFrame_Sanction{Sanction: &wire.Sanction{Room: "lobby", Action: protocol.Ban, UntilMs: 1_790_000_600_000, Reason: "spam"}}})},
 		{"server_sanction_forbidden", server(0, &wire.ServerFrame{Body: &wire.ServerFrame_Sanction{Sanction: &wire.Sanction{Room: "lobby", Action: protocol.Ban, Reason: "ask for another token", Code: uint32(protocol.Forbidden)}}})},
 		{"server_batch_moderated", server(0, &wire.ServerFrame{Body: &wire.ServerFrame_Batch{Batch: &wire.Batch{Room: "lobby", Epoch: "2s", Messages: []*wire.Message{tombstone, sticker, withheld, retracts}}}})},
+		{"server_batch_cleared", server(0, &wire.ServerFrame{Body: &wire.ServerFrame_Batch{Batch: &wire.Batch{Room: "lobby", Epoch: "2s", Messages: []*wire.Message{
+			{Seq: 47, TimeMs: 1_790_000_000_080, Sender: "mia", Retracts: 47, Purge: protocol.PurgeAll, Cleared: true},
+		}}}})},
+		{"server_messages_user", server(7, &wire.ServerFrame{Body: &wire.ServerFrame_Messages{Messages: &wire.Messages{Room: "lobby", Epoch: "2s", First: 1, Head: 46, More: true, NextFrom: 42, Messages: []*wire.Message{
+			{Seq: 43, TimeMs: 1_790_000_000_040, Sender: "eve", Text: "yes", ReplyTo: 42},
+		}}}})},
 		{"server_batch_purge", server(0, &wire.ServerFrame{Body: &wire.ServerFrame_Batch{Batch: &wire.Batch{Room: "lobby", Epoch: "2s", Messages: []*wire.Message{purge}}}})},
 		{"server_messages", server(7, &wire.ServerFrame{Body: &wire.ServerFrame_Messages{Messages: &wire.Messages{Room: "lobby", Epoch: "2s", First: 1, Head: 43, More: true, Messages: []*wire.Message{hello, sticker}}}})},
 		{"server_members", server(8, &wire.ServerFrame{Body: &wire.ServerFrame_Members{Members: &wire.MembersPage{Room: "lobby", Members: []*wire.Member{{User: "ada", Name: "Ada L.", Sessions: 2}, {User: "bob", Sessions: 1}}, Cursor: "bob", Total: 3}}})},

@@ -205,10 +205,18 @@ func appendRecordJSON(dst, message []byte) ([]byte, bool) {
 		dst = append(dst, `,"moderator":true`...)
 	}
 
-	// So far, body still begins with the facts (back_end and profile). They must be split off to find the Danmaku.
+	// So far, body still begins with the facts (back_end and profile). They must be split off to find its last field.
 	dst, ok = appendFactsJSON(dst, body)
 	_, _, body, _ = consumeTokenFields(body)
-	return append(appendDanmakuJSON(dst, body), '}'), ok
+	dst = appendDanmakuJSON(dst, body)
+	if replyTo := ReplyToOf(body); replyTo != 0 {
+		dst = append(dst, `,"reply_to":`...)
+		dst = strconv.AppendUint(dst, replyTo, 10)
+	}
+	if mark.Cleared {
+		dst = append(dst, `,"cleared":true`...)
+	}
+	return append(dst, '}'), ok
 }
 
 // bodyNames has the JSON member names of a body's text fields, by protobuf field number.

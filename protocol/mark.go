@@ -1,11 +1,14 @@
 package protocol
 
-import "encoding/binary"
+import (
+	"bytes"
+	"encoding/binary"
+)
 
 // A record is an encoded message. It holds, in this order: seq, time, mark, token fields and body. The token fields are
 // back_end and profile, which the edge takes from the sender's token.
 //
-// A record's mark holds what moderation adds to a message: fields 8 to 13 of
+// A record's mark holds what moderation adds to a message: fields 8 to 13 and 18 of
 // barrage.v1.Message. It is stored between time and body, so it can be read without parsing
 // the body. A plain record has no mark and uses no bytes for it.
 
@@ -19,6 +22,9 @@ const (
 	moderatorTag = 13 << 3
 )
 
+// clearedField is the whole field 18 with the value true. Its tag has two bytes.
+const clearedField = "\x90\x01\x01"
+
 // flagSize is the encoded size of a bool field that is true: its tag, and the byte 1.
 const flagSize = 2
 
@@ -29,7 +35,7 @@ const (
 	GoneWithheld  = "withheld"  // only its sender and moderators may read it
 )
 
-// PurgeAll is Message.purge of the notice that a room was deleted: the earlier messages of all
+// PurgeAll is Message.purge of the notice that a room was cleared or deleted: the earlier messages of all
 // users are gone. It is not a valid user id.
 const PurgeAll = "*"
 
@@ -47,6 +53,8 @@ type RecordMark struct {
 	// Reserved is set if only back ends may send this kind of message, such as a paid one. A shadow message never
 	// has this mark.
 	Reserved bool
+	// Cleared is set with PurgeAll if the room was cleared, and not deleted.
+	Cleared bool
 }
 
 func (m *RecordMark) size() int {
@@ -59,6 +67,9 @@ func (m *RecordMark) size() int {
 	}
 	if m.Moderator {
 		n += flagSize
+	}
+	if m.Cleared {
+		n += len(clearedField)
 	}
 	return n
 }
@@ -75,6 +86,9 @@ func (m *RecordMark) append(dst []byte) []byte {
 	dst = appendField(dst, purgeTag, m.Purge)
 	if m.Moderator {
 		dst = append(dst, moderatorTag, 1)
+	}
+	if m.Cleared {
+		dst = append(dst, clearedField...)
 	}
 	return dst
 }
@@ -111,6 +125,7 @@ func consumeMark(b []byte) (mark RecordMark, afterMark []byte, ok bool) {
 		b = rest
 	}
 	mark.Moderator, b = consumeFlag(b, moderatorTag)
+	b, mark.Cleared = bytes.CutPrefix(b, []byte(clearedField))
 
 	// A mark field that is still unread is damaged, repeated or out of order. Reject it, because encoding the record again
 	// could change its meaning.

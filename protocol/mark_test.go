@@ -13,11 +13,12 @@ import (
 )
 
 func markOf(m *wire.Message) protocol.RecordMark {
-	return protocol.RecordMark{Retracts: m.Retracts, Gone: m.Gone, Shadow: m.Shadow, Purge: m.Purge}
+	return protocol.RecordMark{Retracts: m.Retracts, Gone: m.Gone, Shadow: m.Shadow, Purge: m.Purge, Cleared: m.Cleared}
 }
 
 func markedRecord(m *wire.Message) []byte {
 	body := protocol.AppendBody(nil, m.Sender, m.Name, m.Kind, m.Text, m.Data)
+	body = protocol.AppendReplyTo(body, m.ReplyTo)
 	return protocol.AppendMarkedRecord(nil, m.Seq, m.TimeMs, markOf(m), body)
 }
 
@@ -31,6 +32,8 @@ func drawMessage(t *rapid.T) *wire.Message {
 		Gone:     rapid.SampledFrom([]string{"", protocol.GoneRetracted, protocol.GoneWithheld, "of a later version"}).Draw(t, "gone"),
 		Shadow:   rapid.Bool().Draw(t, "shadow"),
 		Purge:    rapid.SampledFrom([]string{"", "", "eve", "é\"ve"}).Draw(t, "purge"),
+		Cleared:  rapid.Bool().Draw(t, "cleared"),
+		ReplyTo:  rapid.SampledFrom([]uint64{0, 0, 1, protocol.MaxSeq}).Draw(t, "reply to"),
 	}
 }
 
@@ -66,14 +69,14 @@ func TestMarkedRecordsReadTheSameInBothEncodings(t *testing.T) {
 		if got := decodeBoth(t, record); !proto.Equal(got, m) {
 			t.Fatalf("got %v, want %v", got, m)
 		}
-		if body := protocol.BodySize(m.Sender, m.Name, m.Kind, m.Text, m.Data); m.Gone != "of a later version" && len(record) > body+protocol.RecordOverhead+len(m.Purge)+2 {
+		if body := protocol.BodySize(m.Sender, m.Name, m.Kind, m.Text, m.Data) + protocol.ReplyToSize(m.ReplyTo); m.Gone != "of a later version" && len(record) > body+protocol.RecordOverhead+len(m.Purge)+2 {
 			t.Fatalf("a mark takes %d bytes", len(record)-body)
 		}
 		_, message, _, _ := protocol.NextRecord(record)
 		if mark, ok := protocol.RecordMarkOf(message); !ok || mark != markOf(m) {
 			t.Fatalf("mark %v, %t; want %v", mark, ok, markOf(m))
 		}
-		plain := protocol.AppendRecord(nil, m.Seq, m.TimeMs, protocol.AppendBody(nil, m.Sender, m.Name, m.Kind, m.Text, m.Data))
+		plain := protocol.AppendRecord(nil, m.Seq, m.TimeMs, protocol.AppendReplyTo(protocol.AppendBody(nil, m.Sender, m.Name, m.Kind, m.Text, m.Data), m.ReplyTo))
 		if markOf(m) == (protocol.RecordMark{}) && !bytes.Equal(record, plain) {
 			t.Fatal("an empty mark uses bytes")
 		}
@@ -99,11 +102,12 @@ func TestRecordRemainder(t *testing.T) {
 			append func(dst, record []byte) ([]byte, error)
 			want   *wire.Message
 		}{
-			"tombstone": {protocol.AppendTombstone, &wire.Message{Seq: m.Seq, TimeMs: m.TimeMs, Sender: m.Sender, Name: m.Name, Retracts: m.Retracts, Gone: "retracted", Shadow: m.Shadow, Purge: m.Purge}},
-			"purged":    {protocol.AppendPurged, &wire.Message{Seq: m.Seq, TimeMs: m.TimeMs, Sender: m.Sender, Retracts: m.Retracts, Gone: "retracted", Shadow: m.Shadow, Purge: m.Purge}},
+			"tombstone": {protocol.AppendTombstone, &wire.Message{Seq: m.Seq, TimeMs: m.TimeMs, Sender: m.Sender, Name: m.Name, Retracts: m.Retracts, Gone: "retracted", Shadow: m.Shadow, Purge: m.Purge, Cleared: m.Cleared}},
+			"purged":    {protocol.AppendPurged, &wire.Message{Seq: m.Seq, TimeMs: m.TimeMs, Sender: m.Sender, Retracts: m.Retracts, Gone: "retracted", Shadow: m.Shadow, Purge: m.Purge, Cleared: m.Cleared}},
 			"withheld":  {protocol.AppendWithheld, &wire.Message{Seq: m.Seq, TimeMs: m.TimeMs, Gone: "withheld"}},
 			"unmarked": {protocol.AppendUnmarked, &wire.Message{
 				Seq: m.Seq, TimeMs: m.TimeMs, Sender: m.Sender, Name: m.Name, Kind: m.Kind, Text: m.Text, Data: m.Data, Retracts: m.Retracts, Gone: m.Gone, Purge: m.Purge,
+				Cleared: m.Cleared, ReplyTo: m.ReplyTo,
 			}},
 		} {
 			out, err := c.append([]byte("x"), record)

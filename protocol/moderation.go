@@ -21,6 +21,7 @@ const (
 	Purge   = "purge"   // remove everything that a user has written so far
 	Deny    = "deny"    // refuse a held message, or retract a reported one
 	Report  = "report"  // a member asks the moderators to review a message
+	Clear   = "clear"   // remove all messages of a room
 
 	MuteAtLeast = "mute_at_least" // Mute, but a longer mute stays in force
 	BanAtLeast  = "ban_at_least"  // Ban, but a longer ban stays in force
@@ -159,7 +160,7 @@ func maxDurationMS(a actions.Action) uint64 {
 }
 
 // CheckModeration is CheckModerate for a command with the option purge, which also
-// removes everything that the user has written. Only a ban may have this option. Its seq
+// removes everything that the user has written. Only a mute or ban may have this option. Its seq
 // may then name the message that made the moderator act.
 func CheckModeration(action, user string, purge bool, seq, durationMS uint64, reason string) error {
 	if !purge {
@@ -170,7 +171,7 @@ func CheckModeration(action, user string, purge bool, seq, durationMS uint64, re
 		return Errorf(BadArgument, "%v", actions.ErrPurgeOption)
 	}
 
-	// Check it as two commands: a purge, which has the seq, and a ban, which has the duration.
+	// Check it as two commands: a purge, which has the seq, and a sanction, which has the duration.
 	if err := CheckModerate(Purge, user, seq, 0, reason); err != nil {
 		return err
 	}

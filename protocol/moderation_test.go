@@ -82,7 +82,7 @@ func TestCheckModerationWithAPurge(t *testing.T) {
 		"ban nobody":            {protocol.Ban, "", 0, 0, false},
 		"ban for eleven years":  {protocol.Ban, "eve", 0, uint64(protocol.MaxSanction.Milliseconds()) + 1, false},
 		"ban with a bad number": {protocol.Ban, "eve", protocol.MaxSeq + 1, 0, false},
-		"mute":                  {protocol.Mute, "eve", 0, 0, false},
+		"mute":                  {protocol.Mute, "eve", 4, 60_000, true},
 		"unban":                 {protocol.Unban, "eve", 0, 0, false},
 	} {
 		err := protocol.CheckModeration(c.action, c.user, true, c.seq, c.ms, "")

@@ -24,6 +24,7 @@ type Publish struct {
 	TimeoutMS                   uint32
 	Traceparent                 []byte
 	Danmaku                     *wire.Danmaku // never set by Decode or DecodeJSON, which return false for a frame that has one
+	ReplyTo                     uint64
 }
 
 // A Published is an acknowledgement. Its byte slices are parts of the frame that it was
@@ -50,6 +51,7 @@ const (
 	publishTimeoutTag = 7 << 3
 	publishTraceTag   = 8<<3 | 2
 	publishDanmakuTag = 9<<3 | 2
+	publishReplyToTag = 10 << 3
 
 	publishedRoomTag      = 1<<3 | 2
 	publishedSeqTag       = 2 << 3
@@ -157,6 +159,9 @@ func (p *Publish) Decode(frame []byte) bool {
 		case publishOrderTag:
 			p.Order = f.number
 			continue
+		case publishReplyToTag:
+			p.ReplyTo = f.number
+			continue
 		case publishTimeoutTag:
 			if f.number > math.MaxUint32 {
 				return false
@@ -231,7 +236,7 @@ func AppendPublishProto(dst []byte, id uint64, p *wire.Publish) []byte {
 	}
 
 	size := fieldLen(len(p.Room)) + fieldLen(len(p.Key)) + fieldLen(len(p.Kind)) + fieldLen(len(p.Text)) + fieldLen(len(p.Data)) +
-		numberLen(p.Order) + numberLen(uint64(p.TimeoutMs)) + fieldLen(len(p.Traceparent)) + len(danmaku)
+		numberLen(p.Order) + numberLen(uint64(p.TimeoutMs)) + fieldLen(len(p.Traceparent)) + len(danmaku) + numberLen(p.ReplyTo)
 	dst = appendFrameHeader(dst, id, publishTag, size)
 	dst = appendField(dst, publishRoomTag, p.Room)
 	dst = appendField(dst, publishKeyTag, p.Key)
@@ -240,7 +245,9 @@ func AppendPublishProto(dst []byte, id uint64, p *wire.Publish) []byte {
 	dst = appendField(dst, publishDataTag, p.Data)
 	dst = appendNumber(dst, publishOrderTag, p.Order)
 	dst = appendNumber(dst, publishTimeoutTag, uint64(p.TimeoutMs))
-	return append(appendField(dst, publishTraceTag, p.Traceparent), danmaku...)
+	dst = appendField(dst, publishTraceTag, p.Traceparent)
+	dst = append(dst, danmaku...)
+	return appendNumber(dst, publishReplyToTag, p.ReplyTo)
 }
 
 // AppendPublished appends the acknowledgement of the publish with this id. verdict and

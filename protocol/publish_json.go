@@ -71,6 +71,9 @@ func (p *Publish) readMembers(r *jsonReader) {
 		case "traceparent":
 			tag = publishTraceTag
 			p.Traceparent = r.text()
+		case "reply_to":
+			tag = publishReplyToTag
+			p.ReplyTo = r.integer(MaxSeq)
 		}
 
 		// An unknown or repeated member is left to DecodeClient.

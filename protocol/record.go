@@ -12,8 +12,8 @@ import (
 // once. Edges copy it and never decode it for clients that use protobuf.
 //
 // A run of records is several records one after the other. A body is the part of a
-// message that does not depend on its seq: fields 3 to 7 of barrage.v1.Message, and in a
-// track field 16. Edges encode the body; core puts seq, time and mark before it.
+// message that does not depend on its seq: fields 3 to 7 of barrage.v1.Message, and field 16
+// in a track or 17 in a reply. Edges encode the body; core puts seq, time and mark before it.
 
 // A protobuf tag is the field number, shifted left by 3, and the wire type (0 for a varint, 2 for bytes).
 const (
@@ -179,6 +179,18 @@ func SplitAtSize(records []byte, size int) (head, rest []byte, count int, err er
 		return true
 	})
 	return records[:at:at], records[at:], count, err
+}
+
+// afterTexts returns what follows the fields 3 to 7 of a body, whose tags have one byte. It returns nil if they are damaged.
+func afterTexts(body []byte) []byte {
+	for len(body) > 1 && body[0] < 0x80 {
+		_, rest, ok := consumeText(body)
+		if !ok {
+			return nil
+		}
+		body = rest
+	}
+	return body
 }
 
 // bodyFields are a body's fields by their number in barrage.v1.Message. They are parts of

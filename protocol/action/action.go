@@ -15,9 +15,9 @@ import (
 // entry depends on it, so a released row must not change, and a new row needs an unreleased Level.
 var table = []Action{
 	{Name: "retract", Level: 1, Senders: Client | Operator, Target: Message},
-	{Name: "mute", Level: 1, Senders: Client | Operator, Target: User, Duration: Sanction, Pattern: true},
+	{Name: "mute", Level: 1, Senders: Client | Operator, Target: User, Duration: Sanction, Pattern: true, PurgeOption: true, PurgeLevel: 5},
 	{Name: "unmute", Level: 1, Senders: Client | Operator, Target: User, Lifts: "mute", Pattern: true},
-	{Name: "ban", Level: 1, Senders: Client | Operator, Target: User, Duration: Sanction, Pattern: true, PurgeOption: true},
+	{Name: "ban", Level: 1, Senders: Client | Operator, Target: User, Duration: Sanction, Pattern: true, PurgeOption: true, PurgeLevel: 2},
 	{Name: "unban", Level: 1, Senders: Client | Operator, Target: User, Lifts: "ban", Pattern: true},
 	{Name: "slow", Level: 1, Senders: Client | Operator, Target: Room, Duration: SlowMode},
 	{Name: "purge", Level: 2, Senders: Client | Operator, Target: User, OptionalSeq: true},
@@ -26,8 +26,9 @@ var table = []Action{
 	{Name: "report", Level: 3, Senders: Client, Target: Message, NeedsLeader: true, Members: true},
 	// These are actions, and not an option of mute and ban, because an older server would ignore an option, and shorten
 	// the sanction. It refuses an unknown action.
-	{Name: "mute_at_least", Level: 5, Senders: Client | Operator, Target: User, Duration: Sanction, Pattern: true, VariantOf: "mute"},
-	{Name: "ban_at_least", Level: 5, Senders: Client | Operator, Target: User, Duration: Sanction, Pattern: true, PurgeOption: true, VariantOf: "ban"},
+	{Name: "mute_at_least", Level: 5, Senders: Client | Operator, Target: User, Duration: Sanction, Pattern: true, PurgeOption: true, PurgeLevel: 5, VariantOf: "mute"},
+	{Name: "ban_at_least", Level: 5, Senders: Client | Operator, Target: User, Duration: Sanction, Pattern: true, PurgeOption: true, PurgeLevel: 5, VariantOf: "ban"},
+	{Name: "clear", Level: 5, Senders: Client | Operator, Target: Room, NeedsLeader: true},
 
 	// Servers create these from other requests.
 	// "out" is a kick, which is stored like a short ban. It needs the rank of a back end, which exists from level 3.
@@ -50,12 +51,13 @@ type Action struct {
 	Duration    Duration
 	OptionalSeq bool   // it may name the message that made the moderator act
 	PurgeOption bool   // it may also remove everything that the user wrote
+	PurgeLevel  uint32 // the lowest level at which a shard obeys that option
 	Pattern     bool   // an operator may apply it to all rooms of a pattern
 	Lifts       string // the action whose sanction it ends
 	VariantOf   string // it does the same as that action, unless a longer sanction is in force
 
 	// NeedsLeader is set if edges send it with the call ModerateRoom, and not on a lane. The
-	// leader reads the message that it names, or notifies the moderation feed afterwards.
+	// leader reads the message that it names, or updates the moderation feed afterwards.
 	NeedsLeader bool
 }
 
@@ -91,7 +93,7 @@ const (
 )
 
 // ErrPurgeOption is the error for the option purge on an action without PurgeOption.
-var ErrPurgeOption = fmt.Errorf("purge can only be combined with the action %s; to remove messages without a ban, use the action purge",
+var ErrPurgeOption = fmt.Errorf("purge can only be combined with the action %s; to remove messages without a sanction, use the action purge",
 	List("or", func(a Action) bool { return a.PurgeOption }))
 
 // FromClient reports whether clients may request the action by name.

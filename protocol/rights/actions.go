@@ -18,9 +18,9 @@ const (
 	Speak                          // publish as another user, or import comments
 	Report                         // report a message
 	RetractOwn                     // retract one's own message; core checks who the author is
-	Moderate                       // review messages, lift and list sanctions, and change settings
+	Moderate                       // review messages, read one user's messages, lift and list sanctions, and change settings
 	Appoint                        // name a user in the settings; core lets only owners change that list
-	Remove                         // retract or purge messages
+	Remove                         // retract or purge messages, or clear a room
 	Sanction                       // mute or ban a user
 	Kick                           // remove a user from one room
 	DeleteRoom                     // delete a room or a track
@@ -67,7 +67,7 @@ var rules = func() [numActions]rule {
 // ActionOf returns the Action that a caller must be allowed in order to send a moderation command, such as protocol.Ban.
 func ActionOf(moderation string) Action {
 	switch moderation {
-	case protocol.Retract, protocol.Purge:
+	case protocol.Retract, protocol.Purge, protocol.Clear:
 		return Remove
 	case protocol.Mute, protocol.Ban, protocol.MuteAtLeast, protocol.BanAtLeast:
 		return Sanction

@@ -713,7 +713,7 @@ func (x *Lease) GetCut() uint64 {
 
 // Publish appends a message. body is fields 3 to 7 of barrage.v1.Message
 // (sender, name, kind, text, data), encoded by the edge after authentication,
-// authorisation and filtering; core adds seq and time and never parses it.
+// authorisation and filtering; core adds seq and time. From level 5 on it may end with reply_to.
 type Publish struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
@@ -884,14 +884,14 @@ type Moderate struct {
 	Room       string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
 	Actor      string                 `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
 	Rank       uint32                 `protobuf:"varint,3,opt,name=rank,proto3" json:"rank,omitempty"`                               // the actor's
-	Action     string                 `protobuf:"bytes,4,opt,name=action,proto3" json:"action,omitempty"`                            // retract, mute, unmute, ban, unban, slow, purge; from level 3 on, of a back end: out; and those of review.go; from level 5 on: mute_at_least, ban_at_least
+	Action     string                 `protobuf:"bytes,4,opt,name=action,proto3" json:"action,omitempty"`                            // retract, mute, unmute, ban, unban, slow, purge; from level 3 on, of a back end: out; and those of review.go; from level 5 on: mute_at_least, ban_at_least, clear
 	User       string                 `protobuf:"bytes,5,opt,name=user,proto3" json:"user,omitempty"`                                // whom; of a retraction: empty
 	Seq        uint64                 `protobuf:"varint,6,opt,name=seq,proto3" json:"seq,omitempty"`                                 // retract; purge: the message that was clicked, or 0
 	DurationMs uint64                 `protobuf:"varint,7,opt,name=duration_ms,json=durationMs,proto3" json:"duration_ms,omitempty"` // mute, ban: 0 until lifted. slow: between two messages; 0: as the policy says
 	Reason     string                 `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
 	DeadlineMs int64                  `protobuf:"varint,9,opt,name=deadline_ms,json=deadlineMs,proto3" json:"deadline_ms,omitempty"` // the shard's time; 0 none
 	Name       string                 `protobuf:"bytes,10,opt,name=name,proto3" json:"name,omitempty"`                               // the actor's display name
-	Purge      bool                   `protobuf:"varint,11,opt,name=purge,proto3" json:"purge,omitempty"`                            // ban: also take back everything that the user has written. From level 2 on, as the action purge
+	Purge      bool                   `protobuf:"varint,11,opt,name=purge,proto3" json:"purge,omitempty"`                            // ban: also take back everything that the user has written. From level 2 on, as the action purge; from level 5 on also of a mute
 	// From level 3 on:
 	Item      uint64          `protobuf:"varint,12,opt,name=item,proto3" json:"item,omitempty"`          // approve, deny: of the review queue; 0: the one that held names
 	Configure *wire.Configure `protobuf:"bytes,13,opt,name=configure,proto3" json:"configure,omitempty"` // configure; its room is not used
@@ -900,12 +900,12 @@ type Moderate struct {
 	Held      *Held           `protobuf:"bytes,16,opt,name=held,proto3" json:"held,omitempty"`           // hold; approve and deny without item
 	Cut       uint64          `protobuf:"varint,17,opt,name=cut,proto3" json:"cut,omitempty"`            // of the leader's own command, as in Lease: refused with fenced
 	// From level 4 on:
-	Repeats        *RoomDeletion `protobuf:"bytes,45,opt,name=repeats,proto3" json:"repeats,omitempty"`                                        // delete_room, in a restore: only what is older goes, and the messages before seq
+	Repeats        *RoomDeletion `protobuf:"bytes,45,opt,name=repeats,proto3" json:"repeats,omitempty"`                                        // delete_room and clear, in a restore: only what is older goes, and the messages before seq
 	ActorIsService bool          `protobuf:"varint,18,opt,name=actor_is_service,json=actorIsService,proto3" json:"actor_is_service,omitempty"` // as Publish.user_is_service
 	ReadOnly       bool          `protobuf:"varint,19,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`                     // report: the actor may not publish in the room
 	Erasure        bool          `protobuf:"varint,20,opt,name=erasure,proto3" json:"erasure,omitempty"`                                       // purge: it is part of an erasure, so only the audit log gets its reason
 	Locks          *Locks        `protobuf:"bytes,21,opt,name=locks,proto3" json:"locks,omitempty"`                                            // configure, of an operator: replaces the room's locks. Unset: the restrictions that it sets become locked
-	FollowsRoom    bool          `protobuf:"varint,22,opt,name=follows_room,json=followsRoom,proto3" json:"follows_room,omitempty"`            // purge, in a moderation feed: it repeats one in the feed's room, so it is not audited again
+	FollowsRoom    bool          `protobuf:"varint,22,opt,name=follows_room,json=followsRoom,proto3" json:"follows_room,omitempty"`            // purge and clear, in a moderation feed: it repeats one in the feed's room, so it is not audited again
 	TargetChecked  bool          `protobuf:"varint,23,opt,name=target_checked,json=targetChecked,proto3" json:"target_checked,omitempty"`      // the edge has compared the ranks of user's connections, which are newer than its last message
 	Application    string        `protobuf:"bytes,30,opt,name=application,proto3" json:"application,omitempty"`                                // the prefix of the actor's issuer; each has its own part of the audit log
 	unknownFields  protoimpl.UnknownFields
@@ -1162,7 +1162,7 @@ func (x *Locks) GetSettings() []string {
 	return nil
 }
 
-// RoomDeletion records that a room was deleted, so that a restore can repeat it on older data.
+// RoomDeletion records that a room was deleted or cleared, so that a restore can repeat it on older data.
 type RoomDeletion struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
@@ -1172,6 +1172,7 @@ type RoomDeletion struct {
 	Messages      uint64                 `protobuf:"varint,5,opt,name=messages,proto3" json:"messages,omitempty"`                       // that left the history
 	Feed          *RoomDeletion          `protobuf:"bytes,6,opt,name=feed,proto3" json:"feed,omitempty"`                                // of the room's moderation feed, which may be in another shard
 	KeepsLocks    bool                   `protobuf:"varint,7,opt,name=keeps_locks,json=keepsLocks,proto3" json:"keeps_locks,omitempty"` // it was not an operator's
+	Cleared       bool                   `protobuf:"varint,8,opt,name=cleared,proto3" json:"cleared,omitempty"`                         // only the messages were removed. From level 5 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1251,6 +1252,13 @@ func (x *RoomDeletion) GetFeed() *RoomDeletion {
 func (x *RoomDeletion) GetKeepsLocks() bool {
 	if x != nil {
 		return x.KeepsLocks
+	}
+	return false
+}
+
+func (x *RoomDeletion) GetCleared() bool {
+	if x != nil {
+		return x.Cleared
 	}
 	return false
 }
@@ -1392,7 +1400,7 @@ type StoredReview struct {
 	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`                                  // as in Held
 	Identity      []byte                 `protobuf:"bytes,3,opt,name=identity,proto3" json:"identity,omitempty"`                        // recognises a retry, or a further report
 	TextUntil     int64                  `protobuf:"varint,4,opt,name=text_until,json=textUntil,proto3" json:"text_until,omitempty"`    // the shard's time; 0: the text is gone
-	ReportedIn    int64                  `protobuf:"varint,5,opt,name=reported_in,json=reportedIn,proto3" json:"reported_in,omitempty"` // as RoomSettings.pinned_in
+	ReportedIn    int64                  `protobuf:"varint,5,opt,name=reported_in,json=reportedIn,proto3" json:"reported_in,omitempty"` // of a report or a held reply: as RoomSettings.pinned_in
 	Decision      uint64                 `protobuf:"varint,6,opt,name=decision,proto3" json:"decision,omitempty"`                       // orders the decisions
 	Origin        uint64                 `protobuf:"varint,7,opt,name=origin,proto3" json:"origin,omitempty"`                           // as in Held
 	Operator      string                 `protobuf:"bytes,8,opt,name=operator,proto3" json:"operator,omitempty"`                        // who has decided, if the item names only the role
@@ -3143,7 +3151,7 @@ type Result struct {
 	Settings     *RoomSettings          `protobuf:"bytes,10,opt,name=settings,proto3" json:"settings,omitempty"`                             // configure, and with settings_changed
 	Item         *wire.ReviewItem       `protobuf:"bytes,11,opt,name=item,proto3" json:"item,omitempty"`                                     // hold, report, approve, deny, and with decided
 	Cut          *CutShard              `protobuf:"bytes,12,opt,name=cut,proto3" json:"cut,omitempty"`                                       // cut_shard: the command that has decided the cut; unset: none has
-	Deletion     *RoomDeletion          `protobuf:"bytes,45,opt,name=deletion,proto3" json:"deletion,omitempty"`                             // delete_room
+	Deletion     *RoomDeletion          `protobuf:"bytes,45,opt,name=deletion,proto3" json:"deletion,omitempty"`                             // delete_room, clear
 	Shadow       bool                   `protobuf:"varint,13,opt,name=shadow,proto3" json:"shadow,omitempty"`                                // with duplicate, for a service: the stored message is a shadow message
 	Detail       string                 `protobuf:"bytes,14,opt,name=detail,proto3" json:"detail,omitempty"`                                 // with some refusals: the cause and the remedy, for people
 	RefusedRooms []string               `protobuf:"bytes,15,rep,name=refused_rooms,json=refusedRooms,proto3" json:"refused_rooms,omitempty"` // presence: the rooms that could not be created. The others were applied
@@ -3398,7 +3406,7 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x0etarget_checked\x18\x17 \x01(\bR\rtargetChecked\x12 \n" +
 	"\vapplication\x18\x1e \x01(\tR\vapplication\"#\n" +
 	"\x05Locks\x12\x1a\n" +
-	"\bsettings\x18\x01 \x03(\tR\bsettings\"\xe4\x01\n" +
+	"\bsettings\x18\x01 \x03(\tR\bsettings\"\xfe\x01\n" +
 	"\fRoomDeletion\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\"\n" +
@@ -3407,7 +3415,8 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\bmessages\x18\x05 \x01(\x04R\bmessages\x120\n" +
 	"\x04feed\x18\x06 \x01(\v2\x1c.barrage.rpc.v1.RoomDeletionR\x04feed\x12\x1f\n" +
 	"\vkeeps_locks\x18\a \x01(\bR\n" +
-	"keepsLocks\"u\n" +
+	"keepsLocks\x12\x18\n" +
+	"\acleared\x18\b \x01(\bR\acleared\"u\n" +
 	"\x04Held\x12*\n" +
 	"\x04item\x18\x01 \x01(\v2\x16.barrage.v1.ReviewItemR\x04item\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x17\n" +

@@ -4006,6 +4006,7 @@ type HistoryRequest struct {
 	Rank          uint32                 `protobuf:"varint,8,opt,name=rank,proto3" json:"rank,omitempty"`                   // of user
 	TimeMs        uint64                 `protobuf:"varint,9,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // in place of from, as in barrage.v1.History
 	Earlier       uint32                 `protobuf:"varint,10,opt,name=earlier,proto3" json:"earlier,omitempty"`
+	Sender        string                 `protobuf:"bytes,11,opt,name=sender,proto3" json:"sender,omitempty"`  // with reverse: only this user's messages
 	Export        bool                   `protobuf:"varint,30,opt,name=export,proto3" json:"export,omitempty"` // of an operator: the audit log calls the read an export
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4111,6 +4112,13 @@ func (x *HistoryRequest) GetEarlier() uint32 {
 	return 0
 }
 
+func (x *HistoryRequest) GetSender() string {
+	if x != nil {
+		return x.Sender
+	}
+	return ""
+}
+
 func (x *HistoryRequest) GetExport() bool {
 	if x != nil {
 		return x.Export
@@ -4132,6 +4140,8 @@ type HistoryPage struct {
 	Ban           *Sanction              `protobuf:"bytes,10,opt,name=ban,proto3" json:"ban,omitempty"`                         // with banned
 	TimeSeq       uint64                 `protobuf:"varint,11,opt,name=time_seq,json=timeSeq,proto3" json:"time_seq,omitempty"` // as in barrage.v1.Messages. Releases up to 0.2.0 ignore time_ms, and leave it 0
 	Sanctions     *SanctionsVersion      `protobuf:"bytes,12,opt,name=sanctions,proto3" json:"sanctions,omitempty"`
+	Sender        string                 `protobuf:"bytes,13,opt,name=sender,proto3" json:"sender,omitempty"`                      // of the request; the records are then not consecutive. Releases up to 0.4.0 ignore it, and leave it empty
+	NextFrom      uint64                 `protobuf:"varint,14,opt,name=next_from,json=nextFrom,proto3" json:"next_from,omitempty"` // as in barrage.v1.Messages
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4248,6 +4258,20 @@ func (x *HistoryPage) GetSanctions() *SanctionsVersion {
 		return x.Sanctions
 	}
 	return nil
+}
+
+func (x *HistoryPage) GetSender() string {
+	if x != nil {
+		return x.Sender
+	}
+	return ""
+}
+
+func (x *HistoryPage) GetNextFrom() uint64 {
+	if x != nil {
+		return x.NextFrom
+	}
+	return 0
 }
 
 type DeleteRoomRequest struct {
@@ -7355,7 +7379,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x06notice\x18\x02 \x01(\v2\x12.barrage.v1.DeniedR\x06notice\"4\n" +
 	"\bRoomGone\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
-	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\"\x8e\x02\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\"\xa6\x02\n" +
 	"\x0eHistoryRequest\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -7368,7 +7392,8 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\atime_ms\x18\t \x01(\x04R\x06timeMs\x12\x18\n" +
 	"\aearlier\x18\n" +
 	" \x01(\rR\aearlier\x12\x16\n" +
-	"\x06export\x18\x1e \x01(\bR\x06export\"\xd4\x02\n" +
+	"\x06sender\x18\v \x01(\tR\x06sender\x12\x16\n" +
+	"\x06export\x18\x1e \x01(\bR\x06export\"\x89\x03\n" +
 	"\vHistoryPage\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x14\n" +
@@ -7382,7 +7407,9 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x03ban\x18\n" +
 	" \x01(\v2\x18.barrage.rpc.v1.SanctionR\x03ban\x12\x19\n" +
 	"\btime_seq\x18\v \x01(\x04R\atimeSeq\x12>\n" +
-	"\tsanctions\x18\f \x01(\v2 .barrage.rpc.v1.SanctionsVersionR\tsanctions\"w\n" +
+	"\tsanctions\x18\f \x01(\v2 .barrage.rpc.v1.SanctionsVersionR\tsanctions\x12\x16\n" +
+	"\x06sender\x18\r \x01(\tR\x06sender\x12\x1b\n" +
+	"\tnext_from\x18\x0e \x01(\x04R\bnextFrom\"w\n" +
 	"\x11DeleteRoomRequest\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x14\n" +

@@ -520,7 +520,7 @@ type RoomEvent struct {
 	TimeMs        int64                  `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`     // as people see it
 	Room          string                 `protobuf:"bytes,4,opt,name=room,proto3" json:"room,omitempty"`                        // message.held: the room, not its moderation feed. events.lost: empty
 	Epoch         uint64                 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"`                     // message.held: that of the moderation feed. 0: the room does not exist
-	Seq           uint64                 `protobuf:"varint,6,opt,name=seq,proto3" json:"seq,omitempty"`                         // message.*: its number; of message.held in the moderation feed. events.lost: the first NUMBER that is missing
+	Seq           uint64                 `protobuf:"varint,6,opt,name=seq,proto3" json:"seq,omitempty"`                         // message.*, room.cleared: its number; of message.held in the moderation feed. events.lost: the first NUMBER that is missing
 	Last          uint64                 `protobuf:"varint,7,opt,name=last,proto3" json:"last,omitempty"`                       // events.lost: the last NUMBER that is missing
 	User          string                 `protobuf:"bytes,8,opt,name=user,proto3" json:"user,omitempty"`                        // member.*, sanction.*, message.*: whom it is about; empty: a retracted message is no longer stored
 	Name          string                 `protobuf:"bytes,9,opt,name=name,proto3" json:"name,omitempty"`                        // display name
@@ -528,7 +528,7 @@ type RoomEvent struct {
 	Members       uint64                 `protobuf:"varint,11,opt,name=members,proto3" json:"members,omitempty"`                // room.*, member.*: how many sessions are there now
 	Action        string                 `protobuf:"bytes,12,opt,name=action,proto3" json:"action,omitempty"`                   // sanction.*: mute or ban
 	UntilMs       int64                  `protobuf:"varint,13,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"` // sanction.given: 0 until it is lifted
-	Actor         string                 `protobuf:"bytes,14,opt,name=actor,proto3" json:"actor,omitempty"`                     // sanction.*, message.retracted: who did it; empty: the sanction's time is over
+	Actor         string                 `protobuf:"bytes,14,opt,name=actor,proto3" json:"actor,omitempty"`                     // sanction.*, message.retracted, room.cleared: who did it; empty: the sanction's time is over
 	Reason        string                 `protobuf:"bytes,15,opt,name=reason,proto3" json:"reason,omitempty"`                   // events.lost: see webhook.go
 	Region        string                 `protobuf:"bytes,16,opt,name=region,proto3" json:"region,omitempty"`                   // region.changed, with its new state and the previous one
 	State         string                 `protobuf:"bytes,17,opt,name=state,proto3" json:"state,omitempty"`

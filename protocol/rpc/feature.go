@@ -46,12 +46,16 @@ var (
 	FeatureStaffReads     = Feature{"recording reads", LevelModeration, protocol.Unsupported, ""}
 
 	FeatureUserErased = Feature{"the event " + EventUserErased, LevelUserErased, protocol.Unsupported, ""}
+	FeatureReplies    = Feature{"a reply", LevelReplies, protocol.Unsupported, "leave out reply_to"}
 )
 
 // ActionFeature returns the feature of a moderation action, whose level is in the table of actions.
 func ActionFeature(name string) Feature {
-	if name == ActionDeleteRoom {
+	switch name {
+	case ActionDeleteRoom:
 		return FeatureDeleteRoom
+	case protocol.Clear:
+		return Feature{"clearing a room", LevelClear, protocol.Unsupported, ""}
 	}
 
 	action, _ := ActionOf(name)
@@ -61,13 +65,19 @@ func ActionFeature(name string) Feature {
 	return Feature{name: name, level: action.Level, code: protocol.Unsupported}
 }
 
+// PurgeFeature returns the feature of an action with the option purge.
+func PurgeFeature(name string) Feature {
+	action, _ := ActionOf(name)
+	return Feature{"a " + action.Plain() + " that purges", action.PurgeLevel, protocol.Unsupported, "purge as a second command"}
+}
+
 // WebhookFeature returns the newest feature that a webhook uses. The webhook may be nil.
 func WebhookFeature(webhook *Webhook) Feature {
 	feature := FeatureWebhooks
 	feature.level = webhook.Level()
 
-	if feature.level == LevelUserErased {
-		feature.name = "a webhook for the event " + EventUserErased
+	if event := webhook.newestEvent(); event != "" {
+		feature.name = "a webhook for the event " + event
 	} else if event := webhook.EventOfSettings(); event != "" {
 		feature.name = "a webhook for the event " + event
 	} else if feature.level > LevelWebhooks {

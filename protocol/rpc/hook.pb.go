@@ -39,6 +39,7 @@ type CheckRequest struct {
 	Role          string                 `protobuf:"bytes,11,opt,name=role,proto3" json:"role,omitempty"`                       // of the user in the room: owner, moderator or member
 	Tags          []string               `protobuf:"bytes,12,rep,name=tags,proto3" json:"tags,omitempty"`                       // of the user's token
 	BackEnd       bool                   `protobuf:"varint,13,opt,name=back_end,json=backEnd,proto3" json:"back_end,omitempty"` // the application's back end publishes the message
+	ReplyTo       uint64                 `protobuf:"varint,14,opt,name=reply_to,json=replyTo,proto3" json:"reply_to,omitempty"` // the seq of the message that this one answers; 0: none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -164,6 +165,13 @@ func (x *CheckRequest) GetBackEnd() bool {
 	return false
 }
 
+func (x *CheckRequest) GetReplyTo() uint64 {
+	if x != nil {
+		return x.ReplyTo
+	}
+	return 0
+}
+
 type CheckResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Verdict       string                 `protobuf:"bytes,1,opt,name=verdict,proto3" json:"verdict,omitempty"` // pass, flag, mask, shadow, hold or block; the stronger of this and the edge's own counts
@@ -236,7 +244,7 @@ var File_protocol_rpc_hook_proto protoreflect.FileDescriptor
 
 const file_protocol_rpc_hook_proto_rawDesc = "" +
 	"\n" +
-	"\x17protocol/rpc/hook.proto\x12\x0fbarrage.hook.v1\"\xae\x02\n" +
+	"\x17protocol/rpc/hook.proto\x12\x0fbarrage.hook.v1\"\xc9\x02\n" +
 	"\fCheckRequest\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +
@@ -252,7 +260,8 @@ const file_protocol_rpc_hook_proto_rawDesc = "" +
 	"deadlineMs\x12\x12\n" +
 	"\x04role\x18\v \x01(\tR\x04role\x12\x12\n" +
 	"\x04tags\x18\f \x03(\tR\x04tags\x12\x19\n" +
-	"\bback_end\x18\r \x01(\bR\abackEnd\"u\n" +
+	"\bback_end\x18\r \x01(\bR\abackEnd\x12\x19\n" +
+	"\breply_to\x18\x0e \x01(\x04R\areplyTo\"u\n" +
 	"\rCheckResponse\x12\x18\n" +
 	"\averdict\x18\x01 \x01(\tR\averdict\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x16\n" +

@@ -57,6 +57,8 @@ func CheckModerate(m *Moderate) error {
 		return errors.New("the reason must be valid UTF-8")
 	case m.GetPurge() && !a.PurgeOption:
 		return action.ErrPurgeOption
+	case a.Name == protocol.Clear && protocol.IsFeed(m.GetRoom()):
+		return errors.New("a moderation feed is cleared only together with its room; give the name of the room")
 	}
 
 	switch a.Target {

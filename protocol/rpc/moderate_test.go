@@ -19,11 +19,15 @@ func TestModerationsAreChecked(t *testing.T) {
 		{&rpc.Moderate{Action: "slow", DurationMs: rpc.MaxSlowMode}, ""},
 		{&rpc.Moderate{Action: "slow"}, ""},
 		{&rpc.Moderate{Action: "approve", Seq: 1}, "approve needs the id of an item"},
-		{&rpc.Moderate{Action: "hold"}, `action "hold": use one of [retract mute unmute ban unban slow purge approve deny]`},
+		{&rpc.Moderate{Action: "hold"}, `action "hold": use one of [retract mute unmute ban unban slow purge approve deny clear]`},
 		{&rpc.Moderate{Action: "purge", User: "ann", Seq: 4}, ""},
 		{&rpc.Moderate{Action: "purge"}, `user "": a user id`},
 		{&rpc.Moderate{Action: "ban", User: "ann", Purge: true}, ""},
-		{&rpc.Moderate{Action: "mute", User: "ann", Purge: true}, "use the action purge"},
+		{&rpc.Moderate{Action: "mute", User: "ann", Purge: true}, ""},
+		{&rpc.Moderate{Action: "unmute", User: "ann", Purge: true}, "use the action purge"},
+		{&rpc.Moderate{Action: "clear"}, ""},
+		{&rpc.Moderate{Room: "mod:lobby", Action: "clear"}, "only together with its room"},
+		{&rpc.Moderate{Room: "live:*", Action: "clear"}, "name one room"},
 		{&rpc.Moderate{Action: "retract"}, "retract needs the seq of a message"},
 		{&rpc.Moderate{Action: "retract", Seq: 1 << 53}, "retract needs the seq"},
 		{&rpc.Moderate{Action: "mute"}, `user "": a user id`},
@@ -53,6 +57,7 @@ func TestActionTableMatchesConstants(t *testing.T) {
 			protocol.Approve, protocol.Deny, protocol.Report, rpc.ActionConfigure, rpc.ActionHold, rpc.ActionRetractOwn, rpc.ActionNote,
 		},
 		rpc.LevelDeleteRoom: {rpc.ActionDeleteRoom},
+		rpc.LevelClear:      {protocol.Clear},
 	} {
 		for _, name := range names {
 			members := name == protocol.Report || name == rpc.ActionHold || name == rpc.ActionRetractOwn

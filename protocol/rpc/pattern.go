@@ -71,7 +71,7 @@ func checkPatternSanction(m *Moderate) error {
 		possible := action.List("and", func(a Action) bool { return a.Pattern })
 		return fmt.Errorf("%.40q is not possible for all rooms of a pattern: only %s are; name one room", m.GetAction(), possible)
 	case m.GetPurge():
-		return errors.New("a ban in all rooms of a pattern cannot be combined with purge; purge as a second command")
+		return fmt.Errorf("a %s in all rooms of a pattern cannot be combined with purge; purge as a second command", a.Plain())
 	case len(m.GetRoom()) > MaxPattern:
 		return fmt.Errorf("a pattern must have at most %d bytes", MaxPattern)
 	case !utf8.ValidString(m.GetRoom()):

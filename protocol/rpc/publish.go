@@ -58,6 +58,7 @@ type PublishContent struct {
 	User, Name            string
 	Key, Kind, Text, Data []byte
 	Danmaku               []byte // from protocol.AppendDanmaku
+	ReplyTo               uint64 // the seq of the message that it answers; 0: none
 
 	Rank    uint32 // of the user in the room: see Rank
 	Verdict uint32 // VerdictPass to VerdictRefused
@@ -77,12 +78,14 @@ type PublishContent struct {
 
 // AppendBody appends the message's body.
 func (m *PublishContent) AppendBody(dst []byte) []byte {
-	return append(protocol.AppendBody(dst, m.User, m.Name, m.Kind, m.Text, m.Data), m.Danmaku...)
+	dst = protocol.AppendBody(dst, m.User, m.Name, m.Kind, m.Text, m.Data)
+	dst = append(dst, m.Danmaku...)
+	return protocol.AppendReplyTo(dst, m.ReplyTo)
 }
 
 // EncodePublish returns an encoded Command with a Publish, in one allocation. A deadline of 0 means none.
 func EncodePublish(room string, deadlineMS int64, m *PublishContent) []byte {
-	bodySize := protocol.BodySize(m.User, m.Name, m.Kind, m.Text, m.Data) + len(m.Danmaku)
+	bodySize := protocol.BodySize(m.User, m.Name, m.Kind, m.Text, m.Data) + len(m.Danmaku) + protocol.ReplyToSize(m.ReplyTo)
 	size := protowire.SizeBytes(len(room)) + protowire.SizeBytes(len(m.User)) + protowire.SizeBytes(len(m.Key)) +
 		protowire.SizeBytes(bodySize) + 4*tagSize
 	size += sizeNumber(uint64(deadlineMS)) + sizeNumber(uint64(m.Rank)) + sizeNumber(uint64(m.Verdict)) + sizeNumber(m.Rules) + sizeNumber(m.Origin)

@@ -36,6 +36,9 @@ const (
 
 	// From LevelUserErased on.
 	EventUserErased = "user.erased" // a user was erased in all rooms of a pattern
+
+	// From LevelClear on.
+	EventRoomCleared = "room.cleared" // a room's messages were removed; the room goes on
 )
 
 // eventsOfSettings are the types that need LevelSettings.
@@ -56,7 +59,7 @@ func EventTypes() []string {
 		EventRoomOccupied, EventRoomVacated, EventMemberJoined, EventMemberLeft, EventMembersUnknown,
 		EventMessagePublished, EventMessageRetracted, EventMessagePurged, EventMessageHeld, EventSanctionGiven, EventSanctionEnded,
 		EventRegionChanged, EventLost,
-	}, eventsOfSettings, []string{EventUserErased})
+	}, eventsOfSettings, []string{EventUserErased, EventRoomCleared})
 }
 
 // EventQueues is the number of queues of a shard. A room's events are always in the same
@@ -108,11 +111,21 @@ func (w *Webhook) EventOfSettings() string {
 	return ""
 }
 
+// newestEvent returns the first type of event that the webhook names and that needs level 5, or "".
+func (w *Webhook) newestEvent() string {
+	for _, kind := range w.GetEvents() {
+		if kind == EventUserErased || kind == EventRoomCleared {
+			return kind
+		}
+	}
+	return ""
+}
+
 // Level returns the level that a log needs before it may contain the webhook.
 func (w *Webhook) Level() uint32 {
 	switch {
-	case slices.Contains(w.GetEvents(), EventUserErased):
-		return LevelUserErased
+	case w.newestEvent() != "":
+		return max(LevelUserErased, LevelClear)
 	case w.EventOfSettings() != "":
 		return LevelSettings
 	case w.GetPaused():
@@ -147,7 +160,7 @@ func (w *Webhook) WantsSomeRoomOf(pattern string) bool {
 
 // WantsEvent reports whether the webhook wants events of a type. Every webhook gets
 // events.lost. One that wants joins or leaves also gets members.unknown. One that wants
-// retractions also gets message.purged. One that wants any event about messages
+// retractions also gets message.purged, and one that gets that also gets room.cleared. One that wants any event about messages
 // may have copies of them, so it also gets user.erased.
 func (w *Webhook) WantsEvent(kind string) bool {
 	switch {
@@ -160,6 +173,8 @@ func (w *Webhook) WantsEvent(kind string) bool {
 	case kind == EventMembersUnknown && (slices.Contains(w.Events, EventMemberJoined) || slices.Contains(w.Events, EventMemberLeft)):
 		return true
 	case kind == EventMessagePurged && slices.Contains(w.Events, EventMessageRetracted):
+		return true
+	case kind == EventRoomCleared && w.WantsEvent(EventMessagePurged):
 		return true
 	}
 	return slices.Contains(w.Events, kind)

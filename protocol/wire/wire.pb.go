@@ -1273,19 +1273,22 @@ func (x *HeartbeatLoss) GetServer() string {
 }
 
 type Connected struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Session       string                 `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
-	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
-	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"` // display name from the token
-	Region        string                 `protobuf:"bytes,4,opt,name=region,proto3" json:"region,omitempty"`
-	Edge          string                 `protobuf:"bytes,5,opt,name=edge,proto3" json:"edge,omitempty"`
-	Limits        *Limits                `protobuf:"bytes,6,opt,name=limits,proto3" json:"limits,omitempty"`
-	Heartbeat     *HeartbeatPolicy       `protobuf:"bytes,7,opt,name=heartbeat,proto3" json:"heartbeat,omitempty"`
-	ExpiresMs     int64                  `protobuf:"varint,8,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"` // token expiry, Unix milliseconds; 0 never
-	Endpoints     []string               `protobuf:"bytes,9,rep,name=endpoints,proto3" json:"endpoints,omitempty"`                   // other edges' URLs, best first
-	Resume        string                 `protobuf:"bytes,10,opt,name=resume,proto3" json:"resume,omitempty"`                        // opaque; give it back in connect to continue
-	TimeMs        int64                  `protobuf:"varint,11,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`         // the server's clock, Unix milliseconds
-	CutOff        bool                   `protobuf:"varint,12,opt,name=cut_off,json=cutOff,proto3" json:"cut_off,omitempty"`         // core does not serve this edge, and may serve others
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Session   string                 `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
+	User      string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
+	Name      string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"` // display name from the token
+	Region    string                 `protobuf:"bytes,4,opt,name=region,proto3" json:"region,omitempty"`
+	Edge      string                 `protobuf:"bytes,5,opt,name=edge,proto3" json:"edge,omitempty"`
+	Limits    *Limits                `protobuf:"bytes,6,opt,name=limits,proto3" json:"limits,omitempty"`
+	Heartbeat *HeartbeatPolicy       `protobuf:"bytes,7,opt,name=heartbeat,proto3" json:"heartbeat,omitempty"`
+	ExpiresMs int64                  `protobuf:"varint,8,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"` // token expiry, Unix milliseconds; 0 never
+	Endpoints []string               `protobuf:"bytes,9,rep,name=endpoints,proto3" json:"endpoints,omitempty"`                   // other edges' URLs, best first
+	Resume    string                 `protobuf:"bytes,10,opt,name=resume,proto3" json:"resume,omitempty"`                        // opaque; give it back in connect to continue
+	TimeMs    int64                  `protobuf:"varint,11,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`         // the server's clock, Unix milliseconds
+	CutOff    bool                   `protobuf:"varint,12,opt,name=cut_off,json=cutOff,proto3" json:"cut_off,omitempty"`         // core does not serve this edge, and may serve others
+	// The additions to the protocol that this edge understands, and an older one may ignore:
+	// "reply_to", "clear", "mute_purge" and "history_user".
+	Features      []string `protobuf:"bytes,13,rep,name=features,proto3" json:"features,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1402,6 +1405,13 @@ func (x *Connected) GetCutOff() bool {
 		return x.CutOff
 	}
 	return false
+}
+
+func (x *Connected) GetFeatures() []string {
+	if x != nil {
+		return x.Features
+	}
+	return nil
 }
 
 type Limits struct {
@@ -2064,7 +2074,8 @@ type Publish struct {
 	// W3C trace context of the sender: 00-TRACE-SPAN-FLAGS. It counts where the token
 	// grants "trace" and the edge traces at all; otherwise nobody looks at it.
 	Traceparent   string   `protobuf:"bytes,8,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
-	Danmaku       *Danmaku `protobuf:"bytes,9,opt,name=danmaku,proto3" json:"danmaku,omitempty"` // required in a track, and refused in other rooms
+	Danmaku       *Danmaku `protobuf:"bytes,9,opt,name=danmaku,proto3" json:"danmaku,omitempty"`                  // required in a track, and refused in other rooms
+	ReplyTo       uint64   `protobuf:"varint,10,opt,name=reply_to,json=replyTo,proto3" json:"reply_to,omitempty"` // the seq of the message that this one answers
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2160,6 +2171,13 @@ func (x *Publish) GetDanmaku() *Danmaku {
 		return x.Danmaku
 	}
 	return nil
+}
+
+func (x *Publish) GetReplyTo() uint64 {
+	if x != nil {
+		return x.ReplyTo
+	}
+	return 0
 }
 
 type Published struct {
@@ -2281,6 +2299,7 @@ type History struct {
 	Epoch         string                 `protobuf:"bytes,5,opt,name=epoch,proto3" json:"epoch,omitempty"`                  // if set, refused with epoch_changed when the room's differs
 	TimeMs        uint64                 `protobuf:"varint,6,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // in place of from: the page begins at this time or, when reverse, ends before it. Unix milliseconds
 	Earlier       uint32                 `protobuf:"varint,7,opt,name=earlier,proto3" json:"earlier,omitempty"`             // with time_ms: the page begins this many messages earlier
+	User          string                 `protobuf:"bytes,8,opt,name=user,proto3" json:"user,omitempty"`                    // for moderators, with reverse: only this user's messages
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2364,6 +2383,13 @@ func (x *History) GetEarlier() uint32 {
 	return 0
 }
 
+func (x *History) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
 // Messages are in ascending seq order, whichever way they were read.
 type Messages struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2371,8 +2397,9 @@ type Messages struct {
 	Epoch         string                 `protobuf:"bytes,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	First         uint64                 `protobuf:"varint,3,opt,name=first,proto3" json:"first,omitempty"` // oldest seq that history holds
 	Head          uint64                 `protobuf:"varint,4,opt,name=head,proto3" json:"head,omitempty"`
-	More          bool                   `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`                      // there are further ones in the direction asked for
-	TimeSeq       uint64                 `protobuf:"varint,6,opt,name=time_seq,json=timeSeq,proto3" json:"time_seq,omitempty"` // with time_ms: seq of the first message at or after that time, or head + 1. 0: the server has ignored time_ms
+	More          bool                   `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`                         // there are further ones in the direction asked for
+	TimeSeq       uint64                 `protobuf:"varint,6,opt,name=time_seq,json=timeSeq,proto3" json:"time_seq,omitempty"`    // with time_ms: seq of the first message at or after that time, or head + 1. 0: the server has ignored time_ms
+	NextFrom      uint64                 `protobuf:"varint,7,opt,name=next_from,json=nextFrom,proto3" json:"next_from,omitempty"` // with user and more: from of the next request. The page may be short, or empty
 	Messages      []*Message             `protobuf:"bytes,15,rep,name=messages,proto3" json:"messages,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2446,6 +2473,13 @@ func (x *Messages) GetMore() bool {
 func (x *Messages) GetTimeSeq() uint64 {
 	if x != nil {
 		return x.TimeSeq
+	}
+	return 0
+}
+
+func (x *Messages) GetNextFrom() uint64 {
+	if x != nil {
+		return x.NextFrom
 	}
 	return 0
 }
@@ -2825,6 +2859,8 @@ type Message struct {
 	BackEnd       bool     `protobuf:"varint,14,opt,name=back_end,json=backEnd,proto3" json:"back_end,omitempty"` // the application's back end has published it, perhaps as another user
 	Profile       *Profile `protobuf:"bytes,15,opt,name=profile,proto3" json:"profile,omitempty"`                 // of the sender
 	Danmaku       *Danmaku `protobuf:"bytes,16,opt,name=danmaku,proto3" json:"danmaku,omitempty"`                 // of a comment in a track
+	ReplyTo       uint64   `protobuf:"varint,17,opt,name=reply_to,json=replyTo,proto3" json:"reply_to,omitempty"` // the seq of the message that this one answers
+	Cleared       bool     `protobuf:"varint,18,opt,name=cleared,proto3" json:"cleared,omitempty"`                // with purge "*": the room was cleared, and not deleted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2969,6 +3005,20 @@ func (x *Message) GetDanmaku() *Danmaku {
 		return x.Danmaku
 	}
 	return nil
+}
+
+func (x *Message) GetReplyTo() uint64 {
+	if x != nil {
+		return x.ReplyTo
+	}
+	return 0
+}
+
+func (x *Message) GetCleared() bool {
+	if x != nil {
+		return x.Cleared
+	}
+	return false
 }
 
 // Danmaku says where and how a comment is shown over a recorded video.
@@ -3455,13 +3505,13 @@ type Moderate struct {
 	// "approve" and "deny" (item, or the seq of a held message in the room's moderation
 	// feed), "purge" (user: takes back everything that the user has written so far),
 	// "report" (seq). "mute_at_least" and "ban_at_least" keep a longer mute or ban,
-	// which "mute" and "ban" replace.
+	// which "mute" and "ban" replace. "clear" removes all messages of the room.
 	Action        string `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`
 	User          string `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`
 	Seq           uint64 `protobuf:"varint,4,opt,name=seq,proto3" json:"seq,omitempty"`
 	DurationMs    uint64 `protobuf:"varint,5,opt,name=duration_ms,json=durationMs,proto3" json:"duration_ms,omitempty"` // of a mute or ban; 0: until it is lifted
 	Reason        string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
-	Purge         bool   `protobuf:"varint,7,opt,name=purge,proto3" json:"purge,omitempty"` // of a ban: also do what the action purge does
+	Purge         bool   `protobuf:"varint,7,opt,name=purge,proto3" json:"purge,omitempty"` // of a mute or ban: also do what the action purge does
 	Item          uint64 `protobuf:"varint,8,opt,name=item,proto3" json:"item,omitempty"`   // approve, deny: the id of an item of the review queue
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3557,7 +3607,7 @@ type Moderated struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
 	Action        string                 `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`
-	Seq           uint64                 `protobuf:"varint,3,opt,name=seq,proto3" json:"seq,omitempty"`                        // retract, purge: of the message that says so. approve: of the message
+	Seq           uint64                 `protobuf:"varint,3,opt,name=seq,proto3" json:"seq,omitempty"`                        // retract, purge, clear: of the message that says so. approve: of the message
 	UntilMs       int64                  `protobuf:"varint,4,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"` // mute, ban: Unix milliseconds; 0: until it is lifted
 	Item          *ReviewItem            `protobuf:"bytes,5,opt,name=item,proto3" json:"item,omitempty"`                       // approve, deny
 	Kept          bool                   `protobuf:"varint,6,opt,name=kept,proto3" json:"kept,omitempty"`                      // mute_at_least, ban_at_least: a longer one stays in force, and until_ms is its end
@@ -5348,7 +5398,7 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"intervalMs\x12\x17\n" +
 	"\aaway_ms\x18\x03 \x01(\rR\x06awayMs\x12\x14\n" +
 	"\x05moved\x18\x04 \x01(\bR\x05moved\x12\x16\n" +
-	"\x06server\x18\x05 \x01(\tR\x06server\"\xe7\x02\n" +
+	"\x06server\x18\x05 \x01(\tR\x06server\"\x83\x03\n" +
 	"\tConnected\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +
@@ -5363,7 +5413,8 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\x06resume\x18\n" +
 	" \x01(\tR\x06resume\x12\x17\n" +
 	"\atime_ms\x18\v \x01(\x03R\x06timeMs\x12\x17\n" +
-	"\acut_off\x18\f \x01(\bR\x06cutOff\"\x84\x02\n" +
+	"\acut_off\x18\f \x01(\bR\x06cutOff\x12\x1a\n" +
+	"\bfeatures\x18\r \x03(\tR\bfeatures\"\x84\x02\n" +
 	"\x06Limits\x12\x1f\n" +
 	"\vframe_bytes\x18\x01 \x01(\rR\n" +
 	"frameBytes\x12#\n" +
@@ -5421,7 +5472,7 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\x05Leave\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\"\x1a\n" +
 	"\x04Left\x12\x12\n" +
-	"\x04room\x18\x01 \x01(\tR\x04room\"\xf1\x01\n" +
+	"\x04room\x18\x01 \x01(\tR\x04room\"\x8c\x02\n" +
 	"\aPublish\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x12\n" +
@@ -5432,7 +5483,9 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\n" +
 	"timeout_ms\x18\a \x01(\rR\ttimeoutMs\x12 \n" +
 	"\vtraceparent\x18\b \x01(\tR\vtraceparent\x12-\n" +
-	"\adanmaku\x18\t \x01(\v2\x13.barrage.v1.DanmakuR\adanmaku\"\xda\x01\n" +
+	"\adanmaku\x18\t \x01(\v2\x13.barrage.v1.DanmakuR\adanmaku\x12\x19\n" +
+	"\breply_to\x18\n" +
+	" \x01(\x04R\areplyTo\"\xda\x01\n" +
 	"\tPublished\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x17\n" +
@@ -5442,7 +5495,7 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\tduplicate\x18\x06 \x01(\bR\tduplicate\x12\x18\n" +
 	"\averdict\x18\a \x01(\tR\averdict\x12\x12\n" +
 	"\x04text\x18\b \x01(\tR\x04text\x12\x12\n" +
-	"\x04rule\x18\t \x01(\tR\x04rule\"\xaa\x01\n" +
+	"\x04rule\x18\t \x01(\tR\x04rule\"\xbe\x01\n" +
 	"\aHistory\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x04R\x04from\x12\x14\n" +
@@ -5450,14 +5503,16 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\areverse\x18\x04 \x01(\bR\areverse\x12\x14\n" +
 	"\x05epoch\x18\x05 \x01(\tR\x05epoch\x12\x17\n" +
 	"\atime_ms\x18\x06 \x01(\x04R\x06timeMs\x12\x18\n" +
-	"\aearlier\x18\a \x01(\rR\aearlier\"\xbe\x01\n" +
+	"\aearlier\x18\a \x01(\rR\aearlier\x12\x12\n" +
+	"\x04user\x18\b \x01(\tR\x04user\"\xdb\x01\n" +
 	"\bMessages\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\tR\x05epoch\x12\x14\n" +
 	"\x05first\x18\x03 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04head\x18\x04 \x01(\x04R\x04head\x12\x12\n" +
 	"\x04more\x18\x05 \x01(\bR\x04more\x12\x19\n" +
-	"\btime_seq\x18\x06 \x01(\x04R\atimeSeq\x12/\n" +
+	"\btime_seq\x18\x06 \x01(\x04R\atimeSeq\x12\x1b\n" +
+	"\tnext_from\x18\a \x01(\x04R\bnextFrom\x12/\n" +
 	"\bmessages\x18\x0f \x03(\v2\x13.barrage.v1.MessageR\bmessages\"K\n" +
 	"\aMembers\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x16\n" +
@@ -5481,7 +5536,7 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\x06avatar\x18\x03 \x01(\tR\x06avatar\"\x06\n" +
 	"\x04Ping\"\x1f\n" +
 	"\x04Pong\x12\x17\n" +
-	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\"\xad\x03\n" +
+	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\"\xe2\x03\n" +
 	"\aMessage\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x16\n" +
@@ -5499,7 +5554,9 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\tmoderator\x18\r \x01(\bR\tmoderator\x12\x19\n" +
 	"\bback_end\x18\x0e \x01(\bR\abackEnd\x12-\n" +
 	"\aprofile\x18\x0f \x01(\v2\x13.barrage.v1.ProfileR\aprofile\x12-\n" +
-	"\adanmaku\x18\x10 \x01(\v2\x13.barrage.v1.DanmakuR\adanmaku\"\x8b\x01\n" +
+	"\adanmaku\x18\x10 \x01(\v2\x13.barrage.v1.DanmakuR\adanmaku\x12\x19\n" +
+	"\breply_to\x18\x11 \x01(\x04R\areplyTo\x12\x18\n" +
+	"\acleared\x18\x12 \x01(\bR\acleared\"\x8b\x01\n" +
 	"\aDanmaku\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\rR\x04atMs\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\tR\x04mode\x12\x14\n" +

@@ -28,8 +28,10 @@ type Message struct {
 	Kind      string   `json:"kind,omitempty"`
 	Text      string   `json:"text,omitempty"`
 	Data      []byte   `json:"data,omitempty"`
+	ReplyTo   uint64   `json:"reply_to,omitempty" doc:"seq of the message that this one answers"`
 	Retracts  uint64   `json:"retracts,omitempty" doc:"retracts the message with this seq"`
-	Purge     string   `json:"purge,omitempty" doc:"retracts all earlier messages of this user; * means that the room was deleted"`
+	Purge     string   `json:"purge,omitempty" doc:"retracts all earlier messages of this user; * means that the room was cleared or deleted"`
+	Cleared   bool     `json:"cleared,omitempty" doc:"with purge *: the room was cleared, and not deleted"`
 	Gone      string   `json:"gone,omitempty" enum:"gone" doc:"why there is no content: retracted or withheld; in a review item also expired"`
 	Shadow    bool     `json:"shadow,omitempty" doc:"only its sender and moderators see it"`
 	Moderator bool     `json:"moderator,omitempty" doc:"its sender was a moderator or an owner"`
@@ -52,8 +54,10 @@ func MessageOf(m *wire.Message) *Message {
 		Kind:      m.GetKind(),
 		Text:      m.GetText(),
 		Data:      m.GetData(),
+		ReplyTo:   m.GetReplyTo(),
 		Retracts:  m.GetRetracts(),
 		Purge:     m.GetPurge(),
+		Cleared:   m.GetCleared(),
 		Gone:      m.GetGone(),
 		Shadow:    m.GetShadow(),
 		Moderator: m.GetModerator(),
