@@ -50,6 +50,34 @@ func TestRestoreRepeatsDeletionsAfterSplitAndFailover(t *testing.T) {
 	}
 }
 
+func TestRestoreRepeatsClearingOfRoomAndFeed(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c := startRegions(t, "eu")
+	n := c.nodes[0]
+	before := filepath.Join(t.TempDir(), "before")
+	settings := filepath.Join(t.TempDir(), "settings")
+	rooms := []string{"lobby", protocol.FeedRoom("lobby")}
+	for _, room := range rooms {
+		c.say(n, room, "secret")
+	}
+	c.command(n, "backup", "--out", before)
+
+	eventually(t, "the clearing", func() bool {
+		res, err := c.operator(n).ModerateRoom(t.Context(), &rpc.Moderate{Room: "lobby", Action: protocol.Clear})
+		return err == nil && res.GetResult().GetCode() == 0
+	})
+	for _, room := range rooms {
+		c.shows(n, room, "operator (purges * and 2)")
+	}
+	c.command(n, "backup", "--out", settings, "--only", "settings")
+
+	c, n, _ = restoreFrom(t, before+","+settings)
+	for _, room := range rooms {
+		c.shows(n, room, "restore (purges * and 2)")
+	}
+}
+
 func TestDeleteRoomNeedsLevel(t *testing.T) {
 	t.Parallel()
 	c, n := startFirstRelease(t)

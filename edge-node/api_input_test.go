@@ -176,7 +176,7 @@ func TestTextStaysTextInHistoryAndEvents(t *testing.T) {
 
 func TestHistoryDetectsCoreIgnoringTime(t *testing.T) {
 	core := startCore(t)
-	core.IgnoreTime()
+	core.IgnoreQueries()
 	b, _ := startAPI(t, core)
 	b.post("/v1/rooms/lobby/messages", `{"text":"hi"}`)
 	if a := b.call(http.MethodGet, "/v1/rooms/lobby/messages?time_ms=5", ""); a.body["name"] != "unsupported" {

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -16,76 +17,85 @@ const deleteStepTimeout = 3 * time.Second
 
 // DeleteRoom deletes a room for an operator.
 func (o operatorService) DeleteRoom(ctx context.Context, req *rpc.DeleteRoomRequest) (*rpc.DeleteRoomResponse, error) {
-	return roomDeleter{o.s, req, call.ActorName(ctx), rpc.Rank_OPERATOR}.respond(ctx), nil
+	return o.s.deleteRoom(ctx, req, call.ActorName(ctx), rpc.Rank_OPERATOR), nil
 }
 
 // DeleteRoom deletes a room for a back end.
 func (c coreService) DeleteRoom(ctx context.Context, req *rpc.DeleteRoomRequest) (*rpc.DeleteRoomResponse, error) {
-	return roomDeleter{c.s, req, req.GetActor(), rpc.Rank_BACK_END}.respond(ctx), nil
+	return c.s.deleteRoom(ctx, req, req.GetActor(), rpc.Rank_BACK_END), nil
 }
 
-// A roomDeleter handles one request to delete a room.
-type roomDeleter struct {
-	s     *Server
-	req   *rpc.DeleteRoomRequest
-	actor string
-	rank  rpc.Rank
-}
-
-func (d roomDeleter) respond(ctx context.Context) *rpc.DeleteRoomResponse {
-	deletion, err := d.run(context.WithoutCancel(ctx)) // a caller that disconnects must not leave a deletion unrecorded
-	if err != nil {
+func (s *Server) deleteRoom(ctx context.Context, req *rpc.DeleteRoomRequest, actor string, rank rpc.Rank) *rpc.DeleteRoomResponse {
+	if err := req.Check(); err != nil {
 		return &rpc.DeleteRoomResponse{Code: uint32(err.Code), Message: err.Message}
 	}
+
+	m := &rpc.Moderate{Room: req.GetRoom(), Action: rpc.ActionDeleteRoom, Actor: actor, Rank: uint32(rank), Reason: req.GetReason(), Application: req.GetApplication()}
+	res := roomDeleter{s: s, command: m, done: "deleted"}.run(ctx)
+	if code := res.GetResult().GetCode(); code != 0 {
+		return &rpc.DeleteRoomResponse{Code: code, Message: res.GetMessage()}
+	}
+
+	deletion := res.GetResult().GetDeletion()
 	return &rpc.DeleteRoomResponse{Found: deletion.GetFound() || deletion.GetFeed().GetFound(), Messages: deletion.GetMessages()}
 }
 
-// run deletes the room, then its moderation feed, and then records the deletion in control, so that a restore repeats it.
-// The record comes last because it needs the shards' times, and because a restore must not repeat a rejected deletion.
-// The deletion of a room that does not exist is recorded too, because a backup may still have that room.
-func (d roomDeleter) run(ctx context.Context) (*rpc.RoomDeletion, *protocol.Error) {
-	if err := d.req.Check(); err != nil {
-		return nil, err
-	}
-	if err := rpc.FeatureDeleteRoom.Require(d.s.shards.Control().Level()); err != nil {
-		return nil, err
-	}
-
-	deletion, err := d.deleteInShard(ctx, d.req.GetRoom())
-	if err != nil {
-		return nil, err
-	}
-
-	// The room is already gone, so its deletion is recorded even if this fails. The error is checked afterwards.
-	deletion.Feed, err = d.deleteInShard(ctx, protocol.FeedRoom(d.req.GetRoom()))
-
-	ctx, cancel := context.WithTimeout(ctx, deleteStepTimeout)
-	defer cancel()
-	res := d.s.control.Change(ctx, &rpc.ControlCommand{Actor: call.Actor(ctx), Op: &rpc.ControlCommand_RoomDeletion{RoomDeletion: deletion}})
-	switch {
-	case res.Err() != nil:
-		return nil, protocol.Errorf(protocol.Unavailable, "the room is deleted, but that may not be recorded for restores (%s); repeat the request", res.GetMessage())
-	case err != nil:
-		return nil, protocol.Errorf(protocol.Unavailable, "the room is deleted, but its moderation feed may remain (%s); repeat the request", err.Message)
-	}
-	return deletion, nil
+// A roomDeleter handles one request to delete or to clear a room.
+type roomDeleter struct {
+	s       *Server
+	command *rpc.Moderate
+	done    string // for errors: "deleted" or "cleared"
 }
 
-func (d roomDeleter) deleteInShard(ctx context.Context, name string) (*rpc.RoomDeletion, *protocol.Error) {
+// run applies the command to the room, then to its moderation feed, and then records it in control, so that a restore
+// repeats it. The record comes last because it needs the shards' times, and because a restore must not repeat a rejected
+// command. One for a room that does not exist is recorded too, because a backup may still have that room.
+func (d roomDeleter) run(ctx context.Context) *rpc.ModerateResponse {
+	ctx = context.WithoutCancel(ctx) // a caller that disconnects must not leave a deletion unrecorded
+	if err := rpc.ActionFeature(d.command.GetAction()).Require(d.s.shards.Control().Level()); err != nil {
+		return moderateResponse(&rpc.Result{Code: uint32(err.Code)}, err.Message)
+	}
+
+	room := d.applyTo(ctx, d.command.GetRoom())
+	if room.GetResult().GetCode() != 0 {
+		return room
+	}
+
+	// The room's messages are already gone, so that is recorded even if this fails. The result is checked afterwards.
+	feed := d.applyTo(ctx, protocol.FeedRoom(d.command.GetRoom()))
+	deletion := room.GetResult().GetDeletion()
+	deletion.Feed = feed.GetResult().GetDeletion()
+
 	ctx, cancel := context.WithTimeout(ctx, deleteStepTimeout)
 	defer cancel()
-	res := d.s.callLeader(ctx, &rpc.Moderate{
-		Room: name, Action: rpc.ActionDeleteRoom, Actor: d.actor, Rank: uint32(d.rank), Reason: d.req.GetReason(), Application: d.req.GetApplication(),
-		DeadlineMs: d.s.cfg.Clock.Day().Add(deleteStepTimeout).UnixMilli(), // a delayed command must not delete newer messages
-	})
-
-	switch code := protocol.Code(res.GetResult().GetCode()); code {
-	case protocol.OK:
-		return proto.CloneOf(res.GetResult().GetDeletion()), nil
-	case protocol.Expired, protocol.Overloaded, protocol.BadArgument:
-		// Here BadArgument means that the shard has not reached the cluster's level yet, which it soon will.
-		return nil, protocol.Errorf(protocol.Unavailable, "the room's shard cannot delete it at the moment; try again")
-	default:
-		return nil, &protocol.Error{Code: code, Message: res.GetMessage()}
+	recorded := d.s.control.Change(ctx, &rpc.ControlCommand{Actor: call.Actor(ctx), Op: &rpc.ControlCommand_RoomDeletion{RoomDeletion: deletion}})
+	switch {
+	case recorded.Err() != nil:
+		return unavailableResponse("the room is %s, but that may not be recorded for restores (%s); repeat the request", d.done, recorded.GetMessage())
+	case feed.GetResult().GetCode() != 0:
+		return unavailableResponse("the room is %s, but its moderation feed may remain (%s); repeat the request", d.done, feed.GetMessage())
 	}
+	return room
+}
+
+// applyTo carries out the command for one name. The caller may change the response.
+func (d roomDeleter) applyTo(ctx context.Context, name string) *rpc.ModerateResponse {
+	ctx, cancel := context.WithTimeout(ctx, deleteStepTimeout)
+	defer cancel()
+
+	m := proto.CloneOf(d.command)
+	m.Room = name
+	m.Repeats = nil
+	m.DeadlineMs = d.s.cfg.Clock.Day().Add(deleteStepTimeout).UnixMilli() // a delayed command must not delete newer messages
+	res := d.s.callLeader(ctx, m)
+
+	// Here BadArgument means that the shard has not reached the cluster's level yet, which it soon will.
+	if code := protocol.Code(res.GetResult().GetCode()); code == protocol.Expired || code == protocol.Overloaded || code == protocol.BadArgument {
+		return unavailableResponse("the room cannot be %s at the moment; try again", d.done)
+	}
+	return proto.CloneOf(res)
+}
+
+func unavailableResponse(format string, args ...any) *rpc.ModerateResponse {
+	return moderateResponse(&rpc.Result{Code: uint32(protocol.Unavailable)}, fmt.Sprintf(format, args...))
 }

@@ -66,6 +66,10 @@ func (c coreService) ModerateRoom(ctx context.Context, m *rpc.Moderate) (*rpc.Mo
 
 // moderate has the room's leader carry out a moderation, and then updates the room's moderation feed.
 func (s *Server) moderate(ctx context.Context, m *rpc.Moderate) *rpc.ModerateResponse {
+	if m.GetAction() == protocol.Clear {
+		return roomDeleter{s: s, command: m, done: "cleared"}.run(ctx)
+	}
+
 	res := s.callLeader(ctx, m)
 	result := res.GetResult()
 
@@ -141,6 +145,8 @@ func featureOf(m *rpc.Moderate) rpc.Feature {
 		return rpc.FeatureLocks
 	case rpc.ChangesDuration(m):
 		return rpc.FeatureDuration
+	case m.GetPurge() && action.PurgeLevel > max(action.Level, rpc.LevelPurge):
+		return rpc.PurgeFeature(action.Name)
 	case rpc.Purges(m) && action.Level <= rpc.LevelPurge:
 		return rpc.FeaturePurge
 	case action.Name == rpc.ActionNote:

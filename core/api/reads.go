@@ -69,33 +69,10 @@ func (s *Server) history(ctx context.Context, req *rpc.HistoryRequest) (*rpc.His
 
 	limit := cmp.Or(int(min(req.GetLimit(), protocol.MaxHistory)), defaultPage)
 	maxBytes := cmp.Or(int(min(req.GetMaxBytes(), maxPageBytes)), maxPageBytes)
-	var page msglog.Page
-	var refusal *protocol.Error
-	err := shards.Read(ctx, s.historyReads, shard, func(r machine.Reader) {
-		if req.GetTimeMs() == 0 {
-			page, refusal = msglog.History(r, info.View, req.GetFrom(), limit, maxBytes, req.GetReverse())
-			return
-		}
-		page, out.TimeSeq, refusal = msglog.HistoryAt(r, info.View, msglog.TimeQuery{
-			TimeMS: req.GetTimeMs(), Earlier: req.GetEarlier(), Reverse: req.GetReverse(), Limit: limit, MaxBytes: maxBytes,
-		})
-	})
+	err := shards.Read(ctx, s.historyReads, shard, func(r machine.Reader) { out = msglog.Read(r, info.View, req, limit, maxBytes) })
 	if err != nil {
 		return nil, err
 	}
-
-	if refusal != nil {
-		out.Code = uint32(refusal.Code)
-		out.First = max(refusal.First, info.First)
-		return out, nil
-	}
-
-	out.First = page.First
-	out.Start = page.Start
-	out.Count = page.Count
-	out.Records = page.Records
-	out.Crc = page.CRC
-	out.More = page.More
 	return out, nil
 }
 

@@ -78,7 +78,7 @@ type Control struct {
 	announcements map[string]*rpc.Announcement // by name; each is replaced, never changed
 	backups       Backups
 	lastErasure   uint64 // the number of the newest erasure
-	deletions     deletionLog
+	deletions     deletionLogs
 
 	policyVersions policyVersions
 	drills         drillRecords

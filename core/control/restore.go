@@ -1,7 +1,6 @@
 package control
 
 import (
-	"bytes"
 	"hash/maphash"
 
 	"google.golang.org/protobuf/proto"
@@ -53,14 +52,8 @@ func (c *Counts) Add(key, value []byte) error {
 	case keyErasure:
 		c.Erasures = append(c.Erasures, &rpc.Erasure{})
 		return proto.Unmarshal(content, c.Erasures[len(c.Erasures)-1])
-	case keyDeletion:
-		// Deletions are numbered from 1. If the first stored one has a higher number, older records were dropped.
-		if len(c.Deletions.Records) == 0 {
-			c.Deletions.Dropped = !bytes.Equal(key, deletionKey(1))
-		}
-		d := &rpc.RoomDeletion{}
-		c.Deletions.Records = append(c.Deletions.Records, d)
-		return proto.Unmarshal(content, d)
+	case keyDeletion, keyLater: // clearings are the only later kind
+		return c.Deletions.add(key, content)
 	case keyChunk:
 		// The chunks of filter bundles are not part of the state in memory.
 	default:

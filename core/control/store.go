@@ -35,6 +35,7 @@ import (
 //	k              the times of the last backups, of everything and of the settings (8 bytes each)
 //	x number       rpc.Erasure; big endian
 //	X number       rpc.RoomDeletion; big endian
+//	zc number      the same for a clearing
 //	b digest       a bundle: its size, received bytes, time of the last chunk (uvarints)
 //	c digest offset a bundle's chunk; big endian, so that the chunks are in order. Load
 //	               does not read them
@@ -67,6 +68,8 @@ const (
 	keyDeletion     = 'X'
 	keyRoutes       = 'o'
 	keyLayout       = 'y'
+
+	keyLater = 'z' // a second letter says what it is
 )
 
 func edgeKey(incarnation uint64) []byte {
@@ -241,7 +244,7 @@ func (c *Control) load(key, content []byte) bool {
 		return c.loadBackups(content)
 	case keyErasure:
 		return c.loadErasure(key)
-	case keyDeletion:
+	case keyDeletion, keyLater:
 		return c.deletions.load(key)
 	case keyBundle:
 		return c.loadBundle(key, content)

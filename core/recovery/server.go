@@ -210,8 +210,8 @@ func (s *Server) fill(ctx context.Context, draft *replica.Draft, reshard *rpc.Cu
 	rebuild.Control, _ = controlData.State()
 	rebuild.ResumeMS = s.Now(ctx).UnixMilli()
 
-	if deletions := controlData.Deletions; deletions.Dropped && rebuild.OldIndex != 0 && data.Info.GetHistoryMs() < deletions.Records[0].GetTimeMs() {
-		s.Log.Warn("the source is older than the recorded room deletions, so deleted rooms may come back", "shard", reshard.From, "recorded_since", formatTime(deletions.Records[0].GetTimeMs()))
+	if deletions := controlData.Deletions; deletions.Dropped && rebuild.OldIndex != 0 && data.Info.GetHistoryMs() < deletions.SinceMS {
+		s.Log.Warn("the source is older than the recorded room deletions, so deleted rooms may come back", "shard", reshard.From, "recorded_since", formatTime(deletions.SinceMS))
 	}
 	return rebuild.Finish(controlData.Erasures, controlData.Deletions.Records)
 }

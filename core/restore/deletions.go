@@ -10,8 +10,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// Removals are recorded erasures of users and deletions of rooms. A restore repeats them, so that an older backup does not
-// bring the removed text back.
+// Removals are recorded erasures of users and deletions and clearings of rooms. A restore repeats them, so that an older
+// backup does not bring the removed text back.
 type Removals struct {
 	Erasures  []*rpc.Erasure      `json:"erasures,omitempty"`
 	Deletions []*rpc.RoomDeletion `json:"room_deletions,omitempty"`
@@ -19,7 +19,9 @@ type Removals struct {
 
 func erasureID(e *rpc.Erasure) string { return fmt.Sprintln(e.GetUser(), e.GetRooms(), e.GetTimeMs()) }
 
-func deletionID(d *rpc.RoomDeletion) string { return fmt.Sprintln(d.GetRoom(), d.GetShardTimeMs()) }
+func deletionID(d *rpc.RoomDeletion) string {
+	return fmt.Sprintln(d.GetRoom(), d.GetShardTimeMs(), d.GetCleared())
+}
 
 // removalsIn returns what any of the sources has recorded, each once.
 func removalsIn(sources []*Source) *Removals {
@@ -70,7 +72,11 @@ func (r *Removals) Describe(limit int) (lines []string) {
 		lines = append(lines, fmt.Sprintf("the erasure of user %q in the rooms %q at %s", e.GetUser(), e.GetRooms(), human.Time(time.UnixMilli(e.GetTimeMs()))))
 	}
 	for _, d := range r.Deletions[max(0, len(r.Deletions)-limit):] {
-		lines = append(lines, fmt.Sprintf("the deletion of room %q at %s", d.GetRoom(), human.Time(time.UnixMilli(d.GetTimeMs()))))
+		what := "deletion"
+		if d.GetCleared() {
+			what = "clearing"
+		}
+		lines = append(lines, fmt.Sprintf("the %s of room %q at %s", what, d.GetRoom(), human.Time(time.UnixMilli(d.GetTimeMs()))))
 	}
 
 	if others := len(r.Erasures) + len(r.Deletions) - len(lines); others > 0 {
@@ -99,9 +105,9 @@ func (p *Plan) warnOfDroppedDeletions() {
 	if !known.Dropped {
 		return
 	}
-	since := time.UnixMilli(known.Records[0].GetTimeMs())
+	since := time.UnixMilli(known.SinceMS)
 	if slices.ContainsFunc(p.Shards, func(c Choice) bool { return c.history != nil && c.HistoryTime.Before(since) }) {
-		p.Warnings = append(p.Warnings, fmt.Sprintf("rooms that were deleted before %s may come back, because a backup has only the newest %d deletions: "+
+		p.Warnings = append(p.Warnings, fmt.Sprintf("rooms that were deleted or cleared before %s may come back, because a backup has only the newest %d deletions: "+
 			"use newer history, or make sure that the sources include settings backups from the time in between", human.Time(since), control.MaxDeletions))
 	}
 }

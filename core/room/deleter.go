@@ -41,26 +41,12 @@ func (h *deleter) deleteRoom(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	deletion := &rpc.RoomDeletion{Room: m.Room, TimeMs: h.tx.Day(), ShardTimeMs: h.tx.Time, Found: h.exists(m.Room)}
 	deletion.KeepsLocks = m.Rank != uint32(rpc.Rank_OPERATOR) || m.Repeats.GetKeepsLocks()
 
-	// m.Repeats is set when a restore repeats an earlier deletion. m.Seq is then the first message that was written
-	// after that deletion, and must stay.
 	hadHistory := false
-	if r := h.rooms.get(m.Room); r != nil && !r.log.Emptied() {
-		first := max(r.log.View(nil).First, r.log.Cleared()+1)
-		switch {
-		case m.Repeats == nil || m.Seq > r.log.Head():
-			if code := checkSpace(r, res); code != protocol.OK {
-				return code
-			}
-			hadHistory = true
-			deletion.Messages = r.log.Head() + 1 - first
-			h.rooms.touch(r)
-			r.log.Clear(h.notice(m, r), r.policy.Policy)
-			h.outbox.Purged(&r.log)
-		case m.Seq > first: // an earlier restore has missed the deletion, and the room was used since
-			hadHistory = true
-			deletion.Messages = m.Seq - first
-			h.rooms.touch(r)
-			r.log.TrimBefore(m.Seq)
+	if r := h.rooms.get(m.Room); r != nil && !r.log.Deleted() {
+		var code protocol.Code
+		hadHistory, code = h.removeHistory(r, m, deletion, res)
+		if code != protocol.OK {
+			return code
 		}
 	}
 
@@ -75,6 +61,71 @@ func (h *deleter) deleteRoom(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 		h.audit.Add(m, text)
 	}
 	return protocol.OK
+}
+
+// clearRoom removes a room's messages and its pin. Its other settings, its sanctions and its review queue stay. It sets
+// res.Duplicate if there was nothing to remove. See docs/adr/0093-clearing-a-room.md.
+func (h *deleter) clearRoom(m *rpc.Moderate, res *rpc.Result) protocol.Code {
+	r := h.rooms.get(m.Room)
+	kept := rpc.KeepsForever(h.rooms.policies.Match(m.Room).Policy, m.Room, r != nil && r.log.Kept())
+	if kept && m.Repeats == nil {
+		res.Detail = "this room is a track or is kept forever, so it cannot be cleared; retract or purge messages, or have the room deleted"
+		return protocol.Forbidden
+	}
+
+	clearing := &rpc.RoomDeletion{Room: m.Room, TimeMs: h.tx.Day(), ShardTimeMs: h.tx.Time, Found: r != nil, Cleared: true}
+	hadHistory := false
+	if r != nil && !r.log.Emptied() && r.log.Head() > 0 {
+		var code protocol.Code
+		hadHistory, code = h.removeHistory(r, m, clearing, res)
+		if code != protocol.OK {
+			return code
+		}
+	}
+	if r != nil {
+		res.Seq = r.log.Cleared()
+	}
+	if hadHistory && r.log.Emptied() { // otherwise a restore has only trimmed it
+		h.outbox.AddClearing(m.Room, r.log.Epoch(), res.Seq, h.tx.Actor(m), h.tx.Reason(m))
+	}
+
+	hadPin := false
+	h.settings.Unpin(m.Room, func(pin *wire.Message, _ int64) bool {
+		hadPin = m.Repeats == nil || pin.TimeMs < m.Repeats.TimeMs
+		return hadPin
+	})
+
+	res.Deletion = clearing
+	res.Duplicate = !hadHistory && !hadPin
+	if !res.Duplicate && !protocol.IsFeed(m.Room) {
+		h.audit.Add(m, fmt.Sprintf("room %s, history of %d", m.Room, clearing.Messages)+audit.RankAndReason(m))
+	}
+	return protocol.OK
+}
+
+// removeHistory replaces a room's history with the notice of a deletion or a clearing, and counts the messages in its record.
+//
+// m.Repeats is set when a restore repeats an earlier one. m.Seq is then the first message that was written after it, and
+// must stay.
+func (h *deleter) removeHistory(r *room, m *rpc.Moderate, record *rpc.RoomDeletion, res *rpc.Result) (removed bool, _ protocol.Code) {
+	first := max(r.log.View(nil).First, r.log.Cleared()+1)
+	switch {
+	case m.Repeats == nil || m.Seq > r.log.Head():
+		if code := checkSpace(r, res); code != protocol.OK {
+			return false, code
+		}
+		record.Messages = r.log.Head() + 1 - first
+		h.rooms.touch(r)
+		r.log.Clear(h.notice(m, r), r.policy.Policy, record.Cleared)
+		h.outbox.Purged(&r.log)
+		return true, protocol.OK
+	case m.Seq > first: // an earlier restore has missed it, and the room was used since
+		record.Messages = m.Seq - first
+		h.rooms.touch(r)
+		r.log.TrimBefore(m.Seq)
+		return true, protocol.OK
+	}
+	return false, protocol.OK
 }
 
 // clearSettings removes a room's settings, and reports whether that changed anything. With keepLocks, the settings

@@ -63,6 +63,23 @@ func TestFormatOfExtents(t *testing.T) {
 	checkFormat(t, r, "testdata/format_extents.golden", entry)
 }
 
+// At level 5, messages may be replies, and rooms may be cleared.
+func TestFormatOfRepliesAndClearings(t *testing.T) {
+	r := newReplica()
+	reply := rpc.EncodePublish("a", 0, &rpc.PublishContent{User: "v", Key: []byte("k"), Text: []byte("two"), ReplyTo: 1})
+	entries := [][]byte{
+		room.AppendEntry(nil, 1000, fromLeader(raiseLevel(5), webhooks(1, &rpc.Webhook{Name: "w", Url: "https://w"}))),
+		room.AppendEntry(nil, 1001, fromEdge(laneAt{edge: 7, generation: 1, first: 1}, lease("edge", 5000), publish("a", "u", "k", "one"), reply)),
+		room.AppendEntry(nil, 1002, fromLeader(moderate(&rpc.Moderate{Room: "a", Actor: "m", Rank: 1, Action: "clear", Reason: "raid"}))),
+	}
+	for _, entry := range entries {
+		if _, err := r.applyEntry(entry); err != nil {
+			t.Fatal(err)
+		}
+	}
+	checkFormat(t, r, "testdata/format_clear.golden", entries...)
+}
+
 func checkFormat(t *testing.T, r *replica, golden string, entries ...[]byte) {
 	t.Helper()
 	var got strings.Builder

@@ -249,6 +249,12 @@ func describeRecords(records []byte) string {
 		if m.Purge != "" {
 			text += "[purge " + m.Purge + "]"
 		}
+		if m.Cleared {
+			text += "[cleared]"
+		}
+		if m.ReplyTo != 0 {
+			text += fmt.Sprintf("[answers %d]", m.ReplyTo)
+		}
 		if m.Gone != "" {
 			text += "[" + m.Gone + "]"
 		}

@@ -46,7 +46,7 @@ func newModerator(base moderation, pb *publisher, events *outbox.Outbox) *modera
 		protocol.Retract:     {apply: retract.retract, ownDeadline: true},
 		rpc.ActionRetractOwn: {apply: retract.retractOwn},
 		protocol.Purge:       {apply: retract.purge, valid: validSanction},
-		protocol.Mute:        {apply: restrict.impose, keepLonger: restrict.imposeAtLeast, valid: validSanction},
+		protocol.Mute:        {apply: restrict.withPurge(restrict.impose), keepLonger: restrict.withPurge(restrict.imposeAtLeast), valid: validSanction},
 		protocol.Ban:         {apply: restrict.withPurge(restrict.impose), keepLonger: restrict.withPurge(restrict.imposeAtLeast), valid: validSanction},
 		protocol.Unmute:      {apply: restrict.lift, valid: validSanction},
 		protocol.Unban:       {apply: restrict.lift, valid: validSanction},
@@ -58,6 +58,7 @@ func newModerator(base moderation, pb *publisher, events *outbox.Outbox) *modera
 		protocol.Report:      {apply: queue.report},
 		protocol.Approve:     {apply: queue.decide},
 		protocol.Deny:        {apply: queue.decide},
+		protocol.Clear:       {apply: remove.clearRoom},
 		rpc.ActionDeleteRoom: {apply: remove.deleteRoom, ownDeadline: true},
 	}}
 }
@@ -149,7 +150,7 @@ func (mod *moderation) roomOfCopy(m *rpc.Moderate) *room {
 	switch {
 	case r == nil || copied == nil:
 		return nil
-	case r.log.Epoch() != m.Epoch || copied.Seq < r.log.Cleared(): // the room was re-created or deleted
+	case r.log.Epoch() != m.Epoch || copied.Seq < r.log.Cleared(): // the room was re-created, cleared or deleted
 		return nil
 	case copied.Gone != "" || copied.Shadow || copied.Retracts != 0: // it was no visible message when it was read
 		return nil

@@ -94,7 +94,7 @@ func (o *observer) moderate(e *room.Effects, edge bool, m *rpc.Moderate, r *rpc.
 		return fault(protocol.NotFound)
 	case m.Action == "retract":
 		return o.retract(m, r, appended)
-	case m.Action == "purge" && o.level < 2:
+	case m.Action == "purge" && o.level < 2, m.Action == "clear" && o.level < 5:
 		return fault(protocol.BadArgument)
 	case m.Action == "purge":
 		return o.purge(m, r, appended)

@@ -296,7 +296,7 @@ func (g *generator) moderation() *rpc.Moderate {
 	m := &rpc.Moderate{
 		Room: g.name(roomNames, "room"), Actor: g.name(userNames, "actor"),
 		Rank:   uint32(rapid.IntRange(0, int(rpc.Rank_BACK_END)).Draw(g.t, "rank")),
-		Action: rapid.SampledFrom([]string{"retract", "slow", "retract", "mute", "unmute", "ban", "unban", "out", "purge"}).Draw(g.t, "action"),
+		Action: rapid.SampledFrom([]string{"retract", "slow", "retract", "mute", "unmute", "ban", "unban", "out", "purge", "clear"}).Draw(g.t, "action"),
 		Purge:  rapid.Bool().Draw(g.t, "purge"),
 		User:   g.name(userNames, "user"), Seq: uint64(rapid.IntRange(0, 12).Draw(g.t, "seq")),
 		DurationMs: uint64(rapid.SampledFrom([]int{0, 1, 1500, 60_000}).Draw(g.t, "duration")),

@@ -2,6 +2,7 @@ package room
 
 import (
 	"cmp"
+	"fmt"
 
 	"github.com/barrage-im/barrage/core/room/keyspace"
 	"github.com/barrage-im/barrage/core/room/lanes"
@@ -70,13 +71,33 @@ func (pb *publisher) publishAs(name, key string, origin uint64, m *wire.Message,
 		Facts:    rpc.FactsOf(m),
 		Reserved: m.GetReserved(),
 		Origin:   origin,
-		Body:     protocol.AppendDanmaku(protocol.AppendBody(nil, m.GetSender(), m.GetName(), m.GetKind(), m.GetText(), m.GetData()), m.GetDanmaku()),
+		Body:     pb.bodyOf(m),
 	}
 	if m.GetShadow() && pb.tx.Level >= rpc.LevelModeration {
 		p.Verdict = rpc.VerdictShadow
 	}
 	// The zero Lane stands for the shard's leader.
 	return pb.publish(&lanes.Lane{}, p, res)
+}
+
+// bodyOf encodes the body of a message.
+func (pb *publisher) bodyOf(m *wire.Message) []byte {
+	body := protocol.AppendBody(nil, m.GetSender(), m.GetName(), m.GetKind(), m.GetText(), m.GetData())
+	body = protocol.AppendDanmaku(body, m.GetDanmaku())
+	if pb.tx.Level >= rpc.LevelReplies {
+		body = protocol.AppendReplyTo(body, m.GetReplyTo())
+	}
+	return body
+}
+
+// checkReplyTo refuses a reply to a seq that the room has never had. r may be nil. A message that was retracted or has
+// left the history may be answered: the author may have been typing meanwhile.
+func checkReplyTo(r *room, seq uint64, res *rpc.Result) protocol.Code {
+	if seq == 0 || r != nil && seq <= r.log.Head() {
+		return protocol.OK
+	}
+	res.Detail = fmt.Sprintf("reply_to is %d, but this room has no such message; use the seq of one of its messages", seq)
+	return protocol.BadArgument
 }
 
 // publish appends a message if the room's rules allow it, and creates the room if needed. It checks for a retry first: a
@@ -206,7 +227,15 @@ func (pb *publisher) admit(l *lanes.Lane, r *room, p *rpc.PublishView, hasPositi
 		return 0, sanction.Refusal(imposed)
 	}
 
-	maxBody := int(rules.MessageBytes) + bodyOverhead
+	var replyTo uint64
+	if pb.tx.Level >= rpc.LevelReplies {
+		replyTo = protocol.ReplyToOf(p.Body)
+	}
+	if code := checkReplyTo(r, replyTo, res); code != protocol.OK {
+		return 0, code
+	}
+
+	maxBody := int(rules.MessageBytes) + bodyOverhead + protocol.ReplyToSize(replyTo)
 	if hasPosition {
 		maxBody += protocol.MaxDanmaku
 	}

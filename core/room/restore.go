@@ -38,7 +38,7 @@ type Restore struct {
 
 	// Tables are the shard's copies of control's tables. Finish sets them.
 	Tables *rpc.ControlState
-	// Repeated counts the retractions and purges that Finish has added to the history.
+	// Repeated counts the retractions, purges and clearings that Finish has added to the history.
 	Repeated int
 	// Deleted counts the deletions of rooms that Finish has repeated.
 	Deleted int
@@ -115,7 +115,7 @@ func (rs *Restore) noteRetraction(key, value []byte) error {
 
 	epoch, name, rest, _ := keyspace.ParsePath(key[1:])
 	if key[0] == keyspace.Purge && string(rest) == protocol.PurgeAll {
-		return nil // a deletion is repeated from control's record, which has its time
+		return nil // a deletion or clearing is repeated from control's record, which has its time
 	}
 
 	roomKey := append([]byte{keyspace.Room}, name...)
@@ -262,9 +262,7 @@ func (rs *Restore) applyRemovals() error {
 			wait = res.RetryAfterMs + 1
 			continue
 		case code == protocol.OK && m.Repeats != nil:
-			if !res.Duplicate && !protocol.IsFeed(m.Room) {
-				rs.Deleted++
-			}
+			rs.countRepeat(m, res)
 		case code == protocol.OK:
 			rs.Repeated++
 		case code == protocol.NotFound, code == protocol.Trimmed, code == protocol.Future, code == protocol.BadArgument:
@@ -277,6 +275,17 @@ func (rs *Restore) applyRemovals() error {
 		wait = 0
 	}
 	return nil
+}
+
+// countRepeat counts a deletion or a clearing, if it has changed a room.
+func (rs *Restore) countRepeat(m *rpc.Moderate, res *rpc.Result) {
+	switch {
+	case res.Duplicate || protocol.IsFeed(m.Room):
+	case m.Action == protocol.Clear:
+		rs.Repeated++
+	default:
+		rs.Deleted++
+	}
 }
 
 // erase purges the users in the rooms that show a message from before their erasure, and erases their names in events.

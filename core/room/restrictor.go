@@ -73,20 +73,21 @@ func (h *restrictor) lift(m *rpc.Moderate, _ *rpc.Result) protocol.Code {
 	return code
 }
 
-// withPurge lets a ban also purge the user's messages. At level 1 it never does: replicas of the first release ignore the
-// field.
-func (h *restrictor) withPurge(ban applyFunc) applyFunc {
+// withPurge lets a mute or ban also purge the user's messages. Below the option's level it never does: replicas of
+// earlier releases ignore the field.
+func (h *restrictor) withPurge(impose applyFunc) applyFunc {
 	return func(m *rpc.Moderate, res *rpc.Result) protocol.Code {
-		if h.tx.Level >= rpc.LevelPurge && rpc.Purges(m) {
-			return h.banAndPurge(ban, m, res)
+		spec, _ := rpc.ActionOf(m.Action)
+		if m.Purge && h.tx.Level >= spec.PurgeLevel {
+			return h.imposeAndPurge(impose, m, res)
 		}
-		return ban(m, res)
+		return impose(m, res)
 	}
 }
 
-// banAndPurge bans a user and purges their messages atomically. If the room does not exist, a pin or a review item may
-// still have a copy of a message.
-func (h *restrictor) banAndPurge(ban applyFunc, m *rpc.Moderate, res *rpc.Result) protocol.Code {
+// imposeAndPurge sanctions a user and purges their messages atomically. If the room does not exist, a pin or a review
+// item may still have a copy of a message.
+func (h *restrictor) imposeAndPurge(impose applyFunc, m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	r := h.rooms.get(m.Room)
 	if r != nil {
 		if code := checkSpace(r, res); code != protocol.OK {
@@ -94,7 +95,7 @@ func (h *restrictor) banAndPurge(ban applyFunc, m *rpc.Moderate, res *rpc.Result
 		}
 	}
 
-	if code := ban(m, res); code != protocol.OK {
+	if code := impose(m, res); code != protocol.OK {
 		return code
 	}
 
@@ -103,7 +104,7 @@ func (h *restrictor) banAndPurge(ban applyFunc, m *rpc.Moderate, res *rpc.Result
 		return protocol.OK
 	}
 	code := h.retractor.purge(m, res)
-	if res.Duplicate { // the ban begins now, not with the earlier purge
+	if res.Duplicate { // the sanction begins now, not with the earlier purge
 		res.TimeMs = h.tx.Day()
 	}
 	return code

@@ -1,6 +1,7 @@
 package room
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 
@@ -53,7 +54,17 @@ func (h *reviewer) hold(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	if m.Held.LookUp { // the edge only asks whether the queue has the message
 		return protocol.NotFound
 	}
-	return h.reviews.AddHeld(m, res)
+
+	// A reply remembers its room, because a later room of that name uses the seqs again.
+	var roomCreatedAt int64
+	if replyTo := m.Held.Item.Message.ReplyTo; replyTo != 0 && h.tx.Level >= rpc.LevelReplies {
+		r := h.rooms.get(m.Room)
+		if code := checkReplyTo(r, replyTo, res); code != protocol.OK {
+			return code
+		}
+		roomCreatedAt = r.log.Created
+	}
+	return h.reviews.AddHeld(m, roomCreatedAt, res)
 }
 
 // decide approves or denies an item. The first decision stands.
@@ -107,6 +118,17 @@ func (h *reviewer) decide(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 // author's message key, so a retry by the author is recognised as a duplicate.
 func (h *reviewer) publishHeld(name string, stored *rpc.StoredReview, res *rpc.Result) protocol.Code {
 	m := stored.Item.Message
+
+	// A reply becomes an ordinary message if it has outlasted its room, or a restore has lost the seq. Its author's retry
+	// still has that seq.
+	if m.ReplyTo != 0 && h.tx.Level >= rpc.LevelReplies {
+		r := h.rooms.get(name)
+		if r == nil || r.log.Created != stored.ReportedIn || m.ReplyTo > r.log.Head() {
+			stored.Origin = cmp.Or(stored.Origin, protocol.BodyHash(h.publisher.bodyOf(m)))
+			m.ReplyTo = 0
+		}
+	}
+
 	code := h.publisher.publishAs(name, stored.Key, stored.Origin, m, res)
 	if code == protocol.KeyConflict { // the author has used the key for another message since
 		code = h.publisher.publishAs(name, "item "+strconv.FormatUint(stored.Item.Id, 10), stored.Origin, m, res)

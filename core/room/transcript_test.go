@@ -25,7 +25,7 @@ var update = flag.Bool("update", false, "write the results into the transcripts"
 //	lane 1 gen=1 first=1 | lease edge=e1 | publish room=a user=u key=k text=hi
 //	+ leader | tick                            a further section of the same entry
 //	restart                                    the shard is loaded from its store
-//	history room=a from=0 limit=10 reverse
+//	history room=a from=0 limit=10 reverse · history room=a user=u
 //	members room=a · info room=a · rooms · due · limits rooms= lanes= holds= keys=
 //	webhook version=1 name=w rooms=live:* events=member.left,… off=reason     part of a leader's section
 //	erase_name user=u rooms=*                                                 part of a leader's section
@@ -224,6 +224,12 @@ func describeInfo(i room.Info) string {
 
 func (p *player) history(a args) string {
 	info, _ := p.Info(a["room"])
+	if user := a["user"]; user != "" {
+		req := &rpc.HistoryRequest{Sender: user, From: a.number("from"), Reverse: true}
+		page := msglog.Read(&p.store, info.View, req, int(a.number("limit")), int(a.number("bytes")))
+		return strings.TrimSpace(fmt.Sprintf("%s next=%d: %s", protocol.Code(page.Code), page.NextFrom, describeRecords(page.Records))) + "\n"
+	}
+
 	page, err := msglog.History(&p.store, info.View, a.number("from"), int(a.number("limit")), int(a.number("bytes")), a["reverse"] != "")
 	if err != nil {
 		return fmt.Sprintf("%s first=%d head=%d\n", err.Code, err.First, err.Head)
@@ -261,6 +267,7 @@ func (p *player) command(text string) []byte {
 		return lease(a["edge"], uint32(a.number("ttl")))
 	case "publish":
 		body := protocol.AppendBody(nil, a["user"], "", a["kind"], a["text"]+strings.Repeat("x", int(a.number("size"))), nil)
+		body = protocol.AppendReplyTo(body, a.number("reply_to"))
 		origin := uint64(0) // hash of the text before the filter changed it
 		if text, ok := a["origin"]; ok {
 			origin = protocol.BodyHash(protocol.AppendBody(nil, a["user"], "", "", text, nil))
@@ -278,20 +285,11 @@ func (p *player) command(text string) []byte {
 		if m.Actor == "spam_rules" { // an argument cannot contain a space
 			m.Actor = rpc.SpamActor
 		}
-		for _, action := range []string{"mute", "unmute", "ban", "unban", "retract", "slow", "shout", "out", "mute_at_least", "ban_at_least", "purge"} {
+		for _, action := range []string{"mute", "unmute", "ban", "unban", "retract", "slow", "shout", "out", "mute_at_least", "ban_at_least", "clear"} {
 			if v, ok := a[action]; ok {
 				m.Action = action
 				switch action {
-				case "purge": // purge=u, or ban=u purge
-					m.Purge = m.User != ""
-					if _, atLeast := a["ban_at_least"]; atLeast {
-						m.Action = "ban_at_least"
-					} else if m.Purge {
-						m.Action = "ban"
-					} else {
-						m.User = v
-					}
-					m.Seq = a.number("clicked")
+				case "clear":
 				case "retract":
 					m.Seq = a.number(action)
 				case "slow":
@@ -300,6 +298,12 @@ func (p *player) command(text string) []byte {
 					m.User = v
 				}
 			}
+		}
+		if user, ok := a["purge"]; ok { // purge=u, or a sanction with purge
+			m.Purge = m.Action != ""
+			m.Action = cmp.Or(m.Action, "purge")
+			m.User = cmp.Or(m.User, user)
+			m.Seq = a.number("clicked")
 		}
 		return moderate(m)
 	case "presence": // presence room=a sessions=3 users=u:1,v:2
@@ -358,7 +362,7 @@ func (p *player) command(text string) []byte {
 			Pattern: a["pattern"], RetainMessages: uint32(a.number("messages")), RetainBytes: a.number("bytes"),
 			RetainAgeMs: a.number("age"), RosterLimit: uint32(a.number("roster")), MessageBytes: uint32(a.number("message")),
 			PublishRate: uint32(a.number("rate")), PublishBurst: uint32(a.number("burst")), IdleMs: a.number("idle"),
-			PresenceEvents: a["events"] != "", SlowModeMs: uint32(a.number("slow")),
+			PresenceEvents: a["events"] != "", SlowModeMs: uint32(a.number("slow")), Keep: a["keep"], Track: a["track"],
 		})
 	}
 	p.t.Fatalf("unknown command %q", text)

@@ -26,45 +26,45 @@ type Core struct {
 
 	demand demand.Table
 
-	mu            sync.Mutex // guards everything below
-	changed       chan struct{}
-	state         *rpc.ControlState
-	controlTime   int64
-	policy        *rpc.Policy // of the shards
-	shards        map[uint32]*shard
-	index         uint64             // of the last entry of any shard
-	generations   map[laneKey]uint64 // the last accepted ones, until a reshard ends them
-	reshards      []*rpc.Cut         // that shards have carried out
-	presences     map[string]int     // number of presence commands, by room
-	attachments   []*attachment
-	refuse        func(*rpc.Publish) protocol.Code
-	beat          time.Duration // the interval of heartbeats to edges
-	quota         *rpc.DrainQuota
-	node          string
-	health        *rpc.Health
-	silent        bool               // proposals are applied, but get no response
-	headless      bool               // shards have no leader
-	deaf          bool               // proposals are dropped
-	reset         map[laneKey]uint64 // generations that were reset
-	gone          bool               // see Vanish
-	lagging       bool
-	stateLagging  bool
-	noVersions    bool // see OmitSanctionsVersion
-	ignoresTime   bool
-	ahead         time.Duration // of the clock
-	edges         map[uint64]*rpc.Edge
-	bundles       map[string][]byte // by digest
-	disconnects   []*rpc.Disconnect
-	reads         int // the number of ReadHistory calls
-	memberReads   int // the number of ListMembers calls
-	settingsReads int // the number of ReadSettings calls
-	duringRead    func()
-	afterRead     func()
-	duringCommand func()
-	heads         int // the number of Head calls
-	publishes     int
-	faults        []string // the edges' violations of the lane protocol
-	brokenStreams int      // streams that ended with an error
+	mu             sync.Mutex // guards everything below
+	changed        chan struct{}
+	state          *rpc.ControlState
+	controlTime    int64
+	policy         *rpc.Policy // of the shards
+	shards         map[uint32]*shard
+	index          uint64             // of the last entry of any shard
+	generations    map[laneKey]uint64 // the last accepted ones, until a reshard ends them
+	reshards       []*rpc.Cut         // that shards have carried out
+	presences      map[string]int     // number of presence commands, by room
+	attachments    []*attachment
+	refuse         func(*rpc.Publish) protocol.Code
+	beat           time.Duration // the interval of heartbeats to edges
+	quota          *rpc.DrainQuota
+	node           string
+	health         *rpc.Health
+	silent         bool               // proposals are applied, but get no response
+	headless       bool               // shards have no leader
+	deaf           bool               // proposals are dropped
+	reset          map[laneKey]uint64 // generations that were reset
+	gone           bool               // see Vanish
+	lagging        bool
+	stateLagging   bool
+	noVersions     bool // see OmitSanctionsVersion
+	ignoresQueries bool
+	ahead          time.Duration // of the clock
+	edges          map[uint64]*rpc.Edge
+	bundles        map[string][]byte // by digest
+	disconnects    []*rpc.Disconnect
+	reads          int // the number of ReadHistory calls
+	memberReads    int // the number of ListMembers calls
+	settingsReads  int // the number of ReadSettings calls
+	duringRead     func()
+	afterRead      func()
+	duringCommand  func()
+	heads          int // the number of Head calls
+	publishes      int
+	faults         []string // the edges' violations of the lane protocol
+	brokenStreams  int      // streams that ended with an error
 
 	moderated      []*rpc.Moderate
 	refuseModerate func(*rpc.Moderate) protocol.Code
@@ -272,8 +272,8 @@ func (c *Core) LagState(lag bool) {
 // OmitSanctionsVersion makes reads respond without a rpc.SanctionsVersion, as nodes up to 0.4.0 do.
 func (c *Core) OmitSanctionsVersion() { c.change(func() { c.noVersions = true }) }
 
-// IgnoreTime makes reads of history ignore time_ms, as an older core does.
-func (c *Core) IgnoreTime() { c.change(func() { c.ignoresTime = true }) }
+// IgnoreQueries makes reads of history ignore time_ms and sender, as an older core does.
+func (c *Core) IgnoreQueries() { c.change(func() { c.ignoresQueries = true }) }
 
 // Advance moves the time of later entries ahead.
 func (c *Core) Advance(d time.Duration) { c.change(func() { c.ahead += d }) }

@@ -58,8 +58,9 @@ func (c *Core) ReadHistory(_ context.Context, req *rpc.HistoryRequest) (*rpc.His
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.reads++
-	if c.ignoresTime {
+	if c.ignoresQueries {
 		req.TimeMs = 0
+		req.Sender = ""
 	}
 	if ban := c.ban(req); ban != nil {
 		return &rpc.HistoryPage{Code: uint32(protocol.Banned), Ban: ban}, nil
@@ -82,21 +83,7 @@ func (s *shard) history(req *rpc.HistoryRequest) *rpc.HistoryPage {
 		return out
 	}
 
-	var page msglog.Page
-	var err *protocol.Error
-	if req.GetTimeMs() == 0 {
-		page, err = msglog.History(s.store, info.View, req.GetFrom(), int(req.GetLimit()), int(req.GetMaxBytes()), req.GetReverse())
-	} else {
-		page, out.TimeSeq, err = msglog.HistoryAt(s.store, info.View, msglog.TimeQuery{
-			TimeMS: req.GetTimeMs(), Earlier: req.GetEarlier(), Reverse: req.GetReverse(), Limit: int(req.GetLimit()), MaxBytes: int(req.GetMaxBytes()),
-		})
-	}
-	if err != nil {
-		out.Code = uint32(err.Code)
-		return out
-	}
-	out.Start, out.Count, out.Records, out.Crc, out.More = page.Start, page.Count, page.Records, page.CRC, page.More
-	return out
+	return msglog.Read(s.store, info.View, req, int(req.GetLimit()), int(req.GetMaxBytes()))
 }
 
 // ListMembers implements rpc.CoreServer.

@@ -5,13 +5,15 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// Clear replaces the history with a notice that the room was deleted. The notice is a purge of all users, which hides the
-// texts in pinned blocks. The message keys stay, so that a retried publish does not bring its text back.
-func (l *Log) Clear(m *rpc.Moderate, p *rpc.Policy) {
-	seq := l.appendPurge(m, protocol.RecordMark{Retracts: l.head + 1, Purge: protocol.PurgeAll})
+// Clear replaces the history with a notice that the room was deleted or, with onlyCleared, cleared. The notice is a purge
+// of all users, which hides the texts in pinned blocks. The message keys stay, so that a retried publish does not bring
+// its text back.
+func (l *Log) Clear(m *rpc.Moderate, p *rpc.Policy, onlyCleared bool) {
+	seq := l.appendPurge(m, protocol.RecordMark{Retracts: l.head + 1, Purge: protocol.PurgeAll, Cleared: onlyCleared})
 
 	// The history now consists of the notice alone.
 	l.deletionSeq = seq
+	l.onlyCleared = onlyCleared
 	l.first = seq
 	l.backlog = backlog{}
 	l.bytes = uint64(*l.sizes.At(l.sizes.Len() - 1))
@@ -24,8 +26,11 @@ func (l *Log) Clear(m *rpc.Moderate, p *rpc.Policy) {
 	l.ApplyPolicy(p)
 }
 
-// Emptied reports whether the room was deleted, and nothing was written since.
+// Emptied reports whether the room was cleared or deleted, and nothing was written since.
 func (l *Log) Emptied() bool { return l.deletionSeq != 0 && l.deletionSeq == l.head }
+
+// Deleted reports whether the room was deleted, and nothing was written since.
+func (l *Log) Deleted() bool { return l.Emptied() && !l.onlyCleared }
 
 // expires reports whether retention applies. The notice in a deleted track expires, so that the room can be dropped.
 func (l *Log) expires() bool { return !l.kept || l.Emptied() }

@@ -37,7 +37,8 @@ type Log struct {
 	//	first and keys.first never decrease
 	first, head   uint64
 	trimmedWallMS int64  // time of day of message first-1; 0: unknown, or there is none
-	deletionSeq   uint64 // seq of the latest notice that the room was deleted, <= first; 0: none
+	deletionSeq   uint64 // seq of the latest notice that the room was cleared or deleted, <= first; 0: none
+	onlyCleared   bool   // that notice says that it was cleared
 	extent
 	backlog        backlog
 	keys           keys                       // keys of records keys.first … head

@@ -25,14 +25,15 @@ const (
 	flagCountsOnly = 1 << iota
 	flagKept
 	flagIndexed
-	flagErasure // an erasing follows the flags
-	flagDeleted // then the seq of a deletion follows; from level 4 on
-	flagFreed   // then Log.freed follows; from level 4 on
+	flagErasure     // an erasing follows the flags
+	flagDeleted     // then the seq of a deletion follows; from level 4 on
+	flagFreed       // then Log.freed follows; from level 4 on
+	flagOnlyCleared // from level 5 on
 )
 
 func (l *Log) flags() (flags byte) {
 	// The order is that of the constants.
-	for i, set := range [...]bool{l.CountsOnly, l.kept, l.indexed, l.erasure != nil, l.deletionSeq != 0, l.freed != 0} {
+	for i, set := range [...]bool{l.CountsOnly, l.kept, l.indexed, l.erasure != nil, l.deletionSeq != 0, l.freed != 0, l.onlyCleared} {
 		if set {
 			flags |= 1 << i
 		}
@@ -97,6 +98,7 @@ func (l *Log) decodeRecord(name string, v []byte) bool {
 	l.CountsOnly = flags&flagCountsOnly != 0
 	l.kept = flags&flagKept != 0
 	l.indexed = flags&flagIndexed != 0
+	l.onlyCleared = flags&flagOnlyCleared != 0
 	f.Rest = f.Rest[1:]
 	if flags&flagErasure != 0 {
 		l.erasure = decodeErasing(&f)

@@ -9,8 +9,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A decision is an event about a room's settings or its review queue, or about an erasure. It has no text of a member,
-// so erasure need not find it.
+// A decision is an event about a room's settings or its review queue, or about a clearing or an erasure. It has no
+// text of a member, so erasure need not find it.
 type decision struct {
 	event               string // its type
 	user, actor, reason string
@@ -19,7 +19,7 @@ type decision struct {
 	// For an erasure, it is the pattern of the rooms.
 	detail string
 	number uint64 // the version of the settings, or the id of the item
-	seq    uint64 // the seq of the item's message
+	seq    uint64 // the seq of the item's message, or of the notice of a clearing
 }
 
 const shadowSuffix = "+shadow"
@@ -87,6 +87,11 @@ func (o *Outbox) AddItem(room string, epoch uint64, e review.Event) {
 // AddSettings records that settings have changed. epoch is 0 if the room does not exist.
 func (o *Outbox) AddSettings(room string, epoch, version uint64, actor string, fields []string) {
 	o.addDecision(room, epoch, decision{event: rpc.EventRoomConfigured, actor: actor, number: version, detail: strings.Join(fields, " ")})
+}
+
+// AddClearing records that a room was cleared by the notice with this seq.
+func (o *Outbox) AddClearing(room string, epoch, seq uint64, actor, reason string) {
+	o.addDecision(room, epoch, decision{event: rpc.EventRoomCleared, actor: actor, reason: reason, seq: seq})
 }
 
 // addDecision buffers an event until EndEntry, so that it follows the entry's messages.

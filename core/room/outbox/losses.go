@@ -63,6 +63,9 @@ func (h *hook) covers(other *hook, level uint32) bool {
 	if level < rpc.LevelUserErased { // replicas of the previous release do not know this type
 		missingKinds &^= kindErased
 	}
+	if level < rpc.LevelClear {
+		missingKinds &^= kindCleared
+	}
 	return missingKinds == 0 && coversRooms
 }
 

@@ -320,6 +320,8 @@ func (e *eventReader) message(rec *record, about string, m *wire.Message, encode
 		}
 		event.Type = rpc.EventMessageHeld
 		event.Message = encoded
+	case m.Cleared: // it has an event of its own, because receivers take a purge of all users for a deletion
+		return
 	case m.Purge != "":
 		event.Type = rpc.EventMessagePurged
 		event.User = m.Purge

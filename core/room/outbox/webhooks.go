@@ -29,6 +29,7 @@ var (
 	kindGiven     = kindOf(rpc.EventSanctionGiven)
 	kindEnded     = kindOf(rpc.EventSanctionEnded)
 	kindErased    = kindOf(rpc.EventUserErased)
+	kindCleared   = kindOf(rpc.EventRoomCleared)
 )
 
 // hook is a webhook that is on or paused. The shard keeps nothing for the other ones.

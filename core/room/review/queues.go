@@ -80,9 +80,11 @@ func (q *Queues) FindHeld(m *rpc.Moderate) *wire.ReviewItem {
 	return stored.GetItem()
 }
 
-// AddHeld adds the message that a command holds.
-func (q *Queues) AddHeld(m *rpc.Moderate, res *rpc.Result) protocol.Code {
-	return q.addItem(m, heldItem(m.Held), res)
+// AddHeld adds the message that a command holds. For a reply, created is as for Report; otherwise it is 0.
+func (q *Queues) AddHeld(m *rpc.Moderate, created int64, res *rpc.Result) protocol.Code {
+	stored := heldItem(m.Held)
+	stored.ReportedIn = created
+	return q.addItem(m, stored, res)
 }
 
 // ValidHeld reports whether a held message is well-formed.
@@ -192,6 +194,7 @@ func identityOf(h *rpc.Held) []byte {
 	content := keyspace.AppendText(nil, h.Key)
 	content = protocol.AppendBody(content, m.Sender, "", m.Kind, m.Text, m.Data)
 	content = protocol.AppendDanmaku(content, m.Danmaku)
+	content = protocol.AppendReplyTo(content, m.ReplyTo) // edges send none below rpc.LevelReplies
 	sum := sha256.Sum256(content)
 	return sum[:16]
 }
