@@ -33,7 +33,7 @@ func describe(routes []route) ([]byte, error) {
 		Token: "A token with grants for rooms, signed by the application's server.", Failure: Refusal{},
 		Enums: roomjson.WithEnums(map[string][]string{
 			"error":    errorNames,
-			"action":   {protocol.Retract, protocol.Purge, protocol.Mute, protocol.Unmute, protocol.Ban, protocol.Unban, protocol.Slow, protocol.Approve, protocol.Deny, protocol.Report},
+			"action":   {protocol.Retract, protocol.Purge, protocol.Mute, protocol.Unmute, protocol.Ban, protocol.Unban, protocol.Slow, protocol.Approve, protocol.Deny, protocol.Report, protocol.Clear},
 			"sanction": {protocol.Mute, protocol.Ban},
 			"queue":    {protocol.StateWaiting, protocol.StateDecided},
 			"verdict":  {protocol.VerdictMask, protocol.VerdictShadow},

@@ -13,9 +13,9 @@ import (
 
 type moderateIn struct {
 	Room       string `path:"room" max:"room"`
-	Action     string `json:"action" enum:"action" doc:"retract, purge, mute, unmute, ban, unban, slow, approve, deny or report"`
+	Action     string `json:"action" enum:"action" doc:"retract, purge, clear, mute, unmute, ban, unban, slow, approve, deny or report"`
 	User       string `json:"user,omitempty" max:"user" doc:"user to mute or ban, or whose messages to purge"`
-	Purge      bool   `json:"purge,omitempty" doc:"ban: also retract everything that the user has written in the room, as purge does"`
+	Purge      bool   `json:"purge,omitempty" doc:"mute, ban: also retract everything that the user has written in the room, as purge does"`
 	Seq        uint64 `json:"seq,omitempty" doc:"seq of the message to retract or report; purge: optionally, the message that made the moderator act, which does not limit the purge"`
 	Item       uint64 `json:"item,omitempty" doc:"approve, deny: id of an item of the review queue"`
 	DurationMS uint64 `json:"duration_ms,omitempty" max:"duration" doc:"mute, ban: how long, 0: until it is lifted; slow: shortest time between two messages of a user, 0: the policy's value"`

@@ -20,6 +20,7 @@ type content struct {
 	Text    string            `json:"text,omitempty" max:"text" doc:"the room's policy limits the bytes of text and data together"`
 	Kind    string            `json:"kind,omitempty" max:"kind" doc:"for your clients, such as gift"`
 	Data    []byte            `json:"data,omitempty" doc:"bytes for your clients, in base64"`
+	ReplyTo uint64            `json:"reply_to,omitempty" doc:"seq of the message that this one answers"`
 	Key     string            `json:"key,omitempty" max:"key" doc:"identifies the message when you retry; without a key, a retry is a new message"`
 	As      string            `json:"as,omitempty" max:"user" doc:"the author, if it is not the token's user; needs the verb speak"`
 	Name    string            `json:"name,omitempty" doc:"display name of the user in as"`
@@ -97,6 +98,7 @@ func (c *content) post(room string, newKey bool, traceparent string) rooms.Post 
 	p := rooms.Post{Room: room, Key: []byte(c.Key), NewKey: newKey, Kind: []byte(c.Kind), Text: []byte(c.Text), Data: c.Data, As: c.As, Name: c.Name}
 	p.Profile = c.Profile.Wire()
 	p.Danmaku = c.Danmaku.Wire()
+	p.ReplyTo = c.ReplyTo
 	p.Traceparent = []byte(traceparent)
 	if c.SentMS != 0 {
 		p.Made = time.UnixMilli(c.SentMS)
@@ -161,6 +163,8 @@ func (a *API) publishAll(ctx context.Context, in *batchIn) (*batchOut, error) {
 		case hasNeither || hasBoth:
 			err = protocol.Errorf(protocol.BadArgument, "message %d: set either room or rooms", i)
 			names = []string{e.Room}
+		case e.ReplyTo != 0 && len(names) > 1:
+			err = protocol.Errorf(protocol.BadArgument, "message %d: reply_to is a seq in one room, so a reply cannot go to several", i)
 		case e.Room != "":
 			names = []string{e.Room}
 		}

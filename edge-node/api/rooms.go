@@ -16,6 +16,7 @@ type historyIn struct {
 	Limit   uint32 `query:"limit" doc:"default and maximum: 1000"`
 	Reverse bool   `query:"reverse" doc:"read backward, starting at from; the messages in the response are still in ascending order"`
 	Epoch   string `query:"epoch" doc:"epoch of an earlier page; refused with epoch_changed if the room has been re-created"`
+	User    string `query:"user" max:"user" doc:"with reverse: only the messages of this user; needs the verb moderate too"`
 }
 
 type historyOut struct {
@@ -25,19 +26,20 @@ type historyOut struct {
 	Head     uint64              `json:"head" doc:"the newest"`
 	More     bool                `json:"more,omitempty" doc:"there are more in the direction of reading"`
 	TimeSeq  uint64              `json:"time_seq,omitempty" doc:"with time_ms: the first message at or after that time, or head + 1"`
+	NextFrom uint64              `json:"next_from,omitempty" doc:"with user and more: from of the next request; until it is absent, a page may be short or empty"`
 	Messages []*roomjson.Message `json:"messages"`
 }
 
 func (a *API) history(ctx context.Context, in *historyIn) (*historyOut, error) {
 	page, err := a.backend.History(ctx, claimsOf(ctx), &wire.History{
-		Room: in.Room, From: in.From, TimeMs: in.TimeMS, Earlier: in.Earlier, Limit: in.Limit, Reverse: in.Reverse, Epoch: in.Epoch,
+		Room: in.Room, From: in.From, TimeMs: in.TimeMS, Earlier: in.Earlier, Limit: in.Limit, Reverse: in.Reverse, Epoch: in.Epoch, User: in.User,
 	})
 	if err != nil {
 		return nil, err
 	}
 	out := &historyOut{
 		Room: page.GetRoom(), Epoch: page.GetEpoch(), First: page.GetFirst(), Head: page.GetHead(), More: page.GetMore(),
-		TimeSeq: page.GetTimeSeq(), Messages: []*roomjson.Message{},
+		TimeSeq: page.GetTimeSeq(), NextFrom: page.GetNextFrom(), Messages: []*roomjson.Message{},
 	}
 	for _, m := range page.GetMessages() {
 		out.Messages = append(out.Messages, roomjson.MessageOf(m))

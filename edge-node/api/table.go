@@ -69,7 +69,7 @@ func (a *API) table() []route {
 		forMembers(op(token.Moderate, "PATCH /v1/rooms/{room}/settings", "Change a room's settings. A field that is present replaces the value; null resets it.", a.configure,
 			protocol.Banned, protocol.NotFound, protocol.Future, protocol.Unsupported, protocol.Trimmed, protocol.SettingsConflict), ifAppointed),
 
-		forMembers(op(token.Moderate, "POST /v1/rooms/{room}/moderation", "Retract or report a message, mute or ban a user, set slow mode, or decide an item of the review queue.", a.moderate,
+		forMembers(op(token.Moderate, "POST /v1/rooms/{room}/moderation", "Retract or report a message, mute or ban a user, clear the room, set slow mode, or decide an item of the review queue.", a.moderate,
 			protocol.Banned, protocol.Muted, protocol.NotFound, protocol.Future, protocol.Unsupported, protocol.Trimmed, protocol.Expired, protocol.Decided, protocol.QueueFull, protocol.RoomFull),
 			"to report a message, to retract one's own where the policy allows it, and "+ifAppointed),
 		forMembers(op(token.Moderate, "GET /v1/rooms/{room}/review", "Read a room's review queue, in pages.", a.review, protocol.Banned, protocol.Unsupported), ifAppointed),

@@ -69,7 +69,7 @@ func (j *queuedPublish) callHook() (waits bool) {
 	m := &j.message
 	req := &rpc.CheckRequest{
 		Room: j.out.Room, User: m.User, Name: m.Name, Key: string(m.Key), Kind: string(m.Kind), Text: string(m.Text), Data: m.Data,
-		Verdict: j.verdict.Action.String(), Region: svc.region, Role: j.role, Tags: j.tags(), BackEnd: j.backEnd,
+		Verdict: j.verdict.Action.String(), Region: svc.region, Role: j.role, Tags: j.tags(), BackEnd: j.backEnd, ReplyTo: m.ReplyTo,
 	}
 	started := svc.hook.Check(ctx, j.class, req, func(response rules.HookResponse, outcome backend.Outcome) {
 		defer cancel()

@@ -88,7 +88,7 @@ func (s *Sender) admit(p *protocol.Publish, as author) (d draft, err *protocol.E
 
 	m := &d.message
 	*m = upstream.Message{
-		User: claims.User, Name: claims.Name, Key: p.Key, Kind: p.Kind, Text: p.Text, Data: p.Data, Rank: uint32(decision.Rank), Reserved: reserved,
+		User: claims.User, Name: claims.Name, Key: p.Key, Kind: p.Kind, Text: p.Text, Data: p.Data, ReplyTo: p.ReplyTo, Rank: uint32(decision.Rank), Reserved: reserved,
 		Service: claims.Service && s.svc.reached(rpc.LevelSlowMode), Settings: d.settings.Digest(),
 		UserIsService: claims.Service && as.user == "" && s.svc.reached(rpc.LevelModeration),
 	}
@@ -104,6 +104,11 @@ func (s *Sender) admit(p *protocol.Publish, as author) (d draft, err *protocol.E
 	// A malformed message cannot have been stored, so it fails at once. Missing rights are reported first.
 	if err := checkFields(p); err != nil {
 		return d, cmp.Or(denied, err)
+	}
+	if p.ReplyTo != 0 {
+		if err := s.svc.checkReplies(); err != nil {
+			return d, cmp.Or(denied, err)
+		}
 	}
 	misplaced, err := placeComment(&d, p, as.imported)
 	if err != nil {
@@ -150,6 +155,14 @@ func (s *Sender) speakAs(d *draft, as author) *protocol.Error {
 	return nil
 }
 
+// checkReplies returns why a reply cannot be published at the moment, or nil.
+func (s *Service) checkReplies() *protocol.Error {
+	if s.core.State() == nil { // the level is unknown, which is no reason for a final refusal
+		return publishError(protocol.Unavailable, nil)
+	}
+	return s.require(rpc.FeatureReplies)
+}
+
 // checkFields validates the fields of a publish.
 func checkFields(p *protocol.Publish) *protocol.Error {
 	if err := protocol.CheckKey(p.Key); err != nil {
@@ -161,6 +174,8 @@ func checkFields(p *protocol.Publish) *protocol.Error {
 	switch {
 	case len(p.Text)+len(p.Data)+len(p.Kind) == 0:
 		return protocol.Errorf(protocol.BadArgument, "a message must have a text, data or a kind")
+	case p.ReplyTo != 0 && p.Danmaku != nil:
+		return protocol.Errorf(protocol.BadArgument, "a comment in a track cannot be a reply; leave out reply_to")
 	case p.TimeoutMS > uint32(protocol.MaxPublishTimeout.Milliseconds()):
 		return protocol.Errorf(protocol.BadArgument, "timeout_ms must be at most %d", protocol.MaxPublishTimeout.Milliseconds())
 	}

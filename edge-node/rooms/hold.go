@@ -72,7 +72,7 @@ func (j *heldPublish) command(text []byte, shadow bool) *rpc.Moderate {
 	held := &rpc.Held{Key: string(m.Key), LookUp: j.tooSoon != nil, Item: &wire.ReviewItem{
 		Message: &wire.Message{
 			Sender: m.User, Name: cmp.Or(v.name, m.Name), Kind: string(m.Kind), Text: validText(string(text)), Data: m.Data, Shadow: shadow,
-			BackEnd: j.backEnd, Reserved: m.Reserved, Profile: rpc.DecodeProfile(j.profile), Danmaku: protocol.DanmakuOf(m.Danmaku),
+			BackEnd: j.backEnd, Reserved: m.Reserved, Profile: rpc.DecodeProfile(j.profile), Danmaku: protocol.DanmakuOf(m.Danmaku), ReplyTo: m.ReplyTo,
 		},
 		Rule: v.Set, Match: validText(v.Match), Categories: v.Categories, Reason: validText(v.reason),
 	}}

@@ -170,6 +170,12 @@ func (s *Service) checkModerate(claims *auth.Claims, m *wire.Moderate) *protocol
 		return protocol.Errorf(protocol.Unsupported, "not all servers can remove everything that a user wrote, because they are being upgraded; retract single messages until then")
 	}
 
+	if m.GetPurge() {
+		if err := s.require(rpc.PurgeFeature(m.GetAction())); err != nil {
+			return err
+		}
+	}
+
 	actionInfo, _ := rpc.ActionOf(m.GetAction())
 	if !actionInfo.NeedsLeader { // for the other actions, callLeader and core check the level
 		if err := s.require(rpc.ActionFeature(actionInfo.Name)); err != nil {

@@ -20,6 +20,7 @@ type Post struct {
 	Made            time.Time     // when the message was made; zero: now
 	Traceparent     []byte
 	Danmaku         *wire.Danmaku // of a comment in a track
+	ReplyTo         uint64        // the seq of the message that it answers
 
 	imported bool // set by Import
 }
@@ -142,7 +143,7 @@ func (b Backend) post(ctx context.Context, claims *auth.Claims, list []Post) []O
 
 // fields returns the message without its room, with its index in the request as the id.
 func (p *Post) fields(index int) protocol.Publish {
-	return protocol.Publish{ID: uint64(index), Key: p.Key, Kind: p.Kind, Text: p.Text, Data: p.Data, Traceparent: p.Traceparent, Danmaku: p.Danmaku}
+	return protocol.Publish{ID: uint64(index), Key: p.Key, Kind: p.Kind, Text: p.Text, Data: p.Data, Traceparent: p.Traceparent, Danmaku: p.Danmaku, ReplyTo: p.ReplyTo}
 }
 
 func (r *posts) outcomes() []Outcome {

@@ -25,7 +25,15 @@ type Page struct {
 
 // History reads a page of a room's messages.
 func (s *Service) History(ctx context.Context, c Caller, h *wire.History) (Page, *protocol.Error) {
-	call, err := s.checkCall(ctx, c, rights.History, h.GetRoom())
+	// Only moderators may have core search for one user's messages. They need the right to read history as well.
+	action := rights.History
+	if h.GetUser() != "" {
+		action = rights.Moderate
+	}
+	call, err := s.checkCall(ctx, c, action, h.GetRoom())
+	if err == nil && action != rights.History {
+		err = call.require(rights.History)
+	}
 	if err != nil {
 		return Page{}, err
 	}
@@ -70,7 +78,7 @@ func tooManyRequests() *protocol.Error {
 func historyRequest(h *wire.History, user string, rank rpc.Rank) (*rpc.HistoryRequest, *protocol.Error) {
 	req := &rpc.HistoryRequest{
 		Room: h.GetRoom(), From: h.GetFrom(), Limit: cmp.Or(h.GetLimit(), protocol.MaxHistory), Reverse: h.GetReverse(), MaxBytes: pageBytes,
-		User: user, Rank: uint32(rank), TimeMs: h.GetTimeMs(), Earlier: h.GetEarlier(),
+		User: user, Rank: uint32(rank), TimeMs: h.GetTimeMs(), Earlier: h.GetEarlier(), Sender: h.GetUser(),
 	}
 	switch {
 	case req.Limit > protocol.MaxHistory:
@@ -81,6 +89,10 @@ func historyRequest(h *wire.History, user string, rank rpc.Rank) (*rpc.HistoryRe
 		return nil, protocol.Errorf(protocol.BadArgument, "earlier needs a time_ms above 0, and does not work with reverse")
 	case req.Earlier >= req.Limit:
 		return nil, protocol.Errorf(protocol.BadArgument, "earlier must be less than limit, which is %d", req.Limit)
+	case req.Sender != "" && protocol.CheckUser(req.Sender) != nil:
+		return nil, protocol.Errorf(protocol.BadArgument, "user must be a user id, as in the claim sub of a token, not %.70q", req.Sender)
+	case req.Sender != "" && (!req.Reverse || req.TimeMs != 0):
+		return nil, protocol.Errorf(protocol.BadArgument, "one user's messages are read from the newest on; set reverse, and leave out time_ms")
 	}
 
 	if h.GetEpoch() != "" {
@@ -109,7 +121,7 @@ const pageBytes = 128 << 10
 // readSharedHistory returns a page from the hub, which reads from core once for all members. Both results are nil if core
 // must be asked instead.
 func (s *Service) readSharedHistory(ctx context.Context, c Caller, call *call, req *rpc.HistoryRequest) (*rpc.HistoryPage, *protocol.Error) {
-	if !call.canShare(c) {
+	if req.GetSender() != "" || !call.canShare(c) {
 		return nil, nil
 	}
 	if err := call.startShared(ctx, c); err != nil {
@@ -158,6 +170,9 @@ func (s *Service) visiblePage(c Caller, call *call, req *rpc.HistoryRequest, pag
 	if req.GetTimeMs() != 0 && page.GetTimeSeq() == 0 {
 		return Page{}, protocol.Errorf(protocol.Unsupported, "history can be read by time once the core nodes are upgraded; until then, use from")
 	}
+	if req.GetSender() != page.GetSender() {
+		return Page{}, protocol.Errorf(protocol.Unsupported, "one user's messages can be read once the core nodes are upgraded; until then, leave out user")
+	}
 
 	decision, denied := call.refreshed(c).check(rights.History, rights.Target{})
 	if denied != nil {
@@ -171,7 +186,7 @@ func (s *Service) visiblePage(c Caller, call *call, req *rpc.HistoryRequest, pag
 
 	return Page{&wire.Messages{
 		Room: req.GetRoom(), Epoch: protocol.FormatEpoch(page.GetEpoch()), First: page.GetFirst(), Head: page.GetHead(), More: page.GetMore(),
-		TimeSeq: page.GetTimeSeq(),
+		TimeSeq: page.GetTimeSeq(), NextFrom: page.GetNextFrom(),
 	}, records}, nil
 }
 

@@ -19,6 +19,7 @@ type question struct {
 	Role       string   `json:"role"`
 	Tags       []string `json:"tags"`
 	BackEnd    bool     `json:"back_end"`
+	ReplyTo    uint64   `json:"reply_to,omitempty"`
 	Key        string   `json:"key"`
 	Kind       string   `json:"kind"`
 	Text       string   `json:"text"`
@@ -38,7 +39,7 @@ func (s *httpService) check(ctx context.Context, req *rpc.CheckRequest) (*rpc.Ch
 	err := s.Post(ctx, question{
 		Room: req.GetRoom(), User: req.GetUser(), Name: req.GetName(), Key: req.GetKey(), Kind: req.GetKind(), Text: req.GetText(),
 		Data: append([]byte{}, req.GetData()...), // nil would become null
-		Role: req.GetRole(), Tags: append([]string{}, req.GetTags()...), BackEnd: req.GetBackEnd(),
+		Role: req.GetRole(), Tags: append([]string{}, req.GetTags()...), BackEnd: req.GetBackEnd(), ReplyTo: req.GetReplyTo(),
 		Verdict: req.GetVerdict(), Region: req.GetRegion(), DeadlineMS: req.GetDeadlineMs(),
 	}, &response)
 	return &rpc.CheckResponse{Verdict: response.Verdict, Text: response.Text, Reason: response.Reason, Categories: response.Categories}, err

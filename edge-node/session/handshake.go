@@ -111,6 +111,7 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 		},
 		Heartbeat: beat,
 		CutOff:    cutOff,
+		Features:  protocol.Features(),
 		ExpiresMs: expiresMS(claims), Endpoints: s.srv.Router.FailoverEndpoints(s.udp), Resume: nextResume.String(), TimeMs: time.Now().UnixMilli(),
 	}}})
 

@@ -83,6 +83,7 @@ func reading() []action {
 	return []action{
 		{name: "join", routes: join, shows: "hello"},
 		{name: "history", routes: history, shows: "hello"},
+		{name: "history of a user", routes: only(api, getMessages+"?reverse=true&user="+author.user(), nil).and("history", object{"reverse": true, "user": author.user()}), shows: "hello"},
 		{name: "export", routes: export, shows: "hello"},
 		{name: "members", routes: read("members", "{room}", "members", "members")},
 		{name: "room counts", routes: only(api, "GET /v1/rooms?name={room}", nil)},
@@ -148,6 +149,8 @@ func moderating() []action {
 	open := settings(object{"writers": "everybody"})
 	return []action{
 		{name: "slow", routes: slow},
+		{name: "clear", routes: moderation(object{"action": "clear"})},
+		{name: "clear a track", kind: "track", routes: moderation(object{"action": "clear"})},
 		{name: "change writers", routes: open, prepare: restrictWriters(backEnd)},
 		{name: "change locked writers", routes: open, prepare: lock},
 		{name: "change locked slow mode", routes: slow, prepare: lock},
