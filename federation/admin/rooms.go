@@ -113,9 +113,9 @@ func (a *API) moderation(ctx context.Context, in *moderationIn) (*service.Modera
 
 type moderateIn struct {
 	Room       string `path:"room" doc:"with mute, unmute, ban and unban also a pattern, such as live:*, for all rooms that match it"`
-	Action     string `json:"action" enum:"action" doc:"mute, unmute, ban, unban, retract, purge, slow, approve or deny"`
+	Action     string `json:"action" enum:"action" doc:"mute, unmute, ban, unban, retract, purge, clear, slow, approve or deny"`
 	User       string `json:"user,omitempty" doc:"user to mute, ban or purge"`
-	Purge      bool   `json:"purge,omitempty" doc:"ban: also retract everything that the user has written in the room, as purge does"`
+	Purge      bool   `json:"purge,omitempty" doc:"mute, ban: also retract everything that the user has written in the room, as purge does"`
 	Seq        uint64 `json:"seq,omitempty" doc:"seq of the message to retract; purge: optionally, the message that made the moderator act, which does not limit the purge"`
 	Item       uint64 `json:"item,omitempty" doc:"approve, deny: id of an item of the review queue"`
 	DurationMS uint64 `json:"duration_ms,omitempty" doc:"mute, ban: how long, 0: until it is lifted; slow: shortest time between two messages of a user, 0: the policy's value"`

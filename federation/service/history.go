@@ -28,13 +28,15 @@ type Message struct {
 	Retracts uint64 `json:"retracts,omitempty" doc:"seq of the message that this one retracts"`
 	Gone     string `json:"gone,omitempty" enum:"gone" doc:"why the message no longer has content"`
 	Shadow   bool   `json:"shadow,omitempty" doc:"shown to its sender and to moderators only"`
-	Purge    string `json:"purge,omitempty" doc:"user whose earlier messages this one retracts, all of them; * means that the room was deleted"`
+	Purge    string `json:"purge,omitempty" doc:"user whose earlier messages this one retracts, all of them; * means that the room was cleared or deleted"`
+	Cleared  bool   `json:"cleared,omitempty" doc:"with purge *: the room was cleared, and not deleted"`
 
 	Moderator bool              `json:"moderator,omitempty" doc:"its sender was a moderator or an owner"`
 	BackEnd   bool              `json:"back_end,omitempty" doc:"the application's back end has published it, perhaps as another user"`
 	Reserved  bool              `json:"reserved,omitempty" doc:"the room's policy reserves its kind for back ends"`
 	Profile   *roomjson.Profile `json:"profile,omitempty"`
 	Danmaku   *roomjson.Danmaku `json:"danmaku,omitempty" doc:"of a comment in a track"`
+	ReplyTo   uint64            `json:"reply_to,omitempty" doc:"seq of the message that this one answers"`
 }
 
 // ProfileOf decodes a profile. It returns nil if there is none, or if it is damaged.
@@ -56,8 +58,8 @@ func OfRecords(records []byte) ([]Message, error) {
 	for _, m := range batch.GetMessages() {
 		messages = append(messages, Message{
 			m.GetSeq(), time.UnixMilli(m.GetTimeMs()).UTC(), m.GetTimeMs(), m.GetSender(), m.GetName(), m.GetKind(), m.GetText(), m.GetData(),
-			m.GetRetracts(), m.GetGone(), m.GetShadow(), m.GetPurge(), m.GetModerator(), m.GetBackEnd(), m.GetReserved(), roomjson.ProfileOf(m.GetProfile()),
-			roomjson.DanmakuOf(m.GetDanmaku()),
+			m.GetRetracts(), m.GetGone(), m.GetShadow(), m.GetPurge(), m.GetCleared(), m.GetModerator(), m.GetBackEnd(), m.GetReserved(), roomjson.ProfileOf(m.GetProfile()),
+			roomjson.DanmakuOf(m.GetDanmaku()), m.GetReplyTo(),
 		})
 	}
 	return messages, nil

@@ -111,7 +111,7 @@ func checkModerate(m *rpc.Moderate) error {
 	err := protocol.CheckModerateCommand(&wire.Moderate{
 		Action: m.GetAction(), User: m.GetUser(), Seq: m.GetSeq(), DurationMs: m.GetDurationMs(), Reason: m.GetReason(), Purge: m.GetPurge(), Item: m.GetItem(),
 	})
-	if err == nil && isPattern {
+	if err == nil && (isPattern || definition.Name == protocol.Clear) {
 		return rpc.CheckModerate(m)
 	}
 	return err
@@ -132,8 +132,12 @@ func sendModerate(ctx context.Context, core rpc.OperatorClient, m *rpc.Moderate)
 		}
 	}
 	// The action was checked here, so a core node that rejects it is too old to know it.
-	if definition, _ := rpc.ActionOf(m.GetAction()); code == protocol.BadArgument && definition.VariantOf != "" {
+	switch definition, _ := rpc.ActionOf(m.GetAction()); {
+	case code != protocol.BadArgument:
+	case definition.VariantOf != "", definition.Name == protocol.Clear:
 		return nil, rpc.ActionFeature(definition.Name).Refusal()
+	case definition.Name == protocol.Mute && m.GetPurge():
+		return nil, rpc.PurgeFeature(definition.Name).Refusal()
 	}
 	if code != protocol.OK {
 		return nil, &protocol.Error{Code: code, Message: cmp.Or(res.GetMessage(), "core refused this: "+code.Name()), Item: res.GetResult().GetItem()}

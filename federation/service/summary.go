@@ -28,6 +28,7 @@ var sentences = map[string]string{
 	"purge":       "{who} removed all messages of {user} in {room}{rest}",
 	"erase":       "{who} erased {user} in {room}{rest}",
 	"delete_room": "{who} deleted {room}{rest}",
+	"clear":       "{who} cleared {room}{rest}",
 	"retract":     "{who} removed {message} in {room}{rest}",
 	"retract_own": "{who} removed their own {message} in {room}{rest}",
 	"slow":        "{who} set the slow mode of {room} to {interval}{rest}",

@@ -37,7 +37,7 @@ var refusedFlags = map[string][]string{
 	"retract": {"for", "room"},
 
 	// These take a pattern, which --room seems to narrow.
-	"mute":   {"purge", "room"},
+	"mute":   {"room"},
 	"unban":  {"for", "purge", "reason", "room"},
 	"unmute": {"for", "purge", "reason", "room"},
 

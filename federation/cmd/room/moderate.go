@@ -23,17 +23,12 @@ type reasonOptions struct {
 	Reason string `yaml:"reason" help:"reason, which users can see"`
 }
 
-type muteOptions struct {
+type sanctionOptions struct {
 	reasonOptions `yaml:",inline"`
 
 	For        time.Duration `yaml:"for" help:"how long the sanction lasts (default: until it is lifted)"`
 	KeepLonger bool          `yaml:"keep_longer" help:"if a longer one is in force, keep it instead of replacing it"`
-}
-
-type banOptions struct {
-	muteOptions `yaml:",inline"`
-
-	Purge bool `yaml:"purge" help:"also remove all of the user's messages from the room; not with a pattern"`
+	Purge      bool          `yaml:"purge" help:"also remove all of the user's messages from the room; not with a pattern"`
 }
 
 // An outcome is the JSON that a moderation command prints.
@@ -48,11 +43,11 @@ type outcome struct {
 	Seq        uint64    `json:"seq,omitempty"` // of the message that retracts others
 }
 
-func mute(ctx context.Context, c operator.Call, o *muteOptions) error {
-	return sanction(ctx, c, protocol.Mute, "can no longer publish", banOptions{muteOptions: *o})
+func mute(ctx context.Context, c operator.Call, o *sanctionOptions) error {
+	return sanction(ctx, c, protocol.Mute, "can no longer publish", *o)
 }
 
-func ban(ctx context.Context, c operator.Call, o *banOptions) error {
+func ban(ctx context.Context, c operator.Call, o *sanctionOptions) error {
 	return sanction(ctx, c, protocol.Ban, "is banned", *o)
 }
 
@@ -65,7 +60,7 @@ func lift(action, effect string) func(context.Context, operator.Call, *operator.
 
 		// Core accepts lifting a sanction that does not exist, unless it is for a pattern. So check first, to warn of a typo.
 		missing := !rpc.IsPattern(room) && service.LacksSanction(ctx, c.Core, room, user, kind)
-		err := sanction(ctx, c, action, effect, banOptions{})
+		err := sanction(ctx, c, action, effect, sanctionOptions{})
 		if err == nil && missing {
 			c.Warnf("found no %s of %s to lift; check the spelling with: barrage room sanctions %s", kind, operator.Printable(user), operator.Printable(room))
 		}
@@ -75,7 +70,7 @@ func lift(action, effect string) func(context.Context, operator.Call, *operator.
 
 // sanction imposes or lifts a sanction. The argument effect is for the output, such as "is banned" in
 // "eve is banned in lobby".
-func sanction(ctx context.Context, c operator.Call, action, effect string, o banOptions) error {
+func sanction(ctx context.Context, c operator.Call, action, effect string, o sanctionOptions) error {
 	name, err := actions.KeepLonger(action, o.KeepLonger)
 	if err != nil {
 		return err
@@ -116,7 +111,17 @@ func purge(ctx context.Context, c operator.Call, o *reasonOptions) error {
 	return c.Printf(result, "%s", purged(result))
 }
 
-// purged describes the result of a purge. A user can be banned in a room that does not exist;
+func clearRoom(ctx context.Context, c operator.Call, o *reasonOptions) error {
+	m := &rpc.Moderate{Room: c.Args[0], Action: protocol.Clear, Reason: o.Reason}
+	res, err := moderate(ctx, c, m)
+	if err != nil {
+		return err
+	}
+	removed := human.Count(res.GetDeletion().GetMessages(), "message", "messages")
+	return c.Printf(outcome{Room: m.Room, Action: m.Action, Seq: res.GetSeq()}, "removed %s from %s", removed, operator.Printable(m.Room))
+}
+
+// purged describes the result of a purge. A user can be muted or banned in a room that does not exist;
 // then nothing is purged, and the seq is 0.
 func purged(result outcome) string {
 	if result.Seq == 0 {

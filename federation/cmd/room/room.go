@@ -28,7 +28,7 @@ func Command() *cli.Command {
 	plain := operator.Defaults()
 	withLimit := limitOptions{Options: plain, Limit: 100}
 	withReason := reasonOptions{Options: plain}
-	withDuration := muteOptions{reasonOptions: withReason}
+	withDuration := sanctionOptions{reasonOptions: withReason}
 
 	group := &cli.Command{
 		Name: "room", Summary: "Inspect and moderate rooms, and set their policies", About: operator.About,
@@ -122,7 +122,7 @@ func Command() *cli.Command {
 			{
 				Name: "ban", Args: "ROOM USER", Summary: "Remove a user from a room, and keep them out", About: patternNote, Group: moderation,
 				Examples: "barrage room ban lobby eve --purge --reason spam\nbarrage room ban 'live:*' eve --for 24h --keep-longer",
-				Action:   operator.Do(banOptions{muteOptions: withDuration}, ban),
+				Action:   operator.Do(withDuration, ban),
 			},
 			{
 				Name: "unban", Args: "ROOM USER", Summary: "Let a banned user join again", About: patternNote, Group: moderation,
@@ -149,6 +149,12 @@ func Command() *cli.Command {
 				Name: "purge", Args: "ROOM USER", Summary: "Remove all of a user's messages from a room", Group: moderation,
 				Examples: "barrage room purge lobby eve --reason spam",
 				Action:   operator.Do(withReason, purge),
+			},
+			{
+				Name: "clear", Args: "ROOM", Summary: "Remove all messages from a room", Group: moderation,
+				About:    "Its settings, sanctions and review queue stay. Tracks and rooms that are kept forever cannot be cleared.",
+				Examples: "barrage room clear lobby --reason raid",
+				Action:   operator.Do(withReason, clearRoom),
 			},
 			{
 				Name: "erase", Args: "USER [PATTERN]", Summary: "Remove all of a user's messages from every room", Group: moderation,

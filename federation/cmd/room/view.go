@@ -149,10 +149,15 @@ func writeMessages(w io.Writer, messages []service.Message) error {
 		if m.Danmaku != nil {
 			text = fmt.Sprintf("(at %s) %s", time.Duration(m.Danmaku.AtMS)*time.Millisecond, text)
 		}
+		if m.ReplyTo != 0 {
+			text = fmt.Sprintf("(answers %d) %s", m.ReplyTo, text)
+		}
 		if len(m.Data) > 0 {
 			text += fmt.Sprintf(" (+%s of data)", human.Size(len(m.Data)))
 		}
 		switch {
+		case m.Cleared:
+			text = "(cleared the room) " + text
 		case m.Purge == protocol.PurgeAll:
 			text = "(deleted the room) " + text
 		case m.Purge != "":

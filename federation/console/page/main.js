@@ -376,7 +376,7 @@ var KINDS = {
   "": "All",
   "ban unban": "Bans",
   "mute unmute": "Mutes",
-  "retract retract_own purge": "Removed messages",
+  "retract retract_own purge clear": "Removed messages",
   "approve deny": "Review decisions",
   "out disconnect_user": "Disconnected users",
   "read_history read_members read_review export": "Reads and exports",
@@ -1423,7 +1423,8 @@ var NEWEST = 100;
 var HELD = 300;
 var NEAR_END = 24;
 function notice(m) {
-  const purged = m.purge === "*" ? "deleted the room" : `purged the messages of ${m.purge}`;
+  const emptied = m.cleared ? "cleared the room" : "deleted the room";
+  const purged = m.purge === "*" ? emptied : `purged the messages of ${m.purge}`;
   const what = m.purge ? purged : `retracted message ${m.retracts}`;
   return el("p", { class: "text" }, userText(actor(m.sender ?? "")), ` ${what}`, m.text && [": ", userText(m.text)]);
 }

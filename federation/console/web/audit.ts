@@ -19,7 +19,7 @@ const KINDS = {
   "": "All",
   "ban unban": "Bans",
   "mute unmute": "Mutes",
-  "retract retract_own purge": "Removed messages",
+  "retract retract_own purge clear": "Removed messages",
   "approve deny": "Review decisions",
   "out disconnect_user": "Disconnected users",
   "read_history read_members read_review export": "Reads and exports",

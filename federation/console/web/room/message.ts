@@ -17,6 +17,7 @@ export interface Message {
   data?: string;
   retracts?: number;
   purge?: string;
+  cleared?: boolean;
   gone?: string;
   shadow?: boolean;
   moderator?: boolean;

@@ -19,7 +19,8 @@ const HELD = 300; // messages that are shown at most while it stands still
 const NEAR_END = 24; // pixels
 
 function notice(m: Message) {
-  const purged = m.purge === "*" ? "deleted the room" : `purged the messages of ${m.purge}`;
+  const emptied = m.cleared ? "cleared the room" : "deleted the room";
+  const purged = m.purge === "*" ? emptied : `purged the messages of ${m.purge}`;
   const what = m.purge ? purged : `retracted message ${m.retracts}`;
   return el("p", { class: "text" }, userText(actor(m.sender ?? "")), ` ${what}`, m.text && [": ", userText(m.text)]);
 }
