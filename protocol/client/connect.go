@@ -244,6 +244,7 @@ func (conn *connection) accept(m *wire.Connected) {
 	now := time.Now()
 	limits := m.GetLimits()
 	heartbeat := m.GetHeartbeat()
+	conn.features = m.GetFeatures()
 	conn.info = Info{
 		Session:  m.GetSession(),
 		User:     m.GetUser(),

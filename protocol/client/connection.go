@@ -35,6 +35,7 @@ type connection struct {
 	codec     codec
 	endpoint  string
 	info      Info
+	features  []string // the additions to the protocol that the server understands
 	since     time.Time
 	wakeWrite chan struct{}
 	done      chan struct{} // closed when the connection is dropped

@@ -273,7 +273,7 @@ func (c *Client) takeOverLocked(conn *connection, moved bool) {
 
 	// Send the calls and publishes that have no response yet.
 	for cl := range c.calls {
-		c.sendLocked(conn, cl.frame, response{call: cl})
+		c.sendCallLocked(conn, cl)
 	}
 	c.restartQueuesLocked()
 	c.sendPublishesLocked()

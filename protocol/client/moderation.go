@@ -13,7 +13,7 @@ import (
 // Moderation is an action of a moderator or owner in a room. Room has a method for each
 // action.
 type Moderation struct {
-	Action string // protocol.Retract, Mute, Unmute, Ban, Unban, Slow, Approve, Deny, Purge or Report
+	Action string // protocol.Retract, Mute, Unmute, Ban, Unban, Slow, Approve, Deny, Purge, Clear or Report
 	User   string // the user to mute, unmute, ban, unban or purge
 	// Seq is the seq of the message to retract or report or, for Approve, its seq in the moderation
 	// feed (protocol.FeedRoom). With a purge it may name the message that made the
@@ -22,7 +22,7 @@ type Moderation struct {
 	Seq      uint64
 	Duration time.Duration
 	Reason   string
-	Purge    bool   // ban: also retract everything that the user has written in the room
+	Purge    bool   // mute, ban: also retract everything that the user has written in the room
 	Item     uint64 // approve, deny: the id of an item of the review queue, in place of Seq
 	// KeepLonger lets a mute or ban keep a longer one that is in force, instead of replacing it.
 	// Servers that cannot do that change nothing, and refuse with protocol.Unsupported or BadArgument.
@@ -31,7 +31,7 @@ type Moderation struct {
 
 // Moderated is the result of a Moderation.
 type Moderated struct {
-	Seq   uint64      // retract, purge: seq of the retraction; approve: seq of the published message
+	Seq   uint64      // retract, purge, clear: seq of the retraction; approve: seq of the published message
 	Until time.Time   // mute, ban: when it ends; zero: it lasts until it is lifted
 	Item  *ReviewItem // approve, deny; nil from a server without review queues
 	Kept  bool        // with KeepLonger: an earlier, longer sanction stays in force, and Until is its end
@@ -154,6 +154,13 @@ func (r *Room) Unban(ctx context.Context, user string) error {
 // seq of the retraction.
 func (r *Room) Purge(ctx context.Context, user, reason string) (uint64, error) {
 	result, err := r.c.Moderate(ctx, r.name, Moderation{Action: protocol.Purge, User: user, Reason: reason})
+	return result.Seq, err
+}
+
+// Clear removes all messages of the room, and returns the seq of the notice. Its settings and
+// sanctions stay. A track, and a room that is kept forever, cannot be cleared.
+func (r *Room) Clear(ctx context.Context, reason string) (uint64, error) {
+	result, err := r.c.Moderate(ctx, r.name, Moderation{Action: protocol.Clear, Reason: reason})
 	return result.Seq, err
 }
 

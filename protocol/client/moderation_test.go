@@ -314,3 +314,54 @@ func TestLostRightEndsRoom(t *testing.T) {
 		}
 	})
 }
+
+func TestRepliesHistoryOfAUserAndClearing(t *testing.T) {
+	both(t, func(t *testing.T, s *clienttest.Server) {
+		c := dial(t, s, as("mia"))
+		room, got := join(t, c, "lobby", client.JoinOptions{})
+		s.Append("lobby", &wire.Message{Sender: "mia", Text: "well?"})
+		if _, err := room.Publish(t.Context(), client.Message{Text: "yes", ReplyTo: 1}); err != nil {
+			t.Fatal(err)
+		}
+
+		page, err := room.History(t.Context(), client.HistoryOptions{User: "mia", Reverse: true, Limit: 1})
+		if err != nil || len(page.Messages) != 1 || page.Messages[0].ReplyTo != 1 || page.NextFrom != 1 {
+			t.Errorf("got %+v, %v; want the reply, and the cursor 1", page, err)
+		}
+
+		if seq, err := room.Clear(t.Context(), "raid"); err != nil || seq != 3 {
+			t.Fatalf("cleared by %d, %v; want 3", seq, err)
+		}
+		synctest.Wait()
+		if notice := got.messages[2]; notice.Purge != protocol.PurgeAll || !notice.Cleared {
+			t.Errorf("got %+v, want the notice of a clearing", notice)
+		}
+	})
+}
+
+func TestOlderServerGetsNothingThatItWouldIgnore(t *testing.T) {
+	both(t, func(t *testing.T, s *clienttest.Server) {
+		s.Deliver = func(f *wire.ServerFrame) *wire.ServerFrame {
+			if connected := f.GetConnected(); connected != nil {
+				connected.Features = nil
+			}
+			return f
+		}
+		s.Append("lobby", &wire.Message{Sender: "eve", Text: "well?"})
+		c := dial(t, s, as("mia"))
+
+		_, replyErr := c.Publish(t.Context(), "lobby", client.Message{Text: "yes", ReplyTo: 1})
+		_, historyErr := c.History(t.Context(), "lobby", client.HistoryOptions{User: "eve", Reverse: true})
+		_, clearErr := c.Moderate(t.Context(), "lobby", client.Moderation{Action: protocol.Clear})
+		_, muteErr := c.Moderate(t.Context(), "lobby", client.Moderation{Action: protocol.Mute, User: "eve", Purge: true})
+
+		for i, err := range []error{replyErr, historyErr, clearErr, muteErr} {
+			if !errors.Is(err, &protocol.Error{Code: protocol.Unsupported}) {
+				t.Errorf("call %d: got %v, want unsupported", i, err)
+			}
+		}
+		if ack, err := c.Publish(t.Context(), "lobby", client.Message{Text: "later"}); err != nil || ack.Seq != 2 {
+			t.Errorf("a later message got %+v, %v; want seq 2", ack, err)
+		}
+	})
+}

@@ -113,6 +113,9 @@ func (c *Client) enqueue(room string, m Message, storeBy time.Time, callback fun
 	if err := m.Danmaku.check(); err != nil {
 		return nil, nil, err
 	}
+	if m.ReplyTo > protocol.MaxSeq {
+		return nil, nil, protocol.Errorf(protocol.BadArgument, "ReplyTo is %d, which is not the seq of a message", m.ReplyTo)
+	}
 	if len(m.Key) > protocol.MaxKey {
 		return nil, nil, protocol.Errorf(protocol.BadKey, "the key is %d bytes long; the limit is %d", len(m.Key), protocol.MaxKey)
 	}

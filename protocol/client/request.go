@@ -51,10 +51,20 @@ func (c *Client) call(ctx context.Context, f *wire.ClientFrame) (*wire.ServerFra
 
 	c.calls[cl] = struct{}{}
 	if c.current != nil {
-		c.sendLocked(c.current, f, response{call: cl})
+		c.sendCallLocked(c.current, cl)
 	}
 	c.mu.Unlock()
 	return c.awaitReply(ctx, cl)
+}
+
+// sendCallLocked sends a call, or fails it if the server would ignore a part of it.
+func (c *Client) sendCallLocked(conn *connection, cl *call) {
+	if err := protocol.CheckFeature(conn.features, protocol.FeatureOf(cl.frame)); err != nil {
+		cl.finish(nil, err)
+		delete(c.calls, cl)
+		return
+	}
+	c.sendLocked(conn, cl.frame, response{call: cl})
 }
 
 func (c *Client) awaitReply(ctx context.Context, cl *call) (*wire.ServerFrame, error) {
@@ -125,6 +135,10 @@ func (c *Client) History(ctx context.Context, room string, o HistoryOptions) (Pa
 		return Page{}, fmt.Errorf("history of %q: %w", room, err)
 	}
 
+	if o.User != "" && protocol.CheckUser(o.User) != nil {
+		return Page{}, fmt.Errorf("history of %s: %w", room, protocol.Errorf(protocol.BadArgument, "User must be a user id, not %.70q", o.User))
+	}
+
 	if o.Limit <= 0 {
 		o.Limit = defaultHistoryLimit
 	}
@@ -134,6 +148,7 @@ func (c *Client) History(ctx context.Context, room string, o HistoryOptions) (Pa
 		Limit:   uint32(min(o.Limit, protocol.MaxHistory)),
 		Reverse: o.Reverse,
 		Epoch:   o.Epoch,
+		User:    o.User,
 		Earlier: uint32(max(0, min(o.Earlier, protocol.MaxHistory))),
 	}
 	if !o.Time.IsZero() {
@@ -166,6 +181,7 @@ func (c *Client) History(ctx context.Context, room string, o HistoryOptions) (Pa
 		More:     m.GetMore(),
 		Messages: toMessages(m.GetEpoch(), m.GetMessages()),
 		TimeSeq:  m.GetTimeSeq(),
+		NextFrom: m.GetNextFrom(),
 	}, nil
 }
 

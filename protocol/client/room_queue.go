@@ -72,6 +72,13 @@ func (c *Client) sendPublishesLocked() {
 }
 
 func (c *Client) sendPublishLocked(conn *connection, p *publish, now time.Time) {
+	if p.msg.ReplyTo != 0 {
+		if err := protocol.CheckFeature(conn.features, protocol.FeatureReplyTo); err != nil {
+			c.finishLocked(p, Ack{}, p.refusalError(err))
+			return
+		}
+	}
+
 	rq := p.queue
 	timeoutMS := max(p.storeBy.Sub(now).Milliseconds(), 1)
 	out := conn.codec.appendPublish(conn.out, conn.lastID+1, rq.room, &p.msg, rq.order+1, uint32(timeoutMS))

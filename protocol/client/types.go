@@ -31,7 +31,7 @@ var (
 )
 
 // Message is one message of a room, received or to be published. Only Key, Kind, Text,
-// Data, Danmaku and Traceparent are used for a publish; the server sets the rest.
+// Data, ReplyTo, Danmaku and Traceparent are used for a publish; the server sets the rest.
 type Message struct {
 	Seq    uint64
 	Epoch  string    // of the room; seq is unique within an epoch
@@ -43,6 +43,9 @@ type Message struct {
 	Kind string
 	Text string
 	Data []byte // must not be changed after the call
+	// ReplyTo is the seq of the message that this one answers, or 0. That message may be
+	// retracted, or no longer in the history.
+	ReplyTo uint64
 	// Danmaku is the position of a comment in a video. A track requires it, and other rooms
 	// refuse it. It must not be changed after the call.
 	Danmaku *Danmaku
@@ -56,8 +59,10 @@ type Message struct {
 	Retracts uint64
 	// Purge is a user whose earlier messages are all retracted by this one: stop showing
 	// them. Retracts is then the seq of one of them, or equal to Seq.
-	// It is protocol.PurgeAll if the room was deleted: stop showing all earlier messages.
+	// It is protocol.PurgeAll if the room was cleared or deleted: stop showing all earlier messages.
 	Purge string
+	// Cleared is set with protocol.PurgeAll if the room was cleared, and not deleted.
+	Cleared bool
 	// Gone says why the message has no content: protocol.GoneRetracted, or
 	// protocol.GoneWithheld for a message that this user may not see. Do not show a
 	// withheld message.
@@ -259,6 +264,10 @@ type HistoryOptions struct {
 	Time time.Time
 	// Earlier makes the page begin this many messages before Time. It must be less than Limit.
 	Earlier int
+
+	// User selects the messages of one user. It is for moderators, and needs Reverse. Continue with
+	// Page.NextFrom while Page.More is set, even after a short or empty page.
+	User string
 }
 
 // Page is a page of history, in ascending order even if Reverse was set.
@@ -269,6 +278,7 @@ type Page struct {
 	More     bool   // there are more messages in the requested direction
 	Messages []Message
 	TimeSeq  uint64 // with HistoryOptions.Time: seq of the first message at or after it, or Head+1
+	NextFrom uint64 // with HistoryOptions.User and More: From of the next call
 }
 
 // MembersPage is a page of a room's members.
@@ -293,6 +303,8 @@ func toMessage(epoch string, m *wire.Message) Message {
 		Gone:      m.GetGone(),
 		Shadow:    m.GetShadow(),
 		Purge:     m.GetPurge(),
+		Cleared:   m.GetCleared(),
+		ReplyTo:   m.GetReplyTo(),
 		Moderator: m.GetModerator(),
 		BackEnd:   m.GetBackEnd(),
 		Reserved:  m.GetReserved(),

@@ -75,7 +75,7 @@ func run(endpoint, room string) error {
 func show(m client.Message) {
 	switch {
 	case m.Purge == protocol.PurgeAll:
-		log.Print("the room was deleted")
+		log.Print("all messages were removed")
 	case m.Purge != "":
 		log.Printf("all messages of %s were removed", m.Purge)
 	case m.Retracts != 0:

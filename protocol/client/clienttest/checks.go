@@ -107,10 +107,13 @@ func (r *room) checkHistory(h *wire.History) *wire.ServerFrame {
 		return refuse(protocol.BadArgument, "earlier needs a time_ms, and does not work with reverse")
 	case h.GetEarlier() >= cmp.Or(h.GetLimit(), protocol.MaxHistory):
 		return refuse(protocol.BadArgument, "earlier must be less than limit")
+	case h.GetUser() != "" && (protocol.CheckUser(h.GetUser()) != nil || !h.GetReverse() || h.GetTimeMs() != 0):
+		return refuse(protocol.BadArgument, "user must be a user id; it needs reverse, and does not work with time_ms")
 	case !r.exists:
 		return noSuchRoom()
 	case h.GetEpoch() != "" && h.GetEpoch() != r.epoch:
 		return Refusal(&protocol.Error{Code: protocol.EpochChanged, Epoch: r.epoch})
+	case h.GetUser() != "" && h.GetFrom() < r.first: // the search is over, which is no error
 	case h.GetFrom() != 0 && h.GetFrom() != r.head()+1:
 		// Reading from head+1 is allowed, although that message does not exist yet.
 		return r.checkSeq(h.GetFrom())

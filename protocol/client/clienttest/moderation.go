@@ -139,6 +139,9 @@ func (sess *session) moderateLocked(m *wire.Moderate) *wire.ServerFrame {
 		reply.Seq = sess.retractLocked(m.GetRoom(), m.GetSeq(), m.GetReason())
 	case protocol.Purge:
 		reply.Seq = sess.purgeLocked(m)
+	case protocol.Clear:
+		reply.Seq = sess.clearLocked(m.GetRoom(), m.GetReason())
+		sess.clearLocked(protocol.FeedRoom(m.GetRoom()), m.GetReason())
 	case protocol.Slow:
 		sess.server.changeLocked(&wire.Configure{Room: m.GetRoom(), Clear: []string{"slow_mode_ms"}, Set: &wire.Settings{SlowModeMs: uint32(m.GetDurationMs())}})
 	case protocol.Approve, protocol.Deny:
@@ -234,6 +237,21 @@ func (sess *session) purgeLocked(m *wire.Moderate) uint64 {
 
 	return sess.server.appendLocked(m.GetRoom(), &wire.Message{
 		Sender: sess.user, Name: sess.name, Text: m.GetReason(), Purge: m.GetUser(), Retracts: retracts,
+	})
+}
+
+// clearLocked replaces a room's history with a notice, and returns its seq, or 0 if the room never had a message.
+func (sess *session) clearLocked(name, reason string) uint64 {
+	r := sess.server.roomLocked(name)
+	if r.head() == 0 || r.message(r.head()).GetCleared() {
+		return r.head()
+	}
+
+	r.first = r.head() + 1
+	r.log = nil
+	sess.server.unpinLocked(name, r.settings.GetPinned() != nil)
+	return sess.server.appendLocked(name, &wire.Message{
+		Sender: sess.user, Name: sess.name, Text: reason, Purge: protocol.PurgeAll, Retracts: r.first, Cleared: true,
 	})
 }
 

@@ -16,7 +16,9 @@ type publication struct {
 }
 
 func contentHash(p *wire.Publish) uint64 {
-	return protocol.BodyHash(protocol.AppendDanmaku(protocol.AppendBody(nil, "", "", p.GetKind(), p.GetText(), p.GetData()), p.GetDanmaku()))
+	body := protocol.AppendBody(nil, "", "", p.GetKind(), p.GetText(), p.GetData())
+	body = protocol.AppendDanmaku(body, p.GetDanmaku())
+	return protocol.BodyHash(protocol.AppendReplyTo(body, p.GetReplyTo()))
 }
 
 // A cooldown begins with a user's message in slow mode.
@@ -76,6 +78,7 @@ func (sess *session) storeLocked(p *wire.Publish) *wire.ServerFrame {
 			Text:      p.GetText(),
 			Data:      p.GetData(),
 			Danmaku:   p.GetDanmaku(),
+			ReplyTo:   p.GetReplyTo(),
 			Moderator: moderates(sess.roleLocked(p.GetRoom())),
 			Profile:   sess.server.Profiles[sess.user],
 		}
@@ -109,6 +112,10 @@ func (sess *session) checkPublishLocked(p *wire.Publish) *wire.ServerFrame {
 		return Refusal(protocol.Errorf(protocol.TooLarge, "the message has %d bytes, but this room accepts at most %d", size, limit))
 	case size == 0 && p.GetKind() == "":
 		return refuse(protocol.BadArgument, "a message must have a text, data or a kind")
+	case p.GetReplyTo() != 0 && p.GetDanmaku() != nil:
+		return refuse(protocol.BadArgument, "a comment in a track cannot be a reply")
+	case p.GetReplyTo() > sess.server.roomLocked(name).head():
+		return Refusal(protocol.Errorf(protocol.BadArgument, "reply_to is %d, but this room has no such message", p.GetReplyTo()))
 	case int64(p.GetTimeoutMs()) > protocol.MaxPublishTimeout.Milliseconds():
 		return tooHigh("timeout_ms", protocol.MaxPublishTimeout.Milliseconds())
 	}

@@ -233,6 +233,7 @@ func (sess *session) connectLocked(c *wire.Connect) *wire.ServerFrame {
 		ExpiresMs: sess.server.expiry(),
 		Endpoints: sess.server.Endpoints,
 		Resume:    sess.id,
+		Features:  protocol.Features(),
 		TimeMs:    time.Now().UnixMilli(),
 	}}}
 }
@@ -297,8 +298,15 @@ func (sess *session) joinLocked(j *wire.Join) *wire.ServerFrame {
 
 func (sess *session) historyLocked(h *wire.History) *wire.ServerFrame {
 	r := sess.server.roomLocked(h.GetRoom())
-	if refusal := cmp.Or(sess.checkReaderLocked(h.GetRoom()), r.checkHistory(h)); refusal != nil {
+	checkRights := sess.checkReaderLocked
+	if h.GetUser() != "" {
+		checkRights = sess.checkModeratorLocked
+	}
+	if refusal := cmp.Or(checkRights(h.GetRoom()), r.checkHistory(h)); refusal != nil {
 		return refusal
+	}
+	if h.GetUser() != "" {
+		return &wire.ServerFrame{Body: &wire.ServerFrame_Messages{Messages: r.historyOf(h)}}
 	}
 
 	// The page has the seqs from low to high, inclusive.
@@ -333,6 +341,25 @@ func (sess *session) historyLocked(h *wire.History) *wire.ServerFrame {
 		page.More = h.GetReverse() && low > r.first || !h.GetReverse() && high < r.head()
 	}
 	return &wire.ServerFrame{Body: &wire.ServerFrame_Messages{Messages: page}}
+}
+
+// historyOf returns the newest messages of one user, without the retractions that the user has made.
+func (r *room) historyOf(h *wire.History) *wire.Messages {
+	page := &wire.Messages{Room: h.GetRoom(), Epoch: r.epoch, First: r.first, Head: r.head()}
+	for _, m := range slices.Backward(r.log) {
+		if m.GetSeq() > cmp.Or(h.GetFrom(), r.head()) || m.GetSender() != h.GetUser() || m.GetRetracts() != 0 {
+			continue
+		}
+		if len(page.Messages) == int(cmp.Or(h.GetLimit(), protocol.MaxHistory)) {
+			page.More = true
+			page.NextFrom = m.GetSeq()
+			break
+		}
+		page.Messages = append(page.Messages, m)
+	}
+
+	slices.Reverse(page.Messages)
+	return page
 }
 
 func (sess *session) membersLocked(m *wire.Members) *wire.ServerFrame {

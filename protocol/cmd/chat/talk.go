@@ -193,6 +193,8 @@ func (t *talk) messages(ms []client.Message) {
 		switch {
 		case t.json != nil:
 			t.printJSON(m)
+		case m.Cleared:
+			t.screen.note("the room was cleared by %s%s", clean(cmp.Or(m.Name, m.Sender)), because(m.Text))
 		case m.Purge == protocol.PurgeAll:
 			t.screen.note("the room was deleted by %s%s", clean(m.Sender), because(m.Text))
 		case m.Purge != "":
@@ -222,9 +224,11 @@ func (t *talk) printJSON(m client.Message) {
 		Data     []byte    `json:"data,omitempty"`
 		Retracts uint64    `json:"retracts,omitempty"`
 		Purge    string    `json:"purge,omitempty"`
+		Cleared  bool      `json:"cleared,omitempty"`
+		ReplyTo  uint64    `json:"reply_to,omitempty"`
 		Gone     string    `json:"gone,omitempty"`
 		Shadow   bool      `json:"shadow,omitempty"`
-	}{t.roomName, m.Seq, m.Time.UTC(), m.Sender, m.Name, m.Kind, m.Text, m.Data, m.Retracts, m.Purge, m.Gone, m.Shadow})
+	}{t.roomName, m.Seq, m.Time.UTC(), m.Sender, m.Name, m.Kind, m.Text, m.Data, m.Retracts, m.Purge, m.Cleared, m.ReplyTo, m.Gone, m.Shadow})
 }
 
 // formatMessage formats one message: 14:05 alice: hello. Moderators see its number too.

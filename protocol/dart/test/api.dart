@@ -50,6 +50,38 @@ final Tests apiTests = {
     expect([page.more, page.messages.first.visible, page.messages.last.data],
         '[true, false, [1, 2]]');
   }),
+  'replies and the history of a user reach an edge that lists them':
+      scenario((p) {
+    final joined = p.start(() => p.app.client.join('r'));
+    p.script('''
+{"dial":true,"within":[0,1000]}
+{"client":{"connect":{}}}
+{"reply":{"connected":{"features":["reply_to","history_user"]}}}
+{"client":{"join":{}}}
+{"reply":{"joined":{"epoch":"a"}}}''');
+    final room = joined() as Room;
+
+    final published = p.start(() => room.reply(7, 'yes'));
+    p.script('''
+{"client":{"publish":{"text":"yes","reply_to":7}}}
+{"reply":{"published":{"seq":9}}}''');
+    expect((published() as Published).seq, 9);
+
+    final result = p.start(() => room.historyOf('eve'));
+    p.script('''
+{"client":{"history":{"user":"eve","reverse":true}}}
+{"reply":{"messages":{"more":true,"next_from":3,"messages":[{"seq":9,"reply_to":7}]}}}''');
+    final page = result() as HistoryPage;
+    expect([page.nextFrom, page.messages.single.replyTo], [3, 7]);
+  }),
+  'replies and the history of a user are not sent to an older edge':
+      _inLobby((p, room) {
+    final published = p.start(() => room.reply(7, 'yes'));
+    final page = p.start(() => room.historyOf('eve'));
+    p.script('{"wait":10}');
+    expect(_code(published()), ErrorCode.unsupported);
+    expect(_code(page()), ErrorCode.unsupported);
+  }),
   'settings are replaced by each push': _inLobby((p, room) {
     p.script(
         '{"server":{"room":{"room":"lobby","settings":{"writers":"tags","data":"AQ==","pinned":{"seq":41}}}}}');

@@ -187,3 +187,80 @@ test("a mute with keepLonger keeps a longer one, and says so", async (t) => {
   const replaced = await room.moderate({ ...mute, for: 1000, keepLonger: false });
   assert.ok(replaced.until < until);
 });
+
+test("a reply has its seq while it is pending, after a retry, and for readers", async (t) => {
+  const { server, client } = setup(t);
+  const seq = server.room("lobby").publish("well?");
+  const room = client().room("lobby");
+  await room.join();
+  server.refuse("publish", "blocked");
+
+  const refused = outcome(room.publish({ text: "yes", replyTo: seq }));
+  assert.deepEqual([room.messages.at(-1).status, room.messages.at(-1).replyTo], ["pending", seq]);
+  await refused;
+  await settle();
+  await room.retry(room.messages.at(-1));
+
+  assert.equal((await room.history()).messages.at(-1).replyTo, seq);
+  assert.deepEqual([room.messages.at(-1).status, room.messages.at(-1).replyTo], ["sent", seq]);
+  for (const replyTo of [0, "1", 99]) assert.equal((await outcome(room.publish({ text: "no", replyTo }))).code, "bad_argument");
+});
+
+test("clearing empties the list, and causes no read of history", async (t) => {
+  const { server, client, pass } = setup(t);
+  server.room("lobby").role("ada", "moderator");
+  server.room("lobby").publish("spam", "eve");
+  const room = client().room("lobby");
+  await room.join();
+  const purges = [];
+  room.on("purge", (purge) => purges.push(purge));
+
+  await room.moderate({ action: "clear" });
+  await pass(60_000);
+
+  assert.deepEqual(room.messages, []);
+  assert.deepEqual(purges, [{ user: "*", seq: 2, cleared: true }]);
+  assert.deepEqual(commands(server, "history"), []);
+});
+
+test("a moderator pages through one user's messages", async (t) => {
+  const { server, client } = setup(t);
+  server.room("lobby").role("ada", "moderator");
+  for (const sender of ["eve", "eve", "bob", "eve"]) server.room("lobby").publish("hi", sender);
+  const room = client().room("lobby");
+
+  const first = await room.history({ user: "eve", limit: 2 });
+  const second = await room.history({ user: "eve", limit: 2, before: first.next });
+
+  const seqs = [first, second].map((page) => page.messages.map(({ seq }) => seq));
+  assert.deepEqual(seqs, [[2, 4], [1]]);
+  assert.equal(second.next, undefined);
+  for (const options of [{ user: "" }, { user: "eve", from: 1 }])
+    await assert.rejects(room.history(options), { code: "bad_argument" });
+});
+
+test("nothing is sent that an older edge would ignore", async (t) => {
+  const { server, client } = setup(t);
+  class OlderSocket extends server.WebSocket {
+    constructor(...args) {
+      super(...args);
+      let listener;
+      const withoutFeatures = ({ data }) => listener?.({ data: data.replace('"features"', '"unknown"') });
+      Object.defineProperty(this, "onmessage", { get: () => withoutFeatures, set: (call) => (listener = call) });
+    }
+  }
+  const room = client("ada", { WebSocket: OlderSocket }).room("lobby");
+  await room.publish("well?");
+
+  const errors = await Promise.all(
+    [
+      room.publish({ text: "yes", replyTo: 1 }),
+      room.history({ user: "eve" }),
+      room.moderate({ action: "clear" }),
+      room.moderate({ action: "mute", user: "eve", purge: true, keepLonger: true }),
+    ].map(outcome),
+  );
+
+  for (const { code, outcome } of errors) assert.deepEqual([code, outcome], ["unsupported", "not_sent"]);
+  assert.equal((await room.publish("later ones are not held up")).seq, 2);
+});

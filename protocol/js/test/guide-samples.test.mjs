@@ -221,10 +221,13 @@ sample("stream.ts", "archives what is not retracted, and ends with a ban", async
   lobby.role("ada", "moderator");
   await room.moderate({ action: "purge", user: "mallory" });
   await until(() => `${texts()}` === "fine");
+  await room.moderate({ action: "clear" });
+  await says(/^the chat was cleared/);
+  assert.deepEqual(texts(), ["fine"]);
   lobby.delete();
   await until(() => kept.length === 0);
   lobby.skip(2);
-  await says(/^messages are missing from 7 on: slow/);
+  await says(/^messages are missing from 8 on: slow/);
   lobby.sanction("ban", "ada", { reason: "enough" });
   await done;
   assert.match(shown.at(-1), /^the stream has ended: .*enough/);

@@ -173,7 +173,7 @@ test("a purge retracts all of a user's messages", async () => {
       (m) => m.gone ?? (m.purge ? [m.purge, m.retracts] : m.text),
     );
 
-  assert.equal((await does("mute", { user: "eve", purge: true })).error.name, "bad_argument");
+  assert.equal((await does("unmute", { user: "eve", purge: true })).error.name, "bad_argument");
   assert.equal((await does("ban", { user: "eve", purge: true, seq: 3 })).moderated.seq, 4);
   assert.deepEqual(await left(), ["retracted", "text1", "retracted", ["eve", 3]]);
   assert.equal((await eve.ask("join", { room: "lobby" })).error.name, "banned");

@@ -19,7 +19,9 @@ final class Message {
         shadow = json.flag('shadow'),
         gone = json.string('gone'),
         retracts = json.integer('retracts'),
-        purge = json.string('purge');
+        purge = json.string('purge'),
+        cleared = json.flag('cleared'),
+        replyTo = json.integer('reply_to');
 
   /// Changes when the room is re-created.
   final String epoch;
@@ -55,6 +57,12 @@ final class Message {
 
   /// The user whose earlier messages this entry removes, `*` for all, or empty.
   final String purge;
+
+  /// With the [purge] `*`: whether the room was cleared, and not deleted.
+  final bool cleared;
+
+  /// The [seq] of the message that this one answers, or 0.
+  final int replyTo;
 
   /// False for tombstones and retractions.
   bool get visible => gone.isEmpty && retracts == 0 && purge.isEmpty;
@@ -100,6 +108,7 @@ final class Published {
 final class HistoryPage {
   HistoryPage.fromJson(Json json)
       : more = json.flag('more'),
+        nextFrom = json.integer('next_from'),
         messages = [
           for (final entry in json.list<Json>('messages'))
             Message.fromJson(entry, json.string('epoch'))
@@ -110,4 +119,7 @@ final class HistoryPage {
 
   /// Whether there are more in the direction of reading.
   final bool more;
+
+  /// For one user's messages with [more]: `from` of the next call. Otherwise 0.
+  final int nextFrom;
 }

@@ -157,6 +157,12 @@ class Outbox {
     // Timers stop while a device sleeps, but the server still forgets the key.
     final left = publish.deadline - now();
     if (left <= 0) return _expire(publish);
+    if (publish.body.containsKey('reply_to')) {
+      if (session.lacks('reply_to') case final error?) {
+        return _fail(publish, error);
+      }
+    }
+
     final order = ++lane.order;
     publish.inFlight = true;
     lane.inFlight++;

@@ -24,6 +24,37 @@ abstract final class RoomHandle implements Room {
   Future<void> join();
 }
 
+// Apps may implement [Room] in their tests, so it cannot get more members. The
+// extensions below work only with the rooms of a real client.
+HeldRoom _held(Room room) => room is HeldRoom
+    ? room
+    : throw UnsupportedError('this call needs a room of a BarrageClient');
+
+/// Replies to messages.
+extension RoomReplies on Room {
+  /// Like [publish], as the answer to the message [seq]. No text is copied.
+  Future<Published> reply(int seq, String text,
+      {String kind = '', List<int>? data, String? key, String? traceparent}) {
+    if (seq < 1) throw RangeError.range(seq, 1, null, 'seq');
+    return _held(this).publish(text,
+        kind: kind,
+        data: data,
+        key: key,
+        traceparent: traceparent,
+        replyTo: seq);
+  }
+}
+
+/// Calls that only moderators may make.
+extension RoomModeration on Room {
+  /// Like [history], with only the messages of [user]. Continue from
+  /// [HistoryPage.nextFrom] while there are more, even after an empty page.
+  Future<HistoryPage> historyOf(String user, {int? from, int limit = 50}) {
+    if (user.isEmpty) throw ArgumentError.value(user, 'user', 'is empty');
+    return _held(this).history(from: from, limit: limit, user: user);
+  }
+}
+
 /// Turns the application's calls on a [Room] into commands.
 final class HeldRoom implements RoomHandle {
   HeldRoom(this._membership, this._events, this._outbox, this._timeout,
@@ -67,7 +98,8 @@ final class HeldRoom implements RoomHandle {
           {String kind = '',
           List<int>? data,
           String? key,
-          String? traceparent}) =>
+          String? traceparent,
+          int? replyTo}) =>
       _outbox.add({
         'room': name,
         'key': key ?? randomKey(),
@@ -75,16 +107,18 @@ final class HeldRoom implements RoomHandle {
         if (kind.isNotEmpty) 'kind': kind,
         if (data != null) 'data': base64Encode(data),
         if (traceparent != null) 'traceparent': traceparent,
+        if (replyTo != null) 'reply_to': replyTo,
       }, _refusal);
 
   @override
   Future<HistoryPage> history(
-      {int? from, int limit = 50, bool forward = false}) async {
+      {int? from, int limit = 50, bool forward = false, String? user}) async {
     RangeError.checkValueInInterval(limit, 1, maxHistory, 'limit');
     if (from != null && from < 1) throw RangeError.range(from, 1, null, 'from');
     final body = {
       'limit': limit,
       'reverse': !forward,
+      if (user != null) 'user': user,
       if (from != null) ...{'from': from, 'epoch': _membership.reader.epoch}
     };
     final deadline = now() + _timeout;
@@ -128,6 +162,10 @@ final class HeldRoom implements RoomHandle {
           BarrageException(ErrorCode.unreachable,
               '$command needs a connection; try again later');
     }
+    if (body.containsKey('user')) {
+      if (session.lacks('history_user') case final error?) throw error;
+    }
+
     final result = Completer<T>();
     session.send(command, {'room': name, ...body},
         onError: result.completeError, onReply: (frame) {

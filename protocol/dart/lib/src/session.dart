@@ -105,6 +105,15 @@ class Session {
     send('leave', {'room': room}, onReply: answered, onError: answered);
   }
 
+  /// Returns an error if the edge does not list [feature], and so would ignore
+  /// the fields that need it.
+  BarrageException? lacks(String feature) => hello
+          .list<String>('features')
+          .contains(feature)
+      ? null
+      : BarrageException(ErrorCode.unsupported,
+          'this server does not support $feature; upgrade it, or do without');
+
   bool isLeaving(String room) => _leaving.contains(room);
 
   /// Ends the session when it has all its replies, or after [timeout].

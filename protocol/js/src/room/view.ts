@@ -7,7 +7,7 @@ import type { Line } from "./lines.js";
 import { MessageList } from "./list.js";
 import { type Decode, tombstone } from "./message.js";
 import { type Position, positionAfter } from "./position.js";
-import { Delivered, Retractions } from "./retractions.js";
+import { allUsers, Delivered, Retractions } from "./retractions.js";
 
 export interface ViewOptions<T> {
   link: Link;
@@ -203,7 +203,7 @@ export class View<T> {
     for (const seq of this.delivered.purge(user, purge.seq)) this.retracted.add(seq);
     this.list.arrive([{ message: purge }]);
     this.options.emit("purge", { user, seq: purge.seq, ...(purge.cleared && { cleared: true }) });
-    this.options.purged();
+    if (user !== allUsers) this.options.purged(); // otherwise there are no older messages to fill the list with
   }
 
   private reportRetracted(): void {

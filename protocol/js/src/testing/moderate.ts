@@ -2,9 +2,9 @@
 import type { Moderate, ServerFrame } from "../frames.js";
 import { maxReason, maxSanction, maxSlowMode } from "../limits.js";
 import { moderateError, readError } from "./join.js";
-import { badUser, bytes } from "./names.js";
+import { badUser, bytes, feedPrefix } from "./names.js";
 import { refusal } from "./refusal.js";
-import { purge, retract } from "./retract.js";
+import { clear, purge, retract } from "./retract.js";
 import { decide, report } from "./review.js";
 import { notFound, outranks, type Role, type Room } from "./room.js";
 import type { Service, Session } from "./service.js";
@@ -50,6 +50,9 @@ export function moderate(session: Session, sent: Moderate): ServerFrame {
     case "purge":
       if (!room.exists) return notFound();
       return room.rankError(user, target) ?? { moderated: { ...moderated, seq: purge(service, room, command, user) } };
+    case "clear":
+      clear(service, service.room(feedPrefix + name), user, reason);
+      return { moderated: { ...moderated, seq: clear(service, room, user, reason) } };
     case "slow":
       slow(service, room, duration_ms);
       return { moderated };
@@ -90,12 +93,12 @@ function validate({ action = "", user = "", seq = 0, duration_ms = 0, reason = "
   const limit = action === "slow" ? maxSlowMode : action === "mute" || action === "ban" ? maxSanction : 0;
 
   if (bytes(reason) > maxReason) return `a reason must have at most ${maxReason} bytes`;
-  if (!userActions.includes(action) && !targetsMessage && action !== "slow") {
-    return "the action must be retract, mute, unmute, ban, unban, slow, approve, deny, report or purge";
+  if (!userActions.includes(action) && !targetsMessage && action !== "slow" && action !== "clear") {
+    return "the action must be retract, mute, unmute, ban, unban, slow, approve, deny, report, purge or clear";
   }
 
   if (userActions.includes(action) ? badUser(user) : user) return `${action} ${user ? "takes no such user" : "needs a user id"}`;
-  if (purge && action !== "ban") return "purge can only be combined with the action ban";
+  if (purge && action !== "mute" && action !== "ban") return "purge can only be combined with the action mute or ban";
 
   const namesMessage = !!(seq || item);
   const hasWrongSeq = targetsMessage ? !namesMessage : namesMessage;

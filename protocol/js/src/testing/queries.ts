@@ -1,23 +1,25 @@
 // The fake server's paginated queries: history and members.
 import type { History, Member, Members, ServerFrame } from "../frames.js";
 import { maxHistory, maxMembers } from "../limits.js";
-import { readError } from "./join.js";
-import { badEpoch } from "./names.js";
+import { moderateError, readError } from "./join.js";
+import { badEpoch, badUser } from "./names.js";
 import { refusal } from "./refusal.js";
-import { notFound } from "./room.js";
+import { notFound, type Room } from "./room.js";
 import type { Session } from "./service.js";
 
 export function history(session: Session, query: History): ServerFrame {
-  const { room: name = "", from = 0, limit = 0, reverse, epoch, time_ms: time = 0, earlier = 0 } = query;
+  const { room: name = "", from = 0, limit = 0, reverse, epoch, time_ms: time = 0, earlier = 0, user: sender } = query;
   const count = limit || maxHistory;
 
-  const refused = readError(session, name) ?? badEpoch(epoch);
+  const refused = (sender ? moderateError : readError)(session, name) ?? badEpoch(epoch);
   if (refused) return refused;
   if (limit > maxHistory) return refusal("bad_argument", `limit must be at most ${maxHistory}`);
   if (time && from) return refusal("bad_argument", "give either from or time_ms, not both");
   if (earlier && (!time || reverse))
     return refusal("bad_argument", "earlier needs a time_ms above 0, and does not work with reverse");
   if (earlier >= count) return refusal("bad_argument", `earlier must be less than limit, which is ${count}`);
+  if (sender && (badUser(sender) || !reverse || time))
+    return refusal("bad_argument", "user must be a user id; it needs reverse, and does not work with time_ms");
 
   const { service, user } = session;
   const id = user?.id ?? "";
@@ -27,9 +29,11 @@ export function history(session: Session, query: History): ServerFrame {
   const { first, head } = room;
   if (epoch && epoch !== room.epoch)
     return refusal("epoch_changed", "the room has been re-created since then", { epoch: room.epoch });
-  if (from && from < first)
+  if (from && from < first && !sender)
     return refusal("trimmed", "history no longer has these messages; first is the oldest one that it has", { first, head });
   if (from > head + 1) return refusal("future", "no message with this number has been published yet", { first, head });
+
+  if (sender) return historyOf(room, sender, from || head, count);
 
   // The page has the seqs from `low` to `high`. `timeSeq` is the first message at or after the requested time.
   const timeSeq = time ? (room.log.find((message) => (message.time_ms ?? 0) >= time)?.seq ?? head + 1) : 0;
@@ -40,6 +44,14 @@ export function history(session: Session, query: History): ServerFrame {
   const messages = room.read(low, high, id, service.moderates(id, room));
   const more = reverse ? low > first : high < head;
   return { messages: { room: name, epoch: room.epoch, first, head, more, ...(time ? { time_seq: timeSeq } : {}), messages } };
+}
+
+/** The newest messages of one user up to a seq, without the retractions that the user has made. */
+function historyOf(room: Room, user: string, upTo: number, count: number): ServerFrame {
+  const { name, epoch, first, head } = room;
+  const written = room.log.filter(({ seq = 0, sender, retracts }) => seq <= upTo && sender === user && !retracts);
+  const next_from = written[written.length - count - 1]?.seq;
+  return { messages: { room: name, epoch, first, head, more: !!next_from, next_from, messages: written.slice(-count) } };
 }
 
 export function members(session: Session, { room: name = "", cursor = "", limit = 0 }: Members): ServerFrame {

@@ -57,6 +57,7 @@ export const commands = {
     order: "number",
     timeout_ms: "number",
     traceparent: "text",
+    reply_to: "number",
     danmaku: { at_ms: "number", mode: "text", color: "text", size: "number", written_ms: "number", id: "text" },
   },
   history: {
@@ -67,6 +68,7 @@ export const commands = {
     epoch: "text",
     time_ms: "number",
     earlier: "number",
+    user: "text",
   },
   members: { room: "text", cursor: "text", limit: "number" },
   react: { room: "text", kind: "text", count: "number" },

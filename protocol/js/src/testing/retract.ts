@@ -1,5 +1,5 @@
 // Retractions and purges on the fake server.
-import type { Moderate } from "../frames.js";
+import type { Message, Moderate } from "../frames.js";
 import { allUsers } from "../room/retractions.js";
 import type { Queued, Room, User } from "./room.js";
 import type { Service } from "./service.js";
@@ -37,12 +37,26 @@ export function purge(service: Service, room: Room, { user, seq = 0, reason = ""
   return room.head;
 }
 
+/** Replaces the room's history with a notice. Returns its seq. */
+function replaceHistory(service: Service, room: Room, notice: Message): number {
+  room.trim(room.head + 1);
+  const seq = room.first;
+  service.deliver(room, [room.append({ ...notice, retracts: seq, purge: allUsers })]);
+  return seq;
+}
+
+/** Removes the room's messages and its pin. Returns the seq of the notice, or 0 if the room never had a message. */
+export function clear(service: Service, room: Room, by: User, reason: string): number {
+  if (room.head === 0 || room.message(room.head)?.cleared) return room.head;
+
+  const seq = replaceHistory(service, room, { sender: by.id, name: by.name ?? "", text: reason, cleared: true });
+  settle(service, room, [], by, !!room.settings.pinned);
+  return seq;
+}
+
 /** Deletes the room's content. Returns the seq of the notice. */
 export function deleteRoom(service: Service, room: Room, reason: string): number {
-  room.first += room.log.length;
-  room.log.length = 0;
-  const seq = room.first;
-  service.deliver(room, [room.append({ sender: "operator", text: reason, retracts: seq, purge: allUsers })]);
+  const seq = replaceHistory(service, room, { sender: "operator", text: reason });
 
   room.queueVersion += room.queue.length;
   room.queue.length = 0;

@@ -4,7 +4,7 @@ import { moderateError } from "./join.js";
 import { feedPrefix } from "./names.js";
 import { refusal } from "./refusal.js";
 import { retract, settleItem } from "./retract.js";
-import { type Queued, type Room, signed, type User } from "./room.js";
+import { type Queued, type Room, signed, written, type User } from "./room.js";
 import type { Service, Session } from "./service.js";
 
 const maxReviewPage = 100;
@@ -42,7 +42,7 @@ export function hold(service: Service, room: Room, author: User, publish: Publis
   add(
     service,
     room,
-    { source: "held", message: { ...signed(author), kind, text, data } },
+    { source: "held", message: { ...signed(author), ...written(publish) } },
     { author, publish, feedSeq: note.seq },
   );
 }

@@ -14,6 +14,11 @@ export interface User {
 /** The fields of a message that say who wrote it. */
 export const signed = ({ id, name = "", profile }: User): Message => ({ sender: id, name, ...(profile && { profile }) });
 
+/** The fields of a message that its author chooses. */
+export function written({ kind, text, data, danmaku, reply_to }: Publish): Message {
+  return { kind, text, data, ...(danmaku && { danmaku }), ...(reply_to && { reply_to }) };
+}
+
 /** An item of the review queue. */
 export interface Queued {
   item: ReviewItem;
@@ -188,8 +193,7 @@ export class Room {
   }
 
   publish(user: User, command: Publish, overrides: Partial<Message>): Message {
-    const { kind, text, data, danmaku } = command;
-    const message = this.append({ ...signed(user), kind, text, data, ...(danmaku && { danmaku }), ...overrides } as Message);
+    const message = this.append({ ...signed(user), ...written(command), ...overrides });
     this.keys.set(`${user.id} ${command.key}`, { seq: message.seq ?? 0, content: content(command), at: message.time_ms ?? 0 });
     this.lastPublishes.set(user.id, { at: Date.now(), slowMode: this.slowMode });
     return message;
@@ -243,8 +247,13 @@ export class Room {
     const original = this.log[index];
     if (!original) return false;
 
-    const { time_ms, sender, name, shadow, retracts, purge } = original;
-    const moderationFields = { ...(shadow && { shadow }), ...(retracts && { retracts }), ...(purge && { purge }) };
+    const { time_ms, sender, name, shadow, retracts, purge, cleared } = original;
+    const moderationFields = {
+      ...(shadow && { shadow }),
+      ...(retracts && { retracts }),
+      ...(purge && { purge }),
+      ...(cleared && { cleared }),
+    };
     this.log[index] = { seq, time_ms, sender, ...(keepName && { name }), ...moderationFields, gone: "retracted" } as Message;
     return true;
   }
@@ -278,5 +287,5 @@ export function view(message: Message, reader: string, moderates: boolean): Mess
 }
 
 function content(command: Publish): string {
-  return JSON.stringify([command.kind ?? "", command.text ?? "", command.data ?? "", command.danmaku]);
+  return JSON.stringify([command.kind ?? "", command.text ?? "", command.data ?? "", command.danmaku, command.reply_to ?? 0]);
 }

@@ -274,6 +274,7 @@ class EdgeSession implements Session, Peer {
         expires_ms: claims.expires ?? 0,
         endpoints: [...(settings.endpoints ?? [])].filter((e) => e !== href),
         resume: session,
+        features: ["reply_to", "clear", "mute_purge", "history_user"],
         time_ms: Date.now(),
       },
     };
