@@ -170,7 +170,7 @@ func TestUnrecordedRemovalIsReported(t *testing.T) {
 	})
 
 	t.Run("room deletion", func(t *testing.T) {
-		res := roomDeleter{s, &rpc.DeleteRoomRequest{Room: "lobby"}, "sam", rpc.Rank_OPERATOR}.respond(t.Context())
+		res := s.deleteRoom(t.Context(), &rpc.DeleteRoomRequest{Room: "lobby"}, "sam", rpc.Rank_OPERATOR)
 		if res.GetCode() == 0 || !strings.Contains(res.GetMessage(), "may not be recorded") {
 			t.Errorf("got %v, want an error about the record", res)
 		}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core/control"
-	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 func TestPlanWarnsOfDroppedDeletions(t *testing.T) {
@@ -14,7 +13,7 @@ func TestPlanWarnsOfDroppedDeletions(t *testing.T) {
 		historyMS int64
 		warnings  int
 	}{{true, 1000, 1}, {true, 3000, 0}, {false, 1000, 0}} {
-		known := control.Deletions{Records: []*rpc.RoomDeletion{{TimeMs: 2000}}, Dropped: c.dropped}
+		known := control.Deletions{Dropped: c.dropped, SinceMS: 2000}
 		p := &Plan{Shards: []Choice{{settings: &Part{deletions: known}}, {history: &Part{}, HistoryTime: time.UnixMilli(c.historyMS)}}}
 		p.warnOfDroppedDeletions()
 		if len(p.Warnings) != c.warnings {

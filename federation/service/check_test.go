@@ -8,7 +8,7 @@ import (
 )
 
 func TestPatternSanctionErrorsNameTheMistake(t *testing.T) {
-	for action, want := range map[string]string{"mtue": "the action must be", "mute": "only be combined with the action ban", "ban": "second command"} {
+	for action, want := range map[string]string{"mtue": "the action must be", "unmute": "only be combined with the action mute or ban", "ban": "second command"} {
 		err := checkModerate(&rpc.Moderate{Room: "r*", Action: action, User: "x", Purge: true})
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s with purge: %v, want %q", action, err, want)

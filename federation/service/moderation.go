@@ -184,6 +184,9 @@ func NoteOn(room string, res *rpc.Result) string {
 	if rpc.IsPattern(room) || res.GetEpoch() != 0 || res.GetItem() != nil {
 		return ""
 	}
+	if res.GetDeletion().GetCleared() { // unlike the other actions, it has no effect on a later room
+		return fmt.Sprintf("there is no room %s at the moment", room)
+	}
 	return fmt.Sprintf("there is no room %s at the moment; the change applies when it is created", room)
 }
 

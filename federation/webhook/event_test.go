@@ -17,9 +17,19 @@ import (
 // TestEventHasAllMessageFields fails if wire.Message gets a field that webhooks lack, or
 // the view that the admin API and "barrage room history" share.
 func TestEventHasAllMessageFields(t *testing.T) {
+	// A message is never both a comment and a reply.
+	checkAllFieldsExcept(t, "danmaku")
+	checkAllFieldsExcept(t, "reply_to")
+}
+
+func checkAllFieldsExcept(t *testing.T, leftOut protoreflect.Name) {
+	t.Helper()
 	m, want := (&wire.Message{}).ProtoReflect(), map[string]any{}
 	for i := range m.Descriptor().Fields().Len() {
 		field := m.Descriptor().Fields().Get(i)
+		if field.Name() == leftOut {
+			continue
+		}
 		if inner, ok := map[protoreflect.Name]proto.Message{
 			"profile": &wire.Profile{Badges: []string{"vip"}, Color: "#ff0000", Avatar: "/a.png"},
 			"danmaku": &wire.Danmaku{AtMs: 1500, Mode: "top", Color: "#00ff00", Size: 36, WrittenMs: 1, Id: "7"},
@@ -75,7 +85,7 @@ func TestEventsOfSettingsAndOfTheReviewQueue(t *testing.T) {
 func recordOf(t *testing.T, m protoreflect.Message) []byte {
 	t.Helper()
 	var encoded []byte
-	for _, numbers := range [][2]protowire.Number{{1, 2}, {8, protowire.MaxValidNumber}, {3, 7}} {
+	for _, numbers := range [][2]protowire.Number{{1, 2}, {8, 13}, {18, 18}, {14, 15}, {3, 7}, {16, 17}, {19, protowire.MaxValidNumber}} {
 		part := m.New()
 		m.Range(func(field protoreflect.FieldDescriptor, value protoreflect.Value) bool {
 			if field.Number() >= numbers[0] && field.Number() <= numbers[1] {
