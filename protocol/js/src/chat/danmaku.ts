@@ -1,23 +1,18 @@
 // Flies a room's chat over a video element of the page.
 import { createFlyingLayer } from "../danmaku.js";
-import { follow } from "../follow.js";
 import type { Message, Off, Room } from "../types.js";
+import { defaultColor, readable } from "./colors.js";
 import { splitEmotes } from "./emotes.js";
-
-/** Flying text has a dark outline, so a colour below this brightness (0 to 255) cannot be read. */
-const minBrightness = 110;
 
 export interface FlyChatOptions {
   room: Room;
   video: HTMLVideoElement;
   /** Returns the site's map from codes to URLs. */
   emotes: () => Record<string, string>;
-  /** The wall-clock time of the current frame. With it, the room's list and the flying messages both wait for the video. */
-  playingDate?: () => Date | null | undefined;
 }
 
 /** Puts a canvas over the video, and flies the room's new messages on it. Returns the function that removes it. */
-export function flyChat({ room, video, emotes, playingDate }: FlyChatOptions): Off {
+export function flyChat({ room, video, emotes }: FlyChatOptions): Off {
   const cover = new Cover(video);
   const layer = createFlyingLayer(cover.canvas, { beforeFrame: cover.place });
   const images = new Map<string, HTMLImageElement>();
@@ -28,22 +23,22 @@ export function flyChat({ room, video, emotes, playingDate }: FlyChatOptions): O
     return image;
   }
 
-  function fly({ seq, time, text, own, shadow, profile }: Message): void {
+  function fly({ seq, time, text, sender, own, shadow, profile }: Message): void {
     // Moderators see shadowed messages in the list, where they are marked. Here they would look published.
     if (!text || (shadow && !own)) return;
 
     const parts = splitEmotes(text, emotes()).map((part) => (typeof part === "string" ? part : imageOf(part.code, part.url)));
-    layer.add({ seq, time, text, parts, own, color: readable(profile?.color) });
+    layer.add({ seq, time, text, parts, own, color: readable(profile?.color ?? defaultColor(sender), "dark") });
   }
 
   const cleanups = [
-    room.on("message", (message) => message.live && fly(message)),
+    room.on("message", (message) => message.live && !message.own && fly(message)),
+    ...watchOwnMessages(room, fly),
     room.on("replay", fly),
     room.on("retract", (seq) => layer.remove(seq)),
     room.on("purge", ({ user }) => user === "*" && layer.clear()),
     room.on("reset", () => layer.clear()),
   ];
-  if (playingDate) cleanups.push(follow(room, playingDate));
 
   return () => {
     for (const cleanup of cleanups) cleanup();
@@ -52,17 +47,43 @@ export function flyChat({ room, video, emotes, playingDate }: FlyChatOptions): O
   };
 }
 
-/** Returns a colour of the form #rrggbb if it is bright enough. */
-function readable(color = ""): string | undefined {
-  const channel = (start: number) => Number.parseInt(color.slice(start, start + 2), 16);
-  const brightness = 0.299 * channel(1) + 0.587 * channel(3) + 0.114 * channel(5);
-  return brightness >= minBrightness ? color : undefined;
+/** Reports each new message of the viewer once. If a sample leaves one out, it has no event, and appears only in the list. */
+function watchOwnMessages(room: Room, report: (message: Message) => void): Off[] {
+  let reported = { epoch: "", seq: 0 };
+  let sampled: { epoch: string; first: number } | undefined;
+
+  const reportOnce = (message: Message) => {
+    if (message.epoch === reported.epoch && message.seq <= reported.seq) return;
+    reported = message;
+    report(message);
+  };
+
+  const searchList = () => {
+    if (!sampled) return;
+    for (const entry of room.messages) {
+      if (entry.own && entry.status === "sent" && entry.epoch === sampled.epoch && entry.seq >= sampled.first) reportOnce(entry);
+    }
+  };
+
+  return [
+    room.on("message", (message) => message.live && message.own && reportOnce(message)),
+    room.on("messages", searchList),
+    room.on("gap", (gap) => {
+      if (gap.reason !== "merged" || sampled?.epoch === gap.epoch) return;
+      sampled = gap;
+      searchList();
+    }),
+    room.on("reset", () => {
+      sampled = undefined;
+    }),
+  ];
 }
 
 /** A canvas that lies exactly over a video. It is the video's next sibling, so a player's controls stay above it. */
 class Cover {
   readonly canvas = document.createElement("canvas");
-  private readonly resizes = new ResizeObserver(() => this.place());
+  private readonly resizes = new ResizeObserver(() => this.placeSoon());
+  private frame = 0;
   private left = 0;
   private top = 0;
 
@@ -113,9 +134,16 @@ class Cover {
   };
 
   remove(): void {
+    cancelAnimationFrame(this.frame);
     this.resizes.disconnect();
     document.removeEventListener("fullscreenchange", this.followFullscreen);
     this.canvas.remove();
+  }
+
+  /** Resizing the canvas can remove a scroll bar. Inside an observer's callback, the browser would report that as an error. */
+  private placeSoon(): void {
+    cancelAnimationFrame(this.frame);
+    this.frame = requestAnimationFrame(this.place);
   }
 
   /** A player that goes fullscreen takes the canvas along. Above a bare video, only a popover can be shown. */
