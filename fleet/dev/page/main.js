@@ -1,6 +1,6 @@
 // Code generated from fleet/dev/web by "make gen". DO NOT EDIT.
 
-// main.ts
+// client.ts
 import { createClient } from "/sdk/barrage.js";
 
 // page.ts
@@ -34,11 +34,6 @@ var memory = {
     }
   }
 };
-function hueOf(user) {
-  let hash = 2166136261;
-  for (const letter of user) hash = Math.imul(hash ^ (letter.codePointAt(0) ?? 0), 16777619);
-  return (hash >>> 0) % 360;
-}
 var hiding;
 function notice(text, action, stay = false) {
   const box = at("notice");
@@ -56,6 +51,9 @@ function notice(text, action, stay = false) {
   }
   if (!stay) hiding = setTimeout(() => notice(""), 7e3);
 }
+
+// video.ts
+import { attachCanvas, openTrack } from "/sdk/barrage.js";
 
 // visitor.ts
 import { TokenRefused } from "/sdk/barrage.js";
@@ -99,6 +97,60 @@ async function token({ signal }) {
 
 // info.ts
 var info = await request("/dev/info").then((response) => response.json()).catch(() => ({}));
+
+// video.ts
+var SAMPLE_ROOM = info.video ?? "video:sample";
+var isTrack = (room2) => room2.startsWith("video:");
+var video = at("video");
+var position = () => video.currentTime * 1e3;
+function withPosition({ danmaku }, content) {
+  if (!danmaku) return;
+  const seconds = Math.floor(danmaku.at / 1e3);
+  const label = `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, "0")}`;
+  const link = button(label, () => {
+    video.currentTime = danmaku.at / 1e3;
+  });
+  link.part.add("position");
+  content.prepend(link);
+}
+function play(room2, client2) {
+  const track = openTrack(room2, { url: "/", client: client2, token, roomOptions: {} });
+  track.on("error", (error) => notice(`The comments cannot be loaded: ${error.message}`));
+  const detach = attachCanvas(track, at("flying"), video, { top: () => at("bar").offsetHeight + 10 });
+  video.autoplay = !matchMedia("(prefers-reduced-motion: reduce)").matches;
+  video.src = "sample.webm";
+  at("stage").classList.add("recorded");
+  notice("Send a comment. It stays at its position in the video.");
+  return () => {
+    detach();
+    track.close();
+    video.pause();
+    at("stage").classList.remove("recorded");
+  };
+}
+
+// client.ts
+var deliverRate = 50;
+var client = createClient({ endpoints: "/", token, app: "barrage-dev/1" });
+var join = client.room.bind(client);
+client.room = (name, options) => {
+  const room2 = join(name, { deliverRate, ...options });
+  const publish = room2.publish.bind(room2);
+  room2.publish = (message, publishOptions) => {
+    const draft = typeof message === "string" ? { text: message } : message;
+    const began = performance.now();
+    const outcome = publish(isTrack(name) ? { ...draft, danmaku: { at: position() } } : draft, publishOptions);
+    outcome.then(() => showLatency(performance.now() - began)).catch(() => {
+    });
+    return outcome;
+  };
+  return room2;
+};
+var latency = 0;
+function showLatency(took) {
+  latency = latency ? latency * 0.7 + took * 0.3 : took;
+  at("latency").textContent = latency < 10 ? `${latency.toFixed(1)} ms` : `${Math.round(latency)} ms`;
+}
 
 // rooms.ts
 var KEPT = 8;
@@ -152,53 +204,6 @@ function roomDialog(enter2) {
     if (event.target === dialog) dialog.close();
   });
   addEventListener("popstate", () => enter2(roomInUrl()));
-}
-
-// sample.ts
-var deliverRate = 50;
-var LINGER = 5e3;
-var timer;
-function showSample(room2) {
-  const note = at("sample");
-  let leftOut = 0;
-  const hide = () => {
-    leftOut = 0;
-    note.hidden = true;
-  };
-  hide();
-  room2.on("gap", ({ reason, first: first2, last = first2 }) => {
-    if (reason !== "merged") return;
-    leftOut += last - first2 + 1;
-    note.textContent = `This room is too fast to read. Showing ${deliverRate} messages a second; ${leftOut.toLocaleString("en")} left out.`;
-    note.hidden = false;
-    clearTimeout(timer);
-    timer = setTimeout(hide, LINGER);
-  });
-}
-
-// video.ts
-import { attachCanvas, openTrack } from "/sdk/barrage.js";
-var SAMPLE_ROOM = info.video ?? "video:sample";
-var isTrack = (room2) => room2.startsWith("video:");
-var video = at("video");
-var position = () => video.currentTime * 1e3;
-function seek(to) {
-  video.currentTime = to / 1e3;
-}
-function play(room2, client2) {
-  const track = openTrack(room2, { url: "/", client: client2, token, roomOptions: { deliverRate } });
-  track.on("error", (error) => notice(`The comments cannot be loaded: ${error.message}`));
-  const detach = attachCanvas(track, at("flying"), video, { top: () => at("bar").offsetHeight + 10 });
-  video.autoplay = !matchMedia("(prefers-reduced-motion: reduce)").matches;
-  video.src = "sample.webm";
-  at("stage").classList.add("recorded");
-  notice("Send a comment. It stays at its position in the video.");
-  return () => {
-    detach();
-    track.close();
-    video.pause();
-    at("stage").classList.remove("recorded");
-  };
 }
 
 // demo.ts
@@ -267,7 +272,7 @@ async function showDemo(client2, say2) {
   async function refresh() {
     const board = await (await request("/dev/demo")).json();
     if (!cards) {
-      client2.room(board.clock, { deliverRate });
+      client2.room(board.clock);
       cards = board.regions.map(addCard);
       at("demo-video").href = `?${new URLSearchParams({ room: SAMPLE_ROOM })}`;
       at("demo-console").href = board.console;
@@ -285,402 +290,6 @@ async function showDemo(client2, say2) {
     await new Promise((resolve) => setTimeout(resolve, POLL_EVERY));
   }
 }
-
-// desk.ts
-var MINUTE = 6e4;
-var MAX_NAME = 128;
-var SHOWN = 20;
-var placeOf = (entry) => `${entry.epoch}:${entry.seq}`;
-async function moderate(room2, command) {
-  try {
-    return await room2.moderate(command);
-  } catch (error) {
-    if (!("keepLonger" in command) || error.code !== "unsupported") throw error;
-    for await (const { user, action } of room2.sanctions()) {
-      if (user === command.user && action === command.action) throw new Error(`this user already has a ${action}`);
-    }
-    return room2.moderate({ ...command, keepLonger: false });
-  }
-}
-var Desk = class {
-  constructor(client2) {
-    this.client = client2;
-    this.slow.addEventListener(
-      "change",
-      () => this.act(
-        { action: "slow", for: Number(this.slow.value) },
-        this.slow.value === "0" ? "Slow mode is off." : "Slow mode is on."
-      )
-    );
-    at("hold").addEventListener("submit", (event) => {
-      event.preventDefault();
-      void this.hold();
-    });
-  }
-  client;
-  box = at("desk");
-  waiting = at("held");
-  slow = at("slow");
-  words = at("words");
-  room;
-  feed;
-  /** Feed positions already handled. The feed itself does not record decisions. */
-  decided = /* @__PURE__ */ new Set();
-  /** Whether the user is currently moderating this room. */
-  get open() {
-    return this.room !== void 0;
-  }
-  /** Opens the panel for a room, or closes it. */
-  show(room2) {
-    this.feed?.leave();
-    this.feed = void 0;
-    this.room = room2;
-    this.box.hidden = !room2;
-    this.decided = new Set(room2 ? memory.get(`decided-${room2.name}`).split(" ") : []);
-    this.draw([]);
-    if (!room2) return;
-    const name = `mod:${room2.name}`;
-    if (new TextEncoder().encode(name).length <= MAX_NAME) {
-      this.feed = this.client.room(name, { recent: SHOWN });
-      this.feed.on("messages", (entries) => this.draw(entries));
-    }
-    this.rules(room2);
-    void this.readWords();
-  }
-  /** Shows the room's current settings. */
-  rules(room2) {
-    const pause = String(room2.state.slowMode);
-    if (![...this.slow.options].some((o) => o.value === pause)) this.slow.add(new Option(`${Number(pause) / 1e3} s`, pause));
-    this.slow.value = pause;
-  }
-  /** The moderation buttons for a message. */
-  tools(entry) {
-    if (!this.room) return void 0;
-    const who = entry.name || entry.sender;
-    const tools = make(
-      "div",
-      "tools",
-      button("Retract", () => this.act({ action: "retract", seq: entry.seq }, "The message was retracted."))
-    );
-    if (entry.own) return tools;
-    const lift = (action) => ({
-      label: "Undo",
-      run: () => void this.act({ action, user: entry.sender }, `${who} was ${action === "unmute" ? "unmuted" : "unbanned"}.`)
-    });
-    tools.append(
-      button(
-        "Mute for a minute",
-        () => this.act(
-          { action: "mute", user: entry.sender, for: MINUTE, keepLonger: true },
-          `${who} is muted for a minute.`,
-          lift("unmute")
-        )
-      ),
-      button(
-        "Ban for 10 minutes",
-        () => this.act(
-          { action: "ban", user: entry.sender, for: 10 * MINUTE, keepLonger: true },
-          `${who} is banned for 10 minutes.`,
-          lift("unban")
-        )
-      )
-    );
-    return tools;
-  }
-  async act(action, done, undo) {
-    try {
-      const result = this.room && await moderate(this.room, action);
-      if (result?.kept) notice(`A longer ${action.action} is already in force.`);
-      else notice(done, undo);
-      return true;
-    } catch (error) {
-      notice(`That did not work: ${error.message}`);
-      return false;
-    }
-  }
-  draw(entries) {
-    const open = entries.filter((e) => e.kind === "held" && e.status === "sent" && !this.decided.has(placeOf(e))).slice(-SHOWN);
-    at("held-count").textContent = open.length ? String(open.length) : "";
-    const decide = (entry) => {
-      this.decided.add(placeOf(entry));
-      memory.set(`decided-${this.room?.name}`, [...this.decided].slice(-2 * SHOWN).join(" "));
-      this.draw(this.feed?.messages ?? []);
-    };
-    this.waiting.replaceChildren(
-      ...open.map((entry) => {
-        const text = make("span", "text", entry.text);
-        text.dir = "auto";
-        const approve = button("Approve", async () => {
-          approve.disabled = true;
-          if (await this.act({ action: "approve", seq: entry.seq }, "The message was approved.")) decide(entry);
-          else approve.disabled = false;
-        });
-        return make(
-          "li",
-          "",
-          make("b", "", make("bdi", "", entry.name || entry.sender)),
-          " ",
-          text,
-          make(
-            "div",
-            "tools",
-            approve,
-            button("Dismiss", () => decide(entry))
-          )
-        );
-      })
-    );
-  }
-  async readWords() {
-    try {
-      const answer = await request("/dev/words");
-      if (answer.ok) this.words.value = (await answer.json()).join(", ");
-    } catch {
-    }
-  }
-  async hold() {
-    const words = this.words.value.split(",").map((w) => w.trim()).filter(Boolean);
-    const query = new URLSearchParams(words.map((w) => ["word", w]));
-    try {
-      const answer = await request(`/dev/words?${query}`, { method: "POST" });
-      if (!answer.ok) throw new Error((await answer.text()).trim());
-      notice(words.length ? "Messages with these words are now held for review." : "Messages are no longer held.");
-    } catch (error) {
-      notice(`That did not work: ${error.message}`);
-    }
-  }
-};
-
-// lines.ts
-var NEAR_END = 90;
-var BUSY = 8;
-var Lines = class {
-  constructor(actions) {
-    this.actions = actions;
-    this.list.addEventListener("scroll", () => this.scrolled(), { passive: true });
-    this.down.addEventListener("click", () => {
-      this.actions.pause(false);
-      this.list.scrollTop = this.list.scrollHeight;
-      this.list.focus({ preventScroll: true });
-    });
-    let previousHeight = 0;
-    new ResizeObserver(() => {
-      this.list.scrollTop += Math.max(0, previousHeight - this.list.clientHeight);
-      previousHeight = this.list.clientHeight;
-    }).observe(this.list);
-  }
-  actions;
-  list = at("lines");
-  down = at("down");
-  shown = /* @__PURE__ */ new Map();
-  reading = false;
-  // older messages are being loaded
-  more = true;
-  /** Starts anew: in another room, or because the room's list was replaced. */
-  clear() {
-    this.list.replaceChildren();
-    this.shown.clear();
-    this.more = true;
-    this.showUnseen(0);
-  }
-  /** Redraws every line after the user's moderation rights have changed. */
-  redraw() {
-    const entries = [...this.shown.values()].map((s) => s.entry);
-    this.shown.clear();
-    this.list.replaceChildren();
-    this.show(entries);
-  }
-  showUnseen(unseen) {
-    this.down.hidden = unseen === 0;
-    this.down.textContent = unseen === 1 ? "1 new message" : `${unseen > 99 ? "99+" : unseen} new messages`;
-  }
-  show(entries) {
-    const following = this.atEnd();
-    const anchor = following ? void 0 : this.firstVisible();
-    const before = anchor?.offsetTop ?? 0;
-    const kept = new Set(entries.map((e) => e.id));
-    for (const [id, { line }] of this.shown) {
-      if (kept.has(id)) continue;
-      line.remove();
-      this.shown.delete(id);
-    }
-    const first2 = this.shown.size === 0;
-    const known = (e) => this.shown.has(e.id);
-    const fresh = entries.length - Math.max(0, entries.findLastIndex(known) + 1);
-    this.list.setAttribute("aria-live", first2 || fresh > BUSY ? "off" : "polite");
-    let next = this.list.firstElementChild;
-    for (const entry of entries) {
-      const old = this.shown.get(entry.id);
-      if (old?.entry === entry) {
-        if (old.line === next) next = next.nextElementSibling;
-        else this.list.insertBefore(old.line, next);
-        continue;
-      }
-      const line = this.draw(entry);
-      if (old) {
-        if (old.line === next) next = next.nextElementSibling;
-        old.line.replaceWith(line);
-      }
-      this.list.insertBefore(line, next);
-      this.shown.set(entry.id, { entry, line });
-    }
-    if (following) this.list.scrollTop = this.list.scrollHeight;
-    else if (anchor?.isConnected) this.list.scrollTop += anchor.offsetTop - before;
-  }
-  draw(entry) {
-    const line = make("li", entry.own ? `${entry.status} own` : entry.status);
-    if (entry.gap) {
-      line.append(gapText(entry.gap));
-      return line;
-    }
-    const author = make("b", "", make("bdi", "", entry.name || "somebody"));
-    if (entry.name) author.title = entry.sender;
-    author.style.setProperty("--hue", String(hueOf(entry.sender)));
-    const text = make(
-      "span",
-      "text",
-      entry.status === "gone" ? "retracted" : entry.text || (entry.kind ? `(${entry.kind})` : "")
-    );
-    text.dir = "auto";
-    const { danmaku } = entry;
-    if (danmaku) line.append(button(clockTime(danmaku.at), () => this.actions.seek(danmaku.at), "position"));
-    line.append(author, " ", text);
-    if (entry.seq) line.dataset.seq = String(entry.seq);
-    if (entry.time) line.title = new Date(entry.time).toLocaleTimeString();
-    if (entry.shadow) line.append(make("small", "", "only its author and moderators can see this"));
-    if (entry.status === "pending") line.append(make("small", "", "sending …"));
-    if (entry.status === "failed") line.append(this.failure(entry));
-    if (entry.status === "sent") {
-      const tools = this.actions.moderate(entry);
-      if (tools) line.append(...openable(tools, `Moderate: ${entry.name || entry.sender}`));
-    }
-    return line;
-  }
-  failure(entry) {
-    const held = entry.error?.code === "held";
-    const why = held ? "Waiting for a moderator's approval." : `Not sent: ${entry.error?.message ?? "no answer"}`;
-    const box = make("div", "failure", make("small", "", why));
-    if (!held) box.append(button("Send again", () => this.actions.retry(entry)));
-    box.append(button(held ? "Hide" : "Discard", () => this.actions.discard(entry)));
-    return box;
-  }
-  atEnd() {
-    return this.list.scrollHeight - this.list.scrollTop - this.list.clientHeight < NEAR_END;
-  }
-  firstVisible() {
-    const top = this.list.scrollTop;
-    return [...this.list.children].find(
-      (line) => line instanceof HTMLElement && line.offsetTop + line.offsetHeight > top
-    );
-  }
-  async scrolled() {
-    this.actions.pause(!this.atEnd());
-    if (this.list.scrollTop > 40 || this.reading || !this.more || this.atEnd()) return;
-    this.reading = true;
-    try {
-      this.more = await this.actions.older();
-    } catch {
-    }
-    this.reading = false;
-  }
-};
-function gapText(gap) {
-  if (gap.reason === "epoch") return "The room was re-created here.";
-  const count = gap.last === void 0 ? 0 : gap.last - gap.first + 1;
-  if (!count) return "Some messages are missing here.";
-  return count === 1 ? "One message is missing here." : `${count} messages are missing here.`;
-}
-function openable(tools, label) {
-  tools.hidden = true;
-  const more = button(
-    "⋯",
-    () => {
-      tools.hidden = !tools.hidden;
-      more.setAttribute("aria-expanded", String(!tools.hidden));
-      if (!tools.hidden) tools.scrollIntoView({ block: "nearest" });
-    },
-    "more"
-  );
-  more.setAttribute("aria-label", label);
-  more.setAttribute("aria-expanded", "false");
-  return [more, tools];
-}
-function clockTime(at2) {
-  const seconds = Math.floor(at2 / 1e3);
-  return `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, "0")}`;
-}
-
-// reactions.ts
-import { react, watchReactions } from "/sdk/barrage.js";
-var SYMBOLS = /* @__PURE__ */ new Map([
-  ["heart", "❤️"],
-  ["like", "★"],
-  ["laugh", "😂"],
-  ["wow", "😮"]
-]);
-var PUSH = 500;
-var MAX_SYMBOLS = 8;
-var compact = new Intl.NumberFormat("en", { notation: "compact", maximumFractionDigits: 1 });
-var reducedMotion = matchMedia("(prefers-reduced-motion: reduce)");
-function showReactions(room2) {
-  let controls = [];
-  at("reactions").replaceChildren();
-  watchReactions(room2, (reactions) => {
-    if (`${reactions.map(({ kind }) => kind)}` !== `${controls.map(({ kind }) => kind)}`) {
-      controls = reactions.map(({ kind }) => control(room2, kind));
-      at("reactions").replaceChildren(...controls.map(({ element }) => element));
-    }
-    for (const [i, { total, added }] of reactions.entries()) controls[i]?.update(total, added);
-  });
-}
-function control(room2, kind) {
-  const symbol = SYMBOLS.get(kind) ?? kind;
-  const count = make("b");
-  let own = 0;
-  const tap = async () => {
-    if (!await react(room2, kind)) return;
-    own++;
-    rise(element, symbol, 0);
-  };
-  const element = button(symbol, () => tap().catch((error) => notice(error.message)), "chip");
-  element.append(count);
-  const update = (total, added) => {
-    count.textContent = total ? compact.format(total) : "";
-    element.setAttribute("aria-label", `${kind}: ${total}`);
-    for (let i = Math.min(added - own, MAX_SYMBOLS); i > 0; i--) rise(element, symbol, Math.random() * PUSH);
-    own = Math.max(0, own - added);
-  };
-  return { kind, element, update };
-}
-function rise(from, symbol, delay) {
-  if (reducedMotion.matches || document.hidden) return;
-  const element = make("i", "", symbol);
-  from.append(element);
-  const height = at("stage").clientHeight * (0.3 + Math.random() * 0.25);
-  const end = `translate(${Math.random() * 110 - 70}px, ${-height}px) scale(${1 + Math.random() * 0.7})`;
-  const frames = { opacity: [1, 1, 0], transform: ["scale(.6)", end] };
-  element.animate(frames, { duration: 2e3, delay, easing: "ease-out" }).onfinish = () => element.remove();
-}
-
-// sanctions.ts
-function describe2({ action, until, reason }) {
-  const what = action === "ban" ? "You are banned from this room" : "You are muted in this room";
-  const end = until ? ` until ${new Date(until).toLocaleTimeString()}` : "";
-  return `${what}${end}${reason ? `: ${reason}` : "."}`;
-}
-function explain(room2, { phase, error, sanction }, before) {
-  if (phase === "lost") {
-    if (before?.phase === "lost" && before.error === error) return;
-    const text = sanction ? describe2(sanction) : `You are not in #${room2}: ${error?.message}`;
-    notice(text, { label: "Choose another", run: () => at("room").click() }, true);
-  } else if (sanction) {
-    if (sanction !== before?.sanction) notice(describe2(sanction), void 0, true);
-  } else if (before?.phase === "lost") notice(`You are back in #${room2}.`);
-  else if (before?.sanction) notice("You are no longer muted.");
-}
-
-// stage.ts
-import { createFlyingLayer } from "/sdk/barrage.js";
 
 // scene.ts
 var TAU = Math.PI * 2;
@@ -1031,7 +640,7 @@ var Scene = class {
 
 // stage.ts
 var STILL = 20;
-function stage() {
+function startScene() {
   const box = at("stage");
   const still = matchMedia("(prefers-reduced-motion: reduce)").matches;
   const light = matchMedia("(prefers-color-scheme: light)");
@@ -1054,98 +663,65 @@ function stage() {
     requestAnimationFrame(frame);
   };
   if (!still) requestAnimationFrame(frame);
-  return createFlyingLayer(at("flying"), { top: () => at("bar").offsetHeight + 10 });
+  new ResizeObserver(() => box.style.setProperty("--below-bar", `${at("bar").offsetHeight + 10}px`)).observe(at("bar"));
 }
 
-// main.ts
-var OWN_WINDOW = 12e3;
-var flying = stage();
-var client = createClient({ endpoints: "/", token, app: "barrage-dev/1" });
-var desk = new Desk(client);
-var room;
-var stopVideo;
-var lines = new Lines({
-  retry: (entry) => sending(room.retry(entry)),
-  discard: (entry) => room.discard(entry),
-  moderate: (entry) => desk.tools(entry),
-  seek,
-  older: () => room.older(),
-  pause: (paused) => paused ? room.pause() : room.resume()
+// words.ts
+var form = at("hold");
+var input = at("words");
+async function showHeldWords(isModerator) {
+  if (form.hidden !== isModerator) return;
+  form.hidden = !isModerator;
+  if (!isModerator) return;
+  const response = await request("/dev/words").catch(() => void 0);
+  if (response?.ok) input.value = (await response.json()).join(", ");
+}
+form.addEventListener("submit", async (event) => {
+  event.preventDefault();
+  const words = input.value.split(",").flatMap((word) => word.trim() || []);
+  const query = new URLSearchParams(words.map((word) => ["word", word]));
+  try {
+    const response = await request(`/dev/words?${query}`, { method: "POST" });
+    if (!response.ok) throw new Error((await response.text()).trim());
+    notice(words.length ? "Messages with these words are now held for review." : "Messages are no longer held.");
+  } catch (error) {
+    notice(`That did not work: ${error.message}`);
+  }
 });
+
+// main.ts
+var chat = document.createElement("barrage-chat");
+var room;
+var shownPhase;
+var stopVideo;
 var ignore = () => {
 };
-var latency = 0;
-var measure = (began) => () => {
-  const took = performance.now() - began;
-  latency = latency ? latency * 0.7 + took * 0.3 : took;
-  at("latency").textContent = latency < 10 ? `${latency.toFixed(1)} ms` : `${Math.round(latency)} ms`;
-};
-var ownFlown = /* @__PURE__ */ new Set();
-function launch(message) {
-  if (!message.text || stopVideo) return;
-  if (message.sender === visitor.user) {
-    if (ownFlown.has(message.seq)) return;
-    ownFlown.add(message.seq);
-    setTimeout(() => ownFlown.delete(message.seq), OWN_WINDOW);
-  }
-  const name = message.name || message.sender;
-  flying.add({
-    seq: message.seq,
-    time: message.time,
-    name,
-    text: message.text,
-    color: `hsl(${hueOf(message.sender)} 95% 78%)`,
-    own: message.sender === visitor.user
-  });
-}
 function enter(name) {
-  desk.show(void 0);
   room?.leave();
   stopVideo?.();
-  flying.clear();
-  ownFlown.clear();
-  lines.clear();
   notice("");
   at("room-label").textContent = name;
-  at("members").textContent = "–";
   document.title = `#${name} · barrage`;
   showHome(name).catch(ignore);
-  room = client.room(name, { deliverRate });
-  room.on("messages", (entries) => lines.show(entries));
-  room.on("message", (message) => message.live && launch(message));
-  room.on("retract", (seq) => flying.remove(seq));
-  room.on("reset", () => {
-    flying.clear();
-    lines.clear();
-    lines.show(room.messages);
-  });
+  room = client.room(name);
   room.on("state", showState);
   stopVideo = isTrack(name) ? play(name, client) : void 0;
-  connection(client.state);
-  showReactions(room);
-  showSample(room);
-  lines.show(room.messages);
-  shownState = void 0;
+  chat.room = name;
+  chat.video = stopVideo ? void 0 : "sky";
+  shownPhase = void 0;
   showState(room.state);
+  showConnection(client.state);
 }
-var shownState;
-function showState(state) {
-  const before = shownState;
-  shownState = state;
-  at("members").textContent = state.members ? String(state.members) : "–";
-  at("pause").textContent = state.slowMode ? `One message every ${state.slowMode / 1e3} s` : "";
-  lines.showUnseen(state.unseen);
-  if (state.phase === "joined" && before?.phase !== "joined") remember(room.name);
-  explain(room.name, state, before);
-  if (state.can.moderate !== desk.open) {
-    desk.show(state.can.moderate ? room : void 0);
-    lines.redraw();
-  } else if (desk.open && state.slowMode !== before?.slowMode) {
-    desk.rules(room);
+function showState({ phase, error, sanction, can }) {
+  void showHeldWords(can.moderate);
+  if (phase === shownPhase) return;
+  shownPhase = phase;
+  if (phase === "joined") remember(room.name);
+  if (phase === "lost" && !sanction) {
+    notice(`You are not in #${room.name}: ${error?.message}`, { label: "Choose another", run: () => at("room").click() }, true);
   }
 }
-var clock;
-function connection(state) {
+function showConnection(state) {
   const live = document.querySelector(".live");
   if (live) live.dataset.phase = state.phase;
   at("phase").textContent = {
@@ -1156,50 +732,15 @@ function connection(state) {
     closed: "closed"
   }[state.phase];
   at("edge").textContent = [state.region, state.edge].filter(Boolean).join(" · ") || "–";
-  clearInterval(clock);
-  const banner = at("away");
-  banner.hidden = state.phase !== "waiting" && state.phase !== "closed";
-  if (banner.hidden) return;
-  if (state.phase === "closed") {
-    banner.replaceChildren(
-      make("span", "", state.error?.message ?? "The connection was closed."),
-      button("Try again", () => location.reload())
-    );
-    if (state.error?.code === "token_refused") at("enter").showModal();
-    return;
-  }
-  const wait = make("span");
-  const tell = () => {
-    const seconds = Math.ceil(((state.retryAt ?? 0) - Date.now()) / 1e3);
-    wait.textContent = seconds > 1 ? `No connection. Trying again in ${seconds} s.` : "No connection. Trying again …";
-  };
-  tell();
-  clock = setInterval(tell, 1e3);
-  banner.replaceChildren(
-    wait,
-    button("Retry now", () => client.wake())
-  );
+  if (state.phase === "closed" && state.error?.code === "token_refused") at("enter").showModal();
 }
 function say(text) {
-  sending(room.publish(stopVideo ? { text, danmaku: { at: position() } } : text));
-}
-function sending(outcome) {
-  const here = room;
-  outcome.then(measure(performance.now()), ignore);
-  outcome.then((ack) => room === here && launch({ ...ack, sender: visitor.user, name: visitor.name }), ignore);
+  room.publish(text).catch(ignore);
 }
 function showVisitor() {
-  at("swatch").style.setProperty("--hue", String(hueOf(visitor.user)));
   at("name").value = visitor.name;
   at("moderate").setAttribute("aria-pressed", String(visitor.moderator));
 }
-at("form").addEventListener("submit", (event) => {
-  event.preventDefault();
-  const input = at("text");
-  const text = input.value.trim();
-  input.value = "";
-  if (text) say(text);
-});
 at("quick").append(
   ...["hello!", "bravo!", "encore!", "+1", "did you see that?", "good night"].map((words) => button(words, () => say(words)))
 );
@@ -1241,10 +782,14 @@ async function regions() {
   suggest(all.map(({ name }) => `${name}-lobby`));
   await showHome(roomInUrl());
 }
+chat.client = client;
+chat.renderMessage = withPosition;
+startScene();
 showVisitor();
-client.on("state", connection);
+client.on("state", showConnection);
 suggest([SAMPLE_ROOM]);
 roomDialog(enter);
 enter(roomInUrl());
+at("hold").after(chat);
 if (info.demo) showDemo(client, say);
 regions().catch(ignore);

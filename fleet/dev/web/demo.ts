@@ -2,7 +2,6 @@
 import type { createClient } from "/sdk/barrage.js";
 import { at, button, make, notice } from "./page.js";
 import { roomInUrl } from "./rooms.js";
-import { deliverRate } from "./sample.js";
 import { SAMPLE_ROOM } from "./video.js";
 import { request } from "./visitor.js";
 
@@ -101,7 +100,7 @@ export async function showDemo(client: ReturnType<typeof createClient>, say: (te
     const board = (await (await request("/dev/demo")).json()) as Board;
     if (!cards) {
       // As a member of a busy room, the page notices a silent edge within seconds, whichever room it shows.
-      client.room(board.clock, { deliverRate });
+      client.room(board.clock);
       cards = board.regions.map(addCard);
       at<HTMLAnchorElement>("demo-video").href = `?${new URLSearchParams({ room: SAMPLE_ROOM })}`;
       at<HTMLAnchorElement>("demo-console").href = board.console;

@@ -42,13 +42,6 @@ export const memory = {
   },
 };
 
-/** A stable hue for each user. */
-export function hueOf(user: string): number {
-  let hash = 2166136261;
-  for (const letter of user) hash = Math.imul(hash ^ (letter.codePointAt(0) ?? 0), 16777619);
-  return (hash >>> 0) % 360;
-}
-
 let hiding: number | undefined;
 
 /** Shows a notice with an optional action button. It hides after a few seconds unless `stay` is set. */

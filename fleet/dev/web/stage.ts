@@ -1,12 +1,10 @@
-// The stage: the animated scene and the messages that fly over it.
-import { createFlyingLayer, type FlyingLayer } from "/sdk/barrage.js";
+// The stage: an animated scene that stands for a live stream.
 import { at } from "./page.js";
 import { Scene } from "./scene.js";
 
 const STILL = 20; // seconds; the frame that is shown with reduced motion
 
-/** Starts the animation and returns the controls for flying messages. */
-export function stage(): FlyingLayer {
+export function startScene(): void {
   const box = at("stage");
   const still = matchMedia("(prefers-reduced-motion: reduce)").matches;
   const light = matchMedia("(prefers-color-scheme: light)");
@@ -32,5 +30,7 @@ export function stage(): FlyingLayer {
     requestAnimationFrame(frame);
   };
   if (!still) requestAnimationFrame(frame);
-  return createFlyingLayer(at<HTMLCanvasElement>("flying"), { top: () => at("bar").offsetHeight + 10 });
+
+  // The chat flies over a video element. The scene is a canvas, so an empty video marks the area below the bar.
+  new ResizeObserver(() => box.style.setProperty("--below-bar", `${at("bar").offsetHeight + 10}px`)).observe(at("bar"));
 }

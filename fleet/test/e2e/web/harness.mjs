@@ -26,6 +26,23 @@ export const confine = (context, url, complaints) =>
     },
   );
 
+// The chat element, by its parts.
+export const chatPart = (scope, name) => scope.locator(`[part~=${name}]`);
+export const chatLine = (page, text) => chatPart(page, "list").locator("[part~=message]", { hasText: text });
+
+export const press = (scope, name) => scope.getByRole("button", { name, exact: true }).click();
+
+// choose opens the actions of the message with this text, and presses one.
+export async function choose(page, text, action) {
+  await chatLine(page, text).first().getByRole("button", { name: "Actions for" }).press("Enter");
+  await press(chatPart(page, "panel"), action);
+}
+
+export async function say(page, text) {
+  await chatPart(page, "input").fill(text);
+  await chatPart(page, "send").click();
+}
+
 export const passed = [];
 export const step = async (name, run) => {
   const begin = Date.now();

@@ -2,7 +2,7 @@
 //
 //   node page.mjs http://127.0.0.1:8080/
 import assert from "node:assert/strict";
-import { confine, launch, passed, step } from "./harness.mjs";
+import { chatLine, confine, launch, passed, say, step } from "./harness.mjs";
 
 const [url] = process.argv.slice(2);
 assert.ok(url, "usage: node page.mjs URL");
@@ -26,9 +26,8 @@ try {
   };
   await step("a message reaches another visitor", async () => {
     const [ada, bob] = await Promise.all([open("Ada"), open("Bob")]);
-    await ada.locator("#text").fill("hello from Ada");
-    await ada.locator("#text").press("Enter");
-    await bob.locator("#lines li", { hasText: "hello from Ada" }).waitFor();
+    await say(ada, "hello from Ada");
+    await chatLine(bob, "hello from Ada").waitFor();
     assert.deepEqual(errors, []);
   });
 } finally {

@@ -2,8 +2,8 @@
 //
 //   node console/demo.mjs CONSOLE_URL OPERATOR_TOKEN EU
 import assert from "node:assert/strict";
-import { step } from "../harness.mjs";
-import { button, eventually, go, looksRight, MARKUP, open, PHONE, panel, run, says } from "./kit.mjs";
+import { chatLine, chatPart, step } from "../harness.mjs";
+import { button, eventually, go, looksRight, MARKUP, open, panel, run, says } from "./kit.mjs";
 
 const [url, token, eu] = process.argv.slice(2);
 assert.ok(eu, "usage: node console/demo.mjs CONSOLE_URL OPERATOR_TOKEN EU");
@@ -20,11 +20,12 @@ await run(async () => {
   const chat = await open(`http://${eu}/`);
 
   await step("the page opens on sample chat, and links to the console without a token", async () => {
-    await chat
-      .locator("#lines li.sent b", { hasText: /^Sample \d+$/ })
+    await chatPart(chat, "name")
+      .getByText(/^Sample \d+$/)
       .first()
       .waitFor();
-    await chat.waitForFunction(() => Number(document.getElementById("flying").dataset.flying) > 0);
+    await button(chat, "Show chat over the video").click(); // it is off with reduced motion
+    await chat.waitForFunction(() => Number(document.querySelector(".barrage-danmaku").dataset.flying) > 0);
     assert.match(await chat.getByRole("link", { name: "Console" }).getAttribute("href"), /^http:\/\/127\.0\.0\.1:\d+$/);
   });
 
@@ -107,20 +108,6 @@ await run(async () => {
     await says(chat, "I like ********");
   });
 
-  await step("the chat keeps scrolling when its list shrinks", async () => {
-    await chat.setViewportSize(PHONE);
-    await chat.waitForFunction(() => {
-      const list = document.getElementById("lines");
-      return list.scrollTop > 0 && list.scrollHeight - list.scrollTop - list.clientHeight < 1;
-    });
-  });
-
-  await step("on a phone, the reactions do not cover the lanes", async () => {
-    const bar = await chat.locator("#bar").boundingBox();
-    const reactions = await chat.locator("#reactions").boundingBox();
-    assert.ok(reactions.y < bar.y + bar.height, `the reactions begin below the bar, at ${reactions.y} px`);
-  });
-
   // The button's outage can end before starved clients notice it. This one outlasts their heartbeats, and the test.
   await step("an outage moves the viewers and the visitor", async () => {
     const name = await chat.locator("[data-region]:has(.here:visible)").getAttribute("data-region");
@@ -139,8 +126,8 @@ await run(async () => {
       { polling: 250 },
     );
     await chat.locator("[data-region]:not(.down) .here:visible").waitFor();
-    const encore = chat.locator("#lines li.own.sent", { hasText: "encore!" });
-    await encore.locator("~ li", { hasText: "Sample" }).nth(1).waitFor(); // the sample chat goes on
+    const encore = chatLine(chat, "encore!").and(chat.locator("[part~=own][part~=sent]"));
+    await encore.locator("~ [part~=message]", { hasText: "Sample" }).nth(1).waitFor(); // the sample chat goes on
     await chat.locator(`[data-region=${name}].down`).waitFor(); // otherwise the checks above prove nothing
     await looksRight(chat, "demo");
     await says(admin.getByRole("article", { name: "Drill 2" }), MARKUP);
