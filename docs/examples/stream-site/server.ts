@@ -5,11 +5,16 @@ import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
 import { json } from "node:stream/consumers";
 
-const { EDGE, TOKEN_KEY = "", PORT = "3000" } = process.env;
+const { EDGE = "", TOKEN_KEY = "", PORT = "3000" } = process.env;
 const key = createPrivateKey(readFileSync(TOKEN_KEY));
 const room = "live:speedrun";
 const colors = ["#ff8a80", "#ffd166", "#7ee787", "#79c0ff", "#d2a8ff", "#5eead4"];
-const files: Record<string, string> = { "index.html": "text/html", "style.css": "text/css", "chat.mjs": "text/javascript" };
+const files: Record<string, string> = {
+  "index.html": "text/html",
+  "style.css": "text/css",
+  "page.mjs": "text/javascript",
+  "sample.webm": "video/webm",
+};
 
 function token(claims: object): string {
   const iat = Math.floor(Date.now() / 1000);
@@ -31,11 +36,11 @@ function userOf(query: URLSearchParams) {
 }
 
 /** A visitor who is not signed in may only read. The cookie keeps the id, so a new token needs no new connection. */
-function session(user: ReturnType<typeof userOf>, request: IncomingMessage): Response {
+function chatToken(user: ReturnType<typeof userOf>, request: IncomingMessage): Response {
   const id = request.headers.cookie?.match(/(?:^|; )visitor=([\da-f-]{36})/)?.[1] ?? randomUUID();
   const visitor = { sub: `visitor:${id}`, rooms: [{ pattern: room, verbs: ["join", "history"] }] };
   const headers = { "Set-Cookie": `visitor=${id}; HttpOnly; SameSite=Lax`, "Cache-Control": "no-store" };
-  return Response.json({ edge: EDGE, room, token: token(user ?? visitor) }, { headers });
+  return new Response(token(user ?? visitor), { headers });
 }
 
 /** The order's id is the message's key, so a repeated request publishes once. */
@@ -56,16 +61,28 @@ async function sellHighlight(user: ReturnType<typeof userOf>, request: IncomingM
 
 async function route(request: IncomingMessage): Promise<Response> {
   const { pathname, searchParams } = new URL(request.url ?? "/", "http://site");
-  if (pathname === "/session") return session(userOf(searchParams), request);
+  if (pathname === "/chat-token") return chatToken(userOf(searchParams), request);
   if (pathname === "/highlight" && request.method === "POST") return sellHighlight(userOf(searchParams), request);
   const file = pathname.slice(1) || "index.html";
   if (!Object.hasOwn(files, file)) return Response.json({ message: "there is no such page" }, { status: 404 });
-  return new Response(readFileSync(new URL(file, import.meta.url)), { headers: { "Content-Type": `${files[file]}` } });
+
+  const content = readFileSync(new URL(file, import.meta.url));
+  const body = file === "index.html" ? `${content}`.replace("https://chat.example.com/", EDGE) : content;
+  return new Response(body, { headers: { "Content-Type": `${files[file]}` } });
 }
+
+// Moderators can restrict the chat to subscribers once the room knows their tag.
+const manager = token({ sub: "site", rooms: [{ pattern: room, verbs: ["moderate", "manage"] }] });
+const configured = await fetch(new URL(`/v1/rooms/${room}/settings`, EDGE), {
+  method: "PATCH",
+  headers: { Authorization: `Bearer ${manager}` },
+  body: JSON.stringify({ tags: ["subscriber"] }),
+});
+if (!configured.ok) throw new Error(await configured.text());
 
 const server = createServer(async (request, response) => {
   const answer = await route(request).catch(({ message }) => Response.json({ message }, { status: 500 }));
-  response.writeHead(answer.status, Object.fromEntries(answer.headers)).end(await answer.text());
+  response.writeHead(answer.status, Object.fromEntries(answer.headers)).end(Buffer.from(await answer.arrayBuffer()));
 });
 server.listen(Number(PORT), "127.0.0.1", () =>
   console.log(`site     http://127.0.0.1:${(server.address() as AddressInfo).port}/`),
