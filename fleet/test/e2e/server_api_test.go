@@ -34,17 +34,6 @@ func TestClientsGeneratedFromTheOpenAPIDocuments(t *testing.T) {
 	script(t, "env", append(tokens, node, "generated/run.mjs", "http://"+d.pages[0], "http://"+console.Host)...)
 }
 
-func TestGuideWallSurvivesProxyErrors(t *testing.T) {
-	need.Tier(t, need.Slow)
-	t.Parallel()
-	node := browser(t)
-	d, relay := startDev(t), rig.FreeAddress(t)
-	sample := file(t, "wall.js", guideFile(t, "guide/edges.md", "wall.js"))
-	script(t, "env", "TOKEN="+d.backEndToken(t), "BARRAGE="+d.Program,
-		"BARRAGE_CORE_SERVER="+d.operator.Server, "BARRAGE_OPERATOR_TLS="+d.operator.Dir,
-		node, "wall.mjs", sample, d.pages[0], startNginx(t, relay), relay)
-}
-
 // TestServerAPIGuide runs the programs in docs/examples/server-api unchanged, each against its
 // own dev server, with the token that the server prints.
 func TestServerAPIGuide(t *testing.T) {

@@ -25,11 +25,15 @@ func needBrowser(t *testing.T) string {
 	return need.Program(t, cmp.Or(os.Getenv("CHROMIUM"), "chromium"), "chromium-browser", "google-chrome")
 }
 
-// chatInBrowser serves a page on the site, and chats on it in a Chromium that trusts rootFile.
-func chatInBrowser(t *testing.T, page, rootFile string) {
+// chatInBrowser serves a page and a token on the site, and chats on it in a Chromium that trusts rootFile.
+func chatInBrowser(t *testing.T, page, token, rootFile string) {
 	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", bridgeAddress+":443")
 	succeed(t, err)
-	site := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	site := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/chat-token" {
+			fmt.Fprintln(w, token)
+			return
+		}
 		w.Header().Set("Content-Type", "text/html")
 		fmt.Fprint(w, page)
 	}))

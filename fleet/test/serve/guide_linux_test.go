@@ -55,7 +55,7 @@ func TestProductionGuide(t *testing.T) {
 	first, trust := machines["chat"], &tls.Config{RootCAs: pebble.Roots}
 
 	userToken := follow(t, guideCommands(blocks, "One machine"), machines, trust)
-	chatInBrowser(t, strings.ReplaceAll(blocks.Named(t, "index.html"), "TOKEN", userToken), pebble.RootsFile)
+	chatInBrowser(t, blocks.Named(t, "index.html"), userToken, pebble.RootsFile)
 	wantLittleMemory(t, first.server)
 	first.run(t, "barrage config check --for serve -f "+tempFile(t, "serve.yaml", blocks.Named(t, "serve.yaml")))
 

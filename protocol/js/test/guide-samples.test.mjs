@@ -2,12 +2,12 @@
 // ones in a browser.
 import assert from "node:assert/strict";
 import { after, afterEach, beforeEach, test } from "node:test";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { pathToFileURL } from "node:url";
 import { createClient } from "@barrage-im/client";
 import { createServer } from "@barrage-im/client/testing";
 import { build } from "esbuild";
 import { Window } from "happy-dom";
-import { block, blocks } from "../scripts/guide.mjs";
+import { blocks } from "../scripts/guide.mjs";
 import { until } from "./share-browser.mjs";
 import { tool } from "./source.mjs";
 import { timeInSteps } from "./steps.mjs";
@@ -28,14 +28,12 @@ const standIns = {
 function locate(path) {
   if (standIns[path]) return `data:text/javascript,${encodeURIComponent(standIns[path])}`;
   if (path.startsWith("react")) return pathToFileURL(tool.resolve(path)).href;
-  return import.meta.resolve(path.endsWith("/sdk/barrage.js") ? "../barrage.js" : path);
+  return import.meta.resolve(path);
 }
 
 const imports = {
   name: "imports",
   setup(build) {
-    // The hooks are bundled, since they find no React where they are.
-    build.onResolve({ filter: /client\/react$/ }, ({ path }) => ({ path: fileURLToPath(locate(path)) }));
     build.onResolve({ filter: /^[^.]/ }, ({ path }) => ({ path: locate(path), external: true }));
   },
 };
@@ -43,10 +41,9 @@ const imports = {
 // Compiled before the tests, whose time passes with each turn of the event loop.
 const modules = new Map();
 for (const { language, name, code } of blocks) {
-  const contents = language === "html" ? /<script type="module">(.*)<\/script>/s.exec(code)?.[1] : code;
-  if (!contents || !/^(html|js|tsx?)$/.test(language) || /^(token|chat\.test)\.mjs$/.test(name)) continue;
+  if (!/^(js|tsx?)$/.test(language) || /^(main|token|chat\.test)\.mjs$/.test(name)) continue;
   const options = { bundle: true, format: "esm", jsx: "automatic", write: false, plugins: [imports], tsconfigRaw: {} };
-  const { outputFiles } = await build({ stdin: { contents, loader: "tsx" }, ...options });
+  const { outputFiles } = await build({ stdin: { contents: code, loader: "tsx" }, ...options });
   modules.set(name, `data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`);
 }
 
@@ -102,31 +99,6 @@ async function trouble(room, visible) {
   room.skip(2);
 }
 
-for (const [name, markup] of [
-  ["main.mjs", "index.html"],
-  ["plain.html", "plain.html"],
-]) {
-  sample(name, "shows retractions, gaps, refusals and a ban", async (run) => {
-    document.body.innerHTML = block(markup).replace(/<script.*<\/script>/s, "");
-    const elements = Object.fromEntries([...document.querySelectorAll("[id]")].map((element) => [element.id, element]));
-    const { chat, line, form, info } = elements;
-    provide(elements);
-    await run();
-    await trouble(lobby, () => chat.textContent);
-    await until(() => chat.textContent.includes("missing"));
-    line.value = "rude";
-    form.onsubmit();
-    await until(() => chat.textContent.includes("not sent"));
-    assert.match(chat.textContent, /^Bob: fine\n\(removed\)\n\(messages are missing here\)\nrude \(not sent: .*filter.*\)$/);
-    lobby.sanction(
-      "ban",
-      lobby.members.find((user) => user !== "ada"),
-      { reason: "enough" },
-    );
-    await until(() => info.textContent.includes("enough"));
-  });
-}
-
 sample("readme.mjs", "renders each status and shows a ban", async (run) => {
   await run();
   const room = server.room("live:42");
@@ -155,47 +127,8 @@ sample("room.ts", "disables the input during a mute", async (run) => {
   const room = server.room("live:42");
   await until(() => `${rendered}` === "sent hello" && !input.disabled);
   room.sanction("mute", "ada", { for: 300, reason: "spam" });
-  await says(/^mute \d+ spam/);
-  assert.equal(input.disabled, true);
+  await until(() => input.disabled);
   await until(() => !input.disabled);
-  room.revoke("ada");
-  await says(/your rights/);
-});
-
-sample("scroll.ts", "keeps the reader's place, and shows a failure of older()", async (run) => {
-  await joined();
-  let scrolled;
-  const list = { scrollHeight: 1000, clientHeight: 100, scrollTop: 500, addEventListener: (_, call) => (scrolled = call) };
-  provide({ list });
-  await run();
-  for (let i = 0; i < 250; i++) lobby.publish(`${i}`);
-  await until(() => globalThis.room.messages.length === 200);
-  scrolled();
-  lobby.publish("new");
-  await says(/^1 new messages/);
-  list.scrollTop = 0;
-  server.refuse("history", "unavailable", { message: "no history now" });
-  scrolled();
-  await says(/no history now/);
-  scrolled();
-  await until(() => globalThis.room.messages[0].text === "0");
-  list.scrollTop = 900;
-  scrolled();
-  assert.equal(globalThis.room.messages.at(-1).text, "new");
-});
-
-sample("layer.ts", "draws live messages only, and removes retracted ones", async (run) => {
-  const flying = new Map();
-  provide({ layer: { add: (m) => flying.set(m.seq, m.text), remove: (seq) => flying.delete(seq), clear: () => flying.clear() } });
-  server.room("video").publish("old");
-  const release = server.hold("join");
-  provide({ room: globalThis.client.room("video") });
-  await run();
-  release();
-  await joined();
-  await trouble(server.room("video"), () => [...flying.values()]);
-  await says(/^skipped 5 to 6: slow/);
-  assert.deepEqual([...flying.values()], ["fine"]);
 });
 
 sample("stream.ts", "archives what is not retracted, and ends with a ban", async (run) => {
@@ -263,62 +196,10 @@ sample("reactions.ts", "shows totals and refusals", async (run) => {
   await says(/muted/);
 });
 
-function mount(component, props) {
-  const root = tool("react-dom/client").createRoot(document.body.appendChild(document.createElement("main")));
-  root.render(tool("react").createElement(component, props));
-  return root;
-}
-
-sample("Chat.tsx", "shows retractions, gaps and a mute", async (run) => {
-  const root = mount((await run()).Chat, { name: "lobby" });
-  const text = () => document.body.textContent;
-  await trouble(lobby, text);
-  await until(() => text() === "Bob: fineRemoved.Messages are missing here.");
-  assert.equal(document.querySelector("input").disabled, false);
-  lobby.sanction(
-    "mute",
-    lobby.members.find((user) => user !== "ada"),
-    { reason: "calm down" },
-  );
-  await until(() => text().endsWith("calm down") && document.querySelector("input").disabled);
-  root.unmount();
-});
-
-sample("Chat.tsx", "explains a mute that has no reason", async (run) => {
-  const root = mount((await run()).Chat, { name: "quiet" });
-  const quiet = server.room("quiet");
-  await until(() => quiet.members.length === 1);
-
-  quiet.sanction("mute", quiet.members[0]);
-
-  await until(() => document.body.textContent.includes("You cannot write here."));
-  root.unmount();
-});
-
-sample("Chat.tsx", "does not offer to send a blocked message again", async (run) => {
-  const root = mount((await run()).Chat, { name: "lobby" });
-  await until(() => document.querySelector("input")?.disabled === false);
-
-  // React ignores a value that is assigned through the element's own setter.
-  const input = document.querySelector("input");
-  Reflect.set(page.HTMLInputElement.prototype, "value", "rude", input);
-  input.dispatchEvent(new page.Event("input", { bubbles: true }));
-  document.querySelector("form").dispatchEvent(new page.Event("submit", { bubbles: true }));
-
-  await until(() => document.querySelector("li.failed"));
-  assert.equal(document.querySelectorAll("button").length, 0);
-  root.unmount();
-});
-
-sample("useChatOf.tsx", "holds messages back", async (run) => {
-  const { useChatOf } = await run();
-  const hls = { playingDate: new Date(Date.now() - 10_000) };
-  lobby.publish("goal");
-  const root = mount(() => `${useChatOf(hls, "lobby").messages.length} lines`);
-  await until(() => document.body.textContent === "0 lines" && globalThis.room.messages.length === 0);
-  hls.playingDate = new Date();
-  await until(() => document.body.textContent === "1 lines");
-  root.unmount();
+sample("Chat.tsx", "renders on a server", async (run) => {
+  const { Chat } = await run();
+  const html = tool("react-dom/server").renderToString(Chat({ room: "lobby" }));
+  assert.match(html, /^<barrage-chat .*room="lobby"/);
 });
 
 for (const name of ["share.ts", "node.ts"]) {
@@ -338,16 +219,6 @@ sample("settings.ts", "switches to subscribers only, and shows the pin", async (
   assert.deepEqual((await globalThis.room.settings()).words, ["spoiler"]);
 });
 
-sample("review.ts", "shows the queue, and tells of another moderator's decision", async (run) => {
-  lobby.role("ada", "moderator");
-  const { decide } = await run();
-  await globalThis.room.report(lobby.publish("hm"));
-  await says(/^1 hm/);
-  await decide("approve", 1);
-  await decide("deny", 1);
-  await says(/^ada has approved it/);
-});
-
 sample("native.ts", "checks the connection when the app becomes active", async (run) => {
   await run();
   await joined();
@@ -357,7 +228,7 @@ sample("native.ts", "checks the connection when the app becomes active", async (
 });
 
 test("every sample is run", () => {
-  const elsewhere = ["webtransport.mjs"]; // fleet/test/e2e runs it, and token.mjs
+  const elsewhere = ["webtransport.mjs"]; // fleet/test/e2e runs it, main.mjs and token.mjs
   assert.deepEqual(
     [...modules.keys()].filter((name) => !tested.has(name) && !elsewhere.includes(name)),
     [],

@@ -44,8 +44,3 @@ test("the guide's example test passes", async () => {
   const { stdout } = await run(process.execPath, ["--test", "--test-reporter=tap", "chat.test.mjs"]);
   assert.match(stdout, /^# pass 1$/m);
 });
-
-test("a page that joins, shows and sends has at most 12 lines", () => {
-  const lines = block("plain.html").trim().split("\n").length;
-  assert.ok(lines <= 12, `it has ${lines}`);
-});

@@ -1,6 +1,6 @@
 // Chats between two visitors of the page in docs/guide/production.md.
 import assert from "node:assert/strict";
-import { launch, step } from "./harness.mjs";
+import { chatLine, launch, say, step } from "./harness.mjs";
 
 // The exception covers only the site's key. Barrage's certificate needs a trusted root.
 const browser = await launch("--no-proxy-server", `--ignore-certificate-errors-spki-list=${process.env.SITE_KEY}`);
@@ -17,9 +17,8 @@ async function visit() {
 try {
   const [sender, reader] = await Promise.all([visit(), visit()]);
   await step("a message reaches another visitor", async () => {
-    await sender.fill("#line", "hello over TLS");
-    await sender.press("#line", "Enter");
-    await reader.locator("#chat", { hasText: "Ann: hello over TLS" }).waitFor();
+    await say(sender, "hello over TLS");
+    await chatLine(reader, "hello over TLS").filter({ hasText: "Ann" }).waitFor();
   });
 } finally {
   await browser.close();

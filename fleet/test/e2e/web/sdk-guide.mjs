@@ -11,7 +11,7 @@ import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { block } from "../../../../protocol/js/scripts/guide.mjs";
-import { launch } from "./harness.mjs";
+import { chatLine, launch, say } from "./harness.mjs";
 
 const [edge] = process.argv.slice(2);
 assert.ok(edge, "usage: node sdk-guide.mjs http://HOST:PORT");
@@ -75,9 +75,8 @@ try {
     await step(`two browsers chat on /${path}`, async () => {
       const [ada, bob] = [await open(path), await open(path)];
       const talk = async (from, to, text) => {
-        await from.locator("#line").fill(text);
-        await from.locator("#line").press("Enter");
-        for (const page of [from, to]) await page.locator("#chat", { hasText: `: ${text}` }).waitFor();
+        await say(from, text);
+        for (const page of [from, to]) await chatLine(page, text).waitFor();
       };
       await talk(ada, bob, `hello from ${path || "npm"}`);
       await talk(bob, ada, `hello back to ${path || "npm"}`);

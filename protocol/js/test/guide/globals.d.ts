@@ -4,9 +4,7 @@ declare const room: import("@barrage-im/client").Room;
 declare function render(messages: readonly import("@barrage-im/client").Entry[]): void;
 declare function show(...what: unknown[]): void;
 declare const input: HTMLInputElement;
-declare const list: HTMLElement;
 declare const heart: HTMLElement;
-declare const layer: { add(message: import("@barrage-im/client").Message): void; remove(seq: number): void; clear(): void };
 declare const archive: {
   add(message: import("@barrage-im/client").Message): Promise<void>;
   remove(seq: number): Promise<void>;
