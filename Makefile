@@ -82,7 +82,7 @@ test-dart: .dart-system ## the Dart SDK: formatter, analyzer, and the shared vec
 	cd protocol/dart && dart pub get --offline && dart format --output=none --set-exit-if-changed . && dart analyze --fatal-infos && dart run test/all.dart
 
 ##@ Longer proofs
-.PHONY: test-faults test-model test-restless test-full test-soak test-final test-history test-series test-texts cover vulncheck fuzz bench
+.PHONY: test-faults test-model test-restless test-full test-soak test-final test-history test-series test-texts cover vulncheck fuzz bench bench-chat
 
 SEEDS    ?= 1-200
 PARALLEL ?= 1
@@ -146,6 +146,11 @@ fuzz: ## each fuzz test for TIME
 bench: bin/barrage-suite ## the whole service against its peers, with the flags ARGS; with OLD=ref, compare the benchmarks of PKG with that commit
 	@mkdir -p bin/bench
 	$(if $(OLD),.ci/bench $(OLD),$(SCOPE) bin/barrage-suite --dir bin/bench $(ARGS))
+
+bench-chat: MINUTES ?= 10
+bench-chat: .npm bin/barrage ## the chat element on a slow phone, with the public chat logs in the folder TEXTS, for MINUTES
+	@[ -d "$(TEXTS)/twitch_chat" ] || { echo "TEXTS must name the folder of the public chat logs: see docs/results/spam.md"; exit 2; }
+	npm --prefix $(WEB) run --silent bench-chat -- "$$PWD/bin/barrage" "$$(cd "$(TEXTS)" && pwd)" "$(MINUTES)"
 
 ##@ The lab: three Kubernetes clusters on this machine (Linux, root)
 .PHONY: lab-up lab-down test-lab test-peak test-mesh

@@ -1,0 +1,114 @@
+// The moderators' tools. Another user, on the SDK, sees what they do.
+import assert from "node:assert/strict";
+import type { Room } from "../../../../../protocol/js/src/index.js";
+import { bob, eve, mia } from "./people.js";
+import { until } from "./until.js";
+import type { Scenarios } from "./viewer.js";
+
+function shows(room: Room, ...texts: string[]): Promise<boolean> {
+  const shown = () => room.messages.filter(({ status }) => status === "sent").map(({ text }) => text);
+  return until(`the room has only [${texts}]`, () => `${shown()}` === `${texts}`);
+}
+
+export const moderating: Scenarios = {
+  async "a moderator pins and deletes, reads one user's messages, and clears the chat"({ viewer, server, room }) {
+    const [asBob, asEve] = await Promise.all([server.join(room, bob), server.join(room, eve)]);
+    await asEve.publish("first!");
+    await asBob.publish("hello all");
+    await asEve.publish("buy my coins");
+    await viewer.open(room, mia);
+
+    await viewer.click(/^Actions for/, "first!");
+    await viewer.inspect("moderator-actions");
+    await viewer.click("Recent messages");
+    await viewer.sees("panel", /buy my coins.*first!/);
+    await viewer.doesNotSee("panel", "hello all");
+    await viewer.inspect("user-messages");
+    await viewer.click("Close");
+
+    await viewer.choose("coins", "Delete");
+    await shows(asBob, "first!", "hello all");
+    await viewer.doesNotSee("panel");
+    await viewer.choose("hello all", "Pin");
+    await viewer.sees("pinned", "hello all");
+    await viewer.sees("message", "Message deleted");
+    await viewer.inspect("deleted");
+
+    await viewer.click("Moderator tools");
+    await viewer.click("Clear chat");
+    await viewer.inspect("clear");
+    await viewer.click("Clear chat");
+    await shows(asBob);
+    await viewer.sees("notice", "A moderator cleared the chat.");
+    await viewer.doesNotSee("frame", /first!|hello all/);
+    await viewer.inspect("cleared");
+  },
+
+  async "a moderator times out, bans and lifts"({ viewer, server, room }) {
+    const [asBob, asEve] = await Promise.all([server.join(room, bob), server.join(room, eve)]);
+    await asBob.publish("too loud");
+    await asEve.publish("buy my coins");
+    await viewer.open(room, mia);
+
+    await viewer.choose("too loud", "Time out");
+    await viewer.type("calm", "Reason \\(optional\\)");
+    await viewer.inspect("time-out");
+    await viewer.click("Time out");
+    await viewer.sees("notice", "Bob is timed out for 10 min.");
+    await until("Bob is muted", () => asBob.state.sanction?.reason === "calm");
+    await shows(asEve, "buy my coins");
+
+    await viewer.choose("coins", "Ban");
+    await viewer.click("Ban");
+    await viewer.sees("notice", "Eve is banned.");
+    await until("Eve is banned", () => asEve.state.sanction?.action === "ban");
+    await shows(asBob);
+
+    await viewer.click("Moderator tools");
+    await viewer.click("Timeouts and bans");
+    await viewer.sees("panel", /bob.*eve/);
+    await viewer.inspect("sanctions");
+    await viewer.click("Lift");
+    await until("Bob may write", () => asBob.state.can.publish);
+  },
+
+  async "a moderator switches slow and raid mode"({ viewer, server, room }) {
+    const asBob = await server.join(room, bob);
+    await viewer.open(room, mia);
+
+    await viewer.click("Moderator tools");
+    await viewer.select("Slow mode", "30 s");
+    await until("slow mode is on", () => asBob.state.slowMode === 30_000);
+    await viewer.click("Raid mode");
+    await until("raid mode is on", () => asBob.state.settings.raid);
+    await viewer.sees("header", "Raid mode");
+    await viewer.inspect("tools");
+
+    await viewer.click("Raid mode");
+    await viewer.select("Slow mode", "Off");
+    await until("both are off", () => asBob.state.slowMode === 0 && !asBob.state.settings.raid);
+  },
+
+  async "a moderator decides held and reported messages, until the role is taken away"({ viewer, server, site, room }) {
+    const [asBob, asEve] = await Promise.all([server.join(room, bob), server.join(room, eve)]);
+    await asBob.report((await asEve.publish("you all stink")).seq, "insult");
+    await assert.rejects(asBob.publish("the route: https://maps.example.com"), { code: "held" });
+    await assert.rejects(asEve.publish("free https://coins.example.com"), { code: "held" });
+    await viewer.open(room, mia);
+
+    await viewer.click("Review 3");
+    await viewer.sees("review-item", /Reported by bob.*insult/);
+    await viewer.inspect("review");
+    for (const [text, decision] of Object.entries({ stink: "Delete", maps: "Approve", coins: "Deny" })) {
+      await viewer.click(decision, text);
+      await viewer.doesNotSee("review-item", text);
+    }
+    await viewer.sees("panel", "Nothing is waiting");
+    await shows(asBob, "the route: https://maps.example.com");
+
+    site.user = { ...mia, role: "member" };
+    await viewer.page.evaluate(() => chat.reconnect());
+    await viewer.doesNotSee("panel");
+    await until("the tools are gone", async () => !(await viewer.has(/^(Review|Moderator tools)/)));
+  },
+};
