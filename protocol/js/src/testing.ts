@@ -198,9 +198,10 @@ export function createServer(options: ServerOptions = {}): FakeServer {
 
 function fakeRoom(service: Service, room: Room): FakeRoom {
   function publish(message: string | Draft, by: string | User, marks: Stored): number {
-    const { text = "", kind = "", data } = typeof message === "string" ? { text: message } : message;
+    const { text = "", kind = "", data, replyTo } = typeof message === "string" ? { text: message } : message;
     const stored: Stored = { ...signed(typeof by === "string" ? { id: by } : by), ...marks, kind, text };
     if (marks.back_end && room.reservedKinds.includes(kind)) stored.reserved = true;
+    if (replyTo) stored.reply_to = replyTo;
     if (data) stored.data = btoa(String.fromCharCode(...data));
 
     const appended = room.append(stored);

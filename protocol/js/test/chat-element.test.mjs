@@ -27,7 +27,7 @@ const endpoint = "ws://test/v1/ws";
 async function until(holds) {
   const deadline = Date.now() + 30_000;
   while (!holds() && Date.now() < deadline) await new Promise((done) => setTimeout(done, 10));
-  assert.ok(holds(), `${holds}`);
+  assert.ok(holds(), `${holds}\n${document.querySelector("barrage-chat")?.shadowRoot.firstChild.textContent.slice(-300)}`);
 }
 
 function serve(t, options) {
@@ -174,6 +174,22 @@ test("a refused message returns to the input, in front of what was typed since",
   await until(() => textOf(chat, "notice").includes("blocked"));
   assert.equal(inputOf(chat).value, "first second");
   await until(() => parts(chat, "message").length === 0);
+});
+
+test("a reply quotes a message that has left the list, without a request, until it is deleted", async (t) => {
+  const server = serve(t);
+  const chat = await mount();
+  const room = server.room("lobby");
+
+  const seq = room.publish("the question", "bob");
+  for (let i = 0; i < 250; i++) room.publish(`message ${i}`, "eve");
+  room.publish({ text: "the answer", replyTo: seq }, "sue");
+  await until(() => textOf(chat, "reply") === "Replying to bob: the question");
+  assert.equal(parts(chat, "message").length, 200);
+
+  room.retract(seq);
+  await until(() => textOf(chat, "reply") === "Replying to a deleted message");
+  assert.deepEqual(sent(server, "history"), []);
 });
 
 test("only the back end's messages count as paid, and a deleted one leaves the ticker", async (t) => {
