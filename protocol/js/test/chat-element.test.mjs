@@ -207,6 +207,21 @@ test("only the back end's messages count as paid, and a deleted one leaves the t
   await until(() => textOf(chat, "ticker") === "");
 });
 
+test("a click on a line opens its actions, and the next click beside them only closes them", async (t) => {
+  const server = serve(t);
+  server.room("lobby").publish("hello", "bob");
+  const chat = await mount();
+  await until(() => parts(chat, "text").length === 1);
+  const [line] = parts(chat, "message");
+
+  line.click();
+  assert.match(textOf(chat, "panel"), /Reply/);
+  assert.doesNotMatch(textOf(chat, "panel"), /Ban/);
+
+  line.click();
+  assert.equal(textOf(chat, "panel"), "");
+});
+
 test("a screen reader hears one count for a burst of messages", async (t) => {
   const server = serve(t);
   const chat = await mount();

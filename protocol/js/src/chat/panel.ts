@@ -54,6 +54,16 @@ export class Panel {
     this.element.focus({ preventScroll: true });
   }
 
+  /** A click on the dimmed area only closes the panel, unless it is on a control. */
+  closeOnClickIn(area: HTMLElement): void {
+    const close = (event: MouseEvent) => {
+      if (!this.sheet || (event.target as Element).closest("a, button, .panel")) return;
+      event.stopPropagation();
+      this.close();
+    };
+    area.addEventListener("click", close, { capture: true });
+  }
+
   update(): void {
     if (this.sheet?.isAllowed?.() === false) this.close();
   }

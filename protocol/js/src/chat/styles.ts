@@ -131,7 +131,7 @@ button.quote { min-height: 24px; padding: 0; border: 0; background: none; font-w
 .panel {
   position: absolute; inset: auto 0 0; display: flex; flex-direction: column; max-height: 100%; outline: 0;
   border-top: 1px solid var(--border); border-radius: var(--radius) var(--radius) 0 0;
-  background: var(--background); box-shadow: 0 0 0 100vmax #0003;
+  background: var(--background); box-shadow: 0 0 0 100vmax #0002;
 }
 .dark .panel { box-shadow: 0 0 0 100vmax #0006; }
 .panel > .row { flex: none; padding: 4px 6px; padding-inline-start: 12px; }

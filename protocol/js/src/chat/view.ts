@@ -82,6 +82,8 @@ export function chatView(context: Context, draft: Draft): View {
 
   const stage = create("div", { class: "stage" }, header.pinned, ticker.element, list.element, panel.element);
   const footer = create("div", { class: "footer" }, notice.element, status.element, reactions.element, composer.element);
+  panel.closeOnClickIn(stage);
+
   return {
     elements: [header.element, stage, footer, announcer.element],
     video,
