@@ -365,7 +365,7 @@ func TestCommandsOfBackEndsAreCheckedLikeThoseOfClients(t *testing.T) {
 		t.Errorf("commands[1].Room: got %q, want %q", got, "mod:lobby")
 	}
 
-	b.post(path, `{"action":"mute","user":"eve","purge":true}`).want(t, 400, "bad_argument", "purge")
+	b.post(path, `{"action":"unmute","user":"eve","purge":true}`).want(t, 400, "bad_argument", "purge")
 	core.Sanction(&rpc.Sanction{Rooms: "lob*", User: "eve", Action: protocol.Ban, Rank: uint32(rpc.Rank_OPERATOR)})
 	await.True(t, "the edge knows the operator's ban", func() bool { return b.post(path, `{"action":"unban","user":"eve"}`).status == 403 })
 	core.Level(1)

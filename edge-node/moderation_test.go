@@ -285,7 +285,7 @@ func TestBanRetractsUserMessages(t *testing.T) {
 		}
 		here.expectHeld("1 eve spam", "2 bob nice", "3  withheld", "4 eve the last", "5 mia  purges eve and 4", "6 mia  purges bob and 6")
 
-		refused(t, mia.call(moderate(protocol.Mute, user("bob"), all)), protocol.BadArgument)
+		refused(t, mia.call(moderate(protocol.Unmute, user("bob"), all)), protocol.BadArgument)
 		refused(t, here.call(moderate(protocol.Purge, user("bob"))), protocol.Forbidden)
 	}
 }
