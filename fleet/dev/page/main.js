@@ -674,7 +674,8 @@ async function showHeldWords(isModerator) {
   form.hidden = !isModerator;
   if (!isModerator) return;
   const response = await request("/dev/words").catch(() => void 0);
-  if (response?.ok) input.value = (await response.json()).join(", ");
+  const words = response?.ok ? await response.json() : [];
+  input.value ||= words.join(", ");
 }
 form.addEventListener("submit", async (event) => {
   event.preventDefault();

@@ -12,7 +12,10 @@ export async function showHeldWords(isModerator: boolean): Promise<void> {
 
   // If the server cannot be reached, the chat already says so.
   const response = await request("/dev/words").catch(() => undefined);
-  if (response?.ok) input.value = ((await response.json()) as string[]).join(", ");
+  const words = response?.ok ? ((await response.json()) as string[]) : [];
+
+  // The moderator may have started to type meanwhile.
+  input.value ||= words.join(", ");
 }
 
 form.addEventListener("submit", async (event) => {
