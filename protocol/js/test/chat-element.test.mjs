@@ -231,3 +231,55 @@ test("a screen reader hears one count for a burst of messages", async (t) => {
   await until(() => announcer.textContent !== "");
   assert.match(announcer.textContent, /^\d+ new messages$/);
 });
+
+test("several refused messages return in the order in which they were sent", async (t) => {
+  const server = serve(t);
+  const chat = await mount();
+
+  for (const text of ["one", "two"]) {
+    server.refuse("publish", "blocked");
+    type(chat, text);
+    pressEnter(chat);
+  }
+  type(chat, "three");
+
+  await until(() => inputOf(chat).value.split(" ").length === 3);
+  assert.equal(inputOf(chat).value, "one two three");
+});
+
+test("a message that renderMessage hides is neither quoted nor pinned", async (t) => {
+  const server = serve(t);
+  const room = server.room("lobby");
+  const seq = room.publish("the spoiler", "eve");
+  room.publish({ text: "no way", replyTo: seq }, "bob");
+  room.configure({ pinned: seq });
+  const chat = await mount();
+  await until(() => textOf(chat, "reply").includes("spoiler") && textOf(chat, "pinned").includes("spoiler"));
+
+  chat.renderMessage = ({ sender }) => (sender === "eve" ? null : undefined);
+  await until(() => parts(chat, "message").length === 1);
+
+  assert.equal(textOf(chat, "reply"), "Replying to an earlier message");
+  assert.equal(textOf(chat, "pinned"), "");
+});
+
+test("attributes work as React 18 and templates write them", async (t) => {
+  const server = serve(t);
+  document.body.innerHTML = `<barrage-chat endpoint="${endpoint}" room="lobby" token="ada" overlay="false"></barrage-chat>`;
+  const chat = document.querySelector("barrage-chat");
+
+  await until(() => server.room("lobby").members.length === 1);
+  assert.equal(sent(server, "connect")[0].token, "ada");
+  assert.ok(inputOf(chat));
+});
+
+test("the console says why a room cannot be joined", async (t) => {
+  const server = serve(t);
+  const warn = t.mock.method(console, "warn", () => {});
+
+  server.refuse("join", "forbidden");
+  const chat = await mount({ room: "lvie:42" });
+
+  assert.match(textOf(chat, "status"), /You do not have access/);
+  assert.match(`${warn.mock.calls.map((call) => call.arguments.join(" "))}`, /cannot join lvie:42/);
+});

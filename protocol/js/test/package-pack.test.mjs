@@ -2,7 +2,7 @@
 // The guide's test in fleet/test/e2e begins without a compiler too, which takes a download.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { cp, mkdtemp, readdir, readFile, rm, symlink, utimes } from "node:fs/promises";
+import { cp, mkdtemp, readdir, readFile, rm, symlink, utimes, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { after, before, test } from "node:test";
@@ -50,6 +50,10 @@ async function installAndUse(folder, what) {
   await tool("tsc", ["--noEmit", "--strict", "--module", "nodenext", "typed.ts"], folder);
 
   await cp(join(root, "tools/node_modules/react"), join(folder, "node_modules/react"), { recursive: true });
+  // Another package may bring React without its types, which the element's JSX declaration must tolerate.
+  await writeFile(join(folder, "element.ts"), 'import "@barrage-im/client/chat";');
+  await tool("tsc", ["--noEmit", "--strict", "--module", "nodenext", "element.ts"], folder);
+
   const { metafile } = await build({
     absWorkingDir: folder,
     entryPoints: ["typed.ts"],

@@ -2,7 +2,7 @@
 import type { Message } from "../index.js";
 import type { Context } from "./context.js";
 import { create } from "./dom.js";
-import { drawArrival, isForViewer } from "./line.js";
+import { isForViewer, isShown } from "./line.js";
 import { countNew } from "./strings.js";
 
 /** Milliseconds between two announcements, and between two that only say how many messages have arrived. */
@@ -71,7 +71,7 @@ export class Announcer {
 
   /** Leaves out what the site's `renderMessage` hides. */
   private spoken(messages: Message[]): string {
-    const shown = messages.filter((message) => drawArrival(this.context, message));
+    const shown = messages.filter((message) => isShown(this.context, message));
     return shown.map(({ name, text }) => [...`${name}: ${text}`].slice(0, maxLength).join("")).join(". ");
   }
 }

@@ -73,6 +73,9 @@ export class Composer {
     // After a reload, the message that the draft replies to arrives later than the draft.
     context.room.on("messages", () => options.draft.value.replyTo && this.update());
 
+    // A moderator has approved the held message.
+    context.room.on("message", ({ own }) => own && options.notice.withdraw(strings.held));
+
     this.input.value = options.draft.value.text;
     options.draft.onReturn = () => {
       this.input.value = options.draft.value.text;

@@ -9,10 +9,12 @@ export interface FlyChatOptions {
   video: HTMLVideoElement;
   /** Returns the site's map from codes to URLs. */
   emotes: () => Record<string, string>;
+  /** Default: every message flies. */
+  isShown?: (message: Message) => boolean;
 }
 
 /** Puts a canvas over the video, and flies the room's new messages on it. Returns the function that removes it. */
-export function flyChat({ room, video, emotes }: FlyChatOptions): Off {
+export function flyChat({ room, video, emotes, isShown = () => true }: FlyChatOptions): Off {
   const cover = new Cover(video);
   const layer = createFlyingLayer(cover.canvas, { beforeFrame: cover.place });
   const images = new Map<string, HTMLImageElement>();
@@ -23,9 +25,11 @@ export function flyChat({ room, video, emotes }: FlyChatOptions): Off {
     return image;
   }
 
-  function fly({ seq, time, text, sender, own, shadow, profile }: Message): void {
+  function fly(message: Message): void {
+    const { seq, time, text, sender, own, shadow, profile } = message;
+
     // Moderators see shadowed messages in the list, where they are marked. Here they would look published.
-    if (!text || (shadow && !own)) return;
+    if (!text || (shadow && !own) || !isShown(message)) return;
 
     const parts = splitEmotes(text, emotes()).map((part) => (typeof part === "string" ? part : imageOf(part.code, part.url)));
     layer.add({ seq, time, text, parts, own, color: readable(profile?.color ?? defaultColor(sender), "dark") });

@@ -12,6 +12,8 @@ export class Draft {
   /** Called when a refused message has come back. */
   onReturn?: () => void;
   private readonly storageKey: string;
+  /** The refused messages with which the text begins. */
+  private returned = "";
 
   constructor(room: string) {
     this.storageKey = `barrage-chat draft ${room}`;
@@ -25,6 +27,8 @@ export class Draft {
 
   set(value: Unsent): void {
     this.value = value;
+    if (!value.text.startsWith(this.returned)) this.returned = "";
+
     try {
       if (value.text || value.replyTo) sessionStorage.setItem(this.storageKey, JSON.stringify(value));
       else sessionStorage.removeItem(this.storageKey);
@@ -33,10 +37,14 @@ export class Draft {
     }
   }
 
-  /** Puts a refused message in front of whatever the viewer has typed since. */
+  /** Puts a refused message after those that came back before it, and in front of whatever the viewer has typed since. */
   takeBack(refused: Unsent): void {
     const { text, replyTo } = this.value;
-    this.set(text ? { text: `${refused.text} ${text}`, replyTo: refused.replyTo ?? replyTo } : refused);
+    const typedSince = text.slice(this.returned.length).trimStart();
+    this.returned = `${this.returned} ${refused.text}`.trimStart();
+
+    const merged = typedSince ? `${this.returned} ${typedSince}` : this.returned;
+    this.set(text ? { text: merged, replyTo: refused.replyTo ?? replyTo } : refused);
     this.onReturn?.();
   }
 }

@@ -28,7 +28,7 @@ const Base = (typeof HTMLElement === "undefined" ? Object : HTMLElement) as type
 
 /** `<barrage-chat room="live:42" token-url="/chat-token">`. See docs/reference/chat.md. */
 export class BarrageChat extends Base {
-  static readonly observedAttributes = [...Object.values(reflected), "lang", "video", "overlay"];
+  static readonly observedAttributes = [...Object.values(reflected), "lang", "token", "video", "overlay"];
   /** For elements without an `endpoint`. An edge's /sdk/chat.js sets it to that edge. */
   static defaultEndpoint?: string;
 
@@ -116,11 +116,13 @@ export class BarrageChat extends Base {
 
   /** Shows only the messages, on a transparent background. */
   get overlay(): boolean {
-    return this.hasAttribute("overlay");
+    // React 18 writes `overlay={false}` as text.
+    return (this.getAttribute("overlay") ?? "false") !== "false";
   }
 
   set overlay(value: boolean | "" | undefined) {
-    this.toggleAttribute("overlay", !!value || value === "");
+    if (value || value === "") this.setAttribute("overlay", "");
+    else this.removeAttribute("overlay");
   }
 
   /** The video that messages fly over, or its id. */
@@ -149,6 +151,11 @@ export class BarrageChat extends Base {
   disconnectedCallback(): void {
     this.prefersDark.removeEventListener("change", this.requestUpdate);
     this.requestUpdate();
+  }
+
+  /** A style sheet belongs to one document, so a chat that moves to a pop-out window needs another. */
+  adoptedCallback(): void {
+    adoptStyles(this.shadowRoot as ShadowRoot);
   }
 
   attributeChangedCallback(): void {
@@ -233,7 +240,8 @@ export class BarrageChat extends Base {
   }
 
   private currentClient(): Client | undefined {
-    const { token, tokenUrl } = this;
+    const { tokenUrl } = this;
+    const token = this.token ?? this.getAttribute("token") ?? undefined;
     const endpoint = this.endpoint?.trim() || BarrageChat.defaultEndpoint;
     const source = JSON.stringify([endpoint, typeof token === "function" || (token ?? tokenUrl)]);
     if (this.client || this.ownClient?.source !== source) this.releaseClient();
@@ -292,7 +300,11 @@ export class BarrageChat extends Base {
 
     const element = typeof video === "string" ? (this.getRootNode() as Document).getElementById(video) : video;
     if (element instanceof HTMLVideoElement) return element;
-    warn("video must be a <video> element, or the id of one that is in the document:", video);
+
+    // Players such as Video.js move the id to a container.
+    const inner = element?.querySelector?.("video");
+    if (inner) return inner;
+    warn("video must be a <video> element, or the id of one or of its player in the document:", video);
     return undefined;
   }
 }

@@ -43,6 +43,7 @@ export const english = {
   reconnecting: "Connection lost. Reconnecting…",
   unreachable: "Cannot reach the chat. Trying again…",
   tokenFailed: "Cannot check your sign-in. Trying again…",
+  tokenExpired: "Your sign-in has expired. Reconnecting…",
   tokenRejected: "The chat did not accept your sign-in.",
   tooManyTabs: "The chat is open in too many tabs. Close one to continue.",
   noAccess: "You do not have access to this chat.",
@@ -66,6 +67,8 @@ export const english = {
 
   // What became of a message or an action
   waiting: "Waiting to be sent…",
+  heldLabel: "Waiting for review",
+  deniedLabel: "Not approved",
   held: "Your message is held until a moderator reviews it.",
   denied: "A moderator did not approve your message.",
   blocked: "Your message was blocked by the chat's rules.",
@@ -108,6 +111,7 @@ export const english = {
   noMessages: "No messages found.",
   tools: "Moderator tools",
   slowModeSetting: "Slow mode",
+  slowModeKept: "The room's rules keep slow mode at {duration}.",
   off: "Off",
   raidMode: "Raid mode",
   raidModeHint: "Blocks links and mass spam, and slows the chat down.",

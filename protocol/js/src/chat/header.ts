@@ -1,7 +1,7 @@
 // The bar above the list, and the pinned message below it.
 import type { MessageCopy } from "../index.js";
 import { button, create, iconButton, present, setText } from "./dom.js";
-import { drawMessage } from "./message.js";
+import { drawArrival } from "./line.js";
 import type { Desk } from "./panel.js";
 import { openReview } from "./review.js";
 import { fill } from "./strings.js";
@@ -63,12 +63,15 @@ export class Header {
     const moderates = room.state.can.moderate;
     this.drawn = { message, moderates };
 
-    this.pinned.hidden = !message;
-    if (!message) return this.pinned.replaceChildren();
+    // Moderators must be able to remove a pin that the site hides.
+    const own = message?.sender === room.state.user;
+    const drawn = message && drawArrival(this.desk, { ...message, epoch: "", value: undefined, own });
+    this.pinned.hidden = !message || (!drawn && !moderates);
+    if (this.pinned.hidden) return this.pinned.replaceChildren();
 
     // A long message scrolls, which a keyboard can do only with the focus.
     const group = { class: "grow", role: "group", "aria-label": strings.pinned, tabindex: "0" };
-    const content = create("div", group, create("div", { class: "label" }, strings.pinned), drawMessage(this.desk, message));
+    const content = create("div", group, create("div", { class: "label" }, strings.pinned), drawn);
     const unpinButton = moderates && panel.callButton(strings.unpin, () => room.pin(null), "link");
     this.pinned.replaceChildren(...present([content, unpinButton]));
   }

@@ -15,6 +15,7 @@ export interface ChatProps extends Partial<Pick<BarrageChat, Properties | Looks 
   ref?: { current: BarrageChat | null } | ((element: BarrageChat | null) => void);
 }
 
+/** @ts-ignore An application may have React without its types. Only this kind of comment reaches the declaration file. */
 declare module "react" {
   namespace JSX {
     interface IntrinsicElements {

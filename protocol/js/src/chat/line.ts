@@ -54,6 +54,11 @@ export function drawArrival(context: Context, message: Message): Child {
   return contentOf(context, { ...message, id: `${message.epoch} ${message.seq}`, status: "sent", own: !!message.own });
 }
 
+/** Whether the list would show the message. What the site hides there must not appear anywhere else. */
+export function isShown(context: Context, message: Message): boolean {
+  return !context.site.renderMessage || !!drawArrival(context, message);
+}
+
 function contentOf(context: Context, entry: Entry): Child {
   const content = drawMessage(context, entry);
   if (entry.gone) return content;
@@ -70,9 +75,10 @@ function contentOf(context: Context, entry: Entry): Child {
   return (entry.text.trim() || isPaid(entry)) && content;
 }
 
-export function quoteSentence({ strings }: Context, quote: Quote): string {
-  if (quote === "unknown") return strings.earlierMessage;
+export function quoteSentence(context: Context, quote: Quote): string {
+  const { strings } = context;
   if (quote === "deleted") return strings.deletedMessage;
+  if (quote === "unknown" || !isShown(context, quote)) return strings.earlierMessage;
   return `${fill(strings.replyingTo, { name: isolate(quote.name) })}: ${isolate(quote.text)}`;
 }
 

@@ -28,6 +28,11 @@ export class Notice {
     this.show("", false);
   }
 
+  /** Removes a sentence that is no longer true, unless another has replaced it. */
+  withdraw(sentence: string): void {
+    if (this.element.textContent === sentence) this.clear();
+  }
+
   /** Runs a call, and resolves to whether it has succeeded. If it fails, the notice says why. */
   readonly attempt = async (call: () => Promise<unknown>): Promise<boolean> => {
     try {

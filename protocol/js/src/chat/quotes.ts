@@ -1,7 +1,7 @@
 // Finds the messages that replies refer to. A reply holds only a seq, so a deleted message is never quoted.
 import type { Message, Room } from "../index.js";
 
-export type Quote = Pick<Message, "sender" | "name" | "text"> | "deleted" | "unknown";
+export type Quote = Message | "deleted" | "unknown";
 
 /** How many messages are remembered. In a busy room, a message leaves the list before anyone can type a reply to it. */
 const maxRemembered = 2000;
@@ -65,6 +65,6 @@ export class Quotes {
   }
 }
 
-function quoteOf({ sender, name, text, gone, retracts }: Message): Quote {
-  return gone || retracts ? "deleted" : { sender, name, text };
+function quoteOf(message: Message): Quote {
+  return message.gone || message.retracts ? "deleted" : message;
 }

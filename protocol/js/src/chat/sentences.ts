@@ -48,6 +48,7 @@ function stoppedBy(strings: Strings, error?: BarrageError): Status {
 
 function connectingSentence(strings: Strings, { error }: ConnectionState, room: RoomState): string {
   if (error?.code === "token_failed") return strings.tokenFailed;
+  if (error?.code === "token_expired") return strings.tokenExpired;
   if (error?.code === "user_connections") return strings.tooManyTabs;
   if (room.phase === "away") return strings.reconnecting;
   return error ? strings.unreachable : strings.connecting;
@@ -60,11 +61,9 @@ function isNameless({ user, name }: ConnectionState): boolean {
 
 function readOnlyStatus(strings: Strings, connection: ConnectionState, { settings, can }: RoomState): Status {
   // Every role may list the members, even `muted`. A visitor's token has only the verbs `join` and `history`.
-  const isVisitor = !can.members;
+  const isVisitor = !can.members && isNameless(connection);
 
-  if (settings.writers === "tags") {
-    return { sentence: strings.subscribersOnly, remedy: isVisitor && isNameless(connection) ? "signIn" : undefined };
-  }
+  if (settings.writers === "tags") return { sentence: strings.subscribersOnly, remedy: isVisitor ? "signIn" : undefined };
   if (settings.writers === "moderators") return { sentence: strings.moderatorsOnly };
   return isVisitor ? { sentence: strings.signedOut, remedy: "signIn" } : { sentence: strings.readOnly };
 }
@@ -83,8 +82,10 @@ export function withReason(strings: Strings, sentence: string, reason: string): 
 
 /** Why a message was not published. */
 export function refusalSentence(strings: Strings, { code, rule, outcome }: BarrageError): string {
-  if (code === "held") return strings.held;
-  if (code === "blocked" && !outcome) return strings.denied; // the publish itself ended with `held`
+  // These two only mark the line. The notice has the whole sentence.
+  if (code === "held") return strings.heldLabel;
+  if (code === "blocked" && !outcome) return strings.deniedLabel; // the publish itself ended with `held`
+
   if (code === "blocked" && rule === "links") return strings.blockedLink;
   if (code === "blocked" && (rule === "repeats" || rule === "crowd")) return strings.blockedRepeat;
   if (code === "blocked") return strings.blocked;

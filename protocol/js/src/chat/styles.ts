@@ -1,4 +1,5 @@
 // The element's style sheet. Sites change it through the --barrage-* variables and ::part().
+import { create } from "./dom.js";
 
 const css = `
 :host { display: grid; grid-template: minmax(0, 1fr) / minmax(0, 1fr); height: 480px; min-width: 0; }
@@ -200,21 +201,25 @@ button.quote { min-height: 24px; padding: 0; border: 0; background: none; font-w
 .overlay :is(.older, .resume, .empty, .gap, .gone, .shadowed, .status:not(.stopped)) { display: none; }
 `;
 
-let sheet: CSSStyleSheet | undefined;
+const sheets = new WeakMap<Document, CSSStyleSheet>();
 
 /** A constructed style sheet needs no exception in a Content Security Policy. */
 export function adoptStyles(root: ShadowRoot): void {
   // Safari has them from 16.4.
   if (!root.adoptedStyleSheets) {
-    const style = document.createElement("style");
-    style.textContent = css;
-    root.append(style);
+    if (!root.querySelector("style")) root.append(create("style", {}, css));
     return;
   }
 
+  // A template's document has no window, and draws nothing.
+  const { ownerDocument } = root;
+  if (!ownerDocument.defaultView) return;
+
+  let sheet = sheets.get(ownerDocument);
   if (!sheet) {
-    sheet = new CSSStyleSheet();
+    sheet = new ownerDocument.defaultView.CSSStyleSheet();
     sheet.replaceSync(css);
+    sheets.set(ownerDocument, sheet);
   }
   root.adoptedStyleSheets = [sheet];
 }

@@ -3,7 +3,7 @@ import type { SettingsChange } from "../index.js";
 import { button, create } from "./dom.js";
 import { type Desk, field } from "./panel.js";
 import { openSanctions } from "./sanctions.js";
-import { formatDuration, second } from "./strings.js";
+import { fill, formatDuration, second } from "./strings.js";
 
 const slowModes = [0, 3, 5, 10, 30, 60, 120].map((seconds) => seconds * second);
 
@@ -15,8 +15,17 @@ export function openTools(desk: Desk): void {
 
   // The controls show what is in force, which another moderator or the room's policy may have set.
   let shown = "";
+  /** The slow mode that the moderator has just chosen, and the version of the settings that has it. */
+  let chosen: { slowMode: number; version: number } | undefined;
+
   const show = () => {
     const { settings, slowMode: current } = room.state;
+    if (chosen && settings.version >= chosen.version) {
+      if (current > chosen.slowMode) notice.inform(fill(strings.slowModeKept, { duration: formatDuration(strings, current) }));
+      chosen = undefined;
+      shown = "";
+    }
+
     const version = `${settings.version} ${current}`;
     if (version === shown) return; // replacing the options would close an open list
     shown = version;
@@ -35,9 +44,11 @@ export function openTools(desk: Desk): void {
   };
 
   const change = async (settings: SettingsChange) => {
-    const succeeded = await notice.attempt(() => room.configure(settings));
-    if (succeeded) return;
-    shown = "";
+    const succeeded = await notice.attempt(async () => {
+      const { version } = await room.configure(settings);
+      if (typeof settings.slowMode === "number") chosen = { slowMode: settings.slowMode, version };
+    });
+    if (!succeeded) shown = "";
     show();
   };
   slowMode.onchange = () => change({ slowMode: Number(slowMode.value) });

@@ -3,6 +3,7 @@ import { follow } from "../follow.js";
 import type { Off } from "../index.js";
 import type { Context } from "./context.js";
 import { flyChat } from "./danmaku.js";
+import { isShown } from "./line.js";
 
 export type PlayingDate = () => Date | null | undefined;
 
@@ -41,9 +42,11 @@ export class Video {
   }
 
   private restartFlying(): void {
-    const { room, site } = this.context;
+    const { context } = this;
+    const { room, site } = context;
     const video = this.isFlying ? this.element : undefined;
     this.stopFlying?.();
-    this.stopFlying = video && flyChat({ room, video, emotes: () => site.emotes });
+    this.stopFlying =
+      video && flyChat({ room, video, emotes: () => site.emotes, isShown: (message) => isShown(context, message) });
   }
 }

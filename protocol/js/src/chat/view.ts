@@ -3,7 +3,7 @@ import type { Off } from "../index.js";
 import { hasActions, openActions } from "./actions.js";
 import { Announcer } from "./announcer.js";
 import { Composer } from "./composer.js";
-import type { Context } from "./context.js";
+import { type Context, warn } from "./context.js";
 import { button, create, image } from "./dom.js";
 import type { Draft } from "./draft.js";
 import { Header } from "./header.js";
@@ -76,7 +76,12 @@ export function chatView(context: Context, draft: Draft): View {
     status.update(composer.wait);
   };
 
-  room.on("purge", ({ cleared }) => cleared && notice.inform(strings.cleared));
+  // A join also reports a clearing that is among the recent messages, but a newcomer has lost nothing.
+  let hasSeenMessages = room.messages.length > 0;
+  room.on("messages", (messages) => {
+    hasSeenMessages ||= messages.length > 0;
+  });
+  room.on("purge", ({ cleared }) => cleared && hasSeenMessages && notice.inform(strings.cleared));
   room.on("denied", ({ reason }) => notice.complain(withReason(strings, strings.denied, reason)));
   const unwatch = watchState(context, update);
 
@@ -129,7 +134,14 @@ export function overlayView(context: Context): View {
 
 /** Leaving the room removes the room's listeners, but not the client's. */
 function watchState({ room, client }: Context, update: () => void): Off {
-  room.on("state", () => update());
+  let reported = room.state.error;
+  room.on("state", ({ phase, error }) => {
+    // Viewers get a plain sentence, but the site's developer needs the cause. A client that stops reports that itself.
+    const isNews = phase === "lost" && error !== reported && error?.code !== "banned" && client.state.phase !== "closed";
+    if (isNews) warn(`cannot join ${room.name}:`, error?.message, error?.hint ?? "");
+    reported = error;
+    update();
+  });
   return client.on("state", () => update());
 }
 

@@ -42,6 +42,12 @@ export const moderating: Scenarios = {
     await viewer.sees("notice", "A moderator cleared the chat.");
     await viewer.doesNotSee("frame", /first!|hello all/);
     await viewer.inspect("cleared");
+
+    // A viewer who comes later has lost nothing.
+    await asBob.publish("a fresh start");
+    await viewer.open(room, eve);
+    await viewer.sees("text", "a fresh start");
+    assert.doesNotMatch(`${await viewer.texts("notice")}`, /cleared/);
   },
 
   async "a moderator times out, bans and lifts"({ viewer, server, room }) {
@@ -84,8 +90,10 @@ export const moderating: Scenarios = {
     await viewer.sees("header", "Raid mode");
     await viewer.inspect("tools");
 
-    await viewer.click("Raid mode");
     await viewer.select("Slow mode", "Off");
+    await viewer.sees("notice", "The room's rules keep slow mode at 5 s.");
+
+    await viewer.click("Raid mode");
     await until("both are off", () => asBob.state.slowMode === 0 && !asBob.state.settings.raid);
   },
 

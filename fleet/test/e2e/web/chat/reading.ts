@@ -127,20 +127,29 @@ export const reading: Scenarios = {
 
   async "Enter does not send while an input method is composing"({ viewer, room }) {
     await viewer.open(room, ada);
-    await viewer.type("ni");
+    await viewer.click("Message");
+    await viewer.composeWithEnter("nihao", "你好");
+    assert.equal(await viewer.draft(), "你好");
 
-    // No driver starts a real input method in both browsers. The second event is Safari's, which has already ended composing.
-    await viewer.page.evaluate(() => {
-      for (const fields of [{ isComposing: true, keyCode: 13 }, { keyCode: 229 }]) {
-        const event = new KeyboardEvent("keydown", { key: "Enter", bubbles: true, composed: true, ...fields });
-        chat.shadowRoot?.activeElement?.dispatchEvent(event);
-      }
+    // Safari reports the Enter key after the composition has ended.
+    await viewer.dispatchEnter({ keyCode: 229 });
+    assert.equal(await viewer.draft(), "你好");
+
+    await viewer.press("Enter");
+    await viewer.sees("sent", "你好");
+    assert.deepEqual(await viewer.texts("text"), ["你好"]);
+  },
+
+  async "it keeps its looks in a window of its own"({ viewer, room }) {
+    await viewer.open(room, ada);
+
+    const display = await viewer.page.evaluate(() => {
+      const element = chat;
+      document.body.appendChild(document.createElement("iframe")).contentDocument?.body.append(element);
+      return getComputedStyle(element).display;
     });
-    assert.equal(await viewer.draft(), "ni");
 
-    await viewer.say("hao");
-    await viewer.sees("sent", "nihao");
-    assert.deepEqual(await viewer.texts("text"), ["nihao"]);
+    assert.equal(display, "grid");
   },
 
   async "it works by keyboard alone"({ viewer, server, room }) {

@@ -54,13 +54,21 @@ export const states: Scenarios = {
     await viewer.open(room, ada);
 
     await viewer.say("see maps.example.com/a");
-    await viewer.sees("message", "held until a moderator reviews it");
+    await viewer.sees("notice", "held until a moderator reviews it");
+    await viewer.sees("message", /Waiting for review$/);
     assert.equal(await viewer.has("Send again"), false);
     await viewer.inspect("held");
 
     for await (const { id } of asMia.review()) await asMia.moderate({ action: "approve", item: id });
     await viewer.sees("sent", "maps.example.com/a");
-    await viewer.doesNotSee("list", "held");
+    assert.doesNotMatch(`${await viewer.texts("frame")}`, /review/);
+
+    await viewer.say("buy at coins.example.com/b");
+    await viewer.sees("notice", "held");
+    for await (const { id } of asMia.review()) await asMia.moderate({ action: "deny", item: id, reason: "advertising" });
+    await viewer.sees("notice", "A moderator did not approve your message. Reason: advertising");
+    await viewer.sees("message", /Not approved$/);
+    await viewer.inspect("denied");
 
     await viewer.say("a spoiler");
     await viewer.sees("notice", "blocked");

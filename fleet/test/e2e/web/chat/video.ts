@@ -39,14 +39,19 @@ export const video: Scenarios = {
     const asBob = await server.join(room, bob);
     await viewer.open(room, ada, { video: "video" });
     await switchOn(viewer);
+    await viewer.page.evaluate(() => {
+      chat.renderMessage = ({ text }) => (text === "a spoiler" ? null : undefined);
+    });
 
     // The layer's clock stands still, so a message can only disappear by being deleted.
     await viewer.page.evaluate(() => {
       const now = performance.now();
       performance.now = () => now;
     });
+    await asBob.publish("a spoiler");
     const { seq } = await asBob.publish("goal Kappa");
     await until("the emote flies", () => hasEmote(viewer));
+    assert.equal(await flying(viewer), 1);
     await viewer.inspect("danmaku");
 
     await asBob.retract(seq);
@@ -71,7 +76,7 @@ export const video: Scenarios = {
   },
 
   async "the canvas stays over the video through a resize and fullscreen"({ viewer, room }) {
-    await viewer.open(room, ada, { video: "video" });
+    await viewer.open(room, ada, { video: "player" });
     await switchOn(viewer);
     await coversVideo(viewer);
 

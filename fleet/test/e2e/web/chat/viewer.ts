@@ -135,6 +135,27 @@ export class Viewer {
     for (const key of keys) await this.page.keyboard.press(key);
   }
 
+  /** Types with an input method, and presses Enter to accept its result. Only Chromium's driver can start a composition. */
+  async composeWithEnter(typed: string, result: string): Promise<void> {
+    if (this.browserName !== "chromium") {
+      await this.page.keyboard.type(result);
+      return this.dispatchEnter({ isComposing: true, keyCode: 13 });
+    }
+
+    const session = await this.page.createCDPSession();
+    await session.send("Input.imeSetComposition", { text: typed, selectionStart: typed.length, selectionEnd: typed.length });
+    await session.send("Input.dispatchKeyEvent", { type: "rawKeyDown", key: "Enter", windowsVirtualKeyCode: 13 });
+    await session.send("Input.insertText", { text: result });
+    await session.detach();
+  }
+
+  async dispatchEnter(fields: KeyboardEventInit): Promise<void> {
+    await this.page.evaluate((fields) => {
+      const event = new KeyboardEvent("keydown", { key: "Enter", bubbles: true, composed: true, ...fields });
+      chat.shadowRoot?.activeElement?.dispatchEvent(event);
+    }, fields);
+  }
+
   async say(text: string): Promise<void> {
     await this.type(text);
     await this.press("Enter");
