@@ -13,12 +13,16 @@ function stage(t, { reducedMotion = false } = {}) {
   const addedAt = new Map();
   /** For each text that has flown, how many milliseconds it has waited. */
   const waits = new Map();
+  const painted = new Set();
 
   function createCanvas() {
     const canvas = { clientWidth: 390, clientHeight: 219, dataset: {}, style: {} };
     const context = {
       measureText: (text) => ({ width: text.length * 10 }),
-      fillText: (text) => Object.assign(canvas, { text }),
+      fillText: (text) => {
+        canvas.text = text;
+        painted.add(canvas);
+      },
       drawImage: ({ text }) => waits.has(text) || waits.set(text, now - addedAt.get(text)),
     };
     canvas.getContext = () => new Proxy(context, { get: (known, name) => known[name] ?? (() => {}) });
@@ -51,7 +55,7 @@ function stage(t, { reducedMotion = false } = {}) {
     }
   }
 
-  return { add, pass, waits };
+  return { add, pass, waits, painted };
 }
 
 for (const hidden of [false, true]) {
@@ -69,6 +73,18 @@ for (const hidden of [false, true]) {
     assert.ok(longest <= 2000, `a message waited ${longest} ms`);
   });
 }
+
+test("a crowd's messages are not painted while all lanes are taken", (t) => {
+  const { add, pass, waits, painted } = stage(t);
+
+  for (let i = 0; i < 400; i++) {
+    for (let j = 0; j < 5; j++) add();
+    pass(frameTime);
+  }
+
+  assert.ok(waits.size >= 20, `only ${waits.size} messages flew`);
+  assert.ok(painted.size <= 2 * waits.size, `${painted.size} messages were painted, and ${waits.size} flew`);
+});
 
 test("of a backlog that arrives at once, only the last two seconds fly", (t) => {
   const { add, pass, waits } = stage(t);

@@ -162,10 +162,11 @@ class Layer implements FlyingLayer {
   private launch(now: number): void {
     // No message overtakes an earlier one of its mode.
     const fullModes = new Set<FlyingMessage["mode"]>();
+    const staysInPlace = this.reducedMotion.matches;
 
     this.queue.offer(now, (waiting) => {
       const { mode: wanted = "scroll" } = waiting.message;
-      const mode = wanted === "scroll" && this.reducedMotion.matches ? "top" : wanted;
+      const mode = wanted === "scroll" && staysInPlace ? "top" : wanted;
 
       const launched = !fullModes.has(mode) && this.enterLane(waiting, mode, now);
       if (!launched) fullModes.add(mode);
@@ -177,13 +178,18 @@ class Layer implements FlyingLayer {
   private enterLane(waiting: Waiting, mode: FlyingMessage["mode"], now: number): boolean {
     const { fontSize, flightTime, area } = this.layout;
     const { seq, own = false } = waiting.message;
+    const lanes = Math.max(2, Math.floor(((this.height - this.top) * area) / this.laneHeight));
+    const sameMode = this.flights.filter((flight) => flight.mode === mode);
+
+    // Painting is the costly part, and most messages of a busy room never fly. So first check that even the slowest one would fit.
+    if (!own && freeLane(blockers(sameMode, 0, this.width, now), lanes) < 0) return false;
+
     waiting.sprite ??= paint(waiting.message, fontSize, this.ratio);
     const { sprite } = waiting;
     const width = sprite.width / this.ratio;
     const speed = mode === "scroll" ? (this.width + width) / flightTime : 0;
 
-    const lanes = Math.max(2, Math.floor(((this.height - this.top) * area) / this.laneHeight));
-    const inTheWay = blockers(this.flights, speed, this.width, now).filter((flight) => flight.mode === mode);
+    const inTheWay = blockers(sameMode, speed, this.width, now);
     let lane = freeLane(inTheWay, lanes);
 
     // On a small screen, all lanes can stay taken for longer than a message may wait.
