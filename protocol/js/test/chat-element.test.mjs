@@ -10,13 +10,15 @@ const page = new Window({ url: "http://localhost/" });
 after(() => page.happyDOM.close());
 
 const { document } = page;
-const names = ["document", "navigator", "customElements", "sessionStorage", "CSSStyleSheet", "CustomEvent"];
+const names = ["document", "navigator", "customElements", "sessionStorage", "CSSStyleSheet", "CustomEvent", "ResizeObserver"];
 const classes = ["Element", "HTMLElement", "HTMLInputElement", "HTMLVideoElement", "SVGElement"];
 const globals = {
   ...Object.fromEntries([...names, ...classes].map((name) => [name, page[name]])),
   window: page,
   matchMedia: (query) => page.matchMedia(query),
   getSelection: () => page.getSelection(),
+  requestAnimationFrame: (call) => page.requestAnimationFrame(call),
+  cancelAnimationFrame: (frame) => page.cancelAnimationFrame(frame),
 };
 for (const [name, value] of Object.entries(globals)) Object.defineProperty(globalThis, name, { value, configurable: true });
 
@@ -185,7 +187,7 @@ test("a reply quotes a message that has left the list, without a request, until 
   for (let i = 0; i < 250; i++) room.publish(`message ${i}`, "eve");
   room.publish({ text: "the answer", replyTo: seq }, "sue");
   await until(() => textOf(chat, "reply") === "Replying to bob: the question");
-  assert.equal(parts(chat, "message").length, 200);
+  assert.doesNotMatch(textOf(chat, "text"), /the question/);
 
   room.retract(seq);
   await until(() => textOf(chat, "reply") === "Replying to a deleted message");

@@ -81,3 +81,16 @@ export function setChildren(parent: HTMLElement, children: readonly HTMLElement[
 export function hasFocus(element: HTMLElement): boolean {
   return element.contains((element.getRootNode() as ShadowRoot).activeElement ?? null);
 }
+
+/** Calls `callback` `delay` milliseconds after the next frame is painted. Returns the function that cancels this. */
+export function afterPaint(delay: number, callback: () => void): () => void {
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const frame = requestAnimationFrame(() => {
+    timer = setTimeout(() => (timer = setTimeout(callback, delay)));
+  });
+
+  return () => {
+    cancelAnimationFrame(frame);
+    clearTimeout(timer);
+  };
+}

@@ -2,15 +2,22 @@
 //
 // The scroller is a reversed flex box: `scrollTop` is 0 at the bottom and negative above it. So the browser keeps the newest line
 // in view by itself, and drawing never has to measure the layout unless the list is paused.
+//
+// Only the newest lines are in the document, since laying them out is most of what a busy room costs. Scrolling up adds the others.
 import type { Entry } from "../index.js";
 import type { Context } from "./context.js";
-import { button, create, hasFocus, setChildren, setText } from "./dom.js";
+import { afterPaint, button, create, hasFocus, setChildren, setText } from "./dom.js";
 import { drawLine } from "./line.js";
 import type { Quote, Quotes } from "./quotes.js";
 import { countNew } from "./strings.js";
 
-/** Milliseconds between two draws. A busy room then costs five layouts a second, however many messages arrive. */
+/** Milliseconds from when one draw is on the screen to the next. So a slow device draws less often, and has time for the keyboard. */
 const drawInterval = 200;
+
+/** In pixels: no line is lower than this. */
+const minLineHeight = 24;
+/** How many lines are drawn above the visible ones, so that there is something to scroll to. */
+const spareLines = 6;
 
 /** In pixels: how far from the bottom the list pauses, and how close to the top it loads older messages. */
 const pauseDistance = 24;
@@ -40,7 +47,14 @@ export class List {
   private readonly emptyNote: HTMLElement;
   /** By the entry's id. */
   private lines = new Map<string, Line>();
-  private timer?: ReturnType<typeof setTimeout>;
+  private readonly resizes = new ResizeObserver(([resize]) => this.resized(resize?.contentRect.height ?? 0));
+  /** How many lines fill the list. */
+  private pageSize = spareLines;
+  /** How many lines are drawn. It grows by a page each time the viewer scrolls to the top. */
+  private lineCount = spareLines;
+  /** Whether the room has entries before the first line. */
+  private hasUndrawn = false;
+  private cancelWait?: () => void;
   private isDrawDue = false;
   private isLoading = false;
   /** The id of the first entry when history had nothing before it. */
@@ -77,19 +91,20 @@ export class List {
     room.on("purge", ({ user, seq }) => {
       if (user === "*") this.firstSeq = seq + 1;
     });
+    this.resizes.observe(this.element);
     this.draw();
   }
 
   /** Draws now, or when the interval since the last draw has passed. */
   requestDraw(): void {
     this.isDrawDue = true;
-    if (this.timer) return;
+    if (this.cancelWait) return;
 
     this.isDrawDue = false;
-    this.timer = setTimeout(() => {
-      this.timer = undefined;
+    this.cancelWait = afterPaint(drawInterval, () => {
+      this.cancelWait = undefined;
       if (this.isDrawDue) this.requestDraw();
-    }, drawInterval);
+    });
     this.draw();
   }
 
@@ -108,12 +123,14 @@ export class List {
     this.resumeButton.hidden = !paused;
     setText(this.resumeButton, unseen > 0 ? countNew(strings, unseen) : strings.paused);
     this.emptyNote.hidden = phase !== "joined" || !!this.container.firstChild;
-    this.olderButton.hidden = !can.history || !first || first.seq <= this.firstSeq || first.id === this.startOfHistory;
+
+    const hasHistory = can.history && first && first.seq > this.firstSeq && first.id !== this.startOfHistory;
+    this.olderButton.hidden = !this.hasUndrawn && !hasHistory;
   }
 
   resume(): void {
     const hadFocus = hasFocus(this.resumeButton) || hasFocus(this.container);
-    this.context.room.resume();
+    this.endPause();
     this.scroller.scrollTop = 0;
     if (hadFocus) this.focus();
   }
@@ -123,28 +140,29 @@ export class List {
   }
 
   close(): void {
-    clearTimeout(this.timer);
+    this.cancelWait?.();
+    this.resizes.disconnect();
+  }
+
+  private resized(height: number): void {
+    this.pageSize = Math.ceil(height / minLineHeight) + spareLines;
+
+    // A phone's keyboard makes the list lower, which must not remove the lines that the viewer is reading.
+    this.lineCount = this.context.room.state.paused ? Math.max(this.lineCount, this.pageSize) : this.pageSize;
+    this.requestDraw();
+  }
+
+  private endPause(): void {
+    this.lineCount = this.pageSize;
+    this.context.room.resume();
   }
 
   private draw(): void {
     const { room } = this.context;
-    const previous = this.lines;
     const hadFocus = hasFocus(this.container);
     const anchors = room.state.paused ? this.visibleLines() : [];
 
-    this.lines = new Map();
-    const elements = [];
-    let followsDeleted = false;
-    for (const entry of room.messages) {
-      const line = this.lineFor(entry, previous.get(entry.id));
-      this.lines.set(entry.id, line);
-
-      // A purge leaves no names. One line can stand for a whole run of such messages.
-      const isRedundant = followsDeleted && entry.gone && !entry.name;
-      if (!line.element || isRedundant) continue;
-      elements.push(line.element);
-      followsDeleted = !!entry.gone;
-    }
+    const elements = this.newestLines(this.lineCount);
     setChildren(this.container, elements);
     this.update();
 
@@ -156,7 +174,32 @@ export class List {
     if (hadFocus && !hasFocus(this.container)) this.focus();
 
     // A list that was cleared has nothing to scroll, so no scroll event would end its pause.
-    if (room.state.paused && elements.length === 0) room.resume();
+    if (room.state.paused && elements.length === 0) this.endPause();
+  }
+
+  /** Returns up to `count` lines, oldest first. */
+  private newestLines(count: number): HTMLElement[] {
+    const { messages } = this.context.room;
+    const previous = this.lines;
+    this.lines = new Map();
+
+    const elements = [];
+    let precedesPurged = false;
+    let remaining = messages.length;
+    while (remaining > 0 && elements.length < count) {
+      const entry = messages[--remaining] as Entry;
+      const line = this.lineFor(entry, previous.get(entry.id));
+      this.lines.set(entry.id, line);
+      if (!line.element) continue;
+
+      // A purge leaves no names. One line can stand for a whole run of such messages.
+      if (precedesPurged && entry.gone) elements.pop();
+      elements.push(line.element);
+      precedesPurged = !!entry.gone && !entry.name;
+    }
+
+    this.hasUndrawn = remaining > 0;
+    return elements.reverse();
   }
 
   private lineFor(entry: Entry, previous?: Line): Line {
@@ -186,7 +229,7 @@ export class List {
       if (!room.state.paused) room.pause();
       if (scrollHeight - clientHeight - fromBottom < loadDistance && !this.olderButton.hidden) void this.loadOlder();
     } else if (room.state.paused && fromBottom < 2) {
-      room.resume();
+      this.endPause();
     }
   }
 
@@ -194,15 +237,18 @@ export class List {
     if (this.isLoading) return;
 
     const { room } = this.context;
-    this.isLoading = true;
-    await this.options.attempt(async () => {
-      const hasMore = await room.older();
-      if (!hasMore) this.startOfHistory = room.messages[0]?.id;
-    });
-    this.isLoading = false;
+    if (!this.hasUndrawn) {
+      this.isLoading = true;
+      await this.options.attempt(async () => {
+        const hasMore = await room.older();
+        if (!hasMore) this.startOfHistory = room.messages[0]?.id;
+      });
+      this.isLoading = false;
+    }
 
     const hadFocus = hasFocus(this.olderButton);
-    this.update();
+    this.lineCount += this.pageSize;
+    this.draw();
     if (hadFocus && this.olderButton.hidden) this.focus();
   }
 

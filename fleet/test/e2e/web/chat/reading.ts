@@ -79,6 +79,8 @@ export const reading: Scenarios = {
     await (await server.join(room, eve)).publish({ text: "as I said", replyTo: seq });
     await viewer.open(room, visitor);
     await viewer.sees("reply", "Replying to an earlier message");
+    const drawn = (await viewer.texts("text")).length;
+    assert.ok(drawn < 40, `${drawn} lines are drawn, though fewer than 20 are visible`);
 
     await viewer.page.mouse.move(100, 200);
     await until("the first message is loaded", async () => {
@@ -86,6 +88,7 @@ export const reading: Scenarios = {
       return (await viewer.texts("text")).includes("the very first");
     });
     await viewer.sees("reply", "the very first");
+    assert.equal(new Set(await viewer.texts("text")).size, 72);
 
     await server.publish(room, { as: "bob", text: "the newest" });
     await viewer.sees("button", "1 new message");
