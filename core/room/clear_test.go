@@ -3,9 +3,12 @@ package room_test
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -54,8 +57,8 @@ func TestClearKeepsSettingsAndReviewQueue(t *testing.T) {
 	if got := string(s.settings().GetData()); got != "theme" {
 		t.Errorf("the setting data is %q, want it unchanged", got)
 	}
-	if events := s.events("w"); strings.Contains(events, "secret") || strings.Contains(events, rpc.EventMessagePurged) {
-		t.Errorf("the events have the text or a purge:\n%s", events)
+	if events := s.events("w"); strings.Contains(events, rpc.EventMessagePurged) {
+		t.Errorf("the events have a purge:\n%s", events)
 	}
 
 	// A pin that was on its way does not bring the text back.
@@ -65,6 +68,69 @@ func TestClearKeepsSettingsAndReviewQueue(t *testing.T) {
 	s.decide(protocol.OK, "mia", protocol.Approve, held)
 	s.decide(protocol.OK, "mia", protocol.Deny, report)
 	s.wantChat("2:mia:[retracts 2][purge *][cleared] 3:eve:waiting 4:mia:[retracts 1] pin=")
+}
+
+// An archive must end up with the same messages, however far behind its webhook is when the room is cleared.
+func TestWaitingEventsAfterClearing(t *testing.T) {
+	purgeEve := func(s *site) {
+		s.do(protocol.OK, "mia", rpc.Rank_MODERATOR, &rpc.Moderate{Action: protocol.Mute, User: "eve", Purge: true})
+	}
+	eraseEveInRestore := func(s *site) {
+		r := newReplica()
+		r.index = s.index + 1000
+		restore := &room.Restore{ID: 1, Store: &r.store, Index: r.index, OldIndex: s.index}
+		err := errors.Join(machine.All(&s.store, restore.AddHistory), restore.Finish([]*rpc.Erasure{{User: "eve", Rooms: "*"}}, nil))
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		r.reload(s.t)
+		s.replica = r
+	}
+
+	for name, c := range map[string]struct {
+		then       func(*site)
+		wantTexts  []string
+		wantPurges int
+	}{
+		"keep their texts":             {(*site).restart, []string{"hello", "spam"}, 0},
+		"lose those of a purged user":  {purgeEve, []string{"hello"}, 1},
+		"lose those of an erased user": {eraseEveInRestore, []string{"hello"}, 1},
+		"lose all in a deletion":       {func(s *site) { s.deleteRoom() }, nil, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			s.say(protocol.OK, "ann", "hello", 0)
+			s.say(protocol.OK, "eve", "spam", 0)
+			s.clearRoom()
+
+			c.then(s)
+
+			events := s.events("w")
+			for _, text := range []string{"hello", "spam"} {
+				if got, want := strings.Contains(events, text), slices.Contains(c.wantTexts, text); got != want {
+					t.Errorf("the events have %q: %t, want %t:\n%s", text, got, want, events)
+				}
+			}
+			if got := strings.Count(events, rpc.EventMessagePurged); got != c.wantPurges {
+				t.Errorf("got %d purges, want %d:\n%s", got, c.wantPurges, events)
+			}
+			if err := errors.Join(s.Verify(&s.store), s.Check(&s.store)); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+// An erasure purges only the rooms in which it finds the user.
+func TestErasureFindsClearedMessagesThatWaitForWebhooks(t *testing.T) {
+	s := newSite(t)
+	s.say(protocol.OK, "eve", "private", 0)
+	s.clearRoom()
+
+	info, _ := s.Info("live")
+	if found, err := msglog.Wrote(&s.store, info.View, "eve", nil); !found || err != nil {
+		t.Errorf("got %t, %v; want the message to be found", found, err)
+	}
 }
 
 // Without its own notice, the deletion would not reach the sites' archives.

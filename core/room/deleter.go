@@ -117,7 +117,9 @@ func (h *deleter) removeHistory(r *room, m *rpc.Moderate, record *rpc.RoomDeleti
 		record.Messages = r.log.Head() + 1 - first
 		h.rooms.touch(r)
 		r.log.Clear(h.notice(m, r), r.policy.Policy, record.Cleared)
-		h.outbox.Purged(&r.log)
+		if !record.Cleared {
+			h.outbox.Purged(&r.log)
+		}
 		return true, protocol.OK
 	case m.Seq > first: // an earlier restore has missed it, and the room was used since
 		record.Messages = m.Seq - first

@@ -324,7 +324,7 @@ func (rs *Restore) erase(erasures []*rpc.Erasure) error {
 
 		r := s.rooms.get(name) // Verify has found the room
 		user := string(sender)
-		if !queued[[2]string{name, user}] && seq > max(r.log.PurgedBy(user), r.log.Cleared()) {
+		if !queued[[2]string{name, user}] && seq > max(r.log.PurgedBy(user), r.log.PurgedBy(protocol.PurgeAll)) {
 			queued[[2]string{name, user}] = true
 			rs.pendingRemovals = append(rs.pendingRemovals, &rpc.Moderate{Room: name, Action: protocol.Purge, User: user, Erasure: true})
 		}

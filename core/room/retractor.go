@@ -110,10 +110,11 @@ func (h *retractor) purge(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	}
 
 	// If nothing was written since the last purge, only the copies are left: a message may have been held meanwhile.
-	lastPurge := max(r.log.PurgedBy(m.User), r.log.Cleared())
-	if lastPurge != 0 && lastPurge == r.log.Head() {
+	// A clearing does not count as one, because webhooks and archives still have the user's messages.
+	lastPurge := r.log.PurgedBy(m.User)
+	if r.log.Deleted() || lastPurge != 0 && lastPurge == r.log.Head() {
 		h.purgeCopies(m)
-		return alreadyRetracted(r, lastPurge, res)
+		return alreadyRetracted(r, r.log.Head(), res)
 	}
 
 	if code := checkSpace(r, res); code != protocol.OK {

@@ -6,8 +6,7 @@ import (
 )
 
 // Clear replaces the history with a notice that the room was deleted or, with onlyCleared, cleared. The notice is a purge
-// of all users, which hides the texts in pinned blocks. The message keys stay, so that a retried publish does not bring
-// its text back.
+// of all users. The message keys stay, so that a retried publish does not bring its text back.
 func (l *Log) Clear(m *rpc.Moderate, p *rpc.Policy, onlyCleared bool) {
 	seq := l.appendPurge(m, protocol.RecordMark{Retracts: l.head + 1, Purge: protocol.PurgeAll, Cleared: onlyCleared})
 

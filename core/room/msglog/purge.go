@@ -24,10 +24,16 @@ func (l *Log) Purge(m *rpc.Moderate) uint64 {
 
 func (l *Log) appendPurge(m *rpc.Moderate, mark protocol.RecordMark) uint64 {
 	seq := l.appendRetraction(m, mark, hashRetraction("purge", l.epoch, l.head+1))
-	l.entry.retractions.purged[mark.Purge] = seq
-	l.tx.Put(purgeKey(l.path, mark.Purge), keyspace.Uvarints(seq))
+	if hasRule(mark) {
+		l.entry.retractions.purged[mark.Purge] = seq
+		l.tx.Put(purgeKey(l.path, mark.Purge), keyspace.Uvarints(seq))
+	}
 	return seq
 }
+
+// hasRule reports whether a message is a purge that stores a rule. A clearing stores none: it moves the start of the
+// history, and events that wait for a webhook keep their texts, as they do beyond the retention.
+func hasRule(mark protocol.RecordMark) bool { return mark.Purge != "" && !mark.Cleared }
 
 func purgeKey(path, user string) []byte {
 	return append(append([]byte{keyspace.Purge}, path...), user...)
@@ -47,7 +53,7 @@ func (l *Log) PurgedBy(user string) uint64 {
 // deletePurges deletes the rules of the purges in a block that is deleted, unless a later purge has replaced them.
 func (l *Log) deletePurges(b blockInfo) {
 	l.readRecords(b.first, func(seq uint64, mark protocol.RecordMark, _ []byte) {
-		if mark.Purge != "" && l.PurgedBy(mark.Purge) == seq {
+		if hasRule(mark) && l.PurgedBy(mark.Purge) == seq {
 			l.tx.Batch.Delete(purgeKey(l.path, mark.Purge))
 		}
 	})

@@ -87,7 +87,7 @@ func (v *verifier) block(key, value []byte) error {
 		if mark.Retracts >= v.found.oldest && mark.Retracts != seq {
 			v.hashBalance += keyspace.Hash(tombstoneKey(l.path, mark.Retracts), keyspace.Uvarints(seq))
 		}
-		if mark.Purge != "" {
+		if hasRule(mark) {
 			v.purges[strings.Clone(mark.Purge)] = seq
 		}
 	})

@@ -147,7 +147,7 @@ func (e *eventReader) eraseNames(rec *record) *protocol.Error {
 	return nil
 }
 
-// Purged tells readers if a log that was purged or cleared has messages in stored events.
+// Purged tells readers if a log that was purged or deleted has messages in stored events.
 func (o *Outbox) Purged(l *msglog.Log) {
 	if pins, _ := l.Pins(); pins > 0 {
 		o.effects.Erased |= 1 << QueueOf(l.Name())
