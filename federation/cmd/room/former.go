@@ -29,6 +29,7 @@ var refusedFlags = map[string][]string{
 	"ban":        narrowingFlags,
 	"delete":     narrowingFlags,
 	"erase":      narrowingFlags,
+	"mute":       narrowingFlags,
 	"policy set": narrowingFlags,
 	"purge":      narrowingFlags,
 
@@ -37,7 +38,6 @@ var refusedFlags = map[string][]string{
 	"retract": {"for", "room"},
 
 	// These take a pattern, which --room seems to narrow.
-	"mute":   {"room"},
 	"unban":  {"for", "purge", "reason", "room"},
 	"unmute": {"for", "purge", "reason", "room"},
 
