@@ -339,6 +339,30 @@ func TestRepliesHistoryOfAUserAndClearing(t *testing.T) {
 	})
 }
 
+func TestForwardedReplyIsAnOrdinaryMessage(t *testing.T) {
+	both(t, func(t *testing.T, s *clienttest.Server) {
+		s.Append("lobby", &wire.Message{Sender: "eve", Text: "well?"})
+		s.Append("lobby", &wire.Message{Sender: "bob", Text: "yes", ReplyTo: 1})
+		s.Append("mirror", &wire.Message{Sender: "ann", Text: "unrelated"})
+		c := dial(t, s, as("mia"))
+		newest := func(room string) client.Message {
+			page, err := c.History(t.Context(), room, client.HistoryOptions{Reverse: true, Limit: 1})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return page.Messages[0]
+		}
+
+		if _, err := c.Publish(t.Context(), "mirror", newest("lobby")); err != nil {
+			t.Fatal(err)
+		}
+
+		if got := newest("mirror"); got.Text != "yes" || got.ReplyTo != 0 {
+			t.Errorf("got %q in reply to %d, want the text without a seq of the other room", got.Text, got.ReplyTo)
+		}
+	})
+}
+
 func TestOlderServerGetsNothingThatItWouldIgnore(t *testing.T) {
 	both(t, func(t *testing.T, s *clienttest.Server) {
 		s.Deliver = func(f *wire.ServerFrame) *wire.ServerFrame {

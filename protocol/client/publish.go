@@ -120,6 +120,10 @@ func (c *Client) enqueue(room string, m Message, storeBy time.Time, callback fun
 		return nil, nil, protocol.Errorf(protocol.BadKey, "the key is %d bytes long; the limit is %d", len(m.Key), protocol.MaxKey)
 	}
 
+	// In a received message that the application forwards, the seq belongs to the room that it comes from.
+	if m.Seq != 0 && m.Epoch != "" {
+		m.ReplyTo = 0
+	}
 	if m.Key == "" {
 		m.Key = randomKey()
 	}

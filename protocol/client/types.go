@@ -44,7 +44,7 @@ type Message struct {
 	Text string
 	Data []byte // must not be changed after the call
 	// ReplyTo is the seq of the message that this one answers, or 0. That message may be
-	// retracted, or no longer in the history.
+	// retracted, or no longer in the history. A received message is forwarded without it.
 	ReplyTo uint64
 	// Danmaku is the position of a comment in a video. A track requires it, and other rooms
 	// refuse it. It must not be changed after the call.
