@@ -1377,6 +1377,18 @@ function purge(room, user) {
     action: { label: "Purge", danger: true, run }
   });
 }
+function clear(room) {
+  const reason = reasonField();
+  async function run() {
+    await moderate(room, { action: "clear", reason: reason.box.value });
+    announce("The room is cleared.");
+  }
+  ask({
+    title: `Clear ${room}?`,
+    content: [note("All messages and the pin are removed. Settings and sanctions stay. This cannot be undone."), reason.field],
+    action: { label: "Clear", danger: true, run }
+  });
+}
 var SANCTIONS = {
   mute: { label: "Mute", effect: "can still read, but not write", done: "muted", length: `${10 * MINUTE}` },
   ban: { label: "Ban", effect: "has to leave, and cannot join", done: "banned", length: "" }
@@ -1411,7 +1423,7 @@ function sanction(room, action, user) {
       !user && field("User id", who),
       reason.field,
       field("For how long", lasts),
-      action === "ban" && check("Also purge the user's messages", alsoPurge),
+      check("Also purge the user's messages", alsoPurge),
       check(`Keep an earlier ${action} that lasts longer`, keepLonger)
     ],
     action: { label, danger: true, run }
@@ -1936,7 +1948,8 @@ function roomPage(life, room) {
   const source = new Source(life, 3 * SECOND, () => get(roomPath(room)).catch(ifMissing(null)));
   const tools = may("moderator") && [
     el("a", { href: withQuery("#/audit", { room }) }, "Its audit log"),
-    button("Export", () => exportMessages(room))
+    button("Export", () => exportMessages(room)),
+    button("Clear", () => clear(room))
   ];
   const top = [el("h1", {}, room), panel("Room", source, facts, { tools })];
   if (!may("moderator")) return [top, empty("Messages, members and settings need the role moderator.")];

@@ -48,6 +48,19 @@ export function purge(room: string, user: string) {
   });
 }
 
+export function clear(room: string) {
+  const reason = reasonField();
+  async function run() {
+    await moderate(room, { action: "clear", reason: reason.box.value });
+    announce("The room is cleared.");
+  }
+  ask({
+    title: `Clear ${room}?`,
+    content: [note("All messages and the pin are removed. Settings and sanctions stay. This cannot be undone."), reason.field],
+    action: { label: "Clear", danger: true, run },
+  });
+}
+
 const SANCTIONS = {
   mute: { label: "Mute", effect: "can still read, but not write", done: "muted", length: `${10 * MINUTE}` },
   ban: { label: "Ban", effect: "has to leave, and cannot join", done: "banned", length: "" },
@@ -88,7 +101,7 @@ export function sanction(room: string, action: "mute" | "ban", user?: string) {
       !user && field("User id", who),
       reason.field,
       field("For how long", lasts),
-      action === "ban" && check("Also purge the user's messages", alsoPurge),
+      check("Also purge the user's messages", alsoPurge),
       check(`Keep an earlier ${action} that lasts longer`, keepLonger),
     ],
     action: { label, danger: true, run },

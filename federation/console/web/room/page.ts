@@ -8,6 +8,7 @@ import { panel, Source } from "../ui/live.ts";
 import { button, empty, note } from "../ui/parts.ts";
 import { exportMessages } from "./export.ts";
 import { messagesPanel } from "./messages.ts";
+import { clear } from "./moderate.ts";
 import { membersPanel, sanctionsPanel } from "./people.ts";
 import { queuePanel } from "./queue.ts";
 import { settingsPanel } from "./settings.ts";
@@ -35,6 +36,7 @@ export function roomPage(life: AbortSignal, room: string) {
   const tools = may("moderator") && [
     el("a", { href: withQuery("#/audit", { room }) }, "Its audit log"),
     button("Export", () => exportMessages(room)),
+    button("Clear", () => clear(room)),
   ];
   const top = [el("h1", {}, room), panel("Room", source, facts, { tools })];
   if (!may("moderator")) return [top, empty("Messages, members and settings need the role moderator.")];

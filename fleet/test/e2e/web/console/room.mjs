@@ -141,4 +141,17 @@ await run(async () => {
     await button(messages, "Go to the newest").click();
     assert.equal(await inView(), true);
   });
+  await step("a mute purges, and the room is cleared", async () => {
+    await backEnd("POST", "messages", { as: "troll", text: "MORE SPAM" });
+    await page.mouse.move(0, 0);
+    await button(line(messages, "MORE SPAM"), "Mute").click();
+    await page.getByLabel("Also purge").check();
+    await button(dialog(page), "Mute").click();
+    await says(messages, "purged the messages of troll");
+
+    await button(page, "Clear").click();
+    await button(dialog(page), "Clear").click();
+    await says(messages, "cleared the room");
+    assert.equal(await messages.getByText("the last word").count(), 0);
+  });
 });
