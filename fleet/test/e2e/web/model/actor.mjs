@@ -53,6 +53,6 @@ export function recent(model, room, at, isWanted = () => true) {
 /** Like recent, for the messages that newer ones may have pushed out of the history. */
 export function behind(model, room, at, isWanted = () => true) {
   const older = model.room(room).log.slice(0, model.keptFrom(room) - 1);
-  const candidates = older.filter((m) => m.time > Date.now() - storedFor && isWanted(m));
+  const candidates = older.filter((m) => !m.cleared && m.time > Date.now() - storedFor && isWanted(m));
   return candidates.at(-1 - Math.floor(at ** 2 * candidates.length));
 }

@@ -85,6 +85,8 @@ function lostListDiffers(model, view) {
   return first(view.lines, (line) => differ("line", line, { sender: model.room(view.name).log[line.seq - 1]?.sender }));
 }
 
+const hasMissed = (view, seq) => view.gaps.some((gap) => gap.first <= seq && seq <= gap.last);
+
 /**
  * The fields of a line that an open page may not know. The author of a shadowed message is not told so, and on becoming a
  * moderator finds it out only while history has the message. The same holds for a removal that the page has missed in a gap.
@@ -93,17 +95,17 @@ function unknowable(model, view, { own, shadow, seq, sender, status }) {
   if (seq >= model.keptFrom(view.name)) return [];
   const fields = own && shadow ? ["shadow"] : [];
   if (status !== "gone" || !view.gaps[0]) return fields;
-  const isMissed = (notice) => view.gaps.some((gap) => gap.first <= notice.seq && notice.seq <= gap.last);
-  const notices = model.room(view.name).log.filter((m) => m.retracts === seq || (m.purge === sender && m.seq > seq));
+  const isMissed = (notice) => hasMissed(view, notice.seq);
+  const notices = model.room(view.name).log.filter((m) => m.retracts === seq || ([sender, "*"].includes(m.purge) && m.seq > seq));
   if (notices.some(isMissed)) fields.push("name");
-  if (notices.every(isMissed)) fields.push("status", "text", "kind", "profile", "backEnd");
+  if (notices.every(isMissed)) fields.push("status", "text", "kind", "replyTo", "profile", "backEnd");
   return fields;
 }
 
 /** Every entry of the list is right, and in its place. */
 function linesDiffer(model, view) {
   const { messages } = view.room;
-  const { log } = model.room(view.name);
+  const { log, clearedBy } = model.room(view.name);
   if (new Set(messages.map(({ id }) => id)).size < messages.length) return `ids repeat: ${messages.map(({ id }) => id)}`;
   const lineOf = model.lineFor(view.name, view.page.who);
   let last = 0;
@@ -114,6 +116,7 @@ function linesDiffer(model, view) {
     last = entry.seq;
     const want = log[entry.seq - 1] && lineOf(log[entry.seq - 1]);
     if (!want) return `line not for this user: ${show(entry)}`;
+    if (entry.seq < clearedBy && !hasMissed(view, clearedBy)) return `line after a clearing: ${show(entry)}`;
     if (view.isEarly(entry) && !view.pause)
       return `line early: ${entry.seq}, ${entry.time - view.video.date} ms before the video`;
     return differ("line", entry, want, "the model", unknowable(model, view, want));
@@ -155,7 +158,7 @@ function pauseDiffers(model, view) {
   const { pause, room, lines } = view;
   if (!pause) return differ("state", room.state, { unseen: 0 });
   if (pause.replaced) return;
-  const lost = pause.seqs.find((seq) => !lines.some((line) => line.seq === seq));
+  const lost = pause.seqs.find((seq) => !model.room(view.name).log[seq - 1].cleared && !lines.some((line) => line.seq === seq));
   if (lost) return `paused list lost a line: ${lost} is not among [${seqsOf(view)}]`;
   const added = lines.find(({ seq, own }) => seq > pause.head && !own);
   if (added) return `paused list got a line: ${added.seq}`;
@@ -204,7 +207,7 @@ export function historyDiffers(model, room, who, { first: oldest, head, messages
     if (retracts) return differ("history", got, { seq, retracts, purge });
     const line = lineOf(message);
     if (!line) return differ("history", got, { seq, gone: "withheld", sender: "", text: "" });
-    const { sender, name, text, time, shadow, kind, profile, backEnd } = line;
+    const { sender, name, text, time, shadow, kind, replyTo, profile, backEnd } = line;
     return differ("history", got, {
       seq,
       sender,
@@ -212,6 +215,7 @@ export function historyDiffers(model, room, who, { first: oldest, head, messages
       text,
       kind,
       profile,
+      reply_to: replyTo,
       back_end: backEnd,
       time_ms: time,
       shadow,

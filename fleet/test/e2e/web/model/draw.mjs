@@ -83,6 +83,7 @@ export function draw(seed) {
       { links: pick(null, "pass", "block", "hold", "hold") },
       { raid: pick(null, true) },
     );
+  const replyAt = () => pick(undefined, share());
   const old = () => random() < 0.5;
   const retract = () => ({
     room: one(rooms),
@@ -105,14 +106,17 @@ export function draw(seed) {
     cut: [2, () => ({ page: one(pages) })],
     offline: [3, () => ({ page: one(pages) })],
     online: [4, () => ({})],
-    publish: [14, () => ({ ...view(), content: one(contents) })],
+    publish: [14, () => ({ ...view(), content: one(contents), replyAt: replyAt() })],
     loseAck: [2, () => ({ ...view(), meanwhile: pick("nothing", "mute", "ban", "purge", "erase"), next: pick("cut", "reload") })],
     older: [5, () => ({ ...view(), limit: pick(5, 50) })],
     pause: [2, view],
     resume: [2, () => ({})],
     seek: [5, () => ({ ...view(), to: pick(share(), share(), share(), "before", "recording", "live") })],
     unfollow: [1, () => ({})],
-    post: [7, () => ({ ...target(), grant: pick("backEnd", "backEnd", one(grants)), content: one(contents) })],
+    post: [
+      7,
+      () => ({ ...target(), grant: pick("backEnd", "backEnd", one(grants)), content: one(contents), replyAt: replyAt() }),
+    ],
     retry: [5, () => ({ room: one(rooms), at: share(), by: pick("backEnd", "page", "page", one(grants)) })],
     wave: [6, () => ({ ...wave(pick("plain", "plain", "shadow", "retracted")), purged: random() < 0.3 })],
     read: [2, () => ({ ...who(), room: one(rooms) })],
@@ -123,6 +127,7 @@ export function draw(seed) {
     runOut: [2, () => ({})],
     retract: [7, retract],
     purge: [3, () => ({ ...target(), by: by() })],
+    clear: [5, () => ({ room: one(rooms), by: by() })],
     erase: [3, () => ({ user: one(users) })],
     slow: [2, () => ({ room: one(rooms), by: by(), ms: pick(0, 2, 5) })],
     policy: [6, policy],

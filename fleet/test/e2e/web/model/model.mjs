@@ -62,9 +62,9 @@ export class Model {
 
   /**
    * The log has the message with seq n at index n - 1. The settings have `pinned` as a seq, and `links` as the action of that spam
-   * rule. The queue has { source, state, message, rule, reason, reporters, by, erased }, the oldest first. `submitted` has the
+   * rule. The queue has { source, state, message, rule, reason, reporters, by, erased, inFeed }, the oldest first. `submitted` has the
    * { user, text } that the moderation feed may have, also refused ones. `owners` are the users whose last message was an owner's.
-   * The messages up to the seq `expired` have certainly left the history.
+   * The messages up to the seq `expired` have certainly left the history. `clearedBy` is the seq of the latest clearing.
    */
   room(name) {
     if (!this.#rooms.has(name))
@@ -78,7 +78,7 @@ export class Model {
 
   /** History has certainly kept the messages from this seq on. */
   keptFrom(room) {
-    return Math.max(1, this.head(room) - this.retained + 1);
+    return Math.max(this.room(room).clearedBy ?? 1, this.head(room) - this.retained + 1);
   }
 
   /** The role that token, policy and the room's settings give. */
@@ -198,7 +198,7 @@ export class Model {
   }
 
   /** Appends a message, and returns its seq. `who` has sent it, unless it is an approved one. */
-  publish(room, { user, key, text, kind, time, profile, backEnd }, who) {
+  publish(room, { user, key, text, kind, replyTo, time, profile, backEnd }, who) {
     if (who && !backEnd) this.room(room).owners[this.role(room, who) === "owner" ? "add" : "delete"](user);
     const stored = this.#hits(text, "mask") ? text.replace(words.mask, "*".repeat(words.mask.length)) : text;
     return this.#append(room, {
@@ -206,6 +206,7 @@ export class Model {
       name: nameOf(user),
       key,
       kind,
+      replyTo,
       profile,
       backEnd,
       written: text,
@@ -253,6 +254,18 @@ export class Model {
     return this.#append(room, { retracts: log.length + 1, purge: user });
   }
 
+  /** Returns the seq of the notice. Repeating it at once adds nothing to the log. The queue keeps its texts. */
+  clear(room) {
+    const state = this.room(room);
+    for (const message of state.log) this.#erase(room, Object.assign(message, { cleared: true }));
+    for (const item of state.queue) item.inFeed = false;
+    state.submitted = [];
+    this.removedFrom.add(`mod:${room}`);
+    if (state.clearedBy !== state.log.length)
+      state.clearedBy = this.#append(room, { retracts: state.log.length + 1, purge: "*" });
+    return state.clearedBy;
+  }
+
   #erase(room, message) {
     const { settings } = this.room(room);
     this.removedFrom.add(room);
@@ -282,7 +295,7 @@ export class Model {
 
   enqueue(room, item) {
     this.room(room).hadItems = true;
-    if (!this.policy.age) this.room(room).queue.push({ ...item, state: "waiting" }); // otherwise it expires within the step
+    if (!this.policy.age) this.room(room).queue.push({ ...item, state: "waiting", inFeed: true }); // otherwise it expires within the step
   }
 
   /** The messages whose texts a moderator may get from a room, some that every route must have, and the pin. */
@@ -299,7 +312,7 @@ export class Model {
     const isComplete = this.retained === 1000 && this.head(room) < 150;
     return {
       allowed: submitted,
-      required: isComplete ? this.waiting(room).map(({ message }) => message) : [],
+      required: isComplete ? this.waiting(room).flatMap(({ message, inFeed }) => (inFeed ? message : [])) : [],
       limit: this.policy.retain,
     };
   }
@@ -331,7 +344,7 @@ export class Model {
   /** Returns a function that says what a user sees of a message: undefined if it makes no line in a chat. */
   lineFor(room, who) {
     const moderates = this.moderates(room, who);
-    return ({ seq, sender, name, time, text, kind, profile, backEnd, shadow, gone, retracts }) => {
+    return ({ seq, sender, name, time, text, kind, replyTo, profile, backEnd, shadow, gone, retracts }) => {
       const own = sender === who.user;
       if (retracts || (shadow && !moderates && !own)) return undefined;
       return {
@@ -344,6 +357,7 @@ export class Model {
         status: gone ? "gone" : "sent",
         text: gone ? "" : text,
         kind: !gone && kind,
+        replyTo: !gone && replyTo,
         profile: !gone && profile,
         backEnd: !gone && backEnd,
       };
@@ -351,7 +365,8 @@ export class Model {
   }
 
   lines(room, who) {
-    return this.room(room).log.map(this.lineFor(room, who)).filter(Boolean);
+    const { log, clearedBy } = this.room(room);
+    return log.slice(clearedBy).map(this.lineFor(room, who)).filter(Boolean);
   }
 
   /** The fields of `room.state` that follow from the rules. */

@@ -30,7 +30,7 @@ export async function sanction(world, { room, user, action, by, ms, purge, n }) 
   const { who, user: moderator, rank, refusals, send } = actor(world, room, by);
   const source = by === "pattern" ? "pattern" : "room";
   const given = { room: source === "room" ? room : undefined, user, action, rank, source, reason: `step ${n}` };
-  const purges = purge && action === "ban" && source === "room" && model.head(room) > 0;
+  const purges = purge && source === "room" && model.head(room) > 0;
   const asked = Date.now();
   const answer = await send({ action, user, duration_ms: ms, reason: given.reason, ...(purges && { purge: true }) });
   // A sanction that would have no effect is refused.
@@ -40,7 +40,7 @@ export async function sanction(world, { room, user, action, by, ms, purge, n }) 
   if (!world.accepted(action, answer, all)) return;
   model.impose({ ...given, ...endOf(answer, asked, ms) });
   world.changed.push(given);
-  if (purges) expectSeq("ban with purge", answer, model.purge(room, user, moderator));
+  if (purges) expectSeq(`${action} with purge`, answer, model.purge(room, user, moderator));
 }
 
 /** The back end takes a user out of a room, for a few seconds. */
@@ -116,6 +116,13 @@ export async function purge(world, { room, user, by }) {
   if (answer.refused === "forbidden" && mayHaveRank(world, room, user, rank + 1)) return;
   if (world.accepted("purge", answer, () => refusals({ author: user })))
     expectSeq("purge", answer, world.model.purge(room, user, moderator));
+}
+
+export async function clear(world, { room, by }) {
+  if (!world.model.head(room)) return unchanged; // the room may not exist yet
+  const { refusals, send } = actor(world, room, by);
+  const answer = await send({ action: "clear" });
+  if (world.accepted("clear", answer, refusals)) expectSeq("clear", answer, world.model.clear(room));
 }
 
 /** The back end erases a user in all rooms. Only those that still store a message of the user get a purge. */

@@ -40,8 +40,8 @@ function record(world, room, who, draft, answer, refusals = () => []) {
 }
 
 /** Publishes on a page. The user dismisses a message that has failed. */
-async function send({ room }, { text, kind, key }) {
-  const answer = await answerOf(room.publish({ text, kind }, { key, timeout: publishTimeout }));
+async function send({ room }, { text, kind, replyTo, key }) {
+  const answer = await answerOf(room.publish({ text, kind, replyTo }, { key, timeout: publishTimeout }));
   for (const entry of room.messages) if (entry.status === "failed") room.discard(entry);
   return answer;
 }
@@ -49,24 +49,28 @@ async function send({ room }, { text, kind, key }) {
 const speakingAs = (user) => ({ as: user, name: nameOf(user), profile: givenProfile });
 
 /** Publishes over the server API: with the user's own token, or as the back end in the user's name. */
-function request(world, room, who, draft) {
+function request(world, room, who, { replyTo, ...draft }) {
   const speaks = who.grant === "backEnd";
   return world.api(speaks ? world.backEnd : who, "POST", `/rooms/${room}/messages`, {
     ...draft,
+    reply_to: replyTo,
     ...(speaks && speakingAs(who.user)),
   });
 }
 
-export async function publish(world, { page, room, content }) {
+/** The seq that a reply answers, which may be gone. `at` is in [0, 1), or undefined for an ordinary message. */
+const seqAt = (world, room, at) => world.model.room(room).log[Math.floor(at * world.model.head(room))]?.seq;
+
+export async function publish(world, { page, room, content, replyAt }) {
   const view = world.view(page, room);
   if (!view) return unchanged;
   const { who } = view.page;
-  const draft = world.draft(content);
+  const draft = world.draft(content, seqAt(world, room, replyAt));
   record(world, room, who, draft, await send(view, draft), () => world.model.refusals(room, who, "join"));
 }
 
-export async function post(world, { room, user, grant, content }) {
-  const draft = world.draft(content);
+export async function post(world, { room, user, grant, content, replyAt }) {
+  const draft = world.draft(content, seqAt(world, room, replyAt));
   record(world, room, { user, grant }, draft, await request(world, room, { user, grant }, draft));
 }
 
@@ -79,7 +83,7 @@ export async function retry(world, { room, at, by }) {
   // The last few are the most varied: the others are mostly from waves.
   const message = candidates.at(-1 - Math.floor(at ** 3 * candidates.length));
   if (!message) return unchanged;
-  const draft = { key: message.key, text: message.written, kind: message.kind };
+  const draft = { key: message.key, text: message.written, kind: message.kind, replyTo: message.replyTo };
   const answer = await (by === "page"
     ? send(viewOf(message), draft)
     : request(world, room, { user: message.sender, grant: by }, draft));
@@ -155,6 +159,11 @@ export async function read(world, { room, user, grant }) {
   if (!world.accepted("history", history, () => model.refusals(room, who, "history"))) return;
   const difference = historyDiffers(model, room, who, history);
   if (difference) throw new Fault(difference);
+
+  const ofUser = await world.api(who, "GET", `/rooms/${room}/messages?reverse=true&user=${user}`);
+  if (!world.accepted("history of a user", ofUser, () => model.refusals(room, who, "moderate"))) return;
+  const own = history.messages.filter(({ sender, retracts, seq }) => sender === user && !retracts && seq >= ofUser.first);
+  expect("history of a user", ofUser, { messages: own });
 }
 
 /** Waits until the back end and the pages count exactly the pages that are in each room. */

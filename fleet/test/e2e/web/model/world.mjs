@@ -71,13 +71,14 @@ export class World {
   }
 
   /** A new message with its key. `content` is "plain", "long", "link", "roomWord", the kind "paid", or an action of the filter. */
-  draft(content) {
+  draft(content, replyTo) {
     const n = ++this.#texts;
     const endings = { ...words, long: "la ".repeat(100), link, roomWord };
     return {
       key: `key-${n}`,
       text: `line ${n} ${endings[content] ?? ""}`.trim(),
       kind: content === "paid" ? content : undefined,
+      replyTo,
     };
   }
 
