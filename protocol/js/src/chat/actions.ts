@@ -71,7 +71,7 @@ function openReport(desk: Desk, entry: Entry): void {
   const card = create("div", { class: "card" }, drawMessage(desk, entry));
   panel.open({
     title: strings.report,
-    content: [card, reason, panel.confirmation(strings.sendReport, report, "primary")],
+    content: [card, reason, panel.confirmation(strings.sendReport, report)],
     isAllowed: () => room.state.can.report,
     cleanups: closeWhenDeleted(desk, entry),
   });

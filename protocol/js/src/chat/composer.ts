@@ -55,6 +55,7 @@ export class Composer {
     this.input.oninput = () => {
       this.edited();
       this.suggestions.update();
+      if (!this.input.value) options.notice.clear(); // the viewer has given up a refused message
     };
 
     this.emoteButton = iconButton("emote", strings.emotes, options.pickEmote);

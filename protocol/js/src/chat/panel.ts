@@ -14,6 +14,8 @@ export interface Desk extends Context {
 export interface Sheet {
   readonly title: string;
   readonly content: Child[];
+  /** The sheet has the full height, so that what is added at its end does not move the buttons above. */
+  readonly isTall?: boolean;
   /** The sheet closes when this returns false after a change of the room's state. */
   isAllowed?(): boolean;
   /** Called when the sheet is closed or replaced. */
@@ -34,6 +36,12 @@ export class Panel {
     this.element.onkeydown = (event) => {
       if (event.key === "Escape" && !event.isComposing) this.close();
     };
+
+    // The first click of a double click may have brought a button such as "Delete" under the pointer.
+    const ignoreRepeat = (event: MouseEvent) => {
+      if (event.detail > 1 && (event.target as Element).closest("button")) event.stopPropagation();
+    };
+    this.element.addEventListener("click", ignoreRepeat, { capture: true });
   }
 
   open(sheet: Sheet): void {
@@ -46,6 +54,7 @@ export class Panel {
     const header = create("div", { class: "row" }, create("strong", { class: "grow" }, sheet.title), closeButton);
     this.element.replaceChildren(header, create("div", { class: "sheet" }, ...present(sheet.content)));
     this.element.setAttribute("aria-label", sheet.title);
+    this.element.classList.toggle("tall", !!sheet.isTall);
     this.element.hidden = false;
     this.focus();
   }
@@ -103,9 +112,9 @@ export class Panel {
   }
 
   /** The last row of a sheet that asks before it acts. */
-  confirmation(label: string, call: () => Promise<unknown>, className: string): HTMLElement {
+  confirmation(label: string, call: () => Promise<unknown>, className = ""): HTMLElement {
     const cancelButton = button(this.strings.cancel, () => this.close());
-    return create("div", { class: "buttons" }, cancelButton, this.finalButton(label, call, className));
+    return create("div", { class: "buttons" }, cancelButton, this.finalButton(label, call, `primary ${className}`));
   }
 
   private cleanUp(): void {

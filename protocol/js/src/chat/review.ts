@@ -35,6 +35,7 @@ export function openReview(desk: Desk): void {
   panel.open({
     title: strings.reviewQueue,
     content: [list, note],
+    isTall: true,
     isAllowed: () => room.state.can.moderate,
     cleanups: [room.watchReview(show)],
   });

@@ -19,7 +19,7 @@ p { margin: 0; }
   --mention: var(--barrage-mention, #ebeafd);
   --paid: var(--barrage-paid, #fff3cd);
   --radius: var(--barrage-radius, 8px);
-  position: relative; display: flex; flex-direction: column; height: 100%; overflow: hidden;
+  position: relative; display: flex; flex-direction: column; justify-content: flex-end; height: 100%; overflow: hidden;
   border: 1px solid var(--border); border-radius: var(--radius);
   background: var(--background); color: var(--text); color-scheme: light;
   font: var(--barrage-font-size, 14px) / 1.45 var(--barrage-font, system-ui, sans-serif);
@@ -64,6 +64,7 @@ svg { width: 20px; height: 20px; fill: none; stroke: currentColor; stroke-width:
 .primary:focus-visible { outline-offset: 2px; }
 button.primary:disabled { background: var(--surface); color: var(--muted); }
 .danger { color: var(--danger); }
+.primary.danger, button.primary.danger:hover { background: var(--danger); color: var(--on-accent); }
 .link { min-height: 24px; padding: 0 4px; border: 0; background: none; color: var(--accent); }
 
 .header { flex: none; min-height: 45px; padding: 4px 6px; padding-inline-start: 12px; border-bottom: 1px solid var(--border); }
@@ -95,6 +96,8 @@ button.primary:disabled { background: var(--surface); color: var(--muted); }
 /* Containment also clips stacked marks, so that no message can paint over another. */
 .message { position: relative; padding: 4px 12px; contain: content; }
 .content { display: block; overflow: hidden; }
+/* One message must not push all others out of view. Its actions show the whole text. */
+.message:not(.paid) > .content { display: -webkit-box; -webkit-box-orient: vertical; -webkit-line-clamp: 8; }
 .message.pending .text, .message.failed .text { color: var(--muted); }
 .message.mentioned { background: var(--mention); box-shadow: inset 3px 0 var(--accent); }
 .message.paid { margin: 4px 8px; padding: 6px 10px; border-radius: var(--radius); background: var(--paid); box-shadow: inset 0 0 0 1px #e0a100; }
@@ -105,7 +108,7 @@ button.primary:disabled { background: var(--surface); color: var(--muted); }
 .avatar { width: 20px; height: 20px; margin-inline-end: 5px; border-radius: 50%; object-fit: cover; vertical-align: -5px; }
 .badge { margin-inline-end: 4px; }
 img.badge { width: 18px; height: 18px; object-fit: contain; vertical-align: -4px; }
-span.badge { padding: 1px 5px; border-radius: 4px; background: var(--border); font-size: .78em; font-weight: 600; vertical-align: 1px; }
+span.badge { display: inline-block; padding: 0 5px; border-radius: 4px; background: var(--border); font-size: .78em; font-weight: 600; vertical-align: 1px; }
 span.moderator { background: #15753a; color: #fff; }
 .emote { height: 1.7em; min-width: 1em; max-width: 6em; object-fit: contain; vertical-align: middle; }
 .quote {
@@ -134,6 +137,7 @@ button.quote { min-height: 24px; padding: 0; border: 0; background: none; font-w
   border-top: 1px solid var(--border); border-radius: var(--radius) var(--radius) 0 0;
   background: var(--background); box-shadow: 0 0 0 100vmax #0002;
 }
+.panel.tall { top: 0; border-top: 0; border-radius: 0; }
 .dark .panel { box-shadow: 0 0 0 100vmax #0006; }
 .panel > .row { flex: none; padding: 4px 6px; padding-inline-start: 12px; }
 .panel strong { overflow: hidden; text-overflow: ellipsis; white-space: nowrap; }
@@ -156,6 +160,7 @@ button.quote { min-height: 24px; padding: 0; border: 0; background: none; font-w
 .status { display: flex; align-items: center; gap: 8px; padding: 0 4px; overflow: hidden; color: var(--muted); font-size: .9em; }
 .status.speaking, .status:not(.speaking) div[role=status]:not(:empty) { margin-bottom: 6px; }
 .status.prominent { margin-bottom: 8px; padding: 6px 10px; border-radius: var(--radius); background: var(--surface); color: var(--text); font-size: .93em; }
+.status div[role=status] { color: var(--muted); }
 [role=timer] { color: var(--text); font-variant-numeric: tabular-nums; }
 .reactions { display: flex; flex-wrap: wrap; gap: 4px; }
 .reactions:not(:empty) { margin-bottom: 8px; }
@@ -182,6 +187,10 @@ button.quote { min-height: 24px; padding: 0; border: 0; background: none; font-w
   .panel > .row { padding-block: 0; }
   .stage:has(.panel:not([hidden])) + .footer .reactions { display: none; }
 }
+@container (max-height: 280px) {
+  .ticker, .reactions { display: none; }
+  .pinned > .grow { max-height: 1.45em; }
+}
 
 /* Below 16 px, iOS zooms in on an input that gets the focus. */
 @media (pointer: coarse) {
@@ -196,6 +205,7 @@ button.quote { min-height: 24px; padding: 0; border: 0; background: none; font-w
 .overlay.dark { --muted: var(--barrage-muted, #dcdce2); text-shadow: 0 0 2px #000, 0 1px 2px #000, 0 0 4px #000; }
 .overlay .list { overflow: hidden; }
 .overlay .message { font-weight: 500; }
+.overlay .message:not(.paid) > .content { -webkit-line-clamp: 4; }
 .overlay .badge { text-shadow: none; }
 .overlay .message.mentioned { background: none; box-shadow: none; }
 .overlay :is(.older, .resume, .empty, .gap, .gone, .shadowed, .status:not(.stopped)) { display: none; }

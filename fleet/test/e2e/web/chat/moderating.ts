@@ -35,8 +35,9 @@ export const moderating: Scenarios = {
     await viewer.inspect("deleted");
 
     await viewer.click("Moderator tools");
-    await viewer.click("Clear chat");
+    await viewer.doubleClick("Clear chat"); // the confirmation appears under the pointer
     await viewer.inspect("clear");
+    await viewer.sees("panel", "cannot be undone");
     await viewer.click("Clear chat");
     await shows(asBob);
     await viewer.sees("notice", "A moderator cleared the chat.");
@@ -107,6 +108,15 @@ export const moderating: Scenarios = {
     await viewer.click("Review 3");
     await viewer.sees("review-item", /Reported by bob.*insult/);
     await viewer.inspect("review");
+
+    // A new item must not push another button under the pointer.
+    const before = await viewer.locate("Approve", "maps");
+    await assert.rejects(asEve.publish("more https://spam.example.com"), { code: "held" });
+    await viewer.sees("review-item", "spam.example.com");
+    assert.deepEqual(await viewer.locate("Approve", "maps"), before);
+
+    await viewer.click("Deny", "spam.example.com");
+    await viewer.doesNotSee("review-item", "spam.example.com");
     for (const [text, decision] of Object.entries({ stink: "Delete", maps: "Approve", coins: "Deny" })) {
       await viewer.click(decision, text);
       await viewer.doesNotSee("review-item", text);

@@ -109,6 +109,7 @@ export const reading: Scenarios = {
     await asMia.publish({ text: "constructor __proto__", replyTo: seq });
     await server.publish(room, { as: "rtl", name: "\u202eeman", text: "\u202eright to left" });
     await server.publish(room, { as: "marks", text: `Z${"\u0301\u0316".repeat(60)}algo` });
+    await server.publish(room, { as: "wall", text: "a wall of text ".repeat(200) });
     await server.publish(room, { as: "long", name: "W".repeat(40), text: `${"W".repeat(60)}${"\n".repeat(40)}end` });
 
     await viewer.sees("text", /end$/);

@@ -75,6 +75,16 @@ export const states: Scenarios = {
     assert.equal(await viewer.has("Send again"), false);
     assert.equal(await viewer.draft(), "a spoiler");
     await viewer.inspect("blocked");
+
+    // Under a video, a phone's keyboard leaves little space.
+    await viewer.page.evaluate(() => void Object.assign(chat.style, { flex: "none", height: "150px" }));
+    const bottom = await viewer.page.evaluate(
+      () => chat.shadowRoot?.querySelector("[part~=input]")?.getBoundingClientRect().bottom,
+    );
+    assert.ok(bottom && bottom <= 150, `the input ends at ${bottom} px`);
+
+    await viewer.press(...Array(9).fill("Backspace"));
+    await viewer.doesNotSee("notice", "blocked");
   },
 
   async "muted and banned viewers are told, also without a reason"({ viewer, server, room }) {

@@ -91,9 +91,19 @@ export class Viewer {
     return (await this.control(name)).evaluate((element) => !!element && !element.disabled);
   }
 
-  /** Waits until the control is enabled and not covered, and clicks it. */
   async click(name: string | RegExp, within?: string): Promise<void> {
-    const { x, y } = await until(`the control ${name} can be clicked`, async () =>
+    const { x, y } = await this.locate(name, within);
+    await this.page.mouse.click(x, y);
+  }
+
+  async doubleClick(name: string): Promise<void> {
+    const { x, y } = await this.locate(name);
+    await this.page.mouse.click(x, y, { count: 2 });
+  }
+
+  /** Waits until the control is enabled and not covered, and returns its centre. */
+  locate(name: string | RegExp, within?: string): Promise<{ x: number; y: number }> {
+    return until(`the control ${name} can be clicked`, async () =>
       (await this.control(name, within)).evaluate((element) => {
         if (!element || element.disabled) return undefined;
 
@@ -103,7 +113,6 @@ export class Viewer {
         return element.contains(chat.shadowRoot?.elementFromPoint(centre.x, centre.y) ?? null) ? centre : undefined;
       }),
     );
-    await this.page.mouse.click(x, y);
   }
 
   /** The list of a select is drawn outside the page, where no driver can click. */
