@@ -177,6 +177,31 @@ func TestSSECookiesRequireNamedOrigin(t *testing.T) {
 	}
 }
 
+func TestSSEHeadersForProxiesAndBrowsers(t *testing.T) {
+	const page = "https://www.example.com"
+	e := startEdge(t, startCore(t), func(c *Config) { c.Listen.Origins = []string{page} })
+	url := "http" + strings.TrimSuffix(strings.TrimPrefix(e.Endpoints()[0], "ws"), "/ws") + "/rooms/lobby/events"
+
+	for _, c := range []struct{ method, header, want string }{
+		{http.MethodGet, "X-Accel-Buffering", "no"},
+		{http.MethodGet, "Access-Control-Allow-Origin", page},
+		{http.MethodOptions, "Access-Control-Allow-Headers", "Authorization"},
+		{http.MethodOptions, "Access-Control-Allow-Headers", "Last-Event-ID"},
+	} {
+		request, _ := http.NewRequestWithContext(t.Context(), c.method, url, nil)
+		request.Header.Set("Origin", page)
+		response, err := http.DefaultClient.Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = response.Body.Close()
+
+		if got := response.Header.Get(c.header); !strings.Contains(got, c.want) {
+			t.Errorf("%s: %s is %q, want %q in it", c.method, c.header, got, c.want)
+		}
+	}
+}
+
 var refusalOfEvents = regexp.MustCompile(`^{"code":\d+,"name":"\w+","message":".+","hint":".+"}`)
 
 func TestEventsThatAreRefused(t *testing.T) {
