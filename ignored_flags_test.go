@@ -26,6 +26,7 @@ var harmlessFlags = map[string][]string{
 	"room delete":     {"purge"},
 	"room deny":       {"from", "limit", "n", "purge"},
 	"room erase":      {"purge"},
+	"room mute":       {"from", "limit", "n"},
 	"room policy set": {"purge", "reason"},
 	"room purge":      {"purge"},
 	"room retract":    {"from", "limit", "n", "purge"},

@@ -29,7 +29,6 @@ var refusedFlags = map[string][]string{
 	"ban":        narrowingFlags,
 	"delete":     narrowingFlags,
 	"erase":      narrowingFlags,
-	"mute":       narrowingFlags,
 	"policy set": narrowingFlags,
 	"purge":      narrowingFlags,
 
@@ -38,6 +37,7 @@ var refusedFlags = map[string][]string{
 	"retract": {"for", "room"},
 
 	// These take a pattern, which --room seems to narrow.
+	"mute":   {"room"},
 	"unban":  {"for", "purge", "reason", "room"},
 	"unmute": {"for", "purge", "reason", "room"},
 
@@ -58,13 +58,20 @@ var refusedFlags = map[string][]string{
 	"trace":          nil,
 }
 
+// refusedWithFlags has the commands that a newer flag makes destructive.
+var refusedWithFlags = map[string]map[string][]string{
+	"mute": {"purge": narrowingFlags},
+}
+
 func addFormerFlags(group *cli.Command) {
 	prefix := cli.Path{group}.String() + " "
 	for path := range group.All() {
-		refused, released := refusedFlags[strings.TrimPrefix(path.String(), prefix)]
+		name := strings.TrimPrefix(path.String(), prefix)
+		refused, released := refusedFlags[name]
 		if released {
 			path.Command().Former = formerFlags
 			path.Command().Refused = refused
+			path.Command().RefusedWith = refusedWithFlags[name]
 		}
 	}
 }

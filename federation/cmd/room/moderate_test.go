@@ -117,12 +117,23 @@ func TestLiftingWhatDoesNotExistWarns(t *testing.T) {
 
 func TestReleasedFlagsThatDoNotApplyWarn(t *testing.T) {
 	flags := operatortest.Serve(t, &warden{})
-	for _, args := range [][]string{{"slow", "lobby", "5s", "--for", "10m"}, {"unban", "lobby", "eve", "--reason", ""}, {"unmute", "lobby", "ann", "-n", "3"}} {
+	for _, args := range [][]string{{"slow", "lobby", "5s", "--for", "10m"}, {"unban", "lobby", "eve", "--reason", ""}, {"mute", "lobby", "ann", "-n", "3"}} {
 		var out, diagnostics bytes.Buffer
 		err := room.Command().Run(t.Context(), append(args, flags...), &out, &diagnostics)
 		if err != nil || !strings.Contains(diagnostics.String(), args[3]+" has no effect") {
 			t.Errorf("%q: %v: %s", args, err, &diagnostics)
 		}
+	}
+}
+
+func TestMuteThatPurgesRefusesNarrowingFlags(t *testing.T) {
+	flags := operatortest.Serve(t, &warden{})
+	args := append([]string{"mute", "lobby", "ann", "--purge", "--from", "3"}, flags...)
+
+	var out bytes.Buffer
+	err := room.Command().Run(t.Context(), args, &out, &out)
+	if err == nil || !strings.Contains(err.Error(), "--from cannot be used") {
+		t.Errorf("got %v, want --from to be refused", err)
 	}
 }
 

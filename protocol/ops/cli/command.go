@@ -43,6 +43,8 @@ type Command struct {
 	// Refused names the Former flags that are errors instead. It must have every flag that a user
 	// could expect to limit what the command destroys.
 	Refused []string
+	// RefusedWith adds to Refused if a flag is given that makes the command destructive. The key is that flag.
+	RefusedWith map[string][]string
 	// Without names flags of the action that do not apply to this command, if several commands share
 	// one struct. They are treated like Former.
 	Without []string

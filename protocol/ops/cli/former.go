@@ -28,6 +28,13 @@ func (c *Command) formerFlags() (flags []config.Flag) {
 
 // checkFormerFlags refuses, or warns of, each given former flag that is not among the action's own.
 func (p Path) checkFormerFlags(call *Call, own []config.Flag, given config.Given) error {
+	refused := p.Command().Refused
+	for flag, more := range p.Command().RefusedWith {
+		if len(given[flag]) > 0 {
+			refused = slices.Concat(refused, more)
+		}
+	}
+
 	for _, former := range p.Command().Former {
 		values := given[former.Name]
 		if len(values) == 0 || has(own, former.Name) {
@@ -40,7 +47,7 @@ func (p Path) checkFormerFlags(call *Call, own []config.Flag, given config.Given
 		}
 
 		hasMeaning := slices.ContainsFunc(values, func(value string) bool { return !slices.Contains(former.Neutral, value) })
-		if hasMeaning && slices.Contains(p.Command().Refused, former.Name) {
+		if hasMeaning && slices.Contains(refused, former.Name) {
 			return fmt.Errorf("%s cannot be used with this command, so nothing was done; usage: %s", spelling, p.usage())
 		}
 		call.Warnf("%s has no effect on this command", spelling)
