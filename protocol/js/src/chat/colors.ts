@@ -5,8 +5,8 @@ type RGB = readonly number[];
 /** For users whose profile has no colour. */
 const palette = ["#d6336c", "#d9480f", "#b08800", "#2f9e44", "#0c8599", "#1c7ed6", "#5f5fe0", "#ae3ec9"];
 
-/** Of the backgrounds that a line can have in each theme, the one with the least contrast. */
-const backgrounds = { light: "#e4e4ea", dark: "#3a3526" };
+/** Of the backgrounds that a line can have in each theme, the one with the least contrast. A video is brighter than a list. */
+const backgrounds = { light: "#e4e4ea", dark: "#3a3526", video: "#555555" };
 
 /** What WCAG level AA requires of text. */
 const minContrast = 4.5;
@@ -18,9 +18,9 @@ export function defaultColor(user: string): string {
 }
 
 /** Darkens or lightens `#rrggbb` only as far as needed. */
-export function readable(color: string, theme: "light" | "dark"): string {
+export function readable(color: string, theme: keyof typeof backgrounds): string {
   const background = luminance(parse(backgrounds[theme]));
-  const limit = theme === "dark" ? 255 : 0;
+  const limit = theme === "light" ? 0 : 255;
   const original = parse(color);
 
   let mixed = original;

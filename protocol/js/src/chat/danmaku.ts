@@ -32,7 +32,7 @@ export function flyChat({ room, video, emotes, isShown = () => true }: FlyChatOp
     if (!text || (shadow && !own) || !isShown(message)) return;
 
     const parts = splitEmotes(text, emotes()).map((part) => (typeof part === "string" ? part : imageOf(part.code, part.url)));
-    layer.add({ seq, time, text, parts, own, color: readable(profile?.color ?? defaultColor(sender), "dark") });
+    layer.add({ seq, time, text, parts, own, color: readable(profile?.color ?? defaultColor(sender), "video") });
   }
 
   const cleanups = [

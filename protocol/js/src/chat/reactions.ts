@@ -59,7 +59,8 @@ export class Reactions {
 
   private drawSymbol(kind: string): HTMLElement {
     const url = lookUp(this.context.site.emotes, kind);
-    return create("span", { "aria-hidden": "true" }, url ? image("emote", url, "") : (lookUp(symbols, kind) ?? kind));
+    const emoji = lookUp(symbols, kind);
+    return create("span", { class: emoji && "emoji", "aria-hidden": "true" }, url ? image("emote", url, "") : (emoji ?? kind));
   }
 
   private float(kind: string, count: number): void {
@@ -67,7 +68,7 @@ export class Reactions {
 
     for (let i = 0; i < count; i++) {
       const symbol = this.drawSymbol(kind);
-      symbol.className = "floating";
+      symbol.classList.add("floating");
       this.buttons.get(kind)?.append(symbol);
 
       const end = `translate(${Math.random() * 24 - 12}px, -56px)`;

@@ -166,6 +166,7 @@ button.quote { min-height: 24px; padding: 0; border: 0; background: none; font-w
 .reactions:not(:empty) { margin-bottom: 8px; }
 .reactions button { position: relative; display: flex; align-items: center; gap: 4px; min-height: 28px; padding: 0 9px; border-radius: 14px; font-size: .9em; }
 .reactions button > :empty { display: none; }
+.emoji { font-family: "Apple Color Emoji", "Segoe UI Emoji", "Noto Color Emoji", sans-serif; }
 .reactions .emote { height: 1.3em; }
 .floating { position: absolute; opacity: 0; pointer-events: none; }
 .composer { position: relative; }
