@@ -58,7 +58,7 @@ try {
     await ada.locator("#hold button").click();
     await ada.locator("#notice", { hasText: "are now held for review" }).waitFor();
     await say(bob, "a spoiler: he wins");
-    await line(bob, "he wins").filter({ hasText: "moderator" }).waitFor();
+    await line(bob, "he wins").filter({ hasText: "Waiting for review" }).waitFor();
     await press(ada, "Review 1");
     await press(ada, "Approve");
     await press(ada, "Close");
