@@ -122,6 +122,9 @@ try {
     await say(lost, "found it");
     await sent(lost, "found it").waitFor();
     await lost.context().close();
+
+    // The element also tells the developer.
+    assert.match(complaints.pop(), /cannot join no\/room/);
   });
   await step("a quick message is sent by keyboard", async () => {
     await ada.locator("#quick button").first().focus();
