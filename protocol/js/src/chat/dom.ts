@@ -82,11 +82,11 @@ export function hasFocus(element: HTMLElement): boolean {
   return element.contains((element.getRootNode() as ShadowRoot).activeElement ?? null);
 }
 
-/** Calls `callback` `delay` milliseconds after the next frame is painted. Returns the function that cancels this. */
-export function afterPaint(delay: number, callback: () => void): () => void {
+/** Calls `callback` `delay` milliseconds after the next frame. Returns the function that cancels this. */
+export function afterFrame(delay: number, callback: () => void): () => void {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const frame = requestAnimationFrame(() => {
-    timer = setTimeout(() => (timer = setTimeout(callback, delay)));
+    timer = setTimeout(callback, delay);
   });
 
   return () => {

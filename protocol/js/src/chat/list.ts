@@ -6,12 +6,12 @@
 // Only the newest lines are in the document, since laying them out is most of what a busy room costs. Scrolling up adds the others.
 import type { Entry } from "../index.js";
 import type { Context } from "./context.js";
-import { afterPaint, button, create, hasFocus, setChildren, setText } from "./dom.js";
+import { afterFrame, button, create, hasFocus, setChildren, setText } from "./dom.js";
 import { drawLine } from "./line.js";
 import type { Quote, Quotes } from "./quotes.js";
 import { countNew } from "./strings.js";
 
-/** Milliseconds from when one draw is on the screen to the next. So a slow device draws less often, and has time for the keyboard. */
+/** Milliseconds from the frame that shows one draw to the next draw. So a slow device draws less often, and has time for the keyboard. */
 const drawInterval = 200;
 
 /** In pixels: no line is lower than this. */
@@ -101,7 +101,7 @@ export class List {
     if (this.cancelWait) return;
 
     this.isDrawDue = false;
-    this.cancelWait = afterPaint(drawInterval, () => {
+    this.cancelWait = afterFrame(drawInterval, () => {
       this.cancelWait = undefined;
       if (this.isDrawDue) this.requestDraw();
     });

@@ -210,6 +210,9 @@ class Layer implements FlyingLayer {
     context.setTransform(ratio, 0, 0, ratio, 0, 0);
     context.clearRect(0, 0, this.width, this.height);
 
+    // At whole pixels, a sprite is copied. Between them, it is resampled, which is slower and blurs it.
+    const snap = (position: number) => Math.round(position * ratio) / ratio;
+
     // Draw each flight, and drop those that have ended. A flight without speed stays in the centre and fades out.
     this.flights = this.flights.filter(({ mode, sprite, width, height, speed, lane, startedAt }) => {
       const age = now - startedAt;
@@ -219,7 +222,7 @@ class Layer implements FlyingLayer {
 
       const y = mode === "bottom" ? this.height - (lane + 1) * laneHeight : this.top + lane * laneHeight;
       context.globalAlpha = speed ? 1 : Math.min(1, (stayTime - age) / fadeTime);
-      context.drawImage(sprite, x, y, width, height);
+      context.drawImage(sprite, snap(x), snap(y), width, height);
       return true;
     });
   }
